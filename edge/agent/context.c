@@ -9,7 +9,7 @@
 
 uint64_t agent_now_ms(const struct agent *a)
 {
-	return a->loop ? gossip_loop_now_ms(a->loop) : uv_hrtime() / 1000000;
+	return gossip_loop_now_ms(a->loop);
 }
 
 uint64_t agent_unix_ms(void)

@@ -82,6 +82,7 @@ void gossip_loop_hold(struct gossip_loop *l, bool is_held);
 /* One datagram as it is. What fails is lost. */
 void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
 			    size_t len);
+/* The clock that the core is told. l may be NULL: it runs before a loop is open. */
 uint64_t gossip_loop_now_ms(const struct gossip_loop *l);
 void gossip_loop_addr(const struct gossip_loop *l, struct gossip_addr *ret_addr);
 void gossip_loop_counters(const struct gossip_loop *l, struct gossip_loop_counters *ret_counters);

@@ -75,7 +75,6 @@ test_start_when_the_maps_are_empty_then_rows_know_their_owners_before_a_vip_is_a
 	now_ms += 3000;
 	turn_until(has_seed);
 	current->agent->cfg.has_seeds = true;
-	current->agent->opened_ms = now_ms; /* before it had a loop the clock was another */
 	for (uint8_t i = 0; i < 3; i++)
 		n[i] = add_member((uint8_t)(50 + i), "r1");
 	hear(&n[0], MODEL_KIND_SERVICE, "dns", buf, model_service_encode(&s, buf, sizeof(buf)));
