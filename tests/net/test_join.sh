@@ -127,7 +127,8 @@ ok 'which lets nobody else in' spent
 ok '... and nothing is left of the attempt' eval "! on ${names[1]} test -e /etc/edge/edge.conf && ! on ${names[1]} ip link show edge-join"
 revoke() {
 	local id
-	id=$(on "$founder" edgectl --json mesh tokens | jq -r '.tokens[0].id') && on "$founder" edgectl mesh revoke "$id" &&
+	on "$founder" edgectl mesh invite --uses 7 >/dev/null || return 1
+	id=$(on "$founder" edgectl --json mesh tokens | jq -er '.tokens[]|select(.uses==7)|.id') && on "$founder" edgectl mesh revoke "$id" &&
 		is "$(on "$founder" edgectl --json mesh tokens | jq --arg id "$id" '[.tokens[]|select(.id==$id)]|length')" 0
 }
 ok 'a token is listed, and revoked' revoke
