@@ -372,6 +372,10 @@ struct gossip_shared {
 };
 void gossip_core_shared(const struct gossip_core *c, struct gossip_shared *ret_shared);
 
+/* For how long no member, and no member's kernel, has answered this node's probes; 0 while none is open, or no member is left
+ * who should. Hearing others is not enough: they may not hear this node. */
+uint64_t gossip_core_unanswered_ms(const struct gossip_core *c, uint64_t now_ms);
+
 /* has_lost_records, and not all of it is back yet. Without other nodes it stays so. */
 bool gossip_core_is_recalling(const struct gossip_core *c);
 

@@ -195,6 +195,10 @@ static void add_problems(struct agent *a, struct agent_view *v)
 		add_problem(a, v, "%s", a->conflict_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
+	if (tunnels_are_all_cut(a->tunnels))
+		add_problem(
+			a, v,
+			"no other node answers this one: it serves from its own backends alone");
 	if (a->is_stale)
 		add_problem(
 			a, v,

@@ -29,6 +29,8 @@ struct tunnels {
 	uint8_t secret[4];     /* the first half of each cookie; the second says who was asked */
 	struct target *target; /* by id */
 	size_t count;
+	bool are_all_cut;
+	uint64_t all_silent_ms; /* when nobody answered last */
 	size_t open_handles;
 	void (*close_cb)(void *arg);
 	void *close_arg;
@@ -113,6 +115,24 @@ static void on_readable(uv_poll_t *h, int status, int events)
 
 /* ---- who is cut off */
 
+static void judge_all(struct tunnels *t, uint64_t now_ms)
+{
+	/* Once all are cut, they stay so when others are to be asked, or nobody is. */
+	bool is_silent = t->count > 0 || t->are_all_cut, are_cut;
+
+	for (size_t i = 0; i < t->count; i++)
+		is_silent &= t->target[i].unanswered >= TUNNEL_MISSES ||
+			     (t->are_all_cut && !t->target[i].heard_ms);
+	is_silent = is_silent && t->cfg.is_unanswered_cb(t->cfg.arg);
+	if (is_silent)
+		t->all_silent_ms = now_ms;
+	are_cut = is_silent || (t->are_all_cut && now_ms < t->all_silent_ms + TUNNEL_OPEN_MS);
+	if (are_cut == t->are_all_cut)
+		return;
+	t->are_all_cut = are_cut;
+	t->cfg.change_cb(NULL, are_cut, t->cfg.arg);
+}
+
 static void judge(struct tunnels *t)
 {
 	uint64_t now_ms = uv_now(t->timer.loop);
@@ -131,6 +151,7 @@ static void judge(struct tunnels *t)
 		g->is_cut = !g->is_cut;
 		t->cfg.change_cb(&g->node.id, g->is_cut, t->cfg.arg);
 	}
+	judge_all(t, now_ms);
 }
 
 static void ask(struct tunnels *t)
@@ -187,7 +208,12 @@ bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id)
 {
 	const struct target *g = t ? find(t, id) : NULL;
 
-	return g && g->is_cut;
+	return (g && g->is_cut) || (tunnels_are_all_cut(t) && node_id_cmp(id, &t->cfg.self) != 0);
+}
+
+bool tunnels_are_all_cut(const struct tunnels *t)
+{
+	return t && t->are_all_cut;
 }
 
 /* ---- open and close */

@@ -263,7 +263,8 @@ struct gossip_core {
 	unsigned int probe_count;
 	unsigned int health; /* Lifeguard's: 0 is well */
 	uint64_t any_heard_ms;
-	uint64_t stood_ms; /* how long we stood still, all gaps together */
+	uint64_t unanswered_ms; /* the first of our probes since any had an answer, 0 = none */
+	uint64_t stood_ms;	/* how long we stood still, all gaps together */
 	uint64_t refuted_ms;
 	struct reach_state reach;
 	size_t death_next; /* in the ring: whose death is told again next */

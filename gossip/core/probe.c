@@ -5,6 +5,7 @@
 
 #include "gossip/core/dissem.h"
 #include "gossip/core/member.h"
+#include "gossip/core/record_table.h"
 #include "gossip/core/region.h"
 #include "gossip/core/failure_detector.h"
 #include "gossip/core/sync.h"
@@ -209,6 +210,8 @@ void probe_start(struct gossip_core *c, struct member *m)
 	p = probe_new(c, PROBE_OWN, m, &m->card.addr, ack_wait_ms(c, m));
 	if (!p)
 		return;
+	if (!c->unanswered_ms)
+		c->unanswered_ms = c->now_ms;
 	send_probe(c, p);
 	/* Of a headless or suspected node the kernel is all that may answer. */
 	if (m->state != GOSSIP_ALIVE) {
@@ -358,6 +361,19 @@ bool probe_is_unheard(const struct gossip_core *c, const struct member *m)
 	return m->unheard_ms && c->now_ms - c->stood_ms >= m->unheard_ms + UNHEARD_MS;
 }
 
+uint64_t gossip_core_unanswered_ms(const struct gossip_core *c, uint64_t now_ms)
+{
+	if (!c->unanswered_ms || now_ms <= c->unanswered_ms)
+		return 0;
+	for (size_t i = 0; i < c->ring_count; i++) {
+		const struct member *m = c->ring[i];
+
+		if (!m->is_self && m->state != GOSSIP_LEFT && !table_is_removed(c, &m->id))
+			return now_ms - c->unanswered_ms;
+	}
+	return 0;
+}
+
 static void void_one(struct probe *p)
 {
 	p->role = PROBE_FREE;
@@ -373,6 +389,7 @@ void probe_void_all(struct gossip_core *c)
 
 void probe_void(struct gossip_core *c)
 {
+	c->unanswered_ms = 0;
 	for (size_t i = 0; i < c->probe_top; i++)
 		if (!c->probe[i].m || !probe_is_unheard(c, c->probe[i].m))
 			void_one(&c->probe[i]);
@@ -477,6 +494,7 @@ static void data_life(struct gossip_core *c, struct probe *p)
 	struct member *m = p->m;
 
 	p->is_data_acked = true;
+	c->unanswered_ms = 0;
 	m->data_heard_ms = c->now_ms;
 	if (m->state == GOSSIP_SUSPECT || m->state == GOSSIP_DEAD) {
 		suspect_clear(c, m);
@@ -507,6 +525,7 @@ enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 
 	if (!p)
 		return PROBE_FREE;
+	c->unanswered_ms = 0;
 	if (msg->flags & WIRE_F_HELPER) {
 		if (p->m && from != p->m)
 			on_helper_ack(c, p, msg);

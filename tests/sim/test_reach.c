@@ -256,6 +256,28 @@ static void test_tunnel_when_stuck_then_named(void **state)
 	sim_free(s);
 }
 
+static uint64_t unanswered_ms(const struct sim *s, size_t i)
+{
+	return gossip_core_unanswered_ms(s->node[i].core, s->node[i].core->now_ms);
+}
+
+static void test_unanswered_when_a_node_only_hears_then_it_alone_knows(void **state)
+{
+	struct sim *s = cluster(&(struct sim_config){.nodes = 4, .seed = sim_seed(5)});
+
+	(void)state;
+	for (size_t i = 1; i < 4; i++)
+		sim_cut(s, 0, i, true);
+	sim_run(s, 10000);
+	assert_in_range(unanswered_ms(s, 0), 8000, 10000);
+	for (size_t i = 1; i < 4; i++)
+		assert_in_range(unanswered_ms(s, i), 0, 100);
+	sim_heal(s);
+	sim_run(s, 5000);
+	assert_in_range(unanswered_ms(s, 0), 0, 100);
+	sim_free(s);
+}
+
 /* Two who can't reach it suspect it, others bring it back: it flaps, and that is what it is called. */
 static void test_paths_when_one_node_misses_half_then_it_is_named_alone(void **state)
 {
@@ -429,6 +451,7 @@ int main(void)
 		cmocka_unit_test(test_gray_when_a_node_is_late_with_everything_then_named),
 		cmocka_unit_test(test_link_when_one_way_then_named_with_its_direction),
 		cmocka_unit_test(test_tunnel_when_stuck_then_named),
+		cmocka_unit_test(test_unanswered_when_a_node_only_hears_then_it_alone_knows),
 		cmocka_unit_test(test_paths_when_one_node_misses_half_then_it_is_named_alone),
 		cmocka_unit_test(test_data_when_a_kernel_is_silent_then_named),
 		cmocka_unit_test(test_twin_when_two_have_one_name_then_named),

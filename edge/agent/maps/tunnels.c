@@ -10,19 +10,31 @@
 #include "edge/base/log.h"
 
 #define ASKED_MIN 4
+/* The pings' verdict takes 600 ms, and gossip's first probe may leave 225 ms after the fault. */
+#define UNANSWERED_MS 300
+
+static bool is_unanswered(void *arg)
+{
+	const struct agent *a = arg;
+
+	return gossip_core_unanswered_ms(a->core, agent_now_ms(a)) >= UNANSWERED_MS;
+}
 
 static void on_change(const struct node_id *id, bool is_cut, void *arg)
 {
+	const char *level = is_cut ? "warn" : "info", *state = is_cut ? "cut" : "open";
+	char name[MODEL_NAME_MAX] = "the mesh";
 	struct agent *a = arg;
-	char name[MODEL_NAME_MAX];
 
 	if (a->is_closing)
 		return;
-	agent_log(is_cut ? "warn" : "info", "tunnel", "node=%s state=%s",
-		  agent_node_name(a, id, name), is_cut ? "cut" : "open");
+	if (id)
+		agent_log(level, "tunnel", "node=%s state=%s", agent_node_name(a, id, name), state);
+	else
+		agent_log(level, "all_tunnels", "state=%s", state);
 	agent_say(a, "tunnel", &a->self, name,
 		  is_cut ? "can't be reached from here" : "is reached again");
-	if (is_cut)
+	if (is_cut && id)
 		agent_maps_node_down(a, id, true);
 	a->has_member_changed = true;
 	agent_kick(a, true);
@@ -77,6 +89,8 @@ static void open_tunnels(struct agent *a)
 {
 	struct tunnels_config cfg = {.from = a->cfg.self.mesh_addr,
 				     .port = DP_PING_PORT,
+				     .self = a->self,
+				     .is_unanswered_cb = is_unanswered,
 				     .change_cb = on_change,
 				     .arg = a};
 	struct err e;

@@ -18,6 +18,8 @@
 #define NODES 3
 #define WAIT_MS 10000 /* for what takes a second */
 
+static const struct node_id self = {{1}};
+
 struct fake {
 	uv_loop_t uv;
 	struct tunnels *t;
@@ -29,6 +31,7 @@ struct fake {
 	} node[NODES];
 	struct tunnel_node is[NODES];
 	unsigned int changes[2]; /* to open, to cut */
+	bool is_unanswered;	 /* what gossip says */
 };
 
 static void on_ping(uv_poll_t *h, int status, int events)
@@ -56,14 +59,20 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 {
 	struct fake *f = arg;
 
-	assert_int_equal(tunnels_is_cut(f->t, id), is_cut);
+	assert_int_equal(id ? tunnels_is_cut(f->t, id) : tunnels_are_all_cut(f->t), is_cut);
 	f->changes[is_cut]++;
+}
+
+static bool is_unanswered(void *arg)
+{
+	return ((const struct fake *)arg)->is_unanswered;
 }
 
 static int setup(void **state)
 {
 	struct fake *f = calloc(1, sizeof(*f));
-	struct tunnels_config cfg = {.change_cb = on_change, .arg = f};
+	struct tunnels_config cfg = {
+		.self = self, .is_unanswered_cb = is_unanswered, .change_cb = on_change, .arg = f};
 	char text[32];
 	struct err e;
 
@@ -144,7 +153,7 @@ static void test_tunnel_when_it_never_answered_then_cut(void **state)
 	assert_true(tunnels_is_cut(f->t, &f->is[2].id));
 }
 
-static void test_tunnels_when_all_are_silent_then_nobody_is_accused(void **state)
+static void test_tunnels_when_only_gossip_is_answered_then_nobody_is_accused(void **state)
 {
 	struct fake *f = *state;
 
@@ -152,6 +161,29 @@ static void test_tunnels_when_all_are_silent_then_nobody_is_accused(void **state
 	for (int i = 0; i < NODES; i++)
 		f->node[i].is_silent = true;
 	assert_false(changes(f, true, 1, 3000));
+}
+
+static void test_tunnels_when_nothing_is_answered_then_all_are_cut(void **state)
+{
+	struct fake *f = *state;
+
+	assert_int_equal(tunnels_set(f->t, f->is, 2), 0);
+	f->is_unanswered = true;
+	assert_false(changes(f, true, 1, 1000));
+	for (int i = 0; i < NODES; i++)
+		f->node[i].is_silent = true;
+	assert_true(changes(f, true, 1, WAIT_MS));
+	for (int i = 0; i < NODES; i++)
+		assert_true(tunnels_is_cut(f->t, &f->is[i].id));
+	assert_false(tunnels_is_cut(f->t, &self));
+	/* Gossip gives the nodes up, one after the other. */
+	assert_int_equal(tunnels_set(f->t, f->is + 2, 1), 0);
+	assert_false(changes(f, false, 1, 300));
+	assert_int_equal(tunnels_set(f->t, f->is, 0), 0);
+	assert_false(changes(f, false, 1, TUNNEL_OPEN_MS + 300));
+	f->is_unanswered = false;
+	assert_true(changes(f, false, 1, WAIT_MS));
+	assert_false(tunnels_is_cut(f->t, &f->is[0].id));
 }
 
 static void test_tunnels_when_process_was_frozen_then_nobody_is_accused(void **state)
@@ -199,7 +231,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(test_tunnel_when_one_is_silent_then_cut_until_it_answers),
 		T(test_tunnel_when_it_never_answered_then_cut),
-		T(test_tunnels_when_all_are_silent_then_nobody_is_accused),
+		T(test_tunnels_when_only_gossip_is_answered_then_nobody_is_accused),
+		T(test_tunnels_when_nothing_is_answered_then_all_are_cut),
 		T(test_tunnels_when_process_was_frozen_then_nobody_is_accused),
 		T(test_tunnels_when_others_are_named_then_states_stay),
 		T(test_open_when_address_is_not_here_then_says_so),
