@@ -209,7 +209,7 @@ struct agent {
 	char fwd_text[AGENT_TEXT_MAX];	  /* the state of the connection */
 	char fwd_trouble[AGENT_TEXT_MAX]; /* the problem that edgefwd reports, "" = none */
 	char vip_text[AGENT_TEXT_MAX];	  /* the last refusal of a VIP or peer */
-	struct ip_addr *vip;		  /* announced, sorted */
+	struct agent_vip *vip;		  /* announced, sorted */
 	size_t vip_count;
 	struct agent_forwarder *forwarder;
 	struct agent_peers *peers;

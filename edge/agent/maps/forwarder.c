@@ -10,10 +10,15 @@
 #define RETRY_MS 5000 /* between askings for what edgefwd refused */
 #define ASK_MS 2000   /* between askings what is wrong there */
 
+struct agent_vip {
+	struct ip_addr addr; /* first, for cmp_addr() */
+	bool is_served;	     /* this edge reaches a backend of a service on it */
+	bool is_stale;	     /* other edges should be preferred */
+};
+
 struct agent_forwarder {
 	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
 	bool is_vip_synced; /* it was sent completely */
-	bool is_stale_said; /* VIPs are announced as stale */
 	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
 	uint64_t retry_ms;  /* 0 = nothing to send again */
 	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
@@ -67,31 +72,49 @@ static bool is_reached(const struct agent *a, const struct route_entry *en)
 	return false;
 }
 
-/* Sorted, without doubles; NULL when memory ran out. */
-static struct ip_addr *wanted_vips(const struct agent *a, size_t *ret_count)
+/* Services that share a VIP become one entry; what none of them serves goes. Returns how many are left. */
+static size_t merge_vips(struct agent_vip *vip, size_t count)
+{
+	size_t kept = 0;
+
+	qsort(vip, count, sizeof(*vip), cmp_addr);
+	for (size_t i = 0; i < count; i++) {
+		if (i + 1 < count && !cmp_addr(&vip[i], &vip[i + 1])) {
+			vip[i + 1].is_served |= vip[i].is_served;
+			vip[i + 1].is_stale |= vip[i].is_stale;
+		} else if (vip[i].is_served) {
+			vip[kept++] = vip[i];
+		}
+	}
+	return kept;
+}
+
+/* Sorted, without doubles; NULL when memory ran out. A VIP with a service behind cut tunnels is stale: another edge may reach all of
+ * its services. */
+static struct agent_vip *wanted_vips(const struct agent *a, size_t *ret_count)
 {
 	const struct route_plan *r = a->world->routes;
-	struct ip_addr *vip = calloc(r->entry_count * MODEL_VIPS_MAX + 1, sizeof(*vip));
+	struct agent_vip *vip = calloc(r->entry_count * MODEL_VIPS_MAX + 1, sizeof(*vip));
 	bool is_any = a->cfg.self.is_edge && !is_self_drained(a);
-	size_t n = 0, kept = 0;
+	size_t n = 0;
 
 	if (!vip)
 		return NULL;
 	for (size_t i = 0; is_any && i < r->entry_count; i++) {
 		const struct route_entry *en = &r->entry[i];
 		const struct model_service *s = &a->world->view.service[en->service_idx];
+		bool is_served = en->row_count && is_reached(a, en);
+		bool is_cut = !is_served && (en->row_count || tunnels_are_all_cut(a->tunnels));
 
-		for (size_t k = 0; en->row_count && is_reached(a, en) && k < s->vip_count; k++)
+		for (size_t k = 0; k < s->vip_count; k++)
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
 			    is_announced_here(a, &s->vip[k]) &&
 			    (!a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
-				vip[n++] = s->vip[k];
+				vip[n++] = (struct agent_vip){.addr = s->vip[k],
+							      .is_served = is_served,
+							      .is_stale = a->is_stale || is_cut};
 	}
-	qsort(vip, n, sizeof(*vip), cmp_addr);
-	for (size_t i = 0; i < n; i++)
-		if (!kept || cmp_addr(&vip[kept - 1], &vip[i]))
-			vip[kept++] = vip[i];
-	*ret_count = kept;
+	*ret_count = merge_vips(vip, n);
 	return vip;
 }
 
@@ -113,11 +136,9 @@ static int send_vip(struct agent *a, enum fwd_vip_verb verb, const struct ip_add
 
 /* What is announced and what should be are both sorted: one pass tells what is new and what is gone. Stops when
  * edgefwd's queue is full; a->vip is what was said so far. */
-static int send_changes(struct agent *a, const struct ip_addr *vip, size_t count)
+static int send_changes(struct agent *a, const struct agent_vip *vip, size_t count)
 {
-	struct ip_addr *said = calloc(a->vip_count + count + 1, sizeof(*said));
-	enum fwd_vip_verb verb = a->is_stale ? FWD_VIP_STALE : FWD_VIP_ADD;
-	bool is_other = a->is_stale != a->forwarder->is_stale_said; /* all are said again */
+	struct agent_vip *said = calloc(a->vip_count + count + 1, sizeof(*said));
 	size_t i = 0, k = 0, n = 0;
 	int err = 0;
 
@@ -127,9 +148,10 @@ static int send_changes(struct agent *a, const struct ip_addr *vip, size_t count
 		int c = i == a->vip_count ? 1 : k == count ? -1 : cmp_addr(&a->vip[i], &vip[k]);
 
 		if (c < 0)
-			err = send_vip(a, FWD_VIP_DEL, &a->vip[i]);
-		else if (c > 0 || is_other)
-			err = send_vip(a, verb, &vip[k]);
+			err = send_vip(a, FWD_VIP_DEL, &a->vip[i].addr);
+		else if (c > 0 || a->vip[i].is_stale != vip[k].is_stale)
+			err = send_vip(a, vip[k].is_stale ? FWD_VIP_STALE : FWD_VIP_ADD,
+				       &vip[k].addr);
 		if (err)
 			break;
 		if (c >= 0)
@@ -139,8 +161,6 @@ static int send_changes(struct agent *a, const struct ip_addr *vip, size_t count
 	}
 	while (i < a->vip_count)
 		said[n++] = a->vip[i++];
-	if (!err)
-		a->forwarder->is_stale_said = a->is_stale;
 	free(a->vip);
 	a->vip = said;
 	a->vip_count = n;
@@ -148,7 +168,7 @@ static int send_changes(struct agent *a, const struct ip_addr *vip, size_t count
 }
 
 /* The first list on a connection stands between BEGIN and END: what it doesn't name is withdrawn. */
-static int send_vips(struct agent *a, const struct ip_addr *vip, size_t count)
+static int send_vips(struct agent *a, const struct agent_vip *vip, size_t count)
 {
 	struct agent_forwarder *f = a->forwarder;
 	int err = 0;
@@ -172,7 +192,7 @@ static int send_vips(struct agent *a, const struct ip_addr *vip, size_t count)
 
 void agent_fwd_announce(struct agent *a)
 {
-	struct ip_addr *vip;
+	struct agent_vip *vip;
 	size_t count;
 
 	/* Until the mesh is heard out what edgefwd announces stays as it is: after an upgrade to another ABI that is all. */
