@@ -87,10 +87,7 @@ ok 'it serves again: packets come back' undrain
 unforward() { lab_in fra-1 ip link set "${LAB_WG_DEV[fra-1]}" down && lab_wait 'the route' 10 goes_to r-fra fra-2 && answers; }
 ok 'its mesh device is down: withdrawn' unforward
 reforward() {
-	lab_in fra-1 ip link set "${LAB_WG_DEV[fra-1]}" up
-	lab_in fra-1 ip route replace 10.77.0.0/16 dev "${LAB_WG_DEV[fra-1]}"
-	lab_in fra-1 ip -6 addr replace "$(lab_mesh6 fra-1)/128" dev "${LAB_WG_DEV[fra-1]}" nodad
-	lab_in fra-1 ip -6 route replace fd77::/64 dev "${LAB_WG_DEV[fra-1]}"
+	lab_wg_up fra-1
 	lab_wait 'the route' 20 goes_to r-fra fra-1 && lab_wait 'an answer' 10 answers
 }
 ok '  up again: packets come back' reforward
