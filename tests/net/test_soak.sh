@@ -70,9 +70,14 @@ do_keys_rotated() {
 	new=$(lab_ctl "$NODE" --json keys list | jq -r --arg o "$old" '[.keys[]|select(.id!=$o and .state!="going")|.id][-1]')
 	lab_wait 'all to hold the new key' 20 lab_ctl "$NODE" keys use "$new" && lab_wait 'nobody to use the old one' 20 lab_ctl "$NODE" keys rm "$old"
 }
+# Programs, maps and WireGuard's peers are gone; a boot brings the one peer that the node has joined by.
 do_rebooted() {
+	local dev=${LAB_WG_DEV[$NODE]} peer
 	lab_kill "$NODE" edged TERM
 	lab_kill "$NODE" edgefwd TERM
+	lab_in "$NODE" "$OUT/edgefwd" -c "$LAB_DIR/$NODE/edge.conf" --detach || return 1
+	for peer in $(lab_in "$NODE" wg show "$dev" peers); do lab_in "$NODE" wg set "$dev" peer "$peer" remove; done
+	lab_peer "$NODE" fra-1
 	start edgefwd
 	lab_wait "edgefwd on $NODE" 20 test -S "$LAB_DIR/$NODE/edgefwd.sock"
 	start edged
@@ -87,22 +92,30 @@ load() {
 	done
 }
 downloads() {
+	local began rc
 	while [ ! -e "$LAB_DIR/over" ]; do
-		lab_in c curl -gsf -m 30 -r 0-20479 -o /dev/null http://$WEB/slow
-		echo "$(date +%s%3N) $?" >>"$LAB_DIR/downloads"
+		began=$(date +%s%3N)
+		lab_in c curl -gsf -m 30 -r 0-20479 -o "$LAB_DIR/download" http://$WEB/slow
+		rc=$?
+		[ $rc != 0 ] || cmp -sn 20480 "$LAB_DIR/download" "$LAB_DIR/big" || rc=wrong
+		echo "$began $(date +%s%3N) $rc" >>"$LAB_DIR/downloads"
 	done
 }
-all_well() { passing fra-1 8 >/dev/null && lab_sees fra-1 4 && lab_sees "$NODE" 4 && has_tunnel; }
-# The client's way in takes a tunnel for open after a second of answers. Until then the next fault would be a second one at a time.
-has_tunnel() { # a node that has died is asked anew
-	awk '/ edged started / || / agent member node=fra-2 .*state=(dead|left) / { s = "" } / agent tunnel node=fra-2 / { s = $NF } END { exit s == "state=cut" }' "$LAB_DIR/fra-1/edged.log"
+# A node takes a tunnel for open after a second of answers. Until then the next fault would be a second one at a time.
+all_well() { passing fra-1 8 >/dev/null && lab_sees fra-1 4 && lab_sees "$NODE" 4 && lab_uses_all fra-1 && lab_uses_all "$NODE"; }
+# What edged has put into the maps of a node. Flow tables are left out: they fill up to their size, and then evict.
+entries() { # NODE
+	local map
+	for map in dp_vipmap dp_known dp_num dp_quic dp_filter dp_vip dp_svc dp_node dp_backend; do
+		bpftool -j map dump pinned "$LAB_DIR/bpf/$1"/v*/maps/$map
+	done | jq -s '[.[][]|select(any(.value[]; . != "0x00"))]|length'
 }
-resources() { # descriptors, kilobytes, pins of all daemons
+resources() { # descriptors, kilobytes, pins, map entries of all daemons
 	local n d pid
 	for n in "${LAB_NODES[@]}"; do
 		for d in edged edgefwd; do
 			pid=$(cat "$LAB_DIR/$n/$d.pid")
-			echo "$n-$d $(find "/proc/$pid/fd" | wc -l) $(awk '/VmRSS/ { print $2 }' "/proc/$pid/status") $(find "$LAB_DIR/bpf/$n" | wc -l)"
+			echo "$n-$d $(find "/proc/$pid/fd" | wc -l) $(awk '/VmRSS/ { print $2 }' "/proc/$pid/status") $(find "$LAB_DIR/bpf/$n" | wc -l) $(entries "$n")"
 		done
 	done
 }
@@ -157,10 +170,32 @@ causes() {
 }
 ok 'what was lost has a cause, and no answer was wrong' causes
 causes | sed 's/^/# /'
-echo "# downloads: $(awk '{ n++; bad += $2 != 0 } END { print n " ended, " bad + 0 " broken" }' "$LAB_DIR/downloads")"
+# A download may break when its backend's node, or the only way there, goes: from that fault until the next one begins.
+broken() {
+	awk '
+		FNR == NR { at[++n] = $1; what[n] = $3; breaks[n] = $4 == "fra-2" && $3 ~ /^(rebooted|cut_off|tunnel_removed)$/; next }
+		{ ended++ }
+		$3 != 0 {
+			cause = ""
+			for (i = 1; i <= n; i++) if (breaks[i] && at[i] <= $2 && (i == n || at[i + 1] >= $1)) cause = what[i]
+			if (cause == "" || $3 == "wrong") { unexplained++; print "the download from " $1 " to " $2 " ended with: " $3 }
+			else by[cause]++
+		}
+		END {
+			for (c in by) print by[c] " broken by " c
+			printf "%d downloads, %d broken without a cause, or wrong\n", ended, unexplained
+			exit !(ended && !unexplained)
+		}' "$LAB_DIR/faults" "$LAB_DIR/downloads"
+}
+ok 'a download that broke has a cause, and none was wrong' broken
+broken | sed 's/^/# /'
 grown() { # a quarter, and more than a little
 	join "$LAB_DIR/at2" "$LAB_DIR/at_end" | awk '
-		$5 > $2 * 1.25 + 10 || $6 > $3 * 1.25 + 8192 || $7 > $4 * 1.25 + 10 { print; bad = 1 } END { exit bad }'
+		{ printf "%s: descriptors %d, %d; kB %d, %d; pins %d, %d; map entries %d, %d\n", $1, $2, $6, $3, $7, $4, $8, $5, $9 }
+		!$5 || $6 > $2 * 1.25 + 10 || $7 > $3 * 1.25 + 8192 || $8 > $4 * 1.25 + 10 || $9 > $5 * 1.25 + 10 { bad = 1 } END { exit bad || !NR }'
 }
-[ ! -s "$LAB_DIR/at_end" ] || ok 'descriptors, memory and pins are what they were in the second minute' grown
+if [ -s "$LAB_DIR/at_end" ]; then
+	ok 'descriptors, memory, pins and map entries are what they were in the second minute' grown
+	grown | sed 's/^/# /'
+fi
 tap_end
