@@ -3,10 +3,11 @@
 # Through the mesh: iperf3 and a UDP echo through a VIP, and from the same client over the same WireGuard link with plain
 # routing, in turn. WireGuard runs in user space where the kernel has none, so a figure is a figure of WireGuard: what counts
 # is the ratio.
-# RUNS rounds (5), SECONDS of each iperf3 (3).
+# Two runs differ by a fifth on a shared machine. So there are many short pairs, in changing order, and the ratio is the median of theirs.
+# RUNS pairs (25), SECONDS_EACH of each iperf3 (1).
 set -u
 . tests/lab/lab.sh
-RUNS=${RUNS:-5} SECONDS_EACH=${SECONDS_EACH:-3}
+RUNS=${RUNS:-25} SECONDS_EACH=${SECONDS_EACH:-1}
 VIP=198.51.100.1 VIP6=2001:db8:100::1
 
 lab_up
@@ -63,20 +64,26 @@ compare() { # NAME VIP MESH ARGS...
 	case $mesh in *:*) from=$P6 ;; esac
 	: >"$LAB_DIR/via" >"$LAB_DIR/straight"
 	for ((i = 0; i < RUNS; i++)); do
-		iperf c "$vip" "$@" >>"$LAB_DIR/via"
+		((i % 2)) || iperf c "$vip" "$@" >>"$LAB_DIR/via"
 		iperf c "$mesh" -B "$from" "$@" >>"$LAB_DIR/straight"
+		((i % 2 == 0)) || iperf c "$vip" "$@" >>"$LAB_DIR/via"
 	done
-	awk -v name="$name" -v a="$(median <"$LAB_DIR/via")" -v b="$(median <"$LAB_DIR/straight")" \
-		'BEGIN { printf "| %-28s | %8.1f | %8.1f | %5.2f |\n", name, a / 1e6, b / 1e6, b ? a / b : 0 }'
+	# The true median lies within the root of n places of the middle one, 19 times of 20.
+	paste "$LAB_DIR/via" "$LAB_DIR/straight" | awk '{ print $2 + 0 ? $1 / $2 : 0 }' | sort -g |
+		awk -v name="$name" -v a="$(median <"$LAB_DIR/via")" -v b="$(median <"$LAB_DIR/straight")" '{ r[NR] = $1 } END {
+			mid = int((NR + 1) / 2); low = mid - int(sqrt(NR)); if (low < 1) low = 1
+			printf "| %-28s | %8.1f | %8.1f | %5.2f | %.2f to %.2f |\n", name, a / 1e6, b / 1e6, r[mid], r[low], r[NR + 1 - low] }'
 }
-echo '| Mbit/s, arrived              |   by VIP |   routed | ratio |'
-echo '|---|---|---|---|'
+echo '| Mbit/s, arrived              |   by VIP |   routed | ratio | 95 % within  |'
+echo '|---|---|---|---|---|'
 compare 'TCP, IPv4, to the server' $VIP "$MESH" -M 1340
 compare 'TCP, IPv4, to the client' $VIP "$MESH" -M 1340 -R
 compare 'TCP, IPv6, to the server' $VIP6 "$MESH6" -M 1320
 compare 'TCP, IPv6, to the client' $VIP6 "$MESH6" -M 1320 -R
-compare 'UDP, IPv4, to the server' $VIP "$MESH" -u -b 200M -l 1200
-compare 'UDP, IPv4, to the client' $VIP "$MESH" -u -b 200M -l 1200 -R
+# More than the link carries, or both would carry all.
+offered=$(median <"$LAB_DIR/straight" | awk '{ printf "%.0f", $1 * 1.5 }')
+compare 'UDP, IPv4, to the server' $VIP "$MESH" -u -b "$offered" -l 1200
+compare 'UDP, IPv4, to the client' $VIP "$MESH" -u -b "$offered" -l 1200 -R
 
 echo
 echo '| UDP echo, microseconds       |   by VIP |   routed | added |'
@@ -85,8 +92,8 @@ rtt() { # NAME VIP MESH FROM
 	local i
 	: >"$LAB_DIR/via" >"$LAB_DIR/straight"
 	for ((i = 0; i < RUNS; i++)); do
-		lab_in c "$OUT/tests/bench/udprtt" "$2" 5300 3000 >>"$LAB_DIR/via"
-		lab_in c "$OUT/tests/bench/udprtt" "$3" 5300 3000 "$4" >>"$LAB_DIR/straight"
+		lab_in c "$OUT/tests/bench/udprtt" "$2" 5300 600 >>"$LAB_DIR/via"
+		lab_in c "$OUT/tests/bench/udprtt" "$3" 5300 600 "$4" >>"$LAB_DIR/straight"
 	done
 	for q in 1:p50 2:p99; do
 		awk -v name="$1, ${q#*:}" -v a="$(cut -d' ' -f${q%:*} "$LAB_DIR/via" | median)" -v b="$(cut -d' ' -f${q%:*} "$LAB_DIR/straight" | median)" \
