@@ -4,7 +4,8 @@
 # An argument is a path, or KIND=path where KIND is a name for a check that speaks only through its exit code.
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 # JOBS=n of them run at a time (one more than CPUs, for they wait half of the time; at most 4). A script that has a line "# Alone: why" runs when all others are
-# done, with nothing beside it. One that has "# Places: 2: why" counts for two. One that has "# Limit: N s: why" may take that long, others TEST_TIMEOUT seconds (300).
+# done, with nothing beside it but one of the simulator's tests at idle priority: these need no clock, and take the time that it leaves.
+# One that has "# Places: 2: why" counts for two. One that has "# Limit: N s: why" may take that long, others TEST_TIMEOUT seconds (300).
 set -u
 out=${OUT:-build/std}
 log=$out/log
@@ -22,7 +23,7 @@ name_of() { # ARG
 file_of() { echo "$log/$(name_of "$1" | tr '/,' '__').log"; } # ARG
 
 # Its output goes to its log; exit code and seconds beside it.
-run_one() { # ARG
+run_one() { # ARG [COMMAND that runs it...]
 	local kind='' path=${1#*=} file args=() start rc limit=''
 	case $1 in *=*) kind=${1%%=*} ;; esac
 	file=$(file_of "$1")
@@ -31,7 +32,7 @@ run_one() { # ARG
 	start=$(date +%s.%N)
 	# Under sanitizers worlds are slow, and the same ones run without.
 	case $path in */address,*) export SEEDS=${SEEDS:-4} ;; esac
-	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "${limit:-${TEST_TIMEOUT:-300}}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
+	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "${limit:-${TEST_TIMEOUT:-300}}" "${@:2}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
 	trap 'kill $!' TERM
 	wait $!
 	rc=$?
@@ -103,12 +104,14 @@ export BF_KEEP=$PWD/$out/keep.$$
 mkdir -p "$BF_KEEP"
 trap 'umount "$BF_KEEP" 2>/dev/null; rmdir "$BF_KEEP"' EXIT
 mount -t bpf bpf "$BF_KEEP" 2>/dev/null || export -n BF_KEEP # not root: each loads its own, or skips
-alone=() waiting=()
+alone=() spare=() waiting=()
+for arg in "$@"; do ! is_alone "$arg" || alone+=("$arg"); done
 for arg in "$@"; do
 	rm -f "$(file_of "$arg")" "$(file_of "$arg").end"
 	places[$arg]=1
-	if is_alone "$arg"; then
-		alone+=("$arg")
+	! is_alone "$arg" || continue
+	if [[ ${#alone[@]} -gt 0 && $arg = */sim/* ]]; then
+		spare+=("$arg")
 		continue
 	fi
 	waiting+=("$arg")
@@ -135,9 +138,16 @@ start_next() {
 }
 while [ ${#waiting[@]} -gt 0 ]; do start_next || reap; done
 while [ ${#running[@]} -gt 0 ]; do reap; done
-for arg in "${alone[@]+"${alone[@]}"}"; do
-	run_one "$arg" &
-	running[$!]=$arg
+alone_pid=none spare_pid=none
+while [ $((${#alone[@]} + ${#spare[@]} + ${#running[@]})) -gt 0 ]; do
+	if [ ${#alone[@]} -gt 0 ] && [ -z "${running[$alone_pid]-}" ]; then
+		run_one "${alone[0]}" &
+		alone_pid=$! running[$!]=${alone[0]} alone=("${alone[@]:1}")
+	fi
+	if [ ${#spare[@]} -gt 0 ] && [ -z "${running[$spare_pid]-}" ]; then
+		run_one "${spare[0]}" chrt --idle 0 &
+		spare_pid=$! running[$!]=${spare[0]} spare=("${spare[@]:1}")
+	fi
 	reap
 done
 # Last, so that a log of which only the end is kept names them.
