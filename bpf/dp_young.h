@@ -7,7 +7,7 @@
  * Races     who adds or removes holds the set's lock. Who looks up does not: an entry can become another's while it is in use, as in
  *           an LRU hash
  * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
- *           there, where both find them; for a day they are read
+ *           there, where both find them; for five days they are read
  */
 #ifndef DP_YOUNG_H
 #define DP_YOUNG_H
