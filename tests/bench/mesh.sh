@@ -49,14 +49,14 @@ P4=192.0.2.19 P6=2001:db8:c:1::19
 routed() { lab_in c ping -c1 -W1 -I $P4 "$MESH" && lab_in c ping -c1 -W1 -I $P6 "$MESH6"; }
 lab_wait 'plain routing' 20 routed >/dev/null || exit 1
 
-# The bytes that arrived: bits a second.
+# The bytes that arrived: bits a second; 0 if iperf3 failed, and that pair is left out.
 iperf() { # SPACE SERVER ARGS...
 	local space=$1 server=$2
 	shift 2
 	lab_in "$space" timeout $((SECONDS_EACH + 10)) iperf3 -c "$server" -p 5201 -t "$SECONDS_EACH" -J "$@" |
-		jq 'if .end.sum_received then .end.sum_received.bits_per_second else .end.sum.bits_per_second * (1 - .end.sum.lost_percent / 100) end'
+		jq -s '.[0] | if . == null or .error then (.error | debug | 0) elif .end.sum_received then .end.sum_received.bits_per_second else .end.sum.bits_per_second * (1 - .end.sum.lost_percent / 100) end'
 }
-median() { sort -g | awk '{ a[NR] = $1 } END { print a[int((NR + 1) / 2)] }'; }
+median() { grep -vx 0 | sort -g | awk '{ a[NR] = $1 } END { print a[int((NR + 1) / 2)] }'; }
 # The inner packet is as large straight as through the VIP: the tunnel takes 28 bytes of the mesh's MTU.
 compare() { # NAME VIP MESH ARGS...
 	local name=$1 vip=$2 mesh=$3 from=$P4 i
@@ -69,7 +69,7 @@ compare() { # NAME VIP MESH ARGS...
 		((i % 2 == 0)) || iperf c "$vip" "$@" >>"$LAB_DIR/via"
 	done
 	# The true median lies within the root of n places of the middle one, 19 times of 20.
-	paste "$LAB_DIR/via" "$LAB_DIR/straight" | awk '{ print $2 + 0 ? $1 / $2 : 0 }' | sort -g |
+	paste "$LAB_DIR/via" "$LAB_DIR/straight" | awk '$1 && $2 { print $1 / $2 }' | sort -g |
 		awk -v name="$name" -v a="$(median <"$LAB_DIR/via")" -v b="$(median <"$LAB_DIR/straight")" '{ r[NR] = $1 } END {
 			mid = int((NR + 1) / 2); low = mid - int(sqrt(NR)); if (low < 1) low = 1
 			printf "| %-28s | %8.1f | %8.1f | %5.2f | %.2f to %.2f |\n", name, a / 1e6, b / 1e6, r[mid], r[low], r[NR + 1 - low] }'
