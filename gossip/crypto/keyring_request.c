@@ -136,6 +136,29 @@ static size_t ask_regions(struct keyring *k, const uint8_t *buf, size_t len)
 	return sent;
 }
 
+/* One live member that says it holds a wanted key. Members drawn by chance may be dead, or wait for the key themselves. */
+static size_t ask_holder(struct keyring *k, const uint8_t *buf, size_t len)
+{
+	size_t count = gossip_core_member_count(k->cfg.core);
+	size_t from = randombytes_uniform((uint32_t)count);
+
+	for (size_t i = 0; k->want_count && i < count; i++) {
+		struct keyring_told t;
+		struct gossip_member m;
+
+		gossip_core_member_at(k->cfg.core, (from + i) % count, &m);
+		if (m.is_self || m.state != GOSSIP_ALIVE ||
+		    !keyring_told_of(k->cfg.core, &m.id, &t))
+			continue;
+		for (size_t n = 0; n < k->want_count; n++)
+			if (keyring_holds(&t, &k->want[n])) {
+				k->cfg.send(k->cfg.arg, &m.addr, buf, len);
+				return 1;
+			}
+	}
+	return 0;
+}
+
 /* A member's address, or that of a node which speaks for another region. */
 static bool is_known_addr(const struct keyring *k, const struct gossip_addr *from)
 {
@@ -196,6 +219,7 @@ void keyring_ask(struct keyring *k, uint64_t now_ms)
 		k->cfg.send(k->cfg.arg, &k->other, buf, sizeof(buf));
 		sent++;
 	}
+	sent += ask_holder(k, buf, sizeof(buf));
 	for (size_t i = 0; count < 2 && i < k->cfg.seed_count; i++, sent++)
 		k->cfg.send(k->cfg.arg, &k->cfg.seeds[i], buf, sizeof(buf));
 	for (unsigned int tries = 0; count > 1 && tries < 4 * ASK_NODES && sent < ASK_NODES;

@@ -321,10 +321,33 @@ static inline bool run_until(bool (*is_true)(void), uint64_t limit_ms)
 	return is_true();
 }
 
+/* Keys, and whom a ring asks, follow from SEED (1) as well. */
+static uint64_t chance[randombytes_SEEDBYTES / sizeof(uint64_t)];
+
+static inline void chance_buf(void *const buf, const size_t bytes)
+{
+	chance[1]++;
+	randombytes_buf_deterministic(buf, bytes, (const unsigned char *)chance);
+}
+
+static inline uint32_t chance_word(void)
+{
+	uint32_t word;
+
+	chance_buf(&word, sizeof(word));
+	return word;
+}
+
 static inline int mesh_setup(void **state)
 {
+	static randombytes_implementation seeded = {.random = chance_word, .buf = chance_buf};
+	const char *given = getenv("SEED");
+
 	(void)state;
 	assert_true(sodium_init() >= 0);
+	assert_int_equal(randombytes_set_implementation(&seeded), 0);
+	chance[0] = given ? strtoull(given, NULL, 10) : 1;
+	chance[1] = 0;
 	now = 1000000;
 	rng = 7;
 	spy = NULL;

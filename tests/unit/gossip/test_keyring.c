@@ -170,6 +170,20 @@ static void test_node_when_away_for_a_rotation_then_gets_the_ring(void **state)
 	assert_int_equal(refused(), before);
 }
 
+static void test_add_when_most_members_are_dead_then_the_rest_hold_it_at_once(void **state)
+{
+	(void)state;
+	start(0, NODES);
+	assert_true(run_until(is_agreed, 10000));
+	for (size_t i = 3; i < NODES; i++)
+		node_stop(i);
+	run(8000);
+	for (size_t i = 0; i < 3; i++) {
+		add_at(i);
+		assert_true(run_until(all_hold, 600)); /* two questions */
+	}
+}
+
 /* On the other side nobody learns that the old key has gone, and all go on hearing each other by it. */
 static void test_mesh_when_split_during_a_rotation_then_one_again(void **state)
 {
@@ -504,6 +518,7 @@ int main(void)
 		TEST(test_rotation_when_nodes_restart_and_join_then_nothing_is_refused),
 		TEST(test_verbs_when_someone_is_not_ready_then_refused_by_name),
 		TEST(test_node_when_away_for_a_rotation_then_gets_the_ring),
+		TEST(test_add_when_most_members_are_dead_then_the_rest_hold_it_at_once),
 		TEST(test_mesh_when_split_during_a_rotation_then_one_again),
 		TEST(test_nodes_when_away_together_then_get_the_ring),
 		TEST(test_node_when_removed_then_gets_nothing),
