@@ -331,17 +331,21 @@ static int open_invites(struct daemon *d, struct err *e)
 	return invites_open(&d->uv, &v, &d->invites, e);
 }
 
-/* The keys are known: now it may speak. */
-static void on_keys(void *arg)
+/* The keys are known: now it may speak. Others send packets as soon as they hear it, so the maps come first. */
+static bool on_keys(void *arg)
 {
 	struct daemon *d = arg;
-	int err = gossip_core_join(d->core, gossip_loop_now_ms(d->loop), d->conf.seed,
-				   d->conf.seed_count);
+	int err;
 
+	if (!d->agent || agent_awaits_maps(d->agent))
+		return false;
+	err = gossip_core_join(d->core, gossip_loop_now_ms(d->loop), d->conf.seed,
+			       d->conf.seed_count);
 	if (err)
 		edged_log("error", "failed", "why=\"can't join: %s\"", strerror(-err));
 	gossip_loop_hold(d->loop, false);
 	gossip_loop_pump(d->loop);
+	return true;
 }
 
 static int open_keys(struct daemon *d, struct err *e)

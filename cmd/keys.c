@@ -67,8 +67,7 @@ static void maybe_ready(struct keys *k)
 {
 	if (k->is_ready || !keyring_is_ready(k->ring, gossip_loop_now_ms(k->loop)))
 		return;
-	k->is_ready = true;
-	k->cfg.ready_cb(k->cfg.arg);
+	k->is_ready = k->cfg.ready_cb(k->cfg.arg);
 }
 
 static void on_timer(uv_timer_t *t)

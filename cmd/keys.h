@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/keys.h - the key ring (gossip/crypto/keyring.h) in the daemon: its file, its timer, its log lines, the loop it sends by.
  *
- * Order    keys_open() when the core has its records; keys_start() when the loop is there, held; ready_cb once, when the node may
+ * Order    keys_open() when the core has its records; keys_start() when the loop is there, held; ready_cb when the keys let the node
  *          speak, at once or half a second later. keys_stop() closes the timer, keys_free() when the event loop has ended
  * Threads  the loop's thread
  */
@@ -22,7 +22,8 @@ struct keys_config {
 	struct node_key *key;
 	struct seal *seal;
 	struct gossip_core *core;
-	void (*ready_cb)(void *arg);
+	/* False: not yet, it is called again soon. */
+	bool (*ready_cb)(void *arg);
 	void *arg;
 };
 

@@ -272,6 +272,11 @@ void agent_set_loop(struct agent *a, struct gossip_loop *loop)
 	a->loop = loop;
 }
 
+bool agent_awaits_maps(const struct agent *a)
+{
+	return a->cfg.fwd_socket && !a->has_tried_maps;
+}
+
 static int find_self(struct agent *a)
 {
 	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {

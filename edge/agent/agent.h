@@ -82,6 +82,8 @@ int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_swit
 
 /* The loop exists only after the agent: hand it over before the first event. */
 void agent_set_loop(struct agent *a, struct gossip_loop *loop);
+/* From the start until the first computation with edgefwd's maps, or until edgefwd has failed to answer (3 s at most). */
+bool agent_awaits_maps(const struct agent *a);
 void agent_event(const struct gossip_event *ev, void *arg /* struct agent * */);
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg);
 

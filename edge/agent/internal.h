@@ -150,8 +150,9 @@ struct agent {
 	struct poison *poison;
 	uint64_t trial_until_s; /* of uv_hrtime() */
 	struct world *world;
-	bool is_dirty;	    /* something has changed since the last computation */
-	bool needs_rebuild; /* more than states has changed: the world has to be built anew */
+	bool is_dirty;	     /* something has changed since the last computation */
+	bool needs_rebuild;  /* more than states has changed: the world has to be built anew */
+	bool has_tried_maps; /* agent_awaits_maps() is over */
 	bool has_member_changed, has_verdict_changed;
 	bool has_order_gone;	       /* of a backend of ours: own_backend.is_order_gone */
 	uint64_t next_expiry_s;	       /* of an override, 0 = none */

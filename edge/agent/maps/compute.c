@@ -29,6 +29,7 @@ void agent_compute(struct agent *a)
 
 	a->is_compute_armed = false;
 	a->is_dirty = false;
+	a->has_tried_maps |= a->is_fwd_up;
 	uv_timer_stop(&a->compute_timer);
 	poison_batch_begin(a->poison);
 	err = agent_world_update(a);

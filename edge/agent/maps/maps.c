@@ -382,6 +382,7 @@ static void on_down(const char *why, void *arg)
 	if (a->is_fwd_up || strcmp(a->fwd_text, why))
 		agent_log("warn", "forwarder", "state=gone why=\"%s\"", why);
 	a->is_fwd_up = false;
+	a->has_tried_maps = true;
 	a->fwd_trouble[0] = '\0';
 	agent_traces_fail(a, UINT64_MAX, "the connection to edgefwd is lost");
 	snprintf(a->fwd_text, sizeof(a->fwd_text), "%s", why);

@@ -172,6 +172,31 @@ static void test_open_when_maps_are_filled_then_writes_nothing(void **state)
 	node_stop(*state);
 }
 
+static void test_open_when_rebooted_then_waits_for_its_maps_or_a_refusal(void **state)
+{
+	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
+	struct model_backend b = backend("web", "10.80.0.1", 8080);
+
+	node_ready(*state);
+	add_service(&s, 0, "");
+	add_backend(&b, 0, "");
+	turn_until(is_word_up);
+	node_stop(*state);
+	memset(maps, 0, sizeof(*maps));
+	node_start(*state, true);
+	agent_compute(current->agent);
+	fwd_connect(DP_ABI_VERSION);
+	assert_true(agent_awaits_maps(current->agent));
+	agent_compute(current->agent);
+	assert_false(agent_awaits_maps(current->agent));
+	assert_true(is_word_up());
+	node_stop(*state);
+	node_start(*state, true);
+	fwd_cfg.down_cb("cannot connect", fwd_cfg.arg);
+	assert_false(agent_awaits_maps(current->agent));
+	node_stop(*state);
+}
+
 /* edge.db was lost: the maps stay as they are until others have shown this node's records, but for who falls. */
 static void test_health_when_own_records_are_awaited_then_the_dead_get_no_packets(void **state)
 {
@@ -406,6 +431,7 @@ int main(void)
 		CASE(test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry),
 		CASE(test_backend_when_it_falls_then_word_vip_and_record_follow),
 		CASE(test_open_when_maps_are_filled_then_writes_nothing),
+		CASE(test_open_when_rebooted_then_waits_for_its_maps_or_a_refusal),
 		CASE(test_health_when_own_records_are_awaited_then_the_dead_get_no_packets),
 		CASE(test_write_when_a_map_refuses_then_tried_again),
 		CASE(test_look_when_edgefwd_is_stuck_then_named),
