@@ -450,7 +450,7 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
 	state = dp_flow_state_next(f->state, &w->pkt, 0);
-	/* Most packets that change nothing don't come here, but through dp_quick.h. */
+	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
 	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
 	    dp_second_marks(w)) {
 		if (dp_slot_is_dead(l) || dp_flow_is_silent(w, f, is_assured))

@@ -7,7 +7,9 @@
 #include "bpf/dp_fabric.h"
 #include "bpf/dp_guest.h"
 #include "bpf/dp_own_out.h"
-#include "bpf/dp_quick.h"
+#include "bpf/dp_quick_edge.h"
+#include "bpf/dp_quick_in.h"
+#include "bpf/dp_quick_out.h"
 
 static __always_inline int dp_skb_is_ip(const struct __sk_buff *skb)
 {
