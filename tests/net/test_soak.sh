@@ -83,7 +83,7 @@ do_rebooted() {
 	start edged
 }
 FAULTS=(edged_killed:0 edgefwd_killed:0 database_deleted:0 database_damaged:0 drained:0 keys_rotated:0
-	backend_killed:1000 tunnel_removed:1500 cut_off:1500 rebooted:1000)
+	backend_killed:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000)
 
 # ---- the load: a probe and a download after the other
 load() {
@@ -133,6 +133,8 @@ soak() {
 		# The client's own way in is fra-1: nothing but what its daemons do is tried there.
 		[ "$cost" = 0 ] || [ "$NODE" != fra-1 ] || NODE=fra-2
 		[ "$fault" != tunnel_removed ] || NODE=fra-2 # the other tunnels carry nothing
+		# A restart hides a leak, so one node's daemons live through it all.
+		case $fault:$NODE in edge*_killed:nyc-2 | database_*:nyc-2 | rebooted:nyc-2) NODE=nyc-1 ;; esac
 		echo "$(date +%s%3N) $cost $fault $NODE" >>"$LAB_DIR/faults"
 		"do_$fault" >>"$LAB_DIR/soak.log" 2>&1 || { echo "$fault at $NODE: failed"; return 1; }
 		lab_wait "all to be well after $fault at $NODE" 60 all_well || return 1
@@ -158,12 +160,12 @@ causes() {
 		$2 == "lost" {
 			lost++
 			cause = ""
-			for (i = 1; i <= n; i++) if (cost[i] && $1 >= at[i] - 100 && $1 <= at[i] + cost[i]) cause = what[i]
+			for (i = 1; i <= n; i++) if (cost[i] && $1 >= at[i] - 100 && $1 <= at[i] + cost[i]) { cause = what[i]; ms = $1 - at[i] }
 			if (cause == "") { unexplained++; for (i = 1; i <= n; i++) if (at[i] <= $1) near = what[i] " " $1 - at[i] " ms before"; print "lost without a cause; the last fault: " near }
-			else by[cause]++
+			else if (!by[cause]++ || ms > latest[cause]) latest[cause] = ms
 		}
 		END {
-			for (c in by) print by[c] " lost by " c
+			for (c in by) print by[c] " lost by " c ", the latest " latest[c] " ms after it"
 			printf "%d queries, %d faults, %d lost, %d of them without a cause, %d wrong answers\n", asked, n, lost, unexplained, wrong
 			exit !(asked > 100 && !unexplained && !wrong)
 		}' "$LAB_DIR/faults" "$LAB_DIR/probe"
