@@ -5,14 +5,14 @@
  * asked, a packet to the machine itself has a reply entry like any flow, with its own address in the place of a VIP. Nothing is
  * rewritten, but where the same port of the same client uses a VIP at that time: then the application sees another client port.
  *
- * Sees      packets to the address that a host's backend has, on the uplink and public interfaces. Not: other addresses of that
- *           machine
+ * Sees      packets to any address of the machine, on uplinks, public interfaces and the mesh device. Also when the backend has been
+ *           taken off: its clients are remembered for as long as it rests in its slot
  * Cost      a packet to a port without a backend: a lookup in an array
  */
 #ifndef DP_DIRECT_H
 #define DP_DIRECT_H
 
-#include "bpf/dp_deliver.h"
+#include "bpf/dp_own.h"
 
 /* The flow dp_work.pkt under dp_work.hop.cport_be, as the application sees it. */
 static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_work *w)
@@ -32,7 +32,7 @@ static __always_inline struct dp_flow_fwd *dp_direct_known(struct dp_work *w)
 
 	dp_fwd_key(&w->pkt, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &is_assured);
-	if (!f || !dp_slot_serves(dp_local_get(f->slot), f->use_count) ||
+	if (!f || !dp_slot_is(dp_local_get(f->slot), f->use_count) ||
 	    ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt)))
 		return 0;
 	w->hop.slot = f->slot; /* another service of this port may have been noted since */
@@ -47,8 +47,6 @@ static __always_inline int dp_direct_begin(struct dp_work *w, const struct dp_lo
 {
 	if (dp_rev_claim(w))
 		return 0; /* all are in use: the answer may go astray, as without this */
-	if (*mark & DP_BPORT_SHIFTED)
-		dp_fwd_drop(&w->fwd_key); /* the same flow's of an earlier time */
 	dp_client_unnote(w);
 	if (w->hop.cport_be == w->pkt.sport_be)
 		return 0;
@@ -63,17 +61,22 @@ static __always_inline int dp_direct_begin(struct dp_work *w, const struct dp_lo
 	return !dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
 }
 
+/* Flows from one port to several addresses of the machine share a way back: none of them needs to be rewritten. */
+static __always_inline int dp_direct_is_shared(const struct dp_flow_rev *r, const struct dp_pkt *p)
+{
+	return (r->state & DP_FLOW_DIRECT) && r->cport_be == p->sport_be;
+}
+
 /* A packet to the backend of `l`, by its own address: its way back is entered. */
 static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work *w,
 					   const struct dp_self *self, struct dp_local *l,
 					   __u32 *mark)
 {
 	struct dp_flow_rev *r;
-	__u32 is_assured;
+	__u32 is_assured, slot = w->hop.slot;
 
 	w->hop.is_direct = 1;
 	w->hop.bport_be = w->pkt.dport_be;
-	w->hop.cport_be = w->pkt.sport_be;
 	w->tunnel.edge_idx = self->node_idx;
 	if ((*mark & DP_BPORT_SHIFTED) && dp_direct_known(w)) {
 		(void)dp_direct_rewrite(skb,
@@ -83,9 +86,14 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	/* A connection is entered when it begins. */
 	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_syn(&w->pkt))
 		return;
+	if (*mark & DP_BPORT_SHIFTED)
+		dp_fwd_drop(&w->fwd_key); /* the same flow's of an earlier time */
+	w->hop.slot = slot;
+	w->hop.cport_be = w->pkt.sport_be;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
 	r = dp_rev_find(&w->rev_key, &is_assured);
-	if (r && dp_rev_is_of(r, &w->pkt) && dp_slot_is(l, r->use_count)) {
+	if (r && (dp_rev_is_of(r, &w->pkt) || dp_direct_is_shared(r, &w->pkt)) &&
+	    dp_slot_is(dp_local_get(r->slot), r->use_count)) {
 		r->seen_s = dp_now_s();
 		r->state = (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT;
 	} else {
@@ -95,6 +103,16 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	}
 }
 
+/* Is dp_work.pkt a client's, to this machine? From a VIP comes what dp_own.h has put here. Global: the verifier walks it once. */
+__noinline int dp_direct_is_here(__u32 slot)
+{
+	struct dp_local *l = dp_local_get(slot);
+	struct dp_work *w = dp_work_get();
+
+	return l && w && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)) &&
+	       !dp_vip_find(w->pkt.src);
+}
+
 static __always_inline void dp_direct_look(struct __sk_buff *skb, struct dp_work *w, __u32 *mark)
 {
 	struct dp_self *self = dp_self_get();
@@ -102,19 +120,18 @@ static __always_inline void dp_direct_look(struct __sk_buff *skb, struct dp_work
 
 	w->hop.slot = (*mark & DP_BPORT_SLOT) - 1;
 	l = dp_local_get(w->hop.slot);
-	if (self && l && l->live && !l->ifindex && w->pkt.frag != DP_FRAG_LATER &&
-	    dp_addr_same(w->pkt.dst, l->addr))
+	if (self && l && !l->ifindex && w->pkt.frag != DP_FRAG_LATER &&
+	    dp_direct_is_here(w->hop.slot))
 		dp_direct_note(skb, w, self, l, mark);
 }
 
-/* A packet at Ethernet that is not for a VIP, on its way into this machine. */
-__noinline int dp_direct_in(struct __sk_buff *skb, __u32 at)
+/* A packet behind l2 bytes that is not for a VIP, on its way into this machine. */
+__noinline int dp_direct_in(struct __sk_buff *skb, __u32 l2, __u32 at)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
 
-	if (w && mark && *mark && !dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) &&
-	    dp_is_tcp_udp(&w->pkt))
+	if (w && mark && *mark && !dp_parse_skb(skb, l2, skb->protocol) && dp_is_tcp_udp(&w->pkt))
 		dp_direct_look(skb, w, mark);
 	return 0;
 }
@@ -127,22 +144,21 @@ static __always_inline int dp_eth_is_ours(const struct ethhdr *eth)
 }
 
 /* The destination port as an index of dp_bport, 0 = none. Without options and extension headers: what has them is left alone. */
-static __always_inline __u32 dp_direct_port(struct __sk_buff *skb)
+static __always_inline __u32 dp_direct_port(struct __sk_buff *skb, const __u32 l2)
 {
 	void *data = (void *)(long)skb->data, *end = (void *)(long)skb->data_end;
-	struct ethhdr *eth = data;
-	struct iphdr *ip4 = (void *)(eth + 1);
-	struct ipv6hdr *ip6 = (void *)(eth + 1);
+	struct iphdr *ip4 = data + l2;
+	struct ipv6hdr *ip6 = data + l2;
 	__be16 *ports;
 	__u32 l4_proto;
 
-	if ((void *)(ip4 + 1) + 4 > end || dp_eth_is_ours(eth))
+	if ((void *)(ip4 + 1) + 4 > end || (l2 && dp_eth_is_ours(data)))
 		return 0;
-	if (eth->h_proto == bpf_htons(ETH_P_IP)) {
+	if (skb->protocol == bpf_htons(ETH_P_IP)) {
 		ports = (void *)(ip4 + 1);
 		l4_proto =
 			ip4->ihl == 5 && !(ip4->frag_off & bpf_htons(0x1fff)) ? ip4->protocol : 0;
-	} else if (eth->h_proto == bpf_htons(ETH_P_IPV6) && (void *)(ip6 + 1) + 4 <= end) {
+	} else if (skb->protocol == bpf_htons(ETH_P_IPV6) && (void *)(ip6 + 1) + 4 <= end) {
 		ports = (void *)(ip6 + 1);
 		l4_proto = ip6->nexthdr;
 	} else {
@@ -153,14 +169,14 @@ static __always_inline __u32 dp_direct_port(struct __sk_buff *skb)
 }
 
 /* The same for all packets; most end here. A guest's hook, later on the packet's way, can tell by tc_index that it is no VIP's. */
-static __always_inline void dp_direct(struct __sk_buff *skb)
+static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 {
-	__u32 at = dp_direct_port(skb), *mark;
+	__u32 at = dp_direct_port(skb, l2), *mark;
 
 	skb->tc_index = DP_NOTE_DIRECT;
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_SLOT))
-		(void)dp_direct_in(skb, at);
+		(void)dp_direct_in(skb, l2, at);
 }
 
 /* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */

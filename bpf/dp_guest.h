@@ -28,7 +28,7 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 	r = dp_rev_find(&w->rev_key, &ignored);
 	if (r && !is_told && dp_ago_s(r->seen_s) <= DP_GUEST_S)
 		return 0;
-	if (r && dp_slot_serves(dp_local_get(r->slot), r->use_count)) {
+	if (r && dp_slot_is(dp_local_get(r->slot), r->use_count)) {
 		w->hop.slot = r->slot;
 		return 1;
 	}
@@ -56,7 +56,7 @@ __noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
 	    !dp_guest_is_direct(w, *mark, is_told))
 		return 0;
 	l = dp_local_get(w->hop.slot);
-	if (!l || !l->live || !l->ifindex || !dp_addr_same(w->pkt.dst, l->addr))
+	if (!l || !l->ifindex || !dp_addr_same(w->pkt.dst, l->addr))
 		return 0;
 	dp_direct_note(skb, w, self, l, mark);
 	skb->tc_index = DP_NOTE_SEEN;
@@ -65,7 +65,7 @@ __noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
 
 static __always_inline void dp_guest(struct __sk_buff *skb)
 {
-	__u32 at = DP_NOTE_OF(skb) == DP_NOTE_SEEN ? 0 : dp_direct_port(skb), *mark;
+	__u32 at = DP_NOTE_OF(skb) == DP_NOTE_SEEN ? 0 : dp_direct_port(skb, DP_ETH_BYTES), *mark;
 
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_GUEST))

@@ -116,12 +116,12 @@ static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work 
 	int rc;
 
 	if (out == DP_IS_PASS) {
-		dp_direct(skb);
+		dp_direct(skb, DP_ETH_BYTES);
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	}
 	rc = dp_quick_pub(skb, c, out);
 	if (rc == DP_IS_PASS) {
-		dp_direct(skb);
+		dp_direct(skb, DP_ETH_BYTES);
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	}
 	if (rc != DP_GO)
@@ -130,7 +130,7 @@ static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work 
 	if (out == DP_GO) {
 		out = dp_edge(skb, &w->pkt, rc, c, 0, 0);
 		if (out == DP_IS_PASS) {
-			dp_direct(skb);
+			dp_direct(skb, DP_ETH_BYTES);
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		}
 		if (out >= 0)
@@ -382,8 +382,11 @@ SEC("tc")
 int dp_tc_mesh_in(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
+	int out = dp_mesh_in_run(skb);
 
-	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, dp_mesh_in_run(skb));
+	if (DP_OUT_REASON(out) == DP_R_MESH_PASS && dp_skb_is_ip(skb))
+		dp_direct(skb, dp_mesh_l2);
+	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, out);
 }
 
 /* ---- A worker's uplink, ingress ---- */
@@ -393,7 +396,7 @@ SEC("tc")
 int dp_tc_up_in(struct __sk_buff *skb)
 {
 	if (dp_skb_is_ip(skb))
-		dp_direct(skb);
+		dp_direct(skb, DP_ETH_BYTES);
 	return TC_ACT_UNSPEC;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* An answer comes from the address that was asked, whatever happens in between: a random walk over questions, connections, silences,
- * floods and changed edges. One application on one port has three names: two VIPs and the machine's own address; or, in a
+ * floods and changed edges. One application on one port has five names: two VIPs and three addresses of the machine; or, in a
  * container, one VIP and its own.
  *
  * SEED=n begins at that walk, WALKS=n takes so many. What fails prints its seed.
@@ -21,6 +21,8 @@
 #define FIN_ACK 0x11
 
 #define OWN_PORT 8080
+#define SECOND "10.0.0.6"
+#define MESH "10.99.0.1"
 #define STEPS 120
 #define TALKS 64
 
@@ -33,14 +35,16 @@ struct name {
 /* Where the application is, and which hooks its packets pass. */
 static const struct place {
 	const char *own;
-	struct name names[3];
+	struct name names[5];
 	uint32_t names_count;
 	enum bf_prog in, out;
 } host = {"10.0.0.5",
 	  {{"192.0.2.12", 80, BF_SVC_HOST4},
 	   {"192.0.2.14", 80, BF_SVC_TWIN4},
-	   {"10.0.0.5", OWN_PORT, 0}},
-	  3,
+	   {"10.0.0.5", OWN_PORT, 0},
+	   {SECOND, OWN_PORT, 0},
+	   {MESH, OWN_PORT, 0}},
+	  5,
 	  BF_UP_IN,
 	  BF_UP_OUT},
   guest = {"172.17.0.2",
@@ -121,6 +125,12 @@ static void pass_bridge(struct walk *w, const struct pkt_spec *sent, const struc
 		wrong(w, "taken for a question to the guest itself", &out);
 }
 
+/* The address at which the application gets what is sent to this name. */
+static const char *local_of(const struct walk *w, const struct name *n)
+{
+	return n->svc ? w->at->own : n->addr;
+}
+
 /* From the client; the port that the application sees. */
 static uint16_t ask(struct walk *w, const struct talk *t, uint8_t tcp_flags, uint32_t ack)
 {
@@ -142,8 +152,8 @@ static uint16_t ask(struct walk *w, const struct talk *t, uint8_t tcp_flags, uin
 	} else if (w->at == &guest) {
 		age_flows(w->b, 5); /* a test run can't say that another hook has seen it */
 	}
-	bf_run(w->b, n->svc ? BF_MESH_IN : w->at->in, &in, &out);
-	if (strcmp(out.seen.dst, w->at->own) != 0 || out.seen.dport != OWN_PORT)
+	bf_run(w->b, n->svc || !strcmp(n->addr, MESH) ? BF_MESH_IN : w->at->in, &in, &out);
+	if (strcmp(out.seen.dst, local_of(w, n)) != 0 || out.seen.dport != OWN_PORT)
 		wrong(w, "the application didn't get it", &out);
 	if (strcmp(out.seen.src, clients[t->client]) != 0)
 		wrong(w, "the application sees another client", &out);
@@ -155,7 +165,7 @@ static uint16_t ask(struct walk *w, const struct talk *t, uint8_t tcp_flags, uin
 static void say(struct walk *w, const struct talk *t, uint8_t tcp_flags, uint32_t seq)
 {
 	const struct name *n = &w->at->names[t->name];
-	struct bf_in in = {.pkt = {.src = w->at->own,
+	struct bf_in in = {.pkt = {.src = local_of(w, n),
 				   .dst = clients[t->client],
 				   .sport = OWN_PORT,
 				   .dport = t->app_port,
@@ -165,7 +175,7 @@ static void say(struct walk *w, const struct talk *t, uint8_t tcp_flags, uint32_
 				   .payload = 20}};
 	struct bf_out out;
 
-	bf_run(w->b, w->at->out, &in, &out);
+	bf_run(w->b, !strcmp(n->addr, MESH) ? BF_MESH_OUT : w->at->out, &in, &out);
 	if (t->is_lost ? !strcmp(out.seen.src, w->at->own) : strcmp(out.seen.src, n->addr) != 0)
 		wrong(w, "an answer from an address that was not asked", &out);
 	if (!t->is_lost && (out.seen.sport != n->port || out.seen.dport != t->port))
@@ -312,6 +322,8 @@ static void walk_all(void **state, const struct place *at)
 	bf_need(w.b);
 	for (w.seed = first; w.seed < first + walks; w.seed++) {
 		bf_setup(state);
+		bf_set_own(w.b, SECOND);
+		bf_set_own(w.b, MESH);
 		w.talks = 0;
 		w.random = w.seed * 0x9e3779b97f4a7c15u + 1;
 		for (w.step = 0; w.step < STEPS; w.step++) {
@@ -347,6 +359,41 @@ static void test_answer_when_anything_happens_then_from_who_was_asked(void **sta
 static void test_answer_when_from_a_container_then_from_who_was_asked(void **state)
 {
 	walk_all(state, &guest);
+}
+
+static void test_question_when_no_vip_has_its_port_then_the_port_stays(void **state)
+{
+	struct walk w = {.b = *state, .at = &host, .text = "the machine's addresses from one port"};
+
+	bf_need(w.b);
+	bf_set_own(w.b, SECOND);
+	bf_set_own(w.b, MESH);
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		struct talk t = {.port = 40001, .proto = is_tcp ? IPPROTO_TCP : IPPROTO_UDP};
+
+		(void)ask(&w, &t, SYN, 0);
+		t.port = 40000;
+		for (t.name = 2; t.name < host.names_count; t.name++)
+			assert_int_equal(ask(&w, &t, SYN, 0), t.port);
+	}
+}
+
+static void test_connection_when_an_earlier_one_was_shifted_then_keeps_its_port(void **state)
+{
+	struct walk w = {.b = *state, .at = &host, .text = "the same ports again"};
+	struct talk vip = {.port = 40000, .proto = IPPROTO_TCP}, first = vip, second = vip;
+
+	bf_need(w.b);
+	bf_set_own(w.b, SECOND);
+	first.name = 2;
+	second.name = 3;
+	(void)ask(&w, &vip, SYN, 0);
+	assert_int_not_equal(ask(&w, &first, SYN, 0), 40000);
+	(void)ask(&w, &first, FIN_ACK, 1);
+	age_flows(w.b, 100);
+	assert_int_equal(ask(&w, &second, SYN, 0), 40000);
+	assert_int_equal(ask(&w, &first, SYN, 0), 40000);
+	assert_int_equal(ask(&w, &first, ACK, 1), 40000);
 }
 
 /* A resolver that asks one name of a server from all its ports, then the other: the first one's questions have their answers. */
@@ -421,6 +468,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(test_tcp_when_client_repeats_the_number_then_assured),
 		T(test_answers_when_every_port_was_used_then_a_finished_one_gives_way),
+		T(test_question_when_no_vip_has_its_port_then_the_port_stays),
+		T(test_connection_when_an_earlier_one_was_shifted_then_keeps_its_port),
 		T(test_answer_when_anything_happens_then_from_who_was_asked),
 		T(test_answer_when_from_a_container_then_from_who_was_asked),
 	};

@@ -17,28 +17,13 @@ static const uint8_t protos[] = {IPPROTO_UDP, IPPROTO_TCP};
 /* This machine's own addresses, IPv4 and IPv6; each has a second one. */
 static const char *const own[2][2] = {{"10.0.0.5", "10.0.0.6"}, {"2001:db8:1::5", "2001:db8:1::6"}};
 
-static void set_own(struct bf *b, const char *text)
-{
-	struct dp_own o = {}, there;
-	uint32_t at;
-
-	bf_addr(text, o.addr);
-	for (uint32_t i = 0; i < DP_OWN_TRIES; i++) {
-		at = (dp_vip_slot(o.addr) + i) & (DP_OWN_SLOTS - 1);
-		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_own"), &at, &there), 0);
-		if (!memcmp(there.addr, o.addr, 16) || !there.addr[15])
-			break;
-	}
-	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_own"), &at, &o, BPF_ANY), 0);
-}
-
 static int setup(void **state)
 {
 	struct bf *b = *state;
 	int rc = bf_setup(state);
 
 	for (size_t i = 0; i < 4 && !b->load_rc; i++)
-		set_own(b, own[i / 2][i & 1]);
+		bf_set_own(b, own[i / 2][i & 1]);
 	return rc;
 }
 

@@ -176,6 +176,21 @@ struct dp_self bf_self(void)
 				.ready = 1};
 }
 
+void bf_set_own(struct bf *b, const char *text)
+{
+	struct dp_own o = {}, there;
+	uint32_t at;
+
+	bf_addr(text, o.addr);
+	for (uint32_t i = 0; i < DP_OWN_TRIES; i++) {
+		at = (dp_vip_slot(o.addr) + i) & (DP_OWN_SLOTS - 1);
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_own"), &at, &there), 0);
+		if (!memcmp(there.addr, o.addr, 16) || !there.addr[15])
+			break;
+	}
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_own"), &at, &o, BPF_ANY), 0);
+}
+
 void bf_set_self(struct bf *b, const struct dp_self *s)
 {
 	uint32_t zero = 0;

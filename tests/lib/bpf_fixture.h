@@ -143,6 +143,7 @@ uint32_t bf_row_of(uint32_t svc_idx); /* first row of a service's table; 251 row
 struct dp_host bf_host(void);
 void bf_set_host(struct bf *b, const struct dp_host *h);
 struct dp_self bf_self(void);
+void bf_set_own(struct bf *b, const char *text); /* one more address of this machine */
 void bf_set_self(struct bf *b, const struct dp_self *s);
 struct dp_local bf_local(uint32_t slot);
 void bf_set_local(struct bf *b, uint32_t slot, const struct dp_local *l);
