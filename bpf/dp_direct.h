@@ -24,22 +24,18 @@ static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_wo
 	return dp_nat(skb);
 }
 
-/* A flow whose client port is shifted: its entry, kept fresh with its way back. */
-static __always_inline struct dp_flow_fwd *dp_direct_known(struct dp_work *w)
+/* The entry of a flow whose client port is shifted: kept fresh with its way back. 0: it counts no more. */
+static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd *f,
+					  __u32 is_assured)
 {
-	struct dp_flow_fwd *f;
-	__u32 is_assured;
-
-	dp_fwd_key(&w->pkt, &w->fwd_key);
-	f = dp_fwd_find(&w->fwd_key, &is_assured);
-	if (!f || !dp_slot_is(dp_local_get(f->slot), f->use_count) ||
+	if (!dp_slot_is(dp_local_get(f->slot), f->use_count) ||
 	    ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt)))
 		return 0;
 	w->hop.slot = f->slot; /* another service of this port may have been noted since */
 	w->hop.cport_be = f->cport_be;
 	f->seen_s = dp_now_s();
 	f->state = dp_flow_state_next(f->state, &w->pkt, 0);
-	return dp_rev_keep(w, is_assured, f->state) ? 0 : f;
+	return !dp_rev_keep(w, is_assured, f->state);
 }
 
 /* A first packet. Not 0: it has another client port from now on. */
@@ -72,13 +68,16 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 					   const struct dp_self *self, struct dp_local *l,
 					   __u32 *mark)
 {
+	struct dp_flow_fwd *f;
 	struct dp_flow_rev *r;
-	__u32 is_assured, slot = w->hop.slot;
+	__u32 is_assured = 0, slot = w->hop.slot;
 
 	w->hop.is_direct = 1;
 	w->hop.bport_be = w->pkt.dport_be;
 	w->tunnel.edge_idx = self->node_idx;
-	if ((*mark & DP_BPORT_SHIFTED) && dp_direct_known(w)) {
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	f = *mark & DP_BPORT_SHIFTED ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
+	if (f && dp_direct_keep(w, f, is_assured)) {
 		(void)dp_direct_rewrite(skb,
 					w); /* fails for want of memory: the sender tries again */
 		return;
@@ -86,7 +85,7 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	/* A connection is entered when it begins. */
 	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_syn(&w->pkt))
 		return;
-	if (*mark & DP_BPORT_SHIFTED)
+	if (f)
 		dp_fwd_drop(&w->fwd_key); /* the same flow's of an earlier time */
 	w->hop.slot = slot;
 	w->hop.cport_be = w->pkt.sport_be;
@@ -96,10 +95,8 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	    dp_slot_is(dp_local_get(r->slot), r->use_count)) {
 		r->seen_s = dp_now_s();
 		r->state = (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT;
-	} else {
-		dp_fwd_key(&w->pkt, &w->fwd_key);
-		if (dp_direct_begin(w, l, mark))
-			(void)dp_direct_rewrite(skb, w);
+	} else if (dp_direct_begin(w, l, mark)) {
+		(void)dp_direct_rewrite(skb, w);
 	}
 }
 
