@@ -25,6 +25,14 @@ ok() {
 		tap_bad=$((tap_bad + 1))
 	fi
 }
+# The lab goes with the script, and what went wrong is rarely in the last lines.
+keep_logs() {
+	local to
+	to=$OUT/log/$(basename "$0" .sh).$LAB_TAG.tar.gz
+	mkdir -p "$OUT/log"
+	(cd "$LAB_DIR" && find . -maxdepth 2 -name '*.log' | tar -czf - -T - 2>/dev/null) >"$to"
+	echo "# all logs of the lab: $to"
+}
 # Ends the script: plan line, logs of daemons where something failed, exit code.
 tap_end() {
 	echo "1..$tap_n"
@@ -34,6 +42,7 @@ tap_end() {
 			lab_ctl "$n" stats 2>&1 | sed 's/^/# /'
 		done
 		[ -n "${LAB_DIR:-}" ] && lab_logs 20 2>&1 | sed 's/^/# /'
+		[ -n "${LAB_DIR:-}" ] && keep_logs
 	fi
 	[ $tap_bad -eq 0 ]
 	exit
