@@ -369,6 +369,21 @@ void poison_begin(struct poison *p, const struct record *r, const uint8_t *forme
 	set_doing(p, DOING_ONE);
 }
 
+static struct record version_of(const struct poison_entry *e)
+{
+	return (struct record){
+		.kind = e->kind, .writer = e->writer, .generation = e->generation, .seq = e->seq};
+}
+
+/* A process may die before its store has the record: that the version before goes well says nothing of the suspect. */
+static bool is_before_suspect(const struct poison_entry *e, const struct poison_entry *suspect)
+{
+	const struct record is = version_of(e), suspected = version_of(suspect);
+
+	return suspect->strikes && e->content != suspect->content &&
+	       record_cmp_version(&is, &suspected) < 0;
+}
+
 void poison_end(struct poison *p, bool has_changed)
 {
 	struct page *g = p->page;
@@ -376,10 +391,11 @@ void poison_end(struct poison *p, bool has_changed)
 
 	set_doing(p, DOING_NOTHING);
 	for (uint32_t i = 0; i < g->fresh_count; i++)
-		if (is_same_entry(&g->fresh[i], c)) {
+		if (is_same_entry(&g->fresh[i], c) && !is_before_suspect(c, &g->fresh[i])) {
 			/* what was before both of them is what was good */
 			if (g->fresh[i].content != c->content)
 				g->fresh[i].strikes = g->fresh[i].is_tried = 0;
+			g->fresh[i].writer = c->writer;
 			g->fresh[i].generation = c->generation;
 			g->fresh[i].seq = c->seq;
 			g->fresh[i].content = c->content;
@@ -459,10 +475,7 @@ void poison_again(struct poison *p, const struct record *r, const uint8_t *forme
 
 	for (uint32_t i = 0; i < g->held_count; i++) {
 		struct poison_entry *e = &g->held[i];
-		const struct record held = {.kind = e->kind,
-					    .writer = e->writer,
-					    .generation = e->generation,
-					    .seq = e->seq};
+		const struct record held = version_of(e);
 		struct poison_entry next;
 
 		if (!is_identity(e, r) || e->content != content ||
@@ -509,10 +522,7 @@ void poison_outdated(struct poison *p, const struct record *r)
 
 	for (uint32_t i = 0; i < g->held_count; i++) {
 		struct poison_entry *e = &g->held[i];
-		const struct record held = {.kind = e->kind,
-					    .writer = e->writer,
-					    .generation = e->generation,
-					    .seq = e->seq};
+		const struct record held = version_of(e);
 
 		if (!is_identity(e, r) || record_cmp_version(&held, r) > 0)
 			continue;

@@ -347,6 +347,47 @@ static void test_open_when_there_is_no_directory_then_memory_serves(void **state
 	poison_close(p);
 }
 
+/* A start at which the store has the version before the one that the last process died of. */
+static struct poison *open_with_older(const char *key)
+{
+	struct record older = record(key, "good");
+	struct poison *p = open_it();
+
+	older.seq--;
+	poison_begin(p, &older, NULL, 0);
+	poison_end(p, true);
+	return p;
+}
+
+static void test_trial_when_the_store_has_an_older_one_then_the_newer_is_tried(void **state)
+{
+	struct record r = record("b", "bad");
+	struct poison *p;
+
+	(void)state;
+	live_and_die(BATCH, SIGSEGV, three, 3);
+	p = open_with_older("b");
+	assert_int_equal(poison_suspect_count(p), 3);
+	assert_int_equal(poison_suspect_at(p, 1)->seq, r.seq);
+	assert_memory_equal(poison_suspect_at(p, 1)->value, "bad", 3);
+	assert_true(poison_is_held(p, &r));
+	poison_close(p);
+}
+
+static void test_open_when_an_older_one_went_well_then_the_newer_keeps_its_strike(void **state)
+{
+	struct poison *p;
+
+	(void)state;
+	live_and_die(BATCH, SIGKILL, one, 1);
+	p = open_with_older("a");
+	poison_batch_begin(p);
+	poison_batch_end(p, true);
+	poison_close(p);
+	live_and_die(BATCH, SIGKILL, one, 1);
+	assert_held(1, "a", "bad");
+}
+
 #define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -363,6 +404,8 @@ int main(void)
 		CASE(test_trial_when_nobody_is_found_twice_then_all_are_held),
 		CASE(test_open_after_a_crash_in_the_first_batch_then_all_are_tried),
 		CASE(test_open_when_it_came_behind_the_start_then_it_is_tried_first),
+		CASE(test_trial_when_the_store_has_an_older_one_then_the_newer_is_tried),
+		CASE(test_open_when_an_older_one_went_well_then_the_newer_keeps_its_strike),
 		CASE(test_hold_when_full_then_deaths_push_out_what_cant_be_read),
 		CASE(test_open_when_the_file_is_garbage_then_it_begins_anew),
 		CASE(test_open_when_there_is_no_directory_then_memory_serves),
