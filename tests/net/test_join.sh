@@ -146,6 +146,12 @@ ok '... and is told so when it joins again' comes_again
 taken_back() { on "$founder" edgectl node restore "${names[1]}" && lab_wait 'it to count' 20 counts; }
 counts() { on "$founder" edgectl --json node list | jq -e --arg n "${names[1]}" 'any(.nodes[]; .name == $n and .state == "alive" and (.is_removed | not))'; }
 ok '... until it is taken back' taken_back
+is_peer_of_all() {
+	local key n
+	key=$(on "${names[1]}" wg show edge0 public-key)
+	for n in "${names[@]}"; do [ "$n" = "${names[1]}" ] || on "$n" wg show edge0 peers | grep -qxF "$key" || return 1; done
+}
+ok '... and then all have a tunnel to it' lab_wait 'its peers' 30 is_peer_of_all
 # What a machine knew of its own mesh is nothing for the next one.
 trial() {
 	on "${names[1]}" edgectl mesh leave --yes && on "${names[1]}" edgectl mesh init --region trial && on "${names[1]}" edgectl service add trial --vip 203.0.113.1 --port tcp/80 &&

@@ -60,13 +60,18 @@ static bool has_successor(const struct agent *a, const struct route_node *n)
 	return false;
 }
 
+static bool has_key(const struct route_node *n)
+{
+	static const uint8_t zero[sizeof(n->node.wg_pub)];
+
+	return memcmp(n->node.wg_pub, zero, sizeof(zero)) != 0;
+}
+
 static bool peer_wanted(const struct agent *a, const struct route_node *n, struct fwd_msg *ret_msg)
 {
-	static const uint8_t zero[32];
 	struct fwd_msg msg = {.kind = FWD_WGPEER, .verb = FWD_WG_SET, .version = FWD_PROTO_VERSION};
 
-	if (!node_id_cmp(&n->id, &a->self) || !memcmp(n->node.wg_pub, zero, sizeof(zero)) ||
-	    has_successor(a, n))
+	if (!node_id_cmp(&n->id, &a->self) || !has_key(n) || has_successor(a, n))
 		return false;
 	memcpy(msg.wg_pub, n->node.wg_pub, sizeof(msg.wg_pub));
 	memcpy(msg.addr, n->node.mesh_addr.b, sizeof(msg.addr));
@@ -158,15 +163,29 @@ static void set_peer(struct agent *a, const struct route_node *n)
 		send_peer(a, p, &msg);
 }
 
-static bool has_joined(const struct agent *a, const struct agent_guest *g)
+static bool is_gone_for_good(const struct agent *a, const struct route_node *n)
+{
+	struct gossip_member m;
+
+	return is_down(n) && gossip_core_member_get(a->core, &n->id, &m) && m.is_removed;
+}
+
+/* It is one until its record names a key, which may be another by then. A member has its address sooner, and the record comes
+ * through the guest's tunnel. */
+static bool is_still_guest(const struct agent *a, const struct agent_guest *g)
 {
 	const struct route_view *v = &a->world->view;
 
-	for (size_t i = 0; i < v->node_count; i++)
-		if (!memcmp(v->node[i].node.wg_pub, g->wg_pub, sizeof(g->wg_pub)) ||
-		    ip_equal(&v->node[i].node.mesh_addr, &g->addr)) /* by another key since */
-			return true;
-	return false;
+	for (size_t i = 0; i < v->node_count; i++) {
+		const struct route_node *n = &v->node[i];
+
+		if (!memcmp(n->node.wg_pub, g->wg_pub, sizeof(g->wg_pub)))
+			return false;
+		if (ip_equal(&n->node.mesh_addr, &g->addr) &&
+		    (has_key(n) || is_gone_for_good(a, n)))
+			return false;
+	}
+	return true;
 }
 
 /* Each is told of as a node whose id is the beginning of its key. */
@@ -182,7 +201,7 @@ static void set_guests(struct agent *a)
 
 		memcpy(n.id.b, g->wg_pub, sizeof(n.id.b));
 		memcpy(n.node.wg_pub, g->wg_pub, sizeof(n.node.wg_pub));
-		if (!has_joined(a, g))
+		if (is_still_guest(a, g))
 			set_peer(a, &n);
 	}
 }

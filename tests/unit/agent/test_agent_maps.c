@@ -378,23 +378,53 @@ static void other_says(const struct node_id *id, uint8_t key_byte)
 	agent_compute(current->agent);
 }
 
-static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
+/* Membership knows the other node; it has no record yet. */
+static struct gossip_member other_is(enum gossip_state state)
 {
 	static const uint8_t seed[SEAL_KEY_BYTES] = {42};
-	struct gossip_member m = {.name = "b", .region = "r1", .generation = 5};
+	struct gossip_member m = {.name = "b", .region = "r1", .generation = 5, .state = state};
+	struct node_key *key;
+
+	assert_int_equal(node_key_from_seed(seed, &key), 0);
+	node_key_pub(key, m.pub);
+	node_key_free(key);
+	node_id_of_pub(m.pub, &m.id);
+	assert_int_equal(inet_pton(AF_INET6, "::ffff:10.80.0.2", m.addr.ip), 1);
+	m.addr.port = 7946;
+	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	return m;
+}
+
+static void test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed(void **state)
+{
 	struct agent_guest guest = {.wg_pub = {1}};
-	struct node_key *other;
+
+	node_ready(*state);
+	assert_int_equal(ip_parse("10.80.0.2", &guest.addr), 0);
+	current->agent->cfg.manage_wireguard = true;
+	agent_set_guests(current->agent, &guest, 1);
+	assert_true(is_peer_sent(FWD_WG_SET, 1));
+	(void)other_is(GOSSIP_DEAD);
+	agent_compute(current->agent);
+	assert_false(is_sent(FWD_WG_DEL, 1));
+	agent_node_rm(current->agent, "b", &(struct agent_order){0}, on_answer, NULL);
+	expect(0, "removed");
+	agent_compute(current->agent);
+	assert_true(is_sent(FWD_WG_DEL, 1));
+	node_stop(*state);
+}
+
+static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
+{
+	struct agent_guest guest = {.wg_pub = {1}};
+	struct gossip_member m;
 	size_t before;
 
 	node_ready(*state);
 	assert_int_equal(ip_parse("10.80.0.2", &guest.addr), 0);
 	current->agent->cfg.manage_wireguard = true;
-	assert_int_equal(node_key_from_seed(seed, &other), 0);
-	node_key_pub(other, m.pub);
-	node_id_of_pub(m.pub, &m.id);
-	assert_int_equal(inet_pton(AF_INET6, "::ffff:10.80.0.2", m.addr.ip), 1);
-	m.addr.port = 7946;
-	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
+	m = other_is(GOSSIP_ALIVE);
 	other_says(&m.id, 1);
 	assert_true(is_peer_sent(FWD_WG_SET, 1));
 	before = sent_count;
@@ -420,7 +450,6 @@ static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
 	fwd_connect(DP_ABI_VERSION);
 	agent_compute(current->agent);
 	assert_true(is_sent(FWD_WG_DEL, 2));
-	node_key_free(other);
 	node_stop(*state);
 }
 
@@ -439,6 +468,7 @@ int main(void)
 		CASE(test_backend_rm_when_it_serves_then_tables_before_its_slot),
 		CASE(test_refused_vip_when_the_list_ends_then_still_a_problem),
 		CASE(test_peers_when_managed_then_set_replaced_and_deleted),
+		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
 		CASE(test_compute_when_100_services_then_within_the_budget),
 	};
 
