@@ -72,8 +72,10 @@ enum gossip_input_kind {
 	GOSSIP_IN_PACKET, /* one was given out, or buf NULL: none was there */
 	GOSSIP_IN_EVENT,  /* likewise, by what; number: its kind */
 	GOSSIP_IN_PUT_SUMMARY,
-	GOSSIP_IN_LOAD_SUMMARY /* what: summary; buf: its value */
+	GOSSIP_IN_LOAD_SUMMARY, /* what: summary; buf: its value */
+	GOSSIP_IN_SET_FORWARDER
 };
+#define GOSSIP_IN_LAST GOSSIP_IN_SET_FORWARDER
 struct gossip_input {
 	enum gossip_input_kind kind;
 	uint64_t now_ms, number; /* number: via, error, record kind, generation, count of items */
@@ -147,6 +149,9 @@ void gossip_core_tick(struct gossip_core *c, uint64_t now_ms);
 /* Ask these addresses to let us in; asked again, ever more slowly, until a member answers. */
 int gossip_core_join(struct gossip_core *c, uint64_t now_ms, const struct gossip_addr *seeds,
 		     size_t seed_count);
+
+/* Whether packets may be sent to this node. It stands in the card, so nobody learns that the node lives without learning this. */
+void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_forwarder);
 
 /* Tell everyone that this node goes away on purpose. Drain packets afterwards, then stop. */
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms);

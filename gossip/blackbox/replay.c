@@ -263,7 +263,7 @@ static bool is_shaped(const struct entry *x)
 	bool has_what = x->e.flags & BOX_WHAT;
 	struct record r;
 
-	if (kind > GOSSIP_IN_LOAD_SUMMARY || x->e.key_len > RECORD_KEY_MAX + 1)
+	if (kind > GOSSIP_IN_LAST || x->e.key_len > RECORD_KEY_MAX + 1)
 		return false;
 	if (kind == GOSSIP_IN_JOIN && x->e.number > CORE_SEEDS_MAX)
 		return false;
@@ -332,6 +332,9 @@ static int feed(struct play *p, const struct entry *x, const struct gossip_input
 	case GOSSIP_IN_JOIN:
 		(void)gossip_core_join(p->core, in->now_ms, what_of(x, seeds), in->number);
 		return 0;
+	case GOSSIP_IN_SET_FORWARDER:
+		gossip_core_set_forwarder(p->core, in->now_ms, in->number != 0);
+		return 0;
 	case GOSSIP_IN_LEAVE:
 		gossip_core_leave(p->core, in->now_ms);
 		return 0;
@@ -394,7 +397,7 @@ static int step(struct play *p, const struct entry *x)
 	if (!is_shaped(x))
 		return err_set(p->e, -EBADMSG,
 			       "byte %llu: no input of kind %u is like this, want 0 to %d",
-			       (unsigned long long)x->at, op_of(x), GOSSIP_IN_LOAD_SUMMARY);
+			       (unsigned long long)x->at, op_of(x), GOSSIP_IN_LAST);
 	fill_input(x, &s.in, &addr, key);
 	if (p->report.is_played && (!p->core && s.in.kind != GOSSIP_IN_NEW))
 		return err_set(p->e, -EBADMSG, "byte %llu: no core yet", (unsigned long long)x->at);

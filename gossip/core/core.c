@@ -182,6 +182,18 @@ int gossip_core_join(struct gossip_core *c, uint64_t now_ms, const struct gossip
 	return 0;
 }
 
+void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_forwarder)
+{
+	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_SET_FORWARDER,
+					    .now_ms = now_ms,
+					    .number = has_forwarder});
+	if (c->has_left || c->self->card.has_forwarder == has_forwarder)
+		return;
+	c->now_ms = now_ms;
+	c->self->card.has_forwarder = has_forwarder;
+	member_renew_self(c, true);
+}
+
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms)
 {
 	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_LEAVE, .now_ms = now_ms});

@@ -360,6 +360,7 @@ enum card_result member_offer_card(struct gossip_core *c, const struct wire_card
 		return CARD_UPDATED;
 	}
 	is_news = m->card.generation != card->generation ||
+		  m->card.has_forwarder != card->has_forwarder ||
 		  !gossip_addr_eq(&m->card.addr, &card->addr);
 	old = m->state;
 	set_card(c, m, card, true);

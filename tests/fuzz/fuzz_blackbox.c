@@ -71,7 +71,7 @@ static void look(const struct gossip_core *c, const struct blackbox_step *s, voi
 		touch(in->what, sizeof(struct gossip_summary));
 		break;
 	default:
-		if (in->kind > GOSSIP_IN_LOAD_SUMMARY)
+		if (in->kind > GOSSIP_IN_LAST)
 			abort();
 	}
 }
