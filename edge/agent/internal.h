@@ -152,6 +152,7 @@ struct agent {
 	struct world *world;
 	bool is_dirty;	     /* something has changed since the last computation */
 	bool needs_rebuild;  /* more than states has changed: the world has to be built anew */
+	bool has_empty_maps; /* as its card says */
 	bool has_tried_maps; /* agent_awaits_maps() is over */
 	bool has_member_changed, has_verdict_changed;
 	bool has_order_gone;	       /* of a backend of ours: own_backend.is_order_gone */

@@ -471,6 +471,14 @@ int mapw_get_host(const struct mapw *m, struct dp_host *ret_host)
 	return 0;
 }
 
+bool mapw_is_filled(const struct mapw *m)
+{
+	struct dp_self self;
+	uint32_t zero = 0;
+
+	return !bpf_map_lookup_elem(m->fds.self, &zero, &self) && self.ready;
+}
+
 int mapw_get_local(const struct mapw *m, uint32_t slot, struct dp_local *ret_local)
 {
 	struct dp_local local;

@@ -58,6 +58,24 @@ for how in 'damaged fra-2' 'deleted fra-1'; do
 	ok 'the other nodes have them too' lab_wait 'them' 10 is_back fra-3
 done
 
+# A power cut that damages the file: the maps are empty too, and can't be filled until the others have been asked.
+switch_off() {
+	lab_kill fra-2 edged KILL && lab_kill fra-2 edgefwd KILL && damaged fra-2 &&
+		lab_in fra-2 "$OUT/edgefwd" -c "$LAB_DIR/fra-2/edge.conf" --detach && rm -f "$LAB_DIR/fra-2/edgefwd.sock" &&
+		lab_wait 'it to be missed' 10 is_missed
+}
+is_missed() { lab_ctl fra-1 --json node list | jq -e 'any(.nodes[]; .name == "fra-2" and .state == "dead")'; }
+boot() {
+	lab_start fra-2 edgefwd && lab_wait edgefwd 20 test -S "$LAB_DIR/fra-2/edgefwd.sock" && lab_start fra-2 edged &&
+		lab_wait 'its answer' 20 serves_again
+}
+serves_again() { is "$(dns c $VIP 53)" fra-2; }
+ok 'a node loses its power and its edge.db' switch_off
+perf_begin 60
+ok 'it boots and serves again' boot
+perf_end
+ok 'no query went to its empty maps' none_lost
+
 # The second start has them in its store, from where they can be taken out.
 again() { lab_kill fra-2 edged KILL && lab_start fra-2 edged && lab_wait 'them' 20 is_back fra-2; }
 ok 'they stay over the next restart' again

@@ -71,24 +71,26 @@ do_keys_rotated() {
 	lab_wait 'all to hold the new key' 20 lab_ctl "$NODE" keys use "$new" && lab_wait 'nobody to use the old one' 20 lab_ctl "$NODE" keys rm "$old"
 }
 # Programs, maps and WireGuard's peers are gone; a boot brings the one peer that the node has joined by.
-do_rebooted() {
+do_rebooted() { # [COMMAND while it is off]
 	local dev=${LAB_WG_DEV[$NODE]} peer
 	lab_kill "$NODE" edged TERM
 	lab_kill "$NODE" edgefwd TERM
 	lab_in "$NODE" "$OUT/edgefwd" -c "$LAB_DIR/$NODE/edge.conf" --detach || return 1
 	for peer in $(lab_in "$NODE" wg show "$dev" peers); do lab_in "$NODE" wg set "$dev" peer "$peer" remove; done
 	lab_peer "$NODE" fra-1
+	"$@"
 	start edgefwd
 	lab_wait "edgefwd on $NODE" 20 test -S "$LAB_DIR/$NODE/edgefwd.sock"
 	start edged
 }
+do_rebooted_blank() { do_rebooted rm -f "$LAB_DIR/$NODE"/state/edge.db{,-wal,-shm}; }
 FAULTS=(edged_killed:0 edgefwd_killed:0 database_deleted:0 database_damaged:0 drained:0 keys_rotated:0
-	backend_killed:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000)
+	backend_killed:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000 rebooted_blank:1000)
 
 # ---- the load: a probe and a download after the other
 load() {
 	while [ ! -e "$LAB_DIR/over" ]; do
-		lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 20 20 2>/dev/null >>"$LAB_DIR/probe"
+		lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 20 20 2>/dev/null >>"$LAB_DIR/probe.log"
 	done
 }
 downloads() {
@@ -98,7 +100,7 @@ downloads() {
 		lab_in c curl -gsf -m 30 -r 0-20479 -o "$LAB_DIR/download" http://$WEB/slow
 		rc=$?
 		[ $rc != 0 ] || cmp -sn 20480 "$LAB_DIR/download" "$LAB_DIR/big" || rc=wrong
-		echo "$began $(date +%s%3N) $rc" >>"$LAB_DIR/downloads"
+		echo "$began $(date +%s%3N) $rc" >>"$LAB_DIR/downloads.log"
 	done
 }
 # A node takes a tunnel for open after a second of answers. Until then the next fault would be a second one at a time.
@@ -134,8 +136,8 @@ soak() {
 		[ "$cost" = 0 ] || [ "$NODE" != fra-1 ] || NODE=fra-2
 		[ "$fault" != tunnel_removed ] || NODE=fra-2 # the other tunnels carry nothing
 		# A restart hides a leak, so one node's daemons live through it all.
-		case $fault:$NODE in edge*_killed:nyc-2 | database_*:nyc-2 | rebooted:nyc-2) NODE=nyc-1 ;; esac
-		echo "$(date +%s%3N) $cost $fault $NODE" >>"$LAB_DIR/faults"
+		case $fault:$NODE in edge*_killed:nyc-2 | database_*:nyc-2 | rebooted*:nyc-2) NODE=nyc-1 ;; esac
+		echo "$(date +%s%3N) $cost $fault $NODE" >>"$LAB_DIR/faults.log"
 		"do_$fault" >>"$LAB_DIR/soak.log" 2>&1 || { echo "$fault at $NODE: failed"; return 1; }
 		lab_wait "all to be well after $fault at $NODE" 60 all_well || return 1
 		[ -s "$LAB_DIR/at2" ] || [ $((SECONDS - began)) -lt 120 ] || resources >"$LAB_DIR/at2"
@@ -168,14 +170,14 @@ causes() {
 			for (c in by) print by[c] " lost by " c ", the latest " latest[c] " ms after it"
 			printf "%d queries, %d faults, %d lost, %d of them without a cause, %d wrong answers\n", asked, n, lost, unexplained, wrong
 			exit !(asked > 100 && !unexplained && !wrong)
-		}' "$LAB_DIR/faults" "$LAB_DIR/probe"
+		}' "$LAB_DIR/faults.log" "$LAB_DIR/probe.log"
 }
 ok 'what was lost has a cause, and no answer was wrong' causes
 causes | sed 's/^/# /'
 # A download may break when its backend's node, or the only way there, goes: from that fault until the next one begins.
 broken() {
 	awk '
-		FNR == NR { at[++n] = $1; what[n] = $3; breaks[n] = $4 == "fra-2" && $3 ~ /^(rebooted|cut_off|tunnel_removed)$/; next }
+		FNR == NR { at[++n] = $1; what[n] = $3; breaks[n] = $4 == "fra-2" && $3 ~ /^(rebooted.*|cut_off|tunnel_removed)$/; next }
 		{ ended++ }
 		$3 != 0 {
 			cause = ""
@@ -187,7 +189,7 @@ broken() {
 			for (c in by) print by[c] " broken by " c
 			printf "%d downloads, %d broken without a cause, or wrong\n", ended, unexplained
 			exit !(ended && !unexplained)
-		}' "$LAB_DIR/faults" "$LAB_DIR/downloads"
+		}' "$LAB_DIR/faults.log" "$LAB_DIR/downloads.log"
 }
 ok 'a download that broke has a cause, and none was wrong' broken
 broken | sed 's/^/# /'

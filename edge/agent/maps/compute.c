@@ -29,7 +29,6 @@ void agent_compute(struct agent *a)
 
 	a->is_compute_armed = false;
 	a->is_dirty = false;
-	a->has_tried_maps |= a->is_fwd_up;
 	uv_timer_stop(&a->compute_timer);
 	poison_batch_begin(a->poison);
 	err = agent_world_update(a);
@@ -40,10 +39,14 @@ void agent_compute(struct agent *a)
 		/* Out of memory: the former world stays in force; the tick tries again. */
 		a->is_dirty = true;
 		agent_log("error", "compute_failed", "error=\"%s\"", strerror(-err));
+		if (a->is_fwd_up)
+			agent_readiness_card(a);
 		return;
 	}
 	agent_maps_write(a);
 	poison_batch_end(a->poison, true);
+	if (a->is_fwd_up || a->mapw)
+		agent_readiness_card(a);
 	a->computed_ms = agent_now_ms(a);
 	a->compute_us = (uint32_t)((uv_hrtime() - start_ns) / 1000);
 	if (a->compute_us > a->compute_us_max)

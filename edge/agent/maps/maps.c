@@ -364,14 +364,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 		a->is_map_part = false;
 		set_map_text(a, e.text);
 	}
-	/* Programs of another ABI forward too: the forwarder is there either way. */
-	if (!a->cfg.self.has_forwarder) {
-		a->cfg.self.has_forwarder = true;
-		err = agent_put_node(a, false);
-		if (err)
-			agent_log("error", "node_not_published", "error=\"%s\"", strerror(-err));
-		agent_pump(a);
-	}
+	agent_readiness_record(a);
 	agent_kick(a, true);
 }
 
@@ -382,7 +375,7 @@ static void on_down(const char *why, void *arg)
 	if (a->is_fwd_up || strcmp(a->fwd_text, why))
 		agent_log("warn", "forwarder", "state=gone why=\"%s\"", why);
 	a->is_fwd_up = false;
-	a->has_tried_maps = true;
+	agent_readiness_card(a);
 	a->fwd_trouble[0] = '\0';
 	agent_traces_fail(a, UINT64_MAX, "the connection to edgefwd is lost");
 	snprintf(a->fwd_text, sizeof(a->fwd_text), "%s", why);
@@ -416,6 +409,7 @@ void agent_maps_tick(struct agent *a)
 	agent_peers_retry(a);
 	if (!a->mapw)
 		return;
+	agent_readiness_record(a);
 	mapw_beat(a->mapw, uv_hrtime() / 1000000000);
 	if (a->plan && plan_due_ms(a->plan) <= now)
 		agent_kick(a, false);

@@ -20,6 +20,12 @@ void agent_maps_node_down(struct agent *a, const struct node_id *id, bool is_sus
 void agent_maps_tick(struct agent *a);
 void agent_maps_close(struct agent *a);
 
+/* ---- readiness.c */
+/* edgefwd has answered: the node's record says so, unless its maps have to stay empty for now. */
+void agent_readiness_record(struct agent *a);
+/* The maps were written, or could not be: the node's card says whether they forward, and agent_awaits_maps() is over. */
+void agent_readiness_card(struct agent *a);
+
 /* ---- key_sets.c. What fails holds nothing else back: filter_text and quic_text say why, and the tick tries again.
  * Filters before the plan, so that no service looks into a list that is not there yet; server ids behind it, when
  * backends have their indexes. */

@@ -34,6 +34,8 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 		.id = m->id, .state = m->state, .is_cut = tunnels_is_cut(a->tunnels, &m->id)};
 	if (v) {
 		n->node = v->node;
+		/* The record may be of its last life. This node plans for the maps that it is about to fill. */
+		n->node.has_forwarder &= m->has_forwarder || m->is_self;
 		return;
 	}
 	/* Not heard yet: what membership knows of it. */

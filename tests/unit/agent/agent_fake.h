@@ -178,6 +178,12 @@ int mapw_get_host(const struct mapw *m, struct dp_host *ret_host)
 	return 0;
 }
 
+bool mapw_is_filled(const struct mapw *m)
+{
+	(void)m;
+	return maps->self.ready;
+}
+
 int mapw_get_local(const struct mapw *m, uint32_t slot, struct dp_local *ret_local)
 {
 	(void)m;

@@ -223,6 +223,50 @@ static void test_health_when_own_records_are_awaited_then_the_dead_get_no_packet
 	node_stop(*state);
 }
 
+static bool card_has_forwarder(void)
+{
+	struct gossip_member m;
+
+	assert_true(gossip_core_member_get(current->core, &current->agent->self, &m));
+	return m.has_forwarder;
+}
+
+static void test_card_when_maps_must_wait_then_only_filled_ones_are_a_forwarder(void **state)
+{
+	node_ready(*state);
+	for (int is_filled = 1; is_filled >= 0; is_filled--) {
+		node_stop(*state);
+		if (!is_filled)
+			memset(maps, 0, sizeof(*maps));
+		node_start(*state, true);
+		current->agent->is_recalling = true;
+		current->agent->cfg.self.has_forwarder = false; /* lost with the store */
+		fwd_connect(DP_ABI_VERSION);
+		agent_compute(current->agent);
+		assert_false(agent_awaits_maps(current->agent));
+		assert_int_equal(card_has_forwarder(), is_filled);
+		assert_int_equal(current->agent->cfg.self.has_forwarder, is_filled);
+		turn_until(is_ready);
+		assert_true(card_has_forwarder());
+		assert_true(current->agent->cfg.self.has_forwarder);
+	}
+	node_stop(*state);
+}
+
+static void test_card_when_edgefwd_is_away_then_only_pinned_maps_are_a_forwarder(void **state)
+{
+	node_start(*state, true);
+	fwd_cfg.down_cb("cannot connect", fwd_cfg.arg);
+	assert_false(card_has_forwarder());
+	node_stop(*state);
+	node_ready(*state);
+	node_stop(*state);
+	node_start(*state, true);
+	fwd_cfg.down_cb("cannot connect", fwd_cfg.arg);
+	assert_true(card_has_forwarder());
+	node_stop(*state);
+}
+
 static void test_write_when_a_map_refuses_then_tried_again(void **state)
 {
 	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
@@ -462,6 +506,8 @@ int main(void)
 		CASE(test_open_when_maps_are_filled_then_writes_nothing),
 		CASE(test_open_when_rebooted_then_waits_for_its_maps_or_a_refusal),
 		CASE(test_health_when_own_records_are_awaited_then_the_dead_get_no_packets),
+		CASE(test_card_when_maps_must_wait_then_only_filled_ones_are_a_forwarder),
+		CASE(test_card_when_edgefwd_is_away_then_only_pinned_maps_are_a_forwarder),
 		CASE(test_write_when_a_map_refuses_then_tried_again),
 		CASE(test_look_when_edgefwd_is_stuck_then_named),
 		CASE(test_up_when_abi_differs_then_nothing_is_written),
