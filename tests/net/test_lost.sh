@@ -76,6 +76,17 @@ ok 'it boots and serves again' boot
 perf_end
 ok 'no query went to its empty maps' none_lost
 
+# It waits for all to show what they have, and one of them can't: that one must get no packets meanwhile.
+deleted_and_cut() { deleted "$1" && : >"$LAB_DIR/$1/edged.log" && lab_in fra-3 wg set "${LAB_WG_DEV[fra-3]}" peer "${LAB_WG_PUB[$1]}" remove; }
+goes_round() {
+	lose deleted_and_cut fra-1 && lab_wait 'its verdict' 30 grep 'tunnel node=fra-3 state=cut' "$LAB_DIR/fra-1/edged.log" || return 1
+	for _ in {1..20}; do answers || return 1; done
+	! grep 'agent ready' "$LAB_DIR/fra-1/edged.log"
+}
+ok 'a broken tunnel is avoided while records are awaited' goes_round
+lab_peer fra-3 fra-1
+ok '... and they come when it is mended' lab_wait 'them' 30 is_back fra-1
+
 # The second start has them in its store, from where they can be taken out.
 again() { lab_kill fra-2 edged KILL && lab_start fra-2 edged && lab_wait 'them' 20 is_back fra-2; }
 ok 'they stay over the next restart' again

@@ -218,7 +218,8 @@ void agent_maps_write(struct agent *a)
 	if (!agent_seed(a))
 		return; /* without a seed nothing may be forwarded; problems say so */
 	if (agent_awaits_own(a)) {
-		a->is_dirty = true; /* the tick tries again */
+		agent_tunnels_write(a); /* a broken one is what makes the wait long */
+		a->is_dirty = true;	/* the tick tries again */
 		return;
 	}
 	err = write_plan(a, &e);

@@ -13,7 +13,8 @@ void agent_readiness_record(struct agent *a)
 {
 	int err;
 
-	if (a->cfg.self.has_forwarder || (a->mapw && agent_awaits_own(a) && !mapw_is_filled(a->mapw)))
+	if (a->cfg.self.has_forwarder ||
+	    (a->mapw && agent_awaits_own(a) && !mapw_is_filled(a->mapw)))
 		return;
 	a->cfg.self.has_forwarder = true;
 	err = agent_put_node(a, false);
