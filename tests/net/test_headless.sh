@@ -25,7 +25,7 @@ declare_all() {
 		lab_ctl $n backend add udp "$(lab_addr4 $n):7001" --check udp:interval=200ms,send=text:whoami || return 1
 	done
 	lab_ctl fra-2 backend add narrow "$(lab_addr4 fra-2):7002" --check tcp:interval=200ms || return 1
-	lab_wait 'three healthy backends' 20 passing fra-1 3
+	lab_wait 'three healthy backends' 20 passing fra-1 3 && lab_wait 'its maps' 20 lab_uses_all fra-2
 }
 ok 'three backends' declare_all
 says() { # SPEC HEALTH CAUSE, as the edge knows it

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* When others may send packets to this node.
  *
- * A node may have to speak while its maps are empty: edgefwd is late, or the seed or its own records have to come from the others.
+ * A node may have to speak while its maps are empty: edgefwd is late, or its own records have to come from the others.
  * They still hold its records of the last life, so it is the card that says "no forwarder". Other regions' summaries are made of
  * records alone, so the node's record waits too. */
 #include <string.h>
@@ -23,6 +23,12 @@ void agent_readiness_record(struct agent *a)
 	agent_pump(a);
 }
 
+/* A new node's services come with the seed, and a new mesh gets that all at once: to wait would only move its first tables. */
+static bool is_new(const struct agent *a)
+{
+	return !a->has_empty_maps && !agent_awaits_own(a) && !agent_seed(a);
+}
+
 void agent_readiness_card(struct agent *a)
 {
 	bool is_empty;
@@ -32,7 +38,7 @@ void agent_readiness_card(struct agent *a)
 		return;
 	a->has_tried_maps = true;
 	/* Maps that can't be looked at forward too: those of another ABI, and those pinned earlier in this boot. */
-	is_empty = a->mapw ? !mapw_is_filled(a->mapw) : !a->cfg.self.has_forwarder;
+	is_empty = a->mapw ? !mapw_is_filled(a->mapw) && !is_new(a) : !a->cfg.self.has_forwarder;
 	if (is_empty == a->has_empty_maps)
 		return;
 	a->has_empty_maps = is_empty;
