@@ -252,6 +252,9 @@ void agent_tables_tick(struct agent *a)
 	if (d->work || now < d->said_ms + (every > TABLES_MIN_MS ? every : TABLES_MIN_MS))
 		return;
 	gossip_core_digest(a->core, digest);
+	/* What is said stands for a second: that a computation is due this very moment must not read as "not written". */
+	if (a->is_compute_armed && !memcmp(digest, d->said.digest, sizeof(digest)))
+		agent_compute(a);
 	/* Sums cost a walk through all rows: only when something may have changed. */
 	if (!memcmp(digest, d->said.digest, sizeof(digest)) &&
 	    d->said.is_written == is_written(a) && d->computed_ms == a->computed_ms) {

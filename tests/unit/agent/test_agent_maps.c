@@ -267,6 +267,48 @@ static void test_card_when_edgefwd_is_away_then_only_pinned_maps_are_a_forwarder
 	node_stop(*state);
 }
 
+static void test_card_when_a_new_node_has_no_seed_yet_then_it_is_a_forwarder(void **state)
+{
+	node_start(*state, true);
+	fwd_connect(DP_ABI_VERSION);
+	agent_compute(current->agent);
+	assert_false(is_ready());
+	assert_true(card_has_forwarder());
+	node_stop(*state);
+}
+
+static bool has_said_tables(void)
+{
+	struct agent_tables ours, said;
+
+	agent_tables_self(current->agent, &ours);
+	return agent_tables_of(current->agent, &current->agent->self, &said) && said.is_written &&
+	       !memcmp(said.digest, ours.digest, sizeof(ours.digest));
+}
+
+static void say_tables_a_second_later(void)
+{
+	now_ms += 1000;
+	agent_tables_tick(current->agent);
+	while (current->agent->uv->active_reqs.count)
+		uv_run(current->agent->uv, UV_RUN_ONCE);
+}
+
+static void test_tables_when_a_computation_is_due_then_they_still_count_as_written(void **state)
+{
+	node_ready(*state);
+	uv_timer_stop(&current->agent->tick_timer);
+	uv_timer_stop(&current->agent->health_timer);
+	say_tables_a_second_later(); /* sums that were under way are through */
+	agent_compute(current->agent);
+	say_tables_a_second_later();
+	assert_true(has_said_tables());
+	agent_kick(current->agent, false);
+	say_tables_a_second_later();
+	assert_true(has_said_tables());
+	node_stop(*state);
+}
+
 static void test_write_when_a_map_refuses_then_tried_again(void **state)
 {
 	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
@@ -508,6 +550,8 @@ int main(void)
 		CASE(test_health_when_own_records_are_awaited_then_the_dead_get_no_packets),
 		CASE(test_card_when_maps_must_wait_then_only_filled_ones_are_a_forwarder),
 		CASE(test_card_when_edgefwd_is_away_then_only_pinned_maps_are_a_forwarder),
+		CASE(test_card_when_a_new_node_has_no_seed_yet_then_it_is_a_forwarder),
+		CASE(test_tables_when_a_computation_is_due_then_they_still_count_as_written),
 		CASE(test_write_when_a_map_refuses_then_tried_again),
 		CASE(test_look_when_edgefwd_is_stuck_then_named),
 		CASE(test_up_when_abi_differs_then_nothing_is_written),
