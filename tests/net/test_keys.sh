@@ -81,7 +81,7 @@ nowhere() { # in no store, log or answer
 	k=$(secret)
 	[ ${#k} -eq 64 ] || return 1
 	! grep -qiF "$k" "$LAB_DIR"/*/*.log "$LAB_DIR"/fra-1/state/edge.db* &&
-		! printf '%s' "$k" | xxd -r -p | grep -qFaf - "$LAB_DIR"/fra-1/state/*.db* 2>/dev/null
+		[[ $(od -An -v -tx1 "$LAB_DIR"/fra-1/state/*.db* | tr -d ' \n') != *"$k"* ]] # as hex: a key may hold line ends
 }
 ok 'keys are in no log and no database' nowhere
 ok 'no such key' says 1 'holds no key' keys use 0123456789abcdef
