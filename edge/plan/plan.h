@@ -12,7 +12,7 @@
  * Indexes   0 is none. A node, backend or service keeps its index as long as it exists; a node whose mesh address
  *           changes gets a new one (16 bytes can't be exchanged under readers). Freed ones rest PLAN_REST_MS.
  * Words     a backend's word is DEAD when its health is not good or its record is gone; a draining one stays UP until
- *           no table has it. A node is DOWN when suspect or dead, and when it left, once no table has it.
+ *           no table has it. A node is DOWN when dead or without a forwarder, and when it left, once no table has it.
  * VIPs      one index each; a directory per protocol, 0 = no service there. dp_vipslot names the only VIP of a slot, or
  *           says that several share it
  * Previous  a row whose owner changes remembers the owner that its flows live on, PLAN_PREV_MS long: a worker passes

@@ -142,6 +142,32 @@ static void test_diff_when_node_left_then_its_state_follows_the_flips(void **sta
 	plan_state_free(s);
 }
 
+/* Until the flip its old rows name it as previous owner, and new flows would be passed on to its empty maps. */
+static void test_diff_when_node_returns_without_forwarder_then_it_stays_down(void **state)
+{
+	struct plan_list l = {0};
+	struct plan_state *s;
+	struct world w;
+
+	(void)state;
+	small_world(&w);
+	assert_int_equal(plan_state_new(&sizes, &s), 0);
+	diff(&w, s, 0, &l);
+	w.node[5].state = GOSSIP_LEFT;
+	diff(&w, s, 10, &l);
+	w.node[5].state = GOSSIP_ALIVE;
+	w.node[5].node.has_forwarder = false;
+	diff(&w, s, 20, &l);
+	for (size_t i = 0; i < l.op_count; i++)
+		assert_int_not_equal(l.op[i].kind, PLAN_NODE_STATE);
+	w.node[5].node.has_forwarder = true;
+	diff(&w, s, 30, &l);
+	assert_int_equal(l.op[0].kind, PLAN_NODE_STATE);
+	assert_int_equal(l.op[0].arg.node.state, DP_NODE_UP);
+	plan_list_clear(&l);
+	plan_state_free(s);
+}
+
 static void test_down_when_urgent_then_the_diff_does_not_repeat_it(void **state)
 {
 	struct plan_list l = {0};
@@ -427,6 +453,7 @@ int main(void)
 		cmocka_unit_test(test_diff_when_backend_dies_then_its_word_comes_first),
 		cmocka_unit_test(test_diff_when_node_is_suspect_then_its_state_comes_first),
 		cmocka_unit_test(test_diff_when_node_left_then_its_state_follows_the_flips),
+		cmocka_unit_test(test_diff_when_node_returns_without_forwarder_then_it_stays_down),
 		cmocka_unit_test(test_down_when_urgent_then_the_diff_does_not_repeat_it),
 		cmocka_unit_test(test_diff_when_things_go_then_indexes_rest_before_reuse),
 		cmocka_unit_test(test_diff_when_two_vips_share_a_slot_then_it_says_ask),
