@@ -446,7 +446,7 @@ static bool is_sent(uint8_t verb, uint8_t key_byte)
 /* What the other node says of itself. */
 static void other_says(const struct node_id *id, uint8_t key_byte)
 {
-	struct model_node n = {.name = "b", .region = "r1", .version = "1"};
+	struct model_node n = {.name = "b", .region = "r1", .version = "1", .has_forwarder = true};
 	uint8_t buf[RECORD_VALUE_MAX];
 	struct record r = {.kind = MODEL_KIND_NODE,
 			   .writer = *id,
@@ -480,6 +480,22 @@ static struct gossip_member other_is(enum gossip_state state)
 	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
 	assert_int_equal(agent_world_renew(current->agent), 0);
 	return m;
+}
+
+static void test_view_when_only_the_record_names_a_forwarder_then_it_has_none(void **state)
+{
+	struct gossip_member m;
+	struct route_node n;
+
+	node_ready(*state);
+	m = other_is(GOSSIP_ALIVE);
+	other_says(&m.id, 1);
+	agent_fill_node(current->agent, &m, &n);
+	assert_false(n.node.has_forwarder);
+	m.has_forwarder = true;
+	agent_fill_node(current->agent, &m, &n);
+	assert_true(n.node.has_forwarder);
+	node_stop(*state);
 }
 
 static void test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed(void **state)
@@ -558,6 +574,7 @@ int main(void)
 		CASE(test_backend_rm_when_it_serves_then_tables_before_its_slot),
 		CASE(test_refused_vip_when_the_list_ends_then_still_a_problem),
 		CASE(test_peers_when_managed_then_set_replaced_and_deleted),
+		CASE(test_view_when_only_the_record_names_a_forwarder_then_it_has_none),
 		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
 		CASE(test_compute_when_100_services_then_within_the_budget),
 	};
