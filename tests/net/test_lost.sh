@@ -62,9 +62,8 @@ done
 switch_off() {
 	lab_kill fra-2 edged KILL && lab_kill fra-2 edgefwd KILL && damaged fra-2 &&
 		lab_in fra-2 "$OUT/edgefwd" -c "$LAB_DIR/fra-2/edge.conf" --detach && rm -f "$LAB_DIR/fra-2/edgefwd.sock" &&
-		lab_wait 'it to be missed' 10 is_missed
+		lab_wait 'it to be missed' 10 lab_state fra-1 fra-2 dead
 }
-is_missed() { lab_ctl fra-1 --json node list | jq -e 'any(.nodes[]; .name == "fra-2" and .state == "dead")'; }
 boot() {
 	lab_start fra-2 edgefwd && lab_wait edgefwd 20 test -S "$LAB_DIR/fra-2/edgefwd.sock" && lab_start fra-2 edged &&
 		lab_wait 'its answer' 20 serves_again
