@@ -99,6 +99,9 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 			struct err *e);
 
+/* problems.c: "problems": [...] into the open map. */
+void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+
 /* drains.c */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
 

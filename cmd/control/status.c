@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* status and node.list. `*_ms` is how long ago, or for how long, in milliseconds; nil = never.
  *
- * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence], worst first,
+ * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence] (problems.c),
  *             nodes: [node], regions: [region] (regions.c), services: [service], backends: [backend] (lists.c),
  *             store: {is_broken, text, queued, commits},
  *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max}, gossip, loop (stats.c)}
@@ -11,13 +11,9 @@
  *             lacks_shared, ahead_writers (0 unless it is behind), generation, version}
  */
 #include <errno.h>
-#include <stdarg.h>
 #include <string.h>
 
 #include "cmd/control/internal.h"
-
-#define PROBLEMS_MAX 100      /* shown; more are counted */
-#define TOMBSTONES_SHOWN 1024 /* a quarter of what there is room for */
 
 static void hex(const uint8_t *p, size_t len, char *buf)
 {
@@ -111,237 +107,6 @@ int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	return 0;
 }
 
-/* ---- problems */
-
-struct problems {
-	struct ctl_out *o;
-	struct ctl_block list;
-	size_t left_out;
-};
-
-static void add(struct problems *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct problems *p, const char *fmt, ...)
-{
-	char text[320];
-	va_list ap;
-
-	if (p->list.count == PROBLEMS_MAX) {
-		p->left_out++;
-		return;
-	}
-	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
-	ctl_item(&p->list);
-	ctl_text(p->o, text);
-}
-
-static const char *since(uint64_t now_ms, uint64_t then_ms, char buf[32])
-{
-	char span[24];
-
-	if (!then_ms)
-		buf[0] = 0;
-	else
-		snprintf(buf, 32, " for %s",
-			 ctl_span_text(now_ms > then_ms ? now_ms - then_ms : 0, span));
-	return buf;
-}
-
-/* What nobody can reach any more comes first. */
-static void add_services(const struct ctl_look *l, struct problems *p)
-{
-	const struct route_plan *r = l->v.routes;
-
-	for (size_t i = 0; r && i < r->entry_count; i++) {
-		const struct route_entry *en = &r->entry[i];
-		const char *name = l->v.view->service[en->service_idx].name;
-
-		if (!ctl_is_unserved(l, i))
-			continue;
-		if (en->choice_count)
-			add(p, "service %s (IPv%u) has no usable backend: %zu known", name,
-			    en->family, en->choice_count);
-		else
-			add(p, "service %s (IPv%u) has no backend", name, en->family);
-	}
-}
-
-static bool is_everybody(const struct ip_prefix *p)
-{
-	return p->bits == (ip_is_v4(&p->addr) ? 96 : 0);
-}
-
-/* Of one list; "" is that of every service. */
-static bool is_any_allowed(const struct ctl_look *l, const char *list,
-			   const struct ip_prefix *within)
-{
-	const struct model_filter *f;
-	const void *cursor = NULL;
-
-	while ((f = agent_filter_next(l->cfg->agent, &cursor)))
-		if (f->verb == DP_FILTER_ALLOW && !strcmp(f->service, list) &&
-		    (!within || ip_in_prefix(&f->prefix.addr, within)))
-			return true;
-	return false;
-}
-
-/* A list that lets nobody in is a mistake more often than a wish. */
-static void add_filters(const struct ctl_look *l, struct problems *p)
-{
-	const struct route_view *v = l->v.view;
-	const struct model_filter *f;
-	const void *cursor = NULL;
-	char text[IP_TEXT_MAX];
-
-	while ((f = agent_filter_next(l->cfg->agent, &cursor)))
-		if (f->verb == DP_FILTER_DENY && is_everybody(&f->prefix) &&
-		    !is_any_allowed(l, f->service, &f->prefix))
-			add(p, "%s%s denies everybody: filter deny %s, and its list allows nobody",
-			    f->service[0] ? "service " : "every service", f->service,
-			    ip_prefix_text(&f->prefix, text));
-	for (size_t i = 0; i < v->service_count; i++)
-		if (v->service[i].policy.is_closed && !is_any_allowed(l, v->service[i].name, NULL))
-			add(p,
-			    "service %s denies everybody: it is closed, and its list allows nobody",
-			    v->service[i].name);
-}
-
-static void add_nodes(const struct ctl_look *l, enum gossip_state state, const char *meaning,
-		      struct problems *p)
-{
-	size_t count = gossip_core_member_count(l->cfg->core);
-
-	for (size_t i = 0; i < count; i++) {
-		struct gossip_member m;
-		char text[32];
-
-		gossip_core_member_at(l->cfg->core, i, &m);
-		if (m.state == state && !m.is_removed)
-			add(p, "node %s (%s) is %s%s: %s", m.name, m.region, ctl_state_text(state),
-			    since(l->now_ms, m.since_ms, text), meaning);
-	}
-}
-
-static void add_backends(const struct ctl_look *l, struct problems *p)
-{
-	const struct route_view *v = l->v.view;
-
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_backend *b = &v->backend[l->by_service[i]];
-		char spec[CTL_SPEC_MAX], text[32];
-		struct model_health h;
-
-		if (!agent_health(l->cfg->agent, l->by_service[i], &h))
-			h = (struct model_health){0};
-		if (h.cause == MODEL_CAUSE_STALE && b->backend.check.kind != MODEL_CHECK_NONE)
-			add(p,
-			    "backend %s is checked by nobody: its node is headless, and no other "
-			    "reaches it",
-			    ctl_backend_spec(v, l->by_service[i], spec));
-		if (b->health != MODEL_HEALTH_FAILING)
-			continue;
-		add(p, "backend %s is failing%s%s%s", ctl_backend_spec(v, l->by_service[i], spec),
-		    since(l->unix_ms, h.changed_unix_ms, text), h.why[0] ? ": " : "", h.why);
-	}
-}
-
-/* As the last comparison with it found. */
-static const char *by_how_much(const struct gossip_member *m, char *buf, size_t cap)
-{
-	int n = 0;
-
-	buf[0] = 0;
-	if (m->lacks_records)
-		n = snprintf(buf, cap, ": it lacks %zu of %zu nodes", m->lacks_records,
-			     m->lacks_writers);
-	if (m->lacks_shared)
-		n += snprintf(buf + n, cap - (size_t)n, "%s %zu shared", n ? "," : ": it lacks",
-			      m->lacks_shared);
-	if (m->ahead_writers)
-		snprintf(buf + n, cap - (size_t)n, "%s newer ones of %zu", n ? ", has" : ": it has",
-			 m->ahead_writers);
-	return buf;
-}
-
-static void add_behind(const struct ctl_look *l, struct problems *p)
-{
-	size_t count = gossip_core_member_count(l->cfg->core);
-
-	for (size_t i = 0; i < count; i++) {
-		struct gossip_member m;
-		char text[32], much[160];
-
-		gossip_core_member_at(l->cfg->core, i, &m);
-		if (m.is_behind && m.state == GOSSIP_ALIVE)
-			add(p, "node %s (%s) has other records than this one%s%s", m.name, m.region,
-			    since(l->now_ms, m.behind_since_ms, text),
-			    by_how_much(&m, much, sizeof(much)));
-	}
-}
-
-/* Such nodes never have the same records, once somebody writes whom only one of them lets. */
-static void add_writers(const struct ctl_look *l, struct problems *p)
-{
-	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
-		struct gossip_member m;
-
-		gossip_core_member_at(l->cfg->core, i, &m);
-		if (!m.is_self && m.state == GOSSIP_ALIVE && ctl_keys_writers_differ(l, &m.id))
-			add(p, "node %s (%s) has another service_writers than this one", m.name,
-			    m.region);
-	}
-}
-
-/* Deletions that can't be forgotten, long before there is no room for more. */
-static void add_tombstones(const struct ctl_look *l, struct problems *p)
-{
-	struct gossip_shared shared;
-	struct gossip_member m;
-	char text[32];
-
-	gossip_core_shared(l->cfg->core, &shared);
-	if (!shared.is_waiting || shared.tombstones < TOMBSTONES_SHOWN)
-		return;
-	if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
-		add(p,
-		    "%zu deletions are remembered until node %s (%s%s) has seen them; if it is "
-		    "gone for "
-		    "good: edgectl node rm %s",
-		    shared.tombstones, m.name, ctl_state_text(m.state),
-		    since(l->now_ms, m.since_ms, text), m.name);
-	else
-		add(p, "%zu deletions are remembered until a node that is not known has seen them",
-		    shared.tombstones);
-}
-
-static void put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
-{
-	struct problems p = {.o = o};
-
-	ctl_key(o, m, "problems");
-	ctl_array(o, &p.list);
-	add_services(l, &p);
-	add_filters(l, &p);
-	for (size_t i = 0; i < l->v.problem_count; i++)
-		add(&p, "%s", l->v.problem[i]);
-	add_nodes(l, GOSSIP_HEADLESS, "edged is silent there, its forwarder goes on", &p);
-	add_nodes(l, GOSSIP_DEAD, "packets go elsewhere", &p);
-	add_nodes(l, GOSSIP_SUSPECT, "silent, packets go elsewhere", &p);
-	add_backends(l, &p);
-	add_behind(l, &p);
-	add_writers(l, &p);
-	add_tombstones(l, &p);
-	if (p.left_out) {
-		char text[48];
-
-		snprintf(text, sizeof(text), "and %zu more", p.left_out);
-		ctl_item(&p.list);
-		ctl_text(o, text);
-	}
-	ctl_end(o, &p.list);
-}
-
 /* ---- status */
 
 static void put_store(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
@@ -406,7 +171,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_key_text(o, &m, "version", l->cfg->version ? l->cfg->version : "");
 	ctl_key_uint(o, &m, "protocol", gossip_core_version(l->cfg->core, NULL));
 	ctl_key_text(o, &m, "digest", text);
-	put_problems(l, o, &m);
+	ctl_put_problems(l, o, &m);
 	put_nodes(l, o, &m);
 	ctl_put_regions(l, o, &m);
 	ctl_put_services(l, o, &m);
