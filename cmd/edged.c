@@ -39,7 +39,7 @@
 #define FILES_WANTED 4096
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
-_Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX,
+_Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX && CONF_PATTERNS_MAX <= MODEL_PREFIXES_MAX,
 	       "the agent has room for what is configured");
 
 struct daemon {
@@ -261,8 +261,7 @@ static int open_agent(struct daemon *d, struct err *e)
 {
 	const struct conf *c = &d->conf;
 	char check_dir[CHECK_DIR_MAX] = "";
-	struct agent_config a = {.vip_prefix_count = c->vip_prefix_count,
-				 .bridge_count = c->bridge_count,
+	struct agent_config a = {.bridge_count = c->bridge_count,
 				 .order_count = c->order_count,
 				 .manage_wireguard = c->wireguard_managed,
 				 .has_seeds = c->seed_count > 0,
@@ -289,7 +288,9 @@ static int open_agent(struct daemon *d, struct err *e)
 		a.self.wg_port = c->wg_endpoint_port;
 	}
 	memcpy(a.order, c->order, sizeof(a.order));
-	memcpy(a.vip_prefix, c->vip_prefix, sizeof(a.vip_prefix));
+	memcpy(a.self.vips.prefix, c->vip_prefix, c->vip_prefix_count * sizeof(*c->vip_prefix));
+	a.self.vips.count = (uint8_t)c->vip_prefix_count;
+	a.self.vips.is_told = a.self.is_edge;
 	memcpy(a.bridge, c->bridge, sizeof(a.bridge));
 	if (c->check_dir[0] && check_dir_trust(c->check_dir, check_dir, e))
 		return e->code;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The problems that status names, worst first. docs/PROBLEMS.md has a row for each sentence. */
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/control/internal.h"
@@ -60,6 +61,72 @@ static void add_services(const struct ctl_look *l, struct problems *p)
 		else
 			add(p, "service %s (IPv%u) has no backend", name, en->family);
 	}
+}
+
+static bool is_announcing(const struct route_node *n)
+{
+	return !n->is_drained && n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
+}
+
+/* Edges that announce come first; equal lists stand together. */
+static int cmp_edge(const void *x, const void *y)
+{
+	const struct route_node *a = *(const struct route_node *const *)x;
+	const struct route_node *b = *(const struct route_node *const *)y;
+	int c = (int)is_announcing(b) - (int)is_announcing(a);
+
+	return c ? c : memcmp(&a->node.vips, &b->node.vips, sizeof(a->node.vips));
+}
+
+/* One edge of each kind, in cmp_edge()'s order: there are few kinds among many edges. */
+static size_t list_edges(const struct route_view *v, const struct route_node **ret_edge)
+{
+	size_t count = 0, kept = 0;
+
+	for (size_t i = 0; i < v->node_count; i++)
+		if (v->node[i].node.is_edge)
+			ret_edge[count++] = &v->node[i];
+	qsort(ret_edge, count, sizeof(struct route_node *), cmp_edge);
+	for (size_t i = 0; i < count; i++)
+		if (!kept || cmp_edge(&ret_edge[kept - 1], &ret_edge[i]))
+			ret_edge[kept++] = ret_edge[i];
+	return kept;
+}
+
+/* An edge that doesn't tell its prefixes may have any. */
+static const struct route_node *edge_of(const struct ip_addr *vip, const struct route_node **edge,
+					size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (!edge[i]->node.vips.is_told || model_prefixes_have(&edge[i]->node.vips, vip))
+			return edge[i];
+	return NULL;
+}
+
+static void add_vips(const struct ctl_look *l, struct problems *p)
+{
+	const struct route_view *v = l->v.view;
+	const struct route_node **edge = calloc(v->node_count + 1, sizeof(struct route_node *));
+	size_t count = edge ? list_edges(v, edge) : 0;
+	char ip[IP_TEXT_MAX];
+
+	for (size_t i = 0; edge && i < v->service_count; i++) {
+		const struct model_service *s = &v->service[i];
+
+		for (size_t k = 0; k < s->vip_count; k++) {
+			const struct route_node *n = edge_of(&s->vip[k], edge, count);
+
+			if (!n)
+				add(p, "vip %s of service %s is in no edge's vip_prefix",
+				    ip_text(&s->vip[k], ip), s->name);
+			else if (!is_announcing(n))
+				add(p,
+				    "vip %s of service %s is announced by nobody: each edge with "
+				    "it in its vip_prefix is drained, dead or has left",
+				    ip_text(&s->vip[k], ip), s->name);
+		}
+	}
+	free(edge);
 }
 
 static bool is_everybody(const struct ip_prefix *p)
@@ -217,6 +284,7 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 	ctl_key(o, m, "problems");
 	ctl_array(o, &p.list);
 	add_services(l, &p);
+	add_vips(l, &p);
 	add_filters(l, &p);
 	for (size_t i = 0; i < l->v.problem_count; i++)
 		add(&p, "%s", l->v.problem[i]);

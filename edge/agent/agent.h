@@ -42,8 +42,6 @@ struct agent_config {
 	char order[ROUTE_REGIONS_MAX][MODEL_NAME_MAX];
 	size_t order_count;
 	const char *fwd_socket; /* NULL = no forwarder on this node */
-	struct ip_prefix vip_prefix[AGENT_PATTERNS_MAX];
-	size_t vip_prefix_count;
 	char bridge[AGENT_PATTERNS_MAX]
 		   [32]; /* interface patterns (fnmatch) of containers and VMs */
 	size_t bridge_count;

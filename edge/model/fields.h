@@ -54,6 +54,12 @@ void model_pack_key_uint(struct model_packer *p, const char *key, uint64_t value
 int model_node_rules(const struct model_node *n); /* 0 | -EBADMSG */
 int model_backend_rules(const struct model_backend *b);
 
+/* edge/model/prefixes.c */
+int model_prefix_rules(const struct ip_prefix *p);	  /* 0 | -EBADMSG */
+int model_prefixes_rules(const struct model_prefixes *l); /* likewise */
+int model_prefixes_read(struct mp_reader *r, struct model_prefixes *ret_list);
+void model_prefixes_pack(struct model_packer *p, const struct model_prefixes *l);
+
 /* edge/model/policy.c: the map of a service's policies; unknown ones are skipped */
 bool model_policy_is_default(const struct model_policy *p);
 int model_policy_read(struct mp_reader *r, struct model_policy *ret_policy); /* 0 | -EBADMSG */

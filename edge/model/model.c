@@ -13,6 +13,7 @@
  *                 wa   addr                          WireGuard endpoint, unicast; with wp only           none
  *                 wp   uint 1..65535                 its port; with wa only                              none
  *                 v    text <= 23                    version of the program                              ""
+ *                 vp   array <= 16 of [addr, length] prefixes within which it announces VIPs             not told
  *   2   backend   s    str <= 31                     service name                                        -
  *                 a    addr                          where the application is reached, unicast           -
  *                 p    uint 1..65535                 its port; stands for the service's lowest           -
@@ -93,7 +94,7 @@ int model_node_rules(const struct model_node *n)
 		return -EBADMSG;
 	if (has_addr != (n->wg_port != 0) || (has_addr && !ip_is_unicast(&n->wg_addr)))
 		return -EBADMSG;
-	return 0;
+	return model_prefixes_rules(&n->vips);
 }
 
 static bool is_zero(const uint8_t *p, size_t len)
@@ -112,7 +113,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 
 	if (model_node_rules(n))
 		return -EBADMSG;
-	model_pack_begin(&p, buf, cap, 5u + has_key + 2u * has_endpoint + has_second);
+	model_pack_begin(&p, buf, cap,
+			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told);
 	model_pack_text(&p, "n");
 	model_pack_text(&p, n->name);
 	model_pack_text(&p, "r");
@@ -136,6 +138,10 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		model_pack_text(&p, "wa");
 		model_pack_addr(&p, &n->wg_addr);
 		model_pack_key_uint(&p, "wp", n->wg_port);
+	}
+	if (n->vips.is_told) {
+		model_pack_text(&p, "vp");
+		model_prefixes_pack(&p, &n->vips);
 	}
 	return model_pack_end(&p);
 }
@@ -178,6 +184,8 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 			rc = model_read_u16(&r, UINT16_MAX, &n.wg_port);
 		} else if (model_map_is(&m, "v")) {
 			rc = model_read_free_text(&r, n.version, sizeof(n.version));
+		} else if (model_map_is(&m, "vp")) {
+			rc = model_prefixes_read(&r, &n.vips);
 		} else {
 			rc = mp_skip(&r);
 		}

@@ -35,6 +35,14 @@ enum model_kind {
 #define MODEL_WEIGHT_MAX 1000
 #define MODEL_WATCH_MAX 128
 
+#define MODEL_PREFIXES_MAX 16
+struct model_prefixes { /* what is not used is zero: lists are compared as bytes */
+	struct ip_prefix prefix[MODEL_PREFIXES_MAX];
+	uint8_t count;
+	bool is_told; /* older builds don't tell theirs */
+};
+bool model_prefixes_have(const struct model_prefixes *l, const struct ip_addr *addr);
+
 struct model_node {
 	char name[MODEL_NAME_MAX];
 	char region[MODEL_NAME_MAX];
@@ -47,6 +55,7 @@ struct model_node {
 	struct ip_addr wg_addr; /* endpoint, zero = none */
 	uint16_t wg_port;
 	char version[24];
+	struct model_prefixes vips; /* an edge announces VIPs within these */
 };
 
 struct model_port {

@@ -313,17 +313,10 @@ const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MA
 
 static int filter_rules(const struct model_filter *f)
 {
-	const struct ip_prefix *p = &f->prefix;
-	bool is_v4 = ip_is_v4(&p->addr);
-
 	if ((f->service[0] && model_name_check(f->service)) ||
-	    (f->verb != DP_FILTER_DENY && f->verb != DP_FILTER_ALLOW) || p->bits > 128 ||
-	    (is_v4 && p->bits < 96))
+	    (f->verb != DP_FILTER_DENY && f->verb != DP_FILTER_ALLOW))
 		return -EBADMSG;
-	for (size_t bit = p->bits; bit < 128; bit++)
-		if (p->addr.b[bit / 8] >> (7 - bit % 8) & 1)
-			return -EBADMSG;
-	return 0;
+	return model_prefix_rules(&f->prefix);
 }
 
 int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap)

@@ -200,13 +200,15 @@ static size_t number_nodes(struct making *m)
 	return n;
 }
 
-static void pack_node(struct model_packer *p, const struct summary_from_node *from)
+/* last: the list that was said last; edges mostly have the same one, and it may take 350 bytes. */
+static void pack_node(struct model_packer *p, const struct summary_from_node *from,
+		      const struct model_prefixes **last)
 {
 	static const uint8_t zero[32];
 	const struct model_node *n = from->node;
 	bool has_key = memcmp(n->wg_pub, zero, sizeof(zero)) != 0, has_endpoint = n->wg_port != 0;
 
-	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint);
+	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint + n->vips.is_told);
 	model_pack_text(p, "i");
 	model_pack_bin(p, from->id.b, sizeof(from->id.b));
 	model_pack_text(p, "n");
@@ -225,6 +227,14 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 		model_pack_addr(p, &n->wg_addr);
 		model_pack_key_uint(p, "wp", n->wg_port);
 	}
+	if (!n->vips.is_told)
+		return;
+	model_pack_text(p, "vp");
+	if (*last && !memcmp(*last, &n->vips, sizeof(n->vips)))
+		msgpack_pack_nil(&p->pk);
+	else
+		model_prefixes_pack(p, &n->vips);
+	*last = &n->vips;
 }
 
 static void pack_way(const struct making *m, struct model_packer *p, const struct candidate *c)
@@ -293,6 +303,7 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 {
 	const struct summary_from *f = m->from;
 	size_t nodes = number_nodes(m), services = service_count(m), to;
+	const struct model_prefixes *last = NULL;
 	struct model_packer p;
 
 	model_pack_begin(&p, buf, cap, 3u + f->keys.is_one);
@@ -301,7 +312,7 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 	msgpack_pack_array(&p.pk, nodes);
 	for (size_t i = 0; i < f->node_count; i++)
 		if (m->number[i] != UINT32_MAX)
-			pack_node(&p, &f->node[i]);
+			pack_node(&p, &f->node[i], &last);
 	model_pack_text(&p, "s");
 	msgpack_pack_array(&p.pk, services);
 	for (size_t i = 0, k = 0; k < services && !p.buf.is_full; i = to, k++) {

@@ -21,7 +21,14 @@ static void *grown(void *list, size_t count, size_t size)
 
 /* ---- nodes */
 
-static int read_node(struct mp_reader *r, struct summary_node *n)
+/* Nil stands for the list that was read last. */
+static int read_vips(struct mp_reader *r, struct model_prefixes *last)
+{
+	return last->is_told && mp_peek(r) == MP_NIL ? mp_read_nil(r)
+						     : model_prefixes_read(r, last);
+}
+
+static int read_node(struct mp_reader *r, struct model_prefixes *last, struct summary_node *n)
 {
 	enum { I = 1, N = 2, A = 4, F = 8, REQUIRED = I | N | A | F };
 	static const char any_region[] = "any";
@@ -52,6 +59,9 @@ static int read_node(struct mp_reader *r, struct summary_node *n)
 			rc = model_read_addr(r, &n->node.wg_addr);
 		} else if (model_map_is(&m, "wp")) {
 			rc = model_read_u16(r, UINT16_MAX, &n->node.wg_port);
+		} else if (model_map_is(&m, "vp")) {
+			rc = read_vips(r, last);
+			n->node.vips = *last;
 		} else {
 			rc = mp_skip(r);
 		}
@@ -71,6 +81,7 @@ static int read_node(struct mp_reader *r, struct summary_node *n)
 
 static int read_nodes(struct mp_reader *r, struct summary *s)
 {
+	struct model_prefixes last = {0};
 	size_t count;
 	void *list;
 
@@ -81,7 +92,7 @@ static int read_nodes(struct mp_reader *r, struct summary *s)
 		if (!list)
 			return -ENOMEM;
 		s->node = list;
-		if (read_node(r, &s->node[i]) ||
+		if (read_node(r, &last, &s->node[i]) ||
 		    (i && node_id_cmp(&s->node[i - 1].id, &s->node[i].id) >= 0))
 			return -EBADMSG;
 		s->node_count++;

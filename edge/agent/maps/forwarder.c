@@ -43,14 +43,6 @@ int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 
 /* ---- VIPs: announced exactly while this edge has a usable route for a service on them */
 
-static bool is_announced_here(const struct agent *a, const struct ip_addr *vip)
-{
-	for (size_t i = 0; i < a->cfg.vip_prefix_count; i++)
-		if (ip_in_prefix(vip, &a->cfg.vip_prefix[i]))
-			return true;
-	return false;
-}
-
 static bool is_self_drained(const struct agent *a)
 {
 	const struct route_view *v = &a->world->view;
@@ -108,7 +100,7 @@ static struct agent_vip *wanted_vips(const struct agent *a, size_t *ret_count)
 
 		for (size_t k = 0; k < s->vip_count; k++)
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
-			    is_announced_here(a, &s->vip[k]) &&
+			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&
 			    (!a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
 				vip[n++] = (struct agent_vip){.addr = s->vip[k],
 							      .is_served = is_served,

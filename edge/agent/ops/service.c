@@ -131,14 +131,9 @@ static int check_new(const struct agent *a, const struct model_service *s, struc
 
 const struct ip_addr *agent_service_outside(const struct agent *a, const struct model_service *s)
 {
-	for (size_t i = 0; a->cfg.self.is_edge && i < s->vip_count; i++) {
-		bool is_in = false;
-
-		for (size_t k = 0; k < a->cfg.vip_prefix_count; k++)
-			is_in |= ip_in_prefix(&s->vip[i], &a->cfg.vip_prefix[k]);
-		if (!is_in)
+	for (size_t i = 0; a->cfg.self.is_edge && i < s->vip_count; i++)
+		if (!model_prefixes_have(&a->cfg.self.vips, &s->vip[i]))
 			return &s->vip[i];
-	}
 	return NULL;
 }
 

@@ -80,6 +80,26 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 	}
 }
 
+static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
+{
+	const char *text;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(fake.node); i++)
+		fake.node[i].node.vips = (struct model_prefixes){.count = 1, .is_told = true};
+	assert_int_equal(ip_parse_prefix("192.0.2.0/26", fake.node[1].node.vips.prefix), 0);
+	assert_int_equal(ip_parse_prefix("192.0.2.0/24", fake.node[2].node.vips.prefix), 0);
+	assert_int_equal(ip_parse_prefix("2001:db9::/32", fake.node[3].node.vips.prefix), 0);
+	fake.node[0].node.vips.count = 0;
+	must_start();
+	text = ask("status", NULL);
+	assert_null(strstr(text, "vip 192.0.2.53")); /* a headless edge announces */
+	must_have(text, "vip 192.0.2.80 of service web is announced by nobody");
+	must_have(text, "vip 2001:db8::53 of service dns is in no edge's vip_prefix");
+	fake.node[0].node.vips.is_told = false; /* an older build may announce anything */
+	assert_null(strstr(ask("status", NULL), "vip_prefix"));
+}
+
 static void test_status_when_a_filter_denies_everybody_then_says_so(void **state)
 {
 	static const char nobody[] = "service dns denies everybody: filter deny 0.0.0.0/0, and its "
@@ -438,6 +458,7 @@ int main(void)
 		LIVE(test_verbs_when_refused_then_code_and_sentence_come_back),
 		LIVE(test_verbs_when_client_goes_first_then_the_answer_is_dropped),
 		LIVE(test_close_when_an_answer_is_due_then_client_is_cut_off),
+		LIVE(test_status_when_no_edge_announces_a_vip_then_says_so),
 	};
 #undef LIVE
 

@@ -59,6 +59,10 @@ static inline struct model_node a_node(void)
 			       .version = "0.1.0"};
 
 	memset(n.wg_pub, 7, sizeof(n.wg_pub));
+	n.vips = (struct model_prefixes){
+		.prefix = {{addr("192.0.2.0"), 120}, {addr("2001:db8::"), 48}},
+		.count = 2,
+		.is_told = true};
 	return n;
 }
 

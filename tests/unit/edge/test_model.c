@@ -31,6 +31,7 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 	assert_true(ip_equal(&n2.mesh_addr2, &n.mesh_addr2));
 	assert_int_equal(n2.wg_port, n.wg_port);
 	assert_memory_equal(n2.wg_pub, n.wg_pub, sizeof(n.wg_pub));
+	assert_memory_equal(&n2.vips, &n.vips, sizeof(n.vips));
 
 	len = model_service_encode(&s, buf, sizeof(buf));
 	assert_true(len > 0);
@@ -130,6 +131,8 @@ static void test_encode_when_at_limits_then_fits_a_record(void **state)
 	memset(n.version, 'x', sizeof(n.version) - 1);
 	n.mesh_addr = s.vip[0];
 	n.mesh_addr2 = addr("10.9.0.1");
+	for (n.vips.count = 0; n.vips.count < MODEL_PREFIXES_MAX; n.vips.count++)
+		n.vips.prefix[n.vips.count] = (struct ip_prefix){s.vip[0], 128};
 	len = model_node_encode(&n, buf, sizeof(buf));
 	print_message("# largest node value: %d bytes\n", len);
 	assert_true(len > 0);

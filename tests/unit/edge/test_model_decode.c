@@ -176,6 +176,50 @@ static void test_decode_when_ipv4_is_written_in_16_bytes_then_ebadmsg(void **sta
 	}
 }
 
+static void test_node_decode_when_a_prefix_is_none_then_ebadmsg(void **state)
+{
+	static const struct {
+		const char *name;
+		uint8_t addr[16];
+		size_t addr_len, fields, count;
+		unsigned int bits;
+		int rc;
+	} rows[] = {
+		{"IPv4", {10}, 4, 2, 16, 8, 0},
+		{"IPv6, everything", {0}, 16, 2, 1, 0, 0},
+		{"one too many", {10}, 4, 2, 17, 8, -EBADMSG},
+		{"IPv4, too long", {10}, 4, 2, 1, 33, -EBADMSG},
+		{"IPv6, too long", {0x20}, 16, 2, 1, 129, -EBADMSG},
+		{"host bits", {10, 1}, 4, 2, 1, 8, -EBADMSG},
+		{"no length", {10}, 4, 1, 1, 0, -EBADMSG},
+	};
+	struct model_node n;
+	struct value v;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		begin(&v, 5);
+		for (size_t k = 0; k < 2; k++) {
+			text(&v, k ? "n" : "r");
+			text(&v, "fra");
+		}
+		text(&v, "a");
+		msgpack_pack_bin_with_body(&v.pk, "\x0a\0\0\1", 4);
+		text(&v, "f");
+		msgpack_pack_int(&v.pk, 1);
+		text(&v, "vp");
+		msgpack_pack_array(&v.pk, rows[i].count);
+		for (size_t k = 0; k < rows[i].count; k++) {
+			msgpack_pack_array(&v.pk, rows[i].fields);
+			msgpack_pack_bin_with_body(&v.pk, rows[i].addr, rows[i].addr_len);
+			if (rows[i].fields > 1)
+				msgpack_pack_uint32(&v.pk, rows[i].bits);
+		}
+		if (model_node_decode(v.data, v.buf.len, &n) != rows[i].rc)
+			fail_msg("%s: want %d", rows[i].name, rows[i].rc);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -184,6 +228,7 @@ int main(void)
 		cmocka_unit_test(test_decode_when_text_is_not_printable_then_ebadmsg),
 		cmocka_unit_test(test_decode_when_cut_anywhere_then_ebadmsg),
 		cmocka_unit_test(test_decode_when_ipv4_is_written_in_16_bytes_then_ebadmsg),
+		cmocka_unit_test(test_node_decode_when_a_prefix_is_none_then_ebadmsg),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

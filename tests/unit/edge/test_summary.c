@@ -369,6 +369,32 @@ static void test_decode_when_cut_or_altered_then_refused_or_sound(void **state)
 	free(r);
 }
 
+static void test_encode_when_edges_have_one_list_of_prefixes_then_it_is_said_once(void **state)
+{
+	struct model_prefixes all = {.count = MODEL_PREFIXES_MAX, .is_told = true};
+	struct region *r = region_new();
+	size_t bare, len;
+	struct summary *s;
+
+	(void)state;
+	for (size_t i = 0; i < MODEL_PREFIXES_MAX; i++)
+		all.prefix[i] = (struct ip_prefix){{{0x20, 1, 0, (uint8_t)i}}, 32};
+	for (size_t i = 0; i < 100; i++)
+		add_node(r, true);
+	summary_free(summary_of(r, SUMMARY_VALUE_MAX, &bare));
+	for (size_t i = 2; i < 100; i++) /* the first tells nothing, the second has none */
+		r->node[i].vips = all;
+	r->node[1].vips.is_told = true;
+	s = summary_of(r, SUMMARY_VALUE_MAX, &len);
+	assert_true(len < bare + 1200); /* 4 bytes an edge, and the long list twice */
+	assert_int_equal(s->node_count, 100);
+	for (size_t i = 0; i < s->node_count; i++)
+		assert_memory_equal(&s->node[i].node.vips, &r->from_node[i].node->vips,
+				    sizeof(all));
+	summary_free(s);
+	free(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -383,6 +409,8 @@ int main(void)
 			test_encode_when_few_are_usable_then_the_others_are_told_behind_them),
 		cmocka_unit_test(test_encode_when_it_is_too_long_then_edges_stay_and_ways_go),
 		cmocka_unit_test(test_decode_when_cut_or_altered_then_refused_or_sound),
+		cmocka_unit_test(
+			test_encode_when_edges_have_one_list_of_prefixes_then_it_is_said_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
