@@ -211,6 +211,14 @@ uint16_t model_service_port_lo(const struct model_service *s)
 	return lo;
 }
 
+bool model_service_has_family(const struct model_service *s, uint8_t family)
+{
+	for (size_t i = 0; i < s->vip_count; i++)
+		if (ip_is_v4(&s->vip[i]) == (family == 4))
+			return true;
+	return false;
+}
+
 static int port_rules(const struct model_service *s, size_t i)
 {
 	const struct model_port *p = &s->port[i];

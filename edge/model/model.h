@@ -108,6 +108,7 @@ struct model_service {
 };
 /* The lowest port: a backend's port stands for it, others keep their distance. */
 uint16_t model_service_port_lo(const struct model_service *s);
+bool model_service_has_family(const struct model_service *s, uint8_t family); /* 4, 6 */
 bool model_service_has_proto(const struct model_service *s, uint8_t l4_proto);
 
 /* "pps=1000", "hash=source", "quic=on": sets one policy; "off" takes a number away. e says what is wanted. -EINVAL. */

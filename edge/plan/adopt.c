@@ -380,20 +380,12 @@ static int svc_ent_cmp(const void *a, const void *b)
 	return plan_svc_cmp(&kx, &ky);
 }
 
-static bool has_family(const struct model_service *s, uint8_t family)
-{
-	for (size_t i = 0; i < s->vip_count; i++)
-		if (ip_is_v4(&s->vip[i]) == (family == 4))
-			return true;
-	return false;
-}
-
 /* The service whose slot this is, by two names' hashes being the same at worst another one. */
 static const struct model_service *service_of(const struct adopt *a, const struct dp_svc *value)
 {
 	for (size_t i = 0; i < a->view->service_count; i++)
 		if (a->svc_id[i] == value->svc_id &&
-		    has_family(&a->view->service[i], value->family))
+		    model_service_has_family(&a->view->service[i], value->family))
 			return &a->view->service[i];
 	return NULL;
 }

@@ -70,14 +70,6 @@ static uint32_t new_pages(const struct plan_state *s, const struct use *use, siz
 	return n;
 }
 
-static bool has_family(const struct model_service *svc, bool is_v4)
-{
-	for (size_t v = 0; svc && v < svc->vip_count; v++)
-		if (ip_is_v4(&svc->vip[v]) == is_v4)
-			return true;
-	return false;
-}
-
 static void add_vip(const struct plan_state *s, const struct use *use, size_t count,
 		    uint32_t takes[POOL_COUNT])
 {
@@ -109,8 +101,10 @@ static int add_takes(const struct plan_state *s, const struct plan_room_want *wa
 
 		for (size_t v = 0; v < svc->vip_count; v++)
 			use[n++] = (struct use){&svc->vip[v], svc};
-		takes[POOL_SVC] += has_family(svc, true) && !has_family(want[i].was, true);
-		takes[POOL_SVC] += has_family(svc, false) && !has_family(want[i].was, false);
+		for (uint8_t family = 4; family <= 6; family += 2)
+			takes[POOL_SVC] +=
+				model_service_has_family(svc, family) &&
+				!(want[i].was && model_service_has_family(want[i].was, family));
 	}
 	/* What several share is taken once. */
 	qsort(use, n, sizeof(*use), use_order);

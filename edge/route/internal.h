@@ -31,7 +31,6 @@ struct route_piece {   /* of entries: choices, names, lists, rows */
 };
 
 void route_rank_nodes(struct route_work *w, size_t *sorted);
-bool route_has_family(const struct model_service *s, uint8_t family);
 int route_part_cmp(const void *pa,
 		   const void *pb); /* struct ip_port_range, or what begins with one */
 /* Drafts of the entries of one service in one family, from w->backend[from, to). */

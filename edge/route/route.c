@@ -247,14 +247,6 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 	}
 }
 
-bool route_has_family(const struct model_service *s, uint8_t family)
-{
-	for (size_t i = 0; i < s->vip_count; i++)
-		if (ip_is_v4(&s->vip[i]) == (family == 4))
-			return true;
-	return false;
-}
-
 int route_part_cmp(const void *pa, const void *pb)
 {
 	const struct ip_port_range *a = pa, *b = pb;
@@ -311,9 +303,9 @@ static void add_entries(struct route_work *w)
 		for (to = from; to < view->backend_count; to++)
 			if (strcmp(view->backend[w->backend[to]].backend.service, name) != 0)
 				break;
-		if (route_has_family(&view->service[s], 4))
+		if (model_service_has_family(&view->service[s], 4))
 			route_add_parts(w, s, 4, from, to);
-		if (route_has_family(&view->service[s], 6))
+		if (model_service_has_family(&view->service[s], 6))
 			route_add_parts(w, s, 6, from, to);
 	}
 }

@@ -101,9 +101,9 @@ static int update_service(struct route_work *w, const struct route_plan *old, co
 	int rc = 0;
 
 	w->entry_count = w->choice_count = 0;
-	if (route_has_family(&w->view->service[s], 4))
+	if (model_service_has_family(&w->view->service[s], 4))
 		route_add_parts(w, s, 4, 0, n);
-	if (route_has_family(&w->view->service[s], 6))
+	if (model_service_has_family(&w->view->service[s], 6))
 		route_add_parts(w, s, 6, 0, n);
 	if (w->entry_count != to - from)
 		return -EAGAIN;

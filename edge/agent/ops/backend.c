@@ -65,11 +65,8 @@ static int check_part(const struct model_service *s, const struct model_backend 
 int agent_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e)
 {
 	char ip[IP_TEXT_MAX];
-	bool has_family = false;
 
-	for (size_t i = 0; i < s->vip_count; i++)
-		has_family |= ip_is_v4(&s->vip[i]) == ip_is_v4(&b->addr);
-	if (!has_family)
+	if (!model_service_has_family(s, ip_is_v4(&b->addr) ? 4 : 6))
 		return err_set(e, -EINVAL, "%s is IPv%d, but service %s has no IPv%d VIP",
 			       ip_text(&b->addr, ip), ip_is_v4(&b->addr) ? 4 : 6, b->service,
 			       ip_is_v4(&b->addr) ? 4 : 6);
