@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
+#include "edge/route/admission.h"
 
 #define PROBLEMS_MAX 100      /* shown; more are counted */
 #define TOMBSTONES_SHOWN 1024 /* a quarter of what there is room for */
@@ -129,44 +130,50 @@ static void add_vips(const struct ctl_look *l, struct problems *p)
 	free(edge);
 }
 
-static bool is_everybody(const struct ip_prefix *p)
+static void add_admission(const struct ctl_look *l, const struct admission_lists *lists,
+			  uint8_t family, struct problems *p)
 {
-	return p->bits == (ip_is_v4(&p->addr) ? 96 : 0);
-}
+	for (size_t i = 0; i < l->v.view->service_count; i++) {
+		const struct model_service *s = &l->v.view->service[i];
 
-/* Of one list; "" is that of every service. */
-static bool is_any_allowed(const struct ctl_look *l, const char *list,
-			   const struct ip_prefix *within)
-{
-	const struct model_filter *f;
-	const void *cursor = NULL;
-
-	while ((f = agent_filter_next(l->cfg->agent, &cursor)))
-		if (f->verb == DP_FILTER_ALLOW && !strcmp(f->service, list) &&
-		    (!within || ip_in_prefix(&f->prefix.addr, within)))
-			return true;
-	return false;
+		switch (model_service_has_family(s, family) ? admission_of(lists, s)
+							    : ADMISSION_SOME) {
+		case ADMISSION_SOME:
+			break;
+		case ADMISSION_NONE:
+			add(p, "service %s denies everybody: %sfilters leave no IPv%u address",
+			    s->name, s->policy.is_closed ? "it is closed, and " : "", family);
+			break;
+		case ADMISSION_COMMON:
+			add(p, "every service denies everybody: filters leave no IPv%u address",
+			    family);
+			return;
+		}
+	}
 }
 
 /* A list that lets nobody in is a mistake more often than a wish. */
 static void add_filters(const struct ctl_look *l, struct problems *p)
 {
-	const struct route_view *v = l->v.view;
-	const struct model_filter *f;
+	const struct model_filter **filter;
 	const void *cursor = NULL;
-	char text[IP_TEXT_MAX];
+	size_t count = 0;
 
-	while ((f = agent_filter_next(l->cfg->agent, &cursor)))
-		if (f->verb == DP_FILTER_DENY && is_everybody(&f->prefix) &&
-		    !is_any_allowed(l, f->service, &f->prefix))
-			add(p, "%s%s denies everybody: filter deny %s, and its list allows nobody",
-			    f->service[0] ? "service " : "every service", f->service,
-			    ip_prefix_text(&f->prefix, text));
-	for (size_t i = 0; i < v->service_count; i++)
-		if (v->service[i].policy.is_closed && !is_any_allowed(l, v->service[i].name, NULL))
-			add(p,
-			    "service %s denies everybody: it is closed, and its list allows nobody",
-			    v->service[i].name);
+	while (agent_filter_next(l->cfg->agent, &cursor))
+		count++;
+	filter = calloc(count + 1, sizeof(struct model_filter *));
+	cursor = NULL;
+	for (size_t i = 0; filter && i < count; i++)
+		filter[i] = agent_filter_next(l->cfg->agent, &cursor);
+	for (uint8_t family = 4; filter && family <= 6; family += 2) {
+		struct admission_lists *lists;
+
+		if (admission_new(filter, count, family, &lists))
+			break;
+		add_admission(l, lists, family, p);
+		admission_free(lists);
+	}
+	free(filter);
 }
 
 static void add_nodes(const struct ctl_look *l, enum gossip_state state, const char *meaning,

@@ -102,9 +102,6 @@ static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
 
 static void test_status_when_a_filter_denies_everybody_then_says_so(void **state)
 {
-	static const char nobody[] = "service dns denies everybody: filter deny 0.0.0.0/0, and its "
-				     "list allows nobody";
-
 	(void)state;
 	fake.filter[0] = (struct model_filter){.service = "dns", .verb = DP_FILTER_DENY};
 	fake.filter[1] = (struct model_filter){.service = "web", .verb = DP_FILTER_ALLOW};
@@ -113,10 +110,16 @@ static void test_status_when_a_filter_denies_everybody_then_says_so(void **state
 	fake.filter_count = 2;
 	fake.service[0].policy.is_closed = true;
 	must_start();
-	must_have(ask("status", NULL), nobody);
-	must_have(ask("status", NULL), "service dns denies everybody: it is closed");
+	must_have(ask("status", NULL),
+		  "service dns denies everybody: it is closed, and filters leave no IPv6 address");
+	fake.service[0].policy.is_closed = false;
+	must_have(ask("status", NULL),
+		  "service dns denies everybody: filters leave no IPv4 address");
 	memcpy(fake.filter[1].service, "dns", 4);
 	assert_null(strstr(ask("status", NULL), "denies everybody"));
+	fake.filter[0].service[0] = 0;
+	must_have(ask("status", NULL),
+		  "every service denies everybody: filters leave no IPv4 address");
 }
 
 static void test_status_when_regions_are_known_by_summaries_then_shows_them(void **state)
