@@ -19,7 +19,7 @@ struct problems {
 static void add(struct problems *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static void add(struct problems *p, const char *fmt, ...)
 {
-	char text[320];
+	char text[384];
 	va_list ap;
 
 	if (p->list.count == PROBLEMS_MAX) {
@@ -192,6 +192,25 @@ static void add_nodes(const struct ctl_look *l, enum gossip_state state, const c
 	}
 }
 
+/* What only the node itself can see. That of a silent one may be over. */
+static void add_troubles(const struct ctl_look *l, struct problems *p)
+{
+	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
+		struct model_trouble t;
+		struct gossip_member m;
+
+		gossip_core_member_at(l->cfg->core, i, &m);
+		if (m.is_self || m.state != GOSSIP_ALIVE ||
+		    !agent_trouble_of(l->cfg->agent, &m, &t))
+			continue;
+		for (size_t k = 0; k < t.count; k++)
+			add(p, "node %s (%s) says: %s", m.name, m.region, t.text[k]);
+		if (t.left_out)
+			add(p, "node %s (%s) says: %u more, which edgectl status has there", m.name,
+			    m.region, t.left_out);
+	}
+}
+
 static void add_backends(const struct ctl_look *l, struct problems *p)
 {
 	const struct route_view *v = l->v.view;
@@ -298,6 +317,7 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 	add_nodes(l, GOSSIP_HEADLESS, "edged is silent there, its forwarder goes on", &p);
 	add_nodes(l, GOSSIP_DEAD, "packets go elsewhere", &p);
 	add_nodes(l, GOSSIP_SUSPECT, "silent, packets go elsewhere", &p);
+	add_troubles(l, &p);
 	add_backends(l, &p);
 	add_behind(l, &p);
 	add_writers(l, &p);

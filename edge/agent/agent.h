@@ -30,6 +30,7 @@
 #include "edge/route/route.h"
 #include "edge/maps/stats.h"
 #include "edge/model/region_summary.h"
+#include "edge/model/trouble.h"
 #include "gossip/transport/loop.h"
 #include "store/store.h"
 
@@ -232,6 +233,9 @@ struct agent_view {
 	size_t problem_count;
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
+/* What a member says is wrong with itself; false: nothing. */
+bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
+		      struct model_trouble *ret_trouble);
 /* Health details of a backend of the view, for lists. */
 bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_health);
 /* What its check did last; false: it is another node's, or has none. */

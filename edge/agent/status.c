@@ -11,6 +11,7 @@
 #define STORE_SLOW_MS 2000  /* for one batch, which takes some 10 */
 #define REACH_EVERY_MS 2000 /* findings are looked for again after so long */
 #define REACH_MAX 8
+#define QUARANTINED_MAX 8     /* so that other problems have room; `quarantine list` has all */
 #define RESCUE_SHOWN_MS 60000 /* it is mended: somebody should know, not for ever */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
@@ -19,7 +20,9 @@ struct agent_status {
 	char problem_text[AGENT_PROBLEMS_MAX][AGENT_TEXT_MAX]; /* what agent_look() shows */
 	uint64_t problem_seen[AGENT_PROBLEMS_MAX];	       /* hashes of those in the events */
 	size_t problem_seen_count;
-	uint32_t rescues; /* of the store, and when the last one was seen */
+	size_t own_count; /* the first so many problems are this node's own: no other node sees them */
+	uint64_t own_told; /* a sum of the hashes of those in its record, 0 = not known */
+	uint32_t rescues;  /* of the store, and when the last one was seen */
 	uint64_t rescue_ms;
 	uint64_t problems_ms;			    /* when they were last compared */
 	char reach_text[REACH_MAX][AGENT_TEXT_MAX]; /* members that don't hear each other */
@@ -53,7 +56,6 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 {
 	const struct route_plan *r = v->routes;
 	const struct own_backend *o;
-	char text[AGENT_TEXT_MAX];
 
 	TAILQ_FOREACH(o, &a->own, link)
 	if (!o->has_way)
@@ -64,8 +66,6 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 				    "service %s is shadowed: an older service has one of its "
 				    "addresses and ports",
 				    v->view->service[r->entry[i].service_idx].name);
-	for (size_t i = 0; i < poison_count(a->poison); i++)
-		add_problem(a, v, "%s", agent_poison_text(a, i, text));
 }
 
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */
@@ -158,7 +158,7 @@ static void add_region_problems(struct agent *a, struct agent_view *v)
 		add_problem(a, v, "%s", text[i]);
 }
 
-static void add_problems(struct agent *a, struct agent_view *v)
+static void add_store_problems(struct agent *a, struct agent_view *v)
 {
 	struct store_status st;
 
@@ -186,13 +186,18 @@ static void add_problems(struct agent *a, struct agent_view *v)
 			a, v,
 			"edge.db was lost: this node's backends come back from the other nodes, "
 			"once one that knows them is heard");
+}
+
+static void add_own_problems(struct agent *a, struct agent_view *v)
+{
+	char text[AGENT_TEXT_MAX];
+
+	add_store_problems(a, v);
 	if (a->files_text[0])
 		add_problem(a, v, "%s", a->files_text);
 	if (a->map_text[0])
 		add_problem(a, v, "the forwarder's maps are not written%s: %s",
 			    a->is_map_part ? " in full" : "", a->map_text);
-	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
-		add_problem(a, v, "%s", a->conflict_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
 	if (tunnels_are_all_cut(a->tunnels))
@@ -209,6 +214,16 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	if (a->cfg.fwd_socket && !agent_seed(a) &&
 	    agent_now_ms(a) - a->opened_ms > AGENT_SEED_UNREACHED_MS)
 		add_problem(a, v, "no flow seed yet: nothing is forwarded until a node makes it");
+	for (size_t i = 0; i < poison_count(a->poison) && i < QUARANTINED_MAX; i++)
+		add_problem(a, v, "%s", agent_poison_text(a, i, text));
+}
+
+static void add_problems(struct agent *a, struct agent_view *v)
+{
+	add_own_problems(a, v);
+	a->status->own_count = v->problem_count;
+	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
+		add_problem(a, v, "%s", a->conflict_text);
 	add_contact_problems(a, v);
 	add_region_problems(a, v);
 	add_reach_problems(a, v);
@@ -277,12 +292,14 @@ static uint64_t sentence_hash(const char *text)
 	return h;
 }
 
+/* Own problems are told when they are seen for the second time: a restart of edgefwd is nobody's business. */
 static void watch_problems(struct agent *a)
 {
 	struct agent_status *st = a->status;
-	uint64_t hash[AGENT_PROBLEMS_MAX];
+	uint64_t hash[AGENT_PROBLEMS_MAX], told = 1;
+	const char *lasting[AGENT_PROBLEMS_MAX];
+	size_t n, lasting_count = 0;
 	struct agent_view v;
-	size_t n;
 
 	agent_look(a, &v);
 	n = v.problem_count;
@@ -292,9 +309,16 @@ static void watch_problems(struct agent *a)
 		hash[i] = sentence_hash(v.problem[i]);
 		for (size_t k = 0; k < st->problem_seen_count; k++)
 			is_old |= st->problem_seen[k] == hash[i];
-		if (!is_old)
+		if (!is_old) {
 			agent_say(a, "problem", &a->self, "", "%s", v.problem[i]);
+		} else if (i < st->own_count) {
+			lasting[lasting_count++] = v.problem[i];
+			told += hash[i];
+		}
 	}
+	/* Records that are recalled may bring an older one. What can't be told is tried again. */
+	if (told != st->own_told && !agent_trouble_tell(a, lasting, lasting_count))
+		st->own_told = a->is_recalling ? 0 : told;
 	if (st->problem_seen_count && !n)
 		agent_say(a, "problem", &a->self, "", "none left");
 	memcpy(st->problem_seen, hash, n * sizeof(*hash));

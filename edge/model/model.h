@@ -20,6 +20,7 @@ enum model_kind {
 	MODEL_KIND_NODE = 1,	  /* own; key "node" */
 	MODEL_KIND_BACKEND = 2,	  /* own; key "SERVICE/ADDR:PORT" */
 	MODEL_KIND_HEALTH = 3,	  /* own; key as the backend's */
+	MODEL_KIND_TROUBLE = 6,	  /* own; key "trouble": edge/model/trouble.h */
 	MODEL_KIND_SERVICE = 65,  /* shared; key NAME */
 	MODEL_KIND_OVERRIDE = 66, /* shared; key "backend/NODE/SERVICE/ADDR:PORT" */
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */

@@ -240,6 +240,15 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	};
 }
 
+bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
+		      struct model_trouble *ret_trouble)
+{
+	(void)a;
+	(void)m;
+	*ret_trouble = fake.trouble;
+	return fake.trouble.count > 0;
+}
+
 bool agent_check_look(const struct agent *a, size_t backend_idx, struct check_look *ret_look)
 {
 	(void)a;

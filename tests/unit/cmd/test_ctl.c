@@ -100,6 +100,21 @@ static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
 	assert_null(strstr(ask("status", NULL), "vip_prefix"));
 }
 
+static void test_status_when_a_live_node_tells_of_trouble_then_it_is_named(void **state)
+{
+	const char *text;
+
+	(void)state;
+	fake.trouble = (struct model_trouble){.text = {"one", "two"}, .count = 2, .left_out = 3};
+	fake.member[3].state = GOSSIP_ALIVE;
+	must_start();
+	text = ask("status", NULL);
+	must_have(text, "\"node s2 (sin) says: one\", \"node s2 (sin) says: two\", \"node s2 (sin) "
+			"says: 3 more");
+	assert_ptr_equal(strstr(text, " says: "),
+			 strstr(text, "s2 (sin) says: ") + strlen("s2 (sin)"));
+}
+
 static void test_status_when_a_filter_denies_everybody_then_says_so(void **state)
 {
 	(void)state;
@@ -462,6 +477,7 @@ int main(void)
 		LIVE(test_verbs_when_client_goes_first_then_the_answer_is_dropped),
 		LIVE(test_close_when_an_answer_is_due_then_client_is_cut_off),
 		LIVE(test_status_when_no_edge_announces_a_vip_then_says_so),
+		LIVE(test_status_when_a_live_node_tells_of_trouble_then_it_is_named),
 	};
 #undef LIVE
 

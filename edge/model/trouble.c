@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/model/trouble.h"
+
+#include <errno.h>
+
+#include "edge/model/fields.h"
+
+int model_trouble_encode(const struct model_trouble *t, uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	if (!t->count || t->count > MODEL_TROUBLES_MAX)
+		return -EBADMSG;
+	model_pack_begin(&p, buf, cap, 3);
+	model_pack_key_uint(&p, "b", t->boot_nonce);
+	model_pack_key_uint(&p, "m", t->left_out);
+	model_pack_text(&p, "t");
+	msgpack_pack_array(&p.pk, t->count);
+	for (size_t i = 0; i < t->count; i++)
+		model_pack_free_text(&p, t->text[i], sizeof(t->text[i]));
+	return model_pack_end(&p);
+}
+
+static int read_texts(struct mp_reader *r, struct model_trouble *t)
+{
+	size_t count;
+	int rc = mp_read_array(r, MODEL_TROUBLES_MAX, &count);
+
+	for (; !rc && t->count < count; t->count++)
+		rc = model_read_free_text(r, t->text[t->count], sizeof(t->text[0]));
+	return rc;
+}
+
+int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *ret_trouble)
+{
+	struct model_trouble t = {0};
+	bool has_nonce = false;
+	struct mp_reader r;
+	struct model_map m;
+	int rc;
+
+	mp_reader_init(&r, buf, len);
+	if (model_map_open(&m, &r))
+		return -EBADMSG;
+	while ((rc = model_map_next(&m)) > 0) {
+		if (model_map_is(&m, "b")) {
+			rc = mp_read_uint(&r, UINT64_MAX, &t.boot_nonce);
+			has_nonce = true;
+		} else if (model_map_is(&m, "m")) {
+			rc = model_read_u32(&r, UINT32_MAX, &t.left_out);
+		} else if (model_map_is(&m, "t")) {
+			rc = read_texts(&r, &t);
+		} else {
+			rc = mp_skip(&r);
+		}
+		if (rc)
+			return -EBADMSG;
+	}
+	if (rc || !mp_at_end(&r) || !has_nonce || !t.count)
+		return -EBADMSG;
+	*ret_trouble = t;
+	return 0;
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/model/trouble.h - what a node says is wrong with itself, so that `status` names it on every node. PURE.
+ *
+ * Layout    docs/WIRE.md, record values, kind 6
+ * Life      the record counts for the start of edged that wrote it: a build that doesn't know the kind restates it unread
+ * Errors    0 | -EBADMSG | -EMSGSIZE
+ */
+#ifndef EDGE_MODEL_TROUBLE_H
+#define EDGE_MODEL_TROUBLE_H
+
+#include "edge/model/model.h"
+
+#define MODEL_TROUBLE_KEY "trouble"
+#define MODEL_TROUBLE_TEXT_MAX 240 /* with the NUL */
+#define MODEL_TROUBLES_MAX 2	   /* three don't fit a record */
+
+struct model_trouble {
+	uint64_t boot_nonce;
+	char text[MODEL_TROUBLES_MAX][MODEL_TROUBLE_TEXT_MAX]; /* the worst ones */
+	uint32_t count, left_out;
+};
+int model_trouble_encode(const struct model_trouble *t, uint8_t *buf, size_t cap); /* the length */
+int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *ret_trouble);
+
+#endif
