@@ -90,6 +90,8 @@ int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a
 /* The ordinary command: one call of its method, shown. */
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
+/* Prints a result as the command line wants it, and lets the command judge it. */
+void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit);
 void ectl_print_json(json_t *j); /* and lets go of it */
 void *ectl_need(void *p);	 /* NULL: says that memory ran out, and ends */
 

@@ -52,6 +52,16 @@ int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a
 	return rc;
 }
 
+void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit)
+{
+	if (l->is_json)
+		ectl_print_json(ctl_to_json(result));
+	else
+		l->command->show(result);
+	if (l->command->judge)
+		*ret_exit = l->command->judge(result);
+}
+
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e)
 {
@@ -60,12 +70,7 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 
 	if (rc)
 		return rc;
-	if (l->is_json)
-		ectl_print_json(ctl_to_json(&result.data));
-	else
-		l->command->show(&result.data);
-	if (l->command->judge)
-		*ret_exit = l->command->judge(&result.data);
+	ectl_answer(l, &result.data, ret_exit);
 	msgpack_unpacked_destroy(&result);
 	return 0;
 }

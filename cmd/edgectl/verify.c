@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* verify, wait, quarantine. */
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -9,6 +10,40 @@
 
 #define WAIT_DEFAULT_S 60
 #define WAIT_POLL_MS 100
+#define VERIFY_S 5 /* other nodes tell their tables up to three seconds after a change or a start */
+
+static uint64_t now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+/* Shows the first answer that is final, or the last one. A slow answer is asked for less often: edged works half of the time at most. */
+static int ask_until(const struct ectl_line *l, struct ctl_client *c,
+		     bool (*is_final)(const msgpack_object *r), uint64_t seconds,
+		     enum ectl_exit *ret_exit, struct err *e)
+{
+	uint64_t end_ms = now_ms() + seconds * 1000;
+	msgpack_unpacked result;
+
+	for (;;) {
+		uint64_t asked_ms = now_ms(), took_ms;
+		int rc = ectl_call(c, l->command->method, &l->args, &result, e);
+
+		if (rc)
+			return rc;
+		if (is_final(&result.data) || now_ms() >= end_ms)
+			break;
+		msgpack_unpacked_destroy(&result);
+		took_ms = now_ms() - asked_ms;
+		(void)poll(NULL, 0, (int)(took_ms > WAIT_POLL_MS ? took_ms : WAIT_POLL_MS));
+	}
+	ectl_answer(l, &result.data, ret_exit);
+	msgpack_unpacked_destroy(&result);
+	return 0;
+}
 
 /* ---- verify */
 
@@ -49,13 +84,26 @@ static enum ectl_exit judge_verify(const msgpack_object *r)
 	return ectl_bool(r, "is_same") ? ECTL_OK : ECTL_REFUSED;
 }
 
+/* What differs on this node doesn't pass by itself. */
+static bool is_verified(const msgpack_object *r)
+{
+	return ectl_bool(r, "is_same") || ectl_count(r, "differences");
+}
+
+static int run_verify(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		      struct err *e)
+{
+	return ask_until(l, c, is_verified, VERIFY_S, ret_exit, e);
+}
+
 const struct ectl_command ectl_verify_commands[] = {
 	{.noun = "verify",
 	 .method = "verify",
 	 .help = "Compare routes, memory and maps of this node, and its tables with those of its "
 		 "region; 1 if anything differs.",
 	 .show = show_verify,
-	 .judge = judge_verify},
+	 .judge = judge_verify,
+	 .run = run_verify},
 	{0},
 };
 
@@ -73,41 +121,22 @@ static void show_wait(const msgpack_object *r)
 	}
 }
 
-static uint64_t now_ms(void)
+static bool is_converged(const msgpack_object *r)
 {
-	struct timespec ts;
+	return ectl_bool(r, "is_converged");
+}
 
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+static enum ectl_exit judge_wait(const msgpack_object *r)
+{
+	return is_converged(r) ? ECTL_OK : ECTL_REFUSED;
 }
 
 static int run_wait(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
-	const struct timespec pause = {.tv_nsec = WAIT_POLL_MS * 1000000L};
 	uint64_t seconds = l->args.has & CTL_BIT(seconds) ? l->args.seconds : WAIT_DEFAULT_S;
-	uint64_t end_ms = now_ms() + seconds * 1000;
-	msgpack_unpacked result;
 
-	for (;;) {
-		int rc = ectl_call(c, "converged", &l->args, &result, e);
-		bool is_there;
-
-		if (rc)
-			return rc;
-		is_there = ectl_bool(&result.data, "is_converged");
-		if (is_there || now_ms() >= end_ms) {
-			if (l->is_json)
-				ectl_print_json(ctl_to_json(&result.data));
-			else
-				show_wait(&result.data);
-			*ret_exit = is_there ? ECTL_OK : ECTL_REFUSED;
-			msgpack_unpacked_destroy(&result);
-			return 0;
-		}
-		msgpack_unpacked_destroy(&result);
-		nanosleep(&pause, NULL);
-	}
+	return ask_until(l, c, is_converged, seconds, ret_exit, e);
 }
 
 static int check_wait(struct ctl_args *a, struct err *e)
@@ -133,6 +162,7 @@ const struct ectl_command ectl_wait_commands[] = {
 		     .help = "for so many seconds at most (60)"}},
 	 .check = check_wait,
 	 .show = show_wait,
+	 .judge = judge_wait,
 	 .run = run_wait},
 	{0},
 };
