@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/agent/shell.h"
+#include "edge/base/log.h"
 #include "gossip/base/hash.h"
 #include "gossip/core/reach_text.h"
 
@@ -12,7 +13,7 @@
 #define REACH_EVERY_MS 2000 /* findings are looked for again after so long */
 #define REACH_MAX 8
 #define QUARANTINED_MAX 8     /* so that other problems have room; `quarantine list` has all */
-#define RESCUE_SHOWN_MS 60000 /* it is mended: somebody should know, not for ever */
+#define RESCUE_SHOWN_MS 10000 /* it is mended; log and events keep it */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
 
@@ -34,7 +35,10 @@ struct agent_status {
 int agent_status_open(struct agent *a)
 {
 	a->status = calloc(1, sizeof(*a->status));
-	return a->status ? 0 : -ENOMEM;
+	if (!a->status)
+		return -ENOMEM;
+	a->status->problems_ms = a->opened_ms; /* what the first second lacks is no event */
+	return 0;
 }
 
 static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, ...)
@@ -143,6 +147,8 @@ static void add_contact_problems(struct agent *a, struct agent_view *v)
 			    "no seed has answered (another cluster key or name there, a wrong "
 			    "address, or no way to it): %s",
 			    text);
+	else if (agent_is_unmet(a))
+		add_problem(a, v, "no seed has answered yet");
 	count = agent_strangers(a, text);
 	if (count)
 		add_problem(a, v, "%zu node%s with another cluster key or name: %s", count,
@@ -174,6 +180,8 @@ static void add_store_problems(struct agent *a, struct agent_view *v)
 	if (st.rescues != a->status->rescues) {
 		a->status->rescues = st.rescues;
 		a->status->rescue_ms = agent_now_ms(a);
+		agent_log("warn", "store_rescued",
+			  "times=%u why=\"edge.db was deleted or replaced\"", st.rescues);
 	}
 	if (st.rescues && agent_now_ms(a) < a->status->rescue_ms + RESCUE_SHOWN_MS)
 		add_problem(

@@ -1,0 +1,57 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# `edgectl status` on one node names what is wrong anywhere, and is silent when that is mended; `verify` fails for no other reason.
+. tests/net/net.sh
+
+LAB_TRANSPORT=fabric
+lab_up
+lab_region fra
+for n in fra-1 fra-2; do lab_node $n fra; done
+DISK=$LAB_DIR/fra-2/state
+mount -t tmpfs -o size=32m,mode=755,uid=nobody,gid=nogroup disk "$DISK" || exit 1
+LAB_EXTRA[fra-2]=$'[edge]\nvip_prefix = 203.0.113.0/25\n'
+lab_start_all
+
+problems() { lab_ctl "${1:-fra-1}" --json status | jq -r '.problems[]'; }
+has() { problems "${2:-}" | grep -F -- "$1"; }
+names() { lab_wait "the problem: $1" 15 has "$@" || { problems "${2:-}"; return 1; }; }
+is_well() { lab_wait 'no problem' 15 lab_ctl fra-1 status --check || { problems; return 1; }; }
+serve() { lab_ctl fra-1 service add "$1" --vip "$2" --port udp/53 && lab_ctl fra-1 backend add "$1" "$(lab_addr4 fra-1):5353"; }
+remove() { lab_ctl fra-1 backend rm "$1/$(lab_addr4 fra-1):5353" && lab_ctl fra-1 service rm "$1"; }
+restart() { lab_kill "$1" edged KILL && lab_start "$1" edged && lab_wait "edged on $1" 20 lab_ctl "$1" status; }
+
+ok 'a VIP that only the other edge announces' serve dns 203.0.113.1
+ok '... is no problem' eval 'lab_ctl fra-1 wait --converged && is_well'
+ok 'verify right after a change' eval 'lab_ctl fra-1 service set dns pps=1000 && lab_ctl fra-1 verify'
+ok 'that edge is drained' lab_ctl fra-1 node drain fra-2
+ok '... which is named' names 'vip 203.0.113.1 of service dns is announced by nobody'
+lab_ctl fra-1 node undrain fra-2 >/dev/null
+ok "a VIP in nobody's prefix" serve odd 203.0.113.128
+ok '... is named' names "vip 203.0.113.128 of service odd is in no edge's vip_prefix"
+ok '... on the other node too' names "vip 203.0.113.128 of service odd is in no edge's vip_prefix" fra-2
+ok '... until it is removed' eval 'remove odd && is_well'
+
+deny() { lab_ctl fra-1 filter add deny "$1" --service dns; }
+ok 'filters deny IPv6, which the service has not, and half of IPv4' eval 'deny ::/0 && deny 0.0.0.0/1'
+ok '... that is no problem' is_well
+ok '... the other half too: that is named' eval "deny 128.0.0.0/1 && names 'service dns denies everybody'"
+ok '... until somebody is allowed' eval 'lab_ctl fra-1 filter add allow 192.0.2.7/32 --service dns && is_well'
+
+rm "$LAB_DIR"/fra-1/state/edge.db*
+head -c 32M /dev/zero >"$DISK/filler" 2>/dev/null
+ok "one node's edge.db is deleted, the other's disk is full" lab_ctl fra-1 service set dns pps=2000
+ok '... the first is named' names 'edge.db was deleted'
+ok '... and stands in the log' lab_wait 'its line' 5 grep 'store_rescued' "$LAB_DIR/fra-1/edged.log"
+ok "... the other node's disk is named" names 'node fra-2 (fra) says: the store is broken, this node runs from memory: database or disk is full'
+ok '... also to a node that starts later' eval "restart fra-1 && names 'node fra-2 (fra) says: the store is broken'"
+rm "$DISK/filler"
+ok '... until there is room' is_well
+lab_kill fra-2 edgefwd KILL
+ok "the other node's edgefwd is gone: that is named" names 'node fra-2 (fra) says: edgefwd is not connected'
+lab_start fra-2 edgefwd
+ok '... and not after a restart of both daemons' eval 'restart fra-2 && is_well'
+ok 'verify right after a restart' eval 'restart fra-2 && lab_wait it 10 lab_sees fra-2 2 && lab_ctl fra-2 verify && lab_ctl fra-1 verify'
+
+lab_kill fra-1 edged KILL
+ok 'a node starts, and no seed is there: it never says that all is well' eval "restart fra-2 && has 'no seed has answered' fra-2"
+tap_end
