@@ -28,7 +28,9 @@
 
 #define GOSSIP_DGRAM_MAX 1100 /* plaintext; sealed it stays <= 1200 bytes (gossip/crypto/seal.h) */
 #define GOSSIP_STREAM_MAX 65536 /* plaintext bytes of one stream message */
-#define GOSSIP_NAME_MAX 32	/* node name, region name: [a-z0-9-], with the NUL */
+#define GOSSIP_BURST_MAX                                                                           \
+	448 /* stream messages to one peer at once: all that a node with 16,383 backends has written */
+#define GOSSIP_NAME_MAX 32 /* node name, region name: [a-z0-9-], with the NUL */
 #define GOSSIP_MEMBERS_MAX 8192
 #define GOSSIP_FANOUT_MAX 256
 

@@ -78,6 +78,7 @@ struct gossip_loop {
 
 	uint8_t sealed[LOOP_FRAME_MAX];
 	uint8_t plain[GOSSIP_STREAM_MAX];
+	size_t turn_bytes; /* read of all streams in this turn of the loop */
 	uint8_t discard[64];
 	uint8_t event_key[RECORD_KEY_MAX], event_value[RECORD_VALUE_MAX];
 };

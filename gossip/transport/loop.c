@@ -273,6 +273,7 @@ static void check_cb(uv_check_t *h)
 	struct gossip_loop *l = h->data;
 	uint64_t now_ms, deadline_ms;
 
+	l->turn_bytes = 0;
 	if (!l->is_marked || l->is_closing || l->is_held)
 		return;
 	l->is_marked = false;

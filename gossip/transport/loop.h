@@ -19,7 +19,8 @@
  * Errors    local send errors (EPERM too) and ICMP errors go to gossip_core_send_failed() as negative errno; a socket
  *           that is full for the moment is no error: up to LOOP_OUT_MAX datagrams wait for it
  * Limits    all buffers are made at open, but for streams: <= 64 KiB for each that comes in, <= LOOP_STREAM_BYTES_MAX
- *           for each that goes out. One call of the event loop reads at most LOOP_DRAIN_MAX datagrams.
+ *           for each that goes out. One call of the event loop reads at most LOOP_DRAIN_MAX datagrams, and no
+ *           more of the streams once it has LOOP_STREAM_TURN_BYTES.
  * Signals   SIGPIPE is ignored from gossip_loop_open() on: libuv would let a peer that resets its connection end us
  * Threads   the loop's thread
  */
@@ -32,8 +33,10 @@
 #include "gossip/crypto/seal.h"
 
 #define LOOP_STREAMS_MAX 64
-#define LOOP_STREAM_QUEUE_MAX 64 /* messages waiting per connection; then the oldest is dropped */
-#define LOOP_STREAM_BYTES_MAX (1u << 20) /* the same in bytes */
+/* Messages waiting per connection; then the oldest is dropped. */
+#define LOOP_STREAM_QUEUE_MAX (GOSSIP_BURST_MAX + 64)
+#define LOOP_STREAM_BYTES_MAX (30u << 20)	 /* the same in bytes */
+#define LOOP_STREAM_TURN_BYTES GOSSIP_STREAM_MAX /* its records take some 30 ms to verify */
 #define LOOP_STREAM_IDLE_MS 10000
 #define LOOP_STREAM_CONNECT_MS 5000 /* SYN and two more; the kernel would try for minutes */
 #define LOOP_OUT_MAX 256    /* a whole fan-out (GOSSIP_FANOUT_MAX) that found the socket full */

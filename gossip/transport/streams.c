@@ -347,6 +347,9 @@ static void frame_alloc_cb(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
 	/* never empty: a frame that fits is taken out, one that does not ends the connection */
 	*buf = uv_buf_init((char *)c->frame + c->frame_len,
 			   (unsigned)(LENGTH_BYTES + LOOP_FRAME_MAX - c->frame_len));
+	/* Probes must not wait behind megabytes. Without a buffer libuv comes back in the next turn. */
+	if (c->l->turn_bytes >= LOOP_STREAM_TURN_BYTES)
+		buf->len = 0;
 }
 
 static void frame_read_cb(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
@@ -354,10 +357,12 @@ static void frame_read_cb(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 	struct loop_conn *c = s->data;
 
 	(void)buf;
-	if (n == 0)
+	if (n == 0 || n == UV_ENOBUFS)
 		return;
-	if (n > 0)
+	if (n > 0) {
 		c->frame_len += (size_t)n;
+		c->l->turn_bytes += (size_t)n;
+	}
 	if (n < 0 || !take_frames(c))
 		conn_close(c);
 }

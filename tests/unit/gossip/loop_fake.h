@@ -20,7 +20,7 @@
 #include "gossip/transport/loop.h"
 
 #define LIMIT_MS 20000 /* for what should take milliseconds */
-#define QUEUE 600
+#define QUEUE 1200
 
 /* ---- the core */
 

@@ -30,7 +30,7 @@ static void test_stream_when_peer_closed_then_reported(void **state)
 /* A listener that never accepts nor reads: what waits for it is bounded, and it is given up. */
 static void test_stream_when_peer_reads_nothing_then_bounded_and_cut(void **state)
 {
-	enum { SENDS = 100 };
+	enum { SENDS = LOOP_STREAM_BYTES_MAX / GOSSIP_STREAM_MAX + 84 };
 	static uint8_t big[GOSSIP_STREAM_MAX];
 	struct node a;
 	struct gossip_loop_config cfg = config_of(&a, "127.0.0.1", 1, 5);
@@ -41,9 +41,10 @@ static void test_stream_when_peer_reads_nothing_then_bounded_and_cut(void **stat
 	assert_int_equal(listen(fd, 1), 0);
 	cfg.stream_idle_ms = 300;
 	node_open(&a, &cfg);
-	for (int i = 0; i < SENDS; i++)
+	for (int i = 0; i < SENDS; i++) {
 		core_send(a.core, GOSSIP_STREAM, &to, 1, big, sizeof(big));
-	gossip_loop_pump(a.loop);
+		gossip_loop_pump(a.loop);
+	}
 	/* not yet connected: LOOP_STREAM_BYTES_MAX wait */
 	assert_in_range(counters_of(&a).stream_drops, SENDS - LOOP_STREAM_BYTES_MAX / sizeof(big),
 			SENDS - 10);
@@ -74,6 +75,30 @@ static void test_stream_when_many_small_then_queue_bounded_by_count(void **state
 			 10); /* the oldest: not yet connected, none is being sent */
 	WAIT(b.core->recv_count[GOSSIP_STREAM] == LOOP_STREAM_QUEUE_MAX);
 	assert_int_equal(b.core->last_len, 4);
+	node_stop(&a);
+	node_stop(&b);
+}
+
+static void test_stream_when_a_burst_comes_then_all_of_it_a_little_each_turn(void **state)
+{
+	static uint8_t big[GOSSIP_STREAM_MAX];
+	struct node a, b;
+
+	(void)state;
+	node_start(&a, "127.0.0.1", 1);
+	node_start(&b, "127.0.0.2", 2);
+	for (int i = 0; i < GOSSIP_BURST_MAX; i++) {
+		core_send(a.core, GOSSIP_STREAM, &b.addr, 1, big, sizeof(big));
+		gossip_loop_pump(a.loop);
+	}
+	assert_int_equal(counters_of(&a).stream_drops, 0);
+	while (b.core->recv_count[GOSSIP_STREAM] < GOSSIP_BURST_MAX) {
+		size_t had = b.core->recv_count[GOSSIP_STREAM];
+
+		uv_run(&uv, UV_RUN_ONCE);
+		assert_in_range(b.core->recv_count[GOSSIP_STREAM], had, had + 2);
+		assert_int_equal(a.core->fail_count[GOSSIP_STREAM], 0);
+	}
 	node_stop(&a);
 	node_stop(&b);
 }
@@ -276,6 +301,7 @@ int main(void)
 		LOOP_TEST(test_stream_when_idle_then_closed_quietly_and_opened_again),
 		LOOP_TEST(test_stream_out_when_too_many_peers_then_bounded),
 		LOOP_TEST(test_close_when_streams_are_busy_then_all_is_closed),
+		LOOP_TEST(test_stream_when_a_burst_comes_then_all_of_it_a_little_each_turn),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
