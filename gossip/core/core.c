@@ -121,6 +121,8 @@ int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gos
 	c->urgent_bytes = CORE_URGENT_BURST_BYTES;
 	TAILQ_INIT(&c->member_news);
 	TAILQ_INIT(&c->member_urgent);
+	for (size_t i = 0; i < WIRE_BUCKETS; i++)
+		TAILQ_INIT(&c->shared[i]);
 	TAILQ_INIT(&c->news);
 	TAILQ_INIT(&c->urgent);
 	TAILQ_INIT(&c->out);

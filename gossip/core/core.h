@@ -28,7 +28,8 @@
 #include "gossip/core/reach.h"
 #include "gossip/core/wire.h"
 
-#define CORE_RECORDS_DEFAULT 65536
+/* Two for each backend that the maps can hold, and room for shared ones and tombstones. At 1 kB each they fit the arena. */
+#define CORE_RECORDS_DEFAULT (1u << 20)
 #define CORE_OUT_MAX 8192	       /* packets that wait to be sent */
 #define CORE_OUT_BYTES_MAX (32u << 20) /* and their bytes */
 #define CORE_FROZEN_MS 100	       /* a tick this late means that we did not run */
@@ -115,6 +116,8 @@ struct origin {
 	struct rec *head;
 	struct digest sum;  /* all stored-scope records held */
 	struct digest gsum; /* those of `generation`, without the head */
+	struct digest gone; /* of these, tombstones up to gone_to: what its head lets go */
+	uint64_t gone_to;
 	size_t stored_count;
 	uint64_t share; /* of core.standing */
 	struct rec_list recs;
@@ -172,6 +175,7 @@ struct member {
 		unheard_ms; /* first probe since it was heard last, of the time that we ran; 0: none */
 	/* convergence */
 	uint64_t differs_since_ms, members_differ_since_ms, digest_ms, sync_ms;
+	uint64_t burst_ms; /* until then it is busy with the last burst (sync_delta.c) */
 	bool is_sums_sent; /* and not answered yet */
 	uint64_t same;	   /* sync_has_all() */
 	/* When it last had our very shared records: what we had taken, and the highest counter. */
@@ -292,6 +296,7 @@ struct gossip_core {
 	struct origin_list origins_changed;
 	struct digest root;
 	struct digest bucket[WIRE_BUCKETS];
+	struct rec_list shared[WIRE_BUCKETS]; /* the records of each, by rec.of_origin */
 	uint64_t
 		standing; /* of shared records, and of the lives of writers of own ones: changes seldom */
 	uint64_t seq, volatile_seq, shared_top;

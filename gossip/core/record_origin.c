@@ -11,12 +11,6 @@
 
 /* ---- a writer's generation becomes whole */
 
-static bool is_collected(const struct origin *o, const struct rec *r, uint64_t gc)
-{
-	return r->blob->r.is_tombstone && rec_is_stored(r) &&
-	       r->blob->r.generation == o->generation && r->blob->r.seq <= gc;
-}
-
 /* The head's sum was met: what it shows to be over goes. */
 static void origin_whole(struct gossip_core *c, struct origin *o, const struct head *h)
 {
@@ -30,7 +24,7 @@ static void origin_whole(struct gossip_core *c, struct origin *o, const struct h
 	if (!o->is_whole || h->gc > o->gc) {
 		for (r = TAILQ_FIRST(&o->recs); r; r = next) {
 			next = TAILQ_NEXT(r, of_origin);
-			if (r->blob->r.generation < o->generation || is_collected(o, r, h->gc))
+			if (r->blob->r.generation < o->generation || rec_is_collected(r, h->gc))
 				table_drop(c, r);
 		}
 	}
@@ -40,14 +34,31 @@ static void origin_whole(struct gossip_core *c, struct origin *o, const struct h
 	origin_changed(c, o);
 }
 
-/* Sum of what is held of the generation, without what the head lets go; `touch` != 0: only what that restatement named. */
-static struct digest sum_for_head(const struct origin *o, const struct head *h, uint32_t touch)
+/* Sum of what is held of the generation, without what the head lets go. Asked at each record, so only a new head costs a walk. */
+static struct digest sum_for_head(struct origin *o, const struct head *h)
+{
+	struct digest sum = o->gsum;
+	struct rec *r;
+
+	if (o->gone_to != h->gc) {
+		o->gone_to = h->gc;
+		o->gone = (struct digest){{0, 0}};
+		TAILQ_FOREACH(r, &o->recs, of_origin)
+		if (rec_is_collected(r, h->gc))
+			digest_add(&o->gone, &r->hash);
+	}
+	digest_sub(&sum, &o->gone);
+	return sum;
+}
+
+/* The same of only what the restatement named. */
+static struct digest sum_of_named(const struct origin *o, const struct head *h)
 {
 	struct digest sum = {{0, 0}};
 	struct rec *r;
 
 	TAILQ_FOREACH(r, &o->recs, of_origin)
-	if (rec_is_in_gsum(r) && !is_collected(o, r, h->gc) && (!touch || r->touch == touch))
+	if (rec_is_in_gsum(r) && !rec_is_collected(r, h->gc) && r->touch == o->reset_touch)
 		digest_add(&sum, &r->hash);
 	return sum;
 }
@@ -83,7 +94,7 @@ void table_settle(struct gossip_core *c, struct origin *o)
 	if (o == c->own || !head_of(o, &h))
 		return;
 	if (h.gc > o->gc)
-		sum = sum_for_head(o, &h, 0);
+		sum = sum_for_head(o, &h);
 	if (digest_eq(&sum, &h.sum)) {
 		origin_whole(c, o, &h);
 		return;
@@ -138,7 +149,7 @@ void table_end_reset(struct gossip_core *c, struct origin *o, uint64_t gc)
 	}
 	if (!head_of(o, &h))
 		return;
-	sum = sum_for_head(o, &h, o->reset_touch);
+	sum = sum_of_named(o, &h);
 	if (!digest_eq(&sum, &h.sum))
 		return;
 	for (r = TAILQ_FIRST(&o->recs); r; r = next) {
@@ -159,7 +170,7 @@ void origin_raise(struct origin *o, uint64_t generation)
 	o->former_watermark = o->watermark;
 	o->generation = generation;
 	o->watermark = o->verified = o->top = o->gc = o->gc_told = 0;
-	o->gsum = (struct digest){{0, 0}};
+	o->gsum = o->gone = (struct digest){{0, 0}};
 	o->is_whole = o->is_closed = o->is_disputed = false;
 	o->reset_touch = 0;
 	o->unmet = 0;

@@ -149,8 +149,7 @@ static void sums_change(struct gossip_core *c, struct rec *r, bool is_added)
 	if (!o) {
 		c->standing += is_added ? r->hash.w[0] : -r->hash.w[0];
 		c->shared_marks += is_added ? marks_of(r) : -marks_of(r);
-		op(&c->bucket[table_bucket_of(r->blob->r.kind, r->blob->r.key, r->blob->r.key_len)],
-		   &r->hash);
+		op(&c->bucket[rec_bucket(r)], &r->hash);
 		op(&c->root, &r->hash);
 		return;
 	}
@@ -159,6 +158,8 @@ static void sums_change(struct gossip_core *c, struct rec *r, bool is_added)
 	op(&o->sum, &r->hash);
 	if (rec_is_in_gsum(r))
 		op(&o->gsum, &r->hash);
+	if (rec_is_collected(r, o->gone_to))
+		op(&o->gone, &r->hash);
 	if (!o->is_removed)
 		op(&c->root, &r->hash);
 }
@@ -196,8 +197,9 @@ static void unlink_rec(struct gossip_core *c, struct rec *r)
 		if (o == c->own && r->blob->r.is_tombstone)
 			c->own_tombstones--;
 		origin_standing(c, o);
-	} else if (r->blob->r.is_tombstone) {
-		c->shared_tombstones--;
+	} else {
+		TAILQ_REMOVE(&c->shared[rec_bucket(r)], r, of_origin);
+		c->shared_tombstones -= r->blob->r.is_tombstone;
 	}
 }
 
@@ -297,6 +299,9 @@ int table_put(struct gossip_core *c, const struct record *r, struct rec *e, uint
 		e->origin = o;
 		TAILQ_INSERT_TAIL(&o->recs, e, of_origin);
 		o->rec_count++;
+	} else {
+		TAILQ_INSERT_TAIL(&c->shared[table_bucket_of(r->kind, r->key, r->key_len)], e,
+				  of_origin);
 	}
 	if (o && r->generation > o->generation)
 		origin_raise(o, r->generation);
@@ -324,7 +329,7 @@ fail:
 }
 static void check_origin(const struct gossip_core *c, const struct origin *o)
 {
-	struct digest sum = {{0, 0}}, gsum = {{0, 0}};
+	struct digest sum = {{0, 0}}, gsum = {{0, 0}}, gone = {{0, 0}};
 	size_t count = 0, stored = 0;
 	struct rec *r;
 
@@ -342,9 +347,12 @@ static void check_origin(const struct gossip_core *c, const struct origin *o)
 			digest_add(&gsum, &r->hash);
 			assert(r->blob->r.seq <= o->top);
 		}
+		if (rec_is_collected(r, o->gone_to))
+			digest_add(&gone, &r->hash);
 	}
 	assert(count == o->rec_count && stored == o->stored_count);
-	assert(digest_eq(&sum, &o->sum) && digest_eq(&gsum, &o->gsum));
+	assert(digest_eq(&sum, &o->sum) && digest_eq(&gsum, &o->gsum) &&
+	       digest_eq(&gone, &o->gone));
 	assert(o->verified <= o->watermark);
 }
 

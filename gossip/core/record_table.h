@@ -55,6 +55,18 @@ static inline bool rec_is_in_gsum(const struct rec *r)
 	       r->blob->r.generation == r->origin->generation;
 }
 
+/* A tombstone that a head with this `gc` lets go. */
+static inline bool rec_is_collected(const struct rec *r, uint64_t gc)
+{
+	return r->blob->r.is_tombstone && r->blob->r.seq <= gc && rec_is_in_gsum(r);
+}
+
+unsigned int table_bucket_of(uint8_t kind, const uint8_t *key, size_t key_len);
+static inline unsigned int rec_bucket(const struct rec *r)
+{
+	return table_bucket_of(r->blob->r.kind, r->blob->r.key, r->blob->r.key_len);
+}
+
 /* record_shared.c */
 
 /* A shared record came into force; `e` may go. */
@@ -98,7 +110,6 @@ void table_count(struct gossip_core *c, struct origin *o, uint64_t to, uint64_t 
 /* A restatement ended: count it if it named all that we hold; else drop what it did not name, if the head proves it
  * whole. */
 void table_end_reset(struct gossip_core *c, struct origin *o, uint64_t gc);
-unsigned int table_bucket_of(uint8_t kind, const uint8_t *key, size_t key_len);
 
 /* record_own.c: what this node writes */
 int own_write(struct gossip_core *c, uint8_t kind, const uint8_t *key, size_t key_len,

@@ -8,7 +8,9 @@
 #include "gossip/core/record_table.h"
 #include "gossip/core/region.h"
 
-#define ORIGIN_RECORDS_SHARE 4 /* one writer may fill a quarter of the table */
+/* One writer may fill an eighth of the table: four times what a node with all tokens in use has. Others need that margin, for they
+ * hold its former generation beside the new one, and tombstones for longer than it does. */
+#define ORIGIN_RECORDS_SHARE 8
 #define ORIGIN_RECORDS_MIN 1024
 
 static bool is_origin_full(const struct gossip_core *c, const struct origin *o)

@@ -13,7 +13,7 @@
 
 #define SYNC_DIFFERS_MS 1000 /* a mismatch must last this long: under churn there always is one */
 #define SYNC_FRESH_MS 2000   /* what a member's digest was before says nothing about now */
-#define SYNC_CHUNKS_MAX 16   /* stream messages that answer one sync */
+#define SYNC_CHUNKS_MAX 16 /* stream messages that answer one sync, where the next one can go on */
 
 /* Its digest was heard lately. */
 bool sync_is_fresh(const struct gossip_core *c, const struct member *m);
@@ -44,7 +44,7 @@ struct sync_run {
 	struct gossip_core *c;
 	struct member *to;
 	struct wire_out o;
-	unsigned int messages;
+	unsigned int messages, messages_max;
 	bool is_open, is_over; /* over: enough for one answer */
 	enum wire_key list;    /* the list that is open, 0 = none */
 };

@@ -9,6 +9,8 @@
 #include "gossip/core/protocol_version.h"
 
 #define LAG_PART_MS 900 /* messages of one comparison come closer together than this */
+#define BURST_REST_MS                                                                              \
+	50 /* for each message of a burst: its signatures take the peer half of that */
 
 /* ---- a run of delta messages */
 
@@ -17,6 +19,7 @@ void sync_run_begin(struct sync_run *run, struct gossip_core *c, struct member *
 	memset(run, 0, sizeof(*run));
 	run->c = c;
 	run->to = to;
+	run->messages_max = SYNC_CHUNKS_MAX;
 	if (!c->stream)
 		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
 	run->is_over = !c->stream;
@@ -34,7 +37,7 @@ void sync_run_flush(struct sync_run *run)
 	run->is_open = false;
 	len = wire_end(&run->o);
 	queue_packet(run->c, GOSSIP_STREAM, &run->to->card.addr, 1, run->c->stream, len);
-	if (++run->messages >= SYNC_CHUNKS_MAX)
+	if (++run->messages >= run->messages_max)
 		run->is_over = true;
 }
 
@@ -220,52 +223,79 @@ static bool delta_open(struct sync_run *run, const struct origin *o, uint64_t fr
 	return false;
 }
 
-/* Loose records first, and in the same message as the first ordered one: whoever counts up to our watermark must hold
- * what replaced the versions below it. When they don't fit, nothing is counted this time. */
-static void send_delta(struct sync_run *run, struct delta_plan *p)
+/* Into the open delta, and further ones that count nothing. false: the run is over, no delta is open. */
+static bool add_uncounted(struct sync_run *run, const struct origin *o, struct rec *const *rec,
+			  size_t count)
 {
-	unsigned int flags = p->is_reset ? WIRE_D_RESET : 0;
-	struct origin *o = p->o;
-	uint64_t at = p->from;
-	bool is_counted = p->from != ALL_LOOSE;
-	size_t i;
-
-	if (p->loose_count + p->ordered_count == 0 && (!is_counted || at >= o->watermark))
-		return;
-	if (p->loose_count > 0)
-		sync_run_flush(run);
-	if (!delta_open(run, o, is_counted ? at : 0))
-		return;
-	for (i = 0; i < p->loose_count; i++) {
-		if (wire_add_record(&run->o, &p->loose[i]->blob->r))
+	for (size_t i = 0; i < count; i++) {
+		if (wire_add_record(&run->o, &rec[i]->blob->r))
 			continue;
-		is_counted = false;
 		wire_delta_end(&run->o, 0, 0);
 		sync_run_flush(run);
 		if (!delta_open(run, o, 0))
+			return false;
+		(void)wire_add_record(&run->o, &rec[i]->blob->r); /* an empty message has room */
+	}
+	return true;
+}
+
+/* The open delta begins at p->from, and has the ordered records before `first`. */
+static void add_counted(struct sync_run *run, const struct delta_plan *p, size_t first)
+{
+	unsigned int flags = p->is_reset ? WIRE_D_RESET : 0;
+
+	for (size_t i = first; i < p->ordered_count; i++) {
+		uint64_t at = i ? p->ordered[i - 1]->blob->r.seq : p->from;
+
+		if (wire_add_record(&run->o, &p->ordered[i]->blob->r))
+			continue;
+		wire_delta_end(&run->o, at, flags);
+		sync_run_flush(run);
+		if (!delta_open(run, p->o, at))
 			return;
-		(void)wire_add_record(&run->o,
-				      &p->loose[i]->blob->r); /* an empty message has room */
+		(void)wire_add_record(&run->o, &p->ordered[i]->blob->r);
 	}
-	if (!is_counted) {
-		wire_delta_end(&run->o, 0, 0);
+	wire_delta_end(&run->o, p->o->watermark, flags | WIRE_D_LAST);
+}
+
+/* Loose records first, and in the same message as the first ordered one: whoever counts up to our watermark must hold
+ * what replaced the versions below it. When they don't fit, all records go, and nothing is counted. */
+static void send_delta(struct sync_run *run, const struct delta_plan *p)
+{
+	bool is_counted = p->from != ALL_LOOSE, has_loose = p->loose_count > 0;
+	unsigned int messages;
+	size_t first = 0;
+
+	if (!has_loose && !p->ordered_count && (!is_counted || p->from >= p->o->watermark))
 		return;
+	if (has_loose)
+		sync_run_flush(run);
+	if (!delta_open(run, p->o, is_counted ? p->from : 0))
+		return;
+	messages = run->messages;
+	if (!add_uncounted(run, p->o, p->loose, p->loose_count))
+		return;
+	is_counted &= run->messages == messages;
+	if (is_counted && has_loose && p->ordered_count) {
+		is_counted = wire_add_record(&run->o, &p->ordered[0]->blob->r);
+		first = is_counted;
 	}
-	for (i = 0; i < p->ordered_count; i++) {
-		const struct record *v = &p->ordered[i]->blob->r;
+	if (is_counted)
+		add_counted(run, p, first);
+	else if (add_uncounted(run, p->o, p->ordered, p->ordered_count))
+		wire_delta_end(&run->o, 0, 0);
+}
 
-		if (!wire_add_record(&run->o, v)) {
-			bool is_alone = i == 0 && p->loose_count > 0;
-
-			wire_delta_end(&run->o, is_alone ? 0 : at, is_alone ? 0 : flags);
-			sync_run_flush(run);
-			if (is_alone || !delta_open(run, o, at))
-				return;
-			(void)wire_add_record(&run->o, v);
-		}
-		at = v->seq;
-	}
-	wire_delta_end(&run->o, o->watermark, flags | WIRE_D_LAST);
+/* What the peer can't count as it comes would be sent from its beginning at each comparison, and its end never: it goes whole. */
+static void send_burst(struct sync_run *run, const struct delta_plan *p)
+{
+	run->messages_max = GOSSIP_BURST_MAX;
+	send_delta(run, p);
+	run->messages_max = SYNC_CHUNKS_MAX;
+	if (run->messages < SYNC_CHUNKS_MAX)
+		return;
+	run->is_over = true;
+	run->to->burst_ms = run->c->now_ms + (uint64_t)run->messages * BURST_REST_MS;
 }
 
 /* Who lacks what, for people: by the sums; a peer that merely has not counted yet lacks nothing. */
@@ -291,7 +321,10 @@ static void answer_origin(struct sync_run *run, struct origin *o, const struct w
 	if (run->is_over || !plan_delta(o, w, is_writer, &p) || !plan_collect(&p, w))
 		return;
 	note_lag(&run->to->lag, &p, w);
-	send_delta(run, &p);
+	if (!p.is_reset && !p.loose_count)
+		send_delta(run, &p);
+	else if (run->c->now_ms >= run->to->burst_ms)
+		send_burst(run, &p);
 	arena_free(p.loose);
 }
 

@@ -17,11 +17,6 @@ void shared_bucket_sums(const struct gossip_core *c, uint8_t ret[WIRE_BUCKETS * 
 	}
 }
 
-static unsigned int bucket_of(const struct rec *r)
-{
-	return table_bucket_of(r->blob->r.kind, r->blob->r.key, r->blob->r.key_len);
-}
-
 static bool in_mask(const uint8_t *mask, unsigned int bucket)
 {
 	return mask[bucket / 8] >> (bucket % 8) & 1;
@@ -39,15 +34,17 @@ static void keys_begin(struct gossip_core *c, struct wire_out *o, const uint8_t 
 
 static bool add_bucket(struct gossip_core *c, struct wire_out *o, unsigned int bucket)
 {
-	for (size_t i = 0; i < c->rec_count; i++) {
-		const struct rec *r = c->recs[i];
+	const struct rec *r;
+
+	TAILQ_FOREACH(r, &c->shared[bucket], of_origin)
+	{
 		struct wire_shared_key k = {.kind = r->blob->r.kind,
 					    .key = r->blob->r.key,
 					    .key_len = r->blob->r.key_len,
 					    .counter = r->blob->r.seq,
 					    .writer = r->blob->r.writer};
 
-		if (!r->origin && bucket_of(r) == bucket && !wire_add_key(o, &k))
+		if (!wire_add_key(o, &k))
 			return false;
 	}
 	return true;
@@ -128,9 +125,13 @@ static void mark_known(struct gossip_core *c, const struct wire_msg *msg, uint32
 		if (d < 0)
 			clear_bucket(same, table_bucket_of(k.kind, k.key, k.key_len));
 	}
-	for (size_t i = 0; i < c->rec_count; i++)
-		if (!c->recs[i]->origin && c->recs[i]->touch != mark)
-			clear_bucket(same, bucket_of(c->recs[i]));
+	for (unsigned int bucket = 0; bucket < WIRE_BUCKETS; bucket++) {
+		const struct rec *r;
+
+		TAILQ_FOREACH(r, &c->shared[bucket], of_origin)
+		if (r->touch != mark)
+			clear_bucket(same, bucket);
+	}
 }
 
 void shared_on_keys(struct gossip_core *c, struct member *from, const struct wire_msg *msg)
@@ -144,11 +145,13 @@ void shared_on_keys(struct gossip_core *c, struct member *from, const struct wir
 	mark_known(c, msg, mark, same);
 	sync_lag_begin(c, from);
 	sync_run_begin(&run, c, from);
-	for (size_t i = 0; i < c->rec_count && !run.is_over; i++) {
-		const struct rec *r = c->recs[i];
+	for (unsigned int bucket = 0; bucket < WIRE_BUCKETS && !run.is_over; bucket++) {
+		const struct rec *r;
 
-		if (!r->origin && in_mask(msg->mask, bucket_of(r)) &&
-		    (r->touch != mark || in_mask(same, bucket_of(r))) &&
+		if (!in_mask(msg->mask, bucket))
+			continue;
+		TAILQ_FOREACH(r, &c->shared[bucket], of_origin)
+		if ((r->touch != mark || in_mask(same, bucket)) &&
 		    sync_run_record(&run, &r->blob->r))
 			from->lag.shared++;
 	}
