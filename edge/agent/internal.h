@@ -227,7 +227,8 @@ struct agent {
 	uint64_t conflict_ms;
 
 	/* writes that wait for the store */
-	struct agent_ops ops;					    /* of operators */
+	struct agent_ops ops;  /* of operators */
+	size_t unstored_count; /* of these, is_unstored: mostly none, or the last */
 	LIST_HEAD(generation_writes, generation_write) generations; /* of this node's generation */
 
 	/* loop */

@@ -15,10 +15,11 @@ struct own_record {
 	struct own_record *next;
 	struct record r;
 	uint8_t key[RECORD_KEY_MAX], value[RECORD_VALUE_MAX];
+	UT_hash_handle hh; /* health, by key */
 };
 struct load {
 	struct agent *agent;
-	struct own_record *own, **tail;
+	struct own_record *own, **tail, *health;
 	size_t records, refused;
 };
 
@@ -44,6 +45,8 @@ static int on_stored_record(const struct record *r, void *arg)
 		o->r.value = o->value;
 		*l->tail = o;
 		l->tail = &o->next;
+		if (r->kind == MODEL_KIND_HEALTH && !r->is_tombstone)
+			HASH_ADD(hh, l->health, key, r->key_len, o);
 		return 0;
 	}
 	if (gossip_core_load_record(l->agent->core, r))
@@ -90,15 +93,6 @@ static bool is_same_boot(struct store *store)
 	return false;
 }
 
-static const struct own_record *find_health(const struct load *l, const struct own_record *b)
-{
-	for (const struct own_record *o = l->own; o; o = o->next)
-		if (o->r.kind == MODEL_KIND_HEALTH && !o->r.is_tombstone &&
-		    o->r.key_len == b->r.key_len && !memcmp(o->key, b->key, b->r.key_len))
-			return o;
-	return NULL;
-}
-
 static bool has_backend(struct agent *a, const struct own_record *o)
 {
 	char key[MODEL_KEY_MAX];
@@ -116,7 +110,7 @@ static int adopt_backends(struct agent *a, const struct load *l)
 
 		if (o->r.kind != MODEL_KIND_BACKEND || o->r.is_tombstone)
 			continue;
-		h = find_health(l, o);
+		HASH_FIND(hh, l->health, o->key, o->r.key_len, h);
 		err = agent_own_adopt(a, &o->r, h ? &h->r : NULL);
 		if (err)
 			return err;
@@ -187,6 +181,7 @@ int agent_load(struct agent *a, struct err *e)
 	agent_log("info", "loaded", "records=%zu refused=%zu members=%zu backends=%zu", l.records,
 		  l.refused, gossip_core_member_count(a->core), a->own_count);
 out:
+	HASH_CLEAR(hh, l.health);
 	while (l.own) {
 		struct own_record *o = l.own;
 

@@ -143,6 +143,17 @@ int route_update(const struct route_view *view, const struct route_plan *old,
 		 struct route_plan **ret_plan);
 void route_free(struct route_plan *p);
 
+/* The backends of one service, each once, without a look at the others:
+ *   for (route_walk_begin(&w, p, view, name); (b = route_walk_next(&w));) */
+struct route_walk {
+	const struct route_view *view;
+	const struct route_entry *entry, *end;
+	size_t choice;
+};
+void route_walk_begin(struct route_walk *w, const struct route_plan *p,
+		      const struct route_view *view, const char *service);
+const struct route_backend *route_walk_next(struct route_walk *w);
+
 /* 16-byte digest of one entry's owner column in terms of (node id, key): equal on all edges of a region. */
 void route_digest(const struct route_view *view, const struct route_entry *e,
 		  uint8_t ret_digest[16]);

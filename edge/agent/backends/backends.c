@@ -15,8 +15,8 @@
 #define USE_MASK ((1u << DP_TOKEN_USE_BITS) - 1)
 
 struct token_slot {
-	uint16_t use_count; /* of the last token given out */
-	bool is_taken;
+	uint16_t use_count;	 /* of the last token given out */
+	struct own_backend *own; /* NULL: it is free */
 	uint64_t free_at_ms;
 };
 
@@ -60,7 +60,7 @@ int agent_token_new(struct agent *a, uint32_t *ret_token)
 		uint32_t n = 1 + (b->next_slot + i - 1) % (DP_LOCAL_MAX - 1);
 		struct token_slot *s = &b->slot[n];
 
-		if (s->is_taken || s->free_at_ms > now)
+		if (s->own || s->free_at_ms > now)
 			continue;
 		b->next_slot = n;
 		*ret_token = DP_TOKEN(n, (s->use_count + 1u) & USE_MASK);
@@ -74,18 +74,19 @@ bool agent_tokens_suffice(const struct agent *a, size_t count)
 	uint64_t now = agent_now_ms(a);
 
 	for (uint32_t i = 1; i < DP_LOCAL_MAX && count; i++)
-		count -= !a->backends->slot[i].is_taken && a->backends->slot[i].free_at_ms <= now;
+		count -= !a->backends->slot[i].own && a->backends->slot[i].free_at_ms <= now;
 	return !count;
 }
 
 /* False: its slot belongs to another already. */
-static bool take_token(struct agent *a, uint32_t token)
+static bool take_token(struct own_backend *o)
 {
-	struct token_slot *s = &a->backends->slot[DP_TOKEN_SLOT(token)];
+	uint32_t token = o->model.token;
+	struct token_slot *s = &o->agent->backends->slot[DP_TOKEN_SLOT(token)];
 
-	if (!DP_TOKEN_SLOT(token) || s->is_taken)
+	if (!DP_TOKEN_SLOT(token) || s->own)
 		return false;
-	s->is_taken = true;
+	s->own = o;
 	s->use_count = (uint16_t)DP_TOKEN_USE(token);
 	return true;
 }
@@ -94,7 +95,7 @@ static void free_token(struct agent *a, uint32_t token)
 {
 	struct token_slot *s = &a->backends->slot[DP_TOKEN_SLOT(token)];
 
-	s->is_taken = false;
+	s->own = NULL;
 	s->free_at_ms = agent_now_ms(a) + AGENT_TOKEN_REUSE_MS;
 }
 
@@ -108,7 +109,7 @@ void agent_tokens_adopt(struct agent *a)
 
 		if (mapw_get_local(a->mapw, i, &local))
 			break;
-		if (a->backends->slot[i].is_taken)
+		if (a->backends->slot[i].own)
 			continue;
 		if (local.use_count)
 			a->backends->slot[i].use_count = local.use_count & USE_MASK;
@@ -254,6 +255,11 @@ struct own_backend *agent_own_find(const struct agent *a, const char *key)
 	return o;
 }
 
+struct own_backend *agent_own_at(const struct agent *a, uint32_t slot)
+{
+	return slot < DP_LOCAL_MAX ? a->backends->slot[slot].own : NULL;
+}
+
 int agent_own_add(struct agent *a, const struct model_backend *b, const struct model_health *h,
 		  struct own_backend **ret_own)
 {
@@ -266,7 +272,7 @@ int agent_own_add(struct agent *a, const struct model_backend *b, const struct m
 	o->model = *b;
 	o->health = *h;
 	err = model_backend_key(b, o->key);
-	if (!err && !take_token(a, b->token))
+	if (!err && !take_token(o))
 		err = -EEXIST;
 	if (err) {
 		free(o);

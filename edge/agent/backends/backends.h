@@ -23,6 +23,7 @@ const char *agent_own_file(const struct own_backend *o);
 /* Could so many be added? */
 bool agent_tokens_suffice(const struct agent *a, size_t count);
 struct own_backend *agent_own_find(const struct agent *a, const char *key);
+struct own_backend *agent_own_at(const struct agent *a, uint32_t slot); /* of a token; or NULL */
 void agent_tokens_adopt(struct agent *a);
 void agent_local_write(struct own_backend *o);
 /* is_whole: of all of them, whatever has changed. */

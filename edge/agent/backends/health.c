@@ -93,10 +93,12 @@ static const char *eject_refused(const struct own_backend *o)
 	const struct agent *a = o->agent;
 	const struct route_view *v = &a->world->view;
 	uint32_t total = 0, usable = 0, ejected = 0, pct = 0;
+	const struct route_backend *b;
 	const union fact_value *s;
+	struct route_walk walk;
 
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_backend *b = &v->backend[i];
+	route_walk_begin(&walk, a->world->routes, v, o->model.service);
+	while ((b = route_walk_next(&walk))) {
 		const struct route_node *n = &v->node[b->node_idx];
 		const union fact_value *h;
 		char key[MODEL_KEY_MAX];
@@ -257,16 +259,10 @@ void agent_health_signal(struct own_backend *o, const char *what, uint64_t detec
 static void on_signal(const struct dp_signal *s, void *arg)
 {
 	struct agent *a = arg;
-	struct own_backend *o;
+	struct own_backend *o = a->is_closing ? NULL : agent_own_at(a, s->slot);
 
-	if (a->is_closing)
-		return;
-	TAILQ_FOREACH(o, &a->own, link)
-	if (DP_TOKEN_SLOT(o->model.token) == s->slot &&
-	    DP_TOKEN_USE(o->model.token) == s->use_count) {
+	if (o && DP_TOKEN_USE(o->model.token) == s->use_count)
 		agent_health_signal(o, signal_kind_text(s->kind), s->time_ns);
-		return;
-	}
 }
 
 /* ---- gone, and back */
@@ -417,7 +413,7 @@ void agent_health_tick(struct agent *a)
 			set_health(o, MODEL_HEALTH_PASSING, MODEL_CAUSE_CHECK, uv_hrtime(),
 				   "not checked: back on trial");
 		}
-		if (agent_slow_share(o, false) != o->health.share_pct ||
+		if ((o->health.share_pct && agent_slow_share(o, false) != o->health.share_pct) ||
 		    (is_second && agent_previous_use(o) != o->health.was))
 			say_again(o);
 		if (!a->signals)

@@ -1,17 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Declared services, backends and filters against those that are there: what comes, changes and goes is found, each thing is checked
- * in the state that all of it leads to, and then it is done in place, whole. */
+ * in the state that all of it leads to. apply_do.c does it. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
-#include "edge/base/log.h"
 
 struct wanted {
 	char name[MODEL_DECLARED_NAME_MAX];
 	const struct model_declared *is;
 	UT_hash_handle hh;
+};
+
+struct placed {
+	const struct model_backend *is;
+	const char *node; /* NULL: this one */
 };
 
 /* How things will be. */
@@ -20,10 +24,11 @@ struct after {
 	const struct agent_apply *p;
 	struct agent_changes *c;
 	struct wanted *wanted, *by_name;
-	const struct model_service **service;
+	const struct model_service **service; /* by name */
 	size_t service_count;
-	const struct model_backend **own;
-	size_t own_count, filter_count;
+	/* This node's, and those of others that have a claim; by service, those with a claim first. */
+	struct placed *backend;
+	size_t backend_count, filter_count;
 };
 
 __attribute__((format(printf, 3, 4))) static void fault(struct after *f, size_t i, const char *fmt,
@@ -191,25 +196,63 @@ static int prune(struct after *f)
 
 /* ---- how it will be */
 
+static int cmp_service(const void *x, const void *y)
+{
+	return strcmp((*(const struct model_service *const *)x)->name,
+		      (*(const struct model_service *const *)y)->name);
+}
+
+static int cmp_name(const void *name, const void *y)
+{
+	return strcmp(name, (*(const struct model_service *const *)y)->name);
+}
+
 static const struct model_service *service_after(const struct after *f, const char *name)
 {
-	for (size_t i = 0; i < f->service_count; i++)
-		if (!strcmp(f->service[i]->name, name))
-			return f->service[i];
-	return NULL;
+	const struct model_service **s = bsearch(name, f->service, f->service_count,
+						 sizeof(struct model_service *), cmp_name);
+
+	return s ? *s : NULL;
+}
+
+static int cmp_placed(const void *x, const void *y)
+{
+	const struct placed *a = x, *b = y;
+	int c = strcmp(a->is->service, b->is->service);
+
+	return c ? c : (int)agent_backend_has_claim(b->is) - (int)agent_backend_has_claim(a->is);
+}
+
+/* The first backend of this service or, with is_behind, of a later one. */
+static const struct placed *backend_bound(const struct after *f, const char *service,
+					  bool is_behind)
+{
+	size_t lo = 0, hi = f->backend_count;
+
+	while (lo < hi) {
+		size_t mid = lo + (hi - lo) / 2;
+
+		if (strcmp(f->backend[mid].is->service, service) < (int)is_behind)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	return &f->backend[lo];
 }
 
 /* What stays as it is, and then what is wanted. */
 static int look_ahead(struct after *f)
 {
+	const struct route_view *v = &f->a->world->view;
 	const struct own_backend *o;
 	size_t services = 0;
 
 	for (const struct fact *x = f->a->facts; x; x = x->hh.next)
 		services += x->id.kind == MODEL_KIND_SERVICE;
 	f->service = calloc(services + f->p->count + 1, sizeof(struct model_service *));
-	f->own = calloc(f->a->own_count + f->p->count + 1, sizeof(struct model_backend *));
-	if (!f->service || !f->own)
+	f->backend =
+		calloc(f->a->own_count + f->p->count + v->backend_count + 1, sizeof(*f->backend));
+	if (!f->service || !f->backend)
 		return -ENOMEM;
 	for (const struct fact *x = f->a->facts; x; x = x->hh.next) {
 		struct model_declared d;
@@ -230,7 +273,7 @@ static int look_ahead(struct after *f)
 
 		if (!find_wanted(f, &d) &&
 		    !(f->p->is_pruning && o->model.is_from_file == !!f->p->file))
-			f->own[f->own_count++] = &o->model;
+			f->backend[f->backend_count++].is = &o->model;
 	}
 	for (size_t i = 0; i < f->p->count; i++) {
 		const struct model_declared *d = &f->p->want[i];
@@ -238,10 +281,20 @@ static int look_ahead(struct after *f)
 		if (d->kind == MODEL_KIND_SERVICE)
 			f->service[f->service_count++] = &d->service;
 		else if (d->kind == MODEL_KIND_BACKEND)
-			f->own[f->own_count++] = &d->backend;
+			f->backend[f->backend_count++].is = &d->backend;
 		else
 			f->filter_count++;
 	}
+	for (size_t i = 0; i < v->backend_count; i++) {
+		const struct route_node *n = &v->node[v->backend[i].node_idx];
+
+		if (agent_backend_has_claim(&v->backend[i].backend) &&
+		    node_id_cmp(&n->id, &f->a->self))
+			f->backend[f->backend_count++] =
+				(struct placed){&v->backend[i].backend, n->node.name};
+	}
+	qsort(f->service, f->service_count, sizeof(struct model_service *), cmp_service);
+	qsort(f->backend, f->backend_count, sizeof(*f->backend), cmp_placed);
 	return 0;
 }
 
@@ -250,6 +303,8 @@ static int look_ahead(struct after *f)
 static void check_service(struct after *f, const struct agent_change_one *c)
 {
 	const struct model_service *s = &c->is->service;
+	const struct placed *b = backend_bound(f, s->name, false),
+			    *end = backend_bound(f, s->name, true);
 	struct err e = {0};
 	int err = agent_service_check(f->a, s, &e);
 
@@ -257,34 +312,30 @@ static void check_service(struct after *f, const struct agent_change_one *c)
 		if (f->service[i] != s)
 			err = agent_service_clash(s, f->service[i], &e);
 	/* Those that are wanted are looked at themselves. */
-	for (size_t i = 0; i < f->own_count && !err && c->was; i++)
-		if (!strcmp(f->own[i]->service, s->name) &&
-		    agent_backend_fits(f->own[i], &c->was->service, NULL) == 0)
-			err = agent_backend_fits(f->own[i], s, &e);
+	for (; b < end && !err && c->was; b++)
+		if (!b->node && agent_backend_fits(b->is, &c->was->service, NULL) == 0)
+			err = agent_backend_fits(b->is, s, &e);
 	if (err)
 		fault(f, c->want, "%s", e.text);
 }
 
-static int check_backend(struct after *f, const struct agent_change_one *c)
+static void check_backend(struct after *f, const struct agent_change_one *c)
 {
 	const struct model_backend *b = &c->is->backend;
-	const struct model_backend **others =
-		calloc(f->own_count + 1, sizeof(struct model_backend *));
+	const struct placed *has = backend_bound(f, b->service, false);
+	const struct placed *end =
+		agent_backend_has_claim(b) ? backend_bound(f, b->service, true) : has;
 	char watch[MODEL_WATCH_MAX];
 	struct err e = {0};
-	size_t count = 0;
+	int err = agent_backend_check(f->a, b, service_after(f, b->service), &e);
 
-	if (!others)
-		return -ENOMEM;
-	for (size_t i = 0; i < f->own_count; i++)
-		if (f->own[i] != b && !strcmp(f->own[i]->service, b->service))
-			others[count++] = f->own[i];
+	for (; has < end && !err && agent_backend_has_claim(has->is); has++)
+		if (has->is != b)
+			err = agent_backend_clash(f->a, b, has->is,
+						  has->node ? has->node : f->a->cfg.self.name, &e);
 	memcpy(watch, b->watch, sizeof(watch));
-	if (agent_backend_check(f->a, b, service_after(f, b->service), others, count, &e) ||
-	    watch_complete(watch, &e))
+	if (err || watch_complete(watch, &e))
 		fault(f, c->want, "%s", e.text);
-	free(others);
-	return 0;
 }
 
 static void check_room(struct after *f)
@@ -338,7 +389,7 @@ static void check_pruned(struct after *f)
 	}
 }
 
-static int encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX])
+int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX])
 {
 	switch (d->kind) {
 	case MODEL_KIND_SERVICE:
@@ -349,13 +400,12 @@ static int encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX])
 	return model_filter_encode(&d->filter, buf, RECORD_VALUE_MAX);
 }
 
-static int check(struct after *f)
+static void check(struct after *f)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 	char name[MODEL_NAME_MAX];
-	int err = 0;
 
-	for (size_t i = 0; i < f->c->count && !err; i++) {
+	for (size_t i = 0; i < f->c->count; i++) {
 		const struct agent_change_one *c = &f->c->one[i];
 		size_t faults = f->c->fault_count;
 
@@ -366,19 +416,18 @@ static int check(struct after *f)
 		} else if (c->is->kind == MODEL_KIND_SERVICE) {
 			check_service(f, c);
 		} else if (c->is->kind == MODEL_KIND_BACKEND) {
-			err = check_backend(f, c);
+			check_backend(f, c);
 		} else {
 			memcpy(name, c->is->filter.service, sizeof(name));
 			if (name[0] && !service_after(f, name))
 				fault(f, c->want, "there is no service %s", name);
 		}
-		if (f->c->fault_count == faults && encode(c->is, buf) < 0)
+		if (f->c->fault_count == faults && agent_declared_encode(c->is, buf) < 0)
 			fault(f, c->want, "is too long for a record");
 	}
 	if (f->p->is_pruning && !f->p->file)
 		check_pruned(f);
 	check_room(f);
-	return err;
 }
 
 int agent_changes_look(struct agent *a, const struct agent_apply *apply,
@@ -409,11 +458,11 @@ int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 	if (!err && ret_changes->count)
 		err = look_ahead(&f);
 	if (!err && ret_changes->count)
-		err = check(&f);
+		check(&f);
 	HASH_CLEAR(hh, f.by_name);
 	free(f.wanted);
 	free(f.service);
-	free(f.own);
+	free(f.backend);
 	if (err)
 		agent_changes_free(ret_changes);
 	return err;
@@ -425,224 +474,4 @@ void agent_changes_free(struct agent_changes *c)
 		free(c->one[i].was);
 	free(c->one);
 	*c = (struct agent_changes){0};
-}
-
-/* ---- doing it */
-
-struct doing {
-	agent_cb cb;
-	void *arg;
-	size_t left; /* records that are not stored yet, and one for what is not written yet */
-	int status;
-	char text[AGENT_TEXT_MAX];
-};
-
-static void on_stored(int status, const char *text, void *arg)
-{
-	struct doing *d = arg;
-
-	/* The first that is not as it should be speaks for all. */
-	if (status && !d->status) {
-		d->status = status;
-		snprintf(d->text, sizeof(d->text), "%s", text);
-	} else if (!d->status && text[0]) {
-		snprintf(d->text, sizeof(d->text), "%s", text);
-	}
-	if (--d->left)
-		return;
-	d->cb(d->status, d->text, d->arg);
-	free(d);
-}
-
-static const char *key_of(const struct model_declared *d, char key[MODEL_KEY_MAX])
-{
-	if (d->kind == MODEL_KIND_FILTER)
-		return model_filter_key(&d->filter, key);
-	if (d->kind == MODEL_KIND_SERVICE)
-		snprintf(key, MODEL_KEY_MAX, "%s", d->service.name);
-	else
-		(void)model_backend_key(&d->backend, key); /* checked: it has one */
-	return key;
-}
-
-/* Into the core and to the store; nothing is sent before the loop goes on. */
-static int write_one(struct agent *a, const struct model_declared *d, struct doing *doing)
-{
-	uint8_t buf[RECORD_VALUE_MAX];
-	char key[MODEL_KEY_MAX];
-	int len = encode(d, buf);
-
-	doing->left++;
-	return agent_ops_commit(a, d->kind, key_of(d, key), buf, len, "", on_stored, doing);
-}
-
-static int put_backend(struct agent *a, const struct agent_changes *c, size_t i,
-		       struct doing *doing)
-{
-	const struct agent_change_one *one = &c->one[i];
-	const char *file = c->apply->file ? c->apply->file[one->want] : "";
-	struct model_declared d = *one->is;
-	char key[MODEL_KEY_MAX];
-	struct own_backend *o;
-	struct err e = {0};
-	int err;
-
-	d.backend.is_from_file = c->apply->file != NULL;
-	(void)watch_complete(d.backend.watch, NULL); /* checked: its process was there just now */
-	if (one->was) {
-		o = agent_own_find(a, key_of(&d, key));
-		d.backend.is_draining = o->model.is_draining;
-		agent_own_change(o, &d.backend);
-	} else if (agent_backend_begin(a, &d.backend, &o, &e)) {
-		doing->left++;
-		on_stored(e.code, e.text, doing);
-		return e.code;
-	}
-	snprintf(o->file, sizeof(o->file), "%s", file);
-	d.backend = o->model;
-	err = write_one(a, &d, doing);
-	if (err && !one->was)
-		agent_own_remove(a, o);
-	else if (err)
-		agent_own_change(o, &one->was->backend);
-	return err;
-}
-
-static int put(struct agent *a, const struct agent_changes *c, size_t i, struct doing *doing)
-{
-	const struct agent_change_one *one = &c->one[i];
-	struct model_declared d = *one->is;
-
-	if (d.kind == MODEL_KIND_BACKEND)
-		return put_backend(a, c, i, doing);
-	if (d.kind == MODEL_KIND_SERVICE)
-		d.service.created =
-			one->was ? one->was->service.created : agent_service_created(a) + i;
-	else
-		snprintf(d.filter.author, sizeof(d.filter.author), "%s",
-			 c->apply->author ? c->apply->author : "");
-	return write_one(a, &d, doing);
-}
-
-/* The core took others before it refused one: they are as they were. */
-static void take_back(struct agent *a, const struct agent_change_one *one)
-{
-	const struct model_declared *d = one->was ? one->was : one->is;
-	uint64_t now = agent_now_ms(a);
-	uint8_t buf[RECORD_VALUE_MAX];
-	struct own_backend *o = NULL;
-	char key[MODEL_KEY_MAX];
-	int len = encode(d, buf), err;
-
-	key_of(d, key);
-	if (d->kind == MODEL_KIND_BACKEND)
-		o = agent_own_find(a, key);
-	if (o && one->was)
-		agent_own_change(o, &one->was->backend);
-	else if (o)
-		agent_own_remove(a, o);
-	if (one->was)
-		err = gossip_core_put(a->core, now, d->kind, key, buf, (size_t)len, true);
-	else
-		err = gossip_core_del(a->core, now, d->kind, key, true);
-	if (err)
-		agent_log("error", "not_taken_back", "key=\"%s\" error=\"%s\"", key,
-			  strerror(-err));
-}
-
-static int remove_one(struct agent *a, const struct model_declared *d, struct doing *doing)
-{
-	char key[MODEL_KEY_MAX];
-
-	key_of(d, key);
-	doing->left++;
-	return agent_ops_commit(a, d->kind, key, NULL, 0, "", on_stored, doing);
-}
-
-static void let_go(struct agent *a, const struct model_declared *d)
-{
-	char key[MODEL_KEY_MAX];
-	struct own_backend *o;
-
-	key_of(d, key);
-	o = agent_own_find(a, key);
-	if (o)
-		agent_own_remove(a, o);
-	agent_backend_forget(a, key);
-}
-
-static void say_count(const struct agent *a, const struct agent_changes *c, struct doing *doing)
-{
-	const struct model_service *s = NULL;
-	const struct ip_addr *odd = NULL;
-	char ip[IP_TEXT_MAX];
-
-	for (size_t i = 0; i < c->count && !odd; i++) {
-		if (!c->one[i].is || c->one[i].is->kind != MODEL_KIND_SERVICE)
-			continue;
-		s = &c->one[i].is->service;
-		odd = agent_service_outside(a, s);
-	}
-	snprintf(doing->text, sizeof(doing->text), "%zu change%s made", c->count,
-		 c->count == 1 ? "" : "s");
-	if (odd)
-		snprintf(doing->text, sizeof(doing->text),
-			 "%zu change%s made; vip %s of service %s is in no vip_prefix of this "
-			 "node: it won't announce it",
-			 c->count, c->count == 1 ? "" : "s", ip_text(odd, ip), s->name);
-}
-
-void agent_changes_do(struct agent *a, struct agent_changes *c, agent_cb cb, void *arg)
-{
-	/* Services before what refers to them. */
-	static const uint8_t order[] = {MODEL_KIND_SERVICE, MODEL_KIND_FILTER, MODEL_KIND_BACKEND};
-	struct doing *doing = calloc(1, sizeof(*doing));
-	size_t *done = calloc(c->count + 1, sizeof(*done)), done_count = 0, put_count;
-	int err = 0;
-
-	if (!doing || !done) {
-		free(doing);
-		free(done);
-		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
-		return;
-	}
-	*doing = (struct doing){.cb = cb, .arg = arg, .left = 1};
-	say_count(a, c, doing);
-	for (size_t k = 0; k < sizeof(order); k++) {
-		for (size_t i = 0; i < c->count && !err; i++) {
-			if (!c->one[i].is || c->one[i].is->kind != order[k])
-				continue;
-			err = put(a, c, i, doing);
-			if (!err)
-				done[done_count++] = i;
-		}
-	}
-	put_count = done_count;
-	for (size_t k = sizeof(order); k--;) {
-		for (size_t i = 0; i < c->count && !err; i++) {
-			if (c->one[i].is || c->one[i].was->kind != order[k])
-				continue;
-			err = remove_one(a, c->one[i].was, doing);
-			if (!err)
-				done[done_count++] = i;
-		}
-	}
-	while (err && done_count)
-		take_back(a, &c->one[done[--done_count]]);
-	if (done_count > put_count)
-		agent_ops_refresh(a); /* tables first: as long as they name them, packets come */
-	while (done_count > put_count) {
-		const struct model_declared *was = c->one[done[--done_count]].was;
-
-		if (was->kind == MODEL_KIND_BACKEND)
-			let_go(a, was);
-	}
-	free(done);
-	agent_pump(a);
-	on_stored(0, "", doing);
-}
-
-void agent_files_trouble(struct agent *a, const char *text)
-{
-	snprintf(a->files_text, sizeof(a->files_text), "%s", text);
 }

@@ -24,18 +24,27 @@ static bool is_other_part(const struct model_backend *a, const struct model_back
 	       b->ports.lo <= a->ports.hi && memcmp(&a->ports, &b->ports, sizeof(a->ports)) != 0;
 }
 
-/* Is it in the way of another one? A server that listens on both families may have one id for its two backends. */
-static int check_beside(const struct model_backend *b, const struct model_backend *has,
-			const char *node, const char *whose, struct err *e)
+bool agent_backend_has_claim(const struct model_backend *b)
 {
-	if (strcmp(has->service, b->service) != 0 || ip_is_v4(&has->addr) != ip_is_v4(&b->addr))
+	return b->ports.lo || b->quic_id;
+}
+
+/* A server that listens on both families may have one id for its two backends. */
+int agent_backend_clash(const struct agent *a, const struct model_backend *b,
+			const struct model_backend *has, const char *node, struct err *e)
+{
+	bool is_same_id = b->quic_id && has->quic_id == b->quic_id;
+
+	if ((!is_same_id && !is_other_part(has, b)) || ip_is_v4(&has->addr) != ip_is_v4(&b->addr))
 		return 0;
 	if (is_other_part(has, b))
 		return err_set(e, -EINVAL,
 			       "ports %u-%u: a backend of %s takes %u-%u: want the same part, or "
 			       "one beside it",
-			       b->ports.lo, b->ports.hi, whose, has->ports.lo, has->ports.hi);
-	return b->quic_id && has->quic_id == b->quic_id ? refuse_quic_id(b, has, node, e) : 0;
+			       b->ports.lo, b->ports.hi,
+			       strcmp(node, a->cfg.self.name) ? node : "this node", has->ports.lo,
+			       has->ports.hi);
+	return refuse_quic_id(b, has, node, e);
 }
 
 /* Do the ports that it takes exist, and fit above its own? */
@@ -74,10 +83,8 @@ int agent_backend_fits(const struct model_backend *b, const struct model_service
 }
 
 int agent_backend_check(struct agent *a, const struct model_backend *b,
-			const struct model_service *s, const struct model_backend *const *own,
-			size_t own_count, struct err *e)
+			const struct model_service *s, struct err *e)
 {
-	const struct route_view *v = &a->world->view;
 	struct deliver_way way;
 	int err;
 
@@ -88,15 +95,6 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 			       "backend port %u weight %u: want a port, and a weight of 1 to %d",
 			       b->port, b->weight, MODEL_WEIGHT_MAX);
 	err = agent_backend_fits(b, s, e);
-	for (size_t i = 0; i < own_count && !err; i++)
-		err = check_beside(b, own[i], a->cfg.self.name, "this node", e);
-	for (size_t i = 0; i < v->backend_count && !err; i++) {
-		const struct route_node *n = &v->node[v->backend[i].node_idx];
-
-		if (node_id_cmp(&n->id, &a->self) != 0)
-			err = check_beside(b, &v->backend[i].backend, n->node.name, n->node.name,
-					   e);
-	}
 	if (!err)
 		err = check_pool_allows(a->checks, &b->check, e);
 	return err ? err : deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
@@ -105,11 +103,10 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 /* A new one, beside those that there are. */
 static int check_new(struct agent *a, const struct model_backend *b, struct err *e)
 {
-	const struct model_backend **own;
+	const struct route_backend *has;
 	const union fact_value *v;
 	char key[MODEL_KEY_MAX];
-	struct own_backend *o;
-	size_t count = 0;
+	struct route_walk walk;
 	int err;
 
 	agent_ops_refresh(a); /* first: facts may go with it */
@@ -118,13 +115,11 @@ static int check_new(struct agent *a, const struct model_backend *b, struct err 
 		return err_set(e, -EINVAL, "%s: no valid backend", b->service);
 	if (v && agent_own_find(a, key))
 		return err_set(e, -EEXIST, "backend %s exists already on this node", key);
-	own = calloc(a->own_count + 1, sizeof(struct model_backend *));
-	if (!own)
-		return err_set(e, -ENOMEM, "out of memory");
-	TAILQ_FOREACH(o, &a->own, link)
-	own[count++] = &o->model;
-	err = agent_backend_check(a, b, v ? &v->service : NULL, own, count, e);
-	free(own);
+	err = agent_backend_check(a, b, v ? &v->service : NULL, e);
+	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
+	while (!err && (has = route_walk_next(&walk)))
+		err = agent_backend_clash(a, b, &has->backend,
+					  a->world->node[has->node_idx].node.name, e);
 	return err;
 }
 
@@ -191,6 +186,8 @@ struct named {
 static int find_named(struct agent *a, const char *spec, struct named *ret_named, struct err *e)
 {
 	const struct route_view *view = &a->world->view;
+	const struct route_backend *has;
+	struct route_walk walk;
 	struct named n = {0};
 	struct model_backend b = {0};
 	const char *slash = strchr(spec, '/'), *key = spec;
@@ -210,15 +207,11 @@ static int find_named(struct agent *a, const char *spec, struct named *ret_named
 		*ret_named = n;
 		return n.own ? 0 : err_set(e, -ENOENT, "this node has no backend %s", n.key);
 	}
-	for (size_t i = 0; i < view->backend_count; i++) {
-		char have[MODEL_KEY_MAX];
-
-		if (!strcmp(view->node[view->backend[i].node_idx].node.name, n.node) &&
-		    !model_backend_key(&view->backend[i].backend, have) && !strcmp(have, n.key)) {
-			*ret_named = n;
+	route_walk_begin(&walk, a->world->routes, view, b.service);
+	while ((has = route_walk_next(&walk)))
+		if (has->backend.port == b.port && ip_equal(&has->backend.addr, &b.addr) &&
+		    !strcmp(view->node[has->node_idx].node.name, n.node))
 			return 0;
-		}
-	}
 	return err_set(e, -ENOENT, "node %s has no backend %s", n.node, n.key);
 }
 
@@ -269,15 +262,14 @@ void agent_backend_forget(struct agent *a, const char *key)
 
 void agent_backend_order_gone(struct agent *a, const char *override)
 {
-	char text[OVERRIDE_TEXT];
+	char ours[OVERRIDE_TEXT];
 	struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
-	{
-		override_key(a->cfg.self.name, o->key, text);
-		if (o->model.is_draining && !strcmp(text, override))
-			o->is_order_gone = a->has_order_gone = true;
-	}
+	override_key(a->cfg.self.name, "", ours);
+	o = strncmp(override, ours, strlen(ours)) ? NULL
+						  : agent_own_find(a, override + strlen(ours));
+	if (o && o->model.is_draining)
+		o->is_order_gone = a->has_order_gone = true;
 }
 
 void agent_backend_orders(struct agent *a)

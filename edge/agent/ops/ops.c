@@ -63,13 +63,14 @@ struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
 {
 	struct agent_op *op;
 
-	if (!r->is_tombstone ||
+	if (!r->is_tombstone || !a->unstored_count ||
 	    (record_scope_of(r->kind) != RECORD_SHARED && node_id_cmp(&r->writer, &a->self)))
 		return NULL;
-	TAILQ_FOREACH(op, &a->ops, link)
+	TAILQ_FOREACH_REVERSE(op, &a->ops, agent_ops, link)
 	if (op->is_unstored && op->kind == r->kind && strlen(op->key) == r->key_len &&
 	    !memcmp(op->key, r->key, r->key_len)) {
 		op->is_unstored = false;
+		a->unstored_count--;
 		return op;
 	}
 	return NULL;
@@ -105,6 +106,7 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 	TAILQ_INSERT_TAIL(&a->ops, op, link);
 	if (!value) {
 		op->is_unstored = true;
+		a->unstored_count++;
 		agent_pump(a);
 		return 0;
 	}

@@ -33,10 +33,14 @@ uint64_t agent_service_created(const struct agent *a);
 /* ---- backend.c */
 /* Has the service a VIP and ports for it? */
 int agent_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e);
-/* service NULL: there is none. own: the others of this node, as they will be. */
+/* By itself, not beside others. service NULL: there is none. */
 int agent_backend_check(struct agent *a, const struct model_backend *b,
-			const struct model_service *s, const struct model_backend *const *own,
-			size_t own_count, struct err *e);
+			const struct model_service *s, struct err *e);
+/* It names a part of the ports or a QUIC id: only two such can clash. */
+bool agent_backend_has_claim(const struct model_backend *b);
+/* -EINVAL, -EEXIST: it is in the way of another backend of its service, on the node of that name. */
+int agent_backend_clash(const struct agent *a, const struct model_backend *b,
+			const struct model_backend *has, const char *node, struct err *e);
 /* A checked one gets its token and its place, and its check begins; its record is still to be written. */
 int agent_backend_begin(struct agent *a, const struct model_backend *b,
 			struct own_backend **ret_own, struct err *e);
@@ -46,6 +50,9 @@ void agent_backend_forget(struct agent *a, const char *key);
 /* An order to drain was taken back, perhaps elsewhere; a backend of ours that says so itself says it no more, in a turn of its own. */
 void agent_backend_order_gone(struct agent *a, const char *override);
 void agent_backend_orders(struct agent *a);
+
+/* ---- apply.c: its record's value; the length, or negative. */
+int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);
 
 /* ---- policy.c: service NULL: on all lists, "": on that of every service; verb 0: either. */
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb);

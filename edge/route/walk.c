@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The backends of one service, by its entries: those of one family name each of them once. */
+#include <string.h>
+
+#include "edge/route/route.h"
+
+void route_walk_begin(struct route_walk *w, const struct route_plan *p,
+		      const struct route_view *view, const char *service)
+{
+	size_t lo = 0, hi = p->entry_count;
+
+	while (lo < hi) {
+		size_t mid = lo + (hi - lo) / 2;
+
+		if (strcmp(view->service[p->entry[mid].service_idx].name, service) < 0)
+			lo = mid + 1;
+		else
+			hi = mid;
+	}
+	while (hi < p->entry_count && p->entry[hi].family == p->entry[lo].family &&
+	       !strcmp(view->service[p->entry[hi].service_idx].name, service))
+		hi++;
+	*w = (struct route_walk){.view = view, .entry = p->entry + lo, .end = p->entry + hi};
+}
+
+const struct route_backend *route_walk_next(struct route_walk *w)
+{
+	for (; w->entry < w->end; w->entry++, w->choice = 0)
+		if (w->choice < w->entry->choice_count)
+			return &w->view->backend[w->entry->choice[w->choice++].backend_idx];
+	return NULL;
+}
