@@ -378,7 +378,7 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		poison_batch_end(a->poison, false);
 	}
 	if (!err)
-		err = agent_backends_watch(a);
+		err = agent_ways_watch(a);
 	if (!err)
 		err = agent_maps_open(a, e);
 	if (err) {

@@ -117,7 +117,8 @@ struct own_backend {
 	/* dp_local may want other words, whatever a new plan says. */
 	bool is_unwritten;
 	TAILQ_ENTRY(own_backend) unwritten;
-	UT_hash_handle hh; /* by key */
+	UT_hash_handle hh;	/* by key */
+	UT_hash_handle by_addr; /* during a look at the ways */
 };
 TAILQ_HEAD(own_backends, own_backend);
 
@@ -180,6 +181,12 @@ struct agent {
 	struct signals *signals; /* NULL = no maps */
 	uint32_t health_ticks;
 	struct agent_backends *backends;
+	struct agent_ways {   /* backends/ways.c */
+		int watch_fd; /* changes of routes and links */
+		uv_poll_t watch;
+		bool is_watching, is_look_due;
+		uint64_t next_ms;
+	} ways;
 
 	/* maps */
 	struct dp_fds fds;

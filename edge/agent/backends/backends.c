@@ -3,7 +3,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "edge/agent/backends/backends.h"
 #include "edge/base/log.h"
@@ -11,7 +10,6 @@
 /* Use counts that no map and no record remembers move on by this much with every start, so that tokens given out
  * before a reboot are not given out again soon: 64 starts. */
 #define USE_BASE_STEP 16u
-#define LOOK_MS 100 /* between two looks at all ways, however often routes change */
 #define USE_MASK ((1u << DP_TOKEN_USE_BITS) - 1)
 
 struct token_slot {
@@ -24,10 +22,6 @@ struct agent_backends {
 	struct token_slot slot[DP_LOCAL_MAX];
 	uint32_t next_slot;
 	uint16_t use_base; /* the use count of slots that no map and no record remembers */
-	int watch_fd;	   /* changes of routes and links */
-	uv_poll_t watch;
-	bool is_watching, is_look_due;
-	uint64_t looked_ms;
 };
 
 /* ---- tokens */
@@ -121,7 +115,7 @@ void agent_tokens_adopt(struct agent *a)
 	}
 }
 
-static void set_unwritten(struct own_backend *o, bool is_unwritten)
+void agent_own_unwritten(struct own_backend *o, bool is_unwritten)
 {
 	struct own_backends *list = &o->agent->own_unwritten;
 
@@ -130,119 +124,6 @@ static void set_unwritten(struct own_backend *o, bool is_unwritten)
 	if (!is_unwritten && o->is_unwritten)
 		TAILQ_REMOVE(list, o, unwritten);
 	o->is_unwritten = is_unwritten;
-}
-
-/* ---- where they are */
-
-static void find_way(struct own_backend *o)
-{
-	struct agent *a = o->agent;
-	struct deliver_way way;
-	struct err e = {0};
-
-	set_unwritten(o, true);
-	if (deliver_find(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count, &way, &e)) {
-		if (strcmp(o->way_text, e.text))
-			agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key,
-				  e.text);
-		snprintf(o->way_text, sizeof(o->way_text), "%s", e.text);
-		o->has_way = false;
-		return;
-	}
-	o->way = way;
-	o->has_way = true;
-	o->way_text[0] = 0;
-}
-
-static void look_at_all(struct agent *a)
-{
-	struct own_backend *o;
-
-	TAILQ_FOREACH(o, &a->own, link)
-	{
-		uint32_t was = o->way.ifindex;
-		bool had = o->has_way;
-
-		find_way(o);
-		if (had != o->has_way)
-			agent_health_presence(o);
-		else if (o->check && had && o->way.ifindex != was)
-			check_kick(o->check);
-	}
-	if (a->own_count)
-		agent_kick(a, false);
-}
-
-static void on_watch(uv_poll_t *p, int status, int events)
-{
-	struct agent *a = p->data;
-	bool is_changed = deliver_watch_drain(a->backends->watch_fd);
-
-	(void)events;
-	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
-		(void)uv_poll_start(p, UV_READABLE, on_watch);
-	a->backends->is_look_due |= is_changed || status < 0;
-	agent_backends_look(a);
-}
-
-void agent_backends_look(struct agent *a)
-{
-	struct agent_backends *b = a->backends;
-	uint64_t now = uv_now(a->uv);
-
-	if (!b->is_look_due || now < b->looked_ms + LOOK_MS)
-		return;
-	b->is_look_due = false;
-	b->looked_ms = now;
-	look_at_all(a);
-}
-
-/* The kernel may have been asked at a bad moment: it finds no address of its own while it makes its first rule. */
-void agent_backends_retry(struct agent *a)
-{
-	struct own_backend *o;
-	bool is_back = false;
-
-	TAILQ_FOREACH(o, &a->own, link)
-	{
-		if (o->has_way)
-			continue;
-		find_way(o);
-		if (!o->has_way)
-			continue;
-		agent_health_presence(o);
-		is_back = true;
-	}
-	if (is_back)
-		agent_kick(a, false);
-}
-
-static void on_watch_closed(uv_handle_t *h)
-{
-	struct agent *a = h->data;
-
-	close(a->backends->watch_fd);
-	agent_handle_closed(a);
-}
-
-int agent_backends_watch(struct agent *a)
-{
-	struct agent_backends *b = a->backends;
-	int err;
-
-	b->watch_fd = deliver_watch_open();
-	if (b->watch_fd < 0)
-		return b->watch_fd;
-	err = uv_poll_init(a->uv, &b->watch, b->watch_fd);
-	if (err) {
-		close(b->watch_fd);
-		b->watch_fd = -1;
-		return err;
-	}
-	b->watch.data = a;
-	b->is_watching = true;
-	a->open_handles++;
-	return uv_poll_start(&b->watch, UV_READABLE, on_watch);
 }
 
 /* ---- the list */
@@ -278,7 +159,7 @@ int agent_own_add(struct agent *a, const struct model_backend *b, const struct m
 		free(o);
 		return err;
 	}
-	find_way(o);
+	agent_way_find(o);
 	TAILQ_INSERT_TAIL(&a->own, o, link);
 	HASH_ADD_STR(a->own_by_key, key, o);
 	a->own_count++;
@@ -299,7 +180,7 @@ void agent_own_remove(struct agent *a, struct own_backend *o)
 		(void)ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &o->written);
 	}
 	free_token(a, o->model.token);
-	set_unwritten(o, false);
+	agent_own_unwritten(o, false);
 	TAILQ_REMOVE(&a->own, o, link);
 	HASH_DEL(a->own_by_key, o);
 	a->own_count--;
@@ -321,7 +202,7 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 
 	o->model = *b;
 	o->model.token = token;
-	set_unwritten(o, true);
+	agent_own_unwritten(o, true);
 	if (!is_other)
 		return;
 	agent_process_unwatch(o);
@@ -372,7 +253,7 @@ void agent_local_write(struct own_backend *o)
 			  strerror(-err));
 	else
 		o->written = want;
-	set_unwritten(o, err || !want.backend_idx); /* its place in the maps may still come */
+	agent_own_unwritten(o, err || !want.backend_idx); /* its place in the maps may still come */
 }
 
 /* Before edges can know of it. */
@@ -405,6 +286,5 @@ void agent_backends_close(struct agent *a)
 		HASH_DEL(a->own_by_key, o);
 		free(o);
 	}
-	if (a->backends && a->backends->is_watching)
-		uv_close((uv_handle_t *)&a->backends->watch, on_watch_closed);
+	agent_ways_close(a);
 }

@@ -26,13 +26,18 @@ struct own_backend *agent_own_find(const struct agent *a, const char *key);
 struct own_backend *agent_own_at(const struct agent *a, uint32_t slot); /* of a token; or NULL */
 void agent_tokens_adopt(struct agent *a);
 void agent_local_write(struct own_backend *o);
+void agent_own_unwritten(struct own_backend *o,
+			 bool is_unwritten); /* its slot, for agent_locals_write() */
 /* is_whole: of all of them, whatever has changed. */
 void agent_locals_write(struct agent *a, bool is_whole);
-int agent_backends_watch(struct agent *a);
-/* At the ways to all, if routes have changed. */
-void agent_backends_look(struct agent *a);
-void agent_backends_retry(struct agent *a); /* every second: those that there is no way to */
 void agent_backends_close(struct agent *a);
+
+/* ---- ways.c */
+void agent_way_find(struct own_backend *o);
+int agent_ways_watch(struct agent *a);
+void agent_ways_look(struct agent *a);	/* at all of them, if routes have changed */
+void agent_ways_retry(struct agent *a); /* every second: those that there is no way to */
+void agent_ways_close(struct agent *a);
 
 /* ---- health.c */
 void agent_check_start(struct own_backend *o);

@@ -398,9 +398,9 @@ void agent_health_tick(struct agent *a)
 	bool is_second = a->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
 	struct own_backend *o;
 
-	agent_backends_look(a);
+	agent_ways_look(a);
 	if (is_second)
-		agent_backends_retry(a);
+		agent_ways_retry(a);
 	TAILQ_FOREACH(o, &a->own, link)
 	{
 		struct dp_pulse pulse;

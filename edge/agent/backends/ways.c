@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Where this node's backends are: on the host or behind a bridge. The kernel is asked again when routes or links change. */
+#include <string.h>
+#include <unistd.h>
+
+#include "edge/agent/backends/backends.h"
+#include "edge/base/log.h"
+
+#define LOOK_MS 100   /* between two looks at all ways, however often routes change */
+#define LOOK_SHARE 10 /* and looking takes a tenth of the time at most */
+
+/* why "": it has this way. */
+static void set_way(struct own_backend *o, const struct deliver_way *way, const char *why)
+{
+	agent_own_unwritten(o, true);
+	if (why[0] && strcmp(o->way_text, why) != 0)
+		agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key, why);
+	snprintf(o->way_text, sizeof(o->way_text), "%s", why);
+	o->has_way = !why[0];
+	if (o->has_way)
+		o->way = *way;
+}
+
+void agent_way_find(struct own_backend *o)
+{
+	const struct agent *a = o->agent;
+	struct deliver_way way = {0};
+	struct err e = {0};
+	int err = deliver_find(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count, &way, &e);
+
+	set_way(o, &way, err ? e.text : "");
+}
+
+/* Thousands may share an address; seen: who was asked for in this look. */
+static void find_once(struct own_backend *o, struct own_backend **seen)
+{
+	struct own_backend *same;
+
+	HASH_FIND(by_addr, *seen, &o->model.addr, sizeof(o->model.addr), same);
+	if (same) {
+		set_way(o, &same->way, same->way_text);
+		return;
+	}
+	agent_way_find(o);
+	HASH_ADD(by_addr, *seen, model.addr, sizeof(o->model.addr), o);
+}
+
+static void look_at_all(struct agent *a)
+{
+	struct own_backend *o, *seen = NULL;
+
+	TAILQ_FOREACH(o, &a->own, link)
+	{
+		uint32_t was = o->way.ifindex;
+		bool had = o->has_way;
+
+		find_once(o, &seen);
+		if (had != o->has_way)
+			agent_health_presence(o);
+		else if (o->check && had && o->way.ifindex != was)
+			check_kick(o->check);
+	}
+	HASH_CLEAR(by_addr, seen);
+	if (a->own_count)
+		agent_kick(a, false);
+}
+
+static void on_watch(uv_poll_t *p, int status, int events)
+{
+	struct agent *a = p->data;
+	bool is_changed = deliver_watch_drain(a->ways.watch_fd);
+
+	(void)events;
+	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
+		(void)uv_poll_start(p, UV_READABLE, on_watch);
+	a->ways.is_look_due |= is_changed || status < 0;
+	agent_ways_look(a);
+}
+
+void agent_ways_look(struct agent *a)
+{
+	struct agent_ways *b = &a->ways;
+	uint64_t began_ms = uv_hrtime() / 1000000, rest_ms;
+
+	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
+		return;
+	b->is_look_due = false;
+	look_at_all(a);
+	rest_ms = LOOK_SHARE * (uv_hrtime() / 1000000 - began_ms);
+	b->next_ms = uv_now(a->uv) + (rest_ms > LOOK_MS ? rest_ms : LOOK_MS);
+}
+
+/* The kernel may have been asked at a bad moment: it finds no address of its own while it makes its first rule. */
+void agent_ways_retry(struct agent *a)
+{
+	struct own_backend *o, *seen = NULL;
+	bool is_back = false;
+
+	TAILQ_FOREACH(o, &a->own, link)
+	{
+		if (o->has_way)
+			continue;
+		find_once(o, &seen);
+		if (!o->has_way)
+			continue;
+		agent_health_presence(o);
+		is_back = true;
+	}
+	HASH_CLEAR(by_addr, seen);
+	if (is_back)
+		agent_kick(a, false);
+}
+
+static void on_watch_closed(uv_handle_t *h)
+{
+	struct agent *a = h->data;
+
+	close(a->ways.watch_fd);
+	agent_handle_closed(a);
+}
+
+int agent_ways_watch(struct agent *a)
+{
+	struct agent_ways *b = &a->ways;
+	int err;
+
+	b->watch_fd = deliver_watch_open();
+	if (b->watch_fd < 0)
+		return b->watch_fd;
+	err = uv_poll_init(a->uv, &b->watch, b->watch_fd);
+	if (err) {
+		close(b->watch_fd);
+		b->watch_fd = -1;
+		return err;
+	}
+	b->watch.data = a;
+	b->is_watching = true;
+	a->open_handles++;
+	return uv_poll_start(&b->watch, UV_READABLE, on_watch);
+}
+
+void agent_ways_close(struct agent *a)
+{
+	if (a->ways.is_watching)
+		uv_close((uv_handle_t *)&a->ways.watch, on_watch_closed);
+}
