@@ -18,6 +18,11 @@ struct placed {
 	const char *node; /* NULL: this one */
 };
 
+struct vip_use {
+	struct ip_addr vip; /* first, for cmp_vip() */
+	const struct model_service *service;
+};
+
 /* How things will be. */
 struct after {
 	struct agent *a;
@@ -26,6 +31,8 @@ struct after {
 	struct wanted *wanted, *by_name;
 	const struct model_service **service; /* by name */
 	size_t service_count;
+	struct vip_use *use; /* of these, by VIP */
+	size_t use_count;
 	/* This node's, and those of others that have a claim; by service, those with a claim first. */
 	struct placed *backend;
 	size_t backend_count, filter_count;
@@ -240,6 +247,24 @@ static const struct placed *backend_bound(const struct after *f, const char *ser
 	return &f->backend[lo];
 }
 
+static int cmp_vip(const void *x, const void *y)
+{
+	return memcmp(x, y, sizeof(struct ip_addr));
+}
+
+static int list_vips(struct after *f)
+{
+	f->use = calloc(f->service_count * MODEL_VIPS_MAX + 1, sizeof(*f->use));
+	if (!f->use)
+		return -ENOMEM;
+	for (size_t i = 0; i < f->service_count; i++)
+		for (size_t k = 0; k < f->service[i]->vip_count && k < MODEL_VIPS_MAX; k++)
+			f->use[f->use_count++] =
+				(struct vip_use){f->service[i]->vip[k], f->service[i]};
+	qsort(f->use, f->use_count, sizeof(*f->use), cmp_vip);
+	return 0;
+}
+
 /* What stays as it is, and then what is wanted. */
 static int look_ahead(struct after *f)
 {
@@ -295,10 +320,25 @@ static int look_ahead(struct after *f)
 	}
 	qsort(f->service, f->service_count, sizeof(struct model_service *), cmp_service);
 	qsort(f->backend, f->backend_count, sizeof(*f->backend), cmp_placed);
-	return 0;
+	return list_vips(f);
 }
 
 /* ---- checks: in that state */
+
+/* Beside the other services on one of its VIPs. */
+static int check_vip(const struct after *f, const struct model_service *s,
+		     const struct ip_addr *vip, struct err *e)
+{
+	const struct vip_use *u = bsearch(vip, f->use, f->use_count, sizeof(*u), cmp_vip);
+	int err = 0;
+
+	while (u && u > f->use && !cmp_vip(u - 1, vip))
+		u--;
+	for (; u && u < f->use + f->use_count && !cmp_vip(u, vip) && !err; u++)
+		if (u->service != s)
+			err = agent_service_clash(s, u->service, e);
+	return err;
+}
 
 static void check_service(struct after *f, const struct agent_change_one *c)
 {
@@ -308,9 +348,8 @@ static void check_service(struct after *f, const struct agent_change_one *c)
 	struct err e = {0};
 	int err = agent_service_check(f->a, s, &e);
 
-	for (size_t i = 0; i < f->service_count && !err; i++)
-		if (f->service[i] != s)
-			err = agent_service_clash(s, f->service[i], &e);
+	for (size_t i = 0; i < s->vip_count && !err; i++)
+		err = check_vip(f, s, &s->vip[i], &e);
 	/* Those that are wanted are looked at themselves. */
 	for (; b < end && !err && c->was; b++)
 		if (!b->node && agent_backend_fits(b->is, &c->was->service, NULL) == 0)
@@ -462,6 +501,7 @@ int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 	HASH_CLEAR(hh, f.by_name);
 	free(f.wanted);
 	free(f.service);
+	free(f.use);
 	free(f.backend);
 	if (err)
 		agent_changes_free(ret_changes);
