@@ -159,14 +159,24 @@ static void drain_errors(struct loop_sock *s)
 	}
 }
 
+static uint64_t records_verified(const struct gossip_loop *l)
+{
+	struct gossip_counters n;
+
+	gossip_core_counters(l->cfg.core, &n);
+	return n.records_new + n.bad_signatures;
+}
+
 void loop_dgram_drain(struct loop_sock *s)
 {
 	struct gossip_loop *l = s->l;
 	struct sockaddr_storage sa[LOOP_BATCH];
 	struct iovec iov[LOOP_BATCH];
 	struct mmsghdr m[LOOP_BATCH];
+	uint64_t enough = records_verified(l) + LOOP_DRAIN_RECORDS;
 
-	for (int round = 0; round < LOOP_DRAIN_MAX / LOOP_BATCH; round++) {
+	for (int round = 0; round < LOOP_DRAIN_MAX / LOOP_BATCH && records_verified(l) < enough;
+	     round++) {
 		int n;
 
 		for (int i = 0; i < LOOP_BATCH; i++) {

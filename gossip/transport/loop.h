@@ -41,6 +41,8 @@
 #define LOOP_STREAM_CONNECT_MS 5000 /* SYN and two more; the kernel would try for minutes */
 #define LOOP_OUT_MAX 256    /* a whole fan-out (GOSSIP_FANOUT_MAX) that found the socket full */
 #define LOOP_DRAIN_MAX 2048 /* more than a receive buffer of the default size can hold */
+/* Or until so many signatures are verified: that takes so long that the core holds itself for frozen, and accuses nobody. */
+#define LOOP_DRAIN_RECORDS 2048
 
 struct gossip_loop;
 

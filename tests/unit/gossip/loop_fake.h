@@ -41,7 +41,7 @@ struct gossip_core {
 	bool is_in_packet; /* the shell may not call in while it sends */
 
 	size_t recv_count[3], recv_bytes, tick_count, fail_count[3];
-	size_t recv_at_tick;
+	size_t recv_at_tick, records_each; /* new ones in each datagram */
 	uint8_t last[GOSSIP_STREAM_MAX];
 	size_t last_len;
 	struct gossip_sender sender;
@@ -132,8 +132,8 @@ bool gossip_core_next_packet(struct gossip_core *c, struct gossip_packet *ret_pa
 
 void gossip_core_counters(const struct gossip_core *c, struct gossip_counters *ret_counters)
 {
-	(void)c;
-	*ret_counters = (struct gossip_counters){0};
+	*ret_counters = (struct gossip_counters){.records_new = c->recv_count[GOSSIP_DGRAM] *
+								c->records_each};
 }
 
 bool gossip_core_next_event(struct gossip_core *c, struct gossip_event *ret_event)

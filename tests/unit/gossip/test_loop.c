@@ -303,6 +303,24 @@ static void test_send_when_socket_full_for_long_then_bounded(void **state)
 	node_stop(&b);
 }
 
+static void test_recv_when_datagrams_are_full_of_news_then_a_turn_takes_a_part(void **state)
+{
+	struct node a, b;
+
+	(void)state;
+	node_start(&a, "127.0.0.1", 1);
+	node_start(&b, "127.0.0.2", 2);
+	b.core->records_each = LOOP_DRAIN_RECORDS;
+	for (int i = 0; i < 100; i++)
+		core_send(a.core, GOSSIP_DGRAM, &b.addr, 1, "news", 4);
+	gossip_loop_pump(a.loop);
+	uv_run(&uv, UV_RUN_NOWAIT);
+	assert_in_range(b.core->recv_count[GOSSIP_DGRAM], 0, 99);
+	WAIT(b.core->recv_count[GOSSIP_DGRAM] == 100);
+	node_stop(&a);
+	node_stop(&b);
+}
+
 static void test_tick_when_frozen_then_after_what_arrived(void **state)
 {
 	struct node a, b;
@@ -476,6 +494,7 @@ int main(void)
 		LOOP_TEST(test_event_when_callback_calls_in_then_safe),
 		LOOP_TEST(test_pump_when_held_then_events_are_told_and_nothing_leaves),
 		LOOP_TEST(test_open_when_address_taken_or_not_ours_then_says_so),
+		LOOP_TEST(test_recv_when_datagrams_are_full_of_news_then_a_turn_takes_a_part),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
