@@ -74,12 +74,12 @@ static void on_compute_timer(uv_timer_t *t)
 void agent_kick(struct agent *a, bool is_urgent)
 {
 	uint64_t now = uv_now(a->uv), rest_ms = a->compute_us / 1000;
-	uint64_t since_ms = agent_now_ms(a) - a->computed_ms, delay = AGENT_COALESCE_MS;
+	uint64_t since_ms = agent_now_ms(a) - a->computed_ms;
+	/* Changes of one burst fall together, urgent ones too: never more than half of the time goes into computing. */
+	uint64_t delay = since_ms < rest_ms ? rest_ms - since_ms : 0;
 
-	/* Urgent ones of one burst fall together too: never more than half of the time goes into computing. */
-	if (is_urgent)
-		delay = since_ms < rest_ms ? rest_ms - since_ms : 0;
-
+	if (!is_urgent && delay < AGENT_COALESCE_MS)
+		delay = AGENT_COALESCE_MS;
 	a->is_dirty = true;
 	if (a->is_closing || (a->is_compute_armed && a->compute_due_ms <= now + delay))
 		return;

@@ -238,12 +238,11 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	add_record_problems(a, v);
 }
 
-void agent_look(struct agent *a, struct agent_view *ret_view)
+/* As of the last computation. */
+static void look(struct agent *a, struct agent_view *ret_view)
 {
 	struct agent_view v = {0};
 
-	if (a->is_dirty && !a->is_closing)
-		agent_compute(a);
 	v.view = &a->world->view;
 	v.routes = a->world->routes;
 	v.plan = a->plan;
@@ -260,6 +259,13 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	v.compute_us_max = a->compute_us_max;
 	add_problems(a, &v);
 	*ret_view = v;
+}
+
+void agent_look(struct agent *a, struct agent_view *ret_view)
+{
+	if (a->is_dirty && !a->is_closing)
+		agent_compute(a);
+	look(a, ret_view);
 }
 
 bool agent_check_look(const struct agent *a, size_t backend_idx, struct check_look *ret_look)
@@ -309,7 +315,7 @@ static void watch_problems(struct agent *a)
 	size_t n, lasting_count = 0;
 	struct agent_view v;
 
-	agent_look(a, &v);
+	look(a, &v);
 	n = v.problem_count;
 	for (size_t i = 0; i < n; i++) {
 		bool is_old = false;

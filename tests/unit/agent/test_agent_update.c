@@ -300,11 +300,31 @@ static void test_compute_when_the_mesh_changes_at_random_then_as_if_built_anew(v
 	node_stop(*state);
 }
 
+static void test_compute_when_it_took_long_then_the_next_one_waits_as_long(void **state)
+{
+	struct agent *a;
+
+	node_ready(*state);
+	a = current->agent;
+	now_ms += 1000;
+	agent_compute(a);
+	a->compute_us = 700000;
+	now_ms += 200;
+	agent_kick(a, false);
+	assert_int_equal(uv_timer_get_due_in(&a->compute_timer), 500);
+	agent_status_tick(a);
+	assert_true(a->is_dirty);
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			test_compute_when_the_mesh_changes_at_random_then_as_if_built_anew, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_compute_when_it_took_long_then_the_next_one_waits_as_long, setup,
 			teardown),
 	};
 
