@@ -312,7 +312,7 @@ static int begin(struct update *u)
 	w->is_svc_up = seen->is_svc_up;
 	w->may_be_prev = malloc((size_t)w->old->sizes.backends + 1);
 	w->next.svc = calloc(seen->entry_count + 1, sizeof(*w->next.svc));
-	u->change = calloc(t->node_count + backends + seen->entry_count + 1, sizeof(*u->change));
+	u->change = malloc((t->node_count + backends + seen->entry_count + 1) * sizeof(*u->change));
 	u->is_named = calloc(seen->service_count + 1, sizeof(bool));
 	u->is_changed = calloc(backends + 1, sizeof(bool));
 	w->is_panic = calloc(backends + 1, sizeof(bool));

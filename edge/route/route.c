@@ -341,7 +341,7 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 	_Static_assert(alignof(struct route_choice) <= alignof(uint64_t),
 		       "each part of the piece ends aligned for the next");
 	piece = malloc(sizeof(*piece) + draft->choice_count * sizeof(*e->choice) +
-		       draft->used_count * (sizeof(*e->name) + 2 * sizeof(uint32_t)) +
+		       draft->used_count * (sizeof(*e->name) + 3 * sizeof(uint32_t)) +
 		       draft->row_count * sizeof(uint32_t));
 	if (!piece)
 		return -ENOMEM;
@@ -352,10 +352,13 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 	e->choice = (struct route_choice *)(e->name + e->used_count);
 	e->used = (uint32_t *)(e->choice + e->choice_count);
 	e->weight = e->used + e->used_count;
-	e->row = e->weight + e->used_count;
+	e->used_node = e->weight + e->used_count;
+	e->row = e->used_node + e->used_count;
 	if (e->choice_count)
 		memcpy(e->choice, draft->choice, e->choice_count * sizeof(*e->choice));
 	collect_used(w, e);
+	for (size_t i = 0; i < e->used_count; i++)
+		e->used_node[i] = (uint32_t)w->view->backend[e->used[i]].node_idx;
 	return 0;
 }
 

@@ -116,6 +116,7 @@ struct route_entry {
 	uint32_t *used;
 	uint64_t *name;
 	uint32_t *weight;
+	uint32_t *used_node;	   /* view.node indexes: a walk through these misses no cache */
 	struct route_piece *piece; /* all of this entry's memory; counted */
 };
 struct route_plan {

@@ -17,14 +17,19 @@
 static uint8_t use_of(const struct own_backend *o)
 {
 	struct agent *a = o->agent;
-	uint64_t now_s = agent_unix_ms() / 1000;
+	uint64_t now_s;
 
-	return model_health_is_good(&o->model.check, (enum model_health_state)o->health.state) &&
-			       !o->model.is_draining &&
-			       !agent_backend_is_drained(a, &a->cfg.self, o->key, now_s) &&
-			       !agent_node_is_drained(a, &a->cfg.self, now_s)
-		       ? MODEL_WAS_USED
-		       : MODEL_WAS_UNUSED;
+	if (!model_health_is_good(&o->model.check, (enum model_health_state)o->health.state) ||
+	    o->model.is_draining)
+		return MODEL_WAS_UNUSED;
+	/* Asked of each backend every second, and mostly nothing at all is drained. */
+	if (a->world && !a->needs_rebuild && !a->world->has_overrides)
+		return MODEL_WAS_USED;
+	now_s = agent_unix_ms() / 1000;
+	return agent_backend_is_drained(a, &a->cfg.self, o->key, now_s) ||
+			       agent_node_is_drained(a, &a->cfg.self, now_s)
+		       ? MODEL_WAS_UNUSED
+		       : MODEL_WAS_USED;
 }
 
 void agent_past_is_new(struct own_backend *o)

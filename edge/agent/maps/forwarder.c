@@ -59,7 +59,7 @@ static bool is_reached(const struct agent *a, const struct route_entry *en)
 	const struct route_view *v = &a->world->view;
 
 	for (size_t i = 0; i < en->used_count; i++)
-		if (!v->node[v->backend[en->used[i]].node_idx].is_cut)
+		if (!v->node[en->used_node[i]].is_cut)
 			return true;
 	return false;
 }

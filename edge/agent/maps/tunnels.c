@@ -62,7 +62,7 @@ static size_t needed(const struct agent *a, struct tunnel_node *ret_node)
 
 	for (size_t i = 0; is_asked && i < r->entry_count; i++)
 		for (size_t k = 0; k < r->entry[i].used_count; k++)
-			is_asked[v->backend[r->entry[i].used[k]].node_idx] = true;
+			is_asked[r->entry[i].used_node[k]] = true;
 	for (size_t i = 0; is_asked && i < v->node_count; i++) {
 		const struct route_node *node = &v->node[i];
 
