@@ -203,6 +203,7 @@ struct agent {
 	bool needs_owner_replay;
 	bool is_plan_current; /* the plan has seen this world, but for what was touched since */
 	bool is_filter_dirty; /* a prefix list has changed since dp_filter was written */
+	bool is_quic_dirty;   /* a backend of a service with quic=on has, since dp_quic was */
 	bool is_ready;	      /* the maps were written once */
 	bool is_map_part;     /* most of the maps were written; map_text says what was not */
 	char map_text[AGENT_TEXT_MAX]; /* why maps can't be written, "" = they can */

@@ -99,19 +99,13 @@ static void name_service(const struct route_view *v, const size_t *idx, size_t c
 	HASH_CLEAR(hh, all);
 }
 
-int quic_ids(const struct route_view *view, uint32_t *ret_id)
+int quic_ids_of(const struct route_view *view, size_t *idx, size_t n, uint32_t *ret_id)
 {
-	size_t n = view->backend_count, from = 0, to;
-	size_t *idx = calloc(n + 1, sizeof(*idx));
 	struct taken *room = calloc(n + 1, sizeof(*room));
+	size_t from = 0, to;
 
-	if (!idx || !room) {
-		free(idx);
-		free(room);
+	if (!room)
 		return -ENOMEM;
-	}
-	for (size_t i = 0; i < n; i++)
-		idx[i] = i;
 	qsort_r(idx, n, sizeof(*idx), order, (void *)view);
 	for (; from < n; from = to) {
 		const char *service = view->backend[idx[from]].backend.service;
@@ -121,9 +115,20 @@ int quic_ids(const struct route_view *view, uint32_t *ret_id)
 				break;
 		name_service(view, idx + from, to - from, room, ret_id);
 	}
-	free(idx);
 	free(room);
 	return 0;
+}
+
+int quic_ids(const struct route_view *view, uint32_t *ret_id)
+{
+	size_t *idx = calloc(view->backend_count + 1, sizeof(*idx));
+	int rc;
+
+	for (size_t i = 0; idx && i < view->backend_count; i++)
+		idx[i] = i;
+	rc = idx ? quic_ids_of(view, idx, view->backend_count, ret_id) : -ENOMEM;
+	free(idx);
+	return rc;
 }
 
 int quic_id_parse(const char *text, uint32_t *ret_id)

@@ -118,37 +118,47 @@ void agent_key_sets_filters(struct agent *a)
 
 /* ---- server ids */
 
-static const struct model_service *service_of(const struct route_view *v, const char *name)
+/* Backends of services with quic=on; returns how many. */
+static size_t list_quic(const struct world *w, size_t *ret_idx)
 {
-	for (size_t i = 0; i < v->service_count; i++)
-		if (!strcmp(v->service[i].name, name))
-			return &v->service[i];
-	return NULL;
+	const struct route_backend *b;
+	struct route_walk walk;
+	size_t count = 0;
+
+	for (size_t i = 0; i < w->view.service_count; i++) {
+		if (!w->service[i].policy.is_quic)
+			continue;
+		route_walk_begin(&walk, w->routes, &w->view, w->service[i].name);
+		while ((b = route_walk_next(&walk)))
+			ret_idx[count++] = (size_t)(b - w->backend);
+	}
+	return count;
 }
 
 /* Backends that are draining keep their connections; one that is down has a word that says so. */
 static int wanted_quic(const struct agent *a, struct mapset *want)
 {
 	const struct route_view *v = &a->world->view;
-	const struct model_service *s = NULL;
-	uint32_t *id = calloc(v->backend_count + 1, sizeof(*id));
-	int err = id ? quic_ids(v, id) : -ENOMEM;
+	uint32_t *id = malloc((v->backend_count + 1) * sizeof(*id));
+	size_t *of = malloc((v->backend_count + 1) * sizeof(*of));
+	size_t count = of ? list_quic(a->world, of) : 0;
+	int err = id && of ? quic_ids_of(v, of, count, id) : -ENOMEM;
 
-	for (size_t i = 0; i < v->backend_count && !err; i++) {
-		const struct model_backend *b = &v->backend[i].backend;
-		struct dp_quic_key key = {.server_id = id[i], .family = ip_is_v4(&b->addr) ? 4 : 6};
+	for (size_t i = 0; i < count && !err; i++) {
+		const struct route_backend *b = &v->backend[of[i]];
+		struct dp_quic_key key = {.server_id = id[of[i]],
+					  .family = ip_is_v4(&b->backend.addr) ? 4 : 6};
 		char text[MODEL_KEY_MAX];
 		uint32_t idx;
 
-		if (!s || strcmp(s->name, b->service) != 0)
-			s = service_of(v, b->service);
-		if (!id[i] || !s || !s->policy.is_quic || model_backend_key(b, text))
+		if (!key.server_id || model_backend_key(&b->backend, text))
 			continue;
-		idx = plan_backend_idx(a->plan, &v->node[v->backend[i].node_idx].id, text);
-		key.svc_id = plan_svc_id(b->service);
+		idx = plan_backend_idx(a->plan, &v->node[b->node_idx].id, text);
+		key.svc_id = plan_svc_id(b->backend.service);
 		if (idx)
 			err = mapset_add(want, &key, idx);
 	}
+	free(of);
 	free(id);
 	mapset_sort(want);
 	return err;
@@ -158,12 +168,9 @@ static int write_quic(struct agent *a, struct err *e)
 {
 	struct mapset want = {.key_bytes = sizeof(struct dp_quic_key)};
 	struct mapset_ops ops = mapw_set_ops(a->mapw, MAPW_QUIC);
-	bool is_wanted = false;
 	int err = read_back(a, e);
 
-	for (size_t i = 0; i < a->world->view.service_count; i++)
-		is_wanted |= a->world->view.service[i].policy.is_quic;
-	if (!err && is_wanted && wanted_quic(a, &want))
+	if (!err && wanted_quic(a, &want))
 		err = err_set(e, -ENOMEM, "server ids: out of memory");
 	if (!err)
 		err = mapset_apply(&a->key_sets->quic, &want, a->key_sets->quic_room, &ops, e);
@@ -177,8 +184,9 @@ void agent_key_sets_quic(struct agent *a, bool is_whole)
 	struct err e = {0};
 	int err;
 
-	if (!is_whole && k->is_read && !k->quic_text[0])
+	if (!is_whole && !a->is_quic_dirty && k->is_read && !k->quic_text[0])
 		return;
+	a->is_quic_dirty = false;
 	err = write_quic(a, &e);
 	done(a, err, &e, k->quic_text);
 }

@@ -29,13 +29,12 @@ int agent_moves_new(struct world *w)
 
 /* ---- told by facts */
 
-/* Ids of QUIC servers are looked at together. */
-static bool is_alone(const struct agent *a, const struct fact *f)
+static bool is_quic(const struct agent *a, const struct fact *f)
 {
 	const union fact_value *s =
 		agent_fact_find(a, NULL, MODEL_KIND_SERVICE, f->u.backend.service);
 
-	return !s || !s->service.policy.is_quic;
+	return s && s->service.policy.is_quic;
 }
 
 static bool has_gone_before(const struct world *w, const struct fact *f)
@@ -84,8 +83,9 @@ bool agent_moves_note(struct agent *a, struct fact *f, bool is_gone)
 	struct world *w = a->world;
 	struct world_moves *m = w->moves;
 
-	if (a->regions || !is_alone(a, f))
+	if (a->regions)
 		return false;
+	a->is_quic_dirty |= is_quic(a, f);
 	if (is_gone)
 		return note_gone(w, f);
 	if (f->at) {

@@ -283,6 +283,7 @@ static void test_quic_when_on_then_ids_name_backends(void **state)
 			     b = backend("h3", "10.80.0.1", 444),
 			     c = backend("h3", "10.80.0.1", 445);
 	const struct fake_set *set = &maps->set[MAPW_QUIC];
+	const struct world *world;
 	uint32_t id[2], value = 0;
 	struct dp_quic_key k;
 
@@ -315,6 +316,12 @@ static void test_quic_when_on_then_ids_name_backends(void **state)
 	expect(0, "removed");
 	settle();
 	assert_int_equal(set->count, 1);
+	/* One more costs no new world. */
+	world = current->agent->world;
+	add_backend(&c, 0, "");
+	settle();
+	assert_int_equal(set->count, 2);
+	assert_ptr_equal(current->agent->world, world);
 	set_policy("h3", "quic=off", 0, "");
 	settle();
 	assert_int_equal(set->count, 0);
