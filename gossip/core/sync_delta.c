@@ -328,8 +328,30 @@ static void answer_origin(struct sync_run *run, struct origin *o, const struct w
 	arena_free(p.loose);
 }
 
+static bool is_in_range(const struct wire_msg *msg, const struct node_id *id)
+{
+	return node_id_cmp(id, &msg->range_lo) >= 0 && node_id_cmp(id, &msg->range_hi) <= 0;
+}
+
+/* A peer that has lost its own records waits for them for a limited time, so they go first. Returns their writer, or NULL. */
+static struct origin *answer_own(struct sync_run *run, const struct wire_msg *msg)
+{
+	struct origin *o = table_origin(run->c, &run->to->id);
+	struct wire_origin w, said = {.id = run->to->id};
+	struct wire_list l = msg->origins;
+
+	if (!o || o->is_removed || !o->rec_count || !is_in_range(msg, &o->id))
+		return NULL;
+	while (wire_next_origin(&l, &w))
+		if (!node_id_cmp(&w.id, &o->id))
+			said = w;
+	answer_origin(run, o, &said);
+	return o;
+}
+
 static void answer_origins(struct sync_run *run, const struct wire_msg *msg)
 {
+	const struct origin *answered = answer_own(run, msg);
 	struct gossip_core *c = run->c;
 	struct wire_list l = msg->origins;
 	struct wire_origin w;
@@ -340,16 +362,15 @@ static void answer_origins(struct sync_run *run, const struct wire_msg *msg)
 		o = table_origin(c, &w.id);
 		if (!o && !table_is_removed(c, &w.id))
 			run->to->lag.ahead++;
-		if (!o || o->is_removed)
+		if (!o || o->is_removed || o == answered)
 			continue;
 		o->mark = mark;
 		answer_origin(run, o, &w);
 	}
 	HASH_ITER(hh, c->origins, o, next)
 	{
-		if (o->mark == mark || o->is_removed || o->rec_count == 0 ||
-		    node_id_cmp(&o->id, &msg->range_lo) < 0 ||
-		    node_id_cmp(&o->id, &msg->range_hi) > 0)
+		if (o->mark == mark || o == answered || o->is_removed || o->rec_count == 0 ||
+		    !is_in_range(msg, &o->id))
 			continue;
 		w = (struct wire_origin){.id = o->id};
 		answer_origin(run, o, &w);

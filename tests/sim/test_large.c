@@ -14,17 +14,18 @@
 #define NODES 4
 #define LATE (NODES - 1) /* starts when a test says so */
 #define FULL 32768	 /* a record and a health record for each token */
+#define KEY_MAX 48
 #define LIMIT_MS 60000
 
-static const char *key_of(size_t k, char key[32])
+static const char *key_of(size_t k, char key[KEY_MAX])
 {
-	snprintf(key, 32, "service-%zu/10.0.0.1:5353", k);
+	snprintf(key, KEY_MAX, "service-%zu/10.0.0.1:5353", k);
 	return key;
 }
 
 static void put(struct sim *s, size_t writer, size_t count)
 {
-	char key[32];
+	char key[KEY_MAX];
 
 	for (size_t k = 0; k < count; k++)
 		assert_int_equal(sim_put(s, writer, SIM_KIND, key_of(k, key), k, false), 0);
@@ -33,7 +34,7 @@ static void put(struct sim *s, size_t writer, size_t count)
 /* So many that their tombstones are collected. */
 static void delete_some(struct sim *s, size_t writer)
 {
-	char key[32];
+	char key[KEY_MAX];
 
 	for (size_t k = 0; k < 300; k++)
 		assert_int_equal(sim_del(s, writer, SIM_KIND, key_of(k, key), false), 0);
@@ -44,7 +45,7 @@ static void delete_some(struct sim *s, size_t writer)
 static size_t held(struct sim *s, size_t node, size_t writer)
 {
 	size_t count = 0;
-	char key[32];
+	char key[KEY_MAX];
 
 	for (size_t k = 0; k < FULL; k++)
 		count += sim_get(s, node, writer, SIM_KIND, key_of(k, key)) == (int64_t)k;
@@ -129,6 +130,31 @@ static void test_restart_when_the_disk_is_lost_then_all_records_come_back(void *
 	sim_free(s);
 }
 
+static bool has_own(struct sim *s, void *arg)
+{
+	return s->node[2].core->own->rec_count >= *(size_t *)arg;
+}
+
+/* It waits for them for a limited time, whatever else there is to learn. */
+static void test_restart_when_the_disk_is_lost_then_its_own_records_come_first(void **state)
+{
+	struct sim *s = cluster(sim_seed(5), false);
+	size_t own = 2000;
+
+	(void)state;
+	sim_start(s, LATE);
+	for (size_t i = 0; i < NODES; i++)
+		put(s, i, i == 2 ? own : FULL / 2);
+	must_agree(s);
+	sim_crash(s, 2);
+	sim_wipe(s, 2);
+	sim_run(s, 3000);
+	sim_start(s, 2);
+	assert_true(sim_run_until(s, has_own, &own, LIMIT_MS) >= 0);
+	assert_in_range(s->node[2].core->rec_count, own, FULL / 2);
+	sim_free(s);
+}
+
 /* The others hold the old generation, which fills more than a message, and the beginning of the new one. */
 static void test_join_when_a_writer_died_while_restating_then_it_gets_both_generations(void **state)
 {
@@ -161,6 +187,8 @@ int main(void)
 		cmocka_unit_test(test_restart_when_the_disk_is_lost_then_all_records_come_back),
 		cmocka_unit_test(
 			test_join_when_a_writer_died_while_restating_then_it_gets_both_generations),
+		cmocka_unit_test(
+			test_restart_when_the_disk_is_lost_then_its_own_records_come_first),
 	};
 
 	cmocka_set_test_filter(getenv("T"));
