@@ -387,6 +387,8 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		agent_close(a, NULL, NULL);
 		return err;
 	}
+	a->opened_ms = agent_now_ms(
+		a); /* a large store takes long to load, and others are not asked meanwhile */
 	uv_timer_start(&a->tick_timer, on_tick, TICK_MS, TICK_MS);
 	agent_regions_changed(a);
 	agent_kick(a, true);

@@ -145,6 +145,8 @@ struct agent {
 	uint64_t opened_ms;
 	uint64_t joined_ms; /* another live member was seen first, 0 = never */
 	bool is_recalling;  /* own records are lost, other nodes have not shown them yet */
+	uint64_t recalled_count,
+		poured_ms; /* records since such a start; when the last thousand was full */
 
 	/* view: the state of the mesh */
 	struct fact *facts;

@@ -35,10 +35,7 @@ struct agent_status {
 int agent_status_open(struct agent *a)
 {
 	a->status = calloc(1, sizeof(*a->status));
-	if (!a->status)
-		return -ENOMEM;
-	a->status->problems_ms = a->opened_ms; /* what the first second lacks is no event */
-	return 0;
+	return a->status ? 0 : -ENOMEM;
 }
 
 static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, ...)
@@ -343,7 +340,9 @@ void agent_status_tick(struct agent *a)
 {
 	uint64_t now = agent_now_ms(a);
 
-	if (!a->loop || a->is_closing || a->status->problems_ms + 1000 > now)
+	/* What the first second lacks is no event. */
+	if (!a->loop || a->is_closing || a->status->problems_ms + 1000 > now ||
+	    a->opened_ms + 1000 > now)
 		return;
 	a->status->problems_ms = now;
 	agent_contact_tick(a);

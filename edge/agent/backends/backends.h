@@ -68,7 +68,7 @@ struct route_plan *agent_past_routes(const struct agent *a);
 int agent_own_adopt(struct agent *a, const struct record *r, const struct record *health);
 /* A record that was held at the start is free: it is served again, unless another one has its place. */
 void agent_own_return(struct agent *a, const struct record *r);
-/* The store was lost, and no other node has shown this one's backends yet: the maps stay as they are, for some seconds. */
+/* The store was lost, and other nodes have not shown this one's backends yet, or still show much else: the maps stay as they are, for some seconds. */
 bool agent_awaits_own(const struct agent *a);
 /* It came into force: one of those, maybe. */
 void agent_recall_record(struct agent *a, const struct record *r);

@@ -8,6 +8,10 @@
 
 #define HOLD_MS                                                                                    \
 	15000 /* the maps know the backends; nobody there who shows them: they are written all the same */
+/* A large mesh takes longer to tell all: the maps wait while records pour in, so many in so long, but not for ever. */
+#define POUR_RECORDS 1000
+#define POUR_MS 5000
+#define POUR_MAX_MS 300000
 
 static int lost(const struct record *r, const char *why)
 {
@@ -90,7 +94,12 @@ void agent_own_return(struct agent *a, const struct record *r)
 
 bool agent_awaits_own(const struct agent *a)
 {
-	return a->is_recalling && agent_now_ms(a) < a->opened_ms + HOLD_MS;
+	uint64_t now_ms = agent_now_ms(a);
+
+	if (a->poured_ms && !a->is_ready && now_ms < a->poured_ms + POUR_MS &&
+	    now_ms < a->opened_ms + POUR_MAX_MS)
+		return true;
+	return a->is_recalling && now_ms < a->opened_ms + HOLD_MS;
 }
 
 void agent_recall_record(struct agent *a, const struct record *r)
@@ -100,6 +109,8 @@ void agent_recall_record(struct agent *a, const struct record *r)
 	bool has_health;
 	int err;
 
+	if (a->cfg.has_lost_records && ++a->recalled_count % POUR_RECORDS == 0)
+		a->poured_ms = agent_now_ms(a);
 	if (!a->cfg.has_lost_records || gossip_core_is_recalling(a->core) ||
 	    r->kind != MODEL_KIND_BACKEND || r->is_tombstone || r->key_len >= sizeof(key) ||
 	    node_id_cmp(&r->writer, &a->self))

@@ -555,6 +555,40 @@ static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
 	node_stop(*state);
 }
 
+static void pour(const struct node_id *writer, unsigned int count)
+{
+	while (count--)
+		hear(writer, 62, "other", (const uint8_t *)"\x80", 1);
+}
+
+static void test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_end(void **state)
+{
+	struct node_id other;
+	struct agent *a;
+
+	node_start(*state, true);
+	a = current->agent;
+	other = add_member(9, "r1");
+	now_ms += 3000;
+	turn_until(has_seed);
+	a->cfg.has_lost_records = true; /* its own are back already */
+	for (int i = 0; i < 10; i++) {
+		pour(&other, 1000);
+		if (!i)
+			fwd_connect(DP_ABI_VERSION);
+		now_ms += 4000;
+		agent_compute(a);
+		assert_false(maps->self.ready);
+	}
+	pour(&other, 999);
+	now_ms += 1000;
+	agent_compute(a);
+	assert_true(maps->self.ready);
+	pour(&other, 1000);
+	assert_false(agent_awaits_own(a));
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -577,6 +611,7 @@ int main(void)
 		CASE(test_view_when_only_the_record_names_a_forwarder_then_it_has_none),
 		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
 		CASE(test_compute_when_100_services_then_within_the_budget),
+		CASE(test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_end),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
