@@ -171,7 +171,7 @@ struct agent_tables {
 void agent_tables_self(const struct agent *a, struct agent_tables *ret_tables); /* no sums */
 /* With sums, if there are tables: a walk through all rows. */
 void agent_tables_self_sums(const struct agent *a, struct agent_tables *ret_tables);
-/* As it said last; false: nothing. */
+/* As it said last, since its start; false: nothing. */
 bool agent_tables_of(const struct agent *a, const struct node_id *id,
 		     struct agent_tables *ret_tables);
 int agent_tables_encode(const struct agent_tables *t, uint8_t *buf,

@@ -139,9 +139,11 @@ void agent_tables_self_sums(const struct agent *a, struct agent_tables *ret_tabl
 bool agent_tables_of(const struct agent *a, const struct node_id *id,
 		     struct agent_tables *ret_tables)
 {
+	struct gossip_member m;
 	struct record r;
 
 	return gossip_core_get_record(a->core, id, AGENT_KIND_TABLES, TABLES_KEY, &r) &&
+	       gossip_core_member_get(a->core, id, &m) && r.generation >= m.generation &&
 	       !agent_tables_decode(r.value, r.value_len, ret_tables);
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Failures, measured: all rows, or those named. EVENTS of each (30). Prints the "result" lines as they come, then a table with
+# Failures, measured: all rows but `backends`, which takes 8 GB, or those named. EVENTS of each (30). Prints the "result" lines as they come, then a table with
 # the aims; docs/BENCHMARKS.md keeps it.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
@@ -8,7 +8,7 @@ export OUT=${OUT:-build/std} EVENTS=${EVENTS:-30}
 rows=${*:-kill cut headless edge site restart routes peers}
 for row in $rows; do
 	[ -e "tests/bench/failover/$row.sh" ] && [ "$row" != run ] && [ "$row" != common ] || {
-		echo "bench: row: got $row, want kill, cut, headless, edge, site, restart, routes, peers" >&2
+		echo "bench: row: got $row, want kill, cut, headless, edge, site, restart, routes, peers, backends" >&2
 		exit 2
 	}
 done
