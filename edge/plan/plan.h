@@ -169,6 +169,9 @@ struct plan_room_want {
 };
 int plan_room_all(const struct plan_state *s, const struct plan_room_want *want, size_t count,
 		  struct err *e);
+/* The same of so many backends beside those of the view. */
+int plan_room_backends(const struct plan_state *s, const struct route_view *view, uint32_t count,
+		       struct err *e);
 
 /* The previous owners of a service's rows, in terms of (node id, backend key): equal on all edges that saw the same
  * changes. 0 | -ENOENT no such service in the maps | -ENOMEM. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Would more services find room in the maps? */
+/* Would more services, or backends, find room in the maps? */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -28,6 +28,30 @@ static uint32_t room_of(const struct plan_state *s, const struct room_kind *k)
 	for (size_t i = 0; i < s->rest_count; i++)
 		n += s->rest[i].kind == k->rest;
 	return n;
+}
+
+static int check_room(const struct plan_state *s, const struct room_kind *k, uint32_t room,
+		      uint32_t takes, struct err *e)
+{
+	if (takes <= room)
+		return 0;
+	return err_set(
+		e, -ENOSPC,
+		"no room for %s: %u of %u left, %u wanted: raise %s in [forwarder] of all edges",
+		k->what, room, s->pool[k->pool].cap - 1, takes, k->key);
+}
+
+/* By the view: some of its backends may wait for an index that rests. */
+int plan_room_backends(const struct plan_state *s, const struct route_view *view, uint32_t count,
+		       struct err *e)
+{
+	static const struct room_kind backends = {POOL_BACKEND, REST_BACKEND, "backends",
+						  "backends"};
+	uint32_t all = s->pool[POOL_BACKEND].cap - 1;
+
+	return check_room(s, &backends,
+			  view->backend_count < all ? all - (uint32_t)view->backend_count : 0,
+			  count, e);
 }
 
 struct use { /* a VIP, and who wants it */
@@ -121,20 +145,13 @@ int plan_room_all(const struct plan_state *s, const struct plan_room_want *want,
 		  struct err *e)
 {
 	uint32_t takes[POOL_COUNT] = {0};
+	int rc = 0;
 
 	if (add_takes(s, want, count, takes))
 		return err_set(e, -ENOMEM, "out of memory");
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-		uint32_t room = room_of(s, &kinds[i]);
-
-		if (takes[kinds[i].pool] > room)
-			return err_set(e, -ENOSPC,
-				       "no room for %s: %u of %u left, %u wanted: raise %s in "
-				       "[forwarder] of all edges",
-				       kinds[i].what, room, s->pool[kinds[i].pool].cap - 1,
-				       takes[kinds[i].pool], kinds[i].key);
-	}
-	return 0;
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && !rc; i++)
+		rc = check_room(s, &kinds[i], room_of(s, &kinds[i]), takes[kinds[i].pool], e);
+	return rc;
 }
 
 int plan_room(const struct plan_state *s, const struct model_service *svc, struct err *e)

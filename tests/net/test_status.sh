@@ -10,6 +10,7 @@ for n in fra-1 fra-2; do lab_node $n fra; done
 DISK=$LAB_DIR/fra-2/state
 mount -t tmpfs -o size=32m,mode=755,uid=nobody,gid=nogroup disk "$DISK" || exit 1
 LAB_EXTRA[fra-2]=$'[edge]\nvip_prefix = 203.0.113.0/25\n'
+LAB_SIZES=$'rows = 262144\nservices = 16\nbackends = 16\n'
 lab_start_all
 
 problems() { lab_ctl "${1:-fra-1}" --json status | jq -r '.problems[]'; }
@@ -36,6 +37,16 @@ ok 'filters deny IPv6, which the service has not, and half of IPv4' eval 'deny :
 ok '... that is no problem' is_well
 ok '... the other half too: that is named' eval "deny 128.0.0.0/1 && names 'service dns denies everybody'"
 ok '... until somebody is allowed' eval 'lab_ctl fra-1 filter add allow 192.0.2.7/32 --service dns && is_well'
+
+fill() { # COUNT more backends
+	printf "[backend dns $(lab_addr4 fra-1):%d]\n" $(seq "$1") >"$LAB_DIR/more.conf"
+	lab_ctl fra-1 apply --yes "$LAB_DIR/more.conf"
+}
+ok 'backends that the maps have no room for are refused' like "$(fill 15 2>&1)" '*no room for backends: 14 of 15 left, 15 wanted*nothing is changed*'
+ok '... those that fit are not' fill 14
+ok '... one more is added, and the answer says that it gets nothing' like "$(lab_ctl fra-1 backend add dns "$(lab_addr4 fra-1):99")" '*gets no packets: no room for backends*'
+ok "... the other node's maps are named" names "node fra-2 (fra) says: the forwarder's maps are not written in full"
+ok '... until it is removed' eval "lab_ctl fra-1 backend rm dns/$(lab_addr4 fra-1):99 && is_well"
 
 rm "$LAB_DIR"/fra-1/state/edge.db*
 head -c 32M /dev/zero >"$DISK/filler" 2>/dev/null

@@ -395,7 +395,9 @@ static void check_room(struct after *f)
 	}
 	if (!want)
 		fault(f, SIZE_MAX, "out of memory");
-	else if (f->a->plan && plan_room_all(f->a->plan, want, services, &e))
+	else if (f->a->plan &&
+		 (plan_room_all(f->a->plan, want, services, &e) ||
+		  plan_room_backends(f->a->plan, &f->a->world->view, (uint32_t)backends, &e)))
 		fault(f, SIZE_MAX, "%s", e.text);
 	if (!agent_tokens_suffice(f->a, backends))
 		fault(f, SIZE_MAX,

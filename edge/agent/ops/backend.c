@@ -171,6 +171,9 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 		 a->cfg.fwd_socket ? "" : "; this node has no forwarder: it gets no packets",
 		 watch_is_there(copy.watch) ? ""
 					    : "; not watched yet: there is no such control group");
+	if (a->plan && plan_room_backends(a->plan, &a->world->view, 1, &e))
+		snprintf(text, sizeof(text), "backend %.89s added, but it gets no packets: %.110s",
+			 o->key, e.text);
 	if (put_backend(o, text, cb, arg))
 		agent_own_remove(a, o);
 }
