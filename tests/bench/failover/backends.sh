@@ -1,0 +1,74 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# What `edgectl backend add` costs real daemons as the mesh grows: 1,000 services with UDP and TCP on VIPs of their own and tables of one size, NODES (7)
+# nodes, and as many backends as each of SIZES says. At the end a node starts again, and one without its database.
+. tests/bench/failover/common.sh
+NODES=${NODES:-7} SIZES=${SIZES:-1000 7000 100000} SERVICES=1000
+
+LAB_TRANSPORT=fabric LAB_VIP4=198.18.0.0/16
+LAB_SIZES=$'backends = 131072\nrows = 16000000\n'
+lab_up
+lab_region fra
+for ((i = 1; i <= NODES; i++)); do lab_node fra-$i fra; done
+lab_start_all
+
+apply() { lab_ctl "$1" apply --yes "$LAB_DIR/file.conf" >/dev/null; } # NODE
+settle() { lab_ctl "${1:-fra-1}" wait --converged --timeout 600 | grep -v ^converged >&2; return "${PIPESTATUS[0]}"; }
+has=0
+# A hundred services at a time: all daemons share this machine's processors.
+grow() { # TO: backends in all, the same number for each service
+	local first i
+	for ((first = 0; first < SERVICES; first += 100)); do
+		for ((i = 0; i < NODES; i++)); do
+			awk -v first=$first -v node=$i -v nodes="$NODES" -v services=$SERVICES -v from=$((has / SERVICES)) -v to=$(($1 / SERVICES)) 'BEGIN {
+				for (s = first; s < first + 100; s++) for (k = from; k < to; k++) if ((s + k) % nodes == node)
+					printf "[backend s%d 10.1.%d.2:%d]\n", s, node + 1, 1024 + int(k / nodes) * services + s }' >"$LAB_DIR/file.conf"
+			apply "fra-$((i + 1))" || return 1
+		done
+		settle || return 1
+	done
+	has=$1
+}
+loop_us() { # NODE: processor time of its event loop
+	local ns pid
+	read -r pid <"$LAB_DIR/$1/edged.pid"
+	read -r ns _ <"/proc/$pid/task/$pid/schedstat"
+	echo $((ns / 1000))
+}
+# What the loops of two nodes spend in a tenth of a second that begins with a command, into took-NAME-here and -there.
+costs() { # NAME COMMAND...
+	local here there
+	here=$(loop_us fra-1) there=$(loop_us fra-2)
+	"${@:2}" >/dev/null || exit 1
+	lab_nap 0.1
+	took "$1-here" "$(($(loop_us fra-1) - here))e-3"
+	took "$1-there" "$(($(loop_us fra-2) - there))e-3"
+}
+restart() { # NAME COMMAND...: while edged is dead
+	local began
+	lab_kill fra-2 edged KILL && "${@:2}" && began=$SECONDS && lab_start fra-2 edged &&
+		lab_wait 'fra-2 to answer' 600 lab_ctl fra-2 node list && settle fra-2 && settle || exit 1
+	took "$1" $((SECONDS - began))
+	result backends "$has backends: $1, until all agree" s "$1"
+}
+
+for ((s = 0; s < SERVICES; s++)); do
+	printf '[service s%d]\nvip = 198.18.%d.%d\nport = udp/53 tcp/53\nrows = 4099\n' $s $((s / 250)) $((s % 250 + 1))
+done >"$LAB_DIR/file.conf"
+apply fra-1 && settle || exit 1
+port=40000
+for size in $SIZES; do
+	grow "$size" || { lab_logs; exit 1; }
+	note "$size backends after $SECONDS s"
+	for ((e = 0; e < EVENTS; e++)); do costs "rest-$size" :; done
+	for ((e = 0; e < EVENTS; e++)); do costs "add-$size" lab_ctl fra-1 backend add "s$((e * 31 % SERVICES))" "10.1.1.2:$((++port))"; done
+	result backends "$size backends: at rest, CPU in 0.1 s" ms "rest-$size-here"
+	result backends "$size backends: with a backend add, at its node" ms "add-$size-here"
+	result backends "$size backends: with a backend add, at another node" ms "add-$size-there"
+done
+note "memory of one edged: $(awk '/VmRSS/ { print int($2 / 1024) }' "/proc/$(cat "$LAB_DIR/fra-2/edged.pid")/status") MiB"
+restart 'edged is killed' :
+: >"$LAB_DIR/fra-2/edgefwd.log"
+restart 'its database is lost too' rm "$LAB_DIR"/fra-2/state/edge.db{,-wal,-shm}
+[ "$(lab_ctl fra-1 --json service list | jq '[.services[].usable]|add')" = $((has + port - 40000)) ] || { note 'backends are missing'; exit 1; }
+! grep -m 3 vip_withdrawn "$LAB_DIR/fra-2/edgefwd.log" >&2
