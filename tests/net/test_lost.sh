@@ -83,6 +83,11 @@ goes_round() {
 	! grep 'agent ready' "$LAB_DIR/fra-1/edged.log"
 }
 ok 'a broken tunnel is avoided while records are awaited' goes_round
+dies_meanwhile() {
+	lab_app_kill dns-fra-1 && lab_wait 'its failure' 30 passing fra-2 2 && ! grep 'agent recalled' "$LAB_DIR/fra-1/edged.log"
+}
+ok '... and a backend of its own that dies is found out' dies_meanwhile
+lab_dns fra-1 fra-1 5353 "$(lab_addr4 fra-1)"
 lab_peer fra-3 fra-1
 ok '... and they come when it is mended' lab_wait 'them' 30 is_back fra-1
 

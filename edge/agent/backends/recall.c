@@ -102,24 +102,51 @@ bool agent_awaits_own(const struct agent *a)
 	return a->is_recalling && now_ms < a->opened_ms + HOLD_MS;
 }
 
+/* One node has shown a version that another knows to be over. */
+static void drop_outdated(struct agent *a, const struct record *r, const char *key)
+{
+	struct own_backend *o = agent_own_find(a, key);
+	struct gossip_member self;
+
+	if (!o || r->kind != MODEL_KIND_BACKEND ||
+	    !gossip_core_member_get(a->core, &a->self, &self) || r->generation >= self.generation)
+		return;
+	agent_own_remove(a, o);
+	if (r->is_tombstone) /* its check may have spoken meanwhile */
+		(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_HEALTH, key, false);
+}
+
+/* Its token is free: of two that have one, the outdated one may not be known yet. */
+static bool is_token_free(const struct agent *a, const char *key)
+{
+	const union fact_value *v = agent_fact_find(a, &a->self, MODEL_KIND_BACKEND, key);
+
+	return v && !agent_own_at(a, DP_TOKEN_SLOT(v->backend.token));
+}
+
+/* A backend is checked as soon as it is shown with its health: it carries traffic, and the last node may answer after seconds. */
 void agent_recall_record(struct agent *a, const struct record *r)
 {
+	bool is_early = gossip_core_is_recalling(a->core), has_health;
 	struct record now, health;
 	char key[MODEL_KEY_MAX];
-	bool has_health;
 	int err;
 
-	if (a->cfg.has_lost_records && ++a->recalled_count % POUR_RECORDS == 0)
+	if (!a->cfg.has_lost_records)
+		return;
+	if (++a->recalled_count % POUR_RECORDS == 0)
 		a->poured_ms = agent_now_ms(a);
-	if (!a->cfg.has_lost_records || gossip_core_is_recalling(a->core) ||
-	    r->kind != MODEL_KIND_BACKEND || r->is_tombstone || r->key_len >= sizeof(key) ||
-	    node_id_cmp(&r->writer, &a->self))
+	if ((r->kind != MODEL_KIND_BACKEND && !(is_early && r->kind == MODEL_KIND_HEALTH)) ||
+	    r->key_len >= sizeof(key) || node_id_cmp(&r->writer, &a->self))
 		return;
 	snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-	if (agent_own_find(a, key) ||
+	drop_outdated(a, r, key);
+	if (r->is_tombstone || agent_own_find(a, key) ||
 	    !gossip_core_get_record(a->core, &a->self, MODEL_KIND_BACKEND, key, &now))
 		return;
 	has_health = gossip_core_get_record(a->core, &a->self, MODEL_KIND_HEALTH, key, &health);
+	if (is_early && (!has_health || !is_token_free(a, key)))
+		return;
 	err = agent_own_adopt(a, &now, has_health ? &health : NULL);
 	if (err)
 		(void)lost(&now, strerror(-err));

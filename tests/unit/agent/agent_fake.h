@@ -21,6 +21,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "gossip/core/record_table.h" /* first: it tells uthash of its memory */
 #include "edge/agent/shell.h"
 #include "gossip/crypto/seal.h"
 
@@ -371,6 +372,7 @@ struct node {
 	struct gossip_core *core;
 	struct agent *agent;
 	uint64_t generation;
+	bool has_lost_records; /* at its next start */
 };
 static struct node *current; /* whose loop gossip_loop_* are */
 static uint64_t now_ms;
@@ -460,6 +462,7 @@ static void node_start(struct node *n, bool has_forwarder)
 	g.signer = signer = node_key_signer(n->key);
 	g.signer.sign = sign;
 	g.generation = ++n->generation;
+	g.has_lost_records = c.has_lost_records = n->has_lost_records;
 	assert_int_equal(inet_pton(AF_INET6, "::ffff:10.80.0.1", g.addr.ip), 1);
 	g.addr.port = 7946;
 	assert_int_equal(gossip_core_new(&g, now_ms, &n->core, &e), 0);
@@ -662,6 +665,27 @@ static inline struct node_id add_member(uint8_t key, const char *region)
 	m.addr.port = 7946;
 	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
 	return m.id;
+}
+
+/* The core hears a record, signed with this key; value NULL: a tombstone. */
+static inline void offer(struct node_key *by, struct record r, const char *key,
+			 const uint8_t *value, int len)
+{
+	struct gossip_signer s = node_key_signer(by);
+	uint8_t bytes[RECORD_SIGNED_MAX];
+
+	node_key_pub(by, r.pub);
+	node_id_of_pub(r.pub, &r.writer);
+	r.key = (const uint8_t *)key;
+	r.key_len = strlen(key);
+	r.is_tombstone = !value;
+	r.value = value;
+	r.value_len = (size_t)len;
+	assert_int_equal(
+		s.sign(s.arg, bytes, (size_t)record_signed_bytes(&r, bytes, sizeof(bytes)), r.sig),
+		0);
+	assert_int_equal(table_offer(current->core, &r, TABLE_SYNCED, 0), 1);
+	pump();
 }
 
 /* For a group of tests: a network namespace that dies with the process, an uplink and a bridge in it. */

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Declared things into the agent, all or nothing: with a real core and store. */
-#include "gossip/core/core.h" /* first: it says where uthash takes memory from */
-
 #include "tests/unit/agent/agent_fake.h"
 #include "tests/unit/cmd/declared_random.h"
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What the agent makes of records and checks: the maps, and what edgefwd is told; both are memory. */
-#include "gossip/core/record_table.h" /* first: it tells uthash of its memory */
 #include "tests/unit/agent/agent_fake.h"
 
 /* The state that maps hold for the one backend, or -1. */
@@ -556,71 +555,6 @@ static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
 	node_stop(*state);
 }
 
-static void test_tables_when_said_before_a_restart_then_they_do_not_count(void **state)
-{
-	const uint8_t key_seed[SEAL_KEY_BYTES] = {9};
-	uint8_t value[RECORD_VALUE_MAX], bytes[RECORD_SIGNED_MAX];
-	struct record r = {.kind = AGENT_KIND_TABLES,
-			   .seq = 1,
-			   .key = (const uint8_t *)"tables",
-			   .key_len = 6,
-			   .value = value};
-	struct agent_tables t = {.is_written = true};
-	struct gossip_signer by;
-	struct node_key *key;
-
-	node_ready(*state);
-	r.writer = add_member(9, "r1"); /* of generation 5 */
-	r.value_len = (size_t)agent_tables_encode(&t, value, sizeof(value));
-	assert_int_equal(node_key_from_seed(key_seed, &key), 0);
-	node_key_pub(key, r.pub);
-	by = node_key_signer(key);
-	for (r.generation = 4; r.generation <= 5; r.generation++) {
-		assert_int_equal(by.sign(by.arg, bytes,
-					 (size_t)record_signed_bytes(&r, bytes, sizeof(bytes)),
-					 r.sig),
-				 0);
-		assert_int_equal(table_offer(current->core, &r, TABLE_HEARD, 0), 1);
-		assert_int_equal(agent_tables_of(current->agent, &r.writer, &t), r.generation == 5);
-	}
-	node_key_free(key);
-	node_stop(*state);
-}
-
-static void pour(const struct node_id *writer, unsigned int count)
-{
-	while (count--)
-		hear(writer, 62, "other", (const uint8_t *)"\x80", 1);
-}
-
-static void test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_end(void **state)
-{
-	struct node_id other;
-	struct agent *a;
-
-	node_start(*state, true);
-	a = current->agent;
-	other = add_member(9, "r1");
-	now_ms += 3000;
-	turn_until(has_seed);
-	a->cfg.has_lost_records = true; /* its own are back already */
-	for (int i = 0; i < 10; i++) {
-		pour(&other, 1000);
-		if (!i)
-			fwd_connect(DP_ABI_VERSION);
-		now_ms += 4000;
-		agent_compute(a);
-		assert_false(maps->self.ready);
-	}
-	pour(&other, 999);
-	now_ms += 1000;
-	agent_compute(a);
-	assert_true(maps->self.ready);
-	pour(&other, 1000);
-	assert_false(agent_awaits_own(a));
-	node_stop(*state);
-}
-
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -643,8 +577,6 @@ int main(void)
 		CASE(test_view_when_only_the_record_names_a_forwarder_then_it_has_none),
 		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
 		CASE(test_compute_when_100_services_then_within_the_budget),
-		CASE(test_write_when_lost_records_pour_in_then_the_maps_wait_for_their_end),
-		CASE(test_tables_when_said_before_a_restart_then_they_do_not_count),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
