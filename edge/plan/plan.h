@@ -20,6 +20,7 @@
  *           PLAN_SETTLE_MS, else the one that was remembered; if one of the two can't be, the other. Not remembered: the
  *           row's new owner, a backend whose check fails or whose record is gone, one on a dead node. One that drains, or
  *           whose node is suspect or left, is. A table of another size class inherits by position, as hashes do.
+ *           A row whose owner's node is cut remembers its substitute, until PLAN_PREV_MS after the tunnel has opened.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */

@@ -11,6 +11,7 @@
 #define PREV_S (PLAN_PREV_MS / 1000)
 #define SETTLE_S (PLAN_SETTLE_MS / 1000)
 #define SUBST_TRIES 16u
+#define WHILE_CUT UINT32_MAX /* as plan_past.prev_s: its time begins when the tunnel is open */
 
 struct row {
 	struct dp_row row;
@@ -21,7 +22,8 @@ static bool is_remembered(const struct plan_work *w, const struct row *was, uint
 			  uint32_t now_s)
 {
 	return was->row.prev && was->row.prev != owner && was->row.prev < w->old->sizes.backends &&
-	       w->may_be_prev[was->row.prev] && now_s - was->past.prev_s < PREV_S;
+	       w->may_be_prev[was->row.prev] &&
+	       (was->past.prev_s == WHILE_CUT || now_s - was->past.prev_s < PREV_S);
 }
 
 /* `was` is of no table (owner 0) when the service has had none. */
@@ -47,7 +49,7 @@ static struct row next_row(const struct plan_work *w, const struct row *was, uin
 	}
 	if (is_kept) {
 		next.row.prev = was->row.prev;
-		next.past.prev_s = was->past.prev_s;
+		next.past.prev_s = was->past.prev_s == WHILE_CUT ? now_s : was->past.prev_s;
 	}
 	return next;
 }
@@ -64,18 +66,65 @@ static struct row row_at(struct plan_block *old, uint32_t i, uint32_t count)
 	return (struct row){plan_rows_of(old)[at], plan_past_of(old)[at]};
 }
 
+static uint32_t scaled_row(const struct route_entry *e, uint32_t i, uint32_t count)
+{
+	return count == e->row_count ? i : (uint32_t)((uint64_t)i * e->row_count / count);
+}
+
 /* Owner of row i of `count`. A backend that had no room gives its rows away. */
 static uint32_t owner_at(const struct plan_work *w, const struct route_entry *e, uint32_t i,
 			 uint32_t count)
 {
-	uint32_t at = count == e->row_count ? i : (uint32_t)((uint64_t)i * e->row_count / count);
-	uint32_t idx = 0;
+	uint32_t at = scaled_row(e, i, count), idx = 0;
 
 	for (uint32_t try = 0; !idx && try < SUBST_TRIES; try++)
 		idx = w->backend_idx[e->row[try ? dp_row_subst(at, try, e->row_count) : at]];
 	for (size_t k = 0; !idx && k < e->used_count; k++)
 		idx = w->backend_idx[e->used[k]];
 	return idx;
+}
+
+static bool has_substitutes(const struct plan_work *w, const struct route_entry *e)
+{
+	size_t cut = 0;
+
+	for (size_t k = 0; k < e->used_count; k++)
+		cut += w->view->node[e->used_node[k]].is_cut;
+	return cut && cut < e->used_count;
+}
+
+static bool is_cut_at(const struct plan_work *w, const struct route_entry *e, uint32_t i,
+		      uint32_t count)
+{
+	return w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx].is_cut;
+}
+
+/* Flows that begin while the owner is cut off live on the substitute that dp_pick_row() finds. The row names that one already, so
+ * that the owner knows whom to ask from its first packet on. */
+static void remember_substitute(const struct plan_work *w, const struct route_entry *e, uint32_t i,
+				uint32_t count, struct row *next)
+{
+	if (!is_cut_at(w, e, i, count))
+		return;
+	for (uint32_t try = 1; try <= DP_SUBST_TRIES; try++) {
+		uint32_t at = dp_row_subst(i, try, count), idx;
+
+		if (is_cut_at(w, e, at, count))
+			continue;
+		idx = owner_at(w, e, at, count);
+		if (idx != next->row.owner) {
+			next->row.prev = idx;
+			next->past.prev_s = WHILE_CUT;
+		}
+		return;
+	}
+}
+
+static bool is_same_row(struct plan_block *old, uint32_t i, const struct row *next)
+{
+	return next->row.owner == plan_rows_of(old)[i].owner &&
+	       next->row.prev == plan_rows_of(old)[i].prev &&
+	       (next->past.prev_s == WHILE_CUT) == (plan_past_of(old)[i].prev_s == WHILE_CUT);
 }
 
 /* The row that an edge would have had before the last changes. */
@@ -100,18 +149,21 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 		   uint32_t count, struct plan_block **ret_rows, uint64_t *ret_forget_ms)
 {
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
+	bool is_any_cut = has_substitutes(w, e);
 	struct plan_block *b = NULL;
 	uint64_t forget_ms = UINT64_MAX;
 
 	for (uint32_t i = 0; i < count; i++) {
 		struct row was = is_replay ? row_before(w, e, i, count) : row_at(old, i, count);
 		struct row next = next_row(w, &was, owner_at(w, e, i, count));
-		uint64_t due_ms = (uint64_t)(next.past.prev_s - 1 + PREV_S) * 1000;
+		uint64_t due_ms;
 
-		if (next.row.prev && due_ms < forget_ms)
+		if (is_any_cut)
+			remember_substitute(w, e, i, count, &next);
+		due_ms = ((uint64_t)next.past.prev_s - 1 + PREV_S) * 1000;
+		if (next.row.prev && next.past.prev_s != WHILE_CUT && due_ms < forget_ms)
 			forget_ms = due_ms;
-		if (is_same && next.row.owner == plan_rows_of(old)[i].owner &&
-		    next.row.prev == plan_rows_of(old)[i].prev)
+		if (is_same && is_same_row(old, i, &next))
 			continue;
 		if (!b) {
 			b = plan_block_rows(count);

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "bpf/dp_hash.h"
 #include "edge/plan/plan.h"
 
 #define N 12
@@ -578,6 +579,48 @@ static void test_diff_when_two_edges_saw_the_same_then_the_same_names(void **sta
 	assert_true(rows > 1000);
 }
 
+/* Whom the data path takes for row i while the node of backend `cut` can't be reached. */
+static uint32_t substitute(const struct edge *g, uint32_t i, uint32_t cut)
+{
+	uint32_t try = 1;
+
+	while (g->owner[dp_row_subst(i, try, g->rows)] == cut)
+		try++;
+	return g->owner[dp_row_subst(i, try, g->rows)];
+}
+
+static void check_substitutes_named(const struct edge *g, uint32_t cut)
+{
+	assert_int_equal(moved(g), 0);
+	assert_true(remembered(g) > 0);
+	for (uint32_t i = 0; i < g->rows; i++)
+		assert_int_equal(g->prev[i], g->owner[i] == cut ? substitute(g, i, cut) : 0);
+}
+
+static void test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_it(void **state)
+{
+	struct edge g;
+
+	(void)state;
+	edge_init(&g, 3, 0);
+	step(&g, 0);
+	settle(&g);
+	g.node[1].is_cut = true;
+	step(&g, 1000);
+	check_substitutes_named(&g, 2);
+	step(&g, PLAN_REST_MS);
+	step(&g, 2 * PLAN_PREV_MS);
+	assert_int_equal(g.last_ops, 0);
+	g.node[1].is_cut = false;
+	step(&g, 1000);
+	check_substitutes_named(&g, 2);
+	step(&g, PLAN_PREV_MS - 2000);
+	check_substitutes_named(&g, 2);
+	step(&g, 3000);
+	assert_int_equal(remembered(&g), 0);
+	plan_state_free(g.s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -589,6 +632,8 @@ int main(void)
 		cmocka_unit_test(
 			test_diff_when_owner_was_away_briefly_then_it_is_the_long_one_again),
 		cmocka_unit_test(test_diff_when_table_grows_then_rows_inherit_by_place),
+		cmocka_unit_test(
+			test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_it),
 		cmocka_unit_test(test_adopt_when_rows_remember_then_they_still_do),
 		cmocka_unit_test(test_diff_when_two_edges_saw_the_same_then_the_same_names),
 	};
