@@ -79,7 +79,7 @@ static __always_inline int dp_reply_is_direct(const struct dp_work *w, const str
 	return svc && (svc->flags & DP_SVC_DIRECT);
 }
 
-#define DP_EDGE_TRIES 4u
+#define DP_EDGE_TRIES 16u /* one of two edges is cut off: one client in 65,536 finds no other */
 
 /* The edge by which the client came last; if that one is gone or can't be reached, another, for edges keep no state. */
 static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const struct dp_self *self)

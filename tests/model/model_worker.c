@@ -541,7 +541,7 @@ static uint32_t edge_for(const struct model_step *s, uint32_t edge_idx)
 	if (edge_idx == s->w->self.node_idx ||
 	    (edge_idx && s->w->node[edge_idx].state == DP_NODE_UP))
 		return edge_idx;
-	for (uint32_t try = 0; try < 4; try++) {
+	for (uint32_t try = 0; try < 16; try++) {
 		uint32_t other = s->w->meet[(first + try) % DP_MEET_ROWS];
 
 		if (other && s->w->node[other].state == DP_NODE_UP)
