@@ -135,8 +135,10 @@ DP_ASSERT_SIZE(struct dp_node, 32);
 enum dp_node_state {
 	DP_NODE_DOWN = 0,
 	DP_NODE_UP = 1,
-	DP_NODE_SUSPECT =
-		2, /* nothing new goes there; flows that it may have do: dp_node_may_have() */
+	/* Nothing new goes there; flows that it may have do: dp_node_may_have(). */
+	DP_NODE_SUSPECT = 2,
+	/* Alive, but no way leads there from here: no packet is passed to it, and it is named to other workers, which may have one. */
+	DP_NODE_NO_WAY = 3,
 };
 #define DP_NODE_SELF 1u /* this machine: deliver here, don't encapsulate */
 #define DP_NODE_FAR 2u	/* known by its region's summary: it knows of us only if we are an edge */

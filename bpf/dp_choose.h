@@ -89,7 +89,7 @@ static __always_inline int dp_owner_is_suspect(const struct dp_choice *c)
 	if (!c->backend_idx || DP_BE_STATE(c->backend_word) != DP_BE_UP)
 		return 0;
 	node = dp_node_get(DP_BE_NODE(c->backend_word));
-	return node && *(volatile __u32 *)&node->state == DP_NODE_SUSPECT;
+	return node && *(volatile __u32 *)&node->state >= DP_NODE_SUSPECT;
 }
 
 /* The first of a row's substitutes that can take packets, absolute; else with DP_SUBST_SUSPECT the first whose owner is suspect;

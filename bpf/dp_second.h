@@ -30,7 +30,7 @@ static __always_inline int dp_node_may_have(const struct dp_work *w, const struc
 	__u32 state = *(const volatile __u32 *)&node->state;
 	struct dp_svc *svc;
 
-	if (state != DP_NODE_SUSPECT)
+	if (state < DP_NODE_SUSPECT)
 		return state == DP_NODE_UP;
 	if (w->pkt.l4_proto == IPPROTO_TCP)
 		return 1;
@@ -117,12 +117,13 @@ static __always_inline int dp_hop_is_open(__u32 node_idx)
 	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
 }
 
-/* Can a flow of dp_work.choice.svc_idx be there? */
+/* Can a flow of dp_work.choice.svc_idx be there, and can a packet get there? */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
-	return node && dp_node_may_have(w, node);
+	return node && *(volatile __u32 *)&node->state != DP_NODE_NO_WAY &&
+	       dp_node_may_have(w, node);
 }
 
 /* One more hop for this service to that node: 1 = there is one left. */
@@ -203,13 +204,14 @@ static __always_inline __u32 dp_second_whom(const struct dp_work *w, __u32 *ret_
 	return *ret_is_limited ? 0 : prev_idx;
 }
 
-/* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
+/* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
+ * suspect: the flow would wait for an answer that may never come. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
 __noinline int dp_second_ask(void)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 prev_idx, is_limited;
 
-	if (!w)
+	if (!w || !dp_hop_is_open(dp_num_find(w->tunnel.seq)))
 		return DP_GO;
 	prev_idx = dp_second_whom(w, &is_limited);
 	return prev_idx ? dp_hop_to(w, prev_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON) : DP_GO;

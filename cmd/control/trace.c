@@ -174,7 +174,9 @@ static void tell_rows(struct teller *w)
 		     : !is_up				? " is dead"
 		     : is_node_up			? " is up, and so is its node"
 		     : y->node_state == DP_NODE_SUSPECT ? " is up, but its node is suspect"
-							: " is up, but its node is down");
+		     : y->node_state == DP_NODE_NO_WAY
+			     ? " is up, but its node can't be reached from here"
+			     : " is up, but its node is down");
 	}
 	if (!(t->steps & DP_TRACE_OWNER)) {
 		step(w, "owner", "none of %u rows has a usable owner", t->try_count);

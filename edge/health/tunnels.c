@@ -18,7 +18,7 @@ struct target {
 	uint32_t unanswered; /* pings since its last answer */
 	uint64_t heard_ms;   /* its last answer, 0 = none yet */
 	uint64_t open_ms;    /* since when it answers without a gap */
-	bool is_cut;
+	bool is_cut, is_lost;
 };
 
 struct tunnels {
@@ -135,7 +135,7 @@ static void judge_all(struct tunnels *t, uint64_t now_ms)
 
 static void judge(struct tunnels *t)
 {
-	uint64_t now_ms = uv_now(t->timer.loop);
+	uint64_t now_ms = uv_now(t->timer.loop), every_ms = uv_timer_get_repeat(&t->timer);
 	bool is_anyone_there = false;
 
 	for (size_t i = 0; i < t->count; i++)
@@ -144,11 +144,16 @@ static void judge(struct tunnels *t)
 		struct target *g = &t->target[i];
 		bool is_silent = g->unanswered >= TUNNEL_MISSES;
 
+		if (g->is_cut && !g->is_lost && g->unanswered * every_ms >= TUNNEL_LOST_MS) {
+			g->is_lost = true;
+			t->cfg.lost_cb(&g->node.id, t->cfg.arg);
+		}
 		if (!g->is_cut && !(is_silent && is_anyone_there))
 			continue;
 		if (g->is_cut && (is_silent || now_ms < g->open_ms + TUNNEL_OPEN_MS))
 			continue;
 		g->is_cut = !g->is_cut;
+		g->is_lost = false;
 		t->cfg.change_cb(&g->node.id, g->is_cut, t->cfg.arg);
 	}
 	judge_all(t, now_ms);
@@ -167,7 +172,7 @@ static void ask(struct tunnels *t)
 		memcpy(ping.cookie + sizeof(t->secret), &i, sizeof(i));
 		/* One that can't leave is not answered either: a peer or a route is missing. */
 		(void)sendto(t->fd, &ping, sizeof(ping), MSG_DONTWAIT, (struct sockaddr *)&to, len);
-		if (g->unanswered <= TUNNEL_MISSES)
+		if (g->unanswered < UINT32_MAX)
 			g->unanswered++;
 	}
 }
@@ -209,6 +214,13 @@ bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id)
 	const struct target *g = t ? find(t, id) : NULL;
 
 	return (g && g->is_cut) || (tunnels_are_all_cut(t) && node_id_cmp(id, &t->cfg.self) != 0);
+}
+
+bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id)
+{
+	const struct target *g = t ? find(t, id) : NULL;
+
+	return g && g->is_lost;
 }
 
 bool tunnels_are_all_cut(const struct tunnels *t)

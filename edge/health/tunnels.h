@@ -3,6 +3,7 @@
  *
  * Asks      data-path pings (struct dp_ping) to the nodes named, each TUNNEL_PING_MS, later where there are many
  * Cut       TUNNEL_MISSES pings in a row without an answer, while another node answers. Open again after TUNNEL_OPEN_MS of answers
+ * Lost      cut, and silent for TUNNEL_LOST_MS: nothing should wait for it any longer. It stays so until it is open
  * All cut   nobody answers pings, and nobody answers gossip: every node is cut then, asked or not. Pings alone don't say so: a
  *           firewall that drops only these must not take an edge out
  * Frozen    a process that didn't run has asked nothing, so it accuses nobody; answers that wait are read before anyone is judged
@@ -22,6 +23,7 @@
 #define TUNNEL_PING_MS 150
 #define TUNNEL_MISSES 4
 #define TUNNEL_OPEN_MS 1000
+#define TUNNEL_LOST_MS 10000
 
 struct tunnel_node {
 	struct node_id id;
@@ -34,6 +36,7 @@ struct tunnels_config {
 	bool (*is_unanswered_cb)(void *arg); /* does gossip get no answers either? */
 	/* id is NULL for all tunnels at once. */
 	void (*change_cb)(const struct node_id *id, bool is_cut, void *arg);
+	void (*lost_cb)(const struct node_id *id, void *arg);
 	void *arg;
 };
 struct tunnels;
@@ -42,6 +45,7 @@ int tunnels_open(uv_loop_t *uv, const struct tunnels_config *cfg, struct tunnels
 /* These from now on; who was among them before keeps its state. -ENOMEM: those of before. */
 int tunnels_set(struct tunnels *t, const struct tunnel_node *node, size_t count);
 bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id);
+bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id);
 bool tunnels_are_all_cut(const struct tunnels *t);
 void tunnels_close(struct tunnels *t, void (*cb)(void *arg), void *arg);
 

@@ -39,6 +39,7 @@ struct route_node {
 	bool is_drained;   /* with all its backends; announces nothing */
 	uint8_t share_pct; /* of its backends' weights, 0 = all of them */
 	bool is_cut; /* this node can't reach it, whoever else can: of no matter to the tables, which are the region's */
+	bool is_lost;	 /* cut for so long that its connections are not waited for */
 	bool is_summary; /* all that is known of it is what its region's summary says */
 };
 struct route_backend {

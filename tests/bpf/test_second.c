@@ -54,6 +54,25 @@ static void test_second_when_previous_owner_is_suspect_then_connections_are_look
 	}
 }
 
+static void test_second_when_no_way_leads_to_previous_owner_then_here(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	FOR_CELLS(c)
+	{
+		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
+
+		bf_flows_clear(b);
+		expect_passed_on(b, c, &in);
+		bf_set_node_state(b, c->prev, DP_NODE_NO_WAY);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "known to be there");
+		bf_flows_clear(b);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "not known");
+		bf_set_node_state(b, c->prev, DP_NODE_UP);
+	}
+}
+
 static void test_second_when_no_hop_is_due_then_here(void **state)
 {
 	struct bf *b = *state;
@@ -194,6 +213,10 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 		f.seen_s -= 3;
 		put_entry(b, &in, &f);
 		expect_here(b, &bare, DP_R_DELIVERED_HOST, "no previous owner");
+		put_entry(b, &in, &f);
+		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "a suspect one may never answer");
+		bf_set_node_state(b, c->prev, DP_NODE_UP);
 		/* Asked in turn meanwhile: it is where we think it is, also if the asker is that one and in doubt itself;
 		 * ours if that one is down. */
 		f.away_idx = c->prev;
@@ -440,6 +463,7 @@ int main(void)
 		T(test_away_when_it_no_longer_holds_then_begins_anew),
 		T(test_second_when_flow_is_here_then_served_by_the_edge_named),
 		T(test_second_when_flow_is_not_here_then_passed_back),
+		T(test_second_when_no_way_leads_to_previous_owner_then_here),
 		T(test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked),
 		T(test_second_when_flow_went_on_then_it_ends_there),
 		T(test_second_when_edge_is_unknown_then_dropped),

@@ -62,8 +62,7 @@ test_edge_when_previous_owner_is_suspect_then_named_where_flows_are_looked_for(v
 	bf_need(b);
 	set_rows(b, BF_SVC_EXACT4, BF_SVC_EXACT4, BF_SVC_RANGE4);
 	bf_set_backend(b, BF_SVC_RANGE4, DP_BE_UP, BF_NODE_V6);
-	bf_set_node_state(b, BF_NODE_V6, DP_NODE_SUSPECT);
-	for (size_t i = 0; i < 4; i++) {
+	for (size_t i = 0; i < 8; i++) {
 		bool is_tcp = i & 1, is_stay = i & 2;
 		struct bf_in in = {.pkt = {.src = BF_CLIENT4,
 					   .dst = "192.0.2.10",
@@ -74,6 +73,7 @@ test_edge_when_previous_owner_is_suspect_then_named_where_flows_are_looked_for(v
 					   .payload = 100}};
 		struct bf_out out;
 
+		bf_set_node_state(b, BF_NODE_V6, i & 4 ? DP_NODE_SUSPECT : DP_NODE_NO_WAY);
 		set_svc_flags(b, BF_SVC_EXACT4, is_stay ? DP_SVC_UDP_STAY : 0);
 		bf_run(b, BF_PUB_IN, &in, &out);
 		bf_expect_reason(b, DP_R_FORWARDED, is_tcp ? "TCP" : "UDP");

@@ -19,6 +19,7 @@ static bool may_ask(const struct model_step *s, uint32_t svc_idx)
 static bool may_be_there(const struct model_step *s, uint32_t node_idx)
 {
 	return node_idx && node_idx < MODEL_NODES && node_idx != s->w->self.node_idx &&
+	       s->w->node[node_idx].state != DP_NODE_NO_WAY &&
 	       model_may_be_at(s->w, node_idx, s->p.l4_proto, 0);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What only this node sees: a tunnel that carries nothing, though others hear the node behind it. Its word in this node's maps says
- * "suspect" then: new flows go to others, connections that it has go round by them, replies leave by another edge. The tables, which
- * are the region's, stay as they are. */
+ * "suspect" then: new flows go to others, connections that it has go round by them, replies leave by another edge. Once it is lost, the
+ * word says "no way": connections that can't go round end. The tables' owners, which are the region's, stay as they are. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +38,18 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 		agent_maps_node_down(a, id, true);
 	a->has_member_changed = true;
 	agent_kick(a, true);
+}
+
+static void on_lost(const struct node_id *id, void *arg)
+{
+	struct agent *a = arg;
+	char name[MODEL_NAME_MAX];
+
+	if (a->is_closing)
+		return;
+	agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, id, name));
+	a->has_member_changed = true;
+	agent_kick(a, false);
 }
 
 static bool is_up(const struct route_node *n)
@@ -92,6 +104,7 @@ static void open_tunnels(struct agent *a)
 				     .self = a->self,
 				     .is_unanswered_cb = is_unanswered,
 				     .change_cb = on_change,
+				     .lost_cb = on_lost,
 				     .arg = a};
 	struct err e;
 

@@ -158,12 +158,13 @@ size_t agent_regions_nodes(const struct agent *a, struct route_node *node, size_
 
 			if (is_removed(a, &from->id))
 				continue;
-			node[n] =
-				(struct route_node){.id = from->id,
-						    .node = from->node,
-						    .state = state_of(r, &from->id),
-						    .is_cut = tunnels_is_cut(a->tunnels, &from->id),
-						    .is_summary = true};
+			node[n] = (struct route_node){
+				.id = from->id,
+				.node = from->node,
+				.state = state_of(r, &from->id),
+				.is_cut = tunnels_is_cut(a->tunnels, &from->id),
+				.is_lost = tunnels_is_lost(a->tunnels, &from->id),
+				.is_summary = true};
 			snprintf(node[n].node.region, sizeof(node[n].node.region), "%s", r->name);
 			n++;
 		}

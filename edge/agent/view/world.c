@@ -30,8 +30,10 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 {
 	const union fact_value *v = agent_fact_find(a, &m->id, MODEL_KIND_NODE, "node");
 
-	*n = (struct route_node){
-		.id = m->id, .state = m->state, .is_cut = tunnels_is_cut(a->tunnels, &m->id)};
+	*n = (struct route_node){.id = m->id,
+				 .state = m->state,
+				 .is_cut = tunnels_is_cut(a->tunnels, &m->id),
+				 .is_lost = tunnels_is_lost(a->tunnels, &m->id)};
 	if (v) {
 		n->node = v->node;
 		/* The record may be of its last life. This node plans for the maps that it is about to fill. */

@@ -20,10 +20,11 @@ static int look_at_members(struct agent *a)
 		n = agent_world_node(w, &is.id);
 		if (!n)
 			return -EAGAIN;
-		if (n->state != is.state || n->is_cut != is.is_cut)
+		if (n->state != is.state || n->is_cut != is.is_cut || n->is_lost != is.is_lost)
 			agent_touch(&w->touched_node, (size_t)(n - w->node));
 		n->state = is.state;
 		n->is_cut = is.is_cut;
+		n->is_lost = is.is_lost;
 		is.is_drained = n->is_drained;
 		/* What its record says has not changed, or it would be built anew; what membership says may have. */
 		if (memcmp(&n->node.mesh_addr, &is.node.mesh_addr, sizeof(is.node.mesh_addr)) ||

@@ -63,6 +63,13 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 	f->changes[is_cut]++;
 }
 
+static void on_lost(const struct node_id *id, void *arg)
+{
+	const struct fake *f = arg;
+
+	assert_true(tunnels_is_cut(f->t, id) && tunnels_is_lost(f->t, id));
+}
+
 static bool is_unanswered(void *arg)
 {
 	return ((const struct fake *)arg)->is_unanswered;
@@ -71,8 +78,11 @@ static bool is_unanswered(void *arg)
 static int setup(void **state)
 {
 	struct fake *f = calloc(1, sizeof(*f));
-	struct tunnels_config cfg = {
-		.self = self, .is_unanswered_cb = is_unanswered, .change_cb = on_change, .arg = f};
+	struct tunnels_config cfg = {.self = self,
+				     .is_unanswered_cb = is_unanswered,
+				     .change_cb = on_change,
+				     .lost_cb = on_lost,
+				     .arg = f};
 	char text[32];
 	struct err e;
 
@@ -136,6 +146,7 @@ static void test_tunnel_when_one_is_silent_then_cut_until_it_answers(void **stat
 	f->node[1].is_silent = true;
 	assert_true(changes(f, true, 1, WAIT_MS));
 	assert_true(tunnels_is_cut(f->t, &f->is[1].id));
+	assert_false(tunnels_is_lost(f->t, &f->is[1].id));
 	assert_false(tunnels_is_cut(f->t, &f->is[0].id));
 	f->node[1].is_silent = false;
 	assert_true(changes(f, false, 1, WAIT_MS));
