@@ -6,15 +6,19 @@
 # Limit: 7200 s: an hour of it, and what it takes to begin and end
 . tests/net/net.sh
 
+if ! [[ ${MINUTES:-1} =~ ^[0-9]+(\.[0-9]+)?$ && ${SEED:-1} =~ ^[0-9]+$ ]]; then
+	echo "soak: got MINUTES=${MINUTES:-} SEED=${SEED:-}, want numbers" >&2
+	exit 2
+fi
 SECONDS_OF_IT=$(awk -v m="${MINUTES:-0.5}" 'BEGIN { printf "%d", m * 60 }')
-RANDOM=${SEED:-1}
+SEED=${SEED:-1}
 VIP=198.51.100.53 WEB=198.51.100.80
 lab_up
 LAB_WG=managed
 for r in fra nyc; do lab_region $r; done
 for n in fra-1 fra-2 nyc-1 nyc-2; do lab_node $n ${n%-*}; done
 lab_client c fra
-lab_mesh
+for n in fra-2 nyc-1 nyc-2; do lab_peer $n fra-1 && lab_peer fra-1 $n; done # edgefwd makes the other tunnels
 for n in "${LAB_NODES[@]}"; do lab_dns $n $n 5353 "$(lab_addr4 $n)"; lab_web $n $n 8080 "$(lab_addr4 $n)"; done
 lab_start_all
 
@@ -87,20 +91,42 @@ do_rebooted_blank() { do_rebooted rm -f "$LAB_DIR/$NODE"/state/edge.db{,-wal,-sh
 FAULTS=(edged_killed:0 edgefwd_killed:0 database_deleted:0 database_damaged:0 drained:0 keys_rotated:0
 	backend_killed:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000 rebooted_blank:1000)
 
-# ---- the load: a probe and a download after the other
-load() {
-	while [ ! -e "$LAB_DIR/over" ]; do
-		lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 20 20 2>/dev/null >>"$LAB_DIR/probe.log"
+# "FAULT COST NODE", COUNT times: each fault once, then by chance. Bash seeds RANDOM anew in each subshell, so it is seeded here.
+schedule() { # COUNT
+	local n fault last='' node
+	RANDOM=$SEED
+	for ((n = 0; n < $1; n++)); do
+		fault=${FAULTS[n < ${#FAULTS[@]} ? n : RANDOM % ${#FAULTS[@]}]}
+		[ "$fault" != "$last" ] || continue
+		last=$fault node=${LAB_NODES[RANDOM % 4]}
+		case ${fault%:*}:$node in
+		tunnel_removed:* | cut_off:fra-1 | rebooted*:fra-1) node=fra-2 ;; # fra-1 is the client's only way in
+		edge*_killed:nyc-2 | database_*:nyc-2 | rebooted*:nyc-2) node=nyc-1 ;; # a restart hides a leak: nyc-2 has none
+		esac
+		echo "${fault/:/ } $node"
 	done
 }
-downloads() {
-	local began rc
+ok 'the seed decides the faults' is "$(schedule 100)" "$(schedule 100)"
+
+# ---- the load. A probe waits for its last answers, and the next one asks meanwhile.
+load() {
+	local n
+	for ((n = 1000; ; n++)); do
+		[ ! -e "$LAB_DIR/over" ] || break
+		lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 5 20 2>/dev/null >"$LAB_DIR/probe.$n" &
+		sleep 5
+	done
+	wait
+	sort -n "$LAB_DIR"/probe.[0-9]* >"$LAB_DIR/probe.log"
+}
+downloads() { # SECONDS that each takes: "BEGAN ENDED STATUS NODE"
+	local bytes=$(($1 * 2048)) file=$LAB_DIR/download-$1 began node rc
 	while [ ! -e "$LAB_DIR/over" ]; do
 		began=$(date +%s%3N)
-		lab_in c curl -gsf -m 30 -r 0-20479 -o "$LAB_DIR/download" http://$WEB/slow
+		node=$(lab_in c curl -gsf -m $(($1 + 20)) -r 0-$((bytes - 1)) -w '%header{x-backend}' -o "$file" http://$WEB/slow)
 		rc=$?
-		[ $rc != 0 ] || cmp -sn 20480 "$LAB_DIR/download" "$LAB_DIR/big" || rc=wrong
-		echo "$began $(date +%s%3N) $rc" >>"$LAB_DIR/downloads.log"
+		[ $rc != 0 ] || cmp -sn $bytes "$file" "$LAB_DIR/big" || rc=wrong
+		echo "$began $(date +%s%3N) $rc ${node:-none}" >>"$LAB_DIR/downloads.log"
 	done
 }
 # A node takes a tunnel for open after a second of answers. Until then the next fault would be a second one at a time.
@@ -122,48 +148,39 @@ resources() { # descriptors, kilobytes, pins, map entries of all daemons
 	done
 }
 soak() {
-	local end fault cost began last='' n=0
-	end=$((SECONDS + SECONDS_OF_IT))
-	began=$SECONDS
-	while [ $SECONDS -lt $end ]; do
-		# Each of them once, then by chance.
-		fault=${FAULTS[n < ${#FAULTS[@]} ? n : RANDOM % ${#FAULTS[@]}]}
-		n=$((n + 1))
-		[ "$fault" != "$last" ] || continue
-		last=$fault cost=${fault#*:} fault=${fault%:*}
-		NODE=${LAB_NODES[RANDOM % 4]}
-		# The client's own way in is fra-1: nothing but what its daemons do is tried there.
-		[ "$cost" = 0 ] || [ "$NODE" != fra-1 ] || NODE=fra-2
-		[ "$fault" != tunnel_removed ] || NODE=fra-2 # the other tunnels carry nothing
-		# A restart hides a leak, so one node's daemons live through it all.
-		case $fault:$NODE in edge*_killed:nyc-2 | database_*:nyc-2 | rebooted*:nyc-2) NODE=nyc-1 ;; esac
+	local began=$SECONDS fault cost
+	schedule $((2 * SECONDS_OF_IT + 100)) >"$LAB_DIR/schedule" # each takes a second at least
+	while [ $((SECONDS - began)) -lt "$SECONDS_OF_IT" ] && read -r -u 3 fault cost NODE; do
 		echo "$(date +%s%3N) $cost $fault $NODE" >>"$LAB_DIR/faults.log"
 		"do_$fault" >>"$LAB_DIR/soak.log" 2>&1 || { echo "$fault at $NODE: failed"; return 1; }
 		lab_wait "all to be well after $fault at $NODE" 60 all_well || return 1
 		[ -s "$LAB_DIR/at2" ] || [ $((SECONDS - began)) -lt 120 ] || resources >"$LAB_DIR/at2"
 		sleep 1
-	done
+	done 3<"$LAB_DIR/schedule"
 	[ ! -s "$LAB_DIR/at2" ] || resources >"$LAB_DIR/at_end"
 }
 load >/dev/null 2>&1 &
-LOAD=$!
-downloads >/dev/null 2>&1 &
-DOWNLOADS=$!
+LOAD=($!)
+for seconds in 5 30 120; do
+	[ $((4 * seconds)) -le "$SECONDS_OF_IT" ] || [ $seconds = 5 ] || break
+	downloads $seconds >/dev/null 2>&1 &
+	LOAD+=($!)
+done
 ok "$SECONDS_OF_IT seconds of faults: the mesh is whole after each" soak
 touch "$LAB_DIR/over"
-wait $LOAD $DOWNLOADS
+wait "${LOAD[@]}"
 
-# A query that was under way when its fault began is that one's too.
+# A query that was under way when its fault began is that one's too. One node of the site can always serve: an answer from abroad is wrong.
 causes() {
-	awk -v names=' fra-1 fra-2 nyc-1 nyc-2 ' '
+	awk '
 		FNR == NR { at[++n] = $1; cost[n] = $2; what[n] = $3 " at " $4; next }
 		{ asked++ }
-		$2 != "lost" && index(names, " " $2 " ") == 0 { wrong++; print "wrong answer: " $2 }
+		$2 !~ /^(lost|fra-[12])$/ { wrong++; print "wrong answer at " $1 ": " $2 }
 		$2 == "lost" {
 			lost++
 			cause = ""
 			for (i = 1; i <= n; i++) if (cost[i] && $1 >= at[i] - 100 && $1 <= at[i] + cost[i]) { cause = what[i]; ms = $1 - at[i] }
-			if (cause == "") { unexplained++; for (i = 1; i <= n; i++) if (at[i] <= $1) near = what[i] " " $1 - at[i] " ms before"; print "lost without a cause; the last fault: " near }
+			if (cause == "") { unexplained++; for (i = 1; i <= n; i++) if (at[i] <= $1) near = what[i] " " $1 - at[i] " ms before"; print "lost without a cause at " $1 "; the last fault: " near }
 			else if (!by[cause]++ || ms > latest[cause]) latest[cause] = ms
 		}
 		END {
@@ -174,15 +191,15 @@ causes() {
 }
 ok 'what was lost has a cause, and no answer was wrong' causes
 causes | sed 's/^/# /'
-# A download may break when its backend's node, or the only way there, goes: from that fault until the next one begins.
+# A download may break when its backend's node goes or is cut off, not for a tunnel that is away for a moment: from that fault until the next one begins.
 broken() {
 	awk '
-		FNR == NR { at[++n] = $1; what[n] = $3; breaks[n] = $4 == "fra-2" && $3 ~ /^(rebooted.*|cut_off|tunnel_removed)$/; next }
+		FNR == NR { at[++n] = $1; what[n] = $3; breaks[n] = $4 == "fra-2" && $3 ~ /^(rebooted.*|cut_off)$/; next }
 		{ ended++ }
 		$3 != 0 {
 			cause = ""
 			for (i = 1; i <= n; i++) if (breaks[i] && at[i] <= $2 && (i == n || at[i + 1] >= $1)) cause = what[i]
-			if (cause == "" || $3 == "wrong") { unexplained++; print "the download from " $1 " to " $2 " ended with: " $3 }
+			if (cause == "" || $3 == "wrong" || $4 !~ /^(fra-2|none)$/) { unexplained++; print "the download from " $1 " to " $2 " of " $4 " ended with: " $3 }
 			else by[cause]++
 		}
 		END {
@@ -201,5 +218,7 @@ grown() { # a quarter, and more than a little
 if [ -s "$LAB_DIR/at_end" ]; then
 	ok 'descriptors, memory, pins and map entries are what they were in the second minute' grown
 	grown | sed 's/^/# /'
+	is_well() { lab_ctl "$1" status --check && lab_ctl "$1" verify; }
+	for n in "${LAB_NODES[@]}"; do ok "$n names no problem, and has its region's tables" eval "lab_wait it 120 is_well $n || is_well $n"; done
 fi
 tap_end
