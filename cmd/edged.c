@@ -39,8 +39,9 @@
 #define FILES_WANTED 4096
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
-_Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX && CONF_PATTERNS_MAX <= MODEL_PREFIXES_MAX,
+_Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX,
 	       "the agent has room for what is configured");
+_Static_assert(CONF_PATTERNS_MAX <= MODEL_PREFIXES_MAX, "a node's record holds every vip_prefix");
 
 struct daemon {
 	uv_loop_t uv;
