@@ -157,7 +157,7 @@ fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
 # The decoders, the core and the shells again under ASan and UBSan.
 ASAN_OUT   := build/address,undefined
 # Not those that count how often or how fast, nor one thing after the other: the nemeses take the same ways. make asan has all.
-MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join)
+MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
 ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
 .PHONY: asan-build
 asan-build:
