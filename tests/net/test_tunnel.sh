@@ -34,7 +34,7 @@ TALKS=20
 talk() { # GROUP VIP
 	local i
 	for ((i = 0; i < TALKS; i++)); do
-		# shellcheck disable=SC2016
+		# shellcheck disable=SC2016 # the inner shell expands them
 		lab_app "$1-$i" c bash -c 'trap "echo ended" EXIT; exec 3<>"/dev/tcp/$0/7001"
 			while read -r -u 3 line; do echo "$line"; sleep 2.1; echo answer >&3; done' "$2"
 	done
@@ -70,4 +70,15 @@ ok '... and used: the service of fra-2 alone is announced again' lab_wait 'the r
 ok '... all questions are answered' answers 12
 ok '... connections that began meanwhile go on' go_on meanwhile
 ok '... and so do those that went round' is "$(talks round ended)" 0
+
+begin_without_peer() {
+	lab_kill fra-1 edged TERM && lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && cut || return 1
+	: >"$LAB_DIR/fra-1/edged.log"
+	lab_start fra-1 edgefwd
+	lab_wait edgefwd 20 test -S "$LAB_DIR/fra-1/edgefwd.sock" && lab_start fra-1 edged
+}
+ok 'the edge starts with empty maps and without one of its peers' begin_without_peer
+ok '... and sees that' lab_wait 'its line' 20 grep -q 'tunnel node=fra-2 state=cut' "$LAB_DIR/fra-1/edged.log"
+ok '... it announces what it can serve, and no more' lab_wait 'the routes' 20 eval "announced $VIP && ! announced $ALONE"
+ok '... all questions are answered' answers 12
 tap_end
