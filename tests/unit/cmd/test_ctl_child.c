@@ -4,6 +4,8 @@
 
 #define SERVICES 250
 #define BACKENDS 64
+#define HANGS_S                                                                                    \
+	200 /* the child has a low priority: beside other tests it gets a tenth of a processor */
 
 /* A plan over this takes a second, more or less. */
 static void make_big(void)
@@ -79,6 +81,9 @@ static void test_plan_when_it_takes_long_then_others_are_served_meanwhile(void *
 	must_start();
 	set(&kill, "plan", CTL_A_kill, "node:a1");
 	slow = raw_connect();
+	assert_int_equal(setsockopt(slow, SOL_SOCKET, SO_RCVTIMEO,
+				    &(struct timeval){.tv_sec = HANGS_S}, sizeof(struct timeval)),
+			 0);
 	send_request(slow, 7, "plan", &kill);
 	/* The loop has taken it when another one's question of later on is answered. */
 	for (int i = 0; i < 3; i++) {
