@@ -407,7 +407,7 @@ DP_ASSERT_SIZE(struct dp_young_way, 80);
 struct dp_young {
 	struct bpf_spin_lock lock; /* of who adds or removes */
 	__u32 tag[DP_YOUNG_WAYS];  /* of the key's hash, 0 = free */
-	__u8 used;		   /* bit per way: it was looked up since the hand came by */
+	__u8 used;		   /* bit per way: written or looked up since the hand came by */
 	__u8 hand;		   /* the way that is looked at next when all are taken */
 	__u8 pad[2];
 	struct dp_young_way way[DP_YOUNG_WAYS];

@@ -3,7 +3,7 @@
  *
  * Table     an array of sets (struct dp_young), so a new entry costs two cache lines. An LRU hash has to find its oldest entry, unlink it
  *           and link the new one: two thirds of what a new flow cost
- * Full      the hand goes round the ways of the set and takes the first that nobody has looked up since it came by last
+ * Full      the hand goes round the ways of the set and takes the first that nobody has written or looked up since it came by last
  * Races     who adds or removes holds the set's lock. Who looks up does not: an entry can become another's while it is in use, as in
  *           an LRU hash
  * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
@@ -108,21 +108,24 @@ static __always_inline void *dp_young_find(const void *key, __u32 kind)
 	return s ? s->way[(__u32)place % DP_YOUNG_WAYS].value : 0;
 }
 
-/* A free way, or whose turn it is. The set is locked. */
+/* The first free way, or whose turn it is. It counts as used, and the hand comes to it last: else a question that waits for its
+ * answer would go before those that have had theirs. The set is locked. */
 static __always_inline __u32 dp_young_room(struct dp_young *s)
 {
 	__u32 at = DP_YOUNG_WAYS, used = s->used, hand = s->hand;
 
 #pragma unroll
-	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++)
-		at = s->tag[i] ? at : i;
-	if (at < DP_YOUNG_WAYS)
-		return at;
-	for (__u32 i = 0; i < DP_YOUNG_WAYS && (used & 1u << (hand & (DP_YOUNG_WAYS - 1))); i++)
-		used &= ~(1u << (hand++ & (DP_YOUNG_WAYS - 1)));
-	s->used = (__u8)used;
-	s->hand = (__u8)(hand + 1);
-	return hand & (DP_YOUNG_WAYS - 1);
+	for (__u32 i = DP_YOUNG_WAYS; i > 0; i--)
+		at = s->tag[i - 1] ? at : i - 1;
+	if (at == DP_YOUNG_WAYS) {
+		for (__u32 i = 0; i < DP_YOUNG_WAYS && (used & 1u << (hand & (DP_YOUNG_WAYS - 1)));
+		     i++)
+			used &= ~(1u << (hand++ & (DP_YOUNG_WAYS - 1)));
+		at = hand & (DP_YOUNG_WAYS - 1);
+	}
+	s->used = (__u8)(used | 1u << at);
+	s->hand = (__u8)(at + 1);
+	return at;
 }
 
 static __always_inline void dp_young_write(struct dp_young *s, __u32 at,

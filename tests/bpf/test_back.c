@@ -433,6 +433,27 @@ static void test_answers_when_every_port_was_used_then_a_finished_one_gives_way(
 	}
 }
 
+/* Ten times as many questions as the table holds, to two names in turn; each is answered behind some later ones. */
+static void test_answers_when_the_table_is_full_then_waiting_questions_stay(void **state)
+{
+	enum { WAITING = DP_YOUNG_WAYS, QUESTIONS = 5 * BF_YOUNG_SETS * DP_YOUNG_WAYS };
+	struct walk w = {.b = *state, .at = &host, .text = "an answer behind later questions"};
+
+	bf_need(w.b);
+	bf_setup(state);
+	for (w.step = 0; w.step < QUESTIONS; w.step++) {
+		struct talk *t = &w.talk[w.step % WAITING];
+
+		if (w.step >= WAITING)
+			say(&w, t, 0, 0);
+		*t = (struct talk){.name = w.step % 2,
+				   .port = (uint16_t)(1024 + w.step),
+				   .proto = IPPROTO_UDP};
+		t->app_port = ask(&w, t, 0, 0);
+	}
+	assert_int_equal(bf_flow_count(w.b, false, true), BF_YOUNG_SETS / 2 * DP_YOUNG_WAYS);
+}
+
 /* ---- Who is believed to be real? */
 
 static void test_tcp_when_client_repeats_the_number_then_assured(void **state)
@@ -468,6 +489,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(test_tcp_when_client_repeats_the_number_then_assured),
 		T(test_answers_when_every_port_was_used_then_a_finished_one_gives_way),
+		T(test_answers_when_the_table_is_full_then_waiting_questions_stay),
 		T(test_question_when_no_vip_has_its_port_then_the_port_stays),
 		T(test_connection_when_an_earlier_one_was_shifted_then_keeps_its_port),
 		T(test_answer_when_anything_happens_then_from_who_was_asked),
