@@ -466,6 +466,9 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 		f->state = state;
 		if (dp_rev_keep(w, is_assured, state))
 			return DP_IS_PASS;
+	} else if (!is_assured && (state & DP_FLOW_ANSWERED) && dp_rev_keep(w, 0, state)) {
+		/* A port's next question, however soon: the two entries are evicted one by one. */
+		return DP_IS_PASS;
 	}
 	/* Last, for the entry moves. */
 	if (!is_assured && dp_flow_may_prove(&w->pkt, state))

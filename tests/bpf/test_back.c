@@ -454,6 +454,31 @@ static void test_answers_when_the_table_is_full_then_waiting_questions_stay(void
 	assert_int_equal(bf_flow_count(w.b, false, true), BF_YOUNG_SETS / 2 * DP_YOUNG_WAYS);
 }
 
+/* A port asks again at once, and only the reply entry of its first question was evicted; its key is free, or the other name's. */
+static void test_answers_when_a_port_asks_again_then_its_way_back_is_made_anew(void **state)
+{
+	struct walk w = {.b = *state, .at = &host, .text = "the second question of a port"};
+
+	bf_need(w.b);
+	for (uint16_t other_port = 40000; other_port <= 40001; other_port++) {
+		struct talk t = {.port = 40000, .proto = IPPROTO_UDP};
+		struct talk other = {.name = 1, .port = other_port, .proto = IPPROTO_UDP};
+		struct dp_flow_rev_key key = {.cport_be = htons(t.port),
+					      .bport_be = htons(OWN_PORT),
+					      .l4_proto = IPPROTO_UDP};
+
+		bf_setup(state);
+		t.app_port = ask(&w, &t, 0, 0);
+		say(&w, &t, 0, 0);
+		bf_addr(clients[0], key.client);
+		assert_int_equal(bf_flow_del(w.b, false, true, &key), 0);
+		other.app_port = ask(&w, &other, 0, 0);
+		t.app_port = ask(&w, &t, 0, 0);
+		say(&w, &t, 0, 0);
+		say(&w, &other, 0, 0);
+	}
+}
+
 /* ---- Who is believed to be real? */
 
 static void test_tcp_when_client_repeats_the_number_then_assured(void **state)
@@ -490,6 +515,7 @@ int main(void)
 		T(test_tcp_when_client_repeats_the_number_then_assured),
 		T(test_answers_when_every_port_was_used_then_a_finished_one_gives_way),
 		T(test_answers_when_the_table_is_full_then_waiting_questions_stay),
+		T(test_answers_when_a_port_asks_again_then_its_way_back_is_made_anew),
 		T(test_question_when_no_vip_has_its_port_then_the_port_stays),
 		T(test_connection_when_an_earlier_one_was_shifted_then_keeps_its_port),
 		T(test_answer_when_anything_happens_then_from_who_was_asked),
