@@ -85,30 +85,61 @@ VM       := $(sort $(wildcard tests/vm/test_*.sh))
 REQUIRE  ?= bpf,net
 
 RUN := tests/lib/run.sh
+# Lines that are older than this commit are not linted.
+LINT_FROM := 6e161891c4f0b5c82a5b719e01305a1351d0a9bc
 
-.PHONY: all build demo test test-vm check check-unit check-sim check-bpf check-net check-vm check-layers check-headers check-asan check-deb \
+# The decoders, the core and the shells again under ASan and UBSan.
+ASAN_OUT   := build/address,undefined
+# Not those that count how often or how fast, nor one thing after the other: the nemeses take the same ways. make asan has all.
+MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
+ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
+
+# Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
+# "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
+TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
+          $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+LONG_RE := ^(\#|/\*| \*) Long: .
+MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
+LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
+QUICK  := $(filter-out $(LONG),$(TESTS))
+programs_of = $(filter $(OUT)/%,$(subst =, ,$(1)))
+
+.PHONY: all lab build demo test test-long test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-vm check-layers check-headers check-asan check-deb \
         fuzz fuzz-replay asan deps install deb clean help lint format docs \
         bpf cmd edge gossip store tests packaging bpf-stats model sim sim-false sim-regions sim-region-nemesis \
         bench bench-gossip bench-failover
 
-all: ## build the programs and the BPF objects
-all: $(PROGS) $(TOOLS)
+all: ## build the product: edged, edgefwd, edgemon, edgectl
+all: $(PROGS)
+
+lab: ## build the product, the lab's tools and the test variants of the daemons
+lab: $(OUT)/lab/built
+$(OUT)/lab/built: $(PROGS) $(TOOLS)
+	@touch $@
 
 demo: ## bring up a three-region mesh on this machine and show a failover (ARGS=--once: end by itself)
 demo: deps
-	$(Q)$(MAKE) --no-print-directory all
+	$(Q)$(MAKE) --no-print-directory lab
 	$(Q)OUT=$(OUT) tests/lab/demo.sh $(ARGS)
 
-test: ## install what is missing, build, run everything; what CI runs
+test: ## install what is missing, build, lint, run the quick tests (10 minutes at most on two cores)
 test: deps
 	$(Q)$(MAKE) --no-print-directory lint
-	$(Q)$(MAKE) --no-print-directory check REQUIRE=bpf,net
+	$(Q)$(MAKE) --no-print-directory check-quick REQUIRE=bpf,net
 
-check: ## all tests; the last line is "N passed, N failed, N skipped"
-# Unit tests run under ASan and UBSan alone; make check-unit has them without.
-check: all $(SIM) $(BPFT) $(FUZZ) asan-build
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) check-layers=tests/lib/check_layers.sh check-headers=tests/lib/check_headers.sh check-lint=tests/lib/check_lint.sh \
-		$(VM) $(SIM) $(foreach f,$(FUZZ),fuzz=$(f)) $(BPFT) $(ASAN_TESTS) $(NET)
+test-long: ## the same for all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios
+test-long: deps
+	$(Q)$(MAKE) --no-print-directory lint BASE=$(LINT_FROM)
+	$(Q)$(MAKE) --no-print-directory check-long REQUIRE=bpf,net
+
+check: ## the tests of both targets in one run, without installing or linting
+check: lab $(call programs_of,$(TESTS)) asan-build
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(TESTS)
+check-quick: lab $(call programs_of,$(QUICK))
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
+# The emulated machine runs the programs of tests/bpf.
+check-long: lab $(call programs_of,$(LONG)) $(BPFT) asan-build
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(LONG)
 
 check-unit: ## unit tests only (T=name runs one case)
 check-unit: all $(UNIT)
@@ -120,15 +151,15 @@ check-bpf: ## BPF programs through BPF_PROG_TEST_RUN
 check-bpf: $(BPFT)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(BPFT)
 check-net: ## end to end in network namespaces (NET=tests/net/test_x.sh runs one)
-check-net: all
+check-net: lab
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(NET)
 MINUTES ?= 10
 soak: ## queries and downloads while one thing after another breaks: MINUTES (10), SEED
-soak: all
+soak: lab
 	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) tests/net/test_soak.sh
 .PHONY: soak
 check-vm: ## on Debian's own kernel, emulated (VM=tests/vm/test_x.sh runs one)
-check-vm: all $(BPFT)
+check-vm: lab $(BPFT)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(VM)
 check-layers: ## nothing pure calls a clock, a socket, a log ...
 check-layers: $(LIB_OBJ)
@@ -154,11 +185,6 @@ fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
 		echo "ok     fuzz $$f: $$(awk '/number_of_executed_units/ { print $$2 }' build/fuzz/$$f.log) inputs"; \
 	done
 
-# The decoders, the core and the shells again under ASan and UBSan.
-ASAN_OUT   := build/address,undefined
-# Not those that count how often or how fast, nor one thing after the other: the nemeses take the same ways. make asan has all.
-MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
-ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
 .PHONY: asan-build
 asan-build:
 ifeq ($(SAN),)
@@ -178,25 +204,25 @@ deps: ## install what is missing (apt, as root)
 	$(Q)packaging/deps.sh
 
 # What is compiled is what is looked at: generated headers must be there.
-lint: ## formatting, static checks, and linters over what is new (clang-tidy, shellcheck)
+lint: ## formatting and static checks; clang-tidy and shellcheck over the lines newer than commit BASE (HEAD~1)
 lint: $(BPF_SKEL) $(BENCH_SKEL)
-	$(Q)OUT=$(OUT) tests/lib/lint.sh
+	$(Q)OUT=$(OUT) tests/lib/lint.sh $(BASE)
 
 format: ## let clang-format decide
 	$(Q)clang-format -i $$(git ls-files '*.c' '*.h')
 
 bench: ## nanoseconds per packet, live packets, the mesh: ratios to peers in one run (B=prog runs one part)
-bench: all
+bench: lab
 	$(Q)$(MAKE) --no-print-directory bench-build
 	$(Q)OUT=$(OUT) tests/bench/run.sh $(B)
 
 bench-gossip: ## gossip: 50 daemons on loopback beside serf, then simulated meshes (B=real, sim or curve: one part)
-bench-gossip: all
+bench-gossip: lab
 	$(Q)$(MAKE) --no-print-directory bench-gossip-build
 	$(Q)OUT=$(OUT) tests/bench/gossip.sh $(B)
 
 bench-failover: ## failures in the lab, and how fast routes follow (B=kill: one row, EVENTS=n of each, 30)
-bench-failover: all
+bench-failover: lab
 	$(Q)$(MAKE) --no-print-directory bench-failover-build
 	$(Q)OUT=$(OUT) tests/bench/failover/run.sh $(B)
 
@@ -266,10 +292,12 @@ clean: ## remove build/
 help: ## this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 16
 
-$(OUT)/%.o: %.c Makefile | $(BPF_SKEL)
+$(OUT)/%.o: %.c Makefile
 	$(call say,CC,$<)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c $< -o $@
+# Only the files that include a skeleton wait for the BPF compiler.
+$(patsubst %.c,$(OUT)/%.o,$(shell grep -rlE --include='*.c' 'include ".*\.skel\.h"' cmd edge tests)): | $(BPF_SKEL)
 
 # The schema and the status page are embedded, not compiled.
 $(OUT)/store/migrate.o: $(wildcard store/schema/*.sql)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Formatting and cheap static checks over what git tracks (without git: over what is there), and linters over what is new.
-# Prints only what is wrong.
+# Prints only what is wrong. lint.sh [BASE]: see lint_new.sh.
 set -u
 bad=0
 files() { # PATTERN...
@@ -34,5 +34,5 @@ for event in "${logged[@]}"; do
 	grep -q "^|.*\`$event\`" docs/OPERATIONS.md || { echo "docs/OPERATIONS.md: log event $event is missing"; bad=1; }
 done
 tests/lib/check_docs.sh || bad=1
-tests/lib/lint_new.sh || bad=1
+tests/lib/lint_new.sh "$@" || bad=1
 exit $bad

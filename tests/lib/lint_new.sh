@@ -2,16 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # clang-tidy and shellcheck over the lines that are new since BASE, in what git tracks. Older lines stay as they are: files
 # that were renamed, and blocks that were moved, are no news. What passed once is remembered in build/lint.
-# lint_new.sh [BASE]
+# lint_new.sh [BASE]: the default is HEAD~1, that is, the last commit and uncommitted changes.
 set -u
-# All that these commits have is looked through; the first that this history has counts.
-passed_commits=(1ba328ad7189809e2cb4bbfb31c1a9eb35f4b8c1
-	b7fd5201a3e95bf2dece31e16e8b809155c87b37 28e1ab87d02084f859a2217df5bbbb3129ce41e4 6e161891c4f0b5c82a5b719e01305a1351d0a9bc)
-base=${1:-}
-for commit in "${passed_commits[@]}"; do
-	[ -n "$base" ] || ! git rev-parse -q --verify "$commit^{commit}" >/dev/null 2>&1 || base=$commit
-done
-base=${base:-$commit}
+base=${1:-HEAD~1}
 out=${OUT:-build/std}
 passed=build/lint
 bad=0

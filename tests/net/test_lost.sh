@@ -3,6 +3,7 @@
 # A node's edge.db is damaged, or deleted while edged doesn't run: its backends come back from the other nodes, and no query is
 # lost meanwhile.
 # Alone: not one packet may be lost under load.
+# Long: it runs alone, under load
 . tests/net/net.sh
 
 VIP=198.51.100.53

@@ -4,6 +4,7 @@
 # the causes are counted: each fault may cost so many milliseconds, most of them none.
 # Alone: a lost query has to be the fault's doing.
 # Limit: 7200 s: an hour of it, and what it takes to begin and end
+# Long: a soak
 . tests/net/net.sh
 
 if ! [[ ${MINUTES:-1} =~ ^[0-9]+(\.[0-9]+)?$ && ${SEED:-1} =~ ^[0-9]+$ ]]; then

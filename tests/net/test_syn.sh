@@ -3,6 +3,7 @@
 # A SYN flood from spoofed sources at one service: a real client still connects through the VIP, none of the flood gets to the
 # worker beyond the limit, and the service next door loses nothing.
 # Alone: a flood at a rate, and what it costs a neighbour.
+# Long: it runs alone, under load
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -3,6 +3,7 @@
 # Programs of another ABI take over from those that run, one daemon after the other, under traffic: no query is lost, a
 # connection goes on, both are told what is missing meanwhile. And back again.
 # Alone: not one packet may be lost under load.
+# Long: it runs alone, under load
 . tests/net/net.sh
 
 VIP_DNS=198.51.100.53 VIP_WEB=198.51.100.80

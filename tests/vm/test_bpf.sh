@@ -5,6 +5,7 @@
 # chance or a flood makes them: SEEDS, WALKS, FLOOD.
 # Places: 2: the emulated machine has two processors
 # Limit: 1220 s: an emulated machine beside other tests
+# Long: an emulated kernel
 export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000}
 if [ -z "${VM_BOOT-}" ]; then
 	exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} SEEDS=$SEEDS WALKS=$WALKS FLOOD=$FLOOD tests/vm/test_bpf.sh"

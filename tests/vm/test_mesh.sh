@@ -4,6 +4,7 @@
 # failover, and all daemons killed under load.
 # Places: 2: the emulated machine has two processors
 # Limit: 1220 s: an emulated machine beside other tests
+# Long: an emulated kernel
 if [ -z "${VM_BOOT-}" ]; then
 	exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
 fi

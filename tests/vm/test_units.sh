@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The Debian package and its systemd units, on Debian's own kernel in an emulated machine (vm.sh): installed, upgraded under
 # traffic, rebooted, removed, purged.
+# Long: an emulated kernel
 #
 #   c ── pub0, node a, wg0 ── node b     a is the machine; b and the client c are namespaces on it. b runs until a has ended,
 #                                        and writes down what it hears of a.
