@@ -115,6 +115,9 @@ struct agent_change_one {
 	const struct model_declared *is; /* NULL: it goes */
 	struct model_declared *was;	 /* NULL: it comes */
 	size_t want;			 /* is's index */
+	uint8_t *
+		was_value; /* the record of `was`, with its unknown fields: a rollback restores it */
+	size_t was_len;
 };
 struct agent_changes {
 	struct agent_change_one

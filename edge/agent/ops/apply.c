@@ -121,10 +121,32 @@ static bool find_present(const struct agent *a, const struct model_declared *d,
 
 /* ---- the difference */
 
-static int add_change(struct agent_changes *c, enum agent_change_verb verb,
-		      const struct model_declared *is, const struct model_declared *was,
-		      size_t want)
+/* Copies what is there now. On failure agent_changes_free() frees what was allocated. */
+static int keep_was(const struct agent *a, const struct model_declared *was,
+		    struct agent_change_one *one)
 {
+	uint8_t buf[RECORD_VALUE_MAX], merged[RECORD_VALUE_MAX];
+	int len = agent_declared_encode(was, buf), merged_len;
+	char key[MODEL_KEY_MAX];
+
+	if (len < 0)
+		return len;
+	merged_len =
+		agent_record_merge(a, was->kind, agent_declared_key(was, key), buf, len, merged);
+	one->was_len = (size_t)(merged_len < 0 ? len : merged_len);
+	one->was_value = malloc(one->was_len);
+	one->was = malloc(sizeof(*was));
+	if (!one->was || !one->was_value)
+		return -ENOMEM;
+	memcpy(one->was_value, merged_len < 0 ? buf : merged, one->was_len);
+	*one->was = *was;
+	return 0;
+}
+
+static int add_change(struct after *f, enum agent_change_verb verb, const struct model_declared *is,
+		      const struct model_declared *was, size_t want)
+{
+	struct agent_changes *c = f->c;
 	struct agent_change_one *one;
 
 	if (c->count == c->room) {
@@ -138,14 +160,8 @@ static int add_change(struct agent_changes *c, enum agent_change_verb verb,
 	}
 	one = &c->one[c->count];
 	*one = (struct agent_change_one){.verb = verb, .is = is, .want = want};
-	if (was) {
-		one->was = malloc(sizeof(*was));
-		if (!one->was)
-			return -ENOMEM;
-		*one->was = *was;
-	}
 	c->count++;
-	return 0;
+	return was ? keep_was(f->a, was, one) : 0;
 }
 
 /* "pid:N" is said to be what it was when N is still that process. */
@@ -165,7 +181,7 @@ static int compare(struct after *f, size_t i)
 	struct model_declared was;
 
 	if (!find_present(f->a, is, &was, &own))
-		return add_change(f->c, AGENT_CHANGE_ADD, is, NULL, i);
+		return add_change(f, AGENT_CHANGE_ADD, is, NULL, i);
 	if (own && own->model.is_from_file && f->p->file)
 		snprintf(own->file, sizeof(own->file), "%s", f->p->file[i]);
 	if (is_same(is, &was) && (!own || !f->p->file || own->model.is_from_file))
@@ -174,7 +190,7 @@ static int compare(struct after *f, size_t i)
 		fault(f, i, "comes from %s: change it there and reload edged", agent_own_file(own));
 		return 0;
 	}
-	return add_change(f->c, AGENT_CHANGE_SET, is, &was, i);
+	return add_change(f, AGENT_CHANGE_SET, is, &was, i);
 }
 
 static int prune(struct after *f)
@@ -189,14 +205,14 @@ static int prune(struct after *f)
 	{
 		was = of_own(o);
 		if (!err && o->model.is_from_file == !!f->p->file && !find_wanted(f, &was))
-			err = add_change(f->c, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
+			err = add_change(f, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
 	}
 	for (const struct fact *x = f->a->facts; x && !err && !f->p->file; x = x->hh.next) {
 		if (x->id.kind != MODEL_KIND_SERVICE && x->id.kind != MODEL_KIND_FILTER)
 			continue;
 		was = of_fact(x);
 		if (!find_wanted(f, &was))
-			err = add_change(f->c, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
+			err = add_change(f, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
 	}
 	return err;
 }
@@ -430,6 +446,17 @@ static void check_pruned(struct after *f)
 	}
 }
 
+const char *agent_declared_key(const struct model_declared *d, char key[MODEL_KEY_MAX])
+{
+	if (d->kind == MODEL_KIND_FILTER)
+		return model_filter_key(&d->filter, key);
+	if (d->kind == MODEL_KIND_SERVICE)
+		snprintf(key, MODEL_KEY_MAX, "%s", d->service.name);
+	else
+		(void)model_backend_key(&d->backend, key); /* checked: it has one */
+	return key;
+}
+
 int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX])
 {
 	switch (d->kind) {
@@ -441,9 +468,22 @@ int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VAL
 	return model_filter_encode(&d->filter, buf, RECORD_VALUE_MAX);
 }
 
+/* Can its record be written, with what this version does not know of the current one? */
+static void check_record(struct after *f, const struct agent_change_one *c)
+{
+	uint8_t buf[RECORD_VALUE_MAX], merged[RECORD_VALUE_MAX];
+	char key[MODEL_KEY_MAX];
+	int len = agent_record_merge(f->a, c->is->kind, agent_declared_key(c->is, key), buf,
+				     agent_declared_encode(c->is, buf), merged);
+
+	if (len < 0)
+		fault(f, c->want, "%s",
+		      len == -EPROTONOSUPPORT ? agent_record_error(len)
+					      : "is too long for a record");
+}
+
 static void check(struct after *f)
 {
-	uint8_t buf[RECORD_VALUE_MAX];
 	char name[MODEL_NAME_MAX];
 
 	for (size_t i = 0; i < f->c->count; i++) {
@@ -463,8 +503,8 @@ static void check(struct after *f)
 			if (name[0] && !service_after(f, name))
 				fault(f, c->want, "there is no service %s", name);
 		}
-		if (f->c->fault_count == faults && agent_declared_encode(c->is, buf) < 0)
-			fault(f, c->want, "is too long for a record");
+		if (f->c->fault_count == faults)
+			check_record(f, c);
 	}
 	if (f->p->is_pruning && !f->p->file)
 		check_pruned(f);
@@ -512,8 +552,10 @@ int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 
 void agent_changes_free(struct agent_changes *c)
 {
-	for (size_t i = 0; i < c->count; i++)
+	for (size_t i = 0; i < c->count; i++) {
 		free(c->one[i].was);
+		free(c->one[i].was_value);
+	}
 	free(c->one);
 	*c = (struct agent_changes){0};
 }

@@ -32,17 +32,6 @@ static void on_stored(int status, const char *text, void *arg)
 	free(d);
 }
 
-static const char *key_of(const struct model_declared *d, char key[MODEL_KEY_MAX])
-{
-	if (d->kind == MODEL_KIND_FILTER)
-		return model_filter_key(&d->filter, key);
-	if (d->kind == MODEL_KIND_SERVICE)
-		snprintf(key, MODEL_KEY_MAX, "%s", d->service.name);
-	else
-		(void)model_backend_key(&d->backend, key); /* checked: it has one */
-	return key;
-}
-
 /* Into the core and to the store; nothing is sent before the loop goes on. */
 static int write_one(struct agent *a, const struct model_declared *d, struct doing *doing)
 {
@@ -51,7 +40,8 @@ static int write_one(struct agent *a, const struct model_declared *d, struct doi
 	int len = agent_declared_encode(d, buf);
 
 	doing->left++;
-	return agent_ops_commit(a, d->kind, key_of(d, key), buf, len, "", on_stored, doing);
+	return agent_ops_commit(a, d->kind, agent_declared_key(d, key), buf, len, "", on_stored,
+				doing);
 }
 
 static int put_backend(struct agent *a, const struct agent_changes *c, size_t i,
@@ -68,7 +58,7 @@ static int put_backend(struct agent *a, const struct agent_changes *c, size_t i,
 	d.backend.is_from_file = c->apply->file != NULL;
 	(void)watch_complete(d.backend.watch, NULL); /* checked: its process was there just now */
 	if (one->was) {
-		o = agent_own_find(a, key_of(&d, key));
+		o = agent_own_find(a, agent_declared_key(&d, key));
 		d.backend.is_draining = o->model.is_draining;
 		agent_own_change(o, &d.backend);
 	} else if (agent_backend_begin(a, &d.backend, &o, &e)) {
@@ -107,12 +97,11 @@ static void take_back(struct agent *a, const struct agent_change_one *one)
 {
 	const struct model_declared *d = one->was ? one->was : one->is;
 	uint64_t now = agent_now_ms(a);
-	uint8_t buf[RECORD_VALUE_MAX];
 	struct own_backend *o = NULL;
 	char key[MODEL_KEY_MAX];
-	int len = agent_declared_encode(d, buf), err;
+	int err;
 
-	key_of(d, key);
+	agent_declared_key(d, key);
 	if (d->kind == MODEL_KIND_BACKEND)
 		o = agent_own_find(a, key);
 	if (o && one->was)
@@ -120,7 +109,8 @@ static void take_back(struct agent *a, const struct agent_change_one *one)
 	else if (o)
 		agent_own_remove(a, o);
 	if (one->was)
-		err = gossip_core_put(a->core, now, d->kind, key, buf, (size_t)len, true);
+		err = gossip_core_put(a->core, now, d->kind, key, one->was_value, one->was_len,
+				      true);
 	else
 		err = gossip_core_del(a->core, now, d->kind, key, true);
 	if (err)
@@ -132,7 +122,7 @@ static int remove_one(struct agent *a, const struct model_declared *d, struct do
 {
 	char key[MODEL_KEY_MAX];
 
-	key_of(d, key);
+	agent_declared_key(d, key);
 	doing->left++;
 	return agent_ops_commit(a, d->kind, key, NULL, 0, "", on_stored, doing);
 }
@@ -142,7 +132,7 @@ static void let_go(struct agent *a, const struct model_declared *d)
 	char key[MODEL_KEY_MAX];
 	struct own_backend *o;
 
-	key_of(d, key);
+	agent_declared_key(d, key);
 	o = agent_own_find(a, key);
 	if (o)
 		agent_own_remove(a, o);

@@ -291,9 +291,7 @@ void agent_backend_orders(struct agent *a)
 		o->is_order_gone = false;
 		o->model.is_draining = false;
 		len = model_backend_encode(&o->model, buf, sizeof(buf));
-		if (len > 0)
-			(void)gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_BACKEND, o->key,
-					      buf, (size_t)len, true);
+		(void)agent_record_put(a, MODEL_KIND_BACKEND, o->key, buf, len, true);
 	}
 	agent_pump(a);
 }
@@ -377,9 +375,7 @@ void agent_backend_drain(struct agent *a, const char *spec, bool is_drained, con
 			uint8_t buf[RECORD_VALUE_MAX];
 			int len = encode_override(author, reason, buf, sizeof(buf));
 
-			if (len > 0)
-				(void)gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE,
-						      override, buf, (size_t)len, true);
+			(void)agent_record_put(a, MODEL_KIND_OVERRIDE, override, buf, len, true);
 		}
 		agent_pump(a);
 		return;

@@ -79,7 +79,6 @@ struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
 int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
 		     const char *text, agent_cb cb, void *arg)
 {
-	bool is_shared = record_scope_of(kind) == RECORD_SHARED;
 	uint64_t now = agent_now_ms(a);
 	struct agent_op *op = calloc(1, sizeof(*op));
 	struct record r;
@@ -92,15 +91,14 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 	*op = (struct agent_op){.agent = a, .cb = cb, .arg = arg, .kind = kind};
 	snprintf(op->text, sizeof(op->text), "%s", text);
 	snprintf(op->key, sizeof(op->key), "%s", key);
-	if (value && len < 0)
-		err = len;
-	else if (value)
-		err = gossip_core_put(a->core, now, kind, key, value, (size_t)len, true);
+	if (value)
+		err = agent_record_put(a, kind, key, value, len, true);
 	else
 		err = gossip_core_del(a->core, now, kind, key, true);
 	if (err) {
 		free(op);
-		agent_ops_refuse(cb, arg, err, "%s can't be written: %s", key, strerror(-err));
+		agent_ops_refuse(cb, arg, err, "%s can't be written: %s", key,
+				 agent_record_error(err));
 		return err;
 	}
 	TAILQ_INSERT_TAIL(&a->ops, op, link);
@@ -110,7 +108,7 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 		agent_pump(a);
 		return 0;
 	}
-	err = gossip_core_get_record(a->core, is_shared ? NULL : &a->self, kind, key, &r)
+	err = agent_record_get(a, kind, key, &r)
 		      ? store_write_record(a->store, &r, agent_ops_stored, op)
 		      : -EIO;
 	if (err)

@@ -53,6 +53,7 @@ void agent_backend_orders(struct agent *a);
 
 /* ---- apply.c: its record's value; the length, or negative. */
 int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);
+const char *agent_declared_key(const struct model_declared *d, char key[MODEL_KEY_MAX]);
 
 /* ---- policy.c: service NULL: on all lists, "": on that of every service; verb 0: either. */
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb);

@@ -181,9 +181,11 @@ void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg)
 {
 	char text[AGENT_TEXT_MAX];
 	size_t left = 0, filters, len;
+	struct record r;
 
 	agent_ops_refresh(a);
-	if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name)) {
+	if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name) &&
+	    !agent_record_get(a, MODEL_KIND_SERVICE, name, &r)) {
 		agent_ops_refuse(cb, arg, -ENOENT, "there is no service %s", name);
 		return;
 	}

@@ -123,9 +123,12 @@ static enum agent_change put_fact(struct agent *a, const struct fact_id *id, con
 	struct fact *f = find(a, id);
 	uint8_t *copy;
 
-	if (f && !memcmp(&f->u, u, sizeof(*u)))
+	if (f && f->value_len == len && !memcmp(f->value, value, len))
 		return AGENT_SAME;
-	if (id->kind == MODEL_KIND_HEALTH)
+	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): both were zeroed before they were filled */
+	if (f && !memcmp(&f->u, u, sizeof(*u)))
+		change = AGENT_SAME; /* only unknown fields differ */
+	else if (id->kind == MODEL_KIND_HEALTH)
 		change = health_changed(a, id, f ? &f->u.health : NULL, &u->health);
 	copy = malloc(len + 1);
 	if (!copy)
@@ -145,6 +148,8 @@ static enum agent_change put_fact(struct agent *a, const struct fact_id *id, con
 	free(f->value);
 	f->value = copy;
 	f->value_len = len;
+	if (change == AGENT_SAME)
+		return change;
 	a->is_filter_dirty |= id->kind == MODEL_KIND_FILTER;
 	agent_fact_changed(a, f, false);
 	return change;

@@ -21,6 +21,18 @@ const union fact_value *agent_fact_find(const struct agent *a, const struct node
 					uint8_t kind, const char *key);
 const struct model_seed *agent_seed(const struct agent *a);
 
+/* ---- rewrite.c: shared records and this node's own. A negative `len` is an encoder's error, and is returned. */
+/* The record that gossip holds, even if it is in quarantine. */
+bool agent_record_get(const struct agent *a, uint8_t kind, const char *key,
+		      struct record *ret_record);
+/* The value that agent_record_put() would write; returns its length, or an error of model_merge(). */
+int agent_record_merge(const struct agent *a, uint8_t kind, const char *key, const uint8_t *value,
+		       int len, uint8_t ret_value[RECORD_VALUE_MAX]);
+/* gossip_core_put() that keeps what this version does not know of the current record. */
+int agent_record_put(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
+		     bool is_urgent);
+const char *agent_record_error(int err);
+
 /* ---- world.c */
 int agent_world_build(struct agent *a, struct world **ret_world);
 void agent_world_free(struct world *w);
