@@ -127,7 +127,7 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 	if (!c->svc_idx) {
 		if (!(vip->flags & DP_VIP_REJECT) || !dp_edge_show(p, c))
 			return DP_EDGE_DROP(DP_R_NO_SERVICE);
-		return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx);
+		return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_SERVICE);
 	}
 	svc = dp_svc_get(c->svc_idx);
 	ctl = dp_ctl_get();
@@ -148,6 +148,21 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 			return DP_EDGE_DROP(DP_R_FRAGMENT);
 	}
 	return DP_IS_ROW;
+}
+
+/* For a packet from a public interface: `out` of dp_edge(), or a refusal in the place of its drop.
+ * This machine's own packets do not come here, because the network's next edge may serve them. */
+static __always_inline int dp_edge_refuse(void *ctx, const struct dp_pkt *p,
+					  const struct dp_choice *c, int out, const int is_xdp)
+{
+	struct dp_svc *svc;
+
+	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
+		return out;
+	svc = dp_svc_get(c->svc_idx);
+	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
+		return out;
+	return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_BACKEND);
 }
 
 #endif

@@ -131,6 +131,15 @@ static __always_inline int dp_gate_rates(const struct dp_pkt *p, __u32 svc_idx,
 	return DP_GO;
 }
 
+/* Is this packet refused when no backend takes it? Only if it begins a flow: a connection that is
+ * established may still live on a backend that fails or drains, and must not be reset. */
+static __always_inline int dp_is_refused(const struct dp_pkt *p, const struct dp_svc *svc)
+{
+	if (!(svc->flags & DP_SVC_REJECT) || p->frag == DP_FRAG_LATER)
+		return 0;
+	return p->l4_proto == IPPROTO_UDP || (p->l4_proto == IPPROTO_TCP && dp_syn_is_syn(p));
+}
+
 /* What the gate would say to this packet in XDP now, and nothing is taken, made or answered: DP_GO, or the reason. Needs no
  * dp_work. */
 static __always_inline int dp_gate_ask(const struct dp_pkt *p, __u32 svc_idx,

@@ -345,7 +345,8 @@ __noinline int dp_reset_make(struct __sk_buff *skb)
 	return rc || dp_eth_turn(skb) ? -1 : 0;
 }
 
-/* To a VIP with DP_VIP_REJECT, on a port without a service. XDP lets as many through as one CPU may answer. */
+/* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
+ * XDP lets as many through as one CPU may answer. */
 __noinline int dp_reject_xdp(struct xdp_md *ctx)
 {
 	DP_USES(ctx);
@@ -354,13 +355,14 @@ __noinline int dp_reject_xdp(struct xdp_md *ctx)
 	return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 }
 
-__noinline int dp_reject_tc(struct __sk_buff *skb)
+/* `reason`: how a packet that cannot be answered is counted. */
+__noinline int dp_reject_tc(struct __sk_buff *skb, __u32 reason)
 {
 	struct dp_work *w = dp_work_get();
 	int rc;
 
 	if (!w || !dp_answerable(&w->pkt) || dp_eth_is_group(skb))
-		return DP_OUT(DP_R_NO_SERVICE, TC_ACT_SHOT);
+		return DP_OUT(reason, TC_ACT_SHOT);
 	if (!dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);
 	if (w->pkt.l4_proto == IPPROTO_TCP)
@@ -370,7 +372,7 @@ __noinline int dp_reject_tc(struct __sk_buff *skb)
 	else
 		rc = dp_error_make(skb, DP_ICMP6_UNREACH << 8 | DP_ICMP6_NO_PORT, 0);
 	if (rc)
-		return DP_OUT(DP_R_NO_SERVICE, TC_ACT_SHOT);
+		return DP_OUT(reason, TC_ACT_SHOT);
 	return DP_OUT(DP_R_REJECTED, dp_send_back(skb));
 }
 

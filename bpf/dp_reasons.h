@@ -59,7 +59,7 @@
 	X(ICMP_BACK, "icmp_back", 0, "worker: ICMP error about a flow sent to its edge")           \
 	X(ICMP_OUT, "icmp_out", 0, "edge: ICMP error sent to the client")                          \
 	X(TOO_BIG_SENT, "too_big_sent", 1, "edge: did not fit the mesh, the client was told")      \
-	X(REJECTED, "rejected", 1, "no service there: the client was told")                        \
+	X(REJECTED, "rejected", 1, "no service or backend: the client was told")                   \
 	X(FRAG_FOLLOWED, "frag_followed", 0, "a later fragment went the way of the first")         \
 	X(FRAG_NO_FIRST, "frag_no_first", 1, "later fragment whose first one was not seen")        \
 	X(FRAG_TOO_MANY, "frag_too_many", 1, "more fragments of one datagram than are carried")    \

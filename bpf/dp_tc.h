@@ -134,7 +134,7 @@ static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work 
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		}
 		if (out >= 0)
-			return out;
+			return dp_edge_refuse(skb, &w->pkt, c, out, 0);
 		dp_stat_add(c->svc_idx, c->backend_idx, dp_packets(skb), skb->len - DP_ETH_BYTES);
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);

@@ -183,7 +183,8 @@ static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *
 	}
 	if ((svc->flags & DP_SVC_QUIC) && dp_trace_quic(ctx, t, p, svc))
 		return dp_trace_way(t);
-	return dp_trace_table(t, p, svc, self);
+	reason = dp_trace_table(t, p, svc, self);
+	return reason == DP_R_NO_BACKEND && dp_is_refused(p, svc) ? DP_R_REJECTED : reason;
 }
 
 /* What this node's flow tables know of it, and which backend here it would reach. */

@@ -143,6 +143,8 @@ int plan_diff_svc(struct plan_work *w, const struct plan_svc_ent *old, const str
 			  .local_slot = local_slot(w, e)},
 	};
 	plan_policy_fill(w->view, e->service_idx, &next->value);
+	if (s->policy.is_rejecting && !e->used_count)
+		next->value.flags |= DP_SVC_REJECT;
 	memcpy(next->name, s->name, sizeof(next->name));
 	next->is_local = s->policy.is_local;
 	next->forget_ms = UINT64_MAX;

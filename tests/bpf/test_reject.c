@@ -92,6 +92,55 @@ static void test_tcp_when_refused_then_reset(void **state)
 	}
 }
 
+static void expect_dropped(struct bf *b, const struct bf_in *in, const char *where)
+{
+	struct bf_out out;
+
+	bf_run(b, BF_XDP, in, &out);
+	bf_expect_reason(b, DP_R_NO_BACKEND, where);
+	assert_int_equal(out.retval, XDP_DROPS);
+	bf_run(b, BF_PUB_IN, in, &out);
+	bf_expect_reason(b, DP_R_NO_BACKEND, where);
+	assert_int_equal(out.retval, ACT_SHOT);
+}
+
+static void test_service_when_it_has_no_backend_then_only_new_flows_are_refused(void **state)
+{
+	static const uint8_t not_syn[] = {0x10, 0x18, 0x11, 0x01, 0x12, 0x04, 0x06};
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t n = 0; n < FARS; n++) {
+		const struct far *f = &fars[n];
+		struct bf_in udp = packet(f, IPPROTO_UDP, 100), tcp = packet(f, IPPROTO_TCP, 100);
+		struct bf_out out;
+
+		tcp.pkt.tcp_flags = 0x02;
+		bf_set_backend(b, f->svc, DP_BE_DEAD, BF_NODE_V4);
+		set_vip_flags(b, f->vip, DP_VIP_REJECT);
+		expect_dropped(b, &udp, "a datagram during a failover");
+		expect_dropped(b, &tcp, "a SYN during a failover");
+		set_svc_flags(b, f->svc, DP_SVC_REJECT);
+		bf_run(b, BF_XDP, &udp, &out);
+		bf_expect_reason(b, DP_R_XDP_PASS, "XDP leaves a datagram to TC");
+		expect_error(b, &udp, DP_R_REJECTED, f->family == 4 ? 3 : 1, f->family == 4 ? 3 : 4,
+			     0, f->vip);
+		bf_run(b, BF_XDP, &tcp, &out);
+		bf_expect_reason(b, DP_R_XDP_PASS, "XDP leaves a SYN to TC");
+		bf_run(b, BF_PUB_IN, &tcp, &out);
+		bf_expect_reason(b, DP_R_REJECTED, f->vip);
+		assert_int_equal(out.seen.body[13], 0x14);
+		expect_limited(b, BF_XDP, &tcp, BF_RATE_REJECT, XDP_DROPS);
+		expect_limited(b, BF_PUB_IN, &tcp, BF_RATE_ERROR, ACT_SHOT);
+		bf_set_rate(b, BF_RATE_REJECT, 0);
+		bf_set_rate(b, BF_RATE_ERROR, 0);
+		for (size_t i = 0; i < sizeof(not_syn); i++) {
+			tcp.pkt.tcp_flags = not_syn[i];
+			expect_dropped(b, &tcp, "a segment that begins no connection");
+		}
+	}
+}
+
 static void test_refusal_when_flooded_then_limited(void **state)
 {
 	struct bf *b = *state;
@@ -112,6 +161,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(test_udp_when_refused_then_client_is_told),
 		T(test_tcp_when_refused_then_reset),
+		T(test_service_when_it_has_no_backend_then_only_new_flows_are_refused),
 		T(test_refusal_when_flooded_then_limited),
 	};
 	const char *only = getenv("T");

@@ -365,6 +365,8 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 		reason = DP_R_DENIED;
 	else
 		reason = model_choose(s->w, p, c);
+	if (reason == DP_R_NO_BACKEND && (s->w->svc[c->svc_idx].flags & DP_SVC_REJECT))
+		s->a->is_unknown = p->l4_proto == IPPROTO_UDP || (p->tcp_flags & 0x16) == 0x02;
 	if (reason) {
 		model_drop(s, reason);
 		return false;

@@ -128,6 +128,7 @@ static void make_svcs(struct model_world *w, uint64_t *seed)
 		s->flags |= chance(seed, 30) ? DP_SVC_CARRY : 0;
 		s->flags |= chance(seed, 30) ? DP_SVC_UDP_STAY : 0;
 		s->flags |= chance(seed, 40) ? DP_SVC_MOVES : 0;
+		s->flags |= i % 4 == 1 ? DP_SVC_REJECT : 0;
 		make_ports(w, i, vip, s->port_lo,
 			   s->port_lo + (chance(seed, 50) ? 0 : world_rnd(seed, 300)),
 			   1 + world_rnd(seed, 3), &pages);

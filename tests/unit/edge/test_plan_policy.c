@@ -102,7 +102,7 @@ static void test_diff_when_one_service_rejects_then_its_vips_do(void **state)
 {
 	struct plan_list l = {0};
 	struct plan_state *s;
-	size_t vips = 0;
+	size_t vips = 0, unserved = 0;
 	struct world w;
 	struct seen o;
 
@@ -121,14 +121,22 @@ static void test_diff_when_one_service_rejects_then_its_vips_do(void **state)
 	look(&w, &o);
 	plan_once(s, &o, NULL, &l);
 	route_free(o.routes);
-	assert_int_equal(l.op_count, w.service[1].vip_count);
 	for (size_t i = 0; i < l.op_count; i++) {
+		/* Only a family or a part of the ports that has no backend is written. */
+		if (l.op[i].kind == PLAN_SVC) {
+			assert_int_equal(l.op[i].arg.svc.flags, DP_SVC_REJECT);
+			assert_int_equal(l.op[i].arg.svc.table, 0);
+			unserved++;
+			continue;
+		}
 		assert_int_equal(l.op[i].kind, PLAN_VIP);
 		assert_int_equal(l.op[i].arg.vip.flags, DP_VIP_REJECT);
 		for (size_t k = 0; k < w.service[1].vip_count; k++)
 			vips += !memcmp(l.op[i].arg.vip.addr, w.service[1].vip[k].b, 16);
 	}
 	assert_int_equal(vips, w.service[1].vip_count);
+	assert_int_not_equal(unserved, 0);
+	assert_int_equal(l.op_count, vips + unserved);
 	plan_list_clear(&l);
 	plan_state_free(s);
 }
