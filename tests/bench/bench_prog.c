@@ -3,8 +3,7 @@
  *
  * XDP rows     (program in its wrapper) - (the wrapper alone), interleaved; median of RUNS
  * TC rows      time between two readings of the clock inside, less that of two readings in a row; median of RUNS
- * Peer         Katran (commit 19f08fe, IPIP, 100 reals) in wrappers like these, median of 7, on the machine and in the hour
- *              of docs/BENCHMARKS.md; tcp-v4-syn with its flood guard tripped, that is without inserting
+ * Peer         nftables' DNAT beside the worker's rows, measured in the same run
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -49,7 +48,6 @@ static uint32_t repeat = 1000000; /* packets of a run; REPEAT=n where time is sh
 
 struct row {
 	const char *name;
-	const char *peer; /* NULL: no such row */
 	uint32_t flows;	  /* a power of two; 0: one */
 	uint8_t family;	  /* 0: 4 */
 	uint8_t l4_proto; /* 0: UDP */
@@ -76,38 +74,31 @@ struct row {
 #define MANY 65536u
 #define MORE (1u << 20)
 static const struct row rows[] = {
-	{.is_fabric = true, .name = "udp-v4", .peer = "163"},
-	{.is_fabric = true, .name = "udp-v4, 64k flows", .peer = "273", .flows = MANY},
-	{.is_fabric = true, .name = "udp-v4, 1M flows", .peer = "340", .flows = MORE},
-	{.is_fabric = true,
-	 .name = "tcp-v4-ack",
-	 .peer = "127",
-	 .l4_proto = IPPROTO_TCP,
-	 .tcp_flags = 0x10},
+	{.is_fabric = true, .name = "udp-v4"},
+	{.is_fabric = true, .name = "udp-v4, 64k flows", .flows = MANY},
+	{.is_fabric = true, .name = "udp-v4, 1M flows", .flows = MORE},
+	{.is_fabric = true, .name = "tcp-v4-ack", .l4_proto = IPPROTO_TCP, .tcp_flags = 0x10},
 	{.is_fabric = true,
 	 .name = "tcp-v4-ack, 64k flows",
-	 .peer = "231",
 	 .flows = MANY,
 	 .l4_proto = IPPROTO_TCP,
 	 .tcp_flags = 0x10},
 	{.is_fabric = true,
 	 .name = "tcp-v4-syn",
-	 .peer = "112",
 	 .flows = MANY,
 	 .l4_proto = IPPROTO_TCP,
 	 .tcp_flags = 0x02},
-	{.is_fabric = true, .name = "udp-v6", .peer = "152", .family = 6},
-	{.is_fabric = true, .name = "udp-v6, 64k flows", .peer = "286", .family = 6, .flows = MANY},
+	{.is_fabric = true, .name = "udp-v6", .family = 6},
+	{.is_fabric = true, .name = "udp-v6, 64k flows", .family = 6, .flows = MANY},
 	{.is_fabric = true,
 	 .name = "tcp-v6-ack",
-	 .peer = "125",
 	 .family = 6,
 	 .l4_proto = IPPROTO_TCP,
 	 .tcp_flags = 0x10},
 	{.name = "udp-v4, on to TC"},
 	{.name = "udp-v4, on to TC, 64k flows", .flows = MANY},
 	{.name = "udp-v6, on to TC", .family = 6},
-	{.name = "pass-v4-no-vip", .peer = "59", .is_foreign = true},
+	{.name = "pass-v4-no-vip", .is_foreign = true},
 	{.name = "pass-v6-no-vip", .family = 6, .is_foreign = true},
 	{.name = "drop-v4-no-service", .port = 54, .is_dropped = true},
 	{.is_fabric = true, .name = "udp-v4, 128 services hit", .flows = MANY, .vips = 128},
@@ -122,13 +113,8 @@ static const struct row rows[] = {
 	 .loaded = 1024,
 	 .per_vip = 10},
 	{.is_fabric = true, .name = "udp-v4, 1,000 backends", .flows = MANY, .backends = 1000},
-	{.name = "quic-v4, one flow",
-	 .peer = "122",
-	 .is_fabric = true,
-	 .is_quic = true,
-	 .svc_flags = DP_SVC_QUIC},
+	{.name = "quic-v4, one flow", .is_fabric = true, .is_quic = true, .svc_flags = DP_SVC_QUIC},
 	{.name = "quic-v4, id names the backend",
-	 .peer = "251",
 	 .is_fabric = true,
 	 .flows = MANY,
 	 .is_quic = true,
@@ -482,12 +468,7 @@ static void measure(const struct row *given)
 	for (int i = 0; i < RUNS; i++)
 		ns[i] = r->prog ? once_tc(r, &j, frame, len) : once_xdp(frame, len);
 	qsort(ns, RUNS, sizeof(*ns), by_value);
-	printf("| %-32s | %6.1f | %6.1f | %-9s |", r->name, ns[0], ns[RUNS / 2],
-	       r->peer ? r->peer : "");
-	if (r->peer)
-		printf(" %.2f |\n", ns[RUNS / 2] / atof(r->peer));
-	else
-		printf("      |\n");
+	printf("| %-32s | %6.1f | %6.1f |\n", r->name, ns[0], ns[RUNS / 2]);
 	fflush(stdout);
 }
 
@@ -561,8 +542,7 @@ static void measure_peer(void)
 
 	bench_peer(mesh_ifindex, repeat, ns);
 	for (int i = 0; i < BENCH_PEER_ROWS; i++)
-		printf("| nftables, DNAT: %-16s | %6s | %6.1f | %-9s |      |\n", name[i], "",
-		       ns[i], "");
+		printf("| nftables, DNAT: %-16s | %6s | %6.1f |\n", name[i], "", ns[i]);
 	bench__destroy(s);
 }
 
@@ -595,9 +575,7 @@ int main(int argc, char **argv)
 		return 0;
 	}
 	enter_space();
-	printf("| %-32s | %6s | %6s | %-9s | %s |\n", "ns per packet, net", "best", "median",
-	       "Katran", "ratio");
-	printf("|---|---|---|---|---|\n");
+	printf("| %-32s | %6s | %6s |\n|---|---|---|\n", "ns per packet, net", "best", "median");
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct bench *s;
 

@@ -66,6 +66,7 @@ curve() {
 	"$OUT/tests/bench/gossip_sim" curve
 }
 
+tests/bench/machine.sh
 for part in $parts; do
 	case $part in
 	real | sim | curve) "$part" ;;

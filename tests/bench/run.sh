@@ -6,6 +6,7 @@ cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}
 parts=${*:-prog live mesh}
 
+tests/bench/machine.sh
 "$OUT/tests/bench/bench_prog" kernel
 for part in $parts; do
 	case $part in

@@ -12,6 +12,7 @@ for row in $rows; do
 		exit 2
 	}
 done
+tests/bench/machine.sh
 all=$(mktemp) rc=0
 trap 'rm -f "$all"' EXIT
 for row in $rows; do
