@@ -84,7 +84,8 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_CARRY 32u    /* mtu=carry: no too-big to clients, the mesh fragments */
 #define DP_SVC_UDP_STAY 64u /* udp_suspect=stay: UDP flows are looked for on suspect nodes, too */
 #define DP_SVC_MOVES 128u   /* moves=on: long connections leave pointers, see dp_meet */
-#define DP_SVC_REJECT 256u  /* reject=on and no backend is usable: new flows are refused */
+#define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
+#define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
 
 enum dp_hash_policy {
 	DP_HASH_5TUPLE = 0,

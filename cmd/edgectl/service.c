@@ -116,7 +116,8 @@ const struct ectl_command ectl_service_commands[] = {
 		 "closed=on|off, eject=PERCENT,\n"
 		 "      spill=PERCENT, panic=PERCENT, slow_start=SECONDS, local=prefer|off, "
 		 "udp_suspect=move|stay,\n"
-		 "      udp_idle=SECONDS, tcp_idle=SECONDS, rows=N. Numbers are taken back by off.",
+		 "      on_failure=keep|reset, udp_idle=SECONDS, tcp_idle=SECONDS, rows=N. "
+		 "Numbers are taken back by off.",
 	 .positional = {{"NAME", CTL_A_name, .is_optional = false},
 			{"KEY=VALUE", CTL_A_policy, .is_list = true}},
 	 .check = check_set,

@@ -57,6 +57,7 @@
  *                 return                             0 edge, 1 direct                                    0
  *                 mtu                                0 too-big, 1 carry                                  0
  *                 reject, quic, closed               0 off, 1 on                                         0
+ *                 on_failure                         0 keep, 1 reset                                     0
  *                 eject                              percent that passive signals may take out, 1..100   50
  *
  *       check     k    uint 0..2                     0 none, 1 tcp, 2 udp                                -

@@ -90,7 +90,8 @@ struct model_policy {
 	uint8_t is_udp_stay; /* udp_suspect=stay: UDP flows of a suspect node are looked for there */
 	uint8_t is_local;    /* local=prefer: an edge's own backends before its region's */
 	uint8_t is_moving;   /* moves=on: long connections leave pointers to their worker */
-	uint8_t pad[3];
+	uint8_t is_reset_on_failure; /* on_failure=reset: a failing backend loses its TCP connections */
+	uint8_t pad[2];
 };
 #define MODEL_EJECT_PCT 50
 #define MODEL_PPS_MAX 1000000000u
@@ -127,7 +128,7 @@ struct model_policy_item {
  * at 0. */
 bool model_policy_next(const struct model_service *s, size_t *cursor,
 		       struct model_policy_item *ret_item);
-#define MODEL_POLICY_TEXT_MAX 320
+#define MODEL_POLICY_TEXT_MAX 384
 const char *model_policy_text(const struct model_service *s, char buf[MODEL_POLICY_TEXT_MAX]);
 
 enum model_check_kind {

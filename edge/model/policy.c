@@ -57,6 +57,7 @@ static const struct policy {
 	{"tcp_idle", NUMBER, AT(tcp_idle_s), 604800, {NULL}, "1..604800 seconds, or off (432000)"},
 	{"local", WORD, AT(is_local), 1, {"off", "prefer"}, "prefer or off"},
 	{"udp_suspect", WORD, AT(is_udp_stay), 1, {"move", "stay"}, "move or stay"},
+	{"on_failure", WORD, AT(is_reset_on_failure), 1, {"keep", "reset"}, "keep or reset"},
 	SWITCH("moves", is_moving),
 	{"rows", ROWS, AT(rows), 0, {NULL}, "251, 1021, 4099, 16381, 65537, or off"},
 };
@@ -247,6 +248,8 @@ int model_policy_check(const struct model_service *s, struct err *e)
 		return err_set(e, -EINVAL, "policy syn_pps: the service has no TCP port");
 	if (p->is_moving && !model_service_has_proto(s, IPPROTO_TCP))
 		return err_set(e, -EINVAL, "policy moves=on: the service has no TCP port");
+	if (p->is_reset_on_failure && !model_service_has_proto(s, IPPROTO_TCP))
+		return err_set(e, -EINVAL, "policy on_failure=reset: the service has no TCP port");
 	if (p->udp_idle_s && !model_service_has_proto(s, IPPROTO_UDP))
 		return err_set(e, -EINVAL, "policy udp_idle: the service has no UDP port");
 	if (p->tcp_idle_s && !model_service_has_proto(s, IPPROTO_TCP))

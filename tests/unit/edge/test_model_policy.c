@@ -31,9 +31,10 @@ static struct model_service a_service(uint8_t proto_a, uint8_t proto_b)
 }
 
 static const char *const all[] = {
-	"hash=source",	"pps=200000", "source_pps=50", "prefix4=24",   "prefix6=56",
-	"syn_pps=1000", "hop_pps=77", "return=direct", "mtu=carry",    "reject=on",
-	"quic=on",	"closed=on",  "udp_idle=3600", "tcp_idle=900", "rows=1021",
+	"hash=source",	 "pps=200000",	 "source_pps=50",    "prefix4=24",
+	"prefix6=56",	 "syn_pps=1000", "hop_pps=77",	     "return=direct",
+	"mtu=carry",	 "reject=on",	 "quic=on",	     "closed=on",
+	"udp_idle=3600", "tcp_idle=900", "on_failure=reset", "rows=1021",
 };
 
 static void test_policy_set_when_all_then_shown_and_carried(void **state)
@@ -62,7 +63,7 @@ static void test_policy_set_when_all_then_shown_and_carried(void **state)
 		    s.policy.rows == 1021 && s.policy.udp_idle_s == 3600 &&
 		    s.policy.tcp_idle_s == 900);
 	assert_true(s.policy.is_direct && s.policy.is_carried && s.policy.is_rejecting &&
-		    s.policy.is_quic && s.policy.is_closed);
+		    s.policy.is_quic && s.policy.is_closed && s.policy.is_reset_on_failure);
 	for (int cut = 0; cut < len; cut++)
 		assert_int_equal(model_service_decode(buf, (size_t)cut, &back), -EBADMSG);
 }
@@ -70,9 +71,10 @@ static void test_policy_set_when_all_then_shown_and_carried(void **state)
 static void test_policy_set_when_taken_back_then_as_if_never_set(void **state)
 {
 	static const char *const off[] = {
-		"hash=5tuple", "pps=off",     "source_pps=off", "prefix4=off",	"prefix6=off",
-		"syn_pps=off", "hop_pps=off", "return=edge",	"mtu=too-big",	"reject=off",
-		"quic=off",    "closed=off",  "udp_idle=off",	"tcp_idle=off", "rows=off",
+		"hash=5tuple",	"pps=off",	"source_pps=off",  "prefix4=off",
+		"prefix6=off",	"syn_pps=off",	"hop_pps=off",	   "return=edge",
+		"mtu=too-big",	"reject=off",	"quic=off",	   "closed=off",
+		"udp_idle=off", "tcp_idle=off", "on_failure=keep", "rows=off",
 	};
 	struct model_service s = a_service(IPPROTO_UDP, 0), plain = s;
 	uint8_t a[RECORD_VALUE_MAX], b[RECORD_VALUE_MAX];
@@ -97,6 +99,7 @@ static void test_policy_set_when_bad_then_says_what(void **state)
 		const char *text, *want;
 	} row[] = {
 		{"pps", "policy: got 'pps', want KEY=VALUE with a policy's key: hash=, pps=, ..."},
+		{"on_failure=cut", "policy on_failure: got 'cut', want keep or reset"},
 		{"", "policy: got '', want KEY=VALUE with a policy's key: hash=, pps=, ..."},
 		{"=5", "policy: got '=5', want"},
 		{"sticky=on", "policy: got 'sticky=on', want"},
@@ -146,6 +149,8 @@ static void test_policy_check_when_it_fits_no_port_then_einval(void **state)
 		{"quic=on", IPPROTO_TCP, 0, false},
 		{"syn_pps=5", IPPROTO_UDP, IPPROTO_TCP, true},
 		{"syn_pps=5", IPPROTO_UDP, 0, false},
+		{"on_failure=reset", IPPROTO_UDP, IPPROTO_TCP, true},
+		{"on_failure=reset", IPPROTO_UDP, 0, false},
 		{"prefix4=24", IPPROTO_UDP, 0, false},
 		{"prefix6=48", IPPROTO_UDP, 0, false},
 	};

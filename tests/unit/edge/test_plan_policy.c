@@ -19,6 +19,7 @@ static const struct {
 	{{"udp_idle=7", "tcp_idle=8"}, false, {.udp_idle_s = 7, .tcp_idle_s = 8}},
 	{{"closed=on"}, false, {.flags = DP_SVC_GATE | DP_SVC_CLOSED}},
 	{{NULL}, true, {.flags = DP_SVC_GATE | DP_SVC_FILTER}},
+	{{"on_failure=reset"}, false, {.flags = DP_SVC_FAIL_RESET}},
 	{{"quic=on"}, false, {.flags = DP_SVC_QUIC}},
 	{{"return=direct", "mtu=carry"}, false, {.flags = DP_SVC_DIRECT | DP_SVC_CARRY}},
 	{{"hash=source"}, false, {.hash = DP_HASH_SOURCE}},
