@@ -85,8 +85,6 @@ VM       := $(sort $(wildcard tests/vm/test_*.sh))
 REQUIRE  ?= bpf,net
 
 RUN := tests/lib/run.sh
-# Lines that are older than this commit are not linted.
-LINT_FROM := 6e161891c4f0b5c82a5b719e01305a1351d0a9bc
 
 # The decoders, the core and the shells again under ASan and UBSan.
 ASAN_OUT   := build/address,undefined
@@ -97,7 +95,7 @@ ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-ou
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -127,18 +125,17 @@ test: deps
 	$(Q)$(MAKE) --no-print-directory lint
 	$(Q)$(MAKE) --no-print-directory check-quick REQUIRE=bpf,net
 
-test-long: ## the same for all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios
+test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
 test-long: deps
-	$(Q)$(MAKE) --no-print-directory lint BASE=$(LINT_FROM)
 	$(Q)$(MAKE) --no-print-directory check-long REQUIRE=bpf,net
 
-check: ## the tests of both targets in one run, without installing or linting
-check: lab $(call programs_of,$(TESTS)) asan-build
+check: ## the tests of both targets in one run, without make deps and make lint
+check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL) asan-build
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(TESTS)
 check-quick: lab $(call programs_of,$(QUICK))
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
-# The emulated machine runs the programs of tests/bpf.
-check-long: lab $(call programs_of,$(LONG)) $(BPFT) asan-build
+# The emulated machine runs the programs of tests/bpf, and clang-tidy reads the benchmark's skeletons.
+check-long: lab $(call programs_of,$(LONG)) $(BPFT) $(BENCH_SKEL) asan-build
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(LONG)
 
 check-unit: ## unit tests only (T=name runs one case)
@@ -428,6 +425,8 @@ $(OUT)/lab/%: $(OUT)/tests/lab/%.o
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(TOOL_LIBS)
 
+# Test cases compile four times as fast without optimisation. The product, the fixtures and the simulator keep it.
+$(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(if $(SAN),,-O0 -U_FORTIFY_SOURCE)
 # They are many: the faster linker, if it is there.
 TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)

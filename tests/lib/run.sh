@@ -3,9 +3,13 @@
 # Runs test programs and scripts, reads their TAP, and ends with "N passed, N failed, N skipped".
 # An argument is a path, or KIND=path where KIND is a name for a check that speaks only through its exit code.
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
-# JOBS=n of them run at a time (one more than CPUs, for they wait half of the time; at most 4). A script that has a line "# Alone: why" runs when all others are
-# done, with nothing beside it but one of the simulator's tests at idle priority: these need no clock, and take the time that it leaves.
-# One that has "# Places: 2: why" counts for two. One that has "# Limit: N s: why" may take that long, others TEST_TIMEOUT seconds (300).
+#
+# JOBS=n tests run at a time (default: one more than there are CPUs, because tests often wait; at most 4), each for at most
+# TEST_TIMEOUT seconds (300). Comment lines in a script change how it runs:
+#   # Alone: why       after all others, with only an idle test beside it
+#   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
+#   # Places: 2: why   it counts as two jobs
+#   # Limit: N s: why  it may take N seconds
 set -u
 out=${OUT:-build/std}
 log=$out/log
@@ -22,30 +26,38 @@ name_of() { # ARG
 }
 file_of() { echo "$log/$(name_of "$1" | tr '/,' '__').log"; } # ARG
 
-# Its output goes to its log; exit code and seconds beside it.
-run_one() { # ARG [COMMAND that runs it...]
-	local kind='' path=${1#*=} file args=() start rc limit=''
+has_line() { # ARG WORD: it is a script with a line "# WORD: ..."
+	case ${1#*=} in *.sh) grep -q "^# $2: " "${1#*=}" ;; *) false ;; esac
+}
+is_idle() { [[ $1 = */sim/* ]] || has_line "$1" Idle; } # ARG
+
+# Its output goes to its log; the exit code, the seconds and the CPU seconds go to a file beside the log.
+run_one() { # ARG
+	local kind='' path=${1#*=} file args=() first=() start=${EPOCHREALTIME/[.,]/} rc limit=''
 	case $1 in *=*) kind=${1%%=*} ;; esac
 	file=$(file_of "$1")
 	[ "$kind" = fuzz ] && args=(tests/fuzz/"$(basename "$path")".in)
 	case $path in *.sh) limit=$(sed -n 's/^# Limit: \([0-9]*\) s: .*/\1/p' "$path") ;; esac
-	start=$(date +%s.%N)
+	limit=${limit:-${TEST_TIMEOUT:-300}}
+	# An idle test can wait long for a CPU, so its limit applies to the CPU time of each process.
+	if is_idle "$1"; then first=(chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
 	# Under sanitizers worlds are slow, and the same ones run without.
 	case $path in */address,*) export SEEDS=${SEEDS:-4} ;; esac
-	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "${limit:-${TEST_TIMEOUT:-300}}" "${@:2}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
+	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "$limit" "${first[@]}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
 	trap 'kill $!' TERM
 	wait $!
 	rc=$?
 	[ $rc -ne 143 ] || wait $! # it still cleans up
-	echo "$rc $(echo "$(date +%s.%N) - $start" | bc 2>/dev/null | cut -c1-6)" >"$file.end"
+	awk -v rc=$rc -v us=$((${EPOCHREALTIME/[.,]/} - start)) -v hz="$(getconf CLK_TCK)" \
+		'{ printf "%d %.1f %.1f\n", rc, us / 1e6, ($16 + $17) / hz }' "/proc/$BASHPID/stat" >"$file.end"
 }
 
 report() { # ARG
-	local kind='' name file rc secs p f s
+	local kind='' name file rc secs cpu p f s
 	case $1 in *=*) kind=${1%%=*} ;; esac
 	name=$(name_of "$1")
 	file=$(file_of "$1")
-	read -r rc secs <"$file.end"
+	read -r rc secs cpu <"$file.end"
 	rm -f "$file.end"
 	if [ -n "$kind" ]; then
 		p=0 f=0 s=0
@@ -67,7 +79,8 @@ report() { # ARG
 		esac
 	fi
 	passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
-	printf '%-6s %-44s %3d passed %d failed %d skipped  %ss\n' "$([ "$f" -eq 0 ] && echo ok || echo FAIL)" "$name" "$p" "$f" "$s" "$secs"
+	printf '%-6s %-44s %3d passed %d failed %d skipped  %ss, CPU %ss\n' "$([ "$f" -eq 0 ] && echo ok || echo FAIL)" \
+		"$name" "$p" "$f" "$s" "$secs" "$cpu"
 	if [ "$f" -gt 0 ]; then
 		failures+=("$name: $file")
 		mapfile -t -O ${#failures[@]} failures < <(grep -aE -A 2 '^not ok' "$file" | head -n 24 | cut -c1-160 | sed 's/^/  /')
@@ -78,9 +91,6 @@ report() { # ARG
 	if [ "$s" -gt 0 ]; then grep -aiE '^ok [0-9]+.*# skip' "$file" | sed 's/^/  skipped: /'; fi
 }
 
-is_alone() { # ARG
-	case ${1#*=} in *.sh) grep -q '^# Alone: ' "${1#*=}" ;; *) false ;; esac
-}
 declare -A running=() places=() # pid -> argument, argument -> how many it takes
 taken=0
 reap() { # one of them ends
@@ -104,51 +114,57 @@ export BF_KEEP=$PWD/$out/keep.$$
 mkdir -p "$BF_KEEP"
 trap 'umount "$BF_KEEP" 2>/dev/null; rmdir "$BF_KEEP"' EXIT
 mount -t bpf bpf "$BF_KEEP" 2>/dev/null || export -n BF_KEEP # not root: each loads its own, or skips
-alone=() spare=() waiting=()
-for arg in "$@"; do ! is_alone "$arg" || alone+=("$arg"); done
+alone=() idle=() waiting=()
 for arg in "$@"; do
 	rm -f "$(file_of "$arg")" "$(file_of "$arg").end"
-	places[$arg]=1
-	! is_alone "$arg" || continue
-	if [[ ${#alone[@]} -gt 0 && $arg = */sim/* ]]; then
-		spare+=("$arg")
-		continue
+	if is_idle "$arg"; then
+		idle+=("$arg") places[$arg]=0
+	elif has_line "$arg" Alone; then
+		alone+=("$arg") places[$arg]=$jobs
+	else
+		waiting+=("$arg") n=''
+		case ${arg#*=} in *.sh) n=$(sed -n 's/^# Places: \([0-9]*\): .*/\1/p' "${arg#*=}") ;; esac
+		places[$arg]=${n:-1}
 	fi
-	waiting+=("$arg")
-	case ${arg#*=} in *.sh) n=$(sed -n 's/^# Places: \([0-9]*\): .*/\1/p' "${arg#*=}") && places[$arg]=${n:-1} ;; esac
 done
+start() { # ARG
+	run_one "$1" &
+	running[$!]=$1
+	taken=$((taken + places[$1]))
+}
 # The first that there is room for. While one that takes two waits and none runs, its places are kept free: else single ones would
 # always come before it.
 start_next() {
 	local i arg free kept=0
 	for arg in "${waiting[@]}"; do [ "${places[$arg]}" -le "$kept" ] || kept=${places[$arg]}; done
-	for arg in "${running[@]}"; do [ "${places[$arg]}" -eq 1 ] || kept=1; done
+	for arg in "${running[@]}"; do [ "${places[$arg]}" -le 1 ] || kept=1; done
 	for i in "${!waiting[@]}"; do
 		arg=${waiting[i]}
 		free=$((jobs - taken))
 		[ "${places[$arg]}" -gt 1 ] || [ "$kept" -le 1 ] || free=$((free - kept))
 		[ $taken -eq 0 ] || [ "${places[$arg]}" -le $free ] || continue
-		run_one "$arg" &
-		running[$!]=$arg
-		taken=$((taken + places[$arg]))
+		start "$arg"
 		unset "waiting[$i]"
 		return 0
 	done
 	return 1
 }
-while [ ${#waiting[@]} -gt 0 ]; do start_next || reap; done
-while [ ${#running[@]} -gt 0 ]; do reap; done
-alone_pid=none spare_pid=none
-while [ $((${#alone[@]} + ${#spare[@]} + ${#running[@]})) -gt 0 ]; do
-	if [ ${#alone[@]} -gt 0 ] && [ -z "${running[$alone_pid]-}" ]; then
-		run_one "${alone[0]}" &
-		alone_pid=$! running[$!]=${alone[0]} alone=("${alone[@]:1}")
-	fi
-	if [ ${#spare[@]} -gt 0 ] && [ -z "${running[$spare_pid]-}" ]; then
-		run_one "${spare[0]}" chrt --idle 0 &
-		spare_pid=$! running[$!]=${spare[0]} spare=("${spare[@]:1}")
-	fi
-	reap
+start_alone() {
+	[ ${#alone[@]} -gt 0 ] && [ $((${#waiting[@]} + taken)) -eq 0 ] || return 1
+	start "${alone[0]}"
+	alone=("${alone[@]:1}")
+}
+# One idle test runs beside the others. When these are done, idle tests take all places.
+start_idle() {
+	local arg room=1
+	[ $((${#waiting[@]} + ${#alone[@]} + taken)) -gt 0 ] || room=$jobs
+	for arg in "${running[@]}"; do [ "${places[$arg]}" -gt 0 ] || room=$((room - 1)); done
+	[ ${#idle[@]} -gt 0 ] && [ $room -gt 0 ] || return 1
+	start "${idle[0]}"
+	idle=("${idle[@]:1}")
+}
+while [ $((${#waiting[@]} + ${#alone[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 ]; do
+	start_next || start_alone || start_idle || reap
 done
 # Last, so that a log of which only the end is kept names them.
 if [ "$failed" -gt 0 ]; then printf 'failed:\n' && printf '%s\n' "${failures[@]}"; fi
