@@ -11,6 +11,7 @@
 #define DP_OWN_OUT_H
 
 #include "bpf/dp_edge.h"
+#include "bpf/dp_probe.h"
 #include "bpf/dp_reply.h"
 
 /* Where the answer will be expected. */
@@ -85,9 +86,15 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	vip = dp_vip_find(w->pkt.dst);
 	if (!vip || !self->ready || !host->mesh_ifindex)
 		return DP_IS_PASS;
+	out = dp_probe_answer(skb);
+	if (out != DP_IS_PASS)
+		return out;
 	own = dp_own_find(w->pkt.src);
 	if (!own || !dp_own_is_plain(w, vip) || dp_own_note(skb, w, own))
 		return DP_IS_PASS;
+	out = dp_probe_send(skb);
+	if (out != DP_IS_PASS)
+		return out;
 	out = dp_edge(skb, &w->pkt, 0, &c, 0, 0);
 	if (out >= 0)
 		return DP_OUT_REASON(out) == DP_R_NO_BACKEND ? DP_IS_PASS : out;

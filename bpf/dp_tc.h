@@ -346,6 +346,8 @@ static __always_inline int dp_mesh_gre(struct __sk_buff *skb, struct dp_work *w)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
+	if (dp_is_probe(w))
+		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)
 		return dp_mesh_to_client(skb);
 	return dp_mesh_to_backend(skb);
@@ -431,6 +433,17 @@ int dp_tc_mesh_out(struct __sk_buff *skb)
 	return dp_leave_tc(skb, DP_HOOK_MESH_OUT, began_ns, dp_mesh_out_run(skb));
 }
 
+/* What a container or VM sends: a reply of a flow, the answer to a probe, or neither. */
+static __always_inline int dp_from_guest(struct __sk_buff *skb)
+{
+	int out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE), probe;
+
+	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
+		return out;
+	probe = dp_probe_answer(skb);
+	return probe == DP_IS_PASS ? out : probe;
+}
+
 static __always_inline int dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
 {
 	int out = dp_quick_out(skb, hook);
@@ -439,8 +452,7 @@ static __always_inline int dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
 		return out;
 	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	return hook == DP_REPLY_BRIDGE ? dp_reply(skb, DP_ETH_BYTES, hook)
-				       : dp_leaving(skb, DP_ETH_BYTES, hook);
+	return hook == DP_REPLY_BRIDGE ? dp_from_guest(skb) : dp_leaving(skb, DP_ETH_BYTES, hook);
 }
 
 SEC("tc")

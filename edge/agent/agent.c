@@ -244,7 +244,7 @@ static void on_tick(uv_timer_t *t)
 		agent_kick(a, true);
 	if (agent_stale_tick(a, agent_now_ms(a)))
 		agent_fwd_announce(a);
-	agent_peer_checks_tick(a);
+	agent_peer_checks_tick(a, agent_peer_probe_write);
 	agent_region_order_tick(a, agent_now_ms(a));
 	agent_gray_tick(a, agent_now_ms(a));
 	agent_maps_tick(a);

@@ -277,6 +277,8 @@ static void begin_probe(struct check *c)
 		p->name = c->of.name;
 		p->addr = c->of.addr;
 		p->port = c->spec.port ? c->spec.port : c->of.port;
+		p->via_addr = c->of.via_port ? c->of.via_addr : p->addr;
+		p->via_port = c->of.via_port ? c->of.via_port : p->port;
 		p->begun_ns = uv_hrtime();
 		rc = k->begin(p);
 	}

@@ -52,7 +52,10 @@ typedef void (*check_cb)(const struct check_result *r, void *arg);
 /* What a check is of. */
 struct check_of {
 	struct ip_addr addr;
-	uint16_t port;		  /* unless the specification has one */
+	uint16_t port; /* unless the specification has one */
+	/* If via_port is not 0, sockets connect here instead; requests still name addr and port. */
+	struct ip_addr via_addr;
+	uint16_t via_port;
 	char name[MODEL_KEY_MAX]; /* the backend's key */
 	enum model_health_state
 		state; /* what the store remembered; kept until results say otherwise */

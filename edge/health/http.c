@@ -329,8 +329,8 @@ static int set_target(struct http_probe *h)
 		 spec->target);
 	if (lib->easy_setopt(h->easy, CURLOPT_URL, text))
 		return -ENOMEM;
-	snprintf(text, sizeof(text), ip_is_v4(&h->base.addr) ? "::%s:%u" : "::[%s]:%u", addr,
-		 h->base.port);
+	snprintf(text, sizeof(text), "::%s",
+		 ip_port_text(&h->base.via_addr, h->base.via_port, addr));
 	h->connect_to = append(NULL, text, &is_failed);
 	if (host) {
 		snprintf(text, sizeof(text), "Host: %s", host);

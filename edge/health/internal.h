@@ -23,6 +23,8 @@ struct check_probe {
 	const char *name;
 	struct ip_addr addr;
 	uint16_t port;
+	struct ip_addr via_addr; /* where sockets connect to */
+	uint16_t via_port;
 	uint64_t begun_ns;
 	char note[64]; /* what came instead of an answer, for when none comes; may be empty */
 };

@@ -35,6 +35,7 @@
 	X(capture_lost, "dp_capture_lost") \
 	X(pulse, "dp_pulse") \
 	X(signal, "dp_signal") \
+	X(probe, "dp_probe") \
 	X(meet, "dp_meet") \
 	X(leave, "dp_leave")
 

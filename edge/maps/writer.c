@@ -144,6 +144,7 @@ static int map_all(struct mapw *m, struct err *e)
 		 NULL},
 		{f->local, "dp_local", BPF_MAP_TYPE_ARRAY, 4, sizeof(struct dp_local), &m->locals},
 		{f->meet, "dp_meet", BPF_MAP_TYPE_ARRAY, 4, 4, NULL},
+		{f->probe, "dp_probe", BPF_MAP_TYPE_ARRAY, 4, sizeof(struct dp_probe), NULL},
 		{f->host, "dp_host", BPF_MAP_TYPE_ARRAY, 4, sizeof(struct dp_host), NULL},
 		{f->self, "dp_self", BPF_MAP_TYPE_ARRAY, 4, sizeof(struct dp_self), NULL},
 	};

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "bpf/dp_probe_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "edge/plan/key_set.h"
 #include "edge/plan/plan.h"
@@ -57,6 +58,8 @@ void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on);
 
 /* edge/maps/writer_sets.c: where pointers of that row are kept (bpf/dp_meet.h). 0 or the kernel's errno. */
 int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx);
+/* One entry of dp_probe. 0 or the kernel's errno. */
+int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe);
 /* Maps that are sets of keys. What one holds now, sorted, and how many it has room for. */
 enum mapw_set { MAPW_QUIC, MAPW_FILTER };
 int mapw_set_read(struct mapw *m, enum mapw_set which, struct mapset *ret_have, uint32_t *ret_room,

@@ -151,7 +151,7 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 	    h->was >= MODEL_WAS_COUNT)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
-			 3u + (h->cause != 0) + h->is_warning + (h->share_pct != 0) +
+			 3u + (h->cause != 0) + h->is_warning + h->is_exact + (h->share_pct != 0) +
 				 (h->was != 0));
 	model_pack_key_uint(&p, "s", h->state);
 	model_pack_text(&p, "w");
@@ -161,6 +161,10 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		model_pack_key_uint(&p, "c", h->cause);
 	if (h->is_warning) {
 		model_pack_text(&p, "g");
+		msgpack_pack_true(&p.pk);
+	}
+	if (h->is_exact) {
+		model_pack_text(&p, "e");
 		msgpack_pack_true(&p.pk);
 	}
 	if (h->share_pct)
@@ -195,6 +199,8 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 				h.cause = MODEL_CAUSE_CHECK;
 		} else if (model_map_is(&m, "g")) {
 			rc = mp_read_bool(&r, &h.is_warning);
+		} else if (model_map_is(&m, "e")) {
+			rc = mp_read_bool(&r, &h.is_exact);
 		} else if (model_map_is(&m, "p")) {
 			rc = model_read_u8(&r, 100, &h.share_pct);
 		} else if (model_map_is(&m, "b")) {

@@ -216,9 +216,10 @@ enum model_health_cause {
 };
 enum model_health_was { MODEL_WAS_SAME, MODEL_WAS_USED, MODEL_WAS_UNUSED, MODEL_WAS_COUNT };
 struct model_health {
-	uint8_t state;	   /* enum model_health_state */
-	uint8_t cause;	   /* enum model_health_cause, of FAILING */
-	bool is_warning;   /* of PASSING: its check says so, and it is used all the same */
+	uint8_t state;	 /* enum model_health_state */
+	uint8_t cause;	 /* enum model_health_cause, of FAILING */
+	bool is_warning; /* of PASSING: its check says so, and it is used all the same */
+	bool is_exact; /* of a peer's verdict: its probes can reach no other socket than the backend's */
 	uint8_t share_pct; /* of PASSING: of its weight, while it starts slowly; 0 = all of it */
 	uint8_t was; /* enum model_health_was: before its last change, for as long as rows remember that */
 	char why[64];		  /* last check output, short */

@@ -14,6 +14,8 @@ serve() { lab_app "$1" "$2" "$OUT/lab/flows" serve 7001 "$1"; } # NAME SPACE: on
 serve a fra-2
 serve b fra-3
 lab_app narrow fra-2 socat "TCP4-LISTEN:7002,bind=$(lab_addr4 fra-2),fork,reuseaddr" EXEC:cat
+# Its firewall admits only the machine itself, so no peer can check it.
+lab_in fra-2 nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in iif != lo tcp dport 7002 drop'
 lab_start_all
 
 A=fra-2/udp/$(lab_addr4 fra-2):7001 NARROW=fra-2/narrow/$(lab_addr4 fra-2):7002

@@ -44,6 +44,9 @@ void agent_flow_dir_no_maps(struct agent *a);
 /* has_other_nodes: keepers may have changed. */
 int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e);
 
+/* ---- peer_probes.c: a peer_probe_cb. -ENODEV: no maps | -ENOENT: they lack the owner | the kernel's errno */
+int agent_peer_probe_write(struct agent *a, uint32_t slot, const struct peer_probe *probe);
+
 /* ---- forwarder.c */
 int agent_fwd_open(struct agent *a);
 void agent_fwd_announce(struct agent *a);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Who checks the backends of a headless node: its edged is silent, so nobody there does, and what it said last may be old.
  *
- * Two other live nodes, of its own region first, chosen by a hash that all compute alike, run each check from where they
- * are: to the node's mesh address, at the port that is checked, the only way from there that no client takes. That reaches a socket of
- * the host that is bound to that address or to all; a container, or a socket on another address, it does not. So a
- * failure counts only where the backend's address is the mesh address, or where a probe has passed before it.
+ * Two other live nodes, of its own region first, chosen by a hash that all compute alike, run each check. Their probes
+ * go through the data path with the backend's token (bpf/dp_probe.h), so they reach that backend's socket or none. A
+ * backend on the node's mesh address is probed at that address. A probe can also fail because the path does not work, so
+ * a failure counts only on the mesh address, after a probe has passed, or when another node reports a failure too.
  * Their verdicts are volatile records (kind REPORT_KIND, key "check/NODE/SERVICE/ADDR:PORT", a health value); they end
  * with the node's silence, or with theirs. A backend fails by them when those who have a verdict, two if there are two
  * to ask, all say so. Where nobody can tell, the last known health stands and is shown with its age. */
@@ -16,13 +16,13 @@
 #include "edge/base/log.h"
 
 #define JUDGES 2
-#define JUDGED_MAX 256 /* backends that one node checks for others */
 #define VERDICTS_MAX 4096
 #define PREFIX "check/"
 
 struct judged { /* a check that we run for another node */
 	struct agent *agent;
-	struct node_id owner;
+	struct peer_probe probe;
+	uint32_t slot;
 	char key[MODEL_KEY_MAX]; /* the backend's */
 	char record[RECORD_KEY_MAX + 1];
 	struct check *check;
@@ -45,7 +45,8 @@ struct verdict {
 
 struct judging {
 	TAILQ_HEAD(, judged) judged;
-	size_t count;
+	bool is_taken[PEER_PROBE_SLOTS];
+	bool is_clear[PEER_PROBE_SLOTS]; /* the data path is known to have no probe in this slot */
 	struct verdict *verdicts;
 };
 
@@ -57,8 +58,9 @@ static uint64_t rank_of(const struct route_node *n, const struct route_node *own
 
 	for (size_t i = 0; i < NODE_ID_BYTES; i++)
 		h = (h ^ n->id.b[i] ^ (uint64_t)owner->id.b[i] << 8) * 0x100000001b3ull;
-	/* Of another region: behind all of its own. */
-	return h >> 1 | (uint64_t)(strcmp(n->node.region, owner->node.region) != 0) << 63;
+	/* Nodes of other regions come after those of its own. Nodes without a data path come last. */
+	return h >> 2 | (uint64_t)(strcmp(n->node.region, owner->node.region) != 0) << 62 |
+	       (uint64_t)!n->node.has_forwarder << 63;
 }
 
 /* How many of the live nodes are asked to judge before this one? SIZE_MAX: it is not alive, or the owner itself. */
@@ -126,7 +128,7 @@ static void on_check(const struct check_result *r, void *arg)
 {
 	struct judged *j = arg;
 
-	j->last = (struct model_health){.state = (uint8_t)r->state};
+	j->last = (struct model_health){.state = (uint8_t)r->state, .is_exact = true};
 	memcpy(j->last.why, r->why, sizeof(j->last.why));
 	j->is_proven |= r->state == MODEL_HEALTH_PASSING;
 	if (j->is_proven)
@@ -147,57 +149,131 @@ static void stop(struct agent *a, struct judged *j)
 	if (!a->is_closing)
 		unsay(j);
 	TAILQ_REMOVE(&a->judging->judged, j, link);
-	a->judging->count--;
+	a->judging->is_taken[j->slot] = false;
 	free(j);
 }
 
-static void want(struct agent *a, const struct route_node *owner, const struct model_backend *b)
+static bool has_service_on(const struct route_view *v, const struct ip_addr *vip, uint32_t port)
 {
-	struct check_of of = {.state = MODEL_HEALTH_UNKNOWN};
+	for (size_t i = 0; i < v->service_count; i++) {
+		const struct model_service *s = &v->service[i];
+		bool has_vip = false;
+
+		for (size_t k = 0; k < s->vip_count; k++)
+			has_vip |= ip_equal(&s->vip[k], vip);
+		for (size_t k = 0; has_vip && k < s->port_count; k++)
+			if (s->port[k].ports.lo <= port && port <= s->port[k].ports.hi)
+				return true;
+	}
+	return false;
+}
+
+/* Finds a VIP of the backend's service and family, and a port of it without a service. A probe that the data path misses
+ * then reaches no backend at all. False: there is none. A backend on the mesh address gets vport 0. */
+static bool plan_probe(const struct agent *a, const struct route_node *owner,
+		       const struct model_backend *b, uint32_t slot, struct peer_probe *ret_probe)
+{
+	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
+
+	*ret_probe = (struct peer_probe){.owner = owner->id,
+					 .token = b->token,
+					 .port = b->check.port ? b->check.port : b->port};
+	if (ip_equal(&b->addr, &owner->node.mesh_addr))
+		return true;
+	for (size_t i = 0; v && i < v->service.vip_count; i++) {
+		const struct ip_addr *vip = &v->service.vip[i];
+
+		if (ip_is_v4(vip) != ip_is_v4(&b->addr))
+			continue;
+		for (uint32_t port = UINT16_MAX + 1 - PEER_PROBE_SLOTS + slot;
+		     port >= PEER_PROBE_SLOTS; port -= PEER_PROBE_SLOTS) {
+			if (has_service_on(&a->world->view, vip, port))
+				continue;
+			ret_probe->vip = *vip;
+			ret_probe->vport = (uint16_t)port;
+			return true;
+		}
+	}
+	return false;
+}
+
+static void start(struct agent *a, const struct route_node *owner, const struct model_backend *b,
+		  const char *key, peer_probe_cb write_cb)
+{
+	struct check_of of = {.addr = b->addr, .port = b->port, .state = MODEL_HEALTH_UNKNOWN};
 	struct judging *g = a->judging;
-	char key[MODEL_KEY_MAX];
+	struct peer_probe probe;
+	uint32_t slot = 0;
 	struct judged *j;
 
-	/* Programs are run for own backends only: a record of another's must not choose one, and one asks its own machine. */
-	if (b->check.kind == MODEL_CHECK_NONE || b->check.kind == MODEL_CHECK_EXEC ||
-	    ip_is_zero(&owner->node.mesh_addr) || model_backend_key(b, key))
+	while (slot < PEER_PROBE_SLOTS && g->is_taken[slot])
+		slot++;
+	if (slot == PEER_PROBE_SLOTS || !plan_probe(a, owner, b, slot, &probe) ||
+	    (probe.vport && write_cb(a, slot, &probe)))
 		return;
-	TAILQ_FOREACH(j, &g->judged, link)
-	if (!node_id_cmp(&j->owner, &owner->id) && !strcmp(j->key, key)) {
-		j->is_wanted = true;
-		return;
-	}
-	j = g->count < JUDGED_MAX ? calloc(1, sizeof(*j)) : NULL;
+	g->is_clear[slot] &= !probe.vport;
+	j = calloc(1, sizeof(*j));
 	if (!j)
 		return;
 	j->agent = a;
-	j->owner = owner->id;
+	j->probe = probe;
+	j->slot = slot;
 	j->is_wanted = true;
-	j->is_proven = ip_equal(&b->addr, &owner->node.mesh_addr);
-	memcpy(j->key, key, sizeof(j->key));
+	j->is_proven = !probe.vport;
+	snprintf(j->key, sizeof(j->key), "%s", key);
 	record_key(owner, key, j->record);
-	of.addr = owner->node.mesh_addr;
-	of.port = b->port;
+	of.via_addr = probe.vip;
+	of.via_port = probe.vport;
 	snprintf(of.name, sizeof(of.name), "%s", key);
 	if (check_start(a->checks, &of, &b->check, on_check, j, &j->check)) {
 		free(j);
 		return;
 	}
 	TAILQ_INSERT_TAIL(&g->judged, j, link);
-	g->count++;
+	g->is_taken[slot] = true;
 	agent_log("info", "judging", "backend=%s why=\"its node is headless\"", j->record);
 }
 
-/* Who has another's word needs no proof of its own that the backend can be reached. */
-static bool has_word(const struct judging *g, const struct judged *j)
+static void want(struct agent *a, const struct route_node *owner, const struct model_backend *b,
+		 peer_probe_cb write_cb)
+{
+	char key[MODEL_KEY_MAX];
+	struct peer_probe probe;
+	struct judged *j;
+
+	/* Programs are run for own backends only: a record of another's must not choose one, and one asks its own machine. */
+	if (b->check.kind == MODEL_CHECK_NONE || b->check.kind == MODEL_CHECK_EXEC ||
+	    ip_is_zero(&owner->node.mesh_addr) || model_backend_key(b, key))
+		return;
+	TAILQ_FOREACH(j, &a->judging->judged, link)
+	if (!node_id_cmp(&j->probe.owner, &owner->id) && !strcmp(j->key, key))
+		break;
+	/* The service's VIPs or ports may have changed. */
+	if (j && (!plan_probe(a, owner, b, j->slot, &probe) ||
+		  memcmp(&probe, &j->probe, sizeof(probe)) != 0)) {
+		stop(a, j);
+		j = NULL;
+	}
+	if (!j) {
+		start(a, owner, b, key, write_cb);
+		return;
+	}
+	j->is_wanted = true;
+	/* The maps may be new. While edgefwd is away, its pinned maps keep the entry. */
+	if (j->probe.vport)
+		(void)write_cb(a, j->slot, &j->probe);
+}
+
+/* A node that hears of another's failing verdict needs no proof of its own that the backend can be reached. */
+static bool has_failing_verdict(const struct judging *g, const struct judged *j)
 {
 	for (const struct verdict *d = g->verdicts; d; d = d->hh.next)
-		if (!strcmp(d->id.record, j->record))
+		if (d->health.state == MODEL_HEALTH_FAILING && !strcmp(d->id.record, j->record))
 			return true;
 	return false;
 }
 
-void agent_peer_checks_tick(struct agent *a)
+void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb)
 {
 	const struct route_view *v = &a->world->view;
 	struct judging *g = a->judging;
@@ -211,15 +287,19 @@ void agent_peer_checks_tick(struct agent *a)
 
 		if (owner->state == GOSSIP_HEADLESS &&
 		    place_of(v, owner, &a->self, &alive) < JUDGES)
-			want(a, owner, &v->backend[i].backend);
+			want(a, owner, &v->backend[i].backend, write_cb);
 	}
 	for (j = TAILQ_FIRST(&g->judged); j; j = next) {
 		next = TAILQ_NEXT(j, link);
 		if (!j->is_wanted)
 			stop(a, j);
-		else if (j->is_due || (!j->is_said && j->last.state && has_word(g, j)))
+		else if (j->is_due || (!j->is_said && j->last.state && has_failing_verdict(g, j)))
 			say(j);
 	}
+	/* This also frees the slots that an earlier edged left behind. */
+	for (uint32_t slot = 0; slot < PEER_PROBE_SLOTS; slot++)
+		if (!g->is_taken[slot] && !g->is_clear[slot])
+			g->is_clear[slot] = !write_cb(a, slot, NULL);
 }
 
 /* ---- verdicts of all */
@@ -268,6 +348,14 @@ bool agent_peer_checks_record(struct agent *a, const struct record *r, bool is_g
 	return true;
 }
 
+/* May a passing verdict overrule what the backend's own node said last? Older versions probe the node's mesh address,
+ * where another socket may answer. And no probe can tell that a watched process is back. */
+static bool may_pass(const struct model_health *own, const struct model_health *verdict)
+{
+	return own->state == MODEL_HEALTH_PASSING ||
+	       (verdict->is_exact && own->cause != MODEL_CAUSE_GONE);
+}
+
 void agent_peer_checks_apply(const struct agent *a, const struct route_node *node,
 			     size_t node_count, const struct route_node *owner, const char *key,
 			     struct model_health *health)
@@ -288,7 +376,8 @@ void agent_peer_checks_apply(const struct agent *a, const struct route_node *nod
 		alive++;
 		id.judge = node[i].id;
 		HASH_FIND(hh, a->judging->verdicts, &id, sizeof(id), d);
-		if (!d)
+		if (!d ||
+		    (d->health.state == MODEL_HEALTH_PASSING && !may_pass(health, &d->health)))
 			continue;
 		last[d->health.state] = &d->health;
 		passing += d->health.state == MODEL_HEALTH_PASSING;

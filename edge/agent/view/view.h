@@ -118,7 +118,17 @@ void agent_regions_store(struct agent *a, bool is_last);
 
 /* ---- peer_checks.c */
 int agent_peer_checks_open(struct agent *a);
-void agent_peer_checks_tick(struct agent *a);
+#define PEER_PROBE_SLOTS 256u /* backends that one node checks for others */
+/* This node's packets to vip:vport are to reach `port` of the owner's backend with this token. */
+struct peer_probe {
+	struct node_id owner;
+	struct ip_addr vip;
+	uint32_t token;
+	uint16_t vport, port;
+};
+/* Puts a probe into the data path; NULL frees the slot. 0 or a negative errno. */
+typedef int (*peer_probe_cb)(struct agent *a, uint32_t slot, const struct peer_probe *probe);
+void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb);
 void agent_peer_checks_newcomer(struct agent *a); /* verdicts are not kept: they are said again */
 /* A record of kind REPORT_KIND came or went: true if a verdict changed by it. */
 bool agent_peer_checks_record(struct agent *a, const struct record *r, bool is_gone);

@@ -67,7 +67,7 @@ void agent_fill_health(const struct agent *a, struct world *w, size_t backend_id
 	agent_peer_checks_apply(a, w->node, w->view.node_count, &w->node[b->node_idx], f->id.key,
 				health);
 	b->health = (enum model_health_state)health->state;
-	b->is_gone = health->cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
+	b->is_gone = h && h->health.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
 	b->share_pct = health->share_pct;
 }
 

@@ -37,6 +37,7 @@ struct fake_maps {
 	struct dp_local local[DP_LOCAL_MAX];
 	struct dp_self self;
 	uint32_t meet[DP_MEET_ROWS];
+	struct dp_probe probe[DP_PROBE_SLOTS];
 	struct fake_set {
 		uint8_t key[32][MAPSET_KEY_MAX];
 		uint32_t value[32], count;
@@ -277,6 +278,13 @@ int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx)
 {
 	(void)m;
 	maps->meet[row] = node_idx;
+	return 0;
+}
+
+int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe)
+{
+	(void)m;
+	maps->probe[slot] = *probe;
 	return 0;
 }
 

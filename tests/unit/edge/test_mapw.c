@@ -78,6 +78,8 @@ static int setup(void **state)
 		.local = create(BPF_MAP_TYPE_ARRAY, "t_local", 4, sizeof(struct dp_local), 64,
 				false),
 		.meet = create(BPF_MAP_TYPE_ARRAY, "t_meet", 4, 4, DP_MEET_ROWS, false),
+		.probe = create(BPF_MAP_TYPE_ARRAY, "t_probe", 4, sizeof(struct dp_probe),
+				DP_PROBE_SLOTS, false),
 		.svc_stat = create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_svc_stat", 4,
 				   sizeof(struct dp_stat), s->svcs, false),
 		.be_stat = create(BPF_MAP_TYPE_PERCPU_ARRAY, "t_be_stat", 4, sizeof(struct dp_stat),
