@@ -151,9 +151,14 @@ check-net: ## end to end in network namespaces (NET=tests/net/test_x.sh runs one
 check-net: lab
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(NET)
 MINUTES ?= 10
-soak: ## queries and downloads while one thing after another breaks: MINUTES (10), SEED
+SOAK_        := tests/net/test_soak.sh
+SOAK_deploys := tests/net/test_deploy_soak.sh
+ifeq ($(SOAK_$(KIND))$(filter soak,$(MAKECMDGOALS)),soak)
+$(error soak: got KIND=$(KIND), want KIND=deploys or no KIND)
+endif
+soak: ## traffic while one thing after another breaks, or with KIND=deploys is deployed: MINUTES (10), SEED
 soak: lab
-	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) tests/net/test_soak.sh
+	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) $(SOAK_$(KIND))
 .PHONY: soak
 check-vm: ## on Debian's own kernel, emulated (VM=tests/vm/test_x.sh runs one)
 check-vm: lab $(BPFT)
@@ -205,8 +210,9 @@ lint: ## formatting and static checks; clang-tidy and shellcheck over the lines 
 lint: $(BPF_SKEL) $(BENCH_SKEL)
 	$(Q)OUT=$(OUT) tests/lib/lint.sh $(BASE)
 
-format: ## let clang-format decide
+format: ## let clang-format and black decide
 	$(Q)clang-format -i $$(git ls-files '*.c' '*.h')
+	$(Q)black -q $$(git ls-files '*.py')
 
 bench: ## nanoseconds per packet, live packets, the mesh: ratios to peers in one run (B=prog runs one part)
 bench: lab

@@ -20,7 +20,10 @@ mapfile -t c_files < <(files '*.c' '*.h')
 mapfile -t sh_files < <(files '*.sh' .ci/run)
 out=$(clang-format --dry-run "${c_files[@]}" 2>&1 | grep -E 'warning:' | cut -d: -f1 | sort | uniq -c)
 if [ -n "$out" ]; then echo "not as clang-format wants it (make format):"; echo "$out"; bad=1; fi
-for f in "${c_files[@]}" "${sh_files[@]}"; do
+mapfile -t py_files < <(files '*.py')
+black -q --check --diff "${py_files[@]}" || { echo 'not as black wants it (make format)'; bad=1; }
+flake8 "${py_files[@]}" || bad=1
+for f in "${c_files[@]}" "${sh_files[@]}" "${py_files[@]}"; do
 	grep -q 'SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause' "$f" || { echo "$f: no SPDX line"; bad=1; }
 done
 for f in "${sh_files[@]}"; do bash -n "$f" || bad=1; done

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""upgrade.py DIRECTORY: upgrade the lab node by node to the programs in DIRECTORY.
+
+The lab runs release d7efd4c at first. The test makes only such changes as that release
+survives: a table of fixed size, and one change while a flow is silent.
+"""
+
+import concurrent.futures
+import pathlib
+import sys
+import time
+
+import flows
+import lab
+import services
+from flows import Connection, UdpFlow
+from services import Service, settle
+
+WORKERS = ["fra-2", "fra-3", "fra-4"]
+# That release remembers a row's owner only after the owner has had the row for 30 s.
+OWNER_COUNTS_S = 32
+
+
+class Traffic:
+    """A thread that keeps the busy flows talking and sends queries from new ports."""
+
+    def __init__(self, service, busy):
+        self.service, self.busy = service, busy
+        self.rounds = 0
+        self.is_stopped = False
+        self.result = concurrent.futures.ThreadPoolExecutor(1).submit(self.run)
+
+    def run(self):
+        while not self.is_stopped:
+            began = time.monotonic()
+            flows.expect_all("busy flows", lambda flow: flow.ask(), self.busy)
+            new = flows.open_flows(UdpFlow, self.service, 10)
+            flows.expect_finished("new UDP flows", new)
+            udp = [flow for flow in self.busy + new if isinstance(flow, UdpFlow)]
+            lost = sum(flow.lost for flow in udp)
+            lab.expect(not lost, f"{lost} queries were lost")
+            self.rounds += 1
+            lab.sleep_until(began + 0.1)
+
+    def passed(self, what):
+        """Wait for a whole round of traffic after a step."""
+        wanted = self.rounds + 2
+        lab.wait_for(
+            "traffic", lambda: self.rounds >= wanted or self.result.done(), limit_s=60
+        )
+        if self.result.done():
+            raise lab.Failure(f"{what}: {self.result.exception()}")
+        print(f"{what}: nothing was lost")
+
+
+def upgrade_node(node, directory):
+    """Restart the daemons in the order in which the package does."""
+    lab.restart(node, "edgefwd", directory)
+    lab.restart(node, "edged", directory)
+    pins = lab.DIR / "bpf" / node
+    lab.wait_for("the old maps to go", lambda: len(list(pins.glob("v*"))) == 1)
+    lab.converge()
+
+
+def open_both(service, count):
+    return sum((flows.open_flows(k, service, count) for k in (Connection, UdpFlow)), [])
+
+
+def upgrade(directory):
+    # A service for each change, so that no silent flow sees two. The exception is
+    # `twice`, whose flows are all busy.
+    all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(6)]
+    twice, before, *mixed = all_services
+    settle()
+    time.sleep(OWNER_COUNTS_S)
+    busy = [flow for service in all_services for flow in open_both(service, 15)]
+    silent = [flow for service in all_services[1:] for flow in open_both(service, 30)]
+    traffic = Traffic(before, busy)
+
+    def drain(when, *backends):
+        for backend in backends:
+            lab.expect(flows.at(backend, busy + silent), f"{backend} has no flow")
+            backend.drain()
+        settle()
+        # New flows begin at the rows' new owners.
+        for backend in backends:
+            silent.extend(open_both(backend.service, 10))
+        traffic.passed(f"{when}, {' and '.join(map(str, backends))} drained")
+
+    def upgrade_nodes(*nodes):
+        for node in nodes:
+            upgrade_node(node, directory)
+            traffic.passed(f"{node} upgraded")
+
+    try:
+        traffic.passed("no change")
+        before.first[0].drain()
+        twice.first[0].drain()
+        settle()
+        traffic.passed("flows served through a previous owner")
+        # From here on fra-2 is new while fra-3 and fra-4 are old. Rows move from the
+        # new worker to old ones, and from an old worker to both kinds.
+        upgrade_nodes("fra-2")
+        drain("old edge", mixed[0].first[0], mixed[1].first[1])
+        upgrade_nodes(lab.EDGE)
+        drain("new edge", mixed[2].first[0], mixed[3].first[1], twice.first[1])
+        flows.expect_all("silent flows, mixed mesh", lambda f: f.ask(), silent[::2])
+        upgrade_nodes("fra-3", "fra-4")
+    finally:
+        traffic.is_stopped = True
+    traffic.result.result()
+    flows.expect_finished("all flows after the upgrade", busy + silent)
+    lost = sum(flow.lost for flow in busy + silent if isinstance(flow, UdpFlow))
+    lab.expect(not lost, f"{lost} queries were lost")
+    print(f"{len(busy)} busy and {len(silent)} silent flows, {traffic.rounds} rounds")
+
+
+def main():
+    try:
+        upgrade(pathlib.Path(sys.argv[1]))
+    except lab.Failure as failure:
+        sys.exit(str(failure))
+    finally:
+        services.remove_all()
+
+
+if __name__ == "__main__":
+    main()
