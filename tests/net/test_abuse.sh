@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Bytes that nobody should send, to every place that takes any: an error or a counted drop, and afterwards everything
 # works, with the memory and the file descriptors of before.
+# Long: it sends bad input to every listener
 . tests/net/net.sh
 
 ABUSE=$OUT/lab/abuse VIP=198.51.100.53 VIP6=2001:db8:100::53

@@ -3,6 +3,7 @@
 # Announcing over BGP, by BIRD with BFD: a client's packets go to the nearest edge that announces; to the next one when an
 # edge drains, can't forward, is stale, or dies; back when it is well. A TCP connection through another edge all the time
 # notices nothing, nor does one whose path moves to another edge of its region.
+# Long: BGP sessions and their timers
 . tests/net/net.sh
 . tests/lab/bgp.sh
 

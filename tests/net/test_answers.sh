@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Protocols that don't answer at once, and clients that ask more than one address of a server: each answer comes from the address that was
 # asked. The worker's programs run on a clock that is fifty times as fast, so minutes take seconds.
+# Long: it waits for flows to expire
 . tests/net/net.sh
 lab_up
 lab_region fra

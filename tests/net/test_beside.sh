@@ -3,6 +3,7 @@
 # Others' TC programs beside ours on a public interface: ours is first; who lets packets past is left alone, who takes them is
 # named and got out of the way, and where that can't be no VIP is announced. With links (tcx) and with filters (clsact), and
 # from one to the other under traffic.
+# Long: it waits for periodic checks of the TC hooks
 . tests/net/net.sh
 
 VIP=198.51.100.53

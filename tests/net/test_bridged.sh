@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Virtual machines on the very bridge by which their host is connected, as hypervisors with one card have them: they send past the
 # host's own stack, and yet no answer leaves with a guest's address.
+# Long: a special host setup
 #
 #   c ── router ── fra-1, an edge
 #          ├────── br0 of fra-2, an edge ── guest

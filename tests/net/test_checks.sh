@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Checks of every kind against real servers: nginx with a certificate of its own, nsd, programs; what they say of what is wrong;
 # health that outlives a restart.
+# Long: it waits for every kind of check to fail and to pass
 . tests/net/net.sh
 
 VIP=198.51.100.80

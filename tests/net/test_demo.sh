@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The demo as a newcomer meets it: each point of its story is there with a number, the commands it says to try work, and
 # ending it leaves nothing.
+# Long: the whole demo
 set -u
 out=${OUT:-build/std}
 story=$(mktemp)

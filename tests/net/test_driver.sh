@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Interfaces as they are: every mode of XDP, another's program, jumbo frames, VLANs, several queues, several uplinks, and an
 # uplink that goes and comes back under load. An edge and a worker; client d is behind a second uplink of the edge.
+# Long: it restarts the forwarder for each kind of interface
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Three edged without a forwarder in one network namespace: a cluster forms, writes and health spread, deaths show, a
 # node cut off knows what it knew; wrong keys, a second daemon and bad configuration are refused.
+# Long: a scenario of many restarts
 set -u
 out=$(realpath "${OUT:-build/std}")
 edged=$out/edged edgectl=$out/edgectl

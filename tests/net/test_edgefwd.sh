@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # edgefwd alone, in a network namespace and on a bpffs of its own: attach, adopt, come back, refuse, detach.
+# Long: it loads the BPF programs many times
 set -u
 fwd=${EDGEFWD:-$(realpath "${OUT:-build/std}")/edgefwd}
 id=efwd-$$

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Mesh devices that merge what comes in, as kernel WireGuard does: super-packets both ways, replies handed over as one
 # (UDP_SEGMENT), and the protocol that kernel WireGuard looks at, on every packet that goes out of the mesh device.
+# Long: bulk transfers in several labs
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -3,6 +3,7 @@
 # Edges and workers as careful operators set them up: reverse path filters, firewalls, masquerading; workers without a default
 # route, with a gateway that is silent, without IPv6. Every backend is reached and answers through the edge; nothing leaves
 # with the worker's own address.
+# Long: many host setups in turn
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

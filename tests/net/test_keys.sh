@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The cluster's key is changed under way: restarts in the middle, a late joiner, a node that was away, and one with the old
 # key alone. Nobody refuses a message.
+# Long: six nodes and several key changes
 . tests/net/net.sh
 
 LAB_TRANSPORT=fabric

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A lab that ends in the middle leaves nothing: no namespace, process, mount, directory, device, socket, BPF map or program.
 # One whose script was killed is taken down by the next.
+# Long: it builds and ends several labs
 . tests/net/net.sh
 
 notes=$(mktemp -d)

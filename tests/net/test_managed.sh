@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # WireGuard that edgefwd manages, where nodes leave and come back: restarts, a reboot, a wrong key and the right one. By hand
 # the first node has a peer for each other one, they have one for it, and a route to it; the rest is the product's work.
+# Long: a scenario of many restarts
 . tests/net/net.sh
 
 LAB_WG=managed

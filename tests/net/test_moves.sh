@@ -3,6 +3,7 @@
 # 2,000 live flows through one VIP, by two edges to three workers, while backends come, drain, die and come back, and while
 # the clients' path moves: none is lost or moved to another backend, but those of the dead one. Every answer names the
 # backend that gave it; every flow is asked before and after each change, about once a second.
+# Long: five nodes and 2,000 flows
 . tests/net/net.sh
 
 VIP=198.51.100.53 UDP=1000 TCP=1000

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Machines with one interface, on a trusted Ethernet: clients, mesh and replies through eth0, by XDP and by TC.
+# Long: a special host setup
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

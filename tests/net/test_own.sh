@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Programs on the mesh's own machines use VIPs as clients do: on an edge, on workers with and without the backend, and in
 # containers behind them, whose packets the host masquerades.
+# Long: a special host setup
 #
 #   fra-1 edge      fra-2 worker with the backends      fra-3 worker without      fra-N-box a container on it
 . tests/net/net.sh

@@ -3,6 +3,7 @@
 # Passive signals: a backend that dies under load is left within 100 ms, long before its check's period is over, and comes back by
 # its check; what a client can do (knock at closed ports, send errors) takes nobody out; the last one is never taken out.
 # Alone: how fast a dead backend is left.
+# Long: it runs alone, under load
 . tests/net/net.sh
 
 VIP=198.51.100.53 RANGE=198.51.100.54 VIP6=2001:db8:100::53

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Real programs through a VIP, one node in between: name server, web server, iperf3, DTLS, WireGuard, and what TFTP does,
 # which answers from a port that nobody was asked on. docs/DATAPATH.md says why each is as it is.
+# Long: many real programs in turn
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Real QUIC connections that move: to another port as behind a NAT, and of their client's own will. With connection ids that
 # name the backend they live on, by the hash they don't. Two nodes with a server each.
+# Long: real QUIC connections that move
 . tests/net/net.sh
 
 if [ ! -x "$OUT/lab/quicecho" ]; then

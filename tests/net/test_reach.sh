@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Real daemons say who hears whom: a one-way link, a forwarder that is silent; and forget it when it is over.
+# Long: it waits for the reachability reports
 . tests/net/net.sh
 
 lab_up

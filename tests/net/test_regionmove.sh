@@ -3,6 +3,7 @@
 # A client's path moves to an edge of another region, whose table knows nothing of the first one's workers. Connections of a
 # service with moves=on stay with their backend, by the pointers that it left; those of one without are lost: what the first
 # is compared with. Then the path moves back, and once more.
+# Long: several regions and their timers
 . tests/net/net.sh
 
 VIP=198.51.100.53 TCP=300

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Three regions that know each other by summaries: a client's packets go to its own region while something serves there, then to
 # another one's, whose deaths are known here; a region that is cut off is not used; an edge that starts alone knows the ways.
+# Long: three regions and their timers
 . tests/net/net.sh
 
 VIP=198.51.100.53

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Looking at the data path while it works: a trace tells what then happens, a capture is a file that other tools read, the
 # histogram counts what was sent, rates are those of the traffic.
+# Long: captures and the programs that read them
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A site of two nodes serves its clients by itself while one thing is broken (tests/lab/site.sh). How soon, and all other faults at
 # either node: make bench-failover B=site.
+# Long: BGP sessions and several failures in turn
 . tests/net/net.sh
 . tests/lab/site.sh
 

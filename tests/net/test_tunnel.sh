@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # One tunnel is broken, and only its two ends know: the edge sends nothing into it. New flows go to another backend, a connection goes
 # round by another node or is ended, and a service that has nobody else is withdrawn there. Mending the tunnel breaks nothing.
+# Long: it waits for the timers of a broken tunnel
 . tests/net/net.sh
 lab_up
 lab_region fra

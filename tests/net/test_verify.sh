@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # edgectl verify: one word of a map is changed behind edged's back, and named; edges of a region compare their tables.
 # edgectl wait: until all know the same and have written it.
+# Long: it waits for edges to compare their tables
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

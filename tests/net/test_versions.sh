@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Daemons of two protocol versions in one mesh, an upgrade node by node under traffic, and one that is too new.
+# Long: an upgrade node by node
 . tests/net/net.sh
 
 VIP=198.51.100.53

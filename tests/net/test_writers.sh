@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Who may write services: a member that is not named is refused at home, and by the others if it thinks otherwise of itself.
+# Long: a scenario with restarts
 . tests/net/net.sh
 
 LAB_TRANSPORT=fabric

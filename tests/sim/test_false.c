@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* How often somebody who is well is taken for headless, suspect or dead. NODE_HOURS= says for how long each row is simulated. */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

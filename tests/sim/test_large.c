@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Writers with more records than one answer to a comparison holds: a node with all the backends that it may have. */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

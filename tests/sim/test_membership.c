@@ -2,6 +2,7 @@
 /* Who comes back, how, and what harm it must not do: disks wiped and cloned, addresses, clocks, splits, the long dead. What
  * other gossip programs are known to have got wrong is here, one test each.
  */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* One-way links, stuck tunnels, half-dead nodes and silent kernels are named, by every node, in time; the healthy never are. */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

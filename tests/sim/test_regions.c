@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Regions that know summaries of each other. */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
