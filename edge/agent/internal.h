@@ -17,7 +17,7 @@
 
 #include "edge/agent/agent.h"
 #include "edge/health/check.h"
-#include "edge/health/local_route.h"
+#include "edge/health/guest.h"
 #include "edge/health/tunnels.h"
 #include "edge/maps/writer.h"
 #include "edge/maps/flow_locations.h"
@@ -89,6 +89,7 @@ struct own_backend {
 	bool is_order_gone;	/* agent_backend_order_gone() */
 	struct deliver_way way; /* if has_way */
 	bool has_way;
+	struct guest_state guest;      /* if way.ifindex */
 	char way_text[AGENT_TEXT_MAX]; /* why there is no way to it */
 	struct dp_local written;       /* last dp_local written for its slot */
 	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
@@ -188,6 +189,7 @@ struct agent {
 		uv_poll_t watch;
 		bool is_watching, is_look_due;
 		uint64_t next_ms;
+		uint64_t guests_next_ms; /* UINT64_MAX while guests.c looks */
 	} ways;
 
 	/* maps */

@@ -14,14 +14,29 @@
 /* What RTM_GETROUTE answered. */
 struct answer {
 	uint32_t oif;
+	struct ip_addr next_hop;
 	uint8_t route_kind; /* RTN_* */
 	bool is_seen;
 };
 
+static void set_next_hop(struct answer *ans, const uint8_t *addr, size_t addr_bytes)
+{
+	if (addr_bytes != 4 && addr_bytes != 16)
+		return;
+	ans->next_hop = (struct ip_addr){.b = {[10] = 0xff, [11] = 0xff}};
+	memcpy(ans->next_hop.b + 16 - addr_bytes, addr, addr_bytes);
+}
+
 static int on_attr(const struct nlattr *attr, void *arg)
 {
+	const uint8_t *payload = mnl_attr_get_payload(attr);
+	size_t bytes = mnl_attr_get_payload_len(attr);
 	struct answer *ans = arg;
 
+	if (mnl_attr_get_type(attr) == RTA_GATEWAY)
+		set_next_hop(ans, payload, bytes);
+	if (mnl_attr_get_type(attr) == RTA_VIA)
+		set_next_hop(ans, payload + sizeof(struct rtvia), bytes - sizeof(struct rtvia));
 	if (mnl_attr_get_type(attr) == RTA_OIF && mnl_attr_validate(attr, MNL_TYPE_U32) >= 0)
 		ans->oif = mnl_attr_get_u32(attr);
 	return MNL_CB_OK;
@@ -45,7 +60,7 @@ static int ask_route(const struct ip_addr *addr, struct answer *ret_ans)
 	char buf[8192] __attribute__((aligned(8)));
 	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
 	struct timeval limit = {.tv_sec = 1};
-	struct answer ans = {0};
+	struct answer ans = {.next_hop = *addr};
 	struct nlmsghdr *nlh;
 	struct rtmsg *rtm;
 	bool is_v4 = ip_is_v4(addr);
@@ -92,15 +107,16 @@ static bool is_link_local(const struct ip_addr *a)
 			   : a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80;
 }
 
-static int find_bridge(const struct ip_addr *addr, uint32_t ifindex, const char (*bridge)[32],
-		       size_t bridge_count, struct deliver_way *ret_way, struct err *e)
+static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
+		       const char (*bridge)[32], size_t bridge_count, struct deliver_way *ret_way,
+		       struct err *e)
 {
-	struct deliver_way way = {.ifindex = ifindex};
+	struct deliver_way way = {.ifindex = ans->oif, .next_hop = ans->next_hop};
 	char text[IP_TEXT_MAX];
 
-	if (!if_indextoname(ifindex, way.ifname))
+	if (!if_indextoname(way.ifindex, way.ifname))
 		return err_set(e, -EHOSTUNREACH, "%s: its interface %u has gone",
-			       ip_text(addr, text), ifindex);
+			       ip_text(addr, text), way.ifindex);
 	for (size_t i = 0; i < bridge_count; i++)
 		if (fnmatch(bridge[i], way.ifname, 0) == 0) {
 			*ret_way = way;
@@ -148,7 +164,7 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 	}
 	if (ans.route_kind != RTN_UNICAST || !ans.oif)
 		return err_set(e, -EHOSTUNREACH, REFUSED, text);
-	return find_bridge(addr, ans.oif, bridge, bridge_count, ret_way, e);
+	return find_bridge(addr, &ans, bridge, bridge_count, ret_way, e);
 }
 
 int deliver_watch_open(void)

@@ -19,6 +19,7 @@
 struct deliver_way {
 	uint32_t ifindex; /* bridge (or lone veth, tap); 0 = a socket of this host */
 	char ifname[IF_NAMESIZE];
+	struct ip_addr next_hop; /* if ifindex: the route's gateway, or else the address itself */
 };
 
 /* bridge: fnmatch patterns of interface names. */

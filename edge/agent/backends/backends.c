@@ -159,6 +159,9 @@ int agent_own_add(struct agent *a, const struct model_backend *b, const struct m
 		free(o);
 		return err;
 	}
+	/* A guest that was gone when edged stopped remains gone until it answers. */
+	if (h->state == MODEL_HEALTH_FAILING && !strcmp(h->why, NO_WAY))
+		o->guest.gone = GUEST_NO_ANSWER;
 	agent_way_find(o);
 	TAILQ_INSERT_TAIL(&a->own, o, link);
 	HASH_ADD_STR(a->own_by_key, key, o);

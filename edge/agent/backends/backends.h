@@ -32,12 +32,18 @@ void agent_own_unwritten(struct own_backend *o,
 void agent_locals_write(struct agent *a, bool is_whole);
 void agent_backends_close(struct agent *a);
 
+/* The reason in the health record of a backend without has_way. */
+#define NO_WAY "its address or the way to it is gone"
+
 /* ---- ways.c */
 void agent_way_find(struct own_backend *o);
 int agent_ways_watch(struct agent *a);
 void agent_ways_look(struct agent *a);	/* at all of them, if routes have changed */
 void agent_ways_retry(struct agent *a); /* every second: those that there is no way to */
 void agent_ways_close(struct agent *a);
+
+/* ---- guests.c: begins a look at the containers and VMs that have backends, if one is due. */
+void agent_guests_look(struct agent *a);
 
 /* ---- health.c */
 void agent_check_start(struct own_backend *o);

@@ -22,8 +22,6 @@
 #define RETURN_MIN_MS 5000u
 #define RETURN_MAX_MS 300000u
 
-#define NO_WAY "its address or the way to it is gone"
-
 static void on_watch(enum watch_state state, const char *why, void *arg);
 
 /* ---- publishing */
@@ -399,6 +397,7 @@ void agent_health_tick(struct agent *a)
 	struct own_backend *o;
 
 	agent_ways_look(a);
+	agent_guests_look(a);
 	if (is_second)
 		agent_ways_retry(a);
 	TAILQ_FOREACH(o, &a->own, link)

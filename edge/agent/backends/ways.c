@@ -9,7 +9,7 @@
 #define LOOK_MS 100   /* between two looks at all ways, however often routes change */
 #define LOOK_SHARE 10 /* and looking takes a tenth of the time at most */
 
-/* why "": it has this way. */
+/* why "": it has this way. The way to a guest that is gone is kept, so that guests.c sees it return. */
 static void set_way(struct own_backend *o, const struct deliver_way *way, const char *why)
 {
 	agent_own_unwritten(o, true);
@@ -17,7 +17,7 @@ static void set_way(struct own_backend *o, const struct deliver_way *way, const 
 		agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key, why);
 	snprintf(o->way_text, sizeof(o->way_text), "%s", why);
 	o->has_way = !why[0];
-	if (o->has_way)
+	if (o->has_way || way->ifindex)
 		o->way = *way;
 }
 
@@ -27,7 +27,14 @@ void agent_way_find(struct own_backend *o)
 	struct deliver_way way = {0};
 	struct err e = {0};
 	int err = deliver_find(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count, &way, &e);
+	char text[IP_TEXT_MAX];
 
+	if (!err && (!way.ifindex || (o->way.ifindex && way.ifindex != o->way.ifindex)))
+		o->guest = (struct guest_state){0};
+	if (!err && o->guest.gone)
+		err = err_set(&e, -EHOSTUNREACH, "%s is gone from %s: %s",
+			      ip_text(&o->model.addr, text), way.ifname,
+			      guest_fault_text(o->guest.gone));
 	set_way(o, &way, err ? e.text : "");
 }
 
@@ -38,6 +45,7 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 
 	HASH_FIND(by_addr, *seen, &o->model.addr, sizeof(o->model.addr), same);
 	if (same) {
+		o->guest = same->guest;
 		set_way(o, &same->way, same->way_text);
 		return;
 	}
