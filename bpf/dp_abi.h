@@ -193,8 +193,9 @@ struct dp_ctl {
 	__u32 hist_every;      /* time one packet in so many, 0 = none */
 	__u32 quic_gen; /* counts changes of dp_quic: what programs remember of it holds for one number */
 	__u64 capture_reasons_hi; /* reasons 64 and up */
+	__u64 probe_cookie;	  /* SO_COOKIE of the socket that sends path probes, 0 = none */
 };
-DP_ASSERT_SIZE(struct dp_ctl, 32);
+DP_ASSERT_SIZE(struct dp_ctl, 40);
 #define DP_CTL_FILTER 1u /* there are prefixes of every service in dp_filter */
 
 /* ---- dp_local (ARRAY): this worker's backends by token slot. Writer edged. */
@@ -495,6 +496,33 @@ struct dp_ping {
 };
 DP_ASSERT_SIZE(struct dp_ping, 16);
 
+/* ---- Path probes (bpf/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the
+ * backend's token (__u32, host order) and an IP packet to that backend, from one of these ports.
+ * They lie above Linux's ephemeral ports, so few real clients use them. */
+#define DP_PATH_PROBE_PORT_LO 0xef00u
+#define DP_PATH_PROBE_PORTS 256u
+#define DP_IS_PATH_PROBE_PORT(port) ((__u32)(port)-DP_PATH_PROBE_PORT_LO < DP_PATH_PROBE_PORTS)
+
+/* The latest of a kind of packets between a client and a backend. */
+struct dp_sample {
+	__u32 at; /* ticks of the kernel's clock, 0 = there was none */
+	__u8 client[16];
+	__be16 port_be; /* of the backend */
+	__u8 pad[2];
+};
+DP_ASSERT_SIZE(struct dp_sample, 24);
+/* Does a backend answer new clients of one protocol? */
+struct dp_requests {
+	struct dp_sample asked;	 /* a SYN, or a datagram */
+	struct dp_sample served; /* a SYN-ACK, or a flow's first datagram back */
+	__u32 probes_sent;
+	__u32 probes_answered;
+	__u32 probes_refused; /* by a reset, at the watched port */
+	__u32 pad;
+};
+DP_ASSERT_SIZE(struct dp_requests, 64);
+enum dp_request_kind { DP_REQUESTS_TCP, DP_REQUESTS_UDP, DP_REQUEST_KINDS };
+
 /* ---- dp_pulse (ARRAY, mmapable): token slot -> the last packet to its backend that wants an answer, its last answer, in
  * ticks of the kernel's clock, for comparing with itself alone; and its signals. Writer: the TC programs. */
 struct dp_pulse {
@@ -504,8 +532,9 @@ struct dp_pulse {
 	__u32 held;   /* signals that came too soon after the last one */
 	__u32 lost;   /* that found no room in the ring */
 	__u64 pad;
+	struct dp_requests requests[DP_REQUEST_KINDS];
 };
-DP_ASSERT_SIZE(struct dp_pulse, 32);
+DP_ASSERT_SIZE(struct dp_pulse, 160);
 
 /* ---- dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. Writer: the TC programs. */
 #define DP_SIGNAL_RING (1u << 16)

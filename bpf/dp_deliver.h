@@ -89,7 +89,7 @@ __noinline int dp_deliver(struct __sk_buff *skb)
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
 		return out;
-	dp_signal_asked(&w->pkt, w->hop.slot);
+	dp_signal_asked(&w->pkt, w->hop.slot, w->hop.bport_be);
 	if (w->path.is_mesh)
 		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);
 	return l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);

@@ -115,8 +115,12 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 /* The whole of an egress hook, once dp_work.pkt is filled in. */
 static __always_inline int dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hook)
 {
-	int out = dp_reply(skb, l2, hook), own;
+	struct dp_work *w = dp_work_get();
+	int out, own;
 
+	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
+		return dp_path_probe_in(skb, l2);
+	out = dp_reply(skb, l2, hook);
 	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
 		return out;
 	own = dp_alias_back(skb);

@@ -280,7 +280,7 @@ static __always_inline int dp_quick_in_as(struct __sk_buff *skb, const struct dp
 	if (dp_quick_nat_in(skb, &p, l->addr, to.cport_be, to.bport_be, family) ||
 	    dp_quick_decap(skb, tunnel_bytes, family))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	dp_signal_asked(&p, to.slot);
+	dp_signal_asked(&p, to.slot, to.bport_be);
 	p.l4_off -= tunnel_bytes;
 	if (dp_clamp_syn(skb, &p, host->mesh_mtu, tunnel_bytes))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);

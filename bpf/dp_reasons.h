@@ -86,7 +86,9 @@
 	X(POINTED, "pointed", 0, "there is a pointer to this flow: who asked was told")            \
 	X(LEFT_TO_TC, "left_to_tc", 0, "edge: XDP can leave no verdict here: TC decides")          \
 	X(REPLY_TOO_BIG, "reply_too_big", 1,                                                       \
-	  "edge: reply doesn't fit the uplink; its sender was told, unless it had no DF")
+	  "edge: reply doesn't fit the uplink; its sender was told, unless it had no DF")          \
+	X(PROBE_SENT, "probe_sent", 0, "worker: a path probe was delivered to a backend")          \
+	X(PROBE_ANSWER, "probe_answer", 0, "worker: the answer to a path probe; it goes no further")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

@@ -8,6 +8,7 @@
 
 #include "bpf/dp_direct.h"
 #include "bpf/dp_own.h"
+#include "bpf/dp_path_probe.h"
 #include "bpf/dp_uplink.h"
 
 static __always_inline int dp_reply_pass(__u32 hook)
@@ -151,6 +152,8 @@ __noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 	w->path.l2 = l2;
 	w->path.hook = hook;
 	w->path.is_mesh = 0;
+	if (dp_path_probe_may_answer(&w->pkt) && dp_path_probe_back(skb, hook == DP_REPLY_BRIDGE))
+		return DP_OUT(DP_R_PROBE_ANSWER, TC_ACT_SHOT);
 	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))
 		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
 	if (kind == DP_BACK_DIRECT)
@@ -165,10 +168,12 @@ __noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 		out = DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	if (out == DP_IS_PASS)
 		return dp_reply_pass(hook);
-	if (w->pkt.tcp_flags & DP_TCP_RST)
+	if (w->pkt.tcp_flags & DP_TCP_RST) {
 		dp_signal_reset(skb, hook == DP_REPLY_BRIDGE);
-	else if (out == DP_GO && dp_is_tcp_udp(&w->pkt))
+	} else if (out == DP_GO && dp_is_tcp_udp(&w->pkt)) {
 		dp_signal_heard(w->back.slot);
+		dp_signal_served();
+	}
 	return out == DP_GO ? dp_reply_send(skb) : out;
 }
 

@@ -45,14 +45,64 @@ static __always_inline int dp_wants_answer(const struct dp_pkt *p)
 	       ((p->tcp_flags & DP_TCP_SYN) || p->l3_off + p->l3_bytes > p->l4_off + p->l4_bytes);
 }
 
-/* dp_work.pkt is on its way to that backend. */
-static __always_inline void dp_signal_asked(const struct dp_pkt *p, __u32 slot)
+static __always_inline struct dp_requests *dp_requests_get(__u32 slot, __u32 l4_proto)
+{
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+
+	if (!pulse)
+		return 0;
+	return &pulse->requests[l4_proto == IPPROTO_TCP ? DP_REQUESTS_TCP : DP_REQUESTS_UDP];
+}
+
+/* At most once a tick. Two CPUs may mix their addresses: a probe from the result only fails. */
+static __always_inline void dp_sample_put(struct dp_sample *s, __u32 now, const __u8 *client,
+					  __be16 port_be)
+{
+	if (s->at == now)
+		return;
+	for (__u32 i = 0; i < 4; i++)
+		((dp_word32 *)s->client)[i] = ((const dp_word32 *)client)[i];
+	s->port_be = port_be;
+	s->at = now;
+}
+
+/* The flags of a TCP packet that matter in a handshake. */
+static __always_inline __u32 dp_handshake_flags(const struct dp_pkt *p)
+{
+	return p->tcp_flags & (DP_TCP_SYN | DP_TCP_ACK | DP_TCP_RST);
+}
+
+/* The packet is on its way to that backend, at its port bport_be. */
+static __always_inline void dp_signal_asked(const struct dp_pkt *p, __u32 slot, __be16 bport_be)
 {
 	struct dp_pulse *pulse = dp_wants_answer(p) ? dp_pulse_get(slot) : 0;
 	__u32 now = (__u32)bpf_jiffies64();
 
-	if (pulse && pulse->asked != now)
+	if (!pulse)
+		return;
+	if (pulse->asked != now)
 		pulse->asked = now;
+	if (p->l4_proto == IPPROTO_UDP)
+		dp_sample_put(&pulse->requests[DP_REQUESTS_UDP].asked, now, p->src, bport_be);
+	else if (dp_handshake_flags(p) == DP_TCP_SYN)
+		dp_sample_put(&pulse->requests[DP_REQUESTS_TCP].asked, now, p->src, bport_be);
+}
+
+/* A reply (dp_work.pkt) of the flow in dp_work.back, not rewritten yet: note who was served. */
+__noinline int dp_signal_served(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_requests *requests;
+
+	if (!w || w->pkt.frag == DP_FRAG_LATER ||
+	    (w->pkt.l4_proto == IPPROTO_TCP &&
+	     dp_handshake_flags(&w->pkt) != (DP_TCP_SYN | DP_TCP_ACK)))
+		return 0;
+	requests = dp_requests_get(w->back.slot, w->pkt.l4_proto);
+	if (requests)
+		dp_sample_put(&requests->served, (__u32)bpf_jiffies64(), w->pkt.dst,
+			      w->pkt.sport_be);
+	return 0;
 }
 
 /* Its application, or its kernel, has answered. */

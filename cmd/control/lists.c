@@ -255,10 +255,10 @@ static void put_part(struct ctl_out *o, struct ctl_block *m, const char *key,
 /* What took it out, or who says so where its node is headless; "" = nothing has, nobody but its node. */
 static const char *cause_text(const struct model_health *h)
 {
-	static const char *const text[] = {"check", "signal", "gone", "others", "stale"};
+	static const char *const text[] = {"check", "signal", "gone", "silent", "others", "stale"};
 
 	return h->cause <= MODEL_CAUSE_STALE &&
-			       (h->state == MODEL_HEALTH_FAILING || h->cause >= MODEL_CAUSES)
+			       (h->state == MODEL_HEALTH_FAILING || h->cause >= MODEL_CAUSE_SILENT)
 		       ? text[h->cause]
 		       : "";
 }

@@ -227,6 +227,9 @@ static void add_backends(const struct ctl_look *l, struct problems *p)
 			    "backend %s is checked by nobody: its node is headless, and no other "
 			    "reaches it",
 			    ctl_backend_spec(v, l->by_service[i], spec));
+		if (h.cause == MODEL_CAUSE_SILENT && b->health != MODEL_HEALTH_FAILING)
+			add(p, "backend %s is silent but stays in use: %s",
+			    ctl_backend_spec(v, l->by_service[i], spec), h.why);
 		if (b->health != MODEL_HEALTH_FAILING)
 			continue;
 		add(p, "backend %s is failing%s%s%s", ctl_backend_spec(v, l->by_service[i], spec),

@@ -158,6 +158,8 @@ static void show_one(const msgpack_object *r)
 		ectl_line("said by   other nodes: its own is headless");
 	else if (!strcmp(text, "stale"))
 		ectl_line("said by   nobody now: its node is headless, and no other reaches it");
+	else if (!strcmp(text, "silent"))
+		ectl_line("cause     silent: probes on the clients' path get no answer");
 	else if (text[0])
 		ectl_line("out by    %s", text);
 	ectl_line("weight    %llu%s", (unsigned long long)ectl_uint(b, "weight"), slow(b, text));

@@ -24,6 +24,7 @@
 #include "edge/agent/view/apply_journal.h"
 #include "edge/agent/event_log.h"
 #include "edge/maps/passive_signals.h"
+#include "edge/maps/path_prober.h"
 #include "edge/health/process_watch.h"
 
 /* A kind for the journal and the quarantine alone: a region's summary is no record. */
@@ -72,6 +73,7 @@ struct world {
 	struct fact **fact; /* likewise; good until a->needs_rebuild; NULL: it is gone */
 	size_t backend_room;
 	bool has_overrides;
+	bool may_have_silent;	   /* a backend with MODEL_CAUSE_SILENT */
 	struct world_moves *moves; /* view/world_moves.c */
 	struct route_plan *routes;
 	struct touched touched_node, touched_backend,
@@ -95,6 +97,7 @@ struct own_backend {
 	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
 	uint64_t published_ns;	       /* when that was published */
 	struct silence silence;
+	struct path_check *path[DP_REQUEST_KINDS]; /* backends/path_check.c; NULL = no requests */
 	bool is_doubted;    /* a probe that a passive signal asked for is under way */
 	char gone_text[64]; /* why its address, way or process is gone, "" = nothing is */
 	struct watch *watch;
@@ -182,6 +185,7 @@ struct agent {
 	size_t own_count;
 	struct check_pool *checks;
 	struct signals *signals; /* NULL = no maps */
+	struct path_prober prober;
 	uint32_t health_ticks;
 	struct agent_backends *backends;
 	struct agent_ways {   /* backends/ways.c */

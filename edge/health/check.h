@@ -73,6 +73,10 @@ void check_kick(struct check *c);
 #define CHECK_SIGNAL_MS 30000
 void check_signal(struct check *c, bool is_out);
 
+/* The request of a check over UDP. Returns its length, or -1 for any other check. */
+#define CHECK_DATAGRAM_MAX 256
+int check_datagram(const struct model_check *spec, uint8_t ret_data[CHECK_DATAGRAM_MAX]);
+
 enum check_verdict { CHECK_NO_RESULT, CHECK_GOOD, CHECK_WARN, CHECK_BAD };
 struct check_look {
 	enum check_verdict last;       /* CHECK_NO_RESULT: it could not be made, output says why */

@@ -42,6 +42,17 @@ static int begin(struct check_probe *p)
 	return send(s->fd, p->spec->send, p->spec->send_len, MSG_NOSIGNAL) < 0 ? -errno : 0;
 }
 
+int check_datagram(const struct model_check *spec, uint8_t ret_data[CHECK_DATAGRAM_MAX])
+{
+	_Static_assert(CHECK_DNS_QUERY_MAX <= CHECK_DATAGRAM_MAX, "a query fits");
+	if (spec->kind == MODEL_CHECK_DNS && !spec->is_dns_tcp)
+		return (int)check_dns_query(spec, (uint16_t)uv_hrtime(), ret_data);
+	if (spec->kind != MODEL_CHECK_UDP)
+		return -1;
+	memcpy(ret_data, spec->send, spec->send_len);
+	return spec->send_len;
+}
+
 const struct check_kind check_udp = {
 	.probe_bytes = sizeof(struct sock_probe),
 	.begin = begin,

@@ -71,6 +71,7 @@ struct dp_pulse signals_pulse(const struct signals *s, uint32_t slot)
 		p.heard = __atomic_load_n(&s->pulse[slot].heard, __ATOMIC_RELAXED);
 		p.held = __atomic_load_n(&s->pulse[slot].held, __ATOMIC_RELAXED);
 		p.lost = __atomic_load_n(&s->pulse[slot].lost, __ATOMIC_RELAXED);
+		memcpy(p.requests, s->pulse[slot].requests, sizeof(p.requests));
 	}
 	return p;
 }

@@ -62,9 +62,10 @@ static size_t put_ip(const struct trace_flow *f, uint8_t *at, size_t l4_bytes)
 static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 {
 	size_t addr = ip_is_v4(&f->dst) ? 12 : 0;
-	size_t payload = f->cid_bytes ? 1u + f->cid_bytes + QUIC_REST : 0;
-	size_t len = f->l4_proto == IPPROTO_TCP ? sizeof(struct tcphdr)
-						: sizeof(struct udphdr) + payload;
+	size_t payload = f->cid_bytes ? 1u + f->cid_bytes + QUIC_REST : f->data_bytes;
+	size_t len = f->l4_proto == IPPROTO_TCP
+			     ? sizeof(struct tcphdr) + (f->mss ? TCPOLEN_MAXSEG : 0)
+			     : sizeof(struct udphdr) + payload;
 	uint32_t sum = f->l4_proto + (uint32_t)len; /* of the pseudo-header */
 
 	memset(at, 0, len + 1);
@@ -73,10 +74,15 @@ static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 	if (f->l4_proto == IPPROTO_TCP) {
 		struct tcphdr tcp = {.source = htons(f->sport),
 				     .dest = htons(f->dport),
-				     .doff = 5,
-				     .syn = 1,
+				     .seq = htonl(f->seq),
+				     .doff = f->mss ? 6 : 5,
 				     .window = htons(WINDOW)};
+		const uint8_t mss[] = {TCPOPT_MAXSEG, TCPOLEN_MAXSEG, (uint8_t)(f->mss >> 8),
+				       (uint8_t)f->mss};
 
+		tcp.th_flags = f->tcp_flags ? f->tcp_flags : TH_SYN;
+		memcpy(at + sizeof(tcp), mss, len - sizeof(tcp));
+		sum = sum16(mss, len - sizeof(tcp), sum);
 		tcp.check = csum_be(sum16(&tcp, sizeof(tcp), sum));
 		memcpy(at, &tcp, sizeof(tcp));
 	} else {
@@ -84,11 +90,13 @@ static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 				     .dest = htons(f->dport),
 				     .len = htons((uint16_t)len)};
 
-		if (payload) {
+		if (f->cid_bytes) {
 			at[sizeof(udp)] = QUIC_SHORT;
 			memcpy(at + sizeof(udp) + 1, f->cid, f->cid_bytes);
-			sum = sum16(at + sizeof(udp), payload + 1, sum); /* a zero byte behind it */
+		} else if (payload) {
+			memcpy(at + sizeof(udp), f->data, payload);
 		}
+		sum = sum16(at + sizeof(udp), payload + 1, sum); /* a zero byte behind it */
 		udp.check = csum_be(sum16(&udp, sizeof(udp), sum));
 		if (!udp.check)
 			udp.check = 0xffff; /* zero means none */
@@ -97,11 +105,11 @@ static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 	return len;
 }
 
-int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], size_t *ret_bytes)
+int trace_build_ip(const struct trace_flow *f, uint8_t ret_packet[TRACE_PACKET_MAX],
+		   size_t *ret_bytes)
 {
-	struct ethhdr eth = {.h_source = {2}, .h_dest = {2, 0, 0, 0, 0, 1}};
-	uint8_t l4[TRACE_FRAME_MAX];
-	size_t l4_bytes, bytes = sizeof(eth);
+	uint8_t l4[TRACE_PACKET_MAX];
+	size_t l4_bytes, bytes;
 
 	if (f->l4_proto != IPPROTO_TCP && f->l4_proto != IPPROTO_UDP)
 		return -EPROTONOSUPPORT;
@@ -109,11 +117,29 @@ int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], 
 		return -EPROTONOSUPPORT;
 	if (ip_is_v4(&f->src) != ip_is_v4(&f->dst))
 		return -EAFNOSUPPORT;
-	eth.h_proto = htons(ip_is_v4(&f->dst) ? ETH_P_IP : ETH_P_IPV6);
+	if (f->data_bytes > TRACE_DATA_MAX)
+		return -EMSGSIZE;
 	l4_bytes = put_l4(f, l4);
-	memcpy(ret_frame, &eth, sizeof(eth));
-	bytes += put_ip(f, ret_frame + bytes, l4_bytes);
-	memcpy(ret_frame + bytes, l4, l4_bytes);
+	bytes = put_ip(f, ret_packet, l4_bytes);
+	memcpy(ret_packet + bytes, l4, l4_bytes);
 	*ret_bytes = bytes + l4_bytes;
+	return 0;
+}
+
+int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], size_t *ret_bytes)
+{
+	struct ethhdr eth = {.h_source = {2}, .h_dest = {2, 0, 0, 0, 0, 1}};
+	uint8_t packet[TRACE_PACKET_MAX];
+	size_t bytes;
+	int err = trace_build_ip(f, packet, &bytes);
+
+	if (err)
+		return err;
+	if (sizeof(eth) + bytes > TRACE_FRAME_MAX)
+		return -EMSGSIZE;
+	eth.h_proto = htons(ip_is_v4(&f->dst) ? ETH_P_IP : ETH_P_IPV6);
+	memcpy(ret_frame, &eth, sizeof(eth));
+	memcpy(ret_frame + sizeof(eth), packet, bytes);
+	*ret_bytes = sizeof(eth) + bytes;
 	return 0;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/maps/trace_packet.h - the packet that `edgectl trace` asks the data path about. PURE.
+/* edge/maps/trace_packet.h - the packet that `edgectl trace` asks the data path about, and path probes. PURE.
  *
  * The first packet of a flow as a client sends it: UDP without payload, a TCP SYN; with a
  * connection id, a QUIC packet with a short header. Checksums are right, for whoever prints
@@ -14,6 +14,8 @@
 
 #define TRACE_CID_MAX 20 /* RFC 9000 */
 #define TRACE_FRAME_MAX 128
+#define TRACE_DATA_MAX 256
+#define TRACE_PACKET_MAX (40 + 8 + TRACE_DATA_MAX + 1)
 
 struct trace_flow {
 	uint8_t l4_proto;
@@ -21,7 +23,17 @@ struct trace_flow {
 	uint16_t sport, dport;
 	uint8_t cid[TRACE_CID_MAX]; /* UDP */
 	uint8_t cid_bytes;	    /* 0 = none */
+	/* For path probes; zero in a trace. */
+	const uint8_t *data; /* UDP: the payload, in the place of a QUIC packet */
+	size_t data_bytes;
+	uint8_t tcp_flags; /* 0 = SYN */
+	uint16_t mss;	   /* 0 = no such option */
+	uint32_t seq;
 };
+/* An Ethernet frame. -EMSGSIZE: the data do not fit. */
 int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], size_t *ret_bytes);
+/* The same without the Ethernet header. */
+int trace_build_ip(const struct trace_flow *f, uint8_t ret_packet[TRACE_PACKET_MAX],
+		   size_t *ret_bytes);
 
 #endif

@@ -207,6 +207,11 @@ const struct dp_fds *mapw_fds(const struct mapw *m)
 	return &m->fds;
 }
 
+void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
+{
+	__atomic_store_n(&m->ctl->probe_cookie, cookie, __ATOMIC_RELEASE);
+}
+
 void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on)
 {
 	if (is_on)

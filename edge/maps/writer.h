@@ -55,6 +55,8 @@ const struct dp_fds *mapw_fds(const struct mapw *m);
 void mapw_quic_changed(struct mapw *m);
 /* One of dp_ctl's flags, for all programs at once. */
 void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on);
+/* The programs take path probes from the socket with this cookie. */
+void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie);
 
 /* edge/maps/writer_sets.c: where pointers of that row are kept (bpf/dp_meet.h). 0 or the kernel's errno. */
 int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx);

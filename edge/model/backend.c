@@ -145,6 +145,7 @@ bool model_health_is_good(const struct model_check *c, enum model_health_state s
 
 int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 {
+	bool has_served = !ip_is_zero(&h->served.addr);
 	struct model_packer p;
 
 	if (h->state > MODEL_HEALTH_FAILING || h->cause >= MODEL_CAUSES || h->share_pct > 100 ||
@@ -152,7 +153,7 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 3u + (h->cause != 0) + h->is_warning + h->is_exact + (h->share_pct != 0) +
-				 (h->was != 0));
+				 (h->was != 0) + 2u * has_served);
 	model_pack_key_uint(&p, "s", h->state);
 	model_pack_text(&p, "w");
 	model_pack_free_text(&p, h->why, sizeof(h->why));
@@ -171,6 +172,11 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		model_pack_key_uint(&p, "p", h->share_pct);
 	if (h->was)
 		model_pack_key_uint(&p, "b", h->was);
+	if (has_served) {
+		model_pack_text(&p, "a");
+		model_pack_addr(&p, &h->served.addr);
+		model_pack_key_uint(&p, "o", h->served.port_offset);
+	}
 	return model_pack_end(&p);
 }
 
@@ -207,6 +213,10 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 			rc = model_read_u8(&r, UINT8_MAX, &h.was);
 			if (h.was >= MODEL_WAS_COUNT) /* a later version's */
 				h.was = MODEL_WAS_SAME;
+		} else if (model_map_is(&m, "a")) {
+			rc = model_read_addr(&r, &h.served.addr);
+		} else if (model_map_is(&m, "o")) {
+			rc = model_read_u16(&r, UINT16_MAX, &h.served.port_offset);
 		} else {
 			rc = mp_skip(&r);
 		}

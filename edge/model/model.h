@@ -209,12 +209,17 @@ enum model_health_cause {
 	MODEL_CAUSE_CHECK,  /* a check's result */
 	MODEL_CAUSE_SIGNAL, /* a passive signal, and no check has said so yet */
 	MODEL_CAUSE_GONE,   /* its process, its address or the way to it is gone */
+	MODEL_CAUSE_SILENT, /* it answers no client; also of PASSING, when it stays in use */
 	MODEL_CAUSES,
 	/* What a node thinks of another's word, and never writes: */
 	MODEL_CAUSE_OTHERS = MODEL_CAUSES, /* of a headless node; two others say so */
 	MODEL_CAUSE_STALE, /* of a headless node; nobody else can tell: its last word stands */
 };
 enum model_health_was { MODEL_WAS_SAME, MODEL_WAS_USED, MODEL_WAS_UNUSED, MODEL_WAS_COUNT };
+struct model_client { /* a client of a backend; a zero address = none */
+	struct ip_addr addr;
+	uint16_t port_offset; /* of the port that it asked for, from the backend's lowest */
+};
 struct model_health {
 	uint8_t state;	 /* enum model_health_state */
 	uint8_t cause;	 /* enum model_health_cause, of FAILING */
@@ -222,8 +227,9 @@ struct model_health {
 	bool is_exact; /* of a peer's verdict: its probes can reach no other socket than the backend's */
 	uint8_t share_pct; /* of PASSING: of its weight, while it starts slowly; 0 = all of it */
 	uint8_t was; /* enum model_health_was: before its last change, for as long as rows remember that */
-	char why[64];		  /* last check output, short */
-	uint64_t changed_unix_ms; /* for people only */
+	struct model_client served; /* while another backend of the service is silent */
+	char why[64];		    /* last check output, short */
+	uint64_t changed_unix_ms;   /* for people only */
 };
 
 /* Usable by its own account: passing, or never checked (kind none) and not said to fail. */

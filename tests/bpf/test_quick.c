@@ -282,6 +282,8 @@ static void first(struct bf *b, const struct way *w, const struct bf_in *in, str
 	bf_run(b, BF_MESH_IN, in, &ret->out);
 	read_left(b, w, &ret->left);
 	ret->left.pulse.asked = !!ret->left.pulse.asked; /* a time */
+	for (size_t i = 0; i < DP_REQUEST_KINDS; i++)
+		ret->left.pulse.requests[i].asked.at = !!ret->left.pulse.requests[i].asked.at;
 	bf_flow_each(b, false, false, fwd_cb, ret);
 	bf_flow_each(b, false, true, rev_cb, ret);
 }

@@ -166,6 +166,7 @@ int agent_own_add(struct agent *a, const struct model_backend *b, const struct m
 	TAILQ_INSERT_TAIL(&a->own, o, link);
 	HASH_ADD_STR(a->own_by_key, key, o);
 	a->own_count++;
+	agent_path_restore(o);
 	agent_check_start(o);
 	*ret_own = o;
 	return 0;
@@ -187,6 +188,7 @@ void agent_own_remove(struct agent *a, struct own_backend *o)
 	TAILQ_REMOVE(&a->own, o, link);
 	HASH_DEL(a->own_by_key, o);
 	a->own_count--;
+	agent_path_free(o);
 	free(o);
 }
 

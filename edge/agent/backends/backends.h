@@ -60,6 +60,30 @@ void agent_health_tick(struct agent *a);  /* every SIGNAL_TICK_MS */
 int agent_health_checks(struct agent *a); /* what they share; closed with the rest */
 void agent_health_close(struct agent *a);
 
+/* ---- path_check.c */
+void agent_path_restore(struct own_backend *o); /* the verdict of its stored health record */
+void agent_path_tick(struct own_backend *o, const struct dp_pulse *pulse);
+/* Why it is named in status, or NULL if it answers clients. */
+const char *agent_path_silence(const struct own_backend *o);
+/* Should a silent backend get no new flows? */
+bool agent_path_is_out(const struct own_backend *o);
+struct model_client agent_path_served(const struct own_backend *o); /* its latest client */
+void agent_path_no_maps(struct own_backend *o);
+void agent_path_free(struct own_backend *o);
+
+/* ---- siblings.c */
+bool agent_is_same_part(const struct model_backend *x, const struct model_backend *y);
+/* Is a sibling usable, and not silent? */
+bool agent_sibling_serves(const struct own_backend *o);
+/* A client that a random sibling has served; zero if none says so. */
+struct model_client agent_sibling_client(const struct own_backend *o);
+/* The silent backends of the mesh. The list is valid until the view changes. */
+#define AGENT_SILENT_MAX 256
+size_t agent_silent_backends(struct agent *a,
+			     const struct route_backend *ret_list[AGENT_SILENT_MAX]);
+bool agent_has_sibling_in(const struct own_backend *o, const struct route_backend *const *list,
+			  size_t count);
+
 /* ---- history.c: whether backends served before, for edges that start with empty maps: they rebuild previous owners. */
 uint8_t agent_previous_use(struct own_backend *o);
 void agent_past_is_new(struct own_backend *o); /* it was not there before */

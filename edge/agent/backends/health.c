@@ -7,6 +7,7 @@
  *               take it out only together with a probe that fails
  * Kind none has no probe: back after RETURN_MIN_MS, doubled up to RETURN_MAX_MS when it is taken out again within ten times that.
  * Silence is never believed alone: packets that deserve no answer can be sent by anybody.
+ * The verdict of path_check.c is laid over a passing check when the health is published.
  * What is gone for certain (a process, an address) is out until its check says otherwise, or, without one, until it is back.
  */
 #include <errno.h>
@@ -26,9 +27,9 @@ static void on_watch(enum watch_state state, const char *why, void *arg);
 
 /* ---- publishing */
 
-static void publish(struct own_backend *o, enum model_health_state state,
-		    enum model_health_cause cause, uint64_t detected_ns, bool is_warning,
-		    const char *why)
+static void put_health(struct own_backend *o, enum model_health_state state,
+		       enum model_health_cause cause, uint64_t detected_ns, bool is_warning,
+		       const char *why)
 {
 	struct agent *a = o->agent;
 	bool is_other = o->health.state != state;
@@ -41,7 +42,7 @@ static void publish(struct own_backend *o, enum model_health_state state,
 	o->health.is_warning = is_warning;
 	o->health.share_pct = agent_slow_share(o, is_other);
 	o->health.was = agent_previous_use(o);
-	o->health.cause = (uint8_t)(state == MODEL_HEALTH_FAILING ? cause : MODEL_CAUSE_CHECK);
+	o->health.cause = (uint8_t)cause;
 	o->detected_ns = detected_ns;
 	o->published_ns = uv_hrtime();
 	snprintf(o->health.why, sizeof(o->health.why), "%s", why);
@@ -55,15 +56,30 @@ static void publish(struct own_backend *o, enum model_health_state state,
 	agent_pump(a);
 }
 
+static void publish(struct own_backend *o, enum model_health_state state,
+		    enum model_health_cause cause, uint64_t detected_ns, bool is_warning,
+		    const char *why)
+{
+	const char *silence = agent_path_silence(o);
+
+	if (state == MODEL_HEALTH_FAILING)
+		put_health(o, state, cause, detected_ns, is_warning, why);
+	else if (!silence)
+		put_health(o, state, MODEL_CAUSE_CHECK, detected_ns, is_warning, why);
+	else
+		put_health(o, agent_path_is_out(o) ? MODEL_HEALTH_FAILING : state,
+			   MODEL_CAUSE_SILENT, detected_ns, is_warning, silence);
+}
+
 /* It is as it was, but for its share. */
 static void say_again(struct own_backend *o)
 {
 	char why[sizeof(o->health.why)];
 
 	memcpy(why, o->health.why, sizeof(why));
-	publish(o, (enum model_health_state)o->health.state,
-		(enum model_health_cause)o->health.cause, o->detected_ns, o->health.is_warning,
-		why);
+	put_health(o, (enum model_health_state)o->health.state,
+		   (enum model_health_cause)o->health.cause, o->detected_ns, o->health.is_warning,
+		   why);
 }
 
 static void set_health(struct own_backend *o, enum model_health_state state,
@@ -72,13 +88,52 @@ static void set_health(struct own_backend *o, enum model_health_state state,
 	publish(o, state, cause, detected_ns, false, why);
 }
 
-/* ---- how many may be out */
-
-static bool is_same_part(const struct model_backend *x, const struct model_backend *y)
+/* Its state without the verdict of its path check. */
+static enum model_health_state checked_state(const struct own_backend *o)
 {
-	return !strcmp(x->service, y->service) && ip_is_v4(&x->addr) == ip_is_v4(&y->addr) &&
-	       !memcmp(&x->ports, &y->ports, sizeof(x->ports));
+	return o->health.cause == MODEL_CAUSE_SILENT ? MODEL_HEALTH_PASSING
+						     : (enum model_health_state)o->health.state;
 }
+
+/* Publishes a new verdict of its path check, or a change in whether others can serve. */
+static void publish_path(struct own_backend *o)
+{
+	const char *silence = agent_path_silence(o);
+	bool is_same = o->health.cause != MODEL_CAUSE_SILENT;
+
+	if (checked_state(o) != MODEL_HEALTH_PASSING)
+		return;
+	if (silence)
+		is_same = !strcmp(o->health.why, silence) &&
+			  agent_path_is_out(o) == (o->health.state == MODEL_HEALTH_FAILING);
+	if (!is_same)
+		publish(o, MODEL_HEALTH_PASSING, MODEL_CAUSE_CHECK, uv_hrtime(),
+			o->health.is_warning, "it answers clients again");
+}
+
+/* A silent backend gets no clients, so it cannot learn which addresses its firewall admits. Each
+ * of its siblings publishes one client that it has served. */
+static void publish_served(struct agent *a)
+{
+	const struct route_backend *silent[AGENT_SILENT_MAX];
+	size_t count = agent_silent_backends(a, silent);
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->own, link)
+	{
+		struct model_client served = {0};
+
+		if (agent_has_sibling_in(o, silent, count))
+			served = agent_path_served(o);
+		if (ip_is_zero(&served.addr) == ip_is_zero(&o->health.served.addr))
+			continue;
+		o->health.served = served;
+		say_again(o);
+		count = agent_silent_backends(a, silent); /* publishing may change the view */
+	}
+}
+
+/* ---- how many may be out */
 
 static bool node_serves(const struct route_node *n)
 {
@@ -102,7 +157,7 @@ static const char *eject_refused(const struct own_backend *o)
 		char key[MODEL_KEY_MAX];
 		uint8_t state;
 
-		if (!is_same_part(&b->backend, &o->model) || b->backend.is_draining ||
+		if (!agent_is_same_part(&b->backend, &o->model) || b->backend.is_draining ||
 		    b->is_overridden || !node_serves(n) || model_backend_key(&b->backend, key))
 			continue;
 		total++;
@@ -171,7 +226,7 @@ void agent_check_start(struct own_backend *o)
 	const struct model_backend *b = &o->model;
 	struct check_of of = {.addr = b->addr,
 			      .port = b->port,
-			      .state = (enum model_health_state)o->health.state,
+			      .state = checked_state(o),
 			      .is_warning = o->health.is_warning};
 	int err = b->watch[0] ? watch_open(o->agent->uv, b->watch, on_watch, o, &o->watch) : 0;
 
@@ -398,8 +453,10 @@ void agent_health_tick(struct agent *a)
 
 	agent_ways_look(a);
 	agent_guests_look(a);
-	if (is_second)
+	if (is_second) {
 		agent_ways_retry(a);
+		publish_served(a);
+	}
 	TAILQ_FOREACH(o, &a->own, link)
 	{
 		struct dp_pulse pulse;
@@ -420,6 +477,8 @@ void agent_health_tick(struct agent *a)
 		pulse = signals_pulse(a->signals, DP_TOKEN_SLOT(o->model.token));
 		o->signals_held = pulse.held;
 		o->signals_lost = pulse.lost;
+		agent_path_tick(o, &pulse);
+		publish_path(o);
 		if (silence_look(&o->silence, &pulse) && has_check(o) &&
 		    o->health.state == MODEL_HEALTH_PASSING && !o->is_doubted) {
 			agent_log("info", "backend_silent", "backend=%s", o->key);
@@ -447,6 +506,11 @@ void agent_health_maps(struct agent *a)
 
 void agent_health_no_maps(struct agent *a)
 {
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->own, link)
+	agent_path_no_maps(o);
+	path_prober_close(&a->prober);
 	if (a->signals)
 		signals_close(a->signals, on_signals_closed, a);
 	a->signals = NULL;

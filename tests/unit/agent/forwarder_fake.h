@@ -296,6 +296,12 @@ bool mapw_node_addr(const struct mapw *m, uint32_t node_idx, uint8_t ret_addr[16
 	return false;
 }
 
+void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)
+{
+	(void)m;
+	(void)cookie;
+}
+
 void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on)
 {
 	(void)m;

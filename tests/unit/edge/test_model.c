@@ -9,6 +9,8 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 	struct model_health h = {.state = MODEL_HEALTH_FAILING,
 				 .why = "connection refused",
 				 .changed_unix_ms = 1,
+				 .cause = MODEL_CAUSE_SILENT,
+				 .served = {.addr = {{0x20, 1, 0xd, 0xb8}}, .port_offset = 7},
 				 .was = MODEL_WAS_USED};
 	struct model_seed seed = {{1, 2, 3}}, seed2;
 	struct model_service s = a_service(), s2;

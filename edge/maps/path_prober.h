@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/maps/path_prober.h - sends path probes to this node's backends (bpf/dp_path_probe.h).
+ *
+ * Answers   do not come back here: the programs count them in dp_pulse
+ * Threads   the loop's thread; nothing blocks
+ */
+#ifndef EDGE_MAPS_PATH_PROBER_H
+#define EDGE_MAPS_PATH_PROBER_H
+
+#include "edge/maps/trace_packet.h"
+#include "edge/maps/writer.h"
+
+struct path_prober { /* zero: closed */
+	bool is_open;
+	int fd, family;
+	uint64_t cookie;
+};
+
+/* Has `packet` delivered to the backend with that token. `vip` is a VIP of the packet's family: the
+ * route to it leads through an egress hook. 0 or a negative errno. */
+int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *vip,
+		     uint32_t token, const struct trace_flow *packet);
+void path_prober_close(struct path_prober *p);
+
+#endif
