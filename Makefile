@@ -111,9 +111,9 @@ all: ## build the product: edged, edgefwd, edgemon, edgectl
 all: $(PROGS)
 
 lab: ## build the product, the lab's tools and the test variants of the daemons
-lab: $(OUT)/lab/built
-$(OUT)/lab/built: $(PROGS) $(TOOLS)
-	@touch $@
+# The time of this file tells tests/lab/lab.sh whether the variants are as new as the product.
+lab: $(PROGS) $(TOOLS)
+	@touch $(OUT)/lab/built
 
 demo: ## bring up a three-region mesh on this machine and show a failover (ARGS=--once: end by itself)
 demo: deps
