@@ -16,7 +16,7 @@
 #include <linux/types.h>
 
 #if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
-#define DP_ABI_VERSION 4
+#define DP_ABI_VERSION 5
 #endif
 
 #define DP_ASSERT_SIZE(type, bytes)                                                                \
@@ -83,9 +83,10 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_DIRECT 16u   /* return=direct: the worker answers from the VIP itself */
 #define DP_SVC_CARRY 32u    /* mtu=carry: no too-big to clients, the mesh fragments */
 #define DP_SVC_UDP_STAY 64u /* udp_suspect=stay: UDP flows are looked for on suspect nodes, too */
-#define DP_SVC_MOVES 128u   /* moves=on: long connections leave pointers, see dp_meet */
 #define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
 #define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
+
+#define DP_IDLE_TCP_S 432000 /* the default of tcp_idle_s; bpf/dp_life.h has the other times */
 
 enum dp_hash_policy {
 	DP_HASH_5TUPLE = 0,
@@ -108,10 +109,23 @@ enum dp_hash_policy {
 
 /* ---- dp_rows (ARRAY, mmapable): Maglev rows of all services, a flat pool. Writer edged. */
 struct dp_row {
-	__u32 owner; /* backend index */
-	__u32 prev;  /* previous owner's backend index, 0 = none */
+	__u32 owner;   /* backend index */
+	__u32 prev;    /* previous owner's backend index, 0 = none */
+	__u32 formers; /* nodes of its other former owners: dp_former_bits() of each, 0 = none */
+	__u32 pad;     /* the kernel spaces the elements of an array by multiples of 8 bytes */
 };
-DP_ASSERT_SIZE(struct dp_row, 8);
+DP_ASSERT_SIZE(struct dp_row, 16);
+
+/* ---- dp_workers (HASH): service index -> the other nodes that have a backend of it on record,
+ * whatever its health. A search asks them in the order of their bits. Writer edged. */
+#define DP_WORKER_BITS (2 * DP_NODE_MAX)
+struct dp_workers {
+	__u32 node_end;	   /* 1 + the highest node index that has a bit, 0 = none has */
+	__u32 has_drained; /* 1: a drained backend is healthy, so it may have UDP flows */
+	/* A node of this node's region has the bit of its index; any other DP_NODE_MAX more. */
+	__u64 bit[DP_WORKER_BITS / 64];
+};
+DP_ASSERT_SIZE(struct dp_workers, 8 + DP_WORKER_BITS / 8);
 
 /* ---- dp_backend (ARRAY of __u64, mmapable): one word per backend as an edge sees it. Writer edged.
  * bits 0..23 token, 24..47 node index, 48..55 enum dp_be_state. */
@@ -215,6 +229,7 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
+#define DP_TOKEN_NONE 0xffffffu /* the edge has no usable backend and searches by itself */
 #define DP_TOKEN_SLOT(token) ((token)&0x3fffu)
 #define DP_TOKEN_USE(token) (((token) >> DP_TOKEN_SLOT_BITS) & 0x3ffu)
 
@@ -229,13 +244,14 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 	1u /* worker -> edge: decapsulate and send to the client; token is the worker's own, unused */
 #define DP_GRE_F_SECOND                                                                            \
 	2u /* second chance: passed on by a worker; sequence word = edge's node number */
-#define DP_GRE_F_FINAL                                                                             \
-	4u		/* came back from the previous owner, or goes no further: adopt, or drop */
-#define DP_GRE_F_ASK 8u /* with SECOND: a pointer to the flow is an answer, too (dp_pointer) */
-#define DP_GRE_F_TELL                                                                              \
-	16u /* that answer: sequence word = number of the node that has the flow; alone */
-#define DP_GRE_F_LAST                                                                              \
-	32u /* with SECOND|FINAL: the keeper of pointers has been asked already; it is not asked again */
+/* With SECOND: the packet came back from a worker that does not have the flow. */
+#define DP_GRE_F_FINAL 4u
+/* With SECOND, sent by nodes of ABI 4 only: the receiver is to find the flow. */
+#define DP_GRE_F_ASK 8u
+/* Alone: the packet came back, and the sequence word is a set of nodes to ask (dp_former_bits()). */
+#define DP_GRE_F_TELL 16u
+/* With SECOND: the sender has no entry for the flow, and it understands TELL. */
+#define DP_GRE_F_SEARCH 32u
 #define DP_GRE_BYTES 8u /* flags+protocol, key */
 #define DP_GRE_SEQ_BYTES                                                                           \
 	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
@@ -343,17 +359,41 @@ struct dp_flow_fwd {
 	__be16 cport_be; /* client's port as the application sees it: shifted when two flows would share a reply key */
 	__u32 edge_idx; /* dp_node index of the edge that sent the last packet; own index = this machine */
 	__u32 seen_s; /* seconds since boot, for idle times */
-	__u32 away_idx; /* dp_node index of the node that has this flow, 0 = it is here. Then slot is 0, use_count an
-			 * enum dp_away; but for an own entry in doubt, which has its cport_be */
+	/* dp_node index of the node that has this flow, 0 = it is here. Without cport_be the entry is
+	 * a struct dp_flow_note. With cport_be it is this worker's own entry, in doubt. */
+	__u32 away_idx;
 	__u32 state; /* enum dp_flow_state */
 };
 DP_ASSERT_SIZE(struct dp_flow_fwd, 24);
-/* Why it is thought to be there. */
-enum dp_away {
-	DP_AWAY_PREV = 0,  /* it was there before */
-	DP_AWAY_ASKED = 1, /* that node is asked who has it */
-	DP_AWAY_TOLD = 2,  /* and said so */
+
+/* In the place of a forward entry: the flow is on another node, or is being looked for there
+ * (bpf/dp_search.h). */
+struct __attribute__((__may_alias__)) dp_flow_note {
+	__u32 formers; /* the nodes to ask first: dp_former_bits() of each */
+	__u16 cursor;  /* where the search goes on if away_idx sends a packet back */
+	__be16 zero;
+	__u32 edge_idx;
+	__u32 seen_s;
+	__u32 away_idx;
+	__u32 state; /* DP_NOTE_SKIPPED, and a count in multiples of DP_NOTE_LATE */
 };
+DP_ASSERT_SIZE(struct dp_flow_note, 24);
+#define DP_NOTE_SKIPPED 0x100u /* the search has passed over a suspect node */
+#define DP_NOTE_LATE 0x10000u  /* a packet came back from a node that was asked earlier */
+
+/* In the place of a forward entry, under a key with protocol 0: where a client of a service with
+ * hash=source has its flows (bpf/dp_affinity.h). */
+struct __attribute__((__may_alias__)) dp_affinity {
+	__u32 slot;
+	__u16 use_count;
+	__u16 pad;
+	__u32 connections; /* established TCP connections */
+	__u32 seen_s;	   /* last packet of one of them */
+	__u32 away_idx;	   /* not 0: the flows are on that node, and only until_s counts */
+	__u32 until_s;	   /* when the last UDP flow, or the relayed flow, expires; 0 = none */
+};
+DP_ASSERT_SIZE(struct dp_affinity, 24);
+
 /* Bits; the first three of TCP alone. */
 enum dp_flow_state {
 	DP_FLOW_OPEN = 0,
@@ -417,33 +457,9 @@ struct dp_young {
 };
 DP_ASSERT_SIZE(struct dp_young, 680);
 
-/* ---- Pointers: where long connections live, for workers that were never told (bpf/dp_meet.h).
- * dp_meet (ARRAY, __u32)            dp_meet_row(flow hash) -> node index of the edge where pointers to such flows are kept;
- *                                   0 = nowhere. In terms of nodes the same on all of them. Writer edged
- * dp_pointer (LRU_HASH)             struct dp_flow_fwd_key -> who has that flow. Writer: TC, from struct dp_pointer_msg
- * dp_leave (RINGBUF)                struct dp_leave: a pointer to be left at a node. Writer TC; reader edged, which sends it
- */
+/* ---- dp_meet (ARRAY, __u32): node indexes of edges, 0 = none. A reply whose own edge is down
+ * leaves through one of them. Writer edged. */
 #define DP_MEET_ROWS 1024u
-struct dp_pointer {
-	__u32 node_idx;
-	__u32 seen_s; /* seconds since boot, when it was left */
-};
-DP_ASSERT_SIZE(struct dp_pointer, 8);
-#define DP_LEAVE_RING (1u << 16)
-struct dp_leave {
-	struct dp_flow_fwd_key key;
-	__u32 node_idx; /* where */
-	__u32 pad;
-};
-DP_ASSERT_SIZE(struct dp_leave, 48);
-/* UDP to DP_PING_PORT of a mesh address: its sender has this connection. Never answered. */
-#define DP_POINTER_MAGIC_BE 0x65644d31u /* "edM1", as it stands on the wire */
-struct dp_pointer_msg {
-	__be32 magic_be;
-	__u8 pad[4];
-	struct dp_flow_fwd_key key;
-};
-DP_ASSERT_SIZE(struct dp_pointer_msg, 48);
 
 /* ---- dp_frag and, for WORKER_OUT, dp_frag_out (LRU_HASH): what was decided for the first fragment of a datagram, for those that follow it.
  * Writer: XDP and TC programs; touched by fragments only. */

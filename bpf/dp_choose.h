@@ -76,7 +76,7 @@ static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
 	if (!r)
 		return 0;
 	c->row = row;
-	c->prev_idx = *(volatile __u32 *)&r->prev;
+	c->prev_idx = *(volatile __u32 *)&r->prev | (r->formers ? DP_PREV_MORE : 0);
 	return dp_backend_usable(*(volatile __u32 *)&r->owner, c);
 }
 
@@ -117,7 +117,7 @@ __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, struct dp_choice *c)
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
-	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx;
+	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;
 
 	if (!(table & DP_TABLE_VALID) || !rows)
 		return DP_R_NO_BACKEND;
@@ -125,6 +125,7 @@ static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, str
 	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c))
 		return DP_IS_ROW;
 	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
+	more = c->prev_idx ? DP_PREV_MORE : 0; /* the owner may have relayed flows to former ones */
 	other = dp_subst_find(DP_TABLE_OFFSET(table), first, rows);
 	if (other & DP_SUBST_SUSPECT) {
 		if (suspect_idx)
@@ -139,7 +140,17 @@ static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, str
 		return DP_R_NO_BACKEND;
 	if (suspect_idx)
 		c->prev_idx = suspect_idx;
+	c->prev_idx |= more;
 	return DP_IS_ROW;
+}
+
+/* May this packet either begin a flow or belong to a backend that already has flows? A worker
+ * cannot tell, so it searches only where the edge marks the row as changed. */
+static __always_inline int dp_is_ambiguous(const struct dp_pkt *p, const struct dp_svc *svc)
+{
+	if (p->l4_proto != IPPROTO_TCP)
+		return svc->hash != DP_HASH_PACKET;
+	return svc->hash == DP_HASH_SOURCE && !dp_is_midstream(p);
 }
 
 /* By the packet's own addresses and ports, as they stand. */
@@ -147,13 +158,17 @@ static __always_inline int dp_pick(const struct dp_pkt *p, const struct dp_svc *
 				   const struct dp_self *self, struct dp_choice *c)
 {
 	__u32 hash;
+	int out;
 
 	if (svc->hash == DP_HASH_PACKET)
 		hash = bpf_get_prandom_u32();
 	else
 		hash = (__u32)dp_flow_hash(self->seed, svc->hash, p->family, p->src, p->dst,
 					   p->sport_be, p->dport_be, p->l4_proto);
-	return dp_pick_row(svc, hash, c);
+	out = dp_pick_row(svc, hash, c);
+	if (!dp_is_ambiguous(p, svc))
+		c->prev_idx &= ~DP_PREV_MORE;
+	return out;
 }
 
 #endif

@@ -95,8 +95,8 @@ __noinline int dp_deliver(struct __sk_buff *skb)
 	return l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
 }
 
-/* Which backend here gets dp_work.pkt? DP_GO with dp_work.hop filled in, or how the program ends: also on the way to another
- * node. */
+/* Which backend here gets dp_work.pkt? DP_GO with dp_work.hop filled in; DP_IS_ORPHAN: none does; or how the program
+ * ends, also on the way to another node. */
 static __always_inline int dp_deliver_where(struct __sk_buff *skb, struct dp_work *w)
 {
 	int out, rc;
@@ -105,17 +105,15 @@ static __always_inline int dp_deliver_where(struct __sk_buff *skb, struct dp_wor
 	w->hop.is_direct = 0;
 	w->hop.reason = 0;
 	rc = dp_second_edge(w);
-	if (rc < 0)
+	if (rc < 0 || (rc && dp_search_told()))
 		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
-	if (rc) {
-		out = dp_second_told();
-	} else if (w->pkt.frag == DP_FRAG_LATER) {
+	if (w->pkt.frag == DP_FRAG_LATER) {
 		out = dp_frag_worker_in(skb);
 	} else if (dp_is_icmp(&w->pkt)) {
 		out = w->pkt.frag ? DP_OUT(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
 		out = dp_flow_in(skb);
-		if (out < 0 && w->pkt.frag) {
+		if (out < 0 && out != DP_IS_ORPHAN && w->pkt.frag) {
 			rc = dp_frag_worker_in(skb);
 			out = rc == DP_GO ? out : rc;
 		}

@@ -13,6 +13,7 @@
 #include "bpf/dp_icmp.h"
 #include "bpf/dp_ptb.h"
 #include "bpf/dp_quic.h"
+#include "bpf/dp_uplink.h"
 
 #define DP_EDGE_DROP(reason) DP_OUT(reason, is_xdp ? (int)XDP_DROP : TC_ACT_SHOT)
 
@@ -150,19 +151,58 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 	return DP_IS_ROW;
 }
 
-/* For a packet from a public interface: `out` of dp_edge(), or a refusal in the place of its drop.
+/* May this packet belong to a flow on a backend that fails or drains? */
+static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struct dp_svc *svc,
+					     __u32 svc_idx)
+{
+	struct dp_workers *workers;
+
+	if (p->frag || !dp_is_tcp_udp(p) || svc->hash == DP_HASH_PACKET)
+		return 0;
+	workers = dp_workers_get(svc_idx);
+	return workers && (dp_is_midstream(p) || (workers->has_drained && dp_is_ambiguous(p, svc)));
+}
+
+/* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
+ * Then the packet may be refused, or TC looks for its flow: DP_IS_ORPHAN.
  * This machine's own packets do not come here, because the network's next edge may serve them. */
-static __always_inline int dp_edge_refuse(void *ctx, const struct dp_pkt *p,
-					  const struct dp_choice *c, int out, const int is_xdp)
+static __always_inline int dp_edge_unserved(void *ctx, const struct dp_pkt *p,
+					    const struct dp_choice *c, int out, const int is_xdp)
 {
 	struct dp_svc *svc;
 
 	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
 		return out;
 	svc = dp_svc_get(c->svc_idx);
+	if (svc && dp_edge_is_orphan(p, svc, c->svc_idx))
+		return is_xdp ? DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
 	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
 		return out;
 	return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_BACKEND);
+}
+
+/* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
+ * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
+__noinline int dp_edge_orphan_end(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
+	int out;
+
+	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
+	if (!w->path.is_mesh)
+		return dp_reject_tc(skb, DP_R_NO_BACKEND);
+	if (dp_tunnel_strip(skb) || dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
+	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
+	out = dp_reject_tc(skb, DP_R_NO_BACKEND);
+	if (DP_OUT_REASON(out) != DP_R_REJECTED)
+		return out;
+	/* The packet came back through the mesh, but the client is behind an uplink. */
+	return DP_OUT(DP_R_REJECTED, bpf_redirect_neigh(dp_uplink(host, w->pkt.src), 0, 0, 0));
 }
 
 #endif

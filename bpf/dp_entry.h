@@ -47,6 +47,16 @@ static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_
 	return r ? r : dp_young_find(key, DP_YOUNG_REV);
 }
 
+static __always_inline int dp_flow_is_note(const struct dp_flow_fwd *f)
+{
+	return f->away_idx && !f->cport_be;
+}
+
+static __always_inline struct dp_flow_note *dp_flow_note_of(struct dp_flow_fwd *f)
+{
+	return (struct dp_flow_note *)f;
+}
+
 static __always_inline void dp_fwd_drop(const struct dp_flow_fwd_key *key)
 {
 	bpf_map_delete_elem(&dp_fwd, key);

@@ -4,8 +4,9 @@
  * Keys      forward: what the client sent; reverse: what the application answers (dp_abi.h). Two flows with one
  *           reverse key get different client ports as the application sees them
  * Assured   in dp_fwd and dp_rev, where no flood comes: a TCP connection whose client has repeated the number of the SYN-ACK,
- *           or whose backend talks; UDP that is more than a question and its answer. All others are in dp_young (dp_young.h)
- * Away      a forward entry with away_idx: the flow lives on that node (dp_second.h). With a client port (cport_be) it is an
+ *           or whose backend talks; UDP that is more than a question and its answer. All others are in dp_young (dp_young.h).
+ *           A connection that has ended goes back there, so that it does not push idle ones out of the tables
+ * Away      a forward entry with away_idx: the flow lives on that node (dp_search.h). With a client port (cport_be) it is an
  *           entry of our own in doubt; else there is no reverse one
  * Loose     flows of a service with hash=packet have no forward entry: each packet goes where its token says
  * Invariant an entry counts while its slot has the same use count and as long as dp_life.h says; nobody cleans up, who meets one
@@ -15,7 +16,7 @@
 #define DP_FLOW_H
 
 #include "bpf/dp_client.h"
-#include "bpf/dp_second.h"
+#include "bpf/dp_search.h"
 
 #define DP_PORT_TRIES 5u /* the client's own port, and four others */
 #define DP_PORT_LO 1024u
@@ -26,18 +27,6 @@
 static __always_inline int dp_is_syn(const struct dp_pkt *p)
 {
 	return p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_SYN);
-}
-
-/* Is this backend of ours known to be unhealthy? */
-static __always_inline int dp_slot_is_dead(const struct dp_local *l)
-{
-	__u32 backend_idx = l->backend_idx;
-	__u64 *word;
-
-	if (!backend_idx)
-		return 0;
-	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
-	return word && DP_BE_STATE(*(volatile __u64 *)word) != DP_BE_UP;
 }
 
 static __always_inline void dp_rev_key(const struct dp_pkt *p, const struct dp_local *l,
@@ -260,30 +249,86 @@ static __always_inline int dp_flow_new(struct dp_work *w)
 	return dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1) ? DP_R_FLOW_TABLE_FULL : 0;
 }
 
-static __always_inline int dp_flow_begin(struct dp_work *w)
+static __always_inline void dp_flow_service(struct dp_work *w)
 {
-	struct dp_vip *vip;
+	struct dp_vip *vip = dp_vip_find(w->pkt.dst);
+
+	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
+}
+
+/* May the flow, or with hash=source another flow of its client, be on another worker? */
+static __always_inline int dp_flow_may_be_away(const struct dp_work *w)
+{
+	struct dp_svc *svc = w->choice.svc_idx ? dp_svc_get(w->choice.svc_idx) : 0;
+
+	if (!svc || svc->hash == DP_HASH_PACKET)
+		return 0;
+	return dp_is_midstream(&w->pkt) || dp_is_orphan(w) ||
+	       (w->tunnel.seq && !dp_second_marks(w) && dp_is_ambiguous(&w->pkt, svc));
+}
+
+/* May the backend in hop.slot take a flow that no worker has? A TCP packet in mid-stream may belong
+ * to a connection whose entry was evicted. If it does not, the backend's kernel resets it. */
+static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
+{
+	struct dp_local *l = dp_local_get(w->hop.slot);
+
+	if (dp_is_midstream(&w->pkt))
+		return l && !dp_slot_sheds(l, IPPROTO_TCP);
+	return !dp_is_orphan(w);
+}
+
+/* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
+ * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
+__noinline int dp_flow_place(__u32 is_searched)
+{
+	struct dp_work *w = dp_work_get();
+	int rc, where = 0, out;
+
+	if (!w)
+		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	dp_flow_service(w);
+	if (!dp_is_midstream(&w->pkt))
+		where = dp_affinity_where();
+	if (where == DP_IS_BACKEND)
+		return DP_GO;
+	if (dp_second_marks(w) == DP_GRE_F_SECOND)
+		return dp_search_answer((__u32)where);
+	if (!is_searched && (dp_flow_may_be_away(w) || (where && !dp_second_marks(w)))) {
+		out = dp_search_begin((__u32)where);
+		if (out != DP_GO)
+			return out;
+	}
+	rc = dp_flow_slot(w);
+	if (!rc && dp_flow_may_adopt(w)) {
+		if (dp_second_marks(w) && !w->hop.reason)
+			w->hop.reason = DP_R_ADOPTED;
+		return DP_GO;
+	}
+	if (dp_is_orphan(w))
+		return DP_IS_ORPHAN;
+	if (rc == DP_R_TOKEN_UNKNOWN)
+		return dp_second_miss();
+	return DP_OUT(rc ? (__u32)rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
+}
+
+/* `is_searched`: the other workers have been asked for the flow. */
+static __always_inline int dp_flow_begin(struct dp_work *w, __u32 is_searched)
+{
 	int rc;
 
 	/* Answers to it would be taken for a client's packets. */
 	if (dp_vip_find(w->pkt.src))
 		return DP_OUT(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
-	if (dp_second_marks(w) == DP_GRE_F_SECOND || dp_second_is_asked(w))
-		return dp_second_answer(w);
-	vip = dp_vip_find(w->pkt.dst);
-	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
-	rc = dp_flow_slot(w);
-	if (rc == DP_R_TOKEN_UNKNOWN)
-		return dp_second_miss();
-	if (!rc && !dp_svc_is_loose(w->choice.svc_idx)) {
-		rc = dp_second_try();
-		if (rc != DP_GO)
-			return rc;
-		rc = 0;
-	}
-	if (!rc)
-		rc = dp_flow_new(w);
-	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_GO;
+	rc = dp_flow_place(is_searched);
+	if (rc != DP_GO)
+		return rc;
+	rc = dp_flow_new(w);
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	if (w->pkt.l4_proto != IPPROTO_TCP)
+		(void)dp_affinity_note(w->hop.slot, DP_AFFINITY_NEW);
+	return DP_GO;
 }
 
 /* An entry that does not count, or no longer: it goes, and its way back with it. */
@@ -322,15 +367,16 @@ static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_
 	       dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_rev_assured);
 }
 
-/* Where the row names a previous owner, a flow that was silent here may live there under the same ports: it went there while
- * our backend was dead, or is a new one. Then the entry says that it is away, until the packet comes back: DP_IS_HOP, DP_GO:
- * it serves; or the end. */
+/* Where the row names a previous owner, a UDP flow that was silent here may live there under the
+ * same ports: it went there while our backend was dead, or is a new one. Then the entry says that
+ * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
 static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f, __u32 svc_idx,
 					 __u32 now_s)
 {
 	int out;
 
-	if (!w->tunnel.seq || dp_second_marks(w) || (__s32)(now_s - f->seen_s) <= DP_DOUBT_S)
+	if (w->pkt.l4_proto == IPPROTO_TCP || !w->tunnel.seq || dp_second_marks(w) ||
+	    (__s32)(now_s - f->seen_s) <= DP_DOUBT_S)
 		return DP_GO;
 	w->choice.svc_idx = svc_idx;
 	out = dp_second_ask();
@@ -387,7 +433,46 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 		return -1; /* stays unassured; the next reply tries again */
 	dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
 	dp_young_del(&w->rev_key, DP_YOUNG_REV);
+	if (!(w->rev.state & DP_FLOW_DIRECT))
+		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_OPENED);
 	return 0;
+}
+
+/* The assured connection dp_work.rev_key has ended: moves its entries to dp_young. */
+__noinline int dp_flow_retire(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r = w ? bpf_map_lookup_elem(&dp_rev, &w->rev_key) : 0;
+	struct dp_flow_fwd *f;
+
+	if (!r || (r->state & DP_FLOW_DIRECT))
+		return 0;
+	w->rev = *r;
+	dp_fwd_key_back(w);
+	f = bpf_map_lookup_elem(&dp_fwd, &w->fwd_key);
+	if (f && dp_fwd_is_of(f, w)) {
+		w->fwd = *f;
+		if (!dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
+			bpf_map_delete_elem(&dp_fwd, &w->fwd_key);
+	}
+	if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1) &&
+	    !bpf_map_delete_elem(&dp_rev, &w->rev_key))
+		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_CLOSED);
+	return 0;
+}
+
+/* Once a second of the flow dp_work.rev_key, and when its state changes. Its entries may move. */
+__noinline int dp_flow_tick(__u32 slot, __u32 state, __u32 is_assured)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (!w || (state & DP_FLOW_DIRECT))
+		return 0;
+	if (!is_assured)
+		return w->rev_key.l4_proto == IPPROTO_TCP ? 0
+							  : dp_affinity_note(slot, DP_AFFINITY_NEW);
+	return state & DP_FLOW_CLOSING ? dp_flow_retire()
+				       : dp_affinity_note(slot, DP_AFFINITY_USED);
 }
 
 /* What a client's ACK has to repeat of the SYN-ACK, folded; 0 = there was none. */
@@ -404,7 +489,8 @@ static __always_inline int dp_flow_may_prove(const struct dp_pkt *p, __u32 state
 {
 	if (p->l4_proto != IPPROTO_TCP)
 		return !!(state & DP_FLOW_ANSWERED);
-	return (p->tcp_flags & (DP_TCP_ACK | DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_ACK;
+	return !(state & DP_FLOW_CLOSING) &&
+	       (p->tcp_flags & (DP_TCP_ACK | DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_ACK;
 }
 
 /* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend. */
@@ -434,6 +520,13 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 	return dp_flow_assure(w);
 }
 
+static __always_inline int dp_has_other_workers(__u32 svc_idx)
+{
+	struct dp_workers *workers = dp_workers_get(svc_idx);
+
+	return workers && workers->node_end;
+}
+
 /* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, or DP_IS_PASS: it doesn't count; or the end. */
 static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
 					struct dp_flow_fwd *f, __u32 is_assured)
@@ -446,6 +539,10 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 		return DP_IS_PASS;
 	if ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt))
 		return DP_IS_PASS; /* the client's port is used again */
+	/* This connection ended a while ago. A later one with its ports may be on another worker. */
+	if ((f->state & DP_FLOW_CLOSING) && (__s32)(now_s - f->seen_s) > DP_DOUBT_S &&
+	    !(dp_second_marks(w) & DP_GRE_F_FINAL) && dp_has_other_workers(l->svc_idx))
+		return DP_IS_PASS;
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
@@ -453,19 +550,17 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
 	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
 	    dp_second_marks(w)) {
-		if (dp_slot_is_dead(l) || dp_flow_is_silent(w, f, is_assured))
+		if (dp_slot_sheds(l, w->pkt.l4_proto) || dp_flow_is_silent(w, f, is_assured))
 			return DP_IS_PASS;
 		out = dp_flow_doubt(w, f, l->svc_idx, now_s);
 		if (out != DP_GO)
 			return out;
-		if (is_assured && !(state & DP_FLOW_ENDING) &&
-		    dp_meet_is_due(w, f->seen_s, now_s) && dp_meet_is_for(w, l->svc_idx))
-			(void)dp_meet_leave();
 		f->edge_idx = w->tunnel.edge_idx;
 		f->seen_s = now_s;
 		f->state = state;
 		if (dp_rev_keep(w, is_assured, state))
 			return DP_IS_PASS;
+		(void)dp_flow_tick(w->hop.slot, state, is_assured);
 	} else if (!is_assured && (state & DP_FLOW_ANSWERED) && dp_rev_keep(w, 0, state)) {
 		/* A port's next question, however soon: the two entries are evicted one by one. */
 		return DP_IS_PASS;
@@ -476,70 +571,100 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 	return DP_GO;
 }
 
-/* An entry that says where the flow is: DP_IS_HOP, DP_IS_PASS: it doesn't count; or the end. One that was in doubt is our own
- * again then. */
-static __always_inline int dp_flow_away(struct dp_work *w, struct dp_flow_fwd *f)
+/* Does the node that an entry names still have the flow, as far as is known here? */
+static __always_inline int dp_flow_away_counts(const struct dp_work *w, const struct dp_flow_fwd *f)
 {
-	__u32 marks = dp_second_marks(w);
-	__u32 next_marks = dp_second_question(f->use_count == DP_AWAY_ASKED && !f->cport_be);
-	struct dp_vip *vip = dp_vip_find(w->pkt.dst);
-	int counts;
-
-	/* Its policies say for how long, and whether a suspect node may have it. */
-	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
-	counts = dp_hop_may_have(w, f->away_idx) &&
-		 !dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, f->state, 1);
-
-	if (marks == DP_GRE_F_SECOND) {
-		if (!counts)
-			return f->cport_be ? DP_IS_PASS : dp_hop_back(w);
-		/* Both have nothing, or it is in doubt as well and its entry the flow's: ours is the older one. Who asks for
-		 * pointers has none. */
-		if (f->away_idx == w->tunnel.from_idx)
-			return f->cport_be && dp_second_is_asked(w) ? DP_IS_PASS : dp_hop_back(w);
-		next_marks = DP_GRE_F_SECOND | DP_GRE_F_FINAL; /* it moved twice: there it ends */
-	} else if (marks && !f->cport_be &&
-		   (f->use_count == DP_AWAY_PREV) == (f->away_idx == w->tunnel.from_idx)) {
-		return dp_second_again();
-	} else if (marks || !counts || dp_is_syn(&w->pkt)) {
-		return DP_IS_PASS;
-	}
-	f->edge_idx = w->tunnel.edge_idx;
-	f->seen_s = dp_now_s();
-	f->state = dp_flow_state_next(f->state, &w->pkt, 0);
-	return dp_hop_to(w, f->away_idx, next_marks, DP_R_PASSED_ON);
+	return dp_hop_may_have(w, f->away_idx) &&
+	       !dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1);
 }
 
-/* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
- * DP_IS_HOP: dp_work.wrap says where it goes; else how the program ends. */
-__noinline int dp_flow_in(struct __sk_buff *skb)
+/* An own entry in doubt: DP_IS_HOP; DP_IS_PASS: the doubt is over and the entry serves; or the end. */
+static __always_inline int dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd *f)
+{
+	__u32 marks = dp_second_marks(w);
+
+	if (!dp_flow_away_counts(w, f) || (marks & DP_GRE_F_FINAL) || dp_is_syn(&w->pkt))
+		return DP_IS_PASS;
+	/* If the sender is in doubt as well, its entry is the newer one. */
+	if (marks && f->away_idx == w->tunnel.from_idx)
+		return dp_second_is_search(w) ? DP_IS_PASS : dp_hop_back(w);
+	f->edge_idx = w->tunnel.edge_idx;
+	if (f->seen_s != dp_now_s())
+		(void)dp_affinity_relay(f->away_idx);
+	f->seen_s = dp_now_s();
+	return dp_hop_to(w, f->away_idx, marks ? DP_GRE_F_SECOND | DP_GRE_F_FINAL : DP_GRE_F_SECOND,
+			 DP_R_PASSED_ON);
+}
+
+/* A note: DP_IS_HOP; DP_IS_PASS: it does not count; DP_GO: no worker has the flow; or the end. */
+static __always_inline int dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *f, __u32 is_assured)
+{
+	__u32 marks = dp_second_marks(w), away_idx;
+
+	/* A SYN belongs to the note only when it comes back from a search for its client. */
+	if (dp_is_syn(&w->pkt) &&
+	    (!(marks & DP_GRE_F_FINAL) || !dp_affinity_svc(w->choice.svc_idx)))
+		return DP_IS_PASS;
+	if (marks == DP_GRE_F_SECOND) {
+		away_idx = dp_flow_away_counts(w, f) ? f->away_idx : 0;
+		if (dp_second_is_search(w) || !away_idx || away_idx == w->tunnel.from_idx)
+			return dp_search_answer(away_idx);
+		/* This sender asks one node only, so the packet is handed over. */
+		f->seen_s = dp_now_s();
+		return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
+	}
+	if (dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1))
+		return DP_IS_PASS;
+	return dp_search_follow(w, dp_flow_note_of(f), is_assured);
+}
+
+/* The entry of dp_work.fwd_key names another node. The result is that of the two functions above. */
+__noinline int dp_flow_away(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
 	__u32 is_assured;
+
+	f = w ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
+	if (!f)
+		return DP_IS_PASS;
+	dp_flow_service(
+		w); /* its policies say for how long, and whether a suspect node may have it */
+	return f->cport_be ? dp_flow_doubted(w, f) : dp_flow_noted(w, f, is_assured);
+}
+
+/* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
+ * DP_IS_HOP: dp_work.wrap says where it goes; DP_IS_ORPHAN: no backend takes it; else how the program ends. */
+__noinline int dp_flow_in(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	__u32 is_assured, is_searched = 0;
 	int out;
 
 	if (!w)
 		return DP_OUT(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
 	dp_fwd_key(&w->pkt, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &is_assured);
-	if (!f)
-		return dp_flow_begin(w);
 	out = DP_IS_PASS;
-	if (f->away_idx) {
-		out = dp_flow_away(w, f);
+	if (f && f->away_idx) {
+		out = dp_flow_away();
+		is_searched = out == DP_GO;
+		if (is_searched)
+			out = DP_IS_PASS;
 		/* In doubt no longer. Meanwhile its way back was left as it was. */
 		if (out == DP_IS_PASS && f->cport_be) {
 			f->away_idx = 0;
 			f->edge_idx = 0;
 		}
 	}
-	if (!f->away_idx)
+	if (f && out == DP_IS_PASS && !f->away_idx)
 		out = dp_flow_here(skb, w, f, is_assured);
 	if (out != DP_IS_PASS)
 		return out;
-	dp_flow_forget(w, f);
-	return dp_flow_begin(w);
+	if (f)
+		dp_flow_forget(w, f);
+	return dp_flow_begin(w, is_searched);
 }
 
 /* What the backend's packet has changed, for the forward entry of (rev_key, rev). */
@@ -610,8 +735,11 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 			if (w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
 				(void)dp_client_note(w, 1);
 		}
+		if (was_s != now_s || was != state)
+			(void)dp_flow_tick(w->rev.slot, state, is_assured);
 		/* A direct connection under its client's own port needs no entry to be answered right. */
-		if (!is_assured && dp_flow_goes_on(&w->pkt, was, was_s != now_s) &&
+		if (!is_assured && !(state & DP_FLOW_CLOSING) &&
+		    dp_flow_goes_on(&w->pkt, was, was_s != now_s) &&
 		    (w->pkt.l4_proto != IPPROTO_TCP || !(state & DP_FLOW_DIRECT) ||
 		     w->rev.cport_be != w->rev_key.cport_be))
 			(void)dp_flow_assure(w);

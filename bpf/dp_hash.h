@@ -165,10 +165,18 @@ DP_HASH_INLINE __u32 dp_row_pick(__u32 hash, __u32 rows)
 	return (__u32)(((__u64)hash * rows) >> 32);
 }
 
-/* Where in dp_meet this flow's pointer is kept: by other bits than the row of its service's table. */
-DP_HASH_INLINE __u32 dp_meet_row(__u64 hash)
+/* A set of nodes in 32 bits is a Bloom filter with three bits for each node. Node numbers are
+ * random. A set of three nodes takes about one other node in 60 for a member. */
+DP_HASH_INLINE __u32 dp_former_bits(__u32 node_num)
 {
-	return (__u32)(hash >> 32) % DP_MEET_ROWS;
+	__u32 x = node_num * 0x9e3779b1u;
+
+	return 1u << (x >> 27) | 1u << (x >> 22 & 31) | 1u << (x >> 17 & 31);
+}
+
+DP_HASH_INLINE int dp_former_has(__u32 formers, __u32 node_num)
+{
+	return !(dp_former_bits(node_num) & ~formers);
 }
 
 /* Row to ask instead of `row` (both relative) at the try-th attempt, try >= 1: spread over the whole table, so that

@@ -17,9 +17,10 @@
 #define DP_IDLE_UDP_NEW_S 30
 #define DP_IDLE_UDP_S 300
 #define DP_IDLE_TCP_NEW_S 60
-#define DP_IDLE_TCP_S 432000
 #define DP_IDLE_TCP_HALF_S 600
-#define DP_IDLE_TCP_CLOSING_S 30
+/* Twice Linux's TIME_WAIT, which a repeated FIN restarts. Until then no other flow should get the
+ * same client port: the server would refuse its SYN. */
+#define DP_IDLE_TCP_CLOSING_S 120
 /* A datagram that has been waiting for longer has no answer to come. */
 #define DP_BACK_UDP_S 86400
 
@@ -62,6 +63,30 @@ static __always_inline int dp_slot_is(const struct dp_local *l, __u32 use_count)
 static __always_inline int dp_slot_serves(const struct dp_local *l, __u32 use_count)
 {
 	return dp_slot_is(l, use_count) && l->live;
+}
+
+/* Is this backend of ours known to be unhealthy? */
+static __always_inline int dp_slot_is_dead(const struct dp_local *l)
+{
+	__u32 backend_idx = l->backend_idx;
+	__u64 *word;
+
+	if (!backend_idx)
+		return 0;
+	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
+	return word && DP_BE_STATE(*(volatile __u64 *)word) != DP_BE_UP;
+}
+
+/* Does this backend lose its flows of that protocol? An unhealthy backend keeps its TCP
+ * connections, unless its service has on_failure=reset. */
+static __always_inline int dp_slot_sheds(const struct dp_local *l, __u32 l4_proto)
+{
+	struct dp_svc *svc;
+
+	if (!dp_slot_is_dead(l))
+		return 0;
+	svc = dp_svc_get(l->svc_idx);
+	return l4_proto != IPPROTO_TCP || (svc && (svc->flags & DP_SVC_FAIL_RESET));
 }
 
 /* What stands in the way of another flow that wants the same reply key. */

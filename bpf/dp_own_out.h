@@ -38,6 +38,8 @@ static __always_inline int dp_own_local(struct __sk_buff *skb, struct dp_work *w
 	w->tunnel.seq = dp_second_seq(w);
 	w->path.packets = dp_packets(skb);
 	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	return out == DP_GO ? dp_own_deliver(skb) : out;
 }
 

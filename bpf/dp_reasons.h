@@ -63,9 +63,8 @@
 	X(FRAG_FOLLOWED, "frag_followed", 0, "a later fragment went the way of the first")         \
 	X(FRAG_NO_FIRST, "frag_no_first", 1, "later fragment whose first one was not seen")        \
 	X(FRAG_TOO_MANY, "frag_too_many", 1, "more fragments of one datagram than are carried")    \
-	X(PASSED_ON, "passed_on", 0, "worker: sent to the flow's previous owner")                  \
-	X(PASSED_BACK, "passed_back", 0,                                                           \
-	  "worker: previous owner does not know the flow, sent back")                              \
+	X(PASSED_ON, "passed_on", 0, "worker: sent to a worker that may have the flow")            \
+	X(PASSED_BACK, "passed_back", 0, "worker: asked for a flow that is not here, sent back")   \
 	X(HOP_LIMITED, "hop_limited", 0, "worker: no hop left in the budget: flow adopted")        \
 	X(ADOPTED, "adopted", 0, "worker: nobody else has this flow: adopted")                     \
 	X(DENIED, "denied", 1, "source is in a deny list, or in no allow list")                    \
@@ -80,15 +79,17 @@
 	X(FABRIC_REPLY, "fabric_reply", 0, "edge: reply's tunnel taken off and sent in XDP")       \
 	X(REPLY_DIRECT, "reply_direct", 0, "worker: reply sent from the VIP, not through an edge") \
 	X(SOURCE_IS_VIP, "source_is_vip", 1, "client's packet whose source is a VIP")              \
-	X(POINTER_NOTED, "pointer_noted", 0, "a worker's pointer to a connection of its own")      \
-	X(POINTER_REFUSED, "pointer_refused", 1,                                                   \
-	  "pointer from an address that is no node's, or over the rate limit")                     \
-	X(POINTED, "pointed", 0, "there is a pointer to this flow: who asked was told")            \
+	X(POINTER_NOTED, "pointer_noted", 0, "not counted by this version")                        \
+	X(POINTER_REFUSED, "pointer_refused", 1, "not counted by this version")                    \
+	X(POINTED, "pointed", 0, "worker: sent back, with other nodes to ask for the flow")        \
 	X(LEFT_TO_TC, "left_to_tc", 0, "edge: XDP can leave no verdict here: TC decides")          \
 	X(REPLY_TOO_BIG, "reply_too_big", 1,                                                       \
 	  "edge: reply doesn't fit the uplink; its sender was told, unless it had no DF")          \
 	X(PROBE_SENT, "probe_sent", 0, "worker: a path probe was delivered to a backend")          \
-	X(PROBE_ANSWER, "probe_answer", 0, "worker: the answer to a path probe; it goes no further")
+	X(PROBE_ANSWER, "probe_answer", 0,                                                         \
+	  "worker: the answer to a path probe; it goes no further")                                \
+	X(SEARCH_LIMITED, "search_limited", 1,                                                     \
+	  "worker: no hop left to look for a connection; its client sends again")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

@@ -1,26 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/dp_second.h - a packet of a flow that may live elsewhere: one hop to where it lived before. The packet is in
- * dp_work.pkt, its tunnel in dp_work.tunnel and still on. docs/FLOWS.md draws it.
+/* bpf/dp_second.h - a client's packet on its way from one worker to another. The packet is in
+ * dp_work.pkt; its tunnel is in dp_work.tunnel and still on. dp_search.h decides where it goes.
  *
- * Marks     none: from an edge; the sequence word, if any, names the flow's previous owner
- *           SECOND: from a worker that has not got the flow; SECOND|FINAL: it came back, or goes no further. On both the
- *           sequence word names the edge by which the packet entered, and the token is the first worker's own
- *           ASK with either: to the keeper of the flow's pointer, if it has one (dp_meet.h); TELL: what that one says;
- *           SECOND|FINAL|LAST: that it has none, or on to whom it named
- * No loop   whatever the tables say: without a mark at most one hop, which sets one; SECOND goes back, or on to where this
- *           worker knows the flow to be, both as FINAL. FINAL goes nowhere, but with ASK to the keeper where a previous owner
- *           passed it back; that comes back as TELL or LAST, TELL goes on as LAST, LAST nowhere. A packet crosses the mesh
- *           three times at most, six where keepers are asked
- * Budget    hops a second by service and node hopped to, over all CPUs; a flow known to be away needs none
+ * Marks     none: from an edge. A sequence word says that the packet's row has changed, and names
+ *           the previous owner's node, or the receiver if only other former owners are left
+ *           SECOND: the sender asks for the flow. SECOND|FINAL: the packet came back, or is handed
+ *           over. With both the sequence word names the edge by which the packet entered, and the
+ *           token is the first worker's own. dp_abi.h has the other flags
+ * Budget    hops a second by service and node, over all CPUs; a flow known to be away needs none
  */
 #ifndef DP_SECOND_H
 #define DP_SECOND_H
 
+#include "bpf/dp_encap.h"
 #include "bpf/dp_entry.h"
-#include "bpf/dp_meet.h"
+#include "bpf/dp_life.h"
 
-#define DP_HOP_PPS 10000u /* where the service says nothing */
-#define DP_SECOND_LAST (DP_GRE_F_SECOND | DP_GRE_F_FINAL | DP_GRE_F_LAST)
+#define DP_HOP_PPS 10000u  /* where the service says nothing */
 #define DP_HOP_WINDOWS 10u /* a second: a budget is spent by tenths of it */
 
 /* May a flow of dp_work.choice.svc_idx be looked for there? A suspect node may be well, and a connection that is moved away
@@ -38,25 +34,34 @@ static __always_inline int dp_node_may_have(const struct dp_work *w, const struc
 	return svc && (svc->flags & DP_SVC_UDP_STAY);
 }
 
-/* Edge: the sequence word that goes with dp_work.choice, 0 = none. A previous owner that is dead has no flow to serve,
- * one on the owner's own node is found in the same table. */
-static __always_inline __u32 dp_second_seq(const struct dp_work *w)
+/* The number of the previous owner's node, 0 = it is not worth asking. A backend that is dead has
+ * lost its UDP flows, and a search finds its connections. One on the owner's own node is found in
+ * the same flow table. */
+static __always_inline __u32 dp_second_prev(const struct dp_work *w, __u32 prev_idx)
 {
-	const struct dp_choice *c = &w->choice;
-	__u32 prev_idx = c->prev_idx;
 	struct dp_node *node;
 	__u64 *at, word;
 
-	if (!prev_idx)
-		return 0;
-	at = bpf_map_lookup_elem(&dp_backend, &prev_idx);
+	at = prev_idx ? bpf_map_lookup_elem(&dp_backend, &prev_idx) : 0;
 	if (!at)
 		return 0;
 	word = *(volatile __u64 *)at;
-	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(c->backend_word))
+	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(w->choice.backend_word))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(word));
 	return node && dp_node_may_have(w, node) ? node->node_num : 0;
+}
+
+/* Edge: the sequence word that goes with dp_work.choice, 0 = none. */
+static __always_inline __u32 dp_second_seq(const struct dp_work *w)
+{
+	__u32 seq = dp_second_prev(w, w->choice.prev_idx & ~DP_PREV_MORE);
+	struct dp_node *owner;
+
+	if (seq || !(w->choice.prev_idx & DP_PREV_MORE))
+		return seq;
+	owner = dp_node_get(DP_BE_NODE(w->choice.backend_word));
+	return owner ? owner->node_num : 0;
 }
 
 /* Node index of a node number, 0 = not known. */
@@ -78,14 +83,29 @@ static __always_inline __u32 dp_second_marks(const struct dp_work *w)
 	return DP_GRE_KEY_FLAGS(w->tunnel.key) & (DP_GRE_F_SECOND | DP_GRE_F_FINAL);
 }
 
-/* By a worker, as the keeper of a pointer? */
-static __always_inline int dp_second_is_asked(const struct dp_work *w)
+static __always_inline void dp_second_mark(struct dp_work *w, __u32 marks)
 {
-	return dp_second_marks(w) && (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_ASK);
+	w->tunnel.key = DP_GRE_KEY(marks, DP_GRE_KEY_TOKEN(w->tunnel.key));
+	w->tunnel.seq = 0;
+}
+
+/* Does the worker that asks have no entry of its own for the flow? */
+static __always_inline int dp_second_is_search(const struct dp_work *w)
+{
+	return !!(DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_SEARCH);
+}
+
+/* Did the packet enter at this node while its service had no usable backend? */
+static __always_inline int dp_is_orphan(const struct dp_work *w)
+{
+	struct dp_self *self = dp_self_get();
+
+	return DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN_NONE && self &&
+	       w->tunnel.edge_idx == self->node_idx;
 }
 
 /* The edge of a packet that another worker sent. 0; -1: it is unknown, so no reply would find its way; 1: the word names no
- * edge, but who has the flow. */
+ * edge, but nodes to ask. */
 static __always_inline int dp_second_edge(struct dp_work *w)
 {
 	__u32 flags = DP_GRE_KEY_FLAGS(w->tunnel.key), edge_idx;
@@ -98,6 +118,8 @@ static __always_inline int dp_second_edge(struct dp_work *w)
 	if (!edge_idx)
 		return -1;
 	w->tunnel.edge_idx = edge_idx;
+	if (flags & DP_GRE_F_ASK) /* this node searches, as for a packet from that edge */
+		dp_second_mark(w, 0);
 	return 0;
 }
 
@@ -122,6 +144,9 @@ static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_i
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
+	/* A new connection does not wait for a suspect node. */
+	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_midstream(&w->pkt))
+		return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
 	return node && *(volatile __u32 *)&node->state != DP_NODE_NO_WAY &&
 	       dp_node_may_have(w, node);
 }
@@ -146,31 +171,26 @@ static __always_inline int dp_hop_take(__u32 svc_idx, __u32 node_idx)
 	return __sync_fetch_and_add(&h->used, 1) < (max ? max : 1);
 }
 
-/* DP_IS_HOP: to that node, with these marks and the number of that other one, counted so. Or the end. */
-static __always_inline int dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 marks,
-				       __u32 word_idx, __u32 reason)
+/* DP_IS_HOP: to that node, with these marks and this sequence word, counted so. */
+static __always_inline int dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 seq,
+				       __u32 reason)
 {
-	struct dp_node *named = dp_node_get(word_idx);
-
-	if (!named || !named->node_num)
-		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
 	w->wrap.node_idx = node_idx;
 	w->wrap.key = DP_GRE_KEY(marks, DP_GRE_KEY_TOKEN(w->tunnel.key));
-	w->wrap.seq = named->node_num;
+	w->wrap.seq = seq;
 	w->hop.node_idx = node_idx;
 	w->hop.reason = reason;
 	return DP_IS_HOP;
 }
 
-/* The same with the edge by which it entered. */
+/* The same with the edge by which it entered. Or the end. */
 static __always_inline int dp_hop_to(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 reason)
 {
-	return dp_hop_with(w, node_idx, marks, w->tunnel.edge_idx, reason);
-}
+	struct dp_node *edge = dp_node_get(w->tunnel.edge_idx);
 
-static __always_inline __u32 dp_second_question(__u32 is_asked)
-{
-	return is_asked ? DP_GRE_F_SECOND | DP_GRE_F_ASK : DP_GRE_F_SECOND;
+	if (!edge || !edge->node_num)
+		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	return dp_hop_with(w, node_idx, marks, edge->node_num, reason);
 }
 
 static __always_inline int dp_hop_back(struct dp_work *w)
@@ -179,29 +199,13 @@ static __always_inline int dp_hop_back(struct dp_work *w)
 }
 
 /* The flow dp_work.fwd_key is there: its next packets go straight on. If it can't be noted, each of them asks anew. */
-static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx, __u32 is_asked)
+static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx)
 {
 	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
-	w->fwd.use_count = is_asked ? DP_AWAY_ASKED : DP_AWAY_PREV;
 	w->fwd.edge_idx = w->tunnel.edge_idx;
 	w->fwd.seen_s = dp_now_s();
 	w->fwd.away_idx = node_idx;
 	(void)dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
-}
-
-/* The node to ask for a flow of choice.svc_idx by this packet, 0 = none; *ret_is_limited: there is one, but no hop left. */
-static __always_inline __u32 dp_second_whom(const struct dp_work *w, __u32 *ret_is_limited)
-{
-	__u32 prev_idx;
-
-	*ret_is_limited = 0;
-	if (w->pkt.l4_proto == IPPROTO_TCP && (w->pkt.tcp_flags & DP_TCP_SYN))
-		return 0;
-	prev_idx = dp_num_find(w->tunnel.seq);
-	if (!prev_idx || !dp_hop_may_have(w, prev_idx))
-		return 0;
-	*ret_is_limited = !dp_hop_take(w->choice.svc_idx, prev_idx);
-	return *ret_is_limited ? 0 : prev_idx;
 }
 
 /* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
@@ -209,127 +213,11 @@ static __always_inline __u32 dp_second_whom(const struct dp_work *w, __u32 *ret_
 __noinline int dp_second_ask(void)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 prev_idx, is_limited;
+	__u32 prev_idx = w ? dp_num_find(w->tunnel.seq) : 0;
 
-	if (!w || !dp_hop_is_open(dp_num_find(w->tunnel.seq)))
+	if (!w || !dp_hop_is_open(prev_idx) || !dp_hop_take(w->choice.svc_idx, prev_idx))
 		return DP_GO;
-	prev_idx = dp_second_whom(w, &is_limited);
-	return prev_idx ? dp_hop_to(w, prev_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON) : DP_GO;
-}
-
-/* Where else that flow may be: whom the pointer here names, or who keeps it. 0 = nobody; *ret_is_limited as above. */
-static __always_inline __u32 dp_second_keeper(const struct dp_work *w, __u32 *ret_is_asked,
-					      __u32 *ret_is_limited)
-{
-	struct dp_self *self = dp_self_get();
-	__u32 node_idx;
-
-	if (!self || !dp_meet_is_for(w, w->choice.svc_idx))
-		return 0;
-	node_idx = dp_meet_node(w);
-	*ret_is_asked = node_idx != self->node_idx;
-	if (!*ret_is_asked)
-		node_idx = dp_meet_find(w);
-	if (!node_idx || !dp_hop_may_have(w, node_idx))
-		return 0;
-	/* One budget for all keepers, as if they were one node. */
-	*ret_is_limited = !dp_hop_take(w->choice.svc_idx, 0);
-	return *ret_is_limited ? 0 : node_idx;
-}
-
-/* Keeper of pointers that was asked for a flow (dp_work.fwd_key) which it has not: who has it, or back. */
-static __always_inline int dp_second_answer(struct dp_work *w)
-{
-	__u32 node_idx;
-
-	if (!dp_second_is_asked(w))
-		return dp_hop_back(w);
-	node_idx = dp_meet_find(w);
-	if (!node_idx || node_idx == w->tunnel.from_idx || !dp_hop_may_have(w, node_idx))
-		return dp_hop_to(w, w->tunnel.from_idx, DP_SECOND_LAST, DP_R_PASSED_BACK);
-	return dp_hop_with(w, w->tunnel.from_idx, DP_GRE_F_TELL, node_idx, DP_R_POINTED);
-}
-
-/* Worker that asked, and is told who has the flow: only if it still asks this sender, or has been told so already. The edge
- * is the one that its note has. DP_IS_HOP, or the end. */
-__noinline int dp_second_told(void)
-{
-	const int dropped = DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
-	struct dp_work *w = dp_work_get();
-	struct dp_flow_fwd *f;
-	__u32 node_idx;
-
-	if (!w || w->pkt.l4_proto != IPPROTO_TCP || w->pkt.frag)
-		return dropped;
-	dp_fwd_key(&w->pkt, &w->fwd_key);
-	node_idx = dp_num_find(w->tunnel.seq);
-	f = dp_young_find(&w->fwd_key, DP_YOUNG_FWD);
-	if (!f || f->cport_be || !f->away_idx || !dp_hop_may_have(w, node_idx) ||
-	    (f->away_idx != node_idx &&
-	     (f->use_count != DP_AWAY_ASKED || f->away_idx != w->tunnel.from_idx)))
-		return dropped;
-	f->away_idx = node_idx;
-	f->use_count = DP_AWAY_TOLD;
-	w->tunnel.edge_idx = f->edge_idx;
-	return dp_hop_to(w, node_idx, DP_SECOND_LAST, DP_R_PASSED_ON);
-}
-
-/* Worker to which the previous owner has passed a flow back (dp_work.fwd_key, noted as away): the keeper is asked then, and
- * those that come back behind it go the same way. DP_IS_HOP, DP_IS_PASS: there is nobody to ask; or the end. */
-__noinline int dp_second_again(void)
-{
-	struct dp_work *w = dp_work_get();
-	__u32 node_idx, is_asked = 0, is_limited = 0;
-	struct dp_flow_fwd *f;
-	struct dp_vip *vip;
-
-	if (!w || (DP_GRE_KEY_FLAGS(w->tunnel.key) & (DP_GRE_F_ASK | DP_GRE_F_LAST)))
-		return DP_IS_PASS;
-	vip = dp_vip_find(w->pkt.dst);
-	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
-	f = dp_young_find(&w->fwd_key, DP_YOUNG_FWD);
-	if (!f || !w->choice.svc_idx || !dp_meet_is_for(w, w->choice.svc_idx))
-		return DP_IS_PASS;
-	if (f->use_count == DP_AWAY_PREV) {
-		node_idx = dp_second_keeper(w, &is_asked, &is_limited);
-		/* That one may be the keeper as well: it was asked for the flow alone. */
-		if (!node_idx || (!is_asked && node_idx == w->tunnel.from_idx))
-			return DP_IS_PASS;
-		f->away_idx = node_idx;
-		f->use_count = is_asked ? DP_AWAY_ASKED : DP_AWAY_TOLD;
-	} else if (!dp_hop_may_have(w, f->away_idx)) {
-		return DP_IS_PASS;
-	}
-	f->edge_idx = w->tunnel.edge_idx;
-	return dp_hop_to(w, f->away_idx,
-			 f->use_count == DP_AWAY_ASKED
-				 ? DP_GRE_F_SECOND | DP_GRE_F_FINAL | DP_GRE_F_ASK
-				 : DP_SECOND_LAST,
-			 DP_R_PASSED_ON);
-}
-
-/* Worker without the flow, which could make it here (hop.slot), for a service of ours (choice.svc_idx). DP_GO: do so, and
- * hop.reason says why; DP_IS_HOP; or the end. */
-__noinline int dp_second_try(void)
-{
-	struct dp_work *w = dp_work_get();
-	__u32 node_idx, is_limited, is_asked = 0;
-
-	if (!w)
-		return DP_GO;
-	if (dp_second_marks(w)) {
-		w->hop.reason = DP_R_ADOPTED;
-		return DP_GO;
-	}
-	node_idx = dp_second_whom(w, &is_limited);
-	if (!node_idx && !is_limited)
-		node_idx = dp_second_keeper(w, &is_asked, &is_limited);
-	if (!node_idx) {
-		w->hop.reason = is_limited ? DP_R_HOP_LIMITED : 0;
-		return DP_GO;
-	}
-	dp_second_note(w, node_idx, is_asked);
-	return dp_hop_to(w, node_idx, dp_second_question(is_asked), DP_R_PASSED_ON);
+	return dp_hop_to(w, prev_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
 }
 
 /* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.
@@ -352,16 +240,17 @@ __noinline int dp_second_miss(void)
 		return dropped;
 	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
 	if (svc->hash != DP_HASH_PACKET) /* its packets belong to nobody */
-		dp_second_note(w, node_idx, 0);
+		dp_second_note(w, node_idx);
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
 /* A later fragment, whose first one went to that node. DP_IS_HOP, or the end. */
 static __always_inline int dp_second_frag(struct dp_work *w, __u32 node_idx)
 {
-	if (dp_second_marks(w) & DP_GRE_F_FINAL)
+	if ((dp_second_marks(w) & DP_GRE_F_FINAL) && node_idx == w->tunnel.from_idx)
 		return DP_OUT(DP_R_FRAG_NO_FIRST, TC_ACT_SHOT);
-	if (!dp_second_marks(w))
+	/* From an edge, or back from a candidate while the first fragment is at the next one. */
+	if (dp_second_marks(w) != DP_GRE_F_SECOND)
 		return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
 	/* Back, or on to where the flow has moved since. */
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL,

@@ -65,6 +65,8 @@ static __always_inline int dp_pub_local(struct __sk_buff *skb, struct dp_work *w
 	w->path.is_mesh = 0;
 	w->path.mss_overhead = 0;
 	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return dp_edge_orphan_end(skb);
 	return out == DP_GO ? dp_deliver(skb) : out;
 }
 
@@ -108,6 +110,16 @@ static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *
 	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
 }
 
+/* An orphan goes to this node as if it were a worker without the flow. */
+static __always_inline void dp_choose_self(struct dp_choice *c)
+{
+	struct dp_self *self = dp_self_get();
+
+	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
+	c->backend_idx = 0;
+	c->prev_idx = 0;
+}
+
 /* `out` and *c: what the verdict says. */
 static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w, int out,
 					  struct dp_choice *c)
@@ -134,7 +146,11 @@ static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work 
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		}
 		if (out >= 0)
-			return dp_edge_refuse(skb, &w->pkt, c, out, 0);
+			out = dp_edge_unserved(skb, &w->pkt, c, out, 0);
+		if (out >= 0)
+			return out;
+		if (out == DP_IS_ORPHAN)
+			dp_choose_self(c);
 		dp_stat_add(c->svc_idx, c->backend_idx, dp_packets(skb), skb->len - DP_ETH_BYTES);
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);
@@ -325,6 +341,8 @@ __noinline int dp_mesh_to_backend(struct __sk_buff *skb)
 	w->path.mss_overhead = dp_tunnel_bytes(&w->tunnel);
 	w->path.packets = dp_packets(skb);
 	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return dp_edge_orphan_end(skb);
 	if (out != DP_GO)
 		return out;
 	if (dp_tunnel_strip(skb))
@@ -373,8 +391,6 @@ static __always_inline int dp_mesh_in_run(struct __sk_buff *skb)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	if (dp_is_ping(skb, &w->pkt))
 		return dp_ping_answer(skb);
-	if (dp_is_pointer(skb, &w->pkt))
-		return dp_meet_note(skb);
 	if (w->pkt.l4_proto != DP_NH_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	return dp_mesh_gre(skb, w);

@@ -20,7 +20,6 @@
 #include "edge/health/guest.h"
 #include "edge/health/tunnels.h"
 #include "edge/maps/writer.h"
-#include "edge/maps/flow_locations.h"
 #include "edge/agent/view/apply_journal.h"
 #include "edge/agent/event_log.h"
 #include "edge/maps/passive_signals.h"

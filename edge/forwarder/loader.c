@@ -60,6 +60,7 @@ static uint32_t configured_size(const struct dp_sizes *s, const char *map, const
 		{"dp_svc_stat", "services", svcs},
 		{"dp_gate", "services", svcs},
 		{"dp_lot", "services", svcs},
+		{"dp_workers", "services", svcs},
 		{"dp_backend", "backends", s->backends ? s->backends : 16384},
 		{"dp_be_stat", "backends", s->backends ? s->backends : 16384},
 		{"dp_node", "nodes", s->nodes ? s->nodes : 4096},

@@ -37,7 +37,7 @@
 	X(signal, "dp_signal") \
 	X(probe, "dp_probe") \
 	X(meet, "dp_meet") \
-	X(leave, "dp_leave")
+	X(workers, "dp_workers")
 
 struct dp_fds {
 #define DP_MAP_FIELD(field, name) int field;

@@ -497,17 +497,6 @@ int mapw_get_local(const struct mapw *m, uint32_t slot, struct dp_local *ret_loc
 	return 0;
 }
 
-bool mapw_node_addr(const struct mapw *m, uint32_t node_idx, uint8_t ret_addr[16])
-{
-	static const uint8_t none[16];
-
-	if (!node_idx || node_idx >= m->sizes.nodes ||
-	    __atomic_load_n(&m->node[node_idx].state, __ATOMIC_ACQUIRE) == DP_NODE_DOWN)
-		return false;
-	memcpy(ret_addr, m->node[node_idx].addr, sizeof(none));
-	return memcmp(ret_addr, none, sizeof(none)) != 0;
-}
-
 static uint32_t *packed_words(const uint32_t *area, size_t n)
 {
 	uint32_t *w = calloc(n ? n : 1, sizeof(*w));

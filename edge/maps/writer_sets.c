@@ -27,6 +27,11 @@ int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe)
 	return bpf_map_update_elem(mapw_fds(m)->probe, &slot, probe, BPF_ANY) ? -errno : 0;
 }
 
+int mapw_set_workers(struct mapw *m, uint32_t svc_idx, const struct dp_workers *workers)
+{
+	return bpf_map_update_elem(mapw_fds(m)->workers, &svc_idx, workers, BPF_ANY) ? -errno : 0;
+}
+
 static int put_quic(void *arg, const void *key, uint32_t value)
 {
 	int rc = put(mapw_fds(arg)->quic, key, value);

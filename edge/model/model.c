@@ -50,7 +50,7 @@
  *                 b    text <= 31                    who said so                                         ""
  *
  *       policies  pps, source_pps, syn_pps           packets (SYNs) a second, 0..10^9                    0: no limit
- *                 hop_pps                            second chances a second, 0..10^9                    0: as built in
+ *                 hop_pps                            search hops a second, 0..10^9                       0: as built in
  *                 udp_idle, tcp_idle                 seconds, 0..604800                                  0: as built in
  *                 prefix4, prefix6                   bits of a source prefix, 1..32, 1..128              32, 64
  *                 rows                               251, 1021, 4099, 16381 or 65537                     as needed

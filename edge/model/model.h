@@ -89,7 +89,7 @@ struct model_policy {
 	uint8_t panic_pct; /* less than these pass, of all: those that fail are used too, the more the fewer pass; 0 = never */
 	uint8_t is_udp_stay; /* udp_suspect=stay: UDP flows of a suspect node are looked for there */
 	uint8_t is_local;    /* local=prefer: an edge's own backends before its region's */
-	uint8_t is_moving;   /* moves=on: long connections leave pointers to their worker */
+	uint8_t is_moving;   /* moves=on: only nodes of map ABI 4 act on it */
 	uint8_t is_reset_on_failure; /* on_failure=reset: a failing backend loses its TCP connections */
 	uint8_t pad[2];
 };

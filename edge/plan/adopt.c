@@ -365,9 +365,14 @@ static int adopt_svc(struct adopt *a, const struct model_service *svc, uint32_t 
 		return -ENOMEM;
 	memcpy(plan_rows_of(ent->rows), a->image->row + r.offset, r.count * sizeof(struct dp_row));
 	/* Nobody knows since when; remembered once more for as long as if it were new. */
-	for (uint32_t i = 0; i < r.count; i++)
-		if (plan_rows_of(ent->rows)[i].prev)
+	for (uint32_t i = 0; i < r.count; i++) {
+		const struct dp_row *row = &plan_rows_of(ent->rows)[i];
+
+		if (row->prev)
 			plan_past_of(ent->rows)[i].prev_s = plan_second(a->now_ms);
+		if (row->prev || row->formers)
+			plan_past_of(ent->rows)[i].changed_s = plan_second(a->now_ms);
+	}
 	return 0;
 }
 

@@ -414,10 +414,10 @@ static int begin(struct plan_work *w)
 	w->backend_idx = calloc(view->backend_count + 1, sizeof(*w->backend_idx));
 	w->is_panic = calloc(view->backend_count + 1, sizeof(bool));
 	w->is_svc_up = calloc(w->routes->entry_count + 1, sizeof(bool));
-	w->may_be_prev = calloc((size_t)w->old->sizes.backends + 1, sizeof(bool));
+	w->loser = calloc((size_t)w->old->sizes.backends + 1, sizeof(*w->loser));
 	w->svc_idx = calloc(w->routes->entry_count + 1, sizeof(*w->svc_idx));
 	w->first_entry = calloc(2 * view->service_count + 1, sizeof(*w->first_entry));
-	if (!w->node_order || !w->node_idx || !w->backend_idx || !w->may_be_prev || !w->is_svc_up ||
+	if (!w->node_order || !w->node_idx || !w->backend_idx || !w->loser || !w->is_svc_up ||
 	    !w->svc_idx || !w->first_entry || !w->is_panic)
 		return -ENOMEM;
 	for (size_t i = w->routes->entry_count; i-- > 0;) {
@@ -520,7 +520,7 @@ int plan_replay(struct plan_state *s, const struct route_view *view,
 	free(w.node_order);
 	free(w.node_idx);
 	free(w.backend_idx);
-	free(w.may_be_prev);
+	free(w.loser);
 	free(w.is_panic);
 	free(w.is_svc_up);
 	free(w.svc_idx);

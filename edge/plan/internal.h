@@ -21,8 +21,15 @@ struct plan_block {
 };
 /* What a row of dp_rows does not say. In plan_second()s; 0 = longer ago than anybody here remembers. */
 struct plan_past {
-	uint32_t since_s; /* has its owner */
-	uint32_t prev_s;  /* has its previous owner */
+	uint32_t since_s;   /* has its owner */
+	uint32_t prev_s;    /* has its previous owner */
+	uint32_t changed_s; /* last got another owner or previous owner */
+	uint32_t ever; /* nodes of this region that have lost it while healthy: dp_former_bits() */
+};
+/* What the rows need to know of a backend that loses them. */
+struct plan_loser {
+	uint32_t bits; /* its node, by dp_former_bits(); 0 = no flow lives on it */
+	bool is_near;  /* that node is in this region */
 };
 static inline uint32_t plan_second(uint64_t now_ms)
 {
@@ -38,7 +45,7 @@ static inline struct dp_row *plan_rows_of(struct plan_block *b)
 }
 static inline struct plan_past *plan_past_of(struct plan_block *b)
 {
-	return (struct plan_past *)(b->data + b->count);
+	return (struct plan_past *)(plan_rows_of(b) + b->count);
 }
 static inline uint32_t *plan_words_of(struct plan_block *b)
 {
@@ -149,7 +156,8 @@ struct plan_seen {
 	size_t node_count, backend_count, service_count, entry_count;
 	size_t backend_room; /* of backend_idx */
 	uint32_t *node_idx, *backend_idx, *svc_idx;
-	bool *is_svc_up, *may_be_prev; /* the latter by dp_backend index */
+	bool *is_svc_up;
+	struct plan_loser *loser; /* by dp_backend index */
 };
 
 struct plan_state {
@@ -231,12 +239,12 @@ struct plan_work {
 	struct plan_list stage[STAGE_COUNT];
 	size_t *node_order; /* view indexes of the nodes that belong in the maps, by id */
 	size_t node_order_count;
-	uint32_t *node_idx;    /* by view.node; 0 = not in the maps */
-	uint32_t *backend_idx; /* by view.backend */
-	bool *is_panic;	       /* by view.backend: it fails, and is used */
-	bool *is_svc_up;       /* by routes.entry: it has a table */
-	bool *may_be_prev;     /* by dp_backend index: flows may live on it */
-	uint32_t *svc_idx;     /* by routes.entry */
+	uint32_t *node_idx;	  /* by view.node; 0 = not in the maps */
+	uint32_t *backend_idx;	  /* by view.backend */
+	bool *is_panic;		  /* by view.backend: it fails, and is used */
+	bool *is_svc_up;	  /* by routes.entry: it has a table */
+	struct plan_loser *loser; /* by dp_backend index */
+	uint32_t *svc_idx;	  /* by routes.entry */
 	size_t *first_entry; /* by view.service * 2 + (family == 6): 1 + its first in routes.entry, 0 = none */
 	struct route_claims claims;
 };
@@ -244,7 +252,7 @@ void plan_seen_take(struct plan_work *w, struct plan_seen *ret_seen); /* edge/pl
 void plan_seen_done(struct plan_seen *seen);
 uint32_t plan_node_state(const struct route_node *n); /* enum dp_node_state */
 int plan_append(struct plan_list *l, struct plan_list stage[STAGE_COUNT]);
-bool plan_may_be_prev(const struct route_view *view, const struct route_backend *b);
+struct plan_loser plan_loser_of(const struct route_view *view, const struct route_backend *b);
 int plan_backend_order(const void *pa, const void *pb, void *view); /* of view indexes; qsort_r() */
 /* The next mirror gets it; old: its entry so far, or NULL. */
 int plan_diff_backend(struct plan_work *w, const struct plan_backend_ent *old, size_t view_idx,

@@ -21,6 +21,9 @@
  *           row's new owner, a backend whose check fails or whose record is gone, one on a dead node. One that drains, or
  *           whose node is suspect or left, is. A table of another size class inherits by position, as hashes do.
  *           A row whose owner's node is cut remembers its substitute, until PLAN_PREV_MS after the tunnel has opened.
+ * Formers   the nodes of the row's other former owners, which a UDP flow or a client of hash=source may be on. They are kept until
+ *           the row has not changed for PLAN_PREV_MS, or for the service's idle time if that is longer. An owner that fails or is
+ *           removed may have relayed older flows: then the row names all its earlier owners in this region again.
  * Cost      O(nodes + backends + services + rows) per diff; plan_update() for what changed alone
  * Memory    heap; sorted arrays. Threads: the caller's
  */
@@ -160,6 +163,10 @@ uint32_t plan_backend_idx(const struct plan_state *s, const struct node_id *node
 /* `part` as in struct route_entry. */
 uint32_t plan_svc_idx(const struct plan_state *s, const char *service, uint8_t family,
 		      struct ip_port_range part);
+
+/* What dp_workers should hold for one entry of the routes. */
+void plan_workers(const struct plan_state *s, const struct route_view *view,
+		  const struct route_entry *e, struct dp_workers *ret_workers);
 
 /* -ENOSPC: the maps have no room for this service beside all that they hold; e says of what. Rows are not counted: they depend on
  * its backends. edge/plan/room.c */

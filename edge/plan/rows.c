@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Owners and previous owners of a table's rows, from those of the table before it. edge/plan/plan.h has the rules. */
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,11 +19,15 @@ struct row {
 	struct plan_past past;
 };
 
+static struct plan_loser loser_at(const struct plan_work *w, uint32_t backend_idx)
+{
+	return w->loser[backend_idx < w->old->sizes.backends ? backend_idx : 0];
+}
+
 static bool is_remembered(const struct plan_work *w, const struct row *was, uint32_t owner,
 			  uint32_t now_s)
 {
-	return was->row.prev && was->row.prev != owner && was->row.prev < w->old->sizes.backends &&
-	       w->may_be_prev[was->row.prev] &&
+	return was->row.prev && was->row.prev != owner && loser_at(w, was->row.prev).bits &&
 	       (was->past.prev_s == WHILE_CUT || now_s - was->past.prev_s < PREV_S);
 }
 
@@ -38,7 +43,7 @@ static struct row next_row(const struct plan_work *w, const struct row *was, uin
 		next.past.since_s = was->past.since_s;
 	} else {
 		is_settled = !was->past.since_s || now_s - was->past.since_s >= SETTLE_S;
-		may_be = was->row.owner < w->old->sizes.backends && w->may_be_prev[was->row.owner];
+		may_be = loser_at(w, was->row.owner).bits != 0;
 		if (owner == was->row.prev)
 			next.past.since_s = 0; /* it is back: its flows never left */
 		if (may_be && (is_settled || !is_kept)) {
@@ -120,10 +125,103 @@ static void remember_substitute(const struct plan_work *w, const struct route_en
 	}
 }
 
+/* How long a flow, or a client of hash=source, may be silent and still be looked for. */
+static uint32_t formers_s(const struct model_service *s)
+{
+	uint32_t most_s = PREV_S;
+
+	for (size_t i = 0; i < s->port_count; i++) {
+		uint32_t idle_s = 0;
+
+		if (s->port[i].l4_proto != IPPROTO_TCP)
+			idle_s = s->policy.udp_idle_s;
+		else if (s->hash == DP_HASH_SOURCE)
+			idle_s = s->policy.tcp_idle_s ? s->policy.tcp_idle_s : DP_IDLE_TCP_S;
+		if (idle_s > most_s)
+			most_s = idle_s;
+	}
+	return most_s;
+}
+
+static void add_former(const struct plan_work *w, uint32_t backend_idx, struct row *next)
+{
+	struct plan_loser loser = loser_at(w, backend_idx);
+
+	if (loser.bits == loser_at(w, next->row.owner).bits)
+		return;
+	if (loser.is_near)
+		next->past.ever |= loser.bits;
+	if (loser.bits != loser_at(w, next->row.prev).bits)
+		next->row.formers |= loser.bits;
+}
+
+/* Some of the hashes of `next` were in the row `was`. */
+static void inherit(const struct plan_work *w, const struct row *was, uint32_t keep_s,
+		    struct row *next)
+{
+	uint32_t now_s = plan_second(w->now_ms), changed_s = was->past.changed_s;
+
+	if (was->past.prev_s == WHILE_CUT)
+		changed_s = now_s;
+	next->past.ever |= was->past.ever;
+	if (changed_s && now_s - changed_s < keep_s) {
+		next->row.formers |= was->row.formers;
+		add_former(w, was->row.prev, next);
+	}
+	if (was->row.owner && was->row.owner != next->row.owner) {
+		add_former(w, was->row.owner, next);
+		if (!loser_at(w, was->row.owner).bits)
+			next->row.formers |= was->past.ever;
+		changed_s = now_s;
+	}
+	if (changed_s > next->past.changed_s)
+		next->past.changed_s = changed_s;
+}
+
+/* Row i of `count` covers several rows of a table of another size. */
+static void inherit_all(const struct plan_work *w, struct plan_block *old, uint32_t i,
+			uint32_t count, uint32_t keep_s, struct row *next)
+{
+	uint32_t from = (uint32_t)((uint64_t)i * old->count / count);
+	uint32_t to = (uint32_t)((((uint64_t)i + 1) * old->count - 1) / count);
+
+	for (uint32_t k = from; k <= to; k++)
+		inherit(w, &(struct row){plan_rows_of(old)[k], plan_past_of(old)[k]}, keep_s, next);
+}
+
+/* A service that had no table may still have flows on its drained backends. */
+static uint32_t drained_formers(const struct plan_work *w, const struct route_entry *e)
+{
+	const struct plan_svc_key key = {w->view->service[e->service_idx].name, e->family, e->part};
+	uint32_t formers = 0;
+
+	if (!plan_find_svc(w->old, &key))
+		return 0;
+	for (size_t i = 0; i < e->choice_count; i++)
+		if (e->choice[i].why == ROUTE_DRAINING || e->choice[i].why == ROUTE_OVERRIDDEN)
+			formers |= loser_at(w, w->backend_idx[e->choice[i].backend_idx]).bits;
+	return formers;
+}
+
+/* When the row forgets something next; UINT64_MAX = it has nothing to forget. */
+static uint64_t forget_ms_of(const struct row *r, uint32_t keep_s)
+{
+	uint64_t due_s = UINT64_MAX;
+
+	if (r->row.prev && r->past.prev_s == WHILE_CUT)
+		return UINT64_MAX;
+	if (r->row.prev)
+		due_s = (uint64_t)r->past.prev_s + PREV_S;
+	if (r->row.formers && (uint64_t)r->past.changed_s + keep_s < due_s)
+		due_s = (uint64_t)r->past.changed_s + keep_s;
+	return due_s == UINT64_MAX ? due_s : (due_s - 1) * 1000;
+}
+
 static bool is_same_row(struct plan_block *old, uint32_t i, const struct row *next)
 {
 	return next->row.owner == plan_rows_of(old)[i].owner &&
 	       next->row.prev == plan_rows_of(old)[i].prev &&
+	       next->row.formers == plan_rows_of(old)[i].formers &&
 	       (next->past.prev_s == WHILE_CUT) == (plan_past_of(old)[i].prev_s == WHILE_CUT);
 }
 
@@ -149,6 +247,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 		   uint32_t count, struct plan_block **ret_rows, uint64_t *ret_forget_ms)
 {
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
+	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
+	uint32_t drained = old ? 0 : drained_formers(w, e);
 	bool is_any_cut = has_substitutes(w, e);
 	struct plan_block *b = NULL;
 	uint64_t forget_ms = UINT64_MAX;
@@ -160,8 +260,16 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 
 		if (is_any_cut)
 			remember_substitute(w, e, i, count, &next);
-		due_ms = ((uint64_t)next.past.prev_s - 1 + PREV_S) * 1000;
-		if (next.row.prev && next.past.prev_s != WHILE_CUT && due_ms < forget_ms)
+		if (is_replay)
+			inherit(w, &was, keep_s, &next);
+		else if (old)
+			inherit_all(w, old, i, count, keep_s, &next);
+		if (drained) {
+			next.row.formers |= drained;
+			next.past.changed_s = plan_second(w->now_ms);
+		}
+		due_ms = forget_ms_of(&next, keep_s);
+		if (due_ms < forget_ms)
 			forget_ms = due_ms;
 		if (is_same && is_same_row(old, i, &next))
 			continue;

@@ -4,15 +4,46 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bpf/dp_hash.h"
 #include "edge/plan/internal.h"
 
-/* Flows may live on it, and its node may still answer. */
-bool plan_may_be_prev(const struct route_view *view, const struct route_backend *b)
+static bool is_near(const struct route_view *view, const struct route_node *n)
+{
+	return strcmp(n->node.region, view->region) == 0;
+}
+
+struct plan_loser plan_loser_of(const struct route_view *view, const struct route_backend *b)
 {
 	const struct route_node *n = &view->node[b->node_idx];
 
-	return n->state != GOSSIP_DEAD && n->node.has_forwarder &&
-	       model_health_is_good(&b->backend.check, b->health);
+	if (n->state == GOSSIP_DEAD || !n->node.has_forwarder ||
+	    !model_health_is_good(&b->backend.check, b->health))
+		return (struct plan_loser){0};
+	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), is_near(view, n)};
+}
+
+void plan_workers(const struct plan_state *s, const struct route_view *view,
+		  const struct route_entry *e, struct dp_workers *ret_workers)
+{
+	*ret_workers = (struct dp_workers){0};
+	for (size_t i = 0; i < e->choice_count; i++) {
+		const struct route_choice *c = &e->choice[i];
+		const struct route_backend *b = &view->backend[c->backend_idx];
+		const struct route_node *n = &view->node[b->node_idx];
+		uint32_t idx = plan_node_idx(s, &n->id), at;
+
+		if (c->why == ROUTE_OTHER_FAMILY)
+			continue;
+		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN) &&
+		    model_health_is_good(&b->backend.check, b->health))
+			ret_workers->has_drained = 1;
+		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0)
+			continue;
+		at = idx + (is_near(view, n) ? 0 : DP_NODE_MAX);
+		ret_workers->bit[at / 64] |= 1ull << (at % 64);
+		if (idx >= ret_workers->node_end)
+			ret_workers->node_end = idx + 1;
+	}
 }
 
 /* Rows in front of which the service's word is to be written. */
@@ -200,9 +231,8 @@ int plan_diff_svcs(struct plan_work *w)
 	if (!w->next.svc)
 		return -ENOMEM;
 	for (size_t k = 0; k < w->view->backend_count; k++)
-		if (plan_may_be_prev(w->view, &w->view->backend[k]))
-			w->may_be_prev[w->backend_idx[k]] = true;
-	w->may_be_prev[0] = false;
+		w->loser[w->backend_idx[k]] = plan_loser_of(w->view, &w->view->backend[k]);
+	w->loser[0] = (struct plan_loser){0};
 	while (!rc && (i < w->routes->entry_count || j < old->svc_count)) {
 		const struct route_entry *e = NULL;
 		int cmp = -1;

@@ -32,7 +32,7 @@ void plan_seen_done(struct plan_seen *seen)
 	free(seen->backend_idx);
 	free(seen->svc_idx);
 	free(seen->is_svc_up);
-	free(seen->may_be_prev);
+	free(seen->loser);
 	*seen = (struct plan_seen){0};
 }
 
@@ -50,10 +50,11 @@ void plan_seen_take(struct plan_work *w, struct plan_seen *ret_seen)
 		.backend_idx = w->backend_idx,
 		.svc_idx = w->svc_idx,
 		.is_svc_up = w->is_svc_up,
-		.may_be_prev = w->may_be_prev,
+		.loser = w->loser,
 	};
 	w->node_idx = w->backend_idx = w->svc_idx = NULL;
-	w->is_svc_up = w->may_be_prev = NULL;
+	w->is_svc_up = NULL;
+	w->loser = NULL;
 }
 
 /* Who claims an address that another has may get it, once that one is down. */
@@ -149,7 +150,7 @@ static int update_backend(struct update *u, size_t view_idx)
 	ent = plan_find_backend(u->w.old, &key);
 	if (!ent || ent->idx != idx || !node_idx)
 		return -EAGAIN;
-	u->w.may_be_prev[idx] = plan_may_be_prev(u->w.view, b);
+	u->w.loser[idx] = plan_loser_of(u->w.view, b);
 	op.arg.word = DP_BE_WORD(is_up ? DP_BE_UP : DP_BE_DEAD, node_idx, b->backend.token);
 	if (op.arg.word == ent->word)
 		return 0;
@@ -168,7 +169,7 @@ static int take_gone(struct update *u)
 
 		if (!ent)
 			return -EAGAIN;
-		u->w.may_be_prev[ent->idx] = false;
+		u->w.loser[ent->idx] = (struct plan_loser){0};
 		rc = plan_backend_gone(&u->w, ent);
 	}
 	return rc;
@@ -203,7 +204,7 @@ static int take_come(struct update *u)
 		if (!rc && u->w.short_count)
 			rc = -EAGAIN;
 		if (!rc)
-			u->w.may_be_prev[u->w.backend_idx[order[i]]] = plan_may_be_prev(view, b);
+			u->w.loser[u->w.backend_idx[order[i]]] = plan_loser_of(view, b);
 		u->is_changed[order[i]] = true;
 	}
 	free(order);
@@ -298,6 +299,7 @@ static int begin(struct update *u)
 {
 	struct plan_seen *seen = &u->w.old->seen;
 	size_t backends = u->w.view->backend_count;
+	size_t loser_bytes = ((size_t)u->w.old->sizes.backends + 1) * sizeof(*seen->loser);
 	const struct plan_touched *t = u->touched;
 	struct plan_work *w = &u->w;
 
@@ -310,16 +312,16 @@ static int begin(struct update *u)
 	w->backend_idx = seen->backend_idx;
 	w->svc_idx = seen->svc_idx;
 	w->is_svc_up = seen->is_svc_up;
-	w->may_be_prev = malloc((size_t)w->old->sizes.backends + 1);
+	w->loser = malloc(loser_bytes);
 	w->next.svc = calloc(seen->entry_count + 1, sizeof(*w->next.svc));
 	u->change = malloc((t->node_count + backends + seen->entry_count + 1) * sizeof(*u->change));
 	u->is_named = calloc(seen->service_count + 1, sizeof(bool));
 	u->is_changed = calloc(backends + 1, sizeof(bool));
 	w->is_panic = calloc(backends + 1, sizeof(bool));
-	if (!w->may_be_prev || !w->next.svc || !u->change || !u->is_named || !u->is_changed ||
+	if (!w->loser || !w->next.svc || !u->change || !u->is_named || !u->is_changed ||
 	    !w->is_panic)
 		return -ENOMEM;
-	memcpy(w->may_be_prev, seen->may_be_prev, (size_t)w->old->sizes.backends + 1);
+	memcpy(w->loser, seen->loser, loser_bytes);
 	for (size_t i = 0; i < t->service_count; i++)
 		u->is_named[t->service[i]] = true;
 	return plan_ranges_copy(&w->old->rows, &w->next.rows);
@@ -388,9 +390,9 @@ static void commit(struct update *u, struct plan_state *s)
 	s->rest_count = u->w.next.rest_count;
 	s->rest_room = u->w.next.rest_room;
 	u->w.next.rest = NULL;
-	free(s->seen.may_be_prev);
-	s->seen.may_be_prev = u->w.may_be_prev;
-	u->w.may_be_prev = NULL;
+	free(s->seen.loser);
+	s->seen.loser = u->w.loser;
+	u->w.loser = NULL;
 }
 
 int plan_update(struct plan_state *s, const struct route_view *view,
@@ -426,7 +428,7 @@ int plan_update(struct plan_state *s, const struct route_view *view,
 	plan_state_done(&u.w.next);
 	for (size_t i = 0; i < STAGE_COUNT; i++)
 		plan_list_clear(&u.w.stage[i]);
-	free(u.w.may_be_prev);
+	free(u.w.loser);
 	free(u.change);
 	free(u.is_named);
 	free(u.is_changed);

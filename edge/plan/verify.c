@@ -143,6 +143,12 @@ static void verify_rows(struct verify *v, const struct plan_svc_ent *svc)
 				"the map",
 				svc->name, svc->value.family, i, at + i, memory, map);
 		}
+		if (want[i].formers != got[i].formers)
+			differs(v,
+				"service %s IPv%u, row %u (dp_rows %u): former owners %08x in "
+				"memory, %08x in the map",
+				svc->name, svc->value.family, i, at + i, want[i].formers,
+				got[i].formers);
 		if (want[i].prev != got[i].prev) {
 			backend_text(v, want[i].prev, memory);
 			backend_text(v, got[i].prev, map);

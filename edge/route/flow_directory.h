@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/route/flow_directory.h - at which edge pointers to long connections are kept (bpf/dp_meet.h). PURE.
+/* edge/route/flow_directory.h - the edges through which replies leave when their own is down (dp_meet). PURE.
  *
  * Input is mesh records and who is alive: nodes that know the same edges agree on every row, whatever their regions. Edges,
  * because those are known everywhere, also where regions are known by summaries.
@@ -13,7 +13,7 @@
 
 #define MEET_NONE SIZE_MAX
 
-/* May this node keep pointers: an edge with a forwarder, not known to be gone, and not about to go? */
+/* May replies leave through this node: an edge with a forwarder, not known to be gone, and not about to go? */
 bool meet_is_keeper(const struct route_node *n);
 /* By row an index into view->node; MEET_NONE where there is no keeper at all. */
 void meet_rows(const struct route_view *view, size_t ret_row[DP_MEET_ROWS]);

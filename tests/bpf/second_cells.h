@@ -17,6 +17,7 @@
 #define ACT_REDIRECT 7u
 
 #define SECOND DP_GRE_F_SECOND
+#define SEARCH (DP_GRE_F_SECOND | DP_GRE_F_SEARCH)
 #define FINAL (DP_GRE_F_SECOND | DP_GRE_F_FINAL)
 #define NUM(node_idx) ((node_idx)*1000u)
 
@@ -195,7 +196,7 @@ static inline void expect_hop(struct bf *b, enum bf_prog prog, const struct bf_i
 
 static inline void expect_passed_on(struct bf *b, const struct cell *c, const struct bf_in *in)
 {
-	expect_hop(b, BF_MESH_IN, in, DP_R_PASSED_ON, c->prev, SECOND, c->edge,
+	expect_hop(b, BF_MESH_IN, in, DP_R_PASSED_ON, c->prev, SEARCH, c->edge,
 		   DP_TOKEN(svc_of(c), BF_USE));
 }
 

@@ -150,13 +150,13 @@ static const struct {
 	{"UDP, answered once", IPPROTO_UDP, false, DP_FLOW_ANSWERED, 30, 86400},
 	{"UDP", IPPROTO_UDP, true, DP_FLOW_ANSWERED, 300, 86400},
 	{"TCP, unanswered", IPPROTO_TCP, false, 0, 60, 0},
-	{"TCP, unanswered and reset", IPPROTO_TCP, false, DP_FLOW_CLOSING, 30, 30},
+	{"TCP, unanswered and reset", IPPROTO_TCP, false, DP_FLOW_CLOSING, 120, 120},
 	{"TCP", IPPROTO_TCP, true, 0, 432000, 0},
 	{"TCP, client is done", IPPROTO_TCP, true, DP_FLOW_FIN_IN, 600, 0},
 	{"TCP, backend is done", IPPROTO_TCP, true, DP_FLOW_FIN_OUT, 600, 0},
-	{"TCP, over", IPPROTO_TCP, true, DP_FLOW_CLOSING, 30, 30},
+	{"TCP, over", IPPROTO_TCP, true, DP_FLOW_CLOSING, 120, 120},
 	{"TCP, both are done", IPPROTO_TCP, true,
-	 DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT | DP_FLOW_CLOSING, 30, 30},
+	 DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT | DP_FLOW_CLOSING, 120, 120},
 };
 
 static void begin(struct bf *b, const struct bf_in *in, const struct bf_in *out, bool is_assured)
@@ -292,7 +292,7 @@ static void test_tcp_when_it_ends_then_both_entries_know_and_syn_begins_anew(voi
 		if (e.fwd.state != ends[r].state || e.rev.state != ends[r].state)
 			fail_msg("%s: state %u and %u, want %u", ends[r].name, e.fwd.state,
 				 e.rev.state, ends[r].state);
-		assert_true(e.is_assured);
+		assert_int_equal(e.is_assured, !(ends[r].state & DP_FLOW_CLOSING));
 		in.pkt.tcp_flags = SYN;
 		assert_int_equal(still_counts(b, &in), ends[r].state == DP_FLOW_OPEN);
 		e = get(b, &in);
@@ -455,7 +455,7 @@ static void test_mesh_in_when_source_is_vip_then_refused(void **state)
 	assert_int_equal(bf_flow_count(b, false, false), 0);
 }
 
-static void test_flow_when_backend_falls_ill_then_another_here_takes_it(void **state)
+static void test_flow_when_backend_falls_ill_then_another_here_takes_its_udp(void **state)
 {
 	struct bf *b = *state;
 
@@ -471,7 +471,7 @@ static void test_flow_when_backend_falls_ill_then_another_here_takes_it(void **s
 		e = get(b, &in);
 		e.fwd.seen_s -= 2; /* looked at once a second */
 		set(b, &in, &e);
-		assert_false(still_counts(b, &in));
+		assert_int_equal(still_counts(b, &in), protos[i / 2] == IPPROTO_TCP);
 	}
 }
 
@@ -580,7 +580,7 @@ int main(void)
 		T(test_reply_when_slot_changed_hands_then_not_ours),
 		T(test_reply_when_from_vip_then_passes_and_assures_nothing),
 		T(test_mesh_in_when_source_is_vip_then_refused),
-		T(test_flow_when_backend_falls_ill_then_another_here_takes_it),
+		T(test_flow_when_backend_falls_ill_then_another_here_takes_its_udp),
 		T(test_flood_when_sources_are_new_then_assured_flows_stay),
 	};
 

@@ -99,7 +99,7 @@ static void put_world(const struct bf *b)
 	bf_table_clear(bf_map(b, "dp_filter"));
 	bf_flows_clear(b);
 	bf_table_clear(bf_map(b, "dp_client"));
-	bf_table_clear(bf_map(b, "dp_pointer"));
+	bf_table_clear(bf_map(b, "dp_workers"));
 	bf_table_clear(bf_map(b, "dp_frag"));
 	bf_table_clear(bf_map(b, "dp_frag_out"));
 	put(b, "dp_host", &zero, &world.host);
@@ -121,6 +121,9 @@ static void put_world(const struct bf *b)
 		if (world.node[i].node_num && key.addr[15])
 			put(b, "dp_known", &key, &i);
 	}
+	for (uint32_t i = 1; i < MODEL_SVCS; i++)
+		if (world.workers[i].node_end)
+			put(b, "dp_workers", &i, &world.workers[i]);
 	for (uint32_t i = 0; i < world.filter_count; i++)
 		put(b, "dp_filter", &world.filter[i].key, &world.filter[i].verb);
 }

@@ -128,7 +128,7 @@ static void test_packet_when_only_the_sequence_word_exceeds_then_carried(void **
 
 		for (uint32_t i = 0; i < 251; i++) {
 			uint32_t row = bf_row_of(f->svc) + i;
-			struct dp_row r = {f->svc, fars[n ^ 2].svc};
+			struct dp_row r = {.owner = f->svc, .prev = fars[n ^ 2].svc};
 
 			assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_rows"), &row, &r, 0), 0);
 		}

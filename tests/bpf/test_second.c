@@ -128,7 +128,7 @@ static void test_second_when_final_then_adopted_and_no_longer_away(void **state)
 	}
 }
 
-static void test_second_when_budget_is_spent_then_adopted_at_once(void **state)
+static void test_second_when_budget_is_spent_then_only_datagrams_are_adopted(void **state)
 {
 	struct bf *b = *state;
 	uint64_t limited = 0;
@@ -143,9 +143,10 @@ static void test_second_when_budget_is_spent_then_adopted_at_once(void **state)
 		for (uint16_t i = 0; i < 60; i++) {
 			in.pkt.sport = (uint16_t)(10000 + i);
 			bf_run(b, BF_MESH_IN, &in, &out);
-			assert_int_equal(out.retval, ACT_REDIRECT);
+			assert_true(out.retval == ACT_REDIRECT || c->proto == IPPROTO_TCP);
 		}
-		limited = bf_reason(b, DP_R_HOP_LIMITED);
+		limited = bf_reason(b, c->proto == IPPROTO_TCP ? DP_R_SEARCH_LIMITED
+							       : DP_R_HOP_LIMITED);
 		assert_int_equal(limited + bf_reason(b, DP_R_PASSED_ON), 60);
 		assert_true(limited >= 60 - 3 * 10); /* were it a whole second in coming */
 		bf_setup(state);
@@ -185,7 +186,13 @@ static void test_away_when_it_no_longer_holds_then_begins_anew(void **state)
 	}
 }
 
-/* An entry of our own that has been silent: the row's previous owner is asked first, and ours stays in case. */
+static void expect_doubt(struct bf *b, const struct cell *c, const struct bf_in *in)
+{
+	expect_hop(b, BF_MESH_IN, in, DP_R_PASSED_ON, c->prev, SECOND, c->edge,
+		   DP_TOKEN(svc_of(c), BF_USE));
+}
+
+/* A UDP entry of our own that has been silent: the row's previous owner is asked first, and ours stays in case. */
 static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(void **state)
 {
 	struct bf *b = *state;
@@ -204,8 +211,13 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 		assert_int_equal(entry(b, &in, &f), 0);
 		f.seen_s -= 3;
 		put_entry(b, &in, &f);
-		expect_passed_on(b, c, &in);
-		expect_passed_on(b, c, &bare);
+		if (c->proto == IPPROTO_TCP) {
+			expect_here(b, &in, DP_R_DELIVERED_HOST,
+				    "an open connection is never in doubt");
+			continue;
+		}
+		expect_doubt(b, c, &in);
+		expect_doubt(b, c, &bare);
 		expect_here(b, &back, DP_R_DELIVERED_HOST, "nobody else has it");
 		expect_here(b, &in, DP_R_DELIVERED_HOST, "no longer in doubt");
 		assert_int_equal(entry(b, &in, &f), 0);
@@ -227,24 +239,13 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 		second = packet(c, c->prev, SECOND, NUM(c->edge));
 		expect_hop(b, BF_MESH_IN, &second, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
 			   DP_TOKEN(svc_of(c), BF_USE));
-		expect_passed_on(b, c, &bare);
-		second = packet(c, c->prev, SECOND | DP_GRE_F_ASK, NUM(c->edge));
-		expect_here(b, &second, DP_R_DELIVERED_HOST, "who asks for a pointer has no entry");
+		expect_doubt(b, c, &bare);
+		second = packet(c, c->prev, SEARCH, NUM(c->edge));
+		expect_here(b, &second, DP_R_DELIVERED_HOST, "a searching worker has no entry");
 		put_entry(b, &in, &f);
 		bf_set_node_state(b, c->prev, DP_NODE_DOWN);
 		expect_here(b, &in, DP_R_DELIVERED_HOST, "it is down");
 		bf_set_node_state(b, c->prev, DP_NODE_UP);
-		if (c->proto != IPPROTO_TCP)
-			continue;
-		bare.pkt.tcp_flags = 4;
-		expect_here(b, &bare, DP_R_DELIVERED_HOST, "reset");
-		assert_int_equal(entry(b, &in, &f), 0);
-		assert_int_equal(f.state, DP_FLOW_CLOSING);
-		f.seen_s -= 3;
-		put_entry(b, &in, &f);
-		expect_passed_on(b, c, &in);
-		in.pkt.tcp_flags = 2;
-		expect_here(b, &in, DP_R_DELIVERED_HOST, "SYN");
 	}
 }
 
@@ -311,6 +312,7 @@ static void test_second_when_flow_is_not_here_then_passed_back(void **state)
 		bf_set_local(b, svc_of(c), &l);
 		expect_here(b, &away, DP_R_DELIVERED_HOST, "a flow");
 		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		set_svc_flags(b, svc_of(c), DP_SVC_FAIL_RESET);
 		expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_BACK, c->prev, FINAL, c->edge, token);
 		bf_set_backend(b, svc_of(c), DP_BE_UP, BF_SELF);
 	}
@@ -421,7 +423,7 @@ static void test_miss_when_owner_is_elsewhere_then_one_hop_for_good(void **state
 		in.pkt.gre_key = DP_GRE_KEY(0, 0x123456);
 		expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, FINAL, c->edge, token);
 		/* The flow is there now. */
-		expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, SECOND, c->edge, 0x123456);
+		expect_hop(b, BF_MESH_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, c->edge, 0x123456);
 		in = packet(c, c->prev, FINAL, NUM(c->edge));
 		in.pkt.gre_key = DP_GRE_KEY(FINAL, 0x123456);
 		expect_shot(b, &in, DP_R_TOKEN_UNKNOWN, "came back");
@@ -459,7 +461,7 @@ int main(void)
 		T(test_second_when_previous_owner_is_suspect_then_connections_are_looked_for),
 		T(test_second_when_no_hop_is_due_then_here),
 		T(test_second_when_final_then_adopted_and_no_longer_away),
-		T(test_second_when_budget_is_spent_then_adopted_at_once),
+		T(test_second_when_budget_is_spent_then_only_datagrams_are_adopted),
 		T(test_away_when_it_no_longer_holds_then_begins_anew),
 		T(test_second_when_flow_is_here_then_served_by_the_edge_named),
 		T(test_second_when_flow_is_not_here_then_passed_back),

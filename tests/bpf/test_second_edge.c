@@ -183,7 +183,7 @@ static void test_edge_when_it_is_the_owner_then_passes_on_itself(void **state)
 		in.pkt.payload = 4;
 		in.pkt.padding = 10;
 		set_rows(b, svc_of(c), svc_of(c), prev);
-		expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->prev, SECOND, BF_SELF,
+		expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, BF_SELF,
 			   DP_TOKEN(svc_of(c), BF_USE));
 		back = packet(c, c->prev, FINAL, NUM(BF_SELF));
 		expect_here(b, &back, DP_R_ADOPTED, name_of(c));

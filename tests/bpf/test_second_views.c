@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Three nodes whose tables disagree in every way: each is edge and worker, with its own indexes, rows, backends, tokens, node
  * states and numbers, drawn anew every few packets, while flow tables live on. The test carries each packet from program to
- * program until it ends. It always does: after six mesh hops at most, with one reason per program, never at another
+ * program until it ends. It always does: within HOPS_MAX mesh hops, with one reason per program, never at another
  * service's backend; and what is delivered can be answered, through the edge it came by. SEED=n repeats a run. */
 #include <errno.h>
 #include <netinet/in.h>
@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bpf/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define ACT_SHOT 2u
@@ -18,7 +19,7 @@
 #define NODES 3u
 #define PACKETS 12000u
 #define PER_VIEW 40u
-#define HOPS_MAX 6u
+#define HOPS_MAX 32u /* a few rounds of asking the two others; a loop exceeds any number */
 
 static const struct service {
 	uint32_t idx; /* service, and its token slot on every node */
@@ -137,13 +138,16 @@ static void view_service(uint32_t n, uint32_t s)
 {
 	uint32_t at = bf_row_of(services[s].idx), of = chance(97) ? s : draw(SERVICES);
 	struct dp_row row = {.owner = backend_of(of, draw(NODES)),
-			     .prev = chance(70) ? backend_of(of, draw(NODES)) : 0};
+			     .prev = chance(70) ? backend_of(of, draw(NODES)) : 0,
+			     .formers = chance(40) ? dp_former_bits(1000 * (draw(NODES) + 1)) : 0};
+	struct dp_workers workers = {.node_end = NODES + 1, .has_drained = chance(50)};
 	struct dp_local local = bf_local(BF_SVC_HOST4);
 	struct dp_svc svc = {.table = DP_TABLE(at, 5),
 			     .rows = 1,
 			     .port_lo = services[s].port,
 			     .family = (uint8_t)services[s].family,
-			     .flags = chance(60) ? DP_SVC_MOVES : 0,
+			     .hash = chance(20) ? DP_HASH_SOURCE : DP_HASH_5TUPLE,
+			     .svc_id = services[s].idx,
 			     .hop_pps = chance(10) ? 1 : 0};
 
 	if (chance(70))
@@ -151,6 +155,10 @@ static void view_service(uint32_t n, uint32_t s)
 	put(n, "dp_rows", &at, &row);
 	at = services[s].idx;
 	put(n, "dp_svc", &at, &svc);
+	for (uint32_t m = 0; m < NODES; m++)
+		if (chance(85))
+			workers.bit[chance(50) ? 0 : DP_NODE_MAX / 64] |= 1u << idx_of(n, m);
+	put(n, "dp_workers", &at, &workers);
 	if (chance(5))
 		uses[n][s] = (uint16_t)((uses[n][s] + 1) & 1023);
 	bf_addr(app_addr(s, n), local.addr);
@@ -162,7 +170,7 @@ static void view_service(uint32_t n, uint32_t s)
 	bf_set_local(nodes[n], services[s].idx, &local);
 }
 
-/* Where pointers are kept. */
+/* Edges for replies whose own edge is down. */
 static void view_meet(uint32_t n)
 {
 	static uint32_t rows[DP_MEET_ROWS], idx[DP_MEET_ROWS];
@@ -264,7 +272,7 @@ static uint32_t mesh_next(uint8_t *frame, size_t len, struct pkt_seen *ret_seen)
 
 struct tally {
 	unsigned delivered, adopted, dropped, answered, hops[HOPS_MAX + 1];
-	unsigned passed_on, passed_back, pointed, limited;
+	unsigned passed_on, passed_back, pointed, limited, longest;
 };
 
 static bool is_hop(uint32_t reason)
@@ -341,7 +349,8 @@ static void walk(struct tally *t)
 		reason = run(n, BF_MESH_IN, frame, &len, &retval);
 	}
 	t->hops[hops]++;
-	if (retval == ACT_SHOT) {
+	t->longest = hops > t->longest ? hops : t->longest;
+	if (retval == ACT_SHOT || reason == DP_R_REJECTED) {
 		t->dropped++;
 		return;
 	}
@@ -355,32 +364,6 @@ static void walk(struct tally *t)
 	assert_int_equal(seen.dport, 7000 + s);
 	if (chance(60))
 		answer(n, edge, &services[s], &seen, p.sport, t);
-}
-
-/* One of the nodes says that it has one of the connections. */
-static void say(uint32_t n)
-{
-	const struct service *s = &services[draw(SERVICES)];
-	struct dp_pointer_msg m = {.magic_be = htonl(DP_POINTER_MAGIC_BE)};
-	struct pkt_spec p = {.src = text("10.99.0.%u%.0u", draw(NODES) + 1, 0),
-			     .dst = text("10.99.0.%u%.0u", n + 1, 0),
-			     .sport = 50000,
-			     .dport = DP_PING_PORT,
-			     .l4_proto = IPPROTO_UDP,
-			     .payload = sizeof(m),
-			     .data = &m};
-	uint8_t frame[PKT_MAX];
-	uint32_t retval, reason;
-	size_t len;
-
-	bf_addr(s->family == 4 ? BF_CLIENT4 : BF_CLIENT6, m.key.client);
-	bf_addr(s->vip, m.key.vip);
-	m.key.cport_be = htons((uint16_t)(40000 + draw(12)));
-	m.key.vport_be = htons(s->port);
-	m.key.l4_proto = IPPROTO_TCP;
-	len = pkt_build(&p, frame);
-	reason = run(n, BF_MESH_IN, frame, &len, &retval);
-	assert_int_equal(reason, DP_R_POINTER_NOTED);
 }
 
 static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **state)
@@ -398,17 +381,16 @@ static void test_walk_when_views_disagree_then_it_ends_and_mixes_nothing(void **
 	for (uint32_t i = 0; i < PACKETS; i++) {
 		if (i % PER_VIEW == 0)
 			views_draw();
-		if (chance(60))
-			say(draw(NODES));
 		walk(&t);
 	}
 	print_message(
 		"%u packets: %u delivered (%u adopted, %u out of budget), %u dropped; %u answered; "
-		"hops 0: %u, 1: %u, 2: %u, 3: %u, 4: %u, 5: %u, 6: %u; %u passed on, %u back, %u "
+		"hops 0: %u, 1: %u, 2: %u, 3: %u, 4: %u, 5: %u, 6: %u, at most %u; %u passed on, "
+		"%u back, %u "
 		"pointed\n",
 		PACKETS, t.delivered, t.adopted, t.limited, t.dropped, t.answered, t.hops[0],
-		t.hops[1], t.hops[2], t.hops[3], t.hops[4], t.hops[5], t.hops[6], t.passed_on,
-		t.passed_back, t.pointed);
+		t.hops[1], t.hops[2], t.hops[3], t.hops[4], t.hops[5], t.hops[6], t.longest,
+		t.passed_on, t.passed_back, t.pointed);
 	/* Else it has proved nothing. */
 	assert_true(t.delivered > PACKETS / 4 && t.adopted > 50 && t.hops[3] > 50 &&
 		    t.passed_back > 50 && t.hops[4] > 2 && t.pointed > 10 &&

@@ -456,6 +456,7 @@ int bf_setup(void **state)
 	fill(b);
 	bf_flows_clear(b);
 	bf_table_clear(bf_map(b, "dp_client"));
+	bf_table_clear(bf_map(b, "dp_workers"));
 	bf_table_clear(bf_map(b, "dp_frag"));
 	bf_table_clear(bf_map(b, "dp_frag_out"));
 	zero_percpu(b, "dp_reason", DP_REASON_SLOTS, sizeof(uint64_t));

@@ -10,13 +10,14 @@
 
 #include <cmocka.h>
 
-static size_t key_bytes(int fd)
+static size_t key_bytes(int fd, bool reads_values)
 {
 	struct bpf_map_info info = {0};
 	uint32_t len = sizeof(info);
 
 	assert_int_equal(bpf_obj_get_info_by_fd(fd, &info, &len), 0);
-	assert_true(info.key_size <= BF_TABLE_BYTES && info.value_size <= BF_TABLE_BYTES);
+	assert_true(info.key_size <= BF_TABLE_BYTES);
+	assert_true(!reads_values || info.value_size <= BF_TABLE_BYTES);
 	return info.key_size;
 }
 
@@ -24,7 +25,7 @@ void bf_table_clear(int fd)
 {
 	uint8_t key[BF_TABLE_BYTES];
 
-	(void)key_bytes(fd);
+	(void)key_bytes(fd, false);
 	while (!bpf_map_get_next_key(fd, NULL, key))
 		assert_int_equal(bpf_map_delete_elem(fd, key), 0);
 }
@@ -32,7 +33,7 @@ void bf_table_clear(int fd)
 void bf_table_each(int fd, bool (*cb)(void *arg, const void *key, void *value), void *arg)
 {
 	uint8_t key[BF_TABLE_BYTES], next[BF_TABLE_BYTES], value[BF_TABLE_BYTES];
-	size_t bytes = key_bytes(fd);
+	size_t bytes = key_bytes(fd, true);
 
 	/* What is written stands first in its bucket: the next one has to be known before. */
 	for (bool has = !bpf_map_get_next_key(fd, NULL, next); has;) {

@@ -95,15 +95,26 @@ uint32_t model_choose(const struct model_world *w, const struct model_pkt *p,
 				      htons(p->dport), p->l4_proto);
 	struct model_choice last = {0}; /* the first whose node is suspect, if nobody is well */
 
+	bool is_ambiguous = p->l4_proto == IPPROTO_TCP
+				    ? svc->hash == DP_HASH_SOURCE && !model_is_midstream(p)
+				    : svc->hash != DP_HASH_PACKET;
+	bool has_past = false;
+
 	first = dp_row_pick(hash, rows);
 	for (uint32_t try = 0, suspect = 0; try <= DP_SUBST_TRIES; try++) {
 		c->row = DP_TABLE_OFFSET(svc->table) +
 			 (try ? dp_row_subst(first, try, rows) : first);
 		c->backend_idx = w->row[c->row].owner;
 		c->prev_idx = w->row[c->row].prev;
+		c->has_formers = is_ambiguous && w->row[c->row].formers;
+		if (!try)
+			has_past = c->prev_idx || w->row[c->row].formers;
 		if (backend_is_usable(w, c->backend_idx)) {
 			if (suspect)
 				c->prev_idx = suspect;
+			if (try)
+				c->has_formers =
+					is_ambiguous && (has_past || (!suspect && c->has_formers));
 			return 0;
 		}
 		if (!backend_is_suspect(w, c->backend_idx))
@@ -367,6 +378,10 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 		reason = model_choose(s->w, p, c);
 	if (reason == DP_R_NO_BACKEND && (s->w->svc[c->svc_idx].flags & DP_SVC_REJECT))
 		s->a->is_unknown = p->l4_proto == IPPROTO_UDP || (p->tcp_flags & 0x16) == 0x02;
+	/* The edge looks for the connection by itself. */
+	if (reason == DP_R_NO_BACKEND && s->w->workers[c->svc_idx].node_end &&
+	    model_is_midstream(p) && !p->frag)
+		s->a->is_unknown = true;
 	if (reason) {
 		model_drop(s, reason);
 		return false;
@@ -480,7 +495,8 @@ static uint32_t seq_of(const struct model_world *w, const struct model_choice *c
 	if (!c->prev_idx || DP_BE_STATE(word) != DP_BE_UP || !node || node >= MODEL_NODES ||
 	    node == DP_BE_NODE(w->backend[c->backend_idx]) ||
 	    !model_may_be_at(w, node, l4_proto, c->svc_idx))
-		return 0;
+		return c->has_formers ? w->node[DP_BE_NODE(w->backend[c->backend_idx])].node_num
+				      : 0;
 	return w->node[node].node_num;
 }
 

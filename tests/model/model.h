@@ -28,7 +28,6 @@
 #define MODEL_FILTERS 32
 #define MODEL_FLOWS 1024
 #define MODEL_FRAGS 1024
-#define MODEL_POINTERS 1024
 
 enum model_hook {
 	MODEL_XDP,
@@ -46,14 +45,16 @@ struct model_flow {
 	uint8_t l4_proto;
 	uint32_t slot, use_count, edge_idx, state;
 	bool is_assured;
-	/* Not here, but there, which was asked for its pointer or has the flow; ports and backend mean nothing then. */
-	uint32_t away_idx;
-	bool is_asked;
+	/* Not here, but there, which is asked for the flow or has it; ports and backend mean nothing then. */
+	uint32_t away_idx, svc_idx;
+	bool is_followed; /* a packet has gone there */
 };
 
-struct model_pointer {
-	struct dp_flow_fwd_key key;
-	uint32_t node_idx;
+/* hash=source: the backend that has flows of a client. */
+struct model_affinity {
+	uint8_t client[16];
+	uint32_t svc_idx, slot, use_count, connections;
+	bool has_udp;
 };
 
 struct model_frag {
@@ -89,8 +90,9 @@ struct model_world {
 	} heard[MODEL_FLOWS];
 	uint32_t heard_count;
 	uint32_t meet[DP_MEET_ROWS];
-	struct model_pointer pointer[MODEL_POINTERS];
-	uint32_t pointer_count;
+	struct model_affinity affinity[MODEL_FLOWS];
+	uint32_t affinity_count;
+	struct dp_workers workers[MODEL_SVCS]; /* node_end 0: the service has no entry */
 	struct model_frag frag[MODEL_FRAGS];
 	uint32_t frag_count;
 };
@@ -130,6 +132,7 @@ struct model_pkt {
 struct model_choice {
 	uint32_t row, svc_idx, backend_idx;
 	uint32_t prev_idx; /* the row's owner before */
+	bool has_formers;  /* the worker is to ask the row's other former owners */
 };
 
 /* A packet's step: the world, what stands in the frame, what will be answered. */
@@ -138,7 +141,7 @@ struct model_step {
 	struct model_answer *a;
 	struct model_pkt p;
 	enum model_hook hook;
-	uint32_t hop_idx, hop_flags; /* MODEL_HOP: to that node */
+	uint32_t hop_idx; /* MODEL_HOP: to that node */
 };
 #define MODEL_HOP DP_REASON_COUNT /* no reason: it goes on to another node */
 
@@ -188,14 +191,22 @@ void model_clamp_mss(struct model_step *s, size_t tunnel_bytes);
 void model_deliver(struct model_step *s, uint32_t token, uint32_t edge_idx, size_t inner,
 		   size_t tunnel_bytes);
 void model_mesh_in(struct model_step *s);
-/* model_moves.c. Who may know the connection that began elsewhere: true with hop_* filled in, and it is noted. */
-bool model_move_ask(struct model_step *s, uint32_t svc_idx, uint32_t edge_idx);
+/* model_affinity.c. The entry of a client that has flows of this service here, or NULL. */
+struct model_affinity *model_affinity_of(struct model_world *w, const uint8_t *client,
+					 uint32_t svc_idx);
+/* Does the flow's next packet take a free entry of its client? Only in a later second. */
+bool model_affinity_is_open(struct model_world *w, const struct model_flow *f);
+/* Notes a flow that has begun or changed. `was_assured`: before this packet. */
+void model_affinity_note(struct model_world *w, struct model_flow *f, bool was_assured);
+
+/* model_search.c */
+bool model_is_midstream(const struct model_pkt *p);
+/* True: a worker is asked for the connection; hop_idx is filled in, and it is noted. */
+bool model_search_begin(struct model_step *s, uint32_t svc_idx, uint32_t edge_idx);
 /* A flow that is away: true with hop_* filled in, false: it no longer counts. */
-bool model_move_follow(struct model_step *s, struct model_flow *f, uint32_t edge_idx);
+bool model_search_follow(struct model_step *s, struct model_flow *f, uint32_t edge_idx);
 /* The packet's way on, out of its tunnel, if it had one, into another. */
-void model_move_hop(struct model_step *s, uint32_t token, uint32_t edge_idx);
-bool model_move_is_pointer(const struct model_step *s);
-void model_move_note(struct model_step *s, uint32_t from_idx);
+void model_search_hop(struct model_step *s, uint32_t token, uint32_t edge_idx);
 bool model_may_be_at(const struct model_world *w, uint32_t node, uint8_t l4_proto,
 		     uint32_t svc_idx);
 void model_reply(struct model_step *s, uint32_t mark);

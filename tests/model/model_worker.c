@@ -117,18 +117,24 @@ static uint32_t flow_begin(struct model_step *s, uint32_t token, uint32_t edge_i
 			   struct model_flow **ret_flow)
 {
 	struct model_world *w = s->w;
+	const struct dp_vip *vip = model_vip(w, s->p.dst);
+	uint32_t svc_idx = vip ? model_svc_on(w, vip, s->p.l4_proto, s->p.dport) : 0;
+	const struct model_affinity *affinity;
 	struct model_flow n = {.l4_proto = s->p.l4_proto}, *other;
 	const struct dp_local *l;
 	uint32_t reason;
 
 	if (model_vip(w, s->p.src))
 		return DP_R_SOURCE_IS_VIP;
-	reason = flow_slot(s, token, &n.slot);
+	if (model_search_begin(s, svc_idx, edge_idx))
+		return MODEL_HOP;
+	affinity = model_is_midstream(&s->p) ? NULL : model_affinity_of(w, s->p.src, svc_idx);
+	if (affinity)
+		n.slot = affinity->slot;
+	reason = affinity ? 0 : flow_slot(s, token, &n.slot);
 	if (reason)
 		return reason;
 	l = &w->local[n.slot];
-	if (model_move_ask(s, l->svc_idx, edge_idx))
-		return MODEL_HOP;
 	memcpy(n.client, s->p.src, 16);
 	memcpy(n.vip, s->p.dst, 16);
 	if (l->ifindex)
@@ -150,6 +156,7 @@ static uint32_t flow_begin(struct model_step *s, uint32_t token, uint32_t edge_i
 			return DP_R_FLOW_TABLE_FULL;
 		w->flow[w->flow_count] = n;
 		*ret_flow = &w->flow[w->flow_count++];
+		model_affinity_note(w, *ret_flow, false);
 		return 0;
 	}
 	return DP_R_FLOW_PORT_CLASH;
@@ -159,9 +166,10 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 			struct model_flow **ret_flow)
 {
 	struct model_flow *f = flow_of(s->w, &s->p);
+	bool is_changed;
 
 	if (f && f->away_idx) {
-		if (model_move_follow(s, f, edge_idx))
+		if (model_search_follow(s, f, edge_idx))
 			return MODEL_HOP;
 		flow_forget(s->w, f);
 		f = NULL;
@@ -173,8 +181,15 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	}
 	if (!f)
 		return flow_begin(s, token, edge_idx, ret_flow);
+	/* A second after a connection has ended, its packets are looked for on other workers. */
+	if (model_affinity_is_open(s->w, f) ||
+	    ((f->state & DP_FLOW_CLOSING) && s->w->workers[s->w->local[f->slot].svc_idx].node_end))
+		s->a->is_unknown = true;
+	is_changed = f->edge_idx != edge_idx || f->state != next_state(f->state, &s->p, false);
 	f->edge_idx = edge_idx;
 	f->state = next_state(f->state, &s->p, false);
+	if (is_changed)
+		model_affinity_note(s->w, f, f->is_assured);
 	if (f->l4_proto == IPPROTO_UDP && f->state)
 		f->is_assured = true;
 	*ret_flow = f;
@@ -309,7 +324,7 @@ void model_deliver(struct model_step *s, uint32_t token, uint32_t edge_idx, size
 	if (reason == MODEL_HOP) {
 		if (tunnel_bytes)
 			strip(s, inner);
-		model_move_hop(s, token, edge_idx);
+		model_search_hop(s, token, edge_idx);
 		return;
 	}
 	if (reason) {
@@ -442,10 +457,6 @@ void model_mesh_in(struct model_step *s)
 		return;
 	}
 	from = known_node(s->w, s->p.src);
-	if (model_move_is_pointer(s)) {
-		model_move_note(s, from);
-		return;
-	}
 	if (s->p.l4_proto != 47) {
 		model_end(s, DP_R_MESH_PASS, TC_ACT_UNSPEC);
 		return;
@@ -479,7 +490,8 @@ void model_mesh_in(struct model_step *s)
 		return;
 	}
 	if (DP_GRE_KEY_FLAGS(key) & DP_GRE_F_TELL) {
-		model_drop(s, DP_R_REPLY_NO_EDGE); /* no number is known here, so it names nobody */
+		s->a->is_unknown = flow_of(s->w, &s->p) != NULL;
+		model_drop(s, DP_R_REPLY_NO_EDGE); /* it replies to no search */
 		return;
 	}
 	if ((DP_GRE_KEY_FLAGS(key) & (DP_GRE_F_SECOND | DP_GRE_F_FINAL)) || (flags & 0x1000)) {
@@ -510,7 +522,7 @@ static struct model_flow *reply_flow(struct model_step *s)
 	static const uint8_t nowhere[16];
 	bool is_bridge = s->hook == MODEL_BR_IN;
 	struct model_heard heard = {.bport = s->p.sport};
-	struct model_flow *f;
+	struct model_flow *f, was;
 
 	if (!model_is_tcp_udp(&s->p) ||
 	    (s->p.l4_proto == IPPROTO_TCP && (s->p.tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_SYN))
@@ -527,9 +539,15 @@ static struct model_flow *reply_flow(struct model_step *s)
 		s->w->heard[s->w->heard_count++] = heard;
 	if (!s->w->local[f->slot].live)
 		return f; /* the last words of a backend that was taken off */
+	if (model_affinity_is_open(s->w, f))
+		s->a->is_unknown = true;
+	was = *f;
 	f->state = next_state(f->state, &s->p, true);
-	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & (TCP_SYN | TCP_RST)))
+	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & TCP_SYN) &&
+	    !(f->state & DP_FLOW_CLOSING))
 		f->is_assured = true;
+	if (f->state != was.state || f->is_assured != was.is_assured)
+		model_affinity_note(s->w, f, was.is_assured);
 	return f;
 }
 

@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A client's path moves to an edge of another region, whose table knows nothing of the first one's workers. Connections of a
-# service with moves=on stay with their backend, by the pointers that it left; those of one without are lost: what the first
-# is compared with. Then the path moves back, and once more.
+# A client's path moves to an edge of another region, whose table knows nothing of the first one's
+# workers. Its connections stay with their backend, with the policy moves=on and without it.
+# Then the path moves back, and once more.
 # Long: several regions and their timers
 . tests/net/net.sh
 
@@ -69,26 +69,15 @@ report() { # WITH|WITHOUT
 }
 sum() { jq "[.by[]|$2]|add // 0" <<<"$1"; }
 kept() {
-	local r
-	r=$(report WITH) || { echo "$r"; return 1; }
-	is "$(sum "$r" '.lost+.moved') $(jq '"\(.flows) \(.never)"' -r <<<"$r")" "0 $TCP 0" || { echo "$r"; return 1; }
-}
-ok "$TCP connections are up" kept
-ok 'and as many of the other service' report WITHOUT
-
-KEEPERS='e-fra e-nyc w-nyc' # w-fra, which has the connections, is no edge
-pointers() {
-	local n sum=0 dir
-	for n in $KEEPERS; do
-		dir=$(awk '$1 == "pin_dir" { print $3 }' "$LAB_DIR/$n/edge.conf")
-		sum=$((sum + $(bpftool -j map dump pinned "$(echo "$dir"/v*/maps/dp_pointer)" | jq length)))
+	local r service
+	for service in WITH WITHOUT; do
+		r=$(report $service) || { echo "$r"; return 1; }
+		is "$(sum "$r" '.lost+.moved') $(jq '"\(.flows) \(.never)"' -r <<<"$r")" "0 $TCP 0" || { echo "$r"; return 1; }
 	done
-	is $sum $TCP
 }
-ok 'each has left a pointer at one of the edges' lab_wait 'the pointers' 25 pointers
-ok '  while none was lost' kept
+ok "$TCP connections of each service are up" kept
 
-# Rows there now remember somebody, who is asked first.
+# Rows there now have a previous owner, which is asked first.
 changed() {
 	lab_ctl e-nyc backend add with "$(lab_addr4 e-nyc):5300" --check tcp:interval=200ms >/dev/null || return 1
 	lab_wait 'two backends in nyc' 10 used e-nyc with e-nyc w-nyc && lab_wait 'the same at w-nyc' 10 used w-nyc with e-nyc w-nyc
@@ -96,21 +85,12 @@ changed() {
 ok 'the other region gets another backend' changed
 move() { path nyc && lab_wait 'the path' 10 asked nyc; }
 ok 'the path moves to the other region' move
-ok '  and no connection with pointers was lost or moved' kept
-others() {
-	local r
-	r=$(report WITHOUT) || { echo "$r"; return 1; }
-	is "$(sum "$r" '.lost')" $TCP || { echo "$r"; return 1; }
-}
-ok '  and all without were lost' others
-# w-nyc need not ask for what it keeps itself.
-told() {
-	local n
-	for n in e-fra e-nyc; do [ "$(counter $n pointed)" -gt 0 ] || { echo "$n told nobody"; return 1; }; done
+ok '  and no connection was lost or moved' kept
+searched() {
 	[ $(($(counter w-nyc passed_on) + $(counter e-nyc passed_on))) -ge $TCP ] || { echo 'too few were passed on'; return 1; }
 	[ "$(counter w-nyc passed_back)" -gt 0 ] || { echo 'no previous owner was asked'; return 1; }
 }
-ok '  by pointers' told
+ok '  because the workers there searched for them' searched
 back() { path fra && lab_wait 'the path' 10 asked fra; }
 ok 'it moves back' back
 ok '  and none was lost' kept

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Pointers to long connections (docs/adr/0015): where they are kept, and carrying this worker's own. */
+/* Where the programs look for a flow, and for a way out for its replies: dp_workers and dp_meet. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +10,10 @@
 #include "gossip/base/hash.h"
 
 struct agent_flow_dir {
-	struct pointers *pointers;  /* NULL = no maps */
-	uint32_t row[DP_MEET_ROWS]; /* dp_meet as written */
-	uint64_t digest;	    /* of the keepers in these rows, 0 = not written yet */
+	uint32_t row[DP_MEET_ROWS];   /* dp_meet as written */
+	uint64_t digest;	      /* of the keepers in these rows, 0 = not written yet */
+	uint64_t workers[DP_SVC_MAX]; /* digests of dp_workers as written, 0 = not written yet */
+	bool is_workers_failing; /* the last write failed, so all services are looked at again */
 };
 
 int agent_flow_dir_open(struct agent *a)
@@ -68,45 +69,51 @@ int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e)
 	return 0;
 }
 
-/* ---- carrying */
+/* ---- the workers of each service */
 
-static bool addr_cb(uint32_t node_idx, uint8_t ret_addr[16], void *arg)
+static int write_workers(struct agent *a, const struct route_entry *entry)
 {
-	const struct agent *a = arg;
+	const struct route_view *v = &a->world->view;
+	uint32_t idx = plan_svc_idx(a->plan, v->service[entry->service_idx].name, entry->family,
+				    entry->part);
+	struct dp_workers workers;
+	uint64_t now;
+	int err;
 
-	return a->mapw && mapw_node_addr(a->mapw, node_idx, ret_addr);
+	if (!idx || idx >= DP_SVC_MAX)
+		return 0;
+	plan_workers(a->plan, v, entry, &workers);
+	now = hash_end(hash_add(HASH_INIT, &workers, sizeof(workers))) | 1;
+	if (a->flow_dir->workers[idx] == now)
+		return 0;
+	err = mapw_set_workers(a->mapw, idx, &workers);
+	a->flow_dir->workers[idx] = err ? 0 : now;
+	a->map_writes++;
+	return err;
 }
 
-static uint32_t mesh_cb(void *arg)
+void agent_flow_dir_workers(struct agent *a, bool is_whole)
 {
-	const struct agent *a = arg;
-	struct dp_host host;
+	struct agent_flow_dir *dir = a->flow_dir;
+	const struct world *w = a->world;
+	int err = 0;
 
-	return a->mapw && !mapw_get_host(a->mapw, &host) ? host.mesh_ifindex : 0;
-}
+	for (size_t i = 0; i < w->routes->entry_count && !err; i++) {
+		const struct route_entry *entry = &w->routes->entry[i];
 
-static void on_closed(void *arg)
-{
-	agent_handle_closed(arg);
-}
-
-void agent_flow_dir_maps(struct agent *a)
-{
-	struct pointer_config cfg = {.mesh_cb = mesh_cb, .addr_cb = addr_cb, .arg = a};
-	struct err e = {0};
-
-	a->flow_dir->digest = 0;
-	if (pointers_open(a->uv, a->fds.leave, &cfg, &a->flow_dir->pointers, &e)) {
-		a->flow_dir->pointers = NULL;
-		agent_log("error", "pointers_unavailable", "error=\"%s\"", e.text);
-		return;
+		if (is_whole || dir->is_workers_failing ||
+		    w->touched_service.is_in[entry->service_idx])
+			err = write_workers(a, entry);
 	}
-	a->open_handles++;
+	if (err && !dir->is_workers_failing)
+		agent_log("error", "pointers_unavailable", "error=\"dp_workers: %s\"",
+			  strerror(-err));
+	dir->is_workers_failing = err != 0;
+	if (err)
+		a->is_dirty = true; /* the tick tries again */
 }
 
 void agent_flow_dir_no_maps(struct agent *a)
 {
-	if (a->flow_dir->pointers)
-		pointers_close(a->flow_dir->pointers, on_closed, a);
-	a->flow_dir->pointers = NULL;
+	memset(a->flow_dir, 0, sizeof(*a->flow_dir));
 }

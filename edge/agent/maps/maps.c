@@ -183,6 +183,7 @@ static int write_plan(struct agent *a, struct err *e)
 	poison_hook(POISON_PLAN, a->world->service, a->world->view.service_count);
 	if (!err) {
 		agent_locals_write(a, is_whole);
+		agent_flow_dir_workers(a, is_whole);
 		poison_hook(POISON_MAP, a->world->service, a->world->view.service_count);
 		a->ops_written += (uint32_t)list.op_count;
 		a->map_writes += list.op_count;
@@ -339,7 +340,6 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 	memcpy(a->map_id, id, sizeof(id));
 	agent_diagnostics_maps(a);
 	agent_health_maps(a);
-	agent_flow_dir_maps(a);
 	return 0;
 }
 

@@ -39,7 +39,8 @@ void agent_key_sets_forget(struct agent *a);
 
 /* ---- flow_directory.c */
 int agent_flow_dir_open(struct agent *a);
-void agent_flow_dir_maps(struct agent *a);
+/* Writes dp_workers of the services that were touched, or of all. */
+void agent_flow_dir_workers(struct agent *a, bool is_whole);
 void agent_flow_dir_no_maps(struct agent *a);
 /* has_other_nodes: keepers may have changed. */
 int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e);

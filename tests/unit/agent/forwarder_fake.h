@@ -31,6 +31,7 @@ struct fake_maps {
 	uint64_t backend[4096];
 	struct dp_svc svc[512];
 	struct dp_row row[1 << 19];
+	struct dp_workers workers[512];
 	uint32_t portdir[512 * 256], portpage[512 * 256];
 	struct dp_vip vip[512];
 	uint32_t vipslot[DP_VIP_SLOTS];
@@ -288,12 +289,11 @@ int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe)
 	return 0;
 }
 
-bool mapw_node_addr(const struct mapw *m, uint32_t node_idx, uint8_t ret_addr[16])
+int mapw_set_workers(struct mapw *m, uint32_t svc_idx, const struct dp_workers *workers)
 {
 	(void)m;
-	(void)node_idx;
-	(void)ret_addr;
-	return false;
+	maps->workers[svc_idx] = *workers;
+	return 0;
 }
 
 void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie)

@@ -621,6 +621,168 @@ static void test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_i
 	plan_state_free(g.s);
 }
 
+/* ---- former owners */
+
+#define FLOWS 4096U
+
+static const struct dp_row *row_of_flow(const struct edge *g, uint32_t flow)
+{
+	return &g->mem[DP_TABLE_OFFSET(g->svc.table) + dp_row_pick(flow * 0x9e3779b1U, g->rows)];
+}
+
+/* 1 + number of the backend that a new flow goes to. */
+static uint32_t owner_of_flow(const struct edge *g, uint32_t flow)
+{
+	return g->owner[dp_row_pick(flow * 0x9e3779b1U, g->rows)];
+}
+
+/* Does the flow's row lead to that backend: as its owner, previous owner or a former one? */
+static bool is_found(const struct edge *g, uint32_t flow, uint32_t backend)
+{
+	return owner_of_flow(g, flow) == backend ||
+	       g->prev[dp_row_pick(flow * 0x9e3779b1U, g->rows)] == backend ||
+	       dp_former_has(row_of_flow(g, flow)->formers,
+			     plan_node_num(&g->node[backend - 1].id));
+}
+
+static uint32_t rows_with_formers(const struct edge *g)
+{
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < g->rows; i++)
+		n += g->mem[DP_TABLE_OFFSET(g->svc.table) + i].formers != 0;
+	return n;
+}
+
+/* Backend 0 stays as it is, so there is always a table. */
+static void change_at_random(struct edge *g, unsigned int *rng)
+{
+	size_t i = 1 + (size_t)rand_r(rng) % 4;
+	struct route_backend *b = &g->backend[i];
+
+	switch (rand_r(rng) % 3) {
+	case 0:
+		g->has[i] = !g->has[i];
+		break;
+	case 1:
+		b->backend.is_draining = !b->backend.is_draining;
+		break;
+	default:
+		b->backend.weight = (uint16_t)(50 + rand_r(rng) % 100);
+	}
+}
+
+static void test_diff_when_changes_follow_each_other_then_every_flow_is_found(void **state)
+{
+	static uint32_t home[FLOWS];
+	static struct edge g;
+	unsigned int resized = 0;
+
+	(void)state;
+	for (unsigned int run = 1; run <= 40; run++) {
+		unsigned int rng = run;
+
+		edge_init(&g, 2, 0);
+		step(&g, 0);
+		memset(home, 0, sizeof(home));
+		for (uint32_t change = 0; change < 16; change++) {
+			/* Some flows begin under each table. Those of a removed backend end. */
+			for (uint32_t f = change; f < FLOWS; f += 16)
+				home[f] = owner_of_flow(&g, f);
+			change_at_random(&g, &rng);
+			step(&g, 1000 + (uint64_t)rand_r(&rng) % 50000);
+			resized += g.rows != g.rows_was;
+			for (uint32_t f = 0; f < FLOWS; f++) {
+				if (home[f] && !g.has[home[f] - 1])
+					home[f] = 0;
+				if (home[f] && !is_found(&g, f, home[f]))
+					fail_msg("seed %u, change %u: flow %u is lost", run, change,
+						 f);
+			}
+		}
+		settle(&g);
+		assert_int_equal(rows_with_formers(&g), 0);
+		assert_true(plan_due_ms(g.s) == UINT64_MAX);
+		plan_state_free(g.s);
+	}
+	assert_true(resized > 20);
+}
+
+static void test_diff_when_hash_is_source_then_formers_last_as_long_as_connections(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	edge_init(&g, 3, 0);
+	g.service.hash = DP_HASH_SOURCE;
+	g.service.port[0].l4_proto = IPPROTO_TCP;
+	g.service.policy.tcp_idle_s = 7200;
+	step(&g, 0);
+	change_drain(&g);
+	step(&g, 1000);
+	settle(&g);
+	assert_in_range(rows_with_formers(&g), g.rows / 4, g.rows / 2);
+	g.now_ms = plan_due_ms(g.s);
+	assert_in_range(g.now_ms, 1000000 + 7200000, 1000000 + 7202000);
+	step(&g, 0);
+	assert_int_equal(rows_with_formers(&g), 0);
+	plan_state_free(g.s);
+}
+
+/* The new owners relay the drained backend's flows long after the rows have forgotten it. */
+static void test_diff_when_relaying_owner_fails_then_earlier_owners_are_named_again(void **state)
+{
+	static uint32_t home[FLOWS];
+	static struct edge g;
+
+	(void)state;
+	edge_init(&g, 3, 0);
+	step(&g, 0);
+	for (uint32_t f = 0; f < FLOWS; f++)
+		home[f] = owner_of_flow(&g, f);
+	change_drain(&g);
+	step(&g, 1000);
+	settle(&g);
+	g.backend[1].health = MODEL_HEALTH_FAILING;
+	step(&g, 1000);
+	for (uint32_t f = 0; f < FLOWS; f++) {
+		uint32_t at = dp_row_pick(f * 0x9e3779b1U, g.rows);
+
+		if (g.owner_was[at] == 2)
+			assert_int_equal(is_found(&g, f, home[f]), home[f] != 2);
+	}
+	plan_state_free(g.s);
+}
+
+static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed(void **state)
+{
+	struct route_backend backend[N];
+	struct dp_workers got, want = {.has_drained = 1};
+	struct route_plan *routes;
+	struct route_view view;
+	static struct edge g;
+
+	(void)state;
+	edge_init(&g, 4, 0);
+	g.backend[1].health = MODEL_HEALTH_FAILING;
+	change_drain(&g);
+	snprintf(g.node[3].node.region, sizeof(g.node[3].node.region), "nyc");
+	step(&g, 0);
+	see(&g, backend, &view);
+	assert_int_equal(route_compute(&view, &routes), 0);
+	view.self = g.node[0].id;
+	plan_workers(g.s, &view, &routes->entry[0], &got);
+	for (size_t i = 1; i < 4; i++) {
+		uint32_t idx = plan_node_idx(g.s, &g.node[i].id);
+
+		want.bit[i == 3 ? DP_NODE_MAX / 64 : 0] |= 1ULL << idx;
+		want.node_end = idx >= want.node_end ? idx + 1 : want.node_end;
+	}
+	assert_memory_equal(&got, &want, sizeof(want));
+	route_free(routes);
+	plan_state_free(g.s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -636,6 +798,13 @@ int main(void)
 			test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_it),
 		cmocka_unit_test(test_adopt_when_rows_remember_then_they_still_do),
 		cmocka_unit_test(test_diff_when_two_edges_saw_the_same_then_the_same_names),
+		cmocka_unit_test(test_diff_when_changes_follow_each_other_then_every_flow_is_found),
+		cmocka_unit_test(
+			test_diff_when_hash_is_source_then_formers_last_as_long_as_connections),
+		cmocka_unit_test(
+			test_diff_when_relaying_owner_fails_then_earlier_owners_are_named_again),
+		cmocka_unit_test(
+			test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* What a worker keeps: the connections of a failing backend, the ports of closed connections, and
+ * the clients of a service with hash=source. */
+#include "tests/bpf/search_cells.h"
+
+static void test_flow_when_backend_fails_then_only_connections_stay(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = establish(b, c, 40000);
+		struct bf_in asked = from_worker(c, &in, c->prev, SEARCH);
+
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		pass_time(b, 5);
+		if (c->proto == IPPROTO_TCP) {
+			expect_here(b, &asked, DP_R_DELIVERED_HOST, name_of(c));
+			set_svc_flags(b, svc_of(c), DP_SVC_FAIL_RESET);
+		}
+		expect_back(b, c, &in);
+	}
+}
+
+static void test_flow_when_policy_is_reset_then_failing_backend_adopts_nothing(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = establish(b, c, 40000);
+
+		set_workers(b, c, 0, 0, false);
+		set_svc_flags(b, svc_of(c), DP_SVC_FAIL_RESET);
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		pass_time(b, 5);
+		expect_shot(b, &in, DP_R_NO_BACKEND, name_of(c));
+	}
+}
+
+static void close_connection(struct bf *b, const struct cell *c, uint16_t sport)
+{
+	struct bf_in in = from_edge(c, sport, FIN_ACK);
+
+	reply(b, c, sport, FIN_ACK);
+	expect_here(b, &in, DP_R_DELIVERED_HOST, "the client's FIN");
+	reply(b, c, sport, ACK);
+}
+
+static void test_flow_when_connection_closes_then_it_leaves_the_assured_tables(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+
+		(void)establish(b, c, 40000);
+		(void)establish(b, c, 40001);
+		close_connection(b, c, 40000);
+		for (int is_reply = 0; is_reply < 2; is_reply++) {
+			assert_int_equal(bf_flow_count(b, true, is_reply), 1);
+			assert_int_equal(bf_flow_count(b, false, is_reply), 1);
+		}
+	}
+}
+
+static void test_flow_when_server_is_in_time_wait_then_second_vip_gets_another_port(void **state)
+{
+	const struct cell *c = &cells[1];
+
+	for (uint32_t waited_s = 59; waited_s < 200; waited_s += 70) {
+		struct bf *b = begin(state, c);
+		struct bf_in twin = from_edge(c, 40000, SYN);
+		struct bf_out out;
+
+		(void)establish(b, c, 40000);
+		close_connection(b, c, 40000);
+		pass_time(b, waited_s);
+		twin.pkt.dst = "192.0.2.14";
+		twin.pkt.gre_key = DP_GRE_KEY(0, DP_TOKEN(BF_SVC_TWIN4, BF_USE));
+		bf_run(b, BF_MESH_IN, &twin, &out);
+		bf_expect_reason(b, DP_R_DELIVERED_HOST, "the second VIP");
+		assert_int_equal(out.seen.sport == 40000, waited_s > 120);
+	}
+}
+
+/* ---- hash=source ---- */
+
+#define OTHER_SLOT 40u
+#define OTHER_PORT 9090u
+
+/* The service hashes by source, and has a second backend on this node. */
+static struct bf *begin_source(void **state, const struct cell *c)
+{
+	struct bf *b = begin(state, c);
+	struct dp_local other = bf_local(svc_of(c));
+	uint32_t idx = svc_of(c);
+	struct dp_svc svc;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &idx, &svc), 0);
+	svc.hash = DP_HASH_SOURCE;
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_svc"), &idx, &svc, BPF_ANY), 0);
+	other.port = OTHER_PORT;
+	other.backend_idx = 0;
+	bf_set_local(b, OTHER_SLOT, &other);
+	return b;
+}
+
+/* The port of the backend that takes a new flow whose token names the second backend. */
+static uint16_t taker(struct bf *b, const struct cell *c, uint16_t sport)
+{
+	struct bf_in in = from_edge(c, sport, SYN);
+	struct bf_out out;
+
+	in.pkt.gre_key = DP_GRE_KEY(0, DP_TOKEN(OTHER_SLOT, BF_USE));
+	bf_run(b, BF_MESH_IN, &in, &out);
+	bf_expect_reason(b, DP_R_DELIVERED_HOST, name_of(c));
+	return out.seen.dport;
+}
+
+static void test_affinity_when_connections_are_open_then_client_stays_until_the_last(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+
+		(void)establish(b, c, 40000);
+		(void)establish(b, c, 40001);
+		pass_time(b, 86400);
+		assert_int_equal(taker(b, c, 50000), 8080);
+		close_connection(b, c, 40000);
+		assert_int_equal(taker(b, c, 50001), 8080);
+		reply(b, c, 40001, RST);
+		assert_int_equal(taker(b, c, 50002), OTHER_PORT);
+	}
+}
+
+static void test_affinity_when_udp_flows_expire_then_client_is_free(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin_source(state, c);
+
+		(void)establish(b, c, 40000);
+		pass_time(b, 250);
+		reply(b, c, 40000, 0);
+		pass_time(b, 250);
+		assert_int_equal(taker(b, c, 50000), 8080);
+		pass_time(b, 60);
+		assert_int_equal(taker(b, c, 50001), OTHER_PORT);
+	}
+}
+
+static void test_affinity_when_backend_fails_then_new_flows_go_elsewhere(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin_source(state, c);
+
+		(void)establish(b, c, 40000);
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		assert_int_equal(taker(b, c, 50000), OTHER_PORT);
+	}
+}
+
+static void test_affinity_when_another_worker_asks_then_known_client_is_taken(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 50000, SYN);
+		struct bf_in asked = from_worker(c, &in, c->prev, SEARCH);
+
+		expect_back(b, c, &in);
+		(void)establish(b, c, 40000);
+		expect_here(b, &asked, DP_R_DELIVERED_HOST, name_of(c));
+	}
+}
+
+static void test_affinity_when_flow_is_relayed_then_new_ones_follow_it(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 40000, SYN), next = from_edge(c, 50000, SYN);
+		struct bf_in back = from_worker(c, &next, c->prev, FINAL);
+
+		in.pkt.gre_seq = NUM(c->prev);
+		expect_asked(b, c, &in, c->prev);
+		pass_time(b, 1);
+		in = from_edge(c, 40000, ACK);
+		expect_asked(b, c, &in, c->prev);
+		/* The row has forgotten its past, so the edge names no node. */
+		expect_asked(b, c, &next, c->prev);
+		expect_here(b, &back, DP_R_ADOPTED, "the client has no flow there any more");
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_flow_when_backend_fails_then_only_connections_stay),
+		cmocka_unit_test(
+			test_flow_when_policy_is_reset_then_failing_backend_adopts_nothing),
+		cmocka_unit_test(
+			test_flow_when_connection_closes_then_it_leaves_the_assured_tables),
+		cmocka_unit_test(
+			test_flow_when_server_is_in_time_wait_then_second_vip_gets_another_port),
+		cmocka_unit_test(
+			test_affinity_when_connections_are_open_then_client_stays_until_the_last),
+		cmocka_unit_test(test_affinity_when_udp_flows_expire_then_client_is_free),
+		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
+		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
+		cmocka_unit_test(test_affinity_when_flow_is_relayed_then_new_ones_follow_it),
+	};
+
+	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
+}
