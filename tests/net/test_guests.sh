@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Containers and VMs on one bridge: one that disappears is gone within seconds, and it returns by itself.
+# Containers and VMs on one bridge: one that disappears is gone within seconds, its clients get a reset, and it returns by itself.
 # One that is paused, firewalled or without a listener keeps its connections. Every guest has an IPv4 and an IPv6 backend.
 . tests/net/net.sh
 
@@ -84,6 +84,7 @@ hears() { # TEXT GUEST
 		lab_wait "'$1' from $2 over IPv$f" 10 grep -q "$1" "$LAB_DIR/app-c-$2$f.log" || { cat "$LAB_DIR/app-c-$2$f.log"; return 1; }
 	done
 }
+is_reset() { send "$1" && hears 'reset by peer' "$1"; } # GUEST
 goes_on() { send "$1" && hears again "$1"; }            # GUEST
 has_health() { # GUEST PATTERN: both backends, as the edge knows them
 	like "$(lab_ctl fra-1 --json backend list "$1" | jq -r '[.backends[]|.health+" "+.why]|join(",")')" "$2,$2"
@@ -126,12 +127,13 @@ vanish() {
 }
 ok 'six guests disappear' vanish
 for g in deleted down destroyed unaddressed routed killed; do ok "$g: gone" is_gone $g; done
+for g in deleted down unaddressed routed killed; do ok "$g: its clients get a reset" is_reset $g; done
 ok 'status names the reason' like "$(lab_ctl fra-2 status)" '*is gone from br0: the link to its container or VM is down or deleted*'
 
 resume() { lab_app_kill vm-paused CONT && lab_app_kill frozen CONT && lab_in walled nft delete table inet wall; }
 ok 'the paused, frozen and firewalled guests resume' resume
 ok '  none of them was gone' each never_gone paused frozen walled closed
-for g in paused frozen walled flapping; do ok "$g: its connections go on" goes_on $g; done
+for g in paused frozen walled closed flapping; do ok "$g: its connections go on" goes_on $g; done
 
 # The returning guest shows that the new process has looked.
 restart() {
