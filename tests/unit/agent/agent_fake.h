@@ -350,7 +350,7 @@ static inline void offer(struct node_key *by, struct record r, const char *key,
 	pump();
 }
 
-/* For a group of tests: a network namespace that dies with the process, an uplink and a bridge in it. */
+/* For a group of tests: a network namespace that dies with the process, an uplink, and a bridge with one guest. */
 static inline int setup_net(void **state)
 {
 	(void)state;
@@ -358,7 +358,10 @@ static inline int setup_net(void **state)
 	    system("ip link set lo up && ip link add eagt-u0 type veth peer name eagt-u1 && "
 		   "ip link set eagt-u1 up && ip link set eagt-u0 up && "
 		   "ip addr add 10.80.0.1/24 dev eagt-u0 && ip link add eagt-b0 type bridge && "
-		   "ip link set eagt-b0 up && ip addr add 10.81.0.1/24 dev eagt-b0")) {
+		   "ip link set eagt-b0 up && ip addr add 10.81.0.1/24 dev eagt-b0 && "
+		   "ip link add eagt-p0 master eagt-b0 type veth peer name eagt-p1 && "
+		   "ip link set eagt-p1 up && ip link set eagt-p0 up && "
+		   "ip neigh add 10.81.0.7 lladdr 02:00:00:00:00:07 dev eagt-b0 nud permanent")) {
 		fprintf(stderr, "needs root and ip(8)\n");
 		return -1;
 	}
