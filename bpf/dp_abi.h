@@ -303,6 +303,8 @@ DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_HOST_NO_META 16u	/* for edged to tell: this kernel lets XDP leave no metadata */
 #define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
 #define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
+/* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
+#define DP_HOST_HZ_SHIFT 16u
 
 /* ---- dp_egress (LPM_TRIE): destination -> interface, __u32. Writer edgefwd, from the routing table. */
 struct dp_egress_key {

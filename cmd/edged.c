@@ -30,6 +30,7 @@
 #include "cmd/monitor/child.h"
 #include "cmd/services_d.h"
 #include "cmd/watchdog.h"
+#include "edge/agent/flows/flows.h"
 #include "edge/base/log.h"
 #include "gossip/crypto/writers.h"
 #include "gossip/blackbox/blackbox.h"
@@ -306,6 +307,15 @@ static void on_event(const struct gossip_event *ev, void *arg)
 	agent_event(ev, d->agent);
 }
 
+static void on_direct(const struct node_id *sender, const struct gossip_addr *from,
+		      const uint8_t *payload, size_t len, void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->agent)
+		agent_flows_recv(d->agent, sender, from, payload, len);
+}
+
 /* What is not sealed: of the key ring, or a guest's who wants to join. */
 static int on_clear(const struct gossip_addr *from, const uint8_t *msg, size_t len, void *arg)
 {
@@ -375,6 +385,7 @@ static int open_network(struct daemon *d, struct err *e)
 				       .seal = d->seal,
 				       .event_cb = on_event,
 				       .arg = d,
+				       .direct_cb = on_direct,
 				       .clear_cb = on_clear,
 				       .clear_arg = d};
 	struct ctl_config ctl = {.path = c->control,

@@ -95,16 +95,21 @@ static int backend_set(struct agent *agent, const struct ctl_args *a, const stru
 static int backend_drain(struct agent *agent, const struct ctl_args *a, const struct done *d,
 			 struct err *e)
 {
+	struct agent_order order = {
+		.author = a->author, .reason = a->reason, .seconds = a->seconds};
+
 	(void)e;
-	agent_backend_drain(agent, a->spec, true, a->author, a->reason, d->cb, d->arg);
+	agent_backend_drain(agent, a->spec, true, &order, d->cb, d->arg);
 	return 0;
 }
 
 static int backend_undrain(struct agent *agent, const struct ctl_args *a, const struct done *d,
 			   struct err *e)
 {
+	struct agent_order order = {.author = a->author, .reason = a->reason};
+
 	(void)e;
-	agent_backend_drain(agent, a->spec, false, a->author, a->reason, d->cb, d->arg);
+	agent_backend_drain(agent, a->spec, false, &order, d->cb, d->arg);
 	return 0;
 }
 

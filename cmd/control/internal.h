@@ -8,6 +8,7 @@
 #include "cmd/control/server.h"
 #include "cmd/rpc/args.h"
 #include "cmd/rpc/wire.h"
+#include "edge/agent/flows/flows.h"
 
 /* ---- socket.c */
 #define CTL_BACKLOG 16
@@ -30,11 +31,12 @@ struct ctl_look { /* everything that the looking methods read, gathered once a c
 	const struct ctl_config *cfg;
 	struct agent_view v;
 	uint64_t now_ms, unix_ms;
-	struct ctl_use *use;		 /* by view backend index */
-	uint32_t *by_service;		 /* view backend indexes in order of service name */
-	const struct route_node **by_id; /* nodes of the view in order of id */
-	uint32_t *quic_id;		 /* by view backend index, edge/route/quic_id.h */
-	uid_t uid;			 /* who asks */
+	struct ctl_use *use;			 /* by view backend index */
+	uint32_t *by_service;			 /* view backend indexes in order of service name */
+	const struct route_node **by_id;	 /* nodes of the view in order of id */
+	uint32_t *quic_id;			 /* by view backend index, edge/route/quic_id.h */
+	uid_t uid;				 /* who asks */
+	const struct agent_flows_request *flows; /* counted for this call, or NULL */
 	bool *ret_is_doubtful; /* set where the answer is wrong if the maps were written meanwhile */
 };
 int ctl_look_begin(const struct ctl_config *cfg, struct ctl_look *ret_look); /* -ENOMEM */
@@ -118,6 +120,8 @@ const struct model_service *ctl_find_service(const struct route_view *v, const c
 					     size_t *ret_idx); /* or NULL */
 void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_out *o,
 		      struct ctl_block *m);
+/* The index of "[NODE/]SERVICE/ADDR:PORT" in the view, or SIZE_MAX. */
+size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
 /* "NODE/SERVICE/ADDR:PORT" */
 const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx,
 			     char buf[CTL_SPEC_MAX]);
@@ -166,6 +170,16 @@ bool ctl_is_see(const char *method);
 int ctl_see(const char *method, const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 void ctl_see_gone(const struct ctl_config *cfg, const void *client);
 int ctl_trace(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+
+/* ---- flows.c */
+/* True if the method is to be answered with flow counts: by ctl_flows_look(), which takes the question like ctl_see(). */
+bool ctl_wants_flows(const char *method, const struct ctl_args *a);
+int ctl_flows_look(const char *method, const struct ctl_args *a, struct ctl_ask *ask,
+		   struct err *e);
+/* The counts of a backend into the open map, if the call asked for counts. */
+void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o,
+		   struct ctl_block *m);
+int ctl_drain_progress(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
 /* ---- apply.c */
 int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);

@@ -336,6 +336,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "watch", b->backend.watch);
 	ctl_key_bool(o, &m, "is_from_file", b->backend.is_from_file);
 	put_checked(l, idx, o, &m);
+	ctl_put_flows(l, idx, o, &m);
 	ctl_end(o, &m);
 }
 

@@ -279,8 +279,12 @@ static void ask_agent(struct peer *p, const struct ctl_request *q, const struct 
 
 	if (!ask)
 		return;
-	rc = ctl_is_see(q->method) ? ctl_see(q->method, a, ask, &e)
-				   : ctl_verb(p->ctl->cfg.agent, q->method, a, on_agent, ask, &e);
+	if (ctl_is_see(q->method))
+		rc = ctl_see(q->method, a, ask, &e);
+	else if (ctl_wants_flows(q->method, a))
+		rc = ctl_flows_look(q->method, a, ask, &e);
+	else
+		rc = ctl_verb(p->ctl->cfg.agent, q->method, a, on_agent, ask, &e);
 	if (rc) {
 		p->ask = NULL;
 		free(ask);
@@ -463,7 +467,7 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	}
 	/* What the client says of itself is a help at most. */
 	ctl_args_author(&a, s, p->uid);
-	if (ctl_is_verb(q.method) || ctl_is_see(q.method)) {
+	if (ctl_is_verb(q.method) || ctl_is_see(q.method) || ctl_wants_flows(q.method, &a)) {
 		ask_agent(p, &q, &a);
 	} else if (is_long(q.method)) {
 		ask_long(p, &q, &a);

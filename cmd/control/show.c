@@ -123,32 +123,38 @@ static bool is_self(const struct ctl_look *l, const struct node_id *id)
 	return false;
 }
 
+size_t ctl_find_backend(const struct ctl_look *l, const char *spec)
+{
+	const struct route_view *v = l->v.view;
+	const char *slash = strchr(spec, '/');
+	bool has_node = slash && strchr(slash + 1, '/');
+
+	for (size_t i = 0; i < v->backend_count; i++) {
+		char has[CTL_SPEC_MAX];
+
+		ctl_backend_spec(v, i, has);
+		if (!strcmp(has_node ? has : strchr(has, '/') + 1, spec) &&
+		    (has_node || is_self(l, &v->node[v->backend[i].node_idx].id)))
+			return i;
+	}
+	return SIZE_MAX;
+}
+
 int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		     struct err *e)
 {
-	const struct route_view *v = l->v.view;
-	const char *slash = strchr(a->spec, '/');
-	bool has_node = slash && strchr(slash + 1, '/');
+	size_t idx = ctl_find_backend(l, a->spec);
 	struct ctl_block m, list;
 
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_node *n = &v->node[v->backend[i].node_idx];
-		char spec[CTL_SPEC_MAX];
-
-		ctl_backend_spec(v, i, spec);
-		if (strcmp(has_node ? spec : strchr(spec, '/') + 1, a->spec) != 0)
-			continue;
-		if (!has_node && !is_self(l, &n->id))
-			continue;
-		ctl_map(o, &m);
-		ctl_key(o, &m, "backends");
-		ctl_array(o, &list);
-		ctl_item(&list);
-		ctl_put_backend(l, i, o);
-		ctl_end(o, &list);
-		ctl_put_drains(l, o, &m);
-		ctl_end(o, &m);
-		return 0;
-	}
-	return err_set(e, -ENOENT, "there is no backend %.100s", a->spec);
+	if (idx == SIZE_MAX)
+		return err_set(e, -ENOENT, "there is no backend %.100s", a->spec);
+	ctl_map(o, &m);
+	ctl_key(o, &m, "backends");
+	ctl_array(o, &list);
+	ctl_item(&list);
+	ctl_put_backend(l, idx, o);
+	ctl_end(o, &list);
+	ctl_put_drains(l, o, &m);
+	ctl_end(o, &m);
+	return 0;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bpf/dp_abi.h"
 #include "cmd/edgectl/edgectl.h"
 
 static const char *flags(const msgpack_object *b)
@@ -40,8 +41,8 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 {
 	static const char *const heads[] = {"BACKEND", "REGION", "HEALTH", "SINCE",
 					    ">WEIGHT", "~USE",	 NULL};
-	static const char *const wide[] = {"BACKEND", "REGION",	 "HEALTH",     "SINCE", ">WEIGHT",
-					   "USE",     "QUIC ID", "CHECK SAYS", NULL};
+	static const char *const wide[] = {"BACKEND", "REGION", "HEALTH",  "SINCE",	 ">WEIGHT",
+					   ">FLOWS",  "USE",	"QUIC ID", "CHECK SAYS", NULL};
 	struct ectl_table *t = ectl_table_new(ectl_is_wide ? wide : heads);
 	char text[ECTL_TEXT_MAX], why[ECTL_TEXT_MAX], age[32];
 
@@ -63,6 +64,10 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 				  is_failing ? why : "");
 			continue;
 		}
+		if (ectl_has(b, "flows"))
+			ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "flows"));
+		else
+			ectl_cell(t, "unknown");
 		ectl_cell(t, "%s", ectl_text(b, "use", text));
 		ectl_cell(t, "%s", quic_id(b, text));
 		ectl_cell(t, "%s", why);
@@ -77,6 +82,36 @@ static void show_list(const msgpack_object *r)
 	else
 		puts("no backends");
 	ectl_show_drains(r, NULL);
+}
+
+static int ask_counted(const struct ectl_line *l, struct ctl_client *c, uint64_t max_age_s,
+		       enum ectl_exit *ret_exit, struct err *e)
+{
+	struct ectl_line counted = *l;
+	int rc;
+
+	counted.args.count = DP_BACKEND_MAX;
+	counted.args.seconds = max_age_s;
+	counted.args.has |= CTL_BIT(count) | (max_age_s ? CTL_BIT(seconds) : 0);
+	rc = ectl_ask_once(&counted, c, ret_exit, e);
+	/* During an upgrade, edged may be too old to count. */
+	return rc == CTL_REFUSED && e->code == -EINVAL ? ectl_ask_once(l, c, ret_exit, e) : rc;
+}
+
+int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		     struct err *e)
+{
+	return ask_counted(l, c, 0, ret_exit, e);
+}
+
+/* Counting makes the backends' nodes walk their flow tables, so only forms that show the counts ask for them. Scripts poll the
+ * plain JSON list: it accepts counts that are a second old. */
+static int run_list(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		    struct err *e)
+{
+	if (!l->is_wide && !l->is_json)
+		return ectl_ask_once(l, c, ret_exit, e);
+	return ask_counted(l, c, l->is_wide ? 0 : 1, ret_exit, e);
 }
 
 static int check_add(struct ctl_args *a, struct err *e)
@@ -164,6 +199,7 @@ static void show_one(const msgpack_object *r)
 		ectl_line("out by    %s", text);
 	ectl_line("weight    %llu%s", (unsigned long long)ectl_uint(b, "weight"), slow(b, text));
 	ectl_line("use       %s", ectl_text(b, "use", text));
+	ectl_line("flows     %s", ectl_flows(b, text));
 	ectl_line("ports     %s", ectl_text(b, "ports", text)[0] ? text : "all");
 	ectl_line("quic id   %s", quic_id(b, text));
 }
@@ -206,15 +242,18 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .method = "backend.list",
 	 .help = "Backends of all nodes, their health, and whether this node's region uses them.",
 	 .positional = {{"SERVICE", CTL_A_service, .is_optional = true}},
+	 .run = run_list,
 	 .show = show_list,
 	 .has_wide = true},
 	{.noun = "backend",
 	 .verb = "show",
 	 .method = "backend.show",
-	 .help = "One backend, and the server id that its QUIC server must put into connection "
+	 .help = "One backend, its open flows, and the server id that its QUIC server must put "
+		 "into connection "
 		 "ids. "
 		 "Without NODE/ it is one of this node.",
 	 .positional = {{SPEC, CTL_A_spec, .is_optional = false}},
+	 .run = ectl_ask_counted,
 	 .show = show_one},
 	{.noun = "backend",
 	 .verb = "rm",
@@ -240,9 +279,11 @@ const struct ectl_command ectl_backend_commands[] = {
 		 "this node.",
 	 .positional = {{SPEC, CTL_A_spec, false}},
 	 .option = {{"reason", CTL_A_reason, NULL, "TEXT", "why, for those who ask later", false},
+		    {"seconds", CTL_A_seconds, NULL, "N", "how long; else until undrain", false},
+		    ECTL_WAIT,
 		    ECTL_FORCE},
-	 .check = ectl_check_author,
-	 .run = ectl_take_out,
+	 .check = ectl_check_drain,
+	 .run = ectl_drain,
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "undrain",

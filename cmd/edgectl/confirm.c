@@ -30,6 +30,7 @@ static int refuse(struct err *e)
 static bool what_goes(const struct ectl_line *l, struct ctl_client *c, char text[CTL_TEXT_BYTES])
 {
 	const char *noun = l->command->noun;
+	struct ctl_args show = l->args;
 	char spec[ECTL_TEXT_MAX];
 	msgpack_unpacked result;
 	struct err e;
@@ -39,7 +40,8 @@ static bool what_goes(const struct ectl_line *l, struct ctl_client *c, char text
 		n = snprintf(text, CTL_TEXT_BYTES, "%s:%s", noun, l->args.name);
 		return n > 0 && n < CTL_TEXT_BYTES;
 	}
-	if (ectl_call(c, "backend.show", &l->args, &result, &e))
+	show.has &= CTL_BIT(spec);
+	if (ectl_call(c, "backend.show", &show, &result, &e))
 		return false; /* the change itself says what is wrong */
 	n = snprintf(text, CTL_TEXT_BYTES, "backend:%s",
 		     ectl_text(ectl_at(&result.data, "backends", 0), "spec", spec));
@@ -80,8 +82,7 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 	msgpack_unpacked_destroy(&result);
 }
 
-int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-		  struct err *e)
+int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e)
 {
 	char lost[256], what[400];
 
@@ -92,7 +93,15 @@ int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 		if (lost[0] && !is_meant(what))
 			return refuse(e);
 	}
-	return ectl_ask_once(l, c, ret_exit, e);
+	return 0;
+}
+
+int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		  struct err *e)
+{
+	int rc = ectl_confirm_take_out(l, c, e);
+
+	return rc ? rc : ectl_ask_once(l, c, ret_exit, e);
 }
 
 int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,

@@ -93,6 +93,7 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 /* Prints a result as the command line wants it, and lets the command judge it. */
 void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit);
 void ectl_print_json(json_t *j); /* and lets go of it */
+uint64_t ectl_now_ms(void);	 /* monotonic */
 void *ectl_need(void *p);	 /* NULL: says that memory ran out, and ends */
 
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */
@@ -135,12 +136,30 @@ const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX]);
 void ectl_fill_author(struct ctl_args *a);
 int ectl_check_author(struct ctl_args *a, struct err *e); /* the same, as .check: 0 */
 void ectl_show_backends(const msgpack_object *r, const char *indent);
+/* As ectl_ask_once(), with the backends' open flows counted now. */
+int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		     struct err *e);
 /* Who drained what, until when and why; only: of the one with this name, NULL = all. */
 void ectl_show_drains(const msgpack_object *r, const char *only);
+
+/* ---- drain.c: run() and check() of drains that take --wait */
+int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+	       struct err *e);
+int ectl_check_drain(struct ctl_args *a, struct err *e);
+#define ECTL_WAIT                                                                                  \
+	{                                                                                          \
+		.name = "wait", .arg = CTL_A_wait, .value = "DURATION", .flag = "forever",         \
+		.help = "return when all edges apply the drain and no flow is left; exit 1 after " \
+			"DURATION, such as 90s or 5m (no limit)"                                   \
+	}
+/* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
+const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
 
 /* ---- confirm.c: run() of commands that may leave nobody to serve a service, or to be served; --force asks nothing. */
 int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
+/* The question of ectl_take_out() alone. 0, or CTL_REFUSED. */
+int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e);
 int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	      struct err *e);
 #define ECTL_FORCE                                                                                 \

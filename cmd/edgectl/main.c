@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "cmd/edgectl/edgectl.h"
 
@@ -14,6 +15,14 @@ void ectl_print_json(json_t *j)
 	}
 	putchar('\n');
 	json_decref(j);
+}
+
+uint64_t ectl_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
 /* The sentence on stderr; with --json an object on stdout too, so that scripts parse one thing. */

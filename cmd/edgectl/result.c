@@ -105,6 +105,19 @@ const char *ectl_ago(const msgpack_object *map, const char *key, char buf[32])
 	return buf;
 }
 
+const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX])
+{
+	unsigned long long all = ectl_uint(map, "flows");
+
+	if (all)
+		snprintf(buf, ECTL_TEXT_MAX, "%llu (%llu TCP, %llu UDP)", all,
+			 (unsigned long long)ectl_uint(map, "tcp_flows"),
+			 (unsigned long long)ectl_uint(map, "udp_flows"));
+	else
+		snprintf(buf, ECTL_TEXT_MAX, "%s", ectl_has(map, "flows") ? "0" : "unknown");
+	return buf;
+}
+
 bool ectl_is_wide;
 
 const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX])

@@ -127,6 +127,7 @@ const struct ectl_command ectl_service_commands[] = {
 	 .method = "service.show",
 	 .help = "One service: its policies, filters and backends.",
 	 .positional = {{"NAME", CTL_A_name, .is_optional = false}},
+	 .run = ectl_ask_counted,
 	 .show = show_one},
 	{.noun = "service",
 	 .verb = "list",

@@ -219,7 +219,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	int rc;
 
 	if (!l->is_check)
-		return ectl_ask_once(l, c, ret_exit, e);
+		return (l->is_wide ? ectl_ask_counted : ectl_ask_once)(l, c, ret_exit, e);
 	rc = ectl_call(c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;

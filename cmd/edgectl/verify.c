@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/edgectl/edgectl.h"
 
@@ -12,32 +11,24 @@
 #define WAIT_POLL_MS 100
 #define VERIFY_S 5 /* other nodes tell their tables up to three seconds after a change or a start */
 
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 /* Shows the first answer that is final, or the last one. A slow answer is asked for less often: edged works half of the time at most. */
 static int ask_until(const struct ectl_line *l, struct ctl_client *c,
 		     bool (*is_final)(const msgpack_object *r), uint64_t seconds,
 		     enum ectl_exit *ret_exit, struct err *e)
 {
-	uint64_t end_ms = now_ms() + seconds * 1000;
+	uint64_t end_ms = ectl_now_ms() + seconds * 1000;
 	msgpack_unpacked result;
 
 	for (;;) {
-		uint64_t asked_ms = now_ms(), took_ms;
+		uint64_t asked_ms = ectl_now_ms(), took_ms;
 		int rc = ectl_call(c, l->command->method, &l->args, &result, e);
 
 		if (rc)
 			return rc;
-		if (is_final(&result.data) || now_ms() >= end_ms)
+		if (is_final(&result.data) || ectl_now_ms() >= end_ms)
 			break;
 		msgpack_unpacked_destroy(&result);
-		took_ms = now_ms() - asked_ms;
+		took_ms = ectl_now_ms() - asked_ms;
 		(void)poll(NULL, 0, (int)(took_ms > WAIT_POLL_MS ? took_ms : WAIT_POLL_MS));
 	}
 	ectl_answer(l, &result.data, ret_exit);

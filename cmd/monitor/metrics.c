@@ -375,6 +375,13 @@ static void put_backends(struct out *o, const json_t *shown, const json_t *stats
 		!strcmp(text(b, "health"), "passing") || !strcmp(text(b, "health"), "warning"));
 	family(o, "edge_backend_usable", GAUGE, "Whether this region gives it new flows.");
 	json_object_foreach((json_t *)shown, spec, b) put_backend(o, b, is_true(b, "is_usable"));
+	family(o, "edge_backend_flows", GAUGE,
+	       "Open flows of a backend, as its node counts them; no sample if that is unknown.");
+	json_object_foreach((json_t *)shown, spec, b)
+	{
+		if (json_is_integer(json_object_get(b, "flows")))
+			put_backend(o, b, number(b, "flows"));
+	}
 	family(o, "edge_backend_check_seconds", GAUGE,
 	       "How long the last check of a backend of this node took.");
 	json_object_foreach((json_t *)shown, spec,

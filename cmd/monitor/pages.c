@@ -10,6 +10,10 @@
 #include "cmd/rpc/client.h"
 #include "cmd/rpc/json.h"
 
+/* `status` counts the flows of the backends that are shown. All monitors of a mesh share one walk for so many seconds. */
+#define FLOW_ARGS (CTL_BIT(count) | CTL_BIT(seconds))
+#define FLOWS_AGE_S 2
+
 static int ask(struct ctl_client *c, const char *method, const struct ctl_args *a,
 	       json_t **ret_json, struct err *e)
 {
@@ -28,16 +32,16 @@ static int ask(struct ctl_client *c, const char *method, const struct ctl_args *
 	return *ret_json ? 0 : err_set(e, -ENOMEM, "out of memory");
 }
 
-/* Several questions, one after the other; the answers are new references, or NULL. */
-static int ask_all(const char *control, const char *const *method, size_t count, json_t **ret_json,
-		   struct err *e)
+/* Several questions, one after the other; the first takes `first`. The answers are new references, or NULL. */
+static int ask_all(const char *control, const char *const *method, size_t count,
+		   const struct ctl_args *first, json_t **ret_json, struct err *e)
 {
 	const struct ctl_args none = {0};
 	struct ctl_client *c = NULL;
 	int rc = ctl_connect_for(control, PAGES_ANSWER_S, &c, e);
 
 	for (size_t i = 0; i < count && !rc; i++)
-		rc = ask(c, method[i], &none, &ret_json[i], e);
+		rc = ask(c, method[i], i ? &none : first, &ret_json[i], e);
 	ctl_disconnect(c);
 	return rc;
 }
@@ -56,8 +60,12 @@ static int print(const json_t *j, char **ret_text, size_t *ret_len, struct err *
 int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct err *e)
 {
 	static const char *const method[] = {"status", "stats"};
+	static const struct ctl_args flows = {.has = FLOW_ARGS | CTL_BIT(verb),
+					      .count = METRICS_BACKENDS,
+					      .seconds = FLOWS_AGE_S,
+					      .verb = "region"};
 	json_t *j[2] = {0};
-	int rc = ask_all(control, method, 2, j, e);
+	int rc = ask_all(control, method, 2, &flows, j, e);
 
 	if (!rc && metrics_text(j[0], j[1], ret_text, ret_len))
 		rc = err_set(e, -ENOMEM, "out of memory");
@@ -69,8 +77,10 @@ int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct 
 int pages_status(const char *control, char **ret_text, size_t *ret_len, struct err *e)
 {
 	static const char *const method[] = {"status", "stats", "reach"};
+	static const struct ctl_args flows = {
+		.has = FLOW_ARGS, .count = VIEW_BACKENDS, .seconds = FLOWS_AGE_S};
 	json_t *j[3] = {0}, *view = NULL;
-	int rc = ask_all(control, method, 3, j, e);
+	int rc = ask_all(control, method, 3, &flows, j, e);
 
 	if (!rc) {
 		view = view_make(j[0], j[1], j[2]);

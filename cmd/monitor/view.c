@@ -6,7 +6,8 @@
 
 #define KEYS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-/* Worth its bytes? A reader takes what is missing for nothing; but a node that was never heard is not one that is heard now. */
+/* Worth its bytes? A reader takes what is missing for nothing; but a node that was never heard is not one that is heard now, and an
+ * unknown count of flows is not 0. */
 static bool says_something(const char *key, const json_t *v)
 {
 	switch (json_typeof(v)) {
@@ -14,7 +15,8 @@ static bool says_something(const char *key, const json_t *v)
 	case JSON_FALSE:
 		return false;
 	case JSON_INTEGER:
-		return json_integer_value(v) != 0 || !strcmp(key, "heard_ms");
+		return json_integer_value(v) != 0 || !strcmp(key, "heard_ms") ||
+		       !strcmp(key, "flows");
 	case JSON_STRING:
 		return json_string_length(v) > 0;
 	case JSON_ARRAY:
@@ -119,7 +121,8 @@ json_t *view_make(const json_t *status, const json_t *stats, const json_t *reach
 		 KEYS("name", "vips", "ports", "usable", "backends", "regions", "is_shadowed")},
 		{"backends", VIEW_BACKENDS, is_backend_well,
 		 KEYS("spec", "node", "region", "service", "addr", "weight", "health", "why",
-		      "changed_ms", "is_usable", "use", "is_draining", "is_overridden", "checked")},
+		      "changed_ms", "is_usable", "use", "is_draining", "is_overridden", "checked",
+		      "flows")},
 	};
 	json_t *view = pick(status, KEYS("cluster", "self", "region", "version", "problems",
 					 "store", "forwarder", "loop", "regions"));

@@ -31,13 +31,13 @@ _Static_assert(MODEL_VIPS_MAX <= MODEL_POLICIES_MAX && MODEL_PORTS_MAX <= MODEL_
 _Static_assert(CTL_ARG_COUNT <= 32, "one bit each");
 
 const struct ctl_signature ctl_signatures[] = {
-	{"status", 0, 0},
+	{"status", CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(verb), 0},
 	{"node.list", 0, 0},
 	{"service.add", CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(policy),
 	 CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports)},
 	{"service.set", CTL_BIT(name) | CTL_BIT(policy), CTL_BIT(name) | CTL_BIT(policy)},
 	{"service.list", 0, 0},
-	{"service.show", CTL_BIT(name), CTL_BIT(name)},
+	{"service.show", CTL_BIT(name) | CTL_BIT(count) | CTL_BIT(seconds), CTL_BIT(name)},
 	{"service.rm", CTL_BIT(name), CTL_BIT(name)},
 	{"backend.add",
 	 CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(ports) | CTL_BIT(weight) | CTL_BIT(check) |
@@ -46,12 +46,14 @@ const struct ctl_signature ctl_signatures[] = {
 	{"apply", CTL_BIT(items) | CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_BIT(author),
 	 CTL_BIT(items)},
 	{"export", 0, 0},
-	{"backend.list", CTL_BIT(service), 0},
-	{"backend.show", CTL_BIT(spec), CTL_BIT(spec)},
+	{"backend.list", CTL_BIT(service) | CTL_BIT(count) | CTL_BIT(seconds), 0},
+	{"backend.show", CTL_BIT(spec) | CTL_BIT(count) | CTL_BIT(seconds), CTL_BIT(spec)},
 	{"backend.rm", CTL_BIT(spec), CTL_BIT(spec)},
 	{"backend.set", CTL_BIT(spec) | CTL_BIT(weight), CTL_BIT(spec) | CTL_BIT(weight)},
-	{"backend.drain", CTL_BIT(spec) | CTL_BIT(author) | CTL_BIT(reason), CTL_BIT(spec)},
+	{"backend.drain", CTL_BIT(spec) | CTL_BIT(seconds) | CTL_BIT(author) | CTL_BIT(reason),
+	 CTL_BIT(spec)},
 	{"backend.undrain", CTL_BIT(spec) | CTL_BIT(author) | CTL_BIT(reason), CTL_BIT(spec)},
+	{"drain.progress", CTL_BIT(spec) | CTL_BIT(name) | CTL_BIT(verb), 0},
 	{"node.show", CTL_BIT(name), CTL_BIT(name)},
 	{"node.drain", CTL_BIT(name) | CTL_BIT(seconds) | CTL_BIT(author) | CTL_BIT(reason),
 	 CTL_BIT(name)},

@@ -49,6 +49,7 @@
 	X(watch, NUMBER, 3600)                                                                     \
 	X(file, TEXT, 256)                                                                         \
 	X(prune, NUMBER, 1)                                                                        \
+	X(wait, TEXT, 24)                                                                          \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -75,7 +76,7 @@ struct ctl_args {
 	char name[64], service[64], addr[80], spec[CTL_SPEC_MAX], check[MODEL_CHECK_TEXT_MAX];
 	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
 	char author[MODEL_NAME_MAX], reason[64];
-	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX], file[256];
+	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX], file[256], wait[24];
 	uint64_t weight, every, count, seconds, after, watch, load, prune;
 	struct ctl_value items;
 	struct ctl_texts policy, vips, ports, reasons, kill;

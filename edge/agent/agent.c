@@ -179,10 +179,9 @@ static void on_record(struct agent *a, const struct gossip_event *ev)
 	if (change != AGENT_SAME)
 		agent_propagation_fact(a, r);
 	poison_batch_end(a->poison, false);
-	if (r->kind == MODEL_KIND_OVERRIDE && r->key_len < sizeof(key) &&
-	    (r->is_tombstone || ev->kind == GOSSIP_EV_RECORD_GONE)) {
+	if (r->kind == MODEL_KIND_OVERRIDE && r->key_len < sizeof(key)) {
 		snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-		agent_backend_order_gone(a, key);
+		agent_backend_order_changed(a, key);
 	}
 	if (ev->kind == GOSSIP_EV_RECORD)
 		agent_recall_record(a, r);
@@ -308,6 +307,8 @@ static void free_all(struct agent *a)
 	free(a->propagation);
 	free(a->status);
 	free(a->table_digests);
+	free(a->census);
+	free(a->surveys);
 	free(a);
 }
 
@@ -317,7 +318,8 @@ static int open_parts(struct agent *a)
 	static int (*const part_open[])(struct agent *) = {
 		agent_key_sets_open, agent_flow_dir_open, agent_diagnostics_open,
 		agent_fwd_open,	     agent_peers_open,	  agent_propagation_open,
-		agent_status_open,   agent_tables_open};
+		agent_status_open,   agent_tables_open,	  agent_census_open,
+		agent_surveys_open};
 	int err = 0;
 
 	for (size_t i = 0; i < sizeof(part_open) / sizeof(part_open[0]) && !err; i++)
@@ -407,6 +409,8 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	a->close_cb = cb;
 	a->close_arg = arg;
 	agent_ops_cancel(a);
+	agent_surveys_close(a);
+	agent_census_close(a);
 	agent_tables_close(a);
 	agent_diagnostics_close(a);
 	forget_generations(a);

@@ -103,8 +103,12 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg);
 void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, agent_cb cb,
 			  void *arg);
-void agent_backend_drain(struct agent *a, const char *spec, bool is_drained, const char *author,
-			 const char *reason, agent_cb cb, void *arg);
+struct agent_order {
+	const char *author, *reason; /* may be NULL */
+	uint64_t seconds;	     /* it stands, 0 = until taken back */
+};
+void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
+			 const struct agent_order *order, agent_cb cb, void *arg);
 
 /* ---- ops/apply.c: many declared things at once, in place: all of them or none. Looked at first, then done in the same turn of the
  * loop, or forgotten. */
@@ -205,10 +209,6 @@ void agent_capture_stop(struct agent *a, const void *owner); /* harmless if it h
 
 /* A drain of all backends of a node or a region; an edge of it withdraws its VIPs and forwards what still comes. */
 enum agent_drain_scope { AGENT_DRAIN_NODE, AGENT_DRAIN_REGION };
-struct agent_order {
-	const char *author, *reason; /* may be NULL */
-	uint64_t seconds;	     /* it stands, 0 = until taken back */
-};
 void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name, bool is_drained,
 		 const struct agent_order *order, agent_cb cb, void *arg);
 /* By name or hex id, of one that is dead or has left: nothing it ever wrote counts until it is restored. */

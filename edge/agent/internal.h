@@ -3,6 +3,7 @@
  *
  * Calls run down this list, never up (tests/lib/check_layers.sh):
  *   *.c        the shell: life cycle, events, start, what status shows       shell.h
+ *   flows/     flow counts and the progress of drains, on any node          flows/internal.h
  *   ops/       what operators ask for                                        ops/ops.h
  *   maps/      the state of the mesh into the BPF maps; edgefwd              maps/maps.h
  *   backends/  this node's own backends                                      backends/backends.h
@@ -87,7 +88,7 @@ struct own_backend {
 	char file[AGENT_FILE_MAX]; /* that declares it; "": none, or not read since the start */
 	struct model_health health;
 	struct check *check;
-	bool is_order_gone;	/* agent_backend_order_gone() */
+	bool is_order_gone;	/* agent_backend_order_changed() */
 	struct deliver_way way; /* if has_way */
 	bool has_way;
 	struct guest_state guest;      /* if way.ifindex */
@@ -236,6 +237,8 @@ struct agent {
 	struct agent_propagation *propagation;
 	struct agent_status *status;
 	struct agent_table_digests *table_digests;
+	struct agent_census *census;
+	struct agent_surveys *surveys;
 	uint64_t record_ms;		 /* when a record of another node was last stored */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	char conflict_text[AGENT_TEXT_MAX];

@@ -3,6 +3,7 @@
 #ifndef EDGE_AGENT_SHELL_H
 #define EDGE_AGENT_SHELL_H
 
+#include "edge/agent/flows/internal.h"
 #include "edge/agent/ops/ops.h"
 
 /* ---- load.c: the store's records and members into the core, own records restated, facts filled. */

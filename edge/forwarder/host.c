@@ -287,7 +287,7 @@ void keeper_host_update(struct keeper *k)
 	/* Strict reverse path filtering would miss the way back on the uplink; IPv6 has no such sysctl. */
 	if (up && is_over_mesh[0] && is_rp_filter_strict(up->name))
 		h.deliver_ifindex4 = 0;
-	h.flags = fabric_flags(k, mesh) | flow_flags(k);
+	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
 	if (keeper_egress_update(k, is_due))
 		h.flags |= DP_HOST_UPLINKS;
 	for (size_t i = 0; i < k->if_count; i++)

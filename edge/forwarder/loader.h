@@ -64,6 +64,8 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	    struct err *e);
 /* What the kernel allows; valid until dp_close(). */
 const struct dp_kernel *dp_kernel_of(const struct dp_loader *d);
+/* Kernel ticks per second as the programs count them; 0 if the kernel does not tell. */
+uint32_t dp_clock_hz(void);
 /* Attach all programs that `roles` ask for; again is harmless. On failure what was there before is there again.
  * MESH goes with no other role, or, on a fabric, with PUBLIC and UPLINK; PUBLIC and BRIDGE want the same hook: else -EINVAL. */
 int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_xdp want,

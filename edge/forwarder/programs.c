@@ -16,27 +16,37 @@
 #pragma GCC diagnostic pop
 
 /* The programs count in ticks of the kernel's clock; its coarse clocks advance by one tick. */
+uint32_t dp_clock_hz(void)
+{
+	struct timespec tick;
+	uint32_t hz;
+
+	if (clock_getres(CLOCK_MONOTONIC_COARSE, &tick) || tick.tv_nsec <= 0)
+		return 0;
+	hz = (uint32_t)((1000000000L + tick.tv_nsec / 2) / tick.tv_nsec);
+#ifdef DP_SECONDS_FASTER /* a test that hasn't got minutes */
+	hz = (hz + DP_SECONDS_FASTER - 1) / DP_SECONDS_FASTER;
+#endif
+	return hz;
+}
+
 static int set_constants(const struct dp_loader *d, struct bpf_object *obj, struct err *e)
 {
 	struct bpf_map *map = bpf_object__find_map_by_name(obj, ".rodata");
 	size_t bytes = 0;
 	const void *defaults = map ? bpf_map__initial_value(map, &bytes) : NULL;
 	struct dp__rodata *constants;
-	struct timespec tick;
+	uint32_t hz = dp_clock_hz();
 	int rc;
 
 	/* What bpftool has no name for stands behind the named ones. */
-	if (!defaults || bytes < sizeof(*constants) ||
-	    clock_getres(CLOCK_MONOTONIC_COARSE, &tick) || tick.tv_nsec <= 0)
+	if (!defaults || bytes < sizeof(*constants) || !hz)
 		return err_set(e, -EINVAL, "cannot set the constants of the BPF object");
 	constants = malloc(bytes);
 	if (!constants)
 		return err_set(e, -ENOMEM, "out of memory");
 	memcpy(constants, defaults, bytes);
-	constants->dp_hz = (uint32_t)((1000000000L + tick.tv_nsec / 2) / tick.tv_nsec);
-#ifdef DP_SECONDS_FASTER /* a test that hasn't got minutes */
-	constants->dp_hz = (constants->dp_hz + DP_SECONDS_FASTER - 1) / DP_SECONDS_FASTER;
-#endif
+	constants->dp_hz = hz;
 	constants->dp_mesh_l2 = d->is_fabric ? 14 : 0;
 	constants->dp_has_meta = d->kernel.has_meta;
 	constants->dp_young_sets = d->young_sets;

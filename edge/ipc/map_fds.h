@@ -37,7 +37,9 @@
 	X(signal, "dp_signal") \
 	X(probe, "dp_probe") \
 	X(meet, "dp_meet") \
-	X(workers, "dp_workers")
+	X(workers, "dp_workers") \
+	X(rev, "dp_rev") \
+	X(young, "dp_young")
 
 struct dp_fds {
 #define DP_MAP_FIELD(field, name) int field;

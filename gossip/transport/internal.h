@@ -96,6 +96,10 @@ static inline void loop_malformed(struct gossip_loop *l)
 void loop_stranger_heard(struct gossip_loop *l, const struct gossip_addr *from);
 void loop_stranger_known(struct gossip_loop *l, const struct gossip_addr *from);
 
+/* direct.c: true if the opened datagram is a direct message, which has then been handled. */
+bool loop_direct_recv(struct gossip_loop *l, const struct node_id *sender,
+		      const struct gossip_addr *from, const uint8_t *msg, size_t len);
+
 /* Something happened that the core must be drained for, in this turn of the loop. */
 void loop_mark(struct gossip_loop *l);
 /* Tell the core; while one of its packets is being sent, remember it until that is over. */

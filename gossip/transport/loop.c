@@ -140,6 +140,8 @@ int loop_deliver(struct gossip_loop *l, enum gossip_via via, const struct gossip
 		return n;
 	if (via == GOSSIP_DGRAM)
 		loop_stranger_known(l, from);
+	if (via == GOSSIP_DGRAM && loop_direct_recv(l, &sender.id, from, l->plain, (size_t)n))
+		return 0;
 	/* what the core can't use, it counts */
 	(void)gossip_core_recv(l->cfg.core, gossip_loop_now_ms(l), via, &sender, from, l->plain,
 			       (size_t)n);

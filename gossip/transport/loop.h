@@ -58,6 +58,9 @@ struct gossip_loop_config {
 	/* A datagram that says that it is not sealed (gossip/crypto/keyring.h); negative: it counts as unsealed. May be NULL. */
 	int (*clear_cb)(const struct gossip_addr *from, const uint8_t *msg, size_t len, void *arg);
 	void *clear_arg;
+	/* The payload of another node's gossip_loop_send_direct(); gets `arg`. May be NULL. */
+	void (*direct_cb)(const struct node_id *sender, const struct gossip_addr *from,
+			  const uint8_t *payload, size_t len, void *arg);
 };
 
 #define GOSSIP_LOOP_WINDOW_MS 10000
@@ -87,6 +90,11 @@ void gossip_loop_hold(struct gossip_loop *l, bool is_held);
 /* One datagram as it is. What fails is lost. */
 void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
 			    size_t len);
+/* One sealed datagram for the application of one node, which need not be a member. The core does not see it: it is not relayed,
+ * stored or repeated. A build without direct messages ignores it. */
+#define GOSSIP_DIRECT_MAX 1024
+void gossip_loop_send_direct(struct gossip_loop *l, const struct gossip_addr *to,
+			     const uint8_t *payload, size_t len);
 /* The clock that the core is told. l may be NULL: it runs before a loop is open. */
 uint64_t gossip_loop_now_ms(const struct gossip_loop *l);
 void gossip_loop_addr(const struct gossip_loop *l, struct gossip_addr *ret_addr);

@@ -64,6 +64,7 @@ may edge/agent/view     "edge/(base|model|route|health|agent/view)/|$agent|gossi
 may edge/agent/backends "edge/(base|model|health|maps|agent/(view|backends))/|$agent|gossip/"
 may edge/agent/maps     "edge/(base|model|route|plan|ipc|maps|agent/(view|backends|maps))/|$agent|gossip/"
 may edge/agent/ops      "edge/(base|model|health|agent/(view|backends|maps|ops))/|$agent|gossip/"
+may edge/agent/flows    "edge/(base|model|maps|agent/(ops|flows))/|$agent"
 may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/dp'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/'
@@ -93,6 +94,7 @@ room edge/agent/view     edge/agent/view/*.c
 room edge/agent/backends edge/agent/backends/*.c
 room edge/agent/maps     edge/agent/maps/*.c
 room edge/agent/ops      edge/agent/ops/*.c
+room edge/agent/flows    edge/agent/flows/*.c
 mapfile -t shell < <(printf '%s\n' edge/agent/*.c | grep -vxF "${ground// /$'\n'}")
 room 'the shell'         "${shell[@]}"
 

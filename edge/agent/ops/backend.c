@@ -185,6 +185,25 @@ struct named {
 	char key[MODEL_KEY_MAX];
 };
 
+int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MODEL_NAME_MAX],
+		       char ret_key[MODEL_KEY_MAX], struct err *e)
+{
+	const char *slash = strchr(spec, '/');
+	bool has_node = slash && strchr(slash + 1, '/');
+	struct model_backend b = {0};
+
+	/* Written as keys are, whatever way the operator wrote the address. */
+	if (model_backend_key_parse(has_node ? slash + 1 : spec, &b) ||
+	    model_backend_key(&b, ret_key))
+		return err_set(e, -EINVAL, "backend: got '%.100s', want [NODE/]SERVICE/ADDR:PORT",
+			       spec);
+	if (has_node)
+		snprintf(ret_node, MODEL_NAME_MAX, "%.*s", (int)(slash - spec), spec);
+	else
+		snprintf(ret_node, MODEL_NAME_MAX, "%s", a->cfg.self.name);
+	return 0;
+}
+
 /* "SERVICE/ADDR:PORT" of this node, or "NODE/SERVICE/ADDR:PORT". -ENOENT: there is none, but *ret_named has its name. */
 static int find_named(struct agent *a, const char *spec, struct named *ret_named, struct err *e)
 {
@@ -193,17 +212,10 @@ static int find_named(struct agent *a, const char *spec, struct named *ret_named
 	struct route_walk walk;
 	struct named n = {0};
 	struct model_backend b = {0};
-	const char *slash = strchr(spec, '/'), *key = spec;
 
-	snprintf(n.node, sizeof(n.node), "%s", a->cfg.self.name);
-	if (slash && strchr(slash + 1, '/')) {
-		snprintf(n.node, sizeof(n.node), "%.*s", (int)(slash - spec), spec);
-		key = slash + 1;
-	}
-	/* Written as keys are, whatever way the operator wrote the address. */
-	if (model_backend_key_parse(key, &b) || model_backend_key(&b, n.key))
-		return err_set(e, -EINVAL, "backend: got '%.100s', want [NODE/]SERVICE/ADDR:PORT",
-			       spec);
+	if (agent_backend_spec(a, spec, n.node, n.key, e))
+		return -EINVAL;
+	(void)model_backend_key_parse(n.key, &b); /* it has just been made from one */
 	*ret_named = n;
 	if (!strcmp(n.node, a->cfg.self.name)) {
 		n.own = agent_own_find(a, n.key);
@@ -263,11 +275,14 @@ void agent_backend_forget(struct agent *a, const char *key)
 				      true);
 }
 
-void agent_backend_order_gone(struct agent *a, const char *override)
+void agent_backend_order_changed(struct agent *a, const char *override)
 {
+	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
 	char ours[OVERRIDE_TEXT];
 	struct own_backend *o;
 
+	if (v && !v->override.expires_unix_s)
+		return;
 	override_key(a->cfg.self.name, "", ours);
 	o = strncmp(override, ours, strlen(ours)) ? NULL
 						  : agent_own_find(a, override + strlen(ours));
@@ -323,70 +338,64 @@ void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, ag
 		n.own->model.weight = was;
 }
 
-static int encode_override(const char *author, const char *reason, uint8_t *buf, size_t cap)
-{
-	struct model_override o = {.is_drained = true};
-
-	snprintf(o.author, sizeof(o.author), "%s", author ? author : "");
-	snprintf(o.reason, sizeof(o.reason), "%s", reason ? reason : "");
-	return model_override_encode(&o, buf, cap);
-}
-
-static void put_override(struct agent *a, const char *key, const char *author, const char *reason,
+static void put_override(struct agent *a, const char *key, const struct agent_order *order,
 			 const char *text, agent_cb cb, void *arg)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 
-	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf,
-			       encode_override(author, reason, buf, sizeof(buf)), text, cb, arg);
+	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf, agent_drain_encode(order, buf),
+			       text, cb, arg);
 }
 
-void agent_backend_drain(struct agent *a, const char *spec, bool is_drained, const char *author,
-			 const char *reason, agent_cb cb, void *arg)
+/* The backend's own record has the drain; the override beside it says who ordered it and why, and ends with it. */
+static void drain_own(struct own_backend *o, const char *override, bool is_drained,
+		      const struct agent_order *order, const char *text, agent_cb cb, void *arg)
 {
-	const char *verb = is_drained ? "drains" : "serves again";
+	struct agent *a = o->agent;
+	uint8_t buf[RECORD_VALUE_MAX];
+	int len = agent_drain_encode(order, buf);
+
+	o->model.is_draining = is_drained;
+	if (put_backend(o, text, cb, arg)) {
+		o->model.is_draining = !is_drained;
+		return;
+	}
+	if (!is_drained && agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override))
+		(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE, override,
+				      true);
+	if (is_drained)
+		(void)agent_record_put(a, MODEL_KIND_OVERRIDE, override, buf, len, true);
+	agent_pump(a);
+}
+
+void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
+			 const struct agent_order *order, agent_cb cb, void *arg)
+{
 	char override[OVERRIDE_TEXT], text[AGENT_TEXT_MAX];
-	bool is_overridden;
+	bool is_timed = is_drained && order->seconds;
+	const union fact_value *before = NULL;
 	struct named n;
 	struct err e = {0};
 
 	agent_ops_refresh(a);
-	if (!find_named(a, spec, &n, &e) || e.code == -ENOENT)
+	if (!find_named(a, spec, &n, &e) || e.code == -ENOENT) {
 		override_key(n.node, n.key, override);
-	is_overridden = (!e.code || e.code == -ENOENT) &&
-			agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
-	/* An order may outlive its backend, or concern one that a summary doesn't name: it can be taken back. */
-	if (e.code && (is_drained || !is_overridden)) {
+		before = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
+	}
+	/* An order may outlive its backend, or concern one that a summary doesn't name: it can be taken back or renewed. */
+	if (e.code && (!before || (is_drained && !a->regions))) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}
-	snprintf(text, sizeof(text), "backend %s/%s %s", n.node, n.key, verb);
-	if (n.own && n.own->model.is_draining != is_drained) {
-		n.own->model.is_draining = is_drained;
-		if (put_backend(n.own, text, cb, arg)) {
-			n.own->model.is_draining = !is_drained;
-			return;
-		}
-		/* Who did it and why stands beside it, and falls with it, as an order from elsewhere does. */
-		if (!is_drained && is_overridden)
-			(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE,
-					      override, true);
-		if (is_drained) {
-			uint8_t buf[RECORD_VALUE_MAX];
-			int len = encode_override(author, reason, buf, sizeof(buf));
-
-			(void)agent_record_put(a, MODEL_KIND_OVERRIDE, override, buf, len, true);
-		}
-		agent_pump(a);
-		return;
-	}
-	if (!is_drained && is_overridden) {
+	snprintf(text, sizeof(text), "backend %s/%s %s%s", n.node, n.key,
+		 is_drained ? "drains" : "serves again", is_timed ? ", for a time" : "");
+	/* Only an override can expire, so a drain with an expiry is an override alone. */
+	if (n.own && n.own->model.is_draining != is_drained && !is_timed)
+		drain_own(n.own, override, is_drained, order, text, cb, arg);
+	else if (!is_drained && before)
 		(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, override, NULL, 0, text, cb, arg);
-		return;
-	}
-	if (is_drained && !n.own && !is_overridden) {
-		put_override(a, override, author, reason, text, cb, arg);
-		return;
-	}
-	agent_ops_refuse(cb, arg, 0, "backend %s/%s: nothing to change", n.node, n.key);
+	else if (is_timed || (is_drained && (before ? before->override.expires_unix_s : !n.own)))
+		put_override(a, override, order, text, cb, arg);
+	else
+		agent_ops_refuse(cb, arg, 0, "backend %s/%s: nothing to change", n.node, n.key);
 }

@@ -16,11 +16,21 @@ static bool is_known(const struct agent *a, enum agent_drain_scope scope, const 
 	return false;
 }
 
+int agent_drain_encode(const struct agent_order *order, uint8_t buf[RECORD_VALUE_MAX])
+{
+	struct model_override o = {.is_drained = true};
+
+	snprintf(o.author, sizeof(o.author), "%s", order->author ? order->author : "");
+	snprintf(o.reason, sizeof(o.reason), "%s", order->reason ? order->reason : "");
+	if (order->seconds)
+		o.expires_unix_s = agent_unix_ms() / 1000 + order->seconds;
+	return model_override_encode(&o, buf, RECORD_VALUE_MAX);
+}
+
 void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name, bool is_drained,
 		 const struct agent_order *order, agent_cb cb, void *arg)
 {
 	const char *noun = scope == AGENT_DRAIN_REGION ? "region" : "node";
-	struct model_override o = {.is_drained = true};
 	char key[MODEL_KEY_MAX], text[AGENT_TEXT_MAX];
 	uint64_t now_s = agent_unix_ms() / 1000;
 	uint8_t buf[RECORD_VALUE_MAX];
@@ -43,12 +53,8 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 		(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, NULL, 0, text, cb, arg);
 		return;
 	}
-	snprintf(o.author, sizeof(o.author), "%s", order->author ? order->author : "");
-	snprintf(o.reason, sizeof(o.reason), "%s", order->reason ? order->reason : "");
-	if (order->seconds)
-		o.expires_unix_s = now_s + order->seconds;
 	snprintf(text, sizeof(text), "%s %s drains%s", noun, name,
 		 order->seconds ? ", for a time" : "");
-	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf,
-			       model_override_encode(&o, buf, sizeof(buf)), text, cb, arg);
+	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf, agent_drain_encode(order, buf),
+			       text, cb, arg);
 }

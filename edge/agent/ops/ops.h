@@ -47,9 +47,16 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 
 /* It is removed: its health goes with it, and an order to drain. */
 void agent_backend_forget(struct agent *a, const char *key);
-/* An order to drain was taken back, perhaps elsewhere; a backend of ours that says so itself says it no more, in a turn of its own. */
-void agent_backend_order_gone(struct agent *a, const char *override);
+/* Writes the node's name and the key of "[NODE/]SERVICE/ADDR:PORT". -EINVAL. */
+int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MODEL_NAME_MAX],
+		       char ret_key[MODEL_KEY_MAX], struct err *e);
+/* If a drain was taken back or given an expiry, perhaps on another node, then agent_backend_orders() clears the backend's own
+ * is_draining, which cannot expire. */
+void agent_backend_order_changed(struct agent *a, const char *override);
 void agent_backend_orders(struct agent *a);
+
+/* ---- drain.c: the value of a drain's override record; the length, or negative. */
+int agent_drain_encode(const struct agent_order *order, uint8_t buf[RECORD_VALUE_MAX]);
 
 /* ---- apply.c: its record's value; the length, or negative. */
 int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);

@@ -70,6 +70,25 @@ size_t gossip_loop_strangers(const struct gossip_loop *l,
 	return 0;
 }
 
+/* The last direct message that the node has sent. */
+static struct {
+	struct gossip_addr to;
+	uint8_t payload[GOSSIP_DIRECT_MAX];
+	size_t len, count;
+} direct;
+
+void gossip_loop_send_direct(struct gossip_loop *l, const struct gossip_addr *to,
+			     const uint8_t *payload, size_t len)
+{
+	(void)l;
+	direct.to = *to;
+	memcpy(direct.payload, payload, len);
+	direct.len = len;
+	direct.count++;
+}
+
+static const struct agent_order by_me = {.author = "me", .reason = "why"};
+
 static void pump(void)
 {
 	gossip_loop_pump(NULL);

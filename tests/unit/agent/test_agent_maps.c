@@ -419,7 +419,7 @@ static void test_compute_when_100_services_then_within_the_budget(void **state)
 	assert_int_equal(v.view->backend_count, 1000);
 	print_message("100 services, 1000 backends: %u us a computation, nothing changed\n",
 		      v.compute_us);
-	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, "", "", on_answer, NULL);
+	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, on_answer, NULL);
 	expect(0, "");
 	agent_compute(current->agent);
 	print_message("one backend drained: %u us\n", current->agent->compute_us);

@@ -163,16 +163,13 @@ static void test_drain_when_own_then_no_rows_and_undrain_brings_them_back(void *
 	agent_look(current->agent, &v);
 	assert_int_equal(v.routes->entry_count, 1);
 	assert_int_not_equal(v.routes->entry[0].row_count, 0);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, "me", "why", on_answer,
-			    NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
 	expect(0, "drains");
 	agent_look(current->agent, &v);
 	assert_int_equal(v.routes->entry[0].row_count, 0);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, "me", "why", on_answer,
-			    NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
 	expect(0, "nothing to change");
-	agent_backend_drain(current->agent, "a/web/10.80.0.1:8080", false, "me", "why", on_answer,
-			    NULL);
+	agent_backend_drain(current->agent, "a/web/10.80.0.1:8080", false, &by_me, on_answer, NULL);
 	expect(0, "serves again");
 	agent_look(current->agent, &v);
 	assert_int_not_equal(v.routes->entry[0].row_count, 0);
@@ -197,14 +194,12 @@ static void test_drain_when_taken_back_elsewhere_or_removed_then_nothing_is_left
 	fwd_connect(DP_ABI_VERSION);
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, "me", "why", on_answer,
-			    NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
 	expect(0, "drains");
 	assert_false(has_rows());
 	hear(&current->agent->self, MODEL_KIND_OVERRIDE, "backend/a/web/10.80.0.1:8080", NULL, -1);
 	turn_until(has_rows);
-	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, "me", "why", on_answer,
-			    NULL);
+	agent_backend_drain(current->agent, "web/10.80.0.1:8080", true, &by_me, on_answer, NULL);
 	expect(0, "drains");
 	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
 	expect(0, "removed");

@@ -81,12 +81,12 @@ static void test_undrain_when_the_backend_is_unknown_then_the_order_goes(void **
 {
 	node_start(*state, false);
 	order("backend/b/web/10.0.0.1:80");
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", true, "", "", on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", true, &by_me, on_answer, NULL);
 	expect(-ENOENT, "node b has no backend");
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, "", "", on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
 	expect(0, "serves again");
 	assert_false(is_ordered("backend/b/web/10.0.0.1:80"));
-	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, "", "", on_answer, NULL);
+	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
 	expect(-ENOENT, "node b has no backend");
 	node_stop(*state);
 }

@@ -68,12 +68,13 @@ void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, ag
 	agent_service_rm(a, spec, cb, arg);
 }
 
-void agent_backend_drain(struct agent *a, const char *spec, bool is_drained, const char *author,
-			 const char *reason, agent_cb cb, void *arg)
+void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
+			 const struct agent_order *order, agent_cb cb, void *arg)
 {
 	fake.got_drain = is_drained;
-	snprintf(fake.got_author, sizeof(fake.got_author), "%s", author);
-	snprintf(fake.got_reason, sizeof(fake.got_reason), "%s", reason);
+	fake.got_seconds = order->seconds;
+	snprintf(fake.got_author, sizeof(fake.got_author), "%s", order->author);
+	snprintf(fake.got_reason, sizeof(fake.got_reason), "%s", order->reason);
 	agent_service_rm(a, spec, cb, arg);
 }
 
@@ -81,18 +82,46 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 		 const struct agent_order *order, agent_cb cb, void *arg)
 {
 	(void)scope;
-	agent_backend_drain(a, name, is_drained, order->author, order->reason, cb, arg);
+	agent_backend_drain(a, name, is_drained, order, cb, arg);
+}
+
+/* The n-th backend that is asked for has 7 * n TCP flows and n UDP flows, from 0 on. The third one's node does not reply. */
+int agent_flows_count(struct agent *a, const struct agent_flows_request *request,
+		      void (*cb)(void *arg), void *arg)
+{
+	(void)a;
+	fake.got_flows = *request;
+	for (uint32_t i = 0; i < request->backend_count; i++)
+		request->backend[i].count =
+			(struct flow_count){.tcp = 7 * i, .udp = i, .is_known = i != 2};
+	cb(arg);
+	return 0;
+}
+
+int agent_drain_progress(struct agent *a, const struct agent_drain_request *request,
+			 agent_drain_cb cb, void *arg, struct err *e)
+{
+	size_t i = fake.progress_asked++;
+
+	(void)a;
+	if (!fake.progress_count)
+		return err_set(e, -ENOSYS, "made up");
+	if (i < sizeof(fake.got_edges) / sizeof(fake.got_edges[0]))
+		fake.got_edges[i] = request->asks_edges;
+	cb(&fake.progress[i < fake.progress_count ? i : fake.progress_count - 1], arg);
+	return 0;
 }
 
 void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
 		   void *arg)
 {
-	agent_backend_drain(a, name, true, order->author, order->reason, cb, arg);
+	agent_backend_drain(a, name, true, order, cb, arg);
 }
 
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg)
 {
-	agent_backend_drain(a, name, false, "", "", cb, arg);
+	agent_backend_drain(a, name, false, &(struct agent_order){.author = "", .reason = ""}, cb,
+			    arg);
 }
 
 void agent_service_set(struct agent *a, const char *name, const char *const *policy, size_t count,

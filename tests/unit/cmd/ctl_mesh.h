@@ -64,6 +64,12 @@ struct fake {
 	char got_spec[CTL_SPEC_MAX], got_author[64], got_reason[80];
 	bool got_drain, got_prune;
 	uint32_t got_weight;
+	uint64_t got_seconds;
+	/* flow counts; each drain.progress gets the next of these answers, and the last one again and again */
+	struct agent_flows_request got_flows;
+	struct agent_drain_progress progress[4];
+	size_t progress_count, progress_asked;
+	bool got_edges[4];
 	unsigned verbs;
 	/* verify, plan */
 	enum fake_verify { FAKE_VERIFY_ANSWERS, FAKE_VERIFY_DIES, FAKE_VERIFY_HANGS } verify;

@@ -44,7 +44,7 @@ static const char status_text[] =
 	"  {\"spec\": \"a1/dns/10.0.0.1:53\", \"node\": \"a1\", \"region\": \"ams\", \"service\": "
 	"\"dns\","
 	"   \"addr\": \"10.0.0.1:53\", \"health\": \"passing\", \"is_usable\": true, \"checked\": "
-	"{\"took_us\": 1250}},"
+	"{\"took_us\": 1250}, \"flows\": 0},"
 	"  {\"spec\": \"f1/dns/10.0.0.2:53\", \"node\": \"f1\", \"region\": \"fra\", \"service\": "
 	"\"dns\","
 	"   \"addr\": \"10.0.0.2:53\", \"health\": \"failing\", \"is_usable\": false, \"checked\": "

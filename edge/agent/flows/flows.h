@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/flows/flows.h - open flows of any node's backends, and the progress of drains (docs/WIRE.md, "Flow counts").
+ *
+ * Counts are not gossiped. The node that an operator asks sends a query to the backend's node, which walks its flow table.
+ * Callbacks run once, from the event loop and never inside the call that takes them. When the agent closes, they run with
+ * what is known by then.
+ */
+#ifndef EDGE_AGENT_FLOWS_FLOWS_H
+#define EDGE_AGENT_FLOWS_FLOWS_H
+
+#include "edge/agent/agent.h"
+#include "edge/model/flow_query.h"
+
+/* A direct message from another node: a query, or the reply to one. */
+void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
+		      const uint8_t *payload, size_t len);
+
+struct agent_backend_flows {
+	struct node_id node;
+	uint32_t token;
+	struct flow_count count;
+};
+struct agent_flows_request {
+	struct agent_backend_flows *backend; /* borrowed until the callback; ordered by node */
+	size_t backend_count;
+	uint32_t max_age_ms; /* 0: count now */
+	uint32_t timeout_ms; /* counts that have not arrived by then stay unknown */
+};
+/* Fills in the counts, then calls cb. -ENOMEM: cb is not called. */
+int agent_flows_count(struct agent *a, const struct agent_flows_request *request,
+		      void (*cb)(void *arg), void *arg);
+
+/* What the end of a drain waits for. */
+struct agent_drain_progress {
+	bool is_drained;	 /* false: it was undrained or removed, or the drain expired */
+	struct flow_count flows; /* of the drained backends together */
+	const char *flows_text;	 /* why they are unknown, or were not counted; else "" */
+	const struct agent_drain_edge {
+		char name[MODEL_NAME_MAX];
+		const char *why; /* "is headless" */
+	} * edge;		 /* that may still send new flows */
+	size_t edge_count;
+};
+struct agent_drain_request {
+	const char *spec; /* of a backend, [NODE/]SERVICE/ADDR:PORT; NULL: a node */
+	const char *node;
+	bool asks_edges;
+};
+/* `progress` is valid during the call. */
+typedef void (*agent_drain_cb)(const struct agent_drain_progress *progress, void *arg);
+/* -EINVAL, -ENOMEM: cb is not called. */
+int agent_drain_progress(struct agent *a, const struct agent_drain_request *request,
+			 agent_drain_cb cb, void *arg, struct err *e);
+
+#endif

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/flows/internal.h - what the parts of edge/agent/flows share, and what the agent's shell calls. */
+#ifndef EDGE_AGENT_FLOWS_INTERNAL_H
+#define EDGE_AGENT_FLOWS_INTERNAL_H
+
+#include "edge/agent/flows/flows.h"
+#include "edge/agent/ops/ops.h"
+
+/* ---- reply.c: this node's side of a query */
+int agent_census_open(struct agent *a);
+void agent_census_close(struct agent *a);
+/* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
+void agent_flows_reply(struct agent *a, const struct flow_message *query,
+		       struct flow_message *ret_reply);
+/* Does this node's view have the drain with this override key? */
+bool agent_drain_is_in_view(struct agent *a, const char *drain);
+
+/* ---- survey.c: queries to many nodes, repeated until each has replied or its time is up */
+struct survey_query {
+	struct node_id node;
+	struct flow_message message; /* the query; the reply once has_reply is set */
+	bool has_reply;
+	/* The survey's own. */
+	bool is_over;
+	uint8_t tries; /* since the node last replied */
+	uint64_t due_ms;
+};
+struct survey_config {
+	struct survey_query *query; /* borrowed until the callback; zero but for node and message */
+	size_t query_count;
+	uint32_t max_age_ms, timeout_ms;
+	void (*cb)(void *arg);
+	void *arg;
+};
+int agent_surveys_open(struct agent *a);
+void agent_surveys_close(struct agent *a);
+int agent_survey_start(struct agent *a, const struct survey_config *cfg); /* -ENOMEM */
+
+#endif

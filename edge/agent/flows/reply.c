@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Replies to queries for flow counts and drains. The flow table is walked on demand, in a thread of libuv's pool. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "edge/agent/flows/internal.h"
+#include "edge/base/log.h"
+#include "edge/maps/flow_census.h"
+
+/* After a walk the next one waits so many times its processor time: however often nodes ask, walks take a fifth of a core. */
+#define PAUSE_FACTOR 4
+
+struct census_work {
+	uv_work_t req;
+	struct agent *agent; /* NULL: closed meanwhile */
+	uint64_t begun_ms, cpu_ms;
+	int status;
+	struct flow_census census;
+};
+
+struct agent_census {
+	struct census_work *running, *last; /* either may be NULL */
+	uint64_t next_ms;		    /* no walk begins earlier */
+};
+
+int agent_census_open(struct agent *a)
+{
+	a->census = calloc(1, sizeof(*a->census));
+	return a->census ? 0 : -ENOMEM;
+}
+
+void agent_census_close(struct agent *a)
+{
+	if (a->census->running)
+		a->census->running->agent = NULL;
+	free(a->census->last);
+	a->census->running = a->census->last = NULL;
+}
+
+/* ---- the walk */
+
+static uint64_t thread_cpu_ms(void)
+{
+	struct timespec t = {0};
+
+	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t); /* Linux always has this clock */
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+static void on_work(uv_work_t *req)
+{
+	struct census_work *w = req->data;
+	uint64_t before_ms = thread_cpu_ms();
+
+	w->status = flow_census_take(&w->census);
+	w->cpu_ms = thread_cpu_ms() - before_ms;
+}
+
+static void on_work_done(uv_work_t *req, int status)
+{
+	struct census_work *w = req->data;
+	struct agent_census *c = w->agent ? w->agent->census : NULL;
+
+	(void)status; /* the work is never cancelled */
+	/* A descriptor that could not be duplicated has failed the walk; closing -1 is harmless. */
+	close(w->census.rev_fd);
+	close(w->census.young_fd);
+	if (!c) {
+		free(w);
+		return;
+	}
+	if (w->status && !(c->last && c->last->status == w->status))
+		agent_log("warn", "flows_not_counted", "error=\"%s\"", strerror(-w->status));
+	free(c->last);
+	c->last = w;
+	c->running = NULL;
+	c->next_ms = agent_now_ms(w->agent) + PAUSE_FACTOR * w->cpu_ms;
+}
+
+static void describe_backends(struct agent *a, struct flow_census *census)
+{
+	const struct census_work *last = a->census->last;
+	uint64_t now_s = agent_unix_ms() / 1000;
+	bool is_node_drained = agent_node_is_drained(a, &a->cfg.self, now_s);
+	const struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->own, link)
+	{
+		const union fact_value *v =
+			agent_fact_find(a, NULL, MODEL_KIND_SERVICE, o->model.service);
+		uint32_t slot = DP_TOKEN_SLOT(o->model.token);
+		const struct census_backend *before = last ? &last->census.backend[slot] : NULL;
+
+		census->backend[slot] = (struct census_backend){
+			.addr = o->model.addr,
+			.token = o->model.token,
+			.udp_idle_s = v ? v->service.policy.udp_idle_s : 0,
+			.tcp_idle_s = v ? v->service.policy.tcp_idle_s : 0,
+			.is_on_host = o->has_way && !o->way.ifindex,
+			.is_drained = is_node_drained || o->model.is_draining ||
+				      agent_backend_is_drained(a, &a->cfg.self, o->key, now_s),
+			.has_sockets =
+				before && before->token == o->model.token && before->has_sockets};
+	}
+}
+
+/* If this fails, the query's next repetition tries again. */
+static void begin_walk(struct agent *a)
+{
+	struct census_work *w;
+
+	if (a->census->running || agent_now_ms(a) < a->census->next_ms)
+		return;
+	w = calloc(1, sizeof(*w));
+	if (!w || mapw_get_host(a->mapw, &w->census.host)) {
+		free(w);
+		return;
+	}
+	w->req.data = w;
+	w->agent = a;
+	w->begun_ms = agent_now_ms(a);
+	/* The agent may get other maps while the thread reads these. */
+	w->census.rev_fd = fcntl(a->fds.rev, F_DUPFD_CLOEXEC, 0);
+	w->census.young_fd = fcntl(a->fds.young, F_DUPFD_CLOEXEC, 0);
+	describe_backends(a, &w->census);
+	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
+	a->census->running = w;
+}
+
+/* Adds the flows of one backend to a sum that starts as known. False: a walk is needed first. */
+static bool add_flows(const struct agent *a, const struct own_backend *o, uint32_t max_age_ms,
+		      struct flow_count *sum)
+{
+	const struct census_work *last = a->census->last;
+	const struct census_backend *b;
+
+	if (!a->cfg.fwd_socket)
+		return true; /* a node without a forwarder gets no packets */
+	if (!a->mapw) {
+		sum->is_known = false;
+		return true;
+	}
+	if (!last || agent_now_ms(a) - last->begun_ms > max_age_ms)
+		return false;
+	b = &last->census.backend[DP_TOKEN_SLOT(o->model.token)];
+	if (b->token != o->model.token)
+		return false; /* added since */
+	sum->is_known &= !last->status;
+	sum->tcp += b->tcp;
+	sum->udp += b->udp;
+	return true;
+}
+
+/* ---- drains */
+
+/* The backend's key in "backend/NODE/KEY", and the node's name in that or in "node/NODE". */
+static const char *split_drain(const char *drain, char ret_node[MODEL_NAME_MAX])
+{
+	const char *node = drain + strcspn(drain, "/"), *end;
+
+	node += *node == '/';
+	end = node + strcspn(node, "/");
+	snprintf(ret_node, MODEL_NAME_MAX, "%.*s", (int)(end - node), node);
+	return *end ? end + 1 : NULL;
+}
+
+bool agent_drain_is_in_view(struct agent *a, const char *drain)
+{
+	const struct route_view *v = &a->world->view;
+	char node[MODEL_NAME_MAX];
+	const char *key = split_drain(drain, node);
+	const struct route_backend *b;
+	struct model_backend want;
+	struct route_walk walk;
+
+	for (size_t i = 0; !key && i < v->node_count; i++)
+		if (!strcmp(v->node[i].node.name, node))
+			return v->node[i].is_drained;
+	if (key && !model_backend_key_parse(key, &want)) {
+		route_walk_begin(&walk, a->world->routes, v, want.service);
+		while ((b = route_walk_next(&walk)))
+			if (b->backend.port == want.port &&
+			    ip_equal(&b->backend.addr, &want.addr) &&
+			    !strcmp(v->node[b->node_idx].node.name, node))
+				return b->backend.is_draining || b->is_overridden;
+	}
+	/* The summary of another region need not name what is drained. */
+	return agent_override_stands(a, drain, agent_unix_ms() / 1000);
+}
+
+static bool are_maps_current(const struct agent *a)
+{
+	return !a->cfg.fwd_socket || (a->mapw && a->is_plan_current);
+}
+
+/* False: a walk is needed first. */
+static bool count_drained(struct agent *a, const struct flow_message *query, struct flow_count *sum)
+{
+	char node[MODEL_NAME_MAX];
+	const char *key = split_drain(query->drain, node);
+	const struct own_backend *o;
+
+	/* A node that has lost its store learns from the others which backends it has. */
+	*sum = (struct flow_count){.is_known = !agent_awaits_own(a)};
+	if (strcmp(node, a->cfg.self.name) != 0)
+		return true;
+	if (key) {
+		o = agent_own_find(a, key);
+		return !o || add_flows(a, o, query->max_age_ms, sum);
+	}
+	TAILQ_FOREACH(o, &a->own, link)
+	{
+		if (!add_flows(a, o, query->max_age_ms, sum))
+			return false;
+	}
+	return true;
+}
+
+void agent_flows_reply(struct agent *a, const struct flow_message *query,
+		       struct flow_message *ret_reply)
+{
+	struct flow_message r = {
+		.id = query->id, .is_reply = true, .count_count = query->token_count};
+
+	if (query->drain[0]) {
+		r.count_count = 1;
+		r.has_drain = are_maps_current(a) && agent_drain_is_in_view(a, query->drain);
+		r.is_pending = !count_drained(a, query, &r.count[0]);
+	}
+	for (size_t i = 0; !query->drain[0] && i < query->token_count && !r.is_pending; i++) {
+		const struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(query->token[i]));
+
+		r.count[i].is_known = o && o->model.token == query->token[i];
+		if (r.count[i].is_known)
+			r.is_pending = !add_flows(a, o, query->max_age_ms, &r.count[i]);
+	}
+	if (r.is_pending) {
+		r.count_count = 0;
+		begin_walk(a);
+	}
+	*ret_reply = r;
+}

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Sends queries to other nodes and collects the replies. The sender keeps all state: it repeats a query that is lost or pending. */
+#include <errno.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/flows/internal.h"
+
+#define WINDOW 32    /* open queries of one survey: their replies must not crowd out gossip */
+#define RETRY_MS 250 /* without a reply */
+#define TRIES 4	     /* a node that let all of them pass gets only one in later surveys */
+#define PENDING_MS                                                                                 \
+	10 /* after a pending reply, plus a quarter of the time that the survey has taken */
+
+struct survey {
+	struct survey_config cfg;
+	uint64_t first_id; /* query i has first_id + i */
+	uint64_t begun_ms;
+	size_t first_open; /* the queries before it are over */
+	LIST_ENTRY(survey) link;
+};
+
+/* A node that did not reply. Most likely its version does not know the query. */
+struct silent_node {
+	struct node_id id;
+	UT_hash_handle hh;
+};
+
+struct agent_surveys {
+	LIST_HEAD(, survey) open;
+	struct silent_node *silent; /* at most GOSSIP_MEMBERS_MAX */
+	uv_timer_t timer;
+	bool has_timer;
+};
+
+/* ---- silent nodes */
+
+static struct silent_node *find_silent(const struct agent_surveys *all, const struct node_id *id)
+{
+	struct silent_node *n;
+
+	HASH_FIND(hh, all->silent, id, sizeof(*id), n);
+	return n;
+}
+
+static void forget_silent(struct agent_surveys *all, struct silent_node *n)
+{
+	if (!n)
+		return;
+	HASH_DEL(all->silent, n);
+	free(n);
+}
+
+static void note_silent(struct agent_surveys *all, const struct node_id *id)
+{
+	struct silent_node *n = find_silent(all, id) ? NULL : calloc(1, sizeof(*n));
+
+	if (!n)
+		return;
+	if (HASH_COUNT(all->silent) == GOSSIP_MEMBERS_MAX)
+		forget_silent(all, all->silent); /* the oldest */
+	n->id = *id;
+	HASH_ADD(hh, all->silent, id, sizeof(n->id), n);
+}
+
+/* ---- one query */
+
+static void send_message(struct agent *a, const struct gossip_addr *to,
+			 const struct flow_message *m)
+{
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int len = flow_message_encode(m, buf, sizeof(buf));
+
+	if (len > 0)
+		gossip_loop_send_direct(a->loop, to, buf, (size_t)len);
+}
+
+/* False: its edged is not known to run. A summary has no ports, so its nodes are taken to use the same one as this node. */
+static bool find_addr(const struct agent *a, const struct node_id *id, struct gossip_addr *ret_addr)
+{
+	const struct route_node *n = agent_world_node(a->world, id);
+	struct gossip_member m;
+
+	if (!n || !gossip_core_member_get(a->core, n->is_summary ? &a->self : id, &m))
+		return false;
+	if (n->is_summary) {
+		memcpy(m.addr.ip, n->node.mesh_addr.b, sizeof(m.addr.ip));
+		m.state = n->state;
+	}
+	*ret_addr = m.addr;
+	return m.state == GOSSIP_ALIVE;
+}
+
+static void take_reply(struct agent *a, const struct survey *s, struct survey_query *q,
+		       const struct flow_message *reply)
+{
+	uint64_t now_ms = agent_now_ms(a);
+
+	q->tries = 0;
+	q->due_ms = now_ms + PENDING_MS + (now_ms - s->begun_ms) / 4;
+	if (reply->is_pending)
+		return;
+	q->message = *reply;
+	q->has_reply = q->is_over = true;
+}
+
+static void ask(struct agent *a, const struct survey *s, size_t i)
+{
+	struct survey_query *q = &s->cfg.query[i];
+	uint64_t now_ms = agent_now_ms(a);
+	struct flow_message reply;
+	struct gossip_addr to;
+
+	q->message.id = s->first_id + i;
+	/* So the walk that the first try has started is recent enough for the later ones. */
+	q->message.max_age_ms = s->cfg.max_age_ms + (uint32_t)(now_ms - s->begun_ms);
+	if (!node_id_cmp(&q->node, &a->self)) {
+		agent_flows_reply(a, &q->message, &reply);
+		take_reply(a, s, q, &reply);
+	} else if (!a->loop || !find_addr(a, &q->node, &to)) {
+		q->is_over = true;
+	} else if (q->tries >= (find_silent(a->surveys, &q->node) ? 1 : TRIES)) {
+		note_silent(a->surveys, &q->node);
+		q->is_over = true;
+	} else {
+		q->tries++;
+		q->due_ms = now_ms + RETRY_MS;
+		send_message(a, &to, &q->message);
+	}
+}
+
+/* ---- surveys */
+
+/* Sends what is due. Returns when to come back, or 0 if the survey is over. */
+static uint64_t advance(struct agent *a, struct survey *s)
+{
+	uint64_t now_ms = agent_now_ms(a), due_ms = s->begun_ms + s->cfg.timeout_ms;
+	size_t open = 0;
+
+	if (now_ms >= due_ms)
+		return 0;
+	for (size_t i = s->first_open; i < s->cfg.query_count && open < WINDOW; i++) {
+		const struct survey_query *q = &s->cfg.query[i];
+
+		if (!q->is_over && q->due_ms <= now_ms)
+			ask(a, s, i);
+		if (q->is_over) {
+			s->first_open += i == s->first_open;
+			continue;
+		}
+		open++;
+		if (q->due_ms < due_ms)
+			due_ms = q->due_ms;
+	}
+	return open ? due_ms : 0;
+}
+
+static void finish(struct survey *s)
+{
+	LIST_REMOVE(s, link);
+	s->cfg.cb(s->cfg.arg);
+	free(s);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+	struct agent *a = t->data;
+	uint64_t first_ms = UINT64_MAX, now_ms;
+	struct survey *next;
+
+	for (struct survey *s = LIST_FIRST(&a->surveys->open); s; s = next) {
+		uint64_t due_ms = advance(a, s);
+
+		next = LIST_NEXT(s, link);
+		if (!due_ms)
+			finish(s);
+		else if (due_ms < first_ms)
+			first_ms = due_ms;
+	}
+	now_ms = agent_now_ms(a);
+	/* The timer is active if a callback has started another survey. */
+	if (first_ms != UINT64_MAX && !uv_is_active((uv_handle_t *)t))
+		uv_timer_start(t, on_timer, first_ms > now_ms ? first_ms - now_ms : 1, 0);
+}
+
+int agent_survey_start(struct agent *a, const struct survey_config *cfg)
+{
+	struct agent_surveys *all = a->surveys;
+	struct survey *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return -ENOMEM;
+	if (!all->has_timer) {
+		uv_timer_init(a->uv, &all->timer);
+		all->timer.data = a;
+		all->has_timer = true;
+		a->open_handles++;
+	}
+	s->cfg = *cfg;
+	s->begun_ms = agent_now_ms(a);
+	randombytes_buf(&s->first_id, sizeof(s->first_id));
+	LIST_INSERT_HEAD(&all->open, s, link);
+	uv_timer_start(&all->timer, on_timer, 0, 0);
+	return 0;
+}
+
+static void on_reply(struct agent *a, const struct node_id *sender,
+		     const struct flow_message *reply)
+{
+	struct survey *s;
+
+	forget_silent(a->surveys, find_silent(a->surveys, sender));
+	LIST_FOREACH(s, &a->surveys->open, link)
+	{
+		uint64_t i = reply->id - s->first_id;
+
+		if (i >= s->cfg.query_count || s->cfg.query[i].is_over ||
+		    node_id_cmp(&s->cfg.query[i].node, sender))
+			continue;
+		take_reply(a, s, &s->cfg.query[i], reply);
+		uv_timer_start(&a->surveys->timer, on_timer, 0, 0);
+	}
+}
+
+void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
+		      const uint8_t *payload, size_t len)
+{
+	struct flow_message m, reply;
+
+	if (a->is_closing || flow_message_decode(payload, len, &m))
+		return;
+	if (m.is_reply) {
+		on_reply(a, sender, &m);
+		return;
+	}
+	agent_flows_reply(a, &m, &reply);
+	send_message(a, from, &reply);
+}
+
+int agent_surveys_open(struct agent *a)
+{
+	a->surveys = calloc(1, sizeof(*a->surveys));
+	return a->surveys ? 0 : -ENOMEM;
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	agent_handle_closed(h->data);
+}
+
+void agent_surveys_close(struct agent *a)
+{
+	struct agent_surveys *all = a->surveys;
+	struct silent_node *n = all->silent, *next_node;
+	struct survey *next;
+
+	for (struct survey *s = LIST_FIRST(&all->open); s; s = next) {
+		next = LIST_NEXT(s, link);
+		finish(s);
+	}
+	HASH_CLEAR(hh, all->silent);
+	for (; n; n = next_node) {
+		next_node = n->hh.next;
+		free(n);
+	}
+	if (all->has_timer)
+		uv_close((uv_handle_t *)&all->timer, on_timer_closed);
+}

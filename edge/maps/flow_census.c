@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/maps/flow_census.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/times.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "edge/maps/socket_probe.h"
+
+#define BATCH                                                                                      \
+	256 /* entries in one system call; a bucket of the hash must fit, and they stay in the cache */
+#define PROBE_AFTER_S 2 /* a connection that was heard more recently has its socket */
+#define PROBES_MAX 8192 /* in one walk, for backends that are not drained: some 20 ms */
+
+struct walk {
+	struct flow_census *census;
+	uint32_t now_s;
+	int probe_fd; /* negative: sockets cannot be looked up */
+	uint32_t probes;
+	uint32_t absent[DP_LOCAL_MAX]; /* counted TCP flows that have no socket, by slot */
+	uint32_t index[BATCH];
+	struct dp_young set[BATCH];
+	struct dp_flow_rev_key key[BATCH];
+	struct dp_flow_rev value[BATCH];
+};
+
+/* times(2) returns the kernel's tick counter, scaled to clock_t. */
+uint32_t flow_census_now_s(uint32_t hz)
+{
+	uint64_t unit_ns = 1000000000u / (uint64_t)sysconf(_SC_CLK_TCK);
+	struct timespec tick = {.tv_nsec = 1};
+	struct tms unused;
+
+	(void)clock_getres(CLOCK_MONOTONIC_COARSE, &tick); /* edgefwd got `hz` from the same call */
+	return (uint32_t)((uint64_t)times(&unused) * unit_ns / (uint64_t)tick.tv_nsec / hz);
+}
+
+static uint32_t udp_limit_s(const struct census_backend *b, uint32_t state, bool is_assured)
+{
+	/* A one-way flow, such as syslog, never becomes assured. */
+	uint32_t limit_s =
+		!is_assured && (state & DP_FLOW_ANSWERED) ? CENSUS_UNASSURED_S : CENSUS_UDP_S;
+
+	return b->udp_idle_s && (is_assured || b->udp_idle_s < limit_s) ? b->udp_idle_s : limit_s;
+}
+
+static uint32_t tcp_limit_s(const struct census_backend *b, uint32_t state, bool is_assured)
+{
+	if (!is_assured)
+		return CENSUS_UNASSURED_S;
+	if (state & DP_FLOW_ENDING)
+		return CENSUS_TCP_HALF_S;
+	return b->tcp_idle_s ? b->tcp_idle_s : DP_IDLE_TCP_S;
+}
+
+static enum socket_state probe(struct walk *w, struct census_backend *b,
+			       const struct dp_flow_rev_key *k)
+{
+	const struct dp_host *host = &w->census->host;
+	uint32_t ifindex = ip_is_v4(&b->addr) ? host->deliver_ifindex4 : host->deliver_ifindex6;
+	struct socket_name name = {.local = b->addr,
+				   .local_port_be = k->bport_be,
+				   .remote_port_be = k->cport_be,
+				   .ifindex = ifindex ? ifindex : host->mesh_ifindex};
+	enum socket_state state;
+
+	if (w->probe_fd < 0 || !b->is_on_host || (!b->is_drained && w->probes++ >= PROBES_MAX))
+		return SOCKET_UNKNOWN;
+	memcpy(name.remote.b, k->client, sizeof(name.remote.b));
+	state = socket_probe(w->probe_fd, &name);
+	if (state == SOCKET_OPEN || state == SOCKET_FINISHED)
+		b->has_sockets = true;
+	return state;
+}
+
+static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const struct dp_flow_rev *r,
+		      int64_t silent_s, bool is_assured)
+{
+	struct census_backend *b = &w->census->backend[r->slot];
+	enum socket_state state = SOCKET_UNKNOWN;
+
+	if ((r->state & DP_FLOW_CLOSING) || silent_s > tcp_limit_s(b, r->state, is_assured))
+		return;
+	if (is_assured && (silent_s >= PROBE_AFTER_S || !b->has_sockets))
+		state = probe(w, b, k);
+	if (state == SOCKET_FINISHED)
+		return;
+	b->tcp++;
+	w->absent[r->slot] += state == SOCKET_ABSENT && silent_s >= PROBE_AFTER_S;
+}
+
+static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
+			const struct dp_flow_rev *r, bool is_assured)
+{
+	int64_t silent_s = (int32_t)(w->now_s - r->seen_s); /* negative if heard during the walk */
+	struct census_backend *b;
+
+	if (r->slot >= DP_LOCAL_MAX || (r->state & DP_FLOW_DIRECT))
+		return;
+	b = &w->census->backend[r->slot];
+	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count)
+		return;
+	if (k->l4_proto == IPPROTO_TCP)
+		count_tcp(w, k, r, silent_s, is_assured);
+	else if (k->l4_proto == IPPROTO_UDP)
+		b->udp += silent_s <= udp_limit_s(b, r->state, is_assured);
+}
+
+static void count_set(struct walk *w, const struct dp_young *set)
+{
+	for (uint32_t i = 0; i < DP_YOUNG_WAYS; i++) {
+		struct dp_flow_rev_key k;
+		struct dp_flow_rev r;
+
+		if (!set->tag[i])
+			continue;
+		memcpy(&k, set->way[i].key, sizeof(k));
+		memcpy(&r, set->way[i].value, sizeof(r));
+		count_entry(w, &k, &r, false);
+	}
+}
+
+static int walk_map(struct walk *w, bool is_assured)
+{
+	int fd = is_assured ? w->census->rev_fd : w->census->young_fd, rc = 0;
+	uint32_t cursor = 0;
+
+	for (void *from = NULL; !rc; from = &cursor) {
+		uint32_t count = BATCH;
+
+		rc = is_assured ? bpf_map_lookup_batch(fd, from, &cursor, w->key, w->value, &count,
+						       NULL)
+				: bpf_map_lookup_batch(fd, from, &cursor, w->index, w->set, &count,
+						       NULL);
+		if (rc && rc != -ENOENT) /* ENOENT comes with the last batch */
+			return rc;
+		for (uint32_t i = 0; i < count; i++) {
+			if (is_assured)
+				count_entry(w, &w->key[i], &w->value[i], true);
+			else if (w->index[i] % 2 == DP_YOUNG_REV)
+				count_set(w, &w->set[i]);
+		}
+	}
+	return 0;
+}
+
+/* A connection without a socket is over, unless NAT may have passed it on to a container. */
+static void discount_absent(struct walk *w)
+{
+	bool may_nat = socket_probe_may_nat();
+
+	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++) {
+		struct census_backend *b = &w->census->backend[i];
+
+		if (w->absent[i] && (b->has_sockets || !may_nat))
+			b->tcp -= w->absent[i];
+	}
+}
+
+int flow_census_take(struct flow_census *c)
+{
+	uint32_t hz = c->host.flags >> DP_HOST_HZ_SHIFT;
+	struct walk *w;
+	int rc;
+
+	if (!hz)
+		return -ENODATA; /* edgefwd has not written dp_host yet */
+	w = calloc(1, sizeof(*w));
+	if (!w)
+		return -ENOMEM;
+	w->census = c;
+	w->now_s = flow_census_now_s(hz);
+	w->probe_fd = socket_probe_open();
+	/* In this order, a flow that becomes assured during the walk may be counted twice but is never missed. */
+	rc = walk_map(w, false);
+	if (!rc)
+		rc = walk_map(w, true);
+	if (!rc)
+		discount_absent(w);
+	if (w->probe_fd >= 0)
+		close(w->probe_fd);
+	free(w);
+	return rc;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/maps/flow_census.h - counts the open flows of a worker's backends by a walk through its flow table.
+ *
+ * Counted   reverse entries of dp_young and dp_rev, which are always this worker's own; docs/OPERATIONS.md has the rules
+ * Cost      grows with the size of the table, so the walk must not run in the event loop
+ * Threads   flow_census_take() may run in any thread: it touches only the census and the maps
+ */
+#ifndef EDGE_MAPS_FLOW_CENSUS_H
+#define EDGE_MAPS_FLOW_CENSUS_H
+
+#include "bpf/dp_abi.h"
+#include "edge/base/ip.h"
+
+/* For how many seconds of silence a flow counts, unless its service sets udp_idle or tcp_idle. */
+#define CENSUS_UDP_S 30 /* below the data path's 300 s: no deploy should wait so long for DNS */
+#define CENSUS_UNASSURED_S 5  /* a TCP handshake, or one UDP request with its reply */
+#define CENSUS_TCP_HALF_S 600 /* as in bpf/dp_life.h */
+
+struct census_backend {
+	/* Set by the caller. */
+	struct ip_addr addr;
+	uint32_t token; /* 0: no backend has this slot */
+	uint32_t udp_idle_s, tcp_idle_s;
+	bool is_on_host; /* not behind a bridge: its sockets can be looked up */
+	bool is_drained; /* its sockets are looked up however many there are */
+	/* Set by a walk, and worth handing to the next one: a connection of this backend had a socket on this host. */
+	bool has_sockets;
+	/* The result. */
+	uint32_t tcp, udp;
+};
+
+struct flow_census {
+	int rev_fd, young_fd; /* the caller's */
+	struct dp_host host;
+	struct census_backend backend[DP_LOCAL_MAX]; /* by token slot */
+};
+
+/* The clock of seen_s, for programs that count `hz` kernel ticks as a second. */
+uint32_t flow_census_now_s(uint32_t hz);
+/* Fills in the results, which must be zero. 0 or a negative errno. */
+int flow_census_take(struct flow_census *c);
+
+#endif

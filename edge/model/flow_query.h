@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/model/flow_query.h - the query by which a node asks another for flow counts and drains, and its reply. Pure.
+ *
+ * Layout    docs/WIRE.md, "Flow counts"; unknown keys are skipped
+ * Errors    the length or 0 | -EBADMSG | -EMSGSIZE
+ */
+#ifndef EDGE_MODEL_FLOW_QUERY_H
+#define EDGE_MODEL_FLOW_QUERY_H
+
+#include "edge/model/model.h"
+
+/* The largest reply takes 11 bytes for each token, and must fit RECORD_VALUE_MAX. */
+#define FLOW_QUERY_TOKENS_MAX 60
+#define FLOW_QUERY_DRAIN_MAX (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
+
+struct flow_count {
+	uint32_t tcp, udp;
+	bool is_known;
+};
+
+struct flow_message {
+	uint64_t id; /* chosen by the sender of the query, repeated in the reply */
+	bool is_reply;
+	/* Of a query. It names backends by token, or names a drain. */
+	uint32_t max_age_ms; /* the counts must come from a walk that began at most so long ago */
+	uint32_t token[FLOW_QUERY_TOKENS_MAX];
+	size_t token_count;
+	char drain[FLOW_QUERY_DRAIN_MAX]; /* key of an override record, or "" */
+	/* Of a reply. */
+	bool is_pending; /* the flow table is being walked: ask again */
+	bool has_drain;	 /* the sender's maps give the drained backends no new flows */
+	/* One for each token; for a drain, the sum over the sender's backends that it covers. */
+	struct flow_count count[FLOW_QUERY_TOKENS_MAX];
+	size_t count_count;
+};
+
+int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap);
+int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret_message);
+
+#endif

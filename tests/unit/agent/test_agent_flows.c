@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Queries for flow counts and drains between nodes, and the expiry of a backend's drain. The walk itself is made up. */
+#include "edge/agent/flows/flows.h"
+#include "edge/maps/flow_census.h"
+#include "tests/unit/agent/agent_fake.h"
+
+#define SPEC "web/10.80.0.1:8080"
+
+static unsigned int walks;
+
+int flow_census_take(struct flow_census *c)
+{
+	walks++;
+	for (size_t i = 0; i < DP_LOCAL_MAX; i++)
+		c->backend[i].tcp = c->backend[i].token ? 4 : 0;
+	return 0;
+}
+
+static struct flow_message last_sent(void)
+{
+	struct flow_message m;
+
+	assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), 0);
+	return m;
+}
+
+static void receive(const struct node_id *from, const struct flow_message *m)
+{
+	const struct gossip_addr addr = {.port = 1234};
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int len = flow_message_encode(m, buf, sizeof(buf));
+
+	assert_true(len > 0);
+	agent_flows_recv(current->agent, from, &addr, buf, (size_t)len);
+}
+
+static struct flow_message query;
+
+static bool has_final_reply(void)
+{
+	receive(&(struct node_id){{7}}, &query);
+	assert_int_equal(direct.to.port, 1234);
+	assert_int_equal(last_sent().id, query.id);
+	return !last_sent().is_pending;
+}
+
+static uint32_t start_with_backend(struct node *n)
+{
+	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
+	struct model_backend b = backend("web", "10.80.0.1", 8080);
+
+	node_ready(n);
+	add_service(&s, 0, "");
+	add_backend(&b, 0, "");
+	agent_ops_refresh(current->agent);
+	return agent_own_find(current->agent, SPEC)->model.token;
+}
+
+static void test_reply_when_asked_then_walks_once_and_writes_nothing(void **state)
+{
+	uint32_t token = start_with_backend(*state);
+	uint64_t computed_ms = current->agent->computed_ms;
+	uint8_t before[16], after[16];
+
+	gossip_core_digest(current->core, before);
+	walks = 0;
+	query = (struct flow_message){
+		.id = 77, .token = {token, token ^ DP_TOKEN(0, 1)}, .token_count = 2};
+	assert_false(has_final_reply());
+	turn_until(has_final_reply);
+	assert_int_equal(last_sent().count[0].tcp, 4);
+	assert_false(last_sent().count[1].is_known);
+	now_ms += 900;
+	query.max_age_ms = 900;
+	assert_true(has_final_reply());
+	assert_int_equal(walks, 1);
+	gossip_core_digest(current->core, after);
+	assert_memory_equal(before, after, sizeof(before));
+	assert_int_equal(current->agent->computed_ms, computed_ms);
+	query.max_age_ms = 899;
+	assert_false(has_final_reply());
+	node_stop(*state); /* with a walk under way */
+}
+
+static void test_reply_when_a_drain_is_named_then_confirms_it_only_once_written(void **state)
+{
+	start_with_backend(*state);
+	query = (struct flow_message){.id = 1, .drain = "node/a"};
+	turn_until(has_final_reply);
+	assert_false(last_sent().has_drain);
+	assert_int_equal(last_sent().count[0].tcp, 4);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
+	pump();
+	assert_true(has_final_reply());
+	assert_false(last_sent().has_drain);
+	expect(0, "drains");
+	agent_ops_refresh(current->agent);
+	assert_true(has_final_reply());
+	assert_true(last_sent().has_drain);
+	node_stop(*state);
+}
+
+static bool is_counted;
+static size_t sent_before;
+
+static void on_counted(void *arg)
+{
+	(void)arg;
+	is_counted = true;
+}
+
+static bool has_sent_or_ended(void)
+{
+	return is_counted || direct.count > sent_before;
+}
+
+/* Lets the clock run until the next query or the end of the count. */
+static void go_on(uint64_t ms)
+{
+	sent_before = direct.count;
+	now_ms += ms;
+	turn_until(has_sent_or_ended);
+}
+
+static void count(struct agent_backend_flows *list, size_t n)
+{
+	struct agent_flows_request r = {.backend = list, .backend_count = n, .timeout_ms = 10000};
+
+	is_counted = false;
+	direct.count = 0;
+	assert_int_equal(agent_flows_count(current->agent, &r, on_counted, NULL), 0);
+	go_on(0);
+}
+
+static struct node_id start_with_peer(struct node *n)
+{
+	struct node_id id;
+
+	node_start(n, false);
+	id = add_member(2, "r1");
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	return id;
+}
+
+static void test_count_when_replies_are_lost_or_pending_then_asks_again(void **state)
+{
+	struct agent_backend_flows list[FLOW_QUERY_TOKENS_MAX + 1];
+	struct node_id peer = start_with_peer(*state);
+	struct flow_message reply = {.is_reply = true, .count_count = 1, .count[0] = {3, 2, true}};
+
+	for (uint32_t i = 0; i <= FLOW_QUERY_TOKENS_MAX; i++)
+		list[i] = (struct agent_backend_flows){.node = peer, .token = i + 1};
+	count(list, FLOW_QUERY_TOKENS_MAX + 1);
+	assert_int_equal(direct.count, 2);
+	assert_int_equal(last_sent().token[0], FLOW_QUERY_TOKENS_MAX + 1);
+	reply.id = last_sent().id;
+	receive(&peer, &reply);
+	go_on(250);
+	assert_int_equal(last_sent().token_count, FLOW_QUERY_TOKENS_MAX);
+	assert_int_equal(last_sent().max_age_ms, 250);
+	reply = (struct flow_message){.id = last_sent().id, .is_reply = true, .is_pending = true};
+	receive(&peer, &reply);
+	go_on(100);
+	reply.is_pending = false;
+	reply.count_count = FLOW_QUERY_TOKENS_MAX;
+	receive(&(struct node_id){{7}}, &reply);	   /* not the node that was asked */
+	for (size_t i = 0; i < FLOW_QUERY_TOKENS_MAX; i++) /* the largest reply */
+		reply.count[i] = (struct flow_count){UINT32_MAX, UINT32_MAX, true};
+	receive(&peer, &reply);
+	go_on(0);
+	assert_true(is_counted);
+	assert_int_equal(list[0].count.tcp, UINT32_MAX);
+	assert_int_equal(list[FLOW_QUERY_TOKENS_MAX].count.udp, 2);
+	node_stop(*state);
+}
+
+static void test_count_when_a_node_never_replies_then_unknown_and_soon_given_up(void **state)
+{
+	struct agent_backend_flows one = {.node = start_with_peer(*state), .token = 1};
+
+	for (size_t tries = 4; tries; tries /= 4) {
+		one.count.is_known = true;
+		count(&one, 1);
+		while (!is_counted)
+			go_on(250);
+		assert_int_equal(direct.count, tries);
+		assert_false(one.count.is_known);
+	}
+	count(&one, 1);
+	node_stop(*state);
+	assert_true(is_counted);
+}
+
+static bool is_own_flag_clear(void)
+{
+	return !agent_own_find(current->agent, SPEC)->model.is_draining;
+}
+
+static bool stands_in(uint64_t seconds)
+{
+	return agent_override_stands(current->agent, "backend/a/" SPEC,
+				     agent_unix_ms() / 1000 + seconds);
+}
+
+static void drain(uint64_t seconds, const char *part)
+{
+	agent_backend_drain(current->agent, SPEC, true, &(struct agent_order){.seconds = seconds},
+			    on_answer, NULL);
+	expect(0, part);
+}
+
+static void test_drain_when_repeated_then_the_last_expiry_counts(void **state)
+{
+	start_with_backend(*state);
+	drain(0, "drains");
+	drain(600, "drains, for a time");
+	turn_until(is_own_flag_clear);
+	assert_true(stands_in(0));
+	assert_false(stands_in(600));
+	drain(0, "drains");
+	assert_true(stands_in(600));
+	drain(0, "nothing to change");
+	node_stop(*state);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_reply_when_asked_then_walks_once_and_writes_nothing),
+		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
+		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
+		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_drain_when_repeated_then_the_last_expiry_counts),
+	};
+
+	if (getenv("T"))
+		cmocka_set_test_filter(getenv("T"));
+	return cmocka_run_group_tests(tests, setup_net, NULL);
+}
