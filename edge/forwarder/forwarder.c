@@ -67,7 +67,7 @@ static void route_cb(const struct nl_route *r, void *arg)
 
 	if (r->dst_bits == 0)
 		k->is_routes_dirty = true;
-	else if (r->is_gone && r->protocol == NL_ROUTE_PROTO && !keeper_vip_gone(k, r))
+	else if (r->is_gone && nl_route_is_own(r) && !keeper_vip_gone(k, r))
 		keeper_mesh_gone(k, r);
 }
 
@@ -263,7 +263,10 @@ static int open_parts(struct keeper *k, struct err *e)
 
 	if (rc == -ENODEV) {
 		/* Nobody else would take away what an earlier run announced. */
-		if (nl_open(&k->nl, NULL) == 0 && keeper_vip_adopt(k) == 0)
+		if (nl_open(&k->nl, NULL) < 0)
+			return rc;
+		keeper_routes_migrate(k->nl);
+		if (keeper_vip_adopt(k) == 0)
 			keeper_vip_give_up(k);
 		return rc;
 	}
@@ -280,6 +283,7 @@ static int open_parts(struct keeper *k, struct err *e)
 	keeper_log("info", "kernel", "text=\"%s\"", kernel);
 	keeper_log("info", "loaded", "pin_dir=%s abi=%u maps=%s", k->cfg.pin_dir, DP_ABI_VERSION,
 		   was_adopted ? "adopted" : "new");
+	keeper_routes_migrate(k->nl);
 	keeper_host_adopt(k);
 	dp_beat(k->dp, uv_hrtime() / 1000000000u);
 	rc = keeper_vip_adopt(k);
@@ -447,7 +451,7 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	rc = dp_detach_all(c.pin_dir, e);
 	if (rc < 0)
 		goto out;
-	rc = keeper_host_remove_routes(nl);
+	rc = keeper_routes_remove(nl);
 	if (rc == 0)
 		rc = nl_dump_links(nl, &cbs);
 	if (rc < 0) {

@@ -3,8 +3,8 @@
  *
  * Interfaces  what matches a pattern gets its programs when it appears, again when it comes back, again when somebody
  *             took them off (looked at every 5 s)
- * Routes      protocol number 237. `default dev MESH metric 4000000000` per family that has no default; `blackhole VIP`
- *             metric 100, or 2000 when stale, as edged says, inside vip_prefix only
+ * Routes      protocol 237: `blackhole VIP` metric 100, or 2000 when stale, as edged says, inside vip_prefix only.
+ *             Protocol 238: all others, such as `default dev MESH metric 4000000000` per family that has no default
  * Own         each VIP with a blackhole has a copy of the default route in a table of ours, for what this machine sends and its
  *             containers; dp_own has this machine's addresses
  * Uplinks     with several, dp_egress gets the main table's prefixes that lead out of them, KEEPER_EGRESS_MAX at most

@@ -10,11 +10,6 @@
 
 #define DUMP_SHARE 10 /* reading routes takes at most a tenth of our time */
 
-static bool is_ours(const struct nl_route *r)
-{
-	return r->protocol == NL_ROUTE_PROTO;
-}
-
 /* ---- default routes */
 
 static void default_cb(const struct nl_route *r, void *arg)
@@ -49,7 +44,7 @@ static const struct nl_route *best_default(struct keeper *k, uint8_t family, uin
 		const struct nl_route *r = &k->defaults[i];
 		const struct keeper_if *out = keeper_if_find(k, r->oif);
 
-		if (r->family != family || is_ours(r))
+		if (r->family != family || nl_route_is_own(r))
 			continue;
 		if (role && (!out || !out->is_up || !(out->roles & role)))
 			continue;
@@ -80,7 +75,7 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 	for (size_t i = 0; i < k->default_count; i++) {
 		const struct nl_route *r = &k->defaults[i];
 
-		if (r->family != family || !is_ours(r))
+		if (r->family != family || !nl_route_is_own(r))
 			continue;
 		if (is_wanted && r->oif == mesh->ifindex && r->metric == KEEPER_METRIC_MESH) {
 			is_there = true;
@@ -96,7 +91,7 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 		return is_wanted;
 	struct nl_route r = {.family = family,
 			     .kind = RTN_UNICAST,
-			     .protocol = NL_ROUTE_PROTO,
+			     .protocol = NL_PROTO_INTERNAL,
 			     .oif = mesh->ifindex,
 			     .metric = KEEPER_METRIC_MESH};
 	int rc = nl_route_add(k->nl, &r);
@@ -311,46 +306,4 @@ void keeper_host_update(struct keeper *k)
 		   h.mesh_ifindex, h.mesh_mtu, h.uplink_ifindex, h.deliver_ifindex4,
 		   h.deliver_ifindex6, fabric_text(k, h.flags),
 		   h.flags & DP_HOST_UPLINKS ? "several" : "one", h.uplink_mtu);
-}
-
-/* ---- detach */
-
-struct own_routes {
-	struct nl_route *route;
-	size_t count, room;
-};
-
-static void own_cb(const struct nl_route *r, void *arg)
-{
-	struct own_routes *o = arg;
-
-	if (o->count < o->room)
-		o->route[o->count++] = *r;
-}
-
-static int remove_routes(struct nl *nl, uint8_t table)
-{
-	struct nl_route route[64];
-
-	/* Not while the dump is going on: in rounds. */
-	for (int round = 0; round <= KEEPER_VIPS_MAX / 64 + 1; round++) {
-		struct own_routes own = {.route = route, .room = 64};
-		struct nl_cbs cbs = {.route_cb = own_cb, .arg = &own};
-		int rc = nl_dump_own(nl, table, &cbs);
-
-		for (size_t i = 0; rc == 0 && i < own.count; i++)
-			rc = nl_route_del(nl, &route[i]);
-		if (rc < 0 || !own.count)
-			return rc;
-	}
-	return 0;
-}
-
-int keeper_host_remove_routes(struct nl *nl)
-{
-	int rc = remove_routes(nl, RT_TABLE_MAIN);
-
-	if (rc == 0)
-		rc = keeper_own_remove(nl);
-	return rc < 0 ? rc : remove_routes(nl, KEEPER_OWN_TABLE);
 }

@@ -150,9 +150,13 @@ int keeper_if_first_failure(struct keeper *k, struct err *e);
 /* host.c */
 void keeper_host_adopt(struct keeper *k);
 void keeper_host_update(struct keeper *k); /* routes, uplink, dp_host */
-int keeper_host_remove_routes(struct nl *nl);
 /* The best one that is not ours, else ours; NULL = none. */
 const struct nl_route *keeper_default(struct keeper *k, uint8_t family);
+
+/* leftover_routes.c */
+/* Gives NL_PROTO_INTERNAL to each route that has NL_PROTO_ANNOUNCE and announces nothing. Failures are logged. */
+void keeper_routes_migrate(struct nl *nl);
+int keeper_routes_remove(struct nl *nl); /* routes of both protocols, and rules */
 
 /* own.c: this machine as a client of VIPs */
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v); /* after its metric has changed */

@@ -92,7 +92,7 @@ static int add_peer(const struct mesh_device *d, const struct mesh_peer *p, stru
 	if (rc)
 		return rc;
 	snprintf(metric, sizeof(metric), "%u", KEEPER_METRIC_MESH);
-	snprintf(proto, sizeof(proto), "%d", NL_ROUTE_PROTO);
+	snprintf(proto, sizeof(proto), "%d", NL_PROTO_INTERNAL);
 	return RUN(e, "ip", ip_is_v4(&p->addr) ? "-4" : "-6", "route", "replace", addr, "dev",
 		   d->name, "metric", metric, "proto", proto);
 }

@@ -16,7 +16,7 @@ static bool is_elsewhere(struct keeper *k, const struct keeper_if *mesh, const s
 	struct nl_route r;
 
 	return nl_route_get(k->nl, 0, addr, &r) == 0 && r.dst_bits > 0 && r.oif != mesh->ifindex &&
-	       r.protocol != NL_ROUTE_PROTO;
+	       !nl_route_is_own(&r);
 }
 
 static void follow(struct keeper *k, const struct keeper_if *mesh, const struct ip_addr *addr,
@@ -24,6 +24,7 @@ static void follow(struct keeper *k, const struct keeper_if *mesh, const struct 
 {
 	struct nl_route r = {.family = ip_is_v4(addr) ? AF_INET : AF_INET6,
 			     .kind = RTN_UNICAST,
+			     .protocol = NL_PROTO_INTERNAL,
 			     .dst = *addr,
 			     .dst_bits = ip_is_v4(addr) ? 32 : 128,
 			     .oif = mesh->ifindex,

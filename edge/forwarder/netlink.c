@@ -195,7 +195,7 @@ static void parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	const struct nlattr *proto = a.tb[FRA_PROTOCOL], *iif = a.tb[FRA_IIFNAME];
 
 	r.is_own = proto && mnl_attr_get_payload_len(proto) == 1 &&
-		   mnl_attr_get_u8(proto) == NL_ROUTE_PROTO;
+		   mnl_attr_get_u8(proto) == NL_PROTO_RULE;
 	r.priority = get_u32(a.tb[FRA_PRIORITY]);
 	(void)get_ip(a.tb[FRA_DST], &r.dst);
 	if (iif && mnl_attr_validate(iif, MNL_TYPE_NUL_STRING) >= 0)
@@ -235,13 +235,14 @@ static int filter_events(int fd)
 	const uint32_t failed = htons(NUD_FAILED);
 	struct sock_filter code[] = {
 		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 4), /* nlmsg_type */
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, new_route, 6, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, new_route, 7, 0),
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, del_route, 3, 0),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, new_neigh, 6, 0),
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, del_neigh, 8, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, new_neigh, 7, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, del_neigh, 9, 0),
 		BPF_STMT(BPF_RET | BPF_K, 0xffffffff),
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 21), /* rtm_protocol */
-		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NL_ROUTE_PROTO, 4, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NL_PROTO_ANNOUNCE, 5, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NL_PROTO_INTERNAL, 4, 0),
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 17), /* rtm_dst_len */
 		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0, 2, 3),
 		BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 24), /* ndm_state */
@@ -444,9 +445,9 @@ int nl_dump_unicast(struct nl *nl, const struct nl_cbs *cbs)
 	return dump_routes(nl, RT_TABLE_MAIN, RTN_UNICAST, 0, &only);
 }
 
-int nl_dump_own(struct nl *nl, uint8_t table, const struct nl_cbs *cbs)
+int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs)
 {
-	return dump_routes(nl, table, 0, NL_ROUTE_PROTO, cbs);
+	return dump_routes(nl, table, 0, protocol, cbs);
 }
 
 int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs)
@@ -500,7 +501,7 @@ static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl
 	rtm->rtm_family = r->family;
 	rtm->rtm_dst_len = r->dst_bits;
 	rtm->rtm_table = r->table ? r->table : RT_TABLE_MAIN;
-	rtm->rtm_protocol = NL_ROUTE_PROTO;
+	rtm->rtm_protocol = r->protocol;
 	rtm->rtm_type = r->kind;
 	rtm->rtm_scope =
 		r->family == AF_INET && r->oif && !has_gateway ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
@@ -555,6 +556,11 @@ int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct 
 	return 0;
 }
 
+bool nl_route_is_own(const struct nl_route *r)
+{
+	return r->protocol == NL_PROTO_ANNOUNCE || r->protocol == NL_PROTO_INTERNAL;
+}
+
 int nl_route_add(struct nl *nl, const struct nl_route *r)
 {
 	int rc = change_route(nl, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_EXCL, r);
@@ -587,7 +593,7 @@ static int change_rule(struct nl *nl, uint16_t kind, int flags, const struct nl_
 		put_ip(nlh, FRA_DST, r->family, &r->dst);
 	mnl_attr_put_strz(nlh, FRA_IIFNAME, r->iif);
 	mnl_attr_put_u32(nlh, FRA_PRIORITY, r->priority);
-	mnl_attr_put_u8(nlh, FRA_PROTOCOL, NL_ROUTE_PROTO);
+	mnl_attr_put_u8(nlh, FRA_PROTOCOL, NL_PROTO_RULE);
 	return transact(nl, nlh, NULL);
 }
 

@@ -16,7 +16,10 @@
 #include "edge/base/ip.h"
 #include "gossip/base/err.h"
 
-#define NL_ROUTE_PROTO 237 /* 0xed: the protocol number of all routes that are ours */
+/* Protocol numbers. BGP daemons export every route that has the first, so only announce routes may have it. */
+#define NL_PROTO_ANNOUNCE 237
+#define NL_PROTO_INTERNAL 238 /* all other routes of edgefwd */
+#define NL_PROTO_RULE 237     /* its routing rules */
 
 struct nl_link {
 	int ifindex;
@@ -54,7 +57,7 @@ struct nl_rule {
 	uint8_t family;
 	uint8_t table;
 	uint8_t dst_bits; /* of the family's 32 or 128 */
-	bool is_own;	  /* NL_ROUTE_PROTO */
+	bool is_own;	  /* NL_PROTO_RULE */
 	uint32_t priority;
 	struct ip_addr dst;
 	char iif[IFNAMSIZ];
@@ -91,14 +94,16 @@ int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs); /* 0: o
 int nl_dump_defaults(struct nl *nl, const struct nl_cbs *cbs);
 /* All unicast routes of the main table. The same cost. */
 int nl_dump_unicast(struct nl *nl, const struct nl_cbs *cbs);
-/* All routes of NL_ROUTE_PROTO in one table; the kernel filters. */
-int nl_dump_own(struct nl *nl, uint8_t table, const struct nl_cbs *cbs);
+/* All routes of one protocol in one table; the kernel filters. */
+int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs);
 /* Everybody's routing rules, both families. */
 int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs);
 /* Entries of one interface, both families. */
 int nl_dump_neighs(struct nl *nl, int ifindex, const struct nl_cbs *cbs);
 
-/* NL_ROUTE_PROTO. Adding what is there, or deleting what is not, is no error. */
+/* Does the route have one of edgefwd's protocol numbers? */
+bool nl_route_is_own(const struct nl_route *r);
+/* The caller sets r->protocol. Adding what is there, or deleting what is not, is no error. */
 int nl_route_add(struct nl *nl, const struct nl_route *r);
 int nl_route_put(struct nl *nl,
 		 const struct nl_route *r); /* in the place of one to the same prefix */

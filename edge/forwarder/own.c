@@ -35,6 +35,7 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 	uint32_t round = v->metric ? k->own_round[!is_v4] : 0;
 	struct nl_route r = {.family = is_v4 ? AF_INET : AF_INET6,
 			     .kind = RTN_UNICAST,
+			     .protocol = NL_PROTO_INTERNAL,
 			     .table = KEEPER_OWN_TABLE,
 			     .dst = v->addr,
 			     .dst_bits = is_v4 ? 32 : 128,

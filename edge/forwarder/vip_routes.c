@@ -16,6 +16,7 @@ static struct nl_route vip_route(const struct ip_addr *vip, uint32_t metric)
 
 	return (struct nl_route){.family = is_v4 ? AF_INET : AF_INET6,
 				 .kind = RTN_BLACKHOLE,
+				 .protocol = NL_PROTO_ANNOUNCE,
 				 .dst = *vip,
 				 .dst_bits = is_v4 ? 32 : 128,
 				 .metric = metric};
@@ -196,7 +197,7 @@ void keeper_vip_look(struct keeper *k)
 
 	for (size_t i = 0; i < k->vip_count; i++)
 		k->vips[i].is_found = false;
-	if (nl_dump_own(k->nl, RT_TABLE_MAIN, &cbs) < 0)
+	if (nl_dump_own(k->nl, RT_TABLE_MAIN, NL_PROTO_ANNOUNCE, &cbs) < 0)
 		return;
 	for (size_t i = 0; i < k->vip_count; i++) {
 		if (!k->vips[i].is_found)
@@ -229,7 +230,7 @@ int keeper_vip_adopt(struct keeper *k)
 	struct nl_cbs cbs = {.route_cb = adopt_cb, .arg = k};
 
 	k->vips = calloc(KEEPER_VIPS_MAX, sizeof(*k->vips));
-	return k->vips ? nl_dump_own(k->nl, RT_TABLE_MAIN, &cbs) : -ENOMEM;
+	return k->vips ? nl_dump_own(k->nl, RT_TABLE_MAIN, NL_PROTO_ANNOUNCE, &cbs) : -ENOMEM;
 }
 
 int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *e)

@@ -206,11 +206,11 @@ check "a second edgefwd on the same pins is refused" refuses 'another edgefwd ho
 check "--detach is refused while edgefwd runs" refuses 'another edgefwd holds' in_ns "$fwd" -c "$conf" --detach
 
 # ---- default routes
-check "no default: one through the mesh, IPv4" default_via -4 'dev mesh0 proto 237 .*metric 4000000000'
-check "no default: one through the mesh, IPv6" default_via -6 'dev mesh0 proto 237 .*metric 4000000000'
+check "no default: one through the mesh, IPv4" default_via -4 'dev mesh0 proto 238 .*metric 4000000000'
+check "no default: one through the mesh, IPv6" default_via -6 'dev mesh0 proto 238 .*metric 4000000000'
 ip -n "$ns" route add default via 192.0.2.1 dev pub0
-check "another default: ours goes" within 5 not default_via -4 'proto 237'
-check "  and IPv6's stays" default_via -6 'proto 237'
+check "another default: ours goes" within 5 not default_via -4 'proto 238'
+check "  and IPv6's stays" default_via -6 'proto 238'
 
 # ---- a gateway that doesn't answer
 check "silent gateway gets a placeholder" within 15 neigh_is "$(mac "$ns" pub0)"
@@ -226,11 +226,11 @@ ip -n "$ns" neigh flush dev pub0 2>/dev/null
 check "gone again: placeholder again" within 15 neigh_is "$(mac "$ns" pub0)"
 
 ip -n "$ns" -6 route add default via fe80::1 dev pub0
-check "IPv6: ours goes when another default appears" within 5 not default_via -6 'proto 237'
+check "IPv6: ours goes when another default appears" within 5 not default_via -6 'proto 238'
 check "  and a silent gateway gets a placeholder" within 15 contains "^fe80::1 .*$(mac "$ns" pub0)" ip -n "$ns" neigh show dev pub0
 check "  and the kernel keeps looking for it" test "$(in_ns sysctl -n net.ipv6.neigh.pub0.mcast_resolicit)" = 3
 ip -n "$ns" -6 route del default via fe80::1 dev pub0
-check "  gone again: ours is back" within 5 default_via -6 'dev mesh0 proto 237'
+check "  gone again: ours is back" within 5 default_via -6 'dev mesh0 proto 238'
 
 # ---- where host sockets get their packets
 pub_idx=$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')
@@ -415,7 +415,7 @@ ip -n "$ns" link del br8
 ip -n "$ns" link del br9
 ip -n "$ns" link del pub0
 check "public interface gone" within 5 logged 'interface_gone if=pub0'
-check "  its default route too: ours is back" within 5 default_via -4 'proto 237'
+check "  its default route too: ours is back" within 5 default_via -4 'proto 238'
 make_pub
 check "  created again: XDP is back" within 5 has_xdp pub0
 check "  and TC" within 5 has_filter pub0 ingress dp_tc_pub_in
@@ -429,7 +429,7 @@ check "  and gets no program" not has_filter mesh0 ingress dp_tc_mesh_in
 ip -n "$ns" link del mesh0
 make_mesh
 check "  created again: TC is back" within 5 has_filter mesh0 egress dp_tc_mesh_out
-check "  and the default through it" within 5 default_via -4 'dev mesh0 proto 237'
+check "  and the default through it" within 5 default_via -4 'dev mesh0 proto 238'
 link=$pin/links/tcx-in-$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')
 : >"$log"
 if [ -e "$link" ]; then bpftool link detach pinned "$link"; else in_ns tc qdisc del dev pub0 clsact; fi
@@ -504,7 +504,8 @@ check "--detach" in_ns "$fwd" -c "$conf" --detach
 check "  no XDP" not has_xdp pub0
 check "  no filter of ours" not has_filter pub0 ingress dp_
 check "  no qdisc on mesh0" not contains clsact in_ns tc qdisc show dev mesh0
-check "  no route" not contains 'proto 237' ip -n "$ns" route show table all
+check "  no announce route" not contains 'proto 237' ip -n "$ns" route show table all
+check "  no other route" not contains 'proto 238' ip -n "$ns" route show table all
 check "  no placeholder" not neigh_is "$(mac "$ns" pub0)"
 check "  no pin" not test -e "$pin"
 check "  no socket" not test -e "$dir/edgefwd.sock"

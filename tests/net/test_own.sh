@@ -115,7 +115,7 @@ withdrawn() {
 ok 'a VIP that goes takes its routes with it' withdrawn
 detached() {
 	lab_kill fra-1 edged TERM && lab_kill fra-1 edgefwd TERM && left 'proto 237' >/dev/null &&
-		lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && gone '(proto|table) 237'
+		lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && gone '(proto|table) 23[78]'
 }
 ok '--detach leaves neither rules nor routes' detached
 tap_end

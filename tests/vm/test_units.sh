@@ -212,7 +212,7 @@ ok '  and the service answers' until_true 90 answers
 removes() { mark; package -r edge && until_true 10 left; }
 is_off() {
 	local of_ours
-	of_ours=$(bpftool prog show | grep -w 'name dp_[a-z_]*'; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; pgrep -l edgefwd)
+	of_ours=$(bpftool prog show | grep -w 'name dp_[a-z_]*'; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; ip route show table all proto 238; pgrep -l edgefwd)
 	[ -z "$of_ours" ] || { echo "$of_ours"; return 1; }
 	ls /etc/edge/edge.conf /var/lib/edge/node.key
 }
