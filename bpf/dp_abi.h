@@ -46,6 +46,8 @@ struct dp_vip {
 };
 DP_ASSERT_SIZE(struct dp_vip, 32);
 #define DP_VIP_REJECT 1u /* what no service takes is answered with an ICMP error, within a limit */
+/* In no edge's vip_prefix, so it may be another host's address: of this machine's own packets, only those for a service are taken. */
+#define DP_VIP_UNLISTED 2u
 #define DP_VIP_SLOTS 16384u
 #define DP_VIP_SLOT_ASK 0xffffffffu
 

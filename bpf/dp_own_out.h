@@ -63,10 +63,11 @@ static __always_inline int dp_own_remote(struct __sk_buff *skb, struct dp_work *
 	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
 }
 
-/* Can the edge's code answer this packet, if it has to? It turns an Ethernet header around. */
+/* Is this packet for the edge's code? One that is for no service is only where that code can answer it (it turns an Ethernet header
+ * around), and where the address is known to be nothing but a VIP. */
 static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct dp_vip *vip)
 {
-	return w->path.l2 ||
+	return (w->path.l2 && !(vip->flags & DP_VIP_UNLISTED)) ||
 	       (dp_is_tcp_udp(&w->pkt) && (w->pkt.frag == DP_FRAG_LATER ||
 					   dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be)));
 }
@@ -98,6 +99,9 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	if (out != DP_IS_PASS)
 		return out;
 	out = dp_edge(skb, &w->pkt, 0, &c, 0, 0);
+	/* A later fragment that follows no first one of a service. */
+	if (out >= 0 && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
+		return DP_IS_PASS;
 	if (out >= 0)
 		return DP_OUT_REASON(out) == DP_R_NO_BACKEND ? DP_IS_PASS : out;
 	if (out == DP_IS_PASS)

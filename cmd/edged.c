@@ -274,6 +274,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .fwd_socket = has_forwarder(c) ? c->fwd_socket : NULL,
 				 .version = EDGE_VERSION,
 				 .state_dir = c->state_dir,
+				 .read_host = host_addresses_read,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};
 
 	snprintf(a.self.name, sizeof(a.self.name), "%s", c->name);

@@ -303,6 +303,7 @@ static void free_all(struct agent *a)
 	free(a->forwarder);
 	free(a->peers);
 	free(a->vip);
+	free(a->host.entry);
 	free(a->reports);
 	free(a->propagation);
 	free(a->status);
@@ -371,6 +372,8 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 	if (!err)
 		err = agent_backends_open(a);
 	if (!err)
+		err = agent_ways_watch(a);
+	if (!err)
 		err = agent_load(a, e);
 	if (!err) {
 		agent_regions_load(a);
@@ -379,8 +382,6 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		err = agent_world_renew(a);
 		poison_batch_end(a->poison, false);
 	}
-	if (!err)
-		err = agent_ways_watch(a);
 	if (!err)
 		err = agent_maps_open(a, e);
 	if (err) {

@@ -22,6 +22,7 @@
 
 #include "edge/maps/capture.h"
 #include "edge/health/check.h"
+#include "edge/health/host_addresses.h"
 #include "edge/ipc/client.h"
 #include "edge/maps/hist.h"
 #include "edge/agent/event_log.h"
@@ -55,6 +56,8 @@ struct agent_config {
 	bool has_regions;      /* of other regions there are summaries; the core has it too */
 	bool has_lost_records; /* the store is new, the node is not; the core knows it too */
 	const char *state_dir; /* where the quarantine outlives this process; NULL = it doesn't */
+	/* host_addresses_read(); NULL = the machine has no addresses to protect from VIPs */
+	int (*read_host)(const struct model_prefixes *vips, struct host_addresses *ret_list);
 };
 
 /* A setting in the store: has_lost_records, until they are back. */

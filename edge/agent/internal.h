@@ -70,6 +70,7 @@ struct world {
 	bool *has_filter;	     /* by service index */
 	struct model_health *health; /* by backend index */
 	struct route_capacity *capacity;
+	struct route_vip *vip;
 	struct fact **fact; /* likewise; good until a->needs_rebuild; NULL: it is gone */
 	size_t backend_room;
 	bool has_overrides;
@@ -173,6 +174,10 @@ struct agent {
 	/* Too few nodes are heard since then, 0 = enough are. */
 	uint64_t isolated_since_ms;
 	bool is_stale; /* isolated for so long that routes may be out of date */
+
+	/* view/vip_guard.c */
+	struct host_addresses host;
+	int host_err; /* of the last reading */
 
 	/* contact.c */
 	bool has_met,

@@ -13,6 +13,7 @@
 #define REACH_EVERY_MS 2000 /* findings are looked for again after so long */
 #define REACH_MAX 8
 #define QUARANTINED_MAX 8     /* so that other problems have room; `quarantine list` has all */
+#define IGNORED_MAX 3	      /* VIPs of each kind, likewise */
 #define RESCUE_SHOWN_MS 10000 /* it is mended; log and events keep it */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
@@ -51,6 +52,30 @@ static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, 
 	va_end(ap);
 	v->problem[v->problem_count] = a->status->problem_text[v->problem_count];
 	v->problem_count++;
+}
+
+/* is_local: those whose reason only this node knows, else those that every node finds in the records. */
+static void add_ignored_vips(struct agent *a, struct agent_view *v, bool is_local)
+{
+	char ip[IP_TEXT_MAX], use[AGENT_VIP_USE_MAX];
+	size_t count = 0;
+
+	for (size_t i = 0; i < v->view->service_count; i++) {
+		const struct model_service *s = &v->view->service[i];
+
+		for (size_t k = 0; k < s->vip_count; k++) {
+			struct route_vip vip = route_vip_of(v->view, &s->vip[k]);
+
+			if (vip.use == ROUTE_VIP_FREE || route_vip_is_local(&vip) != is_local)
+				continue;
+			if (++count <= IGNORED_MAX)
+				add_problem(a, v, "vip %s of service %s is ignored: it is %s",
+					    ip_text(&vip.addr, ip), s->name,
+					    agent_vip_use_text(a, &vip, use));
+		}
+	}
+	if (count > IGNORED_MAX)
+		add_problem(a, v, "more VIPs are ignored: %zu", count - IGNORED_MAX);
 }
 
 static void add_record_problems(struct agent *a, struct agent_view *v)
@@ -198,6 +223,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 	char text[AGENT_TEXT_MAX];
 
 	add_store_problems(a, v);
+	add_ignored_vips(a, v, true);
 	if (a->files_text[0])
 		add_problem(a, v, "%s", a->files_text);
 	if (a->map_text[0])
@@ -229,6 +255,7 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	a->status->own_count = v->problem_count;
 	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
 		add_problem(a, v, "%s", a->conflict_text);
+	add_ignored_vips(a, v, false);
 	add_contact_problems(a, v);
 	add_region_problems(a, v);
 	add_reach_problems(a, v);

@@ -14,6 +14,7 @@
  *                 wp   uint 1..65535                 its port; with wa only                              none
  *                 v    text <= 23                    version of the program                              ""
  *                 vp   array <= 16 of [addr, length] prefixes within which it announces VIPs             not told
+ *                 pa   array <= 8 of addr            primary addresses of the machine, unicast           none
  *   2   backend   s    str <= 31                     service name                                        -
  *                 a    addr                          where the application is reached, unicast           -
  *                 p    uint 1..65535                 its port; stands for the service's lowest           -
@@ -82,6 +83,27 @@
 #define NODE_WORKER 2u
 #define NODE_FORWARDER 4u
 
+static size_t primary_count(const struct model_node *n)
+{
+	size_t count = 0;
+
+	while (count < MODEL_PRIMARIES_MAX && !ip_is_zero(&n->primary[count]))
+		count++;
+	return count;
+}
+
+static int read_primaries(struct mp_reader *r, struct model_node *n)
+{
+	size_t count;
+
+	if (mp_read_array(r, MODEL_PRIMARIES_MAX, &count))
+		return -EBADMSG;
+	for (size_t i = 0; i < count; i++)
+		if (model_read_addr(r, &n->primary[i]) || !ip_is_unicast(&n->primary[i]))
+			return -EBADMSG;
+	return 0;
+}
+
 int model_node_rules(const struct model_node *n)
 {
 	static const struct ip_addr zero;
@@ -95,6 +117,9 @@ int model_node_rules(const struct model_node *n)
 		return -EBADMSG;
 	if (has_addr != (n->wg_port != 0) || (has_addr && !ip_is_unicast(&n->wg_addr)))
 		return -EBADMSG;
+	for (size_t i = 0; i < primary_count(n); i++)
+		if (!ip_is_unicast(&n->primary[i]))
+			return -EBADMSG;
 	return model_prefixes_rules(&n->vips);
 }
 
@@ -110,12 +135,14 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 {
 	bool has_key = !is_zero(n->wg_pub, sizeof(n->wg_pub)), has_endpoint = n->wg_port != 0;
 	bool has_second = !ip_is_zero(&n->mesh_addr2);
+	size_t primaries = primary_count(n);
 	struct model_packer p;
 
 	if (model_node_rules(n))
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
-			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told);
+			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
+				 (primaries > 0));
 	model_pack_text(&p, "n");
 	model_pack_text(&p, n->name);
 	model_pack_text(&p, "r");
@@ -143,6 +170,12 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	if (n->vips.is_told) {
 		model_pack_text(&p, "vp");
 		model_prefixes_pack(&p, &n->vips);
+	}
+	if (primaries) {
+		model_pack_text(&p, "pa");
+		msgpack_pack_array(&p.pk, primaries);
+		for (size_t i = 0; i < primaries; i++)
+			model_pack_addr(&p, &n->primary[i]);
 	}
 	return model_pack_end(&p);
 }
@@ -187,6 +220,8 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 			rc = model_read_free_text(&r, n.version, sizeof(n.version));
 		} else if (model_map_is(&m, "vp")) {
 			rc = model_prefixes_read(&r, &n.vips);
+		} else if (model_map_is(&m, "pa")) {
+			rc = read_primaries(&r, &n);
 		} else {
 			rc = mp_skip(&r);
 		}

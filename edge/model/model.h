@@ -44,6 +44,7 @@ struct model_prefixes { /* what is not used is zero: lists are compared as bytes
 };
 bool model_prefixes_have(const struct model_prefixes *l, const struct ip_addr *addr);
 
+#define MODEL_PRIMARIES_MAX 8
 struct model_node {
 	char name[MODEL_NAME_MAX];
 	char region[MODEL_NAME_MAX];
@@ -57,6 +58,8 @@ struct model_node {
 	uint16_t wg_port;
 	char version[24];
 	struct model_prefixes vips; /* an edge announces VIPs within these */
+	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */
+	struct ip_addr primary[MODEL_PRIMARIES_MAX];
 };
 
 struct model_port {

@@ -364,12 +364,17 @@ int plan_diff_ports(struct plan_work *w)
 		goto out;
 	rc = 0;
 	for (size_t i = 0; i < count && !rc; i++) {
-		rc = diff_vip(w, &vip[i], &at);
-		if (rc == -ENOSPC) {
-			while (at < c->claim_count && ip_equal(&c->claim[at].vip, &vip[i].vip))
-				at++;
+		struct route_vip known = route_vip_of(w->view, &vip[i].vip);
+
+		if (!known.is_listed)
+			vip[i].flags |= DP_VIP_UNLISTED;
+		if (known.use == ROUTE_VIP_FREE)
+			rc = diff_vip(w, &vip[i], &at);
+		if (rc == -ENOSPC)
 			rc = without(w, vip[i].vip.b);
-		}
+		/* The claims of a VIP that was left out. */
+		while (at < c->claim_count && ip_equal(&c->claim[at].vip, &vip[i].vip))
+			at++;
 	}
 	if (!rc)
 		rc = diff_slots(w);

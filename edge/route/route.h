@@ -56,6 +56,26 @@ struct route_capacity {
 	uint32_t usable, known;
 };
 int route_capacity_cmp(const void *a, const void *b); /* for qsort() and bsearch() */
+/* What else a VIP's address is. A node leaves a VIP that is not free out of its maps. */
+enum route_vip_use {
+	ROUTE_VIP_FREE,
+	/* Known from records: */
+	ROUTE_VIP_MESH,
+	ROUTE_VIP_ENDPOINT,
+	ROUTE_VIP_PRIMARY,
+	/* Known to this node alone: */
+	ROUTE_VIP_LOCAL_PRIMARY,
+	ROUTE_VIP_GATEWAY,
+	ROUTE_VIP_LOCAL, /* on an interface, and not listed */
+};
+struct route_vip {
+	struct ip_addr addr; /* first, for route_vip_cmp() */
+	enum route_vip_use use;
+	size_t node_idx; /* into view.node, for uses that are known from records */
+	bool is_listed;	 /* in the vip_prefix of some edge */
+};
+int route_vip_cmp(const void *a, const void *b);    /* for qsort() and bsearch() */
+bool route_vip_is_local(const struct route_vip *v); /* only this node knows the use */
 struct route_view {
 	const struct route_node *node;
 	size_t node_count;
@@ -70,7 +90,11 @@ struct route_view {
 	struct node_id self;	     /* for services with local=prefer; zero = no node's */
 	char order[ROUTE_REGIONS_MAX][MODEL_NAME_MAX]; /* other regions, nearest first */
 	size_t order_count;
+	const struct route_vip *vip; /* by address; for the plan, routes do not depend on it */
+	size_t vip_count;
 };
+/* A VIP that the view does not name is free and listed. */
+struct route_vip route_vip_of(const struct route_view *view, const struct ip_addr *addr);
 
 enum route_why { /* why a backend is or is not used; route_why_text() */
 		 ROUTE_USED,

@@ -96,6 +96,47 @@ static void test_own_when_reply_comes_then_into_this_machine(void **state)
 	}
 }
 
+static void set_unlisted(struct bf *b, const char *text)
+{
+	struct dp_vip vip;
+	uint8_t addr[16];
+	uint32_t idx;
+
+	bf_addr(text, addr);
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_vipmap"), addr, &idx), 0);
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_vip"), &idx, &vip), 0);
+	vip.flags |= DP_VIP_UNLISTED;
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_vip"), &idx, &vip, BPF_ANY), 0);
+}
+
+static void test_own_when_vip_is_unlisted_then_only_its_services_are_taken(void **state)
+{
+	static const char *const vip[] = {"192.0.2.10", "2001:db8::10"};
+	struct bf *b = *state;
+	struct bf_out out;
+
+	bf_need(b);
+	for (size_t v6 = 0; v6 < 2; v6++) {
+		struct bf_in served = packet(own[v6][0], 40000, vip[v6], 53, IPPROTO_UDP);
+		struct bf_in other = packet(own[v6][0], 40000, vip[v6], 123, IPPROTO_UDP);
+
+		run(b, BF_UP_OUT, &other, DP_R_NO_SERVICE, ACT_SHOT, &out);
+		set_unlisted(b, vip[v6]);
+		run(b, BF_UP_OUT, &other, DP_R_PASS_NOT_OURS, ACT_UNSPEC, &out);
+		run(b, BF_UP_OUT, &served, DP_R_FORWARDED, ACT_REDIRECT, &out);
+		served.pkt.payload = other.pkt.payload = 2000;
+		served.pkt.frag_mtu = other.pkt.frag_mtu = 1280;
+		served.pkt.frag_id = 1;
+		other.pkt.frag_id = 2;
+		for (uint8_t no = 0; no < 2; no++) {
+			served.pkt.frag_no = other.pkt.frag_no = no;
+			run(b, BF_UP_OUT, &other, DP_R_PASS_NOT_OURS, ACT_UNSPEC, &out);
+			run(b, BF_UP_OUT, &served, no ? DP_R_FRAG_FOLLOWED : DP_R_FORWARDED,
+			    ACT_REDIRECT, &out);
+		}
+	}
+}
+
 static void test_own_when_not_for_us_to_serve_then_left_alone(void **state)
 {
 	const struct {
@@ -318,6 +359,8 @@ int main(void)
 				       setup),
 		cmocka_unit_test_setup(test_own_when_reply_comes_then_into_this_machine, setup),
 		cmocka_unit_test_setup(test_own_when_not_for_us_to_serve_then_left_alone, setup),
+		cmocka_unit_test_setup(
+			test_own_when_vip_is_unlisted_then_only_its_services_are_taken, setup),
 		cmocka_unit_test_setup(test_own_when_refused_then_as_any_client, setup),
 		cmocka_unit_test_setup(test_own_when_backend_is_a_socket_here_then_by_an_alias,
 				       setup),

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Where this node's backends are: on the host or behind a bridge. The kernel is asked again when routes or links change. */
+/* Where this node's backends are: on the host or behind a bridge. The kernel is asked again when routes or links change,
+ * also for the machine's own addresses. */
 #include <string.h>
 #include <unistd.h>
 
@@ -92,7 +93,7 @@ void agent_ways_look(struct agent *a)
 
 	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
 		return;
-	b->is_look_due = false;
+	b->is_look_due = agent_host_read(a) != 0;
 	look_at_all(a);
 	rest_ms = LOOK_SHARE * (uv_hrtime() / 1000000 - began_ms);
 	b->next_ms = uv_now(a->uv) + (rest_ms > LOOK_MS ? rest_ms : LOOK_MS);
@@ -144,6 +145,7 @@ int agent_ways_watch(struct agent *a)
 	b->watch.data = a;
 	b->is_watching = true;
 	a->open_handles++;
+	b->is_look_due = agent_host_read(a) != 0; /* after the watch is open: no change is missed */
 	return uv_poll_start(&b->watch, UV_READABLE, on_watch);
 }
 

@@ -101,6 +101,7 @@ static struct agent_vip *wanted_vips(const struct agent *a, size_t *ret_count)
 		for (size_t k = 0; k < s->vip_count; k++)
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
 			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&
+			    route_vip_of(&a->world->view, &s->vip[k]).use == ROUTE_VIP_FREE &&
 			    (!a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
 				vip[n++] = (struct agent_vip){.addr = s->vip[k],
 							      .is_served = is_served,

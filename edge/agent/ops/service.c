@@ -55,7 +55,6 @@ int agent_service_clash(const struct model_service *s, const struct model_servic
 
 static int check_vips(const struct agent *a, const struct model_service *s, struct err *e)
 {
-	const struct route_view *view = &a->world->view;
 	char ip[IP_TEXT_MAX];
 
 	if (s->vip_count == 0 || s->vip_count > MODEL_VIPS_MAX)
@@ -69,10 +68,8 @@ static int check_vips(const struct agent *a, const struct model_service *s, stru
 		for (size_t k = 0; k < i; k++)
 			if (ip_equal(&s->vip[i], &s->vip[k]))
 				return err_set(e, -EINVAL, "vip %s is given twice", ip);
-		for (size_t k = 0; k < view->node_count; k++)
-			if (ip_equal(&s->vip[i], &view->node[k].node.mesh_addr))
-				return err_set(e, -EINVAL, "vip %s is the mesh address of node %s",
-					       ip, view->node[k].node.name);
+		if (agent_vip_check(a, &s->vip[i], e))
+			return -EINVAL;
 	}
 	return 0;
 }

@@ -58,6 +58,18 @@ int agent_moves_do(struct agent *a, struct route_moves *ret_moves);
 void agent_moves_of(const struct world *w, struct plan_touched *t);
 void agent_moves_told(struct world *w);
 
+/* ---- vip_guard.c: addresses that no VIP may have */
+/* Reads this machine's addresses, and has the world rebuilt if they have changed. On failure the last reading stays in force. */
+int agent_host_read(struct agent *a);
+/* Fills w->view.vip from the world's services and nodes. -ENOMEM */
+int agent_vips_judge(const struct agent *a, struct world *w);
+/* For commands. -EINVAL: the address is in use, and e says how. */
+int agent_vip_check(const struct agent *a, const struct ip_addr *addr, struct err *e);
+#define AGENT_VIP_USE_MAX 96
+/* "a gateway of node fra-1", for a VIP of a->world that is not free. */
+const char *agent_vip_use_text(const struct agent *a, const struct route_vip *v,
+			       char buf[AGENT_VIP_USE_MAX]);
+
 /* ---- touched.c */
 int agent_touched_new(struct touched *t, size_t room);
 void agent_touched_free(struct touched *t);

@@ -201,7 +201,9 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	agent_region_order(a, &w->view);
 	agent_gray(a, w);
 	poison_hook(POISON_VIEW, w->service, w->view.service_count);
-	err = route_compute_from(&w->view, a->world ? a->world->routes : NULL, &w->routes);
+	err = agent_vips_judge(a, w);
+	if (!err)
+		err = route_compute_from(&w->view, a->world ? a->world->routes : NULL, &w->routes);
 	if (!err)
 		poison_hook(POISON_ROUTE, w->service, w->view.service_count);
 out:
@@ -224,6 +226,7 @@ void agent_world_free(struct world *w)
 	free(w->backend);
 	free(w->health);
 	free(w->capacity);
+	free(w->vip);
 	free(w->has_filter);
 	free(w->fact);
 	free(w->moves);

@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Addresses that no VIP may have. The data path takes every packet to a VIP, so a VIP on an address that a node or the mesh depends
+ * on would cut the node off, and the correction could not reach it. Commands refuse such a VIP, and the plan leaves it out of the
+ * maps, whichever node wrote the record. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/view/view.h"
+#include "edge/base/log.h"
+
+/* ---- this machine's addresses */
+
+static bool is_same_list(const struct host_addresses *x, const struct host_addresses *y)
+{
+	return x->count == y->count &&
+	       (!x->count || !memcmp(x->entry, y->entry, x->count * sizeof(*x->entry)));
+}
+
+/* Puts the primary addresses into this node's record. Returns true if they have changed. */
+static bool set_primaries(struct model_node *self, const struct host_addresses *host)
+{
+	struct ip_addr primary[MODEL_PRIMARIES_MAX] = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < host->count && count < MODEL_PRIMARIES_MAX; i++) {
+		const struct host_address *h = &host->entry[i];
+
+		if (h->role == HOST_PRIMARY && !ip_equal(&h->addr, &self->mesh_addr) &&
+		    !ip_equal(&h->addr, &self->mesh_addr2))
+			primary[count++] = h->addr;
+	}
+	if (!memcmp(self->primary, primary, sizeof(primary)))
+		return false;
+	memcpy(self->primary, primary, sizeof(primary));
+	return true;
+}
+
+int agent_host_read(struct agent *a)
+{
+	struct host_addresses now;
+	int err;
+
+	if (!a->cfg.read_host)
+		return 0;
+	err = a->cfg.read_host(&a->cfg.self.vips, &now);
+	if (err && err != -EINTR && err != a->host_err)
+		agent_log("error", "host_addresses_unreadable", "error=\"%s\"", strerror(-err));
+	a->host_err = err;
+	if (err)
+		return err;
+	if (is_same_list(&now, &a->host)) {
+		free(now.entry);
+		return 0;
+	}
+	free(a->host.entry);
+	a->host = now;
+	bool has_other_primaries = set_primaries(&a->cfg.self, &now);
+
+	if (!a->world)
+		return 0; /* the start writes the record and builds the world */
+	a->needs_rebuild = true;
+	agent_kick(a, false);
+	if (!has_other_primaries)
+		return 0;
+	err = agent_put_node(a, false);
+	if (err)
+		agent_log("error", "node_not_published", "error=\"%s\"", strerror(-err));
+	agent_pump(a);
+	return 0;
+}
+
+/* ---- judging VIPs */
+
+struct vips {
+	struct route_vip *vip; /* sorted */
+	size_t count;
+};
+
+/* The first reason that is found for a VIP stays. */
+static void reserve(const struct vips *l, const struct ip_addr *addr, enum route_vip_use use,
+		    size_t node_idx)
+{
+	struct route_vip *v = bsearch(addr, l->vip, l->count, sizeof(*v), route_vip_cmp);
+
+	if (!v || v->use != ROUTE_VIP_FREE)
+		return;
+	/* An operator may put a VIP on an interface, for example to answer ARP. */
+	if (use == ROUTE_VIP_LOCAL && v->is_listed)
+		return;
+	v->use = use;
+	v->node_idx = node_idx;
+}
+
+static bool is_listed(const struct route_view *view, const struct ip_addr *addr)
+{
+	for (size_t i = 0; i < view->node_count; i++)
+		if (model_prefixes_have(&view->node[i].node.vips, addr))
+			return true;
+	return false;
+}
+
+static void judge(const struct agent *a, const struct route_view *view, const struct vips *l)
+{
+	static const enum route_vip_use use_of[] = {[HOST_PRIMARY] = ROUTE_VIP_LOCAL_PRIMARY,
+						    [HOST_GATEWAY] = ROUTE_VIP_GATEWAY,
+						    [HOST_LOCAL] = ROUTE_VIP_LOCAL};
+
+	for (size_t i = 0; i < l->count; i++)
+		l->vip[i].is_listed = is_listed(view, &l->vip[i].addr);
+	/* Dead nodes count too: they could not come back otherwise. */
+	for (size_t i = 0; i < view->node_count; i++) {
+		const struct model_node *n = &view->node[i].node;
+
+		reserve(l, &n->mesh_addr, ROUTE_VIP_MESH, i);
+		reserve(l, &n->mesh_addr2, ROUTE_VIP_MESH, i);
+		reserve(l, &n->wg_addr, ROUTE_VIP_ENDPOINT, i);
+		for (size_t k = 0; k < MODEL_PRIMARIES_MAX && !ip_is_zero(&n->primary[k]); k++)
+			reserve(l, &n->primary[k], ROUTE_VIP_PRIMARY, i);
+	}
+	for (size_t i = 0; i < a->host.count; i++)
+		reserve(l, &a->host.entry[i].addr, use_of[a->host.entry[i].role], 0);
+}
+
+int agent_vips_judge(const struct agent *a, struct world *w)
+{
+	struct vips l = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < w->view.service_count; i++)
+		count += w->service[i].vip_count;
+	l.vip = calloc(count + 1, sizeof(*l.vip));
+	if (!l.vip)
+		return -ENOMEM;
+	count = 0;
+	for (size_t i = 0; i < w->view.service_count; i++)
+		for (size_t k = 0; k < w->service[i].vip_count; k++)
+			l.vip[count++].addr = w->service[i].vip[k];
+	qsort(l.vip, count, sizeof(*l.vip), route_vip_cmp);
+	for (size_t i = 0; i < count; i++)
+		if (!l.count || route_vip_cmp(&l.vip[l.count - 1], &l.vip[i]) != 0)
+			l.vip[l.count++] = l.vip[i];
+	judge(a, &w->view, &l);
+	w->view.vip = w->vip = l.vip;
+	w->view.vip_count = l.count;
+	return 0;
+}
+
+const char *agent_vip_use_text(const struct agent *a, const struct route_vip *v,
+			       char buf[AGENT_VIP_USE_MAX])
+{
+	const char *what = "", *node = a->cfg.self.name, *more = "";
+
+	switch (v->use) {
+	case ROUTE_VIP_FREE:
+		break;
+	case ROUTE_VIP_MESH:
+		what = "the mesh address";
+		break;
+	case ROUTE_VIP_ENDPOINT:
+		what = "the WireGuard endpoint";
+		break;
+	case ROUTE_VIP_PRIMARY:
+	case ROUTE_VIP_LOCAL_PRIMARY:
+		what = "a primary address";
+		break;
+	case ROUTE_VIP_GATEWAY:
+		what = "a gateway";
+		break;
+	case ROUTE_VIP_LOCAL:
+		what = "an address";
+		more = " and outside every vip_prefix";
+		break;
+	}
+	if (!route_vip_is_local(v))
+		node = a->world->view.node[v->node_idx].node.name;
+	snprintf(buf, AGENT_VIP_USE_MAX, "%s of node %s%s", what, node, more);
+	return buf;
+}
+
+int agent_vip_check(const struct agent *a, const struct ip_addr *addr, struct err *e)
+{
+	struct route_vip v = {.addr = *addr};
+	char ip[IP_TEXT_MAX], use[AGENT_VIP_USE_MAX];
+
+	judge(a, &a->world->view, &(struct vips){&v, 1});
+	if (v.use == ROUTE_VIP_FREE)
+		return 0;
+	return err_set(e, -EINVAL, "vip %s is %s", ip_text(addr, ip),
+		       agent_vip_use_text(a, &v, use));
+}

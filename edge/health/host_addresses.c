@@ -1,0 +1,303 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/health/host_addresses.h"
+
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/rtnetlink.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
+#define UPLINKS_MAX 64	/* pairs of interface and family */
+#define READ_BYTES 32768
+
+/* Evidence that an address is its interface's primary one, weakest first. */
+enum {
+	RANK_EXISTS = 1,
+	RANK_HAS_SUBNET = 2, /* VIPs are usually added as /32 or /128 */
+	RANK_NO_VIP_PREFIX = 4,
+	RANK_GATEWAY_SUBNET = 8,
+};
+
+struct uplink {
+	uint32_t ifindex;
+	uint8_t family;
+	struct ip_addr gateway; /* of its first route, zero = none */
+	struct ip_addr primary;
+	unsigned int rank; /* of primary, 0 = it has no address */
+};
+
+struct reading {
+	const struct model_prefixes *vips;
+	struct host_addresses list;
+	size_t room;
+	struct uplink uplink[UPLINKS_MAX];
+	size_t uplink_count;
+	size_t route_count; /* of the dump that is under way */
+	bool has_source;    /* a default route names its source address */
+	bool is_short;	    /* memory ran out */
+};
+
+static void add(struct reading *r, const struct ip_addr *addr, enum host_role role)
+{
+	if (!ip_is_unicast(addr))
+		return;
+	if (r->list.count == r->room) {
+		size_t room = r->room ? 2 * r->room : 32;
+		struct host_address *entry = realloc(r->list.entry, room * sizeof(*entry));
+
+		if (!entry) {
+			r->is_short = true;
+			return;
+		}
+		r->list.entry = entry;
+		r->room = room;
+	}
+	r->list.entry[r->list.count++] = (struct host_address){*addr, role};
+}
+
+/* ---- attributes */
+
+struct attrs {
+	const struct nlattr *of[RTA_VIA + 1];
+};
+
+static int attr_cb(const struct nlattr *attr, void *arg)
+{
+	struct attrs *a = arg;
+
+	if (mnl_attr_get_type(attr) <= RTA_VIA)
+		a->of[mnl_attr_get_type(attr)] = attr;
+	return MNL_CB_OK;
+}
+
+/* The address that follows `skip` bytes of the payload; zero if there is none. */
+static struct ip_addr addr_of(const struct nlattr *attr, size_t skip)
+{
+	size_t len = attr ? mnl_attr_get_payload_len(attr) : 0;
+	struct ip_addr addr = {0};
+
+	if (len == skip + 4)
+		addr.b[10] = addr.b[11] = 0xff;
+	else if (len != skip + 16)
+		return addr;
+	memcpy(addr.b + 16 - (len - skip), (const char *)mnl_attr_get_payload(attr) + skip,
+	       len - skip);
+	return addr;
+}
+
+/* ---- routes */
+
+static struct uplink *find_uplink(struct reading *r, uint32_t ifindex, uint8_t family)
+{
+	for (size_t i = 0; i < r->uplink_count; i++)
+		if (r->uplink[i].ifindex == ifindex && r->uplink[i].family == family)
+			return &r->uplink[i];
+	return NULL;
+}
+
+static void add_next_hop(struct reading *r, const struct rtmsg *rtm, uint32_t ifindex,
+			 const struct attrs *a)
+{
+	struct ip_addr gateway = a->of[RTA_VIA] ? addr_of(a->of[RTA_VIA], sizeof(struct rtvia))
+						: addr_of(a->of[RTA_GATEWAY], 0);
+
+	add(r, &gateway, HOST_GATEWAY);
+	if (rtm->rtm_table != RT_TABLE_MAIN || (rtm->rtm_dst_len && ip_is_zero(&gateway)))
+		return;
+	if (r->uplink_count < UPLINKS_MAX && !find_uplink(r, ifindex, rtm->rtm_family))
+		r->uplink[r->uplink_count++] = (struct uplink){
+			.ifindex = ifindex, .family = rtm->rtm_family, .gateway = gateway};
+}
+
+static void add_multipath(struct reading *r, const struct rtmsg *rtm, const struct nlattr *attr)
+{
+	const char *at = mnl_attr_get_payload(attr);
+	size_t left = mnl_attr_get_payload_len(attr);
+	struct rtnexthop hop;
+
+	while (left >= sizeof(hop)) {
+		struct attrs a = {0};
+
+		memcpy(&hop, at, sizeof(hop));
+		if (hop.rtnh_len < sizeof(hop) || hop.rtnh_len > left)
+			return;
+		(void)mnl_attr_parse_payload(at + sizeof(hop), hop.rtnh_len - sizeof(hop), attr_cb,
+					     &a);
+		add_next_hop(r, rtm, (uint32_t)hop.rtnh_ifindex, &a);
+		at += hop.rtnh_len;
+		left -= hop.rtnh_len;
+	}
+}
+
+static int route_cb(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+	struct reading *r = arg;
+	struct attrs a = {0};
+
+	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*rtm) ||
+	    (rtm->rtm_family != AF_INET && rtm->rtm_family != AF_INET6))
+		return MNL_CB_OK;
+	(void)mnl_attr_parse(nlh, sizeof(*rtm), attr_cb, &a);
+	if (a.of[RTA_MULTIPATH])
+		add_multipath(r, rtm, a.of[RTA_MULTIPATH]);
+	else if (a.of[RTA_OIF])
+		add_next_hop(r, rtm, mnl_attr_get_u32(a.of[RTA_OIF]), &a);
+	if (rtm->rtm_table == RT_TABLE_MAIN && !rtm->rtm_dst_len && a.of[RTA_PREFSRC]) {
+		struct ip_addr source = addr_of(a.of[RTA_PREFSRC], 0);
+
+		add(r, &source, HOST_PRIMARY);
+		r->has_source = true;
+	}
+	return ++r->route_count < ROUTES_MAX ? MNL_CB_OK : MNL_CB_STOP;
+}
+
+/* ---- addresses */
+
+static unsigned int rank_of(const struct reading *r, const struct uplink *u,
+			    const struct ip_addr *addr, unsigned int prefix_len)
+{
+	unsigned int bits = prefix_len + (ip_is_v4(addr) ? 96 : 0), rank = RANK_EXISTS;
+	struct ip_prefix subnet = {.addr = *addr, .bits = (uint8_t)bits};
+
+	for (unsigned int bit = bits; bit < 128; bit++)
+		subnet.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
+	if (bits < 128)
+		rank |= RANK_HAS_SUBNET;
+	if (!model_prefixes_have(r->vips, addr))
+		rank |= RANK_NO_VIP_PREFIX;
+	if (ip_in_prefix(&u->gateway, &subnet))
+		rank |= RANK_GATEWAY_SUBNET;
+	return rank;
+}
+
+static int address_cb(const struct nlmsghdr *nlh, void *arg)
+{
+	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
+	struct reading *r = arg;
+	struct attrs a = {0};
+	struct ip_addr addr;
+	struct uplink *u;
+	unsigned int rank;
+
+	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*ifa))
+		return MNL_CB_OK;
+	(void)mnl_attr_parse(nlh, sizeof(*ifa), attr_cb, &a);
+	/* On a point-to-point device IFA_ADDRESS is the other end. */
+	addr = addr_of(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
+	add(r, &addr, HOST_LOCAL);
+	u = find_uplink(r, ifa->ifa_index, ifa->ifa_family);
+	if (!u || ifa->ifa_scope != RT_SCOPE_UNIVERSE)
+		return MNL_CB_OK;
+	/* Among equals the oldest wins. The kernel lists IPv4 addresses oldest first, IPv6 addresses newest first. */
+	rank = rank_of(r, u, &addr, ifa->ifa_prefixlen);
+	if (rank > u->rank || (rank == u->rank && ifa->ifa_family == AF_INET6)) {
+		u->primary = addr;
+		u->rank = rank;
+	}
+	return MNL_CB_OK;
+}
+
+/* A /32 or /128 may be a VIP in a family in which the machine has no address. It counts only if the machine has no other
+ * primary address, as at some cloud providers. */
+static void add_primaries(struct reading *r)
+{
+	bool has_other = r->has_source;
+
+	for (size_t i = 0; i < r->uplink_count; i++)
+		has_other |= (r->uplink[i].rank & RANK_HAS_SUBNET) != 0;
+	for (size_t i = 0; i < r->uplink_count; i++)
+		if (!has_other || (r->uplink[i].rank & RANK_HAS_SUBNET))
+			add(r, &r->uplink[i].primary, HOST_PRIMARY);
+}
+
+/* ---- dumps */
+
+/* Each dump has a socket of its own, because a callback may stop reading before the end. */
+static int dump(uint16_t kind, const void *header, size_t bytes, mnl_cb_t cb, struct reading *r)
+{
+	char buf[READ_BYTES] __attribute__((aligned(8)));
+	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
+	struct timeval limit = {.tv_sec = 1};
+	int one = 1, rc = MNL_CB_OK;
+
+	if (!nl)
+		return -errno;
+	nlh->nlmsg_type = kind;
+	nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+	memcpy(mnl_nlmsg_put_extra_header(nlh, bytes), header, bytes);
+	if (setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) ||
+	    mnl_socket_setsockopt(nl, NETLINK_GET_STRICT_CHK, &one, sizeof(one)) < 0 ||
+	    mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0 ||
+	    mnl_socket_sendto(nl, nlh, nlh->nlmsg_len) < 0)
+		rc = MNL_CB_ERROR;
+	while (rc == MNL_CB_OK) {
+		ssize_t n = mnl_socket_recvfrom(nl, buf, sizeof(buf));
+
+		rc = n < 0 ? MNL_CB_ERROR : mnl_cb_run(buf, (size_t)n, 0, 0, cb, r);
+	}
+	rc = rc == MNL_CB_ERROR ? -errno : 0;
+	mnl_socket_close(nl);
+	return rc;
+}
+
+static int dump_routes(struct reading *r, uint8_t family, uint8_t table)
+{
+	struct rtmsg rtm = {.rtm_family = family, .rtm_table = table, .rtm_type = RTN_UNICAST};
+	int rc;
+
+	r->route_count = 0;
+	rc = dump(RTM_GETROUTE, &rtm, sizeof(rtm), route_cb, r);
+	/* The kernel lacks the family or the table. */
+	return rc == -ENOENT || rc == -EOPNOTSUPP || rc == -EAFNOSUPPORT ? 0 : rc;
+}
+
+static int entry_cmp(const void *x, const void *y)
+{
+	const struct host_address *a = x, *b = y;
+
+	if (a->role != b->role)
+		return a->role < b->role ? -1 : 1;
+	return memcmp(&a->addr, &b->addr, sizeof(a->addr));
+}
+
+static void sort_unique(struct host_addresses *l)
+{
+	size_t kept = 0;
+
+	if (!l->count)
+		return;
+	qsort(l->entry, l->count, sizeof(*l->entry), entry_cmp);
+	for (size_t i = 0; i < l->count; i++)
+		if (!kept || entry_cmp(&l->entry[kept - 1], &l->entry[i]) != 0)
+			l->entry[kept++] = l->entry[i];
+	l->count = kept;
+}
+
+int host_addresses_read(const struct model_prefixes *vips, struct host_addresses *ret_list)
+{
+	/* The main table has a dump of its own, so that other tables cannot use up its limit. */
+	static const uint8_t tables[] = {RT_TABLE_MAIN, RT_TABLE_UNSPEC};
+	const struct ifaddrmsg all = {0};
+	struct reading r = {.vips = vips};
+	int rc = 0;
+
+	for (size_t i = 0; i < sizeof(tables) && !rc; i++) {
+		rc = dump_routes(&r, AF_INET, tables[i]);
+		if (!rc)
+			rc = dump_routes(&r, AF_INET6, tables[i]);
+	}
+	if (!rc)
+		rc = dump(RTM_GETADDR, &all, sizeof(all), address_cb, &r);
+	add_primaries(&r);
+	if (rc || r.is_short) {
+		free(r.list.entry);
+		return rc ? rc : -ENOMEM;
+	}
+	sort_unique(&r.list);
+	*ret_list = r.list;
+	return 0;
+}
