@@ -60,6 +60,8 @@ ok '... until there is room' is_well
 lab_kill fra-2 edgefwd KILL
 ok "the other node's edgefwd is gone: that is named" names 'node fra-2 (fra) says: edgefwd is not connected'
 lab_start fra-2 edgefwd
+is_loaded() { is "$(grep -c ' ready ' "$LAB_DIR/fra-2/edgefwd.log")" 2; }
+lab_wait 'edgefwd on fra-2' 60 is_loaded
 ok '... and not after a restart of both daemons' eval 'restart fra-2 && is_well'
 ok 'verify right after a restart' eval 'restart fra-2 && lab_wait it 10 lab_sees fra-2 2 && lab_ctl fra-2 verify && lab_ctl fra-1 verify'
 
