@@ -128,15 +128,23 @@ class Download(Flow):
 class UdpFlow(Flow):
     """A UDP flow that repeats a query until it is answered, and counts the repeats."""
 
-    def __init__(self, service, region="fra", source=None, offset=0):
+    def __init__(self, service, region="fra", source=None, offset=0, pause_s=0):
         super().__init__(service, socket.SOCK_DGRAM, region, source)
         self.offset = offset
         self.lost = 0
         self.sock.connect(service.destination(region, offset, source))
-        # The first query behind an answer makes a flow of it (docs/FLOWS.md). The
-        # backend counts from then on.
+        self.establish(pause_s)
+
+    def establish(self, pause_s=0):
+        """Make the flow assured (docs/FLOWS.md). Its backend counts from then on.
+
+        A worker forgets a single query and its answer after 30 s, which are 0.6 s on
+        the fast clock. A flow that has moved needs this again.
+        """
         for _ in range(2):
             self.exchange()
+            time.sleep(pause_s)
+        self.backend = None
         self.ask()
 
     def ask(self):

@@ -124,9 +124,48 @@ def udp_leaves(*words):
         lab.expect(name == other.name, f"the first answer came from {name}")
         flow.backend, flow.pid = other, int(pid)
     expect_alive("while the check fails", flows)
+    # A worker doubts its old entry only after more than one whole second.
+    time.sleep(PROGRAM_TICK_S)
     failing.pass_check()
     settle()
     expect_alive("after the recovery", flows)
+
+
+@scenario
+def udp_stays_away():
+    """The recovered backend's worker still has old entries for the flows that left."""
+    service = Service(["fra-1", "fra-2", "fra-3"])
+    _, failing, drained = service.first
+    settle()
+    flows = at(failing, open_on(failing, UdpFlow, 60))
+    failing.fail_check()
+    settle()
+    expect_all("leaving the failing backend", lambda flow: flow.establish(), flows)
+    drained.drain()
+    settle()
+    expect_alive("after the drain", flows)
+    time.sleep(PROGRAM_TICK_S)
+    failing.pass_check()
+    settle()
+    expect_finished("after the recovery", flows)
+
+
+@scenario
+def udp_slow_client():
+    """Needs the fast clock. The rows have changed, so a worker doubts its entries."""
+    service = Service(["fra-1"], policies=["udp_idle=3600"])
+    settle()
+    service.add("fra-2")
+    settle()
+
+    def open_slowly(_):
+        return UdpFlow(service, pause_s=3 / lab.FAST_CLOCK)
+
+    flows = expect_all("new flows", open_slowly, range(60))
+    time.sleep(40 / lab.FAST_CLOCK)  # An unassured flow expires after 30 s.
+    service.first[0].set_weight(1000)
+    settle()
+    expect_finished("after a weight change", flows)
 
 
 def stop_machine(node):

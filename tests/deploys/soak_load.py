@@ -157,19 +157,20 @@ class Load:
         heard = flow.heard
         silence_s = time.monotonic() - heard
         try:
-            exchange()
+            try:
+                exchange()
+            except flows.Moved as move:
+                if client.is_tcp or self.failed_until[move.old] < heard:
+                    raise
+                self.count("UDP flows that left a failed or removed backend")
+                flow.is_split = True
+                flow.establish()
         except flows.ERRORS as error:
-            has_moved = isinstance(error, flows.Moved) and not client.is_tcp
-            if not (has_moved and self.failed_until[error.old] >= heard):
-                detail = f"{flow} from {flow.region}, silent for {silence_s:.1f} s"
-                self.fault(
-                    BROKEN if client.is_tcp else UDP_BROKEN, f"{detail}: {error}"
-                )
-                flow.close()
-                client.flow = None
-                return False
-            self.count("UDP flows that left a failed or removed backend")
-            flow.is_split = True
+            detail = f"{flow} from {flow.region}, silent for {silence_s:.1f} s: {error}"
+            self.fault(BROKEN if client.is_tcp else UDP_BROKEN, detail)
+            flow.close()
+            client.flow = None
+            return False
         self.count("answers verified")
         if not client.is_tcp:
             self.count("UDP queries sent again", flow.lost)

@@ -6,6 +6,7 @@
 deploys_lab fra-1 fra-2 fra-3
 deploys_start
 scenario 'UDP flows leave a failing backend at once and do not return' udp_leaves
+scenario 'they do not return either if the table has changed again meanwhile' udp_stays_away
 scenario 'the process is killed: a reset' reset kill
 scenario 'the backend is removed: a reset (IPv6)' reset remove ipv6
 scenario 'the only process is killed: a reset (IPv6)' reset kill alone ipv6
