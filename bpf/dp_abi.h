@@ -225,7 +225,7 @@ struct dp_local {
 	__u8 live;	   /* 1 = serves; 0 = slot is free or resting */
 	__u8 watch_proto;  /* a refusal here is a signal (dp_signal.h); 0 = nowhere */
 	__be16 watch_port_be;
-	__u8 pad[4];
+	__u32 health_id; /* changes whenever the backend fails or recovers; see dp_pulse */
 };
 DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_TOKEN_SLOT_BITS 14u
@@ -392,7 +392,7 @@ struct __attribute__((__may_alias__)) dp_affinity {
 	__u16 use_count;
 	__u16 pad;
 	__u32 connections; /* established TCP connections */
-	__u32 seen_s;	   /* last packet of one of them */
+	__u32 seen_s;	   /* last packet of any flow */
 	__u32 away_idx;	   /* not 0: the flows are on that node, and only until_s counts */
 	__u32 until_s;	   /* when the last UDP flow, or the relayed flow, expires; 0 = none */
 };
@@ -548,10 +548,11 @@ enum dp_request_kind { DP_REQUESTS_TCP, DP_REQUESTS_UDP, DP_REQUEST_KINDS };
 struct dp_pulse {
 	__u32 asked;
 	__u32 heard;
-	__u64 due_ns; /* no signal before that */
-	__u32 held;   /* signals that came too soon after the last one */
-	__u32 lost;   /* that found no room in the ring */
-	__u64 pad;
+	__u64 due_ns;	 /* no signal before that */
+	__u32 held;	 /* signals that came too soon after the last one */
+	__u32 lost;	 /* that found no room in the ring */
+	__u32 health_id; /* dp_local.health_id as the programs saw it last, 0 = they never did */
+	__u32 health_s;	 /* when they saw it change, on the clock of flow entries; 0 = never */
 	struct dp_requests requests[DP_REQUEST_KINDS];
 };
 DP_ASSERT_SIZE(struct dp_pulse, 160);

@@ -53,7 +53,7 @@ static __always_inline int dp_affinity_holds(const struct dp_affinity *a, const 
 
 	if (a->away_idx || !dp_slot_serves(l, a->use_count) || dp_slot_is_dead(l))
 		return 0;
-	return dp_affinity_is_due(a) ||
+	return (dp_affinity_is_due(a) && !dp_slot_has_changed(a->slot, a->seen_s)) ||
 	       (a->connections &&
 		dp_ago_s(a->seen_s) <= (__s32)dp_idle_max_s(svc, IPPROTO_TCP, DP_FLOW_OPEN, 1));
 }
@@ -72,13 +72,13 @@ static __always_inline void dp_affinity_count(struct dp_affinity *a, const struc
 {
 	__u32 now_s = dp_now_s(), until_s;
 
+	a->seen_s = now_s;
 	if (l4_proto != IPPROTO_TCP) {
 		until_s = now_s + dp_idle_max_s(svc, l4_proto, 0, event != DP_AFFINITY_NEW);
 		if (!a->until_s || (__s32)(until_s - a->until_s) > 0)
 			a->until_s = until_s;
 		return;
 	}
-	a->seen_s = now_s;
 	/* A connection that is older than the entry is counted at its next packet. */
 	if (event == DP_AFFINITY_OPENED || (event == DP_AFFINITY_USED && !a->connections))
 		__sync_fetch_and_add(&a->connections, 1);

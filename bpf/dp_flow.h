@@ -235,8 +235,10 @@ static __always_inline int dp_flow_new(struct dp_work *w)
 	if (rc)
 		return rc;
 	dp_bport_note(&w->pkt, l, &w->hop);
-	if (w->pkt.l4_proto != IPPROTO_TCP)
+	if (w->pkt.l4_proto != IPPROTO_TCP) {
 		(void)dp_client_note(w, 0);
+		(void)dp_slot_has_changed(w->hop.slot, 0);
+	}
 	if (dp_svc_is_loose(l->svc_idx))
 		return 0;
 	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
@@ -368,7 +370,7 @@ static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_
 }
 
 /* Where the row names a previous owner, a UDP flow that was silent here may live there under the
- * same ports: it went there while our backend was dead, or is a new one. Then the entry says that
+ * same ports: it went there while this node was suspect or cut off, or is a new one. Then the entry says that
  * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
 static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f, __u32 svc_idx,
 					 __u32 now_s)
@@ -551,6 +553,8 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
 	    dp_second_marks(w)) {
 		if (dp_slot_sheds(l, w->pkt.l4_proto) || dp_flow_is_silent(w, f, is_assured))
+			return DP_IS_PASS;
+		if (w->pkt.l4_proto != IPPROTO_TCP && dp_slot_has_changed(f->slot, f->seen_s))
 			return DP_IS_PASS;
 		out = dp_flow_doubt(w, f, l->svc_idx, now_s);
 		if (out != DP_GO)

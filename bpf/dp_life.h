@@ -10,7 +10,7 @@
 #ifndef DP_LIFE_H
 #define DP_LIFE_H
 
-#include "bpf/dp_work.h"
+#include "bpf/dp_signal.h"
 
 /* Seconds since the last packet of either direction. A UDP conversation: RFC 4787 recommends 5 minutes. TCP: as long as Linux
  * tracks an established connection (nf_conntrack_tcp_timeout_established). */
@@ -87,6 +87,24 @@ static __always_inline int dp_slot_sheds(const struct dp_local *l, __u32 l4_prot
 		return 0;
 	svc = dp_svc_get(l->svc_idx);
 	return l4_proto != IPPROTO_TCP || (svc && (svc->flags & DP_SVC_FAIL_RESET));
+}
+
+/* Has the backend in this slot failed or recovered since `seen_s`? Then a UDP flow of that time may
+ * have moved on, and its entry does not count. The first call after the change notes the time, so
+ * it must come before an entry is made or refreshed. */
+__noinline int dp_slot_has_changed(__u32 slot, __u32 seen_s)
+{
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+	struct dp_local *l = dp_local_get(slot);
+
+	if (!pulse || !l)
+		return 0;
+	if (pulse->health_id != l->health_id) {
+		if (pulse->health_id)
+			pulse->health_s = dp_now_s();
+		pulse->health_id = l->health_id;
+	}
+	return pulse->health_s && (__s32)(seen_s - pulse->health_s) < 0;
 }
 
 /* What stands in the way of another flow that wants the same reply key. */

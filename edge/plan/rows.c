@@ -260,10 +260,13 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 
 		if (is_any_cut)
 			remember_substitute(w, e, i, count, &next);
-		if (is_replay)
+		if (is_replay) {
+			next.past.since_s =
+				0; /* the owner has had the row since before this edge came */
 			inherit(w, &was, keep_s, &next);
-		else if (old)
+		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
+		}
 		if (drained) {
 			next.row.formers |= drained;
 			next.past.changed_s = plan_second(w->now_ms);

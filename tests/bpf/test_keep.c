@@ -36,6 +36,42 @@ static void test_flow_when_policy_is_reset_then_failing_backend_adopts_nothing(v
 	}
 }
 
+static void set_health_id(struct bf *b, const struct cell *c, uint32_t health_id)
+{
+	struct dp_local l = bf_local(svc_of(c));
+	struct dp_pulse pulse = {0};
+	uint32_t slot = svc_of(c);
+
+	l.health_id = health_id;
+	bf_set_local(b, slot, &l);
+	if (!health_id)
+		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_pulse"), &slot, &pulse, 0), 0);
+}
+
+static void test_flow_when_backend_has_recovered_then_old_udp_entries_claim_nothing(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = establish(b, c, 40000);
+		struct bf_in asked = from_worker(c, &in, c->prev, SEARCH);
+
+		set_health_id(b, c, 1);
+		pass_time(b, 5);
+		expect_here(b, &asked, DP_R_DELIVERED_HOST, "the first id, as after an upgrade");
+		set_health_id(b, c, 2);
+		pass_time(b, 5);
+		if (c->proto == IPPROTO_TCP)
+			expect_here(b, &asked, DP_R_DELIVERED_HOST, name_of(c));
+		else
+			expect_back(b, c, &in);
+		(void)establish(b, c, 40001);
+		asked.pkt.sport = 40001;
+		expect_here(b, &asked, DP_R_DELIVERED_HOST, "a flow that began afterwards");
+		set_health_id(b, c, 0);
+	}
+}
+
 static void close_connection(struct bf *b, const struct cell *c, uint16_t sport)
 {
 	struct bf_in in = from_edge(c, sport, FIN_ACK);
@@ -205,6 +241,8 @@ int main(void)
 			test_flow_when_server_is_in_time_wait_then_second_vip_gets_another_port),
 		cmocka_unit_test(
 			test_affinity_when_connections_are_open_then_client_stays_until_the_last),
+		cmocka_unit_test(
+			test_flow_when_backend_has_recovered_then_old_udp_entries_claim_nothing),
 		cmocka_unit_test(test_affinity_when_udp_flows_expire_then_client_is_free),
 		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),

@@ -236,6 +236,7 @@ static struct dp_local local_of(const struct own_backend *o)
 		.port = o->model.port,
 		.use_count = (uint16_t)DP_TOKEN_USE(o->model.token),
 		.backend_idx = plan_backend_idx(a->plan, &a->self, o->key),
+		.health_id = (uint32_t)o->health.changed_unix_ms,
 	};
 
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));

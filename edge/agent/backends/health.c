@@ -36,8 +36,10 @@ static void put_health(struct own_backend *o, enum model_health_state state,
 	uint8_t buf[RECORD_VALUE_MAX];
 	int len, err;
 
-	if (is_other)
+	if (is_other) {
 		o->health.changed_unix_ms = agent_unix_ms();
+		agent_own_unwritten(o, true); /* dp_local.health_id */
+	}
 	o->health.state = (uint8_t)state;
 	o->health.is_warning = is_warning;
 	o->health.share_pct = agent_slow_share(o, is_other);
