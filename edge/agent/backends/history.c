@@ -78,6 +78,16 @@ bool agent_is_synced(struct agent *a)
 	return !is_behind && (is_any || !a->cfg.has_seeds);
 }
 
+/* A drained backend may have flows even if its node does not say that it was used: an upgrade
+ * restarts that node's edged, which forgets it. */
+static bool may_have_flows(const struct world *w, size_t idx)
+{
+	const struct route_backend *b = &w->backend[idx];
+
+	return (b->backend.is_draining || b->is_overridden) &&
+	       model_health_is_good(&b->backend.check, b->health);
+}
+
 struct route_plan *agent_past_routes(const struct agent *a)
 {
 	const struct world *w = a->world;
@@ -88,8 +98,8 @@ struct route_plan *agent_past_routes(const struct agent *a)
 
 	for (size_t i = 0; b && i < before.backend_count; i++) {
 		b[i] = w->backend[i];
-		changed += w->health[i].was != MODEL_WAS_SAME;
-		if (w->health[i].was == MODEL_WAS_USED) {
+		changed += w->health[i].was != MODEL_WAS_SAME || may_have_flows(w, i);
+		if (w->health[i].was == MODEL_WAS_USED || may_have_flows(w, i)) {
 			b[i].health = MODEL_HEALTH_PASSING;
 			b[i].backend.is_draining = b[i].is_overridden = false;
 		} else if (w->health[i].was == MODEL_WAS_UNUSED) {
