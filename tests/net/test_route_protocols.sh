@@ -65,6 +65,8 @@ marks() { # ADDRESS: the monitor has reported everything up to now
 }
 ok 'route changes are watched' soon marks 203.0.113.1
 lab_start fra-1 edgefwd
+is_loaded() { is "$(grep -c ' ready ' "$LAB_DIR/fra-1/edgefwd.log")" 2; }
+lab_wait 'edgefwd on fra-1' 60 is_loaded
 ok 'after the upgrade it hears the VIPs alone, without a reload' soon hears $V4/32 $V6/128
 ok '... the routes are the same ones' is "$(all_routes 238)" "$before"
 none_deleted() { soon marks 203.0.113.2 && ! grep Deleted "$LAB_DIR/app-monitor.log"; }
