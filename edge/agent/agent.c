@@ -262,6 +262,7 @@ static void on_health_timer(uv_timer_t *t)
 	if (a->needs_owner_replay && agent_is_synced(a))
 		agent_kick(a, true);
 	agent_health_tick(a);
+	agent_linger_tick(a);
 }
 
 /* ---- open and close */

@@ -244,7 +244,8 @@ struct agent {
 	struct agent_table_digests *table_digests;
 	struct agent_census *census;
 	struct agent_surveys *surveys;
-	uint64_t record_ms;		 /* when a record of another node was last stored */
+	uint64_t linger_due_ms; /* flows/linger.c: the next count; UINT64_MAX = one is under way */
+	uint64_t record_ms;	/* when a record of another node was last stored */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	char conflict_text[AGENT_TEXT_MAX];
 	uint64_t conflict_ms;

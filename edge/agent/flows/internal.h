@@ -15,6 +15,9 @@ void agent_flows_reply(struct agent *a, const struct flow_message *query,
 /* Does this node's view have the drain with this override key? */
 bool agent_drain_is_in_view(struct agent *a, const char *drain);
 
+/* ---- linger.c: counts the flows of services without a usable backend, for their VIPs */
+void agent_linger_tick(struct agent *a);
+
 /* ---- survey.c: queries to many nodes, repeated until each has replied or its time is up */
 struct survey_query {
 	struct node_id node;

@@ -14,9 +14,18 @@ struct agent_vip {
 	struct ip_addr addr; /* first, for cmp_addr() */
 	bool is_served;	     /* this edge reaches a backend of a service on it */
 	bool is_stale;	     /* other edges should be preferred */
+	bool is_lingering;   /* a service on it has no usable backend, but may still have flows */
+};
+
+/* What is known of the flows of a service that has no usable backend. */
+enum linger_state {
+	LINGER_UNCOUNTED, /* its VIPs stay announced if they are */
+	LINGER_FLOWS,
+	LINGER_OVER,
 };
 
 struct agent_forwarder {
+	uint8_t linger[DP_SVC_MAX]; /* enum linger_state, by service index */
 	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
 	bool is_vip_synced; /* it was sent completely */
 	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
@@ -41,7 +50,7 @@ int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 	return fwd_send(a->fwd, msg);
 }
 
-/* ---- VIPs: announced exactly while this edge has a usable route for a service on them */
+/* ---- VIPs: announced while this edge has a usable route for a service on them, or flows linger */
 
 static bool is_self_drained(const struct agent *a)
 {
@@ -64,6 +73,54 @@ static bool is_reached(const struct agent *a, const struct route_entry *en)
 	return false;
 }
 
+bool agent_linger_may_hold(const struct route_view *v, const struct route_choice *c)
+{
+	return (c->why == ROUTE_UNHEALTHY || c->why == ROUTE_DRAINING ||
+		c->why == ROUTE_OVERRIDDEN) &&
+	       !v->node[v->backend[c->backend_idx].node_idx].is_cut;
+}
+
+static uint32_t svc_idx_of(const struct agent *a, const struct route_entry *en)
+{
+	const char *name = a->world->view.service[en->service_idx].name;
+
+	return a->plan ? plan_svc_idx(a->plan, name, en->family, en->part) % DP_SVC_MAX : 0;
+}
+
+uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en)
+{
+	uint32_t idx;
+
+	for (size_t i = 0; !en->row_count && i < en->choice_count; i++) {
+		if (!agent_linger_may_hold(&a->world->view, &en->choice[i]))
+			continue;
+		idx = svc_idx_of(a, en);
+		return a->forwarder->linger[idx] == LINGER_OVER ? 0 : idx;
+	}
+	return 0;
+}
+
+void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known)
+{
+	uint8_t *linger = &a->forwarder->linger[svc_idx];
+
+	if (has_flows)
+		*linger = LINGER_FLOWS;
+	else if (is_known || *linger == LINGER_UNCOUNTED)
+		*linger = LINGER_OVER;
+}
+
+static bool is_lingering(const struct agent *a, const struct route_entry *en,
+			 const struct ip_addr *vip)
+{
+	uint32_t idx = agent_linger_svc(a, en);
+
+	if (!idx)
+		return false;
+	return a->forwarder->linger[idx] == LINGER_FLOWS ||
+	       (a->vip_count && bsearch(vip, a->vip, a->vip_count, sizeof(*a->vip), cmp_addr));
+}
+
 /* Services that share a VIP become one entry; what none of them serves goes. Returns how many are left. */
 static size_t merge_vips(struct agent_vip *vip, size_t count)
 {
@@ -74,7 +131,9 @@ static size_t merge_vips(struct agent_vip *vip, size_t count)
 		if (i + 1 < count && !cmp_addr(&vip[i], &vip[i + 1])) {
 			vip[i + 1].is_served |= vip[i].is_served;
 			vip[i + 1].is_stale |= vip[i].is_stale;
-		} else if (vip[i].is_served) {
+			vip[i + 1].is_lingering |= vip[i].is_lingering;
+		} else if (vip[i].is_served || vip[i].is_lingering) {
+			vip[i].is_stale |= !vip[i].is_served;
 			vip[kept++] = vip[i];
 		}
 	}
@@ -83,7 +142,7 @@ static size_t merge_vips(struct agent_vip *vip, size_t count)
 
 /* Sorted, without doubles; NULL when memory ran out. A VIP with a service behind cut tunnels is stale: another edge may reach all of
  * its services. */
-static struct agent_vip *wanted_vips(const struct agent *a, size_t *ret_count)
+static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 {
 	const struct route_plan *r = a->world->routes;
 	struct agent_vip *vip = calloc(r->entry_count * MODEL_VIPS_MAX + 1, sizeof(*vip));
@@ -98,14 +157,20 @@ static struct agent_vip *wanted_vips(const struct agent *a, size_t *ret_count)
 		bool is_served = en->row_count && is_reached(a, en);
 		bool is_cut = !is_served && (en->row_count || tunnels_are_all_cut(a->tunnels));
 
-		for (size_t k = 0; k < s->vip_count; k++)
+		if (en->row_count)
+			a->forwarder->linger[svc_idx_of(a, en)] = LINGER_UNCOUNTED;
+		for (size_t k = 0; k < s->vip_count; k++) {
+			bool lingers = is_lingering(a, en, &s->vip[k]);
+
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
 			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&
 			    route_vip_of(&a->world->view, &s->vip[k]).use == ROUTE_VIP_FREE &&
-			    (!a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
+			    (lingers || !a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
 				vip[n++] = (struct agent_vip){.addr = s->vip[k],
 							      .is_served = is_served,
-							      .is_stale = a->is_stale || is_cut};
+							      .is_stale = a->is_stale || is_cut,
+							      .is_lingering = lingers};
+		}
 	}
 	*ret_count = merge_vips(vip, n);
 	return vip;

@@ -53,6 +53,13 @@ int agent_fwd_open(struct agent *a);
 void agent_fwd_announce(struct agent *a);
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
+/* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
+ * Returns the service's index if its flows are to be counted, else 0. */
+uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en);
+/* May this unused backend have flows that this edge can reach? */
+bool agent_linger_may_hold(const struct route_view *v, const struct route_choice *c);
+/* is_known: every backend's count is. */
+void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known);
 /* A new connection: all VIPs are told again. */
 void agent_fwd_forget(struct agent *a);
 void agent_fwd_tick(struct agent *a);
