@@ -114,7 +114,7 @@ struct dp_row {
 	__u32 owner;   /* backend index */
 	__u32 prev;    /* previous owner's backend index, 0 = none */
 	__u32 formers; /* nodes of its other former owners: dp_former_bits() of each, 0 = none */
-	__u32 pad;     /* the kernel spaces the elements of an array by multiples of 8 bytes */
+	__u32 ever; /* likewise all its earlier owners in this region: the owner may relay to them */
 };
 DP_ASSERT_SIZE(struct dp_row, 16);
 
@@ -231,7 +231,7 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
-#define DP_TOKEN_NONE 0xffffffu /* the edge has no usable backend and searches by itself */
+#define DP_TOKEN_NONE 0xffffffu /* the packet is to begin no flow */
 #define DP_TOKEN_SLOT(token) ((token)&0x3fffu)
 #define DP_TOKEN_USE(token) (((token) >> DP_TOKEN_SLOT_BITS) & 0x3ffu)
 

@@ -46,14 +46,16 @@ static __always_inline int dp_affinity_is_due(const struct dp_affinity *a)
 	return a->until_s && dp_ago_s(a->until_s) <= 0;
 }
 
-/* Does the client have a flow on the entry's backend, and is that backend healthy? */
+/* Does the client have a flow on the entry's backend, and is that backend healthy? A failure
+ * voids the entry, because the client may have begun flows elsewhere. */
 static __always_inline int dp_affinity_holds(const struct dp_affinity *a, const struct dp_svc *svc)
 {
 	struct dp_local *l = dp_local_get(a->slot);
 
-	if (a->away_idx || !dp_slot_serves(l, a->use_count) || dp_slot_is_dead(l))
+	if (a->away_idx || !dp_slot_serves(l, a->use_count) || dp_slot_is_dead(l) ||
+	    dp_slot_has_changed(a->slot, a->seen_s))
 		return 0;
-	return (dp_affinity_is_due(a) && !dp_slot_has_changed(a->slot, a->seen_s)) ||
+	return dp_affinity_is_due(a) ||
 	       (a->connections &&
 		dp_ago_s(a->seen_s) <= (__s32)dp_idle_max_s(svc, IPPROTO_TCP, DP_FLOW_OPEN, 1));
 }
@@ -108,6 +110,7 @@ __noinline int dp_affinity_note(__u32 slot, __u32 event)
 	} else {
 		if (event == DP_AFFINITY_CLOSED)
 			return 0;
+		(void)dp_slot_has_changed(slot, 0);
 		__builtin_memset(&w->affinity, 0, sizeof(w->affinity));
 		w->affinity.slot = slot;
 		w->affinity.use_count = l->use_count;

@@ -113,6 +113,14 @@ __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 	return suspect;
 }
 
+/* May the row's owner have relayed flows to earlier owners? */
+static __always_inline int dp_row_has_past(__u32 row)
+{
+	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
+
+	return r && (r->prev | r->formers | r->ever);
+}
+
 /* The row of a flow hash, or of its substitute: DP_IS_ROW with *c filled in, or the reason to drop. */
 static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, struct dp_choice *c)
 {
@@ -125,7 +133,7 @@ static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, str
 	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c))
 		return DP_IS_ROW;
 	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
-	more = c->prev_idx ? DP_PREV_MORE : 0; /* the owner may have relayed flows to former ones */
+	more = dp_row_has_past(DP_TABLE_OFFSET(table) + first) ? DP_PREV_MORE : 0;
 	other = dp_subst_find(DP_TABLE_OFFSET(table), first, rows);
 	if (other & DP_SUBST_SUSPECT) {
 		if (suspect_idx)

@@ -151,16 +151,27 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 	return DP_IS_ROW;
 }
 
-/* May this packet belong to a flow on a backend that fails or drains? */
+/* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */
 static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struct dp_svc *svc,
 					     __u32 svc_idx)
 {
 	struct dp_workers *workers;
 
-	if (p->frag || !dp_is_tcp_udp(p) || svc->hash == DP_HASH_PACKET)
+	if (p->frag || svc->hash == DP_HASH_PACKET)
 		return 0;
 	workers = dp_workers_get(svc_idx);
-	return workers && (dp_is_midstream(p) || (workers->has_drained && dp_is_ambiguous(p, svc)));
+	return workers && (dp_is_midstream(p) || dp_is_icmp(p) ||
+			   (workers->has_drained && dp_is_ambiguous(p, svc)));
+}
+
+/* An orphan goes to this node as if it were a worker without the flow. */
+static __always_inline void dp_choose_self(struct dp_choice *c)
+{
+	struct dp_self *self = dp_self_get();
+
+	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
+	c->backend_idx = 0;
+	c->prev_idx = 0;
 }
 
 /* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.

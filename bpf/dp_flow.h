@@ -285,6 +285,7 @@ static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
 __noinline int dp_flow_place(__u32 is_searched)
 {
 	struct dp_work *w = dp_work_get();
+	__u32 is_client_here, away_idx;
 	int rc, where = 0, out;
 
 	if (!w)
@@ -292,15 +293,20 @@ __noinline int dp_flow_place(__u32 is_searched)
 	dp_flow_service(w);
 	if (!dp_is_midstream(&w->pkt))
 		where = dp_affinity_where();
-	if (where == DP_IS_BACKEND)
-		return DP_GO;
+	is_client_here = where == DP_IS_BACKEND;
+	away_idx = is_client_here ? 0 : (__u32)where;
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
-		return dp_search_answer((__u32)where);
-	if (!is_searched && (dp_flow_may_be_away(w) || (where && !dp_second_marks(w)))) {
-		out = dp_search_begin((__u32)where);
+		return is_client_here ? DP_GO : dp_search_answer(away_idx);
+	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
+	if (is_client_here && (w->pkt.l4_proto == IPPROTO_TCP || dp_is_orphan(w)))
+		return DP_GO;
+	if (!is_searched && (dp_flow_may_be_away(w) || (away_idx && !dp_second_marks(w)))) {
+		out = dp_search_begin(away_idx);
 		if (out != DP_GO)
 			return out;
 	}
+	if (is_client_here)
+		return DP_GO;
 	rc = dp_flow_slot(w);
 	if (!rc && dp_flow_may_adopt(w)) {
 		if (dp_second_marks(w) && !w->hop.reason)
@@ -338,15 +344,18 @@ static __noinline void dp_flow_forget(struct dp_work *w, struct dp_flow_fwd *f)
 {
 	struct dp_local *l = dp_local_get(f->slot);
 	struct dp_flow_rev *r;
-	__u32 ignored;
+	__u32 is_assured;
 
 	if (!f->away_idx && dp_slot_is(l, f->use_count)) {
 		w->hop.cport_be = f->cport_be;
 		w->hop.bport_be = dp_backend_port(&w->pkt, l);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-		r = dp_rev_find(&w->rev_key, &ignored);
-		if (r && dp_rev_is_of(r, &w->pkt))
+		r = dp_rev_find(&w->rev_key, &is_assured);
+		if (r && dp_rev_is_of(r, &w->pkt)) {
 			dp_rev_drop(&w->rev_key);
+			if (is_assured && w->pkt.l4_proto == IPPROTO_TCP)
+				(void)dp_affinity_note(f->slot, DP_AFFINITY_CLOSED);
+		}
 	}
 	dp_fwd_drop(&w->fwd_key);
 }
@@ -387,7 +396,6 @@ static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *
 	f->away_idx = w->hop.node_idx;
 	f->edge_idx = w->tunnel.edge_idx;
 	f->seen_s = now_s;
-	f->state = DP_FLOW_OPEN; /* if it is there, it is not over */
 	return out;
 }
 
@@ -522,11 +530,25 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 	return dp_flow_assure(w);
 }
 
-static __always_inline int dp_has_other_workers(__u32 svc_idx)
+/* The connection of dp_work.hop has closed, and its client has been silent since `seen_s`. May the
+ * packet belong to a later connection with the same ports, on another worker? Not while the backend
+ * is sending its last data. */
+__noinline int dp_flow_is_superseded(__u32 seen_s)
 {
-	struct dp_workers *workers = dp_workers_get(svc_idx);
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
+	struct dp_workers *workers;
+	struct dp_flow_rev *r;
+	__u32 ignored;
 
-	return workers && workers->node_end;
+	if (!l || dp_ago_s(seen_s) <= DP_DOUBT_S || (dp_second_marks(w) & DP_GRE_F_FINAL))
+		return 0;
+	workers = dp_workers_get(l->svc_idx);
+	if (!workers || !workers->node_end)
+		return 0;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	return !r || dp_ago_s(r->seen_s) > DP_DOUBT_S;
 }
 
 /* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, or DP_IS_PASS: it doesn't count; or the end. */
@@ -541,13 +563,13 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 		return DP_IS_PASS;
 	if ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt))
 		return DP_IS_PASS; /* the client's port is used again */
-	/* This connection ended a while ago. A later one with its ports may be on another worker. */
-	if ((f->state & DP_FLOW_CLOSING) && (__s32)(now_s - f->seen_s) > DP_DOUBT_S &&
-	    !(dp_second_marks(w) & DP_GRE_F_FINAL) && dp_has_other_workers(l->svc_idx))
-		return DP_IS_PASS;
+	if (!is_assured && dp_is_syn(&w->pkt) && dp_slot_is_dead(l))
+		return DP_IS_PASS; /* a repeated SYN is a new connection still */
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
+	if ((f->state & DP_FLOW_CLOSING) && dp_flow_is_superseded(f->seen_s))
+		return DP_IS_PASS;
 	state = dp_flow_state_next(f->state, &w->pkt, 0);
 	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
 	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
@@ -596,8 +618,9 @@ static __always_inline int dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd
 	if (f->seen_s != dp_now_s())
 		(void)dp_affinity_relay(f->away_idx);
 	f->seen_s = dp_now_s();
-	return dp_hop_to(w, f->away_idx, marks ? DP_GRE_F_SECOND | DP_GRE_F_FINAL : DP_GRE_F_SECOND,
-			 DP_R_PASSED_ON);
+	if (!marks)
+		return dp_hop_doubt(w, f->away_idx);
+	return dp_hop_to(w, f->away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
 /* A note: DP_IS_HOP; DP_IS_PASS: it does not count; DP_GO: no worker has the flow; or the end. */
@@ -611,9 +634,10 @@ static __always_inline int dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *
 		return DP_IS_PASS;
 	if (marks == DP_GRE_F_SECOND) {
 		away_idx = dp_flow_away_counts(w, f) ? f->away_idx : 0;
-		if (dp_second_is_search(w) || !away_idx || away_idx == w->tunnel.from_idx)
+		if (dp_second_is_search(w) || dp_second_is_doubt(w) || !away_idx ||
+		    away_idx == w->tunnel.from_idx)
 			return dp_search_answer(away_idx);
-		/* This sender asks one node only, so the packet is handed over. */
+		/* A node of ABI 4 asks one node only, so the packet is handed over. */
 		f->seen_s = dp_now_s();
 		return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 	}

@@ -225,7 +225,7 @@ __noinline int dp_icmp_edge_tc(struct __sk_buff *skb)
 
 /* ---- Worker ---- */
 
-/* The flow is not here: once on to where it is, or where it was before its row changed hands. DP_IS_HOP, or the end. */
+/* The UDP flow is not here: once on to where it is, or where it was before its row changed hands. DP_IS_HOP, or the end. */
 static __always_inline int dp_icmp_hop(struct dp_work *w, __u32 away_idx)
 {
 	const int dropped = DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
@@ -246,6 +246,36 @@ static __always_inline int dp_icmp_hop(struct dp_work *w, __u32 away_idx)
 	return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
+/* The error is about a connection that is not here (dp_work.fwd_key). It goes the way of that
+ * connection's own packets: a client that gets no data sends none, so no search may be under way.
+ * DP_IS_HOP, or the end. */
+__noinline int dp_icmp_search(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	__u32 is_assured;
+	int out = DP_GO;
+
+	if (!w)
+		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	if (dp_second_marks(w) == DP_GRE_F_SECOND)
+		return dp_hop_back(w);
+	w->error = w->pkt;
+	w->pkt = w->embed;
+	w->pkt.tcp_flags = DP_TCP_ACK;
+	dp_flow_service(w);
+	f = dp_fwd_find(&w->fwd_key, &is_assured);
+	if (f && dp_flow_is_note(f)) {
+		out = dp_search_follow(w, dp_flow_note_of(f), is_assured);
+		if (out == DP_GO)
+			dp_fwd_drop(&w->fwd_key);
+	} else if (!f && !dp_second_marks(w) && dp_flow_may_be_away(w)) {
+		out = dp_search_begin(0);
+	}
+	w->pkt = w->error;
+	return out == DP_GO ? DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT) : out;
+}
+
 /* Edge -> worker, about a reply; the tunnel is still on. Finds its flow: DP_GO with dp_work.hop filled in, DP_IS_HOP: it is
  * elsewhere; or the end. */
 __noinline int dp_icmp_worker_in(struct __sk_buff *skb)
@@ -259,6 +289,8 @@ __noinline int dp_icmp_worker_in(struct __sk_buff *skb)
 		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	dp_fwd_key(&w->embed, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if ((!f || f->away_idx) && w->embed.l4_proto == IPPROTO_TCP)
+		return dp_icmp_search();
 	if (!f || f->away_idx)
 		return dp_icmp_hop(w, f ? f->away_idx : 0);
 	l = dp_local_get(f->slot);

@@ -72,6 +72,18 @@ static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct
 					   dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be)));
 }
 
+/* Is this the packet of a connection that lives on a backend here, or that this node relays? */
+__noinline int dp_own_has_flow(void)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 ignored;
+
+	if (!w || w->pkt.frag || !dp_is_midstream(&w->pkt))
+		return 0;
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	return !!dp_fwd_find(&w->fwd_key, &ignored);
+}
+
 /* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
 __noinline int dp_own_out(struct __sk_buff *skb)
 {
@@ -102,8 +114,13 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	/* A later fragment that follows no first one of a service. */
 	if (out >= 0 && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;
-	if (out >= 0)
-		return DP_OUT_REASON(out) == DP_R_NO_BACKEND ? DP_IS_PASS : out;
+	if (out >= 0 && DP_OUT_REASON(out) == DP_R_NO_BACKEND) {
+		if (!dp_own_has_flow())
+			return DP_IS_PASS;
+		dp_choose_self(&c);
+	} else if (out >= 0) {
+		return out;
+	}
 	if (out == DP_IS_PASS)
 		return out;
 	w->choice = c;

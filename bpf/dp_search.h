@@ -104,12 +104,14 @@ static __always_inline __u32 dp_search_backend_bits(__u32 backend_idx, __u32 exc
 }
 
 /* The nodes that own or owned the packet's row in this node's table. The present owner is among
- * them because the edge's table may be newer than ours. */
+ * them because the edge's table may be newer than ours. While the owner is unusable, so are all
+ * earlier owners to which it may have relayed flows. */
 __noinline __u32 dp_search_formers(__u32 except_idx)
 {
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc;
+	struct dp_choice owner;
 	struct dp_row *row;
 	__u64 table;
 	__u32 at;
@@ -126,7 +128,8 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	row = bpf_map_lookup_elem(&dp_rows, &at);
 	if (!row)
 		return 0;
-	return row->formers | dp_search_backend_bits(row->prev, except_idx) |
+	return row->formers | (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
+	       dp_search_backend_bits(row->prev, except_idx) |
 	       dp_search_backend_bits(row->owner, except_idx);
 }
 

@@ -193,6 +193,18 @@ static __always_inline int dp_hop_to(struct dp_work *w, __u32 node_idx, __u32 ma
 	return dp_hop_with(w, node_idx, marks, edge->node_num, reason);
 }
 
+/* Asks for a flow of which this worker has an entry too. The packet needs no token to come back. */
+static __always_inline int dp_hop_doubt(struct dp_work *w, __u32 node_idx)
+{
+	w->tunnel.key |= DP_TOKEN_NONE;
+	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
+}
+
+static __always_inline int dp_second_is_doubt(const struct dp_work *w)
+{
+	return w->tunnel.key == DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE);
+}
+
 static __always_inline int dp_hop_back(struct dp_work *w)
 {
 	return dp_hop_to(w, w->tunnel.from_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_BACK);
@@ -217,7 +229,7 @@ __noinline int dp_second_ask(void)
 
 	if (!w || !dp_hop_is_open(prev_idx) || !dp_hop_take(w->choice.svc_idx, prev_idx))
 		return DP_GO;
-	return dp_hop_to(w, prev_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
+	return dp_hop_doubt(w, prev_idx);
 }
 
 /* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.

@@ -110,16 +110,6 @@ static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *
 	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
 }
 
-/* An orphan goes to this node as if it were a worker without the flow. */
-static __always_inline void dp_choose_self(struct dp_choice *c)
-{
-	struct dp_self *self = dp_self_get();
-
-	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
-	c->backend_idx = 0;
-	c->prev_idx = 0;
-}
-
 /* `out` and *c: what the verdict says. */
 static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w, int out,
 					  struct dp_choice *c)

@@ -24,7 +24,6 @@ struct plan_past {
 	uint32_t since_s;   /* has its owner */
 	uint32_t prev_s;    /* has its previous owner */
 	uint32_t changed_s; /* last got another owner or previous owner */
-	uint32_t ever; /* nodes of this region that have lost it while healthy: dp_former_bits() */
 };
 /* What the rows need to know of a backend that loses them. */
 struct plan_loser {

@@ -150,7 +150,7 @@ static void add_former(const struct plan_work *w, uint32_t backend_idx, struct r
 	if (loser.bits == loser_at(w, next->row.owner).bits)
 		return;
 	if (loser.is_near)
-		next->past.ever |= loser.bits;
+		next->row.ever |= loser.bits;
 	if (loser.bits != loser_at(w, next->row.prev).bits)
 		next->row.formers |= loser.bits;
 }
@@ -163,7 +163,7 @@ static void inherit(const struct plan_work *w, const struct row *was, uint32_t k
 
 	if (was->past.prev_s == WHILE_CUT)
 		changed_s = now_s;
-	next->past.ever |= was->past.ever;
+	next->row.ever |= was->row.ever;
 	if (changed_s && now_s - changed_s < keep_s) {
 		next->row.formers |= was->row.formers;
 		add_former(w, was->row.prev, next);
@@ -171,7 +171,7 @@ static void inherit(const struct plan_work *w, const struct row *was, uint32_t k
 	if (was->row.owner && was->row.owner != next->row.owner) {
 		add_former(w, was->row.owner, next);
 		if (!loser_at(w, was->row.owner).bits)
-			next->row.formers |= was->past.ever;
+			next->row.formers |= was->row.ever;
 		changed_s = now_s;
 	}
 	if (changed_s > next->past.changed_s)
@@ -222,6 +222,7 @@ static bool is_same_row(struct plan_block *old, uint32_t i, const struct row *ne
 	return next->row.owner == plan_rows_of(old)[i].owner &&
 	       next->row.prev == plan_rows_of(old)[i].prev &&
 	       next->row.formers == plan_rows_of(old)[i].formers &&
+	       next->row.ever == plan_rows_of(old)[i].ever &&
 	       (next->past.prev_s == WHILE_CUT) == (plan_past_of(old)[i].prev_s == WHILE_CUT);
 }
 

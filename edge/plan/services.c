@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bpf/dp_hash.h"
+#include "edge/model/region_summary.h"
 #include "edge/plan/internal.h"
 
 static bool is_near(const struct route_view *view, const struct route_node *n)
@@ -22,9 +23,28 @@ struct plan_loser plan_loser_of(const struct route_view *view, const struct rout
 	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), is_near(view, n)};
 }
 
+/* Do regions that have only our summary know this node? They drop its packets if they do not. */
+static bool is_in_summary(const struct route_view *view, const struct route_entry *e)
+{
+	bool is_edge = true; /* a node without a backend searches only as an edge */
+	size_t near = 0;
+
+	for (size_t i = 0; i < e->choice_count; i++) {
+		const struct route_node *n =
+			&view->node[view->backend[e->choice[i].backend_idx].node_idx];
+
+		near += is_near(view, n);
+		if (node_id_cmp(&n->id, &view->self) == 0)
+			is_edge = n->node.is_edge;
+	}
+	return is_edge || near <= SUMMARY_WAYS_MAX;
+}
+
 void plan_workers(const struct plan_state *s, const struct route_view *view,
 		  const struct route_entry *e, struct dp_workers *ret_workers)
 {
+	bool is_known_far = is_in_summary(view, e);
+
 	*ret_workers = (struct dp_workers){0};
 	for (size_t i = 0; i < e->choice_count; i++) {
 		const struct route_choice *c = &e->choice[i];
@@ -37,7 +57,8 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN) &&
 		    model_health_is_good(&b->backend.check, b->health))
 			ret_workers->has_drained = 1;
-		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0)
+		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0 ||
+		    (n->is_summary && !is_known_far))
 			continue;
 		at = idx + (is_near(view, n) ? 0 : DP_NODE_MAX);
 		ret_workers->bit[at / 64] |= 1ull << (at % 64);

@@ -309,11 +309,13 @@ static void test_error_when_flow_is_elsewhere_then_passed_on_once(void **state)
 			assert_int_equal(out.retval, ACT_REDIRECT);
 			assert_string_equal(out.seen.outer_dst, "fd99::3");
 			assert_int_equal(DP_GRE_KEY_FLAGS(out.seen.gre_key),
-					 DP_GRE_F_SECOND | DP_GRE_F_FINAL);
+					 DP_GRE_F_SECOND |
+						 (quote.l4_proto == IPPROTO_TCP ? DP_GRE_F_SEARCH
+										: DP_GRE_F_FINAL));
 			assert_string_equal(out.seen.dst, t->vip);
 			seen = read_icmp(&out, t->vip);
 			expect_quote(&seen, &quote, t->vip);
-			through(&in.pkt, DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, token), 4);
+			through(&in.pkt, DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, token), 6);
 			in.pkt.gre_flags = 0x3000;
 			in.pkt.gre_seq = BF_NODE_V6 * 1000;
 			bf_run(b, BF_MESH_IN, &in, &out);

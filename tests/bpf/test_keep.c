@@ -196,6 +196,37 @@ static void test_affinity_when_backend_fails_then_new_flows_go_elsewhere(void **
 	}
 }
 
+static void test_affinity_when_connections_end_during_a_failure_then_client_is_free(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+
+		set_health_id(b, c, 1);
+		(void)establish(b, c, 40000);
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		close_connection(b, c, 40000);
+		pass_time(b, 5);
+		bf_set_backend(b, svc_of(c), DP_BE_UP, BF_SELF);
+		set_health_id(b, c, 2);
+		assert_int_equal(taker(b, c, 50000), OTHER_PORT);
+		set_health_id(b, c, 0);
+	}
+}
+
+static void test_flow_when_syn_is_repeated_then_it_leaves_a_failing_backend(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in syn = from_edge(c, 40000, SYN);
+
+		expect_here(b, &syn, DP_R_DELIVERED_HOST, "unanswered");
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		assert_int_equal(taker(b, c, 40000), OTHER_PORT);
+	}
+}
+
 static void test_affinity_when_another_worker_asks_then_known_client_is_taken(void **state)
 {
 	FOR_CELLS(c)
@@ -243,6 +274,9 @@ int main(void)
 			test_affinity_when_connections_are_open_then_client_stays_until_the_last),
 		cmocka_unit_test(
 			test_flow_when_backend_has_recovered_then_old_udp_entries_claim_nothing),
+		cmocka_unit_test(
+			test_affinity_when_connections_end_during_a_failure_then_client_is_free),
+		cmocka_unit_test(test_flow_when_syn_is_repeated_then_it_leaves_a_failing_backend),
 		cmocka_unit_test(test_affinity_when_udp_flows_expire_then_client_is_free),
 		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),

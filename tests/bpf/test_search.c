@@ -199,6 +199,36 @@ static void test_search_when_own_connection_has_ended_then_it_claims_no_other(vo
 	}
 }
 
+/* The client has half-closed. Much later the backend sends its last data and its FIN. */
+static void test_search_when_last_data_is_under_way_then_connection_stays_here(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = establish(b, c, 40000), fin = from_edge(c, 40000, FIN_ACK);
+
+		expect_here(b, &fin, DP_R_DELIVERED_HOST, "the client's FIN");
+		pass_time(b, 30);
+		reply(b, c, 40000, FIN_ACK);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, name_of(c));
+	}
+}
+
+static void test_answer_when_asker_has_an_entry_then_note_hands_nothing_over(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, NUM(c->edge));
+		struct bf_in doubt = from_worker(c, &in, c->prev, SECOND);
+
+		expect_asked(b, c, &in, c->edge);
+		doubt.pkt.gre_key |= DP_TOKEN_NONE;
+		expect_hop(b, BF_MESH_IN, &doubt, DP_R_PASSED_BACK, c->prev, FINAL, c->edge,
+			   DP_TOKEN_NONE);
+	}
+}
+
 static void test_search_when_notes_form_a_cycle_then_the_packet_ends(void **state)
 {
 	const struct cell *c = &cells[1];
@@ -298,6 +328,9 @@ int main(void)
 			test_answer_when_flow_is_not_here_then_formers_and_relay_are_named),
 		cmocka_unit_test(test_search_when_older_node_asks_then_this_one_searches),
 		cmocka_unit_test(test_search_when_own_connection_has_ended_then_it_claims_no_other),
+		cmocka_unit_test(
+			test_search_when_last_data_is_under_way_then_connection_stays_here),
+		cmocka_unit_test(test_answer_when_asker_has_an_entry_then_note_hands_nothing_over),
 		cmocka_unit_test(test_search_when_notes_form_a_cycle_then_the_packet_ends),
 		cmocka_unit_test(test_orphan_when_connection_is_nowhere_then_its_client_is_reset),
 		cmocka_unit_test(test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow),

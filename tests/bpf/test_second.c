@@ -188,8 +188,7 @@ static void test_away_when_it_no_longer_holds_then_begins_anew(void **state)
 
 static void expect_doubt(struct bf *b, const struct cell *c, const struct bf_in *in)
 {
-	expect_hop(b, BF_MESH_IN, in, DP_R_PASSED_ON, c->prev, SECOND, c->edge,
-		   DP_TOKEN(svc_of(c), BF_USE));
+	expect_hop(b, BF_MESH_IN, in, DP_R_PASSED_ON, c->prev, SECOND, c->edge, DP_TOKEN_NONE);
 }
 
 /* A UDP entry of our own that has been silent: the row's previous owner is asked first, and ours stays in case. */

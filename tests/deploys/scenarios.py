@@ -124,8 +124,6 @@ def udp_leaves(*words):
         lab.expect(name == other.name, f"the first answer came from {name}")
         flow.backend, flow.pid = other, int(pid)
     expect_alive("while the check fails", flows)
-    # A worker doubts its old entry only after more than one whole second.
-    time.sleep(PROGRAM_TICK_S)
     failing.pass_check()
     settle()
     expect_alive("after the recovery", flows)
@@ -144,7 +142,6 @@ def udp_stays_away():
     drained.drain()
     settle()
     expect_alive("after the drain", flows)
-    time.sleep(PROGRAM_TICK_S)
     failing.pass_check()
     settle()
     expect_finished("after the recovery", flows)

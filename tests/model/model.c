@@ -359,8 +359,13 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 	}
 	if (p->frag == MODEL_LATER || (p->frag && !model_is_tcp_udp(p)))
 		return later_fragment(s, c);
-	if (model_is_icmp(p))
-		return icmp(s, c);
+	if (model_is_icmp(p)) {
+		if (icmp(s, c))
+			return true;
+		if (s->a->reason == DP_R_NO_BACKEND && s->w->workers[c->svc_idx].node_end)
+			s->a->is_unknown = true; /* the edge looks for the flow by itself */
+		return false;
+	}
 	if (!model_is_tcp_udp(p)) {
 		model_drop(s, DP_R_PROTO_UNSUPPORTED);
 		return false;

@@ -176,6 +176,9 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	}
 	/* Its backend is gone, or the client's port is used again. */
 	if (f && (!slot_serves(s->w, f) || ((f->state & ENDING) && is_syn(&s->p)))) {
+		f->state |= DP_FLOW_CLOSING;
+		if (f->l4_proto == IPPROTO_TCP && slot_is(s->w, f))
+			model_affinity_note(s->w, f, f->is_assured);
 		flow_forget(s->w, f);
 		f = NULL;
 	}
@@ -282,6 +285,7 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 {
 	const struct model_flow *f;
 	const struct dp_local *l;
+	const struct dp_vip *vip;
 	struct model_pkt q;
 
 	if (s->p.frag) {
@@ -293,7 +297,13 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 		return;
 	}
 	f = flow_of(s->w, &q);
-	s->a->is_unknown = f && f->away_idx;
+	vip = model_vip(s->w, q.dst);
+	/* It follows a note, or starts a search. */
+	s->a->is_unknown =
+		f ? f->away_idx != 0
+		  : vip && q.l4_proto == IPPROTO_TCP &&
+				s->w->workers[model_svc_on(s->w, vip, q.l4_proto, q.dport)]
+					.node_end;
 	if (!f || !slot_serves(s->w, f)) {
 		model_drop(s, DP_R_ICMP_NO_FLOW);
 		return;

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Files declare services, backends and filters: changes under load lose no query, the second apply does nothing, what is wrong changes
 # nothing. One edge, one worker; the operator sits at the worker.
+# Long: many service files, applied one after the other
 . tests/net/net.sh
 
 A=198.51.100.1 B=198.51.100.2

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Bare machines become a mesh by `mesh init` and one token, and serve: what docs/GETTING-STARTED.md says, and nothing by hand.
 # NODES=10: so many, in up to five regions.
+# Long: it sets up and joins several machines, one after the other
 . tests/net/net.sh
 
 NODES=${NODES:-4}

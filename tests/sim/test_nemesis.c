@@ -3,6 +3,7 @@
  *
  * SEEDS= and FIRST= say which seeds, SEED= runs one.
  */
+/* Long: it simulates large meshes or many seeds */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
