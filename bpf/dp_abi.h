@@ -158,8 +158,9 @@ enum dp_node_state {
 	/* Alive, but no way leads there from here: no packet is passed to it, and it is named to other workers, which may have one. */
 	DP_NODE_NO_WAY = 3,
 };
-#define DP_NODE_SELF 1u /* this machine: deliver here, don't encapsulate */
-#define DP_NODE_FAR 2u	/* known by its region's summary: it knows of us only if we are an edge */
+#define DP_NODE_SELF 1u	  /* this machine: deliver here, don't encapsulate */
+#define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
+#define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
 
 /* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
 struct dp_addr_key {
@@ -252,7 +253,8 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_GRE_F_ASK 8u
 /* Alone: the packet came back, and the sequence word is a set of nodes to ask (dp_former_bits()). */
 #define DP_GRE_F_TELL 16u
-/* With SECOND: the sender has no entry for the flow, and it understands TELL. */
+/* With SECOND: the sender has no entry for the flow, and it understands TELL.
+ * Alone, from an edge: its row has former owners that the receiver's table lacks. */
 #define DP_GRE_F_SEARCH 32u
 #define DP_GRE_BYTES 8u /* flags+protocol, key */
 #define DP_GRE_SEQ_BYTES                                                                           \

@@ -111,7 +111,7 @@ __noinline int dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 	}
 	if (dp_fabric_put(ctx, host, l2,
 			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
-			  DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word)), seq))
+			  dp_second_key(w), seq))
 		return DP_OUT(DP_R_ENCAP_FAILED, XDP_DROP);
 	if (l2->ifindex == ctx->ingress_ifindex)
 		return DP_OUT(DP_R_FABRIC_OUT, XDP_TX);

@@ -50,7 +50,7 @@ static __always_inline int dp_own_remote(struct __sk_buff *skb, struct dp_work *
 	int rc;
 
 	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
-	w->wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
+	w->wrap.key = dp_second_key(w);
 	w->wrap.seq = dp_second_seq(w);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);

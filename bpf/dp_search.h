@@ -163,20 +163,26 @@ __noinline int dp_search_begin(__u32 first_idx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_note *note;
-	__u32 named_idx = 0, budget_idx;
+	__u32 named_idx = 0, known_idx = 0, budget_idx;
 
 	if (!w)
 		return DP_GO;
 	if (!dp_second_marks(w))
 		named_idx = dp_num_find(w->tunnel.seq);
+	/* An edge of another region replies with the former owners in its own table. */
+	if (named_idx && dp_second_is_search(w) && dp_hop_may_have(w, w->tunnel.edge_idx)) {
+		known_idx = first_idx;
+		first_idx = w->tunnel.edge_idx;
+	}
 	if (!dp_hop_may_have(w, first_idx))
 		first_idx = dp_hop_may_have(w, named_idx) ? named_idx : 0;
 	__builtin_memset(&w->search, 0, sizeof(w->search));
 	if (dp_is_orphan(w))
 		w->search.formers = ~0u;
 	else
-		w->search.formers =
-			dp_search_formers(first_idx) | dp_search_node_bits(named_idx, first_idx);
+		w->search.formers = dp_search_formers(first_idx) |
+				    dp_search_node_bits(named_idx, first_idx) |
+				    dp_search_node_bits(known_idx, first_idx);
 	w->search.node_idx = first_idx;
 	budget_idx = first_idx;
 	if (!first_idx && !dp_search_next())

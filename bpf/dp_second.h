@@ -64,6 +64,17 @@ static __always_inline __u32 dp_second_seq(const struct dp_work *w)
 	return owner ? owner->node_num : 0;
 }
 
+/* Edge: the GRE key that goes with dp_work.choice. */
+static __always_inline __u32 dp_second_key(const struct dp_work *w)
+{
+	struct dp_node *owner = 0;
+
+	if (w->choice.prev_idx & DP_PREV_MORE)
+		owner = dp_node_get(DP_BE_NODE(w->choice.backend_word));
+	return DP_GRE_KEY(owner && (owner->flags & DP_NODE_ABROAD) ? DP_GRE_F_SEARCH : 0,
+			  DP_BE_TOKEN(w->choice.backend_word));
+}
+
 /* Node index of a node number, 0 = not known. */
 static __always_inline __u32 dp_num_find(__u32 num)
 {

@@ -86,7 +86,7 @@ static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *
 	if (dp_syn_is_narrow(host, &w->pkt) && dp_clamp_syn(skb, &w->pkt, host->uplink_mtu, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
-	w->wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
+	w->wrap.key = dp_second_key(w);
 	w->wrap.seq = dp_second_seq(w);
 	w->wrap.l2 = DP_ETH_BYTES;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);

@@ -223,7 +223,8 @@ static int diff_node(struct plan_work *w, const struct plan_node_ent *old, size_
 		.value = {.state = plan_node_state(n),
 			  .node_num = plan_node_num(&n->id),
 			  .flags = (node_id_cmp(&n->id, w->self) == 0 ? DP_NODE_SELF : 0) |
-				   (n->is_summary ? DP_NODE_FAR : 0)},
+				   (n->is_summary ? DP_NODE_FAR : 0) |
+				   (plan_is_near(w->view, n) ? 0 : DP_NODE_ABROAD)},
 	};
 	memcpy(next->value.addr, n->node.mesh_addr.b, sizeof(next->value.addr));
 	if (old) {

@@ -8,7 +8,7 @@
 #include "edge/model/region_summary.h"
 #include "edge/plan/internal.h"
 
-static bool is_near(const struct route_view *view, const struct route_node *n)
+bool plan_is_near(const struct route_view *view, const struct route_node *n)
 {
 	return strcmp(n->node.region, view->region) == 0;
 }
@@ -20,7 +20,7 @@ struct plan_loser plan_loser_of(const struct route_view *view, const struct rout
 	if (n->state == GOSSIP_DEAD || !n->node.has_forwarder ||
 	    !model_health_is_good(&b->backend.check, b->health))
 		return (struct plan_loser){0};
-	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), is_near(view, n)};
+	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), plan_is_near(view, n)};
 }
 
 /* Do regions that have only our summary know this node? They drop its packets if they do not. */
@@ -33,7 +33,7 @@ static bool is_in_summary(const struct route_view *view, const struct route_entr
 		const struct route_node *n =
 			&view->node[view->backend[e->choice[i].backend_idx].node_idx];
 
-		near += is_near(view, n);
+		near += plan_is_near(view, n);
 		if (node_id_cmp(&n->id, &view->self) == 0)
 			is_edge = n->node.is_edge;
 	}
@@ -60,7 +60,7 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0 ||
 		    (n->is_summary && !is_known_far))
 			continue;
-		at = idx + (is_near(view, n) ? 0 : DP_NODE_MAX);
+		at = idx + (plan_is_near(view, n) ? 0 : DP_NODE_MAX);
 		ret_workers->bit[at / 64] |= 1ull << (at % 64);
 		if (idx >= ret_workers->node_end)
 			ret_workers->node_end = idx + 1;

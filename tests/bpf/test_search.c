@@ -131,6 +131,35 @@ static void test_edge_when_row_has_formers_then_only_datagrams_are_marked(void *
 	}
 }
 
+static void test_search_when_edge_is_in_another_region_then_it_is_asked_for_formers(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, 0);
+		struct bf_in marked = packet(c, c->edge, DP_GRE_F_SEARCH, NUM(c->prev));
+		struct bf_in back = from_worker(c, &in, c->edge, FINAL);
+		uint32_t idx = BF_NODE_V4;
+		struct dp_node node;
+		struct bf_out out;
+
+		expect_asked(b, c, &marked, c->edge);
+		expect_asked(b, c, &back, c->prev);
+		/* As that edge. */
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &idx, &node), 0);
+		node.flags |= DP_NODE_ABROAD;
+		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_node"), &idx, &node, 0), 0);
+		in.pkt.outer_src = NULL;
+		for (uint32_t has_formers = 0; has_formers < 2; has_formers++) {
+			set_formers(b, c, BF_SVC_EXACT4, has_formers ? BITS(BF_NODE_V6) : 0);
+			bf_run(b, BF_PUB_IN, &in, &out);
+			bf_expect_reason(b, DP_R_FORWARDED, name_of(c));
+			assert_int_equal(DP_GRE_KEY_FLAGS(out.seen.gre_key),
+					 has_formers ? DP_GRE_F_SEARCH : 0);
+		}
+	}
+}
+
 static void test_search_when_candidate_names_others_then_they_are_asked(void **state)
 {
 	FOR_UDP(c)
@@ -331,6 +360,8 @@ int main(void)
 		cmocka_unit_test(
 			test_search_when_last_data_is_under_way_then_connection_stays_here),
 		cmocka_unit_test(test_answer_when_asker_has_an_entry_then_note_hands_nothing_over),
+		cmocka_unit_test(
+			test_search_when_edge_is_in_another_region_then_it_is_asked_for_formers),
 		cmocka_unit_test(test_search_when_notes_form_a_cycle_then_the_packet_ends),
 		cmocka_unit_test(test_orphan_when_connection_is_nowhere_then_its_client_is_reset),
 		cmocka_unit_test(test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow),
