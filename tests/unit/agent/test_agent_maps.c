@@ -49,6 +49,13 @@ static bool is_withdrawn(void)
 	return count_sent(FWD_VIP_DEL) == 1;
 }
 
+/* The agent counts the backend's flows first, which takes time. */
+static bool is_withdrawn_in_time(void)
+{
+	now_ms++;
+	return is_withdrawn();
+}
+
 static bool is_announced(void)
 {
 	return count_sent(FWD_VIP_ADD) == 1;
@@ -124,7 +131,8 @@ static void test_backend_when_it_falls_then_word_vip_and_record_follow(void **st
 	assert_int_not_equal(maps->svc[local->svc_idx].table, 0);
 	close(fd);
 	turn_until(is_word_dead);
-	turn_until(is_withdrawn);
+	turn_until(is_withdrawn_in_time);
+	assert_int_equal(count_sent(FWD_VIP_STALE), 1);
 	h = agent_fact_find(current->agent, &current->agent->self, MODEL_KIND_HEALTH,
 			    "web/10.80.0.1:8080");
 	assert_non_null(h);
