@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Finds backends that clients cannot reach although their check passes (docs/adr/0024).
+/* Finds backends that clients cannot reach although their check passes (docs/adr/0023).
  *
  * Unanswered requests only raise a suspicion. The verdict comes from rounds of path probes, which
  * pass the same firewall rules as a client's packet. A round tries several source addresses, one per
