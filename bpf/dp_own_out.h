@@ -99,10 +99,10 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	if (!w || !host || !self)
 		return DP_IS_PASS;
 	vip = dp_vip_find(w->pkt.dst);
-	if (!vip || !self->ready || !host->mesh_ifindex)
+	if (!vip || !host->mesh_ifindex)
 		return DP_IS_PASS;
 	out = dp_probe_answer(skb);
-	if (out != DP_IS_PASS)
+	if (out != DP_IS_PASS || !self->ready)
 		return out;
 	own = dp_own_find(w->pkt.src);
 	if (!own || !dp_own_is_plain(w, vip) || dp_own_note(skb, w, own))

@@ -19,7 +19,8 @@ static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, 
 		/* To a VIP it may be this machine's own (dp_own_out.h); a datagram may answer a flow that is forgotten. */
 		if (!dp_young_find(&key, DP_YOUNG_REV) && !dp_vip_find(p->dst) &&
 		    (p->l4_proto == IPPROTO_TCP ||
-		     !DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be))) &&
+		     (p->dport_be != bpf_htons(DP_PING_PORT) &&
+		      !DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))) &&
 		    (p->l4_proto == IPPROTO_TCP ||
 		     (hook != DP_REPLY_BRIDGE && !dp_bport_is(p->l4_proto, p->sport_be))))
 			*ret_out = dp_reply_pass(hook);

@@ -407,6 +407,7 @@ static void on_timer_closed(uv_handle_t *h)
 
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 {
+	agent_maps_hand_over(a);
 	a->is_closing = true;
 	a->close_cb = cb;
 	a->close_arg = arg;

@@ -15,7 +15,7 @@
 /* Evidence that an address is its interface's primary one, weakest first. */
 enum {
 	RANK_EXISTS = 1,
-	RANK_HAS_SUBNET = 2, /* VIPs are usually added as /32 or /128 */
+	RANK_UNLIKE_VIP = 2, /* it has a subnet or a lease; VIPs are permanent /32s or /128s */
 	RANK_NO_VIP_PREFIX = 4,
 	RANK_GATEWAY_SUBNET = 8,
 };
@@ -157,15 +157,15 @@ static int route_cb(const struct nlmsghdr *nlh, void *arg)
 /* ---- addresses */
 
 static unsigned int rank_of(const struct reading *r, const struct uplink *u,
-			    const struct ip_addr *addr, unsigned int prefix_len)
+			    const struct ip_addr *addr, const struct ifaddrmsg *ifa)
 {
-	unsigned int bits = prefix_len + (ip_is_v4(addr) ? 96 : 0), rank = RANK_EXISTS;
+	unsigned int bits = ifa->ifa_prefixlen + (ip_is_v4(addr) ? 96u : 0u), rank = RANK_EXISTS;
 	struct ip_prefix subnet = {.addr = *addr, .bits = (uint8_t)bits};
 
 	for (unsigned int bit = bits; bit < 128; bit++)
 		subnet.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
-	if (bits < 128)
-		rank |= RANK_HAS_SUBNET;
+	if (bits < 128 || !(ifa->ifa_flags & IFA_F_PERMANENT))
+		rank |= RANK_UNLIKE_VIP;
 	if (!model_prefixes_have(r->vips, addr))
 		rank |= RANK_NO_VIP_PREFIX;
 	if (ip_in_prefix(&u->gateway, &subnet))
@@ -192,7 +192,7 @@ static int address_cb(const struct nlmsghdr *nlh, void *arg)
 	if (!u || ifa->ifa_scope != RT_SCOPE_UNIVERSE)
 		return MNL_CB_OK;
 	/* Among equals the oldest wins. The kernel lists IPv4 addresses oldest first, IPv6 addresses newest first. */
-	rank = rank_of(r, u, &addr, ifa->ifa_prefixlen);
+	rank = rank_of(r, u, &addr, ifa);
 	if (rank > u->rank || (rank == u->rank && ifa->ifa_family == AF_INET6)) {
 		u->primary = addr;
 		u->rank = rank;
@@ -200,16 +200,16 @@ static int address_cb(const struct nlmsghdr *nlh, void *arg)
 	return MNL_CB_OK;
 }
 
-/* A /32 or /128 may be a VIP in a family in which the machine has no address. It counts only if the machine has no other
+/* A permanent /32 or /128 may be a VIP in a family in which the machine has no address. It counts only if the machine has no other
  * primary address, as at some cloud providers. */
 static void add_primaries(struct reading *r)
 {
 	bool has_other = r->has_source;
 
 	for (size_t i = 0; i < r->uplink_count; i++)
-		has_other |= (r->uplink[i].rank & RANK_HAS_SUBNET) != 0;
+		has_other |= (r->uplink[i].rank & RANK_UNLIKE_VIP) != 0;
 	for (size_t i = 0; i < r->uplink_count; i++)
-		if (!has_other || (r->uplink[i].rank & RANK_HAS_SUBNET))
+		if (!has_other || (r->uplink[i].rank & RANK_UNLIKE_VIP))
 			add(r, &r->uplink[i].primary, HOST_PRIMARY);
 }
 

@@ -40,7 +40,7 @@ static int path_prober_open(struct path_prober *p)
 	return 0;
 }
 
-int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *vip,
+int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		     uint32_t token, const struct trace_flow *packet)
 {
 	struct sockaddr_in6 to6 = {.sin6_family = AF_INET6, .sin6_port = htons(DP_PING_PORT)};
@@ -56,12 +56,12 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 		return err;
 	memcpy(buf, &token, sizeof(token));
 	bytes += sizeof(token);
-	memcpy(&to6.sin6_addr, vip->b, sizeof(to6.sin6_addr));
-	memcpy(&to4.sin_addr, vip->b + 12, sizeof(to4.sin_addr));
+	memcpy(&to6.sin6_addr, via->b, sizeof(to6.sin6_addr));
+	memcpy(&to4.sin_addr, via->b + 12, sizeof(to4.sin_addr));
 	mapw_set_probe_cookie(m, p->cookie);
 	if (p->family == AF_INET6)
 		sent = sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to6, sizeof(to6));
-	else if (ip_is_v4(vip))
+	else if (ip_is_v4(via))
 		sent = sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to4, sizeof(to4));
 	else
 		return -EAFNOSUPPORT;

@@ -16,9 +16,9 @@ struct path_prober { /* zero: closed */
 	uint64_t cookie;
 };
 
-/* Has `packet` delivered to the backend with that token. `vip` is a VIP of the packet's family: the
- * route to it leads through an egress hook. 0 or a negative errno. */
-int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *vip,
+/* Has `packet` delivered to the backend with that token. `via` is an address of the packet's family whose
+ * route leads through an egress hook. 0 or a negative errno. */
+int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		     uint32_t token, const struct trace_flow *packet);
 void path_prober_close(struct path_prober *p);
 

@@ -41,6 +41,21 @@ ok 'it is drained: the VIP stays, and a download ends whole' download_across lab
 ok '  then the VIP is withdrawn' lab_wait 'the withdrawal' 20 metric none
 lab_ctl fra-2 backend undrain "web/$W:8080" >/dev/null
 ok 'it serves again' serve
+drain_while_away() { lab_kill fra-2 edged USR1 && lab_ctl fra-1 backend drain "fra-2/web/$W:8080"; }
+ok "it is drained while its worker's edged is away: the VIP stays" download_across drain_while_away
+lab_start fra-2 edged
+ok '  and is withdrawn when the worker has counted' lab_wait 'the withdrawal' 20 metric none
+lab_ctl fra-1 backend undrain "fra-2/web/$W:8080" >/dev/null
+ok 'it serves again' serve
+drain_and_restart() {
+	lab_ctl fra-1 backend drain "fra-2/web/$W:8080" && lab_wait 'the worse metric' 10 metric 2000 || return 1
+	: >"$LAB_DIR/fra-1/edged.log"
+	lab_kill fra-1 edged USR1 && lab_start fra-1 edged && lab_wait 'its list of VIPs' 10 grep -q ' vips ' "$LAB_DIR/fra-1/edged.log"
+}
+ok "the edge's edged restarts during a drain: a download ends whole" download_across drain_and_restart
+ok '  and its first list had the VIP' grep -q ' vips announced=1' "$LAB_DIR/fra-1/edged.log"
+lab_ctl fra-1 backend undrain "fra-2/web/$W:8080" >/dev/null
+ok 'it serves again' serve
 ok 'nginx quits: the VIP stays, and a download ends whole' download_across kill -QUIT "$(cat "$LAB_DIR/web-fra-2/pid")"
 ok '  then the VIP is withdrawn' lab_wait 'the withdrawal' 20 metric none
 tap_end

@@ -31,9 +31,10 @@ configure() { # GUEST: with a fixed MAC address, as a container runtime or hyper
 	E
 }
 plug() { lab_link fra-2 "p-$1" "$1" eth0 && host ip link set "p-$1" master br0 && configure "$1"; } # GUEST
+is_up() { [ -n "$(host ip link show "$1" up)" ]; }                                                   # DEVICE
 boot() { # GUEST: socat is the hypervisor, which copies frames between a tap device and the guest
 	lab_app "vm-$1" fra-2 socat "TUN,tun-type=tap,tun-name=p-$1,iff-no-pi,iff-up" "TUN,tun-type=tap,tun-name=g-$1,iff-no-pi,iff-up"
-	lab_wait 'the tap devices' 10 host ip link show "g-$1" && lab_app_kill "vm-$1" STOP &&
+	lab_wait 'the tap devices' 10 is_up "g-$1" && lab_app_kill "vm-$1" STOP &&
 		host ip link set "g-$1" down netns "$(lab_space "$1")" name eth0 && host ip link set "p-$1" master br0 &&
 		configure "$1" && lab_app_kill "vm-$1" CONT
 }
@@ -127,6 +128,9 @@ vanish() {
 }
 ok 'six guests disappear' vanish
 for g in deleted down destroyed unaddressed routed killed; do ok "$g: gone" is_gone $g; done
+ok 'a drain does not wait for the idle connection of a guest that is gone' \
+	lab_ctl fra-1 backend drain "fra-2/killed/10.88.1.${N[killed]}:7000" --wait=10s
+lab_ctl fra-1 backend undrain "fra-2/killed/10.88.1.${N[killed]}:7000" >/dev/null
 for g in deleted down unaddressed routed killed; do ok "$g: its clients get a reset" is_reset $g; done
 ok 'status names the reason' like "$(lab_ctl fra-2 status)" '*is gone from br0: the link to its container or VM is down or deleted*'
 

@@ -114,4 +114,9 @@ ok '... and served' soon asks c app 7 10.1.2.53 fd00:1:2::53
 ok 'so are VIPs on the loopback device' add loopback 198.51.100.53 2001:db8:100::53
 ok '... served' soon asks c app 7 198.51.100.53 2001:db8:100::53
 ok 'the primary address is still reserved' refuses fra-2 "$W6" 'a primary address of node fra-2'
+
+lab_ctl fra-2 service add leased --vip fd00:1:2::77 --port tcp/80 >/dev/null
+for address in "$W6" fd00:1:2::53; do lab_in fra-2 ip addr del "$address/64" dev eth0; done
+lab_in fra-2 ip addr add fd00:1:2::77/128 dev eth0 nodad valid_lft 600 preferred_lft 600
+ok 'a leased /128 is a primary address' soon names fra-2 'vip fd00:1:2::77 of service leased is ignored: it is a primary address'
 tap_end

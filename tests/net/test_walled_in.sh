@@ -11,6 +11,7 @@ lab_container fra-2
 lab_mesh
 V4=198.51.100.1 V6=2001:db8:100::1 C4=$(lab_client4 fra) W2=$(lab_addr4 fra-2) W3=$(lab_addr4 fra-3) BOX=10.88.1.2
 lab_in fra-2 sysctl -qw net.ipv4.conf.all.rp_filter=1
+lab_addr fra-2 lo $V6/128 # probes work also where a VIP is on an interface
 lab_in fra-2 nft -f - <<-RULES
 	table inet filter { chain input { type filter hook input priority 0; policy drop;
 		iif lo accept; ct state invalid drop; ct state established,related accept; meta l4proto { icmp, icmpv6 } accept

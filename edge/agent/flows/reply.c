@@ -137,8 +137,8 @@ static bool add_flows(const struct agent *a, const struct own_backend *o, uint32
 	const struct census_work *last = a->census->last;
 	const struct census_backend *b;
 
-	if (!a->cfg.fwd_socket)
-		return true; /* a node without a forwarder gets no packets */
+	if (!a->cfg.fwd_socket || !o->has_way)
+		return true; /* no packet reaches this backend */
 	if (!a->mapw) {
 		sum->is_known = false;
 		return true;

@@ -9,6 +9,8 @@
 
 #define RETRY_MS 5000 /* between askings for what edgefwd refused */
 #define ASK_MS 2000   /* between askings what is wrong there */
+/* So many counts in a row may fail before flows that were never counted are given up: about a minute, for a worker's restart. */
+#define UNKNOWN_COUNTS_MAX 20
 
 struct agent_vip {
 	struct ip_addr addr; /* first, for cmp_addr() */
@@ -24,8 +26,14 @@ enum linger_state {
 	LINGER_OVER,
 };
 
+struct service_linger {
+	uint8_t state;	  /* enum linger_state */
+	uint8_t unknowns; /* counts without a result, while it is LINGER_UNCOUNTED */
+};
+
 struct agent_forwarder {
-	uint8_t linger[DP_SVC_MAX]; /* enum linger_state, by service index */
+	struct service_linger linger[DP_SVC_MAX]; /* by service index */
+	bool has_counted; /* a count has ended since the maps were first written */
 	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
 	bool is_vip_synced; /* it was sent completely */
 	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
@@ -95,19 +103,33 @@ uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en)
 		if (!agent_linger_may_hold(&a->world->view, &en->choice[i]))
 			continue;
 		idx = svc_idx_of(a, en);
-		return a->forwarder->linger[idx] == LINGER_OVER ? 0 : idx;
+		return a->forwarder->linger[idx].state == LINGER_OVER ? 0 : idx;
 	}
 	return 0;
 }
 
 void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known)
 {
-	uint8_t *linger = &a->forwarder->linger[svc_idx];
+	struct service_linger *l = &a->forwarder->linger[svc_idx];
 
+	a->forwarder->has_counted |= a->is_ready;
 	if (has_flows)
-		*linger = LINGER_FLOWS;
-	else if (is_known || *linger == LINGER_UNCOUNTED)
-		*linger = LINGER_OVER;
+		l->state = LINGER_FLOWS;
+	else if (is_known || (l->state == LINGER_UNCOUNTED && ++l->unknowns == UNKNOWN_COUNTS_MAX))
+		l->state = LINGER_OVER;
+}
+
+/* After a start, only a count can tell whether a VIP that edgefwd still announces may go. */
+static bool awaits_first_count(const struct agent *a)
+{
+	const struct route_plan *r = a->world->routes;
+
+	if (a->forwarder->has_counted || !a->cfg.self.is_edge)
+		return false;
+	for (size_t i = 0; i < r->entry_count; i++)
+		if (agent_linger_svc(a, &r->entry[i]))
+			return true;
+	return false;
 }
 
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
@@ -117,7 +139,7 @@ static bool is_lingering(const struct agent *a, const struct route_entry *en,
 
 	if (!idx)
 		return false;
-	return a->forwarder->linger[idx] == LINGER_FLOWS ||
+	return a->forwarder->linger[idx].state == LINGER_FLOWS ||
 	       (a->vip_count && bsearch(vip, a->vip, a->vip_count, sizeof(*a->vip), cmp_addr));
 }
 
@@ -158,7 +180,8 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 		bool is_cut = !is_served && (en->row_count || tunnels_are_all_cut(a->tunnels));
 
 		if (en->row_count)
-			a->forwarder->linger[svc_idx_of(a, en)] = LINGER_UNCOUNTED;
+			a->forwarder->linger[svc_idx_of(a, en)] =
+				(struct service_linger){LINGER_UNCOUNTED, 0};
 		for (size_t k = 0; k < s->vip_count; k++) {
 			bool lingers = is_lingering(a, en, &s->vip[k]);
 
@@ -239,7 +262,7 @@ static int send_vips(struct agent *a, const struct agent_vip *vip, size_t count)
 		a->vip_count = 0;
 	}
 	err = send_changes(a, vip, count);
-	if (!err && f->is_vip_begun) {
+	if (!err && f->is_vip_begun && !awaits_first_count(a)) {
 		err = send_vip(a, FWD_VIP_SYNC_END, NULL);
 		agent_log("info", "vips", "announced=%zu", a->vip_count);
 		f->is_vip_begun = err != 0;

@@ -116,10 +116,11 @@ static int write_self(struct agent *a, struct err *e)
 	struct mapw_ops ops = mapw_real_ops(a->mapw);
 	struct dp_self self = {.node_num = plan_node_num(&a->self),
 			       .node_idx = plan_node_idx(a->plan, &a->self),
-			       .ready = 1};
+			       .ready = seed != NULL};
 	int err;
 
-	memcpy(self.seed, seed->key, sizeof(self.seed));
+	if (seed)
+		memcpy(self.seed, seed->key, sizeof(self.seed));
 	if (!self.node_idx)
 		return err_set(e, -ENOENT, "this node has no entry in its own tables");
 	if (!memcmp(&self, &a->self_written, sizeof(self)))
@@ -242,6 +243,17 @@ void agent_maps_write(struct agent *a)
 	agent_propagation_written(a);
 	agent_fwd_announce(a);
 	agent_tunnels_write(a);
+}
+
+void agent_maps_hand_over(struct agent *a)
+{
+	struct err e = {0};
+
+	if (!a->mapw || !a->world || !a->own_count || agent_seed(a) || agent_awaits_own(a) ||
+	    mapw_is_filled(a->mapw))
+		return;
+	if (write_plan(a, &e) || write_self(a, &e))
+		agent_log("error", "maps_not_written", "why=\"%s\"", e.text);
 }
 
 /* What words are written by. Nothing is planned while own records are awaited, but who falls meanwhile must get no packets. */

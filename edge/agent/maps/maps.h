@@ -18,6 +18,9 @@ void agent_maps_write(struct agent *a);
 bool agent_maps_backend_down(struct agent *a, const struct node_id *node, const char *backend_key);
 void agent_maps_node_down(struct agent *a, const struct node_id *id, bool is_suspect);
 void agent_maps_tick(struct agent *a);
+/* edged stops. If a new mesh has no flow seed yet, this fills the maps for the worker's role, which needs none: the other nodes
+ * will send packets to this node's backends. */
+void agent_maps_hand_over(struct agent *a);
 void agent_maps_close(struct agent *a);
 
 /* ---- readiness.c */

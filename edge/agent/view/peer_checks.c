@@ -183,7 +183,8 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 	for (size_t i = 0; v && i < v->service.vip_count; i++) {
 		const struct ip_addr *vip = &v->service.vip[i];
 
-		if (ip_is_v4(vip) != ip_is_v4(&b->addr))
+		/* A packet to one of this machine's addresses passes no hook. */
+		if (ip_is_v4(vip) != ip_is_v4(&b->addr) || agent_host_has(a, vip))
 			continue;
 		for (uint32_t port = UINT16_MAX + 1 - PEER_PROBE_SLOTS + slot;
 		     port >= PEER_PROBE_SLOTS; port -= PEER_PROBE_SLOTS) {

@@ -59,8 +59,10 @@ void agent_moves_of(const struct world *w, struct plan_touched *t);
 void agent_moves_told(struct world *w);
 
 /* ---- vip_guard.c: addresses that no VIP may have */
-/* Reads this machine's addresses, and has the world rebuilt if they have changed. On failure the last reading stays in force. */
+/* Reads this machine's addresses, and has the world rebuilt if a VIP is concerned. On failure the last reading stays in force. */
 int agent_host_read(struct agent *a);
+/* Is the address on an interface of this machine? */
+bool agent_host_has(const struct agent *a, const struct ip_addr *addr);
 /* Fills w->view.vip from the world's services and nodes. -ENOMEM */
 int agent_vips_judge(const struct agent *a, struct world *w);
 /* For commands. -EINVAL: the address is in use, and e says how. */

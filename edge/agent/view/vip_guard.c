@@ -17,6 +17,37 @@ static bool is_same_list(const struct host_addresses *x, const struct host_addre
 	       (!x->count || !memcmp(x->entry, y->entry, x->count * sizeof(*x->entry)));
 }
 
+/* The first entry from `at` on that is a VIP; the list's count if there is none. */
+static size_t next_vip(const struct route_view *view, const struct host_addresses *l, size_t at)
+{
+	while (at < l->count && !bsearch(&l->entry[at].addr, view->vip, view->vip_count,
+					 sizeof(*view->vip), route_vip_cmp))
+		at++;
+	return at;
+}
+
+/* Containers add and remove addresses all day. Only a change that concerns a VIP is worth a new world. */
+static bool have_same_vips(const struct route_view *view, const struct host_addresses *x,
+			   const struct host_addresses *y)
+{
+	size_t i = next_vip(view, x, 0), k = next_vip(view, y, 0);
+
+	while (i < x->count && k < y->count && x->entry[i].role == y->entry[k].role &&
+	       ip_equal(&x->entry[i].addr, &y->entry[k].addr)) {
+		i = next_vip(view, x, i + 1);
+		k = next_vip(view, y, k + 1);
+	}
+	return i == x->count && k == y->count;
+}
+
+bool agent_host_has(const struct agent *a, const struct ip_addr *addr)
+{
+	for (size_t i = 0; i < a->host.count; i++)
+		if (a->host.entry[i].role == HOST_LOCAL && ip_equal(&a->host.entry[i].addr, addr))
+			return true;
+	return false;
+}
+
 /* Puts the primary addresses into this node's record. Returns true if they have changed. */
 static bool set_primaries(struct model_node *self, const struct host_addresses *host)
 {
@@ -53,14 +84,18 @@ int agent_host_read(struct agent *a)
 		free(now.entry);
 		return 0;
 	}
+	bool concerns_vips = a->world && !have_same_vips(&a->world->view, &a->host, &now);
+
 	free(a->host.entry);
 	a->host = now;
 	bool has_other_primaries = set_primaries(&a->cfg.self, &now);
 
 	if (!a->world)
 		return 0; /* the start writes the record and builds the world */
-	a->needs_rebuild = true;
-	agent_kick(a, false);
+	if (concerns_vips) {
+		a->needs_rebuild = true;
+		agent_kick(a, false);
+	}
 	if (!has_other_primaries)
 		return 0;
 	err = agent_put_node(a, false);

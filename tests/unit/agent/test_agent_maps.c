@@ -49,10 +49,10 @@ static bool is_withdrawn(void)
 	return count_sent(FWD_VIP_DEL) == 1;
 }
 
-/* The agent counts the backend's flows first, which takes time. */
+/* The agent first tries to count the backend's flows. That fails for maps in memory, and it gives up after a minute. */
 static bool is_withdrawn_in_time(void)
 {
-	now_ms++;
+	now_ms += 100;
 	return is_withdrawn();
 }
 
@@ -283,6 +283,27 @@ static void test_card_when_a_new_node_has_no_seed_yet_then_it_is_a_forwarder(voi
 	assert_false(is_ready());
 	assert_true(card_has_forwarder());
 	node_stop(*state);
+}
+
+static void test_close_when_there_is_no_seed_yet_then_the_worker_can_serve(void **state)
+{
+	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
+	struct model_backend b = backend("web", "10.80.0.1", 8080);
+	size_t live = 0;
+
+	node_start(*state, true);
+	fwd_connect(DP_ABI_VERSION);
+	add_service(&s, 0, "");
+	add_backend(&b, 0, "added");
+	agent_compute(current->agent);
+	assert_false(is_ready());
+	node_stop(*state);
+	for (size_t i = 0; i < DP_LOCAL_MAX; i++)
+		live += maps->local[i].live;
+	assert_int_equal(live, 1);
+	assert_int_not_equal(maps->self.node_idx, 0);
+	assert_int_equal(maps->self.ready, 0);
+	assert_false(is_announced());
 }
 
 static bool has_said_tables(void)
@@ -575,6 +596,7 @@ int main(void)
 		CASE(test_card_when_maps_must_wait_then_only_filled_ones_are_a_forwarder),
 		CASE(test_card_when_edgefwd_is_away_then_only_pinned_maps_are_a_forwarder),
 		CASE(test_card_when_a_new_node_has_no_seed_yet_then_it_is_a_forwarder),
+		CASE(test_close_when_there_is_no_seed_yet_then_the_worker_can_serve),
 		CASE(test_tables_when_a_computation_is_due_then_they_still_count_as_written),
 		CASE(test_write_when_a_map_refuses_then_tried_again),
 		CASE(test_look_when_edgefwd_is_stuck_then_named),
