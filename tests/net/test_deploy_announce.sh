@@ -43,6 +43,7 @@ lab_ctl fra-2 backend undrain "web/$W:8080" >/dev/null
 ok 'it serves again' serve
 drain_while_away() { lab_kill fra-2 edged USR1 && lab_ctl fra-1 backend drain "fra-2/web/$W:8080"; }
 ok "it is drained while its worker's edged is away: the VIP stays" download_across drain_while_away
+ok '  and it is still announced, because no count has come' metric 2000
 lab_start fra-2 edged
 ok '  and is withdrawn when the worker has counted' lab_wait 'the withdrawal' 20 metric none
 lab_ctl fra-1 backend undrain "fra-2/web/$W:8080" >/dev/null
