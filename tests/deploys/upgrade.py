@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""upgrade.py DIRECTORY: upgrade the lab node by node to the programs in DIRECTORY.
+"""upgrade.py OLD NEW: upgrade the lab node by node from the programs in OLD to NEW.
 
 The lab runs release d7efd4c at first. The test makes only such changes as that release
 survives: a table of fixed size, and one change while a flow is silent.
@@ -66,12 +66,17 @@ def open_both(service, count):
     return sum((flows.open_flows(k, service, count) for k in (Connection, UdpFlow)), [])
 
 
-def upgrade(directory):
+def upgrade(old, directory):
     # A service for each change, so that no silent flow sees two. The exception is
     # `twice`, whose flows are all busy.
     all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(6)]
     twice, before, *mixed = all_services
     settle()
+    # An upgraded edge can undo only one change per service (OPERATIONS.md, Upgrading).
+    # A worker reports a backend as new for 15 minutes, or until its edged restarts.
+    for node in WORKERS:
+        lab.restart(node, "edged", old)
+    lab.converge()
     time.sleep(OWNER_COUNTS_S)
     busy = [flow for service in all_services for flow in open_both(service, 15)]
     silent = [flow for service in all_services[1:] for flow in open_both(service, 30)]
@@ -117,7 +122,7 @@ def upgrade(directory):
 
 def main():
     try:
-        upgrade(pathlib.Path(sys.argv[1]))
+        upgrade(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]))
     except lab.Failure as failure:
         sys.exit(str(failure))
     finally:
