@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The last backend of a service is drained, or fails its check. BGP keeps the VIP reachable until
 # the backend's last connection has ended, and withdraws it then.
+# Long: it waits for four slow downloads
 . tests/net/net.sh
 . tests/lab/bgp.sh
 

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A mesh over Ethernet: XDP carries DNS and HTTP of both families to the worker, and back where the edge forwards; TC does
 # where it can't. And return=direct.
+# Long: it tests the transport that is not the default
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Policies and prefix lists change at run time: typed on one node, in force at the edge within gossip's time, and packets
 # that they are not about never notice. One edge, one worker; the operator sits at the worker.
+# Long: it tries each policy in turn
 . tests/net/net.sh
 
 V4=198.51.100.1 V6=2001:db8:100::1

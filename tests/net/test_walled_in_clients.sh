@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Clients that a healthy backend does not answer cannot make it count as silent. One backend that is walled in is the control.
+# Long: it waits to see that no verdict comes
 . tests/net/net.sh
 lab_up
 lab_region fra
