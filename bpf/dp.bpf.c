@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/dp.bpf.c - the forwarder: all programs in one object, so that they share their maps. See docs/DATAPATH.md. */
+/* bpf/dp.bpf.c - the forwarder: all programs in one object, so that they share their maps. See docs/design/datapath.md. */
 #include <stddef.h>
 
 #include "bpf/dp_one.h"

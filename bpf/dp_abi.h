@@ -2,7 +2,7 @@
 /* bpf/dp_abi.h - what the BPF programs and user space share: keys, values, flags, limits.
  *
  * Included by bpf/ programs (clang -target bpf) and by edge/ (gcc). Fixed width only, no hidden padding,
- * every struct has a size assert. Change anything here: bump DP_ABI_VERSION, edit docs/DATAPATH.md.
+ * every struct has a size assert. Change anything here: bump DP_ABI_VERSION, edit docs/design/bpf-maps.md.
  *
  * Addresses  16 bytes, network order; IPv4 is v4-mapped (::ffff:a.b.c.d)
  * Ports      __be16 where the name ends in _be, else host order
@@ -180,7 +180,7 @@ struct dp_l2 {
 };
 DP_ASSERT_SIZE(struct dp_l2, 32);
 
-/* ---- dp_quic (HASH): server id in a connection id -> backend index. Writer edged. docs/DATAPATH.md has the encoding. */
+/* ---- dp_quic (HASH): server id in a connection id -> backend index. Writer edged. docs/design/datapath.md has the encoding. */
 struct dp_quic_key {
 	__u32 svc_id;
 	__u32 server_id; /* host order */

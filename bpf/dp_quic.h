@@ -5,7 +5,7 @@
  * Only where the server has chosen the id: short headers, and long ones of versions 1 and 2 that are neither Initial
  * nor 0-RTT. What names no backend that is up, and whatever is no QUIC at all, goes by the hash. Fragments too: QUIC
  * forbids them, and their followers have no connection id.
- * Source    RFC 8999, 9000 section 17, 9369 section 3.2; encoding: docs/DATAPATH.md
+ * Source    RFC 8999, 9000 section 17, 9369 section 3.2; encoding: docs/design/datapath.md
  */
 #ifndef DP_QUIC_H
 #define DP_QUIC_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/dp_reasons.h - every way out of a program, once: X(NAME, "name", drop, "what it means").
  *
- * BPF counts them, edgectl prints them, docs/DATAPATH.md lists them (a test compares).
+ * BPF counts them, edgectl prints them, docs/reference/drop-reasons.md lists them (a test compares).
  * `drop` is 1 where the packet is gone. Append only: the number is the index in dp_reason.
  */
 #ifndef DP_REASONS_H

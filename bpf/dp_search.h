@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/dp_search.h - finds the worker that has a flow. docs/FLOWS.md describes the search.
+/* bpf/dp_search.h - finds the worker that has a flow. docs/design/flows.md describes the search.
  *
  * A worker that gets a packet of an unknown flow sends the packet to one candidate at a time. A
  * candidate that has the flow serves the packet. Any other candidate sends it back. The searching

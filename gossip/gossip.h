@@ -12,7 +12,7 @@
  * Time     *_ms: monotonic milliseconds given by the caller, never going back
  * Errors   0 or a negative errno; a datagram that can't be used is counted, never fatal
  * Threads  none: one thread, or the caller's lock
- * Source   SWIM (Das, Gupta, Motivala 2002), Lifeguard (Dadgar, Phillips, Currey 2017); docs/WIRE.md
+ * Source   SWIM (Das, Gupta, Motivala 2002), Lifeguard (Dadgar, Phillips, Currey 2017); docs/design/wire-format.md
  */
 #ifndef GOSSIP_GOSSIP_H
 #define GOSSIP_GOSSIP_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The problems that status names, worst first. docs/PROBLEMS.md has a row for each sentence. */
+/* The problems that status names, worst first. docs/reference/problems.md has a row for each sentence. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>

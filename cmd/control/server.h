@@ -6,8 +6,8 @@
  *           reply (id 0 where it has none), then the connection is closed. Nothing a client sends can stop the daemon.
  * Params    one map; what each method takes stands in one table (cmd/rpc/args.h). Unknown and doubled ones are refused.
  * Error     nil, or a map {code: positive errno, text: sentence}
- * Results   maps; their fields are listed at the top of cmd/control/status.c, lists.c, stats.c and in docs/WIRE.md
- * Methods   all of docs/WIRE.md, *Control socket*
+ * Results   maps; their fields are listed at the top of cmd/control/status.c, lists.c, stats.c and in docs/reference/json.md
+ * Methods   all of docs/reference/json.md, *Control socket*
  */
 #ifndef CMD_CONTROL_SERVER_H
 #define CMD_CONTROL_SERVER_H

@@ -222,7 +222,7 @@ static void look_at_bgp(struct doctor *d)
 		return;
 	if (!text) {
 		find(d, WORTH_A_LOOK,
-		     "who else tells the routers? docs/OPERATIONS.md, Announcing, has a "
+		     "who else tells the routers? docs/how-to/bgp.md has a "
 		     "configuration for BIRD",
 		     "this edge has VIPs to announce, and no BIRD answers");
 		return;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/monitor/metrics.h - what edged says, in Prometheus' text format. PURE.
  *
- * Names     docs/MONITORING.md lists them (a test compares)
+ * Names     docs/reference/metrics.md lists them (a test compares)
  * Limits    sums of the whole mesh are complete; of single services, backends and regions there are at most METRICS_SERVICES,
  *           METRICS_BACKENDS (of this node's region) and METRICS_REGIONS, and edge_metrics_left_out says how many more there are
  * Source    Prometheus' exposition formats, text format 0.0.4

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/base/log.h - one line per event on stderr, for journald: `level module event key=value`.
  *
- * level: "debug", "info", "warn", "error". Events and keys: docs/OPERATIONS.md. fmt may be "". Each function stands for a module.
+ * level: "debug", "info", "warn", "error". Events and keys: docs/reference/log-events.md. fmt may be "". Each function stands for a module.
  * Limits    a line is cut at LOG_LINE_MAX bytes; of the agent's, LOG_LINES_PER_S a second are written and the rest counted, for
  *           what it says may depend on what others send
  * Threads   the agent's from one thread alone

@@ -123,7 +123,7 @@ static const char *native_hint(enum dp_xdp want, int rc)
 		       "takes what there is)";
 	if (rc == -ERANGE || rc == -EINVAL)
 		return " (an MTU over a page, about 3,500 bytes, or offloads that it can't have "
-		       "together? see OPERATIONS.md; xdp = auto takes what there is)";
+		       "together? see requirements.md; xdp = auto takes what there is)";
 	return "";
 }
 

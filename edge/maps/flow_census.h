@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/maps/flow_census.h - counts the open flows of a worker's backends by a walk through its flow table.
  *
- * Counted   reverse entries of dp_young and dp_rev, which are always this worker's own; docs/OPERATIONS.md has the rules
+ * Counted   reverse entries of dp_young and dp_rev, which are always this worker's own; docs/how-to/drain-and-remove.md has the rules
  * Cost      grows with the size of the table, so the walk must not run in the event loop
  * Threads   flow_census_take() may run in any thread: it touches only the census and the maps
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/model/flow_query.h - the query by which a node asks another for flow counts and drains, and its reply. Pure.
  *
- * Layout    docs/WIRE.md, "Flow counts"; unknown keys are skipped
+ * Layout    docs/design/wire-format.md, "Flow counts"; unknown keys are skipped
  * Errors    the length or 0 | -EBADMSG | -EMSGSIZE
  */
 #ifndef EDGE_MODEL_FLOW_QUERY_H

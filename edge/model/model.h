@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/model/model.h - the nouns that records carry: node, service, backend, health, override, filter; to and from values.
  *
- * Values are MessagePack maps with short text keys (docs/WIRE.md §records). Unknown keys are skipped when read.
+ * Values are MessagePack maps with short text keys (docs/design/wire-format.md §records). Unknown keys are skipped when read.
  * Whole objects only: a value that lacks a required key or breaks a rule is -EBADMSG and nothing is written.
  * Free text (why, reason, author, version) is printable UTF-8 when read; encoding puts ? for what is not.
  * Encoding refuses what decoding would refuse.

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Making a summary; edge/model/region_summary_read.c reads one. docs/WIRE.md has the layout. */
+/* Making a summary; edge/model/region_summary_read.c reads one. docs/design/wire-format.md has the layout. */
 #include "edge/model/region_summary.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/model/region_summary_bits.h - bits of a summary's numbers (docs/WIRE.md). For region_summary*.c alone. */
+/* edge/model/region_summary_bits.h - bits of a summary's numbers (docs/design/wire-format.md). For region_summary*.c alone. */
 #ifndef EDGE_MODEL_REGION_SUMMARY_BITS_H
 #define EDGE_MODEL_REGION_SUMMARY_BITS_H
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/model/trouble.h - what a node says is wrong with itself, so that `status` names it on every node. PURE.
  *
- * Layout    docs/WIRE.md, record values, kind 6
+ * Layout    docs/design/wire-format.md, record values, kind 6
  * Life      the record counts for the start of edged that wrote it: a build that doesn't know the kind restates it unread
  * Errors    0 | -EBADMSG | -EMSGSIZE
  */

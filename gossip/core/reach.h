@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* gossip/core/reach.h - who hears whom: each node says with whom it has trouble, and what follows from all that is said.
  *
- * Row       a volatile record of kind REACH_KIND, key "reach", written by each node for itself (docs/WIRE.md): exceptions only, a
+ * Row       a volatile record of kind REACH_KIND, key "reach", written by each node for itself (docs/design/wire-format.md): exceptions only, a
  *           round trip and a loss band for each region, and how much of the time the node itself stood still. Written when it
  *           changes, exceptions at most every 3 s, bands every 30 s; at most REACH_ROW_BYTES_MAX bytes
  * Findings  a pure function of the rows and of who is alive: the same on every node that has the same rows

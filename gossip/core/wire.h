@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* gossip/core/wire.h - messages of the gossip core: bounded decode, packing. Pure: no allocation, no I/O, no clock.
  *
- * Layout    docs/WIRE.md; one MessagePack map with small unsigned keys; unknown keys are skipped, lists may grow at the end
+ * Layout    docs/design/wire-format.md; one MessagePack map with small unsigned keys; unknown keys are skipped, lists may grow at the end
  * Memory    decode copies nothing: lists, keys and values point into the buffer and die with it
  * Errors    0 | -EBADMSG malformed | -EPROTONOSUPPORT version. All or nothing: a message with one bad element is refused
  * Threads   re-entrant; no globals

@@ -10,7 +10,7 @@
  *           in a box that only the asker's node key opens, signed by itself. The asker takes answers to its own question,
  *           from members it knows (knowing nobody: from who proves to hold its key), and of them keys that records name;
  *           at its start, if it hears nothing at all any more, and from a member that seals with a key it lacks, any.
- * Told      by each node in an own record: which keys it holds, and which one it seals with (docs/WIRE.md)
+ * Told      by each node in an own record: which keys it holds, and which one it seals with (docs/design/wire-format.md)
  * Removed   a key opens for `grace_ms` more: what was sealed with it by then has arrived. Not while this node seals with it.
  * Disk      keyring.path, mode 0600, written before anything is told (docs/adr/0013)
  * Cost      at most KEYRING_ANSWERS_PER_S questions are looked at a second; a stranger's without a key

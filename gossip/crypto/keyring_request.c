@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Who lacks a key asks for the ring, in the clear, and gets it in a box. Layout: docs/WIRE.md. */
+/* Who lacks a key asks for the ring, in the clear, and gets it in a box. Layout: docs/design/wire-format.md. */
 #include <errno.h>
 #include <sodium.h>
 #include <string.h>

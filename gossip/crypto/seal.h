@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* gossip/crypto/seal.h - node keys, signatures, and sealing of every message with the cluster key (libsodium).
  *
- * Layout    docs/WIRE.md. Clear: version, flags (0), 4-byte cluster tag, 24-byte nonce. Sealed by XChaCha20-Poly1305:
+ * Layout    docs/design/wire-format.md. Clear: version, flags (0), 4-byte cluster tag, 24-byte nonce. Sealed by XChaCha20-Poly1305:
  *           sender's public key, boot nonce, counter, via, message. The clear part is authenticated too.
  * Proves    that the sender holds the cluster key, no more: the sender's public key inside is a claim, which any member
  *           could make for another. That is enough because records are signed by their writer, and an answer to a probe

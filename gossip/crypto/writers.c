@@ -6,7 +6,7 @@
 
 #include "gossip/base/record.h"
 
-/* Of what is signed, a record begins with this, then its kind (docs/WIRE.md). */
+/* Of what is signed, a record begins with this, then its kind (docs/design/wire-format.md). */
 static const char record_domain[] = "edge-record-v1";
 
 static bool is_guarded(const struct writers *w, const uint8_t *msg, size_t len)

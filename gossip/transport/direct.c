@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Direct messages: sealed datagrams from one node's application to another's (docs/WIRE.md). */
+/* Direct messages: sealed datagrams from one node's application to another's (docs/design/wire-format.md). */
 #include <assert.h>
 #include <string.h>
 

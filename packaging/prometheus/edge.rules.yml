@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Alerts for nodes that are scraped as job "edge": docs/MONITORING.md. Each node tells of the whole mesh, so what all see is
+# Alerts for nodes that are scraped as job "edge": docs/how-to/monitoring.md. Each node tells of the whole mesh, so what all see is
 # one alert, named by who or what it is about.
 groups:
   - name: edge
@@ -59,7 +59,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} drops {{ $value | humanize }} packets a second: {{ $labels.reason }}'
-          description: 'docs/DATAPATH.md says what each reason means.'
+          description: 'docs/reference/drop-reasons.md says what each reason means.'
       - alert: EdgeStoreBroken
         expr: edge_store_broken == 1
         for: 5m

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All benchmarks, or the parts named: prog, live, mesh. Each prints a table of its own; docs/BENCHMARKS.md keeps them.
+# All benchmarks, or the parts named: prog, live, mesh. Each prints a table of its own; docs/reference/benchmarks.md keeps them.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* docs/DATAPATH.md lists every reason and every map, as the code has them. */
+/* The manual lists every reason and every map, as the code has them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,22 +35,22 @@ static void test_doc_when_reason_exists_then_listed(void **state)
 		DP_REASONS(ROW)
 #undef ROW
 	};
-	char *doc = read_all("docs/DATAPATH.md"), line[256];
+	char *doc = read_all("docs/reference/drop-reasons.md"), line[256];
 
 	(void)state;
 	for (size_t i = 0; i < DP_REASON_COUNT; i++) {
 		snprintf(line, sizeof(line), "| `%s` | %s | %s |", reasons[i].text,
 			 reasons[i].drop ? "dropped" : "goes on", reasons[i].meaning);
 		if (!strstr(doc, line))
-			fail_msg("docs/DATAPATH.md lacks: %s", line);
+			fail_msg("docs/reference/drop-reasons.md lacks: %s", line);
 	}
 	free(doc);
 }
 
 static void test_doc_when_map_exists_then_listed(void **state)
 {
-	char *doc = read_all("docs/DATAPATH.md"), *maps = read_all("bpf/dp_maps.h"), name[16],
-	     quoted[20];
+	char *doc = read_all("docs/design/bpf-maps.md"), *maps = read_all("bpf/dp_maps.h"),
+	     name[16], quoted[20];
 
 	(void)state;
 	for (char *at = maps; (at = strstr(at, "} dp_")); at++) {
@@ -59,7 +59,7 @@ static void test_doc_when_map_exists_then_listed(void **state)
 
 		snprintf(quoted, sizeof(quoted), "`%s`", name);
 		if (!strstr(doc, quoted))
-			fail_msg("docs/DATAPATH.md lacks the map %s", quoted);
+			fail_msg("docs/design/bpf-maps.md lacks the map %s", quoted);
 	}
 	free(doc);
 	free(maps);

@@ -2,7 +2,7 @@
 """soak.py SEED SECONDS: deploy one change after another under a thousand connections.
 
 The seed alone decides the changes and their order. Exit code 0 says that no connection
-broke. docs/TESTING.md describes the run.
+broke. docs/CONTRIBUTING.md describes the run.
 """
 
 import collections

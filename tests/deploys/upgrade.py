@@ -72,7 +72,7 @@ def upgrade(old, directory):
     all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(6)]
     twice, before, *mixed = all_services
     settle()
-    # An upgraded edge can undo only one change per service (OPERATIONS.md, Upgrading).
+    # An upgraded edge can undo only one change per service (docs/how-to/upgrade.md).
     # A worker reports a backend as new for 15 minutes, or until its edged restarts.
     for node in WORKERS:
         lab.restart(node, "edged", old)

@@ -9,7 +9,7 @@ LAB_VIP_ROUTES=bgp
 
 # One end of a session that carries both families. IMPORT none: who announces VIPs must not learn them from others, or the
 # others' word is preferred to its own kernel's. No graceful restart: it would keep the routes of the dead. Why each timer is as it
-# is: docs/OPERATIONS.md.
+# is: docs/how-to/bgp.md.
 lab_bgp_peer() { # NAME LOCAL-AS PEER-AS LOCAL4 PEER4 LOCAL6 IMPORT EXPORT
 	cat <<-CONF
 		protocol bgp ${1//-/_} {

@@ -2,7 +2,7 @@
 /* A real QUIC server and client (ngtcp2), for connections that move.
  *
  *   quicecho server PORT NAME SERVER-ID CERT KEY   one socket bound to every address; each stream is answered with NAME.
- *                       Connection ids: docs/DATAPATH.md; SERVER-ID "-": ids that name nobody
+ *                       Connection ids: docs/design/datapath.md; SERVER-ID "-": ids that name nobody
  *   quicecho client ADDRESS PORT MOVES [PAUSE_MS]  one connection; a stream, a move, a stream ...; prints each answer on
  *                       one line. Moves: another local port, in turn unknown to the client (as by a NAT) and of its own will
  *

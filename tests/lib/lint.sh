@@ -34,7 +34,7 @@ mapfile -t logged < <(files 'cmd/*.c' 'edge/*.c' | xargs grep -hzoE '(_log|say)\
 	grep -oE '"[a-z_]+"' | sort -u | tr -d '"' | grep -vxE 'info|warn|error')
 [ ${#logged[@]} -ge 40 ] || { echo "only ${#logged[@]} log events found: has their form changed?"; bad=1; }
 for event in "${logged[@]}"; do
-	grep -q "^|.*\`$event\`" docs/OPERATIONS.md || { echo "docs/OPERATIONS.md: log event $event is missing"; bad=1; }
+	grep -q "^|.*\`$event\`" docs/reference/log-events.md || { echo "docs/reference/log-events.md: log event $event is missing"; bad=1; }
 done
 tests/lib/check_docs.sh || bad=1
 tests/lib/lint_new.sh "$@" || bad=1

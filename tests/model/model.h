@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* tests/model/model.h - what the forwarder has to do with a frame, once more in plain C: from docs/DATAPATH.md and
+/* tests/model/model.h - what the forwarder has to do with a frame, once more in plain C: from docs/design/datapath.md and
  * bpf/dp_abi.h, sharing no code with the BPF programs but the hash of dp_hash.h.
  *
  * World     the contents of the maps, and what the tables of flows and fragments hold; model_run() keeps those up

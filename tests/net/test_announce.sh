@@ -120,7 +120,7 @@ lab_wait 'the route' 20 goes_to r-nyc nyc-1
 hold e
 
 documented() { # the example of the manual is one that BIRD takes
-	awk '/^For BIRD 2/ { here = 1 } here && /^```/ { if (n++) exit; next } n' docs/OPERATIONS.md >"$LAB_DIR/documented.conf"
+	awk '/^For BIRD 2/ { here = 1 } here && /^```/ { if (n++) exit; next } n' docs/how-to/bgp.md >"$LAB_DIR/documented.conf"
 	grep -q 'bfd on' "$LAB_DIR/documented.conf" && bird -p -c "$LAB_DIR/documented.conf"
 }
 ok 'the documented configuration is one' documented

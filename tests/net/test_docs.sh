@@ -15,9 +15,10 @@ lab_dns fra-1 fra-1 5353 10.0.0.5 10.3.1.2
 lab_start_all
 
 BACKEND=fra-1/dns/10.0.0.5:5353
+mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*')
 named() {
-	grep -ohE '`edgectl [^`]*`' README.md docs/*.md | tr -d '`'
-	awk '/^ *```/ { code = !code; next } code' README.md docs/*.md | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
+	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
+	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
 mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|mesh (init|join|invite|tokens|revoke|rekey|leave|remove))' |
 	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|node:X)/fra-2/; s/SERVICE/dns/; s/SPEC/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Bare machines become a mesh by `mesh init` and one token, and serve: what docs/GETTING-STARTED.md says, and nothing by hand.
+# Bare machines become a mesh by `mesh init` and one token, and serve: what docs/tutorial/three-nodes.md says, and nothing by hand.
 # NODES=10: so many, in up to five regions.
 # Long: it sets up and joins several machines, one after the other
 . tests/net/net.sh
@@ -41,7 +41,7 @@ while read -r machine command <&3; do
 		ok "$machine: $command" eval 'run || { cat "$LAB_DIR/said"; false; }'
 	fi
 	case $command in *'mesh init'*) token=$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/said") ;; esac
-done 3< <(grep -E '^[a-z]+-1# ' docs/GETTING-STARTED.md)
+done 3< <(grep -E '^[a-z]+-1# ' docs/tutorial/three-nodes.md)
 answers() { like "$(dns c $VIP 53)" nyc-1; }
 ok 'a question to the anycast address is answered' lab_wait 'an answer' 20 answers
 

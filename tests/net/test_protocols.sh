@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Real programs through a VIP, one node in between: name server, web server, iperf3, DTLS, WireGuard, and what TFTP does,
-# which answers from a port that nobody was asked on. docs/DATAPATH.md says why each is as it is.
+# which answers from a port that nobody was asked on. docs/design/datapath.md says why each is as it is.
 # Long: many real programs in turn
 . tests/net/net.sh
 

@@ -32,7 +32,7 @@ renumber() { # gives the routes of protocol 238 the number that an older version
 	done
 }
 
-sed -n '/^router id /,/^```/p' docs/OPERATIONS.md | sed '/^```/,$d; s/192\.0\.2\.1/10.1.1.1/; s/2001:db8::2/fd00:1:1::2/' >"$LAB_DIR/manual.bird"
+sed -n '/^router id /,/^```/p' docs/how-to/bgp.md | sed '/^```/,$d; s/192\.0\.2\.1/10.1.1.1/; s/2001:db8::2/fd00:1:1::2/' >"$LAB_DIR/manual.bird"
 # Copies of an earlier manual select by the protocol number alone.
 sed 's/ || dest != RTD_BLACKHOLE//' "$LAB_DIR/manual.bird" >"$LAB_DIR/fra-1.bird"
 cat >"$LAB_DIR/r-fra.bird" <<'CONF'

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/flows/flows.h - open flows of any node's backends, and the progress of drains (docs/WIRE.md, "Flow counts").
+/* edge/agent/flows/flows.h - open flows of any node's backends, and the progress of drains (docs/design/wire-format.md, "Flow counts").
  *
  * Counts are not gossiped. The node that an operator asks sends a query to the backend's node, which walks its flow table.
  * Callbacks run once, from the event loop and never inside the call that takes them. When the agent closes, they run with

@@ -309,7 +309,7 @@ static void test_manual_when_read_then_has_each_metric_and_no_other(void **state
 	static char manual[65536], source[65536];
 
 	(void)state;
-	read_file("docs/MONITORING.md", manual, sizeof(manual));
+	read_file("docs/reference/metrics.md", manual, sizeof(manual));
 	read_file("cmd/monitor/metrics.c", source, sizeof(source));
 	assert_in_range(must_name(source, "\"edge_", manual, '`'), 40, 100);
 	assert_in_range(must_name(manual, "\n| `edge_", source, '"'), 40, 100);

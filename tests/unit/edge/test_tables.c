@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Balance and disruption of our tables beside those of the textbook: Maglev as its paper has it, and rendezvous hashing
- * put into a table. Printed for docs/BENCHMARKS.md; the limits only catch what is broken. */
+ * put into a table. Printed for docs/reference/benchmarks.md; the limits only catch what is broken. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
