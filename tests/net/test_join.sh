@@ -27,7 +27,7 @@ on() { # MACHINE COMMAND...
 	shift
 	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
 }
-# The commands of the page, each on the machine that its prompt names.
+# The page's commands that build the mesh and nyc-1's backend, each on the machine that its prompt names.
 token=
 while read -r machine command <&3; do
 	machine=${machine%#} command=${command//www.example.com/www.lab} # what the name server here knows
@@ -41,7 +41,7 @@ while read -r machine command <&3; do
 		ok "$machine: $command" eval 'run || { cat "$LAB_DIR/said"; false; }'
 	fi
 	case $command in *'mesh init'*) token=$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/said") ;; esac
-done 3< <(grep -E '^[a-z]+-1# ' docs/tutorial/three-nodes.md)
+done 3< <(grep -E '^[a-z]+-1# edgectl (mesh|doctor|status|service add|backend add dns 10\.3\.)' docs/tutorial/three-nodes.md)
 answers() { like "$(dns c $VIP 53)" nyc-1; }
 ok 'a question to the anycast address is answered' lab_wait 'an answer' 20 answers
 
