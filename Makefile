@@ -263,11 +263,13 @@ bpf-stats: $(BPF_SKEL)
 
 install: ## install into DESTDIR and PREFIX
 install: $(PROGS)
-	install -d $(addprefix $(DESTDIR)$(PREFIX)/,sbin bin share/man/man8 share/doc/edge lib/systemd/system \
+	install -d $(addprefix $(DESTDIR)$(PREFIX)/,sbin bin share/man/man5 share/man/man8 share/doc/edge lib/systemd/system \
 		lib/systemd/system-generators lib/sysusers.d share/bash-completion/completions $(ZSH_DIR))
 	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(DESTDIR)$(PREFIX)/sbin
 	install -m 755 $(OUT)/edgectl $(DESTDIR)$(PREFIX)/bin
-	install -m 644 docs/man/*.8 $(DESTDIR)$(PREFIX)/share/man/man8
+	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
+	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
+	for p in edge.conf edge.services; do echo ".so man5/$$p.5" > $(DESTDIR)$(PREFIX)/share/man/man8/$$p.8; done
 	install -m 644 README.md CHANGELOG.md LICENSE packaging/edge.conf.example $(DESTDIR)$(PREFIX)/share/doc/edge
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/share/bash-completion/completions/edgectl
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/$(ZSH_DIR)/_edgectl

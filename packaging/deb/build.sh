@@ -27,7 +27,7 @@ cat >"$doc/changelog" <<-E
 
 	 -- $name <$mail>  $(date -R -u -d "@$SOURCE_DATE_EPOCH")
 E
-gzip -9n "$doc/changelog" "$doc/CHANGELOG.md" "$root"/usr/share/man/man8/*
+gzip -9n "$doc/changelog" "$doc/CHANGELOG.md" "$root"/usr/share/man/man[58]/*
 
 # It reads the name of the package from debian/control.
 mkdir -p "$root/debian" "$root/DEBIAN"

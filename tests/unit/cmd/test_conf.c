@@ -379,7 +379,7 @@ static void test_example_when_read_then_good_and_complete(void **state)
 
 static void test_manual_when_read_then_has_each_key_with_its_default(void **state)
 {
-	const char *text = read_file("docs/man/edge.conf.8"), *at = text;
+	const char *text = read_file("docs/man/edge.conf.5"), *at = text;
 	const char *section = "";
 	struct conf_doc d;
 
