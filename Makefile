@@ -21,7 +21,7 @@ CC     := gcc
 CLANG  := clang
 OUT    := build/$(if $(SAN),$(SAN),std)
 
-PKGS       := libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libpcre2-8
+PKGS       := libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libpcre2-8 libacl
 PKGS_LOADED := libcurl # by the program when it needs it: edge/health/libcurl.h
 # Debian 12 calls it msgpack, later releases msgpack-c.
 PKGS       := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),$(PKGS),$(PKGS:msgpack=msgpack-c))
@@ -29,12 +29,19 @@ PKG_CFLAGS := $(shell pkg-config --cflags $(PKGS) $(PKGS_LOADED) 2>/dev/null)
 PKG_LIBS   := $(shell pkg-config --libs $(PKGS) 2>/dev/null) -lelf -lz -lresolv
 
 WARN   := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wconversion $(WERROR)
-CFLAGS ?= -O2 -g $(if $(SAN),,-fstack-protector-strong -D_FORTIFY_SOURCE=2)
-LDFLAGS ?= -Wl,-z,now
+CFLAGS ?= -O2 -g
+# Hardening is added to any CFLAGS and LDFLAGS, unless the compiler already has it on. Fortified calls need optimisation.
+OPT_CFLAGS := $(if $(filter -O%,$(CFLAGS)),,-O2 )$(CFLAGS)
+CC_MACROS  := $(shell $(CC) $(OPT_CFLAGS) -dM -E -x c /dev/null 2>/dev/null | cut -d' ' -f2)
+unless_macro = $(if $(filter $(1),$(CC_MACROS)),,$(2))
+HARDEN_CFLAGS := $(strip $(call unless_macro,__PIE__,-fPIE) $(if $(SAN),, \
+                 $(call unless_macro,__SSP_STRONG__ __SSP_ALL__,-fstack-protector-strong) \
+                 $(if $(filter __OPTIMIZE__,$(CC_MACROS)),$(call unless_macro,_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=2))))
+HARDEN_LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack
 # A program ends where a sanitizer finds something, so that its test fails.
-ALL_CFLAGS = -std=gnu11 $(CFLAGS) $(WARN) -D_GNU_SOURCE -DEDGE_VERSION='"$(VERSION)"' -iquote . -iquote $(OUT) \
+ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -DEDGE_VERSION='"$(VERSION)"' -iquote . -iquote $(OUT) \
              $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=undefined -fno-omit-frame-pointer) $(PKG_CFLAGS)
-ALL_LDFLAGS = $(LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
+ALL_LDFLAGS = $(LDFLAGS) $(HARDEN_LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 ARCH_INC := /usr/include/$(shell $(CC) -print-multiarch 2>/dev/null)
 BPF_CFLAGS := -O2 -g -Wall -Werror -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I$(ARCH_INC)
 
@@ -95,7 +102,7 @@ ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-ou
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -372,7 +379,7 @@ $(OUT)/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/libedge.a
 $(OUT)/edgemon: ALL_LDFLAGS += -Wl,--as-needed
 $(OUT)/edgemon: $(OUT)/cmd/monitor/main.o $(OUT)/libedge.a
 	$(call say,LD,$@)
-	$(LINK) -lmicrohttpd
+	$(LINK) -lmicrohttpd -lseccomp
 $(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
 	$(call say,LD,$@)
 	$(LINK)
@@ -440,7 +447,8 @@ TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(OUT)/libedge.a
 	$(call say,LD,$@)
-	$(LINK) -lcmocka
+	$(LINK) -lcmocka $(TEST_LIBS)
+$(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
 $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(OUT)/libedge.a
 	$(call say,LD,$@)
 	$(LINK) -lcmocka

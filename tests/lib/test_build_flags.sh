@@ -1,0 +1,55 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The programs are built with PIE, full RELRO, a stack protector, fortified libc calls and a stack that is not executable.
+# The Makefile keeps all of these when CFLAGS and LDFLAGS come from the environment or from the command line.
+set -u
+out=${OUT:-build/std}
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+count=0 bad=0
+
+ok() { # NAME COMMAND...
+	local said
+	count=$((count + 1))
+	if said=$("${@:2}" 2>&1); then
+		echo "ok $count - $1"
+	else
+		echo "not ok $count - $1"
+		echo "# ${said//$'\n'/$'\n# '}"
+		bad=1
+	fi
+}
+
+is_hardened() { # PROGRAM
+	local elf missing=()
+	elf=$(readelf -W --program-headers --dynamic --dyn-syms "$1") || return 1
+	grep -q 'FLAGS_1.* PIE' <<<"$elf" || missing+=(PIE)
+	grep -q GNU_RELRO <<<"$elf" || missing+=(RELRO)
+	grep -q BIND_NOW <<<"$elf" || missing+=(BIND_NOW)
+	grep -q __stack_chk_fail <<<"$elf" || missing+=(stack-protector)
+	grep -q ' __[a-z]*_chk@' <<<"$elf" || missing+=(fortify)
+	grep -q 'GNU_STACK.* RW ' <<<"$elf" || missing+=(noexecstack)
+	[ ${#missing[@]} -eq 0 ] || { echo "$1 lacks: ${missing[*]}"; return 1; }
+}
+
+# One small program, compiled and linked by the rules that build the product.
+cat >"$dir/probe.mk" <<-'E'
+	$(OUT)/probe: $(OUT)/tests/lab/udpask.o ; $(LINK)
+E
+probe() { # COMMAND...: make, with the flags in its environment or as its arguments
+	rm -rf "$dir/out"
+	env -u MAKEFLAGS -u MAKELEVEL -u CFLAGS -u LDFLAGS "$@" -s -f Makefile -f "$dir/probe.mk" SAN= WERROR=-Werror OUT="$dir/out" \
+		"$dir/out/probe" && is_hardened "$dir/out/probe"
+}
+
+for program in edged edgefwd edgemon edgectl; do
+	ok "$program" is_hardened "$out/$program"
+done
+ok 'flags in the environment' probe CFLAGS=-O2 LDFLAGS=-Wl,-O1 make
+ok 'flags on the command line' probe make CFLAGS='-O1 -g' LDFLAGS=-Wl,-O1
+ok 'flags without an optimisation level' probe make CFLAGS=-g LDFLAGS=
+ok 'a compiler and a linker with weak defaults' probe make CFLAGS='-O2 -fno-pie -fno-stack-protector -U_FORTIFY_SOURCE' \
+	LDFLAGS='-no-pie -Wl,-z,norelro,-z,lazy,-z,execstack'
+ok "a distribution's stronger flags" probe make CFLAGS='-O2 -fstack-protector-all -Wp,-D_FORTIFY_SOURCE=3'
+echo "1..$count"
+exit $bad
