@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/log.h"
+
 #define START_TICK_MS 20 /* until it may speak */
 
 struct keys {
@@ -18,10 +20,10 @@ struct keys {
 };
 
 /* The ring's lines have their event names from it. */
-static void on_say(void *arg, const char *level, const char *event, const char *text)
+static void on_say(void *arg, const char *level, const char *event, const char *fmt, va_list ap)
 {
 	(void)arg;
-	fprintf(stderr, "%s keys %s %s\n", level, event, text);
+	module_vlog(level, "keys", event, fmt, ap);
 }
 
 static void on_send(void *arg, const struct gossip_addr *to, const uint8_t *buf, size_t len)

@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <time.h>
 
-static void put(const char *level, const char *module, const char *event, const char *fmt,
-		va_list ap)
+void module_vlog(const char *level, const char *module, const char *event, const char *fmt,
+		 va_list ap)
 {
 	char line[LOG_LINE_MAX];
 
-	(void)vsnprintf(line, sizeof(line), fmt, ap); /* cut if too long */
+	log_format(line, fmt, ap);
 	fprintf(stderr, "%s %s %s%s%s\n", level, module, event, line[0] ? " " : "", line);
 }
 
@@ -42,7 +42,7 @@ void agent_log(const char *level, const char *event, const char *fmt, ...)
 	if (!is_within_limit())
 		return;
 	va_start(ap, fmt);
-	put(level, "agent", event, fmt, ap);
+	module_vlog(level, "agent", event, fmt, ap);
 	va_end(ap);
 }
 
@@ -51,7 +51,7 @@ void keeper_log(const char *level, const char *event, const char *fmt, ...)
 	va_list ap;
 
 	va_start(ap, fmt);
-	put(level, "edgefwd", event, fmt, ap);
+	module_vlog(level, "edgefwd", event, fmt, ap);
 	va_end(ap);
 }
 
@@ -60,7 +60,7 @@ void ctl_log(const char *level, const char *event, const char *fmt, ...)
 	va_list ap;
 
 	va_start(ap, fmt);
-	put(level, "ctl", event, fmt, ap);
+	module_vlog(level, "ctl", event, fmt, ap);
 	va_end(ap);
 }
 
@@ -69,7 +69,7 @@ void edged_log(const char *level, const char *event, const char *fmt, ...)
 	va_list ap;
 
 	va_start(ap, fmt);
-	put(level, "edged", event, fmt, ap);
+	module_vlog(level, "edged", event, fmt, ap);
 	va_end(ap);
 }
 
@@ -78,6 +78,13 @@ void monitor_log(const char *level, const char *event, const char *fmt, ...)
 	va_list ap;
 
 	va_start(ap, fmt);
-	put(level, "monitor", event, fmt, ap);
+	module_vlog(level, "monitor", event, fmt, ap);
 	va_end(ap);
+}
+
+void log_startup_error(const char *program, const char *text)
+{
+	char line[LOG_LINE_MAX];
+
+	fprintf(stderr, "%s: %s\n", program, log_printable(text, line));
 }

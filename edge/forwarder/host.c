@@ -82,10 +82,13 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 			continue;
 		}
 		int rc = nl_route_del(k->nl, r);
+		const char *name = family == AF_INET ? "ipv4" : "ipv6";
 
-		keeper_log(rc < 0 ? "warn" : "info", "mesh_default_removed", "family=%s%s%s",
-			   family == AF_INET ? "ipv4" : "ipv6", rc < 0 ? " text=" : "",
-			   rc < 0 ? strerror(-rc) : "");
+		if (rc < 0)
+			keeper_log("warn", "mesh_default_removed", "family=%s text=\"%s\"", name,
+				   strerror(-rc));
+		else
+			keeper_log("info", "mesh_default_removed", "family=%s", name);
 	}
 	if (!is_wanted || is_there)
 		return is_wanted;

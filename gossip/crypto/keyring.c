@@ -31,14 +31,12 @@ const char *keyring_id_text(const struct seal_key_id *id, char buf[KEYRING_ID_TE
 
 void keyring_say(struct keyring *k, const char *level, const char *event, const char *fmt, ...)
 {
-	char text[300];
 	va_list ap;
 
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
-	va_end(ap);
 	if (k->cfg.say)
-		k->cfg.say(k->cfg.arg, level, event, text);
+		k->cfg.say(k->cfg.arg, level, event, fmt, ap);
+	va_end(ap);
 }
 
 static bool is_same(const struct seal_key_id *a, const struct seal_key_id *b)

@@ -23,6 +23,8 @@
 #ifndef GOSSIP_CRYPTO_KEYRING_H
 #define GOSSIP_CRYPTO_KEYRING_H
 
+#include <stdarg.h>
+
 #include "gossip/crypto/seal.h"
 
 #define KEYRING_KIND 69	    /* shared; key "use" or "k/" and the id */
@@ -50,7 +52,7 @@ struct keyring_config {
 	/* An unsealed datagram goes out, also while keyring_recv() or keyring_tick() run. */
 	void (*send)(void *arg, const struct gossip_addr *to, const uint8_t *buf, size_t len);
 	/* One line for the log. */
-	void (*say)(void *arg, const char *level, const char *event, const char *text);
+	void (*say)(void *arg, const char *level, const char *event, const char *fmt, va_list ap);
 	void *arg;
 };
 

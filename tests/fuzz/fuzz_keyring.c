@@ -3,6 +3,7 @@
  * that what lies behind is reached: 1 the head and the length, 2 the proof and the signature of a question, 4 the rest is
  * what an answer's box holds, 8 its length and signature too. What comes out is no longer than a question. */
 #include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,12 +40,14 @@ static void on_send(void *arg, const struct gossip_addr *to, const uint8_t *buf,
 		memcpy(w.asked, buf, len);
 }
 
-static void on_say(void *arg, const char *level, const char *event, const char *text)
+static void on_say(void *arg, const char *level, const char *event, const char *fmt, va_list ap)
 {
+	char text[300];
+
 	(void)arg;
 	(void)level;
 	(void)event;
-	(void)text;
+	(void)vsnprintf(text, sizeof(text), fmt, ap);
 }
 
 static void begin(void)
