@@ -89,7 +89,9 @@
 	X(PROBE_ANSWER, "probe_answer", 0,                                                         \
 	  "worker: the answer to a path probe; it goes no further")                                \
 	X(SEARCH_LIMITED, "search_limited", 1,                                                     \
-	  "worker: no hop left to look for a connection; its client sends again")
+	  "worker: no hop left to look for a connection; its client sends again")                  \
+	X(JOIN_ONLY, "join_only", 1,                                                               \
+	  "the packet came through a join token's tunnel and is not a join request")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

@@ -6,6 +6,7 @@
 #include "bpf/dp_edge.h"
 #include "bpf/dp_fabric.h"
 #include "bpf/dp_guest.h"
+#include "bpf/dp_invite.h"
 #include "bpf/dp_own_out.h"
 #include "bpf/dp_quick_edge.h"
 #include "bpf/dp_quick_in.h"
@@ -371,6 +372,8 @@ static __always_inline int dp_mesh_in_run(struct __sk_buff *skb)
 		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1) : DP_GO;
 	if (out != DP_GO)
 		return out;
+	if (dp_invite_port && dp_invite_is_stray(skb))
+		return DP_OUT(DP_R_JOIN_ONLY, TC_ACT_SHOT);
 	if (!host || !w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	w->path.l2 = dp_mesh_l2;

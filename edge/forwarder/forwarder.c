@@ -256,6 +256,7 @@ static int open_parts(struct keeper *k, struct err *e)
 	struct dp_config dp = {.pin_dir = k->cfg.pin_dir,
 			       .sizes = k->cfg.sizes,
 			       .is_fabric = k->cfg.is_fabric,
+			       .invite_port = k->cfg.invite_port,
 			       .kinds = keeper_kinds(&k->cfg)};
 	char kernel[DP_KERNEL_TEXT_MAX];
 	bool was_adopted;

@@ -50,6 +50,7 @@ struct keeper_config {
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
 	bool is_wireguard_managed;
+	uint16_t invite_port; /* the only port that join tokens may reach; 0 = no check */
 	const char *build;
 	/* The mesh device has been gone for seconds; NULL: whoever makes it brings it back. */
 	void (*lost_cb)(void *arg);

@@ -385,6 +385,7 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	snprintf(d->pin_dir, sizeof(d->pin_dir), "%s", pin_dir);
 	d->lock_fd = -1;
 	d->is_fabric = cfg->is_fabric;
+	d->invite_port = cfg->invite_port;
 	int rc = check_sizes(&cfg->sizes, e);
 
 	if (rc == 0)

@@ -53,7 +53,8 @@ struct dp_kernel;
 struct dp_config {
 	const char *pin_dir;
 	struct dp_sizes sizes;
-	bool is_fabric; /* the mesh device is an Ethernet, not WireGuard */
+	bool is_fabric;	      /* the mesh device is an Ethernet, not WireGuard */
+	uint16_t invite_port; /* bpf/dp_invite.h */
 	uint32_t
 		kinds; /* DP_KIND() of each set of roles that an interface may have: programs for others aren't loaded */
 };

@@ -27,6 +27,7 @@ struct dp_loader {
 	struct dp_fds fds;
 	struct dp_beat *beat;
 	bool is_fabric;
+	uint16_t invite_port;
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */
 	const struct dp_node *nodes; /* mapped read-only */

@@ -380,6 +380,7 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 	}
 	resize(b->skel);
 	b->skel->rodata->dp_mesh_l2 = mesh_l2;
+	b->skel->rodata->dp_invite_port = BF_INVITE_PORT;
 	b->skel->rodata->dp_hz /= bf_faster;
 	b->load_rc = dp_kernel_probe(&kernel, &e);
 	if (require && strstr(require, "meta") && !kernel.has_meta)

@@ -32,6 +32,7 @@
 #define BF_UPLINK_IF 102u
 #define BF_BRIDGE_IF 103u
 #define BF_MARK 0xed6e0001u
+#define BF_INVITE_PORT 7946
 #define BF_MTU 1420u
 #define BF_USE 5u	   /* use count of every slot */
 #define BF_FRAGS_MAX 1024u /* datagrams in fragments: few, so that a flood of them is short */
