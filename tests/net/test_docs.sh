@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Every command of edgectl that the pages name is run as it stands there, with this mesh's names for NODE, SERVICE and so on. One that
-# lacks an argument is looked up in its help, with the options that are named. test_join.sh runs doctor and those that make a mesh.
+# lacks an argument is looked up in its help, with the options that are named. test_tutorial.sh runs the tutorial, and
+# test_join.sh the commands that make a mesh.
 . tests/net/net.sh
 
 lab_up
@@ -10,12 +11,14 @@ lab_region nyc
 for n in fra-1 fra-2; do lab_node $n fra; done
 lab_node nyc-1 nyc
 lab_mesh
-lab_addr fra-1 lo 10.0.0.5/32 10.3.1.2/32
-lab_dns fra-1 fra-1 5353 10.0.0.5 10.3.1.2
+lab_addr fra-1 lo 10.0.0.5/32
+lab_dns fra-1 fra-1 5353 10.0.0.5
+lab_container fra-1
+lab_web box fra-1-box 8080 0.0.0.0
 lab_start_all
 
 BACKEND=fra-1/dns/10.0.0.5:5353
-mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*')
+mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md)
 named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
@@ -51,11 +54,17 @@ run() { # PATTERN [not]: those commands
 		ok "$command" as_written ${command#edgectl }
 	done
 }
-run '^edgectl service add dns '
-run '^edgectl backend add dns '
+run '^edgectl service add '
+run '^edgectl backend add '
 ok 'its backends are well' lab_wait 'two' 10 passing fra-1 2
 lab_ctl fra-1 export >"$LAB_DIR/all.edge"
-run '^edgectl (service add dns|backend add dns|node (rm|restore)) ' not
+key_ids() { lab_ctl fra-1 --json keys list | jq -r '.keys[].id'; }
+old_key=$(key_ids)
+run '^edgectl ((service|backend) (add|rm)|node (rm|restore)|keys (use|rm)) ' not
+# These two are refused until all nodes have followed the step before.
+ok 'edgectl keys use ID' lab_wait 'the new key' 20 as_written keys use "$(key_ids | grep -vx "$old_key")"
+ok 'edgectl keys rm OLD-ID' lab_wait 'its use' 20 as_written keys rm "$old_key"
+run '^edgectl (backend|service) rm '
 lab_kill fra-2 edged TERM
 lab_kill fra-2 edgefwd TERM
 ok 'a node leaves' lab_wait 'its state' 20 lab_state fra-1 fra-2 left

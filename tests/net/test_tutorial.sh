@@ -1,0 +1,102 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Follows docs/tutorial/three-nodes.md on three bare machines, with NSD, BIRD and BGP routers. Each command runs on the machine that
+# its prompt names, and each block that starts with a path becomes that file. The client must get the answers that the page shows.
+# The commands' output goes to $OUT/log/tutorial.txt, from where the page is updated.
+# Long: it sets up three machines and waits for BGP sessions
+. tests/net/net.sh
+# shellcheck source=tests/lab/bgp.sh
+. tests/lab/bgp.sh
+
+PAGE=docs/tutorial/three-nodes.md
+TRANSCRIPT=$OUT/log/tutorial.txt
+LAB_TRANSPORT=bare
+
+on() { # MACHINE COMMAND...
+	local name=$1
+	shift
+	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
+}
+
+# Writes the page's files on a machine. The reader sets BIRD's four values for each machine, and so does this.
+write_files() { # MACHINE
+	local r=${LAB_REGION_IDX[${LAB_NODE_REGION[$1]}]}
+	awk -v root="$LAB_DIR/$1" '/^```/ { file = "" } /^[#;] \/etc\// { file = root $2 } file { print >file }' $PAGE
+	sed -i "s/10\.1\.1\./10.$r.1./; s/65101/65${r}01/; s/64501/6450$r/" "$LAB_DIR/$1/etc/bird/bird.conf"
+}
+
+# The lab has no systemd, so this does what nsd.service would.
+nsd_unit() { # MACHINE VERB
+	local pid
+	if pid=$(on "$1" cat /run/nsd/nsd.pid 2>/dev/null); then
+		kill "$pid" && lab_wait 'nsd to stop' 20 on "$1" test ! -e /run/nsd/nsd.pid || return 1
+	fi
+	[ "$2" = stop ] || on "$1" nsd
+}
+
+run() { # MACHINE WORD...
+	local machine=$1
+	shift
+	case "$machine $*" in
+	client\ *) lab_in client "$@" +retry=0 +time=1 ;;
+	*\ systemctl\ *\ nsd) nsd_unit "$machine" "$2" ;;
+	*) on "$machine" "$@" ;;
+	esac >"$LAB_DIR/output" 2>&1
+}
+prints() { # PATTERN MACHINE WORD...
+	run "${@:2}" && like "$(<"$LAB_DIR/output")" "$1"
+}
+
+# A reader types more slowly than updates spread, so a command that only reads is repeated until it shows the expected state.
+step() { # SHOWN MACHINE WORD...: SHOWN is the page's next line
+	local shown=$1 expected
+	shift
+	case ${*:2} in
+	kdig\ *) expected=$shown ;;
+	'edgectl mesh status') expected='*fra-1*alive*nyc-1*alive*' ;;
+	'edgectl backend list') expected='*passing*100  used*passing*' ;;
+	'edgectl status') expected='*failing*' ;;
+	'ip route show '* | 'birdc show '*) expected='*198.51.100.53*' ;;
+	'edgectl backend add '*) lab_wait 'the service' 20 on "$1" edgectl route show dns ;;
+	esac
+	if [ -n "${expected:-}" ]; then
+		lab_wait "$expected" 40 prints "$expected" "$@"
+	else
+		run "$@"
+	fi || { cat "$LAB_DIR/output"; return 1; }
+}
+
+lab_up
+for region in ams fra nyc; do
+	lab_region $region
+	lab_node $region-1 $region
+	lab_in $region-1 unshare -m -u tests/lab/machine.sh "$LAB_DIR/$region-1" $region-1 >"$LAB_DIR/$region-1/machine.log" 2>&1 &
+done
+lab_client client ams
+lab_bgp
+for node in "${LAB_NODES[@]}"; do
+	lab_app_kill "bird-$node" # only the routers keep the lab's BIRD
+	lab_wait "machine $node" 20 test -s "$LAB_DIR/$node/ready"
+	on "$node" install -d -o nsd -g nsd /run/nsd /var/lib/nsd
+	on "$node" mkdir /run/bird
+	on "$node" bird >/dev/null 2>&1 </dev/null # with Debian's configuration, as after apt install
+	write_files "$node"
+done
+
+mkdir -p "$OUT/log"
+: >"$TRANSCRIPT"
+mapfile -t lines <$PAGE
+token='' queries=0
+for i in "${!lines[@]}"; do
+	[[ ${lines[i]} =~ ^([a-z]+-1#|client\$)\ (.*) ]] || continue
+	machine=${BASH_REMATCH[1]%?}
+	read -ra words <<<"${BASH_REMATCH[2]//TOKEN/$token}"
+	ok "${lines[i]/\#/:}" step "${lines[i + 1]}" "$machine" "${words[@]}"
+	echo "${lines[i]}" | cat - "$LAB_DIR/output" >>"$TRANSCRIPT"
+	[ -n "$token" ] || token=$(sed -n 's/^ *edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/output")
+	[ "$machine" != client ] || queries=$((queries + 1))
+done
+ok 'the page has queries before, during and after the failover' [ $queries -ge 3 ]
+if [ $tap_bad -ne 0 ]; then tail -n 15 "$LAB_DIR"/*-1/*.log | sed 's/^/# /'; fi
+LAB_NODES=()
+tap_end
