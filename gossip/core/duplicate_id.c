@@ -12,7 +12,9 @@
 
 #define NONCE_STRIKES 3	      /* messages of the older boot after the newer one was heard */
 #define NONCE_OVERLAP_MS 1000 /* packets of the old process may be on their way this long */
-#define HOLD_MS 450	  /* the known address is given so long to answer, and two round trips */
+#define NONCE_SILENT_MS                                                                            \
+	3000	    /* after so long a silence of the newer boot, the older one counts again */
+#define HOLD_MS 450 /* the known address is given so long to answer, and two round trips */
 #define HOLD_LIFE_MS 5000 /* after so long it is asked again */
 #define ASK_EVERY_MS 2000 /* who yielded asks its twin so often */
 #define YIELD_MS 7000	  /* and takes so long a silence for its end */
@@ -36,6 +38,12 @@ static void take_nonce(struct gossip_core *c, struct member *m, uint64_t nonce)
 	m->hold_nonce = 0;
 	/* A new life has forgotten who hears whom, and counts its own row anew. */
 	m->reach.row_told = m->reach.row_ms = 0;
+}
+
+static bool is_silent(const struct gossip_core *c, const struct member *m)
+{
+	return c->now_ms >= m->nonce_since_ms + NONCE_SILENT_MS &&
+	       c->now_ms >= m->heard_ms + NONCE_SILENT_MS;
 }
 
 static bool is_held(struct gossip_core *c, struct member *m, uint64_t nonce)
@@ -67,7 +75,7 @@ bool twin_admit(struct gossip_core *c, struct member *m, enum gossip_via via,
 
 	if (nonce == m->nonce)
 		return true;
-	if (m->nonce != 0 && nonce == m->nonce_before) {
+	if (m->nonce != 0 && nonce == m->nonce_before && !is_silent(c, m)) {
 		if (c->now_ms < m->nonce_since_ms + NONCE_OVERLAP_MS)
 			return false;
 		if (++m->nonce_strikes >= NONCE_STRIKES) {

@@ -5,6 +5,9 @@
  * says is put aside (its probes are answered, marked HELD, with the card we know) and the known address is asked. If that
  * answers, the newcomer stays out; if it keeps silent, the newcomer has moved.
  *
+ * A copy that has the original's mesh address looks like a restart, and displaces the original. When the copy falls silent, the
+ * original's boot nonce is accepted again. The original then sees the copy's card and restates its records in a higher generation.
+ *
  * Who is held, or sees its own card with another boot and address, asks that address itself. If its twin answers, the one that
  * nobody took in yet yields, and between two members (both were taken in, on two sides of a partition) the greater boot nonce
  * does. Who yields says nothing any more but to ask its twin; when that is silent, it joins again.
