@@ -26,6 +26,7 @@
 #include "cmd/conf.h"
 #include "cmd/control/server.h"
 #include "cmd/keys.h"
+#include "cmd/machine.h"
 #include "cmd/mesh/invites.h"
 #include "cmd/monitor/child.h"
 #include "cmd/services_d.h"
@@ -37,6 +38,7 @@
 
 #define CONF_PATH "/etc/edge/edge.conf"
 #define LEAVE_MS 300 /* for the word that we leave to get out, and again with the next probes */
+#define MACHINE_EVERY_MS 60000 /* how often the addresses of the machine are recorded */
 #define FILES_WANTED 4096
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
@@ -64,7 +66,9 @@ struct daemon {
 	uv_signal_t sig[4];
 	struct services_d *files;
 	struct monitor *monitor;
-	uv_timer_t leave_timer;
+	uv_timer_t leave_timer, machine_timer;
+	uv_work_t machine_work; /* data: set while it runs */
+	int machine_err;
 	bool is_stopping;
 	int status;
 };
@@ -419,6 +423,36 @@ static int open_network(struct daemon *d, struct err *e)
 	return 0;
 }
 
+/* ---- the record of this machine (cmd/machine.h) follows its addresses */
+
+static void record_machine(uv_work_t *w)
+{
+	struct daemon *d = w->data;
+
+	d->machine_err = machine_record(&d->conf);
+}
+
+static void on_machine_recorded(uv_work_t *w, int status)
+{
+	struct daemon *d = w->data;
+
+	(void)status; /* the work is never cancelled */
+	w->data = NULL;
+	if (d->machine_err)
+		edged_log("warn", "not_durable", "file=%s/" MACHINE_FILE " error=\"%s\"",
+			  d->conf.state_dir, strerror(-d->machine_err));
+}
+
+static void on_machine_timer(uv_timer_t *t)
+{
+	struct daemon *d = t->data;
+
+	if (d->machine_work.data)
+		return;
+	d->machine_work.data = d;
+	uv_queue_work(&d->uv, &d->machine_work, record_machine, on_machine_recorded);
+}
+
 /* ---- stop: newest first, each when the one before it is closed */
 
 static void on_handle_closed(uv_handle_t *h)
@@ -437,6 +471,8 @@ static void on_store_closed(void *arg)
 	keys_stop(d->keys);
 	if (!uv_is_closing((uv_handle_t *)&d->leave_timer))
 		uv_close((uv_handle_t *)&d->leave_timer, on_handle_closed);
+	if (!uv_is_closing((uv_handle_t *)&d->machine_timer))
+		uv_close((uv_handle_t *)&d->machine_timer, on_handle_closed);
 }
 
 static void on_loop_closed(void *arg)
@@ -576,7 +612,8 @@ static int run(struct daemon *d)
 		d->sig[i].data = d;
 	}
 	uv_timer_init(&d->uv, &d->leave_timer);
-	d->leave_timer.data = d;
+	uv_timer_init(&d->uv, &d->machine_timer);
+	d->leave_timer.data = d->machine_timer.data = d;
 	if (start(d, &e)) {
 		edged_log("error", "failed", "why=\"%s\"", e.text);
 		watchdog_failed(e.text);
@@ -591,6 +628,7 @@ static int run(struct daemon *d)
 		edged_log("info", "started", "node=%s region=%s version=%s", d->conf.name,
 			  d->conf.region, EDGE_VERSION);
 		open_monitor(d);
+		uv_timer_start(&d->machine_timer, on_machine_timer, 0, MACHINE_EVERY_MS);
 	}
 	uv_run(&d->uv, UV_RUN_DEFAULT);
 	watchdog_stop(d->dog);
@@ -634,6 +672,7 @@ int main(int argc, char **argv)
 						{0}};
 	static struct daemon d;
 	const char *path = CONF_PATH;
+	char why[MACHINE_TEXT_MAX];
 	bool is_check = false;
 	struct err e = {0};
 	int c;
@@ -675,6 +714,11 @@ int main(int argc, char **argv)
 	if (is_check) {
 		printf("%s is good\n", path);
 		return 0;
+	}
+	if (machine_is_copy(&d.conf, why)) {
+		edged_log("error", "failed", "why=\"%s\"", why);
+		watchdog_failed(why);
+		return 1;
 	}
 	return run(&d);
 }

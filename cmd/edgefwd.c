@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "cmd/conf.h"
+#include "cmd/machine.h"
 #include "cmd/watchdog.h"
 #include "edge/base/log.h"
 #include "edge/forwarder/kernel.h"
@@ -203,6 +204,7 @@ static void show_kernel(void)
 int main(int argc, char **argv)
 {
 	static struct conf conf;
+	char why[MACHINE_TEXT_MAX];
 	struct keeper_config cfg;
 	struct options opts;
 	struct err e = {};
@@ -217,6 +219,11 @@ int main(int argc, char **argv)
 		fprintf(stderr, "edgefwd: %s\n", e.text);
 		watchdog_failed(e.text);
 		return EXIT_USAGE;
+	}
+	if (!opts.is_detach && machine_is_copy(&conf, why)) {
+		keeper_log("error", "failed", "text=\"%s\"", why);
+		watchdog_failed(why);
+		return EXIT_REFUSED;
 	}
 	if (opts.is_detach)
 		rc = keeper_detach(&cfg, &e);

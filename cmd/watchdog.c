@@ -147,7 +147,7 @@ void watchdog_ready(struct watchdog *w)
 void watchdog_failed(const char *why)
 {
 	struct watchdog w = {0};
-	char text[300];
+	char text[512];
 
 	snprintf(text, sizeof(text), "STATUS=failed: %s", why);
 	open_notify(&w);

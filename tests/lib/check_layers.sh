@@ -70,7 +70,7 @@ may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|b
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/dp'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/conf\.h|edge/(base|ipc|maps)/|edge/forwarder/mesh_device\.h|bpf/dp'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/mesh_device\.h|bpf/dp'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 # Calls inside the agent, lowest room first: no room calls a function of a later one, whatever header declares it.

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/machine.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ifaddrs.h>
+#include <linux/ethtool.h>
+#include <linux/sockios.h>
+#include <net/ethernet.h>
+#include <net/if.h>
+#include <net/if_arp.h>
+#include <netpacket/packet.h>
+#include <sodium.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define PATH_BYTES (CONF_TEXT_MAX + 32)
+#define LINE_BYTES 80
+#define HARDWARE_ADDR_MAX 32 /* MAX_ADDR_LEN of the kernel */
+
+/* ---- lines */
+
+static void add_fact(struct machine_facts *f, const char *kind, const char *value)
+{
+	size_t used = strlen(f->text);
+	char line[LINE_BYTES];
+	size_t len = (size_t)snprintf(line, sizeof(line), "\n%s %s\n", kind, value);
+
+	if (!strstr(f->text, line) && used + len <= sizeof(f->text))
+		memcpy(f->text + used, line + 1, len);
+}
+
+/* `start` is a newline and the first word of a line. */
+static bool shares(const struct machine_facts *recorded, const struct machine_facts *now,
+		   const char *start)
+{
+	for (const char *p = strstr(now->text, start); p; p = strstr(p + 1, start))
+		if (memmem(recorded->text, strlen(recorded->text), p, strcspn(p + 1, "\n") + 2))
+			return true;
+	return false;
+}
+
+static bool is_complete(const struct machine_facts *f)
+{
+	return strstr(f->text, "\nmac ") && strstr(f->text, "\nip ");
+}
+
+bool machine_facts_are_copy(const struct machine_facts *recorded, const struct machine_facts *now)
+{
+	return is_complete(recorded) && shares(recorded, now, "\nkey ") &&
+	       !shares(recorded, now, "\nmac ") && !shares(recorded, now, "\nip ");
+}
+
+/* ---- the state directory */
+
+/* edgefwd reads as root in a directory of another user: it follows no link and waits for no pipe. */
+static size_t read_state(const struct conf *c, const char *name, char *buf, size_t cap)
+{
+	char path[PATH_BYTES];
+	ssize_t len;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/%s", c->state_dir, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	if (fd < 0)
+		return 0;
+	len = read(fd, buf, cap);
+	close(fd);
+	return len < 0 ? 0 : (size_t)len;
+}
+
+static void read_recorded(const struct conf *c, struct machine_facts *ret_facts)
+{
+	*ret_facts = (struct machine_facts){"\n"};
+	read_state(c, MACHINE_FILE, ret_facts->text + 1, sizeof(ret_facts->text) - 2);
+}
+
+static int write_recorded(const struct conf *c, const struct machine_facts *f)
+{
+	char path[PATH_BYTES], next[PATH_BYTES];
+	size_t len = strlen(f->text + 1);
+	int fd, err = 0;
+
+	snprintf(path, sizeof(path), "%s/" MACHINE_FILE, c->state_dir);
+	snprintf(next, sizeof(next), "%s/" MACHINE_FILE ".new", c->state_dir);
+	fd = open(next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (fd < 0)
+		return -errno;
+	errno = ENOSPC; /* the cause of a short write */
+	if (write(fd, f->text + 1, len) != (ssize_t)len || fsync(fd) || rename(next, path))
+		err = -errno;
+	close(fd);
+	if (err)
+		unlink(next);
+	return err;
+}
+
+/* ---- this machine */
+
+static void add_key(struct machine_facts *f, const void *key, size_t len)
+{
+	uint8_t hash[crypto_generichash_BYTES_MIN];
+	char text[2 * sizeof(hash) + 1];
+
+	crypto_generichash(hash, sizeof(hash), key, len, NULL, 0);
+	add_fact(f, "key", sodium_bin2hex(text, sizeof(text), hash, sizeof(hash)));
+}
+
+static void add_keys(struct machine_facts *f, const struct conf *c)
+{
+	char seed[64]; /* the hex digits, without the newline */
+
+	if (read_state(c, "node.key", seed, sizeof(seed)) == sizeof(seed))
+		add_key(f, seed, sizeof(seed));
+	sodium_memzero(seed, sizeof(seed));
+	if (c->wireguard_managed)
+		add_key(f, c->wg_pub, sizeof(c->wg_pub));
+}
+
+static void add_mac(struct machine_facts *f, const uint8_t mac[ETH_ALEN])
+{
+	char text[3 * ETH_ALEN];
+
+	snprintf(text, sizeof(text), "%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1], mac[2],
+		 mac[3], mac[4], mac[5]);
+	if (!sodium_is_zero(mac, ETH_ALEN))
+		add_fact(f, "mac", text);
+}
+
+static const struct sockaddr_ll *ethernet_of(const struct ifaddrs *i)
+{
+	const struct sockaddr_ll *link = (const struct sockaddr_ll *)i->ifa_addr;
+
+	return link && link->sll_family == AF_PACKET && link->sll_hatype == ARPHRD_ETHER ? link
+											 : NULL;
+}
+
+/* Bridges and bonds have no permanent address. systemd derives theirs from the disk, so a copy has the same. */
+static void add_cards(struct machine_facts *f, const struct ifaddrs *all, unsigned int flags)
+{
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+	for (const struct ifaddrs *i = all; fd >= 0 && i; i = i->ifa_next) {
+		union {
+			struct ethtool_perm_addr addr;
+			uint8_t room[sizeof(struct ethtool_perm_addr) + HARDWARE_ADDR_MAX];
+		} u = {.addr = {.cmd = ETHTOOL_GPERMADDR, .size = HARDWARE_ADDR_MAX}};
+		struct ifreq request = {.ifr_data = (void *)&u};
+
+		if (!ethernet_of(i) || (i->ifa_flags & flags) != flags)
+			continue;
+		snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", i->ifa_name);
+		if (!ioctl(fd, SIOCETHTOOL, &request) && u.addr.size == ETH_ALEN)
+			add_mac(f, u.room + sizeof(u.addr));
+	}
+	if (fd >= 0)
+		close(fd);
+}
+
+static bool addr_of(const struct sockaddr *sa, struct ip_addr *ret_addr)
+{
+	if (sa && sa->sa_family == AF_INET6) {
+		memcpy(ret_addr->b, &((const struct sockaddr_in6 *)sa)->sin6_addr, 16);
+		return true;
+	}
+	if (!sa || sa->sa_family != AF_INET)
+		return false;
+	*ret_addr = (struct ip_addr){.b = {[10] = 0xff, [11] = 0xff}};
+	memcpy(ret_addr->b + 12, &((const struct sockaddr_in *)sa)->sin_addr, 4);
+	return true;
+}
+
+/* Looks up the route to a documentation address. Connecting a UDP socket sends nothing. */
+static struct ip_addr default_source(int family)
+{
+	struct sockaddr_in v4 = {AF_INET, htons(9), {htonl(0xc0000201)}, {0}};
+	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6,
+				  .sin6_port = htons(9),
+				  .sin6_addr.s6_addr = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}};
+	struct sockaddr *sa = family == AF_INET ? (void *)&v4 : (void *)&v6;
+	socklen_t len = family == AF_INET ? sizeof(v4) : sizeof(v6);
+	int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct ip_addr source = {0};
+
+	if (fd < 0)
+		return source;
+	if (!connect(fd, sa, len) && !getsockname(fd, sa, &len))
+		addr_of(sa, &source);
+	close(fd);
+	return source;
+}
+
+/* The Ethernet interface that has this address, or NULL. */
+static const struct sockaddr_ll *holder_of(const struct ifaddrs *all, const struct ip_addr *addr)
+{
+	const struct ifaddrs *i = all;
+	char name[IF_NAMESIZE];
+	struct ip_addr has;
+
+	while (i && !(addr_of(i->ifa_addr, &has) && ip_equal(&has, addr)))
+		i = i->ifa_next;
+	if (!i)
+		return NULL;
+	snprintf(name, sizeof(name), "%.*s", (int)strcspn(i->ifa_name, ":"), i->ifa_name);
+	for (i = all; i; i = i->ifa_next)
+		if (ethernet_of(i) && !strcmp(i->ifa_name, name))
+			return ethernet_of(i);
+	return NULL;
+}
+
+/* Counts the network cards that have all of `card_flags`. false: the kernel did not list the interfaces. */
+static bool read_now(const struct conf *c, unsigned int card_flags, struct machine_facts *f)
+{
+	const struct ip_addr addr[] = {default_source(AF_INET), default_source(AF_INET6),
+				       c->wg_endpoint};
+	char text[IP_TEXT_MAX];
+	struct ifaddrs *all;
+	bool has_card;
+
+	if (sodium_init() < 0 || getifaddrs(&all))
+		return false;
+	*f = (struct machine_facts){"\n"};
+	add_keys(f, c);
+	add_cards(f, all, card_flags);
+	has_card = strstr(f->text, "\nmac ");
+	for (size_t i = 0; i < sizeof(addr) / sizeof(addr[0]); i++) {
+		const struct sockaddr_ll *link = holder_of(all, &addr[i]);
+
+		if (link)
+			add_fact(f, "ip", ip_text(&addr[i], text));
+		if (link && !has_card)
+			add_mac(f, link->sll_addr);
+	}
+	freeifaddrs(all);
+	return true;
+}
+
+bool machine_is_copy(const struct conf *c, char ret_text[MACHINE_TEXT_MAX])
+{
+	struct machine_facts recorded, now;
+
+	read_recorded(c, &recorded);
+	/* Cards that are down count here: the daemons may start before the network does. */
+	if (!read_now(c, 0, &now) || !machine_facts_are_copy(&recorded, &now))
+		return false;
+	snprintf(
+		ret_text, MACHINE_TEXT_MAX,
+		"this machine looks like a copy of node %s: it has that node's keys, but other "
+		"MAC and IP addresses. It stays out of the mesh. To make it a new node, %s. If "
+		"the original machine is gone for good, delete %s/" MACHINE_FILE,
+		c->name,
+		c->wg_key_file[0]
+			? "run edgectl mesh leave --yes, then edgectl mesh join with another --name"
+			: "give it its own name, mesh address and WireGuard key, and delete "
+			  "node.key in its state directory",
+		c->state_dir);
+	return true;
+}
+
+int machine_record(const struct conf *c)
+{
+	struct machine_facts recorded, now;
+
+	read_recorded(c, &recorded);
+	/* Unused cards do not count here: the USB link to a BMC has one address in many servers. */
+	if (!read_now(c, IFF_UP, &now) || !is_complete(&now) || !strcmp(recorded.text, now.text))
+		return 0;
+	return write_recorded(c, &now);
+}
