@@ -10,6 +10,11 @@
 #include "cmd/files/declared.h"
 #include "cmd/rpc/items.h"
 
+struct apply_options {
+	struct ectl_texts files;
+	bool is_prune, is_dry;
+};
+
 /* ---- the answer */
 
 static void show_changes(const msgpack_object *r)
@@ -75,6 +80,7 @@ static int show_faults(const struct declared *d, const char *what, struct err *e
 static int call(const struct ectl_line *l, struct ctl_client *c, const struct declared *d,
 		bool is_look, const char *digest, msgpack_unpacked *ret_result, struct err *e)
 {
+	const struct apply_options *o = l->options;
 	struct ctl_args a = l->args;
 	msgpack_sbuffer items;
 	msgpack_packer pk;
@@ -88,6 +94,10 @@ static int call(const struct ectl_line *l, struct ctl_client *c, const struct de
 	a.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
 	a.has |= CTL_BIT(items);
 	ectl_fill_author(&a);
+	if (o->is_prune) {
+		a.prune = 1;
+		a.has |= CTL_BIT(prune);
+	}
 	if (is_look) {
 		snprintf(a.verb, sizeof(a.verb), "look");
 		a.has |= CTL_BIT(verb);
@@ -111,15 +121,15 @@ static bool says_yes(void)
 
 static bool is_asking(const struct ectl_line *l)
 {
-	return !l->is_yes && !l->is_dry && !l->is_json && isatty(STDIN_FILENO) &&
-	       isatty(STDERR_FILENO);
+	return !l->is_json && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
 }
 
 /* Looks, shows, asks where there is somebody to ask, and does it: the very changes that were shown. */
 static int apply(const struct ectl_line *l, struct ctl_client *c, struct declared *d,
 		 enum ectl_exit *ret_exit, struct err *e)
 {
-	bool is_look = !l->is_yes || l->is_dry, is_refused, is_due;
+	const struct apply_options *o = l->options;
+	bool is_look = !l->is_forced || o->is_dry, is_refused, is_due;
 	char digest[ECTL_TEXT_MAX] = "", text[ECTL_TEXT_MAX];
 	msgpack_unpacked result;
 	int rc = call(l, c, d, is_look, "", &result, e);
@@ -127,7 +137,7 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 	if (rc)
 		return rc;
 	is_refused = ectl_count(&result.data, "faults");
-	is_due = is_look && !l->is_dry && !is_refused && ectl_count(&result.data, "changes");
+	is_due = is_look && !o->is_dry && !is_refused && ectl_count(&result.data, "changes");
 	if (l->is_json)
 		ectl_print_json(ctl_to_json(&result.data));
 	else if (!is_refused)
@@ -171,11 +181,12 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 static int run_apply(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		     struct err *e)
 {
+	const struct apply_options *o = l->options;
 	struct declared d = {0};
 	int rc = 0;
 
-	for (size_t i = 0; i < l->file_count && !rc; i++)
-		rc = declared_read(&d, l->file[i], e) ? CTL_REFUSED : 0;
+	for (size_t i = 0; i < o->files.count && !rc; i++)
+		rc = declared_read(&d, o->files.text[i], e) ? CTL_REFUSED : 0;
 	if (!rc && d.fault_count)
 		rc = show_faults(&d, "these files have faults", e);
 	if (!rc)
@@ -184,20 +195,24 @@ static int run_apply(const struct ectl_line *l, struct ctl_client *c, enum ectl_
 	return rc;
 }
 
+#define OWN(field) ECTL_OWN(struct apply_options, field)
+
 const struct ectl_command ectl_apply_commands[] = {
 	{.noun = "apply",
 	 .method = "apply",
-	 .help = "Make services, backends of this node and filters as files declare them: in "
-		 "place, all or nothing.\n"
-		 "      Shows the difference and asks; without a terminal it wants --yes. man "
-		 "edge.services has the format.",
-	 .positional = {{.name = "FILE", .is_file = true}},
-	 .option = {{.name = "prune",
-		     .arg = CTL_A_prune,
-		     .flag = "1",
-		     .help = "remove what these files don't declare"}},
-	 .run = run_apply,
-	 .has_yes = true},
+	 .help = "Change services, filters and this node's backends to match the files.",
+	 .details =
+		 "Shows the differences and asks for confirmation. A script must pass --yes. "
+		 "Either all changes are made or none. See man edge.services for the file format.",
+	 .example = "edgectl apply services.edge --dry-run",
+	 .positional = {{"FILE", OWN(files), .is_repeatable = true, .max = ECTL_TEXTS_MAX}},
+	 .option = {{"prune", NULL, "also remove everything that the files do not declare",
+		     OWN(is_prune)},
+		    {"dry-run", NULL, "show the differences and change nothing", OWN(is_dry)},
+		    {"yes", NULL, "make the changes without asking", ECTL_COMMON(is_forced)},
+		    {"force", NULL, "the same as --yes", ECTL_COMMON(is_forced)}},
+	 .options_bytes = sizeof(struct apply_options),
+	 .run = run_apply},
 	{0},
 };
 
@@ -236,7 +251,8 @@ static void show_export(const msgpack_object *r)
 const struct ectl_command ectl_export_commands[] = {
 	{.noun = "export",
 	 .method = "export",
-	 .help = "Services, backends of this node and filters as a file for edgectl apply.",
+	 .help = "Print services, filters and this node's backends as a file for apply.",
+	 .example = "edgectl export > services.edge",
 	 .show = show_export},
 	{0},
 };

@@ -1,364 +1,270 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Reads the command line according to the rows of cmd/edgectl/options.h. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/duration.h"
+#include "edge/base/suggest.h"
 
-#define SOCKET_DEFAULT "/run/edge/edged.sock"
-
-static const struct ectl_command *const tables[] = {
-	ectl_status_commands,  ectl_node_commands,    ectl_region_commands,
-	ectl_service_commands, ectl_backend_commands, ectl_route_commands,
-	ectl_stats_commands,   ectl_top_commands,     ectl_trace_commands,
-	ectl_hist_commands,    ectl_capture_commands, ectl_filter_commands,
-	ectl_verify_commands,  ectl_wait_commands,    ectl_quarantine_commands,
-	ectl_keys_commands,    ectl_plan_commands,    ectl_events_commands,
-	ectl_mesh_commands,    ectl_doctor_commands,  ectl_apply_commands,
-	ectl_export_commands};
-#define TABLE_COUNT (sizeof(tables) / sizeof(tables[0]))
-
-/* ---- finding the command */
-
-static int no_such_noun(const char *noun, struct err *e)
-{
-	char want[256] = "";
-	size_t len = 0;
-
-	for (size_t i = 0; i < TABLE_COUNT && len < sizeof(want); i++)
-		len += (size_t)snprintf(want + len, sizeof(want) - len, "%s%s",
-					i == 0		       ? ""
-					: i + 1 == TABLE_COUNT ? " or "
-							       : ", ",
-					tables[i]->noun);
-	return noun ? err_set(e, -EINVAL, "command: got '%.40s', want %s", noun, want)
-		    : err_set(e, -EINVAL, "command: missing, want %s", want);
-}
-
-static int no_such_verb(const struct ectl_command *table, const char *verb, struct err *e)
-{
-	char want[128] = "";
-	size_t len = 0;
-
-	for (const struct ectl_command *c = table; c->noun && len < sizeof(want); c++)
-		len += (size_t)snprintf(want + len, sizeof(want) - len, "%s%s",
-					c == table  ? ""
-					: c[1].noun ? ", "
-						    : " or ",
-					c->verb);
-	return verb ? err_set(e, -EINVAL, "%s: got '%.40s', want %s", table->noun, verb, want)
-		    : err_set(e, -EINVAL, "%s: missing, want %s", table->noun, want);
-}
-
-static const struct ectl_command *find_table(const char *noun)
-{
-	for (size_t i = 0; i < TABLE_COUNT; i++)
-		if (strcmp(tables[i]->noun, noun) == 0)
-			return tables[i];
-	return NULL;
-}
-
-static const struct ectl_command *find_verb(const struct ectl_command *table, const char *verb)
-{
-	for (const struct ectl_command *c = table; c->noun; c++)
-		if (c->verb && strcmp(c->verb, verb) == 0)
-			return c;
-	return NULL;
-}
-
-/* ---- reading the line */
+static const struct ectl_option global_options[] = {
+	{"socket", "PATH", ECTL_COMMON(socket)},
+	{"json", ECTL_COMMON(is_json)},
+	{"help", ECTL_COMMON(is_help)},
+	{"version", ECTL_COMMON(is_version)},
+};
+#define GLOBAL_COUNT (sizeof(global_options) / sizeof(global_options[0]))
 
 struct reader {
 	struct ectl_line *line;
-	const struct ectl_command *table; /* of the noun, before its verb is known */
-	const struct ctl_signature *signature;
-	size_t positional_count;
+	size_t word_count; /* positional arguments that have a value */
+	bool is_given[ECTL_OPTIONS_MAX];
 	struct err *e;
 };
 
-static const char *spoken(const struct ectl_command *c, char buf[64])
+/* ---- one value; label is what the user typed for it, such as "--weight" */
+
+static int read_duration(const struct ectl_option *o, uint64_t max, const char *label,
+			 const char *text, uint64_t *ret_n, struct err *e)
 {
-	snprintf(buf, 64, "%s%s%s", c->noun, c->verb ? " " : "", c->verb ? c->verb : "");
-	return buf;
+	uint64_t unit_ms = o->unit == ECTL_SECONDS ? 1000 : 1, ms;
+	char least[DURATION_TEXT_MAX], most[DURATION_TEXT_MAX];
+
+	if (o->implied && !strcmp(o->implied, "forever") && !strcmp(text, "forever")) {
+		*ret_n = ECTL_FOREVER;
+		return 0;
+	}
+	if (duration_parse_ms(text, max * unit_ms, &ms) || !ms || ms % unit_ms)
+		return err_set(
+			e, -EINVAL,
+			"%s: got '%.40s', expected a duration from %s to %s, such as 30s or 5m",
+			label, text, duration_text(unit_ms, least),
+			duration_text(max * unit_ms, most));
+	*ret_n = ms / unit_ms;
+	return 0;
 }
 
-static int choose(struct reader *r, const struct ectl_command *c)
+static int set_param(struct reader *r, const struct ectl_option *o, const char *label,
+		     const char *text)
 {
-	r->line->command = c;
-	r->signature = ctl_signature_find(c->method);
-	return r->signature ? 0 : err_set(r->e, -EINVAL, "%s: no method %s", c->noun, c->method);
+	struct ctl_args *a = &r->line->args;
+	uint64_t n = 0;
+	char number[24];
+
+	if (o->is_path && (a->has & CTL_ARG_BIT(o->arg)))
+		return ctl_args_append(a, o->arg, text, label, r->e);
+	if (!o->unit)
+		return ctl_args_set(a, o->arg, text, label, r->e);
+	if (read_duration(o, ctl_arg_max(o->arg), label, text, &n, r->e))
+		return -EINVAL;
+	snprintf(number, sizeof(number), "%llu", (unsigned long long)n);
+	return ctl_args_set(a, o->arg, number, label, r->e);
+}
+
+static int add_text(struct ectl_texts *list, uint64_t max, const char *label, const char *text,
+		    struct err *e)
+{
+	if (list->count == max || list->count == ECTL_TEXTS_MAX)
+		return err_set(e, -EINVAL, "%s can be given at most %zu times", label, list->count);
+	list->text[list->count++] = text;
+	return 0;
+}
+
+static int set_value(struct reader *r, const struct ectl_option *o, const char *label,
+		     const char *text)
+{
+	void *field;
+
+	if (o->place == ECTL_IN_PARAMS)
+		return set_param(r, o, label, text);
+	field = (char *)(o->place == ECTL_IN_OWN ? r->line->options : r->line) + o->offset;
+	switch (o->kind) {
+	case ECTL_SWITCH:
+		if (strcmp(text, "yes") != 0)
+			return err_set(r->e, -EINVAL,
+				       "%s: got '%.40s', but this option takes no value; leave it "
+				       "out to turn it off",
+				       label, text);
+		*(bool *)field = true;
+		break;
+	case ECTL_TEXT:
+		if (!text[0])
+			return err_set(r->e, -EINVAL, "%s must not be empty", label);
+		*(const char **)field = text;
+		break;
+	case ECTL_TEXTS:
+		return add_text(field, o->max, label, text, r->e);
+	case ECTL_NUMBER:
+		return o->unit ? read_duration(o, o->max, label, text, field, r->e)
+			       : ctl_number_parse(text, o->max, label, field, r->e);
+	}
+	return 0;
+}
+
+/* ---- words */
+
+static void choose(struct ectl_line *l, const struct ectl_command *c)
+{
+	l->command = c;
+	if (c->options_bytes)
+		l->options = ectl_need(calloc(1, c->options_bytes));
+}
+
+static int read_noun(struct reader *r, const char *word)
+{
+	struct ectl_line *l = r->line;
+
+	if (!strcmp(word, "help")) {
+		l->is_help = true;
+	} else if (!strcmp(word, "version")) {
+		l->is_version = true;
+	} else if (l->is_help && !strcmp(word, "all")) {
+		l->is_help_all = true;
+	} else {
+		l->table = ectl_find_noun(word);
+		if (!l->table)
+			return ectl_unknown_noun(word, r->e);
+		if (!l->table->verb)
+			choose(l, l->table);
+	}
+	return 0;
+}
+
+static int read_verb(struct reader *r, const char *word)
+{
+	const struct ectl_command *c = ectl_find_verb(r->line->table, word);
+
+	if (c)
+		choose(r->line, c);
+	else if (!strcmp(word, "help"))
+		r->line->is_help = true;
+	else
+		return ectl_unknown_verb(r->line->table, word, r->e);
+	return 0;
 }
 
 static int read_word(struct reader *r, const char *word)
 {
 	const struct ectl_command *c = r->line->command;
-	char name[64];
+	const struct ectl_option *o;
 
-	if (!r->table) {
-		r->table = find_table(word);
-		if (!r->table)
-			return no_such_noun(word, r->e);
-		return r->table->verb ? 0 : choose(r, r->table);
-	}
-	if (!c) {
-		c = find_verb(r->table, word);
-		return c ? choose(r, c) : no_such_verb(r->table, word, r->e);
-	}
-	if (r->positional_count && (c->positional[r->positional_count - 1].is_list ||
-				    c->positional[r->positional_count - 1].is_file))
-		r->positional_count--;
-	if (r->positional_count == ECTL_WORDS_MAX || !c->positional[r->positional_count].name)
-		return err_set(r->e, -EINVAL, "%s: got '%.40s', want no more words",
-			       spoken(c, name), word);
-	if (!c->positional[r->positional_count].is_file)
-		return ctl_args_set(&r->line->args, c->positional[r->positional_count++].arg, word,
-				    r->signature, r->e);
-	r->positional_count++;
-	if (r->line->file_count == ECTL_FILES_MAX)
-		return err_set(r->e, -EINVAL, "%s: got more than %d files", spoken(c, name),
-			       ECTL_FILES_MAX);
-	r->line->file[r->line->file_count++] = word;
-	return 0;
+	if (!r->line->table)
+		return read_noun(r, word);
+	if (!c)
+		return read_verb(r, word);
+	if (r->word_count && (c->positional[r->word_count - 1].is_repeatable ||
+			      c->positional[r->word_count - 1].is_path))
+		r->word_count--;
+	if (r->word_count == ECTL_WORDS_MAX || !c->positional[r->word_count].name)
+		return err_set(r->e, -EINVAL, "unexpected argument '%.40s'", word);
+	o = &c->positional[r->word_count++];
+	return set_value(r, o, o->name, word);
 }
 
-static const struct ectl_option *find_option(const struct ectl_command *c, const char *name,
-					     size_t len)
+/* ---- options */
+
+static const struct ectl_option *find_option(const struct ectl_option *rows, size_t count,
+					     struct suggestion *typed)
 {
-	for (size_t i = 0; c && i < ECTL_OPTIONS_MAX && c->option[i].name; i++)
-		if (strlen(c->option[i].name) == len && memcmp(c->option[i].name, name, len) == 0)
-			return &c->option[i];
+	for (size_t i = 0; i < count && rows[i].name; i++) {
+		if (strlen(rows[i].name) == typed->typed_len &&
+		    !memcmp(rows[i].name, typed->typed, typed->typed_len))
+			return &rows[i];
+		suggestion_offer(typed, rows[i].name);
+	}
 	return NULL;
 }
 
-static int set_option(struct reader *r, const struct ectl_option *opt, const char *value)
+static int unknown_option(const struct reader *r, const char *label, const char *similar)
 {
-	char name[64];
-	size_t prefix = opt->prefix ? strlen(opt->prefix) : 0;
-
-	if (prefix && strncmp(value, opt->prefix, prefix) != 0)
-		return err_set(r->e, -EINVAL, "%s: %s: got '%.40s', want %s",
-			       spoken(r->line->command, name), opt->name, value, opt->value);
-	if (opt->puts) {
-		char text[MODEL_WATCH_MAX + 32];
-
-		snprintf(text, sizeof(text), "%s%s", opt->puts, value);
-		return ctl_args_set(&r->line->args, opt->arg, text, r->signature, r->e);
-	}
-	return ctl_args_set(&r->line->args, opt->arg, value + prefix, r->signature, r->e);
+	if (similar)
+		return err_set(r->e, -EINVAL, "unknown option '%s'; did you mean '--%s'?", label,
+			       similar);
+	return err_set(r->e, -EINVAL, "unknown option '%s'%s", label,
+		       r->line->command ? "" : "; a command's options go after the command");
 }
 
-/* --name, --name=value or --name value. ret_used: arguments that it took. */
-static int read_option(struct reader *r, char **argv, int left, int *ret_used)
+static int note_given(struct reader *r, const struct ectl_option *o, const char *label)
 {
-	const char *name = argv[0] + 2, *equals = strchr(name, '=');
-	size_t len = equals ? (size_t)(equals - name) : strlen(name);
-	const struct ectl_option *opt = find_option(r->line->command, name, len);
-	bool is_flag = opt && opt->flag;
-	const char *value = equals ? equals + 1 : is_flag ? opt->flag : left > 1 ? argv[1] : NULL;
-	bool is_socket = len == 6 && !memcmp(name, "socket", 6);
-	char words[64];
+	bool *is_given = &r->is_given[o - r->line->command->option];
 
-	*ret_used = 1;
-	if (!opt && !is_socket) {
-		if (!strcmp(name, "json"))
-			r->line->is_json = true;
-		else if (!strcmp(name, "help"))
-			r->line->is_help = true;
-		else if (!strcmp(name, "version"))
-			r->line->is_version = true;
-		else if (!strcmp(name, "wide") && r->line->command && r->line->command->has_wide)
-			r->line->is_wide = true;
-		else if (!strcmp(name, "yes") && r->line->command && r->line->command->has_yes)
-			r->line->is_yes = true;
-		else if (!strcmp(name, "dry-run") && r->line->command && r->line->command->has_yes)
-			r->line->is_dry = true;
-		else if (!strcmp(name, "check") && r->line->command && r->line->command->has_check)
-			r->line->is_check = true;
-		else if (r->line->command)
-			return err_set(r->e, -EINVAL,
-				       "%s: got option '%.40s', which it does not have",
-				       spoken(r->line->command, words), argv[0]);
-		else
-			return err_set(
-				r->e, -EINVAL,
-				"got option '%.40s', want --socket, --json, --help or --version",
-				argv[0]);
-		return 0;
-	}
-	if (!value)
-		return err_set(r->e, -EINVAL, "--%.*s: value is missing", (int)len, name);
-	*ret_used = equals || is_flag ? 1 : 2;
-	if (!is_socket)
-		return set_option(r, opt, value);
-	r->line->socket = value;
-	return value[0] ? 0 : err_set(r->e, -EINVAL, "--socket: got '', want a path");
+	if (*is_given && o->value && !o->is_repeatable)
+		return err_set(r->e, -EINVAL, "%s can be given only once", label);
+	*is_given = true;
+	return 0;
 }
+
+/* Reads --name, --name=VALUE or --name VALUE. argv ends with NULL. ret_used: how many arguments that took. */
+static int read_option(struct reader *r, char **argv, int *ret_used)
+{
+	const struct ectl_command *c = r->line->command;
+	struct suggestion name = {.typed = argv[0] + 2, .typed_len = strcspn(argv[0] + 2, "=")};
+	const struct ectl_option *own = c ? find_option(c->option, ECTL_OPTIONS_MAX, &name) : NULL;
+	const struct ectl_option *o = own ? own : find_option(global_options, GLOBAL_COUNT, &name);
+	const char *rest = name.typed + name.typed_len, *value;
+	char label[44];
+
+	snprintf(label, sizeof(label), "--%.*s", (int)name.typed_len, name.typed);
+	if (!o)
+		return unknown_option(r, label, name.best);
+	if (own && note_given(r, own, label))
+		return -EINVAL;
+	value = *rest ? rest + 1 : o->value ? o->implied : "yes";
+	if (!value && !argv[1])
+		return err_set(r->e, -EINVAL, "%s needs a value: %s %s", label, label, o->value);
+	*ret_used = value ? 1 : 2;
+	return set_value(r, o, label, value ? value : argv[1]);
+}
+
+/* ---- the whole line */
 
 static int check_whole(struct reader *r)
 {
-	const struct ectl_command *c = r->line->command;
-	char name[64];
+	struct ectl_line *l = r->line;
+	const struct ectl_command *c = l->command;
 
-	if (r->line->is_help || r->line->is_version)
+	if (l->is_help || l->is_version)
 		return 0;
 	if (!c)
-		return r->table ? no_such_verb(r->table, NULL, r->e) : no_such_noun(NULL, r->e);
-	if (r->positional_count < ECTL_WORDS_MAX && c->positional[r->positional_count].name &&
-	    !c->positional[r->positional_count].is_optional)
-		return err_set(r->e, -EINVAL, "%s: %s: missing", spoken(c, name),
-			       c->positional[r->positional_count].name);
-	return c->check ? c->check(&r->line->args, r->e) : 0;
+		return l->table ? ectl_unknown_verb(l->table, NULL, r->e)
+				: err_set(r->e, -EINVAL, "no command was given");
+	if (r->word_count < ECTL_WORDS_MAX && c->positional[r->word_count].name &&
+	    !c->positional[r->word_count].is_optional)
+		return err_set(r->e, -EINVAL, "the argument %s is missing",
+			       c->positional[r->word_count].name);
+	for (size_t i = 0; i < ECTL_OPTIONS_MAX; i++)
+		if (c->option[i].is_required && !r->is_given[i])
+			return err_set(r->e, -EINVAL, "--%s is required", c->option[i].name);
+	return c->check ? c->check(l, r->e) : 0;
 }
 
-int ectl_parse(int argc, char **argv, struct ectl_line *ret_line, struct err *e)
+int ectl_parse(int argc, char **argv, struct ectl_line *line, struct err *e)
 {
 	const char *env = getenv("EDGE_SOCKET");
-	struct reader r = {.line = ret_line, .e = e};
+	struct reader r = {.line = line, .e = e};
 	bool is_words_only = false;
 	int used, rc = 0;
 
-	*ret_line = (struct ectl_line){.socket = env && env[0] ? env : SOCKET_DEFAULT};
+	*line = (struct ectl_line){.socket = env && env[0] ? env : ECTL_SOCKET_DEFAULT};
 	/* Known early, so that any error can be told as the caller wants it. */
 	for (int i = 1; i < argc; i++)
-		if (!strcmp(argv[i], "--json"))
-			ret_line->is_json = true;
+		if (!strcmp(argv[i], "--json") || !strcmp(argv[i], "--json=yes"))
+			line->is_json = true;
 	for (int i = 1; i < argc && !rc; i += used) {
 		used = 1;
-		if (!is_words_only && !strcmp(argv[i], "--"))
-			is_words_only = true;
-		else if (!is_words_only && !strcmp(argv[i], "-h"))
-			ret_line->is_help = true;
-		else if (!is_words_only && !strncmp(argv[i], "--", 2))
-			rc = read_option(&r, argv + i, argc - i, &used);
-		else if (!is_words_only && argv[i][0] == '-' && argv[i][1])
-			rc = err_set(e, -EINVAL,
-				     "got option '%.40s', want a long one (--help shows them)",
-				     argv[i]);
-		else
+		if (is_words_only || argv[i][0] != '-' || !argv[i][1])
 			rc = read_word(&r, argv[i]);
+		else if (!strcmp(argv[i], "--"))
+			is_words_only = true;
+		else if (!strcmp(argv[i], "-h"))
+			line->is_help = true;
+		else if (argv[i][1] == '-')
+			rc = read_option(&r, argv + i, &used);
+		else
+			rc = err_set(e, -EINVAL, "unknown option '%.40s'; options begin with --",
+				     argv[i]);
 	}
 	return rc ? rc : check_whole(&r);
-}
-
-/* ---- help */
-
-#define HELP_COLUMNS 80
-
-/* Words of a text, none beyond the last column; further lines are indented. column: where it begins. */
-static void print_wrapped(const char *text, size_t column, size_t indent)
-{
-	const char *p = text;
-
-	while (*p) {
-		size_t blanks = strspn(p, " \n"), len = strcspn(p + blanks, " \n");
-
-		/* What stands in brackets stays together. */
-		if (p[blanks] == '[')
-			len = strcspn(p + blanks, "]") +
-			      strspn(p + blanks + strcspn(p + blanks, "]"), "].");
-		if (column > indent && column + 1 + len > HELP_COLUMNS) {
-			printf("\n%*s", (int)indent, "");
-			column = indent;
-		} else if (blanks && p != text) {
-			putchar(' ');
-			column++;
-		}
-		printf("%.*s", (int)len, p + blanks);
-		column += len;
-		p += blanks + len;
-	}
-	putchar('\n');
-}
-
-static void add(char *buf, size_t cap, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static void add(char *buf, size_t cap, const char *fmt, ...)
-{
-	size_t len = strlen(buf);
-	va_list ap;
-
-	va_start(ap, fmt);
-	vsnprintf(buf + len, cap - len, fmt, ap);
-	va_end(ap);
-}
-
-static void usage_line(const struct ectl_command *c, size_t column)
-{
-	char line[1024] = "edgectl ", name[64];
-
-	add(line, sizeof(line), "%s", spoken(c, name));
-	for (size_t i = 0; i < ECTL_WORDS_MAX && c->positional[i].name; i++)
-		add(line, sizeof(line),
-		    c->positional[i].is_optional			   ? " [%s]"
-		    : c->positional[i].is_list || c->positional[i].is_file ? " %s..."
-									   : " %s",
-		    c->positional[i].name);
-	for (size_t i = 0; i < ECTL_OPTIONS_MAX && c->option[i].name; i++) {
-		const struct ectl_option *o = &c->option[i];
-
-		if (o->flag)
-			add(line, sizeof(line), " [--%s%s%s%s]", o->name, o->value ? "[=" : "",
-			    o->value ? o->value : "", o->value ? "]" : "");
-		else
-			add(line, sizeof(line),
-			    o->is_list	       ? " --%s %s..."
-			    : o->is_repeatable ? " [--%s %s]..."
-					       : " [--%s %s]",
-			    o->name, o->value);
-	}
-	if (c->has_wide)
-		add(line, sizeof(line), " [--wide]");
-	if (c->has_check)
-		add(line, sizeof(line), " [--check]");
-	if (c->has_yes)
-		add(line, sizeof(line), " [--dry-run] [--yes]");
-	print_wrapped(line, column, column + 6);
-}
-
-#define OPTION_COLUMN 28
-
-static void help_options(const struct ectl_command *c)
-{
-	for (size_t i = 0; i < ECTL_OPTIONS_MAX && c->option[i].name; i++) {
-		const struct ectl_option *o = &c->option[i];
-		char left[64];
-
-		if (o->flag && !o->value)
-			snprintf(left, sizeof(left), "--%s", o->name);
-		else
-			snprintf(left, sizeof(left), o->flag ? "--%s[=%s]" : "--%s %s", o->name,
-				 o->value);
-		printf("  %-*s", OPTION_COLUMN - 2, left);
-		if (strlen(left) > OPTION_COLUMN - 4)
-			printf("\n%*s", OPTION_COLUMN, "");
-		print_wrapped(o->help, OPTION_COLUMN, OPTION_COLUMN);
-	}
-}
-
-void ectl_help(const struct ectl_command *c)
-{
-	if (c) {
-		fputs("usage: ", stdout);
-		usage_line(c, 7);
-		putchar('\n');
-		print_wrapped(c->help, 0, 0);
-		if (c->option[0].name)
-			putchar('\n');
-		help_options(c);
-		puts("\nand --socket PATH, --json: see edgectl --help");
-		return;
-	}
-	puts("usage: edgectl [--socket PATH] [--json] COMMAND ...\n");
-	for (size_t i = 0; i < TABLE_COUNT; i++) {
-		for (const struct ectl_command *k = tables[i]; k->noun; k++) {
-			fputs("  ", stdout);
-			usage_line(k, 2);
-			fputs("      ", stdout);
-			print_wrapped(k->help, 6, 6);
-		}
-	}
-	puts("\n  --socket PATH  edged's control socket (EDGE_SOCKET, else " SOCKET_DEFAULT ")\n"
-	     "  --json         the answer as JSON\n"
-	     "  --version      version of edgectl\n"
-	     "\nexit: 0 ok, 1 refused or not found, 2 usage, 3 edged can't be reached");
 }

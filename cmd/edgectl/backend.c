@@ -8,6 +8,7 @@
 
 #include "bpf/dp_abi.h"
 #include "cmd/edgectl/edgectl.h"
+#include "edge/health/process_watch.h"
 
 static const char *flags(const msgpack_object *b)
 {
@@ -114,18 +115,87 @@ static int run_list(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 	return ask_counted(l, c, l->is_wide ? 0 : 1, ret_exit, e);
 }
 
-static int check_add(struct ctl_args *a, struct err *e)
+struct add_options {
+	const char *pid, *pidfile, *unit, *cgroup;
+};
+
+/* The request carries the one watched process as "KIND:VALUE". */
+static int set_watched(struct ctl_args *a, const char *kind, const char *value,
+		       const char *expected, struct err *e)
 {
+	int len;
+
+	if (!value)
+		return 0;
+	if (a->has & CTL_BIT(watched))
+		return err_set(e, -EINVAL,
+			       "only one of --pid, --pidfile, --unit and --cgroup can be given");
+	len = snprintf(a->watched, sizeof(a->watched), "%s:%s", kind, value);
+	if (len >= (int)sizeof(a->watched))
+		return err_set(e, -EINVAL, "--%s: got %zu bytes, expected at most %zu", kind,
+			       strlen(value), sizeof(a->watched) - strlen(kind) - 2);
+	if (watch_check(a->watched, NULL))
+		return err_set(e, -EINVAL, "--%s: got '%.60s', expected %s", kind, value, expected);
+	a->has |= CTL_BIT(watched);
+	return 0;
+}
+
+/* Splits [NODE/]SERVICE/ADDR:PORT into the parameters of backend.add. run_add() checks the node. */
+static int split_spec(struct ctl_args *a, struct err *e)
+{
+	char spec[CTL_SPEC_MAX], *addr, *service;
+
+	memcpy(spec, a->spec, sizeof(spec));
+	addr = strrchr(spec, '/');
+	if (!addr)
+		return err_set(e, -EINVAL, "BACKEND: got '%.60s', expected SERVICE ADDR:PORT",
+			       spec);
+	*addr++ = 0;
+	service = strchr(spec, '/');
+	if (service) {
+		*service++ = 0;
+		if (ctl_args_set(a, CTL_A_node, spec, "NODE", e))
+			return -EINVAL;
+	}
+	if (ctl_args_set(a, CTL_A_service, service ? service : spec, "SERVICE", e))
+		return -EINVAL;
+	return ctl_args_set(a, CTL_A_addr, addr, "ADDR:PORT", e);
+}
+
+static int check_add(struct ectl_line *l, struct err *e)
+{
+	const struct add_options *o = l->options;
+	struct ctl_args *a = &l->args;
 	struct model_backend b;
 
+	if (split_spec(a, e) || set_watched(a, "pid", o->pid, "a process id", e) ||
+	    set_watched(a, "pidfile", o->pidfile, "an absolute path", e) ||
+	    set_watched(a, "unit", o->unit, "the name of a systemd unit", e) ||
+	    set_watched(a, "cgroup", o->cgroup, "an absolute path", e))
+		return -EINVAL;
 	return ctl_args_backend(a, &b, e);
 }
 
-static int check_set(struct ctl_args *a, struct err *e)
+static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		   struct err *e)
 {
-	return a->has & CTL_BIT(weight)
-		       ? 0
-		       : err_set(e, -EINVAL, "backend set: --weight: missing: nothing to change");
+	char self[ECTL_TEXT_MAX];
+	msgpack_unpacked status;
+	int rc;
+
+	if (!(l->args.has & CTL_BIT(node)))
+		return ectl_ask_once(l, c, ret_exit, e);
+	rc = ectl_call(c, "status", &l->args, &status, e);
+	if (rc)
+		return rc;
+	ectl_text(&status.data, "self", self);
+	msgpack_unpacked_destroy(&status);
+	if (!strcmp(self, l->args.node))
+		return ectl_ask_once(l, c, ret_exit, e);
+	(void)err_set(e, -EPERM,
+		      "a backend is added on its own node: run this command on %s, not on %.31s",
+		      l->args.node, self);
+	return CTL_REFUSED;
 }
 
 void ectl_fill_author(struct ctl_args *a)
@@ -142,10 +212,10 @@ void ectl_fill_author(struct ctl_args *a)
 	a->has |= CTL_BIT(author);
 }
 
-int ectl_check_author(struct ctl_args *a, struct err *e)
+int ectl_check_author(struct ectl_line *l, struct err *e)
 {
 	(void)e;
-	ectl_fill_author(a);
+	ectl_fill_author(&l->args);
 	return 0;
 }
 
@@ -204,92 +274,107 @@ static void show_one(const msgpack_object *r)
 	ectl_line("quic id   %s", quic_id(b, text));
 }
 
-#define SPEC "[NODE/]SERVICE/ADDR:PORT"
-#define WATCHED(of, what, text)                                                                    \
+#define BACKEND                                                                                    \
 	{                                                                                          \
-		.name = of, .arg = CTL_A_watched, .puts = of ":", .value = what, .help = text      \
+		"BACKEND", ECTL_PARAM(spec), .is_path = true                                       \
 	}
+#define BACKEND_HELP                                                                               \
+	"BACKEND is SERVICE ADDR:PORT or SERVICE/ADDR:PORT for a backend of this node, or "        \
+	"NODE/SERVICE/ADDR:PORT as backend list prints it."
+#define OWN(field) ECTL_OWN(struct add_options, field)
 
 const struct ectl_command ectl_backend_commands[] = {
 	{.noun = "backend",
 	 .verb = "add",
 	 .method = "backend.add",
-	 .help = "Add a backend of this node: where an instance of a service listens. Its PORT "
-		 "stands for the service's "
-		 "lowest port, or for the lowest of its part.",
-	 .positional = {{"SERVICE", CTL_A_service, false}, {"ADDR:PORT", CTL_A_addr, false}},
-	 .option =
-		 {{"ports", CTL_A_ports, NULL, "LO-HI",
-		   "part of the service's ports that it takes (those that nobody takes a part of)",
-		   false},
-		  {"weight", CTL_A_weight, NULL, "W", "share of new flows, 1..1000 (100)", false},
-		  {"check", CTL_A_check, NULL, "SPEC",
-		   "none, tcp, udp, http, https, dns or exec with options: "
-		   "tcp:interval=1s,fall=3,\n"
-		   "                            http:path=/health,status=200, dns:name=a.example, "
-		   "exec:run=PROGRAM (none); man edgectl",
-		   false},
-		  {"quic-id", CTL_A_quic_id, NULL, "HEX",
-		   "8 hex digits: server id in QUIC connection ids (a hash of the backend)", false},
-		  WATCHED("pid", "N", "take it out at once when this process ends"),
-		  WATCHED("pidfile", "PATH", "when the process that the file names does"),
-		  WATCHED("unit", "NAME", "when this systemd service has no process any more"),
-		  WATCHED("cgroup", "PATH", "when this control group has none")},
+	 .help = "Add a backend on this node: the address and port of your application.",
+	 .details = BACKEND_HELP "\n\nIf the service has several ports, PORT corresponds to the "
+				 "lowest one, and the others keep their offset from it.",
+	 .example = "edgectl backend add dns 10.0.0.5:5353 --check dns:name=www.example.com\n"
+		    "edgectl backend add web 10.0.0.5:8080 --check http:path=/health,interval=2s",
+	 .positional = {BACKEND},
+	 .option = {{"ports", "LO-HI",
+		     "serve only this range of the service's ports (default: all ports that no "
+		     "backend claims in this way)",
+		     ECTL_PARAM(ports)},
+		    {"weight", "N", "relative share of new flows, 1 to 1000 (default: 100)",
+		     ECTL_PARAM(weight)},
+		    {"check", "SPEC",
+		     "health check, as TYPE[:KEY=VALUE,...]; the types are none (default), tcp, "
+		     "udp, http, https, dns and exec; man edgectl lists the keys",
+		     ECTL_PARAM(check)},
+		    {"quic-id", "HEX",
+		     "server id in QUIC connection ids, 8 hex digits (default: a hash of the "
+		     "backend)",
+		     ECTL_PARAM(quic_id)},
+		    {"pid", "N", "fail the backend as soon as this process exits", OWN(pid)},
+		    {"pidfile", "PATH", "the same for the process in this PID file", OWN(pidfile)},
+		    {"unit", "NAME", "the same when this systemd unit has no process left",
+		     OWN(unit)},
+		    {"cgroup", "PATH", "the same when this control group has no process left",
+		     OWN(cgroup)}},
+	 .options_bytes = sizeof(struct add_options),
 	 .check = check_add,
+	 .run = run_add,
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "list",
 	 .method = "backend.list",
-	 .help = "Backends of all nodes, their health, and whether this node's region uses them.",
-	 .positional = {{"SERVICE", CTL_A_service, .is_optional = true}},
+	 .help = "List the backends of all nodes, their health, and whether they are in use.",
+	 .details = "The column USE applies to traffic that enters in this node's region.",
+	 .example = "edgectl backend list dns",
+	 .positional = {{"SERVICE", ECTL_PARAM(service), .is_optional = true}},
+	 .option = {ECTL_WIDE},
 	 .run = run_list,
-	 .show = show_list,
-	 .has_wide = true},
+	 .show = show_list},
 	{.noun = "backend",
 	 .verb = "show",
 	 .method = "backend.show",
-	 .help = "One backend, its open flows, and the server id that its QUIC server must put "
-		 "into connection "
-		 "ids. "
-		 "Without NODE/ it is one of this node.",
-	 .positional = {{SPEC, CTL_A_spec, .is_optional = false}},
+	 .help = "Show one backend: its last health check, open flows and QUIC server id.",
+	 .details = BACKEND_HELP,
+	 .example = "edgectl backend show fra-1/dns/10.0.0.5:5353",
+	 .positional = {BACKEND},
 	 .run = ectl_ask_counted,
 	 .show = show_one},
 	{.noun = "backend",
 	 .verb = "rm",
 	 .method = "backend.rm",
 	 .help = "Remove a backend of this node.",
-	 .positional = {{SPEC, CTL_A_spec, false}},
+	 .details = BACKEND_HELP "\n\nTo let its flows finish first, run backend drain --wait.",
+	 .example = "edgectl backend rm dns 10.0.0.5:5353",
+	 .positional = {BACKEND},
 	 .option = {ECTL_FORCE},
 	 .run = ectl_take_out,
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "set",
 	 .method = "backend.set",
-	 .help = "Change the weight of a backend of this node. Flows that are up stay where they "
-		 "are.",
-	 .positional = {{SPEC, CTL_A_spec, false}},
-	 .option = {{"weight", CTL_A_weight, NULL, "W", "share of new flows, 1..1000", false}},
-	 .check = check_set,
+	 .help = "Change the weight of a backend of this node. Open flows are not moved.",
+	 .details = BACKEND_HELP,
+	 .example = "edgectl backend set dns 10.0.0.5:5353 --weight 50",
+	 .positional = {BACKEND},
+	 .option = {{"weight", "N", "relative share of new flows, 1 to 1000", ECTL_PARAM(weight),
+		     .is_required = true}},
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "drain",
 	 .method = "backend.drain",
-	 .help = "Give a backend no new flows; those that are up go on. Without NODE/ it is one of "
-		 "this node.",
-	 .positional = {{SPEC, CTL_A_spec, false}},
-	 .option = {{"reason", CTL_A_reason, NULL, "TEXT", "why, for those who ask later", false},
-		    {"seconds", CTL_A_seconds, NULL, "N", "how long; else until undrain", false},
-		    ECTL_WAIT,
-		    ECTL_FORCE},
-	 .check = ectl_check_drain,
+	 .help = "Stop sending new flows to a backend. Open flows continue.",
+	 .details = BACKEND_HELP,
+	 .example = "edgectl backend drain dns 10.0.0.5:5353 --reason upgrade --wait=5m",
+	 .positional = {BACKEND},
+	 .option = {ECTL_DRAIN_OPTIONS},
+	 .options_bytes = sizeof(struct ectl_drain_options),
+	 .check = ectl_check_author,
 	 .run = ectl_drain,
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "undrain",
 	 .method = "backend.undrain",
-	 .help = "Let a drained backend serve again.",
-	 .positional = {{SPEC, CTL_A_spec, false}},
+	 .help = "Send new flows to a drained backend again.",
+	 .details = BACKEND_HELP,
+	 .example = "edgectl backend undrain dns 10.0.0.5:5353",
+	 .positional = {BACKEND},
 	 .check = ectl_check_author,
 	 .show = ectl_show_text},
 	{0},

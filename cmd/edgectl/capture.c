@@ -17,8 +17,15 @@
 #include "edge/maps/reason.h"
 
 #define SECONDS_DEFAULT 60
+#define SECONDS_MAX 86400
 #define COUNT_DEFAULT 100000
+#define COUNT_MAX 1000000000
 #define INTERFACES_MAX 1024
+
+struct capture_options {
+	const char *file;
+	uint64_t count, seconds;
+};
 
 static volatile sig_atomic_t is_interrupted;
 
@@ -226,7 +233,8 @@ static int start(const struct ectl_line *l, struct ctl_client *c, struct err *e)
 static int take_all(struct writer *w, const struct ectl_line *l, struct ctl_client *c,
 		    struct err *e)
 {
-	uint64_t seconds = l->args.has & CTL_BIT(seconds) ? l->args.seconds : SECONDS_DEFAULT;
+	const struct capture_options *o = l->options;
+	uint64_t seconds = o->seconds ? o->seconds : SECONDS_DEFAULT;
 	uint64_t end_ms = now_ms() + seconds * 1000;
 	msgpack_unpacked result;
 	int rc = 0;
@@ -256,19 +264,20 @@ static FILE *open_file(const char *path)
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
+	const struct capture_options *o = l->options;
 	struct sigaction sa = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
 	struct writer *w = ectl_need(calloc(1, sizeof(*w)));
 	uint64_t began_ms = now_ms();
 	int rc;
 
 	(void)ret_exit;
-	w->most = l->args.has & CTL_BIT(count) ? l->args.count : COUNT_DEFAULT;
+	w->most = o->count ? o->count : COUNT_DEFAULT;
 	/* The daemon first: a capture that is refused leaves an older file alone. */
 	rc = start(l, c, e);
 	if (!rc) {
-		w->f = open_file(l->args.file);
+		w->f = open_file(o->file);
 		if (!w->f) {
-			(void)err_set(e, -errno, "%.120s: %s", l->args.file, strerror(errno));
+			(void)err_set(e, -errno, "%.120s: %s", o->file, strerror(errno));
 			rc = CTL_REFUSED;
 		}
 	}
@@ -282,13 +291,13 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	if (!rc)
 		rc = take_all(w, l, c, e);
 	if (w->f != stdout && fclose(w->f) && !rc) {
-		(void)err_set(e, -errno, "%.120s: %s", l->args.file, strerror(errno));
+		(void)err_set(e, -errno, "%.120s: %s", o->file, strerror(errno));
 		rc = CTL_REFUSED;
 	}
 	if (!rc && l->is_json)
 		ectl_print_json(json_pack("{s:I, s:I, s:I, s:s}", "packets", (json_int_t)w->packets,
 					  "lost", (json_int_t)w->lost, "interfaces",
-					  (json_int_t)w->known_count, "file", l->args.file));
+					  (json_int_t)w->known_count, "file", o->file));
 	else
 		fprintf(stderr, "%llu packets in %.1f s, %llu more found no room\n",
 			(unsigned long long)w->packets, (double)(now_ms() - began_ms) / 1000.0,
@@ -297,36 +306,34 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	return rc;
 }
 
-static int check(struct ctl_args *a, struct err *e)
+static int check(struct ectl_line *l, struct err *e)
 {
-	if (!strcmp(a->file, "-") && isatty(STDOUT_FILENO))
+	const struct capture_options *o = l->options;
+
+	if (!strcmp(o->file, "-") && isatty(STDOUT_FILENO))
 		return err_set(e, -EINVAL, "capture: FILE: got '-', and that is a terminal");
 	return 0;
 }
 
+#define OWN(field) ECTL_OWN(struct capture_options, field)
+
 const struct ectl_command ectl_capture_commands[] = {
 	{.noun = "capture",
 	 .method = "capture.start",
-	 .help = "Write packets, as they leave the forwarder's programs and with the verdict, to a "
-		 "pcapng file; - is stdout.",
-	 .positional = {{"FILE", CTL_A_file, false}},
-	 .option = {{.name = "every",
-		     .arg = CTL_A_every,
-		     .value = "N",
-		     .help = "one packet in N, by chance (1)"},
-		    {.name = "reason",
-		     .arg = CTL_A_reasons,
-		     .value = "R",
-		     .help = "only of this reason; may repeat",
-		     .is_repeatable = true},
-		    {.name = "count",
-		     .arg = CTL_A_count,
-		     .value = "N",
-		     .help = "end after so many packets (100000)"},
-		    {.name = "seconds",
-		     .arg = CTL_A_seconds,
-		     .value = "S",
-		     .help = "end after so many seconds (60)"}},
+	 .help = "Write the packets that this node's forwarder handles to a pcapng file.",
+	 .details = "Each packet is recorded as it leaves the forwarder, with the reason why it "
+		    "was forwarded or dropped. If FILE is -, the capture goes to standard output.",
+	 .example = "edgectl capture drops.pcapng --reason denied --seconds 10s",
+	 .positional = {{"FILE", OWN(file)}},
+	 .option = {{"every", "N", "sample one packet in N at random (default: 1)",
+		     ECTL_PARAM(every)},
+		    {"reason", "REASON", "only packets with this reason, as edgectl stats names it",
+		     ECTL_PARAM(reasons), .is_repeatable = true},
+		    {"count", "N", "stop after N packets (default: 100000)", OWN(count),
+		     .max = COUNT_MAX},
+		    {"seconds", "DURATION", "stop after this time (default: 60s)", OWN(seconds),
+		     .unit = ECTL_SECONDS, .max = SECONDS_MAX}},
+	 .options_bytes = sizeof(struct capture_options),
 	 .check = check,
 	 .run = run},
 	{0},

@@ -86,7 +86,7 @@ int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struc
 {
 	char lost[256], what[400];
 
-	if (!(l->args.has & CTL_BIT(verb))) {
+	if (!l->is_forced) {
 		find_lost(l, c, lost, sizeof(lost));
 		snprintf(what, sizeof(what), "nothing else serves %s: all new flows will be lost.",
 			 lost);
@@ -112,7 +112,8 @@ int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *r
 
 	snprintf(what, sizeof(what), "%s is everybody: only who is on the allow list gets through.",
 		 l->args.prefix);
-	if (!strcmp(l->args.verb, "deny") && slash && !strcmp(slash, "/0") && !is_meant(what))
+	if (!l->is_forced && !strcmp(l->args.verb, "deny") && slash && !strcmp(slash, "/0") &&
+	    !is_meant(what))
 		return refuse(e);
 	return ectl_ask_once(l, c, ret_exit, e);
 }

@@ -316,14 +316,19 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 	ctl_disconnect(c);
 }
 
+struct doctor_options {
+	const char *conf_path;
+};
+
 static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		      struct err *e)
 {
+	const struct doctor_options *o = l->options;
 	static struct doctor d;
 
 	(void)none;
 	(void)e;
-	d = (struct doctor){.path = l->args.has & CTL_BIT(file) ? l->args.file : CONF_PATH,
+	d = (struct doctor){.path = o->conf_path ? o->conf_path : CONF_PATH,
 			    .is_json = l->is_json,
 			    .output = ectl_need(calloc(1, OUTPUT_BYTES)),
 			    .findings = ectl_need(json_array())};
@@ -349,10 +354,13 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 
 const struct ectl_command ectl_doctor_commands[] = {
 	{.noun = "doctor",
-	 .method = "doctor",
-	 .help = "Look at this machine as edge needs it; each finding with its mend. Exit 1: "
-		 "something is bad.",
-	 .positional = {{"CONFIGURATION", CTL_A_file, .is_optional = true}},
+	 .help = "Check that this machine is set up correctly, and suggest a fix for each problem.",
+	 .details = "CONFIGURATION is the file to check (default: " CONF_PATH
+		    "). Exits with 1 if a finding is marked as bad.",
+	 .example = "edgectl doctor",
+	 .positional = {{"CONFIGURATION", ECTL_OWN(struct doctor_options, conf_path),
+			 .is_optional = true}},
+	 .options_bytes = sizeof(struct doctor_options),
 	 .run = run_doctor,
 	 .is_local = true},
 	{0},

@@ -3,54 +3,15 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/duration.h"
 
 #define POLL_MS 250
 #define REPORT_FIRST_MS 2000
 #define REPORT_MS 30000
-#define WAIT_MAX_MS (1000 * 3600 * 1000ull)
 #define EDGES_SHOWN 10
-
-/* "90", "90s", "500ms", "5m", "2h"; "forever" is UINT64_MAX. */
-static int parse_wait(const char *text, uint64_t *ret_ms)
-{
-	static const struct {
-		const char *name;
-		uint64_t ms;
-	} unit[] = {{"", 1000}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}};
-	char *end;
-	unsigned long long n = strtoull(text, &end, 10);
-
-	if (!strcmp(text, "forever")) {
-		*ret_ms = UINT64_MAX;
-		return 0;
-	}
-	if (text[0] < '0' || text[0] > '9' || !n)
-		return -EINVAL;
-	for (size_t i = 0; i < sizeof(unit) / sizeof(unit[0]); i++) {
-		if (strcmp(end, unit[i].name) != 0 || n > WAIT_MAX_MS / unit[i].ms)
-			continue;
-		*ret_ms = n * unit[i].ms;
-		return 0;
-	}
-	return -EINVAL;
-}
-
-int ectl_check_drain(struct ctl_args *a, struct err *e)
-{
-	uint64_t ms;
-
-	if ((a->has & CTL_BIT(wait)) && parse_wait(a->wait, &ms))
-		return err_set(
-			e, -EINVAL,
-			"--wait: got '%s', want a duration from 1ms to 1000h, such as 90s or 5m",
-			a->wait);
-	ectl_fill_author(a);
-	return 0;
-}
 
 static int ask_progress(const struct ectl_line *l, struct ctl_client *c, bool asks_edges,
 			msgpack_unpacked *ret_result, struct err *e)
@@ -134,15 +95,18 @@ static void show_end(const msgpack_object *r)
 	puts("drained: all edges apply the drain, and no flow is left");
 }
 
-static void show_failure(const struct ectl_line *l, const msgpack_object *r)
+static void show_failure(const msgpack_object *r, uint64_t limit_ms)
 {
+	char limit[DURATION_TEXT_MAX];
+
 	if (!ectl_bool(r, "is_drained")) {
 		fputs("edgectl: the drain is not in force: it has expired, or an undrain or a "
 		      "removal has ended it\n",
 		      stderr);
 		return;
 	}
-	fprintf(stderr, "edgectl: timed out (--wait=%s); the drain stays in force\n", l->args.wait);
+	fprintf(stderr, "edgectl: timed out (--wait=%s); the drain stays in force\n",
+		duration_text(limit_ms, limit));
 	print_left(stderr, r);
 }
 
@@ -175,7 +139,7 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, uint6
 	if (rc)
 		return rc;
 	if (!is_empty(&result.data)) {
-		show_failure(l, &result.data);
+		show_failure(&result.data, limit_ms);
 		*ret_exit = ECTL_REFUSED;
 	} else if (!l->is_json) {
 		show_end(&result.data);
@@ -189,11 +153,11 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, uint6
 int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
-	uint64_t limit_ms;
+	const struct ectl_drain_options *o = l->options;
 	int rc;
 
-	if (!(l->args.has & CTL_BIT(wait)) || parse_wait(l->args.wait, &limit_ms))
+	if (!o->wait_ms)
 		return ectl_take_out(l, c, ret_exit, e);
 	rc = ectl_confirm_take_out(l, c, e);
-	return rc ? rc : drain_and_wait(l, c, limit_ms, ret_exit, e);
+	return rc ? rc : drain_and_wait(l, c, o->wait_ms, ret_exit, e);
 }

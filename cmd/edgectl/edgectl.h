@@ -11,6 +11,7 @@
 #include <jansson.h>
 #include <msgpack.h>
 
+#include "cmd/edgectl/options.h"
 #include "cmd/rpc/client.h"
 #include "cmd/rpc/args.h"
 #include "cmd/rpc/json.h"
@@ -19,45 +20,26 @@ enum ectl_exit { ECTL_OK = 0, ECTL_REFUSED = 1, ECTL_USAGE = 2, ECTL_UNREACHABLE
 
 /* ---- commands */
 
-#define ECTL_OPTIONS_MAX 12
+#define ECTL_OPTIONS_MAX 16
 #define ECTL_WORDS_MAX 3
 struct ectl_line;
-struct ectl_option {
-	const char *name; /* "weight" of --weight */
-	enum ctl_arg arg;
-	const char *prefix; /* what the value must begin with ("hash="), NULL = nothing */
-	const char *value;  /* for the help text: "W" */
-	const char *help;
-	bool is_list;	    /* once at least, and may repeat */
-	bool is_repeatable; /* may be missing, and may repeat */
-	const char *
-		flag; /* what it means without =VALUE, for those that take none; NULL = it needs one */
-	const char *puts; /* put in front of the value ("pid:"); NULL = nothing */
-};
 struct ectl_command {
 	const char *noun, *verb; /* verb NULL: the noun alone */
-	const char *method;
-	const char *help; /* one sentence */
-	struct ectl_positional {
-		const char *name; /* for the help text; NULL = no more */
-		enum ctl_arg arg;
-		bool is_optional;
-		bool is_list; /* this and all words behind it */
-		bool is_file; /* likewise, files that edgectl itself reads: struct ectl_line has them */
-	} positional[ECTL_WORDS_MAX];
-	struct ectl_option option[ECTL_OPTIONS_MAX];
+	const char *method;	 /* NULL if run() chooses its own calls */
+	const char *help;	 /* one sentence */
+	const char *details;	 /* optional; lines that begin with a space are not wrapped */
+	const char *example; /* command lines; the first one also appears in the help of the noun */
+	struct ectl_option positional[ECTL_WORDS_MAX], option[ECTL_OPTIONS_MAX];
+	size_t options_bytes; /* the size of the struct that its ECTL_OWN() rows refer to */
 	/* Before the call: what can be judged here is a usage error. May fill in defaults. NULL = nothing to do. */
-	int (*check)(struct ctl_args *a, struct err *e);
+	int (*check)(struct ectl_line *l, struct err *e);
 	void (*show)(const msgpack_object *result);
 	/* What the result means for scripts; NULL = it is fine. */
 	enum ectl_exit (*judge)(const msgpack_object *result);
 	/* Instead of one call and show(): a command that goes on for a while. As ctl_call(); ret_exit is for 0. */
 	int (*run)(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		   struct err *e);
-	bool has_wide; /* takes --wide: more columns */
 	bool is_local; /* run() needs no edged, and gets no client */
-	bool has_yes;  /* takes --yes: it doesn't ask, and --dry-run: it does nothing */
-	bool has_check; /* takes --check: one line for monitors; whatever fails ends with ECTL_UNREACHABLE */
 };
 extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_region_commands[], ectl_service_commands[], ectl_backend_commands[],
@@ -69,19 +51,38 @@ extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_export_commands[]; /* noun NULL ends each */
 extern bool ectl_is_wide;
 
+/* ---- commands.c: finding a command */
+#define ECTL_NAME_MAX 64
+extern const struct ectl_command *const ectl_tables[]; /* one for each noun; NULL ends the list */
+const struct ectl_command *ectl_find_noun(const char *noun); /* its table, or NULL */
+const struct ectl_command *ectl_find_verb(const struct ectl_command *table, const char *verb);
+const char *ectl_command_name(const struct ectl_command *c, char buf[ECTL_NAME_MAX]);
+/* These set e to an error with a suggestion, and return -EINVAL. verb is NULL if none was typed. */
+int ectl_unknown_noun(const char *noun, struct err *e);
+int ectl_unknown_verb(const struct ectl_command *table, const char *verb, struct err *e);
+
 /* ---- args.c: the command line */
-#define ECTL_FILES_MAX 256
+#define ECTL_SOCKET_DEFAULT "/run/edge/edged.sock"
 struct ectl_line {
 	const char *socket;
-	bool is_json, is_help, is_version, is_wide, is_yes, is_dry, is_check;
-	const char *file[ECTL_FILES_MAX];
-	size_t file_count;
+	bool is_json, is_help, is_help_all, is_version;
+	bool is_wide;	/* tables have more columns */
+	bool is_forced; /* no question is asked */
+	bool is_check; /* the output is one line for a monitoring system, and any failure exits with ECTL_UNREACHABLE */
+	const struct ectl_command *table;   /* of the noun, or NULL */
 	const struct ectl_command *command; /* NULL: only is_help or is_version */
-	struct ctl_args args;
+	struct ctl_args args;		    /* the parameters of the request */
+	void *options;			    /* the command's own struct, or NULL */
 };
-/* 0 | -EINVAL with e set: usage. */
-int ectl_parse(int argc, char **argv, struct ectl_line *ret_line, struct err *e);
-void ectl_help(const struct ectl_command *c); /* NULL: of all */
+/* Returns 0, or -EINVAL with e set for a usage error. In both cases the caller frees line->options. */
+int ectl_parse(int argc, char **argv, struct ectl_line *line, struct err *e);
+#define ECTL_WIDE                                                                                  \
+	{                                                                                          \
+		"wide", NULL, "show more columns, and do not shorten any", ECTL_COMMON(is_wide)    \
+	}
+
+/* ---- help.c: prints the help for as much of a command as was typed */
+void ectl_help(const struct ectl_line *l);
 
 /* ---- main.c */
 /* Calls a method with those of the arguments that it takes. As ctl_call(). */
@@ -134,7 +135,7 @@ void ectl_show_filters(const msgpack_object *r, const char *indent);
 const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX]);
 /* Before the call: who does this, the person behind sudo if there is one. */
 void ectl_fill_author(struct ctl_args *a);
-int ectl_check_author(struct ctl_args *a, struct err *e); /* the same, as .check: 0 */
+int ectl_check_author(struct ectl_line *l, struct err *e); /* the same, as .check: 0 */
 void ectl_show_backends(const msgpack_object *r, const char *indent);
 /* As ectl_ask_once(), with the backends' open flows counted now. */
 int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
@@ -142,16 +143,25 @@ int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_
 /* Who drained what, until when and why; only: of the one with this name, NULL = all. */
 void ectl_show_drains(const msgpack_object *r, const char *only);
 
-/* ---- drain.c: run() and check() of drains that take --wait */
+/* ---- drain.c: what `backend drain`, `node drain` and `region drain` share */
+struct ectl_drain_options {
+	uint64_t wait_ms; /* 0 without --wait */
+};
 int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e);
-int ectl_check_drain(struct ctl_args *a, struct err *e);
-#define ECTL_WAIT                                                                                  \
-	{                                                                                          \
-		.name = "wait", .arg = CTL_A_wait, .value = "DURATION", .flag = "forever",         \
-		.help = "return when all edges apply the drain and no flow is left; exit 1 after " \
-			"DURATION, such as 90s or 5m (no limit)"                                   \
-	}
+#define ECTL_WAIT_MAX_MS (UINT64_C(1000) * 3600 * 1000)
+/* clang-format off */
+#define ECTL_DRAIN_OPTIONS                                                                         \
+	{"reason", "TEXT", "a note that edgectl status shows", ECTL_PARAM(reason)},                \
+	{"seconds", "DURATION", "end the drain after this time, such as 30m (default: never)",     \
+	 ECTL_PARAM(seconds), .unit = ECTL_SECONDS},                                               \
+	{"wait", "DURATION",                                                                       \
+	 "wait until all edges apply the drain and no flow is left; exit with 1 if that takes "    \
+	 "longer than DURATION (default: no limit)",                                               \
+	 ECTL_OWN(struct ectl_drain_options, wait_ms), .unit = ECTL_MILLISECONDS,                  \
+	 .max = ECTL_WAIT_MAX_MS, .implied = "forever"},                                           \
+	ECTL_FORCE
+/* clang-format on */
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
 
@@ -164,8 +174,7 @@ int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *r
 	      struct err *e);
 #define ECTL_FORCE                                                                                 \
 	{                                                                                          \
-		.name = "force", .arg = CTL_A_verb, .flag = "force",                               \
-		.help = "don't ask if nothing else serves"                                         \
+		"force", NULL, "do not ask for confirmation", ECTL_COMMON(is_forced)               \
 	}
 void ectl_show_text(const msgpack_object *r); /* {text} of a change */
 

@@ -77,14 +77,19 @@ static void print_new(const msgpack_object *r, bool is_json)
 	fflush(stdout);
 }
 
+struct events_options {
+	bool is_following;
+};
+
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
 	const struct timespec pause = {.tv_nsec = FOLLOW_MS * 1000000};
+	const struct events_options *o = l->options;
 	struct ctl_args a = l->args;
 	int rc = 0;
 
-	if (!(a.has & CTL_BIT(watch))) {
+	if (!o->is_following) {
 		struct ectl_line all = *l;
 
 		if (!l->is_json && (a.has & CTL_BIT(count))) {
@@ -112,19 +117,17 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 const struct ectl_command ectl_events_commands[] = {
 	{.noun = "events",
 	 .method = "events",
-	 .help = "What changed as this node saw it: members, health, services, drains, maps, "
-		 "problems; and how long each "
-		 "change of health took to get into edges' maps.",
-	 .option =
-		 {{.name = "follow",
-		   .arg = CTL_A_watch,
-		   .flag = "1",
-		   .help = "go on with what happens; --json: a line each"},
-		  {.name = "count", .arg = CTL_A_count, .value = "N", .help = "only the newest N"},
-		  {.name = "after",
-		   .arg = CTL_A_after,
-		   .value = "SEQ",
-		   .help = "only what came behind that one"}},
+	 .help = "Show the recent changes that this node has seen.",
+	 .details = "Events cover nodes, health, services, drains, forwarding tables and problems. "
+		    "A change of health also shows how long it took to reach the edges.",
+	 .example = "edgectl events --count 20 --follow",
+	 .option = {{"follow", NULL, "keep printing new events; with --json, one object per line",
+		     ECTL_OWN(struct events_options, is_following)},
+		    {"count", "N", "show only the newest N events", ECTL_PARAM(count)},
+		    {"after", "SEQ",
+		     "show only events after this sequence number, which --json prints",
+		     ECTL_PARAM(after)}},
+	 .options_bytes = sizeof(struct events_options),
 	 .show = show,
 	 .run = run},
 	{0},

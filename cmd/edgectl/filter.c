@@ -29,48 +29,51 @@ static void show_list(const msgpack_object *r)
 		puts("no filters");
 }
 
-static int check(struct ctl_args *a, struct err *e)
+static int check(struct ectl_line *l, struct err *e)
 {
 	struct model_filter f;
 
-	return ctl_args_filter(a, &f, e);
+	return ctl_args_filter(&l->args, &f, e);
 }
 
-static int check_add(struct ctl_args *a, struct err *e)
+static int check_add(struct ectl_line *l, struct err *e)
 {
-	ectl_fill_author(a);
-	return check(a, e);
+	ectl_fill_author(&l->args);
+	return check(l, e);
 }
 
 const struct ectl_command ectl_filter_commands[] = {
 	{.noun = "filter",
 	 .verb = "add",
 	 .method = "filter.add",
-	 .help = "Deny packets of a source prefix at every edge, or allow them where a wider "
-		 "prefix is "
-		 "denied or the\n"
-		 "      service is closed. The longest prefix of a list decides.",
-	 .positional = {{"deny|allow", CTL_A_verb, .is_optional = false},
-			{"PREFIX", CTL_A_prefix, .is_optional = false}},
-	 .option = {{"service", CTL_A_service, NULL, "NAME",
-		     "on the list of this service (*: of every service)", false},
-		    {"why", CTL_A_reason, NULL, "TEXT", "for those who ask later", false}},
+	 .help = "Deny or allow packets from a source prefix, at every edge.",
+	 .details = "An allow filter makes an exception to a wider deny filter, or admits clients "
+		    "to a service with closed=on. Within one list of filters, the longest matching "
+		    "prefix applies.",
+	 .example = "edgectl filter add deny 203.0.113.0/24 --service dns --why scraping",
+	 .positional = {{"deny|allow", ECTL_PARAM(verb)}, {"PREFIX", ECTL_PARAM(prefix)}},
+	 .option = {{"service", "SERVICE", "apply to this service only (default: *, all services)",
+		     ECTL_PARAM(service)},
+		    {"why", "TEXT", "a note that filter list shows", ECTL_PARAM(reason)},
+		    ECTL_FORCE},
 	 .check = check_add,
 	 .run = ectl_deny,
 	 .show = ectl_show_text},
 	{.noun = "filter",
 	 .verb = "list",
 	 .method = "filter.list",
-	 .help = "Prefixes of all lists, or of one.",
-	 .positional = {{"SERVICE", CTL_A_service, .is_optional = true}},
+	 .help = "List all filters, or the filters of one service.",
+	 .example = "edgectl filter list dns",
+	 .positional = {{"SERVICE", ECTL_PARAM(service), .is_optional = true}},
 	 .show = show_list},
 	{.noun = "filter",
 	 .verb = "rm",
 	 .method = "filter.rm",
-	 .help = "Take a prefix off a list.",
-	 .positional = {{"PREFIX", CTL_A_prefix, .is_optional = false}},
-	 .option = {{"service", CTL_A_service, NULL, "NAME",
-		     "the list of this service (*: of every service)", false}},
+	 .help = "Remove a filter.",
+	 .example = "edgectl filter rm 203.0.113.0/24 --service dns",
+	 .positional = {{"PREFIX", ECTL_PARAM(prefix)}},
+	 .option = {{"service", "SERVICE", "the service that the filter was added for (default: *)",
+		     ECTL_PARAM(service)}},
 	 .check = check,
 	 .show = ectl_show_text},
 	{0},

@@ -52,10 +52,14 @@ static int write_key(const char *path, const char *key, struct err *e)
 	return CTL_REFUSED;
 }
 
+struct export_options {
+	const char *file;
+};
+
 static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		      struct err *e)
 {
-	bool has_file = l->args.has & CTL_BIT(file);
+	const struct export_options *o = l->options;
 	char key[ECTL_TEXT_MAX], id[ECTL_TEXT_MAX];
 	msgpack_unpacked result;
 	int rc = ectl_call(c, "keys.export", &l->args, &result, e);
@@ -65,13 +69,13 @@ static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl
 		return rc;
 	ectl_text(&result.data, "key", key);
 	ectl_text(&result.data, "id", id);
-	if (has_file)
-		rc = write_key(l->args.file, key, e);
+	if (o->file)
+		rc = write_key(o->file, key, e);
 	if (!rc && l->is_json)
-		ectl_print_json(has_file ? json_pack("{s:s, s:s}", "id", id, "file", l->args.file)
-					 : ctl_to_json(&result.data));
-	else if (!rc && has_file)
-		ectl_line("key %s is in %s", id, l->args.file);
+		ectl_print_json(o->file ? json_pack("{s:s, s:s}", "id", id, "file", o->file)
+					: ctl_to_json(&result.data));
+	else if (!rc && o->file)
+		ectl_line("key %s is in %s", id, o->file);
 	else if (!rc)
 		ectl_line("%s", key);
 	explicit_bzero(key, sizeof(key));
@@ -79,46 +83,61 @@ static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl
 	return rc;
 }
 
+/* edged decides whether the nodes are ready, so it has to know about --force. */
+static int pass_force(struct ectl_line *l, struct err *e)
+{
+	return l->is_forced ? ctl_args_set(&l->args, CTL_A_verb, "force", "--force", e) : 0;
+}
+
 #define FORCE                                                                                      \
 	{                                                                                          \
-		{                                                                                  \
-			.name = "force", .arg = CTL_A_verb, .value = "yes",                        \
-			.help = "also if not all live nodes have said that they are ready",        \
-			.flag = "force"                                                            \
-		}                                                                                  \
+		"force", NULL, "proceed even if some live nodes are not ready",                    \
+			ECTL_COMMON(is_forced)                                                     \
 	}
 
 const struct ectl_command ectl_keys_commands[] = {
 	{.noun = "keys",
 	 .verb = "list",
 	 .method = "keys.list",
-	 .help = "The cluster's keys: how many live nodes hold each, and seal with it.",
+	 .help = "List the cluster keys, and how many live nodes have and use each.",
+	 .example = "edgectl keys list",
 	 .show = show_keys},
 	{.noun = "keys",
 	 .verb = "export",
 	 .method = "keys.export",
-	 .help = "The present key, for the key_file of a new node: into a new file, or printed. "
-		 "For root.",
-	 .positional = {{"FILE", CTL_A_file, .is_optional = true}},
+	 .help = "Print the current cluster key, or write it to a new FILE.",
+	 .details = "Use it as the key_file of a node that you set up by hand. Requires root.",
+	 .example = "edgectl keys export cluster.key",
+	 .positional = {{"FILE", ECTL_OWN(struct export_options, file), .is_optional = true}},
+	 .options_bytes = sizeof(struct export_options),
 	 .run = run_export},
 	{.noun = "keys",
 	 .verb = "add",
 	 .method = "keys.add",
-	 .help = "Make a key that all can open with.",
+	 .help = "Generate a cluster key. All nodes will accept messages encrypted with it.",
+	 .details = "To rotate the key, run keys add, then keys use with the new ID, then keys rm "
+		    "with the old ID.",
+	 .example = "edgectl keys add",
 	 .show = ectl_show_text},
 	{.noun = "keys",
 	 .verb = "use",
 	 .method = "keys.use",
-	 .help = "Let all seal with it; refused until all live nodes hold it.",
-	 .positional = {{"ID", CTL_A_name, .is_optional = false}},
-	 .option = FORCE,
+	 .help = "Make all nodes encrypt with key ID.",
+	 .details = "Refused until every live node has the key.",
+	 .example = "edgectl keys use ID",
+	 .positional = {{"ID", ECTL_PARAM(name)}},
+	 .option = {FORCE},
+	 .check = pass_force,
 	 .show = ectl_show_text},
 	{.noun = "keys",
 	 .verb = "rm",
 	 .method = "keys.rm",
-	 .help = "Nobody opens with it any more; refused while a live node seals with it.",
-	 .positional = {{"ID", CTL_A_name, .is_optional = false}},
-	 .option = FORCE,
+	 .help = "Stop accepting key ID.",
+	 .details = "Refused while a live node still encrypts with it.",
+	 .example = "edgectl keys rm ID",
+	 .positional = {{"ID", ECTL_PARAM(name)}},
+	 .option = {FORCE},
+	 .check = pass_force,
 	 .show = ectl_show_text},
 	{0},
 };

@@ -25,6 +25,17 @@ uint64_t ectl_now_ms(void)
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
+static void point_to_help(const struct ectl_line *l)
+{
+	char name[ECTL_NAME_MAX];
+
+	if (l->table)
+		fprintf(stderr, "Run 'edgectl %s --help' for usage.\n",
+			l->command ? ectl_command_name(l->command, name) : l->table->noun);
+	else
+		fputs("Run 'edgectl --help' for a list of commands.\n", stderr);
+}
+
 /* The sentence on stderr; with --json an object on stdout too, so that scripts parse one thing. */
 static int fail(const struct ectl_line *l, int status, const struct err *e)
 {
@@ -37,11 +48,8 @@ static int fail(const struct ectl_line *l, int status, const struct err *e)
 	if (l->is_json)
 		ectl_print_json(json_pack("{s:{s:i, s:o}}", "error", "code", -e->code, "text",
 					  ctl_text_json(e->text)));
-	if (status == ECTL_USAGE && l->command)
-		fprintf(stderr, "see: edgectl %s%s%s --help\n", l->command->noun,
-			l->command->verb ? " " : "", l->command->verb ? l->command->verb : "");
-	else if (status == ECTL_USAGE)
-		fputs("see: edgectl --help\n", stderr);
+	if (status == ECTL_USAGE)
+		point_to_help(l);
 	return l->is_check && status != ECTL_USAGE ? ECTL_UNREACHABLE : status;
 }
 
@@ -120,17 +128,17 @@ int main(int argc, char **argv)
 {
 	struct ectl_line l;
 	struct err e = {0};
+	int status = ECTL_OK;
 
 	widen_path();
 	if (ectl_parse(argc, argv, &l, &e))
-		return fail(&l, ECTL_USAGE, &e);
-	if (l.is_version) {
+		status = fail(&l, ECTL_USAGE, &e);
+	else if (l.is_version)
 		puts("edgectl " EDGE_VERSION);
-		return ECTL_OK;
-	}
-	if (l.is_help) {
-		ectl_help(l.command);
-		return ECTL_OK;
-	}
-	return run(&l);
+	else if (l.is_help)
+		ectl_help(&l);
+	else
+		status = run(&l);
+	free(l.options);
+	return status;
 }

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/conf.h"
 #include "cmd/rpc/wire.h"
 #include "edge/ipc/run.h"
 
@@ -38,10 +39,11 @@ void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 
 static bool is_started(const struct ectl_line *l, struct err *e)
 {
+	const struct mesh_node_options *o = l->options;
 	const char *const enable[] = {"systemctl", "enable", "edgefwd", "edged", NULL};
 	const char *const start[] = {"systemctl", "start", "--no-block", "edgefwd", "edged", NULL};
 
-	if (l->args.has & CTL_BIT(verb)) {
+	if (o->is_no_start) {
 		mesh_say(l, "written to /etc/edge; start edgefwd and edged when you like");
 		return false;
 	}
@@ -105,7 +107,8 @@ static int refuse(const struct err *e)
 static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
-	const char *cluster = l->args.has & CTL_BIT(service) ? l->args.service : "edge";
+	const struct mesh_node_options *o = l->options;
+	const char *cluster = o->cluster ? o->cluster : "edge";
 	struct ctl_args invite = {.has = CTL_BIT(count), .count = FIRST_USES};
 	struct mesh_setup s;
 	struct ip_addr prefix = new_prefix();
@@ -114,7 +117,7 @@ static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ect
 
 	(void)none;
 	(void)ret_exit;
-	if (mesh_setup_begin(&l->args, NULL, &s, e))
+	if (mesh_setup_begin(o, NULL, &s, e))
 		return refuse(e);
 	if (model_name_check(cluster)) {
 		(void)err_set(e, -EINVAL,
@@ -199,6 +202,7 @@ static int say_who(const struct ectl_line *l, struct ctl_client *c, struct err *
 static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
+	const struct mesh_node_options *o = l->options;
 	struct mesh_question q = {0};
 	struct mesh_answer answer;
 	struct mesh_token t;
@@ -208,7 +212,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 
 	(void)none;
 	(void)ret_exit;
-	if (mesh_token_read(l->args.file, &t, e))
+	if (mesh_token_read(o->token, &t, e))
 		return refuse(e);
 	if (t.expires_s < (uint64_t)time(NULL))
 		(void)err_set(e, -ETIME,
@@ -216,7 +220,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 			      "mesh invite "
 			      "makes another",
 			      (unsigned long long)((uint64_t)time(NULL) - t.expires_s));
-	if (e->code || mesh_setup_begin(&l->args, &t.endpoint, &s, e))
+	if (e->code || mesh_setup_begin(o, &t.endpoint, &s, e))
 		return refuse(e);
 	memcpy(q.wg_pub, s.pub, sizeof(q.wg_pub));
 	q.endpoint = s.endpoint;
@@ -249,7 +253,7 @@ static int run_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl
 
 /* ---- the commands */
 
-static bool has_before(const struct ctl_texts *list, size_t i)
+static bool has_before(const struct ectl_texts *list, size_t i)
 {
 	for (size_t k = 0; k < i; k++)
 		if (!strcmp(list->text[k], list->text[i]))
@@ -258,7 +262,7 @@ static bool has_before(const struct ctl_texts *list, size_t i)
 }
 
 /* Interfaces, and patterns of them, as edge.conf takes them: one each, once. */
-static int check_names(const struct ctl_texts *list, const char *option, struct err *e)
+static int check_names(const struct ectl_texts *list, const char *option, struct err *e)
 {
 	for (size_t i = 0; i < list->count; i++) {
 		const char *name = list->text[i];
@@ -273,23 +277,26 @@ static int check_names(const struct ctl_texts *list, const char *option, struct 
 }
 
 /* Before a token is used up. */
-static int check_node(struct ctl_args *a, struct err *e)
+static int check_node(struct ectl_line *l, struct err *e)
 {
+	const struct mesh_node_options *o = l->options;
 	struct ip_prefix p;
 
-	if (check_names(&a->ports, "public", e) || check_names(&a->reasons, "uplink", e) ||
-	    check_names(&a->kill, "bridge", e))
+	if (check_names(&o->public_if, "--public", e) || check_names(&o->uplink, "--uplink", e) ||
+	    check_names(&o->bridge, "--bridge", e))
 		return e->code;
-	for (size_t i = 0; i < a->vips.count; i++)
-		if (ip_parse_prefix(a->vips.text[i], &p) || has_before(&a->vips, i))
-			return err_set(e, -EINVAL,
-				       "vip-prefix: got '%.60s', want ADDRESS/LENGTH, zeros behind "
-				       "the length, once",
-				       a->vips.text[i]);
-	if (a->vips.count && !a->ports.count)
-		return err_set(e, -EINVAL,
-			       "vip-prefix: only a node with public interfaces announces VIPs: say "
-			       "--public INTERFACE as well");
+	for (size_t i = 0; i < o->vip_prefix.count; i++)
+		if (ip_parse_prefix(o->vip_prefix.text[i], &p) || has_before(&o->vip_prefix, i))
+			return err_set(
+				e, -EINVAL,
+				"--vip-prefix: got '%.60s', want ADDRESS/LENGTH, zeros behind "
+				"the length, once",
+				o->vip_prefix.text[i]);
+	if (o->vip_prefix.count && !o->public_if.count)
+		return err_set(
+			e, -EINVAL,
+			"--vip-prefix: only a node with public interfaces announces VIPs: say "
+			"--public INTERFACE as well");
 	return 0;
 }
 
@@ -309,113 +316,106 @@ static void show_tokens(const msgpack_object *r)
 	ectl_table_print(t, "");
 }
 
+#define NODE(field) ECTL_OWN(struct mesh_node_options, field)
+#define NODE_LIST(field) NODE(field), .is_repeatable = true, .max = CONF_PATTERNS_MAX
+/* clang-format off */
 #define NODE_OPTIONS                                                                               \
-	{.name = "region", .arg = CTL_A_node, .value = "NAME", .help = "where it stands"},         \
-		{.name = "name", .arg = CTL_A_name, .value = "NAME", .help = "else the host's"},   \
-		{.name = "public",                                                                 \
-		 .arg = CTL_A_ports,                                                               \
-		 .value = "INTERFACE",                                                             \
-		 .help = "clients' packets come here: an edge node",                               \
-		 .is_repeatable = true},                                                           \
-		{.name = "vip-prefix",                                                             \
-		 .arg = CTL_A_vips,                                                                \
-		 .value = "PREFIX",                                                                \
-		 .help = "VIPs that it may announce",                                              \
-		 .is_repeatable = true},                                                           \
-		{.name = "uplink",                                                                 \
-		 .arg = CTL_A_reasons,                                                             \
-		 .value = "INTERFACE",                                                             \
-		 .help = "replies of backends leave here; else by the default route",              \
-		 .is_repeatable = true},                                                           \
-		{.name = "bridge",                                                                 \
-		 .arg = CTL_A_kill,                                                                \
-		 .value = "PATTERN",                                                               \
-		 .help = "of containers and VMs",                                                  \
-		 .is_repeatable = true},                                                           \
-		{.name = "endpoint",                                                               \
-		 .arg = CTL_A_addr,                                                                \
-		 .value = "ADDRESS[:PORT]",                                                        \
-		 .help = "where other nodes reach its WireGuard (port 51820)"},                    \
-	{                                                                                          \
-		.name = "no-start", .arg = CTL_A_verb, .value = "yes",                             \
-		.help = "write /etc/edge, start nothing", .flag = "no-start"                       \
-	}
+	{"region", "NAME", "region of this node (required)", NODE(region), .is_required = true},   \
+	{"name", "NAME", "name of this node (default: the host name)", NODE(name)},                \
+	{"public", "INTERFACE", "interface that receives client traffic; makes this node an edge", \
+	 NODE_LIST(public_if)},                                                                    \
+	{"vip-prefix", "PREFIX", "range of VIPs that this edge may announce",                      \
+	 NODE_LIST(vip_prefix)},                                                                   \
+	{"uplink", "INTERFACE",                                                                    \
+	 "interface through which backends send replies (default: that of the default route)",     \
+	 NODE_LIST(uplink)},                                                                       \
+	{"bridge", "PATTERN", "bridge that containers or VMs are attached to", NODE_LIST(bridge)}, \
+	{"endpoint", "ADDRESS[:PORT]",                                                             \
+	 "address at which other nodes reach this node's WireGuard (default port: 51820)",         \
+	 NODE(endpoint)},                                                                          \
+	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
+/* clang-format on */
 
 const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "init",
-	 .method = "mesh.init",
-	 .help = "Make this machine the first node of a new mesh; prints the line for the others.",
+	 .help = "Create a mesh with this machine as its first node.",
+	 .details = "Prints the command that joins other machines. Requires root.",
+	 .example = "edgectl mesh init --region ams --public eth0 --vip-prefix 198.51.100.0/24",
 	 .option = {NODE_OPTIONS,
-		    {.name = "cluster",
-		     .arg = CTL_A_service,
-		     .value = "NAME",
-		     .help = "the mesh's (edge)"}},
+		    {"cluster", "NAME", "name of the mesh (default: edge)", NODE(cluster)}},
+	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
 	 .run = run_init,
 	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "join",
-	 .method = "mesh.join",
-	 .help = "Make this machine a node of the mesh that the token is of.",
-	 .positional = {{"TOKEN", CTL_A_file}},
+	 .help = "Add this machine to a mesh, using a token from mesh init or mesh invite.",
+	 .details = "Requires root.",
+	 .example = "edgectl mesh join TOKEN --region fra",
+	 .positional = {{"TOKEN", NODE(token)}},
 	 .option = {NODE_OPTIONS},
+	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
 	 .run = run_join,
 	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "invite",
 	 .method = "mesh.invite",
-	 .help = "A token that lets machines join through this node. For root.",
-	 .option = {{.name = "uses", .arg = CTL_A_count, .value = "N", .help = "machines (1)"},
-		    {.name = "for",
-		     .arg = CTL_A_seconds,
-		     .value = "SECONDS",
-		     .help = "then it is over (3600)"}},
+	 .help = "Create a token that lets machines join through this node.",
+	 .details = "Keep the token secret: anyone who has it can obtain the cluster key. Requires "
+		    "root.",
+	 .example = "edgectl mesh invite --uses 3 --for 30m",
+	 .option = {{"uses", "N", "number of machines that may join (default: 1)",
+		     ECTL_PARAM(count)},
+		    {"for", "DURATION", "time until the token expires (default: 1h)",
+		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS}},
 	 .run = run_invite},
 	{.noun = "mesh",
 	 .verb = "tokens",
 	 .method = "mesh.tokens",
-	 .help = "Tokens of this node that still let somebody in.",
+	 .help = "List this node's tokens that are still valid.",
+	 .example = "edgectl mesh tokens",
 	 .show = show_tokens},
 	{.noun = "mesh",
 	 .verb = "revoke",
 	 .method = "mesh.revoke",
-	 .help = "Let nobody in by this token any more.",
-	 .positional = {{"ID", CTL_A_name}},
+	 .help = "Cancel a token. mesh tokens shows its ID.",
+	 .example = "edgectl mesh revoke ID",
+	 .positional = {{"ID", ECTL_PARAM(name)}},
 	 .show = ectl_show_text},
 	{.noun = "mesh",
 	 .verb = "status",
 	 .method = "node.list",
-	 .help = "The tunnels to the other nodes: handshake, traffic, round trip, path MTU.",
+	 .help = "Show each tunnel's last handshake, traffic, round-trip time and path MTU.",
+	 .example = "edgectl mesh status",
 	 .run = mesh_status},
 	{.noun = "mesh",
 	 .verb = "rekey",
-	 .method = "mesh.rekey",
-	 .help = "Give this node's WireGuard a new key, while it serves. For root.",
+	 .help = "Replace this node's WireGuard key while the node keeps serving.",
+	 .details = "Requires root.",
+	 .example = "edgectl mesh rekey",
 	 .run = mesh_rekey},
 	{.noun = "mesh",
 	 .verb = "leave",
-	 .method = "mesh.leave",
-	 .help = "Take this machine out of its mesh, and its files away.",
-	 .option = {{.name = "yes",
-		     .arg = CTL_A_verb,
-		     .value = "yes",
-		     .help = "do it",
-		     .flag = "yes"}},
+	 .help = "Take this machine out of its mesh, and delete its configuration and keys.",
+	 .details = "Requires root.",
+	 .example = "edgectl mesh leave --yes",
+	 .option = {{"yes", NULL, "confirm; without this option nothing is changed",
+		     ECTL_OWN(struct mesh_leave_options, is_confirmed)}},
+	 .options_bytes = sizeof(struct mesh_leave_options),
 	 .run = mesh_leave,
 	 .is_local = true},
 	{.noun = "mesh",
 	 .verb = "remove",
 	 .method = "node.rm",
-	 .help = "Take a node out that is gone for good, as node rm does: its records are void, "
-		 "its tunnels end, and it can't come back but by node restore. It must be dead, "
-		 "or have left.",
-	 .positional = {{"NODE", CTL_A_name}},
-	 .option = {{.name = "reason",
-		     .arg = CTL_A_reason,
-		     .value = "TEXT",
-		     .help = "why, for those who ask later"}},
+	 .help = "Remove a node that is dead or has left. This is the same as node rm.",
+	 .details = "All nodes ignore its records and close their tunnels to it. It can return "
+		    "only after edgectl node restore.",
+	 .example = "edgectl mesh remove fra-2 --reason decommissioned",
+	 .positional = {{"NODE", ECTL_PARAM(name)}},
+	 .option = {{"reason", "TEXT", "a note that is stored with the removal",
+		     ECTL_PARAM(reason)}},
 	 .check = ectl_check_author,
 	 .show = ectl_show_text},
 	{0},

@@ -10,6 +10,18 @@
 #define MESH_WG_PORT 51820
 #define MESH_PORT 7946
 
+/* The options of `mesh init` and `mesh join`. A text that was not given is NULL. */
+struct mesh_node_options {
+	const char *region, *name, *endpoint;
+	const char *cluster; /* init only */
+	const char *token;   /* join only */
+	struct ectl_texts public_if, vip_prefix, uplink, bridge;
+	bool is_no_start;
+};
+struct mesh_leave_options {
+	bool is_confirmed;
+};
+
 /* ---- mesh.c */
 /* What was done: a line, or {text}. */
 void mesh_say(const struct ectl_line *l, const char *fmt, ...)
@@ -26,11 +38,11 @@ struct mesh_setup { /* of a node that is to be */
 	struct ip_addr endpoint, addr;
 	uint16_t endpoint_port;
 	uint8_t secret[MESH_KEY_BYTES], pub[MESH_KEY_BYTES], cluster_key[MESH_KEY_BYTES];
-	const struct ctl_args *args;
+	const struct mesh_node_options *options;
 	const struct mesh_token *token; /* NULL: it is the first */
 };
 /* What the command line says, and what this machine is asked. towards: whom it must be reached from, NULL = anybody. */
-int mesh_setup_begin(const struct ctl_args *a, const struct ip_addr *towards,
+int mesh_setup_begin(const struct mesh_node_options *o, const struct ip_addr *towards,
 		     struct mesh_setup *ret_setup, struct err *e);
 /* Configuration and keys into /etc/edge: all of them, or none. */
 int mesh_setup_write(const struct mesh_setup *s, struct err *e);

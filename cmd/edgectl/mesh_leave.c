@@ -86,6 +86,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	const char *const stop[] = {"systemctl", "disable", "--now", "--no-block",
 				    "edged",	 "edgefwd", NULL};
 	const char *const device[] = {"ip", "link", "del", "dev", MESH_DEVICE, NULL};
+	const struct mesh_leave_options *o = l->options;
 	char aside[300] = "";
 	struct conf conf;
 	bool has_conf;
@@ -94,7 +95,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	(void)ret_exit;
 	if (geteuid() != 0)
 		(void)err_set(e, -EPERM, "this takes the machine out of its mesh: want root");
-	else if (!(l->args.has & CTL_BIT(verb)))
+	else if (!o->is_confirmed)
 		(void)err_set(
 			e, -EINVAL,
 			"this ends edged and edgefwd here and removes /etc/edge/edge.conf and the "

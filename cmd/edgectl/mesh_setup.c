@@ -82,7 +82,7 @@ static void find_uplink(char *ret_name, size_t cap)
 	}
 }
 
-static int read_endpoint(const struct ctl_args *a, const struct ip_addr *towards,
+static int read_endpoint(const struct mesh_node_options *o, const struct ip_addr *towards,
 			 struct mesh_setup *s, struct err *e)
 {
 	struct ip_addr own;
@@ -91,15 +91,15 @@ static int read_endpoint(const struct ctl_args *a, const struct ip_addr *towards
 
 	find_uplink(s->uplink, sizeof(s->uplink));
 	s->endpoint_port = MESH_WG_PORT;
-	if (a->has & CTL_BIT(addr)) {
-		if ((ip_parse_addr_port(a->addr, &s->endpoint, &s->endpoint_port) &&
-		     ip_parse(a->addr, &s->endpoint)) ||
+	if (o->endpoint) {
+		if ((ip_parse_addr_port(o->endpoint, &s->endpoint, &s->endpoint_port) &&
+		     ip_parse(o->endpoint, &s->endpoint)) ||
 		    !ip_is_unicast(&s->endpoint))
 			return err_set(
 				e, -EINVAL,
 				"endpoint: got '%.60s', want the address that other nodes reach "
 				"this one at, ADDRESS or ADDRESS:PORT",
-				a->addr);
+				o->endpoint);
 		return 0;
 	}
 	if (!has_own)
@@ -123,10 +123,10 @@ static int look_for_leftovers(struct err *e)
 	return 0;
 }
 
-int mesh_setup_begin(const struct ctl_args *a, const struct ip_addr *towards,
+int mesh_setup_begin(const struct mesh_node_options *o, const struct ip_addr *towards,
 		     struct mesh_setup *ret_setup, struct err *e)
 {
-	struct mesh_setup s = {.args = a};
+	struct mesh_setup s = {.options = o};
 	const char *name;
 
 	if (geteuid() != 0)
@@ -143,15 +143,15 @@ int mesh_setup_begin(const struct ctl_args *a, const struct ip_addr *towards,
 			       "there is no user " GROUP
 			       ": the package makes it, or useradd --system " GROUP);
 	host_name(s.name);
-	name = a->has & CTL_BIT(name) ? a->name : s.name;
-	if (model_name_check(name) || model_name_check(a->node))
+	name = o->name ? o->name : s.name;
+	if (model_name_check(name) || model_name_check(o->region))
 		return err_set(e, -EINVAL, "%s: got '%.40s', want 1 to 31 of a-z, 0-9 and hyphens",
 			       model_name_check(name) ? "name" : "region",
-			       model_name_check(name) ? name : a->node);
+			       model_name_check(name) ? name : o->region);
 	if (name != s.name)
 		snprintf(s.name, sizeof(s.name), "%.31s", name);
-	snprintf(s.region, sizeof(s.region), "%.31s", a->node);
-	if (read_endpoint(a, towards, &s, e))
+	snprintf(s.region, sizeof(s.region), "%.31s", o->region);
+	if (read_endpoint(o, towards, &s, e))
 		return e->code;
 	mesh_key_new(s.secret, s.pub);
 	*ret_setup = s;
@@ -179,7 +179,7 @@ int mesh_write_file(const char *name, mode_t mode, const char *text, struct err 
 	return err_set(e, -rc, "%s: %s", name, strerror(rc));
 }
 
-static void write_list(FILE *f, const char *key, const struct ctl_texts *list)
+static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
 {
 	for (size_t i = 0; i < list->count; i++)
 		fprintf(f, "%s = %s\n", key, list->text[i]);
@@ -188,7 +188,7 @@ static void write_list(FILE *f, const char *key, const struct ctl_texts *list)
 static void write_conf(const struct mesh_setup *s, FILE *f)
 {
 	char addr[IP_TEXT_MAX], endpoint[IP_TEXT_MAX], key[MESH_KEY_TEXT];
-	const struct ctl_args *a = s->args;
+	const struct mesh_node_options *o = s->options;
 	const struct mesh_token *t = s->token;
 
 	fprintf(f,
@@ -205,17 +205,17 @@ static void write_conf(const struct mesh_setup *s, FILE *f)
 			ip_port_text(&t->endpoint, t->endpoint_port, endpoint),
 			ip_text(&t->addr, addr));
 	}
-	if (a->ports.count) {
+	if (o->public_if.count) {
 		fputs("\n[edge]\n", f);
-		write_list(f, "public", &a->ports);
-		write_list(f, "vip_prefix", &a->vips);
+		write_list(f, "public", &o->public_if);
+		write_list(f, "vip_prefix", &o->vip_prefix);
 	}
-	if (a->reasons.count || a->kill.count || s->uplink[0])
+	if (o->uplink.count || o->bridge.count || s->uplink[0])
 		fputs("\n[worker]\n", f);
-	write_list(f, "uplink", &a->reasons);
-	if (!a->reasons.count && s->uplink[0])
+	write_list(f, "uplink", &o->uplink);
+	if (!o->uplink.count && s->uplink[0])
 		fprintf(f, "uplink = %s\n", s->uplink);
-	write_list(f, "bridge", &a->kill);
+	write_list(f, "bridge", &o->bridge);
 }
 
 /* The daemons read in it, as others than root: whatever the umask is. */

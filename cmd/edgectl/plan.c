@@ -53,16 +53,16 @@ static void show(const msgpack_object *r)
 const struct ectl_command ectl_plan_commands[] = {
 	{.noun = "plan",
 	 .method = "plan",
-	 .help = "What would happen if these died, computed by the route function on today's "
-		 "state. "
-		 "Clients of other regions: ask an edge there.",
-	 .option = {{.name = "kill",
-		     .arg = CTL_A_kill,
-		     .value = "WHAT",
-		     .help = "region:NAME, node:NAME or backend:NODE/SERVICE/ADDR:PORT",
-		     .is_repeatable = true},
-		    {"load", CTL_A_load, NULL, "PERCENT", "so much more traffic than today",
-		     false}},
+	 .help = "Show where new flows would go after a failure. Nothing is changed.",
+	 .details = "The result applies to traffic that enters in this node's region. For another "
+		    "region, run the command on an edge there.",
+	 .example = "edgectl plan --kill node:fra-1 --load 30",
+	 .option = {{"kill", "WHAT",
+		     "assume that this fails: region:NAME, node:NAME or "
+		     "backend:NODE/SERVICE/ADDR:PORT",
+		     ECTL_PARAM(kill), .is_repeatable = true},
+		    {"load", "PERCENT", "assume that traffic grows by this percentage",
+		     ECTL_PARAM(load)}},
 	 .show = show},
 	{0},
 };

@@ -58,8 +58,9 @@ const struct ectl_command ectl_route_commands[] = {
 	{.noun = "route",
 	 .verb = "show",
 	 .method = "route.show",
-	 .help = "Which backends this node's region uses now, by tier, and why not the others.",
-	 .positional = {{"SERVICE", CTL_A_service, false}},
+	 .help = "Show which backends this region uses for a service, and why others are unused.",
+	 .example = "edgectl route show dns",
+	 .positional = {{"SERVICE", ECTL_PARAM(service)}},
 	 .show = show},
 	{0},
 };

@@ -78,68 +78,95 @@ static void show_one(const msgpack_object *r)
 	}
 }
 
-static int check_set(struct ctl_args *a, struct err *e)
+static int check_set(struct ectl_line *l, struct err *e)
 {
-	return ctl_args_policy(a, e);
+	return ctl_args_policy(&l->args, e);
 }
 
-static int check_add(struct ctl_args *a, struct err *e)
+static int check_add(struct ectl_line *l, struct err *e)
 {
 	struct model_service s;
 
-	return ctl_args_service(a, &s, e);
+	return ctl_args_service(&l->args, &s, e);
 }
+
+/* packaging/edgectl.completion reads the first word of each indented line. */
+static const char policy_help[] =
+	"The value off removes a numeric policy. The manual's page on policies has the details.\n\n"
+	"  hash=5tuple|source|packet\n"
+	"                          pick the backend per flow (default), client or packet\n"
+	"  pps=N                   packets per second that each edge accepts\n"
+	"  source_pps=N            the same limit for each source\n"
+	"  prefix4=BITS            length of one IPv4 source (default: 32)\n"
+	"  prefix6=BITS            length of one IPv6 source (default: 64)\n"
+	"  syn_pps=N               above N SYNs per second, verify client addresses\n"
+	"  hop_pps=N               flow lookups per second on other workers\n"
+	"  return=edge|direct      reply through the edge (default) or directly\n"
+	"  mtu=too-big|carry       report (default) or fragment oversized packets\n"
+	"  reject=on|off           refuse, rather than drop, what cannot be served\n"
+	"  quic=on|off             route QUIC packets by connection id\n"
+	"  closed=on|off           accept only clients that a filter allows\n"
+	"  eject=PERCENT           most backends that passive checks eject (default: 50)\n"
+	"  spill=PERCENT           below this usable share, also use the next region\n"
+	"  panic=PERCENT           below this passing share, also use failing backends\n"
+	"  slow_start=DURATION     raise a new backend's weight over this time\n"
+	"  udp_idle=DURATION       idle timeout of UDP flows (default: 5m)\n"
+	"  tcp_idle=DURATION       idle timeout of TCP connections (default: 5d)\n"
+	"  local=prefer|off        prefer backends on the edge's own node\n"
+	"  udp_suspect=move|stay   UDP flows of a suspect node move (default) or stay\n"
+	"  on_failure=keep|reset   keep (default) or reset a failing backend's TCP\n"
+	"  moves=on|off            has no effect on nodes of this version\n"
+	"  rows=N                  lookup table size: 251, 1021, 4099, 16381 or 65537\n";
 
 const struct ectl_command ectl_service_commands[] = {
 	{.noun = "service",
 	 .verb = "add",
 	 .method = "service.add",
-	 .help = "Declare a service for the whole mesh: its anycast addresses, protocols and "
-		 "ports.",
-	 .positional = {{"NAME", CTL_A_name, .is_optional = false}},
-	 .option = {{"vip", CTL_A_vips, NULL, "ADDRESS",
-		     "an anycast address, IPv4 or IPv6; at least one, may repeat", true},
-		    {"port", CTL_A_ports, NULL, "PROTO/PORT",
-		     "udp/53, tcp/80 or a range udp/5000-5999; at least one, may repeat", true},
-		    {"policy", CTL_A_policy, NULL, "KEY=VALUE", "see service set",
-		     .is_repeatable = true}},
+	 .help = "Create a service for the whole mesh, with its VIPs and ports.",
+	 .details = "The service receives traffic once it has a usable backend; see edgectl "
+		    "backend add --help.",
+	 .example = "edgectl service add dns --vip 198.51.100.53 --port udp/53 --port tcp/53",
+	 .positional = {{"NAME", ECTL_PARAM(name)}},
+	 .option = {{"vip", "ADDRESS", "IPv4 or IPv6 address that clients connect to",
+		     ECTL_PARAM(vips), .is_required = true, .is_repeatable = true},
+		    {"port", "PROTO/PORT",
+		     "udp/53, tcp/80, 80/tcp, or a range such as udp/5000-5999", ECTL_PARAM(ports),
+		     .is_required = true, .is_repeatable = true},
+		    {"policy", "KEY=VALUE", "a policy; edgectl service set --help lists them",
+		     ECTL_PARAM(policy), .is_repeatable = true}},
 	 .check = check_add,
 	 .show = ectl_show_text},
 	{.noun = "service",
 	 .verb = "set",
 	 .method = "service.set",
-	 .help = "Change policies of a service, for the whole mesh, and nothing else of it: "
-		 "hash=5tuple|source|packet,\n"
-		 "      pps=N, source_pps=N, prefix4=BITS, prefix6=BITS, syn_pps=N, hop_pps=N, "
-		 "return=edge|direct,\n"
-		 "      mtu=too-big|carry, reject=on|off, quic=on|off, moves=on|off, "
-		 "closed=on|off, eject=PERCENT,\n"
-		 "      spill=PERCENT, panic=PERCENT, slow_start=SECONDS, local=prefer|off, "
-		 "udp_suspect=move|stay,\n"
-		 "      on_failure=keep|reset, udp_idle=SECONDS, tcp_idle=SECONDS, rows=N. "
-		 "Numbers are taken back by off.",
-	 .positional = {{"NAME", CTL_A_name, .is_optional = false},
-			{"KEY=VALUE", CTL_A_policy, .is_list = true}},
+	 .help = "Change policies of a service. To change its VIPs or ports, use apply.",
+	 .details = policy_help,
+	 .example = "edgectl service set dns source_pps=1000 slow_start=30s",
+	 .positional = {{"NAME", ECTL_PARAM(name)},
+			{"KEY=VALUE", ECTL_PARAM(policy), .is_repeatable = true}},
 	 .check = check_set,
 	 .show = ectl_show_text},
 	{.noun = "service",
 	 .verb = "show",
 	 .method = "service.show",
-	 .help = "One service: its policies, filters and backends.",
-	 .positional = {{"NAME", CTL_A_name, .is_optional = false}},
+	 .help = "Show one service with its policies, filters and backends.",
+	 .example = "edgectl service show dns",
+	 .positional = {{"NAME", ECTL_PARAM(name)}},
 	 .run = ectl_ask_counted,
 	 .show = show_one},
 	{.noun = "service",
 	 .verb = "list",
 	 .method = "service.list",
-	 .help = "All services, and how many backends are usable in each region.",
-	 .show = show_list,
-	 .has_wide = true},
+	 .help = "List all services, and how many backends are usable in each region.",
+	 .example = "edgectl service list",
+	 .option = {ECTL_WIDE},
+	 .show = show_list},
 	{.noun = "service",
 	 .verb = "rm",
 	 .method = "service.rm",
 	 .help = "Remove a service from the whole mesh.",
-	 .positional = {{"NAME", CTL_A_name, .is_optional = false}},
+	 .example = "edgectl service rm dns",
+	 .positional = {{"NAME", ECTL_PARAM(name)}},
 	 .show = ectl_show_text},
 	{0},
 };

@@ -9,6 +9,11 @@
 #include "cmd/edgectl/edgectl.h"
 
 #define TOP_ROWS 12
+#define INTERVAL_MAX_S 3600
+
+struct stats_options {
+	uint64_t interval_s, count;
+};
 
 /* ---- once */
 
@@ -309,8 +314,9 @@ static void print_line(json_t *now)
 
 static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, struct err *e)
 {
-	uint64_t times = l->args.has & CTL_BIT(count) ? l->args.count : UINT64_MAX;
-	struct timespec pause = {.tv_sec = (time_t)(l->args.watch ? l->args.watch : 1)};
+	const struct stats_options *o = l->options;
+	uint64_t times = o->count ? o->count : UINT64_MAX;
+	struct timespec pause = {.tv_sec = (time_t)(o->interval_s ? o->interval_s : 1)};
 	json_t *before = NULL, *now;
 	int rc = 0;
 
@@ -342,7 +348,9 @@ static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, s
 static int run_stats(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		     struct err *e)
 {
-	if (l->args.has & (CTL_BIT(watch) | CTL_BIT(count)))
+	const struct stats_options *o = l->options;
+
+	if (o->interval_s || o->count)
 		return watch(l, c, false, e);
 	return ectl_ask_once(l, c, ret_exit, e);
 }
@@ -354,28 +362,25 @@ static int run_top(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 	return watch(l, c, true, e);
 }
 
-#define OPTION_SERVICE                                                                             \
-	{                                                                                          \
-		.name = "service", .arg = CTL_A_service, .value = "S", .help = "of this service"   \
-	}
-#define OPTION_COUNT                                                                               \
-	{                                                                                          \
-		.name = "count", .arg = CTL_A_count, .value = "N",                                 \
-		.help = "so many times; until interrupted else"                                    \
-	}
+/* clang-format off */
+#define OPTIONS(watch_help)                                                                        \
+	{"service", "SERVICE", "show only this service", ECTL_PARAM(service)},                     \
+	{"watch", "DURATION", watch_help, ECTL_OWN(struct stats_options, interval_s),              \
+	 .unit = ECTL_SECONDS, .max = INTERVAL_MAX_S, .implied = "1s"},                            \
+	{"count", "N", "stop after N updates (default: run until interrupted)",                    \
+	 ECTL_OWN(struct stats_options, count), .max = 1000000000}
+/* clang-format on */
 
 const struct ectl_command ectl_stats_commands[] = {
 	{.noun = "stats",
 	 .method = "stats",
-	 .help = "Packets by reason, by service and by backend on this node, and gossip's "
-		 "counters.",
-	 .option = {OPTION_SERVICE,
-		    {.name = "watch",
-		     .arg = CTL_A_watch,
-		     .value = "SECONDS",
-		     .flag = "1",
-		     .help = "again and again, with rates; --json: a line each"},
-		    OPTION_COUNT},
+	 .help = "Show this node's packet counters and gossip counters.",
+	 .details = "Packets are counted by service, by backend, and by the reason why they were "
+		    "forwarded or dropped.",
+	 .example = "edgectl stats --service dns --watch=5s",
+	 .option = {OPTIONS(
+		 "show rates at this interval (default: 1s); with --json, one object per line")},
+	 .options_bytes = sizeof(struct stats_options),
 	 .show = show,
 	 .run = run_stats},
 	{0},
@@ -384,14 +389,10 @@ const struct ectl_command ectl_stats_commands[] = {
 const struct ectl_command ectl_top_commands[] = {
 	{.noun = "top",
 	 .method = "stats",
-	 .help = "What this node forwards and drops a second: the busiest first.",
-	 .option = {OPTION_SERVICE,
-		    {.name = "watch",
-		     .arg = CTL_A_watch,
-		     .value = "SECONDS",
-		     .flag = "1",
-		     .help = "how often (1)"},
-		    OPTION_COUNT},
+	 .help = "Show this node's busiest services, backends and drop reasons, continuously.",
+	 .example = "edgectl top",
+	 .option = {OPTIONS("time between updates (default: 1s)")},
+	 .options_bytes = sizeof(struct stats_options),
 	 .show = show,
 	 .run = run_top},
 	{0},

@@ -237,12 +237,14 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 const struct ectl_command ectl_status_commands[] = {
 	{.noun = "status",
 	 .method = "status",
-	 .help = "The whole mesh: problems first, nodes by region, services, backends. --check: "
-		 "one "
-		 "line; exit 0 well, 1 problems, 3 no answer.",
+	 .help = "Show the whole mesh: problems, nodes, services and backends.",
+	 .example = "edgectl status",
+	 .option = {ECTL_WIDE,
+		    {"check", NULL,
+		     "print one line for a monitoring system; exit with 0 if all is healthy, 1 if "
+		     "there are problems, 3 if edged does not respond",
+		     ECTL_COMMON(is_check)}},
 	 .show = show,
-	 .run = run,
-	 .has_wide = true,
-	 .has_check = true},
+	 .run = run},
 	{0},
 };

@@ -8,6 +8,7 @@
 #include "cmd/edgectl/edgectl.h"
 
 #define WAIT_DEFAULT_S 60
+#define WAIT_MAX_S 86400
 #define WAIT_POLL_MS 100
 #define VERIFY_S 5 /* other nodes tell their tables up to three seconds after a change or a start */
 
@@ -90,8 +91,11 @@ static int run_verify(const struct ectl_line *l, struct ctl_client *c, enum ectl
 const struct ectl_command ectl_verify_commands[] = {
 	{.noun = "verify",
 	 .method = "verify",
-	 .help = "Compare routes, memory and maps of this node, and its tables with those of its "
-		 "region; 1 if anything differs.",
+	 .help = "Check that this node's forwarding tables are correct.",
+	 .details =
+		 "Compares the BPF maps with the routes that edged computes, and the lookup tables "
+		 "with those of the other edges in this region. Exits with 1 if anything differs.",
+	 .example = "edgectl verify",
 	 .show = show_verify,
 	 .judge = judge_verify,
 	 .run = run_verify},
@@ -122,36 +126,32 @@ static enum ectl_exit judge_wait(const msgpack_object *r)
 	return is_converged(r) ? ECTL_OK : ECTL_REFUSED;
 }
 
+struct wait_options {
+	bool is_converged;
+	uint64_t timeout_s;
+};
+
 static int run_wait(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
-	uint64_t seconds = l->args.has & CTL_BIT(seconds) ? l->args.seconds : WAIT_DEFAULT_S;
+	const struct wait_options *o = l->options;
+	uint64_t seconds = o->timeout_s ? o->timeout_s : WAIT_DEFAULT_S;
 
 	return ask_until(l, c, is_converged, seconds, ret_exit, e);
-}
-
-static int check_wait(struct ctl_args *a, struct err *e)
-{
-	if (!(a->has & CTL_BIT(verb)))
-		return err_set(e, -EINVAL, "wait: for what: missing, want --converged");
-	return 0;
 }
 
 const struct ectl_command ectl_wait_commands[] = {
 	{.noun = "wait",
 	 .method = "converged",
-	 .help = "Until all live nodes have the same records and have written their maps; 1 and "
-		 "what is missing if not in time.",
-	 .option = {{.name = "converged",
-		     .arg = CTL_A_verb,
-		     .value = "yes",
-		     .help = "that is what is waited for",
-		     .flag = "yes"},
-		    {.name = "timeout",
-		     .arg = CTL_A_seconds,
-		     .value = "S",
-		     .help = "for so many seconds at most (60)"}},
-	 .check = check_wait,
+	 .help = "Wait until all live nodes have received and applied all changes.",
+	 .details = "On timeout, prints what is missing and exits with 1.",
+	 .example = "edgectl wait --converged --timeout 2m",
+	 .option = {{"converged", NULL, "the condition to wait for (required)",
+		     ECTL_OWN(struct wait_options, is_converged), .is_required = true},
+		    {"timeout", "DURATION", "give up after this time (default: 60s)",
+		     ECTL_OWN(struct wait_options, timeout_s), .unit = ECTL_SECONDS,
+		     .max = WAIT_MAX_S}},
+	 .options_bytes = sizeof(struct wait_options),
 	 .show = show_wait,
 	 .judge = judge_wait,
 	 .run = run_wait},
@@ -187,14 +187,16 @@ const struct ectl_command ectl_quarantine_commands[] = {
 	{.noun = "quarantine",
 	 .verb = "list",
 	 .method = "quarantine.list",
-	 .help = "Records that this node does not apply: they can't be read, or edged died of "
-		 "them.",
+	 .help = "List records that this node ignores because they are invalid or crashed edged.",
+	 .example = "edgectl quarantine list",
 	 .show = show_quarantine},
 	{.noun = "quarantine",
 	 .verb = "release",
 	 .method = "quarantine.release",
-	 .help = "Apply one again, at once. RECORD as the list shows it.",
-	 .positional = {{"RECORD", CTL_A_spec, .is_optional = false}},
+	 .help = "Try to apply a quarantined record again.",
+	 .details = "Give RECORD as quarantine list prints it.",
+	 .example = "edgectl quarantine release RECORD",
+	 .positional = {{"RECORD", ECTL_PARAM(spec)}},
 	 .show = ectl_show_text},
 	{0},
 };

@@ -28,7 +28,7 @@ static const struct arg {
 };
 _Static_assert(MODEL_VIPS_MAX <= MODEL_POLICIES_MAX && MODEL_PORTS_MAX <= MODEL_POLICIES_MAX,
 	       "struct ctl_texts holds each");
-_Static_assert(CTL_ARG_COUNT <= 32, "one bit each");
+_Static_assert(CTL_ARG_COUNT <= 64, "one bit each");
 
 const struct ctl_signature ctl_signatures[] = {
 	{"status", CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(verb), 0},
@@ -86,18 +86,6 @@ const struct ctl_signature ctl_signatures[] = {
 	{"mesh.tokens", 0, 0},
 	{"mesh.revoke", CTL_BIT(name), CTL_BIT(name)},
 	{"mesh.key", CTL_BIT(name) | CTL_BIT(verb), CTL_BIT(name)},
-	/* What edgectl does itself: edged has no such methods. */
-	{"mesh.init",
-	 CTL_BIT(name) | CTL_BIT(node) | CTL_BIT(ports) | CTL_BIT(vips) | CTL_BIT(reasons) |
-		 CTL_BIT(kill) | CTL_BIT(addr) | CTL_BIT(service) | CTL_BIT(verb),
-	 CTL_BIT(node)},
-	{"mesh.join",
-	 CTL_BIT(file) | CTL_BIT(name) | CTL_BIT(node) | CTL_BIT(ports) | CTL_BIT(vips) |
-		 CTL_BIT(reasons) | CTL_BIT(kill) | CTL_BIT(addr) | CTL_BIT(verb),
-	 CTL_BIT(file) | CTL_BIT(node)},
-	{"mesh.leave", CTL_BIT(verb), 0},
-	{"mesh.rekey", 0, 0},
-	{"doctor", CTL_BIT(file), 0},
 	{"trace", CTL_BIT(proto) | CTL_BIT(src) | CTL_BIT(dst) | CTL_BIT(node) | CTL_BIT(cid),
 	 CTL_BIT(proto) | CTL_BIT(src) | CTL_BIT(dst)},
 	{"hist.on", CTL_BIT(every), 0},
@@ -154,58 +142,71 @@ static int put_text(char *to, size_t cap, const char *text, size_t len)
 	return 0;
 }
 
-static int too_long(struct err *e, const struct ctl_signature *s, const struct arg *g, size_t len,
-		    size_t cap)
+static int too_long(struct err *e, const char *label, size_t len, size_t cap)
 {
-	char method[CTL_METHOD_MAX];
-
-	return err_set(e, -EINVAL, "%s: %s: got %zu bytes, want at most %zu", spoken(s, method),
-		       g->name, len, cap - 1);
+	return err_set(e, -EINVAL, "%s: got %zu bytes, expected at most %zu", label, len, cap - 1);
 }
 
 static int put_arg(struct ctl_args *a, const struct arg *g, const char *text, size_t len,
-		   const struct ctl_signature *s, struct err *e)
+		   const char *label, struct err *e)
 {
-	char method[CTL_METHOD_MAX];
-
 	if (g->kind == TEXT)
-		return put_text(at(a, g), g->max, text, len) ? too_long(e, s, g, len, g->max) : 0;
+		return put_text(at(a, g), g->max, text, len) ? too_long(e, label, len, g->max) : 0;
 
 	struct ctl_texts *list = at(a, g);
 
 	if (list->count == g->max)
-		return err_set(e, -EINVAL, "%s: %s: got more than %zu", spoken(s, method), g->name,
-			       g->max);
+		return err_set(e, -EINVAL, "%s can be given at most %zu times", label, g->max);
 	if (put_text(list->text[list->count], CTL_TEXT_BYTES, text, len))
-		return too_long(e, s, g, len, CTL_TEXT_BYTES);
+		return too_long(e, label, len, CTL_TEXT_BYTES);
 	list->count++;
 	return 0;
 }
 
-int ctl_args_set(struct ctl_args *a, enum ctl_arg which, const char *text,
-		 const struct ctl_signature *s, struct err *e)
+uint64_t ctl_arg_max(enum ctl_arg which)
 {
-	const struct arg *g = &args[which];
-	char method[CTL_METHOD_MAX];
+	return args[which].max;
+}
+
+int ctl_number_parse(const char *text, uint64_t max, const char *label, uint64_t *ret_n,
+		     struct err *e)
+{
 	unsigned long long n;
 	char *end;
 
-	if (g->kind != TEXTS && (a->has & 1u << which))
-		return err_set(e, -EINVAL, "%s: %s: got '%.60s' a second time", spoken(s, method),
-			       g->name, text);
-	if (g->kind == NUMBER) {
-		char want[32];
+	errno = 0;
+	n = strtoull(text, &end, 10);
+	if (text[0] < '0' || text[0] > '9' || errno || *end || n < 1 || n > max)
+		return err_set(e, -EINVAL, "%s: got '%.60s', expected a number from 1 to %llu",
+			       label, text, (unsigned long long)max);
+	*ret_n = n;
+	return 0;
+}
 
-		snprintf(want, sizeof(want), "1..%zu", g->max);
-		errno = 0;
-		n = strtoull(text, &end, 10);
-		if (text[0] < '0' || text[0] > '9' || errno || *end || n < 1 || n > g->max)
-			return bad(e, spoken(s, method), g->name, text, want);
-		*(uint64_t *)at(a, g) = n;
-	} else if (put_arg(a, g, text, strlen(text), s, e)) {
+int ctl_args_set(struct ctl_args *a, enum ctl_arg which, const char *text, const char *label,
+		 struct err *e)
+{
+	const struct arg *g = &args[which];
+
+	if (g->kind != TEXTS && (a->has & CTL_ARG_BIT(which)))
+		return err_set(e, -EINVAL, "%s can be given only once", label);
+	if (g->kind == NUMBER ? ctl_number_parse(text, g->max, label, at(a, g), e)
+			      : put_arg(a, g, text, strlen(text), label, e))
 		return -EINVAL;
-	}
-	a->has |= 1u << which;
+	a->has |= CTL_ARG_BIT(which);
+	return 0;
+}
+
+int ctl_args_append(struct ctl_args *a, enum ctl_arg which, const char *text, const char *label,
+		    struct err *e)
+{
+	const struct arg *g = &args[which];
+	char *to = at(a, g);
+	size_t used = strlen(to), len = strlen(text);
+
+	if (put_text(to + used + 1, g->max - used - 1, text, len))
+		return too_long(e, label, used + 1 + len, g->max);
+	to[used] = '/';
 	return 0;
 }
 
@@ -224,11 +225,11 @@ void ctl_args_pack(const struct ctl_args *a, msgpack_sbuffer *out)
 	msgpack_packer pk;
 
 	msgpack_packer_init(&pk, out, msgpack_sbuffer_write);
-	msgpack_pack_map(&pk, (size_t)__builtin_popcount(a->has));
+	msgpack_pack_map(&pk, (size_t)__builtin_popcountll(a->has));
 	for (size_t i = 0; i < CTL_ARG_COUNT; i++) {
 		const struct arg *g = &args[i];
 
-		if (!(a->has & 1u << i))
+		if (!(a->has & CTL_ARG_BIT(i)))
 			continue;
 		pack_text(&pk, g->name);
 		if (g->kind == TEXT) {
@@ -252,11 +253,11 @@ void ctl_args_pack(const struct ctl_args *a, msgpack_sbuffer *out)
 static int read_value(struct mp_reader *r, const struct arg *g, const struct ctl_signature *s,
 		      struct ctl_args *a, struct err *e)
 {
-	char method[CTL_METHOD_MAX];
+	char method[CTL_METHOD_MAX], label[2 * CTL_METHOD_MAX];
 	const char *text;
 	size_t len, count = 1;
 
-	spoken(s, method);
+	snprintf(label, sizeof(label), "%s: %s", spoken(s, method), g->name);
 	if (g->kind == NUMBER) {
 		uint64_t *n = at(a, g);
 
@@ -279,7 +280,7 @@ static int read_value(struct mp_reader *r, const struct arg *g, const struct ctl
 	for (size_t i = 0; i < count; i++) {
 		if (mp_read_str(r, SIZE_MAX, &text, &len))
 			return err_set(e, -EINVAL, "%s: %s: want text", method, g->name);
-		if (put_arg(a, g, text, len, s, e))
+		if (put_arg(a, g, text, len, label, e))
 			return -EINVAL;
 	}
 	return 0;
@@ -309,12 +310,12 @@ int ctl_args_read(const uint8_t *params, size_t len, const struct ctl_signature 
 			       PARAMS_MAX);
 	for (size_t i = 0; i < pairs; i++) {
 		const struct arg *g;
-		uint32_t bit;
+		uint64_t bit;
 
 		if (mp_read_str(&r, CTL_METHOD_MAX, &key, &key_len))
 			return err_set(e, -EINVAL, "%s: params: want short text as keys", method);
 		g = find_arg(key, key_len);
-		bit = g ? 1u << (g - args) : 0;
+		bit = g ? CTL_ARG_BIT(g - args) : 0;
 		if (!(bit & s->takes))
 			return err_set(e, -EINVAL, "%s: takes no parameter '%.*s'", method,
 				       (int)key_len, key);
@@ -327,7 +328,7 @@ int ctl_args_read(const uint8_t *params, size_t len, const struct ctl_signature 
 	if (!mp_at_end(&r))
 		return err_set(e, -EINVAL, "%s: params: bytes follow the map", method);
 	for (size_t i = 0; i < CTL_ARG_COUNT; i++)
-		if ((s->needs & ~a.has) & 1u << i)
+		if ((s->needs & ~a.has) & CTL_ARG_BIT(i))
 			return err_set(e, -EINVAL, "%s: %s: missing", method, args[i].name);
 	*ret_args = a;
 	return 0;

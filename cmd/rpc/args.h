@@ -46,21 +46,20 @@
 	X(after, NUMBER, 1000000000000)                                                            \
 	X(kill, TEXTS, MODEL_PORTS_MAX)                                                            \
 	X(load, NUMBER, 10000)                                                                     \
-	X(watch, NUMBER, 3600)                                                                     \
-	X(file, TEXT, 256)                                                                         \
 	X(prune, NUMBER, 1)                                                                        \
-	X(wait, TEXT, 24)                                                                          \
 	X(items, VALUE, 0)
 
 /* clang-format off */
 enum ctl_arg {
-#define CTL_ARG_BIT(name, kind, max) CTL_A_##name,
-	CTL_ARGS(CTL_ARG_BIT)
-#undef CTL_ARG_BIT
+#define CTL_ARG_ENUM(name, kind, max) CTL_A_##name,
+	CTL_ARGS(CTL_ARG_ENUM)
+#undef CTL_ARG_ENUM
 	CTL_ARG_COUNT
 };
 /* clang-format on */
-#define CTL_BIT(name) (1u << CTL_A_##name)
+/* Only parameters of requests need a bit. Options that edgectl handles itself are in cmd/edgectl/options.h. */
+#define CTL_ARG_BIT(which) (UINT64_C(1) << (which))
+#define CTL_BIT(name) CTL_ARG_BIT(CTL_A_##name)
 
 #define CTL_TEXT_BYTES (CTL_SPEC_MAX + 8) /* of one text in a list: "backend:SPEC" */
 struct ctl_texts {
@@ -72,27 +71,35 @@ struct ctl_value { /* borrowed */
 	size_t len;
 };
 struct ctl_args {
-	uint32_t has; /* CTL_BIT() of what is given */
+	uint64_t has; /* CTL_BIT() of what is given */
 	char name[64], service[64], addr[80], spec[CTL_SPEC_MAX], check[MODEL_CHECK_TEXT_MAX];
 	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
 	char author[MODEL_NAME_MAX], reason[64];
-	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX], file[256], wait[24];
-	uint64_t weight, every, count, seconds, after, watch, load, prune;
+	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
+	uint64_t weight, every, count, seconds, after, load, prune;
 	struct ctl_value items;
 	struct ctl_texts policy, vips, ports, reasons, kill;
 };
 
 struct ctl_signature {
 	const char *method;
-	uint32_t takes, needs; /* CTL_BIT()s */
+	uint64_t takes, needs; /* CTL_BIT()s */
 };
 extern const struct ctl_signature ctl_signatures[];
 extern const size_t ctl_signature_count;
 const struct ctl_signature *ctl_signature_find(const char *method); /* NULL = no such method */
 
-/* Set one argument; again adds to a list. For edgectl. */
-int ctl_args_set(struct ctl_args *a, enum ctl_arg which, const char *text,
-		 const struct ctl_signature *s, struct err *e);
+/* Sets one argument, or adds to it if it is a list. Errors call it by label, which is what the user typed ("--why"). */
+int ctl_args_set(struct ctl_args *a, enum ctl_arg which, const char *text, const char *label,
+		 struct err *e);
+/* Appends a slash and the text to a TEXT argument. */
+int ctl_args_append(struct ctl_args *a, enum ctl_arg which, const char *text, const char *label,
+		    struct err *e);
+/* The limit that CTL_ARGS gives for the argument. */
+uint64_t ctl_arg_max(enum ctl_arg which);
+/* Reads a decimal number from 1 to max. */
+int ctl_number_parse(const char *text, uint64_t max, const char *label, uint64_t *ret_n,
+		     struct err *e);
 /* The params map: pack what is given, read what came. */
 void ctl_args_pack(const struct ctl_args *a, msgpack_sbuffer *out);
 int ctl_args_read(const uint8_t *params, size_t len, const struct ctl_signature *s,

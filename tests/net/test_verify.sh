@@ -103,5 +103,5 @@ ok '... and that of one that runs' plays "$LAB_DIR/fra-1/state/blackbox"
 traced() { "$OUT/lab/replay" -v "$LAB_DIR/box" | grep -cE '^ +[0-9]+  (born as fra-1|heard (ack|probe) from|tick|sends a packet|event: (member|record))' | grep -qE '^[0-9]{2,}$'; }
 ok '... readable, too' traced
 ok 'it is for its owner alone' is "$(stat -c %a "$LAB_DIR/fra-1/state/blackbox")" 600
-ok 'what else to wait for is asked' is "$(lab_ctl fra-1 wait 2>&1 | head -1)" 'edgectl: wait: for what: missing, want --converged'
+ok 'what else to wait for is asked' is "$(lab_ctl fra-1 wait 2>&1 | head -1)" 'edgectl: --converged is required'
 tap_end

@@ -78,7 +78,7 @@ static inline void set(struct ctl_args *a, const char *method, enum ctl_arg whic
 {
 	struct err e = {0};
 
-	if (ctl_args_set(a, which, text, ctl_signature_find(method), &e))
+	if (ctl_args_set(a, which, text, method, &e))
 		fail_msg("%s", e.text);
 }
 

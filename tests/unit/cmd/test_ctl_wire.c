@@ -169,9 +169,9 @@ static void test_args_read_when_wrong_then_names_method_and_parameter(void **sta
 		ROW("service.rm",
 		    "\x81\xa4name\xd9\x40"
 		    "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef",
-		    "service rm: name: got 64 bytes, want at most 63"),
+		    "service rm: name: got 64 bytes, expected at most 63"),
 		ROW("service.rm", "\x81\xa4name\xa3x\0y",
-		    "service rm: name: got 3 bytes, want at most 63"),
+		    "service rm: name: got 3 bytes, expected at most 63"),
 		ROW("backend.add",
 		    "\x83\xa7service\xa1s\xa4"
 		    "addr\xa1"

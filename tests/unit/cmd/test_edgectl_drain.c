@@ -90,7 +90,7 @@ static void test_wait_when_the_duration_is_bad_then_nothing_is_drained(void **st
 	for (size_t i = 0; i < COUNT(bad); i++) {
 		snprintf(line, sizeof(line), DRAIN "--wait=%s", bad[i]);
 		assert_int_equal(run(line), 2);
-		must_complain("want a duration");
+		must_complain("expected a duration");
 	}
 	assert_int_equal(fake.verbs, 0);
 }

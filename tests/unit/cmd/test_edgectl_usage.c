@@ -9,30 +9,43 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 	static const struct {
 		const char *line, *want;
 	} row[] = {
-		{"", "command: missing, want status, node, region, service, backend, route, stats, "
-		     "top, trace, hist, capture, filter, verify, wait, quarantine, keys, "
-		     "plan, events, mesh, doctor, apply or export"},
-		{"nonsense",
-		 "command: got 'nonsense', want status, node, region, service, backend, route, "
-		 "stats, "
-		 "top, trace, hist, capture, filter, verify, wait, quarantine, keys, "
-		 "plan, events, mesh, doctor, apply or export"},
-		{"node", "node: missing, want list, show, drain, undrain, rm or restore"},
-		{"region", "region: missing, want drain or undrain"},
-		{"backend frob",
-		 "backend: got 'frob', want add, list, show, rm, set, drain or undrain"},
-		{"status now", "status: got 'now', want no more words"},
-		{"--frob status",
-		 "got option '--frob', want --socket, --json, --help or --version"},
-		{"status --frob", "status: got option '--frob', which it does not have"},
-		{"-x status", "got option '-x', want a long one (--help shows them)"},
-		{"status --socket", "--socket: value is missing"},
-		{"status --socket=", "--socket: got '', want a path"},
-		{"backend set dns/10.0.0.1:53",
-		 "backend set: --weight: missing: nothing to change"},
-		{"service rm", "service rm: NAME: missing"},
-		{"service add dns", "service add: vip: want at least one"},
-		{"service add dns --vip 1.2.3.4", "service add: port: want at least one"},
+		{"", "no command was given"},
+		{"nonsense", "unknown command 'nonsense'"},
+		{"stauts", "unknown command 'stauts'; did you mean 'status'?"},
+		{"services list", "unknown command 'services'; did you mean 'service'?"},
+		{"drain f1", "unknown command 'drain'; did you mean 'node drain', 'region drain' "
+			     "or 'backend drain'?"},
+		{"help nonsense", "unknown command 'nonsense'"},
+		{"node", "'node' needs a subcommand: list, show, drain, undrain, rm or restore"},
+		{"region", "'region' needs a subcommand: drain or undrain"},
+		{"backend frob", "unknown command 'backend frob'; expected add, list, show, rm, "
+				 "set, drain or undrain"},
+		{"backend dran", "unknown command 'backend dran'; did you mean 'backend drain'?"},
+		{"status now", "unexpected argument 'now'"},
+		{"--wide status",
+		 "unknown option '--wide'; a command's options go after the command"},
+		{"status --frob", "unknown option '--frob'"},
+		{"status --jsno", "unknown option '--jsno'; did you mean '--json'?"},
+		{"backend add dns 10.0.0.1:53 --wieght=5",
+		 "unknown option '--wieght'; did you mean '--weight'?"},
+		{"-x status", "unknown option '-x'; options begin with --"},
+		{"status --socket", "--socket needs a value: --socket PATH"},
+		{"status --socket=", "--socket must not be empty"},
+		{"backend set dns/10.0.0.1:53", "--weight is required"},
+		{"wait", "--converged is required"},
+		{"mesh init", "--region is required"},
+		{"mesh init --region a --region b -h", "--region can be given only once"},
+		{"mesh init --region a --cluster x --cluster y -h",
+		 "--cluster can be given only once"},
+		{"filter add deny 192.0.2.1 --why a --why b", "--why can be given only once"},
+		{"mesh invite --uses 0", "--uses: got '0', expected a number from 1 to 1000000000"},
+		{"mesh invite --for 25h",
+		 "--for: got '25h', expected a duration from 1s to 1d, such as 30s or 5m"},
+		{"wait --converged --timeout 1500ms",
+		 "--timeout: got '1500ms', expected a duration from 1s to 1d, such as 30s or 5m"},
+		{"service rm", "the argument NAME is missing"},
+		{"service add dns", "--vip is required"},
+		{"service add dns --vip 1.2.3.4", "--port is required"},
 		{"service add dns --vip 1.2.3 --port udp/53",
 		 "service add: vip: got '1.2.3', want an IPv4 or IPv6 address"},
 		{"service add dns --vip 1.2.3.4 --port 53",
@@ -43,42 +56,42 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "pps=, ..."},
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy hash=x",
 		 "service add: policy hash: got 'x', want 5tuple, source or packet"},
-		{"service set dns", "service set: KEY=VALUE: missing"},
+		{"service set dns", "the argument KEY=VALUE is missing"},
 		{"service set dns pps=x",
 		 "service set: policy pps: got 'x', want 1..1000000000 a second, or off"},
-		{"service rm dns --wide",
-		 "service rm: got option '--wide', which it does not have"},
-		{"filter add deny", "filter add: PREFIX: missing"},
+		{"service rm dns --wide", "unknown option '--wide'"},
+		{"filter add deny", "the argument PREFIX is missing"},
 		{"filter add 192.0.2.0/24 deny",
 		 "filter add: verb: got '192.0.2.0/24', want deny or allow"},
 		{"backend add dns 10.0.0.1:53 --quic-id 7",
 		 "backend add: quic-id: got '7', want eight digits of 0-9 and a-f, not all zero"},
-		{"backend add dns", "backend add: ADDR:PORT: missing"},
-		{"backend add dns 10.0.0.1:53 --pid x",
-		 "backend add: watch: got 'pid:x', want the number of a process behind pid:"},
+		{"backend add dns", "BACKEND: got 'dns', expected SERVICE ADDR:PORT"},
+		{"backend add dns 10.0.0.1:53 --pid x", "--pid: got 'x', expected a process id"},
+		{"backend add dns 10.0.0.1:53 --pid 1 --unit a",
+		 "only one of --pid, --pidfile, --unit and --cgroup can be given"},
 		{"backend add dns 10.0.0.1:53 --pidfile x",
-		 "backend add: watch: got 'pidfile:x', want an absolute path behind pidfile:"},
+		 "--pidfile: got 'x', expected an absolute path"},
 		{"backend add dns 10.0.0.1:53 --ports 5-4",
 		 "backend add: ports: got '5-4', want one range like 5000-5999"},
 		{"backend add dns 10.0.0.1:53 --weight 0",
-		 "backend add: weight: got '0', want 1..1000"},
+		 "--weight: got '0', expected a number from 1 to 1000"},
 		{"backend add dns 10.0.0.1:53 --weight 1001",
-		 "backend add: weight: got '1001', want 1..1000"},
+		 "--weight: got '1001', expected a number from 1 to 1000"},
 		{"backend add dns 10.0.0.1:53 --weight 5x",
-		 "backend add: weight: got '5x', want 1..1000"},
+		 "--weight: got '5x', expected a number from 1 to 1000"},
 		{"backend add dns 10.0.0.1:53 --weight 5 --weight 6",
-		 "backend add: weight: got '6' a second time"},
+		 "--weight can be given only once"},
 		{"backend add dns 10.0.0.1:53 --check tcp:rise=0",
 		 "backend add: check: rise: got '0', want 1 to 20"},
 		{"mesh join x --region fra --public eth0 --vip-prefix 198.51.100.53/24",
-		 "vip-prefix: got '198.51.100.53/24', want ADDRESS/LENGTH, zeros behind "
+		 "--vip-prefix: got '198.51.100.53/24', want ADDRESS/LENGTH, zeros behind "
 		 "the length, once"},
 		{"mesh join x --region fra --public eth0 --public eth0",
-		 "public: got 'eth0' twice"},
+		 "--public: got 'eth0' twice"},
 		{"mesh join x --region fra --uplink eth0/1",
-		 "uplink: got 'eth0/1', want one interface"},
+		 "--uplink: got 'eth0/1', want one interface"},
 		{"mesh init --region fra --vip-prefix 198.51.100.0/24",
-		 "vip-prefix: only a node with public interfaces announces VIPs: say "
+		 "--vip-prefix: only a node with public interfaces announces VIPs: say "
 		 "--public INTERFACE as well"},
 		{"backend add dns 10.0.0.1 --weight 5",
 		 "backend add: address: got '10.0.0.1', want ADDRESS:PORT, [ADDRESS]:PORT for "
@@ -91,11 +104,38 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 	for (size_t i = 0; i < COUNT(row); i++) {
 		int rc = run(row[i].line);
 
-		snprintf(want, sizeof(want), "edgectl: %s\nsee: edgectl ", row[i].want);
+		snprintf(want, sizeof(want), "edgectl: %s\nRun 'edgectl ", row[i].want);
 		if (rc != 2 || strncmp(err_out, want, strlen(want)) || out[0])
 			fail_msg("edgectl %s: exit %d\n%s%s", row[i].line, rc, out, err_out);
 	}
 	assert_int_equal(fake.verbs, 0);
+}
+
+/* The last word keeps a command from running if the switch is wrongly accepted. */
+static void test_switch_when_given_a_value_then_only_yes_is_accepted(void **state)
+{
+	static const char *const line[] = {
+		"mesh leave --yes",	  "mesh init --no-start", "keys use a --force",
+		"backend rm a/b --force", "apply f --yes",	  "apply f --prune",
+		"apply f --dry-run",	  "status --check",	  "status --wide",
+		"events --follow",	  "wait --converged",	  "status --json"};
+	static const char *const refused[] = {"no", "false", "0", "", "force"};
+	char text[128], want[128];
+
+	(void)state;
+	must_be_built();
+	for (size_t i = 0; i < COUNT(line); i++) {
+		for (size_t k = 0; k < COUNT(refused); k++) {
+			snprintf(text, sizeof(text), "%s=%s --help", line[i], refused[k]);
+			snprintf(want, sizeof(want),
+				 "edgectl: %s: got '%s', but this option takes no value",
+				 strstr(line[i], "--"), refused[k]);
+			if (run(text) != 2 || !strstr(err_out, want))
+				fail_msg("edgectl %s:\n%s%s", text, out, err_out);
+		}
+		snprintf(text, sizeof(text), "%s=yes --help", line[i]);
+		assert_int_equal(run(text), 0);
+	}
 }
 
 /* Cut within a character, or of a terminal with another encoding. */
@@ -144,7 +184,7 @@ static void test_help_when_asked_then_exit_0_without_a_daemon(void **state)
 	assert_int_equal(run("--version"), 0);
 	must_print("edgectl ");
 	assert_int_equal(run("backend add --help"), 0);
-	must_print("--weight W ");
+	must_print("--weight N  ");
 }
 
 static void test_connect_when_no_daemon_then_exit_3_names_the_socket(void **state)
@@ -192,7 +232,8 @@ static void test_completion_when_line_is_begun_then_offers_what_fits(void **stat
 		{"edgectl service set dns clo", "closed=on closed=off"},
 		{"edgectl service set dns pps=5 quic=", "on off"},
 		{"edgectl service set dns sp", "spill="},
-		{"edgectl filter add ", "deny allow --service --why --json --socket --help"},
+		{"edgectl filter add ",
+		 "deny allow --service --why --force --json --socket --help"},
 		{"edgectl filter add deny 192.0.2.0/24 --se", "--service"},
 		{"edgectl filter rm 192.0.2.0/24 --service d", "dns"},
 		{"edgectl route show d", "dns"},
@@ -219,6 +260,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		LIVE(test_usage_when_wrong_then_exit_2_and_what_was_wanted),
+		LIVE(test_switch_when_given_a_value_then_only_yes_is_accepted),
 		LIVE(test_json_when_text_is_no_utf8_then_still_an_object),
 		LIVE(test_help_when_asked_then_exit_0_without_a_daemon),
 		LIVE(test_connect_when_no_daemon_then_exit_3_names_the_socket),

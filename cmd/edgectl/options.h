@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/edgectl/options.h - how a command declares its options and positional arguments.
+ *
+ * Each row names the place where its value is stored:
+ *
+ *   ECTL_PARAM(weight)               a parameter of the request to edged (cmd/rpc/args.h)
+ *   ECTL_OWN(struct my_options, f)   a field of the command's own struct, which ectl_line.options points to
+ *   ECTL_COMMON(is_wide)             a field of struct ectl_line, for options that code outside the command reads
+ *
+ * The type of a field determines what the option accepts. A field whose option was not given is zero.
+ *
+ *   bool                a switch: --name or --name=yes, and no other value
+ *   const char *        one text, which points into argv
+ *   struct ectl_texts   a text that may be repeated up to .max times
+ *   uint64_t            a number from 1 to .max, or a duration if the row has a .unit
+ */
+#ifndef CMD_EDGECTL_OPTIONS_H
+#define CMD_EDGECTL_OPTIONS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "cmd/rpc/args.h"
+
+#define ECTL_TEXTS_MAX 256
+struct ectl_texts {
+	const char *text[ECTL_TEXTS_MAX];
+	size_t count;
+};
+
+enum ectl_place { ECTL_IN_PARAMS, ECTL_IN_OWN, ECTL_IN_LINE };
+enum ectl_kind { ECTL_TEXT, ECTL_TEXTS, ECTL_NUMBER, ECTL_SWITCH };
+/* The unit in which a duration is stored. The user may type any unit. */
+enum ectl_unit { ECTL_NO_DURATION, ECTL_SECONDS, ECTL_MILLISECONDS };
+#define ECTL_FOREVER UINT64_MAX /* the value of a duration whose .implied is "forever" */
+
+struct ectl_option {
+	const char *name;  /* "weight" for --weight; for a positional argument, its placeholder */
+	const char *value; /* the placeholder of the value, such as "N"; NULL for a switch */
+	const char *help;
+	const char *implied; /* the value if "=VALUE" is left out; NULL if a value is required */
+	enum ectl_place place;
+	enum ctl_arg arg;    /* ECTL_IN_PARAMS */
+	enum ectl_kind kind; /* the other places */
+	size_t offset;
+	uint64_t max; /* of a number or a count; parameters have theirs in CTL_ARGS */
+	enum ectl_unit unit;
+	bool is_required;   /* options only */
+	bool is_optional;   /* positional arguments only */
+	bool is_repeatable; /* a positional argument then takes all remaining words */
+	bool is_path;	    /* a positional parameter whose words are joined with slashes */
+};
+
+/* clang-format off */
+#define ECTL_FIELD(type, field)                                                                    \
+	.offset = offsetof(type, field),                                                           \
+	.kind = _Generic(((type *)0)->field, bool: ECTL_SWITCH, const char *: ECTL_TEXT,           \
+			 struct ectl_texts: ECTL_TEXTS, uint64_t: ECTL_NUMBER)
+/* clang-format on */
+#define ECTL_PARAM(name) .place = ECTL_IN_PARAMS, .arg = CTL_A_##name
+#define ECTL_OWN(type, field) .place = ECTL_IN_OWN, ECTL_FIELD(type, field)
+#define ECTL_COMMON(field) .place = ECTL_IN_LINE, ECTL_FIELD(struct ectl_line, field)
+
+#endif
