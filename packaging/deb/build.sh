@@ -19,15 +19,15 @@ strip --remove-section=.comment --remove-section=.note "$root"/usr/*bin/*
 # Debian has the text of the GPL in one place, and a changelog of its own form.
 sed '/^GPL-2.0-only$/,$d' "$doc/LICENSE" >"$doc/copyright"
 printf 'GPL-2.0-only\n\nThe text is in /usr/share/common-licenses/GPL-2.\n' >>"$doc/copyright"
-rm "$doc/LICENSE"
+ln -sf copyright "$doc/LICENSE" # the manual links to it
 cat >"$doc/changelog" <<-E
 	edge ($version) bookworm; urgency=medium
 
-	  * What is new stands in CHANGELOG.md.gz.
+	  * See CHANGELOG.md.
 
 	 -- $name <$mail>  $(date -R -u -d "@$SOURCE_DATE_EPOCH")
 E
-gzip -9n "$doc/changelog" "$doc/CHANGELOG.md" "$root"/usr/share/man/man[58]/*
+gzip -9n "$doc/changelog" "$root"/usr/share/man/man[58]/*
 
 # It reads the name of the package from debian/control.
 mkdir -p "$root/debian" "$root/DEBIAN"

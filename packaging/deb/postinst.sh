@@ -17,7 +17,7 @@ configure | abort-remove)
 	[ -d /run/systemd/system ] || exit 0
 	systemctl --system daemon-reload
 	if [ -e $conf ] && ! edged --check -c $conf >/dev/null; then
-		echo "edge: this version refuses $conf; daemons that run go on as they are. Mend it, then: systemctl restart edgefwd, systemctl restart edged" >&2
+		echo "edge: $conf is not valid for this version, so the daemons were not restarted. Fix the error above, then run: systemctl restart edgefwd edged" >&2
 		exit 0
 	fi
 	# Packets flow meanwhile, if edgefwd is first. Who has run since the boot and does not now was stopped, and stays so.

@@ -9,5 +9,5 @@ edged=$(systemctl show --property=MainPID --value edged.service)
 if [ "$edged" != 0 ] && kill "$edged"; then timeout 10 tail --pid="$edged" -s 0.1 -f /dev/null || true; fi
 deb-systemd-invoke stop edged.service edgefwd.service
 if [ -e $conf ] && ! edgefwd -c $conf --detach; then
-	echo 'edge: its programs could not be taken off; they go at the next boot' >&2
+	echo 'edge: could not detach the BPF programs; they stay attached until the next reboot' >&2
 fi

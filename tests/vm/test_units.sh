@@ -68,11 +68,17 @@ prepare() {
 	install -d /etc/edge /etc/wireguard
 	openssl rand -hex 32 | install -m 640 -g edge /dev/stdin /etc/edge/cluster.key
 	install -d -o edge /var/lib/b
+	# The check passes if ptrace (101) on no process fails with EPERM. Without the filter it fails with ESRCH.
+	install -D /dev/stdin /etc/edge/checks/filtered <<-'E'
+		#!/bin/sh
+		exec perl -e 'syscall(101, 3, 0, 0, 0); exit($! == 1 ? 0 : 2)'
+	E
 	for u in a b; do wg genkey >/root/$u.key; done
 	cat >/etc/edge/edge.conf <<-E
 		[node]
 		name = a
 		region = r
+		read_group = adm
 		[mesh]
 		device = wg0
 		address = 10.77.1.1
@@ -84,6 +90,7 @@ prepare() {
 		vip_prefix = 198.51.100.0/24
 		[worker]
 		uplink = pub0
+		check_dir = /etc/edge/checks
 		[forwarder]
 		rows = 65536
 		flows = 4096
@@ -161,6 +168,35 @@ serves() {
 	edgectl service add dns --vip $VIP --port udp/53 && edgectl backend add dns 192.0.2.1:5300 --unit app --check udp && until_true 90 answers
 }
 figures() { curl -sf http://127.0.0.1:7947/metrics | grep -x 'edge_service_usable_backends{service="dns"} 1' && curl -sf http://127.0.0.1:7947/; }
+check_is_filtered() {
+	edgectl service add job --vip 198.51.100.54 --port udp/53 &&
+		edgectl backend add job 192.0.2.1:5301 --check exec:run=filtered,interval=10s,timeout=5s && until_true 90 job_passes &&
+		edgectl backend rm job/192.0.2.1:5301 --force && edgectl service rm job
+}
+job_passes() { edgectl --json backend list | jq -e 'any(.backends[]; .service == "job" and .health == "passing")'; }
+diagnoses() { edgectl verify && edgectl trace udp 192.0.2.2:4444 $VIP:53 && edgectl hist on && edgectl hist off && systemctl reload edged; }
+reader() { setpriv --reuid 4242 --regid 4242 --groups adm edgectl "$@"; }
+reads_only() { reader service list && reader service set dns udp_idle=9 2>&1 | grep 'read-only access'; }
+# The script runs as a command of edgefwd's unit, so the same restrictions apply to it.
+edgefwd_is_confined() {
+	local drop_in=/run/systemd/system/edgefwd.service.d/confined.conf
+	cat >/run/confined.sh <<-'E'
+		set -ex
+		/etc/edge/checks/filtered
+		if touch /run/outside; then exit 1; fi
+		ip link add wg1 type wireguard
+		WG_I_PREFER_BUGGY_USERSPACE_TO_POLISHED_KMOD=1 wireguard-go wg2
+		for device in wg1 wg2; do
+			wg genkey | wg set $device private-key /dev/stdin listen-port 0
+			ip link set $device up
+			ip link del $device
+		done
+		touch /run/edge/confined
+	E
+	printf '[Service]\nExecStartPost=-/bin/sh /run/confined.sh\n' >$drop_in
+	modprobe -a tun wireguard && systemctl daemon-reload && systemctl restart edgefwd
+	rm $drop_in && systemctl daemon-reload && rm /run/edge/confined && until_true 90 up && until_true 90 answers
+}
 upgrades() { # PACKAGE: 20 questions a second meanwhile
 	local asking upgraded
 	mark
@@ -188,6 +224,10 @@ if [ "$VM_BOOT" = 1 ]; then
 	ok '  and run once it is there' device_comes
 	ok 'a service with a backend here' serves
 	ok 'its figures and the status page, out of its sandbox' until_true 90 figures
+	ok 'an exec check runs, under the system call filter' check_is_filtered
+	ok 'diagnostic commands and a reload work under the filter' until_true 60 diagnoses
+	ok 'a member of the read-only group can read but not write' reads_only
+	ok 'edgefwd is filtered, cannot write to /run, and can still create WireGuard devices' edgefwd_is_confined
 	ok 'upgrade of the package: the new programs take over, and no question is lost' upgrades "$1/next.deb"
 	ok '  and b did not hear that a leaves' never_left
 	ok 'stop of edged: b hears no leave, and sees it headless' stops
