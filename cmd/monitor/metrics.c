@@ -93,7 +93,7 @@ static const struct figure {
 } figures[] = {
 	{"forwarder", "is_up", "edge_forwarder_up", GAUGE, "Whether edgefwd is connected.", 1},
 	{"forwarder", "is_ready", "edge_maps_ready", GAUGE,
-	 "Whether the BPF maps are filled: this node forwards.", 1},
+	 "Whether the BPF maps are filled, so that this node can forward.", 1},
 	{"forwarder", "routes_ms", "edge_routes_age_seconds", GAUGE,
 	 "Time since routes were computed.", 1e-3},
 	{"forwarder", "compute_us", "edge_routes_compute_seconds", GAUGE,
@@ -101,12 +101,13 @@ static const struct figure {
 	{"forwarder", "compute_us_max", "edge_routes_compute_max_seconds", GAUGE,
 	 "How long the longest computation of routes took.", 1e-6},
 	{"store", "is_broken", "edge_store_broken", GAUGE,
-	 "Whether the disk refuses writes: records live in memory alone.", 1},
-	{"store", "queued", "edge_store_queued_writes", GAUGE, "Writes that wait for the disk.", 1},
+	 "Whether database writes fail, so that records are kept only in memory.", 1},
+	{"store", "queued", "edge_store_queued_writes", GAUGE, "Database writes that are queued.",
+	 1},
 	{"store", "commits", "edge_store_commits_total", COUNTER,
 	 "Transactions written to the disk.", 1},
 	{"loop", "lag_ms", "edge_loop_lag_seconds", GAUGE,
-	 "How late the event loop of edged was at most in the last 10 s.", 1e-3},
+	 "Longest delay of edged's event loop in the last 10 s.", 1e-3},
 	{"gossip", "dgrams_in", "edge_gossip_received_datagrams_total", COUNTER,
 	 "Gossip datagrams accepted.", 1},
 	{"gossip", "dgrams_out", "edge_gossip_sent_datagrams_total", COUNTER,
@@ -115,21 +116,22 @@ static const struct figure {
 	 "Plaintext bytes of gossip accepted.", 1},
 	{"gossip", "bytes_out", "edge_gossip_sent_bytes_total", COUNTER,
 	 "Plaintext bytes of gossip sent.", 1},
-	{"gossip", "records_new", "edge_gossip_records_applied_total", COUNTER,
-	 "Records that came into force.", 1},
-	{"gossip", "probes_sent", "edge_gossip_probes_total", COUNTER, "Probes of other nodes.", 1},
+	{"gossip", "records_new", "edge_gossip_records_applied_total", COUNTER, "Records applied.",
+	 1},
+	{"gossip", "probes_sent", "edge_gossip_probes_total", COUNTER,
+	 "Probes sent to other nodes.", 1},
 	{"gossip", "probes_failed", "edge_gossip_probes_failed_total", COUNTER,
-	 "Probes without an answer in time.", 1},
+	 "Probes that timed out.", 1},
 	{"gossip", "refutations", "edge_gossip_refutations_total", COUNTER,
-	 "Times that others suspected this node wrongly.", 1},
+	 "Times that this node refuted a suspicion by another node.", 1},
 	{"gossip", "queue_drops", "edge_gossip_queue_drops_total", COUNTER,
-	 "News dropped because a queue was full.", 1},
+	 "Updates dropped because a queue was full.", 1},
 	{"gossip", "frozen", "edge_frozen_total", COUNTER,
-	 "Times that edged found that it had not run.", 1},
+	 "Times that edged detected that it had stalled.", 1},
 	{"loop", "send_errors", "edge_gossip_send_errors_total", COUNTER,
 	 "Datagrams that could not be sent.", 1},
 	{"loop", "stream_drops", "edge_gossip_stream_drops_total", COUNTER,
-	 "Stream messages dropped: queue full, or connection failed.", 1},
+	 "Stream messages dropped because a queue was full or a connection failed.", 1},
 };
 
 static void put_figures(struct out *o, const json_t *status)
@@ -157,7 +159,7 @@ static void put_refused(struct out *o, const json_t *status)
 		   {"loop", "clear_refused"},	     {"loop", "replayed"}};
 
 	family(o, "edge_gossip_refused_total", COUNTER,
-	       "Messages and records of others that were refused, by reason.");
+	       "Messages and records from other nodes that were rejected, by reason.");
 	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
 		sample(o, number(json_object_get(status, row[i].part), row[i].key), "reason",
 		       row[i].key, NULL);
@@ -238,18 +240,19 @@ static void put_regions(struct out *o, const json_t *status, const struct region
 	family(o, "edge_nodes_drained", GAUGE, "Nodes that operators have drained, by region.");
 	for (i = 0; i < g->count; i++)
 		sample(o, g->at[i].drained, "region", g->at[i].name, NULL);
-	family(o, "edge_nodes_behind", GAUGE, "Nodes with other records than this one, by region.");
+	family(o, "edge_nodes_behind", GAUGE,
+	       "Nodes that are out of sync with this node, by region.");
 	for (i = 0; i < g->count; i++)
 		sample(o, g->at[i].behind, "region", g->at[i].name, NULL);
 	family(o, "edge_region_round_trip_seconds", GAUGE,
-	       "Shortest round trip from this node to one of that region.");
+	       "Shortest round-trip time from this node to a node of the region.");
 	for (i = 0; i < g->count; i++)
 		if (g->at[i].rtt_s > 0)
 			sample(o, g->at[i].rtt_s, "region", g->at[i].name, NULL);
 	if (!json_array_size(json_object_get(status, "regions")))
 		return; /* [regions] mode = flat */
 	family(o, "edge_region_up", GAUGE,
-	       "Whether a region that is known by its summary is heard.");
+	       "Whether a region that is known only from its summary is reachable.");
 	json_array_foreach(json_object_get(status, "regions"), i, one)
 	{
 		if (i == METRICS_REGIONS)
@@ -310,14 +313,15 @@ static void put_services(struct out *o, const json_t *shown, const json_t *stats
 	put_service(o, shown, "edge_service_backends", "Backends of a service in the whole mesh.",
 		    "backends");
 	put_service(o, shown, "edge_service_usable_backends",
-		    "Those that this node's region may use.", "usable");
+		    "Backends of a service that this node's region may use.", "usable");
 	put_service(o, shown, "edge_service_unserved",
-		    "Address families, and parts of its ports, that get no answer here.",
+		    "Address families and port ranges of a service that this node cannot serve.",
 		    "unserved");
 	put_service_traffic(o, shown, stats, "edge_service_packets_total",
-			    "Packets to a service, chosen for here or delivered here.", "packets");
+			    "Packets to a service that this node forwarded or delivered.",
+			    "packets");
 	put_service_traffic(o, shown, stats, "edge_service_bytes_total",
-			    "Bytes to a service, chosen for here or delivered here.", "bytes");
+			    "Bytes to a service that this node forwarded or delivered.", "bytes");
 }
 
 /* ---- backends */
@@ -373,7 +377,8 @@ static void put_backends(struct out *o, const json_t *shown, const json_t *stats
 	json_object_foreach((json_t *)shown, spec, b) put_backend(
 		o, b,
 		!strcmp(text(b, "health"), "passing") || !strcmp(text(b, "health"), "warning"));
-	family(o, "edge_backend_usable", GAUGE, "Whether this region gives it new flows.");
+	family(o, "edge_backend_usable", GAUGE,
+	       "Whether this region sends new flows to the backend.");
 	json_object_foreach((json_t *)shown, spec, b) put_backend(o, b, is_true(b, "is_usable"));
 	family(o, "edge_backend_flows", GAUGE,
 	       "Open flows of a backend, as its node counts them; no sample if that is unknown.");
@@ -388,9 +393,10 @@ static void put_backends(struct out *o, const json_t *shown, const json_t *stats
 			    b) if (json_is_object(json_object_get(b, "checked")))
 		put_backend(o, b, number(json_object_get(b, "checked"), "took_us") / 1e6);
 	put_backend_traffic(o, shown, stats, "edge_backend_packets_total",
-			    "Packets to a backend, chosen here or delivered here.", "packets");
+			    "Packets to a backend that this node forwarded or delivered.",
+			    "packets");
 	put_backend_traffic(o, shown, stats, "edge_backend_bytes_total",
-			    "Bytes to a backend, chosen here or delivered here.", "bytes");
+			    "Bytes to a backend that this node forwarded or delivered.", "bytes");
 }
 
 /* ---- packets */
@@ -437,12 +443,12 @@ static void put_about(struct out *o, const json_t *status, const struct regions 
 {
 	family(o, "edge_build_info", GAUGE, "Version of edged.");
 	sample(o, 1, "version", text(status, "version"), NULL);
-	family(o, "edge_node_info", GAUGE, "Who says all this.");
+	family(o, "edge_node_info", GAUGE, "Cluster, name and region of this node.");
 	sample(o, 1, "cluster", text(status, "cluster"), "node", text(status, "self"), "region",
 	       text(status, "region"), NULL);
 	family(o, "edge_uptime_seconds", GAUGE, "Time since edged started.");
 	sample(o, g->up_s, NULL);
-	family(o, "edge_problems", GAUGE, "Problems that edgectl status names.");
+	family(o, "edge_problems", GAUGE, "Number of problems that edgectl status reports.");
 	sample(o, (double)json_array_size(json_object_get(status, "problems")), NULL);
 }
 
@@ -466,8 +472,8 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	put_figures(o, status);
 	put_refused(o, status);
 	family(o, "edge_metrics_left_out", GAUGE,
-	       "What has no series of its own here, because there are so many: nodes of further "
-	       "regions, services, backends.");
+	       "Nodes, services and backends that have no series of their own because of the "
+	       "limits.");
 	sample(o, (double)g.left_out, "what", "nodes", NULL);
 	sample(o, (double)left_out[0], "what", "services", NULL);
 	sample(o, (double)left_out[1], "what", "backends", NULL);
