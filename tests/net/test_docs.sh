@@ -34,8 +34,10 @@ in_help() { # WORD...: the command without arguments has a page, with the option
 	for option in "$@"; do case $option in --*) grep -qF -- "$option" <<<"$help" || { echo "no $option in: $help"; return 1; } ;; esac; done
 }
 as_written() { # WORD...
-	local rc
-	(cd "$LAB_DIR" && timeout -s INT 2 "$EDGECTL" --socket "$LAB_DIR/fra-1/edged.sock" "$@")
+	local rc limit_s=2
+	# The short limit ends commands that run until interrupted. --wait ends by itself, once the new mesh has written its maps.
+	[[ $* != *--wait* ]] || limit_s=30
+	(cd "$LAB_DIR" && timeout -s INT $limit_s "$EDGECTL" --socket "$LAB_DIR/fra-1/edged.sock" "$@")
 	rc=$?
 	case "$rc $*" in
 	0\ * | 124\ *--watch* | 124\ top | 124\ *--follow | 124\ capture\ *) return 0 ;;

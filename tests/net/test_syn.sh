@@ -19,6 +19,9 @@ W=$(lab_addr4 fra-2) W6=$(lab_addr6 fra-2)
 printf '#include <linux/bpf.h>\n__attribute__((section("xdp"), used)) int pass(void *c) { return XDP_PASS; }\n' |
 	clang -O2 -target bpf "-I/usr/include/$(gcc -print-multiarch)" -x c -c - -o "$LAB_DIR/pass.o"
 lab_in r-fra ip link set dev fra-1 xdp obj "$LAB_DIR/pass.o" sec xdp
+# The ring of a veth holds 25 ms of the flood. With a qdisc, packets wait instead of being lost when the receiving CPU stalls.
+lab_in r-fra tc qdisc add dev fra-1 root pfifo limit $((FLOOD_PPS * FLOOD_S))
+lab_in fra-1 tc qdisc add dev eth0 root pfifo
 # What the edge answers to the spoofed sources leads nowhere.
 lab_in r-fra ip route add blackhole 100.64.0.0/16
 lab_in r-fra ip -6 route add blackhole 2001:db8:bad::/64
