@@ -15,14 +15,14 @@ lab_in fra-2 nft -f - <<-RULES
 	table inet filter { chain input { type filter hook input priority 0;
 		iif lo accept; ct state invalid drop; ct state established,related accept
 		tcp dport 81 ip saddr $BAD drop
-		tcp dport { 82, 83 } ip saddr != $GOOD drop
+		tcp dport { 82, 83, 86 } ip saddr != $GOOD drop
 		tcp dport 84 tcp flags != syn drop
 		tcp dport 89 tcp flags syn drop
 		tcp dport 9005-9009 drop
 	}; }
 RULES
-for port in 80 81 82 83 89; do lab_web fra-2.$port fra-2 $port 0.0.0.0; done
-lab_web fra-3 fra-3 83 0.0.0.0
+for port in 80 81 82 83 86 89; do lab_web fra-2.$port fra-2 $port 0.0.0.0; done
+for port in 83 86; do lab_web fra-3.$port fra-3 $port 0.0.0.0; done
 # Listeners that accept nothing: one connection fills the queue, and all later SYNs are dropped.
 FULL='import signal, socket, sys
 s = socket.create_server(("", int(sys.argv[1])), backlog=0)
@@ -77,7 +77,7 @@ ok 'a backend that has never had an admitted client is named' lab_wait 'its verd
 
 lab_app knock-control c python3 -c "$KNOCK" "$BAD" $VIP 89
 lab_in fra-3 nft "add table inet filter; add chain inet filter input { type filter hook input priority 0; }
-	add rule inet filter input iif != lo tcp dport 83 ip saddr != $GOOD drop"
+	add rule inet filter input iif != lo tcp dport { 83, 86 } ip saddr != $GOOD drop"
 lab_ctl fra-3 backend add fresh "$W3:83" --check tcp >/dev/null
 ok 'it goes out when the service gets a second backend' lab_wait 'its removal' 10 fresh_is failing
 fresh_serves() { like "$(lab_in c curl -s -m 1 --interface $GOOD http://$VIP:83/)" 'fra-*'; }
@@ -85,4 +85,15 @@ ok 'an admitted client of that service is served' lab_wait 'an answer' 10 fresh_
 ok 'which clears its backends; the control is found' lab_wait 'the verdicts' 30 silent_are control
 ok 'bad checksums, odd flags, banned clients, full queues and closed ports gave no verdict' blocked_are 'control fresh'
 ok 'although they were probed' test "$(counter fra-2 probe_answer)" -ge 5
+
+# A deploy: the new backend knows no admitted client, but its sibling has served one.
+lab_app_kill knock
+lab_ctl fra-3 service add deployed --vip $VIP --port tcp/86 >/dev/null
+lab_ctl fra-3 backend add deployed "$W3:86" --check none >/dev/null
+ok 'a first backend serves an admitted client' lab_wait 'an answer' 10 lab_in c curl -sf -m 2 --interface $GOOD http://$VIP:86/
+lab_ctl fra-2 backend add deployed "$W2:86" --check none >/dev/null
+lab_app knock c python3 -c "$KNOCK" "$BAD" $VIP 86
+logged() { grep -q "$1" "$LAB_DIR/fra-2/edged.log"; }
+ok "the sibling's client clears the new backend" lab_wait 'its clearing' 30 logged 'backend_path_open backend=deployed/'
+ok 'which never went out' is "$(grep -c 'backend=deployed/.* state=failing' "$LAB_DIR/fra-2/edged.log")" 0
 tap_end

@@ -21,6 +21,7 @@
 #define SUSPECT_MS 1000u  /* without an answer, before the first probe */
 #define ROUND_MS 750u	  /* the longest wait of a silent backend whose firewall was opened */
 #define ROUNDS_FAILED 4	  /* in a row make the verdict */
+#define ROUNDS_WITNESS 3  /* more, in which a sibling can name a client that the firewall admits */
 #define CLEARED_MS 10000u /* no probes after an answered one: clients can cause few of them */
 #define PROBE_MSS 1220	  /* some firewalls drop a SYN without this option */
 
@@ -72,7 +73,15 @@ const char *agent_path_silence(const struct own_backend *o)
 
 bool agent_path_is_out(const struct own_backend *o)
 {
-	return is_silent(o, DP_REQUESTS_TCP) && agent_sibling_serves(o);
+	const struct path_check *c = o->path[DP_REQUESTS_TCP];
+
+	if (!is_silent(o, DP_REQUESTS_TCP))
+		return false;
+	/* A backend that has served nobody may admit only certain clients, and know none of them yet. */
+	if (ip_is_zero(&c->served[0].addr) && c->failed < ROUNDS_FAILED + ROUNDS_WITNESS &&
+	    o->health.state != MODEL_HEALTH_FAILING)
+		return false;
+	return agent_sibling_serves(o);
 }
 
 static void set_silent(struct own_backend *o, struct path_check *c, bool is_on)
@@ -257,7 +266,7 @@ static void round_end(struct own_backend *o, struct path_check *c, uint64_t now_
 		clear(o, c, now_ms);
 	} else if (r->has_drops && read_drops(o, c, &drops) && drops != r->drops) {
 		clear(o, c, now_ms);
-	} else if (c->failed < ROUNDS_FAILED && ++c->failed == ROUNDS_FAILED) {
+	} else if (c->failed < ROUNDS_FAILED + ROUNDS_WITNESS && ++c->failed == ROUNDS_FAILED) {
 		set_silent(o, c, true);
 	}
 }
