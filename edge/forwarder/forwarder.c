@@ -231,6 +231,16 @@ static int look_cb(const struct fwd_msg *msg, uint8_t ret_data[FWD_DATA_MAX], ui
 	return 0;
 }
 
+/* The older edged has stopped by now, so its tables are final. */
+static void hello_cb(void *arg)
+{
+	struct keeper *k = arg;
+	struct err e;
+
+	if (dp_carry_over(k->dp, &e))
+		keeper_log("warn", "tables_not_copied", "text=\"%s\"", e.text);
+}
+
 static void gone_cb(void *arg)
 {
 	keeper_log("info", "peer_gone", "text=\"routes stay\"");
@@ -308,6 +318,7 @@ static int open_parts(struct keeper *k, struct err *e)
 					  .build = k->cfg.build,
 					  .request_cb = request_cb,
 					  .look_cb = look_cb,
+					  .hello_cb = hello_cb,
 					  .gone_cb = gone_cb,
 					  .arg = k};
 

@@ -97,6 +97,8 @@ unsigned int dp_old_abi(const struct dp_loader *d);
 bool dp_is_waiting(const struct dp_loader *d);
 /* An edged that is alive has written all that it knows into our maps. */
 bool dp_is_filled(const struct dp_loader *d, uint64_t now_s);
+/* Copies the older ABI's lookup tables, once, unless an edged has written ours. Call it before an edged gets the maps. On failure nothing is copied. */
+int dp_carry_over(struct dp_loader *d, struct err *e);
 void dp_switch(struct dp_loader *d);
 void dp_drop_old(struct dp_loader *d);
 /* Flows that an edgefwd without the map dp_young has begun are in maps of its own, which our programs use as well (bpf/dp_young.h). To be

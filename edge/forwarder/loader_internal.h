@@ -30,6 +30,7 @@ struct dp_loader {
 	uint16_t invite_port;
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */
+	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
 	const struct dp_node *nodes; /* mapped read-only */
 	uint32_t node_count;
 	struct dp_front *fronts; /* front.c */

@@ -158,6 +158,8 @@ static void hello(struct peer *p, const struct fwd_msg *msg)
 	struct fwd_msg m = make_msg(FWD_WELCOME, msg->seq, 0, s->cfg.build);
 
 	s->served = p->id;
+	if (s->cfg.hello_cb)
+		s->cfg.hello_cb(s->cfg.arg);
 	int rc = send_msg(p->fd, &m, &s->cfg.fds);
 
 	if (rc < 0) {

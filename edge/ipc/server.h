@@ -34,7 +34,8 @@ struct keeper_sock_config {
 	/* FWD_TRACE, FWD_TROUBLE: 0 with the answer in ret_data, or negative errno. NULL = such requests are unknown. */
 	int (*look_cb)(const struct fwd_msg *msg, uint8_t ret_data[FWD_DATA_MAX],
 		       uint16_t *ret_bytes, struct err *e, void *arg);
-	void (*gone_cb)(void *arg); /* the peer that was served is gone */
+	void (*hello_cb)(void *arg); /* a peer of this ABI is about to get the maps; may be NULL */
+	void (*gone_cb)(void *arg);  /* the peer that was served is gone */
 	void *arg;
 };
 int keeper_sock_open(uv_loop_t *uv, const struct keeper_sock_config *cfg,

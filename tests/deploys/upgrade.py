@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""upgrade.py OLD NEW: upgrade the lab node by node from the programs in OLD to NEW.
+"""upgrade.py DIRECTORY: upgrade the lab node by node to the programs in DIRECTORY.
 
 The lab runs release d7efd4c at first. The test makes only such changes as that release
 survives: a table of fixed size, and one change while a flow is silent.
@@ -66,17 +66,12 @@ def open_both(service, count):
     return sum((flows.open_flows(k, service, count) for k in (Connection, UdpFlow)), [])
 
 
-def upgrade(old, directory):
+def upgrade(directory):
     # A service for each change, so that no silent flow sees two. The exception is
     # `twice`, whose flows are all busy.
-    all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(6)]
-    twice, before, *mixed = all_services
+    all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(7)]
+    twice, before, reweighted, *mixed = all_services
     settle()
-    # An upgraded edge can undo only one change per service (docs/how-to/upgrade.md).
-    # A worker reports a backend as new for 15 minutes, or until its edged restarts.
-    for node in WORKERS:
-        lab.restart(node, "edged", old)
-    lab.converge()
     time.sleep(OWNER_COUNTS_S)
     busy = [flow for service in all_services for flow in open_both(service, 15)]
     silent = [flow for service in all_services[1:] for flow in open_both(service, 30)]
@@ -101,6 +96,8 @@ def upgrade(old, directory):
         traffic.passed("no change")
         before.first[0].drain()
         twice.first[0].drain()
+        # No record holds the earlier weight: only the old edge's rows show it.
+        reweighted.first[2].set_weight(1)
         settle()
         traffic.passed("flows served through a previous owner")
         # From here on fra-2 is new while fra-3 and fra-4 are old. Rows move from the
@@ -122,7 +119,7 @@ def upgrade(old, directory):
 
 def main():
     try:
-        upgrade(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]))
+        upgrade(pathlib.Path(sys.argv[1]))
     except lab.Failure as failure:
         sys.exit(str(failure))
     finally:

@@ -31,5 +31,5 @@ FROM=$(realpath --relative-to="$OUT" "$TREE/build/std")/
 deploys_start "$FROM" "$FROM"
 TO=$OUT
 [ "${CONTROL:-}" != release ] || TO=$OUT/$FROM
-narrated "an upgrade from $RELEASE loses no connection and no query" upgrade "$OUT/$FROM" "$TO"
+narrated "an upgrade from $RELEASE loses no connection and no query" upgrade "$TO"
 tap_end
