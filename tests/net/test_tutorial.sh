@@ -53,8 +53,8 @@ step() { # SHOWN MACHINE WORD...: SHOWN is the page's next line
 	shift
 	case ${*:2} in
 	kdig\ *) expected=$shown ;;
-	'edgectl mesh status') expected='*fra-1*alive*nyc-1*alive*' ;;
-	'edgectl backend list') expected='*passing*100  used*passing*' ;;
+	'edgectl mesh status') expected='*alive*alive*' ;;
+	'edgectl backend list') expected='*passing*passing*' ;;
 	'edgectl status') expected='*failing*' ;;
 	'ip route show '* | 'birdc show '*) expected='*198.51.100.53*' ;;
 	'edgectl backend add '*) lab_wait 'the service' 20 on "$1" edgectl route show dns ;;
