@@ -21,7 +21,7 @@ CC     := gcc
 CLANG  := clang
 OUT    := build/$(if $(SAN),$(SAN),std)
 
-PKGS       := libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libpcre2-8 libacl
+PKGS       := libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libacl
 PKGS_LOADED := libcurl # by the program when it needs it: edge/health/libcurl.h
 # Debian 12 calls it msgpack, later releases msgpack-c.
 PKGS       := $(if $(shell pkg-config --exists msgpack 2>/dev/null && echo y),$(PKGS),$(PKGS:msgpack=msgpack-c))

@@ -34,7 +34,8 @@ struct check {
 	struct check_probe *probe;
 	bool is_last_look; /* its time is over: once more */
 	uint64_t fast_until_ns;
-	bool is_signalled; /* no result since check_signal() */
+	bool is_signalled;	     /* no result since check_signal() */
+	uint64_t no_result_since_ns; /* 0: the last probe had a result */
 	uint32_t random;
 	struct check_look look;
 	check_cb cb;
@@ -80,30 +81,17 @@ double check_probe_age_ms(const struct check_probe *p)
 	return (double)(uv_hrtime() - p->begun_ns) / 1e6;
 }
 
-/* A line ends as its server ends it: who wants "^OK$" means "OK\r\n" as well. */
-int check_matches(const struct check_probe *p, const char *data, size_t len)
+/* The second attempt removes CR before LF, so that "^OK$" also matches "OK\r\n". */
+bool check_matches(const struct check_probe *p, char *data, size_t len)
 {
-	int fits = p->match ? pattern_match(p->match, data, len) : 1;
 	size_t kept = 0;
-	char *unix_lines;
 
-	if (fits || !memmem(data, len, "\r\n", 2))
-		return fits;
-	unix_lines = malloc(len);
-	if (!unix_lines)
-		return -ENOMEM;
+	if (!p->match || pattern_match(p->match, data, len))
+		return true;
 	for (size_t i = 0; i < len; i++)
 		if (data[i] != '\r' || i + 1 == len || data[i + 1] != '\n')
-			unix_lines[kept++] = data[i];
-	fits = pattern_match(p->match, unix_lines, kept);
-	free(unix_lines);
-	return fits;
-}
-
-void check_match_failed(struct check_probe *p, int err)
-{
-	check_probe_done(p, CHECK_NO_RESULT, "can't match '%s': %s", p->spec->match,
-			 err == -E2BIG ? "too many ways through it" : uv_strerror(err));
+			data[kept++] = data[i];
+	return kept < len && pattern_match(p->match, data, kept);
 }
 
 void check_printable(char *text)
@@ -208,8 +196,26 @@ static void result(struct check *c, enum check_verdict verdict)
 		return;
 	r.state = c->state;
 	r.is_warning = c->is_warning;
-	snprintf(r.why, sizeof(r.why), "%.63s", c->look.output);
+	if (c->look.last == CHECK_NO_RESULT)
+		snprintf(r.why, sizeof(r.why), "check cannot run: %.45s", c->look.output);
+	else
+		snprintf(r.why, sizeof(r.why), "%.63s", c->look.output);
 	c->cb(&r, c->arg); /* last: it may stop us */
+}
+
+/* Has the check been without a result for so long that it counts as failing? */
+static bool is_overdue(const struct check *c)
+{
+	uint64_t grace_ms = c->pool->grace_ms;
+
+	if (c->of.is_for_peer)
+		return false;
+	if (c->match_why[0])
+		return true;
+	if (!grace_ms)
+		grace_ms = check_pool_allows(c->pool, &c->spec, NULL) ? CHECK_SETUP_GRACE_MS
+								      : CHECK_SHORTAGE_GRACE_MS;
+	return uv_hrtime() - c->no_result_since_ns >= grace_ms * 1000000;
 }
 
 /* c->look.output is written. */
@@ -223,10 +229,17 @@ static void end_probe(struct check *c, enum check_verdict verdict, uint64_t took
 	c->look.took_us = (uint32_t)(took_ns / 1000);
 	c->look.streak = verdict == c->look.last ? c->look.streak + 1 : 1;
 	c->look.last = verdict;
-	if (verdict == CHECK_NO_RESULT)
-		schedule(c);
-	else
+	if (verdict != CHECK_NO_RESULT) {
+		c->no_result_since_ns = 0;
 		result(c, verdict);
+		return;
+	}
+	if (!c->no_result_since_ns)
+		c->no_result_since_ns = uv_hrtime();
+	if (is_overdue(c))
+		result(c, CHECK_BAD);
+	else
+		schedule(c);
 }
 
 static void drop_probe(struct check_probe *p)
@@ -321,8 +334,8 @@ static void on_timer(uv_timer_t *t)
 		return;
 	}
 	if (c->match_why[0]) {
-		snprintf(c->look.output, sizeof(c->look.output), "pattern '%s': %s", c->spec.match,
-			 c->match_why);
+		snprintf(c->look.output, sizeof(c->look.output), "%s in pattern '%s'", c->match_why,
+			 c->spec.match);
 		end_probe(c, CHECK_NO_RESULT, 0);
 		return;
 	}

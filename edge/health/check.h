@@ -3,8 +3,9 @@
  *
  * A check runs every interval (with +-10 % jitter; the first one at once if nothing is known, else within a fifth of the
  * interval, by the backend's name); `fall` failures or `rise` successes in a row change the state and call back; from
- * UNKNOWN the first result does. While results disagree with the state the interval is a fifth of it. What this process
- * lacks (descriptors, memory, ports, leave to run a program) is no result.
+ * UNKNOWN the first result does. While results disagree with the state the interval is a fifth of it.
+ * A probe that this process cannot run has no result and changes nothing during a grace period. After that period, each
+ * such probe counts as a failure. An invalid pattern has no grace period.
  * A warning is a success that says so: PASSING, shown after `fall` of them in a row, gone after `rise` without.
  * The backend in another network namespace behind a bridge is reached by its address like any other.
  *
@@ -21,12 +22,15 @@
 #define CHECK_PROBES_MAX 512
 #define CHECK_PROGRAMS_MAX 16
 #define CHECK_OUTPUT_MAX 256
+#define CHECK_SETUP_GRACE_MS 10000 /* the program or libcurl is missing: enough to replace a file */
+#define CHECK_SHORTAGE_GRACE_MS 60000 /* descriptors, memory or ports are short: load may pass */
 
 /* What all checks of one process share. */
 struct check_pool;
 struct check_pool_config {
 	const char *program_dir; /* programs that checks may run are in it; NULL = none may */
 	const char *ca_file;	 /* certificates that https trusts, NULL = the system's */
+	uint32_t grace_ms;	 /* replaces both grace periods, unless it is 0 */
 };
 /* May programs be run from there? -EPERM: others than root and this process's user may write there, or put another directory
  * in its place (a sticky one above it, such as /tmp, is fine) | as stat(2), -ENOTDIR, -ENAMETOOLONG. ret_real: its name without
@@ -60,6 +64,7 @@ struct check_of {
 	enum model_health_state
 		state; /* what the store remembered; kept until results say otherwise */
 	bool is_warning;
+	bool is_for_peer; /* another node's backend: it never fails because this node cannot probe */
 };
 /* Kind none calls back PASSING once, from the loop. */
 int check_start(struct check_pool *pool, const struct check_of *of, const struct model_check *spec,

@@ -53,7 +53,6 @@ static void judge(struct http_probe *h, CURLcode rc)
 	struct check_probe *p = &h->base;
 	const struct model_check *spec = p->spec;
 	long status = 0, error = 0;
-	int fits;
 
 	(void)lib->easy_getinfo(h->easy, CURLINFO_RESPONSE_CODE, &status);
 	(void)lib->easy_getinfo(h->easy, CURLINFO_OS_ERRNO, &error);
@@ -80,9 +79,7 @@ static void judge(struct http_probe *h, CURLcode rc)
 		else
 			check_probe_done(p, CHECK_BAD, "status %ld, want %u-%u", status,
 					 spec->status_lo, spec->status_hi);
-	} else if ((fits = check_matches(p, h->body ? h->body : "", h->body_bytes)) < 0) {
-		check_match_failed(p, fits);
-	} else if (!fits) {
+	} else if (!check_matches(p, h->body, h->body_bytes)) {
 		check_probe_done(p, CHECK_BAD, "status %ld, the first %zu bytes don't match '%s'",
 				 status, h->body_bytes, spec->match);
 	} else {

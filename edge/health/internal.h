@@ -45,10 +45,8 @@ check_probe_done(struct check_probe *p, enum check_verdict verdict, const char *
 double check_probe_age_ms(const struct check_probe *p);
 /* What this process lacks says nothing about the backend. */
 bool check_is_our_fault(int err);
-/* pattern_match() with the probe's pattern; 1 without one. */
-int check_matches(const struct check_probe *p, const char *data, size_t len);
-/* For when that can't tell: no result. */
-void check_match_failed(struct check_probe *p, int err);
+/* pattern_match() with the probe's pattern; true without one. It may overwrite the data. */
+bool check_matches(const struct check_probe *p, char *data, size_t len);
 /* Printable ASCII, one line. */
 void check_printable(char *text);
 socklen_t check_sockaddr(const struct ip_addr *a, uint16_t port, struct sockaddr_storage *ret_ss);
@@ -63,6 +61,7 @@ TAILQ_HEAD(check_waiters, check_waiter);
 struct check_pool {
 	uv_loop_t *uv;
 	char program_dir[CHECK_DIR_MAX], ca_file[128];
+	uint32_t grace_ms;
 	unsigned running[2]; /* probes; programs */
 	struct check_waiters waiting[2];
 	void (*wake)(struct check_waiter *w);

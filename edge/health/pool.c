@@ -18,6 +18,7 @@ int check_pool_open(uv_loop_t *uv, const struct check_pool_config *cfg,
 	if (!pool)
 		return -ENOMEM;
 	pool->uv = uv;
+	pool->grace_ms = cfg->grace_ms;
 	snprintf(pool->program_dir, sizeof(pool->program_dir), "%s",
 		 cfg->program_dir ? cfg->program_dir : "");
 	snprintf(pool->ca_file, sizeof(pool->ca_file), "%s", cfg->ca_file ? cfg->ca_file : "");

@@ -14,7 +14,6 @@ static void ready(struct sock_probe *s)
 	char reply[REPLY_MAX];
 	ssize_t n = recv(s->fd, reply, REPLY_MAX, MSG_DONTWAIT | MSG_TRUNC);
 	size_t kept = n < 0 ? 0 : (size_t)n < REPLY_MAX ? (size_t)n : REPLY_MAX;
-	int fits;
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
@@ -22,9 +21,7 @@ static void ready(struct sock_probe *s)
 		sock_failed(s, -errno);
 	else if (kept < spec->expect_len || memcmp(reply, spec->expect, spec->expect_len) != 0)
 		check_probe_done(&s->base, CHECK_BAD, "reply of %zd bytes is not as expected", n);
-	else if ((fits = check_matches(&s->base, reply, kept)) < 0)
-		check_match_failed(&s->base, fits);
-	else if (!fits)
+	else if (!check_matches(&s->base, reply, kept))
 		check_probe_done(&s->base, CHECK_BAD, "reply of %zd bytes does not match '%s'", n,
 				 spec->match);
 	else

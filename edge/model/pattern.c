@@ -1,381 +1,323 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The expression is rewritten for PCRE2: what the two languages read differently is spelled out. */
-#define PCRE2_CODE_UNIT_WIDTH 8
+/* Compiles a pattern into the automaton of pattern_internal.h, by recursive descent. */
 #include "edge/model/pattern.h"
 
+#include <assert.h>
 #include <errno.h>
-#include <pcre2.h>
 #include <stdlib.h>
 #include <string.h>
+#include <wctype.h>
 
-#include "edge/model/model.h"
+#include "edge/model/pattern_internal.h"
 
-#define REPEAT_MAX 0x7fff /* RE_DUP_MAX of glibc */
-#define OUT_MAX (16 * MODEL_CHECK_MATCH_MAX)
-#define STATES_MAX 128 /* ways through the pattern at one byte; each is compared to all */
-#define WORKSPACE_INTS (6 * STATES_MAX + 2)
+#define NO_BYTE (-1)
+#define NO_NUMBER (-1)
+#define REPEAT_SIGNS "*+?{"
 
-struct pattern {
-	pcre2_code *code;
-};
-
-struct rewrite {
+struct parser {
 	const char *in;
-	char out[OUT_MAX];
-	size_t len;
-	size_t group[MODEL_CHECK_MATCH_MAX]; /* where each open one begins in out */
-	size_t depth;
-	const char *why;
+	struct pattern *out;
+	unsigned depth; /* open groups; the length of the text bounds it */
+	bool has_count;
+	struct err *e;
 };
 
-static void put(struct rewrite *r, const char *text)
+static int fail(struct parser *p, const char *why)
 {
-	size_t len = strlen(text);
-
-	if (r->len + len >= sizeof(r->out)) {
-		r->why = "Too long";
-		return;
-	}
-	memcpy(r->out + r->len, text, len + 1);
-	r->len += len;
+	return err_set(p->e, -EINVAL, "%s", why);
 }
 
-static void put_byte(struct rewrite *r, char c)
+static bool is_one_of(char c, const char *list)
 {
-	char text[8];
-
-	snprintf(text, sizeof(text), "\\x%02x", (unsigned char)c);
-	put(r, text);
+	return c && strchr(list, c);
 }
 
-static int fail(struct rewrite *r, const char *why)
+static struct pattern_state *insert(struct pattern *out, int at, enum pattern_op op, int jump)
 {
-	r->why = why;
-	return -EINVAL;
+	struct pattern_state *s = &out->state[at];
+
+	assert(out->state_count < PATTERN_STATES_MAX);
+	memmove(s + 1, s, (size_t)(out->state_count++ - at) * sizeof(*s));
+	*s = (struct pattern_state){.op = op, .jump = jump};
+	return s;
 }
 
-/* ---- [...] */
-
-/* [:name:], [.c.] and [=c=]: 1 = it was one. */
-static int put_class(struct rewrite *r, char *ret_byte)
+static struct pattern_state *append(struct pattern *out, enum pattern_op op, int jump)
 {
-	static const char *const names[] = {"alpha", "digit", "alnum", "upper", "lower", "space",
-					    "blank", "punct", "print", "graph", "cntrl", "xdigit"};
-	char kind = r->in[1], end[3] = {kind, ']', 0};
-	const char *name = r->in + 2, *stop;
+	return insert(out, out->state_count, op, jump);
+}
 
-	if (r->in[0] != '[' || !kind || !strchr(":.=", kind))
+/* ---- sets of bytes */
+
+static void add_range(struct pattern_state *s, int from, int to)
+{
+	for (int c = from; c <= to; c++)
+		s->set[c / 8] |= (uint8_t)(1u << c % 8);
+}
+
+static void add_class(struct pattern_state *s, wctype_t class)
+{
+	for (int c = 0; c < 0x80; c++)
+		if (iswctype((wint_t)c, class))
+			add_range(s, c, c);
+}
+
+static void invert(struct pattern_state *s)
+{
+	for (size_t i = 0; i < sizeof(s->set); i++)
+		s->set[i] ^= 0xff;
+}
+
+/* Reads c, [.c.] or [=c=] into ret_byte. Adds a [:class:] to the set and returns NO_BYTE for it. */
+static int parse_element(struct parser *p, struct pattern_state *s, int *ret_byte)
+{
+	char kind = p->in[1], end[3] = {kind, ']', 0}, name[MODEL_CHECK_MATCH_MAX];
+	const char *stop;
+
+	if (p->in[0] != '[' || !is_one_of(kind, ":.=")) {
+		*ret_byte = (uint8_t)*p->in++;
 		return 0;
-	stop = strstr(name, end);
+	}
+	stop = strstr(p->in + 2, end);
 	if (!stop)
-		return fail(r, "Unmatched [");
-	r->in = stop + 2;
+		return fail(p, "unmatched [");
+	snprintf(name, sizeof(name), "%.*s", (int)(stop - p->in - 2), p->in + 2);
+	p->in = stop + 2;
 	if (kind != ':') {
-		if (stop != name + 1)
-			return fail(r, "Unknown collating element");
-		*ret_byte = *name;
-		return 1;
+		if (strlen(name) != 1)
+			return fail(p, "[. .] and [= =] must contain one character");
+		*ret_byte = (uint8_t)name[0];
+		return 0;
 	}
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		if (strlen(names[i]) == (size_t)(stop - name) &&
-		    !memcmp(names[i], name, strlen(names[i]))) {
-			put(r, "[:");
-			put(r, names[i]);
-			put(r, ":]");
-			*ret_byte = 0;
-			return 1;
-		}
-	}
-	return fail(r, "Unknown character class");
-}
-
-/* One end of a range, or all of an item; *ret_byte 0: it was a class. */
-static int read_item(struct rewrite *r, char *ret_byte)
-{
-	int rc = put_class(r, ret_byte);
-
-	if (rc)
-		return rc < 0 ? rc : 0;
-	*ret_byte = *r->in++;
+	if (!wctype(name))
+		return fail(p, "unknown character class");
+	add_class(s, wctype(name));
+	*ret_byte = NO_BYTE;
 	return 0;
 }
 
-static int put_set(struct rewrite *r)
+/* What follows a [ */
+static int parse_bracket(struct parser *p, struct pattern_state *s)
 {
-	bool is_first = true;
+	bool is_inverted = *p->in == '^';
 
-	r->in++;
-	put(r, "[");
-	if (*r->in == '^') {
-		r->in++;
-		put(r, "^\\n");
-	}
-	for (; *r->in != ']' || is_first; is_first = false) {
-		char from, to;
+	p->in += is_inverted;
+	do {
+		int from = NO_BYTE, to = NO_BYTE;
 
-		if (!*r->in)
-			return fail(r, "Unmatched [");
-		if (read_item(r, &from))
+		if (!*p->in)
+			return fail(p, "unmatched [");
+		if (parse_element(p, s, &from))
 			return -EINVAL;
-		if (!from)
+		if (from == NO_BYTE)
 			continue;
-		put_byte(r, from);
-		if (r->in[0] != '-' || r->in[1] == ']' || !r->in[1])
+		add_range(s, from, from);
+		if (p->in[0] != '-' || p->in[1] == ']' || !p->in[1])
 			continue;
-		r->in++;
-		if (read_item(r, &to))
+		p->in++;
+		if (parse_element(p, s, &to))
 			return -EINVAL;
-		if (!to || to < from)
-			return fail(r, "Invalid range end");
-		put(r, "-");
-		put_byte(r, to);
-		if (r->in[0] == '-' && r->in[1] != ']')
-			return fail(r, "Invalid range end");
-	}
-	r->in++;
-	put(r, "]");
-	return 0;
-}
-
-/* ---- repetition */
-
-/* What was written from `at` on becomes one thing that can be repeated. */
-static void wrap(struct rewrite *r, size_t at)
-{
-	static const char open[] = "(?:";
-	const size_t open_len = sizeof(open) - 1;
-
-	if (r->len + open_len + 1 >= sizeof(r->out)) {
-		r->why = "Too long";
-		return;
-	}
-	memmove(r->out + at + open_len, r->out + at, r->len - at + 1);
-	memcpy(r->out + at, open, open_len);
-	r->len += open_len;
-	put(r, ")");
-}
-
-static bool read_number(const char **in, unsigned *ret)
-{
-	const char *begin = *in;
-
-	for (*ret = 0; **in >= '0' && **in <= '9' && *ret <= REPEAT_MAX; (*in)++)
-		*ret = *ret * 10 + (unsigned)(**in - '0');
-	return *in > begin;
-}
-
-/* {n}, {n,}, {n,m}, {,m} */
-static int put_count(struct rewrite *r)
-{
-	unsigned lo, hi;
-	char text[32];
-	bool has_lo, has_hi = true;
-
-	r->in++;
-	has_lo = read_number(&r->in, &lo);
-	hi = lo;
-	if (*r->in == ',') {
-		r->in++;
-		has_hi = read_number(&r->in, &hi);
-	} else if (!has_lo) {
-		return fail(r, "Invalid content of {}");
-	}
-	if (*r->in != '}' || (!has_lo && !has_hi) || (has_hi && hi < lo) || lo > REPEAT_MAX ||
-	    hi > REPEAT_MAX)
-		return fail(r, "Invalid content of {}");
-	r->in++;
-	if (has_hi)
-		snprintf(text, sizeof(text), "{%u,%u}", lo, hi);
-	else
-		snprintf(text, sizeof(text), "{%u,}", lo);
-	put(r, text);
-	return 0;
-}
-
-/* Signs after each other are one: a+? is a*. PCRE2 reads the second as a manner of matching. And its automaton counts the
- * rounds of a+, which makes a state of each, but not those of aa* and (?:a)+. */
-static int put_repeats(struct rewrite *r, size_t at)
-{
-	bool is_repeated = false;
-
-	while (*r->in && strchr("*+?{", *r->in)) {
-		bool can_be_none = false, can_be_many = false;
-
-		if (is_repeated)
-			wrap(r, at);
-		is_repeated = true;
-		if (*r->in == '{') {
-			if (put_count(r))
-				return -EINVAL;
-			continue;
-		}
-		for (; *r->in && strchr("*+?", *r->in); r->in++) {
-			can_be_none |= *r->in != '+';
-			can_be_many |= *r->in != '?';
-		}
-		if (!can_be_none && r->out[at] != '(') {
-			char again[OUT_MAX];
-
-			memcpy(again, r->out + at, r->len - at + 1);
-			put(r, again);
-			put(r, "*");
-			continue;
-		}
-		put(r, !can_be_none ? "+" : can_be_many ? "*" : "?");
+		if (to < from || (p->in[0] == '-' && p->in[1] != ']'))
+			return fail(p, "invalid range in [ ]");
+		add_range(s, from, to);
+	} while (*p->in != ']');
+	p->in++;
+	if (is_inverted) {
+		add_range(s, '\n', '\n');
+		invert(s);
 	}
 	return 0;
 }
 
-/* ---- the rest */
-
-/* An anchor, which nothing can repeat. */
-static const char *anchor(const char *in, size_t *ret_len)
+/* What follows a backslash, unless it is an anchor. */
+static int parse_escape(struct parser *p, struct pattern_state *s)
 {
-	static const struct {
-		const char *posix, *pcre;
-	} anchors[] = {
-		{"^", "^"},	{"$", "$"},	{"\\b", "\\b"},	       {"\\B", "\\B"},
-		{"\\`", "\\A"}, {"\\'", "\\z"}, {"\\<", "\\b(?=\\w)"}, {"\\>", "\\b(?<=\\w)"},
-	};
+	char c = *p->in;
+
+	if (!c)
+		return fail(p, "backslash at the end");
+	if (c >= '1' && c <= '9')
+		return fail(p, "back-references are not supported");
+	p->in++;
+	if (c == 'w' || c == 'W') {
+		add_class(s, wctype("alnum"));
+		add_range(s, '_', '_');
+	} else if (c == 's' || c == 'S') {
+		add_class(s, wctype("space"));
+	} else {
+		add_range(s, (uint8_t)c, (uint8_t)c);
+	}
+	if (c == 'W' || c == 'S')
+		invert(s);
+	return 0;
+}
+
+/* ---- repetition of the states from `at` to the end */
+
+static void make_optional(struct pattern *out, int at)
+{
+	insert(out, at, PATTERN_FORK, out->state_count + 1 - at);
+}
+
+static void make_loop(struct pattern *out, int at)
+{
+	append(out, PATTERN_FORK, at - out->state_count);
+}
+
+static int parse_number(struct parser *p)
+{
+	int n = NO_NUMBER;
+
+	for (; *p->in >= '0' && *p->in <= '9' && n <= MODEL_CHECK_REPEAT_MAX; p->in++)
+		n = (n == NO_NUMBER ? 0 : 10 * n) + (*p->in - '0');
+	return n;
+}
+
+/* What follows the brace of {n}, {n,}, {n,m}, {,m} or {,}. */
+static int parse_count(struct parser *p, int at)
+{
+	struct pattern *out = p->out;
+	int min = parse_number(p), max = min;
+
+	p->in += p->in[0] == '\\' && p->in[1] == ','; /* glibc accepts an escaped comma */
+	if (*p->in == ',') {
+		p->in++;
+		min = min == NO_NUMBER ? 0 : min;
+		max = parse_number(p);
+	}
+	if (min > MODEL_CHECK_REPEAT_MAX || max > MODEL_CHECK_REPEAT_MAX)
+		return err_set(p->e, -EINVAL, "a count in { } is above %d", MODEL_CHECK_REPEAT_MAX);
+	if (*p->in != '}' || min == NO_NUMBER || (max != NO_NUMBER && max < min))
+		return fail(p, "invalid count in { }");
+	if (p->has_count)
+		return fail(p, "more than one { }");
+	p->in++;
+	p->has_count = true;
+	out->is_count_open = max == NO_NUMBER;
+	out->count_min = (unsigned)min;
+	out->count_max = (unsigned)(out->is_count_open ? min : max);
+	insert(out, at, PATTERN_COUNT, out->state_count + 2 - at);
+	append(out, PATTERN_COUNT_END, at - out->state_count);
+	return 0;
+}
+
+static int parse_repeats(struct parser *p, int at)
+{
+	while (is_one_of(*p->in, REPEAT_SIGNS)) {
+		char sign = *p->in++;
+
+		if (sign == '{' && parse_count(p, at))
+			return -EINVAL;
+		if (sign == '+' || sign == '*')
+			make_loop(p->out, at);
+		if (sign == '?' || sign == '*')
+			make_optional(p->out, at);
+	}
+	return 0;
+}
+
+/* ---- expressions */
+
+static bool parse_anchor(struct parser *p)
+{
+	static const char *const anchors[] = {"^", "$", "\\`", "\\'", "\\b", "\\B", "\\<", "\\>"};
 
 	for (size_t i = 0; i < sizeof(anchors) / sizeof(anchors[0]); i++) {
-		*ret_len = strlen(anchors[i].posix);
-		if (!strncmp(in, anchors[i].posix, *ret_len))
-			return anchors[i].pcre;
+		if (strncmp(p->in, anchors[i], strlen(anchors[i])) != 0)
+			continue;
+		p->in += strlen(anchors[i]);
+		append(p->out, PATTERN_ANCHOR, 0)->anchor = (enum pattern_anchor)i;
+		return true;
 	}
-	return NULL;
+	return false;
 }
 
-static int put_escaped(struct rewrite *r)
+static int parse_byte(struct parser *p)
 {
-	char text[3] = {'\\', r->in[1], 0};
+	struct pattern_state *s = append(p->out, PATTERN_BYTE, 0);
+	uint8_t c = (uint8_t)*p->in++;
 
-	if (!r->in[1])
-		return fail(r, "\\ at the end");
-	if (r->in[1] >= '1' && r->in[1] <= '9')
-		return fail(r, "References back are not supported");
-	if (strchr("wWsS", r->in[1]))
-		put(r, text);
-	else
-		put_byte(r, r->in[1]);
-	r->in += 2;
+	if (c == '[')
+		return parse_bracket(p, s);
+	if (c == '\\')
+		return parse_escape(p, s);
+	if (c == '.') { /* neither NUL nor a newline */
+		add_range(s, 1, '\n' - 1);
+		add_range(s, '\n' + 1, UINT8_MAX);
+	} else {
+		add_range(s, c, c);
+	}
 	return 0;
 }
 
-static int put_atom(struct rewrite *r)
-{
-	size_t at = r->len, len;
-	const char *as = anchor(r->in, &len);
+static int parse_alternatives(struct parser *p);
 
-	if (as) {
-		r->in += len;
-		put(r, as);
-		return *r->in && strchr("*+?{", *r->in) ? fail(r, "Nothing to repeat") : 0;
-	}
-	switch (*r->in) {
-	case '(':
-		r->in++;
-		r->group[r->depth++] = at;
-		put(r, "(?:");
-		return *r->in && strchr("*+?{", *r->in) ? fail(r, "Nothing to repeat") : 0;
-	case '|':
-		r->in++;
-		put(r, "|");
-		return *r->in && strchr("*+?{", *r->in) ? fail(r, "Nothing to repeat") : 0;
-	case ')':
-		r->in++;
-		if (r->depth) {
-			at = r->group[--r->depth];
-			put(r, ")");
-		} else {
-			put_byte(r, ')');
-		}
-		break;
-	case '.':
-		r->in++;
-		put(r, "[^\\n\\x00]");
-		break;
-	case '[':
-		if (put_set(r))
-			return -EINVAL;
-		break;
-	case '\\':
-		if (put_escaped(r))
-			return -EINVAL;
-		break;
-	default:
-		put_byte(r, *r->in++);
-	}
-	return put_repeats(r, at);
+static int parse_group(struct parser *p)
+{
+	p->in++;
+	p->depth++;
+	if (parse_alternatives(p))
+		return -EINVAL;
+	if (*p->in != ')')
+		return fail(p, "unmatched (");
+	p->in++;
+	p->depth--;
+	return 0;
 }
 
-static int rewrite(struct rewrite *r)
+/* A ) that closes no group is an ordinary character. An anchor cannot be repeated. */
+static int parse_sequence(struct parser *p)
 {
-	if (strlen(r->in) >= MODEL_CHECK_MATCH_MAX)
-		return fail(r, "Too long");
-	if (*r->in && strchr("*+?{", *r->in))
-		return fail(r, "Nothing to repeat");
-	/* It may begin anywhere: this way the data is read once. */
-	put(r, "(?s:.*)(?:");
-	while (*r->in && !r->why)
-		if (put_atom(r))
+	while (*p->in && *p->in != '|' && (*p->in != ')' || !p->depth)) {
+		int at = p->out->state_count;
+
+		if (is_one_of(*p->in, REPEAT_SIGNS))
+			return err_set(p->e, -EINVAL, "nothing to repeat before %c", *p->in);
+		if (parse_anchor(p))
+			continue;
+		if ((*p->in == '(' ? parse_group(p) : parse_byte(p)) || parse_repeats(p, at))
 			return -EINVAL;
-	if (r->depth)
-		return fail(r, "Unmatched (");
-	put(r, ")");
-	return r->why ? -EINVAL : 0;
+	}
+	return 0;
+}
+
+static int parse_alternatives(struct parser *p)
+{
+	struct pattern *out = p->out;
+	int at = out->state_count, rc = parse_sequence(p);
+
+	while (!rc && *p->in == '|') {
+		int end_of_left;
+
+		p->in++;
+		append(out, PATTERN_JUMP, 0);
+		make_optional(out, at);
+		end_of_left = out->state_count - 1;
+		rc = parse_sequence(p);
+		out->state[end_of_left].jump = out->state_count - end_of_left;
+	}
+	return rc;
 }
 
 int pattern_compile(const char *text, struct pattern **ret_pattern, struct err *e)
 {
-	struct rewrite r = {.in = text};
-	pcre2_compile_context *context;
-	struct pattern *p;
-	PCRE2_SIZE at;
-	int rc;
+	struct parser p = {.in = text, .e = e};
 
-	if (rewrite(&r))
-		return err_set(e, -EINVAL, "%s", r.why);
-	p = calloc(1, sizeof(*p));
-	context = pcre2_compile_context_create(NULL);
-	if (!p || !context) {
-		pcre2_compile_context_free(context);
-		free(p);
-		return err_set(e, -ENOMEM, "Out of memory");
+	if (strlen(text) >= MODEL_CHECK_MATCH_MAX)
+		return err_set(e, -EINVAL, "longer than %d characters", MODEL_CHECK_MATCH_MAX - 1);
+	p.out = calloc(1, sizeof(*p.out));
+	if (!p.out)
+		return err_set(e, -ENOMEM, "out of memory");
+	if (parse_alternatives(&p)) {
+		free(p.out);
+		return -EINVAL;
 	}
-	(void)pcre2_set_newline(context, PCRE2_NEWLINE_LF); /* a valid value */
-	p->code = pcre2_compile((PCRE2_SPTR)r.out, r.len,
-				PCRE2_ANCHORED | PCRE2_MULTILINE | PCRE2_ALT_CIRCUMFLEX, &rc, &at,
-				context);
-	pcre2_compile_context_free(context);
-	if (!p->code) {
-		PCRE2_UCHAR why[120];
-
-		(void)pcre2_get_error_message(rc, why, sizeof(why)); /* cut if it is long */
-		free(p);
-		return err_set(e, -EINVAL, "%s", (const char *)why);
-	}
-	*ret_pattern = p;
+	append(p.out, PATTERN_MATCH, 0);
+	*ret_pattern = p.out;
 	return 0;
-}
-
-int pattern_match(const struct pattern *p, const char *data, size_t len)
-{
-	int workspace[WORKSPACE_INTS], rc;
-	pcre2_match_data *found = pcre2_match_data_create(1, NULL);
-
-	if (!found)
-		return -ENOMEM;
-	rc = pcre2_dfa_match(p->code, (PCRE2_SPTR)data, len, 0, PCRE2_DFA_SHORTEST, found, NULL,
-			     workspace, WORKSPACE_INTS);
-	pcre2_match_data_free(found);
-	return rc >= 0 ? 1 : rc == PCRE2_ERROR_NOMATCH ? 0 : -E2BIG;
 }
 
 void pattern_free(struct pattern *p)
 {
-	if (!p)
-		return;
-	pcre2_code_free(p->code);
 	free(p);
 }

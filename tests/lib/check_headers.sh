@@ -4,7 +4,7 @@
 set -u
 out=${OUT:-build/std}
 bad=0
-cflags="$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libpcre2-8 2>/dev/null)"
+cflags="$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
 for h in gossip/*.h gossip/*/*.h store/*.h edge/*/*.h edge/*/*/*.h cmd/*.h cmd/*/*.h bpf/dp_abi.h bpf/dp_see_abi.h bpf/dp_reasons.h bpf/dp_hash.h tests/lib/*.h tests/sim/*.h; do
 	[ -e "$h" ] || continue
 	# shellcheck disable=SC2086

@@ -54,7 +54,7 @@ new_lines() {
 }
 
 cflags="-std=gnu11 -D_GNU_SOURCE -DEDGE_VERSION=__FILE__ -iquote . -iquote $out
-	$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl libpcre2-8 2>/dev/null)"
+	$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
 bpf_cflags="-target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I/usr/include/$(gcc -print-multiarch)"
 
 tidy() { # FILE FLAGS FILTER

@@ -223,6 +223,7 @@ static void start(struct agent *a, const struct route_node *owner, const struct 
 	j->is_proven = !probe.vport;
 	snprintf(j->key, sizeof(j->key), "%s", key);
 	record_key(owner, key, j->record);
+	of.is_for_peer = true;
 	of.via_addr = probe.vip;
 	of.via_port = probe.vport;
 	snprintf(of.name, sizeof(of.name), "%s", key);

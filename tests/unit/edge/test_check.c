@@ -307,40 +307,22 @@ static void test_check_when_backend_is_bad_then_failing_and_says_why(void **stat
 	}
 }
 
-/* As a record of another node may have it. */
-static void test_check_when_pattern_cant_tell_then_no_result_and_says_why(void **state)
+/* A stored record may contain a pattern that the text form refuses. */
+static void test_check_when_pattern_is_invalid_then_failing_and_says_why(void **state)
 {
-	static const struct {
-		const char *match, *why;
-	} row[] = {
-		{"a(", "pattern 'a(': Unmatched ("},
-		{"(p?p?p?p?p?p?p?p?){32}[xy]",
-		 "can't match '(p?p?p?p?p?p?p?p?){32}[xy]': too many ways through it"},
-	};
+	struct check_of of = {.name = "web/x:1", .state = MODEL_HEALTH_PASSING};
+	struct model_check spec;
 
-	for (size_t i = 0; i < COUNT(row); i++) {
-		struct check_of of = {.name = "web/x:1", .state = MODEL_HEALTH_PASSING};
-		struct check_look look = {0};
-		struct model_check spec;
-
-		if (i)
-			setup(state);
-		serve_udp("127.0.0.3", "r");
-		of.addr = bed.addr;
-		of.port = bed.port;
-		assert_int_equal(model_check_parse("udp:send=text:ping" PATIENT, &spec, NULL), 0);
-		snprintf(spec.match, sizeof(spec.match), "%s", row[i].match);
-		assert_int_equal(check_start(bed.pool, &of, &spec, on_result, &bed, &bed.check), 0);
-		while (!look.unix_ms && !bed.is_limit_over) {
-			uv_run(&bed.uv, UV_RUN_ONCE);
-			check_see(bed.check, &look);
-		}
-		assert_int_equal(look.last, CHECK_NO_RESULT);
-		assert_string_equal(look.output, row[i].why);
-		assert_int_equal(bed.calls, 0);
-		if (i + 1 < COUNT(row))
-			assert_int_equal(teardown(state), 0);
-	}
+	(void)state;
+	serve_udp("127.0.0.3", "r");
+	of.addr = bed.addr;
+	of.port = bed.port;
+	assert_int_equal(model_check_parse("udp:interval=50ms", &spec, NULL), 0);
+	snprintf(spec.match, sizeof(spec.match), "a(");
+	assert_int_equal(check_start(bed.pool, &of, &spec, on_result, &bed, &bed.check), 0);
+	until_calls(1);
+	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
+	assert_string_equal(bed.last.why, "check cannot run: unmatched ( in pattern 'a('");
 }
 
 static void test_check_when_none_then_passing_at_once_and_once(void **state)
@@ -582,7 +564,7 @@ int main(void)
 		BED(test_signal_when_a_probe_is_under_way_then_begins_anew),
 		BED(test_check_when_backend_answers_then_passing),
 		BED(test_check_when_backend_is_bad_then_failing_and_says_why),
-		BED(test_check_when_pattern_cant_tell_then_no_result_and_says_why),
+		BED(test_check_when_pattern_is_invalid_then_failing_and_says_why),
 		BED(test_check_when_none_then_passing_at_once_and_once),
 		BED(test_check_when_port_is_given_then_that_one),
 		BED(test_state_when_results_vary_then_changes_after_rise_and_fall),

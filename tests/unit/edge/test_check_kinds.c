@@ -207,6 +207,52 @@ static void test_exec_when_it_may_not_run_then_no_result(void **state)
 	check_pool_close(none, NULL, NULL);
 }
 
+#define GRACE_MS 300
+
+static void start_missing(bool is_for_peer)
+{
+	const struct check_pool_config cfg = {.program_dir = bed.dir, .grace_ms = GRACE_MS};
+	struct check_of of = {.state = MODEL_HEALTH_PASSING, .is_for_peer = is_for_peer};
+	struct model_check spec;
+
+	check_pool_close(bed.pool, NULL, NULL);
+	assert_int_equal(check_pool_open(&bed.uv, &cfg, &bed.pool), 0);
+	assert_int_equal(model_check_parse("exec:run=late,interval=50ms", &spec, NULL), 0);
+	assert_int_equal(check_start(bed.pool, &of, &spec, on_result, NULL, &bed.check), 0);
+}
+
+static void test_exec_when_program_stays_missing_then_failing_until_it_is_back(void **state)
+{
+	uint64_t begun_ns = uv_hrtime();
+
+	(void)state;
+	start_missing(false);
+	while (!bed.calls && !bed.is_limit_over)
+		uv_run(&bed.uv, UV_RUN_ONCE);
+	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
+	assert_true(uv_hrtime() - begun_ns >= GRACE_MS * 1000000ull);
+	assert_non_null(strstr(bed.last.why, "check cannot run: "));
+	program("late", "#!/bin/sh\nexit 0\n");
+	while (bed.calls == 1 && !bed.is_limit_over)
+		uv_run(&bed.uv, UV_RUN_ONCE);
+	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
+}
+
+static void test_check_when_it_cannot_run_for_a_peer_then_no_verdict(void **state)
+{
+	const unsigned probes = 3 * GRACE_MS / 50;
+	struct check_look look = {0};
+
+	(void)state;
+	start_missing(true);
+	while (look.streak < probes && !bed.is_limit_over) {
+		uv_run(&bed.uv, UV_RUN_ONCE);
+		check_see(bed.check, &look);
+	}
+	assert_true(look.streak >= probes);
+	assert_int_equal(bed.calls, 0);
+}
+
 static void test_check_dir_trust_when_others_may_write_then_refused(void **state)
 {
 	char file[sizeof(bed.dir) + 8], real[CHECK_DIR_MAX];
@@ -358,6 +404,8 @@ int main(void)
 		BED(test_exec_when_time_is_over_then_all_of_it_is_killed),
 		BED(test_exec_when_edged_was_late_then_the_result_counts),
 		BED(test_exec_when_it_may_not_run_then_no_result),
+		BED(test_exec_when_program_stays_missing_then_failing_until_it_is_back),
+		BED(test_check_when_it_cannot_run_for_a_peer_then_no_verdict),
 		BED(test_check_dir_trust_when_others_may_write_then_refused),
 		BED(test_check_dir_trust_when_others_may_write_above_it_then_refused),
 		BED(test_exec_when_others_may_write_the_program_then_no_result),

@@ -17,7 +17,7 @@
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 #define BODY 16384	/* what a check looks at, at most */
-#define CPU_MS_MAX 2000 /* with sanitizers; 50 without */
+#define CPU_MS_MAX 2000 /* with sanitizers; 20 without */
 
 /* Both refuse the pattern, or both find it in the data, or neither. */
 static void compare(const char *text, const char *data, size_t len)
@@ -91,6 +91,15 @@ static void test_pattern_when_ordinary_then_as_regcomp(void **state)
 		"^*",
 		"+",
 		"a|*b",
+		"ok{,}",
+		"a{1\\,2}b",
+		"a{}",
+		"a{\\}",
+		"([a-z]+ ?){1,32}more",
+		"^([a-z]+ ?){3}more",
+		"^(\\w+\\s*){32}",
+		"^(a|^|\\>){3}b",
+		"^((a|b){2})+ ",
 	};
 	static const char *const data[] = {
 		"",
@@ -106,6 +115,7 @@ static void test_pattern_when_ordinary_then_as_regcomp(void **state)
 		"me@example is up",
 		"+PONG\r\n",
 		"a)d\\]n",
+		"ok\r\nall services are running as they should be and more ok\r\n",
 	};
 
 	(void)state;
@@ -172,6 +182,8 @@ static void test_pattern_when_any_then_as_regcomp(void **state)
 		"{0}",
 		"{2,}",
 		"{0,1}",
+		"{,}",
+		"{3,4}",
 		"]",
 		"}",
 		"/",
@@ -220,7 +232,10 @@ static void test_pattern_when_wicked_then_cheap(void **state)
 		{"((((((((((((((((((((a|b)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)*)x", 0},
 		{"a+b", 0}, /* from each of its bytes to the end */
 		{"(a*a*)*(a*a*)*(a*a*)*(a*a*)*x", 0},
-		{"(a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?){32}x", -E2BIG},
+		{"(a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?){32}x", 0},
+		{"(a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?a?){32}$", 1},
+		{"(a*************************************************************b*){32}x", 0},
+		{"([a-z]+ ?){1,32}more", 0},
 	};
 	char *body = malloc(BODY);
 
@@ -241,12 +256,42 @@ static void test_pattern_when_wicked_then_cheap(void **state)
 	free(body);
 }
 
+static void test_pattern_when_counted_then_exact_at_each_bound(void **state)
+{
+	char text[32], data[2 * 34 + 1] = "";
+
+	(void)state;
+	for (size_t n = 0; n <= 33; n++) {
+		for (unsigned min = 0; min <= 32; min += 8) {
+			snprintf(text, sizeof(text), "^(ab){%u,}$", min);
+			compare(text, data, 2 * n);
+			for (unsigned max = min; max <= 32; max += 4) {
+				snprintf(text, sizeof(text), "^(ab){%u,%u}$", min, max);
+				compare(text, data, 2 * n);
+			}
+		}
+		memcpy(data + 2 * n, "ab", 2);
+	}
+}
+
+static void test_pattern_when_past_a_limit_then_refused(void **state)
+{
+	static const char *const text[] = {"a{33}", "a{1,99999999999}", "a{2}b{2}", "(a)\\1"};
+	struct pattern *p;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(text); i++)
+		assert_int_equal(pattern_compile(text[i], &p, NULL), -EINVAL);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_pattern_when_ordinary_then_as_regcomp),
 		cmocka_unit_test(test_pattern_when_any_then_as_regcomp),
 		cmocka_unit_test(test_pattern_when_wicked_then_cheap),
+		cmocka_unit_test(test_pattern_when_counted_then_exact_at_each_bound),
+		cmocka_unit_test(test_pattern_when_past_a_limit_then_refused),
 	};
 
 	return cmocka_run_group_tests_name("pattern", tests, NULL, NULL);
