@@ -144,8 +144,9 @@ static void undo_done(struct undo *undo)
 
 /* Filters that an edgefwd without tcx left. They go when the links are there, never before: what a link's program takes ends
  * with it, and what it lets pass the filter lets pass too, so in between no packet is without a program, and none is
- * judged or counted against a limit by both. */
-static void drop_filters(const char *pin_dir, int ifindex)
+ * judged or counted against a limit by both. The empty qdisc stays until the interface is detached, because the kernel
+ * drops outgoing packets while it deletes a qdisc. */
+static void drop_filters(int ifindex)
 {
 	const enum bpf_tc_attach_point point[] = {BPF_TC_INGRESS, BPF_TC_EGRESS};
 
@@ -154,7 +155,6 @@ static void drop_filters(const char *pin_dir, int ifindex)
 		    dp_filter_is_ours(ifindex, point[i], DP_TC_PRIORITY))
 			dp_clsact_take_off(ifindex, point[i], DP_TC_PRIORITY);
 	dp_front_sweep(ifindex);
-	dp_clsact_drop(pin_dir, ifindex);
 }
 
 /* ---- the face */
@@ -191,9 +191,10 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 		rc = dp_xdp_attach(d, ifindex, ifname, roles, want, &xdp, e);
 	if (rc < 0) {
 		undo_hooks(d, ifindex, &undo);
-		dp_clsact_drop(d->pin_dir, ifindex);
+		if (!d->kernel.has_tcx)
+			dp_clsact_drop(d->pin_dir, ifindex);
 	} else if (d->kernel.has_tcx) {
-		drop_filters(d->pin_dir, ifindex);
+		drop_filters(ifindex);
 	}
 	undo_done(&undo);
 	if (rc < 0)

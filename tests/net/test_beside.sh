@@ -185,7 +185,7 @@ lab_wait 'dnsperf to begin' 5 grep -q 'Sending queries' "$LAB_DIR/perf"
 ok 'an edgefwd with links takes over' to ''
 ok '... by a link' lab_wait 'it' 5 first
 ok '... no filter stays' is "$(filters)" ''
-ok '... and no qdisc' is "$(lab_in fra-1 tc qdisc show dev eth0 clsact)" ''
+ok '... the qdisc stays, because deleting it drops packets' like "$(lab_in fra-1 tc qdisc show dev eth0 clsact)" 'qdisc clsact*'
 kill -INT "$(pgrep -P $PERF dnsperf || echo $PERF)"
 wait $PERF
 lost_none() {
@@ -195,4 +195,8 @@ lost_none() {
 ok '... no query was lost' lost_none
 once() { is $(($(counter fra-1 forwarded) - before)) "$(awk '/Queries sent/ {print $3}' "$LAB_DIR/perf")"; }
 ok '... and each was forwarded once' once
+lab_kill fra-1 edgefwd TERM
+lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach
+ok 'edgefwd --detach deletes the qdisc' is "$(lab_in fra-1 tc qdisc show dev eth0 clsact)" ''
+ok '... and it starts again' to ''
 tap_end
