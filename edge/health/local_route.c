@@ -9,13 +9,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define REFUSED "%s is not on this node: its route refuses packets"
+#define REFUSED "%s is not on this node: its route is a blackhole or rejects packets"
 
 /* What RTM_GETROUTE answered. */
 struct answer {
 	uint32_t oif;
 	struct ip_addr next_hop;
-	uint8_t route_kind; /* RTN_* */
+	uint8_t route_kind;  /* RTN_* */
+	uint8_t prefix_bits; /* with RTM_F_FIB_MATCH: of the route that matched */
 	bool is_seen;
 };
 
@@ -50,12 +51,13 @@ static int on_route(const struct nlmsghdr *nlh, void *arg)
 	if (nlh->nlmsg_type != RTM_NEWROUTE || mnl_nlmsg_get_payload_len(nlh) < sizeof(*rtm))
 		return MNL_CB_OK;
 	ans->route_kind = rtm->rtm_type;
+	ans->prefix_bits = rtm->rtm_dst_len;
 	ans->is_seen = true;
 	return mnl_attr_parse(nlh, sizeof(*rtm), on_attr, ans) < 0 ? MNL_CB_ERROR : MNL_CB_STOP;
 }
 
 /* 0 | negative errno: what the kernel's lookup says for addr. */
-static int ask_route(const struct ip_addr *addr, struct answer *ret_ans)
+static int ask_route(const struct ip_addr *addr, uint32_t flags, struct answer *ret_ans)
 {
 	char buf[8192] __attribute__((aligned(8)));
 	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
@@ -76,6 +78,7 @@ static int ask_route(const struct ip_addr *addr, struct answer *ret_ans)
 	rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
 	rtm->rtm_family = is_v4 ? AF_INET : AF_INET6;
 	rtm->rtm_dst_len = is_v4 ? 32 : 128;
+	rtm->rtm_flags = flags;
 	mnl_attr_put(nlh, RTA_DST, is_v4 ? 4 : 16, is_v4 ? addr->b + 12 : addr->b);
 	/* The kernel answers at once; the limit is for a broken one. */
 	if (setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) ||
@@ -107,6 +110,20 @@ static bool is_link_local(const struct ip_addr *a)
 			   : a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80;
 }
 
+/* Does the route lead to the rest of the network? A route through any other gateway may lead to a guest that is a router. */
+static bool is_upstream(const struct ip_addr *addr, const struct answer *ans)
+{
+	/* Reserved addresses that only a default route covers: 240.0.0.1 and 3fff::1. Nothing is sent to them. */
+	static const struct ip_addr far4 = {.b = {[10] = 0xff, 0xff, 240, 0, 0, 1}};
+	static const struct ip_addr far6 = {.b = {0x3f, 0xff, [15] = 1}};
+	struct answer other;
+
+	if (!ask_route(addr, RTM_F_FIB_MATCH, &other) && other.prefix_bits == 0)
+		return true;
+	return !ask_route(ip_is_v4(addr) ? &far4 : &far6, 0, &other) && other.oif == ans->oif &&
+	       ip_equal(&other.next_hop, &ans->next_hop);
+}
+
 static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
 		       const char (*bridge)[32], size_t bridge_count, struct deliver_way *ret_way,
 		       struct err *e)
@@ -115,16 +132,22 @@ static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
 	char text[IP_TEXT_MAX];
 
 	if (!if_indextoname(way.ifindex, way.ifname))
-		return err_set(e, -EHOSTUNREACH, "%s: its interface %u has gone",
+		return err_set(e, -EHOSTUNREACH, "%s: its interface (index %u) no longer exists",
 			       ip_text(addr, text), way.ifindex);
-	for (size_t i = 0; i < bridge_count; i++)
-		if (fnmatch(bridge[i], way.ifname, 0) == 0) {
-			*ret_way = way;
-			return 0;
-		}
+	for (size_t i = 0; i < bridge_count; i++) {
+		if (fnmatch(bridge[i], way.ifname, 0) != 0)
+			continue;
+		if (is_upstream(addr, ans))
+			return err_set(e, -EHOSTUNREACH,
+				       "%s is not on this node: its route leads to the default "
+				       "gateway on %s; add the backend on the node that runs it",
+				       ip_text(addr, text), way.ifname);
+		*ret_way = way;
+		return 0;
+	}
 	return err_set(e, -EHOSTUNREACH,
-		       "%s is not on this node: the route leads out of %s, which matches no bridge "
-		       "pattern ([worker] bridge)",
+		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
+		       "bridge in edge.conf",
 		       ip_text(addr, text), way.ifname);
 }
 
@@ -138,17 +161,17 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 	ip_text(addr, text);
 	if (ip_is_zero(addr))
 		return err_set(e, -EINVAL,
-			       "%s: a backend needs one address of this node, not a wildcard",
+			       "%s is a wildcard address; use one of this node's own addresses",
 			       text);
 	if (ip_is_loopback(addr))
-		return err_set(
-			e, -EINVAL,
-			"%s is a loopback address: packets from the mesh can't be delivered there",
-			text);
+		return err_set(e, -EINVAL,
+			       "%s is a loopback address, which packets from the mesh cannot "
+			       "reach; use another address of this node",
+			       text);
 	if (is_multicast(addr) || is_link_local(addr))
-		return err_set(e, -EINVAL, "%s is a %s address: no backend can have it", text,
+		return err_set(e, -EINVAL, "%s is a %s address, which a backend cannot use", text,
 			       is_multicast(addr) ? "multicast" : "link-local");
-	err = ask_route(addr, &ans);
+	err = ask_route(addr, 0, &ans);
 	if (err == -ENETUNREACH || err == -EHOSTUNREACH)
 		return err_set(e, -EHOSTUNREACH, "%s is not on this node: there is no route to it",
 			       text);
@@ -156,8 +179,7 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 	if (err == -EINVAL || err == -EACCES)
 		return err_set(e, -EHOSTUNREACH, REFUSED, text);
 	if (err)
-		return err_set(e, err, "%s: can't ask the kernel for a route: %s", text,
-			       strerror(-err));
+		return err_set(e, err, "%s: cannot look up its route: %s", text, strerror(-err));
 	if (ans.route_kind == RTN_LOCAL) {
 		*ret_way = (struct deliver_way){0};
 		return 0;

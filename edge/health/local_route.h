@@ -2,11 +2,11 @@
 /* edge/health/local_route.h - how a backend's address is reached on this machine: a socket of the host, or behind a bridge.
  *
  * Asks the kernel's own routing (rtnetlink, RTM_GETROUTE), which needs no privilege: a local address is a host socket;
- * a route out of an interface that matches a configured pattern is a container or VM behind it; anything else is no
- * backend of this node.
+ * a route out of an interface that matches a configured pattern is a container or VM behind it, unless it leads to
+ * the default gateway; anything else is no backend of this node.
  * Errors    -EINVAL an address that no backend can have | -EHOSTUNREACH not local and not behind a bridge of ours, or
  *           no route | netlink's errno; the sentence names the address and the interface
- * Blocks    for one or two netlink round trips, some 10 us each; sockets are opened and closed in the call
+ * Blocks    for up to four netlink round trips, some 10 us each; sockets are opened and closed in the call
  */
 #ifndef EDGE_HEALTH_LOCAL_ROUTE_H
 #define EDGE_HEALTH_LOCAL_ROUTE_H

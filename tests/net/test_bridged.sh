@@ -48,6 +48,9 @@ declare_all() {
 	lab_wait 'four healthy backends' 20 passing fra-1 4
 }
 ok 'a guest behind each bridge' declare_all
+refused() { like "$(lab_ctl fra-3 backend add dns "$1:5353" 2>&1)" '*is not on this node*default gateway*'; }
+ok 'an IPv4 host behind the gateway is no backend' refused "$(lab_client4 fra)"
+ok 'an IPv6 host behind the gateway is no backend' refused "[$(lab_client6 fra)]"
 
 by() { # EDGE: the client's packets come in there
 	lab_in r-fra ip route replace $VIP/32 via "$(lab_addr4 "$1")" && lab_in r-fra ip -6 route replace $V6/128 via "$(lab_addr6 "$1")"

@@ -92,6 +92,41 @@ static void test_deliver_find_when_refused_or_found_then_says_so(void **state)
 	}
 }
 
+static void test_deliver_find_when_bridge_is_the_uplink_then_guests_only(void **state)
+{
+	static const struct {
+		const char *addr;
+		bool is_guest;
+	} row[] = {
+		{"10.81.0.7", true},	{"fd81::7", true},	/* on the bridge */
+		{"10.83.0.1", true},	{"fd83::1", true},	/* behind a guest that routes */
+		{"203.0.113.1", false}, {"2001:db8::1", false}, /* by the default route */
+		{"10.84.0.1", false},	{"fd84::1", false},  /* by another route to its gateway */
+		{"10.81.0.254", false}, {"fd81::fe", false}, /* the gateway */
+	};
+
+	(void)state;
+	if (!has_netns)
+		skip();
+	assert_int_equal(
+		system("for to in default 10.84.0.0/16; do ip route add $to via 10.81.0.254; done;"
+		       "for to in default fd84::/16; do ip -6 route add $to via fd81::fe; done;"
+		       "ip route add 10.83.0.0/16 via 10.81.0.7 && ip route add fd83::/16 via "
+		       "fd81::7"),
+		0);
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		struct deliver_way way;
+		struct ip_addr addr;
+		struct err e = {0};
+
+		assert_int_equal(ip_parse(row[i].addr, &addr), 0);
+		if (deliver_find(&addr, patterns, 2, &way, &e) !=
+		    (row[i].is_guest ? 0 : -EHOSTUNREACH))
+			fail_msg("%s: '%s'", row[i].addr, e.text);
+		assert_true(row[i].is_guest || strstr(e.text, "default gateway"));
+	}
+}
+
 static void test_deliver_watch_when_address_comes_then_wakes(void **state)
 {
 	struct pollfd p = {.events = POLLIN};
@@ -114,6 +149,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_deliver_find_when_refused_or_found_then_says_so),
+		cmocka_unit_test(test_deliver_find_when_bridge_is_the_uplink_then_guests_only),
 		cmocka_unit_test(test_deliver_watch_when_address_comes_then_wakes),
 	};
 
