@@ -7,12 +7,14 @@
 #include <string.h>
 
 #include "cmd/files/declared.h"
+#include "cmd/files/reader.h"
 #include "edge/base/log.h"
 
 struct file {
 	char path[AGENT_FILE_MAX];
 	struct declared declared;
 	char why[AGENT_FILE_MAX + 200]; /* what is wrong with it, "" = nothing */
+	bool is_denied;			/* this user may not read it */
 	bool is_refused;		/* by the mesh as it is now: it may be taken later */
 	bool is_late;			/* was refused, and is tried again */
 };
@@ -22,6 +24,7 @@ struct files {
 	size_t count;
 	char why[AGENT_FILE_MAX + 200]; /* the directory can't be read, or all of it is too much */
 	bool is_refused;		/* the latter */
+	bool is_denied;			/* this user may not read the directory */
 };
 
 struct services_d {
@@ -60,13 +63,14 @@ static void read_file(struct file *f)
 		snprintf(f->why, sizeof(f->why), "%.*s",
 			 (int)strcspn(f->declared.faults ? f->declared.faults : "?", "\n"),
 			 f->declared.faults ? f->declared.faults : "?");
+	f->is_denied = e.code == -EACCES;
 }
 
 static void read_all(const char *dir, struct files *ret_files)
 {
 	struct dirent **entry = NULL;
 	int n = scandir(dir, &entry, is_conf, alphasort);
-	struct files f = {0};
+	struct files f = {.is_denied = n < 0 && errno == EACCES};
 
 	if (n < 0 && errno != ENOENT)
 		snprintf(f.why, sizeof(f.why), "%s: %s", dir, strerror(errno));
@@ -78,7 +82,8 @@ static void read_all(const char *dir, struct files *ret_files)
 
 		if (one && snprintf(one->path, sizeof(one->path), "%s/%s", dir, entry[i]->d_name) >=
 				   (int)sizeof(one->path))
-			snprintf(one->why, sizeof(one->why), "%s: its name is too long", one->path);
+			snprintf(one->why, sizeof(one->why), "%s: the file name is too long",
+				 one->path);
 		else if (one)
 			read_file(one);
 		free(entry[i]);
@@ -94,10 +99,13 @@ int services_d_check(const char *dir, struct err *e)
 
 	read_all(dir, &f);
 	if (f.why[0])
-		rc = err_set(e, -EINVAL, "%.190s", f.why);
-	for (size_t i = 0; i < f.count && !rc; i++)
+		rc = err_set(e, f.is_denied ? -EACCES : -EINVAL, "%.190s", f.why);
+	for (size_t i = 0; i < f.count && rc != -EINVAL; i++)
 		if (f.file[i].why[0])
-			rc = err_set(e, -EINVAL, "%.190s", f.file[i].why);
+			rc = err_set(e, f.file[i].is_denied ? -EACCES : -EINVAL, "%.190s",
+				     f.file[i].why);
+	if (rc && e)
+		files_escape(e->text, sizeof(e->text));
 	forget(&f);
 	return rc;
 }
@@ -256,9 +264,10 @@ static void tell(struct services_d *s)
 	for (size_t i = 0; i < s->files.count && !why[0]; i++)
 		why = s->files.file[i].why;
 	if (wrong > 1)
-		snprintf(text, sizeof(text), "%s (and %zu more files are wrong)", why, wrong - 1);
+		snprintf(text, sizeof(text), "%s (other files with errors: %zu)", why, wrong - 1);
 	else if (wrong)
 		snprintf(text, sizeof(text), "%s", why);
+	files_escape(text, sizeof(text));
 	if (text[0] && strcmp(text, s->told) != 0)
 		edged_log("error", "file_refused", "why=\"%s\"", text);
 	memcpy(s->told, text, sizeof(text));

@@ -19,7 +19,8 @@ int services_d_open(uv_loop_t *uv, const char *dir, struct agent *agent,
 void services_d_reload(struct services_d *s);
 /* Before the agent is closed. NULL is allowed. Its memory goes with the loop's next turn. */
 void services_d_close(struct services_d *s);
-/* Could they be read? What they need of the mesh is not looked at. -EINVAL. */
+/* Could they be read? What they need of the mesh is not looked at.
+ * -EINVAL: a file has an error | -EACCES: none has, but this user may not read all of them. */
 int services_d_check(const char *dir, struct err *e);
 
 #endif

@@ -50,6 +50,7 @@ __attribute__((format(printf, 4, 5))) static void tell(struct declared *d, size_
 	va_start(ap, fmt);
 	vsnprintf(text + len, sizeof(text) - len - 1, fmt, ap);
 	va_end(ap);
+	files_escape(text, sizeof(text) - 1);
 	len = strlen(text);
 	text[len++] = '\n';
 	grown = realloc(d->faults, d->faults_bytes + len + 1);
@@ -94,13 +95,14 @@ static void add(struct read *r)
 	model_declared_name(&r->now, name);
 	HASH_FIND_STR(d->index, name, x);
 	if (x) {
-		tell(d, r->at.file, line, "%s: stands in %s:%d already, want it once", name,
+		tell(d, r->at.file, line, "%s: already declared at %s:%d", name,
 		     d->path[x->at.file], x->at.line);
 		return;
 	}
 	if (d->count == DECLARED_MAX) {
-		tell(d, r->at.file, line, "%s: want at most %d things in all files", name,
-		     DECLARED_MAX);
+		tell(d, r->at.file, line,
+		     "%s: the files may declare at most %d services, backends and filters in total",
+		     name, DECLARED_MAX);
 		return;
 	}
 	if (d->count == d->room) {
@@ -146,7 +148,10 @@ static void finish(struct read *r)
 	}
 	if (r->now.kind == MODEL_KIND_SERVICE && !r->has_fault) {
 		if (!s->vip_count || !s->port_count)
-			wrong(r, s->vip_count ? "port" : "vip", "", "at least one");
+			said(r,
+			     s->vip_count
+				     ? "the service has no port; add a line such as 'port = tcp/80'"
+				     : "the service has no VIP; add a line 'vip = ADDRESS'");
 		else if (model_policy_check(s, &e))
 			said(r, e.text);
 	}
@@ -156,8 +161,9 @@ static void finish(struct read *r)
 
 /* ---- sections */
 
+#define WANT_ONCE "this key only once"
 #define WANT_SECTION "[service NAME], [backend SERVICE ADDRESS:PORT], [filter] or [filter SERVICE]"
-#define WANT_NAME "a name: 1 to 31 of a-z, 0-9 and hyphens, none at either end"
+#define WANT_NAME "a name of 1 to 31 characters (a-z, 0-9 and inner hyphens)"
 
 static void begin_backend(struct read *r, const char *name, const char *addr)
 {
@@ -168,7 +174,7 @@ static void begin_backend(struct read *r, const char *name, const char *addr)
 	if (model_name_check(name))
 		wrong(r, "backend", name, WANT_NAME);
 	else if (ip_parse_addr_port(addr, &b->addr, &b->port))
-		wrong(r, "backend", addr, "ADDRESS:PORT, [ADDRESS]:PORT for IPv6");
+		wrong(r, "backend", addr, "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6");
 	else if (!ip_is_unicast(&b->addr))
 		wrong(r, "backend", addr, "an address that other hosts can reach");
 	else
@@ -224,12 +230,12 @@ static void add_vip(struct read *r, const char *text)
 	}
 	for (size_t i = 0; i < s->vip_count; i++) {
 		if (ip_equal(&s->vip[i], &a)) {
-			wrong(r, "vip", text, "each address once");
+			wrong(r, "vip", text, "each VIP only once");
 			return;
 		}
 	}
 	if (s->vip_count == MODEL_VIPS_MAX)
-		wrong(r, "vip", text, "at most 8 of them");
+		wrong(r, "vip", text, "at most 8 VIPs");
 	else
 		s->vip[s->vip_count++] = a;
 }
@@ -241,18 +247,18 @@ static void add_port(struct read *r, const char *text)
 
 	if (ctl_port_parse(text, &p)) {
 		wrong(r, "port", text,
-		      "udp/PORT, tcp/PORT or a range like udp/5000-5999 of at most 16384");
+		      "udp/PORT, tcp/PORT or a range like udp/5000-5999 (at most 16384 ports)");
 		return;
 	}
 	for (size_t i = 0; i < s->port_count; i++) {
 		if (s->port[i].l4_proto == p.l4_proto && s->port[i].ports.lo <= p.ports.hi &&
 		    p.ports.lo <= s->port[i].ports.hi) {
-			wrong(r, "port", text, "each port once");
+			wrong(r, "port", text, "each port only once");
 			return;
 		}
 	}
 	if (s->port_count == MODEL_PORTS_MAX)
-		wrong(r, "port", text, "at most 16 of them");
+		wrong(r, "port", text, "at most 16 ports or port ranges");
 	else
 		s->port[s->port_count++] = p;
 }
@@ -292,12 +298,12 @@ static void each(struct read *r, const struct files_item *it)
 	}
 }
 
-static bool is_second(struct read *r, const struct files_item *it, size_t bit)
+static bool is_second(struct read *r, const struct files_item *it, size_t bit, const char *want)
 {
 	bool is_seen = r->seen & 1u << bit;
 
 	if (is_seen)
-		wrong(r, it->key, it->value, "this key once");
+		wrong(r, it->key, it->value, want);
 	r->seen |= 1u << bit;
 	return is_seen;
 }
@@ -316,11 +322,11 @@ static void service_key(struct read *r, const struct files_item *it)
 		if (strcmp(name, it->key) != 0)
 			continue;
 		snprintf(text, sizeof(text), "%s=%s", it->key, it->value);
-		if (!is_second(r, it, i) && model_policy_set(&r->now.service, text, &e))
+		if (!is_second(r, it, i, WANT_ONCE) && model_policy_set(&r->now.service, text, &e))
 			said(r, e.text);
 		return;
 	}
-	wrong(r, "key", it->key, "vip, port or a policy: hash, pps, source_pps ... (man edgectl)");
+	wrong(r, "key", it->key, "vip, port or a policy such as hash or pps (see man edgectl)");
 }
 
 static void set_watch(struct read *r, const struct files_item *it, const char *prefix)
@@ -354,7 +360,8 @@ static void backend_key(struct read *r, const struct files_item *it)
 		return;
 	}
 	/* What it stands on is one thing, however it is said. */
-	if (is_second(r, it, i < WATCH ? i : WATCH))
+	if (is_second(r, it, i < WATCH ? i : WATCH,
+		      i < WATCH ? WANT_ONCE : "only one of watch, pid, pidfile, unit and cgroup"))
 		return;
 	switch (i) {
 	case PORTS:
@@ -365,7 +372,7 @@ static void backend_key(struct read *r, const struct files_item *it)
 		n = strtol(it->value, &end, 10);
 		if (it->value[0] < '0' || it->value[0] > '9' || *end || n < 1 ||
 		    n > MODEL_WEIGHT_MAX)
-			wrong(r, it->key, it->value, "1..1000");
+			wrong(r, it->key, it->value, "a number from 1 to 1000");
 		else
 			b->weight = (uint16_t)n;
 		break;
@@ -375,7 +382,7 @@ static void backend_key(struct read *r, const struct files_item *it)
 		break;
 	case QUIC_ID:
 		if (quic_id_parse(it->value, &b->quic_id))
-			wrong(r, it->key, it->value, "eight digits of 0-9 and a-f, not all zero");
+			wrong(r, it->key, it->value, "eight hex digits (0-9, a-f), not all zero");
 		break;
 	default:
 		set_watch(r, it, i == WATCH ? "" : it->key);
@@ -390,7 +397,7 @@ static void filter_key(struct read *r, const struct files_item *it)
 		wrong(r, "key", it->key, "deny, allow or why");
 	else if (strlen(it->value) >= sizeof(r->why))
 		wrong(r, it->key, it->value, "at most 63 bytes");
-	else if (!is_second(r, it, 0))
+	else if (!is_second(r, it, 0, WANT_ONCE))
 		model_clean_text(memcpy(r->why, it->value, strlen(it->value)), strlen(it->value));
 }
 
@@ -424,11 +431,12 @@ static void on_fault(int line, const char *text, void *arg)
 int declared_read(struct declared *d, const char *path, struct err *e)
 {
 	struct read r = {.d = d, .at.file = d->path_count};
-	const struct files_sink sink = {on_item, on_fault, &r};
+	const struct files_sink sink = {.item_cb = on_item, .fault_cb = on_fault, .arg = &r};
 	int rc;
 
 	if (d->path_count == DECLARED_FILES_MAX)
-		return err_set(e, -E2BIG, "%s: want at most %d files", path, DECLARED_FILES_MAX);
+		return err_set(e, -E2BIG, "%s: too many files; the limit is %d", path,
+			       DECLARED_FILES_MAX);
 	d->path[d->path_count++] = path;
 	rc = files_read(path, &sink, e);
 	if (!rc)

@@ -13,26 +13,41 @@
 #define KEPT                                                                                       \
 	1 /* around a value that stood in quotes, so that inih keeps its blanks; no text has this byte */
 #define GOT "line: got '%.60s', want "
+#define LENIENT_LINE_MAX 190 /* the longest line that plain inih passes on whole */
+#define INIH_BLANKS " \t\v\f"
 
 struct reader {
 	const struct files_sink *sink;
-	const char *next, *end; /* what is left of the file */
+	const char *next, *end;	  /* what is left of the file */
+	const char *lone_crs_end; /* no CR before this is part of a CR...LF */
 	int line;
 	char section[FILES_LINE_MAX + 1];
 	char raw[FILES_LINE_MAX + 1];	/* the line as it came, for messages */
 	char plain[FILES_LINE_MAX + 8]; /* as inih gets it */
+	char flaw[200];			/* what is wrong with this line, or "" */
 	bool is_due;			/* inih has a line of which on_key() has not heard */
 };
 
 __attribute__((format(printf, 2, 3))) static void fault(struct reader *r, const char *fmt, ...)
 {
-	char text[200];
 	va_list ap;
 
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	vsnprintf(r->flaw, sizeof(r->flaw), fmt, ap);
 	va_end(ap);
-	r->sink->fault_cb(r->line, text, r->sink->arg);
+}
+
+static void report(struct reader *r)
+{
+	files_escape(r->flaw, sizeof(r->flaw));
+	r->sink->fault_cb(r->line, r->flaw, r->sink->arg);
+}
+
+static void give_item(struct reader *r, const char *key, const char *value)
+{
+	const struct files_item it = {r->line, r->section, key, value, r->flaw[0] ? r->flaw : NULL};
+
+	r->sink->item_cb(&it, r->sink->arg);
 }
 
 /* ---- the file as UTF-8 */
@@ -106,9 +121,8 @@ static int to_utf8(const char *path, char **bytes, size_t *len, struct err *e)
 	}
 	cd = iconv_open("UTF-8", name);
 	if (cd == (iconv_t)-1)
-		return err_set(e, -errno,
-			       "%s: is %s, which this system can't read: save it as UTF-8", path,
-			       name);
+		return err_set(e, -errno, "%s: this system cannot read %s; save the file as UTF-8",
+			       path, name);
 	text = to = malloc(room);
 	if (!text) {
 		iconv_close(cd);
@@ -118,8 +132,7 @@ static int to_utf8(const char *path, char **bytes, size_t *len, struct err *e)
 	iconv_close(cd);
 	if (rc == (size_t)-1) {
 		free(text);
-		return err_set(e, -EILSEQ,
-			       "%s: begins as %s, but is none from byte %zu on: save it as UTF-8",
+		return err_set(e, -EILSEQ, "%s: invalid %s at byte %zu; save the file as UTF-8",
 			       path, name, (size_t)(from - *bytes) + 1);
 	}
 	free(*bytes);
@@ -146,6 +159,32 @@ static size_t character(const char *p, const char *end, uint32_t *ret_code)
 	}
 	*ret_code = code;
 	return n;
+}
+
+void files_escape(char *text, size_t cap)
+{
+	size_t len = strlen(text);
+
+	for (size_t at = 0; at < len;) {
+		uint32_t code = 0;
+		size_t n = character(text + at, text + len, &code);
+		char shown[5];
+
+		if (n && code >= ' ' && (code < 0x7f || code > 0x9f)) {
+			at += n;
+			continue;
+		}
+		if (at + 4 >= cap) {
+			len = at;
+			break;
+		}
+		snprintf(shown, sizeof(shown), "\\x%02x", (uint8_t)text[at]);
+		len = len + 3 < cap ? len + 3 : cap - 1;
+		memmove(text + at + 4, text + at + 1, len - at - 4);
+		memcpy(text + at, shown, 4);
+		at += 4;
+	}
+	text[len] = 0;
 }
 
 /* Itself, or what is typed in its place; 0: neither is ASCII. */
@@ -191,7 +230,7 @@ struct line {
 	bool is_typographic; /* that quote */
 	bool is_value;	     /* an = or : has been */
 	bool is_begun; /* of the value, or before it of the line, something else than blanks */
-	bool is_section, was_blank, was_quoted;
+	bool is_section, was_blank, was_bracket, was_quoted;
 };
 
 /* Within quotes all but the end of them is kept. */
@@ -227,6 +266,7 @@ static void add_open(struct line *l, char like, size_t n, bool is_typographic)
 		l->to += n;
 	}
 	l->was_blank = like == ' ';
+	l->was_bracket = l->is_section && like == ']';
 	if (!l->is_value && !l->is_section && (like == '=' || like == ':')) {
 		l->is_value = true;
 		l->is_begun = false;
@@ -235,7 +275,7 @@ static void add_open(struct line *l, char like, size_t n, bool is_typographic)
 	}
 }
 
-/* False: a fault, told. What it makes is never longer than the line. */
+/* False: r->flaw says why. What it makes is never longer than the line. */
 static bool make_plain(struct reader *r, const char *p, size_t len)
 {
 	struct line l = {.p = p, .end = p + len, .to = r->plain, .was_blank = true};
@@ -245,13 +285,13 @@ static bool make_plain(struct reader *r, const char *p, size_t len)
 	for (; l.p < l.end; l.p += n) {
 		char like;
 
-		if (!l.quote && l.was_blank && (*l.p == '#' || *l.p == ';'))
+		if (!l.quote && (l.was_blank || l.was_bracket) && (*l.p == '#' || *l.p == ';'))
 			break;
 		n = character(l.p, l.end, &code);
 		if (!n) {
 			fault(r,
-			      "line: got byte 0x%02x at column %zu, want UTF-8 (comments alone may "
-			      "be in another code page)",
+			      "line: got byte 0x%02x at column %zu, want UTF-8 (only comments may "
+			      "use another encoding)",
 			      (uint8_t)*l.p, (size_t)(l.p - p) + 1);
 			return false;
 		}
@@ -265,7 +305,7 @@ static bool make_plain(struct reader *r, const char *p, size_t len)
 		}
 		like = plain_of(code);
 		if (!l.quote && l.was_quoted && like != ' ') {
-			fault(r, GOT "nothing behind the closing quote (one within is doubled)",
+			fault(r, GOT "nothing after the closing quote (write an inner quote twice)",
 			      r->raw);
 			return false;
 		}
@@ -289,6 +329,26 @@ static bool make_plain(struct reader *r, const char *p, size_t len)
 	while (l.to > r->plain && l.to[-1] == ' ')
 		l.to--;
 	*l.to = 0;
+	if (l.is_section && l.to[-1] != ']' && strchr(r->plain, ']')) {
+		fault(r, GOT "nothing after the ]", r->raw);
+		return false;
+	}
+	return true;
+}
+
+/* Plain inih: every byte of a value counts, only ; begins a comment after one, and text after a section's ] is ignored. */
+static bool take_leniently(struct reader *r, size_t len)
+{
+	char *p = r->plain;
+
+	if (!r->sink->is_lenient || len > LENIENT_LINE_MAX || strlen(r->raw) != len)
+		return false;
+	snprintf(r->plain, sizeof(r->plain), "%s", r->raw + strspn(r->raw, INIH_BLANKS));
+	if (*p == '#' || *p == ';')
+		*p = 0;
+	for (; *p; p++)
+		if ((r->plain[0] == '[' && *p == ']') || (strchr(INIH_BLANKS, *p) && p[1] == ';'))
+			p[1] = 0;
 	return true;
 }
 
@@ -296,21 +356,16 @@ static bool make_plain(struct reader *r, const char *p, size_t len)
 static bool take_section(struct reader *r)
 {
 	char *p = r->plain + strspn(r->plain, " "), *end = strrchr(p, ']'), *to = r->section;
-	struct files_item it = {.line = r->line, .section = r->section};
 
 	if (*p != '[' || !end)
 		return false;
-	if (end[1]) {
-		fault(r, GOT "nothing behind the ]", r->raw);
-		return true;
-	}
 	for (p++; p < end; p++)
 		if (*p != ' ' || (to > r->section && to[-1] != ' '))
 			*to++ = (char)tolower((unsigned char)*p);
 	while (to > r->section && to[-1] == ' ')
 		to--;
 	*to = 0;
-	r->sink->item_cb(&it, r->sink->arg);
+	give_item(r, NULL, NULL);
 	return true;
 }
 
@@ -319,7 +374,7 @@ static bool take_section(struct reader *r)
 /* The next line of the file; false at its end. CR CR LF is one end of a line: a file that was converted twice. */
 static bool next_line(struct reader *r, const char **ret_line, size_t *ret_len)
 {
-	const char *p = r->next, *q;
+	const char *p = r->next, *q = r->lone_crs_end;
 
 	if (p == r->end)
 		return false;
@@ -327,10 +382,14 @@ static bool next_line(struct reader *r, const char **ret_line, size_t *ret_len)
 		p++;
 	*ret_line = r->next;
 	*ret_len = (size_t)(p - r->next);
-	for (q = p; q < r->end && *q == '\r';)
+	if (q < p)
+		q = p;
+	while (q < r->end && *q == '\r')
 		q++;
+	r->lone_crs_end = q;
 	r->next = q < r->end && *q == '\n' ? q + 1 : p < r->end ? p + 1 : p;
 	r->line++;
+	r->flaw[0] = 0;
 	snprintf(r->raw, sizeof(r->raw), "%.*s",
 		 (int)(*ret_len < FILES_LINE_MAX ? *ret_len : FILES_LINE_MAX), *ret_line);
 	return true;
@@ -338,8 +397,10 @@ static bool next_line(struct reader *r, const char **ret_line, size_t *ret_len)
 
 static void check_heard(struct reader *r)
 {
-	if (r->is_due)
+	if (r->is_due && !r->flaw[0])
 		fault(r, GOT "[section] or KEY = VALUE", r->raw);
+	if (r->is_due)
+		report(r);
 	r->is_due = false;
 }
 
@@ -352,11 +413,16 @@ static char *give_line(char *buf, int cap, void *arg)
 
 	check_heard(r);
 	while (next_line(r, &line, &len)) {
-		if (!make_plain(r, line, len) || !r->plain[0] || take_section(r))
+		if (!make_plain(r, line, len) && !take_leniently(r, len)) {
+			report(r);
+			continue;
+		}
+		if (!r->plain[0] || take_section(r))
 			continue;
 		len = strlen(r->plain);
 		if (len + 2 > (size_t)cap) {
 			fault(r, GOT "at most %d bytes", r->raw, cap - 2);
+			report(r);
 			continue;
 		}
 		memcpy(buf, r->plain, len);
@@ -371,7 +437,7 @@ static int on_key(void *arg, const char *section, const char *name, const char *
 {
 	char key[FILES_LINE_MAX + 8], text[FILES_LINE_MAX + 8];
 	struct reader *r = arg;
-	struct files_item it = {.line = r->line, .section = r->section, .key = key, .value = text};
+	bool is_quoted = value[0] == KEPT && !r->flaw[0];
 	size_t len;
 
 	(void)section;
@@ -379,11 +445,11 @@ static int on_key(void *arg, const char *section, const char *name, const char *
 	snprintf(key, sizeof(key), "%s", name);
 	for (char *p = key; *p; p++)
 		*p = (char)(*p == '-' ? '_' : tolower((unsigned char)*p));
-	snprintf(text, sizeof(text), "%s", value[0] == KEPT ? value + 1 : value);
+	snprintf(text, sizeof(text), "%s", is_quoted ? value + 1 : value);
 	len = strlen(text);
-	if (value[0] == KEPT && len)
+	if (is_quoted && len)
 		text[len - 1] = 0;
-	r->sink->item_cb(&it, r->sink->arg);
+	give_item(r, key, text);
 	return 1;
 }
 
@@ -404,7 +470,7 @@ int files_read(const char *path, const struct files_sink *sink, struct err *e)
 	if (len && bytes[len - 1] == 0x1a)
 		len--; /* what DOS ended files with */
 	r->sink = sink;
-	r->next = bytes;
+	r->next = r->lone_crs_end = bytes;
 	r->end = bytes + len;
 	/* An indented line is a line like any other; comments are gone when inih gets it. */
 	ini_allow_multiline = false;
@@ -414,6 +480,8 @@ int files_read(const char *path, const struct files_sink *sink, struct err *e)
 	(void)ini_parse_stream(give_line, r, on_key, r); /* check_heard() knows more of faults */
 	check_heard(r);
 out:
+	if (rc && e)
+		files_escape(e->text, sizeof(e->text));
 	free(bytes);
 	free(r);
 	return rc;

@@ -18,6 +18,9 @@ static void read_fd(int fd, struct declared *d, char path[64])
 		abort();
 	if (d->fault_count && !d->faults)
 		abort();
+	for (const char *p = d->faults; p && *p; p++)
+		if ((unsigned char)*p < ' ' && *p != '\n')
+			abort();
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

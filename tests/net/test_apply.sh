@@ -100,7 +100,7 @@ ok 'the service comes: it serves' lab_wait 'an answer' 10 answers $A 7
 ok 'backend rm says where it comes from' like "$(ctl backend rm "later/$W:5300" 2>&1)" "*comes from $OWN/a.conf*"
 printf '[backend later %s:5300]\nweight = 0\n' "$W" >"$OWN/a.conf"
 reload
-ok 'a wrong file is named' lab_wait 'the problem' 5 status_says "$OWN/a.conf:2: weight: got '0', want 1..1000"
+ok 'a wrong file is named' lab_wait 'the problem' 5 status_says "$OWN/a.conf:2: weight: got '0', want a number from 1 to 1000"
 ok '... in the log too' grep -q "error edged file_refused why=\"$OWN/a.conf:2: weight" "$LAB_DIR/fra-2/edged.log"
 ok '... and changes nothing' weight 100
 printf '[backend later %s:5300]\nweight = 7\n' "$W" >"$OWN/a.conf"

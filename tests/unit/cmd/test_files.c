@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -69,7 +70,7 @@ static void on_fault(int line, const char *text, void *arg)
 
 static const char *read_bytes(const char *text, size_t len)
 {
-	const struct files_sink sink = {on_item, on_fault, NULL};
+	const struct files_sink sink = {.item_cb = on_item, .fault_cb = on_fault};
 	struct err e = {0};
 
 	save(text, len);
@@ -161,7 +162,7 @@ static void test_read_when_utf16_or_32_then_the_same(void **state)
 	assert_string_equal(read_bytes("\xff\xfe"
 				       "a\0b",
 				       5),
-			    ": begins as UTF-16LE, but is none from byte 5 on: save it as UTF-8");
+			    ": invalid UTF-16LE at byte 5; save the file as UTF-8");
 }
 
 static void test_read_when_quoted_then_kept_as_it_is(void **state)
@@ -181,6 +182,7 @@ static void test_read_when_quoted_then_kept_as_it_is(void **state)
 		/* characters whose low byte is that of a quote, a blank, a = */
 		{"a = \u0122\u0120\u013d\u0122\n", "a=\u0122\u0120\u013d\u0122\n"},
 		{"[a [fd00::1]:53]\n", "[a [fd00::1]:53]\n"},
+		{"[a [fd00::1]:53]; b]\n[c]#d\ne = [f];g\n", "[a [fd00::1]:53]\n[c]\ne=[f];g\n"},
 	};
 
 	(void)state;
@@ -200,12 +202,12 @@ static void test_read_when_lines_are_wrong_then_each_is_told(void **state)
 			    "2!line: got 'b', want [section] or KEY = VALUE\n"
 			    "c=1\n"
 			    "4!line: got 'd = \"x', want a closing \"\n"
-			    "5!line: got 'e = 'x' y', want nothing behind the closing quote (one "
-			    "within is doubled)\n"
-			    "6!line: got byte 0xfc at column 5, want UTF-8 (comments alone may be "
-			    "in another code page)\n"
-			    "7!line: got 'g = \x07', want text without control characters (0x07)\n"
-			    "8!line: got '[h] i', want nothing behind the ]\n"
+			    "5!line: got 'e = 'x' y', want nothing after the closing quote (write "
+			    "an inner quote twice)\n"
+			    "6!line: got byte 0xfc at column 5, want UTF-8 (only comments may use "
+			    "another encoding)\n"
+			    "7!line: got 'g = \\x07', want text without control characters (0x07)\n"
+			    "8!line: got '[h] i', want nothing after the ]\n"
 			    "=1\n"
 			    "j=2\n");
 	memset(longest, 'x', sizeof(longest));
@@ -225,6 +227,41 @@ static void test_read_when_too_large_then_refused(void **state)
 	assert_string_equal(read_bytes(text, FILES_BYTES_MAX), "");
 	assert_string_equal(read_bytes(text, FILES_BYTES_MAX + 1), ": longer than 16777216 bytes");
 	free(text);
+}
+
+static void test_read_when_lines_end_with_cr_then_linear_time(void **state)
+{
+	static char text[400000];
+	clock_t begin = clock();
+
+	(void)state;
+	memset(text, '\r', sizeof(text));
+	text[sizeof(text) - 1] = 'x';
+	assert_string_equal(read_bytes(text, sizeof(text)),
+			    "400000!line: got 'x', want [section] or KEY = VALUE\n");
+	assert_true(clock() - begin < 3 * CLOCKS_PER_SEC);
+}
+
+static void test_escape_when_bytes_are_unprintable_then_hex(void **state)
+{
+	static const struct {
+		const char *text, *want;
+		size_t cap;
+	} row[] = {
+		{"a\033[2J\n", "a\\x1b[2J\\x0a", 32},
+		{"\xc2\x9b \x7f \xfc \u00fc", "\\xc2\\x9b \\x7f \\xfc \u00fc", 32},
+		{"\033abcd", "\\x1ba", 6},
+		{"ab\033", "ab", 6},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		char text[32];
+
+		snprintf(text, sizeof(text), "%s", row[i].text);
+		files_escape(text, row[i].cap);
+		assert_string_equal(text, row[i].want);
+	}
 }
 
 /* ---- what files declare */
@@ -289,23 +326,23 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		"[filter]\ndeny = 10.0.0.1\ndeny = 10.0.0.1/32\n";
 	static const char *const want[] = {
 		":1: x: got '1', want a [section] before the first key\n",
-		":2: service: got 'dns_1', want a name: 1 to 31 of a-z",
+		":2: service: got 'dns_1', want a name of 1 to 31 characters",
 		":4: vip: got '1.2.3', want an IPv4 or IPv6 address, not loopback\n",
 		":5: port: got 'http', want udp/PORT, tcp/PORT or a range",
-		":6: key: got 'colour', want vip, port or a policy: ",
+		":6: key: got 'colour', want vip, port or a policy such as ",
 		":7: policy pps: got '0', want 1..1000000000 a second, or off\n",
-		":8: pps: got '5', want this key once\n",
-		":9: vip: got '', want at least one\n",
+		":8: pps: got '5', want this key only once\n",
+		":9: the service has no VIP; ",
 		":11: policy hash=packet: ",
 		":15: backend: got '127.0.0.1:80', want an address that other hosts can reach\n",
-		":16: backend: got '10.0.0.1', want ADDRESS:PORT, [ADDRESS]:PORT for IPv6\n",
-		":18: weight: got '0', want 1..1000\n",
+		":16: backend: got '10.0.0.1', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6\n",
+		":18: weight: got '0', want a number from 1 to 1000\n",
 		":19: check: got 'ping', want none, tcp, udp, http, https, dns or exec\n",
-		":21: pid: got '5', want this key once\n",
+		":21: pid: got '5', want only one of watch, pid, pidfile, unit and cgroup\n",
 		":23: deny: got '10.0.0.1/8', want an address, or a prefix",
 		":24: key: got 'block', want deny, allow or why\n",
 		":25: section: got 'server', want [service NAME], [backend SERVICE ADDRESS:PORT]",
-		":29: filter * 10.0.0.1/32: stands in ",
+		":29: filter * 10.0.0.1/32: already declared at ",
 	};
 	struct declared d;
 	const char *at;
@@ -360,6 +397,8 @@ int main(void)
 		cmocka_unit_test(test_read_when_quoted_then_kept_as_it_is),
 		cmocka_unit_test(test_read_when_lines_are_wrong_then_each_is_told),
 		cmocka_unit_test(test_read_when_too_large_then_refused),
+		cmocka_unit_test(test_read_when_lines_end_with_cr_then_linear_time),
+		cmocka_unit_test(test_escape_when_bytes_are_unprintable_then_hex),
 		cmocka_unit_test(test_declared_when_good_then_the_models),
 		cmocka_unit_test(test_declared_when_wrong_then_all_faults_with_their_lines),
 		cmocka_unit_test(test_declared_when_written_then_read_as_the_same),
