@@ -102,19 +102,21 @@ static int hook_attach(struct dp_loader *d, int ifindex, const char *ifname,
 		return 0;
 	if (old && !d->kernel.has_tcx && !dp_filter_is_ours(ifindex, hook->point, DP_TC_PRIORITY))
 		return err_set(e, -EBUSY,
-			       "%s: TC %s has another's filter at priority %u handle %#x", ifname,
-			       way, DP_TC_PRIORITY, DP_TC_HANDLE);
+			       "%s: TC %s already has another program's filter at priority %u "
+			       "handle %#x; give that filter a different priority",
+			       ifname, way, DP_TC_PRIORITY, DP_TC_HANDLE);
 	int old_fd = old ? bpf_prog_get_fd_by_id(old) : -1;
 	int rc = hook_put(d, ifindex, hook->point, fd);
 
 	if (rc < 0) {
 		if (old_fd >= 0)
 			close(old_fd);
-		return err_set(e, rc, "%s: cannot attach %s at TC %s: %s%s", ifname, hook->prog,
-			       way, strerror(-rc),
-			       rc == -EINVAL && !d->kernel.has_tcx
-				       ? " (an `ingress` qdisc in the place of clsact?)"
-				       : "");
+		return err_set(
+			e, rc, "%s: cannot attach %s at TC %s: %s%s", ifname, hook->prog, way,
+			strerror(-rc),
+			rc == -EINVAL && !d->kernel.has_tcx
+				? " (if the interface has an ingress qdisc, replace it with clsact)"
+				: "");
 	}
 	undo->hook[undo->count] = hook;
 	undo->was_empty[undo->count] = !old;
@@ -173,8 +175,9 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 	     (!d->is_fabric || roles != (DP_ROLE_MESH | DP_ROLE_PUBLIC | DP_ROLE_UPLINK))) ||
 	    ((roles & DP_ROLE_PUBLIC) && (roles & DP_ROLE_BRIDGE)))
 		return err_set(e, -EINVAL,
-			       "%s: the mesh device is nothing else, but on a fabric public, and "
-			       "a public interface is no bridge of backends",
+			       "%s: conflicting roles in edge.conf; the mesh device can also be "
+			       "public only with transport = fabric, and a public interface cannot "
+			       "have the bridge role",
 			       ifname);
 	if (d->is_waiting) {
 		*ret_xdp = dp_is_xdp_taken(d, ifindex) ? DP_XDP_OFF : dp_xdp_mode(ifindex);

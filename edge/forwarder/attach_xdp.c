@@ -118,12 +118,11 @@ static const char *native_hint(enum dp_xdp want, int rc)
 	if (want != DP_XDP_NATIVE)
 		return "";
 	if (rc == -EOPNOTSUPP)
-		return " (the driver has none, or not with an MTU or settings like this; xdp = "
-		       "auto "
-		       "takes what there is)";
+		return " (the driver does not support native XDP with these settings; set xdp = "
+		       "auto)";
 	if (rc == -ERANGE || rc == -EINVAL)
-		return " (an MTU over a page, about 3,500 bytes, or offloads that it can't have "
-		       "together? see requirements.md; xdp = auto takes what there is)";
+		return " (the MTU may be over about 3,500 bytes, or an offload may conflict with "
+		       "XDP; set xdp = auto)";
 	return "";
 }
 
@@ -143,7 +142,7 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 		want = DP_XDP_OFF;
 	if ((fd < 0 && want != DP_XDP_OFF) || rc < 0)
 		return err_set(e, -ENOENT, "the BPF object has no program %s",
-			       prog ? prog : "for this");
+			       prog ? prog : "for this interface");
 	rc = replace(path, ifindex, fd, want, &old);
 	if (rc < 0)
 		return err_set(e, rc, "%s: cannot replace the XDP program: %s", ifname,
@@ -161,7 +160,9 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 			     old == DP_XDP_NATIVE ? XDP_FLAGS_DRV_MODE : XDP_FLAGS_SKB_MODE,
 			     path); /* as it was; the first error is the one to tell */
 	if (is_taken(rc))
-		return err_set(e, -EBUSY, "%s: another XDP program is attached", ifname);
+		return err_set(e, -EBUSY,
+			       "%s: another XDP program is attached; remove it, or set xdp = auto",
+			       ifname);
 	return err_set(e, rc, "%s: cannot attach %s in %s mode: %s%s", ifname, prog,
 		       want == DP_XDP_NATIVE ? "native" : "generic", strerror(-rc),
 		       native_hint(want, rc));

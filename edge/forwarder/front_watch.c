@@ -29,23 +29,24 @@ static void tell_who(const struct keeper_if *i, const struct dp_front_look *look
 {
 	if (look->unwatched)
 		keeper_log("warn", "front_unwatched",
-			   "if=%s hook=%s who=\"%s\" text=\"before our program; whether packets "
-			   "get past can't be counted: %s\"",
+			   "if=%s hook=%s who=\"%s\" text=\"it runs before edgefwd's program, and "
+			   "the packets that it passes on cannot be counted: %s\"",
 			   i->name, hook_text(look), look->who, strerror(-look->unwatched));
 	else
 		keeper_log("info", "front",
-			   "if=%s hook=%s who=\"%s\" text=\"before our program: packets that get "
-			   "past are counted\"",
+			   "if=%s hook=%s who=\"%s\" text=\"it runs before edgefwd's program; "
+			   "edgefwd counts the packets that it passes on\"",
 			   i->name, hook_text(look), look->who);
 }
 
 static void set_blocked(struct keeper_if *i, const struct dp_front_look *look)
 {
-	snprintf(i->trouble, sizeof(i->trouble), "%s at TC %s of %s lets no %s past to edgefwd's",
-		 look->who, hook_text(look), i->name, packets_text(look));
+	snprintf(i->trouble, sizeof(i->trouble),
+		 "%s at TC %s of %s lets no %s past to edgefwd's program", look->who,
+		 hook_text(look), i->name, packets_text(look));
 	if (!i->is_blocked)
 		keeper_log("error", "blocked",
-			   "if=%s hook=%s who=\"%s\" text=\"no %s gets past to our program\"",
+			   "if=%s hook=%s who=\"%s\" text=\"no %s reaches edgefwd's program\"",
 			   i->name, hook_text(look), look->who, packets_text(look));
 	i->is_blocked = true;
 }
@@ -59,13 +60,15 @@ static void moved(struct keeper *k, struct keeper_if *i, const struct dp_front_l
 	i->moves++;
 	i->moved_ms = now_ms;
 	keeper_log("warn", "moved_first",
-		   "if=%s hook=%s who=\"%s\" text=\"no %s got past: our program is first again\"",
+		   "if=%s hook=%s who=\"%s\" text=\"no %s reached edgefwd's program, so it was "
+		   "moved to the front\"",
 		   i->name, hook_text(look), look->who, packets_text(look));
 	if (i->moves >= CONTEST_MOVES)
 		set_blocked(i, look);
 	else
 		snprintf(i->trouble, sizeof(i->trouble),
-			 "%s at TC %s of %s let no %s past to edgefwd's, which is first now",
+			 "%s at TC %s of %s let no %s past to edgefwd's program, which now runs "
+			 "first",
 			 look->who, hook_text(look), i->name, packets_text(look));
 }
 
@@ -90,8 +93,8 @@ void keeper_front_look(struct keeper *k, struct keeper_if *i)
 	} else if (i->is_blocked && (!i->moves || now_ms - i->moved_ms > CONTEST_MS)) {
 		i->is_blocked = false;
 		i->trouble[0] = '\0';
-		keeper_log("info", "unblocked", "if=%s text=\"packets reach our programs again\"",
-			   i->name);
+		keeper_log("info", "unblocked",
+			   "if=%s text=\"packets reach edgefwd's programs again\"", i->name);
 	}
 	if (!i->is_blocked && i->trouble[0] && now_ms - i->moved_ms > TOLD_MS)
 		i->trouble[0] = '\0';

@@ -192,10 +192,10 @@ static void warn_stray_default(struct keeper *k)
 	int oif = any && !out ? any->oif : 0;
 
 	if (oif && oif != k->stray_default_oif && if_indextoname((unsigned int)oif, name))
-		keeper_log(
-			"warn", "default_not_uplink",
-			"if=%s text=\"the default route leads out of it, no uplink pattern does\"",
-			name);
+		keeper_log("warn", "default_not_uplink",
+			   "if=%s text=\"the default route uses this interface, but it is not an "
+			   "uplink; add it to [worker] uplink\"",
+			   name);
 	k->stray_default_oif = oif;
 }
 

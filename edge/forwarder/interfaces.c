@@ -121,7 +121,7 @@ static const char *kind_text(uint16_t kind)
 {
 	switch (kind) {
 	case ARPHRD_LOOPBACK:
-		return "the loopback";
+		return "the loopback interface";
 	case ARPHRD_PPP:
 		return "a PPP link";
 	case ARPHRD_NONE:
@@ -134,7 +134,7 @@ static const char *kind_text(uint16_t kind)
 	case ARPHRD_SIT:
 		return "an IP tunnel";
 	}
-	return "of another kind";
+	return "not an Ethernet interface";
 }
 
 /* Our programs for clients, replies and containers find an IP packet behind 14 bytes. */
@@ -144,11 +144,9 @@ static int check_kinds(const struct keeper_patterns *p, const char *key, struct 
 		uint16_t kind = is_exact(p->text[i]) ? kind_of(p->text[i]) : ARPHRD_ETHER;
 
 		if (kind != ARPHRD_ETHER)
-			return err_set(
-				e, -EINVAL,
-				"%s: got %s, which is %s, want an interface with an Ethernet "
-				"header: the programs read one",
-				key, p->text[i], kind_text(kind));
+			return err_set(e, -EINVAL,
+				       "%s: %s is %s; use an interface with Ethernet headers", key,
+				       p->text[i], kind_text(kind));
 	}
 	return 0;
 }
@@ -156,24 +154,25 @@ static int check_kinds(const struct keeper_patterns *p, const char *key, struct 
 int keeper_check(const struct keeper_config *cfg, struct err *e)
 {
 	if (!if_nametoindex(cfg->mesh_device))
-		return err_set(e, -ENODEV, "mesh device: interface %s does not exist",
+		return err_set(e, -ENODEV, "[mesh] device: interface %s does not exist",
 			       cfg->mesh_device);
 	if ((kind_of(cfg->mesh_device) == ARPHRD_ETHER) != cfg->is_fabric)
-		return err_set(e, -EINVAL, "mesh device: %s is %s Ethernet, want %s",
-			       cfg->mesh_device, cfg->is_fabric ? "no" : "an",
-			       cfg->is_fabric ? "one for mesh transport = fabric"
-					      : "mesh transport = fabric for it, if it is trusted");
-	int rc = check_exact(&cfg->public_if, "edge public", e);
+		return err_set(e, -EINVAL, "[mesh] device: %s is %s Ethernet interface; %s",
+			       cfg->mesh_device, cfg->is_fabric ? "not an" : "an",
+			       cfg->is_fabric ? "transport = fabric requires one"
+					      : "set transport = fabric if that network is "
+						"trusted, because traffic on it is not encrypted");
+	int rc = check_exact(&cfg->public_if, "[edge] public", e);
 
 	if (rc == 0)
-		rc = check_exact(&cfg->uplink, "worker uplink", e);
+		rc = check_exact(&cfg->uplink, "[worker] uplink", e);
 	if (rc == 0)
-		rc = check_exact(&cfg->bridge, "worker bridge", e);
+		rc = check_exact(&cfg->bridge, "[worker] bridge", e);
 	if (rc == 0)
-		rc = check_kinds(&cfg->public_if, "edge public", e);
+		rc = check_kinds(&cfg->public_if, "[edge] public", e);
 	if (rc == 0)
-		rc = check_kinds(&cfg->uplink, "worker uplink", e);
-	return rc < 0 ? rc : check_kinds(&cfg->bridge, "worker bridge", e);
+		rc = check_kinds(&cfg->uplink, "[worker] uplink", e);
+	return rc < 0 ? rc : check_kinds(&cfg->bridge, "[worker] bridge", e);
 }
 
 /* Not the header that our programs for these roles read: told once, and left alone. A pattern may match such an interface, or
@@ -189,9 +188,9 @@ static bool is_unfit(struct keeper *k, const struct nl_link *l, uint32_t roles)
 			return true;
 	k->told[k->told_next++ % KEEPER_TOLD_MAX] = l->ifindex;
 	keeper_log(roles & DP_ROLE_MESH ? "error" : "warn", "interface_ignored",
-		   "if=%s text=\"%s, and the programs there read %s\"", l->name,
-		   l->kind == ARPHRD_ETHER ? "an Ethernet" : kind_text(l->kind),
-		   wants_ethernet ? "an Ethernet header" : "none");
+		   "if=%s text=\"it is %s, but its role needs an interface %s\"", l->name,
+		   l->kind == ARPHRD_ETHER ? "an Ethernet interface" : kind_text(l->kind),
+		   wants_ethernet ? "with Ethernet headers" : "without Ethernet headers");
 	return true;
 }
 
@@ -219,7 +218,9 @@ static struct keeper_if *add(struct keeper *k, const struct nl_link *l)
 			room <= KEEPER_IFS_MAX ? realloc(k->ifs, room * sizeof(*ifs)) : NULL;
 
 		if (!ifs) {
-			keeper_log("error", "interface_ignored", "if=%s text=\"too many\"",
+			keeper_log("error", "interface_ignored",
+				   "if=%s text=\"too many interfaces match the patterns in "
+				   "edge.conf\"",
 				   l->name);
 			return NULL;
 		}
@@ -282,9 +283,10 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	if (k->cfg.xdp == DP_XDP_OFF || i->xdp != DP_XDP_OFF)
 		return;
 	if ((i->roles & DP_ROLE_PUBLIC) || ((i->roles & DP_ROLE_MESH) && k->cfg.is_fabric))
-		keeper_log("warn", "xdp_unavailable", "if=%s text=\"%sTC decides\"", i->name,
+		keeper_log("warn", "xdp_unavailable",
+			   "if=%s text=\"%sTC forwards the packets instead of XDP\"", i->name,
 			   i->is_xdp_taken	     ? "another XDP program is attached; "
-			   : i->roles & DP_ROLE_MESH ? "no native mode; "
+			   : i->roles & DP_ROLE_MESH ? "the driver has no native XDP; "
 						     : "");
 }
 
@@ -363,7 +365,9 @@ void keeper_if_verify(struct keeper *k)
 			continue;
 		}
 		if (is_there && !is_free) {
-			keeper_log("warn", "programs_lost", "if=%s text=\"somebody took them off\"",
+			keeper_log("warn", "programs_lost",
+				   "if=%s text=\"another process detached edgefwd's programs; "
+				   "attaching them again\"",
 				   i->name);
 			i->attached = 0;
 			i->is_blocked = true; /* unless they can be put back */

@@ -55,7 +55,7 @@ int dp_kernel_probe(struct dp_kernel *ret_kernel, struct err *e)
 	int rc = load_xdp(INSNS(nothing));
 
 	if (rc < 0)
-		return err_set(e, rc, "the kernel refuses the smallest BPF program: %s%s",
+		return err_set(e, rc, "the kernel refuses to load even a minimal BPF program: %s%s",
 			       strerror(-rc),
 			       rc == -EPERM ? " (needs CAP_BPF, CAP_NET_ADMIN, CAP_PERFMON)" : "");
 	ret_kernel->has_meta = load_xdp(INSNS(meta)) == 0;
@@ -69,6 +69,6 @@ void dp_kernel_text(const struct dp_kernel *kernel, char ret_text[DP_KERNEL_TEXT
 
 	(void)uname(&name); /* fails for no reason that could apply here */
 	snprintf(ret_text, DP_KERNEL_TEXT_MAX, "%.64s, %s, %s", name.release,
-		 kernel->has_meta ? "XDP metadata" : "no XDP metadata: TC decides alone",
+		 kernel->has_meta ? "XDP metadata" : "no XDP metadata: only TC is used",
 		 kernel->has_tcx ? "tcx" : "no tcx: TC filters");
 }

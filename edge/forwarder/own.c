@@ -146,7 +146,9 @@ void keeper_own_rules(struct keeper *k)
 			want_rules(k, k->ifs[i].name, &want);
 	if (want.over != k->own_over && want.over)
 		keeper_log("warn", "own_rules_full",
-			   "over=%zu text=\"containers there can't reach VIPs\"", want.over);
+			   "over=%zu text=\"too many routing rules are needed; containers on some "
+			   "bridges cannot reach VIPs\"",
+			   want.over);
 	k->own_over = want.over;
 	cbs.arg = &have;
 	int rc = nl_dump_rules(k->nl, &cbs);
@@ -237,6 +239,8 @@ void keeper_own_addrs(struct keeper *k)
 	}
 	if (rc < 0 || now.over)
 		keeper_log("warn", "own_addresses", "over=%zu text=\"%s\"", now.over,
-			   rc < 0 ? strerror(-rc) : "packets from them are left to the network");
+			   rc < 0 ? strerror(-rc)
+				  : "this node has too many addresses; VIP traffic from the extra "
+				    "ones is routed normally");
 	k->is_own_dirty = rc < 0;
 }

@@ -104,7 +104,7 @@ int dp_pin_lock(const char *pin_dir, struct err *e)
 		return err_set(e, -errno, "%s: cannot open: %s", pin_dir, strerror(errno));
 	if (fchmod(fd, 0700) < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0) {
 		rc = errno == EWOULDBLOCK
-			     ? err_set(e, -EBUSY, "another edgefwd holds %s: stop it first",
+			     ? err_set(e, -EBUSY, "another edgefwd is using %s; stop it first",
 				       pin_dir)
 			     : err_set(e, -errno, "%s: cannot lock: %s", pin_dir, strerror(errno));
 		close(fd);

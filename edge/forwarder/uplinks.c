@@ -184,7 +184,8 @@ bool keeper_egress_update(struct keeper *k, bool is_due)
 	}
 	if (g->over != g->over_told && g->over)
 		keeper_log("warn", "egress_full",
-			   "prefixes=%zu over=%zu text=\"the rest go where shorter ones lead\"",
+			   "prefixes=%zu over=%zu text=\"too many routes; replies to the extra "
+			   "prefixes follow less specific routes\"",
 			   g->now_count, g->over);
 	if ((g->now_count > 0) != g->is_several || g->now_count != g->was_count)
 		keeper_log("info", "egress", "uplinks=%u prefixes=%zu", uplinks, g->now_count);

@@ -135,10 +135,10 @@ static const char *why_not(struct keeper *k)
 	if (!mesh->is_up)
 		return "the mesh device is down";
 	if (!(mesh->attached & DP_ROLE_MESH))
-		return "the mesh device has no programs";
+		return "the mesh device has no BPF programs attached";
 	if (blocked)
 		return blocked;
-	return has_public ? NULL : "no public interface is up and has programs";
+	return has_public ? NULL : "no public interface is up with BPF programs attached";
 }
 
 static bool is_edged_silent(const struct keeper *k)
@@ -156,8 +156,8 @@ void keeper_vip_judge(struct keeper *k)
 	if (is_silent != k->is_edged_silent)
 		keeper_log(is_silent ? "warn" : "info", is_silent ? "edged_silent" : "edged_back",
 			   "text=\"%s\"",
-			   is_silent ? "VIPs are announced as stale"
-				     : "VIPs are announced as before");
+			   is_silent ? "edged does not respond; VIPs are announced as stale"
+				     : "edged responds again; VIPs are announced normally");
 	if (why && strcmp(why, k->vip_gate) != 0)
 		keeper_log("error", "cannot_forward", "text=\"%s: no VIP is announced\"", why);
 	if (!why && k->vip_gate[0])
@@ -245,7 +245,7 @@ int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *
 	case FWD_VIP_ADD:
 	case FWD_VIP_STALE:
 		if (!is_allowed(k, &addr))
-			return err_set(e, -EPERM, "%s is in no configured vip_prefix",
+			return err_set(e, -EPERM, "%s is outside every vip_prefix in edge.conf",
 				       ip_text(&addr, text));
 		rc = put(k, &addr, msg->verb == FWD_VIP_STALE);
 		break;

@@ -94,8 +94,8 @@ static void ready_tcp(struct sock_probe *s)
 	else if (d->len >= 2 && d->len >= want)
 		judge(d, d->reply + 2, want - 2);
 	else if (n == 0)
-		check_probe_done(&s->base, CHECK_BAD, "closed after %zu bytes of an answer",
-				 d->len);
+		check_probe_done(&s->base, CHECK_BAD,
+				 "connection closed after %zu bytes of the response", d->len);
 }
 
 static int begin(struct check_probe *p)

@@ -87,11 +87,11 @@ enum check_verdict check_dns_judge(const struct model_check *spec, uint16_t id,
 
 	if (len > CHECK_DNS_REPLY_MAX || ns_initparse(reply, (int)len, &msg) ||
 	    !ns_msg_getflag(msg, ns_f_qr)) {
-		snprintf(ret_why, 96, "reply of %zu bytes is no DNS answer", len);
+		snprintf(ret_why, 96, "reply of %zu bytes is not a DNS response", len);
 		return CHECK_BAD;
 	}
 	if (ns_msg_id(msg) != id || !is_question_ours(spec, &msg)) {
-		snprintf(ret_why, 96, "reply of %zu bytes answers another question", len);
+		snprintf(ret_why, 96, "reply of %zu bytes is for a different query", len);
 		return CHECK_BAD;
 	}
 	rcode = (unsigned)ns_msg_getflag(msg, ns_f_rcode);

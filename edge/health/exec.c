@@ -95,7 +95,7 @@ static void judge(struct exec_probe *x, const siginfo_t *end)
 	x->output[x->output_len] = 0;
 	check_printable(x->output);
 	if (end->si_code != CLD_EXITED) {
-		check_probe_done(&x->base, v, "ended by signal %d%s%s", end->si_status,
+		check_probe_done(&x->base, v, "killed by signal %d%s%s", end->si_status,
 				 x->output[0] ? ": " : "", x->output);
 		return;
 	}

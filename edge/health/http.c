@@ -59,16 +59,16 @@ static void judge(struct http_probe *h, CURLcode rc)
 	if (rc && h->is_enough)
 		rc = CURLE_OK;
 	if (h->is_headers_huge) {
-		check_probe_done(p, CHECK_BAD, "headers of more than %d bytes", HEADERS_MAX);
+		check_probe_done(p, CHECK_BAD, "response headers exceed %d bytes", HEADERS_MAX);
 	} else if (rc == CURLE_COULDNT_CONNECT && error) {
 		check_probe_done(p, check_is_our_fault(-(int)error) ? CHECK_NO_RESULT : CHECK_BAD,
 				 "%s", uv_strerror(-(int)error));
 	} else if (rc == CURLE_OUT_OF_MEMORY) {
 		check_probe_done(p, CHECK_NO_RESULT, "out of memory");
 	} else if (rc == CURLE_UNSUPPORTED_PROTOCOL || rc == CURLE_WEIRD_SERVER_REPLY) {
-		check_probe_done(p, CHECK_BAD, "the answer is not HTTP");
+		check_probe_done(p, CHECK_BAD, "the response is not HTTP");
 	} else if (rc == CURLE_GOT_NOTHING) {
-		check_probe_done(p, CHECK_BAD, "closed without an answer");
+		check_probe_done(p, CHECK_BAD, "connection closed without a response");
 	} else if (rc) {
 		check_probe_done(p, CHECK_BAD, "%s",
 				 h->error[0] ? h->error : lib->easy_strerror(rc));
@@ -103,7 +103,7 @@ static void reap(struct check_http_multi *m)
 		judge(h, msg->data.result);
 	}
 	while ((lost = TAILQ_FIRST(&m->unwatched)))
-		check_probe_done(&lost->base, CHECK_NO_RESULT, "can't watch its socket: %s",
+		check_probe_done(&lost->base, CHECK_NO_RESULT, "cannot poll the check's socket: %s",
 				 uv_strerror(lost->unwatched));
 }
 

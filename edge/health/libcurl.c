@@ -38,20 +38,21 @@ const struct curl_lib *curl_lib_get(struct err *e)
 		return &lib;
 	handle = dlopen(CURL_LIB_SONAME, RTLD_NOW | RTLD_LOCAL);
 	if (!handle) {
-		(void)err_set(e, -ELIBACC, "check: http: %s", dlerror());
+		(void)err_set(e, -ELIBACC, "HTTP checks need libcurl: %s", dlerror());
 		return NULL;
 	}
 	for (size_t i = 0; i < sizeof(function) / sizeof(function[0]); i++) {
 		symbol = dlsym(handle, function[i].symbol);
 		if (!symbol) {
-			(void)err_set(e, -ELIBACC, "check: http: %s", dlerror());
+			(void)err_set(e, -ELIBACC, "HTTP checks need libcurl: %s", dlerror());
 			(void)dlclose(handle);
 			return NULL;
 		}
 		memcpy((char *)&lib + function[i].at, &symbol, sizeof(symbol));
 	}
 	if (lib.global_init(CURL_GLOBAL_DEFAULT)) {
-		(void)err_set(e, -ELIBACC, "check: http: %s can't begin", CURL_LIB_SONAME);
+		(void)err_set(e, -ELIBACC, "HTTP checks need libcurl: %s failed to initialize",
+			      CURL_LIB_SONAME);
 		(void)dlclose(handle);
 		return NULL;
 	}

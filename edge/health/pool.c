@@ -68,15 +68,17 @@ int check_pool_allows(const struct check_pool *pool, const struct model_check *s
 		return 0;
 	if (!pool->program_dir[0])
 		return err_set(e, -EACCES,
-			       "check: exec: this node's edge.conf allows no programs: [worker] "
-			       "check_dir is not set");
+			       "[worker] check_dir is not set in this node's edge.conf, and exec "
+			       "checks need it");
 	snprintf(path, sizeof(path), "%s/%.*s", pool->program_dir, name_len, spec->target);
 	if (access(path, X_OK) || stat(path, &st) < 0)
-		return err_set(e, -errno, "check: run: %.120s: %s", path, strerror(errno));
+		return err_set(e, -errno, "program %.*s: %s (check_dir is %s)", name_len,
+			       spec->target, strerror(errno), pool->program_dir);
 	if (!is_trusted(&st, false))
 		return err_set(e, -EPERM,
-			       "check: run: %.120s: mode %04o, user %u: others may write it", path,
-			       (unsigned int)st.st_mode & 07777, (unsigned int)st.st_uid);
+			       "other users may write the check program %.100s (mode %04o, user "
+			       "%u); give it to root and run chmod go-w",
+			       path, (unsigned int)st.st_mode & 07777, (unsigned int)st.st_uid);
 	return 0;
 }
 
@@ -84,12 +86,12 @@ static int distrust(const char *path, const char *part, const struct stat *st, s
 {
 	if (st->st_uid != 0 && st->st_uid != geteuid())
 		return err_set(e, -EPERM,
-			       "check_dir %s: %s belongs to user %u, want root or user %u, who "
-			       "runs the programs",
+			       "check_dir %s: %s belongs to user %u; it must belong to root or to "
+			       "user %u, which runs the programs",
 			       path, part, (unsigned int)st->st_uid, (unsigned int)geteuid());
 	return err_set(e, -EPERM,
-		       "check_dir %s: %s has mode %04o, group or others may write there; want "
-		       "0755 or less",
+		       "check_dir %s: %s has mode %04o, so group or others may write there; run "
+		       "chmod go-w on it",
 		       path, part, (unsigned int)st->st_mode & 07777);
 }
 
@@ -103,7 +105,8 @@ int check_dir_trust(const char *path, char ret_real[CHECK_DIR_MAX], struct err *
 	if (!S_ISDIR(st.st_mode))
 		return err_set(e, -ENOTDIR, "check_dir %s: not a directory", path);
 	if (strlen(real) >= CHECK_DIR_MAX)
-		return err_set(e, -ENAMETOOLONG, "check_dir %s: is %.60s..., want at most %d bytes",
+		return err_set(e, -ENAMETOOLONG,
+			       "check_dir %s: the resolved path %.60s... is longer than %d bytes",
 			       path, real, CHECK_DIR_MAX - 1);
 	if (!is_trusted(&st, false))
 		return distrust(path, "it", &st, e);

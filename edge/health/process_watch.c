@@ -109,7 +109,7 @@ int watch_check(const char *spec, struct err *e)
 	return is_good ? 0
 		       : err_set(e, -EINVAL, "watch: got '%.60s', want %s behind %s", spec,
 				 kind == PID	? "the number of a process"
-				 : kind == UNIT ? "a unit's name"
+				 : kind == UNIT ? "a systemd unit name"
 						: "an absolute path",
 				 prefix[kind]);
 }
@@ -253,7 +253,7 @@ static void on_ended(uv_poll_t *h, int status, int events)
 		look_pid(w);
 	if (w->at)
 		return; /* the successor */
-	snprintf(why, sizeof(why), "process %ld has ended", w->pid);
+	snprintf(why, sizeof(why), "process %ld has exited", w->pid);
 	tell(w, WATCH_GONE, why);
 }
 
@@ -304,16 +304,16 @@ static void look_pid(struct watch *w)
 	}
 	if (fd < 0) {
 		if (w->kind == PIDFILE && (!pid || pid != w->pid))
-			snprintf(why, sizeof(why), "%.48s names no process", w->name);
+			snprintf(why, sizeof(why), "no running process in pid file %.48s", w->name);
 		else
-			snprintf(why, sizeof(why), "process %ld has ended", pid);
+			snprintf(why, sizeof(why), "process %ld has exited", pid);
 		tell(w, WATCH_GONE, why);
 		return;
 	}
 	w->pid = pid;
 	if (hold(w, fd, UV_READABLE, on_ended))
 		return;
-	snprintf(why, sizeof(why), "process %ld is there", pid);
+	snprintf(why, sizeof(why), "process %ld is running", pid);
 	tell(w, WATCH_ALIVE, why);
 }
 
@@ -407,9 +407,9 @@ static void look_cgroup(struct watch *w)
 	fd = w->kind == UNIT ? open_unit(w) : open_group(w->name);
 	if (fd == -ENOENT || fd == -ENODEV || fd == -ENOTDIR) {
 		if (w->state == WATCH_UNKNOWN)
-			tell_unknown(w, "no such control group has been seen");
+			tell_unknown(w, "its control group does not exist yet");
 		else
-			tell(w, WATCH_GONE, "its control group is not there");
+			tell(w, WATCH_GONE, "its control group no longer exists");
 	} else if (fd < 0) {
 		tell_unknown(w, strerror(-fd));
 	}

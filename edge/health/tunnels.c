@@ -284,8 +284,8 @@ int tunnels_open(uv_loop_t *uv, const struct tunnels_config *cfg, struct tunnels
 		if (t->fd >= 0)
 			close(t->fd);
 		free(t);
-		return err_set(e, rc, "pings to other nodes from %s: %s", ip_text(&cfg->from, text),
-			       strerror(-rc));
+		return err_set(e, rc, "cannot open a socket to ping other nodes from %s: %s",
+			       ip_text(&cfg->from, text), strerror(-rc));
 	}
 	uv_timer_init(uv, &t->timer);
 	t->open_handles = 2;

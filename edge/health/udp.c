@@ -20,7 +20,8 @@ static void ready(struct sock_probe *s)
 	if (n < 0)
 		sock_failed(s, -errno);
 	else if (kept < spec->expect_len || memcmp(reply, spec->expect, spec->expect_len) != 0)
-		check_probe_done(&s->base, CHECK_BAD, "reply of %zd bytes is not as expected", n);
+		check_probe_done(&s->base, CHECK_BAD,
+				 "reply of %zd bytes does not begin with the expected bytes", n);
 	else if (!check_matches(&s->base, reply, kept))
 		check_probe_done(&s->base, CHECK_BAD, "reply of %zd bytes does not match '%s'", n,
 				 spec->match);

@@ -102,7 +102,7 @@ flood_end() {
 : >"$LOG"
 flood_begin
 theirs first 0 ingress fra-1 $VIP
-ok 'theirs takes packets to the VIP alone: ours is put first' lab_wait 'its line' 30 logged 'moved_first if=eth0 hook=ingress .*no packet to a VIP got past'
+ok 'theirs takes packets to the VIP alone: ours is put first' lab_wait 'its line' 30 logged 'moved_first if=eth0 hook=ingress .*no packet to a VIP reached'
 ok '... clients are served' lab_wait 'an answer' 5 answers
 gone
 flood_end

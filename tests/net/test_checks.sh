@@ -102,7 +102,7 @@ refused() { # SPEC PATTERN
 	out=$(lab_ctl fra-1 backend add zero "$A:1" --check "$1" 2>&1) && return 1
 	like "$out" "$2"
 }
-ok 'a program that is not there is refused' refused exec:run=missing '*checks/missing: No such file*'
+ok 'a program that is not there is refused' refused exec:run=missing '*program missing: No such file*check_dir is */checks)*'
 ok 'a path is refused' refused exec:run=../word '*a file name*'
 ok 'a pattern that is none is refused' refused 'http:match=(' '*Unmatched*'
 text() { # what people see

@@ -100,7 +100,7 @@ jumbo_refused() {
 	LAB_EXTRA[fra-1]=$'xdp = native\n'
 	lab_conf fra-1
 	lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" >"$LAB_DIR/refusal" 2>&1 && return 1
-	grep 'eth0: cannot attach dp_xdp in native mode: .*MTU over a page' "$LAB_DIR/refusal"
+	grep 'eth0: cannot attach dp_xdp in native mode: .*the MTU may be over' "$LAB_DIR/refusal"
 }
 ok 'MTU 9,000: native mode refuses and says why' jumbo_refused
 jumbo() {

@@ -172,15 +172,15 @@ for key in public uplink bridge; do
 	section=worker
 	[ $key = public ] && section=edge
 	sed -e "/^$key = /d" -e "s/^\\[$section\\]/&\\n$key = tun0/" "$conf" >"$dir/bad.conf"
-	want="$key: got tun0, which is a tun or WireGuard device, want an interface with an Ethernet header"
+	want="$key: tun0 is a tun or WireGuard device; use an interface with Ethernet headers"
 	check "--check refuses a tun device as $key" refuses "$want" in_ns "$fwd" -c "$dir/bad.conf" --check
 	check "  and so does the start" refuses "$want" in_ns "$fwd" -c "$dir/bad.conf"
 done
 ip -n "$ns" link del tun0
 sed 's/^public = .*/public = lo/' "$conf" >"$dir/bad.conf"
-check "--check refuses the loopback as public" refuses 'public: got lo, which is the loopback' in_ns "$fwd" -c "$dir/bad.conf" --check
+check "--check refuses the loopback as public" refuses 'public: lo is the loopback' in_ns "$fwd" -c "$dir/bad.conf" --check
 sed 's/^device = .*/device = pub0/' "$conf" >"$dir/bad.conf"
-check "--check refuses an Ethernet as WireGuard's mesh device" refuses 'mesh device: pub0 is an Ethernet' in_ns "$fwd" -c "$dir/bad.conf" --check
+check "--check refuses an Ethernet as WireGuard's mesh device" refuses 'device: pub0 is an Ethernet' in_ns "$fwd" -c "$dir/bad.conf" --check
 check "  and nothing was attached" not has_xdp pub0
 
 # ---- start and attach
@@ -202,8 +202,8 @@ check "  TC egress on mesh0" has_filter mesh0 egress dp_tc_mesh_out
 check "pin directory is 0700" test "$(stat -c %a "$pin")" = 700
 check "socket is 0660 and the user's group's" test "$(stat -c %a:%G "$dir/edgefwd.sock")" = "660:$(id -gn nobody)"
 sed "s,^socket = .*,socket = $dir/other.sock," "$conf" >"$dir/second.conf"
-check "a second edgefwd on the same pins is refused" refuses 'another edgefwd holds' in_ns "$fwd" -c "$dir/second.conf"
-check "--detach is refused while edgefwd runs" refuses 'another edgefwd holds' in_ns "$fwd" -c "$conf" --detach
+check "a second edgefwd on the same pins is refused" refuses 'another edgefwd is using' in_ns "$fwd" -c "$dir/second.conf"
+check "--detach is refused while edgefwd runs" refuses 'another edgefwd is using' in_ns "$fwd" -c "$conf" --detach
 
 # ---- default routes
 check "no default: one through the mesh, IPv4" default_via -4 'dev mesh0 proto 238 .*metric 4000000000'
@@ -289,7 +289,7 @@ tell 4 2 $vip4
 check "stale VIP: the metric changes" route_is -4 'blackhole 198.51.100.1 proto 237 metric 2000'
 check "  and the old route is gone" not route_is -4 'blackhole 198.51.100.1 proto 237 metric 100$'
 put hello_and 4 1 $other
-check "VIP outside vip_prefix is refused" contains 'in no configured vip_prefix' ask
+check "VIP outside vip_prefix is refused" contains 'outside every vip_prefix' ask
 check "  and no route is made" not route_is -4 '203.0.113.1'
 tell 4 4 $none 4 1 $vip4
 check "half a list withdraws nothing" route_is -6 'blackhole 2001:db8:100::1'

@@ -127,7 +127,7 @@ stands() {
 }
 QUIET=fra-2/quiet/10.1.2.9:7300
 ok 'a backend without a check, its process watched' stands
-ended_process() { lab_app_kill alone && lab_wait 'failing' 2 is_health $QUIET 'failing process * has ended'; }
+ended_process() { lab_app_kill alone && lab_wait 'failing' 2 is_health $QUIET 'failing process * has exited'; }
 ok '  is out when the process ends' ended_process
 new_process() {
 	serve alone fra-2 7300

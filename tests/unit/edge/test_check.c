@@ -260,7 +260,7 @@ static void test_check_when_backend_is_bad_then_failing_and_says_why(void **stat
 		{"udp refused", "127.0.0.3", UDP ",interval=60s,timeout=60s", "connection refused"},
 		{"udp refused, IPv6", "::1", UDP ",interval=60s,timeout=60s", "connection refused"},
 		{"udp wrong reply", "127.0.0.3", UDP ",interval=60s,timeout=60s",
-		 "reply of 5 bytes is not as expected"},
+		 "reply of 5 bytes does not begin with the expected bytes"},
 		{"udp wrong, no match", "127.0.0.3",
 		 "udp:send=text:ping,match=g$,interval=60s,timeout=60s",
 		 "reply of 5 bytes does not match 'g$'"},

@@ -32,15 +32,16 @@ static void test_http_when_answered_then_says_what_was_wrong(void **state)
 		{"http:status=200-299" PATIENT,
 		 "HTTP/1.1 302 There\r\nLocation: http://127.0.0.2:9/\r\nContent-Length: 0\r\n\r\n",
 		 "status 302, want 200-299", false},
-		{"http:path=/" PATIENT, "SSH-2.0-x\r\n", "the answer is not HTTP", false},
-		{"http:path=/" PATIENT, "\x01\x02\x03\x04garbage", "the answer is not HTTP", false},
-		{"http:path=/" PATIENT, CLOSE, "closed without an answer", false},
+		{"http:path=/" PATIENT, "SSH-2.0-x\r\n", "the response is not HTTP", false},
+		{"http:path=/" PATIENT, "\x01\x02\x03\x04garbage", "the response is not HTTP",
+		 false},
+		{"http:path=/" PATIENT, CLOSE, "connection closed without a response", false},
 		{"http:timeout=50ms,interval=60s", HANG, "timed out after 50 ms", false},
 		{"http:path=/" PATIENT, ENDLESS, "status 200 in ", true},
 		{"http:match=no play" PATIENT, ENDLESS, "status 200 in ", true},
 		{"http:match=rest" PATIENT, ENDLESS,
 		 "status 200, the first 16384 bytes don't match 'rest'", false},
-		{"http:path=/" PATIENT, ENDLESS_HEAD, "headers of more than 65536 bytes", false},
+		{"http:path=/" PATIENT, ENDLESS_HEAD, "response headers exceed 65536 bytes", false},
 		{"http:path=/,interval=60s,timeout=2s", NO_BODY, "status 200 in ", true},
 		{"http:method=HEAD" PATIENT, OK, "status 200 in ", true},
 	};
@@ -131,7 +132,7 @@ static void test_http_when_one_cannot_be_watched_then_the_others_go_on(void **st
 	for (size_t i = 0; i < COUNT(other); i++) {
 		check_see(other[i], &look);
 		unwatched += look.last == CHECK_NO_RESULT &&
-			     strstr(look.output, "can't watch its socket: no space left");
+			     strstr(look.output, "cannot poll the check's socket: no space left");
 		check_stop(other[i]);
 	}
 	assert_int_equal(good_results, COUNT(other) - 1);

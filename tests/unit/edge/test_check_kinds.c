@@ -31,9 +31,9 @@ static void test_dns_when_answered_then_says_what_was_wrong(void **state)
 		{"dns:name=a.example,rcode=REFUSED" PATIENT, SAY(HEADER("\x81\x85", "\0") ""),
 		 "rcode REFUSED in ", true, false},
 		{"dns:name=a.example" PATIENT, SAY(HEADER("\x01\x00", "\0") ""),
-		 "reply of 27 bytes is no DNS answer", false, true},
-		{"dns:name=a.example" PATIENT, SAY("garbage"), "reply of 7 bytes is no DNS answer",
-		 false, true},
+		 "reply of 27 bytes is not a DNS response", false, true},
+		{"dns:name=a.example" PATIENT, SAY("garbage"),
+		 "reply of 7 bytes is not a DNS response", false, true},
 	};
 #undef SAY
 
@@ -106,7 +106,7 @@ static void test_exec_when_run_then_its_code_decides(void **state)
 		 MODEL_HEALTH_PASSING, true},
 		{"p", "#!/bin/sh\necho gone >&2; exit 2\n", "exit 2: gone", MODEL_HEALTH_FAILING,
 		 false},
-		{"p", "#!/bin/sh\nkill -9 $$\n", "ended by signal 9", MODEL_HEALTH_FAILING, false},
+		{"p", "#!/bin/sh\nkill -9 $$\n", "killed by signal 9", MODEL_HEALTH_FAILING, false},
 		{"p", "#!/bin/sh\nprintf 'a\\033[1mb\\nc'\n", "a [1mb c", MODEL_HEALTH_PASSING,
 		 false},
 		{"p", "#!/bin/sh\nhead -c 1000000 /dev/zero | tr '\\0' x\n", "xxxxxxxx",
@@ -318,7 +318,7 @@ static void test_exec_when_others_may_write_the_program_then_no_result(void **st
 	snprintf(path, sizeof(path), "%s/p", bed.dir);
 	assert_int_equal(chmod(path, 0777), 0);
 	assert_int_equal(check_pool_allows(bed.pool, &spec, &e), -EPERM);
-	assert_non_null(strstr(e.text, "others may write it"));
+	assert_non_null(strstr(e.text, "other users may write"));
 }
 
 static void test_warning_when_it_varies_then_after_fall_and_rise(void **state)

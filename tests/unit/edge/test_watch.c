@@ -167,7 +167,7 @@ static void test_pid_when_it_ends_then_told_once(void **state)
 	until_calls(1, WATCH_ALIVE);
 	kill(bed.child, SIGKILL);
 	until_calls(2, WATCH_GONE);
-	assert_non_null(strstr(bed.why, "has ended"));
+	assert_non_null(strstr(bed.why, "has exited"));
 	end_child();
 }
 
