@@ -103,7 +103,7 @@ static int check_sizes(const struct dp_sizes *s, struct err *e)
 
 	for (size_t i = 0; i < sizeof(limit) / sizeof(limit[0]); i++)
 		if (limit[i].got > limit[i].max)
-			return err_set(e, -EINVAL, "forwarder %s: got %u, want at most %u",
+			return err_set(e, -EINVAL, "[forwarder] %s: got %u, want at most %u",
 				       limit[i].key, limit[i].got, limit[i].max);
 	return 0;
 }
@@ -169,13 +169,14 @@ static int adopt_map(struct bpf_map *map, const char *path, const char *size_key
 	if (fd == -ENOENT)
 		return 0;
 	if (fd < 0)
-		return err_set(e, fd, "%s: cannot open pin: %s", path, strerror(-fd));
+		return err_set(e, fd, "%s: cannot open the pinned map: %s", path, strerror(-fd));
 	int rc = bpf_obj_get_info_by_fd(fd, &info, &len);
 
 	if (rc >= 0 && is_any_size && info.max_entries)
 		(void)bpf_map__set_max_entries(map, info.max_entries); /* fails only after load */
 	if (rc < 0) {
-		rc = err_set(e, -EPROTONOSUPPORT, "%s is no map: run `edgefwd --detach`", path);
+		rc = err_set(e, -EPROTONOSUPPORT, "%s is not a BPF map; run `edgefwd --detach`",
+			     path);
 		goto out;
 	}
 	const struct {
@@ -192,16 +193,16 @@ static int adopt_map(struct bpf_map *map, const char *path, const char *size_key
 	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
 		if (same[i].got == same[i].want)
 			continue;
-		rc = err_set(
-			e, -EPROTONOSUPPORT,
-			"%s: pinned map has %s %u, want %u%s%s: put the old value back, or run "
-			"`edgefwd --detach` and start again (forwarding stops meanwhile)",
-			path, same[i].what, same[i].got, same[i].want,
-			size_key ? " by [forwarder] " : "", size_key ? size_key : "");
+		rc = err_set(e, -EPROTONOSUPPORT,
+			     "%s: pinned map has %s %u, want %u%s%s: restore the old value, or run "
+			     "`edgefwd --detach` and start again (forwarding stops meanwhile)",
+			     path, same[i].what, same[i].got, same[i].want,
+			     size_key ? " by [forwarder] " : "", size_key ? size_key : "");
 		goto out;
 	}
 	rc = bpf_map__reuse_fd(map, fd);
-	rc = rc < 0 ? err_set(e, rc, "%s: cannot reuse: %s", path, strerror(-rc)) : 1;
+	rc = rc < 0 ? err_set(e, rc, "%s: cannot reuse the pinned map: %s", path, strerror(-rc))
+		    : 1;
 out:
 	close(fd);
 	return rc;
@@ -337,8 +338,7 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 		return err_set(e, rc, "dp_host: cannot read: %s", strerror(-rc));
 	if (host.abi && host.abi != DP_ABI_VERSION)
 		return err_set(e, -EPROTONOSUPPORT,
-			       "%s: maps are of ABI %u, this edgefwd has %u: somebody else wrote "
-			       "them; run "
+			       "%s: the maps have ABI %u, but this edgefwd needs ABI %u; run "
 			       "`edgefwd --detach` and start again (forwarding stops meanwhile)",
 			       d->pin_dir, host.abi, DP_ABI_VERSION);
 	*ret_was_adopted = adopted > 0;

@@ -329,15 +329,18 @@ static void test_warning_when_it_varies_then_after_fall_and_rise(void **state)
 	/* good, warns 3 times, good from then on */
 	program("p", "#!/bin/sh\nd=$(dirname $0); echo >>$d/n; n=$(wc -l <$d/n)\n"
 		     "[ $n -ge 2 ] && [ $n -le 4 ] && exit 1\nexit 0\n");
-	start("exec:run=p,interval=50ms,timeout=50ms,rise=2,fall=2", 7, MODEL_HEALTH_UNKNOWN);
-	/* a slow machine may miss the time: only what follows a change of state is looked at */
-	while (!(bed.calls && bed.last.is_warning) && !bed.is_limit_over)
+	start("exec:run=p,interval=60s,timeout=60s,rise=2,fall=2", 7, MODEL_HEALTH_UNKNOWN);
+	while (!(bed.calls && bed.last.is_warning) && !bed.is_limit_over) {
+		check_kick(bed.check);
 		uv_run(&bed.uv, UV_RUN_ONCE);
+	}
 	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
 	check_see(bed.check, &look);
 	assert_int_equal(look.last, CHECK_WARN);
-	while (bed.last.is_warning && !bed.is_limit_over)
+	while (bed.last.is_warning && !bed.is_limit_over) {
+		check_kick(bed.check);
 		uv_run(&bed.uv, UV_RUN_ONCE);
+	}
 	assert_false(bed.last.is_warning);
 }
 
