@@ -40,7 +40,7 @@ static void test_doc_when_reason_exists_then_listed(void **state)
 	(void)state;
 	for (size_t i = 0; i < DP_REASON_COUNT; i++) {
 		snprintf(line, sizeof(line), "| `%s` | %s | %s |", reasons[i].text,
-			 reasons[i].drop ? "dropped" : "goes on", reasons[i].meaning);
+			 reasons[i].drop ? "dropped" : "handled", reasons[i].meaning);
 		if (!strstr(doc, line))
 			fail_msg("docs/reference/drop-reasons.md lacks: %s", line);
 	}
