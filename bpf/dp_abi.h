@@ -506,7 +506,7 @@ struct dp_stat {
 };
 DP_ASSERT_SIZE(struct dp_stat, 16);
 
-/* ---- Data-path ping (DESIGN: the second life of a node). UDP to the mesh address, answered in TC. */
+/* ---- Data-path ping (docs/design/gossip.md). UDP to the mesh address, answered in TC. */
 #define DP_PING_PORT                                                                               \
 	7947u /* destination port of requests; replies go to the request's source port */
 #define DP_PING_BYTES 16u	     /* payload: magic, kind, cookie */

@@ -2,7 +2,7 @@
 /* bpf/dp_client.h - which clients have come by a VIP, and from which ports: for UDP answers whose flow has left its table.
  *
  * One entry for a client and a backend's port, however many flows there are, so it stays for hours where a busy resolver's
- * flows stay for seconds. It holds the client's ports as bits: an exact one for each of 53, 123 and the like (below 1024, by 64),
+ * flows stay for seconds. It holds the client's ports as bits: one word for those below 1024 (16 ports share each bit),
  * seven words for all others. What the backend's host begins by itself from the same port, to a port that has not asked, is
  * no answer and stays the host's own.
  */

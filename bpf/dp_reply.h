@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/dp_reply.h - what leaves this machine: is it a reply of a flow? Then put the VIP back and send it to its edge.
  *
- * Anything else is left alone. A reply never leaves with the backend's real address: rewritten, or dropped.
+ * Anything else is left alone. A reply of a flow in the table is rewritten or dropped; it never leaves as it is.
  */
 #ifndef DP_REPLY_H
 #define DP_REPLY_H
