@@ -102,7 +102,7 @@ ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-ou
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_package.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -278,21 +278,24 @@ install: $(PROGS)
 	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
 	for p in edge.conf edge.services; do echo ".so man5/$$p.5" > $(DESTDIR)$(PREFIX)/share/man/man8/$$p.8; done
 	install -m 644 README.md CHANGELOG.md LICENSE packaging/edge.conf.example $(DESTDIR)$(PREFIX)/share/doc/edge
+	for f in $(DOC_FILES); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/edge/$$f || exit; done
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/share/bash-completion/completions/edgectl
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/$(ZSH_DIR)/_edgectl
 	install -m 644 packaging/edge.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/edge.conf
 	install -m 755 packaging/edge-generator $(DESTDIR)$(PREFIX)/lib/systemd/system-generators
 	for u in packaging/*.service; do sed 's,@PREFIX@,$(PREFIX),g' $$u > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$(basename $$u); done
+# These keep their paths, so that the links in the manual work.
+DOC_FILES = $(shell find docs -type f) packaging/prometheus/edge.rules.yml packaging/grafana/edge.json
 # Where Debian's zsh looks.
 ZSH_DIR = share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
 
 DEB = build/edge_$(VERSION)_$(shell dpkg --print-architecture).deb
 deb: ## build/edge_VERSION_amd64.deb, for Debian 12: what `make install` installs
 deb: $(PROGS)
-	$(Q)rm -rf $(OUT)/deb
-	$(Q)$(MAKE) --no-print-directory -s install DESTDIR=$(abspath $(OUT)/deb) PREFIX=/usr
-	$(Q)packaging/deb/build.sh $(OUT)/deb $(VERSION) $(DEB)
-	$(Q)rm -r $(OUT)/deb
+	$(Q)rm -rf $(DEB).root
+	$(Q)$(MAKE) --no-print-directory -s install DESTDIR=$(abspath $(DEB).root) PREFIX=/usr
+	$(Q)packaging/deb/build.sh $(DEB).root $(VERSION) $(DEB)
+	$(Q)rm -r $(DEB).root
 check-deb: ## Debian's own checks of the package
 check-deb: deb
 	$(Q)packaging/deps.sh lintian:lintian

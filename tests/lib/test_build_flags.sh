@@ -3,22 +3,11 @@
 # The programs are built with PIE, full RELRO, a stack protector, fortified libc calls and a stack that is not executable.
 # The Makefile keeps all of these when CFLAGS and LDFLAGS come from the environment or from the command line.
 set -u
+# shellcheck source=tests/lib/tap.sh
+. tests/lib/tap.sh
 out=${OUT:-build/std}
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-count=0 bad=0
-
-ok() { # NAME COMMAND...
-	local said
-	count=$((count + 1))
-	if said=$("${@:2}" 2>&1); then
-		echo "ok $count - $1"
-	else
-		echo "not ok $count - $1"
-		echo "# ${said//$'\n'/$'\n# '}"
-		bad=1
-	fi
-}
 
 is_hardened() { # PROGRAM
 	local elf missing=()
@@ -51,5 +40,4 @@ ok 'flags without an optimisation level' probe make CFLAGS=-g LDFLAGS=
 ok 'a compiler and a linker with weak defaults' probe make CFLAGS='-O2 -fno-pie -fno-stack-protector -U_FORTIFY_SOURCE' \
 	LDFLAGS='-no-pie -Wl,-z,norelro,-z,lazy,-z,execstack'
 ok "a distribution's stronger flags" probe make CFLAGS='-O2 -fstack-protector-all -Wp,-D_FORTIFY_SOURCE=3'
-echo "1..$count"
-exit $bad
+tap_end

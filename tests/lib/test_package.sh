@@ -1,0 +1,58 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The contents of the Debian package: the manual, its dependencies, and the restrictions in its units.
+# tests/vm/test_units.sh installs the package and checks the effect of the restrictions.
+set -u
+# shellcheck source=tests/lib/tap.sh
+. tests/lib/tap.sh
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+doc=$dir/root/usr/share/doc/edge
+units=$dir/root/usr/lib/systemd/system
+
+builds() {
+	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
+		make -s deb DEB="$dir/edge.deb" && dpkg-deb -x "$dir/edge.deb" "$dir/root"
+}
+ok 'the package builds' builds
+ok 'it contains the whole manual' diff -r docs "$doc/docs"
+ok '... the alert rules' cmp packaging/prometheus/edge.rules.yml "$doc/packaging/prometheus/edge.rules.yml"
+ok '... and the dashboard' cmp packaging/grafana/edge.json "$doc/packaging/grafana/edge.json"
+
+links_work() {
+	local page target checked=0 rc=0
+	while IFS=: read -r page target; do
+		checked=$((checked + 1))
+		[ -e "${page%/*}/$target" ] || { echo "${page#"$doc"/}: $target is not in the package"; rc=1; }
+	done < <(grep -roP --include='*.md' '\]\(\K(?!https?:)[^)# ]+' "$doc")
+	[ $checked -ge 50 ] && return $rc
+}
+ok 'every link in the manual leads to a file in the package' links_work
+
+depends() { # PACKAGE...
+	local all package
+	all=", $(dpkg-deb -f "$dir/edge.deb" Depends),"
+	for package; do [[ $all = *", $package,"* ]] || { echo "$package is missing from$all"; return 1; }; done
+}
+ok 'it depends on ip, wg, kill, systemctl and libcurl' depends iproute2 wireguard-tools procps systemd libcurl4
+
+sets() { # UNIT KEY=VALUE...: the unit has exactly this one line for each key
+	local line
+	for line in "${@:2}"; do
+		[ "$(grep "^${line%%=*}=" "$units/$1.service")" = "$line" ] || { echo "$1.service must have only $line"; return 1; }
+	done
+}
+ok 'edged has no privileges and a system call filter' sets edged User=edge CapabilityBoundingSet= NoNewPrivileges=yes \
+	ProtectSystem=strict 'SystemCallFilter=@system-service bpf seccomp'
+ok 'edgefwd has a system call filter and may write to two directories in /run' sets edgefwd NoNewPrivileges=yes \
+	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' 'ReadWritePaths=-/run/edge -/run/wireguard'
+
+writable_for() { # SOCKET: the paths that the generator makes writable for edgefwd
+	rm -rf "$dir/generated"
+	printf '[mesh]\ndevice = wg0\n[Forwarder]\r\nSocket = "%s"\r\n' "$1" >"$dir/edge.conf"
+	EDGE_CONF=$dir/edge.conf "$units-generators/edge-generator" "$dir/generated" &&
+		sed -n 's/^ReadWritePaths=-//p' "$dir/generated/edgefwd.service.d/"*
+}
+ok 'a socket elsewhere in /run adds its directory' test "$(writable_for /run/lb/fwd.sock)" = /run/lb
+ok '... and the default socket adds nothing' test "$(writable_for /run/edge/edgefwd.sock)" = ''
+tap_end
