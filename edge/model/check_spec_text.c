@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/duration.h"
 #include "edge/model/check_spec.h"
 #include "edge/model/pattern.h"
 
@@ -56,19 +57,15 @@ static int parse_uint(const char *text, uint32_t max, uint32_t *ret, const char 
 	return 0;
 }
 
-/* "500ms", "3s" */
+/* "500ms", "3s", "1m". The unit is required, because "500" is as likely to mean milliseconds as seconds. */
 static int parse_ms(const char *text, uint32_t *ret_ms)
 {
-	const char *end;
-	uint32_t v;
+	uint64_t ms;
 
-	if (parse_uint(text, CHECK_INTERVAL_MAX_MS, &v, &end))
+	if (!text[strspn(text, "0123456789")] ||
+	    duration_parse_ms(text, CHECK_INTERVAL_MAX_MS, &ms))
 		return -EINVAL;
-	if (strcmp(end, "s") == 0 && v <= CHECK_INTERVAL_MAX_MS / 1000)
-		v *= 1000;
-	else if (strcmp(end, "ms") != 0)
-		return -EINVAL;
-	*ret_ms = v;
+	*ret_ms = (uint32_t)ms;
 	return 0;
 }
 
@@ -327,10 +324,11 @@ static int parse_option(struct model_check *c, const char *key, const char *valu
 {
 	if (strcmp(key, "interval") == 0) {
 		if (parse_ms(value, &c->interval_ms) || c->interval_ms < CHECK_INTERVAL_MIN_MS)
-			return bad_value(e, key, value, "50ms to 3600s");
+			return bad_value(e, key, value, "a duration with a unit, 50ms to 3600s");
 	} else if (strcmp(key, "timeout") == 0) {
 		if (parse_ms(value, &c->timeout_ms) || c->timeout_ms < CHECK_TIMEOUT_MIN_MS)
-			return bad_value(e, key, value, "10ms to the interval");
+			return bad_value(e, key, value,
+					 "a duration with a unit, 10ms to the interval");
 		*ret_has_timeout = true;
 	} else if (strcmp(key, "rise") == 0) {
 		return parse_streak(key, value, &c->rise, e);
