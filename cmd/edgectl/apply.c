@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/files/declared.h"
@@ -55,7 +54,7 @@ static void add_faults(const msgpack_object *r, struct declared *d)
 		if (ectl_has(f, "item") && item < d->count)
 			declared_fault(d, item, ectl_text(f, "text", text));
 		else
-			fprintf(stderr, "edgectl: %s\n", ectl_text(f, "text", text));
+			ectl_error_line("edgectl: %s", ectl_text(f, "text", text));
 	}
 }
 
@@ -67,11 +66,15 @@ static int refuse(struct err *e, const char *text)
 
 static int show_faults(const struct declared *d, const char *what, struct err *e)
 {
-	if (d->faults)
-		fputs(d->faults, stderr);
+	for (const char *line = d->faults; line && *line;) {
+		size_t len = strcspn(line, "\n");
+
+		ectl_error_line("%.*s", (int)len, line);
+		line += len + (line[len] != 0);
+	}
 	if (d->fault_count > DECLARED_FAULTS_MAX)
-		fprintf(stderr, "and %zu more\n", d->fault_count - DECLARED_FAULTS_MAX);
-	err_set(e, -EINVAL, "%s: nothing is changed", what);
+		fprintf(stderr, "and %zu more errors\n", d->fault_count - DECLARED_FAULTS_MAX);
+	err_set(e, -EINVAL, "%s; nothing is changed", what);
 	return CTL_REFUSED;
 }
 
@@ -111,17 +114,10 @@ static int call(const struct ectl_line *l, struct ctl_client *c, const struct de
 	return rc;
 }
 
-static bool says_yes(void)
-{
-	char line[16];
-
-	fputs("Make these changes? [y/N] ", stderr);
-	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
-}
-
+/* Without a question apply refuses, so it also asks on a terminal that was opened for this command only. */
 static bool is_asking(const struct ectl_line *l)
 {
-	return !l->is_json && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+	return ectl_is_typed(l) || ectl_owns_terminal(l);
 }
 
 /* Looks, shows, asks where there is somebody to ask, and does it: the very changes that were shown. */
@@ -150,17 +146,17 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 	ectl_text(&result.data, "digest", digest);
 	msgpack_unpacked_destroy(&result);
 	if (is_refused)
-		rc = show_faults(d, "refused", e);
+		rc = show_faults(d, "the changes were refused", e);
 	else if (is_due && !is_asking(l))
 		rc = refuse(e, "nothing is changed yet: --yes makes these changes");
 	if (rc && l->is_json) { /* the answer is out already, and whole */
-		fprintf(stderr, "edgectl: %s\n", e->text);
+		ectl_error_line("edgectl: %s", e->text);
 		*ret_exit = ECTL_REFUSED;
 		return 0;
 	}
 	if (rc || !is_due)
 		return rc;
-	if (!says_yes()) {
+	if (!ectl_says_yes("Make these changes?")) {
 		puts("nothing is changed");
 		*ret_exit = ECTL_REFUSED;
 		return 0;
@@ -170,7 +166,7 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 		return rc;
 	if (ectl_count(&result.data, "faults")) {
 		add_faults(&result.data, d);
-		rc = show_faults(d, "refused", e);
+		rc = show_faults(d, "the changes were refused", e);
 	} else {
 		ectl_line("%s", ectl_text(&result.data, "text", text));
 	}
@@ -188,7 +184,7 @@ static int run_apply(const struct ectl_line *l, struct ctl_client *c, enum ectl_
 	for (size_t i = 0; i < o->files.count && !rc; i++)
 		rc = declared_read(&d, o->files.text[i], e) ? CTL_REFUSED : 0;
 	if (!rc && d.fault_count)
-		rc = show_faults(&d, "these files have faults", e);
+		rc = show_faults(&d, "the files contain errors", e);
 	if (!rc)
 		rc = apply(l, c, &d, ret_exit, e);
 	declared_free(&d);
@@ -235,14 +231,14 @@ static void show_export(const msgpack_object *r)
 		msgpack_pack_object(&pk, *ectl_at(r, "items", i));
 		mp_reader_init(&reader, (const uint8_t *)sb.data, sb.size);
 		if (ctl_declared_read(&reader, &thing[i], &e)) {
-			fprintf(stderr, "edgectl: export: %s\n", e.text);
+			ectl_error_line("edgectl: export: %s", e.text);
 			exit(ECTL_REFUSED);
 		}
 		msgpack_sbuffer_destroy(&sb);
 	}
 	if (left)
-		printf("# Left out: %llu of this node's backends, which files in its services.d "
-		       "declare.\n\n",
+		printf("# Not listed: %llu of this node's backends, which are declared in "
+		       "services.d.\n\n",
 		       left);
 	declared_write(stdout, thing, count);
 	free(thing);

@@ -27,14 +27,14 @@ static const char *slow(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
 
 	buf[0] = 0;
 	if (pct < 100)
-		snprintf(buf, ECTL_TEXT_MAX, ", %llu %% of it: it starts slowly", pct);
+		snprintf(buf, ECTL_TEXT_MAX, " (slow start: %llu %% in effect)", pct);
 	return buf;
 }
 
 static const char *quic_id(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
 {
 	if (!ectl_text(b, "quic_id", buf)[0])
-		snprintf(buf, ECTL_TEXT_MAX, "none: its own is another's");
+		snprintf(buf, ECTL_TEXT_MAX, "none (another backend uses the requested id)");
 	return buf;
 }
 
@@ -42,8 +42,9 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 {
 	static const char *const heads[] = {"BACKEND", "REGION", "HEALTH", "SINCE",
 					    ">WEIGHT", "~USE",	 NULL};
-	static const char *const wide[] = {"BACKEND", "REGION", "HEALTH",  "SINCE",	 ">WEIGHT",
-					   ">FLOWS",  "USE",	"QUIC ID", "CHECK SAYS", NULL};
+	static const char *const wide[] = {"BACKEND",	   "REGION", "HEALTH", "SINCE",
+					   ">WEIGHT",	   ">FLOWS", "USE",    "QUIC ID",
+					   "CHECK RESULT", NULL};
 	struct ectl_table *t = ectl_table_new(ectl_is_wide ? wide : heads);
 	char text[ECTL_TEXT_MAX], why[ECTL_TEXT_MAX], age[32];
 
@@ -52,7 +53,7 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 
 		ectl_cell(t, "%s", ectl_text(b, "spec", text));
 		ectl_cell(t, "%s%s", ectl_text(b, "region", text),
-			  ectl_bool(b, "is_summary") ? " (by summary)" : "");
+			  ectl_bool(b, "is_summary") ? " (from summary)" : "");
 		ectl_cell(t, "%s%s", ectl_text(b, "health", text), flags(b));
 		ectl_cell(t, "%s", ectl_ago(b, "changed_ms", age));
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "weight"));
@@ -223,7 +224,7 @@ int ectl_check_author(struct ectl_line *l, struct err *e)
 static void show_checked(const msgpack_object *b)
 {
 	const msgpack_object *c = ectl_get(b, "checked");
-	char text[ECTL_TEXT_MAX], age[32], next[40] = "under way";
+	char text[ECTL_TEXT_MAX], age[32], next[40] = "is running";
 
 	if (!c || c->type != MSGPACK_OBJECT_MAP)
 		return;
@@ -253,20 +254,23 @@ static void show_one(const msgpack_object *r)
 	ectl_show_drains(r, ectl_text(b, "spec", text));
 	ectl_line("check     %s", ectl_text(b, "check", text));
 	if (ectl_text(b, "why", text)[0])
-		ectl_line("it says   %s", text);
+		ectl_line("result    %s", text);
 	show_checked(b);
 	if (ectl_text(b, "watch", text)[0])
-		ectl_line("watched   %s", text);
+		ectl_line("watches   %s", text);
 	if (ectl_bool(b, "is_from_file"))
-		ectl_line("declared  by a file in services.d of its node");
+		ectl_line("source    a file in services.d on its node");
 	if (!strcmp(ectl_text(b, "cause", text), "others"))
-		ectl_line("said by   other nodes: its own is headless");
+		ectl_line("cause     checked by other nodes, because edged is not running on its "
+			  "node");
 	else if (!strcmp(text, "stale"))
-		ectl_line("said by   nobody now: its node is headless, and no other reaches it");
+		ectl_line("cause     stale: edged is not running on its node, and no other node "
+			  "can check it");
 	else if (!strcmp(text, "silent"))
-		ectl_line("cause     silent: probes on the clients' path get no answer");
+		ectl_line("cause     silent: probes sent along the path of client traffic get no "
+			  "reply");
 	else if (text[0])
-		ectl_line("out by    %s", text);
+		ectl_line("cause     %s", text);
 	ectl_line("weight    %llu%s", (unsigned long long)ectl_uint(b, "weight"), slow(b, text));
 	ectl_line("use       %s", ectl_text(b, "use", text));
 	ectl_line("flows     %s", ectl_flows(b, text));

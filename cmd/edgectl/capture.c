@@ -79,7 +79,7 @@ static int put(struct writer *w, const uint8_t *block, size_t len, struct err *e
 {
 	if (len && fwrite(block, 1, len, w->f) == len)
 		return 0;
-	(void)err_set(e, -EIO, "can't write the capture: %s", strerror(errno));
+	(void)err_set(e, -EIO, "cannot write the capture: %s", strerror(errno));
 	return CTL_REFUSED; /* by the disk, not the daemon: exit 1 */
 }
 
@@ -122,7 +122,7 @@ static int find_interface(struct writer *w, const msgpack_object *batch, const s
 	if (i < w->known_count)
 		return 0;
 	if (i == INTERFACES_MAX) {
-		(void)err_set(e, -E2BIG, "more than %d interfaces", INTERFACES_MAX);
+		(void)err_set(e, -E2BIG, "the capture has more than %d interfaces", INTERFACES_MAX);
 		return CTL_REFUSED;
 	}
 	w->known[w->known_count++] =
@@ -208,13 +208,13 @@ static int take_batch(struct writer *w, const msgpack_object *batch, struct err 
 	for (size_t i = 0; i < ectl_count(batch, "frames") && w->packets < w->most; i++) {
 		int rc = read_frame(ectl_at(batch, "frames", i), &f)
 				 ? put_frame(w, batch, &f, e)
-				 : err_set(e, -EBADMSG, "edged sent what is no frame");
+				 : err_set(e, -EBADMSG, "edged sent a malformed packet record");
 
 		if (rc)
 			return rc;
 	}
 	if (fflush(w->f)) {
-		(void)err_set(e, -errno, "can't write the capture: %s", strerror(errno));
+		(void)err_set(e, -errno, "cannot write the capture: %s", strerror(errno));
 		return CTL_REFUSED;
 	}
 	return 0;
@@ -239,8 +239,8 @@ static int take_all(struct writer *w, const struct ectl_line *l, struct ctl_clie
 	msgpack_unpacked result;
 	int rc = 0;
 
-	fprintf(stderr, "capturing, until %llu packets or %llu s\n", (unsigned long long)w->most,
-		(unsigned long long)seconds);
+	fprintf(stderr, "capturing up to %llu packets for up to %llu s; press Ctrl-C to stop\n",
+		(unsigned long long)w->most, (unsigned long long)seconds);
 	while (!rc && !is_interrupted && w->packets < w->most && now_ms() < end_ms) {
 		rc = ectl_call(c, "capture.read", &l->args, &result, e);
 		if (rc)
@@ -295,11 +295,14 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 		rc = CTL_REFUSED;
 	}
 	if (!rc && l->is_json)
-		ectl_print_json(json_pack("{s:I, s:I, s:I, s:s}", "packets", (json_int_t)w->packets,
+		ectl_print_json(json_pack("{s:I, s:I, s:I, s:o}", "packets", (json_int_t)w->packets,
 					  "lost", (json_int_t)w->lost, "interfaces",
-					  (json_int_t)w->known_count, "file", o->file));
+					  (json_int_t)w->known_count, "file",
+					  ctl_text_json(o->file)));
 	else
-		fprintf(stderr, "%llu packets in %.1f s, %llu more found no room\n",
+		fprintf(stderr,
+			"captured %llu packets in %.1f s; %llu more were lost because the buffer "
+			"was full\n",
 			(unsigned long long)w->packets, (double)(now_ms() - began_ms) / 1000.0,
 			(unsigned long long)w->lost);
 	free(w);
@@ -311,7 +314,9 @@ static int check(struct ectl_line *l, struct err *e)
 	const struct capture_options *o = l->options;
 
 	if (!strcmp(o->file, "-") && isatty(STDOUT_FILENO))
-		return err_set(e, -EINVAL, "capture: FILE: got '-', and that is a terminal");
+		return err_set(e, -EINVAL,
+			       "will not write a capture to a terminal; give a file name, or "
+			       "redirect the output");
 	return 0;
 }
 

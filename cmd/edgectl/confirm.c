@@ -3,26 +3,21 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
 
-/* false: somebody at a terminal said no. */
-static bool is_meant(const char *what)
+/* A person is asked, and may say no. A script gets a warning and goes ahead. */
+static bool is_meant(const struct ectl_line *l, const char *consequence)
 {
-	char line[16] = "";
+	bool is_typed = ectl_is_typed(l);
 
-	if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
-		fprintf(stderr, "edgectl: warning: %s\n", what);
-		return true;
-	}
-	fprintf(stderr, "%s Go on? [y/N] ", what);
-	return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
+	ectl_error_line("edgectl: warning: %s", consequence);
+	return !is_typed || ectl_says_yes("Continue?");
 }
 
 static int refuse(struct err *e)
 {
-	(void)err_set(e, -ECANCELED, "nothing was changed");
+	(void)err_set(e, -ECANCELED, "cancelled; nothing was changed");
 	return CTL_REFUSED;
 }
 
@@ -88,9 +83,10 @@ int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struc
 
 	if (!l->is_forced) {
 		find_lost(l, c, lost, sizeof(lost));
-		snprintf(what, sizeof(what), "nothing else serves %s: all new flows will be lost.",
+		snprintf(what, sizeof(what),
+			 "no usable backend will be left for %s, so all new flows will be dropped",
 			 lost);
-		if (lost[0] && !is_meant(what))
+		if (lost[0] && !is_meant(l, what))
 			return refuse(e);
 	}
 	return 0;
@@ -110,10 +106,33 @@ int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *r
 	const char *slash = strchr(l->args.prefix, '/');
 	char what[200];
 
-	snprintf(what, sizeof(what), "%s is everybody: only who is on the allow list gets through.",
+	snprintf(what, sizeof(what),
+		 "%s matches every address, so only clients that an allow filter admits will get "
+		 "through",
 		 l->args.prefix);
 	if (!l->is_forced && !strcmp(l->args.verb, "deny") && slash && !strcmp(slash, "/0") &&
-	    !is_meant(what))
+	    !is_meant(l, what))
+		return refuse(e);
+	return ectl_ask_once(l, c, ret_exit, e);
+}
+
+int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+			struct err *e)
+{
+	msgpack_unpacked result;
+	uint64_t backends = 0;
+	char what[200];
+
+	/* If the service cannot be shown, the removal reports why. */
+	if (!l->is_forced && ectl_is_typed(l) &&
+	    !ectl_call(c, "service.show", &l->args, &result, e)) {
+		backends = ectl_uint(ectl_at(&result.data, "services", 0), "backends");
+		msgpack_unpacked_destroy(&result);
+	}
+	snprintf(what, sizeof(what),
+		 "service %s has %llu backend%s; removing it stops its traffic on all nodes",
+		 l->args.name, (unsigned long long)backends, ectl_plural(backends));
+	if (backends && !is_meant(l, what))
 		return refuse(e);
 	return ectl_ask_once(l, c, ret_exit, e);
 }

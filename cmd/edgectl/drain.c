@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* `backend drain` and `node drain`, and their --wait. */
+/* `backend drain`, `node drain` and `region drain`, and their --wait. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -13,15 +13,23 @@
 #define REPORT_MS 30000
 #define EDGES_SHOWN 10
 
-static int ask_progress(const struct ectl_line *l, struct ctl_client *c, bool asks_edges,
-			msgpack_unpacked *ret_result, struct err *e)
+struct wait {
+	const struct ectl_line *line;
+	struct ctl_client *client;
+	uint64_t begun_ms, limit_ms, report_ms;
+	struct ctl_args target; /* the backend or node that is being waited for */
+	bool is_region;		/* the target is then each of the region's nodes in turn */
+};
+
+static int ask_progress(const struct wait *w, bool asks_edges, msgpack_unpacked *ret_result,
+			struct err *e)
 {
-	struct ctl_args a = l->args;
+	struct ctl_args a = w->target;
 
 	a.has &= CTL_BIT(spec) | CTL_BIT(name);
 	a.has |= asks_edges ? CTL_BIT(verb) : 0;
 	snprintf(a.verb, sizeof(a.verb), "edges");
-	return ectl_call(c, "drain.progress", &a, ret_result, e);
+	return ectl_call(w->client, "drain.progress", &a, ret_result, e);
 }
 
 static bool is_empty(const msgpack_object *r)
@@ -30,58 +38,95 @@ static bool is_empty(const msgpack_object *r)
 	       !ectl_uint(r, "flows");
 }
 
-/* The texts are edged's own, and names of nodes have been checked. */
-static void print_left(FILE *f, const msgpack_object *r)
+static void print_left(const struct wait *w, bool is_error, const msgpack_object *r)
 {
+	void (*print)(const char *fmt, ...) = is_error ? ectl_error_line : ectl_line;
 	char text[ECTL_TEXT_MAX], other[ECTL_TEXT_MAX];
 	size_t edges = ectl_count(r, "edges");
 
-	fprintf(f, "  open flows: %s%s%s\n", ectl_flows(r, other),
-		ectl_text(r, "flows_text", text)[0] ? ", because " : "", text);
+	print("  open flows%s%s: %s%s%s", w->is_region ? " on " : "",
+	      w->is_region ? w->target.name : "", ectl_flows(r, other),
+	      ectl_text(r, "flows_text", text)[0] ? ", because " : "", text);
 	for (size_t i = 0; i < edges && i < EDGES_SHOWN; i++)
-		fprintf(f, "  edge %s may still send new flows: it %s\n",
-			ectl_text(ectl_at(r, "edges", i), "name", text),
-			ectl_text(ectl_at(r, "edges", i), "why", other));
+		print("  edge %s may still send new flows: it %s",
+		      ectl_text(ectl_at(r, "edges", i), "name", text),
+		      ectl_text(ectl_at(r, "edges", i), "why", other));
 	if (edges > EDGES_SHOWN)
-		fprintf(f, "  and %zu more edges\n", edges - EDGES_SHOWN);
+		print("  and %zu more edges", edges - EDGES_SHOWN);
 }
 
-static void report(const msgpack_object *r, uint64_t waited_ms)
+static void report(struct wait *w, const msgpack_object *r, uint64_t waited_ms)
 {
 	printf("waiting for %llu s:\n", (unsigned long long)waited_ms / 1000);
-	print_left(stdout, r);
+	print_left(w, false, r);
 	(void)fflush(stdout); /* main() checks the stream at the end */
+	w->report_ms = waited_ms + REPORT_MS;
 }
 
 /* Leaves the last progress in ret_result. Until all edges apply the drain, new flows can still arrive: so only a count that
  * was asked for after that ends the wait. */
-static int wait_for_end(const struct ectl_line *l, struct ctl_client *c, uint64_t limit_ms,
-			msgpack_unpacked *ret_result, struct err *e)
+static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err *e)
 {
-	uint64_t begun_ms = ectl_now_ms(), report_ms = REPORT_FIRST_MS;
 	bool asks_edges = true;
 
 	for (;;) {
-		int rc = ask_progress(l, c, asks_edges, ret_result, e);
+		int rc = ask_progress(w, asks_edges, ret_result, e);
 		const msgpack_object *r = &ret_result->data;
-		uint64_t waited_ms = ectl_now_ms() - begun_ms;
-		bool is_final;
+		uint64_t waited_ms = ectl_now_ms() - w->begun_ms;
+		uint64_t left_ms = waited_ms < w->limit_ms ? w->limit_ms - waited_ms : 0;
 
 		if (rc)
 			return rc;
-		is_final = is_empty(r) ? !asks_edges
-				       : !ectl_bool(r, "is_drained") || waited_ms >= limit_ms;
-		if (is_final)
+		if (is_empty(r) ? !asks_edges : !ectl_bool(r, "is_drained") || !left_ms)
 			return 0;
-		if (!l->is_json && waited_ms >= report_ms && !is_empty(r)) {
-			report(r, waited_ms);
-			report_ms = waited_ms + REPORT_MS;
-		}
+		if (!w->line->is_json && waited_ms >= w->report_ms && !is_empty(r))
+			report(w, r, waited_ms);
 		asks_edges = ectl_count(r, "edges");
 		if (!is_empty(r))
-			(void)poll(NULL, 0,
-				   (int)(limit_ms - waited_ms < POLL_MS ? limit_ms - waited_ms
-									: POLL_MS));
+			(void)poll(NULL, 0, (int)(left_ms < POLL_MS ? left_ms : POLL_MS));
+		msgpack_unpacked_destroy(ret_result);
+	}
+}
+
+/* Appends the names of the region's nodes. A summary lists only some of them, and their flows cannot be counted from here. */
+static int list_region(const struct ectl_line *l, struct ctl_client *c, json_t *names,
+		       struct err *e)
+{
+	char text[ECTL_TEXT_MAX];
+	msgpack_unpacked result;
+	int rc = ectl_call(c, "node.list", &l->args, &result, e);
+
+	if (rc)
+		return rc;
+	for (size_t i = 0; i < ectl_count(&result.data, "nodes") && !rc; i++) {
+		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+
+		if (!ectl_bool(n, "is_removed") && !ectl_bool(n, "is_summary") &&
+		    !strcmp(ectl_text(n, "region", text), l->args.name) &&
+		    json_array_append_new(names, ctl_text_json(ectl_text(n, "name", text))))
+			rc = err_set(e, -ENOMEM, "out of memory");
+	}
+	msgpack_unpacked_destroy(&result);
+	if (!json_array_size(names) && !rc)
+		rc = err_set(e, -ENOENT,
+			     "--wait: this node does not know the nodes of region %s; check the "
+			     "name, or run the command in that region",
+			     l->args.name);
+	return rc ? CTL_REFUSED : 0;
+}
+
+/* A node that has run empty stays empty, so the nodes can be waited for one by one. There is at least one. */
+static int wait_for_region(struct wait *w, const json_t *names, msgpack_unpacked *ret_result,
+			   struct err *e)
+{
+	for (size_t i = 0;; i++) {
+		int rc;
+
+		snprintf(w->target.name, sizeof(w->target.name), "%s",
+			 json_string_value(json_array_get(names, i)));
+		rc = wait_for_end(w, ret_result, e);
+		if (rc || !is_empty(&ret_result->data) || i + 1 == json_array_size(names))
+			return rc;
 		msgpack_unpacked_destroy(ret_result);
 	}
 }
@@ -95,37 +140,47 @@ static void show_end(const msgpack_object *r)
 	puts("drained: all edges apply the drain, and no flow is left");
 }
 
-static void show_failure(const msgpack_object *r, uint64_t limit_ms)
+static void show_failure(const struct wait *w, const msgpack_object *r)
 {
 	char limit[DURATION_TEXT_MAX];
 
 	if (!ectl_bool(r, "is_drained")) {
-		fputs("edgectl: the drain is not in force: it has expired, or an undrain or a "
-		      "removal has ended it\n",
-		      stderr);
+		ectl_error_line("edgectl: the drain is no longer in effect: it expired, was "
+				"undone, or its target was removed");
 		return;
 	}
-	fprintf(stderr, "edgectl: timed out (--wait=%s); the drain stays in force\n",
-		duration_text(limit_ms, limit));
-	print_left(stderr, r);
+	ectl_error_line("edgectl: timed out (--wait=%s); the drain stays in effect",
+			duration_text(w->limit_ms, limit));
+	print_left(w, true, r);
 }
 
 /* One object: the answer to the drain, is_done, and the progress. */
-static void print_json(const char *text, const msgpack_object *r)
+static void print_json(const struct wait *w, const char *text, const msgpack_object *r)
 {
-	json_t *all = ectl_need(
-		json_pack("{s:o, s:b}", "text", ctl_text_json(text), "is_done", is_empty(r)));
+	json_t *all = ectl_need(json_pack(
+		"{s:o, s:b, s:o*}", "text", ctl_text_json(text), "is_done", is_empty(r), "node",
+		w->is_region && !is_empty(r) ? ctl_text_json(w->target.name) : NULL));
 
 	ectl_print_json(json_object_update_new(all, ctl_to_json(r)) ? NULL : all);
 }
 
-static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, uint64_t limit_ms,
+/* nodes: the names of its nodes if a region is drained, otherwise NULL. */
+static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const json_t *nodes,
 			  enum ectl_exit *ret_exit, struct err *e)
 {
+	const struct ectl_drain_options *o = l->options;
+	struct wait w = {.line = l,
+			 .client = c,
+			 .limit_ms = o->wait_ms,
+			 .report_ms = REPORT_FIRST_MS,
+			 .target = l->args,
+			 .is_region = nodes};
 	char text[ECTL_TEXT_MAX];
 	msgpack_unpacked result;
-	int rc = ectl_call(c, l->command->method, &l->args, &result, e);
+	int rc = ectl_confirm_take_out(l, c, e);
 
+	if (!rc)
+		rc = ectl_call(c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;
 	ectl_text(&result.data, "text", text);
@@ -133,19 +188,20 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, uint6
 	if (!l->is_json)
 		ectl_line("%s", text);
 	(void)fflush(stdout); /* main() checks the stream at the end */
-	rc = wait_for_end(l, c, limit_ms, &result, e);
+	w.begun_ms = ectl_now_ms();
+	rc = nodes ? wait_for_region(&w, nodes, &result, e) : wait_for_end(&w, &result, e);
 	if (rc == CTL_REFUSED && e->code == -ENOSYS)
-		err_set(e, -ENOSYS, "the drain is in force, but this edged is too old for --wait");
+		err_set(e, -ENOSYS, "the drain is in effect, but this edged is too old for --wait");
 	if (rc)
 		return rc;
 	if (!is_empty(&result.data)) {
-		show_failure(&result.data, limit_ms);
+		show_failure(&w, &result.data);
 		*ret_exit = ECTL_REFUSED;
 	} else if (!l->is_json) {
 		show_end(&result.data);
 	}
 	if (l->is_json)
-		print_json(text, &result.data);
+		print_json(&w, text, &result.data);
 	msgpack_unpacked_destroy(&result);
 	return 0;
 }
@@ -154,10 +210,17 @@ int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	       struct err *e)
 {
 	const struct ectl_drain_options *o = l->options;
+	json_t *nodes;
 	int rc;
 
 	if (!o->wait_ms)
 		return ectl_take_out(l, c, ret_exit, e);
-	rc = ectl_confirm_take_out(l, c, e);
-	return rc ? rc : drain_and_wait(l, c, o->wait_ms, ret_exit, e);
+	if (strcmp(l->command->noun, "region") != 0)
+		return drain_and_wait(l, c, NULL, ret_exit, e);
+	nodes = ectl_need(json_array());
+	rc = list_region(l, c, nodes, e);
+	if (!rc)
+		rc = drain_and_wait(l, c, nodes, ret_exit, e);
+	json_decref(nodes);
+	return rc;
 }

@@ -93,9 +93,10 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 		  struct err *e);
 /* Prints a result as the command line wants it, and lets the command judge it. */
 void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit);
-void ectl_print_json(json_t *j); /* and lets go of it */
-uint64_t ectl_now_ms(void);	 /* monotonic */
-void *ectl_need(void *p);	 /* NULL: says that memory ran out, and ends */
+void ectl_print_json_line(const json_t *j); /* on one line */
+void ectl_print_json(json_t *j);	    /* and lets go of it */
+uint64_t ectl_now_ms(void);		    /* monotonic */
+void *ectl_need(void *p);		    /* NULL: says that memory ran out, and ends */
 
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */
 #define ECTL_TEXT_MAX 512
@@ -126,6 +127,11 @@ void ectl_group(struct ectl_table *t,
 void ectl_table_print(struct ectl_table *t, const char *indent); /* and frees it */
 /* One line of text, made harmless. */
 void ectl_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+
+/* The same on standard error. */
+void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* "" for one and "s" for any other count. */
+const char *ectl_plural(uint64_t count);
 
 /* Parts of results that several commands show. */
 void ectl_show_nodes(const msgpack_object *r, const char *indent);
@@ -165,6 +171,14 @@ int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
 
+/* ---- terminal.c */
+/* Did a person type this command at a shell prompt? Always false with --json. */
+bool ectl_is_typed(const struct ectl_line *l);
+/* Was the terminal opened for this command only, as by `ssh -t HOST edgectl ...`? Always false with --json. */
+bool ectl_owns_terminal(const struct ectl_line *l);
+/* Asks on standard error and reads the reply. The default is no. */
+bool ectl_says_yes(const char *question);
+
 /* ---- confirm.c: run() of commands that may leave nobody to serve a service, or to be served; --force asks nothing. */
 int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
@@ -172,6 +186,8 @@ int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e);
 int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	      struct err *e);
+int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+			struct err *e);
 #define ECTL_FORCE                                                                                 \
 	{                                                                                          \
 		"force", NULL, "do not ask for confirmation", ECTL_COMMON(is_forced)               \

@@ -5,7 +5,8 @@
 
 void ectl_show_filters(const msgpack_object *r, const char *indent)
 {
-	static const char *const heads[] = {"SERVICE", "PREFIX", "VERB", "WHY", "BY", NULL};
+	static const char *const heads[] = {"SERVICE", "PREFIX",   "ACTION",
+					    "REASON",  "ADDED BY", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
 	char text[ECTL_TEXT_MAX];
 

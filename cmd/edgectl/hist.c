@@ -26,16 +26,17 @@ static void show(const msgpack_object *r)
 	char name[ECTL_TEXT_MAX];
 
 	if (ectl_bool(r, "is_on"))
-		ectl_line("on: one packet in %llu is timed, at each program that it meets",
+		ectl_line("timing is on: each program times one packet in %llu",
 			  (unsigned long long)ectl_uint(r, "every"));
 	else
-		ectl_line("off%s",
-			  ectl_count(r, "hooks") ? "; this is what was counted before" : "");
+		ectl_line("timing is off%s", ectl_count(r, "hooks")
+						     ? "; these samples are from the last run"
+						     : "; start it with edgectl hist on");
 	for (size_t i = 0; i < ectl_count(r, "hooks"); i++) {
 		const msgpack_object *h = ectl_at(r, "hooks", i);
 
 		putchar('\n');
-		ectl_line("%s: %llu runs, mean %llu ns, half below %llu ns, 99 %% below %llu ns",
+		ectl_line("%s: %llu runs, mean %llu ns, 50 %% below %llu ns, 99 %% below %llu ns",
 			  ectl_text(h, "hook", name), (unsigned long long)ectl_uint(h, "runs"),
 			  (unsigned long long)ectl_uint(h, "mean_ns"),
 			  (unsigned long long)ectl_uint(h, "p50_below_ns"),

@@ -7,10 +7,25 @@
 
 #include "cmd/edgectl/edgectl.h"
 
+static const char *state_text(const char *state)
+{
+	static const struct {
+		const char *state, *text;
+	} row[] = {{"seals", "encrypts"},
+		   {"opens", "accepted"},
+		   {"coming", "being added"},
+		   {"going", "being removed"}};
+
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
+		if (!strcmp(row[i].state, state))
+			return row[i].text;
+	return state;
+}
+
 static void show_keys(const msgpack_object *r)
 {
-	static const char *const heads[] = {"KEY",	 "HERE",	">HELD BY",
-					    ">SEALS AT", "NOT HELD BY", NULL};
+	static const char *const heads[] = {"KEY",	   "ON THIS NODE", ">HELD BY",
+					    ">ENCRYPTING", "MISSING ON",   NULL};
 	struct ectl_table *t = ectl_table_new(heads);
 	char text[ECTL_TEXT_MAX];
 
@@ -19,9 +34,9 @@ static void show_keys(const msgpack_object *r)
 
 		ectl_cell(t, "%s", ectl_text(k, "id", text));
 		if (ectl_has(k, "left_ms"))
-			ectl_cell(t, "goes in %.0f s", (double)ectl_uint(k, "left_ms") / 1000);
+			ectl_cell(t, "removed in %.0f s", (double)ectl_uint(k, "left_ms") / 1000);
 		else
-			ectl_cell(t, "%s", ectl_text(k, "state", text));
+			ectl_cell(t, "%s", state_text(ectl_text(k, "state", text)));
 		ectl_cell(t, "%llu of %llu", (unsigned long long)ectl_uint(k, "holders"),
 			  (unsigned long long)ectl_uint(k, "live"));
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(k, "sealers"));
@@ -72,10 +87,11 @@ static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl
 	if (o->file)
 		rc = write_key(o->file, key, e);
 	if (!rc && l->is_json)
-		ectl_print_json(o->file ? json_pack("{s:s, s:s}", "id", id, "file", o->file)
-					: ctl_to_json(&result.data));
+		ectl_print_json(
+			o->file ? json_pack("{s:s, s:o}", "id", id, "file", ctl_text_json(o->file))
+				: ctl_to_json(&result.data));
 	else if (!rc && o->file)
-		ectl_line("key %s is in %s", id, o->file);
+		ectl_line("key %s was written to %s", id, o->file);
 	else if (!rc)
 		ectl_line("%s", key);
 	explicit_bzero(key, sizeof(key));

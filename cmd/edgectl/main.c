@@ -4,12 +4,25 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
 
+/* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
+static size_t json_flags(void)
+{
+	return JSON_PRESERVE_ORDER | (isatty(STDOUT_FILENO) ? JSON_ENSURE_ASCII : 0);
+}
+
+void ectl_print_json_line(const json_t *j)
+{
+	(void)json_dumpf(j, stdout, JSON_COMPACT | json_flags()); /* run() checks the stream */
+	putchar('\n');
+}
+
 void ectl_print_json(json_t *j)
 {
-	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | JSON_PRESERVE_ORDER)) {
+	if (!j || json_dumpf(j, stdout, JSON_INDENT(2) | json_flags())) {
 		fputs("edgectl: out of memory\n", stderr);
 		exit(ECTL_REFUSED);
 	}
@@ -44,7 +57,7 @@ static int fail(const struct ectl_line *l, int status, const struct err *e)
 		ectl_line("unknown: %s", e->text);
 		return ECTL_UNREACHABLE;
 	}
-	fprintf(stderr, "edgectl: %s\n", e->text);
+	ectl_error_line("edgectl: %s", e->text);
 	if (l->is_json)
 		ectl_print_json(json_pack("{s:{s:i, s:o}}", "error", "code", -e->code, "text",
 					  ctl_text_json(e->text)));
@@ -106,7 +119,7 @@ static int run(const struct ectl_line *l)
 	if (rc)
 		return fail(l, rc == CTL_REFUSED ? ECTL_REFUSED : ECTL_UNREACHABLE, &e);
 	if (fflush(stdout) || ferror(stdout)) {
-		fputs("edgectl: can't write the answer\n", stderr);
+		fputs("edgectl: cannot write to standard output\n", stderr);
 		return ECTL_REFUSED;
 	}
 	return (int)status;

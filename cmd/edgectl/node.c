@@ -30,7 +30,7 @@ static void put_node(struct ectl_table *t, const struct row *row)
 		  ectl_bool(n, "is_removed") ? ", removed" : "");
 	ectl_cell(t, "%s", ectl_span(n, "since_ms", age));
 	ectl_cell(t, "%s",
-		  ectl_bool(n, "is_summary") ? "by summary"
+		  ectl_bool(n, "is_summary") ? "in summary"
 		  : ectl_bool(n, "is_self")  ? "-"
 					     : ectl_ago(n, "heard_ms", age));
 	if (ectl_has(n, "rtt_us"))
@@ -44,14 +44,14 @@ static void put_node(struct ectl_table *t, const struct row *row)
 		ectl_cell(t, "differ for %s", ectl_span(n, "behind_ms", age));
 	else
 		ectl_cell(t, "%s",
-			  ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ? "-" : "same");
+			  ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ? "-" : "in sync");
 	ectl_cell(t, "%s", ectl_text(n, "version", text));
 }
 
 void ectl_show_nodes(const msgpack_object *r, const char *indent)
 {
-	static const char *const heads[] = {"NODE",  "STATE",	 "FOR",	    "HEARD",   ">RTT",
-					    "ROLES", "~ADDRESS", "RECORDS", "VERSION", NULL};
+	static const char *const heads[] = {"NODE",  "STATE",	 "FOR",	    "LAST SEEN", ">RTT",
+					    "ROLES", "~ADDRESS", "RECORDS", "VERSION",	 NULL};
 	size_t count = ectl_count(r, "nodes");
 	struct row *rows = calloc(count + 1, sizeof(*rows));
 	struct ectl_table *t = ectl_table_new(heads);
@@ -103,15 +103,15 @@ static void show_node(const msgpack_object *r)
 			ectl_line("problem: %.*s", (int)f->via.str.size, f->via.str.ptr);
 	}
 	if (ectl_count(r, "says") + ectl_count(r, "said") > 0)
-		puts("who hears whom, where something is wrong:");
-	show_words(r, "says", "it, of");
-	show_words(r, "said", "of it,");
+		puts("connectivity problems:");
+	show_words(r, "says", "reported by this node about");
+	show_words(r, "said", "reported about this node by");
 	if (!ectl_has(r, "row_ms")) {
-		puts("it has not said whom it hears");
+		puts("this node has not reported its connectivity yet");
 		return;
 	}
 	if (ectl_uint(r, "stall_pct"))
-		ectl_line("it stood still for over %llu %% of half a minute",
+		ectl_line("its edged was stalled for more than %llu %% of the last 30 s",
 			  (unsigned long long)ectl_uint(r, "stall_pct"));
 	t = ectl_table_new(heads);
 	for (size_t i = 0; i < ectl_count(r, "regions"); i++) {
@@ -125,7 +125,7 @@ static void show_node(const msgpack_object *r)
 		ectl_cell(t, "%s", ectl_text(g, "loss", text));
 	}
 	ectl_table_print(t, "  ");
-	ectl_line("as it said %s ago", ectl_span(r, "row_ms", age));
+	ectl_line("reported %s ago", ectl_span(r, "row_ms", age));
 }
 
 const struct ectl_command ectl_node_commands[] = {
@@ -195,13 +195,10 @@ const struct ectl_command ectl_region_commands[] = {
 		    "arrive.",
 	 .example = "edgectl region drain fra --reason maintenance --seconds 2h",
 	 .positional = {{"REGION", ECTL_PARAM(name)}},
-	 .option = {{"reason", "TEXT", "a note that edgectl status shows", ECTL_PARAM(reason)},
-		    {"seconds", "DURATION",
-		     "end the drain after this time, such as 30m (default: never)",
-		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS},
-		    ECTL_FORCE},
+	 .option = {ECTL_DRAIN_OPTIONS},
+	 .options_bytes = sizeof(struct ectl_drain_options),
 	 .check = ectl_check_author,
-	 .run = ectl_take_out,
+	 .run = ectl_drain,
 	 .show = ectl_show_text},
 	{.noun = "region",
 	 .verb = "undrain",

@@ -16,10 +16,11 @@ static void show_entry(const msgpack_object *s)
 
 	ectl_text(s, "service", text);
 	if (ectl_bool(s, "is_lost"))
-		ectl_line("service %s, IPv%u: ALL NEW FLOWS ARE LOST, for nothing else serves it",
+		ectl_line("service %s, IPv%u: ALL NEW FLOWS ARE LOST, because no usable backend is "
+			  "left",
 			  text, (unsigned)ectl_uint(s, "family"));
 	else
-		ectl_line("service %s, IPv%u: %.1f %% of new flows go elsewhere", text,
+		ectl_line("service %s, IPv%u: %.1f %% of new flows move to other backends", text,
 			  (unsigned)ectl_uint(s, "family"), percent(s, "moved"));
 	for (size_t i = 0; i < ectl_count(s, "regions"); i++) {
 		const msgpack_object *r = ectl_at(s, "regions", i);
@@ -42,12 +43,12 @@ static void show(const msgpack_object *r)
 {
 	char region[ECTL_TEXT_MAX];
 
-	ectl_line("as region %s would route it, at %u %% of today's load; nothing has changed",
+	ectl_line("simulation for clients of region %s, at %u %% of the current load",
 		  ectl_text(r, "region", region), (unsigned)ectl_uint(r, "load"));
 	for (size_t i = 0; i < ectl_count(r, "services"); i++)
 		show_entry(ectl_at(r, "services", i));
 	if (!ectl_count(r, "services"))
-		puts("nothing would happen");
+		puts("no service would be affected");
 }
 
 const struct ectl_command ectl_plan_commands[] = {

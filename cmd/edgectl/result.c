@@ -161,7 +161,7 @@ void ectl_show_drains(const msgpack_object *r, const char *only)
 		ectl_text(d, "by", by);
 		ectl_text(d, "why", why);
 		ectl_line("drained: %s%s%s, %s%s%s%s", what, by[0] ? " by " : "", by,
-			  ectl_has(d, "left_ms") ? "for " : "until somebody undrains it",
+			  ectl_has(d, "left_ms") ? "expires in " : "until it is undrained",
 			  ectl_has(d, "left_ms") ? ectl_span(d, "left_ms", left) : "",
 			  why[0] ? ": " : "", why);
 	}

@@ -13,7 +13,7 @@ static void show_family(const msgpack_object *f)
 
 	ectl_text(f, "part", part);
 	if (prev_rows)
-		snprintf(prev, sizeof(prev), "  previous %.8s of %llu",
+		snprintf(prev, sizeof(prev), "  previous table %.8s (%llu rows)",
 			 ectl_text(f, "prev_digest", text), (unsigned long long)prev_rows);
 	ectl_line("IPv%u  %s%s%s  %llu %s  table %.8s%s%s", (unsigned)ectl_uint(f, "family"),
 		  ectl_join(f, "vips", (char[ECTL_TEXT_MAX]){0}), part[0] ? "  ports " : "", part,
@@ -31,7 +31,7 @@ static void show_family(const msgpack_object *f)
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(c, "tier"));
 		ectl_cell(t, "%s", ectl_text(c, "spec", text));
 		ectl_cell(t, "%s%s", ectl_text(c, "region", text),
-			  ectl_bool(c, "is_summary") ? " (by summary)" : "");
+			  ectl_bool(c, "is_summary") ? " (from summary)" : "");
 		ectl_cell(t, "%s", ectl_text(c, "health", text));
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(c, "weight"));
 		if (rows && ectl_bool(c, "is_used"))
@@ -48,7 +48,7 @@ static void show(const msgpack_object *r)
 {
 	char name[ECTL_TEXT_MAX], region[ECTL_TEXT_MAX], ports[ECTL_TEXT_MAX];
 
-	ectl_line("service %s  %s  as region %s routes it", ectl_text(r, "service", name),
+	ectl_line("service %s  %s  for clients of region %s", ectl_text(r, "service", name),
 		  ectl_join(r, "ports", ports), ectl_text(r, "region", region));
 	for (size_t i = 0; i < ectl_count(r, "families"); i++)
 		show_family(ectl_at(r, "families", i));

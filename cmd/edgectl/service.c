@@ -60,7 +60,9 @@ static void show_one(const msgpack_object *r)
 	char text[ECTL_TEXT_MAX];
 
 	ectl_line("service   %s%s", ectl_text(s, "name", text),
-		  ectl_bool(s, "is_shadowed") ? " (shadowed: an older service has its ports)" : "");
+		  ectl_bool(s, "is_shadowed")
+			  ? " (shadowed: an older service uses the same VIP and port)"
+			  : "");
 	ectl_line("vips      %s", ectl_join(s, "vips", text));
 	ectl_line("ports     %s", ectl_join(s, "ports", text));
 	ectl_line("policies  %s", ectl_policy(s, text));
@@ -167,6 +169,8 @@ const struct ectl_command ectl_service_commands[] = {
 	 .help = "Remove a service from the whole mesh.",
 	 .example = "edgectl service rm dns",
 	 .positional = {{"NAME", ECTL_PARAM(name)}},
+	 .option = {ECTL_FORCE},
+	 .run = ectl_remove_service,
 	 .show = ectl_show_text},
 	{0},
 };

@@ -305,13 +305,6 @@ static void show_watched(const json_t *now, bool is_top)
 	show_reason_rates(json_object_get(now, "reasons"), is_top);
 }
 
-/* One line each, so that a reader knows where one ends. */
-static void print_line(json_t *now)
-{
-	json_dumpf(now, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-	putchar('\n');
-}
-
 static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, struct err *e)
 {
 	const struct stats_options *o = l->options;
@@ -333,7 +326,7 @@ static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, s
 		if (before) {
 			add_rates(now, before);
 			if (l->is_json)
-				print_line(now);
+				ectl_print_json_line(now);
 			else
 				show_watched(now, is_top);
 			fflush(stdout); /* an error stays with the stream: the loop's condition */

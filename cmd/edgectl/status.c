@@ -6,9 +6,14 @@
 
 #define STATUS_COLUMNS 100 /* of a line, without --wide */
 
-static const char *plural(size_t n)
+/* A removed node stays in the list, so that it can be restored, but it is not a member of the mesh. */
+static size_t count_nodes(const msgpack_object *r)
 {
-	return n == 1 ? "" : "s";
+	size_t count = 0;
+
+	for (size_t i = 0; i < ectl_count(r, "nodes"); i++)
+		count += !ectl_bool(ectl_at(r, "nodes", i), "is_removed");
+	return count;
 }
 
 /* "6 nodes: 5 alive, 1 dead" */
@@ -16,12 +21,14 @@ static void show_sums(const msgpack_object *r)
 {
 	static const char *const state[] = {"alive", "headless", "suspect", "dead", "left"};
 	size_t services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
-	size_t nodes = ectl_count(r, "nodes"), behind = 0, count[5] = {0}, len = 0;
+	size_t nodes = count_nodes(r), behind = 0, count[5] = {0}, len = 0;
 	char line[256] = "", text[ECTL_TEXT_MAX];
 
-	for (size_t i = 0; i < nodes; i++) {
+	for (size_t i = 0; i < ectl_count(r, "nodes"); i++) {
 		const msgpack_object *n = ectl_at(r, "nodes", i);
 
+		if (ectl_bool(n, "is_removed"))
+			continue;
 		behind += ectl_bool(n, "is_behind");
 		for (size_t k = 0; k < 5; k++)
 			count[k] += !strcmp(ectl_text(n, "state", text), state[k]);
@@ -31,11 +38,11 @@ static void show_sums(const msgpack_object *r)
 			len += (size_t)snprintf(line + len, sizeof(line) - len, "%s%zu %s",
 						len ? ", " : ": ", count[k], state[k]);
 	/* A node alone has nobody to agree with. */
-	ectl_line("%zu node%s%s; %s%zu service%s; %zu backend%s", nodes, plural(nodes), line,
+	ectl_line("%zu node%s%s; %s%zu service%s; %zu backend%s", nodes, ectl_plural(nodes), line,
 		  behind	 ? "records differ; "
 		  : count[0] > 1 ? "records agree; "
 				 : "",
-		  services, plural(services), backends, plural(backends));
+		  services, ectl_plural(services), backends, ectl_plural(backends));
 }
 
 static void show_problems(const msgpack_object *r)
@@ -115,11 +122,11 @@ static void put_region(struct ectl_table *t, const msgpack_object *g)
 
 static void show_regions(const msgpack_object *r)
 {
-	static const char *const heads[] = {"REGION", "STATE", "CAME",	"SUMMARY",
-					    ">LIVE",  "DOWN",  ">WAYS", NULL};
-	static const char *const wide[] = {"REGION",  "STATE", "CAME",	   "SUMMARY",
-					   ">LIVE",   "DOWN",  ">WAYS",	   ">BYTES",
-					   "VERSION", "FROM",  "SPEAKERS", NULL};
+	static const char *const heads[] = {"REGION", "STATE", "RECEIVED",  "SUMMARY",
+					    ">LIVE",  "DOWN",  ">BACKENDS", NULL};
+	static const char *const wide[] = {"REGION",  "STATE", "RECEIVED",  "SUMMARY",
+					   ">LIVE",   "DOWN",  ">BACKENDS", ">BYTES",
+					   "VERSION", "FROM",  "DELEGATES", NULL};
 	struct ectl_table *t;
 
 	if (!ectl_count(r, "regions"))
@@ -140,14 +147,14 @@ static void show_here(const msgpack_object *r)
 	const msgpack_object *meta = ectl_get(f, "has_metadata"); /* an older edged has none */
 
 	ectl_line("forwarder: %s%s%s", ectl_text(f, "text", text),
-		  ectl_bool(f, "is_ready") ? ", maps filled"
-		  : ectl_bool(f, "is_up")  ? ", maps not filled"
+		  ectl_bool(f, "is_ready") ? ", maps written"
+		  : ectl_bool(f, "is_up")  ? ", maps not written yet"
 					   : "",
 		  meta && meta->type == MSGPACK_OBJECT_BOOLEAN && !meta->via.boolean &&
 				  ectl_bool(f, "is_ready")
-			  ? ", no XDP metadata: TC decides alone"
+			  ? ", no XDP metadata (TC classifies packets instead)"
 			  : "");
-	ectl_line("routes: made %s in %llu us (worst %llu us)", ectl_ago(f, "routes_ms", age),
+	ectl_line("routes: computed %s in %llu us (worst %llu us)", ectl_ago(f, "routes_ms", age),
 		  (unsigned long long)ectl_uint(f, "compute_us"),
 		  (unsigned long long)ectl_uint(f, "compute_us_max"));
 	ectl_text(s, "text", text);
@@ -155,13 +162,13 @@ static void show_here(const msgpack_object *r)
 		  ectl_bool(s, "is_broken") ? "broken, " : "", text, text[0] ? "; " : "",
 		  (unsigned long long)ectl_uint(s, "commits"),
 		  (unsigned long long)ectl_uint(s, "queued"));
-	ectl_line(
-		"loop: at most %llu ms late in the last 10 s (worst %llu ms); gossip: %llu B/s in, "
-		"%llu B/s out",
-		(unsigned long long)ectl_uint(l, "lag_ms"),
-		(unsigned long long)ectl_uint(l, "lag_ms_max"),
-		(unsigned long long)ectl_uint(l, "bytes_in_s"),
-		(unsigned long long)ectl_uint(l, "bytes_out_s"));
+	ectl_line("event loop: delay up to %llu ms in the last 10 s (worst %llu ms); gossip: %llu "
+		  "B/s in, "
+		  "%llu B/s out",
+		  (unsigned long long)ectl_uint(l, "lag_ms"),
+		  (unsigned long long)ectl_uint(l, "lag_ms_max"),
+		  (unsigned long long)ectl_uint(l, "bytes_in_s"),
+		  (unsigned long long)ectl_uint(l, "bytes_out_s"));
 }
 
 static void show(const msgpack_object *r)
@@ -169,7 +176,7 @@ static void show(const msgpack_object *r)
 	char cluster[ECTL_TEXT_MAX], self[ECTL_TEXT_MAX], region[ECTL_TEXT_MAX],
 		version[ECTL_TEXT_MAX];
 
-	ectl_line("mesh %s as %s (%s) sees it, edged %s, protocol %llu",
+	ectl_line("mesh %s, seen from node %s (%s), edged %s, protocol %llu",
 		  ectl_text(r, "cluster", cluster), ectl_text(r, "self", self),
 		  ectl_text(r, "region", region), ectl_text(r, "version", version),
 		  (unsigned long long)ectl_uint(r, "protocol"));
@@ -196,15 +203,16 @@ static void show(const msgpack_object *r)
 /* The worst problem stands for all. */
 static void check_line(const msgpack_object *r, char *buf, size_t cap)
 {
-	size_t count = ectl_count(r, "problems"), nodes = ectl_count(r, "nodes"),
+	size_t count = ectl_count(r, "problems"), nodes = count_nodes(r),
 	       services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
 	const msgpack_object *worst = ectl_at(r, "problems", 0);
 
 	if (!count)
 		snprintf(buf, cap, "well: %zu node%s, %zu service%s, %zu backend%s", nodes,
-			 plural(nodes), services, plural(services), backends, plural(backends));
+			 ectl_plural(nodes), services, ectl_plural(services), backends,
+			 ectl_plural(backends));
 	else
-		snprintf(buf, cap, "%zu problem%s: %.*s", count, plural(count),
+		snprintf(buf, cap, "%zu problem%s: %.*s", count, ectl_plural(count),
 			 worst->type == MSGPACK_OBJECT_STR
 				 ? (int)(worst->via.str.size < 400 ? worst->via.str.size : 400)
 				 : 0,

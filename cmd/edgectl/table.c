@@ -41,7 +41,8 @@ static size_t char_bytes(const unsigned char *p)
 
 	if (n == 1)
 		return p[0] >= 0x20 && p[0] != 0x7f;
-	if (p[0] < 0xc2 || p[0] > 0xf4 || (p[0] == 0xc2 && p[1] < 0xa0))
+	if (p[0] < 0xc2 || p[0] > 0xf4 || (p[0] == 0xc2 && p[1] < 0xa0) ||
+	    (p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xf0 && p[1] < 0x90))
 		return 0;
 	for (size_t i = 1; i < n; i++)
 		if ((p[i] & 0xc0) != 0x80)
@@ -196,16 +197,37 @@ void ectl_table_print(struct ectl_table *t, const char *indent)
 	free(t);
 }
 
-void ectl_line(const char *fmt, ...)
+static void print_line(FILE *f, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
+static void print_line(FILE *f, const char *fmt, va_list ap)
 {
 	char text[CELL_MAX];
+
+	vsnprintf(text, sizeof(text), fmt, ap);
+	(void)make_harmless(text);
+	fprintf(f, "%s\n", text);
+}
+
+void ectl_line(const char *fmt, ...)
+{
 	va_list ap;
 
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	print_line(stdout, fmt, ap);
 	va_end(ap);
-	(void)make_harmless(text);
-	puts(text);
+}
+
+void ectl_error_line(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	print_line(stderr, fmt, ap);
+	va_end(ap);
+}
+
+const char *ectl_plural(uint64_t count)
+{
+	return count == 1 ? "" : "s";
 }
 
 void ectl_show_text(const msgpack_object *r)

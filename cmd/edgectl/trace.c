@@ -19,7 +19,7 @@ static void show(const msgpack_object *r)
 		}
 		ectl_line("  %-10s  %s", ectl_text(s, "what", b), ectl_text(s, "text", c));
 	}
-	ectl_line(" %s: %s (%s)", ectl_bool(r, "is_drop") ? "dropped" : "goes on",
+	ectl_line(" %s: %s (%s)", ectl_bool(r, "is_drop") ? "dropped" : "accepted",
 		  ectl_text(r, "reason", a), ectl_text(r, "meaning", b));
 }
 

@@ -47,7 +47,7 @@ static void show_verify(const msgpack_object *r)
 	if (!ectl_bool(maps, "is_read"))
 		ectl_line("maps: not compared: %s", ectl_text(maps, "text", text));
 	else if (!ectl_count(r, "differences"))
-		ectl_line("maps: as in memory: %llu nodes, %llu backends, %llu services, %llu "
+		ectl_line("maps: correct: %llu nodes, %llu backends, %llu services, %llu "
 			  "rows, %llu VIPs",
 			  (unsigned long long)ectl_uint(maps, "nodes"),
 			  (unsigned long long)ectl_uint(maps, "backends"),
@@ -55,7 +55,7 @@ static void show_verify(const msgpack_object *r)
 			  (unsigned long long)ectl_uint(maps, "rows"),
 			  (unsigned long long)ectl_uint(maps, "vips"));
 	else
-		puts("maps: DIFFERENT");
+		puts("maps: DIFFERENT from what edged computed");
 	for (size_t i = 0; i < ectl_count(r, "differences"); i++) {
 		const msgpack_object *d = ectl_at(r, "differences", i);
 
@@ -107,7 +107,8 @@ const struct ectl_command ectl_verify_commands[] = {
 static void show_wait(const msgpack_object *r)
 {
 	if (ectl_bool(r, "is_converged"))
-		ectl_line("converged: %llu nodes", (unsigned long long)ectl_uint(r, "nodes"));
+		ectl_line("converged: %llu node%s", (unsigned long long)ectl_uint(r, "nodes"),
+			  ectl_plural(ectl_uint(r, "nodes")));
 	for (size_t i = 0; i < ectl_count(r, "missing"); i++) {
 		const msgpack_object *d = ectl_at(r, "missing", i);
 
@@ -162,7 +163,8 @@ const struct ectl_command ectl_wait_commands[] = {
 
 static void show_quarantine(const msgpack_object *r)
 {
-	static const char *const heads[] = {"RECORD", "WRITER", "SINCE", "WHY", "IN FORCE", NULL};
+	static const char *const heads[] = {"RECORD", "WRITER",	      "SINCE",
+					    "REASON", "USED INSTEAD", NULL};
 	struct ectl_table *t;
 	char text[ECTL_TEXT_MAX], age[32];
 
@@ -178,7 +180,7 @@ static void show_quarantine(const msgpack_object *r)
 		ectl_cell(t, "%s", ectl_text(q, "writer", text));
 		ectl_cell(t, "%s", ectl_ago(q, "age_ms", age));
 		ectl_cell(t, "%s", ectl_text(q, "why", text));
-		ectl_cell(t, "%s", ectl_bool(q, "has_former") ? "the version before" : "nothing");
+		ectl_cell(t, "%s", ectl_bool(q, "has_former") ? "previous version" : "nothing");
 	}
 	ectl_table_print(t, "");
 }

@@ -70,7 +70,7 @@ what_if() {
 	is "$(lab_ctl fra-1 --json plan --kill node:fra-2 --load 30 |
 		jq -c '[.services[]|select(.service=="web")|.moved,.is_lost,(.regions[]|.region,.before,.after)]')" \
 		'[1000,false,"fra",1000,0,"nyc",0,1300]' &&
-		like "$(lab_ctl fra-1 plan --kill region:nyc)" '*nothing would happen*' &&
+		like "$(lab_ctl fra-1 plan --kill region:nyc)" '*no service would be affected*' &&
 		like "$(lab_ctl fra-1 plan --kill region:fra --kill region:nyc)" '*ALL NEW FLOWS ARE LOST*' &&
 		like "$(lab_ctl fra-1 plan --kill region:x 2>&1)" '*region:x is not known here*'
 }

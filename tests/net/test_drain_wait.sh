@@ -89,6 +89,9 @@ ok 'node drain waits for it' ends 1 '*open flows: 1 (0 TCP, 1 UDP)*' fra-1 node 
 lab_app_kill sender
 ok '... until it has been silent for udp_idle' ends 0 '*no flow is left' fra-1 node drain fra-2 --force --wait=20s
 lab_ctl fra-1 node undrain fra-2 >/dev/null
+ok 'region drain waits for all nodes of the region' ends 0 '*no flow is left' fra-1 region drain fra --wait=20s
+lab_ctl fra-1 region undrain fra >/dev/null
+ok '... but not for a region that is known only by its summary' ends 1 '*run the command in that region' nyc-1 region drain fra --wait=1s
 
 usable() { is "$(lab_ctl fra-1 --json backend show "$1" | jq '.backends[0].is_usable')" "$2"; } # SPEC BOOL
 lab_wait 'the undrain' 10 usable "$LOG" true

@@ -129,7 +129,7 @@ ctl 1 keys add >"$dir/out"
 NEW=$(ctl 1 keys list --json | jq -r ".keys[] | select(.id != \"$OLD\") | .id")
 check "a key is added and used" until_true 15 ctl 1 keys use "$NEW"
 check "the old one is removed" until_true 15 ctl 1 keys rm "$OLD"
-check "the present key goes into a file" [ "$(ctl 1 keys export "$dir/key.new")" = "key $NEW is in $dir/key.new" ]
+check "the present key goes into a file" [ "$(ctl 1 keys export "$dir/key.new")" = "key $NEW was written to $dir/key.new" ]
 check "... for its owner alone" [ "$(stat -c '%u %a' "$dir/key.new")" = "0 600" ]
 check "... or is printed" [ "$(ctl 1 keys export)" = "$(cat "$dir/key.new")" ]
 ctl 1 keys export "$dir/key.new" >"$dir/out" 2>&1

@@ -41,7 +41,7 @@ says() { # EXIT PATTERN ARGS...
 await() { lab_wait "$2" 15 "${@:3}"; }
 
 OLD=$(keys '.keys[0].id')
-ok 'one key, held by all' lab_wait it 10 says 0 "^$OLD +seals +4 of 4 +4 +-" keys list
+ok 'one key, held by all' lab_wait it 10 says 0 "^$OLD +encrypts +4 of 4 +4 +-" keys list
 lab_kill away edged TERM # it leaves; a killed one would be headless, and count
 ok 'one is away' lab_wait 'its word' 15 lab_state fra-1 away left
 ok 'a key is added' says 0 'it opens' keys add

@@ -39,9 +39,9 @@ declare_all() {
 }
 ok 'a service: its own region answers' declare_all
 shown() {
-	like "$(lab_ctl fra-1 route show dns)" '*nyc-1/dns/*nyc (by summary)*' || return 1
+	like "$(lab_ctl fra-1 route show dns)" '*nyc-1/dns/*nyc (from summary)*' || return 1
 	like "$(lab_ctl fra-1 status --wide)" '*REGION*nyc*alive*newest*' || return 1
-	like "$(lab_ctl fra-1 node show nyc-2)" '*by summary*'
+	like "$(lab_ctl fra-1 node show nyc-2)" '*in summary*'
 }
 ok 'what is known by summary is shown so' shown
 

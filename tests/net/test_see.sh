@@ -50,7 +50,7 @@ ok 'trace: not a VIP is left to the host' not_a_vip
 for_people() {
 	local t
 	t=$(ctl trace udp "$C4:4444" "$V4.1:7") || return 1
-	like "$t" "*edge fra-1*is a VIP*service*echo*hash*row*GRE to fra-2*fra-2 decides the rest*goes on: forwarded*"
+	like "$t" "*edge fra-1*is a VIP*service*echo*hash*row*GRE to fra-2*fra-2 decides the rest*accepted: forwarded*"
 }
 ok 'trace tells people, step by step' for_people
 elsewhere() {
@@ -89,7 +89,7 @@ hist() {
 	is "$(jq -r '[.is_on, .every] | join(" ")' "$LAB_DIR/hist")" 'true 1' || return 1
 	jq -e '[.hooks[] | select(.hook == "pub_in") | .runs >= 5 and .mean_ns > 0 and .p99_below_ns >= .p50_below_ns] == [true]' "$LAB_DIR/hist" ||
 		{ cat "$LAB_DIR/hist"; return 1; }
-	like "$(ctl hist show)" 'off; this is what was counted before*pub_in:*runs, mean*'
+	like "$(ctl hist show)" 'timing is off; these samples are from the last run*pub_in:*runs, mean*'
 }
 ok 'the histogram times the packets that were sent' hist
 

@@ -32,7 +32,7 @@ ok 'a service with two backends of each family' service
 ok 'all know the same' lab_ctl fra-1 wait --converged --timeout 20
 ok '... and so they say at another node' lab_ctl fra-3 wait --converged --timeout 20
 for n in fra-1 fra-2 fra-3; do
-	ok "$n: nothing differs" verify_says $n 0 'as in memory: 3 nodes, 4 backends, 2 services'
+	ok "$n: nothing differs" verify_says $n 0 'maps: correct: 3 nodes, 4 backends, 2 services'
 done
 ok 'it compares with two others' is "$(lab_ctl fra-1 --json verify | jq '[.edges[]|select(.is_same)]|length')" 2
 
@@ -64,9 +64,9 @@ HAS=$(printf %016x "$(number "$WORD")") GETS=$(printf %016x "$(number "$(flipped
 ok 'one word of dp_backend is changed' change_word fra-1 "$KEY" "$(flipped "$WORD")"
 ok '... and verify names it' verify_says fra-1 1 "dp_backend $(number "$KEY") \\(.*\\): $HAS in memory, $GETS in the map"
 ok '... once' is "$(lab_ctl fra-1 --json verify | jq '.differences|length')" 1
-ok 'other nodes are well' verify_says fra-2 0 'as in memory'
+ok 'other nodes are well' verify_says fra-2 0 'maps: correct'
 ok 'it is put back' change_word fra-1 "$KEY" "$WORD"
-ok '... and nothing differs' verify_says fra-1 0 'as in memory'
+ok '... and nothing differs' verify_says fra-1 0 'maps: correct'
 
 row() { bpftool -j map lookup pinned "$(pinned fra-1 dp_rows)" key 5 0 0 0 | jq -r '.value|join(" ")'; }
 change_row() { # BYTES
@@ -78,7 +78,7 @@ other_row() { echo "$ROW" | awk '{ $1 = $1 == "0x01" ? "0x02" : "0x01"; print }'
 ok 'the owner of a row is changed' change_row "$(other_row)"
 ok '... and verify names service, row and owners' verify_says fra-1 1 'service dns IPv[46], row [0-9]+ \(dp_rows 5\): owner [0-9]+ \(.*\) in memory, [0-9]+ .* in the map'
 ok 'put back' change_row "$ROW"
-ok '... nothing differs' verify_says fra-1 0 'as in memory'
+ok '... nothing differs' verify_says fra-1 0 'maps: correct'
 
 # A node that can't write: the others wait for it in vain, and are told whom.
 in_vain() {
@@ -93,7 +93,7 @@ lab_start fra-3 edged
 ok 'it is seen again' lab_wait alive 10 lab_state fra-1 fra-3 alive
 ok 'it is back: all know the same again' lab_ctl fra-1 wait --converged --timeout 20
 ok '... and it knows that of them' lab_ctl fra-3 wait --converged --timeout 20
-ok '... and nothing differs' verify_says fra-3 0 'as in memory'
+ok '... and nothing differs' verify_says fra-3 0 'maps: correct'
 # What the daemon that was killed had been told, and the one that runs: played back, the same packets.
 plays() { # FILE
 	cp "$1" "$LAB_DIR/box" && "$OUT/lab/replay" "$LAB_DIR/box" | tee "$LAB_DIR/played" && grep -q '^the same: .* from the birth$' "$LAB_DIR/played"

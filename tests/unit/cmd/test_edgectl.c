@@ -10,7 +10,7 @@ static void test_status_when_asked_then_problems_come_first_and_ages_show(void *
 	must_start();
 	assert_int_equal(run("status"), 0);
 	assert_string_equal(err_out, "");
-	must_print("mesh lab as a1 (ams) sees it, edged 0.1.0, protocol 1\n"
+	must_print("mesh lab, seen from node a1 (ams), edged 0.1.0, protocol 1\n"
 		   "4 nodes: 1 alive, 1 headless, 1 suspect, 1 dead; records differ; 2 services; 3 "
 		   "backends\n"
 		   "\nPROBLEMS\n  ! service dns (IPv6) has no usable backend: 3 known\n");
@@ -20,14 +20,27 @@ static void test_status_when_asked_then_problems_come_first_and_ages_show(void *
 	must_print("dns      192.0.2.53, 2001:db8::53  udp/53, tcp/53-59  5tuple     1/3  sin 0/1, "
 		   "fra 0/1, ams 1/1");
 	must_print("a1/dns/10.0.0.1:5300  ams     passing  1.0 min ago     100  ");
-	must_print("forwarder: connected, maps filled\nroutes: made 500 ms ago in 120 us (worst "
-		   "300 us)");
-	must_print("loop: at most 0 ms late in the last 10 s (worst 0 ms); gossip: 0 B/s in, 0 B/s "
+	must_print(
+		"forwarder: connected, maps written\nroutes: computed 500 ms ago in 120 us (worst "
+		"300 us)");
+	must_print("event loop: delay up to 0 ms in the last 10 s (worst 0 ms); gossip: 0 B/s in, "
+		   "0 B/s "
 		   "out");
 	fake.lacks_meta = true;
 	assert_int_equal(run("status"), 0);
-	must_print("forwarder: connected, maps filled, no XDP metadata: TC decides alone\n");
+	must_print("forwarder: connected, maps written, no XDP metadata (TC classifies packets "
+		   "instead)\n");
 	assert_true(strstr(out, "PROBLEMS") < strstr(out, "NODE "));
+}
+
+static void test_status_when_a_node_is_removed_then_it_is_not_counted(void **state)
+{
+	(void)state;
+	fake.member[2].is_removed = true;
+	must_start();
+	assert_int_equal(run("status"), 0);
+	must_print("\n3 nodes: 1 alive, 1 headless, 1 suspect; ");
+	must_print("dead, removed");
 }
 
 static void test_status_check_when_asked_then_one_line_and_a_code(void **state)
@@ -86,16 +99,16 @@ static void test_lists_when_asked_then_tables(void **state)
 	fake.has_maps = true;
 	must_start();
 	assert_int_equal(run("node list"), 0);
-	must_print("  NODE  STATE     FOR    HEARD");
+	must_print("  NODE  STATE     FOR    LAST SEEN");
 	assert_int_equal(run("node show a1"), 0);
-	must_print("it, of f1: does not hear it, for 5.0 s\n");
+	must_print("reported by this node about f1: does not hear it, for 5.0 s\n");
 	must_print("  TO REGION  ROUND TRIP  LOSS\n  fra           < 60 ms  1 to 5 %\n");
-	must_print("as it said 2.0 s ago\n");
+	must_print("reported 2.0 s ago\n");
 	assert_int_equal(run("node show f1"), 0);
 	must_print("problem: node f1 (fra) is half dead: it stands still for a part of the time\n");
-	must_print("of it, a1: does not hear it, for 5.0 s\n");
+	must_print("reported about this node by a1: does not hear it, for 5.0 s\n");
 	assert_int_equal(run("node show s2"), 0);
-	must_print("it has not said whom it hears\n");
+	must_print("this node has not reported its connectivity yet\n");
 	assert_int_equal(run("service list"), 0);
 	must_print("web      192.0.2.80");
 	assert_int_equal(run("backend list dns"), 0);
@@ -103,9 +116,9 @@ static void test_lists_when_asked_then_tables(void **state)
 	assert_int_equal(run("backend list web"), 0);
 	must_print("no backends\n");
 	assert_int_equal(run("route show dns"), 0);
-	must_print("service dns  udp/53, tcp/53-59  as region ams routes it\n"
+	must_print("service dns  udp/53, tcp/53-59  for clients of region ams\n"
 		   "IPv4  192.0.2.53  251 rows  table ");
-	must_print("  previous abcdef01 of 30\n");
+	must_print("  previous table abcdef01 (30 rows)\n");
 	must_print("   0  a1/dns/10.0.0.1:5300  ams     passing     100  100.0 %");
 	assert_int_equal(run("stats"), 0);
 	must_print("reason       99  drop  what it means\n");
@@ -131,7 +144,7 @@ static void test_verify_when_maps_differ_then_names_it_and_exit_1(void **state)
 	(void)state;
 	must_start();
 	assert_int_equal(run("verify"), 1);
-	must_print("maps: DIFFERENT\n  dp_backend 3: other\n");
+	must_print("maps: DIFFERENT from what edged computed\n  dp_backend 3: other\n");
 }
 
 static void test_wait_when_time_is_up_then_names_who_is_missing_and_exit_1(void **state)
@@ -222,6 +235,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		LIVE(test_status_when_asked_then_problems_come_first_and_ages_show),
+		LIVE(test_status_when_a_node_is_removed_then_it_is_not_counted),
 		LIVE(test_status_check_when_asked_then_one_line_and_a_code),
 		LIVE(test_commands_when_json_then_the_result_as_it_is),
 		LIVE(test_lists_when_asked_then_tables),

@@ -125,7 +125,7 @@ static void test_apply_when_files_are_wrong_then_all_faults_and_exit_1(void **st
 	/* What the mesh says of them has its line too. */
 	assert_int_equal(apply("\n[service bad]\nvip = 192.0.2.1\nport = udp/1\n", "--yes"), 1);
 	assert_non_null(strstr(err_out, ":2: service bad: is bad\n"));
-	assert_non_null(strstr(err_out, "edgectl: refused: nothing is changed\n"));
+	assert_non_null(strstr(err_out, "edgectl: the changes were refused; nothing is changed\n"));
 	assert_int_equal(fake.verbs, 0);
 	assert_int_equal(run("apply /nowhere/x.conf"), 1);
 	assert_non_null(strstr(err_out, "/nowhere/x.conf: No such file or directory"));
@@ -138,7 +138,7 @@ static void test_quarantine_when_asked_then_lists_and_releases(void **state)
 	must_start();
 	assert_int_equal(run("quarantine list"), 0);
 	must_print("service/bad  fra-1   -      edged died of it: Segmentation fault  "
-		   "the version before");
+		   "previous version");
 	assert_int_equal(run("quarantine release service/bad"), 0);
 	must_print("released: it is applied again\n");
 	assert_int_equal(run("quarantine release service/good"), 1);

@@ -76,7 +76,31 @@ static void test_wait_when_something_is_left_then_fails_and_names_it(void **stat
 	fake.progress[0] = progress(0, 0);
 	fake.progress[0].is_drained = false;
 	assert_int_equal(run(DRAIN "--wait"), 1);
-	must_complain("the drain is not in force");
+	must_complain("the drain is no longer in effect");
+}
+
+/* The region sin has the nodes s1 and s2. Each takes two requests when it is empty. */
+static void test_wait_when_a_region_is_drained_then_waits_for_each_of_its_nodes(void **state)
+{
+	(void)state;
+	fake.progress[0] = fake.progress[1] = progress(0, 0);
+	fake.progress[2] = progress(2, 0);
+	fake.progress_count = 3;
+	must_start();
+	assert_int_equal(run("region drain sin --force --wait=1ms"), 1);
+	must_complain("open flows on s2: 2 (2 TCP, 0 UDP)");
+	fake.progress_asked = 0;
+	assert_int_equal(run("region drain sin --force --wait=1ms --json"), 1);
+	must_print("\"node\": \"s2\"");
+	fake.progress_asked = 0;
+	fake.progress_count = 1;
+	assert_int_equal(run("region drain sin --force --wait"), 0);
+	must_print("no flow is left");
+	assert_int_equal(fake.progress_asked, 4);
+	fake.verbs = 0;
+	assert_int_equal(run("region drain nyc --force --wait"), 1);
+	must_complain("does not know the nodes of region nyc");
+	assert_int_equal(fake.verbs, 0);
 }
 
 static void test_wait_when_the_duration_is_bad_then_nothing_is_drained(void **state)
@@ -101,6 +125,7 @@ int main(void)
 		LIVE(test_lists_when_they_show_flows_then_count_and_tell_unknown_from_zero),
 		LIVE(test_wait_when_a_flow_arrives_late_then_waits_for_it_too),
 		LIVE(test_wait_when_something_is_left_then_fails_and_names_it),
+		LIVE(test_wait_when_a_region_is_drained_then_waits_for_each_of_its_nodes),
 		LIVE(test_wait_when_the_duration_is_bad_then_nothing_is_drained),
 	};
 

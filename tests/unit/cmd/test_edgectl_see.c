@@ -82,13 +82,13 @@ static void test_hist_when_shown_then_a_bar_for_each_slot(void **state)
 	(void)state;
 	must_start();
 	assert_int_equal(run("hist show"), 0);
-	must_print("off; this is what was counted before\n");
+	must_print("timing is off; these samples are from the last run\n");
 	assert_int_equal(run("hist on"), 0);
 	must_print("one packet in 1000 is timed");
 	assert_int_equal(run("hist show"), 0);
-	must_print("on: one packet in 1000 is timed");
+	must_print("timing is on: each program times one packet in 1000");
 	must_print(
-		"\npub_in: 10 runs, mean 300 ns, half below 256 ns, 99 % below 512 ns\n"
+		"\npub_in: 10 runs, mean 300 ns, 50 % below 256 ns, 99 % below 512 ns\n"
 		"         128 ..        255 ns             6   60.0 %  ########################\n"
 		"         256 ..        511 ns             4   40.0 %  ################\n");
 	assert_int_equal(run("hist off"), 0);
@@ -156,8 +156,9 @@ static void test_capture_when_frames_come_then_a_file_for_its_owner(void **state
 							       .frame_bytes = 1500}};
 	snprintf(line, sizeof(line), "capture %s --count 2 --every 3 --reason no_service", file);
 	assert_int_equal(run(line), 0);
-	must_print("capturing, until 2 packets or 60 s\n2 packets in ");
-	must_print(" s, 7 more found no room\n");
+	must_print("capturing up to 2 packets for up to 60 s; press Ctrl-C to stop\ncaptured 2 "
+		   "packets in ");
+	must_print(" s; 7 more were lost because the buffer was full\n");
 	assert_int_equal(fake.capture_cfg.every, 3);
 	assert_int_equal(stat(file, &st), 0);
 	assert_int_equal(st.st_mode & 0777, 0600);
@@ -187,7 +188,7 @@ static void test_capture_when_refused_then_an_older_file_stays(void **state)
 	assert_int_equal(run("capture /nowhere/at/all"), 1);
 	must_print("/nowhere/at/all: No such file or directory");
 	assert_int_equal(run("capture /dev/full --seconds 1"), 1);
-	must_print("can't write the capture: No space left on device");
+	must_print("cannot write the capture: No space left on device");
 	assert_int_equal(run("capture"), 2);
 }
 
