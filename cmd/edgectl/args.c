@@ -20,6 +20,7 @@ static const struct ectl_option global_options[] = {
 struct reader {
 	struct ectl_line *line;
 	size_t word_count; /* positional arguments that have a value */
+	bool is_path_open; /* the last word was the first half of a path */
 	bool is_given[ECTL_OPTIONS_MAX];
 	struct err *e;
 };
@@ -154,12 +155,12 @@ static int read_word(struct reader *r, const char *word)
 		return read_noun(r, word);
 	if (!c)
 		return read_verb(r, word);
-	if (r->word_count && (c->positional[r->word_count - 1].is_repeatable ||
-			      c->positional[r->word_count - 1].is_path))
+	if (r->is_path_open || (r->word_count && c->positional[r->word_count - 1].is_repeatable))
 		r->word_count--;
 	if (r->word_count == ECTL_WORDS_MAX || !c->positional[r->word_count].name)
 		return err_set(r->e, -EINVAL, "unexpected argument '%.40s'", word);
 	o = &c->positional[r->word_count++];
+	r->is_path_open = o->is_path && !r->is_path_open && !strchr(word, ':');
 	return set_value(r, o, o->name, word);
 }
 
@@ -196,6 +197,23 @@ static int note_given(struct reader *r, const struct ectl_option *o, const char 
 	return 0;
 }
 
+static bool lacks_word(const struct reader *r)
+{
+	const struct ectl_option *next = &r->line->command->positional[r->word_count];
+
+	return r->word_count < ECTL_WORDS_MAX && next->name && !next->is_optional;
+}
+
+/* In "--wait 5m" the second word is the option's value, unless the command still needs it as an argument. */
+static bool takes_next(const struct reader *r, const struct ectl_option *o, const char *next)
+{
+	uint64_t ms;
+
+	if (!o->implied)
+		return o->value;
+	return next && !lacks_word(r) && !duration_parse_ms(next, UINT64_MAX, &ms);
+}
+
 /* Reads --name, --name=VALUE or --name VALUE. argv ends with NULL. ret_used: how many arguments that took. */
 static int read_option(struct reader *r, char **argv, int *ret_used)
 {
@@ -203,7 +221,7 @@ static int read_option(struct reader *r, char **argv, int *ret_used)
 	struct suggestion name = {.typed = argv[0] + 2, .typed_len = strcspn(argv[0] + 2, "=")};
 	const struct ectl_option *own = c ? find_option(c->option, ECTL_OPTIONS_MAX, &name) : NULL;
 	const struct ectl_option *o = own ? own : find_option(global_options, GLOBAL_COUNT, &name);
-	const char *rest = name.typed + name.typed_len, *value;
+	const char *rest = name.typed + name.typed_len, *value = NULL;
 	char label[44];
 
 	snprintf(label, sizeof(label), "--%.*s", (int)name.typed_len, name.typed);
@@ -211,7 +229,10 @@ static int read_option(struct reader *r, char **argv, int *ret_used)
 		return unknown_option(r, label, name.best);
 	if (own && note_given(r, own, label))
 		return -EINVAL;
-	value = *rest ? rest + 1 : o->value ? o->implied : "yes";
+	if (*rest)
+		value = rest + 1;
+	else if (!takes_next(r, o, argv[1]))
+		value = o->implied ? o->implied : "yes";
 	if (!value && !argv[1])
 		return err_set(r->e, -EINVAL, "%s needs a value: %s %s", label, label, o->value);
 	*ret_used = value ? 1 : 2;
@@ -230,8 +251,7 @@ static int check_whole(struct reader *r)
 	if (!c)
 		return l->table ? ectl_unknown_verb(l->table, NULL, r->e)
 				: err_set(r->e, -EINVAL, "no command was given");
-	if (r->word_count < ECTL_WORDS_MAX && c->positional[r->word_count].name &&
-	    !c->positional[r->word_count].is_optional)
+	if (lacks_word(r))
 		return err_set(r->e, -EINVAL, "the argument %s is missing",
 			       c->positional[r->word_count].name);
 	for (size_t i = 0; i < ECTL_OPTIONS_MAX; i++)

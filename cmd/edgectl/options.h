@@ -49,7 +49,7 @@ struct ectl_option {
 	bool is_required;   /* options only */
 	bool is_optional;   /* positional arguments only */
 	bool is_repeatable; /* a positional argument then takes all remaining words */
-	bool is_path;	    /* a positional parameter whose words are joined with slashes */
+	bool is_path; /* a positional parameter "A/ADDR:PORT" that may also be typed as two words */
 };
 
 /* clang-format off */

@@ -109,6 +109,13 @@ static void test_words_when_known_from_other_tools_then_work(void **state)
 	assert_int_equal(fake.verbs, 1);
 	assert_int_equal(run("node drain f1 --seconds 1h30m"), 0);
 	assert_int_equal(fake.got_seconds, 5400);
+	fake.progress[0] = (struct agent_drain_progress){.is_drained = true, .flows_text = ""};
+	fake.progress_count = 1;
+	assert_int_equal(run("backend drain dns 10.0.0.1:5300 --wait 2ms"), 1);
+	assert_non_null(strstr(err_out, "timed out (--wait=2ms)"));
+	fake.progress[0].flows.is_known = true;
+	assert_int_equal(run("node drain --wait 10"), 0);
+	assert_string_equal(fake.got_spec, "10");
 }
 
 static void test_backend_when_named_in_any_form_then_every_command_takes_it(void **state)
@@ -138,6 +145,9 @@ static void test_backend_when_named_in_any_form_then_every_command_takes_it(void
 		}
 	}
 	fake.verbs = 0;
+	assert_int_equal(run("backend add dns 10.0.0.1 5301"), 2);
+	assert_non_null(strstr(err_out, "unexpected argument '5301'"));
+	assert_int_equal(run("backend rm dns/10.0.0.1:5300 dns/10.0.0.1:5301"), 2);
 	assert_int_equal(run("backend add f1/dns/10.0.0.2:5301"), 1);
 	assert_non_null(strstr(err_out, "run this command on f1, not on a1"));
 	assert_int_equal(fake.verbs, 0);
