@@ -18,7 +18,8 @@
 
 static int no_invites(const struct ctl_look *l, struct err *e)
 {
-	return l->cfg->invites ? 0 : err_set(e, -EOPNOTSUPP, "this edged invites nobody");
+	return l->cfg->invites ? 0
+			       : err_set(e, -EOPNOTSUPP, "this edged does not support join tokens");
 }
 
 int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
@@ -31,10 +32,12 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 
 	if (l->uid != 0 && l->uid != geteuid())
 		return err_set(e, -EPERM,
-			       "a token lets a machine into the mesh: it is for root alone");
-	if (uses > INVITE_USES_MAX)
-		return err_set(e, -EINVAL, "mesh invite: uses: got %llu, want 1..%d",
+			       "only root can create a join token: run the command with sudo");
+	if (uses < 1 || uses > INVITE_USES_MAX)
+		return err_set(e, -EINVAL, "--uses: got %llu, expected 1 to %d",
 			       (unsigned long long)uses, INVITE_USES_MAX);
+	if (!seconds)
+		return err_set(e, -EINVAL, "--for: got 0, expected at least 1 second");
 	if (no_invites(l, e) || invites_add(l->cfg->invites, (uint32_t)uses, seconds, token, e))
 		return e->code;
 	ctl_map(o, &m);
@@ -79,7 +82,7 @@ int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct c
 
 	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, e))
 		return e->code;
-	snprintf(text, sizeof(text), "token %.40s lets nobody in any more", a->name);
+	snprintf(text, sizeof(text), "token %.40s is revoked", a->name);
 	ctl_map(o, &m);
 	ctl_key_text(o, &m, "text", text);
 	ctl_end(o, &m);
@@ -96,7 +99,9 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 	int rc;
 
 	if (l->uid != 0 && l->uid != geteuid())
-		return err_set(e, -EPERM, "a node's WireGuard key is for root alone to change");
+		return err_set(
+			e, -EPERM,
+			"only root can change a node's WireGuard key: run the command with sudo");
 	if (no_invites(l, e))
 		return e->code;
 	if (!mesh_key_read(a->name, pub))
@@ -108,7 +113,7 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 		tokens = invites_new_key(l->cfg->invites, pub);
 	rc = agent_key_tell(l->cfg->agent, pub, &switch_ms);
 	if (rc)
-		return err_set(e, rc, "the key can't be said: %s", strerror(-rc));
+		return err_set(e, rc, "cannot publish the new key: %s", strerror(-rc));
 	ctl_map(o, &m);
 	ctl_key_uint(o, &m, "switch_ms", switch_ms);
 	ctl_key_uint(o, &m, "tokens", tokens);

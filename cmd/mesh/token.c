@@ -9,6 +9,9 @@
 
 #define PREFIX "edge-"
 #define VERSION 1
+#define SPACES " \t\r\n" /* ignored, because mail and terminals wrap long lines */
+#define SUM_BYTES 6
+#define SUM_MARK 7 /* in the first byte of the private key */
 #define FIXED_BYTES (1 + 32 + 16 + 16 + 2 + 2 + 32 + 16 + 8)
 #define BYTES_MAX (FIXED_BYTES + MODEL_NAME_MAX)
 _Static_assert(sizeof(PREFIX) + sodium_base64_ENCODED_LEN(
@@ -47,13 +50,26 @@ static uint64_t get_number(struct cursor *c, size_t len)
 	return n;
 }
 
+/* A field of MODEL_NAME_MAX bytes: empty, or a valid name. */
+static bool get_name(struct cursor *c, char ret_name[MODEL_NAME_MAX])
+{
+	get(c, ret_name, MODEL_NAME_MAX);
+	return !ret_name[0] || !model_name_check(ret_name);
+}
+
+static void put_name(struct cursor *c, const char *name)
+{
+	memcpy(c->p, name, strnlen(name, MODEL_NAME_MAX - 1));
+	c->p += MODEL_NAME_MAX;
+}
+
 /* ---- the token */
 
-void mesh_token_write(const struct mesh_token *t, char ret_text[MESH_TOKEN_TEXT])
+static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 {
-	uint8_t buf[BYTES_MAX] = {VERSION};
-	struct cursor c = {buf + 1};
+	struct cursor c = {ret_buf};
 
+	put_number(&c, VERSION, 1);
 	put(&c, t->wg_pub, sizeof(t->wg_pub));
 	put(&c, t->endpoint.b, sizeof(t->endpoint.b));
 	put(&c, t->addr.b, sizeof(t->addr.b));
@@ -63,45 +79,99 @@ void mesh_token_write(const struct mesh_token *t, char ret_text[MESH_TOKEN_TEXT]
 	put(&c, t->guest.b, sizeof(t->guest.b));
 	put_number(&c, t->expires_s, 8);
 	put(&c, t->cluster, strlen(t->cluster));
-	memcpy(ret_text, PREFIX, sizeof(PREFIX));
-	sodium_bin2base64(ret_text + strlen(PREFIX), MESH_TOKEN_TEXT - strlen(PREFIX), buf,
-			  (size_t)(c.p - buf), sodium_base64_VARIANT_URLSAFE_NO_PADDING);
+	return (size_t)(c.p - ret_buf);
+}
+
+void mesh_token_finish(struct mesh_token *t)
+{
+	uint8_t buf[BYTES_MAX], sum[crypto_generichash_BYTES_MIN];
+
+	t->secret[0] |= SUM_MARK;
+	t->guest = t->addr;
+	memset(t->guest.b + 8, 0xff, 8);
+	crypto_generichash(sum, sizeof(sum), buf, pack(t, buf), NULL, 0);
+	memcpy(t->guest.b + sizeof(t->guest.b) - SUM_BYTES, sum, SUM_BYTES);
 	sodium_memzero(buf, sizeof(buf));
 }
 
+void mesh_token_write(const struct mesh_token *t, char ret_text[MESH_TOKEN_TEXT])
+{
+	uint8_t buf[BYTES_MAX];
+
+	memcpy(ret_text, PREFIX, sizeof(PREFIX));
+	sodium_bin2base64(ret_text + strlen(PREFIX), MESH_TOKEN_TEXT - strlen(PREFIX), buf,
+			  pack(t, buf), sodium_base64_VARIANT_URLSAFE_NO_PADDING);
+	sodium_memzero(buf, sizeof(buf));
+}
+
+/* The mark spans two characters of the text, so one wrong character cannot clear it. */
+static bool has_right_sum(const struct mesh_token *t)
+{
+	struct mesh_token again = *t;
+	bool is_right;
+
+	mesh_token_finish(&again);
+	is_right = again.secret[0] == t->secret[0] && ip_equal(&again.guest, &t->guest);
+	sodium_memzero(&again, sizeof(again));
+	return is_right;
+}
+
+static bool is_intact(const struct mesh_token *t, size_t cluster_len)
+{
+	return !model_name_check(t->cluster) && strlen(t->cluster) == cluster_len &&
+	       ip_is_unicast(&t->endpoint) && ip_is_unicast(&t->addr) && t->endpoint_port &&
+	       t->port && mesh_addr_is_reserved(&t->guest) && !memcmp(t->guest.b, t->addr.b, 8) &&
+	       (!(t->secret[0] & SUM_MARK) || has_right_sum(t));
+}
+
+static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
+{
+	struct mesh_token *t = ret_token;
+	struct cursor c = {buf + 1};
+
+	if (len <= FIXED_BYTES || buf[0] != VERSION)
+		return false;
+	get(&c, t->wg_pub, sizeof(t->wg_pub));
+	get(&c, t->endpoint.b, sizeof(t->endpoint.b));
+	get(&c, t->addr.b, sizeof(t->addr.b));
+	t->endpoint_port = (uint16_t)get_number(&c, 2);
+	t->port = (uint16_t)get_number(&c, 2);
+	get(&c, t->secret, sizeof(t->secret));
+	get(&c, t->guest.b, sizeof(t->guest.b));
+	t->expires_s = get_number(&c, 8);
+	get(&c, t->cluster, len - FIXED_BYTES);
+	return is_intact(t, len - FIXED_BYTES);
+}
+
+/* No message quotes the text, because a damaged token still contains the secret. */
 int mesh_token_read(const char *text, struct mesh_token *ret_token, struct err *e)
 {
 	uint8_t buf[BYTES_MAX];
 	struct mesh_token t = {0};
-	struct cursor c = {buf + 1};
 	size_t len = 0;
+	int rc = 0;
 
-	if (strncmp(text, PREFIX, strlen(PREFIX)) != 0 ||
-	    sodium_base642bin(buf, sizeof(buf), text + strlen(PREFIX),
-			      strlen(text + strlen(PREFIX)), " \r\n", &len, NULL,
-			      sodium_base64_VARIANT_URLSAFE_NO_PADDING) ||
-	    len <= FIXED_BYTES)
-		return err_set(
-			e, -EINVAL,
-			"token: got '%.12s...', want all of what `edgectl mesh invite` printed",
-			text);
-	if (buf[0] != VERSION)
-		return err_set(e, -EINVAL, "token: it is of a newer edge: install that here first");
-	get(&c, t.wg_pub, sizeof(t.wg_pub));
-	get(&c, t.endpoint.b, sizeof(t.endpoint.b));
-	get(&c, t.addr.b, sizeof(t.addr.b));
-	t.endpoint_port = (uint16_t)get_number(&c, 2);
-	t.port = (uint16_t)get_number(&c, 2);
-	get(&c, t.secret, sizeof(t.secret));
-	get(&c, t.guest.b, sizeof(t.guest.b));
-	t.expires_s = get_number(&c, 8);
-	memcpy(t.cluster, c.p, len - FIXED_BYTES);
+	text += strspn(text, SPACES);
+	if (strncmp(text, PREFIX, strlen(PREFIX)) != 0)
+		return err_set(e, -EINVAL,
+			       "this is not a join token: a token starts with '" PREFIX
+			       "', and 'edgectl mesh invite' prints one");
+	text += strlen(PREFIX);
+	if (sodium_base642bin(buf, sizeof(buf), text, strlen(text), SPACES, &len, NULL,
+			      sodium_base64_VARIANT_URLSAFE_NO_PADDING))
+		len = 0;
+	if (len > FIXED_BYTES && buf[0] > VERSION)
+		rc = err_set(e, -EINVAL,
+			     "the token is damaged or comes from a newer version of edge: copy it "
+			     "again, or upgrade this machine");
+	else if (!unpack(buf, len, &t))
+		rc = err_set(e, -EINVAL,
+			     "the token is truncated or altered: copy the whole token again");
+	else
+		*ret_token = t;
 	sodium_memzero(buf, sizeof(buf));
-	if (model_name_check(t.cluster) || !ip_is_unicast(&t.endpoint) || !ip_is_unicast(&t.addr) ||
-	    !t.endpoint_port || !t.port)
-		return err_set(e, -EINVAL, "token: it is damaged: copy it again");
-	*ret_token = t;
-	return 0;
+	sodium_memzero(&t, sizeof(t));
+	return rc;
 }
 
 /* ---- the datagrams */
@@ -126,6 +196,11 @@ void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DAT
 	put(&c, q->wg_pub, sizeof(q->wg_pub));
 	put(&c, q->endpoint.b, sizeof(q->endpoint.b));
 	put_number(&c, q->endpoint_port, 2);
+	put_name(&c, q->name);
+	put_name(&c, q->cluster);
+	put(&c, q->id.b, sizeof(q->id.b));
+	put(&c, q->nonce, sizeof(q->nonce));
+	put_number(&c, q->is_endpoint_explicit, 1);
 }
 
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret)
@@ -139,14 +214,26 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 	get(&c, ret->wg_pub, sizeof(ret->wg_pub));
 	get(&c, ret->endpoint.b, sizeof(ret->endpoint.b));
 	ret->endpoint_port = (uint16_t)get_number(&c, 2);
+	if (!get_name(&c, ret->name) || !get_name(&c, ret->cluster))
+		return -EBADMSG;
+	get(&c, ret->id.b, sizeof(ret->id.b));
+	get(&c, ret->nonce, sizeof(ret->nonce));
+	ret->is_endpoint_explicit = get_number(&c, 1) & 1;
+	if (!ip_is_unicast(&ret->endpoint) || !ret->endpoint_port)
+		return -EBADMSG;
 	return sodium_is_zero(ret->wg_pub, sizeof(ret->wg_pub)) ? -EBADMSG : 0;
 }
 
 void mesh_answer_write(const struct mesh_answer *a, uint8_t ret_msg[MESH_DATAGRAM])
 {
-	struct cursor c = begin(MESH_ANSWER, ret_msg);
+	struct cursor c = begin(a->refusal ? MESH_REFUSAL : MESH_ANSWER, ret_msg);
 
 	put(&c, a->wg_pub, sizeof(a->wg_pub));
+	if (a->refusal) {
+		put_number(&c, a->refusal, 1);
+		put_name(&c, a->other);
+		return;
+	}
 	put(&c, a->addr.b, sizeof(a->addr.b));
 	put(&c, a->key, sizeof(a->key));
 }
@@ -156,10 +243,15 @@ int mesh_answer_read(const uint8_t *msg, size_t len, struct mesh_answer *ret)
 	uint8_t copy[MESH_DATAGRAM];
 	struct cursor c = {copy + 2};
 
-	if (!is_one(MESH_ANSWER, msg, len))
+	if (!is_one(MESH_ANSWER, msg, len) && !is_one(MESH_REFUSAL, msg, len))
 		return -EBADMSG;
 	memcpy(copy, msg, len);
+	*ret = (struct mesh_answer){0};
 	get(&c, ret->wg_pub, sizeof(ret->wg_pub));
+	if (msg[1] == MESH_REFUSAL) {
+		ret->refusal = (enum mesh_refusal)get_number(&c, 1);
+		return get_name(&c, ret->other) && ret->refusal ? 0 : -EBADMSG;
+	}
 	get(&c, ret->addr.b, sizeof(ret->addr.b));
 	get(&c, ret->key, sizeof(ret->key));
 	sodium_memzero(copy, sizeof(copy));
@@ -178,6 +270,11 @@ struct ip_addr mesh_addr_of(const struct ip_addr *near, const uint8_t wg_pub[MES
 	return a;
 }
 
+bool mesh_addr_is_reserved(const struct ip_addr *a)
+{
+	return DP_INVITE_IS_ADDR(a->b);
+}
+
 void mesh_key_pub(const uint8_t secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES])
 {
 	_Static_assert(crypto_box_SECRETKEYBYTES == MESH_KEY_BYTES, "both are X25519");
@@ -186,11 +283,16 @@ void mesh_key_pub(const uint8_t secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY
 
 void mesh_key_new(uint8_t ret_secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES])
 {
-	randombytes_buf(ret_secret, MESH_KEY_BYTES);
-	/* As wg genkey leaves it. */
-	ret_secret[0] &= 248;
-	ret_secret[31] = (ret_secret[31] & 127) | 64;
-	mesh_key_pub(ret_secret, ret_pub);
+	struct ip_addr addr = {0};
+
+	do {
+		randombytes_buf(ret_secret, MESH_KEY_BYTES);
+		/* As wg genkey leaves it. */
+		ret_secret[0] &= 248;
+		ret_secret[31] = (ret_secret[31] & 127) | 64;
+		mesh_key_pub(ret_secret, ret_pub);
+		addr = mesh_addr_of(&addr, ret_pub);
+	} while (mesh_addr_is_reserved(&addr));
 }
 
 bool mesh_key_read(const char *text, uint8_t ret_key[MESH_KEY_BYTES])

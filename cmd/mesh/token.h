@@ -1,15 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/mesh/token.h - what `edgectl mesh join` is given, and what it says through the tunnel that this makes. PURE.
+/* cmd/mesh/token.h - join tokens, and the datagrams that `edgectl mesh join` exchanges through a token's tunnel. No I/O.
  *
- * A token holds the private key of a guest: a WireGuard peer that the inviting node has until the token is used up, revoked or over.
- * Through that tunnel the guest asks for its place, by the gossip port's clear datagrams; all that follows is the mesh's.
+ * A token holds the private key of a temporary WireGuard peer of the inviting node. The peer exists until the token is used up,
+ * revoked or expired. Through that tunnel the new node sends one clear datagram to the gossip port, and receives its mesh address
+ * and the cluster key, or a refusal.
+ *
+ * Checksum  Older releases accept one token layout only, so the checksum occupies bits that they treat as random: the last 48
+ *           bits of the token's address. The three lowest bits of the private key, which X25519 ignores, say that it is there.
  */
 #ifndef CMD_MESH_TOKEN_H
 #define CMD_MESH_TOKEN_H
 
+#include "bpf/dp_invite_abi.h"
 #include "edge/base/ip.h"
 #include "edge/model/model.h"
 #include "gossip/base/err.h"
+#include "gossip/base/record.h"
 
 #define MESH_TOKEN_TEXT 256
 #define MESH_KEY_BYTES 32
@@ -23,19 +29,44 @@ struct mesh_token {
 	uint64_t expires_s; /* unix time */
 	char cluster[MODEL_NAME_MAX];
 };
+/* Sets the token's address, which contains the checksum. All other fields must be final. */
+void mesh_token_finish(struct mesh_token *t);
 void mesh_token_write(const struct mesh_token *t, char ret_text[MESH_TOKEN_TEXT]);
 int mesh_token_read(const char *text, struct mesh_token *ret_token, struct err *e); /* -EINVAL */
 
 /* Clear datagrams. Second byte: what in a sealed message are flags 0, and 1 and 2 for the key ring. */
-#define MESH_QUESTION 3
+#define MESH_QUESTION DP_INVITE_REQUEST
 #define MESH_ANSWER 4
-#define MESH_DATAGRAM 160 /* both: an answer is no longer than its question */
+#define MESH_REFUSAL 5 /* older releases ignore it and time out */
+#define MESH_DATAGRAM                                                                              \
+	DP_INVITE_BYTES /* of all three, so a response is no longer than its request */
 struct mesh_question {
 	uint8_t wg_pub[MESH_KEY_BYTES]; /* the node's own */
 	struct ip_addr endpoint;
 	uint16_t endpoint_port;
+	/* Older releases send zeros for the remaining fields. */
+	char name[MODEL_NAME_MAX], cluster[MODEL_NAME_MAX];
+	struct node_id id;	   /* from an existing node.key; zero = the machine has none */
+	uint8_t nonce[16];	   /* secret, so that only the sender can repeat the request */
+	bool is_endpoint_explicit; /* from --endpoint, and not from the routing table */
+};
+/* The values are part of the protocol. */
+enum mesh_refusal {
+	MESH_ADMITTED,
+	MESH_USED_UP,
+	MESH_OTHER_CLUSTER, /* a token without a checksum was truncated */
+	MESH_NAME_TAKEN,
+	MESH_NAME_OF_DOWN_NODE,
+	MESH_NAME_JOINING,
+	MESH_ENDPOINT_TAKEN,
+	MESH_ID_RUNNING,
+	MESH_KEY_UNFIT, /* the WireGuard key is in use, or yields a reserved address */
+	MESH_BUSY,
 };
 struct mesh_answer {
+	enum mesh_refusal
+		refusal; /* may be a value of a later release; a refusal has no address and no key */
+	char other[MODEL_NAME_MAX];	/* the node that a refusal is about, or "" */
 	uint8_t wg_pub[MESH_KEY_BYTES]; /* as asked */
 	struct ip_addr addr;		/* its mesh address */
 	uint8_t key[MESH_KEY_BYTES];	/* the cluster's present one */
@@ -47,8 +78,10 @@ int mesh_answer_read(const uint8_t *msg, size_t len, struct mesh_answer *ret);
 
 /* In the /64 of `near`: nobody has to be asked whether it is free. */
 struct ip_addr mesh_addr_of(const struct ip_addr *near, const uint8_t wg_pub[MESH_KEY_BYTES]);
+bool mesh_addr_is_reserved(const struct ip_addr *a); /* for tokens */
 /* WireGuard's keys, and their text. */
 #define MESH_KEY_TEXT 45
+/* The key never yields a reserved address. */
 void mesh_key_new(uint8_t ret_secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES]);
 const char *mesh_key_text(const uint8_t key[MESH_KEY_BYTES], char buf[MESH_KEY_TEXT]);
 bool mesh_key_read(const char *text, uint8_t ret_key[MESH_KEY_BYTES]); /* a line's end may follow */

@@ -67,10 +67,10 @@ may edge/agent/ops      "edge/(base|model|health|agent/(view|backends|maps|ops))
 may edge/agent/flows    "edge/(base|model|maps|agent/(ops|flows))/|$agent"
 may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/dp'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
-may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/'
+may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/dp'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/mesh_device\.h|bpf/dp'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/dp'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 # Calls inside the agent, lowest room first: no room calls a function of a later one, whatever header declares it.

@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/mesh/admission.h"
+
+#include <sodium.h>
+#include <string.h>
+
+#define HEAD "edge invites 1\n"
+#define NO_NAME "-"
+
+/* ---- the file */
+
+void admission_write(const struct admission *a, FILE *f)
+{
+	char key[MESH_KEY_TEXT], addr[IP_TEXT_MAX], endpoint[IP_TEXT_MAX];
+
+	fputs(HEAD, f);
+	for (size_t i = 0; i < a->token_count; i++)
+		fprintf(f, "invite %s %s %u %llu\n", mesh_key_text(a->token[i].wg_pub, key),
+			ip_text(&a->token[i].addr, addr), a->token[i].left,
+			(unsigned long long)a->token[i].expires_s);
+	for (size_t i = 0; i < a->joining_count; i++) {
+		const struct admission_joining *j = &a->joining[i];
+		char sum[2 * sizeof(j->request_sum) + 1];
+
+		fprintf(f, "joining %s %s %s %llu %s %s\n", mesh_key_text(j->peer.wg_pub, key),
+			ip_text(&j->peer.addr, addr),
+			ip_port_text(&j->peer.endpoint, j->peer.endpoint_port, endpoint),
+			(unsigned long long)j->until_s, j->name[0] ? j->name : NO_NAME,
+			sodium_bin2hex(sum, sizeof(sum), j->request_sum, sizeof(j->request_sum)));
+	}
+}
+
+static bool read_token(struct admission *a, const char *line)
+{
+	struct admission_token t = {0};
+	unsigned long long expires_s;
+	char key[64], addr[64];
+
+	if (sscanf(line, "invite %63s %63s %u %llu", key, addr, &t.left, &expires_s) != 4 ||
+	    a->token_count == INVITES_MAX || !mesh_key_read(key, t.wg_pub) ||
+	    ip_parse(addr, &t.addr) || !mesh_addr_is_reserved(&t.addr))
+		return false;
+	t.expires_s = expires_s;
+	a->token[a->token_count++] = t;
+	return true;
+}
+
+/* Older releases write neither the name nor the digest. */
+static bool read_joining(struct admission *a, const char *line)
+{
+	char key[64], addr[64], endpoint[64], name[64] = NO_NAME, sum[64] = "";
+	struct admission_joining j = {0};
+	unsigned long long until_s;
+
+	if (sscanf(line, "joining %63s %63s %63s %llu %63s %63s", key, addr, endpoint, &until_s,
+		   name, sum) < 4 ||
+	    a->joining_count == ADMISSION_JOINING_MAX || !mesh_key_read(key, j.peer.wg_pub) ||
+	    ip_parse(addr, &j.peer.addr) ||
+	    ip_parse_addr_port(endpoint, &j.peer.endpoint, &j.peer.endpoint_port) ||
+	    sodium_hex2bin(j.request_sum, sizeof(j.request_sum), sum, strlen(sum), NULL, NULL,
+			   NULL))
+		return false;
+	if (!model_name_check(name))
+		memcpy(j.name, name, strlen(name));
+	j.until_s = until_s;
+	a->joining[a->joining_count++] = j;
+	return true;
+}
+
+bool admission_read(struct admission *a, FILE *f)
+{
+	char line[512];
+	bool is_good = fgets(line, sizeof(line), f) && !strcmp(line, HEAD);
+
+	while (is_good && fgets(line, sizeof(line), f))
+		is_good = read_token(a, line) || read_joining(a, line);
+	return is_good;
+}
+
+/* ---- expiry */
+
+static bool is_node_key(const struct admission_mesh *m, const uint8_t wg_pub[MESH_KEY_BYTES])
+{
+	struct admission_node n;
+
+	for (size_t i = 0; m->node_at(i, &n, m->arg); i++)
+		if (!memcmp(n.wg_pub, wg_pub, MESH_KEY_BYTES))
+			return true;
+	return false;
+}
+
+bool admission_expire(struct admission *a, const struct admission_mesh *m)
+{
+	size_t tokens = 0, joining = 0, had = a->token_count + a->joining_count;
+
+	for (size_t i = 0; i < a->token_count; i++)
+		if (a->token[i].expires_s > m->now_s)
+			a->token[tokens++] = a->token[i];
+	for (size_t i = 0; i < a->joining_count; i++)
+		if (a->joining[i].until_s > m->now_s && !is_node_key(m, a->joining[i].peer.wg_pub))
+			a->joining[joining++] = a->joining[i];
+	a->token_count = tokens;
+	a->joining_count = joining;
+	return tokens + joining < had;
+}
+
+/* ---- requests */
+
+struct admission_token *admission_token_at(struct admission *a, const struct ip_addr *from,
+					   uint64_t now_s)
+{
+	for (size_t i = 0; i < a->token_count; i++)
+		if (ip_equal(&a->token[i].addr, from) && a->token[i].expires_s > now_s)
+			return &a->token[i];
+	return NULL;
+}
+
+static void sum_request(const struct admission_token *t, const struct mesh_question *q,
+			uint8_t ret_sum[16])
+{
+	uint8_t msg[MESH_DATAGRAM];
+
+	mesh_question_write(q, msg);
+	crypto_generichash(ret_sum, 16, msg, sizeof(msg), t->wg_pub, sizeof(t->wg_pub));
+}
+
+static bool has_endpoint(const struct mesh_question *q, const struct ip_addr *addr, uint16_t port)
+{
+	return ip_equal(&q->endpoint, addr) && q->endpoint_port == port;
+}
+
+static enum mesh_refusal conflict_with_node(const struct admission_node *n,
+					    const struct mesh_question *q)
+{
+	bool is_down = n->state == GOSSIP_DEAD || n->state == GOSSIP_LEFT;
+
+	if (!memcmp(n->wg_pub, q->wg_pub, MESH_KEY_BYTES))
+		return MESH_KEY_UNFIT;
+	/* A removed node frees its name. It may join again, and counts once `edgectl node restore` has run. */
+	if (n->is_removed)
+		return MESH_ADMITTED;
+	/* A machine keeps its node.key when it leaves, and may come back under its name. */
+	if (!sodium_is_zero(q->id.b, sizeof(q->id.b)) && !node_id_cmp(&n->id, &q->id))
+		return n->state == GOSSIP_ALIVE ? MESH_ID_RUNNING : MESH_ADMITTED;
+	if (q->name[0] && !strcmp(n->name, q->name))
+		return is_down ? MESH_NAME_OF_DOWN_NODE : MESH_NAME_TAKEN;
+	/* Machines behind different NATs may detect the same private address, and that works. */
+	if (q->is_endpoint_explicit && !is_down && has_endpoint(q, &n->endpoint, n->endpoint_port))
+		return MESH_ENDPOINT_TAKEN;
+	return MESH_ADMITTED;
+}
+
+static enum mesh_refusal conflict_with_pending(const struct admission *a,
+					       const struct mesh_question *q)
+{
+	for (size_t i = 0; i < a->token_count; i++)
+		if (!memcmp(a->token[i].wg_pub, q->wg_pub, MESH_KEY_BYTES))
+			return MESH_KEY_UNFIT;
+	for (size_t i = 0; i < a->joining_count; i++) {
+		const struct admission_joining *j = &a->joining[i];
+
+		if (!memcmp(j->peer.wg_pub, q->wg_pub, MESH_KEY_BYTES))
+			return MESH_KEY_UNFIT;
+		/* With the same endpoint, it is a second attempt of the same machine. */
+		if (q->name[0] && !strcmp(j->name, q->name) &&
+		    !has_endpoint(q, &j->peer.endpoint, j->peer.endpoint_port))
+			return MESH_NAME_JOINING;
+	}
+	return a->joining_count == ADMISSION_JOINING_MAX ? MESH_BUSY : MESH_ADMITTED;
+}
+
+static enum mesh_refusal find_refusal(const struct admission *a, const struct admission_mesh *m,
+				      const struct mesh_question *q, char ret_other[MODEL_NAME_MAX])
+{
+	struct ip_addr addr = mesh_addr_of(&m->addr, q->wg_pub);
+	struct admission_node n;
+
+	if (q->cluster[0] && strcmp(q->cluster, m->cluster) != 0)
+		return MESH_OTHER_CLUSTER;
+	if (mesh_addr_is_reserved(&addr))
+		return MESH_KEY_UNFIT;
+	for (size_t i = 0; m->node_at(i, &n, m->arg); i++) {
+		enum mesh_refusal refusal = conflict_with_node(&n, q);
+
+		if (!refusal)
+			continue;
+		if (!model_name_check(n.name))
+			memcpy(ret_other, n.name, MODEL_NAME_MAX);
+		return refusal;
+	}
+	return conflict_with_pending(a, q);
+}
+
+static bool is_retransmission(const struct admission *a, const struct admission_joining *request)
+{
+	for (size_t i = 0; i < a->joining_count; i++)
+		if (!sodium_memcmp(a->joining[i].request_sum, request->request_sum,
+				   sizeof(request->request_sum)))
+			return true;
+	return false;
+}
+
+bool admission_decide(struct admission *a, const struct admission_mesh *m,
+		      struct admission_token *t, const struct mesh_question *q,
+		      struct mesh_answer *ret_answer)
+{
+	struct admission_joining j = {.peer = {.addr = mesh_addr_of(&m->addr, q->wg_pub),
+					       .endpoint = q->endpoint,
+					       .endpoint_port = q->endpoint_port},
+				      .until_s = m->now_s + ADMISSION_JOINING_S};
+
+	memcpy(j.peer.wg_pub, q->wg_pub, MESH_KEY_BYTES);
+	memcpy(j.name, q->name, strlen(q->name));
+	sum_request(t, q, j.request_sum);
+	*ret_answer = (struct mesh_answer){.addr = j.peer.addr};
+	memcpy(ret_answer->wg_pub, q->wg_pub, MESH_KEY_BYTES);
+	if (is_retransmission(a, &j))
+		return false;
+	ret_answer->refusal = t->left ? find_refusal(a, m, q, ret_answer->other) : MESH_USED_UP;
+	if (ret_answer->refusal)
+		return false;
+	a->joining[a->joining_count++] = j;
+	if (--t->left == 0 && t->expires_s > m->now_s + ADMISSION_SPENT_S)
+		t->expires_s = m->now_s + ADMISSION_SPENT_S;
+	return true;
+}

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Join tokens, and the decisions of the join service. */
+#include <setjmp.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "cmd/mesh/admission.h"
+
+/* Written by a release without checksums. */
+#define OLD_TOKEN                                                                                  \
+	"edge-AdQNf3ucEb1lJ_S1dBFGMGYbHcnqGbse6XCmr12PXkhyAAAAAAAAAAAAAP__wAACAf0AAAAAAAAAAAAAAAA" \
+	"AAAHKbB8KAOOLZBNjHGkKZmrxpf1m9IR4l8S32tpI2IzgHz7EOkb9AAAAAAAAAP__"                        \
+	"AAEAAgADAAAAAHc1lABlZGdl"
+#define OLD_FILE                                                                                   \
+	"edge invites 1\n"                                                                         \
+	"invite CQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQk= fd00::ffff:1:2:3 100 5000\n"          \
+	"invite CgoKCgoKCgoKCgoKCgoKCgoKCgoKCgoKCgoKCgoKCgo= fd00::ffff:1:2:4 1 5000\n"            \
+	"joining CwsLCwsLCwsLCwsLCwsLCwsLCwsLCwsLCwsLCwsLCws= fd00::b 192.0.2.11:51820 1500\n"
+#define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+#define ADDR(n)                                                                                    \
+	{                                                                                          \
+		.b = { 0xfd, [15] = (n) }                                                          \
+	}
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+
+static const struct admission_node nodes[] = {
+	{.id = {{1}}, .name = "up", .wg_pub = {1}, .endpoint = ADDR(1), .endpoint_port = 1},
+	{.id = {{2}},
+	 .name = "dead",
+	 .state = GOSSIP_DEAD,
+	 .endpoint = ADDR(2),
+	 .endpoint_port = 1},
+	{.id = {{3}}, .name = "left", .state = GOSSIP_LEFT},
+	{.id = {{4}}, .name = "removed", .state = GOSSIP_DEAD, .is_removed = true},
+};
+static struct admission admission;
+static struct admission_mesh mesh;
+static struct mesh_answer answer;
+
+static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
+{
+	(void)arg;
+	if (i < COUNT(nodes))
+		*ret_node = nodes[i];
+	return i < COUNT(nodes);
+}
+
+static void read_file(char *text)
+{
+	FILE *f = fmemopen(text, strlen(text), "r");
+
+	admission = (struct admission){0};
+	assert_true(admission_read(&admission, f));
+	fclose(f);
+}
+
+static void restart(void)
+{
+	char text[4096] = "";
+	FILE *f = fmemopen(text, sizeof(text), "w");
+
+	admission_write(&admission, f);
+	fclose(f);
+	read_file(text);
+}
+
+/* Token 0 has 100 uses, and token 1 has one. */
+static int setup(void **state)
+{
+	char text[] = OLD_FILE;
+
+	(void)state;
+	mesh = (struct admission_mesh){
+		.cluster = "edge", .addr = ADDR(1), .now_s = 1000, .node_at = node_at};
+	read_file(text);
+	return 0;
+}
+
+/* Through the encoding in both directions. */
+static enum mesh_refusal request(size_t token, struct mesh_question q)
+{
+	uint8_t msg[MESH_DATAGRAM];
+
+	if (!q.endpoint_port) {
+		q.endpoint = (struct ip_addr)ADDR(q.wg_pub[0]);
+		q.endpoint_port = 51820;
+	}
+	mesh_question_write(&q, msg);
+	assert_int_equal(mesh_question_read(msg, sizeof(msg), &q), 0);
+	admission_decide(&admission, &mesh, &admission.token[token], &q, &answer);
+	memset(answer.key, 0x55, sizeof(answer.key));
+	mesh_answer_write(&answer, msg);
+	assert_int_equal(mesh_answer_read(msg, sizeof(msg), &answer), 0);
+	assert_int_equal(sodium_is_zero(answer.key, sizeof(answer.key)), answer.refusal != 0);
+	return answer.refusal;
+}
+
+static void test_token_when_from_an_older_release_then_read(void **state)
+{
+	char text[MESH_TOKEN_TEXT];
+	struct mesh_token t;
+
+	(void)state;
+	assert_int_equal(mesh_token_read(" " OLD_TOKEN "\r\n", &t, NULL), 0);
+	assert_string_equal(t.cluster, "edge");
+	assert_string_equal(ip_text(&t.guest, text), "fd00::ffff:1:2:3");
+	mesh_token_write(&t, text);
+	assert_string_equal(text, OLD_TOKEN);
+}
+
+static void test_token_when_it_gets_a_checksum_then_layout_and_key_stay(void **state)
+{
+	uint8_t before[MESH_KEY_BYTES], after[MESH_KEY_BYTES];
+	char text[MESH_TOKEN_TEXT];
+	struct mesh_token t;
+
+	(void)state;
+	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
+	mesh_key_pub(t.secret, before);
+	mesh_token_finish(&t);
+	mesh_key_pub(t.secret, after);
+	assert_memory_equal(before, after, sizeof(before));
+	mesh_token_write(&t, text);
+	assert_int_equal(strlen(text), strlen(OLD_TOKEN));
+	assert_memory_equal(text, OLD_TOKEN, 90);
+}
+
+static void test_token_when_truncated_or_altered_then_refused(void **state)
+{
+	char good[MESH_TOKEN_TEXT], bad[MESH_TOKEN_TEXT + 1];
+	struct mesh_token t;
+	struct err e;
+
+	(void)state;
+	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
+	mesh_token_finish(&t);
+	mesh_token_write(&t, good);
+	assert_int_equal(mesh_token_read(good, &t, NULL), 0);
+	for (int at = 0; good[at]; at++) {
+		snprintf(bad, sizeof(bad), "%.*s", at, good);
+		assert_true(mesh_token_read(bad, &t, &e) < 0);
+		snprintf(bad, sizeof(bad), "%.*s%s", at, good, good + at + 1);
+		assert_true(mesh_token_read(bad, &t, &e) < 0);
+		for (const char *c = BASE64; *c; c++) {
+			memcpy(bad, good, sizeof(good));
+			bad[at] = *c;
+			assert_int_equal(mesh_token_read(bad, &t, &e) == 0, *c == good[at]);
+		}
+	}
+}
+
+static void test_request_when_it_conflicts_then_refused_and_no_use_is_taken(void **state)
+{
+	static const struct {
+		struct mesh_question q;
+		enum mesh_refusal want;
+		const char *other;
+	} rows[] = {
+		{{.name = "new", .cluster = "edge"}, MESH_ADMITTED, ""},
+		{{.name = ""}, MESH_ADMITTED, ""}, /* an older edgectl */
+		{{.name = "new", .cluster = "e"}, MESH_OTHER_CLUSTER, ""},
+		{{.name = "up"}, MESH_NAME_TAKEN, "up"},
+		{{.name = "dead"}, MESH_NAME_OF_DOWN_NODE, "dead"},
+		{{.name = "left"}, MESH_NAME_OF_DOWN_NODE, "left"},
+		{{.name = "left", .id = {{3}}}, MESH_ADMITTED, ""},
+		{{.name = "up", .id = {{3}}}, MESH_NAME_TAKEN, "up"},
+		{{.name = "removed"}, MESH_ADMITTED, ""},
+		{{.name = "new", .id = {{4}}}, MESH_ADMITTED, ""},
+		{{.name = "new", .id = {{1}}}, MESH_ID_RUNNING, "up"},
+		{{.wg_pub = {1}}, MESH_KEY_UNFIT, "up"},
+		{{.endpoint = ADDR(1), .endpoint_port = 1}, MESH_ADMITTED, ""},
+		{{.endpoint = ADDR(1), .endpoint_port = 1, .is_endpoint_explicit = true},
+		 MESH_ENDPOINT_TAKEN,
+		 "up"},
+		{{.endpoint = ADDR(2), .endpoint_port = 1, .is_endpoint_explicit = true},
+		 MESH_ADMITTED,
+		 ""},
+	};
+
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct mesh_question q = rows[i].q;
+
+		setup(state);
+		q.wg_pub[0] = q.wg_pub[0] ? q.wg_pub[0] : 20;
+		if (request(0, q) != rows[i].want)
+			fail_msg("row %zu: got %d, want %d", i, answer.refusal, rows[i].want);
+		assert_string_equal(answer.other, rows[i].other);
+		assert_int_equal(admission.token[0].left, rows[i].want ? 100 : 99);
+		assert_int_equal(admission.joining_count, rows[i].want ? 1 : 2);
+	}
+}
+
+static void test_name_when_another_machine_is_joining_with_it_then_refused(void **state)
+{
+	struct mesh_question q = {
+		.wg_pub = {20}, .name = "new", .endpoint = ADDR(20), .endpoint_port = 1};
+
+	(void)state;
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+	restart();
+	assert_int_equal(request(0, (struct mesh_question){.wg_pub = {21}, .name = "new"}),
+			 MESH_NAME_JOINING);
+	q.wg_pub[0]++; /* the first machine tries again with a new key */
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+}
+
+static void test_token_when_used_up_then_only_a_retransmission_gets_the_key(void **state)
+{
+	struct mesh_question first = {.wg_pub = {20}, .nonce = {1}}, other = {.wg_pub = {21}};
+	struct ip_addr addr = admission.token[1].addr;
+
+	(void)state;
+	assert_int_equal(request(1, first), MESH_ADMITTED);
+	assert_int_equal(request(0, other), MESH_ADMITTED);
+	restart();
+	assert_int_equal(request(1, first), MESH_ADMITTED);
+	assert_int_equal(request(1, other), MESH_USED_UP);
+	assert_int_equal(request(1, (struct mesh_question){.wg_pub = {20}}), MESH_USED_UP);
+	assert_int_equal(request(0, first), MESH_KEY_UNFIT);
+	assert_non_null(admission_token_at(&admission, &addr, 1000 + ADMISSION_SPENT_S - 1));
+	assert_null(admission_token_at(&admission, &addr, 1000 + ADMISSION_SPENT_S));
+}
+
+static void test_joining_when_full_then_busy_until_one_becomes_a_node(void **state)
+{
+	struct mesh_question q = {.wg_pub = {20}};
+
+	(void)state;
+	for (; admission.joining_count < ADMISSION_JOINING_MAX; q.wg_pub[0]++)
+		assert_int_equal(request(0, q), MESH_ADMITTED);
+	assert_int_equal(request(0, q), MESH_BUSY);
+	assert_false(admission_expire(&admission, &mesh));
+	memcpy(admission.joining[5].peer.wg_pub, nodes[0].wg_pub, MESH_KEY_BYTES);
+	assert_true(admission_expire(&admission, &mesh));
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+	mesh.now_s = 5000;
+	assert_true(admission_expire(&admission, &mesh));
+	assert_int_equal(admission.token_count + admission.joining_count, 0);
+}
+
+int main(void)
+{
+#define T(name) cmocka_unit_test_setup(name, setup)
+	const struct CMUnitTest tests[] = {
+		T(test_token_when_from_an_older_release_then_read),
+		T(test_token_when_it_gets_a_checksum_then_layout_and_key_stay),
+		T(test_token_when_truncated_or_altered_then_refused),
+		T(test_request_when_it_conflicts_then_refused_and_no_use_is_taken),
+		T(test_name_when_another_machine_is_joining_with_it_then_refused),
+		T(test_token_when_used_up_then_only_a_retransmission_gets_the_key),
+		T(test_joining_when_full_then_busy_until_one_becomes_a_node),
+	};
+
+	return sodium_init() < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+}
