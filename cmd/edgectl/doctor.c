@@ -16,6 +16,7 @@
 
 #include "cmd/conf.h"
 #include "cmd/edgectl/edgectl.h"
+#include "cmd/edgectl/mesh.h"
 #include "edge/ipc/run.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
@@ -132,6 +133,19 @@ static void look_at_tools(struct doctor *d)
 		     "there is no wg, which sets the mesh's peers");
 	if (!output(d, ip))
 		find(d, BAD, "apt install iproute2", "there is no ip");
+}
+
+/* Without a configuration, the next step is `mesh init` or `mesh join`, and both need IPv6. */
+static void look_at_ipv6(struct doctor *d)
+{
+	bool is_needed = !d->has_conf;
+	struct err e;
+
+	for (size_t i = 0; d->has_conf && i < d->conf.mesh_addr_count; i++)
+		is_needed |= !ip_is_v4(&d->conf.mesh_addr[i]);
+	if (is_needed && mesh_check_ipv6(d->has_conf ? d->conf.mesh_device : MESH_DEVICE, &e))
+		find(d, BAD, "switch IPv6 on, and restart edgefwd and edged if they run", "%s",
+		     e.text);
 }
 
 /* What a ruleset does with a UDP port, as far as it can be told. */
@@ -336,6 +350,7 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 	look_at_kernel(&d);
 	look_at_bpffs(&d);
 	look_at_tools(&d);
+	look_at_ipv6(&d);
 	look_at_firewall(&d);
 	look_at_routes(&d);
 	look_at_bgp(&d);

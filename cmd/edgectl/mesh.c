@@ -1,15 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "cmd/edgectl/mesh.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/in.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/conf.h"
@@ -43,13 +38,20 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 	const char *const enable[] = {"systemctl", "enable", "edgefwd", "edged", NULL};
 	const char *const start[] = {"systemctl", "start", "--no-block", "edgefwd", "edged", NULL};
 
+	if (o->public_if.count && !o->vip_prefix.count)
+		fputs("edgectl: warning: this edge announces no VIP until you set vip_prefix "
+		      "in " MESH_CONF "\n",
+		      stderr);
 	if (o->is_no_start) {
-		mesh_say(l, "written to /etc/edge; start edgefwd and edged when you like");
+		mesh_say(l, "wrote /etc/edge; start the node with 'systemctl enable --now edgefwd "
+			    "edged'");
 		return false;
 	}
 	if (!run_program(enable, NULL, NULL, 0, e) && !run_program(start, NULL, NULL, 0, e))
 		return true;
-	mesh_say(l, "written to /etc/edge, but not started (%s): start edgefwd and edged", e->text);
+	mesh_say(l,
+		 "wrote /etc/edge, but could not start the daemons (%s): start edgefwd, then edged",
+		 e->text);
 	return false;
 }
 
@@ -61,108 +63,64 @@ static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *
 		usleep(200000);
 	if (!c)
 		(void)err_set(e, -ETIMEDOUT,
-			      "edged does not answer: journalctl -u edgefwd -u edged");
+			      "wrote /etc/edge, but edged does not respond: run 'edgectl doctor', "
+			      "and read 'journalctl -u edgefwd -u edged'");
 	return c;
-}
-
-static int print_invitation(const struct ectl_line *l, struct ctl_client *c,
-			    const struct ctl_args *a, struct err *e)
-{
-	char token[ECTL_TEXT_MAX], span[24];
-	msgpack_unpacked result;
-	uint64_t uses;
-	int rc = ectl_call(c, "mesh.invite", a, &result, e);
-
-	if (rc)
-		return rc;
-	if (l->is_json) {
-		ectl_print_json(ctl_to_json(&result.data));
-		msgpack_unpacked_destroy(&result);
-		return 0;
-	}
-	uses = ectl_uint(&result.data, "uses");
-	printf("edgectl mesh join %s --region REGION\n", ectl_text(&result.data, "token", token));
-	fprintf(stderr, "good for %llu machine%s, %s; more: edgectl mesh invite\n",
-		(unsigned long long)uses, uses == 1 ? "" : "s",
-		ctl_span_text(ectl_uint(&result.data, "seconds") * 1000, span));
-	explicit_bzero(token, sizeof(token));
-	msgpack_unpacked_destroy(&result);
-	return 0;
-}
-
-/* A /48 of its own, and no network's: RFC 4193. */
-static struct ip_addr new_prefix(void)
-{
-	struct ip_addr a = {.b = {0xfd}};
-
-	randombytes_buf(a.b + 1, 5);
-	return a;
-}
-
-static int refuse(const struct err *e)
-{
-	return e->code ? CTL_REFUSED : 0;
 }
 
 static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
-	const struct mesh_node_options *o = l->options;
-	const char *cluster = o->cluster ? o->cluster : "edge";
 	struct ctl_args invite = {.has = CTL_BIT(count), .count = FIRST_USES};
 	struct mesh_setup s;
-	struct ip_addr prefix = new_prefix();
 	struct ctl_client *c;
 	int rc;
 
 	(void)none;
 	(void)ret_exit;
-	if (mesh_setup_begin(o, NULL, &s, e))
-		return refuse(e);
-	if (model_name_check(cluster)) {
-		(void)err_set(e, -EINVAL,
-			      "cluster: got '%.40s', want 1 to 31 of a-z, 0-9 and hyphens",
-			      cluster);
-		return refuse(e);
-	}
-	snprintf(s.cluster, sizeof(s.cluster), "%.31s", cluster);
-	s.addr = mesh_addr_of(&prefix, s.pub);
-	randombytes_buf(s.cluster_key, sizeof(s.cluster_key));
-	rc = mesh_setup_write(&s, e);
+	rc = mesh_setup_begin(l->options, NULL, &s, e) || mesh_try_wireguard(e) ||
+	     mesh_setup_write(&s, e);
 	explicit_bzero(&s, sizeof(s));
 	if (rc || !is_started(l, e))
-		return rc ? refuse(e) : 0;
+		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
-	rc = c ? print_invitation(l, c, &invite, e) : CTL_REFUSED;
+	rc = c ? mesh_print_invitation(l, c, &invite, e) : CTL_REFUSED;
 	ctl_disconnect(c);
 	return rc;
 }
 
-/* How many nodes have been heard since edged's start: a member of former days counts as alive until it is asked. */
+struct joined {
+	char name[MODEL_NAME_MAX]; /* of this node */
+	size_t heard;		   /* live nodes that have sent a message since edged started */
+	bool is_removed, is_name_taken;
+};
+
 static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool is_shown,
-			 size_t *ret_heard, bool *ret_is_removed, struct err *e)
+			 struct joined *j, struct err *e)
 {
 	const struct ctl_args none = {0};
 	char name[ECTL_TEXT_MAX], text[ECTL_TEXT_MAX];
 	msgpack_unpacked result;
 	int rc = ectl_call(c, "node.list", &none, &result, e);
 
-	*ret_heard = 0;
+	j->heard = 0;
 	if (rc)
 		return rc;
 	for (size_t k = 0; k < ectl_count(&result.data, "nodes"); k++) {
 		const msgpack_object *n = ectl_at(&result.data, "nodes", k);
 
 		if (ectl_bool(n, "is_self"))
-			*ret_is_removed = ectl_bool(n, "is_removed");
-		if (ectl_bool(n, "is_self") || !ectl_has(n, "heard_ms") ||
-		    strcmp(ectl_text(n, "state", text), "alive") != 0)
+			j->is_removed = ectl_bool(n, "is_removed");
+		if (ectl_bool(n, "is_self") || strcmp(ectl_text(n, "state", text), "alive") != 0)
+			continue;
+		j->is_name_taken |=
+			!strcmp(ectl_text(n, "name", name), j->name) && !ectl_bool(n, "is_removed");
+		if (!ectl_has(n, "heard_ms"))
 			continue;
 		if (is_shown && !l->is_json)
-			ectl_line("%s %s (%s)",
-				  *ret_heard ? "      " : "joined:", ectl_text(n, "name", name),
+			ectl_line("%s %s (%s)", j->heard ? "       " : "joined:", name,
 				  ectl_text(n, "region", text));
-		++*ret_heard;
+		j->heard++;
 	}
 	if (is_shown && l->is_json)
 		ectl_print_json(ctl_to_json(&result.data));
@@ -170,32 +128,42 @@ static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool i
 	return 0;
 }
 
-/* Who hears this node, as it hears them. That it was removed once it learns from them, soon. */
-static int say_who(const struct ectl_line *l, struct ctl_client *c, struct err *e)
+/* The first records show whether this node was removed, and a name conflict that the inviting node missed: an older release does
+ * not check names. */
+static int report_join(const struct ectl_line *l, struct ctl_client *c, struct joined *j,
+		       struct err *e)
 {
-	bool is_removed = false;
-	size_t heard = 0;
 	int rc = 0;
 
-	for (int i = 0; !rc && !heard && i < HEARD_S * 2; i++) {
+	for (int i = 0; !rc && !j->heard && i < HEARD_S * 2; i++) {
 		usleep(i ? 500000 : 0);
-		rc = look_at_nodes(l, c, false, &heard, &is_removed, e);
+		rc = look_at_nodes(l, c, false, j, e);
 	}
-	for (int i = 0; !rc && heard && !is_removed && i < REMOVED_S * 2; i++) {
+	for (int i = 0; !rc && j->heard && !j->is_removed && i < REMOVED_S * 2; i++) {
 		usleep(500000);
-		rc = look_at_nodes(l, c, false, &heard, &is_removed, e);
+		rc = look_at_nodes(l, c, false, j, e);
 	}
-	if (!rc && heard && !is_removed)
-		rc = look_at_nodes(l, c, true, &heard, &is_removed, e);
-	if (rc || (heard && !is_removed))
+	if (rc)
 		return rc;
-	if (is_removed)
+	if (j->is_removed)
 		(void)err_set(
 			e, -EPERM,
-			"this node was removed from the mesh once, and counts for nothing there: "
-			"edgectl node restore NAME on another node takes it back");
+			"this node was removed from the mesh, and the other nodes ignore it: run "
+			"'edgectl node restore %s' on another node",
+			j->name);
+	else if (j->is_name_taken)
+		(void)err_set(e, -EEXIST,
+			      "this node has joined, but another node is also named %s: run "
+			      "'edgectl mesh "
+			      "leave --yes', and join again with another --name",
+			      j->name);
+	else if (!j->heard)
+		(void)err_set(
+			e, -ETIMEDOUT,
+			"this node is set up, but no other node has responded yet: run 'edgectl "
+			"status' to see why");
 	else
-		(void)err_set(e, -ETIMEDOUT, "no other node is heard yet: edgectl status says why");
+		return look_at_nodes(l, c, true, j, e);
 	return CTL_REFUSED;
 }
 
@@ -203,43 +171,29 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 		    struct err *e)
 {
 	const struct mesh_node_options *o = l->options;
-	struct mesh_question q = {0};
-	struct mesh_answer answer;
+	struct joined j = {0};
 	struct mesh_token t;
 	struct mesh_setup s;
 	struct ctl_client *c;
+	sigset_t before;
 	int rc;
 
 	(void)none;
 	(void)ret_exit;
-	if (mesh_token_read(o->token, &t, e))
-		return refuse(e);
-	if (t.expires_s < (uint64_t)time(NULL))
-		(void)err_set(e, -ETIME,
-			      "the token is over since %llu s (or this clock is wrong): edgectl "
-			      "mesh invite "
-			      "makes another",
-			      (unsigned long long)((uint64_t)time(NULL) - t.expires_s));
-	if (e->code || mesh_setup_begin(o, &t.endpoint, &s, e))
-		return refuse(e);
-	memcpy(q.wg_pub, s.pub, sizeof(q.wg_pub));
-	q.endpoint = s.endpoint;
-	q.endpoint_port = s.endpoint_port;
-	rc = mesh_ask(&t, &q, &answer, e);
+	rc = mesh_take_token(o->token, &t, e) || mesh_setup_begin(o, &t, &s, e);
 	if (!rc) {
-		s.addr = answer.addr;
-		memcpy(s.cluster_key, answer.key, sizeof(s.cluster_key));
-		snprintf(s.cluster, sizeof(s.cluster), "%s", t.cluster);
-		s.token = &t;
-		rc = mesh_setup_write(&s, e);
+		/* A signal must neither leave the tunnel behind nor lose a use of the token. */
+		mesh_hold_signals(&before);
+		rc = mesh_ask(&s, e) || mesh_setup_write(&s, e);
+		(void)sigprocmask(SIG_SETMASK, &before, NULL);
+		memcpy(j.name, s.name, sizeof(j.name));
 	}
-	explicit_bzero(&answer, sizeof(answer));
 	explicit_bzero(&s, sizeof(s));
-	explicit_bzero(t.secret, sizeof(t.secret));
+	explicit_bzero(&t, sizeof(t));
 	if (rc || !is_started(l, e))
-		return rc ? refuse(e) : 0;
+		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
-	rc = c ? say_who(l, c, e) : CTL_REFUSED;
+	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
 	ctl_disconnect(c);
 	return rc;
 }
@@ -248,7 +202,7 @@ static int run_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl
 		      struct err *e)
 {
 	(void)ret_exit;
-	return print_invitation(l, c, &l->args, e);
+	return mesh_print_invitation(l, c, &l->args, e);
 }
 
 /* ---- the commands */
@@ -268,41 +222,55 @@ static int check_names(const struct ectl_texts *list, const char *option, struct
 		const char *name = list->text[i];
 
 		if (!name[0] || strlen(name) > 31 || strpbrk(name, " \t\r\n/;#"))
-			return err_set(e, -EINVAL, "%s: got '%.60s', want one interface", option,
-				       name);
+			return err_set(e, -EINVAL,
+				       "%s: got '%.60s', expected one interface name or pattern",
+				       option, name);
 		if (has_before(list, i))
 			return err_set(e, -EINVAL, "%s: got '%.60s' twice", option, name);
 	}
 	return 0;
 }
 
-/* Before a token is used up. */
+static int check_prefix(const struct ectl_texts *list, size_t i, struct err *e)
+{
+	const char *text = list->text[i];
+	struct ip_prefix p;
+
+	if (ip_parse_prefix(text, &p))
+		return err_set(e, -EINVAL,
+			       "--vip-prefix: got '%.60s', expected ADDRESS/LENGTH with no host "
+			       "bits set, such as 198.51.100.0/24",
+			       text);
+	if (ip_is_loopback(&p.addr) || ip_is_multicast(&p.addr))
+		return err_set(e, -EINVAL,
+			       "--vip-prefix: got '%.60s', expected a range that is neither "
+			       "loopback nor multicast",
+			       text);
+	return has_before(list, i) ? err_set(e, -EINVAL, "--vip-prefix: got '%.60s' twice", text)
+				   : 0;
+}
+
+/* What is wrong on any machine. cmd/edgectl/mesh_checks.c has the checks of this one. */
 static int check_node(struct ectl_line *l, struct err *e)
 {
 	const struct mesh_node_options *o = l->options;
-	struct ip_prefix p;
 
 	if (check_names(&o->public_if, "--public", e) || check_names(&o->uplink, "--uplink", e) ||
 	    check_names(&o->bridge, "--bridge", e))
 		return e->code;
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
-		if (ip_parse_prefix(o->vip_prefix.text[i], &p) || has_before(&o->vip_prefix, i))
-			return err_set(
-				e, -EINVAL,
-				"--vip-prefix: got '%.60s', want ADDRESS/LENGTH, zeros behind "
-				"the length, once",
-				o->vip_prefix.text[i]);
+		if (check_prefix(&o->vip_prefix, i, e))
+			return e->code;
 	if (o->vip_prefix.count && !o->public_if.count)
-		return err_set(
-			e, -EINVAL,
-			"--vip-prefix: only a node with public interfaces announces VIPs: say "
-			"--public INTERFACE as well");
+		return err_set(e, -EINVAL,
+			       "--vip-prefix requires --public INTERFACE, because only an edge "
+			       "announces VIPs");
 	return 0;
 }
 
 static void show_tokens(const msgpack_object *r)
 {
-	static const char *const heads[] = {"TOKEN", ">MACHINES", "FOR", NULL};
+	static const char *const heads[] = {"ID", ">USES LEFT", "EXPIRES IN", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
 	char text[ECTL_TEXT_MAX], span[24];
 
@@ -351,8 +319,12 @@ const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "join",
 	 .help = "Add this machine to a mesh, using a token from mesh init or mesh invite.",
-	 .details = "Requires root.",
-	 .example = "edgectl mesh join TOKEN --region fra",
+	 .details = "With - in place of TOKEN, the token is read from standard input, which keeps "
+		    "it out of the shell's history and the process list. "
+		    "If a check of this machine fails, nothing is written and the token is not "
+		    "used up. Requires root.",
+	 .example = "edgectl mesh join TOKEN --region fra\n"
+		    "ssh ams-1 edgectl mesh invite | edgectl mesh join - --region fra",
 	 .positional = {{"TOKEN", NODE(token)}},
 	 .option = {NODE_OPTIONS},
 	 .options_bytes = sizeof(struct mesh_node_options),

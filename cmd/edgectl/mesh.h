@@ -3,12 +3,19 @@
 #ifndef CMD_EDGECTL_MESH_H
 #define CMD_EDGECTL_MESH_H
 
+#include <signal.h>
+
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/mesh/token.h"
 
 #define MESH_DEVICE "edge0"
 #define MESH_WG_PORT 51820
 #define MESH_PORT 7946
+#define MESH_DIR "/etc/edge"
+#define MESH_CONF MESH_DIR "/edge.conf"
+#define MESH_STATE_DIR "/var/lib/edge"
+#define MESH_USER "edge" /* edged's user, and its group */
+#define MESH_JOIN_COMMAND "edgectl mesh join "
 
 /* The options of `mesh init` and `mesh join`. A text that was not given is NULL. */
 struct mesh_node_options {
@@ -27,6 +34,10 @@ struct mesh_leave_options {
 void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 
+/* ---- mesh_invite.c */
+int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,
+			  struct err *e);
+
 /* ---- mesh_leave.c */
 int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 	       struct err *e);
@@ -41,17 +52,29 @@ struct mesh_setup { /* of a node that is to be */
 	const struct mesh_node_options *options;
 	const struct mesh_token *token; /* NULL: it is the first */
 };
-/* What the command line says, and what this machine is asked. towards: whom it must be reached from, NULL = anybody. */
-int mesh_setup_begin(const struct mesh_node_options *o, const struct ip_addr *towards,
+/* Collects the node's settings and runs all local checks; it writes nothing. token is NULL for the first node. The address and
+ * the cluster key are final only for the first node. */
+int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token *token,
 		     struct mesh_setup *ret_setup, struct err *e);
 /* Configuration and keys into /etc/edge: all of them, or none. */
 int mesh_setup_write(const struct mesh_setup *s, struct err *e);
-/* A new file of root's, for the daemons' group too if mode has bits for it; whole, or not there. */
+/* Creates a file that is either complete or absent. */
 int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e);
+/* Blocks SIGINT, SIGHUP and SIGTERM. ret_before may be NULL. */
+void mesh_hold_signals(sigset_t *ret_before);
 
-/* ---- mesh_join.c: this node's place, through the tunnel that the token makes. */
-int mesh_ask(const struct mesh_token *t, const struct mesh_question *q,
-	     struct mesh_answer *ret_answer, struct err *e);
+/* ---- mesh_checks.c */
+int mesh_check_machine(struct err *e); /* what does not depend on the options */
+int mesh_check_node(const struct mesh_setup *s, struct err *e);
+int mesh_check_ipv6(const char *device, struct err *e); /* the device need not exist yet */
+
+/* ---- mesh_join.c */
+/* Reads the token from the argument, which it overwrites, or from stdin if the argument is "-". */
+int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e);
+/* Gets the node's address and the cluster key through the token's tunnel. Gives up when a held signal is pending. */
+int mesh_ask(struct mesh_setup *s, struct err *e);
+/* Creates and deletes a WireGuard interface. */
+int mesh_try_wireguard(struct err *e);
 
 /* ---- mesh_tunnels.c */
 #define MESH_DUMP_BYTES (4u << 20)

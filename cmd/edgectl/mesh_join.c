@@ -1,21 +1,70 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The guest's side of cmd/mesh/token.h: a device that is there for this one question. */
+/* The new node's side of cmd/mesh/token.h: a temporary WireGuard interface carries one join request. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cmd/edgectl/mesh.h"
+#include "cmd/rpc/wire.h"
 #include "edge/forwarder/mesh_device.h"
 #include "edge/ipc/run.h"
+#include "gossip/crypto/seal.h"
 
 #define DEVICE "edge-join"
 #define ASK_MS 500
 #define ASK_TRIES 40
+#define HANDSHAKE_TRIES                                                                            \
+	6 /* a new handshake follows after this many tries, or up to twice as many */
+#define NODE_KEY MESH_STATE_DIR "/node.key"
 #define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
+
+/* ---- the token */
+
+/* The line may be the whole output of `edgectl mesh invite`. */
+static int read_from_stdin(struct mesh_token *ret_token, struct err *e)
+{
+	char buf[2 * MESH_TOKEN_TEXT], *line, *text;
+	int rc;
+
+	line = isatty(STDIN_FILENO) ? getpass("Token: ") : fgets(buf, sizeof(buf), stdin);
+	if (!line)
+		return err_set(e, -EINVAL, "there is no token on standard input");
+	text = strstr(line, MESH_JOIN_COMMAND);
+	if (text) {
+		text += strlen(MESH_JOIN_COMMAND);
+		text[strcspn(text, " ")] = 0;
+	}
+	rc = mesh_token_read(text ? text : line, ret_token, e);
+	explicit_bzero(line, strlen(line));
+	return rc;
+}
+
+int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e)
+{
+	uint64_t now_s = (uint64_t)time(NULL);
+	char span[24];
+	int rc = strcmp(argument, "-") ? mesh_token_read(argument, ret_token, e)
+				       : read_from_stdin(ret_token, e);
+
+	/* The argument is part of argv, which every user can read in /proc. */
+	memset((char *)(uintptr_t)argument, 'x', strlen(argument));
+	if (rc || ret_token->expires_s >= now_s)
+		return rc;
+	return err_set(
+		e, -ETIME,
+		"the token expired %s ago, or this machine's clock is wrong: create a new one "
+		"with 'edgectl mesh invite' on a node",
+		ctl_span_text((now_s - ret_token->expires_s) * 1000, span));
+}
+
+/* ---- the tunnel */
 
 static void device_remove(void)
 {
@@ -23,6 +72,35 @@ static void device_remove(void)
 
 	(void)RUN(&e, "ip", "link", "del", "dev",
 		  DEVICE); /* it goes with the machine at the latest */
+}
+
+/* Without kernel support, ip prints an error and wireguard-go a banner. Neither concerns the operator. */
+static int link_quietly(struct err *e)
+{
+	int saved = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
+	int null = open("/dev/null", O_WRONLY | O_CLOEXEC), rc;
+
+	if (saved >= 0 && null >= 0)
+		dup2(null, STDERR_FILENO);
+	rc = mesh_device_link(DEVICE, e);
+	if (saved >= 0) {
+		dup2(saved, STDERR_FILENO);
+		close(saved);
+	}
+	if (null >= 0)
+		close(null);
+	return rc ? err_set(e, rc,
+			    "cannot create a WireGuard interface: load the kernel module with "
+			    "'modprobe wireguard', or install wireguard-go")
+		  : 0;
+}
+
+int mesh_try_wireguard(struct err *e)
+{
+	if (link_quietly(e))
+		return e->code;
+	device_remove();
+	return 0;
 }
 
 static int device_make(const struct mesh_token *t, struct err *e)
@@ -33,7 +111,7 @@ static int device_make(const struct mesh_token *t, struct err *e)
 				   "/dev/stdin", "peer",     pub,    "allowed-ips",
 				   inviter,	 "endpoint", to,     "persistent-keepalive",
 				   "5",		 NULL};
-	int rc = mesh_device_link(DEVICE, e);
+	int rc = link_quietly(e);
 
 	mesh_key_text(t->secret, secret);
 	mesh_key_text(t->wg_pub, pub);
@@ -52,6 +130,18 @@ static int device_make(const struct mesh_token *t, struct err *e)
 	return rc;
 }
 
+/* Machines that join at the same time with one token share a WireGuard key, and only the last handshake receives responses.
+ * WireGuard itself would retry after 15 s, on all of them at once. */
+static void shake_hands_again(const struct mesh_token *t)
+{
+	char pub[MESH_KEY_TEXT];
+	struct err e;
+
+	/* After a failure, the request times out. */
+	if (!RUN(&e, "wg", "set", DEVICE, "peer", mesh_key_text(t->wg_pub, pub), "remove"))
+		(void)device_make(t, &e);
+}
+
 static int open_socket(const struct mesh_token *t, struct err *e)
 {
 	struct sockaddr_in6 from = {.sin6_family = AF_INET6}, to = {.sin6_family = AF_INET6};
@@ -62,7 +152,7 @@ static int open_socket(const struct mesh_token *t, struct err *e)
 	to.sin6_port = htons(t->port);
 	if (fd < 0 || bind(fd, (struct sockaddr *)&from, sizeof(from)) ||
 	    connect(fd, (struct sockaddr *)&to, sizeof(to))) {
-		(void)err_set(e, -errno, "no way to the node that invites: %s", strerror(errno));
+		(void)err_set(e, -errno, "cannot use the token's tunnel: %s", strerror(errno));
 		if (fd >= 0)
 			close(fd);
 		return -1;
@@ -91,27 +181,138 @@ static bool is_answered(int fd, const struct mesh_question *q, struct mesh_answe
 	return is_ours;
 }
 
-int mesh_ask(const struct mesh_token *t, const struct mesh_question *q,
-	     struct mesh_answer *ret_answer, struct err *e)
+static bool is_interrupted(void)
 {
+	sigset_t pending;
+
+	return !sigpending(&pending) &&
+	       (sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP) ||
+		sigismember(&pending, SIGTERM));
+}
+
+static int exchange(const struct mesh_token *t, const struct mesh_question *q,
+		    struct mesh_answer *ret_answer, struct err *e)
+{
+	uint32_t patience = HANDSHAKE_TRIES + randombytes_uniform(HANDSHAKE_TRIES);
+	int rc = device_make(t, e), fd = rc ? -1 : open_socket(t, e);
 	uint8_t msg[MESH_DATAGRAM];
 	char text[IP_TEXT_MAX];
-	int rc = device_make(t, e), fd = rc ? -1 : open_socket(t, e);
 	bool has_it = false;
 
 	mesh_question_write(q, msg);
-	for (int i = 0; fd >= 0 && !has_it && i < ASK_TRIES; i++) {
-		(void)send(fd, msg, sizeof(msg), 0); /* lost ones are said again */
+	for (uint32_t i = 1; fd >= 0 && !has_it && i <= ASK_TRIES && !is_interrupted(); i++) {
+		if (i % patience == 0)
+			shake_hands_again(t);
+		(void)send(fd, msg, sizeof(msg), 0); /* the next try repeats it */
 		has_it = is_answered(fd, q, ret_answer);
 	}
 	if (fd >= 0 && !has_it)
 		(void)err_set(e, -ETIMEDOUT,
-			      "no answer from %s: the token is used up or revoked, edged is not "
-			      "running there, "
-			      "or a firewall drops WireGuard's UDP",
+			      "no response from %s: the token is used up or revoked, edged is not "
+			      "running there, or a firewall drops UDP to that port",
 			      ip_port_text(&t->endpoint, t->endpoint_port, text));
 	if (fd >= 0)
 		close(fd);
 	device_remove();
 	return has_it ? 0 : e->code;
+}
+
+/* ---- the request */
+
+/* A machine that has left a mesh keeps its identity. */
+static int read_own_id(struct node_id *ret_id, struct err *e)
+{
+	uint8_t pub[NODE_PUB_BYTES];
+	struct node_key *key;
+
+	if (access(NODE_KEY, F_OK))
+		return 0;
+	if (node_key_open(NODE_KEY, &key, e))
+		return e->code;
+	node_key_pub(key, pub);
+	node_key_free(key);
+	node_id_of_pub(pub, ret_id);
+	return 0;
+}
+
+static int explain(const struct mesh_setup *s, const struct mesh_answer *a, struct err *e)
+{
+	switch (a->refusal) {
+	case MESH_ADMITTED:
+		return 0;
+	case MESH_USED_UP:
+		return err_set(e, -EPERM,
+			       "the token is used up: create a new one with 'edgectl mesh invite' "
+			       "on a node");
+	case MESH_OTHER_CLUSTER:
+		return err_set(e, -EINVAL,
+			       "the token is truncated or altered: copy the whole token again");
+	case MESH_NAME_TAKEN:
+		return err_set(
+			e, -EEXIST,
+			"the mesh already has a node named %s: choose another name with --name",
+			s->name);
+	case MESH_NAME_OF_DOWN_NODE:
+		return err_set(e, -EEXIST,
+			       "the name %s belongs to a node that is down: choose another with "
+			       "--name, or "
+			       "first run 'edgectl node rm %s' on a node",
+			       s->name, s->name);
+	case MESH_NAME_JOINING:
+		return err_set(e, -EEXIST,
+			       "another machine is joining under the name %s: choose another name "
+			       "with --name",
+			       s->name);
+	case MESH_ENDPOINT_TAKEN:
+		return err_set(e, -EEXIST,
+			       "--endpoint: node %s already uses this address and port; give this "
+			       "machine's "
+			       "own address, or another port",
+			       a->other);
+	case MESH_ID_RUNNING:
+		return err_set(e, -EEXIST,
+			       "this machine has the identity of node %s, which is alive: on a "
+			       "copy, delete " NODE_KEY
+			       "; if it has just left, try again in a minute",
+			       a->other);
+	case MESH_KEY_UNFIT:
+		return err_set(e, -EAGAIN,
+			       "the mesh cannot use the WireGuard key that was generated: run the "
+			       "command again");
+	case MESH_BUSY:
+		return err_set(e, -EAGAIN,
+			       "too many machines have joined through that node without starting "
+			       "their daemons: "
+			       "start them, or try again in 15 minutes");
+	}
+	return err_set(
+		e, -EPERM,
+		"the inviting node refused this machine for a reason that this version does not "
+		"know (%u): upgrade edge here",
+		(unsigned int)a->refusal);
+}
+
+int mesh_ask(struct mesh_setup *s, struct err *e)
+{
+	struct mesh_question q = {.endpoint = s->endpoint,
+				  .endpoint_port = s->endpoint_port,
+				  .is_endpoint_explicit = s->options->endpoint != NULL};
+	struct mesh_answer a = {0};
+	int rc;
+
+	memcpy(q.wg_pub, s->pub, sizeof(q.wg_pub));
+	memcpy(q.name, s->name, sizeof(q.name));
+	memcpy(q.cluster, s->cluster, sizeof(q.cluster));
+	randombytes_buf(q.nonce, sizeof(q.nonce));
+	rc = read_own_id(&q.id, e);
+	if (!rc)
+		rc = exchange(s->token, &q, &a, e);
+	if (!rc)
+		rc = explain(s, &a, e);
+	if (!rc) {
+		s->addr = a.addr;
+		memcpy(s->cluster_key, a.key, sizeof(s->cluster_key));
+	}
+	explicit_bzero(&a, sizeof(a));
+	return rc;
 }

@@ -5,6 +5,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -31,7 +32,10 @@ static int set_aside(const char *state_dir, char ret_dir[300], struct err *e)
 	for (int i = 0; fd >= 0 && flock(fd, LOCK_EX | LOCK_NB); i++) {
 		if (i == ENDED_S * 5) {
 			close(fd);
-			return err_set(e, -EBUSY, "%.200s: edged still runs", state_dir);
+			return err_set(
+				e, -EBUSY,
+				"edged is still using %.120s: stop it, and run the command again",
+				state_dir);
 		}
 		usleep(200000);
 	}
@@ -70,8 +74,8 @@ static int take_off(struct err *e)
 	}
 	snprintf(why, sizeof(why), "%s", e->text);
 	return rc ? err_set(e, rc,
-			    "the programs are still on this machine's interfaces (%.150s): nothing "
-			    "was removed, call this again",
+			    "cannot detach the BPF programs (%.100s); no file was deleted: stop "
+			    "edgefwd, and run the command again",
 			    why)
 		  : 0;
 }
@@ -94,12 +98,13 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	(void)none;
 	(void)ret_exit;
 	if (geteuid() != 0)
-		(void)err_set(e, -EPERM, "this takes the machine out of its mesh: want root");
-	else if (!o->is_confirmed)
 		(void)err_set(
-			e, -EINVAL,
-			"this ends edged and edgefwd here and removes /etc/edge/edge.conf and the "
-			"keys: say --yes");
+			e, -EPERM,
+			"only root can take a machine out of its mesh: run the command with sudo");
+	else if (!o->is_confirmed)
+		(void)err_set(e, -EINVAL,
+			      "this command stops edged and edgefwd, and deletes "
+			      "/etc/edge/edge.conf and the keys: add --yes to confirm");
 	if (e->code)
 		return CTL_REFUSED;
 	has_conf = !conf_load(files[0], &conf, e);
@@ -114,7 +119,8 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	usleep(1500000);
 	if (has_conf && take_off(e))
 		return CTL_REFUSED;
-	(void)run_program(device, NULL, NULL, 0, e);
+	if (if_nametoindex(MESH_DEVICE))
+		(void)run_program(device, NULL, NULL, 0, e);
 	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
 		if (unlink(files[i]) && errno != ENOENT) {
 			(void)err_set(e, -errno, "%s: %s", files[i], strerror(errno));
@@ -122,10 +128,9 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 		}
 	if (access(conf.state_dir, F_OK) == 0 && set_aside(conf.state_dir, aside, e))
 		return CTL_REFUSED;
-	mesh_say(
-		l,
-		"left; what this node knew of the mesh stands in %s. For good: edgectl mesh remove "
-		"NAME, on another node",
-		aside);
+	mesh_say(l,
+		 "this machine has left the mesh%s%s. Unless it will return, run 'edgectl mesh "
+		 "remove %s' on another node",
+		 aside[0] ? "; its old state is in " : "", aside, has_conf ? conf.name : "NAME");
 	return 0;
 }

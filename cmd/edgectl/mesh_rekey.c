@@ -51,7 +51,9 @@ static int take_key(struct rekey *r, struct err *e)
 	r->is_resumed = f != NULL;
 	if (f) {
 		if (!fgets(text, sizeof(text), f) || !mesh_key_read(text, secret))
-			rc = err_set(e, -EBADMSG, "%s: want a WireGuard key: remove this file",
+			rc = err_set(e, -EBADMSG,
+				     "%s does not contain a WireGuard key: delete it, and run the "
+				     "command again",
 				     r->key_new);
 		else
 			mesh_key_pub(secret, r->pub);
@@ -86,7 +88,10 @@ static int next_conf(struct rekey *r, struct err *e)
 	mesh_key_text(r->pub, now);
 	at = strstr(text, old);
 	if (!at || strlen(text) != len)
-		rc = err_set(e, -EINVAL, CONF ": wireguard_pub: want %s in plain text", old);
+		rc = err_set(e, -EINVAL,
+			     CONF
+			     ": cannot find the wireguard_pub value %s: save the file as UTF-8",
+			     old);
 	for (; at; at = strstr(at, old))
 		memcpy(at, now, strlen(now));
 	(void)unlink(CONF ".new");
@@ -143,9 +148,9 @@ static int find_witness(struct rekey *r, struct err *e)
 	msgpack_unpacked_destroy(&result);
 	if (!r->others || live || r->is_resumed)
 		return 0;
-	(void)err_set(
-		e, -EHOSTUNREACH,
-		"no other node of this region is heard: who is off would never learn the new key");
+	(void)err_set(e, -EHOSTUNREACH,
+		      "no other node of this region is reachable, so none would learn the new key: "
+		      "try again when one is up");
 	return CTL_REFUSED;
 }
 
@@ -225,7 +230,7 @@ static int keep(struct rekey *r, struct err *e)
 {
 	if ((r->has_conf && rename(CONF ".new", CONF)) || rename(r->key_new, r->conf.wg_key_file) ||
 	    fsync(r->dir)) {
-		(void)err_set(e, -errno, "the new key is in use, but can't be kept: %s",
+		(void)err_set(e, -errno, "the new key is in use, but cannot be saved: %s",
 			      strerror(errno));
 		return CTL_REFUSED;
 	}
@@ -270,9 +275,11 @@ static int switch_key(struct rekey *r, struct err *e)
 	if (set_key(r, r->conf.wg_key_file, e) || tell(r, r->conf.wg_pub, false, &other))
 		return CTL_REFUSED;
 	r->is_told = !is_answered(r, e);
-	(void)err_set(e, -EHOSTUNREACH,
-		      r->is_told ? "no other node answers, by neither key"
-				 : "no other node answers by the new key: the old one stays");
+	(void)err_set(
+		e, -EHOSTUNREACH,
+		r->is_told
+			? "no other node responds with the old or the new key"
+			: "no other node responds with the new key, so the old key stays in use");
 	return CTL_REFUSED;
 }
 
@@ -289,9 +296,10 @@ static void say(const struct rekey *r)
 					  "tokens", (json_int_t)r->tokens));
 		return;
 	}
-	ectl_line("new key %s: %zu of %zu live nodes answer by it", text, r->answers, r->live);
+	ectl_line("the new key is %s; %zu of %zu live nodes use it", text, r->answers, r->live);
 	if (r->tokens)
-		ectl_line("tokens made here let nobody in any more: edgectl mesh invite");
+		ectl_line("this node's join tokens are now invalid: create new ones with 'edgectl "
+			  "mesh invite'");
 }
 
 /* One at a time, and not ended by the terminal: what was said can't be taken back by silence. */
@@ -306,7 +314,8 @@ static int hold(struct rekey *r, struct err *e)
 	sigaddset(&set, SIGTERM);
 	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB)) /* until the process ends */
 		return err_set(e, -EBUSY, "/etc/edge: %s",
-			       fd < 0 ? strerror(errno) : "another edgectl mesh rekey is at work");
+			       fd < 0 ? strerror(errno)
+				      : "another 'edgectl mesh rekey' is running");
 	(void)sigprocmask(SIG_BLOCK, &set, NULL);
 	return 0;
 }
@@ -320,17 +329,20 @@ int mesh_rekey(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 
 	(void)ret_exit;
 	if (geteuid() != 0)
-		(void)err_set(e, -EPERM, "this changes the machine's WireGuard: want root");
+		(void)err_set(
+			e, -EPERM,
+			"only root can change a node's WireGuard key: run the command with sudo");
 	else if (!conf_load(CONF, &r.conf, e) &&
 		 (!r.conf.wireguard_managed || !r.conf.wg_key_file[0]))
 		(void)err_set(e, -EOPNOTSUPP,
-			      "this node's WireGuard device was made by hand, not by edgectl mesh: "
-			      "its key is yours to change");
+			      "this node's WireGuard interface was not created by edgectl mesh: "
+			      "change its key with the tool that created it");
 	if (e->code || hold(&r, e) || take_key(&r, e))
 		return CTL_REFUSED;
 	rc = next_conf(&r, e) ? CTL_REFUSED : find_witness(&r, e);
 	if (!rc) {
-		fputs("the other nodes are told: this takes some seconds\n", stderr);
+		fputs("announcing the new key to the other nodes; this takes a few seconds\n",
+		      stderr);
 		rc = tell_all(&r, e);
 	}
 	if (!rc)
@@ -344,7 +356,9 @@ int mesh_rekey(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	} else {
 		snprintf(why, sizeof(why), "%s", e->text);
 		(void)err_set(e, e->code,
-			      "%.200s; the others may know the new key: call this again", why);
+			      "%.120s; other nodes may already have the new key, so run the "
+			      "command again",
+			      why);
 	}
 	return rc;
 }

@@ -5,21 +5,24 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
-#include <signal.h>
+#include <pwd.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "edge/ipc/run.h"
 
-#define DIR "/etc/edge"
-#define GROUP "edge"
+#define CONF_BYTES 8192
+#define NAME_RULE "1 to 31 lower-case letters, digits and hyphens, with no hyphen at either end"
 
-static const char *const path[] = {DIR "/wireguard.key", DIR "/cluster.key", DIR "/edge.conf.new"};
+enum { WIREGUARD_KEY, CLUSTER_KEY, NEW_CONF, FILE_COUNT };
+static const char *const path[FILE_COUNT] = {MESH_DIR "/wireguard.key", MESH_DIR "/cluster.key",
+					     MESH_CONF ".new"};
 
 /* ---- what this machine says of itself */
 
@@ -82,93 +85,92 @@ static void find_uplink(char *ret_name, size_t cap)
 	}
 }
 
-static int read_endpoint(const struct mesh_node_options *o, const struct ip_addr *towards,
-			 struct mesh_setup *s, struct err *e)
+static bool is_link_local(const struct ip_addr *a)
 {
-	struct ip_addr own;
-	bool has_own = !own_address(towards ? towards : &anywhere[0], &own) ||
-		       (!towards && !own_address(&anywhere[1], &own));
+	return a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80;
+}
 
-	find_uplink(s->uplink, sizeof(s->uplink));
+static int read_endpoint(struct mesh_setup *s, struct err *e)
+{
+	const char *given = s->options->endpoint;
+	const struct mesh_token *t = s->token;
+	char text[IP_TEXT_MAX];
+	bool has_route = t ? !own_address(&t->endpoint, &s->endpoint)
+			   : !own_address(&anywhere[0], &s->endpoint) ||
+					 !own_address(&anywhere[1], &s->endpoint);
+
 	s->endpoint_port = MESH_WG_PORT;
-	if (o->endpoint) {
-		if ((ip_parse_addr_port(o->endpoint, &s->endpoint, &s->endpoint_port) &&
-		     ip_parse(o->endpoint, &s->endpoint)) ||
-		    !ip_is_unicast(&s->endpoint))
-			return err_set(
-				e, -EINVAL,
-				"endpoint: got '%.60s', want the address that other nodes reach "
-				"this one at, ADDRESS or ADDRESS:PORT",
-				o->endpoint);
-		return 0;
-	}
-	if (!has_own)
-		return err_set(e, -EHOSTUNREACH,
-			       "this machine has no route to others: say --endpoint ADDRESS");
-	s->endpoint = own;
+	if (given && ((ip_parse_addr_port(given, &s->endpoint, &s->endpoint_port) &&
+		       ip_parse(given, &s->endpoint)) ||
+		      !ip_is_unicast(&s->endpoint) || is_link_local(&s->endpoint)))
+		return err_set(e, -EINVAL,
+			       "--endpoint: got '%.60s', expected the IP address at which other "
+			       "nodes reach "
+			       "this machine, as ADDRESS or ADDRESS:PORT",
+			       given);
+	if (t && !has_route)
+		return err_set(
+			e, -EHOSTUNREACH,
+			"this machine has no route to the inviting node at %s: add one, or use a "
+			"token from another node",
+			ip_text(&t->endpoint, text));
+	if (!given && (!has_route || is_link_local(&s->endpoint)))
+		return err_set(
+			e, -EHOSTUNREACH,
+			"cannot detect this machine's address: give it with --endpoint ADDRESS");
+	if (t && ip_equal(&s->endpoint, &t->endpoint) && s->endpoint_port == t->endpoint_port)
+		return err_set(
+			e, -EEXIST,
+			"the endpoint %s belongs to the inviting node: give this machine's own "
+			"address with --endpoint",
+			ip_port_text(&t->endpoint, t->endpoint_port, text));
 	return 0;
 }
 
-/* A setup that was broken off, or keys of a mesh that was made by hand. */
-static int look_for_leftovers(struct err *e)
+static int take_name(const char *option, const char *name, char ret_name[MODEL_NAME_MAX],
+		     struct err *e)
 {
-	for (size_t i = 0; i < sizeof(path) / sizeof(path[0]); i++)
-		if (!access(path[i], F_OK))
-			return err_set(
-				e, -EEXIST,
-				"%s exists, though " DIR
-				"/edge.conf doesn't: if a setup was broken off, edgectl mesh "
-				"leave --yes removes what it left; else move it away",
-				path[i]);
+	if (model_name_check(name))
+		return err_set(e, -EINVAL, "%s: got '%.40s', expected " NAME_RULE, option, name);
+	snprintf(ret_name, MODEL_NAME_MAX, "%.31s", name);
 	return 0;
 }
 
-int mesh_setup_begin(const struct mesh_node_options *o, const struct ip_addr *towards,
-		     struct mesh_setup *ret_setup, struct err *e)
+static int read_names(struct mesh_setup *s, struct err *e)
 {
-	struct mesh_setup s = {.options = o};
-	const char *name;
+	const struct mesh_node_options *o = s->options;
+	const char *cluster = s->token ? s->token->cluster : o->cluster ? o->cluster : "edge";
+	char host[MODEL_NAME_MAX];
 
-	if (geteuid() != 0)
-		return err_set(e, -EPERM, "this sets up the machine: want root");
-	if (!access(DIR "/edge.conf", F_OK))
-		return err_set(e, -EEXIST,
-			       DIR
-			       "/edge.conf exists: this machine is set up already (edgectl mesh "
-			       "leave takes it out of its mesh)");
-	if (look_for_leftovers(e))
+	host_name(host);
+	if (!o->name && model_name_check(host))
+		return err_set(
+			e, -EINVAL,
+			"the host name '%s' is not a valid node name: choose one with --name",
+			host);
+	if (o->region && !strcmp(o->region, "REGION"))
+		return err_set(e, -EINVAL,
+			       "--region: replace REGION with the name of this machine's region, "
+			       "such as fra");
+	if (take_name("--name", o->name ? o->name : host, s->name, e) ||
+	    take_name("--region", o->region, s->region, e))
 		return e->code;
-	if (!getgrnam(GROUP))
-		return err_set(e, -ENOENT,
-			       "there is no user " GROUP
-			       ": the package makes it, or useradd --system " GROUP);
-	host_name(s.name);
-	name = o->name ? o->name : s.name;
-	if (model_name_check(name) || model_name_check(o->region))
-		return err_set(e, -EINVAL, "%s: got '%.40s', want 1 to 31 of a-z, 0-9 and hyphens",
-			       model_name_check(name) ? "name" : "region",
-			       model_name_check(name) ? name : o->region);
-	if (name != s.name)
-		snprintf(s.name, sizeof(s.name), "%.31s", name);
-	snprintf(s.region, sizeof(s.region), "%.31s", o->region);
-	if (read_endpoint(o, towards, &s, e))
-		return e->code;
-	mesh_key_new(s.secret, s.pub);
-	*ret_setup = s;
-	return 0;
+	return take_name("--cluster", cluster, s->cluster, e);
 }
 
 /* ---- the files */
 
-int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e)
+/* owner (uid_t)-1: root */
+static int write_file_of(uid_t owner, const char *name, mode_t mode, const char *text,
+			 struct err *e)
 {
-	const struct group *g = getgrnam(GROUP);
 	int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), rc = 0;
 	size_t len = strlen(text);
 
 	if (fd < 0)
-		return err_set(e, -errno, "%s: %s", name, strerror(errno));
-	if ((mode & 070 && (!g || fchown(fd, 0, g->gr_gid))) || fchmod(fd, mode) ||
+		return err_set(e, -errno, "cannot create %s: %s", name, strerror(errno));
+	errno = 0;
+	if (fchown(fd, owner, (gid_t)-1) || fchmod(fd, mode) ||
 	    write(fd, text, len) != (ssize_t)len || fsync(fd))
 		rc = errno ? errno : EIO;
 	if (close(fd) && !rc)
@@ -176,7 +178,12 @@ int mesh_write_file(const char *name, mode_t mode, const char *text, struct err 
 	if (!rc)
 		return 0;
 	unlink(name);
-	return err_set(e, -rc, "%s: %s", name, strerror(rc));
+	return err_set(e, -rc, "cannot write %s: %s", name, strerror(rc));
+}
+
+int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e)
+{
+	return write_file_of((uid_t)-1, name, mode, text, e);
 }
 
 static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
@@ -185,18 +192,19 @@ static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
 		fprintf(f, "%s = %s\n", key, list->text[i]);
 }
 
-static void write_conf(const struct mesh_setup *s, FILE *f)
+static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f)
 {
 	char addr[IP_TEXT_MAX], endpoint[IP_TEXT_MAX], key[MESH_KEY_TEXT];
 	const struct mesh_node_options *o = s->options;
 	const struct mesh_token *t = s->token;
 
 	fprintf(f,
-		"# Made by edgectl mesh. man edge.conf says what each key means.\n"
+		"# Written by edgectl mesh. 'man edge.conf' describes each key.\n"
 		"[node]\nname = %s\nregion = %s\n\n"
-		"[mesh]\ndevice = " MESH_DEVICE "\naddress = %s\ncluster = %s\nkey_file = " DIR
-		"/cluster.key\nwireguard = managed\nwireguard_key = " DIR "/wireguard.key\n",
-		s->name, s->region, ip_text(&s->addr, addr), s->cluster);
+		"[mesh]\ndevice = " MESH_DEVICE "\naddress = %s\ncluster = %s\nkey_file = %s\n"
+		"wireguard = managed\nwireguard_key = %s\n",
+		s->name, s->region, ip_text(&s->addr, addr), s->cluster, key_file,
+		path[WIREGUARD_KEY]);
 	fprintf(f, "wireguard_pub = %s\nendpoint = %s\n", mesh_key_text(s->pub, key),
 		ip_port_text(&s->endpoint, s->endpoint_port, endpoint));
 	if (t) {
@@ -238,43 +246,125 @@ static void write_keys(const struct mesh_setup *s, char wg[MESH_KEY_TEXT + 1],
 	memcpy(cluster + (size_t)2 * MESH_KEY_BYTES, "\n", 2);
 }
 
-int mesh_setup_write(const struct mesh_setup *s, struct err *e)
+void mesh_hold_signals(sigset_t *ret_before)
 {
-	const char *const check[] = {"edged", "--check", "-c", path[2], NULL};
-	char wg[MESH_KEY_TEXT + 1], cluster[2 * MESH_KEY_BYTES + 2], conf[8192] = "";
-	const char *const text[] = {wg, cluster, conf};
-	sigset_t held, before;
-	FILE *f = fmemopen(conf, sizeof(conf), "w");
-	int rc = make_dir(DIR, e);
-	size_t made = 0;
+	sigset_t held;
 
-	/* All of it, or nothing: the terminal doesn't end it half-way. */
 	sigemptyset(&held);
 	sigaddset(&held, SIGINT);
 	sigaddset(&held, SIGHUP);
 	sigaddset(&held, SIGTERM);
-	(void)sigprocmask(SIG_BLOCK, &held, &before);
+	(void)sigprocmask(SIG_BLOCK, &held, ret_before); /* the arguments are valid */
+}
+
+static int conf_text(const struct mesh_setup *s, const char *key_file, char ret_text[CONF_BYTES],
+		     struct err *e)
+{
+	FILE *f = ectl_need(fmemopen(ret_text, CONF_BYTES, "w"));
+
+	write_conf(s, key_file, f);
+	return fclose(f) ? err_set(e, -E2BIG, "the configuration is too long") : 0;
+}
+
+int mesh_setup_write(const struct mesh_setup *s, struct err *e)
+{
+	char wg[MESH_KEY_TEXT + 1], cluster[2 * MESH_KEY_BYTES + 2], conf[CONF_BYTES];
+	const char *const text[FILE_COUNT] = {wg, cluster, conf};
+	const mode_t mode[FILE_COUNT] = {0600, 0600, 0644};
+	const struct passwd *user = getpwnam(MESH_USER);
+	sigset_t before;
+	size_t made = 0;
+	int rc;
+
+	if (!user)
+		return err_set(e, -ENOENT, "the user '" MESH_USER "' does not exist");
+	mesh_hold_signals(&before);
 	write_keys(s, wg, cluster);
-	if (f)
-		write_conf(s, f);
-	if ((!f || fclose(f)) && !rc)
-		rc = err_set(e, -E2BIG, "the configuration is too long");
-	while (!rc && made < 3) {
-		rc = mesh_write_file(path[made],
-				     made == 0	 ? 0600
-				     : made == 1 ? 0640
-						 : 0644,
-				     text[made], e);
+	rc = conf_text(s, path[CLUSTER_KEY], conf, e);
+	if (!rc)
+		rc = make_dir(MESH_DIR, e);
+	while (!rc && made < FILE_COUNT) {
+		/* edged reads the cluster key as its owner, because operators are in edged's group. */
+		rc = write_file_of(made == CLUSTER_KEY ? user->pw_uid : (uid_t)-1, path[made],
+				   mode[made], text[made], e);
 		made += !rc;
 	}
-	if (!rc)
-		rc = run_program(check, NULL, NULL, 0, e);
-	if (!rc && rename(path[2], DIR "/edge.conf"))
-		rc = err_set(e, -errno, DIR "/edge.conf: %s", strerror(errno));
+	if (!rc && rename(path[NEW_CONF], MESH_CONF))
+		rc = err_set(e, -errno, "cannot write " MESH_CONF ": %s", strerror(errno));
 	while (rc && made > 0)
 		unlink(path[--made]);
 	(void)sigprocmask(SIG_SETMASK, &before, NULL);
 	explicit_bzero(wg, sizeof(wg));
 	explicit_bzero(cluster, sizeof(cluster));
 	return rc;
+}
+
+/* ---- before anything is written */
+
+/* A file in memory that a child process can open under ret_path. Returns its descriptor, or -1. */
+static int memory_file(const char *text, char ret_path[32])
+{
+	int fd = memfd_create("edge", 0);
+
+	snprintf(ret_path, 32, "/proc/self/fd/%d", fd);
+	if (fd < 0 || (!fchmod(fd, 0600) && dprintf(fd, "%s", text) == (int)strlen(text)))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+/* edged reads the configuration and services.d, with a placeholder for the cluster key. */
+static int try_conf(const struct mesh_setup *s, struct err *e)
+{
+	char key[2 * MESH_KEY_BYTES + 1] = "", conf[CONF_BYTES], key_path[32], conf_path[32];
+	const char *const check[] = {"edged", "--check", "-c", conf_path, NULL};
+	int key_fd, conf_fd = -1, rc;
+
+	memset(key, '1', sizeof(key) - 1);
+	key_fd = memory_file(key, key_path);
+	rc = conf_text(s, key_path, conf, e);
+	if (rc)
+		goto out;
+	conf_fd = memory_file(conf, conf_path);
+	if (key_fd < 0 || conf_fd < 0)
+		rc = err_set(e, -ENOMEM, "cannot check the configuration: out of memory or files");
+	else if (run_program(check, NULL, NULL, 0, e))
+		rc = err_set(
+			e, -EINVAL,
+			"edged would not start, so nothing was written: correct the error above");
+out:
+	if (key_fd >= 0)
+		close(key_fd);
+	if (conf_fd >= 0)
+		close(conf_fd);
+	return rc;
+}
+
+/* The lock is on the parent of /etc/edge, which may not exist yet. It lasts until the process exits. */
+static int lock_setup(struct err *e)
+{
+	int fd = open("/etc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK)
+		return err_set(e, -EBUSY,
+			       "another 'edgectl mesh init' or 'edgectl mesh join' is running: "
+			       "wait for it");
+	return 0;
+}
+
+int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token *token,
+		     struct mesh_setup *ret_setup, struct err *e)
+{
+	struct mesh_setup *s = ret_setup;
+	struct ip_addr prefix = {.b = {0xfd}};
+
+	*s = (struct mesh_setup){.options = o, .token = token};
+	if (lock_setup(e) || mesh_check_machine(e) || read_names(s, e) || read_endpoint(s, e))
+		return e->code;
+	find_uplink(s->uplink, sizeof(s->uplink));
+	mesh_key_new(s->secret, s->pub);
+	randombytes_buf(s->cluster_key, sizeof(s->cluster_key));
+	randombytes_buf(prefix.b + 1, 5); /* a unique local /48 (RFC 4193) */
+	s->addr = mesh_addr_of(token ? &token->addr : &prefix, s->pub);
+	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }

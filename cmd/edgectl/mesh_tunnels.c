@@ -142,11 +142,11 @@ static int show_trouble(struct ctl_client *c, const struct ectl_line *l, struct 
 	if (rc)
 		return rc;
 	if (ectl_count(&result.data, "words"))
-		puts("\nwho hears whom, where something is wrong:");
+		puts("\nconnectivity problems:");
 	for (size_t i = 0; i < ectl_count(&result.data, "words"); i++) {
 		const msgpack_object *w = ectl_at(&result.data, "words", i);
 
-		ectl_line("  %s of %s: %s, for %s", ectl_text(w, "node", node),
+		ectl_line("  %s reports about %s: %s, for %s", ectl_text(w, "node", node),
 			  ectl_text(w, "of", of), ectl_text(w, "cause", cause),
 			  ectl_span(w, "for_ms", span));
 	}
@@ -173,7 +173,9 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		return rc;
 	}
 	if (run_program(show, NULL, dump, MESH_DUMP_BYTES, e))
-		fprintf(stderr, "edgectl: tunnels are shown to root alone: %s\n", e->text);
+		fprintf(stderr,
+			"edgectl: cannot show the tunnels, which requires root and wg: %s\n",
+			e->text);
 	*e = (struct err){0};
 	if (l->is_json) {
 		rc = print_json(c, l, &result.data, dump, copy, e);

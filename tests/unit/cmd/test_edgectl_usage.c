@@ -84,15 +84,17 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"backend add dns 10.0.0.1:53 --check tcp:rise=0",
 		 "backend add: check: rise: got '0', want 1 to 20"},
 		{"mesh join x --region fra --public eth0 --vip-prefix 198.51.100.53/24",
-		 "--vip-prefix: got '198.51.100.53/24', want ADDRESS/LENGTH, zeros behind "
-		 "the length, once"},
+		 "--vip-prefix: got '198.51.100.53/24', expected ADDRESS/LENGTH with no host bits "
+		 "set, such as 198.51.100.0/24"},
+		{"mesh init --region fra --public eth0 --vip-prefix 127.0.0.0/8",
+		 "--vip-prefix: got '127.0.0.0/8', expected a range that is neither loopback nor "
+		 "multicast"},
 		{"mesh join x --region fra --public eth0 --public eth0",
 		 "--public: got 'eth0' twice"},
 		{"mesh join x --region fra --uplink eth0/1",
-		 "--uplink: got 'eth0/1', want one interface"},
+		 "--uplink: got 'eth0/1', expected one interface name or pattern"},
 		{"mesh init --region fra --vip-prefix 198.51.100.0/24",
-		 "--vip-prefix: only a node with public interfaces announces VIPs: say "
-		 "--public INTERFACE as well"},
+		 "--vip-prefix requires --public INTERFACE, because only an edge announces VIPs"},
 		{"backend add dns 10.0.0.1 --weight 5",
 		 "backend add: address: got '10.0.0.1', want ADDRESS:PORT, [ADDRESS]:PORT for "
 		 "IPv6"},

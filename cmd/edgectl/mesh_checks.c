@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The checks that `mesh init` and `mesh join` run on this machine before they write a file or use a token. */
+#include "cmd/edgectl/mesh.h"
+
+#include <errno.h>
+#include <fnmatch.h>
+#include <grp.h>
+#include <net/if.h>
+#include <net/if_arp.h>
+#include <netinet/in.h>
+#include <pwd.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "bpf/dp_abi.h"
+#include "edge/forwarder/kernel.h"
+#include "edge/ipc/run.h"
+
+#define COUNT(a) (sizeof(a) / sizeof((a)[0]))
+#define FREE_BYTES_MIN 65536 /* three small files need far less; this detects a full disk */
+
+/* ---- files and programs */
+
+static int check_leftovers(struct err *e)
+{
+	static const char *const path[] = {MESH_DIR "/wireguard.key", MESH_DIR "/cluster.key",
+					   MESH_DIR "/edge.conf.new", MESH_STATE_DIR "/edge.db",
+					   MESH_STATE_DIR "/keyring"};
+
+	if (!access(MESH_CONF, F_OK))
+		return err_set(e, -EEXIST,
+			       "this machine is set up already (" MESH_CONF
+			       " exists): to start over, run 'edgectl mesh leave --yes'");
+	for (size_t i = 0; i < COUNT(path); i++)
+		if (!access(path[i], F_OK))
+			return err_set(e, -EEXIST,
+				       "%s is left from an earlier setup: edgectl mesh leave --yes "
+				       "removes such files",
+				       path[i]);
+	if (if_nametoindex(MESH_DEVICE))
+		return err_set(e, -EEXIST,
+			       "the interface " MESH_DEVICE
+			       " exists already, and the mesh needs that "
+			       "name: rename it, or run 'ip link del " MESH_DEVICE "'");
+	return 0;
+}
+
+/* The directory may not exist yet; its parent is checked then. */
+static int check_writable(const char *dir, const char *parent, struct err *e)
+{
+	const char *path = access(dir, F_OK) ? parent : dir;
+	struct statvfs v;
+	struct stat st;
+
+	if (stat(path, &st) || access(path, W_OK) || statvfs(path, &v))
+		return err_set(e, -errno, "cannot write to %s: %s", path, strerror(errno));
+	if (!S_ISDIR(st.st_mode))
+		return err_set(e, -ENOTDIR, "%s is not a directory: move it away", path);
+	if (v.f_blocks && (uint64_t)v.f_bfree * v.f_frsize < FREE_BYTES_MIN)
+		return err_set(e, -ENOSPC, "the file system of %s is full: free some space", path);
+	return 0;
+}
+
+static int check_user(struct err *e)
+{
+	const struct passwd *user = getpwnam(MESH_USER);
+	struct stat st;
+
+	if (!user || !getgrnam(MESH_USER))
+		return err_set(e, -ENOENT,
+			       "the user or the group '" MESH_USER "' does not exist: run 'useradd "
+			       "--system --user-group " MESH_USER "'");
+	if (!stat(MESH_DIR, &st) && !(st.st_mode & (st.st_uid == user->pw_uid	? S_IXUSR
+						    : st.st_gid == user->pw_gid ? S_IXGRP
+										: S_IXOTH)))
+		return err_set(e, -EACCES,
+			       "the user '" MESH_USER "' cannot read files in " MESH_DIR
+			       ": run 'chmod 755 " MESH_DIR "'");
+	return 0;
+}
+
+static int check_programs(struct err *e)
+{
+	static const struct {
+		const char *argv[3], *package;
+	} program[] = {{{"ip", "-V"}, "iproute2"},
+		       {{"wg", "--version"}, "wireguard-tools"},
+		       {{"edged", "--version"}, "edge"},
+		       {{"edgefwd", "--version"}, "edge"}};
+	struct err why;
+
+	for (size_t i = 0; i < COUNT(program); i++)
+		if (run_program(program[i].argv, NULL, NULL, 0, &why))
+			return err_set(e, why.code, "%.120s: install the package %s", why.text,
+				       program[i].package);
+	return 0;
+}
+
+/* ---- the kernel */
+
+int mesh_check_ipv6(const char *device, struct err *e)
+{
+	char path[80];
+	int is_off;
+	FILE *f;
+
+	if (!if_nametoindex(device))
+		device = "default"; /* a new interface inherits this value */
+	snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%s/disable_ipv6", device);
+	f = fopen(path, "re");
+	if (!f)
+		return err_set(e, -EAFNOSUPPORT,
+			       "the kernel has no IPv6, which the mesh uses inside its tunnels: "
+			       "remove ipv6.disable=1 from the kernel command line");
+	is_off = getc(f) != '0';
+	fclose(f);
+	if (is_off)
+		return err_set(
+			e, -EAFNOSUPPORT,
+			"IPv6 is switched off, but the mesh uses it inside its tunnels: run "
+			"'sysctl net.ipv6.conf.%s.disable_ipv6=0', and correct /etc/sysctl.d too",
+			device);
+	return 0;
+}
+
+int mesh_check_machine(struct err *e)
+{
+	struct dp_kernel kernel;
+
+	if (geteuid() != 0)
+		return err_set(e, -EPERM, "only root can set up a node: run the command with sudo");
+	if (check_leftovers(e) || check_user(e) || check_writable(MESH_DIR, "/etc", e) ||
+	    check_writable(MESH_STATE_DIR, "/var/lib", e) || check_programs(e) ||
+	    mesh_check_ipv6(MESH_DEVICE, e) || dp_kernel_probe(&kernel, e))
+		return e->code;
+	return 0;
+}
+
+/* ---- interfaces */
+
+static bool is_ethernet(const char *name)
+{
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	struct ifreq r = {0};
+	bool is_it;
+
+	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", name);
+	is_it = fd >= 0 && !ioctl(fd, SIOCGIFHWADDR, &r) && r.ifr_hwaddr.sa_family == ARPHRD_ETHER;
+	if (fd >= 0)
+		close(fd);
+	return is_it;
+}
+
+/* The Ethernet interfaces that match, separated by commas, as many as fit. */
+static const char *list_interfaces(const char *pattern, char buf[64])
+{
+	struct if_nameindex *all = if_nameindex();
+	size_t len = 0;
+
+	buf[0] = 0;
+	for (const struct if_nameindex *i = all; i && i->if_name && len + IFNAMSIZ + 2 < 64; i++)
+		if (!fnmatch(pattern, i->if_name, 0) && is_ethernet(i->if_name))
+			len += (size_t)snprintf(buf + len, 64 - len, "%s%s", len ? ", " : "",
+						i->if_name);
+	if (all)
+		if_freenameindex(all);
+	return buf;
+}
+
+/* edgefwd does not start while an interface with an exact name is missing. A pattern for bridges may match nothing yet. */
+static int check_interfaces(const struct ectl_texts *list, const char *option, bool may_come_later,
+			    struct err *e)
+{
+	char names[64];
+
+	for (size_t i = 0; i < list->count; i++) {
+		const char *name = list->text[i];
+		bool is_pattern = strpbrk(name, "*?[");
+
+		if ((is_pattern && may_come_later) || *list_interfaces(name, names))
+			continue;
+		if (may_come_later && !if_nametoindex(name))
+			return err_set(
+				e, -ENODEV,
+				"%s: the interface '%s' does not exist; for a bridge that is "
+				"created later, give a pattern such as '%s*'",
+				option, name, name);
+		return err_set(
+			e, -ENODEV,
+			"%s: '%s' is not an Ethernet interface of this machine, which has: %s",
+			option, name, *list_interfaces("*", names) ? names : "none");
+	}
+	return 0;
+}
+
+/* ---- ports */
+
+static bool is_in_use(int family, int type, const struct ip_addr *addr, uint16_t port)
+{
+	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+	struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
+	int fd = socket(family, type | SOCK_CLOEXEC, 0), one = 1, rc;
+
+	if (fd < 0)
+		return false;
+	if (addr)
+		memcpy(&v6.sin6_addr, addr->b, sizeof(v6.sin6_addr));
+	/* If an option fails, bind() fails with another error and the port counts as free. */
+	(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
+	if (family == AF_INET6)
+		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one));
+	if (type == SOCK_STREAM)
+		(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
+	rc = family == AF_INET ? bind(fd, (struct sockaddr *)&v4, sizeof(v4))
+			       : bind(fd, (struct sockaddr *)&v6, sizeof(v6));
+	rc = rc ? errno : 0;
+	close(fd);
+	return rc == EADDRINUSE;
+}
+
+/* WireGuard listens on all addresses. edged listens on the mesh address, so only wildcard sockets conflict with it. */
+static int check_ports(const struct mesh_setup *s, struct err *e)
+{
+	static const struct {
+		int type;
+		uint16_t port;
+	} gossip[] = {
+		{SOCK_DGRAM, MESH_PORT}, {SOCK_STREAM, MESH_PORT}, {SOCK_DGRAM, DP_PING_PORT}};
+
+	if (is_in_use(AF_INET, SOCK_DGRAM, NULL, s->endpoint_port) ||
+	    is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port))
+		return err_set(e, -EADDRINUSE,
+			       "UDP port %u is in use, perhaps by another WireGuard interface: "
+			       "choose another port with --endpoint ADDRESS:PORT",
+			       s->endpoint_port);
+	for (size_t i = 0; i < COUNT(gossip); i++)
+		if (is_in_use(AF_INET6, gossip[i].type, &s->addr, gossip[i].port))
+			return err_set(
+				e, -EADDRINUSE,
+				"edged needs %s port %u, but another program listens there on "
+				"all addresses: find it with 'ss -tulpn', and bind it to one "
+				"address",
+				gossip[i].type == SOCK_DGRAM ? "UDP" : "TCP", gossip[i].port);
+	return 0;
+}
+
+int mesh_check_node(const struct mesh_setup *s, struct err *e)
+{
+	const struct mesh_node_options *o = s->options;
+
+	if (check_interfaces(&o->public_if, "--public", false, e) ||
+	    check_interfaces(&o->uplink, "--uplink", false, e) ||
+	    check_interfaces(&o->bridge, "--bridge", true, e))
+		return e->code;
+	if (!o->uplink.count && s->uplink[0] && !is_ethernet(s->uplink))
+		return err_set(
+			e, -ENODEV,
+			"the default route uses %s, which is not an Ethernet interface: name "
+			"one with --uplink INTERFACE",
+			s->uplink);
+	/* Without any interface edged does not connect to edgefwd, and the node would get no tunnels. */
+	if (!s->uplink[0] && !o->uplink.count && !o->public_if.count && !o->bridge.count)
+		return err_set(
+			e, -ENODEV,
+			"this machine has no default route: name the interface that leads to "
+			"other nodes with --uplink INTERFACE");
+	return check_ports(s, e);
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Creates a token and prints the command that joins another machine with it. */
+#include "cmd/edgectl/mesh.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/conf.h"
+#include "cmd/rpc/wire.h"
+
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+/* The line is pasted into a shell, which must not expand a pattern. */
+static void write_word(FILE *f, const char *word)
+{
+	if (!word[strspn(word, PLAIN)]) {
+		fputs(word, f);
+		return;
+	}
+	fputc('\'', f);
+	for (; *word; word++)
+		if (*word == '\'')
+			fputs("'\\''", f);
+		else
+			fputc(*word, f);
+	fputc('\'', f);
+}
+
+/* The options that make the new node an edge like this one. Returns false if this node is no edge. */
+static bool write_edge_options(FILE *f, const char *socket)
+{
+	char text[IP_TEXT_MAX];
+	struct conf c;
+	struct err e;
+
+	if (conf_load(MESH_CONF, &c, &e) || strcmp(c.control, socket) != 0)
+		return false;
+	for (size_t i = 0; i < c.public_count; i++) {
+		fputs(" --public ", f);
+		write_word(f, c.public_if[i]);
+	}
+	for (size_t i = 0; i < c.vip_prefix_count; i++)
+		fprintf(f, " --vip-prefix %s", ip_prefix_text(&c.vip_prefix[i], text));
+	return c.public_count > 0;
+}
+
+static void explain(const msgpack_object *r, bool is_edge)
+{
+	uint64_t uses = ectl_uint(r, "uses");
+	char span[24];
+
+	fprintf(stderr, "Run this command as root on the new machine, with its region. %s\n",
+		is_edge ? "On a worker, leave out --public and --vip-prefix."
+			: "On an edge, add --public INTERFACE --vip-prefix PREFIX.");
+	fprintf(stderr,
+		"The token admits %llu machine%s and expires in %s. 'edgectl mesh invite' creates "
+		"another one.\n",
+		(unsigned long long)uses, uses == 1 ? "" : "s",
+		ctl_span_text(ectl_uint(r, "seconds") * 1000, span));
+}
+
+int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,
+			  struct err *e)
+{
+	char token[ECTL_TEXT_MAX], *command = NULL;
+	msgpack_unpacked result;
+	size_t len = 0;
+	bool is_edge;
+	FILE *f;
+	int rc = ectl_call(c, "mesh.invite", a, &result, e);
+
+	if (rc)
+		return rc;
+	f = ectl_need(open_memstream(&command, &len));
+	fprintf(f, MESH_JOIN_COMMAND "%s --region REGION", ectl_text(&result.data, "token", token));
+	is_edge = write_edge_options(f, l->socket);
+	ectl_need(fclose(f) ? NULL : command);
+	if (l->is_json) {
+		json_t *all = ectl_need(ctl_to_json(&result.data));
+
+		(void)json_object_set_new(all, "command", ctl_text_json(command));
+		ectl_print_json(all);
+	} else {
+		puts(command);
+		fflush(stdout); /* before the explanation, also in a pipe */
+		explain(&result.data, is_edge);
+	}
+	explicit_bzero(token, sizeof(token));
+	explicit_bzero(command, len);
+	free(command);
+	msgpack_unpacked_destroy(&result);
+	return 0;
+}
