@@ -187,8 +187,8 @@ static int parse_match(struct model_check *c, const char *value, struct err *e)
 			       strlen(value), sizeof(c->match) - 1);
 	if (parse_word(value, c->match, sizeof(c->match), model_check_match_is_good))
 		return bad_value(e, "match", value,
-				 "printable ASCII, no \\1 to \\9, at most one {n,m}, to 32, and no "
-				 "\\ at the end");
+				 "printable ASCII with at most one {n,m} (counts up to 32), no "
+				 "back-references and no backslash at the end");
 	if (value[0] && pattern_compile(value, &pattern, &why)) {
 		snprintf(want, sizeof(want), "an extended regular expression: %.100s", why.text);
 		return bad_value(e, "match", value, want);
@@ -224,11 +224,12 @@ static int option_http(struct model_check *c, const char *key, const char *value
 	if (strcmp(key, "path") == 0) {
 		if (parse_word(value, c->target, sizeof(c->target), model_check_path_is_good))
 			return bad_value(e, key, value,
-					 "/ and at most 126 characters of printable ASCII, no "
-					 "blank, no #");
+					 "a path that begins with / and has at most 127 printable "
+					 "ASCII characters, without spaces or #");
 	} else if (strcmp(key, "status") == 0) {
 		if (parse_status(value, c))
-			return bad_value(e, key, value, "100 to 599, or LO-HI of them");
+			return bad_value(e, key, value,
+					 "a status from 100 to 599, or a range such as 200-299");
 	} else if (strcmp(key, "host") == 0) {
 		if (!*value ||
 		    parse_word(value, c->host, sizeof(c->host), model_check_host_is_good))
@@ -259,7 +260,9 @@ static int option_dns(struct model_check *c, const char *key, const char *value,
 			return bad_value(e, key, value, "a domain name of at most 127 characters");
 	} else if (strcmp(key, "type") == 0) {
 		if (parse_dns(dns_types, value, UINT16_MAX, &n) || n == 0)
-			return bad_value(e, key, value, "A, AAAA, SOA ... or 1 to 65535");
+			return bad_value(e, key, value,
+					 "a record type such as A, AAAA or SOA, or a number from 1 "
+					 "to 65535");
 		c->dns_type = (uint16_t)n;
 	} else if (strcmp(key, "class") == 0) {
 		if (parse_dns(dns_classes, value, UINT16_MAX, &n) || n == 0)
@@ -268,11 +271,12 @@ static int option_dns(struct model_check *c, const char *key, const char *value,
 	} else if (strcmp(key, "rcode") == 0) {
 		if (parse_dns(dns_rcodes, value, 15, &n))
 			return bad_value(e, key, value,
-					 "NOERROR, NXDOMAIN, REFUSED ... or 0 to 15");
+					 "a response code such as NOERROR or NXDOMAIN, or a number "
+					 "from 0 to 15");
 		c->dns_rcode = (uint8_t)n;
 	} else if (strcmp(key, "answer") == 0) {
 		if (ip_parse(value, &c->answer) || ip_is_zero(&c->answer))
-			return bad_value(e, key, value, "an address");
+			return bad_value(e, key, value, "an IPv4 or IPv6 address");
 	} else if (strcmp(key, "proto") == 0) {
 		if (parse_switch(value, "udp", "tcp", &c->is_dns_tcp))
 			return bad_value(e, key, value, "udp or tcp");
@@ -288,8 +292,8 @@ static int option_exec(struct model_check *c, const char *key, const char *value
 		return 1;
 	if (parse_word(value, c->target, sizeof(c->target), model_check_run_is_good))
 		return bad_value(e, key, value,
-				 "PROGRAM [ARGUMENT ...]: a file name, one blank before each of at "
-				 "most 16 arguments, 127 characters together");
+				 "a file name without a directory and at most 16 arguments, "
+				 "separated by single spaces (127 characters in all)");
 	return 0;
 }
 
@@ -314,9 +318,10 @@ static int option_of_kind(struct model_check *c, const char *key, const char *va
 		rc = option_exec(c, key, value, e);
 	if (rc != 1)
 		return rc;
-	return err_set(e, -EINVAL,
-		       "check: got option '%.40s', want interval, timeout, rise, fall, port%s", key,
-		       more[c->kind] ? more[c->kind] : "");
+	return err_set(
+		e, -EINVAL,
+		"check: got option '%.40s', want one of: interval, timeout, rise, fall, port%s",
+		key, more[c->kind] ? more[c->kind] : "");
 }
 
 static int parse_option(struct model_check *c, const char *key, const char *value,
@@ -368,12 +373,16 @@ static int check_together(const struct model_check *c, struct err *e)
 			       "check: timeout: got %ums, want at most the interval (%ums)",
 			       c->timeout_ms, c->interval_ms);
 	if (c->kind == MODEL_CHECK_DNS && !c->target[0])
-		return err_set(e, -EINVAL, "check: dns: want name=DOMAIN");
+		return err_set(
+			e, -EINVAL,
+			"check: a dns check requires name=DOMAIN, such as dns:name=example.com");
 	if (c->kind == MODEL_CHECK_EXEC && !c->target[0])
-		return err_set(e, -EINVAL, "check: exec: want run=PROGRAM");
+		return err_set(e, -EINVAL, "check: an exec check requires run=PROGRAM");
 	if (c->is_head && c->match[0])
-		return err_set(e, -EINVAL, "check: match: method HEAD brings no body");
-	return model_check_rules(c) ? err_set(e, -EINVAL, "check: these values don't go together")
+		return err_set(e, -EINVAL,
+			       "check: match cannot be used with method=HEAD, because the response "
+			       "has no body");
+	return model_check_rules(c) ? err_set(e, -EINVAL, "check: these options cannot be combined")
 				    : 0;
 }
 
@@ -406,7 +415,7 @@ int model_check_parse(const char *text, struct model_check *ret_check, struct er
 	if (buf[kind_len] == ':')
 		next = buf + kind_len + 1;
 	if (next && c.kind == MODEL_CHECK_NONE)
-		return err_set(e, -EINVAL, "check: none takes no options");
+		return err_set(e, -EINVAL, "check: the kind none takes no options");
 	while (next) {
 		char *key = next, *equals;
 
