@@ -104,7 +104,7 @@ refused() { # SPEC PATTERN
 }
 ok 'a program that is not there is refused' refused exec:run=missing '*program missing: No such file*check_dir is */checks)*'
 ok 'a path is refused' refused exec:run=../word '*a file name*'
-ok 'a pattern that is none is refused' refused 'http:match=(' '*Unmatched*'
+ok 'a pattern that is none is refused' refused 'http:match=(' '*unmatched (*'
 text() { # what people see
 	local out
 	out=$(lab_ctl fra-1 backend show "two/$A:9")
