@@ -67,8 +67,7 @@ static void print_new(const msgpack_object *r, bool is_json)
 		if (is_json) {
 			json_t *j = ectl_need(ctl_to_json(ev));
 
-			json_dumpf(j, stdout, JSON_COMPACT | JSON_PRESERVE_ORDER);
-			putchar('\n');
+			ectl_print_json_line(j);
 			json_decref(j);
 		} else {
 			print_event(ev, true);

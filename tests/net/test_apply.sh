@@ -33,7 +33,7 @@ ok 'a dry run shows what comes' like "$(ctl apply "$F" --dry-run)" "+ service ec
 ok '... and does nothing' is "$(ctl service list)" 'no services'
 ctl apply "$F" >"$LAB_DIR/out" 2>&1
 ok 'without a terminal it wants --yes' like "$? $(tail -n 1 "$LAB_DIR/out")" '1 *--yes makes these changes'
-on_terminal() { echo "$1" | script -qec "$OUT/edgectl --socket $LAB_DIR/fra-2/edged.sock apply $F" /dev/null; }
+on_terminal() { echo "$1" | script -qec "exec $OUT/edgectl --socket $LAB_DIR/fra-2/edged.sock apply $F" /dev/null; }
 ok 'on a terminal it asks: no' like "$(on_terminal n)" '*Make these changes? ?y/N?*nothing is changed*'
 ok 'yes: a service and two backends' like "$(on_terminal y)" '*Make these changes? ?y/N?*3 changes made*'
 ok 'they pass' lab_wait 'healthy backends' 20 passing fra-1 2
