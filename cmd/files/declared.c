@@ -326,7 +326,8 @@ static void service_key(struct read *r, const struct files_item *it)
 			said(r, e.text);
 		return;
 	}
-	wrong(r, "key", it->key, "vip, port or a policy such as hash or pps (see man edgectl)");
+	wrong(r, "key", it->key,
+	      "vip, port or a policy such as hash or pps (see edgectl service set --help)");
 }
 
 static void set_watch(struct read *r, const struct files_item *it, const char *prefix)

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "bpf/dp_abi.h"
 #include "edge/route/quic_id.h"
@@ -128,7 +129,7 @@ static const char *spoken(const struct ctl_signature *s, char buf[CTL_METHOD_MAX
 static int bad(struct err *e, const char *method, const char *param, const char *got,
 	       const char *want)
 {
-	return err_set(e, -EINVAL, "%s: %s: got '%.60s', want %s", method, param, got, want);
+	return err_set(e, -EINVAL, "%s: %s: got '%.60s', expected %s", method, param, got, want);
 }
 
 /* ---- one argument */
@@ -262,7 +263,8 @@ static int read_value(struct mp_reader *r, const struct arg *g, const struct ctl
 		uint64_t *n = at(a, g);
 
 		if (mp_read_uint(r, g->max, n) || *n < 1)
-			return err_set(e, -EINVAL, "%s: %s: want 1..%zu", method, g->name, g->max);
+			return err_set(e, -EINVAL, "%s: %s: expected a number from 1 to %zu",
+				       method, g->name, g->max);
 		return 0;
 	}
 	if (g->kind == VALUE) {
@@ -275,11 +277,11 @@ static int read_value(struct mp_reader *r, const struct arg *g, const struct ctl
 		return 0;
 	}
 	if (g->kind == TEXTS && mp_read_array(r, g->max, &count))
-		return err_set(e, -EINVAL, "%s: %s: want a list of at most %zu texts", method,
+		return err_set(e, -EINVAL, "%s: %s: expected a list of at most %zu texts", method,
 			       g->name, g->max);
 	for (size_t i = 0; i < count; i++) {
 		if (mp_read_str(r, SIZE_MAX, &text, &len))
-			return err_set(e, -EINVAL, "%s: %s: want text", method, g->name);
+			return err_set(e, -EINVAL, "%s: %s: expected text", method, g->name);
 		if (put_arg(a, g, text, len, label, e))
 			return -EINVAL;
 	}
@@ -306,14 +308,15 @@ int ctl_args_read(const uint8_t *params, size_t len, const struct ctl_signature 
 	spoken(s, method);
 	mp_reader_init(&r, params, len);
 	if (mp_read_map(&r, PARAMS_MAX, &pairs))
-		return err_set(e, -EINVAL, "%s: params: want a map of at most %d", method,
+		return err_set(e, -EINVAL, "%s: params: expected a map of at most %d pairs", method,
 			       PARAMS_MAX);
 	for (size_t i = 0; i < pairs; i++) {
 		const struct arg *g;
 		uint64_t bit;
 
 		if (mp_read_str(&r, CTL_METHOD_MAX, &key, &key_len))
-			return err_set(e, -EINVAL, "%s: params: want short text as keys", method);
+			return err_set(e, -EINVAL, "%s: params: expected short strings as keys",
+				       method);
 		g = find_arg(key, key_len);
 		bit = g ? CTL_ARG_BIT(g - args) : 0;
 		if (!(bit & s->takes))
@@ -344,17 +347,30 @@ const char *ctl_hash_text(uint8_t hash)
 	return hash < sizeof(hash_name) / sizeof(hash_name[0]) ? hash_name[hash] : "?";
 }
 
+static uint8_t find_proto(const char *name, size_t len)
+{
+	if (len != 3)
+		return 0;
+	if (!strncasecmp(name, "udp", len))
+		return IPPROTO_UDP;
+	return strncasecmp(name, "tcp", len) ? 0 : IPPROTO_TCP;
+}
+
 int ctl_port_parse(const char *text, struct model_port *ret_port)
 {
-	struct model_port p = {0};
+	size_t first_len = strcspn(text, "/");
+	const char *second = text + first_len + (text[first_len] != 0);
+	struct model_port p = {.l4_proto = find_proto(text, first_len)};
+	const char *range = second;
+	char first[24];
 
-	if (strncmp(text, "udp/", 4) == 0)
-		p.l4_proto = IPPROTO_UDP;
-	else if (strncmp(text, "tcp/", 4) == 0)
-		p.l4_proto = IPPROTO_TCP;
-	else
-		return -EINVAL;
-	if (ip_parse_port_range(text + 4, &p.ports) || p.ports.hi - p.ports.lo >= MODEL_RANGE_MAX)
+	if (!p.l4_proto) {
+		p.l4_proto = find_proto(second, strlen(second));
+		if (!p.l4_proto || put_text(first, sizeof(first), text, first_len))
+			return -EINVAL;
+		range = first;
+	}
+	if (ip_parse_port_range(range, &p.ports) || p.ports.hi - p.ports.lo >= MODEL_RANGE_MAX)
 		return -EINVAL;
 	*ret_port = p;
 	return 0;
@@ -377,8 +393,10 @@ static int read_name(const char *method, const char *param, const char *text,
 		     char ret_name[MODEL_NAME_MAX], struct err *e)
 {
 	if (model_name_check(text))
-		return bad(e, method, param, text,
-			   "1 to 31 of a-z, 0-9 and hyphens, none at either end");
+		return err_set(e, -EINVAL,
+			       "%s: %s: got '%.60s', want 1 to 31 of a-z, 0-9 and hyphens, none at "
+			       "either end",
+			       method, param, text);
 	memcpy(ret_name, text, strlen(text) + 1); /* checked: it fits */
 	return 0;
 }
@@ -410,16 +428,16 @@ int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service
 	if (read_name(method, "name", a->name, s.name, e))
 		return -EINVAL;
 	if (a->vips.count == 0 || a->ports.count == 0)
-		return err_set(e, -EINVAL, "%s: %s: want at least one", method,
-			       a->vips.count ? "port" : "vip");
+		return err_set(e, -EINVAL, "%s: %s: at least one is required", method,
+			       a->vips.count ? "--port" : "--vip");
 	for (size_t i = 0; i < a->vips.count; i++)
 		if (ip_parse(a->vips.text[i], &s.vip[s.vip_count++]))
-			return bad(e, method, "vip", a->vips.text[i], "an IPv4 or IPv6 address");
+			return bad(e, method, "--vip", a->vips.text[i], "an IPv4 or IPv6 address");
 	for (size_t i = 0; i < a->ports.count; i++)
 		if (ctl_port_parse(a->ports.text[i], &s.port[s.port_count++]))
-			return bad(e, method, "port", a->ports.text[i],
-				   "udp/PORT, tcp/PORT or a range like udp/5000-5999 of at most "
-				   "16384");
+			return bad(e, method, "--port", a->ports.text[i],
+				   "udp/PORT, tcp/PORT, or a range of up to 16384 ports such as "
+				   "udp/5000-5999");
 	if (set_policies(a, method, &s, e))
 		return -EINVAL;
 	if (model_policy_check(&s, &why))
@@ -437,20 +455,21 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 	if (read_name(method, "service", a->service, b.service, e))
 		return -EINVAL;
 	if (ip_parse_addr_port(a->addr, &b.addr, &b.port))
-		return bad(e, method, "address", a->addr, "ADDRESS:PORT, [ADDRESS]:PORT for IPv6");
+		return bad(e, method, "address", a->addr,
+			   "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6");
 	if (!ip_is_unicast(&b.addr))
 		return bad(e, method, "address", a->addr,
-			   "an address that other hosts can reach: no loopback, wildcard or "
-			   "multicast");
+			   "an address that other hosts can reach, not a loopback, wildcard or "
+			   "multicast address");
 	if (a->has & CTL_BIT(weight))
 		b.weight = (uint16_t)a->weight;
 	if ((a->has & CTL_BIT(quic_id)) && quic_id_parse(a->quic_id, &b.quic_id))
-		return bad(e, method, "quic-id", a->quic_id,
-			   "eight digits of 0-9 and a-f, not all zero");
+		return bad(e, method, "--quic-id", a->quic_id,
+			   "8 hex digits (0-9, a-f) that are not all zero");
 	if (a->ports.count > 1 ||
 	    (a->ports.count && ip_parse_port_range(a->ports.text[0], &b.ports)))
-		return bad(e, method, "ports", a->ports.text[a->ports.count - 1],
-			   "one range like 5000-5999");
+		return bad(e, method, "--ports", a->ports.text[a->ports.count - 1],
+			   "one range such as 5000-5999");
 	model_check_default(MODEL_CHECK_NONE, &b.check);
 	if ((a->has & CTL_BIT(check)) && model_check_parse(a->check, &b.check, &why))
 		return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
@@ -471,16 +490,17 @@ int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, s
 
 	if (a->has & CTL_BIT(verb)) {
 		if (strcmp(a->verb, "deny") != 0 && strcmp(a->verb, "allow") != 0)
-			return bad(e, method, "verb", a->verb, "deny or allow");
+			return bad(e, method, "action", a->verb, "deny or allow");
 		f.verb = a->verb[0] == 'd' ? DP_FILTER_DENY : DP_FILTER_ALLOW;
 	}
 	/* An address is a prefix of itself. */
 	if (!ip_parse(a->prefix, &addr))
 		f.prefix = (struct ip_prefix){addr, 128};
 	else if (ip_parse_prefix(a->prefix, &f.prefix))
-		return bad(e, method, "prefix", a->prefix,
-			   "an address, or a prefix like 192.0.2.0/24 or 2001:db8::/32 whose host "
-			   "bits are zero");
+		return bad(
+			e, method, "prefix", a->prefix,
+			"an address, or a prefix such as 192.0.2.0/24 or 2001:db8::/32 whose host "
+			"bits are zero");
 	if ((a->has & CTL_BIT(service)) && strcmp(a->service, "*") != 0 &&
 	    read_name(method, "service", a->service, f.service, e))
 		return -EINVAL;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/rpc/args.h - what the methods take, once: edgectl packs by this table, edged decodes by it, both check by it. PURE.
  *
- * Errors    -EINVAL with "METHOD: PARAM: got 'X', want Y" in e, and nothing else written
+ * Errors    -EINVAL with "METHOD: PARAM: got 'X', expected Y" in e, and nothing else written
  * Memory    fixed-size struct, copied; no allocation but in the sbuffer of ctl_args_pack()
  */
 #ifndef CMD_RPC_ARGS_H
@@ -118,7 +118,7 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 int ctl_args_policy(const struct ctl_args *a, struct err *e);
 /* Verb too if there is one; "*" is every service. */
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e);
-/* "udp/53", "tcp/5000-5999"; and back, 24 bytes. */
+/* "udp/53", "tcp/5000-5999" or "80/tcp"; and back, 24 bytes. */
 int ctl_port_parse(const char *text, struct model_port *ret_port);
 const char *ctl_port_text(const struct model_port *p, char buf[24]);
 const char *ctl_hash_text(uint8_t hash);

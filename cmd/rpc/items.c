@@ -116,13 +116,13 @@ int ctl_declared_read(struct mp_reader *r, struct model_declared *ret_thing, str
 	int rc;
 
 	if (mp_read_array(r, 2, &count) || count != 2 || mp_read_text(r, name, sizeof(name)))
-		return err_set(e, -EINVAL, "apply: items: want [METHOD, params] each");
+		return err_set(e, -EINVAL, "apply: items: expected [METHOD, params] for each item");
 	while (i < METHOD_COUNT && strcmp(methods[i].name, name) != 0)
 		i++;
 	if (i == METHOD_COUNT)
 		return err_set(
 			e, -EINVAL,
-			"apply: items: got '%s', want service.add, backend.add or filter.add",
+			"apply: items: got '%s', expected service.add, backend.add or filter.add",
 			name);
 	params = r->p;
 	if (mp_skip(r))

@@ -8,17 +8,19 @@
 #include <string.h>
 
 #include "bpf/dp_abi.h"
+#include "edge/base/duration.h"
+#include "edge/base/suggest.h"
 #include "edge/model/fields.h"
 
 #define WORDS_MAX 4
 
-enum kind { HASH, NUMBER, ROWS, BITS, WORD };
+enum kind { HASH, NUMBER, SECONDS, ROWS, BITS, WORD };
 
 static const struct policy {
 	const char *name;
 	enum kind kind;
 	size_t at;		     /* in struct model_policy */
-	uint32_t max;		     /* NUMBER, BITS */
+	uint32_t max;		     /* NUMBER, SECONDS, BITS */
 	const char *word[WORDS_MAX]; /* HASH, WORD: by value */
 	const char *want;
 } policies[] = {
@@ -49,12 +51,12 @@ static const struct policy {
 	SWITCH("reject", is_rejecting),
 	SWITCH("quic", is_quic),
 	SWITCH("closed", is_closed),
-	{"eject", BITS, AT(eject_pct), 100, {NULL}, "1..100 percent, or off (50)"},
+	{"eject", BITS, AT(eject_pct), 100, {NULL}, "1..100 percent, or off"},
 	{"spill", BITS, AT(spill_pct), 100, {NULL}, "1..100 percent, or off"},
 	{"panic", BITS, AT(panic_pct), 100, {NULL}, "1..100 percent, or off"},
-	{"slow_start", NUMBER, AT(slow_start_s), 3600, {NULL}, "1..3600 seconds, or off"},
-	{"udp_idle", NUMBER, AT(udp_idle_s), 604800, {NULL}, "1..604800 seconds, or off (300)"},
-	{"tcp_idle", NUMBER, AT(tcp_idle_s), 604800, {NULL}, "1..604800 seconds, or off (432000)"},
+	{"slow_start", SECONDS, AT(slow_start_s), 3600, {NULL}, "a duration from 1s to 1h, or off"},
+	{"udp_idle", SECONDS, AT(udp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
+	{"tcp_idle", SECONDS, AT(tcp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
 	{"local", WORD, AT(is_local), 1, {"off", "prefer"}, "prefer or off"},
 	{"udp_suspect", WORD, AT(is_udp_stay), 1, {"move", "stay"}, "move or stay"},
 	{"on_failure", WORD, AT(is_reset_on_failure), 1, {"keep", "reset"}, "keep or reset"},
@@ -66,7 +68,7 @@ _Static_assert(POLICY_COUNT <= MODEL_POLICIES_MAX, "all of them fit one command"
 
 static bool is_wide(const struct policy *k)
 {
-	return k->kind == NUMBER || k->kind == ROWS;
+	return k->kind == NUMBER || k->kind == SECONDS || k->kind == ROWS;
 }
 
 static uint32_t get(const struct model_policy *p, const struct policy *k)
@@ -171,9 +173,31 @@ static int wants(struct err *e, const struct policy *k, const char *got)
 
 static int unknown(struct err *e, const char *text)
 {
+	struct suggestion s = {.typed = text, .typed_len = strcspn(text, "=")};
+	int len = (int)(s.typed_len < 40 ? s.typed_len : 40);
+
+	if (!len || !text[s.typed_len])
+		return err_set(e, -EINVAL,
+			       "policy: got '%.40s', expected KEY=VALUE, such as hash=source",
+			       text);
+	for (size_t i = 0; i < POLICY_COUNT; i++)
+		suggestion_offer(&s, policies[i].name);
+	if (s.best)
+		return err_set(e, -EINVAL, "unknown policy '%.*s'; did you mean '%s'?", len, text,
+			       s.best);
 	return err_set(e, -EINVAL,
-		       "policy: got '%.40s', want KEY=VALUE with a policy's key: %s=, %s=, ...",
-		       text, policies[0].name, policies[1].name);
+		       "unknown policy '%.*s'; edgectl service set --help lists the policies", len,
+		       text);
+}
+
+static int read_seconds(const struct policy *k, const char *text, uint32_t *ret_value)
+{
+	uint64_t seconds;
+
+	if (duration_parse_s(text, k->max, &seconds) || !seconds)
+		return -EINVAL;
+	*ret_value = (uint32_t)seconds;
+	return 0;
 }
 
 static int read_number(const struct policy *k, const char *text, uint32_t *ret_value)
@@ -185,6 +209,8 @@ static int read_number(const struct policy *k, const char *text, uint32_t *ret_v
 		*ret_value = 0;
 		return 0;
 	}
+	if (k->kind == SECONDS)
+		return read_seconds(k, text, ret_value);
 	errno = 0;
 	n = strtoull(text, &end, 10);
 	if (text[0] < '0' || text[0] > '9' || errno || *end || !n || !is_value(k, n))

@@ -155,13 +155,13 @@ static void test_args_read_when_wrong_then_names_method_and_parameter(void **sta
 	} row[] = {
 #define ROW(method, text, want) {method, text, sizeof(text) - 1, want}
 		ROW("status", "\x80", NULL),
-		ROW("status", "\xc0", "status: params: want a map of at most 64"),
+		ROW("status", "\xc0", "status: params: expected a map of at most 64 pairs"),
 		ROW("status", "\x80\xc0", "status: params: bytes follow the map"),
 		ROW("status", "\x81\xa4name\xa1x", "status: takes no parameter 'name'"),
-		ROW("status", "\x81\x01\x02", "status: params: want short text as keys"),
+		ROW("status", "\x81\x01\x02", "status: params: expected short strings as keys"),
 		ROW("service.rm", "\x81\xa4name\xa1x", NULL),
 		ROW("service.rm", "\x80", "service rm: name: missing"),
-		ROW("service.rm", "\x81\xa4name\x05", "service rm: name: want text"),
+		ROW("service.rm", "\x81\xa4name\x05", "service rm: name: expected text"),
 		ROW("service.rm", "\x82\xa4name\xa1x\xa4name\xa1y",
 		    "service rm: name: given twice"),
 		ROW("service.rm", "\x82\xa4name\xa1x\xa5wight\x01",
@@ -176,26 +176,26 @@ static void test_args_read_when_wrong_then_names_method_and_parameter(void **sta
 		    "\x83\xa7service\xa1s\xa4"
 		    "addr\xa1"
 		    "a\xa6weight\x00",
-		    "backend add: weight: want 1..1000"),
+		    "backend add: weight: expected a number from 1 to 1000"),
 		ROW("backend.add",
 		    "\x83\xa7service\xa1s\xa4"
 		    "addr\xa1"
 		    "a\xa6weight\xcd\x03\xe9",
-		    "backend add: weight: want 1..1000"),
+		    "backend add: weight: expected a number from 1 to 1000"),
 		ROW("backend.add",
 		    "\x83\xa7service\xa1s\xa4"
 		    "addr\xa1"
 		    "a\xa6weight\xa1"
 		    "5",
-		    "backend add: weight: want 1..1000"),
+		    "backend add: weight: expected a number from 1 to 1000"),
 		ROW("service.add", "\x83\xa4name\xa1s\xa4vips\xa1x\xa5ports\x90",
-		    "service add: vips: want a list of at most 8 texts"),
+		    "service add: vips: expected a list of at most 8 texts"),
 		ROW("service.add",
 		    "\x83\xa4name\xa1s\xa4vips\x99\xa0\xa0\xa0\xa0\xa0\xa0\xa0\xa0\xa0\xa5ports"
 		    "\x90",
-		    "service add: vips: want a list of at most 8 texts"),
+		    "service add: vips: expected a list of at most 8 texts"),
 		ROW("service.add", "\x83\xa4name\xa1s\xa4vips\x91\xa1x\xa5ports\x92\xa1x\x05",
-		    "service add: ports: want text"),
+		    "service add: ports: expected text"),
 #undef ROW
 	};
 
@@ -238,6 +238,25 @@ static void test_args_when_packed_then_read_back_the_same(void **state)
 	assert_memory_equal(&a, &b, sizeof(a));
 }
 
+static void test_port_parse_when_in_either_order_then_the_same(void **state)
+{
+	static const char *const same[][2] = {
+		{"80/tcp", "tcp/80"}, {"TCP/80", "tcp/80"}, {"5000-5999/udp", "udp/5000-5999"}};
+	static const char *const bad[] = {"",	     "/",	   "80",      "tcp",
+					  "tcp/",    "/tcp",	   "tcp/udp", "80/80",
+					  "80/tcp/", "tcp/80/tcp", "0/tcp",   "1-16385/udp"};
+	struct model_port p;
+	char text[24];
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(same); i++) {
+		assert_int_equal(ctl_port_parse(same[i][0], &p), 0);
+		assert_string_equal(ctl_port_text(&p, text), same[i][1]);
+	}
+	for (size_t i = 0; i < COUNT(bad); i++)
+		assert_int_equal(ctl_port_parse(bad[i], &p), -EINVAL);
+}
+
 static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void **state)
 {
 	static const struct {
@@ -249,19 +268,16 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		 "service add: name: got 'Dns', want 1 to 31 of a-z, 0-9 and hyphens, none at "
 		 "either end"},
 		{"dns", "192.0.2.256", "udp/53", NULL,
-		 "service add: vip: got '192.0.2.256', want an IPv4 or IPv6 address"},
+		 "service add: --vip: got '192.0.2.256', expected an IPv4 or IPv6 address"},
 		{"dns", "192.0.2.1", "sctp/53", NULL,
-		 "service add: port: got 'sctp/53', want udp/PORT, tcp/PORT or a range like "
-		 "udp/5000-5999 of at "
-		 "most 16384"},
+		 "service add: --port: got 'sctp/53', expected udp/PORT, tcp/PORT, or a range of "
+		 "up to 16384 ports such as udp/5000-5999"},
 		{"dns", "192.0.2.1", "udp/9-8", NULL,
-		 "service add: port: got 'udp/9-8', want udp/PORT, tcp/PORT or a range like "
-		 "udp/5000-5999 of at "
-		 "most 16384"},
+		 "service add: --port: got 'udp/9-8', expected udp/PORT, tcp/PORT, or a range of "
+		 "up to 16384 ports such as udp/5000-5999"},
 		{"dns", "192.0.2.1", "udp/1-16385", NULL,
-		 "service add: port: got 'udp/1-16385', want udp/PORT, tcp/PORT or a range like "
-		 "udp/5000-5999 of "
-		 "at most 16384"},
+		 "service add: --port: got 'udp/1-16385', expected udp/PORT, tcp/PORT, or a range "
+		 "of up to 16384 ports such as udp/5000-5999"},
 		{"dns", "192.0.2.1", "tcp/53", "hash=packet",
 		 "service add: policy hash=packet: the service has a TCP port, and the packets of "
 		 "a connection must reach one backend; want 5tuple or source"},
@@ -269,8 +285,8 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		 "service add: policy pps: got 'lots', want 1..1000000000 a second, or off"},
 		{"dns", "192.0.2.1", "udp/53", "hash=maglev",
 		 "service add: policy hash: got 'maglev', want 5tuple, source or packet"},
-		{"dns", NULL, "udp/53", NULL, "service add: vip: want at least one"},
-		{"dns", "192.0.2.1", NULL, NULL, "service add: port: want at least one"},
+		{"dns", NULL, "udp/53", NULL, "service add: --vip: at least one is required"},
+		{"dns", "192.0.2.1", NULL, NULL, "service add: --port: at least one is required"},
 	};
 
 	(void)state;
@@ -302,12 +318,13 @@ static void test_args_filter_when_value_is_wrong_then_says_what_was_wanted(void 
 		{"deny", "192.0.2.0/24", NULL, NULL},
 		{"allow", "2001:db8::1", "dns", NULL},
 		{NULL, "::/0", "*", NULL},
-		{"drop", "192.0.2.0/24", NULL, "filter add: verb: got 'drop', want deny or allow"},
+		{"drop", "192.0.2.0/24", NULL,
+		 "filter add: action: got 'drop', expected deny or allow"},
 		{"deny", "192.0.2.1/24", NULL,
-		 "filter add: prefix: got '192.0.2.1/24', want an address, or a prefix like "
+		 "filter add: prefix: got '192.0.2.1/24', expected an address, or a prefix such as "
 		 "192.0.2.0/24 or 2001:db8::/32 whose host bits are zero"},
 		{NULL, "192.0.2.0/33", NULL,
-		 "filter rm: prefix: got '192.0.2.0/33', want an address, or a prefix like "
+		 "filter rm: prefix: got '192.0.2.0/33', expected an address, or a prefix such as "
 		 "192.0.2.0/24 or 2001:db8::/32 whose host bits are zero"},
 		{"deny", "::/0", "D",
 		 "filter add: service: got 'D', want 1 to 31 of a-z, 0-9 and hyphens, none at "
@@ -341,12 +358,13 @@ static void test_args_backend_when_value_is_wrong_then_says_what_was_wanted(void
 		{"10.0.0.1:53", NULL, NULL},
 		{"[2001:db8::1]:53", "tcp:interval=500ms", NULL},
 		{"10.0.0.1", NULL,
-		 "backend add: address: got '10.0.0.1', want ADDRESS:PORT, [ADDRESS]:PORT for "
+		 "backend add: address: got '10.0.0.1', expected ADDRESS:PORT, or [ADDRESS]:PORT "
+		 "for "
 		 "IPv6"},
 		{"127.0.0.1:53", NULL,
-		 "backend add: address: got '127.0.0.1:53', want an address that other hosts can "
-		 "reach: no "
-		 "loopback, wildcard or multicast"},
+		 "backend add: address: got '127.0.0.1:53', expected an address that other hosts "
+		 "can "
+		 "reach, not a loopback, wildcard or multicast address"},
 		{"10.0.0.1:53", "ftp",
 		 "backend add: check: got 'ftp', want none, tcp, udp, http, https, dns or exec"},
 	};
@@ -381,6 +399,7 @@ int main(void)
 		cmocka_unit_test(test_span_text_when_larger_then_coarser),
 		cmocka_unit_test(test_args_read_when_wrong_then_names_method_and_parameter),
 		cmocka_unit_test(test_args_when_packed_then_read_back_the_same),
+		cmocka_unit_test(test_port_parse_when_in_either_order_then_the_same),
 		cmocka_unit_test(test_args_service_when_value_is_wrong_then_says_what_was_wanted),
 		cmocka_unit_test(test_args_filter_when_value_is_wrong_then_says_what_was_wanted),
 		cmocka_unit_test(test_args_backend_when_value_is_wrong_then_says_what_was_wanted),

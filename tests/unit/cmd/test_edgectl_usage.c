@@ -47,13 +47,14 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"service add dns", "--vip is required"},
 		{"service add dns --vip 1.2.3.4", "--port is required"},
 		{"service add dns --vip 1.2.3 --port udp/53",
-		 "service add: vip: got '1.2.3', want an IPv4 or IPv6 address"},
+		 "service add: --vip: got '1.2.3', expected an IPv4 or IPv6 address"},
 		{"service add dns --vip 1.2.3.4 --port 53",
-		 "service add: port: got '53', want udp/PORT, tcp/PORT or a range like "
-		 "udp/5000-5999 of at most 16384"},
+		 "service add: --port: got '53', expected udp/PORT, tcp/PORT, or a range of up to "
+		 "16384 ports such as udp/5000-5999"},
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy sticky",
-		 "service add: policy: got 'sticky', want KEY=VALUE with a policy's key: hash=, "
-		 "pps=, ..."},
+		 "service add: policy: got 'sticky', expected KEY=VALUE, such as hash=source"},
+		{"service set dns hsah=source",
+		 "service set: unknown policy 'hsah'; did you mean 'hash'?"},
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy hash=x",
 		 "service add: policy hash: got 'x', want 5tuple, source or packet"},
 		{"service set dns", "the argument KEY=VALUE is missing"},
@@ -62,9 +63,10 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"service rm dns --wide", "unknown option '--wide'"},
 		{"filter add deny", "the argument PREFIX is missing"},
 		{"filter add 192.0.2.0/24 deny",
-		 "filter add: verb: got '192.0.2.0/24', want deny or allow"},
+		 "filter add: action: got '192.0.2.0/24', expected deny or allow"},
 		{"backend add dns 10.0.0.1:53 --quic-id 7",
-		 "backend add: quic-id: got '7', want eight digits of 0-9 and a-f, not all zero"},
+		 "backend add: --quic-id: got '7', expected 8 hex digits (0-9, a-f) that are not "
+		 "all zero"},
 		{"backend add dns", "BACKEND: got 'dns', expected SERVICE ADDR:PORT"},
 		{"backend add dns 10.0.0.1:53 --pid x", "--pid: got 'x', expected a process id"},
 		{"backend add dns 10.0.0.1:53 --pid 1 --unit a",
@@ -72,7 +74,7 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"backend add dns 10.0.0.1:53 --pidfile x",
 		 "--pidfile: got 'x', expected an absolute path"},
 		{"backend add dns 10.0.0.1:53 --ports 5-4",
-		 "backend add: ports: got '5-4', want one range like 5000-5999"},
+		 "backend add: --ports: got '5-4', expected one range such as 5000-5999"},
 		{"backend add dns 10.0.0.1:53 --weight 0",
 		 "--weight: got '0', expected a number from 1 to 1000"},
 		{"backend add dns 10.0.0.1:53 --weight 1001",
@@ -96,7 +98,8 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"mesh init --region fra --vip-prefix 198.51.100.0/24",
 		 "--vip-prefix requires --public INTERFACE, because only an edge announces VIPs"},
 		{"backend add dns 10.0.0.1 --weight 5",
-		 "backend add: address: got '10.0.0.1', want ADDRESS:PORT, [ADDRESS]:PORT for "
+		 "backend add: address: got '10.0.0.1', expected ADDRESS:PORT, or [ADDRESS]:PORT "
+		 "for "
 		 "IPv6"},
 	};
 	char want[512];
@@ -228,6 +231,12 @@ static void test_completion_when_line_is_begun_then_offers_what_fits(void **stat
 		{"edgectl st", "status stats"},
 		{"edgectl backend u", "undrain"},
 		{"edgectl ap", "apply"},
+		{"edgectl he", "help"},
+		{"edgectl help backend dr", "drain"},
+		{"edgectl backend add d", "dns"},
+		{"edgectl region drain --w", "--wait"},
+		{"edgectl region drain --wait --force f", "fra"},
+		{"edgectl wait --converged --t", "--timeout"},
 		{"edgectl apply --d", "--dry-run"},
 		{"edgectl --json service ", "add set show list rm --json --socket --help"},
 		{"edgectl service list --", "--wide --json --socket --help"},

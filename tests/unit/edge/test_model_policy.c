@@ -93,16 +93,36 @@ static void test_policy_set_when_taken_back_then_as_if_never_set(void **state)
 	assert_memory_equal(a, b, (size_t)len);
 }
 
+static void test_policy_set_when_a_time_has_a_unit_then_stored_in_seconds(void **state)
+{
+	struct model_service s = a_service(IPPROTO_UDP, IPPROTO_TCP);
+
+	(void)state;
+	assert_int_equal(model_policy_set(&s, "slow_start=30s", NULL), 0);
+	assert_int_equal(model_policy_set(&s, "udp_idle=1h", NULL), 0);
+	assert_int_equal(model_policy_set(&s, "tcp_idle=7d", NULL), 0);
+	assert_int_equal(s.policy.slow_start_s, 30);
+	assert_int_equal(s.policy.udp_idle_s, 3600);
+	assert_int_equal(s.policy.tcp_idle_s, 604800);
+}
+
 static void test_policy_set_when_bad_then_says_what(void **state)
 {
 	static const struct {
 		const char *text, *want;
 	} row[] = {
-		{"pps", "policy: got 'pps', want KEY=VALUE with a policy's key: hash=, pps=, ..."},
+		{"pps", "policy: got 'pps', expected KEY=VALUE, such as hash=source"},
 		{"on_failure=cut", "policy on_failure: got 'cut', want keep or reset"},
-		{"", "policy: got '', want KEY=VALUE with a policy's key: hash=, pps=, ..."},
-		{"=5", "policy: got '=5', want"},
-		{"sticky=on", "policy: got 'sticky=on', want"},
+		{"", "policy: got '', expected KEY=VALUE, such as hash=source"},
+		{"=5", "policy: got '=5', expected KEY=VALUE"},
+		{"sticky=on", "unknown policy 'sticky'; edgectl service set --help lists"},
+		{"slowstart=5", "unknown policy 'slowstart'; did you mean 'slow_start'?"},
+		{"source-pps=5", "unknown policy 'source-pps'; did you mean 'source_pps'?"},
+		{"slow_start=61m",
+		 "policy slow_start: got '61m', want a duration from 1s to 1h, or off"},
+		{"udp_idle=1500ms", "policy udp_idle: got '1500ms'"},
+		{"udp_idle=0s", "policy udp_idle: got '0s'"},
+		{"pps=5m", "policy pps: got '5m'"},
 		{"hash=maglev", "policy hash: got 'maglev', want 5tuple, source or packet"},
 		{"hash=off", "policy hash: got 'off'"},
 		{"pps=", "policy pps: got '', want 1..1000000000 a second, or off"},
@@ -287,6 +307,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_policy_set_when_all_then_shown_and_carried),
 		cmocka_unit_test(test_policy_set_when_taken_back_then_as_if_never_set),
+		cmocka_unit_test(test_policy_set_when_a_time_has_a_unit_then_stored_in_seconds),
 		cmocka_unit_test(test_policy_set_when_bad_then_says_what),
 		cmocka_unit_test(test_policy_check_when_it_fits_no_port_then_einval),
 		cmocka_unit_test(test_service_decode_when_policy_is_odd_then_by_rule),
