@@ -28,6 +28,7 @@
 #include "cmd/keys.h"
 #include "cmd/machine.h"
 #include "cmd/mesh/invites.h"
+#include "cmd/mesh_check.h"
 #include "cmd/monitor/child.h"
 #include "cmd/services_d.h"
 #include "cmd/watchdog.h"
@@ -50,6 +51,7 @@ struct daemon {
 	uv_loop_t uv;
 	struct watchdog *dog;
 	struct conf conf;
+	struct err conf_problem; /* a line of conf that is ignored */
 	struct node_key *key;
 	struct seal *seal;
 	struct store *store;
@@ -263,6 +265,20 @@ static int open_core(struct daemon *d, struct err *e)
 	return gossip_core_new(&g, uv_hrtime() / 1000000, &d->core, e);
 }
 
+static void copy_first_peers(const struct conf *c, struct agent_config *a)
+{
+	_Static_assert(MESH_PEERS_MAX <= AGENT_FIRST_PEERS_MAX, "first_peer is too small");
+	for (size_t i = 0; i < c->peer_count; i++) {
+		const struct mesh_peer *p = &c->peer[i];
+
+		a->first_peer[i] = (struct agent_guest){.addr = p->addr,
+							.endpoint = p->endpoint,
+							.endpoint_port = p->endpoint_port};
+		memcpy(a->first_peer[i].wg_pub, p->wg_pub, sizeof(p->wg_pub));
+	}
+	a->first_peer_count = c->peer_count;
+}
+
 static int open_agent(struct daemon *d, struct err *e)
 {
 	const struct conf *c = &d->conf;
@@ -279,6 +295,9 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .version = EDGE_VERSION,
 				 .state_dir = c->state_dir,
 				 .read_host = host_addresses_read,
+				 .read_underlay = host_underlay_read,
+				 .mesh_device = c->mesh_device,
+				 .conf_problem = d->conf_problem.text,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};
 
 	snprintf(a.self.name, sizeof(a.self.name), "%s", c->name);
@@ -294,6 +313,7 @@ static int open_agent(struct daemon *d, struct err *e)
 		a.self.wg_addr = c->wg_endpoint;
 		a.self.wg_port = c->wg_endpoint_port;
 	}
+	copy_first_peers(c, &a);
 	memcpy(a.order, c->order, sizeof(a.order));
 	memcpy(a.self.vips.prefix, c->vip_prefix, c->vip_prefix_count * sizeof(*c->vip_prefix));
 	a.self.vips.count = (uint8_t)c->vip_prefix_count;
@@ -561,12 +581,23 @@ static int open_signals(struct daemon *d, struct err *e)
 
 /* ---- main */
 
+static int check_addresses(struct daemon *d, struct err *e)
+{
+	int err = mesh_check_start(&d->conf, &d->conf_problem, e);
+
+	if (d->conf_problem.code)
+		edged_log("warn", "address_ignored", "text=\"%s\"", d->conf_problem.text);
+	return err;
+}
+
 static int start(struct daemon *d, struct err *e)
 {
 	int err = drop_privileges(d->conf.fwd_user, e);
 
 	if (!err)
 		err = check_state_dir(&d->conf, e);
+	if (!err)
+		err = check_addresses(d, e);
 	if (!err)
 		err = open_store(d, e);
 	if (!err)
@@ -663,6 +694,16 @@ static void usage(FILE *f)
 		CONF_PATH);
 }
 
+static int check(const struct conf *c, struct err *e)
+{
+	struct model_node self = {.mesh_addr = c->mesh_addr[0], .mesh_addr2 = c->mesh_addr[1]};
+
+	memcpy(self.wg_pub, c->wg_pub, sizeof(self.wg_pub));
+	return seal_check_file(c->key_file, e) || services_d_check(c->services_dir, e) ||
+	       mesh_check_all(c, e) ||
+	       (c->wireguard_managed && agent_peers_check(c->state_dir, &self, e));
+}
+
 int main(int argc, char **argv)
 {
 	static const struct option options[] = {{"config", required_argument, NULL, 'c'},
@@ -706,8 +747,7 @@ int main(int argc, char **argv)
 		watchdog_failed(e.text);
 		return 2;
 	}
-	if (is_check &&
-	    (seal_check_file(d.conf.key_file, &e) || services_d_check(d.conf.services_dir, &e))) {
+	if (is_check && check(&d.conf, &e)) {
 		fprintf(stderr, "edged: %s\n", e.text);
 		return 2;
 	}

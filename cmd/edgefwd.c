@@ -6,14 +6,18 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <uv.h>
 
 #include "cmd/conf.h"
 #include "cmd/machine.h"
+#include "cmd/mesh_check.h"
 #include "cmd/watchdog.h"
 #include "edge/base/log.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/forwarder/forwarder.h"
+#include "edge/health/host_addresses.h"
+#include "edge/ipc/protocol.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 
@@ -107,6 +111,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.vip_prefix = conf->vip_prefix,
 		.vip_prefix_count = conf->vip_prefix_count,
 		.is_wireguard_managed = conf->wireguard_managed,
+		.read_underlay = host_underlay_read,
 		.build = EDGE_VERSION,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));
@@ -135,6 +140,15 @@ static void lost_cb(void *arg)
 	stop_cb(&st->sig[0], 0);
 }
 
+/* A `peer` line may name a node that has been removed since, which only edged knows. */
+static bool has_edged_set_peers(const struct conf *c)
+{
+	char path[CONF_TEXT_MAX + sizeof(FWD_PEERS_FILE) + 1];
+
+	snprintf(path, sizeof(path), "%s/" FWD_PEERS_FILE, c->state_dir);
+	return access(path, F_OK) == 0;
+}
+
 static int make_device(const struct conf *c, struct err *e)
 {
 	struct mesh_device d = {.name = c->mesh_device,
@@ -142,7 +156,7 @@ static int make_device(const struct conf *c, struct err *e)
 				.port = c->wg_endpoint_port,
 				.addr_count = c->mesh_addr_count,
 				.peer = c->peer,
-				.peer_count = c->peer_count};
+				.peer_count = has_edged_set_peers(c) ? 0 : c->peer_count};
 
 	memcpy(d.addr, c->mesh_addr, sizeof(d.addr));
 	return c->wg_key_file[0] ? mesh_device_make(&d, e) : 0;
@@ -201,6 +215,19 @@ static void show_kernel(void)
 	printf("kernel: %s\n", text);
 }
 
+static int start(struct conf *c, struct keeper_config *cfg, struct err *e)
+{
+	struct err ignored;
+	int rc = mesh_check_start(c, &ignored, e);
+
+	if (ignored.code)
+		keeper_log("warn", "address_ignored", "text=\"%s\"", ignored.text);
+	cfg->mesh_addr_count = c->mesh_addr_count;
+	if (!rc)
+		rc = make_device(c, e);
+	return rc ? rc : run(cfg, c->wg_key_file[0], e);
+}
+
 int main(int argc, char **argv)
 {
 	static struct conf conf;
@@ -229,8 +256,8 @@ int main(int argc, char **argv)
 		rc = keeper_detach(&cfg, &e);
 	else if (opts.is_check)
 		rc = keeper_check(&cfg, &e);
-	else if (!(rc = make_device(&conf, &e)))
-		rc = run(&cfg, conf.wg_key_file[0], &e);
+	else
+		rc = start(&conf, &cfg, &e);
 	if (rc < 0) {
 		keeper_log("error", "failed", "text=\"%s\"", e.text);
 		watchdog_failed(e.text);

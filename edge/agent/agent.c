@@ -179,6 +179,8 @@ static void on_record(struct agent *a, const struct gossip_event *ev)
 	if (change != AGENT_SAME)
 		agent_propagation_fact(a, r);
 	poison_batch_end(a->poison, false);
+	if (r->kind == RECORD_KIND_REMOVAL)
+		agent_peers_removals_changed(a);
 	if (r->kind == MODEL_KIND_OVERRIDE && r->key_len < sizeof(key)) {
 		snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
 		agent_backend_order_changed(a, key);
@@ -305,6 +307,7 @@ static void free_all(struct agent *a)
 	free(a->peers);
 	free(a->vip);
 	free(a->host.entry);
+	underlay_done(&a->underlay);
 	free(a->reports);
 	free(a->propagation);
 	free(a->status);

@@ -38,6 +38,14 @@
 #define AGENT_PATTERNS_MAX 16
 #define AGENT_COALESCE_MS 20
 #define AGENT_PROBLEMS_MAX 16
+#define AGENT_FIRST_PEERS_MAX 16
+
+/* A WireGuard peer that has no node record. */
+struct agent_guest {
+	uint8_t wg_pub[32];
+	struct ip_addr addr, endpoint; /* endpoint zero: it speaks first */
+	uint16_t endpoint_port;
+};
 
 struct agent_config {
 	struct model_node self; /* what the node record says */
@@ -58,6 +66,12 @@ struct agent_config {
 	const char *state_dir; /* where the quarantine outlives this process; NULL = it doesn't */
 	/* host_addresses_read(); NULL = the machine has no addresses to protect from VIPs */
 	int (*read_host)(const struct model_prefixes *vips, struct host_addresses *ret_list);
+	/* host_underlay_read() and its argument; NULL = the machine has no addresses to protect from peers */
+	underlay_read_fn read_underlay;
+	const char *mesh_device;
+	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX]; /* the `peer` lines */
+	size_t first_peer_count;
+	const char *conf_problem; /* borrowed; a sentence for status, NULL or "" = none */
 };
 
 /* A setting in the store: has_lost_records, until they are back. */
@@ -70,13 +84,10 @@ struct agent;
 int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core *core,
 	       struct store *store, struct agent **ret_agent, struct err *e);
 /* WireGuard peers besides those that node records name: who was invited, and has not joined. Copied. */
-struct agent_guest {
-	uint8_t wg_pub[32];
-	struct ip_addr addr, endpoint; /* endpoint zero: it speaks first */
-	uint16_t endpoint_port;
-};
 #define AGENT_GUESTS_MAX 64
 void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t count);
+/* For `edged --check`: -EEXIST if the state directory says that another node holds self's WireGuard key or a mesh address. */
+int agent_peers_check(const char *state_dir, const struct model_node *self, struct err *e);
 
 /* This node says its new WireGuard key, edge/agent/maps/wg_peers.c. The device takes it up when *ret_switch_ms are over; the same
  * again tells how long that is. */

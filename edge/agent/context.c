@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What every part of the agent uses, and what uses none of them. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "edge/agent/context.h"
 
@@ -135,6 +139,25 @@ const struct reports *agent_events(const struct agent *a)
 }
 
 /* ---- closing */
+
+int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, size_t len)
+{
+	char path[PATH_MAX], fresh[PATH_MAX];
+	ssize_t n;
+	int fd, err;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	snprintf(fresh, sizeof(fresh), "%s/%s.new", dir, name);
+	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+	if (fd < 0)
+		return -errno;
+	n = write(fd, buf, len);
+	if (!close(fd) && n == (ssize_t)len && !rename(fresh, path))
+		return 0;
+	err = n >= 0 && n != (ssize_t)len ? -ENOSPC : -errno;
+	unlink(fresh);
+	return err;
+}
 
 void agent_handle_closed(struct agent *a)
 {

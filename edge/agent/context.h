@@ -27,6 +27,9 @@ __attribute__((format(printf, 5, 6))) struct report_event *
 agent_say(struct agent *a, const char *kind, const struct node_id *who, const char *what,
 	  const char *fmt, ...);
 
+/* Replaces DIR/NAME by renaming, without waiting for the disk. 0 or a negative errno. */
+int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, size_t len);
+
 /* One of a->open_handles is closed. With the last one the agent ends. */
 void agent_handle_closed(struct agent *a);
 

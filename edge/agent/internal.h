@@ -177,7 +177,9 @@ struct agent {
 
 	/* view/vip_guard.c */
 	struct host_addresses host;
-	int host_err; /* of the last reading */
+	int host_err;		   /* of the last reading */
+	struct underlay underlay;  /* empty unless WireGuard is managed */
+	bool has_underlay_changed; /* since the peers were decided */
 
 	/* contact.c */
 	bool has_met,

@@ -78,6 +78,18 @@ static void add_ignored_vips(struct agent *a, struct agent_view *v, bool is_loca
 		add_problem(a, v, "more VIPs are ignored: %zu", count - IGNORED_MAX);
 }
 
+static void add_peer_conflicts(struct agent *a, struct agent_view *v)
+{
+	char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX];
+	size_t count = agent_peer_conflicts(a, text);
+
+	for (size_t i = 0; i < count && i < AGENT_PEER_CONFLICTS_MAX; i++)
+		add_problem(a, v, "%s", text[i]);
+	if (count > AGENT_PEER_CONFLICTS_MAX)
+		add_problem(a, v, "more keys, mesh addresses or endpoints are ignored: %zu",
+			    count - AGENT_PEER_CONFLICTS_MAX);
+}
+
 static void add_record_problems(struct agent *a, struct agent_view *v)
 {
 	const struct route_plan *r = v->routes;
@@ -224,6 +236,8 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 
 	add_store_problems(a, v);
 	add_ignored_vips(a, v, true);
+	if (a->cfg.conf_problem && a->cfg.conf_problem[0])
+		add_problem(a, v, "edge.conf has a line that is ignored: %s", a->cfg.conf_problem);
 	if (a->files_text[0])
 		add_problem(a, v, "%s", a->files_text);
 	if (a->map_text[0])
@@ -256,6 +270,7 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
 		add_problem(a, v, "%s", a->conflict_text);
 	add_ignored_vips(a, v, false);
+	add_peer_conflicts(a, v);
 	add_contact_problems(a, v);
 	add_region_problems(a, v);
 	add_reach_problems(a, v);

@@ -329,7 +329,8 @@ static int open_parts(struct keeper *k, struct err *e)
 static int start_handles(struct keeper *k)
 {
 	int rc = k->cfg.is_wireguard_managed
-			 ? keeper_wg_open(k->uv, k->cfg.mesh_device, wg_done_cb, k, &k->wg)
+			 ? keeper_wg_open(k->uv, k->cfg.mesh_device, k->cfg.read_underlay,
+					  wg_done_cb, k, &k->wg)
 			 : 0;
 
 	if (rc == 0)

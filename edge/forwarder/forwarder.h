@@ -22,7 +22,7 @@
 #include <uv.h>
 
 #include "edge/forwarder/loader.h"
-#include "edge/base/ip.h"
+#include "edge/base/underlay.h"
 
 #define KEEPER_PATTERN_MAX 32
 #define KEEPER_METRIC_VIP 100u
@@ -50,7 +50,8 @@ struct keeper_config {
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
 	bool is_wireguard_managed;
-	uint16_t invite_port; /* the only port that join tokens may reach; 0 = no check */
+	underlay_read_fn read_underlay; /* required if WireGuard is managed */
+	uint16_t invite_port;		/* the only port that join tokens may reach; 0 = no check */
 	const char *build;
 	/* The mesh device has been gone for seconds; NULL: whoever makes it brings it back. */
 	void (*lost_cb)(void *arg);

@@ -15,6 +15,8 @@
 #include "edge/ipc/run.h"
 
 #define DUMP_BYTES (1u << 20)
+/* The metric of the addresses that edgefwd puts on the device, which tells them from an operator's. */
+#define ADDR_MARK "238"
 #define HEARD_S 180 /* a tunnel in use shakes hands every two minutes */
 #define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
 
@@ -97,6 +99,33 @@ static int add_peer(const struct mesh_device *d, const struct mesh_peer *p, stru
 		   d->name, "metric", metric, "proto", proto);
 }
 
+static bool is_configured(const struct mesh_device *d, const char *prefix)
+{
+	char text[IP_TEXT_MAX + 4];
+
+	for (size_t i = 0; i < d->addr_count; i++)
+		if (!strcmp(prefix, host_prefix(&d->addr[i], text)))
+			return true;
+	return false;
+}
+
+/* An address that was taken out of the configuration may be another node's. */
+static int remove_former_addresses(const struct mesh_device *d, struct err *e)
+{
+	const char *const show[] = {"ip", "-o", "address", "show", "dev", d->name, NULL};
+	char *out = malloc(DUMP_BYTES), *at, *line, prefix[64], metric[16];
+	int rc = out ? run_program(show, NULL, out, DUMP_BYTES, e)
+		     : err_set(e, -ENOMEM, "out of memory");
+
+	for (line = rc ? NULL : strtok_r(out, "\n", &at); line && !rc;
+	     line = strtok_r(NULL, "\n", &at))
+		if (sscanf(line, "%*s %*s %*s %63s metric %15s", prefix, metric) == 2 &&
+		    !strcmp(metric, ADDR_MARK) && !is_configured(d, prefix))
+			rc = RUN(e, "ip", "address", "del", prefix, "dev", d->name);
+	free(out);
+	return rc;
+}
+
 int mesh_device_make(const struct mesh_device *d, struct err *e)
 {
 	char port[8], addr[IP_TEXT_MAX + 4];
@@ -107,7 +136,9 @@ int mesh_device_make(const struct mesh_device *d, struct err *e)
 		rc = RUN(e, "wg", "set", d->name, "private-key", d->key_file, "listen-port", port);
 	for (size_t i = 0; i < d->addr_count && !rc; i++)
 		rc = RUN(e, "ip", "address", "replace", host_prefix(&d->addr[i], addr), "dev",
-			 d->name);
+			 d->name, "metric", ADDR_MARK);
+	if (!rc)
+		rc = remove_former_addresses(d, e);
 	if (!rc)
 		rc = RUN(e, "ip", "link", "set", "dev", d->name, "mtu", MESH_MTU, "up");
 	for (size_t i = 0; i < d->peer_count && !rc; i++)

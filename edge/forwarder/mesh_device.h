@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/mesh_device.h - the WireGuard device of the mesh, made where a boot left none: key, port, addresses, first peers
- * and their routes. What is there is set again; nothing is taken away. By ip and wg, as root. */
+ * and their routes. Existing settings are repeated, and only addresses of an earlier configuration are removed. It runs ip and wg, as root. */
 #ifndef EDGE_FORWARDER_MESH_DEVICE_H
 #define EDGE_FORWARDER_MESH_DEVICE_H
 

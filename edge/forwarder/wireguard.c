@@ -6,11 +6,14 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "edge/base/ip.h"
 #include "edge/ipc/run.h"
 
 #define SHOWN_BYTES_MAX (4u << 20) /* a mesh of 10,000 peers */
+#define IN_USE_S 180		   /* a tunnel in use has a handshake every two minutes */
+#define READ_TRIES 5		   /* the kernel breaks a dump off when its lists change */
 
 struct job {
 	uint64_t peer;
@@ -20,6 +23,7 @@ struct job {
 struct keeper_wg {
 	uv_loop_t *uv;
 	char device[16];
+	underlay_read_fn read_underlay;
 	keeper_wg_cb cb;
 	void *arg;
 	struct job queue[KEEPER_WG_QUEUE_MAX]; /* [first] is running while is_running */
@@ -36,11 +40,19 @@ struct keeper_wg {
 
 /* A peer's line of `wg show DEVICE dump`. */
 struct shown {
-	const char *key, *allowed, *keepalive;
-	size_t key_len, allowed_len, keepalive_len;
+	const char *key, *allowed, *keepalive, *endpoint;
+	size_t key_len, allowed_len, keepalive_len, endpoint_len;
+	uint64_t handshake_s; /* Unix time, 0 = never */
 };
 
-enum { SHOWN_KEY, SHOWN_ALLOWED = 3, SHOWN_KEEPALIVE = 7, SHOWN_FIELDS };
+enum {
+	SHOWN_KEY,
+	SHOWN_ENDPOINT = 2,
+	SHOWN_ALLOWED,
+	SHOWN_HANDSHAKE,
+	SHOWN_KEEPALIVE = 7,
+	SHOWN_FIELDS
+};
 
 /* The next peer after *at; false: there is none. The device's own line has fewer fields. */
 static bool next_shown(const char **at, struct shown *ret)
@@ -56,9 +68,15 @@ static bool next_shown(const char **at, struct shown *ret)
 		}
 		if (n < SHOWN_FIELDS)
 			continue;
-		*ret = (struct shown){field[SHOWN_KEY],	      field[SHOWN_ALLOWED],
-				      field[SHOWN_KEEPALIVE], len[SHOWN_KEY],
-				      len[SHOWN_ALLOWED],     len[SHOWN_KEEPALIVE]};
+		*ret = (struct shown){.key = field[SHOWN_KEY],
+				      .key_len = len[SHOWN_KEY],
+				      .allowed = field[SHOWN_ALLOWED],
+				      .allowed_len = len[SHOWN_ALLOWED],
+				      .keepalive = field[SHOWN_KEEPALIVE],
+				      .keepalive_len = len[SHOWN_KEEPALIVE],
+				      .endpoint = field[SHOWN_ENDPOINT],
+				      .endpoint_len = len[SHOWN_ENDPOINT],
+				      .handshake_s = strtoull(field[SHOWN_HANDSHAKE], NULL, 10)};
 		return true;
 	}
 	return false;
@@ -86,6 +104,101 @@ static bool has_prefix(const struct shown *s, const char *prefix)
 	return false;
 }
 
+static bool has_endpoint(const struct shown *s, const struct ip_addr *addr)
+{
+	char text[IP_TEXT_MAX];
+	struct ip_addr endpoint;
+	uint16_t port;
+
+	if (s->endpoint_len >= sizeof(text))
+		return false;
+	memcpy(text, s->endpoint, s->endpoint_len);
+	text[s->endpoint_len] = 0;
+	return !ip_parse_addr_port(text, &endpoint, &port) && ip_equal(&endpoint, addr);
+}
+
+/* The device's line comes first, with the public key as its second field. */
+static bool is_device_key(const char *shown, const char *key)
+{
+	const char *at = shown + strcspn(shown, "\t\n");
+
+	return *at == '\t' && is_text(at + 1, strcspn(at + 1, "\t\n"), key);
+}
+
+/* ---- what is refused */
+
+static const char *host_prefix(const struct ip_addr *addr, char buf[IP_TEXT_MAX])
+{
+	return ip_prefix_text(&(struct ip_prefix){*addr, 128}, buf);
+}
+
+static int check_underlay(const struct keeper_wg_facts *f, const struct ip_addr *addr,
+			  bool is_first, struct err *e)
+{
+	unsigned int uses = underlay_uses(&f->underlay, addr);
+	char text[IP_TEXT_MAX];
+
+	if (!ip_is_unicast(addr))
+		return err_set(e, -EINVAL, "%s is not a unicast address", ip_text(addr, text));
+	/* A subnet may appear around a working peer's address. mesh_routes.c sets no route against it. */
+	if (is_first)
+		uses &= ~(unsigned int)UNDERLAY_LAN;
+	if (uses)
+		return err_set(e, -EADDRINUSE, "%s is %s", ip_text(addr, text),
+			       underlay_use_text(uses));
+	return 0;
+}
+
+/* For an address that the peer does not have yet. */
+static int check_others(const struct keeper_wg_facts *f, const struct fwd_msg *msg,
+			const struct ip_addr *addr, struct err *e)
+{
+	char text[IP_TEXT_MAX], prefix[IP_TEXT_MAX];
+	const char *at = f->shown;
+	struct shown other;
+
+	host_prefix(addr, prefix);
+	ip_text(addr, text);
+	while (next_shown(&at, &other)) {
+		if (has_endpoint(&other, addr))
+			return err_set(e, -EADDRINUSE, "%s is the endpoint of peer %.8s...", text,
+				       other.key);
+		if (!has_prefix(&other, prefix))
+			continue;
+		if (!is_ours(&other))
+			return err_set(e, -EEXIST,
+				       "%s belongs to peer %.8s..., which was set by hand", text,
+				       other.key);
+		if (!msg->is_takeover && other.handshake_s &&
+		    other.handshake_s + IN_USE_S > f->unix_s)
+			return err_set(e, -EEXIST, "%s belongs to peer %.8s..., which is in use",
+				       text, other.key);
+	}
+	return 0;
+}
+
+/* The tunnel's own packets would be routed into the tunnel. */
+static int check_endpoint(const struct keeper_wg_facts *f, const struct fwd_msg *msg,
+			  const struct ip_addr *endpoint, struct err *e)
+{
+	struct ip_addr addr[KEEPER_WG_ADDRS_MAX];
+	size_t count = keeper_wg_addrs(msg, addr);
+	bool is_inside = underlay_uses(&f->underlay, endpoint) & UNDERLAY_MESH;
+	const char *at = f->shown;
+	char text[IP_TEXT_MAX];
+	struct shown other;
+
+	for (size_t i = 0; i < count; i++)
+		is_inside |= ip_equal(&addr[i], endpoint);
+	host_prefix(endpoint, text);
+	while (!is_inside && next_shown(&at, &other))
+		is_inside = is_ours(&other) && has_prefix(&other, text);
+	if (is_inside)
+		return err_set(e, -EADDRINUSE, "the endpoint %s is a mesh address",
+			       ip_text(endpoint, text));
+	return 0;
+}
+
 /* ---- what to say to it */
 
 size_t keeper_wg_addrs(const struct fwd_msg *msg, struct ip_addr ret_addr[KEEPER_WG_ADDRS_MAX])
@@ -111,45 +224,40 @@ static int add_allowed(struct keeper_wg_args *a, const char *text, size_t len)
 }
 
 /* The peer's mesh addresses, behind those that it has. */
-static int allow(const struct fwd_msg *msg, const char *shown, const struct shown *own,
-		 struct keeper_wg_args *a, struct err *e)
+static int allow(const struct keeper_wg_facts *f, const struct fwd_msg *msg,
+		 const struct shown *own, struct keeper_wg_args *a, struct err *e)
 {
 	struct ip_addr addr[KEEPER_WG_ADDRS_MAX];
 	size_t count = keeper_wg_addrs(msg, addr);
-	char text[IP_TEXT_MAX], prefix[IP_TEXT_MAX + 4];
-	int rc = 0;
+	char prefix[IP_TEXT_MAX];
+	bool is_full = false;
 
 	if (own && !is_text(own->allowed, own->allowed_len, "(none)"))
-		rc = add_allowed(a, own->allowed, own->allowed_len);
-	for (size_t i = 0; i < count && !rc; i++) {
-		const char *at = shown;
-		struct shown other;
+		is_full = add_allowed(a, own->allowed, own->allowed_len) != 0;
+	for (size_t i = 0; i < count && !is_full; i++) {
+		int rc = check_underlay(f, &addr[i], i == 0, e);
 
-		if (ip_is_zero(&addr[i]) || ip_is_loopback(&addr[i]))
-			return err_set(e, -EINVAL, "%s: no mesh address", ip_text(&addr[i], text));
-		snprintf(prefix, sizeof(prefix), "%s/%d", ip_text(&addr[i], text),
-			 ip_is_v4(&addr[i]) ? 32 : 128);
+		if (rc)
+			return rc;
+		host_prefix(&addr[i], prefix);
 		if (own && has_prefix(own, prefix))
 			continue;
-		while (next_shown(&at, &other))
-			if (!is_ours(&other) && has_prefix(&other, prefix))
-				return err_set(
-					e, -EEXIST,
-					"peer %.8s... has it, set by hand; its node says %.8s...",
-					other.key, a->key);
-		rc = add_allowed(a, prefix, strlen(prefix));
+		rc = check_others(f, msg, &addr[i], e);
+		if (rc)
+			return rc;
+		is_full = add_allowed(a, prefix, strlen(prefix)) != 0;
 	}
-	return rc ? err_set(e, rc, "too many allowed IPs") : 0;
+	return is_full ? err_set(e, -E2BIG, "the peer has too many allowed IPs") : 0;
 }
 
-int keeper_wg_args(const char *device, const struct fwd_msg *msg, const char *shown,
+int keeper_wg_args(const struct keeper_wg_facts *facts, const struct fwd_msg *msg,
 		   struct keeper_wg_args *ret_args, struct err *e)
 {
 	static const uint8_t no_key[32];
 	struct keeper_wg_args *a = ret_args;
 	struct ip_addr endpoint;
 	struct shown peer;
-	const char *at = shown;
+	const char *at = facts->shown;
 	char text[IP_TEXT_MAX];
 	bool is_there = false;
 	size_t n = 0;
@@ -158,7 +266,7 @@ int keeper_wg_args(const char *device, const struct fwd_msg *msg, const char *sh
 	a->argv[0] = NULL;
 	a->allowed[0] = 0;
 	if (!memcmp(msg->wg_pub, no_key, 32))
-		return err_set(e, -EINVAL, "WireGuard peer without a key");
+		return err_set(e, -EINVAL, "the WireGuard peer has no key");
 	if (msg->verb != FWD_WG_SET && msg->verb != FWD_WG_DEL)
 		return err_set(e, -EINVAL, "unknown WireGuard verb %u", msg->verb);
 	_Static_assert(sizeof(a->key) >= sodium_base64_ENCODED_LEN(32, 1), "key is too small");
@@ -169,7 +277,7 @@ int keeper_wg_args(const char *device, const struct fwd_msg *msg, const char *sh
 		return 0;
 	a->argv[n++] = "wg";
 	a->argv[n++] = "set";
-	a->argv[n++] = device;
+	a->argv[n++] = facts->device;
 	a->argv[n++] = "peer";
 	a->argv[n++] = a->key;
 	if (msg->verb == FWD_WG_DEL) {
@@ -177,18 +285,24 @@ int keeper_wg_args(const char *device, const struct fwd_msg *msg, const char *sh
 		a->argv[n] = NULL;
 		return 0;
 	}
-	int rc = allow(msg, shown, is_there ? &peer : NULL, a, e);
+	bool is_managed = !is_there || is_ours(&peer);
+	bool sets_endpoint = is_managed && !ip_is_zero(&endpoint) && msg->endpoint_port;
+	int rc = is_device_key(facts->shown, a->key)
+			 ? err_set(e, -EEXIST, "the key %.8s... is this machine's own", a->key)
+			 : allow(facts, msg, is_there ? &peer : NULL, a, e);
 
+	if (!rc && sets_endpoint)
+		rc = check_endpoint(facts, msg, &endpoint, e);
 	if (rc) {
 		a->argv[0] = NULL;
 		return rc;
 	}
 	a->argv[n++] = "allowed-ips";
 	a->argv[n++] = a->allowed;
-	if (!is_there || is_ours(&peer)) {
+	if (is_managed) {
 		a->argv[n++] = "persistent-keepalive";
 		a->argv[n++] = KEEPER_WG_MARK;
-		if (!ip_is_zero(&endpoint) && msg->endpoint_port) {
+		if (sets_endpoint) {
 			snprintf(a->endpoint, sizeof(a->endpoint), "%s",
 				 ip_port_text(&endpoint, msg->endpoint_port, text));
 			a->argv[n++] = "endpoint";
@@ -202,17 +316,32 @@ int keeper_wg_args(const char *device, const struct fwd_msg *msg, const char *sh
 
 /* ---- running it */
 
+static int read_facts(const struct keeper_wg *w, struct keeper_wg_facts *f, struct err *e)
+{
+	int rc = -EINTR;
+
+	for (int i = 0; rc == -EINTR && i < READ_TRIES; i++)
+		rc = w->read_underlay(w->device, &f->underlay);
+	return rc ? err_set(e, rc, "cannot read this machine's addresses: %s", strerror(-rc)) : 0;
+}
+
 static void work_cb(uv_work_t *work)
 {
 	struct keeper_wg *w = work->data;
 	const char *const show[] = {"wg", "show", w->device, "dump", NULL};
+	const struct fwd_msg *msg = &w->queue[w->first].msg;
 	char *shown = malloc(SHOWN_BYTES_MAX);
+	struct keeper_wg_facts facts = {
+		.device = w->device, .shown = shown, .unix_s = (uint64_t)time(NULL)};
 	struct keeper_wg_args args;
 	struct err e = {0};
 
 	w->status = shown ? run_program(show, NULL, shown, SHOWN_BYTES_MAX, &e) : -ENOMEM;
+	if (!w->status && msg->verb == FWD_WG_SET)
+		w->status = read_facts(w, &facts, &e);
 	if (!w->status)
-		w->status = keeper_wg_args(w->device, &w->queue[w->first].msg, shown, &args, &e);
+		w->status = keeper_wg_args(&facts, msg, &args, &e);
+	underlay_done(&facts.underlay);
 	if (!w->status && args.argv[0])
 		w->status = run_program(args.argv, NULL, NULL, 0, &e);
 	if (shown)
@@ -255,14 +384,15 @@ static void done_cb(uv_work_t *work, int status)
 	run_next(w);
 }
 
-int keeper_wg_open(uv_loop_t *uv, const char *device, keeper_wg_cb cb, void *arg,
-		   struct keeper_wg **ret_wg)
+int keeper_wg_open(uv_loop_t *uv, const char *device, underlay_read_fn read_underlay,
+		   keeper_wg_cb cb, void *arg, struct keeper_wg **ret_wg)
 {
 	struct keeper_wg *w = calloc(1, sizeof(*w));
 
 	if (!w)
 		return -ENOMEM;
 	w->uv = uv;
+	w->read_underlay = read_underlay;
 	w->cb = cb;
 	w->arg = arg;
 	snprintf(w->device, sizeof(w->device), "%s", device);
@@ -273,7 +403,8 @@ int keeper_wg_open(uv_loop_t *uv, const char *device, keeper_wg_cb cb, void *arg
 int keeper_wg_request(struct keeper_wg *w, uint64_t peer, const struct fwd_msg *msg, struct err *e)
 {
 	struct keeper_wg_args args;
-	int rc = keeper_wg_args(w->device, msg, "", &args, e);
+	const struct keeper_wg_facts none = {.device = w->device, .shown = ""};
+	int rc = keeper_wg_args(&none, msg, &args, e);
 
 	if (rc < 0)
 		return rc;

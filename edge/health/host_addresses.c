@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -34,10 +35,23 @@ struct reading {
 	size_t room;
 	struct uplink uplink[UPLINKS_MAX];
 	size_t uplink_count;
-	size_t route_count; /* of the dump that is under way */
-	bool has_source;    /* a default route names its source address */
-	bool is_short;	    /* memory ran out */
+	size_t route_count;	   /* of the dump that is under way */
+	bool has_source;	   /* a default route names its source address */
+	bool is_short;		   /* memory ran out */
+	struct underlay *underlay; /* NULL = not wanted */
+	uint32_t mesh_ifindex;
 };
+
+/* bits: of the address's family; 0 = a single address. */
+static void add_underlay(struct reading *r, const struct ip_addr *addr, unsigned int bits,
+			 enum underlay_use use)
+{
+	if (!r->underlay || !ip_is_unicast(addr))
+		return;
+	bits = bits ? bits + (ip_is_v4(addr) ? 96u : 0u) : 128;
+	if (underlay_add(r->underlay, addr, bits, use))
+		r->is_short = true;
+}
 
 static void add(struct reading *r, const struct ip_addr *addr, enum host_role role)
 {
@@ -102,8 +116,14 @@ static void add_next_hop(struct reading *r, const struct rtmsg *rtm, uint32_t if
 {
 	struct ip_addr gateway = a->of[RTA_VIA] ? addr_of(a->of[RTA_VIA], sizeof(struct rtvia))
 						: addr_of(a->of[RTA_GATEWAY], 0);
+	struct ip_addr dst = addr_of(a->of[RTA_DST], 0);
 
 	add(r, &gateway, HOST_GATEWAY);
+	if (ifindex != r->mesh_ifindex) {
+		add_underlay(r, &gateway, 0, UNDERLAY_GATEWAY);
+		if (ip_is_zero(&gateway) && rtm->rtm_table == RT_TABLE_MAIN)
+			add_underlay(r, &dst, rtm->rtm_dst_len, UNDERLAY_LAN);
+	}
 	if (rtm->rtm_table != RT_TABLE_MAIN || (rtm->rtm_dst_len && ip_is_zero(&gateway)))
 		return;
 	if (r->uplink_count < UPLINKS_MAX && !find_uplink(r, ifindex, rtm->rtm_family))
@@ -166,8 +186,10 @@ static unsigned int rank_of(const struct reading *r, const struct uplink *u,
 		subnet.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
 	if (bits < 128 || !(ifa->ifa_flags & IFA_F_PERMANENT))
 		rank |= RANK_UNLIKE_VIP;
-	if (!model_prefixes_have(r->vips, addr))
-		rank |= RANK_NO_VIP_PREFIX;
+	rank |= RANK_NO_VIP_PREFIX;
+	for (size_t i = 0; r->vips && i < r->vips->count; i++)
+		if (ip_in_prefix(addr, &r->vips->prefix[i]))
+			rank &= ~(unsigned int)RANK_NO_VIP_PREFIX;
 	if (ip_in_prefix(&u->gateway, &subnet))
 		rank |= RANK_GATEWAY_SUBNET;
 	return rank;
@@ -188,6 +210,10 @@ static int address_cb(const struct nlmsghdr *nlh, void *arg)
 	/* On a point-to-point device IFA_ADDRESS is the other end. */
 	addr = addr_of(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
 	add(r, &addr, HOST_LOCAL);
+	add_underlay(r, &addr, 0, ifa->ifa_index == r->mesh_ifindex ? UNDERLAY_MESH : UNDERLAY_OWN);
+	/* The subnet's route may lie beyond ROUTES_MAX. */
+	if (ifa->ifa_index != r->mesh_ifindex && ifa->ifa_prefixlen < (ip_is_v4(&addr) ? 32 : 128))
+		add_underlay(r, &addr, ifa->ifa_prefixlen, UNDERLAY_LAN);
 	u = find_uplink(r, ifa->ifa_index, ifa->ifa_family);
 	if (!u || ifa->ifa_scope != RT_SCOPE_UNIVERSE)
 		return MNL_CB_OK;
@@ -277,21 +303,45 @@ static void sort_unique(struct host_addresses *l)
 	l->count = kept;
 }
 
-int host_addresses_read(const struct model_prefixes *vips, struct host_addresses *ret_list)
+static int read_all(struct reading *r)
 {
 	/* The main table has a dump of its own, so that other tables cannot use up its limit. */
 	static const uint8_t tables[] = {RT_TABLE_MAIN, RT_TABLE_UNSPEC};
 	const struct ifaddrmsg all = {0};
-	struct reading r = {.vips = vips};
 	int rc = 0;
 
 	for (size_t i = 0; i < sizeof(tables) && !rc; i++) {
-		rc = dump_routes(&r, AF_INET, tables[i]);
+		rc = dump_routes(r, AF_INET, tables[i]);
 		if (!rc)
-			rc = dump_routes(&r, AF_INET6, tables[i]);
+			rc = dump_routes(r, AF_INET6, tables[i]);
 	}
-	if (!rc)
-		rc = dump(RTM_GETADDR, &all, sizeof(all), address_cb, &r);
+	return rc ? rc : dump(RTM_GETADDR, &all, sizeof(all), address_cb, r);
+}
+
+int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay)
+{
+	struct underlay u = {0};
+	struct reading r = {.underlay = &u, .mesh_ifindex = if_nametoindex(mesh_device)};
+	int rc = read_all(&r);
+
+	free(r.list.entry);
+	/* The routes of a device that was made meanwhile would pass for local subnets. */
+	if (!rc && r.mesh_ifindex != if_nametoindex(mesh_device))
+		rc = -EINTR;
+	if (rc || r.is_short) {
+		underlay_done(&u);
+		return rc ? rc : -ENOMEM;
+	}
+	underlay_finish(&u);
+	*ret_underlay = u;
+	return 0;
+}
+
+int host_addresses_read(const struct model_prefixes *vips, struct host_addresses *ret_list)
+{
+	struct reading r = {.vips = vips};
+	int rc = read_all(&r);
+
 	add_primaries(&r);
 	if (rc || r.is_short) {
 		free(r.list.entry);

@@ -11,6 +11,7 @@
 #ifndef EDGE_HEALTH_HOST_ADDRESSES_H
 #define EDGE_HEALTH_HOST_ADDRESSES_H
 
+#include "edge/base/underlay.h"
 #include "edge/model/model.h"
 
 enum host_role {
@@ -29,5 +30,7 @@ struct host_addresses { /* sorted by (role, address), each once; comparable as b
 
 /* vips: this node's vip_prefix. The caller frees ret_list->entry. */
 int host_addresses_read(const struct model_prefixes *vips, struct host_addresses *ret_list);
+/* An underlay_read_fn. The mesh device need not exist. */
+int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay);
 
 #endif

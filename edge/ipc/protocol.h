@@ -13,6 +13,8 @@
 
 #define FWD_PROTO_VERSION 2
 #define FWD_DATA_MAX 256
+/* In the state directory. Once edged has written this file, edgefwd leaves the `peer` lines to edged, which knows of removals. */
+#define FWD_PEERS_FILE "peers"
 
 enum fwd_kind {
 	FWD_HELLO = 1,
@@ -37,10 +39,11 @@ struct fwd_msg {
 	uint16_t kind;	  /* enum fwd_kind */
 	uint16_t version; /* FWD_PROTO_VERSION */
 	uint32_t seq;
-	uint32_t abi;	/* HELLO: what edged was built with; WELCOME: what is loaded */
-	int32_t status; /* REPLY, REFUSED: 0 or negative errno */
-	uint8_t verb;	/* VIP, WGPEER */
-	uint8_t pad[3];
+	uint32_t abi;	     /* HELLO: what edged was built with; WELCOME: what is loaded */
+	int32_t status;	     /* REPLY, REFUSED: 0 or negative errno */
+	uint8_t verb;	     /* VIP, WGPEER */
+	uint8_t is_takeover; /* WGPEER: the peer may take addresses from a peer that is in use */
+	uint8_t pad[2];
 	uint8_t addr
 		[16]; /* VIP; WGPEER: its first mesh address, data has the others, 16 bytes each */
 	uint8_t wg_pub[32];   /* WGPEER */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "edge/base/log.h"
+#include "edge/ipc/request.h"
 
 #define SNDBUF_BYTES                                                                               \
 	(4 << 20) /* answers to all that edged may have asked (FWD_QUEUE_MAX), unread */
@@ -185,9 +186,7 @@ static void look(struct peer *p, const struct fwd_msg *msg)
 	struct keeper_sock *s = p->sock;
 	struct fwd_msg m = make_msg(FWD_REPLY, msg->seq, 0, "");
 	struct err e = {};
-	int rc = msg->data_bytes > sizeof(msg->data)
-			 ? err_set(&e, -EMSGSIZE, "frame of %u bytes", msg->data_bytes)
-			 : s->cfg.look_cb(msg, m.data, &m.data_bytes, &e, s->cfg.arg);
+	int rc = s->cfg.look_cb(msg, m.data, &m.data_bytes, &e, s->cfg.arg);
 
 	if (rc < 0)
 		m = make_msg(FWD_REPLY, msg->seq, rc, e.text);
@@ -241,17 +240,16 @@ static void readable_cb(uv_poll_t *h, int status, int events)
 			drop(p);
 			return;
 		}
-		memcpy(&msg, buf, sizeof(msg));
-		if (n != (ssize_t)sizeof(msg) || msg.version != FWD_PROTO_VERSION) {
-			refuse(p->fd, "", -EPROTONOSUPPORT, "message of another protocol version");
+		int rc = fwd_request_read(buf, (size_t)n, &msg);
+
+		if (rc == -EPROTONOSUPPORT) {
+			refuse(p->fd, "", rc, "the message has another protocol version");
 			drop(p);
 			return;
 		}
-		msg.text[sizeof(msg.text) - 1] = '\0';
-		for (char *c = msg.text; *c; c++)
-			if ((unsigned char)*c < ' ' || *c == '"' || *c == 0x7f)
-				*c = '?'; /* it goes into the log */
-		if (msg.kind == FWD_HELLO)
+		if (rc)
+			answer(p, msg.seq, rc, "the request has more data than a message can hold");
+		else if (msg.kind == FWD_HELLO)
 			hello(p, &msg);
 		else
 			request(p, &msg);

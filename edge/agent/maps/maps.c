@@ -211,12 +211,12 @@ void agent_maps_write(struct agent *a)
 	struct err e = {0};
 	int err;
 
+	agent_peers_write(a); /* whatever state the maps are in: nodes must reach each other */
 	if (!a->mapw) {
 		agent_untouch(a); /* the first plan is made from all there is */
 		a->is_plan_current = false;
 		return;
 	}
-	agent_peers_write(a); /* whether or not the maps have room: nodes must reach each other */
 	if (!agent_seed(a))
 		return; /* without a seed nothing may be forwarded; problems say so */
 	if (agent_awaits_own(a)) {
@@ -419,7 +419,7 @@ void agent_maps_tick(struct agent *a)
 	uint64_t now = agent_now_ms(a);
 
 	agent_fwd_tick(a);
-	agent_peers_retry(a);
+	agent_peers_tick(a);
 	if (!a->mapw)
 		return;
 	agent_readiness_record(a);

@@ -4,6 +4,7 @@
 #define EDGE_AGENT_MAPS_MAPS_H
 
 #include "edge/agent/backends/backends.h"
+#include "edge/model/removal.h"
 
 /* ---- compute.c */
 /* View, routes, maps, now. */
@@ -69,14 +70,21 @@ void agent_fwd_tick(struct agent *a);
 /* VIPs again, if edgefwd refused some, or had no room. */
 void agent_fwd_retry(struct agent *a);
 
-/* ---- wg_peers.c: WireGuard peers, where it is managed */
+/* ---- WireGuard peers, where it is managed: peers.h names the files */
 int agent_peers_open(struct agent *a);
 void agent_peers_write(struct agent *a);
 void agent_peers_answered(struct agent *a, const struct fwd_msg *request, bool is_refused);
-void agent_peers_retry(struct agent *a);
+void agent_peers_tick(struct agent *a);
 void agent_peers_again(
 	struct agent *a); /* a new connection: all are told again, also who has gone meanwhile */
 void agent_peers_close(struct agent *a);
+void agent_peers_removals_changed(struct agent *a);
+/* What the removal record of this node should name, so that its machine stays out. */
+struct model_removal agent_peers_removal(const struct agent *a, const struct node_id *id);
+#define AGENT_PEER_CONFLICTS_MAX 4 /* that status describes; it counts the others */
+/* Describes the first refused claims, and returns the number of all. */
+size_t agent_peer_conflicts(const struct agent *a,
+			    char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX]);
 
 /* ---- tunnels.c: whom this node can't reach. After each computation: whom it has to reach now. */
 void agent_tunnels_write(struct agent *a);

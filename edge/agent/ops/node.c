@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Nodes that are gone for good: their records are voided by one shared record, and count again when it is taken back. */
 #include <errno.h>
-#include <msgpack.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
-#include "gossip/base/mp.h"
+#include "edge/model/removal.h"
 
 /* By name, or by id, which is what is left where two had one name. */
 static int find_member(const struct agent *a, const char *name, struct gossip_member *ret_member,
@@ -57,22 +56,6 @@ static int may_go(const struct gossip_member *m, struct err *e)
 	return 0;
 }
 
-static int encode(const struct agent_order *order, uint8_t *buf, size_t cap)
-{
-	struct mp_buf b = {.p = buf, .cap = cap};
-	const char *text[] = {order->author ? order->author : "",
-			      order->reason ? order->reason : ""};
-	msgpack_packer pk;
-
-	msgpack_packer_init(&pk, &b, mp_buf_write);
-	msgpack_pack_map(&pk, 2);
-	for (size_t i = 0; i < 2; i++) {
-		msgpack_pack_str_with_body(&pk, i ? "r" : "a", 1);
-		msgpack_pack_str_with_body(&pk, text[i], strlen(text[i]));
-	}
-	return b.is_full ? -EMSGSIZE : (int)b.len;
-}
-
 /* Orders go by names: the next machine of that name has nothing to do with them. */
 static void forget_orders(struct agent *a, const struct gossip_member *gone)
 {
@@ -100,8 +83,10 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 {
 	char key[AGENT_ID_TEXT], text[AGENT_TEXT_MAX];
 	uint8_t buf[RECORD_VALUE_MAX];
+	struct model_removal removal;
 	struct gossip_member m;
 	struct err e = {0};
+	int len;
 
 	if (!find_member(a, name, &m, &e) && m.is_self)
 		err_set(&e, -EPERM, "node %s is this one: remove it on another", m.name);
@@ -117,8 +102,9 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	}
 	agent_id_text(&m.id, key);
 	snprintf(text, sizeof(text), "node %s removed: its records are void everywhere", m.name);
-	if (!agent_ops_commit(a, RECORD_KIND_REMOVAL, key, buf, encode(order, buf, sizeof(buf)),
-			      text, cb, arg))
+	removal = agent_peers_removal(a, &m.id);
+	len = model_removal_encode(&removal, order->author, order->reason, buf, sizeof(buf));
+	if (!agent_ops_commit(a, RECORD_KIND_REMOVAL, key, buf, len, text, cb, arg))
 		forget_orders(a, &m);
 }
 

@@ -42,31 +42,15 @@ static size_t pack(const struct gossip_region *g, uint8_t *buf)
 	return b.is_full ? 0 : b.len;
 }
 
-static int write_file(const char *dir, const char *region, const uint8_t *buf, size_t len)
-{
-	char path[PATH_MAX], fresh[PATH_MAX];
-	ssize_t n;
-	int fd;
-
-	snprintf(path, sizeof(path), "%s/" PREFIX "%s", dir, region);
-	snprintf(fresh, sizeof(fresh), "%s/" PREFIX "%s.new", dir, region);
-	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
-	n = write(fd, buf, len);
-	if (close(fd) || n != (ssize_t)len || rename(fresh, path)) {
-		unlink(fresh);
-		return n >= 0 && n != (ssize_t)len ? -ENOSPC : -errno;
-	}
-	return 0;
-}
-
 static void store(struct agent *a, struct agent_region *r, const struct gossip_region *g)
 {
 	uint8_t *buf = malloc(FILE_MAX);
 	size_t len = buf ? pack(g, buf) : 0;
-	int err = len ? write_file(a->cfg.state_dir, r->name, buf, len) : -ENOMEM;
+	char name[sizeof(PREFIX) + sizeof(r->name)];
+	int err;
 
+	snprintf(name, sizeof(name), PREFIX "%s", r->name);
+	err = len ? agent_file_replace(a->cfg.state_dir, name, buf, len) : -ENOMEM;
 	free(buf);
 	r->is_unstored = false;
 	r->stored_ms = agent_now_ms(a);

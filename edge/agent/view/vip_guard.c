@@ -67,6 +67,25 @@ static bool set_primaries(struct model_node *self, const struct host_addresses *
 	return true;
 }
 
+static int read_underlay(struct agent *a)
+{
+	struct underlay now;
+	int err;
+
+	if (!a->cfg.read_underlay || !a->cfg.manage_wireguard)
+		return 0;
+	err = a->cfg.read_underlay(a->cfg.mesh_device, &now);
+	if (err)
+		return err;
+	if (now.count != a->underlay.count ||
+	    (now.count &&
+	     memcmp(now.entry, a->underlay.entry, now.count * sizeof(*now.entry)) != 0))
+		a->has_underlay_changed = true;
+	underlay_done(&a->underlay);
+	a->underlay = now;
+	return 0;
+}
+
 int agent_host_read(struct agent *a)
 {
 	struct host_addresses now;
@@ -74,7 +93,9 @@ int agent_host_read(struct agent *a)
 
 	if (!a->cfg.read_host)
 		return 0;
-	err = a->cfg.read_host(&a->cfg.self.vips, &now);
+	err = read_underlay(a);
+	if (!err)
+		err = a->cfg.read_host(&a->cfg.self.vips, &now);
 	if (err && err != -EINTR && err != a->host_err)
 		agent_log("error", "host_addresses_unreadable", "error=\"%s\"", strerror(-err));
 	a->host_err = err;

@@ -160,6 +160,9 @@ static void node_start(struct node *n, bool has_forwarder)
 	assert_int_equal(ip_parse_prefix("198.51.100.0/24", &c.self.vips.prefix[0]), 0);
 	c.self.vips.count = 1;
 	c.self.vips.is_told = true;
+#ifdef FAKE_CONFIGURE
+	FAKE_CONFIGURE(&c);
+#endif
 	current = n;
 	if (agent_open(&n->uv, &c, n->core, n->store, &n->agent, &e))
 		fail_msg("agent_open: %s", e.text);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Both ends of the socket between edged and edgefwd, on one loop; and the command line of the wg tool. */
+#include "edge/health/host_addresses.h"
 #include "edge/ipc/client.h"
 
 #include <setjmp.h>
@@ -351,6 +352,11 @@ static void test_keeper_sock_when_message_is_bad_then_refuses(void **state)
 		 sizeof(struct fwd_msg),
 		 FWD_REFUSED,
 		 -EPROTONOSUPPORT},
+		{"too much data",
+		 {.kind = FWD_WGPEER, .version = FWD_PROTO_VERSION, .data_bytes = FWD_DATA_MAX + 1},
+		 sizeof(struct fwd_msg),
+		 FWD_REPLY,
+		 -EMSGSIZE},
 		{"no hello",
 		 {.kind = FWD_VIP, .version = FWD_PROTO_VERSION},
 		 sizeof(struct fwd_msg),
@@ -497,7 +503,8 @@ static void test_keeper_wg_args_when_given_then_exact(void **state)
 			assert_int_equal(ip_parse(row[i].endpoint, &ip), 0);
 			memcpy(m.endpoint, ip.b, 16);
 		}
-		int rc = keeper_wg_args("wg0", &m, row[i].shown, &a, NULL);
+		const struct keeper_wg_facts facts = {.device = "wg0", .shown = row[i].shown};
+		int rc = keeper_wg_args(&facts, &m, &a, NULL);
 
 		if (rc != row[i].status)
 			fail_msg("%s: %d", row[i].name, rc);
@@ -530,7 +537,7 @@ static void test_keeper_wg_request_when_tool_fails_then_each_is_answered(void **
 
 	snprintf(path, sizeof(path), "%s", getenv("PATH"));
 	setenv("PATH", w->dir, 1); /* no wg there */
-	assert_int_equal(keeper_wg_open(&w->loop, "wg0", wg_cb, w, &wg), 0);
+	assert_int_equal(keeper_wg_open(&w->loop, "wg0", host_underlay_read, wg_cb, w, &wg), 0);
 	for (m.seq = 0; m.seq < count; m.seq++)
 		assert_int_equal(keeper_wg_request(wg, 5, &m, NULL), 0);
 	wait_for(w, &w->reply_count, (int)count);

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/maps/peers.h - the state that the files about WireGuard peers share.
+ *
+ *   peer_claims.c     turns records, guests and removals into claims for route_peers_decide()
+ *   peer_conflicts.c  describes the refused claims for `edgectl status`
+ *   wg_peers.c        asks edgefwd to make the device match the decision
+ *   peer_file.c       keeps holders and sent peers in STATE_DIR/peers
+ */
+#ifndef EDGE_AGENT_MAPS_PEERS_H
+#define EDGE_AGENT_MAPS_PEERS_H
+
+#include "edge/agent/maps/maps.h"
+#include "edge/route/peers.h"
+
+struct peer_holder { /* what the last decision granted to a node or guest */
+	struct node_id id;
+	struct peer_setting held;
+	bool is_guest;
+	bool is_dormant; /* removed: it holds nothing, and claims `held` again after `node restore` */
+	bool is_loaded; /* from the file, and not in the view since */
+	bool is_seen;
+	uint8_t new_key[PEER_KEY_BYTES];
+	uint64_t move_ms; /* when new_key counts; 0 = there is none */
+	UT_hash_handle hh;
+};
+
+struct peer_sent { /* a peer that the device may have; hashed by its key */
+	struct peer_setting setting;
+	bool is_wanted;
+	bool is_due;	  /* to be sent again */
+	bool is_deleting; /* edgefwd has not confirmed the deletion yet */
+	bool is_refused;  /* edgefwd said no, and status shows why */
+	UT_hash_handle hh;
+};
+
+struct agent_peers {
+	struct peer_holder *holders;
+	struct peer_sent *sent;
+	struct peer_claim *claim; /* the last decision */
+	size_t claim_count;
+	struct agent_guest guest[AGENT_GUESTS_MAX];
+	size_t guest_count;
+	/* What the removal records name; read again while has_removals is false. */
+	uint8_t (*removed_key)[PEER_KEY_BYTES];
+	struct ip_addr *removed_addr;
+	size_t removed_count;
+	bool has_removals;
+	bool is_stored;	     /* the file is up to date */
+	int store_err;	     /* logged already */
+	uint64_t retry_ms;   /* when to decide and send again, 0 = no need */
+	uint64_t logged_sum; /* of the conflicts that the log has named */
+	uv_timer_t move_timer;
+	bool has_timer;
+	uint64_t own_told_ms; /* when this node published its present key; 0 = at the start */
+};
+
+/* peer_claims.c. Replaces `claim`, and updates `holders`. -ENOMEM: the previous decision stands. */
+int agent_peers_decide(struct agent *a);
+/* Returns the entry, which is added if it is missing; NULL if memory ran out. */
+struct peer_holder *agent_peer_holder(struct agent_peers *f, const struct node_id *id);
+struct peer_setting agent_guest_setting(const struct agent_guest *g);
+
+/* peer_conflicts.c */
+void agent_peer_conflicts_log(struct agent *a);
+
+/* peer_file.c */
+void agent_peers_load(struct agent *a);
+void agent_peers_store(struct agent *a); /* unless is_stored */
+/* Notes that the device may have this peer, unless its key is listed. Returns the entry; NULL if memory ran out. */
+struct peer_sent *agent_peer_sent(struct agent_peers *f, const struct peer_setting *setting);
+void agent_peers_forget(struct agent_peers *f); /* frees both tables */
+
+#endif

@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* WireGuard peers across mistakes, removals and restarts. The requests to edgefwd are applied to a device in memory. */
+#define FAKE_STATE_DIR
+#define FAKE_CONFIGURE configure
+#include "edge/agent/agent.h"
+
+static void configure(struct agent_config *c);
+
+#include "edge/route/peers.h"
+#include "tests/unit/agent/agent_fake.h"
+
+#define KEYS 16 /* a key is its first byte */
+
+static struct peer_setting device[KEYS];
+static struct agent_guest peer_line;
+static size_t applied_count;
+
+static struct ip_addr ip(const char *text)
+{
+	struct ip_addr a = {0};
+
+	if (text)
+		assert_int_equal(ip_parse(text, &a), 0);
+	return a;
+}
+
+static int read_underlay(const char *mesh_device, struct underlay *ret_underlay)
+{
+	const struct ip_addr gateway = ip("192.0.2.1");
+
+	(void)mesh_device;
+	*ret_underlay = (struct underlay){0};
+	assert_int_equal(underlay_add(ret_underlay, &gateway, 128, UNDERLAY_GATEWAY), 0);
+	underlay_finish(ret_underlay);
+	return 0;
+}
+
+static int read_host(const struct model_prefixes *vips, struct host_addresses *ret_list)
+{
+	(void)vips;
+	*ret_list = (struct host_addresses){0};
+	return 0;
+}
+
+static void configure(struct agent_config *c)
+{
+	c->manage_wireguard = true;
+	c->self.wg_pub[0] = KEYS - 1;
+	c->read_host = read_host;
+	c->read_underlay = read_underlay;
+	c->first_peer[0] = peer_line;
+	c->first_peer_count = peer_line.wg_pub[0] != 0;
+}
+
+/* As in WireGuard, an address that one peer gets is taken from any other. */
+static void apply(const struct fwd_msg *msg)
+{
+	struct peer_setting s = {.key = {msg->wg_pub[0]}};
+	struct peer_setting *peer = &device[msg->wg_pub[0]];
+
+	if (msg->verb == FWD_WG_DEL) {
+		*peer = (struct peer_setting){0};
+		return;
+	}
+	memcpy(&s.addr[0], msg->addr, sizeof(msg->addr));
+	memcpy(&s.addr[1], msg->data, msg->data_bytes);
+	if (!msg->data_bytes)
+		s.addr[1] = peer->addr[1];
+	for (size_t i = 0; i < KEYS; i++)
+		for (size_t k = 0; k < 2; k++)
+			if (peer_has_addr(&s, &device[i].addr[k]))
+				device[i].addr[k] = (struct ip_addr){0};
+	*peer = s;
+}
+
+static void settle(void)
+{
+	const struct fwd_msg done = {.kind = FWD_REPLY};
+
+	agent_compute(current->agent);
+	now_ms += 3000; /* a new key counts by then */
+	agent_compute(current->agent);
+	for (; applied_count < sent_count; applied_count++) {
+		if (sent[applied_count].kind != FWD_WGPEER)
+			continue;
+		apply(&sent[applied_count]);
+		agent_fwd_reply(&sent[applied_count], &done, current->agent);
+	}
+}
+
+static struct node_id member(const char *name, const char *addr, enum gossip_state state)
+{
+	struct gossip_member m = {.region = "r1", .generation = 5, .state = state};
+	const uint8_t seed[SEAL_KEY_BYTES] = {(uint8_t)name[0]};
+	const struct ip_addr a = ip(addr);
+	struct node_key *key;
+
+	assert_int_equal(node_key_from_seed(seed, &key), 0);
+	node_key_pub(key, m.pub);
+	node_key_free(key);
+	node_id_of_pub(m.pub, &m.id);
+	snprintf(m.name, sizeof(m.name), "%s", name);
+	memcpy(m.addr.ip, a.b, sizeof(m.addr.ip));
+	m.addr.port = 7946;
+	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	return m.id;
+}
+
+/* The record is not stored: after a restart, a test decides in which order the records come back. */
+static void publish(const struct node_id *id, uint8_t key, const char *addr, const char *addr2)
+{
+	struct model_node n = {.region = "r1",
+			       .version = "1",
+			       .mesh_addr = ip(addr),
+			       .mesh_addr2 = ip(addr2),
+			       .wg_pub = {key}};
+	uint8_t buf[RECORD_VALUE_MAX];
+	struct record r = {.kind = MODEL_KIND_NODE,
+			   .writer = *id,
+			   .key = (const uint8_t *)"node",
+			   .key_len = 4,
+			   .value = buf};
+	struct gossip_member m;
+	int len;
+
+	assert_true(gossip_core_member_get(current->core, id, &m));
+	snprintf(n.name, sizeof(n.name), "%s", m.name);
+	len = model_node_encode(&n, buf, sizeof(buf));
+	assert_true(len > 0);
+	r.value_len = (size_t)len;
+	(void)agent_fact_apply(current->agent, &r);
+	settle();
+}
+
+static bool has(uint8_t key, const char *addr)
+{
+	const struct ip_addr a = ip(addr);
+
+	return peer_has_addr(&device[key], &a);
+}
+
+static bool is_named(const char *part)
+{
+	struct agent_view v;
+
+	agent_look(current->agent, &v);
+	for (size_t i = 0; i < v.problem_count; i++)
+		if (strstr(v.problem[i], part))
+			return true;
+	return false;
+}
+
+static void restart(struct node *n)
+{
+	node_stop(n);
+	node_ready(n);
+	settle();
+}
+
+static void begin(struct node *n, uint8_t line_key, const char *line_addr)
+{
+	memset(device, 0, sizeof(device));
+	applied_count = 0;
+	peer_line = (struct agent_guest){.wg_pub = {line_key}, .addr = ip(line_addr)};
+	node_ready(n);
+	settle();
+}
+
+static void remove_node(const char *name)
+{
+	agent_node_rm(current->agent, name, &by_me, on_answer, NULL);
+	expect(0, "removed");
+	settle();
+}
+
+static void test_address_when_copied_then_the_first_holder_keeps_it_across_restarts(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 0, NULL);
+	b = member("b", "10.80.0.2", GOSSIP_ALIVE);
+	c = member("c", "10.80.0.3", GOSSIP_ALIVE);
+	publish(&b, 2, "10.80.0.2", "fd80::2");
+	publish(&c, 3, "10.80.0.3", "fd80::2");
+	assert_true(has(2, "fd80::2") && has(3, "10.80.0.3"));
+	assert_true(is_named(
+		"mesh address fd80::2 of node c is ignored, because it belongs to node b"));
+	restart(*state);
+	assert_true(has(2, "10.80.0.2") && has(3, "10.80.0.3"));
+	c = member("c", "10.80.0.3", GOSSIP_ALIVE);
+	publish(&c, 3, "10.80.0.3", "fd80::2");
+	b = member("b", "10.80.0.2", GOSSIP_ALIVE);
+	publish(&b, 2, "10.80.0.2", "fd80::2");
+	assert_true(has(2, "fd80::2"));
+	publish(&c, 3, "10.80.0.3", NULL);
+	assert_true(has(2, "fd80::2"));
+	assert_false(is_named("is ignored"));
+	publish(&b, 2, "10.80.0.2", NULL);
+	assert_true(has(2, "10.80.0.2") && !has(2, "fd80::2"));
+	node_stop(*state);
+}
+
+static void test_key_when_copied_and_corrected_then_both_peers_stay(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 0, NULL);
+	b = member("b", "10.80.0.2", GOSSIP_ALIVE);
+	c = member("c", "10.80.0.3", GOSSIP_ALIVE);
+	publish(&b, 2, "10.80.0.2", NULL);
+	publish(&c, 3, "10.80.0.3", NULL);
+	publish(&c, 2, "10.80.0.3", NULL);
+	assert_true(has(2, "10.80.0.2") && has(3, "10.80.0.3"));
+	assert_true(is_named("of node c is ignored, because it belongs to node b"));
+	publish(&c, 3, "10.80.0.3", NULL);
+	assert_true(has(2, "10.80.0.2") && has(3, "10.80.0.3"));
+	assert_false(is_named("is ignored"));
+	node_stop(*state);
+}
+
+static void test_address_when_it_is_the_gateway_then_ignored_and_named(void **state)
+{
+	struct node_id b;
+
+	begin(*state, 0, NULL);
+	b = member("b", "fd80::2", GOSSIP_ALIVE);
+	publish(&b, 2, "fd80::2", "192.0.2.1");
+	assert_true(has(2, "fd80::2") && !has(2, "192.0.2.1"));
+	assert_true(is_named(
+		"192.0.2.1 of node b is ignored, because it is a gateway of this machine"));
+	node_stop(*state);
+}
+
+static void test_removal_when_all_restarts_then_it_holds_until_restored(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 2, "10.80.0.2");
+	assert_true(has(2, "10.80.0.2"));
+	b = member("b", "10.80.0.2", GOSSIP_DEAD);
+	publish(&b, 2, "10.80.0.2", NULL);
+	remove_node("b");
+	assert_false(peer_has_key(&device[2]));
+	/* An older edgefwd sets the `peer` line at each start. */
+	device[2] = (struct peer_setting){.key = {2}, .addr = {ip("10.80.0.2")}};
+	restart(*state);
+	assert_false(peer_has_key(&device[2]));
+	/* The machine has emptied its state directory, and is heard through a peer that was set by hand. */
+	c = member("c", "10.80.0.3", GOSSIP_ALIVE);
+	publish(&c, 2, "10.80.0.3", NULL);
+	assert_false(peer_has_key(&device[2]));
+	assert_true(is_named("belongs to a removed node"));
+	publish(&c, 3, "10.80.0.3", NULL);
+	(void)member("b", "10.80.0.2", GOSSIP_DEAD);
+	agent_node_restore(current->agent, "b", on_answer, NULL);
+	expect(0, "counts again");
+	settle();
+	assert_true(has(2, "10.80.0.2"));
+	node_stop(*state);
+}
+
+/* The `peer` line has a key from before a rotation, and this node has never had the removed node's record. */
+static void test_removal_when_the_record_names_no_key_then_the_peer_line_ends_too(void **state)
+{
+	begin(*state, 2, "10.80.0.2");
+	(void)member("b", "10.80.0.2", GOSSIP_DEAD);
+	remove_node("b");
+	assert_false(peer_has_key(&device[2]));
+	restart(*state);
+	assert_false(peer_has_key(&device[2]));
+	node_stop(*state);
+}
+
+static void test_removal_when_a_successor_has_the_key_then_it_keeps_its_peer(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 0, NULL);
+	b = member("b", "10.80.0.2", GOSSIP_DEAD);
+	publish(&b, 2, "10.80.0.2", NULL);
+	c = member("c", "10.80.0.2", GOSSIP_ALIVE);
+	publish(&c, 2, "10.80.0.2", NULL);
+	assert_false(is_named("is ignored"));
+	remove_node("b");
+	assert_true(has(2, "10.80.0.2"));
+	node_stop(*state);
+}
+
+static void test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes(void **state)
+{
+	const struct agent_guest guest = {.wg_pub = {4}, .addr = ip("fd80::4")};
+
+	begin(*state, 0, NULL);
+	agent_set_guests(current->agent, &guest, 1);
+	settle();
+	assert_true(has(4, "fd80::4"));
+	restart(*state);
+	assert_false(peer_has_key(&device[4]));
+	node_stop(*state);
+}
+
+static void test_check_when_another_node_holds_it_then_refuses(void **state)
+{
+	struct model_node self = {.mesh_addr = ip("10.80.0.1"), .wg_pub = {1}};
+	struct node *n = *state;
+	char path[96];
+	struct node_id b;
+	struct err e;
+
+	begin(n, 0, NULL);
+	b = member("b", "10.80.0.2", GOSSIP_ALIVE);
+	publish(&b, 2, "10.80.0.2", "fd80::2");
+	node_stop(n);
+	assert_int_equal(agent_peers_check(n->dir, &self, &e), 0);
+	self.mesh_addr2 = ip("fd80::2");
+	assert_int_equal(agent_peers_check(n->dir, &self, &e), -EEXIST);
+	assert_non_null(strstr(e.text, "fd80::2 belongs to"));
+	self = (struct model_node){.wg_pub = {2}};
+	assert_int_equal(agent_peers_check(n->dir, &self, &e), -EEXIST);
+	/* A file that was cut off counts for nothing, and edged starts with it. */
+	snprintf(path, sizeof(path), "%s/" FWD_PEERS_FILE, n->dir);
+	assert_int_equal(truncate(path, 130), 0);
+	assert_int_equal(agent_peers_check(n->dir, &self, &e), 0);
+	node_ready(n);
+	settle();
+	assert_true(has(2, "10.80.0.2"));
+	node_stop(n);
+}
+
+#define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(test_address_when_copied_then_the_first_holder_keeps_it_across_restarts),
+		CASE(test_key_when_copied_and_corrected_then_both_peers_stay),
+		CASE(test_address_when_it_is_the_gateway_then_ignored_and_named),
+		CASE(test_removal_when_all_restarts_then_it_holds_until_restored),
+		CASE(test_removal_when_the_record_names_no_key_then_the_peer_line_ends_too),
+		CASE(test_removal_when_a_successor_has_the_key_then_it_keeps_its_peer),
+		CASE(test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes),
+		CASE(test_check_when_another_node_holds_it_then_refuses),
+	};
+
+	cmocka_set_test_filter(getenv("T"));
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
