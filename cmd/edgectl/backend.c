@@ -8,7 +8,6 @@
 
 #include "bpf/dp_abi.h"
 #include "cmd/edgectl/edgectl.h"
-#include "edge/health/process_watch.h"
 
 static const char *flags(const msgpack_object *b)
 {
@@ -120,27 +119,6 @@ struct add_options {
 	const char *pid, *pidfile, *unit, *cgroup;
 };
 
-/* The request carries the one watched process as "KIND:VALUE". */
-static int set_watched(struct ctl_args *a, const char *kind, const char *value,
-		       const char *expected, struct err *e)
-{
-	int len;
-
-	if (!value)
-		return 0;
-	if (a->has & CTL_BIT(watched))
-		return err_set(e, -EINVAL,
-			       "only one of --pid, --pidfile, --unit and --cgroup can be given");
-	len = snprintf(a->watched, sizeof(a->watched), "%s:%s", kind, value);
-	if (len >= (int)sizeof(a->watched))
-		return err_set(e, -EINVAL, "--%s: got %zu bytes, expected at most %zu", kind,
-			       strlen(value), sizeof(a->watched) - strlen(kind) - 2);
-	if (watch_check(a->watched, NULL))
-		return err_set(e, -EINVAL, "--%s: got '%.60s', expected %s", kind, value, expected);
-	a->has |= CTL_BIT(watched);
-	return 0;
-}
-
 /* Splits [NODE/]SERVICE/ADDR:PORT into the parameters of backend.add. run_add() checks the node. */
 static int split_spec(struct ctl_args *a, struct err *e)
 {
@@ -169,10 +147,10 @@ static int check_add(struct ectl_line *l, struct err *e)
 	struct ctl_args *a = &l->args;
 	struct model_backend b;
 
-	if (split_spec(a, e) || set_watched(a, "pid", o->pid, "a process id", e) ||
-	    set_watched(a, "pidfile", o->pidfile, "an absolute path", e) ||
-	    set_watched(a, "unit", o->unit, "the name of a systemd unit", e) ||
-	    set_watched(a, "cgroup", o->cgroup, "an absolute path", e))
+	if (split_spec(a, e) || ctl_args_watch(a, "pid", o->pid, "a process id", e) ||
+	    ctl_args_watch(a, "pidfile", o->pidfile, "an absolute path", e) ||
+	    ctl_args_watch(a, "unit", o->unit, "the name of a systemd unit", e) ||
+	    ctl_args_watch(a, "cgroup", o->cgroup, "an absolute path", e))
 		return -EINVAL;
 	return ctl_args_backend(a, &b, e);
 }

@@ -39,6 +39,26 @@ static int ask_until(const struct ectl_line *l, struct ctl_client *c,
 
 /* ---- verify */
 
+static void show_correct(const msgpack_object *maps)
+{
+	static const struct {
+		const char *key, *noun;
+	} part[] = {{"nodes", "node"},
+		    {"backends", "backend"},
+		    {"services", "service"},
+		    {"rows", "row"},
+		    {"vips", "VIP"}};
+
+	fputs("maps: correct:", stdout);
+	for (size_t i = 0; i < sizeof(part) / sizeof(part[0]); i++) {
+		uint64_t count = ectl_uint(maps, part[i].key);
+
+		printf("%s %llu %s%s", i ? "," : "", (unsigned long long)count, part[i].noun,
+		       ectl_plural(count));
+	}
+	putchar('\n');
+}
+
 static void show_verify(const msgpack_object *r)
 {
 	const msgpack_object *maps = ectl_get(r, "maps");
@@ -47,13 +67,7 @@ static void show_verify(const msgpack_object *r)
 	if (!ectl_bool(maps, "is_read"))
 		ectl_line("maps: not compared: %s", ectl_text(maps, "text", text));
 	else if (!ectl_count(r, "differences"))
-		ectl_line("maps: correct: %llu nodes, %llu backends, %llu services, %llu "
-			  "rows, %llu VIPs",
-			  (unsigned long long)ectl_uint(maps, "nodes"),
-			  (unsigned long long)ectl_uint(maps, "backends"),
-			  (unsigned long long)ectl_uint(maps, "services"),
-			  (unsigned long long)ectl_uint(maps, "rows"),
-			  (unsigned long long)ectl_uint(maps, "vips"));
+		show_correct(maps);
 	else
 		puts("maps: DIFFERENT from what edged computed");
 	for (size_t i = 0; i < ectl_count(r, "differences"); i++) {

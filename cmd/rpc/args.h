@@ -111,7 +111,11 @@ const char *ctl_args_object(const struct ctl_args *a, char buf[CTL_OBJECT_TEXT])
 /* Whose change it is: "NAME (uid N)"; the name is the client's word, the number the kernel's. */
 void ctl_args_author(struct ctl_args *a, const struct ctl_signature *s, uid_t uid);
 
-/* What the arguments mean. */
+/* Sets `watched` to "KIND:VALUE" for the option --KIND. Does nothing if value is NULL. expected describes a valid value. */
+int ctl_args_watch(struct ctl_args *a, const char *kind, const char *value, const char *expected,
+		   struct err *e);
+
+/* What the arguments mean (args_model.c). */
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e);
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e);
 /* Only whether each policy is one by itself: what they are to change is the daemon's. */
