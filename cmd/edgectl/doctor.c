@@ -17,6 +17,7 @@
 #include "cmd/conf.h"
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/edgectl/mesh.h"
+#include "cmd/machine.h"
 #include "edge/ipc/run.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
@@ -313,7 +314,13 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 	size_t count;
 
 	if (ctl_connect(socket_path, &c, &e) || ectl_call(c, "status", &none, &result, &e)) {
-		find(d, BAD, "systemctl status edged; journalctl -u edged", "%s", e.text);
+		char why[MACHINE_TEXT_MAX];
+
+		find(d, BAD,
+		     d->has_conf && machine_is_copy(&d->conf, why)
+			     ? why
+			     : "systemctl status edged; journalctl -u edged",
+		     "%s", e.text);
 		ctl_disconnect(c);
 		return;
 	}

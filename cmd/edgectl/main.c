@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "cmd/machine.h"
 
 /* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
 static size_t json_flags(void)
@@ -105,6 +107,18 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 	return 0;
 }
 
+/* On a copy of another node's disk, edged refuses to start. */
+static void explain_copy(const char *socket_path)
+{
+	static struct conf conf;
+	char why[MACHINE_TEXT_MAX];
+	struct err e = {0};
+
+	if (!conf_load("/etc/edge/edge.conf", &conf, &e) && !strcmp(conf.control, socket_path) &&
+	    machine_is_copy(&conf, why))
+		ectl_error_line("edgectl: %s", why);
+}
+
 static int run(const struct ectl_line *l)
 {
 	enum ectl_exit status = ECTL_OK;
@@ -113,7 +127,9 @@ static int run(const struct ectl_line *l)
 	int rc = l->command->is_local ? 0 : ctl_connect(l->socket, &client, &e);
 
 	ectl_is_wide = l->is_wide;
-	if (!rc)
+	if (rc)
+		explain_copy(l->socket);
+	else
 		rc = (l->command->run ? l->command->run : ectl_ask_once)(l, client, &status, &e);
 	ctl_disconnect(client);
 	if (rc)

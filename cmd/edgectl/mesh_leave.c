@@ -13,13 +13,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/conf.h"
+#include "cmd/machine.h"
 #include "edge/ipc/run.h"
 
 #define ENDED_S 15 /* until edged, and edgefwd, have ended */
 
-/* What edged knows of this mesh is nothing for the next one: services, keys, members. The node's own key stays. */
-static int set_aside(const char *state_dir, char ret_dir[300], struct err *e)
+/* What edged knows of this mesh is nothing for the next one: services, keys, members. The node's own key stays,
+ * unless this machine is a copy and the key belongs to the original. */
+static int set_aside(const char *state_dir, bool is_copy, char ret_dir[300], struct err *e)
 {
 	char lock[300], from[600], to[900];
 	const struct dirent *entry;
@@ -49,8 +50,10 @@ static int set_aside(const char *state_dir, char ret_dir[300], struct err *e)
 
 		snprintf(from, sizeof(from), "%.280s/%s", state_dir, entry->d_name);
 		snprintf(to, sizeof(to), "%s/%s", ret_dir, entry->d_name);
-		if (lstat(from, &st) || !S_ISREG(st.st_mode) || !strcmp(entry->d_name, "lock") ||
-		    !strcmp(entry->d_name, "node.key"))
+		if (lstat(from, &st) || !S_ISREG(st.st_mode) || !strcmp(entry->d_name, "lock"))
+			continue;
+		if (!is_copy &&
+		    (!strcmp(entry->d_name, "node.key") || !strcmp(entry->d_name, MACHINE_FILE)))
 			continue;
 		rc = rename(from, to) ? errno : 0;
 	}
@@ -91,9 +94,9 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 				    "edged",	 "edgefwd", NULL};
 	const char *const device[] = {"ip", "link", "del", "dev", MESH_DEVICE, NULL};
 	const struct mesh_leave_options *o = l->options;
-	char aside[300] = "";
-	struct conf conf;
-	bool has_conf;
+	char aside[300] = "", why[MACHINE_TEXT_MAX];
+	struct conf conf = {0};
+	bool has_conf, is_copy;
 
 	(void)none;
 	(void)ret_exit;
@@ -113,6 +116,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 	if (!has_conf)
 		snprintf(conf.state_dir, sizeof(conf.state_dir), "/var/lib/edge");
 	*e = (struct err){0};
+	is_copy = machine_is_copy(&conf, why);
 	(void)run_program(leave, NULL, NULL, 0, e); /* it may not run */
 	usleep(1500000);			    /* for the word to get out */
 	(void)run_program(stop, NULL, NULL, 0, e);
@@ -126,11 +130,19 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 			(void)err_set(e, -errno, "%s: %s", files[i], strerror(errno));
 			return CTL_REFUSED;
 		}
-	if (access(conf.state_dir, F_OK) == 0 && set_aside(conf.state_dir, aside, e))
+	if (access(conf.state_dir, F_OK) == 0 && set_aside(conf.state_dir, is_copy, aside, e))
 		return CTL_REFUSED;
-	mesh_say(l,
-		 "this machine has left the mesh%s%s. Unless it will return, run 'edgectl mesh "
-		 "remove %s' on another node",
-		 aside[0] ? "; its old state is in " : "", aside, has_conf ? conf.name : "NAME");
+	if (is_copy)
+		mesh_say(l,
+			 "this copy has given up the original's keys and can join as a new node; "
+			 "its old state is in %s",
+			 aside);
+	else
+		mesh_say(l,
+			 "this machine has left the mesh%s%s. Unless it will return, run 'edgectl "
+			 "mesh "
+			 "remove %s' on another node",
+			 aside[0] ? "; its old state is in " : "", aside,
+			 has_conf ? conf.name : "NAME");
 	return 0;
 }
