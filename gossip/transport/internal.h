@@ -3,6 +3,7 @@
 #ifndef GOSSIP_TRANSPORT_INTERNAL_H
 #define GOSSIP_TRANSPORT_INTERNAL_H
 
+#include <net/if.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 
@@ -57,6 +58,10 @@ struct gossip_loop {
 	void (*close_cb)(void *arg);
 	void *close_arg;
 
+	char device[IF_NAMESIZE];  /* "": packets from all interfaces are accepted */
+	unsigned int device_index; /* that the sockets are restricted to; 0 without a device */
+	uv_timer_t device_timer;
+
 	struct loop_sock dgram, ping;
 	bool is_sending; /* a packet of the core's is being sent: it must not be called */
 	struct loop_failure failure[GOSSIP_FANOUT_MAX];
@@ -96,6 +101,11 @@ static inline void loop_malformed(struct gossip_loop *l)
 void loop_stranger_heard(struct gossip_loop *l, const struct gossip_addr *from);
 void loop_stranger_known(struct gossip_loop *l, const struct gossip_addr *from);
 
+/* device.c: finds the mesh device, once the datagram socket is open; filters a datagram socket; follows the device by name. */
+void loop_device_find(struct gossip_loop *l);
+int loop_device_filter(const struct gossip_loop *l, struct err *e);
+void loop_device_start(struct gossip_loop *l);
+
 /* direct.c: true if the opened datagram is a direct message, which has then been handled. */
 bool loop_direct_recv(struct gossip_loop *l, const struct node_id *sender,
 		      const struct gossip_addr *from, const uint8_t *msg, size_t len);
@@ -117,8 +127,12 @@ void loop_dgram_drain(struct loop_sock *s);
 void loop_dgram_send(struct gossip_loop *l, const struct gossip_packet *p);
 void loop_ping_send(struct gossip_loop *l, const struct gossip_packet *p);
 
-int loop_stream_socket(const struct gossip_addr *bind, int *ret_fd, struct err *e);
+/* device_index 0: on all interfaces. */
+int loop_stream_socket(const struct gossip_addr *bind, unsigned int device_index, int *ret_fd,
+		       struct err *e);
 int loop_stream_start(struct gossip_loop *l);
+/* Closes the listener and its connections. loop_stream_start() may follow once listener.data is NULL. */
+void loop_stream_stop(struct gossip_loop *l);
 void loop_stream_send(struct gossip_loop *l, const struct gossip_packet *p);
 void loop_stream_sweep(struct gossip_loop *l, uint64_t now_ms);
 void loop_stream_close_all(struct gossip_loop *l);

@@ -322,24 +322,28 @@ static int open_sockets(struct gossip_loop *l, struct err *e)
 		if (getsockname(l->dgram.fd, (struct sockaddr *)&sa, &sa_len) < 0)
 			return err_set(e, -errno, "getsockname: %s", strerror(errno));
 		loop_addr_of((struct sockaddr *)&sa, &l->self);
-		r = loop_stream_socket(&l->self, &l->listen_fd, e);
+		loop_device_find(l);
+		r = loop_stream_socket(&l->self, l->device_index, &l->listen_fd, e);
 	}
 	if (r < 0)
 		return r;
 	any_port.port = 0;
-	return loop_dgram_socket(&any_port, l->cfg.device, &l->ping.fd, e);
+	r = loop_dgram_socket(&any_port, l->cfg.device, &l->ping.fd, e);
+	return r < 0 ? r : loop_device_filter(l, e);
 }
 
 static int start_handles(struct gossip_loop *l)
 {
 	int r;
 
-	/* these three can't fail in libuv 1.x */
+	/* these four can't fail in libuv 1.x */
 	uv_timer_init(l->uv, &l->timer);
+	uv_timer_init(l->uv, &l->device_timer);
 	uv_check_init(l->uv, &l->check);
 	uv_idle_init(l->uv, &l->idle);
-	l->timer.data = l->check.data = l->idle.data = l;
-	l->handle_count = 3;
+	l->timer.data = l->device_timer.data = l->check.data = l->idle.data = l;
+	l->handle_count = 4;
+	loop_device_start(l);
 	uv_check_start(&l->check, check_cb);
 	r = loop_dgram_start(l, &l->dgram);
 	if (r == 0)
@@ -425,6 +429,7 @@ void gossip_loop_close(struct gossip_loop *l, void (*cb)(void *arg), void *arg)
 	l->close_cb = cb;
 	l->close_arg = arg;
 	uv_close((uv_handle_t *)&l->timer, closed_cb);
+	uv_close((uv_handle_t *)&l->device_timer, closed_cb);
 	uv_close((uv_handle_t *)&l->check, closed_cb);
 	uv_close((uv_handle_t *)&l->idle, closed_cb);
 	if (l->dgram.l)

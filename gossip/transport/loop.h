@@ -14,8 +14,8 @@
  *           not open with our key ends its connection; when too many come in, those that have not yet shown a sealed
  *           message go first, the longest silent first.
  * Pings     16 bytes (magic "edP1", kind, 8-byte cookie) from a socket of their own on the mesh address, to ping_port
- * Device    sockets are bound to the address, not to the mesh device: a device that is taken away and made anew would
- *           leave a bound socket deaf for good. What arrives by another way is sealed, or it is nothing.
+ * Device    the datagram sockets and the listener accept packets only from the mesh device and from lo (device.c). The
+ *           device is followed by its name, so it may be deleted and created again
  * Errors    local send errors (EPERM too) and ICMP errors go to gossip_core_send_failed() as negative errno; a socket
  *           that is full for the moment is no error: up to LOOP_OUT_MAX datagrams wait for it
  * Limits    all buffers are made at open, but for streams: <= 64 KiB for each that comes in, <= LOOP_STREAM_BYTES_MAX
@@ -48,7 +48,7 @@ struct gossip_loop;
 
 struct gossip_loop_config {
 	struct gossip_addr bind;  /* own mesh address and port */
-	const char *device;	  /* its name, for error texts only; may be NULL */
+	const char *device;	  /* name of the mesh device; NULL or lo: all interfaces */
 	uint16_t ping_port;	  /* destination port of data-path pings; 0 = send none */
 	uint32_t stream_idle_ms;  /* 0 = LOOP_STREAM_IDLE_MS */
 	struct gossip_core *core; /* borrowed; outlives the loop */

@@ -443,7 +443,8 @@ void loop_stream_sweep(struct gossip_loop *l, uint64_t now_ms)
 				 : now_ms + l->idle_ms / SWEEPS_PER_IDLE + 1;
 }
 
-int loop_stream_socket(const struct gossip_addr *bind_addr, int *ret_fd, struct err *e)
+int loop_stream_socket(const struct gossip_addr *bind_addr, unsigned int device_index, int *ret_fd,
+		       struct err *e)
 {
 	struct sockaddr_storage sa;
 	socklen_t sa_len = loop_sockaddr(bind_addr, &sa);
@@ -456,6 +457,8 @@ int loop_stream_socket(const struct gossip_addr *bind_addr, int *ret_fd, struct 
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
 	    (sa.ss_family == AF_INET6 &&
 	     setsockopt(fd, SOL_IPV6, IPV6_V6ONLY, &one, sizeof(one)) < 0) ||
+	    (device_index && setsockopt(fd, SOL_SOCKET, SO_BINDTOIFINDEX, &device_index,
+					sizeof(device_index)) < 0) ||
 	    bind(fd, (struct sockaddr *)&sa, sa_len) < 0 || listen(fd, BACKLOG) < 0)
 		r = err_set(e, -errno, "gossip: TCP port %u: %s%s", bind_addr->port,
 			    strerror(errno),
@@ -483,15 +486,24 @@ int loop_stream_start(struct gossip_loop *l)
 
 static void listener_closed_cb(uv_handle_t *h)
 {
-	loop_handle_closed(h->data);
+	struct gossip_loop *l = h->data;
+
+	h->data = NULL;
+	loop_handle_closed(l);
+}
+
+void loop_stream_stop(struct gossip_loop *l)
+{
+	while (!LIST_EMPTY(&l->in))
+		conn_close(LIST_FIRST(&l->in));
+	l->is_accept_due = false;
+	if (l->listener.data && !uv_is_closing((uv_handle_t *)&l->listener))
+		uv_close((uv_handle_t *)&l->listener, listener_closed_cb);
 }
 
 void loop_stream_close_all(struct gossip_loop *l)
 {
-	while (!LIST_EMPTY(&l->in))
-		conn_close(LIST_FIRST(&l->in));
 	while (!LIST_EMPTY(&l->out))
 		conn_close(LIST_FIRST(&l->out));
-	if (l->listener.data)
-		uv_close((uv_handle_t *)&l->listener, listener_closed_cb);
+	loop_stream_stop(l);
 }
