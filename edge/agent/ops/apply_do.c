@@ -127,16 +127,21 @@ static int remove_one(struct agent *a, const struct model_declared *d, struct do
 	return agent_ops_commit(a, d->kind, key, NULL, 0, "", on_stored, doing);
 }
 
-static void let_go(struct agent *a, const struct model_declared *d)
+static void let_go(struct agent *a, const struct model_declared *d, struct doing *doing)
 {
+	size_t len = strlen(doing->text);
 	char key[MODEL_KEY_MAX];
 	struct own_backend *o;
+	int err;
 
 	agent_declared_key(d, key);
 	o = agent_own_find(a, key);
 	if (o)
 		agent_own_remove(a, o);
-	agent_backend_forget(a, key);
+	err = agent_backend_forget(a, key);
+	if (err)
+		snprintf(doing->text + len, sizeof(doing->text) - len,
+			 "; the drain of %s stays on record: %s", key, agent_ops_del_error(err));
 }
 
 static void say_count(const struct agent *a, const struct agent_changes *c, struct doing *doing)
@@ -203,7 +208,7 @@ void agent_changes_do(struct agent *a, struct agent_changes *c, agent_cb cb, voi
 		const struct model_declared *was = c->one[done[--done_count]].was;
 
 		if (was->kind == MODEL_KIND_BACKEND)
-			let_go(a, was);
+			let_go(a, was, doing);
 	}
 	free(done);
 	agent_pump(a);

@@ -235,6 +235,7 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 	char text[AGENT_TEXT_MAX];
 	struct named n;
 	struct err e = {0};
+	int err;
 
 	agent_ops_refresh(a);
 	if (!find_named(a, spec, &n, &e) && !n.own)
@@ -254,8 +255,17 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 	n.own = agent_own_find(a, n.key);
 	if (n.own)
 		agent_own_remove(a, n.own);
-	agent_backend_forget(a, n.key);
+	err = agent_backend_forget(a, n.key);
+	if (err)
+		agent_ops_note(a, arg, "its drain stays on record", err);
 	agent_pump(a);
+}
+
+static int del_override(struct agent *a, const char *key)
+{
+	int err = gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE, key, true);
+
+	return agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, key) && err != -ENOENT ? err : 0;
 }
 
 static void override_key(const char *node, const char *key, char buf[OVERRIDE_TEXT])
@@ -263,16 +273,14 @@ static void override_key(const char *node, const char *key, char buf[OVERRIDE_TE
 	snprintf(buf, OVERRIDE_TEXT, "backend/%s/%s", node, key);
 }
 
-void agent_backend_forget(struct agent *a, const char *key)
+int agent_backend_forget(struct agent *a, const char *key)
 {
 	char override[OVERRIDE_TEXT];
 
 	override_key(a->cfg.self.name, key, override);
 	/* That there is none is no failure. */
 	(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_HEALTH, key, false);
-	if (agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override))
-		(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE, override,
-				      true);
+	return del_override(a, override);
 }
 
 void agent_backend_order_changed(struct agent *a, const char *override)
@@ -303,10 +311,13 @@ void agent_backend_orders(struct agent *a)
 	{
 		if (!o->is_order_gone)
 			continue;
-		o->is_order_gone = false;
 		o->model.is_draining = false;
 		len = model_backend_encode(&o->model, buf, sizeof(buf));
-		(void)agent_record_put(a, MODEL_KIND_BACKEND, o->key, buf, len, true);
+		if (agent_record_put(a, MODEL_KIND_BACKEND, o->key, buf, len, true))
+			o->model.is_draining = a->has_order_gone =
+				true; /* the next call tries again */
+		else
+			o->is_order_gone = false;
 	}
 	agent_pump(a);
 }
@@ -347,24 +358,41 @@ static void put_override(struct agent *a, const char *key, const struct agent_or
 			       text, cb, arg);
 }
 
-/* The backend's own record has the drain; the override beside it says who ordered it and why, and ends with it. */
-static void drain_own(struct own_backend *o, const char *override, bool is_drained,
-		      const struct agent_order *order, const char *text, agent_cb cb, void *arg)
+/* The backend's own record has the drain. The override beside it only says who ordered it and why, so a node that may not
+ * write shared records can still drain its backends. */
+static void drain_own(struct own_backend *o, const char *override, const struct agent_order *order,
+		      const char *text, agent_cb cb, void *arg)
 {
 	struct agent *a = o->agent;
 	uint8_t buf[RECORD_VALUE_MAX];
-	int len = agent_drain_encode(order, buf);
+	int err, len = agent_drain_encode(order, buf);
 
-	o->model.is_draining = is_drained;
+	o->model.is_draining = true;
 	if (put_backend(o, text, cb, arg)) {
-		o->model.is_draining = !is_drained;
+		o->model.is_draining = false;
 		return;
 	}
-	if (!is_drained && agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override))
-		(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE, override,
-				      true);
-	if (is_drained)
-		(void)agent_record_put(a, MODEL_KIND_OVERRIDE, override, buf, len, true);
+	err = agent_record_put(a, MODEL_KIND_OVERRIDE, override, buf, len, true);
+	if (err)
+		agent_ops_note(a, arg, "author and reason are not recorded", err);
+	agent_pump(a);
+}
+
+/* An override that stands keeps the backend out by itself, so it goes first. */
+static void undrain_own(struct own_backend *o, const char *override, const char *text, agent_cb cb,
+			void *arg)
+{
+	struct agent *a = o->agent;
+	int err = del_override(a, override);
+
+	if (err && agent_override_stands(a, override, agent_unix_ms() / 1000)) {
+		agent_ops_refuse(cb, arg, err, "backend %s stays drained: %s", o->key,
+				 agent_ops_del_error(err));
+		return;
+	}
+	o->model.is_draining = false;
+	if (put_backend(o, text, cb, arg))
+		o->model.is_draining = true;
 	agent_pump(a);
 }
 
@@ -390,8 +418,10 @@ void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 	snprintf(text, sizeof(text), "backend %s/%s %s%s", n.node, n.key,
 		 is_drained ? "drains" : "serves again", is_timed ? ", for a time" : "");
 	/* Only an override can expire, so a drain with an expiry is an override alone. */
-	if (n.own && n.own->model.is_draining != is_drained && !is_timed)
-		drain_own(n.own, override, is_drained, order, text, cb, arg);
+	if (n.own && !n.own->model.is_draining && is_drained && !is_timed)
+		drain_own(n.own, override, order, text, cb, arg);
+	else if (n.own && n.own->model.is_draining && !is_drained)
+		undrain_own(n.own, override, text, cb, arg);
 	else if (!is_drained && before)
 		(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, override, NULL, 0, text, cb, arg);
 	else if (is_timed || (is_drained && (before ? before->override.expires_unix_s : !n.own)))

@@ -76,6 +76,28 @@ struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
 	return NULL;
 }
 
+const char *agent_ops_del_error(int err)
+{
+	if (err == -ENOSPC)
+		return "too many deletions wait until every node has seen them; see edgectl status";
+	return agent_record_error(err);
+}
+
+void agent_ops_note(struct agent *a, const void *arg, const char *what, int err)
+{
+	struct agent_op *op;
+	size_t len;
+
+	TAILQ_FOREACH_REVERSE(op, &a->ops, agent_ops, link)
+	if (op->arg == arg)
+		break;
+	if (!op)
+		return;
+	len = strlen(op->text);
+	snprintf(op->text + len, sizeof(op->text) - len, "; %s: %s", what,
+		 agent_ops_del_error(err));
+}
+
 int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
 		     const char *text, agent_cb cb, void *arg)
 {
@@ -98,7 +120,7 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 	if (err) {
 		free(op);
 		agent_ops_refuse(cb, arg, err, "%s can't be written: %s", key,
-				 agent_record_error(err));
+				 value ? agent_record_error(err) : agent_ops_del_error(err));
 		return err;
 	}
 	TAILQ_INSERT_TAIL(&a->ops, op, link);

@@ -14,6 +14,10 @@ void agent_ops_stored(int status, void *op);
  * On failure nothing has changed, and the operator has heard that. */
 int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
 		     const char *text, agent_cb cb, void *arg);
+/* Why a deletion failed. */
+const char *agent_ops_del_error(int err);
+/* A deletion that follows a successful agent_ops_commit() has failed: the pending answer for `arg` says `what` and why. */
+void agent_ops_note(struct agent *a, const void *arg, const char *what, int err);
 __attribute__((format(printf, 4, 5))) void agent_ops_refuse(agent_cb cb, void *arg, int err,
 							    const char *fmt, ...);
 /* Checks are made against what is known now, not against what the last computation saw. */
@@ -45,8 +49,8 @@ int agent_backend_clash(const struct agent *a, const struct model_backend *b,
 int agent_backend_begin(struct agent *a, const struct model_backend *b,
 			struct own_backend **ret_own, struct err *e);
 
-/* It is removed: its health goes with it, and an order to drain. */
-void agent_backend_forget(struct agent *a, const char *key);
+/* It is removed: its health goes with it, and an order to drain. An error: the order stays. */
+int agent_backend_forget(struct agent *a, const char *key);
 /* Writes the node's name and the key of "[NODE/]SERVICE/ADDR:PORT". -EINVAL. */
 int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MODEL_NAME_MAX],
 		       char ret_key[MODEL_KEY_MAX], struct err *e);

@@ -53,5 +53,9 @@ const char *agent_record_error(int err)
 	if (err == -EPROTONOSUPPORT)
 		return "this version cannot read the current record (see edgectl quarantine list); "
 		       "change the service on a newer node, or remove it and add it again";
+	if (err == -EPERM)
+		return "not permitted on this node, which is removed or not in service_writers; "
+		       "use "
+		       "another node";
 	return strerror(-err);
 }
