@@ -75,9 +75,10 @@ enum gossip_input_kind {
 	GOSSIP_IN_EVENT,  /* likewise, by what; number: its kind */
 	GOSSIP_IN_PUT_SUMMARY,
 	GOSSIP_IN_LOAD_SUMMARY, /* what: summary; buf: its value */
-	GOSSIP_IN_SET_FORWARDER
+	GOSSIP_IN_SET_FORWARDER,
+	GOSSIP_IN_SET_REGION_GONE /* key: its name */
 };
-#define GOSSIP_IN_LAST GOSSIP_IN_SET_FORWARDER
+#define GOSSIP_IN_LAST GOSSIP_IN_SET_REGION_GONE
 struct gossip_input {
 	enum gossip_input_kind kind;
 	uint64_t now_ms, number; /* number: via, error, record kind, generation, count of items */
@@ -254,6 +255,9 @@ struct gossip_summary {
  * -ENOTSUP | -EINVAL a name, or this node's own region | -EBADMSG hash or length | -ENOSPC | -ENOMEM */
 int gossip_core_load_summary(struct gossip_core *c, const struct gossip_summary *s);
 
+/* Every node that the region's summary names is removed. While such a region is dead, tombstones do not wait for it. */
+void gossip_core_set_region_gone(struct gossip_core *c, const char *name, bool is_gone);
+
 struct gossip_region {
 	char name[GOSSIP_NAME_MAX];
 	bool is_own;
@@ -369,13 +373,15 @@ bool gossip_core_get_record(const struct gossip_core *c, const struct node_id *i
 bool gossip_core_has_yielded(const struct gossip_core *c, struct gossip_addr *ret_addr);
 
 /* Tombstones of shared records, and whom they wait for. They are collected when every member that was not removed, also the
- * dead and those that left, was seen to have them. */
+ * dead and those that left, was seen to have them. With has_regions, that includes the members of all other regions. */
 struct gossip_shared {
 	size_t tombstones;
 	size_t room;	     /* so many deletions can be begun here before -ENOSPC */
 	uint64_t floor;	     /* those with a counter up to here are gone */
 	bool is_waiting;     /* there are so many that they would go, but for */
 	struct node_id whom; /* who was longest not seen to have what we have */
+	char region
+		[GOSSIP_NAME_MAX]; /* instead of whom, if another region holds them up; else "" */
 };
 void gossip_core_shared(const struct gossip_core *c, struct gossip_shared *ret_shared);
 

@@ -294,7 +294,13 @@ static void add_tombstones(const struct ctl_look *l, struct problems *p)
 	gossip_core_shared(l->cfg->core, &shared);
 	if (!shared.is_waiting || shared.tombstones < TOMBSTONES_SHOWN)
 		return;
-	if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
+	if (shared.region[0])
+		add(p,
+		    "%zu deletions are remembered until every node of region %s has seen them; "
+		    "start or upgrade its nodes, or remove those that are gone with edgectl node "
+		    "rm",
+		    shared.tombstones, shared.region);
+	else if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
 		add(p,
 		    "%zu deletions are remembered until node %s (%s%s) has seen them; if it is "
 		    "gone for "

@@ -197,6 +197,7 @@ static void put_input(struct blackbox *b, const struct gossip_input *in)
 		break;
 	case GOSSIP_IN_PUT:
 	case GOSSIP_IN_DEL:
+	case GOSSIP_IN_SET_REGION_GONE:
 		e.key_len = (uint32_t)strnlen(key, RECORD_KEY_MAX + 1);
 		break;
 	case GOSSIP_IN_PUT_SUMMARY:

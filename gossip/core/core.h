@@ -76,6 +76,19 @@ struct rblob { /* one version, shared by the table and by events that wait */
 
 struct origin;
 
+/* What others are known to hold of this node's shared records. */
+struct shared_held {
+	uint64_t arrival; /* the records that arrived here up to this count (rec.arrival) */
+	uint64_t top;	  /* they know counters up to this one, and write above it */
+};
+static inline void shared_held_lower(struct shared_held *held, const struct shared_held *other)
+{
+	if (other->arrival < held->arrival)
+		held->arrival = other->arrival;
+	if (other->top < held->top)
+		held->top = other->top;
+}
+
 #define IDENT_MAX (1 + NODE_ID_BYTES + RECORD_KEY_MAX)
 
 struct rec { /* the version in force of one identity */
@@ -307,6 +320,7 @@ struct gossip_core {
 		strand_ms; /* when to write tombstones again that nobody else takes, 0 = there are none */
 	uint64_t floor; /* of shared tombstones; floor_ms: when to look again */
 	uint64_t floor_ms;
+	uint64_t floor_rose_ms; /* 0: not in this run */
 	size_t shared_tombstones;
 	uint32_t touch;
 	size_t own_tombstones;

@@ -10,6 +10,7 @@
  * counter. Every node: the members, and who ever wrote an own
  * record; these records, heads at least, outlive memories of members, and `standing` says that we know of the same ones, in
  * the same lives: a word given in a former life counts no more.
+ * Other regions say what their members have by receipts (region_receipts.c).
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -20,7 +21,8 @@
 #include "gossip/core/region.h"
 
 #define FLOOR_EVERY_MS 1000
-#define FLOOR_LIST_MAX 128 /* tombstones that one floor lets go; 4 bytes each of its value */
+#define FLOOR_STUCK_MS 30000 /* a floor that has not risen for so long is held up */
+#define FLOOR_LIST_MAX 128   /* tombstones that one floor lets go; 4 bytes each of its value */
 #define STRAND_MS                                                                                  \
 	1000 /* one that is no floor's to drop is written again after 1 to 5 s: the first one does it for all */
 #define STRAND_JITTER_MS 4000
@@ -191,8 +193,10 @@ static void take_floor(struct gossip_core *c, const struct floor *f)
 {
 	size_t i = 0;
 
-	if (f->to > c->floor)
+	if (f->to > c->floor) {
 		c->floor = f->to;
+		c->floor_rose_ms = c->now_ms;
+	}
 	while (i < c->rec_count) {
 		struct rec *r = c->recs[i];
 
@@ -252,35 +256,31 @@ void shared_confirm(struct gossip_core *c, struct member *m)
 }
 
 /* Who had our records the longest time ago, of members and of all who ever wrote a record; NULL: there is no other. */
-static const struct node_id *find_last(const struct gossip_core *c, uint64_t *ret_arrival,
-				       uint64_t *ret_top)
+const struct node_id *shared_held_by_members(const struct gossip_core *c,
+					     struct shared_held *ret_held)
 {
 	const struct node_id *last = NULL;
 	struct origin *o, *next;
 
-	*ret_arrival = *ret_top = UINT64_MAX;
+	*ret_held = (struct shared_held){UINT64_MAX, UINT64_MAX};
 	HASH_ITER(hh, c->origins, o, next)
 	{
 		if (o == c->own || o->stored_count == 0 || member_get(c, &o->id))
 			continue;
-		*ret_arrival = *ret_top = 0;
+		*ret_held = (struct shared_held){0};
 		last = &o->id;
 	}
 	for (size_t i = 0; i < c->ring_count; i++) {
 		const struct member *m = c->ring[i];
 		/* Started anew, it may have lost its disk, and learned from somebody who was away. */
 		bool is_same = m->has_life == origin_life(c, &m->id);
-		uint64_t has_arrival = is_same ? m->has_arrival : 0;
-		uint64_t has_top = is_same ? m->has_top : 0;
+		struct shared_held has = {is_same ? m->has_arrival : 0, is_same ? m->has_top : 0};
 
 		if (m->is_self || table_is_removed(c, &m->id))
 			continue;
-		if (!last || has_arrival < *ret_arrival) {
-			*ret_arrival = has_arrival;
+		if (!last || has.arrival < ret_held->arrival)
 			last = &m->id;
-		}
-		if (has_top < *ret_top)
-			*ret_top = has_top;
+		shared_held_lower(ret_held, &has);
 	}
 	return last;
 }
@@ -296,17 +296,19 @@ static int cmp_seq(const void *a, const void *b)
 /* The oldest tombstones that may go; the newest half of what is allowed stays. Returns how many. */
 static size_t find_floor(const struct gossip_core *c, struct rec **list, uint64_t *ret_to)
 {
-	uint64_t arrival, to;
+	struct shared_held held, elsewhere;
+	bool has_members = shared_held_by_members(c, &held);
 	size_t n = 0, count = 0;
 
-	if (!find_last(c, &arrival, &to))
+	if (!region_held_by_others(c, &elsewhere) && !has_members)
 		return 0; /* alone: who knows what we have forgotten */
+	shared_held_lower(&held, &elsewhere);
 	for (size_t i = 0; i < c->rec_count; i++)
 		if (!c->recs[i]->origin && c->recs[i]->blob->r.is_tombstone)
 			list[n++] = c->recs[i];
 	qsort(list, n, sizeof(*list), cmp_seq);
 	while (count < FLOOR_LIST_MAX && count + CORE_TOMBSTONES_MAX / 2 < n &&
-	       list[count]->arrival <= arrival && list[count]->blob->r.seq <= to)
+	       list[count]->arrival <= held.arrival && list[count]->blob->r.seq <= held.top)
 		count++;
 	/* Of those with one counter all or none. */
 	while (count > 0 && count < n && list[count]->blob->r.seq == list[count - 1]->blob->r.seq)
@@ -320,10 +322,13 @@ static size_t find_floor(const struct gossip_core *c, struct rec **list, uint64_
 static bool is_floor_known(const struct gossip_core *c)
 {
 	uint8_t key[2 * NODE_ID_BYTES];
+	struct shared_held elsewhere;
 	const struct rec *r;
 
 	hex_key(&c->self->id, key);
 	r = table_find(c, &c->self->id, RECORD_KIND_FLOOR, key, sizeof(key));
+	if (r && region_held_by_others(c, &elsewhere) && elsewhere.arrival < r->arrival)
+		return false;
 	for (size_t i = 0; r && i < c->ring_count; i++)
 		if (!c->ring[i]->is_self && c->ring[i]->state == GOSSIP_ALIVE &&
 		    c->ring[i]->has_arrival < r->arrival && !table_is_removed(c, &c->ring[i]->id))
@@ -337,6 +342,14 @@ static bool is_lowest_alive(const struct gossip_core *c)
 		if (c->ring[i]->state == GOSSIP_ALIVE && !table_is_removed(c, &c->ring[i]->id))
 			return false;
 	return true;
+}
+
+/* A node that has other regions may have no member to agree with: those regions name its members to it. */
+static bool knows_members(const struct gossip_core *c)
+{
+	if (gossip_core_region_count(c) > 1)
+		return !c->recall.is_on;
+	return c->seed_count == 0 || c->is_joined || c->has_agreed;
 }
 
 static void write_floor(struct gossip_core *c, struct rec *const *list, size_t count, uint64_t to)
@@ -368,11 +381,8 @@ void shared_tick(struct gossip_core *c)
 	if (c->now_ms < c->floor_ms)
 		return;
 	c->floor_ms = c->now_ms + FLOOR_EVERY_MS;
-	/* Of the nodes of other regions nobody here knows what they have. */
-	if (gossip_core_region_count(c) > 1)
-		return;
 	if (c->shared_tombstones <= CORE_TOMBSTONES_MAX || c->own->is_removed ||
-	    (c->seed_count > 0 && !c->is_joined && !c->has_agreed) || !is_lowest_alive(c) ||
+	    !knows_members(c) || !is_lowest_alive(c) || !region_is_collector(c) ||
 	    !is_floor_known(c))
 		return;
 	list = arena_malloc(c->shared_tombstones * sizeof(struct rec *));
@@ -384,16 +394,32 @@ void shared_tick(struct gossip_core *c)
 	arena_free(list);
 }
 
+/* Only speakers get receipts. The other nodes know no more than which regions are dead. */
+static bool is_held_up(const struct gossip_core *c, const struct region *r, uint64_t arrival)
+{
+	if (r->is_dead)
+		return true;
+	return c->regions->rank >= 0 && arrival < c->arrivals &&
+	       (!c->floor_rose_ms || c->now_ms >= c->floor_rose_ms + FLOOR_STUCK_MS);
+}
+
 void gossip_core_shared(const struct gossip_core *c, struct gossip_shared *ret_shared)
 {
-	uint64_t arrival, top;
-	const struct node_id *last = find_last(c, &arrival, &top);
+	struct shared_held held, elsewhere;
+	const struct node_id *last = shared_held_by_members(c, &held);
+	const struct region *region = region_held_by_others(c, &elsewhere);
 
 	*ret_shared = (struct gossip_shared){.tombstones = c->shared_tombstones, .floor = c->floor};
 	if (c->shared_tombstones < CORE_SHARED_TOMBSTONES_MAX)
 		ret_shared->room = CORE_SHARED_TOMBSTONES_MAX - c->shared_tombstones;
-	if (c->shared_tombstones <= CORE_TOMBSTONES_MAX || !last || arrival == c->arrivals)
+	if (c->shared_tombstones <= CORE_TOMBSTONES_MAX)
 		return;
-	ret_shared->is_waiting = true;
-	ret_shared->whom = *last;
+	if (region && elsewhere.arrival <= held.arrival &&
+	    is_held_up(c, region, elsewhere.arrival)) {
+		ret_shared->is_waiting = true;
+		memcpy(ret_shared->region, region->name, sizeof(ret_shared->region));
+	} else if (last && held.arrival != c->arrivals) {
+		ret_shared->is_waiting = true;
+		ret_shared->whom = *last;
+	}
 }

@@ -78,6 +78,9 @@ bool shared_is_collected(const struct gossip_core *c, const struct record *r, co
 bool shared_is_sane(const struct record *r);
 /* It has the very shared records that we have. */
 void shared_confirm(struct gossip_core *c, struct member *m);
+/* What all members of this region hold. Returns the member that holds least; NULL: there is no other node. */
+const struct node_id *shared_held_by_members(const struct gossip_core *c,
+					     struct shared_held *ret_held);
 void shared_tick(struct gossip_core *c);
 /* Write the same tombstone again, under a new counter. */
 int own_write_again(struct gossip_core *c, const struct record *r);

@@ -6,6 +6,7 @@
  * region_contacts.c   other regions' lowest nodes: cards, whose word counts, what is dead
  * region_messages.c   messages between regions, and what they bring
  * region_values.c     values in chunks, asked for and passed on; lists compared within a region
+ * region_receipts.c   which shared records all members of another region hold
  * region_schedule.c   when what is due; shared records on their way to other regions
  *
  * Speakers  the three lowest live ids of a region; they alone ask other regions. The two lowest send values.
@@ -58,6 +59,11 @@ struct region_value {
 	uint8_t bytes[];
 };
 
+struct region_mark {
+	struct wire_mark mark;
+	uint64_t arrival; /* core.arrivals when this node held the same records; 0: no mark */
+};
+
 /* A node of another region that speaks for it, or may. */
 struct region_slot {
 	struct member *m;    /* not one of core.members; NULL: free */
@@ -67,6 +73,9 @@ struct region_slot {
 	uint64_t
 		told_cards; /* hash of our lowest cards that it has; sent_cards: the probe that is out brings them */
 	uint64_t sent_cards;
+	struct shared_held held; /* by its region, as its last message said */
+	struct region_mark pending,
+		confirmed; /* its marks, before and after our members hold them */
 };
 
 struct region_incoming {
@@ -87,6 +96,7 @@ struct region {
 	struct region_slot slot[REGION_SLOTS];
 	/* what all views of our region come to */
 	bool is_dead, is_told;
+	bool is_gone; /* gossip_core_set_region_gone() */
 	uint64_t since_ms, heard_ms;
 	struct node_id counts; /* whose state counts; zero: nobody's */
 	uint8_t wanted[4];     /* number of whose state should, by the views */
@@ -198,6 +208,17 @@ void region_announce(struct gossip_core *c, const struct region *r, const struct
 void region_tell_inside(struct gossip_core *c, struct region *r);
 void region_on_digest(struct gossip_core *c, struct member *from, uint64_t digest);
 void region_on_list(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
+
+/* region_receipts.c */
+/* Into a message for `s`, which may be NULL. */
+void region_put_receipt(struct gossip_core *c, struct wire_out *o, struct region_slot *s);
+/* For each message of `s` that has a digest. */
+void region_on_receipt(struct gossip_core *c, struct region_slot *s, const struct wire_msg *msg);
+/* What all other regions hold. Returns a dead region, or the one that holds least; NULL: there is no other region. */
+const struct region *region_held_by_others(const struct gossip_core *c,
+					   struct shared_held *ret_held);
+/* The region with the lowest name writes the floor. Always true in flat mode. */
+bool region_is_collector(const struct gossip_core *c);
 
 /* region_schedule.c */
 void region_tick(struct gossip_core *c);

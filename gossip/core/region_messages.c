@@ -124,6 +124,7 @@ void region_hello(struct gossip_core *c, struct region *r, struct region_slot *s
 	s->cookie = core_random(c);
 	s->sent_ms = c->now_ms;
 	begin(c, &o, s->cookie, is_stranger ? WIRE_F_STRANGER : 0, r);
+	region_put_receipt(c, &o, s);
 	wire_list_begin(&o, WIRE_K_CARDS);
 	if (hash != s->told_cards)
 		add_own_cards(c, &o, true);
@@ -135,12 +136,14 @@ void region_hello(struct gossip_core *c, struct region *r, struct region_slot *s
 }
 
 /* `s` NULL: we keep no place for it. */
-static void answer(struct gossip_core *c, struct region *r, const struct node_id *id,
-		   const struct gossip_addr *addr, const struct wire_msg *msg)
+static void answer(struct gossip_core *c, struct region *r, struct region_slot *s,
+		   const struct node_id *id, const struct gossip_addr *addr,
+		   const struct wire_msg *msg)
 {
 	struct wire_out o;
 
 	begin(c, &o, msg->cookie, WIRE_F_REPLY, r);
+	region_put_receipt(c, &o, s);
 	wire_list_begin(&o, WIRE_K_CARDS);
 	if (msg->flags & WIRE_F_STRANGER) {
 		add_own_cards(c, &o, true);
@@ -258,12 +261,14 @@ static void on_region(struct gossip_core *c, struct region *r, struct region_slo
 		s->told_cards = s->sent_cards;
 	}
 	take_entries(c, id, addr, msg);
-	if (s && msg->has_digest)
+	if (s && msg->has_digest) {
+		region_on_receipt(c, s, msg);
 		compare_shared(c, s, msg);
+	}
 	if (msg->flags & WIRE_F_WANT)
 		region_on_wants(c, msg, addr);
 	if (msg->has_cookie && !is_reply)
-		answer(c, r, id, addr, msg);
+		answer(c, r, s, id, addr, msg);
 }
 
 /* The sender's own card, if it shows one: of which region is it? */

@@ -337,6 +337,27 @@ static int read_range(struct mp_reader *r, struct wire_msg *m)
 	return 0;
 }
 
+static int read_mark(struct mp_reader *r, struct wire_mark *mark)
+{
+	if (mp_read_uint(r, UINT64_MAX, &mark->boot_nonce) ||
+	    mp_read_uint(r, UINT64_MAX, &mark->arrival) ||
+	    mp_read_uint(r, RECORD_SEQ_MAX, &mark->top))
+		return -EBADMSG;
+	return 0;
+}
+
+static int read_receipt(struct mp_reader *r, struct wire_msg *m)
+{
+	size_t extra;
+
+	m->has_receipt = true;
+	if (element_begin(r, 7, &extra) || mp_read_uint(r, UINT64_MAX, &m->receipt.regions) ||
+	    read_mark(r, &m->receipt.mark) || read_mark(r, &m->receipt.receipt) ||
+	    element_end(r, extra))
+		return -EBADMSG;
+	return 0;
+}
+
 static int read_fixed(struct mp_reader *r, size_t len, const uint8_t **ret_data)
 {
 	size_t got;
@@ -350,7 +371,7 @@ static int read_field(struct mp_reader *r, uint64_t key, struct wire_msg *m)
 {
 	uint64_t v;
 
-	if (key > WIRE_K_SUMS)
+	if (key > WIRE_K_RECEIPT)
 		return mp_skip(r);
 	switch ((enum wire_key)key) {
 	case WIRE_K_VERSION:
@@ -397,6 +418,8 @@ static int read_field(struct mp_reader *r, uint64_t key, struct wire_msg *m)
 		return read_list(r, WIRE_K_REGIONS, &m->regions);
 	case WIRE_K_SUMMARY:
 		return read_summary(r, m);
+	case WIRE_K_RECEIPT:
+		return read_receipt(r, m);
 	case WIRE_K_SUMS:
 		return read_fixed(r, WIRE_BUCKETS * WIRE_BUCKET_BYTES, &m->sums);
 	}

@@ -54,6 +54,7 @@ enum wire_key {
 	WIRE_K_REGIONS = 16,
 	WIRE_K_SUMMARY = 17,
 	WIRE_K_SUMS = 20,
+	WIRE_K_RECEIPT = 21,
 };
 
 enum wire_flag {
@@ -141,6 +142,17 @@ struct wire_summary {
 	size_t len;
 };
 
+/* Between regions: who holds which shared records (region_receipts.c). */
+struct wire_mark {
+	uint64_t boot_nonce, arrival, top;
+};
+struct wire_receipt {
+	uint64_t regions;      /* hash of the names of the regions that the sender knows */
+	struct wire_mark mark; /* names the shared records that the sender holds now */
+	struct wire_mark
+		receipt; /* a mark of the receiver that the sender's whole region holds, or zeros */
+};
+
 struct wire_list {
 	struct mp_reader r;
 	size_t count;
@@ -164,7 +176,8 @@ struct wire_msg {
 	unsigned int type; /* enum wire_type, or one of the future */
 	unsigned int flags;
 	uint32_t version; /* also after -EPROTONOSUPPORT */
-	bool has_cookie, has_target, has_digest, has_range, has_standing, has_regions, has_summary;
+	bool has_cookie, has_target, has_digest, has_range, has_standing, has_regions, has_summary,
+		has_receipt;
 	uint64_t cookie;
 	struct node_id target;
 	uint8_t root[16];
@@ -172,6 +185,7 @@ struct wire_msg {
 	struct node_id range_lo, range_hi;
 	struct wire_list cards, votes, records, seen, origins, deltas, keys, regions;
 	struct wire_summary summary;
+	struct wire_receipt receipt;
 	const uint8_t *buckets; /* WIRE_BUCKETS * WIRE_BUCKET_BYTES, or NULL */
 	const uint8_t *mask;	/* WIRE_MASK_BYTES, or NULL */
 	const uint8_t *sums;	/* WIRE_BUCKETS * WIRE_BUCKET_BYTES, or NULL */
@@ -220,6 +234,7 @@ void wire_put_flags(struct wire_out *o, unsigned int flags);
 void wire_put_range(struct wire_out *o, const struct node_id *lo, const struct node_id *hi);
 void wire_put_buckets(struct wire_out *o, const uint8_t *buckets);
 void wire_put_sums(struct wire_out *o, const uint8_t *sums);
+void wire_put_receipt(struct wire_out *o, const struct wire_receipt *w);
 /* The mask may be written again later, while a message is still open. */
 void wire_put_mask(struct wire_out *o, const uint8_t *mask);
 void wire_patch_mask(struct wire_out *o, const uint8_t *mask);

@@ -168,6 +168,22 @@ void wire_put_sums(struct wire_out *o, const uint8_t *sums)
 	bin(o, sums, WIRE_BUCKETS * WIRE_BUCKET_BYTES);
 }
 
+static void mark_out(struct wire_out *o, const struct wire_mark *mark)
+{
+	num(o, mark->boot_nonce);
+	num(o, mark->arrival);
+	num(o, mark->top);
+}
+
+void wire_put_receipt(struct wire_out *o, const struct wire_receipt *w)
+{
+	field(o, WIRE_K_RECEIPT);
+	msgpack_pack_array(&o->pk, 7);
+	num(o, w->regions);
+	mark_out(o, &w->mark);
+	mark_out(o, &w->receipt);
+}
+
 void wire_put_mask(struct wire_out *o, const uint8_t *mask)
 {
 	field(o, WIRE_K_MASK);

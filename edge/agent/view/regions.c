@@ -102,19 +102,49 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 	return false;
 }
 
+static bool has_moved(const struct agent *a, const struct agent_region *from,
+		      const struct node_id *id)
+{
+	struct gossip_member m;
+
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
+
+		for (size_t k = 0;
+		     r != from && !r->is_dead && r->summary && k < r->summary->node_count; k++)
+			if (!node_id_cmp(&r->summary->node[k].id, id))
+				return true;
+	}
+	return gossip_core_member_get(a->core, id, &m);
+}
+
 bool agent_region_is_gone(const struct agent *a, const char *name)
 {
 	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
 		const struct agent_region *r = a->regions->r[i];
-		size_t left = 0;
 
 		if (strcmp(r->name, name) != 0 || !r->summary)
 			continue;
 		for (size_t k = 0; k < r->summary->node_count; k++)
-			left += !is_removed(a, &r->summary->node[k].id);
-		return !left;
+			if (!is_removed(a, &r->summary->node[k].id) &&
+			    !has_moved(a, r, &r->summary->node[k].id))
+				return false;
+		return true;
 	}
 	return false;
+}
+
+void agent_regions_tick(struct agent *a)
+{
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		struct agent_region *r = a->regions->r[i];
+		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
+
+		if (is_gone != r->is_gone)
+			gossip_core_set_region_gone(a->core, r->name, is_gone);
+		r->is_gone = is_gone;
+	}
+	agent_regions_store(a, false);
 }
 
 /* By number, with which ids begin; what members are comes first, then regions by name. */

@@ -14,6 +14,7 @@ struct agent_region {
 	uint8_t down[GOSSIP_DOWN_MAX][4];
 	size_t down_count;
 	bool is_unstored;
+	bool is_gone; /* as the core was last told */
 	uint64_t stored_ms;
 };
 
@@ -27,7 +28,7 @@ struct agent_regions {
 	char clash_text[AGENT_TEXT_MAX]; /* of the last view: a number that two have, "" = none */
 };
 
-/* All nodes that it had were removed. */
+/* All nodes that it had were removed, or have moved to another region. */
 bool agent_region_is_gone(const struct agent *a, const char *name);
 
 #endif

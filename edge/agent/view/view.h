@@ -128,6 +128,8 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 size_t agent_regions_problems(const struct agent *a, char (*text)[AGENT_TEXT_MAX], size_t max);
 /* regions_store.c */
 void agent_regions_load(struct agent *a);
+/* Tells the core which regions are gone, and stores the summaries that are due. */
+void agent_regions_tick(struct agent *a);
 void agent_regions_store(struct agent *a, bool is_last);
 
 /* ---- peer_checks.c */
