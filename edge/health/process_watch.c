@@ -107,8 +107,8 @@ int watch_check(const char *spec, struct err *e)
 		is_good = false;
 	}
 	return is_good ? 0
-		       : err_set(e, -EINVAL, "watch: got '%.60s', want %s behind %s", spec,
-				 kind == PID	? "the number of a process"
+		       : err_set(e, -EINVAL, "watch: got '%.60s', want %s after %s", spec,
+				 kind == PID	? "a process id"
 				 : kind == UNIT ? "a systemd unit name"
 						: "an absolute path",
 				 prefix[kind]);

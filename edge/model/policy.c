@@ -28,7 +28,7 @@ static const struct policy {
 #define PPS(field)                                                                                 \
 	{                                                                                          \
 #field, NUMBER, AT(field), MODEL_PPS_MAX,                                          \
-			{NULL }, "1..1000000000 a second, or off"                                  \
+			{NULL }, "1 to 1000000000 packets per second, or off"                      \
 	}
 #define SWITCH(name, field)                                                                        \
 	{                                                                                          \
@@ -42,8 +42,8 @@ static const struct policy {
 	 "5tuple, source or packet"},
 	PPS(pps),
 	PPS(source_pps),
-	{"prefix4", BITS, AT(prefix4), 32, {NULL}, "1..32 bits, or off"},
-	{"prefix6", BITS, AT(prefix6), 128, {NULL}, "1..128 bits, or off"},
+	{"prefix4", BITS, AT(prefix4), 32, {NULL}, "a prefix length from 1 to 32, or off"},
+	{"prefix6", BITS, AT(prefix6), 128, {NULL}, "a prefix length from 1 to 128, or off"},
 	PPS(syn_pps),
 	PPS(hop_pps),
 	{"return", WORD, AT(is_direct), 1, {"edge", "direct"}, "edge or direct"},
@@ -51,9 +51,9 @@ static const struct policy {
 	SWITCH("reject", is_rejecting),
 	SWITCH("quic", is_quic),
 	SWITCH("closed", is_closed),
-	{"eject", BITS, AT(eject_pct), 100, {NULL}, "1..100 percent, or off"},
-	{"spill", BITS, AT(spill_pct), 100, {NULL}, "1..100 percent, or off"},
-	{"panic", BITS, AT(panic_pct), 100, {NULL}, "1..100 percent, or off"},
+	{"eject", BITS, AT(eject_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
+	{"spill", BITS, AT(spill_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
+	{"panic", BITS, AT(panic_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
 	{"slow_start", SECONDS, AT(slow_start_s), 3600, {NULL}, "a duration from 1s to 1h, or off"},
 	{"udp_idle", SECONDS, AT(udp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
 	{"tcp_idle", SECONDS, AT(tcp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
@@ -267,7 +267,7 @@ int model_policy_check(const struct model_service *s, struct err *e)
 		return err_set(
 			e, -EINVAL,
 			"policy hash=packet: the service has a TCP port, and the packets of a "
-			"connection must reach one backend; want 5tuple or source");
+			"connection must reach one backend; use hash=5tuple or hash=source");
 	if (p->is_quic && !model_service_has_proto(s, IPPROTO_UDP))
 		return err_set(e, -EINVAL, "policy quic=on: the service has no UDP port");
 	if (p->syn_pps && !model_service_has_proto(s, IPPROTO_TCP))
@@ -282,7 +282,7 @@ int model_policy_check(const struct model_service *s, struct err *e)
 		return err_set(e, -EINVAL, "policy tcp_idle: the service has no TCP port");
 	if ((p->prefix4 || p->prefix6) && !p->source_pps)
 		return err_set(e, -EINVAL,
-			       "policy prefix%d: it is for source_pps, which is not set",
+			       "policy prefix%d: it only affects source_pps; set source_pps too",
 			       p->prefix4 ? 4 : 6);
 	return 0;
 }

@@ -280,9 +280,10 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		 "of up to 16384 ports such as udp/5000-5999"},
 		{"dns", "192.0.2.1", "tcp/53", "hash=packet",
 		 "service add: policy hash=packet: the service has a TCP port, and the packets of "
-		 "a connection must reach one backend; want 5tuple or source"},
+		 "a connection must reach one backend; use hash=5tuple or hash=source"},
 		{"dns", "192.0.2.1", "udp/53", "pps=lots",
-		 "service add: policy pps: got 'lots', want 1..1000000000 a second, or off"},
+		 "service add: policy pps: got 'lots', want 1 to 1000000000 packets per second, or "
+		 "off"},
 		{"dns", "192.0.2.1", "udp/53", "hash=maglev",
 		 "service add: policy hash: got 'maglev', want 5tuple, source or packet"},
 		{"dns", NULL, "udp/53", NULL, "service add: --vip: at least one is required"},

@@ -58,8 +58,8 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy hash=x",
 		 "service add: policy hash: got 'x', want 5tuple, source or packet"},
 		{"service set dns", "the argument KEY=VALUE is missing"},
-		{"service set dns pps=x",
-		 "service set: policy pps: got 'x', want 1..1000000000 a second, or off"},
+		{"service set dns pps=x", "service set: policy pps: got 'x', want 1 to 1000000000 "
+					  "packets per second, or off"},
 		{"service rm dns --wide", "unknown option '--wide'"},
 		{"filter add deny", "the argument PREFIX is missing"},
 		{"filter add 192.0.2.0/24 deny",

@@ -330,7 +330,7 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		":4: vip: got '1.2.3', want an IPv4 or IPv6 address, not loopback\n",
 		":5: port: got 'http', want udp/PORT, tcp/PORT or a range",
 		":6: key: got 'colour', want vip, port or a policy such as ",
-		":7: policy pps: got '0', want 1..1000000000 a second, or off\n",
+		":7: policy pps: got '0', want 1 to 1000000000 packets per second, or off\n",
 		":8: pps: got '5', want this key only once\n",
 		":9: the service has no VIP; ",
 		":11: policy hash=packet: ",
