@@ -72,10 +72,9 @@ static int read_name(const char *method, const char *param, const char *text,
 		     char ret_name[MODEL_NAME_MAX], struct err *e)
 {
 	if (model_name_check(text))
-		return err_set(e, -EINVAL,
-			       "%s: %s: got '%.60s', want 1 to 31 of a-z, 0-9 and hyphens, none at "
-			       "either end",
-			       method, param, text);
+		return bad(e, method, param, text,
+			   "1 to 31 lowercase letters, digits and hyphens, with no hyphen at "
+			   "either end");
 	memcpy(ret_name, text, strlen(text) + 1); /* checked: it fits */
 	return 0;
 }

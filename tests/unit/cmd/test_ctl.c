@@ -417,8 +417,8 @@ static void test_verbs_when_refused_then_code_and_sentence_come_back(void **stat
 	must_refuse("service.rm", &a, -ENOENT, "there is no service x");
 	a = (struct ctl_args){.has = CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports), .name = "Bad"};
 	must_refuse("service.add", &a, -EINVAL,
-		    "service add: name: got 'Bad', want 1 to 31 of a-z, 0-9 and hyphens, none at "
-		    "either end");
+		    "service add: name: got 'Bad', expected 1 to 31 lowercase letters, digits and "
+		    "hyphens, with no hyphen at either end");
 	assert_int_equal(fake.verbs, 2);
 	must_refuse("no.such", NULL, -ENOSYS, "this edged has no method of that name");
 }

@@ -265,8 +265,8 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		{"dns", "192.0.2.1", "udp/53", "hash=5tuple", NULL},
 		{"dns", "2001:db8::1", "udp/5000-5999", "hash=packet", NULL},
 		{"Dns", "192.0.2.1", "udp/53", NULL,
-		 "service add: name: got 'Dns', want 1 to 31 of a-z, 0-9 and hyphens, none at "
-		 "either end"},
+		 "service add: name: got 'Dns', expected 1 to 31 lowercase letters, digits and "
+		 "hyphens, with no hyphen at either end"},
 		{"dns", "192.0.2.256", "udp/53", NULL,
 		 "service add: --vip: got '192.0.2.256', expected an IPv4 or IPv6 address"},
 		{"dns", "192.0.2.1", "sctp/53", NULL,
@@ -328,8 +328,8 @@ static void test_args_filter_when_value_is_wrong_then_says_what_was_wanted(void 
 		 "filter rm: prefix: got '192.0.2.0/33', expected an address, or a prefix such as "
 		 "192.0.2.0/24 or 2001:db8::/32 whose host bits are zero"},
 		{"deny", "::/0", "D",
-		 "filter add: service: got 'D', want 1 to 31 of a-z, 0-9 and hyphens, none at "
-		 "either end"},
+		 "filter add: service: got 'D', expected 1 to 31 lowercase letters, digits and "
+		 "hyphens, with no hyphen at either end"},
 	};
 
 	(void)state;
