@@ -87,7 +87,8 @@ static void look_again(struct keeper *k)
 	static const struct nl_cbs nobody;
 	int rc = -ENOBUFS;
 
-	keeper_log("warn", "netlink_overrun", "text=\"looking at everything again\"");
+	keeper_log("warn", "netlink_overrun",
+		   "text=\"kernel notifications were lost; reading interfaces and routes again\"");
 	for (int i = 0; rc == -ENOBUFS && i < OVERRUNS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
 	k->is_scan_due = k->is_host_dirty = k->is_routes_dirty = k->is_own_dirty = true;
@@ -140,8 +141,8 @@ static void switch_tick(struct keeper *k)
 		k->filled_ticks = is_filled ? k->filled_ticks + 1 : 0;
 		if (k->tick_count % WAIT_TICKS == 1 && !is_filled)
 			keeper_log("warn", "upgrade_waits",
-				   "text=\"programs of ABI %u go on until an edged of ABI %u has "
-				   "filled its maps: restart edged\"",
+				   "text=\"the programs of ABI %u keep forwarding until an edged "
+				   "of ABI %u has filled the new maps; restart edged\"",
 				   old, DP_ABI_VERSION);
 		if (k->filled_ticks < FILLED_TICKS)
 			return;
@@ -154,7 +155,8 @@ static void switch_tick(struct keeper *k)
 	} else if (!k->is_switch_stuck) {
 		k->is_switch_stuck = true;
 		keeper_log("error", "upgrade_incomplete",
-			   "text=\"interfaces that failed keep programs of ABI %u; trying again\"",
+			   "text=\"some interfaces could not be upgraded and still run the "
+			   "programs of ABI %u; retrying\"",
 			   old);
 	}
 }
@@ -204,7 +206,7 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 		return keeper_vip_request(k, msg, e);
 	if (!k->wg)
 		return err_set(e, -EPERM,
-			       "WireGuard is not managed here (mesh wireguard = manual)");
+			       "WireGuard is not managed on this node ([mesh] wireguard = manual)");
 	int rc = keeper_wg_request(k->wg, peer, msg, e);
 
 	return rc < 0 ? rc : 1;
@@ -243,7 +245,7 @@ static void hello_cb(void *arg)
 
 static void gone_cb(void *arg)
 {
-	keeper_log("info", "peer_gone", "text=\"routes stay\"");
+	keeper_log("info", "peer_gone", "text=\"edged disconnected; the VIP routes are kept\"");
 	keeper_vip_peer_gone(arg);
 }
 
