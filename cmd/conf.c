@@ -159,7 +159,7 @@ static int parse_listen(struct conf *c, const struct key *k, const char *value)
 		c->monitor_port = 0;
 		return 0;
 	}
-	if (ip_parse_addr_port(value, &a, &port) || !ip_is_loopback(&a))
+	if (ip_parse_addr_port(value, &a, &port) || ip_is_multicast(&a))
 		return -EINVAL;
 	c->monitor_addr = a;
 	c->monitor_port = port;
@@ -315,6 +315,7 @@ static const struct key keys[] = {
 	{"node", "state_dir", 0, parse_path, AT(state_dir), .want = WANT_PATH, .def = "/var/lib/edge"},
 	{"node", "control", 0, parse_path, AT(control), .want = WANT_PATH, .def = "/run/edge/edged.sock"},
 	{"node", "group", 0, parse_text, AT(group), .max = 32, .want = "a group name", .def = "edge"},
+	{"node", "read_group", 0, parse_text, AT(read_group), .max = 32, .want = "a group name"},
 	{"mesh", "device", KEY_REQUIRED, parse_text, AT(mesh_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "address", LIST(mesh_addr, mesh_addr_count) | KEY_REQUIRED, .parse = parse_address,
@@ -343,7 +344,7 @@ static const struct key keys[] = {
 	{"regions", "mode", 0, parse_mode, .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names, nearest first, blanks between"},
-	{"monitor", "listen", 0, parse_listen, .want = "off, or ADDRESS:PORT of a loopback address",
+	{"monitor", "listen", 0, parse_listen, .want = "off, or the ADDRESS:PORT to listen on",
 	 .def = "127.0.0.1:7947"},
 	{"forwarder", "socket", 0, parse_path, AT(fwd_socket), .want = WANT_PATH, .def = "/run/edge/edgefwd.sock"},
 	{"forwarder", "pin_dir", 0, parse_path, AT(pin_dir), .want = WANT_PATH, .def = "/sys/fs/bpf/edge"},

@@ -5,7 +5,7 @@
  * Unknown sections and keys, doubled keys and values, and missing required keys are faults. Keys marked * may repeat, one
  * value a line. cmd/files/reader.h says what a line may look like, man edge.conf says more.
  *
- * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge)
+ * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group
  * [mesh]       device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
  *              endpoint (ADDR:PORT) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it);
@@ -14,7 +14,7 @@
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
  * [regions]    mode (flat | summaries), order * (names, blanks between)
- * [monitor]    listen (127.0.0.1:7947; off): loopback addresses alone
+ * [monitor]    listen (127.0.0.1:7947; off)
  * [forwarder]  socket (/run/edge/edgefwd.sock), pin_dir (/sys/fs/bpf/edge), user (edge), rows, services, backends,
  *              nodes, pages, flows, flows_new, xdp (auto | native | generic | off)
  */
@@ -32,6 +32,7 @@
 struct conf {
 	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX];
 	char state_dir[CONF_TEXT_MAX], control[CONF_TEXT_MAX], group[32];
+	char read_group[32]; /* "": none */
 	char mesh_device[16];
 	struct ip_addr mesh_addr[2];
 	size_t mesh_addr_count;

@@ -415,6 +415,7 @@ static int open_network(struct daemon *d, struct err *e)
 				       .clear_arg = d};
 	struct ctl_config ctl = {.path = c->control,
 				 .group = c->group[0] ? c->group : NULL,
+				 .read_group = c->read_group[0] ? c->read_group : NULL,
 				 .cluster = c->cluster,
 				 .agent = d->agent,
 				 .core = d->core,
@@ -615,6 +616,13 @@ static int start(struct daemon *d, struct err *e)
 	return err;
 }
 
+static int connect_monitor(void *arg)
+{
+	struct daemon *d = arg;
+
+	return ctl_open_reader(d->ctl);
+}
+
 /* A node without one is a node all the same. */
 static void open_monitor(struct daemon *d)
 {
@@ -623,7 +631,7 @@ static void open_monitor(struct daemon *d)
 	if (d->conf.monitor_port)
 		d->monitor = monitor_start(
 			&d->uv, ip_port_text(&d->conf.monitor_addr, d->conf.monitor_port, listen),
-			d->conf.control);
+			connect_monitor, d);
 }
 
 static int run(struct daemon *d)
@@ -743,12 +751,12 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	if (conf_load(path, &d.conf, &e)) {
-		fprintf(stderr, "edged: %s\n", e.text);
+		log_startup_error("edged", e.text);
 		watchdog_failed(e.text);
 		return 2;
 	}
 	if (is_check && check(&d.conf, &e)) {
-		fprintf(stderr, "edged: %s\n", e.text);
+		log_startup_error("edged", e.text);
 		return 2;
 	}
 	if (is_check) {

@@ -243,7 +243,7 @@ int main(int argc, char **argv)
 	setvbuf(stderr, NULL, _IOLBF, 0);
 	signal(SIGPIPE, SIG_IGN);
 	if (conf_load(opts.conf_path, &conf, &e) < 0 || to_keeper(&conf, &cfg, &e) < 0) {
-		fprintf(stderr, "edgefwd: %s\n", e.text);
+		log_startup_error("edgefwd", e.text);
 		watchdog_failed(e.text);
 		return EXIT_USAGE;
 	}

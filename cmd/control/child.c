@@ -109,7 +109,7 @@ __attribute__((noreturn)) static void child(int fd, pid_t parent, ctl_child_fn f
 	ctl_out_init(&o);
 	h.code = fn(&o, &is_doubtful, arg, &e);
 	if (!h.code && o.is_full)
-		h.code = err_set(&e, -EMSGSIZE, "the answer is too large for this socket");
+		h.code = err_set(&e, -EMSGSIZE, "the reply is larger than the limit of 64 MiB");
 	memcpy(h.text, e.text, sizeof(h.text));
 	h.is_doubtful = is_doubtful;
 	h.bytes = h.code ? 0 : o.sb.size;
@@ -149,10 +149,10 @@ static void finish(struct ctl_child *c)
 		end.text = strerror(-c->failed);
 	} else if (got == c->pid && WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM) {
 		end.code = -ETIMEDOUT;
-		end.text = "it took longer than 25 s and was given up";
+		end.text = "the request was cancelled because it took longer than 25 s";
 	} else if (c->len < sizeof(h) || c->len - sizeof(h) != h.bytes) {
 		end.code = -EIO;
-		end.text = "the process that computed it ended without an answer";
+		end.text = "the child process that handled the request exited without a result";
 	} else if (h.code) {
 		h.text[sizeof(h.text) - 1] = 0;
 		end.code = h.code;
@@ -227,9 +227,10 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 	int fd[2], rc;
 
 	if (running == CHILDREN_MAX)
-		return err_set(e, -EBUSY,
-			       "%d questions of this kind are being worked on: try again",
-			       CHILDREN_MAX);
+		return err_set(
+			e, -EBUSY,
+			"edged is already running %d plan or verify requests; try again later",
+			CHILDREN_MAX);
 	c = calloc(1, sizeof(*c));
 	if (!c)
 		return err_set(e, -ENOMEM, "out of memory");
@@ -239,7 +240,8 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 	rc = open_pipe(uv, c, fd);
 	if (rc) {
 		uv_close((uv_handle_t *)&c->pipe, on_closed);
-		return err_set(e, rc, "no pipe to a process: %s", strerror(-rc));
+		return err_set(e, rc, "cannot create a pipe for a child process: %s",
+			       strerror(-rc));
 	}
 	c->pid = fork();
 	if (c->pid == 0)
@@ -254,7 +256,8 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 			(void)waitpid(c->pid, NULL, 0); /* nobody asks how it ended */
 		}
 		uv_close((uv_handle_t *)&c->pipe, on_closed);
-		return err_set(e, rc, "no process to compute it: %s", strerror(-rc));
+		return err_set(e, rc, "cannot start a child process for the request: %s",
+			       strerror(-rc));
 	}
 	*ret_child = c;
 	return 0;

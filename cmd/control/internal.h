@@ -15,9 +15,11 @@
 struct ctl_socket { /* only this very file is removed */
 	dev_t dev;
 	ino_t ino;
+	gid_t gid; /* of the group that may write, if has_group */
+	bool has_group;
 	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 };
-int ctl_socket_open(const char *path, const char *group, struct ctl_socket *ret_file, int *ret_fd,
+int ctl_socket_open(const struct ctl_config *cfg, struct ctl_socket *ret_file, int *ret_fd,
 		    struct err *e);
 void ctl_socket_remove(const struct ctl_socket *file);
 

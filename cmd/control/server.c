@@ -2,19 +2,13 @@
 #include "cmd/control/server.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include "cmd/control/internal.h"
+#include "cmd/control/peer.h"
 #include "edge/base/log.h"
 
 #define LONG_TRIES 5
-
-struct peer;
 
 /* One request that is answered later. It outlives its client, and the server. */
 struct ctl_ask {
@@ -28,53 +22,9 @@ struct ctl_ask {
 	unsigned int tries;
 };
 
-struct peer {
-	uv_pipe_t pipe;
-	uv_timer_t timer;
-	struct ctl *ctl;
-	TAILQ_ENTRY(peer) link;
-	uint8_t *buf; /* CTL_REQUEST_MAX; NULL in a client that is turned away */
-	size_t len;
-	struct ctl_scan scan;
-	struct ctl_ask *ask;
-	struct ctl_out out;
-	uv_write_t write;
-	size_t unsent_bytes; /* at the last look of the timer */
-	uid_t uid;	     /* SO_PEERCRED */
-	bool is_secret;	     /* what stands in `out` */
-	bool is_busy, is_last, is_closing, is_counted;
-	unsigned open_handles;
-};
-TAILQ_HEAD(peers, peer);
+/* ---- answering */
 
-struct ctl {
-	struct ctl_config cfg;
-	uv_pipe_t pipe;
-	struct peers peers;
-	size_t count;
-	struct ctl_socket file;
-	bool is_closing, is_pipe_open, is_accept_due;
-	void (*close_cb)(void *arg);
-	void *close_arg;
-};
-
-/* ---- closing */
-
-static void maybe_closed(struct ctl *c)
-{
-	void (*cb)(void *arg) = c->close_cb;
-	void *arg = c->close_arg;
-
-	if (!c->is_closing || c->is_pipe_open || !TAILQ_EMPTY(&c->peers))
-		return;
-	free(c);
-	if (cb)
-		cb(arg);
-}
-
-static void on_connection(uv_stream_t *s, int status);
-
-static void end_reply(struct peer *p)
+void ctl_peer_free_reply(struct peer *p)
 {
 	if (p->is_secret && p->out.sb.data)
 		explicit_bzero(p->out.sb.data, p->out.sb.alloc);
@@ -82,61 +32,14 @@ static void end_reply(struct peer *p)
 	ctl_out_done(&p->out);
 }
 
-static void on_peer_handle_closed(uv_handle_t *h)
+void ctl_peer_abandon(struct peer *p)
 {
-	struct peer *p = h->data;
-	struct ctl *c = p->ctl;
-
-	if (--p->open_handles)
-		return;
-	TAILQ_REMOVE(&c->peers, p, link);
-	end_reply(p);
-	free(p->buf);
-	free(p);
-	if (c->is_accept_due)
-		on_connection((uv_stream_t *)&c->pipe, 0);
-	maybe_closed(c);
-}
-
-static void close_peer(struct peer *p)
-{
-	if (p->is_closing)
-		return;
-	p->is_closing = true;
 	if (p->ask)
 		p->ask->peer = NULL;
 	if (p->ask && p->ask->child)
 		ctl_child_kill(p->ask->child);
 	p->ask = NULL;
 	ctl_see_gone(&p->ctl->cfg, p);
-	if (p->is_counted)
-		p->ctl->count--;
-	uv_close((uv_handle_t *)&p->pipe, on_peer_handle_closed);
-	uv_close((uv_handle_t *)&p->timer, on_peer_handle_closed);
-}
-
-/* ---- answering */
-
-static void serve(struct peer *p);
-
-static uint32_t idle_ms(const struct ctl *c)
-{
-	return c->cfg.idle_ms ? c->cfg.idle_ms : CTL_IDLE_MS;
-}
-
-/* Idle, or a client that doesn't read: a reply that goes on moving may take its time. */
-static void on_timer(uv_timer_t *t)
-{
-	struct peer *p = t->data;
-	size_t unsent = uv_stream_get_write_queue_size((uv_stream_t *)&p->pipe);
-
-	if (p->ask) /* the agent's turn, not the client's */
-		return;
-	if (p->is_busy && unsent < p->unsent_bytes) {
-		p->unsent_bytes = unsent;
-		return;
-	}
-	close_peer(p);
 }
 
 static void on_written(uv_write_t *w, int status)
@@ -146,11 +49,11 @@ static void on_written(uv_write_t *w, int status)
 	if (p->is_closing)
 		return;
 	if (status || p->is_last) {
-		close_peer(p);
+		ctl_peer_close(p);
 		return;
 	}
 	p->is_busy = false;
-	serve(p);
+	ctl_peer_serve(p);
 }
 
 /* Send what stands in p->out. */
@@ -159,7 +62,7 @@ static void reply(struct peer *p)
 	uv_buf_t buf;
 
 	if (p->out.is_full) {
-		close_peer(p); /* not even the error fits: out of memory */
+		ctl_peer_close(p); /* not even the error fits: out of memory */
 		return;
 	}
 	p->is_busy = true;
@@ -168,7 +71,7 @@ static void reply(struct peer *p)
 	p->unsent_bytes = SIZE_MAX;
 	uv_timer_again(&p->timer);
 	if (uv_write(&p->write, (uv_stream_t *)&p->pipe, &buf, 1, on_written))
-		close_peer(p);
+		ctl_peer_close(p);
 }
 
 static void reply_error(struct peer *p, uint64_t id, int err, const char *text)
@@ -179,8 +82,14 @@ static void reply_error(struct peer *p, uint64_t id, int err, const char *text)
 
 static void begin_reply(struct peer *p)
 {
-	end_reply(p);
+	ctl_peer_free_reply(p);
 	ctl_out_init(&p->out);
+}
+
+void ctl_peer_turn_away(struct peer *p, int err, const char *text)
+{
+	p->is_last = true;
+	reply_error(p, 0, err, text);
 }
 
 struct ctl_out *ctl_ask_begin(struct ctl_ask *ask)
@@ -202,7 +111,7 @@ void ctl_ask_end(struct ctl_ask *ask)
 		p->ask = NULL;
 		if (p->out.is_full)
 			ctl_out_error(&p->out, ask->id, -EMSGSIZE,
-				      "the answer is too large for this socket");
+				      "the reply is larger than the limit of 64 MiB");
 		reply(p);
 	}
 	free(ask);
@@ -389,8 +298,9 @@ static void on_long(const struct ctl_child_end *end, void *arg)
 		static const struct ctl_args none;
 
 		if (ask->tries == LONG_TRIES)
-			ctl_ask_refuse(ask, -EAGAIN,
-				       "the maps are written all the time: try again");
+			ctl_ask_refuse(
+				ask, -EAGAIN,
+				"the BPF maps kept changing while they were read; try again");
 		else if (start_long(ask, &none, &e))
 			ctl_ask_refuse(ask, e.code, e.text);
 		return;
@@ -405,12 +315,27 @@ static void on_long(const struct ctl_child_end *end, void *arg)
 	ctl_ask_end(ask);
 }
 
+/* Read-only clients share one child process, so that they cannot take all of them from an operator. */
+static bool has_reader_child(const struct ctl *c)
+{
+	const struct peer *p;
+
+	TAILQ_FOREACH(p, &c->peers, link)
+	if (p->is_read_only && p->ask && p->ask->child)
+		return true;
+	return false;
+}
+
 static void ask_long(struct peer *p, const struct ctl_request *q, const struct ctl_args *a)
 {
 	struct ctl_ask *ask = ask_new(p, q, a);
 	struct err e = {0};
 
-	if (ask && start_long(ask, a, &e))
+	if (ask && p->is_read_only && has_reader_child(p->ctl))
+		ctl_ask_refuse(ask, -EBUSY,
+			       "edged is already running plan or verify for another read-only "
+			       "client; try again later");
+	else if (ask && start_long(ask, a, &e))
 		ctl_ask_refuse(ask, e.code, e.text);
 }
 
@@ -436,7 +361,8 @@ static void look(struct peer *p, const struct ctl_request *q, const struct ctl_a
 	if (status)
 		ctl_out_error(&p->out, q->id, e.code, e.text);
 	else if (p->out.is_full)
-		ctl_out_error(&p->out, q->id, -EMSGSIZE, "the answer is too large for this socket");
+		ctl_out_error(&p->out, q->id, -EMSGSIZE,
+			      "the reply is larger than the limit of 64 MiB");
 	ctl_look_end(&l);
 	reply(p);
 }
@@ -447,7 +373,6 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	struct ctl_request q;
 	struct ctl_args a;
 	struct err e = {0};
-	char text[CTL_METHOD_MAX + 64];
 
 	begin_reply(p);
 	if (ctl_request_read(buf, len, &q)) {
@@ -457,11 +382,11 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	}
 	s = ctl_signature_find(q.method);
 	if (!s) {
-		snprintf(text, sizeof(text), "this edged has no method of that name");
-		reply_error(p, q.id, -ENOSYS, text);
+		reply_error(p, q.id, -ENOSYS, "this edged has no method of that name");
 		return;
 	}
-	if (ctl_args_read(q.params, q.params_len, s, &a, &e)) {
+	if (ctl_args_read(q.params, q.params_len, s, &a, &e) ||
+	    ctl_access_check(p, q.method, &a, &e)) {
 		reply_error(p, q.id, e.code, e.text);
 		return;
 	}
@@ -492,7 +417,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 
 	(void)buf;
 	if (n < 0) {
-		close_peer(p);
+		ctl_peer_close(p);
 		return;
 	}
 	p->len += (size_t)n;
@@ -501,12 +426,13 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 			uv_read_stop(s);
 		return;
 	}
-	uv_timer_again(&p->timer);
-	serve(p);
+	/* Only the first bytes restart the timer, so the whole request must arrive before it expires. */
+	if (p->len == (size_t)n)
+		uv_timer_again(&p->timer);
+	ctl_peer_serve(p);
 }
 
-/* Handle the next whole request, or read on. */
-static void serve(struct peer *p)
+void ctl_peer_serve(struct peer *p)
 {
 	int rc = ctl_scan(&p->scan, p->buf, p->len, CTL_REQUEST_MAX);
 	size_t used = p->scan.at;
@@ -515,7 +441,7 @@ static void serve(struct peer *p)
 		/* Starting what runs already is refused, harmlessly. */
 		rc = uv_read_start((uv_stream_t *)&p->pipe, on_alloc, on_read);
 		if (rc && rc != UV_EALREADY)
-			close_peer(p);
+			ctl_peer_close(p);
 		return;
 	}
 	uv_read_stop((uv_stream_t *)&p->pipe);
@@ -526,7 +452,7 @@ static void serve(struct peer *p)
 		p->is_last = true;
 		(void)ctl_request_read(p->buf, p->len, &q); /* for the id alone */
 		reply_error(p, q.id, rc,
-			    rc == -EMSGSIZE ? "request is longer than 1048576 bytes"
+			    rc == -EMSGSIZE ? "the request is larger than the limit of 16 MiB"
 					    : "malformed request");
 		return;
 	}
@@ -539,113 +465,4 @@ static void serve(struct peer *p)
 	/* Without: its process goes on until its limit, for nobody. */
 	if (p->ask && p->ask->child && p->len < CTL_REQUEST_MAX)
 		(void)uv_read_start((uv_stream_t *)&p->pipe, on_alloc, on_read);
-}
-
-/* ---- clients */
-
-static void read_uid(struct peer *p)
-{
-	struct ucred cred = {.uid = (uid_t)-1};
-	socklen_t len = sizeof(cred);
-	uv_os_fd_t fd;
-
-	/* An unknown one is shown as such. */
-	if (!uv_fileno((uv_handle_t *)&p->pipe, &fd))
-		(void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len);
-	p->uid = cred.uid;
-}
-
-static void on_connection(uv_stream_t *s, int status)
-{
-	struct ctl *c = s->data;
-	struct peer *p;
-
-	if (status || c->is_closing)
-		return;
-	p = calloc(1, sizeof(*p));
-	if (!p) {
-		/* libuv waits until this one is accepted: when a client has gone there is room again. */
-		c->is_accept_due = true;
-		return;
-	}
-	c->is_accept_due = false;
-	p->ctl = c;
-	p->pipe.data = p->timer.data = p;
-	p->open_handles = 2;
-	p->is_counted = c->count < CTL_CLIENTS_MAX;
-	if (p->is_counted)
-		c->count++;
-	ctl_out_init(&p->out);
-	uv_pipe_init(s->loop, &p->pipe, 0);
-	uv_timer_init(s->loop, &p->timer);
-	TAILQ_INSERT_TAIL(&c->peers, p, link);
-	if (uv_accept(s, (uv_stream_t *)&p->pipe)) {
-		close_peer(p);
-		return;
-	}
-	uv_timer_start(&p->timer, on_timer, idle_ms(c), idle_ms(c));
-	if (!p->is_counted) {
-		p->is_last = true;
-		reply_error(p, 0, -EBUSY, "too many clients at a time: 32 are connected");
-		return;
-	}
-	read_uid(p);
-	p->buf = malloc(CTL_REQUEST_MAX);
-	if (!p->buf)
-		close_peer(p);
-	else
-		serve(p);
-}
-
-/* ---- open and close */
-
-static void on_pipe_closed(uv_handle_t *h)
-{
-	struct ctl *c = h->data;
-
-	c->is_pipe_open = false;
-	maybe_closed(c);
-}
-
-void ctl_close(struct ctl *c, void (*cb)(void *arg), void *arg)
-{
-	struct peer *p;
-
-	c->is_closing = true;
-	c->close_cb = cb;
-	c->close_arg = arg;
-	ctl_socket_remove(&c->file);
-	TAILQ_FOREACH(p, &c->peers, link)
-	close_peer(p);
-	uv_close((uv_handle_t *)&c->pipe, on_pipe_closed);
-}
-
-int ctl_open(uv_loop_t *uv, const struct ctl_config *cfg, struct ctl **ret_ctl, struct err *e)
-{
-	struct ctl *c = calloc(1, sizeof(*c));
-	int fd, rc;
-
-	if (!c)
-		return err_set(e, -ENOMEM, "control socket: out of memory");
-	c->cfg = *cfg;
-	TAILQ_INIT(&c->peers);
-	rc = ctl_socket_open(cfg->path, cfg->group, &c->file, &fd, e);
-	if (rc) {
-		free(c);
-		return rc;
-	}
-	uv_pipe_init(uv, &c->pipe, 0);
-	c->pipe.data = c;
-	c->is_pipe_open = true;
-	rc = uv_pipe_open(&c->pipe, fd);
-	if (rc)
-		close(fd);
-	else
-		rc = uv_listen((uv_stream_t *)&c->pipe, CTL_BACKLOG, on_connection);
-	if (rc) {
-		ctl_close(c, NULL, NULL);
-		return err_set(e, rc, "control socket %s: %s", cfg->path, uv_strerror(rc));
-	}
-	*ret_ctl = c;
-	return 0;
 }

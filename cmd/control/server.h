@@ -2,7 +2,8 @@
 /* cmd/control/server.h - edged's end of the control socket. Messages: cmd/rpc/wire.h.
  *
  * Server    Unix stream socket, mode 0660, group from the configuration; at most CTL_CLIENTS_MAX at a time, requests of
- *           at most CTL_REQUEST_MAX bytes, one outstanding per client, CTL_IDLE_MS idle. A malformed request gets an error
+ *           at most CTL_REQUEST_MAX bytes, one outstanding per client, CTL_IDLE_MS idle, and as long for a request to arrive. When
+ *           all slots are taken, the user that holds the most loses one to a new client (cmd/control/access.c). A malformed request gets an error
  *           reply (id 0 where it has none), then the connection is closed. Nothing a client sends can stop the daemon.
  * Params    one map; what each method takes stands in one table (cmd/rpc/args.h). Unknown and doubled ones are refused.
  * Error     nil, or a map {code: positive errno, text: sentence}
@@ -25,7 +26,8 @@ struct ctl;
 struct invites;
 struct ctl_config {
 	const char *path;
-	const char *group; /* NULL or unknown group: socket stays 0600 and the log says so */
+	const char *group;	/* NULL or unknown group: socket stays 0600 and the log says so */
+	const char *read_group; /* its members may call only methods that read; NULL = none */
 	struct agent *agent;
 	struct gossip_core *core;
 	struct gossip_loop *loop;
@@ -40,6 +42,9 @@ struct ctl_config {
 /* A socket that nobody listens on any more is replaced; -EADDRINUSE when somebody answers there, -EEXIST when the path is
  * something else. SIGPIPE must be ignored by the process. */
 int ctl_open(uv_loop_t *uv, const struct ctl_config *cfg, struct ctl **ret_ctl, struct err *e);
+/* Returns the client's end of a new read-only connection, or a negative errno. The connection takes no client slot and never
+ * times out. */
+int ctl_open_reader(struct ctl *c);
 /* Asynchronous. Operations that the agent has not answered yet are cut off from their clients; their answers may still
  * come afterwards and are dropped. */
 void ctl_close(struct ctl *c, void (*cb)(void *arg), void *arg);

@@ -17,7 +17,9 @@
 struct monitor {
 	uv_process_t process;
 	uv_timer_t timer;
-	char listen[64], control[128], program[PATH_MAX_BYTES + sizeof(PROGRAM)];
+	char listen[64], program[PATH_MAX_BYTES + sizeof(PROGRAM)];
+	monitor_connect_cb connect_cb;
+	void *connect_arg;
 	uint64_t begun_ms;
 	uint32_t pause_ms;
 	int status, signal; /* of its end, for the log */
@@ -56,7 +58,8 @@ static void on_pause_over(uv_timer_t *t)
 
 	/* Only now: what ended it may be ending edged too. */
 	if (m->signal || m->status)
-		edged_log("warn", "monitor_ended", "status=%d signal=%d why=\"started again\"",
+		edged_log("warn", "monitor_ended",
+			  "status=%d signal=%d why=\"edgemon exited and is being restarted\"",
 			  m->status, m->signal);
 	start(m);
 }
@@ -90,13 +93,22 @@ static void on_exit_of_child(uv_process_t *p, int64_t status, int signum)
 	uv_close((uv_handle_t *)p, on_process_closed);
 }
 
+static void log_not_started(struct monitor *m, int err)
+{
+	if (err != m->last_error)
+		edged_log("warn", "monitor_not_started", "program=%s why=\"%s\"", m->program,
+			  uv_strerror(err));
+	m->last_error = err;
+}
+
 static void start(struct monitor *m)
 {
-	uv_stdio_container_t io[3] = {{.flags = UV_IGNORE},
+	int control_fd = m->connect_cb(m->connect_arg);
+	uv_stdio_container_t io[3] = {{.flags = UV_INHERIT_FD, .data.fd = control_fd},
 				      {.flags = UV_IGNORE},
 				      {.flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
 	char parent[16];
-	char *args[] = {m->program, m->listen, m->control, parent, NULL};
+	char *args[] = {m->program, m->listen, "-", parent, NULL};
 	uv_process_options_t o = {.file = m->program,
 				  .args = args,
 				  .exit_cb = on_exit_of_child,
@@ -106,30 +118,35 @@ static void start(struct monitor *m)
 
 	snprintf(parent, sizeof(parent), "%d", (int)getpid());
 	m->status = m->signal = 0;
+	if (control_fd < 0) {
+		log_not_started(m, control_fd);
+		start_later(m);
+		return;
+	}
 	m->begun_ms = uv_now(m->timer.loop);
 	m->process.data = m;
 	err = uv_spawn(m->timer.loop, &m->process, &o);
+	close(control_fd);
 	m->open_handles++;
 	m->is_running = true;
 	if (!err) {
 		m->last_error = 0;
 		return;
 	}
-	if (err != m->last_error)
-		edged_log("warn", "monitor_not_started", "program=%s why=\"%s\"", m->program,
-			  uv_strerror(err));
-	m->last_error = err;
+	log_not_started(m, err);
 	uv_close((uv_handle_t *)&m->process, on_process_closed);
 }
 
-struct monitor *monitor_start(uv_loop_t *uv, const char *listen, const char *control)
+struct monitor *monitor_start(uv_loop_t *uv, const char *listen, monitor_connect_cb connect_cb,
+			      void *arg)
 {
 	struct monitor *m = calloc(1, sizeof(*m));
 
 	if (!m)
 		return NULL;
 	snprintf(m->listen, sizeof(m->listen), "%s", listen);
-	snprintf(m->control, sizeof(m->control), "%s", control);
+	m->connect_cb = connect_cb;
+	m->connect_arg = arg;
 	find_program(m);
 	m->pause_ms = MONITOR_PAUSE_MS;
 	uv_timer_init(uv, &m->timer);

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "cmd/monitor/connections.h"
 #include "cmd/monitor/host.h"
-#include "cmd/monitor/pages.h"
 
 #define AGE_MS_MIN 1000u
 #define AGE_MS_MAX 10000u
@@ -23,12 +23,14 @@ __asm__(".pushsection .rodata\n"
 	"\t.popsection\n");
 extern const char monitor_page[];
 
-static const char *control_path;
+static struct MHD_Daemon *server;
+static struct http_config config;
 static char page_policy[320]; /* Content-Security-Policy */
 
 static struct page {
 	const char *path, *type;
-	int (*make)(const char *control, char **ret_text, size_t *ret_len, struct err *e);
+	int (*make)(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		    struct err *e);
 	struct MHD_Response *response;
 	unsigned int code;
 	uint64_t until_ms;
@@ -106,7 +108,7 @@ static void make(struct page *p)
 	if (p->response)
 		MHD_destroy_response(p->response);
 	p->code = MHD_HTTP_OK;
-	if (!p->make(control_path, &text, &len, &e)) {
+	if (!p->make(&config.source, &text, &len, &e)) {
 		p->response =
 			respond(text, len, MHD_RESPMEM_MUST_FREE, p->type, "default-src 'none'");
 	} else {
@@ -135,8 +137,24 @@ static enum MHD_Result answer(struct MHD_Connection *c, const char *url)
 		return pages[i].response ? MHD_queue_response(c, pages[i].code, pages[i].response)
 					 : MHD_NO;
 	}
-	return refuse(c, MHD_HTTP_NOT_FOUND,
-		      "here are /, /metrics, /status.json and /events.json\n");
+	return refuse(
+		c, MHD_HTTP_NOT_FOUND,
+		"Not found. The available paths are /, /metrics, /status.json and /events.json.\n");
+}
+
+static int connection_fd(struct MHD_Connection *c)
+{
+	return MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+static void on_connection(void *arg, struct MHD_Connection *c, void **state,
+			  enum MHD_ConnectionNotificationCode code)
+{
+	(void)arg, (void)state;
+	if (code == MHD_CONNECTION_NOTIFY_STARTED)
+		connections_add(connection_fd(c));
+	else
+		connections_remove(connection_fd(c));
 }
 
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const char *url,
@@ -148,7 +166,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
 
 	(void)arg, (void)version, (void)upload;
 	if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
-		struct MHD_Response *r = respond_text("want GET or HEAD\n");
+		struct MHD_Response *r = respond_text("Method not allowed. Use GET or HEAD.\n");
 
 		if (r)
 			(void)MHD_add_response_header(r, MHD_HTTP_HEADER_ALLOW,
@@ -164,11 +182,12 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *c, const cha
 		*upload_bytes = 0;
 		return MHD_YES;
 	}
+	connections_touch(connection_fd(c));
 	host = MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_HOST);
-	if (host && !host_is_local(host))
+	if (config.is_loopback && host && !host_is_local(host))
 		return refuse(c, MHD_HTTP_FORBIDDEN,
-			      "Host: want localhost or a loopback address: this is for the machine "
-			      "itself\n");
+			      "Forbidden: the Host header must be localhost or a loopback address. "
+			      "To serve other machines, set [monitor] listen in edge.conf.\n");
 	return answer(c, url);
 }
 
@@ -190,14 +209,13 @@ static void put_hash(const char *begin, const char *end, char *buf, size_t cap)
 				   sodium_base64_VARIANT_ORIGINAL));
 }
 
-int http_start(int listen_fd, const char *control, struct err *e)
+int http_start(const struct http_config *cfg, struct err *e)
 {
-	const unsigned int flags = MHD_USE_AUTO | MHD_USE_INTERNAL_POLLING_THREAD;
 	char script[80], style[80];
 
 	if (sodium_init() < 0)
-		return err_set(e, -EIO, "libsodium can't start");
-	control_path = control;
+		return err_set(e, -EIO, "cannot initialize libsodium");
+	config = *cfg;
 	put_hash("<script>", "</script>", script, sizeof(script));
 	put_hash("<style>", "</style>", style, sizeof(style));
 	snprintf(page_policy, sizeof(page_policy),
@@ -205,11 +223,19 @@ int http_start(int listen_fd, const char *control, struct err *e)
 		 "data:; "
 		 "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 		 script, style);
-	if (!MHD_start_daemon(flags, 0, NULL, NULL, on_request, NULL, MHD_OPTION_LISTEN_SOCKET,
-			      listen_fd, MHD_OPTION_CONNECTION_LIMIT, HTTP_CONNECTIONS,
-			      MHD_OPTION_CONNECTION_TIMEOUT, HTTP_SILENCE_S,
-			      MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_REQUEST_BYTES,
-			      MHD_OPTION_END))
-		return err_set(e, -EIO, "libmicrohttpd can't start");
+	/* Evicted connections count until the library has closed them, so its own limit is higher. */
+	server = MHD_start_daemon(
+		MHD_USE_EPOLL, 0, NULL, NULL, on_request, NULL, MHD_OPTION_LISTEN_SOCKET,
+		cfg->listen_fd, MHD_OPTION_CONNECTION_LIMIT, 2 * CONNECTIONS_MAX,
+		MHD_OPTION_NOTIFY_CONNECTION, on_connection, NULL, MHD_OPTION_CONNECTION_TIMEOUT,
+		HTTP_SILENCE_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_REQUEST_BYTES,
+		MHD_OPTION_END);
+	return server ? 0 : err_set(e, -EIO, "cannot start the HTTP server (libmicrohttpd)");
+}
+
+int http_run_once(struct err *e)
+{
+	if (MHD_run_wait(server, -1) != MHD_YES)
+		return err_set(e, -EIO, "the HTTP server (libmicrohttpd) has failed");
 	return 0;
 }

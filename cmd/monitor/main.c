@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edgemon - serves this node's figures and its status page over HTTP, on a loopback address. edged starts it and ends it. */
+/* edgemon - serves this node's metrics and its status page over HTTP. edged starts and stops it. */
 #include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cmd/monitor/connections.h"
 #include "cmd/monitor/http.h"
+#include "cmd/monitor/sandbox.h"
 #include "edge/base/ip.h"
 #include "edge/base/log.h"
 
@@ -57,41 +60,64 @@ static int listen_at(const struct ip_addr *a, uint16_t port)
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
 	if (!bind(fd, is_v4 ? (struct sockaddr *)&sin : (struct sockaddr *)&sin6,
 		  is_v4 ? sizeof(sin) : sizeof(sin6)) &&
-	    !listen(fd, HTTP_CONNECTIONS))
+	    !listen(fd, CONNECTIONS_MAX))
 		return fd;
 	err = -errno;
 	close(fd);
 	return err;
 }
 
+static bool has_hung_up(int fd)
+{
+	struct pollfd p = {.fd = fd, .events = POLLRDHUP};
+
+	return poll(&p, 1, 0) > 0;
+}
+
+/* Returns only on failure, with the reason in e. */
+static void serve(struct http_config *cfg, const char *address, struct err *e)
+{
+	bool is_inherited = !strcmp(cfg->source.path, "-");
+
+	if ((is_inherited && ctl_adopt(STDIN_FILENO, PAGES_ANSWER_S, &cfg->source.client, e)) ||
+	    http_start(cfg, e) || monitor_sandbox_enter(!is_inherited, e))
+		return;
+	monitor_log("info", "serving", "address=%s", address);
+	while (!http_run_once(e)) {
+		if (is_inherited && has_hung_up(STDIN_FILENO)) {
+			err_set(e, -ECONNRESET, "edged closed the connection");
+			return;
+		}
+	}
+}
+
 int main(int argc, char **argv)
 {
+	struct http_config cfg = {0};
 	struct ip_addr addr;
 	struct err e = {0};
-	int fd, last = 0;
+	int last = 0;
 	uint16_t port;
 
-	if (argc < 3 || argc > 4 || ip_parse_addr_port(argv[1], &addr, &port) ||
-	    !ip_is_loopback(&addr)) {
+	if (argc < 3 || argc > 4 || ip_parse_addr_port(argv[1], &addr, &port)) {
 		fputs("usage: edgemon ADDRESS:PORT SOCKET\n"
-		      "edged runs it, see [monitor] in edge.conf(8). The address is a loopback "
-		      "one.\n",
+		      "Serves the status page and the metrics of this node. edged starts this "
+		      "program;\n"
+		      "to change the address, set [monitor] listen in edge.conf.\n",
 		      stderr);
 		return 2;
 	}
 	become_harmless(argc == 4 ? (pid_t)atoi(argv[3]) : 0);
-	while ((fd = listen_at(&addr, port)) < 0) {
-		if (fd != last)
+	while ((cfg.listen_fd = listen_at(&addr, port)) < 0) {
+		if (cfg.listen_fd != last)
 			monitor_log("warn", "not_serving", "address=%s why=\"%s\"", argv[1],
-				    strerror(-fd));
-		last = fd;
+				    strerror(-cfg.listen_fd));
+		last = cfg.listen_fd;
 		sleep(TAKEN_S);
 	}
-	if (http_start(fd, argv[2], &e)) {
-		monitor_log("error", "failed", "why=\"%s\"", e.text);
-		return 1;
-	}
-	monitor_log("info", "serving", "address=%s", argv[1]);
-	for (;;)
-		pause();
+	cfg.is_loopback = ip_is_loopback(&addr);
+	cfg.source.path = argv[2];
+	serve(&cfg, argv[1], &e);
+	monitor_log("error", "failed", "why=\"%s\"", e.text);
+	return 1;
 }

@@ -33,16 +33,17 @@ static int ask(struct ctl_client *c, const char *method, const struct ctl_args *
 }
 
 /* Several questions, one after the other; the first takes `first`. The answers are new references, or NULL. */
-static int ask_all(const char *control, const char *const *method, size_t count,
+static int ask_all(const struct pages_source *source, const char *const *method, size_t count,
 		   const struct ctl_args *first, json_t **ret_json, struct err *e)
 {
 	const struct ctl_args none = {0};
-	struct ctl_client *c = NULL;
-	int rc = ctl_connect_for(control, PAGES_ANSWER_S, &c, e);
+	struct ctl_client *c = source->client;
+	int rc = c ? 0 : ctl_connect_for(source->path, PAGES_ANSWER_S, &c, e);
 
 	for (size_t i = 0; i < count && !rc; i++)
 		rc = ask(c, method[i], i ? &none : first, &ret_json[i], e);
-	ctl_disconnect(c);
+	if (!source->client)
+		ctl_disconnect(c);
 	return rc;
 }
 
@@ -57,7 +58,8 @@ static int print(const json_t *j, char **ret_text, size_t *ret_len, struct err *
 	return 0;
 }
 
-int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct err *e)
+int pages_metrics(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		  struct err *e)
 {
 	static const char *const method[] = {"status", "stats"};
 	static const struct ctl_args flows = {.has = FLOW_ARGS | CTL_BIT(verb),
@@ -65,7 +67,7 @@ int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct 
 					      .seconds = FLOWS_AGE_S,
 					      .verb = "region"};
 	json_t *j[2] = {0};
-	int rc = ask_all(control, method, 2, &flows, j, e);
+	int rc = ask_all(source, method, 2, &flows, j, e);
 
 	if (!rc && metrics_text(j[0], j[1], ret_text, ret_len))
 		rc = err_set(e, -ENOMEM, "out of memory");
@@ -74,13 +76,13 @@ int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct 
 	return rc;
 }
 
-int pages_status(const char *control, char **ret_text, size_t *ret_len, struct err *e)
+int pages_status(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
 {
 	static const char *const method[] = {"status", "stats", "reach"};
 	static const struct ctl_args flows = {
 		.has = FLOW_ARGS, .count = VIEW_BACKENDS, .seconds = FLOWS_AGE_S};
 	json_t *j[3] = {0}, *view = NULL;
-	int rc = ask_all(control, method, 3, &flows, j, e);
+	int rc = ask_all(source, method, 3, &flows, j, e);
 
 	if (!rc) {
 		view = view_make(j[0], j[1], j[2]);
@@ -92,18 +94,14 @@ int pages_status(const char *control, char **ret_text, size_t *ret_len, struct e
 	return rc;
 }
 
-int pages_events(const char *control, char **ret_text, size_t *ret_len, struct err *e)
+int pages_events(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
 {
 	const struct ctl_args a = {.has = CTL_BIT(count), .count = PAGES_EVENTS};
-	struct ctl_client *c = NULL;
 	json_t *j = NULL;
-	int rc = ctl_connect_for(control, PAGES_ANSWER_S, &c, e);
+	int rc = ask_all(source, (const char *const[]){"events"}, 1, &a, &j, e);
 
-	if (!rc)
-		rc = ask(c, "events", &a, &j, e);
 	if (!rc)
 		rc = print(j, ret_text, ret_len, e);
 	json_decref(j);
-	ctl_disconnect(c);
 	return rc;
 }

@@ -9,13 +9,22 @@
 
 #include <stddef.h>
 
-#include "gossip/base/err.h"
+#include "cmd/rpc/client.h"
 
 #define PAGES_ANSWER_S 5
 #define PAGES_EVENTS 300
 
-int pages_metrics(const char *control, char **ret_text, size_t *ret_len, struct err *e);
-int pages_status(const char *control, char **ret_text, size_t *ret_len, struct err *e);
-int pages_events(const char *control, char **ret_text, size_t *ret_len, struct err *e);
+struct pages_source {
+	struct ctl_client
+		*client; /* a lasting connection to edged; NULL: connect to `path` for each page */
+	const char *path;
+};
+
+int pages_metrics(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		  struct err *e);
+int pages_status(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		 struct err *e);
+int pages_events(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		 struct err *e);
 
 #endif

@@ -21,6 +21,7 @@ struct ctl_client {
 	time_t used_s; /* CLOCK_MONOTONIC */
 	uint8_t *buf;
 	size_t len, cap;
+	bool is_adopted, is_reply_late;
 	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 };
 
@@ -50,16 +51,21 @@ static time_t now_s(void)
 	return t.tv_sec;
 }
 
-static int open_socket(struct ctl_client *c, struct err *e)
+static bool set_timeouts(const struct ctl_client *c)
 {
 	const struct timeval limit = {.tv_sec = c->answer_s};
+
+	return !setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) &&
+	       !setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+}
+
+static int open_socket(struct ctl_client *c, struct err *e)
+{
 	struct sockaddr_un sun = {.sun_family = AF_UNIX};
 
 	memcpy(sun.sun_path, c->path, sizeof(sun.sun_path));
 	c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (c->fd < 0 || setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) ||
-	    setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) ||
-	    connect(c->fd, (struct sockaddr *)&sun, sizeof(sun)))
+	if (c->fd < 0 || !set_timeouts(c) || connect(c->fd, (struct sockaddr *)&sun, sizeof(sun)))
 		return err_set(e, -errno, "can't reach edged at %s: %s", c->path, cause(errno));
 	c->used_s = now_s();
 	return 0;
@@ -88,10 +94,27 @@ int ctl_connect_for(const char *path, unsigned int answer_s, struct ctl_client *
 	return 0;
 }
 
+int ctl_adopt(int fd, unsigned int answer_s, struct ctl_client **ret_client, struct err *e)
+{
+	const struct ctl_client adopted = {
+		.fd = fd, .answer_s = answer_s, .is_adopted = true, .path = "the inherited socket"};
+	struct ctl_client *c;
+
+	if (!set_timeouts(&adopted))
+		return err_set(e, -errno, "descriptor %d is not a connection to edged: %s", fd,
+			       strerror(errno));
+	c = malloc(sizeof(*c));
+	if (!c)
+		return err_set(e, -ENOMEM, "out of memory");
+	*c = adopted;
+	*ret_client = c;
+	return 0;
+}
+
 /* Somebody has thought for a while, or slept between two looks. */
 static int wake(struct ctl_client *c, struct err *e)
 {
-	if (now_s() - c->used_s < QUIET_S)
+	if (c->is_adopted || now_s() - c->used_s < QUIET_S)
 		return 0;
 	close(c->fd);
 	return open_socket(c, e);
@@ -127,12 +150,15 @@ static int receive(struct ctl_client *c, size_t *ret_len, struct err *e)
 {
 	struct ctl_scan scan = {0};
 
-	c->len = 0;
+	if (!c->is_reply_late)
+		c->len = 0;
+	c->is_reply_late = c->is_adopted;
 	for (;;) {
 		int rc = ctl_scan(&scan, c->buf, c->len, CTL_REPLY_MAX);
 		ssize_t n;
 
 		if (rc == 1) {
+			c->is_reply_late = false;
 			*ret_len = scan.at;
 			return 0;
 		}
@@ -232,6 +258,9 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 	size_t len = 0;
 	int rc;
 
+	rc = c->is_reply_late ? receive(c, &len, e) : 0;
+	if (rc)
+		return rc;
 	msgpack_sbuffer_init(&sb);
 	msgpack_packer_init(&pk, &sb, msgpack_sbuffer_write);
 	msgpack_pack_array(&pk, 4);

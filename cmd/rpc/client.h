@@ -14,6 +14,8 @@ int ctl_connect(const char *path, struct ctl_client **ret_client,
 /* The same for callers with less patience. */
 int ctl_connect_for(const char *path, unsigned int answer_s, struct ctl_client **ret_client,
 		    struct err *e);
+/* Takes over a connected socket. Such a client cannot reconnect, so after a timeout its next call first waits for the late reply. */
+int ctl_adopt(int fd, unsigned int answer_s, struct ctl_client **ret_client, struct err *e);
 void ctl_disconnect(struct ctl_client *c);
 /* params: a packed map. 0: ret_result is the result, until msgpack_unpacked_destroy(), and its strings until the next call
  * or ctl_disconnect(). CTL_REFUSED: the daemon said no, e has its errno (negative) and sentence. Negative: no talking. */

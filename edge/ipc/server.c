@@ -116,22 +116,26 @@ static struct fwd_msg make_msg(uint16_t kind, uint32_t seq, int status, const ch
 	return m;
 }
 
-static void refuse(int fd, const char *uid_text, int status, const char *text)
+static void refuse(int fd, const struct ucred *who, int status, const char *text)
 {
 	struct fwd_msg m = make_msg(FWD_REFUSED, 0, status, text);
 
-	keeper_log("warn", "peer_refused", "%stext=\"%s\"", uid_text, text);
+	if (who)
+		keeper_log("warn", "peer_refused", "uid=%u pid=%d text=\"%s\"", who->uid, who->pid,
+			   text);
+	else
+		keeper_log("warn", "peer_refused", "text=\"%s\"", text);
 	(void)send_msg(fd, &m, NULL); /* it is closed anyway */
 }
 
 /* Closing now, with its HELLO unread or still on the way, would take the reason from it: a reset comes first. So the
  * socket is kept until some others were refused. */
-static void refuse_stranger(struct keeper_sock *s, int fd, const char *uid_text, int status,
+static void refuse_stranger(struct keeper_sock *s, int fd, const struct ucred *who, int status,
 			    const char *text)
 {
 	int *slot = &s->refused_fd[s->refused_next++ % REFUSED_MAX];
 
-	refuse(fd, uid_text, status, text);
+	refuse(fd, who, status, text);
 	(void)shutdown(fd, SHUT_WR); /* the reason, then the end */
 	if (*slot >= 0)
 		close(*slot);
@@ -148,7 +152,7 @@ static void hello(struct peer *p, const struct fwd_msg *msg)
 			 "edged has ABI %u, edgefwd %u: restart %s, which is older; packets flow "
 			 "meanwhile",
 			 msg->abi, DP_ABI_VERSION, msg->abi < DP_ABI_VERSION ? "edged" : "edgefwd");
-		refuse(p->fd, "", -EPROTONOSUPPORT, text);
+		refuse(p->fd, NULL, -EPROTONOSUPPORT, text);
 		drop(p);
 		return;
 	}
@@ -243,7 +247,7 @@ static void readable_cb(uv_poll_t *h, int status, int events)
 		int rc = fwd_request_read(buf, (size_t)n, &msg);
 
 		if (rc == -EPROTONOSUPPORT) {
-			refuse(p->fd, "", rc, "the message has another protocol version");
+			refuse(p->fd, NULL, rc, "the message has another protocol version");
 			drop(p);
 			return;
 		}
@@ -262,7 +266,6 @@ static void accept_cb(uv_poll_t *h, int status, int events)
 	struct peer *p = NULL;
 	struct ucred who = {.uid = (uid_t)-1};
 	socklen_t len = sizeof(who);
-	char text[48];
 
 	(void)events;
 	int fd = status < 0 ? -1 : accept4(s->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -271,15 +274,14 @@ static void accept_cb(uv_poll_t *h, int status, int events)
 		return; /* gone again */
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &len) < 0 ||
 	    (who.uid != 0 && who.uid != s->cfg.uid)) {
-		snprintf(text, sizeof(text), "uid=%u pid=%d ", who.uid, who.pid);
-		refuse_stranger(s, fd, text, -EPERM, "this user may not speak to edgefwd");
+		refuse_stranger(s, fd, &who, -EPERM, "this user may not speak to edgefwd");
 		return;
 	}
 	for (size_t i = 0; i < KEEPER_SOCK_PEERS_MAX && !p; i++)
 		if (!s->peer[i].is_used)
 			p = &s->peer[i];
 	if (!p || uv_poll_init(s->uv, &p->poll, fd) < 0) {
-		refuse_stranger(s, fd, "", -EBUSY, "too many connections");
+		refuse_stranger(s, fd, NULL, -EBUSY, "too many connections");
 		return;
 	}
 	int bytes = SNDBUF_BYTES;

@@ -91,6 +91,13 @@ ok "nor who asks for another host's page" hosts
 ok 'nobody listens on other addresses' is "$(get http://10.66.0.1:7947/ 2>&1 | grep -c 'Failed to connect\|Could not connect')" 1
 few_files() { is "$(find "/proc/$(monitors 1)/fd" -lname '*/eagm.*' ! -lname '*.log' | wc -l)" 0; }
 ok 'it holds no file of edged' few_files
+sandboxed() { # NODE: edgemon has one system call filter more than edged
+	local filters
+	mapfile -t filters < <(awk '$1 == "Seccomp_filters:" { print $2 }' "/proc/${pid[$1]}/status" "/proc/$(monitors "$1")/status")
+	is "${filters[1]}" $((filters[0] + 1))
+}
+ok 'it runs in its sandbox' sandboxed 1
+ok 'slow clients do not block /metrics' nsenter --net="/run/netns/$ns" tests/lab/slow_http.py 7947 200 curl -fsS -m 20 -o /dev/null $url/metrics
 ok 'status --check: well' check 0 'well: 1 node, *' 1
 
 was=$(monitors 1)
@@ -113,6 +120,13 @@ ok 'an ordinary end says nothing of it' is "$(grep -c 'monitor_ended\|unclean' "
 
 start 2 'listen = [::1]:7948'
 ok 'IPv6' lab_wait 'figures' 10 code 200 'http://[::1]:7948/metrics'
+end 2 USR1
+start 2 'listen = 0.0.0.0:7949'
+ok 'another address than loopback, under any host name' lab_wait 'metrics' 10 code 200 -H 'Host: n2.example.com' http://10.66.0.2:7949/metrics
+nsenter --net="/run/netns/$ns" "$OUT/edgemon" 127.0.0.1:7950 "$dir/run/n2.sock" 2>>"$dir/edgemon.log" &
+pid[by-hand]=$!
+ok 'started by hand with the path of the control socket' lab_wait 'metrics' 10 code 200 http://127.0.0.1:7950/metrics
+end by-hand TERM
 end 2 USR1
 start 2 'listen = off'
 ok 'off' lab_wait 'edged' 10 check 1 '*' 2

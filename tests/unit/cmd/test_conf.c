@@ -86,18 +86,24 @@ static void test_load_when_everything_is_set_then_all_of_it_is_there(void **stat
 	static const char text[] =
 		"; all keys\n# and comments\n" LEAST
 		"  address = fd00::1  ; an indented line, a comment behind a blank\n"
-		"port=7000\nseed = 10.0.0.2:7000\nseed = [fd00::2]:7001\nwireguard = managed\n"
+		"port=7000\nseed = 10.0.0.2:7000\nseed = [fd00::2]:7001\nwireguard = "
+		"managed\n"
 		"endpoint = 198.51.100.1:51820\nwireguard_pub = "
 		"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
-		"[edge]\r\npublic = eth0\r\npublic = ens*\nvip_prefix = 192.0.2.0/24\nvip_prefix = "
+		"[edge]\r\npublic = eth0\r\npublic = ens*\nvip_prefix = "
+		"192.0.2.0/24\nvip_prefix = "
 		"2001:db8::/32\n"
-		"[worker]\nuplink = eth1\nbridge = br*\nbridge = docker0\n[regions]\norder = fra "
+		"[worker]\nuplink = eth1\nbridge = br*\nbridge = "
+		"docker0\n[regions]\norder = fra "
 		"lon\norder = sin\n[monitor]\nlisten = off\n"
-		"[forwarder]\nsocket = /run/x.sock\npin_dir = /sys/fs/bpf/x\nuser = nobody\nrows = "
+		"[forwarder]\nsocket = /run/x.sock\npin_dir = /sys/fs/bpf/x\nuser = "
+		"nobody\nrows = "
 		"1024\nservices = 16\n"
-		"backends = 65536\nnodes = 8192\npages = 16\nflows = 67108864\nflows_new = "
+		"backends = 65536\nnodes = 8192\npages = 16\nflows = "
+		"67108864\nflows_new = "
 		"1024\nxdp = off\n"
-		"[node]\nstate_dir = /x\ncontrol = /y\ngroup = staff"; /* a section again, no newline at the end */
+		"[node]\nstate_dir = /x\ncontrol = /y\nread_group = adm\ngroup = "
+		"staff"; /* a section again, no newline at the end */
 	struct ip_addr a;
 	struct conf c;
 	struct err e = {0};
@@ -140,6 +146,7 @@ static void test_load_when_everything_is_set_then_all_of_it_is_there(void **stat
 	assert_string_equal(c.state_dir, "/x");
 	assert_string_equal(c.control, "/y");
 	assert_string_equal(c.group, "staff");
+	assert_string_equal(c.read_group, "adm");
 }
 
 /* tests/unit/cmd/test_files.c has every way; here is one that they have in common. */
@@ -164,7 +171,7 @@ static void test_load_when_windows_saved_it_then_the_same(void **state)
 
 #define NAME "1 to 31 of a-z, 0-9 and hyphens, none at either end"
 #define MESH_ADDRESS "want an IPv4 or IPv6 address that other nodes reach, one of each at most"
-#define LOOPBACK "off, or ADDRESS:PORT of a loopback address"
+#define LISTEN "off, or the ADDRESS:PORT to listen on"
 #define PATH "an absolute path of at most 107 bytes"
 #define A32 "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 
@@ -225,12 +232,9 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		{"[node]\nname = b\n", ":10: name: got 'b', want this key once"},
 		{"[node]\nstate_dir = var\n", ":10: state_dir: got 'var', want " PATH},
 		{"[node]\ngroup = two words\n", ":10: group: got 'two words', want a group name"},
-		{"[monitor]\nlisten = 0.0.0.0:7947\n",
-		 ":10: listen: got '0.0.0.0:7947', want " LOOPBACK},
-		{"[monitor]\nlisten = 192.0.2.1:7947\n",
-		 ":10: listen: got '192.0.2.1:7947', want " LOOPBACK},
-		{"[monitor]\nlisten = [::]:7947\n", ":10: listen: got '[::]:7947', want " LOOPBACK},
-		{"[monitor]\nlisten = 127.0.0.1\n", ":10: listen: got '127.0.0.1', want " LOOPBACK},
+		{"[monitor]\nlisten = 224.0.0.1:7947\n",
+		 ":10: listen: got '224.0.0.1:7947', want " LISTEN},
+		{"[monitor]\nlisten = 127.0.0.1\n", ":10: listen: got '127.0.0.1', want " LISTEN},
 		{"[forwarder]\nrows = 1023\n",
 		 ":10: rows: got '1023', want a number, 1024..67108864"},
 		{"[forwarder]\nrows = 67108865\n",

@@ -103,7 +103,8 @@ static void test_verify_when_its_process_dies_then_it_is_said(void **state)
 	(void)state;
 	fake.verify = FAKE_VERIFY_DIES;
 	must_start();
-	must_refuse("verify", &none, -EIO, "the process that computed it ended without an answer");
+	must_refuse("verify", &none, -EIO,
+		    "the child process that handled the request exited without a result");
 	fake.verify = FAKE_VERIFY_ANSWERS;
 	must_have(ask("verify", &none), "dp_backend 3: other");
 }
@@ -131,7 +132,8 @@ static void test_verify_when_maps_are_written_meanwhile_then_no_difference_is_ma
 	(void)state;
 	fake.is_writing = true;
 	must_start();
-	must_refuse("verify", &none, -EAGAIN, "the maps are written all the time: try again");
+	must_refuse("verify", &none, -EAGAIN,
+		    "the BPF maps kept changing while they were read; try again");
 	fake.is_writing = false;
 	must_have(ask("verify", &none), "dp_backend 3: other");
 }
@@ -166,7 +168,7 @@ static void test_verify_when_the_client_goes_then_its_process_is_ended(void **st
 	}
 	must_have(ask("converged", &none), "is_converged");
 	must_refuse("verify", &none, -EBUSY,
-		    "2 questions of this kind are being worked on: try again");
+		    "edged is already running 2 plan or verify requests; try again later");
 	fake.verify = FAKE_VERIFY_DIES;
 	wait_for_end(fd[0]); /* and at the end one is still at work */
 }

@@ -177,7 +177,8 @@ static void test_open_when_path_is_taken_then_refused_or_replaced(void **state)
 	fd = open(fake.path, O_CREAT | O_WRONLY, 0600);
 	close(fd);
 	assert_int_equal(ctl_open(&fake.uv, &second, &other, &e), -EEXIST);
-	snprintf(text, sizeof(text), "control socket %s: something else is there", fake.path);
+	snprintf(text, sizeof(text), "control socket %s: the path exists and is not a socket",
+		 fake.path);
 	assert_string_equal(e.text, text);
 	unlink(fake.path);
 	/* what a killed process left */

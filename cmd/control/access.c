@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Who a client of the control socket is, which methods it may call, and how the client slots are shared between users. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "cmd/control/peer.h"
+
+/* A method that is not listed here is refused to read-only clients. The capture methods are not listed, because they reveal the
+ * packets of clients. */
+static const char *const read_methods[] = {
+	"status",	"node.list",	"node.show",   "service.list",	  "service.show",
+	"backend.list", "backend.show", "filter.list", "route.show",	  "export",
+	"stats",	"reach",	"events",      "verify",	  "plan",
+	"converged",	"keys.list",	"mesh.tokens", "quarantine.list", "drain.progress",
+	"trace",	"hist.show",
+};
+
+static bool only_reads(const char *method, const struct ctl_args *a)
+{
+	if (!strcmp(method, "apply"))
+		return !strcmp(a->verb, "look");
+	for (size_t i = 0; i < sizeof(read_methods) / sizeof(read_methods[0]); i++)
+		if (!strcmp(method, read_methods[i]))
+			return true;
+	return false;
+}
+
+int ctl_access_check(const struct peer *p, const char *method, const struct ctl_args *a,
+		     struct err *e)
+{
+	const char *group = p->ctl->cfg.group;
+
+	if (!p->is_read_only || only_reads(method, a))
+		return 0;
+	return err_set(e, -EACCES,
+		       "permission denied: you have read-only access; run this command as root%s%s",
+		       group ? " or as a member of group " : "", group ? group : "");
+}
+
+static bool has_supplementary_group(int fd, gid_t gid)
+{
+	socklen_t bytes = 0;
+	bool has = false;
+	gid_t *groups;
+
+	/* The first call fails with ERANGE and reports the size. */
+	if (!getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &bytes) || errno != ERANGE)
+		return false;
+	groups = malloc(bytes);
+	if (groups && !getsockopt(fd, SOL_SOCKET, SO_PEERGROUPS, groups, &bytes))
+		for (size_t i = 0; i < bytes / sizeof(*groups); i++)
+			has |= groups[i] == gid;
+	free(groups);
+	return has;
+}
+
+void ctl_access_identify(struct peer *p)
+{
+	struct ucred cred = {.uid = (uid_t)-1, .gid = (gid_t)-1};
+	const struct ctl_socket *file = &p->ctl->file;
+	socklen_t len = sizeof(cred);
+	uv_os_fd_t fd = -1;
+
+	/* If either call fails, the client remains unknown and belongs to no group. */
+	(void)uv_fileno((uv_handle_t *)&p->pipe, &fd);
+	(void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len);
+	p->uid = cred.uid;
+	/* Without a read-only group, the permissions of the socket admit only clients that may write. */
+	if (!p->ctl->cfg.read_group || cred.uid == 0 || cred.uid == geteuid())
+		return;
+	p->is_read_only = !file->has_group ||
+			  (cred.gid != file->gid && !has_supplementary_group(fd, file->gid));
+}
+
+static size_t slots_of(const struct ctl *c, uid_t uid)
+{
+	const struct peer *p;
+	size_t count = 0;
+
+	TAILQ_FOREACH(p, &c->peers, link)
+	count += p->is_counted && p->uid == uid;
+	return count;
+}
+
+/* The victim is the oldest connection of the user that holds the most slots. Another user takes it only if that makes their
+ * shares more even. Root always takes it, and never loses a slot. */
+struct peer *ctl_access_victim(struct ctl *c, uid_t uid)
+{
+	size_t most = uid == 0 ? 0 : slots_of(c, uid) + 1;
+	struct peer *p, *victim = NULL;
+
+	TAILQ_FOREACH(p, &c->peers, link)
+	{
+		size_t slots = p->is_counted && p->uid != 0 ? slots_of(c, p->uid) : 0;
+
+		if (slots > most) {
+			most = slots;
+			victim = p;
+		}
+	}
+	return victim;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/control/peer.h - one connection to the control socket. listener.c accepts and closes connections, server.c answers their
+ * requests, and access.c decides what a client may do. */
+#ifndef CMD_CONTROL_PEER_H
+#define CMD_CONTROL_PEER_H
+
+#include <sys/queue.h>
+
+#include "cmd/control/internal.h"
+
+struct peer {
+	uv_pipe_t pipe;
+	uv_timer_t timer;
+	struct ctl *ctl;
+	TAILQ_ENTRY(peer) link;
+	uint8_t *buf; /* CTL_REQUEST_MAX; NULL in a client that is turned away */
+	size_t len;
+	struct ctl_scan scan;
+	struct ctl_ask *ask;
+	struct ctl_out out;
+	uv_write_t write;
+	size_t unsent_bytes; /* at the last look of the timer */
+	uid_t uid;	     /* SO_PEERCRED */
+	bool is_secret;	     /* what stands in `out` */
+	bool is_read_only;
+	bool is_counted; /* holds one of the CTL_CLIENTS_MAX slots */
+	bool is_busy, is_last, is_closing;
+	unsigned open_handles;
+};
+TAILQ_HEAD(peers, peer);
+
+struct ctl {
+	struct ctl_config cfg;
+	uv_pipe_t pipe;
+	struct peers peers; /* oldest first */
+	size_t count;
+	struct ctl_socket file;
+	bool is_closing, is_pipe_open, is_accept_due;
+	void (*close_cb)(void *arg);
+	void *close_arg;
+};
+
+/* ---- listener.c */
+void ctl_peer_close(struct peer *p);
+
+/* ---- server.c */
+/* Handles the next complete request, or continues reading. */
+void ctl_peer_serve(struct peer *p);
+/* Sends an error that is about the connection, and then closes the connection. */
+void ctl_peer_turn_away(struct peer *p, int err, const char *text);
+/* Detaches the pending request, if any, from a connection that is closing. */
+void ctl_peer_abandon(struct peer *p);
+void ctl_peer_free_reply(struct peer *p);
+
+/* ---- access.c */
+/* Sets p->uid and p->is_read_only from the credentials of the connection. */
+void ctl_access_identify(struct peer *p);
+/* 0, or -EACCES with the reason in e. */
+int ctl_access_check(const struct peer *p, const char *method, const struct ctl_args *a,
+		     struct err *e);
+/* All slots are taken: returns the client that must give its slot to a new client of this user, or NULL. */
+struct peer *ctl_access_victim(struct ctl *c, uid_t uid);
+
+#endif
