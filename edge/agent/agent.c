@@ -250,7 +250,7 @@ static void on_tick(uv_timer_t *t)
 	agent_gray_tick(a, agent_now_ms(a));
 	agent_maps_tick(a);
 	agent_tables_tick(a);
-	agent_regions_store(a, false);
+	agent_regions_tick(a);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd gave no answer");
 }
 

@@ -261,9 +261,15 @@ int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_swit
 	int err = 0;
 
 	if (memcmp(a->cfg.self.wg_pub, wg_pub, sizeof(a->cfg.self.wg_pub)) != 0) {
+		struct model_node was = a->cfg.self;
+
 		memcpy(a->cfg.self.wg_pub, wg_pub, sizeof(a->cfg.self.wg_pub));
-		*told_ms = now;
 		err = agent_put_node(a, true);
+		if (err)
+			a->cfg.self =
+				was; /* otherwise a second call would take the key for published */
+		else
+			*told_ms = now;
 		agent_pump(a);
 	}
 	*ret_switch_ms = *told_ms && now - *told_ms < SWITCH_MS

@@ -57,10 +57,11 @@ static int may_go(const struct gossip_member *m, struct err *e)
 }
 
 /* Orders go by names: the next machine of that name has nothing to do with them. */
-static void forget_orders(struct agent *a, const struct gossip_member *gone)
+static void forget_orders(struct agent *a, const struct gossip_member *gone, const void *arg)
 {
 	char node[MODEL_NAME_MAX + 8], backend[MODEL_NAME_MAX + 12];
 	struct gossip_member m;
+	int err = 0;
 
 	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {
 		gossip_core_member_at(a->core, i, &m);
@@ -70,11 +71,13 @@ static void forget_orders(struct agent *a, const struct gossip_member *gone)
 	}
 	snprintf(node, sizeof(node), "node/%s", gone->name);
 	snprintf(backend, sizeof(backend), "backend/%s/", gone->name);
-	for (const struct fact *f = a->facts; f; f = f->hh.next)
+	for (const struct fact *f = a->facts; f && (!err || err == -ENOENT); f = f->hh.next)
 		if (f->id.kind == MODEL_KIND_OVERRIDE &&
 		    (!strcmp(f->id.key, node) || !strncmp(f->id.key, backend, strlen(backend))))
-			(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE,
+			err = gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE,
 					      f->id.key, true);
+	if (err && err != -ENOENT)
+		agent_ops_note(a, arg, "its drains stay on record", err);
 	agent_pump(a);
 }
 
@@ -105,7 +108,7 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	removal = agent_peers_removal(a, &m.id);
 	len = model_removal_encode(&removal, order->author, order->reason, buf, sizeof(buf));
 	if (!agent_ops_commit(a, RECORD_KIND_REMOVAL, key, buf, len, text, cb, arg))
-		forget_orders(a, &m);
+		forget_orders(a, &m, arg);
 }
 
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg)

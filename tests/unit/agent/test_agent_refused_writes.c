@@ -53,7 +53,17 @@ static void use_up_deletions(void)
 
 static void test_ops_when_deletions_have_run_out_then_each_says_so(void **state)
 {
+	uint8_t buf[RECORD_VALUE_MAX];
+	int len = model_override_encode(&(struct model_override){.is_drained = true}, buf,
+					sizeof(buf));
+	struct gossip_member dead = {.name = "b", .region = "r1", .pub = {7}, .state = GOSSIP_DEAD};
+
 	start_with_backend(*state);
+	node_id_of_pub(dead.pub, &dead.id);
+	assert_int_equal(gossip_core_load_member(current->core, &dead), 0);
+	assert_int_equal(gossip_core_put(current->core, now_ms, MODEL_KIND_OVERRIDE, "node/b", buf,
+					 (size_t)len, true),
+			 0);
 	drain(true, 0, "drains");
 	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
 	expect(0, "drains");
@@ -67,6 +77,10 @@ static void test_ops_when_deletions_have_run_out_then_each_says_so(void **state)
 	expect(-ENOSPC, NO_ROOM);
 	agent_backend_rm(current->agent, BACKEND, on_answer, NULL);
 	expect(0, "removed; its drain stays on record: " NO_ROOM);
+	agent_node_rm(current->agent, "b", &by_me, on_answer, NULL);
+	expect(0, "its drains stay on record: " NO_ROOM);
+	agent_node_restore(current->agent, "b", on_answer, NULL);
+	expect(-ENOSPC, NO_ROOM);
 	node_stop(*state);
 }
 
@@ -93,9 +107,30 @@ static void test_drain_when_one_of_its_two_writes_fails_then_the_answer_is_true(
 	node_stop(*state);
 }
 
+static void test_key_tell_when_the_write_fails_then_the_next_call_writes(void **state)
+{
+	const uint8_t key[32] = {9};
+	struct model_node told;
+	uint32_t switch_ms;
+	struct record r;
+
+	node_start(*state, false);
+	sign_fails = 1;
+	assert_int_equal(agent_key_tell(current->agent, key, &switch_ms), -EIO);
+	assert_int_equal(agent_key_tell(current->agent, key, &switch_ms), 0);
+	assert_true(gossip_core_get_record(current->core, &current->agent->self, MODEL_KIND_NODE,
+					   "node", &r));
+	assert_int_equal(model_node_decode(r.value, r.value_len, &told), 0);
+	assert_memory_equal(told.wg_pub, key, sizeof(key));
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			test_key_tell_when_the_write_fails_then_the_next_call_writes, setup,
+			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_ops_when_deletions_have_run_out_then_each_says_so, setup, teardown),
 		cmocka_unit_test_setup_teardown(

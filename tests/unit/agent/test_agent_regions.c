@@ -4,6 +4,7 @@
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "edge/model/region_summary.h"
+#include "gossip/core/region.h"
 #include "tests/unit/agent/agent_fake.h"
 
 /* A region of up to four nodes with one backend each of the service dns. */
@@ -403,6 +404,31 @@ static void test_own_when_records_are_there_then_a_summary_of_them_is_put(void *
 	node_stop(*state);
 }
 
+static bool is_gone(const char *region)
+{
+	agent_regions_tick(current->agent);
+	return region_find(current->core, region)->is_gone;
+}
+
+static void test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait(void **state)
+{
+	struct far two = far_region(2), one = far_region(1);
+
+	node_start(*state, false);
+	tell("fra", &two, 1);
+	tell_region("fra", true, NULL);
+	assert_false(is_gone("fra"));
+	agent_node_rm(current->agent, "fra-1", &by_me, on_answer, NULL);
+	expect(0, "removed");
+	assert_false(is_gone("fra"));
+	tell("nyc", &one, 1); /* the other node has moved there */
+	assert_true(is_gone("fra"));
+	agent_node_restore(current->agent, "fra-1", on_answer, NULL);
+	expect(0, "");
+	assert_false(is_gone("fra"));
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -417,6 +443,7 @@ int main(void)
 		CASE(test_summary_when_it_ended_the_process_then_held_until_it_is_let_out),
 		CASE(test_open_when_summaries_are_on_disk_then_routes_before_anyone_is_heard),
 		CASE(test_summary_when_it_cant_be_read_then_held_and_the_former_stays),
+		CASE(test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait),
 		CASE(test_own_when_records_are_there_then_a_summary_of_them_is_put),
 	};
 
