@@ -31,9 +31,9 @@ static const char *cause(int err)
 	case ENOENT:
 		return "no such socket (is edged running?)";
 	case ECONNREFUSED:
-		return "nobody listens there (is edged running?)";
+		return "connection refused (is edged running?)";
 	case EACCES:
-		return "permission denied (root and the group of the socket may use it)";
+		return "permission denied (run as root, or as a member of the socket's group)";
 	}
 	return strerror(err);
 }
@@ -163,7 +163,7 @@ static int receive(struct ctl_client *c, size_t *ret_len, struct err *e)
 			return 0;
 		}
 		if (rc < 0)
-			return err_set(e, rc, "edged at %s sent what is no answer (%s)", c->path,
+			return err_set(e, rc, "edged at %s sent a malformed response (%s)", c->path,
 				       strerror(-rc));
 		if (c->cap - c->len < READ_BYTES) {
 			size_t cap = c->cap ? 2 * c->cap : 2 * READ_BYTES;
@@ -181,8 +181,8 @@ static int receive(struct ctl_client *c, size_t *ret_len, struct err *e)
 			return err_set(e, -ECONNRESET, "edged at %s closed the connection",
 				       c->path);
 		if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK))
-			return err_set(e, -ETIMEDOUT, "edged at %s gave no answer in %u s", c->path,
-				       c->answer_s);
+			return err_set(e, -ETIMEDOUT, "edged at %s did not respond within %u s",
+				       c->path, c->answer_s);
 		if (n < 0)
 			return err_set(e, -errno, "edged at %s: %s", c->path, strerror(errno));
 		c->len += (size_t)n;
@@ -233,7 +233,8 @@ static int open_answer(struct ctl_client *c, size_t len, uint64_t id, msgpack_un
 	if (mp_peek(&r) != MP_NIL)
 		return got == id || got == 0
 			       ? refused(&r, e)
-			       : err_set(e, -EBADMSG, "edged at %s answers another question",
+			       : err_set(e, -EBADMSG,
+					 "edged at %s sent a response to a different request",
 					 c->path);
 	if (got != id || mp_read_nil(&r))
 		goto bad;
@@ -246,7 +247,7 @@ static int open_answer(struct ctl_client *c, size_t len, uint64_t id, msgpack_un
 	}
 	return 0;
 bad:
-	return err_set(e, -EBADMSG, "edged at %s sent what is no answer", c->path);
+	return err_set(e, -EBADMSG, "edged at %s sent a malformed response", c->path);
 }
 
 int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *params,
