@@ -299,10 +299,10 @@ static int parse_writers(struct conf *c, const struct key *k, const char *value)
 
 /* ---- the table */
 
-#define WANT_NAME "1 to 31 of a-z, 0-9 and hyphens, none at either end"
+#define WANT_NAME "a name of 1 to 31 characters (a-z, 0-9 and inner hyphens)"
 #define WANT_PATH "an absolute path of at most 107 bytes"
 #define WANT_PATTERN "an interface name or pattern (eth0, br*) of at most 31 bytes"
-#define WANT_ENDPOINT "ADDRESS:PORT, [ADDRESS]:PORT for IPv6"
+#define WANT_ENDPOINT "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6"
 #define AT(f) offsetof(struct conf, f)
 #define LIST(f, count) .at = AT(f), .count_at = AT(count), .flags = KEY_REPEAT
 #define NUMBER(f, lo, hi, text)                                                                    \
@@ -319,20 +319,20 @@ static const struct key keys[] = {
 	{"mesh", "device", KEY_REQUIRED, parse_text, AT(mesh_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "address", LIST(mesh_addr, mesh_addr_count) | KEY_REQUIRED, .parse = parse_address,
-	 .want = "an IPv4 or IPv6 address that other nodes reach, one of each at most"},
-	{"mesh", "port", 0, parse_port, AT(mesh_port), .want = "a port, 1..65535", .def = "7946"},
+	 .want = "an IPv4 or IPv6 address that other nodes can reach (at most one per family)"},
+	{"mesh", "port", 0, parse_port, AT(mesh_port), .want = "a port from 1 to 65535", .def = "7946"},
 	{"mesh", "cluster", KEY_REQUIRED, parse_name, AT(cluster), .want = WANT_NAME},
 	{"mesh", "key_file", KEY_REQUIRED, parse_path, AT(key_file), .want = WANT_PATH},
 	{"mesh", "seed", LIST(seed, seed_count), .parse = parse_seed, .want = WANT_ENDPOINT},
 	{"mesh", "service_writers", LIST(writer, writer_count), .parse = parse_writers,
-	 .want = "all, or ids of nodes (32 hex digits each), blanks between"},
+	 .want = "all, or node ids (32 hex digits each) separated by spaces"},
 	{"mesh", "transport", 0, parse_transport, .want = "wireguard or fabric", .def = "wireguard"},
 	{"mesh", "wireguard", 0, parse_wireguard, .want = "manual or managed", .def = "manual"},
 	{"mesh", "wireguard_pub", 0, parse_wireguard_pub, .want = "a WireGuard public key in base64"},
 	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT},
 	{"mesh", "wireguard_key", 0, parse_path, AT(wg_key_file), .want = WANT_PATH},
 	{"mesh", "peer", LIST(peer, peer_count), .parse = parse_peer,
-	 .want = "a public key, its endpoint ADDRESS:PORT and its mesh address, blanks between"},
+	 .want = "a public key, its endpoint ADDRESS:PORT and its mesh address, separated by spaces"},
 	{"edge", "public", LIST(public_if, public_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"edge", "vip_prefix", LIST(vip_prefix, vip_prefix_count), .parse = parse_prefix,
 	 .want = "ADDRESS/LENGTH without host bits"},
@@ -343,19 +343,19 @@ static const struct key keys[] = {
 	{"worker", "services_dir", 0, parse_path, AT(services_dir), .want = WANT_PATH, .def = "/etc/edge/services.d"},
 	{"regions", "mode", 0, parse_mode, .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
-	 .want = "region names, nearest first, blanks between"},
+	 .want = "region names separated by spaces, nearest first"},
 	{"monitor", "listen", 0, parse_listen, .want = "off, or the ADDRESS:PORT to listen on",
 	 .def = "127.0.0.1:7947"},
 	{"forwarder", "socket", 0, parse_path, AT(fwd_socket), .want = WANT_PATH, .def = "/run/edge/edgefwd.sock"},
 	{"forwarder", "pin_dir", 0, parse_path, AT(pin_dir), .want = WANT_PATH, .def = "/sys/fs/bpf/edge"},
 	{"forwarder", "user", 0, parse_text, AT(fwd_user), .max = 32, .want = "a user name", .def = "edge"},
-	{"forwarder", "rows", 0, NUMBER(sizes.rows, 1024, DP_ROWS_MAX, "a number, 1024..67108864")},
-	{"forwarder", "services", 0, NUMBER(sizes.svcs, 16, DP_SVC_MAX, "a number, 16..16384")},
-	{"forwarder", "backends", 0, NUMBER(sizes.backends, 16, DP_BACKEND_MAX, "a number, 16..262144")},
-	{"forwarder", "nodes", 0, NUMBER(sizes.nodes, 16, DP_NODE_MAX, "a number, 16..8192")},
-	{"forwarder", "pages", 0, NUMBER(sizes.pages, 16, 65536, "a number, 16..65536")},
-	{"forwarder", "flows", 0, NUMBER(sizes.flows, 1024, 1u << 26, "a number, 1024..67108864")},
-	{"forwarder", "flows_new", 0, NUMBER(sizes.flows_new, 1024, 1u << 26, "a number, 1024..67108864")},
+	{"forwarder", "rows", 0, NUMBER(sizes.rows, 1024, DP_ROWS_MAX, "a number from 1024 to 67108864")},
+	{"forwarder", "services", 0, NUMBER(sizes.svcs, 16, DP_SVC_MAX, "a number from 16 to 16384")},
+	{"forwarder", "backends", 0, NUMBER(sizes.backends, 16, DP_BACKEND_MAX, "a number from 16 to 262144")},
+	{"forwarder", "nodes", 0, NUMBER(sizes.nodes, 16, DP_NODE_MAX, "a number from 16 to 8192")},
+	{"forwarder", "pages", 0, NUMBER(sizes.pages, 16, 65536, "a number from 16 to 65536")},
+	{"forwarder", "flows", 0, NUMBER(sizes.flows, 1024, 1u << 26, "a number from 1024 to 67108864")},
+	{"forwarder", "flows_new", 0, NUMBER(sizes.flows_new, 1024, 1u << 26, "a number from 1024 to 67108864")},
 	{"forwarder", "xdp", 0, parse_xdp, .want = "auto, native, generic or off", .def = "auto"},
 };
 /* clang-format on */
@@ -437,26 +437,23 @@ static void read_key(struct load *l, const struct files_item *it, size_t i)
 	int rc;
 
 	if (l->seen[i] && !(keys[i].flags & KEY_REPEAT)) {
-		fail(l, it->line, it->key, it->value, "this key once");
+		fail(l, it->line, it->key, it->value, "this key only once");
 		return;
 	}
 	l->seen[i] = true;
 	rc = keys[i].parse(&l->conf, &keys[i], it->value);
 	if (rc == PARSE_TWICE)
-		want = "each value once";
+		want = "each value only once";
 	else if (rc == PARSE_MANY)
-		want = "fewer of this key";
+		want = "fewer values: this key's list is full";
 	if (rc)
 		fail(l, it->line, it->key, it->value, want);
 }
 
-static void on_item(const struct files_item *it, void *arg)
+static void read_item(struct load *l, const struct files_item *it)
 {
-	struct load *l = arg;
 	char want[160];
 
-	if (l->rc)
-		return;
 	if (!it->key) {
 		if (!is_section(it->section))
 			fail(l, it->line, "section", it->section,
@@ -476,6 +473,28 @@ static void on_item(const struct files_item *it, void *arg)
 	fail(l, it->line, "key", it->key, list_text(it->section, want, sizeof(want)));
 }
 
+/* A flawed line counts if its key accepts it. Otherwise the flaw is the better explanation. */
+static void on_item(const struct files_item *it, void *arg)
+{
+	struct load *l = arg;
+	char *warning = l->conf.warning;
+
+	if (l->rc)
+		return;
+	read_item(l, it);
+	if (!it->flaw)
+		return;
+	if (l->rc) {
+		l->rc = 0;
+		on_fault(it->line, it->flaw, l);
+	} else if (!warning[0]) {
+		snprintf(warning, sizeof(l->conf.warning), "%s:%d: %s; %s", l->path, it->line,
+			 it->flaw,
+			 it->key ? "the value is used exactly as written" : "that text is ignored");
+		files_escape(warning, sizeof(l->conf.warning));
+	}
+}
+
 static void set_defaults(struct conf *c)
 {
 	memset(c, 0, sizeof(*c));
@@ -491,29 +510,29 @@ static int check_whole(struct load *l)
 
 	for (size_t i = 0; i < KEY_COUNT; i++)
 		if ((keys[i].flags & KEY_REQUIRED) && !l->seen[i])
-			return err_set(l->e, -EINVAL, "%s: [%s] %s: missing, want %s", l->path,
-				       keys[i].section, keys[i].name, keys[i].want);
+			return err_set(l->e, -EINVAL, "%s: [%s] %s is missing; set it to %s",
+				       l->path, keys[i].section, keys[i].name, keys[i].want);
 	if (c->vip_prefix_count && !c->public_count)
 		return err_set(
 			l->e, -EINVAL,
-			"%s: [edge] public: missing, want an interface, for vip_prefix is set",
+			"%s: [edge] public is missing; vip_prefix requires a public interface",
 			l->path);
 	if (c->wireguard_managed && c->mesh_fabric)
-		return err_set(l->e, -EINVAL,
-			       "%s: [mesh] wireguard: got 'managed', want manual with transport = "
-			       "fabric",
-			       l->path);
+		return err_set(
+			l->e, -EINVAL,
+			"%s: [mesh] wireguard = managed cannot be used with transport = fabric",
+			l->path);
 	if (c->wireguard_managed &&
 	    (!c->wg_endpoint_port || sodium_is_zero(c->wg_pub, sizeof(c->wg_pub))))
 		return err_set(l->e, -EINVAL,
-			       "%s: [mesh] wireguard: got 'managed', want endpoint and "
-			       "wireguard_pub with it",
+			       "%s: [mesh] wireguard = managed requires the keys endpoint and "
+			       "wireguard_pub",
 			       l->path);
 	if (!c->wireguard_managed && (c->wg_key_file[0] || c->peer_count))
-		return err_set(l->e, -EINVAL, "%s: [mesh] %s: want wireguard = managed with it",
-			       l->path, c->wg_key_file[0] ? "wireguard_key" : "peer");
+		return err_set(l->e, -EINVAL, "%s: [mesh] %s requires wireguard = managed", l->path,
+			       c->wg_key_file[0] ? "wireguard_key" : "peer");
 	if (c->peer_count && !c->wg_key_file[0])
-		return err_set(l->e, -EINVAL, "%s: [mesh] peer: want wireguard_key with it",
+		return err_set(l->e, -EINVAL, "%s: [mesh] peer requires the key wireguard_key",
 			       l->path);
 	return 0;
 }
@@ -521,7 +540,8 @@ static int check_whole(struct load *l)
 int conf_load(const char *path, struct conf *ret_conf, struct err *e)
 {
 	struct load *l = calloc(1, sizeof(*l));
-	const struct files_sink sink = {.item_cb = on_item, .fault_cb = on_fault, .arg = l};
+	const struct files_sink sink = {
+		.item_cb = on_item, .fault_cb = on_fault, .arg = l, .is_lenient = true};
 	int rc;
 
 	if (!l)
@@ -534,6 +554,8 @@ int conf_load(const char *path, struct conf *ret_conf, struct err *e)
 		rc = l->rc ? l->rc : check_whole(l);
 	if (!rc)
 		*ret_conf = l->conf;
+	else if (e)
+		files_escape(e->text, sizeof(e->text));
 	free(l);
 	return rc;
 }

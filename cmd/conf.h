@@ -66,7 +66,8 @@ struct conf {
 	uint16_t monitor_port; /* 0: off */
 	char fwd_socket[CONF_TEXT_MAX], pin_dir[CONF_TEXT_MAX], fwd_user[32];
 	struct dp_sizes sizes;
-	uint8_t xdp_mode; /* enum conf_xdp */
+	uint8_t xdp_mode;  /* enum conf_xdp */
+	char warning[400]; /* about the first line that was read leniently, or "" */
 };
 enum conf_xdp { CONF_XDP_AUTO, CONF_XDP_NATIVE, CONF_XDP_GENERIC, CONF_XDP_OFF };
 

@@ -329,11 +329,18 @@ static bool make_plain(struct reader *r, const char *p, size_t len)
 	while (l.to > r->plain && l.to[-1] == ' ')
 		l.to--;
 	*l.to = 0;
-	if (l.is_section && l.to[-1] != ']' && strchr(r->plain, ']')) {
-		fault(r, GOT "nothing after the ]", r->raw);
-		return false;
-	}
 	return true;
+}
+
+/* A section's name may contain an IPv6 address in brackets. For plain inih, it ends at the first ]. */
+static bool check_section_end(struct reader *r)
+{
+	const char *end = r->sink->is_lenient ? strchr(r->plain, ']') : strrchr(r->plain, ']');
+
+	if (r->plain[strspn(r->plain, " ")] != '[' || !end || !end[1])
+		return true;
+	fault(r, GOT "nothing after the ]", r->raw);
+	return false;
 }
 
 /* Plain inih: every byte of a value counts, only ; begins a comment after one, and text after a section's ] is ignored. */
@@ -413,7 +420,8 @@ static char *give_line(char *buf, int cap, void *arg)
 
 	check_heard(r);
 	while (next_line(r, &line, &len)) {
-		if (!make_plain(r, line, len) && !take_leniently(r, len)) {
+		if (!(make_plain(r, line, len) && check_section_end(r)) &&
+		    !take_leniently(r, len)) {
 			report(r);
 			continue;
 		}

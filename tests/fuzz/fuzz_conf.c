@@ -24,6 +24,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	was = c;
 	if (conf_load(path, &c, &e) && (!e.text[0] || memcmp(&c, &was, sizeof(c))))
 		abort();
+	for (const char *p = e.code ? e.text : c.warning; *p; p++)
+		if ((unsigned char)*p < ' ')
+			abort();
 	close(fd);
 	return 0;
 }

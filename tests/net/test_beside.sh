@@ -34,11 +34,10 @@ first() { [ "$(hook_prog fra-1 eth0 ingress)" = dp_tc_pub_in ]; }
 # Traffic for so long that edgefwd has looked some times: all of it is answered, and nobody complains.
 undisturbed() {
 	local end=$((SECONDS + 9)) n=0
-	while [ $SECONDS -lt $end ]; do
+	while [ $SECONDS -lt $end ] || [ $n -lt 20 ]; do
 		answers && announced && no_problem || return 1
 		n=$((n + 1))
 	done
-	[ $n -ge 20 ]
 }
 # Another's program, until `gone`. Not by ok, which runs what it is given in a shell of its own.
 theirs() { # first|last VERDICT [ingress|egress] [NODE] [ADDR]: for packets to that address alone

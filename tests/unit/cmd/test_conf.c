@@ -169,8 +169,44 @@ static void test_load_when_windows_saved_it_then_the_same(void **state)
 	assert_int_equal(c.mesh_port, 7000);
 }
 
-#define NAME "1 to 31 of a-z, 0-9 and hyphens, none at either end"
-#define MESH_ADDRESS "want an IPv4 or IPv6 address that other nodes reach, one of each at most"
+/* Plain inih accepts all of these, so installations have them. */
+static void test_load_when_plain_inih_accepts_it_then_the_same_meaning(void **state)
+{
+	static const struct {
+		const char *text, *state_dir, *warning;
+	} row[] = {
+		{"[node]; this machine\nstate_dir = /a\n", "/a", NULL},
+		{"[node]#[mesh]\nstate_dir = /a\n", "/a", NULL},
+		{"\f\n\v# page\n[node]\nstate_dir = /a\n", "/a", NULL},
+		{"[node] // B\xfcro\nstate_dir = /a\n", "/a", ":9: line: got byte 0xfc"},
+		{"[node]]\nstate_dir = /a\n", "/a", "; that text is ignored"},
+		{"[node] see [mesh]\nstate_dir = /a\n", "/a", "; that text is ignored"},
+		{"[node] state_dir = /a\n", "/var/lib/edge", "; that text is ignored"},
+		{"[node]\n\fstate_dir =\v/a\f\r\n", "/a", "got '\\x0cstate_dir"},
+		{"[node]\nstate_dir = /b\xfcro ; office\n", "/b\xfcro",
+		 "; the value is used exactly"},
+		{"[node]\nstate_dir = /a\033[A\n", "/a\033[A", "got 'state_dir = /a\\x1b[A'"},
+		{"[node]\ngroup = 'a'b\nstate_dir = /a\n", "/a", ":10: line: got 'group = 'a'b'"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(row); i++) {
+		struct err e = {0};
+		char text[512];
+		struct conf c;
+
+		snprintf(text, sizeof(text), "%s%s", LEAST, row[i].text);
+		if (load(text, &c, &e))
+			fail_msg("row %zu: %s", i, e.text);
+		assert_string_equal(c.state_dir, row[i].state_dir);
+		if (row[i].warning ? !strstr(c.warning, row[i].warning) : c.warning[0] != 0)
+			fail_msg("row %zu: warning '%s'", i, c.warning);
+	}
+}
+
+#define NAME "a name of 1 to 31 characters (a-z, 0-9 and inner hyphens)"
+#define MESH_ADDRESS                                                                               \
+	"want an IPv4 or IPv6 address that other nodes can reach (at most one per family)"
 #define LISTEN "off, or the ADDRESS:PORT to listen on"
 #define PATH "an absolute path of at most 107 bytes"
 #define A32 "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -181,38 +217,40 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 	static const struct {
 		const char *text, *want; /* behind the file's name */
 	} row[] = {
-		{"port = 0\n", ":9: port: got '0', want a port, 1..65535"},
-		{"\n\nport = 65536\n", ":11: port: got '65536', want a port, 1..65535"},
-		{"port =\n", ":9: port: got '', want a port, 1..65535"},
-		{"cluster = b\n", ":9: cluster: got 'b', want this key once"},
+		{"port = 0\n", ":9: port: got '0', want a port from 1 to 65535"},
+		{"\n\nport = 65536\n", ":11: port: got '65536', want a port from 1 to 65535"},
+		{"port =\n", ":9: port: got '', want a port from 1 to 65535"},
+		{"cluster = b\n", ":9: cluster: got 'b', want this key only once"},
 		{"address = 10.0.0.2\n", ":9: address: got '10.0.0.2', " MESH_ADDRESS},
 		{"address = ::\n", ":9: address: got '::', " MESH_ADDRESS},
 		{"address = ::1\n", ":9: address: got '::1', " MESH_ADDRESS},
 		{"seed = 10.0.0.2\n",
-		 ":9: seed: got '10.0.0.2', want ADDRESS:PORT, [ADDRESS]:PORT for IPv6"},
+		 ":9: seed: got '10.0.0.2', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6"},
 		{"seed = 10.0.0.2:1\nseed = 10.0.0.2:1\n",
-		 ":10: seed: got '10.0.0.2:1', want each value once"},
+		 ":10: seed: got '10.0.0.2:1', want each value only once"},
 		{"transport = air\n", ":9: transport: got 'air', want wireguard or fabric"},
 		{"wireguard = maybe\n", ":9: wireguard: got 'maybe', want manual or managed"},
 		{"wireguard_pub = AAECAw==\n",
 		 ":9: wireguard_pub: got 'AAECAw==', want a WireGuard public key in base64"},
-		{"service_writers = fra-1\n", ":9: service_writers: got 'fra-1', want all, or ids "
-					      "of nodes (32 hex digits each), blanks "
-					      "between"},
+		{"service_writers = fra-1\n", ":9: service_writers: got 'fra-1', want all, or node "
+					      "ids (32 hex digits each) separated by spaces"},
 		{"service_writers = 00112233445566778899aabbccddeeff\nservice_writers = all\n",
-		 ":10: service_writers: got 'all', want all, or ids of nodes (32 hex digits each), "
-		 "blanks between"},
+		 ":10: service_writers: got 'all', want all, or node ids (32 hex digits each) "
+		 "separated by spaces"},
 		{"endpoint = ams:1\n",
-		 ":9: endpoint: got 'ams:1', want ADDRESS:PORT, [ADDRESS]:PORT for IPv6"},
+		 ":9: endpoint: got 'ams:1', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6"},
 		{"prot = 1\n", ":9: key: got 'prot', want device, address, port, cluster, "
 			       "key_file, seed, service_writers, transport, wireguard, "
 			       "wireguard_pub, endpoint, wireguard_key or peer"},
 		{"[mash]\n", ":9: section: got 'mash', want node, mesh, edge, worker, regions, "
 			     "monitor or forwarder"},
-		{"port = 70\u2013\u2013\n", ":9: port: got '70--', want a port, 1..65535"},
+		{"port = 70\u2013\u2013\n", ":9: port: got '70--', want a port from 1 to 65535"},
 		{"port = 70 # \xfc\nendpoint = \xfc\n",
-		 ":10: line: got byte 0xfc at column 12, want UTF-8 (comments alone may be in "
-		 "another code page)"},
+		 ":10: line: got byte 0xfc at column 12, want UTF-8 (only comments may use another "
+		 "encoding)"},
+		{"port = 7\302\2332J\n",
+		 ":9: port: got '7\\xc2\\x9b2J', want a port from 1 to 65535"},
+		{"port = \"7000\n", ":9: line: got 'port = \"7000', want a closing \""},
 		{"[mesh\n", ":9: line: got '[mesh', want [section] or KEY = VALUE"},
 		{"[edge]\npublic\n", ":10: line: got 'public', want [section] or KEY = VALUE"},
 		{"[edge]\npublic = a/b\n", ":10: public: got 'a/b', want an interface name or "
@@ -223,32 +261,31 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		{"[edge]\nvip_prefix = 192.0.2.1/24\n",
 		 ":10: vip_prefix: got '192.0.2.1/24', want ADDRESS/LENGTH without host bits"},
 		{"[edge]\nvip_prefix = 192.0.2.0/24\n",
-		 ": [edge] public: missing, want an interface, for vip_prefix "
-		 "is set"},
+		 ": [edge] public is missing; vip_prefix requires a public interface"},
 		{"[regions]\norder = fra Fra\n",
-		 ":10: order: got 'fra Fra', want region names, nearest first, blanks between"},
+		 ":10: order: got 'fra Fra', want region names separated by spaces, nearest first"},
 		{"[regions]\norder = fra lon fra\n",
-		 ":10: order: got 'fra lon fra', want each value once"},
-		{"[node]\nname = b\n", ":10: name: got 'b', want this key once"},
+		 ":10: order: got 'fra lon fra', want each value only once"},
+		{"[node]\nname = b\n", ":10: name: got 'b', want this key only once"},
 		{"[node]\nstate_dir = var\n", ":10: state_dir: got 'var', want " PATH},
 		{"[node]\ngroup = two words\n", ":10: group: got 'two words', want a group name"},
 		{"[monitor]\nlisten = 224.0.0.1:7947\n",
 		 ":10: listen: got '224.0.0.1:7947', want " LISTEN},
 		{"[monitor]\nlisten = 127.0.0.1\n", ":10: listen: got '127.0.0.1', want " LISTEN},
 		{"[forwarder]\nrows = 1023\n",
-		 ":10: rows: got '1023', want a number, 1024..67108864"},
+		 ":10: rows: got '1023', want a number from 1024 to 67108864"},
 		{"[forwarder]\nrows = 67108865\n",
-		 ":10: rows: got '67108865', want a number, 1024..67108864"},
+		 ":10: rows: got '67108865', want a number from 1024 to 67108864"},
 		{"[forwarder]\nrows = 99999999999999999999\n",
-		 ":10: rows: got '99999999999999999999', want a number, 1024..67108864"},
+		 ":10: rows: got '99999999999999999999', want a number from 1024 to 67108864"},
 		{"[forwarder]\nrows = 0x1000\n",
-		 ":10: rows: got '0x1000', want a number, 1024..67108864"},
+		 ":10: rows: got '0x1000', want a number from 1024 to 67108864"},
 		{"[forwarder]\nxdp = fast\n",
 		 ":10: xdp: got 'fast', want auto, native, generic or off"},
 		{"transport = fabric\nwireguard = managed\n",
-		 ": [mesh] wireguard: got 'managed', want manual with transport = fabric"},
+		 ": [mesh] wireguard = managed cannot be used with transport = fabric"},
 		{"wireguard = managed\n",
-		 ": [mesh] wireguard: got 'managed', want endpoint and wireguard_pub with it"},
+		 ": [mesh] wireguard = managed requires the keys endpoint and wireguard_pub"},
 	};
 
 	(void)state;
@@ -284,7 +321,7 @@ static void test_load_when_the_file_is_odd_then_refused(void **state)
 	assert_string_equal(e.text, want);
 	/* what is required is missing */
 	assert_int_equal(load("", &c, &e), -EINVAL);
-	snprintf(want, sizeof(want), "%s: [node] name: missing, want " NAME, path);
+	snprintf(want, sizeof(want), "%s: [node] name is missing; set it to " NAME, path);
 	assert_string_equal(e.text, want);
 	/* a NUL byte */
 	assert_int_equal(load_bytes("[node]\nname = a\0b\n", 18, &c, &e), -EINVAL);
@@ -339,7 +376,7 @@ static void test_load_when_a_list_is_full_then_refused(void **state)
 			fail_msg("%s", e.text);
 		snprintf(text + len, sizeof(text) - len, key[i], max[i] + 1);
 		assert_int_equal(load(text, &c, &e), -EINVAL);
-		assert_non_null(strstr(e.text, "', want fewer of this key"));
+		assert_non_null(strstr(e.text, "', want fewer values: this key's list is full"));
 	}
 }
 
@@ -425,6 +462,7 @@ int main(void)
 		cmocka_unit_test(test_load_when_everything_is_set_then_all_of_it_is_there),
 		cmocka_unit_test(test_load_when_windows_saved_it_then_the_same),
 		cmocka_unit_test(test_load_when_a_line_is_wrong_then_file_line_key_value_and_want),
+		cmocka_unit_test(test_load_when_plain_inih_accepts_it_then_the_same_meaning),
 		cmocka_unit_test(test_load_when_the_file_is_odd_then_refused),
 		cmocka_unit_test(test_load_when_a_list_is_full_then_refused),
 		cmocka_unit_test(test_example_when_read_then_good_and_complete),
