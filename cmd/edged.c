@@ -25,6 +25,7 @@
 
 #include "cmd/conf.h"
 #include "cmd/control/server.h"
+#include "cmd/key_access.h"
 #include "cmd/keys.h"
 #include "cmd/machine.h"
 #include "cmd/mesh/invites.h"
@@ -110,6 +111,17 @@ static int drop_privileges(const char *user, struct err *e)
 			return err_set(e, -EPERM, "still root after becoming user %s", user);
 	}
 	return clear_capabilities(e);
+}
+
+/* Returns the exit code of --restrict-keys. */
+static int restrict_keys(const struct conf *c)
+{
+	struct err e = {0};
+
+	if (!key_access_restrict(c, &e))
+		return 0;
+	edged_log("warn", "key_not_restricted", "why=\"%s\"", e.text);
+	return 1;
 }
 
 static int check_state_dir(const struct conf *c, struct err *e)
@@ -361,6 +373,7 @@ static int open_invites(struct daemon *d, struct err *e)
 				   .endpoint_port = c->wg_endpoint_port,
 				   .is_managed = c->wireguard_managed,
 				   .agent = d->agent,
+				   .core = d->core,
 				   .keyring = keys_ring(d->keys),
 				   .loop = d->loop};
 
@@ -593,8 +606,11 @@ static int check_addresses(struct daemon *d, struct err *e)
 
 static int start(struct daemon *d, struct err *e)
 {
-	int err = drop_privileges(d->conf.fwd_user, e);
+	int err;
 
+	if (getuid() == 0)
+		(void)restrict_keys(&d->conf); /* a read-only /etc must not keep the node down */
+	err = drop_privileges(d->conf.fwd_user, e);
 	if (!err)
 		err = check_state_dir(&d->conf, e);
 	if (!err)
@@ -695,10 +711,11 @@ static int run(struct daemon *d)
 static void usage(FILE *f)
 {
 	fprintf(f,
-		"usage: edged [-c FILE] [--check] [--version] [--help]\n"
-		"  -c, --config FILE  configuration (%s)\n"
-		"      --check        read the configuration and the cluster's key, say whether "
-		"they are good, and end\n",
+		"usage: edged [-c FILE] [--check | --restrict-keys] [--version] [--help]\n"
+		"  -c, --config FILE    configuration file (default: %s)\n"
+		"      --check          check the configuration and the cluster key, and exit\n"
+		"      --restrict-keys  make the key files unreadable for the operators' group, "
+		"and exit\n",
 		CONF_PATH);
 }
 
@@ -714,15 +731,14 @@ static int check(const struct conf *c, struct err *e)
 
 int main(int argc, char **argv)
 {
-	static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-						{"check", no_argument, NULL, 'k'},
-						{"version", no_argument, NULL, 'V'},
-						{"help", no_argument, NULL, 'h'},
-						{0}};
+	static const struct option options[] = {
+		{"config", required_argument, NULL, 'c'},  {"check", no_argument, NULL, 'k'},
+		{"restrict-keys", no_argument, NULL, 'r'}, {"version", no_argument, NULL, 'V'},
+		{"help", no_argument, NULL, 'h'},	   {0}};
 	static struct daemon d;
 	const char *path = CONF_PATH;
 	char why[MACHINE_TEXT_MAX];
-	bool is_check = false;
+	bool is_check = false, is_restrict = false;
 	struct err e = {0};
 	int c;
 
@@ -733,6 +749,9 @@ int main(int argc, char **argv)
 			break;
 		case 'k':
 			is_check = true;
+			break;
+		case 'r':
+			is_restrict = true;
 			break;
 		case 'V':
 			puts("edged " EDGE_VERSION);
@@ -763,6 +782,8 @@ int main(int argc, char **argv)
 		printf("%s is good\n", path);
 		return 0;
 	}
+	if (is_restrict)
+		return restrict_keys(&d.conf);
 	if (machine_is_copy(&d.conf, why)) {
 		edged_log("error", "failed", "why=\"%s\"", why);
 		watchdog_failed(why);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "bpf/dp_invite_abi.h"
 #include "cmd/conf.h"
 #include "cmd/machine.h"
 #include "cmd/mesh_check.h"
@@ -88,6 +89,18 @@ static int parse_args(int argc, char **argv, struct options *ret_opts)
 	return EXIT_USAGE;
 }
 
+/* The port to which the tunnels of join tokens are confined, or 0. An older release may have given a seed node an address from
+ * the tokens' range, and a new node must be able to hear its seed. */
+static uint16_t invite_port(const struct conf *conf)
+{
+	if (!conf->wireguard_managed || ip_is_v4(&conf->mesh_addr[0]))
+		return 0;
+	for (size_t i = 0; i < conf->seed_count; i++)
+		if (DP_INVITE_IS_ADDR(conf->seed[i].ip))
+			return 0;
+	return conf->mesh_port;
+}
+
 static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, struct err *e)
 {
 	const struct passwd *user = getpwnam(conf->fwd_user);
@@ -112,6 +125,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.vip_prefix_count = conf->vip_prefix_count,
 		.is_wireguard_managed = conf->wireguard_managed,
 		.read_underlay = host_underlay_read,
+		.invite_port = invite_port(conf),
 		.build = EDGE_VERSION,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* cmd/mesh/invites.h - edged's side of `edgectl mesh join`: who is invited, and what a guest is told (token.h).
+/* cmd/mesh/invites.h - edged's side of `edgectl mesh join`: creates tokens, answers join requests, and keeps a WireGuard peer for
+ * each token and each joining machine. cmd/mesh/admission.h makes the decisions.
  *
- * Kept      STATE_DIR/invites, without the tokens' secrets: over restarts a token stays as good as it was
- * Guests    each token is a WireGuard peer of this node; who has used one is another, until its node record names it
+ * Stored    STATE_DIR/invites, so tokens stay valid across restarts
  * Threads   the loop's thread
  */
 #ifndef CMD_MESH_INVITES_H
@@ -10,15 +10,12 @@
 
 #include <uv.h>
 
-#include "cmd/mesh/token.h"
-#include "edge/agent/agent.h"
+#include "cmd/mesh/admission.h"
 #include "gossip/crypto/keyring.h"
 #include "gossip/transport/loop.h"
 
-#define INVITES_MAX 16
 #define INVITE_ID_TEXT 9
 #define INVITE_USES_MAX 1000
-#define INVITE_SECONDS_MAX (30 * 86400)
 
 struct invites_config {
 	const char *state_dir, *cluster;
@@ -27,6 +24,7 @@ struct invites_config {
 	uint8_t wg_pub[MESH_KEY_BYTES];
 	bool is_managed; /* else nobody can be invited */
 	struct agent *agent;
+	struct gossip_core *core;
 	struct keyring *keyring;
 	struct gossip_loop *loop;
 };

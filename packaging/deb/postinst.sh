@@ -14,6 +14,8 @@ configure | abort-remove)
 			deb-systemd-helper update-state $unit >/dev/null
 		fi
 	done
+	# Also on a node whose daemons are stopped. edged reports an error itself, and it must not fail the installation.
+	[ ! -e $conf ] || edged --restrict-keys -c $conf || true
 	[ -d /run/systemd/system ] || exit 0
 	systemctl --system daemon-reload
 	if [ -e $conf ] && ! edged --check -c $conf >/dev/null; then
