@@ -13,6 +13,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "edge/base/log_format.h"
+
 #define LOOKS                                                                                      \
 	10 /* within the limit: a freeze of the whole process takes away one of them at most */
 
@@ -147,9 +149,10 @@ void watchdog_ready(struct watchdog *w)
 void watchdog_failed(const char *why)
 {
 	struct watchdog w = {0};
-	char text[512];
+	char text[512], line[LOG_LINE_MAX];
 
-	snprintf(text, sizeof(text), "STATUS=failed: %s", why);
+	/* A newline would start another assignment. */
+	snprintf(text, sizeof(text), "STATUS=failed: %.490s", log_printable(why, line));
 	open_notify(&w);
 	notify(&w, text);
 	if (w.notify_fd >= 0)

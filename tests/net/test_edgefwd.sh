@@ -409,7 +409,7 @@ ip -n "$ns" tuntap add mode tun name br8
 ip -n "$ns" link set br8 mtu 1400
 ip -n "$ns" link add br9 type bridge
 check "a tun device that a pattern matches" within 5 logged 'attached if=br9'
-check "  is named, once" test "$(grep -c 'interface_ignored if=br8 text="a tun or WireGuard device, ' "$log")" = 1
+check "  is named, once" test "$(grep -c 'interface_ignored if=br8 text="it is a tun or WireGuard device, ' "$log")" = 1
 check "  and left alone" not logged 'attach.* if=br8'
 ip -n "$ns" link del br8
 ip -n "$ns" link del br9
@@ -424,7 +424,7 @@ ip -n "$ns" link del mesh0
 check "mesh device gone" within 5 logged 'interface_gone if=mesh0'
 check "  and the VIP is withdrawn" within 5 not route_is -4 'blackhole 198.51.100.1'
 ip -n "$ns" link add mesh0 type bridge
-check "  an Ethernet in its place is no mesh device" within 5 logged 'interface_ignored if=mesh0 text="an Ethernet'
+check "  an Ethernet in its place is no mesh device" within 5 logged 'interface_ignored if=mesh0 text="it is an Ethernet'
 check "  and gets no program" not has_filter mesh0 ingress dp_tc_mesh_in
 ip -n "$ns" link del mesh0
 make_mesh

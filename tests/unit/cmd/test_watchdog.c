@@ -168,10 +168,10 @@ static void test_watchdog_when_start_fails_then_manager_hears_why(void **state)
 	char text[64] = "";
 
 	(void)state;
-	watchdog_failed("wg0 does not exist");
+	watchdog_failed("wg0 does not exist\nREADY=1");
 	unsetenv("NOTIFY_SOCKET");
 	assert_true(recv(s, text, sizeof(text) - 1, 0) > 0);
-	assert_string_equal(text, "STATUS=failed: wg0 does not exist");
+	assert_string_equal(text, "STATUS=failed: wg0 does not exist\\x0aREADY=1");
 	close(s);
 	watchdog_failed("nobody asked");
 }
