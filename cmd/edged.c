@@ -719,13 +719,31 @@ static void usage(FILE *f)
 		CONF_PATH);
 }
 
+static void warn(const char *text)
+{
+	if (text[0])
+		log_startup_error("edged: warning", text);
+}
+
+/* Any user may check a configuration, so a file that this user may not read is not an error. */
+static int unless_denied(int rc, const struct err *e)
+{
+	char text[sizeof(e->text) + 64];
+
+	if (rc != -EACCES)
+		return rc;
+	snprintf(text, sizeof(text), "%s; run this command as root to check it", e->text);
+	warn(text);
+	return 0;
+}
+
 static int check(const struct conf *c, struct err *e)
 {
 	struct model_node self = {.mesh_addr = c->mesh_addr[0], .mesh_addr2 = c->mesh_addr[1]};
 
 	memcpy(self.wg_pub, c->wg_pub, sizeof(self.wg_pub));
-	return seal_check_file(c->key_file, e) || services_d_check(c->services_dir, e) ||
-	       mesh_check_all(c, e) ||
+	return unless_denied(seal_check_file(c->key_file, e), e) ||
+	       unless_denied(services_d_check(c->services_dir, e), e) || mesh_check_all(c, e) ||
 	       (c->wireguard_managed && agent_peers_check(c->state_dir, &self, e));
 }
 
@@ -774,6 +792,7 @@ int main(int argc, char **argv)
 		watchdog_failed(e.text);
 		return 2;
 	}
+	warn(d.conf.warning);
 	if (is_check && check(&d.conf, &e)) {
 		log_startup_error("edged", e.text);
 		return 2;

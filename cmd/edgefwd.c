@@ -261,6 +261,8 @@ int main(int argc, char **argv)
 		watchdog_failed(e.text);
 		return EXIT_USAGE;
 	}
+	if (conf.warning[0])
+		log_startup_error("edgefwd: warning", conf.warning);
 	if (!opts.is_detach && machine_is_copy(&conf, why)) {
 		keeper_log("error", "failed", "text=\"%s\"", why);
 		watchdog_failed(why);

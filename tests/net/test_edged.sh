@@ -193,6 +193,13 @@ for k in key.gone key.bad; do
 	"$edged" --check -c "$dir/nokey.conf" >"$dir/out" 2>&1
 	check "... and names a key file that will not do: $k" [ "$? $(grep -c "cluster key $dir/$k: " "$dir/out")" = "2 1" ]
 done
+install -m 600 "$dir/key" "$dir/key.root"
+install -d -m 700 "$dir/private.d"
+sed -e "s,^key_file = .*,key_file = $dir/key.root," -e "\$a [worker] of this node\nservices_dir = $dir/private.d" "$dir/n1.conf" >"$dir/root.conf"
+chmod 644 "$dir/root.conf"
+setpriv --reuid=nobody --clear-groups "$edged" --check -c "$dir/root.conf" >"$dir/out" 2>&1
+check "--check only warns of files that the user may not read" [ "$? $(grep -c '^edged: warning: .*Permission denied' "$dir/out")" = "0 2" ]
+check "... and of text after a section header" grep -q "^edged: warning: .*root.conf:.*that text is ignored" "$dir/out"
 "$edged" --nonsense >"$dir/out" 2>&1
 check "unknown options end with 2" [ $? -eq 2 ]
 sed "s,^state_dir = .*,state_dir = /proc," "$dir/n1.conf" >"$dir/ro.conf"
