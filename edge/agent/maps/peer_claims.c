@@ -236,7 +236,7 @@ static bool claim_unseen(struct agent *a, struct peer_holder *h, struct peer_cla
 		return false;
 	}
 	if (!h->is_loaded || h->is_guest || h->is_dormant ||
-	    (a->joined_ms && now >= a->joined_ms + RECALL_PEERS_MS))
+	    (f->met_ms && now >= f->met_ms + RECALL_PEERS_MS))
 		return false;
 	*c = (struct peer_claim){.id = h->id,
 				 .kind = PEER_NODE,
@@ -256,6 +256,8 @@ static size_t gather(struct agent *a, struct peer_claim *claim)
 	const struct route_view *v = &a->world->view;
 	size_t n = 1;
 
+	if (!f->met_ms)
+		f->met_ms = a->record_ms;
 	for (struct peer_holder *h = f->holders; h; h = h->hh.next)
 		h->is_seen = false;
 	claim[0] = (struct peer_claim){.id = a->self, .kind = PEER_SELF};

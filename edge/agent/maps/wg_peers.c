@@ -109,6 +109,16 @@ static void update(struct agent *a, struct peer_sent *p, const struct peer_setti
 	a->peers->is_stored = false;
 }
 
+/* A peer that is not listed may exist all the same, with the second address that an older version accepted. */
+static struct peer_sent *find_sent(struct agent_peers *f, const struct peer_claim *c)
+{
+	struct peer_setting assumed = c->granted;
+
+	if (!peer_has_addr(&assumed, &c->wanted.addr[1]))
+		assumed.addr[1] = c->wanted.addr[1];
+	return agent_peer_sent(f, &assumed);
+}
+
 /* An old key is deleted after the new key has got its addresses, so that no packet is lost in between. */
 static void send_changes(struct agent *a)
 {
@@ -120,7 +130,7 @@ static void send_changes(struct agent *a)
 	for (p = f->sent; p; p = p->hh.next)
 		p->is_wanted = false;
 	for (const struct peer_claim *c = f->claim; c < end; c++)
-		if (is_peer(c) && (p = agent_peer_sent(f, &c->granted)))
+		if (is_peer(c) && (p = find_sent(f, c)))
 			update(a, p, &c->granted);
 	for (const struct peer_claim *c = f->claim; c < end && has_room; c++) {
 		p = is_peer(c) ? agent_peer_sent(f, &c->granted) : NULL;

@@ -225,6 +225,8 @@ static void test_address_when_it_is_the_gateway_then_ignored_and_named(void **st
 
 	begin(*state, 0, NULL);
 	b = member("b", "fd80::2", GOSSIP_ALIVE);
+	/* An older version has accepted it. */
+	device[2] = (struct peer_setting){.key = {2}, .addr = {ip("fd80::2"), ip("192.0.2.1")}};
 	publish(&b, 2, "fd80::2", "192.0.2.1");
 	assert_true(has(2, "fd80::2") && !has(2, "192.0.2.1"));
 	assert_true(is_named(
@@ -300,6 +302,28 @@ static void test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes(vo
 	node_stop(*state);
 }
 
+/* The fake's members are not stored, as if edge.db were lost at each restart. */
+static void test_peer_when_its_node_is_unknown_then_it_stays_until_others_are_heard(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 0, NULL);
+	b = member("b", "10.80.0.2", GOSSIP_ALIVE);
+	publish(&b, 2, "10.80.0.2", NULL);
+	restart(*state);
+	now_ms += 600000;
+	settle();
+	assert_true(has(2, "10.80.0.2"));
+	c = member("c", "10.80.0.3", GOSSIP_ALIVE);
+	hear(&c, MODEL_KIND_NODE, "node", NULL, -1);
+	settle();
+	assert_true(has(2, "10.80.0.2"));
+	now_ms += 60000;
+	settle();
+	assert_false(peer_has_key(&device[2]));
+	node_stop(*state);
+}
+
 static void test_check_when_another_node_holds_it_then_refuses(void **state)
 {
 	struct model_node self = {.mesh_addr = ip("10.80.0.1"), .wg_pub = {1}};
@@ -339,6 +363,7 @@ int main(void)
 		CASE(test_removal_when_the_record_names_no_key_then_the_peer_line_ends_too),
 		CASE(test_removal_when_a_successor_has_the_key_then_it_keeps_its_peer),
 		CASE(test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes),
+		CASE(test_peer_when_its_node_is_unknown_then_it_stays_until_others_are_heard),
 		CASE(test_check_when_another_node_holds_it_then_refuses),
 	};
 
