@@ -24,7 +24,7 @@ named() {
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
 mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|mesh (init|join|invite|tokens|revoke|rekey|leave|remove))' |
-	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|node:X)/fra-2/; s/SERVICE/dns/; s/SPEC/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
+	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
 ok 'the pages name commands' [ ${#commands[@]} -ge 50 ]
 
 in_help() { # WORD...: the command without arguments has a page, with the options that were named
