@@ -193,6 +193,7 @@ edgefwd_is_confined() {
 		done
 		touch /run/edge/confined
 	E
+	mkdir -p ${drop_in%/*}
 	printf '[Service]\nExecStartPost=-/bin/sh /run/confined.sh\n' >$drop_in
 	modprobe -a tun wireguard && systemctl daemon-reload && systemctl restart edgefwd
 	rm $drop_in && systemctl daemon-reload && rm /run/edge/confined && until_true 90 up && until_true 90 answers
