@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """Usage: slow_http.py PORT COUNT COMMAND...
 
-Runs COMMAND while COUNT connections to 127.0.0.1:PORT send a request, one byte a second.
+Runs COMMAND while COUNT connections to 127.0.0.1:PORT each send one byte a second.
 Exits with the status of COMMAND.
 """
 
