@@ -110,14 +110,14 @@ ok 'the tunnel reaches no other socket' is "$(on fra-1 timeout 2 socat -u "TCP6:
 kill -TERM "$joiner"
 wait $waiting
 ok 'an interrupted join leaves nothing behind' is_untouched fra-1
-has_expired() { [ "$(date +%s)" -ge $expiry ]; }
+has_expired() { [ "$(date +%s)" -ge "$expiry" ]; }
 lab_wait 'the short token to expire' 10 has_expired
 share_keys
 on ams-1 systemctl start edged
 lab_wait edged 30 on ams-1 edgectl mesh tokens
 ok 'a token that expired while edged was stopped loses its peer' lab_wait 'its removal' 20 token_peers 1
 ok 'edged restricts the keys when root starts it' is "$(readable_keys)" ''
-was_dropped() { on ams-1 edgectl --json stats | grep -q join_only; }
+was_dropped() { on ams-1 edgectl --json stats | jq -e '.reasons[] | select(.name == "join_only") | .packets > 0'; }
 ok 'the forwarder has counted the stray packets' lab_wait 'the counter' 10 was_dropped
 from_stdin() { echo "edgectl mesh join $token --region REGION" | on fra-1 edgectl mesh join - --region fra --no-start; }
 ok 'the other token has survived, and is read from stdin' from_stdin
