@@ -116,7 +116,7 @@ static bool is_upstream(const struct ip_addr *addr, const struct answer *ans)
 	/* Reserved addresses that only a default route covers: 240.0.0.1 and 3fff::1. Nothing is sent to them. */
 	static const struct ip_addr far4 = {.b = {[10] = 0xff, 0xff, 240, 0, 0, 1}};
 	static const struct ip_addr far6 = {.b = {0x3f, 0xff, [15] = 1}};
-	struct answer other;
+	struct answer other = {0};
 
 	if (!ask_route(addr, RTM_F_FIB_MATCH, &other) && other.prefix_bits == 0)
 		return true;
