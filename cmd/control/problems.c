@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The problems that status names, worst first. docs/reference/problems.md has a row for each sentence. */
+/* The problems that status names, worst first. edge/model/problem_table.h has their ids and fixes. */
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,28 +9,54 @@
 
 #define PROBLEMS_MAX 100      /* shown; more are counted */
 #define TOMBSTONES_SHOWN 1024 /* a quarter of what there is room for */
+#define TEXT_MAX 448
 
-struct problems {
-	struct ctl_out *o;
-	struct ctl_block list;
-	size_t left_out;
+struct entry {
+	enum problem problem;
+	char node[2 * MODEL_NAME_MAX + 8]; /* "NAME (REGION)" of the node that reports it, or "" */
+	char text[TEXT_MAX];
 };
 
-static void add(struct problems *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct problems *p, const char *fmt, ...)
+struct problems {
+	struct entry entry[PROBLEMS_MAX + 1]; /* the last one counts those that are left out */
+	size_t count, left_out;
+};
+
+/* NULL if the list is full. */
+static struct entry *add(struct problems *p, enum problem problem, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+static struct entry *add(struct problems *p, enum problem problem, const char *fmt, ...)
 {
-	char text[384];
+	struct entry *e = &p->entry[p->count];
 	va_list ap;
 
-	if (p->list.count == PROBLEMS_MAX) {
+	if (p->count == PROBLEMS_MAX && problem != PROBLEM_MORE) {
 		p->left_out++;
-		return;
+		return NULL;
 	}
+	p->count++;
+	e->problem = problem;
+	e->node[0] = 0;
 	va_start(ap, fmt);
-	vsnprintf(text, sizeof(text), fmt, ap);
+	vsnprintf(e->text, sizeof(e->text), fmt, ap);
 	va_end(ap);
-	ctl_item(&p->list);
-	ctl_text(p->o, text);
+	return e;
+}
+
+static void add_reported(struct problems *p, const struct gossip_member *m, enum problem problem,
+			 const char *text)
+{
+	struct entry *e = add(p, problem, "%s", text);
+
+	if (!e)
+		return;
+	problem_strip_phrase(problem, e->text);
+	snprintf(e->node, sizeof(e->node), "%s (%s)", m->name, m->region);
+}
+
+static const char *plural(size_t count)
+{
+	return count == 1 ? "" : "s";
 }
 
 static const char *since(uint64_t now_ms, uint64_t then_ms, char buf[32])
@@ -57,10 +83,12 @@ static void add_services(const struct ctl_look *l, struct problems *p)
 		if (!ctl_is_unserved(l, i))
 			continue;
 		if (en->choice_count)
-			add(p, "service %s (IPv%u) has no usable backend: %zu known", name,
+			add(p, PROBLEM_NO_USABLE_BACKEND,
+			    "service %s (IPv%u) has no usable backend (%zu configured)", name,
 			    en->family, en->choice_count);
 		else
-			add(p, "service %s (IPv%u) has no backend", name, en->family);
+			add(p, PROBLEM_NO_BACKEND, "service %s (IPv%u) has no backend", name,
+			    en->family);
 	}
 }
 
@@ -118,12 +146,13 @@ static void add_vips(const struct ctl_look *l, struct problems *p)
 			const struct route_node *n = edge_of(&s->vip[k], edge, count);
 
 			if (!n)
-				add(p, "vip %s of service %s is in no edge's vip_prefix",
+				add(p, PROBLEM_VIP_OUTSIDE_PREFIX,
+				    "vip %s of service %s is outside the vip_prefix of every edge",
 				    ip_text(&s->vip[k], ip), s->name);
 			else if (!is_announcing(n))
-				add(p,
-				    "vip %s of service %s is announced by nobody: each edge with "
-				    "it in its vip_prefix is drained, dead or has left",
+				add(p, PROBLEM_VIP_NOT_ANNOUNCED,
+				    "vip %s of service %s is not announced: every edge that has it "
+				    "in its vip_prefix is drained, dead or stopped",
 				    ip_text(&s->vip[k], ip), s->name);
 		}
 	}
@@ -141,11 +170,13 @@ static void add_admission(const struct ctl_look *l, const struct admission_lists
 		case ADMISSION_SOME:
 			break;
 		case ADMISSION_NONE:
-			add(p, "service %s denies everybody: %sfilters leave no IPv%u address",
+			add(p, PROBLEM_ALL_CLIENTS_DENIED,
+			    "service %s rejects all clients: %sthe filters allow no IPv%u address",
 			    s->name, s->policy.is_closed ? "it is closed, and " : "", family);
 			break;
 		case ADMISSION_COMMON:
-			add(p, "every service denies everybody: filters leave no IPv%u address",
+			add(p, PROBLEM_ALL_CLIENTS_DENIED,
+			    "every service rejects all clients: the filters allow no IPv%u address",
 			    family);
 			return;
 		}
@@ -176,8 +207,8 @@ static void add_filters(const struct ctl_look *l, struct problems *p)
 	free(filter);
 }
 
-static void add_nodes(const struct ctl_look *l, enum gossip_state state, const char *meaning,
-		      struct problems *p)
+static void add_nodes(const struct ctl_look *l, enum gossip_state state, enum problem problem,
+		      const char *meaning, struct problems *p)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
 
@@ -187,8 +218,8 @@ static void add_nodes(const struct ctl_look *l, enum gossip_state state, const c
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.state == state && !m.is_removed)
-			add(p, "node %s (%s) is %s%s: %s", m.name, m.region, ctl_state_text(state),
-			    since(l->now_ms, m.since_ms, text), meaning);
+			add(p, problem, "node %s (%s) is %s%s: %s", m.name, m.region,
+			    ctl_state_text(state), since(l->now_ms, m.since_ms, text), meaning);
 	}
 }
 
@@ -198,16 +229,17 @@ static void add_troubles(const struct ctl_look *l, struct problems *p)
 	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
 		struct model_trouble t;
 		struct gossip_member m;
+		char more[32];
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.is_self || m.state != GOSSIP_ALIVE ||
 		    !agent_trouble_of(l->cfg->agent, &m, &t))
 			continue;
 		for (size_t k = 0; k < t.count; k++)
-			add(p, "node %s (%s) says: %s", m.name, m.region, t.text[k]);
+			add_reported(p, &m, t.problem[k], t.text[k]);
+		snprintf(more, sizeof(more), "%u more problem%s", t.left_out, plural(t.left_out));
 		if (t.left_out)
-			add(p, "node %s (%s) says: %u more, which edgectl status has there", m.name,
-			    m.region, t.left_out);
+			add_reported(p, &m, PROBLEM_OTHER, more);
 	}
 }
 
@@ -223,16 +255,17 @@ static void add_backends(const struct ctl_look *l, struct problems *p)
 		if (!agent_health(l->cfg->agent, l->by_service[i], &h))
 			h = (struct model_health){0};
 		if (h.cause == MODEL_CAUSE_STALE && b->backend.check.kind != MODEL_CHECK_NONE)
-			add(p,
-			    "backend %s is checked by nobody: its node is headless, and no other "
-			    "reaches it",
+			add(p, PROBLEM_BACKEND_UNCHECKED,
+			    "backend %s is not being checked: edged on its node does not respond, "
+			    "and no other node can reach the backend",
 			    ctl_backend_spec(v, l->by_service[i], spec));
 		if (h.cause == MODEL_CAUSE_SILENT && b->health != MODEL_HEALTH_FAILING)
-			add(p, "backend %s is silent but stays in use: %s",
+			add(p, PROBLEM_BACKEND_SILENT, "backend %s is silent but stays in use: %s",
 			    ctl_backend_spec(v, l->by_service[i], spec), h.why);
 		if (b->health != MODEL_HEALTH_FAILING)
 			continue;
-		add(p, "backend %s is failing%s%s%s", ctl_backend_spec(v, l->by_service[i], spec),
+		add(p, PROBLEM_BACKEND_FAILING, "backend %s is failing%s%s%s",
+		    ctl_backend_spec(v, l->by_service[i], spec),
 		    since(l->unix_ms, h.changed_unix_ms, text), h.why[0] ? ": " : "", h.why);
 	}
 }
@@ -240,18 +273,15 @@ static void add_backends(const struct ctl_look *l, struct problems *p)
 /* As the last comparison with it found. */
 static const char *by_how_much(const struct gossip_member *m, char *buf, size_t cap)
 {
+	size_t lacks = m->lacks_records + m->lacks_shared;
 	int n = 0;
 
 	buf[0] = 0;
-	if (m->lacks_records)
-		n = snprintf(buf, cap, ": it lacks %zu of %zu nodes", m->lacks_records,
-			     m->lacks_writers);
-	if (m->lacks_shared)
-		n += snprintf(buf + n, cap - (size_t)n, "%s %zu shared", n ? "," : ": it lacks",
-			      m->lacks_shared);
+	if (lacks)
+		n = snprintf(buf, cap, ": it is missing %zu update%s", lacks, plural(lacks));
 	if (m->ahead_writers)
-		snprintf(buf + n, cap - (size_t)n, "%s newer ones of %zu", n ? ", has" : ": it has",
-			 m->ahead_writers);
+		snprintf(buf + n, cap - (size_t)n, "%s has newer records from %zu node%s",
+			 n ? " and" : ": it", m->ahead_writers, plural(m->ahead_writers));
 	return buf;
 }
 
@@ -265,7 +295,8 @@ static void add_behind(const struct ctl_look *l, struct problems *p)
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.is_behind && m.state == GOSSIP_ALIVE)
-			add(p, "node %s (%s) has other records than this one%s%s", m.name, m.region,
+			add(p, PROBLEM_RECORDS_DIFFER,
+			    "node %s (%s) is out of sync with this node%s%s", m.name, m.region,
 			    since(l->now_ms, m.behind_since_ms, text),
 			    by_how_much(&m, much, sizeof(much)));
 	}
@@ -279,8 +310,9 @@ static void add_writers(const struct ctl_look *l, struct problems *p)
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (!m.is_self && m.state == GOSSIP_ALIVE && ctl_keys_writers_differ(l, &m.id))
-			add(p, "node %s (%s) has another service_writers than this one", m.name,
-			    m.region);
+			add(p, PROBLEM_WRITERS_DIFFER,
+			    "node %s (%s) has a different service_writers setting than this node",
+			    m.name, m.region);
 	}
 }
 
@@ -295,48 +327,79 @@ static void add_tombstones(const struct ctl_look *l, struct problems *p)
 	if (!shared.is_waiting || shared.tombstones < TOMBSTONES_SHOWN)
 		return;
 	if (shared.region[0])
-		add(p,
-		    "%zu deletions are remembered until every node of region %s has seen them; "
-		    "start or upgrade its nodes, or remove those that are gone with edgectl node "
-		    "rm",
+		add(p, PROBLEM_DELETIONS_PENDING,
+		    "%zu deletions are remembered until every node of region %s has seen them",
 		    shared.tombstones, shared.region);
 	else if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
-		add(p,
-		    "%zu deletions are remembered until node %s (%s%s) has seen them; if it is "
-		    "gone for "
-		    "good: edgectl node rm %s",
+		add(p, PROBLEM_DELETIONS_PENDING,
+		    "%zu deletions are remembered until node %s (%s%s) has seen them",
 		    shared.tombstones, m.name, ctl_state_text(m.state),
-		    since(l->now_ms, m.since_ms, text), m.name);
+		    since(l->now_ms, m.since_ms, text));
 	else
-		add(p, "%zu deletions are remembered until a node that is not known has seen them",
+		add(p, PROBLEM_DELETIONS_PENDING,
+		    "%zu deletions are remembered until an unknown node has seen them",
 		    shared.tombstones);
+}
+
+static void put_texts(const struct problems *p, struct ctl_out *o, struct ctl_block *m)
+{
+	char text[TEXT_MAX], line[sizeof(struct entry) + 32];
+	struct ctl_block list;
+
+	ctl_key(o, m, "problems");
+	ctl_array(o, &list);
+	for (const struct entry *e = p->entry; e < p->entry + p->count; e++) {
+		problem_add_phrase(e->problem, e->text, text, sizeof(text));
+		snprintf(line, sizeof(line), "node %s says: %s", e->node, text);
+		ctl_item(&list);
+		ctl_text(o, e->node[0] ? line : text);
+	}
+	ctl_end(o, &list);
+}
+
+static void put_list(const struct problems *p, struct ctl_out *o, struct ctl_block *m)
+{
+	char line[sizeof(struct entry) + 32];
+	struct ctl_block list, item;
+
+	ctl_key(o, m, "problem_list");
+	ctl_array(o, &list);
+	for (const struct entry *e = p->entry; e < p->entry + p->count; e++) {
+		const struct problem_info *info = problem_info(e->problem);
+
+		snprintf(line, sizeof(line), "node %s reports: %s", e->node, e->text);
+		ctl_item(&list);
+		ctl_map(o, &item);
+		ctl_key_text(o, &item, "id", info->id);
+		ctl_key_text(o, &item, "severity", info->severity);
+		ctl_key_text(o, &item, "text", e->node[0] ? line : e->text);
+		ctl_key_text(o, &item, "fix", info->fix);
+		ctl_end(o, &item);
+	}
+	ctl_end(o, &list);
 }
 
 void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
 {
-	struct problems p = {.o = o};
+	struct problems p = {0};
 
-	ctl_key(o, m, "problems");
-	ctl_array(o, &p.list);
 	add_services(l, &p);
 	add_vips(l, &p);
 	add_filters(l, &p);
 	for (size_t i = 0; i < l->v.problem_count; i++)
-		add(&p, "%s", l->v.problem[i]);
-	add_nodes(l, GOSSIP_HEADLESS, "edged is silent there, its forwarder goes on", &p);
-	add_nodes(l, GOSSIP_DEAD, "packets go elsewhere", &p);
-	add_nodes(l, GOSSIP_SUSPECT, "silent, packets go elsewhere", &p);
+		add(&p, l->v.problem_id[i], "%s", l->v.problem[i]);
+	add_nodes(l, GOSSIP_HEADLESS, PROBLEM_NODE_HEADLESS,
+		  "its edged does not respond, but it still forwards packets", &p);
+	add_nodes(l, GOSSIP_DEAD, PROBLEM_NODE_DEAD, "its traffic goes to other nodes", &p);
+	add_nodes(l, GOSSIP_SUSPECT, PROBLEM_NODE_SUSPECT,
+		  "it does not respond, so its traffic goes to other nodes", &p);
 	add_troubles(l, &p);
 	add_backends(l, &p);
 	add_behind(l, &p);
 	add_writers(l, &p);
 	add_tombstones(l, &p);
-	if (p.left_out) {
-		char text[48];
-
-		snprintf(text, sizeof(text), "and %zu more", p.left_out);
-		ctl_item(&p.list);
-		ctl_text(o, text);
-	}
-	ctl_end(o, &p.list);
+	if (p.left_out)
+		add(&p, PROBLEM_MORE, "and %zu more", p.left_out);
+	put_texts(&p, o, m);
+	put_list(&p, o, m);
 }

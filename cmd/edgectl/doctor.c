@@ -326,10 +326,10 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 	}
 	count = ectl_count(&result.data, "problems");
 	for (size_t i = 0; i < count; i++) {
-		const msgpack_object *o = ectl_at(&result.data, "problems", i);
+		char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
 
-		if (o->type == MSGPACK_OBJECT_STR)
-			find(d, WORTH_A_LOOK, NULL, "%.*s", (int)o->via.str.size, o->via.str.ptr);
+		ectl_problem(&result.data, i, text, fix);
+		find(d, WORTH_A_LOOK, fix[0] ? fix : NULL, "%s", text);
 	}
 	if (!count)
 		find(d, GOOD, NULL, "edged runs and knows of no problem");

@@ -102,6 +102,9 @@ void *ectl_need(void *p);		    /* NULL: says that memory ran out, and ends */
 #define ECTL_TEXT_MAX 512
 const msgpack_object *ectl_get(const msgpack_object *map, const char *key); /* NULL = none */
 const char *ectl_text(const msgpack_object *map, const char *key, char buf[ECTL_TEXT_MAX]);
+/* Problem i of a status result. Returns text. Both texts are "" past the last problem. */
+const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
+			 char fix[ECTL_TEXT_MAX]);
 uint64_t ectl_uint(const msgpack_object *map, const char *key);
 bool ectl_has(const msgpack_object *map, const char *key); /* there, and not nil */
 bool ectl_bool(const msgpack_object *map, const char *key);

@@ -33,7 +33,7 @@ static void print_event(const msgpack_object *ev, bool is_following)
 		char slowest[ECTL_TEXT_MAX];
 
 		snprintf(tail, sizeof(tail),
-			 "  [%llu edges: p50 %.1f ms, p99 %.1f ms, slowest %.31s]",
+			 "  [reached %llu edges: p50 %.1f ms, p99 %.1f ms, slowest %.31s]",
 			 (unsigned long long)ectl_uint(reach, "edges"),
 			 (double)ectl_uint(reach, "p50_us") / 1000,
 			 (double)ectl_uint(reach, "p99_us") / 1000,

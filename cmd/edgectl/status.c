@@ -45,10 +45,29 @@ static void show_sums(const msgpack_object *r)
 		  services, ectl_plural(services), backends, ectl_plural(backends));
 }
 
+const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
+			 char fix[ECTL_TEXT_MAX])
+{
+	const msgpack_object *o;
+
+	if (i < ectl_count(status, "problem_list")) {
+		o = ectl_at(status, "problem_list", i);
+		ectl_text(o, "fix", fix);
+		return ectl_text(o, "text", text);
+	}
+	/* An older edged sends only texts. */
+	text[0] = fix[0] = 0;
+	o = i < ectl_count(status, "problems") ? ectl_at(status, "problems", i) : NULL;
+	if (o && o->type == MSGPACK_OBJECT_STR)
+		snprintf(text, ECTL_TEXT_MAX, "%.*s", (int)o->via.str.size, o->via.str.ptr);
+	return text;
+}
+
+/* Consecutive problems with the same fix share one line for it. */
 static void show_problems(const msgpack_object *r)
 {
+	char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX], next_fix[ECTL_TEXT_MAX];
 	size_t count = ectl_count(r, "problems");
-	const msgpack_object *o;
 
 	if (!count) {
 		puts("no problems");
@@ -56,11 +75,10 @@ static void show_problems(const msgpack_object *r)
 	}
 	printf("\nPROBLEMS\n");
 	for (size_t i = 0; i < count; i++) {
-		o = ectl_at(r, "problems", i);
-		if (o->type == MSGPACK_OBJECT_STR)
-			ectl_line("  ! %.*s",
-				  (int)(o->via.str.size < 1000 ? o->via.str.size : 1000),
-				  o->via.str.ptr);
+		ectl_line("  ! %s", ectl_problem(r, i, text, fix));
+		ectl_problem(r, i + 1, text, next_fix);
+		if (fix[0] && strcmp(fix, next_fix) != 0)
+			ectl_line("    %s", fix);
 	}
 }
 
@@ -205,18 +223,15 @@ static void check_line(const msgpack_object *r, char *buf, size_t cap)
 {
 	size_t count = ectl_count(r, "problems"), nodes = count_nodes(r),
 	       services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
-	const msgpack_object *worst = ectl_at(r, "problems", 0);
+	char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
 
 	if (!count)
 		snprintf(buf, cap, "well: %zu node%s, %zu service%s, %zu backend%s", nodes,
 			 ectl_plural(nodes), services, ectl_plural(services), backends,
 			 ectl_plural(backends));
 	else
-		snprintf(buf, cap, "%zu problem%s: %.*s", count, ectl_plural(count),
-			 worst->type == MSGPACK_OBJECT_STR
-				 ? (int)(worst->via.str.size < 400 ? worst->via.str.size : 400)
-				 : 0,
-			 worst->type == MSGPACK_OBJECT_STR ? worst->via.str.ptr : "");
+		snprintf(buf, cap, "%zu problem%s: %.400s", count, ectl_plural(count),
+			 ectl_problem(r, 0, text, fix));
 }
 
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,

@@ -125,7 +125,7 @@ json_t *view_make(const json_t *status, const json_t *stats, const json_t *reach
 		      "flows")},
 	};
 	json_t *view = pick(status, KEYS("cluster", "self", "region", "version", "problems",
-					 "store", "forwarder", "loop", "regions"));
+					 "problem_list", "store", "forwarder", "loop", "regions"));
 	json_t *more = json_object();
 	bool is_whole = view && !json_object_set_new(view, "more", more);
 

@@ -217,7 +217,7 @@ void agent_event(const struct gossip_event *ev, void *arg)
 				       ev->member.addr.port, ip));
 		snprintf(a->conflict_text, sizeof(a->conflict_text),
 			 "two nodes claim one identity: %s at %s has the id, name or number of "
-			 "another",
+			 "another node",
 			 ev->member.name, ip);
 		a->conflict_ms = agent_now_ms(a);
 		break;

@@ -27,6 +27,7 @@
 #include "edge/maps/hist.h"
 #include "edge/agent/event_log.h"
 #include "edge/model/declared.h"
+#include "edge/model/problem.h"
 #include "edge/plan/plan.h"
 #include "edge/route/route.h"
 #include "edge/maps/stats.h"
@@ -247,6 +248,7 @@ struct agent_view {
 	uint32_t compute_us,
 		compute_us_max; /* view, routes, plan and map writes: the last time, and the worst */
 	const char *problem[AGENT_PROBLEMS_MAX]; /* sentences, worst first */
+	enum problem problem_id[AGENT_PROBLEMS_MAX];
 	size_t problem_count;
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);

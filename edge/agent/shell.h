@@ -46,7 +46,8 @@ int agent_status_open(struct agent *a);
 void agent_status_tick(struct agent *a);
 
 /* ---- trouble.c: these sentences, worst first, are what is wrong with this node; none takes the record back. */
-int agent_trouble_tell(struct agent *a, const char *const *text, size_t count);
+int agent_trouble_tell(struct agent *a, const enum problem *id, const char *const *text,
+		       size_t count);
 
 /* ---- table_digests.c */
 int agent_tables_open(struct agent *a);

@@ -28,6 +28,7 @@ struct agent_status {
 	uint64_t rescue_ms;
 	uint64_t problems_ms;			    /* when they were last compared */
 	char reach_text[REACH_MAX][AGENT_TEXT_MAX]; /* members that don't hear each other */
+	enum problem reach_id[REACH_MAX];
 	size_t reach_count;
 	uint64_t reach_ms;
 	bool is_removed; /* this node, by the others */
@@ -39,9 +40,10 @@ int agent_status_open(struct agent *a)
 	return a->status ? 0 : -ENOMEM;
 }
 
-static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, ...)
-	__attribute__((format(printf, 3, 4)));
-static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, ...)
+static void add_problem(struct agent *a, struct agent_view *v, enum problem problem,
+			const char *fmt, ...) __attribute__((format(printf, 4, 5)));
+static void add_problem(struct agent *a, struct agent_view *v, enum problem problem,
+			const char *fmt, ...)
 {
 	va_list ap;
 
@@ -51,6 +53,7 @@ static void add_problem(struct agent *a, struct agent_view *v, const char *fmt, 
 	vsnprintf(a->status->problem_text[v->problem_count], AGENT_TEXT_MAX, fmt, ap);
 	va_end(ap);
 	v->problem[v->problem_count] = a->status->problem_text[v->problem_count];
+	v->problem_id[v->problem_count] = problem;
 	v->problem_count++;
 }
 
@@ -69,13 +72,15 @@ static void add_ignored_vips(struct agent *a, struct agent_view *v, bool is_loca
 			if (vip.use == ROUTE_VIP_FREE || route_vip_is_local(&vip) != is_local)
 				continue;
 			if (++count <= IGNORED_MAX)
-				add_problem(a, v, "vip %s of service %s is ignored: it is %s",
+				add_problem(a, v, PROBLEM_VIP_RESERVED,
+					    "vip %s of service %s is ignored: it is %s",
 					    ip_text(&vip.addr, ip), s->name,
 					    agent_vip_use_text(a, &vip, use));
 		}
 	}
 	if (count > IGNORED_MAX)
-		add_problem(a, v, "more VIPs are ignored: %zu", count - IGNORED_MAX);
+		add_problem(a, v, PROBLEM_VIP_RESERVED, "more VIPs are ignored: %zu",
+			    count - IGNORED_MAX);
 }
 
 static void add_peer_conflicts(struct agent *a, struct agent_view *v)
@@ -84,9 +89,10 @@ static void add_peer_conflicts(struct agent *a, struct agent_view *v)
 	size_t count = agent_peer_conflicts(a, text);
 
 	for (size_t i = 0; i < count && i < AGENT_PEER_CONFLICTS_MAX; i++)
-		add_problem(a, v, "%s", text[i]);
+		add_problem(a, v, PROBLEM_PEER_CONFLICT, "%s", text[i]);
 	if (count > AGENT_PEER_CONFLICTS_MAX)
-		add_problem(a, v, "more keys, mesh addresses or endpoints are ignored: %zu",
+		add_problem(a, v, PROBLEM_PEER_CONFLICT,
+			    "more keys, mesh addresses or endpoints are ignored: %zu",
 			    count - AGENT_PEER_CONFLICTS_MAX);
 }
 
@@ -97,13 +103,21 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 
 	TAILQ_FOREACH(o, &a->own, link)
 	if (!o->has_way)
-		add_problem(a, v, "backend %s can't be delivered to: %s", o->key, o->way_text);
+		add_problem(a, v, PROBLEM_BACKEND_UNREACHABLE,
+			    "packets cannot reach backend %s: %s", o->key, o->way_text);
 	for (size_t i = 0; i < r->entry_count; i++)
 		if (r->entry[i].is_shadowed)
-			add_problem(a, v,
-				    "service %s is shadowed: an older service has one of its "
-				    "addresses and ports",
+			add_problem(a, v, PROBLEM_SERVICE_SHADOWED,
+				    "service %s is shadowed: an older service uses the same VIP "
+				    "and port",
 				    v->view->service[r->entry[i].service_idx].name);
+}
+
+/* edgefwd sends only a text. */
+static enum problem forwarder_problem(const char *text)
+{
+	return strstr(text, problem_info(PROBLEM_TC_BLOCKED)->phrase) ? PROBLEM_TC_BLOCKED
+								      : PROBLEM_ATTACH_FAILED;
 }
 
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */
@@ -112,14 +126,16 @@ static void add_forwarder_problem(struct agent *a, struct agent_view *v)
 	uint64_t now_s = uv_hrtime() / 1000000000, beat_s;
 
 	if (!a->is_fwd_up) {
-		add_problem(a, v, "edgefwd is not connected: %s", a->fwd_text);
+		add_problem(a, v, PROBLEM_FORWARDER_DISCONNECTED, "edgefwd is not connected: %s",
+			    a->fwd_text);
 		return;
 	}
 	if (a->fwd_trouble[0])
-		add_problem(a, v, "%s", a->fwd_trouble);
+		add_problem(a, v, forwarder_problem(a->fwd_trouble), "%s", a->fwd_trouble);
 	beat_s = a->mapw ? mapw_edgefwd_beat(a->mapw) : 0;
 	if (beat_s && now_s > beat_s + BEAT_SILENT_S)
-		add_problem(a, v, "edgefwd is stuck: its heartbeat is %llu s old",
+		add_problem(a, v, PROBLEM_FORWARDER_STUCK,
+			    "edgefwd is stuck: its heartbeat is %llu s old",
 			    (unsigned long long)(now_s - beat_s));
 }
 
@@ -135,6 +151,27 @@ static bool is_removed(const struct agent *a)
 	return false;
 }
 
+static enum problem reach_problem(const struct reach_finding *f)
+{
+	switch (f->kind) {
+	case REACH_FOUND_TWIN:
+		return f->b == REACH_NOBODY ? PROBLEM_IDENTITY_DUPLICATE : PROBLEM_NAME_DUPLICATE;
+	case REACH_FOUND_GRAY:
+		return PROBLEM_NODE_DEGRADED;
+	case REACH_FOUND_DATA:
+		return PROBLEM_NODE_NOT_FORWARDING;
+	case REACH_FOUND_PATHS:
+		return PROBLEM_NODE_PARTLY_REACHABLE;
+	case REACH_FOUND_ONE_WAY:
+		return PROBLEM_LINK_ONE_WAY;
+	case REACH_FOUND_TUNNEL:
+		return PROBLEM_LINK_DOWN;
+	case REACH_FOUND_UNHEARD:
+		return PROBLEM_LINK_SILENT;
+	}
+	return PROBLEM_OTHER;
+}
+
 static void add_reach_problems(struct agent *a, struct agent_view *v)
 {
 	struct agent_status *st = a->status;
@@ -145,9 +182,9 @@ static void add_reach_problems(struct agent *a, struct agent_view *v)
 
 	if (gossip_core_has_yielded(a->core, &at))
 		add_problem(
-			a, v,
-			"another machine has this node's key, at %s, and keeps its id: this node "
-			"is out of the mesh until it gets a key of its own, or that one goes",
+			a, v, PROBLEM_NODE_CLONED,
+			"another machine has this node's key, at %s: this node stays out of the "
+			"mesh until it gets its own key or the other machine stops",
 			ip_port_text((const struct ip_addr *)(const void *)at.ip, at.port, text));
 	if (!st->reach_ms || now >= st->reach_ms + REACH_EVERY_MS) {
 		st->reach_ms = now;
@@ -158,17 +195,16 @@ static void add_reach_problems(struct agent *a, struct agent_view *v)
 		while (st->reach_count < l.found_count && st->reach_count < REACH_MAX) {
 			reach_finding_text(&l, &l.found[st->reach_count],
 					   st->reach_text[st->reach_count]);
+			st->reach_id[st->reach_count] = reach_problem(&l.found[st->reach_count]);
 			st->reach_count++;
 		}
 		reach_look_end(&l);
 	}
 	if (st->is_removed)
-		add_problem(a, v,
-			    "this node was removed from the mesh, and what it says counts for "
-			    "nothing: edgectl node restore %s on another node takes it back",
-			    a->cfg.self.name);
+		add_problem(a, v, PROBLEM_NODE_REMOVED,
+			    "this node was removed from the mesh, so the other nodes ignore it");
 	for (size_t i = 0; i < st->reach_count; i++)
-		add_problem(a, v, "%s", st->reach_text[i]);
+		add_problem(a, v, st->reach_id[i], "%s", st->reach_text[i]);
 }
 
 static void add_contact_problems(struct agent *a, struct agent_view *v)
@@ -177,25 +213,27 @@ static void add_contact_problems(struct agent *a, struct agent_view *v)
 	size_t count;
 
 	if (agent_silent_seeds(a, text))
-		add_problem(a, v,
-			    "no seed has answered (another cluster key or name there, a wrong "
-			    "address, or no way to it): %s",
+		add_problem(a, v, PROBLEM_SEEDS_SILENT,
+			    "no seed has answered (wrong address, no route, or a different cluster "
+			    "key or name): %s",
 			    text);
 	else if (agent_is_unmet(a))
-		add_problem(a, v, "no seed has answered yet");
+		add_problem(a, v, PROBLEM_SEEDS_SILENT, "no seed has answered yet");
 	count = agent_strangers(a, text);
 	if (count)
-		add_problem(a, v, "%zu node%s with another cluster key or name: %s", count,
-			    count == 1 ? " speaks to us" : "s speak to us", text);
+		add_problem(a, v, PROBLEM_WRONG_CLUSTER,
+			    "%zu node%s with another cluster key or name: %s", count,
+			    count == 1 ? " sends gossip" : "s send gossip", text);
 }
 
 static void add_region_problems(struct agent *a, struct agent_view *v)
 {
 	char text[AGENT_PROBLEMS_MAX / 2][AGENT_TEXT_MAX];
-	size_t count = agent_regions_problems(a, text, AGENT_PROBLEMS_MAX / 2);
+	enum problem id[AGENT_PROBLEMS_MAX / 2];
+	size_t count = agent_regions_problems(a, id, text, AGENT_PROBLEMS_MAX / 2);
 
 	for (size_t i = 0; i < count; i++)
-		add_problem(a, v, "%s", text[i]);
+		add_problem(a, v, id[i], "%s", text[i]);
 }
 
 static void add_store_problems(struct agent *a, struct agent_view *v)
@@ -204,13 +242,14 @@ static void add_store_problems(struct agent *a, struct agent_view *v)
 
 	store_get_status(a->store, &st);
 	if (st.is_broken)
-		add_problem(a, v, "the store is broken, this node runs from memory: %s",
+		add_problem(a, v, PROBLEM_STORE_BROKEN,
+			    "the database cannot be written, so this node runs from memory: %s",
 			    st.last_text);
 	else if (st.busy_ms >= STORE_SLOW_MS)
-		add_problem(
-			a, v,
-			"the disk is slow: a write takes %llu s so far, %zu more wait in memory",
-			(unsigned long long)st.busy_ms / 1000, st.queued);
+		add_problem(a, v, PROBLEM_STORE_SLOW,
+			    "the disk is slow: a write has taken %llu s so far, and %zu more are "
+			    "queued in memory",
+			    (unsigned long long)st.busy_ms / 1000, st.queued);
 	if (st.rescues != a->status->rescues) {
 		a->status->rescues = st.rescues;
 		a->status->rescue_ms = agent_now_ms(a);
@@ -218,16 +257,14 @@ static void add_store_problems(struct agent *a, struct agent_view *v)
 			  "times=%u why=\"edge.db was deleted or replaced\"", st.rescues);
 	}
 	if (st.rescues && agent_now_ms(a) < a->status->rescue_ms + RESCUE_SHOWN_MS)
-		add_problem(
-			a, v,
-			"edge.db was deleted or replaced under edged (%u times since its start): "
-			"it was written anew",
-			st.rescues);
+		add_problem(a, v, PROBLEM_STORE_REPLACED,
+			    "edge.db was deleted or replaced while edged was running, and has been "
+			    "rewritten (count: %u)",
+			    st.rescues);
 	if (a->is_recalling && agent_now_ms(a) > a->opened_ms + RECALL_MS)
-		add_problem(
-			a, v,
-			"edge.db was lost: this node's backends come back from the other nodes, "
-			"once one that knows them is heard");
+		add_problem(a, v, PROBLEM_STORE_LOST,
+			    "edge.db was lost: this node will recover its backends when it reaches "
+			    "a node that knows them");
 }
 
 static void add_own_problems(struct agent *a, struct agent_view *v)
@@ -237,30 +274,36 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 	add_store_problems(a, v);
 	add_ignored_vips(a, v, true);
 	if (a->cfg.conf_problem && a->cfg.conf_problem[0])
-		add_problem(a, v, "edge.conf has a line that is ignored: %s", a->cfg.conf_problem);
+		add_problem(a, v, PROBLEM_CONFIG_IGNORED,
+			    "edge.conf has a line that is ignored: %s", a->cfg.conf_problem);
 	if (a->files_text[0])
-		add_problem(a, v, "%s", a->files_text);
+		add_problem(a, v, PROBLEM_SERVICE_FILE, "%s", a->files_text);
 	if (a->map_text[0])
-		add_problem(a, v, "the forwarder's maps are not written%s: %s",
+		add_problem(a, v, PROBLEM_MAPS_NOT_WRITTEN,
+			    "the forwarder's maps are not written%s: %s",
 			    a->is_map_part ? " in full" : "", a->map_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
 	if (tunnels_are_all_cut(a->tunnels))
-		add_problem(
-			a, v,
-			"no other node answers this one: it serves from its own backends alone");
+		add_problem(a, v, PROBLEM_NODE_ISOLATED,
+			    "no other node answers this one, so it uses only its local backends");
 	if (a->is_stale)
-		add_problem(
-			a, v,
-			"this edge hears too few nodes and may be cut off: its routes may be out "
-			"of date, its VIPs are announced as stale");
+		add_problem(a, v, PROBLEM_EDGE_STALE,
+			    "this edge reaches too few nodes and may be cut off: its routes may be "
+			    "outdated, so it announces its VIPs as stale");
 	if (a->vip_text[0])
-		add_problem(a, v, "%s", a->vip_text);
+		add_problem(a, v, PROBLEM_FORWARDER_REFUSED, "%s", a->vip_text);
 	if (a->cfg.fwd_socket && !agent_seed(a) &&
 	    agent_now_ms(a) - a->opened_ms > AGENT_SEED_UNREACHED_MS)
-		add_problem(a, v, "no flow seed yet: nothing is forwarded until a node makes it");
+		add_problem(a, v, PROBLEM_NO_FLOW_SEED,
+			    "no flow seed yet: nothing is forwarded until the mesh has created "
+			    "this shared hash key");
 	for (size_t i = 0; i < poison_count(a->poison) && i < QUARANTINED_MAX; i++)
-		add_problem(a, v, "%s", agent_poison_text(a, i, text));
+		add_problem(a, v,
+			    poison_at(a->poison, i)->kind == AGENT_KIND_SUMMARY
+				    ? PROBLEM_SUMMARY_QUARANTINED
+				    : PROBLEM_RECORD_QUARANTINED,
+			    "%s", agent_poison_text(a, i, text));
 }
 
 static void add_problems(struct agent *a, struct agent_view *v)
@@ -268,7 +311,7 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	add_own_problems(a, v);
 	a->status->own_count = v->problem_count;
 	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
-		add_problem(a, v, "%s", a->conflict_text);
+		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->conflict_text);
 	add_ignored_vips(a, v, false);
 	add_peer_conflicts(a, v);
 	add_contact_problems(a, v);
@@ -351,6 +394,7 @@ static void watch_problems(struct agent *a)
 	struct agent_status *st = a->status;
 	uint64_t hash[AGENT_PROBLEMS_MAX], told = 1;
 	const char *lasting[AGENT_PROBLEMS_MAX];
+	enum problem lasting_id[AGENT_PROBLEMS_MAX];
 	size_t n, lasting_count = 0;
 	struct agent_view v;
 
@@ -365,15 +409,16 @@ static void watch_problems(struct agent *a)
 		if (!is_old) {
 			agent_say(a, "problem", &a->self, "", "%s", v.problem[i]);
 		} else if (i < st->own_count) {
+			lasting_id[lasting_count] = v.problem_id[i];
 			lasting[lasting_count++] = v.problem[i];
 			told += hash[i];
 		}
 	}
 	/* Records that are recalled may bring an older one. What can't be told is tried again. */
-	if (told != st->own_told && !agent_trouble_tell(a, lasting, lasting_count))
+	if (told != st->own_told && !agent_trouble_tell(a, lasting_id, lasting, lasting_count))
 		st->own_told = a->is_recalling ? 0 : told;
 	if (st->problem_seen_count && !n)
-		agent_say(a, "problem", &a->self, "", "none left");
+		agent_say(a, "problem", &a->self, "", "all problems are resolved");
 	memcpy(st->problem_seen, hash, n * sizeof(*hash));
 	st->problem_seen_count = n;
 }
@@ -390,7 +435,8 @@ void agent_status_tick(struct agent *a)
 	agent_contact_tick(a);
 	watch_problems(a);
 	if (a->ops_written)
-		agent_say(a, "maps", &a->self, "", "%u writes; the last computation took %u us",
-			  a->ops_written, a->compute_us);
+		agent_say(a, "maps", &a->self, "",
+			  "%u table updates; the last route computation took %u us", a->ops_written,
+			  a->compute_us);
 	a->ops_written = 0;
 }

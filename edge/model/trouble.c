@@ -11,8 +11,12 @@ int model_trouble_encode(const struct model_trouble *t, uint8_t *buf, size_t cap
 
 	if (!t->count || t->count > MODEL_TROUBLES_MAX)
 		return -EBADMSG;
-	model_pack_begin(&p, buf, cap, 3);
+	model_pack_begin(&p, buf, cap, 4);
 	model_pack_key_uint(&p, "b", t->boot_nonce);
+	model_pack_text(&p, "i");
+	msgpack_pack_array(&p.pk, t->count);
+	for (size_t i = 0; i < t->count; i++)
+		model_pack_text(&p, problem_info(t->problem[i])->id);
 	model_pack_key_uint(&p, "m", t->left_out);
 	model_pack_text(&p, "t");
 	msgpack_pack_array(&p.pk, t->count);
@@ -31,6 +35,20 @@ static int read_texts(struct mp_reader *r, struct model_trouble *t)
 	return rc;
 }
 
+static int read_ids(struct mp_reader *r, struct model_trouble *t)
+{
+	char id[PROBLEM_ID_MAX];
+	size_t count;
+	int rc = mp_read_array(r, MODEL_TROUBLES_MAX, &count);
+
+	for (size_t i = 0; !rc && i < count; i++) {
+		rc = model_read_free_text(r, id, sizeof(id));
+		if (!rc)
+			t->problem[i] = problem_by_id(id);
+	}
+	return rc;
+}
+
 int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *ret_trouble)
 {
 	struct model_trouble t = {0};
@@ -46,6 +64,8 @@ int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *r
 		if (model_map_is(&m, "b")) {
 			rc = mp_read_uint(&r, UINT64_MAX, &t.boot_nonce);
 			has_nonce = true;
+		} else if (model_map_is(&m, "i")) {
+			rc = read_ids(&r, &t);
 		} else if (model_map_is(&m, "m")) {
 			rc = model_read_u32(&r, UINT32_MAX, &t.left_out);
 		} else if (model_map_is(&m, "t")) {
@@ -58,6 +78,8 @@ int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *r
 	}
 	if (rc || !mp_at_end(&r) || !has_nonce || !t.count)
 		return -EBADMSG;
+	for (size_t i = t.count; i < MODEL_TROUBLES_MAX; i++)
+		t.problem[i] = PROBLEM_OTHER;
 	*ret_trouble = t;
 	return 0;
 }

@@ -9,6 +9,7 @@
 #define EDGE_MODEL_TROUBLE_H
 
 #include "edge/model/model.h"
+#include "edge/model/problem.h"
 
 #define MODEL_TROUBLE_KEY "trouble"
 #define MODEL_TROUBLE_TEXT_MAX 240 /* with the NUL */
@@ -17,6 +18,8 @@
 struct model_trouble {
 	uint64_t boot_nonce;
 	char text[MODEL_TROUBLES_MAX][MODEL_TROUBLE_TEXT_MAX]; /* the worst ones */
+	enum problem
+		problem[MODEL_TROUBLES_MAX]; /* PROBLEM_OTHER if the id is missing or unknown */
 	uint32_t count, left_out;
 };
 int model_trouble_encode(const struct model_trouble *t, uint8_t *buf, size_t cap); /* the length */

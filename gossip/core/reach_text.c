@@ -47,7 +47,7 @@ const char *reach_cause_text(uint8_t cause)
 	case REACH_TWIN:
 		return "claimed twice";
 	}
-	return "something that this version has no word for";
+	return "a cause that this version does not know";
 }
 
 const char *reach_loss_text(uint8_t loss_band)
@@ -67,50 +67,48 @@ const char *reach_finding_text(const struct reach_look *l, const struct reach_fi
 	switch (f->kind) {
 	case REACH_FOUND_TWIN:
 		if (f->b != REACH_NOBODY)
-			snprintf(buf, REACH_TEXT_MAX, "two nodes are called %s: rename one",
-				 a->name);
+			snprintf(buf, REACH_TEXT_MAX, "two nodes are called %s", a->name);
 		else
 			snprintf(buf, REACH_TEXT_MAX,
-				 "two machines claim the id, name or number of node %s (%s): one "
-				 "needs a key and a name of its own",
+				 "two machines claim the id, name or number of node %s (%s)",
 				 a->name, a->region);
 		break;
 	case REACH_FOUND_GRAY:
 		if (a->has_row && a->row.stall_pct)
 			snprintf(buf, REACH_TEXT_MAX,
-				 "node %s (%s) is half dead: it stands still for a part of the "
-				 "time",
-				 a->name, a->region);
+				 "node %s (%s) is degraded: it stalls part of the time", a->name,
+				 a->region);
 		else
 			snprintf(buf, REACH_TEXT_MAX,
-				 "node %s (%s) is half dead: it goes and comes, or answers far "
-				 "later than its neighbours",
+				 "node %s (%s) is degraded: it responds intermittently, or much "
+				 "more slowly than its neighbours",
 				 a->name, a->region);
 		break;
 	case REACH_FOUND_DATA:
 		snprintf(buf, REACH_TEXT_MAX,
-			 "node %s (%s): its edged answers, its forwarder does not", a->name,
-			 a->region);
+			 "node %s (%s) responds to gossip, but its forwarder does not respond",
+			 a->name, a->region);
 		break;
 	case REACH_FOUND_PATHS:
 		snprintf(buf, REACH_TEXT_MAX,
-			 "node %s (%s) can't be reached by many that others reach", a->name,
+			 "node %s (%s) is unreachable from a large part of the mesh", a->name,
 			 a->region);
 		break;
 	case REACH_FOUND_ONE_WAY:
 		snprintf(buf, REACH_TEXT_MAX,
-			 "one-way link: packets of %s don't reach %s, those of %s reach %s",
+			 "one-way link: packets from %s do not reach %s, but packets from %s reach "
+			 "%s",
 			 a->name, b, b, a->name);
 		break;
 	case REACH_FOUND_TUNNEL:
 		snprintf(buf, REACH_TEXT_MAX,
-			 "packets between %s and %s get lost, though others reach both: their "
-			 "tunnel is stuck",
+			 "the tunnel between %s and %s loses packets, although other nodes reach "
+			 "both",
 			 a->name, b);
 		break;
 	case REACH_FOUND_UNHEARD:
-		snprintf(buf, REACH_TEXT_MAX, "%s hears nothing of %s, though others do", a->name,
-			 b);
+		snprintf(buf, REACH_TEXT_MAX,
+			 "node %s receives nothing from %s, although other nodes do", a->name, b);
 		break;
 	}
 	return buf;

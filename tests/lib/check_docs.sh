@@ -69,18 +69,4 @@ done
 bird_config() { sed -n '/^router id /,/^```/p' "$1"; }
 [ "$(bird_config docs/OPERATIONS.md)" = "$(bird_config docs/how-to/bgp.md)" ] ||
 	missing docs/OPERATIONS.md "its BIRD configuration differs from docs/how-to/bgp.md"
-
-# Each problem that status can name has its row, by words of its sentence; each row has its sentence.
-joined=$(search -lE 'add_problem|add\((p|t),|(REACH|AGENT)_TEXT_MAX|_text, sizeof|trouble' -- 'edge/*.c' 'gossip/core/*.c' 'cmd/control/*.c' |
-	xargs cat | tr -d '\n\t' | sed 's/" *"//g')
-rows=$(sed -n 's/^| \([^|]*[^| ]\) *|.*|.*|$/\1/p' docs/reference/problems.md | grep -vx 'sentence\|---')
-while read -r row; do
-	grep -qF -- "$row" <<<"$joined" || missing docs/reference/problems.md "nothing says: $row"
-done <<<"$rows"
-mapfile -t said < <(grep -oP '(add_problem\(a, v,|add\([pt],|add_nodes\(l, \w+,|buf, REACH_TEXT_MAX,|AGENT_TEXT_MAX,) *"\K[^"]{12,}' <<<"$joined")
-[ ${#said[@]} -ge 40 ] || missing docs/reference/problems.md "only ${#said[@]} sentences found: has their form changed?"
-for sentence in "${said[@]}"; do
-	[ "$sentence" = 'node %s (%s) is %s%s: %s' ] || grep -qFf <(echo "$rows") <<<"$sentence" ||
-		missing docs/reference/problems.md "no row for: $sentence"
-done
 exit $bad

@@ -38,7 +38,7 @@ headless() { lab_kill fra-2 edged KILL && lab_wait 'headless' 10 lab_state fra-1
 ok 'its edged is killed: headless' headless
 ok 'both others check what they reach' lab_wait 'their word' 10 says "$A" passing others
 ok '  and say of the rest that nobody does' lab_wait stale 5 says "$NARROW" passing stale
-problem() { lab_ctl fra-1 --json status | jq -r '.problems[]' | grep -q "backend $NARROW is checked by nobody"; }
+problem() { lab_ctl fra-1 --json status | jq -r '.problems[]' | grep -q "backend $NARROW is not being checked"; }
 ok '  in the status too' problem
 lab_app_kill a
 ok 'the backend dies: they say so' lab_wait 'failing' 10 says "$A" failing others

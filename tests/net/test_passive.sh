@@ -93,7 +93,7 @@ reach() { # NODE: what it knows of how the failure of a TCP server reached the t
 ok 'the owner knows when it was in the maps of all edges' lab_wait 'reports' 5 reach fra-2
 jq -r '"# in all maps: p50 \(.p50_us/1000) ms, p99 \(.p99_us/1000) ms, slowest \(.slowest)"' "$LAB_DIR/reach"
 ok '  and tells the others' lab_wait 'its summary' 5 reach fra-1
-follows() { grep -q 'reach .*in the maps of 3 edges' "$LAB_DIR/follow"; }
+follows() { grep -q 'reach .*applied by 3 edges' "$LAB_DIR/follow"; }
 follow() {
 	lab_ctl fra-1 events --follow >"$LAB_DIR/follow" 2>&1 &
 	lab_wait 'events' 5 follows

@@ -89,7 +89,7 @@ deaths() { # all of them together
 	for n in "${NODES[@]}"; do ends "$n"; done | wc -l
 }
 ok 'no node died twice of one record' is "$(deaths)" $((2 * 10 + 2 * 3))
-status_names() { lab_ctl fra-1 status | grep 'a service record written by well ended this process and is not applied, its former version stays in force: "poison-route"'; }
+status_names() { lab_ctl fra-1 status | grep 'a service record written by well crashed edged and is not applied, so its previous version stays in effect: "poison-route"'; }
 ok 'status names it' status_names
 ok 'eleven nodes see each other again' lab_wait 'all alive' 20 lab_sees well 11
 

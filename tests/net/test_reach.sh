@@ -12,7 +12,7 @@ ok 'four nodes find each other' lab_start_all
 
 problems() { lab_ctl fra-1 --json status | jq -r '.problems[]'; }
 has_problem() { problems | grep -qF "$1"; }
-well() { ! problems | grep -qE 'one-way|half dead|does not$|get lost|hears nothing'; }
+well() { ! problems | grep -qE 'one-way|half dead|forwarder does not|tunnel is stuck|hears nothing'; }
 ok 'nothing is wrong' well
 lab_in fra-3 nft -f - <<NFT
 table inet reach { chain in { type filter hook input priority 0; ip saddr $(lab_mesh4 fra-2) udp dport { 7946, 7947 } drop; }; }
@@ -24,13 +24,13 @@ for n in fra-1 fra-2; do
 	NFT
 done
 ok 'a one-way link is named at a third node' lab_wait 'the sentence' 60 has_problem \
-	"one-way link: packets of fra-2 don't reach fra-3, those of fra-3 reach fra-2"
+	"one-way link: packets from fra-2 do not reach fra-3, but packets from fra-3 reach fra-2"
 shown() { lab_ctl fra-4 node show fra-2 | grep -qF 'problem: one-way link'; }
 ok 'and shown with its node' lab_wait 'node show' 10 shown
 tunnels() { lab_ctl fra-1 mesh status | grep -qE '^  fra-3 of fra-2: not heard, for '; }
 # The report of fra-2 is enough to name the link. fra-3 reports independently, after up to eight failed probes of its own.
 ok 'and below the tunnels' lab_wait 'mesh status' 60 tunnels
-ok 'a silent forwarder is named' lab_wait 'the sentence' 60 has_problem 'node fra-4 (fra): its edged answers, its forwarder does not'
+ok 'a silent forwarder is named' lab_wait 'the sentence' 60 has_problem 'node fra-4 (fra) responds to gossip, but its forwarder does not respond'
 lab_in fra-3 nft delete table inet reach
 for n in fra-1 fra-2; do lab_in $n nft delete table inet ping; done
 ok 'it is forgotten when packets get through' lab_wait 'no such problem' 30 well

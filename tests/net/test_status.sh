@@ -25,17 +25,18 @@ ok 'a VIP that only the other edge announces' serve dns 203.0.113.1
 ok '... is no problem' eval 'lab_ctl fra-1 wait --converged && is_well'
 ok 'verify right after a change' eval 'lab_ctl fra-1 service set dns pps=1000 && lab_ctl fra-1 verify'
 ok 'that edge is drained' lab_ctl fra-1 node drain fra-2
-ok '... which is named' names 'vip 203.0.113.1 of service dns is announced by nobody'
+ok '... which is named' names 'vip 203.0.113.1 of service dns is not announced'
 lab_ctl fra-1 node undrain fra-2 >/dev/null
+ok 'the events show the drain and its end' like "$(lab_ctl fra-1 events)" '*node/fra-2 drained*node/fra-2 no longer drained*'
 ok "a VIP in nobody's prefix" serve odd 203.0.113.128
-ok '... is named' names "vip 203.0.113.128 of service odd is in no edge's vip_prefix"
-ok '... on the other node too' names "vip 203.0.113.128 of service odd is in no edge's vip_prefix" fra-2
+ok '... is named' names "vip 203.0.113.128 of service odd is outside the vip_prefix of every edge"
+ok '... on the other node too' names "vip 203.0.113.128 of service odd is outside the vip_prefix of every edge" fra-2
 ok '... until it is removed' eval 'remove odd && is_well'
 
 deny() { lab_ctl fra-1 filter add deny "$1" --service dns; }
 ok 'filters deny IPv6, which the service has not, and half of IPv4' eval 'deny ::/0 && deny 0.0.0.0/1'
 ok '... that is no problem' is_well
-ok '... the other half too: that is named' eval "deny 128.0.0.0/1 && names 'service dns denies everybody'"
+ok '... the other half too: that is named' eval "deny 128.0.0.0/1 && names 'service dns rejects all clients'"
 ok '... until somebody is allowed' eval 'lab_ctl fra-1 filter add allow 192.0.2.7/32 --service dns && is_well'
 
 fill() { # COUNT more backends
@@ -53,8 +54,8 @@ head -c 32M /dev/zero >"$DISK/filler" 2>/dev/null
 ok "one node's edge.db is deleted, the other's disk is full" lab_ctl fra-1 service set dns pps=2000
 ok '... the first is named' names 'edge.db was deleted'
 ok '... and stands in the log' lab_wait 'its line' 5 grep 'store_rescued' "$LAB_DIR/fra-1/edged.log"
-ok "... the other node's disk is named" names 'node fra-2 (fra) says: the store is broken, this node runs from memory: database or disk is full'
-ok '... also to a node that starts later' eval "restart fra-1 && names 'node fra-2 (fra) says: the store is broken'"
+ok "... the other node's disk is named" names 'node fra-2 (fra) says: the database cannot be written, so this node runs from memory: database or disk is full'
+ok '... also to a node that starts later' eval "restart fra-1 && names 'node fra-2 (fra) says: the database cannot be written'"
 rm "$DISK/filler"
 ok '... until there is room' is_well
 lab_kill fra-2 edgefwd KILL

@@ -55,7 +55,7 @@ done
 ok 'all talk in the newer' lab_wait it 20 mesh_speaks 2
 ok '... and it still answers' answers
 
-late_is_named() { lab_ctl "$1" --json status | jq -r '.problems[]' | grep -qE "is not let in: it speaks versions? 2-3 .*1-1|not let in: it speaks versions 2-[23] "; }
+late_is_named() { lab_ctl "$1" --json status | jq -r '.problems[]' | grep -qE "cannot join: it supports protocol versions 2-[23], .*is not let in"; }
 alive() { # NODE NAMES
 	[ "$(lab_ctl "$1" --json node list | jq -r '[.nodes[] | select(.state == "alive") | .name] | sort | join(" ")')" = "$2" ]
 }

@@ -28,7 +28,7 @@ for n in fra-1 fra-2; do
 	LAB_EXTRA[$n]="[mesh]"$'\n'"service_writers = $ID"$'\n'
 	ok "$n lets fra-1 write" again $n
 done
-ok 'fra-3 lets all: that is named' lab_wait it 10 says fra-1 0 'fra-3 .* has another service_writers' status
+ok 'fra-3 lets all: that is named' lab_wait it 10 says fra-1 0 'fra-3 .* has a different service_writers' status
 ok 'who is named writes' lab_ctl fra-1 service add dns --vip 198.51.100.1 --port udp/53
 ok '... and all know it' lab_wait it 10 lab_ctl fra-3 route show dns
 ok 'who is not, does not' says fra-2 1 'not permitted' service add web --vip 198.51.100.2 --port tcp/80

@@ -60,7 +60,8 @@ static void set_map_text(struct agent *a, const char *text)
 		agent_log(text[0] ? "error" : "info", text[0] ? "maps_not_written" : "maps_written",
 			  "why=\"%s\"", text);
 	if (strcmp(a->map_text, text))
-		agent_say(a, "maps", &a->self, "", "%s", text[0] ? text : "written again");
+		agent_say(a, "maps", &a->self, "", "%s",
+			  text[0] ? text : "forwarding tables are up to date again");
 	snprintf(a->map_text, sizeof(a->map_text), "%s", text);
 }
 

@@ -59,10 +59,12 @@ static const char *noun_of(uint8_t kind)
 
 static const char *state_of(const struct record *r, const union fact_value *v)
 {
-	if (r->is_tombstone || !v)
-		return "removed";
+	bool is_gone = r->is_tombstone || !v;
+
 	if (r->kind == MODEL_KIND_OVERRIDE)
-		return v->override.is_drained ? "drained" : "not drained";
+		return !is_gone && v->override.is_drained ? "drained" : "no longer drained";
+	if (is_gone)
+		return "removed";
 	if (r->kind == MODEL_KIND_BACKEND && v->backend.is_draining)
 		return "draining";
 	return "set";
@@ -263,7 +265,7 @@ static void say_sum(struct agent *a, struct report_event *of, const struct repor
 		if (report_node_num(&a->world->view.node[i].id) == sum->slowest)
 			snprintf(slowest, sizeof(slowest), "%s", a->world->view.node[i].node.name);
 	e = agent_say(a, "reach", NULL, of->what,
-		      "in the maps of %u edge%s within %.1f ms (p50), %.1f ms (p99), slowest %s",
+		      "applied by %u edge%s within %.1f ms (p50), %.1f ms (p99); slowest: %s",
 		      sum->edges, sum->edges == 1 ? "" : "s", sum->p50_us / 1000.0,
 		      sum->p99_us / 1000.0, slowest);
 	memcpy(e->who, of->who, sizeof(e->who));

@@ -33,7 +33,7 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 	else
 		agent_log(level, "all_tunnels", "state=%s", state);
 	agent_say(a, "tunnel", &a->self, name,
-		  is_cut ? "can't be reached from here" : "is reached again");
+		  is_cut ? "is unreachable from this node" : "is reachable again");
 	if (is_cut && id)
 		agent_maps_node_down(a, id, true);
 	a->has_member_changed = true;

@@ -55,15 +55,18 @@ const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TE
 	key_text(e->key, e->key_len, key);
 	if (e->kind == AGENT_KIND_SUMMARY)
 		snprintf(buf, AGENT_TEXT_MAX,
-			 "the summary of region %s %s: its former one, if any, stays in force", key,
-			 e->cause == POISON_DEATH ? "ended this process and is not applied"
+			 "the summary of region %s %s; the previous summary, if any, stays in "
+			 "effect",
+			 key,
+			 e->cause == POISON_DEATH ? "crashed edged and is not applied"
 						  : "can't be read");
 	else
 		snprintf(buf, AGENT_TEXT_MAX, "a %s record written by %s %s, %s: \"%.100s\"",
 			 kind_text(e->kind), agent_node_name(a, &e->writer, name),
-			 e->cause == POISON_DEATH ? "ended this process and is not applied"
+			 e->cause == POISON_DEATH ? "crashed edged and is not applied"
 						  : "can't be read",
-			 e->has_former ? "its former version stays in force" : "it is left out",
+			 e->has_former ? "so its previous version stays in effect"
+				       : "so it is ignored",
 			 key);
 	return buf;
 }

@@ -168,8 +168,7 @@ static bool is_taken(struct agent_regions *g, const struct route_node *last,
 		return false;
 	if (node_id_cmp(&last->id, &next->id) != 0)
 		snprintf(g->clash_text, sizeof(g->clash_text),
-			 "node %s (%s) has the number of node %s (%s) and is not used: give it a "
-			 "new key",
+			 "node %s (%s) has the number of node %s (%s), so it is not used",
 			 next->node.name, next->node.region, last->node.name, last->node.region);
 	return true;
 }
@@ -348,8 +347,8 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_
 		agent_log(r->is_dead ? "warn" : "info", "region", "name=%s state=%s", r->name,
 			  r->is_dead ? "dead" : "heard");
 		agent_say(a, "region", &a->self, r->name, "%s",
-			  r->is_dead ? "none of it answers: its ways in are not used"
-				     : "it answers again");
+			  r->is_dead ? "does not respond, so its backends are not used"
+				     : "responds again");
 	}
 	for (size_t i = 0; r->summary && i < r->summary->node_count; i++) {
 		const struct node_id *id = &r->summary->node[i].id;

@@ -30,16 +30,19 @@ bool agent_region_look(const struct agent *a, const char *name, struct agent_reg
 }
 
 struct texts {
+	enum problem *id;
 	char (*text)[AGENT_TEXT_MAX];
 	size_t count, max;
 };
 
-__attribute__((format(printf, 2, 3))) static void add(struct texts *t, const char *fmt, ...)
+__attribute__((format(printf, 3, 4))) static void add(struct texts *t, enum problem problem,
+						      const char *fmt, ...)
 {
 	va_list ap;
 
 	if (t->count == t->max)
 		return;
+	t->id[t->count] = problem;
 	va_start(ap, fmt);
 	vsnprintf(t->text[t->count++], AGENT_TEXT_MAX, fmt, ap);
 	va_end(ap);
@@ -53,15 +56,17 @@ static void add_region(const struct agent *a, const struct gossip_region *g, str
 	if (g->is_dead && agent_region_is_gone(a, g->name))
 		return;
 	if (g->is_dead)
-		add(t,
-		    "region %s is dead for %llu s: nobody there answers, its ways in are not used",
+		add(t, PROBLEM_REGION_DEAD,
+		    "region %s is dead for %llu s: none of its nodes responds, so its backends are "
+		    "not used",
 		    g->name, (unsigned long long)((now - g->since_ms) / 1000));
 	else if (!g->has_value && now > a->opened_ms + BEHIND_MS)
-		add(t, "region %s has sent no summary: no way into it is known", g->name);
+		add(t, PROBLEM_SUMMARY_MISSING,
+		    "region %s has sent no summary, so its backends are unknown", g->name);
 	if (g->is_behind && !g->is_dead && now > g->behind_since_ms + BEHIND_MS)
-		add(t,
-		    "the summary of region %s is older than the one that %s has, for %llu s: this "
-		    "node has asked for it",
+		add(t, PROBLEM_SUMMARY_OUTDATED,
+		    "the summary of region %s is outdated: node %s has had a newer one for %llu s, "
+		    "and this node has requested it",
 		    g->name, agent_node_name(a, &g->newest_from, name),
 		    (unsigned long long)((now - g->behind_since_ms) / 1000));
 }
@@ -75,16 +80,15 @@ static void add_mismatch(const struct agent *a, const struct gossip_mismatch *x,
 	unsigned int spoken = gossip_core_version(a->core, &own);
 
 	if (x->version_lo)
-		add(t,
-		    "node %s at %s is not let in: it speaks versions %u-%u of the protocol, this "
-		    "node "
-		    "%u-%u, the mesh %u; upgrade the older ones",
+		add(t, PROBLEM_PROTOCOL_MISMATCH,
+		    "node %s at %s cannot join: it supports protocol versions %u-%u, this node "
+		    "supports %u-%u, and the mesh uses %u",
 		    agent_node_name(a, &x->id, name), at, x->version_lo, x->version_hi, own.lo,
 		    own.hi, spoken);
 	else
-		add(t,
-		    "node %s at %s has another [regions] mode than this one, which has %s: until "
-		    "all have the same, they know less of each other",
+		add(t, PROBLEM_MODE_MISMATCH,
+		    "node %s at %s uses a different [regions] mode than this node (%s), so they "
+		    "exchange only part of their state",
 		    agent_node_name(a, &x->id, name), at,
 		    a->cfg.has_regions ? "summaries" : "flat");
 }
@@ -104,21 +108,23 @@ static void add_clashes(const struct agent *a, struct texts *t)
 	const struct route_view *v = &a->world->view;
 
 	if (a->regions->clash_text[0])
-		add(t, "%s", a->regions->clash_text);
+		add(t, PROBLEM_NUMBER_COLLISION, "%s", a->regions->clash_text);
 	for (size_t i = 0; i < v->node_count; i++) {
 		const struct route_node *n = &v->node[i];
 
 		if (n->is_summary && !strcmp(n->node.name, a->cfg.self.name)) {
-			add(t, "a node of region %s is called %s like this one: rename one",
+			add(t, PROBLEM_NAME_IN_OTHER_REGION,
+			    "a node of region %s has the same name as this node, %s",
 			    n->node.region, n->node.name);
 			return;
 		}
 	}
 }
 
-size_t agent_regions_problems(const struct agent *a, char (*text)[AGENT_TEXT_MAX], size_t max)
+size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*text)[AGENT_TEXT_MAX],
+			      size_t max)
 {
-	struct texts t = {.text = text, .max = max};
+	struct texts t = {.id = id, .text = text, .max = max};
 	struct gossip_region g;
 
 	for (size_t i = 0; i < gossip_core_region_count(a->core); i++) {

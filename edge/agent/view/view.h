@@ -125,7 +125,8 @@ int agent_regions_backends(struct agent *a, struct world *w, bool has_overrides)
 /* The node of another region that a name or an id is for, with what a summary tells of it. */
 bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member);
 /* regions_status.c */
-size_t agent_regions_problems(const struct agent *a, char (*text)[AGENT_TEXT_MAX], size_t max);
+size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*text)[AGENT_TEXT_MAX],
+			      size_t max);
 /* regions_store.c */
 void agent_regions_load(struct agent *a);
 /* Tells the core which regions are gone, and stores the summaries that are due. */

@@ -138,7 +138,7 @@ static void test_record_when_unreadable_then_former_stays_and_is_shown(void **st
 	assert_int_equal(v.problem_count, 1);
 	assert_non_null(strstr(v.problem[0], "service record"));
 	assert_non_null(strstr(v.problem[0], "web"));
-	assert_non_null(strstr(v.problem[0], "former version"));
+	assert_non_null(strstr(v.problem[0], "previous version"));
 	for (int i = 0; i < 200; i++) {
 		char key[32];
 

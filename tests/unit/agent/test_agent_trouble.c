@@ -49,6 +49,8 @@ static void test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back(void 
 	second_passes();
 	assert_true(told(&t));
 	assert_string_equal(t.text[1], "edgefwd is not connected: it is gone");
+	assert_int_equal(t.problem[0], PROBLEM_SERVICE_FILE);
+	assert_int_equal(t.problem[1], PROBLEM_FORWARDER_DISCONNECTED);
 	assert_int_equal(t.left_out, 1);
 	agent_files_trouble(current->agent, "");
 	current->agent->vip_text[0] = 0;
@@ -64,9 +66,13 @@ static void test_trouble_when_of_another_start_then_it_does_not_count(void **sta
 	struct gossip_member self;
 
 	node_ready(*state);
-	assert_int_equal(agent_trouble_tell(current->agent, (const char *[]){"wrong"}, 1), 0);
+	assert_int_equal(agent_trouble_tell(current->agent, (enum problem[]){PROBLEM_STORE_BROKEN},
+					    (const char *[]){"wrong"}, 1),
+			 0);
 	assert_true(gossip_core_member_get(current->core, &current->agent->self, &self));
 	assert_true(agent_trouble_of(current->agent, &self, &t));
+	assert_int_equal(t.problem[0], PROBLEM_STORE_BROKEN);
+	assert_string_equal(t.text[0], "wrong [the store is broken]"); /* for older nodes */
 	self.boot_nonce++;
 	assert_false(agent_trouble_of(current->agent, &self, &t));
 	node_stop(*state);

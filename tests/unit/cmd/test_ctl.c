@@ -47,17 +47,25 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 static void test_status_when_things_are_wrong_then_worst_comes_first(void **state)
 {
 	static const char *const want[] = {
-		"\"problems\"=>[\"service dns (IPv6) has no usable backend: 3 known\"",
+		"\"problems\"=>[\"service dns (IPv6) has no usable backend (3 configured)\"",
 		"service web (IPv4) has no backend",
 		"the made-up problem",
-		"node f1 (fra) is headless for 3.2 s: edged is silent there",
-		"node s1 (sin) is dead for 3.2 s: packets go elsewhere",
-		"node s2 (sin) is suspect for 3.2 s: silent",
+		"node f1 (fra) is headless for 3.2 s: its edged does not respond",
+		"node s1 (sin) is dead for 3.2 s: its traffic goes to other nodes [packets go "
+		"elsewhere]",
+		"node s2 (sin) is suspect for 3.2 s: it does not respond",
 		"backend f1/dns/10.0.0.2:5300 is failing for 1.0 min: connection refused",
-		"node a1 (ams) has other records than this one: it lacks 4 of 2 nodes, 1 shared, "
-		"has "
-		"newer ones of 3",
+		"node a1 (ams) is out of sync with this node: it is missing 5 updates and has "
+		"newer records from 3 nodes [has other records than this one]",
 		"2000 deletions are remembered until node s1 (dead for 3.2 s) has seen them",
+		"\"problem_list\"=>[{\"id\"=>\"no_usable_backend\", \"severity\"=>\"critical\", "
+		"\"text\"=>\"service dns (IPv6) has no usable backend (3 configured)\", "
+		"\"fix\"=>\"Run `edgectl route show",
+		"\"node_headless\", \"severity\"=>\"warning\"",
+		"its traffic goes to other nodes\", \"fix\"",
+		"\"backend_failing\"",
+		"\"records_differ\"",
+		"\"deletions_pending\"",
 	};
 	const char *text, *at;
 
@@ -94,8 +102,8 @@ static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
 	must_start();
 	text = ask("status", NULL);
 	assert_null(strstr(text, "vip 192.0.2.53")); /* a headless edge announces */
-	must_have(text, "vip 192.0.2.80 of service web is announced by nobody");
-	must_have(text, "vip 2001:db8::53 of service dns is in no edge's vip_prefix");
+	must_have(text, "vip 192.0.2.80 of service web is not announced");
+	must_have(text, "vip 2001:db8::53 of service dns is outside the vip_prefix of every edge");
 	fake.node[0].node.vips.is_told = false; /* an older build may announce anything */
 	assert_null(strstr(ask("status", NULL), "vip_prefix"));
 }
@@ -113,6 +121,15 @@ static void test_status_when_a_live_node_tells_of_trouble_then_it_is_named(void 
 			"says: 3 more");
 	assert_ptr_equal(strstr(text, " says: "),
 			 strstr(text, "s2 (sin) says: ") + strlen("s2 (sin)"));
+	must_have(text,
+		  "\"other\", \"severity\"=>\"warning\", \"text\"=>\"node s2 (sin) reports: one\"");
+	fake.trouble = (struct model_trouble){.text = {"disk full [the store is broken]"},
+					      .problem = {PROBLEM_STORE_BROKEN},
+					      .count = 1};
+	text = ask("status", NULL);
+	must_have(text, "\"node s2 (sin) says: disk full [the store is broken]\"");
+	must_have(text, "\"store_broken\", \"severity\"=>\"warning\", \"text\"=>\"node s2 (sin) "
+			"reports: disk full\"");
 }
 
 static void test_status_when_a_filter_denies_everybody_then_says_so(void **state)
@@ -125,16 +142,16 @@ static void test_status_when_a_filter_denies_everybody_then_says_so(void **state
 	fake.filter_count = 2;
 	fake.service[0].policy.is_closed = true;
 	must_start();
-	must_have(ask("status", NULL),
-		  "service dns denies everybody: it is closed, and filters leave no IPv6 address");
+	must_have(ask("status", NULL), "service dns rejects all clients: it is closed, and the "
+				       "filters allow no IPv6 address");
 	fake.service[0].policy.is_closed = false;
 	must_have(ask("status", NULL),
-		  "service dns denies everybody: filters leave no IPv4 address");
+		  "service dns rejects all clients: the filters allow no IPv4 address");
 	memcpy(fake.filter[1].service, "dns", 4);
 	assert_null(strstr(ask("status", NULL), "denies everybody"));
 	fake.filter[0].service[0] = 0;
 	must_have(ask("status", NULL),
-		  "every service denies everybody: filters leave no IPv4 address");
+		  "every service rejects all clients: the filters allow no IPv4 address");
 }
 
 static void test_status_when_regions_are_known_by_summaries_then_shows_them(void **state)
@@ -176,7 +193,7 @@ static void test_lists_when_asked_then_show_their_part(void **state)
 	must_have(ask("node.list", NULL), "{\"nodes\"=>[{\"name\"=>\"a1\"");
 	set(&a, "node.show", CTL_A_name, "f1");
 	must_have(ask("node.show", &a),
-		  "\"findings\"=>[\"node f1 (fra) is half dead: it stands still for a part of the "
+		  "\"findings\"=>[\"node f1 (fra) is degraded: it stalls part of the "
 		  "time\"], \"says\"=>[], \"said\"=>[{\"node\"=>\"a1\", \"cause\"=>\"does not "
 		  "hear it\", \"for_ms\"=>5000}], \"regions\"=>[], \"stall_pct\"=>30, "
 		  "\"row_ms\"=>2000}");

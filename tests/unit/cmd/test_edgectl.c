@@ -13,7 +13,8 @@ static void test_status_when_asked_then_problems_come_first_and_ages_show(void *
 	must_print("mesh lab, seen from node a1 (ams), edged 0.1.0, protocol 1\n"
 		   "4 nodes: 1 alive, 1 headless, 1 suspect, 1 dead; records differ; 2 services; 3 "
 		   "backends\n"
-		   "\nPROBLEMS\n  ! service dns (IPv6) has no usable backend: 3 known\n");
+		   "\nPROBLEMS\n  ! service dns (IPv6) has no usable backend (3 configured)\n");
+	must_print("configured)\n    Run `edgectl route show SERVICE`");
 	must_print("\n ams\n  a1 *  alive     3.2 s  -");
 	must_print("\n fra\n  f1    headless  3.2 s  200 ms ago  1.5 ms  edge+worker  "
 		   "10.0.0.2:7946  differ for 1.5 s");
@@ -49,7 +50,7 @@ static void test_status_check_when_asked_then_one_line_and_a_code(void **state)
 	must_start();
 	assert_int_equal(run("status --check"), 1);
 	assert_string_equal(err_out, "");
-	must_print("problems: service dns (IPv6) has no usable backend: 3 known\n");
+	must_print("problems: service dns (IPv6) has no usable backend (3 configured)\n");
 	assert_ptr_equal(strchr(out, '\n'), out + strlen(out) - 1);
 	assert_int_equal(run("status --check --json"), 1);
 	must_print("\"is_well\": false");
@@ -105,7 +106,7 @@ static void test_lists_when_asked_then_tables(void **state)
 	must_print("  TO REGION  ROUND TRIP  LOSS\n  fra           < 60 ms  1 to 5 %\n");
 	must_print("reported 2.0 s ago\n");
 	assert_int_equal(run("node show f1"), 0);
-	must_print("problem: node f1 (fra) is half dead: it stands still for a part of the time\n");
+	must_print("problem: node f1 (fra) is degraded: it stalls part of the time\n");
 	must_print("reported about this node by a1: does not hear it, for 5.0 s\n");
 	assert_int_equal(run("node show s2"), 0);
 	must_print("this node has not reported its connectivity yet\n");

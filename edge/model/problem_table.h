@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/model/problem_table.h - every problem that `status` can report. docs/reference/problems.md is generated from this table.
+ *
+ * X(NAME, id, severity, phrase, meaning, fix)
+ *   id       stable: scripts match it, and nodes send it to each other
+ *   phrase   stable: the entry of `problems` always contains it; "" = none
+ *   meaning  Markdown, for the reference page only
+ *   fix      shown to the user; commands are in backquotes
+ */
+#ifndef EDGE_MODEL_PROBLEM_TABLE_H
+#define EDGE_MODEL_PROBLEM_TABLE_H
+
+/* clang-format off */
+#define PROBLEMS_OF_SERVICES(X) \
+	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, "has no usable backend", \
+	  "Every backend of the service is failing, drained or unreachable.", \
+	  "Run `edgectl route show SERVICE` to see why each backend is not used.") \
+	X(NO_BACKEND, "no_backend", CRITICAL, "has no backend", \
+	  "The service has no backend for this address family.", \
+	  "Run `edgectl backend add` on the node where the application runs.") \
+	X(VIP_OUTSIDE_PREFIX, "vip_outside_prefix", CRITICAL, "is in no edge's vip_prefix", \
+	  "No edge is configured to announce the VIP.", \
+	  "Add the VIP's prefix to `vip_prefix` on the edges, or choose another VIP.") \
+	X(VIP_NOT_ANNOUNCED, "vip_not_announced", CRITICAL, "is announced by nobody", \
+	  "Every edge that could announce the VIP is out of service.", \
+	  "Start one of these edges, or run `edgectl node undrain NODE`.") \
+	X(VIP_RESERVED, "vip_reserved", WARNING, "", \
+	  "The VIP is [an address that a node depends on](reserved-addresses.md#addresses-that-cannot-be-vips).", \
+	  "Choose another VIP. If it is on an interface on purpose, add it to `vip_prefix`. " \
+	  "If the named node is gone for good, run `edgectl node rm NODE`.") \
+	X(SERVICE_SHADOWED, "service_shadowed", WARNING, "is shadowed", \
+	  "Two services share a VIP and port. The older one gets the packets.", \
+	  "Remove one of the services with `edgectl service rm`, or give it another port.") \
+	X(ALL_CLIENTS_DENIED, "all_clients_denied", CRITICAL, "denies everybody", \
+	  "The filters allow no client address of one family.", \
+	  "Check `edgectl filter list`. Allow a prefix, or remove a filter.") \
+	X(BACKEND_FAILING, "backend_failing", WARNING, "is failing", \
+	  "The backend's health check fails, or it does not answer clients.", \
+	  "Check the application. `edgectl backend show` lists the latest check results.") \
+	X(BACKEND_SILENT, "backend_silent", WARNING, "", \
+	  "The backend [does not answer clients](../design/failure-handling.md#silent-backends). " \
+	  "It stays in use because no other backend can serve, or only UDP is affected.", \
+	  "Open the backend's port in the firewall of its machine or container.") \
+	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, "can't be delivered to", \
+	  "The node has no route to its backend, or the " \
+	  "[container or VM is gone](../design/failure-handling.md#containers-and-vms-that-disappear).", \
+	  "Bring the address up, start the container or VM, or correct the backend's address.") \
+	X(BACKEND_UNCHECKED, "backend_unchecked", WARNING, "is checked by nobody", \
+	  "No node can check the backend, so it keeps its last health state.", \
+	  "Start edged on the backend's node.") \
+	X(SERVICE_FILE, "service_file_error", WARNING, "", \
+	  "A file in `services.d` cannot be applied.", \
+	  "Correct the file, then run `systemctl reload edged`.")
+
+#define PROBLEMS_OF_NODES(X) \
+	X(NODE_HEADLESS, "node_headless", WARNING, "edged is silent there, its forwarder goes on", \
+	  "The node forwards packets, but its edged does not respond.", \
+	  "Run `systemctl restart edged` on that node.") \
+	X(NODE_DEAD, "node_dead", CRITICAL, "packets go elsewhere", \
+	  "Neither edged nor the kernel of the node responds.", \
+	  "Check the machine. If it is gone for good, run `edgectl node rm NODE`.") \
+	X(NODE_SUSPECT, "node_suspect", WARNING, "packets go elsewhere", \
+	  "The node has just stopped responding.", \
+	  "If this lasts, check the machine and its network.") \
+	X(NODE_DEGRADED, "node_degraded", WARNING, "is half dead", \
+	  "The node stalls, or responds much more slowly than its neighbours.", \
+	  "Check the machine's load and hardware. `edgectl node drain NODE` moves traffic away.") \
+	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, "its edged answers, its forwarder does not", \
+	  "Probes through the node's forwarder get no reply, so its backends are not used.", \
+	  "On that node, check `systemctl status edgefwd` and the mesh interface.") \
+	X(NODE_PARTLY_REACHABLE, "node_partly_reachable", WARNING, "can't be reached by many that others reach", \
+	  "A part of the mesh cannot reach the node.", \
+	  "Check the node's uplink and firewall.") \
+	X(LINK_ONE_WAY, "link_one_way", WARNING, "one-way link", \
+	  "Packets between two nodes pass in one direction only.", \
+	  "On both nodes, check the firewall, and the endpoint and allowed IPs in `wg show`.") \
+	X(LINK_DOWN, "link_down", WARNING, "their tunnel is stuck", \
+	  "Two live nodes cannot reach each other.", \
+	  "On both nodes, look for an outdated endpoint or key in `wg show`.") \
+	X(LINK_SILENT, "link_silent", WARNING, "hears nothing of", \
+	  "One node receives nothing from another live node.", \
+	  "On both nodes, look for an outdated endpoint or key in `wg show`.") \
+	X(RECORDS_DIFFER, "records_differ", WARNING, "has other records than this one", \
+	  "Changes have not spread between the two nodes.", \
+	  "Wait a few seconds. If this lasts, check the link with `edgectl node show NODE`.") \
+	X(WRITERS_DIFFER, "service_writers_differ", WARNING, "has another service_writers than this one", \
+	  "The nodes disagree about which nodes may change services.", \
+	  "Set the same `service_writers` in edge.conf on all nodes.") \
+	X(DELETIONS_PENDING, "deletions_pending", WARNING, "deletions are remembered until", \
+	  "A node has not confirmed many deletions. At 4,096, further deletions are refused.", \
+	  "Start or upgrade the node. If it is gone for good, run `edgectl node rm NODE`. " \
+	  "For a region, `edgectl status` on one of its nodes shows which node it is.") \
+	X(REGION_DEAD, "region_dead", CRITICAL, "nobody there answers, its ways in are not used", \
+	  "No node of the region responds. Services use backends in other regions.", \
+	  "Check the region's network.") \
+	X(SUMMARY_MISSING, "summary_missing", WARNING, "has sent no summary", \
+	  "The region's backends are unknown on this node.", \
+	  "Run `edgectl status` on a node of that region.") \
+	X(SUMMARY_OUTDATED, "summary_outdated", WARNING, "the summary of region", \
+	  "Another node has a newer summary of the region.", \
+	  "Wait a few seconds. If this lasts, check `edgectl quarantine list`.")
+
+#define PROBLEMS_OF_MEMBERSHIP(X) \
+	X(NODE_CLONED, "node_cloned", CRITICAL, "another machine has this node's key", \
+	  "This machine is a copy of another node and [needs its own identity](../how-to/recover.md#give-a-cloned-machine-its-own-identity).", \
+	  "Give the copy its own identity: see \"Give a cloned machine its own identity\" in the manual.") \
+	X(NODE_REMOVED, "node_removed", CRITICAL, "this node was removed from the mesh", \
+	  "An operator removed this node with `edgectl node rm`.", \
+	  "Run `edgectl node restore NODE` on another node, or `edgectl mesh leave` on this one.") \
+	X(IDENTITY_DUPLICATE, "identity_duplicate", WARNING, "two machines claim the id, name or number", \
+	  "Another node reports two machines with one identity.", \
+	  "Give one of the machines its own node key and name.") \
+	X(IDENTITY_CONFLICT, "identity_conflict", WARNING, "two nodes claim one identity", \
+	  "This node has seen two machines with one identity in the last minute.", \
+	  "Give one of the machines its own node key and name.") \
+	X(NAME_DUPLICATE, "name_duplicate", WARNING, "two nodes are called", \
+	  "Two nodes have the same name.", \
+	  "Change `name` in edge.conf on one of the nodes, and restart its edged.") \
+	X(NAME_IN_OTHER_REGION, "name_in_other_region", WARNING, "like this one: rename one", \
+	  "A node of another region has this node's name.", \
+	  "Change `name` in edge.conf on one of the nodes, and restart its edged.") \
+	X(NUMBER_COLLISION, "number_collision", WARNING, "has the number of node", \
+	  "Two node keys yield the same node number. The chance is 1 in 4 billion.", \
+	  "Delete node.key on the node that is named first, and restart its edged.") \
+	X(SEEDS_SILENT, "seeds_silent", WARNING, "no seed has answered", \
+	  "This node has not reached the mesh.", \
+	  "Check the seed addresses, WireGuard and the firewall, then the cluster name and key.") \
+	X(WRONG_CLUSTER, "wrong_cluster", WARNING, "with another cluster key or name", \
+	  "This node receives gossip that it cannot decrypt.", \
+	  "If the sender belongs to this mesh, give it the key from `edgectl keys export` and the same cluster name.") \
+	X(PROTOCOL_MISMATCH, "protocol_mismatch", WARNING, "is not let in", \
+	  "The node shares no protocol version with the mesh.", \
+	  "Upgrade the older nodes.") \
+	X(MODE_MISMATCH, "regions_mode_mismatch", WARNING, "another [regions] mode than this one", \
+	  "Some nodes use `flat` and others `summaries`.", \
+	  "Set the same `mode` under [regions] on all nodes.") \
+	X(PEER_CONFLICT, "peer_conflict", WARNING, "", \
+	  "A node claims a WireGuard key, mesh address or endpoint that " \
+	  "[it cannot have](reserved-addresses.md#wireguard-keys-and-mesh-addresses).", \
+	  "Correct edge.conf on the node that is wrong, and restart edgefwd and edged there. " \
+	  "If the holder is gone for good, run `edgectl node rm NODE`.")
+
+#define PROBLEMS_OF_ONE_NODE(X) \
+	X(FORWARDER_DISCONNECTED, "forwarder_disconnected", WARNING, "edgefwd is not connected", \
+	  "New routes do not reach the kernel. Packets follow the last routes.", \
+	  "Check `systemctl status edgefwd`, and that edged may open its socket.") \
+	X(FORWARDER_STUCK, "forwarder_stuck", WARNING, "edgefwd is stuck", \
+	  "edgefwd is connected but does not work.", \
+	  "Run `systemctl restart edgefwd`. Traffic continues during the restart.") \
+	X(FORWARDER_REFUSED, "forwarder_refused", WARNING, "edgefwd refused", \
+	  "A VIP route or WireGuard peer cannot be set.", \
+	  "Correct the cause in the message. edged retries automatically.") \
+	X(ATTACH_FAILED, "attach_failed", CRITICAL, "", \
+	  "edgefwd cannot attach its programs to an interface.", \
+	  "Check `journalctl -u edgefwd`, and run `edgectl doctor`.") \
+	X(TC_BLOCKED, "tc_blocked", WARNING, "past to edgefwd's", \
+	  "[Another TC program](../how-to/other-bpf-programs.md) takes the packets before edgefwd sees them.", \
+	  "Make the other program pass packets on, or attach it after edgefwd's.") \
+	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, "the forwarder's maps are not written", \
+	  "The kernel's forwarding tables are outdated or full.", \
+	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \
+	X(NO_FLOW_SEED, "no_flow_seed", CRITICAL, "no flow seed yet", \
+	  "The mesh has not yet created the hash key that edges use to choose backends.", \
+	  "Run `edgectl wait --converged`. If this lasts, check that the seed nodes are reachable.") \
+	X(NODE_ISOLATED, "node_isolated", CRITICAL, "no other node answers this one", \
+	  "No tunnel works in both directions. VIPs without a local backend are withdrawn.", \
+	  "Check `wg show`, and that the firewall allows the WireGuard port in and out.") \
+	X(EDGE_STALE, "edge_stale", WARNING, "this edge hears too few nodes and may be cut off", \
+	  "The edge [may be cut off](../design/failure-handling.md#cut-off), so routers prefer other edges.", \
+	  "Check the edge's connection to the mesh with `edgectl node list`.") \
+	X(CONFIG_IGNORED, "config_line_ignored", WARNING, "", \
+	  "The node's second `address` is its gateway, an endpoint or in a local subnet.", \
+	  "Correct or delete the line, and restart edgefwd and edged.") \
+	X(STORE_BROKEN, "store_broken", WARNING, "the store is broken", \
+	  "The disk is full, read-only or failing. The node runs from memory.", \
+	  "Free disk space or repair the disk. edged then saves its state automatically.") \
+	X(STORE_SLOW, "store_slow", WARNING, "the disk is slow", \
+	  "Writes are queued in memory.", \
+	  "Check the disk, and which other programs write to it.") \
+	X(STORE_REPLACED, "store_replaced", WARNING, "edge.db was deleted or replaced", \
+	  "edged has rewritten the database from memory. This is shown for 10 s.", \
+	  "Find the program that deletes or replaces files in the state directory.") \
+	X(STORE_LOST, "store_lost", WARNING, "edge.db was lost", \
+	  "The node is waiting to recover its backends from other nodes.", \
+	  "Start another node of the mesh, or add the backends again.") \
+	X(RECORD_QUARANTINED, "record_quarantined", WARNING, "record written by", \
+	  "This version cannot read the record, or crashed on it.", \
+	  "Check `edgectl quarantine list`. Upgrade, then run `edgectl quarantine release`.") \
+	X(SUMMARY_QUARANTINED, "summary_quarantined", WARNING, "the summary of region", \
+	  "This version cannot read a region's summary, or crashed on it.", \
+	  "Check `edgectl quarantine list`. Upgrade, then run `edgectl quarantine release`.")
+
+#define PROBLEMS_OF_THE_LIST(X) \
+	X(OTHER, "other", WARNING, "", \
+	  "Another node reports a problem without an id that this version knows, or more than two problems.", \
+	  "Run `edgectl status` on that node.") \
+	X(MORE, "more", WARNING, "", \
+	  "There are more than 100 problems.", \
+	  "Fix the listed problems to see the others.")
+
+#define PROBLEM_TABLE(X) \
+	PROBLEMS_OF_THE_LIST(X) PROBLEMS_OF_SERVICES(X) PROBLEMS_OF_NODES(X) PROBLEMS_OF_MEMBERSHIP(X) PROBLEMS_OF_ONE_NODE(X)
+/* clang-format on */
+
+#endif

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The table of problems: its stable phrases, its ids on the wire, and the reference page that it yields. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "edge/model/trouble.h"
+#include "gossip/base/record.h"
+
+#define PAGE "docs/reference/problems.md"
+
+/* Scripts match these in `problems`. Lines may be added, but not changed. */
+static const struct {
+	const char *id, *phrase;
+} released[] = {
+	{"no_usable_backend", "has no usable backend"},
+	{"no_backend", "has no backend"},
+	{"vip_outside_prefix", "is in no edge's vip_prefix"},
+	{"vip_not_announced", "is announced by nobody"},
+	{"service_shadowed", "is shadowed"},
+	{"all_clients_denied", "denies everybody"},
+	{"backend_failing", "is failing"},
+	{"backend_unreachable", "can't be delivered to"},
+	{"backend_unchecked", "is checked by nobody"},
+	{"node_headless", "edged is silent there, its forwarder goes on"},
+	{"node_dead", "packets go elsewhere"},
+	{"node_suspect", "packets go elsewhere"},
+	{"node_degraded", "is half dead"},
+	{"node_not_forwarding", "its edged answers, its forwarder does not"},
+	{"node_partly_reachable", "can't be reached by many that others reach"},
+	{"link_one_way", "one-way link"},
+	{"link_down", "their tunnel is stuck"},
+	{"link_silent", "hears nothing of"},
+	{"records_differ", "has other records than this one"},
+	{"service_writers_differ", "has another service_writers than this one"},
+	{"deletions_pending", "deletions are remembered until"},
+	{"region_dead", "nobody there answers, its ways in are not used"},
+	{"summary_missing", "has sent no summary"},
+	{"summary_outdated", "the summary of region"},
+	{"node_cloned", "another machine has this node's key"},
+	{"node_removed", "this node was removed from the mesh"},
+	{"identity_duplicate", "two machines claim the id, name or number"},
+	{"identity_conflict", "two nodes claim one identity"},
+	{"name_duplicate", "two nodes are called"},
+	{"name_in_other_region", "like this one: rename one"},
+	{"number_collision", "has the number of node"},
+	{"seeds_silent", "no seed has answered"},
+	{"wrong_cluster", "with another cluster key or name"},
+	{"protocol_mismatch", "is not let in"},
+	{"regions_mode_mismatch", "another [regions] mode than this one"},
+	{"forwarder_disconnected", "edgefwd is not connected"},
+	{"forwarder_stuck", "edgefwd is stuck"},
+	{"forwarder_refused", "edgefwd refused"},
+	{"tc_blocked", "past to edgefwd's"},
+	{"maps_not_written", "the forwarder's maps are not written"},
+	{"no_flow_seed", "no flow seed yet"},
+	{"node_isolated", "no other node answers this one"},
+	{"edge_stale", "this edge hears too few nodes and may be cut off"},
+	{"store_broken", "the store is broken"},
+	{"store_slow", "the disk is slow"},
+	{"store_replaced", "edge.db was deleted or replaced"},
+	{"store_lost", "edge.db was lost"},
+	{"record_quarantined", "record written by"},
+	{"summary_quarantined", "the summary of region"},
+};
+
+static void test_phrase_when_the_text_lacks_it_then_it_is_appended(void **state)
+{
+	char long_text[400] = "", buf[MODEL_TROUBLE_TEXT_MAX];
+
+	(void)state;
+	memset(long_text, 'x', sizeof(long_text) - 1);
+	for (size_t i = 0; i < sizeof(released) / sizeof(released[0]); i++) {
+		enum problem p = problem_by_id(released[i].id);
+		const char *phrase = released[i].phrase;
+
+		assert_non_null(strstr(problem_add_phrase(p, long_text, buf, sizeof(buf)), phrase));
+		assert_string_equal(problem_add_phrase(p, phrase, buf, sizeof(buf)), phrase);
+		assert_non_null(strstr(problem_add_phrase(p, "text", buf, sizeof(buf)), phrase));
+		problem_strip_phrase(p, buf);
+		assert_string_equal(buf, "text");
+	}
+}
+
+static void test_ids_when_sent_then_each_arrives_with_the_longest_texts(void **state)
+{
+#define NAME(name, ...) PROBLEM_##name,
+	static const enum problem all[] = {PROBLEM_TABLE(NAME)};
+	struct model_trouble t = {.boot_nonce = UINT64_MAX, .count = 2, .left_out = UINT32_MAX},
+			     got;
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	(void)state;
+	memset(t.text[0], 'x', MODEL_TROUBLE_TEXT_MAX - 1);
+	memset(t.text[1], 'y', MODEL_TROUBLE_TEXT_MAX - 1);
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+		int len;
+
+		t.problem[0] = t.problem[1] = all[i];
+		len = model_trouble_encode(&t, buf, sizeof(buf));
+		assert_true(len > 0);
+		assert_int_equal(model_trouble_decode(buf, (size_t)len, &got), 0);
+		assert_int_equal(got.problem[1], all[i]);
+	}
+}
+
+static void test_id_when_missing_or_unknown_then_the_text_still_arrives(void **state)
+{
+	static const char *const record[] = {"\x82\241b\x01\241t\x91\241x",
+					     "\x83\241b\x01\241i\x91\243new\241t\x91\241x"};
+	struct model_trouble t;
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		assert_int_equal(
+			model_trouble_decode((const uint8_t *)record[i], strlen(record[i]), &t), 0);
+		assert_int_equal(t.problem[0], PROBLEM_OTHER);
+		assert_string_equal(t.text[0], "x");
+	}
+}
+
+static void put_row(FILE *f, enum problem problem, const char *meaning)
+{
+	const struct problem_info *p = problem_info(problem);
+
+	fprintf(f, "| `%s` | %s | %s | %s | %s |\n", p->id, p->severity, meaning, p->fix,
+		p->phrase);
+}
+
+#define ROW(name, id, severity, phrase, meaning, fix) put_row(f, PROBLEM_##name, meaning);
+
+static void put_heading(FILE *f, const char *title)
+{
+	fprintf(f, "\n## %s\n\n| Id | Severity | Meaning | Fix | Phrase |\n|---|---|---|---|---|\n",
+		title);
+}
+
+static void put_page(FILE *f)
+{
+	fputs("# Problems\n\n"
+	      "<!-- Generated from edge/model/problem_table.h. To update: UPDATE=1 "
+	      "build/std/tests/unit/edge/test_problem -->\n\n"
+	      "`edgectl status` and the status page list current problems, each with a fix. "
+	      "`edgectl events` shows when a problem of this node began.\n\n"
+	      "In scripts, match the `id` in `problem_list` of `edgectl --json status`. Ids are "
+	      "stable, but texts can change.\n"
+	      "The severity is `critical` if traffic is probably lost or a node is out of service, "
+	      "and `warning` otherwise.\n\n"
+	      "`problems` has the same list as strings. Each string contains the phrase in the "
+	      "last column, appended in brackets if necessary.\n\n"
+	      "A problem of one node that lasts for a second also appears on the other nodes, with "
+	      "the same id, as `node NAME (REGION) reports: ...`\n"
+	      "(`says:` in `problems`). Apply the fix on that node. With `mode = summaries`, only "
+	      "its own region sees the report.\n",
+	      f);
+	put_heading(f, "Services and backends");
+	PROBLEMS_OF_SERVICES(ROW)
+	put_heading(f, "Nodes and regions");
+	PROBLEMS_OF_NODES(ROW)
+	put_heading(f, "Identity and membership");
+	PROBLEMS_OF_MEMBERSHIP(ROW)
+	put_heading(f, "One node");
+	PROBLEMS_OF_ONE_NODE(ROW)
+	PROBLEMS_OF_THE_LIST(ROW)
+}
+
+static void test_page_when_generated_then_it_equals_the_manual(void **state)
+{
+	static char want[65536], got[sizeof(want)];
+	FILE *f = getenv("UPDATE") ? fopen(PAGE, "we") : NULL;
+
+	(void)state;
+	if (f) {
+		put_page(f);
+		assert_int_equal(fclose(f), 0);
+	}
+	f = fmemopen(want, sizeof(want), "w");
+	assert_non_null(f);
+	put_page(f);
+	assert_int_equal(fclose(f), 0);
+	f = fopen(PAGE, "re");
+	assert_non_null(f);
+	assert_in_range(fread(got, 1, sizeof(got) - 1, f), 1, sizeof(got) - 2);
+	assert_int_equal(fclose(f), 0);
+	if (strcmp(got, want) != 0)
+		fail_msg(PAGE " differs from the table: run this test with UPDATE=1");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_phrase_when_the_text_lacks_it_then_it_is_appended),
+		cmocka_unit_test(test_ids_when_sent_then_each_arrives_with_the_longest_texts),
+		cmocka_unit_test(test_id_when_missing_or_unknown_then_the_text_still_arrives),
+		cmocka_unit_test(test_page_when_generated_then_it_equals_the_manual),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
