@@ -86,7 +86,7 @@ static int clear_capabilities(struct err *e)
 	/* No ambient set on some kernels: nothing to clear then. */
 	(void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
 	if (syscall(SYS_capset, &head, none))
-		return err_set(e, -errno, "can't give up capabilities: %s", strerror(errno));
+		return err_set(e, -errno, "cannot drop capabilities: %s", strerror(errno));
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
 		return err_set(e, -errno, "can't set no_new_privs: %s", strerror(errno));
 	return 0;
@@ -131,7 +131,7 @@ static int check_state_dir(const struct conf *c, struct err *e)
 	if (stat(c->state_dir, &st))
 		return err_set(e, -errno, "state_dir %s: %s", c->state_dir, strerror(errno));
 	if (!S_ISDIR(st.st_mode))
-		return err_set(e, -ENOTDIR, "state_dir %s is no directory", c->state_dir);
+		return err_set(e, -ENOTDIR, "state_dir %s is not a directory", c->state_dir);
 	if (access(c->state_dir, R_OK | W_OK | X_OK)) {
 		int err = -errno; /* before getpwuid() changes it */
 		struct passwd *pw = getpwuid(getuid());

@@ -45,13 +45,13 @@ struct stopper {
 static void usage(FILE *out)
 {
 	fputs("usage: edgefwd [-c FILE] [--detach | --check]\n"
-	      "  -c, --config FILE  configuration (" CONF_PATH ")\n"
-	      "      --detach       remove programs, filters, routes and pins; traffic stops\n"
-	      "      --check        look at the configuration and the interfaces, change nothing\n"
+	      "  -c, --config FILE  configuration file (default: " CONF_PATH ")\n"
+	      "      --detach       remove the programs, filters, routes and pins; traffic stops\n"
+	      "      --check        check the configuration and the interfaces; change nothing\n"
 	      "      --version      print the version\n"
-	      "      --help         print this\n"
-	      "Without --detach and --check: load, attach, keep. Ends on SIGTERM and leaves "
-	      "everything in place.\n",
+	      "      --help         print this help\n"
+	      "By default, edgefwd loads and attaches the BPF programs and keeps them attached.\n"
+	      "On SIGTERM it exits and leaves them in place, so forwarding continues.\n",
 	      out);
 }
 
@@ -209,9 +209,10 @@ static int run(const struct keeper_config *cfg, bool is_device_ours, struct err 
 	watchdog_stop(dog);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
-	return st.is_lost ? err_set(e, -ENODEV, "%s has gone: it is made at the next start",
-				    cfg->mesh_device)
-			  : rc;
+	return st.is_lost
+		       ? err_set(e, -ENODEV, "%s is missing; edgefwd creates it at its next start",
+				 cfg->mesh_device)
+		       : rc;
 }
 
 /* Who may not load programs can look at a configuration all the same. */

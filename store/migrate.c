@@ -59,8 +59,9 @@ int migrate_check(sqlite3 *db, const char *path, struct err *e)
 		return err_set(e, -EPROTONOSUPPORT, "%s: is another program's database", path);
 	if (version > MIGRATE_VERSION)
 		return err_set(e, -EPROTONOSUPPORT,
-			       "%s: has schema %d, want at most %d: a newer edged wrote it", path,
-			       version, MIGRATE_VERSION);
+			       "%s: has schema %d, but this version supports at most %d: a newer "
+			       "edged wrote it; upgrade edged",
+			       path, version, MIGRATE_VERSION);
 	return 0;
 }
 

@@ -26,7 +26,7 @@ static int lock_dir(struct store *s, struct err *e)
 	int r;
 
 	if (mkdir(s->dir, 0700) < 0 && errno != EEXIST)
-		return err_set(e, -errno, "%s: can't make it: %s", s->dir, strerror(errno));
+		return err_set(e, -errno, "%s: cannot create it: %s", s->dir, strerror(errno));
 	snprintf(path, sizeof(path), "%s/lock", s->dir);
 	s->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 	if (s->lock_fd < 0 && errno == EROFS)

@@ -134,7 +134,7 @@ static int read_items(struct apply *x, const struct ctl_args *a, size_t *ret_cou
 
 	mp_reader_init(&r, a->items.bytes, a->items.len);
 	if (mp_read_array(&r, a->items.len / ITEM_BYTES_MIN, &count))
-		return err_set(e, -EINVAL, "apply: items: want a list");
+		return err_set(e, -EINVAL, "apply: items: expected a list");
 	x->want = calloc(count + 1, sizeof(*x->want));
 	if (!x->want)
 		return err_set(e, -ENOMEM, "out of memory");
@@ -169,8 +169,8 @@ static void look_and_do(struct apply *x, struct agent *agent, const struct agent
 		answer(x, false, "nothing is changed yet");
 	else if (expected[0] && strcmp(expected, digest) != 0) {
 		ctl_ask_refuse(x->ask, -EAGAIN,
-			       "something else has changed meanwhile, so nothing was done: look "
-			       "again");
+			       "the configuration changed in the meantime, so nothing was applied; "
+			       "run the command again");
 		free_apply(x);
 	} else {
 		agent_changes_do(agent, &x->c, on_done, x);

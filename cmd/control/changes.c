@@ -178,7 +178,7 @@ static int quarantine_release(struct agent *agent, const struct ctl_args *a, con
 	int rc = agent_quarantine_release(agent, a->spec, e);
 
 	if (!rc)
-		d->cb(0, "released: it is applied again", d->arg);
+		d->cb(0, "released from quarantine and applied again", d->arg);
 	return rc;
 }
 
@@ -225,5 +225,6 @@ int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, 
 	const struct verb *v = find(method);
 	const struct done d = {.cb = cb, .arg = arg};
 
-	return v ? v->fn(agent, a, &d, e) : err_set(e, -ENOSYS, "%s changes nothing", method);
+	return v ? v->fn(agent, a, &d, e)
+		 : err_set(e, -ENOSYS, "%s is not a method that makes changes", method);
 }

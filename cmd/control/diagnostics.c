@@ -53,7 +53,7 @@ static int hist_off(const struct ctl_args *a, struct ctl_ask *ask, struct err *e
 	if (rc)
 		return rc;
 	text_result(ask,
-		    "no packet is timed; what was counted stands until it is switched on again");
+		    "packet timing is off; the results are kept until it is switched on again");
 	return 0;
 }
 
@@ -118,11 +118,10 @@ static int reason_bits(const struct ctl_texts *names, uint64_t ret_bits[2], stru
 		uint32_t r;
 
 		if (reason_find(names->text[i], &r))
-			return err_set(
-				e, -EINVAL,
-				"capture: reason: got '%.60s', want one that `edgectl stats` "
-				"shows",
-				names->text[i]);
+			return err_set(e, -EINVAL,
+				       "capture: unknown reason '%.60s'; `edgectl stats` lists the "
+				       "reasons",
+				       names->text[i]);
 		ret_bits[r / 64] |= 1ull << r % 64;
 	}
 	return 0;
@@ -270,7 +269,7 @@ int ctl_see(const char *method, const struct ctl_args *a, struct ctl_ask *ask, s
 {
 	const struct see *s = find(method);
 
-	return s ? s->fn(a, ask, e) : err_set(e, -ENOSYS, "%s looks at nothing", method);
+	return s ? s->fn(a, ask, e) : err_set(e, -ENOSYS, "%s is not a diagnostic method", method);
 }
 
 void ctl_see_gone(const struct ctl_config *cfg, const void *client)

@@ -112,7 +112,8 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 
 	(void)a;
 	if (l->uid != 0 && l->uid != geteuid())
-		return err_set(e, -EPERM, "the cluster's key is for root alone");
+		return err_set(e, -EPERM,
+			       "only root can export the cluster key: run the command with sudo");
 	if (no_ring(l, e))
 		return e->code;
 	keyring_present(l->cfg->keyring, &id, text);
@@ -144,7 +145,7 @@ int ctl_keys_add(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 	(void)a;
 	if (no_ring(l, e) || keyring_add(l->cfg->keyring, l->now_ms, &id, e))
 		return e->code;
-	snprintf(text, sizeof(text), "key %s added: it opens, and goes to all",
+	snprintf(text, sizeof(text), "key %s added; it is being sent to all nodes",
 		 keyring_id_text(&id, id_text));
 	return done(l, o, text);
 }
@@ -190,10 +191,12 @@ static int ask_regions(const struct ctl_look *l, const char *text, bool is_rm, b
 				: holds(&v.keys, &key.id);
 		if (is_good || (is_forced && is_silent))
 			continue;
-		return err_set(e, -EBUSY, "%s region %s: edgectl keys list there tells who",
-			       is_rm ? "a node seals with it, or may, in"
-				     : "not held yet by all nodes of",
-			       g.name);
+		return err_set(
+			e, -EBUSY,
+			"%s region %s; run edgectl keys list in that region to find the nodes",
+			is_rm ? "the key may still be used for encryption in"
+			      : "the key has not yet reached all nodes of",
+			g.name);
 	}
 	return 0;
 }
@@ -216,7 +219,7 @@ int ctl_keys_use(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 	    ask_regions(l, a->name, false, is_forced, e) ||
 	    keyring_use(l->cfg->keyring, l->now_ms, a->name, is_forced, e))
 		return e->code;
-	snprintf(text, sizeof(text), "all seal with key %s from now on", a->name);
+	snprintf(text, sizeof(text), "all nodes now encrypt with key %s", a->name);
 	return done(l, o, text);
 }
 
@@ -230,7 +233,7 @@ int ctl_keys_rm(const struct ctl_look *l, const struct ctl_args *a, struct ctl_o
 	    ask_regions(l, a->name, true, is_forced, e) ||
 	    keyring_rm(l->cfg->keyring, l->now_ms, a->name, is_forced, e))
 		return e->code;
-	snprintf(text, sizeof(text), "key %s opens for %d seconds more", a->name,
+	snprintf(text, sizeof(text), "key %s removed; nodes accept it for %d more seconds", a->name,
 		 KEYRING_GRACE_MS / 1000);
 	return done(l, o, text);
 }

@@ -237,7 +237,7 @@ int ctl_service_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 
 static const char *use_text(const struct ctl_use *u)
 {
-	return u->is_known ? route_why_text(u->why) : "its service is not known here";
+	return u->is_known ? route_why_text(u->why) : "its service is unknown on this node";
 }
 
 static void put_part(struct ctl_out *o, struct ctl_block *m, const char *key,
@@ -378,7 +378,8 @@ int ctl_backend_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 
 	if (service && !ctl_find_service(l->v.view, service, &idx) &&
 	    !ctl_look_service(l, service, &first))
-		return err_set(e, -ENOENT, "there is no service %s", service);
+		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
+			       service);
 	ctl_map(o, &m);
 	ctl_put_backends(l, service, o, &m);
 	ctl_put_drains(l, o, &m);
@@ -479,7 +480,8 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 
 	s = ctl_find_service(l->v.view, a->service, &idx);
 	if (!s)
-		return err_set(e, -ENOENT, "there is no service %s", a->service);
+		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
+			       a->service);
 	rows_of = calloc(l->v.view->backend_count + 1, sizeof(*rows_of));
 	if (!rows_of)
 		return err_set(e, -ENOMEM, "out of memory");

@@ -106,7 +106,8 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 		return e->code;
 	if (!mesh_key_read(a->name, pub))
 		return err_set(e, -EINVAL,
-			       "mesh key: got '%.48s', want a public key as wg prints it", a->name);
+			       "mesh key: got '%.48s', expected a WireGuard public key in base64",
+			       a->name);
 	if ((a->has & CTL_BIT(verb)) && strcmp(a->verb, "used") != 0)
 		return err_set(e, -EINVAL, "mesh key: verb: got '%s', want used", a->verb);
 	if (a->has & CTL_BIT(verb))

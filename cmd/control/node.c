@@ -164,7 +164,8 @@ int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	ctl_map(o, &m);
 	if (!put_nodes(l, a->name, o, &m)) {
 		reach_look_end(&r);
-		return err_set(e, -ENOENT, "no node is called %.63s", a->name);
+		return err_set(e, -ENOENT, "there is no node %.63s; see edgectl node list",
+			       a->name);
 	}
 	for (size_t i = 0; i < r.node_count; i++)
 		if (is_one(&r.node[i], a->name) && (!n || !n->is_up))

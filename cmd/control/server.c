@@ -377,12 +377,15 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	begin_reply(p);
 	if (ctl_request_read(buf, len, &q)) {
 		p->is_last = true;
-		reply_error(p, q.id, -EBADMSG, "malformed: want [0, id, method, params]");
+		reply_error(p, q.id, -EBADMSG,
+			    "malformed request: expected [0, id, method, params]");
 		return;
 	}
 	s = ctl_signature_find(q.method);
 	if (!s) {
-		reply_error(p, q.id, -ENOSYS, "this edged has no method of that name");
+		reply_error(
+			p, q.id, -ENOSYS,
+			"this edged has no method of that name; it may be older than the client");
 		return;
 	}
 	if (ctl_args_read(q.params, q.params_len, s, &a, &e) ||

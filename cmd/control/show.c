@@ -98,7 +98,8 @@ int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	int rc;
 
 	if (!ctl_find_service(l->v.view, a->name, &idx))
-		return err_set(e, -ENOENT, "there is no service %s", a->name);
+		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
+			       a->name);
 	ctl_map(o, &m);
 	ctl_key(o, &m, "services");
 	ctl_array(o, &list);
@@ -147,7 +148,8 @@ int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	struct ctl_block m, list;
 
 	if (idx == SIZE_MAX)
-		return err_set(e, -ENOENT, "there is no backend %.100s", a->spec);
+		return err_set(e, -ENOENT, "there is no backend %.100s; see edgectl backend list",
+			       a->spec);
 	ctl_map(o, &m);
 	ctl_key(o, &m, "backends");
 	ctl_array(o, &list);

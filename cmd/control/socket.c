@@ -98,8 +98,9 @@ int ctl_socket_open(const struct ctl_config *cfg, struct ctl_socket *ret_file, i
 	int fd, rc;
 
 	if (strlen(path) >= sizeof(sun.sun_path))
-		return err_set(e, -ENAMETOOLONG, "control socket %.100s...: want at most %zu bytes",
-			       path, sizeof(sun.sun_path) - 1);
+		return err_set(e, -ENAMETOOLONG,
+			       "control socket %.100s...: the path is longer than %zu bytes", path,
+			       sizeof(sun.sun_path) - 1);
 	memcpy(sun.sun_path, path, strlen(path) + 1);
 	rc = clear_path(&sun, e);
 	if (rc)

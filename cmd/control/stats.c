@@ -203,7 +203,8 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	int rc = 0;
 
 	if (only && !has_service(l, only))
-		return err_set(e, -ENOENT, "there is no service %s", only);
+		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
+			       only);
 	if (has_maps)
 		rc = stats_reasons(l->v.fds, reason);
 	if (rc) {

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "bpf/dp_hash.h"
 #include "cmd/control/internal.h"
 #include "edge/plan/plan.h"
 #include "edge/maps/reason.h"
@@ -56,7 +57,7 @@ static const char *node_name(const struct teller *w, uint32_t node_idx)
 	for (size_t i = 0; node_idx && i < v->node_count; i++)
 		if (plan_node_idx(w->l->v.plan, &v->node[i].id) == node_idx)
 			return v->node[i].node.name;
-	return node_idx ? "a node without a record" : "no node";
+	return node_idx ? "an unknown node" : "no node";
 }
 
 /* All that will be named, in one pass: there may be 65,536. */
@@ -91,7 +92,7 @@ static const char *backend_spec(const struct teller *w, uint32_t idx, char buf[C
 	for (size_t i = 0; idx && i < w->backend_count; i++)
 		if (w->backend[i].idx == idx)
 			return ctl_backend_spec(w->l->v.view, w->backend[i].backend_at, buf);
-	snprintf(buf, CTL_SPEC_MAX, idx ? "backend %u, which has no record" : "nobody", idx);
+	snprintf(buf, CTL_SPEC_MAX, idx ? "unknown backend %u" : "nobody", idx);
 	return buf;
 }
 
@@ -131,61 +132,65 @@ static void step(struct teller *w, const char *what, const char *fmt, ...)
 
 static void tell_gate(struct teller *w)
 {
-	static const char *const verb[] = {"says nothing", "denies it", "allows it"};
+	static const char *const verb[] = {"no match", "denied", "allowed"};
 	const struct dp_trace *t = w->t;
 
 	if (!(t->steps & DP_TRACE_GATE)) {
-		step(w, "gate", "no limits and no lists: nothing is asked");
+		step(w, "gate", "no filters or rate limits apply");
 		return;
 	}
-	step(w, "lists", "the list of all services %s, the service's own %s%s",
-	     verb[t->filter_all % 3], verb[t->filter_own % 3],
-	     t->svc_flags & DP_SVC_CLOSED ? "; the service is closed to all others" : "");
+	step(w, "lists", "global filters: %s; service filters: %s%s", verb[t->filter_all % 3],
+	     verb[t->filter_own % 3],
+	     t->svc_flags & DP_SVC_CLOSED ? "; the service accepts only allowed sources" : "");
 	if (t->svc_pps)
-		step(w, "limit", "%u packets a second in all", t->svc_pps);
+		step(w, "limit", "%u packets per second in total", t->svc_pps);
 	if (t->svc_source_pps)
-		step(w, "limit", "%u packets a second of each source", t->svc_source_pps);
+		step(w, "limit", "%u packets per second from each source", t->svc_source_pps);
 	if (t->svc_syn_pps)
-		step(w, "limit", "above %u SYNs a second clients are challenged", t->svc_syn_pps);
+		step(w, "limit", "above %u SYNs per second, clients are challenged",
+		     t->svc_syn_pps);
 	if (t->gate_reason == DP_TRACE_PASSES)
-		step(w, "gate", "lets it pass now");
+		step(w, "gate", "the packet is admitted");
 	else
-		step(w, "gate", "refuses it now: %s", reason_meaning(t->gate_reason));
+		step(w, "gate", "the packet is refused: %s", reason_meaning(t->gate_reason));
 }
 
 static void tell_rows(struct teller *w)
 {
 	const struct dp_trace *t = w->t;
+	/* The trace has indexes into dp_rows, where the service's table begins at an offset. */
+	uint32_t first = dp_row_pick(t->hash, t->rows), offset = t->try[0].row - first;
 	char spec[CTL_SPEC_MAX];
 
 	if (!(t->steps & DP_TRACE_TABLE)) {
-		step(w, "table", "the service has none: no backend is usable in any region");
+		step(w, "table",
+		     "the service has no lookup table, because no backend is usable in any region");
 		return;
 	}
 	step(w, "hash", "%s hash 0x%08x points to row %u of %u",
-	     ctl_hash_text((uint8_t)t->svc_hash), t->hash, t->try[0].row, t->rows);
+	     ctl_hash_text((uint8_t)t->svc_hash), t->hash, first, t->rows);
 	for (uint32_t i = 0; i < t->try_count && i < DP_TRACE_TRIES; i++) {
 		const struct dp_trace_try *y = &t->try[i];
 		bool is_up = y->be_state == DP_BE_UP, is_node_up = y->node_state == DP_NODE_UP;
 
-		step(w, i ? "substitute" : "row", "row %u: %s%s", y->row,
+		step(w, i ? "substitute" : "row", "row %u: %s%s", y->row - offset,
 		     backend_spec(w, y->owner, spec),
 		     !y->owner				? ""
 		     : !is_up				? " is dead"
-		     : is_node_up			? " is up, and so is its node"
+		     : is_node_up			? " and its node are up"
 		     : y->node_state == DP_NODE_SUSPECT ? " is up, but its node is suspect"
 		     : y->node_state == DP_NODE_NO_WAY
-			     ? " is up, but its node can't be reached from here"
+			     ? " is up, but its node is unreachable from this node"
 			     : " is up, but its node is down");
 	}
 	if (!(t->steps & DP_TRACE_OWNER)) {
-		step(w, "owner", "none of %u rows has a usable owner", t->try_count);
+		step(w, "owner", "none of the %u rows tried has a usable backend", t->try_count);
 		return;
 	}
 	if (t->prev_idx && t->prev_idx != t->backend_idx)
 		step(w, "previous",
-		     "the row was %s's before: a worker that does not know the flow asks there "
-		     "once",
+		     "the row previously belonged to %s; a worker that does not know the flow "
+		     "passes the packet there once",
 		     backend_spec(w, t->prev_idx, spec));
 }
 
@@ -198,13 +203,15 @@ static bool tell_id(struct teller *w)
 	if (!(t->svc_flags & DP_SVC_QUIC) || !w->flow->cid_bytes)
 		return false;
 	if (t->steps & DP_TRACE_BY_ID)
-		step(w, "id", "the connection id names %s, which is up: the table is not asked",
+		step(w, "id",
+		     "the connection id selects %s, which is up, so the lookup table is skipped",
 		     backend_spec(w, t->backend_idx, spec));
 	else if (t->quic_idx)
-		step(w, "id", "the connection id names %s, which is not up: by the table",
+		step(w, "id",
+		     "the connection id selects %s, which is not up, so the lookup table is used",
 		     backend_spec(w, t->quic_idx, spec));
 	else
-		step(w, "id", "the connection id names no backend: by the table");
+		step(w, "id", "the connection id matches no backend, so the lookup table is used");
 	return t->steps & DP_TRACE_BY_ID;
 }
 
@@ -217,14 +224,16 @@ static void tell_way(struct teller *w)
 
 	memcpy(addr.b, t->node_addr, sizeof(addr.b));
 	if (t->node_flags & DP_NODE_SELF)
-		step(w, "way", "the backend is on this node: no tunnel");
+		step(w, "way", "the backend is on this node, so no tunnel is needed");
 	else if (t->reason == DP_R_NODE_NO_ADDR)
-		step(w, "way", "node %s has no mesh address of a family that this node has", node);
+		step(w, "way", "node %s and this node have no mesh addresses of the same family",
+		     node);
 	else
-		step(w, "way", "GRE to %s (%s), token 0x%06x, %s; the mesh carries %u bytes", node,
+		step(w, "way", "GRE to %s (%s), token 0x%06x, %s; the mesh MTU is %u bytes", node,
 		     ip_text(&addr, ip), DP_BE_TOKEN(t->backend_word),
-		     t->reason == DP_R_FABRIC_OUT ? "put on and sent in XDP"
-						  : "put on in TC, out of the mesh device",
+		     t->reason == DP_R_FABRIC_OUT
+			     ? "encapsulated and sent in XDP"
+			     : "encapsulated in TC and sent on the mesh interface",
 		     t->mesh_mtu);
 }
 
@@ -241,20 +250,19 @@ static void tell_edge(struct teller *w)
 			return;
 	}
 	if (!(t->steps & DP_TRACE_VIP)) {
-		step(w, "vip", "%s is no VIP of this mesh: left to the host", ip);
+		step(w, "vip", "%s is not a VIP of this mesh, so the packet goes to the host", ip);
 		return;
 	}
 	step(w, "vip", "%s is a VIP", ip);
 	if (!(t->steps & DP_TRACE_SVC)) {
-		step(w, "service", "none on this protocol and port: %s",
-		     t->vip_flags & DP_VIP_REJECT ? "refused with an ICMP error, within a limit"
+		step(w, "service", "no service uses this protocol and port: %s",
+		     t->vip_flags & DP_VIP_REJECT ? "refused with a rate-limited ICMP error"
 						  : "dropped");
 		return;
 	}
-	step(w, "service", "%s%s%s", w->service ? w->service->name : "one that has no record",
-	     t->svc_flags & DP_SVC_QUIC ? ", which routes QUIC by connection id where there is one"
-					: "",
-	     t->svc_flags & DP_SVC_DIRECT ? ", whose workers answer from the VIP themselves" : "");
+	step(w, "service", "%s%s%s", w->service ? w->service->name : "an unknown service",
+	     t->svc_flags & DP_SVC_QUIC ? ", which routes QUIC packets by connection id" : "",
+	     t->svc_flags & DP_SVC_DIRECT ? ", which uses direct server return" : "");
 	tell_gate(w);
 	if ((t->steps & DP_TRACE_GATE) && t->gate_reason != DP_TRACE_PASSES)
 		return;
@@ -275,15 +283,16 @@ static void tell_worker(struct teller *w)
 
 	snprintf(w->at, sizeof(w->at), "worker %s", self_name(w));
 	if (!t->flow && (t->steps & DP_TRACE_FROM_VIP))
-		step(w, "flow", "the source is a VIP: no worker begins a flow from it");
+		step(w, "flow", "the source is a VIP, so no worker creates a flow for it");
 	else if (!t->flow)
 		step(w, "flow",
-		     is_owner ? "not known: the packet begins it" : "not known on this node");
+		     is_owner ? "new: this packet would create the flow"
+			      : "not known on this node");
 	else if (t->flow_away_idx)
-		step(w, "flow", "known to live on %s: passed on there",
+		step(w, "flow", "the flow is on node %s, so the packet is passed there",
 		     node_name(w, t->flow_away_idx));
 	else
-		step(w, "flow", "%s; the client's port is %u to it, last packet %u s ago%s",
+		step(w, "flow", "%s; the backend sees client port %u; last packet %u s ago%s",
 		     kind[t->flow % 3], t->flow_cport, t->flow_idle_s,
 		     t->flow_state & DP_FLOW_CLOSING ? ", closing" : "");
 	if (t->flow && !t->flow_away_idx)
@@ -295,12 +304,14 @@ static void tell_worker(struct teller *w)
 				      : "a socket of this host at",
 		     ip_port_text(&addr, t->local_port, ip));
 	else if (t->flow && !t->flow_away_idx)
-		step(w, "backend", "the flow's backend is gone: the packet begins it anew");
+		step(w, "backend", "the flow's backend is gone, so the packet starts a new flow");
 	else if (is_owner)
-		step(w, "backend", "the token names no live backend here: %s",
+		step(w, "backend", "the token matches no live backend on this node: %s",
 		     reason_meaning(DP_R_TOKEN_UNKNOWN));
 	if (t->steps & DP_TRACE_OWNER && !is_owner)
-		step(w, "owner", "node %s decides the rest: ask there", node_name(w, t->node_idx));
+		step(w, "owner",
+		     "node %s handles the packet next; run the trace there to see the rest",
+		     node_name(w, t->node_idx));
 }
 
 /* ---- the answer */
@@ -508,7 +519,8 @@ static int read_flow(const struct ctl_args *a, struct trace_flow *ret_flow, stru
 				       "trace: cid: got '%.40s', want 1 to 20 bytes in hex",
 				       a->cid);
 		if (f.l4_proto != IPPROTO_UDP)
-			return err_set(e, -EINVAL, "trace: cid: want udp with it");
+			return err_set(e, -EINVAL,
+				       "trace: a connection id requires the protocol udp");
 		for (size_t i = 0; i < bytes; i++)
 			(void)sscanf(a->cid + 2 * i, "%2hhx", &f.cid[i]); /* checked above */
 		f.cid_bytes = (uint8_t)bytes;
@@ -525,8 +537,9 @@ static int check_node(const struct ctl_config *cfg, const char *node, struct err
 	for (size_t i = 0; i < gossip_core_member_count(cfg->core); i++) {
 		gossip_core_member_at(cfg->core, i, &m);
 		if (m.is_self && strcmp(m.name, node))
-			return err_set(e, -EINVAL, "trace: node: this is %s: run it on %.31s",
-				       m.name, node);
+			return err_set(e, -EINVAL,
+				       "trace: this is node %s; run the command on %.31s", m.name,
+				       node);
 	}
 	return 0;
 }
@@ -542,7 +555,8 @@ int ctl_trace(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 	if (!rc && (a->has & CTL_BIT(node)))
 		rc = check_node(cfg, a->node, e);
 	if (!rc && trace_build(&q->flow, frame, &bytes))
-		rc = err_set(e, -EINVAL, "trace: got addresses of two families");
+		rc = err_set(e, -EINVAL,
+			     "trace: the source and destination must both be IPv4 or both be IPv6");
 	if (rc) {
 		free(q);
 		return rc;

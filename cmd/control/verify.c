@@ -110,12 +110,11 @@ static bool compare(const struct ctl_look *l, const struct agent_tables *ours,
 	bool is_owner, is_prev;
 
 	if (!agent_tables_of(l->cfg->agent, &m->id, &theirs)) {
-		snprintf(buf, cap, "has not said what its tables are");
+		snprintf(buf, cap, "has not reported its lookup tables");
 		return false;
 	}
 	if (memcmp(theirs.digest, ours->digest, sizeof(theirs.digest)) != 0) {
-		snprintf(buf, cap,
-			 "has other records, or has not said anything since they changed");
+		snprintf(buf, cap, "has different records, or has not reported since they changed");
 		return false;
 	}
 	if (!theirs.has_sums || !theirs.is_written) {
@@ -130,13 +129,13 @@ static bool compare(const struct ctl_look *l, const struct agent_tables *ours,
 	}
 	if (!is_owner) {
 		snprintf(buf, cap,
-			 "the same owners; other previous owners, as after a restart or a change, "
-			 "for %d minutes at most: %s",
+			 "the same owners; the previous owners differ, which is normal for up to "
+			 "%d minutes after a restart or change: %s",
 			 PLAN_PREV_MS / 60000, prevs);
 		return true;
 	}
-	snprintf(buf, cap, "other owners: %s%s%s", owners,
-		 is_prev ? "; other previous owners: " : "", prevs);
+	snprintf(buf, cap, "different owners: %s%s%s", owners,
+		 is_prev ? "; different previous owners: " : "", prevs);
 	return false;
 }
 
@@ -209,9 +208,9 @@ static void add_missing(const struct ctl_look *l, const struct agent_tables *our
 		return;
 	}
 	if (!agent_tables_of(l->cfg->agent, &m->id, &theirs))
-		sayf(s, "node %s has not said yet what it knows", m->name);
+		sayf(s, "node %s has not reported its records yet", m->name);
 	else if (memcmp(theirs.digest, ours->digest, sizeof(theirs.digest)) != 0)
-		sayf(s, "node %s has other records, or has not said anything since they changed",
+		sayf(s, "node %s has different records, or has not reported since they changed",
 		     m->name);
 	else if (!theirs.is_written)
 		sayf(s, "node %s has not written its maps yet", m->name);
@@ -228,7 +227,7 @@ static void add_regions(const struct ctl_look *l, struct sentences *s)
 		if (!g.has_value)
 			sayf(s, "region %s has sent no summary yet", g.name);
 		else if (g.is_behind)
-			sayf(s, "the summary of region %s is not the newest one", g.name);
+			sayf(s, "the summary of region %s is outdated", g.name);
 	}
 }
 
@@ -282,9 +281,9 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 		char why[80] = "it can't be read";
 
 		if (q.is_death && q.signal)
-			snprintf(why, sizeof(why), "edged died of it: %s", strsignal(q.signal));
+			snprintf(why, sizeof(why), "it crashed edged: %s", strsignal(q.signal));
 		else if (q.is_death)
-			snprintf(why, sizeof(why), "edged died of it");
+			snprintf(why, sizeof(why), "it crashed edged");
 		ctl_item(&list);
 		ctl_map(o, &b);
 		ctl_key_text(o, &b, "spec", q.spec);

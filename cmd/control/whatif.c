@@ -150,7 +150,9 @@ int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out 
 	for (size_t i = 0; i < a->kill.count; i++)
 		kill[i] = a->kill.text[i];
 	if (!l->v.routes)
-		return err_set(e, -EAGAIN, "plan: no routes yet");
+		return err_set(
+			e, -EAGAIN,
+			"plan: edged has not computed its routes yet; try again in a moment");
 	rc = whatif_compute(l->v.view, kill, a->kill.count, &w, e);
 	if (rc)
 		return rc;

@@ -80,15 +80,14 @@ static void look_at_conf(struct doctor *d)
 	d->has_conf = !conf_load(d->path, &d->conf, &e);
 	if (!d->has_conf)
 		find(d, BAD,
-		     "edgectl mesh init and mesh join write it; man edge.conf says what it holds",
+		     "Run `edgectl mesh init` or `edgectl mesh join` to create the file, or see "
+		     "`man edge.conf`.",
 		     "%s", e.text);
 	else if (!output(d, check))
-		find(d, BAD, "its complaint stands above",
-		     "edged --check finds a fault in %s, or in the "
-		     "key that it names",
-		     d->path);
+		find(d, BAD, "Correct the error that is printed above.",
+		     "edged --check found an error in %s or in its key file", d->path);
 	else
-		find(d, GOOD, NULL, "%s and the cluster's key are good", d->path);
+		find(d, GOOD, NULL, "%s and the cluster key are valid", d->path);
 }
 
 static void look_at_kernel(struct doctor *d)
@@ -100,18 +99,20 @@ static void look_at_kernel(struct doctor *d)
 
 	if (!uname(&u) && sscanf(u.release, "%u.%u", &major, &minor) == 2 &&
 	    (major < 6 || (major == 6 && minor < 1)))
-		find(d, BAD, "Linux 6.1 or newer, as in Debian 12", "this kernel is %s", u.release);
+		find(d, BAD, "Upgrade to Linux 6.1 or newer.", "kernel %s is too old", u.release);
 	if (geteuid() != 0) {
-		find(d, WORTH_A_LOOK, "run it as root",
-		     "what the kernel allows is for root to find out");
+		find(d, WORTH_A_LOOK, "Run `sudo edgectl doctor`.",
+		     "the kernel features were not checked, because that requires root");
 		return;
 	}
 	text = d->has_conf ? output(d, check) : NULL;
 	if (text)
 		find(d, GOOD, NULL, "%.*s", (int)strcspn(text, "\n"), text);
 	else if (d->has_conf)
-		find(d, BAD, "its complaint stands above; systemctl status edgefwd has it too",
-		     "edgefwd can't work here as %s asks", d->path);
+		find(d, BAD,
+		     "Correct the error that is printed above. `systemctl status edgefwd` also "
+		     "shows it.",
+		     "edgefwd cannot run on this machine with the settings in %s", d->path);
 }
 
 static void look_at_bpffs(struct doctor *d)
@@ -119,7 +120,7 @@ static void look_at_bpffs(struct doctor *d)
 	struct statfs s;
 
 	if (statfs("/sys/fs/bpf", &s) || (unsigned long)s.f_type != BPF_MAGIC)
-		find(d, WORTH_A_LOOK, "edgefwd mounts it when it starts",
+		find(d, WORTH_A_LOOK, "Start edgefwd, which mounts it.",
 		     "no BPF file system at /sys/fs/bpf");
 }
 
@@ -130,10 +131,10 @@ static void look_at_tools(struct doctor *d)
 	if (!d->has_conf || !d->conf.wireguard_managed)
 		return;
 	if (!output(d, wg))
-		find(d, BAD, "apt install wireguard-tools",
-		     "there is no wg, which sets the mesh's peers");
+		find(d, BAD, "Run `apt install wireguard-tools`.",
+		     "the wg program is missing; edgefwd needs it to configure WireGuard peers");
 	if (!output(d, ip))
-		find(d, BAD, "apt install iproute2", "there is no ip");
+		find(d, BAD, "Run `apt install iproute2`.", "the ip program is missing");
 }
 
 /* Without a configuration, the next step is `mesh init` or `mesh join`, and both need IPv6. */
@@ -145,8 +146,8 @@ static void look_at_ipv6(struct doctor *d)
 	for (size_t i = 0; d->has_conf && i < d->conf.mesh_addr_count; i++)
 		is_needed |= !ip_is_v4(&d->conf.mesh_addr[i]);
 	if (is_needed && mesh_check_ipv6(d->has_conf ? d->conf.mesh_device : MESH_DEVICE, &e))
-		find(d, BAD, "switch IPv6 on, and restart edgefwd and edged if they run", "%s",
-		     e.text);
+		find(d, BAD, "Enable IPv6, then restart edgefwd and edged if they are running.",
+		     "%s", e.text);
 }
 
 /* What a ruleset does with a UDP port, as far as it can be told. */
@@ -186,12 +187,12 @@ static void look_at_firewall(struct doctor *d)
 	switch (wall_of(text, (uint16_t)port)) {
 	case SHUT:
 		find(d, WORTH_A_LOOK, mend,
-		     "the firewall drops what no rule lets in, and none names WireGuard's UDP port "
-		     "%u",
+		     "the firewall drops incoming packets by default, and no rule allows "
+		     "WireGuard's UDP port %u",
 		     port);
 		break;
 	case OPEN:
-		find(d, GOOD, NULL, "no nftables rule keeps WireGuard's port %u out", port);
+		find(d, GOOD, NULL, "nftables does not block WireGuard's port %u", port);
 		break;
 	case UNKNOWN:
 		break;
@@ -219,10 +220,10 @@ static void look_at_routes(struct doctor *d)
 	if (has_default_route())
 		return;
 	find(d, WORTH_A_LOOK,
-	     strict == '1' ? "with rp_filter=1 packets are delivered on the mesh device: the "
-			     "firewall has to "
-			     "let the backends' ports in there"
-			   : "edgefwd adds one through the mesh device, so that replies have a way",
+	     strict == '1' ? "With rp_filter=1, packets are delivered on the mesh interface. Allow "
+			     "the backends' ports on it in the firewall."
+			   : "No action is needed: edgefwd adds a default route through the mesh "
+			     "interface for replies.",
 	     "no default IPv4 route");
 }
 
@@ -237,9 +238,9 @@ static void look_at_bgp(struct doctor *d)
 		return;
 	if (!text) {
 		find(d, WORTH_A_LOOK,
-		     "who else tells the routers? docs/how-to/bgp.md has a "
-		     "configuration for BIRD",
-		     "this edge has VIPs to announce, and no BIRD answers");
+		     "Set up BIRD (see docs/how-to/bgp.md), unless the VIPs are routed to this "
+		     "edge in another way.",
+		     "this edge has VIPs to announce, but BIRD is not running");
 		return;
 	}
 	for (size_t len; *text; text += len + (text[len] == '\n')) {
@@ -252,7 +253,7 @@ static void look_at_bgp(struct doctor *d)
 		if (strstr(line, "Established"))
 			up++;
 		else
-			find(d, BAD, "birdc show protocols all NAME says why",
+			find(d, BAD, "Run `birdc show protocols all NAME` to see the cause.",
 			     "the BGP session %s is not up: %s", name, state);
 	}
 	if (up)
@@ -264,11 +265,10 @@ static void look_at_clock(struct doctor *d)
 	struct timex t = {0};
 
 	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC))
-		find(d, WORTH_A_LOOK, "apt install chrony",
-		     "nothing keeps this clock right: drains with an end, tokens and ages go by "
-		     "it");
+		find(d, WORTH_A_LOOK, "Run `apt install chrony`.",
+		     "the clock is not synchronized; timed drains and join tokens depend on it");
 	else
-		find(d, GOOD, NULL, "the clock is kept right");
+		find(d, GOOD, NULL, "the clock is synchronized");
 }
 
 static void look_at_disk(struct doctor *d)
@@ -279,16 +279,17 @@ static void look_at_disk(struct doctor *d)
 
 	if (statvfs(dir, &v)) {
 		if (d->has_conf)
-			find(d, BAD, "systemd makes it when edged starts", "%s: %s", dir,
-			     strerror(errno));
+			find(d, BAD, "Start edged with systemd, which creates the directory.",
+			     "%s: %s", dir, strerror(errno));
 		return;
 	}
 	left = (unsigned long long)v.f_bavail * v.f_frsize;
 	if (v.f_flag & ST_RDONLY)
-		find(d, BAD, "mount it for writing", "%s is read-only: edged runs from memory",
-		     dir);
+		find(d, BAD, "Remount the file system read-write.",
+		     "%s is read-only, so edged cannot save its state", dir);
 	else if (left < DISK_BYTES_WANTED)
-		find(d, BAD, "make room", "%s has %llu MB left, want 64", dir, left >> 20);
+		find(d, BAD, "Free some disk space.", "%s has %llu MB left, but edged needs 64 MB",
+		     dir, left >> 20);
 	else
 		find(d, GOOD, NULL, "%s has %llu MB left", dir, left >> 20);
 }
@@ -299,9 +300,10 @@ static void look_at_limits(struct doctor *d)
 
 	if (!getrlimit(RLIMIT_NOFILE, &l) && l.rlim_max < FILES_WANTED)
 		find(d, WORTH_A_LOOK,
-		     "raise it (ulimit -Hn, /etc/security/limits.conf); the units set their own",
-		     "a process may open %llu files, want %d", (unsigned long long)l.rlim_max,
-		     FILES_WANTED);
+		     "Raise the limit in /etc/security/limits.conf, unless you use the systemd "
+		     "units, which set their own.",
+		     "the limit on open files is %llu, but edged needs %d",
+		     (unsigned long long)l.rlim_max, FILES_WANTED);
 }
 
 /* What edged finds, it says itself. */
@@ -319,7 +321,7 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		find(d, BAD,
 		     d->has_conf && machine_is_copy(&d->conf, why)
 			     ? why
-			     : "systemctl status edged; journalctl -u edged",
+			     : "Check `systemctl status edged` and `journalctl -u edged`.",
 		     "%s", e.text);
 		ctl_disconnect(c);
 		return;
@@ -332,7 +334,7 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		find(d, WORTH_A_LOOK, fix[0] ? fix : NULL, "%s", text);
 	}
 	if (!count)
-		find(d, GOOD, NULL, "edged runs and knows of no problem");
+		find(d, GOOD, NULL, "edged is running and reports no problems");
 	msgpack_unpacked_destroy(&result);
 	ctl_disconnect(c);
 }

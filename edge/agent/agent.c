@@ -122,8 +122,8 @@ static void on_generation(struct agent *a, uint64_t generation)
 	LIST_INSERT_HEAD(&a->generations, g, link);
 	agent_log("warn", "generation", "generation=%llu why=\"%s\"",
 		  (unsigned long long)generation,
-		  a->is_recalling ? "others have shown what this node had lost"
-				  : "others know a higher one of this node");
+		  a->is_recalling ? "other nodes have records that this node had lost"
+				  : "other nodes know a higher generation of this node");
 	err = store_write_generation(a->store, generation, on_generation_stored, g);
 	if (err)
 		on_generation_stored(err, g);
@@ -251,7 +251,7 @@ static void on_tick(uv_timer_t *t)
 	agent_maps_tick(a);
 	agent_tables_tick(a);
 	agent_regions_tick(a);
-	agent_traces_fail(a, agent_now_ms(a), "edgefwd gave no answer");
+	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
 }
 
 static void on_health_timer(uv_timer_t *t)

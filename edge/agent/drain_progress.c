@@ -112,7 +112,7 @@ static void on_survey(void *arg)
 	}
 	if (!is_node_known) {
 		out.flows.is_known = false;
-		why_uncounted = "is not known here: ask a node of its region";
+		why_uncounted = "is unknown on this node: run the command in its region";
 	}
 	if (why_uncounted)
 		snprintf(text, sizeof(text), "node %s %s", p->node, why_uncounted);

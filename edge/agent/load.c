@@ -163,7 +163,7 @@ int agent_load(struct agent *a, struct err *e)
 	if (!err)
 		err = agent_origins_load(a);
 	if (err) {
-		err_set(e, err, "can't read what the store remembers: %s", strerror(-err));
+		err_set(e, err, "cannot read the database: %s", strerror(-err));
 		goto out;
 	}
 	recall_forwarder(a, &l);
@@ -173,7 +173,7 @@ int agent_load(struct agent *a, struct err *e)
 	if (!err)
 		err = agent_put_node(a, false);
 	if (err) {
-		err_set(e, err, "can't restate this node's records: %s", strerror(-err));
+		err_set(e, err, "cannot publish this node's records: %s", strerror(-err));
 		goto out;
 	}
 	while (gossip_core_next_record(a->core, &cursor, &r))

@@ -164,7 +164,7 @@ static void convict_fact(struct agent *a, size_t k)
 	memcpy(key, f->id.key, sizeof(key));
 	if (!gossip_core_get_record(a->core, is_shared ? NULL : &f->id.writer, f->id.kind, key, &r))
 		return;
-	agent_quarantine_log(a, &r, "this process dies of it");
+	agent_quarantine_log(a, &r, "it crashes edged");
 	(void)agent_fact_gone(a, &r);
 	poison_hold(a->poison, &r, POISON_DEATH, NULL, 0);
 }
@@ -195,7 +195,7 @@ static bool try_suspects(struct agent *a)
 		if (k == 0 || k > n)
 			break;
 		r = agent_poison_record(poison_suspect_at(a->poison, k - 1));
-		agent_quarantine_log(a, &r, "this process dies of it");
+		agent_quarantine_log(a, &r, "it crashes edged");
 		poison_convict(a->poison, k - 1);
 	}
 	return found > 0;

@@ -305,7 +305,7 @@ static size_t verify_self(struct verify *v)
 	}
 	if (!memcmp(&map, &v->a->self_written, sizeof(map)))
 		return 0;
-	v->cb("dp_self: other than in memory", v->arg);
+	v->cb("dp_self: the map differs from memory", v->arg);
 	return 1;
 }
 
@@ -327,7 +327,7 @@ int agent_verify(struct agent *a, plan_differs_cb cb, void *arg, struct plan_ver
 		return err_set(e, -ENOTCONN, "%s",
 			       !a->cfg.fwd_socket ? "this node has no forwarder"
 			       : a->map_text[0]	  ? a->map_text
-						  : "edgefwd's maps are not at hand");
+						  : "edgefwd's maps are not available");
 	err = mapw_image(a->mapw, &image, e);
 	if (err)
 		return err;

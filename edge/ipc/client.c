@@ -190,8 +190,8 @@ static void close_fds(const struct dp_fds *fds)
 static void other_abi(uint32_t abi, char *why, size_t cap)
 {
 	snprintf(why, cap,
-		 "edgefwd has ABI %u, this edged %u: restart %s, which is older; packets flow "
-		 "meanwhile as the maps say",
+		 "edgefwd has ABI %u, this edged %u: restart %s, which is older; forwarding "
+		 "continues with the current maps",
 		 abi, DP_ABI_VERSION, abi < DP_ABI_VERSION ? "edgefwd" : "edged");
 }
 
@@ -330,7 +330,7 @@ static void retry_cb(uv_timer_t *t)
 	char why[160];
 
 	if (f->conn) {
-		down(f, RETRY_MS, "edgefwd doesn't answer");
+		down(f, RETRY_MS, "edgefwd does not respond");
 		return;
 	}
 	int rc = connect_now(f);
@@ -353,7 +353,8 @@ int fwd_open(uv_loop_t *uv, const struct fwd_config *cfg, struct fwd **ret_fwd, 
 	f->cfg = *cfg;
 	if (snprintf(f->path, sizeof(f->path), "%s", cfg->socket_path) >= (int)sizeof(f->path)) {
 		free(f);
-		return err_set(e, -ENAMETOOLONG, "%s: too long for a socket", cfg->socket_path);
+		return err_set(e, -ENAMETOOLONG, "%s: the path is too long for a socket",
+			       cfg->socket_path);
 	}
 	f->cfg.socket_path = f->path;
 	(void)uv_timer_init(uv, &f->retry); /* never fails */

@@ -102,7 +102,7 @@ int run_program(const char *const *argv, const char *input, char *out, size_t ca
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (rc == -ETIMEDOUT)
-		return err_set(e, rc, "%s did not end in 5 s", argv[0]);
+		return err_set(e, rc, "%s did not finish within 5 s", argv[0]);
 	if (rc || status)
 		return err_set(e, rc ? rc : -EIO, "%s %s %s: exit %d signal %d", argv[0],
 			       argv[1] ? argv[1] : "", argv[1] && argv[2] ? argv[2] : "",

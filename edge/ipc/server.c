@@ -149,8 +149,8 @@ static void hello(struct peer *p, const struct fwd_msg *msg)
 
 	if (msg->abi != DP_ABI_VERSION) {
 		snprintf(text, sizeof(text),
-			 "edged has ABI %u, edgefwd %u: restart %s, which is older; packets flow "
-			 "meanwhile",
+			 "edged has ABI %u, edgefwd %u: restart %s, which is older; forwarding "
+			 "continues",
 			 msg->abi, DP_ABI_VERSION, msg->abi < DP_ABI_VERSION ? "edged" : "edgefwd");
 		refuse(p->fd, NULL, -EPROTONOSUPPORT, text);
 		drop(p);
@@ -207,7 +207,7 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 	struct err e = {};
 
 	if (s->served != p->id) {
-		answer(p, msg->seq, -ENOTCONN, "HELLO comes first");
+		answer(p, msg->seq, -ENOTCONN, "the first request must be HELLO");
 		return;
 	}
 	if ((msg->kind == FWD_TRACE || msg->kind == FWD_TROUBLE) && s->cfg.look_cb) {
@@ -274,7 +274,8 @@ static void accept_cb(uv_poll_t *h, int status, int events)
 		return; /* gone again */
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &len) < 0 ||
 	    (who.uid != 0 && who.uid != s->cfg.uid)) {
-		refuse_stranger(s, fd, &who, -EPERM, "this user may not speak to edgefwd");
+		refuse_stranger(s, fd, &who, -EPERM,
+				"this user may not connect to edgefwd; see [forwarder] user");
 		return;
 	}
 	for (size_t i = 0; i < KEEPER_SOCK_PEERS_MAX && !p; i++)
@@ -326,7 +327,7 @@ static int clear_path(const struct sockaddr_un *sun, struct err *e)
 	if (lstat(sun->sun_path, &st) < 0)
 		return 0;
 	if (!S_ISSOCK(st.st_mode))
-		return err_set(e, -EEXIST, "%s is there and is no socket", sun->sun_path);
+		return err_set(e, -EEXIST, "%s exists and is not a socket", sun->sun_path);
 	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd < 0)
@@ -336,7 +337,10 @@ static int clear_path(const struct sockaddr_un *sun, struct err *e)
 
 	close(fd);
 	if (!is_dead)
-		return err_set(e, -EADDRINUSE, "%s: another process listens there", sun->sun_path);
+		return err_set(
+			e, -EADDRINUSE,
+			"%s: another process is listening on it; is edgefwd already running?",
+			sun->sun_path);
 	return unlink(sun->sun_path) < 0
 		       ? err_set(e, -errno, "%s: cannot remove: %s", sun->sun_path, strerror(errno))
 		       : 0;
@@ -386,7 +390,7 @@ int keeper_sock_open(uv_loop_t *uv, const struct keeper_sock_config *cfg,
 	for (size_t i = 0; i < REFUSED_MAX; i++)
 		s->refused_fd[i] = -1;
 	if (snprintf(s->path, sizeof(s->path), "%s", cfg->path) >= (int)sizeof(s->path))
-		rc = err_set(e, -ENAMETOOLONG, "%s: too long for a socket", cfg->path);
+		rc = err_set(e, -ENAMETOOLONG, "%s: the path is too long for a socket", cfg->path);
 	if (rc == 0)
 		rc = listen_at(s, e);
 	if (rc == 0) {

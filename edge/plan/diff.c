@@ -17,8 +17,8 @@ int plan_take(struct plan_work *w, enum plan_pool_kind kind, uint32_t *ret_idx)
 
 	if (plan_pool_take(&w->next.pool[kind], ret_idx))
 		return err_set(&w->why, -ENOSPC,
-			       "forwarder: %s: all %u in use or at rest, want more", what[kind],
-			       w->next.pool[kind].cap ? w->next.pool[kind].cap - 1 : 0);
+			       "forwarder: %s: all %u are in use or just freed; raise the limit",
+			       what[kind], w->next.pool[kind].cap ? w->next.pool[kind].cap - 1 : 0);
 	return 0;
 }
 
@@ -232,7 +232,7 @@ static int diff_node(struct plan_work *w, const struct plan_node_ent *old, size_
 	} else if ((next->value.flags & DP_NODE_SELF) && w->self_idx) {
 		next->idx = w->self_idx;
 	} else if (plan_take(w, POOL_NODE, &next->idx)) {
-		plan_short(w, "node %.31s and its backends are not reached", n->node.name);
+		plan_short(w, "node %.31s and its backends get no packets", n->node.name);
 		return 0;
 	}
 	w->node_idx[view_idx] = next->idx;

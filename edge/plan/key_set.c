@@ -118,11 +118,10 @@ int mapset_apply(struct mapset *have, struct mapset *want, size_t room,
 	int rc;
 
 	if (want->count > room)
-		return err_set(
-			e, -E2BIG,
-			"%s: %zu are wanted, the map has room for %zu: none of the change is "
-			"made",
-			ops->what, want->count, room);
+		return err_set(e, -E2BIG,
+			       "%s: %zu are needed, but the map holds only %zu, so the change is "
+			       "not applied",
+			       ops->what, want->count, room);
 	(void)walk(have, want, NULL, false, &added);
 	is_put_first = have->count + added <= room;
 	rc = walk(have, want, ops, is_put_first, &ignored);

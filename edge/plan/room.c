@@ -13,9 +13,9 @@ struct room_kind {
 	const char *what, *key; /* of [forwarder] */
 };
 static const struct room_kind kinds[] = {
-	{POOL_SVC, REST_SVC, "services, one a family", "services"},
+	{POOL_SVC, REST_SVC, "services (one per address family)", "services"},
 	{POOL_VIP, REST_VIP, "VIPs", "services"},
-	{POOL_DIR, REST_DIR, "VIPs with TCP, and with UDP", "services"},
+	{POOL_DIR, REST_DIR, "VIPs (one per protocol)", "services"},
 	{POOL_PAGE, REST_PAGE, "groups of 256 ports", "pages"},
 };
 
@@ -37,7 +37,7 @@ static int check_room(const struct plan_state *s, const struct room_kind *k, uin
 		return 0;
 	return err_set(
 		e, -ENOSPC,
-		"no room for %s: %u of %u left, %u wanted: raise %s in [forwarder] of all edges",
+		"no room for %s: %u of %u left, %u needed: raise %s in [forwarder] of all edges",
 		k->what, room, s->pool[k->pool].cap - 1, takes, k->key);
 }
 

@@ -94,14 +94,15 @@ static int make_do(struct plan_work *w, const struct route_entry *e, const struc
 	int rc;
 
 	(void)err_set(&w->why, -ENOSPC,
-		      "forwarder: rows: no %u free ones in a piece, want more than %u",
-		      e->row_count, w->next.sizes.rows);
+		      "forwarder: rows: no block of %u is free; raise rows above %u", e->row_count,
+		      w->next.sizes.rows);
 	if (old && old->rows) {
 		rc = make_rows(w, e, old, old->rows->count, next);
 		if (rc)
 			return rc;
 		if (old->rows->count != e->row_count)
-			plan_short(w, "service %.31s stays at %u", next->name, old->rows->count);
+			plan_short(w, "service %.31s stays at %u rows", next->name,
+				   old->rows->count);
 		if (next->rows == old->rows)
 			next->value.table = old->value.table;
 		else
@@ -113,7 +114,7 @@ static int make_do(struct plan_work *w, const struct route_entry *e, const struc
 		if (maglev_size(k) >= e->row_count ||
 		    plan_ranges_take(&w->next.rows, maglev_size(k), &offset))
 			continue;
-		plan_short(w, "service %.31s has %u", next->name, maglev_size(k));
+		plan_short(w, "service %.31s has %u rows", next->name, maglev_size(k));
 		rc = make_rows(w, e, old, maglev_size(k), next);
 		return rc ? rc : say_rows(w, next, offset, k);
 	}

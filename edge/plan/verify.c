@@ -77,7 +77,7 @@ static int verify_nodes(struct verify *v)
 			differs(v, "dp_node %u: state %u in memory, %u in the map", n->idx,
 				n->value.state, map->state);
 		else if (memcmp(map, &n->value, sizeof(*map)) != 0)
-			differs(v, "dp_node %u: another node than in memory", n->idx);
+			differs(v, "dp_node %u: the map has a different node than memory", n->idx);
 		verify_hash(v, PLAN_HASH_KNOWN, "dp_known", n->value.addr, n->idx);
 		verify_hash(v, PLAN_HASH_NUM, "dp_num", &n->value.node_num, n->idx);
 	}
@@ -171,8 +171,8 @@ static int verify_svcs(struct verify *v, size_t *ret_rows)
 
 		used[svc->idx] = true;
 		if (memcmp(&v->image->svc[svc->idx], &svc->value, sizeof(svc->value)) != 0)
-			differs(v, "dp_svc %u (service %s IPv%u): other than in memory", svc->idx,
-				svc->name, svc->value.family);
+			differs(v, "dp_svc %u (service %s IPv%u): the map differs from memory",
+				svc->idx, svc->name, svc->value.family);
 		if (svc->rows) {
 			*ret_rows += svc->value.rows;
 			verify_rows(v, svc);
@@ -207,7 +207,7 @@ static void verify_vips(struct verify *v)
 		memcpy(a.b, e->value.addr, sizeof(a.b));
 		ip_text(&a, text);
 		if (memcmp(&v->image->vip[e->idx], &e->value, sizeof(e->value)) != 0)
-			differs(v, "dp_vip %u (%s): other than in memory", e->idx, text);
+			differs(v, "dp_vip %u (%s): the map differs from memory", e->idx, text);
 		verify_hash(v, PLAN_HASH_VIP, "dp_vipmap", e->value.addr, e->idx);
 		for (enum plan_dir k = 0; k < PLAN_DIRS; k++)
 			if (e->dir[k])
@@ -245,7 +245,7 @@ static void verify_routes(struct verify *v, const struct route_view *view,
 		if (!e->row_count || e->is_shadowed)
 			continue;
 		if (!svc || !svc->rows || svc->value.rows != e->row_count) {
-			differs(v, "service %s IPv%u: %u rows wanted, %u in memory", name,
+			differs(v, "service %s IPv%u: %u rows expected, %u in memory", name,
 				e->family, e->row_count, svc ? svc->value.rows : 0);
 			continue;
 		}
@@ -259,8 +259,8 @@ static void verify_routes(struct verify *v, const struct route_view *view,
 		}
 		if (wrong)
 			differs(v,
-				"service %s IPv%u: %u of %u rows have another owner than the "
-				"records ask for",
+				"service %s IPv%u: %u of %u rows have an owner that does not match "
+				"the records",
 				name, e->family, wrong, e->row_count);
 	}
 }

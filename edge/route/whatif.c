@@ -54,7 +54,7 @@ static int kill_one(struct whatif *w, const char *what, struct err *e)
 			       "plan: kill: got '%.60s', want region:NAME, node:NAME or "
 			       "backend:NODE/SERVICE/ADDR:PORT",
 			       what);
-	return found ? 0 : err_set(e, -ENOENT, "plan: kill: %.100s is not known here", what);
+	return found ? 0 : err_set(e, -ENOENT, "plan: kill: %.100s is unknown on this node", what);
 }
 
 int whatif_compute(const struct route_view *view, const char *const *kill, size_t kill_count,
@@ -66,7 +66,7 @@ int whatif_compute(const struct route_view *view, const char *const *kill, size_
 	w.node = calloc(view->node_count + 1, sizeof(*w.node));
 	w.backend = calloc(view->backend_count + 1, sizeof(*w.backend));
 	if (!w.node || !w.backend) {
-		rc = err_set(e, -ENOMEM, "plan: no memory");
+		rc = err_set(e, -ENOMEM, "plan: out of memory");
 		goto fail;
 	}
 	memcpy(w.node, view->node, view->node_count * sizeof(*w.node));

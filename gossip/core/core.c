@@ -140,7 +140,7 @@ int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gos
 		err = region_begin(c);
 	if (err) {
 		gossip_core_free(c);
-		return err_set(e, err, "own card could not be signed");
+		return err_set(e, err, "cannot sign this node's member record");
 	}
 	*ret_core = c;
 	return 0;

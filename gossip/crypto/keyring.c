@@ -430,8 +430,8 @@ static int drop_removed(struct keyring *k, struct err *e)
 	}
 	if (keyring_is_gone(k, &used))
 		return err_set(e, -ENOKEY,
-			       "key ring %s: the key of the key file was removed from the "
-			       "cluster, and there is no other",
+			       "key ring %s: the key in the key file was removed from the cluster; "
+			       "get the current one with edgectl keys export on another node",
 			       k->cfg.path);
 	for (size_t i = 0; i < k->gone_count; i++) {
 		r = seal_key_rm(k->cfg.seal, &k->gone[i]);
@@ -547,8 +547,8 @@ static int find_key(struct keyring *k, const char *text, struct seal_key_id *ret
 	}
 	if (hits != 1)
 		return err_set(e, hits ? -EINVAL : -ENOENT,
-			       hits ? "more than one key begins with %.16s"
-				    : "this node holds no key %.16s",
+			       hits ? "more than one key begins with %.16s; give more of the id"
+				    : "this node holds no key %.16s; see edgectl keys list",
 			       text);
 	return 0;
 }
@@ -594,7 +594,9 @@ int keyring_use(struct keyring *k, uint64_t now_ms, const char *text, bool is_fo
 		return r;
 	bad = in_the_way(k, &id, false, &silent, names, sizeof(names));
 	if (bad > 0 && !is_forced)
-		return err_set(e, -EBUSY, "not held yet by %zu live nodes: %s", bad, names);
+		return err_set(e, -EBUSY,
+			       "the key has not yet reached all live nodes (%zu missing): %s", bad,
+			       names);
 	memcpy(value + 5, id.b, sizeof(id.b));
 	r = gossip_core_put(k->cfg.core, now_ms, KEYRING_KIND, USE_KEY, value, sizeof(value), true);
 	if (r < 0)
@@ -614,12 +616,14 @@ int keyring_rm(struct keyring *k, uint64_t now_ms, const char *text, bool is_for
 		return r;
 	seal_key_used(k->cfg.seal, &used);
 	if (is_same(&id, &used))
-		return err_set(e, -EBUSY, "this node seals with it: use another first");
+		return err_set(e, -EBUSY,
+			       "this node encrypts with the key; first switch to another with "
+			       "edgectl keys use");
 	bad = in_the_way(k, &id, true, &silent, names, sizeof(names));
 	if (bad > 0 && !(is_forced && bad == silent))
-		return err_set(e, -EBUSY, "%s seal%s with it%s: %s",
+		return err_set(e, -EBUSY, "%s still encrypt%s with the key%s: %s",
 			       bad == 1 ? "a live node" : "live nodes", bad == 1 ? "s" : "",
-			       silent ? ", or may" : "", names);
+			       silent ? ", or may do so" : "", names);
 	r = put_named(k, now_ms, &id, V_GONE);
 	if (r < 0)
 		return err_set(e, r, "%s", strerror(-r));

@@ -74,7 +74,7 @@ int keyring_read(struct keyring *k, struct err *e)
 		if (r < 0)
 			err_set(e, -EINVAL, "key ring %s:%d: want 'key', 'use' or 'gone' lines%s",
 				k->cfg.path, line,
-				r == -ENOSPC ? ", and fewer keys" : ", 'use' behind its key");
+				r == -ENOSPC ? ", and fewer keys" : ", with 'use' after its key");
 	}
 	sodium_memzero(text, sizeof(text));
 	return r < 0 ? -EINVAL : 0;

@@ -44,7 +44,7 @@ static int check_file(int fd, const char *path, const struct key_rule *rule, str
 	if (!S_ISREG(st.st_mode))
 		return err_set(e, -EINVAL, "%s %s: not a regular file", rule->name, path);
 	if (st.st_mode & rule->forbidden)
-		return err_set(e, -EPERM, "%s %s: mode %04o lets others at it; want: %s %s",
+		return err_set(e, -EPERM, "%s %s: mode %04o gives other users access; run: %s %s",
 			       rule->name, path, (unsigned)(st.st_mode & 07777), rule->mend, path);
 	return 0;
 }
@@ -97,7 +97,8 @@ static int read_key(const char *path, const struct key_rule *rule, uint8_t ret_k
 			    "%s %s: got %s%zu characters, want %d hex digits on one line",
 			    rule->name, path, len == sizeof(text) ? "over " : "", len, HEX_CHARS);
 	else if (digits != HEX_CHARS)
-		r = err_set(e, -EINVAL, "%s %s: character %zu is no hex digit, want %d of them",
+		r = err_set(e, -EINVAL,
+			    "%s %s: character %zu is not a hex digit; expected %d hex digits",
 			    rule->name, path, digits + 1, HEX_CHARS);
 	else if (sodium_hex2bin(ret_key, SEAL_KEY_BYTES, text, len, NULL, &key_len, NULL) < 0 ||
 		 key_len != SEAL_KEY_BYTES)
@@ -201,7 +202,7 @@ int key_file_read(const char *path, char *buf, size_t cap, struct err *e)
 	int r = read_text(path, &ring_rule, buf, cap, &len, e);
 
 	if (r == 0 && len == cap)
-		r = err_set(e, -EFBIG, "%s %s: longer than any ring", ring_rule.name, path);
+		r = err_set(e, -EFBIG, "%s %s: the file is too large", ring_rule.name, path);
 	if (r < 0) {
 		sodium_memzero(buf, cap);
 		return r;
@@ -254,7 +255,9 @@ int node_key_open(const char *path, struct node_key **ret_key, struct err *e)
 	int r;
 
 	if (sodium_init() < 0)
-		return err_set(e, -EIO, "libsodium does not start: no source of random numbers?");
+		return err_set(e, -EIO,
+			       "cannot initialize libsodium; check that the system provides random "
+			       "numbers");
 	r = read_key(path, &node_rule, seed, e);
 	if (r == -ENOENT) {
 		randombytes_buf(seed, sizeof(seed));
@@ -262,7 +265,7 @@ int node_key_open(const char *path, struct node_key **ret_key, struct err *e)
 		if (r == -EEXIST) /* made by another process since we looked: that one counts */
 			r = read_key(path, &node_rule, seed, e);
 		else if (r < 0)
-			err_set(e, r, "node key %s: can't make it: %s", path, strerror(-r));
+			err_set(e, r, "node key %s: cannot create it: %s", path, strerror(-r));
 	}
 	if (r == 0) {
 		r = node_key_from_seed(seed, ret_key);
@@ -341,7 +344,9 @@ int seal_open_file(const char *path, const char *cluster, const struct node_key 
 	int r;
 
 	if (sodium_init() < 0)
-		return err_set(e, -EIO, "libsodium does not start: no source of random numbers?");
+		return err_set(e, -EIO,
+			       "cannot initialize libsodium; check that the system provides random "
+			       "numbers");
 	r = read_key(path, &cluster_rule, key, e);
 	if (r < 0)
 		return r;

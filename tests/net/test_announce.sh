@@ -72,7 +72,7 @@ what_if() {
 		'[1000,false,"fra",1000,0,"nyc",0,1300]' &&
 		like "$(lab_ctl fra-1 plan --kill region:nyc)" '*no service would be affected*' &&
 		like "$(lab_ctl fra-1 plan --kill region:fra --kill region:nyc)" '*ALL NEW FLOWS ARE LOST*' &&
-		like "$(lab_ctl fra-1 plan --kill region:x 2>&1)" '*region:x is not known here*'
+		like "$(lab_ctl fra-1 plan --kill region:x 2>&1)" '*region:x is unknown on this node*'
 }
 ok 'plan says where load would go, and what would break' what_if
 drain() {

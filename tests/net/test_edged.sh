@@ -135,7 +135,7 @@ check "... or is printed" [ "$(ctl 1 keys export)" = "$(cat "$dir/key.new")" ]
 ctl 1 keys export "$dir/key.new" >"$dir/out" 2>&1
 check "... never over a file that is there" [ "$? $(cat "$dir/out")" = "1 edgectl: $dir/key.new: File exists" ]
 setpriv --reuid=1 --regid=nogroup --clear-groups "$edgectl" --socket "$dir/run/n1.sock" keys export >"$dir/out" 2>&1
-check "... nor for who may use edgectl and is not root" [ "$? $(cat "$dir/out")" = "1 edgectl: the cluster's key is for root alone" ]
+check "... nor for who may use edgectl and is not root" [ "$? $(cat "$dir/out")" = "1 edgectl: only root can export the cluster key: run the command with sudo" ]
 check "... and is in no log" [ "$(cat "$dir"/*.log | grep -cFf "$dir/key.new")" -eq 0 ]
 chown nobody "$dir/key.new"
 conf 4 key.new

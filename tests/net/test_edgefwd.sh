@@ -276,7 +276,7 @@ export -f ask
 put hello_and
 check "HELLO is welcomed" contains '[0-9]\.[0-9]' ask
 check "  as the configured user" contains '[0-9]\.[0-9]' as nobody bash -c ask
-check "another user is refused with a reason" contains 'may not speak' as daemon bash -c ask
+check "another user is refused with a reason" contains 'may not connect' as daemon bash -c ask
 check "  and with a line in the log" within 5 logged "peer_refused uid=$(id -u daemon)"
 put printf short
 check "a message of the wrong size is refused" contains 'protocol version' ask

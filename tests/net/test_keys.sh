@@ -44,16 +44,16 @@ OLD=$(keys '.keys[0].id')
 ok 'one key, held by all' lab_wait it 10 says 0 "^$OLD +encrypts +4 of 4 +4 +-" keys list
 lab_kill away edged TERM # it leaves; a killed one would be headless, and count
 ok 'one is away' lab_wait 'its word' 15 lab_state fra-1 away left
-ok 'a key is added' says 0 'it opens' keys add
+ok 'a key is added' says 0 'being sent to all nodes' keys add
 NEW=$(keys ".keys[]|select(.id!=\"$OLD\")|.id")
 lab_kill fra-2 edged KILL
 lab_start fra-2 edged
 ok 'all that live hold it, one restarted meanwhile' lab_wait it 15 held_by '3 of 3'
-ok 'it can not be removed by who seals with it' says 1 'seals with it' keys rm "$OLD"
+ok 'it can not be removed by who seals with it' says 1 'encrypts with the key' keys rm "$OLD"
 logged() { grep -qE "write .*method=keys.$1 .*uid=$(id -u) status=$2" "$LAB_DIR/fra-1/edged.log"; }
 ok 'the log names who did it' logged add 0
 ok '... also what was refused' logged rm '-[0-9]+'
-ok 'it is used' says 0 'all seal' keys use "${NEW:0:6}"
+ok 'it is used' says 0 'now encrypt' keys use "${NEW:0:6}"
 lab_kill fra-3 edged USR1
 lab_start fra-3 edged
 ok 'all seal with it, one restarted meanwhile' lab_wait it 15 sealing 3

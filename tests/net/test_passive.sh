@@ -155,7 +155,7 @@ last_stays() {
 	is_health "$A4" 'failing *' || return 1
 	lab_app_kill b-udp
 	ask udp $VIP 7001
-	grep -q 'eject_refused backend=udp/.* why="it is the last usable one"' "$LAB_DIR"/fra-3/edged.log
+	grep -q 'eject_refused backend=udp/.* why="it is the last usable backend"' "$LAB_DIR"/fra-3/edged.log
 }
 ok 'the last usable one is not taken out by signals' last_stays
 tap_end

@@ -37,7 +37,7 @@ ok 'three tables of one row each' is "$(parts)" '5000-8999 1, 9000-11999 1, 1200
 no_complaint() { is "$(lab_ctl fra-1 --json status | jq -r '.problems[]|select(contains("service game"))')" ''; }
 ok 'nothing is left for the whole, and that is no problem' no_complaint
 ok 'a part that overlaps is refused' eval "! add fra-3 50000 11000-12999"
-overlaps() { like "$(add fra-3 50000 11000-11999 2>&1)" '*backend of fra-2 takes 9000-11999*'; }
+overlaps() { like "$(add fra-3 50000 11000-11999 2>&1)" '*backend of fra-2 serves 9000-11999*'; }
 ok '  and it is said whose part it is' overlaps
 one_service() { [ "$(lab_ctl fra-1 --json stats | jq '[.services[]|select(.service=="game")]|length')" = 1 ]; }
 ok 'counters are the service'\''s, of all its parts' one_service

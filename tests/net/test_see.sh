@@ -50,13 +50,13 @@ ok 'trace: not a VIP is left to the host' not_a_vip
 for_people() {
 	local t
 	t=$(ctl trace udp "$C4:4444" "$V4.1:7") || return 1
-	like "$t" "*edge fra-1*is a VIP*service*echo*hash*row*GRE to fra-2*fra-2 decides the rest*accepted: forwarded*"
+	like "$t" "*edge fra-1*is a VIP*service*echo*hash*row*GRE to fra-2*fra-2 handles the packet next*accepted: forwarded*"
 }
 ok 'trace tells people, step by step' for_people
 elsewhere() {
 	local t
 	t=$(ctl trace udp "$C4:4444" "$V4.1:7" --node fra-2 2>&1)
-	is "$? $t" '1 edgectl: trace: node: this is fra-1: run it on fra-2'
+	is "$? $t" '1 edgectl: trace: this is node fra-1; run the command on fra-2'
 }
 ok "trace of another node's maps is refused" elsewhere
 quiet() {
@@ -174,7 +174,7 @@ restarted() { # edged dies while a capture is on: the new one switches it off
 }
 ok 'a capture does not outlive edged' restarted
 named() {
-	is "$(ctl capture /dev/null --reason nothing 2>&1)" "edgectl: capture: reason: got 'nothing', want one that \`edgectl stats\` shows"
+	is "$(ctl capture /dev/null --reason nothing 2>&1)" "edgectl: capture: unknown reason 'nothing'; \`edgectl stats\` lists the reasons"
 }
 ok 'an unknown reason is refused' named
 tap_end

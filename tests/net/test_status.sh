@@ -43,7 +43,7 @@ fill() { # COUNT more backends
 	printf "[backend dns $(lab_addr4 fra-1):%d]\n" $(seq "$1") >"$LAB_DIR/more.conf"
 	lab_ctl fra-1 apply --yes "$LAB_DIR/more.conf"
 }
-ok 'backends that the maps have no room for are refused' like "$(fill 15 2>&1)" '*no room for backends: 14 of 15 left, 15 wanted*nothing is changed*'
+ok 'backends that the maps have no room for are refused' like "$(fill 15 2>&1)" '*no room for backends: 14 of 15 left, 15 needed*nothing is changed*'
 ok '... those that fit are not' fill 14
 ok '... one more is added, and the answer says that it gets nothing' like "$(lab_ctl fra-1 backend add dns "$(lab_addr4 fra-1):99")" '*gets no packets: no room for backends*'
 ok "... the other node's maps are named" names "node fra-2 (fra) says: the forwarder's maps are not written in full"

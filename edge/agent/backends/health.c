@@ -172,13 +172,15 @@ static const char *eject_refused(const struct own_backend *o)
 			ejected += h && h->health.cause == MODEL_CAUSE_SIGNAL;
 	}
 	if (usable < 2)
-		return "it is the last usable one";
+		return "it is the last usable backend";
 	s = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, o->model.service);
 	if (s)
 		pct = s->service.policy.eject_pct;
 	if (!pct)
 		pct = MODEL_EJECT_PCT;
-	return (ejected + 1) * 100 > total * pct ? "too many are out by signals alone" : NULL;
+	return (ejected + 1) * 100 > total * pct
+		       ? "passive checks have already ejected too many backends"
+		       : NULL;
 }
 
 /* ---- checks */
@@ -346,7 +348,7 @@ static void back(struct own_backend *o)
 		check_signal(o->check, true);
 	else if (o->health.state == MODEL_HEALTH_FAILING)
 		set_health(o, MODEL_HEALTH_PASSING, MODEL_CAUSE_CHECK, uv_hrtime(),
-			   "not checked: what was gone is back");
+			   "not checked: it is present again");
 }
 
 void agent_health_presence(struct own_backend *o)
@@ -469,7 +471,7 @@ void agent_health_tick(struct agent *a)
 		    o->return_ms <= now && !o->gone_text[0]) {
 			o->return_ms = now;
 			set_health(o, MODEL_HEALTH_PASSING, MODEL_CAUSE_CHECK, uv_hrtime(),
-				   "not checked: back on trial");
+				   "not checked: it gets traffic again as a test");
 		}
 		if ((o->health.share_pct && agent_slow_share(o, false) != o->health.share_pct) ||
 		    (is_second && agent_previous_use(o) != o->health.was))

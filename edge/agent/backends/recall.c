@@ -55,7 +55,7 @@ static int adopt(struct agent *a, struct model_backend *b, const struct model_he
 	if (err != -EEXIST)
 		return err;
 	if (!a->cfg.has_lost_records)
-		return lost(r, "its token is another's");
+		return lost(r, "another backend has its token");
 	err = add_with_new_token(a, b, health, &own);
 	return err ? err : put_record(a, own, r, false);
 }

@@ -89,7 +89,7 @@ static int need_maps(const struct agent *a, struct err *e)
 	if (a->diagnostics->ctl)
 		return 0;
 	return err_set(e, -ENOTCONN, "no forwarder: %s",
-		       a->is_fwd_up ? "its switches are not at hand" : a->fwd_text);
+		       a->is_fwd_up ? "its diagnostic maps are not available" : a->fwd_text);
 }
 
 /* ---- histogram */
@@ -141,8 +141,10 @@ int agent_capture_start(struct agent *a, const void *owner, const struct capture
 	if (rc)
 		return rc;
 	if (d->capture)
-		return err_set(e, -EBUSY, "a capture is going on already, since %llu s",
-			       (unsigned long long)(agent_now_ms(a) - d->capture_ms) / 1000);
+		return err_set(
+			e, -EBUSY,
+			"another capture has been running for %llu s; try again when it has ended",
+			(unsigned long long)(agent_now_ms(a) - d->capture_ms) / 1000);
 	rc = capture_open(a->uv, &a->fds, d->ctl, cfg, on_capture_over, a, &d->capture, e);
 	if (rc)
 		return rc;
@@ -158,8 +160,7 @@ int agent_capture_read(struct agent *a, const void *owner, capture_cb cb, void *
 	int rc;
 
 	if (!a->diagnostics->capture || a->diagnostics->capture_owner != owner)
-		return err_set(e, -ENOENT,
-			       "no capture of yours is going on: it was not begun, or it ended");
+		return err_set(e, -ENOENT, "this client has no running capture");
 	rc = capture_read(a->diagnostics->capture, cb, arg);
 	return rc ? err_set(e, rc, "capture: %s", strerror(-rc)) : 0;
 }
@@ -217,7 +218,9 @@ void agent_trace_reply(struct agent *a, const struct fwd_msg *request, const str
 		if (reply->status) {
 			answer_trace(t, reply->status, reply->text, NULL);
 		} else if (reply->data_bytes != sizeof(found)) {
-			answer_trace(t, -EPROTONOSUPPORT, "edgefwd's answer has another size",
+			answer_trace(t, -EPROTONOSUPPORT,
+				     "edgefwd's reply has an unexpected size; restart edgefwd and "
+				     "edged so that their versions match",
 				     NULL);
 		} else {
 			memcpy(&found, reply->data, sizeof(found));

@@ -83,7 +83,7 @@ static int read_maps(struct agent *a, struct plan_state **ret_state, struct err 
 		err = plan_adopt(s, &image, &a->world->view, agent_now_ms(a));
 	if (err) {
 		plan_state_free(s);
-		return err_set(e, err, "can't read back what the maps hold: %s", strerror(-err));
+		return err_set(e, err, "cannot read the BPF maps: %s", strerror(-err));
 	}
 	*ret_state = s;
 	return 0;
@@ -328,7 +328,7 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 			       abi, DP_ABI_VERSION, abi < DP_ABI_VERSION ? "edgefwd" : "edged");
 	err = map_ids(fds, id);
 	if (err)
-		return err_set(e, err, "edgefwd's maps can't be looked at: %s", strerror(-err));
+		return err_set(e, err, "cannot inspect edgefwd's maps: %s", strerror(-err));
 	if (a->mapw && !memcmp(id, a->map_id, sizeof(id))) {
 		close_fds(fds);
 		return 0;
@@ -341,7 +341,7 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 		mapw_close(m);
 		return err ? err_set(e, err, "dp_host can't be read: %s", strerror(-err))
 			   : err_set(e, -EPROTONOSUPPORT,
-				     "the maps say that their layout is %u, this edged writes %u",
+				     "the maps have layout %u, but this edged writes layout %u",
 				     host.abi, DP_ABI_VERSION);
 	}
 	drop_maps(a);

@@ -417,17 +417,17 @@ static void check_room(struct after *f)
 		fault(f, SIZE_MAX, "%s", e.text);
 	if (!agent_tokens_suffice(f->a, backends))
 		fault(f, SIZE_MAX,
-		      "this node has %zu backends, or removed some in the last ten minutes: no "
-		      "room for %zu more",
+		      "this node has %zu backends, and those removed in the last ten minutes also "
+		      "count toward its limit: no room for %zu more",
 		      f->a->own_count, backends);
 	gossip_core_shared(f->a->core, &shared);
 	if (removals > shared.room)
 		fault(f, SIZE_MAX,
-		      "%zu removals: there is room for %zu, until all nodes have seen those "
-		      "before",
+		      "%zu removals: the limit is %zu until all nodes have seen the earlier ones; "
+		      "see edgectl status",
 		      removals, shared.room);
 	if (f->filter_count > DP_FILTER_MAX)
-		fault(f, SIZE_MAX, "%zu filters: want at most %u", f->filter_count, DP_FILTER_MAX);
+		fault(f, SIZE_MAX, "%zu filters: the limit is %u", f->filter_count, DP_FILTER_MAX);
 	free(want);
 }
 
@@ -441,7 +441,7 @@ static void check_pruned(struct after *f)
 
 		if (d->kind == MODEL_KIND_BACKEND && find_present(f->a, d, &was, &own) &&
 		    is_same(d, &was) && !service_after(f, d->backend.service))
-			fault(f, i, "its service %s would go: no file declares it",
+			fault(f, i, "its service %s would be removed, because no file declares it",
 			      d->backend.service);
 	}
 }
@@ -493,7 +493,7 @@ static void check(struct after *f)
 		if (!c->is)
 			continue;
 		if (f->p->file && c->is->kind != MODEL_KIND_BACKEND) {
-			fault(f, c->want, "want backends of this node alone in these files");
+			fault(f, c->want, "these files may declare only backends of this node");
 		} else if (c->is->kind == MODEL_KIND_SERVICE) {
 			check_service(f, c);
 		} else if (c->is->kind == MODEL_KIND_BACKEND) {

@@ -141,7 +141,8 @@ static void let_go(struct agent *a, const struct model_declared *d, struct doing
 	err = agent_backend_forget(a, key);
 	if (err)
 		snprintf(doing->text + len, sizeof(doing->text) - len,
-			 "; the drain of %s stays on record: %s", key, agent_ops_del_error(err));
+			 "; the drain of %s could not be cleared: %s", key,
+			 agent_ops_del_error(err));
 }
 
 static void say_count(const struct agent *a, const struct agent_changes *c, struct doing *doing)
@@ -160,8 +161,8 @@ static void say_count(const struct agent *a, const struct agent_changes *c, stru
 		 c->count == 1 ? "" : "s");
 	if (odd)
 		snprintf(doing->text, sizeof(doing->text),
-			 "%zu change%s made; vip %s of service %s is in no vip_prefix of this "
-			 "node: it won't announce it",
+			 "%zu change%s made; vip %s of service %s is outside this node's "
+			 "vip_prefix, so this node will not announce it",
 			 c->count, c->count == 1 ? "" : "s", ip_text(odd, ip), s->name);
 }
 

@@ -14,8 +14,8 @@ static int refuse_quic_id(const struct model_backend *b, const struct model_back
 {
 	char ip[IP_TEXT_MAX];
 
-	return err_set(e, -EEXIST, "quic id %08x is that of node %s's backend %s:%u", b->quic_id,
-		       node, ip_text(&has->addr, ip), has->port);
+	return err_set(e, -EEXIST, "quic id %08x is already used by node %s's backend %s:%u",
+		       b->quic_id, node, ip_text(&has->addr, ip), has->port);
 }
 
 static bool is_other_part(const struct model_backend *a, const struct model_backend *b)
@@ -39,8 +39,8 @@ int agent_backend_clash(const struct agent *a, const struct model_backend *b,
 		return 0;
 	if (is_other_part(has, b))
 		return err_set(e, -EINVAL,
-			       "ports %u-%u: a backend of %s takes %u-%u: want the same part, or "
-			       "one beside it",
+			       "ports %u-%u: a backend of %s serves %u-%u; use the same range, or "
+			       "one that does not overlap it",
 			       b->ports.lo, b->ports.hi,
 			       strcmp(node, a->cfg.self.name) ? node : "this node", has->ports.lo,
 			       has->ports.hi);
@@ -66,7 +66,8 @@ static int check_part(const struct model_service *s, const struct model_backend 
 		hi = b->ports.hi;
 	if (b->port + (hi - lo) > 65535)
 		return err_set(e, -EINVAL,
-			       "port %u: the service's ports %u to %u would go beyond 65535",
+			       "port %u: the service's ports %u to %u would map to ports above "
+			       "65535; choose a lower port",
 			       b->port, lo, hi);
 	return 0;
 }
@@ -89,10 +90,12 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 	int err;
 
 	if (!s)
-		return err_set(e, -ENOENT, "there is no service %s", b->service);
+		return err_set(e, -ENOENT, "there is no service %s; add the service first",
+			       b->service);
 	if (!b->port || !b->weight || b->weight > MODEL_WEIGHT_MAX)
 		return err_set(e, -EINVAL,
-			       "backend port %u weight %u: want a port, and a weight of 1 to %d",
+			       "backend port %u weight %u: expected a port above 0 and a weight of "
+			       "1 to %d",
 			       b->port, b->weight, MODEL_WEIGHT_MAX);
 	err = agent_backend_fits(b, s, e);
 	if (!err)
@@ -112,9 +115,9 @@ static int check_new(struct agent *a, const struct model_backend *b, struct err 
 	agent_ops_refresh(a); /* first: facts may go with it */
 	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
 	if (model_backend_key(b, key))
-		return err_set(e, -EINVAL, "%s: no valid backend", b->service);
+		return err_set(e, -EINVAL, "%s: not a valid backend", b->service);
 	if (v && agent_own_find(a, key))
-		return err_set(e, -EEXIST, "backend %s exists already on this node", key);
+		return err_set(e, -EEXIST, "backend %s already exists on this node", key);
 	err = agent_backend_check(a, b, v ? &v->service : NULL, e);
 	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
 	while (!err && (has = route_walk_next(&walk)))
@@ -141,11 +144,10 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 	copy.is_draining = false;
 	err = agent_token_new(a, &copy.token);
 	if (err)
-		return err_set(
-			e, err,
-			"this node has %u backends, or removed some in the last ten minutes: no "
-			"token is free",
-			(unsigned)a->own_count);
+		return err_set(e, err,
+			       "this node has no room for another backend: it has %u, and those "
+			       "removed in the last ten minutes also count",
+			       (unsigned)a->own_count);
 	err = agent_own_add(a, &copy, &unknown, ret_own);
 	if (err)
 		return err_set(e, err, "backend can't be added: %s", strerror(-err));
@@ -220,14 +222,18 @@ static int find_named(struct agent *a, const char *spec, struct named *ret_named
 	if (!strcmp(n.node, a->cfg.self.name)) {
 		n.own = agent_own_find(a, n.key);
 		*ret_named = n;
-		return n.own ? 0 : err_set(e, -ENOENT, "this node has no backend %s", n.key);
+		return n.own ? 0
+			     : err_set(e, -ENOENT,
+				       "this node has no backend %s; see edgectl backend list",
+				       n.key);
 	}
 	route_walk_begin(&walk, a->world->routes, view, b.service);
 	while ((has = route_walk_next(&walk)))
 		if (has->backend.port == b.port && ip_equal(&has->backend.addr, &b.addr) &&
 		    !strcmp(view->node[has->node_idx].node.name, n.node))
 			return 0;
-	return err_set(e, -ENOENT, "node %s has no backend %s", n.node, n.key);
+	return err_set(e, -ENOENT, "node %s has no backend %s; see edgectl backend list", n.node,
+		       n.key);
 }
 
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
@@ -242,7 +248,7 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 		err_set(&e, -EPERM, "backend %s belongs to node %s: remove it there, or drain it",
 			n.key, n.node);
 	else if (!e.code && n.own->model.is_from_file)
-		err_set(&e, -EPERM, "backend %s comes from %s: take it out there and reload edged",
+		err_set(&e, -EPERM, "backend %s comes from %s: remove it there and reload edged",
 			n.key, agent_own_file(n.own));
 	if (e.code) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
@@ -257,7 +263,7 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 		agent_own_remove(a, n.own);
 	err = agent_backend_forget(a, n.key);
 	if (err)
-		agent_ops_note(a, arg, "its drain stays on record", err);
+		agent_ops_note(a, arg, "its drain could not be cleared", err);
 	agent_pump(a);
 }
 
@@ -342,8 +348,9 @@ void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, ag
 	}
 	was = n.own->model.weight;
 	n.own->model.weight = (uint16_t)weight;
-	snprintf(text, sizeof(text), "backend %s has weight %u now, had %u%s%s", n.key, weight, was,
-		 n.own->model.is_from_file ? "; the next reload sets it as in " : "",
+	snprintf(text, sizeof(text), "backend %s now has weight %u (was %u)%s%s", n.key, weight,
+		 was,
+		 n.own->model.is_from_file ? "; the next reload restores the weight from " : "",
 		 n.own->model.is_from_file ? agent_own_file(n.own) : "");
 	if (put_backend(n.own, text, cb, arg))
 		n.own->model.weight = was;
@@ -416,7 +423,8 @@ void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 		return;
 	}
 	snprintf(text, sizeof(text), "backend %s/%s %s%s", n.node, n.key,
-		 is_drained ? "drains" : "serves again", is_timed ? ", for a time" : "");
+		 is_drained ? "is draining" : "is no longer drained",
+		 is_timed ? " until the drain expires" : "");
 	/* Only an override can expire, so a drain with an expiry is an override alone. */
 	if (n.own && !n.own->model.is_draining && is_drained && !is_timed)
 		drain_own(n.own, override, order, text, cb, arg);

@@ -40,8 +40,8 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 	agent_drain_key(scope, name, key);
 	stands = agent_override_stands(a, key, now_s);
 	if (is_drained && !is_known(a, scope, name)) {
-		agent_ops_refuse(cb, arg, -ENOENT, "%s %s: not known; edgectl node list names all",
-				 noun, name);
+		agent_ops_refuse(cb, arg, -ENOENT, "there is no %s %s; see edgectl node list", noun,
+				 name);
 		return;
 	}
 	if (!is_drained && !stands) {
@@ -49,12 +49,12 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 		return;
 	}
 	if (!is_drained) {
-		snprintf(text, sizeof(text), "%s %s serves again", noun, name);
+		snprintf(text, sizeof(text), "%s %s is no longer drained", noun, name);
 		(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, NULL, 0, text, cb, arg);
 		return;
 	}
-	snprintf(text, sizeof(text), "%s %s drains%s", noun, name,
-		 order->seconds ? ", for a time" : "");
+	snprintf(text, sizeof(text), "%s %s is draining%s", noun, name,
+		 order->seconds ? " until the drain expires" : "");
 	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf, agent_drain_encode(order, buf),
 			       text, cb, arg);
 }

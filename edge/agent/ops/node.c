@@ -24,21 +24,20 @@ static int find_member(const struct agent *a, const char *name, struct gossip_me
 	}
 	if (found > 1)
 		return err_set(e, -EINVAL,
-			       "node %s: %zu have this name; give the id (edgectl "
-			       "--json node list)",
+			       "node %s: %zu nodes have this name; use the id from edgectl --json "
+			       "node list",
 			       name, found);
 	if (!found && agent_regions_find(a, name, &m)) {
 		/* Where nobody is left, nobody there can be asked. */
 		if (!m.is_removed && m.state != GOSSIP_DEAD)
 			return err_set(e, -EXDEV,
-				       "node %s is of region %s, which this node knows by its "
-				       "summary alone: ask a node there",
+				       "node %s is in region %s, of which this node has only a "
+				       "summary; run the command in that region",
 				       name, m.region);
 		*ret_member = m;
 		found = 1;
 	}
-	return found ? 0
-		     : err_set(e, -ENOENT, "node %s: not known; edgectl node list names all", name);
+	return found ? 0 : err_set(e, -ENOENT, "there is no node %s; see edgectl node list", name);
 }
 
 static int may_go(const struct gossip_member *m, struct err *e)
@@ -47,8 +46,10 @@ static int may_go(const struct gossip_member *m, struct err *e)
 	case GOSSIP_ALIVE:
 	case GOSSIP_HEADLESS:
 	case GOSSIP_SUSPECT:
-		return err_set(e, -EBUSY, "node %s lives: stop its edged first, or drain it",
-			       m->name);
+		return err_set(
+			e, -EBUSY,
+			"node %s is still running: stop its edged first, or drain it instead",
+			m->name);
 	case GOSSIP_DEAD:
 	case GOSSIP_LEFT:
 		break;
@@ -77,7 +78,7 @@ static void forget_orders(struct agent *a, const struct gossip_member *gone, con
 			err = gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE,
 					      f->id.key, true);
 	if (err && err != -ENOENT)
-		agent_ops_note(a, arg, "its drains stay on record", err);
+		agent_ops_note(a, arg, "its drains could not be cleared", err);
 	agent_pump(a);
 }
 
@@ -92,7 +93,8 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	int len;
 
 	if (!find_member(a, name, &m, &e) && m.is_self)
-		err_set(&e, -EPERM, "node %s is this one: remove it on another", m.name);
+		err_set(&e, -EPERM, "node %s cannot remove itself: run the command on another node",
+			m.name);
 	if (!e.code && !m.is_removed)
 		(void)may_go(&m, &e); /* e tells */
 	if (e.code) {
@@ -104,7 +106,8 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 		return;
 	}
 	agent_id_text(&m.id, key);
-	snprintf(text, sizeof(text), "node %s removed: its records are void everywhere", m.name);
+	snprintf(text, sizeof(text), "node %s removed; all nodes now ignore it and its backends",
+		 m.name);
 	removal = agent_peers_removal(a, &m.id);
 	len = model_removal_encode(&removal, order->author, order->reason, buf, sizeof(buf));
 	if (!agent_ops_commit(a, RECORD_KIND_REMOVAL, key, buf, len, text, cb, arg))
@@ -126,6 +129,7 @@ void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *ar
 		return;
 	}
 	agent_id_text(&m.id, key);
-	snprintf(text, sizeof(text), "node %s counts again; its records come from itself", m.name);
+	snprintf(text, sizeof(text), "node %s restored; its backends return when it reconnects",
+		 m.name);
 	(void)agent_ops_commit(a, RECORD_KIND_REMOVAL, key, NULL, 0, text, cb, arg);
 }

@@ -25,8 +25,8 @@ void agent_ops_stored(int status, void *arg)
 
 	if (a && status) {
 		agent_log("error", "not_durable", "error=\"%s\"", strerror(-status));
-		snprintf(op->text, sizeof(op->text), "accepted, not durable: the store says %s",
-			 strerror(-status));
+		snprintf(op->text, sizeof(op->text),
+			 "accepted, not durable: the database write failed: %s", strerror(-status));
 	}
 	if (a)
 		agent_pump(a);
@@ -79,7 +79,8 @@ struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
 const char *agent_ops_del_error(int err)
 {
 	if (err == -ENOSPC)
-		return "too many deletions wait until every node has seen them; see edgectl status";
+		return "too many deletions have not yet been confirmed by every node; see edgectl "
+		       "status";
 	return agent_record_error(err);
 }
 

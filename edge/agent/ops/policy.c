@@ -31,7 +31,8 @@ void agent_service_set(struct agent *a, const char *name, const char *const *pol
 	agent_pump(a); /* a change made just now, whose answer is not out yet, is kept */
 	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name);
 	if (!v) {
-		agent_ops_refuse(cb, arg, -ENOENT, "there is no service %s", name);
+		agent_ops_refuse(cb, arg, -ENOENT,
+				 "there is no service %s; see edgectl service list", name);
 		return;
 	}
 	s = v->service;
@@ -81,18 +82,20 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 
 	agent_pump(a);
 	if (f->service[0] && !agent_fact_find(a, NULL, MODEL_KIND_SERVICE, f->service)) {
-		agent_ops_refuse(cb, arg, -ENOENT, "there is no service %s", f->service);
+		agent_ops_refuse(cb, arg, -ENOENT,
+				 "there is no service %s; see edgectl service list", f->service);
 		return;
 	}
 	v = agent_fact_find(a, NULL, MODEL_KIND_FILTER, model_filter_key(f, key));
 	count = agent_filters_count(a, NULL, 0);
 	if (!v && count >= DP_FILTER_MAX) {
-		agent_ops_refuse(cb, arg, -ENOSPC, "there are %zu filters, and no more fit", count);
+		agent_ops_refuse(cb, arg, -ENOSPC,
+				 "the limit of %zu filters is reached; remove one first", count);
 		return;
 	}
 	snprintf(text, sizeof(text), "%s is %s for %s%s", ip_prefix_text(&f->prefix, prefix), verb,
 		 whose(f->service, who),
-		 v && v->filter.verb != f->verb ? "; it was the other way round before" : "");
+		 v && v->filter.verb != f->verb ? "; this replaces the opposite filter" : "");
 	(void)agent_ops_commit(a, MODEL_KIND_FILTER, key, buf,
 			       model_filter_encode(f, buf, sizeof(buf)), text, cb, arg);
 }
@@ -108,11 +111,11 @@ void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefi
 	model_filter_key(&f, key);
 	ip_prefix_text(prefix, ip);
 	if (!agent_fact_find(a, NULL, MODEL_KIND_FILTER, key)) {
-		agent_ops_refuse(cb, arg, -ENOENT, "%s is not on the list of %s", ip,
+		agent_ops_refuse(cb, arg, -ENOENT, "there is no filter on %s for %s", ip,
 				 whose(service, who));
 		return;
 	}
-	snprintf(text, sizeof(text), "%s is off the list of %s", ip, whose(service, who));
+	snprintf(text, sizeof(text), "removed the filter on %s for %s", ip, whose(service, who));
 	(void)agent_ops_commit(a, MODEL_KIND_FILTER, key, NULL, 0, text, cb, arg);
 }
 

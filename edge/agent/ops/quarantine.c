@@ -27,5 +27,6 @@ int agent_quarantine_release(struct agent *a, const char *spec, struct err *e)
 			agent_kick(a, true);
 		return 0;
 	}
-	return err_set(e, -ENOENT, "nothing of that name is in quarantine: %.150s", spec);
+	return err_set(e, -ENOENT, "%.130s is not in quarantine; see edgectl quarantine list",
+		       spec);
 }

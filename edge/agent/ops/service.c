@@ -63,7 +63,8 @@ static int check_vips(const struct agent *a, const struct model_service *s, stru
 	for (size_t i = 0; i < s->vip_count; i++) {
 		ip_text(&s->vip[i], ip);
 		if (!ip_is_unicast(&s->vip[i]))
-			return err_set(e, -EINVAL, "vip %s: want one unicast address, not loopback",
+			return err_set(e, -EINVAL,
+				       "vip %s: expected a unicast address other than loopback",
 				       ip);
 		for (size_t k = 0; k < i; k++)
 			if (ip_equal(&s->vip[i], &s->vip[k]))
@@ -86,9 +87,10 @@ static int check_ports(const struct model_service *s, struct err *e)
 
 		if (!p->ports.lo || p->ports.lo > p->ports.hi ||
 		    p->ports.hi - p->ports.lo >= MODEL_RANGE_MAX)
-			return err_set(e, -EINVAL,
-				       "port %s: want 1 to 65535, at most %d in a range",
-				       port_text(p, one), MODEL_RANGE_MAX);
+			return err_set(
+				e, -EINVAL,
+				"port %s: expected 1 to 65535, and at most %d ports in a range",
+				port_text(p, one), MODEL_RANGE_MAX);
 		for (size_t k = 0; k < i; k++)
 			if (ports_overlap(p, &s->port[k]))
 				return err_set(e, -EINVAL, "ports %s and %s overlap",
@@ -119,7 +121,7 @@ static int check_new(const struct agent *a, const struct model_service *s, struc
 
 	for (size_t i = 0; !err && i < view->service_count; i++) {
 		if (!strcmp(view->service[i].name, s->name))
-			err = err_set(e, -EEXIST, "service %s exists already", s->name);
+			err = err_set(e, -EEXIST, "service %s already exists", s->name);
 		else
 			err = agent_service_clash(s, &view->service[i], e);
 	}
@@ -165,8 +167,8 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 			 room.text);
 	else if (odd)
 		snprintf(text, sizeof(text),
-			 "service %s added; vip %s is in no vip_prefix of this node: it won't "
-			 "announce it",
+			 "service %s added; vip %s is outside this node's vip_prefix, so this node "
+			 "will not announce it",
 			 s->name, ip_text(odd, ip));
 	else
 		snprintf(text, sizeof(text), "service %s added", s->name);
@@ -183,7 +185,8 @@ void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg)
 	agent_ops_refresh(a);
 	if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name) &&
 	    !agent_record_get(a, MODEL_KIND_SERVICE, name, &r)) {
-		agent_ops_refuse(cb, arg, -ENOENT, "there is no service %s", name);
+		agent_ops_refuse(cb, arg, -ENOENT,
+				 "there is no service %s; see edgectl service list", name);
 		return;
 	}
 	for (size_t i = 0; i < a->world->view.backend_count; i++)
@@ -192,10 +195,9 @@ void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg)
 	len = (size_t)snprintf(text, sizeof(text), "service %s removed", name);
 	if (left)
 		len += (size_t)snprintf(text + len, sizeof(text) - len,
-					"; its %zu backend%s stay recorded at their nodes", left,
-					left == 1 ? "" : "s");
+					"; edgectl backend list still shows its %zu backend%s",
+					left, left == 1 ? "" : "s");
 	if (filters)
-		snprintf(text + len, sizeof(text) - len, "; its filters (%zu) stay listed",
-			 filters);
+		snprintf(text + len, sizeof(text) - len, "; its filters (%zu) are kept", filters);
 	(void)agent_ops_commit(a, MODEL_KIND_SERVICE, name, NULL, 0, text, cb, arg);
 }

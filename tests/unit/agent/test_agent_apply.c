@@ -111,8 +111,8 @@ static void test_apply_when_a_vip_is_outside_then_says_so(void **state)
 	want[1] = of_service("odd", "203.0.113.9", 53);
 	assert_int_equal(apply(want, 2, false, NULL), 2);
 	assert_string_equal(answer.text,
-			    "2 changes made; vip 203.0.113.9 of service odd is in no vip_prefix of "
-			    "this node: it won't announce it");
+			    "2 changes made; vip 203.0.113.9 of service odd is outside this node's "
+			    "vip_prefix, so this node will not announce it");
 	node_stop(*state);
 }
 
@@ -130,7 +130,7 @@ static void test_apply_when_something_is_wrong_then_nothing_changes(void **state
 	want[4] = of_backend("dns", 5353);
 	apply(want, 5, false, NULL);
 	assert_non_null(strstr(faults, "1: vip 198.51.100.1 udp/53 belongs to service dns\n"));
-	assert_non_null(strstr(faults, "2: there is no service nope\n"));
+	assert_non_null(strstr(faults, "2: there is no service nope; add the service first\n"));
 	assert_non_null(strstr(faults, "4: is declared twice\n"));
 	assert_int_equal(known("dns")->policy.pps, 0);
 	assert_null(known("web"));
@@ -142,7 +142,8 @@ static void test_apply_when_something_is_wrong_then_nothing_changes(void **state
 	assert_string_equal(faults, "0: 10.80.0.1 is IPv4, but service dns has no IPv4 VIP\n");
 	/* Nor go under one that stays. */
 	apply(&want[3], 1, true, NULL);
-	assert_string_equal(faults, "0: its service dns would go: no file declares it\n");
+	assert_string_equal(faults,
+			    "0: its service dns would be removed, because no file declares it\n");
 	node_stop(*state);
 }
 
@@ -206,7 +207,7 @@ static void test_apply_when_no_more_deletions_fit_then_nothing_changes(void **st
 	tombstones = &current->agent->core->shared_tombstones;
 	*tombstones += CORE_SHARED_TOMBSTONES_MAX - 1;
 	apply(&want[2], 1, true, NULL);
-	assert_non_null(strstr(faults, "2 removals: there is room for 1"));
+	assert_non_null(strstr(faults, "2 removals: the limit is 1"));
 	assert_null(known("new"));
 	assert_non_null(known("web"));
 	*tombstones -= CORE_SHARED_TOMBSTONES_MAX - 1;
@@ -223,7 +224,7 @@ static void test_apply_when_a_file_declares_then_it_is_the_files(void **state)
 	node_ready(*state);
 	want[0] = of_backend("dns", 5353);
 	apply(want, 1, true, file);
-	assert_string_equal(faults, "0: there is no service dns\n");
+	assert_string_equal(faults, "0: there is no service dns; add the service first\n");
 	want[2] = of_service("dns", "198.51.100.1", 53);
 	assert_int_equal(apply(&want[2], 1, false, NULL), 1);
 	apply(&want[2], 1, true, file);
@@ -233,7 +234,7 @@ static void test_apply_when_a_file_declares_then_it_is_the_files(void **state)
 	assert_int_equal(apply(want, 1, true, file), 0);
 
 	agent_backend_rm(current->agent, "dns/10.80.0.1:5353", on_answer, NULL);
-	expect(-EPERM, "comes from /etc/edge/services.d/dns.conf: take it out there and reload");
+	expect(-EPERM, "comes from /etc/edge/services.d/dns.conf: remove it there and reload");
 	want[0].backend.weight = 5;
 	apply(want, 1, false, NULL);
 	assert_string_equal(faults, "0: comes from /etc/edge/services.d/dns.conf: change it there "

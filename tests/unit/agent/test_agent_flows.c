@@ -93,7 +93,7 @@ static void test_reply_when_a_drain_is_named_then_confirms_it_only_once_written(
 	pump();
 	assert_true(has_final_reply());
 	assert_false(last_sent().has_drain);
-	expect(0, "drains");
+	expect(0, "is draining");
 	agent_ops_refresh(current->agent);
 	assert_true(has_final_reply());
 	assert_true(last_sent().has_drain);
@@ -212,12 +212,12 @@ static void drain(uint64_t seconds, const char *part)
 static void test_drain_when_repeated_then_the_last_expiry_counts(void **state)
 {
 	start_with_backend(*state);
-	drain(0, "drains");
-	drain(600, "drains, for a time");
+	drain(0, "is draining");
+	drain(600, "is draining until the drain expires");
 	turn_until(is_own_flag_clear);
 	assert_true(stands_in(0));
 	assert_false(stands_in(600));
-	drain(0, "drains");
+	drain(0, "is draining");
 	assert_true(stands_in(600));
 	drain(0, "nothing to change");
 	node_stop(*state);

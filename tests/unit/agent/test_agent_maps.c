@@ -73,7 +73,7 @@ static void test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry(
 	add_service(&s, 0, "");
 	b = backend("voice", "10.80.0.1", 65000);
 	b.ports = part[0];
-	add_backend(&b, -EINVAL, "5000 to 5999 would go beyond 65535");
+	add_backend(&b, -EINVAL, "5000 to 5999 would map to ports above 65535");
 	b.ports = (struct ip_port_range){7000, 7999};
 	add_backend(&b, -EINVAL, "ports 7000-7999: service voice has none of them");
 	b = backend("voice", "10.80.0.1", 20000);
@@ -81,7 +81,7 @@ static void test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry(
 	add_backend(&b, 0, "added");
 	b = backend("voice", "10.80.0.1", 30000);
 	b.ports = (struct ip_port_range){5500, 6999};
-	add_backend(&b, -EINVAL, "takes 5000-5999");
+	add_backend(&b, -EINVAL, "serves 5000-5999");
 	b.ports = part[1];
 	add_backend(&b, 0, "added");
 	agent_look(current->agent, &v);

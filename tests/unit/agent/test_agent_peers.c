@@ -256,7 +256,7 @@ static void test_removal_when_all_restarts_then_it_holds_until_restored(void **s
 	publish(&c, 3, "10.80.0.3", NULL);
 	(void)member("b", "10.80.0.2", GOSSIP_DEAD);
 	agent_node_restore(current->agent, "b", on_answer, NULL);
-	expect(0, "counts again");
+	expect(0, "restored");
 	settle();
 	assert_true(has(2, "10.80.0.2"));
 	node_stop(*state);

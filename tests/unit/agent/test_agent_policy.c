@@ -171,7 +171,7 @@ static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void 
 	assert_int_equal(on_list("dns", "192.0.2.0/24"), DP_FILTER_DENY);
 	assert_int_equal(svc_of("dns")->flags, DP_SVC_GATE | DP_SVC_FILTER);
 	assert_int_equal(maps->flags, 0);
-	add_filter("dns", "192.0.2.0/24", DP_FILTER_ALLOW, 0, "the other way round before");
+	add_filter("dns", "192.0.2.0/24", DP_FILTER_ALLOW, 0, "replaces the opposite filter");
 	add_filter("", "2001:db8::/32", DP_FILTER_DENY, 0,
 		   "2001:db8::/32 is denied for every service");
 	settle();
@@ -183,16 +183,16 @@ static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void 
 		n++;
 	assert_int_equal(n, 2);
 	add_filter("nope", "192.0.2.0/24", DP_FILTER_DENY, -ENOENT, "no service nope");
-	rm_filter("dns", "192.0.3.0/24", -ENOENT, "192.0.3.0/24 is not on the list of service dns");
-	rm_filter("dns", "192.0.2.0/24", 0, "is off the list of service dns");
-	rm_filter("", "2001:db8::/32", 0, "is off the list of every service");
+	rm_filter("dns", "192.0.3.0/24", -ENOENT, "no filter on 192.0.3.0/24 for service dns");
+	rm_filter("dns", "192.0.2.0/24", 0, "for service dns");
+	rm_filter("", "2001:db8::/32", 0, "for every service");
 	settle();
 	assert_int_equal(maps->set[MAPW_FILTER].count, 0);
 	assert_int_equal(svc_of("dns")->flags, 0);
 	assert_int_equal(maps->flags, 0);
 	add_filter("dns", "192.0.2.0/24", DP_FILTER_DENY, 0, "");
 	agent_service_rm(current->agent, "dns", on_answer, NULL);
-	expect(0, "service dns removed; its filters (1) stay listed");
+	expect(0, "service dns removed; its filters (1) are kept");
 	node_stop(*state);
 }
 
@@ -241,8 +241,9 @@ static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **
 	add_filter("dns", "10.0.33.0/24", DP_FILTER_DENY, 0, "");
 	v = settle();
 	assert_int_equal(v.problem_count, 1);
-	assert_non_null(strstr(v.problem[0], "not written in full: filters: 33 are wanted, the map "
-					     "has room for 32"));
+	assert_non_null(
+		strstr(v.problem[0],
+		       "not written in full: filters: 33 are needed, but the map holds only 32"));
 	assert_int_equal(maps->set[MAPW_FILTER].count, 32);
 	/* Other changes go on. */
 	set_policy("dns", "pps=9", 0, "");
@@ -293,7 +294,8 @@ static void test_quic_when_on_then_ids_name_backends(void **state)
 	add_backend(&a, 0, "");
 	add_backend(&b, 0, "");
 	c.quic_id = 0xa1b2c3d4;
-	add_backend(&c, -EEXIST, "quic id a1b2c3d4 is that of node a's backend 10.80.0.1:444");
+	add_backend(&c, -EEXIST,
+		    "quic id a1b2c3d4 is already used by node a's backend 10.80.0.1:444");
 	settle();
 	assert_int_equal(set->count, 0);
 	set_policy("h3", "quic=on", 0, "quic=on");

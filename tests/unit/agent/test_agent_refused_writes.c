@@ -7,7 +7,7 @@
 
 #define BACKEND "web/10.80.0.1:80"
 #define OVERRIDE "backend/a/" BACKEND
-#define NO_ROOM "too many deletions wait"
+#define NO_ROOM "too many deletions have not yet been confirmed"
 #define UNKNOWN_KIND 100 /* shared, and of no meaning to the agent */
 
 static void start_with_backend(struct node *n)
@@ -64,9 +64,9 @@ static void test_ops_when_deletions_have_run_out_then_each_says_so(void **state)
 	assert_int_equal(gossip_core_put(current->core, now_ms, MODEL_KIND_OVERRIDE, "node/b", buf,
 					 (size_t)len, true),
 			 0);
-	drain(true, 0, "drains");
+	drain(true, 0, "is draining");
 	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
-	expect(0, "drains");
+	expect(0, "is draining");
 	use_up_deletions();
 	drain(false, -ENOSPC, "stays drained: " NO_ROOM);
 	assert_true(is_draining());
@@ -76,9 +76,9 @@ static void test_ops_when_deletions_have_run_out_then_each_says_so(void **state)
 	agent_service_rm(current->agent, "web", on_answer, NULL);
 	expect(-ENOSPC, NO_ROOM);
 	agent_backend_rm(current->agent, BACKEND, on_answer, NULL);
-	expect(0, "removed; its drain stays on record: " NO_ROOM);
+	expect(0, "removed; its drain could not be cleared: " NO_ROOM);
 	agent_node_rm(current->agent, "b", &by_me, on_answer, NULL);
-	expect(0, "its drains stay on record: " NO_ROOM);
+	expect(0, "its drains could not be cleared: " NO_ROOM);
 	agent_node_restore(current->agent, "b", on_answer, NULL);
 	expect(-ENOSPC, NO_ROOM);
 	node_stop(*state);
@@ -92,10 +92,10 @@ static void test_drain_when_one_of_its_two_writes_fails_then_the_answer_is_true(
 	assert_false(is_draining());
 	assert_false(has_override(OVERRIDE));
 	sign_fails = 2;
-	drain(true, 0, "drains; author and reason are not recorded");
+	drain(true, 0, "is draining; author and reason are not recorded");
 	assert_true(is_draining());
-	drain(false, 0, "serves again");
-	drain(true, 0, "drains");
+	drain(false, 0, "no longer drained");
+	drain(true, 0, "is draining");
 	sign_fails = 1;
 	drain(false, -EIO, "stays drained");
 	assert_true(is_draining());

@@ -84,7 +84,7 @@ static void test_undrain_when_the_backend_is_unknown_then_the_order_goes(void **
 	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", true, &by_me, on_answer, NULL);
 	expect(-ENOENT, "node b has no backend");
 	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
-	expect(0, "serves again");
+	expect(0, "no longer drained");
 	assert_false(is_ordered("backend/b/web/10.0.0.1:80"));
 	agent_backend_drain(current->agent, "b/web/10.0.0.1:80", false, &by_me, on_answer, NULL);
 	expect(-ENOENT, "node b has no backend");
@@ -107,9 +107,9 @@ static void test_node_rm_when_dead_then_void_until_restored(void **state)
 	order("node/bb");
 	order("backend/b/web/10.0.0.1:80");
 	assert_int_equal(gossip_core_load_record(current->core, &r), 0);
-	rm("nobody", -ENOENT, "node nobody: not known");
-	rm("a", -EPERM, "is this one");
-	rm("c", -EBUSY, "node c lives");
+	rm("nobody", -ENOENT, "there is no node nobody");
+	rm("a", -EPERM, "cannot remove itself");
+	rm("c", -EBUSY, "node c is still running");
 	restore("b", 0, "nothing to change");
 	rm("b", 0, "node b removed");
 	assert_false(is_ordered("node/b")); /* the next machine of that name isn't drained */
@@ -119,12 +119,12 @@ static void test_node_rm_when_dead_then_void_until_restored(void **state)
 	assert_true(gossip_core_member_get(current->core, &dead.id, &dead));
 	assert_true(dead.is_removed);
 	rm("b", 0, "nothing to change");
-	restore("b", 0, "counts again");
+	restore("b", 0, "restored");
 	assert_int_equal(gossip_core_load_record(current->core, &r), 0);
 	assert_true(gossip_core_get_record(current->core, &dead.id, 40, "x", &got));
 	/* Two of one name: by id. */
 	assert_int_equal(gossip_core_load_member(current->core, &twin), 0);
-	rm("b", -EINVAL, "2 have this name");
+	rm("b", -EINVAL, "2 nodes have this name");
 	for (size_t i = 0; i < NODE_ID_BYTES; i++)
 		snprintf(id + 2 * i, 3, "%02x", twin.id.b[i]);
 	rm(id, 0, "node b removed");

@@ -205,11 +205,11 @@ static void test_filter_and_drain_when_repeated_then_unknown_fields_stay(void **
 	assert_int_equal(count_in(MODEL_KIND_FILTER, key, UNKNOWN), 1);
 
 	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
-	expect(0, "drains");
+	expect(0, "is draining");
 	add_pair(MODEL_KIND_OVERRIDE, "region/r1", "", UNKNOWN);
 	order.reason = "second";
 	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
-	expect(0, "drains");
+	expect(0, "is draining");
 	assert_int_equal(count_in(MODEL_KIND_OVERRIDE, "region/r1", "second"), 1);
 	assert_int_equal(count_in(MODEL_KIND_OVERRIDE, "region/r1", UNKNOWN), 1);
 	node_stop(*state);

@@ -199,7 +199,7 @@ static void test_lists_when_asked_then_show_their_part(void **state)
 		  "\"row_ms\"=>2000}");
 	a = (struct ctl_args){0};
 	set(&a, "node.show", CTL_A_name, "x1");
-	must_refuse("node.show", &a, -ENOENT, "no node is called x1");
+	must_refuse("node.show", &a, -ENOENT, "there is no node x1; see edgectl node list");
 	a = (struct ctl_args){0};
 	must_have(ask("service.list", NULL),
 		  "\"regions\"=>[{\"region\"=>\"sin\", \"usable\"=>0, \"backends\"=>1}, "
@@ -212,7 +212,8 @@ static void test_lists_when_asked_then_show_their_part(void **state)
 	must_have(ask("backend.list", &a), "{\"backends\"=>[], ");
 	a = (struct ctl_args){0};
 	set(&a, "backend.list", CTL_A_service, "nothing");
-	must_refuse("backend.list", &a, -ENOENT, "there is no service nothing");
+	must_refuse("backend.list", &a, -ENOENT,
+		    "there is no service nothing; see edgectl service list");
 }
 
 static void test_reach_when_asked_then_says_who_hears_whom(void **state)
@@ -245,7 +246,8 @@ static void test_route_show_when_asked_then_says_who_and_why_not(void **state)
 	must_have(text, route_why_text(ROUTE_OTHER_FAMILY));
 	a = (struct ctl_args){0};
 	set(&a, "route.show", CTL_A_service, "nothing");
-	must_refuse("route.show", &a, -ENOENT, "there is no service nothing");
+	must_refuse("route.show", &a, -ENOENT,
+		    "there is no service nothing; see edgectl service list");
 }
 
 static void test_stats_when_no_maps_then_says_so(void **state)
@@ -306,7 +308,8 @@ static void test_show_when_asked_then_one_and_what_belongs_to_it(void **state)
 	assert_null(strstr(text, "\"web\""));
 	a = (struct ctl_args){0};
 	set(&a, "service.show", CTL_A_name, "nope");
-	must_refuse("service.show", &a, -ENOENT, "there is no service nope");
+	must_refuse("service.show", &a, -ENOENT,
+		    "there is no service nope; see edgectl service list");
 
 	a = (struct ctl_args){0};
 	set(&a, "backend.show", CTL_A_spec, "f1/dns/10.0.0.2:5300");
@@ -318,7 +321,8 @@ static void test_show_when_asked_then_one_and_what_belongs_to_it(void **state)
 	must_have(ask("backend.show", &a), "\"spec\"=>\"a1/dns/10.0.0.1:5300\"");
 	a = (struct ctl_args){0};
 	set(&a, "backend.show", CTL_A_spec, "dns/10.0.0.2:5300");
-	must_refuse("backend.show", &a, -ENOENT, "there is no backend dns/10.0.0.2:5300");
+	must_refuse("backend.show", &a, -ENOENT,
+		    "there is no backend dns/10.0.0.2:5300; see edgectl backend list");
 
 	text = ask("filter.list", NULL);
 	must_have(text, "{\"filters\"=>[{\"service\"=>nil, \"prefix\"=>\"203.0.113.0/24\"");
@@ -437,7 +441,8 @@ static void test_verbs_when_refused_then_code_and_sentence_come_back(void **stat
 		    "service add: name: got 'Bad', expected 1 to 31 lowercase letters, digits and "
 		    "hyphens, with no hyphen at either end");
 	assert_int_equal(fake.verbs, 2);
-	must_refuse("no.such", NULL, -ENOSYS, "this edged has no method of that name");
+	must_refuse("no.such", NULL, -ENOSYS,
+		    "this edged has no method of that name; it may be older than the client");
 }
 
 static void test_verbs_when_client_goes_first_then_the_answer_is_dropped(void **state)

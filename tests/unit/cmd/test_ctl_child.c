@@ -119,10 +119,11 @@ static void test_verify_when_only_previous_owners_differ_then_it_is_expected(voi
 	fake.their_prevs = 7;
 	must_start();
 	must_have(ask("verify", &none), "{\"name\"=>\"s2\", \"is_same\"=>true, \"text\"=>\"the "
-					"same owners; other previous owners");
+					"same owners; the previous owners differ");
 	fake.their_owners = 7;
-	must_have(ask("verify", &none), "{\"name\"=>\"s2\", \"is_same\"=>false, \"text\"=>\"other "
-					"owners: dns; other previous owners: dns\"");
+	must_have(ask("verify", &none),
+		  "{\"name\"=>\"s2\", \"is_same\"=>false, \"text\"=>\"different owners: dns; "
+		  "different previous owners: dns\"");
 }
 
 static void test_verify_when_maps_are_written_meanwhile_then_no_difference_is_made_up(void **state)

@@ -65,7 +65,7 @@ static void test_trace_when_forwarded_then_names_and_steps(void **state)
 			"\"previous\"=>\"a1/dns/10.0.0.1:5300\"");
 	must_have(text, "\"gate\"=>nil, \"flow\"=>{\"state\"=>\"none\"}");
 	must_have(text, "\"what\"=>\"way\", \"text\"=>\"GRE to f1 (10.0.0.2), token 0x004007");
-	must_have(text, "node f1 decides the rest");
+	must_have(text, "node f1 handles the packet next");
 	/* an IPv4 frame of UDP went to edgefwd */
 	assert_int_equal(fake.traced_bytes, 14 + 20 + 8);
 	assert_int_equal(fake.traced[23], IPPROTO_UDP);
@@ -87,7 +87,7 @@ static void test_trace_when_dropped_then_reason_and_where(void **state)
 	text = ask("trace", &a);
 	must_have(text, "\"reason\"=>\"no_service\"");
 	must_have(text, "\"is_drop\"=>true, \"tries\"=>[]");
-	must_have(text, "none on this protocol and port: dropped");
+	must_have(text, "no service uses this protocol and port: dropped");
 	/* a SYN in IPv6 */
 	assert_int_equal(fake.traced_bytes, 14 + 40 + 20);
 	assert_int_equal(fake.traced[20], IPPROTO_TCP);
@@ -124,7 +124,7 @@ static void test_trace_when_backend_is_here_then_the_flow_and_its_backend(void *
 	must_have(text, "replies go back through f1");
 	/* known to live elsewhere */
 	fake.trace.flow_away_idx = idx(2);
-	must_have(ask("trace", &a), "known to live on s1: passed on there");
+	must_have(ask("trace", &a), "the flow is on node s1, so the packet is passed there");
 }
 
 static void test_trace_when_rows_and_lists_refuse_then_each_is_told(void **state)
@@ -144,16 +144,18 @@ static void test_trace_when_rows_and_lists_refuse_then_each_is_told(void **state
 	fake.trace.steps &= ~DP_TRACE_OWNER;
 	fake.trace.reason = DP_R_NO_BACKEND;
 	text = ask("trace", &a);
-	must_have(text, "f1/dns/10.0.0.2:5300 is dead");
+	/* The table begins at index 17 of dp_rows, and the hash selects its first row. */
+	must_have(text, "points to row 0 of 251");
+	must_have(text, "row 0: f1/dns/10.0.0.2:5300 is dead");
 	must_have(text, "f1/dns/10.0.0.2:5300 is up, but its node is down");
-	must_have(text, "none of 3 rows has a usable owner");
+	must_have(text, "none of the 3 rows tried has a usable backend");
 	fake.trace.steps = (fake.trace.steps | DP_TRACE_GATE) & ~DP_TRACE_TABLE;
 	fake.trace.gate_reason = fake.trace.reason = DP_R_DENIED;
 	fake.trace.filter_own = DP_FILTER_DENY;
 	text = ask("trace", &a);
 	must_have(text, "\"gate\"=>{\"is_passing\"=>false, \"reason\"=>\"denied\", "
 			"\"list_all\"=>nil, \"list_service\"=>\"deny\"}");
-	must_have(text, "the list of all services says nothing, the service's own denies it");
+	must_have(text, "global filters: no match; service filters: denied");
 }
 
 static void test_trace_when_connection_id_is_given_then_who_it_names(void **state)
@@ -167,16 +169,17 @@ static void test_trace_when_connection_id_is_given_then_who_it_names(void **stat
 	set(&a, "trace", CTL_A_cid, "05000000070a0B0c");
 	fake.trace = forwarded_to(1);
 	fake.trace.svc_flags = DP_SVC_QUIC;
-	must_have(ask("trace", &a), "the connection id names no backend: by the table");
+	must_have(ask("trace", &a), "the connection id matches no backend");
 	fake.trace.quic_idx = idx(0);
-	must_have(ask("trace", &a),
-		  "the connection id names a1/dns/10.0.0.1:5300, which is not up: by the table");
+	must_have(ask("trace", &a), "the connection id selects a1/dns/10.0.0.1:5300, which is not "
+				    "up, so the lookup table is used");
 	fake.trace.quic_idx = idx(1);
 	fake.trace.steps = (fake.trace.steps | DP_TRACE_BY_ID) & ~DP_TRACE_TABLE;
 	fake.trace.try_count = 0;
 	text = ask("trace", &a);
 	must_have(text, "\"is_by_id\"=>true");
-	must_have(text, "names f1/dns/10.0.0.2:5300, which is up: the table is not asked");
+	must_have(text,
+		  "selects f1/dns/10.0.0.2:5300, which is up, so the lookup table is skipped");
 	assert_null(strstr(text, "\"what\"=>\"hash\""));
 	/* a short header with that id */
 	assert_int_equal(fake.traced_bytes, 14 + 20 + 8 + 1 + 8 + 16);
@@ -186,7 +189,7 @@ static void test_trace_when_connection_id_is_given_then_who_it_names(void **stat
 	must_refuse("trace", &a, -EINVAL, "trace: cid: got '050', want 1 to 20 bytes in hex");
 	a = flow("tcp", "198.51.100.9:4444", "192.0.2.53:53");
 	set(&a, "trace", CTL_A_cid, "05");
-	must_refuse("trace", &a, -EINVAL, "trace: cid: want udp with it");
+	must_refuse("trace", &a, -EINVAL, "trace: a connection id requires the protocol udp");
 }
 
 static void test_trace_when_wrong_then_refused(void **state)
@@ -199,7 +202,8 @@ static void test_trace_when_wrong_then_refused(void **state)
 		 "trace: src: got '1.2.3.4', want ADDRESS:PORT, [ADDRESS]:PORT for IPv6"},
 		{"udp", "1.2.3.4:5", "1.2.3.4:0",
 		 "trace: dst: got '1.2.3.4:0', want ADDRESS:PORT, [ADDRESS]:PORT for IPv6"},
-		{"udp", "1.2.3.4:5", "[::1]:5", "trace: got addresses of two families"},
+		{"udp", "1.2.3.4:5", "[::1]:5",
+		 "trace: the source and destination must both be IPv4 or both be IPv6"},
 	};
 	struct ctl_args a;
 
@@ -212,7 +216,7 @@ static void test_trace_when_wrong_then_refused(void **state)
 	a = flow("udp", "1.2.3.4:5", "1.2.3.4:5");
 	must_refuse("trace", &a, -ENOTCONN, "made up");
 	set(&a, "trace", CTL_A_node, "f1");
-	must_refuse("trace", &a, -EINVAL, "trace: node: this is a1: run it on f1");
+	must_refuse("trace", &a, -EINVAL, "trace: this is node a1; run the command on f1");
 }
 
 static void test_hist_when_switched_then_shows(void **state)
@@ -231,7 +235,7 @@ static void test_hist_when_switched_then_shows(void **state)
 		  "\"runs\"=>10, \"mean_ns\"=>300, \"p50_below_ns\"=>256, \"p99_below_ns\"=>512, "
 		  "\"slots\"=>[{\"below_ns\"=>256, \"runs\"=>6}, {\"below_ns\"=>512, "
 		  "\"runs\"=>4}]}]}");
-	must_have(ask("hist.off", NULL), "no packet is timed");
+	must_have(ask("hist.off", NULL), "packet timing is off");
 	assert_int_equal(fake.hist_every, 0);
 }
 
@@ -303,7 +307,7 @@ static void test_capture_when_read_then_frames_and_it_ends_with_its_client(void 
 	ctl_disconnect(second);
 	set(&a, "capture.start", CTL_A_reasons, "nothing");
 	must_refuse("capture.start", &a, -EINVAL,
-		    "capture: reason: got 'nothing', want one that `edgectl stats` shows");
+		    "capture: unknown reason 'nothing'; `edgectl stats` lists the reasons");
 }
 
 int main(void)

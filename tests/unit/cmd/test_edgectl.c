@@ -162,8 +162,8 @@ static void test_events_when_asked_then_lines_with_what_became_of_them(void **st
 	must_start();
 	assert_int_equal(run("events"), 0);
 	must_print("member   fra-1        fra-2 dead, was suspect\n");
-	must_print(
-		"dns/10.0.0.1:53 failing: ?[31mport unreachable  [2 edges: p50 1.5 ms, p99 2.5 ms");
+	must_print("dns/10.0.0.1:53 failing: ?[31mport unreachable  [reached 2 edges: p50 1.5 ms, "
+		   "p99 2.5 ms");
 	assert_int_equal(run("events --after 1"), 0);
 	assert_null(strstr(out, "member"));
 	assert_int_equal(run("events --count 1 --json"), 0);
@@ -196,7 +196,7 @@ static void test_doctor_when_rules_differ_then_says_what_can_be_told(void **stat
 	static const struct {
 		const char *rules, *want;
 	} row[] = {
-		{"hook input priority filter; policy accept;", "no nftables rule keeps"},
+		{"hook input priority filter; policy accept;", "nftables does not block"},
 		{"hook input priority filter; policy drop;\ntcp dport 22 accept",
 		 "nft add rule inet filter input udp dport 4500 accept\n"},
 		{"hook input priority filter; policy drop;\nufw-before-input\n",

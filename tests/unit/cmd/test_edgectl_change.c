@@ -137,10 +137,10 @@ static void test_quarantine_when_asked_then_lists_and_releases(void **state)
 	(void)state;
 	must_start();
 	assert_int_equal(run("quarantine list"), 0);
-	must_print("service/bad  fra-1   -      edged died of it: Segmentation fault  "
-		   "previous version");
+	must_print("service/bad  fra-1   -      it crashed edged: Segmentation fault  previous "
+		   "version");
 	assert_int_equal(run("quarantine release service/bad"), 0);
-	must_print("released: it is applied again\n");
+	must_print("released from quarantine and applied again\n");
 	assert_int_equal(run("quarantine release service/good"), 1);
 	assert_non_null(strstr(err_out, "nothing of that name is in quarantine: service/good"));
 }
@@ -162,7 +162,8 @@ static void test_changes_when_refused_then_exit_1_and_the_sentence(void **state)
 			 ENOENT);
 	json_decref(j);
 	assert_int_equal(run("route show nothing"), 1);
-	assert_string_equal(err_out, "edgectl: there is no service nothing\n");
+	assert_string_equal(err_out,
+			    "edgectl: there is no service nothing; see edgectl service list\n");
 }
 
 int main(void)

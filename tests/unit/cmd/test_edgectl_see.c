@@ -61,17 +61,15 @@ static void test_trace_when_dropped_then_exit_1_and_each_step(void **state)
 				       .self_idx = fake.node[0].id.b[0]};
 	assert_int_equal(run("trace udp 198.51.100.9:4444 192.0.2.53:54"), 1);
 	assert_string_equal(
-		out, "udp 198.51.100.9:4444 to 192.0.2.53:54\n"
-		     " edge a1\n"
-		     "  vip         192.0.2.53 is a VIP\n"
-		     "  service     none on this protocol and port: dropped\n"
-		     " dropped: no_service (to a VIP, but no service on this protocol and port)\n");
+		out, "udp 198.51.100.9:4444 to 192.0.2.53:54\n edge a1\n  vip         192.0.2.53 "
+		     "is a VIP\n  service     no service uses this protocol and port: dropped\n "
+		     "dropped: no_service (to a VIP, but no service on this protocol and port)\n");
 	assert_int_equal(run("--json trace udp 198.51.100.9:4444 192.0.2.53:54"), 1);
 	must_print("\"reason\": \"no_service\"");
 	fake.trace = (struct dp_trace){.steps = DP_TRACE_PARSED | DP_TRACE_READY,
 				       .reason = DP_R_PASS_NOT_OURS};
 	assert_int_equal(run("trace tcp [2001:db8::9]:1 [2001:db8::8]:2"), 0);
-	must_print("2001:db8::8 is no VIP of this mesh: left to the host");
+	must_print("2001:db8::8 is not a VIP of this mesh, so the packet goes to the host");
 	assert_int_equal(run("trace udp 198.51.100.9:4444"), 2);
 	assert_int_equal(run("trace udp 198.51.100.9:4444 nowhere"), 1);
 	must_print("trace: dst: got 'nowhere', want ADDRESS:PORT");

@@ -170,7 +170,7 @@ static void test_room_when_services_share_a_vip_then_it_is_counted_once(void **s
 	assert_int_equal(plan_state_new(&one, &s), 0);
 	assert_int_equal(plan_room_all(s, want, 2, &e), 0);
 	assert_int_equal(plan_room_all(s, want, 3, &e), -ENOSPC);
-	assert_non_null(strstr(e.text, "no room for VIPs: 1 of 1 left, 2 wanted"));
+	assert_non_null(strstr(e.text, "no room for VIPs: 1 of 1 left, 2 needed"));
 	plan_state_free(s);
 }
 
@@ -181,7 +181,7 @@ static void test_diff_when_something_is_full_then_the_rest_is_served(void **stat
 		const char *says, *what;
 		uint32_t rows;
 	} row[] = {
-		{{40, 120, 7, 60000, 60, 40, 9}, "nodes", "not reached (and 1 more)", 1021},
+		{{40, 120, 7, 60000, 60, 40, 9}, "nodes", "get no packets (and 1 more)", 1021},
 		{{40, 4, 40, 60000, 60, 40, 9},
 		 "backends",
 		 "of service svc-0 gets no packets",

@@ -128,9 +128,9 @@ static void test_whatif_when_word_is_wrong_then_it_is_named(void **state)
 	} row[] = {
 		{"fra", "plan: kill: got 'fra', want region:NAME", -EINVAL},
 		{"", "plan: kill: got '', want", -EINVAL},
-		{"region:nowhere", "plan: kill: region:nowhere is not known here", -ENOENT},
-		{"node:n9", "plan: kill: node:n9 is not known", -ENOENT},
-		{"backend:n0/dns/10.0.0.1:54", "backend:n0/dns/10.0.0.1:54 is not known", -ENOENT},
+		{"region:nowhere", "plan: kill: region:nowhere is unknown on this node", -ENOENT},
+		{"node:n9", "plan: kill: node:n9 is unknown", -ENOENT},
+		{"backend:n0/dns/10.0.0.1:54", "backend:n0/dns/10.0.0.1:54 is unknown", -ENOENT},
 	};
 	struct world w;
 
