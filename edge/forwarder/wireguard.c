@@ -333,7 +333,7 @@ static void work_cb(uv_work_t *work)
 	char *shown = malloc(SHOWN_BYTES_MAX);
 	struct keeper_wg_facts facts = {
 		.device = w->device, .shown = shown, .unix_s = (uint64_t)time(NULL)};
-	struct keeper_wg_args args;
+	struct keeper_wg_args args = {0};
 	struct err e = {0};
 
 	w->status = shown ? run_program(show, NULL, shown, SHOWN_BYTES_MAX, &e) : -ENOMEM;

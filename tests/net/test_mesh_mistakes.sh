@@ -19,7 +19,13 @@ conf() { echo "$LAB_DIR/$1/etc/edge/edge.conf"; }
 edit() { sed "$2" "$LAB_DIR/$1/good.conf" >"$(conf "$1")"; } # MACHINE SED-SCRIPT
 second() { edit "$1" "/^address = /a address = $2"; }        # MACHINE ADDRESS
 is_up() { is "$(on "$1" edgectl --json status | jq .forwarder.is_up)" true; }
-restart() { on "$1" systemctl stop --now edged edgefwd && on "$1" systemctl start edgefwd edged && lab_wait "$1 to start" 60 is_up "$1"; }
+has_ended() { ! pgrep --ns "$(<"$LAB_DIR/$1/ready")" --nslist mnt -x "$2"; }
+# `systemctl stop --now` also waits until init has reaped its own helper, which can take seconds.
+stop() { # MACHINE DAEMON SIGNAL
+	on "$1" touch "/run/$2.stopped" && on "$1" systemctl kill -s "$3" "$2" && lab_wait "$2 to end" 60 has_ended "$1" "$2"
+}
+stop_both() { stop "$1" edged USR1 && stop "$1" edgefwd TERM; }
+restart() { stop_both "$1" && on "$1" systemctl start edgefwd edged && lab_wait "$1 to start" 60 is_up "$1"; }
 state_is() { is "$(on "$1" edgectl --json node list | jq -r --arg n "$2" '.nodes[] | select(.name == $n) | .state')" "$3"; }
 key_of() { sed -n 's/^wireguard_pub = //p' "$LAB_DIR/$1/good.conf"; }
 allowed() { on "$1" wg show edge0 allowed-ips | grep -F "$(key_of "$2")"; } # MACHINE PEER
@@ -70,12 +76,12 @@ ok 'after the correction nothing is named' lab_wait 'the problem to end' 60 not 
 ok '... and the holder has it' routes fra-1 fra-2 $SECOND
 ok '... also on the node that had copied it' lab_wait 'the route' 60 routes fra-3 fra-2 $SECOND
 
-on fra-1 systemctl stop --now edged edgefwd
+stop_both fra-1
 on fra-1 ip link set edge0 down
 lab_wait 'fra-1 to be dead' 60 state_is fra-2 fra-1 dead
 ok 'the node that the others joined through is removed' on fra-2 edgectl mesh remove fra-1
 ok '... and its peer goes' lab_wait 'the peer to go' 60 not allowed fra-2 fra-1
-on fra-2 systemctl stop --now edged edgefwd
+stop_both fra-2
 on fra-2 ip link del edge0
 on fra-2 rm -f /run/edge/edgefwd.sock
 on fra-2 systemctl start edgefwd
