@@ -31,16 +31,23 @@ static int filter(int fd, unsigned int device_index)
 	return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program)) ? -errno : 0;
 }
 
-/* 0: there is no such device. */
-static unsigned int index_of(const struct gossip_loop *l)
+static unsigned int index_by_name(const struct gossip_loop *l, const char name[IF_NAMESIZE])
 {
 	struct ifreq request = {0};
 
-	memcpy(request.ifr_name, l->device, sizeof(request.ifr_name));
+	memcpy(request.ifr_name, name, sizeof(request.ifr_name));
 	return ioctl(l->dgram.fd, SIOCGIFINDEX, &request) ? 0 : (unsigned int)request.ifr_ifindex;
 }
 
-/* A node without a forwarder runs with any device name. The interface that has the mesh address stands in for it. */
+/* 0: there is no such device. */
+static unsigned int index_of(const struct gossip_loop *l)
+{
+	unsigned int index = index_by_name(l, l->device);
+
+	return index || !l->stand_in[0] ? index : index_by_name(l, l->stand_in);
+}
+
+/* A node without a forwarder runs with any device name. The interface that has the mesh address stands in until it exists. */
 static void use_holder(struct gossip_loop *l)
 {
 	struct gossip_addr addr;
@@ -52,7 +59,7 @@ static void use_holder(struct gossip_loop *l)
 		if (i->ifa_addr && !(i->ifa_flags & IFF_LOOPBACK) &&
 		    !loop_addr_of(i->ifa_addr, &addr) &&
 		    !memcmp(addr.ip, l->self.ip, sizeof(addr.ip)))
-			snprintf(l->device, sizeof(l->device), "%s", i->ifa_name);
+			snprintf(l->stand_in, sizeof(l->stand_in), "%s", i->ifa_name);
 	freeifaddrs(all);
 }
 

@@ -58,8 +58,9 @@ struct gossip_loop {
 	void (*close_cb)(void *arg);
 	void *close_arg;
 
-	char device[IF_NAMESIZE];  /* "": packets from all interfaces are accepted */
-	unsigned int device_index; /* that the sockets are restricted to; 0 without a device */
+	char device[IF_NAMESIZE];   /* "": packets from all interfaces are accepted */
+	char stand_in[IF_NAMESIZE]; /* used while `device` does not exist, or "" */
+	unsigned int device_index;  /* that the sockets are restricted to; 0 without a device */
 	uv_timer_t device_timer;
 
 	struct loop_sock dgram, ping;

@@ -69,4 +69,12 @@ for address in 10.77.0.1 fd77::1; do
 done
 start absent0 10.77.0.1
 check 'a device name that does not exist' 10.77.0.1
+lab_kill node edged USR1
+
+# At boot, the address may exist on another interface before the mesh device does.
+lab_in node ip link del mesh0
+lab_addr node eth0 10.77.0.1/32
+start mesh0 10.77.0.1
+make_mesh_device
+check 'a device that appears after the start' 10.77.0.1
 tap_end
