@@ -47,12 +47,13 @@ ok 'edged has no privileges and a system call filter' sets edged User=edge Capab
 ok 'edgefwd has a system call filter and may write to two directories in /run' sets edgefwd NoNewPrivileges=yes \
 	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' 'ReadWritePaths=-/run/edge -/run/wireguard'
 
-writable_for() { # SOCKET: the paths that the generator makes writable for edgefwd
+writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable for edgefwd
 	rm -rf "$dir/generated"
-	printf '[mesh]\ndevice = wg0\n[Forwarder]\r\nSocket = "%s"\r\n' "$1" >"$dir/edge.conf"
+	printf '[mesh]\ndevice = wg0\n[Forwarder]\r\nSocket = "%s"\r\npin_dir = %s\n' "$1" "${2:-/sys/fs/bpf/edge}" >"$dir/edge.conf"
 	EDGE_CONF=$dir/edge.conf "$units-generators/edge-generator" "$dir/generated" &&
 		sed -n 's/^ReadWritePaths=-//p' "$dir/generated/edgefwd.service.d/"*
 }
 ok 'a socket elsewhere in /run adds its directory' test "$(writable_for /run/lb/fwd.sock)" = /run/lb
 ok '... and the default socket adds nothing' test "$(writable_for /run/edge/edgefwd.sock)" = ''
+ok 'a bpffs in /run is writable too' test "$(writable_for /run/edge/edgefwd.sock /run/bpf/edge)" = /run/bpf
 tap_end
