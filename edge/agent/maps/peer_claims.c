@@ -103,6 +103,18 @@ struct model_removal agent_peers_removal(const struct agent *a, const struct nod
 	return removal;
 }
 
+/* Is a live node at this address whose record has not arrived yet? The record may have to come through the guest's tunnel. */
+static bool awaits_record(const struct agent *a, const struct ip_addr *addr)
+{
+	const struct route_view *v = &a->world->view;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (ip_equal(&n->node.mesh_addr, addr) && !is_down(n) && !n->is_summary &&
+		    !is_removed(a, &n->id) && !agent_fact_find(a, &n->id, MODEL_KIND_NODE, "node"))
+			return true;
+	return false;
+}
+
 /* A removed node that joins again by a token keeps the token's tunnel while it is live, so that `node restore` can reach it. */
 static bool is_guest_removed(const struct agent *a, const struct ip_addr *addr, bool is_configured)
 {
@@ -212,7 +224,7 @@ static bool claim_guest(struct agent *a, const struct agent_guest *g, bool is_co
 {
 	struct peer_holder *h;
 
-	if (is_guest_removed(a, &g->addr, is_configured))
+	if (is_guest_removed(a, &g->addr, is_configured) && !awaits_record(a, &g->addr))
 		return false;
 	*c = (struct peer_claim){
 		.kind = PEER_GUEST, .name = "a guest", .wanted = agent_guest_setting(g)};

@@ -96,7 +96,8 @@ void agent_peers_store(struct agent *a)
 	struct mp_buf b = {0};
 	int err = -ENOMEM;
 
-	if (f->is_stored || !f->claim || !a->cfg.state_dir)
+	/* The file tells edgefwd to leave the `peer` lines to edged, which cannot set them without a forwarder. */
+	if (f->is_stored || !f->claim || !a->cfg.state_dir || !a->cfg.fwd_socket)
 		return;
 	b.cap = (1 + (size_t)HASH_COUNT(f->holders) + HASH_COUNT(f->sent)) * ENTRY_BYTES_MAX;
 	b.p = malloc(b.cap);

@@ -289,6 +289,38 @@ static void test_removal_when_a_successor_has_the_key_then_it_keeps_its_peer(voi
 	node_stop(*state);
 }
 
+/* A new node hears of the removal before it has the record of its seed, which took the removed node's address. */
+static void test_removal_when_the_peer_line_names_a_successor_then_its_peer_stays(void **state)
+{
+	struct node_id b, c;
+
+	begin(*state, 3, "10.80.0.2");
+	b = member("b", "10.80.0.2", GOSSIP_DEAD);
+	publish(&b, 2, "10.80.0.2", NULL);
+	c = member("c", "10.80.0.2", GOSSIP_ALIVE);
+	remove_node("b");
+	assert_true(has(3, "10.80.0.2"));
+	publish(&c, 3, "10.80.0.2", NULL);
+	assert_true(has(3, "10.80.0.2"));
+	assert_false(peer_has_key(&device[2]));
+	node_stop(*state);
+}
+
+/* Such an edged never connects to edgefwd, which sets the `peer` lines only while the file is missing. */
+static void test_file_when_the_node_has_no_forwarder_then_it_is_not_written(void **state)
+{
+	struct node *n = *state;
+	char path[96];
+
+	peer_line = (struct agent_guest){.wg_pub = {2}, .addr = ip("10.80.0.2")};
+	node_start(n, false);
+	agent_compute(n->agent);
+	agent_set_guests(n->agent, &peer_line, 0);
+	node_stop(n);
+	snprintf(path, sizeof(path), "%s/" FWD_PEERS_FILE, n->dir);
+	assert_int_equal(access(path, F_OK), -1);
+}
+
 static void test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes(void **state)
 {
 	const struct agent_guest guest = {.wg_pub = {4}, .addr = ip("fd80::4")};
@@ -362,6 +394,8 @@ int main(void)
 		CASE(test_removal_when_all_restarts_then_it_holds_until_restored),
 		CASE(test_removal_when_the_record_names_no_key_then_the_peer_line_ends_too),
 		CASE(test_removal_when_a_successor_has_the_key_then_it_keeps_its_peer),
+		CASE(test_removal_when_the_peer_line_names_a_successor_then_its_peer_stays),
+		CASE(test_file_when_the_node_has_no_forwarder_then_it_is_not_written),
 		CASE(test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes),
 		CASE(test_peer_when_its_node_is_unknown_then_it_stays_until_others_are_heard),
 		CASE(test_check_when_another_node_holds_it_then_refuses),
