@@ -68,7 +68,7 @@ TOOLS    += $(OUT)/lab/edged-poison
 TOOLS    += $(OUT)/lab/replay
 
 # Both daemons of the next ABI, for tests/net/test_upgrade.sh: all that says a number, compiled with another one.
-NEXT_ABI := $(shell expr 1 + $$(awk '$$2 == "DP_ABI_VERSION" { print $$3 }' bpf/dp_abi.h))
+NEXT_ABI := $(shell expr 1 + $$(awk '$$2 == "DP_ABI_VERSION" { print $$3 }' bpf/abi/dp_abi.h))
 NEXT_OBJ := $(addprefix $(OUT)/next/,$(addsuffix .o,$(addprefix edge/,forwarder/loader forwarder/programs forwarder/pins \
             forwarder/carry_over forwarder/forwarder forwarder/host ipc/client ipc/server agent/maps/maps)))
 TOOLS    += $(OUT)/lab/next/edged $(OUT)/lab/next/edgefwd

@@ -2,9 +2,11 @@
 /* bpf/dp.bpf.c - the forwarder: all programs in one object, so that they share their maps. See docs/design/datapath.md. */
 #include <stddef.h>
 
-#include "bpf/dp_one.h"
-#include "bpf/dp_tc.h"
-#include "bpf/dp_xdp.h"
-#include "bpf/dp_trace.h"
+#include "bpf/prog/dp_one.h"
+#include "bpf/prog/dp_tc_host.h"
+#include "bpf/prog/dp_tc_mesh.h"
+#include "bpf/prog/dp_tc_public.h"
+#include "bpf/prog/dp_xdp.h"
+#include "bpf/prog/dp_trace.h"
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";

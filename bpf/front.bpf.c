@@ -11,8 +11,8 @@
 #include <linux/ipv6.h>
 #include <stddef.h>
 
-#include "bpf/dp_abi.h"
-#include "bpf/front_abi.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/front_abi.h"
 
 /* The forwarder's own: edgefwd puts it here. */
 struct {

@@ -9,7 +9,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "bpf/dp_invite_abi.h"
+#include "bpf/abi/dp_invite_abi.h"
 #include "cmd/conf.h"
 #include "cmd/machine.h"
 #include "cmd/mesh_check.h"

@@ -2,7 +2,7 @@
 /* stats: the forwarder's counters, summed over CPUs, and gossip's. With a service: its own, and the reasons of all.
  *
  * {now_ms: for rates, is_forwarding: the maps are at hand, text: why not, or "",
- *  reasons:  [{name, meaning, is_drop, packets}]              in the order of bpf/dp_reasons.h
+ *  reasons:  [{name, meaning, is_drop, packets}]              in the order of bpf/abi/dp_reasons.h
  *  services: [{service, family: 4 | 6, packets, bytes}]       through this node as an edge; where backends take parts of its
  *            ports, also parts: [{ports: "LO-HI", or null: the others, packets, bytes}]
  *  backends: [{spec, packets, bytes}]

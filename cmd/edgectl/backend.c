@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "cmd/edgectl/edgectl.h"
 
 static const char *flags(const msgpack_object *b)

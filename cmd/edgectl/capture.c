@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_see_abi.h"
 #include "cmd/edgectl/edgectl.h"
 #include "edge/maps/pcapng.h"
 #include "edge/maps/reason.h"

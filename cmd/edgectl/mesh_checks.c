@@ -15,7 +15,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/ipc/run.h"
 

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "cmd/files/reader.h"
 #include "cmd/rpc/args.h"
 #include "edge/health/process_watch.h"

@@ -11,7 +11,7 @@
 #ifndef CMD_MESH_TOKEN_H
 #define CMD_MESH_TOKEN_H
 
-#include "bpf/dp_invite_abi.h"
+#include "bpf/abi/dp_invite_abi.h"
 #include "edge/base/ip.h"
 #include "edge/model/model.h"
 #include "gossip/base/err.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/health/process_watch.h"
 #include "edge/route/quic_id.h"
 

@@ -16,8 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bpf/dp_reasons.h"
-#include "bpf/front_abi.h"
+#include "bpf/abi/dp_reasons.h"
+#include "bpf/abi/front_abi.h"
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wsign-conversion"

@@ -21,8 +21,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "bpf/dp_abi.h"
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_see_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
 
@@ -54,7 +54,7 @@ struct dp_config {
 	const char *pin_dir;
 	struct dp_sizes sizes;
 	bool is_fabric;	      /* the mesh device is an Ethernet, not WireGuard */
-	uint16_t invite_port; /* bpf/dp_invite.h */
+	uint16_t invite_port; /* bpf/prog/dp_invite.h */
 	uint32_t
 		kinds; /* DP_KIND() of each set of roles that an interface may have: programs for others aren't loaded */
 };
@@ -101,7 +101,7 @@ bool dp_is_filled(const struct dp_loader *d, uint64_t now_s);
 int dp_carry_over(struct dp_loader *d, struct err *e);
 void dp_switch(struct dp_loader *d);
 void dp_drop_old(struct dp_loader *d);
-/* Flows that an edgefwd without the map dp_young has begun are in maps of its own, which our programs use as well (bpf/dp_young.h). To be
+/* Flows that an edgefwd without the map dp_young has begun are in maps of its own, which our programs use as well (bpf/worker/dp_young.h). To be
  * forgotten when none of its entries counts any more. */
 bool dp_has_older(const struct dp_loader *d);
 void dp_forget_older(const struct dp_loader *d);

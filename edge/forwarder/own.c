@@ -13,7 +13,7 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 
 #define RULES_MAX 64 /* each costs every packet that the kernel routes a comparison */
 

@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 
 #define READ_MAX 1024 /* answers at a turn of the loop */
 

@@ -3,8 +3,8 @@
 #ifndef EDGE_IPC_MAP_FDS_H
 #define EDGE_IPC_MAP_FDS_H
 
-#include "bpf/dp_abi.h"
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_see_abi.h"
 
 /* Every map that edged gets, in the order in which fds are passed. X(field, "kernel name"). */
 /* clang-format off */

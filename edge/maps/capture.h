@@ -15,8 +15,8 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "bpf/dp_reasons.h"
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_reasons.h"
+#include "bpf/abi/dp_see_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
 

@@ -8,13 +8,13 @@
 #ifndef EDGE_MAPS_FLOW_CENSUS_H
 #define EDGE_MAPS_FLOW_CENSUS_H
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/base/ip.h"
 
 /* For how many seconds of silence a flow counts, unless its service sets udp_idle or tcp_idle. */
 #define CENSUS_UDP_S 30 /* below the data path's 300 s: no deploy should wait so long for DNS */
 #define CENSUS_UNASSURED_S 5  /* a TCP handshake, or one UDP request with its reply */
-#define CENSUS_TCP_HALF_S 600 /* as in bpf/dp_life.h */
+#define CENSUS_TCP_HALF_S 600 /* as in bpf/worker/dp_life.h */
 
 struct census_backend {
 	/* Set by the caller. */

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_see_abi.h"
 #include "edge/ipc/map_fds.h"
 
 struct hist {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/maps/passive_signals.h - what the worker's packets tell of its backends: the ring of refusals, and the pulse of each slot.
  *
- * Reads the maps dp_signal and dp_pulse (bpf/dp_signal.h). What it means is the agent's to judge (edge/agent/backends/health.c).
+ * Reads the maps dp_signal and dp_pulse (bpf/worker/dp_signal.h). What it means is the agent's to judge (edge/agent/backends/health.c).
  * Refusals  signal_cb is called for each from the loop, SIGNAL_BATCH_MAX at a turn; what an earlier process left in the
  *           ring is dropped at the start
  * Silence   a pure judge of pulses, looked at every SIGNAL_TICK_MS: of looks between which a backend was asked, the

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/maps/path_prober.h - sends path probes to this node's backends (bpf/dp_path_probe.h).
+/* edge/maps/path_prober.h - sends path probes to this node's backends (bpf/worker/dp_path_probe.h).
  *
  * Answers   do not come back here: the programs count them in dp_pulse
  * Threads   the loop's thread; nothing blocks

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/maps/reason.h - the names of bpf/dp_reasons.h by number. PURE. Beyond the last reason: "?", no drop. */
+/* edge/maps/reason.h - the names of bpf/abi/dp_reasons.h by number. PURE. Beyond the last reason: "?", no drop. */
 #ifndef EDGE_MAPS_REASON_H
 #define EDGE_MAPS_REASON_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_reasons.h"
 
 const char *reason_name(uint32_t reason);
 const char *reason_meaning(uint32_t reason);

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_reasons.h"
 #include "edge/ipc/map_fds.h"
 
 struct stats_reason {

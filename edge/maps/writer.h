@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bpf/dp_probe_abi.h"
+#include "bpf/abi/dp_probe_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "edge/plan/key_set.h"
 #include "edge/plan/plan.h"

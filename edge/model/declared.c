@@ -4,7 +4,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 
 const char *model_declared_name(const struct model_declared *d, char buf[MODEL_DECLARED_NAME_MAX])
 {

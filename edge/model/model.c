@@ -76,7 +76,7 @@
 #include <string.h>
 #include <netinet/in.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/model/fields.h"
 
 #define NODE_EDGE 1u

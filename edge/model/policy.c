@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/base/duration.h"
 #include "edge/base/suggest.h"
 #include "edge/model/fields.h"

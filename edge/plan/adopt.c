@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "edge/plan/internal.h"
 
 struct adopt {

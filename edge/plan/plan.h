@@ -30,7 +30,7 @@
 #ifndef EDGE_PLAN_PLAN_H
 #define EDGE_PLAN_PLAN_H
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/route/route.h"
 
 enum plan_op_kind {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "edge/plan/internal.h"
 
 static const uint8_t dir_proto[PLAN_DIRS] = {

@@ -7,7 +7,7 @@
 #ifndef EDGE_PLAN_PREFIX_LIST_H
 #define EDGE_PLAN_PREFIX_LIST_H
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/plan/key_set.h"
 #include "edge/model/model.h"
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 
 #define DEPTH_MAX 130 /* all addresses, and prefixes of 0 to 128 bits within each other */
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/route/admission.h - which services no client can reach, by their filters. PURE.
  *
- * Rules     those of bpf/dp_gate.h: within a list the longest prefix decides; a client has to pass the list of every service and the
+ * Rules     those of bpf/edge/dp_gate.h: within a list the longest prefix decides; a client has to pass the list of every service and the
  *           service's own; a closed service wants an allow of its own
  * Cost      O(filters log filters + services log filters)
  */

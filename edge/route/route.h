@@ -26,7 +26,7 @@
 #ifndef EDGE_ROUTE_ROUTE_H
 #define EDGE_ROUTE_ROUTE_H
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/model/model.h"
 #include "gossip/gossip.h"
 

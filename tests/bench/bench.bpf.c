@@ -7,9 +7,11 @@
  */
 #include <stddef.h>
 
-#include "bpf/dp_xdp.h"
+#include "bpf/prog/dp_xdp.h"
 
-#include "bpf/dp_tc.h"
+#include "bpf/prog/dp_tc_host.h"
+#include "bpf/prog/dp_tc_mesh.h"
+#include "bpf/prog/dp_tc_public.h"
 
 #include "tests/bench/bench.h"
 

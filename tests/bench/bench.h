@@ -5,7 +5,7 @@
 
 #include <linux/types.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 
 #define BENCH_TEMPLATE_GRE 70u	/* Ethernet, IPv4, GRE with key, IPv4, UDP */
 #define BENCH_TEMPLATE_BARE 42u /* Ethernet, IPv4, UDP */

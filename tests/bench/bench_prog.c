@@ -29,8 +29,8 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "bpf/dp_abi.h"
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_reasons.h"
 #include "tests/bench/bench.h"
 #include "tests/bench/bench_peer.h"
 #include "tests/bench/world.h"

@@ -9,7 +9,7 @@
 
 #include <bpf/bpf.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 
 #define ROWS_CLASS 1u
 

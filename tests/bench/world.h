@@ -9,7 +9,7 @@
 
 #include <bpf/libbpf.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/forwarder/kernel.h"
 
 #define BENCH_PORT 53u

@@ -4,7 +4,7 @@
 #ifndef SEARCH_CELLS_H
 #define SEARCH_CELLS_H
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/bpf/second_cells.h"
 
 #define SYN 0x02u

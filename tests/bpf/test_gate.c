@@ -10,7 +10,7 @@
 
 #include "tests/lib/bpf_fixture.h"
 
-#define METER_SHIFT 24 /* as bpf/dp_meter.h has it: jiffies << 24 */
+#define METER_SHIFT 24 /* as bpf/edge/dp_meter.h has it: jiffies << 24 */
 #define CELLS 8
 
 /* family x protocol x program */

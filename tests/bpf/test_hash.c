@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 
 static const __u64 seed[2] = {0x0706050403020100ull, 0x0f0e0d0c0b0a0908ull};
 

@@ -3,7 +3,7 @@
 #include <linux/pkt_cls.h>
 #include <netinet/in.h>
 
-#include "bpf/dp_invite_abi.h"
+#include "bpf/abi/dp_invite_abi.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define TOKEN "fd99::ffff:1:2:3"

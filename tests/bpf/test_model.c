@@ -11,7 +11,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_flows.h"
 #include "tests/model/world.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* An upgrade from an edgefwd that kept unassured flows in dp_fwd_new and dp_rev_new (bpf/dp_young.h): what it began goes on, and while its
+/* An upgrade from an edgefwd that kept unassured flows in dp_fwd_new and dp_rev_new (bpf/worker/dp_young.h): what it began goes on, and while its
  * programs are there, they find what ours begin. */
 #include <netinet/in.h>
 #include <string.h>

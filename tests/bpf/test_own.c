@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_icmp.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Ordinary packets take a way of their own (bpf/dp_quick.h): bytes, verdict, mark and counters are those of the long one. Which way a packet went is seen by dp_work.pkt: the quick one never writes it. */
+/* Ordinary packets take a way of their own (bpf/lib/dp_quick.h): bytes, verdict, mark and counters are those of the long one. Which way a packet went is seen by dp_work.pkt: the quick one never writes it. */
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_reasons.h"
 
 static char *read_all(const char *path)
 {
@@ -49,7 +49,7 @@ static void test_doc_when_reason_exists_then_listed(void **state)
 
 static void test_doc_when_map_exists_then_listed(void **state)
 {
-	char *doc = read_all("docs/design/bpf-maps.md"), *maps = read_all("bpf/dp_maps.h"),
+	char *doc = read_all("docs/design/bpf-maps.md"), *maps = read_all("bpf/lib/dp_maps.h"),
 	     name[16], quoted[20];
 
 	(void)state;

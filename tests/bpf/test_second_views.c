@@ -11,7 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define ACT_SHOT 2u

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define METER_SHIFT 24
@@ -18,7 +18,7 @@
 #define RST 0x04u
 #define ACK 0x10u
 
-struct gate_words { /* as bpf/dp_maps.h has them */
+struct gate_words { /* as bpf/lib/dp_maps.h has them */
 	uint64_t due, syn_due, syn_until, syn_tc_due, pad[4];
 };
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bpf/dp_see_abi.h"
+#include "bpf/abi/dp_see_abi.h"
 #include "edge/maps/trace_packet.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_flows.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define XDP_DROP_ 1u

@@ -18,7 +18,7 @@
 #pragma GCC diagnostic ignored "-Wsign-conversion"
 #include "bpf/dp.skel.h"
 #pragma GCC diagnostic pop
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "edge/forwarder/kernel.h"
 
 /* BPF_F_TEST_SKB_CHECKSUM_COMPLETE of Linux 6.17: EBADMSG if skb->csum is wrong behind the program. */

@@ -22,8 +22,8 @@
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "bpf/dp_abi.h"
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_reasons.h"
 #include "tests/lib/bpf_keep.h"
 #include "tests/lib/bpf_pkt.h"
 #include "tests/lib/bpf_table.h"
@@ -40,7 +40,7 @@
 #define BF_CLIENT6 "2001:db8:c::7"
 
 enum bf_node { BF_SELF = 1, BF_NODE_V4 = 2, BF_NODE_V6 = 3, BF_NODE_NO_ADDR = 4 };
-/* As enum dp_rate_kind in bpf/dp_maps.h. */
+/* As enum dp_rate_kind in bpf/lib/dp_maps.h. */
 enum bf_rate { BF_RATE_PING, BF_RATE_ECHO, BF_RATE_ERROR, BF_RATE_REJECT };
 enum bf_prog {
 	BF_XDP,

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 
 #define KEY_BYTES 40u
 

@@ -16,7 +16,7 @@
 
 #define SVCS 64u /* bpf_fixture.c sizes the maps so */
 
-struct choice { /* struct dp_choice of bpf/dp_work.h */
+struct choice { /* struct dp_choice of bpf/lib/dp_work.h */
 	uint64_t backend_word;
 	uint32_t row, svc_idx, backend_idx, prev_idx;
 };

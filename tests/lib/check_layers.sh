@@ -43,7 +43,13 @@ may() {
 	[ -z "$hits" ] || { echo "$dir/ may include only: $allowed"; echo "$hits"; bad=1; }
 }
 agent='edge/agent/(internal|context|agent|event_log)\.h'
-may bpf                 'bpf/'
+may bpf                 'bpf/(abi|prog)/'
+may bpf/abi             'bpf/abi/'
+may bpf/lib             'bpf/(abi|lib)/'
+may bpf/edge            'bpf/(abi|lib|edge)/'
+# A worker reads the lookup table when it searches for a flow.
+may bpf/worker          'bpf/(abi|lib|worker)/|bpf/edge/dp_(select_backend|previous_owner)\.h'
+may bpf/prog            'bpf/'
 may gossip/base         'gossip/base/'
 may gossip              'gossip/(gossip\.h|base/)'
 may gossip/core         'gossip/(gossip\.h|base/|core/)'
@@ -52,25 +58,25 @@ may gossip/transport    'gossip/(gossip\.h|base/|crypto/|transport/)'
 may gossip/blackbox     'gossip/(gossip\.h|base/|core/|blackbox/)'
 may store               'store/|gossip/base/'
 may edge/base           'edge/base/'
-may edge/model          'edge/(base|model)/|gossip/base/|bpf/dp_abi\.h'
-may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/dp'
-may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/dp'
-may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/dp'
-may edge/maps           'edge/(base|model|plan|ipc|maps)/|gossip/base/|bpf/dp'
+may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
+may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
+may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
+may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
+may edge/maps           'edge/(base|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
 # The root process parses nothing that came from a network.
-may edge/forwarder      'edge/(base|ipc|forwarder)/|gossip/base/err\.h|bpf/(dp|front)'
-may edge/health         'edge/(base|model|health)/|gossip/base/|bpf/dp_abi'
+may edge/forwarder      'edge/(base|ipc|forwarder)/|gossip/base/err\.h|bpf/(abi/|(dp|front)\.skel)'
+may edge/health         'edge/(base|model|health)/|gossip/base/|bpf/abi/dp_abi'
 may edge/agent/view     "edge/(base|model|route|health|agent/view)/|$agent|gossip/"
 may edge/agent/backends "edge/(base|model|health|maps|agent/(view|backends))/|$agent|gossip/"
 may edge/agent/maps     "edge/(base|model|route|plan|ipc|maps|agent/(view|backends|maps))/|$agent|gossip/"
 may edge/agent/ops      "edge/(base|model|health|agent/(view|backends|maps|ops))/|$agent|gossip/"
 may edge/agent/flows    "edge/(base|model|maps|agent/(ops|flows))/|$agent"
-may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/dp'
-may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
-may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/dp_invite_abi'
-may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/dp'
-may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/dp'
+may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
+may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
+may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 # Calls inside the agent, lowest room first: no room calls a function of a later one, whatever header declares it.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* tests/model/model.h - what the forwarder has to do with a frame, once more in plain C: from docs/design/datapath.md and
- * bpf/dp_abi.h, sharing no code with the BPF programs but the hash of dp_hash.h.
+ * bpf/abi/dp_abi.h, sharing no code with the BPF programs but the hash of dp_hash.h.
  *
  * World     the contents of the maps, and what the tables of flows and fragments hold; model_run() keeps those up
  * Mesh      an Ethernet, as in tests/lib/bpf_fixture.h, without fabric
@@ -14,8 +14,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "bpf/dp_abi.h"
-#include "bpf/dp_reasons.h"
+#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_reasons.h"
 
 #define MODEL_FRAME_MAX 4096
 #define MODEL_VIPS 16

@@ -87,7 +87,7 @@ has_xdp() { contains 'prog/xdp' ip -n "$ns" link show "$1"; }
 default_via() { contains "$2" ip -n "$ns" "$1" route show default; }
 mac() { ip -n "$1" -j link show "$2" | jq -r '.[0].address'; }
 neigh_is() { contains "^192\.0\.2\.1 .*$1" ip -n "$ns" neigh show dev pub0; }
-abi=$(awk '$2 == "DP_ABI_VERSION" { print $3 }' bpf/dp_abi.h)
+abi=$(awk '$2 == "DP_ABI_VERSION" { print $3 }' bpf/abi/dp_abi.h)
 hosts_map() { bpftool -j map dump pinned "$pin/v$abi/maps/dp_host" | jq -c '.[0].formatted.value // .[0]'; }
 
 cat >"$conf" <<E

@@ -28,7 +28,7 @@ answers() { like "$(dns c $VIP_DNS 53)" 'fra-?'; }
 page() { like "$(web c $VIP_WEB /)" 'fra-*'; }
 ok 'two services' declare_all
 
-ABI=$(awk '$2 == "DP_ABI_VERSION" { print $3 }' bpf/dp_abi.h) NEXT=$((ABI + 1))
+ABI=$(awk '$2 == "DP_ABI_VERSION" { print $3 }' bpf/abi/dp_abi.h) NEXT=$((ABI + 1))
 PINS=$(dirname "$(awk '$1 == "pin_dir" { print $3 }' "$LAB_DIR/fra-1/edge.conf")")
 (lab_in c curl -gsf -m 100 -r 0-40959 -o "$LAB_DIR/slow" http://$VIP_WEB/slow; echo $? >"$LAB_DIR/slow.rc") &
 has_slow() { lab_in fra-2 ss -Htn state established '( sport = :8080 )' | grep -q "$(lab_client4 fra)"; }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Tells the BPF programs where this node's checks of a headless node's backends go (bpf/dp_probe.h). */
+/* Tells the BPF programs where this node's checks of a headless node's backends go (bpf/worker/dp_probe.h). */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <string.h>

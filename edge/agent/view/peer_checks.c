@@ -2,7 +2,7 @@
 /* Who checks the backends of a headless node: its edged is silent, so nobody there does, and what it said last may be old.
  *
  * Two other live nodes, of its own region first, chosen by a hash that all compute alike, run each check. Their probes
- * go through the data path with the backend's token (bpf/dp_probe.h), so they reach that backend's socket or none. A
+ * go through the data path with the backend's token (bpf/worker/dp_probe.h), so they reach that backend's socket or none. A
  * backend on the node's mesh address is probed at that address. A probe can also fail because the path does not work, so
  * a failure counts only on the mesh address, after a probe has passed, or when another node reports a failure too.
  * Their verdicts are volatile records (kind REPORT_KIND, key "check/NODE/SERVICE/ADDR:PORT", a health value); they end

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The control socket: what it shows of a made-up mesh, and what reaches the agent. */
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "tests/unit/cmd/ctl_clients.h"
 
 static void test_status_when_asked_then_shows_nodes_services_backends(void **state)

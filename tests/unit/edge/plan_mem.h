@@ -3,7 +3,7 @@
 #ifndef TESTS_UNIT_EDGE_PLAN_MEM_H
 #define TESTS_UNIT_EDGE_PLAN_MEM_H
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "tests/unit/edge/plan_world.h"
 
 struct mem {

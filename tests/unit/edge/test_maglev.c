@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/route/route.h"
 #include "gossip/base/hash.h"
 

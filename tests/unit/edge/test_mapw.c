@@ -16,7 +16,7 @@
 #include <bpf/libbpf.h>
 #include <cmocka.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "edge/maps/stats.h"
 #include "edge/maps/writer.h"
 

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "edge/plan/plan.h"
 
 #define N 12

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "bpf/dp_abi.h"
+#include "bpf/abi/dp_abi.h"
 #include "edge/health/tunnels.h"
 
 #define NODES 3

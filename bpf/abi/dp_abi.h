@@ -1,0 +1,582 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/abi/dp_abi.h - what the BPF programs and user space share: keys, values, flags, limits.
+ *
+ * Included by bpf/ programs (clang -target bpf) and by edge/ (gcc). Fixed width only, no hidden padding,
+ * every struct has a size assert. Change anything here: bump DP_ABI_VERSION, edit docs/design/bpf-maps.md.
+ *
+ * Addresses  16 bytes, network order; IPv4 is v4-mapped (::ffff:a.b.c.d)
+ * Ports      __be16 where the name ends in _be, else host order
+ * Writers    each map has one writer, named at its struct; readers never write, counters and flows excepted
+ * Indexes    0 means "none" for service, backend, node, port page and port directory indexes
+ */
+#ifndef DP_ABI_H
+#define DP_ABI_H
+
+#include <linux/bpf.h>
+#include <linux/types.h>
+
+#if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
+#define DP_ABI_VERSION 5
+#endif
+
+#define DP_ASSERT_SIZE(type, bytes)                                                                \
+	_Static_assert(sizeof(type) == (bytes), #type " has changed size")
+
+/* Limits: the largest sizes of the maps; edgefwd may create them smaller (struct dp_sizes). */
+#define DP_SVC_MAX 16384u      /* service slots: one per (service, family) */
+#define DP_BACKEND_MAX 262144u /* backends an edge can know */
+#define DP_NODE_MAX 8192u      /* nodes an edge can know */
+#define DP_LOCAL_MAX 16384u    /* a worker's own backends: 14-bit token slot */
+#define DP_ROWS_MAX (1u << 26) /* rows of all tables: 27-bit offset in the table word */
+#define DP_SUBST_TRIES                                                                             \
+	64u /* rows tried after an owner that can't be used: with nine of ten so, one flow in 900 finds nobody */
+#define DP_FILTER_MAX 65536u /* prefixes in all deny and allow lists together */
+
+/* ---- VIPs. Writer edged: entry, then dp_vipmap, then slot; in reverse when a VIP goes.
+ * dp_vip (ARRAY, mmapable)     VIP index -> its address and port directories
+ * dp_vipmap (HASH)             address -> VIP index
+ * dp_vipslot (ARRAY, __u32, mmapable)  dp_vip_slot(address) -> 0: no VIP has this slot; DP_VIP_SLOT_ASK: several have,
+ *                              ask dp_vipmap; else the index of the only one. Readers compare the address. */
+struct dp_vip {
+	__u8 addr[16];
+	__u32 dir_tcp; /* directory: dp_portdir[dir * 256 + (port >> 8)] = page index; 0 = no service on TCP */
+	__u32 dir_udp;
+	__u32 flags; /* DP_VIP_* */
+	__u32 pad;
+};
+DP_ASSERT_SIZE(struct dp_vip, 32);
+#define DP_VIP_REJECT 1u /* what no service takes is answered with an ICMP error, within a limit */
+/* In no edge's vip_prefix, so it may be another host's address: of this machine's own packets, only those for a service are taken. */
+#define DP_VIP_UNLISTED 2u
+#define DP_VIP_SLOTS 16384u
+#define DP_VIP_SLOT_ASK 0xffffffffu
+
+/* dp_portdir (ARRAY, __u32, mmapable): page index, 0 = no service on these 256 ports. Writer edged.
+ * dp_portpage (ARRAY, __u32, mmapable): dp_portpage[page * 256 + (port & 255)] = service index. Writer edged. */
+#define DP_PORTS_PER_PAGE 256u
+
+/* ---- dp_svc (ARRAY, mmapable): one service in one family, or one part of a split port range. Writer edged.
+ * `table` is stored and read as one aligned 64-bit word: that store is the flip to a rebuilt table. */
+struct dp_svc {
+	__u64 table; /* DP_TABLE(offset, size class), 0 = no table: drop no_backend */
+	__u32 flags; /* DP_SVC_* */
+	__u32 rows; /* rows of the table in force, for readers of dumps; the program derives it from `table` */
+	__u16 port_lo; /* lowest port of the service: backend port = base + (dport - port_lo) */
+	__u8 hash;     /* enum dp_hash_policy */
+	__u8 family;   /* 4 or 6 */
+	__u32 svc_id;  /* 32-bit hash of the service's name, the same for both families */
+	__u32 local_slot; /* 1 + dp_local slot of a live backend of it here, 0 = none: for tokens that miss */
+	__u32 pps; /* DP_SVC_GATE: packets a second of the whole service at this edge, 0 = no limit */
+	__u32 source_pps; /* the same for each source prefix */
+	__u32 syn_pps;	  /* more SYNs a second than this: clients are challenged; 0 = never */
+	__u32 hop_pps;	  /* second-chance hops a second at this worker, 0 = the default */
+	__u8 prefix4;	  /* bits of a source prefix for source_pps, IPv4 */
+	__u8 prefix6;
+	__u8 pad[2];
+	__u32 udp_idle_s; /* a silent client belongs to its backend for so long, 0 = the default */
+	__u32 tcp_idle_s;
+	__u8 pad2[8];
+};
+DP_ASSERT_SIZE(struct dp_svc, 64);
+#define DP_SVC_GATE 1u	    /* has a limit or a list: ask the gate */
+#define DP_SVC_FILTER 2u    /* has prefixes of its own in dp_filter */
+#define DP_SVC_CLOSED 4u    /* only sources that a prefix of its own allows */
+#define DP_SVC_QUIC 8u	    /* connection ids name the backend, see dp_quic */
+#define DP_SVC_DIRECT 16u   /* return=direct: the worker answers from the VIP itself */
+#define DP_SVC_CARRY 32u    /* mtu=carry: no too-big to clients, the mesh fragments */
+#define DP_SVC_UDP_STAY 64u /* udp_suspect=stay: UDP flows are looked for on suspect nodes, too */
+#define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
+#define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
+
+#define DP_IDLE_TCP_S                                                                              \
+	432000 /* the default of tcp_idle_s; bpf/worker/dp_life.h has the other times */
+
+enum dp_hash_policy {
+	DP_HASH_5TUPLE = 0,
+	DP_HASH_SOURCE = 1,
+	DP_HASH_PACKET = 2,
+};
+
+/* Table word: offset (rows) in bits 0..31, size class in bits 32..39, bit 63 set when there is a table. */
+#define DP_TABLE_VALID (1ull << 63)
+#define DP_TABLE(offset, size_class)                                                               \
+	(DP_TABLE_VALID | ((__u64)(size_class) << 32) | (__u32)(offset))
+#define DP_TABLE_OFFSET(word) ((__u32)(word))
+#define DP_TABLE_CLASS(word) ((__u32)((word) >> 32) & 0xffu)
+#define DP_SIZE_CLASSES 6u
+/* Primes, so that Maglev's skip visits every row (Maglev, NSDI 2016, section 3.4); class 5 is for one backend alone. */
+#define DP_SIZE_CLASS_LIST                                                                         \
+	{                                                                                          \
+		251u, 1021u, 4099u, 16381u, 65537u, 1u                                             \
+	}
+
+/* ---- dp_rows (ARRAY, mmapable): Maglev rows of all services, a flat pool. Writer edged. */
+struct dp_row {
+	__u32 owner;   /* backend index */
+	__u32 prev;    /* previous owner's backend index, 0 = none */
+	__u32 formers; /* nodes of its other former owners: dp_former_bits() of each, 0 = none */
+	__u32 ever; /* likewise all its earlier owners in this region: the owner may relay to them */
+};
+DP_ASSERT_SIZE(struct dp_row, 16);
+
+/* ---- dp_workers (HASH): service index -> the other nodes that have a backend of it on record,
+ * whatever its health. A search asks them in the order of their bits. Writer edged. */
+#define DP_WORKER_BITS (2 * DP_NODE_MAX)
+struct dp_workers {
+	__u32 node_end;	   /* 1 + the highest node index that has a bit, 0 = none has */
+	__u32 has_drained; /* 1: a drained backend is healthy, so it may have UDP flows */
+	/* A node of this node's region has the bit of its index; any other DP_NODE_MAX more. */
+	__u64 bit[DP_WORKER_BITS / 64];
+};
+DP_ASSERT_SIZE(struct dp_workers, 8 + DP_WORKER_BITS / 8);
+
+/* ---- dp_backend (ARRAY of __u64, mmapable): one word per backend as an edge sees it. Writer edged.
+ * bits 0..23 token, 24..47 node index, 48..55 enum dp_be_state. */
+#define DP_BE_WORD(state, node_idx, token)                                                         \
+	(((__u64)(state) << 48) | ((__u64)((node_idx)&0xffffffu) << 24) | ((token)&0xffffffu))
+#define DP_BE_TOKEN(word) ((__u32)(word)&0xffffffu)
+#define DP_BE_NODE(word) ((__u32)((word) >> 24) & 0xffffffu)
+#define DP_BE_STATE(word) ((__u32)((word) >> 48) & 0xffu)
+enum dp_be_state {
+	DP_BE_DEAD = 0, /* also: no such backend */
+	DP_BE_UP = 1,
+};
+
+/* ---- dp_node (ARRAY, mmapable): one node of the mesh. Writer edged. `state` is written alone, as one word. */
+struct dp_node {
+	__u32 state;	/* enum dp_node_state */
+	__u32 node_num; /* first 4 bytes of the node id */
+	__u8 addr[16];	/* mesh address */
+	__u32 flags;	/* DP_NODE_* */
+	__u32 pad;
+};
+DP_ASSERT_SIZE(struct dp_node, 32);
+enum dp_node_state {
+	DP_NODE_DOWN = 0,
+	DP_NODE_UP = 1,
+	/* Nothing new goes there; flows that it may have do: dp_node_may_have(). */
+	DP_NODE_SUSPECT = 2,
+	/* Alive, but no way leads there from here: no packet is passed to it, and it is named to other workers, which may have one. */
+	DP_NODE_NO_WAY = 3,
+};
+#define DP_NODE_SELF 1u	  /* this machine: deliver here, don't encapsulate */
+#define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
+#define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
+
+/* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
+struct dp_addr_key {
+	__u8 addr[16];
+};
+DP_ASSERT_SIZE(struct dp_addr_key, 16);
+
+/* ---- dp_num (HASH): node number -> node index, for the GRE sequence word. Writer edged. */
+
+/* ---- dp_l2 (ARRAY): node index -> the way to it on a mesh over Ethernet. Writer edgefwd, from the neighbour table. */
+struct dp_l2 {
+	__u8 addr
+		[16]; /* the mesh address it belongs to: node indexes are used again, readers compare */
+	__u8 dst[6];
+	__u8 src[6];
+	__u32 ifindex; /* 0 = not known: the kernel finds the neighbour, in TC */
+};
+DP_ASSERT_SIZE(struct dp_l2, 32);
+
+/* ---- dp_quic (HASH): server id in a connection id -> backend index. Writer edged. docs/design/datapath.md has the encoding. */
+struct dp_quic_key {
+	__u32 svc_id;
+	__u32 server_id; /* host order */
+	__u8 family; /* of the packet: one server may be a backend of each family, under one id */
+	__u8 pad[3];
+};
+DP_ASSERT_SIZE(struct dp_quic_key, 12);
+#define DP_QUIC_ID_AT 1u /* where the server id stands in a connection id, behind the first octet */
+#define DP_QUIC_ID_BYTES                                                                           \
+	4u /* server id, big-endian; at least 4 octets of nonce follow (draft-ietf-quic-load-balancers) */
+#define DP_QUIC_CONFIG 0u /* the first octet's upper 3 bits; no other configuration is read */
+
+/* ---- dp_filter (LPM_TRIE): deny and allow lists. Writer edged. */
+struct dp_filter_key {
+	__u32 prefix_bits; /* 32 + those of the address (v4-mapped: 96 + the prefix length) */
+	__u32 svc_id;	   /* 0 = of every service */
+	__u8 addr[16];
+};
+DP_ASSERT_SIZE(struct dp_filter_key, 24);
+enum dp_filter_verb { DP_FILTER_DENY = 1, DP_FILTER_ALLOW = 2 }; /* the value, __u32 */
+
+/* ---- dp_ctl (ARRAY[1], mmapable): what is switched at run time. Writer edged; zero = all off. */
+struct dp_ctl {
+	__u32 flags;	       /* DP_CTL_* */
+	__u32 capture_every;   /* one packet in so many goes to dp_capture, 0 = none */
+	__u64 capture_reasons; /* bit per enum dp_reason; 0 = all */
+	__u32 hist_every;      /* time one packet in so many, 0 = none */
+	__u32 quic_gen; /* counts changes of dp_quic: what programs remember of it holds for one number */
+	__u64 capture_reasons_hi; /* reasons 64 and up */
+	__u64 probe_cookie;	  /* SO_COOKIE of the socket that sends path probes, 0 = none */
+};
+DP_ASSERT_SIZE(struct dp_ctl, 40);
+#define DP_CTL_FILTER 1u /* there are prefixes of every service in dp_filter */
+
+/* ---- dp_local (ARRAY): this worker's backends by token slot. Writer edged. */
+struct dp_local {
+	__u8 addr[16]; /* where the application listens; v4-mapped for IPv4 */
+	__u32 svc_idx; /* dp_svc index this backend serves */
+	__u32 ifindex; /* bridge (or lone veth/tap) it is reached through, 0 = a socket of this host */
+	__u16 port;    /* base port, see dp_svc.port_lo */
+	__u16 use_count;   /* 10 bits: the token's second half */
+	__u32 backend_idx; /* this backend's own index in dp_backend, for counters */
+	__u8 live;	   /* 1 = serves; 0 = slot is free or resting */
+	__u8 watch_proto;  /* a refusal here is a signal (dp_signal.h); 0 = nowhere */
+	__be16 watch_port_be;
+	__u32 health_id; /* changes whenever the backend fails or recovers; see dp_pulse */
+};
+DP_ASSERT_SIZE(struct dp_local, 40);
+#define DP_TOKEN_SLOT_BITS 14u
+#define DP_TOKEN_USE_BITS 10u
+#define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
+#define DP_TOKEN_NONE 0xffffffu /* the packet is to begin no flow */
+#define DP_TOKEN_SLOT(token) ((token)&0x3fffu)
+#define DP_TOKEN_USE(token) (((token) >> DP_TOKEN_SLOT_BITS) & 0x3ffu)
+
+/* ---- GRE key on the wire (RFC 2890; host order here): 2 bits version, 6 bits flags, 24 bits token. */
+#define DP_GRE_VERSION 0u
+#define DP_GRE_KEY(flags, token)                                                                   \
+	((DP_GRE_VERSION << 30) | ((__u32)(flags) << 24) | ((token)&0xffffffu))
+#define DP_GRE_KEY_VERSION(key) ((key) >> 30)
+#define DP_GRE_KEY_FLAGS(key) (((key) >> 24) & 0x3fu)
+#define DP_GRE_KEY_TOKEN(key) ((key)&0xffffffu)
+#define DP_GRE_F_REPLY                                                                             \
+	1u /* worker -> edge: decapsulate and send to the client; token is the worker's own, unused */
+#define DP_GRE_F_SECOND                                                                            \
+	2u /* second chance: passed on by a worker; sequence word = edge's node number */
+/* With SECOND: the packet came back from a worker that does not have the flow. */
+#define DP_GRE_F_FINAL 4u
+/* With SECOND, sent by nodes of ABI 4 only: the receiver is to find the flow. */
+#define DP_GRE_F_ASK 8u
+/* Alone: the packet came back, and the sequence word is a set of nodes to ask (dp_former_bits()). */
+#define DP_GRE_F_TELL 16u
+/* With SECOND: the sender has no entry for the flow, and it understands TELL.
+ * Alone, from an edge: its row has former owners that the receiver's table lacks. */
+#define DP_GRE_F_SEARCH 32u
+#define DP_GRE_BYTES 8u /* flags+protocol, key */
+#define DP_GRE_SEQ_BYTES                                                                           \
+	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
+
+/* ---- Metadata from XDP to TC, in front of every passed packet. It names rows of one set of maps, so a program of another
+ * ABI does not read it, and decides by itself. Nothing in it may differ between the packets of one flow: GRO merges only
+ * what has equal metadata. */
+#define DP_VERDICT_VERSION DP_ABI_VERSION
+struct dp_verdict {
+	__u16 magic;  /* DP_VERDICT_MAGIC */
+	__u8 version; /* DP_VERDICT_VERSION */
+	__u8 verdict; /* enum dp_verdict_kind */
+	__u32 row; /* FORWARD: absolute index into dp_rows, after substitution. BACKEND: backend index */
+	__u32 svc_idx;
+	__u32 key;	/* TUNNEL: the GRE key, host order */
+	__u32 from_idx; /* TUNNEL: dp_node index of the sender */
+	__u32 seq; /* TUNNEL: sequence word, 0 = none. FORWARD: previous owner, a backend index, 0 = none */
+};
+DP_ASSERT_SIZE(struct dp_verdict, 24);
+#define DP_VERDICT_MAGIC 0xed6eu
+enum dp_verdict_kind {
+	DP_VERDICT_PASS = 0,	/* not ours: the host's own stack has it */
+	DP_VERDICT_FORWARD = 1, /* the owner of `row` gets it */
+	DP_VERDICT_BACKEND = 2, /* that backend gets it, whatever the rows say (connection ids) */
+	DP_VERDICT_TUNNEL = 3,	/* was in a tunnel, which XDP took off */
+};
+
+/* ---- dp_host (ARRAY[1]): facts about this host. Writer edgefwd. */
+struct dp_host {
+	__u32 abi; /* DP_ABI_VERSION; edged refuses another one */
+	__u32 mesh_ifindex;
+	__u32 uplink_ifindex; /* replies to clients and local deliveries go through this one */
+	__u32 gre_mark; /* skb mark of packets that our programs encapsulated; random per boot. Here in every ABI */
+	__u8 uplink_mac[6];
+	__u16 mesh_mtu;	     /* bytes of the largest outer packet */
+	__u8 mesh_addr4[16]; /* own mesh addresses, zero = none */
+	__u8 mesh_addr6[16];
+	__u32 deliver_ifindex4; /* host sockets get their packets through it: the uplink, or 0 = the mesh device */
+	__u32 deliver_ifindex6; /*   itself, where reverse path filtering would refuse the uplink */
+	__u32 flags;		/* DP_HOST_* */
+	__u32 uplink_mtu;	/* 0 = not known */
+};
+DP_ASSERT_SIZE(struct dp_host, 72);
+#define DP_HOST_FABRIC 1u	/* the mesh is a trusted Ethernet: XDP takes tunnels off there */
+#define DP_HOST_UPLINKS 2u	/* several uplinks: dp_egress says which one leads to a client */
+#define DP_HOST_FABRIC_OUT 4u	/* and XDP on the public interfaces puts them on (dp_l2) */
+#define DP_HOST_FABRIC_REPLY 8u /* and XDP on the mesh interface can send out of every uplink */
+#define DP_HOST_EDGE 32u	/* has a public interface */
+#define DP_HOST_NO_META 16u	/* for edged to tell: this kernel lets XDP leave no metadata */
+#define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
+#define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
+/* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
+#define DP_HOST_HZ_SHIFT 16u
+
+/* ---- dp_egress (LPM_TRIE): destination -> interface, __u32. Writer edgefwd, from the routing table. */
+struct dp_egress_key {
+	__u32 prefix_bits; /* v4-mapped: 96 + the prefix length */
+	__u8 addr[16];
+};
+DP_ASSERT_SIZE(struct dp_egress_key, 20);
+
+/* ---- dp_own (ARRAY): this machine's own addresses, by hash; a collision takes one of the next slots. Writer edgefwd: an address,
+ * and zero behind it; TC: by which interface its last packet to a VIP left. */
+#define DP_OWN_SLOTS 1024u /* a power of two */
+#define DP_OWN_TRIES 4u
+struct dp_own {
+	__u8 addr[16]; /* zero = none */
+	__u32 ifindex; /* 0 = there was none yet: the uplink */
+	__u8 mac[6];   /* of that interface */
+	__u8 pad[6];
+};
+DP_ASSERT_SIZE(struct dp_own, 32);
+
+/* ---- dp_self (ARRAY[1]): what gossip says about this node. Writer edged. */
+struct dp_self {
+	__u64 seed[2]; /* SipHash key of the flow hash: the same on all nodes of a cluster */
+	__u32 node_num;
+	__u32 node_idx; /* this node's own index in dp_node */
+	__u32 ready; /* 1 = seed and tables are in; before that every VIP packet is dropped (not_ready) */
+	__u32 pad;
+};
+DP_ASSERT_SIZE(struct dp_self, 32);
+
+/* ---- dp_beat (ARRAY[1], mmapable): heartbeats, CLOCK_MONOTONIC seconds. Writers: each its own word. */
+struct dp_beat {
+	__u64 edgefwd_s;
+	__u64 edged_s;
+};
+DP_ASSERT_SIZE(struct dp_beat, 16);
+
+/* ---- Flow tables of a worker. Assured flows: dp_fwd and dp_rev (LRU_HASH); all others: dp_young. Writer: the TC programs. They have
+ * a version of their own and survive ABI bumps. */
+#define DP_FLOW_VERSION 2
+struct dp_flow_fwd_key {
+	__u8 client[16];
+	__u8 vip[16];
+	__be16 cport_be;
+	__be16 vport_be;
+	__u8 l4_proto;
+	__u8 pad[3];
+};
+DP_ASSERT_SIZE(struct dp_flow_fwd_key, 40);
+
+struct dp_flow_fwd {
+	__u32 slot; /* dp_local slot */
+	__u16 use_count; /* of that slot when the flow began: another one means another backend lives there */
+	__be16 cport_be; /* client's port as the application sees it: shifted when two flows would share a reply key */
+	__u32 edge_idx; /* dp_node index of the edge that sent the last packet; own index = this machine */
+	__u32 seen_s; /* seconds since boot, for idle times */
+	/* dp_node index of the node that has this flow, 0 = it is here. Without cport_be the entry is
+	 * a struct dp_flow_note. With cport_be it is this worker's own entry, in doubt. */
+	__u32 away_idx;
+	__u32 state; /* enum dp_flow_state */
+};
+DP_ASSERT_SIZE(struct dp_flow_fwd, 24);
+
+/* In the place of a forward entry: the flow is on another node, or is being looked for there
+ * (bpf/worker/dp_search.h). */
+struct __attribute__((__may_alias__)) dp_flow_note {
+	__u32 formers; /* the nodes to ask first: dp_former_bits() of each */
+	__u16 cursor;  /* where the search goes on if away_idx sends a packet back */
+	__be16 zero;
+	__u32 edge_idx;
+	__u32 seen_s;
+	__u32 away_idx;
+	__u32 state; /* DP_NOTE_SKIPPED, and a count in multiples of DP_NOTE_LATE */
+};
+DP_ASSERT_SIZE(struct dp_flow_note, 24);
+#define DP_NOTE_SKIPPED 0x100u /* the search has passed over a suspect node */
+#define DP_NOTE_LATE 0x10000u  /* a packet came back from a node that was asked earlier */
+
+/* In the place of a forward entry, under a key with protocol 0: where a client of a service with
+ * hash=source has its flows (bpf/worker/dp_affinity.h). */
+struct __attribute__((__may_alias__)) dp_affinity {
+	__u32 slot;
+	__u16 use_count;
+	__u16 pad;
+	__u32 connections; /* established TCP connections */
+	__u32 seen_s;	   /* last packet of any flow */
+	__u32 away_idx;	   /* not 0: the flows are on that node, and only until_s counts */
+	__u32 until_s;	   /* when the last UDP flow, or the relayed flow, expires; 0 = none */
+};
+DP_ASSERT_SIZE(struct dp_affinity, 24);
+
+/* Bits; the first three of TCP alone. */
+enum dp_flow_state {
+	DP_FLOW_OPEN = 0,
+	DP_FLOW_FIN_IN = 1,   /* the client's FIN was seen */
+	DP_FLOW_FIN_OUT = 2,  /* the backend's */
+	DP_FLOW_CLOSING = 4,  /* both were, or a reset of either side */
+	DP_FLOW_ENDING = 7,   /* any of these */
+	DP_FLOW_ANSWERED = 8, /* UDP: the backend has said something */
+	DP_FLOW_DIRECT =
+		16, /* to the machine's own address, which stands in the place of a VIP (dp_direct.h) */
+};
+
+/* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */
+#define DP_BPORTS (2u << 16)
+#define DP_BPORT_SHIFTED                                                                           \
+	(1u << 31) /* some of who asked the machine itself have another port there (dp_direct.h) */
+#define DP_BPORT_GUEST (1u << 30) /* containers or VMs have backends on this port (dp_guest.h) */
+#define DP_BPORT_SLOT (DP_BPORT_GUEST - 1)
+
+struct dp_flow_rev_key {
+	__u8 client[16];
+	__u8 local[16]; /* zero for host sockets: a wildcard application answers from any address */
+	__be16 cport_be; /* as the application sees it */
+	__be16 bport_be; /* the application's port */
+	__u8 l4_proto;
+	__u8 pad[3];
+};
+DP_ASSERT_SIZE(struct dp_flow_rev_key, 40);
+
+struct dp_flow_rev {
+	__u8 vip[16];
+	__be16 vport_be;
+	__be16 cport_be; /* the client's real port */
+	__u32 edge_idx;
+	__u32 seen_s;
+	__u32 slot;
+	__u16 use_count; /* of that slot when the flow began */
+	__u16 proof; /* TCP, unassured: what the client has to repeat of the SYN-ACK, 0 = none was seen */
+	__u32 state; /* enum dp_flow_state */
+};
+DP_ASSERT_SIZE(struct dp_flow_rev, 40);
+
+/* dp_young (ARRAY): entries of flows that are not assured, which come and go by the million (bpf/worker/dp_young.h). A key lies in one of the
+ * ways of the set that its hash names. */
+#define DP_YOUNG_WAYS 8u
+#define DP_YOUNG_SETS(flows)                                                                       \
+	(((flows) / 4 + 1) * 2) /* two entries each, in twice the room that they need */
+enum dp_young_kind { DP_YOUNG_FWD = 0, DP_YOUNG_REV = 1 }; /* in even sets, in odd ones */
+struct dp_young_way {
+	__u64 key[5]; /* struct dp_flow_fwd_key or dp_flow_rev_key */
+	__u64 value[5];
+};
+DP_ASSERT_SIZE(struct dp_young_way, 80);
+struct dp_young {
+	struct bpf_spin_lock lock; /* of who adds or removes */
+	__u32 tag[DP_YOUNG_WAYS];  /* of the key's hash, 0 = free */
+	__u8 used;		   /* bit per way: written or looked up since the hand came by */
+	__u8 hand;		   /* the way that is looked at next when all are taken */
+	__u8 pad[2];
+	struct dp_young_way way[DP_YOUNG_WAYS];
+};
+DP_ASSERT_SIZE(struct dp_young, 680);
+
+/* ---- dp_meet (ARRAY, __u32): node indexes of edges, 0 = none. A reply whose own edge is down
+ * leaves through one of them. Writer edged. */
+#define DP_MEET_ROWS 1024u
+
+/* ---- dp_frag and, for WORKER_OUT, dp_frag_out (LRU_HASH): what was decided for the first fragment of a datagram, for those that follow it.
+ * Writer: XDP and TC programs; touched by fragments only. */
+struct dp_frag_key {
+	__u8 src[16];
+	__u8 dst[16];
+	__u32 id;      /* IPv6 fragment id, or the IPv4 id */
+	__u8 l4_proto; /* IPv4; 0 for IPv6 */
+	__u8 where;    /* enum dp_frag_where */
+	__u8 pad[2];
+};
+DP_ASSERT_SIZE(struct dp_frag_key, 40);
+enum dp_frag_where {
+	DP_FRAG_EDGE_IN = 0,	/* client -> edge */
+	DP_FRAG_WORKER_IN = 1,	/* edge -> worker */
+	DP_FRAG_WORKER_OUT = 2, /* backend -> */
+	DP_FRAG_EDGE_OUT = 3,	/* worker -> edge */
+};
+struct dp_frag {
+	__u32 row;  /* EDGE_IN: as in dp_verdict */
+	__u32 kind; /* EDGE_IN: enum dp_verdict_kind */
+	__u32 svc_idx;
+	__u32 slot;	/* WORKER_IN: dp_local slot */
+	__u32 node_idx; /* WORKER_IN: away_idx of the flow; WORKER_OUT: the edge it goes back to */
+	__u32 seen_s;
+	__u32 count;	   /* fragments that followed */
+	__u16 drop;	   /* 1: the first one was not served, nor are these */
+	__u16 first_bytes; /* of the datagram, in the first one: no other may begin before them */
+	__u8 vip[16];	   /* WORKER_OUT */
+};
+DP_ASSERT_SIZE(struct dp_frag, 48);
+
+/* ---- Counters. dp_reason (PERCPU_ARRAY of __u64 by enum dp_reason); writer: programs, one bump per exit.
+ * dp_svc_stat / dp_be_stat (PERCPU_ARRAY of struct dp_stat by service / backend index). */
+struct dp_stat {
+	__u64 packets;
+	__u64 bytes;
+};
+DP_ASSERT_SIZE(struct dp_stat, 16);
+
+/* ---- Data-path ping (docs/design/gossip.md). UDP to the mesh address, answered in TC. */
+#define DP_PING_PORT                                                                               \
+	7947u /* destination port of requests; replies go to the request's source port */
+#define DP_PING_BYTES 16u	     /* payload: magic, kind, cookie */
+#define DP_PING_MAGIC_BE 0x65645031u /* "edP1", as it stands on the wire */
+struct dp_ping {
+	__be32 magic_be;
+	__be32 kind_be; /* 0 request, 1 reply */
+	__u8 cookie[8];
+};
+DP_ASSERT_SIZE(struct dp_ping, 16);
+
+/* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the
+ * backend's token (__u32, host order) and an IP packet to that backend, from one of these ports.
+ * They lie above Linux's ephemeral ports, so few real clients use them. */
+#define DP_PATH_PROBE_PORT_LO 0xef00u
+#define DP_PATH_PROBE_PORTS 256u
+#define DP_IS_PATH_PROBE_PORT(port) ((__u32)(port)-DP_PATH_PROBE_PORT_LO < DP_PATH_PROBE_PORTS)
+
+/* The latest of a kind of packets between a client and a backend. */
+struct dp_sample {
+	__u32 at; /* ticks of the kernel's clock, 0 = there was none */
+	__u8 client[16];
+	__be16 port_be; /* of the backend */
+	__u8 pad[2];
+};
+DP_ASSERT_SIZE(struct dp_sample, 24);
+/* Does a backend answer new clients of one protocol? */
+struct dp_requests {
+	struct dp_sample asked;	 /* a SYN, or a datagram */
+	struct dp_sample served; /* a SYN-ACK, or a flow's first datagram back */
+	__u32 probes_sent;
+	__u32 probes_answered;
+	__u32 probes_refused; /* by a reset, at the watched port */
+	__u32 pad;
+};
+DP_ASSERT_SIZE(struct dp_requests, 64);
+enum dp_request_kind { DP_REQUESTS_TCP, DP_REQUESTS_UDP, DP_REQUEST_KINDS };
+
+/* ---- dp_pulse (ARRAY, mmapable): token slot -> the last packet to its backend that wants an answer, its last answer, in
+ * ticks of the kernel's clock, for comparing with itself alone; and its signals. Writer: the TC programs. */
+struct dp_pulse {
+	__u32 asked;
+	__u32 heard;
+	__u64 due_ns;	 /* no signal before that */
+	__u32 held;	 /* signals that came too soon after the last one */
+	__u32 lost;	 /* that found no room in the ring */
+	__u32 health_id; /* dp_local.health_id as the programs saw it last, 0 = they never did */
+	__u32 health_s;	 /* when they saw it change, on the clock of flow entries; 0 = never */
+	struct dp_requests requests[DP_REQUEST_KINDS];
+};
+DP_ASSERT_SIZE(struct dp_pulse, 160);
+
+/* ---- dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. Writer: the TC programs. */
+#define DP_SIGNAL_RING (1u << 16)
+#define DP_SIGNAL_NS 20000000ull /* at most one per backend and so many nanoseconds */
+enum dp_signal_kind {
+	DP_SIGNAL_PORT = 1,  /* ICMP: nobody has that port */
+	DP_SIGNAL_HOST = 2,  /* ICMP: no way to it */
+	DP_SIGNAL_RESET = 3, /* a SYN was answered with a reset */
+};
+struct dp_signal {
+	__u64 time_ns; /* CLOCK_MONOTONIC */
+	__u32 slot;
+	__u32 use_count;
+	__u32 held; /* dp_pulse.held so far */
+	__u8 kind;  /* enum dp_signal_kind */
+	__u8 l4_proto;
+	__be16 port_be; /* of the backend */
+};
+DP_ASSERT_SIZE(struct dp_signal, 24);
+
+#endif

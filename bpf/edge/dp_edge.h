@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/edge/dp_edge.h - what an edge makes of a packet from a client: the order of the questions, for XDP and TC alike.
+ *
+ * `is_xdp` is a constant in both callers: it says what the context is, and which number drops.
+ * `is_dry` is for XDP that can leave TC no verdict. TC asks all questions again then, so XDP answers only what ends here and
+ * takes nothing from any limit; fragments, whose first one leaves a note for the others, are TC's altogether.
+ */
+#ifndef DP_EDGE_H
+#define DP_EDGE_H
+
+#include "bpf/edge/dp_frag_edge.h"
+#include "bpf/edge/dp_gate.h"
+#include "bpf/edge/dp_icmp_edge.h"
+#include "bpf/edge/dp_ptb.h"
+#include "bpf/edge/dp_quic.h"
+#include "bpf/edge/dp_select_backend.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_uplink.h"
+#include "bpf/lib/dp_work.h"
+
+#define DP_EDGE_DROP(reason) DP_OUT(reason, is_xdp ? (int)XDP_DROP : TC_ACT_SHOT)
+
+/* The features that need the context see the packet in dp_work. */
+static __always_inline int dp_edge_show(const struct dp_pkt *p, const struct dp_choice *c)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (!w)
+		return 0;
+	if (p != &w->pkt)
+		w->pkt = *p;
+	w->choice = *c;
+	return 1;
+}
+
+static __always_inline void dp_edge_told(struct dp_choice *c)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (w)
+		*c = w->choice;
+}
+
+/* Limits and lists, where the service has some: DP_GO, or the outcome. */
+static __always_inline int dp_edge_gate(void *ctx, __u32 svc_idx, const int is_xdp)
+{
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+	struct dp_ctl *ctl = dp_ctl_get();
+
+	if (!svc || !ctl)
+		return DP_EDGE_DROP(DP_R_NO_SERVICE);
+	if (!(svc->flags & DP_SVC_GATE) && !(ctl->flags & DP_CTL_FILTER))
+		return DP_GO;
+	return is_xdp ? dp_gate_xdp(ctx, 0) : dp_gate_tc(ctx);
+}
+
+/* A later fragment, or one that has no ports at all. */
+static __always_inline int dp_edge_frag(void *ctx, const int is_xdp)
+{
+	int out = is_xdp ? dp_frag_edge_in_xdp(ctx) : dp_frag_edge_in_tc(ctx), gate;
+	struct dp_work *w = dp_work_get();
+
+	if (out >= 0 || !w)
+		return out;
+	gate = dp_edge_gate(ctx, w->choice.svc_idx, is_xdp);
+	return gate == DP_GO ? out : gate;
+}
+
+/* To a VIP, but not a packet with ports: ICMP, a later fragment, another protocol. */
+static __always_inline int dp_edge_odd(void *ctx, const struct dp_pkt *p, struct dp_choice *c,
+				       const int is_xdp)
+{
+	int out;
+
+	if (!dp_edge_show(p, c))
+		return DP_EDGE_DROP(DP_R_BAD_PACKET);
+	if (p->frag)
+		out = dp_edge_frag(ctx, is_xdp);
+	else if (dp_is_icmp(p))
+		out = is_xdp ? dp_icmp_edge_xdp(ctx) : dp_icmp_edge_tc(ctx);
+	else
+		return DP_EDGE_DROP(DP_R_PROTO_UNSUPPORTED);
+	dp_edge_told(c);
+	return out;
+}
+
+/* Limits, lists, connection ids: DP_GO, or the outcome. */
+static __always_inline int dp_edge_special(void *ctx, const struct dp_pkt *p, __u32 svc_flags,
+					   __u32 has_gate, struct dp_choice *c, const int is_xdp,
+					   __u32 is_dry)
+{
+	int out = DP_GO;
+
+	if (!dp_edge_show(p, c))
+		return DP_EDGE_DROP(DP_R_BAD_PACKET);
+	if (has_gate)
+		out = is_xdp ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+	if (out == DP_GO && (svc_flags & DP_SVC_QUIC) && !p->frag)
+		out = is_xdp ? dp_quic_xdp(ctx) : dp_quic_tc(ctx);
+	dp_edge_told(c);
+	return out;
+}
+
+/* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with *c filled in, or how the program ends. parse_rc is what the parser said:
+ * a malformed packet is dropped only if it is for a VIP. */
+static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_rc,
+				   struct dp_choice *c, const int is_xdp, __u32 is_dry)
+{
+	struct dp_self *self;
+	struct dp_ctl *ctl;
+	struct dp_vip *vip;
+	struct dp_svc *svc;
+	__u32 has_gate;
+	int out;
+
+	if (!p->has_addrs)
+		return DP_IS_PASS;
+	vip = dp_vip_find(p->dst);
+	if (!vip)
+		return DP_IS_PASS;
+	if (parse_rc)
+		return DP_EDGE_DROP((__u32)parse_rc);
+	self = dp_self_get();
+	if (!self || !self->ready)
+		return DP_EDGE_DROP(DP_R_NOT_READY);
+	if (is_dry && p->frag)
+		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);
+	if (!dp_is_tcp_udp(p) || p->frag == DP_FRAG_LATER)
+		return dp_edge_odd(ctx, p, c, is_xdp);
+	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
+	if (!c->svc_idx) {
+		if (!(vip->flags & DP_VIP_REJECT) || !dp_edge_show(p, c))
+			return DP_EDGE_DROP(DP_R_NO_SERVICE);
+		return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_SERVICE);
+	}
+	svc = dp_svc_get(c->svc_idx);
+	ctl = dp_ctl_get();
+	if (!svc || !ctl)
+		return DP_EDGE_DROP(DP_R_NO_SERVICE);
+	has_gate = (svc->flags & DP_SVC_GATE) || (ctl->flags & DP_CTL_FILTER);
+	if (has_gate || (svc->flags & DP_SVC_QUIC)) {
+		out = dp_edge_special(ctx, p, svc->flags, has_gate, c, is_xdp, is_dry);
+		if (out != DP_GO)
+			return out;
+	}
+	out = dp_pick(p, svc, self, c);
+	if (out != DP_IS_ROW)
+		return DP_EDGE_DROP((__u32)out);
+	if (p->frag == DP_FRAG_FIRST) {
+		/* What follows it has no ports. */
+		if (!dp_edge_show(p, c) || dp_frag_edge_note())
+			return DP_EDGE_DROP(DP_R_FRAGMENT);
+	}
+	return DP_IS_ROW;
+}
+
+/* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */
+static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struct dp_svc *svc,
+					     __u32 svc_idx)
+{
+	struct dp_workers *workers;
+
+	if (p->frag || svc->hash == DP_HASH_PACKET)
+		return 0;
+	workers = dp_workers_get(svc_idx);
+	return workers && (dp_is_midstream(p) || dp_is_icmp(p) ||
+			   (workers->has_drained && dp_is_ambiguous(p, svc)));
+}
+
+/* An orphan goes to this node as if it were a worker without the flow. */
+static __always_inline void dp_choose_self(struct dp_choice *c)
+{
+	struct dp_self *self = dp_self_get();
+
+	c->backend_word = DP_BE_WORD(DP_BE_UP, self ? self->node_idx : 0, DP_TOKEN_NONE);
+	c->backend_idx = 0;
+	c->prev_idx = 0;
+}
+
+/* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
+ * Then the packet may be refused, or TC looks for its flow: DP_IS_ORPHAN.
+ * This machine's own packets do not come here, because the network's next edge may serve them. */
+static __always_inline int dp_edge_unserved(void *ctx, const struct dp_pkt *p,
+					    const struct dp_choice *c, int out, const int is_xdp)
+{
+	struct dp_svc *svc;
+
+	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
+		return out;
+	svc = dp_svc_get(c->svc_idx);
+	if (svc && dp_edge_is_orphan(p, svc, c->svc_idx))
+		return is_xdp ? DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
+	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
+		return out;
+	return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_BACKEND);
+}
+
+/* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
+ * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
+__noinline int dp_edge_orphan_end(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
+	int out;
+
+	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
+	if (!w->path.is_mesh)
+		return dp_reject_tc(skb, DP_R_NO_BACKEND);
+	if (dp_tunnel_strip(skb) || dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
+	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
+	out = dp_reject_tc(skb, DP_R_NO_BACKEND);
+	if (DP_OUT_REASON(out) != DP_R_REJECTED)
+		return out;
+	/* The packet came back through the mesh, but the client is behind an uplink. */
+	return DP_OUT(DP_R_REJECTED, bpf_redirect_neigh(dp_uplink(host, w->pkt.src), 0, 0, 0));
+}
+
+#endif

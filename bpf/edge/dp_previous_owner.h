@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/edge/dp_previous_owner.h - how an edge tells a worker that a row has changed its owner. docs/design/flows.md lists the marks. */
+#ifndef DP_PREVIOUS_OWNER_H
+#define DP_PREVIOUS_OWNER_H
+
+#include "bpf/lib/dp_work.h"
+
+/* May a flow of dp_work.choice.svc_idx be looked for there? A suspect node may be well, and a connection that is moved away
+ * from it is lost for certain; a datagram that is lost there is asked again elsewhere. */
+static __always_inline int dp_node_may_have(const struct dp_work *w, const struct dp_node *node)
+{
+	__u32 state = *(const volatile __u32 *)&node->state;
+	struct dp_svc *svc;
+
+	if (state < DP_NODE_SUSPECT)
+		return state == DP_NODE_UP;
+	if (w->pkt.l4_proto == IPPROTO_TCP)
+		return 1;
+	svc = dp_svc_get(w->choice.svc_idx);
+	return svc && (svc->flags & DP_SVC_UDP_STAY);
+}
+
+/* The number of the previous owner's node, 0 = it is not worth asking. A backend that is dead has
+ * lost its UDP flows, and a search finds its connections. One on the owner's own node is found in
+ * the same flow table. */
+static __always_inline __u32 dp_second_prev(const struct dp_work *w, __u32 prev_idx)
+{
+	struct dp_node *node;
+	__u64 *at, word;
+
+	at = prev_idx ? bpf_map_lookup_elem(&dp_backend, &prev_idx) : 0;
+	if (!at)
+		return 0;
+	word = *(volatile __u64 *)at;
+	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(w->choice.backend_word))
+		return 0;
+	node = dp_node_get(DP_BE_NODE(word));
+	return node && dp_node_may_have(w, node) ? node->node_num : 0;
+}
+
+/* Edge: the sequence word that goes with dp_work.choice, 0 = none. */
+static __always_inline __u32 dp_second_seq(const struct dp_work *w)
+{
+	__u32 seq = dp_second_prev(w, w->choice.prev_idx & ~DP_PREV_MORE);
+	struct dp_node *owner;
+
+	if (seq || !(w->choice.prev_idx & DP_PREV_MORE))
+		return seq;
+	owner = dp_node_get(DP_BE_NODE(w->choice.backend_word));
+	return owner ? owner->node_num : 0;
+}
+
+/* Edge: the GRE key that goes with dp_work.choice. */
+static __always_inline __u32 dp_second_key(const struct dp_work *w)
+{
+	struct dp_node *owner = 0;
+
+	if (w->choice.prev_idx & DP_PREV_MORE)
+		owner = dp_node_get(DP_BE_NODE(w->choice.backend_word));
+	return DP_GRE_KEY(owner && (owner->flags & DP_NODE_ABROAD) ? DP_GRE_F_SEARCH : 0,
+			  DP_BE_TOKEN(w->choice.backend_word));
+}
+
+#endif

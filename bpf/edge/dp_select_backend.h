@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/edge/dp_select_backend.h - the edge's decision, the same code in XDP and TC: packet -> VIP -> service -> row -> usable owner.
+ *
+ * Arrays only, for an ordinary packet: no hash table, no clock, no flow state (docs/adr/0002). What is not ordinary
+ * (ICMP, later fragments, services with limits or connection ids) goes through functions of its own.
+ */
+#ifndef DP_SELECT_BACKEND_H
+#define DP_SELECT_BACKEND_H
+
+#include "bpf/lib/dp_work.h"
+
+/* Can this backend take packets now? Fills the backend half of *c. */
+static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice *c)
+{
+	struct dp_node *node;
+	__u64 *word;
+
+	c->backend_idx = backend_idx;
+	if (!backend_idx)
+		return 0;
+	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
+	if (!word)
+		return 0;
+	c->backend_word = *(volatile __u64 *)word;
+	if (DP_BE_STATE(c->backend_word) != DP_BE_UP)
+		return 0;
+	node = dp_node_get(DP_BE_NODE(c->backend_word));
+	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
+}
+
+/* The same for the owner of a row. */
+static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
+{
+	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
+
+	if (!r)
+		return 0;
+	c->row = row;
+	c->prev_idx = *(volatile __u32 *)&r->prev | (r->formers ? DP_PREV_MORE : 0);
+	return dp_backend_usable(*(volatile __u32 *)&r->owner, c);
+}
+
+/* Is only its node's state against it? c: as dp_row_usable() left it. Until the table is rebuilt, the substitute of a suspect owner asks it as it asks a previous one: its flows are there, and in no
+ * other row's past. Where nobody else can serve it gets the packets itself: what is lost there would be dropped here. */
+static __always_inline int dp_owner_is_suspect(const struct dp_choice *c)
+{
+	struct dp_node *node;
+
+	if (!c->backend_idx || DP_BE_STATE(c->backend_word) != DP_BE_UP)
+		return 0;
+	node = dp_node_get(DP_BE_NODE(c->backend_word));
+	return node && *(volatile __u32 *)&node->state >= DP_NODE_SUSPECT;
+}
+
+/* The first of a row's substitutes that can take packets, absolute; else with DP_SUBST_SUSPECT the first whose owner is suspect;
+ * UINT32_MAX = none of them. Verified by itself, for all programs that choose. */
+#define DP_SUBST_SUSPECT (1u << 31)
+__noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
+{
+	struct dp_choice c = {};
+	__u32 suspect = ~0u;
+
+	if (!rows)
+		return ~0u;
+	for (__u32 try = 1; try <= DP_SUBST_TRIES; try++) {
+		__u32 row = offset + dp_row_subst(first, try, rows);
+
+		if (dp_row_usable(row, &c))
+			return row;
+		if (suspect == ~0u && dp_owner_is_suspect(&c))
+			suspect = row | DP_SUBST_SUSPECT;
+	}
+	return suspect;
+}
+
+/* May the row's owner have relayed flows to earlier owners? */
+static __always_inline int dp_row_has_past(__u32 row)
+{
+	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
+
+	return r && (r->prev | r->formers | r->ever);
+}
+
+/* The row of a flow hash, or of its substitute: DP_IS_ROW with *c filled in, or the reason to drop. */
+static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, struct dp_choice *c)
+{
+	__u64 table = *(volatile __u64 *)&svc->table;
+	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;
+
+	if (!(table & DP_TABLE_VALID) || !rows)
+		return DP_R_NO_BACKEND;
+	first = dp_row_pick(hash, rows);
+	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c))
+		return DP_IS_ROW;
+	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
+	more = dp_row_has_past(DP_TABLE_OFFSET(table) + first) ? DP_PREV_MORE : 0;
+	other = dp_subst_find(DP_TABLE_OFFSET(table), first, rows);
+	if (other & DP_SUBST_SUSPECT) {
+		if (suspect_idx)
+			return DP_IS_ROW;
+		if (other == ~0u)
+			return DP_R_NO_BACKEND;
+		return dp_row_usable(other & ~DP_SUBST_SUSPECT, c) || dp_owner_is_suspect(c)
+			       ? DP_IS_ROW
+			       : DP_R_NO_BACKEND;
+	}
+	if (!dp_row_usable(other, c))
+		return DP_R_NO_BACKEND;
+	if (suspect_idx)
+		c->prev_idx = suspect_idx;
+	c->prev_idx |= more;
+	return DP_IS_ROW;
+}
+
+/* May this packet either begin a flow or belong to a backend that already has flows? A worker
+ * cannot tell, so it searches only where the edge marks the row as changed. */
+static __always_inline int dp_is_ambiguous(const struct dp_pkt *p, const struct dp_svc *svc)
+{
+	if (p->l4_proto != IPPROTO_TCP)
+		return svc->hash != DP_HASH_PACKET;
+	return svc->hash == DP_HASH_SOURCE && !dp_is_midstream(p);
+}
+
+/* By the packet's own addresses and ports, as they stand. */
+static __always_inline int dp_pick(const struct dp_pkt *p, const struct dp_svc *svc,
+				   const struct dp_self *self, struct dp_choice *c)
+{
+	__u32 hash;
+	int out;
+
+	if (svc->hash == DP_HASH_PACKET)
+		hash = bpf_get_prandom_u32();
+	else
+		hash = (__u32)dp_flow_hash(self->seed, svc->hash, p->family, p->src, p->dst,
+					   p->sport_be, p->dport_be, p->l4_proto);
+	out = dp_pick_row(svc, hash, c);
+	if (!dp_is_ambiguous(p, svc))
+		c->prev_idx &= ~DP_PREV_MORE;
+	return out;
+}
+
+#endif

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/lib/dp_lookup.h - finds a VIP, a service or a node by an address and port of a packet. */
+#ifndef DP_LOOKUP_H
+#define DP_LOOKUP_H
+
+#include "bpf/lib/dp_work.h"
+
+/* 0: this address is no VIP. A hash lookup for every packet would cost more than all the rest of
+ * the choice: 64 ns of 101. */
+static __always_inline struct dp_vip *dp_vip_find(const void *addr)
+{
+	__u32 slot = dp_vip_slot(addr), idx, *known = bpf_map_lookup_elem(&dp_vipslot, &slot);
+	struct dp_vip *vip;
+
+	if (!known || !*known)
+		return 0;
+	idx = *known;
+	if (idx == DP_VIP_SLOT_ASK) {
+		struct dp_addr_key key __attribute__((aligned(8)));
+
+		dp_addr_copy(key.addr, addr);
+		known = bpf_map_lookup_elem(&dp_vipmap, &key);
+		if (!known)
+			return 0;
+		idx = *known;
+	}
+	vip = bpf_map_lookup_elem(&dp_vip, &idx);
+	return vip && dp_addr_same(vip->addr, addr) ? vip : 0;
+}
+
+/* Service index on this port, 0 = none. */
+static __always_inline __u32 dp_svc_on_port(const struct dp_vip *vip, __u8 l4_proto, __be16 port_be)
+{
+	__u32 port = bpf_ntohs(port_be), idx, *page, *svc_idx;
+	__u32 dir = l4_proto == IPPROTO_TCP ? vip->dir_tcp : vip->dir_udp;
+
+	if (!dir || (l4_proto != IPPROTO_TCP && l4_proto != IPPROTO_UDP))
+		return 0;
+	idx = dir * DP_PORTS_PER_PAGE + (port >> 8);
+	page = bpf_map_lookup_elem(&dp_portdir, &idx);
+	if (!page || !*page)
+		return 0;
+	idx = *page * DP_PORTS_PER_PAGE + (port & 0xff);
+	svc_idx = bpf_map_lookup_elem(&dp_portpage, &idx);
+	return svc_idx ? *svc_idx : 0;
+}
+
+static __always_inline __u32 *dp_known_get(const void *addr)
+{
+	struct dp_addr_key from __attribute__((aligned(8)));
+
+	dp_addr_copy(from.addr, addr);
+	return bpf_map_lookup_elem(&dp_known, &from);
+}
+
+#endif

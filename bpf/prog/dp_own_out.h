@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_own_out.h - programs on this machine as clients of VIPs: the machine is the edge of its own packets.
+ *
+ * Whose     egress of an uplink or of the mesh device: a packet to a VIP from an address of this machine, a socket's or a
+ *           container's after masquerading
+ * Judged    by the edge's own code, with its lists, limits and counters; then through the tunnel, or to a backend here
+ * Left      what this machine can't serve leaves as it is, to the network's next edge; so does what a node of another region would
+ *           get from one that it doesn't know
+ */
+#ifndef DP_OWN_OUT_H
+#define DP_OWN_OUT_H
+
+#include "bpf/edge/dp_edge.h"
+#include "bpf/edge/dp_previous_owner.h"
+#include "bpf/edge/dp_ptb.h"
+#include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_frag_table.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_deliver.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_path_probe.h"
+#include "bpf/worker/dp_probe.h"
+#include "bpf/worker/dp_reply.h"
+
+/* Where the answer will be expected. */
+static __always_inline int dp_own_note(struct __sk_buff *skb, const struct dp_work *w,
+				       struct dp_own *own)
+{
+	if (w->path.l2 &&
+	    bpf_skb_load_bytes(skb, offsetof(struct ethhdr, h_source), own->mac, sizeof(own->mac)))
+		return -1;
+	own->ifindex = skb->ifindex;
+	return 0;
+}
+
+/* To a backend on this machine, or to where the flow is. */
+static __always_inline int dp_own_local(struct __sk_buff *skb, struct dp_work *w,
+					const struct dp_self *self)
+{
+	int out;
+
+	__builtin_memset(&w->tunnel, 0, sizeof(w->tunnel));
+	w->tunnel.edge_idx = self->node_idx;
+	w->tunnel.from_idx = self->node_idx;
+	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
+	w->tunnel.seq = dp_second_seq(w);
+	w->path.packets = dp_packets(skb);
+	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
+	return out == DP_GO ? dp_own_deliver(skb) : out;
+}
+
+/* To another node. What exceeds the mesh is carried: who sends here need not lose his first large packet. */
+static __always_inline int dp_own_remote(struct __sk_buff *skb, struct dp_work *w,
+					 const struct dp_host *host, const struct dp_node *node)
+{
+	int rc;
+
+	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
+	w->wrap.key = dp_second_key(w);
+	w->wrap.seq = dp_second_seq(w);
+	w->wrap.l2 = w->path.l2;
+	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	w->wrap.may_exceed = 1;
+	rc = dp_encap(skb);
+	if (rc == DP_R_TOO_BIG)
+		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
+}
+
+/* Is this packet for the edge's code? One that is for no service is only where that code can answer it (it turns an Ethernet header
+ * around), and where the address is known to be nothing but a VIP. */
+static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct dp_vip *vip)
+{
+	return (w->path.l2 && !(vip->flags & DP_VIP_UNLISTED)) ||
+	       (dp_is_tcp_udp(&w->pkt) && (w->pkt.frag == DP_FRAG_LATER ||
+					   dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be)));
+}
+
+/* Is this the packet of a connection that lives on a backend here, or that this node relays? */
+__noinline int dp_own_has_flow(void)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 ignored;
+
+	if (!w || w->pkt.frag || !dp_is_midstream(&w->pkt))
+		return 0;
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	return !!dp_fwd_find(&w->fwd_key, &ignored);
+}
+
+/* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
+__noinline int dp_own_out(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_self *self = dp_self_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_choice c = {};
+	struct dp_node *node;
+	struct dp_own *own;
+	struct dp_vip *vip;
+	int out;
+
+	if (!w || !host || !self)
+		return DP_IS_PASS;
+	vip = dp_vip_find(w->pkt.dst);
+	if (!vip || !host->mesh_ifindex)
+		return DP_IS_PASS;
+	out = dp_probe_answer(skb);
+	if (out != DP_IS_PASS || !self->ready)
+		return out;
+	own = dp_own_find(w->pkt.src);
+	if (!own || !dp_own_is_plain(w, vip) || dp_own_note(skb, w, own))
+		return DP_IS_PASS;
+	out = dp_probe_send(skb);
+	if (out != DP_IS_PASS)
+		return out;
+	out = dp_edge(skb, &w->pkt, 0, &c, 0, 0);
+	/* A later fragment that follows no first one of a service. */
+	if (out >= 0 && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
+		return DP_IS_PASS;
+	if (out >= 0 && DP_OUT_REASON(out) == DP_R_NO_BACKEND) {
+		if (!dp_own_has_flow())
+			return DP_IS_PASS;
+		dp_choose_self(&c);
+	} else if (out >= 0) {
+		return out;
+	}
+	if (out == DP_IS_PASS)
+		return out;
+	w->choice = c;
+	node = dp_node_get(DP_BE_NODE(c.backend_word));
+	/* Where nobody here is well, the network's next edge may do better. */
+	if (!node || *(volatile __u32 *)&node->state != DP_NODE_UP ||
+	    ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
+		return DP_IS_PASS;
+	if (node->flags & DP_NODE_SELF)
+		return dp_own_local(skb, w, self);
+	dp_stat_add(c.svc_idx, c.backend_idx, dp_packets(skb), skb->len - w->path.l2);
+	return dp_own_remote(skb, w, host, node);
+}
+
+/* The whole of an egress hook, once dp_work.pkt is filled in. */
+static __always_inline int dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hook)
+{
+	struct dp_work *w = dp_work_get();
+	int out, own;
+
+	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
+		return dp_path_probe_in(skb, l2);
+	out = dp_reply(skb, l2, hook);
+	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
+		return out;
+	own = dp_alias_back(skb);
+	if (own == DP_GO)
+		return dp_reply(skb, l2, hook);
+	if (own == DP_IS_PASS)
+		own = dp_own_out(skb);
+	return own == DP_IS_PASS ? out : own;
+}
+
+#endif

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_tc_host.h - the TC programs on a worker's uplinks and bridges. */
+#ifndef DP_TC_HOST_H
+#define DP_TC_HOST_H
+
+#include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_own_out.h"
+#include "bpf/worker/dp_direct.h"
+#include "bpf/worker/dp_guest.h"
+#include "bpf/worker/dp_probe.h"
+#include "bpf/worker/dp_quick_out.h"
+#include "bpf/worker/dp_reply.h"
+
+/* Not through dp_leave_tc(): all that this machine gets comes by here, its tunnels too, and none of it is a VIP's. */
+SEC("tc")
+int dp_tc_up_in(struct __sk_buff *skb)
+{
+	if (dp_skb_is_ip(skb))
+		dp_direct(skb, DP_ETH_BYTES);
+	return TC_ACT_UNSPEC;
+}
+
+/* What a container or VM sends: a reply of a flow, the answer to a probe, or neither. */
+static __always_inline int dp_from_guest(struct __sk_buff *skb)
+{
+	int out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE), probe;
+
+	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
+		return out;
+	probe = dp_probe_answer(skb);
+	return probe == DP_IS_PASS ? out : probe;
+}
+
+static __always_inline int dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
+{
+	int out = dp_quick_out(skb, hook);
+
+	if (out != DP_GO)
+		return out;
+	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	return hook == DP_REPLY_BRIDGE ? dp_from_guest(skb) : dp_leaving(skb, DP_ETH_BYTES, hook);
+}
+
+SEC("tc")
+int dp_tc_up_out(struct __sk_buff *skb)
+{
+	__u64 began_ns = dp_see_begin();
+
+	return dp_leave_tc(skb, DP_HOOK_UP_OUT, began_ns, dp_eth_out_run(skb, DP_REPLY_UPLINK));
+}
+
+/* Counts nothing, as dp_tc_up_in(). */
+SEC("tc")
+int dp_tc_br_out(struct __sk_buff *skb)
+{
+	if (dp_skb_is_ip(skb))
+		dp_guest(skb);
+	return TC_ACT_UNSPEC;
+}
+
+SEC("tc")
+int dp_tc_br_in(struct __sk_buff *skb)
+{
+	__u64 began_ns = dp_see_begin();
+
+	if (DP_NOTE_OF(skb) == DP_NOTE_BACK)
+		return dp_leave_tc(skb, DP_HOOK_BR_IN, began_ns,
+				   DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC));
+	skb->tc_index = DP_NOTE_DIRECT; /* to a guest beside it, unless a VIP's hook says else */
+	return dp_leave_tc(skb, DP_HOOK_BR_IN, began_ns, dp_eth_out_run(skb, DP_REPLY_BRIDGE));
+}
+
+#endif

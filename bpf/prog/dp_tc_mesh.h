@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_tc_mesh.h - the TC programs on the mesh device. */
+#ifndef DP_TC_MESH_H
+#define DP_TC_MESH_H
+
+#include "bpf/edge/dp_edge.h"
+#include "bpf/edge/dp_frag_edge.h"
+#include "bpf/edge/dp_icmp_edge.h"
+#include "bpf/edge/dp_ptb.h"
+#include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_frag_table.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_uplink.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_invite.h"
+#include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_xdp_decap.h"
+#include "bpf/worker/dp_deliver.h"
+#include "bpf/worker/dp_direct.h"
+#include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_probe.h"
+#include "bpf/worker/dp_quick_in.h"
+#include "bpf/worker/dp_quick_out.h"
+#include "bpf/worker/dp_relay.h"
+
+static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32 half)
+{
+	__u8 a[16], b[16];
+
+	if (half > sizeof(a) || bpf_skb_load_bytes(skb, off, a, half) ||
+	    bpf_skb_load_bytes(skb, off + half, b, half))
+		return -1;
+	return bpf_skb_store_bytes(skb, off, b, half, 0) ||
+	       bpf_skb_store_bytes(skb, off + half, a, half, 0);
+}
+
+/* Answers in place. Swapping addresses and ports leaves every checksum as it is; only the kind changes. */
+__noinline int dp_ping_answer(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	__u32 addr_off, kind_off, is_v4;
+	__be32 reply_be = bpf_htonl(1);
+	int rc;
+
+	if (!host || !w)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	if (!dp_rate_take(DP_RATE_PING, DP_RATE_PING_MAX))
+		return DP_OUT(DP_R_PING_LIMITED, TC_ACT_SHOT);
+	is_v4 = w->pkt.family == 4;
+	addr_off = w->pkt.l3_off +
+		   (is_v4 ? offsetof(struct iphdr, saddr) : offsetof(struct ipv6hdr, saddr));
+	kind_off = w->pkt.l4_off + sizeof(struct udphdr) + offsetof(struct dp_ping, kind_be);
+	rc = is_v4 ? dp_swap_bytes(skb, addr_off, 4) : dp_swap_bytes(skb, addr_off, 16);
+	rc = rc || dp_swap_bytes(skb, w->pkt.l4_off, 2);
+	rc = rc || bpf_l4_csum_replace(skb, w->pkt.l4_off + offsetof(struct udphdr, check), 0,
+				       reply_be, BPF_F_MARK_MANGLED_0 | sizeof(reply_be));
+	rc = rc || bpf_skb_store_bytes(skb, kind_off, &reply_be, sizeof(reply_be), 0);
+	if (rc)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
+}
+
+static __always_inline int dp_is_ping(struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	struct dp_ping ping;
+
+	if (p->l4_proto != IPPROTO_UDP || p->frag || p->dport_be != bpf_htons(DP_PING_PORT) ||
+	    p->l3_off + p->l3_bytes < p->l4_off + sizeof(struct udphdr) + sizeof(ping))
+		return 0;
+	if (bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &ping, sizeof(ping)))
+		return 0;
+	return ping.magic_be == bpf_htonl(DP_PING_MAGIC_BE) && ping.kind_be == 0;
+}
+
+/* Reads the tunnel of dp_work.pkt into dp_work.tunnel. 0 or the reason to drop. */
+__noinline int dp_tunnel_read(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_tunnel *t;
+	__u32 *node_idx;
+	struct dp_gre gre;
+	__be32 seq_be = 0;
+	__u16 flags;
+
+	if (!w)
+		return DP_R_GRE_BAD;
+	t = &w->tunnel;
+	node_idx = dp_known_get(w->pkt.src);
+	if (!node_idx)
+		return DP_R_GRE_UNKNOWN_PEER;
+	if (w->pkt.frag || bpf_skb_load_bytes(skb, w->pkt.l4_off, &gre, sizeof(gre)))
+		return DP_R_GRE_BAD;
+	flags = bpf_ntohs(gre.flags_be);
+	t->key = bpf_ntohl(gre.key_be);
+	if ((flags & ~DP_GRE_FLAG_SEQ) != DP_GRE_FLAG_KEY ||
+	    DP_GRE_KEY_VERSION(t->key) != DP_GRE_VERSION)
+		return DP_R_GRE_BAD;
+	if (gre.proto_be != bpf_htons(ETH_P_IP) && gre.proto_be != bpf_htons(ETH_P_IPV6))
+		return DP_R_GRE_BAD;
+	t->inner_off = w->pkt.l4_off + DP_GRE_BYTES;
+	if (flags & DP_GRE_FLAG_SEQ) {
+		if (bpf_skb_load_bytes(skb, t->inner_off, &seq_be, sizeof(seq_be)))
+			return DP_R_GRE_BAD;
+		t->inner_off += DP_GRE_SEQ_BYTES;
+	}
+	t->seq = bpf_ntohl(seq_be);
+	t->from_idx = *node_idx;
+	t->edge_idx = *node_idx;
+	t->outer_family = w->pkt.family;
+	t->inner_proto_be = gre.proto_be;
+	return 0;
+}
+
+/* Is a worker's reply one that a service of ours could have given? DP_GO, or how the program ends. */
+static __always_inline int dp_mesh_reply_check(struct __sk_buff *skb, struct dp_work *w)
+{
+	struct dp_vip *vip;
+
+	if (w->pkt.frag == DP_FRAG_LATER)
+		return dp_frag_edge_out(skb);
+	if (dp_is_icmp(&w->pkt))
+		return w->pkt.frag ? DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
+				   : dp_icmp_edge_out(skb);
+	vip = dp_vip_find(w->pkt.src);
+	if (!vip || !dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.sport_be))
+		return DP_OUT(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
+	return w->pkt.frag ? dp_frag_edge_out(skb) : DP_GO;
+}
+
+/* We are the edge: a worker's reply, out to the client. */
+__noinline int dp_mesh_to_client(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	__u32 reason;
+	int out;
+
+	if (!w || !host || !host->uplink_ifindex)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	out = dp_mesh_reply_check(skb, w);
+	if (out != DP_GO)
+		return out;
+	if (dp_tunnel_strip(skb))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	skb->mark = 0;
+	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : dp_frag_reason(&w->pkt, DP_R_REPLY_OUT);
+	if (dp_own_find(w->pkt.dst))
+		return dp_own_in(skb, reason);
+	if (dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	if (!dp_uplink_takes(host, w->wrap.segment_bytes)) {
+		w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
+		w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
+		return dp_reply_too_big(skb);
+	}
+	return DP_OUT(reason, bpf_redirect_neigh(dp_uplink(host, w->pkt.dst), 0, 0, 0));
+}
+
+/* The tunnel that replies will go through: as the packet's own, or, if that is off already, as its sender's address. */
+static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
+{
+	__u32 family = t->outer_family;
+	struct dp_node *node;
+
+	if (!family) {
+		node = dp_node_get(t->from_idx);
+		family = node && dp_addr_is_v4(node->addr) ? 4 : 6;
+	}
+	return DP_GRE_BYTES + (family == 6 ? sizeof(struct ipv6hdr) : sizeof(struct iphdr));
+}
+
+/* We are the worker: a client's packet from an edge. */
+__noinline int dp_mesh_to_backend(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	int out;
+
+	if (!w)
+		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	w->path.mss_overhead = dp_tunnel_bytes(&w->tunnel);
+	w->path.packets = dp_packets(skb);
+	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return dp_edge_orphan_end(skb);
+	if (out != DP_GO)
+		return out;
+	if (dp_tunnel_strip(skb))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	/* Another node had it, for a flow of this machine's own was thought to be there. */
+	if (dp_second_marks(w) && dp_own_find(w->pkt.src))
+		return dp_own_deliver(skb);
+	return dp_deliver(skb);
+}
+
+/* The inner packet takes the place of the outer one in dp_work.pkt. */
+static __always_inline int dp_mesh_gre(struct __sk_buff *skb, struct dp_work *w)
+{
+	int rc = dp_tunnel_read(skb);
+
+	if (!rc)
+		rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
+		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
+	if (dp_is_probe(w))
+		return dp_probe_in(skb, w);
+	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)
+		return dp_mesh_to_client(skb);
+	return dp_mesh_to_backend(skb);
+}
+
+static __always_inline int dp_mesh_in_run(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	int out = dp_quick_in(skb, 0);
+
+	if (out == DP_IS_FIRST)
+		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1) : DP_GO;
+	if (out != DP_GO)
+		return out;
+	if (dp_invite_port && dp_invite_is_stray(skb))
+		return DP_OUT(DP_R_JOIN_ONLY, TC_ACT_SHOT);
+	if (!host || !w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	w->path.l2 = dp_mesh_l2;
+	w->path.is_mesh = 1;
+	if (dp_fabric_took(skb, w, host))
+		return dp_mesh_to_backend(skb);
+	if (!dp_addr_same(w->pkt.dst, w->pkt.family == 4 ? host->mesh_addr4 : host->mesh_addr6))
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	if (dp_is_ping(skb, &w->pkt))
+		return dp_ping_answer(skb);
+	if (w->pkt.l4_proto != DP_NH_GRE)
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	return dp_mesh_gre(skb, w);
+}
+
+SEC("tc")
+int dp_tc_mesh_in(struct __sk_buff *skb)
+{
+	__u64 began_ns = dp_see_begin();
+	int out = dp_mesh_in_run(skb);
+
+	if (DP_OUT_REASON(out) == DP_R_MESH_PASS && dp_skb_is_ip(skb))
+		dp_direct(skb, dp_mesh_l2);
+	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, out);
+}
+
+static __always_inline int dp_mesh_out_run(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	int rc;
+
+	if (host && host->gre_mark && skb->mark == host->gre_mark)
+		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
+	rc = dp_quick_out(skb, DP_REPLY_MESH);
+	if (rc != DP_GO)
+		return rc;
+	if (!w || !dp_skb_is_ip(skb))
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
+	if (rc)
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	if (w->pkt.l4_proto == DP_NH_GRE)
+		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
+	return dp_leaving(skb, dp_mesh_l2, DP_REPLY_MESH);
+}
+
+SEC("tc")
+int dp_tc_mesh_out(struct __sk_buff *skb)
+{
+	__u64 began_ns = dp_see_begin();
+
+	return dp_leave_tc(skb, DP_HOOK_MESH_OUT, began_ns, dp_mesh_out_run(skb));
+}
+
+#endif

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_tc_public.h - the TC program on a public interface. TC_ACT_UNSPEC passes a packet on to the operator's own filters. */
+#ifndef DP_TC_PUBLIC_H
+#define DP_TC_PUBLIC_H
+
+#include "bpf/edge/dp_edge.h"
+#include "bpf/edge/dp_previous_owner.h"
+#include "bpf/edge/dp_ptb.h"
+#include "bpf/edge/dp_quick_edge.h"
+#include "bpf/edge/dp_select_backend.h"
+#include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_frag_table.h"
+#include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_uplink.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_deliver.h"
+#include "bpf/worker/dp_direct.h"
+
+/* What a verdict says: DP_IS_PASS; DP_IS_ROW or DP_IS_BACKEND with *c filled in; or DP_GO: nothing usable, decide here. */
+static __always_inline int dp_verdict_take(const struct dp_verdict *v, struct dp_choice *c)
+{
+	if (v->magic != DP_VERDICT_MAGIC || v->version != DP_VERDICT_VERSION)
+		return DP_GO;
+	c->svc_idx = v->svc_idx;
+	/* The owner may have died, or the table been rebuilt, since XDP looked: then ask again. */
+	switch (v->verdict) {
+	case DP_VERDICT_PASS:
+		return DP_IS_PASS;
+	case DP_VERDICT_FORWARD:
+		if (!dp_row_usable(v->row, c) && !dp_owner_is_suspect(c))
+			return DP_GO;
+		c->prev_idx = v->seq;
+		return DP_IS_ROW;
+	case DP_VERDICT_BACKEND:
+		return dp_backend_usable(v->row, c) || dp_owner_is_suspect(c) ? DP_IS_BACKEND
+									      : DP_GO;
+	}
+	return DP_GO;
+}
+
+/* The same of what XDP left. */
+static __always_inline int dp_verdict_get(struct __sk_buff *skb, struct dp_choice *c)
+{
+	struct dp_verdict *v = (void *)(long)skb->data_meta;
+
+	return (void *)(v + 1) > (void *)(long)skb->data ? DP_GO : dp_verdict_take(v, c);
+}
+
+static __always_inline int dp_pub_local(struct __sk_buff *skb, struct dp_work *w)
+{
+	struct dp_self *self = dp_self_get();
+	int out;
+
+	if (!self)
+		return DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT);
+	__builtin_memset(&w->tunnel, 0, sizeof(w->tunnel));
+	w->tunnel.edge_idx = self->node_idx;
+	w->tunnel.from_idx = self->node_idx;
+	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
+	w->tunnel.seq = dp_second_seq(w);
+	w->path.l2 = DP_ETH_BYTES;
+	w->path.is_mesh = 0;
+	w->path.mss_overhead = 0;
+	out = dp_deliver_where(skb, w);
+	if (out == DP_IS_ORPHAN)
+		return dp_edge_orphan_end(skb);
+	return out == DP_GO ? dp_deliver(skb) : out;
+}
+
+static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
+{
+	__u32 frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
+	struct dp_host *host = dp_host_get();
+	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
+	struct dp_node *node;
+	int rc;
+
+	if (!host || !svc)
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	/* Short frames are padded by the link; the padding is no part of the packet. */
+	if (!skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (dp_syn_is_narrow(host, &w->pkt) && dp_clamp_syn(skb, &w->pkt, host->uplink_mtu, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
+	w->wrap.key = dp_second_key(w);
+	w->wrap.seq = dp_second_seq(w);
+	w->wrap.l2 = DP_ETH_BYTES;
+	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	w->wrap.may_exceed = (svc->flags & DP_SVC_CARRY) ||
+			     dp_is_untold(&w->pkt, w->wrap.segment_bytes) ||
+			     dp_seq_exceeds(w, host);
+	rc = dp_encap(skb);
+	if (rc == DP_R_TOO_BIG && !dp_mesh_l2 && dp_is_lone(skb, &w->pkt, svc)) {
+		w->wrap.may_exceed = 1;
+		rc = dp_encap(skb);
+	}
+	if (rc == DP_R_TOO_BIG) {
+		node = dp_node_get(w->wrap.node_idx);
+		if (!node)
+			return DP_OUT(rc, TC_ACT_SHOT);
+		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr,
+								    dp_mesh_l2 ? w->wrap.seq : 0));
+	}
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
+}
+
+/* `out` and *c: what the verdict says. */
+static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w, int out,
+					  struct dp_choice *c)
+{
+	struct dp_node *node;
+	int rc;
+
+	if (out == DP_IS_PASS) {
+		dp_direct(skb, DP_ETH_BYTES);
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	}
+	rc = dp_quick_pub(skb, c, out);
+	if (rc == DP_IS_PASS) {
+		dp_direct(skb, DP_ETH_BYTES);
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	}
+	if (rc != DP_GO)
+		return rc;
+	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
+	if (out == DP_GO) {
+		out = dp_edge(skb, &w->pkt, rc, c, 0, 0);
+		if (out == DP_IS_PASS) {
+			dp_direct(skb, DP_ETH_BYTES);
+			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+		}
+		if (out >= 0)
+			out = dp_edge_unserved(skb, &w->pkt, c, out, 0);
+		if (out >= 0)
+			return out;
+		if (out == DP_IS_ORPHAN)
+			dp_choose_self(c);
+		dp_stat_add(c->svc_idx, c->backend_idx, dp_packets(skb), skb->len - DP_ETH_BYTES);
+	} else if (rc) {
+		return DP_OUT(rc, TC_ACT_SHOT);
+	}
+	w->choice = *c;
+	node = dp_node_get(DP_BE_NODE(c->backend_word));
+	if (!node)
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
+	return node->flags & DP_NODE_SELF ? dp_pub_local(skb, w) : dp_pub_remote(skb, w);
+}
+
+static __always_inline int dp_pub_in_run(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_choice c = {};
+
+	if (!w || !dp_skb_is_ip(skb))
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	return dp_pub_in_told(skb, w, dp_verdict_get(skb, &c), &c);
+}
+
+SEC("tc")
+int dp_tc_pub_in(struct __sk_buff *skb)
+{
+	__u64 began_ns = dp_see_begin();
+
+	return dp_leave_tc(skb, DP_HOOK_PUB_IN, began_ns, dp_pub_in_run(skb));
+}
+
+#endif

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_conntrack_assure.h - moves a flow between the table of new flows and the tables that no flood can flush. */
+#ifndef DP_CONNTRACK_ASSURE_H
+#define DP_CONNTRACK_ASSURE_H
+
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_affinity.h"
+#include "bpf/worker/dp_conntrack_create.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_young.h"
+
+/* dp_work.fwd_key, from the reverse entry (rev_key, rev). */
+static __always_inline void dp_fwd_key_back(struct dp_work *w)
+{
+	__builtin_memset(&w->fwd_key, 0, sizeof(w->fwd_key));
+	dp_addr_copy(w->fwd_key.client, w->rev_key.client);
+	dp_addr_copy(w->fwd_key.vip, w->rev.vip);
+	w->fwd_key.cport_be = w->rev.cport_be;
+	w->fwd_key.vport_be = w->rev.vport_be;
+	w->fwd_key.l4_proto = w->rev_key.l4_proto;
+}
+
+/* Is this the forward entry that belongs to the reverse one? The client may have begun anew elsewhere. */
+static __always_inline int dp_fwd_is_of(const struct dp_flow_fwd *f, const struct dp_work *w)
+{
+	return !f->away_idx && f->slot == w->rev.slot && f->use_count == w->rev.use_count &&
+	       f->cport_be == w->rev_key.cport_be;
+}
+
+/* Moves the flow (rev_key, rev) to the tables that no flood can flush. */
+static __noinline int dp_flow_assure(struct dp_work *w)
+{
+	struct dp_local *l = dp_local_get(w->rev.slot);
+	struct dp_flow_fwd *f;
+	__u32 ignored;
+
+	if (!l || dp_svc_is_loose(l->svc_idx))
+		return -1;
+	dp_fwd_key_back(w);
+	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if (f && !dp_fwd_is_of(f, w))
+		return -1;
+	w->rev.proof = 0;
+	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
+	w->fwd.slot = w->rev.slot;
+	w->fwd.use_count = w->rev.use_count;
+	w->fwd.cport_be = w->rev_key.cport_be;
+	w->fwd.edge_idx = w->rev.edge_idx;
+	w->fwd.seen_s = w->rev.seen_s;
+	w->fwd.state = w->rev.state;
+	if (bpf_map_update_elem(&dp_fwd, &w->fwd_key, &w->fwd, BPF_ANY) ||
+	    bpf_map_update_elem(&dp_rev, &w->rev_key, &w->rev, BPF_ANY))
+		return -1; /* stays unassured; the next reply tries again */
+	dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
+	dp_young_del(&w->rev_key, DP_YOUNG_REV);
+	if (!(w->rev.state & DP_FLOW_DIRECT))
+		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_OPENED);
+	return 0;
+}
+
+/* The assured connection dp_work.rev_key has ended: moves its entries to dp_young. */
+__noinline int dp_flow_retire(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r = w ? bpf_map_lookup_elem(&dp_rev, &w->rev_key) : 0;
+	struct dp_flow_fwd *f;
+
+	if (!r || (r->state & DP_FLOW_DIRECT))
+		return 0;
+	w->rev = *r;
+	dp_fwd_key_back(w);
+	f = bpf_map_lookup_elem(&dp_fwd, &w->fwd_key);
+	if (f && dp_fwd_is_of(f, w)) {
+		w->fwd = *f;
+		if (!dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
+			bpf_map_delete_elem(&dp_fwd, &w->fwd_key);
+	}
+	if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1) &&
+	    !bpf_map_delete_elem(&dp_rev, &w->rev_key))
+		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_CLOSED);
+	return 0;
+}
+
+/* Once a second of the flow dp_work.rev_key, and when its state changes. Its entries may move. */
+__noinline int dp_flow_tick(__u32 slot, __u32 state, __u32 is_assured)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (!w || (state & DP_FLOW_DIRECT))
+		return 0;
+	if (!is_assured)
+		return w->rev_key.l4_proto == IPPROTO_TCP ? 0
+							  : dp_affinity_note(slot, DP_AFFINITY_NEW);
+	return state & DP_FLOW_CLOSING ? dp_flow_retire()
+				       : dp_affinity_note(slot, DP_AFFINITY_USED);
+}
+
+/* What a client's ACK has to repeat of the SYN-ACK, folded; 0 = there was none. */
+static __always_inline __u16 dp_flow_proof(__be32 seq_be, __u32 is_reply)
+{
+	__u32 next = bpf_ntohl(seq_be) + (is_reply ? 1 : 0);
+	__u16 folded = (__u16)(next ^ next >> 16);
+
+	return folded ? folded : 0xffff;
+}
+
+/* Can this packet show that its client is real, or that there is more to come than one answer? */
+static __always_inline int dp_flow_may_prove(const struct dp_pkt *p, __u32 state)
+{
+	if (p->l4_proto != IPPROTO_TCP)
+		return !!(state & DP_FLOW_ANSWERED);
+	return !(state & DP_FLOW_CLOSING) &&
+	       (p->tcp_flags & (DP_TCP_ACK | DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_ACK;
+}
+
+/* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend. */
+static __noinline int dp_flow_prove(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r;
+	struct dp_local *l;
+	__be32 ack_be;
+
+	if (!w)
+		return 0;
+	l = dp_local_get(w->hop.slot);
+	if (!l)
+		return 0;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_young_find(&w->rev_key, DP_YOUNG_REV);
+	if (!r || !dp_rev_is_of(r, &w->pkt))
+		return 0;
+	if (w->pkt.l4_proto == IPPROTO_TCP &&
+	    (!r->proof ||
+	     bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, ack_seq), &ack_be,
+				sizeof(ack_be)) ||
+	     dp_flow_proof(ack_be, 0) != r->proof))
+		return 0;
+	w->rev = *r;
+	return dp_flow_assure(w);
+}
+
+#endif

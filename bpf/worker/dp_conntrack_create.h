@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_conntrack_create.h - creates the entries of a new flow, and keeps its reverse entry. */
+#ifndef DP_CONNTRACK_CREATE_H
+#define DP_CONNTRACK_CREATE_H
+
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_client.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_young.h"
+
+#define DP_PORT_TRIES 5u /* the client's own port, and four others */
+#define DP_PORT_LO 1024u
+
+static __always_inline int dp_is_syn(const struct dp_pkt *p)
+{
+	return p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_SYN);
+}
+
+static __always_inline void dp_rev_key(const struct dp_pkt *p, const struct dp_local *l,
+				       const struct dp_hop *hop, struct dp_flow_rev_key *k)
+{
+	__builtin_memset(k, 0, sizeof(*k));
+	dp_addr_copy(k->client, p->src);
+	if (l->ifindex)
+		dp_addr_copy(k->local, l->addr);
+	k->cport_be = hop->cport_be;
+	k->bport_be = hop->bport_be;
+	k->l4_proto = p->l4_proto;
+}
+
+/* The backend's port for this packet: ranges keep their distance from the lowest port. */
+static __always_inline __be16 dp_backend_port(const struct dp_pkt *p, const struct dp_local *l)
+{
+	struct dp_svc *svc = dp_svc_get(l->svc_idx);
+	__u32 base = svc ? svc->port_lo : bpf_ntohs(p->dport_be);
+
+	return bpf_htons((__u16)(l->port + bpf_ntohs(p->dport_be) - base));
+}
+
+static __always_inline int dp_rev_is_of(const struct dp_flow_rev *r, const struct dp_pkt *p)
+{
+	return dp_addr_same(r->vip, p->dst) && r->vport_be == p->dport_be &&
+	       r->cport_be == p->sport_be;
+}
+
+static __always_inline void dp_rev_fill(struct dp_flow_rev *r, const struct dp_work *w,
+					__u32 use_count)
+{
+	__builtin_memset(r, 0, sizeof(*r));
+	dp_addr_copy(r->vip, w->pkt.dst);
+	r->vport_be = w->pkt.dport_be;
+	r->cport_be = w->pkt.sport_be;
+	r->edge_idx = w->tunnel.edge_idx;
+	r->seen_s = dp_now_s();
+	r->slot = w->hop.slot;
+	r->use_count = use_count;
+	r->state = dp_flow_state_next(w->hop.is_direct ? DP_FLOW_DIRECT : DP_FLOW_OPEN, &w->pkt, 0);
+}
+
+/* The way back of a flow that we know (dp_work.hop): refreshed, or made again if it was evicted.
+ * 0, or -1: another flow has taken the reverse key meanwhile. */
+static __noinline int dp_rev_keep(struct dp_work *w, __u32 is_assured, __u32 state)
+{
+	struct dp_local *l = dp_local_get(w->hop.slot);
+	struct dp_flow_rev *r;
+	__u32 ignored;
+
+	if (!l)
+		return -1;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	if (r) {
+		if (!dp_rev_is_of(r, &w->pkt))
+			return -1;
+		r->edge_idx = w->tunnel.edge_idx;
+		r->seen_s = dp_now_s();
+		r->slot = w->hop.slot;
+		r->use_count = l->use_count;
+		r->state = state;
+		return 0;
+	}
+	dp_rev_fill(&w->rev, w, l->use_count);
+	w->rev.state = state;
+	if (is_assured)
+		return bpf_map_update_elem(&dp_rev, &w->rev_key, &w->rev, BPF_ANY) ? -1 : 0;
+	return dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1);
+}
+
+/* The client port that the application sees at this attempt. */
+static __always_inline __be16 dp_shift_port(__be16 cport_be, __u32 try)
+{
+	__u32 port = bpf_ntohs(cport_be);
+
+	if (!try)
+		return cport_be;
+	return bpf_htons((__u16)(DP_PORT_LO + (port * 31 + try * 7919) % (65536 - DP_PORT_LO)));
+}
+
+/* Another flow's reverse key (r) is taken: its packets must not go on as if it had one. */
+static __noinline int dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r)
+{
+	if (!w || !r)
+		return 0;
+	dp_addr_copy(w->fwd_key.vip, r->vip);
+	w->fwd_key.cport_be = r->cport_be;
+	w->fwd_key.vport_be = r->vport_be;
+	dp_fwd_drop(&w->fwd_key);
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	return 0;
+}
+
+/* Claims a reverse key for a new flow; hop.cport_be says which. Nobody's key first, then that of a flow that is over.
+ * 0 or the reason to drop. */
+static __noinline int dp_rev_claim(struct dp_work *w)
+{
+	struct dp_local *l = dp_local_get(w->hop.slot);
+	__u32 proto = w->pkt.l4_proto;
+
+	if (!l)
+		return DP_R_TOKEN_UNKNOWN;
+	for (__u32 try = 0; try < 2 * DP_PORT_TRIES; try++) {
+		enum dp_stand over = try < DP_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER;
+		struct dp_flow_rev *r;
+
+		w->hop.cport_be = dp_shift_port(w->pkt.sport_be, try % DP_PORT_TRIES);
+		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+		dp_rev_fill(&w->rev, w, l->use_count);
+		r = bpf_map_lookup_elem(&dp_rev, &w->rev_key);
+		if (r) {
+			if (!dp_rev_is_of(r, &w->pkt)) {
+				if (dp_rev_stand(r, proto, 1) > over)
+					continue;
+				(void)dp_rev_lose(w, r);
+			}
+			bpf_map_delete_elem(&dp_rev, &w->rev_key);
+		}
+		if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 0))
+			return 0;
+		r = dp_young_find(&w->rev_key, DP_YOUNG_REV);
+		if (!r)
+			return DP_R_FLOW_TABLE_FULL;
+		if (!dp_rev_is_of(r, &w->pkt)) {
+			if (dp_rev_stand(r, proto, 0) > over)
+				continue;
+			(void)dp_rev_lose(w, r);
+		}
+		*r = w->rev;
+		return 0;
+	}
+	return DP_R_FLOW_PORT_CLASH;
+}
+
+static __always_inline int dp_local_is_family(const struct dp_local *l, __u32 family)
+{
+	return dp_addr_is_v4(l->addr) == (family == 4);
+}
+
+static __always_inline int dp_local_is_of(const struct dp_local *l, __u32 svc_idx)
+{
+	return l && l->live && svc_idx && l->svc_idx == svc_idx;
+}
+
+/* Does each packet stand alone (hash=packet)? */
+static __always_inline int dp_svc_is_loose(__u32 svc_idx)
+{
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+
+	return svc && svc->hash == DP_HASH_PACKET;
+}
+
+/* For packets to the backend's own address (dp_direct.h, dp_guest.h): there is one on this port. */
+static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct dp_local *l,
+					  const struct dp_hop *hop)
+{
+	__u32 at = dp_bport_at(p->l4_proto, hop->bport_be), value;
+	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
+	struct dp_local *noted;
+
+	if (!mark)
+		return;
+	value = (*mark & ~DP_BPORT_SLOT) | (hop->slot + 1);
+	if (l->ifindex) {
+		/* Many guests can share a port: the first is noted, unless the machine itself has it. */
+		noted = dp_local_get((*mark & DP_BPORT_SLOT) - 1);
+		value = (noted && noted->live ? *mark : value) | DP_BPORT_GUEST;
+	}
+	if (*mark != value)
+		*mark = value;
+}
+
+/* Which backend here takes a new flow of choice.svc_idx: the token's, else our own choice. hop.slot and 0, or the reason. */
+static __always_inline int dp_flow_slot(struct dp_work *w)
+{
+	__u32 token = DP_GRE_KEY_TOKEN(w->tunnel.key), svc_idx = w->choice.svc_idx, own;
+	struct dp_local *l;
+	struct dp_svc *svc;
+
+	w->hop.slot = DP_TOKEN_SLOT(token);
+	l = dp_local_get(w->hop.slot);
+	if (!dp_local_is_of(l, svc_idx) || l->use_count != DP_TOKEN_USE(token)) {
+		svc = dp_svc_get(svc_idx);
+		own = svc ? *(volatile __u32 *)&svc->local_slot : 0;
+		if (!own)
+			return DP_R_TOKEN_UNKNOWN;
+		w->hop.slot = own - 1;
+		l = dp_local_get(own - 1);
+		if (!dp_local_is_of(l, svc_idx))
+			return DP_R_TOKEN_UNKNOWN;
+	}
+	return dp_local_is_family(l, w->pkt.family) ? 0 : DP_R_FAMILY_MISMATCH;
+}
+
+static __always_inline int dp_flow_new(struct dp_work *w)
+{
+	struct dp_local *l = dp_local_get(w->hop.slot);
+	int rc;
+
+	if (!l)
+		return DP_R_TOKEN_UNKNOWN;
+	w->hop.bport_be = dp_backend_port(&w->pkt, l);
+	rc = dp_rev_claim(w);
+	if (rc)
+		return rc;
+	dp_bport_note(&w->pkt, l, &w->hop);
+	if (w->pkt.l4_proto != IPPROTO_TCP) {
+		(void)dp_client_note(w, 0);
+		(void)dp_slot_has_changed(w->hop.slot, 0);
+	}
+	if (dp_svc_is_loose(l->svc_idx))
+		return 0;
+	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
+	w->fwd.slot = w->hop.slot;
+	w->fwd.use_count = l->use_count;
+	w->fwd.cport_be = w->hop.cport_be;
+	w->fwd.edge_idx = w->tunnel.edge_idx;
+	w->fwd.seen_s = dp_now_s();
+	w->fwd.state = dp_flow_state_next(DP_FLOW_OPEN, &w->pkt, 0);
+	return dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1) ? DP_R_FLOW_TABLE_FULL : 0;
+}
+
+static __always_inline void dp_flow_service(struct dp_work *w)
+{
+	struct dp_vip *vip = dp_vip_find(w->pkt.dst);
+
+	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
+}
+
+#endif

@@ -1,0 +1,338 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_conntrack_in.h - the worker's flow table: packet -> backend on the way in, reply -> VIP and edge on the way out.
+ *
+ * Keys      forward: what the client sent; reverse: what the application answers (dp_abi.h). Two flows with one
+ *           reverse key get different client ports as the application sees them
+ * Assured   in dp_fwd and dp_rev, where no flood comes: a TCP connection whose client has repeated the number of the SYN-ACK,
+ *           or whose backend talks; UDP that is more than a question and its answer. All others are in dp_young (dp_young.h).
+ *           A connection that has ended goes back there, so that it does not push idle ones out of the tables
+ * Away      a forward entry with away_idx: the flow lives on that node (dp_search.h). With a client port (cport_be) it is an
+ *           entry of our own in doubt; else there is no reverse one
+ * Loose     flows of a service with hash=packet have no forward entry: each packet goes where its token says
+ * Invariant an entry counts while its slot has the same use count and as long as dp_life.h says; nobody cleans up, who meets one
+ *           that doesn't count treats it as absent
+ */
+#ifndef DP_CONNTRACK_IN_H
+#define DP_CONNTRACK_IN_H
+
+#include "bpf/edge/dp_select_backend.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_affinity.h"
+#include "bpf/worker/dp_conntrack_assure.h"
+#include "bpf/worker/dp_conntrack_create.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_relay.h"
+#include "bpf/worker/dp_search.h"
+
+/* Beyond this a flow of ours may have gone elsewhere while its backend was dead: no backend is dead and well again sooner. */
+#define DP_DOUBT_S 1
+
+/* May the flow, or with hash=source another flow of its client, be on another worker? */
+static __always_inline int dp_flow_may_be_away(const struct dp_work *w)
+{
+	struct dp_svc *svc = w->choice.svc_idx ? dp_svc_get(w->choice.svc_idx) : 0;
+
+	if (!svc || svc->hash == DP_HASH_PACKET)
+		return 0;
+	return dp_is_midstream(&w->pkt) || dp_is_orphan(w) ||
+	       (w->tunnel.seq && !dp_second_marks(w) && dp_is_ambiguous(&w->pkt, svc));
+}
+
+/* May the backend in hop.slot take a flow that no worker has? A TCP packet in mid-stream may belong
+ * to a connection whose entry was evicted. If it does not, the backend's kernel resets it. */
+static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
+{
+	struct dp_local *l = dp_local_get(w->hop.slot);
+
+	if (dp_is_midstream(&w->pkt))
+		return l && !dp_slot_sheds(l, IPPROTO_TCP);
+	return !dp_is_orphan(w);
+}
+
+/* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
+ * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
+__noinline int dp_flow_place(__u32 is_searched)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 is_client_here, away_idx;
+	int rc, where = 0, out;
+
+	if (!w)
+		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	dp_flow_service(w);
+	if (!dp_is_midstream(&w->pkt))
+		where = dp_affinity_where();
+	is_client_here = where == DP_IS_BACKEND;
+	away_idx = is_client_here ? 0 : (__u32)where;
+	if (dp_second_marks(w) == DP_GRE_F_SECOND)
+		return is_client_here ? DP_GO : dp_search_answer(away_idx);
+	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
+	if (is_client_here && (w->pkt.l4_proto == IPPROTO_TCP || dp_is_orphan(w)))
+		return DP_GO;
+	if (!is_searched && (dp_flow_may_be_away(w) || (away_idx && !dp_second_marks(w)))) {
+		out = dp_search_begin(away_idx);
+		if (out != DP_GO)
+			return out;
+	}
+	if (is_client_here)
+		return DP_GO;
+	rc = dp_flow_slot(w);
+	if (!rc && dp_flow_may_adopt(w)) {
+		if (dp_second_marks(w) && !w->hop.reason)
+			w->hop.reason = DP_R_ADOPTED;
+		return DP_GO;
+	}
+	if (dp_is_orphan(w))
+		return DP_IS_ORPHAN;
+	if (rc == DP_R_TOKEN_UNKNOWN)
+		return dp_second_miss();
+	return DP_OUT(rc ? (__u32)rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
+}
+
+/* `is_searched`: the other workers have been asked for the flow. */
+static __always_inline int dp_flow_begin(struct dp_work *w, __u32 is_searched)
+{
+	int rc;
+
+	/* Answers to it would be taken for a client's packets. */
+	if (dp_vip_find(w->pkt.src))
+		return DP_OUT(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
+	rc = dp_flow_place(is_searched);
+	if (rc != DP_GO)
+		return rc;
+	rc = dp_flow_new(w);
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	if (w->pkt.l4_proto != IPPROTO_TCP)
+		(void)dp_affinity_note(w->hop.slot, DP_AFFINITY_NEW);
+	return DP_GO;
+}
+
+/* An entry that does not count, or no longer: it goes, and its way back with it. */
+static __noinline void dp_flow_forget(struct dp_work *w, struct dp_flow_fwd *f)
+{
+	struct dp_local *l = dp_local_get(f->slot);
+	struct dp_flow_rev *r;
+	__u32 is_assured;
+
+	if (!f->away_idx && dp_slot_is(l, f->use_count)) {
+		w->hop.cport_be = f->cport_be;
+		w->hop.bport_be = dp_backend_port(&w->pkt, l);
+		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+		r = dp_rev_find(&w->rev_key, &is_assured);
+		if (r && dp_rev_is_of(r, &w->pkt)) {
+			dp_rev_drop(&w->rev_key);
+			if (is_assured && w->pkt.l4_proto == IPPROTO_TCP)
+				(void)dp_affinity_note(f->slot, DP_AFFINITY_CLOSED);
+		}
+	}
+	dp_fwd_drop(&w->fwd_key);
+}
+
+/* The client has said nothing for too long; what the backend said counts as well. */
+static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_fwd *f,
+					__u32 is_assured)
+{
+	struct dp_local *l = dp_local_get(f->slot);
+	struct dp_flow_rev *r;
+	__u32 is_rev_assured;
+
+	if (!l)
+		return 1;
+	if (!dp_flow_is_idle(f->seen_s, l->svc_idx, w->pkt.l4_proto, f->state, is_assured))
+		return 0;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &is_rev_assured);
+	return !r || !dp_rev_is_of(r, &w->pkt) ||
+	       dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_rev_assured);
+}
+
+/* Where the row names a previous owner, a UDP flow that was silent here may live there under the
+ * same ports: it went there while this node was suspect or cut off, or is a new one. Then the entry says that
+ * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
+static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f, __u32 svc_idx,
+					 __u32 now_s)
+{
+	int out;
+
+	if (w->pkt.l4_proto == IPPROTO_TCP || !w->tunnel.seq || dp_second_marks(w) ||
+	    (__s32)(now_s - f->seen_s) <= DP_DOUBT_S)
+		return DP_GO;
+	w->choice.svc_idx = svc_idx;
+	out = dp_second_ask();
+	if (out != DP_IS_HOP)
+		return out;
+	f->away_idx = w->hop.node_idx;
+	f->edge_idx = w->tunnel.edge_idx;
+	f->seen_s = now_s;
+	return out;
+}
+
+/* The connection of dp_work.hop has closed, and its client has been silent since `seen_s`. May the
+ * packet belong to a later connection with the same ports, on another worker? Not while the backend
+ * is sending its last data. */
+__noinline int dp_flow_is_superseded(__u32 seen_s)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
+	struct dp_workers *workers;
+	struct dp_flow_rev *r;
+	__u32 ignored;
+
+	if (!l || dp_ago_s(seen_s) <= DP_DOUBT_S || (dp_second_marks(w) & DP_GRE_F_FINAL))
+		return 0;
+	workers = dp_workers_get(l->svc_idx);
+	if (!workers || !workers->node_end)
+		return 0;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	return !r || dp_ago_s(r->seen_s) > DP_DOUBT_S;
+}
+
+/* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, or DP_IS_PASS: it doesn't count; or the end. */
+static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
+					struct dp_flow_fwd *f, __u32 is_assured)
+{
+	__u32 now_s = dp_now_s(), state;
+	struct dp_local *l = dp_local_get(f->slot);
+	int out;
+
+	if (!dp_slot_serves(l, f->use_count))
+		return DP_IS_PASS;
+	if ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt))
+		return DP_IS_PASS; /* the client's port is used again */
+	if (!is_assured && dp_is_syn(&w->pkt) && dp_slot_is_dead(l))
+		return DP_IS_PASS; /* a repeated SYN is a new connection still */
+	w->hop.slot = f->slot;
+	w->hop.cport_be = f->cport_be;
+	w->hop.bport_be = dp_backend_port(&w->pkt, l);
+	if ((f->state & DP_FLOW_CLOSING) && dp_flow_is_superseded(f->seen_s))
+		return DP_IS_PASS;
+	state = dp_flow_state_next(f->state, &w->pkt, 0);
+	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
+	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
+	    dp_second_marks(w)) {
+		if (dp_slot_sheds(l, w->pkt.l4_proto) || dp_flow_is_silent(w, f, is_assured))
+			return DP_IS_PASS;
+		if (w->pkt.l4_proto != IPPROTO_TCP && dp_slot_has_changed(f->slot, f->seen_s))
+			return DP_IS_PASS;
+		out = dp_flow_doubt(w, f, l->svc_idx, now_s);
+		if (out != DP_GO)
+			return out;
+		f->edge_idx = w->tunnel.edge_idx;
+		f->seen_s = now_s;
+		f->state = state;
+		if (dp_rev_keep(w, is_assured, state))
+			return DP_IS_PASS;
+		(void)dp_flow_tick(w->hop.slot, state, is_assured);
+	} else if (!is_assured && (state & DP_FLOW_ANSWERED) && dp_rev_keep(w, 0, state)) {
+		/* A port's next question, however soon: the two entries are evicted one by one. */
+		return DP_IS_PASS;
+	}
+	/* Last, for the entry moves. */
+	if (!is_assured && dp_flow_may_prove(&w->pkt, state))
+		(void)dp_flow_prove(skb);
+	return DP_GO;
+}
+
+/* Does the node that an entry names still have the flow, as far as is known here? */
+static __always_inline int dp_flow_away_counts(const struct dp_work *w, const struct dp_flow_fwd *f)
+{
+	return dp_hop_may_have(w, f->away_idx) &&
+	       !dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1);
+}
+
+/* An own entry in doubt: DP_IS_HOP; DP_IS_PASS: the doubt is over and the entry serves; or the end. */
+static __always_inline int dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd *f)
+{
+	__u32 marks = dp_second_marks(w);
+
+	if (!dp_flow_away_counts(w, f) || (marks & DP_GRE_F_FINAL) || dp_is_syn(&w->pkt))
+		return DP_IS_PASS;
+	/* If the sender is in doubt as well, its entry is the newer one. */
+	if (marks && f->away_idx == w->tunnel.from_idx)
+		return dp_second_is_search(w) ? DP_IS_PASS : dp_hop_back(w);
+	f->edge_idx = w->tunnel.edge_idx;
+	if (f->seen_s != dp_now_s())
+		(void)dp_affinity_relay(f->away_idx);
+	f->seen_s = dp_now_s();
+	if (!marks)
+		return dp_hop_doubt(w, f->away_idx);
+	return dp_hop_to(w, f->away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
+}
+
+/* A note: DP_IS_HOP; DP_IS_PASS: it does not count; DP_GO: no worker has the flow; or the end. */
+static __always_inline int dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *f, __u32 is_assured)
+{
+	__u32 marks = dp_second_marks(w), away_idx;
+
+	/* A SYN belongs to the note only when it comes back from a search for its client. */
+	if (dp_is_syn(&w->pkt) &&
+	    (!(marks & DP_GRE_F_FINAL) || !dp_affinity_svc(w->choice.svc_idx)))
+		return DP_IS_PASS;
+	if (marks == DP_GRE_F_SECOND) {
+		away_idx = dp_flow_away_counts(w, f) ? f->away_idx : 0;
+		if (dp_second_is_search(w) || dp_second_is_doubt(w) || !away_idx ||
+		    away_idx == w->tunnel.from_idx)
+			return dp_search_answer(away_idx);
+		/* A node of ABI 4 asks one node only, so the packet is handed over. */
+		f->seen_s = dp_now_s();
+		return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
+	}
+	if (dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1))
+		return DP_IS_PASS;
+	return dp_search_follow(w, dp_flow_note_of(f), is_assured);
+}
+
+/* The entry of dp_work.fwd_key names another node. The result is that of the two functions above. */
+__noinline int dp_flow_away(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	__u32 is_assured;
+
+	f = w ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
+	if (!f)
+		return DP_IS_PASS;
+	dp_flow_service(
+		w); /* its policies say for how long, and whether a suspect node may have it */
+	return f->cport_be ? dp_flow_doubted(w, f) : dp_flow_noted(w, f, is_assured);
+}
+
+/* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
+ * DP_IS_HOP: dp_work.wrap says where it goes; DP_IS_ORPHAN: no backend takes it; else how the program ends. */
+__noinline int dp_flow_in(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	__u32 is_assured, is_searched = 0;
+	int out;
+
+	if (!w)
+		return DP_OUT(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	f = dp_fwd_find(&w->fwd_key, &is_assured);
+	out = DP_IS_PASS;
+	if (f && f->away_idx) {
+		out = dp_flow_away();
+		is_searched = out == DP_GO;
+		if (is_searched)
+			out = DP_IS_PASS;
+		/* In doubt no longer. Meanwhile its way back was left as it was. */
+		if (out == DP_IS_PASS && f->cport_be) {
+			f->away_idx = 0;
+			f->edge_idx = 0;
+		}
+	}
+	if (f && out == DP_IS_PASS && !f->away_idx)
+		out = dp_flow_here(skb, w, f, is_assured);
+	if (out != DP_IS_PASS)
+		return out;
+	if (f)
+		dp_flow_forget(w, f);
+	return dp_flow_begin(w, is_searched);
+}
+
+#endif

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_conntrack_reply.h - finds the flow of a backend's reply. */
+#ifndef DP_CONNTRACK_REPLY_H
+#define DP_CONNTRACK_REPLY_H
+
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_client.h"
+#include "bpf/worker/dp_conntrack_assure.h"
+#include "bpf/worker/dp_conntrack_create.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+
+/* What the backend's packet has changed, for the forward entry of (rev_key, rev). */
+static __noinline void dp_flow_tell(struct dp_work *w)
+{
+	struct dp_flow_fwd *f;
+	__u32 ignored;
+
+	dp_fwd_key_back(w);
+	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if (f && dp_fwd_is_of(f, w))
+		f->state = w->rev.state;
+}
+
+/* The same packet behind a SYN-ACK: what the client has to repeat. */
+static __always_inline void dp_flow_ask_proof(struct __sk_buff *skb, const struct dp_pkt *p,
+					      struct dp_flow_rev *r)
+{
+	__be32 seq_be;
+
+	if (!bpf_skb_load_bytes(skb, p->l4_off + offsetof(struct tcphdr, seq), &seq_be,
+				sizeof(seq_be)))
+		r->proof = dp_flow_proof(seq_be, 1);
+}
+
+/* Of an unassured flow: is there more to come than one answer? */
+static __always_inline int dp_flow_goes_on(const struct dp_pkt *p, __u32 state, __u32 is_later)
+{
+	if (p->l4_proto != IPPROTO_TCP)
+		return (state & DP_FLOW_ANSWERED) && is_later;
+	return !(p->tcp_flags & (DP_TCP_SYN | DP_TCP_RST));
+}
+
+enum dp_back_kind {
+	DP_BACK_NOT = 0,  /* no reply of a flow */
+	DP_BACK_FLOW = 1, /* dp_work.back is filled in */
+	DP_BACK_DIRECT =
+		2, /* from the machine's own address, which was asked; back.cport_be is the client's port */
+};
+
+/* A reply's entry r (dp_work.rev_key): keeps it fresh. enum dp_back_kind. */
+static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work *w,
+					   struct dp_flow_rev *r, __u32 is_assured)
+{
+	__u32 now_s = dp_now_s(), state = dp_flow_state_next(r->state, &w->pkt, 1),
+	      was_s = r->seen_s, was = r->state;
+	struct dp_local *l = dp_local_get(r->slot);
+
+	if (!dp_slot_is(l, r->use_count) || dp_rev_is_stale(r, w->pkt.l4_proto))
+		return DP_BACK_NOT;
+	w->rev = *r;
+	dp_addr_copy(w->back.vip, w->rev.vip);
+	w->back.vport_be = w->rev.vport_be;
+	w->back.cport_be = w->rev.cport_be;
+	w->back.edge_idx = w->rev.edge_idx;
+	w->back.slot = w->rev.slot;
+	/* The last words of a backend that was taken off still reach their client. */
+	if (l->live) {
+		if (was_s != now_s)
+			r->seen_s = now_s;
+		w->rev.seen_s = now_s;
+		if (dp_is_syn(&w->pkt))
+			dp_flow_ask_proof(skb, &w->pkt, r);
+		if (was != state) {
+			r->state = state;
+			w->rev.state = state;
+			dp_flow_tell(w);
+			if (w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
+				(void)dp_client_note(w, 1);
+		}
+		if (was_s != now_s || was != state)
+			(void)dp_flow_tick(w->rev.slot, state, is_assured);
+		/* A direct connection under its client's own port needs no entry to be answered right. */
+		if (!is_assured && !(state & DP_FLOW_CLOSING) &&
+		    dp_flow_goes_on(&w->pkt, was, was_s != now_s) &&
+		    (w->pkt.l4_proto != IPPROTO_TCP || !(state & DP_FLOW_DIRECT) ||
+		     w->rev.cport_be != w->rev_key.cport_be))
+			(void)dp_flow_assure(w);
+	}
+	return w->rev.state & DP_FLOW_DIRECT ? DP_BACK_DIRECT : DP_BACK_FLOW;
+}
+
+/* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
+ * flow's key holds its source address. */
+__noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r;
+	__u32 is_assured;
+
+	/* Who begins a connection answers nobody. */
+	if (!w || (w->pkt.l4_proto == IPPROTO_TCP &&
+		   (w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN))
+		return DP_BACK_NOT;
+	dp_rev_key_at(&w->pkt, 1, is_bridge, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &is_assured);
+	if (!r && (w->pkt.l4_proto == IPPROTO_TCP ||
+		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))
+		return DP_BACK_NOT;
+	/* A client's reply from the VIP itself, on its way out of an edge that is a worker too, is no host socket's. */
+	if (!is_bridge && dp_vip_find(w->pkt.src))
+		return DP_BACK_NOT;
+	return r ? (int)dp_flow_reply(skb, w, r, is_assured) : dp_client_back(w);
+}
+
+#endif

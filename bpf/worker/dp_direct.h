@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_direct.h - clients that ask a backend's machine by its own address, not by a VIP. Containers: dp_guest.h.
+ *
+ * The application can't tell the two apart: both reach it at one address and port. So that an answer comes from the address that was
+ * asked, a packet to the machine itself has a reply entry like any flow, with its own address in the place of a VIP. Nothing is
+ * rewritten, but where the same port of the same client uses a VIP at that time: then the application sees another client port.
+ *
+ * Sees      packets to any address of the machine, on uplinks, public interfaces and the mesh device. Also when the backend has been
+ *           taken off: its clients are remembered for as long as it rests in its slot
+ * Cost      a packet to a port without a backend: a lookup in an array
+ */
+#ifndef DP_DIRECT_H
+#define DP_DIRECT_H
+
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_client.h"
+#include "bpf/worker/dp_conntrack_create.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_young.h"
+
+/* The flow dp_work.pkt under dp_work.hop.cport_be, as the application sees it. */
+static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_work *w)
+{
+	dp_addr_copy(w->nat.addr, w->pkt.dst);
+	w->nat.sport_be = w->hop.cport_be;
+	w->nat.dport_be = w->pkt.dport_be;
+	w->nat.is_src = 0;
+	return dp_nat(skb);
+}
+
+/* The entry of a flow whose client port is shifted: kept fresh with its way back. 0: it counts no more. */
+static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd *f,
+					  __u32 is_assured)
+{
+	if (!dp_slot_is(dp_local_get(f->slot), f->use_count) ||
+	    ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt)))
+		return 0;
+	w->hop.slot = f->slot; /* another service of this port may have been noted since */
+	w->hop.cport_be = f->cport_be;
+	f->seen_s = dp_now_s();
+	f->state = dp_flow_state_next(f->state, &w->pkt, 0);
+	return !dp_rev_keep(w, is_assured, f->state);
+}
+
+/* A first packet. Not 0: it has another client port from now on. */
+static __always_inline int dp_direct_begin(struct dp_work *w, const struct dp_local *l, __u32 *mark)
+{
+	if (dp_rev_claim(w))
+		return 0; /* all are in use: the answer may go astray, as without this */
+	dp_client_unnote(w);
+	if (w->hop.cport_be == w->pkt.sport_be)
+		return 0;
+	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
+	w->fwd.slot = w->hop.slot;
+	w->fwd.use_count = l->use_count;
+	w->fwd.cport_be = w->hop.cport_be;
+	w->fwd.edge_idx = w->tunnel.edge_idx;
+	w->fwd.seen_s = dp_now_s();
+	w->fwd.state = w->rev.state;
+	*mark |= DP_BPORT_SHIFTED;
+	return !dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
+}
+
+/* Flows from one port to several addresses of the machine share a way back: none of them needs to be rewritten. */
+static __always_inline int dp_direct_is_shared(const struct dp_flow_rev *r, const struct dp_pkt *p)
+{
+	return (r->state & DP_FLOW_DIRECT) && r->cport_be == p->sport_be;
+}
+
+/* A packet to the backend of `l`, by its own address: its way back is entered. */
+static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work *w,
+					   const struct dp_self *self, struct dp_local *l,
+					   __u32 *mark)
+{
+	struct dp_flow_fwd *f;
+	struct dp_flow_rev *r;
+	__u32 is_assured = 0, slot = w->hop.slot;
+
+	w->hop.is_direct = 1;
+	w->hop.bport_be = w->pkt.dport_be;
+	w->tunnel.edge_idx = self->node_idx;
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	f = *mark & DP_BPORT_SHIFTED ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
+	if (f && dp_direct_keep(w, f, is_assured)) {
+		(void)dp_direct_rewrite(skb,
+					w); /* fails for want of memory: the sender tries again */
+		return;
+	}
+	/* A connection is entered when it begins. */
+	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_syn(&w->pkt))
+		return;
+	if (f)
+		dp_fwd_drop(&w->fwd_key); /* the same flow's of an earlier time */
+	w->hop.slot = slot;
+	w->hop.cport_be = w->pkt.sport_be;
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &is_assured);
+	if (r && (dp_rev_is_of(r, &w->pkt) || dp_direct_is_shared(r, &w->pkt)) &&
+	    dp_slot_is(dp_local_get(r->slot), r->use_count)) {
+		r->seen_s = dp_now_s();
+		r->state = (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT;
+	} else if (dp_direct_begin(w, l, mark)) {
+		(void)dp_direct_rewrite(skb, w);
+	}
+}
+
+/* Is dp_work.pkt a client's, to this machine? From a VIP comes what dp_own.h has put here. Global: the verifier walks it once. */
+__noinline int dp_direct_is_here(__u32 slot)
+{
+	struct dp_local *l = dp_local_get(slot);
+	struct dp_work *w = dp_work_get();
+
+	return l && w && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)) &&
+	       !dp_vip_find(w->pkt.src);
+}
+
+static __always_inline void dp_direct_look(struct __sk_buff *skb, struct dp_work *w, __u32 *mark)
+{
+	struct dp_self *self = dp_self_get();
+	struct dp_local *l;
+
+	w->hop.slot = (*mark & DP_BPORT_SLOT) - 1;
+	l = dp_local_get(w->hop.slot);
+	if (self && l && !l->ifindex && w->pkt.frag != DP_FRAG_LATER &&
+	    dp_direct_is_here(w->hop.slot))
+		dp_direct_note(skb, w, self, l, mark);
+}
+
+/* A packet behind l2 bytes that is not for a VIP, on its way into this machine. */
+__noinline int dp_direct_in(struct __sk_buff *skb, __u32 l2, __u32 at)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
+
+	if (w && mark && *mark && !dp_parse_skb(skb, l2, skb->protocol) && dp_is_tcp_udp(&w->pkt))
+		dp_direct_look(skb, w, mark);
+	return 0;
+}
+
+/* Clients' packets that came through a tunnel are put into the uplink's ingress (dp_deliver.h). No card sends from address zero. */
+static __always_inline int dp_eth_is_ours(const struct ethhdr *eth)
+{
+	return !(eth->h_source[0] | eth->h_source[1] | eth->h_source[2] | eth->h_source[3] |
+		 eth->h_source[4] | eth->h_source[5]);
+}
+
+/* The destination port as an index of dp_bport, 0 = none. Without options and extension headers: what has them is left alone. */
+static __always_inline __u32 dp_direct_port(struct __sk_buff *skb, const __u32 l2)
+{
+	void *data = (void *)(long)skb->data, *end = (void *)(long)skb->data_end;
+	struct iphdr *ip4 = data + l2;
+	struct ipv6hdr *ip6 = data + l2;
+	__be16 *ports;
+	__u32 l4_proto;
+
+	if ((void *)(ip4 + 1) + 4 > end || (l2 && dp_eth_is_ours(data)))
+		return 0;
+	if (skb->protocol == bpf_htons(ETH_P_IP)) {
+		ports = (void *)(ip4 + 1);
+		l4_proto =
+			ip4->ihl == 5 && !(ip4->frag_off & bpf_htons(0x1fff)) ? ip4->protocol : 0;
+	} else if (skb->protocol == bpf_htons(ETH_P_IPV6) && (void *)(ip6 + 1) + 4 <= end) {
+		ports = (void *)(ip6 + 1);
+		l4_proto = ip6->nexthdr;
+	} else {
+		return 0;
+	}
+	return l4_proto == IPPROTO_TCP || l4_proto == IPPROTO_UDP ? dp_bport_at(l4_proto, ports[1])
+								  : 0;
+}
+
+/* The same for all packets; most end here. A guest's hook, later on the packet's way, can tell by tc_index that it is no VIP's. */
+static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
+{
+	__u32 at = dp_direct_port(skb, l2), *mark;
+
+	skb->tc_index = DP_NOTE_DIRECT;
+	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
+	if (mark && (*mark & DP_BPORT_SLOT))
+		(void)dp_direct_in(skb, l2, at);
+}
+
+/* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */
+__noinline int dp_direct_back(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (!w || w->back.cport_be == w->pkt.dport_be)
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	dp_addr_copy(w->nat.addr, w->pkt.src);
+	w->nat.sport_be = w->pkt.sport_be;
+	w->nat.dport_be = w->back.cport_be;
+	w->nat.is_src = 1;
+	if (dp_nat(skb))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	skb->tc_index = DP_NOTE_BACK; /* behind a guest's port comes the bridge */
+	return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+}
+
+#endif

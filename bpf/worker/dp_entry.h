@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_entry.h - a flow's two entries: their keys, and whichever table has them (dp_conntrack_in.h says which should). */
+#ifndef DP_ENTRY_H
+#define DP_ENTRY_H
+
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_young.h"
+
+/* What the client sends. */
+static __always_inline void dp_fwd_key(const struct dp_pkt *p, struct dp_flow_fwd_key *k)
+{
+	__builtin_memset(k, 0, sizeof(*k));
+	dp_addr_copy(k->client, p->src);
+	dp_addr_copy(k->vip, p->dst);
+	k->cport_be = p->sport_be;
+	k->vport_be = p->dport_be;
+	k->l4_proto = p->l4_proto;
+}
+
+/* What the application gets (is_reply 0) or answers. is_local: its own address is part of the key. */
+static __always_inline void dp_rev_key_at(const struct dp_pkt *p, __u32 is_reply, __u32 is_local,
+					  struct dp_flow_rev_key *k)
+{
+	__builtin_memset(k, 0, sizeof(*k));
+	dp_addr_copy(k->client, is_reply ? p->dst : p->src);
+	if (is_local)
+		dp_addr_copy(k->local, is_reply ? p->src : p->dst);
+	k->cport_be = is_reply ? p->dport_be : p->sport_be;
+	k->bport_be = is_reply ? p->sport_be : p->dport_be;
+	k->l4_proto = p->l4_proto;
+}
+
+static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,
+						       __u32 *ret_is_assured)
+{
+	struct dp_flow_fwd *f = bpf_map_lookup_elem(&dp_fwd, key);
+
+	*ret_is_assured = !!f;
+	return f ? f : dp_young_find(key, DP_YOUNG_FWD);
+}
+
+static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_key *key,
+						       __u32 *ret_is_assured)
+{
+	struct dp_flow_rev *r = bpf_map_lookup_elem(&dp_rev, key);
+
+	*ret_is_assured = !!r;
+	return r ? r : dp_young_find(key, DP_YOUNG_REV);
+}
+
+static __always_inline int dp_flow_is_note(const struct dp_flow_fwd *f)
+{
+	return f->away_idx && !f->cport_be;
+}
+
+static __always_inline struct dp_flow_note *dp_flow_note_of(struct dp_flow_fwd *f)
+{
+	return (struct dp_flow_note *)f;
+}
+
+static __always_inline void dp_fwd_drop(const struct dp_flow_fwd_key *key)
+{
+	bpf_map_delete_elem(&dp_fwd, key);
+	dp_young_del(key, DP_YOUNG_FWD);
+}
+
+static __always_inline void dp_rev_drop(const struct dp_flow_rev_key *key)
+{
+	bpf_map_delete_elem(&dp_rev, key);
+	dp_young_del(key, DP_YOUNG_REV);
+}
+
+#endif

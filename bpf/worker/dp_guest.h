@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_guest.h - clients that ask a container or VM by its own address, not by a VIP.
+ *
+ * As dp_direct.h does it for the machine, at the last hooks before the guest: netfilter has put in the guest's address, whoever
+ * published its port. What a VIP's client sends comes by here too, and looks the same: client, guest and ports.
+ *
+ * VIP's     its way back was touched within DP_GUEST_S: this second (dp_rev_keep), but the packet may have waited for the guest's MAC address
+ * Direct    another hook of ours has seen it come in and left it alone (DP_NOTE_DIRECT), or the VIP's client has been silent
+ * Unseen    what came in by no hook of ours (on a bridge that leads outside), while its client uses the VIP from the same port. And
+ *           connections to the second of several guests with backends on one port, before their client has used a VIP from there
+ */
+#ifndef DP_GUEST_H
+#define DP_GUEST_H
+
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_client.h"
+#include "bpf/worker/dp_direct.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+
+#define DP_GUEST_S 4
+
+/* Not a VIP's: 1 with hop.slot filled in, if a backend is known that may have this address. */
+static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u32 is_told)
+{
+	struct dp_flow_rev *r;
+	struct dp_client *c;
+	struct dp_local *l;
+	__u32 ignored;
+
+	dp_rev_key_at(&w->pkt, 0, 1, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	if (r && !is_told && dp_ago_s(r->seen_s) <= DP_GUEST_S)
+		return 0;
+	if (r && dp_slot_is(dp_local_get(r->slot), r->use_count)) {
+		w->hop.slot = r->slot;
+		return 1;
+	}
+	w->hop.slot = (mark & DP_BPORT_SLOT) - 1;
+	l = dp_local_get(w->hop.slot);
+	if (l && dp_addr_same(w->pkt.dst, l->addr))
+		return 1;
+	c = w->pkt.l4_proto == IPPROTO_TCP ? 0 : dp_client_find(w);
+	if (c)
+		w->hop.slot = c->slot;
+	return !!c;
+}
+
+/* A packet on its way to a guest, on a port where one has a backend. */
+__noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
+{
+	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at),
+	      is_told = DP_NOTE_OF(skb) == DP_NOTE_DIRECT;
+	struct dp_self *self = dp_self_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l;
+
+	if (!w || !self || !mark || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
+	    !dp_is_tcp_udp(&w->pkt) || w->pkt.frag == DP_FRAG_LATER ||
+	    !dp_guest_is_direct(w, *mark, is_told))
+		return 0;
+	l = dp_local_get(w->hop.slot);
+	if (!l || !l->ifindex || !dp_addr_same(w->pkt.dst, l->addr))
+		return 0;
+	dp_direct_note(skb, w, self, l, mark);
+	skb->tc_index = DP_NOTE_SEEN;
+	return 0;
+}
+
+static __always_inline void dp_guest(struct __sk_buff *skb)
+{
+	__u32 at = DP_NOTE_OF(skb) == DP_NOTE_SEEN ? 0 : dp_direct_port(skb, DP_ETH_BYTES), *mark;
+
+	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
+	if (mark && (*mark & DP_BPORT_GUEST))
+		(void)dp_guest_look(skb, at);
+}
+
+#endif

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_icmp_worker.h - ICMP errors about the flows of this worker. edge/dp_icmp_edge.h has the rules. */
+#ifndef DP_ICMP_WORKER_H
+#define DP_ICMP_WORKER_H
+
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_quote.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_conntrack_create.h"
+#include "bpf/worker/dp_conntrack_in.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_relay.h"
+#include "bpf/worker/dp_search.h"
+#include "bpf/worker/dp_signal.h"
+
+/* The UDP flow is not here: once on to where it is, or where it was before its row changed hands. DP_IS_HOP, or the end. */
+static __always_inline int dp_icmp_hop(struct dp_work *w, __u32 away_idx)
+{
+	const int dropped = DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	struct dp_vip *vip;
+
+	if (dp_second_marks(w))
+		return dropped;
+	if (!away_idx) {
+		away_idx = dp_num_find(w->tunnel.seq);
+		vip = dp_vip_find(w->embed.dst);
+		if (!away_idx || !vip ||
+		    !dp_hop_take(dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be),
+				 away_idx))
+			return dropped;
+	}
+	if (!dp_hop_is_open(away_idx))
+		return dropped;
+	return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
+}
+
+/* The error is about a connection that is not here (dp_work.fwd_key). It goes the way of that
+ * connection's own packets: a client that gets no data sends none, so no search may be under way.
+ * DP_IS_HOP, or the end. */
+__noinline int dp_icmp_search(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	__u32 is_assured;
+	int out = DP_GO;
+
+	if (!w)
+		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	if (dp_second_marks(w) == DP_GRE_F_SECOND)
+		return dp_hop_back(w);
+	w->error = w->pkt;
+	w->pkt = w->embed;
+	w->pkt.tcp_flags = DP_TCP_ACK;
+	dp_flow_service(w);
+	f = dp_fwd_find(&w->fwd_key, &is_assured);
+	if (f && dp_flow_is_note(f)) {
+		out = dp_search_follow(w, dp_flow_note_of(f), is_assured);
+		if (out == DP_GO)
+			dp_fwd_drop(&w->fwd_key);
+	} else if (!f && !dp_second_marks(w) && dp_flow_may_be_away(w)) {
+		out = dp_search_begin(0);
+	}
+	w->pkt = w->error;
+	return out == DP_GO ? DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT) : out;
+}
+
+/* Edge -> worker, about a reply; the tunnel is still on. Finds its flow: DP_GO with dp_work.hop filled in, DP_IS_HOP: it is
+ * elsewhere; or the end. */
+__noinline int dp_icmp_worker_in(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_fwd *f;
+	struct dp_local *l;
+	__u32 ignored;
+
+	if (!w || dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst))
+		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
+	dp_fwd_key(&w->embed, &w->fwd_key);
+	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if ((!f || f->away_idx) && w->embed.l4_proto == IPPROTO_TCP)
+		return dp_icmp_search();
+	if (!f || f->away_idx)
+		return dp_icmp_hop(w, f ? f->away_idx : 0);
+	l = dp_local_get(f->slot);
+	if (!dp_slot_serves(l, f->use_count))
+		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	w->hop.slot = f->slot;
+	w->hop.cport_be = f->cport_be;
+	w->hop.bport_be = dp_backend_port(&w->embed, l);
+	return DP_GO;
+}
+
+/* Then, bare: rewrites it for the backend of dp_work.hop. DP_GO: deliver it. */
+__noinline int dp_icmp_worker_nat(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l;
+
+	if (!w)
+		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	l = dp_local_get(w->hop.slot);
+	if (!l)
+		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	dp_addr_copy(w->nat.addr, l->addr);
+	w->nat.sport_be = w->hop.bport_be;
+	w->nat.dport_be = w->hop.cport_be;
+	w->nat.is_src = 0;
+	return dp_icmp_nat(skb) ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+}
+
+/* The way back of the flow that dp_work.embed was of, as delivered to the backend. `is_local`: its key holds the backend's
+ * address. */
+static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u32 is_local)
+{
+	struct dp_flow_rev *r;
+	__u32 ignored;
+
+	dp_rev_key_at(&w->embed, 0, is_local, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	/* An entry of a slot that is another backend's now is none. */
+	return r && dp_slot_is(dp_local_get(r->slot), r->use_count) ? r : 0;
+}
+
+/* A backend, this machine or a router behind it -> client: rewritten, with dp_work.back filled in (DP_GO: encapsulate it);
+ * DP_IS_PASS: about no flow of ours; or the end. */
+__noinline int dp_icmp_worker_out(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r = 0;
+
+	if (!w || dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst))
+		return DP_IS_PASS;
+	/* Of this machine about a container, too: its key has the address. */
+	if (w->path.hook != DP_REPLY_BRIDGE)
+		r = dp_embed_back(w, 0);
+	if (!r)
+		r = dp_embed_back(w, 1);
+	/* In a VIP's name it has been here before, or is this machine's as an edge. */
+	if (!r || (r->state & DP_FLOW_DIRECT) || dp_vip_find(w->pkt.src))
+		return DP_IS_PASS;
+	dp_addr_copy(w->back.vip, r->vip);
+	w->back.vport_be = r->vport_be;
+	w->back.cport_be = r->cport_be;
+	w->back.edge_idx = r->edge_idx;
+	w->back.slot = r->slot;
+	dp_signal_icmp(skb, w->path.hook == DP_REPLY_BRIDGE);
+	dp_addr_copy(w->nat.addr, w->back.vip);
+	w->nat.sport_be = w->back.cport_be;
+	w->nat.dport_be = w->back.vport_be;
+	w->nat.is_src = 1;
+	return dp_icmp_nat(skb) ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+}
+
+#endif

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_path_probe.h - path probes: edged's own packets, delivered to a backend as a client's are.
+ *
+ * In        edged has no raw socket. It sends the finished packet inside a datagram to a VIP. The
+ *           egress hook knows edged's socket by its cookie, unwraps the packet and delivers it
+ * Back      an answer is counted in dp_pulse and dropped. It never leaves this machine, because the
+ *           probe may bear a real client's address
+ * Flows     a probe has no flow entry, and gives way to a flow with the same addresses and ports
+ */
+#ifndef DP_PATH_PROBE_H
+#define DP_PATH_PROBE_H
+
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_quote.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_deliver.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_signal.h"
+
+#define DP_PATH_PROBE_KEEP_S 70 /* Linux repeats a SYN-ACK for 63 s, if the probe's reset is lost */
+
+struct dp_path_probe_note {
+	__u32 slot;
+	__u32 sent_s;
+};
+
+/* The key of a probe's answer -> its backend. Writer and reader TC. Full: the oldest is evicted. */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 8192);
+	__type(key, struct dp_flow_rev_key);
+	__type(value, struct dp_path_probe_note);
+} dp_path_probe SEC(".maps");
+
+/* Does a VIP's client own dp_work.rev_key? */
+static __always_inline int dp_path_probe_is_flow(struct dp_work *w)
+{
+	__u32 ignored;
+	struct dp_flow_rev *r = dp_rev_find(&w->rev_key, &ignored);
+
+	return r && !(r->state & DP_FLOW_DIRECT);
+}
+
+/* Is this outgoing packet a wrapped probe? */
+static __always_inline int dp_path_probe_is_wrapped(struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	struct dp_ctl *ctl;
+	__u64 cookie;
+
+	if (p->l4_proto != IPPROTO_UDP || p->frag || p->dport_be != bpf_htons(DP_PING_PORT))
+		return 0;
+	ctl = dp_ctl_get();
+	cookie = bpf_get_socket_cookie(skb);
+	return ctl && cookie && cookie == ctl->probe_cookie;
+}
+
+/* Unwraps dp_work.pkt, which begins behind l2 bytes, and delivers it. How the program ends. */
+__noinline int dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
+{
+	const int bad = DP_OUT(DP_R_BAD_PACKET, TC_ACT_SHOT);
+	struct dp_path_probe_note note = {.sent_s = dp_now_s()};
+	struct dp_host *host = dp_host_get();
+	struct dp_self *self = dp_self_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_requests *requests;
+	struct dp_local *l;
+	__u32 at, token;
+	int out;
+
+	if (!w || !host || !self)
+		return bad;
+	at = w->pkt.l4_off + sizeof(struct udphdr);
+	if (bpf_skb_load_bytes(skb, at, &token, sizeof(token)) ||
+	    dp_decap(skb, at + sizeof(token) - l2, w->pkt.family, w->pkt.family) ||
+	    dp_parse_skb(skb, l2, skb->protocol))
+		return bad;
+	note.slot = DP_TOKEN_SLOT(token);
+	l = dp_local_get(note.slot);
+	if (!l || !l->live || l->use_count != DP_TOKEN_USE(token))
+		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	requests = dp_requests_get(note.slot, w->pkt.l4_proto);
+	if (!requests || !dp_is_tcp_udp(&w->pkt) || w->pkt.frag ||
+	    !dp_addr_same(w->pkt.dst, l->addr) ||
+	    !DP_IS_PATH_PROBE_PORT(bpf_ntohs(w->pkt.sport_be)))
+		return bad;
+	dp_rev_key_at(&w->pkt, 0, l->ifindex, &w->rev_key);
+	if (dp_path_probe_is_flow(w) ||
+	    bpf_map_update_elem(&dp_path_probe, &w->rev_key, &note, BPF_ANY))
+		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
+	__sync_fetch_and_add(&requests->probes_sent, 1);
+	w->path.l2 = l2;
+	w->path.is_mesh = 1;
+	w->tunnel.edge_idx = self->node_idx;
+	w->hop.reason = DP_R_PROBE_SENT;
+	out = l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
+	if (DP_OUT_ACTION(out) != TC_ACT_OK)
+		return out;
+	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_R_PROBE_SENT);
+}
+
+/* Counts a TCP or UDP answer. A reset for a SYN is a refusal at the watched port, where the
+ * application must listen. At any other port it shows that the probe reached the backend. */
+static __always_inline void dp_path_probe_count(const struct dp_pkt *p, __u32 slot)
+{
+	struct dp_requests *requests = dp_requests_get(slot, p->l4_proto);
+	struct dp_local *l = dp_local_get(slot);
+
+	if (!requests || !l)
+		return;
+	if (p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_RST) &&
+	    (p->tcp_flags & DP_TCP_ACK) && dp_signal_is_watched(l, IPPROTO_TCP, p->sport_be))
+		__sync_fetch_and_add(&requests->probes_refused, 1);
+	else
+		__sync_fetch_and_add(&requests->probes_answered, 1);
+}
+
+/* Could this outgoing packet answer a probe? Most packets end here. */
+static __always_inline int dp_path_probe_may_answer(const struct dp_pkt *p)
+{
+	if (p->frag == DP_FRAG_LATER)
+		return 0;
+	if (p->l4_proto == IPPROTO_TCP && !(p->tcp_flags & (DP_TCP_SYN | DP_TCP_RST)))
+		return 0;
+	return dp_is_tcp_udp(p) ? DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)) : dp_is_icmp(p);
+}
+
+/* Not 0: dp_work.pkt answers a probe, or is an ICMP error about one, and is to be dropped. */
+__noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_path_probe_note *note;
+
+	if (!w)
+		return 0;
+	if (dp_is_tcp_udp(&w->pkt))
+		dp_rev_key_at(&w->pkt, 1, is_bridge, &w->rev_key);
+	else if (!w->pkt.frag && !dp_embed_tc(skb, 0))
+		dp_rev_key_at(&w->embed, 0, is_bridge, &w->rev_key);
+	else
+		return 0;
+	note = bpf_map_lookup_elem(&dp_path_probe, &w->rev_key);
+	/* From a VIP comes a client's reply on its way out of an edge. */
+	if (!note || dp_ago_s(note->sent_s) > DP_PATH_PROBE_KEEP_S || dp_vip_find(w->pkt.src) ||
+	    dp_path_probe_is_flow(w))
+		return 0;
+	if (dp_is_tcp_udp(&w->pkt))
+		dp_path_probe_count(&w->pkt, note->slot);
+	return 1;
+}
+
+#endif

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_quick_out.h - a backend's ordinary reply, into the mesh. */
+#ifndef DP_QUICK_OUT_H
+#define DP_QUICK_OUT_H
+
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_quick.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_reply.h"
+#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_young.h"
+
+/* The entry of the flow that this packet answers, if it stays as it is. 0, and *ret_out says how the program ends, or DP_GO. */
+static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, __u32 hook,
+							int *ret_out)
+{
+	struct dp_flow_rev_key key __attribute__((aligned(8)));
+	struct dp_flow_rev *r;
+
+	dp_rev_key_at(p, 1, hook == DP_REPLY_BRIDGE, &key);
+	*ret_out = DP_GO;
+	r = bpf_map_lookup_elem(&dp_rev, &key);
+	if (!r) {
+		/* To a VIP it may be this machine's own (dp_own_out.h); a datagram may answer a flow that is forgotten. */
+		if (!dp_young_find(&key, DP_YOUNG_REV) && !dp_vip_find(p->dst) &&
+		    (p->l4_proto == IPPROTO_TCP ||
+		     (p->dport_be != bpf_htons(DP_PING_PORT) &&
+		      !DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))) &&
+		    (p->l4_proto == IPPROTO_TCP ||
+		     (hook != DP_REPLY_BRIDGE && !dp_bport_is(p->l4_proto, p->sport_be))))
+			*ret_out = dp_reply_pass(hook);
+		return 0;
+	}
+	if ((r->state & DP_FLOW_DIRECT) || !dp_is_now(r->seen_s) ||
+	    dp_flow_state_next(r->state, p, 1) != r->state ||
+	    (hook != DP_REPLY_BRIDGE && dp_vip_find(p->src)))
+		return 0;
+	return r;
+}
+
+/* The backend's address and port become the VIP's. Not by the program itself, see dp_quick.h. */
+static __always_inline int dp_quick_nat_out(struct __sk_buff *skb, const struct dp_pkt *p,
+					    const struct dp_flow_rev *r, __u16 check,
+					    const __u32 family)
+{
+	__u32 ports = DP_PORTS(r->vport_be, r->cport_be);
+
+	if (family == 4) {
+		__be32 from = ((const dp_word32 *)p->src)[3], to = ((const dp_word32 *)r->vip)[3];
+
+		if (dp_quick_put4(skb, p, dp_ip4_resum(check, from, to), to,
+				  ((const dp_word32 *)p->dst)[3], r->vport_be, r->cport_be))
+			return -1;
+	} else if (bpf_skb_store_bytes(skb, p->l3_off + offsetof(struct ipv6hdr, saddr), r->vip, 16,
+				       BPF_F_RECOMPUTE_CSUM) ||
+		   bpf_skb_store_bytes(skb, p->l4_off, &ports, sizeof(ports), 0)) {
+		return -1;
+	}
+	return dp_quick_resum(skb, p, p->src, r->vip, DP_PORTS(p->sport_be, p->dport_be), ports);
+}
+
+static __always_inline int dp_quick_out_as(struct __sk_buff *skb, __u32 l2, __u32 hook,
+					   const __u32 family)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_self *self = dp_self_get();
+	struct dp_wrap wrap = {.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0), .l2 = l2, .may_exceed = 1};
+	struct dp_flow_rev *r;
+	struct dp_local *l;
+	struct dp_svc *svc;
+	struct dp_node *edge;
+	struct dp_pkt p;
+	__u16 check = 0;
+	int out;
+
+	if (!host || !self || !dp_quick_parse(skb, l2, family, &p))
+		return DP_GO;
+	if (family == 4) {
+		struct iphdr *ip = (void *)(long)skb->data + l2;
+
+		if ((void *)(ip + 1) > (void *)(long)skb->data_end)
+			return DP_GO;
+		check = ip->check;
+	}
+	if (!dp_quick_is_plain(&p))
+		return DP_GO;
+	r = dp_quick_rev(&p, hook, &out);
+	if (!r)
+		return out;
+	l = dp_local_get(r->slot);
+	svc = l ? dp_svc_get(l->svc_idx) : 0;
+	edge = dp_node_get(r->edge_idx);
+	if (!svc || !dp_slot_serves(l, r->use_count) || (svc->flags & DP_SVC_DIRECT) || !edge ||
+	    r->edge_idx == self->node_idx || *(volatile __u32 *)&edge->state != DP_NODE_UP ||
+	    !dp_overhead(host, edge->addr, 0))
+		return DP_GO;
+	dp_signal_heard(r->slot);
+	wrap.node_idx = r->edge_idx;
+	wrap.segment_bytes = dp_segment_bytes(skb, &p);
+	if (dp_quick_nat_out(skb, &p, r, check, family))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	out = dp_encap_as(skb, &wrap, host);
+	if (out)
+		return DP_OUT(out, TC_ACT_SHOT);
+	return DP_OUT(DP_R_REPLY_ENCAP, dp_send_mesh(host));
+}
+
+/* A hook that replies pass, enum dp_reply_hook: how the program ends, or DP_GO. */
+__noinline int dp_quick_out(struct __sk_buff *skb, __u32 hook)
+{
+	__u32 l2 = hook == DP_REPLY_MESH ? dp_mesh_l2 : DP_ETH_BYTES;
+
+	if (skb->vlan_present)
+		return DP_GO;
+	if (skb->protocol == bpf_htons(ETH_P_IP))
+		return dp_quick_out_as(skb, l2, hook, 4);
+	if (skb->protocol == bpf_htons(ETH_P_IPV6))
+		return dp_quick_out_as(skb, l2, hook, 6);
+	return DP_GO;
+}
+
+#endif

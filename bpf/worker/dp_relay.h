@@ -1,0 +1,302 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_relay.h - a client's packet on its way from one worker to another. The packet is in
+ * dp_work.pkt; its tunnel is in dp_work.tunnel and still on. dp_search.h decides where it goes.
+ *
+ * Marks     none: from an edge. A sequence word says that the packet's row has changed, and names
+ *           the previous owner's node, or the receiver if only other former owners are left
+ *           SECOND: the sender asks for the flow. SECOND|FINAL: the packet came back, or is handed
+ *           over. With both the sequence word names the edge by which the packet entered, and the
+ *           token is the first worker's own. dp_abi.h has the other flags
+ * Budget    hops a second by service and node, over all CPUs; a flow known to be away needs none
+ */
+#ifndef DP_RELAY_H
+#define DP_RELAY_H
+
+#include "bpf/edge/dp_previous_owner.h"
+#include "bpf/edge/dp_select_backend.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_young.h"
+
+#define DP_HOP_PPS 10000u  /* where the service says nothing */
+#define DP_HOP_WINDOWS 10u /* a second: a budget is spent by tenths of it */
+
+/* Node index of a node number, 0 = not known. */
+static __always_inline __u32 dp_num_find(__u32 num)
+{
+	struct dp_self *self = dp_self_get();
+	__u32 *node_idx;
+
+	if (!num)
+		return 0;
+	if (self && self->node_num == num)
+		return self->node_idx;
+	node_idx = bpf_map_lookup_elem(&dp_num, &num);
+	return node_idx ? *node_idx : 0;
+}
+
+static __always_inline __u32 dp_second_marks(const struct dp_work *w)
+{
+	return DP_GRE_KEY_FLAGS(w->tunnel.key) & (DP_GRE_F_SECOND | DP_GRE_F_FINAL);
+}
+
+static __always_inline void dp_second_mark(struct dp_work *w, __u32 marks)
+{
+	w->tunnel.key = DP_GRE_KEY(marks, DP_GRE_KEY_TOKEN(w->tunnel.key));
+	w->tunnel.seq = 0;
+}
+
+/* Does the worker that asks have no entry of its own for the flow? */
+static __always_inline int dp_second_is_search(const struct dp_work *w)
+{
+	return !!(DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_SEARCH);
+}
+
+/* Did the packet enter at this node while its service had no usable backend? */
+static __always_inline int dp_is_orphan(const struct dp_work *w)
+{
+	struct dp_self *self = dp_self_get();
+
+	return DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN_NONE && self &&
+	       w->tunnel.edge_idx == self->node_idx;
+}
+
+/* The edge of a packet that another worker sent. 0; -1: it is unknown, so no reply would find its way; 1: the word names no
+ * edge, but nodes to ask. */
+static __always_inline int dp_second_edge(struct dp_work *w)
+{
+	__u32 flags = DP_GRE_KEY_FLAGS(w->tunnel.key), edge_idx;
+
+	if (!(flags & (DP_GRE_F_SECOND | DP_GRE_F_FINAL | DP_GRE_F_TELL)))
+		return 0;
+	if (flags & DP_GRE_F_TELL)
+		return 1;
+	edge_idx = dp_num_find(w->tunnel.seq);
+	if (!edge_idx)
+		return -1;
+	w->tunnel.edge_idx = edge_idx;
+	if (flags & DP_GRE_F_ASK) /* this node searches, as for a packet from that edge */
+		dp_second_mark(w, 0);
+	return 0;
+}
+
+/* Another node, or NULL. */
+static __always_inline struct dp_node *dp_node_other(__u32 node_idx)
+{
+	struct dp_self *self = dp_self_get();
+
+	return self && node_idx != self->node_idx ? dp_node_get(node_idx) : 0;
+}
+
+/* Can a flow begin on that other node? */
+static __always_inline int dp_hop_is_open(__u32 node_idx)
+{
+	struct dp_node *node = dp_node_other(node_idx);
+
+	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
+}
+
+/* Can a flow of dp_work.choice.svc_idx be there, and can a packet get there? */
+static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
+{
+	struct dp_node *node = dp_node_other(node_idx);
+
+	/* A new connection does not wait for a suspect node. */
+	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_midstream(&w->pkt))
+		return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
+	return node && *(volatile __u32 *)&node->state != DP_NODE_NO_WAY &&
+	       dp_node_may_have(w, node);
+}
+
+/* One more hop for this service to that node: 1 = there is one left. */
+static __always_inline int dp_hop_take(__u32 svc_idx, __u32 node_idx)
+{
+	__u32 at = (svc_idx * 0x9e3779b1u ^ node_idx * 0x85ebca6bu) >> (32 - DP_HOPS_BITS);
+	struct dp_hops *h = bpf_map_lookup_elem(&dp_hops, &at);
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+	__u32 span = dp_hz / DP_HOP_WINDOWS, max;
+	__u64 window = bpf_jiffies64() / (span ? span : 1);
+
+	if (!h || !svc)
+		return 0;
+	max = (svc->hop_pps ? svc->hop_pps : DP_HOP_PPS) / DP_HOP_WINDOWS;
+	/* Two CPUs may both begin a window: then it is a little longer. */
+	if (h->window != window) {
+		h->window = window;
+		h->used = 0;
+	}
+	return __sync_fetch_and_add(&h->used, 1) < (max ? max : 1);
+}
+
+/* DP_IS_HOP: to that node, with these marks and this sequence word, counted so. */
+static __always_inline int dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 seq,
+				       __u32 reason)
+{
+	w->wrap.node_idx = node_idx;
+	w->wrap.key = DP_GRE_KEY(marks, DP_GRE_KEY_TOKEN(w->tunnel.key));
+	w->wrap.seq = seq;
+	w->hop.node_idx = node_idx;
+	w->hop.reason = reason;
+	return DP_IS_HOP;
+}
+
+/* The same with the edge by which it entered. Or the end. */
+static __always_inline int dp_hop_to(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 reason)
+{
+	struct dp_node *edge = dp_node_get(w->tunnel.edge_idx);
+
+	if (!edge || !edge->node_num)
+		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	return dp_hop_with(w, node_idx, marks, edge->node_num, reason);
+}
+
+/* Asks for a flow of which this worker has an entry too. The packet needs no token to come back. */
+static __always_inline int dp_hop_doubt(struct dp_work *w, __u32 node_idx)
+{
+	w->tunnel.key |= DP_TOKEN_NONE;
+	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
+}
+
+static __always_inline int dp_second_is_doubt(const struct dp_work *w)
+{
+	return w->tunnel.key == DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE);
+}
+
+static __always_inline int dp_hop_back(struct dp_work *w)
+{
+	return dp_hop_to(w, w->tunnel.from_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_BACK);
+}
+
+/* The flow dp_work.fwd_key is there: its next packets go straight on. If it can't be noted, each of them asks anew. */
+static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx)
+{
+	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
+	w->fwd.edge_idx = w->tunnel.edge_idx;
+	w->fwd.seen_s = dp_now_s();
+	w->fwd.away_idx = node_idx;
+	(void)dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
+}
+
+/* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
+ * suspect: the flow would wait for an answer that may never come. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
+__noinline int dp_second_ask(void)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 prev_idx = w ? dp_num_find(w->tunnel.seq) : 0;
+
+	if (!w || !dp_hop_is_open(prev_idx) || !dp_hop_take(w->choice.svc_idx, prev_idx))
+		return DP_GO;
+	return dp_hop_doubt(w, prev_idx);
+}
+
+/* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.
+ * DP_IS_HOP, or the end. */
+__noinline int dp_second_miss(void)
+{
+	const int dropped = DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	struct dp_work *w = dp_work_get();
+	struct dp_self *self = dp_self_get();
+	struct dp_svc *svc;
+	__u32 node_idx;
+
+	if (!w || !self || dp_second_marks(w) || !w->choice.svc_idx)
+		return dropped;
+	svc = dp_svc_get(w->choice.svc_idx);
+	if (!svc || dp_pick(&w->pkt, svc, self, &w->choice) != DP_IS_ROW)
+		return dropped;
+	node_idx = DP_BE_NODE(w->choice.backend_word);
+	if (!dp_hop_is_open(node_idx) || !dp_hop_take(w->choice.svc_idx, node_idx))
+		return dropped;
+	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
+	if (svc->hash != DP_HASH_PACKET) /* its packets belong to nobody */
+		dp_second_note(w, node_idx);
+	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
+}
+
+/* A later fragment, whose first one went to that node. DP_IS_HOP, or the end. */
+static __always_inline int dp_second_frag(struct dp_work *w, __u32 node_idx)
+{
+	if ((dp_second_marks(w) & DP_GRE_F_FINAL) && node_idx == w->tunnel.from_idx)
+		return DP_OUT(DP_R_FRAG_NO_FIRST, TC_ACT_SHOT);
+	/* From an edge, or back from a candidate while the first fragment is at the next one. */
+	if (dp_second_marks(w) != DP_GRE_F_SECOND)
+		return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
+	/* Back, or on to where the flow has moved since. */
+	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL,
+			 node_idx == w->tunnel.from_idx ? DP_R_PASSED_BACK : DP_R_PASSED_ON);
+}
+
+/* Out of a tunnel into one of the same family: the headers are written over, the word put between them. What was merged with
+ * its tunnel on can't be given another one (bpf_skb_adjust_room says EALREADY), so this is the only way for it;
+ * to a node of the other family it does not get. 0 or the reason. */
+__noinline int dp_hop_rewrap(struct __sk_buff *skb)
+{
+	__u8 peer[16] __attribute__((aligned(8)));
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	__u32 bytes, had, is_big;
+	struct dp_node *node;
+	int rc;
+
+	if (!w || !host)
+		return DP_R_ENCAP_FAILED;
+	node = dp_node_get(w->wrap.node_idx);
+	if (!node)
+		return DP_R_NODE_NO_ADDR;
+	dp_addr_copy(peer, node->addr);
+	bytes = dp_overhead(host, peer, w->wrap.seq);
+	if (!bytes)
+		return DP_R_NODE_NO_ADDR;
+	is_big = w->wrap.segment_bytes + bytes > host->mesh_mtu;
+	if (is_big && dp_mesh_l2)
+		return DP_R_TOO_BIG;
+	had = w->tunnel.inner_off - w->path.l2;
+	if (bytes != had && bpf_skb_adjust_room(skb, (__s32)(bytes - had), BPF_ADJ_ROOM_MAC,
+						BPF_F_ADJ_ROOM_FIXED_GSO))
+		return DP_R_ENCAP_FAILED;
+	if (dp_addr_is_v4(peer))
+		rc = dp_put_outer4(skb, &w->wrap, host, peer, w->tunnel.inner_proto_be, !is_big);
+	else
+		rc = dp_put_outer6(skb, &w->wrap, host, peer, w->tunnel.inner_proto_be);
+	if (rc)
+		return DP_R_ENCAP_FAILED;
+	skb->mark = host->gre_mark;
+	return 0;
+}
+
+/* Is the next tunnel of the last one's family? */
+static __always_inline int dp_hop_is_alike(const struct dp_work *w)
+{
+	struct dp_node *node = dp_node_get(w->wrap.node_idx);
+
+	return node && w->tunnel.outer_family == (dp_addr_is_v4(node->addr) ? 4 : 6);
+}
+
+/* The hop itself: out of one tunnel (or from the public interface) into the next. How the program ends. */
+__noinline int dp_second_send(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	__u32 frame_bytes;
+	int rc;
+
+	if (!w || !host)
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	w->wrap.l2 = w->path.l2;
+	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	w->wrap.may_exceed =
+		1; /* the edge has told the client what fits; the way round may take more */
+	frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
+	if (!w->path.is_mesh && !skb->gso_size && frame_bytes < skb->len &&
+	    bpf_skb_change_tail(skb, frame_bytes, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (dp_hop_is_alike(w))
+		rc = dp_hop_rewrap(skb);
+	else
+		rc = dp_tunnel_strip(skb) ? DP_R_ENCAP_FAILED : dp_encap(skb);
+	if (rc)
+		return DP_OUT((__u32)rc, TC_ACT_SHOT);
+	return DP_OUT(w->hop.reason, dp_send_mesh(host));
+}
+
+#endif

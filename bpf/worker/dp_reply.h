@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_reply.h - what leaves this machine: is it a reply of a flow? Then put the VIP back and send it to its edge.
+ *
+ * Anything else is left alone. A reply of a flow in the table is rewritten or dropped; it never leaves as it is.
+ */
+#ifndef DP_REPLY_H
+#define DP_REPLY_H
+
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_frag_table.h"
+#include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_uplink.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_conntrack_reply.h"
+#include "bpf/worker/dp_direct.h"
+#include "bpf/worker/dp_frag_worker.h"
+#include "bpf/worker/dp_icmp_worker.h"
+#include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_path_probe.h"
+#include "bpf/worker/dp_signal.h"
+
+static __always_inline int dp_reply_pass(__u32 hook)
+{
+	return DP_OUT(hook == DP_REPLY_MESH ? DP_R_MESH_PASS : DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+}
+
+/* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
+ * wants replies so. */
+static __always_inline int dp_reply_local(struct __sk_buff *skb, const struct dp_work *w,
+					  const struct dp_host *host, __u32 reason)
+{
+	if (dp_own_find(w->pkt.dst))
+		return dp_own_in(skb, reason);
+	if (w->path.hook == DP_REPLY_UPLINK)
+		return DP_OUT(reason, TC_ACT_OK);
+	if (!host->uplink_ifindex)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	if (w->path.hook == DP_REPLY_MESH && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	return DP_OUT(reason, bpf_redirect_neigh(dp_uplink(host, w->pkt.dst), 0, 0, 0));
+}
+
+static __always_inline int dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
+					 const struct dp_host *host, __u32 segment_bytes,
+					 __u32 reason)
+{
+	int rc;
+
+	w->wrap.node_idx = w->back.edge_idx;
+	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
+	w->wrap.seq = 0;
+	w->wrap.l2 = w->path.l2;
+	w->wrap.segment_bytes = segment_bytes;
+	w->wrap.may_exceed =
+		1; /* Linux sets DF on UDP: a too-big would cost each client its first large answer */
+	rc = dp_encap(skb);
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	return DP_OUT(reason, dp_send_mesh(host));
+}
+
+/* Puts the VIP back, except where that has been done (ICMP). */
+static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_work *w,
+					    __u32 mesh_mtu, __u32 overhead)
+{
+	if (dp_is_icmp(&w->pkt))
+		return 0;
+	dp_addr_copy(w->nat.addr, w->back.vip);
+	w->nat.sport_be = w->back.vport_be;
+	w->nat.dport_be = w->back.cport_be;
+	w->nat.is_src = 1;
+	if (dp_nat(skb))
+		return -1;
+	return overhead ? dp_clamp_syn(skb, &w->pkt, mesh_mtu, overhead) : 0;
+}
+
+/* Does the service want this reply to leave from the VIP here (return=direct)? What the host itself has routed into the mesh
+ * has no other way out. */
+static __always_inline int dp_reply_is_direct(const struct dp_work *w, const struct dp_host *host)
+{
+	struct dp_local *l;
+	struct dp_svc *svc;
+
+	if (w->path.hook == DP_REPLY_MESH || !host->uplink_ifindex || dp_is_icmp(&w->pkt))
+		return 0;
+	l = dp_local_get(w->back.slot);
+	svc = l ? dp_svc_get(l->svc_idx) : 0;
+	return svc && (svc->flags & DP_SVC_DIRECT);
+}
+
+#define DP_EDGE_TRIES 16u /* one of two edges is cut off: one client in 65,536 finds no other */
+
+/* The edge by which the client came last; if that one is gone or can't be reached, another, for edges keep no state. */
+static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const struct dp_self *self)
+{
+	struct dp_node *edge = dp_node_get(w->back.edge_idx), *other;
+	__u32 first = dp_vip_slot(w->pkt.dst);
+
+	if (w->back.edge_idx == self->node_idx ||
+	    (edge && *(volatile __u32 *)&edge->state == DP_NODE_UP))
+		return edge;
+	for (__u32 try = 0; try < DP_EDGE_TRIES; try++) {
+		__u32 row = (first + try) % DP_MEET_ROWS,
+		      *idx = bpf_map_lookup_elem(&dp_meet, &row);
+		__u32 node_idx = idx ? *(volatile __u32 *)idx : 0;
+
+		other = dp_node_get(node_idx);
+		if (!other || *(volatile __u32 *)&other->state != DP_NODE_UP)
+			continue;
+		w->back.edge_idx = node_idx;
+		return other;
+	}
+	return edge;
+}
+
+/* The way is known (dp_work.back): rewrite and send. */
+__noinline int dp_reply_send(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	struct dp_self *self = dp_self_get();
+	__u32 segment_bytes, overhead = 0, is_local, reason;
+	struct dp_node *edge;
+
+	if (!w || !host || !self)
+		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	edge = dp_reply_edge(w, self);
+	if (!edge)
+		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	is_local = w->back.edge_idx == self->node_idx;
+	if (!is_local) {
+		if (dp_addr_is_zero(edge->addr))
+			return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+		overhead = dp_overhead(host, edge->addr,
+				       1); /* clients' packets may bear a sequence word */
+	}
+	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (is_local)
+		return dp_reply_local(skb, w, host,
+				      dp_is_icmp(&w->pkt)
+					      ? DP_R_ICMP_OUT
+					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
+	if (dp_reply_is_direct(w, host))
+		return dp_reply_local(skb, w, host, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
+	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);
+	return dp_reply_mesh(skb, w, host, segment_bytes, reason);
+}
+
+/* The whole of a reply hook, once dp_work.pkt is filled in. */
+__noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 kind = DP_BACK_NOT;
+	int out = DP_GO;
+
+	if (!w)
+		return dp_reply_pass(hook);
+	w->path.l2 = l2;
+	w->path.hook = hook;
+	w->path.is_mesh = 0;
+	if (dp_path_probe_may_answer(&w->pkt) && dp_path_probe_back(skb, hook == DP_REPLY_BRIDGE))
+		return DP_OUT(DP_R_PROBE_ANSWER, TC_ACT_SHOT);
+	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))
+		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
+	if (kind == DP_BACK_DIRECT)
+		return dp_direct_back(skb);
+	if (w->pkt.frag == DP_FRAG_LATER)
+		out = dp_frag_worker_out(skb);
+	else if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
+		out = dp_icmp_worker_out(skb);
+	else if (kind == DP_BACK_NOT)
+		out = w->pkt.frag ? dp_frag_worker_other() : DP_IS_PASS;
+	else if (w->pkt.frag && dp_frag_worker_note())
+		out = DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+	if (out == DP_IS_PASS)
+		return dp_reply_pass(hook);
+	if (w->pkt.tcp_flags & DP_TCP_RST) {
+		dp_signal_reset(skb, hook == DP_REPLY_BRIDGE);
+	} else if (out == DP_GO && dp_is_tcp_udp(&w->pkt)) {
+		dp_signal_heard(w->back.slot);
+		dp_signal_served();
+	}
+	return out == DP_GO ? dp_reply_send(skb) : out;
+}
+
+#endif

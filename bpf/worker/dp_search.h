@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_search.h - finds the worker that has a flow. docs/design/flows.md describes the search.
+ *
+ * A worker that gets a packet of an unknown flow sends the packet to one candidate at a time. A
+ * candidate that has the flow serves the packet. Any other candidate sends it back. The searching
+ * worker keeps its place in a note (struct dp_flow_note). The note names the last candidate, so it
+ * also routes the following packets once the flow is found.
+ *
+ * Order     the node that the edge names; the row's other former owners; then, for a TCP packet in
+ *           mid-stream, every other worker of the service
+ * Trigger   a TCP packet in mid-stream always starts a search. A packet that may begin a flow
+ *           starts one only if the edge has marked its row as changed
+ * Budget    hop_pps hops a second to each node that an edge names, and as many for the rest
+ * End       the cursor only moves forward, except when the mask gains a bit. A packet that comes
+ *           back late follows the note, at most DP_SEARCH_LATE_MAX of them in a row
+ */
+#ifndef DP_SEARCH_H
+#define DP_SEARCH_H
+
+#include "bpf/edge/dp_select_backend.h"
+#include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_affinity.h"
+#include "bpf/worker/dp_entry.h"
+#include "bpf/worker/dp_relay.h"
+#include "bpf/worker/dp_young.h"
+
+/* The cursor is pass * DP_WORKER_BITS + a bit of struct dp_workers. */
+enum dp_search_pass {
+	DP_PASS_FORMER = 0,  /* former owners of the flow's row */
+	DP_PASS_OTHERS = 1,  /* the other workers that are up */
+	DP_PASS_SKIPPED = 2, /* all workers again, if one was suspect: it may never reply */
+	DP_PASSES
+};
+_Static_assert(DP_PASSES *DP_WORKER_BITS <= 0xffff, "the cursor has 16 bits");
+
+/* A search makes progress every round trip. After a longer pause it starts over. */
+#define DP_SEARCH_PAUSE_S 2
+/* More than a burst of packets in flight. Only a cycle of stale notes reaches it. */
+#define DP_SEARCH_LATE_MAX 4095u
+
+struct dp_search_walk {
+	struct dp_work *work;
+	const struct dp_workers *workers;
+};
+
+/* Looks at one position of the cursor. 1 ends bpf_loop(). */
+static long dp_search_step(__u32 round, struct dp_search_walk *walk)
+{
+	struct dp_work *w = walk->work;
+	struct dp_search *s = &w->search;
+	__u32 pass = s->cursor / DP_WORKER_BITS, at = s->cursor % DP_WORKER_BITS;
+	__u32 node_idx = at % DP_NODE_MAX, is_all = dp_is_midstream(&w->pkt);
+	__u64 word = walk->workers->bit[at / 64] >> (at % 64);
+	struct dp_node *node;
+
+	(void)round;
+	if (pass >= DP_PASSES || (pass > DP_PASS_FORMER && !is_all) ||
+	    (pass == DP_PASS_SKIPPED && !s->has_skipped))
+		return 1;
+	if (node_idx >= walk->workers->node_end)
+		s->cursor |= DP_NODE_MAX - 1;
+	else if (!word)
+		s->cursor |= 63;
+	s->cursor++;
+	node = dp_node_get(node_idx);
+	if (!(word & 1) || !node || node_idx == s->except_idx || !dp_hop_may_have(w, node_idx))
+		return 0;
+	if (pass != DP_PASS_SKIPPED) {
+		if (dp_former_has(s->formers, node->node_num) != (pass == DP_PASS_FORMER))
+			return 0;
+		if (is_all && *(volatile __u32 *)&node->state != DP_NODE_UP) {
+			s->has_skipped = 1;
+			return 0;
+		}
+	}
+	s->node_idx = node_idx;
+	return 1;
+}
+
+/* Moves dp_work.search to the next candidate. Returns its node index, 0 = none is left. */
+__noinline __u32 dp_search_next(void)
+{
+	struct dp_search_walk walk = {.work = dp_work_get()};
+
+	if (!walk.work)
+		return 0;
+	walk.workers = dp_workers_get(walk.work->choice.svc_idx);
+	if (!walk.workers)
+		return 0;
+	walk.work->search.node_idx = 0;
+	bpf_loop(DP_PASSES * DP_WORKER_BITS, dp_search_step, &walk, 0);
+	return walk.work->search.node_idx;
+}
+
+/* A node as a set of one. The set is empty for this node and for `except_idx`. */
+static __always_inline __u32 dp_search_node_bits(__u32 node_idx, __u32 except_idx)
+{
+	struct dp_node *node = node_idx == except_idx ? 0 : dp_node_other(node_idx);
+
+	return node ? dp_former_bits(node->node_num) : 0;
+}
+
+static __always_inline __u32 dp_search_backend_bits(__u32 backend_idx, __u32 except_idx)
+{
+	__u64 *word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
+
+	return word ? dp_search_node_bits(DP_BE_NODE(*(volatile __u64 *)word), except_idx) : 0;
+}
+
+/* The nodes that own or owned the packet's row in this node's table. The present owner is among
+ * them because the edge's table may be newer than ours. While the owner is unusable, so are all
+ * earlier owners to which it may have relayed flows. */
+__noinline __u32 dp_search_formers(__u32 except_idx)
+{
+	struct dp_self *self = dp_self_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_svc *svc;
+	struct dp_choice owner;
+	struct dp_row *row;
+	__u64 table;
+	__u32 at;
+
+	svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
+	if (!svc || !self)
+		return 0;
+	table = *(volatile __u64 *)&svc->table;
+	if (!(table & DP_TABLE_VALID))
+		return 0;
+	at = (__u32)dp_flow_hash(self->seed, svc->hash, w->pkt.family, w->pkt.src, w->pkt.dst,
+				 w->pkt.sport_be, w->pkt.dport_be, w->pkt.l4_proto);
+	at = DP_TABLE_OFFSET(table) + dp_row_pick(at, dp_class_rows(DP_TABLE_CLASS(table)));
+	row = bpf_map_lookup_elem(&dp_rows, &at);
+	if (!row)
+		return 0;
+	return row->formers | (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
+	       dp_search_backend_bits(row->prev, except_idx) |
+	       dp_search_backend_bits(row->owner, except_idx);
+}
+
+static __always_inline int dp_search_ask(struct dp_work *w, __u32 node_idx)
+{
+	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_SEARCH, DP_R_PASSED_ON);
+}
+
+/* The budget is spent. A flow that can begin here does. A connection would be reset by that, so
+ * its packet is dropped and the client sends it again. */
+static __always_inline int dp_search_limited(struct dp_work *w)
+{
+	if (dp_is_midstream(&w->pkt))
+		return DP_OUT(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
+	w->hop.reason = DP_R_HOP_LIMITED;
+	return DP_GO;
+}
+
+static __always_inline void dp_search_save(const struct dp_search *s, struct dp_flow_note *note)
+{
+	note->formers = s->formers;
+	note->cursor = (__u16)s->cursor;
+	note->away_idx = s->node_idx;
+	note->seen_s = dp_now_s();
+	note->state = s->has_skipped ? DP_NOTE_SKIPPED : 0;
+}
+
+/* Starts a search for dp_work.fwd_key, a flow of choice.svc_idx. `first_idx` is a node that is
+ * known to serve this client, or 0. DP_IS_HOP; DP_GO: there is no candidate; or the end. */
+__noinline int dp_search_begin(__u32 first_idx)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_note *note;
+	__u32 named_idx = 0, known_idx = 0, budget_idx;
+
+	if (!w)
+		return DP_GO;
+	if (!dp_second_marks(w))
+		named_idx = dp_num_find(w->tunnel.seq);
+	/* An edge of another region replies with the former owners in its own table. */
+	if (named_idx && dp_second_is_search(w) && dp_hop_may_have(w, w->tunnel.edge_idx)) {
+		known_idx = first_idx;
+		first_idx = w->tunnel.edge_idx;
+	}
+	if (!dp_hop_may_have(w, first_idx))
+		first_idx = dp_hop_may_have(w, named_idx) ? named_idx : 0;
+	__builtin_memset(&w->search, 0, sizeof(w->search));
+	if (dp_is_orphan(w))
+		w->search.formers = ~0u;
+	else
+		w->search.formers = dp_search_formers(first_idx) |
+				    dp_search_node_bits(named_idx, first_idx) |
+				    dp_search_node_bits(known_idx, first_idx);
+	w->search.node_idx = first_idx;
+	budget_idx = first_idx;
+	if (!first_idx && !dp_search_next())
+		return DP_GO;
+	if (!dp_hop_take(w->choice.svc_idx, budget_idx))
+		return dp_search_limited(w);
+	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
+	note = dp_flow_note_of(&w->fwd);
+	note->edge_idx = w->tunnel.edge_idx;
+	dp_search_save(&w->search, note);
+	/* A packet that comes back to no note would start the search again and again. */
+	if (dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
+		return DP_OUT(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
+	return dp_search_ask(w, w->search.node_idx);
+}
+
+/* The node in the note does not have the flow. DP_IS_HOP; DP_GO: no candidate is left; or the end. */
+static __always_inline int dp_search_advance(struct dp_work *w, struct dp_flow_note *note)
+{
+	w->search.formers = note->formers;
+	w->search.cursor = note->cursor;
+	w->search.has_skipped = !!(note->state & DP_NOTE_SKIPPED);
+	w->search.except_idx = note->away_idx;
+	if (!dp_search_next())
+		return DP_GO;
+	if (!dp_hop_take(w->choice.svc_idx, 0))
+		return dp_search_limited(w);
+	dp_search_save(&w->search, note);
+	return dp_search_ask(w, w->search.node_idx);
+}
+
+/* Sends a packet of a noted flow on. DP_IS_HOP; DP_GO: no worker has the flow; or the end. */
+static __always_inline int dp_search_follow(struct dp_work *w, struct dp_flow_note *note,
+					    __u32 is_assured)
+{
+	__u32 now_s = dp_now_s(), is_later = note->seen_s != now_s;
+
+	if ((__s32)(now_s - note->seen_s) > DP_SEARCH_PAUSE_S)
+		note->cursor = 0;
+	note->edge_idx = w->tunnel.edge_idx;
+	if (!dp_hop_may_have(w, note->away_idx) ||
+	    (dp_second_marks(w) && w->tunnel.from_idx == note->away_idx))
+		return dp_search_advance(w, note);
+	if (dp_second_marks(w)) {
+		if (note->state / DP_NOTE_LATE >= DP_SEARCH_LATE_MAX)
+			return DP_OUT(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
+		note->state += DP_NOTE_LATE;
+		return dp_search_ask(w, note->away_idx);
+	}
+	note->state %= DP_NOTE_LATE;
+	note->seen_s = now_s;
+	w->search.node_idx = note->away_idx;
+	if (is_later) {
+		(void)dp_affinity_relay(w->search.node_idx);
+		/* A lost TCP note costs a search. A lost UDP note may move the flow. */
+		if (!is_assured && w->pkt.l4_proto != IPPROTO_TCP &&
+		    !bpf_map_update_elem(&dp_fwd, &w->fwd_key, note, BPF_ANY))
+			dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
+	}
+	return dp_search_ask(w, w->search.node_idx);
+}
+
+/* Replies to a worker that asks for a flow which is not here. A search that covers only former
+ * owners is told those of this node's table, which may be another region's, and `away_idx`: the
+ * node to which this one relays the flow or its client, or 0. DP_IS_HOP, or the end. */
+__noinline int dp_search_answer(__u32 away_idx)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 formers;
+
+	if (!w)
+		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	if (!dp_second_is_search(w) || dp_is_midstream(&w->pkt))
+		return dp_hop_back(w);
+	formers = dp_search_formers(w->tunnel.from_idx) |
+		  dp_search_node_bits(away_idx, w->tunnel.from_idx);
+	if (!formers)
+		return dp_hop_back(w);
+	return dp_hop_with(w, w->tunnel.from_idx, DP_GRE_F_TELL, formers, DP_R_POINTED);
+}
+
+/* Takes such a reply: adds its candidates to the note and marks the packet as one that came back.
+ * The sequence word has no room for the edge, so the entry names it. 0, or -1: there is no entry. */
+__noinline int dp_search_told(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_note *note;
+	struct dp_flow_fwd *f;
+	__u32 ignored;
+
+	if (!w || w->pkt.frag == DP_FRAG_LATER || !dp_is_tcp_udp(&w->pkt))
+		return -1;
+	dp_fwd_key(&w->pkt, &w->fwd_key);
+	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if (!f)
+		return -1;
+	note = dp_flow_note_of(f);
+	if (dp_flow_is_note(f) && (w->tunnel.seq & ~note->formers)) {
+		note->formers |= w->tunnel.seq;
+		note->cursor = 0;
+	}
+	w->tunnel.edge_idx = f->edge_idx;
+	dp_second_mark(w, DP_GRE_F_SECOND | DP_GRE_F_FINAL);
+	return 0;
+}
+
+#endif

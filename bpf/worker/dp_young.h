@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_young.h - flows that are not assured (dp_conntrack_in.h): questions, handshakes, and floods of either.
+ *
+ * Table     an array of sets (struct dp_young), so a new entry costs two cache lines. An LRU hash has to find its oldest entry, unlink it
+ *           and link the new one: two thirds of what a new flow cost
+ * Full      the hand goes round the ways of the set and takes the first that nobody has written or looked up since it came by last
+ * Races     who adds or removes holds the set's lock. Who looks up does not: an entry can become another's while it is in use, as in
+ *           an LRU hash
+ * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
+ *           there, where both find them; for five days they are read
+ */
+#ifndef DP_YOUNG_H
+#define DP_YOUNG_H
+
+#include "bpf/lib/dp_work.h"
+
+/* Set before loading: entries of the map; are there tables of an older edgefwd? */
+const volatile __u32 dp_young_sets = DP_YOUNG_SETS(65536);
+const volatile __u32 dp_has_older = 0;
+
+/* Are they still to be used? `over`: DP_HOST_YOUNG or DP_HOST_NOT_OLDER. */
+static __always_inline int dp_older_counts(__u32 over)
+{
+	struct dp_host *host;
+
+	if (!dp_has_older)
+		return 0;
+	host = dp_host_get();
+	return host && !(*(volatile __u32 *)&host->flags & over);
+}
+
+/* Functions that are verified by themselves take memory of a size that they know: either kind of key, either kind of entry. */
+struct dp_young_words {
+	__u64 word[5];
+};
+
+static __always_inline struct dp_young *dp_young_set(const struct dp_young_words *key, __u32 kind,
+						     __u32 *ret_at, __u32 *ret_tag)
+{
+	struct dp_host *host = dp_host_get();
+
+	if (!host)
+		return 0;
+	*ret_at = dp_young_place(host->gre_mark, key, kind, dp_young_sets, ret_tag);
+	return bpf_map_lookup_elem(&dp_young, ret_at);
+}
+
+/* The way with this key, or DP_YOUNG_WAYS. */
+static __always_inline __u32 dp_young_way(const struct dp_young *s,
+					  const struct dp_young_words *key, __u32 tag)
+{
+	const struct dp_young_way *way;
+	__u32 at = DP_YOUNG_WAYS;
+
+#pragma unroll
+	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++)
+		at = *(volatile const __u32 *)&s->tag[i] == tag ? i : at;
+	if (at == DP_YOUNG_WAYS)
+		return at;
+	asm volatile("" : "+r"(at));
+	at &= DP_YOUNG_WAYS - 1;
+	way = &s->way[at];
+	return (way->key[0] ^ key->word[0]) | (way->key[1] ^ key->word[1]) |
+			       (way->key[2] ^ key->word[2]) | (way->key[3] ^ key->word[3]) |
+			       (way->key[4] ^ key->word[4])
+		       ? DP_YOUNG_WAYS
+		       : at;
+}
+
+/* Set and way of a key, negative: it has none. */
+__noinline int dp_young_seek(struct dp_young_words *key, __u32 kind)
+{
+	struct dp_young *s;
+	__u32 at, tag, way;
+
+	if (!key)
+		return -1;
+	s = dp_young_set(key, kind, &at, &tag);
+	if (!s)
+		return -1;
+	way = dp_young_way(s, key, tag);
+	if (way >= DP_YOUNG_WAYS)
+		return -1;
+	if (!(s->used & 1u << way))
+		s->used |= 1u << way;
+	return (int)(at * DP_YOUNG_WAYS + way);
+}
+
+static __always_inline void *dp_older_find(const void *key, __u32 kind)
+{
+	if (!dp_older_counts(DP_HOST_NOT_OLDER))
+		return 0;
+	return kind == DP_YOUNG_FWD ? bpf_map_lookup_elem(&dp_fwd_new, key)
+				    : bpf_map_lookup_elem(&dp_rev_new, key);
+}
+
+/* The entry of this key, or NULL. */
+static __always_inline void *dp_young_find(const void *key, __u32 kind)
+{
+	int place = dp_young_seek((void *)key, kind);
+	__u32 at = (__u32)place / DP_YOUNG_WAYS;
+	struct dp_young *s;
+
+	if (place < 0)
+		return dp_older_find(key, kind);
+	s = bpf_map_lookup_elem(&dp_young, &at);
+	return s ? s->way[(__u32)place % DP_YOUNG_WAYS].value : 0;
+}
+
+/* The first free way, or whose turn it is. It counts as used, and the hand comes to it last: else a question that waits for its
+ * answer would go before those that have had theirs. The set is locked. */
+static __always_inline __u32 dp_young_room(struct dp_young *s)
+{
+	__u32 at = DP_YOUNG_WAYS, used = s->used, hand = s->hand;
+
+#pragma unroll
+	for (__u32 i = DP_YOUNG_WAYS; i > 0; i--)
+		at = s->tag[i - 1] ? at : i - 1;
+	if (at == DP_YOUNG_WAYS) {
+		for (__u32 i = 0; i < DP_YOUNG_WAYS && (used & 1u << (hand & (DP_YOUNG_WAYS - 1)));
+		     i++)
+			used &= ~(1u << (hand++ & (DP_YOUNG_WAYS - 1)));
+		at = hand & (DP_YOUNG_WAYS - 1);
+	}
+	s->used = (__u8)(used | 1u << at);
+	s->hand = (__u8)(at + 1);
+	return at;
+}
+
+static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
+					   const struct dp_young_words *key, __u32 kind, __u32 tag,
+					   const struct dp_young_words *value)
+{
+	struct dp_young_way *way;
+
+	at &= DP_YOUNG_WAYS - 1;
+	way = &s->way[at];
+	*(volatile __u32 *)&s->tag[at] = 0;
+	way->key[0] = key->word[0];
+	way->key[1] = key->word[1];
+	way->key[2] = key->word[2];
+	way->key[3] = key->word[3];
+	way->key[4] = key->word[4];
+	way->value[0] = value->word[0];
+	way->value[1] = value->word[1];
+	way->value[2] = value->word[2];
+	if (kind == DP_YOUNG_REV) {
+		way->value[3] = value->word[3];
+		way->value[4] = value->word[4];
+	}
+	asm volatile("" : : : "memory");
+	*(volatile __u32 *)&s->tag[at] = tag;
+}
+
+/* Set and tag of a key, in one word: at << 32 | tag. By itself, for all stacks together are limited. */
+__noinline __u64 dp_young_hash(struct dp_young_words *key, __u32 kind)
+{
+	__u32 at = 0, tag = 0;
+
+	if (!key || !dp_young_set(key, kind, &at, &tag))
+		return 0;
+	return (__u64)at << 32 | tag;
+}
+
+/* Adds an entry, or replaces it if it may. 0, or -1: it is there. */
+__noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp_young_words *value,
+			      __u32 may_replace)
+{
+	__u32 at = place >> 32, tag = (__u32)place, way;
+	struct dp_young *s = bpf_map_lookup_elem(&dp_young, &at);
+
+	if (!key || !value || !tag || !s)
+		return -1;
+	bpf_spin_lock(&s->lock);
+	way = dp_young_way(s, key, tag);
+	if (way < DP_YOUNG_WAYS && !may_replace) {
+		bpf_spin_unlock(&s->lock);
+		return -1;
+	}
+	dp_young_write(s, way < DP_YOUNG_WAYS ? way : dp_young_room(s), key, at & 1, tag, value);
+	bpf_spin_unlock(&s->lock);
+	return 0;
+}
+
+static __always_inline int dp_young_put(const void *key, __u32 kind, const void *value,
+					__u32 may_replace)
+{
+	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST;
+
+	if (dp_older_counts(DP_HOST_YOUNG)) {
+		if (!may_replace && dp_young_seek((void *)key, kind) >= 0)
+			return -1;
+		return (kind == DP_YOUNG_FWD ? bpf_map_update_elem(&dp_fwd_new, key, value, flags)
+					     : bpf_map_update_elem(&dp_rev_new, key, value, flags))
+			       ? -1
+			       : 0;
+	}
+	if (!may_replace && dp_older_find(key, kind))
+		return -1;
+	return dp_young_enter((void *)key, dp_young_hash((void *)key, kind), (void *)value,
+			      may_replace);
+}
+
+__noinline int dp_young_leave(struct dp_young_words *key, __u32 kind)
+{
+	struct dp_young *s;
+	__u32 at, tag, way;
+
+	if (!key)
+		return -1;
+	s = dp_young_set(key, kind, &at, &tag);
+	if (!s)
+		return -1;
+	bpf_spin_lock(&s->lock);
+	way = dp_young_way(s, key, tag);
+	if (way < DP_YOUNG_WAYS)
+		s->tag[way & (DP_YOUNG_WAYS - 1)] = 0;
+	bpf_spin_unlock(&s->lock);
+	return 0;
+}
+
+static __always_inline void dp_young_del(const void *key, __u32 kind)
+{
+	if (dp_older_counts(DP_HOST_NOT_OLDER)) {
+		if (kind == DP_YOUNG_FWD)
+			bpf_map_delete_elem(&dp_fwd_new, key);
+		else
+			bpf_map_delete_elem(&dp_rev_new, key);
+	}
+	(void)dp_young_leave((void *)key, kind);
+}
+
+#endif
