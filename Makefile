@@ -43,7 +43,7 @@ ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -DE
              $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=undefined -fno-omit-frame-pointer) $(PKG_CFLAGS)
 ALL_LDFLAGS = $(LDFLAGS) $(HARDEN_LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 ARCH_INC := /usr/include/$(shell $(CC) -print-multiarch 2>/dev/null)
-BPF_CFLAGS := -O2 -g -Wall -Werror -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I$(ARCH_INC)
+BPF_CFLAGS := -O2 -g -Wall -Wenum-compare-conditional -Werror -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I$(ARCH_INC)
 
 Q := $(if $(V),,@)
 , := ,
@@ -220,6 +220,7 @@ lint: $(BPF_SKEL) $(BENCH_SKEL)
 format: ## let clang-format and black decide
 	$(Q)clang-format -i $$(git ls-files '*.c' '*.h')
 	$(Q)black -q $$(git ls-files '*.py')
+	$(Q)tests/lib/check_bpf_work.py --write
 
 bench: ## nanoseconds per packet, live packets, the mesh: ratios to peers in one run (B=prog runs one part)
 bench: lab

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/edge/dp_edge.h - what an edge makes of a packet from a client: the order of the questions, for XDP and TC alike.
  *
- * `is_xdp` is a constant in both callers: it says what the context is, and which number drops.
+ * `by` is a constant in each caller. The trace runs the same code, but it takes nothing from a limit and answers nothing.
  * `is_dry` is for XDP that can leave TC no verdict. TC asks all questions again then, so XDP answers only what ends here and
  * takes nothing from any limit; fragments, whose first one leaves a note for the others, are TC's altogether.
  */
@@ -19,7 +19,9 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
-#define DP_EDGE_DROP(reason) DP_OUT(reason, is_xdp ? (int)XDP_DROP : TC_ACT_SHOT)
+enum dp_caller { DP_BY_TC, DP_BY_XDP, DP_BY_TRACE };
+
+#define DP_EDGE_DROP(reason) DP_STOP(reason, by == DP_BY_TC ? TC_ACT_SHOT : (int)XDP_DROP)
 
 /* The features that need the context see the packet in dp_work. */
 static __always_inline int dp_edge_show(const struct dp_pkt *p, const struct dp_choice *c)
@@ -42,8 +44,23 @@ static __always_inline void dp_edge_told(struct dp_choice *c)
 		*c = w->choice;
 }
 
+static __always_inline enum dp_step dp_edge_admit(void *ctx, const enum dp_caller by, __u32 is_dry)
+{
+	if (by == DP_BY_TRACE)
+		return dp_gate_trace();
+	return by == DP_BY_XDP ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+}
+
+static __always_inline enum dp_step dp_edge_reject(void *ctx, enum dp_reason reason,
+						   const enum dp_caller by)
+{
+	if (by == DP_BY_TRACE)
+		return DP_EDGE_DROP(DP_R_REJECTED);
+	return dp_stop(by == DP_BY_XDP ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, reason));
+}
+
 /* Limits and lists, where the service has some: DP_GO, or the outcome. */
-static __always_inline int dp_edge_gate(void *ctx, __u32 svc_idx, const int is_xdp)
+static __always_inline enum dp_step dp_edge_gate(void *ctx, __u32 svc_idx, const enum dp_caller by)
 {
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 	struct dp_ctl *ctl = dp_ctl_get();
@@ -52,33 +69,36 @@ static __always_inline int dp_edge_gate(void *ctx, __u32 svc_idx, const int is_x
 		return DP_EDGE_DROP(DP_R_NO_SERVICE);
 	if (!(svc->flags & DP_SVC_GATE) && !(ctl->flags & DP_CTL_FILTER))
 		return DP_GO;
-	return is_xdp ? dp_gate_xdp(ctx, 0) : dp_gate_tc(ctx);
+	return dp_edge_admit(ctx, by, 0);
 }
 
 /* A later fragment, or one that has no ports at all. */
-static __always_inline int dp_edge_frag(void *ctx, const int is_xdp)
+static __always_inline enum dp_step dp_edge_frag(void *ctx, const enum dp_caller by)
 {
-	int out = is_xdp ? dp_frag_edge_in_xdp(ctx) : dp_frag_edge_in_tc(ctx), gate;
+	enum dp_step out = by != DP_BY_TC ? dp_frag_edge_in_xdp(ctx) : dp_frag_edge_in_tc(ctx),
+		     gate;
 	struct dp_work *w = dp_work_get();
 
-	if (out >= 0 || !w)
+	if (dp_is_end(out) || !w)
 		return out;
-	gate = dp_edge_gate(ctx, w->choice.svc_idx, is_xdp);
+	gate = dp_edge_gate(ctx, w->choice.svc_idx, by);
 	return gate == DP_GO ? out : gate;
 }
 
 /* To a VIP, but not a packet with ports: ICMP, a later fragment, another protocol. */
-static __always_inline int dp_edge_odd(void *ctx, const struct dp_pkt *p, struct dp_choice *c,
-				       const int is_xdp)
+static __always_inline enum dp_step dp_edge_odd(void *ctx, const struct dp_pkt *p,
+						struct dp_choice *c, const enum dp_caller by)
 {
-	int out;
+	enum dp_step out;
 
+	if (by == DP_BY_TRACE)
+		return DP_EDGE_DROP(DP_R_PROTO_UNSUPPORTED);
 	if (!dp_edge_show(p, c))
 		return DP_EDGE_DROP(DP_R_BAD_PACKET);
 	if (p->frag)
-		out = dp_edge_frag(ctx, is_xdp);
+		out = dp_edge_frag(ctx, by);
 	else if (dp_is_icmp(p))
-		out = is_xdp ? dp_icmp_edge_xdp(ctx) : dp_icmp_edge_tc(ctx);
+		out = by != DP_BY_TC ? dp_icmp_edge_xdp(ctx) : dp_icmp_edge_tc(ctx);
 	else
 		return DP_EDGE_DROP(DP_R_PROTO_UNSUPPORTED);
 	dp_edge_told(c);
@@ -86,33 +106,36 @@ static __always_inline int dp_edge_odd(void *ctx, const struct dp_pkt *p, struct
 }
 
 /* Limits, lists, connection ids: DP_GO, or the outcome. */
-static __always_inline int dp_edge_special(void *ctx, const struct dp_pkt *p, __u32 svc_flags,
-					   __u32 has_gate, struct dp_choice *c, const int is_xdp,
-					   __u32 is_dry)
+static __always_inline enum dp_step dp_edge_special(void *ctx, const struct dp_pkt *p,
+						    __u32 svc_flags, __u32 has_gate,
+						    struct dp_choice *c, const enum dp_caller by,
+						    __u32 is_dry)
 {
-	int out = DP_GO;
+	enum dp_step out = DP_GO;
 
 	if (!dp_edge_show(p, c))
 		return DP_EDGE_DROP(DP_R_BAD_PACKET);
 	if (has_gate)
-		out = is_xdp ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+		out = dp_edge_admit(ctx, by, is_dry);
 	if (out == DP_GO && (svc_flags & DP_SVC_QUIC) && !p->frag)
-		out = is_xdp ? dp_quic_xdp(ctx) : dp_quic_tc(ctx);
+		out = by != DP_BY_TC ? dp_quic_xdp(ctx) : dp_quic_tc(ctx);
 	dp_edge_told(c);
 	return out;
 }
 
 /* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with *c filled in, or how the program ends. parse_rc is what the parser said:
  * a malformed packet is dropped only if it is for a VIP. */
-static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_rc,
-				   struct dp_choice *c, const int is_xdp, __u32 is_dry)
+static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
+					    enum dp_reason parse_rc, struct dp_choice *c,
+					    const enum dp_caller by, __u32 is_dry)
 {
 	struct dp_self *self;
 	struct dp_ctl *ctl;
 	struct dp_vip *vip;
 	struct dp_svc *svc;
 	__u32 has_gate;
-	int out;
+	enum dp_reason reason;
+	enum dp_step out;
 
 	if (!p->has_addrs)
 		return DP_IS_PASS;
@@ -120,19 +143,19 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 	if (!vip)
 		return DP_IS_PASS;
 	if (parse_rc)
-		return DP_EDGE_DROP((__u32)parse_rc);
+		return DP_EDGE_DROP(parse_rc);
 	self = dp_self_get();
 	if (!self || !self->ready)
 		return DP_EDGE_DROP(DP_R_NOT_READY);
 	if (is_dry && p->frag)
-		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);
+		return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
 	if (!dp_is_tcp_udp(p) || p->frag == DP_FRAG_LATER)
-		return dp_edge_odd(ctx, p, c, is_xdp);
+		return dp_edge_odd(ctx, p, c, by);
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
 	if (!c->svc_idx) {
 		if (!(vip->flags & DP_VIP_REJECT) || !dp_edge_show(p, c))
 			return DP_EDGE_DROP(DP_R_NO_SERVICE);
-		return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_SERVICE);
+		return dp_edge_reject(ctx, DP_R_NO_SERVICE, by);
 	}
 	svc = dp_svc_get(c->svc_idx);
 	ctl = dp_ctl_get();
@@ -140,13 +163,13 @@ static __always_inline int dp_edge(void *ctx, const struct dp_pkt *p, int parse_
 		return DP_EDGE_DROP(DP_R_NO_SERVICE);
 	has_gate = (svc->flags & DP_SVC_GATE) || (ctl->flags & DP_CTL_FILTER);
 	if (has_gate || (svc->flags & DP_SVC_QUIC)) {
-		out = dp_edge_special(ctx, p, svc->flags, has_gate, c, is_xdp, is_dry);
+		out = dp_edge_special(ctx, p, svc->flags, has_gate, c, by, is_dry);
 		if (out != DP_GO)
 			return out;
 	}
-	out = dp_pick(p, svc, self, c);
-	if (out != DP_IS_ROW)
-		return DP_EDGE_DROP((__u32)out);
+	reason = dp_pick(p, svc, self, c);
+	if (reason)
+		return DP_EDGE_DROP(reason);
 	if (p->frag == DP_FRAG_FIRST) {
 		/* What follows it has no ports. */
 		if (!dp_edge_show(p, c) || dp_frag_edge_note())
@@ -181,29 +204,31 @@ static __always_inline void dp_choose_self(struct dp_choice *c)
 /* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
  * Then the packet may be refused, or TC looks for its flow: DP_IS_ORPHAN.
  * This machine's own packets do not come here, because the network's next edge may serve them. */
-static __always_inline int dp_edge_unserved(void *ctx, const struct dp_pkt *p,
-					    const struct dp_choice *c, int out, const int is_xdp)
+static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_pkt *p,
+						     const struct dp_choice *c, enum dp_step out,
+						     const enum dp_caller by)
 {
 	struct dp_svc *svc;
 
 	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
 		return out;
 	svc = dp_svc_get(c->svc_idx);
-	if (svc && dp_edge_is_orphan(p, svc, c->svc_idx))
-		return is_xdp ? DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
+	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(p, svc, c->svc_idx))
+		return by != DP_BY_TC ? DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
 	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
 		return out;
-	return is_xdp ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, DP_R_NO_BACKEND);
+	return dp_edge_reject(ctx, DP_R_NO_BACKEND, by);
 }
 
 /* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
  * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
-__noinline int dp_edge_orphan_end(struct __sk_buff *skb)
+/* Work: reads choice, path, tunnel; changes bytes, embed, pkt. */
+__noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
-	int out;
+	enum dp_end out;
 
 	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);

@@ -9,6 +9,7 @@
 
 /* Client -> edge, a first fragment whose backend is in dp_work.choice: remember it. Not 0: it can't be served. The backend
  * is recorded, not the row: the row may be another service's before the last fragment is here. */
+/* Work: reads choice, pkt; changes frag, frag_key. */
 __noinline int dp_frag_edge_note(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -22,69 +23,72 @@ __noinline int dp_frag_edge_note(void)
 	return dp_frag_put(w, DP_FRAG_EDGE_IN) ? 1 : 0;
 }
 
-/* DP_IS_BACKEND with dp_work.choice filled in, or the reason to drop it. */
-static __always_inline int dp_frag_edge_in(void)
+/* 0 with dp_work.choice filled in, or the reason to drop it. */
+static __always_inline enum dp_reason dp_frag_edge_in(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
-	__u32 reason;
+	enum dp_reason reason;
 
 	/* A first one that comes here is neither TCP nor UDP. */
 	if (!w || w->pkt.frag != DP_FRAG_LATER)
 		return DP_R_FRAGMENT;
 	reason = dp_frag_follow(w, DP_FRAG_EDGE_IN, &f);
 	if (reason || !f)
-		return (int)reason;
+		return reason;
 	w->choice.svc_idx = f->svc_idx;
 	w->choice.row = 0;
 	w->choice.prev_idx = 0;
 	/* Where its first fragment went. */
 	return dp_backend_usable(f->row, &w->choice) || dp_owner_is_suspect(&w->choice)
-		       ? DP_IS_BACKEND
+		       ? 0
 		       : DP_R_NO_BACKEND;
 }
 
 /* Client -> edge, a later fragment in dp_work.pkt: DP_IS_BACKEND with dp_work.choice filled in, or the end. */
-__noinline int dp_frag_edge_in_xdp(struct xdp_md *ctx)
+/* Work: changes choice, frag_key, pkt. */
+__noinline enum dp_step dp_frag_edge_in_xdp(struct xdp_md *ctx)
 {
 	DP_USES(ctx);
-	int rc = dp_frag_edge_in();
+	enum dp_reason reason = dp_frag_edge_in();
 
-	return rc < 0 ? rc : DP_OUT((__u32)rc, XDP_DROP);
+	return reason ? DP_STOP(reason, XDP_DROP) : DP_IS_BACKEND;
 }
 
-__noinline int dp_frag_edge_in_tc(struct __sk_buff *skb)
+/* Work: changes choice, frag_key, pkt. */
+__noinline enum dp_step dp_frag_edge_in_tc(struct __sk_buff *skb)
 {
 	DP_USES(skb);
-	int rc = dp_frag_edge_in();
+	enum dp_reason reason = dp_frag_edge_in();
 
-	return rc < 0 ? rc : DP_OUT((__u32)rc, TC_ACT_SHOT);
+	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_IS_BACKEND;
 }
 
 /* Worker -> edge -> client, a fragment in dp_work.pkt; a first one is of a service of ours. DP_GO: send it out. Two workers
  * may use one id towards one client at once; the later datagram then takes the place of the earlier one. */
-__noinline int dp_frag_edge_out(struct __sk_buff *skb)
+/* Work: reads tunnel; changes frag, frag_key, pkt. */
+__noinline enum dp_step dp_frag_edge_out(struct __sk_buff *skb)
 {
 	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
-	__u32 reason;
+	enum dp_reason reason;
 
 	if (!w)
-		return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	if (w->pkt.frag == DP_FRAG_FIRST) {
 		if (!dp_is_tcp_udp(&w->pkt))
-			return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+			return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 		__builtin_memset(&w->frag, 0, sizeof(w->frag));
 		w->frag.node_idx = w->tunnel.from_idx;
-		return dp_frag_put(w, DP_FRAG_EDGE_OUT) ? DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
+		return dp_frag_put(w, DP_FRAG_EDGE_OUT) ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 							: DP_GO;
 	}
 	reason = dp_frag_follow(w, DP_FRAG_EDGE_OUT, &f);
 	if (reason || !f)
-		return DP_OUT(reason, TC_ACT_SHOT);
+		return DP_STOP(reason, TC_ACT_SHOT);
 	if (f->node_idx != w->tunnel.from_idx)
-		return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	return DP_GO;
 }
 

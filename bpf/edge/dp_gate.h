@@ -121,16 +121,16 @@ static __always_inline int dp_gate_source(const struct dp_pkt *p, __u32 svc_idx,
 	return dp_meter_take(due, now, dp_meter_cost(svc->source_pps) * packets, is_dry);
 }
 
-/* The rates of a packet that stands for so many: DP_GO, or the reason. */
-static __always_inline int dp_gate_rates(const struct dp_pkt *p, __u32 svc_idx,
-					 const struct dp_svc *svc, struct dp_gate *g, __u32 packets,
-					 __u32 is_dry)
+/* The rates of a packet that stands for so many: 0, or the reason. */
+static __always_inline enum dp_reason dp_gate_rates(const struct dp_pkt *p, __u32 svc_idx,
+						    const struct dp_svc *svc, struct dp_gate *g,
+						    __u32 packets, __u32 is_dry)
 {
 	if (svc->source_pps && !dp_gate_source(p, svc_idx, svc, packets, is_dry))
 		return DP_R_RATE_SOURCE;
 	if (svc->pps && !dp_gate_service(svc_idx, g, svc->pps, packets, is_dry))
 		return DP_R_RATE_SERVICE;
-	return DP_GO;
+	return 0;
 }
 
 /* Is this packet refused when no backend takes it? Only if it begins a flow: a connection that is
@@ -142,31 +142,38 @@ static __always_inline int dp_is_refused(const struct dp_pkt *p, const struct dp
 	return p->l4_proto == IPPROTO_UDP || (p->l4_proto == IPPROTO_TCP && dp_syn_is_syn(p));
 }
 
-/* What the gate would say to this packet in XDP now, and nothing is taken, made or answered: DP_GO, or the reason. Needs no
- * dp_work. */
-static __always_inline int dp_gate_ask(const struct dp_pkt *p, __u32 svc_idx,
-				       const struct dp_svc *svc)
+/* What the gate would do with the packet in XDP now. It takes nothing from a limit and answers nothing. */
+static __always_inline enum dp_step dp_gate_trace(void)
 {
+	struct dp_work *w = dp_work_get();
+	__u32 svc_idx = w ? w->choice.svc_idx : 0;
 	struct dp_gate *g = bpf_map_lookup_elem(&dp_gate, &svc_idx);
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+	enum dp_reason reason;
 
-	if (dp_gate_is_denied(p, svc))
-		return DP_R_DENIED;
-	if (!g || !(svc->flags & DP_SVC_GATE))
+	if (!w || !svc || !g)
 		return DP_GO;
-	if (p->l4_proto == IPPROTO_TCP && dp_syn_is_asked(p, g, svc, 1))
-		return DP_R_SYN_CHALLENGED;
-	return dp_gate_rates(p, svc_idx, svc, g, 1, 1);
+	if (dp_gate_is_denied(&w->pkt, svc))
+		return DP_STOP(DP_R_DENIED, XDP_DROP);
+	if (!(svc->flags & DP_SVC_GATE))
+		return DP_GO;
+	if (w->pkt.l4_proto == IPPROTO_TCP && dp_syn_is_asked(&w->pkt, g, svc, 1))
+		return DP_STOP(DP_R_SYN_CHALLENGED, XDP_DROP);
+	reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, 1);
+	return reason ? DP_STOP(reason, XDP_DROP) : DP_GO;
 }
 
 /* is_dry: TC will ask again, so nothing is taken from the rates here. */
-__noinline int dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
 {
 	DP_USES(ctx);
 	struct dp_work *w = dp_work_get();
 	struct dp_gate *g;
 	struct dp_svc *svc;
 	__u32 svc_idx;
-	int out;
+	enum dp_reason reason;
+	enum dp_step out;
 
 	if (!w)
 		return DP_GO;
@@ -176,7 +183,7 @@ __noinline int dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
 	if (!svc || !g)
 		return DP_GO;
 	if (dp_gate_is_denied(&w->pkt, svc))
-		return DP_OUT(DP_R_DENIED, XDP_DROP);
+		return DP_STOP(DP_R_DENIED, XDP_DROP);
 	if (!(svc->flags & DP_SVC_GATE))
 		return DP_GO;
 	if (svc->syn_pps && w->pkt.l4_proto == IPPROTO_TCP) {
@@ -184,30 +191,31 @@ __noinline int dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
 		if (out != DP_GO)
 			return out;
 	}
-	out = dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, is_dry);
-	return out == DP_GO ? out : DP_OUT(out, XDP_DROP);
+	reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, is_dry);
+	return reason ? DP_STOP(reason, XDP_DROP) : DP_GO;
 }
 
-/* What dp_gate_xdp() was only asked is taken after all: DP_GO, or the reason. */
-static __always_inline int dp_gate_take(struct dp_work *w)
+/* What dp_gate_xdp() was only asked is taken after all: 0, or the reason. */
+static __always_inline enum dp_reason dp_gate_take(struct dp_work *w)
 {
 	__u32 svc_idx = w->choice.svc_idx;
 	struct dp_gate *g = bpf_map_lookup_elem(&dp_gate, &svc_idx);
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 
 	if (!svc || !g || !(svc->flags & DP_SVC_GATE))
-		return DP_GO;
+		return 0;
 	return dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, 0);
 }
 
-__noinline int dp_gate_tc(struct __sk_buff *skb)
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_gate_tc(struct __sk_buff *skb)
 {
 	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_gate *g;
 	struct dp_svc *svc;
 	__u32 svc_idx;
-	int out = DP_GO;
+	enum dp_reason reason = 0;
 
 	if (!w)
 		return DP_GO;
@@ -217,14 +225,14 @@ __noinline int dp_gate_tc(struct __sk_buff *skb)
 	if (!svc || !g)
 		return DP_GO;
 	if (dp_gate_is_denied(&w->pkt, svc))
-		return DP_OUT(DP_R_DENIED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_DENIED, TC_ACT_SHOT);
 	if (!(svc->flags & DP_SVC_GATE))
 		return DP_GO;
 	if (w->pkt.l4_proto == IPPROTO_TCP)
-		out = dp_syn_tc(&w->pkt, g, svc);
-	if (out == DP_GO)
-		out = dp_gate_rates(&w->pkt, svc_idx, svc, g, dp_packets(skb), 0);
-	return out == DP_GO ? out : DP_OUT(out, TC_ACT_SHOT);
+		reason = dp_syn_tc(&w->pkt, g, svc);
+	if (!reason)
+		reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, dp_packets(skb), 0);
+	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_GO;
 }
 
 #endif

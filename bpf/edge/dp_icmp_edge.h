@@ -39,8 +39,9 @@ static __always_inline int dp_answerable(const struct dp_pkt *p)
 	return p->src[0] != 0xff && !dp_addr_is_zero(p->src);
 }
 
-/* The owner of the flow that dp_work.embed is of: DP_IS_ROW with dp_work.choice filled in, or the reason to drop. */
-__noinline int dp_icmp_pick(void)
+/* The owner of the flow that dp_work.embed is of: 0 with dp_work.choice filled in, or the reason to drop. */
+/* Work: reads embed, pkt; changes choice. */
+__noinline enum dp_reason dp_icmp_pick(void)
 {
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
@@ -107,7 +108,7 @@ static __always_inline int dp_echo_rewrite_xdp(void *l3, void *end, const struct
 	return 0;
 }
 
-static __always_inline int dp_echo_xdp(struct xdp_md *ctx, const struct dp_pkt *p)
+static __always_inline enum dp_end dp_echo_xdp(struct xdp_md *ctx, const struct dp_pkt *p)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
@@ -180,7 +181,7 @@ static __always_inline int dp_eth_is_group(struct __sk_buff *skb)
 	return bpf_skb_load_bytes(skb, 0, &first, 1) || (first & 1);
 }
 
-static __always_inline int dp_echo_tc(struct __sk_buff *skb, const struct dp_pkt *p)
+static __always_inline enum dp_end dp_echo_tc(struct __sk_buff *skb, const struct dp_pkt *p)
 {
 	if (!dp_echo_is_plain(p) || dp_eth_is_group(skb))
 		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
@@ -192,50 +193,53 @@ static __always_inline int dp_echo_tc(struct __sk_buff *skb, const struct dp_pkt
 }
 
 /* Client's side -> edge, to a VIP: DP_IS_ROW with dp_work.choice filled in, DP_IS_PASS, or the end. */
-__noinline int dp_icmp_edge_xdp(struct xdp_md *ctx)
+/* Work: reads pkt; changes choice, embed. */
+__noinline enum dp_step dp_icmp_edge_xdp(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
-	int out = DP_R_ICMP_UNKNOWN;
+	enum dp_reason reason = DP_R_ICMP_UNKNOWN;
 
 	if (!w)
-		return DP_OUT(DP_R_ICMP_UNKNOWN, XDP_DROP);
+		return DP_STOP(DP_R_ICMP_UNKNOWN, XDP_DROP);
 	if (dp_icmp_is_echo(&w->pkt))
 		return dp_echo_xdp(ctx, &w->pkt);
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
 	if (!dp_embed_xdp(ctx))
-		out = dp_icmp_pick();
-	return out < 0 ? out : DP_OUT(out, XDP_DROP);
+		reason = dp_icmp_pick();
+	return reason ? DP_STOP(reason, XDP_DROP) : DP_IS_ROW;
 }
 
-__noinline int dp_icmp_edge_tc(struct __sk_buff *skb)
+/* Work: reads pkt; changes choice, embed. */
+__noinline enum dp_step dp_icmp_edge_tc(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	int out = DP_R_ICMP_UNKNOWN;
+	enum dp_reason reason = DP_R_ICMP_UNKNOWN;
 
 	if (!w)
-		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	if (dp_icmp_is_echo(&w->pkt))
 		return dp_echo_tc(skb, &w->pkt);
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
 	if (!dp_embed_tc(skb, 1))
-		out = dp_icmp_pick();
-	return out < 0 ? out : DP_OUT(out, TC_ACT_SHOT);
+		reason = dp_icmp_pick();
+	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_IS_ROW;
 }
 
 /* The tunnel is still on. DP_GO: it is about a service of ours and in that VIP's name, send it out. */
-__noinline int dp_icmp_edge_out(struct __sk_buff *skb)
+/* Work: reads pkt; changes embed. */
+__noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_vip *vip;
 
 	if (!w || dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst) ||
 	    !dp_addr_same(w->embed.dst, w->pkt.src))
-		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	vip = dp_vip_find(w->embed.dst);
 	if (!vip || !dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be))
-		return DP_OUT(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return DP_GO;
 }
 

@@ -135,6 +135,7 @@ static __always_inline int dp_error_put6(struct __sk_buff *skb, const struct dp_
 
 /* Makes the packet an ICMP error about itself, type_code being type * 256 +
  * code. 0, or negative: it may be half done. */
+/* Work: reads pkt; changes bytes. */
 __noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
 {
 	struct dp_work *w = dp_work_get();
@@ -191,7 +192,8 @@ static __always_inline __u32 dp_seq_exceeds(const struct dp_work *w, const struc
 }
 
 /* The bare packet at Ethernet doesn't fit into mtu bytes: tell the client. */
-__noinline int dp_too_big(struct __sk_buff *skb, __u32 mtu)
+/* Work: reads pkt, wrap; changes bytes. */
+__noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
 {
 	struct dp_work *w = dp_work_get();
 	int rc;
@@ -214,9 +216,10 @@ __noinline int dp_too_big(struct __sk_buff *skb, __u32 mtu)
 /* ---- A reply that is too big for the uplink ---- */
 
 /* The reply, bare at Ethernet, becomes an error of a router on the way to the client, and goes where it came from. */
-__noinline int dp_reply_too_big(struct __sk_buff *skb)
+/* Work: reads pkt, tunnel; changes bytes, wrap. */
+__noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 {
-	const int dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
+	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	__u32 mtu;
@@ -322,6 +325,7 @@ static __always_inline int dp_reset_put6(struct __sk_buff *skb, const struct dp_
 }
 
 /* Makes the segment the reset that answers it. 0, or negative: it can't be answered, and may be half done. */
+/* Work: reads pkt. */
 __noinline int dp_reset_make(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -350,7 +354,8 @@ __noinline int dp_reset_make(struct __sk_buff *skb)
 
 /* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
  * XDP lets as many through as one CPU may answer. */
-__noinline int dp_reject_xdp(struct xdp_md *ctx)
+/* Work: none. */
+__noinline enum dp_end dp_reject_xdp(struct xdp_md *ctx)
 {
 	DP_USES(ctx);
 	if (!dp_rate_take(DP_RATE_REJECT, DP_RATE_ERROR_MAX))
@@ -359,7 +364,8 @@ __noinline int dp_reject_xdp(struct xdp_md *ctx)
 }
 
 /* `reason`: how a packet that cannot be answered is counted. */
-__noinline int dp_reject_tc(struct __sk_buff *skb, __u32 reason)
+/* Work: reads pkt; changes bytes. */
+__noinline enum dp_end dp_reject_tc(struct __sk_buff *skb, __u32 reason)
 {
 	struct dp_work *w = dp_work_get();
 	int rc;

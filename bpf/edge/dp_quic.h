@@ -85,7 +85,7 @@ static __always_inline __u32 dp_quic_backend(const struct dp_quic_key *key)
 }
 
 /* b: the first DP_QUIC_LONG_BYTES of the payload, of which `bytes` are there. */
-static __always_inline int dp_quic_choose(struct dp_work *w, const __u8 *b, __u32 bytes)
+static __always_inline enum dp_step dp_quic_choose(struct dp_work *w, const __u8 *b, __u32 bytes)
 {
 	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
 	struct dp_quic_key key = {};
@@ -132,7 +132,8 @@ static __always_inline __u32 dp_quic_bytes(const struct dp_pkt *p)
 }
 
 /* The id is read in place: bpf_xdp_load_bytes() costs 37 ns. */
-__noinline int dp_quic_xdp(struct xdp_md *ctx)
+/* Work: reads pkt; changes choice. */
+__noinline enum dp_step dp_quic_xdp(struct xdp_md *ctx)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct dp_work *w = dp_work_get();
@@ -155,7 +156,8 @@ __noinline int dp_quic_xdp(struct xdp_md *ctx)
 	return dp_quic_choose(w, at, DP_QUIC_LONG_BYTES);
 }
 
-__noinline int dp_quic_tc(struct __sk_buff *skb)
+/* Work: reads pkt; changes bytes, choice. */
+__noinline enum dp_step dp_quic_tc(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 bytes, off;

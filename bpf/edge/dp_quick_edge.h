@@ -13,9 +13,12 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
+/* 1: the fast path leaves its choice in dp_work, as the full path does. edgefwd leaves it 0, so the verifier removes that code. */
+const volatile __u32 dp_keeps_choice = 0;
+
 /* DP_IS_ROW or DP_IS_BACKEND with *c filled in, DP_IS_PASS: for no VIP; or DP_GO. Takes nothing from any limit. */
-static __always_inline int dp_quick_choose(void *ctx, const struct dp_pkt *p, struct dp_choice *c,
-					   const int is_xdp)
+static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_pkt *p,
+						    struct dp_choice *c, const enum dp_caller by)
 {
 	struct dp_vip *vip = dp_vip_find(p->dst);
 	struct dp_self *self = dp_self_get();
@@ -26,19 +29,20 @@ static __always_inline int dp_quick_choose(void *ctx, const struct dp_pkt *p, st
 		return DP_IS_PASS;
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
 	svc = dp_svc_get(c->svc_idx);
-	/* hash=packet draws lots: who goes on to the rest of dp_tc_public.h would draw again. */
+	/* hash=packet draws lots: who goes on to the full path would draw again. */
 	if (!c->svc_idx || !svc || !self || !self->ready || !ctl || (ctl->flags & DP_CTL_FILTER) ||
 	    (svc->flags & DP_SVC_GATE) || svc->hash == DP_HASH_PACKET)
 		return DP_GO;
 	if ((svc->flags & DP_SVC_QUIC) &&
-	    dp_edge_special(ctx, p, svc->flags, 0, c, is_xdp, 0) == DP_IS_BACKEND)
+	    dp_edge_special(ctx, p, svc->flags, 0, c, by, 0) == DP_IS_BACKEND)
 		return DP_IS_BACKEND;
-	return dp_pick(p, svc, self, c) == DP_IS_ROW && !c->prev_idx ? DP_IS_ROW : DP_GO;
+	return !dp_pick(p, svc, self, c) && !c->prev_idx ? DP_IS_ROW : DP_GO;
 }
 
 /* `told` and `kind`: what XDP's verdict says, dp_verdict_take(). */
-static __always_inline int dp_quick_pub_as(struct __sk_buff *skb, const struct dp_choice *told,
-					   int kind, const __u32 family)
+static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
+						    const struct dp_choice *told, enum dp_step kind,
+						    const __u32 family)
 {
 	struct dp_wrap wrap = {.l2 = DP_ETH_BYTES};
 	struct dp_host *host = dp_host_get();
@@ -46,14 +50,15 @@ static __always_inline int dp_quick_pub_as(struct __sk_buff *skb, const struct d
 	struct dp_node *node;
 	__u32 overhead, frame_bytes, packets = dp_packets(skb), bytes = skb->len - DP_ETH_BYTES;
 	struct dp_pkt p = {};
-	int rc;
+	enum dp_reason rc;
 
 	if (!host || !dp_quick_parse(skb, DP_ETH_BYTES, family, &p) || dp_syn_is_narrow(host, &p))
 		return DP_GO;
 	if (kind == DP_GO) {
-		rc = dp_quick_choose(skb, &p, &c, 0);
-		if (rc == DP_IS_PASS || rc == DP_GO)
-			return rc;
+		enum dp_step chosen = dp_quick_choose(skb, &p, &c, DP_BY_TC);
+
+		if (chosen == DP_IS_PASS || chosen == DP_GO)
+			return chosen;
 	}
 	wrap.node_idx = DP_BE_NODE(c.backend_word);
 	wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word));
@@ -65,24 +70,26 @@ static __always_inline int dp_quick_pub_as(struct __sk_buff *skb, const struct d
 	if (!overhead || wrap.segment_bytes + overhead > host->mesh_mtu)
 		return DP_GO;
 	if (kind == DP_GO) {
-		struct dp_work *w = dp_work_get();
+		struct dp_work *w = dp_keeps_choice ? dp_work_get() : 0;
 
 		dp_stat_add(c.svc_idx, c.backend_idx, packets, bytes);
-		if (w) /* for tests, which can't see it by the packet */
+		if (w)
 			w->choice = c;
 	}
 	/* Short frames are padded by the link; the padding is no part of the packet. */
 	frame_bytes = p.l3_off + p.l3_bytes;
 	if (!skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap_as(skb, &wrap, host);
 	if (rc)
-		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(DP_R_FORWARDED, dp_send_mesh(host));
+		return DP_STOP(rc, TC_ACT_SHOT);
+	return DP_STOP(DP_R_FORWARDED, dp_send_mesh(host));
 }
 
 /* Ingress of a public interface: how the program ends, DP_IS_PASS: for no VIP; or DP_GO. */
-__noinline int dp_quick_pub(struct __sk_buff *skb, const struct dp_choice *told, int kind)
+/* Work: changes bytes, choice, pkt. */
+__noinline enum dp_step dp_quick_pub(struct __sk_buff *skb, const struct dp_choice *told,
+				     enum dp_step kind)
 {
 	if (!told || skb->vlan_present)
 		return DP_GO;
@@ -95,20 +102,21 @@ __noinline int dp_quick_pub(struct __sk_buff *skb, const struct dp_choice *told,
 
 /* ---- The same in XDP, on a fabric ---- */
 
-static __always_inline int dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host,
-					      struct dp_pkt *ret_pkt, const __u32 family)
+static __always_inline enum dp_step dp_quick_fabric_as(struct xdp_md *ctx,
+						       const struct dp_host *host,
+						       struct dp_pkt *ret_pkt, const __u32 family)
 {
 	__u32 frame_bytes = dp_frame_bytes(ctx), node_idx, overhead, total;
 	struct dp_choice c = {};
 	struct dp_node *node;
 	struct dp_pkt p = {};
 	struct dp_l2 *l2;
-	int out;
+	enum dp_step out;
 
 	if (!dp_quick_read((void *)(long)ctx->data, (void *)(long)ctx->data_end, DP_ETH_BYTES,
 			   frame_bytes, family, &p))
 		return DP_GO;
-	out = dp_syn_is_narrow(host, &p) ? DP_GO : dp_quick_choose(ctx, &p, &c, 1);
+	out = dp_syn_is_narrow(host, &p) ? DP_GO : dp_quick_choose(ctx, &p, &c, DP_BY_XDP);
 	if (out == DP_GO)
 		*ret_pkt = p;
 	if (out == DP_GO || out == DP_IS_PASS)
@@ -131,15 +139,16 @@ static __always_inline int dp_quick_fabric_as(struct xdp_md *ctx, const struct d
 	dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
 	if (dp_fabric_put(ctx, host, l2, family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6),
 			  total, DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word)), 0))
-		return DP_OUT(DP_R_ENCAP_FAILED, XDP_DROP);
+		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	if (l2->ifindex == ctx->ingress_ifindex)
-		return DP_OUT(DP_R_FABRIC_OUT, XDP_TX);
-	return DP_OUT(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
+		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
+	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
 }
 
 /* XDP on a public interface: how the program ends, DP_IS_PASS: for no VIP; or DP_GO. Then *ret_pkt may be filled in, and says so
  * by has_addrs. */
-__noinline int dp_quick_fabric(struct xdp_md *ctx, struct dp_pkt *ret_pkt)
+/* Work: changes bytes, choice, pkt. */
+__noinline enum dp_step dp_quick_fabric(struct xdp_md *ctx, struct dp_pkt *ret_pkt)
 {
 	struct ethhdr *eth = (void *)(long)ctx->data;
 	struct dp_host *host = dp_host_get();

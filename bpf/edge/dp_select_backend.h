@@ -55,6 +55,7 @@ static __always_inline int dp_owner_is_suspect(const struct dp_choice *c)
 /* The first of a row's substitutes that can take packets, absolute; else with DP_SUBST_SUSPECT the first whose owner is suspect;
  * UINT32_MAX = none of them. Verified by itself, for all programs that choose. */
 #define DP_SUBST_SUSPECT (1u << 31)
+/* Work: none. */
 __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 {
 	struct dp_choice c = {};
@@ -81,8 +82,9 @@ static __always_inline int dp_row_has_past(__u32 row)
 	return r && (r->prev | r->formers | r->ever);
 }
 
-/* The row of a flow hash, or of its substitute: DP_IS_ROW with *c filled in, or the reason to drop. */
-static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, struct dp_choice *c)
+/* The row of a flow hash, or of its substitute: 0 with *c filled in, or the reason to drop. */
+static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash,
+						  struct dp_choice *c)
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
 	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;
@@ -91,17 +93,17 @@ static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, str
 		return DP_R_NO_BACKEND;
 	first = dp_row_pick(hash, rows);
 	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c))
-		return DP_IS_ROW;
+		return 0;
 	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
 	more = dp_row_has_past(DP_TABLE_OFFSET(table) + first) ? DP_PREV_MORE : 0;
 	other = dp_subst_find(DP_TABLE_OFFSET(table), first, rows);
 	if (other & DP_SUBST_SUSPECT) {
 		if (suspect_idx)
-			return DP_IS_ROW;
+			return 0;
 		if (other == ~0u)
 			return DP_R_NO_BACKEND;
 		return dp_row_usable(other & ~DP_SUBST_SUSPECT, c) || dp_owner_is_suspect(c)
-			       ? DP_IS_ROW
+			       ? 0
 			       : DP_R_NO_BACKEND;
 	}
 	if (!dp_row_usable(other, c))
@@ -109,7 +111,7 @@ static __always_inline int dp_pick_row(const struct dp_svc *svc, __u32 hash, str
 	if (suspect_idx)
 		c->prev_idx = suspect_idx;
 	c->prev_idx |= more;
-	return DP_IS_ROW;
+	return 0;
 }
 
 /* May this packet either begin a flow or belong to a backend that already has flows? A worker
@@ -121,22 +123,24 @@ static __always_inline int dp_is_ambiguous(const struct dp_pkt *p, const struct 
 	return svc->hash == DP_HASH_SOURCE && !dp_is_midstream(p);
 }
 
-/* By the packet's own addresses and ports, as they stand. */
-static __always_inline int dp_pick(const struct dp_pkt *p, const struct dp_svc *svc,
-				   const struct dp_self *self, struct dp_choice *c)
+static __always_inline __u32 dp_packet_hash(const struct dp_pkt *p, const struct dp_svc *svc,
+					    const struct dp_self *self)
 {
-	__u32 hash;
-	int out;
+	return (__u32)dp_flow_hash(self->seed, svc->hash, p->family, p->src, p->dst, p->sport_be,
+				   p->dport_be, p->l4_proto);
+}
 
-	if (svc->hash == DP_HASH_PACKET)
-		hash = bpf_get_prandom_u32();
-	else
-		hash = (__u32)dp_flow_hash(self->seed, svc->hash, p->family, p->src, p->dst,
-					   p->sport_be, p->dport_be, p->l4_proto);
-	out = dp_pick_row(svc, hash, c);
+/* By the packet's own addresses and ports, as they stand. */
+static __always_inline enum dp_reason dp_pick(const struct dp_pkt *p, const struct dp_svc *svc,
+					      const struct dp_self *self, struct dp_choice *c)
+{
+	__u32 hash =
+		svc->hash == DP_HASH_PACKET ? bpf_get_prandom_u32() : dp_packet_hash(p, svc, self);
+	enum dp_reason reason = dp_pick_row(svc, hash, c);
+
 	if (!dp_is_ambiguous(p, svc))
 		c->prev_idx &= ~DP_PREV_MORE;
-	return out;
+	return reason;
 }
 
 #endif

@@ -198,7 +198,7 @@ static __always_inline int dp_syn_answer(struct xdp_md *ctx, struct dp_work *w)
 }
 
 /* A reset: is it the proof? */
-static __always_inline int dp_syn_reset(struct xdp_md *ctx, struct dp_work *w)
+static __always_inline enum dp_step dp_syn_reset(struct xdp_md *ctx, struct dp_work *w)
 {
 	struct dp_addr_key key __attribute__((aligned(8)));
 	__u32 minute = dp_now_s() >> DP_SYN_MINUTE_SHIFT;
@@ -214,7 +214,7 @@ static __always_inline int dp_syn_reset(struct xdp_md *ctx, struct dp_work *w)
 	until = bpf_jiffies64() + DP_SYN_PROVED_S * (dp_hz ? dp_hz : 250);
 	dp_addr_copy(key.addr, w->pkt.src);
 	(void)bpf_map_update_elem(&dp_proved, &key, &until, BPF_ANY);
-	return DP_OUT(DP_R_SYN_PROVED, XDP_DROP);
+	return DP_STOP(DP_R_SYN_PROVED, XDP_DROP);
 }
 
 static __always_inline int dp_syn_is_syn(const struct dp_pkt *p)
@@ -234,7 +234,8 @@ static __always_inline int dp_syn_is_asked(const struct dp_pkt *p, struct dp_gat
 }
 
 /* A TCP packet of a service with syn_pps, which is in dp_work. DP_GO: let in; else how the program ends. */
-__noinline int dp_syn_xdp(struct xdp_md *ctx)
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_syn_xdp(struct xdp_md *ctx)
 {
 	DP_USES(ctx);
 	struct dp_work *w = dp_work_get();
@@ -252,28 +253,28 @@ __noinline int dp_syn_xdp(struct xdp_md *ctx)
 	if (!svc || !g || !dp_syn_is_asked(&w->pkt, g, svc, 0))
 		return DP_GO;
 	if (dp_syn_answer(ctx, w))
-		return DP_OUT(DP_R_SYN_LIMITED, XDP_DROP);
-	return DP_OUT(DP_R_SYN_CHALLENGED, XDP_TX);
+		return DP_STOP(DP_R_SYN_LIMITED, XDP_DROP);
+	return DP_STOP(DP_R_SYN_CHALLENGED, XDP_TX);
 }
 
-/* The same without an answer: DP_GO, or the reason. XDP may have let it in already, and can't say so without metadata. Its word
+/* The same without an answer: 0, or the reason. XDP may have let it in already, and can't say so without metadata. Its word
  * is behind this one by no more than that packet's way, so with some to spare none of those is refused, even when a flood has begun
  * meanwhile. Fragments it leaves to us: they get nothing of what is spared, and while it challenges only those of proved sources
  * get in. */
-static __always_inline int dp_syn_tc(const struct dp_pkt *p, struct dp_gate *g,
-				     const struct dp_svc *svc)
+static __always_inline enum dp_reason dp_syn_tc(const struct dp_pkt *p, struct dp_gate *g,
+						const struct dp_svc *svc)
 {
 	__u64 now = dp_meter_now(), spare = p->frag ? 0 : dp_meter_second() / 8;
 	__u32 is_flood = g->syn_until > now;
 
 	if (!svc->syn_pps || !dp_syn_is_syn(p))
-		return DP_GO;
+		return 0;
 	if (is_flood && dp_syn_is_proved(p))
-		return DP_GO;
+		return 0;
 	if (!(is_flood && p->frag) &&
 	    dp_meter_take_spare(&g->syn_tc_due, now, dp_meter_cost(svc->syn_pps), spare, 0))
-		return DP_GO;
-	return !is_flood && dp_syn_is_proved(p) ? DP_GO : DP_R_SYN_LIMITED;
+		return 0;
+	return !is_flood && dp_syn_is_proved(p) ? 0 : DP_R_SYN_LIMITED;
 }
 
 #endif

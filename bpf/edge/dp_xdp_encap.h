@@ -65,14 +65,15 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 
 /* Edge: encapsulate dp_work.pkt towards dp_work.choice and send. DP_GO: leave it to TC. is_dry: the packet has not been taken
  * from its service's limits nor counted, for TC might have got it. */
-__noinline int dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 {
 	__u32 frame_bytes = dp_frame_bytes(ctx), node_idx, seq, overhead, total;
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct dp_node *node;
 	struct dp_l2 *l2;
-	int rc;
+	enum dp_reason rc;
 
 	if (!w || !host || !(host->flags & DP_HOST_FABRIC_OUT) || dp_syn_is_narrow(host, &w->pkt))
 		return DP_GO;
@@ -94,18 +95,18 @@ __noinline int dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 	if (bpf_xdp_adjust_head(ctx, -(int)overhead))
 		return DP_GO;
 	if (is_dry) {
-		rc = dp_is_icmp(&w->pkt) ? DP_GO : dp_gate_take(w);
-		if (rc != DP_GO)
-			return DP_OUT(rc, XDP_DROP);
+		rc = dp_is_icmp(&w->pkt) ? 0 : dp_gate_take(w);
+		if (rc)
+			return DP_STOP(rc, XDP_DROP);
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
 	}
 	if (dp_fabric_put(ctx, host, l2,
 			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
 			  dp_second_key(w), seq))
-		return DP_OUT(DP_R_ENCAP_FAILED, XDP_DROP);
+		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	if (l2->ifindex == ctx->ingress_ifindex)
-		return DP_OUT(DP_R_FABRIC_OUT, XDP_TX);
-	return DP_OUT(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
+		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
+	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
 }
 
 #endif

@@ -134,8 +134,8 @@ static __always_inline int dp_put_outer6(struct __sk_buff *skb, const struct dp_
 
 /* Puts GRE around the IP packet that begins at wrap->l2, as *wrap says, and sets the mark that lets it out of the mesh device.
  * 0, or the reason to drop; after TOO_BIG the packet is as it was, else it may be changed. */
-static __always_inline int dp_encap_as(struct __sk_buff *skb, const struct dp_wrap *wrap,
-				       const struct dp_host *host)
+static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const struct dp_wrap *wrap,
+						  const struct dp_host *host)
 {
 	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_ENCAP_L4_GRE;
 	__u8 peer[16] __attribute__((aligned(8)));
@@ -171,7 +171,8 @@ static __always_inline int dp_encap_as(struct __sk_buff *skb, const struct dp_wr
 }
 
 /* The same by dp_work.wrap. */
-__noinline int dp_encap(struct __sk_buff *skb)
+/* Work: reads wrap. */
+__noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
@@ -189,6 +190,7 @@ static __always_inline int dp_send_mesh(const struct dp_host *host)
 
 /* Takes `strip` bytes of outer and GRE header off behind l2. IPv6 out of IPv4, and the reverse, go through
  * bpf_skb_change_proto, which makes the outer header one of the inner family: 6.1 has no flag for it. */
+/* Work: none. */
 __noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
 {
 	const __u32 grow = sizeof(struct ipv6hdr) - sizeof(struct iphdr);
@@ -206,6 +208,7 @@ __noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, 
 }
 
 /* Strips the tunnel and makes the offsets in dp_work.pkt (and .embed) those of the bare packet. */
+/* Work: reads path, tunnel; changes embed, pkt. */
 __noinline int dp_tunnel_strip(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -227,6 +230,7 @@ __noinline int dp_tunnel_strip(struct __sk_buff *skb)
 
 /* Gives the packet at l2 an Ethernet header (a new one if l2 is 0); the destination is zero: the kernel fills it in, or
  * with is_uplink it is the uplink's own. */
+/* Work: none. */
 __noinline int dp_put_eth(struct __sk_buff *skb, __u32 l2, __u32 family, __u32 is_uplink)
 {
 	struct dp_host *host = dp_host_get();

@@ -51,8 +51,8 @@ static __always_inline int dp_frag_put(struct dp_work *w, __u32 where)
 }
 
 /* What was recorded for the datagram of a later fragment: 0 with *ret_frag, or the reason to drop it. */
-static __always_inline __u32 dp_frag_follow(struct dp_work *w, __u32 where,
-					    struct dp_frag **ret_frag)
+static __always_inline enum dp_reason dp_frag_follow(struct dp_work *w, __u32 where,
+						     struct dp_frag **ret_frag)
 {
 	const struct dp_pkt *p = &w->pkt;
 	__u32 now_s = dp_now_s();

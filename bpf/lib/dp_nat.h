@@ -72,6 +72,7 @@ static __always_inline int dp_nat_port(struct __sk_buff *skb, __u32 off, __be16 
 
 /* Rewrites dp_work.pkt as dp_work.nat says; of a later fragment, the address alone. 0, or negative and the packet may be
  * half rewritten: drop it. Offsets in dp_work.pkt are those of now. */
+/* Work: changes nat, pkt. */
 __noinline int dp_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -102,6 +103,7 @@ __noinline int dp_nat(struct __sk_buff *skb)
 
 /* Lowers the MSS option of a SYN to mss; never raises it, never adds one. A segment without the option, or with
  * options not understood, is left alone. Negative: rewriting failed, drop. */
+/* Work: none. */
 __noinline int dp_clamp_mss(struct __sk_buff *skb, __u32 l4_off, __u32 l4_bytes, __u32 mss)
 {
 	__u32 off = l4_off + sizeof(struct tcphdr), end = l4_off + l4_bytes;

@@ -110,7 +110,8 @@ static __always_inline int dp_addr_is_v4(const void *a)
 	return !(x[0] | x[1]) && x[2] == bpf_htonl(0xffff);
 }
 
-static __always_inline int dp_parse_ip4(void *data, void *end, __u32 l3_off, struct dp_pkt *p)
+static __always_inline enum dp_reason dp_parse_ip4(void *data, void *end, __u32 l3_off,
+						   struct dp_pkt *p)
 {
 	struct iphdr *ip = data + l3_off;
 	__u32 frag, header_bytes;
@@ -139,8 +140,8 @@ static __always_inline int dp_parse_ip4(void *data, void *end, __u32 l3_off, str
 }
 
 /* Walks the extension headers from `next` at `off` to the upper layer. */
-static __always_inline int dp_parse_ext6(void *data, void *end, __u32 l3_off, __u8 next,
-					 struct dp_pkt *p)
+static __always_inline enum dp_reason dp_parse_ext6(void *data, void *end, __u32 l3_off, __u8 next,
+						    struct dp_pkt *p)
 {
 	__u32 off = l3_off + sizeof(struct ipv6hdr);
 
@@ -187,7 +188,8 @@ static __always_inline int dp_parse_ext6(void *data, void *end, __u32 l3_off, __
 	return DP_R_BAD_EXT_HEADER;
 }
 
-static __always_inline int dp_parse_ip6(void *data, void *end, __u32 l3_off, struct dp_pkt *p)
+static __always_inline enum dp_reason dp_parse_ip6(void *data, void *end, __u32 l3_off,
+						   struct dp_pkt *p)
 {
 	struct ipv6hdr *ip = data + l3_off;
 
@@ -215,7 +217,7 @@ static __always_inline int dp_is_tcp_udp(const struct dp_pkt *p)
 	return p->l4_proto == IPPROTO_TCP || p->l4_proto == IPPROTO_UDP;
 }
 
-static __always_inline int dp_parse_l4(void *data, void *end, struct dp_pkt *p)
+static __always_inline enum dp_reason dp_parse_l4(void *data, void *end, struct dp_pkt *p)
 {
 	__u32 off = p->l4_off;
 	struct udphdr *udp;
@@ -249,10 +251,10 @@ static __always_inline int dp_parse_l4(void *data, void *end, struct dp_pkt *p)
 }
 
 /* Fills *p from the IP packet at data + l3_off; *p is zeroed first. eth_proto_be is ETH_P_IP or ETH_P_IPV6. */
-static __always_inline int dp_parse(void *data, void *end, __u32 l3_off, __be16 eth_proto_be,
-				    struct dp_pkt *p)
+static __always_inline enum dp_reason dp_parse(void *data, void *end, __u32 l3_off,
+					       __be16 eth_proto_be, struct dp_pkt *p)
 {
-	int rc;
+	enum dp_reason rc;
 
 	__builtin_memset(p, 0, sizeof(*p));
 	p->l3_off = l3_off;

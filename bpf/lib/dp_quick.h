@@ -6,7 +6,7 @@
  *           Or a datagram or SYN of a flow that nobody knows
  * Edge      of a service without lists and limits; its row remembers no previous owner
  * Parts     here is what dp_quick_edge.h, dp_quick_in.h and dp_quick_out.h share: reading headers, checksums
- * Result    as by the rest of dp_tc_public.h, to the bit, with the same counters. Whatever is not ordinary is left to it as it came:
+ * Result    as by the full path, to the bit, with the same counters. Whatever is not ordinary is left to it as it came:
  *           DP_GO
  * Writes    into the packet itself on the way in. That has the kernel copy what others hold (a sniffer) before the program
  *           runs, so packets on the way out, which TCP holds until they are acknowledged, are changed by helpers alone

@@ -77,7 +77,7 @@ static __always_inline int dp_embed_parse(void *data, void *end, const struct dp
 {
 	__u32 off = p->l4_off + DP_ICMP_BYTES;
 	__be16 *ports;
-	int rc;
+	enum dp_reason rc;
 
 	__builtin_memset(e, 0, sizeof(*e));
 	e->l3_off = off;
@@ -112,6 +112,7 @@ static __always_inline void dp_embed_turn(struct dp_pkt *e)
 }
 
 /* Fills dp_work.embed. is_reply: the quoted packet went from the service to the client. 0, or nothing to go by. */
+/* Work: reads pkt; changes embed. */
 __noinline int dp_embed_tc(struct __sk_buff *skb, __u32 is_reply)
 {
 	struct dp_work *w = dp_work_get();
@@ -127,6 +128,7 @@ __noinline int dp_embed_tc(struct __sk_buff *skb, __u32 is_reply)
 	return 0;
 }
 
+/* Work: reads pkt; changes embed. */
 __noinline int dp_embed_xdp(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
@@ -204,6 +206,7 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 
 /* Rewrites dp_work.pkt and the packet it quotes as dp_work.nat says: its own address of that side, the quoted packet's of
  * the other. 0, or negative and it may be half rewritten: drop it. */
+/* Work: reads embed, nat, pkt. */
 __noinline int dp_icmp_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();

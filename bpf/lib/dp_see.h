@@ -104,6 +104,7 @@ static __always_inline void dp_hist_bump(__u32 idx, __u64 by)
 		*n += by;
 }
 
+/* Work: none. */
 __noinline int dp_see_time(__u64 began_ns, __u32 hook)
 {
 	__u64 took_ns = bpf_ktime_get_ns() - began_ns;
@@ -156,6 +157,7 @@ static __always_inline struct dp_captured *dp_see_record(__u32 hook, int out, __
 /* The compiler forgets what it knows of x, so that it keeps the check that the verifier asks for. */
 #define DP_KEEP(x) __asm__ volatile("" : "+r"(x))
 
+/* Work: none. */
 __noinline int dp_capture_xdp(struct xdp_md *ctx, __u32 hook, int out)
 {
 	__u32 frame_bytes = (__u32)(ctx->data_end - ctx->data);
@@ -177,6 +179,7 @@ __noinline int dp_capture_xdp(struct xdp_md *ctx, __u32 hook, int out)
 	return 0;
 }
 
+/* Work: none. */
 __noinline int dp_capture_tc(struct __sk_buff *skb, __u32 hook, int out)
 {
 	__u32 frame_bytes = skb->len;

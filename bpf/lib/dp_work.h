@@ -3,16 +3,15 @@
  *
  * The verifier allows 512 bytes of stack for all frames together, so what is large lives here. Programs of one CPU
  * never interleave (all run with bottom halves off); what an earlier packet left is stale: write before you read.
- * Functions that are verified by themselves (global ones) take the context and scalars, nothing else, and return
- * an outcome:
- *   >= 0     DP_OUT(reason, action): the program ends so, and dp_leave_*() counts the reason
- *   < 0      one of DP_GO, DP_IS_*
+ * Functions that are verified by themselves (global ones) take only the context and scalars. The line "Work:" above each of them
+ * lists the parts of struct dp_work that it and its callees read and write. tests/lib/check_bpf_work.py keeps these lines true.
  */
 #ifndef DP_WORK_H
 #define DP_WORK_H
 
 #include "bpf/lib/dp_maps.h"
 #include "bpf/lib/dp_parse.h"
+#include "bpf/lib/dp_result.h"
 
 /* Notes for later hooks of ours, the high byte of skb->tc_index: other programs have flags of their own in the low one. A filter that ends
  * the chain wipes them out. Then a client that uses a container's VIP and its own address from one port, at the same time, may get
@@ -21,17 +20,6 @@
 #define DP_NOTE_SEEN 0xee00u   /* to a container: looked at already, or a VIP's */
 #define DP_NOTE_BACK 0xef00u   /* from a container: a direct answer, done with */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
-
-#define DP_OUT(reason, action) ((int)((reason) << 8 | ((__u32)(action)&0xffu)))
-#define DP_OUT_REASON(out) ((__u32)(out) >> 8)
-#define DP_OUT_ACTION(out) ((int)(__s8)((out)&0xff))
-#define DP_GO (-1)	   /* not decided here: go on */
-#define DP_IS_PASS (-2)	   /* not ours */
-#define DP_IS_ROW (-3)	   /* the owner of choice.row gets it */
-#define DP_IS_HOP (-5)	   /* dp_work.wrap says to which node it goes on */
-#define DP_IS_BACKEND (-4) /* choice.backend_idx gets it, whatever the rows say */
-#define DP_IS_FIRST (-6)   /* a flow may begin with it (dp_quick_in.h) */
-#define DP_IS_ORPHAN (-7)  /* its service has no usable backend, but its flow may be on one */
 
 /* A global function must use its context, else the compiler passes none and the verifier refuses the call. */
 #define DP_USES(ctx) asm volatile("" : : "r"(ctx))
@@ -247,11 +235,12 @@ static __always_inline int dp_skb_is_ip(const struct __sk_buff *skb)
 /* For programs of TC: parses into dp_work.pkt. Headers of ours may lie in the non-linear part; pull them in only then
  * (pulling copies, and most of what passes on egress isn't ours). 0 or the reason, as dp_parse(). */
 #define DP_PULL_BYTES 256u
-__noinline int dp_parse_skb(struct __sk_buff *skb, __u32 l3_off, __u32 eth_proto_be)
+/* Work: changes pkt. */
+__noinline enum dp_reason dp_parse_skb(struct __sk_buff *skb, __u32 l3_off, __u32 eth_proto_be)
 {
 	__u32 linear = skb->data_end - skb->data;
 	struct dp_work *w = dp_work_get();
-	int rc;
+	enum dp_reason rc;
 
 	if (!w)
 		return DP_R_BAD_PACKET;
@@ -272,11 +261,12 @@ __noinline int dp_parse_skb(struct __sk_buff *skb, __u32 l3_off, __u32 eth_proto
 
 /* The same for XDP, into *p. Verified by itself: the paths through the parser times those behind it are more than the verifier of
  * Linux 6.1 walks. */
-__noinline int dp_parse_xdp(struct xdp_md *ctx, struct dp_pkt *p)
+/* Work: none. */
+__noinline enum dp_reason dp_parse_xdp(struct xdp_md *ctx, struct dp_pkt *p)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
-	int rc;
+	enum dp_reason rc;
 
 	if (!p || (void *)(eth + 1) > end)
 		return DP_R_BAD_PACKET;

@@ -26,6 +26,7 @@ struct dp_invite_head {
 
 /* Returns 1 if the packet comes from a token's address and is no join request. It does not use dp_parse(), because the host
  * receives the packets that the parser rejects. */
+/* Work: none. */
 __noinline int dp_invite_is_stray(struct __sk_buff *skb)
 {
 	struct dp_invite_head h __attribute__((aligned(8))) = {};

@@ -17,7 +17,8 @@
 #include "bpf/prog/dp_xdp.h"
 #include "bpf/prog/dp_xdp_decap.h"
 
-__noinline int dp_one_client(struct xdp_md *ctx)
+/* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
+__noinline enum dp_end dp_one_client(struct xdp_md *ctx)
 {
 	return dp_xdp_run(ctx);
 }
@@ -26,19 +27,23 @@ SEC("xdp")
 int dp_xdp_one(struct xdp_md *ctx)
 {
 	__u64 began_ns = dp_see_begin();
-	int out = dp_xdp_mesh_run(ctx);
+	enum dp_end out = dp_xdp_mesh_run(ctx);
 
 	if (DP_OUT_REASON(out) == DP_R_XDP_PASS)
 		out = dp_one_client(ctx);
 	return dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, out);
 }
 
-__noinline int dp_one_mesh_in(struct __sk_buff *skb)
+/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
+ * rev_key, search, tunnel, wrap. */
+__noinline enum dp_end dp_one_mesh_in(struct __sk_buff *skb)
 {
 	return dp_mesh_in_run(skb);
 }
 
-__noinline int dp_one_pub_in(struct __sk_buff *skb)
+/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
+ * rev_key, search, tunnel, wrap. */
+__noinline enum dp_end dp_one_pub_in(struct __sk_buff *skb)
 {
 	return dp_pub_in_run(skb);
 }
@@ -47,7 +52,7 @@ SEC("tc")
 int dp_tc_one_in(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
-	int out = dp_one_mesh_in(skb);
+	enum dp_end out = dp_one_mesh_in(skb);
 
 	if (DP_OUT_REASON(out) == DP_R_MESH_PASS)
 		out = dp_one_pub_in(skb);
@@ -55,7 +60,7 @@ int dp_tc_one_in(struct __sk_buff *skb)
 }
 
 /* GRE from the mesh address that we did not make is somebody's who was masqueraded to it; other GRE is the host's own. */
-static __always_inline int dp_one_out_run(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_one_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();

@@ -37,10 +37,10 @@ static __always_inline int dp_own_note(struct __sk_buff *skb, const struct dp_wo
 }
 
 /* To a backend on this machine, or to where the flow is. */
-static __always_inline int dp_own_local(struct __sk_buff *skb, struct dp_work *w,
-					const struct dp_self *self)
+static __always_inline enum dp_end dp_own_local(struct __sk_buff *skb, struct dp_work *w,
+						const struct dp_self *self)
 {
-	int out;
+	enum dp_step out;
 
 	__builtin_memset(&w->tunnel, 0, sizeof(w->tunnel));
 	w->tunnel.edge_idx = self->node_idx;
@@ -51,14 +51,15 @@ static __always_inline int dp_own_local(struct __sk_buff *skb, struct dp_work *w
 	out = dp_deliver_where(skb, w);
 	if (out == DP_IS_ORPHAN)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
-	return out == DP_GO ? dp_own_deliver(skb) : out;
+	return out == DP_GO ? dp_own_deliver(skb) : dp_end_of(out);
 }
 
 /* To another node. What exceeds the mesh is carried: who sends here need not lose his first large packet. */
-static __always_inline int dp_own_remote(struct __sk_buff *skb, struct dp_work *w,
-					 const struct dp_host *host, const struct dp_node *node)
+static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct dp_work *w,
+						 const struct dp_host *host,
+						 const struct dp_node *node)
 {
-	int rc;
+	enum dp_reason rc;
 
 	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
 	w->wrap.key = dp_second_key(w);
@@ -84,6 +85,7 @@ static __always_inline int dp_own_is_plain(const struct dp_work *w, const struct
 }
 
 /* Is this the packet of a connection that lives on a backend here, or that this node relays? */
+/* Work: reads pkt; changes fwd_key. */
 __noinline int dp_own_has_flow(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -96,7 +98,9 @@ __noinline int dp_own_has_flow(void)
 }
 
 /* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
-__noinline int dp_own_out(struct __sk_buff *skb)
+/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
+ * rev_key, search, tunnel, wrap. */
+__noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
@@ -105,7 +109,7 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	struct dp_node *node;
 	struct dp_own *own;
 	struct dp_vip *vip;
-	int out;
+	enum dp_step out;
 
 	if (!w || !host || !self)
 		return DP_IS_PASS;
@@ -121,15 +125,15 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 	out = dp_probe_send(skb);
 	if (out != DP_IS_PASS)
 		return out;
-	out = dp_edge(skb, &w->pkt, 0, &c, 0, 0);
+	out = dp_edge(skb, &w->pkt, 0, &c, DP_BY_TC, 0);
 	/* A later fragment that follows no first one of a service. */
-	if (out >= 0 && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
+	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;
-	if (out >= 0 && DP_OUT_REASON(out) == DP_R_NO_BACKEND) {
+	if (dp_is_end(out) && DP_OUT_REASON(out) == DP_R_NO_BACKEND) {
 		if (!dp_own_has_flow())
 			return DP_IS_PASS;
 		dp_choose_self(&c);
-	} else if (out >= 0) {
+	} else if (dp_is_end(out)) {
 		return out;
 	}
 	if (out == DP_IS_PASS)
@@ -147,10 +151,11 @@ __noinline int dp_own_out(struct __sk_buff *skb)
 }
 
 /* The whole of an egress hook, once dp_work.pkt is filled in. */
-static __always_inline int dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hook)
+static __always_inline enum dp_end dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();
-	int out, own;
+	enum dp_end out;
+	enum dp_step own;
 
 	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
 		return dp_path_probe_in(skb, l2);
@@ -162,7 +167,7 @@ static __always_inline int dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hoo
 		return dp_reply(skb, l2, hook);
 	if (own == DP_IS_PASS)
 		own = dp_own_out(skb);
-	return own == DP_IS_PASS ? out : own;
+	return own == DP_IS_PASS ? out : dp_end_of(own);
 }
 
 #endif

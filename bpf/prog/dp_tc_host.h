@@ -24,19 +24,20 @@ int dp_tc_up_in(struct __sk_buff *skb)
 }
 
 /* What a container or VM sends: a reply of a flow, the answer to a probe, or neither. */
-static __always_inline int dp_from_guest(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_from_guest(struct __sk_buff *skb)
 {
-	int out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE), probe;
+	enum dp_end out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
+	enum dp_step probe;
 
 	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
 		return out;
 	probe = dp_probe_answer(skb);
-	return probe == DP_IS_PASS ? out : probe;
+	return probe == DP_IS_PASS ? out : dp_end_of(probe);
 }
 
-static __always_inline int dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
+static __always_inline enum dp_end dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
 {
-	int out = dp_quick_out(skb, hook);
+	enum dp_step out = dp_quick_out(skb, hook);
 
 	if (out != DP_GO)
 		return out;

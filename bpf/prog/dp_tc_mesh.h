@@ -37,7 +37,8 @@ static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32
 }
 
 /* Answers in place. Swapping addresses and ports leaves every checksum as it is; only the kind changes. */
-__noinline int dp_ping_answer(struct __sk_buff *skb)
+/* Work: reads pkt. */
+__noinline enum dp_end dp_ping_answer(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
@@ -76,7 +77,8 @@ static __always_inline int dp_is_ping(struct __sk_buff *skb, const struct dp_pkt
 }
 
 /* Reads the tunnel of dp_work.pkt into dp_work.tunnel. 0 or the reason to drop. */
-__noinline int dp_tunnel_read(struct __sk_buff *skb)
+/* Work: reads pkt; changes tunnel. */
+__noinline enum dp_reason dp_tunnel_read(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_tunnel *t;
@@ -115,28 +117,29 @@ __noinline int dp_tunnel_read(struct __sk_buff *skb)
 }
 
 /* Is a worker's reply one that a service of ours could have given? DP_GO, or how the program ends. */
-static __always_inline int dp_mesh_reply_check(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_vip *vip;
 
 	if (w->pkt.frag == DP_FRAG_LATER)
 		return dp_frag_edge_out(skb);
 	if (dp_is_icmp(&w->pkt))
-		return w->pkt.frag ? DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
+		return w->pkt.frag ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 				   : dp_icmp_edge_out(skb);
 	vip = dp_vip_find(w->pkt.src);
 	if (!vip || !dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.sport_be))
-		return DP_OUT(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return w->pkt.frag ? dp_frag_edge_out(skb) : DP_GO;
 }
 
 /* We are the edge: a worker's reply, out to the client. */
-__noinline int dp_mesh_to_client(struct __sk_buff *skb)
+/* Work: reads path, tunnel; changes bytes, embed, frag, frag_key, pkt, wrap. */
+__noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	__u32 reason;
-	int out;
+	enum dp_step out;
 
 	if (!w || !host || !host->uplink_ifindex)
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
@@ -174,10 +177,12 @@ static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
 }
 
 /* We are the worker: a client's packet from an edge. */
-__noinline int dp_mesh_to_backend(struct __sk_buff *skb)
+/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
+ * rev_key, search, tunnel, wrap. */
+__noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	int out;
+	enum dp_step out;
 
 	if (!w)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
@@ -197,9 +202,9 @@ __noinline int dp_mesh_to_backend(struct __sk_buff *skb)
 }
 
 /* The inner packet takes the place of the outer one in dp_work.pkt. */
-static __always_inline int dp_mesh_gre(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_work *w)
 {
-	int rc = dp_tunnel_read(skb);
+	enum dp_reason rc = dp_tunnel_read(skb);
 
 	if (!rc)
 		rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
@@ -214,11 +219,11 @@ static __always_inline int dp_mesh_gre(struct __sk_buff *skb, struct dp_work *w)
 	return dp_mesh_to_backend(skb);
 }
 
-static __always_inline int dp_mesh_in_run(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	int out = dp_quick_in(skb, 0);
+	enum dp_step out = dp_quick_in(skb, 0);
 
 	if (out == DP_IS_FIRST)
 		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1) : DP_GO;
@@ -245,24 +250,25 @@ SEC("tc")
 int dp_tc_mesh_in(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
-	int out = dp_mesh_in_run(skb);
+	enum dp_end out = dp_mesh_in_run(skb);
 
 	if (DP_OUT_REASON(out) == DP_R_MESH_PASS && dp_skb_is_ip(skb))
 		dp_direct(skb, dp_mesh_l2);
 	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, out);
 }
 
-static __always_inline int dp_mesh_out_run(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	int rc;
+	enum dp_step quick;
+	enum dp_reason rc;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
-	rc = dp_quick_out(skb, DP_REPLY_MESH);
-	if (rc != DP_GO)
-		return rc;
+	quick = dp_quick_out(skb, DP_REPLY_MESH);
+	if (quick != DP_GO)
+		return quick;
 	if (!w || !dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);

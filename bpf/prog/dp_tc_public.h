@@ -19,7 +19,7 @@
 #include "bpf/worker/dp_direct.h"
 
 /* What a verdict says: DP_IS_PASS; DP_IS_ROW or DP_IS_BACKEND with *c filled in; or DP_GO: nothing usable, decide here. */
-static __always_inline int dp_verdict_take(const struct dp_verdict *v, struct dp_choice *c)
+static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, struct dp_choice *c)
 {
 	if (v->magic != DP_VERDICT_MAGIC || v->version != DP_VERDICT_VERSION)
 		return DP_GO;
@@ -41,17 +41,17 @@ static __always_inline int dp_verdict_take(const struct dp_verdict *v, struct dp
 }
 
 /* The same of what XDP left. */
-static __always_inline int dp_verdict_get(struct __sk_buff *skb, struct dp_choice *c)
+static __always_inline enum dp_step dp_verdict_get(struct __sk_buff *skb, struct dp_choice *c)
 {
 	struct dp_verdict *v = (void *)(long)skb->data_meta;
 
 	return (void *)(v + 1) > (void *)(long)skb->data ? DP_GO : dp_verdict_take(v, c);
 }
 
-static __always_inline int dp_pub_local(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_end dp_pub_local(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
-	int out;
+	enum dp_step out;
 
 	if (!self)
 		return DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT);
@@ -66,16 +66,16 @@ static __always_inline int dp_pub_local(struct __sk_buff *skb, struct dp_work *w
 	out = dp_deliver_where(skb, w);
 	if (out == DP_IS_ORPHAN)
 		return dp_edge_orphan_end(skb);
-	return out == DP_GO ? dp_deliver(skb) : out;
+	return out == DP_GO ? dp_deliver(skb) : dp_end_of(out);
 }
 
-static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
 {
 	__u32 frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
 	struct dp_host *host = dp_host_get();
 	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
 	struct dp_node *node;
-	int rc;
+	enum dp_reason rc;
 
 	if (!host || !svc)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
@@ -110,33 +110,34 @@ static __always_inline int dp_pub_remote(struct __sk_buff *skb, struct dp_work *
 }
 
 /* `out` and *c: what the verdict says. */
-static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w, int out,
-					  struct dp_choice *c)
+static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w,
+						  enum dp_step out, struct dp_choice *c)
 {
 	struct dp_node *node;
-	int rc;
+	enum dp_step quick;
+	enum dp_reason rc;
 
 	if (out == DP_IS_PASS) {
 		dp_direct(skb, DP_ETH_BYTES);
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	}
-	rc = dp_quick_pub(skb, c, out);
-	if (rc == DP_IS_PASS) {
+	quick = dp_quick_pub(skb, c, out);
+	if (quick == DP_IS_PASS) {
 		dp_direct(skb, DP_ETH_BYTES);
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	}
-	if (rc != DP_GO)
-		return rc;
+	if (quick != DP_GO)
+		return quick;
 	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
-		out = dp_edge(skb, &w->pkt, rc, c, 0, 0);
+		out = dp_edge(skb, &w->pkt, rc, c, DP_BY_TC, 0);
 		if (out == DP_IS_PASS) {
 			dp_direct(skb, DP_ETH_BYTES);
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		}
-		if (out >= 0)
-			out = dp_edge_unserved(skb, &w->pkt, c, out, 0);
-		if (out >= 0)
+		if (dp_is_end(out))
+			out = dp_edge_unserved(skb, &w->pkt, c, out, DP_BY_TC);
+		if (dp_is_end(out))
 			return out;
 		if (out == DP_IS_ORPHAN)
 			dp_choose_self(c);
@@ -151,7 +152,7 @@ static __always_inline int dp_pub_in_told(struct __sk_buff *skb, struct dp_work 
 	return node->flags & DP_NODE_SELF ? dp_pub_local(skb, w) : dp_pub_remote(skb, w);
 }
 
-static __always_inline int dp_pub_in_run(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_choice c = {};

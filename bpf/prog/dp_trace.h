@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/prog/dp_trace.h - asks the live maps what would become of a packet, with the functions that decide for real packets.
  *
- * Never attached: edgefwd runs it by BPF_PROG_TEST_RUN. It changes no counter, no flow and no limit's bucket; what it
- * finds goes to dp_trace_out. It runs in process context, so it keeps off dp_work, which packets of its CPU may write
- * meanwhile. (A look into an LRU table marks the entry as used: that much it does change.)
+ * dp_edge() makes the decision, as it does for XDP. The functions here only describe what that decision was based on.
+ * The program is never attached: edgefwd loads it with a dp_work of its own and runs it by BPF_PROG_TEST_RUN. It changes no counter,
+ * flow or limit, but a lookup in an LRU table marks the entry as used. Its findings go to dp_trace_out.
  */
 #ifndef DP_TRACE_H
 #define DP_TRACE_H
 
 #include "bpf/abi/dp_see_abi.h"
+#include "bpf/edge/dp_edge.h"
 #include "bpf/edge/dp_gate.h"
-#include "bpf/edge/dp_quic.h"
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
@@ -24,6 +24,13 @@ struct {
 	__type(key, __u32);
 	__type(value, struct dp_trace);
 } dp_trace_out SEC(".maps");
+
+static __always_inline struct dp_trace *dp_trace_get(void)
+{
+	__u32 zero = 0;
+
+	return bpf_map_lookup_elem(&dp_trace_out, &zero);
+}
 
 /* Who gets it, now that this is known. */
 static __always_inline void dp_trace_chosen(struct dp_trace *t, const struct dp_choice *c)
@@ -41,14 +48,14 @@ static __always_inline void dp_trace_chosen(struct dp_trace *t, const struct dp_
 	t->node_flags = node->flags;
 }
 
-/* One row: what stands in it and why it can or can't serve. 1 if it can. */
+/* Describes one row. Returns 1 if it can serve. */
+/* Work: none. */
 __noinline int dp_trace_row(__u32 i, __u32 row)
 {
 	struct dp_choice c = {};
 	struct dp_trace_try *at;
 	struct dp_node *node;
-	__u32 zero = 0;
-	struct dp_trace *t = bpf_map_lookup_elem(&dp_trace_out, &zero);
+	struct dp_trace *t = dp_trace_get();
 	int is_usable;
 
 	if (!t)
@@ -64,10 +71,7 @@ __noinline int dp_trace_row(__u32 i, __u32 row)
 	node = dp_node_get(at->node_idx);
 	at->node_state = node ? (__u8)node->state : DP_NODE_DOWN;
 	t->try_count = i + 1;
-	if (!is_usable)
-		return 0;
-	dp_trace_chosen(t, &c);
-	return 1;
+	return is_usable;
 }
 
 /* How it leaves this machine as an edge. */
@@ -89,91 +93,45 @@ static __always_inline __u32 dp_trace_way(struct dp_trace *t)
 	return DP_R_FORWARDED;
 }
 
-/* dp_pick() and dp_pick_row(), step by step. */
-static __always_inline __u32 dp_trace_table(struct dp_trace *t, const struct dp_pkt *p,
-					    const struct dp_svc *svc, const struct dp_self *self)
+/* Describes the packet's row and its substitutes, up to the first that can serve. */
+/* Work: none. */
+__noinline int dp_trace_table(const struct dp_pkt *p, __u32 svc_idx, __u32 last_row)
 {
-	__u64 table = *(volatile __u64 *)&svc->table;
-	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first;
-	struct dp_choice c = {};
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+	struct dp_self *self = dp_self_get();
+	struct dp_trace *t = dp_trace_get();
+	__u32 rows, first;
+	__u64 table;
 
-	if (svc->hash == DP_HASH_PACKET)
-		t->hash = bpf_get_prandom_u32();
-	else
-		t->hash = (__u32)dp_flow_hash(self->seed, svc->hash, p->family, p->src, p->dst,
-					      p->sport_be, p->dport_be, p->l4_proto);
+	if (!p || !svc || !self || !t)
+		return 0;
+	table = *(volatile __u64 *)&svc->table;
+	rows = dp_class_rows(DP_TABLE_CLASS(table));
+	t->hash = dp_packet_hash(p, svc, self);
 	if (!(table & DP_TABLE_VALID) || !rows)
-		return DP_R_NO_BACKEND;
+		return 0;
 	t->steps |= DP_TRACE_TABLE;
 	t->rows = rows;
-	first = dp_row_pick(t->hash, rows);
-	for (__u32 try = 0; try <= DP_SUBST_TRIES; try++) {
-		__u32 row = try ? dp_row_subst(first, try, rows) : first;
-
-		if (dp_trace_row(try, DP_TABLE_OFFSET(table) + row)) {
-			return dp_trace_way(t);
-		}
-	}
-	/* One of them may be suspect, and tried nevertheless. */
-	if (dp_pick_row(svc, t->hash, &c) != DP_IS_ROW)
-		return DP_R_NO_BACKEND;
-	dp_trace_chosen(t, &c);
-	return dp_trace_way(t);
+	/* With hash=packet the first row was random, so only the last one is known. */
+	first = svc->hash == DP_HASH_PACKET ? last_row - DP_TABLE_OFFSET(table)
+					    : dp_row_pick(t->hash, rows);
+	for (__u32 try = 0; try <= DP_SUBST_TRIES; try++)
+		if (dp_trace_row(try, DP_TABLE_OFFSET(table) +
+					      (try ? dp_row_subst(first, try, rows) : first)))
+			break;
+	return 0;
 }
 
-/* What the gate would say now, and what the lists have about the source. */
-static __always_inline __u32 dp_trace_gate(struct dp_trace *t, const struct dp_pkt *p,
-					   const struct dp_svc *svc, const struct dp_ctl *ctl)
+/* Describes the service and its filters. `reason`: why the packet is dropped, or 0. Returns 1 if the gate admitted it. */
+/* Work: none. */
+__noinline int dp_trace_service(const struct dp_pkt *p, __u32 svc_idx, enum dp_reason reason)
 {
-	int reason = dp_gate_ask(p, t->svc_idx, svc);
-
-	t->steps |= DP_TRACE_GATE;
-	if (ctl->flags & DP_CTL_FILTER)
-		t->filter_all = dp_filter_ask(p, 0);
-	if (svc->flags & DP_SVC_FILTER)
-		t->filter_own = dp_filter_ask(p, svc->svc_id);
-	t->gate_reason = reason == DP_GO ? DP_TRACE_PASSES : (__u32)reason;
-	return t->gate_reason;
-}
-
-/* dp_quic_xdp() for the short header that a trace brings, without remembering what it found. 1: that backend gets it. */
-static __always_inline int dp_trace_quic(struct xdp_md *ctx, struct dp_trace *t,
-					 const struct dp_pkt *p, const struct dp_svc *svc)
-{
-	struct dp_quic_key key = {.svc_id = svc->svc_id, .family = p->family};
-	__u8 b[DP_QUIC_SHORT_BYTES] __attribute__((aligned(8)));
-	struct dp_choice c = {};
-	__u32 *idx;
-
-	if (dp_quic_bytes(p) < DP_QUIC_SHORT_BYTES || p->l4_off > DP_OFF_MAX ||
-	    bpf_xdp_load_bytes(ctx, p->l4_off + sizeof(struct udphdr), b, sizeof(b)) ||
-	    (b[0] & DP_QUIC_LONG) || b[DP_QUIC_CID_SHORT_AT] >> 5 != DP_QUIC_CONFIG)
-		return 0;
-	key.server_id = dp_quic_word(b + DP_QUIC_CID_SHORT_AT + DP_QUIC_ID_AT);
-	idx = bpf_map_lookup_elem(&dp_quic, &key);
-	if (!idx)
-		return 0;
-	t->quic_idx = *idx;
-	if (!dp_backend_usable(*idx, &c))
-		return 0;
-	t->steps |= DP_TRACE_BY_ID;
-	dp_trace_chosen(t, &c);
-	return 1;
-}
-
-/* How an edge ends it: the questions of dp_edge(), in its order. */
-static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *t,
-					   const struct dp_pkt *p, const struct dp_vip *vip,
-					   const struct dp_self *self)
-{
+	struct dp_svc *svc = svc_idx ? dp_svc_get(svc_idx) : 0;
+	struct dp_trace *t = dp_trace_get();
 	struct dp_ctl *ctl = dp_ctl_get();
-	struct dp_svc *svc;
-	__u32 reason;
 
-	t->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
-	svc = t->svc_idx ? dp_svc_get(t->svc_idx) : 0;
-	if (!svc || !ctl)
-		return vip->flags & DP_VIP_REJECT ? DP_R_REJECTED : DP_R_NO_SERVICE;
+	if (!p || !svc || !t)
+		return 0;
 	t->steps |= DP_TRACE_SVC;
 	t->svc_flags = svc->flags;
 	t->svc_id = svc->svc_id;
@@ -181,15 +139,47 @@ static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *
 	t->svc_pps = svc->pps;
 	t->svc_source_pps = svc->source_pps;
 	t->svc_syn_pps = svc->syn_pps;
-	if ((svc->flags & DP_SVC_GATE) || (ctl->flags & DP_CTL_FILTER)) {
-		reason = dp_trace_gate(t, p, svc, ctl);
-		if (reason != DP_TRACE_PASSES)
-			return reason;
-	}
-	if ((svc->flags & DP_SVC_QUIC) && dp_trace_quic(ctx, t, p, svc))
-		return dp_trace_way(t);
-	reason = dp_trace_table(t, p, svc, self);
-	return reason == DP_R_NO_BACKEND && dp_is_refused(p, svc) ? DP_R_REJECTED : reason;
+	if (!ctl || (!(svc->flags & DP_SVC_GATE) && !(ctl->flags & DP_CTL_FILTER)))
+		return 1;
+	t->steps |= DP_TRACE_GATE;
+	if (ctl->flags & DP_CTL_FILTER)
+		t->filter_all = dp_filter_ask(p, 0);
+	if (svc->flags & DP_SVC_FILTER)
+		t->filter_own = dp_filter_ask(p, svc->svc_id);
+	t->gate_reason = reason && reason != DP_R_NO_BACKEND ? reason : DP_TRACE_PASSES;
+	return t->gate_reason == DP_TRACE_PASSES;
+}
+
+/* Global, as are the functions above: together they have more paths than the verifier of Linux 6.1 walks. */
+/* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
+__noinline enum dp_step dp_trace_decide(struct xdp_md *ctx, const struct dp_pkt *p,
+					struct dp_choice *c)
+{
+	return p && c ? dp_edge(ctx, p, 0, c, DP_BY_TRACE, 1) : DP_STOP(DP_R_BAD_PACKET, XDP_DROP);
+}
+
+/* Returns the reason under which an edge would count the packet. */
+static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *t,
+					   const struct dp_pkt *p)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_choice c = {};
+	enum dp_step out = dp_trace_decide(ctx, p, &c);
+	enum dp_reason reason = dp_is_end(out) ? DP_OUT_REASON(out) : 0;
+
+	t->svc_idx = c.svc_idx;
+	if (!w || !dp_trace_service(p, c.svc_idx, reason))
+		return reason;
+	if (t->svc_flags & DP_SVC_QUIC)
+		t->quic_idx = w->choice.backend_idx;
+	if (out == DP_IS_BACKEND)
+		t->steps |= DP_TRACE_BY_ID;
+	else
+		dp_trace_table(p, c.svc_idx, c.row);
+	if (reason)
+		return DP_OUT_REASON(dp_edge_unserved(ctx, p, &c, out, DP_BY_TRACE));
+	dp_trace_chosen(t, &c);
+	return dp_trace_way(t);
 }
 
 /* What this node's flow tables know of it, and which backend here it would reach. */
@@ -212,7 +202,7 @@ static __always_inline void dp_trace_flows(struct dp_trace *t, const struct dp_p
 		t->flow_away_idx = f->away_idx;
 		t->flow_idle_s = dp_now_s() - f->seen_s;
 		t->flow_cport = bpf_ntohs(f->cport_be);
-		if (!f->away_idx)
+		if (!dp_flow_is_away(f))
 			l = dp_local_get(f->slot);
 		if (l && l->use_count != f->use_count)
 			l = 0;
@@ -237,13 +227,11 @@ int dp_trace(struct xdp_md *ctx)
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct dp_self *self = dp_self_get();
 	struct ethhdr *eth = data;
-	struct dp_trace *t;
+	struct dp_trace *t = dp_trace_get();
 	struct dp_vip *vip;
 	struct dp_pkt p;
-	__u32 zero = 0;
-	int rc;
+	enum dp_reason rc;
 
-	t = bpf_map_lookup_elem(&dp_trace_out, &zero);
 	if (!t || !self || (void *)(eth + 1) > end)
 		return XDP_ABORTED;
 	__builtin_memset(t, 0, sizeof(*t));
@@ -251,21 +239,17 @@ int dp_trace(struct xdp_md *ctx)
 	t->self_idx = self->node_idx;
 	rc = dp_parse(data, end, sizeof(*eth), eth->h_proto, &p);
 	if (rc) {
-		t->reason = (__u32)rc;
+		t->reason = rc;
 		return XDP_DROP;
 	}
 	t->steps = DP_TRACE_PARSED;
+	if (self->ready)
+		t->steps |= DP_TRACE_READY;
 	vip = dp_vip_find(p.dst);
 	if (vip) {
 		t->steps |= DP_TRACE_VIP;
 		t->vip_flags = vip->flags;
-		t->reason = DP_R_NOT_READY;
-		if (self->ready) {
-			t->steps |= DP_TRACE_READY;
-			t->reason = dp_trace_edge(ctx, t, &p, vip, self);
-		}
-	} else if (self->ready) {
-		t->steps |= DP_TRACE_READY;
+		t->reason = dp_trace_edge(ctx, t, &p);
 	}
 	if (dp_vip_find(p.src))
 		t->steps |= DP_TRACE_FROM_VIP;

@@ -23,7 +23,8 @@ static __always_inline int dp_xdp_has_room(struct xdp_md *ctx)
 	return dp_has_meta && (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
 }
 
-static __always_inline int dp_xdp_pass(struct xdp_md *ctx, int kind, const struct dp_choice *c)
+static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step kind,
+					       const struct dp_choice *c)
 {
 	struct dp_verdict *v;
 
@@ -45,14 +46,15 @@ static __always_inline int dp_xdp_pass(struct xdp_md *ctx, int kind, const struc
 	return DP_OUT(kind == DP_IS_PASS ? DP_R_XDP_PASS : DP_R_FORWARD_CHOSEN, XDP_PASS);
 }
 
-static __always_inline int dp_xdp_run(struct xdp_md *ctx)
+static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
 	struct dp_choice c = {};
 	struct dp_pkt p = {};
 	__u32 is_dry = !dp_xdp_has_room(ctx);
-	int rc, out;
+	enum dp_reason rc;
+	enum dp_step out;
 
 	if ((void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
@@ -60,20 +62,21 @@ static __always_inline int dp_xdp_run(struct xdp_md *ctx)
 	if (dp_mesh_l2) {
 		out = dp_quick_fabric(ctx, &p);
 		if (out != DP_GO)
-			return out == DP_IS_PASS ? dp_xdp_pass(ctx, out, &c) : out;
+			return out == DP_IS_PASS ? dp_xdp_pass(ctx, out, &c) : dp_end_of(out);
 	}
 	rc = p.has_addrs ? 0 : dp_parse_xdp(ctx, &p);
-	out = dp_edge(ctx, &p, rc, &c, 1, is_dry);
-	if (out >= 0)
-		return dp_edge_unserved(ctx, &p, &c, out, 1);
+	out = dp_edge(ctx, &p, rc, &c, DP_BY_XDP, is_dry);
+	if (dp_is_end(out))
+		return dp_edge_unserved(ctx, &p, &c, out, DP_BY_XDP);
 	if (out == DP_IS_PASS)
 		return dp_xdp_pass(ctx, out, &c);
 	if (!is_dry)
 		dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
 	if (dp_mesh_l2 && dp_edge_show(&p, &c)) {
-		rc = dp_fabric_out(ctx, is_dry);
-		if (rc != DP_GO)
-			return rc;
+		enum dp_step sent = dp_fabric_out(ctx, is_dry);
+
+		if (sent != DP_GO)
+			return sent;
 	}
 	if (is_dry)
 		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);

@@ -97,7 +97,8 @@ static __always_inline int dp_fabric_strip(struct xdp_md *ctx, const struct dp_w
 }
 
 /* Worker: the bare packet and a verdict go to TC, which has the flow table and rewrites. */
-__noinline int dp_fabric_in(struct xdp_md *ctx)
+/* Work: reads tunnel. */
+__noinline enum dp_step dp_fabric_in(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_verdict *v;
@@ -120,13 +121,14 @@ __noinline int dp_fabric_in(struct xdp_md *ctx)
 	__builtin_memcpy(&eth, (void *)(long)ctx->data, sizeof(eth));
 	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
-		return DP_OUT(DP_R_ENCAP_FAILED, XDP_DROP);
-	return DP_OUT(DP_R_FABRIC_IN, XDP_PASS);
+		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
+	return DP_STOP(DP_R_FABRIC_IN, XDP_PASS);
 }
 
 /* Edge: a worker's reply, straight out of the uplink. DP_GO where that can't be done here: the reply of no service, a
  * machine that doesn't forward on the mesh interface (the kernel tells programs no next hop then), a neighbour unknown. */
-__noinline int dp_fabric_reply(struct xdp_md *ctx)
+/* Work: reads pkt, tunnel. */
+__noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
@@ -158,17 +160,17 @@ __noinline int dp_fabric_reply(struct xdp_md *ctx)
 	__builtin_memcpy(eth.h_source, fib.smac, sizeof(eth.h_source));
 	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
-		return DP_OUT(DP_R_ENCAP_FAILED, XDP_DROP);
+		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	if (fib.ifindex == ctx->ingress_ifindex)
-		return DP_OUT(DP_R_FABRIC_REPLY, XDP_TX);
-	return DP_OUT(DP_R_FABRIC_REPLY, bpf_redirect(fib.ifindex, 0));
+		return DP_STOP(DP_R_FABRIC_REPLY, XDP_TX);
+	return DP_STOP(DP_R_FABRIC_REPLY, bpf_redirect(fib.ifindex, 0));
 }
 
-static __always_inline int dp_xdp_mesh_run(struct xdp_md *ctx)
+static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	int out = DP_GO;
+	enum dp_step out = DP_GO;
 
 	if (!dp_mesh_l2 || !w || !host || !(host->flags & DP_HOST_FABRIC))
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
@@ -178,7 +180,7 @@ static __always_inline int dp_xdp_mesh_run(struct xdp_md *ctx)
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)
 			out = dp_fabric_reply(ctx);
 	}
-	return out == DP_GO ? DP_OUT(DP_R_XDP_PASS, XDP_PASS) : out;
+	return out == DP_GO ? DP_OUT(DP_R_XDP_PASS, XDP_PASS) : dp_end_of(out);
 }
 
 /* A packet whose tunnel dp_fabric_in() took off: 1 with dp_work.tunnel filled in. */

@@ -14,6 +14,8 @@
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_young.h"
 
+#define DP_AFFINITY_HERE (~0u)
+
 enum dp_affinity_event {
 	DP_AFFINITY_NEW,    /* a packet of a UDP flow that is not assured */
 	DP_AFFINITY_USED,   /* a packet of an assured flow */
@@ -91,6 +93,7 @@ static __always_inline void dp_affinity_count(struct dp_affinity *a, const struc
 }
 
 /* Records an event of the flow dp_work.rev_key, which lives on the backend in `slot`. */
+/* Work: reads rev_key; changes affinity, affinity_key. */
 __noinline int dp_affinity_note(__u32 slot, __u32 event)
 {
 	struct dp_local *l = dp_local_get(slot);
@@ -123,6 +126,7 @@ __noinline int dp_affinity_note(__u32 slot, __u32 event)
 }
 
 /* Records that the flow of dp_work.pkt, of choice.svc_idx, is relayed to that node. */
+/* Work: reads choice, pkt; changes affinity, affinity_key. */
 __noinline int dp_affinity_relay(__u32 node_idx)
 {
 	struct dp_work *w = dp_work_get();
@@ -142,9 +146,10 @@ __noinline int dp_affinity_relay(__u32 node_idx)
 	return 0;
 }
 
-/* Where the client of dp_work.pkt has flows of choice.svc_idx. DP_IS_BACKEND: on the backend in
+/* Where the client of dp_work.pkt has flows of choice.svc_idx. DP_AFFINITY_HERE: on the backend in
  * hop.slot, which is set. Else the node to which they are relayed, 0 = none is known. */
-__noinline int dp_affinity_where(void)
+/* Work: reads choice, pkt; changes affinity_key, hop. */
+__noinline __u32 dp_affinity_where(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_svc *svc = w ? dp_affinity_svc(w->choice.svc_idx) : 0;
@@ -156,12 +161,12 @@ __noinline int dp_affinity_where(void)
 	if (!a)
 		return 0;
 	if (a->away_idx)
-		return dp_affinity_is_due(a) ? (int)(a->away_idx % DP_NODE_MAX) : 0;
+		return dp_affinity_is_due(a) ? a->away_idx % DP_NODE_MAX : 0;
 	l = dp_local_get(a->slot);
 	if (!l || l->svc_idx != w->choice.svc_idx || !dp_affinity_holds(a, svc))
 		return 0;
 	w->hop.slot = a->slot;
-	return DP_IS_BACKEND;
+	return DP_AFFINITY_HERE;
 }
 
 #endif

@@ -23,7 +23,7 @@ static __always_inline void dp_fwd_key_back(struct dp_work *w)
 /* Is this the forward entry that belongs to the reverse one? The client may have begun anew elsewhere. */
 static __always_inline int dp_fwd_is_of(const struct dp_flow_fwd *f, const struct dp_work *w)
 {
-	return !f->away_idx && f->slot == w->rev.slot && f->use_count == w->rev.use_count &&
+	return !dp_flow_is_away(f) && f->slot == w->rev.slot && f->use_count == w->rev.use_count &&
 	       f->cport_be == w->rev_key.cport_be;
 }
 
@@ -59,6 +59,7 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 }
 
 /* The assured connection dp_work.rev_key has ended: moves its entries to dp_young. */
+/* Work: reads rev_key; changes affinity, affinity_key, fwd, fwd_key, rev. */
 __noinline int dp_flow_retire(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -82,6 +83,7 @@ __noinline int dp_flow_retire(void)
 }
 
 /* Once a second of the flow dp_work.rev_key, and when its state changes. Its entries may move. */
+/* Work: reads rev_key; changes affinity, affinity_key, fwd, fwd_key, rev. */
 __noinline int dp_flow_tick(__u32 slot, __u32 state, __u32 is_assured)
 {
 	struct dp_work *w = dp_work_get();

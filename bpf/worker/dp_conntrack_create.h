@@ -113,7 +113,7 @@ static __noinline int dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r
 
 /* Claims a reverse key for a new flow; hop.cport_be says which. Nobody's key first, then that of a flow that is over.
  * 0 or the reason to drop. */
-static __noinline int dp_rev_claim(struct dp_work *w)
+static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->hop.slot);
 	__u32 proto = w->pkt.l4_proto;
@@ -191,7 +191,7 @@ static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct d
 }
 
 /* Which backend here takes a new flow of choice.svc_idx: the token's, else our own choice. hop.slot and 0, or the reason. */
-static __always_inline int dp_flow_slot(struct dp_work *w)
+static __always_inline enum dp_reason dp_flow_slot(struct dp_work *w)
 {
 	__u32 token = DP_GRE_KEY_TOKEN(w->tunnel.key), svc_idx = w->choice.svc_idx, own;
 	struct dp_local *l;
@@ -212,10 +212,10 @@ static __always_inline int dp_flow_slot(struct dp_work *w)
 	return dp_local_is_family(l, w->pkt.family) ? 0 : DP_R_FAMILY_MISMATCH;
 }
 
-static __always_inline int dp_flow_new(struct dp_work *w)
+static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 {
 	struct dp_local *l = dp_local_get(w->hop.slot);
-	int rc;
+	enum dp_reason rc;
 
 	if (!l)
 		return DP_R_TOKEN_UNKNOWN;

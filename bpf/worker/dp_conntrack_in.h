@@ -53,19 +53,21 @@ static __always_inline int dp_flow_may_adopt(const struct dp_work *w)
 
 /* Decides where a packet without an entry goes. DP_GO: its flow begins on the backend in hop.slot;
  * DP_IS_HOP; DP_IS_ORPHAN: no backend takes it; or the end. */
-__noinline int dp_flow_place(__u32 is_searched)
+/* Work: reads fwd_key, pkt; changes affinity_key, choice, fwd, hop, search, tunnel, wrap. */
+__noinline enum dp_step dp_flow_place(__u32 is_searched)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 is_client_here, away_idx;
-	int rc, where = 0, out;
+	__u32 is_client_here, away_idx, where = 0;
+	enum dp_reason rc;
+	enum dp_step out;
 
 	if (!w)
-		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+		return DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	dp_flow_service(w);
 	if (!dp_is_midstream(&w->pkt))
 		where = dp_affinity_where();
-	is_client_here = where == DP_IS_BACKEND;
-	away_idx = is_client_here ? 0 : (__u32)where;
+	is_client_here = where == DP_AFFINITY_HERE;
+	away_idx = is_client_here ? 0 : where;
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
 		return is_client_here ? DP_GO : dp_search_answer(away_idx);
 	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
@@ -88,23 +90,24 @@ __noinline int dp_flow_place(__u32 is_searched)
 		return DP_IS_ORPHAN;
 	if (rc == DP_R_TOKEN_UNKNOWN)
 		return dp_second_miss();
-	return DP_OUT(rc ? (__u32)rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
+	return DP_STOP(rc ? rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
 }
 
 /* `is_searched`: the other workers have been asked for the flow. */
-static __always_inline int dp_flow_begin(struct dp_work *w, __u32 is_searched)
+static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_searched)
 {
-	int rc;
+	enum dp_step out;
+	enum dp_reason rc;
 
 	/* Answers to it would be taken for a client's packets. */
 	if (dp_vip_find(w->pkt.src))
-		return DP_OUT(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
-	rc = dp_flow_place(is_searched);
-	if (rc != DP_GO)
-		return rc;
+		return DP_STOP(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
+	out = dp_flow_place(is_searched);
+	if (out != DP_GO)
+		return out;
 	rc = dp_flow_new(w);
 	if (rc)
-		return DP_OUT(rc, TC_ACT_SHOT);
+		return DP_STOP(rc, TC_ACT_SHOT);
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		(void)dp_affinity_note(w->hop.slot, DP_AFFINITY_NEW);
 	return DP_GO;
@@ -117,7 +120,7 @@ static __noinline void dp_flow_forget(struct dp_work *w, struct dp_flow_fwd *f)
 	struct dp_flow_rev *r;
 	__u32 is_assured;
 
-	if (!f->away_idx && dp_slot_is(l, f->use_count)) {
+	if (!dp_flow_is_away(f) && dp_slot_is(l, f->use_count)) {
 		w->hop.cport_be = f->cport_be;
 		w->hop.bport_be = dp_backend_port(&w->pkt, l);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
@@ -152,10 +155,10 @@ static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_
 /* Where the row names a previous owner, a UDP flow that was silent here may live there under the
  * same ports: it went there while this node was suspect or cut off, or is a new one. Then the entry says that
  * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
-static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f, __u32 svc_idx,
-					 __u32 now_s)
+static __always_inline enum dp_step dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f,
+						  __u32 svc_idx, __u32 now_s)
 {
-	int out;
+	enum dp_step out;
 
 	if (w->pkt.l4_proto == IPPROTO_TCP || !w->tunnel.seq || dp_second_marks(w) ||
 	    (__s32)(now_s - f->seen_s) <= DP_DOUBT_S)
@@ -173,6 +176,7 @@ static __always_inline int dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *
 /* The connection of dp_work.hop has closed, and its client has been silent since `seen_s`. May the
  * packet belong to a later connection with the same ports, on another worker? Not while the backend
  * is sending its last data. */
+/* Work: reads hop, pkt, tunnel; changes rev_key. */
 __noinline int dp_flow_is_superseded(__u32 seen_s)
 {
 	struct dp_work *w = dp_work_get();
@@ -191,33 +195,33 @@ __noinline int dp_flow_is_superseded(__u32 seen_s)
 	return !r || dp_ago_s(r->seen_s) > DP_DOUBT_S;
 }
 
-/* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, or DP_IS_PASS: it doesn't count; or the end. */
-static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
-					struct dp_flow_fwd *f, __u32 is_assured)
+/* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, or DP_IS_STALE: it doesn't count; or the end. */
+static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
+						 struct dp_flow_fwd *f, __u32 is_assured)
 {
 	__u32 now_s = dp_now_s(), state;
 	struct dp_local *l = dp_local_get(f->slot);
-	int out;
+	enum dp_step out;
 
 	if (!dp_slot_serves(l, f->use_count))
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	if ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt))
-		return DP_IS_PASS; /* the client's port is used again */
+		return DP_IS_STALE; /* the client's port is used again */
 	if (!is_assured && dp_is_syn(&w->pkt) && dp_slot_is_dead(l))
-		return DP_IS_PASS; /* a repeated SYN is a new connection still */
+		return DP_IS_STALE; /* a repeated SYN is a new connection still */
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
 	if ((f->state & DP_FLOW_CLOSING) && dp_flow_is_superseded(f->seen_s))
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	state = dp_flow_state_next(f->state, &w->pkt, 0);
 	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
 	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
 	    dp_second_marks(w)) {
 		if (dp_slot_sheds(l, w->pkt.l4_proto) || dp_flow_is_silent(w, f, is_assured))
-			return DP_IS_PASS;
+			return DP_IS_STALE;
 		if (w->pkt.l4_proto != IPPROTO_TCP && dp_slot_has_changed(f->slot, f->seen_s))
-			return DP_IS_PASS;
+			return DP_IS_STALE;
 		out = dp_flow_doubt(w, f, l->svc_idx, now_s);
 		if (out != DP_GO)
 			return out;
@@ -225,11 +229,11 @@ static __always_inline int dp_flow_here(struct __sk_buff *skb, struct dp_work *w
 		f->seen_s = now_s;
 		f->state = state;
 		if (dp_rev_keep(w, is_assured, state))
-			return DP_IS_PASS;
+			return DP_IS_STALE;
 		(void)dp_flow_tick(w->hop.slot, state, is_assured);
 	} else if (!is_assured && (state & DP_FLOW_ANSWERED) && dp_rev_keep(w, 0, state)) {
 		/* A port's next question, however soon: the two entries are evicted one by one. */
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	}
 	/* Last, for the entry moves. */
 	if (!is_assured && dp_flow_may_prove(&w->pkt, state))
@@ -244,16 +248,16 @@ static __always_inline int dp_flow_away_counts(const struct dp_work *w, const st
 	       !dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1);
 }
 
-/* An own entry in doubt: DP_IS_HOP; DP_IS_PASS: the doubt is over and the entry serves; or the end. */
-static __always_inline int dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd *f)
+/* An own entry in doubt: DP_IS_HOP; DP_IS_STALE: the doubt is over and the entry serves; or the end. */
+static __always_inline enum dp_step dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd *f)
 {
 	__u32 marks = dp_second_marks(w);
 
 	if (!dp_flow_away_counts(w, f) || (marks & DP_GRE_F_FINAL) || dp_is_syn(&w->pkt))
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	/* If the sender is in doubt as well, its entry is the newer one. */
 	if (marks && f->away_idx == w->tunnel.from_idx)
-		return dp_second_is_search(w) ? DP_IS_PASS : dp_hop_back(w);
+		return dp_second_is_search(w) ? DP_IS_STALE : dp_hop_back(w);
 	f->edge_idx = w->tunnel.edge_idx;
 	if (f->seen_s != dp_now_s())
 		(void)dp_affinity_relay(f->away_idx);
@@ -263,15 +267,16 @@ static __always_inline int dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd
 	return dp_hop_to(w, f->away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
-/* A note: DP_IS_HOP; DP_IS_PASS: it does not count; DP_GO: no worker has the flow; or the end. */
-static __always_inline int dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *f, __u32 is_assured)
+/* A note: DP_IS_HOP; DP_IS_STALE: it does not count; DP_GO: no worker has the flow; or the end. */
+static __always_inline enum dp_step dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *f,
+						  __u32 is_assured)
 {
 	__u32 marks = dp_second_marks(w), away_idx;
 
 	/* A SYN belongs to the note only when it comes back from a search for its client. */
 	if (dp_is_syn(&w->pkt) &&
 	    (!(marks & DP_GRE_F_FINAL) || !dp_affinity_svc(w->choice.svc_idx)))
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	if (marks == DP_GRE_F_SECOND) {
 		away_idx = dp_flow_away_counts(w, f) ? f->away_idx : 0;
 		if (dp_second_is_search(w) || dp_second_is_doubt(w) || !away_idx ||
@@ -282,12 +287,13 @@ static __always_inline int dp_flow_noted(struct dp_work *w, struct dp_flow_fwd *
 		return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 	}
 	if (dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1))
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	return dp_search_follow(w, dp_flow_note_of(f), is_assured);
 }
 
 /* The entry of dp_work.fwd_key names another node. The result is that of the two functions above. */
-__noinline int dp_flow_away(void)
+/* Work: reads fwd_key, pkt; changes affinity, affinity_key, choice, hop, search, tunnel, wrap. */
+__noinline enum dp_step dp_flow_away(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
@@ -295,40 +301,41 @@ __noinline int dp_flow_away(void)
 
 	f = w ? dp_fwd_find(&w->fwd_key, &is_assured) : 0;
 	if (!f)
-		return DP_IS_PASS;
+		return DP_IS_STALE;
 	dp_flow_service(
 		w); /* its policies say for how long, and whether a suspect node may have it */
-	return f->cport_be ? dp_flow_doubted(w, f) : dp_flow_noted(w, f, is_assured);
+	return dp_flow_is_in_doubt(f) ? dp_flow_doubted(w, f) : dp_flow_noted(w, f, is_assured);
 }
 
 /* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
  * DP_IS_HOP: dp_work.wrap says where it goes; DP_IS_ORPHAN: no backend takes it; else how the program ends. */
-__noinline int dp_flow_in(struct __sk_buff *skb)
+/* Work: reads pkt; changes affinity, affinity_key, choice, fwd, fwd_key, hop, rev, rev_key, search, tunnel, wrap. */
+__noinline enum dp_step dp_flow_in(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
 	__u32 is_assured, is_searched = 0;
-	int out;
+	enum dp_step out;
 
 	if (!w)
-		return DP_OUT(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
+		return DP_STOP(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
 	dp_fwd_key(&w->pkt, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &is_assured);
-	out = DP_IS_PASS;
-	if (f && f->away_idx) {
+	out = DP_IS_STALE;
+	if (f && dp_flow_is_away(f)) {
 		out = dp_flow_away();
 		is_searched = out == DP_GO;
 		if (is_searched)
-			out = DP_IS_PASS;
+			out = DP_IS_STALE;
 		/* In doubt no longer. Meanwhile its way back was left as it was. */
-		if (out == DP_IS_PASS && f->cport_be) {
+		if (out == DP_IS_STALE && dp_flow_is_in_doubt(f)) {
 			f->away_idx = 0;
 			f->edge_idx = 0;
 		}
 	}
-	if (f && out == DP_IS_PASS && !f->away_idx)
+	if (f && out == DP_IS_STALE && !dp_flow_is_away(f))
 		out = dp_flow_here(skb, w, f, is_assured);
-	if (out != DP_IS_PASS)
+	if (out != DP_IS_STALE)
 		return out;
 	if (f)
 		dp_flow_forget(w, f);

@@ -25,8 +25,8 @@ static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of
 	return dp_frag_reason(&w->pkt, w->path.is_mesh ? of_worker : DP_R_LOCAL_DELIVERED);
 }
 
-static __always_inline int dp_deliver_bridge(struct __sk_buff *skb, const struct dp_work *w,
-					     __u32 ifindex)
+static __always_inline enum dp_end dp_deliver_bridge(struct __sk_buff *skb, const struct dp_work *w,
+						     __u32 ifindex)
 {
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_BRIDGE);
 
@@ -45,8 +45,8 @@ static __always_inline int dp_client_is_mesh(const struct dp_work *w)
 	return edge && dp_addr_same(edge->addr, w->pkt.src);
 }
 
-static __always_inline int dp_deliver_host(struct __sk_buff *skb, const struct dp_work *w,
-					   const struct dp_host *host)
+static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const struct dp_work *w,
+						   const struct dp_host *host)
 {
 	__u32 ifindex = w->pkt.family == 4 ? host->deliver_ifindex4 : host->deliver_ifindex6;
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_HOST);
@@ -59,8 +59,9 @@ static __always_inline int dp_deliver_host(struct __sk_buff *skb, const struct d
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 
-static __always_inline int dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
-					      const struct dp_local *l, const struct dp_host *host)
+static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
+						       const struct dp_local *l,
+						       const struct dp_host *host)
 {
 	__u32 overhead = w->path.mss_overhead;
 
@@ -71,20 +72,21 @@ static __always_inline int dp_deliver_rewrite(struct __sk_buff *skb, struct dp_w
 	w->nat.dport_be = w->hop.bport_be;
 	w->nat.is_src = 0;
 	if (dp_nat(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
 	if (dp_clamp_syn(skb, &w->pkt, overhead ? host->mesh_mtu : host->uplink_mtu, overhead))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	return DP_GO;
 }
 
 /* Rewrites VIP:port to the backend's (dp_work.hop) and sends the packet there. Offsets in dp_work.pkt are those of now. */
-__noinline int dp_deliver(struct __sk_buff *skb)
+/* Work: reads embed, hop, path, tunnel; changes nat, pkt. */
+__noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
-	int out;
+	enum dp_step out;
 
 	if (!w || !host)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
@@ -104,28 +106,30 @@ __noinline int dp_deliver(struct __sk_buff *skb)
 
 /* Which backend here gets dp_work.pkt? DP_GO with dp_work.hop filled in; DP_IS_ORPHAN: none does; or how the program
  * ends, also on the way to another node. */
-static __always_inline int dp_deliver_where(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, struct dp_work *w)
 {
-	int out, rc;
+	enum dp_step out;
+	int rc;
 
 	w->hop.node_idx = 0;
 	w->hop.is_direct = 0;
 	w->hop.reason = 0;
 	rc = dp_second_edge(w);
 	if (rc < 0 || (rc && dp_search_told()))
-		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
 	if (w->pkt.frag == DP_FRAG_LATER) {
 		out = dp_frag_worker_in(skb);
 	} else if (dp_is_icmp(&w->pkt)) {
-		out = w->pkt.frag ? DP_OUT(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
+		out = w->pkt.frag ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
 		out = dp_flow_in(skb);
-		if (out < 0 && out != DP_IS_ORPHAN && w->pkt.frag) {
-			rc = dp_frag_worker_in(skb);
-			out = rc == DP_GO ? out : rc;
+		if (!dp_is_end(out) && out != DP_IS_ORPHAN && w->pkt.frag) {
+			enum dp_step noted = dp_frag_worker_in(skb);
+
+			out = noted == DP_GO ? out : noted;
 		}
 	}
-	return out == DP_IS_HOP ? dp_second_send(skb) : out;
+	return out == DP_IS_HOP ? dp_stop(dp_second_send(skb)) : out;
 }
 
 #endif

@@ -109,6 +109,7 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 }
 
 /* Is dp_work.pkt a client's, to this machine? From a VIP comes what dp_own.h has put here. Global: the verifier walks it once. */
+/* Work: reads pkt. */
 __noinline int dp_direct_is_here(__u32 slot)
 {
 	struct dp_local *l = dp_local_get(slot);
@@ -131,6 +132,7 @@ static __always_inline void dp_direct_look(struct __sk_buff *skb, struct dp_work
 }
 
 /* A packet behind l2 bytes that is not for a VIP, on its way into this machine. */
+/* Work: changes fwd, fwd_key, hop, nat, pkt, rev, rev_key, tunnel. */
 __noinline int dp_direct_in(struct __sk_buff *skb, __u32 l2, __u32 at)
 {
 	struct dp_work *w = dp_work_get();
@@ -185,7 +187,8 @@ static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 }
 
 /* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */
-__noinline int dp_direct_back(struct __sk_buff *skb)
+/* Work: reads back; changes nat, pkt. */
+__noinline enum dp_end dp_direct_back(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 

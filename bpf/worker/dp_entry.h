@@ -48,9 +48,20 @@ static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_
 	return r ? r : dp_young_find(key, DP_YOUNG_REV);
 }
 
+/* The flow is thought to be on the node away_idx. The entry is then either this worker's own, in doubt, or a note. */
+static __always_inline int dp_flow_is_away(const struct dp_flow_fwd *f)
+{
+	return f->away_idx != 0;
+}
+
+static __always_inline int dp_flow_is_in_doubt(const struct dp_flow_fwd *f)
+{
+	return dp_flow_is_away(f) && f->cport_be;
+}
+
 static __always_inline int dp_flow_is_note(const struct dp_flow_fwd *f)
 {
-	return f->away_idx && !f->cport_be;
+	return dp_flow_is_away(f) && !f->cport_be;
 }
 
 static __always_inline struct dp_flow_note *dp_flow_note_of(struct dp_flow_fwd *f)

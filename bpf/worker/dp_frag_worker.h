@@ -9,37 +9,39 @@
 
 /* Edge -> worker, a fragment in dp_work.pkt, first or later; before the tunnel comes off. DP_GO: dp_work.hop is filled in.
  * A first one has been through the flow table when this is called (dp_work.hop). */
-__noinline int dp_frag_worker_in(struct __sk_buff *skb)
+/* Work: reads tunnel; changes frag, frag_key, hop, pkt, wrap. */
+__noinline enum dp_step dp_frag_worker_in(struct __sk_buff *skb)
 {
 	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
 	struct dp_local *l;
-	__u32 reason;
+	enum dp_reason reason;
 
 	if (!w)
-		return DP_OUT(DP_R_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT);
 	if (w->pkt.frag == DP_FRAG_FIRST) {
 		__builtin_memset(&w->frag, 0, sizeof(w->frag));
 		w->frag.slot = w->hop.slot;
 		w->frag.node_idx = w->hop.node_idx;
-		return dp_frag_put(w, DP_FRAG_WORKER_IN) ? DP_OUT(DP_R_FRAGMENT, TC_ACT_SHOT)
+		return dp_frag_put(w, DP_FRAG_WORKER_IN) ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT)
 							 : DP_GO;
 	}
 	reason = dp_frag_follow(w, DP_FRAG_WORKER_IN, &f);
 	if (reason || !f)
-		return DP_OUT(reason, TC_ACT_SHOT);
+		return DP_STOP(reason, TC_ACT_SHOT);
 	if (f->node_idx)
 		return dp_second_frag(w, f->node_idx);
 	/* A slot rests for minutes before it is another backend's. */
 	l = dp_local_get(f->slot);
 	if (!l || !l->live)
-		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+		return DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	w->hop.slot = f->slot;
 	return DP_GO;
 }
 
 /* Backend ->, a first fragment whose way back is in dp_work.back: remember it. Not 0: drop it. */
+/* Work: reads back, pkt; changes frag, frag_key. */
 __noinline int dp_frag_worker_note(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -55,7 +57,8 @@ __noinline int dp_frag_worker_note(void)
 
 /* Backend or this machine ->, a first fragment that is no reply: nor is what follows it, though it bear the id of an
  * earlier reply. DP_IS_PASS. */
-__noinline int dp_frag_worker_other(void)
+/* Work: reads pkt; changes frag_key. */
+__noinline enum dp_step dp_frag_worker_other(void)
 {
 	struct dp_work *w = dp_work_get();
 
@@ -68,22 +71,23 @@ __noinline int dp_frag_worker_other(void)
 
 /* Backend ->, a later fragment in dp_work.pkt: DP_GO with dp_work.back filled in; DP_IS_PASS: not of a reply that we know;
  * or the end. */
-__noinline int dp_frag_worker_out(struct __sk_buff *skb)
+/* Work: changes back, frag_key, pkt. */
+__noinline enum dp_step dp_frag_worker_out(struct __sk_buff *skb)
 {
 	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
-	__u32 reason;
+	enum dp_reason reason;
 
 	if (!w)
-		return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	reason = dp_frag_follow(w, DP_FRAG_WORKER_OUT, &f);
 	if (reason == DP_R_FRAG_NO_FIRST)
 		return DP_IS_PASS;
 	if (reason || !f)
-		return DP_OUT(reason, TC_ACT_SHOT);
+		return DP_STOP(reason, TC_ACT_SHOT);
 	if (f->drop)
-		return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	dp_addr_copy(w->back.vip, f->vip);
 	w->back.vport_be = 0;
 	w->back.cport_be = 0;

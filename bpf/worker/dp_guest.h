@@ -48,6 +48,7 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 }
 
 /* A packet on its way to a guest, on a port where one has a backend. */
+/* Work: changes fwd, fwd_key, hop, nat, pkt, rev, rev_key, tunnel. */
 __noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
 {
 	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at),

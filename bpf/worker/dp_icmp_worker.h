@@ -15,9 +15,9 @@
 #include "bpf/worker/dp_signal.h"
 
 /* The UDP flow is not here: once on to where it is, or where it was before its row changed hands. DP_IS_HOP, or the end. */
-static __always_inline int dp_icmp_hop(struct dp_work *w, __u32 away_idx)
+static __always_inline enum dp_step dp_icmp_hop(struct dp_work *w, __u32 away_idx)
 {
-	const int dropped = DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+	const enum dp_step dropped = DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
 	struct dp_vip *vip;
 
 	if (dp_second_marks(w))
@@ -38,15 +38,16 @@ static __always_inline int dp_icmp_hop(struct dp_work *w, __u32 away_idx)
 /* The error is about a connection that is not here (dp_work.fwd_key). It goes the way of that
  * connection's own packets: a client that gets no data sends none, so no search may be under way.
  * DP_IS_HOP, or the end. */
-__noinline int dp_icmp_search(void)
+/* Work: reads embed, fwd_key, tunnel; changes affinity, affinity_key, choice, error, fwd, hop, pkt, search, wrap. */
+__noinline enum dp_step dp_icmp_search(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
 	__u32 is_assured;
-	int out = DP_GO;
+	enum dp_step out = DP_GO;
 
 	if (!w)
-		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
 		return dp_hop_back(w);
 	w->error = w->pkt;
@@ -62,12 +63,13 @@ __noinline int dp_icmp_search(void)
 		out = dp_search_begin(0);
 	}
 	w->pkt = w->error;
-	return out == DP_GO ? DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT) : out;
+	return out == DP_GO ? DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT) : out;
 }
 
 /* Edge -> worker, about a reply; the tunnel is still on. Finds its flow: DP_GO with dp_work.hop filled in, DP_IS_HOP: it is
  * elsewhere; or the end. */
-__noinline int dp_icmp_worker_in(struct __sk_buff *skb)
+/* Work: reads tunnel; changes affinity, affinity_key, choice, embed, error, fwd, fwd_key, hop, pkt, search, wrap. */
+__noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_fwd *f;
@@ -75,16 +77,16 @@ __noinline int dp_icmp_worker_in(struct __sk_buff *skb)
 	__u32 ignored;
 
 	if (!w || dp_embed_tc(skb, 1) || !dp_addr_same(w->embed.dst, w->pkt.dst))
-		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	dp_fwd_key(&w->embed, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &ignored);
-	if ((!f || f->away_idx) && w->embed.l4_proto == IPPROTO_TCP)
+	if ((!f || dp_flow_is_away(f)) && w->embed.l4_proto == IPPROTO_TCP)
 		return dp_icmp_search();
-	if (!f || f->away_idx)
+	if (!f || dp_flow_is_away(f))
 		return dp_icmp_hop(w, f ? f->away_idx : 0);
 	l = dp_local_get(f->slot);
 	if (!dp_slot_serves(l, f->use_count))
-		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->embed, l);
@@ -92,21 +94,22 @@ __noinline int dp_icmp_worker_in(struct __sk_buff *skb)
 }
 
 /* Then, bare: rewrites it for the backend of dp_work.hop. DP_GO: deliver it. */
-__noinline int dp_icmp_worker_nat(struct __sk_buff *skb)
+/* Work: reads embed, hop, pkt; changes nat. */
+__noinline enum dp_step dp_icmp_worker_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 
 	if (!w)
-		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
 	l = dp_local_get(w->hop.slot);
 	if (!l)
-		return DP_OUT(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
 	dp_addr_copy(w->nat.addr, l->addr);
 	w->nat.sport_be = w->hop.bport_be;
 	w->nat.dport_be = w->hop.cport_be;
 	w->nat.is_src = 0;
-	return dp_icmp_nat(skb) ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
 }
 
 /* The way back of the flow that dp_work.embed was of, as delivered to the backend. `is_local`: its key holds the backend's
@@ -124,7 +127,8 @@ static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u3
 
 /* A backend, this machine or a router behind it -> client: rewritten, with dp_work.back filled in (DP_GO: encapsulate it);
  * DP_IS_PASS: about no flow of ours; or the end. */
-__noinline int dp_icmp_worker_out(struct __sk_buff *skb)
+/* Work: reads path, pkt; changes back, embed, nat, rev_key. */
+__noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r = 0;
@@ -149,7 +153,7 @@ __noinline int dp_icmp_worker_out(struct __sk_buff *skb)
 	w->nat.sport_be = w->back.cport_be;
 	w->nat.dport_be = w->back.vport_be;
 	w->nat.is_src = 1;
-	return dp_icmp_nat(skb) ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
 }
 
 #endif

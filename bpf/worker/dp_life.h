@@ -93,6 +93,7 @@ static __always_inline int dp_slot_sheds(const struct dp_local *l, __u32 l4_prot
 /* Has the backend in this slot failed or recovered since `seen_s`? Then a UDP flow of that time may
  * have moved on, and its entry does not count. The first call after the change notes the time, so
  * it must come before an entry is made or refreshed. */
+/* Work: none. */
 __noinline int dp_slot_has_changed(__u32 slot, __u32 seen_s)
 {
 	struct dp_pulse *pulse = dp_pulse_get(slot);

@@ -36,9 +36,9 @@ static __always_inline struct dp_own *dp_own_find(const void *addr)
 }
 
 /* The bare packet behind path.l2 into the ingress of an interface with this link address. */
-static __always_inline int dp_own_enter(struct __sk_buff *skb, const struct dp_work *w,
-					const struct dp_host *host, __u32 ifindex, const __u8 *mac,
-					__u32 reason)
+static __always_inline enum dp_end dp_own_enter(struct __sk_buff *skb, const struct dp_work *w,
+						const struct dp_host *host, __u32 ifindex,
+						const __u8 *mac, __u32 reason)
 {
 	struct ethhdr eth = {};
 
@@ -53,7 +53,8 @@ static __always_inline int dp_own_enter(struct __sk_buff *skb, const struct dp_w
 }
 
 /* A reply (dp_work.pkt) to an address of this machine. */
-__noinline int dp_own_in(struct __sk_buff *skb, __u32 reason)
+/* Work: reads path, pkt. */
+__noinline enum dp_end dp_own_in(struct __sk_buff *skb, __u32 reason)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
@@ -97,7 +98,7 @@ static __always_inline __be16 dp_alias_claim(const struct dp_work *w, const stru
 }
 
 /* Source and port become the alias. 0, or the reason to drop. */
-static __always_inline int dp_alias_put(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_reason dp_alias_put(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_vip *vip = dp_vip_find(w->pkt.dst);
 
@@ -121,12 +122,13 @@ static __always_inline int dp_alias_put(struct __sk_buff *skb, struct dp_work *w
 }
 
 /* This machine's own packet, bare, to the backend here that dp_work.hop names. */
-__noinline int dp_own_deliver(struct __sk_buff *skb)
+/* Work: reads embed, tunnel; changes hop, nat, path, pkt. */
+__noinline enum dp_end dp_own_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
-	int out;
+	enum dp_end out;
 
 	if (!w || !host)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
@@ -134,9 +136,10 @@ __noinline int dp_own_deliver(struct __sk_buff *skb)
 	if (!l)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	if (!l->ifindex) {
-		out = dp_alias_put(skb, w);
-		if (out)
-			return DP_OUT(out, TC_ACT_SHOT);
+		enum dp_reason reason = dp_alias_put(skb, w);
+
+		if (reason)
+			return DP_OUT(reason, TC_ACT_SHOT);
 	}
 	w->path.is_mesh = 1; /* whatever it was, it is to be brought to where packets come in */
 	w->path.mss_overhead = 0;
@@ -179,7 +182,7 @@ static __always_inline int dp_alias_note(const struct dp_work *w, const struct d
 }
 
 /* An ICMP error about what an alias sent: a closed port, or a router behind a container. DP_GO, DP_IS_PASS or the end. */
-static __always_inline int dp_alias_error(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct dp_work *w)
 {
 	struct dp_alias_key key = {};
 	struct dp_alias *to;
@@ -199,14 +202,15 @@ static __always_inline int dp_alias_error(struct __sk_buff *skb, struct dp_work 
 	w->nat.dport_be = w->embed.sport_be;
 	w->nat.is_src = 0;
 	if (dp_icmp_nat(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);
 	return DP_GO;
 }
 
 /* What leaves (dp_work.pkt) and is for an alias gets its client back: DP_GO, and it looks like any reply; DP_IS_PASS: it isn't; or
  * the end. */
-__noinline int dp_alias_back(struct __sk_buff *skb)
+/* Work: changes embed, nat, pkt. */
+__noinline enum dp_step dp_alias_back(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_alias *to;
@@ -221,13 +225,13 @@ __noinline int dp_alias_back(struct __sk_buff *skb)
 	if (!to)
 		return DP_IS_PASS;
 	if (w->pkt.frag == DP_FRAG_FIRST && dp_alias_note(w, to))
-		return DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	dp_addr_copy(w->nat.addr, to->addr);
 	w->nat.sport_be = w->pkt.sport_be;
 	w->nat.dport_be = to->port_be;
 	w->nat.is_src = 0;
 	if (dp_nat(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);
 	w->pkt.dport_be = w->nat.dport_be;
 	return DP_GO;

@@ -58,9 +58,10 @@ static __always_inline int dp_path_probe_is_wrapped(struct __sk_buff *skb, const
 }
 
 /* Unwraps dp_work.pkt, which begins behind l2 bytes, and delivers it. How the program ends. */
-__noinline int dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
+/* Work: changes hop, path, pkt, rev_key, tunnel. */
+__noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 {
-	const int bad = DP_OUT(DP_R_BAD_PACKET, TC_ACT_SHOT);
+	const enum dp_end bad = DP_OUT(DP_R_BAD_PACKET, TC_ACT_SHOT);
 	struct dp_path_probe_note note = {.sent_s = dp_now_s()};
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
@@ -68,7 +69,7 @@ __noinline int dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	struct dp_requests *requests;
 	struct dp_local *l;
 	__u32 at, token;
-	int out;
+	enum dp_end out;
 
 	if (!w || !host || !self)
 		return bad;
@@ -128,6 +129,7 @@ static __always_inline int dp_path_probe_may_answer(const struct dp_pkt *p)
 }
 
 /* Not 0: dp_work.pkt answers a probe, or is an ICMP error about one, and is to be dropped. */
+/* Work: reads pkt; changes embed, rev_key. */
 __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

@@ -66,12 +66,12 @@ static __always_inline struct dp_probe *dp_probe_find(const void *vip, __be16 vp
 }
 
 /* Sends dp_work.pkt to the node dp_work.wrap.node_idx. */
-static __always_inline int dp_probe_tunnel(struct __sk_buff *skb, struct dp_work *w, __u32 token,
-					   __u32 bport, __u32 reason)
+static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct dp_work *w,
+						   __u32 token, __u32 bport, __u32 reason)
 {
 	struct dp_node *node = dp_node_get(w->wrap.node_idx);
 	struct dp_host *host = dp_host_get();
-	int rc;
+	enum dp_reason rc;
 
 	if (!host || !node)
 		return DP_OUT(DP_R_NODE_NO_ADDR, TC_ACT_SHOT);
@@ -104,7 +104,8 @@ static __always_inline int dp_probe_nat_source(struct __sk_buff *skb, struct dp_
 /* ---- On the peer ---- */
 
 /* dp_work.pkt goes from this machine to a VIP. DP_IS_PASS if it is no probe, else how the program ends. */
-__noinline int dp_probe_send(struct __sk_buff *skb)
+/* Work: reads path, pkt; changes wrap. */
+__noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_probe *p;
@@ -121,7 +122,8 @@ __noinline int dp_probe_send(struct __sk_buff *skb)
 }
 
 /* Hands a tunnelled answer to edged's socket, if it comes from the backend that was asked. */
-__noinline int dp_probe_answered(struct __sk_buff *skb)
+/* Work: reads path, tunnel; changes embed, pkt. */
+__noinline enum dp_end dp_probe_answered(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_probe *p = w ? dp_probe_find(w->pkt.src, w->pkt.sport_be) : 0;
@@ -144,6 +146,7 @@ static __always_inline int dp_prober_same(const struct dp_prober *a, const struc
 }
 
 /* The client port (network order) under which the backend sees the probe dp_work.pkt; 0 if none is free. */
+/* Work: reads hop, pkt, tunnel. */
 __noinline int dp_probe_claim(void)
 {
 	struct dp_prober now __attribute__((aligned(8))) = {};
@@ -181,12 +184,13 @@ __noinline int dp_probe_claim(void)
 }
 
 /* Delivers a tunnelled probe to the backend that its token names. */
-__noinline int dp_probe_deliver(struct __sk_buff *skb)
+/* Work: reads tunnel; changes embed, hop, nat, path, pkt. */
+__noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(DP_TOKEN_SLOT(w->tunnel.key)) : 0;
-	int out;
+	enum dp_step out;
 
 	if (!w || !host || !l || !dp_slot_serves(l, DP_TOKEN_USE(w->tunnel.key)))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
@@ -208,7 +212,8 @@ __noinline int dp_probe_deliver(struct __sk_buff *skb)
 }
 
 /* dp_work.pkt leaves a socket or a container of this machine. DP_IS_PASS if it answers no probe, else how the program ends. */
-__noinline int dp_probe_answer(struct __sk_buff *skb)
+/* Work: reads path; changes nat, pkt, wrap. */
+__noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 {
 	struct dp_alias_key key __attribute__((aligned(8))) = {};
 	struct dp_work *w = dp_work_get();
@@ -225,17 +230,17 @@ __noinline int dp_probe_answer(struct __sk_buff *skb)
 		return DP_IS_PASS;
 	dp_addr_copy(w->nat.addr, w->pkt.dst);
 	if (dp_probe_nat_source(skb, w, to->vport_be, to->port_be))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->nat.addr, to->addr);
 	w->nat.is_src = 0;
 	if (dp_nat(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.node_idx = to->node_idx;
 	return dp_probe_tunnel(skb, w, to->token, 0, DP_R_REPLY_ENCAP);
 }
 
 /* A packet from the mesh for which dp_is_probe() holds. An answer names no port. */
-static __always_inline int dp_probe_in(struct __sk_buff *skb, const struct dp_work *w)
+static __always_inline enum dp_end dp_probe_in(struct __sk_buff *skb, const struct dp_work *w)
 {
 	return w->tunnel.seq == DP_PROBE_WORD(0) ? dp_probe_answered(skb) : dp_probe_deliver(skb);
 }

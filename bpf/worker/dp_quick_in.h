@@ -67,6 +67,7 @@ struct dp_quick_to {
 
 /* A flow that nobody knows begins here, as dp_flow_begin() would have it. 1: and dp_quick_in() goes on by dp_work.hop. Not called by that
  * one: all their stacks together would be too large. */
+/* Work: reads pkt, tunnel; changes choice, fwd, fwd_key, hop, rev, rev_key. */
 __noinline int dp_quick_begin(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -88,7 +89,8 @@ __noinline int dp_quick_begin(struct __sk_buff *skb)
 }
 
 /* What it needs, into dp_work: DP_IS_FIRST; or DP_GO. `from`: the address of the edge, whose key has no mark. */
-static __always_inline int dp_quick_first(const struct dp_pkt *p, const void *from, __u32 gre_key)
+static __always_inline enum dp_step dp_quick_first(const struct dp_pkt *p, const void *from,
+						   __u32 gre_key)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 *node_idx = dp_known_get(from);
@@ -110,8 +112,8 @@ static __always_inline int dp_quick_is_first(const struct dp_pkt *p)
 
 /* DP_IS_BACKEND with *to filled in, by the entry of the packet's flow, if it stays as it is; DP_IS_FIRST; or DP_GO: not ordinary.
  * `from`: the address of the node that sent the packet. */
-static __always_inline int dp_quick_where(const struct dp_pkt *p, const void *from, __u32 gre_key,
-					  struct dp_quick_to *to)
+static __always_inline enum dp_step dp_quick_where(const struct dp_pkt *p, const void *from,
+						   __u32 gre_key, struct dp_quick_to *to)
 {
 	struct dp_flow_fwd_key key __attribute__((aligned(8)));
 	struct dp_flow_fwd *f;
@@ -125,7 +127,7 @@ static __always_inline int dp_quick_where(const struct dp_pkt *p, const void *fr
 		return dp_quick_is_first(p) ? dp_quick_first(p, from, gre_key) : DP_GO;
 	if (!is_assured && dp_flow_may_prove(p, f->state))
 		return DP_GO; /* it may get assured */
-	if (!dp_quick_is_plain(p) || f->away_idx || !dp_is_now(f->seen_s) ||
+	if (!dp_quick_is_plain(p) || dp_flow_is_away(f) || !dp_is_now(f->seen_s) ||
 	    dp_flow_state_next(f->state, p, 0) != f->state)
 		return DP_GO;
 	/* The entry's edge is a node that we know; so is the sender, if it has that one's address. */
@@ -142,7 +144,7 @@ static __always_inline int dp_quick_where(const struct dp_pkt *p, const void *fr
 }
 
 /* The same when dp_quick_begin() has found it out. */
-static __always_inline int dp_quick_begun(struct dp_quick_to *to)
+static __always_inline enum dp_step dp_quick_begun(struct dp_quick_to *to)
 {
 	struct dp_work *w = dp_work_get();
 
@@ -249,9 +251,9 @@ static __always_inline int dp_quick_decap(struct __sk_buff *skb, __u32 tunnel_by
 }
 
 /* We are the edge: a worker's reply, out to the client. */
-static __always_inline int dp_quick_client(struct __sk_buff *skb, const struct dp_host *host,
-					   const void *from, const struct dp_pkt *p,
-					   __u32 tunnel_bytes)
+static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
+						    const struct dp_host *host, const void *from,
+						    const struct dp_pkt *p, __u32 tunnel_bytes)
 {
 	struct dp_vip *vip = dp_vip_find(p->src);
 
@@ -260,20 +262,21 @@ static __always_inline int dp_quick_client(struct __sk_buff *skb, const struct d
 	    dp_own_find(p->dst))
 		return DP_GO;
 	if (dp_quick_decap(skb, tunnel_bytes, p->family) || dp_quick_eth(skb, host, p->family, 0))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
-	return DP_OUT(DP_R_REPLY_OUT, bpf_redirect_neigh(dp_uplink(host, p->dst), 0, 0, 0));
+	return DP_STOP(DP_R_REPLY_OUT, bpf_redirect_neigh(dp_uplink(host, p->dst), 0, 0, 0));
 }
 
-static __always_inline int dp_quick_in_as(struct __sk_buff *skb, const struct dp_host *host,
-					  const void *from, __u32 tunnel_bytes, __u32 gre_key,
-					  __u32 is_begun, const __u32 family)
+static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
+						   const struct dp_host *host, const void *from,
+						   __u32 tunnel_bytes, __u32 gre_key,
+						   __u32 is_begun, const __u32 family)
 {
 	__u32 inner_off = dp_mesh_l2 + tunnel_bytes, ifindex, packets, bytes;
 	struct dp_quick_to to = {};
 	struct dp_local *l;
 	struct dp_pkt p;
-	int out;
+	enum dp_step out;
 
 	/* A node that asks from its mesh address is met on the mesh device: dp_client_is_mesh(). */
 	if (!dp_quick_parse(skb, inner_off, family, &p) || dp_addr_same(p.src, from))
@@ -293,23 +296,24 @@ static __always_inline int dp_quick_in_as(struct __sk_buff *skb, const struct dp
 	bytes = skb->len - inner_off;
 	if (dp_quick_nat_in(skb, &p, l->addr, to.cport_be, to.bport_be, family) ||
 	    dp_quick_decap(skb, tunnel_bytes, family))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_signal_asked(&p, to.slot, to.bport_be);
 	p.l4_off -= tunnel_bytes;
 	if (dp_clamp_syn(skb, &p, host->mesh_mtu, tunnel_bytes))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_stat_add(l->svc_idx, l->backend_idx, packets, bytes);
 	if (dp_quick_eth(skb, host, family, !l->ifindex))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (l->ifindex) {
 		skb->tc_index = DP_NOTE_SEEN;
-		return DP_OUT(DP_R_DELIVERED_BRIDGE, bpf_redirect_neigh(ifindex, 0, 0, 0));
+		return DP_STOP(DP_R_DELIVERED_BRIDGE, bpf_redirect_neigh(ifindex, 0, 0, 0));
 	}
-	return DP_OUT(DP_R_DELIVERED_HOST, bpf_redirect(ifindex, BPF_F_INGRESS));
+	return DP_STOP(DP_R_DELIVERED_HOST, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 
 /* Ingress of the mesh device: how the program ends; DP_IS_FIRST: again with is_begun, behind dp_quick_begin(); or DP_GO. */
-__noinline int dp_quick_in(struct __sk_buff *skb, __u32 is_begun)
+/* Work: reads hop; changes pkt, tunnel. */
+__noinline enum dp_step dp_quick_in(struct __sk_buff *skb, __u32 is_begun)
 {
 	__u8 from[16] __attribute__((aligned(8)));
 	struct dp_host *host = dp_host_get();

@@ -15,7 +15,7 @@
 
 /* The entry of the flow that this packet answers, if it stays as it is. 0, and *ret_out says how the program ends, or DP_GO. */
 static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, __u32 hook,
-							int *ret_out)
+							enum dp_step *ret_out)
 {
 	struct dp_flow_rev_key key __attribute__((aligned(8)));
 	struct dp_flow_rev *r;
@@ -62,8 +62,8 @@ static __always_inline int dp_quick_nat_out(struct __sk_buff *skb, const struct 
 	return dp_quick_resum(skb, p, p->src, r->vip, DP_PORTS(p->sport_be, p->dport_be), ports);
 }
 
-static __always_inline int dp_quick_out_as(struct __sk_buff *skb, __u32 l2, __u32 hook,
-					   const __u32 family)
+static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32 l2, __u32 hook,
+						    const __u32 family)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
@@ -74,7 +74,8 @@ static __always_inline int dp_quick_out_as(struct __sk_buff *skb, __u32 l2, __u3
 	struct dp_node *edge;
 	struct dp_pkt p;
 	__u16 check = 0;
-	int out;
+	enum dp_step out;
+	enum dp_reason rc;
 
 	if (!host || !self || !dp_quick_parse(skb, l2, family, &p))
 		return DP_GO;
@@ -101,15 +102,16 @@ static __always_inline int dp_quick_out_as(struct __sk_buff *skb, __u32 l2, __u3
 	wrap.node_idx = r->edge_idx;
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
 	if (dp_quick_nat_out(skb, &p, r, check, family))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	out = dp_encap_as(skb, &wrap, host);
-	if (out)
-		return DP_OUT(out, TC_ACT_SHOT);
-	return DP_OUT(DP_R_REPLY_ENCAP, dp_send_mesh(host));
+		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	rc = dp_encap_as(skb, &wrap, host);
+	if (rc)
+		return DP_STOP(rc, TC_ACT_SHOT);
+	return DP_STOP(DP_R_REPLY_ENCAP, dp_send_mesh(host));
 }
 
 /* A hook that replies pass, enum dp_reply_hook: how the program ends, or DP_GO. */
-__noinline int dp_quick_out(struct __sk_buff *skb, __u32 hook)
+/* Work: none. */
+__noinline enum dp_step dp_quick_out(struct __sk_buff *skb, __u32 hook)
 {
 	__u32 l2 = hook == DP_REPLY_MESH ? dp_mesh_l2 : DP_ETH_BYTES;
 

@@ -129,8 +129,8 @@ static __always_inline int dp_hop_take(__u32 svc_idx, __u32 node_idx)
 }
 
 /* DP_IS_HOP: to that node, with these marks and this sequence word, counted so. */
-static __always_inline int dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 seq,
-				       __u32 reason)
+static __always_inline enum dp_step dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 marks,
+						__u32 seq, __u32 reason)
 {
 	w->wrap.node_idx = node_idx;
 	w->wrap.key = DP_GRE_KEY(marks, DP_GRE_KEY_TOKEN(w->tunnel.key));
@@ -141,17 +141,18 @@ static __always_inline int dp_hop_with(struct dp_work *w, __u32 node_idx, __u32 
 }
 
 /* The same with the edge by which it entered. Or the end. */
-static __always_inline int dp_hop_to(struct dp_work *w, __u32 node_idx, __u32 marks, __u32 reason)
+static __always_inline enum dp_step dp_hop_to(struct dp_work *w, __u32 node_idx, __u32 marks,
+					      __u32 reason)
 {
 	struct dp_node *edge = dp_node_get(w->tunnel.edge_idx);
 
 	if (!edge || !edge->node_num)
-		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
 	return dp_hop_with(w, node_idx, marks, edge->node_num, reason);
 }
 
 /* Asks for a flow of which this worker has an entry too. The packet needs no token to come back. */
-static __always_inline int dp_hop_doubt(struct dp_work *w, __u32 node_idx)
+static __always_inline enum dp_step dp_hop_doubt(struct dp_work *w, __u32 node_idx)
 {
 	w->tunnel.key |= DP_TOKEN_NONE;
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
@@ -162,7 +163,7 @@ static __always_inline int dp_second_is_doubt(const struct dp_work *w)
 	return w->tunnel.key == DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN_NONE);
 }
 
-static __always_inline int dp_hop_back(struct dp_work *w)
+static __always_inline enum dp_step dp_hop_back(struct dp_work *w)
 {
 	return dp_hop_to(w, w->tunnel.from_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_BACK);
 }
@@ -179,7 +180,8 @@ static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx)
 
 /* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
  * suspect: the flow would wait for an answer that may never come. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
-__noinline int dp_second_ask(void)
+/* Work: reads choice; changes hop, tunnel, wrap. */
+__noinline enum dp_step dp_second_ask(void)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 prev_idx = w ? dp_num_find(w->tunnel.seq) : 0;
@@ -191,9 +193,10 @@ __noinline int dp_second_ask(void)
 
 /* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.
  * DP_IS_HOP, or the end. */
-__noinline int dp_second_miss(void)
+/* Work: reads fwd_key, pkt; changes choice, fwd, hop, tunnel, wrap. */
+__noinline enum dp_step dp_second_miss(void)
 {
-	const int dropped = DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	const enum dp_step dropped = DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	struct dp_work *w = dp_work_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_svc *svc;
@@ -202,7 +205,7 @@ __noinline int dp_second_miss(void)
 	if (!w || !self || dp_second_marks(w) || !w->choice.svc_idx)
 		return dropped;
 	svc = dp_svc_get(w->choice.svc_idx);
-	if (!svc || dp_pick(&w->pkt, svc, self, &w->choice) != DP_IS_ROW)
+	if (!svc || dp_pick(&w->pkt, svc, self, &w->choice))
 		return dropped;
 	node_idx = DP_BE_NODE(w->choice.backend_word);
 	if (!dp_hop_is_open(node_idx) || !dp_hop_take(w->choice.svc_idx, node_idx))
@@ -214,10 +217,10 @@ __noinline int dp_second_miss(void)
 }
 
 /* A later fragment, whose first one went to that node. DP_IS_HOP, or the end. */
-static __always_inline int dp_second_frag(struct dp_work *w, __u32 node_idx)
+static __always_inline enum dp_step dp_second_frag(struct dp_work *w, __u32 node_idx)
 {
 	if ((dp_second_marks(w) & DP_GRE_F_FINAL) && node_idx == w->tunnel.from_idx)
-		return DP_OUT(DP_R_FRAG_NO_FIRST, TC_ACT_SHOT);
+		return DP_STOP(DP_R_FRAG_NO_FIRST, TC_ACT_SHOT);
 	/* From an edge, or back from a candidate while the first fragment is at the next one. */
 	if (dp_second_marks(w) != DP_GRE_F_SECOND)
 		return dp_hop_to(w, node_idx, DP_GRE_F_SECOND, DP_R_PASSED_ON);
@@ -229,7 +232,8 @@ static __always_inline int dp_second_frag(struct dp_work *w, __u32 node_idx)
 /* Out of a tunnel into one of the same family: the headers are written over, the word put between them. What was merged with
  * its tunnel on can't be given another one (bpf_skb_adjust_room says EALREADY), so this is the only way for it;
  * to a node of the other family it does not get. 0 or the reason. */
-__noinline int dp_hop_rewrap(struct __sk_buff *skb)
+/* Work: reads path, tunnel, wrap. */
+__noinline enum dp_reason dp_hop_rewrap(struct __sk_buff *skb)
 {
 	__u8 peer[16] __attribute__((aligned(8)));
 	struct dp_work *w = dp_work_get();
@@ -273,12 +277,13 @@ static __always_inline int dp_hop_is_alike(const struct dp_work *w)
 }
 
 /* The hop itself: out of one tunnel (or from the public interface) into the next. How the program ends. */
-__noinline int dp_second_send(struct __sk_buff *skb)
+/* Work: reads hop, path, tunnel; changes embed, pkt, wrap. */
+__noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	__u32 frame_bytes;
-	int rc;
+	enum dp_reason rc;
 
 	if (!w || !host)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
@@ -295,7 +300,7 @@ __noinline int dp_second_send(struct __sk_buff *skb)
 	else
 		rc = dp_tunnel_strip(skb) ? DP_R_ENCAP_FAILED : dp_encap(skb);
 	if (rc)
-		return DP_OUT((__u32)rc, TC_ACT_SHOT);
+		return DP_OUT(rc, TC_ACT_SHOT);
 	return DP_OUT(w->hop.reason, dp_send_mesh(host));
 }
 

@@ -19,15 +19,15 @@
 #include "bpf/worker/dp_path_probe.h"
 #include "bpf/worker/dp_signal.h"
 
-static __always_inline int dp_reply_pass(__u32 hook)
+static __always_inline enum dp_end dp_reply_pass(__u32 hook)
 {
 	return DP_OUT(hook == DP_REPLY_MESH ? DP_R_MESH_PASS : DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 }
 
 /* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
  * wants replies so. */
-static __always_inline int dp_reply_local(struct __sk_buff *skb, const struct dp_work *w,
-					  const struct dp_host *host, __u32 reason)
+static __always_inline enum dp_end dp_reply_local(struct __sk_buff *skb, const struct dp_work *w,
+						  const struct dp_host *host, __u32 reason)
 {
 	if (dp_own_find(w->pkt.dst))
 		return dp_own_in(skb, reason);
@@ -40,11 +40,11 @@ static __always_inline int dp_reply_local(struct __sk_buff *skb, const struct dp
 	return DP_OUT(reason, bpf_redirect_neigh(dp_uplink(host, w->pkt.dst), 0, 0, 0));
 }
 
-static __always_inline int dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
-					 const struct dp_host *host, __u32 segment_bytes,
-					 __u32 reason)
+static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
+						 const struct dp_host *host, __u32 segment_bytes,
+						 __u32 reason)
 {
-	int rc;
+	enum dp_reason rc;
 
 	w->wrap.node_idx = w->back.edge_idx;
 	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
@@ -114,7 +114,8 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 }
 
 /* The way is known (dp_work.back): rewrite and send. */
-__noinline int dp_reply_send(struct __sk_buff *skb)
+/* Work: reads path; changes back, nat, pkt, wrap. */
+__noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
@@ -149,11 +150,12 @@ __noinline int dp_reply_send(struct __sk_buff *skb)
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
-__noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
+/* Work: changes affinity, affinity_key, back, embed, frag, frag_key, fwd, fwd_key, nat, path, pkt, rev, rev_key, wrap. */
+__noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 kind = DP_BACK_NOT;
-	int out = DP_GO;
+	enum dp_step out = DP_GO;
 
 	if (!w)
 		return dp_reply_pass(hook);
@@ -173,7 +175,7 @@ __noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 	else if (kind == DP_BACK_NOT)
 		out = w->pkt.frag ? dp_frag_worker_other() : DP_IS_PASS;
 	else if (w->pkt.frag && dp_frag_worker_note())
-		out = DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
+		out = dp_stop(DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT));
 	if (out == DP_IS_PASS)
 		return dp_reply_pass(hook);
 	if (w->pkt.tcp_flags & DP_TCP_RST) {
@@ -182,7 +184,7 @@ __noinline int dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 		dp_signal_heard(w->back.slot);
 		dp_signal_served();
 	}
-	return out == DP_GO ? dp_reply_send(skb) : out;
+	return out == DP_GO ? dp_reply_send(skb) : dp_end_of(out);
 }
 
 #endif

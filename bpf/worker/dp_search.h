@@ -78,6 +78,7 @@ static long dp_search_step(__u32 round, struct dp_search_walk *walk)
 }
 
 /* Moves dp_work.search to the next candidate. Returns its node index, 0 = none is left. */
+/* Work: reads choice, pkt; changes search. */
 __noinline __u32 dp_search_next(void)
 {
 	struct dp_search_walk walk = {.work = dp_work_get()};
@@ -110,6 +111,7 @@ static __always_inline __u32 dp_search_backend_bits(__u32 backend_idx, __u32 exc
 /* The nodes that own or owned the packet's row in this node's table. The present owner is among
  * them because the edge's table may be newer than ours. While the owner is unusable, so are all
  * earlier owners to which it may have relayed flows. */
+/* Work: reads choice, pkt. */
 __noinline __u32 dp_search_formers(__u32 except_idx)
 {
 	struct dp_self *self = dp_self_get();
@@ -126,8 +128,7 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	table = *(volatile __u64 *)&svc->table;
 	if (!(table & DP_TABLE_VALID))
 		return 0;
-	at = (__u32)dp_flow_hash(self->seed, svc->hash, w->pkt.family, w->pkt.src, w->pkt.dst,
-				 w->pkt.sport_be, w->pkt.dport_be, w->pkt.l4_proto);
+	at = dp_packet_hash(&w->pkt, svc, self);
 	at = DP_TABLE_OFFSET(table) + dp_row_pick(at, dp_class_rows(DP_TABLE_CLASS(table)));
 	row = bpf_map_lookup_elem(&dp_rows, &at);
 	if (!row)
@@ -137,17 +138,17 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	       dp_search_backend_bits(row->owner, except_idx);
 }
 
-static __always_inline int dp_search_ask(struct dp_work *w, __u32 node_idx)
+static __always_inline enum dp_step dp_search_ask(struct dp_work *w, __u32 node_idx)
 {
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_SEARCH, DP_R_PASSED_ON);
 }
 
 /* The budget is spent. A flow that can begin here does. A connection would be reset by that, so
  * its packet is dropped and the client sends it again. */
-static __always_inline int dp_search_limited(struct dp_work *w)
+static __always_inline enum dp_step dp_search_limited(struct dp_work *w)
 {
 	if (dp_is_midstream(&w->pkt))
-		return DP_OUT(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
+		return DP_STOP(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
 	w->hop.reason = DP_R_HOP_LIMITED;
 	return DP_GO;
 }
@@ -163,7 +164,8 @@ static __always_inline void dp_search_save(const struct dp_search *s, struct dp_
 
 /* Starts a search for dp_work.fwd_key, a flow of choice.svc_idx. `first_idx` is a node that is
  * known to serve this client, or 0. DP_IS_HOP; DP_GO: there is no candidate; or the end. */
-__noinline int dp_search_begin(__u32 first_idx)
+/* Work: reads choice, fwd_key, pkt, tunnel; changes fwd, hop, search, wrap. */
+__noinline enum dp_step dp_search_begin(__u32 first_idx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_note *note;
@@ -199,12 +201,12 @@ __noinline int dp_search_begin(__u32 first_idx)
 	dp_search_save(&w->search, note);
 	/* A packet that comes back to no note would start the search again and again. */
 	if (dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
-		return DP_OUT(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
+		return DP_STOP(DP_R_FLOW_TABLE_FULL, TC_ACT_SHOT);
 	return dp_search_ask(w, w->search.node_idx);
 }
 
 /* The node in the note does not have the flow. DP_IS_HOP; DP_GO: no candidate is left; or the end. */
-static __always_inline int dp_search_advance(struct dp_work *w, struct dp_flow_note *note)
+static __always_inline enum dp_step dp_search_advance(struct dp_work *w, struct dp_flow_note *note)
 {
 	w->search.formers = note->formers;
 	w->search.cursor = note->cursor;
@@ -219,8 +221,8 @@ static __always_inline int dp_search_advance(struct dp_work *w, struct dp_flow_n
 }
 
 /* Sends a packet of a noted flow on. DP_IS_HOP; DP_GO: no worker has the flow; or the end. */
-static __always_inline int dp_search_follow(struct dp_work *w, struct dp_flow_note *note,
-					    __u32 is_assured)
+static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct dp_flow_note *note,
+						     __u32 is_assured)
 {
 	__u32 now_s = dp_now_s(), is_later = note->seen_s != now_s;
 
@@ -232,7 +234,7 @@ static __always_inline int dp_search_follow(struct dp_work *w, struct dp_flow_no
 		return dp_search_advance(w, note);
 	if (dp_second_marks(w)) {
 		if (note->state / DP_NOTE_LATE >= DP_SEARCH_LATE_MAX)
-			return DP_OUT(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
+			return DP_STOP(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);
 		note->state += DP_NOTE_LATE;
 		return dp_search_ask(w, note->away_idx);
 	}
@@ -252,13 +254,14 @@ static __always_inline int dp_search_follow(struct dp_work *w, struct dp_flow_no
 /* Replies to a worker that asks for a flow which is not here. A search that covers only former
  * owners is told those of this node's table, which may be another region's, and `away_idx`: the
  * node to which this one relays the flow or its client, or 0. DP_IS_HOP, or the end. */
-__noinline int dp_search_answer(__u32 away_idx)
+/* Work: reads choice, pkt, tunnel; changes hop, wrap. */
+__noinline enum dp_step dp_search_answer(__u32 away_idx)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 formers;
 
 	if (!w)
-		return DP_OUT(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
 	if (!dp_second_is_search(w) || dp_is_midstream(&w->pkt))
 		return dp_hop_back(w);
 	formers = dp_search_formers(w->tunnel.from_idx) |
@@ -270,6 +273,7 @@ __noinline int dp_search_answer(__u32 away_idx)
 
 /* Takes such a reply: adds its candidates to the note and marks the packet as one that came back.
  * The sequence word has no room for the edge, so the entry names it. 0, or -1: there is no entry. */
+/* Work: reads pkt; changes fwd_key, tunnel. */
 __noinline int dp_search_told(void)
 {
 	struct dp_work *w = dp_work_get();

@@ -89,6 +89,7 @@ static __always_inline void dp_signal_asked(const struct dp_pkt *p, __u32 slot, 
 }
 
 /* A reply (dp_work.pkt) of the flow in dp_work.back, not rewritten yet: note who was served. */
+/* Work: reads back, pkt. */
 __noinline int dp_signal_served(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -159,6 +160,7 @@ static __always_inline int dp_signal_is_ours(const struct __sk_buff *skb, __u32 
 }
 
 /* A backend's reset (dp_work.pkt) of the flow in dp_work.back, not rewritten yet: does it say that nobody listens? */
+/* Work: reads back, pkt. */
 __noinline int dp_signal_reset(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();
@@ -196,6 +198,7 @@ static __always_inline __u32 dp_signal_icmp_kind(const struct dp_pkt *p)
 }
 
 /* An ICMP error (dp_work.pkt) about a packet that the flow in dp_work.rev_key and dp_work.back delivered. */
+/* Work: reads back, embed, pkt, rev_key. */
 __noinline int dp_signal_icmp(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

@@ -68,6 +68,7 @@ static __always_inline __u32 dp_young_way(const struct dp_young *s,
 }
 
 /* Set and way of a key, negative: it has none. */
+/* Work: none. */
 __noinline int dp_young_seek(struct dp_young_words *key, __u32 kind)
 {
 	struct dp_young *s;
@@ -153,6 +154,7 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 }
 
 /* Set and tag of a key, in one word: at << 32 | tag. By itself, for all stacks together are limited. */
+/* Work: none. */
 __noinline __u64 dp_young_hash(struct dp_young_words *key, __u32 kind)
 {
 	__u32 at = 0, tag = 0;
@@ -163,6 +165,7 @@ __noinline __u64 dp_young_hash(struct dp_young_words *key, __u32 kind)
 }
 
 /* Adds an entry, or replaces it if it may. 0, or -1: it is there. */
+/* Work: none. */
 __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp_young_words *value,
 			      __u32 may_replace)
 {
@@ -201,6 +204,7 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 			      may_replace);
 }
 
+/* Work: none. */
 __noinline int dp_young_leave(struct dp_young_words *key, __u32 kind)
 {
 	struct dp_young *s;

@@ -199,6 +199,27 @@ static void test_trace_when_owner_is_elsewhere_then_names_node_token_and_previou
 	assert_false(t.steps & DP_TRACE_LOCAL);
 }
 
+static void test_trace_when_owner_is_suspect_then_it_is_the_previous_owner(void **state)
+{
+	const struct pkt_spec pkt = {C4, .dst = "192.0.2.10", .dport = 53, TCP};
+	struct bf *b = *state;
+	struct dp_verdict v;
+	struct dp_trace t;
+	uint32_t first;
+
+	bf_need(b);
+	t = trace(b, &pkt);
+	first = t.try[0].row;
+	bf_set_backend(b, BF_SVC_HOST4, DP_BE_UP, BF_NODE_V6);
+	bf_set_row(b, first, BF_SVC_HOST4);
+	bf_set_node_state(b, BF_NODE_V6, DP_NODE_SUSPECT);
+	t = trace(b, &pkt);
+	assert_int_equal(by_xdp(b, &pkt, &v), DP_R_FORWARD_CHOSEN);
+	assert_int_equal(v.seq, BF_SVC_HOST4);
+	assert_int_equal(t.prev_idx, BF_SVC_HOST4);
+	assert_int_equal(t.backend_idx, BF_SVC_EXACT4);
+}
+
 static void test_trace_when_mesh_is_ethernet_then_sent_in_xdp(void **state)
 {
 	const struct pkt_spec pkt = {C4, .dst = "192.0.2.10", .dport = 53, UDP, .payload = 10};
@@ -463,6 +484,7 @@ int main(void)
 		CASE(test_trace_when_flows_are_many_then_each_row_is_that_of_xdp),
 		CASE(test_trace_when_owner_is_dead_then_shows_substitutes),
 		CASE(test_trace_when_owner_is_elsewhere_then_names_node_token_and_previous),
+		CASE(test_trace_when_owner_is_suspect_then_it_is_the_previous_owner),
 		CASE(test_trace_when_mesh_is_ethernet_then_sent_in_xdp),
 		CASE(test_trace_when_connection_id_names_a_backend_then_it_not_the_row),
 		CASE(test_trace_build_when_of_each_kind_then_sound),

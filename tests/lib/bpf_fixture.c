@@ -386,6 +386,7 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 	if (require && strstr(require, "meta") && !kernel.has_meta)
 		fail_msg("REQUIRE=%s, but this kernel lets XDP leave no metadata", require);
 	b->has_meta = kernel.has_meta && !getenv("NO_META");
+	b->skel->rodata->dp_keeps_choice = 1;
 	b->skel->rodata->dp_has_meta = b->has_meta;
 	if (!b->load_rc) {
 		snprintf(kind, sizeof(kind), "%u%s-%u", mesh_l2, b->has_meta ? "-meta" : "",

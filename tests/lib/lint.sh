@@ -36,6 +36,7 @@ mapfile -t logged < <(files 'cmd/*.c' 'edge/*.c' | xargs grep -hzoE '(_log|say)\
 for event in "${logged[@]}"; do
 	grep -q "^|.*\`$event\`" docs/reference/log-events.md || { echo "docs/reference/log-events.md: log event $event is missing"; bad=1; }
 done
+tests/lib/check_bpf_work.py || bad=1
 tests/lib/check_docs.sh || bad=1
 tests/lib/lint_new.sh "$@" || bad=1
 exit $bad
