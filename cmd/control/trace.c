@@ -17,7 +17,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "bpf/dp_hash.h"
+#include "bpf/abi/dp_hash.h"
 #include "cmd/control/internal.h"
 #include "edge/plan/plan.h"
 #include "edge/maps/reason.h"
