@@ -54,7 +54,7 @@ enum wire_key {
 	WIRE_K_REGIONS = 16,
 	WIRE_K_SUMMARY = 17,
 	WIRE_K_SUMS = 20,
-	WIRE_K_RECEIPT = 21,
+	WIRE_K_RECEIPT = 22,
 };
 
 enum wire_flag {
