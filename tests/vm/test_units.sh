@@ -174,7 +174,8 @@ check_is_filtered() {
 		edgectl backend rm job/192.0.2.1:5301 --force && edgectl service rm job
 }
 job_passes() { edgectl --json backend list | jq -e 'any(.backends[]; .service == "job" and .health == "passing")'; }
-diagnoses() { edgectl verify && edgectl trace udp 192.0.2.2:4444 $VIP:53 && edgectl hist on && edgectl hist off && systemctl reload edged; }
+# Not trace: it loads a BPF program on first use, which can take an emulator longer than edgefwd's watchdog allows.
+diagnoses() { edgectl verify && edgectl hist on && edgectl hist off && systemctl reload edged; }
 reader() { setpriv --reuid 4242 --regid 4242 --groups adm edgectl "$@"; }
 reads_only() { reader service list && reader service set dns udp_idle=9 2>&1 | grep 'read-only access'; }
 # The script runs as a command of edgefwd's unit, so the same restrictions apply to it.
