@@ -27,7 +27,7 @@ ok 'a one-way link is named at a third node' lab_wait 'the sentence' 60 has_prob
 	"one-way link: packets from fra-2 do not reach fra-3, but packets from fra-3 reach fra-2"
 shown() { lab_ctl fra-4 node show fra-2 | grep -qF 'problem: one-way link'; }
 ok 'and shown with its node' lab_wait 'node show' 10 shown
-tunnels() { lab_ctl fra-1 mesh status | grep -qE '^  fra-3 of fra-2: not heard, for '; }
+tunnels() { lab_ctl fra-1 mesh status | grep -qE '^  fra-3 reports about fra-2: not heard, for '; }
 # The report of fra-2 is enough to name the link. fra-3 reports independently, after up to eight failed probes of its own.
 ok 'and below the tunnels' lab_wait 'mesh status' 60 tunnels
 ok 'a silent forwarder is named' lab_wait 'the sentence' 60 has_problem 'node fra-4 (fra) responds to gossip, but its forwarder does not respond'
