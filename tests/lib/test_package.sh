@@ -45,7 +45,7 @@ sets() { # UNIT KEY=VALUE...: the unit has exactly this one line for each key
 ok 'edged has no privileges and a system call filter' sets edged User=edge CapabilityBoundingSet= NoNewPrivileges=yes \
 	ProtectSystem=strict 'SystemCallFilter=@system-service bpf seccomp'
 ok 'edgefwd has a system call filter and may write to two directories in /run' sets edgefwd NoNewPrivileges=yes \
-	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' 'ReadWritePaths=-/run/edge -/run/wireguard'
+	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' ReadOnlyPaths=/run 'ReadWritePaths=-/run/edge -/run/wireguard'
 
 writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable for edgefwd
 	rm -rf "$dir/generated"
