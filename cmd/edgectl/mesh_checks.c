@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "cmd/machine.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/ipc/run.h"
 
@@ -247,11 +248,25 @@ static int check_ports(const struct mesh_setup *s, struct err *e)
 	return 0;
 }
 
+/* A machine that has left a mesh keeps its node key, so an image of its disk has that key too. */
+static int check_identity(struct err *e)
+{
+	struct conf conf = {.state_dir = "/var/lib/edge"};
+	char why[MACHINE_TEXT_MAX];
+
+	if (!machine_is_copy(&conf, why))
+		return 0;
+	return err_set(e, -EEXIST,
+		       "%s/node.key belongs to another machine: discard it with 'edgectl mesh "
+		       "leave --yes', and run this command again",
+		       conf.state_dir);
+}
+
 int mesh_check_node(const struct mesh_setup *s, struct err *e)
 {
 	const struct mesh_node_options *o = s->options;
 
-	if (check_interfaces(&o->public_if, "--public", false, e) ||
+	if (check_identity(e) || check_interfaces(&o->public_if, "--public", false, e) ||
 	    check_interfaces(&o->uplink, "--uplink", false, e) ||
 	    check_interfaces(&o->bridge, "--bridge", true, e))
 		return e->code;

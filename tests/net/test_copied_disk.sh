@@ -36,6 +36,10 @@ on ams-2 edgectl service add dns --vip $VIP --port udp/53 >/dev/null
 on ams-2 edgectl backend add dns "$(lab_addr4 ams-2):5353" --check dns:name=www.lab >/dev/null
 ok '... and serves' lab_wait 'an answer' 30 answers
 
+cp -a "$LAB_DIR/ams-2/lib/edge" "$LAB_DIR/spare/lib/"
+ok 'a copy of the state directory alone cannot join' like "$(on spare edgectl mesh join "$token" --region ams 2>&1)" '*node.key belongs to another machine*'
+rm -r "$LAB_DIR/spare/lib/edge"
+
 copy_disk copy
 on copy systemctl start edgefwd edged
 for daemon in edgefwd edged; do ok "$daemon of the copy says why it stays out" lab_wait 'the refusal' 20 has_refused copy $daemon; done
