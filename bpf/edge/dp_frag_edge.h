@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/edge/dp_frag_edge.h - fragments at the edge, from and to the client. lib/dp_frag_table.h has the rules. */
+/* bpf/edge/dp_frag_edge.h - fragments at the edge, from and to the client. bpf/lib/dp_frag_table.h has the rules. */
 #ifndef DP_FRAG_EDGE_H
 #define DP_FRAG_EDGE_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/prog/dp_xdp_decap.h - removes the tunnel in XDP on a fabric. edge/dp_xdp_encap.h says which packets qualify. */
+/* bpf/prog/dp_xdp_decap.h - removes the tunnel in XDP on a fabric. bpf/edge/dp_xdp_encap.h says which packets qualify. */
 #ifndef DP_XDP_DECAP_H
 #define DP_XDP_DECAP_H
 

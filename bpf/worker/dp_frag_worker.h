@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/worker/dp_frag_worker.h - fragments at the worker, to and from the backend. lib/dp_frag_table.h has the rules. */
+/* bpf/worker/dp_frag_worker.h - fragments at the worker, to and from the backend. bpf/lib/dp_frag_table.h has the rules. */
 #ifndef DP_FRAG_WORKER_H
 #define DP_FRAG_WORKER_H
 

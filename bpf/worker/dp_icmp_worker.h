@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/worker/dp_icmp_worker.h - ICMP errors about the flows of this worker. edge/dp_icmp_edge.h has the rules. */
+/* bpf/worker/dp_icmp_worker.h - ICMP errors about the flows of this worker. bpf/edge/dp_icmp_edge.h has the rules. */
 #ifndef DP_ICMP_WORKER_H
 #define DP_ICMP_WORKER_H
 
