@@ -136,7 +136,7 @@ soon 'the client is told' refused
 
 # Refusals change nothing.
 ok 'a policy that makes no sense is refused' like "$(ctl service set echo syn_pps=5 2>&1)" '*no TCP port*'
-ok 'one that is none, too' like "$(ctl service set echo sticky=on 2>&1)" "*got 'sticky=on', want*"
+ok 'one that is none, too' like "$(ctl service set echo sticky=on 2>&1)" "*unknown policy 'sticky'*"
 ok 'an unknown service, too' like "$(ctl service set nope pps=5 2>&1)" '*no service nope*'
 
 # Connection ids name a backend, whatever the source is.
