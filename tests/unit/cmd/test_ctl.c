@@ -51,16 +51,16 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 		"service web (IPv4) has no backend",
 		"the made-up problem",
 		"node f1 (fra) is headless for 3.2 s: its edged does not respond",
-		"node s1 (sin) is dead for 3.2 s: its traffic goes to other nodes [packets go "
-		"elsewhere]",
+		("node s1 (sin) is dead for 3.2 s: its traffic goes to other nodes [packets go "
+		 "elsewhere]"),
 		"node s2 (sin) is suspect for 3.2 s: it does not respond",
 		"backend f1/dns/10.0.0.2:5300 is failing for 1.0 min: connection refused",
-		"node a1 (ams) is out of sync with this node: it is missing 5 updates and has "
-		"newer records from 3 nodes [has other records than this one]",
+		("node a1 (ams) is out of sync with this node: it is missing 5 updates and has "
+		 "newer records from 3 nodes [has other records than this one]"),
 		"2000 deletions are remembered until node s1 (dead for 3.2 s) has seen them",
-		"\"problem_list\"=>[{\"id\"=>\"no_usable_backend\", \"severity\"=>\"critical\", "
-		"\"text\"=>\"service dns (IPv6) has no usable backend (3 configured)\", "
-		"\"fix\"=>\"Run `edgectl route show",
+		("\"problem_list\"=>[{\"id\"=>\"no_usable_backend\", \"severity\"=>\"critical\", "
+		 "\"text\"=>\"service dns (IPv6) has no usable backend (3 configured)\", "
+		 "\"fix\"=>\"Run `edgectl route show"),
 		"\"node_headless\", \"severity\"=>\"warning\"",
 		"its traffic goes to other nodes\", \"fix\"",
 		"\"backend_failing\"",
