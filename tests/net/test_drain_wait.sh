@@ -97,7 +97,7 @@ usable() { is "$(lab_ctl fra-1 --json backend show "$1" | jq '.backends[0].is_us
 lab_wait 'the undrain' 10 usable "$LOG" true
 lab_ctl fra-2 backend drain "$LOG" --force >/dev/null
 lab_wait 'the drain' 10 usable "$LOG" false
-ok "another node gives a backend's own drain an expiry" ends 0 '*for a time' fra-1 backend drain "$LOG" --force --seconds 2
+ok "another node gives a backend's own drain an expiry" ends 0 '*until the drain expires' fra-1 backend drain "$LOG" --force --seconds 2
 ok '... and the backend serves again by itself' lab_wait 'the expiry' 15 usable "$LOG" true
 
 lab_kill fra-2 edged USR1
