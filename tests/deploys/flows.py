@@ -136,7 +136,8 @@ class UdpFlow(Flow):
         self.establish(pause_s)
 
     def establish(self, pause_s=0):
-        """Make the flow assured (docs/design/flows.md). Its backend counts from then on.
+        """Make the flow assured (docs/design/flows.md). Its backend
+        counts from then on.
 
         A worker forgets a single query and its answer after 30 s, which are 0.6 s on
         the fast clock. A flow that has moved needs this again.
