@@ -236,11 +236,11 @@ int invites_rm(struct invites *v, const char *id, struct err *e)
 		a->token[i].expires_s = 0;
 		(void)admission_expire(a, &mesh); /* it drops at least this token */
 		tell_agent(v);
-		return save(v, &why)
-			       ? err_set(e, why.code,
-					 "the token is revoked only until edged restarts: %.150s",
-					 why.text)
-			       : 0;
+		return save(v, &why) ? err_set(e, why.code,
+					       "the revocation could not be saved, so a restart of "
+					       "edged makes the token valid again: %.150s",
+					       why.text)
+				     : 0;
 	}
 	return err_set(
 		e, -ENOENT,

@@ -123,7 +123,8 @@ static void on_generation(struct agent *a, uint64_t generation)
 	agent_log("warn", "generation", "generation=%llu why=\"%s\"",
 		  (unsigned long long)generation,
 		  a->is_recalling ? "other nodes have records that this node had lost"
-				  : "other nodes know a higher generation of this node");
+				  : "other nodes hold newer versions of this node's records, so it "
+				    "publishes them again");
 	err = store_write_generation(a->store, generation, on_generation_stored, g);
 	if (err)
 		on_generation_stored(err, g);

@@ -231,7 +231,9 @@ void agent_poison_try(struct agent *a)
 			(void)agent_fact_apply(a, &r[i]);
 		break;
 	}
-	agent_log("warn", "trial", "why=\"this process died in a computation\" quarantined=%zu",
+	agent_log("warn", "trial",
+		  "why=\"edged crashed while it processed records, and has searched for the record "
+		  "that caused it\" quarantined=%zu",
 		  poison_count(a->poison));
 }
 

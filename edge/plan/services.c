@@ -94,8 +94,8 @@ static int make_do(struct plan_work *w, const struct route_entry *e, const struc
 	int rc;
 
 	(void)err_set(&w->why, -ENOSPC,
-		      "forwarder: rows: no block of %u is free; raise rows above %u", e->row_count,
-		      w->next.sizes.rows);
+		      "no room for a lookup table of %u rows; raise [forwarder] rows above %u",
+		      e->row_count, w->next.sizes.rows);
 	if (old && old->rows) {
 		rc = make_rows(w, e, old, old->rows->count, next);
 		if (rc)

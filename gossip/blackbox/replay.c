@@ -396,7 +396,10 @@ static int step(struct play *p, const struct entry *x)
 	if (op_of(x) == BOX_DIGEST)
 		return p->core ? play_digest(p, x) : 0;
 	if (op_of(x) == BOX_SIGNED || op_of(x) == BOX_VERIFIED)
-		return p->report.is_played ? other(p, x, "a signature that nobody asked for") : 0;
+		return p->report.is_played ? other(p, x,
+						   "the recording has a signature that the replay "
+						   "did not request")
+					   : 0;
 	if (!is_shaped(x))
 		return err_set(p->e, -EBADMSG,
 			       "byte %llu: no input of kind %u is like this, want 0 to %d",
@@ -426,7 +429,7 @@ static int restore(struct play *p, const struct box_half *h, const uint8_t *at)
 
 	if (arena_restore(p->arena, at, h->copy_len) || h->core < (uintptr_t)p->arena ||
 	    h->core + sizeof(*core) > (uintptr_t)p->arena + h->copy_len)
-		return err_set(p->e, -EBADMSG, "the copy of the core is damaged");
+		return err_set(p->e, -EBADMSG, "the snapshot of the gossip state is damaged");
 	p->core = core;
 	core->cfg.signer = signer(p);
 	memset(&core->cfg.tap, 0, sizeof(core->cfg.tap));

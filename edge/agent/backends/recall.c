@@ -55,7 +55,7 @@ static int adopt(struct agent *a, struct model_backend *b, const struct model_he
 	if (err != -EEXIST)
 		return err;
 	if (!a->cfg.has_lost_records)
-		return lost(r, "another backend has its token");
+		return lost(r, "another backend of this node has the same internal id");
 	err = add_with_new_token(a, b, health, &own);
 	return err ? err : put_record(a, own, r, false);
 }
@@ -164,7 +164,8 @@ void agent_recall_tick(struct agent *a)
 	if (!a->is_recalling || gossip_core_is_recalling(a->core))
 		return;
 	a->is_recalling = false;
-	agent_log("info", "recalled", "backends=%zu why=\"other nodes have shown them\"",
+	agent_log("info", "recalled",
+		  "backends=%zu why=\"this node has recovered its backends from other nodes\"",
 		  a->own_count);
 	/* Forgotten, it is asked for once more after the next start. */
 	(void)store_write_setting(a->store, AGENT_LOST_RECORDS, 0);

@@ -128,7 +128,8 @@ static void on_capture_over(void *arg)
 {
 	struct agent *a = arg;
 
-	agent_log("warn", "capture_over", "why=\"nobody read it for %d ms\"", CAPTURE_SILENT_MS);
+	agent_log("warn", "capture_over",
+		  "why=\"edgectl did not read the captured packets for %d ms\"", CAPTURE_SILENT_MS);
 	end_capture(a);
 }
 

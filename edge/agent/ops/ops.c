@@ -26,7 +26,8 @@ void agent_ops_stored(int status, void *arg)
 	if (a && status) {
 		agent_log("error", "not_durable", "error=\"%s\"", strerror(-status));
 		snprintf(op->text, sizeof(op->text),
-			 "accepted, not durable: the database write failed: %s", strerror(-status));
+			 "accepted, not durable: this node could not save the change to disk: %s",
+			 strerror(-status));
 	}
 	if (a)
 		agent_pump(a);
