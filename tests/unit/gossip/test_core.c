@@ -369,6 +369,7 @@ static void test_recv_when_two_nodes_have_one_identity_then_shown(void **state)
 	assert_int_equal(f->conflicts, 0);
 	/* But the old one goes on talking: two of them. */
 	f->now += 3000;
+	assert_int_equal(news(f, &twin, &r), 0);
 	for (int i = 0; i < 3; i++)
 		assert_int_equal(news(f, &a, &r), -EEXIST);
 	assert_int_equal(f->conflicts, 1);
