@@ -36,8 +36,9 @@ on ams-2 edgectl service add dns --vip $VIP --port udp/53 >/dev/null
 on ams-2 edgectl backend add dns "$(lab_addr4 ams-2):5353" --check dns:name=www.lab >/dev/null
 ok '... and serves' lab_wait 'an answer' 30 answers
 
-cp -a "$LAB_DIR/ams-2/lib/edge" "$LAB_DIR/spare/lib/"
-ok 'a copy of the state directory alone cannot join' like "$(on spare edgectl mesh join "$token" --region ams 2>&1)" '*node.key belongs to another machine*'
+# What an image of the machine would hold after `mesh leave`.
+mkdir -p "$LAB_DIR/spare/lib/edge" && cp -a "$LAB_DIR/ams-2/lib/edge/"{node.key,machine} "$LAB_DIR/spare/lib/edge/"
+ok 'a copy of the node key cannot join' like "$(on spare edgectl mesh join "$token" --region ams 2>&1)" '*node.key belongs to another machine*'
 rm -r "$LAB_DIR/spare/lib/edge"
 
 copy_disk copy

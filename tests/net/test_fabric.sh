@@ -74,9 +74,12 @@ again_there() {
 	mac=$(lab_in fra-1 ip -j link show mesh0 | jq -r '.[0].address')
 	: >"$LAB_DIR/fra-1/edgefwd.log"
 	lab_in fra-1 ip link del mesh0 && lab_wait 'it is noticed' 10 logged fra-1 'interface_gone if=mesh0' || return 1
+	# Otherwise gossip may notice the outage only after the first packets pass again.
+	lab_wait 'gossip to notice' 10 grep -q 'member node=fra-2 .*state=suspect' "$LAB_DIR/fra-1/edged.log" || return 1
 	lab_fabric_device fra-1
 	lab_in fra-1 ip link set mesh0 address "$mac"
 	lab_in fra-1 sysctl -qw net.ipv4.conf.mesh0.forwarding=1 net.ipv6.conf.mesh0.forwarding=1
+	for n in fra-1 fra-2; do lab_wait "both nodes at $n" 30 lab_sees $n 2 && lab_wait "the maps of $n" 30 lab_uses_all $n || return 1; done
 	lab_wait 'XDP sends again' 30 by_xdp && traffic
 }
 by_xdp() {
