@@ -265,6 +265,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 			next.past.since_s =
 				0; /* the owner has had the row since before this edge came */
 			inherit(w, &was, keep_s, &next);
+		} else if (old && old->count == count) {
+			inherit(w, &was, keep_s, &next);
 		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
 		}
