@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# One makefile, out of tree: build/std, build/address,undefined, ... so that variants never mix.
+# Builds and installs the product; tests/tests.mk has the tests. Each variant has its own folder: build/std, build/address,undefined, ...
 # `make help` lists the targets; V=1 shows the commands.
 
 .DEFAULT_GOAL := all
@@ -55,219 +55,15 @@ LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
 BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
-BENCH_SKEL := $(OUT)/tests/bench/bench.skel.h $(OUT)/tests/bench/live.skel.h
-PROGS    := $(foreach p,edged edgefwd,$(if $(wildcard cmd/$(p).c),$(OUT)/$(p))) \
-            $(if $(wildcard cmd/edgectl/main.c),$(OUT)/edgectl) $(OUT)/edgemon
-# The lab's QUIC server needs a library that nothing else does; without it tests/net/test_quic.sh skips.
-QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
-TOOLS    := $(patsubst tests/lab/%.c,$(OUT)/lab/%,$(filter-out $(if $(shell pkg-config --exists $(QUIC_PKGS) 2>/dev/null && echo y),,tests/lab/quicecho.c),$(sort $(wildcard tests/lab/*.c))))
+PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon)
 
-# edged with records that crash it: tests/net/test_poison.sh.
-TOOLS    += $(OUT)/lab/edged-poison
-# A black box through the core again: tests/sim/replay.c.
-TOOLS    += $(OUT)/lab/replay
-
-# Both daemons of the next ABI, for tests/net/test_upgrade.sh: all that says a number, compiled with another one.
-NEXT_ABI := $(shell expr 1 + $$(awk '$$2 == "DP_ABI_VERSION" { print $$3 }' bpf/abi/dp_abi.h))
-NEXT_OBJ := $(addprefix $(OUT)/next/,$(addsuffix .o,$(addprefix edge/,forwarder/loader forwarder/programs forwarder/pins \
-            forwarder/carry_over forwarder/forwarder forwarder/host ipc/client ipc/server agent/maps/maps)))
-TOOLS    += $(OUT)/lab/next/edged $(OUT)/lab/next/edgefwd
-# edgefwd that takes this kernel for one without tcx, and by that the release before it: tests/net/test_beside.sh.
-TOOLS    += $(OUT)/lab/clsact/edgefwd
-# edgefwd whose programs take a fiftieth of a second for one: tests/net/test_answers.sh.
-TOOLS    += $(OUT)/lab/fast/edgefwd
-# edged that speaks other versions of the protocol, lowest and highest, for tests/net/test_versions.sh.
-TOOLS    += $(OUT)/lab/speaks-1-2/edged $(OUT)/lab/speaks-2-3/edged
-
-TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/lib/*.c)))
-MODEL    := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/model/*.c)))
-SIM_LIB  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/sim/sim_*.c)))
-UNIT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/unit/*/test_*.c)))
-SIM      := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/sim/test_*.c)))
-BPFT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/bpf/test_*.c)))
-FUZZ     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/fuzz/fuzz_*.c)))
-NET      := $(sort $(wildcard tests/net/test_*.sh))
-# On Debian's own kernel; they take longest, so they begin first.
-VM       := $(sort $(wildcard tests/vm/test_*.sh))
-REQUIRE  ?= bpf,net
-
-RUN := tests/lib/run.sh
-
-# The decoders, the core and the shells again under ASan and UBSan.
-ASAN_OUT   := build/address,undefined
-# Not those that count how often or how fast, nor one thing after the other: the nemeses take the same ways. make asan has all.
-MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
-ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
-
-# Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
-# "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
-TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_package.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
-LONG_RE := ^(\#|/\*| \*) Long: .
-MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
-LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
-QUICK  := $(filter-out $(LONG),$(TESTS))
-programs_of = $(filter $(OUT)/%,$(subst =, ,$(1)))
-
-.PHONY: all lab build demo test test-long test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-vm check-layers check-headers check-asan check-deb \
-        fuzz fuzz-replay asan deps install deb clean help lint format docs \
-        bpf cmd edge gossip store tests packaging bpf-stats model sim sim-false sim-regions sim-region-nemesis \
-        bench bench-gossip bench-failover
+.PHONY: all deps install deb check-deb clean help
 
 all: ## build the product: edged, edgefwd, edgemon, edgectl
 all: $(PROGS)
 
-lab: ## build the product, the lab's tools and the test variants of the daemons
-# The time of this file tells tests/lab/lab.sh whether the variants are as new as the product.
-lab: $(PROGS) $(TOOLS)
-	@touch $(OUT)/lab/built
-
-demo: ## bring up a three-region mesh on this machine and show a failover (ARGS=--once: end by itself)
-demo: deps
-	$(Q)$(MAKE) --no-print-directory lab
-	$(Q)OUT=$(OUT) tests/lab/demo.sh $(ARGS)
-
-test: ## install what is missing, build, lint, run the quick tests (10 minutes at most on two cores)
-test: deps
-	$(Q)$(MAKE) --no-print-directory lint
-	$(Q)$(MAKE) --no-print-directory check-quick REQUIRE=bpf,net
-
-test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
-test-long: deps
-	$(Q)$(MAKE) --no-print-directory check-long REQUIRE=bpf,net
-
-check: ## the tests of both targets in one run, without make deps and make lint
-check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL) asan-build
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(TESTS)
-check-quick: lab $(call programs_of,$(QUICK))
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
-# The emulated machine runs the programs of tests/bpf, and clang-tidy reads the benchmark's skeletons.
-check-long: lab $(call programs_of,$(LONG)) $(BPFT) $(BENCH_SKEL) asan-build
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(LONG)
-
-check-unit: ## unit tests only (T=name runs one case)
-check-unit: all $(UNIT)
-	$(Q)OUT=$(OUT) $(RUN) $(UNIT)
-check-sim: ## simulator tests only
-check-sim: $(SIM)
-	$(Q)OUT=$(OUT) $(RUN) $(SIM)
-check-bpf: ## BPF programs through BPF_PROG_TEST_RUN
-check-bpf: $(BPFT)
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(BPFT)
-check-net: ## end to end in network namespaces (NET=tests/net/test_x.sh runs one)
-check-net: lab
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(NET)
-MINUTES ?= 10
-SOAK_        := tests/net/test_soak.sh
-SOAK_deploys := tests/net/test_deploy_soak.sh
-ifeq ($(SOAK_$(KIND))$(filter soak,$(MAKECMDGOALS)),soak)
-$(error soak: got KIND=$(KIND), want KIND=deploys or no KIND)
-endif
-soak: ## traffic while one thing after another breaks, or with KIND=deploys is deployed: MINUTES (10), SEED
-soak: lab
-	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) $(SOAK_$(KIND))
-.PHONY: soak
-check-vm: ## on Debian's own kernel, emulated (VM=tests/vm/test_x.sh runs one)
-check-vm: lab $(BPFT)
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(VM)
-check-layers: ## nothing pure calls a clock, a socket, a log ...
-check-layers: $(LIB_OBJ)
-	$(Q)OUT=$(OUT) tests/lib/check_layers.sh
-check-headers: ## every header compiles alone; dp_abi.h without hidden padding, for both targets
-	$(Q)OUT=$(OUT) tests/lib/check_headers.sh
-fuzz-replay: ## seeds of every decoder through the fuzz targets
-fuzz-replay: $(FUZZ)
-	$(Q)OUT=$(OUT) $(RUN) $(foreach f,$(FUZZ),fuzz=$(f))
-
-# New inputs that find something new are kept in build/fuzz/NAME, what fails in build/fuzz.
-FUZZ_S  ?= 60
-FUZZ_OF := $(patsubst $(OUT)/tests/fuzz/fuzz_%,%,$(FUZZ))
-fuzz: ## libFuzzer on each decoder for FUZZ_S seconds (60; F=name: one)
-	$(Q)$(MAKE) --no-print-directory CC=$(CLANG) SAN=fuzzer-no-link,address,undefined CFLAGS="-O1 -g -w" fuzz-run
-.PHONY: fuzz-run
-fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
-	$(Q)for f in $(or $(F),$(FUZZ_OF)); do \
-		mkdir -p build/fuzz/$$f; \
-		$(OUT)/fuzz/$$f -max_total_time=$(FUZZ_S) -artifact_prefix=build/fuzz/$$f- -print_final_stats=1 \
-			build/fuzz/$$f tests/fuzz/fuzz_$$f.in >build/fuzz/$$f.log 2>&1 || \
-			{ tail -60 build/fuzz/$$f.log; echo "not ok fuzz $$f"; exit 1; }; \
-		echo "ok     fuzz $$f: $$(awk '/number_of_executed_units/ { print $$2 }' build/fuzz/$$f.log) inputs"; \
-	done
-
-.PHONY: asan-build
-asan-build:
-ifeq ($(SAN),)
-	$(Q)$(MAKE) --no-print-directory SAN=address,undefined CFLAGS="-O1 -g1" asan-tests
-endif
-.PHONY: asan-tests
-asan-tests: $(UNIT) $(filter-out $(MEASURES),$(SIM))
-asan: ## unit and simulator tests under ASan and UBSan
-	$(Q)$(MAKE) --no-print-directory SAN=address,undefined CFLAGS="-O1 -g1" check-unit check-sim
-
-test-vm: ## run CMD='...' on Debian's own kernel, emulated (SYSTEMD=1: under systemd; LIMIT=seconds, 600); how: tests/vm/vm.sh
-test-vm: export VM_COMMAND := $(value CMD)
-test-vm:
-	$(Q)tests/vm/vm.sh $(if $(SYSTEMD),--systemd) --seconds '$(or $(LIMIT),600)' "$$VM_COMMAND"
-
 deps: ## install what is missing (apt, as root)
 	$(Q)packaging/deps.sh
-
-# What is compiled is what is looked at: generated headers must be there.
-lint: ## formatting and static checks; clang-tidy and shellcheck over the lines newer than commit BASE (HEAD~1)
-lint: $(BPF_SKEL) $(BENCH_SKEL)
-	$(Q)OUT=$(OUT) tests/lib/lint.sh $(BASE)
-
-format: ## let clang-format and black decide
-	$(Q)clang-format -i $$(git ls-files '*.c' '*.h')
-	$(Q)black -q $$(git ls-files '*.py')
-	$(Q)tests/lib/check_bpf_work.py --write
-
-bench: ## nanoseconds per packet, live packets, the mesh: ratios to peers in one run (B=prog runs one part)
-bench: lab
-	$(Q)$(MAKE) --no-print-directory bench-build
-	$(Q)OUT=$(OUT) tests/bench/run.sh $(B)
-
-bench-gossip: ## gossip: 50 daemons on loopback beside serf, then simulated meshes (B=real, sim or curve: one part)
-bench-gossip: lab
-	$(Q)$(MAKE) --no-print-directory bench-gossip-build
-	$(Q)OUT=$(OUT) tests/bench/gossip.sh $(B)
-
-bench-failover: ## failures in the lab, and how fast routes follow (B=kill: one row, EVENTS=n of each, 30)
-bench-failover: lab
-	$(Q)$(MAKE) --no-print-directory bench-failover-build
-	$(Q)OUT=$(OUT) tests/bench/failover/run.sh $(B)
-
-SEEDS ?= 1000
-model: ## programs against the reference model: SEEDS worlds, a thousand frames each (SEED=n: the first; else by the clock)
-model: $(OUT)/tests/bpf/test_model
-	$(Q)SEEDS=$(SEEDS) SEED=$(or $(SEED),$$(date +%s)) $(OUT)/tests/bpf/test_model
-
-# From FIRST on (1); the nemesis goes on after a failure and names every seed that failed.
-sim: ## the long simulation: SEEDS seeds from FIRST on, nemesis and anti-entropy
-sim: $(OUT)/tests/sim/test_nemesis $(OUT)/tests/sim/test_records
-	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_nemesis
-	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_records
-
-sim-region-nemesis: ## the same mayhem between regions that know summaries of each other: SEEDS seeds from FIRST on
-sim-region-nemesis: $(OUT)/tests/sim/test_region_nemesis
-	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_region_nemesis
-
-NODE_HOURS ?= 24
-sim-false: ## how often the simulator takes a healthy node for dead: NODE_HOURS each, at several losses, with slow nodes (ROW=10: 1 % loss, regions)
-sim-false: $(OUT)/tests/sim/test_false
-	$(Q)$(if $(ROW),ROW=$(ROW)) NODE_HOURS=$(NODE_HOURS) $(OUT)/tests/sim/test_false
-
-N ?= 1000
-CHANGES ?= 20
-LOSS ?= 1
-SLOW ?= 0
-sim-regions: ## N nodes in 20 regions with summaries between them, simulated, LOSS % lost, SLOW % slow: how long CHANGES take, what they cost
-sim-regions: $(OUT)/tests/bench/region_sim
-	$(Q)$(OUT)/tests/bench/region_sim $(N) $(CHANGES) $(LOSS) $(SLOW)
-
-bpf-stats: ## instructions and verifier effort of each program
-bpf-stats: $(BPF_SKEL)
-	$(Q)OUT=$(OUT) tests/bpf/stats.sh
 
 install: ## install into DESTDIR and PREFIX
 install: $(PROGS)
@@ -306,7 +102,7 @@ clean: ## remove build/
 	rm -rf build
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 16
+	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(filter-out %.d,$(MAKEFILE_LIST)) | expand -t 16
 
 $(OUT)/%.o: %.c Makefile
 	$(call say,CC,$<)
@@ -319,155 +115,35 @@ $(patsubst %.c,$(OUT)/%.o,$(shell grep -rlE --include='*.c' 'include ".*\.skel\.
 $(OUT)/store/migrate.o: $(wildcard store/schema/*.sql)
 $(OUT)/cmd/monitor/http.o: cmd/monitor/page.html
 
-$(OUT)/bpf/%.bpf.o: bpf/%.bpf.c Makefile
+$(OUT)/%.bpf.o: %.bpf.c Makefile
 	$(call say,BPF,$<)
 	@mkdir -p $(@D)
 	$(Q)$(CLANG) $(BPF_CFLAGS) -MMD -MP -MF $(@:.o=.d) -c $< -o $@
-$(OUT)/bpf/%.skel.h: $(OUT)/bpf/%.bpf.o
+$(OUT)/%.skel.h: $(OUT)/%.bpf.o
 	$(call say,SKEL,$@)
-	$(Q)bpftool gen skeleton $< name $* > $@
-# The same programs in the benchmark's wrappers.
-$(OUT)/tests/bench/%.bpf.o: tests/bench/%.bpf.c Makefile
-	$(call say,BPF,$<)
-	@mkdir -p $(@D)
-	$(Q)$(CLANG) $(BPF_CFLAGS) -MMD -MP -MF $(@:.o=.d) -c $< -o $@
-$(OUT)/tests/bench/%.skel.h: $(OUT)/tests/bench/%.bpf.o
-	$(call say,SKEL,$@)
-	$(Q)bpftool gen skeleton $< name $* > $@
-BENCH := $(addprefix $(OUT)/tests/bench/,bench_prog bench_live udprtt)
-# edged with a stamp on what gossip tells it.
-GOSSIP_HOOKS := agent_event gossip_core_join gossip_loop_open
-$(OUT)/tests/bench/edged: $(OUT)/cmd/edged.o $(OUT)/tests/bench/gossip_hook.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK) $(addprefix -Wl$(,)--wrap=,$(GOSSIP_HOOKS))
-$(OUT)/tests/bench/gossip_bench: $(addprefix $(OUT)/tests/bench/gossip_,bench.o edged.o serf.o)
-	$(call say,LD,$@)
-	$(LINK)
-$(OUT)/tests/bench/gossip_sim: $(OUT)/tests/bench/gossip_sim.o $(SIM_LIB) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK)
-$(OUT)/tests/bench/region_sim: $(OUT)/tests/bench/region_sim.o $(SIM_LIB) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK)
-# The agent on its own, with members that are made up.
-ROUTES_HOOKS := gossip_core_member_count gossip_core_member_at gossip_core_member_get
-$(OUT)/tests/bench/failover/routes: $(OUT)/tests/bench/failover/routes.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK) $(addprefix -Wl$(,)--wrap=,$(ROUTES_HOOKS))
-.PHONY: bench-failover-build
-bench-failover-build: $(OUT)/tests/bench/failover/routes
-BENCH_GOSSIP := $(addprefix $(OUT)/tests/bench/,edged gossip_bench gossip_sim)
-.PHONY: bench-gossip-build
-bench-gossip-build: $(BENCH_GOSSIP)
-.PHONY: bench-build
-bench-build: $(BENCH)
-$(OUT)/tests/bench/bench_prog.o $(OUT)/tests/bench/bench_live.o: | $(BENCH_SKEL)
-$(OUT)/tests/bench/bench_prog: $(OUT)/tests/bench/bench_peer.o
-$(BENCH): $(OUT)/tests/bench/%: $(OUT)/tests/bench/%.o $(OUT)/tests/bench/world.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK)
-
+	$(Q)bpftool gen skeleton $< name $(notdir $*) > $@
 $(OUT)/libedge.a: $(LIB_OBJ)
 	$(call say,AR,$@)
 	@rm -f $@
 	$(Q)ar rcs $@ $^
 
-LINK = $(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
+define LINK
+$(call say,LD,$@)
+@mkdir -p $(@D)
+$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.o %.a,$^) $(PKG_LIBS)
+endef
 $(OUT)/edged: $(OUT)/cmd/edged.o $(OUT)/libedge.a
-	$(call say,LD,$@)
 	$(LINK)
 $(OUT)/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/libedge.a
-	$(call say,LD,$@)
 	$(LINK)
 # Of the libraries only what it calls: it starts with each edged, and stays.
 $(OUT)/edgemon: ALL_LDFLAGS += -Wl,--as-needed
 $(OUT)/edgemon: $(OUT)/cmd/monitor/main.o $(OUT)/libedge.a
-	$(call say,LD,$@)
 	$(LINK) -lmicrohttpd -lseccomp
 $(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
-	$(call say,LD,$@)
 	$(LINK)
-$(OUT)/next/bpf/dp.bpf.o: bpf/dp.bpf.c Makefile
-	$(call say,BPF,$< of the next ABI)
-	@mkdir -p $(@D)
-	$(Q)$(CLANG) $(BPF_CFLAGS) -DDP_ABI_VERSION=$(NEXT_ABI) -MMD -MP -MF $(@:.o=.d) -c $< -o $@
-$(OUT)/next/bpf/dp.skel.h: $(OUT)/next/bpf/dp.bpf.o
-	$(call say,SKEL,$@)
-	$(Q)bpftool gen skeleton $< name dp > $@
-$(OUT)/next/%.o: %.c Makefile $(OUT)/next/bpf/dp.skel.h
-	$(call say,CC,$< of the next ABI)
-	@mkdir -p $(@D)
-	$(Q)$(CC) -iquote $(OUT)/next $(ALL_CFLAGS) -DDP_ABI_VERSION=$(NEXT_ABI) -MMD -MP -c $< -o $@
-$(OUT)/lab/speaks-%/version_built.o: gossip/core/protocol_version_built.c Makefile
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) -DVERSION_BUILT='$(subst -,$(,),$*)' -MMD -MP -c $< -o $@
-$(OUT)/lab/speaks-%/edged: $(OUT)/lab/speaks-%/version_built.o $(OUT)/cmd/edged.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK)
-$(OUT)/lab/next/%: $(OUT)/cmd/%.o $(NEXT_OBJ) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/clsact/%.o: %.c Makefile | $(BPF_SKEL)
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) -DDP_NO_TCX -MMD -MP -c $< -o $@
-$(OUT)/lab/clsact/%: $(OUT)/cmd/%.o $(OUT)/clsact/edge/forwarder/kernel.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/fast/%.o: %.c $(BPF_SKEL) Makefile
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) -DDP_SECONDS_FASTER=50 -MMD -MP -c $< -o $@
-$(OUT)/lab/fast/%: $(OUT)/cmd/%.o $(OUT)/fast/edge/forwarder/programs.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/poison/hook.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/lab/replay: $(OUT)/tests/sim/replay.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/lab/sealflood: $(OUT)/tests/lab/sealflood.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/lab/tcprog: $(OUT)/tests/lab/tcprog.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(LINK)
-$(OUT)/lab/quicecho: TOOL_LIBS = $(shell pkg-config --libs $(QUIC_PKGS))
-$(OUT)/lab/%: $(OUT)/tests/lab/%.o
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(TOOL_LIBS)
 
-# Test cases compile four times as fast without optimisation. The product, the fixtures and the simulator keep it.
-$(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(if $(SAN),,-O0 -U_FORTIFY_SOURCE)
-# They are many: the faster linker, if it is there.
-TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
-$(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
-$(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK) -lcmocka $(TEST_LIBS)
-$(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
-$(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK) -lcmocka
-$(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK) -lcmocka
-$(OUT)/tests/bpf/test_model: $(MODEL)
-# A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
-$(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	$(LINK)
-$(OUT)/fuzz/%: $(OUT)/tests/fuzz/fuzz_%.o $(OUT)/libedge.a
-	$(call say,LD,$@)
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(CFLAGS) -fsanitize=fuzzer,address,undefined -o $@ $^ $(PKG_LIBS)
+include tests/tests.mk
 
 .SECONDARY:
 -include $(shell find build -path build/vm -prune -o -name '*.d' -type f -print 2>/dev/null)

@@ -38,13 +38,9 @@ static int load_xdp(const struct bpf_insn *insn, size_t count)
 /* Who can't be attached by tcx can't be asked for there either. The loopback device is number 1 in each network namespace. */
 static bool ask_tcx(void)
 {
-#ifdef DP_NO_TCX /* a test builds an edgefwd that takes this kernel for an old one */
-	return false;
-#else
 	LIBBPF_OPTS(bpf_prog_query_opts, opts);
 
 	return bpf_prog_query_opts(1, DP_TCX_INGRESS, &opts) != -EINVAL;
-#endif
 }
 
 int dp_kernel_probe(struct dp_kernel *ret_kernel, struct err *e)

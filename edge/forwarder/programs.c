@@ -19,15 +19,10 @@
 uint32_t dp_clock_hz(void)
 {
 	struct timespec tick;
-	uint32_t hz;
 
 	if (clock_getres(CLOCK_MONOTONIC_COARSE, &tick) || tick.tv_nsec <= 0)
 		return 0;
-	hz = (uint32_t)((1000000000L + tick.tv_nsec / 2) / tick.tv_nsec);
-#ifdef DP_SECONDS_FASTER /* a test that hasn't got minutes */
-	hz = (hz + DP_SECONDS_FASTER - 1) / DP_SECONDS_FASTER;
-#endif
-	return hz;
+	return (uint32_t)((1000000000L + tick.tv_nsec / 2) / tick.tv_nsec);
 }
 
 static int set_constants(const struct dp_loader *d, struct bpf_object *obj, struct err *e)

@@ -43,7 +43,7 @@ done < <(search -noP "(?<![\\w/.<\$}%@-])(?:(?:$rooms)/[\\w/*?-]+\\.(?:[chd8]|sh
 
 while IFS=: read -r file line target; do
 	target=${target##* }
-	grep -qE "^([a-z-]+ )*$target( [a-z-]+)*:" Makefile || missing "$file:$line" "no such target: make $target"
+	grep -qE "^([a-z-]+ )*$target( [a-z-]+)*:" Makefile tests/tests.mk tests/*/*.mk || missing "$file:$line" "no such target: make $target"
 done < <(search -noP '(`|^ *)make [a-z][a-z-]+' -- '*.md')
 
 commands=$(awk -F'"' '/\.noun = "/ { noun = $2; print noun } /\.verb = "/ { print noun, $2; print noun, "*" }' cmd/edgectl/*.c | sort -u)
