@@ -79,32 +79,9 @@ may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip
 may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
-# Calls inside the agent, lowest room first: no room calls a function of a later one, whatever header declares it.
-lower=()
-room() {
-	local name=$1 defined
-	shift
-	local objects=("${@/#/$out/}")
-	objects=("${objects[@]/%.c/.o}")
-	defined=$(nm --defined-only "${objects[@]}" | awk '$2 ~ /^[A-Z]$/ { print $3 }')
-	if [ -z "$defined" ]; then echo "$name: no symbols (build first)"; bad=1; fi
-	if [ ${#lower[@]} -gt 0 ] && nm -A -u "${lower[@]}" | awk 'NR == FNR { is[$1]; next } $NF in is' <(echo "$defined") - | grep .; then
-		echo "these call up into $name"
-		bad=1
-	fi
-	lower+=("${objects[@]}")
-}
-ground='edge/agent/context.c edge/agent/event_log.c'
-room 'the ground'        $ground
-room edge/agent/view     edge/agent/view/*.c
-room edge/agent/backends edge/agent/backends/*.c
-room edge/agent/maps     edge/agent/maps/*.c
-room edge/agent/ops      edge/agent/ops/*.c
-room edge/agent/flows    edge/agent/flows/*.c
-mapfile -t shell < <(printf '%s\n' edge/agent/*.c | grep -vxF "${ground// /$'\n'}")
-room 'the shell'         "${shell[@]}"
+OUT=$out tests/lib/check_calls.sh || bad=1
 
-# The same by what was linked: an archive brings only what is called.
+# What was linked: an archive brings only what is called.
 if nm "$out/edgefwd" | grep -E ' T (record_|mp_|model_|gossip_|route_)' | grep -v ' model_name_check$'; then echo 'edgefwd has code that parses records'; bad=1; fi
 if grep -rl --include='*.[ch]' '#include <sqlite3.h>' gossip edge cmd; then echo 'SQLite is for store/ alone'; bad=1; fi
 if grep -lE '#include <(uv|sodium)\.h>' -r --include='*.[ch]' gossip/gossip.h $pure; then
