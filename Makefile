@@ -42,8 +42,10 @@ HARDEN_LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack
 ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -DEDGE_VERSION='"$(VERSION)"' -iquote . -iquote $(OUT) \
              $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=undefined -fno-omit-frame-pointer) $(PKG_CFLAGS)
 ALL_LDFLAGS = $(LDFLAGS) $(HARDEN_LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
-ARCH_INC := /usr/include/$(shell $(CC) -print-multiarch 2>/dev/null)
-BPF_CFLAGS := -O2 -g -Wall -Wenum-compare-conditional -Werror -target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I$(ARCH_INC)
+# The BPF programs use the kernel headers and the memory barriers of the machine that CC compiles for.
+ARCH_INC := $(shell $(CC) -print-sysroot 2>/dev/null)/usr/include/$(shell $(CC) -print-multiarch 2>/dev/null || gcc -print-multiarch)
+BPF_CFLAGS := -O2 -g -Wall -Wenum-compare-conditional $(WERROR) -target bpf -mcpu=v3 \
+              $(if $(filter __x86_64__,$(CC_MACROS)),-D__TARGET_ARCH_x86) -iquote . -I$(ARCH_INC)
 
 Q := $(if $(V),,@)
 , := ,

@@ -155,8 +155,14 @@ DP_HASH_INLINE __u32 dp_young_place(__u32 secret, const void *key, __u32 kind, _
 DP_HASH_INLINE __u32 dp_class_rows(__u32 size_class)
 {
 	static const __u32 rows[DP_SIZE_CLASSES] = DP_SIZE_CLASS_LIST;
+	__u64 checked = size_class;
 
-	return size_class < DP_SIZE_CLASSES ? rows[size_class] : 0;
+#ifdef __bpf__
+	/* The verifier knows the bound of only the register that was compared. This hides where the
+	 * value came from, so the compiler cannot derive the index a second time. */
+	__asm__ volatile("" : "+r"(checked));
+#endif
+	return checked < DP_SIZE_CLASSES ? rows[checked] : 0;
 }
 
 /* Row (relative to the table's offset) of a flow hash. */

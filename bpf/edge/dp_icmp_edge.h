@@ -202,7 +202,7 @@ __noinline enum dp_step dp_icmp_edge_xdp(struct xdp_md *ctx)
 	if (!w)
 		return DP_STOP(DP_R_ICMP_UNKNOWN, XDP_DROP);
 	if (dp_icmp_is_echo(&w->pkt))
-		return dp_echo_xdp(ctx, &w->pkt);
+		return dp_stop(dp_echo_xdp(ctx, &w->pkt));
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
 	if (!dp_embed_xdp(ctx))
@@ -219,7 +219,7 @@ __noinline enum dp_step dp_icmp_edge_tc(struct __sk_buff *skb)
 	if (!w)
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	if (dp_icmp_is_echo(&w->pkt))
-		return dp_echo_tc(skb, &w->pkt);
+		return dp_stop(dp_echo_tc(skb, &w->pkt));
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
 	if (!dp_embed_tc(skb, 1))

@@ -16,13 +16,21 @@
 
 #include "bpf/lib/dp_work.h"
 
+/* data + off, for an offset below 512. The verifier forgets the bounds of a 32-bit value that the compiler keeps on the stack, and
+ * the compiler would remove a mask that is written in C. */
+static __always_inline void *dp_quick_at(void *data, __u32 off)
+{
+	asm volatile("%0 &= 0x1ff" : "+r"(off));
+	return data + off;
+}
+
 /* The IP header at data + off: 1 with *p filled in, or 0: not ordinary, or not in the linear part. frame_bytes: 0 of a
  * super-packet. */
 static __always_inline int dp_quick_read(void *data, void *end, __u32 off, __u32 frame_bytes,
 					 const __u32 family, struct dp_pkt *p)
 {
 	const __u32 ip_bytes = family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
-	void *at = data + off;
+	void *at = dp_quick_at(data, off);
 	struct udphdr *udp = at + ip_bytes;
 	__u8 *tcp = (__u8 *)udp;
 

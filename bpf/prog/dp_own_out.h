@@ -145,9 +145,9 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 	    ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;
 	if (node->flags & DP_NODE_SELF)
-		return dp_own_local(skb, w, self);
+		return dp_stop(dp_own_local(skb, w, self));
 	dp_stat_add(c.svc_idx, c.backend_idx, dp_packets(skb), skb->len - w->path.l2);
-	return dp_own_remote(skb, w, host, node);
+	return dp_stop(dp_own_remote(skb, w, host, node));
 }
 
 /* The whole of an egress hook, once dp_work.pkt is filled in. */

@@ -40,7 +40,7 @@ static __always_inline enum dp_end dp_eth_out_run(struct __sk_buff *skb, __u32 h
 	enum dp_step out = dp_quick_out(skb, hook);
 
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	return hook == DP_REPLY_BRIDGE ? dp_from_guest(skb) : dp_leaving(skb, DP_ETH_BYTES, hook);

@@ -145,7 +145,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 	out = dp_mesh_reply_check(skb, w);
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	if (dp_tunnel_strip(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
@@ -192,7 +192,7 @@ __noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 	if (out == DP_IS_ORPHAN)
 		return dp_edge_orphan_end(skb);
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	if (dp_tunnel_strip(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* Another node had it, for a flow of this machine's own was thought to be there. */
@@ -228,7 +228,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	if (out == DP_IS_FIRST)
 		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1) : DP_GO;
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	if (dp_invite_port && dp_invite_is_stray(skb))
 		return DP_OUT(DP_R_JOIN_ONLY, TC_ACT_SHOT);
 	if (!host || !w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
@@ -268,7 +268,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
 	quick = dp_quick_out(skb, DP_REPLY_MESH);
 	if (quick != DP_GO)
-		return quick;
+		return dp_end_of(quick);
 	if (!w || !dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);

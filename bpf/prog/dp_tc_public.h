@@ -127,7 +127,7 @@ static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct 
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	}
 	if (quick != DP_GO)
-		return quick;
+		return dp_end_of(quick);
 	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
 		out = dp_edge(skb, &w->pkt, rc, c, DP_BY_TC, 0);
@@ -138,7 +138,7 @@ static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct 
 		if (dp_is_end(out))
 			out = dp_edge_unserved(skb, &w->pkt, c, out, DP_BY_TC);
 		if (dp_is_end(out))
-			return out;
+			return dp_end_of(out);
 		if (out == DP_IS_ORPHAN)
 			dp_choose_self(c);
 		dp_stat_add(c->svc_idx, c->backend_idx, dp_packets(skb), skb->len - DP_ETH_BYTES);

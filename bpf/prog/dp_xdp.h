@@ -67,7 +67,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 	rc = p.has_addrs ? 0 : dp_parse_xdp(ctx, &p);
 	out = dp_edge(ctx, &p, rc, &c, DP_BY_XDP, is_dry);
 	if (dp_is_end(out))
-		return dp_edge_unserved(ctx, &p, &c, out, DP_BY_XDP);
+		return dp_end_of(dp_edge_unserved(ctx, &p, &c, out, DP_BY_XDP));
 	if (out == DP_IS_PASS)
 		return dp_xdp_pass(ctx, out, &c);
 	if (!is_dry)
@@ -76,7 +76,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 		enum dp_step sent = dp_fabric_out(ctx, is_dry);
 
 		if (sent != DP_GO)
-			return sent;
+			return dp_end_of(sent);
 	}
 	if (is_dry)
 		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);

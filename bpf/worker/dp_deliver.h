@@ -97,7 +97,7 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	dp_signal_asked(&w->pkt, w->hop.slot, w->hop.bport_be);
 	if (w->path.is_mesh)
 		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);

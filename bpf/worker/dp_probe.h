@@ -118,7 +118,7 @@ __noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 	if (!p || !vip || dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be))
 		return DP_IS_PASS;
 	w->wrap.node_idx = p->node_idx;
-	return dp_probe_tunnel(skb, w, p->token, bpf_ntohs(p->bport_be), DP_R_FORWARDED);
+	return dp_stop(dp_probe_tunnel(skb, w, p->token, bpf_ntohs(p->bport_be), DP_R_FORWARDED));
 }
 
 /* Hands a tunnelled answer to edged's socket, if it comes from the backend that was asked. */
@@ -207,7 +207,7 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
-		return out;
+		return dp_end_of(out);
 	return l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
 }
 
@@ -236,7 +236,7 @@ __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 	if (dp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.node_idx = to->node_idx;
-	return dp_probe_tunnel(skb, w, to->token, 0, DP_R_REPLY_ENCAP);
+	return dp_stop(dp_probe_tunnel(skb, w, to->token, 0, DP_R_REPLY_ENCAP));
 }
 
 /* A packet from the mesh for which dp_is_probe() holds. An answer names no port. */

@@ -31,7 +31,7 @@ static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, 
 		      !DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))) &&
 		    (p->l4_proto == IPPROTO_TCP ||
 		     (hook != DP_REPLY_BRIDGE && !dp_bport_is(p->l4_proto, p->sport_be))))
-			*ret_out = dp_reply_pass(hook);
+			*ret_out = dp_stop(dp_reply_pass(hook));
 		return 0;
 	}
 	if ((r->state & DP_FLOW_DIRECT) || !dp_is_now(r->seen_s) ||

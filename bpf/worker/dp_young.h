@@ -45,6 +45,19 @@ static __always_inline struct dp_young *dp_young_set(const struct dp_young_words
 	return bpf_map_lookup_elem(&dp_young, ret_at);
 }
 
+/* Orders the memory accesses before it against those after it, as other CPUs see them. x86 keeps loads in order and stores in order.
+ * BPF has no barrier instruction, but an atomic exchange is fully ordered on every architecture. */
+static __always_inline void dp_young_barrier(void)
+{
+#ifdef __TARGET_ARCH_x86
+	asm volatile("" : : : "memory");
+#else
+	volatile __u32 word = 0;
+
+	(void)__sync_lock_test_and_set(&word, 0);
+#endif
+}
+
 /* The way with this key, or DP_YOUNG_WAYS. */
 static __always_inline __u32 dp_young_way(const struct dp_young *s,
 					  const struct dp_young_words *key, __u32 tag)
@@ -57,6 +70,7 @@ static __always_inline __u32 dp_young_way(const struct dp_young *s,
 		at = *(volatile const __u32 *)&s->tag[i] == tag ? i : at;
 	if (at == DP_YOUNG_WAYS)
 		return at;
+	dp_young_barrier(); /* the key and the value are at least as new as the tag */
 	asm volatile("" : "+r"(at));
 	at &= DP_YOUNG_WAYS - 1;
 	way = &s->way[at];
@@ -137,6 +151,7 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 	at &= DP_YOUNG_WAYS - 1;
 	way = &s->way[at];
 	*(volatile __u32 *)&s->tag[at] = 0;
+	dp_young_barrier();
 	way->key[0] = key->word[0];
 	way->key[1] = key->word[1];
 	way->key[2] = key->word[2];
@@ -149,7 +164,7 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 		way->value[3] = value->word[3];
 		way->value[4] = value->word[4];
 	}
-	asm volatile("" : : : "memory");
+	dp_young_barrier();
 	*(volatile __u32 *)&s->tag[at] = tag;
 }
 

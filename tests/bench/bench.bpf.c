@@ -153,7 +153,7 @@ static __always_inline __u64 staged(struct xdp_md *ctx)
 				   p.dport_be, p.l4_proto);
 	if (bench_stage < 5)
 		return hash;
-	if (dp_pick_row(svc, hash, &c) != DP_IS_ROW)
+	if (dp_pick_row(svc, hash, &c))
 		return 0;
 	if (bench_stage < 6)
 		return c.row;
