@@ -209,8 +209,9 @@ $(OUT)/lab/clsact/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/no_tcx.o $
 	$(LINK) -Wl,--wrap=dp_kernel_probe
 $(OUT)/lab/fast/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/fast_clock.o $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=clock_getres
-$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/poison/hook.o $(OUT)/libedge.a
-	$(LINK)
+POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_diff plan_replay mapw_apply
+$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(OUT)/libedge.a
+	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))
 $(OUT)/lab/replay: $(OUT)/tests/sim/replay.o $(OUT)/libedge.a
 	$(LINK)
 $(OUT)/lab/sealflood: $(OUT)/tests/lab/sealflood.o $(OUT)/libedge.a
@@ -230,6 +231,7 @@ TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(OUT)/libedge.a
 	$(LINK) -lcmocka $(TEST_LIBS)
+$(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
 $(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
 $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(OUT)/libedge.a
 	$(LINK) -lcmocka

@@ -6,7 +6,7 @@
  * reach   nil, or of a change of health {edges, p50_us, p99_us, most_us, slowest: node}: when it was in their maps, at most
  */
 #include "cmd/control/internal.h"
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 
 static void put_reach(const struct ctl_look *l, const struct report_sum *s, struct ctl_out *o,
 		      struct ctl_block *m)

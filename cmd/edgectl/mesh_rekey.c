@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* mesh rekey: a new WireGuard key for this node, while it serves. edge/agent/maps/wg_peers.c says how the others follow.
+/* mesh rekey: a new WireGuard key for this node, while it serves. edge/agent/link/wg_peers.c says how the others follow.
  *
  * The new key stands in a file beside the old one until all is done: what was broken off, at whatever moment, is finished by the
  * next call, with the same key. */

@@ -12,16 +12,7 @@
 
 static bool is_down(enum gossip_state s)
 {
-	switch (s) {
-	case GOSSIP_ALIVE:
-	case GOSSIP_HEADLESS:
-		return false;
-	case GOSSIP_SUSPECT:
-	case GOSSIP_DEAD:
-	case GOSSIP_LEFT:
-		return true;
-	}
-	return true;
+	return s != GOSSIP_ALIVE && s != GOSSIP_HEADLESS;
 }
 
 static const char *state_text(enum gossip_state s)
@@ -44,19 +35,19 @@ static const char *state_text(enum gossip_state s)
 static void on_member(struct agent *a, const struct gossip_event *ev)
 {
 	const struct gossip_member *m = &ev->member;
+	bool has_fallen = is_down(m->state) && (ev->is_new || !is_down(ev->old_state));
 	struct store_member sm = {.id = m->id,
 				  .port = m->addr.port,
 				  .has_forwarder = m->has_forwarder,
 				  .state = (uint8_t)m->state,
 				  .generation = m->generation};
 
-	a->has_member_changed = true;
-	if (ev->is_new || m->state != ev->old_state)
+	if (ev->is_new || m->state != ev->old_state) {
 		agent_say(a, "member", &a->self, m->name, "%s, was %s", state_text(m->state),
 			  ev->is_new ? "unknown" : state_text(ev->old_state));
-	if (ev->is_new || m->state != ev->old_state)
 		agent_log("info", "member", "node=%s region=%s state=%s was=%s", m->name, m->region,
 			  state_text(m->state), ev->is_new ? "new" : state_text(ev->old_state));
+	}
 	if (!m->is_self) {
 		memcpy(sm.pub, m->pub, sizeof(sm.pub));
 		memcpy(sm.ip, m->addr.ip, sizeof(sm.ip));
@@ -71,11 +62,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 	/* Who left still serves: its word follows the tables that do without it. */
 	if (is_down(m->state) && m->state != GOSSIP_LEFT)
 		agent_maps_node_down(a, &m->id, m->state == GOSSIP_SUSPECT);
-	if (is_down(m->state) && (ev->is_new || !is_down(ev->old_state))) {
-		agent_kick(a, true);
-	} else {
-		agent_kick(a, false);
-	}
+	agent_invalidate(a, AGENT_MEMBERS, has_fallen ? AGENT_NOW : AGENT_SOON);
 }
 
 struct generation_write {
@@ -105,7 +92,7 @@ static void forget_generations(struct agent *a)
 {
 	struct generation_write *g;
 
-	while ((g = LIST_FIRST(&a->generations))) {
+	while ((g = LIST_FIRST(&a->shell->generations))) {
 		LIST_REMOVE(g, link);
 		g->agent = NULL;
 	}
@@ -119,77 +106,16 @@ static void on_generation(struct agent *a, uint64_t generation)
 	if (!g)
 		return; /* the core asks again when it hears the higher one again */
 	*g = (struct generation_write){.agent = a, .generation = generation};
-	LIST_INSERT_HEAD(&a->generations, g, link);
+	LIST_INSERT_HEAD(&a->shell->generations, g, link);
 	agent_log("warn", "generation", "generation=%llu why=\"%s\"",
 		  (unsigned long long)generation,
-		  a->is_recalling ? "other nodes have records that this node had lost"
-				  : "other nodes hold newer versions of this node's records, so it "
-				    "publishes them again");
+		  a->backends->is_recalling
+			  ? "other nodes have records that this node had lost"
+			  : "other nodes hold newer versions of this node's records, so it "
+			    "publishes them again");
 	err = store_write_generation(a->store, generation, on_generation_stored, g);
 	if (err)
 		on_generation_stored(err, g);
-}
-
-/* A failure without an operator waiting shows in store_get_status(). */
-static void store_record(struct agent *a, const struct record *r)
-{
-	struct agent_op *op = agent_ops_claim(a, r);
-	int err = store_write_record(a->store, r, op ? agent_ops_stored : NULL, op);
-
-	if (err && op)
-		agent_ops_stored(err, op);
-}
-
-static void on_record(struct agent *a, const struct gossip_event *ev)
-{
-	const struct record *r = &ev->record;
-	enum agent_change change;
-	uint64_t heard_us;
-	char key[MODEL_KEY_MAX];
-
-	if (record_scope_of(r->kind) != RECORD_VOLATILE) {
-		agent_regions_changed(a);
-		if (node_id_cmp(&r->writer, &a->self))
-			a->record_ms = agent_now_ms(a);
-		if (ev->kind == GOSSIP_EV_RECORD)
-			store_record(a, r);
-		else
-			(void)store_delete_record(a->store, r, NULL, NULL);
-	}
-	heard_us = uv_hrtime() / 1000;
-	if (r->kind == REPORT_KIND && !poison_is_held(a->poison, r)) {
-		poison_begin(a->poison, r, NULL, 0);
-		if (agent_peer_checks_record(a, r, ev->kind == GOSSIP_EV_RECORD_GONE)) {
-			a->has_verdict_changed = true;
-			agent_kick(a, true);
-		}
-		if (ev->kind == GOSSIP_EV_RECORD)
-			agent_propagation_record(a, r);
-		poison_end(a->poison, false);
-	}
-	change = ev->kind == GOSSIP_EV_RECORD ? agent_fact_apply(a, r) : agent_fact_gone(a, r);
-	poison_batch_begin(a->poison);
-	if (change == AGENT_HEALTH || change == AGENT_URGENT)
-		agent_propagation_health(a, r, heard_us);
-	if (change == AGENT_URGENT) {
-		/* Health that fails; its key is known to fit. */
-		snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-		if (agent_maps_backend_down(a, &r->writer, key))
-			agent_propagation_word(a, r);
-	}
-	if (change != AGENT_SAME)
-		agent_propagation_fact(a, r);
-	poison_batch_end(a->poison, false);
-	if (r->kind == RECORD_KIND_REMOVAL)
-		agent_peers_removals_changed(a);
-	if (r->kind == MODEL_KIND_OVERRIDE && r->key_len < sizeof(key)) {
-		snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-		agent_backend_order_changed(a, key);
-	}
-	if (ev->kind == GOSSIP_EV_RECORD)
-		agent_recall_record(a, r);
-	if (change != AGENT_SAME)
-		agent_kick(a, change == AGENT_URGENT);
 }
 
 void agent_event(const struct gossip_event *ev, void *arg)
@@ -205,7 +131,7 @@ void agent_event(const struct gossip_event *ev, void *arg)
 		break;
 	case GOSSIP_EV_RECORD:
 	case GOSSIP_EV_RECORD_GONE:
-		on_record(a, ev);
+		agent_on_record(a, ev);
 		break;
 	case GOSSIP_EV_GENERATION:
 		on_generation(a, ev->generation);
@@ -216,11 +142,11 @@ void agent_event(const struct gossip_event *ev, void *arg)
 			  ev->member.name,
 			  ip_port_text((const struct ip_addr *)(const void *)ev->member.addr.ip,
 				       ev->member.addr.port, ip));
-		snprintf(a->conflict_text, sizeof(a->conflict_text),
+		snprintf(a->shell->conflict_text, sizeof(a->shell->conflict_text),
 			 "two nodes claim one identity: %s at %s has the id, name or number of "
 			 "another node",
 			 ev->member.name, ip);
-		a->conflict_ms = agent_now_ms(a);
+		a->shell->conflict_ms = agent_now_ms(a);
 		break;
 	case GOSSIP_EV_ORIGIN:
 		agent_origin_store(a, &ev->origin);
@@ -240,16 +166,19 @@ static void on_tick(uv_timer_t *t)
 
 	agent_seed_tick(a);
 	agent_recall_tick(a);
-	if (a->next_expiry_s && agent_unix_ms() / 1000 >= a->next_expiry_s)
-		agent_kick(a, false);
-	else if (a->is_dirty)
-		agent_kick(a, true);
+	if (a->view->next_expiry_s && agent_unix_ms() / 1000 >= a->view->next_expiry_s)
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+	else if (agent_is_invalid(a, AGENT_ROUTES))
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	if (agent_stale_tick(a, agent_now_ms(a)))
 		agent_fwd_announce(a);
 	agent_peer_checks_tick(a, agent_peer_probe_write);
 	agent_region_order_tick(a, agent_now_ms(a));
 	agent_gray_tick(a, agent_now_ms(a));
+	agent_fwd_tick(a);
+	agent_peers_tick(a);
 	agent_maps_tick(a);
+	agent_fwd_retry(a);
 	agent_tables_tick(a);
 	agent_regions_tick(a);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
@@ -262,8 +191,8 @@ static void on_health_timer(uv_timer_t *t)
 	agent_propagation_tick(a);
 	agent_status_tick(a);
 	agent_backend_orders(a);
-	if (a->needs_owner_replay && agent_is_synced(a))
-		agent_kick(a, true);
+	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a))
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	agent_health_tick(a);
 	agent_linger_tick(a);
 }
@@ -277,7 +206,7 @@ void agent_set_loop(struct agent *a, struct gossip_loop *loop)
 
 bool agent_awaits_maps(const struct agent *a)
 {
-	return a->cfg.fwd_socket && !a->has_tried_maps;
+	return a->cfg.fwd_socket && !a->maps->has_tried_maps;
 }
 
 static int find_self(struct agent *a)
@@ -296,47 +225,58 @@ static int find_self(struct agent *a)
 
 static void free_all(struct agent *a)
 {
+	void (*cb)(void *arg) = a->shell->close_cb;
+	void *arg = a->shell->close_arg;
+
 	agent_facts_free(a);
 	agent_regions_free(a);
 	agent_world_free(a->world);
 	poison_close(a->poison);
-	free(a->backends);
-	free(a->key_sets);
-	free(a->flow_dir);
-	free(a->diagnostics);
-	free(a->forwarder);
-	free(a->peers);
-	free(a->vip);
-	free(a->host.entry);
-	underlay_done(&a->underlay);
-	free(a->reports);
-	free(a->propagation);
-	free(a->status);
-	free(a->table_digests);
-	free(a->census);
-	free(a->surveys);
+	free(a->link->peers);
+	free(a->link->vip);
+	free(a->view->host.entry);
+	underlay_done(&a->view->underlay);
 	free(a);
+	if (cb)
+		cb(arg);
 }
 
-/* Memory alone: agent_close() finds all of it, whatever fails later. */
-static int open_parts(struct agent *a)
+/* The agent and its parts are one allocation. */
+static struct agent *agent_new(void)
 {
-	static int (*const part_open[])(struct agent *) = {
-		agent_key_sets_open, agent_flow_dir_open, agent_diagnostics_open,
-		agent_fwd_open,	     agent_peers_open,	  agent_propagation_open,
-		agent_status_open,   agent_tables_open,	  agent_census_open,
-		agent_surveys_open};
-	int err = 0;
+	struct {
+		struct agent agent;
+		struct reports reports;
+		struct view_state view;
+		struct backends_state backends;
+		struct maps_state maps;
+		struct link_state link;
+		struct compute_state compute;
+		struct ops_state ops;
+		struct flows_state flows;
+		struct shell_state shell;
+	} *all = calloc(1, sizeof(*all));
 
-	for (size_t i = 0; i < sizeof(part_open) / sizeof(part_open[0]) && !err; i++)
-		err = part_open[i](a);
-	return err;
+	if (!all)
+		return NULL;
+	all->agent = (struct agent){.reports = &all->reports,
+				    .view = &all->view,
+				    .backends = &all->backends,
+				    .maps = &all->maps,
+				    .link = &all->link,
+				    .compute = &all->compute,
+				    .ops = &all->ops,
+				    .flows = &all->flows,
+				    .shell = &all->shell,
+				    .schedule.compute_cb = agent_compute,
+				    .closed_cb = free_all};
+	return &all->agent;
 }
 
 int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core *core,
 	       struct store *store, struct agent **ret_agent, struct err *e)
 {
-	struct agent *a = calloc(1, sizeof(*a));
+	struct agent *a = agent_new();
 	int err;
 
 	if (!a)
@@ -347,25 +287,19 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 	a->uv = uv;
 	a->core = core;
 	a->store = store;
-	a->compute_cb = agent_compute;
-	a->free_cb = free_all;
 	a->opened_ms = agent_now_ms(a);
-	a->is_recalling = cfg->has_lost_records;
-	TAILQ_INIT(&a->own);
-	TAILQ_INIT(&a->own_unwritten);
-	TAILQ_INIT(&a->ops);
-	LIST_INIT(&a->generations);
-	if (open_parts(a)) {
+	TAILQ_INIT(&a->ops->pending);
+	agent_backends_open(a);
+	if (agent_peers_open(a)) {
 		free_all(a);
 		return err_set(e, -ENOMEM, "out of memory");
 	}
-	uv_timer_init(uv, &a->compute_timer);
-	uv_timer_init(uv, &a->tick_timer);
-	uv_timer_init(uv, &a->health_timer);
-	a->compute_timer.data = a->tick_timer.data = a->health_timer.data = a;
-	a->open_handles = 3;
-	uv_timer_start(&a->health_timer, on_health_timer, SIGNAL_TICK_MS, SIGNAL_TICK_MS);
-	err = agent_health_checks(a);
+	agent_timer_open(a, &a->schedule.timer);
+	agent_timer_open(a, &a->shell->tick_timer);
+	agent_timer_open(a, &a->shell->health_timer);
+	uv_timer_start(&a->shell->health_timer, on_health_timer, SIGNAL_TICK_MS, SIGNAL_TICK_MS);
+	err = check_pool_open(uv, &a->cfg.checks, &a->checks);
+	a->open_handles += !err;
 	if (!err)
 		err = find_self(a);
 	if (!err)
@@ -374,8 +308,6 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		err = agent_poison_open(a);
 	if (!err)
 		err = agent_regions_open(a);
-	if (!err)
-		err = agent_backends_open(a);
 	if (!err)
 		err = agent_ways_watch(a);
 	if (!err)
@@ -388,33 +320,28 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 		poison_batch_end(a->poison, false);
 	}
 	if (!err)
-		err = agent_maps_open(a, e);
+		err = agent_link_open(a, e);
 	if (err) {
 		if (e && !e->text[0])
 			err_set(e, err, "can't start the agent: %s", strerror(-err));
 		agent_close(a, NULL, NULL);
 		return err;
 	}
-	a->opened_ms = agent_now_ms(
-		a); /* a large store takes long to load, and others are not asked meanwhile */
-	uv_timer_start(&a->tick_timer, on_tick, TICK_MS, TICK_MS);
+	/* A large store takes long to load, and others are not asked meanwhile. */
+	a->opened_ms = agent_now_ms(a);
+	uv_timer_start(&a->shell->tick_timer, on_tick, TICK_MS, TICK_MS);
 	agent_regions_changed(a);
-	agent_kick(a, true);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	*ret_agent = a;
 	return 0;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-	agent_handle_closed(h->data);
 }
 
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 {
 	agent_maps_hand_over(a);
 	a->is_closing = true;
-	a->close_cb = cb;
-	a->close_arg = arg;
+	a->shell->close_cb = cb;
+	a->shell->close_arg = arg;
 	agent_ops_cancel(a);
 	agent_surveys_close(a);
 	agent_census_close(a);
@@ -425,9 +352,10 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	agent_regions_store(a, true);
 	agent_regions_close(a);
 	agent_backends_close(a);
-	agent_maps_close(a);
-	uv_close((uv_handle_t *)&a->compute_timer, on_timer_closed);
-	uv_close((uv_handle_t *)&a->tick_timer, on_timer_closed);
-	agent_health_close(a);
-	uv_close((uv_handle_t *)&a->health_timer, on_timer_closed);
+	agent_tunnels_close(a);
+	agent_link_close(a);
+	agent_timer_close(&a->schedule.timer);
+	agent_timer_close(&a->shell->tick_timer);
+	check_pool_close(a->checks, agent_handle_closed, a);
+	agent_timer_close(&a->shell->health_timer);
 }

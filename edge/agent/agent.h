@@ -9,7 +9,7 @@
  * Acks      an operator's write is put into the core and queued to the store; it is spread when the commit is done and
  *           answered then. Should the loop send something else in those milliseconds, the write may go with it. With a
  *           broken store it is spread all the same and the answer says "accepted, not durable"
- * Poison    a record that can't be read, or of which this process died (edge/agent/view/apply_journal.h), leaves the former version in
+ * Poison    a record that can't be read, or of which this process died (edge/agent/journal/apply_journal.h), leaves the former version in
  *           force and is shown among the problems
  * Adopting  maps that a former process filled are read back (plan_adopt()): the same names keep the same
  *           indexes, rows and tokens, so a restart writes nothing that packets could notice
@@ -25,7 +25,7 @@
 #include "edge/health/host_addresses.h"
 #include "edge/ipc/client.h"
 #include "edge/maps/hist.h"
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 #include "edge/model/declared.h"
 #include "edge/model/problem.h"
 #include "edge/plan/plan.h"
@@ -72,6 +72,13 @@ struct agent_config {
 	const char *mesh_device;
 	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX]; /* the `peer` lines */
 	size_t first_peer_count;
+	/* Seconds for the search for a record that crashes edged; 0 = the default. */
+	struct agent_trial_limits {
+		unsigned int cpu_s; /* of one child: an endless computation counts as a crash */
+		unsigned int
+			child_s;    /* of one child, by the clock: a slow machine proves nothing */
+		unsigned int all_s; /* of all children; the unit's TimeoutStartSec rests on it */
+	} trial_limits;
 	const char *conf_problem; /* borrowed; a sentence for status, NULL or "" = none */
 };
 
@@ -90,7 +97,7 @@ void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t c
 /* For `edged --check`: -EEXIST if the state directory says that another node holds self's WireGuard key or a mesh address. */
 int agent_peers_check(const char *state_dir, const struct model_node *self, struct err *e);
 
-/* This node says its new WireGuard key, edge/agent/maps/wg_peers.c. The device takes it up when *ret_switch_ms are over; the same
+/* This node says its new WireGuard key, edge/agent/link/wg_peers.c. The device takes it up when *ret_switch_ms are over; the same
  * again tells how long that is. */
 int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_switch_ms);
 

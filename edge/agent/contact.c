@@ -39,11 +39,11 @@ bool agent_is_unmet(struct agent *a)
 {
 	size_t others = 0;
 
-	for (size_t i = 0; i < a->cfg.seed_count && !a->has_met; i++)
+	for (size_t i = 0; i < a->cfg.seed_count && !a->shell->has_met; i++)
 		others += !is_own(a, &a->cfg.seed[i]);
 	if (others && has_met(a))
-		a->has_met = true;
-	return others && !a->has_met;
+		a->shell->has_met = true;
+	return others && !a->shell->has_met;
 }
 
 /* "10.0.0.1:7946, 10.0.0.2:7946 and 3 more": as many as fit. */
@@ -97,14 +97,14 @@ void agent_contact_tick(struct agent *a)
 	bool is_alone = agent_silent_seeds(a, text);
 	size_t strangers;
 
-	if (is_alone && !a->is_alone)
+	if (is_alone && !a->shell->is_alone)
 		agent_log("warn", "alone", "seeds=\"%s\" why=\"none has answered\"", text);
-	else if (!is_alone && a->is_alone)
+	else if (!is_alone && a->shell->is_alone)
 		agent_log("info", "met", "after_ms=%llu",
 			  (unsigned long long)(agent_now_ms(a) - a->opened_ms));
-	a->is_alone = is_alone;
+	a->shell->is_alone = is_alone;
 	strangers = agent_strangers(a, text);
-	if (strangers > a->strangers)
+	if (strangers > a->shell->strangers)
 		agent_log("warn", "other_key", "nodes=%zu from=\"%s\"", strangers, text);
-	a->strangers = strangers;
+	a->shell->strangers = strangers;
 }

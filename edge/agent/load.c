@@ -97,8 +97,7 @@ static bool has_backend(struct agent *a, const struct own_record *o)
 {
 	char key[MODEL_KEY_MAX];
 
-	snprintf(key, sizeof(key), "%.*s", (int)o->r.key_len, (const char *)o->key);
-	return o->r.key_len < sizeof(key) && agent_own_find(a, key);
+	return agent_record_key(&o->r, key) && agent_own_find(a, key);
 }
 
 /* Backends first: what can't be read any more is left out of the new generation. */
@@ -131,8 +130,7 @@ static int restate(struct agent *a, const struct own_record *o)
 	if (o->r.kind == MODEL_KIND_NODE || o->r.kind == RECORD_KIND_HEAD)
 		return 0; /* put afresh, by us and by gossip */
 	snprintf(key, sizeof(key), "%.*s", (int)o->r.key_len, (const char *)o->key);
-	return gossip_core_put(a->core, agent_now_ms(a), o->r.kind, key, o->value, o->r.value_len,
-			       false);
+	return agent_put(a, o->r.kind, key, o->value, (int)o->r.value_len, false);
 }
 
 static void recall_forwarder(struct agent *a, const struct load *l)
@@ -177,9 +175,9 @@ int agent_load(struct agent *a, struct err *e)
 		goto out;
 	}
 	while (gossip_core_next_record(a->core, &cursor, &r))
-		(void)agent_fact_apply(a, &r);
+		(void)agent_record_apply(a, &r, NULL);
 	agent_log("info", "loaded", "records=%zu refused=%zu members=%zu backends=%zu", l.records,
-		  l.refused, gossip_core_member_count(a->core), a->own_count);
+		  l.refused, gossip_core_member_count(a->core), a->backends->own_count);
 out:
 	HASH_CLEAR(hh, l.health);
 	while (l.own) {

@@ -19,9 +19,7 @@ static void make_seed(struct agent *a)
 
 	randombytes_buf(seed.key, sizeof(seed.key));
 	len = model_seed_encode(&seed, buf, sizeof(buf));
-	err = len < 0 ? len
-		      : gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_SEED, "flow", buf,
-					(size_t)len, true);
+	err = agent_put(a, MODEL_KIND_SEED, "flow", buf, len, true);
 	agent_log(err ? "error" : "info", "seed_made", "status=%d", err);
 	agent_pump(a);
 }
@@ -66,9 +64,9 @@ void agent_seed_tick(struct agent *a)
 		if (node_id_cmp(&m.id, &a->self) < 0)
 			return;
 	}
-	if (live && !a->joined_ms)
-		a->joined_ms = now;
-	waited = now - (live ? a->joined_ms : a->opened_ms);
+	if (live && !a->shell->joined_ms)
+		a->shell->joined_ms = now;
+	waited = now - (live ? a->shell->joined_ms : a->opened_ms);
 	if (!live ? waited >= (a->cfg.has_seeds ? AGENT_SEED_UNREACHED_MS : SEED_ALONE_MS)
 		  : waited >= (is_behind || is_alone ? SEED_BEHIND_MS : SEED_JOINED_MS))
 		make_seed(a);

@@ -4,7 +4,42 @@
 #define EDGE_AGENT_SHELL_H
 
 #include "edge/agent/flows/internal.h"
-#include "edge/agent/ops/ops.h"
+#include "edge/agent/quarantine/quarantine.h"
+
+#define AGENT_REACH_MAX 8 /* findings that status shows */
+struct agent_status {
+	char problem_text[AGENT_PROBLEMS_MAX][AGENT_TEXT_MAX]; /* what agent_look() shows */
+	uint64_t problem_seen[AGENT_PROBLEMS_MAX];	       /* hashes of those in the events */
+	size_t problem_seen_count;
+	size_t own_count; /* the first so many problems are this node's own: no other node sees them */
+	uint64_t own_told; /* a sum of the hashes of those in its record, 0 = not known */
+	uint32_t rescues;  /* of the store, and when the last one was seen */
+	uint64_t rescue_ms;
+	uint64_t problems_ms;				  /* when they were last compared */
+	char reach_text[AGENT_REACH_MAX][AGENT_TEXT_MAX]; /* members that don't hear each other */
+	enum problem reach_id[AGENT_REACH_MAX];
+	size_t reach_count;
+	uint64_t reach_ms;
+	bool is_removed; /* this node, by the others */
+};
+
+struct shell_state {
+	uv_timer_t tick_timer, health_timer;
+	LIST_HEAD(, generation_write)
+	generations; /* of this node's generation, waiting for the store */
+	char conflict_text[AGENT_TEXT_MAX];
+	uint64_t conflict_ms;
+	uint64_t joined_ms; /* seed.c: another live member was seen first, 0 = never */
+	bool has_met;	    /* contact.c: another node was heard since the start */
+	bool is_alone;	    /* the log says that none was */
+	size_t strangers;   /* that the log has named */
+	struct agent_status status;
+	void (*close_cb)(void *arg);
+	void *close_arg;
+};
+
+/* ---- records.c: a record has come into force, or is gone. */
+void agent_on_record(struct agent *a, const struct gossip_event *ev);
 
 /* ---- load.c: the store's records and members into the core, own records restated, facts filled. */
 int agent_load(struct agent *a, struct err *e);
@@ -12,17 +47,6 @@ int agent_load(struct agent *a, struct err *e);
 /* ---- origins.c */
 void agent_origin_store(struct agent *a, const struct gossip_origin *g);
 int agent_origins_load(struct agent *a); /* after the records */
-
-/* ---- quarantine_trial.c */
-/* Seconds. Of a child: of the processor's time, for a computation that never ends is poison too (one over the largest tables
- * takes a tenth of it); by the clock, after which the machine is slow, or what it waits for, and that says nothing. Of all
- * together, which the unit's TimeoutStartSec rests on. A test makes them shorter. */
-extern struct agent_trial_limits {
-	unsigned int cpu_s, child_s, all_s;
-} agent_trial_limits;
-int agent_poison_open(struct agent *a);
-/* All is loaded: who is to blame for the last death is found out in child processes. */
-void agent_poison_try(struct agent *a);
 
 /* How long a node that is alone, though others are configured, waits with a seed. */
 #define AGENT_SEED_UNREACHED_MS 10000
@@ -41,19 +65,11 @@ size_t agent_strangers(const struct agent *a, char text[AGENT_ADDRS_TEXT]);
 void agent_contact_tick(struct agent *a);
 
 /* ---- status.c */
-int agent_status_open(struct agent *a);
 /* Problems that come and go, and how much was written, once a second into the events. */
 void agent_status_tick(struct agent *a);
 
 /* ---- trouble.c: these sentences, worst first, are what is wrong with this node; none takes the record back. */
 int agent_trouble_tell(struct agent *a, const enum problem *id, const char *const *text,
 		       size_t count);
-
-/* ---- table_digests.c */
-int agent_tables_open(struct agent *a);
-void agent_tables_tick(struct agent *a);
-void agent_tables_close(struct agent *a);
-/* Who has just come has not heard what was said before. */
-void agent_tables_newcomer(struct agent *a, const struct gossip_member *m);
 
 #endif

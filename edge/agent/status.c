@@ -9,36 +9,13 @@
 #include "gossip/base/hash.h"
 #include "gossip/core/reach_text.h"
 
-#define STORE_SLOW_MS 2000  /* for one batch, which takes some 10 */
-#define REACH_EVERY_MS 2000 /* findings are looked for again after so long */
-#define REACH_MAX 8
+#define STORE_SLOW_MS 2000    /* for one batch, which takes some 10 */
+#define REACH_EVERY_MS 2000   /* findings are looked for again after so long */
 #define QUARANTINED_MAX 8     /* so that other problems have room; `quarantine list` has all */
 #define IGNORED_MAX 3	      /* VIPs of each kind, likewise */
 #define RESCUE_SHOWN_MS 10000 /* it is mended; log and events keep it */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
-
-struct agent_status {
-	char problem_text[AGENT_PROBLEMS_MAX][AGENT_TEXT_MAX]; /* what agent_look() shows */
-	uint64_t problem_seen[AGENT_PROBLEMS_MAX];	       /* hashes of those in the events */
-	size_t problem_seen_count;
-	size_t own_count; /* the first so many problems are this node's own: no other node sees them */
-	uint64_t own_told; /* a sum of the hashes of those in its record, 0 = not known */
-	uint32_t rescues;  /* of the store, and when the last one was seen */
-	uint64_t rescue_ms;
-	uint64_t problems_ms;			    /* when they were last compared */
-	char reach_text[REACH_MAX][AGENT_TEXT_MAX]; /* members that don't hear each other */
-	enum problem reach_id[REACH_MAX];
-	size_t reach_count;
-	uint64_t reach_ms;
-	bool is_removed; /* this node, by the others */
-};
-
-int agent_status_open(struct agent *a)
-{
-	a->status = calloc(1, sizeof(*a->status));
-	return a->status ? 0 : -ENOMEM;
-}
 
 static void add_problem(struct agent *a, struct agent_view *v, enum problem problem,
 			const char *fmt, ...) __attribute__((format(printf, 4, 5)));
@@ -50,9 +27,9 @@ static void add_problem(struct agent *a, struct agent_view *v, enum problem prob
 	if (v->problem_count == AGENT_PROBLEMS_MAX)
 		return;
 	va_start(ap, fmt);
-	vsnprintf(a->status->problem_text[v->problem_count], AGENT_TEXT_MAX, fmt, ap);
+	vsnprintf(a->shell->status.problem_text[v->problem_count], AGENT_TEXT_MAX, fmt, ap);
 	va_end(ap);
-	v->problem[v->problem_count] = a->status->problem_text[v->problem_count];
+	v->problem[v->problem_count] = a->shell->status.problem_text[v->problem_count];
 	v->problem_id[v->problem_count] = problem;
 	v->problem_count++;
 }
@@ -101,7 +78,7 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 	const struct route_plan *r = v->routes;
 	const struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	if (!o->has_way)
 		add_problem(a, v, PROBLEM_BACKEND_UNREACHABLE,
 			    "packets cannot reach backend %s: %s", o->key, o->way_text);
@@ -125,14 +102,15 @@ static void add_forwarder_problem(struct agent *a, struct agent_view *v)
 {
 	uint64_t now_s = uv_hrtime() / 1000000000, beat_s;
 
-	if (!a->is_fwd_up) {
+	if (!a->link->is_fwd_up) {
 		add_problem(a, v, PROBLEM_FORWARDER_DISCONNECTED, "edgefwd is not connected: %s",
-			    a->fwd_text);
+			    a->link->fwd_text);
 		return;
 	}
-	if (a->fwd_trouble[0])
-		add_problem(a, v, forwarder_problem(a->fwd_trouble), "%s", a->fwd_trouble);
-	beat_s = a->mapw ? mapw_edgefwd_beat(a->mapw) : 0;
+	if (a->link->fwd_trouble[0])
+		add_problem(a, v, forwarder_problem(a->link->fwd_trouble), "%s",
+			    a->link->fwd_trouble);
+	beat_s = a->maps->mapw ? mapw_edgefwd_beat(a->maps->mapw) : 0;
 	if (beat_s && now_s > beat_s + BEAT_SILENT_S)
 		add_problem(a, v, PROBLEM_FORWARDER_STUCK,
 			    "edgefwd is stuck: its heartbeat is %llu s old",
@@ -174,7 +152,7 @@ static enum problem reach_problem(const struct reach_finding *f)
 
 static void add_reach_problems(struct agent *a, struct agent_view *v)
 {
-	struct agent_status *st = a->status;
+	struct agent_status *st = &a->shell->status;
 	uint64_t now = agent_now_ms(a);
 	struct gossip_addr at;
 	struct reach_look l;
@@ -192,7 +170,7 @@ static void add_reach_problems(struct agent *a, struct agent_view *v)
 		st->is_removed = is_removed(a);
 		if (reach_look_begin(a->core, &l))
 			return;
-		while (st->reach_count < l.found_count && st->reach_count < REACH_MAX) {
+		while (st->reach_count < l.found_count && st->reach_count < AGENT_REACH_MAX) {
 			reach_finding_text(&l, &l.found[st->reach_count],
 					   st->reach_text[st->reach_count]);
 			st->reach_id[st->reach_count] = reach_problem(&l.found[st->reach_count]);
@@ -250,18 +228,18 @@ static void add_store_problems(struct agent *a, struct agent_view *v)
 			    "the disk is slow: a write has taken %llu s so far, and %zu more are "
 			    "queued in memory",
 			    (unsigned long long)st.busy_ms / 1000, st.queued);
-	if (st.rescues != a->status->rescues) {
-		a->status->rescues = st.rescues;
-		a->status->rescue_ms = agent_now_ms(a);
+	if (st.rescues != a->shell->status.rescues) {
+		a->shell->status.rescues = st.rescues;
+		a->shell->status.rescue_ms = agent_now_ms(a);
 		agent_log("warn", "store_rescued",
 			  "times=%u why=\"edge.db was deleted or replaced\"", st.rescues);
 	}
-	if (st.rescues && agent_now_ms(a) < a->status->rescue_ms + RESCUE_SHOWN_MS)
+	if (st.rescues && agent_now_ms(a) < a->shell->status.rescue_ms + RESCUE_SHOWN_MS)
 		add_problem(a, v, PROBLEM_STORE_REPLACED,
 			    "edge.db was deleted or replaced while edged was running, and has been "
 			    "rewritten (count: %u)",
 			    st.rescues);
-	if (a->is_recalling && agent_now_ms(a) > a->opened_ms + RECALL_MS)
+	if (a->backends->is_recalling && agent_now_ms(a) > a->opened_ms + RECALL_MS)
 		add_problem(a, v, PROBLEM_STORE_LOST,
 			    "edge.db was lost: this node will recover its backends when it reaches "
 			    "a node that knows them");
@@ -276,23 +254,23 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 	if (a->cfg.conf_problem && a->cfg.conf_problem[0])
 		add_problem(a, v, PROBLEM_CONFIG_IGNORED,
 			    "edge.conf has a line that is ignored: %s", a->cfg.conf_problem);
-	if (a->files_text[0])
-		add_problem(a, v, PROBLEM_SERVICE_FILE, "%s", a->files_text);
-	if (a->map_text[0])
+	if (a->ops->files_text[0])
+		add_problem(a, v, PROBLEM_SERVICE_FILE, "%s", a->ops->files_text);
+	if (a->maps->map_text[0])
 		add_problem(a, v, PROBLEM_MAPS_NOT_WRITTEN,
 			    "the forwarder's maps are not written%s: %s",
-			    a->is_map_part ? " in full" : "", a->map_text);
+			    a->maps->is_map_part ? " in full" : "", a->maps->map_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
-	if (tunnels_are_all_cut(a->tunnels))
+	if (tunnels_are_all_cut(a->view->tunnels))
 		add_problem(a, v, PROBLEM_NODE_ISOLATED,
 			    "no other node answers this one, so it uses only its local backends");
-	if (a->is_stale)
+	if (a->view->is_stale)
 		add_problem(a, v, PROBLEM_EDGE_STALE,
 			    "this edge reaches too few nodes and may be cut off: its routes may be "
 			    "outdated, so it announces its VIPs as stale");
-	if (a->vip_text[0])
-		add_problem(a, v, PROBLEM_FORWARDER_REFUSED, "%s", a->vip_text);
+	if (a->link->vip_text[0])
+		add_problem(a, v, PROBLEM_FORWARDER_REFUSED, "%s", a->link->vip_text);
 	if (a->cfg.fwd_socket && !agent_seed(a) &&
 	    agent_now_ms(a) - a->opened_ms > AGENT_SEED_UNREACHED_MS)
 		add_problem(a, v, PROBLEM_NO_FLOW_SEED,
@@ -309,9 +287,9 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 static void add_problems(struct agent *a, struct agent_view *v)
 {
 	add_own_problems(a, v);
-	a->status->own_count = v->problem_count;
-	if (a->conflict_text[0] && agent_now_ms(a) - a->conflict_ms < 60000)
-		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->conflict_text);
+	a->shell->status.own_count = v->problem_count;
+	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
+		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->shell->conflict_text);
 	add_ignored_vips(a, v, false);
 	add_peer_conflicts(a, v);
 	add_contact_problems(a, v);
@@ -327,25 +305,25 @@ static void look(struct agent *a, struct agent_view *ret_view)
 
 	v.view = &a->world->view;
 	v.routes = a->world->routes;
-	v.plan = a->plan;
-	v.fds = a->has_fds ? &a->fds : NULL;
-	v.is_fwd_up = a->is_fwd_up;
-	v.fwd_text = a->fwd_text;
-	v.has_meta = a->has_meta;
+	v.plan = a->maps->plan;
+	v.fds = a->maps->mapw ? &a->maps->fds : NULL;
+	v.is_fwd_up = a->link->is_fwd_up;
+	v.fwd_text = a->link->fwd_text;
+	v.has_meta = a->link->has_meta;
 	v.is_ready = a->is_ready;
-	v.is_stale = a->is_stale;
+	v.is_stale = a->view->is_stale;
 	v.is_unmet = agent_is_unmet(a);
-	v.vip_count = a->vip_count;
-	v.routes_at_ms = a->computed_ms;
-	v.compute_us = a->compute_us;
-	v.compute_us_max = a->compute_us_max;
+	v.vip_count = a->link->vip_count;
+	v.routes_at_ms = a->schedule.computed_ms;
+	v.compute_us = a->schedule.compute_us;
+	v.compute_us_max = a->schedule.compute_us_max;
 	add_problems(a, &v);
 	*ret_view = v;
 }
 
 void agent_look(struct agent *a, struct agent_view *ret_view)
 {
-	if (a->is_dirty && !a->is_closing)
+	if (agent_is_invalid(a, AGENT_ROUTES) && !a->is_closing)
 		agent_compute(a);
 	look(a, ret_view);
 }
@@ -391,7 +369,7 @@ static uint64_t sentence_hash(const char *text)
 /* Own problems are told when they are seen for the second time: a restart of edgefwd is nobody's business. */
 static void watch_problems(struct agent *a)
 {
-	struct agent_status *st = a->status;
+	struct agent_status *st = &a->shell->status;
 	uint64_t hash[AGENT_PROBLEMS_MAX], told = 1;
 	const char *lasting[AGENT_PROBLEMS_MAX];
 	enum problem lasting_id[AGENT_PROBLEMS_MAX];
@@ -416,7 +394,7 @@ static void watch_problems(struct agent *a)
 	}
 	/* Records that are recalled may bring an older one. What can't be told is tried again. */
 	if (told != st->own_told && !agent_trouble_tell(a, lasting_id, lasting, lasting_count))
-		st->own_told = a->is_recalling ? 0 : told;
+		st->own_told = a->backends->is_recalling ? 0 : told;
 	if (st->problem_seen_count && !n)
 		agent_say(a, "problem", &a->self, "", "all problems are resolved");
 	memcpy(st->problem_seen, hash, n * sizeof(*hash));
@@ -428,15 +406,15 @@ void agent_status_tick(struct agent *a)
 	uint64_t now = agent_now_ms(a);
 
 	/* What the first second lacks is no event. */
-	if (!a->loop || a->is_closing || a->status->problems_ms + 1000 > now ||
+	if (!a->loop || a->is_closing || a->shell->status.problems_ms + 1000 > now ||
 	    a->opened_ms + 1000 > now)
 		return;
-	a->status->problems_ms = now;
+	a->shell->status.problems_ms = now;
 	agent_contact_tick(a);
 	watch_problems(a);
-	if (a->ops_written)
+	if (a->maps->ops_written)
 		agent_say(a, "maps", &a->self, "",
-			  "%u table updates; the last route computation took %u us", a->ops_written,
-			  a->compute_us);
-	a->ops_written = 0;
+			  "%u table updates; the last route computation took %u us",
+			  a->maps->ops_written, a->schedule.compute_us);
+	a->maps->ops_written = 0;
 }

@@ -15,8 +15,7 @@ int agent_trouble_tell(struct agent *a, const enum problem *id, const char *cons
 	int len, err;
 
 	if (!count) {
-		err = gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_TROUBLE,
-				      MODEL_TROUBLE_KEY, true);
+		err = agent_del(a, MODEL_KIND_TROUBLE, MODEL_TROUBLE_KEY, true);
 		agent_pump(a);
 		return err == -ENOENT ? 0 : err;
 	}
@@ -30,9 +29,7 @@ int agent_trouble_tell(struct agent *a, const enum problem *id, const char *cons
 	}
 	t.left_out = (uint32_t)count - t.count;
 	len = model_trouble_encode(&t, buf, sizeof(buf));
-	err = len < 0 ? len
-		      : gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_TROUBLE,
-					MODEL_TROUBLE_KEY, buf, (size_t)len, true);
+	err = agent_put(a, MODEL_KIND_TROUBLE, MODEL_TROUBLE_KEY, buf, len, true);
 	agent_pump(a);
 	return err;
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "edge/agent/view/apply_journal.h"
+#include "edge/agent/journal/apply_journal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

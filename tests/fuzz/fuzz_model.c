@@ -6,7 +6,7 @@
 
 #include "edge/model/model.h"
 #include "edge/model/pattern.h"
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

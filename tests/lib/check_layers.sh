@@ -42,7 +42,6 @@ may() {
 	hits=$(grep -nE '^#include "' "$dir"/*.[ch] 2>/dev/null | grep -vE "#include \"($allowed)" | grep -vE '#include "[a-z_]+\.h"')
 	[ -z "$hits" ] || { echo "$dir/ may include only: $allowed"; echo "$hits"; bad=1; }
 }
-agent='edge/agent/(internal|context|agent|event_log)\.h'
 may bpf                 'bpf/(abi|prog)/'
 may bpf/abi             'bpf/abi/'
 may bpf/lib             'bpf/(abi|lib)/'
@@ -66,11 +65,12 @@ may edge/maps           'edge/(base|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
 # The root process parses nothing that came from a network.
 may edge/forwarder      'edge/(base|ipc|forwarder)/|gossip/base/err\.h|bpf/(abi/|(dp|front)\.skel)'
 may edge/health         'edge/(base|model|health)/|gossip/base/|bpf/abi/dp_abi'
-may edge/agent/view     "edge/(base|model|route|health|agent/view)/|$agent|gossip/"
-may edge/agent/backends "edge/(base|model|health|maps|agent/(view|backends))/|$agent|gossip/"
-may edge/agent/maps     "edge/(base|model|route|plan|ipc|maps|agent/(view|backends|maps))/|$agent|gossip/"
-may edge/agent/ops      "edge/(base|model|health|agent/(view|backends|maps|ops))/|$agent|gossip/"
-may edge/agent/flows    "edge/(base|model|maps|agent/(ops|flows))/|$agent"
+# A folder of the agent sees the structs of the folders before it in this list, and of no others.
+below='agent\.h'
+for room in base journal view backends maps link compute ops flows quarantine; do
+	below+="|$room/"
+	may "edge/agent/$room" "edge/(base|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
+done
 may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A record that crashes whoever applies it, in a mesh of ten nodes whose edged (a test program, tests/poison/hook.c) does
+# A record that crashes whoever applies it, in a mesh of ten nodes whose edged (a test program, tests/variants/poison.c) does
 # so, planted by an eleventh that is well: each dies once, none twice, and no packet is lost.
 # Long: ten nodes that crash and restart
 . tests/net/net.sh

@@ -12,41 +12,27 @@
 #define USE_BASE_STEP 16u
 #define USE_MASK ((1u << DP_TOKEN_USE_BITS) - 1)
 
-struct token_slot {
-	uint16_t use_count;	 /* of the last token given out */
-	struct own_backend *own; /* NULL: it is free */
-	uint64_t free_at_ms;
-};
-
-struct agent_backends {
-	struct token_slot slot[DP_LOCAL_MAX];
-	uint32_t next_slot;
-	uint16_t use_base; /* the use count of slots that no map and no record remembers */
-};
-
 /* ---- tokens */
 
-int agent_backends_open(struct agent *a)
+void agent_backends_open(struct agent *a)
 {
 	uint64_t base;
 
-	a->backends = calloc(1, sizeof(*a->backends));
-	if (!a->backends)
-		return -ENOMEM;
+	TAILQ_INIT(&a->backends->own);
+	TAILQ_INIT(&a->backends->own_unwritten);
+	a->backends->is_recalling = a->cfg.has_lost_records;
 	if (store_get_setting(a->store, "token_use_base", &base, UINT64_MAX) || base == UINT64_MAX)
 		base = randombytes_uniform(USE_MASK + 1);
 	base = (base + USE_BASE_STEP) & USE_MASK;
 	/* A store that can't keep it is reported by its own status; random is then the next start's base. */
 	(void)store_set_setting(a->store, "token_use_base", base);
-	a->backends->use_base = (uint16_t)base;
 	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++)
-		a->backends->slot[i].use_count = a->backends->use_base;
-	return 0;
+		a->backends->slot[i].use_count = (uint16_t)base;
 }
 
 int agent_token_new(struct agent *a, uint32_t *ret_token)
 {
-	struct agent_backends *b = a->backends;
+	struct backends_state *b = a->backends;
 	uint64_t now = agent_now_ms(a);
 
 	/* Slot 0 stays free: token 0 is nobody's. */
@@ -96,12 +82,12 @@ static void free_token(struct agent *a, uint32_t token)
 /* Pinned maps remember more than the store: use counts of free slots, and slots of backends that are no more. */
 void agent_tokens_adopt(struct agent *a)
 {
-	struct mapw_ops ops = mapw_real_ops(a->mapw);
+	struct mapw_ops ops = mapw_real_ops(a->backends->mapw);
 
 	for (uint32_t i = 1; i < DP_LOCAL_MAX; i++) {
 		struct dp_local local;
 
-		if (mapw_get_local(a->mapw, i, &local))
+		if (mapw_get_local(a->backends->mapw, i, &local))
 			break;
 		if (a->backends->slot[i].own)
 			continue;
@@ -117,7 +103,7 @@ void agent_tokens_adopt(struct agent *a)
 
 void agent_own_unwritten(struct own_backend *o, bool is_unwritten)
 {
-	struct own_backends *list = &o->agent->own_unwritten;
+	struct own_backends *list = &o->agent->backends->own_unwritten;
 
 	if (is_unwritten && !o->is_unwritten)
 		TAILQ_INSERT_TAIL(list, o, unwritten);
@@ -132,7 +118,7 @@ struct own_backend *agent_own_find(const struct agent *a, const char *key)
 {
 	struct own_backend *o;
 
-	HASH_FIND_STR(a->own_by_key, key, o);
+	HASH_FIND_STR(a->backends->own_by_key, key, o);
 	return o;
 }
 
@@ -163,9 +149,9 @@ int agent_own_add(struct agent *a, const struct model_backend *b, const struct m
 	if (h->state == MODEL_HEALTH_FAILING && !strcmp(h->why, NO_WAY))
 		o->guest.gone = GUEST_NO_ANSWER;
 	agent_way_find(o);
-	TAILQ_INSERT_TAIL(&a->own, o, link);
-	HASH_ADD_STR(a->own_by_key, key, o);
-	a->own_count++;
+	TAILQ_INSERT_TAIL(&a->backends->own, o, link);
+	HASH_ADD_STR(a->backends->own_by_key, key, o);
+	a->backends->own_count++;
 	agent_path_restore(o);
 	agent_check_start(o);
 	*ret_own = o;
@@ -177,17 +163,17 @@ void agent_own_remove(struct agent *a, struct own_backend *o)
 	agent_process_unwatch(o);
 	if (o->check)
 		check_stop(o->check);
-	if (o->written.live && a->mapw) {
-		struct mapw_ops ops = mapw_real_ops(a->mapw);
+	if (o->written.live && a->backends->mapw) {
+		struct mapw_ops ops = mapw_real_ops(a->backends->mapw);
 
 		o->written.live = 0;
 		(void)ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &o->written);
 	}
 	free_token(a, o->model.token);
 	agent_own_unwritten(o, false);
-	TAILQ_REMOVE(&a->own, o, link);
-	HASH_DEL(a->own_by_key, o);
-	a->own_count--;
+	TAILQ_REMOVE(&a->backends->own, o, link);
+	HASH_DEL(a->backends->own_by_key, o);
+	a->backends->own_count--;
 	agent_path_free(o);
 	free(o);
 }
@@ -226,16 +212,16 @@ const char *agent_own_file(const struct own_backend *o)
 	return o->file[0] ? o->file : "a file in services.d";
 }
 
-static struct dp_local local_of(const struct own_backend *o)
+static struct dp_local local_of(const struct own_backend *o, const struct plan_state *plan)
 {
 	const struct agent *a = o->agent;
 	uint8_t family = ip_is_v4(&o->model.addr) ? 4 : 6;
 	struct dp_local want = {
-		.svc_idx = plan_svc_idx(a->plan, o->model.service, family, o->model.ports),
+		.svc_idx = plan_svc_idx(plan, o->model.service, family, o->model.ports),
 		.ifindex = o->way.ifindex,
 		.port = o->model.port,
 		.use_count = (uint16_t)DP_TOKEN_USE(o->model.token),
-		.backend_idx = plan_backend_idx(a->plan, &a->self, o->key),
+		.backend_idx = plan_backend_idx(plan, &a->self, o->key),
 		.health_id = (uint32_t)o->health.changed_unix_ms,
 	};
 
@@ -246,10 +232,10 @@ static struct dp_local local_of(const struct own_backend *o)
 }
 
 /* Where it differs. */
-void agent_local_write(struct own_backend *o)
+void agent_local_write(struct own_backend *o, const struct plan_state *plan)
 {
-	struct mapw_ops ops = mapw_real_ops(o->agent->mapw);
-	struct dp_local want = local_of(o);
+	struct mapw_ops ops = mapw_real_ops(o->agent->backends->mapw);
+	struct dp_local want = local_of(o, plan);
 	int err = 0;
 
 	if (memcmp(&want, &o->written, sizeof(want)) != 0)
@@ -263,18 +249,18 @@ void agent_local_write(struct own_backend *o)
 }
 
 /* Before edges can know of it. */
-void agent_locals_write(struct agent *a, bool is_whole)
+void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_whole)
 {
 	struct own_backend *o, *next;
 
 	if (is_whole) {
-		TAILQ_FOREACH(o, &a->own, link)
-		agent_local_write(o);
+		TAILQ_FOREACH(o, &a->backends->own, link)
+		agent_local_write(o, plan);
 		return;
 	}
-	for (o = TAILQ_FIRST(&a->own_unwritten); o; o = next) {
+	for (o = TAILQ_FIRST(&a->backends->own_unwritten); o; o = next) {
 		next = TAILQ_NEXT(o, unwritten);
-		agent_local_write(o);
+		agent_local_write(o, plan);
 	}
 }
 
@@ -282,14 +268,14 @@ void agent_backends_close(struct agent *a)
 {
 	struct own_backend *o;
 
-	while ((o = TAILQ_FIRST(&a->own))) {
+	while ((o = TAILQ_FIRST(&a->backends->own))) {
 		/* Slots stay as they are: the forwarder serves on. */
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the list has lost what was freed */
 		agent_process_unwatch(o);
 		if (o->check)
 			check_stop(o->check);
-		TAILQ_REMOVE(&a->own, o, link);
-		HASH_DEL(a->own_by_key, o);
+		TAILQ_REMOVE(&a->backends->own, o, link);
+		HASH_DEL(a->backends->own_by_key, o);
 		free(o);
 	}
 	agent_ways_close(a);

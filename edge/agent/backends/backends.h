@@ -4,12 +4,90 @@
 #define EDGE_AGENT_BACKENDS_BACKENDS_H
 
 #include "edge/agent/view/view.h"
+#include "edge/health/guest.h"
+#include "edge/health/process_watch.h"
+#include "edge/maps/passive_signals.h"
+#include "edge/maps/path_prober.h"
+#include "edge/maps/writer.h"
+
+struct own_backend {
+	struct model_backend model;
+	char key[MODEL_KEY_MAX];
+	char file[AGENT_FILE_MAX]; /* that declares it; "": none, or not read since the start */
+	struct model_health health;
+	struct check *check;
+	bool is_order_gone;	/* agent_backend_order_changed() */
+	struct deliver_way way; /* if has_way */
+	bool has_way;
+	struct guest_state guest;      /* if way.ifindex */
+	char way_text[AGENT_TEXT_MAX]; /* why there is no way to it */
+	struct dp_local written;       /* last dp_local written for its slot */
+	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
+	uint64_t published_ns;	       /* when that was published */
+	struct silence silence;
+	struct path_check *path[DP_REQUEST_KINDS]; /* backends/path_check.c; NULL = no requests */
+	bool is_doubted;    /* a probe that a passive signal asked for is under way */
+	char gone_text[64]; /* why its address, way or process is gone, "" = nothing is */
+	struct watch *watch;
+	char watch_text[64]; /* why its process is gone, "" = it runs, or is not watched */
+	/* Passive signals that a probe disproved are ignored for a time, which doubles with each. */
+	uint32_t distrust_ms;
+	uint64_t distrust_until_ms;
+	/* Without a check a failed backend returns after a time, which doubles if it fails again soon. */
+	uint32_t backoff_ms;
+	uint64_t return_ms;
+	uint64_t refused_ms; /* when an ignored signal was last logged */
+	uint64_t slow_ms;    /* when its slow start began, 0 = it is over */
+	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */
+	struct own_past {
+		uint8_t now, settled, was;
+		uint64_t since_ms, until_ms;
+	} past;
+	uint32_t signals_held, signals_lost;
+	struct agent *agent;
+	TAILQ_ENTRY(own_backend) link;
+	/* dp_local may want other words, whatever a new plan says. */
+	bool is_unwritten;
+	TAILQ_ENTRY(own_backend) unwritten;
+	UT_hash_handle hh;	/* by key */
+	UT_hash_handle by_addr; /* during a look at the ways */
+};
+TAILQ_HEAD(own_backends, own_backend);
+
+struct token_slot {
+	uint16_t use_count;	 /* of the last token given out */
+	struct own_backend *own; /* NULL: it is free */
+	uint64_t free_at_ms;
+};
+
+struct backends_state {
+	struct own_backends own, own_unwritten;
+	struct own_backend *own_by_key;
+	size_t own_count;
+	struct token_slot slot[DP_LOCAL_MAX];
+	uint32_t next_slot;
+	struct mapw *mapw;	 /* borrowed from maps/; NULL = no maps */
+	struct signals *signals; /* NULL = no maps */
+	struct path_prober prober;
+	uint32_t health_ticks;
+	/* recall.c */
+	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
+	uint64_t recalled_count; /* records since such a start */
+	uint64_t poured_ms;	 /* when the last thousand was full */
+	struct agent_ways {	 /* ways.c */
+		int watch_fd;	 /* changes of routes and links */
+		uv_poll_t watch;
+		bool is_watching, is_look_due;
+		uint64_t next_ms;
+		uint64_t guests_next_ms; /* UINT64_MAX while guests.c looks */
+	} ways;
+};
 
 /* A token's slot stays free for so long: no edge keeps a stale word for the old token longer. */
 #define AGENT_TOKEN_REUSE_MS (10u * 60 * 1000)
 
 /* ---- backends.c */
-int agent_backends_open(struct agent *a);
+void agent_backends_open(struct agent *a);
 /* A token that is free; agent_own_add() takes it. -ENOSPC. */
 int agent_token_new(struct agent *a, uint32_t *ret_token);
 /* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */
@@ -25,11 +103,11 @@ bool agent_tokens_suffice(const struct agent *a, size_t count);
 struct own_backend *agent_own_find(const struct agent *a, const char *key);
 struct own_backend *agent_own_at(const struct agent *a, uint32_t slot); /* of a token; or NULL */
 void agent_tokens_adopt(struct agent *a);
-void agent_local_write(struct own_backend *o);
+void agent_local_write(struct own_backend *o, const struct plan_state *plan);
 void agent_own_unwritten(struct own_backend *o,
 			 bool is_unwritten); /* its slot, for agent_locals_write() */
 /* is_whole: of all of them, whatever has changed. */
-void agent_locals_write(struct agent *a, bool is_whole);
+void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_whole);
 void agent_backends_close(struct agent *a);
 
 /* The reason in the health record of a backend without has_way. */
@@ -54,11 +132,9 @@ void agent_health_presence(struct own_backend *o);
 void agent_process_unwatch(struct own_backend *o);
 /* Fills in which port's refusals are its own. */
 void agent_local_watched_port(const struct own_backend *o, struct dp_local *l);
-void agent_health_maps(struct agent *a); /* new maps are in a->fds */
+void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *fds); /* new maps */
 void agent_health_no_maps(struct agent *a);
-void agent_health_tick(struct agent *a);  /* every SIGNAL_TICK_MS */
-int agent_health_checks(struct agent *a); /* what they share; closed with the rest */
-void agent_health_close(struct agent *a);
+void agent_health_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 
 /* ---- path_check.c */
 void agent_path_restore(struct own_backend *o); /* the verdict of its stored health record */

@@ -22,22 +22,14 @@ static int compare_addr(const void *x, const void *y)
 		      sizeof(struct ip_addr));
 }
 
-static uint64_t thread_cpu_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 static void run_job(uv_work_t *work)
 {
 	struct guests_job *job = work->data;
-	uint64_t began_ms = thread_cpu_ms();
+	uint64_t began_ms = agent_thread_cpu_ms();
 
 	qsort(job->guest, job->count, sizeof(job->guest[0]), compare_addr);
 	guests_look(job->guest, job->count);
-	job->cpu_ms = thread_cpu_ms() - began_ms;
+	job->cpu_ms = agent_thread_cpu_ms() - began_ms;
 }
 
 static void take_results(struct agent *a, const struct guests_job *job)
@@ -45,7 +37,7 @@ static void take_results(struct agent *a, const struct guests_job *job)
 	uint64_t rest_ms = REST_FACTOR * job->cpu_ms;
 	struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		const struct guest key = {.addr = o->model.addr};
 		const struct guest *g =
@@ -53,10 +45,10 @@ static void take_results(struct agent *a, const struct guests_job *job)
 
 		if (!g || g->way.ifindex != o->way.ifindex)
 			continue;
-		a->ways.is_look_due |= o->guest.gone != g->state.gone;
+		a->backends->ways.is_look_due |= o->guest.gone != g->state.gone;
 		o->guest = g->state;
 	}
-	a->ways.guests_next_ms =
+	a->backends->ways.guests_next_ms =
 		uv_now(a->uv) + (rest_ms > GUEST_LOOK_MS ? rest_ms : GUEST_LOOK_MS);
 	agent_ways_look(a);
 }
@@ -79,7 +71,7 @@ static struct guests_job *job_new(struct agent *a)
 	struct own_backend *o, *same, *seen = NULL;
 	struct guests_job *job = NULL;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		if (!o->way.ifindex)
 			continue;
@@ -99,9 +91,9 @@ void agent_guests_look(struct agent *a)
 {
 	struct guests_job *job;
 
-	if (uv_now(a->uv) < a->ways.guests_next_ms)
+	if (uv_now(a->uv) < a->backends->ways.guests_next_ms)
 		return;
-	a->ways.guests_next_ms = uv_now(a->uv) + GUEST_LOOK_MS;
+	a->backends->ways.guests_next_ms = uv_now(a->uv) + GUEST_LOOK_MS;
 	job = job_new(a);
 	if (!job)
 		return;
@@ -109,6 +101,6 @@ void agent_guests_look(struct agent *a)
 	job->work.data = job;
 	(void)uv_queue_work(a->uv, &job->work, run_job,
 			    on_job_done); /* fails without run_job only */
-	a->ways.guests_next_ms = UINT64_MAX;
+	a->backends->ways.guests_next_ms = UINT64_MAX;
 	a->open_handles++;
 }

@@ -49,9 +49,7 @@ static void put_health(struct own_backend *o, enum model_health_state state,
 	o->published_ns = uv_hrtime();
 	snprintf(o->health.why, sizeof(o->health.why), "%s", why);
 	len = model_health_encode(&o->health, buf, sizeof(buf));
-	err = len < 0 ? len
-		      : gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_HEALTH, o->key, buf,
-					(size_t)len, is_other);
+	err = agent_put(a, MODEL_KIND_HEALTH, o->key, buf, len, is_other);
 	if (err)
 		agent_log("error", "health_not_published", "backend=%s error=\"%s\"", o->key,
 			  strerror(-err));
@@ -121,7 +119,7 @@ static void publish_served(struct agent *a)
 	size_t count = agent_silent_backends(a, silent);
 	struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		struct model_client served = {0};
 
@@ -452,7 +450,7 @@ void agent_local_watched_port(const struct own_backend *o, struct dp_local *l)
 void agent_health_tick(struct agent *a)
 {
 	uint64_t now = agent_now_ms(a);
-	bool is_second = a->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
+	bool is_second = a->backends->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
 	struct own_backend *o;
 
 	agent_ways_look(a);
@@ -461,7 +459,7 @@ void agent_health_tick(struct agent *a)
 		agent_ways_retry(a);
 		publish_served(a);
 	}
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		struct dp_pulse pulse;
 
@@ -476,9 +474,9 @@ void agent_health_tick(struct agent *a)
 		if ((o->health.share_pct && agent_slow_share(o, false) != o->health.share_pct) ||
 		    (is_second && agent_previous_use(o) != o->health.was))
 			say_again(o);
-		if (!a->signals)
+		if (!a->backends->signals)
 			continue;
-		pulse = signals_pulse(a->signals, DP_TOKEN_SLOT(o->model.token));
+		pulse = signals_pulse(a->backends->signals, DP_TOKEN_SLOT(o->model.token));
 		o->signals_held = pulse.held;
 		o->signals_lost = pulse.lost;
 		agent_path_tick(o, &pulse);
@@ -491,17 +489,13 @@ void agent_health_tick(struct agent *a)
 	}
 }
 
-static void on_signals_closed(void *arg)
-{
-	agent_handle_closed(arg);
-}
-
-void agent_health_maps(struct agent *a)
+void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *fds)
 {
 	struct err e = {0};
 
-	if (signals_open(a->uv, &a->fds, on_signal, a, &a->signals, &e)) {
-		a->signals = NULL;
+	a->backends->mapw = mapw;
+	if (signals_open(a->uv, fds, on_signal, a, &a->backends->signals, &e)) {
+		a->backends->signals = NULL;
 		agent_log("error", "signals_unavailable", "error=\"%s\"", e.text);
 		return;
 	}
@@ -512,29 +506,11 @@ void agent_health_no_maps(struct agent *a)
 {
 	struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	agent_path_no_maps(o);
-	path_prober_close(&a->prober);
-	if (a->signals)
-		signals_close(a->signals, on_signals_closed, a);
-	a->signals = NULL;
-}
-
-static void on_checks_closed(void *arg)
-{
-	agent_handle_closed(arg);
-}
-
-int agent_health_checks(struct agent *a)
-{
-	int err = check_pool_open(a->uv, &a->cfg.checks, &a->checks);
-
-	if (!err)
-		a->open_handles++;
-	return err;
-}
-
-void agent_health_close(struct agent *a)
-{
-	check_pool_close(a->checks, on_checks_closed, a);
+	path_prober_close(&a->backends->prober);
+	if (a->backends->signals)
+		signals_close(a->backends->signals, agent_handle_closed, a);
+	a->backends->signals = NULL;
+	a->backends->mapw = NULL;
 }

@@ -23,7 +23,7 @@ static uint8_t use_of(const struct own_backend *o)
 	    o->model.is_draining)
 		return MODEL_WAS_UNUSED;
 	/* Asked of each backend every second, and mostly nothing at all is drained. */
-	if (a->world && !a->needs_rebuild && !a->world->has_overrides)
+	if (a->world && !agent_is_invalid(a, AGENT_WORLD) && !a->world->has_overrides)
 		return MODEL_WAS_USED;
 	now_s = agent_unix_ms() / 1000;
 	return agent_backend_is_drained(a, &a->cfg.self, o->key, now_s) ||

@@ -173,8 +173,8 @@ static const struct ip_addr *carrier_for(const struct agent *a, const struct ip_
 {
 	if (!agent_host_has(a, vip))
 		return vip;
-	for (size_t i = 0; i < a->host.count; i++) {
-		const struct host_address *h = &a->host.entry[i];
+	for (size_t i = 0; i < a->view->host.count; i++) {
+		const struct host_address *h = &a->view->host.entry[i];
 		bool is_link_local = h->addr.b[0] == 0xfe && (h->addr.b[1] & 0xc0) == 0x80;
 
 		if (h->role == HOST_GATEWAY && ip_is_v4(&h->addr) == ip_is_v4(vip) &&
@@ -207,8 +207,8 @@ static void send_probe(struct own_backend *o, const struct path_check *c,
 	packet.data = data;
 	packet.data_bytes = (size_t)len;
 	/* A probe that is not delivered does not count: round_end() reports it. */
-	(void)path_prober_send(&a->prober, a->mapw, carrier_for(a, &r->source[0].addr),
-			       o->model.token, &packet);
+	(void)path_prober_send(&a->backends->prober, a->backends->mapw,
+			       carrier_for(a, &r->source[0].addr), o->model.token, &packet);
 }
 
 static bool read_drops(const struct own_backend *o, const struct path_check *c, uint32_t *ret_drops)

@@ -41,9 +41,7 @@ static int put_record(struct agent *a, const struct own_backend *own, const stru
 		len = model_merge(MODEL_KIND_BACKEND,
 				  (struct model_bytes){from->value, from->value_len},
 				  (struct model_bytes){buf, (size_t)len}, merged);
-	return len < 0 ? len
-		       : gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_BACKEND, own->key,
-					 merged, (size_t)len, is_urgent);
+	return agent_put(a, MODEL_KIND_BACKEND, own->key, merged, len, is_urgent);
 }
 
 static int adopt(struct agent *a, struct model_backend *b, const struct model_health *health,
@@ -103,10 +101,10 @@ bool agent_awaits_own(const struct agent *a)
 {
 	uint64_t now_ms = agent_now_ms(a);
 
-	if (a->poured_ms && !a->is_ready && now_ms < a->poured_ms + POUR_MS &&
+	if (a->backends->poured_ms && !a->is_ready && now_ms < a->backends->poured_ms + POUR_MS &&
 	    now_ms < a->opened_ms + POUR_MAX_MS)
 		return true;
-	return a->is_recalling && now_ms < a->opened_ms + HOLD_MS;
+	return a->backends->is_recalling && now_ms < a->opened_ms + HOLD_MS;
 }
 
 /* One node has shown a version that another knows to be over. */
@@ -120,7 +118,7 @@ static void drop_outdated(struct agent *a, const struct record *r, const char *k
 		return;
 	agent_own_remove(a, o);
 	if (r->is_tombstone) /* its check may have spoken meanwhile */
-		(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_HEALTH, key, false);
+		(void)agent_del(a, MODEL_KIND_HEALTH, key, false);
 }
 
 /* Its token is free: of two that have one, the outdated one may not be known yet. */
@@ -141,12 +139,11 @@ void agent_recall_record(struct agent *a, const struct record *r)
 
 	if (!a->cfg.has_lost_records)
 		return;
-	if (++a->recalled_count % POUR_RECORDS == 0)
-		a->poured_ms = agent_now_ms(a);
+	if (++a->backends->recalled_count % POUR_RECORDS == 0)
+		a->backends->poured_ms = agent_now_ms(a);
 	if ((r->kind != MODEL_KIND_BACKEND && !(is_early && r->kind == MODEL_KIND_HEALTH)) ||
-	    r->key_len >= sizeof(key) || node_id_cmp(&r->writer, &a->self))
+	    node_id_cmp(&r->writer, &a->self) || !agent_record_key(r, key))
 		return;
-	snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
 	drop_outdated(a, r, key);
 	if (r->is_tombstone || agent_own_find(a, key) ||
 	    !gossip_core_get_record(a->core, &a->self, MODEL_KIND_BACKEND, key, &now))
@@ -161,13 +158,13 @@ void agent_recall_record(struct agent *a, const struct record *r)
 
 void agent_recall_tick(struct agent *a)
 {
-	if (!a->is_recalling || gossip_core_is_recalling(a->core))
+	if (!a->backends->is_recalling || gossip_core_is_recalling(a->core))
 		return;
-	a->is_recalling = false;
+	a->backends->is_recalling = false;
 	agent_log("info", "recalled",
 		  "backends=%zu why=\"this node has recovered its backends from other nodes\"",
-		  a->own_count);
+		  a->backends->own_count);
 	/* Forgotten, it is asked for once more after the next start. */
 	(void)store_write_setting(a->store, AGENT_LOST_RECORDS, 0);
-	agent_kick(a, true);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 }

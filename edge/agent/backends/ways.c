@@ -58,7 +58,7 @@ static void look_at_all(struct agent *a)
 {
 	struct own_backend *o, *seen = NULL;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		uint32_t was = o->way.ifindex;
 		bool had = o->has_way;
@@ -70,25 +70,25 @@ static void look_at_all(struct agent *a)
 			check_kick(o->check);
 	}
 	HASH_CLEAR(by_addr, seen);
-	if (a->own_count)
-		agent_kick(a, false);
+	if (a->backends->own_count)
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
 static void on_watch(uv_poll_t *p, int status, int events)
 {
 	struct agent *a = p->data;
-	bool is_changed = deliver_watch_drain(a->ways.watch_fd);
+	bool is_changed = deliver_watch_drain(a->backends->ways.watch_fd);
 
 	(void)events;
 	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
 		(void)uv_poll_start(p, UV_READABLE, on_watch);
-	a->ways.is_look_due |= is_changed || status < 0;
+	a->backends->ways.is_look_due |= is_changed || status < 0;
 	agent_ways_look(a);
 }
 
 void agent_ways_look(struct agent *a)
 {
-	struct agent_ways *b = &a->ways;
+	struct agent_ways *b = &a->backends->ways;
 	uint64_t began_ms = uv_hrtime() / 1000000, rest_ms;
 
 	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
@@ -105,7 +105,7 @@ void agent_ways_retry(struct agent *a)
 	struct own_backend *o, *seen = NULL;
 	bool is_back = false;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		if (o->has_way)
 			continue;
@@ -117,20 +117,20 @@ void agent_ways_retry(struct agent *a)
 	}
 	HASH_CLEAR(by_addr, seen);
 	if (is_back)
-		agent_kick(a, false);
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
 static void on_watch_closed(uv_handle_t *h)
 {
 	struct agent *a = h->data;
 
-	close(a->ways.watch_fd);
+	close(a->backends->ways.watch_fd);
 	agent_handle_closed(a);
 }
 
 int agent_ways_watch(struct agent *a)
 {
-	struct agent_ways *b = &a->ways;
+	struct agent_ways *b = &a->backends->ways;
 	int err;
 
 	b->watch_fd = deliver_watch_open();
@@ -151,6 +151,6 @@ int agent_ways_watch(struct agent *a)
 
 void agent_ways_close(struct agent *a)
 {
-	if (a->ways.is_watching)
-		uv_close((uv_handle_t *)&a->ways.watch, on_watch_closed);
+	if (a->backends->ways.is_watching)
+		uv_close((uv_handle_t *)&a->backends->ways.watch, on_watch_closed);
 }

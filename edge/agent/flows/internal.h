@@ -6,8 +6,24 @@
 #include "edge/agent/flows/flows.h"
 #include "edge/agent/ops/ops.h"
 
+struct agent_census {
+	struct census_work *running, *last; /* either may be NULL */
+	uint64_t next_ms;		    /* no walk begins earlier */
+};
+
+struct agent_surveys {
+	LIST_HEAD(, survey) open;
+	struct silent_node *silent; /* at most GOSSIP_MEMBERS_MAX */
+	uv_timer_t timer;
+};
+
+struct flows_state {
+	struct agent_census census;
+	struct agent_surveys surveys;
+	uint64_t linger_due_ms; /* linger.c: the next count; UINT64_MAX = one is under way */
+};
+
 /* ---- reply.c: this node's side of a query */
-int agent_census_open(struct agent *a);
 void agent_census_close(struct agent *a);
 /* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
 void agent_flows_reply(struct agent *a, const struct flow_message *query,
@@ -35,7 +51,6 @@ struct survey_config {
 	void (*cb)(void *arg);
 	void *arg;
 };
-int agent_surveys_open(struct agent *a);
 void agent_surveys_close(struct agent *a);
 int agent_survey_start(struct agent *a, const struct survey_config *cfg); /* -ENOMEM */
 

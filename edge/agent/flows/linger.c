@@ -42,7 +42,7 @@ static void on_counted(void *arg)
 		}
 		agent_linger_counted(a, c->of[first].svc_idx, has_flows, is_known);
 	}
-	a->linger_due_ms = agent_now_ms(a) + COUNT_EVERY_MS;
+	a->flows->linger_due_ms = agent_now_ms(a) + COUNT_EVERY_MS;
 	count_free(c);
 	if (!a->is_closing)
 		agent_fwd_announce(a);
@@ -81,7 +81,7 @@ void agent_linger_tick(struct agent *a)
 	struct agent_flows_request request = {.timeout_ms = COUNT_TIMEOUT_MS};
 	struct linger_count *c;
 
-	if (!a->cfg.self.is_edge || !a->world || agent_now_ms(a) < a->linger_due_ms)
+	if (!a->cfg.self.is_edge || !a->world || agent_now_ms(a) < a->flows->linger_due_ms)
 		return;
 	request.backend_count = list_backends(a, NULL);
 	c = request.backend_count ? calloc(1, sizeof(*c)) : NULL;
@@ -94,7 +94,7 @@ void agent_linger_tick(struct agent *a)
 		c->count = list_backends(a, c);
 	request.backend = c->backend;
 	if (c->count && !agent_flows_count(a, &request, on_counted, c))
-		a->linger_due_ms = UINT64_MAX;
+		a->flows->linger_due_ms = UINT64_MAX;
 	else
 		count_free(c); /* out of memory: the next tick tries again */
 }

@@ -21,48 +21,29 @@ struct census_work {
 	struct flow_census census;
 };
 
-struct agent_census {
-	struct census_work *running, *last; /* either may be NULL */
-	uint64_t next_ms;		    /* no walk begins earlier */
-};
-
-int agent_census_open(struct agent *a)
-{
-	a->census = calloc(1, sizeof(*a->census));
-	return a->census ? 0 : -ENOMEM;
-}
-
 void agent_census_close(struct agent *a)
 {
-	if (a->census->running)
-		a->census->running->agent = NULL;
-	free(a->census->last);
-	a->census->running = a->census->last = NULL;
+	if (a->flows->census.running)
+		a->flows->census.running->agent = NULL;
+	free(a->flows->census.last);
+	a->flows->census.running = a->flows->census.last = NULL;
 }
 
 /* ---- the walk */
 
-static uint64_t thread_cpu_ms(void)
-{
-	struct timespec t = {0};
-
-	(void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t); /* Linux always has this clock */
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 static void on_work(uv_work_t *req)
 {
 	struct census_work *w = req->data;
-	uint64_t before_ms = thread_cpu_ms();
+	uint64_t before_ms = agent_thread_cpu_ms();
 
 	w->status = flow_census_take(&w->census);
-	w->cpu_ms = thread_cpu_ms() - before_ms;
+	w->cpu_ms = agent_thread_cpu_ms() - before_ms;
 }
 
 static void on_work_done(uv_work_t *req, int status)
 {
 	struct census_work *w = req->data;
-	struct agent_census *c = w->agent ? w->agent->census : NULL;
+	struct agent_census *c = w->agent ? &w->agent->flows->census : NULL;
 
 	(void)status; /* the work is never cancelled */
 	/* A descriptor that could not be duplicated has failed the walk; closing -1 is harmless. */
@@ -82,12 +63,12 @@ static void on_work_done(uv_work_t *req, int status)
 
 static void describe_backends(struct agent *a, struct flow_census *census)
 {
-	const struct census_work *last = a->census->last;
+	const struct census_work *last = a->flows->census.last;
 	uint64_t now_s = agent_unix_ms() / 1000;
 	bool is_node_drained = agent_node_is_drained(a, &a->cfg.self, now_s);
 	const struct own_backend *o;
 
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		const union fact_value *v =
 			agent_fact_find(a, NULL, MODEL_KIND_SERVICE, o->model.service);
@@ -112,10 +93,10 @@ static void begin_walk(struct agent *a)
 {
 	struct census_work *w;
 
-	if (a->census->running || agent_now_ms(a) < a->census->next_ms)
+	if (a->flows->census.running || agent_now_ms(a) < a->flows->census.next_ms)
 		return;
 	w = calloc(1, sizeof(*w));
-	if (!w || mapw_get_host(a->mapw, &w->census.host)) {
+	if (!w || mapw_get_host(a->maps->mapw, &w->census.host)) {
 		free(w);
 		return;
 	}
@@ -123,23 +104,23 @@ static void begin_walk(struct agent *a)
 	w->agent = a;
 	w->begun_ms = agent_now_ms(a);
 	/* The agent may get other maps while the thread reads these. */
-	w->census.rev_fd = fcntl(a->fds.rev, F_DUPFD_CLOEXEC, 0);
-	w->census.young_fd = fcntl(a->fds.young, F_DUPFD_CLOEXEC, 0);
+	w->census.rev_fd = fcntl(a->maps->fds.rev, F_DUPFD_CLOEXEC, 0);
+	w->census.young_fd = fcntl(a->maps->fds.young, F_DUPFD_CLOEXEC, 0);
 	describe_backends(a, &w->census);
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
-	a->census->running = w;
+	a->flows->census.running = w;
 }
 
 /* Adds the flows of one backend to a sum that starts as known. False: a walk is needed first. */
 static bool add_flows(const struct agent *a, const struct own_backend *o, uint32_t max_age_ms,
 		      struct flow_count *sum)
 {
-	const struct census_work *last = a->census->last;
+	const struct census_work *last = a->flows->census.last;
 	const struct census_backend *b;
 
 	if (!a->cfg.fwd_socket || !o->has_way)
 		return true; /* no packet reaches this backend */
-	if (!a->mapw) {
+	if (!a->maps->mapw) {
 		sum->is_known = false;
 		return true;
 	}
@@ -193,7 +174,7 @@ bool agent_drain_is_in_view(struct agent *a, const char *drain)
 
 static bool are_maps_current(const struct agent *a)
 {
-	return !a->cfg.fwd_socket || (a->mapw && a->is_plan_current);
+	return !a->cfg.fwd_socket || (a->maps->mapw && !agent_is_invalid(a, AGENT_PLAN));
 }
 
 /* False: a walk is needed first. */
@@ -211,7 +192,7 @@ static bool count_drained(struct agent *a, const struct flow_message *query, str
 		o = agent_own_find(a, key);
 		return !o || add_flows(a, o, query->max_age_ms, sum);
 	}
-	TAILQ_FOREACH(o, &a->own, link)
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		if (!add_flows(a, o, query->max_age_ms, sum))
 			return false;

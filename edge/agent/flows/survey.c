@@ -27,13 +27,6 @@ struct silent_node {
 	UT_hash_handle hh;
 };
 
-struct agent_surveys {
-	LIST_HEAD(, survey) open;
-	struct silent_node *silent; /* at most GOSSIP_MEMBERS_MAX */
-	uv_timer_t timer;
-	bool has_timer;
-};
-
 /* ---- silent nodes */
 
 static struct silent_node *find_silent(const struct agent_surveys *all, const struct node_id *id)
@@ -120,8 +113,8 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 		take_reply(a, s, q, &reply);
 	} else if (!a->loop || !find_addr(a, &q->node, &to)) {
 		q->is_over = true;
-	} else if (q->tries >= (find_silent(a->surveys, &q->node) ? 1 : TRIES)) {
-		note_silent(a->surveys, &q->node);
+	} else if (q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
+		note_silent(&a->flows->surveys, &q->node);
 		q->is_over = true;
 	} else {
 		q->tries++;
@@ -169,7 +162,7 @@ static void on_timer(uv_timer_t *t)
 	uint64_t first_ms = UINT64_MAX, now_ms;
 	struct survey *next;
 
-	for (struct survey *s = LIST_FIRST(&a->surveys->open); s; s = next) {
+	for (struct survey *s = LIST_FIRST(&a->flows->surveys.open); s; s = next) {
 		uint64_t due_ms = advance(a, s);
 
 		next = LIST_NEXT(s, link);
@@ -186,17 +179,13 @@ static void on_timer(uv_timer_t *t)
 
 int agent_survey_start(struct agent *a, const struct survey_config *cfg)
 {
-	struct agent_surveys *all = a->surveys;
+	struct agent_surveys *all = &a->flows->surveys;
 	struct survey *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return -ENOMEM;
-	if (!all->has_timer) {
-		uv_timer_init(a->uv, &all->timer);
-		all->timer.data = a;
-		all->has_timer = true;
-		a->open_handles++;
-	}
+	if (!all->timer.data)
+		agent_timer_open(a, &all->timer);
 	s->cfg = *cfg;
 	s->begun_ms = agent_now_ms(a);
 	randombytes_buf(&s->first_id, sizeof(s->first_id));
@@ -210,8 +199,8 @@ static void on_reply(struct agent *a, const struct node_id *sender,
 {
 	struct survey *s;
 
-	forget_silent(a->surveys, find_silent(a->surveys, sender));
-	LIST_FOREACH(s, &a->surveys->open, link)
+	forget_silent(&a->flows->surveys, find_silent(&a->flows->surveys, sender));
+	LIST_FOREACH(s, &a->flows->surveys.open, link)
 	{
 		uint64_t i = reply->id - s->first_id;
 
@@ -219,7 +208,7 @@ static void on_reply(struct agent *a, const struct node_id *sender,
 		    node_id_cmp(&s->cfg.query[i].node, sender))
 			continue;
 		take_reply(a, s, &s->cfg.query[i], reply);
-		uv_timer_start(&a->surveys->timer, on_timer, 0, 0);
+		uv_timer_start(&a->flows->surveys.timer, on_timer, 0, 0);
 	}
 }
 
@@ -238,20 +227,9 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 	send_message(a, from, &reply);
 }
 
-int agent_surveys_open(struct agent *a)
-{
-	a->surveys = calloc(1, sizeof(*a->surveys));
-	return a->surveys ? 0 : -ENOMEM;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-	agent_handle_closed(h->data);
-}
-
 void agent_surveys_close(struct agent *a)
 {
-	struct agent_surveys *all = a->surveys;
+	struct agent_surveys *all = &a->flows->surveys;
 	struct silent_node *n = all->silent, *next_node;
 	struct survey *next;
 
@@ -264,6 +242,5 @@ void agent_surveys_close(struct agent *a)
 		next_node = n->hh.next;
 		free(n);
 	}
-	if (all->has_timer)
-		uv_close((uv_handle_t *)&all->timer, on_timer_closed);
+	agent_timer_close(&all->timer);
 }

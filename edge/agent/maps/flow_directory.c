@@ -9,19 +9,6 @@
 #include "edge/route/flow_directory.h"
 #include "gossip/base/hash.h"
 
-struct agent_flow_dir {
-	uint32_t row[DP_MEET_ROWS];   /* dp_meet as written */
-	uint64_t digest;	      /* of the keepers in these rows, 0 = not written yet */
-	uint64_t workers[DP_SVC_MAX]; /* digests of dp_workers as written, 0 = not written yet */
-	bool is_workers_failing; /* the last write failed, so all services are looked at again */
-};
-
-int agent_flow_dir_open(struct agent *a)
-{
-	a->flow_dir = calloc(1, sizeof(*a->flow_dir));
-	return a->flow_dir ? 0 : -ENOMEM;
-}
-
 /* Of the keepers and their indexes, in any order: tells whether dp_meet has to change. */
 static uint64_t digest(const struct agent *a)
 {
@@ -29,7 +16,7 @@ static uint64_t digest(const struct agent *a)
 	uint64_t sum = 1;
 
 	for (size_t i = 0; i < v->node_count; i++) {
-		uint32_t idx = plan_node_idx(a->plan, &v->node[i].id);
+		uint32_t idx = plan_node_idx(a->maps->plan, &v->node[i].id);
 		uint64_t h = HASH_INIT;
 
 		if (!meet_is_keeper(&v->node[i]))
@@ -42,7 +29,7 @@ static uint64_t digest(const struct agent *a)
 
 int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e)
 {
-	struct agent_flow_dir *dir = a->flow_dir;
+	struct agent_flow_dir *dir = &a->maps->flow_dir;
 	const struct route_view *v = &a->world->view;
 	size_t row[DP_MEET_ROWS];
 	uint64_t now;
@@ -55,8 +42,9 @@ int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e)
 	meet_rows(v, row);
 	for (uint32_t r = 0; r < DP_MEET_ROWS; r++) {
 		uint32_t idx =
-			row[r] == MEET_NONE ? 0 : plan_node_idx(a->plan, &v->node[row[r]].id);
-		int err = dir->digest && dir->row[r] == idx ? 0 : mapw_set_meet(a->mapw, r, idx);
+			row[r] == MEET_NONE ? 0 : plan_node_idx(a->maps->plan, &v->node[row[r]].id);
+		int err = dir->digest && dir->row[r] == idx ? 0
+							    : mapw_set_meet(a->maps->mapw, r, idx);
 
 		if (err) {
 			dir->digest = 0;
@@ -65,7 +53,7 @@ int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e)
 		dir->row[r] = idx;
 	}
 	dir->digest = now;
-	a->map_writes++;
+	a->maps->map_writes++;
 	return 0;
 }
 
@@ -74,27 +62,27 @@ int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e)
 static int write_workers(struct agent *a, const struct route_entry *entry)
 {
 	const struct route_view *v = &a->world->view;
-	uint32_t idx = plan_svc_idx(a->plan, v->service[entry->service_idx].name, entry->family,
-				    entry->part);
+	uint32_t idx = plan_svc_idx(a->maps->plan, v->service[entry->service_idx].name,
+				    entry->family, entry->part);
 	struct dp_workers workers;
 	uint64_t now;
 	int err;
 
 	if (!idx || idx >= DP_SVC_MAX)
 		return 0;
-	plan_workers(a->plan, v, entry, &workers);
+	plan_workers(a->maps->plan, v, entry, &workers);
 	now = hash_end(hash_add(HASH_INIT, &workers, sizeof(workers))) | 1;
-	if (a->flow_dir->workers[idx] == now)
+	if (a->maps->flow_dir.workers[idx] == now)
 		return 0;
-	err = mapw_set_workers(a->mapw, idx, &workers);
-	a->flow_dir->workers[idx] = err ? 0 : now;
-	a->map_writes++;
+	err = mapw_set_workers(a->maps->mapw, idx, &workers);
+	a->maps->flow_dir.workers[idx] = err ? 0 : now;
+	a->maps->map_writes++;
 	return err;
 }
 
 void agent_flow_dir_workers(struct agent *a, bool is_whole)
 {
-	struct agent_flow_dir *dir = a->flow_dir;
+	struct agent_flow_dir *dir = &a->maps->flow_dir;
 	const struct world *w = a->world;
 	int err = 0;
 
@@ -110,10 +98,10 @@ void agent_flow_dir_workers(struct agent *a, bool is_whole)
 			  strerror(-err));
 	dir->is_workers_failing = err != 0;
 	if (err)
-		a->is_dirty = true; /* the tick tries again */
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NEXT_TICK);
 }
 
 void agent_flow_dir_no_maps(struct agent *a)
 {
-	memset(a->flow_dir, 0, sizeof(*a->flow_dir));
+	a->maps->flow_dir = (struct agent_flow_dir){0};
 }

@@ -8,23 +8,9 @@
 #include "edge/plan/prefix_list.h"
 #include "edge/route/quic_id.h"
 
-struct agent_key_sets {
-	struct mapset filters, quic; /* what dp_filter and dp_quic hold, if is_read */
-	uint32_t filter_room, quic_room;
-	bool is_read;
-	/* Why a map is not written, "" = it is. */
-	char filter_text[AGENT_TEXT_MAX], quic_text[AGENT_TEXT_MAX];
-};
-
-int agent_key_sets_open(struct agent *a)
-{
-	a->key_sets = calloc(1, sizeof(*a->key_sets));
-	return a->key_sets ? 0 : -ENOMEM;
-}
-
 void agent_key_sets_forget(struct agent *a)
 {
-	struct agent_key_sets *k = a->key_sets;
+	struct agent_key_sets *k = &a->maps->key_sets;
 
 	mapset_clear(&k->filters);
 	mapset_clear(&k->quic);
@@ -34,7 +20,7 @@ void agent_key_sets_forget(struct agent *a)
 
 const char *agent_key_sets_text(const struct agent *a)
 {
-	struct agent_key_sets *k = a->key_sets;
+	const struct agent_key_sets *k = &a->maps->key_sets;
 
 	return k->filter_text[0] ? k->filter_text : k->quic_text;
 }
@@ -42,19 +28,20 @@ const char *agent_key_sets_text(const struct agent *a)
 /* A process that goes on from filled maps, and one that failed to write them. */
 static int read_back(struct agent *a, struct err *e)
 {
-	struct agent_key_sets *k = a->key_sets;
+	struct agent_key_sets *k = &a->maps->key_sets;
 	int err;
 
 	if (k->is_read)
 		return 0;
 	mapset_clear(&k->filters);
 	mapset_clear(&k->quic);
-	err = mapw_set_read(a->mapw, MAPW_FILTER, &k->filters, &k->filter_room, e);
+	err = mapw_set_read(a->maps->mapw, MAPW_FILTER, &k->filters, &k->filter_room, e);
 	if (!err)
-		err = mapw_set_read(a->mapw, MAPW_QUIC, &k->quic, &k->quic_room, e);
+		err = mapw_set_read(a->maps->mapw, MAPW_QUIC, &k->quic, &k->quic_room, e);
 	if (err)
 		return err;
-	k->is_read = a->is_filter_dirty = true;
+	k->is_read = true;
+	agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
 	return 0;
 }
 
@@ -64,8 +51,8 @@ static void done(struct agent *a, int err, const struct err *e, char text[AGENT_
 	snprintf(text, AGENT_TEXT_MAX, "%s", err ? e->text : "");
 	if (!err || err == -E2BIG)
 		return;
-	a->key_sets->is_read = false;
-	a->is_dirty = true; /* the tick tries again */
+	a->maps->key_sets.is_read = false;
+	agent_invalidate(a, AGENT_ROUTES, AGENT_NEXT_TICK);
 }
 
 /* ---- prefix lists */
@@ -75,7 +62,7 @@ static int wanted_filters(const struct agent *a, struct mapset *want, bool *ret_
 	int err = 0;
 
 	*ret_has_global = false;
-	for (const struct fact *f = a->facts; f && !err; f = f->hh.next) {
+	for (const struct fact *f = a->view->facts; f && !err; f = f->hh.next) {
 		const struct model_filter *m = &f->u.filter;
 
 		if (f->id.kind != MODEL_KIND_FILTER)
@@ -94,17 +81,18 @@ static int write_filters(struct agent *a, struct err *e)
 	bool has_global;
 	int err = read_back(a, e);
 
-	if (err || !a->is_filter_dirty)
+	if (err || !agent_is_invalid(a, AGENT_FILTERS))
 		return err;
-	ops = mapw_set_ops(a->mapw, MAPW_FILTER);
+	ops = mapw_set_ops(a->maps->mapw, MAPW_FILTER);
 	err = wanted_filters(a, &want, &has_global);
 	err = err ? err_set(e, err, "filters: out of memory")
-		  : mapset_apply(&a->key_sets->filters, &want, a->key_sets->filter_room, &ops, e);
+		  : mapset_apply(&a->maps->key_sets.filters, &want, a->maps->key_sets.filter_room,
+				 &ops, e);
 	mapset_clear(&want);
 	if (err)
 		return err;
-	mapw_set_flag(a->mapw, DP_CTL_FILTER, has_global);
-	a->is_filter_dirty = false;
+	mapw_set_flag(a->maps->mapw, DP_CTL_FILTER, has_global);
+	agent_validate(a, AGENT_FILTERS);
 	return 0;
 }
 
@@ -113,7 +101,7 @@ void agent_key_sets_filters(struct agent *a)
 	struct err e = {0};
 	int err = write_filters(a, &e);
 
-	done(a, err, &e, a->key_sets->filter_text);
+	done(a, err, &e, a->maps->key_sets.filter_text);
 }
 
 /* ---- server ids */
@@ -153,7 +141,7 @@ static int wanted_quic(const struct agent *a, struct mapset *want)
 
 		if (!key.server_id || model_backend_key(&b->backend, text))
 			continue;
-		idx = plan_backend_idx(a->plan, &v->node[b->node_idx].id, text);
+		idx = plan_backend_idx(a->maps->plan, &v->node[b->node_idx].id, text);
 		key.svc_id = plan_svc_id(b->backend.service);
 		if (idx)
 			err = mapset_add(want, &key, idx);
@@ -167,26 +155,27 @@ static int wanted_quic(const struct agent *a, struct mapset *want)
 static int write_quic(struct agent *a, struct err *e)
 {
 	struct mapset want = {.key_bytes = sizeof(struct dp_quic_key)};
-	struct mapset_ops ops = mapw_set_ops(a->mapw, MAPW_QUIC);
+	struct mapset_ops ops = mapw_set_ops(a->maps->mapw, MAPW_QUIC);
 	int err = read_back(a, e);
 
 	if (!err && wanted_quic(a, &want))
 		err = err_set(e, -ENOMEM, "server ids: out of memory");
 	if (!err)
-		err = mapset_apply(&a->key_sets->quic, &want, a->key_sets->quic_room, &ops, e);
+		err = mapset_apply(&a->maps->key_sets.quic, &want, a->maps->key_sets.quic_room,
+				   &ops, e);
 	mapset_clear(&want);
 	return err;
 }
 
 void agent_key_sets_quic(struct agent *a, bool is_whole)
 {
-	struct agent_key_sets *k = a->key_sets;
+	struct agent_key_sets *k = &a->maps->key_sets;
 	struct err e = {0};
 	int err;
 
-	if (!is_whole && !a->is_quic_dirty && k->is_read && !k->quic_text[0])
+	if (!is_whole && !agent_is_invalid(a, AGENT_QUIC_IDS) && k->is_read && !k->quic_text[0])
 		return;
-	a->is_quic_dirty = false;
+	agent_validate(a, AGENT_QUIC_IDS);
 	err = write_quic(a, &e);
 	done(a, err, &e, k->quic_text);
 }

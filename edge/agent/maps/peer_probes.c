@@ -12,10 +12,10 @@ int agent_peer_probe_write(struct agent *a, uint32_t slot, const struct peer_pro
 {
 	struct dp_probe entry = {0};
 
-	if (!a->mapw || !a->plan)
+	if (!a->maps->mapw || !a->maps->plan)
 		return -ENODEV;
 	if (probe) {
-		entry.node_idx = plan_node_idx(a->plan, &probe->owner);
+		entry.node_idx = plan_node_idx(a->maps->plan, &probe->owner);
 		if (!entry.node_idx)
 			return -ENOENT;
 		memcpy(entry.vip, probe->vip.b, sizeof(entry.vip));
@@ -23,5 +23,5 @@ int agent_peer_probe_write(struct agent *a, uint32_t slot, const struct peer_pro
 		entry.vport_be = htons(probe->vport);
 		entry.bport_be = htons(probe->port);
 	}
-	return mapw_set_probe(a->mapw, slot, &entry);
+	return mapw_set_probe(a->maps->mapw, slot, &entry);
 }

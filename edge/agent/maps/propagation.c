@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* What changed, for `edgectl events`, and how long changes of health took to reach edges' maps (edge/agent/event_log.h).
+/* What changed, for `edgectl events`, and how long changes of health took to reach edges' maps (edge/agent/base/event_log.h).
  *
  * An edge tells at most once a second. Of a mesh of more than SAMPLE edges each tells at once of some changes, by chance,
  * so that SAMPLE of them do for each; of the others it tells at leisure, which says less about the last moments. */
@@ -16,46 +16,12 @@
 #define TELL_AGE_MS 60000 /* older ones are told no more */
 #define SUM_MS 1500	  /* after a change: by then who can tell has told */
 
-#define HEARD_MAX 32 /* changes of health that are not told yet */
-
-struct report_heard { /* a change of health, ours or another's */
-	uint32_t origin, generation;
-	uint64_t seq, heard_us, written_us; /* written 0: not yet */
-};
-
-struct agent_propagation {
-	struct report_heard heard[HEARD_MAX];
-	uint32_t heard_count; /* ever */
-	uint64_t tell_due_ms; /* 0 = nothing to tell */
-	uint64_t told_ms;
-	bool is_tell_urgent;
-};
-
 static uint64_t now_us(void)
 {
 	return uv_hrtime() / 1000;
 }
 
 /* ---- events */
-
-static const char *noun_of(uint8_t kind)
-{
-	switch (kind) {
-	case MODEL_KIND_NODE:
-		return "node";
-	case MODEL_KIND_BACKEND:
-		return "backend";
-	case MODEL_KIND_SERVICE:
-		return "service";
-	case MODEL_KIND_OVERRIDE:
-		return "drain";
-	case MODEL_KIND_SEED:
-		return "seed";
-	case MODEL_KIND_FILTER:
-		return "filter";
-	}
-	return NULL;
-}
 
 static const char *state_of(const struct record *r, const union fact_value *v)
 {
@@ -70,40 +36,35 @@ static const char *state_of(const struct record *r, const union fact_value *v)
 	return "set";
 }
 
-void agent_propagation_fact(struct agent *a, const struct record *r)
+void agent_propagation_fact(struct agent *a, const struct applied *done)
 {
-	const char *noun = noun_of(r->kind);
-	const union fact_value *v;
-	char key[MODEL_KEY_MAX];
+	const struct record *r = done->record;
 
-	if (!noun || !a->loop)
-		return;
-	snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-	v = agent_fact_find(a, &r->writer, r->kind, key);
-	agent_say(a, noun, &r->writer, key, "%s", state_of(r, v));
+	agent_say(a, r->kind == MODEL_KIND_OVERRIDE ? "drain" : agent_fact_kind_name(r->kind),
+		  &r->writer, done->key, "%s",
+		  state_of(r, agent_fact_find(a, &r->writer, r->kind, done->key)));
 }
 
 /* ---- changes of health */
 
 static const char *const health_text[] = {"unknown", "passing", "failing"};
 
-void agent_propagation_health(struct agent *a, const struct record *r, uint64_t heard_us)
+void agent_propagation_health(struct agent *a, const struct applied *done)
 {
-	const union fact_value *v;
+	const struct record *r = done->record;
+	const char *key = done->key;
+	const union fact_value *v = agent_fact_find(a, &r->writer, MODEL_KIND_HEALTH, key);
 	const struct own_backend *o;
 	struct report_heard *h;
 	struct report_event *e;
-	char key[MODEL_KEY_MAX];
 
-	snprintf(key, sizeof(key), "%.*s", (int)r->key_len, (const char *)r->key);
-	v = agent_fact_find(a, &r->writer, MODEL_KIND_HEALTH, key);
 	if (!v || !a->loop) /* what the store remembers is no news */
 		return;
-	h = &a->propagation->heard[a->propagation->heard_count++ % HEARD_MAX];
+	h = &a->maps->propagation.heard[a->maps->propagation.heard_count++ % REPORT_HEARD_MAX];
 	*h = (struct report_heard){.origin = report_node_num(&r->writer),
 				   .generation = (uint32_t)r->generation,
 				   .seq = r->seq,
-				   .heard_us = heard_us};
+				   .heard_us = done->heard_us};
 	e = agent_say(a, "health", &r->writer, key, "%s: %s", health_text[v->health.state % 3],
 		      v->health.why);
 	e->origin = h->origin;
@@ -168,7 +129,7 @@ static bool is_sampled(const struct agent *a, const struct report_heard *h)
 
 static void written(struct agent *a, struct report_heard *h)
 {
-	struct agent_propagation *p = a->propagation;
+	struct agent_propagation *p = &a->maps->propagation;
 	struct report_told t;
 	uint64_t now = now_us(), due;
 
@@ -190,9 +151,9 @@ static void written(struct agent *a, struct report_heard *h)
 
 void agent_propagation_word(struct agent *a, const struct record *r)
 {
-	struct agent_propagation *p = a->propagation;
+	struct agent_propagation *p = &a->maps->propagation;
 
-	for (size_t i = 0; i < HEARD_MAX; i++)
+	for (size_t i = 0; i < REPORT_HEARD_MAX; i++)
 		if (p->heard[i].seq == r->seq &&
 		    p->heard[i].generation == (uint32_t)r->generation &&
 		    p->heard[i].origin == report_node_num(&r->writer))
@@ -201,8 +162,8 @@ void agent_propagation_word(struct agent *a, const struct record *r)
 
 void agent_propagation_written(struct agent *a)
 {
-	for (size_t i = 0; i < HEARD_MAX; i++)
-		written(a, &a->propagation->heard[i]);
+	for (size_t i = 0; i < REPORT_HEARD_MAX; i++)
+		written(a, &a->maps->propagation.heard[i]);
 }
 
 /* ---- the record */
@@ -211,9 +172,10 @@ static void fill_msg(const struct agent *a, struct report_msg *m)
 {
 	uint64_t now = now_us();
 
-	for (uint32_t i = 0; i < a->propagation->heard_count && i < HEARD_MAX; i++) {
+	for (uint32_t i = 0; i < a->maps->propagation.heard_count && i < REPORT_HEARD_MAX; i++) {
 		const struct report_heard *h =
-			&a->propagation->heard[(a->propagation->heard_count - 1 - i) % HEARD_MAX];
+			&a->maps->propagation.heard[(a->maps->propagation.heard_count - 1 - i) %
+						    REPORT_HEARD_MAX];
 
 		if (h->written_us && m->told_count < REPORT_TOLD_MAX &&
 		    h->origin != report_node_num(&a->self) && a->cfg.self.is_edge &&
@@ -238,16 +200,14 @@ static void fill_msg(const struct agent *a, struct report_msg *m)
 
 static void tell(struct agent *a)
 {
-	struct agent_propagation *p = a->propagation;
+	struct agent_propagation *p = &a->maps->propagation;
 	struct report_msg m = {0};
 	uint8_t buf[REPORT_BYTES_MAX];
 	int len, err;
 
 	fill_msg(a, &m);
 	len = report_encode(&m, buf, sizeof(buf));
-	err = len < 0 ? len
-		      : gossip_core_put(a->core, agent_now_ms(a), REPORT_KIND, REPORT_KEY, buf,
-					(size_t)len, p->is_tell_urgent);
+	err = agent_put(a, REPORT_KIND, REPORT_KEY, buf, len, p->is_tell_urgent);
 	if (err)
 		agent_log("warn", "reach_not_told", "error=\"%s\"", strerror(-err));
 	p->told_ms = agent_now_ms(a);
@@ -304,7 +264,7 @@ void agent_propagation_record(struct agent *a, const struct record *r)
 
 void agent_propagation_tick(struct agent *a)
 {
-	struct agent_propagation *p = a->propagation;
+	struct agent_propagation *p = &a->maps->propagation;
 	uint64_t now = agent_now_ms(a);
 
 	if (!a->loop || a->is_closing)
@@ -329,11 +289,4 @@ void agent_propagation_tick(struct agent *a)
 	}
 	if (p->tell_due_ms && p->tell_due_ms <= now && p->told_ms + TELL_MS <= now)
 		tell(a);
-}
-
-int agent_propagation_open(struct agent *a)
-{
-	a->reports = calloc(1, sizeof(*a->reports));
-	a->propagation = calloc(1, sizeof(*a->propagation));
-	return a->reports && a->propagation ? 0 : -ENOMEM;
 }

@@ -4,29 +4,22 @@
  * A node may have to speak while its maps are empty: edgefwd is late, or its own records have to come from the others.
  * They still hold its records of the last life, so it is the card that says "no forwarder". Other regions' summaries are made of
  * records alone, so the node's record waits too. */
-#include <string.h>
 
 #include "edge/agent/maps/maps.h"
-#include "edge/base/log.h"
 
 void agent_readiness_record(struct agent *a)
 {
-	int err;
-
 	if (a->cfg.self.has_forwarder ||
-	    (a->mapw && agent_awaits_own(a) && !mapw_is_filled(a->mapw)))
+	    (a->maps->mapw && agent_awaits_own(a) && !mapw_is_filled(a->maps->mapw)))
 		return;
 	a->cfg.self.has_forwarder = true;
-	err = agent_put_node(a, false);
-	if (err)
-		agent_log("error", "node_not_published", "error=\"%s\"", strerror(-err));
-	agent_pump(a);
+	agent_publish_node(a);
 }
 
 /* A new node's services come with the seed, and a new mesh gets that all at once: to wait would only move its first tables. */
 static bool is_new(const struct agent *a)
 {
-	return !a->has_empty_maps && !agent_awaits_own(a) && !agent_seed(a);
+	return !a->maps->has_empty_maps && !agent_awaits_own(a) && !agent_seed(a);
 }
 
 void agent_readiness_card(struct agent *a)
@@ -34,14 +27,15 @@ void agent_readiness_card(struct agent *a)
 	bool is_empty;
 
 	/* Said once, it stands: while an upgrade's new maps are empty, the old programs forward. */
-	if (a->has_tried_maps && !a->has_empty_maps)
+	if (a->maps->has_tried_maps && !a->maps->has_empty_maps)
 		return;
-	a->has_tried_maps = true;
+	a->maps->has_tried_maps = true;
 	/* Maps that can't be looked at forward too: those of another ABI, and those pinned earlier in this boot. */
-	is_empty = a->mapw ? !mapw_is_filled(a->mapw) && !is_new(a) : !a->cfg.self.has_forwarder;
-	if (is_empty == a->has_empty_maps)
+	is_empty = a->maps->mapw ? !mapw_is_filled(a->maps->mapw) && !is_new(a)
+				 : !a->cfg.self.has_forwarder;
+	if (is_empty == a->maps->has_empty_maps)
 		return;
-	a->has_empty_maps = is_empty;
+	a->maps->has_empty_maps = is_empty;
 	gossip_core_set_forwarder(a->core, agent_now_ms(a), !is_empty);
 	agent_pump(a);
 }

@@ -36,8 +36,7 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 		  is_cut ? "is unreachable from this node" : "is reachable again");
 	if (is_cut && id)
 		agent_maps_node_down(a, id, true);
-	a->has_member_changed = true;
-	agent_kick(a, true);
+	agent_invalidate(a, AGENT_MEMBERS, AGENT_NOW);
 }
 
 static void on_lost(const struct node_id *id, void *arg)
@@ -48,8 +47,7 @@ static void on_lost(const struct node_id *id, void *arg)
 	if (a->is_closing)
 		return;
 	agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, id, name));
-	a->has_member_changed = true;
-	agent_kick(a, false);
+	agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
 }
 
 static bool is_up(const struct route_node *n)
@@ -108,13 +106,13 @@ static void open_tunnels(struct agent *a)
 				     .arg = a};
 	struct err e;
 
-	if (tunnels_open(a->uv, &cfg, &a->tunnels, &e)) {
-		if (!a->is_tunnel_told)
+	if (tunnels_open(a->uv, &cfg, &a->view->tunnels, &e)) {
+		if (!a->maps->is_tunnel_told)
 			agent_log("warn", "tunnels_unwatched", "why=\"%s\"", e.text);
-		a->is_tunnel_told = true; /* tried again at the next computation */
+		a->maps->is_tunnel_told = true; /* tried again at the next computation */
 		return;
 	}
-	a->is_tunnel_told = false;
+	a->maps->is_tunnel_told = false;
 	a->open_handles++;
 }
 
@@ -124,9 +122,8 @@ static void look_at_nodes(struct agent *a)
 	const struct route_view *v = &a->world->view;
 
 	for (size_t i = 0; i < v->node_count; i++)
-		if (v->node[i].is_cut != tunnels_is_cut(a->tunnels, &v->node[i].id)) {
-			a->has_member_changed = true;
-			agent_kick(a, false);
+		if (v->node[i].is_cut != tunnels_is_cut(a->view->tunnels, &v->node[i].id)) {
+			agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
 			return;
 		}
 }
@@ -136,22 +133,17 @@ void agent_tunnels_write(struct agent *a)
 	struct tunnel_node *node = calloc(a->world->view.node_count + 1, sizeof(*node));
 	size_t count = node ? needed(a, node) : 0;
 
-	if (count && !a->tunnels)
+	if (count && !a->view->tunnels)
 		open_tunnels(a);
-	if (node && a->tunnels)
-		(void)tunnels_set(a->tunnels, node, count); /* no memory: those of before */
+	if (node && a->view->tunnels)
+		(void)tunnels_set(a->view->tunnels, node, count); /* no memory: those of before */
 	free(node);
 	look_at_nodes(a);
 }
 
-static void on_closed(void *arg)
-{
-	agent_handle_closed(arg);
-}
-
 void agent_tunnels_close(struct agent *a)
 {
-	if (a->tunnels)
-		tunnels_close(a->tunnels, on_closed, a);
-	a->tunnels = NULL;
+	if (a->view->tunnels)
+		tunnels_close(a->view->tunnels, agent_handle_closed, a);
+	a->view->tunnels = NULL;
 }

@@ -201,13 +201,13 @@ static int prune(struct after *f)
 
 	if (!f->p->is_pruning)
 		return 0;
-	TAILQ_FOREACH(o, &f->a->own, link)
+	TAILQ_FOREACH(o, &f->a->backends->own, link)
 	{
 		was = of_own(o);
 		if (!err && o->model.is_from_file == !!f->p->file && !find_wanted(f, &was))
 			err = add_change(f, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
 	}
-	for (const struct fact *x = f->a->facts; x && !err && !f->p->file; x = x->hh.next) {
+	for (const struct fact *x = f->a->view->facts; x && !err && !f->p->file; x = x->hh.next) {
 		if (x->id.kind != MODEL_KIND_SERVICE && x->id.kind != MODEL_KIND_FILTER)
 			continue;
 		was = of_fact(x);
@@ -288,14 +288,14 @@ static int look_ahead(struct after *f)
 	const struct own_backend *o;
 	size_t services = 0;
 
-	for (const struct fact *x = f->a->facts; x; x = x->hh.next)
+	for (const struct fact *x = f->a->view->facts; x; x = x->hh.next)
 		services += x->id.kind == MODEL_KIND_SERVICE;
 	f->service = calloc(services + f->p->count + 1, sizeof(struct model_service *));
-	f->backend =
-		calloc(f->a->own_count + f->p->count + v->backend_count + 1, sizeof(*f->backend));
+	f->backend = calloc(f->a->backends->own_count + f->p->count + v->backend_count + 1,
+			    sizeof(*f->backend));
 	if (!f->service || !f->backend)
 		return -ENOMEM;
-	for (const struct fact *x = f->a->facts; x; x = x->hh.next) {
+	for (const struct fact *x = f->a->view->facts; x; x = x->hh.next) {
 		struct model_declared d;
 
 		if (x->id.kind != MODEL_KIND_SERVICE && x->id.kind != MODEL_KIND_FILTER)
@@ -308,7 +308,7 @@ static int look_ahead(struct after *f)
 		else
 			f->filter_count++;
 	}
-	TAILQ_FOREACH(o, &f->a->own, link)
+	TAILQ_FOREACH(o, &f->a->backends->own, link)
 	{
 		struct model_declared d = of_own(o);
 
@@ -411,15 +411,15 @@ static void check_room(struct after *f)
 	}
 	if (!want)
 		fault(f, SIZE_MAX, "out of memory");
-	else if (f->a->plan &&
-		 (plan_room_all(f->a->plan, want, services, &e) ||
-		  plan_room_backends(f->a->plan, &f->a->world->view, (uint32_t)backends, &e)))
+	else if (f->a->maps->plan &&
+		 (plan_room_all(f->a->maps->plan, want, services, &e) ||
+		  plan_room_backends(f->a->maps->plan, &f->a->world->view, (uint32_t)backends, &e)))
 		fault(f, SIZE_MAX, "%s", e.text);
 	if (!agent_tokens_suffice(f->a, backends))
 		fault(f, SIZE_MAX,
 		      "this node has %zu backends, and those removed in the last ten minutes also "
 		      "count toward its limit: no room for %zu more",
-		      f->a->own_count, backends);
+		      f->a->backends->own_count, backends);
 	gossip_core_shared(f->a->core, &shared);
 	if (removals > shared.room)
 		fault(f, SIZE_MAX,

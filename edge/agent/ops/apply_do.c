@@ -96,7 +96,6 @@ static int put(struct agent *a, const struct agent_changes *c, size_t i, struct 
 static void take_back(struct agent *a, const struct agent_change_one *one)
 {
 	const struct model_declared *d = one->was ? one->was : one->is;
-	uint64_t now = agent_now_ms(a);
 	struct own_backend *o = NULL;
 	char key[MODEL_KEY_MAX];
 	int err;
@@ -109,10 +108,9 @@ static void take_back(struct agent *a, const struct agent_change_one *one)
 	else if (o)
 		agent_own_remove(a, o);
 	if (one->was)
-		err = gossip_core_put(a->core, now, d->kind, key, one->was_value, one->was_len,
-				      true);
+		err = agent_put(a, d->kind, key, one->was_value, (int)one->was_len, true);
 	else
-		err = gossip_core_del(a->core, now, d->kind, key, true);
+		err = agent_del(a, d->kind, key, true);
 	if (err)
 		agent_log("error", "not_taken_back", "key=\"%s\" error=\"%s\"", key,
 			  strerror(-err));
@@ -218,5 +216,5 @@ void agent_changes_do(struct agent *a, struct agent_changes *c, agent_cb cb, voi
 
 void agent_files_trouble(struct agent *a, const char *text)
 {
-	snprintf(a->files_text, sizeof(a->files_text), "%s", text);
+	snprintf(a->ops->files_text, sizeof(a->ops->files_text), "%s", text);
 }

@@ -147,13 +147,13 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 		return err_set(e, err,
 			       "this node has no room for another backend: it has %u, and those "
 			       "removed in the last ten minutes also count",
-			       (unsigned)a->own_count);
+			       (unsigned)a->backends->own_count);
 	err = agent_own_add(a, &copy, &unknown, ret_own);
 	if (err)
 		return err_set(e, err, "backend can't be added: %s", strerror(-err));
 	agent_past_is_new(*ret_own);
-	if (a->plan)
-		agent_local_write(*ret_own); /* before any edge knows the token */
+	if (a->maps->plan)
+		agent_local_write(*ret_own, a->maps->plan); /* before any edge knows the token */
 	return 0;
 }
 
@@ -173,7 +173,7 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 		 a->cfg.fwd_socket ? "" : "; this node has no forwarder: it gets no packets",
 		 watch_is_there(copy.watch) ? ""
 					    : "; not watched yet: there is no such control group");
-	if (a->plan && plan_room_backends(a->plan, &a->world->view, 1, &e))
+	if (a->maps->plan && plan_room_backends(a->maps->plan, &a->world->view, 1, &e))
 		snprintf(text, sizeof(text), "backend %.89s added, but it gets no packets: %.110s",
 			 o->key, e.text);
 	if (put_backend(o, text, cb, arg))
@@ -269,7 +269,7 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 
 static int del_override(struct agent *a, const char *key)
 {
-	int err = gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_OVERRIDE, key, true);
+	int err = agent_del(a, MODEL_KIND_OVERRIDE, key, true);
 
 	return agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, key) && err != -ENOENT ? err : 0;
 }
@@ -285,7 +285,7 @@ int agent_backend_forget(struct agent *a, const char *key)
 
 	override_key(a->cfg.self.name, key, override);
 	/* That there is none is no failure. */
-	(void)gossip_core_del(a->core, agent_now_ms(a), MODEL_KIND_HEALTH, key, false);
+	(void)agent_del(a, MODEL_KIND_HEALTH, key, false);
 	return del_override(a, override);
 }
 
@@ -301,7 +301,7 @@ void agent_backend_order_changed(struct agent *a, const char *override)
 	o = strncmp(override, ours, strlen(ours)) ? NULL
 						  : agent_own_find(a, override + strlen(ours));
 	if (o && o->model.is_draining)
-		o->is_order_gone = a->has_order_gone = true;
+		o->is_order_gone = a->ops->has_order_gone = true;
 }
 
 void agent_backend_orders(struct agent *a)
@@ -310,17 +310,17 @@ void agent_backend_orders(struct agent *a)
 	struct own_backend *o;
 	int len;
 
-	if (!a->has_order_gone)
+	if (!a->ops->has_order_gone)
 		return;
-	a->has_order_gone = false;
-	TAILQ_FOREACH(o, &a->own, link)
+	a->ops->has_order_gone = false;
+	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		if (!o->is_order_gone)
 			continue;
 		o->model.is_draining = false;
 		len = model_backend_encode(&o->model, buf, sizeof(buf));
 		if (agent_record_put(a, MODEL_KIND_BACKEND, o->key, buf, len, true))
-			o->model.is_draining = a->has_order_gone =
+			o->model.is_draining = a->ops->has_order_gone =
 				true; /* the next call tries again */
 		else
 			o->is_order_gone = false;
@@ -418,7 +418,7 @@ void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 		before = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
 	}
 	/* An order may outlive its backend, or concern one that a summary doesn't name: it can be taken back or renewed. */
-	if (e.code && (!before || (is_drained && !a->regions))) {
+	if (e.code && (!before || (is_drained && !a->view->regions))) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}

@@ -12,7 +12,7 @@ static void answer(struct agent_op *op, int status)
 	struct agent *a = op->agent;
 
 	if (a) {
-		TAILQ_REMOVE(&a->ops, op, link);
+		TAILQ_REMOVE(&a->ops->pending, op, link);
 		op->cb(status, op->text, op->arg);
 	}
 	free(op);
@@ -39,8 +39,8 @@ void agent_ops_cancel(struct agent *a)
 	struct agent_op *op;
 
 	/* The store still holds them: agent_ops_stored() frees. */
-	while ((op = TAILQ_FIRST(&a->ops))) {
-		TAILQ_REMOVE(&a->ops, op, link);
+	while ((op = TAILQ_FIRST(&a->ops->pending))) {
+		TAILQ_REMOVE(&a->ops->pending, op, link);
 		op->agent = NULL;
 		op->cb(-ECANCELED,
 		       "this edged is stopping; the change may or may not have been made", op->arg);
@@ -64,14 +64,14 @@ struct agent_op *agent_ops_claim(struct agent *a, const struct record *r)
 {
 	struct agent_op *op;
 
-	if (!r->is_tombstone || !a->unstored_count ||
+	if (!r->is_tombstone || !a->ops->unstored_count ||
 	    (record_scope_of(r->kind) != RECORD_SHARED && node_id_cmp(&r->writer, &a->self)))
 		return NULL;
-	TAILQ_FOREACH_REVERSE(op, &a->ops, agent_ops, link)
+	TAILQ_FOREACH_REVERSE(op, &a->ops->pending, agent_ops, link)
 	if (op->is_unstored && op->kind == r->kind && strlen(op->key) == r->key_len &&
 	    !memcmp(op->key, r->key, r->key_len)) {
 		op->is_unstored = false;
-		a->unstored_count--;
+		a->ops->unstored_count--;
 		return op;
 	}
 	return NULL;
@@ -90,7 +90,7 @@ void agent_ops_note(struct agent *a, const void *arg, const char *what, int err)
 	struct agent_op *op;
 	size_t len;
 
-	TAILQ_FOREACH_REVERSE(op, &a->ops, agent_ops, link)
+	TAILQ_FOREACH_REVERSE(op, &a->ops->pending, agent_ops, link)
 	if (op->arg == arg)
 		break;
 	if (!op)
@@ -103,7 +103,6 @@ void agent_ops_note(struct agent *a, const void *arg, const char *what, int err)
 int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
 		     const char *text, agent_cb cb, void *arg)
 {
-	uint64_t now = agent_now_ms(a);
 	struct agent_op *op = calloc(1, sizeof(*op));
 	struct record r;
 	int err;
@@ -118,17 +117,17 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 	if (value)
 		err = agent_record_put(a, kind, key, value, len, true);
 	else
-		err = gossip_core_del(a->core, now, kind, key, true);
+		err = agent_del(a, kind, key, true);
 	if (err) {
 		free(op);
 		agent_ops_refuse(cb, arg, err, "%s can't be written: %s", key,
 				 value ? agent_record_error(err) : agent_ops_del_error(err));
 		return err;
 	}
-	TAILQ_INSERT_TAIL(&a->ops, op, link);
+	TAILQ_INSERT_TAIL(&a->ops->pending, op, link);
 	if (!value) {
 		op->is_unstored = true;
-		a->unstored_count++;
+		a->ops->unstored_count++;
 		agent_pump(a);
 		return 0;
 	}
@@ -143,6 +142,6 @@ int agent_ops_commit(struct agent *a, uint8_t kind, const char *key, const uint8
 void agent_ops_refresh(struct agent *a)
 {
 	agent_pump(a); /* what was answered a moment ago counts */
-	if (a->is_dirty)
+	if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_compute(a);
 }

@@ -3,7 +3,26 @@
 #ifndef EDGE_AGENT_OPS_OPS_H
 #define EDGE_AGENT_OPS_OPS_H
 
-#include "edge/agent/maps/maps.h"
+#include "edge/agent/compute/compute.h"
+
+struct agent_op {	     /* one operator's write: answered when the store has it */
+	struct agent *agent; /* NULL: answered and cancelled, only to be freed */
+	agent_cb cb;
+	void *arg;
+	char text[AGENT_TEXT_MAX]; /* warning, or what was done */
+	char key[MODEL_KEY_MAX];
+	uint8_t kind;
+	bool is_unstored; /* waits for the event that brings its record */
+	TAILQ_ENTRY(agent_op) link;
+};
+TAILQ_HEAD(agent_ops, agent_op);
+
+struct ops_state {
+	struct agent_ops pending;	 /* writes that wait for the store */
+	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
+	bool has_order_gone;		 /* of a backend of ours: own_backend.is_order_gone */
+	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
+};
 
 /* ---- ops.c */
 void agent_ops_cancel(struct agent *a);

@@ -12,7 +12,7 @@ size_t agent_filters_count(const struct agent *a, const char *service, uint8_t v
 {
 	size_t n = 0;
 
-	for (const struct fact *f = a->facts; f; f = f->hh.next)
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
 		n += f->id.kind == MODEL_KIND_FILTER && (!verb || f->u.filter.verb == verb) &&
 		     (!service || !strcmp(f->u.filter.service, service));
 	return n;
@@ -121,7 +121,7 @@ void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefi
 
 static const struct fact *next_of_kind(const struct agent *a, const void **cursor, uint8_t kind)
 {
-	const struct fact *f = *cursor ? ((const struct fact *)*cursor)->hh.next : a->facts;
+	const struct fact *f = *cursor ? ((const struct fact *)*cursor)->hh.next : a->view->facts;
 
 	while (f && f->id.kind != kind)
 		f = f->hh.next;

@@ -161,7 +161,7 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 	}
 	copy.created = agent_service_created(a);
 	odd = agent_service_outside(a, s);
-	if (a->plan && plan_room(a->plan, s, &room))
+	if (a->maps->plan && plan_room(a->maps->plan, s, &room))
 		snprintf(text, sizeof(text),
 			 "service %s added, but not all of it is served here: %.150s", s->name,
 			 room.text);

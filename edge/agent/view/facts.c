@@ -7,10 +7,44 @@
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
 
-static bool is_ours(uint8_t kind)
+/* The kinds of record that become facts. A new kind needs a name here, a case in decode() and a member of union fact_value. */
+const char *agent_fact_kind_name(uint8_t kind)
 {
-	return (kind >= MODEL_KIND_NODE && kind <= MODEL_KIND_HEALTH) ||
-	       (kind >= MODEL_KIND_SERVICE && kind <= MODEL_KIND_FILTER);
+	static const char *const name[UINT8_MAX + 1] = {
+		[MODEL_KIND_NODE] = "node",	    [MODEL_KIND_BACKEND] = "backend",
+		[MODEL_KIND_HEALTH] = "health",	    [MODEL_KIND_SERVICE] = "service",
+		[MODEL_KIND_OVERRIDE] = "override", [MODEL_KIND_SEED] = "seed",
+		[MODEL_KIND_FILTER] = "filter"};
+
+	return name[kind];
+}
+
+/* False: the value cannot be read, or the key does not fit it. */
+static bool decode(const struct fact_id *id, const uint8_t *value, size_t len, union fact_value *u)
+{
+	char want[MODEL_KEY_MAX];
+
+	memset(u, 0, sizeof(*u));
+	switch (id->kind) {
+	case MODEL_KIND_NODE:
+		return !strcmp(id->key, "node") && !model_node_decode(value, len, &u->node);
+	case MODEL_KIND_BACKEND:
+		return !model_backend_decode(value, len, &u->backend) &&
+		       !model_backend_key(&u->backend, want) && !strcmp(id->key, want);
+	case MODEL_KIND_HEALTH:
+		return !model_health_decode(value, len, &u->health);
+	case MODEL_KIND_SERVICE:
+		return !model_service_decode(value, len, &u->service) &&
+		       !strcmp(id->key, u->service.name);
+	case MODEL_KIND_OVERRIDE:
+		return !model_override_decode(value, len, &u->override);
+	case MODEL_KIND_SEED:
+		return !strcmp(id->key, "flow") && !model_seed_decode(value, len, &u->seed);
+	case MODEL_KIND_FILTER:
+		return !model_filter_decode(value, len, &u->filter) &&
+		       !strcmp(id->key, model_filter_key(&u->filter, want));
+	}
+	return false;
 }
 
 /* -EMSGSIZE: a key longer than any of ours. */
@@ -32,7 +66,7 @@ static struct fact *find(const struct agent *a, const struct fact_id *id)
 {
 	struct fact *f;
 
-	HASH_FIND(hh, a->facts, id, sizeof(*id), f);
+	HASH_FIND(hh, a->view->facts, id, sizeof(*id), f);
 	return f;
 }
 
@@ -46,43 +80,6 @@ const union fact_value *agent_fact_find(const struct agent *a, const struct node
 		return NULL;
 	f = find(a, &id);
 	return f ? &f->u : NULL;
-}
-
-/* 0 | -EBADMSG: the value can't be read, or its key is not the one its content asks for. */
-static int decode(const struct record *r, const char *key, union fact_value *ret_u)
-{
-	char want[MODEL_KEY_MAX];
-
-	switch (r->kind) {
-	case MODEL_KIND_NODE:
-		return strcmp(key, "node")
-			       ? -EBADMSG
-			       : model_node_decode(r->value, r->value_len, &ret_u->node);
-	case MODEL_KIND_BACKEND:
-		if (model_backend_decode(r->value, r->value_len, &ret_u->backend) ||
-		    model_backend_key(&ret_u->backend, want) || strcmp(key, want))
-			return -EBADMSG;
-		return 0;
-	case MODEL_KIND_HEALTH:
-		return model_health_decode(r->value, r->value_len, &ret_u->health);
-	case MODEL_KIND_SERVICE:
-		if (model_service_decode(r->value, r->value_len, &ret_u->service) ||
-		    strcmp(key, ret_u->service.name))
-			return -EBADMSG;
-		return 0;
-	case MODEL_KIND_OVERRIDE:
-		return model_override_decode(r->value, r->value_len, &ret_u->override);
-	case MODEL_KIND_SEED:
-		return strcmp(key, "flow")
-			       ? -EBADMSG
-			       : model_seed_decode(r->value, r->value_len, &ret_u->seed);
-	case MODEL_KIND_FILTER:
-		if (model_filter_decode(r->value, r->value_len, &ret_u->filter) ||
-		    strcmp(key, model_filter_key(&ret_u->filter, want)) != 0)
-			return -EBADMSG;
-		return 0;
-	}
-	return -EBADMSG;
 }
 
 static enum agent_change health_changed(struct agent *a, const struct fact_id *id,
@@ -101,15 +98,10 @@ static enum agent_change health_changed(struct agent *a, const struct fact_id *i
 	return is->state == MODEL_HEALTH_FAILING ? AGENT_URGENT : AGENT_HEALTH;
 }
 
-static enum agent_change remove_fact(struct agent *a, const struct fact_id *id)
+static enum agent_change remove_fact(struct agent *a, struct fact *f)
 {
-	struct fact *f = find(a, id);
-
-	if (!f)
-		return AGENT_SAME;
-	a->is_filter_dirty |= id->kind == MODEL_KIND_FILTER;
 	agent_fact_changed(a, f, true);
-	HASH_DEL(a->facts, f);
+	HASH_DEL(a->view->facts, f);
 	free(f->value);
 	free(f);
 	return AGENT_CHANGED;
@@ -135,14 +127,13 @@ static enum agent_change put_fact(struct agent *a, const struct fact_id *id, con
 		return AGENT_SAME;
 	memcpy(copy, value, len);
 	if (!f) {
-		f = malloc(sizeof(*f));
+		f = calloc(1, sizeof(*f));
 		if (!f) {
 			free(copy);
 			return AGENT_SAME;
 		}
-		memset(f, 0, sizeof(*f));
 		f->id = *id;
-		HASH_ADD(hh, a->facts, id, sizeof(f->id), f);
+		HASH_ADD(hh, a->view->facts, id, sizeof(f->id), f);
 	}
 	memcpy(&f->u, u, sizeof(*u));
 	free(f->value);
@@ -150,86 +141,62 @@ static enum agent_change put_fact(struct agent *a, const struct fact_id *id, con
 	f->value_len = len;
 	if (change == AGENT_SAME)
 		return change;
-	a->is_filter_dirty |= id->kind == MODEL_KIND_FILTER;
 	agent_fact_changed(a, f, false);
 	return change;
 }
 
-/* What was in force before a quarantined one, if a restart forgot it. */
+/* Puts the value that was in force before a quarantined record back, if a restart has lost it. */
 static enum agent_change put_former(struct agent *a, const struct fact_id *id,
 				    const struct record *r)
 {
 	const struct poison_entry *e = poison_find(a->poison, r);
-	struct record former = *r;
 	union fact_value u;
 
-	if (!e || !e->has_former || find(a, id))
-		return AGENT_SAME;
-	former.value = e->former;
-	former.value_len = e->former_len;
-	memset(&u, 0, sizeof(u));
-	if (decode(&former, id->key, &u))
+	if (!e || !e->has_former || find(a, id) || !decode(id, e->former, e->former_len, &u))
 		return AGENT_SAME;
 	return put_fact(a, id, e->former, e->former_len, &u);
 }
 
-enum agent_change agent_fact_apply(struct agent *a, const struct record *r)
+enum agent_change agent_record_apply(struct agent *a, const struct record *r,
+				     agent_record_handler handler)
 {
-	enum agent_change change;
-	const struct fact *f;
+	struct applied done = {.record = r, .heard_us = uv_hrtime() / 1000};
+	bool is_fact = agent_fact_kind_name(r->kind), is_readable = true, is_entered;
 	union fact_value u;
 	struct fact_id id;
-	int err;
+	struct fact *f;
+	bool has_id;
 
-	if (!is_ours(r->kind))
+	if (!is_fact && !handler)
 		return AGENT_SAME;
-	err = make_id(&r->writer, r->kind, r->key, r->key_len, &id);
-	if (r->is_tombstone) {
-		poison_outdated(a->poison, r);
-		return err ? AGENT_SAME : remove_fact(a, &id);
-	}
-	f = find(a, &id);
-	if (poison_is_held(a->poison, r)) {
-		poison_again(a->poison, r, f ? f->value : NULL, f ? f->value_len : 0);
-		return err ? AGENT_SAME : put_former(a, &id, r);
-	}
-	poison_begin(a->poison, r, f ? f->value : NULL, f ? f->value_len : 0);
-	memset(&u, 0, sizeof(u));
-	if (!err)
-		err = decode(r, id.key, &u);
-	if (!err && r->kind == MODEL_KIND_SERVICE)
-		poison_hook(POISON_DECODE, &u.service, 1);
-	if (err) {
-		agent_quarantine(a, r, f ? f->value : NULL, f ? f->value_len : 0);
-		change = put_former(a, &id, r);
-		poison_end(a->poison, false);
-		return change;
-	}
-	poison_outdated(a->poison, r);
-	change = put_fact(a, &id, r->value, r->value_len, &u);
-	poison_end(a->poison, change != AGENT_SAME);
-	return change;
-}
-
-enum agent_change agent_fact_gone(struct agent *a, const struct record *r)
-{
-	struct fact_id id;
-
-	if (!is_ours(r->kind))
-		return AGENT_SAME;
-	poison_outdated(a->poison, r);
-	if (make_id(&r->writer, r->kind, r->key, r->key_len, &id))
-		return AGENT_SAME;
-	return remove_fact(a, &id);
+	has_id = !make_id(&r->writer, r->kind, r->key, r->key_len, &id) && is_fact;
+	f = has_id ? find(a, &id) : NULL;
+	is_entered = agent_journal_enter(a, r, f ? f->value : NULL, f ? f->value_len : 0);
+	if (is_entered && is_fact)
+		is_readable = has_id && decode(&id, r->value, r->value_len, &u);
+	if (!is_readable)
+		agent_journal_unreadable(a, r, f ? f->value : NULL, f ? f->value_len : 0);
+	if (r->is_tombstone)
+		done.change = f ? remove_fact(a, f) : AGENT_SAME;
+	else if (has_id)
+		done.change = is_entered && is_readable
+				      ? put_fact(a, &id, r->value, r->value_len, &u)
+				      : put_former(a, &id, r);
+	memcpy(done.key, id.key, sizeof(done.key));
+	if (handler && (is_entered || r->is_tombstone || has_id))
+		handler(a, &done);
+	if (is_entered)
+		agent_journal_leave(a, r, is_readable, done.change != AGENT_SAME);
+	return done.change;
 }
 
 void agent_facts_free(struct agent *a)
 {
 	struct fact *f, *next;
 
-	HASH_ITER(hh, a->facts, f, next)
+	HASH_ITER(hh, a->view->facts, f, next)
 	{
-		HASH_DEL(a->facts, f);
+		HASH_DEL(a->view->facts, f);
 		free(f->value);
 		free(f);
 	}

@@ -55,9 +55,9 @@ void agent_gray_tick(struct agent *a, uint64_t now_ms)
 	bool *is_gray, has_changed = false;
 	size_t gray;
 
-	if (!w || now_ms < a->gray_ms + LOOK_MS)
+	if (!w || now_ms < a->view->gray_ms + LOOK_MS)
 		return;
-	a->gray_ms = now_ms;
+	a->view->gray_ms = now_ms;
 	is_gray = calloc(w->view.node_count + 1, sizeof(*is_gray));
 	if (!is_gray)
 		return;
@@ -74,6 +74,5 @@ void agent_gray_tick(struct agent *a, uint64_t now_ms)
 	free(is_gray);
 	if (!has_changed)
 		return;
-	a->needs_rebuild = true;
-	agent_kick(a, false);
+	agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 }

@@ -14,8 +14,8 @@ bool agent_override_stands(struct agent *a, const char *key, uint64_t now_s)
 		return true;
 	if (v->override.expires_unix_s <= now_s)
 		return false;
-	if (!a->next_expiry_s || v->override.expires_unix_s < a->next_expiry_s)
-		a->next_expiry_s = v->override.expires_unix_s;
+	if (!a->view->next_expiry_s || v->override.expires_unix_s < a->view->next_expiry_s)
+		a->view->next_expiry_s = v->override.expires_unix_s;
 	return true;
 }
 

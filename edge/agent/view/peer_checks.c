@@ -101,8 +101,7 @@ static void record_key(const struct route_node *owner, const char *key,
 static void unsay(struct judged *j)
 {
 	if (j->is_said)
-		(void)gossip_core_del(j->agent->core, agent_now_ms(j->agent), REPORT_KIND,
-				      j->record, true);
+		(void)agent_del(j->agent, REPORT_KIND, j->record, true);
 	j->is_said = false;
 }
 
@@ -114,9 +113,7 @@ static void say(struct judged *j)
 	j->is_due = false;
 	j->last.changed_unix_ms = agent_unix_ms(); /* else the same again would be no news */
 	len = model_health_encode(&j->last, buf, sizeof(buf));
-	err = len < 0 ? len
-		      : gossip_core_put(j->agent->core, agent_now_ms(j->agent), REPORT_KIND,
-					j->record, buf, (size_t)len, true);
+	err = agent_put(j->agent, REPORT_KIND, j->record, buf, len, true);
 	j->is_said |= !err;
 	if (err)
 		agent_log("warn", "verdict_not_told", "backend=%s error=\"%s\"", j->record,
@@ -139,7 +136,7 @@ void agent_peer_checks_newcomer(struct agent *a)
 {
 	struct judged *j;
 
-	TAILQ_FOREACH(j, &a->judging->judged, link)
+	TAILQ_FOREACH(j, &a->view->judging->judged, link)
 	j->is_due |= j->is_said;
 }
 
@@ -148,8 +145,8 @@ static void stop(struct agent *a, struct judged *j)
 	check_stop(j->check);
 	if (!a->is_closing)
 		unsay(j);
-	TAILQ_REMOVE(&a->judging->judged, j, link);
-	a->judging->is_taken[j->slot] = false;
+	TAILQ_REMOVE(&a->view->judging->judged, j, link);
+	a->view->judging->is_taken[j->slot] = false;
 	free(j);
 }
 
@@ -202,7 +199,7 @@ static void start(struct agent *a, const struct route_node *owner, const struct 
 		  const char *key, peer_probe_cb write_cb)
 {
 	struct check_of of = {.addr = b->addr, .port = b->port, .state = MODEL_HEALTH_UNKNOWN};
-	struct judging *g = a->judging;
+	struct judging *g = a->view->judging;
 	struct peer_probe probe;
 	uint32_t slot = 0;
 	struct judged *j;
@@ -247,7 +244,7 @@ static void want(struct agent *a, const struct route_node *owner, const struct m
 	if (b->check.kind == MODEL_CHECK_NONE || b->check.kind == MODEL_CHECK_EXEC ||
 	    ip_is_zero(&owner->node.mesh_addr) || model_backend_key(b, key))
 		return;
-	TAILQ_FOREACH(j, &a->judging->judged, link)
+	TAILQ_FOREACH(j, &a->view->judging->judged, link)
 	if (!node_id_cmp(&j->probe.owner, &owner->id) && !strcmp(j->key, key))
 		break;
 	/* The service's VIPs or ports may have changed. */
@@ -278,7 +275,7 @@ static bool has_failing_verdict(const struct judging *g, const struct judged *j)
 void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb)
 {
 	const struct route_view *v = &a->world->view;
-	struct judging *g = a->judging;
+	struct judging *g = a->view->judging;
 	struct judged *j, *next;
 
 	TAILQ_FOREACH(j, &g->judged, link)
@@ -317,9 +314,9 @@ static bool make_id(const struct record *r, struct verdict_id *ret_id)
 	return true;
 }
 
-bool agent_peer_checks_record(struct agent *a, const struct record *r, bool is_gone)
+bool agent_peer_checks_record(struct agent *a, const struct record *r)
 {
-	struct judging *g = a->judging;
+	struct judging *g = a->view->judging;
 	struct verdict_id id;
 	struct model_health h;
 	struct verdict *d;
@@ -327,7 +324,7 @@ bool agent_peer_checks_record(struct agent *a, const struct record *r, bool is_g
 	if (!make_id(r, &id))
 		return false;
 	HASH_FIND(hh, g->verdicts, &id, sizeof(id), d);
-	if (is_gone || r->is_tombstone) {
+	if (r->is_tombstone) {
 		if (d) {
 			HASH_DEL(g->verdicts, d);
 			free(d);
@@ -377,7 +374,7 @@ void agent_peer_checks_apply(const struct agent *a, const struct route_node *nod
 			continue;
 		alive++;
 		id.judge = node[i].id;
-		HASH_FIND(hh, a->judging->verdicts, &id, sizeof(id), d);
+		HASH_FIND(hh, a->view->judging->verdicts, &id, sizeof(id), d);
 		if (!d ||
 		    (d->health.state == MODEL_HEALTH_PASSING && !may_pass(health, &d->health)))
 			continue;
@@ -398,10 +395,10 @@ void agent_peer_checks_apply(const struct agent *a, const struct route_node *nod
 
 int agent_peer_checks_open(struct agent *a)
 {
-	a->judging = calloc(1, sizeof(*a->judging));
-	if (!a->judging)
+	a->view->judging = calloc(1, sizeof(*a->view->judging));
+	if (!a->view->judging)
 		return -ENOMEM;
-	TAILQ_INIT(&a->judging->judged);
+	TAILQ_INIT(&a->view->judging->judged);
 	return 0;
 }
 
@@ -410,15 +407,15 @@ void agent_peer_checks_close(struct agent *a)
 	struct verdict *d, *next;
 	struct judged *j;
 
-	if (!a->judging)
+	if (!a->view->judging)
 		return;
-	while ((j = TAILQ_FIRST(&a->judging->judged)))
+	while ((j = TAILQ_FIRST(&a->view->judging->judged)))
 		stop(a, j);
-	HASH_ITER(hh, a->judging->verdicts, d, next)
+	HASH_ITER(hh, a->view->judging->verdicts, d, next)
 	{
-		HASH_DEL(a->judging->verdicts, d);
+		HASH_DEL(a->view->judging->verdicts, d);
 		free(d);
 	}
-	free(a->judging);
-	a->judging = NULL;
+	free(a->view->judging);
+	a->view->judging = NULL;
 }

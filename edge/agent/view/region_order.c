@@ -68,19 +68,25 @@ void agent_region_order(const struct agent *a, struct route_view *v)
 		snprintf(v->order[v->order_count++], sizeof(v->order[0]), "%s", list[i].name);
 }
 
+bool agent_region_order_changed(const struct agent *a, struct route_view *ret_now)
+{
+	const struct route_view *was = &a->world->view;
+
+	*ret_now = *was;
+	agent_region_order(a, ret_now);
+	return ret_now->order_count != was->order_count ||
+	       memcmp(ret_now->order, was->order, sizeof(was->order)) != 0;
+}
+
 void agent_region_order_tick(struct agent *a, uint64_t now_ms)
 {
 	struct route_view v;
 
-	if (!a->world || now_ms < a->tiers_ms + LOOK_MS)
+	if (!a->world || now_ms < a->view->tiers_ms + LOOK_MS)
 		return;
-	a->tiers_ms = now_ms;
-	v = a->world->view;
-	memset(v.order, 0, sizeof(v.order));
-	agent_region_order(a, &v);
-	if (v.order_count == a->world->view.order_count &&
-	    !memcmp(v.order, a->world->view.order, sizeof(v.order)))
+	a->view->tiers_ms = now_ms;
+	if (!agent_region_order_changed(a, &v))
 		return;
 	agent_log("info", "tiers", "nearest=%s", v.order_count ? v.order[0] : "none");
-	agent_kick(a, false);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Other regions by their summaries (edge/model/region_summary.h), and this region's own. With [regions] mode = flat, a->regions is NULL and
+/* Other regions by their summaries (edge/model/region_summary.h), and this region's own. With [regions] mode = flat, a->view->regions is NULL and
  * all of this does nothing.
  *
  * What a summary names goes into the view beside what records say: nodes, and their backends as ways in. Of a node that is a
  * member, or that a region with a lower name names as well, the summary is not believed.
- * A summary is poison like any record (edge/agent/view/apply_journal.h): it stands in the journal as a record of kind AGENT_KIND_SUMMARY, whose
+ * A summary is poison like any record (edge/agent/journal/apply_journal.h): it stands in the journal as a record of kind AGENT_KIND_SUMMARY, whose
  * value is the hash of the summary; the former one stays in force. What went through a computation is kept in the state
  * directory, so that an edge that starts alone knows the ways. */
 #include <errno.h>
@@ -61,29 +61,20 @@ static enum gossip_state state_of(const struct agent_region *r, const struct nod
 
 void agent_regions_count(const struct agent *a, size_t *nodes, size_t *backends)
 {
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		const struct summary *s = a->regions->r[i]->summary;
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		const struct summary *s = a->view->regions->r[i]->summary;
 
 		*nodes += s ? s->node_count : 0;
 		*backends += s ? s->way_count : 0;
 	}
 }
 
-static bool is_removed(const struct agent *a, const struct node_id *id)
-{
-	char key[AGENT_ID_TEXT];
-	struct record r;
-
-	agent_id_text(id, key);
-	return gossip_core_get_record(a->core, NULL, RECORD_KIND_REMOVAL, key, &r);
-}
-
 bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member)
 {
 	char text[AGENT_ID_TEXT];
 
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->node_count; k++) {
 			const struct summary_node *n = &r->summary->node[k];
@@ -91,9 +82,10 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 			agent_id_text(&n->id, text);
 			if (strcmp(text, name) != 0 && strcmp(n->node.name, name) != 0)
 				continue;
-			*ret_member = (struct gossip_member){.id = n->id,
-							     .state = state_of(r, &n->id),
-							     .is_removed = is_removed(a, &n->id)};
+			*ret_member =
+				(struct gossip_member){.id = n->id,
+						       .state = state_of(r, &n->id),
+						       .is_removed = agent_is_removed(a, &n->id)};
 			snprintf(ret_member->name, sizeof(ret_member->name), "%s", n->node.name);
 			snprintf(ret_member->region, sizeof(ret_member->region), "%s", r->name);
 			return true;
@@ -107,8 +99,8 @@ static bool has_moved(const struct agent *a, const struct agent_region *from,
 {
 	struct gossip_member m;
 
-	for (size_t i = 0; i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		for (size_t k = 0;
 		     r != from && !r->is_dead && r->summary && k < r->summary->node_count; k++)
@@ -120,13 +112,13 @@ static bool has_moved(const struct agent *a, const struct agent_region *from,
 
 bool agent_region_is_gone(const struct agent *a, const char *name)
 {
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		if (strcmp(r->name, name) != 0 || !r->summary)
 			continue;
 		for (size_t k = 0; k < r->summary->node_count; k++)
-			if (!is_removed(a, &r->summary->node[k].id) &&
+			if (!agent_is_removed(a, &r->summary->node[k].id) &&
 			    !has_moved(a, r, &r->summary->node[k].id))
 				return false;
 		return true;
@@ -136,8 +128,8 @@ bool agent_region_is_gone(const struct agent *a, const char *name)
 
 void agent_regions_tick(struct agent *a)
 {
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		struct agent_region *r = a->view->regions->r[i];
 		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
 
 		if (is_gone != r->is_gone)
@@ -177,31 +169,31 @@ size_t agent_regions_nodes(const struct agent *a, struct route_node *node, size_
 {
 	size_t n = count, kept = 0;
 
-	if (!a->regions)
+	if (!a->view->regions)
 		return count;
-	for (size_t i = 0; i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->node_count; k++) {
 			const struct summary_node *from = &r->summary->node[k];
 
-			if (is_removed(a, &from->id))
+			if (agent_is_removed(a, &from->id))
 				continue;
 			node[n] = (struct route_node){
 				.id = from->id,
 				.node = from->node,
 				.state = state_of(r, &from->id),
-				.is_cut = tunnels_is_cut(a->tunnels, &from->id),
-				.is_lost = tunnels_is_lost(a->tunnels, &from->id),
+				.is_cut = tunnels_is_cut(a->view->tunnels, &from->id),
+				.is_lost = tunnels_is_lost(a->view->tunnels, &from->id),
 				.is_summary = true};
 			snprintf(node[n].node.region, sizeof(node[n].node.region), "%s", r->name);
 			n++;
 		}
 	}
 	qsort(node, n, sizeof(*node), cmp_believed);
-	a->regions->clash_text[0] = 0;
+	a->view->regions->clash_text[0] = 0;
 	for (size_t i = 0; i < n; i++)
-		if (!kept || !is_taken(a->regions, &node[kept - 1], &node[i]))
+		if (!kept || !is_taken(a->view->regions, &node[kept - 1], &node[i]))
 			node[kept++] = node[i];
 	return kept;
 }
@@ -232,13 +224,15 @@ static int fill_capacity(const struct agent *a, struct world *w)
 	struct route_capacity *c;
 	size_t count = 0, n = 0;
 
-	for (size_t i = 0; i < a->regions->count; i++)
-		count += a->regions->r[i]->summary ? a->regions->r[i]->summary->service_count : 0;
+	for (size_t i = 0; i < a->view->regions->count; i++)
+		count += a->view->regions->r[i]->summary
+				 ? a->view->regions->r[i]->summary->service_count
+				 : 0;
 	c = calloc(count + 1, sizeof(*c));
 	if (!c)
 		return -ENOMEM;
-	for (size_t i = 0; i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->service_count; k++) {
 			const struct summary_service *s = &r->summary->service[k];
@@ -261,8 +255,8 @@ int agent_regions_backends(struct agent *a, struct world *w, bool has_overrides)
 {
 	uint64_t now_s = agent_unix_ms() / 1000;
 
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		const struct agent_region *r = a->regions->r[i];
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		const struct agent_region *r = a->view->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->service_count; k++) {
 			const struct summary_service *s = &r->summary->service[k];
@@ -271,7 +265,7 @@ int agent_regions_backends(struct agent *a, struct world *w, bool has_overrides)
 				add_way(a, w, r, s, &r->summary->way[n], has_overrides, now_s);
 		}
 	}
-	return a->regions ? fill_capacity(a, w) : 0;
+	return a->view->regions ? fill_capacity(a, w) : 0;
 }
 
 /* ---- a summary comes */
@@ -300,24 +294,18 @@ static bool apply(struct agent *a, struct agent_region *r, const struct gossip_v
 		r->version = *v;
 		return false;
 	}
-	if (poison_is_held(a->poison, &journal)) {
-		poison_again(a->poison, &journal, NULL, 0);
+	if (!agent_journal_enter(a, &journal, NULL, 0))
 		return false;
-	}
-	poison_begin(a->poison, &journal, NULL, 0);
 	err = summary_decode(value, len, &s);
 	if (err == -EBADMSG)
-		agent_quarantine(a, &journal, NULL, 0);
-	if (err) {
-		poison_end(a->poison, false);
+		agent_journal_unreadable(a, &journal, NULL, 0);
+	agent_journal_leave(a, &journal, !err, true);
+	if (err)
 		return false;
-	}
-	poison_outdated(a->poison, &journal);
 	summary_free(r->summary);
 	r->summary = s;
 	r->version = *v;
 	r->is_unstored = true;
-	poison_end(a->poison, true);
 	agent_log("info", "summary", "region=%s nodes=%zu services=%zu ways=%zu bytes=%zu", r->name,
 		  s->node_count, s->service_count, s->way_count, len);
 	return true;
@@ -325,16 +313,17 @@ static bool apply(struct agent *a, struct agent_region *r, const struct gossip_v
 
 void agent_regions_summary(struct agent *a, const struct gossip_summary *s)
 {
-	struct agent_region *r = a->regions ? region_at(a->regions, s->region) : NULL;
+	struct agent_region *r = a->view->regions ? region_at(a->view->regions, s->region) : NULL;
 
 	if (r && apply(a, r, &s->version, s->value, s->len))
-		agent_kick(a, false);
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
 /* Words of nodes that fell, at once; the rest follows with the next computation. */
 void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_fell_cb fell_cb)
 {
-	struct agent_region *r = a->regions && !g->is_own ? region_at(a->regions, g->name) : NULL;
+	struct agent_region *r =
+		a->view->regions && !g->is_own ? region_at(a->view->regions, g->name) : NULL;
 	struct agent_region was;
 
 	if (!r)
@@ -358,20 +347,20 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_
 		    n->is_summary && !strcmp(n->node.region, r->name))
 			fell_cb(a, id, state_of(r, id) == GOSSIP_SUSPECT);
 	}
-	agent_kick(a, true);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 }
 
 /* What was let out of quarantine is applied now. */
 void agent_regions_again(struct agent *a)
 {
-	for (size_t i = 0; a->regions && i < gossip_core_region_count(a->core); i++) {
+	for (size_t i = 0; a->view->regions && i < gossip_core_region_count(a->core); i++) {
 		struct gossip_region g;
 		struct agent_region *r;
 
 		gossip_core_region_at(a->core, i, &g);
-		r = g.is_own || !g.has_value ? NULL : region_at(a->regions, g.name);
+		r = g.is_own || !g.has_value ? NULL : region_at(a->view->regions, g.name);
 		if (r && apply(a, r, &g.version, g.value, g.len))
-			agent_kick(a, true);
+			agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	}
 }
 
@@ -451,14 +440,14 @@ static void fill_keys(const struct agent *a, const struct summary_from *from,
 
 static int put_own(struct agent *a)
 {
-	size_t count = HASH_COUNT(a->facts) + 1, len = 0;
+	size_t count = HASH_COUNT(a->view->facts) + 1, len = 0;
 	struct summary_from from = {.node = calloc(count, sizeof(*from.node)),
 				    .backend = calloc(count, sizeof(*from.backend))};
 	uint8_t *value = NULL;
 	int err = -ENOMEM;
 
 	if (from.node && from.backend) {
-		for (const struct fact *f = a->facts; f; f = f->hh.next) {
+		for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 			fill_node(a, f, &from);
 			fill_backend(a, f, &from);
 		}
@@ -467,7 +456,7 @@ static int put_own(struct agent *a)
 	}
 	if (!err)
 		err = gossip_core_put_summary(a->core, agent_now_ms(a), value, len);
-	a->regions->own_bytes = len;
+	a->view->regions->own_bytes = len;
 	free(value);
 	free(from.node);
 	free(from.backend);
@@ -479,8 +468,8 @@ static void on_say(uv_timer_t *t)
 	struct agent *a = t->data;
 	int err = put_own(a);
 
-	a->regions->is_say_armed = false;
-	a->regions->said_ms = uv_now(a->uv);
+	a->view->regions->is_say_armed = false;
+	a->view->regions->said_ms = uv_now(a->uv);
 	if (err)
 		agent_log("error", "summary_not_made", "error=\"%s\"", strerror(-err));
 	agent_pump(a);
@@ -488,7 +477,7 @@ static void on_say(uv_timer_t *t)
 
 void agent_regions_changed(struct agent *a)
 {
-	struct agent_regions *g = a->regions;
+	struct agent_regions *g = a->view->regions;
 	uint64_t now, due;
 
 	if (!g || g->is_say_armed || a->is_closing)
@@ -505,32 +494,24 @@ int agent_regions_open(struct agent *a)
 {
 	if (!a->cfg.has_regions)
 		return 0;
-	a->regions = calloc(1, sizeof(*a->regions));
-	if (!a->regions)
+	a->view->regions = calloc(1, sizeof(*a->view->regions));
+	if (!a->view->regions)
 		return -ENOMEM;
-	uv_timer_init(a->uv, &a->regions->say_timer);
-	a->regions->say_timer.data = a;
-	a->open_handles++;
+	agent_timer_open(a, &a->view->regions->say_timer);
 	return 0;
-}
-
-static void on_closed(uv_handle_t *h)
-{
-	agent_handle_closed(h->data);
 }
 
 void agent_regions_close(struct agent *a)
 {
-	if (!a->regions)
-		return;
-	uv_close((uv_handle_t *)&a->regions->say_timer, on_closed);
+	if (a->view->regions)
+		agent_timer_close(&a->view->regions->say_timer);
 }
 
 void agent_regions_free(struct agent *a)
 {
-	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
-		summary_free(a->regions->r[i]->summary);
-		free(a->regions->r[i]);
+	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
+		summary_free(a->view->regions->r[i]->summary);
+		free(a->view->regions->r[i]);
 	}
-	free(a->regions);
+	free(a->view->regions);
 }

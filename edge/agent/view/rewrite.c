@@ -43,9 +43,7 @@ int agent_record_put(struct agent *a, uint8_t kind, const char *key, const uint8
 	uint8_t merged[RECORD_VALUE_MAX];
 
 	len = agent_record_merge(a, kind, key, value, len, merged);
-	return len < 0 ? len
-		       : gossip_core_put(a->core, agent_now_ms(a), kind, key, merged, (size_t)len,
-					 is_urgent);
+	return agent_put(a, kind, key, merged, len, is_urgent);
 }
 
 const char *agent_record_error(int err)

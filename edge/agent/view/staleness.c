@@ -87,13 +87,13 @@ bool agent_stale_tick(struct agent *a, uint64_t now_ms)
 	bool is_stale;
 
 	if (hears_enough(&in, &out))
-		a->isolated_since_ms = 0;
-	else if (!a->isolated_since_ms)
-		a->isolated_since_ms = now_ms;
-	is_stale = a->isolated_since_ms && now_ms >= a->isolated_since_ms + STALE_MS;
-	if (is_stale == a->is_stale)
+		a->view->isolated_since_ms = 0;
+	else if (!a->view->isolated_since_ms)
+		a->view->isolated_since_ms = now_ms;
+	is_stale = a->view->isolated_since_ms && now_ms >= a->view->isolated_since_ms + STALE_MS;
+	if (is_stale == a->view->is_stale)
 		return false;
-	a->is_stale = is_stale;
+	a->view->is_stale = is_stale;
 	agent_log(is_stale ? "warn" : "info", is_stale ? "stale" : "current",
 		  "known=%zu heard=%zu outside_known=%zu outside_heard=%zu", in.known, in.heard,
 		  out.known, out.heard);

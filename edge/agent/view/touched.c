@@ -44,17 +44,20 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 {
 	struct fact_id backend = f->id;
 
-	a->needs_rebuild |=
-		!a->world || (f->id.kind != MODEL_KIND_HEALTH && f->id.kind != MODEL_KIND_BACKEND);
+	if (f->id.kind == MODEL_KIND_FILTER)
+		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
+	if (!a->world || (f->id.kind != MODEL_KIND_HEALTH && f->id.kind != MODEL_KIND_BACKEND))
+		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 	/* Where facts stand in the world says nothing then: they may point into one that was not finished. */
-	if (a->needs_rebuild)
+	if (agent_is_invalid(a, AGENT_WORLD))
 		return;
 	if (f->id.kind == MODEL_KIND_BACKEND) {
-		a->needs_rebuild = !agent_moves_note(a, f, is_gone);
+		if (!agent_moves_note(a, f, is_gone))
+			agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 		return;
 	}
 	backend.kind = MODEL_KIND_BACKEND;
-	HASH_FIND(hh, a->facts, &backend, sizeof(backend), f);
+	HASH_FIND(hh, a->view->facts, &backend, sizeof(backend), f);
 	/* Health that comes before its backend, or before its node: building the world finds it. */
 	if (f && f->at)
 		agent_touch(&a->world->touched_backend, f->at - 1);

@@ -3,8 +3,73 @@
 #ifndef EDGE_AGENT_VIEW_VIEW_H
 #define EDGE_AGENT_VIEW_VIEW_H
 
-#include "edge/agent/context.h"
-#include "edge/agent/view/apply_journal.h"
+#include "edge/agent/journal/journal.h"
+#include "edge/health/tunnels.h"
+
+/* A fact is a decoded record that is in force. */
+struct fact_id {	       /* hash key, compared as bytes: zeroed before it is filled */
+	struct node_id writer; /* zero for shared kinds */
+	char key[MODEL_KEY_MAX];
+	uint8_t kind;
+};
+struct fact {
+	struct fact_id id;
+	union fact_value {
+		struct model_node node;
+		struct model_service service;
+		struct model_backend backend;
+		struct model_health health;
+		struct model_override override;
+		struct model_seed seed;
+		struct model_filter filter;
+	} u;
+	uint8_t *value; /* as it came */
+	size_t value_len;
+	size_t at; /* of a backend: 1 + its index in the world, 0 = it is not in there */
+	UT_hash_handle hh;
+};
+
+struct touched { /* indexes, each once */
+	size_t *idx;
+	bool *is_in;
+	size_t count;
+};
+
+/* What one computation saw and decided; replaced as a whole, but for states (view/world_update.c). */
+struct world {
+	struct route_view view;
+	struct route_node *node;
+	struct model_service *service;
+	struct route_backend *backend;
+	bool *has_filter;	     /* by service index */
+	struct model_health *health; /* by backend index */
+	struct route_capacity *capacity;
+	struct route_vip *vip;
+	struct fact **fact; /* likewise; good until AGENT_WORLD is invalid; NULL: it is gone */
+	size_t backend_room;
+	bool has_overrides;
+	bool may_have_silent;	   /* a backend with MODEL_CAUSE_SILENT */
+	struct world_moves *moves; /* view/world_moves.c */
+	struct route_plan *routes;
+	struct touched touched_node, touched_backend,
+		touched_service; /* since maps were last written */
+};
+
+struct view_state {
+	struct fact *facts;
+	uint64_t next_expiry_s;	       /* of an override, 0 = none */
+	struct tunnels *tunnels;       /* set by maps/tunnels.c; NULL: no node is pinged */
+	struct agent_regions *regions; /* regions.c; NULL: no summaries, each node knows all */
+	struct judging *judging;       /* peer_checks.c */
+	uint64_t tiers_ms;	       /* when the order of regions was last checked */
+	uint64_t gray_ms;	       /* when gray nodes were */
+	uint64_t isolated_since_ms;    /* too few nodes are heard since then, 0 = enough are */
+	bool is_stale;		       /* isolated for so long that routes may be out of date */
+	/* vip_guard.c */
+	struct host_addresses host;
+	int host_err;		  /* of the last reading */
+	struct underlay underlay; /* empty unless WireGuard is managed */
+};
 
 /* ---- facts.c */
 enum agent_change {
@@ -13,8 +78,19 @@ enum agent_change {
 	AGENT_HEALTH, /* a backend's state is another one */
 	AGENT_URGENT, /* likewise, and it fails */
 };
-enum agent_change agent_fact_apply(struct agent *a, const struct record *r);
-enum agent_change agent_fact_gone(struct agent *a, const struct record *r);
+/* What a record did, for the handler of its kind. */
+struct applied {
+	const struct record *record; /* a tombstone if the record is gone */
+	char key[MODEL_KEY_MAX];
+	enum agent_change change; /* of its fact */
+	uint64_t heard_us;	  /* when it arrived (uv_hrtime) */
+};
+typedef void (*agent_record_handler)(struct agent *a, const struct applied *done);
+/* Updates the record's fact, if its kind has facts, and calls the handler, which may be NULL. The crash journal names the
+ * record meanwhile. */
+enum agent_change agent_record_apply(struct agent *a, const struct record *r,
+				     agent_record_handler handler);
+const char *agent_fact_kind_name(uint8_t kind); /* NULL: records of this kind are no facts */
 void agent_facts_free(struct agent *a);
 /* writer NULL for shared kinds. */
 const union fact_value *agent_fact_find(const struct agent *a, const struct node_id *writer,
@@ -35,6 +111,10 @@ const char *agent_record_error(int err);
 
 /* ---- world.c */
 int agent_world_build(struct agent *a, struct world **ret_world);
+/* Replaces a->world by one built from all that is known. On failure the former one stands. */
+int agent_world_renew(struct agent *a);
+/* NULL: it is not in there, or w is NULL. */
+struct route_node *agent_world_node(const struct world *w, const struct node_id *id);
 void agent_world_free(struct world *w);
 /* For world_update.c. */
 void agent_fill_node(const struct agent *a, const struct gossip_member *m, struct route_node *n);
@@ -92,18 +172,6 @@ const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 /* ---- staleness.c; true: is_stale changed. */
 bool agent_stale_tick(struct agent *a, uint64_t now_ms);
 
-/* ---- quarantine.c */
-/* It can't be decoded; former: what stays in force, NULL = nothing. */
-void agent_quarantine(struct agent *a, const struct record *r, const uint8_t *former,
-		      size_t former_len);
-void agent_quarantine_log(const struct agent *a, const struct record *r, const char *why);
-/* A sentence about the i-th that is quarantined. */
-const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX]);
-/* The record that an entry holds, good as long as the entry; and the one that the core has under its name. */
-struct record agent_poison_record(const struct poison_entry *e);
-bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,
-			      struct record *ret_record);
-
 /* ---- regions.c; all of it does nothing without a->regions */
 int agent_regions_open(struct agent *a);
 void agent_regions_close(struct agent *a);
@@ -148,7 +216,7 @@ typedef int (*peer_probe_cb)(struct agent *a, uint32_t slot, const struct peer_p
 void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb);
 void agent_peer_checks_newcomer(struct agent *a); /* verdicts are not kept: they are said again */
 /* A record of kind REPORT_KIND came or went: true if a verdict changed by it. */
-bool agent_peer_checks_record(struct agent *a, const struct record *r, bool is_gone);
+bool agent_peer_checks_record(struct agent *a, const struct record *r);
 /* What is thought of a backend (key) of this node, where health is its own word: others' verdicts, if it is headless. */
 void agent_peer_checks_apply(const struct agent *a, const struct route_node *node,
 			     size_t node_count, const struct route_node *owner, const char *key,
@@ -157,6 +225,7 @@ void agent_peer_checks_close(struct agent *a);
 
 /* ---- region_order.c: the order of other regions, into the view; a tick that looks whether it has changed. */
 void agent_region_order(const struct agent *a, struct route_view *v);
+bool agent_region_order_changed(const struct agent *a, struct route_view *ret_now);
 void agent_region_order_tick(struct agent *a, uint64_t now_ms);
 
 /* ---- gray_nodes.c: the weight of nodes that half work, into the world; a tick that looks whether it has changed. */

@@ -42,8 +42,9 @@ static bool have_same_vips(const struct route_view *view, const struct host_addr
 
 bool agent_host_has(const struct agent *a, const struct ip_addr *addr)
 {
-	for (size_t i = 0; i < a->host.count; i++)
-		if (a->host.entry[i].role == HOST_LOCAL && ip_equal(&a->host.entry[i].addr, addr))
+	for (size_t i = 0; i < a->view->host.count; i++)
+		if (a->view->host.entry[i].role == HOST_LOCAL &&
+		    ip_equal(&a->view->host.entry[i].addr, addr))
 			return true;
 	return false;
 }
@@ -77,12 +78,12 @@ static int read_underlay(struct agent *a)
 	err = a->cfg.read_underlay(a->cfg.mesh_device, &now);
 	if (err)
 		return err;
-	if (now.count != a->underlay.count ||
+	if (now.count != a->view->underlay.count ||
 	    (now.count &&
-	     memcmp(now.entry, a->underlay.entry, now.count * sizeof(*now.entry)) != 0))
-		a->has_underlay_changed = true;
-	underlay_done(&a->underlay);
-	a->underlay = now;
+	     memcmp(now.entry, a->view->underlay.entry, now.count * sizeof(*now.entry)) != 0))
+		agent_invalidate(a, AGENT_PEERS, AGENT_LAZY);
+	underlay_done(&a->view->underlay);
+	a->view->underlay = now;
 	return 0;
 }
 
@@ -96,33 +97,28 @@ int agent_host_read(struct agent *a)
 	err = read_underlay(a);
 	if (!err)
 		err = a->cfg.read_host(&a->cfg.self.vips, &now);
-	if (err && err != -EINTR && err != a->host_err)
+	if (err && err != -EINTR && err != a->view->host_err)
 		agent_log("error", "host_addresses_unreadable", "error=\"%s\"", strerror(-err));
-	a->host_err = err;
+	a->view->host_err = err;
 	if (err)
 		return err;
-	if (is_same_list(&now, &a->host)) {
+	if (is_same_list(&now, &a->view->host)) {
 		free(now.entry);
 		return 0;
 	}
-	bool concerns_vips = a->world && !have_same_vips(&a->world->view, &a->host, &now);
+	bool concerns_vips = a->world && !have_same_vips(&a->world->view, &a->view->host, &now);
 
-	free(a->host.entry);
-	a->host = now;
+	free(a->view->host.entry);
+	a->view->host = now;
 	bool has_other_primaries = set_primaries(&a->cfg.self, &now);
 
 	if (!a->world)
 		return 0; /* the start writes the record and builds the world */
 	if (concerns_vips) {
-		a->needs_rebuild = true;
-		agent_kick(a, false);
+		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	}
-	if (!has_other_primaries)
-		return 0;
-	err = agent_put_node(a, false);
-	if (err)
-		agent_log("error", "node_not_published", "error=\"%s\"", strerror(-err));
-	agent_pump(a);
+	if (has_other_primaries)
+		agent_publish_node(a);
 	return 0;
 }
 
@@ -174,8 +170,8 @@ static void judge(const struct agent *a, const struct route_view *view, const st
 		for (size_t k = 0; k < MODEL_PRIMARIES_MAX && !ip_is_zero(&n->primary[k]); k++)
 			reserve(l, &n->primary[k], ROUTE_VIP_PRIMARY, i);
 	}
-	for (size_t i = 0; i < a->host.count; i++)
-		reserve(l, &a->host.entry[i].addr, use_of[a->host.entry[i].role], 0);
+	for (size_t i = 0; i < a->view->host.count; i++)
+		reserve(l, &a->view->host.entry[i].addr, use_of[a->view->host.entry[i].role], 0);
 }
 
 int agent_vips_judge(const struct agent *a, struct world *w)

@@ -26,14 +26,22 @@ static int cmp_backend_fact(const void *x, const void *y)
 	return c ? c : strcmp(a->id.key, b->id.key);
 }
 
+struct route_node *agent_world_node(const struct world *w, const struct node_id *id)
+{
+	struct route_node probe = {.id = *id};
+
+	return w ? bsearch(&probe, w->node, w->view.node_count, sizeof(probe), agent_node_cmp)
+		 : NULL;
+}
+
 void agent_fill_node(const struct agent *a, const struct gossip_member *m, struct route_node *n)
 {
 	const union fact_value *v = agent_fact_find(a, &m->id, MODEL_KIND_NODE, "node");
 
 	*n = (struct route_node){.id = m->id,
 				 .state = m->state,
-				 .is_cut = tunnels_is_cut(a->tunnels, &m->id),
-				 .is_lost = tunnels_is_lost(a->tunnels, &m->id)};
+				 .is_cut = tunnels_is_cut(a->view->tunnels, &m->id),
+				 .is_lost = tunnels_is_lost(a->view->tunnels, &m->id)};
 	if (v) {
 		n->node = v->node;
 		/* The record may be of its last life. This node plans for the maps that it is about to fill. */
@@ -112,7 +120,7 @@ size_t agent_service_at(const struct world *w, const char *name)
 /* Which services have prefixes of their own. */
 static void mark_filters(const struct agent *a, struct world *w)
 {
-	for (const struct fact *f = a->facts; f; f = f->hh.next) {
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		size_t s;
 
 		if (f->id.kind != MODEL_KIND_FILTER || !f->u.filter.service[0])
@@ -129,7 +137,7 @@ static void count_facts(const struct agent *a, size_t *ret_services, size_t *ret
 	size_t services = 0, backends = 0;
 	bool overrides = false;
 
-	for (const struct fact *f = a->facts; f; f = f->hh.next) {
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		services += f->id.kind == MODEL_KIND_SERVICE;
 		backends += f->id.kind == MODEL_KIND_BACKEND;
 		overrides |= f->id.kind == MODEL_KIND_OVERRIDE;
@@ -176,7 +184,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	}
 	qsort(w->node, members, sizeof(*w->node), agent_node_cmp);
 	w->view.node_count = agent_regions_nodes(a, w->node, members);
-	for (struct fact *f = a->facts; f; f = f->hh.next) {
+	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
 		if (f->id.kind == MODEL_KIND_SERVICE)
 			w->service[w->view.service_count++] = f->u.service;
 		else if (f->id.kind == MODEL_KIND_BACKEND)
@@ -184,7 +192,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	}
 	qsort(w->service, services, sizeof(*w->service), cmp_service);
 	qsort(fact, n, sizeof(struct fact *), cmp_backend_fact);
-	a->next_expiry_s = 0;
+	a->view->next_expiry_s = 0;
 	if (w->has_overrides)
 		mark_drained(a, w);
 	fill_backends(a, w, fact, n);
@@ -200,12 +208,9 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	w->view.self = a->self;
 	agent_region_order(a, &w->view);
 	agent_gray(a, w);
-	poison_hook(POISON_VIEW, w->service, w->view.service_count);
 	err = agent_vips_judge(a, w);
 	if (!err)
 		err = route_compute_from(&w->view, a->world ? a->world->routes : NULL, &w->routes);
-	if (!err)
-		poison_hook(POISON_ROUTE, w->service, w->view.service_count);
 out:
 	free(fact);
 	if (err)
@@ -213,6 +218,23 @@ out:
 	else
 		*ret_world = w;
 	return err;
+}
+
+int agent_world_renew(struct agent *a)
+{
+	struct world *w;
+	int err;
+
+	/* Until the new world stands, facts point into it. */
+	agent_invalidate(a, AGENT_WORLD | AGENT_PLAN, AGENT_LAZY);
+	err = agent_world_build(a, &w);
+	if (err)
+		return err;
+	agent_world_free(a->world);
+	a->world = w;
+	a->known = &w->view;
+	agent_validate(a, AGENT_WORLD | AGENT_MEMBERS | AGENT_VERDICTS);
+	return 0;
 }
 
 void agent_world_free(struct world *w)

@@ -83,9 +83,10 @@ bool agent_moves_note(struct agent *a, struct fact *f, bool is_gone)
 	struct world *w = a->world;
 	struct world_moves *m = w->moves;
 
-	if (a->regions)
+	if (a->view->regions)
 		return false;
-	a->is_quic_dirty |= is_quic(a, f);
+	if (is_quic(a, f))
+		agent_invalidate(a, AGENT_QUIC_IDS, AGENT_LAZY);
 	if (is_gone)
 		return note_gone(w, f);
 	if (f->at) {
@@ -192,7 +193,7 @@ int agent_moves_do(struct agent *a, struct route_moves *ret_moves)
 		return -EAGAIN;
 	/* The maps were not told of the former ones. */
 	if (m->come_count || m->went_count)
-		a->is_plan_current = false;
+		agent_invalidate(a, AGENT_PLAN, AGENT_LAZY);
 	agent_moves_told(w);
 	remove_gone(w);
 	forget_places(w);

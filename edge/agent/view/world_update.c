@@ -63,47 +63,40 @@ static void look_at_backends(struct agent *a)
 	}
 }
 
-static bool has_order_changed(const struct agent *a, const struct world *w)
-{
-	struct route_view v = w->view;
-
-	memset(v.order, 0, sizeof(v.order));
-	agent_region_order(a, &v);
-	return v.order_count != w->view.order_count ||
-	       memcmp(v.order, w->view.order, sizeof(v.order)) != 0;
-}
-
 int agent_world_update(struct agent *a)
 {
 	struct world *w = a->world;
 	struct route_moves moves;
+	struct route_view now;
 	struct route_plan *routes;
 	int err;
 
 	/* Summaries of other regions come with nodes and backends of their own, which have no facts. */
-	if (a->needs_rebuild || !w || a->regions ||
+	if (agent_is_invalid(a, AGENT_WORLD) || !w || a->view->regions ||
 	    gossip_core_member_count(a->core) != w->view.node_count ||
-	    (a->next_expiry_s && agent_unix_ms() / 1000 >= a->next_expiry_s) ||
-	    has_order_changed(a, w))
+	    (a->view->next_expiry_s && agent_unix_ms() / 1000 >= a->view->next_expiry_s) ||
+	    agent_region_order_changed(a, &now))
 		return -EAGAIN;
-	if (a->has_member_changed && look_at_members(a))
+	if (agent_is_invalid(a, AGENT_MEMBERS) && look_at_members(a))
 		return -EAGAIN;
 	err = agent_moves_do(a, &moves);
 	if (err)
 		return err;
-	if (a->has_member_changed || a->has_verdict_changed)
+	if (agent_is_invalid(a, AGENT_MEMBERS | AGENT_VERDICTS))
 		look_at_headless(w);
 	look_at_backends(a);
 	if (w->touched_service.count) {
 		err = route_update(&w->view, w->routes, &moves, w->touched_service.idx,
 				   w->touched_service.count, &routes);
 		if (err) {
-			a->needs_rebuild = true; /* the view has moved on, the routes have not */
+			agent_invalidate(
+				a, AGENT_WORLD,
+				AGENT_LAZY); /* the view has moved on, the routes have not */
 			return err;
 		}
 		route_free(w->routes);
 		w->routes = routes;
 	}
-	a->has_member_changed = a->has_verdict_changed = false;
+	agent_validate(a, AGENT_MEMBERS | AGENT_VERDICTS);
 	return 0;
 }

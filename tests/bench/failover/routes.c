@@ -112,7 +112,7 @@ static void apply(const struct node_id *writer, uint8_t kind, const char *key, c
 	r.key_len = (uint8_t)strlen(key);
 	r.value = value;
 	r.value_len = (uint16_t)len;
-	(void)agent_fact_apply(agent, &r);
+	(void)agent_record_apply(agent, &r, NULL);
 }
 
 static void service_name(size_t s, char buf[MODEL_NAME_MAX])
@@ -227,8 +227,8 @@ static void open_maps(const char *pin_dir)
 	sizes.rows = (uint32_t)(2 * services * rows + rows);
 	if (dp_open(&(struct dp_config){.pin_dir = pin_dir, .sizes = sizes}, &dp, &was_adopted, &e))
 		die(e.text, EIO);
-	dp_fds(dp, &agent->fds);
-	if (mapw_open(&agent->fds, &agent->mapw, &e))
+	dp_fds(dp, &agent->maps->fds);
+	if (mapw_open(&agent->maps->fds, &agent->maps->mapw, &e))
 		die(e.text, EIO);
 }
 
@@ -236,7 +236,7 @@ static void open_maps(const char *pin_dir)
 
 static bool is_done(void)
 {
-	return !agent->is_dirty && !agent->is_compute_armed;
+	return !agent_is_invalid(agent, AGENT_ROUTES) && !agent_is_scheduled(agent);
 }
 
 static void rest(uint64_t ms)
@@ -282,9 +282,9 @@ static void check_word(const struct model_backend *b, const struct node_id *node
 	uint32_t idx;
 	struct err e;
 
-	if (model_backend_key(b, key) || mapw_image(agent->mapw, &image, &e))
+	if (model_backend_key(b, key) || mapw_image(agent->maps->mapw, &image, &e))
 		die("looking at the maps", EIO);
-	idx = plan_backend_idx(agent->plan, node, key);
+	idx = plan_backend_idx(agent->maps->plan, node, key);
 	if (!idx || DP_BE_STATE(image.backend[idx]) != want)
 		die("the backend's word is not what it should be", EINVAL);
 }
@@ -335,7 +335,7 @@ static void one_more(struct series *add, struct series *remove, size_t event)
 	ev.record.seq = 2;
 	ev.record.value_len = 0;
 	tell(remove, &ev);
-	if (plan_backend_idx(agent->plan, &member[node].id, key))
+	if (plan_backend_idx(agent->maps->plan, &member[node].id, key))
 		die("a removed backend is still there", EINVAL);
 }
 
@@ -410,8 +410,8 @@ int main(int argc, char **argv)
 	agent->cfg.has_seeds = true;
 	start = clock_ns(CLOCK_MONOTONIC);
 	agent_compute(agent);
-	if (!agent->is_ready || agent->map_text[0])
-		die(agent->map_text[0] ? agent->map_text : "no seed", EIO);
+	if (!agent->is_ready || agent->maps->map_text[0])
+		die(agent->maps->map_text[0] ? agent->maps->map_text : "no seed", EIO);
 	fprintf(stderr, "# all maps filled in %.0f ms\n",
 		(double)(clock_ns(CLOCK_MONOTONIC) - start) / 1e6);
 	rest(PLAN_REST_MS + 1500);

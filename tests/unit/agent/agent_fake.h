@@ -34,6 +34,7 @@ struct node {
 	struct gossip_core *core;
 	struct agent *agent;
 	uint64_t generation;
+	struct agent_trial_limits trial_limits;
 	bool has_lost_records; /* at its next start */
 };
 static struct node *current; /* whose loop gossip_loop_* are */
@@ -143,6 +144,7 @@ static void node_start(struct node *n, bool has_forwarder)
 	g.signer = signer = node_key_signer(n->key);
 	g.signer.sign = sign;
 	g.generation = ++n->generation;
+	c.trial_limits = n->trial_limits;
 	g.has_lost_records = c.has_lost_records = n->has_lost_records;
 	assert_int_equal(inet_pton(AF_INET6, "::ffff:10.80.0.1", g.addr.ip), 1);
 	g.addr.port = 7946;

@@ -59,7 +59,7 @@ static uint32_t start_with_backend(struct node *n)
 static void test_reply_when_asked_then_walks_once_and_writes_nothing(void **state)
 {
 	uint32_t token = start_with_backend(*state);
-	uint64_t computed_ms = current->agent->computed_ms;
+	uint64_t computed_ms = current->agent->schedule.computed_ms;
 	uint8_t before[16], after[16];
 
 	gossip_core_digest(current->core, before);
@@ -76,7 +76,7 @@ static void test_reply_when_asked_then_walks_once_and_writes_nothing(void **stat
 	assert_int_equal(walks, 1);
 	gossip_core_digest(current->core, after);
 	assert_memory_equal(before, after, sizeof(before));
-	assert_int_equal(current->agent->computed_ms, computed_ms);
+	assert_int_equal(current->agent->schedule.computed_ms, computed_ms);
 	query.max_age_ms = 899;
 	assert_false(has_final_reply());
 	node_stop(*state); /* with a walk under way */

@@ -5,7 +5,7 @@
 /* The state that maps hold for the one backend, or -1. */
 static int word_state(void)
 {
-	const struct own_backend *o = TAILQ_FIRST(&current->agent->own);
+	const struct own_backend *o = TAILQ_FIRST(&current->agent->backends->own);
 
 	for (size_t i = 1; o && i < sizes.backends; i++)
 		if (maps->backend[i] && DP_BE_TOKEN(maps->backend[i]) == o->model.token)
@@ -123,7 +123,8 @@ static void test_backend_when_it_falls_then_word_vip_and_record_follow(void **st
 	turn_until(is_announced);
 	assert_true(gossip_core_get_record(current->core, &current->agent->self, MODEL_KIND_BACKEND,
 					   "web/10.80.0.1:8080", &r));
-	local = &maps->local[DP_TOKEN_SLOT(TAILQ_FIRST(&current->agent->own)->model.token)];
+	local = &maps->local[DP_TOKEN_SLOT(
+		TAILQ_FIRST(&current->agent->backends->own)->model.token)];
 	assert_int_equal(local->live, 1);
 	assert_int_equal(local->port, 8080);
 	assert_int_equal(local->ifindex, 0);
@@ -220,13 +221,13 @@ static void test_health_when_own_records_are_awaited_then_the_dead_get_no_packet
 	turn_until(is_word_up);
 	node_stop(*state);
 	node_start(*state, true);
-	current->agent->is_recalling = true;
+	current->agent->backends->is_recalling = true;
 	fwd_connect(DP_ABI_VERSION);
 	agent_compute(current->agent);
-	assert_null(current->agent->plan);
+	assert_null(current->agent->maps->plan);
 	assert_true(is_word_up());
 	hear(&current->agent->self, MODEL_KIND_HEALTH, "web/10.80.0.1:8080", buf, len);
-	assert_null(current->agent->plan);
+	assert_null(current->agent->maps->plan);
 	assert_true(is_word_dead());
 	node_stop(*state);
 }
@@ -247,7 +248,7 @@ static void test_card_when_maps_must_wait_then_only_filled_ones_are_a_forwarder(
 		if (!is_filled)
 			memset(maps, 0, sizeof(*maps));
 		node_start(*state, true);
-		current->agent->is_recalling = true;
+		current->agent->backends->is_recalling = true;
 		current->agent->cfg.self.has_forwarder = false; /* lost with the store */
 		fwd_connect(DP_ABI_VERSION);
 		agent_compute(current->agent);
@@ -326,13 +327,13 @@ static void say_tables_a_second_later(void)
 static void test_tables_when_a_computation_is_due_then_they_still_count_as_written(void **state)
 {
 	node_ready(*state);
-	uv_timer_stop(&current->agent->tick_timer);
-	uv_timer_stop(&current->agent->health_timer);
+	uv_timer_stop(&current->agent->shell->tick_timer);
+	uv_timer_stop(&current->agent->shell->health_timer);
 	say_tables_a_second_later(); /* sums that were under way are through */
 	agent_compute(current->agent);
 	say_tables_a_second_later();
 	assert_true(has_said_tables());
-	agent_kick(current->agent, false);
+	agent_invalidate(current->agent, AGENT_ROUTES, AGENT_SOON);
 	say_tables_a_second_later();
 	assert_true(has_said_tables());
 	node_stop(*state);
@@ -399,8 +400,9 @@ static void test_backend_rm_when_it_serves_then_tables_before_its_slot(void **st
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
 	agent_compute(current->agent);
-	token = TAILQ_FIRST(&current->agent->own)->model.token;
-	idx = plan_backend_idx(current->agent->plan, &current->agent->self, "web/10.80.0.1:8080");
+	token = TAILQ_FIRST(&current->agent->backends->own)->model.token;
+	idx = plan_backend_idx(current->agent->maps->plan, &current->agent->self,
+			       "web/10.80.0.1:8080");
 	assert_int_equal(DP_BE_STATE(maps->backend[idx]), DP_BE_UP);
 	assert_int_equal(maps->local[DP_TOKEN_SLOT(token)].live, 1);
 	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
@@ -420,7 +422,7 @@ static void test_refused_vip_when_the_list_ends_then_still_a_problem(void **stat
 	fwd_cfg.reply_cb(&ask, &no, fwd_cfg.arg);
 	ask.verb = FWD_VIP_SYNC_END;
 	fwd_cfg.reply_cb(&ask, &yes, fwd_cfg.arg);
-	assert_non_null(strstr(current->agent->vip_text, "no configured vip_prefix"));
+	assert_non_null(strstr(current->agent->link->vip_text, "no configured vip_prefix"));
 	node_stop(*state);
 }
 
@@ -451,9 +453,9 @@ static void test_compute_when_100_services_then_within_the_budget(void **state)
 	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, on_answer, NULL);
 	expect(0, "");
 	agent_compute(current->agent);
-	print_message("one backend drained: %u us\n", current->agent->compute_us);
+	print_message("one backend drained: %u us\n", current->agent->schedule.compute_us);
 	/* Generous: sanitizers and busy machines; the figure above is what counts. */
-	assert_true(current->agent->compute_us < 500000);
+	assert_true(current->agent->schedule.compute_us < 500000);
 	node_stop(*state);
 }
 
@@ -489,7 +491,7 @@ static void other_says(const struct node_id *id, uint8_t key_byte)
 	len = model_node_encode(&n, buf, sizeof(buf));
 	assert_true(len > 0);
 	r.value_len = (size_t)len;
-	assert_int_equal(agent_fact_apply(current->agent, &r), AGENT_CHANGED);
+	assert_int_equal(agent_record_apply(current->agent, &r, NULL), AGENT_CHANGED);
 	agent_compute(current->agent);
 }
 

@@ -14,7 +14,7 @@ static void test_was_when_use_changes_then_told_for_as_long_as_rows_remember(voi
 	node_ready(*state);
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
-	o = TAILQ_FIRST(&current->agent->own);
+	o = TAILQ_FIRST(&current->agent->backends->own);
 	assert_int_equal(agent_previous_use(o), MODEL_WAS_UNUSED); /* it was not there */
 	now_ms += MINUTE_MS;
 	assert_int_equal(agent_previous_use(o), MODEL_WAS_UNUSED);
@@ -58,7 +58,7 @@ static bool is_written(void)
 
 static bool is_announcing(void)
 {
-	return current->agent->vip_count == 1;
+	return current->agent->link->vip_count == 1;
 }
 
 static void
@@ -83,13 +83,13 @@ test_start_when_the_maps_are_empty_then_rows_know_their_owners_before_a_vip_is_a
 	say(&n[2], 5002, false, MODEL_WAS_SAME);
 	fwd_connect(DP_ABI_VERSION);
 	turn_until(is_written);
-	assert_true(current->agent->needs_owner_replay);
-	assert_int_equal(current->agent->vip_count, 0);
+	assert_true(agent_is_invalid(current->agent, AGENT_OWNERS));
+	assert_int_equal(current->agent->link->vip_count, 0);
 	for (size_t i = 0; i < sent_count; i++)
 		assert_int_not_equal(sent[i].kind, FWD_VIP); /* no empty list either */
 	now_ms += 6000;
 	turn_until(is_announcing);
-	assert_false(current->agent->needs_owner_replay);
+	assert_false(agent_is_invalid(current->agent, AGENT_OWNERS));
 	rows = maps->svc[1].rows;
 	row = &maps->row[DP_TABLE_OFFSET(maps->svc[1].table)];
 	for (uint32_t i = 0; i < rows; i++) {

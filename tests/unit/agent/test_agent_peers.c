@@ -129,7 +129,7 @@ static void publish(const struct node_id *id, uint8_t key, const char *addr, con
 	len = model_node_encode(&n, buf, sizeof(buf));
 	assert_true(len > 0);
 	r.value_len = (size_t)len;
-	(void)agent_fact_apply(current->agent, &r);
+	(void)agent_record_apply(current->agent, &r, NULL);
 	settle();
 }
 

@@ -20,24 +20,28 @@ static void burn(unsigned int ms)
 		;
 }
 
-/* Instead of edge/agent/view/apply_journal_hook.c: a service "bad" with pps=666 crashes routes; "pair-b" crashes the plan where "pair-a" is. */
-void poison_hook(enum poison_step step, const struct model_service *service, size_t count)
+__typeof__(route_compute_from) __real_route_compute_from, __wrap_route_compute_from;
+
+/* A service "bad" with pps=666 crashes the computation of routes. So do "pair-a" and "pair-b" together. */
+int __wrap_route_compute_from(const struct route_view *view, const struct route_plan *old,
+			      struct route_plan **ret_plan)
 {
+	const struct model_service *service = view->service;
+	size_t count = view->service_count;
 	bool has_a = false, has_b = false;
 
 	for (size_t i = 0; i < count && !is_harmless; i++) {
 		has_a |= !strcmp(service[i].name, "pair-a");
 		has_b |= !strcmp(service[i].name, "pair-b");
-		if (step == POISON_ROUTE && !strcmp(service[i].name, "bad") &&
-		    service[i].policy.pps == 666 && (is_bad_slow || is_endless || is_slow_now))
+		if (!strcmp(service[i].name, "bad") && service[i].policy.pps == 666 &&
+		    (is_bad_slow || is_endless || is_slow_now))
 			burn(burn_ms);
-		else if (step == POISON_ROUTE && !strcmp(service[i].name, "bad") &&
-			 service[i].policy.pps == 666)
+		else if (!strcmp(service[i].name, "bad") && service[i].policy.pps == 666)
 			raise(SIGSEGV);
 	}
-	if (step == POISON_ROUTE && has_a && has_b)
+	if (has_a && has_b)
 		raise(SIGSEGV);
-	for (size_t i = 0; i < count && step == POISON_ROUTE && !is_harmless; i++) {
+	for (size_t i = 0; i < count && !is_harmless; i++) {
 		if (is_endless && !strcmp(service[i].name, "bad") && service[i].policy.pps == 666)
 			for (;;)
 				burn(100);
@@ -46,6 +50,7 @@ void poison_hook(enum poison_step step, const struct model_service *service, siz
 		if (service[i].policy.pps == 7)
 			burn(burn_ms);
 	}
+	return __real_route_compute_from(view, old, ret_plan);
 }
 
 static size_t encode(const char *name, uint32_t pps, uint8_t value[RECORD_VALUE_MAX])
@@ -71,7 +76,7 @@ static enum agent_change apply(const char *name, uint32_t pps, uint64_t seq)
 			   .value = value};
 
 	r.value_len = encode(name, pps, value);
-	return agent_fact_apply(current->agent, &r);
+	return agent_record_apply(current->agent, &r, NULL);
 }
 
 static uint32_t pps_of(const char *name)
@@ -161,19 +166,16 @@ static void test_start_after_death_of_a_pair_then_the_later_one_is_held(void **s
 	node_stop(*state);
 }
 
-static const struct agent_trial_limits usual_limits = {.cpu_s = 20, .child_s = 60, .all_s = 300};
-
 /* It died of something, and now the machine is slow: that is nobody's fault. */
 static void test_trial_when_the_machine_is_slow_then_nobody_is_held(void **state)
 {
 	static const char *const name[] = {"a", "bad"};
 
-	agent_trial_limits.child_s = 1;
+	((struct node *)*state)->trial_limits.child_s = 1;
 	die_of(*state, name, 2);
 	is_slow_now = true;
 	node_start(*state, false);
 	is_slow_now = false;
-	agent_trial_limits = usual_limits;
 	assert_int_equal(poison_count(current->agent->poison), 0);
 	node_stop(*state);
 }
@@ -182,14 +184,13 @@ static void test_trial_when_each_takes_its_part_of_the_time_then_nobody_is_held(
 {
 	static const char *const name[] = {"a", "bad"};
 
-	agent_trial_limits.cpu_s = 1;
+	((struct node *)*state)->trial_limits.cpu_s = 1;
 	die_of(*state, name, 2);
 	burn_ms = 700;
 	is_bad_slow = true;
 	node_start(*state, false);
 	burn_ms = 0;
 	is_bad_slow = false;
-	agent_trial_limits = usual_limits;
 	assert_int_equal(poison_count(current->agent->poison), 0);
 	node_stop(*state);
 }
@@ -198,12 +199,11 @@ static void test_trial_when_one_never_ends_then_it_is_held(void **state)
 {
 	static const char *const name[] = {"a", "bad"};
 
-	agent_trial_limits.cpu_s = 1;
+	((struct node *)*state)->trial_limits.cpu_s = 1;
 	die_of(*state, name, 2);
 	is_endless = true;
 	node_start(*state, false);
 	is_endless = false;
-	agent_trial_limits = usual_limits;
 	assert_only_held("service/bad", true);
 	node_stop(*state);
 }
@@ -378,7 +378,7 @@ static void test_release_when_keys_look_alike_then_the_one_that_was_meant(void *
 				   .value = (const uint8_t *)"?",
 				   .value_len = 1};
 
-		assert_int_equal(agent_fact_apply(current->agent, &r), AGENT_SAME);
+		assert_int_equal(agent_record_apply(current->agent, &r, NULL), AGENT_SAME);
 		assert_true(agent_quarantine_at(current->agent, i, &q[i]));
 		assert_memory_equal(q[i].spec, "service/b?d#", 12);
 	}

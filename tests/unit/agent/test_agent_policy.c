@@ -310,7 +310,7 @@ static void test_quic_when_on_then_ids_name_backends(void **state)
 		if (k.server_id == 0xa1b2c3d4)
 			value = set->value[i];
 	}
-	assert_true(value == plan_backend_idx(current->agent->plan, &current->agent->self,
+	assert_true(value == plan_backend_idx(current->agent->maps->plan, &current->agent->self,
 					      "h3/10.80.0.1:444"));
 	assert_int_equal(DP_BE_STATE(maps->backend[value]), DP_BE_UP);
 	/* A backend that is gone must be named by nothing when its index is used again. */

@@ -39,7 +39,7 @@ test_recall_when_a_backend_is_shown_then_it_is_checked_until_one_knows_better(vo
 	assert_int_equal(agent_own_find(n->agent, KEY)->model.weight, 30);
 	assert_int_equal(agent_own_find(n->agent, KEY)->model.token, DP_TOKEN(7, 1));
 	shown(MODEL_KIND_BACKEND, 4, NULL, 0);
-	assert_int_equal(n->agent->own_count, 0);
+	assert_int_equal(n->agent->backends->own_count, 0);
 	assert_false(gossip_core_get_record(n->core, &n->agent->self, MODEL_KIND_HEALTH, KEY, &r));
 	assert_true(gossip_core_is_recalling(n->core));
 	node_stop(n);

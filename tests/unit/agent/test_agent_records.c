@@ -112,7 +112,7 @@ static void test_backend_add_when_records_are_full_then_nothing_stays(void **sta
 	assert_int_equal(err, -ENOSPC);
 	for (int i = 0; i < 2; i++) {
 		add_backend(&b, -ENOSPC, "can't be written");
-		assert_int_equal(current->agent->own_count, 0);
+		assert_int_equal(current->agent->backends->own_count, 0);
 	}
 	node_stop(*state);
 }
@@ -132,7 +132,7 @@ static void test_record_when_unreadable_then_former_stays_and_is_shown(void **st
 				    .key_len = 3,
 				    .value = poison,
 				    .value_len = sizeof(poison)};
-	assert_int_equal(agent_fact_apply(current->agent, &ev.record), AGENT_SAME);
+	assert_int_equal(agent_record_apply(current->agent, &ev.record, NULL), AGENT_SAME);
 	agent_look(current->agent, &v);
 	assert_int_equal(v.view->service_count, 1);
 	assert_int_equal(v.problem_count, 1);
@@ -144,7 +144,7 @@ static void test_record_when_unreadable_then_former_stays_and_is_shown(void **st
 
 		ev.record.key_len = (size_t)snprintf(key, sizeof(key), "s%d", i);
 		ev.record.key = (const uint8_t *)key;
-		assert_int_equal(agent_fact_apply(current->agent, &ev.record), AGENT_SAME);
+		assert_int_equal(agent_record_apply(current->agent, &ev.record, NULL), AGENT_SAME);
 	}
 	assert_int_equal(poison_count(current->agent->poison), POISON_HELD_MAX);
 	node_stop(*state);
@@ -253,7 +253,7 @@ static void test_token_when_freed_then_rests_and_counts_on(void **state)
 	node_start(*state, false);
 	add_service(&s, 0, "");
 	add_backend(&b, 0, "");
-	first = TAILQ_FIRST(&current->agent->own)->model.token;
+	first = TAILQ_FIRST(&current->agent->backends->own)->model.token;
 	agent_backend_rm(current->agent, "web/10.80.0.1:8080", on_answer, NULL);
 	expect(0, "");
 	assert_false(is_slot_given(DP_TOKEN_SLOT(first), &second));

@@ -207,7 +207,7 @@ test_summary_when_two_name_a_node_then_members_and_lower_names_are_believed(void
 	m.addr.port = 7946;
 	assert_int_equal(gossip_core_load_member(current->core, &m), 0);
 	pump();
-	agent_kick(current->agent, true);
+	agent_invalidate(current->agent, AGENT_ROUTES, AGENT_NOW);
 	assert_int_equal(used(), 1);
 	assert_false(agent_world_node(current->agent->world, &f.id[0])->is_summary);
 	node_stop(*state);

@@ -36,7 +36,7 @@ static bool is_stale_after(uint64_t ms)
 	assert_true(gossip_core_member_get(current->core, &nodes[0].id, &first));
 	(void)agent_stale_tick(a, first.since_ms + ms);
 	(void)agent_stale_tick(a, first.since_ms + ms + 31000);
-	return a->is_stale;
+	return a->view->is_stale;
 }
 
 static void begin(struct node *n)

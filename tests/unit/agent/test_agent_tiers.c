@@ -55,9 +55,10 @@ static void test_tiers_when_distance_changes_then_the_tick_sees_it(void **state)
 	order_is("zzz aaa");
 	say(9, 2);
 	agent_region_order_tick(current->agent, agent_now_ms(current->agent) + 60000);
-	assert_true(current->agent->is_compute_armed || current->agent->is_dirty);
+	assert_true(agent_is_scheduled(current->agent) ||
+		    agent_is_invalid(current->agent, AGENT_ROUTES));
 	order_is("aaa zzz");
-	current->agent->is_dirty = false;
+	agent_validate(current->agent, AGENT_ROUTES);
 	node_stop(*state);
 }
 

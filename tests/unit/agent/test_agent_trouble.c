@@ -43,7 +43,7 @@ static void test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back(void 
 	agent_files_trouble(current->agent, "line 2 is wrong\033[2J"); /* a figure is no news */
 	second_passes();
 	assert_int_equal(version(), first);
-	snprintf(current->agent->vip_text, AGENT_TEXT_MAX, "a VIP is refused");
+	snprintf(current->agent->link->vip_text, AGENT_TEXT_MAX, "a VIP is refused");
 	fwd_cfg.down_cb("it is gone", fwd_cfg.arg);
 	second_passes();
 	second_passes();
@@ -53,7 +53,7 @@ static void test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back(void 
 	assert_int_equal(t.problem[1], PROBLEM_FORWARDER_DISCONNECTED);
 	assert_int_equal(t.left_out, 1);
 	agent_files_trouble(current->agent, "");
-	current->agent->vip_text[0] = 0;
+	current->agent->link->vip_text[0] = 0;
 	fwd_connect(DP_ABI_VERSION);
 	second_passes();
 	assert_false(told(&t));

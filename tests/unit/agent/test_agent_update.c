@@ -2,7 +2,7 @@
 /* After every change, the world that was changed in place is the one that is built anew. SEED= in the environment repeats a
  * run. */
 #include "edge/plan/internal.h"
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 #include "gossip/core/member.h"
 #include "tests/unit/agent/agent_fake.h"
 
@@ -196,19 +196,19 @@ static void assert_words(const struct agent *a)
 {
 	const struct route_view *v = &a->world->view;
 
-	for (size_t i = 0; a->plan && i < v->node_count; i++) {
-		uint32_t idx = plan_node_idx(a->plan, &v->node[i].id);
+	for (size_t i = 0; a->maps->plan && i < v->node_count; i++) {
+		uint32_t idx = plan_node_idx(a->maps->plan, &v->node[i].id);
 
 		if (idx)
 			assert_int_equal(maps->node[idx].state, plan_node_state(&v->node[i]));
 	}
-	for (size_t i = 0; a->plan && i < v->backend_count; i++) {
+	for (size_t i = 0; a->maps->plan && i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[i];
 		char key[MODEL_KEY_MAX];
 		uint32_t idx;
 
 		assert_int_equal(model_backend_key(&b->backend, key), 0);
-		idx = plan_backend_idx(a->plan, &v->node[b->node_idx].id, key);
+		idx = plan_backend_idx(a->maps->plan, &v->node[b->node_idx].id, key);
 		if (idx && model_health_is_good(&b->backend.check, b->health))
 			assert_int_equal(DP_BE_STATE(maps->backend[idx]), DP_BE_UP);
 	}
@@ -308,12 +308,12 @@ static void test_compute_when_it_took_long_then_the_next_one_waits_as_long(void 
 	a = current->agent;
 	now_ms += 1000;
 	agent_compute(a);
-	a->compute_us = 700000;
+	a->schedule.compute_us = 700000;
 	now_ms += 200;
-	agent_kick(a, false);
-	assert_int_equal(uv_timer_get_due_in(&a->compute_timer), 500);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+	assert_int_equal(uv_timer_get_due_in(&a->schedule.timer), 500);
 	agent_status_tick(a);
-	assert_true(a->is_dirty);
+	assert_true(agent_is_invalid(a, AGENT_ROUTES));
 	node_stop(*state);
 }
 

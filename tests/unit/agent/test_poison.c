@@ -13,7 +13,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "edge/agent/view/apply_journal.h"
+#include "edge/agent/journal/apply_journal.h"
 
 static char dir[] = "/tmp/test_poison.XXXXXX";
 static char path[64];

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 
 static struct reports *r;
 

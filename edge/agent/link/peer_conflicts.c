@@ -3,7 +3,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "edge/agent/maps/peers.h"
+#include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
 #include "gossip/base/hash.h"
 
@@ -73,7 +73,7 @@ static void describe_reason(const struct peer_refusal *r, enum peer_part part, c
 size_t agent_peer_conflicts(const struct agent *a,
 			    char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX])
 {
-	const struct agent_peers *f = a->peers;
+	const struct agent_peers *f = a->link->peers;
 	char value[64], reason[112];
 	size_t count = 0;
 
@@ -102,7 +102,7 @@ void agent_peer_conflicts_log(struct agent *a)
 		count = AGENT_PEER_CONFLICTS_MAX;
 	for (size_t i = 0; i < count; i++)
 		sum += hash_add(HASH_INIT, text[i], strlen(text[i]));
-	for (size_t i = 0; i < count && sum != a->peers->logged_sum; i++)
+	for (size_t i = 0; i < count && sum != a->link->peers->logged_sum; i++)
 		agent_log("warn", "peer_conflict", "text=\"%s\"", text[i]);
-	a->peers->logged_sum = sum;
+	a->link->peers->logged_sum = sum;
 }

@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "edge/agent/maps/peers.h"
+#include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
 #include "gossip/base/mp.h"
 
@@ -92,7 +92,7 @@ static void pack(const struct agent_peers *f, struct mp_buf *b)
 
 void agent_peers_store(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	struct mp_buf b = {0};
 	int err = -ENOMEM;
 
@@ -196,9 +196,9 @@ static int load(const char *state_dir, struct agent_peers *f)
 
 void agent_peers_load(struct agent *a)
 {
-	int err = a->cfg.state_dir ? load(a->cfg.state_dir, a->peers) : -ENOENT;
+	int err = a->cfg.state_dir ? load(a->cfg.state_dir, a->link->peers) : -ENOENT;
 
-	a->peers->is_stored = !err;
+	a->link->peers->is_stored = !err;
 	if (err && err != -ENOENT)
 		agent_log("warn", "peers_not_loaded", "error=\"%s\"", strerror(-err));
 }

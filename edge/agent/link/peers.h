@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/maps/peers.h - the state that the files about WireGuard peers share.
+/* edge/agent/link/peers.h - the state that the files about WireGuard peers share.
  *
  *   peer_claims.c     turns records, guests and removals into claims for route_peers_decide()
  *   peer_conflicts.c  describes the refused claims for `edgectl status`
  *   wg_peers.c        asks edgefwd to make the device match the decision
  *   peer_file.c       keeps holders and sent peers in STATE_DIR/peers
  */
-#ifndef EDGE_AGENT_MAPS_PEERS_H
-#define EDGE_AGENT_MAPS_PEERS_H
+#ifndef EDGE_AGENT_LINK_PEERS_H
+#define EDGE_AGENT_LINK_PEERS_H
 
-#include "edge/agent/maps/maps.h"
+#include "edge/agent/link/link.h"
 #include "edge/route/peers.h"
 
 struct peer_holder { /* what the last decision granted to a node or guest */
@@ -51,7 +51,6 @@ struct agent_peers {
 	uint64_t retry_ms;   /* when to decide and send again, 0 = no need */
 	uint64_t logged_sum; /* of the conflicts that the log has named */
 	uv_timer_t move_timer;
-	bool has_timer;
 	uint64_t own_told_ms; /* when this node published its present key; 0 = at the start */
 };
 

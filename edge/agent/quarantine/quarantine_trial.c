@@ -11,12 +11,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "edge/agent/shell.h"
+#include "edge/agent/quarantine/quarantine.h"
 #include "edge/base/log.h"
 
 #define CONVICTS_MAX 16 /* in one trial */
 
-struct agent_trial_limits agent_trial_limits = {.cpu_s = 20, .child_s = 60, .all_s = 300};
+struct trial {
+	struct agent *agent;
+	struct agent_trial_limits limits;
+	uint64_t until_s; /* of uv_hrtime() */
+};
 
 /* Any maps will do for a plan that is never written. */
 static const struct plan_sizes trial_sizes = {.svcs = DP_SVC_MAX,
@@ -40,25 +44,23 @@ static void compute_and_end(struct agent *a)
 	if (!a->cfg.fwd_socket || plan_state_new(&trial_sizes, &plan))
 		_exit(0); /* as ever on this node */
 	(void)plan_diff(plan, &w->view, w->routes, &a->self, agent_now_ms(a), &list, &e);
-	poison_hook(POISON_PLAN, w->view.service, w->view.service_count);
 	_exit(0);
 }
 
-static void begin_child(struct agent *a)
+static void begin_child(const struct trial *t)
 {
 	static const int signum[] = {SIGSEGV, SIGBUS, SIGFPE,  SIGILL,
 				     SIGABRT, SIGSYS, SIGALRM, SIGXCPU};
-	const struct rlimit none = {0, 0},
-			    cpu = {agent_trial_limits.cpu_s, agent_trial_limits.cpu_s + 5};
+	const struct rlimit none = {0, 0}, cpu = {t->limits.cpu_s, t->limits.cpu_s + 5};
 
 	for (size_t i = 0; i < sizeof(signum) / sizeof(signum[0]); i++)
 		signal(signum[i], SIG_DFL);
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)setrlimit(RLIMIT_CORE, &none); /* a file more, if it fails */
 	(void)setrlimit(RLIMIT_CPU, &cpu);
-	alarm(agent_trial_limits.child_s);
+	alarm(t->limits.child_s);
 	/* Not the file: the child's death is no death. */
-	if (poison_open(NULL, &a->poison, NULL))
+	if (poison_open(NULL, &t->agent->poison, NULL))
 		_exit(0);
 }
 
@@ -72,8 +74,9 @@ static bool suspect_record(const struct agent *a, size_t i, struct record *ret_r
 	return !agent_poison_core_record(a, e, &known) || record_cmp_version(&r, &known) >= 0;
 }
 
-static void child_suspects(struct agent *a, size_t k)
+static void child_suspects(const struct trial *t, size_t k)
 {
+	struct agent *a = t->agent;
 	struct record *r = calloc(k + 1, sizeof(*r));
 	size_t n = 0;
 
@@ -81,42 +84,43 @@ static void child_suspects(struct agent *a, size_t k)
 		_exit(0);
 	for (size_t i = 0; i < k; i++)
 		n += suspect_record(a, i, &r[n]);
-	begin_child(a);
+	begin_child(t);
 	for (size_t i = 0; i < n; i++)
-		(void)agent_fact_apply(a, &r[i]);
+		(void)agent_record_apply(a, &r[i], NULL);
 	compute_and_end(a);
 }
 
-static void child_all(struct agent *a, size_t k)
+static void child_all(const struct trial *t, size_t k)
 {
+	struct agent *a = t->agent;
 	struct fact *f, *next;
 	size_t i = 0;
 
-	begin_child(a);
-	HASH_ITER(hh, a->facts, f, next)
+	begin_child(t);
+	HASH_ITER(hh, a->view->facts, f, next)
 	if (i++ >= k)
-		HASH_DEL(a->facts, f);
+		HASH_DEL(a->view->facts, f);
 	compute_and_end(a);
 }
 
 /* Does a computation with the first k of them die? is_all: of the facts, else of the suspects. ret_cpu_ms: what it took. */
-static bool dies(struct agent *a, bool is_all, size_t k, uint64_t *ret_cpu_ms)
+static bool dies(const struct trial *t, bool is_all, size_t k, uint64_t *ret_cpu_ms)
 {
 	struct rusage used = {0};
 	int status = 0;
 	pid_t pid, got;
 
 	*ret_cpu_ms = 0;
-	if (uv_hrtime() / 1000000000 >= a->trial_until_s)
+	if (uv_hrtime() / 1000000000 >= t->until_s)
 		return false;
 	pid = fork();
 	if (pid < 0)
 		return false;
 	if (pid == 0) {
 		if (is_all)
-			child_all(a, k);
+			child_all(t, k);
 		else
-			child_suspects(a, k);
+			child_suspects(t, k);
 	}
 	do
 		got = wait4(pid, &status, 0, &used);
@@ -128,19 +132,19 @@ static bool dies(struct agent *a, bool is_all, size_t k, uint64_t *ret_cpu_ms)
 }
 
 /* The smallest k that dies; 0: it is none of these. n + 1: nothing dies, or all is slow. */
-static size_t first_deadly(struct agent *a, bool is_all, size_t n)
+static size_t first_deadly(const struct trial *t, bool is_all, size_t n)
 {
 	size_t lo = 0, hi = n; /* lo lives, hi dies */
 	uint64_t lo_cpu_ms, cpu_ms;
 
-	if (!dies(a, is_all, n, &cpu_ms))
+	if (!dies(t, is_all, n, &cpu_ms))
 		return n + 1;
-	if (dies(a, is_all, 0, &lo_cpu_ms))
+	if (dies(t, is_all, 0, &lo_cpu_ms))
 		return 0;
 	while (hi - lo > 1) {
 		size_t mid = lo + (hi - lo) / 2;
 
-		if (dies(a, is_all, mid, &cpu_ms)) {
+		if (dies(t, is_all, mid, &cpu_ms)) {
 			hi = mid;
 		} else {
 			lo = mid;
@@ -148,12 +152,12 @@ static size_t first_deadly(struct agent *a, bool is_all, size_t n)
 		}
 	}
 	/* One record more would have been one too many for a slow machine. */
-	return lo_cpu_ms >= agent_trial_limits.cpu_s * 500 ? n + 1 : hi;
+	return lo_cpu_ms >= t->limits.cpu_s * 500 ? n + 1 : hi;
 }
 
 static void convict_fact(struct agent *a, size_t k)
 {
-	struct fact *f = a->facts;
+	struct fact *f = a->view->facts;
 	struct record r;
 	char key[MODEL_KEY_MAX];
 	bool is_shared;
@@ -165,32 +169,34 @@ static void convict_fact(struct agent *a, size_t k)
 	if (!gossip_core_get_record(a->core, is_shared ? NULL : &f->id.writer, f->id.kind, key, &r))
 		return;
 	agent_quarantine_log(a, &r, "it crashes edged");
-	(void)agent_fact_gone(a, &r);
+	r.is_tombstone = true; /* takes the fact away */
+	(void)agent_record_apply(a, &r, NULL);
 	poison_hold(a->poison, &r, POISON_DEATH, NULL, 0);
 }
 
-static bool try_all(struct agent *a)
+static bool try_all(const struct trial *t)
 {
 	size_t found = 0, n, k;
 
-	for (; found < CONVICTS_MAX && (n = HASH_COUNT(a->facts)) > 0; found++) {
-		k = first_deadly(a, true, n);
+	for (; found < CONVICTS_MAX && (n = HASH_COUNT(t->agent->view->facts)) > 0; found++) {
+		k = first_deadly(t, true, n);
 		if (k == 0 || k > n)
 			break;
-		convict_fact(a, k);
+		convict_fact(t->agent, k);
 	}
 	return found > 0;
 }
 
-static bool try_suspects(struct agent *a)
+static bool try_suspects(const struct trial *t)
 {
+	struct agent *a = t->agent;
 	size_t found = 0, n, k;
 
 	for (; found < CONVICTS_MAX && (n = poison_suspect_count(a->poison)) > 0; found++) {
 		struct record r;
 
-		k = first_deadly(a, false, n);
-		if (k == 0 && try_all(a))
+		k = first_deadly(t, false, n);
+		if (k == 0 && try_all(t))
 			continue; /* what was there before was deadly too, or alone */
 		if (k == 0 || k > n)
 			break;
@@ -203,20 +209,24 @@ static bool try_suspects(struct agent *a)
 
 void agent_poison_try(struct agent *a)
 {
+	const struct agent_trial_limits *given = &a->cfg.trial_limits;
+	struct trial trial = {
+		.agent = a,
+		.limits = {given->cpu_s ?: 20, given->child_s ?: 60, given->all_s ?: 300}};
 	struct record r[POISON_FRESH_MAX];
 	size_t n = 0;
 	bool has_found;
 
-	a->trial_until_s = uv_hrtime() / 1000000000 + agent_trial_limits.all_s;
+	trial.until_s = uv_hrtime() / 1000000000 + trial.limits.all_s;
 	switch (poison_trial(a->poison)) {
 	case POISON_NO_TRIAL:
 		return;
 	case POISON_TRY_ALL:
-		has_found = try_all(a);
+		has_found = try_all(&trial);
 		poison_trial_end(a->poison, has_found);
 		break;
 	case POISON_TRY_SUSPECTS:
-		has_found = try_suspects(a);
+		has_found = try_suspects(&trial);
 		for (size_t i = 0; i < poison_suspect_count(a->poison); i++) {
 			const struct record own =
 				agent_poison_record(poison_suspect_at(a->poison, i));
@@ -228,30 +238,11 @@ void agent_poison_try(struct agent *a)
 		poison_trial_end(a->poison, has_found);
 		/* Who is free is applied now if the store had it, else when it comes again; who is not, is not. */
 		for (size_t i = 0; i < n; i++)
-			(void)agent_fact_apply(a, &r[i]);
+			(void)agent_record_apply(a, &r[i], NULL);
 		break;
 	}
 	agent_log("warn", "trial",
 		  "why=\"edged crashed while it processed records, and has searched for the record "
 		  "that caused it\" quarantined=%zu",
 		  poison_count(a->poison));
-}
-
-int agent_poison_open(struct agent *a)
-{
-	struct err e = {0};
-	int err = poison_open(a->cfg.state_dir, &a->poison, &e);
-
-	if (!a->poison)
-		return -ENOMEM;
-	if (err)
-		agent_log("error", "poison_not_durable", "why=\"%s\"", e.text);
-	if (a->cfg.state_dir)
-		poison_catch(a->poison);
-	for (size_t i = 0; i < poison_count(a->poison); i++) {
-		const struct record r = agent_poison_record(poison_at(a->poison, i));
-
-		agent_quarantine_log(a, &r, "since before this start");
-	}
-	return 0;
 }

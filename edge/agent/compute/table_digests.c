@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/shell.h"
+#include "edge/agent/compute/compute.h"
 #include "edge/model/fields.h"
 
 #define TABLES_KEY "tables"
@@ -16,19 +16,6 @@
 
 /* Volatile records are in no digest, so what is lost is not missed: said once more after this, when all is quiet. */
 #define AGAIN_MS 3000
-
-struct agent_table_digests {
-	struct agent_tables said;
-	uint64_t said_ms;
-	uint64_t computed_ms;	  /* the computation that was last summed up */
-	struct tables_work *work; /* sums are being computed, or NULL */
-};
-
-int agent_tables_open(struct agent *a)
-{
-	a->table_digests = calloc(1, sizeof(*a->table_digests));
-	return a->table_digests ? 0 : -ENOMEM;
-}
 
 /* ---- the record: {d: digest of records, w: written, n: how often said, o, p: sums of the columns, little-endian} */
 
@@ -115,9 +102,9 @@ int agent_tables_decode(const uint8_t *buf, size_t len, struct agent_tables *ret
 
 static bool is_written(const struct agent *a)
 {
-	if (a->is_dirty || a->is_compute_armed)
+	if (agent_is_invalid(a, AGENT_ROUTES))
 		return false;
-	return !a->cfg.fwd_socket || (a->is_fwd_up && a->is_ready && !a->map_text[0]);
+	return !a->cfg.fwd_socket || (a->link->is_fwd_up && a->is_ready && !a->maps->map_text[0]);
 }
 
 void agent_tables_self(const struct agent *a, struct agent_tables *ret_tables)
@@ -133,7 +120,8 @@ void agent_tables_self(const struct agent *a, struct agent_tables *ret_tables)
 void agent_tables_self_sums(const struct agent *a, struct agent_tables *ret_tables)
 {
 	agent_tables_self(a, ret_tables);
-	ret_tables->has_sums = a->is_ready && a->plan && !plan_sums(a->plan, &ret_tables->sums);
+	ret_tables->has_sums =
+		a->is_ready && a->maps->plan && !plan_sums(a->maps->plan, &ret_tables->sums);
 }
 
 bool agent_tables_of(const struct agent *a, const struct node_id *id,
@@ -153,19 +141,18 @@ static void say_tables(struct agent *a, const struct agent_tables *t)
 	int len = agent_tables_encode(t, buf, sizeof(buf));
 
 	/* What is said again is for those whom it did not reach: that need not be at once, and to all. */
-	if (len < 0 || gossip_core_put(a->core, agent_now_ms(a), AGENT_KIND_TABLES, TABLES_KEY, buf,
-				       (size_t)len, t->times <= 1))
+	if (agent_put(a, AGENT_KIND_TABLES, TABLES_KEY, buf, len, t->times <= 1))
 		return; /* no room for records: status says so elsewhere, others see no word of ours */
-	a->table_digests->said = *t;
-	a->table_digests->said_ms = agent_now_ms(a);
+	a->compute->said = *t;
+	a->compute->said_ms = agent_now_ms(a);
 	agent_pump(a);
 }
 
 static void say_again(struct agent *a)
 {
-	struct agent_tables t = a->table_digests->said;
+	struct agent_tables t = a->compute->said;
 
-	if (t.times != 1 || agent_now_ms(a) < a->table_digests->said_ms + AGAIN_MS)
+	if (t.times != 1 || agent_now_ms(a) < a->compute->said_ms + AGAIN_MS)
 		return;
 	t.times++;
 	say_tables(a, &t);
@@ -173,8 +160,8 @@ static void say_again(struct agent *a)
 
 void agent_tables_newcomer(struct agent *a, const struct gossip_member *m)
 {
-	if (m->state == GOSSIP_ALIVE && a->table_digests->said.times > 1)
-		a->table_digests->said.times = 1;
+	if (m->state == GOSSIP_ALIVE && a->compute->said.times > 1)
+		a->compute->said.times = 1;
 }
 
 /* ---- sums, in a thread of libuv's pool: millions of rows are no matter for the loop */
@@ -195,9 +182,9 @@ static void on_work(uv_work_t *req)
 
 static void say_if_new(struct agent *a, struct agent_tables *t)
 {
-	t->times = a->table_digests->said.times;
+	t->times = a->compute->said.times;
 	/* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): agent_tables_self() zeroes the padding */
-	if (!memcmp(t, &a->table_digests->said, sizeof(*t)))
+	if (!memcmp(t, &a->compute->said, sizeof(*t)))
 		return;
 	t->times = 1;
 	say_tables(a, t);
@@ -210,7 +197,7 @@ static void on_work_done(uv_work_t *req, int status)
 
 	plan_summing_free(w->summing, &w->tables.sums);
 	if (a) {
-		a->table_digests->work = NULL;
+		a->compute->work = NULL;
 		w->tables.has_sums = !status;
 		if (!a->is_closing)
 			say_if_new(a, &w->tables);
@@ -223,7 +210,7 @@ static int begin_work(struct agent *a, const struct agent_tables *t)
 	struct tables_work *w = calloc(1, sizeof(*w));
 
 	if (w)
-		w->summing = plan_summing_new(a->plan);
+		w->summing = plan_summing_new(a->maps->plan);
 	if (!w || !w->summing) {
 		free(w);
 		return -ENOMEM;
@@ -232,20 +219,20 @@ static int begin_work(struct agent *a, const struct agent_tables *t)
 	w->tables = *t;
 	w->req.data = w;
 	(void)uv_queue_work(a->uv, &w->req, on_work, on_work_done); /* fails without on_work only */
-	a->table_digests->work = w;
+	a->compute->work = w;
 	return 0;
 }
 
 void agent_tables_close(struct agent *a)
 {
-	if (a->table_digests->work)
-		a->table_digests->work->agent = NULL;
-	a->table_digests->work = NULL;
+	if (a->compute->work)
+		a->compute->work->agent = NULL;
+	a->compute->work = NULL;
 }
 
 void agent_tables_tick(struct agent *a)
 {
-	struct agent_table_digests *d = a->table_digests;
+	struct compute_state *d = a->compute;
 	uint64_t now = agent_now_ms(a), every;
 	uint8_t digest[16];
 	struct agent_tables t;
@@ -255,18 +242,18 @@ void agent_tables_tick(struct agent *a)
 		return;
 	gossip_core_digest(a->core, digest);
 	/* What is said stands for a second: that a computation is due this very moment must not read as "not written". */
-	if (a->is_compute_armed && !memcmp(digest, d->said.digest, sizeof(digest)))
+	if (agent_is_scheduled(a) && !memcmp(digest, d->said.digest, sizeof(digest)))
 		agent_compute(a);
 	/* Sums cost a walk through all rows: only when something may have changed. */
 	if (!memcmp(digest, d->said.digest, sizeof(digest)) &&
-	    d->said.is_written == is_written(a) && d->computed_ms == a->computed_ms) {
+	    d->said.is_written == is_written(a) && d->computed_ms == a->schedule.computed_ms) {
 		say_again(a);
 		return;
 	}
 	agent_tables_self(a, &t);
-	d->computed_ms = a->computed_ms;
+	d->computed_ms = a->schedule.computed_ms;
 	/* Without memory: the digest at least. */
-	if (!a->is_ready || !a->plan || begin_work(a, &t))
+	if (!a->is_ready || !a->maps->plan || begin_work(a, &t))
 		say_if_new(a, &t);
 }
 
@@ -288,7 +275,7 @@ static void on_differs(const char *text, void *arg)
 static int lookup(enum plan_verify_hash which, const void *key, uint32_t *ret_idx, void *arg)
 {
 	const struct verify *v = arg;
-	const struct dp_fds *f = &v->a->fds;
+	const struct dp_fds *f = &v->a->maps->fds;
 	int fd = which == PLAN_HASH_KNOWN ? f->known : which == PLAN_HASH_NUM ? f->num : f->vipmap;
 
 	return bpf_map_lookup_elem(fd, key, ret_idx) ? -errno : 0;
@@ -299,11 +286,11 @@ static size_t verify_self(struct verify *v)
 	struct dp_self map;
 	uint32_t zero = 0;
 
-	if (bpf_map_lookup_elem(v->a->fds.self, &zero, &map)) {
+	if (bpf_map_lookup_elem(v->a->maps->fds.self, &zero, &map)) {
 		v->cb("dp_self can't be read", v->arg);
 		return 1;
 	}
-	if (!memcmp(&map, &v->a->self_written, sizeof(map)))
+	if (!memcmp(&map, &v->a->maps->self_written, sizeof(map)))
 		return 0;
 	v->cb("dp_self: the map differs from memory", v->arg);
 	return 1;
@@ -311,7 +298,7 @@ static size_t verify_self(struct verify *v)
 
 uint64_t agent_map_writes(const struct agent *a)
 {
-	return a->map_writes;
+	return a->maps->map_writes;
 }
 
 int agent_verify(struct agent *a, plan_differs_cb cb, void *arg, struct plan_verified *ret_verified,
@@ -323,15 +310,15 @@ int agent_verify(struct agent *a, plan_differs_cb cb, void *arg, struct plan_ver
 	struct plan_image image;
 	int err;
 
-	if (!a->mapw || !a->plan)
+	if (!a->maps->mapw || !a->maps->plan)
 		return err_set(e, -ENOTCONN, "%s",
-			       !a->cfg.fwd_socket ? "this node has no forwarder"
-			       : a->map_text[0]	  ? a->map_text
-						  : "edgefwd's maps are not available");
-	err = mapw_image(a->mapw, &image, e);
+			       !a->cfg.fwd_socket     ? "this node has no forwarder"
+			       : a->maps->map_text[0] ? a->maps->map_text
+						      : "edgefwd's maps are not available");
+	err = mapw_image(a->maps->mapw, &image, e);
 	if (err)
 		return err;
-	err = plan_verify(a->plan, &image, &a->world->view, a->world->routes, &ops, &done);
+	err = plan_verify(a->maps->plan, &image, &a->world->view, a->world->routes, &ops, &done);
 	if (err)
 		return err_set(e, err, "maps can't be compared: %s", strerror(-err));
 	done.differences += verify_self(&v);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/event_log.h - what changed, when, who said so; and how long a change of health took to get into edges' maps. PURE: no clock,
+/* edge/agent/base/event_log.h - what changed, when, who said so; and how long a change of health took to get into edges' maps. PURE: no clock,
  * no I/O.
  *
  * Events    the last REPORT_EVENTS_MAX, in memory alone
@@ -16,8 +16,8 @@
  *           at most REPORT_TOLD_MAX and REPORT_SUMS_MAX of them: REPORT_BYTES_MAX bytes
  * Memory    fixed; struct reports is about 400 KiB
  */
-#ifndef EDGE_AGENT_EVENT_LOG_H
-#define EDGE_AGENT_EVENT_LOG_H
+#ifndef EDGE_AGENT_BASE_EVENT_LOG_H
+#define EDGE_AGENT_BASE_EVENT_LOG_H
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -6,32 +6,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "edge/agent/maps/maps.h"
+#include "edge/agent/link/link.h"
 #include "edge/base/log.h"
 
 #define TRACE_MS 10000 /* the first one has to load a program; else it is microseconds */
-
-struct trace {
-	agent_trace_cb cb; /* NULL: this entry is free */
-	void *arg;
-	uint32_t seq; /* of the request to edgefwd */
-	uint64_t until_ms;
-};
-
-struct agent_diagnostics {
-	struct dp_ctl *ctl; /* mapped; NULL = no maps */
-	struct capture *capture;
-	const void *capture_owner;
-	uint64_t capture_ms; /* when it began */
-	struct trace trace[AGENT_TRACES_MAX];
-	uint32_t last_trace;
-};
-
-int agent_diagnostics_open(struct agent *a)
-{
-	a->diagnostics = calloc(1, sizeof(*a->diagnostics));
-	return a->diagnostics ? 0 : -ENOMEM;
-}
 
 /* ---- dp_ctl */
 
@@ -42,9 +20,9 @@ static size_t ctl_bytes(void)
 
 void agent_diagnostics_maps(struct agent *a)
 {
-	struct agent_diagnostics *d = a->diagnostics;
+	struct agent_diagnostics *d = &a->link->diagnostics;
 
-	void *p = mmap(NULL, ctl_bytes(), PROT_READ | PROT_WRITE, MAP_SHARED, a->fds.ctl, 0);
+	void *p = mmap(NULL, ctl_bytes(), PROT_READ | PROT_WRITE, MAP_SHARED, a->maps->fds.ctl, 0);
 
 	if (p == MAP_FAILED) {
 		agent_log("error", "see_unavailable", "error=\"%s\"", strerror(errno));
@@ -56,25 +34,20 @@ void agent_diagnostics_maps(struct agent *a)
 	__atomic_store_n(&d->ctl->hist_every, 0, __ATOMIC_RELAXED);
 }
 
-static void on_capture_closed(void *arg)
-{
-	agent_handle_closed(arg);
-}
-
 static void end_capture(struct agent *a)
 {
-	struct agent_diagnostics *d = a->diagnostics;
+	struct agent_diagnostics *d = &a->link->diagnostics;
 	struct capture *c = d->capture;
 
 	d->capture = NULL;
 	d->capture_owner = NULL;
 	if (c)
-		capture_close(c, on_capture_closed, a);
+		capture_close(c, agent_handle_closed, a);
 }
 
 void agent_diagnostics_no_maps(struct agent *a)
 {
-	struct agent_diagnostics *d = a->diagnostics;
+	struct agent_diagnostics *d = &a->link->diagnostics;
 
 	end_capture(a);
 	if (d->ctl) {
@@ -86,10 +59,11 @@ void agent_diagnostics_no_maps(struct agent *a)
 
 static int need_maps(const struct agent *a, struct err *e)
 {
-	if (a->diagnostics->ctl)
+	if (a->link->diagnostics.ctl)
 		return 0;
 	return err_set(e, -ENOTCONN, "no forwarder: %s",
-		       a->is_fwd_up ? "its diagnostic maps are not available" : a->fwd_text);
+		       a->link->is_fwd_up ? "its diagnostic maps are not available"
+					  : a->link->fwd_text);
 }
 
 /* ---- histogram */
@@ -100,11 +74,11 @@ int agent_hist_set(struct agent *a, uint32_t every, struct err *e)
 
 	if (rc)
 		return rc;
-	if (every && !a->diagnostics->ctl->hist_every)
-		rc = hist_clear(&a->fds);
+	if (every && !a->link->diagnostics.ctl->hist_every)
+		rc = hist_clear(&a->maps->fds);
 	if (rc)
 		return err_set(e, rc, "dp_hist: %s", strerror(-rc));
-	__atomic_store_n(&a->diagnostics->ctl->hist_every, every, __ATOMIC_RELEASE);
+	__atomic_store_n(&a->link->diagnostics.ctl->hist_every, every, __ATOMIC_RELEASE);
 	return 0;
 }
 
@@ -114,11 +88,11 @@ int agent_hist_get(struct agent *a, uint32_t *ret_every, struct hist ret_hist[DP
 	int rc = need_maps(a, e);
 
 	if (!rc)
-		rc = hist_read(&a->fds, ret_hist);
-	if (rc && a->diagnostics->ctl)
+		rc = hist_read(&a->maps->fds, ret_hist);
+	if (rc && a->link->diagnostics.ctl)
 		return err_set(e, rc, "dp_hist: %s", strerror(-rc));
 	if (!rc)
-		*ret_every = a->diagnostics->ctl->hist_every;
+		*ret_every = a->link->diagnostics.ctl->hist_every;
 	return rc;
 }
 
@@ -136,7 +110,7 @@ static void on_capture_over(void *arg)
 int agent_capture_start(struct agent *a, const void *owner, const struct capture_config *cfg,
 			struct err *e)
 {
-	struct agent_diagnostics *d = a->diagnostics;
+	struct agent_diagnostics *d = &a->link->diagnostics;
 	int rc = need_maps(a, e);
 
 	if (rc)
@@ -146,7 +120,7 @@ int agent_capture_start(struct agent *a, const void *owner, const struct capture
 			e, -EBUSY,
 			"another capture has been running for %llu s; try again when it has ended",
 			(unsigned long long)(agent_now_ms(a) - d->capture_ms) / 1000);
-	rc = capture_open(a->uv, &a->fds, d->ctl, cfg, on_capture_over, a, &d->capture, e);
+	rc = capture_open(a->uv, &a->maps->fds, d->ctl, cfg, on_capture_over, a, &d->capture, e);
 	if (rc)
 		return rc;
 	a->open_handles++;
@@ -160,15 +134,15 @@ int agent_capture_read(struct agent *a, const void *owner, capture_cb cb, void *
 {
 	int rc;
 
-	if (!a->diagnostics->capture || a->diagnostics->capture_owner != owner)
+	if (!a->link->diagnostics.capture || a->link->diagnostics.capture_owner != owner)
 		return err_set(e, -ENOENT, "this client has no running capture");
-	rc = capture_read(a->diagnostics->capture, cb, arg);
+	rc = capture_read(a->link->diagnostics.capture, cb, arg);
 	return rc ? err_set(e, rc, "capture: %s", strerror(-rc)) : 0;
 }
 
 void agent_capture_stop(struct agent *a, const void *owner)
 {
-	if (!a->diagnostics->capture || a->diagnostics->capture_owner != owner)
+	if (!a->link->diagnostics.capture || a->link->diagnostics.capture_owner != owner)
 		return;
 	agent_log("info", "capture", "state=off");
 	end_capture(a);
@@ -176,7 +150,7 @@ void agent_capture_stop(struct agent *a, const void *owner)
 
 /* ---- traces */
 
-static void answer_trace(struct trace *t, int status, const char *text,
+static void answer_trace(struct pending_trace *t, int status, const char *text,
 			 const struct dp_trace *found)
 {
 	agent_trace_cb cb = t->cb;
@@ -188,21 +162,21 @@ static void answer_trace(struct trace *t, int status, const char *text,
 void agent_trace(struct agent *a, const uint8_t *frame, size_t bytes, agent_trace_cb cb, void *arg)
 {
 	struct fwd_msg msg = {.kind = FWD_TRACE, .data_bytes = (uint16_t)bytes};
-	struct trace *t = NULL;
+	struct pending_trace *t = NULL;
 	int rc;
 
 	for (size_t i = 0; i < AGENT_TRACES_MAX && !t; i++)
-		if (!a->diagnostics->trace[i].cb)
-			t = &a->diagnostics->trace[i];
-	if (!a->fwd || !a->is_fwd_up || bytes > sizeof(msg.data) || !t) {
+		if (!a->link->diagnostics.trace[i].cb)
+			t = &a->link->diagnostics.trace[i];
+	if (!a->link->fwd || !a->link->is_fwd_up || bytes > sizeof(msg.data) || !t) {
 		rc = !t ? -EBUSY : bytes > sizeof(msg.data) ? -EMSGSIZE : -ENOTCONN;
-		cb(rc, rc == -ENOTCONN ? a->fwd_text : strerror(-rc), NULL, arg);
+		cb(rc, rc == -ENOTCONN ? a->link->fwd_text : strerror(-rc), NULL, arg);
 		return;
 	}
-	*t = (struct trace){.cb = cb, .arg = arg, .until_ms = agent_now_ms(a) + TRACE_MS};
-	t->seq = msg.seq = ++a->diagnostics->last_trace;
+	*t = (struct pending_trace){.cb = cb, .arg = arg, .until_ms = agent_now_ms(a) + TRACE_MS};
+	t->seq = msg.seq = ++a->link->diagnostics.last_trace;
 	memcpy(msg.data, frame, bytes);
-	rc = fwd_send(a->fwd, &msg);
+	rc = fwd_send(a->link->fwd, &msg);
 	if (rc)
 		answer_trace(t, rc, strerror(-rc), NULL);
 }
@@ -212,7 +186,7 @@ void agent_trace_reply(struct agent *a, const struct fwd_msg *request, const str
 	struct dp_trace found;
 
 	for (size_t i = 0; i < AGENT_TRACES_MAX; i++) {
-		struct trace *t = &a->diagnostics->trace[i];
+		struct pending_trace *t = &a->link->diagnostics.trace[i];
 
 		if (!t->cb || t->seq != request->seq)
 			continue;
@@ -235,8 +209,9 @@ void agent_trace_reply(struct agent *a, const struct fwd_msg *request, const str
 void agent_traces_fail(struct agent *a, uint64_t now_ms, const char *text)
 {
 	for (size_t i = 0; i < AGENT_TRACES_MAX; i++)
-		if (a->diagnostics->trace[i].cb && a->diagnostics->trace[i].until_ms <= now_ms)
-			answer_trace(&a->diagnostics->trace[i], -ETIMEDOUT, text, NULL);
+		if (a->link->diagnostics.trace[i].cb &&
+		    a->link->diagnostics.trace[i].until_ms <= now_ms)
+			answer_trace(&a->link->diagnostics.trace[i], -ETIMEDOUT, text, NULL);
 }
 
 void agent_diagnostics_close(struct agent *a)

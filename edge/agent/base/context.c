@@ -9,19 +9,30 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "edge/agent/context.h"
+#include "edge/agent/base/context.h"
+#include "edge/base/log.h"
 
 uint64_t agent_now_ms(const struct agent *a)
 {
 	return gossip_loop_now_ms(a->loop);
 }
 
-uint64_t agent_unix_ms(void)
+static uint64_t clock_ms(clockid_t clock)
 {
 	struct timespec ts;
 
-	clock_gettime(CLOCK_REALTIME, &ts);
+	clock_gettime(clock, &ts);
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+uint64_t agent_unix_ms(void)
+{
+	return clock_ms(CLOCK_REALTIME);
+}
+
+uint64_t agent_thread_cpu_ms(void)
+{
+	return clock_ms(CLOCK_THREAD_CPUTIME_ID);
 }
 
 int agent_node_cmp(const void *x, const void *y)
@@ -31,23 +42,16 @@ int agent_node_cmp(const void *x, const void *y)
 	return node_id_cmp(&a->id, &b->id);
 }
 
-struct route_node *agent_world_node(const struct world *w, const struct node_id *id)
-{
-	struct route_node probe = {.id = *id};
-
-	return w ? bsearch(&probe, w->node, w->view.node_count, sizeof(probe), agent_node_cmp)
-		 : NULL;
-}
-
 const char *agent_node_name(const struct agent *a, const struct node_id *id,
 			    char buf[MODEL_NAME_MAX])
 {
-	const struct route_node *n;
+	const struct route_node *n, probe = {.id = *id};
 	struct gossip_member m;
 
 	if (gossip_core_member_get(a->core, id, &m) && m.name[0])
 		snprintf(buf, MODEL_NAME_MAX, "%s", m.name);
-	else if ((n = agent_world_node(a->world, id)))
+	else if (a->known && (n = bsearch(&probe, a->known->node, a->known->node_count,
+					  sizeof(probe), agent_node_cmp)))
 		snprintf(buf, MODEL_NAME_MAX, "%s", n->node.name);
 	else
 		snprintf(buf, MODEL_NAME_MAX, "%02x%02x%02x%02x", id->b[0], id->b[1], id->b[2],
@@ -66,30 +70,21 @@ void agent_id_text(const struct node_id *id, char text[AGENT_ID_TEXT])
 	text[2 * NODE_ID_BYTES] = 0;
 }
 
-/* ---- computing and sending */
+/* ---- records */
 
-static void on_compute_timer(uv_timer_t *t)
+bool agent_is_removed(const struct agent *a, const struct node_id *id)
 {
-	struct agent *a = t->data;
+	char key[AGENT_ID_TEXT];
+	struct record r;
 
-	a->compute_cb(a);
+	agent_id_text(id, key);
+	return gossip_core_get_record(a->core, NULL, RECORD_KIND_REMOVAL, key, &r);
 }
 
-void agent_kick(struct agent *a, bool is_urgent)
+bool agent_record_key(const struct record *r, char key[MODEL_KEY_MAX])
 {
-	uint64_t now = uv_now(a->uv), rest_ms = a->compute_us / 1000;
-	uint64_t since_ms = agent_now_ms(a) - a->computed_ms;
-	/* Changes of one burst fall together, urgent ones too: never more than half of the time goes into computing. */
-	uint64_t delay = since_ms < rest_ms ? rest_ms - since_ms : 0;
-
-	if (!is_urgent && delay < AGENT_COALESCE_MS)
-		delay = AGENT_COALESCE_MS;
-	a->is_dirty = true;
-	if (a->is_closing || (a->is_compute_armed && a->compute_due_ms <= now + delay))
-		return;
-	a->is_compute_armed = true;
-	a->compute_due_ms = now + delay;
-	uv_timer_start(&a->compute_timer, on_compute_timer, delay, 0);
+	snprintf(key, MODEL_KEY_MAX, "%.*s", (int)r->key_len, (const char *)r->key);
+	return r->key_len < MODEL_KEY_MAX;
 }
 
 void agent_pump(struct agent *a)
@@ -99,15 +94,34 @@ void agent_pump(struct agent *a)
 		gossip_loop_pump(a->loop);
 }
 
+int agent_put(struct agent *a, uint8_t kind, const char *key, const uint8_t *value, int len,
+	      bool is_urgent)
+{
+	return len < 0 ? len
+		       : gossip_core_put(a->core, agent_now_ms(a), kind, key, value, (size_t)len,
+					 is_urgent);
+}
+
+int agent_del(struct agent *a, uint8_t kind, const char *key, bool is_urgent)
+{
+	return gossip_core_del(a->core, agent_now_ms(a), kind, key, is_urgent);
+}
+
 int agent_put_node(struct agent *a, bool is_urgent)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
-	int len = model_node_encode(&a->cfg.self, buf, sizeof(buf));
 
-	if (len < 0)
-		return len;
-	return gossip_core_put(a->core, agent_now_ms(a), MODEL_KIND_NODE, "node", buf, (size_t)len,
-			       is_urgent);
+	return agent_put(a, MODEL_KIND_NODE, "node", buf,
+			 model_node_encode(&a->cfg.self, buf, sizeof(buf)), is_urgent);
+}
+
+void agent_publish_node(struct agent *a)
+{
+	int err = agent_put_node(a, false);
+
+	if (err)
+		agent_log("error", "node_not_published", "error=\"%s\"", strerror(-err));
+	agent_pump(a);
 }
 
 /* ---- events */
@@ -159,14 +173,28 @@ int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, si
 	return err;
 }
 
-void agent_handle_closed(struct agent *a)
+void agent_handle_closed(void *agent)
 {
-	void (*cb)(void *arg) = a->close_cb;
-	void *arg = a->close_arg;
+	struct agent *a = agent;
 
-	if (--a->open_handles)
-		return;
-	a->free_cb(a);
-	if (cb)
-		cb(arg);
+	if (!--a->open_handles)
+		a->closed_cb(a);
+}
+
+void agent_timer_open(struct agent *a, uv_timer_t *t)
+{
+	uv_timer_init(a->uv, t);
+	t->data = a;
+	a->open_handles++;
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+	agent_handle_closed(h->data);
+}
+
+void agent_timer_close(uv_timer_t *t)
+{
+	if (t->data)
+		uv_close((uv_handle_t *)t, on_timer_closed);
 }

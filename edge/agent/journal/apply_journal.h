@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/view/apply_journal.h - which record was being applied when the process died, and the records that are not applied any more.
+/* edge/agent/journal/apply_journal.h - which record was being applied when the process died, and the records that are not applied any more.
  *
  * One file of fixed size in the state directory, mapped shared: plain stores into it outlive the process, whatever ended it.
  * Before a record is looked at it stands there as the current one; records that changed something stay in a list until
@@ -9,7 +9,7 @@
  *   batch      those of the list that have a strike, else all of them; if it is empty, nobody in particular: the start's own
  *              records aren't listed, nor the older ones of too many
  * Two strikes put a lone suspect into quarantine. Several suspects, one among many, or nobody in particular, are tried first, in child
- * processes that may die of them (edge/agent/quarantine_trial.c): only who crashes one is quarantined. If none does, the suspects get
+ * processes that may die of them (edge/agent/quarantine/quarantine_trial.c): only who crashes one is quarantined. If none does, the suspects get
  * another chance, and after that they are all quarantined. A computation that ends well takes their strikes from all that were
  * applied before it.
  *
@@ -21,8 +21,8 @@
  * Limits     POISON_HELD_MAX in quarantine: unreadable ones go first, then the oldest
  * Threads    one; a crash of another thread is not ours
  */
-#ifndef EDGE_AGENT_VIEW_APPLY_JOURNAL_H
-#define EDGE_AGENT_VIEW_APPLY_JOURNAL_H
+#ifndef EDGE_AGENT_JOURNAL_APPLY_JOURNAL_H
+#define EDGE_AGENT_JOURNAL_APPLY_JOURNAL_H
 
 #include "edge/model/model.h"
 #include "gossip/base/err.h"
@@ -102,16 +102,5 @@ void poison_convict(struct poison *p, size_t suspect);
 /* The trial is over. has_found: somebody was convicted, so the others are free; else they keep a strike, or, if they were
  * tried before, go into quarantine. */
 void poison_trial_end(struct poison *p, bool has_found);
-
-/* ---- edge/agent/view/apply_journal_hook.c: does nothing. A test program has another one of that name, which crashes. */
-enum poison_step {
-	POISON_DECODE,
-	POISON_VIEW,
-	POISON_ROUTE,
-	POISON_PLAN,
-	POISON_MAP,
-	POISON_STEPS
-};
-void poison_hook(enum poison_step step, const struct model_service *service, size_t count);
 
 #endif

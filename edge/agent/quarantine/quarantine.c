@@ -3,48 +3,14 @@
 #include <errno.h>
 #include <string.h>
 
-#include "edge/agent/view/view.h"
+#include "edge/agent/quarantine/quarantine.h"
 #include "edge/base/log.h"
-#include "gossip/base/hash.h"
 
 static const char *kind_text(uint8_t kind)
 {
-	switch (kind) {
-	case MODEL_KIND_NODE:
-		return "node";
-	case MODEL_KIND_BACKEND:
-		return "backend";
-	case MODEL_KIND_HEALTH:
-		return "health";
-	case MODEL_KIND_SERVICE:
-		return "service";
-	case MODEL_KIND_OVERRIDE:
-		return "override";
-	case MODEL_KIND_SEED:
-		return "seed";
-	case MODEL_KIND_FILTER:
-		return "filter";
-	case AGENT_KIND_SUMMARY:
-		return "summary";
-	}
-	return "unknown";
-}
+	const char *name = kind == AGENT_KIND_SUMMARY ? "summary" : agent_fact_kind_name(kind);
 
-/* As it came, but what could upset a terminal is replaced; then a hash tells it from others that look alike. */
-static void key_text(const uint8_t *key, size_t len, char buf[AGENT_KEY_TEXT])
-{
-	bool is_plain = true;
-
-	len = len < RECORD_KEY_MAX ? len : RECORD_KEY_MAX;
-	for (size_t i = 0; i < len; i++) {
-		bool is_printable = key[i] >= 0x20 && key[i] < 0x7f;
-
-		is_plain &= is_printable;
-		buf[i] = is_printable ? (char)key[i] : '?';
-	}
-	buf[len] = 0;
-	if (!is_plain)
-		snprintf(buf + len, AGENT_KEY_TEXT - len, "#%08x", hash32(key, len));
+	return name ? name : "unknown";
 }
 
 const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX])
@@ -52,7 +18,7 @@ const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TE
 	const struct poison_entry *e = poison_at(a->poison, i);
 	char name[MODEL_NAME_MAX], key[AGENT_KEY_TEXT];
 
-	key_text(e->key, e->key_len, key);
+	agent_key_text(e->key, e->key_len, key);
 	if (e->kind == AGENT_KIND_SUMMARY)
 		snprintf(buf, AGENT_TEXT_MAX,
 			 "the summary of region %s %s; the previous summary, if any, stays in "
@@ -69,31 +35,6 @@ const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TE
 				       : "so it is ignored",
 			 key);
 	return buf;
-}
-
-void agent_quarantine_log(const struct agent *a, const struct record *r, const char *why)
-{
-	char name[MODEL_NAME_MAX], key[AGENT_KEY_TEXT];
-
-	key_text(r->key, r->key_len, key);
-	agent_log("warn", "record_quarantined", "node=%s kind=%u key=\"%s\" seq=%llu why=\"%s\"",
-		  agent_node_name(a, &r->writer, name), r->kind, key, (unsigned long long)r->seq,
-		  why);
-}
-
-void agent_quarantine(struct agent *a, const struct record *r, const uint8_t *former,
-		      size_t former_len)
-{
-	const struct poison_entry *e = poison_find(a->poison, r);
-	uint8_t kept[RECORD_VALUE_MAX];
-
-	agent_quarantine_log(a, r, "it can't be read");
-	if (!former && e && e->has_former) {
-		former_len = e->former_len;
-		memcpy(kept, e->former, former_len);
-		former = kept;
-	}
-	poison_hold(a->poison, r, POISON_UNREADABLE, former, former_len);
 }
 
 bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,
@@ -129,7 +70,7 @@ bool agent_quarantine_at(const struct agent *a, size_t i, struct agent_quarantin
 		return false;
 	e = poison_at(a->poison, i);
 	q.kind = kind_text(e->kind);
-	key_text(e->key, e->key_len, q.key);
+	agent_key_text(e->key, e->key_len, q.key);
 	snprintf(q.writer, sizeof(q.writer), "%s", agent_node_name(a, &e->writer, name));
 	/* Own kinds are one per writer. */
 	if (record_scope_of(e->kind) == RECORD_SHARED || e->kind == AGENT_KIND_SUMMARY)
@@ -144,4 +85,49 @@ bool agent_quarantine_at(const struct agent *a, size_t i, struct agent_quarantin
 	q.signal = e->signal;
 	*ret_q = q;
 	return true;
+}
+
+int agent_quarantine_release(struct agent *a, const char *spec, struct err *e)
+{
+	struct agent_quarantined q;
+	struct poison_entry held;
+	struct record r;
+
+	for (size_t i = 0; agent_quarantine_at(a, i, &q); i++) {
+		if (strcmp(q.spec, spec) != 0)
+			continue;
+		held = *poison_at(a->poison, i);
+		r = agent_poison_record(&held);
+		poison_drop(a->poison, &r);
+		agent_log("info", "record_released", "record=\"%s\"", q.spec);
+		if (held.kind == AGENT_KIND_SUMMARY)
+			agent_regions_again(a);
+		agent_own_return(a, &r);
+		agent_pump(a);
+		if (agent_poison_core_record(a, &held, &r) &&
+		    agent_record_apply(a, &r, NULL) != AGENT_SAME)
+			agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
+		return 0;
+	}
+	return err_set(e, -ENOENT, "%.130s is not in quarantine; see edgectl quarantine list",
+		       spec);
+}
+
+int agent_poison_open(struct agent *a)
+{
+	struct err e = {0};
+	int err = poison_open(a->cfg.state_dir, &a->poison, &e);
+
+	if (!a->poison)
+		return -ENOMEM;
+	if (err)
+		agent_log("error", "poison_not_durable", "why=\"%s\"", e.text);
+	if (a->cfg.state_dir)
+		poison_catch(a->poison);
+	for (size_t i = 0; i < poison_count(a->poison); i++) {
+		const struct record r = agent_poison_record(poison_at(a->poison, i));
+
+		agent_quarantine_log(a, &r, "since before this start");
+	}
+	return 0;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "edge/agent/event_log.h"
+#include "edge/agent/base/event_log.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,15 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/maps/peers.h"
+#include "edge/agent/link/peers.h"
 
 #define RETRY_MS 5000  /* between requests that edgefwd refuses */
 #define SWITCH_MS 2980 /* just before the other nodes move to this node's new key */
 
 int agent_peers_open(struct agent *a)
 {
-	a->peers = calloc(1, sizeof(*a->peers));
-	if (!a->peers)
+	a->link->peers = calloc(1, sizeof(*a->link->peers));
+	if (!a->link->peers)
 		return -ENOMEM;
 	if (a->cfg.manage_wireguard)
 		agent_peers_load(a);
@@ -24,8 +24,8 @@ static void retry_in(struct agent *a, uint64_t wait_ms)
 {
 	uint64_t at_ms = agent_now_ms(a) + wait_ms;
 
-	if (!a->peers->retry_ms || a->peers->retry_ms > at_ms)
-		a->peers->retry_ms = at_ms;
+	if (!a->link->peers->retry_ms || a->link->peers->retry_ms > at_ms)
+		a->link->peers->retry_ms = at_ms;
 }
 
 /* ---- requests */
@@ -72,7 +72,7 @@ static bool ask_delete(struct agent *a, const struct peer_setting *was)
 
 	memcpy(s.key, was->key, sizeof(s.key));
 	for (size_t i = 0; i < 2; i++)
-		if (!ip_is_zero(&was->addr[i]) && !is_granted(a->peers, &was->addr[i]))
+		if (!ip_is_zero(&was->addr[i]) && !is_granted(a->link->peers, &was->addr[i]))
 			s.addr[count++] = was->addr[i];
 	return ask(a, FWD_WG_DEL, &s, false);
 }
@@ -106,7 +106,7 @@ static void update(struct agent *a, struct peer_sent *p, const struct peer_setti
 		return;
 	p->setting = *now;
 	p->is_due = true;
-	a->peers->is_stored = false;
+	a->link->peers->is_stored = false;
 }
 
 /* A peer that is not listed may exist all the same, with the second address that an older version accepted. */
@@ -122,7 +122,7 @@ static struct peer_sent *find_sent(struct agent_peers *f, const struct peer_clai
 /* An old key is deleted after the new key has got its addresses, so that no packet is lost in between. */
 static void send_changes(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	const struct peer_claim *end = f->claim + f->claim_count;
 	bool has_room = true;
 	struct peer_sent *p;
@@ -155,7 +155,7 @@ static void on_move(uv_timer_t *t)
 /* Arms the timer for the next new key that is to count. */
 static void arm(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	uint64_t first = 0, now = agent_now_ms(a);
 
 	for (const struct peer_holder *h = f->holders; h; h = h->hh.next)
@@ -163,12 +163,8 @@ static void arm(struct agent *a)
 			first = h->move_ms;
 	if (!first)
 		return;
-	if (!f->has_timer) {
-		uv_timer_init(a->uv, &f->move_timer);
-		f->move_timer.data = a;
-		f->has_timer = true;
-		a->open_handles++;
-	}
+	if (!f->move_timer.data)
+		agent_timer_open(a, &f->move_timer);
 	uv_timer_start(&f->move_timer, on_move, first - now, 0);
 }
 
@@ -181,14 +177,14 @@ void agent_peers_write(struct agent *a)
 		return;
 	}
 	agent_peer_conflicts_log(a);
-	if (a->is_fwd_up)
+	if (a->link->is_fwd_up)
 		send_changes(a);
 	arm(a);
 }
 
 void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t count)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 
 	f->guest_count = count < AGENT_GUESTS_MAX ? count : AGENT_GUESTS_MAX;
 	memcpy(f->guest, guest, f->guest_count * sizeof(*guest));
@@ -199,14 +195,14 @@ void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t c
 /* Only the refused request is repeated: a peer that an operator has set by hand may be in its way for a long time. */
 void agent_peers_answered(struct agent *a, const struct fwd_msg *request, bool is_refused)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	struct peer_sent *p;
 
 	HASH_FIND(hh, f->sent, request->wg_pub, PEER_KEY_BYTES, p);
 	if (!p)
 		return;
 	if (p->is_refused && !is_refused)
-		a->vip_text[0] = 0;
+		a->link->vip_text[0] = 0;
 	p->is_refused = is_refused;
 	if (is_refused) {
 		p->is_due = true;
@@ -220,10 +216,10 @@ void agent_peers_answered(struct agent *a, const struct fwd_msg *request, bool i
 
 void agent_peers_tick(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 
-	if (a->has_underlay_changed || (f->retry_ms && f->retry_ms <= agent_now_ms(a))) {
-		a->has_underlay_changed = false;
+	if (agent_is_invalid(a, AGENT_PEERS) || (f->retry_ms && f->retry_ms <= agent_now_ms(a))) {
+		agent_validate(a, AGENT_PEERS);
 		f->retry_ms = 0;
 		agent_peers_write(a);
 	}
@@ -236,20 +232,16 @@ void agent_peers_again(struct agent *a)
 	for (size_t i = 0; i < a->cfg.first_peer_count; i++) {
 		const struct peer_setting s = agent_guest_setting(&a->cfg.first_peer[i]);
 
-		(void)agent_peer_sent(a->peers, &s); /* without memory, at the next connection */
+		(void)agent_peer_sent(a->link->peers,
+				      &s); /* without memory, at the next connection */
 	}
-	for (struct peer_sent *p = a->peers->sent; p; p = p->hh.next)
+	for (struct peer_sent *p = a->link->peers->sent; p; p = p->hh.next)
 		p->is_due = true;
-}
-
-static void on_timer_closed(uv_handle_t *h)
-{
-	agent_handle_closed(h->data);
 }
 
 void agent_peers_close(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 
 	agent_peers_store(a);
 	agent_peers_forget(f);
@@ -258,16 +250,14 @@ void agent_peers_close(struct agent *a)
 	free(f->removed_addr);
 	f->claim = NULL;
 	f->claim_count = 0;
-	if (f->has_timer)
-		uv_close((uv_handle_t *)&f->move_timer, on_timer_closed);
-	f->has_timer = false;
+	agent_timer_close(&f->move_timer);
 }
 
 /* ---- this node's own key */
 
 int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_switch_ms)
 {
-	uint64_t now = agent_now_ms(a), *told_ms = &a->peers->own_told_ms;
+	uint64_t now = agent_now_ms(a), *told_ms = &a->link->peers->own_told_ms;
 	int err = 0;
 
 	if (memcmp(a->cfg.self.wg_pub, wg_pub, sizeof(a->cfg.self.wg_pub)) != 0) {

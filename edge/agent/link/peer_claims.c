@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/maps/peers.h"
+#include "edge/agent/link/peers.h"
 
 #define MOVE_MS 3000 /* by then all regions know the new key */
 /* After edge.db was lost, the peers in the file are the only way to the other nodes. They stay this long after the first contact. */
@@ -36,7 +36,7 @@ static int add_removal(struct agent_peers *f, const struct model_removal *remova
 
 static int read_removals(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	size_t cursor = 0;
 	struct record r;
 	int err = 0;
@@ -56,19 +56,14 @@ static int read_removals(struct agent *a)
 
 void agent_peers_removals_changed(struct agent *a)
 {
-	a->peers->has_removals = false;
-	a->peers->retry_ms = agent_now_ms(a) + 1;
+	a->link->peers->has_removals = false;
+	a->link->peers->retry_ms = agent_now_ms(a) + 1;
 }
 
 static bool is_removed(const struct agent *a, const struct node_id *id)
 {
-	char key[AGENT_ID_TEXT];
-	struct record r;
-
-	if (a->peers->has_removals && !a->peers->removed_count)
-		return false;
-	agent_id_text(id, key);
-	return gossip_core_get_record(a->core, NULL, RECORD_KIND_REMOVAL, key, &r);
+	return (!a->link->peers->has_removals || a->link->peers->removed_count) &&
+	       agent_is_removed(a, id);
 }
 
 static bool is_down(const struct route_node *n)
@@ -87,7 +82,7 @@ struct model_removal agent_peers_removal(const struct agent *a, const struct nod
 	if (!gone)
 		return removal;
 	/* Its record may be the mistake for which it is removed. */
-	HASH_FIND(hh, a->peers->holders, id, sizeof(*id), h);
+	HASH_FIND(hh, a->link->peers->holders, id, sizeof(*id), h);
 	is_holder = h && peer_is_complete(&h->held);
 	memcpy(removal.wg_pub, is_holder ? h->held.key : gone->node.wg_pub, PEER_KEY_BYTES);
 	removal.mesh_addr = is_holder ? h->held.addr[0] : gone->node.mesh_addr;
@@ -118,7 +113,7 @@ static bool awaits_record(const struct agent *a, const struct ip_addr *addr)
 /* A removed node that joins again by a token keeps the token's tunnel while it is live, so that `node restore` can reach it. */
 static bool is_guest_removed(const struct agent *a, const struct ip_addr *addr, bool is_configured)
 {
-	const struct agent_peers *f = a->peers;
+	const struct agent_peers *f = a->link->peers;
 	const struct route_view *v = &a->world->view;
 
 	for (size_t i = 0; i < f->removed_count; i++)
@@ -188,7 +183,7 @@ static bool claim_node(struct agent *a, const struct route_node *n, struct peer_
 	bool has_record = n->is_summary || agent_fact_find(a, &n->id, MODEL_KIND_NODE, "node");
 	struct peer_holder *h;
 
-	HASH_FIND(hh, a->peers->holders, &n->id, sizeof(n->id), h);
+	HASH_FIND(hh, a->link->peers->holders, &n->id, sizeof(n->id), h);
 	if (h)
 		h->is_loaded = false;
 	if (is_removed(a, &n->id))
@@ -229,7 +224,7 @@ static bool claim_guest(struct agent *a, const struct agent_guest *g, bool is_co
 	*c = (struct peer_claim){
 		.kind = PEER_GUEST, .name = "a guest", .wanted = agent_guest_setting(g)};
 	memcpy(c->id.b, g->wg_pub, sizeof(c->id.b));
-	h = agent_peer_holder(a->peers, &c->id);
+	h = agent_peer_holder(a->link->peers, &c->id);
 	if (!h || h->is_seen)
 		return false;
 	h->is_guest = h->is_seen = true;
@@ -240,7 +235,7 @@ static bool claim_guest(struct agent *a, const struct agent_guest *g, bool is_co
 /* For a holder that neither the view nor the guests have claimed for. */
 static bool claim_unseen(struct agent *a, struct peer_holder *h, struct peer_claim *c)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	uint64_t now = agent_now_ms(a);
 
 	if (is_removed(a, &h->id)) {
@@ -264,7 +259,7 @@ static bool claim_unseen(struct agent *a, struct peer_holder *h, struct peer_cla
 
 static size_t gather(struct agent *a, struct peer_claim *claim)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	const struct route_view *v = &a->world->view;
 	size_t n = 1;
 
@@ -314,7 +309,7 @@ static void note_holders(struct agent_peers *f)
 
 int agent_peers_decide(struct agent *a)
 {
-	struct agent_peers *f = a->peers;
+	struct agent_peers *f = a->link->peers;
 	size_t room = 1 + a->world->view.node_count + HASH_COUNT(f->holders) + f->guest_count +
 		      a->cfg.first_peer_count;
 	struct peer_claim *claim = calloc(room, sizeof(*claim));
@@ -324,7 +319,7 @@ int agent_peers_decide(struct agent *a)
 	if (!err && !f->has_removals)
 		err = read_removals(a);
 	if (!err) {
-		const struct peer_rules rules = {&a->underlay, (const void *)f->removed_key,
+		const struct peer_rules rules = {&a->view->underlay, (const void *)f->removed_key,
 						 f->removed_count};
 
 		count = gather(a, claim);

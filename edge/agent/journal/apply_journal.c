@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "edge/agent/view/apply_journal.h"
+#include "edge/agent/journal/apply_journal.h"
 #include "gossip/base/hash.h"
 
 #include <errno.h>

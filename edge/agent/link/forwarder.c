@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/maps/maps.h"
+#include "edge/agent/link/link.h"
 #include "edge/base/log.h"
 
 #define RETRY_MS 5000 /* between askings for what edgefwd refused */
@@ -19,34 +19,6 @@ struct agent_vip {
 	bool is_lingering;   /* a service on it has no usable backend, but may still have flows */
 };
 
-/* What is known of the flows of a service that has no usable backend. */
-enum linger_state {
-	LINGER_UNCOUNTED, /* its VIPs stay announced if they are */
-	LINGER_FLOWS,
-	LINGER_OVER,
-};
-
-struct service_linger {
-	uint8_t state;	  /* enum linger_state */
-	uint8_t unknowns; /* counts without a result, while it is LINGER_UNCOUNTED */
-};
-
-struct agent_forwarder {
-	struct service_linger linger[DP_SVC_MAX]; /* by service index */
-	bool has_counted; /* a count has ended since the maps were first written */
-	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
-	bool is_vip_synced; /* it was sent completely */
-	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
-	uint64_t retry_ms;  /* 0 = nothing to send again */
-	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
-};
-
-int agent_fwd_open(struct agent *a)
-{
-	a->forwarder = calloc(1, sizeof(*a->forwarder));
-	return a->forwarder ? 0 : -ENOMEM;
-}
-
 static int cmp_addr(const void *x, const void *y)
 {
 	return memcmp(x, y, sizeof(struct ip_addr));
@@ -55,7 +27,7 @@ static int cmp_addr(const void *x, const void *y)
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 {
 	msg->version = FWD_PROTO_VERSION;
-	return fwd_send(a->fwd, msg);
+	return fwd_send(a->link->fwd, msg);
 }
 
 /* ---- VIPs: announced while this edge has a usable route for a service on them, or flows linger */
@@ -92,7 +64,8 @@ static uint32_t svc_idx_of(const struct agent *a, const struct route_entry *en)
 {
 	const char *name = a->world->view.service[en->service_idx].name;
 
-	return a->plan ? plan_svc_idx(a->plan, name, en->family, en->part) % DP_SVC_MAX : 0;
+	return a->maps->plan ? plan_svc_idx(a->maps->plan, name, en->family, en->part) % DP_SVC_MAX
+			     : 0;
 }
 
 uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en)
@@ -103,16 +76,16 @@ uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en)
 		if (!agent_linger_may_hold(&a->world->view, &en->choice[i]))
 			continue;
 		idx = svc_idx_of(a, en);
-		return a->forwarder->linger[idx].state == LINGER_OVER ? 0 : idx;
+		return a->link->forwarder.linger[idx].state == LINGER_OVER ? 0 : idx;
 	}
 	return 0;
 }
 
 void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known)
 {
-	struct service_linger *l = &a->forwarder->linger[svc_idx];
+	struct service_linger *l = &a->link->forwarder.linger[svc_idx];
 
-	a->forwarder->has_counted |= a->is_ready;
+	a->link->forwarder.has_counted |= a->is_ready;
 	if (has_flows)
 		l->state = LINGER_FLOWS;
 	else if (is_known || (l->state == LINGER_UNCOUNTED && ++l->unknowns == UNKNOWN_COUNTS_MAX))
@@ -124,7 +97,7 @@ static bool awaits_first_count(const struct agent *a)
 {
 	const struct route_plan *r = a->world->routes;
 
-	if (a->forwarder->has_counted || !a->cfg.self.is_edge)
+	if (a->link->forwarder.has_counted || !a->cfg.self.is_edge)
 		return false;
 	for (size_t i = 0; i < r->entry_count; i++)
 		if (agent_linger_svc(a, &r->entry[i]))
@@ -139,8 +112,9 @@ static bool is_lingering(const struct agent *a, const struct route_entry *en,
 
 	if (!idx)
 		return false;
-	return a->forwarder->linger[idx].state == LINGER_FLOWS ||
-	       (a->vip_count && bsearch(vip, a->vip, a->vip_count, sizeof(*a->vip), cmp_addr));
+	return a->link->forwarder.linger[idx].state == LINGER_FLOWS ||
+	       (a->link->vip_count &&
+		bsearch(vip, a->link->vip, a->link->vip_count, sizeof(*a->link->vip), cmp_addr));
 }
 
 /* Services that share a VIP become one entry; what none of them serves goes. Returns how many are left. */
@@ -177,10 +151,11 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 		const struct route_entry *en = &r->entry[i];
 		const struct model_service *s = &a->world->view.service[en->service_idx];
 		bool is_served = en->row_count && is_reached(a, en);
-		bool is_cut = !is_served && (en->row_count || tunnels_are_all_cut(a->tunnels));
+		bool is_cut =
+			!is_served && (en->row_count || tunnels_are_all_cut(a->view->tunnels));
 
 		if (en->row_count)
-			a->forwarder->linger[svc_idx_of(a, en)] =
+			a->link->forwarder.linger[svc_idx_of(a, en)] =
 				(struct service_linger){LINGER_UNCOUNTED, 0};
 		for (size_t k = 0; k < s->vip_count; k++) {
 			bool lingers = is_lingering(a, en, &s->vip[k]);
@@ -188,11 +163,13 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
 			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&
 			    route_vip_of(&a->world->view, &s->vip[k]).use == ROUTE_VIP_FREE &&
-			    (lingers || !a->plan || plan_vip_is_served(a->plan, &s->vip[k])))
-				vip[n++] = (struct agent_vip){.addr = s->vip[k],
-							      .is_served = is_served,
-							      .is_stale = a->is_stale || is_cut,
-							      .is_lingering = lingers};
+			    (lingers || !a->maps->plan ||
+			     plan_vip_is_served(a->maps->plan, &s->vip[k])))
+				vip[n++] =
+					(struct agent_vip){.addr = s->vip[k],
+							   .is_served = is_served,
+							   .is_stale = a->view->is_stale || is_cut,
+							   .is_lingering = lingers};
 		}
 	}
 	*ret_count = merge_vips(vip, n);
@@ -206,7 +183,7 @@ static int send_vip(struct agent *a, enum fwd_vip_verb verb, const struct ip_add
 
 	if (vip) {
 		memcpy(msg.addr, vip->b, sizeof(msg.addr));
-		if (!a->forwarder->is_vip_begun) /* a whole list is one line */
+		if (!a->link->forwarder.is_vip_begun) /* a whole list is one line */
 			agent_log("info", "vip", "address=%s verb=%s", ip_text(vip, text),
 				  verb == FWD_VIP_DEL	? "withdraw"
 				  : verb == FWD_VIP_ADD ? "announce"
@@ -216,21 +193,23 @@ static int send_vip(struct agent *a, enum fwd_vip_verb verb, const struct ip_add
 }
 
 /* What is announced and what should be are both sorted: one pass tells what is new and what is gone. Stops when
- * edgefwd's queue is full; a->vip is what was said so far. */
+ * edgefwd's queue is full; a->link->vip is what was said so far. */
 static int send_changes(struct agent *a, const struct agent_vip *vip, size_t count)
 {
-	struct agent_vip *said = calloc(a->vip_count + count + 1, sizeof(*said));
+	struct agent_vip *said = calloc(a->link->vip_count + count + 1, sizeof(*said));
 	size_t i = 0, k = 0, n = 0;
 	int err = 0;
 
 	if (!said)
 		return -ENOMEM;
-	while (i < a->vip_count || k < count) {
-		int c = i == a->vip_count ? 1 : k == count ? -1 : cmp_addr(&a->vip[i], &vip[k]);
+	while (i < a->link->vip_count || k < count) {
+		int c = i == a->link->vip_count ? 1
+			: k == count		? -1
+						: cmp_addr(&a->link->vip[i], &vip[k]);
 
 		if (c < 0)
-			err = send_vip(a, FWD_VIP_DEL, &a->vip[i].addr);
-		else if (c > 0 || a->vip[i].is_stale != vip[k].is_stale)
+			err = send_vip(a, FWD_VIP_DEL, &a->link->vip[i].addr);
+		else if (c > 0 || a->link->vip[i].is_stale != vip[k].is_stale)
 			err = send_vip(a, vip[k].is_stale ? FWD_VIP_STALE : FWD_VIP_ADD,
 				       &vip[k].addr);
 		if (err)
@@ -240,18 +219,18 @@ static int send_changes(struct agent *a, const struct agent_vip *vip, size_t cou
 		if (c <= 0)
 			i++;
 	}
-	while (i < a->vip_count)
-		said[n++] = a->vip[i++];
-	free(a->vip);
-	a->vip = said;
-	a->vip_count = n;
+	while (i < a->link->vip_count)
+		said[n++] = a->link->vip[i++];
+	free(a->link->vip);
+	a->link->vip = said;
+	a->link->vip_count = n;
 	return err;
 }
 
 /* The first list on a connection stands between BEGIN and END: what it doesn't name is withdrawn. */
 static int send_vips(struct agent *a, const struct agent_vip *vip, size_t count)
 {
-	struct agent_forwarder *f = a->forwarder;
+	struct agent_forwarder *f = &a->link->forwarder;
 	int err = 0;
 
 	if (!f->is_vip_synced && !f->is_vip_begun) {
@@ -259,12 +238,12 @@ static int send_vips(struct agent *a, const struct agent_vip *vip, size_t count)
 		if (err)
 			return err;
 		f->is_vip_begun = true;
-		a->vip_count = 0;
+		a->link->vip_count = 0;
 	}
 	err = send_changes(a, vip, count);
 	if (!err && f->is_vip_begun && !awaits_first_count(a)) {
 		err = send_vip(a, FWD_VIP_SYNC_END, NULL);
-		agent_log("info", "vips", "announced=%zu", a->vip_count);
+		agent_log("info", "vips", "announced=%zu", a->link->vip_count);
 		f->is_vip_begun = err != 0;
 		f->is_vip_synced = err == 0;
 	}
@@ -277,12 +256,12 @@ void agent_fwd_announce(struct agent *a)
 	size_t count;
 
 	/* Until the mesh is heard out what edgefwd announces stays as it is: after an upgrade to another ABI that is all. */
-	if (!a->is_fwd_up || !a->is_ready || a->needs_owner_replay)
+	if (!a->link->is_fwd_up || !a->is_ready || agent_is_invalid(a, AGENT_OWNERS))
 		return;
 	vip = wanted_vips(a, &count);
 	/* Out of memory or room: what is announced stays so, the tick goes on from there. */
-	if ((!vip || send_vips(a, vip, count)) && !a->forwarder->retry_ms)
-		a->forwarder->retry_ms = agent_now_ms(a) + 1;
+	if ((!vip || send_vips(a, vip, count)) && !a->link->forwarder.retry_ms)
+		a->link->forwarder.retry_ms = agent_now_ms(a) + 1;
 	free(vip);
 }
 
@@ -303,15 +282,15 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 	if (request->kind == FWD_TROUBLE) {
 		size_t bytes = reply->status ? 0 : reply->data_bytes;
 
-		snprintf(a->fwd_trouble, sizeof(a->fwd_trouble), "%.*s",
+		snprintf(a->link->fwd_trouble, sizeof(a->link->fwd_trouble), "%.*s",
 			 (int)(bytes < sizeof(reply->data) ? bytes : sizeof(reply->data)),
 			 (const char *)reply->data);
 		return;
 	}
 	if (reply->status == 0) {
 		if (request->kind == FWD_VIP && request->verb == FWD_VIP_SYNC_END &&
-		    !a->forwarder->is_refused)
-			a->vip_text[0] = 0;
+		    !a->link->forwarder.is_refused)
+			a->link->vip_text[0] = 0;
 		if (request->kind == FWD_WGPEER)
 			agent_peers_answered(a, request, false);
 		return;
@@ -320,31 +299,31 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		 request->kind == FWD_VIP ? "the VIP" : "the WireGuard peer",
 		 ip_text((const struct ip_addr *)(const void *)request->addr, ip),
 		 (int)sizeof(reply->text), reply->text);
-	if (strcmp(text, a->vip_text))
+	if (strcmp(text, a->link->vip_text))
 		agent_log("error", "refused", "why=\"%s\"", text);
-	memcpy(a->vip_text, text, sizeof(a->vip_text));
+	memcpy(a->link->vip_text, text, sizeof(a->link->vip_text));
 	if (request->kind == FWD_WGPEER) {
 		agent_peers_answered(a, request, true);
 		return;
 	}
 	/* Asked again later, with everything: the cause may go away. */
-	a->forwarder->is_refused = true;
-	a->forwarder->retry_ms = agent_now_ms(a) + RETRY_MS;
+	a->link->forwarder.is_refused = true;
+	a->link->forwarder.retry_ms = agent_now_ms(a) + RETRY_MS;
 }
 
 void agent_fwd_tick(struct agent *a)
 {
 	struct fwd_msg msg = {.kind = FWD_TROUBLE};
 
-	if (!a->is_fwd_up || agent_now_ms(a) < a->forwarder->asked_ms + ASK_MS)
+	if (!a->link->is_fwd_up || agent_now_ms(a) < a->link->forwarder.asked_ms + ASK_MS)
 		return;
-	a->forwarder->asked_ms = agent_now_ms(a);
+	a->link->forwarder.asked_ms = agent_now_ms(a);
 	(void)agent_fwd_ask(a, &msg); /* a full queue: next time */
 }
 
 void agent_fwd_retry(struct agent *a)
 {
-	struct agent_forwarder *f = a->forwarder;
+	struct agent_forwarder *f = &a->link->forwarder;
 
 	if (!f->retry_ms || f->retry_ms > agent_now_ms(a) || !a->is_ready)
 		return;
@@ -356,7 +335,7 @@ void agent_fwd_retry(struct agent *a)
 
 void agent_fwd_forget(struct agent *a)
 {
-	struct agent_forwarder *f = a->forwarder;
+	struct agent_forwarder *f = &a->link->forwarder;
 
 	f->is_vip_synced = f->is_vip_begun = f->is_refused = false;
 }

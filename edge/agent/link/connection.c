@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The connection to edgefwd, and the maps that come with it. */
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <string.h>
+
+#include "edge/agent/link/link.h"
+#include "edge/base/log.h"
+
+static int map_ids(const struct dp_fds *fds, uint32_t ret_id[DP_FD_COUNT])
+{
+	const int *fd = (const int *)fds;
+
+	for (size_t i = 0; i < DP_FD_COUNT; i++) {
+		struct bpf_map_info info = {0};
+		uint32_t len = sizeof(info);
+
+		if (bpf_obj_get_info_by_fd(fd[i], &info, &len))
+			return -errno;
+		ret_id[i] = info.id;
+	}
+	return 0;
+}
+
+static void drop_maps(struct agent *a)
+{
+	agent_diagnostics_no_maps(a);
+	agent_maps_drop(a);
+}
+
+/* -EPROTONOSUPPORT: maps of another layout. The fds stay the caller's on failure. */
+static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, struct err *e)
+{
+	uint32_t id[DP_FD_COUNT];
+	struct mapw *m;
+	struct dp_host host;
+	int err;
+
+	if (abi != DP_ABI_VERSION)
+		return err_set(e, -EPROTONOSUPPORT,
+			       "edgefwd's maps have layout %u, this edged writes %u: restart %s, "
+			       "which is older",
+			       abi, DP_ABI_VERSION, abi < DP_ABI_VERSION ? "edgefwd" : "edged");
+	err = map_ids(fds, id);
+	if (err)
+		return err_set(e, err, "cannot inspect edgefwd's maps: %s", strerror(-err));
+	if (a->maps->mapw && !memcmp(id, a->link->map_id, sizeof(id))) {
+		agent_maps_close_fds(fds);
+		return 0;
+	}
+	err = mapw_open(fds, &m, e);
+	if (err)
+		return err;
+	err = mapw_get_host(m, &host);
+	if (err || host.abi != DP_ABI_VERSION) {
+		mapw_close(m);
+		return err ? err_set(e, err, "dp_host can't be read: %s", strerror(-err))
+			   : err_set(e, -EPROTONOSUPPORT,
+				     "the maps have layout %u, but this edged writes layout %u",
+				     host.abi, DP_ABI_VERSION);
+	}
+	drop_maps(a);
+	a->link->has_meta = !(host.flags & DP_HOST_NO_META);
+	agent_maps_take(a, m, fds);
+	memcpy(a->link->map_id, id, sizeof(id));
+	agent_diagnostics_maps(a);
+	return 0;
+}
+
+static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
+{
+	struct agent *a = arg;
+	struct err e = {0};
+	int err;
+
+	if (a->is_closing) {
+		agent_maps_close_fds(fds);
+		return;
+	}
+	err = take_maps(a, fds, abi, &e);
+	a->link->is_fwd_up = true;
+	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "connected");
+	agent_log("info", "forwarder", "state=connected abi=%u", abi);
+	agent_fwd_forget(a);
+	agent_peers_again(a);
+	if (err) {
+		agent_maps_close_fds(fds);
+		drop_maps(a);
+		agent_maps_failed(a, e.text);
+	}
+	agent_readiness_record(a);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
+}
+
+static void on_down(const char *why, void *arg)
+{
+	struct agent *a = arg;
+
+	if (a->link->is_fwd_up || strcmp(a->link->fwd_text, why))
+		agent_log("warn", "forwarder", "state=gone why=\"%s\"", why);
+	a->link->is_fwd_up = false;
+	agent_readiness_card(a);
+	a->link->fwd_trouble[0] = '\0';
+	agent_traces_fail(a, UINT64_MAX, "the connection to edgefwd is lost");
+	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "%s", why);
+}
+
+int agent_link_open(struct agent *a, struct err *e)
+{
+	struct fwd_config cfg = {.socket_path = a->cfg.fwd_socket,
+				 .up_cb = on_up,
+				 .down_cb = on_down,
+				 .reply_cb = agent_fwd_reply,
+				 .arg = a};
+	int err;
+
+	if (!a->cfg.fwd_socket) {
+		snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "this node has none");
+		return 0;
+	}
+	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "not connected yet");
+	err = fwd_open(a->uv, &cfg, &a->link->fwd, e);
+	if (!err)
+		a->open_handles++;
+	return err;
+}
+
+void agent_link_close(struct agent *a)
+{
+	drop_maps(a);
+	agent_fwd_forget(a);
+	agent_peers_close(a);
+	if (a->link->fwd)
+		fwd_close(a->link->fwd, agent_handle_closed, a);
+	a->link->fwd = NULL;
+}

@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/link/link.h - the connection to edgefwd: VIP routes, WireGuard peers, traces. For edge/agent/ alone. */
+#ifndef EDGE_AGENT_LINK_LINK_H
+#define EDGE_AGENT_LINK_LINK_H
+
+#include "edge/agent/maps/maps.h"
+#include "edge/model/removal.h"
+
+/* What is known of the flows of a service that has no usable backend. */
+enum linger_state {
+	LINGER_UNCOUNTED, /* its VIPs stay announced if they are */
+	LINGER_FLOWS,
+	LINGER_OVER,
+};
+
+struct service_linger {
+	uint8_t state;	  /* enum linger_state */
+	uint8_t unknowns; /* counts without a result, while it is LINGER_UNCOUNTED */
+};
+
+struct agent_forwarder {
+	struct service_linger linger[DP_SVC_MAX]; /* by service index */
+	bool has_counted; /* a count has ended since the maps were first written */
+	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
+	bool is_vip_synced; /* it was sent completely */
+	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
+	uint64_t retry_ms;  /* 0 = nothing to send again */
+	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
+};
+
+#define AGENT_TRACES_MAX 8 /* under way at a time */
+struct pending_trace {
+	agent_trace_cb cb; /* NULL: this entry is free */
+	void *arg;
+	uint32_t seq; /* of the request to edgefwd */
+	uint64_t until_ms;
+};
+
+struct agent_diagnostics {
+	struct dp_ctl *ctl; /* mapped; NULL = no maps */
+	struct capture *capture;
+	const void *capture_owner;
+	uint64_t capture_ms; /* when it began */
+	struct pending_trace trace[AGENT_TRACES_MAX];
+	uint32_t last_trace;
+};
+
+struct link_state {
+	struct fwd *fwd;
+	bool is_fwd_up;
+	char fwd_text[AGENT_TEXT_MAX];	  /* the state of the connection */
+	char fwd_trouble[AGENT_TEXT_MAX]; /* the problem that edgefwd reports, "" = none */
+	char vip_text[AGENT_TEXT_MAX];	  /* the last refusal of a VIP or peer */
+	uint32_t map_id[DP_FD_COUNT];	  /* of the maps that edgefwd has passed */
+	bool has_meta;			  /* XDP programs can leave metadata for TC programs */
+	struct agent_vip *vip;		  /* announced, sorted */
+	size_t vip_count;
+	struct agent_forwarder forwarder;
+	struct agent_diagnostics diagnostics;
+	struct agent_peers *peers;
+};
+
+/* ---- connection.c */
+int agent_link_open(struct agent *a, struct err *e);
+void agent_link_close(struct agent *a);
+
+/* ---- forwarder.c */
+void agent_fwd_announce(struct agent *a);
+int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
+void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
+/* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
+ * Returns the service's index if its flows are to be counted, else 0. */
+uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en);
+/* May this unused backend have flows that this edge can reach? */
+bool agent_linger_may_hold(const struct route_view *v, const struct route_choice *c);
+/* is_known: every backend's count is. */
+void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known);
+/* A new connection: all VIPs are told again. */
+void agent_fwd_forget(struct agent *a);
+void agent_fwd_tick(struct agent *a);
+/* VIPs again, if edgefwd refused some, or had no room. */
+void agent_fwd_retry(struct agent *a);
+
+/* ---- WireGuard peers, where it is managed: peers.h names the files */
+int agent_peers_open(struct agent *a);
+void agent_peers_write(struct agent *a);
+void agent_peers_answered(struct agent *a, const struct fwd_msg *request, bool is_refused);
+void agent_peers_tick(struct agent *a);
+void agent_peers_again(
+	struct agent *a); /* a new connection: all are told again, also who has gone meanwhile */
+void agent_peers_close(struct agent *a);
+void agent_peers_removals_changed(struct agent *a);
+/* What the removal record of this node should name, so that its machine stays out. */
+struct model_removal agent_peers_removal(const struct agent *a, const struct node_id *id);
+#define AGENT_PEER_CONFLICTS_MAX 4 /* that status describes; it counts the others */
+/* Describes the first refused claims, and returns the number of all. */
+size_t agent_peer_conflicts(const struct agent *a,
+			    char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX]);
+
+/* ---- diagnostics.c */
+void agent_diagnostics_maps(struct agent *a); /* there are new maps */
+void agent_diagnostics_no_maps(struct agent *a);
+void agent_trace_reply(struct agent *a, const struct fwd_msg *request, const struct fwd_msg *reply);
+void agent_traces_fail(struct agent *a, uint64_t now_ms, const char *text);
+void agent_diagnostics_close(struct agent *a);
+
+#endif

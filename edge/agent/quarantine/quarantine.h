@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/quarantine/quarantine.h - finds, lists and releases records that crash edged. For edge/agent/ alone. */
+#ifndef EDGE_AGENT_QUARANTINE_QUARANTINE_H
+#define EDGE_AGENT_QUARANTINE_QUARANTINE_H
+
+#include "edge/agent/backends/backends.h"
+
+/* ---- quarantine.c */
+int agent_poison_open(struct agent *a);
+/* A sentence about the i-th that is quarantined. */
+const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX]);
+/* The record that an entry holds, good as long as the entry; and the one that the core has under its name. */
+struct record agent_poison_record(const struct poison_entry *e);
+bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,
+			      struct record *ret_record);
+
+/* ---- quarantine_trial.c: after the records are loaded, child processes search for the one that caused the last crash. */
+void agent_poison_try(struct agent *a);
+
+#endif

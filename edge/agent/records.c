@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* What happens to a record: it is stored, becomes a fact if view/facts.c knows its kind, and goes to the handler of its kind. */
+#include "edge/agent/shell.h"
+
+static void on_fact(struct agent *a, const struct applied *done)
+{
+	if (done->change == AGENT_SAME)
+		return;
+	agent_propagation_fact(a, done);
+	agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+}
+
+static void on_health(struct agent *a, const struct applied *done)
+{
+	if (done->change == AGENT_SAME)
+		return;
+	if (done->change != AGENT_CHANGED)
+		agent_propagation_health(a, done);
+	if (done->change == AGENT_URGENT &&
+	    agent_maps_backend_down(a, &done->record->writer, done->key))
+		agent_propagation_word(a, done->record);
+	agent_invalidate(a, AGENT_ROUTES, done->change == AGENT_URGENT ? AGENT_NOW : AGENT_SOON);
+}
+
+static void on_override(struct agent *a, const struct applied *done)
+{
+	on_fact(a, done);
+	agent_backend_order_changed(a, done->key);
+}
+
+static void on_removal(struct agent *a, const struct applied *done)
+{
+	(void)done;
+	agent_peers_removals_changed(a);
+}
+
+/* A verdict on a headless node's backend, or a report of propagation times. */
+static void on_report(struct agent *a, const struct applied *done)
+{
+	if (agent_peer_checks_record(a, done->record))
+		agent_invalidate(a, AGENT_VERDICTS, AGENT_NOW);
+	agent_propagation_record(a, done->record);
+}
+
+/* A kind without a handler is only stored and passed on, like the kinds of later versions. */
+static const agent_record_handler handlers[UINT8_MAX + 1] = {
+	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_fact,
+	[MODEL_KIND_HEALTH] = on_health,     [MODEL_KIND_SERVICE] = on_fact,
+	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
+	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
+	[REPORT_KIND] = on_report,
+};
+
+/* A failure without an operator waiting shows in store_get_status(). */
+static void store_record(struct agent *a, const struct record *r)
+{
+	struct agent_op *op = agent_ops_claim(a, r);
+	int err = store_write_record(a->store, r, op ? agent_ops_stored : NULL, op);
+
+	if (err && op)
+		agent_ops_stored(err, op);
+}
+
+void agent_on_record(struct agent *a, const struct gossip_event *ev)
+{
+	bool is_gone = ev->kind == GOSSIP_EV_RECORD_GONE;
+	struct record r = ev->record;
+
+	if (record_scope_of(r.kind) != RECORD_VOLATILE) {
+		agent_regions_changed(a);
+		if (node_id_cmp(&r.writer, &a->self))
+			a->record_ms = agent_now_ms(a);
+		if (is_gone)
+			(void)store_delete_record(a->store, &r, NULL, NULL);
+		else
+			store_record(a, &r);
+	}
+	r.is_tombstone |= is_gone;
+	(void)agent_record_apply(a, &r, handlers[r.kind]);
+	if (!is_gone)
+		agent_recall_record(a, &r);
+}
