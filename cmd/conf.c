@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cmd/files/reader.h"
+#include "edge/model/share.h"
 
 enum { KEY_REQUIRED = 1, KEY_REPEAT = 2 };
 #define PARSE_TWICE (-EEXIST) /* this value is in the list already */
@@ -142,6 +143,9 @@ static int parse_endpoint(struct conf *c, const struct key *k, const char *value
 	uint16_t port;
 
 	(void)k;
+	c->is_behind_nat = strcmp(value, "none") == 0;
+	if (c->is_behind_nat)
+		return 0;
 	if (ip_parse_addr_port(value, &a, &port) || ip_is_zero(&a) || ip_is_multicast(&a))
 		return -EINVAL;
 	c->wg_endpoint = a;
@@ -245,6 +249,16 @@ static int parse_address(struct conf *c, const struct key *k, const char *value)
 	return append(c, k, sizeof(c->mesh_addr) / sizeof(c->mesh_addr[0]), &a, sizeof(a));
 }
 
+static int parse_share(struct conf *c, const struct key *k, const char *value)
+{
+	struct ip_addr a;
+
+	if (ip_parse(value, &a) || !ip_is_unicast(&a) || model_is_placeholder(&a) ||
+	    (c->share_count == 1 && ip_is_v4(&a) == ip_is_v4(&c->share[0])))
+		return -EINVAL;
+	return append(c, k, MODEL_SHARE_ADDRS_MAX, &a, sizeof(a));
+}
+
 static int parse_regions(struct conf *c, const struct key *k, const char *value)
 {
 	char copy[FILES_LINE_MAX + 1], *save = NULL;
@@ -329,13 +343,15 @@ static const struct key keys[] = {
 	{"mesh", "transport", 0, parse_transport, .want = "wireguard or fabric", .def = "wireguard"},
 	{"mesh", "wireguard", 0, parse_wireguard, .want = "manual or managed", .def = "manual"},
 	{"mesh", "wireguard_pub", 0, parse_wireguard_pub, .want = "a WireGuard public key in base64"},
-	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT},
+	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT "; or none"},
 	{"mesh", "wireguard_key", 0, parse_path, AT(wg_key_file), .want = WANT_PATH},
 	{"mesh", "peer", LIST(peer, peer_count), .parse = parse_peer,
 	 .want = "a public key, its endpoint ADDRESS:PORT and its mesh address, separated by spaces"},
 	{"edge", "public", LIST(public_if, public_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"edge", "vip_prefix", LIST(vip_prefix, vip_prefix_count), .parse = parse_prefix,
 	 .want = "ADDRESS/LENGTH without host bits"},
+	{"edge", "share", LIST(share, share_count), .parse = parse_share,
+	 .want = "an IPv4 or IPv6 address of this machine (at most one per family)"},
 	{"worker", "uplink", LIST(uplink, uplink_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "bridge", LIST(bridge, bridge_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "check_dir", 0, parse_path, AT(check_dir), .want = WANT_PATH},
@@ -503,6 +519,30 @@ static void set_defaults(struct conf *c)
 			abort(); /* a default that its own key refuses */
 }
 
+static int check_share(const struct load *l, const struct ip_addr *addr)
+{
+	const struct conf *c = &l->conf;
+	const char *why = NULL;
+	char text[IP_TEXT_MAX];
+
+	_Static_assert(MODEL_SHARE_PREFIXES_MAX == 4, "the message has this number");
+	for (size_t i = 0; i < c->vip_prefix_count; i++)
+		if (ip_in_prefix(addr, &c->vip_prefix[i]))
+			why = "the address is in vip_prefix; share an address outside it";
+	if (ip_equal(addr, &c->mesh_addr[0]) || ip_equal(addr, &c->mesh_addr[1]))
+		why = "this is a mesh address; share the address that clients reach";
+	else if (!c->public_count)
+		why = "[edge] public is missing; name the interface that has the address";
+	else if (!c->mesh_fabric && !c->wg_endpoint_port)
+		why = "set [mesh] endpoint to ADDRESS:PORT, so that no service takes WireGuard's "
+		      "port";
+	else if (c->vip_prefix_count > MODEL_SHARE_PREFIXES_MAX)
+		why = "a node that shares an address can have at most 4 lines of vip_prefix";
+	return why ? err_set(l->e, -EINVAL, "%s: [edge] share = %s: %s", l->path,
+			     ip_text(addr, text), why)
+		   : 0;
+}
+
 /* What no single line can tell. */
 static int check_whole(struct load *l)
 {
@@ -522,8 +562,14 @@ static int check_whole(struct load *l)
 			l->e, -EINVAL,
 			"%s: [mesh] wireguard = managed cannot be used with transport = fabric",
 			l->path);
-	if (c->wireguard_managed &&
-	    (!c->wg_endpoint_port || sodium_is_zero(c->wg_pub, sizeof(c->wg_pub))))
+	for (size_t i = 0; i < c->share_count; i++)
+		if (check_share(l, &c->share[i]))
+			return -EINVAL;
+	if (c->is_behind_nat && (c->has_summaries || c->mesh_fabric))
+		return err_set(l->e, -EINVAL, "%s: [mesh] endpoint = none cannot be used with %s",
+			       l->path, c->mesh_fabric ? "transport = fabric" : "mode = summaries");
+	if (c->wireguard_managed && ((!c->wg_endpoint_port && !c->is_behind_nat) ||
+				     sodium_is_zero(c->wg_pub, sizeof(c->wg_pub))))
 		return err_set(l->e, -EINVAL,
 			       "%s: [mesh] wireguard = managed requires the keys endpoint and "
 			       "wireguard_pub",

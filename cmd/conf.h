@@ -7,10 +7,10 @@
  *
  * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group
  * [mesh]       device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
- *              endpoint (ADDR:PORT) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
+ *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it);
  *              service_writers * (all, or node ids, blanks between)
- * [edge]       public * (interface pattern), vip_prefix *
+ * [edge]       public * (interface pattern), vip_prefix *, share * (address)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
  * [regions]    mode (flat | summaries), order * (names, blanks between)
@@ -46,6 +46,7 @@ struct conf {
 	bool mesh_fabric; /* transport = fabric */
 	struct ip_addr wg_endpoint;
 	uint16_t wg_endpoint_port;
+	bool is_behind_nat; /* endpoint = none */
 	uint8_t wg_pub[32];
 	char wg_key_file[CONF_TEXT_MAX]; /* "": the device is made by somebody else */
 	struct mesh_peer peer[MESH_PEERS_MAX];
@@ -54,6 +55,8 @@ struct conf {
 	size_t public_count;
 	struct ip_prefix vip_prefix[CONF_PATTERNS_MAX];
 	size_t vip_prefix_count;
+	struct ip_addr share[MODEL_SHARE_ADDRS_MAX];
+	size_t share_count;
 	char uplink[CONF_PATTERNS_MAX][32];
 	size_t uplink_count;
 	char bridge[CONF_PATTERNS_MAX][32];

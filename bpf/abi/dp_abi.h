@@ -48,6 +48,12 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 #define DP_VIP_REJECT 1u /* what no service takes is answered with an ICMP error, within a limit */
 /* In no edge's vip_prefix, so it may be another host's address: of this machine's own packets, only those for a service are taken. */
 #define DP_VIP_UNLISTED 2u
+/* A machine's own address: only the ports that have a service belong to the VIP (bpf/edge/dp_share.h). */
+#define DP_VIP_SHARED 0x100u
+/* With SHARED: the address is another machine's. Packets from a public interface are not taken. */
+#define DP_VIP_REMOTE 0x200u
+/* With REMOTE: the address may mean another host here. This machine's own packets are not taken either. */
+#define DP_VIP_AMBIGUOUS 0x400u
 #define DP_VIP_SLOTS 16384u
 #define DP_VIP_SLOT_ASK 0xffffffffu
 

@@ -121,6 +121,8 @@ static const char policy_help[] =
 	"  local=prefer|off        prefer backends on the edge's own node\n"
 	"  udp_suspect=move|stay   UDP flows of a suspect node move (default) or stay\n"
 	"  on_failure=keep|reset   keep (default) or reset a failing backend's TCP\n"
+	"  host_ports=keep|take    on a shared address, leave the ports on which the\n"
+	"                          host listens to the host (default), or take them\n"
 	"  moves=on|off            has no effect on nodes of this version\n"
 	"  rows=N                  lookup table size: 251, 1021, 4099, 16381 or 65537\n";
 

@@ -60,6 +60,11 @@ int model_prefixes_rules(const struct model_prefixes *l); /* likewise */
 int model_prefixes_read(struct mp_reader *r, struct model_prefixes *ret_list);
 void model_prefixes_pack(struct model_packer *p, const struct model_prefixes *l);
 
+/* edge/model/share.c */
+int model_share_rules(const struct model_share *sh);			  /* 0 | -EBADMSG */
+int model_share_read(struct mp_reader *r, struct model_share *ret_share); /* likewise */
+void model_share_pack(struct model_packer *p, const struct model_share *sh);
+
 /* edge/model/policy.c: the map of a service's policies; unknown ones are skipped */
 bool model_policy_is_default(const struct model_policy *p);
 int model_policy_read(struct mp_reader *r, struct model_policy *ret_policy); /* 0 | -EBADMSG */

@@ -7,14 +7,15 @@
  *   1   node      n    str <= 31                     name                                                -
  *                 r    str <= 31                     region                                              -
  *                 a    addr                          mesh address, unicast                               -
- *                 f    uint                          1 edge | 2 worker | 4 has a forwarder; others       -
- *                                                    are ignored
+ *                 f    uint                          1 edge | 2 worker | 4 has a forwarder | 128 knows   -
+ *                                                    shared addresses; others are ignored
  *                 wk   bin 32                        WireGuard public key, not zero                      none
  *                 wa   addr                          WireGuard endpoint, unicast; with wp only           none
  *                 wp   uint 1..65535                 its port; with wa only                              none
  *                 v    text <= 23                    version of the program                              ""
  *                 vp   array <= 16 of [addr, length] prefixes within which it announces VIPs             not told
  *                 pa   array <= 8 of addr            primary addresses of the machine, unicast           none
+ *                 sh   map                           shared addresses: edge/model/share.c                none
  *   2   backend   s    str <= 31                     service name                                        -
  *                 a    addr                          where the application is reached, unicast           -
  *                 p    uint 1..65535                 its port; stands for the service's lowest           -
@@ -59,6 +60,7 @@
  *                 mtu                                0 too-big, 1 carry                                  0
  *                 reject, quic, closed               0 off, 1 on                                         0
  *                 on_failure                         0 keep, 1 reset                                     0
+ *                 host_ports                         0 keep, 1 take                                      0
  *                 eject                              percent that passive signals may take out, 1..100   50
  *
  *       check     k    uint 0..2                     0 none, 1 tcp, 2 udp                                -
@@ -82,6 +84,7 @@
 #define NODE_EDGE 1u
 #define NODE_WORKER 2u
 #define NODE_FORWARDER 4u
+#define NODE_KNOWS_SHARES 128u
 
 static size_t primary_count(const struct model_node *n)
 {
@@ -120,7 +123,7 @@ int model_node_rules(const struct model_node *n)
 	for (size_t i = 0; i < primary_count(n); i++)
 		if (!ip_is_unicast(&n->primary[i]))
 			return -EBADMSG;
-	return model_prefixes_rules(&n->vips);
+	return model_share_rules(&n->share) ? -EBADMSG : model_prefixes_rules(&n->vips);
 }
 
 static bool is_zero(const uint8_t *p, size_t len)
@@ -142,7 +145,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
-				 (primaries > 0));
+				 (primaries > 0) + (n->share.addr_count > 0));
 	model_pack_text(&p, "n");
 	model_pack_text(&p, n->name);
 	model_pack_text(&p, "r");
@@ -151,7 +154,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	model_pack_addr(&p, &n->mesh_addr);
 	model_pack_key_uint(&p, "f",
 			    (n->is_edge ? NODE_EDGE : 0) | (n->is_worker ? NODE_WORKER : 0) |
-				    (n->has_forwarder ? NODE_FORWARDER : 0));
+				    (n->has_forwarder ? NODE_FORWARDER : 0) |
+				    (n->knows_shares ? NODE_KNOWS_SHARES : 0));
 	model_pack_text(&p, "v");
 	model_pack_free_text(&p, n->version, sizeof(n->version));
 	if (has_second) {
@@ -170,6 +174,10 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	if (n->vips.is_told) {
 		model_pack_text(&p, "vp");
 		model_prefixes_pack(&p, &n->vips);
+	}
+	if (n->share.addr_count) {
+		model_pack_text(&p, "sh");
+		model_share_pack(&p, &n->share);
 	}
 	if (primaries) {
 		model_pack_text(&p, "pa");
@@ -220,6 +228,8 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 			rc = model_read_free_text(&r, n.version, sizeof(n.version));
 		} else if (model_map_is(&m, "vp")) {
 			rc = model_prefixes_read(&r, &n.vips);
+		} else if (model_map_is(&m, "sh")) {
+			rc = model_share_read(&r, &n.share);
 		} else if (model_map_is(&m, "pa")) {
 			rc = read_primaries(&r, &n);
 		} else {
@@ -231,6 +241,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 	n.is_edge = flags & NODE_EDGE;
 	n.is_worker = flags & NODE_WORKER;
 	n.has_forwarder = flags & NODE_FORWARDER;
+	n.knows_shares = flags & NODE_KNOWS_SHARES;
 	if (rc || !mp_at_end(&r) || (seen & REQUIRED) != REQUIRED || model_node_rules(&n))
 		return -EBADMSG;
 	*ret_node = n;

@@ -44,6 +44,18 @@ struct model_prefixes { /* what is not used is zero: lists are compared as bytes
 };
 bool model_prefixes_have(const struct model_prefixes *l, const struct ip_addr *addr);
 
+#define MODEL_SHARE_ADDRS_MAX 2 /* one per family */
+#define MODEL_HOST_PORTS_MAX 48
+struct model_host_port {
+	uint16_t l4_proto, port;
+};
+struct model_share { /* edge/model/share.h; unused entries are zero */
+	struct ip_addr addr[MODEL_SHARE_ADDRS_MAX];
+	struct model_host_port port[MODEL_HOST_PORTS_MAX]; /* that the host keeps; ascending */
+	uint16_t wg_port;				   /* 0 = the mesh has no WireGuard */
+	uint8_t addr_count, port_count;
+};
+
 #define MODEL_PRIMARIES_MAX 8
 struct model_node {
 	char name[MODEL_NAME_MAX];
@@ -60,6 +72,8 @@ struct model_node {
 	struct model_prefixes vips; /* an edge announces VIPs within these */
 	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */
 	struct ip_addr primary[MODEL_PRIMARIES_MAX];
+	struct model_share share;
+	bool knows_shares; /* its version can deliver packets that came to a shared address */
 };
 
 struct model_port {
@@ -94,7 +108,8 @@ struct model_policy {
 	uint8_t is_local;    /* local=prefer: an edge's own backends before its region's */
 	uint8_t is_moving;   /* moves=on: only nodes of map ABI 4 act on it */
 	uint8_t is_reset_on_failure; /* on_failure=reset: a failing backend loses its TCP connections */
-	uint8_t pad[2];
+	uint8_t takes_host_ports; /* host_ports=take: also where a sharing host listens */
+	uint8_t pad[1];
 };
 #define MODEL_EJECT_PCT 50
 #define MODEL_PPS_MAX 1000000000u

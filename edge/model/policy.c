@@ -11,6 +11,7 @@
 #include "edge/base/duration.h"
 #include "edge/base/suggest.h"
 #include "edge/model/fields.h"
+#include "edge/model/share.h"
 
 #define WORDS_MAX 4
 
@@ -60,6 +61,7 @@ static const struct policy {
 	{"local", WORD, AT(is_local), 1, {"off", "prefer"}, "prefer or off"},
 	{"udp_suspect", WORD, AT(is_udp_stay), 1, {"move", "stay"}, "move or stay"},
 	{"on_failure", WORD, AT(is_reset_on_failure), 1, {"keep", "reset"}, "keep or reset"},
+	{"host_ports", WORD, AT(takes_host_ports), 1, {"keep", "take"}, "keep or take"},
 	SWITCH("moves", is_moving),
 	{"rows", ROWS, AT(rows), 0, {NULL}, "251, 1021, 4099, 16381, 65537, or off"},
 };
@@ -276,6 +278,14 @@ int model_policy_check(const struct model_service *s, struct err *e)
 		return err_set(e, -EINVAL, "policy moves=on: the service has no TCP port");
 	if (p->is_reset_on_failure && !model_service_has_proto(s, IPPROTO_TCP))
 		return err_set(e, -EINVAL, "policy on_failure=reset: the service has no TCP port");
+	if (p->takes_host_ports && !model_service_is_shared(s))
+		return err_set(e, -EINVAL,
+			       "policy host_ports=take: the service has neither the VIP shared nor "
+			       "shared6");
+	if (p->is_direct && model_service_is_shared(s))
+		return err_set(e, -EINVAL,
+			       "policy return=direct: replies from a shared address must leave "
+			       "through the edge that has it; use return=edge");
 	if (p->udp_idle_s && !model_service_has_proto(s, IPPROTO_UDP))
 		return err_set(e, -EINVAL, "policy udp_idle: the service has no UDP port");
 	if (p->tcp_idle_s && !model_service_has_proto(s, IPPROTO_TCP))

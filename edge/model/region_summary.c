@@ -208,7 +208,8 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 	const struct model_node *n = from->node;
 	bool has_key = memcmp(n->wg_pub, zero, sizeof(zero)) != 0, has_endpoint = n->wg_port != 0;
 
-	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint + n->vips.is_told);
+	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint + n->vips.is_told +
+					 (n->share.addr_count > 0));
 	model_pack_text(p, "i");
 	model_pack_bin(p, from->id.b, sizeof(from->id.b));
 	model_pack_text(p, "n");
@@ -217,7 +218,8 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 	model_pack_addr(p, &n->mesh_addr);
 	model_pack_key_uint(p, "f",
 			    (n->is_edge ? SUMMARY_EDGE : 0) | (n->is_worker ? SUMMARY_WORKER : 0) |
-				    (n->has_forwarder ? SUMMARY_FORWARDER : 0));
+				    (n->has_forwarder ? SUMMARY_FORWARDER : 0) |
+				    (n->knows_shares ? SUMMARY_KNOWS_SHARES : 0));
 	if (has_key) {
 		model_pack_text(p, "wk");
 		model_pack_bin(p, n->wg_pub, sizeof(n->wg_pub));
@@ -226,6 +228,10 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 		model_pack_text(p, "wa");
 		model_pack_addr(p, &n->wg_addr);
 		model_pack_key_uint(p, "wp", n->wg_port);
+	}
+	if (n->share.addr_count) {
+		model_pack_text(p, "sh");
+		model_share_pack(p, &n->share);
 	}
 	if (!n->vips.is_told)
 		return;

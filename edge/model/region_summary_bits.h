@@ -7,6 +7,7 @@
 #define SUMMARY_EDGE 1u
 #define SUMMARY_WORKER 2u
 #define SUMMARY_FORWARDER 4u
+#define SUMMARY_KNOWS_SHARES 8u
 
 /* "f" of a way: its health in the lowest two bits */
 #define SUMMARY_HEALTH 3u

@@ -59,6 +59,8 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 			rc = model_read_addr(r, &n->node.wg_addr);
 		} else if (model_map_is(&m, "wp")) {
 			rc = model_read_u16(r, UINT16_MAX, &n->node.wg_port);
+		} else if (model_map_is(&m, "sh")) {
+			rc = model_share_read(r, &n->node.share);
 		} else if (model_map_is(&m, "vp")) {
 			rc = read_vips(r, last);
 			n->node.vips = *last;
@@ -71,6 +73,7 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 	n->node.is_edge = flags & SUMMARY_EDGE;
 	n->node.is_worker = flags & SUMMARY_WORKER;
 	n->node.has_forwarder = flags & SUMMARY_FORWARDER;
+	n->node.knows_shares = flags & SUMMARY_KNOWS_SHARES;
 	/* The rules want a region, which is not said. */
 	memcpy(n->node.region, any_region, sizeof(any_region));
 	if (rc || (seen & REQUIRED) != REQUIRED || model_node_rules(&n->node))

@@ -237,8 +237,22 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		{"service_writers = 00112233445566778899aabbccddeeff\nservice_writers = all\n",
 		 ":10: service_writers: got 'all', want all, or node ids (32 hex digits each) "
 		 "separated by spaces"},
-		{"endpoint = ams:1\n",
-		 ":9: endpoint: got 'ams:1', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6"},
+		{"endpoint = ams:1\n", ":9: endpoint: got 'ams:1', want ADDRESS:PORT, or "
+				       "[ADDRESS]:PORT for IPv6; or none"},
+		{"endpoint = none\n[regions]\nmode = summaries\n",
+		 ": [mesh] endpoint = none cannot be used with mode = summaries"},
+		{"[edge]\nshare = 192.0.2.1\nshare = 192.0.2.2\n",
+		 ":11: share: got '192.0.2.2', want an IPv4 or IPv6 address of this machine (at "
+		 "most one per family)"},
+		{"[edge]\nshare = 192.0.2.1\n", ": [edge] share = 192.0.2.1: [edge] public is "
+						"missing; name the interface that has the address"},
+		{"[edge]\npublic = eth0\nshare = 192.0.2.1\n",
+		 ": [edge] share = 192.0.2.1: set [mesh] endpoint to ADDRESS:PORT, so that no "
+		 "service takes WireGuard's port"},
+		{"endpoint = 192.0.2.1:51820\n[edge]\npublic = eth0\nvip_prefix = "
+		 "192.0.2.0/24\nshare = 192.0.2.1\n",
+		 ": [edge] share = 192.0.2.1: the address is in vip_prefix; share an address "
+		 "outside it"},
 		{"prot = 1\n", ":9: key: got 'prot', want device, address, port, cluster, "
 			       "key_file, seed, service_writers, transport, wireguard, "
 			       "wireguard_pub, endpoint, wireguard_key or peer"},
@@ -409,7 +423,8 @@ static void test_example_when_read_then_good_and_complete(void **state)
 	for (size_t i = 0; conf_describe(i, &d); i++) {
 		char line[200];
 
-		if (d.is_required || (d.is_list && strcmp(d.name, "peer") != 0))
+		if (d.is_required ||
+		    (d.is_list && strcmp(d.name, "peer") != 0 && strcmp(d.name, "share") != 0))
 			snprintf(line, sizeof(line), "\n%s = ", d.name);
 		else
 			snprintf(line, sizeof(line), "\n#%s = %s", d.name, d.def ? d.def : "");

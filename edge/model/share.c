@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The value of a node's key "sh" is a map:
+ *
+ *   a   array 1..2 of addr   the shared addresses: unicast, one per family                     required
+ *   w   uint 0..65535        WireGuard's UDP port                                              0: no WireGuard
+ *   p   bin <= 144           the host's ports: protocol, and port in network order; ascending  none
+ */
+#include "edge/model/share.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "edge/model/fields.h"
+
+#define PORT_BYTES 3
+
+static const struct {
+	const char *name;
+	struct ip_addr addr;
+} placeholder[] = {{"shared", {.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8}}},
+		   {"shared6", {.b = {0x01, [7] = 1, [15] = 1}}}};
+
+const struct ip_addr *model_share_placeholder(const struct ip_addr *addr)
+{
+	return &placeholder[!ip_is_v4(addr)].addr;
+}
+
+bool model_is_placeholder(const struct ip_addr *vip)
+{
+	return ip_equal(vip, model_share_placeholder(vip));
+}
+
+bool model_service_is_shared(const struct model_service *s)
+{
+	for (size_t i = 0; i < s->vip_count; i++)
+		if (model_is_placeholder(&s->vip[i]))
+			return true;
+	return false;
+}
+
+bool model_service_is_only_shared(const struct model_service *s, uint8_t family)
+{
+	for (size_t i = 0; i < s->vip_count; i++)
+		if (ip_is_v4(&s->vip[i]) == (family == 4) && !model_is_placeholder(&s->vip[i]))
+			return false;
+	return model_service_has_family(s, family);
+}
+
+int model_vip_parse(const char *text, struct ip_addr *ret_vip)
+{
+	for (size_t i = 0; i < 2; i++) {
+		if (!strcmp(text, placeholder[i].name)) {
+			*ret_vip = placeholder[i].addr;
+			return 0;
+		}
+	}
+	return ip_parse(text, ret_vip);
+}
+
+const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX])
+{
+	if (!model_is_placeholder(vip))
+		return ip_text(vip, buf);
+	snprintf(buf, IP_TEXT_MAX, "%s", placeholder[!ip_is_v4(vip)].name);
+	return buf;
+}
+
+const struct ip_addr *model_share_addr(const struct model_share *sh, const struct ip_addr *vip)
+{
+	for (size_t i = 0; i < sh->addr_count; i++)
+		if (ip_equal(model_share_placeholder(&sh->addr[i]), vip))
+			return &sh->addr[i];
+	return NULL;
+}
+
+/* ---- ports */
+
+static bool is_within(const struct model_port *p, struct model_host_port port)
+{
+	return p->l4_proto == port.l4_proto && p->ports.lo <= port.port && port.port <= p->ports.hi;
+}
+
+bool model_service_has_port(const struct model_service *s, struct model_host_port port)
+{
+	for (size_t i = 0; i < s->port_count; i++)
+		if (is_within(&s->port[i], port))
+			return true;
+	return false;
+}
+
+int model_host_port_cmp(const void *a, const void *b)
+{
+	const struct model_host_port *x = a, *y = b;
+
+	return x->l4_proto != y->l4_proto ? x->l4_proto - y->l4_proto : x->port - y->port;
+}
+
+const char *model_proto_text(uint8_t l4_proto)
+{
+	return l4_proto == IPPROTO_TCP ? "tcp" : l4_proto == IPPROTO_UDP ? "udp" : "?";
+}
+
+uint16_t model_share_first_kept(const struct model_share *sh, const struct model_service *s,
+				const struct model_port *ports)
+{
+	const struct model_host_port wireguard = {IPPROTO_UDP, sh->wg_port};
+	uint16_t first = is_within(ports, wireguard) ? sh->wg_port : 0;
+
+	for (size_t i = 0; i < sh->port_count && !s->policy.takes_host_ports; i++)
+		if (is_within(ports, sh->port[i]) && (!first || sh->port[i].port < first))
+			first = sh->port[i].port;
+	return first;
+}
+
+/* ---- the record */
+
+int model_share_rules(const struct model_share *sh)
+{
+	if (sh->addr_count > MODEL_SHARE_ADDRS_MAX || sh->port_count > MODEL_HOST_PORTS_MAX ||
+	    (sh->addr_count == 2 && ip_is_v4(&sh->addr[0]) == ip_is_v4(&sh->addr[1])))
+		return -EBADMSG;
+	for (size_t i = 0; i < sh->addr_count; i++)
+		if (!ip_is_unicast(&sh->addr[i]) || model_is_placeholder(&sh->addr[i]))
+			return -EBADMSG;
+	for (size_t i = 0; i < sh->port_count; i++) {
+		const struct model_host_port *p = &sh->port[i];
+
+		if ((p->l4_proto != IPPROTO_TCP && p->l4_proto != IPPROTO_UDP) || !p->port ||
+		    (i && model_host_port_cmp(p - 1, p) >= 0))
+			return -EBADMSG;
+	}
+	return 0;
+}
+
+void model_share_pack(struct model_packer *p, const struct model_share *sh)
+{
+	uint8_t ports[MODEL_HOST_PORTS_MAX * PORT_BYTES], *to = ports;
+
+	for (size_t i = 0; i < sh->port_count; i++) {
+		*to++ = (uint8_t)sh->port[i].l4_proto;
+		*to++ = (uint8_t)(sh->port[i].port >> 8);
+		*to++ = (uint8_t)sh->port[i].port;
+	}
+	msgpack_pack_map(&p->pk, 3);
+	model_pack_text(p, "a");
+	msgpack_pack_array(&p->pk, sh->addr_count);
+	for (size_t i = 0; i < sh->addr_count; i++)
+		model_pack_addr(p, &sh->addr[i]);
+	model_pack_key_uint(p, "w", sh->wg_port);
+	model_pack_text(p, "p");
+	model_pack_bin(p, ports, (size_t)(to - ports));
+}
+
+static int read_addrs(struct mp_reader *r, struct model_share *sh)
+{
+	size_t count;
+
+	if (mp_read_array(r, MODEL_SHARE_ADDRS_MAX, &count))
+		return -EBADMSG;
+	for (; sh->addr_count < count; sh->addr_count++)
+		if (model_read_addr(r, &sh->addr[sh->addr_count]))
+			return -EBADMSG;
+	return 0;
+}
+
+static int read_ports(struct mp_reader *r, struct model_share *sh)
+{
+	const uint8_t *at;
+	size_t len;
+
+	if (mp_read_bin(r, (size_t)MODEL_HOST_PORTS_MAX * PORT_BYTES, &at, &len) ||
+	    len % PORT_BYTES)
+		return -EBADMSG;
+	for (; len; len -= PORT_BYTES, at += PORT_BYTES)
+		sh->port[sh->port_count++] =
+			(struct model_host_port){at[0], (uint16_t)(at[1] << 8 | at[2])};
+	return 0;
+}
+
+int model_share_read(struct mp_reader *r, struct model_share *ret_share)
+{
+	struct model_share sh = {0};
+	struct model_map m;
+	int rc;
+
+	if (model_map_open(&m, r))
+		return -EBADMSG;
+	while ((rc = model_map_next(&m)) > 0) {
+		if (model_map_is(&m, "a"))
+			rc = read_addrs(r, &sh);
+		else if (model_map_is(&m, "w"))
+			rc = model_read_u16(r, UINT16_MAX, &sh.wg_port);
+		else if (model_map_is(&m, "p"))
+			rc = read_ports(r, &sh);
+		else
+			rc = mp_skip(r);
+		if (rc)
+			return -EBADMSG;
+	}
+	if (rc || !sh.addr_count || model_share_rules(&sh))
+		return -EBADMSG;
+	*ret_share = sh;
+	return 0;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/model/share.h - addresses that a machine shares with services. Pure.
+ *
+ * A service does not list the shared addresses. It has a placeholder among its VIPs, `shared` for IPv4 and `shared6` for IPv6, and
+ * each edge publishes its own addresses in its node record (docs/adr/0026). The placeholders are the dummy addresses of RFC 7600
+ * and RFC 9780, so a release that does not know them serves a VIP that no host has.
+ */
+#ifndef EDGE_MODEL_SHARE_H
+#define EDGE_MODEL_SHARE_H
+
+#include "edge/model/model.h"
+
+/* A node that shares an address has at most so many lines of vip_prefix. More might not fit its record. */
+#define MODEL_SHARE_PREFIXES_MAX 4
+
+/* The placeholder of this address's family. */
+const struct ip_addr *model_share_placeholder(const struct ip_addr *addr);
+bool model_is_placeholder(const struct ip_addr *vip);
+bool model_service_is_shared(const struct model_service *s);
+/* Is the placeholder the service's only VIP of this family (4 or 6)? */
+bool model_service_is_only_shared(const struct model_service *s, uint8_t family);
+
+/* A VIP as operators write it: an address, "shared" or "shared6". -EINVAL. */
+int model_vip_parse(const char *text, struct ip_addr *ret_vip);
+const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX]);
+
+/* The node's shared address that this placeholder stands for, or NULL. */
+const struct ip_addr *model_share_addr(const struct model_share *sh, const struct ip_addr *vip);
+bool model_service_has_port(const struct model_service *s, struct model_host_port port);
+int model_host_port_cmp(const void *a, const void *b); /* for qsort() and bsearch() */
+const char *model_proto_text(uint8_t l4_proto);
+
+/* The lowest port within `ports` that the host keeps from the service, or 0. */
+uint16_t model_share_first_kept(const struct model_share *sh, const struct model_service *s,
+				const struct model_port *ports);
+
+#endif
