@@ -103,7 +103,8 @@
 	X(SEARCH_LIMITED, "search_limited", 1,                                                     \
 	  "worker: the flow search is over its rate limit (hop_pps)")                              \
 	X(JOIN_ONLY, "join_only", 1,                                                               \
-	  "the packet came through a join token's tunnel and is not a join request")
+	  "the packet came through a join token's tunnel and is not a join request")               \
+	X(CONTAINER_GONE, "container_gone", 1, "worker: the backend's container has stopped")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

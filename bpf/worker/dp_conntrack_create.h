@@ -28,6 +28,8 @@ static __always_inline void dp_rev_key(const struct dp_pkt *p, const struct dp_l
 	k->cport_be = hop->cport_be;
 	k->bport_be = hop->bport_be;
 	k->l4_proto = p->l4_proto;
+	if (l->ifindex)
+		dp_container_share_key(k);
 }
 
 /* The backend's port for this packet: ranges keep their distance from the lowest port. */

@@ -26,10 +26,12 @@ static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of
 }
 
 static __always_inline enum dp_end dp_deliver_bridge(struct __sk_buff *skb, const struct dp_work *w,
-						     __u32 ifindex)
+						     __u32 slot, __u32 ifindex)
 {
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_BRIDGE);
 
+	if (dp_container_is_gone(skb, slot))
+		return DP_OUT(DP_R_CONTAINER_GONE, TC_ACT_SHOT);
 	/* From the public interface there is an Ethernet header already, and the kernel rewrites it. */
 	if (w->path.is_mesh && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
@@ -101,7 +103,8 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 	dp_signal_asked(&w->pkt, w->hop.slot, w->hop.bport_be);
 	if (w->path.is_mesh)
 		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);
-	return l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
+	return l->ifindex ? dp_deliver_bridge(skb, w, w->hop.slot, l->ifindex)
+			  : dp_deliver_host(skb, w, host);
 }
 
 /* Which backend here gets dp_work.pkt? DP_GO with dp_work.hop filled in; DP_IS_ORPHAN: none does; or how the program

@@ -4,6 +4,7 @@
 #define DP_ENTRY_H
 
 #include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_container.h"
 #include "bpf/worker/dp_young.h"
 
 /* What the client sends. */
@@ -28,6 +29,8 @@ static __always_inline void dp_rev_key_at(const struct dp_pkt *p, __u32 is_reply
 	k->cport_be = is_reply ? p->dport_be : p->sport_be;
 	k->bport_be = is_reply ? p->sport_be : p->dport_be;
 	k->l4_proto = p->l4_proto;
+	if (is_local)
+		dp_container_share_key(k);
 }
 
 static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,

@@ -39,7 +39,7 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 	}
 	w->hop.slot = (mark & DP_BPORT_SLOT) - 1;
 	l = dp_local_get(w->hop.slot);
-	if (l && dp_addr_same(w->pkt.dst, l->addr))
+	if (l && dp_container_is_target(&w->pkt, l))
 		return 1;
 	c = w->pkt.l4_proto == IPPROTO_TCP ? 0 : dp_client_find(w);
 	if (c)
@@ -62,7 +62,7 @@ __noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
 	    !dp_guest_is_direct(w, *mark, is_told))
 		return 0;
 	l = dp_local_get(w->hop.slot);
-	if (!l || !l->ifindex || !dp_addr_same(w->pkt.dst, l->addr))
+	if (!l || !l->ifindex || !dp_container_is_target(&w->pkt, l))
 		return 0;
 	dp_direct_note(skb, w, self, l, mark);
 	skb->tc_index = DP_NOTE_SEEN;

@@ -96,7 +96,8 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	w->path.is_mesh = 1;
 	w->tunnel.edge_idx = self->node_idx;
 	w->hop.reason = DP_R_PROBE_SENT;
-	out = l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
+	out = l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
+			 : dp_deliver_host(skb, w, host);
 	if (DP_OUT_ACTION(out) != TC_ACT_OK)
 		return out;
 	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_R_PROBE_SENT);

@@ -208,7 +208,8 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
 		return dp_end_of(out);
-	return l->ifindex ? dp_deliver_bridge(skb, w, l->ifindex) : dp_deliver_host(skb, w, host);
+	return l->ifindex ? dp_deliver_bridge(skb, w, DP_TOKEN_SLOT(w->tunnel.key), l->ifindex)
+			  : dp_deliver_host(skb, w, host);
 }
 
 /* dp_work.pkt leaves a socket or a container of this machine. DP_IS_PASS if it answers no probe, else how the program ends. */

@@ -292,7 +292,7 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 	if (!l || !dp_local_is_family(l, family))
 		return DP_GO;
 	ifindex = dp_quick_ifindex(host, l, family);
-	if (!ifindex)
+	if (!ifindex || (l->ifindex && dp_container_is_gone(skb, to.slot)))
 		return DP_GO;
 	packets = dp_packets(skb);
 	bytes = skb->len - inner_off;

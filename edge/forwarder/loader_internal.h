@@ -10,7 +10,7 @@
 #include "edge/forwarder/tcx.h"
 
 #define DP_PATH_MAX 256	 /* PIN_DIR (sun_path size) + directories + map name */
-#define DP_PINNED_MAX 64 /* maps of one object */
+#define DP_PINNED_MAX 96 /* maps of one object */
 
 /* One place on clsact, so that a new edgefwd replaces the old one's filter. Priority: before what `tc` picks by itself
  * (49152), after an operator who wants to be first. */

@@ -39,7 +39,9 @@
 	X(meet, "dp_meet") \
 	X(workers, "dp_workers") \
 	X(rev, "dp_rev") \
-	X(young, "dp_young")
+	X(young, "dp_young") \
+	X(veth, "dp_veth") \
+	X(multihomed, "dp_multihomed")
 
 struct dp_fds {
 #define DP_MAP_FIELD(field, name) int field;

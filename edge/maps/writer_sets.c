@@ -22,6 +22,11 @@ int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx)
 	return put(mapw_fds(m)->meet, &row, node_idx);
 }
 
+int mapw_set_veth(struct mapw *m, uint32_t slot, uint32_t ifindex)
+{
+	return put(mapw_fds(m)->veth, &slot, ifindex);
+}
+
 int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe)
 {
 	return bpf_map_update_elem(mapw_fds(m)->probe, &slot, probe, BPF_ANY) ? -errno : 0;
@@ -58,8 +63,21 @@ static int del_filter(void *arg, const void *key)
 	return del(mapw_fds(arg)->filter, key);
 }
 
+static int put_multihomed(void *arg, const void *key, uint32_t value)
+{
+	return put(mapw_fds(arg)->multihomed, key, value);
+}
+
+static int del_multihomed(void *arg, const void *key)
+{
+	return del(mapw_fds(arg)->multihomed, key);
+}
+
 struct mapset_ops mapw_set_ops(struct mapw *m, enum mapw_set which)
 {
+	if (which == MAPW_MULTIHOMED)
+		return (struct mapset_ops){m, "container addresses", put_multihomed,
+					   del_multihomed};
 	return which == MAPW_QUIC ? (struct mapset_ops){m, "server ids", put_quic, del_quic}
 				  : (struct mapset_ops){m, "filters", put_filter, del_filter};
 }
@@ -85,9 +103,16 @@ static int read_all(int fd, uint32_t room, struct mapset *s)
 int mapw_set_read(struct mapw *m, enum mapw_set which, struct mapset *ret_have, uint32_t *ret_room,
 		  struct err *e)
 {
-	struct mapset s = {.key_bytes = which == MAPW_QUIC ? sizeof(struct dp_quic_key)
-							   : sizeof(struct dp_filter_key)};
-	int fd = which == MAPW_QUIC ? mapw_fds(m)->quic : mapw_fds(m)->filter, rc;
+	const struct {
+		int fd;
+		size_t key_bytes;
+	} set[] = {
+		[MAPW_QUIC] = {mapw_fds(m)->quic, sizeof(struct dp_quic_key)},
+		[MAPW_FILTER] = {mapw_fds(m)->filter, sizeof(struct dp_filter_key)},
+		[MAPW_MULTIHOMED] = {mapw_fds(m)->multihomed, sizeof(struct dp_addr_key)},
+	};
+	struct mapset s = {.key_bytes = set[which].key_bytes};
+	int fd = set[which].fd, rc;
 	struct bpf_map_info info = {0};
 	uint32_t len = sizeof(info);
 

@@ -89,6 +89,7 @@ lab_engine_node() { # NODE
 		lab_die "could not unpack ${LAB_ENGINE_PACKAGES[*]} and make the image"
 	(
 		echo $BASHPID >"$group/$node/cgroup.procs" || exit
+		# shellcheck disable=SC2016 # the inner shell expands them
 		exec setsid nsenter --net="/run/netns/$(lab_space "$node")" unshare --mount --cgroup --ipc --uts \
 			bash -ec "$(declare -f lab_engine_mounts)"'; lab_engine_mounts "$1" "$2"; echo $$ >"$1/$3/host.pid"; exec sleep infinity' \
 			bash "$LAB_DIR" "$LAB_ENGINE_CACHE/root" "$node"

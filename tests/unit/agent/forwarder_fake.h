@@ -36,13 +36,14 @@ struct fake_maps {
 	struct dp_vip vip[512];
 	uint32_t vipslot[DP_VIP_SLOTS];
 	struct dp_local local[DP_LOCAL_MAX];
+	uint32_t veth[DP_LOCAL_MAX];
 	struct dp_self self;
 	uint32_t meet[DP_MEET_ROWS];
 	struct dp_probe probe[DP_PROBE_SLOTS];
 	struct fake_set {
 		uint8_t key[32][MAPSET_KEY_MAX];
 		uint32_t value[32], count;
-	} set[2]; /* by enum mapw_set */
+	} set[3]; /* by enum mapw_set */
 	uint32_t flags;
 	/* But of dp_self, and of nodes, services and VIPs: those are repeated as they are after adopting. */
 	unsigned writes;
@@ -213,6 +214,8 @@ static int set_fail; /* -errno of the next write */
 
 static size_t set_key_bytes(const struct fake_set *s)
 {
+	if (s == &maps->set[MAPW_MULTIHOMED])
+		return sizeof(struct dp_addr_key);
 	return s == &maps->set[MAPW_QUIC] ? sizeof(struct dp_quic_key)
 					  : sizeof(struct dp_filter_key);
 }
@@ -279,6 +282,13 @@ int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx)
 {
 	(void)m;
 	maps->meet[row] = node_idx;
+	return 0;
+}
+
+int mapw_set_veth(struct mapw *m, uint32_t slot, uint32_t ifindex)
+{
+	(void)m;
+	maps->veth[slot] = ifindex;
 	return 0;
 }
 
