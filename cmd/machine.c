@@ -16,6 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "gossip/os/file.h"
+
 #define PATH_BYTES (CONF_TEXT_MAX + 32)
 #define LINE_BYTES 80
 #define HARDWARE_ADDR_MAX 32 /* MAX_ADDR_LEN of the kernel */
@@ -79,22 +81,11 @@ static void read_recorded(const struct conf *c, struct machine_facts *ret_facts)
 
 static int write_recorded(const struct conf *c, const struct machine_facts *f)
 {
-	char path[PATH_BYTES], next[PATH_BYTES];
-	size_t len = strlen(f->text + 1);
-	int fd, err = 0;
+	char path[PATH_BYTES];
 
 	snprintf(path, sizeof(path), "%s/" MACHINE_FILE, c->state_dir);
-	snprintf(next, sizeof(next), "%s/" MACHINE_FILE ".new", c->state_dir);
-	fd = open(next, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
-	errno = ENOSPC; /* the cause of a short write */
-	if (write(fd, f->text + 1, len) != (ssize_t)len || fsync(fd) || rename(next, path))
-		err = -errno;
-	close(fd);
-	if (err)
-		unlink(next);
-	return err;
+	return file_create(path, f->text + 1, strlen(f->text + 1),
+			   (struct file_options){.flags = FILE_REPLACE});
 }
 
 /* ---- this machine */

@@ -18,7 +18,7 @@
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/edgectl/mesh.h"
 #include "cmd/machine.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 #define OUTPUT_BYTES (1u << 20)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "gossip/os/file.h"
 
 static const char *state_text(const char *state)
 {
@@ -48,22 +49,14 @@ static void show_keys(const msgpack_object *r)
 /* A new file for its owner alone: nobody else may have it open, or be let in by what was there. */
 static int write_key(const char *path, const char *key, struct err *e)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), rc = 0;
 	char line[80];
 	size_t len = (size_t)snprintf(line, sizeof(line), "%.70s\n", key);
+	int rc = file_create(path, line, len, (struct file_options){0});
 
-	if (fd < 0)
-		rc = errno;
-	else if (write(fd, line, len) != (ssize_t)len || fsync(fd))
-		rc = errno ? errno : EIO;
-	if (fd >= 0 && close(fd) && !rc)
-		rc = errno;
 	explicit_bzero(line, sizeof(line));
 	if (!rc)
 		return 0;
-	if (fd >= 0)
-		unlink(path);
-	(void)err_set(e, -rc, "%.120s: %s", path, strerror(rc));
+	(void)err_set(e, rc, "%.120s: %s", path, strerror(-rc));
 	return CTL_REFUSED;
 }
 

@@ -9,7 +9,7 @@
 
 #include "cmd/conf.h"
 #include "cmd/rpc/wire.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define START_S 30     /* until the daemon answers */
 #define HEARD_S 60     /* and until another node is heard */

@@ -18,7 +18,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "cmd/machine.h"
 #include "edge/forwarder/kernel.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 #define FREE_BYTES_MIN 65536 /* three small files need far less; this detects a full disk */

@@ -14,7 +14,7 @@
 #include "cmd/edgectl/mesh.h"
 #include "cmd/rpc/wire.h"
 #include "edge/forwarder/mesh_device.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 #include "gossip/crypto/seal.h"
 
 #define DEVICE "edge-join"
@@ -23,7 +23,6 @@
 #define HANDSHAKE_TRIES                                                                            \
 	6 /* a new handshake follows after this many tries, or up to twice as many */
 #define NODE_KEY MESH_STATE_DIR "/node.key"
-#define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
 
 /* ---- the token */
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "cmd/machine.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define ENDED_S 15 /* until edged, and edgefwd, have ended */
 

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "cmd/conf.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define CONF "/etc/edge/edge.conf"
 #define CONF_BYTES (1u << 20)

@@ -15,7 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
+#include "gossip/os/file.h"
 
 #define CONF_BYTES 8192
 #define NAME_RULE "1 to 31 lower-case letters, digits and hyphens, with no hyphen at either end"
@@ -160,30 +161,19 @@ static int read_names(struct mesh_setup *s, struct err *e)
 
 /* ---- the files */
 
-/* owner (uid_t)-1: root */
+/* owner 0: root */
 static int write_file_of(uid_t owner, const char *name, mode_t mode, const char *text,
 			 struct err *e)
 {
-	int fd = open(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600), rc = 0;
-	size_t len = strlen(text);
+	int rc = file_create(name, text, strlen(text),
+			     (struct file_options){.mode = mode, .owner = owner});
 
-	if (fd < 0)
-		return err_set(e, -errno, "cannot create %s: %s", name, strerror(errno));
-	errno = 0;
-	if (fchown(fd, owner, (gid_t)-1) || fchmod(fd, mode) ||
-	    write(fd, text, len) != (ssize_t)len || fsync(fd))
-		rc = errno ? errno : EIO;
-	if (close(fd) && !rc)
-		rc = errno;
-	if (!rc)
-		return 0;
-	unlink(name);
-	return err_set(e, -rc, "cannot write %s: %s", name, strerror(rc));
+	return rc ? err_set(e, rc, "cannot create %s: %s", name, strerror(-rc)) : 0;
 }
 
 int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e)
 {
-	return write_file_of((uid_t)-1, name, mode, text, e);
+	return write_file_of(0, name, mode, text, e);
 }
 
 static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
@@ -285,8 +275,8 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e)
 		rc = make_dir(MESH_DIR, e);
 	while (!rc && made < FILE_COUNT) {
 		/* edged reads the cluster key as its owner, because operators are in edged's group. */
-		rc = write_file_of(made == CLUSTER_KEY ? user->pw_uid : (uid_t)-1, path[made],
-				   mode[made], text[made], e);
+		rc = write_file_of(made == CLUSTER_KEY ? user->pw_uid : 0, path[made], mode[made],
+				   text[made], e);
 		made += !rc;
 	}
 	if (!rc && rename(path[NEW_CONF], MESH_CONF))

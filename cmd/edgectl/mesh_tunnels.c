@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "cmd/rpc/wire.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 {

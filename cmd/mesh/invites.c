@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "edge/base/log.h"
+#include "gossip/os/file.h"
 
 #define TICK_MS 1000
 
@@ -37,7 +38,8 @@ static int save(const struct invites *v, struct err *e)
 	if (f) {
 		admission_write(&v->admission, f);
 		if (!fclose(f))
-			rc = key_file_write(v->path, text, len);
+			rc = file_create(v->path, text, len,
+					 (struct file_options){.flags = FILE_REPLACE});
 	}
 	free(text);
 	return rc ? err_set(e, rc, "cannot write %.120s: %s", v->path, strerror(-rc)) : 0;

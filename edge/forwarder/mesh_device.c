@@ -12,13 +12,12 @@
 #include "edge/forwarder/forwarder.h"
 #include "edge/forwarder/netlink.h"
 #include "edge/forwarder/wireguard.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define DUMP_BYTES (1u << 20)
 /* The metric of the addresses that edgefwd puts on the device, which tells them from an operator's. */
 #define ADDR_MARK "238"
 #define HEARD_S 180 /* a tunnel in use shakes hands every two minutes */
-#define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
 
 int mesh_device_link(const char *name, struct err *e)
 {

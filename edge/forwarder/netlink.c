@@ -4,101 +4,57 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <libmnl/libmnl.h>
 #include <linux/fib_rules.h>
 #include <linux/filter.h>
 #include <linux/if_arp.h>
 #include <linux/neighbour.h>
-#include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "edge/os/netlink_request.h"
+
 #define EVENT_RCVBUF_BYTES (4 << 20) /* a burst of some ten thousand interface events */
 #define DRAIN_READS_MAX 64 /* datagrams per call: other handles of the loop get their turn */
-#define READ_BYTES 65536   /* the kernel fills dumps up to what the reader offers, 32 KiB at most */
-#define REQUEST_TIMEOUT_S 5
 
 struct nl {
 	struct mnl_socket *events;
 	struct mnl_socket *requests;
-	uint32_t seq;
-	char buf[READ_BYTES];
 };
 
 /* ---- parsing */
 
-struct attrs {
-	const struct nlattr *tb[64];
-};
-
-static int put_attr(const struct nlattr *attr, void *arg)
-{
-	struct attrs *a = arg;
-	uint16_t kind = mnl_attr_get_type(attr);
-
-	if (kind < sizeof(a->tb) / sizeof(a->tb[0]))
-		a->tb[kind] = attr;
-	return MNL_CB_OK;
-}
-
-static bool get_ip(const struct nlattr *attr, struct ip_addr *ret_addr)
-{
-	size_t len = attr ? mnl_attr_get_payload_len(attr) : 0;
-
-	memset(ret_addr, 0, sizeof(*ret_addr));
-	if (len == 4) {
-		ret_addr->b[10] = ret_addr->b[11] = 0xff;
-		memcpy(ret_addr->b + 12, mnl_attr_get_payload(attr), 4);
-	} else if (len == 16) {
-		memcpy(ret_addr->b, mnl_attr_get_payload(attr), 16);
-	}
-	return len == 4 || len == 16;
-}
-
-static uint32_t get_u32(const struct nlattr *attr)
-{
-	return attr && mnl_attr_get_payload_len(attr) == 4 ? mnl_attr_get_u32(attr) : 0;
-}
-
 static bool is_guest_kind(const struct nlattr *linkinfo)
 {
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_nested(linkinfo);
+	const char *kind = netlink_text(a.of[IFLA_INFO_KIND]);
 
-	if (!linkinfo)
-		return false;
-	(void)mnl_attr_parse_nested(linkinfo, put_attr, &a);
-	const struct nlattr *kind = a.tb[IFLA_INFO_KIND];
-
-	if (!kind || mnl_attr_validate(kind, MNL_TYPE_NUL_STRING) < 0)
-		return false;
-	return !strcmp(mnl_attr_get_str(kind), "veth") || !strcmp(mnl_attr_get_str(kind), "tun");
+	return !strcmp(kind, "veth") || !strcmp(kind, "tun");
 }
 
 static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifi));
 	struct nl_link l = {.ifindex = ifi->ifi_index};
 
 	/* Bridges speak of their ports in AF_BRIDGE, deletion from the bridge included. */
 	if (ifi->ifi_family != AF_UNSPEC || !cbs->link_cb)
 		return;
-	(void)mnl_attr_parse(nlh, sizeof(*ifi), put_attr, &a);
-	if (!a.tb[IFLA_IFNAME])
+	if (!a.of[IFLA_IFNAME])
 		return;
-	snprintf(l.name, sizeof(l.name), "%s", mnl_attr_get_str(a.tb[IFLA_IFNAME]));
-	l.mtu = get_u32(a.tb[IFLA_MTU]);
+	snprintf(l.name, sizeof(l.name), "%s", mnl_attr_get_str(a.of[IFLA_IFNAME]));
+	l.mtu = netlink_u32(a.of[IFLA_MTU]);
 	l.is_up = ifi->ifi_flags & IFF_UP;
 	l.is_gone = nlh->nlmsg_type == RTM_DELLINK;
-	l.master = (int)get_u32(a.tb[IFLA_MASTER]);
-	l.is_guest = is_guest_kind(a.tb[IFLA_LINKINFO]);
+	l.master = (int)netlink_u32(a.of[IFLA_MASTER]);
+	l.is_guest = is_guest_kind(a.of[IFLA_LINKINFO]);
 	l.kind = ifi->ifi_type;
 	l.is_arp = !(ifi->ifi_flags & (IFF_NOARP | IFF_LOOPBACK));
-	if (ifi->ifi_type == ARPHRD_ETHER && a.tb[IFLA_ADDRESS] &&
-	    mnl_attr_get_payload_len(a.tb[IFLA_ADDRESS]) == 6) {
-		memcpy(l.mac, mnl_attr_get_payload(a.tb[IFLA_ADDRESS]), 6);
+	if (ifi->ifi_type == ARPHRD_ETHER && a.of[IFLA_ADDRESS] &&
+	    mnl_attr_get_payload_len(a.of[IFLA_ADDRESS]) == 6) {
+		memcpy(l.mac, mnl_attr_get_payload(a.of[IFLA_ADDRESS]), 6);
 		l.has_mac = true;
 	}
 	cbs->link_cb(&l, cbs->arg);
@@ -107,36 +63,35 @@ static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 static void parse_addr(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
 	struct nl_addr out = {.ifindex = (int)ifa->ifa_index,
 			      .is_global = ifa->ifa_scope == RT_SCOPE_UNIVERSE};
 
 	if (!cbs->addr_cb)
 		return;
-	(void)mnl_attr_parse(nlh, sizeof(*ifa), put_attr, &a);
 	/* On a point-to-point device IFA_ADDRESS is the other end. */
-	if (get_ip(a.tb[IFA_LOCAL] ? a.tb[IFA_LOCAL] : a.tb[IFA_ADDRESS], &out.addr))
+	out.addr = netlink_ip(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
+	if (!ip_is_zero(&out.addr))
 		cbs->addr_cb(&out, cbs->arg);
 }
 
 static void parse_first_hop(const struct nlattr *multipath, struct nl_route *r)
 {
 	const struct rtnexthop *nh = mnl_attr_get_payload(multipath);
-	struct attrs a = {};
+	struct netlink_attrs a;
 
 	if (mnl_attr_get_payload_len(multipath) < sizeof(*nh) || nh->rtnh_len < sizeof(*nh) ||
 	    nh->rtnh_len > mnl_attr_get_payload_len(multipath))
 		return;
 	r->oif = nh->rtnh_ifindex;
-	(void)mnl_attr_parse_payload((const char *)nh + sizeof(*nh), nh->rtnh_len - sizeof(*nh),
-				     put_attr, &a);
-	(void)get_ip(a.tb[RTA_GATEWAY], &r->gateway); /* none: zero */
+	a = netlink_attrs_in(nh + 1, nh->rtnh_len - sizeof(*nh));
+	r->gateway = netlink_gateway(&a);
 }
 
 static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
 	struct nl_route r = {.family = rtm->rtm_family,
 			     .kind = rtm->rtm_type,
 			     .protocol = rtm->rtm_protocol,
@@ -147,37 +102,31 @@ static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	if (!cbs->route_cb || (rtm->rtm_flags & RTM_F_CLONED) ||
 	    (r.family != AF_INET && r.family != AF_INET6))
 		return;
-	(void)mnl_attr_parse(nlh, sizeof(*rtm), put_attr, &a);
-	r.oif = (int)get_u32(a.tb[RTA_OIF]);
-	r.metric = get_u32(a.tb[RTA_PRIORITY]);
-	(void)get_ip(a.tb[RTA_DST], &r.dst); /* none: the default */
-	(void)get_ip(a.tb[RTA_PREFSRC], &r.src);
-	if (a.tb[RTA_GATEWAY]) {
-		(void)get_ip(a.tb[RTA_GATEWAY], &r.gateway);
-	} else if (a.tb[RTA_VIA] && mnl_attr_get_payload_len(a.tb[RTA_VIA]) == 18) {
-		/* An IPv4 route over an IPv6 next hop (RFC 8950). */
-		memcpy(r.gateway.b, (const char *)mnl_attr_get_payload(a.tb[RTA_VIA]) + 2, 16);
-	}
-	if (a.tb[RTA_MULTIPATH])
-		parse_first_hop(a.tb[RTA_MULTIPATH], &r);
+	r.oif = (int)netlink_u32(a.of[RTA_OIF]);
+	r.metric = netlink_u32(a.of[RTA_PRIORITY]);
+	r.dst = netlink_ip(a.of[RTA_DST], 0); /* none: the default */
+	r.src = netlink_ip(a.of[RTA_PREFSRC], 0);
+	r.gateway = netlink_gateway(&a);
+	if (a.of[RTA_MULTIPATH])
+		parse_first_hop(a.of[RTA_MULTIPATH], &r);
 	cbs->route_cb(&r, cbs->arg);
 }
 
 static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct ndmsg *ndm = mnl_nlmsg_get_payload(nlh);
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ndm));
 	struct nl_neigh n = {.ifindex = ndm->ndm_ifindex,
 			     .state = ndm->ndm_state,
 			     .is_gone = nlh->nlmsg_type == RTM_DELNEIGH};
 
 	if (!cbs->neigh_cb || (ndm->ndm_family != AF_INET && ndm->ndm_family != AF_INET6))
 		return;
-	(void)mnl_attr_parse(nlh, sizeof(*ndm), put_attr, &a);
-	if (!get_ip(a.tb[NDA_DST], &n.addr))
+	n.addr = netlink_ip(a.of[NDA_DST], 0);
+	if (ip_is_zero(&n.addr))
 		return;
-	if (a.tb[NDA_LLADDR] && mnl_attr_get_payload_len(a.tb[NDA_LLADDR]) == 6) {
-		memcpy(n.mac, mnl_attr_get_payload(a.tb[NDA_LLADDR]), 6);
+	if (a.of[NDA_LLADDR] && mnl_attr_get_payload_len(a.of[NDA_LLADDR]) == 6) {
+		memcpy(n.mac, mnl_attr_get_payload(a.of[NDA_LLADDR]), 6);
 		n.has_mac = true;
 	}
 	cbs->neigh_cb(&n, cbs->arg);
@@ -186,20 +135,18 @@ static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 static void parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct fib_rule_hdr *h = mnl_nlmsg_get_payload(nlh);
-	struct attrs a = {};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*h));
 	struct nl_rule r = {.family = h->family, .table = h->table, .dst_bits = h->dst_len};
 
 	if (!cbs->rule_cb)
 		return;
-	(void)mnl_attr_parse(nlh, sizeof(*h), put_attr, &a);
-	const struct nlattr *proto = a.tb[FRA_PROTOCOL], *iif = a.tb[FRA_IIFNAME];
+	const struct nlattr *proto = a.of[FRA_PROTOCOL];
 
 	r.is_own = proto && mnl_attr_get_payload_len(proto) == 1 &&
 		   mnl_attr_get_u8(proto) == NL_PROTO_RULE;
-	r.priority = get_u32(a.tb[FRA_PRIORITY]);
-	(void)get_ip(a.tb[FRA_DST], &r.dst);
-	if (iif && mnl_attr_validate(iif, MNL_TYPE_NUL_STRING) >= 0)
-		snprintf(r.iif, sizeof(r.iif), "%s", mnl_attr_get_str(iif));
+	r.priority = netlink_u32(a.of[FRA_PRIORITY]);
+	r.dst = netlink_ip(a.of[FRA_DST], 0);
+	snprintf(r.iif, sizeof(r.iif), "%s", netlink_text(a.of[FRA_IIFNAME]));
 	cbs->rule_cb(&r, cbs->arg);
 }
 
@@ -260,16 +207,14 @@ int nl_open(struct nl **ret_nl, struct err *e)
 	const int group[] = {RTNLGRP_LINK,	 RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR,
 			     RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE,  RTNLGRP_NEIGH};
 	struct nl *nl = calloc(1, sizeof(*nl));
-	struct timeval limit = {.tv_sec = REQUEST_TIMEOUT_S};
-	int size = EVENT_RCVBUF_BYTES, one = 1, rc = -ENOMEM;
+	int size = EVENT_RCVBUF_BYTES, rc = -ENOMEM;
 
 	if (!nl)
 		return err_set(e, -ENOMEM, "out of memory");
 	nl->events = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	nl->requests = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+	nl->requests = netlink_open(NETLINK_ROUTE);
 	if (!nl->events || !nl->requests ||
-	    mnl_socket_bind(nl->events, 0, MNL_SOCKET_AUTOPID) < 0 ||
-	    mnl_socket_bind(nl->requests, 0, MNL_SOCKET_AUTOPID) < 0) {
+	    mnl_socket_bind(nl->events, 0, MNL_SOCKET_AUTOPID) < 0) {
 		rc = -errno;
 		goto fail;
 	}
@@ -282,11 +227,6 @@ int nl_open(struct nl **ret_nl, struct err *e)
 		if (mnl_socket_setsockopt(nl->events, NETLINK_ADD_MEMBERSHIP, (void *)&group[i],
 					  sizeof(group[i])) < 0)
 			rc = -errno;
-	fd = mnl_socket_get_fd(nl->requests);
-	if (rc == 0 &&
-	    (mnl_socket_setsockopt(nl->requests, NETLINK_GET_STRICT_CHK, &one, sizeof(one)) < 0 ||
-	     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) < 0))
-		rc = -errno;
 	if (rc == 0) {
 		*ret_nl = nl;
 		return 0;
@@ -328,69 +268,22 @@ int nl_drain(struct nl *nl, const struct nl_cbs *cbs)
 
 /* ---- requests */
 
-static struct nlmsghdr *request(struct nl *nl, uint16_t kind, int flags, size_t body,
-				void *ret_body)
-{
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(nl->buf);
-
-	nlh->nlmsg_type = kind;
-	nlh->nlmsg_flags = (uint16_t)(NLM_F_REQUEST | flags);
-	nlh->nlmsg_seq = ++nl->seq;
-	*(void **)ret_body = mnl_nlmsg_put_extra_header(nlh, body);
-	return nlh;
-}
-
 /* Send, and read until the kernel's ack, error or end of dump. */
 static int transact(struct nl *nl, struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
-	static const struct nl_cbs none;
-	unsigned int port = mnl_socket_get_portid(nl->requests);
-	uint32_t seq = nlh->nlmsg_seq;
-
-	if (mnl_socket_sendto(nl->requests, nlh, nlh->nlmsg_len) < 0)
-		return -errno;
-	for (;;) {
-		ssize_t n = mnl_socket_recvfrom(nl->requests, nl->buf, sizeof(nl->buf));
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -errno;
-		if (n >= (ssize_t)sizeof(*nlh) && ((struct nlmsghdr *)nl->buf)->nlmsg_seq != seq)
-			continue; /* the rest of an answer that an earlier call gave up on */
-		int rc = mnl_cb_run(nl->buf, (size_t)n, seq, port, parse_any,
-				    (void *)(cbs ? cbs : &none));
-
-		if (rc < 0)
-			return -errno;
-		if (rc == MNL_CB_STOP)
-			return 0;
-	}
-}
-
-static void put_ip(struct nlmsghdr *nlh, uint16_t attr, uint8_t family, const struct ip_addr *a)
-{
-	if (family == AF_INET)
-		mnl_attr_put(nlh, attr, 4, a->b + 12);
-	else
-		mnl_attr_put(nlh, attr, 16, a->b);
+	return netlink_ask(nl->requests, nlh, cbs ? parse_any : NULL, (void *)cbs);
 }
 
 int nl_dump_links(struct nl *nl, const struct nl_cbs *cbs)
 {
-	struct ifinfomsg *ifi;
-	struct nlmsghdr *nlh = request(nl, RTM_GETLINK, NLM_F_DUMP, sizeof(*ifi), &ifi);
-
-	return transact(nl, nlh, cbs);
+	return transact(nl, NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &(struct ifinfomsg){0}), cbs);
 }
 
 int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs)
 {
-	struct ifaddrmsg *ifa;
-	struct nlmsghdr *nlh = request(nl, RTM_GETADDR, NLM_F_DUMP, sizeof(*ifa), &ifa);
+	struct ifaddrmsg ifa = {.ifa_index = (uint32_t)ifindex};
 
-	ifa->ifa_index = (uint32_t)ifindex;
-	return transact(nl, nlh, cbs);
+	return transact(nl, NETLINK_REQUEST(RTM_GETADDR, NLM_F_DUMP, &ifa), cbs);
 }
 
 static void pass_default(const struct nl_route *r, void *arg)
@@ -407,14 +300,11 @@ static int dump_routes(struct nl *nl, uint8_t table, uint8_t kind, uint8_t proto
 	const uint8_t family[] = {AF_INET, AF_INET6};
 
 	for (size_t i = 0; i < 2; i++) {
-		struct rtmsg *rtm;
-		struct nlmsghdr *nlh = request(nl, RTM_GETROUTE, NLM_F_DUMP, sizeof(*rtm), &rtm);
-
-		rtm->rtm_family = family[i];
-		rtm->rtm_table = table;
-		rtm->rtm_type = kind;
-		rtm->rtm_protocol = protocol;
-		int rc = transact(nl, nlh, cbs);
+		struct rtmsg rtm = {.rtm_family = family[i],
+				    .rtm_table = table,
+				    .rtm_type = kind,
+				    .rtm_protocol = protocol};
+		int rc = transact(nl, NETLINK_REQUEST(RTM_GETROUTE, NLM_F_DUMP, &rtm), cbs);
 
 		/* No such family, or no table yet: nothing to list. */
 		if (rc < 0 && rc != -ENOENT && rc != -EOPNOTSUPP && rc != -EAFNOSUPPORT)
@@ -455,11 +345,8 @@ int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs)
 	const uint8_t family[] = {AF_INET, AF_INET6};
 
 	for (size_t i = 0; i < 2; i++) {
-		struct fib_rule_hdr *h;
-		struct nlmsghdr *nlh = request(nl, RTM_GETRULE, NLM_F_DUMP, sizeof(*h), &h);
-
-		h->family = family[i];
-		int rc = transact(nl, nlh, cbs);
+		struct fib_rule_hdr h = {.family = family[i]};
+		int rc = transact(nl, NETLINK_REQUEST(RTM_GETRULE, NLM_F_DUMP, &h), cbs);
 
 		if (rc < 0 && rc != -EOPNOTSUPP && rc != -EAFNOSUPPORT)
 			return rc;
@@ -469,8 +356,7 @@ int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs)
 
 int nl_dump_neighs(struct nl *nl, int ifindex, const struct nl_cbs *cbs)
 {
-	struct ndmsg *ndm;
-	struct nlmsghdr *nlh = request(nl, RTM_GETNEIGH, NLM_F_DUMP, sizeof(*ndm), &ndm);
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNEIGH, NLM_F_DUMP, &(struct ndmsg){0});
 
 	mnl_attr_put_u32(nlh, NDA_IFINDEX, (uint32_t)ifindex);
 	return transact(nl, nlh, cbs);
@@ -484,7 +370,7 @@ static void put_gateway(struct nlmsghdr *nlh, const struct nl_route *r)
 	} via = {.family = AF_INET6};
 
 	if (r->family == AF_INET6 || ip_is_v4(&r->gateway)) {
-		put_ip(nlh, RTA_GATEWAY, r->family, &r->gateway);
+		netlink_put_ip(nlh, RTA_GATEWAY, &r->gateway);
 		return;
 	}
 	memcpy(via.addr, r->gateway.b, sizeof(via.addr));
@@ -493,26 +379,24 @@ static void put_gateway(struct nlmsghdr *nlh, const struct nl_route *r)
 
 static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl_route *r)
 {
-	struct rtmsg *rtm;
-	struct nlmsghdr *nlh = request(nl, kind, NLM_F_ACK | flags, sizeof(*rtm), &rtm);
+	bool has_gateway = !ip_is_zero(&r->gateway),
+	     is_link = r->family == AF_INET && r->oif && !has_gateway;
+	struct rtmsg rtm = {.rtm_family = r->family,
+			    .rtm_dst_len = r->dst_bits,
+			    .rtm_table = r->table ? r->table : RT_TABLE_MAIN,
+			    .rtm_protocol = r->protocol,
+			    .rtm_type = r->kind,
+			    .rtm_scope = is_link ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
+			    /* The gateway was found there by another route. */
+			    .rtm_flags = has_gateway ? RTNH_F_ONLINK : 0};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(kind, flags, &rtm);
 
-	bool has_gateway = !ip_is_zero(&r->gateway);
-
-	rtm->rtm_family = r->family;
-	rtm->rtm_dst_len = r->dst_bits;
-	rtm->rtm_table = r->table ? r->table : RT_TABLE_MAIN;
-	rtm->rtm_protocol = r->protocol;
-	rtm->rtm_type = r->kind;
-	rtm->rtm_scope =
-		r->family == AF_INET && r->oif && !has_gateway ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
 	if (r->dst_bits)
-		put_ip(nlh, RTA_DST, r->family, &r->dst);
-	if (has_gateway) {
-		rtm->rtm_flags = RTNH_F_ONLINK; /* it was found there by another route */
+		netlink_put_ip(nlh, RTA_DST, &r->dst);
+	if (has_gateway)
 		put_gateway(nlh, r);
-	}
 	if (!ip_is_zero(&r->src))
-		put_ip(nlh, RTA_PREFSRC, r->family, &r->src);
+		netlink_put_ip(nlh, RTA_PREFSRC, &r->src);
 	if (r->oif)
 		mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)r->oif);
 	mnl_attr_put_u32(nlh, RTA_PRIORITY, r->metric);
@@ -537,14 +421,13 @@ int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct 
 	uint8_t family = ip_is_v4(addr) ? AF_INET : AF_INET6;
 	struct found_route found = {};
 	struct nl_cbs cbs = {.route_cb = found_route_cb, .arg = &found};
-	struct rtmsg *rtm;
-	struct nlmsghdr *nlh = request(nl, RTM_GETROUTE, NLM_F_ACK, sizeof(*rtm), &rtm);
+	/* FIB_MATCH: as it stands in the table, not as resolved for a packet. */
+	struct rtmsg rtm = {.rtm_family = family,
+			    .rtm_dst_len = family == AF_INET ? 32 : 128,
+			    .rtm_flags = RTM_F_FIB_MATCH};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
 
-	rtm->rtm_family = family;
-	rtm->rtm_dst_len = family == AF_INET ? 32 : 128;
-	rtm->rtm_flags =
-		RTM_F_FIB_MATCH; /* as it stands in the table, not as resolved for a packet */
-	put_ip(nlh, RTA_DST, family, addr);
+	netlink_put_ip(nlh, RTA_DST, addr);
 	mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)ifindex);
 	int rc = transact(nl, nlh, &cbs);
 
@@ -582,15 +465,14 @@ int nl_route_del(struct nl *nl, const struct nl_route *r)
 
 static int change_rule(struct nl *nl, uint16_t kind, int flags, const struct nl_rule *r)
 {
-	struct fib_rule_hdr *h;
-	struct nlmsghdr *nlh = request(nl, kind, NLM_F_ACK | flags, sizeof(*h), &h);
+	struct fib_rule_hdr h = {.family = r->family,
+				 .dst_len = r->dst_bits,
+				 .table = r->table,
+				 .action = FR_ACT_TO_TBL};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(kind, flags, &h);
 
-	h->family = r->family;
-	h->dst_len = r->dst_bits;
-	h->table = r->table;
-	h->action = FR_ACT_TO_TBL;
 	if (r->dst_bits)
-		put_ip(nlh, FRA_DST, r->family, &r->dst);
+		netlink_put_ip(nlh, FRA_DST, &r->dst);
 	mnl_attr_put_strz(nlh, FRA_IIFNAME, r->iif);
 	mnl_attr_put_u32(nlh, FRA_PRIORITY, r->priority);
 	mnl_attr_put_u8(nlh, FRA_PROTOCOL, NL_PROTO_RULE);
@@ -613,16 +495,18 @@ int nl_rule_del(struct nl *nl, const struct nl_rule *r)
 
 /* ---- neighbours */
 
-static struct nlmsghdr *neigh_request(struct nl *nl, uint16_t kind, int flags, int ifindex,
-				      const struct ip_addr *addr, struct ndmsg **ret_ndm)
+/* ndm: without its family. mac may be NULL. */
+static int ask_neigh(struct nl *nl, uint16_t kind, struct ndmsg ndm, const struct ip_addr *addr,
+		     const uint8_t *mac, const struct nl_cbs *cbs)
 {
-	struct nlmsghdr *nlh = request(nl, kind, flags, sizeof(**ret_ndm), ret_ndm);
-	uint8_t family = ip_is_v4(addr) ? AF_INET : AF_INET6;
+	struct nlmsghdr *nlh;
 
-	(*ret_ndm)->ndm_family = family;
-	(*ret_ndm)->ndm_ifindex = ifindex;
-	put_ip(nlh, NDA_DST, family, addr);
-	return nlh;
+	ndm.ndm_family = ip_is_v4(addr) ? AF_INET : AF_INET6;
+	nlh = NETLINK_REQUEST(kind, kind == RTM_NEWNEIGH ? NLM_F_CREATE : 0, &ndm);
+	netlink_put_ip(nlh, NDA_DST, addr);
+	if (mac)
+		mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
+	return transact(nl, nlh, cbs);
 }
 
 struct found_neigh {
@@ -642,10 +526,8 @@ int nl_neigh_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct 
 {
 	struct found_neigh found = {};
 	struct nl_cbs cbs = {.neigh_cb = found_cb, .arg = &found};
-	struct ndmsg *ndm;
-	/* The kernel answers with the entry, then with the ack asked for. */
-	struct nlmsghdr *nlh = neigh_request(nl, RTM_GETNEIGH, NLM_F_ACK, ifindex, addr, &ndm);
-	int rc = transact(nl, nlh, &cbs);
+	int rc = ask_neigh(nl, RTM_GETNEIGH, (struct ndmsg){.ndm_ifindex = ifindex}, addr, NULL,
+			   &cbs);
 
 	if (rc < 0)
 		return rc;
@@ -657,32 +539,24 @@ int nl_neigh_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct 
 
 int nl_neigh_probe(struct nl *nl, int ifindex, const struct ip_addr *addr)
 {
-	struct ndmsg *ndm;
-	struct nlmsghdr *nlh =
-		neigh_request(nl, RTM_NEWNEIGH, NLM_F_ACK | NLM_F_CREATE, ifindex, addr, &ndm);
+	struct ndmsg ndm = {.ndm_ifindex = ifindex, .ndm_flags = NTF_USE};
 
-	ndm->ndm_flags = NTF_USE;
-	return transact(nl, nlh, NULL);
+	return ask_neigh(nl, RTM_NEWNEIGH, ndm, addr, NULL, NULL);
 }
 
 int nl_neigh_set_stale(struct nl *nl, int ifindex, const struct ip_addr *addr, const uint8_t mac[6])
 {
-	struct ndmsg *ndm;
+	struct ndmsg ndm = {.ndm_ifindex = ifindex, .ndm_state = NUD_STALE};
+
 	/* Without NLM_F_REPLACE the kernel keeps the MAC of an entry that is valid: an answer that came in
 	 * between wins. */
-	struct nlmsghdr *nlh =
-		neigh_request(nl, RTM_NEWNEIGH, NLM_F_ACK | NLM_F_CREATE, ifindex, addr, &ndm);
-
-	ndm->ndm_state = NUD_STALE;
-	mnl_attr_put(nlh, NDA_LLADDR, 6, mac);
-	return transact(nl, nlh, NULL);
+	return ask_neigh(nl, RTM_NEWNEIGH, ndm, addr, mac, NULL);
 }
 
 int nl_neigh_del(struct nl *nl, int ifindex, const struct ip_addr *addr)
 {
-	struct ndmsg *ndm;
-	struct nlmsghdr *nlh = neigh_request(nl, RTM_DELNEIGH, NLM_F_ACK, ifindex, addr, &ndm);
-	int rc = transact(nl, nlh, NULL);
+	int rc = ask_neigh(nl, RTM_DELNEIGH, (struct ndmsg){.ndm_ifindex = ifindex}, addr, NULL,
+			   NULL);
 
 	return rc == -ENOENT ? 0 : rc;
 }

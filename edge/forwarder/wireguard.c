@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "edge/base/ip.h"
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #define SHOWN_BYTES_MAX (4u << 20) /* a mesh of 10,000 peers */
 #define IN_USE_S 180		   /* a tunnel in use has a handshake every two minutes */

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "edge/health/internal.h"
+#include "edge/os/run.h"
 
 #define ARGS_MAX 18  /* the program, 16 arguments, NULL */
 #define READS_MAX 16 /* in one turn of the loop */
@@ -146,11 +146,8 @@ static int watch(struct exec_probe *x, uv_poll_t *poll, int fd, uv_poll_cb cb)
 static int spawn(struct exec_probe *x, const char *path, char *const *args, int out_fd)
 {
 	char service[MODEL_NAME_MAX + 16], addr[IP_TEXT_MAX + 16], port[32], *env[5];
-	posix_spawn_file_actions_t files;
-	posix_spawnattr_t attr;
-	sigset_t none, usual;
 	char text[IP_TEXT_MAX];
-	int rc;
+	pid_t pid;
 
 	snprintf(service, sizeof(service), "EDGE_SERVICE=%.*s", (int)strcspn(x->base.name, "/"),
 		 x->base.name);
@@ -161,31 +158,9 @@ static int spawn(struct exec_probe *x, const char *path, char *const *args, int 
 	env[2] = addr;
 	env[3] = port;
 	env[4] = NULL;
-	sigemptyset(&none);
-	sigemptyset(&usual);
-	sigaddset(&usual, SIGPIPE);
-	sigaddset(&usual, SIGCHLD);
-	posix_spawn_file_actions_init(&files);
-	posix_spawnattr_init(&attr);
-	rc = posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-	if (!rc)
-		rc = posix_spawn_file_actions_adddup2(&files, out_fd, 1);
-	if (!rc)
-		rc = posix_spawn_file_actions_adddup2(&files, out_fd, 2);
-	if (!rc)
-		rc = posix_spawn_file_actions_addclosefrom_np(&files, 3);
-	posix_spawnattr_setpgroup(&attr, 0);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setsigdefault(&attr, &usual);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-						POSIX_SPAWN_SETSIGDEF);
-	if (!rc)
-		rc = posix_spawn(&x->pid, path, &files, &attr, args, env);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attr);
-	if (rc)
-		x->pid = 0;
-	return -rc;
+	pid = run_start(path, (const char *const *)args, env, (int[]){-1, out_fd, out_fd});
+	x->pid = pid < 0 ? 0 : pid;
+	return pid < 0 ? pid : 0;
 }
 
 static int begin(struct check_probe *p)

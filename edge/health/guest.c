@@ -3,16 +3,15 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <libmnl/libmnl.h>
 #include <linux/if_arp.h>
 #include <linux/net_namespace.h>
-#include <linux/rtnetlink.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "edge/health/internal.h"
+#include "edge/os/netlink_request.h"
 
 #define MISSES_CERTAIN 2 /* a link that flaps for less than GUEST_LOOK_MS is missed once at most */
 #define MISSES_SILENT 4	 /* three seconds, the time in which the kernel sends three solicitations */
@@ -25,10 +24,8 @@
 /* What the guests of one look share. */
 struct look {
 	struct mnl_socket *nl;
-	uint32_t seq;
 	pid_t *pid_by_nsid; /* NULL until a guest needs it */
 	bool is_tap_known, has_tap;
-	char buf[32768] __attribute__((aligned(8)));
 };
 
 struct link {
@@ -46,67 +43,21 @@ struct neighbour {
 
 /* ---- rtnetlink */
 
-static struct nlmsghdr *request(struct look *l, uint16_t type, const void *head, size_t head_bytes)
-{
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(l->buf);
-
-	nlh->nlmsg_type = type;
-	nlh->nlmsg_flags = NLM_F_REQUEST;
-	nlh->nlmsg_seq = ++l->seq;
-	memcpy(mnl_nlmsg_put_extra_header(nlh, head_bytes), head, head_bytes);
-	return nlh;
-}
-
-static int ask(struct look *l, const struct nlmsghdr *nlh, mnl_cb_t cb, void *arg)
-{
-	bool is_dump = nlh->nlmsg_flags & NLM_F_DUMP;
-	int rc;
-
-	if (mnl_socket_sendto(l->nl, nlh, nlh->nlmsg_len) < 0)
-		return -errno;
-	do {
-		ssize_t n = mnl_socket_recvfrom(l->nl, l->buf, sizeof(l->buf));
-
-		rc = n < 0 ? MNL_CB_ERROR : mnl_cb_run(l->buf, (size_t)n, l->seq, 0, cb, arg);
-	} while (is_dump && rc > MNL_CB_STOP);
-	return rc < 0 ? -errno : 0;
-}
-
-/* The payload of the first attribute of this type that has at least min_bytes, or NULL. */
-static const void *attr_in(const void *start, const void *end, uint16_t type, size_t min_bytes)
-{
-	for (const struct nlattr *a = start; mnl_attr_ok(a, (int)((char *)end - (char *)a));
-	     a = mnl_attr_next(a))
-		if (mnl_attr_get_type(a) == type && mnl_attr_get_payload_len(a) >= min_bytes)
-			return mnl_attr_get_payload(a);
-	return NULL;
-}
-
-static const void *attr_of(const struct nlmsghdr *nlh, size_t head_bytes, uint16_t type,
-			   size_t min_bytes)
-{
-	return attr_in(mnl_nlmsg_get_payload_offset(nlh, head_bytes),
-		       mnl_nlmsg_get_payload_tail(nlh), type, min_bytes);
-}
-
 static int on_link(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
-	const uint32_t *master = attr_of(nlh, sizeof(*ifi), IFLA_MASTER, sizeof(*master));
-	const int32_t *nsid = attr_of(nlh, sizeof(*ifi), IFLA_LINK_NETNSID, sizeof(*nsid));
-	const void *info = attr_of(nlh, sizeof(*ifi), IFLA_LINKINFO, 0);
-	const char *kind = NULL;
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifi)),
+			     info = netlink_nested(a.of[IFLA_LINKINFO]);
+	const char *kind = netlink_text(info.of[IFLA_INFO_KIND]);
 
-	if (info)
-		kind = attr_in(info, mnl_attr_next((const struct nlattr *)info - 1), IFLA_INFO_KIND,
-			       1);
 	*(struct link *)arg = (struct link){
-		.master_ifindex = master ? *master : 0,
-		.peer_nsid = nsid ? *nsid : -1,
+		.master_ifindex = netlink_u32(a.of[IFLA_MASTER]),
+		.peer_nsid = a.of[IFLA_LINK_NETNSID] ? (int32_t)netlink_u32(a.of[IFLA_LINK_NETNSID])
+						     : -1,
 		.is_up = ifi->ifi_flags & IFF_LOWER_UP,
-		.is_bridge = kind && !strcmp(kind, "bridge"),
-		.is_veth = kind && !strcmp(kind, "veth"),
-		.is_tap = kind && !strcmp(kind, "tun") && ifi->ifi_type == ARPHRD_ETHER,
+		.is_bridge = !strcmp(kind, "bridge"),
+		.is_veth = !strcmp(kind, "veth"),
+		.is_tap = !strcmp(kind, "tun") && ifi->ifi_type == ARPHRD_ETHER,
 	};
 	return MNL_CB_OK;
 }
@@ -115,12 +66,12 @@ static int on_link(const struct nlmsghdr *nlh, void *arg)
 static int ask_link(struct look *l, uint32_t ifindex, struct link *ret_link)
 {
 	struct ifinfomsg ifi = {.ifi_index = (int)ifindex};
-	struct nlmsghdr *nlh = request(l, RTM_GETLINK, &ifi, sizeof(ifi));
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETLINK, 0, &ifi);
 	int err;
 
 	mnl_attr_put_u32(nlh, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
 	*ret_link = (struct link){0};
-	err = ask(l, nlh, on_link, ret_link);
+	err = netlink_ask(l->nl, nlh, on_link, ret_link);
 	return err == -ENODEV ? 0 : err;
 }
 
@@ -143,12 +94,11 @@ static bool has_tap(struct look *l)
 
 	if (l->is_tap_known)
 		return l->has_tap;
-	nlh = request(l, RTM_GETLINK, &ifi, sizeof(ifi));
-	nlh->nlmsg_flags |= NLM_F_DUMP;
+	nlh = NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &ifi);
 	info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
 	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, "tun");
 	mnl_attr_nest_end(nlh, info);
-	if (ask(l, nlh, on_any_link, l))
+	if (netlink_ask(l->nl, nlh, on_any_link, l))
 		l->has_tap = true;
 	l->is_tap_known = true;
 	return l->has_tap;
@@ -157,8 +107,9 @@ static bool has_tap(struct look *l)
 static int on_neighbour(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct ndmsg *nd = mnl_nlmsg_get_payload(nlh);
-	const struct nda_cacheinfo *age = attr_of(nlh, sizeof(*nd), NDA_CACHEINFO, sizeof(*age));
-	const void *mac = attr_of(nlh, sizeof(*nd), NDA_LLADDR, ETH_ALEN);
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*nd));
+	const struct nda_cacheinfo *age = netlink_payload(a.of[NDA_CACHEINFO], sizeof(*age));
+	const void *mac = netlink_payload(a.of[NDA_LLADDR], ETH_ALEN);
 	struct neighbour *n = arg;
 
 	n->ifindex = (uint32_t)nd->ndm_ifindex;
@@ -175,12 +126,12 @@ static int ask_neighbour(struct look *l, const struct deliver_way *way, struct n
 	bool is_v4 = ip_is_v4(&way->next_hop);
 	struct ndmsg nd = {.ndm_family = is_v4 ? AF_INET : AF_INET6,
 			   .ndm_ifindex = (int)way->ifindex};
-	struct nlmsghdr *nlh = request(l, RTM_GETNEIGH, &nd, sizeof(nd));
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNEIGH, 0, &nd);
 	int err;
 
-	mnl_attr_put(nlh, NDA_DST, is_v4 ? 4 : 16, way->next_hop.b + (is_v4 ? 12 : 0));
+	netlink_put_ip(nlh, NDA_DST, &way->next_hop);
 	*ret_n = (struct neighbour){0};
-	err = ask(l, nlh, on_neighbour, ret_n);
+	err = netlink_ask(l->nl, nlh, on_neighbour, ret_n);
 	return err == -ENOENT ? 0 : err;
 }
 
@@ -188,17 +139,20 @@ static int ask_neighbour(struct look *l, const struct deliver_way *way, struct n
 static uint32_t ask_port(struct look *l, const struct neighbour *n)
 {
 	struct ndmsg nd = {.ndm_family = AF_BRIDGE};
-	struct nlmsghdr *nlh = request(l, RTM_GETNEIGH, &nd, sizeof(nd));
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNEIGH, 0, &nd);
 	struct neighbour entry = {0};
 
 	mnl_attr_put(nlh, NDA_LLADDR, ETH_ALEN, n->mac);
 	mnl_attr_put_u32(nlh, NDA_MASTER, n->ifindex);
-	return ask(l, nlh, on_neighbour, &entry) || entry.ifindex == n->ifindex ? 0 : entry.ifindex;
+	return netlink_ask(l->nl, nlh, on_neighbour, &entry) || entry.ifindex == n->ifindex
+		       ? 0
+		       : entry.ifindex;
 }
 
 static int on_nsid(const struct nlmsghdr *nlh, void *arg)
 {
-	const int32_t *nsid = attr_of(nlh, sizeof(struct rtgenmsg), NETNSA_NSID, sizeof(*nsid));
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct rtgenmsg));
+	const int32_t *nsid = netlink_payload(a.of[NETNSA_NSID], sizeof(*nsid));
 
 	if (nsid)
 		*(int32_t *)arg = *nsid;
@@ -209,11 +163,11 @@ static int on_nsid(const struct nlmsghdr *nlh, void *arg)
 static int32_t ask_nsid(struct look *l, pid_t pid)
 {
 	struct rtgenmsg head = {0};
-	struct nlmsghdr *nlh = request(l, RTM_GETNSID, &head, sizeof(head));
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNSID, 0, &head);
 	int32_t nsid = -1;
 
 	mnl_attr_put_u32(nlh, NETNSA_PID, (uint32_t)pid);
-	return ask(l, nlh, on_nsid, &nsid) ? -1 : nsid;
+	return netlink_ask(l->nl, nlh, on_nsid, &nsid) ? -1 : nsid;
 }
 
 /* ---- a container's own addresses, which /proc shows to every user */
@@ -385,14 +339,12 @@ static void look_at(struct look *l, struct guest *g)
 
 void guests_look(struct guest *guest, size_t count)
 {
-	struct timeval limit = {.tv_sec = 1}; /* the kernel answers at once, unless it is broken */
-	struct look l = {.nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC)};
+	struct look l = {.nl = netlink_open(NETLINK_ROUTE)};
 
 	if (!l.nl)
 		return;
-	if (!setsockopt(mnl_socket_get_fd(l.nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)))
-		for (size_t i = 0; i < count; i++)
-			look_at(&l, &guest[i]);
+	for (size_t i = 0; i < count; i++)
+		look_at(&l, &guest[i]);
 	free(l.pid_by_nsid);
 	mnl_socket_close(l.nl);
 }

@@ -2,16 +2,15 @@
 #include "edge/health/host_addresses.h"
 
 #include <errno.h>
-#include <libmnl/libmnl.h>
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
+#include "edge/os/netlink_request.h"
+
 #define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
 #define UPLINKS_MAX 64	/* pairs of interface and family */
-#define READ_BYTES 32768
 
 /* Evidence that an address is its interface's primary one, weakest first. */
 enum {
@@ -71,36 +70,6 @@ static void add(struct reading *r, const struct ip_addr *addr, enum host_role ro
 	r->list.entry[r->list.count++] = (struct host_address){*addr, role};
 }
 
-/* ---- attributes */
-
-struct attrs {
-	const struct nlattr *of[RTA_VIA + 1];
-};
-
-static int attr_cb(const struct nlattr *attr, void *arg)
-{
-	struct attrs *a = arg;
-
-	if (mnl_attr_get_type(attr) <= RTA_VIA)
-		a->of[mnl_attr_get_type(attr)] = attr;
-	return MNL_CB_OK;
-}
-
-/* The address that follows `skip` bytes of the payload; zero if there is none. */
-static struct ip_addr addr_of(const struct nlattr *attr, size_t skip)
-{
-	size_t len = attr ? mnl_attr_get_payload_len(attr) : 0;
-	struct ip_addr addr = {0};
-
-	if (len == skip + 4)
-		addr.b[10] = addr.b[11] = 0xff;
-	else if (len != skip + 16)
-		return addr;
-	memcpy(addr.b + 16 - (len - skip), (const char *)mnl_attr_get_payload(attr) + skip,
-	       len - skip);
-	return addr;
-}
-
 /* ---- routes */
 
 static struct uplink *find_uplink(struct reading *r, uint32_t ifindex, uint8_t family)
@@ -112,11 +81,10 @@ static struct uplink *find_uplink(struct reading *r, uint32_t ifindex, uint8_t f
 }
 
 static void add_next_hop(struct reading *r, const struct rtmsg *rtm, uint32_t ifindex,
-			 const struct attrs *a)
+			 const struct netlink_attrs *a)
 {
-	struct ip_addr gateway = a->of[RTA_VIA] ? addr_of(a->of[RTA_VIA], sizeof(struct rtvia))
-						: addr_of(a->of[RTA_GATEWAY], 0);
-	struct ip_addr dst = addr_of(a->of[RTA_DST], 0);
+	struct ip_addr gateway = netlink_gateway(a);
+	struct ip_addr dst = netlink_ip(a->of[RTA_DST], 0);
 
 	add(r, &gateway, HOST_GATEWAY);
 	if (ifindex != r->mesh_ifindex) {
@@ -138,13 +106,12 @@ static void add_multipath(struct reading *r, const struct rtmsg *rtm, const stru
 	struct rtnexthop hop;
 
 	while (left >= sizeof(hop)) {
-		struct attrs a = {0};
+		struct netlink_attrs a;
 
 		memcpy(&hop, at, sizeof(hop));
 		if (hop.rtnh_len < sizeof(hop) || hop.rtnh_len > left)
 			return;
-		(void)mnl_attr_parse_payload(at + sizeof(hop), hop.rtnh_len - sizeof(hop), attr_cb,
-					     &a);
+		a = netlink_attrs_in(at + sizeof(hop), hop.rtnh_len - sizeof(hop));
 		add_next_hop(r, rtm, (uint32_t)hop.rtnh_ifindex, &a);
 		at += hop.rtnh_len;
 		left -= hop.rtnh_len;
@@ -155,18 +122,17 @@ static int route_cb(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
 	struct reading *r = arg;
-	struct attrs a = {0};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
 
 	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*rtm) ||
 	    (rtm->rtm_family != AF_INET && rtm->rtm_family != AF_INET6))
 		return MNL_CB_OK;
-	(void)mnl_attr_parse(nlh, sizeof(*rtm), attr_cb, &a);
 	if (a.of[RTA_MULTIPATH])
 		add_multipath(r, rtm, a.of[RTA_MULTIPATH]);
 	else if (a.of[RTA_OIF])
 		add_next_hop(r, rtm, mnl_attr_get_u32(a.of[RTA_OIF]), &a);
 	if (rtm->rtm_table == RT_TABLE_MAIN && !rtm->rtm_dst_len && a.of[RTA_PREFSRC]) {
-		struct ip_addr source = addr_of(a.of[RTA_PREFSRC], 0);
+		struct ip_addr source = netlink_ip(a.of[RTA_PREFSRC], 0);
 
 		add(r, &source, HOST_PRIMARY);
 		r->has_source = true;
@@ -199,16 +165,15 @@ static int address_cb(const struct nlmsghdr *nlh, void *arg)
 {
 	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
 	struct reading *r = arg;
-	struct attrs a = {0};
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
 	struct ip_addr addr;
 	struct uplink *u;
 	unsigned int rank;
 
 	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*ifa))
 		return MNL_CB_OK;
-	(void)mnl_attr_parse(nlh, sizeof(*ifa), attr_cb, &a);
 	/* On a point-to-point device IFA_ADDRESS is the other end. */
-	addr = addr_of(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
+	addr = netlink_ip(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
 	add(r, &addr, HOST_LOCAL);
 	add_underlay(r, &addr, 0, ifa->ifa_index == r->mesh_ifindex ? UNDERLAY_MESH : UNDERLAY_OWN);
 	/* The subnet's route may lie beyond ROUTES_MAX. */
@@ -241,42 +206,13 @@ static void add_primaries(struct reading *r)
 
 /* ---- dumps */
 
-/* Each dump has a socket of its own, because a callback may stop reading before the end. */
-static int dump(uint16_t kind, const void *header, size_t bytes, mnl_cb_t cb, struct reading *r)
-{
-	char buf[READ_BYTES] __attribute__((aligned(8)));
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
-	struct nlmsghdr *nlh = mnl_nlmsg_put_header(buf);
-	struct timeval limit = {.tv_sec = 1};
-	int one = 1, rc = MNL_CB_OK;
-
-	if (!nl)
-		return -errno;
-	nlh->nlmsg_type = kind;
-	nlh->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-	memcpy(mnl_nlmsg_put_extra_header(nlh, bytes), header, bytes);
-	if (setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) ||
-	    mnl_socket_setsockopt(nl, NETLINK_GET_STRICT_CHK, &one, sizeof(one)) < 0 ||
-	    mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0 ||
-	    mnl_socket_sendto(nl, nlh, nlh->nlmsg_len) < 0)
-		rc = MNL_CB_ERROR;
-	while (rc == MNL_CB_OK) {
-		ssize_t n = mnl_socket_recvfrom(nl, buf, sizeof(buf));
-
-		rc = n < 0 ? MNL_CB_ERROR : mnl_cb_run(buf, (size_t)n, 0, 0, cb, r);
-	}
-	rc = rc == MNL_CB_ERROR ? -errno : 0;
-	mnl_socket_close(nl);
-	return rc;
-}
-
 static int dump_routes(struct reading *r, uint8_t family, uint8_t table)
 {
 	struct rtmsg rtm = {.rtm_family = family, .rtm_table = table, .rtm_type = RTN_UNICAST};
 	int rc;
 
 	r->route_count = 0;
-	rc = dump(RTM_GETROUTE, &rtm, sizeof(rtm), route_cb, r);
+	rc = netlink_ask(NULL, NETLINK_REQUEST(RTM_GETROUTE, NLM_F_DUMP, &rtm), route_cb, r);
 	/* The kernel lacks the family or the table. */
 	return rc == -ENOENT || rc == -EOPNOTSUPP || rc == -EAFNOSUPPORT ? 0 : rc;
 }
@@ -315,7 +251,9 @@ static int read_all(struct reading *r)
 		if (!rc)
 			rc = dump_routes(r, AF_INET6, tables[i]);
 	}
-	return rc ? rc : dump(RTM_GETADDR, &all, sizeof(all), address_cb, r);
+	return rc ? rc
+		  : netlink_ask(NULL, NETLINK_REQUEST(RTM_GETADDR, NLM_F_DUMP, &all), address_cb,
+				r);
 }
 
 int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay)

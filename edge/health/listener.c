@@ -2,25 +2,22 @@
 #include "edge/health/listener.h"
 
 #include <errno.h>
-#include <libmnl/libmnl.h>
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <string.h>
 
-static int on_attr(const struct nlattr *attr, void *arg)
-{
-	const uint32_t *figure = mnl_attr_get_payload(attr);
-
-	if (mnl_attr_get_type(attr) == INET_DIAG_SKMEMINFO &&
-	    mnl_attr_get_payload_len(attr) > SK_MEMINFO_DROPS * sizeof(*figure))
-		*(int64_t *)arg = figure[SK_MEMINFO_DROPS];
-	return MNL_CB_OK;
-}
+#include "edge/os/netlink_request.h"
 
 static int on_socket(const struct nlmsghdr *nlh, void *arg)
 {
-	return mnl_attr_parse(nlh, sizeof(struct inet_diag_msg), on_attr, arg);
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct inet_diag_msg));
+	const uint32_t *figure = netlink_payload(a.of[INET_DIAG_SKMEMINFO],
+						 (SK_MEMINFO_DROPS + 1) * sizeof(*figure));
+
+	if (figure)
+		*(int64_t *)arg = figure[SK_MEMINFO_DROPS];
+	return MNL_CB_OK;
 }
 
 static void fill_request(struct inet_diag_req_v2 *req, uint8_t l4_proto, const struct ip_addr *addr,
@@ -44,30 +41,18 @@ static void fill_request(struct inet_diag_req_v2 *req, uint8_t l4_proto, const s
 
 int listener_drops(uint8_t l4_proto, const struct ip_addr *addr, uint16_t port, uint32_t *ret_drops)
 {
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC | SOCK_NONBLOCK);
-	char buf[8192] __attribute__((aligned(8)));
-	struct nlmsghdr *nlh;
+	struct mnl_socket *nl = netlink_open(NETLINK_SOCK_DIAG);
+	struct inet_diag_req_v2 req = {0};
 	int64_t drops = -1;
-	ssize_t n;
-	int err = 0;
+	int err;
 
 	if (!nl)
 		return -errno;
-	nlh = mnl_nlmsg_put_header(buf);
-	nlh->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-	nlh->nlmsg_flags = NLM_F_REQUEST;
-	fill_request(mnl_nlmsg_put_extra_header(nlh, sizeof(struct inet_diag_req_v2)), l4_proto,
-		     addr, port);
-	/* The kernel has answered when the send returns. */
-	n = mnl_socket_sendto(nl, nlh, nlh->nlmsg_len);
-	if (n >= 0)
-		n = mnl_socket_recvfrom(nl, buf, sizeof(buf));
-	if (n < 0 || mnl_cb_run(buf, (size_t)n, 0, 0, on_socket, &drops) < 0)
-		err = -errno;
-	else if (drops < 0)
-		err = -ENODATA;
-	else
-		*ret_drops = (uint32_t)drops;
+	fill_request(&req, l4_proto, addr, port);
+	err = netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, 0, &req), on_socket, &drops);
 	mnl_socket_close(nl);
-	return err;
+	if (err || drops < 0)
+		return err ? err : -ENODATA;
+	*ret_drops = (uint32_t)drops;
+	return 0;
 }

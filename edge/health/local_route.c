@@ -3,11 +3,11 @@
 
 #include <errno.h>
 #include <fnmatch.h>
-#include <libmnl/libmnl.h>
-#include <linux/rtnetlink.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include "edge/os/netlink_request.h"
 
 #define REFUSED "%s is not on this node: its route is a blackhole or rejects packets"
 
@@ -17,86 +17,33 @@ struct answer {
 	struct ip_addr next_hop;
 	uint8_t route_kind;  /* RTN_* */
 	uint8_t prefix_bits; /* with RTM_F_FIB_MATCH: of the route that matched */
-	bool is_seen;
 };
-
-static void set_next_hop(struct answer *ans, const uint8_t *addr, size_t addr_bytes)
-{
-	if (addr_bytes != 4 && addr_bytes != 16)
-		return;
-	ans->next_hop = (struct ip_addr){.b = {[10] = 0xff, [11] = 0xff}};
-	memcpy(ans->next_hop.b + 16 - addr_bytes, addr, addr_bytes);
-}
-
-static int on_attr(const struct nlattr *attr, void *arg)
-{
-	const uint8_t *payload = mnl_attr_get_payload(attr);
-	size_t bytes = mnl_attr_get_payload_len(attr);
-	struct answer *ans = arg;
-
-	if (mnl_attr_get_type(attr) == RTA_GATEWAY)
-		set_next_hop(ans, payload, bytes);
-	if (mnl_attr_get_type(attr) == RTA_VIA)
-		set_next_hop(ans, payload + sizeof(struct rtvia), bytes - sizeof(struct rtvia));
-	if (mnl_attr_get_type(attr) == RTA_OIF && mnl_attr_validate(attr, MNL_TYPE_U32) >= 0)
-		ans->oif = mnl_attr_get_u32(attr);
-	return MNL_CB_OK;
-}
 
 static int on_route(const struct nlmsghdr *nlh, void *arg)
 {
-	struct answer *ans = arg;
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
+	struct answer *ans = arg;
 
-	if (nlh->nlmsg_type != RTM_NEWROUTE || mnl_nlmsg_get_payload_len(nlh) < sizeof(*rtm))
-		return MNL_CB_OK;
 	ans->route_kind = rtm->rtm_type;
 	ans->prefix_bits = rtm->rtm_dst_len;
-	ans->is_seen = true;
-	return mnl_attr_parse(nlh, sizeof(*rtm), on_attr, ans) < 0 ? MNL_CB_ERROR : MNL_CB_STOP;
+	ans->oif = netlink_u32(a.of[RTA_OIF]);
+	if (a.of[RTA_GATEWAY] || a.of[RTA_VIA])
+		ans->next_hop = netlink_gateway(&a);
+	return MNL_CB_OK;
 }
 
 /* 0 | negative errno: what the kernel's lookup says for addr. */
 static int ask_route(const struct ip_addr *addr, uint32_t flags, struct answer *ret_ans)
 {
-	char buf[8192] __attribute__((aligned(8)));
-	struct mnl_socket *nl = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
-	struct timeval limit = {.tv_sec = 1};
-	struct answer ans = {.next_hop = *addr};
-	struct nlmsghdr *nlh;
-	struct rtmsg *rtm;
-	bool is_v4 = ip_is_v4(addr);
-	ssize_t n;
-	int err = 0;
+	struct rtmsg rtm = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
+			    .rtm_dst_len = ip_is_v4(addr) ? 32 : 128,
+			    .rtm_flags = flags};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
 
-	if (!nl)
-		return -errno;
-	nlh = mnl_nlmsg_put_header(buf);
-	nlh->nlmsg_type = RTM_GETROUTE;
-	nlh->nlmsg_flags = NLM_F_REQUEST;
-	nlh->nlmsg_seq = 1;
-	rtm = mnl_nlmsg_put_extra_header(nlh, sizeof(*rtm));
-	rtm->rtm_family = is_v4 ? AF_INET : AF_INET6;
-	rtm->rtm_dst_len = is_v4 ? 32 : 128;
-	rtm->rtm_flags = flags;
-	mnl_attr_put(nlh, RTA_DST, is_v4 ? 4 : 16, is_v4 ? addr->b + 12 : addr->b);
-	/* The kernel answers at once; the limit is for a broken one. */
-	if (setsockopt(mnl_socket_get_fd(nl), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) ||
-	    mnl_socket_bind(nl, 0, MNL_SOCKET_AUTOPID) < 0 ||
-	    mnl_socket_sendto(nl, nlh, nlh->nlmsg_len) < 0) {
-		err = -errno;
-		goto out;
-	}
-	n = mnl_socket_recvfrom(nl, buf, sizeof(buf));
-	if (n < 0 || mnl_cb_run(buf, (size_t)n, 1, mnl_socket_get_portid(nl), on_route, &ans) < 0)
-		err = -errno;
-	else if (!ans.is_seen)
-		err = -ENETUNREACH;
-	else
-		*ret_ans = ans;
-out:
-	mnl_socket_close(nl);
-	return err;
+	netlink_put_ip(nlh, RTA_DST, addr);
+	*ret_ans = (struct answer){.next_hop = *addr};
+	return netlink_ask(NULL, nlh, on_route, ret_ans);
 }
 
 static bool is_multicast(const struct ip_addr *a)

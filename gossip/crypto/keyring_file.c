@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "gossip/crypto/keyring_internal.h"
+#include "gossip/os/file.h"
 
 #define FILE_MAX 4096 /* head, 8 keys of 69 bytes, 64 names of 22: below 2300 */
 
@@ -105,7 +106,7 @@ int keyring_write(struct keyring *k)
 	for (size_t i = 0; i < k->gone_count; i++)
 		len += (size_t)snprintf(text + len, sizeof(text) - len, "gone %s\n",
 					keyring_id_text(&k->gone[i], id_text));
-	r = key_file_write(k->cfg.path, text, len);
+	r = file_create(k->cfg.path, text, len, (struct file_options){.flags = FILE_REPLACE});
 	sodium_memzero(text, sizeof(text));
 	sodium_memzero(hex, sizeof(hex));
 	if (r < 0 && !k->is_file_bad)

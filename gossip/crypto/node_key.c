@@ -5,13 +5,13 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
-#include <limits.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "gossip/os/file.h"
 
 #define HEX_CHARS (2 * SEAL_KEY_BYTES)
 #define KEY_FILE_MAX 128 /* more than 64 digits and a line end: enough to say that it is too long */
@@ -110,90 +110,17 @@ out:
 	return r;
 }
 
-static int sync_dir_of(const char *path)
-{
-	char copy[PATH_MAX];
-	int fd, r = 0;
-
-	if ((size_t)snprintf(copy, sizeof(copy), "%s", path) >= sizeof(copy))
-		return -ENAMETOOLONG;
-	fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	if (fsync(fd) < 0)
-		r = -errno;
-	close(fd);
-	return r;
-}
-
-static int write_whole(int fd, const char *text, size_t len)
-{
-	size_t done = 0;
-
-	while (done < len) {
-		ssize_t n = write(fd, text + done, len - done);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return -errno;
-		done += (size_t)n;
-	}
-	return fsync(fd) < 0 ? -errno : 0;
-}
-
 /* A new seed at `path`, whole on disk or not there. -EEXIST: someone else was first. */
 static int write_new_key(const char *path, const uint8_t seed[SEAL_KEY_BYTES])
 {
-	char hex[HEX_CHARS + 1], tmp[PATH_MAX];
-	int fd, r;
+	char hex[HEX_CHARS + 1];
+	int r;
 
-	if ((size_t)snprintf(tmp, sizeof(tmp), "%s.%ld.new", path, (long)getpid()) >= sizeof(tmp))
-		return -ENAMETOOLONG;
-	unlink(tmp); /* of an earlier process with our pid that died here; no one else writes this name */
-	fd = open(tmp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
 	sodium_bin2hex(hex, sizeof(hex), seed, SEAL_KEY_BYTES);
 	hex[HEX_CHARS] = '\n';
-	r = write_whole(fd, hex, sizeof(hex));
+	r = file_create(path, hex, sizeof(hex), (struct file_options){0});
 	sodium_memzero(hex, sizeof(hex));
-	if (close(fd) < 0 && r == 0)
-		r = -errno;
-	if (r == 0 && renameat2(AT_FDCWD, tmp, AT_FDCWD, path, RENAME_NOREPLACE) < 0) {
-		r = -errno;
-		/* a file system that knows no NOREPLACE: the state directory's lock keeps others out anyway */
-		if (r == -EINVAL)
-			r = rename(tmp, path) < 0 ? -errno : 0;
-	}
-	if (r < 0) {
-		unlink(tmp);
-		return r;
-	}
-	return sync_dir_of(path);
-}
-
-int key_file_write(const char *path, const char *text, size_t len)
-{
-	char tmp[PATH_MAX];
-	int fd, r;
-
-	if ((size_t)snprintf(tmp, sizeof(tmp), "%s.new", path) >= sizeof(tmp))
-		return -ENAMETOOLONG;
-	unlink(tmp); /* of a process that died here */
-	fd = open(tmp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
-	r = write_whole(fd, text, len);
-	if (close(fd) < 0 && r == 0)
-		r = -errno;
-	if (r == 0 && rename(tmp, path) < 0)
-		r = -errno;
-	if (r < 0) {
-		unlink(tmp);
-		return r;
-	}
-	return sync_dir_of(path);
+	return r;
 }
 
 int key_file_read(const char *path, char *buf, size_t cap, struct err *e)

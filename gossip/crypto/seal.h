@@ -50,8 +50,6 @@ struct gossip_signer node_key_signer(struct node_key *k);
 #define NODE_BOX_BYTES 48
 int node_box(const uint8_t pub[NODE_PUB_BYTES], const uint8_t *msg, size_t len, uint8_t *ret_box);
 int node_box_open(const struct node_key *k, const uint8_t *box, size_t len, uint8_t *ret_msg);
-/* A text at `path`, mode 0600, whole on disk or as it was before. */
-int key_file_write(const char *path, const char *text, size_t len);
 /* Its whole text with a NUL, refused if others may get at it. Length | -ENOENT without a text in e, -EFBIG, ... */
 int key_file_read(const char *path, char *buf, size_t cap, struct err *e);
 

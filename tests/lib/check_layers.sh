@@ -52,31 +52,33 @@ may bpf/prog            'bpf/'
 may gossip/base         'gossip/base/'
 may gossip              'gossip/(gossip\.h|base/)'
 may gossip/core         'gossip/(gossip\.h|base/|core/)'
-may gossip/crypto       'gossip/(gossip\.h|base/|crypto/)'
+may gossip/os           'gossip/os/'
+may gossip/crypto       'gossip/(gossip\.h|base/|os/|crypto/)'
 may gossip/transport    'gossip/(gossip\.h|base/|crypto/|transport/)'
 may gossip/blackbox     'gossip/(gossip\.h|base/|core/|blackbox/)'
 may store               'store/|gossip/base/'
 may edge/base           'edge/base/'
+may edge/os             'edge/(base|os)/|gossip/base/err\.h'
 may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
 # The root process parses nothing that came from a network.
-may edge/forwarder      'edge/(base|ipc|forwarder)/|gossip/base/err\.h|bpf/(abi/|(dp|front)\.skel)'
-may edge/health         'edge/(base|model|health)/|gossip/base/|bpf/abi/dp_abi'
+may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
+may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='agent\.h'
 for room in base journal view backends maps link compute ops flows quarantine; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
+	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
 done
 may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|ipc|maps)/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/abi/'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/forwarder/(mesh_device|kernel)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 OUT=$out tests/lib/check_calls.sh || bad=1

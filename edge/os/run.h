@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/ipc/run.h - another program, from start to end: no shell, standard error is ours.
+/* edge/os/run.h - another program, from start to end: no shell, standard error is ours.
  *
  * Errors    -EIO it failed: its exit code is in e | -ETIMEDOUT it was killed after 5 s | -E2BIG it said more than fits | what
  *           starting it gave
@@ -8,11 +8,16 @@
 #ifndef EDGE_IPC_RUN_H
 #define EDGE_IPC_RUN_H
 
-#include <stddef.h>
+#include <sys/types.h>
 
 #include "gossip/base/err.h"
 
 /* argv ends with NULL. input: what it reads, NULL = nothing. out: what it says, with a NUL; NULL: ours too. */
 int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e);
+#define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
+
+/* Starts a program and does not wait: its pid, or a negative errno. fd: its standard input, output and error, -1 = /dev/null.
+ * With env, the program has that environment, its own process group and no other descriptor. */
+pid_t run_start(const char *path, const char *const *argv, char *const *env, const int fd[3]);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "edge/ipc/run.h"
+#include "edge/os/run.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,11 +65,40 @@ static int input_fd(const char *text)
 	return fd < 0 ? -errno : fd;
 }
 
-int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e)
+pid_t run_start(const char *path, const char *const *argv, char *const *env, const int fd[3])
 {
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attr;
-	sigset_t none;
+	sigset_t signals;
+	pid_t pid = 0;
+	int rc = 0;
+
+	posix_spawnattr_init(&attr);
+	sigemptyset(&signals);
+	posix_spawnattr_setsigmask(&attr, &signals);
+	sigaddset(&signals, SIGPIPE);
+	sigaddset(&signals, SIGCHLD);
+	posix_spawnattr_setsigdefault(&attr, &signals);
+	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
+						(env ? POSIX_SPAWN_SETPGROUP : 0));
+	posix_spawn_file_actions_init(&files);
+	for (int i = 0; i < 3 && !rc; i++)
+		if (fd[i] < 0)
+			rc = posix_spawn_file_actions_addopen(&files, i, "/dev/null", O_RDWR, 0);
+		else if (fd[i] != i)
+			rc = posix_spawn_file_actions_adddup2(&files, fd[i], i);
+	if (!rc && env)
+		rc = posix_spawn_file_actions_addclosefrom_np(&files, 3);
+	if (!rc)
+		rc = posix_spawnp(&pid, path, &files, &attr, (char *const *)argv,
+				  env ? env : environ);
+	posix_spawn_file_actions_destroy(&files);
+	posix_spawnattr_destroy(&attr);
+	return rc ? -rc : pid;
+}
+
+int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e)
+{
 	int end[2], in = input_fd(input), status = 0, rc;
 	pid_t pid;
 
@@ -79,21 +108,12 @@ int run_program(const char *const *argv, const char *input, char *out, size_t ca
 			close(in);
 		return err_set(e, rc, "cannot run %s: %s", argv[0], strerror(-rc));
 	}
-	sigemptyset(&none);
-	posix_spawnattr_init(&attr);
-	posix_spawnattr_setsigmask(&attr, &none);
-	posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK);
-	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_adddup2(&files, in, 0);
-	posix_spawn_file_actions_adddup2(&files, end[1], 1);
-	rc = posix_spawnp(&pid, argv[0], &files, &attr, (char *const *)argv, environ);
-	posix_spawn_file_actions_destroy(&files);
-	posix_spawnattr_destroy(&attr);
+	pid = run_start(argv[0], argv, NULL, (int[]){in, end[1], STDERR_FILENO});
 	close(end[1]);
 	close(in);
-	if (rc) {
+	if (pid < 0) {
 		close(end[0]);
-		return err_set(e, -rc, "cannot run %s: %s", argv[0], strerror(rc));
+		return err_set(e, pid, "cannot run %s: %s", argv[0], strerror(-pid));
 	}
 	rc = read_all(end[0], out, cap);
 	close(end[0]);
