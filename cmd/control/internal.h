@@ -127,8 +127,6 @@ size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
 /* "NODE/SERVICE/ADDR:PORT" */
 const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx,
 			     char buf[CTL_SPEC_MAX]);
-const char *ctl_state_text(enum gossip_state s);
-const char *ctl_health_text(enum model_health_state s);
 void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
 
 /* ---- changes.c. 0: the agent has it and will call cb once (or has done so already); else e says what was wrong with

@@ -321,7 +321,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "health",
 		     h.is_warning && b->health == MODEL_HEALTH_PASSING
 			     ? "warning"
-			     : ctl_health_text(b->health));
+			     : route_health_text(b->health));
 	ctl_key_text(o, &m, "why", h.why);
 	ctl_key_age(o, &m, "changed_ms", l->unix_ms, h.changed_unix_ms);
 	ctl_key_bool(o, &m, "is_draining", b->backend.is_draining);
@@ -406,7 +406,7 @@ static void put_choice(const struct ctl_look *l, const struct route_choice *ch, 
 	ctl_key_bool(o, &m, "is_used", ch->why == ROUTE_USED);
 	ctl_key_bool(o, &m, "is_panic", ch->is_panic);
 	ctl_key_text(o, &m, "use", route_use_text(v, ch, use));
-	ctl_key_text(o, &m, "health", ctl_health_text(b->health));
+	ctl_key_text(o, &m, "health", route_health_text(b->health));
 	ctl_key_bool(o, &m, "is_summary", n->is_summary);
 	ctl_key_uint(o, &m, "weight", b->backend.weight);
 	ctl_key_uint(o, &m, "rows", rows);

@@ -219,7 +219,7 @@ static void add_nodes(const struct ctl_look *l, enum gossip_state state, enum pr
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.state == state && !m.is_removed)
 			add(p, problem, "node %s (%s) is %s%s: %s", m.name, m.region,
-			    ctl_state_text(state), since(l->now_ms, m.since_ms, text), meaning);
+			    route_state_text(state), since(l->now_ms, m.since_ms, text), meaning);
 	}
 }
 
@@ -333,7 +333,7 @@ static void add_tombstones(const struct ctl_look *l, struct problems *p)
 	else if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
 		add(p, PROBLEM_DELETIONS_PENDING,
 		    "%zu deletions are remembered until node %s (%s%s) has seen them",
-		    shared.tombstones, m.name, ctl_state_text(m.state),
+		    shared.tombstones, m.name, route_state_text(m.state),
 		    since(l->now_ms, m.since_ms, text));
 	else
 		add(p, PROBLEM_DELETIONS_PENDING,

@@ -44,7 +44,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_text(o, &b, "region", n->node.region);
 	ctl_key_text(o, &b, "id", id);
 	ctl_key_text(o, &b, "addr", ip_text(&n->node.mesh_addr, addr));
-	ctl_key_text(o, &b, "state", ctl_state_text(n->state));
+	ctl_key_text(o, &b, "state", route_state_text(n->state));
 	ctl_key_nil(o, &b, "since_ms");
 	ctl_key_nil(o, &b, "heard_ms");
 	ctl_key_nil(o, &b, "data_heard_ms");

@@ -135,33 +135,3 @@ const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx, cha
 	snprintf(buf, CTL_SPEC_MAX, "%s/%s", v->node[b->node_idx].node.name, key);
 	return buf;
 }
-
-const char *ctl_state_text(enum gossip_state s)
-{
-	switch (s) {
-	case GOSSIP_ALIVE:
-		return "alive";
-	case GOSSIP_HEADLESS:
-		return "headless";
-	case GOSSIP_SUSPECT:
-		return "suspect";
-	case GOSSIP_DEAD:
-		return "dead";
-	case GOSSIP_LEFT:
-		return "left";
-	}
-	return "?";
-}
-
-const char *ctl_health_text(enum model_health_state s)
-{
-	switch (s) {
-	case MODEL_HEALTH_UNKNOWN:
-		return "unknown";
-	case MODEL_HEALTH_PASSING:
-		return "passing";
-	case MODEL_HEALTH_FAILING:
-		return "failing";
-	}
-	return "?";
-}

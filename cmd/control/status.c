@@ -37,7 +37,7 @@ void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struc
 	ctl_key_text(o, &b, "region", m->region);
 	ctl_key_text(o, &b, "id", id);
 	ctl_key_text(o, &b, "addr", ip_port_text(&ip, m->addr.port, addr));
-	ctl_key_text(o, &b, "state", ctl_state_text(m->state));
+	ctl_key_text(o, &b, "state", route_state_text(m->state));
 	ctl_key_age(o, &b, "since_ms", l->now_ms, m->since_ms);
 	if (m->is_self) {
 		ctl_key_uint(o, &b, "heard_ms", 0);

@@ -201,7 +201,7 @@ static void add_missing(const struct ctl_look *l, const struct agent_tables *our
 		break;
 	case GOSSIP_HEADLESS:
 	case GOSSIP_SUSPECT:
-		sayf(s, "node %s is %s", m->name, ctl_state_text(m->state));
+		sayf(s, "node %s is %s", m->name, route_state_text(m->state));
 		return;
 	case GOSSIP_DEAD:
 	case GOSSIP_LEFT:

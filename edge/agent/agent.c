@@ -15,23 +15,6 @@ static bool is_down(enum gossip_state s)
 	return s != GOSSIP_ALIVE && s != GOSSIP_HEADLESS;
 }
 
-static const char *state_text(enum gossip_state s)
-{
-	switch (s) {
-	case GOSSIP_ALIVE:
-		return "alive";
-	case GOSSIP_HEADLESS:
-		return "headless";
-	case GOSSIP_SUSPECT:
-		return "suspect";
-	case GOSSIP_DEAD:
-		return "dead";
-	case GOSSIP_LEFT:
-		return "left";
-	}
-	return "?";
-}
-
 static void on_member(struct agent *a, const struct gossip_event *ev)
 {
 	const struct gossip_member *m = &ev->member;
@@ -43,10 +26,11 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 				  .generation = m->generation};
 
 	if (ev->is_new || m->state != ev->old_state) {
-		agent_say(a, "member", &a->self, m->name, "%s, was %s", state_text(m->state),
-			  ev->is_new ? "unknown" : state_text(ev->old_state));
+		agent_say(a, "member", &a->self, m->name, "%s, was %s", route_state_text(m->state),
+			  ev->is_new ? "unknown" : route_state_text(ev->old_state));
 		agent_log("info", "member", "node=%s region=%s state=%s was=%s", m->name, m->region,
-			  state_text(m->state), ev->is_new ? "new" : state_text(ev->old_state));
+			  route_state_text(m->state),
+			  ev->is_new ? "new" : route_state_text(ev->old_state));
 	}
 	if (!m->is_self) {
 		memcpy(sm.pub, m->pub, sizeof(sm.pub));
@@ -155,7 +139,7 @@ void agent_event(const struct gossip_event *ev, void *arg)
 		agent_regions_summary(a, &ev->summary);
 		break;
 	case GOSSIP_EV_REGION:
-		agent_regions_region(a, ev->region, agent_maps_node_down);
+		agent_regions_region(a, ev->region);
 		break;
 	}
 }

@@ -192,5 +192,7 @@ int maglev_fill(const uint64_t *h, const uint32_t *w, size_t n, uint32_t *row, u
  * if none. */
 uint8_t maglev_class(const uint32_t *w, size_t n);
 uint32_t maglev_size(uint8_t size_class); /* rows; 0 for no class */
+const char *route_state_text(enum gossip_state s);
+const char *route_health_text(enum model_health_state s);
 
 #endif

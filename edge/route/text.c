@@ -50,3 +50,17 @@ const char *route_use_text(const struct route_view *view, const struct route_cho
 			 node_pct);
 	return buf;
 }
+
+const char *route_state_text(enum gossip_state s)
+{
+	static const char *const text[] = {"alive", "headless", "suspect", "dead", "left"};
+
+	return s <= GOSSIP_LEFT ? text[s] : "?";
+}
+
+const char *route_health_text(enum model_health_state s)
+{
+	static const char *const text[] = {"unknown", "passing", "failing"};
+
+	return s <= MODEL_HEALTH_FAILING ? text[s] : "?";
+}

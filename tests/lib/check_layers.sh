@@ -69,7 +69,7 @@ may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|
 may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='agent\.h'
-for room in base journal view backends maps link compute ops flows quarantine; do
+for room in base journal view backends maps regions link compute ops flows quarantine; do
 	below+="|$room/"
 	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
 done

@@ -8,6 +8,7 @@
  *   ops/         what operators ask for
  *   compute/     one computation, from the view to the announced VIPs
  *   link/        the connection to edgefwd: VIP routes, WireGuard peers, traces
+ *   regions/     summaries of other regions, and of this one
  *   maps/        the BPF maps
  *   backends/    this node's own backends
  *   view/        the state of the mesh, from records and members
@@ -44,6 +45,7 @@ struct agent {
 	struct world *world; /* the result of the view's last computation */
 	struct backends_state *backends;
 	struct maps_state *maps;
+	struct agent_regions *regions; /* NULL with [regions] mode = flat */
 	struct link_state *link;
 	struct compute_state *compute;
 	struct ops_state *ops;

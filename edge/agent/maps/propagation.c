@@ -47,8 +47,6 @@ void agent_propagation_fact(struct agent *a, const struct applied *done)
 
 /* ---- changes of health */
 
-static const char *const health_text[] = {"unknown", "passing", "failing"};
-
 void agent_propagation_health(struct agent *a, const struct applied *done)
 {
 	const struct record *r = done->record;
@@ -65,7 +63,7 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 				   .generation = (uint32_t)r->generation,
 				   .seq = r->seq,
 				   .heard_us = done->heard_us};
-	e = agent_say(a, "health", &r->writer, key, "%s: %s", health_text[v->health.state % 3],
+	e = agent_say(a, "health", &r->writer, key, "%s: %s", route_health_text(v->health.state),
 		      v->health.why);
 	e->origin = h->origin;
 	e->generation = h->generation;

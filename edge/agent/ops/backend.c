@@ -418,7 +418,7 @@ void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 		before = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
 	}
 	/* An order may outlive its backend, or concern one that a summary doesn't name: it can be taken back or renewed. */
-	if (e.code && (!before || (is_drained && !a->view->regions))) {
+	if (e.code && (!before || (is_drained && !a->regions))) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}

@@ -4,6 +4,7 @@
 #define EDGE_AGENT_OPS_OPS_H
 
 #include "edge/agent/compute/compute.h"
+#include "edge/agent/regions/regions.h"
 
 struct agent_op {	     /* one operator's write: answered when the store has it */
 	struct agent *agent; /* NULL: answered and cancelled, only to be freed */

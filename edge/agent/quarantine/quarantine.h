@@ -3,7 +3,7 @@
 #ifndef EDGE_AGENT_QUARANTINE_QUARANTINE_H
 #define EDGE_AGENT_QUARANTINE_QUARANTINE_H
 
-#include "edge/agent/backends/backends.h"
+#include "edge/agent/regions/regions.h"
 
 /* ---- quarantine.c */
 int agent_poison_open(struct agent *a);

@@ -87,14 +87,13 @@ static enum agent_change health_changed(struct agent *a, const struct fact_id *i
 					const struct model_health *is)
 {
 	char name[MODEL_NAME_MAX];
-	static const char *const text[] = {"unknown", "passing", "failing"};
 
 	if (was && was->state == is->state)
 		return AGENT_CHANGED;
 	if (a->loop) /* not what the store remembers */
 		agent_log("info", "health", "node=%s backend=%s state=%s why=\"%s\"",
-			  agent_node_name(a, &id->writer, name), id->key, text[is->state % 3],
-			  is->why);
+			  agent_node_name(a, &id->writer, name), id->key,
+			  route_health_text(is->state), is->why);
 	return is->state == MODEL_HEALTH_FAILING ? AGENT_URGENT : AGENT_HEALTH;
 }
 

@@ -55,16 +55,25 @@ struct world {
 		touched_service; /* since maps were last written */
 };
 
+/* Nodes and backends that no record describes: those of other regions' summaries. */
+struct world_source {
+	/* Adds how many it could put into a world. */
+	void (*count)(const struct agent *a, size_t *nodes, size_t *backends);
+	/* Adds to the `count` nodes that are there, and sorts all by id. Returns how many there are. */
+	size_t (*add_nodes)(const struct agent *a, struct route_node *node, size_t count);
+	int (*add_backends)(struct agent *a, struct world *w); /* also w->capacity; -ENOMEM */
+};
+
 struct view_state {
 	struct fact *facts;
-	uint64_t next_expiry_s;	       /* of an override, 0 = none */
-	struct tunnels *tunnels;       /* set by maps/tunnels.c; NULL: no node is pinged */
-	struct agent_regions *regions; /* regions.c; NULL: no summaries, each node knows all */
-	struct judging *judging;       /* peer_checks.c */
-	uint64_t tiers_ms;	       /* when the order of regions was last checked */
-	uint64_t gray_ms;	       /* when gray nodes were */
-	uint64_t isolated_since_ms;    /* too few nodes are heard since then, 0 = enough are */
-	bool is_stale;		       /* isolated for so long that routes may be out of date */
+	uint64_t next_expiry_s;		      /* of an override, 0 = none */
+	struct tunnels *tunnels;	      /* set by maps/tunnels.c; NULL: no node is pinged */
+	const struct world_source *summaries; /* NULL: each node knows all records */
+	struct judging *judging;	      /* peer_checks.c */
+	uint64_t tiers_ms;		      /* when the order of regions was last checked */
+	uint64_t gray_ms;		      /* when gray nodes were */
+	uint64_t isolated_since_ms; /* too few nodes are heard since then, 0 = enough are */
+	bool is_stale;		    /* isolated for so long that routes may be out of date */
 	/* vip_guard.c */
 	struct host_addresses host;
 	int host_err;		  /* of the last reading */
@@ -171,35 +180,6 @@ const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 
 /* ---- staleness.c; true: is_stale changed. */
 bool agent_stale_tick(struct agent *a, uint64_t now_ms);
-
-/* ---- regions.c; all of it does nothing without a->regions */
-int agent_regions_open(struct agent *a);
-void agent_regions_close(struct agent *a);
-void agent_regions_free(struct agent *a);
-void agent_regions_summary(struct agent *a, const struct gossip_summary *s);
-/* fell_cb: for each node of the view that was alive and is no more, before anything is computed. */
-typedef void (*agent_fell_cb)(struct agent *a, const struct node_id *id, bool is_suspect);
-void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_fell_cb fell_cb);
-/* A record came or went: this region's summary may be another one, and has another version. */
-void agent_regions_changed(struct agent *a);
-/* Summaries that were in quarantine, if the core has them. */
-void agent_regions_again(struct agent *a);
-/* How many nodes and backends they could add to a view. */
-void agent_regions_count(const struct agent *a, size_t *nodes, size_t *backends);
-/* Adds to `count` nodes that are there; all are sorted by id then. Returns how many there are. */
-size_t agent_regions_nodes(const struct agent *a, struct route_node *node, size_t count);
-/* And what they have of services, into w->capacity. -ENOMEM */
-int agent_regions_backends(struct agent *a, struct world *w, bool has_overrides);
-/* The node of another region that a name or an id is for, with what a summary tells of it. */
-bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member);
-/* regions_status.c */
-size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*text)[AGENT_TEXT_MAX],
-			      size_t max);
-/* regions_store.c */
-void agent_regions_load(struct agent *a);
-/* Tells the core which regions are gone, and stores the summaries that are due. */
-void agent_regions_tick(struct agent *a);
-void agent_regions_store(struct agent *a, bool is_last);
 
 /* ---- peer_checks.c */
 int agent_peer_checks_open(struct agent *a);

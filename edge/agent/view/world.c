@@ -149,6 +149,7 @@ static void count_facts(const struct agent *a, size_t *ret_services, size_t *ret
 
 int agent_world_build(struct agent *a, struct world **ret_world)
 {
+	const struct world_source *more = a->view->summaries;
 	struct world *w = calloc(1, sizeof(*w));
 	size_t members = gossip_core_member_count(a->core), services, backends, n = 0;
 	size_t nodes = members, own;
@@ -160,7 +161,8 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	count_facts(a, &services, &own, &w->has_overrides);
 	own += own / 8 + ROOM_MIN; /* for those that come */
 	backends = own;
-	agent_regions_count(a, &nodes, &backends);
+	if (more)
+		more->count(a, &nodes, &backends);
 	w->backend_room = backends;
 	w->node = calloc(nodes + 1, sizeof(*w->node));
 	w->service = calloc(services + 1, sizeof(*w->service));
@@ -183,7 +185,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 		agent_fill_node(a, &m, &w->node[i]);
 	}
 	qsort(w->node, members, sizeof(*w->node), agent_node_cmp);
-	w->view.node_count = agent_regions_nodes(a, w->node, members);
+	w->view.node_count = more ? more->add_nodes(a, w->node, members) : members;
 	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
 		if (f->id.kind == MODEL_KIND_SERVICE)
 			w->service[w->view.service_count++] = f->u.service;
@@ -196,7 +198,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	if (w->has_overrides)
 		mark_drained(a, w);
 	fill_backends(a, w, fact, n);
-	err = agent_regions_backends(a, w, w->has_overrides);
+	err = more ? more->add_backends(a, w) : 0;
 	if (err)
 		goto out;
 	mark_filters(a, w);

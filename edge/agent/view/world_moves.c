@@ -83,7 +83,7 @@ bool agent_moves_note(struct agent *a, struct fact *f, bool is_gone)
 	struct world *w = a->world;
 	struct world_moves *m = w->moves;
 
-	if (a->view->regions)
+	if (a->view->summaries)
 		return false;
 	if (is_quic(a, f))
 		agent_invalidate(a, AGENT_QUIC_IDS, AGENT_LAZY);

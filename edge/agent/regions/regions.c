@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Other regions by their summaries (edge/model/region_summary.h), and this region's own. With [regions] mode = flat, a->view->regions is NULL and
+/* Other regions by their summaries (edge/model/region_summary.h), and this region's own. With [regions] mode = flat, a->regions is NULL and
  * all of this does nothing.
  *
  * What a summary names goes into the view beside what records say: nodes, and their backends as ways in. Of a node that is a
@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/view/regions.h"
+#include "edge/agent/regions/regions.h"
 #include "edge/base/log.h"
 #include "gossip/crypto/keyring.h"
 
@@ -59,10 +59,10 @@ static enum gossip_state state_of(const struct agent_region *r, const struct nod
 
 /* ---- into the view */
 
-void agent_regions_count(const struct agent *a, size_t *nodes, size_t *backends)
+static void count_entries(const struct agent *a, size_t *nodes, size_t *backends)
 {
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		const struct summary *s = a->view->regions->r[i]->summary;
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct summary *s = a->regions->r[i]->summary;
 
 		*nodes += s ? s->node_count : 0;
 		*backends += s ? s->way_count : 0;
@@ -73,8 +73,8 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 {
 	char text[AGENT_ID_TEXT];
 
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->node_count; k++) {
 			const struct summary_node *n = &r->summary->node[k];
@@ -99,8 +99,8 @@ static bool has_moved(const struct agent *a, const struct agent_region *from,
 {
 	struct gossip_member m;
 
-	for (size_t i = 0; i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		for (size_t k = 0;
 		     r != from && !r->is_dead && r->summary && k < r->summary->node_count; k++)
@@ -112,8 +112,8 @@ static bool has_moved(const struct agent *a, const struct agent_region *from,
 
 bool agent_region_is_gone(const struct agent *a, const char *name)
 {
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		if (strcmp(r->name, name) != 0 || !r->summary)
 			continue;
@@ -128,8 +128,8 @@ bool agent_region_is_gone(const struct agent *a, const char *name)
 
 void agent_regions_tick(struct agent *a)
 {
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		struct agent_region *r = a->regions->r[i];
 		bool is_gone = r->is_dead && agent_region_is_gone(a, r->name);
 
 		if (is_gone != r->is_gone)
@@ -165,14 +165,12 @@ static bool is_taken(struct agent_regions *g, const struct route_node *last,
 	return true;
 }
 
-size_t agent_regions_nodes(const struct agent *a, struct route_node *node, size_t count)
+static size_t add_nodes(const struct agent *a, struct route_node *node, size_t count)
 {
 	size_t n = count, kept = 0;
 
-	if (!a->view->regions)
-		return count;
-	for (size_t i = 0; i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->node_count; k++) {
 			const struct summary_node *from = &r->summary->node[k];
@@ -191,16 +189,15 @@ size_t agent_regions_nodes(const struct agent *a, struct route_node *node, size_
 		}
 	}
 	qsort(node, n, sizeof(*node), cmp_believed);
-	a->view->regions->clash_text[0] = 0;
+	a->regions->clash_text[0] = 0;
 	for (size_t i = 0; i < n; i++)
-		if (!kept || !is_taken(a->view->regions, &node[kept - 1], &node[i]))
+		if (!kept || !is_taken(a->regions, &node[kept - 1], &node[i]))
 			node[kept++] = node[i];
 	return kept;
 }
 
 static void add_way(struct agent *a, struct world *w, const struct agent_region *r,
-		    const struct summary_service *s, const struct summary_way *way,
-		    bool has_overrides, uint64_t now_s)
+		    const struct summary_service *s, const struct summary_way *way, uint64_t now_s)
 {
 	const struct route_node *n = agent_world_node(w, &r->summary->node[way->node].id);
 	struct route_backend *b = &w->backend[w->view.backend_count];
@@ -212,7 +209,7 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 	summary_backend(r->summary, s, way, &b->backend);
 	b->health = (enum model_health_state)way->health;
 	w->health[w->view.backend_count] = (struct model_health){.state = way->health};
-	if (has_overrides && !model_backend_key(&b->backend, key))
+	if (w->has_overrides && !model_backend_key(&b->backend, key))
 		b->is_overridden =
 			n->is_drained || agent_backend_is_drained(a, &n->node, key, now_s);
 	w->view.backend_count++;
@@ -224,15 +221,13 @@ static int fill_capacity(const struct agent *a, struct world *w)
 	struct route_capacity *c;
 	size_t count = 0, n = 0;
 
-	for (size_t i = 0; i < a->view->regions->count; i++)
-		count += a->view->regions->r[i]->summary
-				 ? a->view->regions->r[i]->summary->service_count
-				 : 0;
+	for (size_t i = 0; i < a->regions->count; i++)
+		count += a->regions->r[i]->summary ? a->regions->r[i]->summary->service_count : 0;
 	c = calloc(count + 1, sizeof(*c));
 	if (!c)
 		return -ENOMEM;
-	for (size_t i = 0; i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->service_count; k++) {
 			const struct summary_service *s = &r->summary->service[k];
@@ -251,21 +246,21 @@ static int fill_capacity(const struct agent *a, struct world *w)
 	return 0;
 }
 
-int agent_regions_backends(struct agent *a, struct world *w, bool has_overrides)
+static int add_backends(struct agent *a, struct world *w)
 {
 	uint64_t now_s = agent_unix_ms() / 1000;
 
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		for (size_t k = 0; r->summary && k < r->summary->service_count; k++) {
 			const struct summary_service *s = &r->summary->service[k];
 
 			for (size_t n = s->first; n < s->first + s->count; n++)
-				add_way(a, w, r, s, &r->summary->way[n], has_overrides, now_s);
+				add_way(a, w, r, s, &r->summary->way[n], now_s);
 		}
 	}
-	return a->view->regions ? fill_capacity(a, w) : 0;
+	return fill_capacity(a, w);
 }
 
 /* ---- a summary comes */
@@ -313,17 +308,16 @@ static bool apply(struct agent *a, struct agent_region *r, const struct gossip_v
 
 void agent_regions_summary(struct agent *a, const struct gossip_summary *s)
 {
-	struct agent_region *r = a->view->regions ? region_at(a->view->regions, s->region) : NULL;
+	struct agent_region *r = a->regions ? region_at(a->regions, s->region) : NULL;
 
 	if (r && apply(a, r, &s->version, s->value, s->len))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
 /* Words of nodes that fell, at once; the rest follows with the next computation. */
-void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_fell_cb fell_cb)
+void agent_regions_region(struct agent *a, const struct gossip_region *g)
 {
-	struct agent_region *r =
-		a->view->regions && !g->is_own ? region_at(a->view->regions, g->name) : NULL;
+	struct agent_region *r = a->regions && !g->is_own ? region_at(a->regions, g->name) : NULL;
 	struct agent_region was;
 
 	if (!r)
@@ -345,7 +339,7 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_
 
 		if (state_of(&was, id) == GOSSIP_ALIVE && state_of(r, id) != GOSSIP_ALIVE && n &&
 		    n->is_summary && !strcmp(n->node.region, r->name))
-			fell_cb(a, id, state_of(r, id) == GOSSIP_SUSPECT);
+			agent_maps_node_down(a, id, state_of(r, id) == GOSSIP_SUSPECT);
 	}
 	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 }
@@ -353,12 +347,12 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g, agent_
 /* What was let out of quarantine is applied now. */
 void agent_regions_again(struct agent *a)
 {
-	for (size_t i = 0; a->view->regions && i < gossip_core_region_count(a->core); i++) {
+	for (size_t i = 0; a->regions && i < gossip_core_region_count(a->core); i++) {
 		struct gossip_region g;
 		struct agent_region *r;
 
 		gossip_core_region_at(a->core, i, &g);
-		r = g.is_own || !g.has_value ? NULL : region_at(a->view->regions, g.name);
+		r = g.is_own || !g.has_value ? NULL : region_at(a->regions, g.name);
 		if (r && apply(a, r, &g.version, g.value, g.len))
 			agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	}
@@ -456,7 +450,7 @@ static int put_own(struct agent *a)
 	}
 	if (!err)
 		err = gossip_core_put_summary(a->core, agent_now_ms(a), value, len);
-	a->view->regions->own_bytes = len;
+	a->regions->own_bytes = len;
 	free(value);
 	free(from.node);
 	free(from.backend);
@@ -468,8 +462,8 @@ static void on_say(uv_timer_t *t)
 	struct agent *a = t->data;
 	int err = put_own(a);
 
-	a->view->regions->is_say_armed = false;
-	a->view->regions->said_ms = uv_now(a->uv);
+	a->regions->is_say_armed = false;
+	a->regions->said_ms = uv_now(a->uv);
 	if (err)
 		agent_log("error", "summary_not_made", "error=\"%s\"", strerror(-err));
 	agent_pump(a);
@@ -477,7 +471,7 @@ static void on_say(uv_timer_t *t)
 
 void agent_regions_changed(struct agent *a)
 {
-	struct agent_regions *g = a->view->regions;
+	struct agent_regions *g = a->regions;
 	uint64_t now, due;
 
 	if (!g || g->is_say_armed || a->is_closing)
@@ -492,26 +486,29 @@ void agent_regions_changed(struct agent *a)
 
 int agent_regions_open(struct agent *a)
 {
+	static const struct world_source source = {count_entries, add_nodes, add_backends};
+
 	if (!a->cfg.has_regions)
 		return 0;
-	a->view->regions = calloc(1, sizeof(*a->view->regions));
-	if (!a->view->regions)
+	a->regions = calloc(1, sizeof(*a->regions));
+	if (!a->regions)
 		return -ENOMEM;
-	agent_timer_open(a, &a->view->regions->say_timer);
+	a->view->summaries = &source;
+	agent_timer_open(a, &a->regions->say_timer);
 	return 0;
 }
 
 void agent_regions_close(struct agent *a)
 {
-	if (a->view->regions)
-		agent_timer_close(&a->view->regions->say_timer);
+	if (a->regions)
+		agent_timer_close(&a->regions->say_timer);
 }
 
 void agent_regions_free(struct agent *a)
 {
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		summary_free(a->view->regions->r[i]->summary);
-		free(a->view->regions->r[i]);
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		summary_free(a->regions->r[i]->summary);
+		free(a->regions->r[i]);
 	}
-	free(a->view->regions);
+	free(a->regions);
 }

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "edge/agent/view/regions.h"
+#include "edge/agent/regions/regions.h"
 #include "edge/base/log.h"
 #include "gossip/base/mp.h"
 
@@ -62,7 +62,7 @@ static void store(struct agent *a, struct agent_region *r, const struct gossip_r
 /* Only what a computation has gone through with: a restart must not find what ends it. */
 void agent_regions_store(struct agent *a, bool is_last)
 {
-	struct agent_regions *t = a->view->regions;
+	struct agent_regions *t = a->regions;
 
 	if (!t || !a->cfg.state_dir || agent_is_invalid(a, AGENT_ROUTES))
 		return;
@@ -141,7 +141,7 @@ static void load(struct agent *a, const char *name, uint8_t *buf)
 
 void agent_regions_load(struct agent *a)
 {
-	uint8_t *buf = a->view->regions && a->cfg.state_dir ? malloc(FILE_MAX) : NULL;
+	uint8_t *buf = a->regions && a->cfg.state_dir ? malloc(FILE_MAX) : NULL;
 	DIR *d = buf ? opendir(a->cfg.state_dir) : NULL;
 	const struct dirent *e;
 
@@ -153,6 +153,6 @@ void agent_regions_load(struct agent *a)
 		closedir(d);
 	free(buf);
 	/* What is on disk need not be written again. */
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++)
-		a->view->regions->r[i]->is_unstored = false;
+	for (size_t i = 0; a->regions && i < a->regions->count; i++)
+		a->regions->r[i]->is_unstored = false;
 }

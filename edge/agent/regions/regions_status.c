@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "edge/agent/view/regions.h"
+#include "edge/agent/regions/regions.h"
 
 #define BEHIND_MS 5000 /* a summary takes a moment */
 
@@ -11,8 +11,8 @@ bool agent_region_look(const struct agent *a, const char *name, struct agent_reg
 {
 	struct agent_region_view v = {0};
 
-	for (size_t i = 0; a->view->regions && i < a->view->regions->count; i++) {
-		const struct agent_region *r = a->view->regions->r[i];
+	for (size_t i = 0; a->regions && i < a->regions->count; i++) {
+		const struct agent_region *r = a->regions->r[i];
 
 		if (strcmp(r->name, name) != 0 || !r->summary)
 			continue;
@@ -107,8 +107,8 @@ static void add_clashes(const struct agent *a, struct texts *t)
 {
 	const struct route_view *v = &a->world->view;
 
-	if (a->view->regions->clash_text[0])
-		add(t, PROBLEM_NUMBER_COLLISION, "%s", a->view->regions->clash_text);
+	if (a->regions->clash_text[0])
+		add(t, PROBLEM_NUMBER_COLLISION, "%s", a->regions->clash_text);
 	for (size_t i = 0; i < v->node_count; i++) {
 		const struct route_node *n = &v->node[i];
 
@@ -133,7 +133,7 @@ size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*te
 			add_region(a, &g, &t);
 	}
 	add_mismatches(a, &t);
-	if (a->view->regions && a->world)
+	if (a->regions && a->world)
 		add_clashes(a, &t);
 	return t.count;
 }
