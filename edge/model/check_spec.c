@@ -196,58 +196,57 @@ static int read_payload(struct mp_reader *r, uint8_t *ret_data, size_t cap, uint
 	return 0;
 }
 
-/* ret_kind may be one that this version does not know. */
-#define KIND_NOT_SAID 0
-static int read_more(struct mp_reader *r, struct model_check *ret_more, uint32_t *ret_kind)
+static int read_send(struct mp_reader *r, void *to)
 {
+	struct model_check *c = to;
+
+	return read_payload(r, c->send, sizeof(c->send), &c->send_len);
+}
+
+static int read_expect(struct mp_reader *r, void *to)
+{
+	struct model_check *c = to;
+
+	return read_payload(r, c->expect, sizeof(c->expect), &c->expect_len);
+}
+
+#define KIND_NOT_SAID 0
+struct more {
+	struct model_check check;
+	uint32_t kind; /* may be one that this version does not know */
+};
+
+static int read_more(struct mp_reader *r, void *to)
+{
+	struct more *ret_more = to;
 	struct model_check c = {.target = "/",
 				.status_lo = CHECK_STATUS_LO,
 				.status_hi = CHECK_STATUS_HI,
 				.dns_type = 1,
 				.dns_class = 1};
 	uint32_t kind = KIND_NOT_SAID, flags = 0;
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_UINT("k", kind, UINT32_MAX),
+		MODEL_TEXT("g", c.target),
+		MODEL_TEXT("m", c.match),
+		MODEL_TEXT("h", c.host),
+		MODEL_TEXT("n", c.sni),
+		MODEL_UINT("a", c.status_lo, 599),
+		MODEL_UINT("b", c.status_hi, 599),
+		MODEL_UINT("o", flags, UINT32_MAX),
+		MODEL_UINT("q", c.dns_type, UINT16_MAX),
+		MODEL_UINT("c", c.dns_class, UINT16_MAX),
+		MODEL_UINT("d", c.dns_rcode, 15),
+		MODEL_ADDR("w", c.answer),
+		{0},
+	};
 
-	if (model_map_open(&m, r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "k"))
-			rc = model_read_u32(r, UINT32_MAX, &kind);
-		else if (model_map_is(&m, "g"))
-			rc = mp_read_text(r, c.target, sizeof(c.target));
-		else if (model_map_is(&m, "m"))
-			rc = mp_read_text(r, c.match, sizeof(c.match));
-		else if (model_map_is(&m, "h"))
-			rc = mp_read_text(r, c.host, sizeof(c.host));
-		else if (model_map_is(&m, "n"))
-			rc = mp_read_text(r, c.sni, sizeof(c.sni));
-		else if (model_map_is(&m, "a"))
-			rc = model_read_u16(r, 599, &c.status_lo);
-		else if (model_map_is(&m, "b"))
-			rc = model_read_u16(r, 599, &c.status_hi);
-		else if (model_map_is(&m, "o"))
-			rc = model_read_u32(r, UINT32_MAX, &flags);
-		else if (model_map_is(&m, "q"))
-			rc = model_read_u16(r, UINT16_MAX, &c.dns_type);
-		else if (model_map_is(&m, "c"))
-			rc = model_read_u16(r, UINT16_MAX, &c.dns_class);
-		else if (model_map_is(&m, "d"))
-			rc = model_read_u8(r, 15, &c.dns_rcode);
-		else if (model_map_is(&m, "w"))
-			rc = model_read_addr(r, &c.answer);
-		else
-			rc = mp_skip(r);
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc)
+	if (model_read_fields(r, fields))
 		return -EBADMSG;
 	c.is_head = flags & FLAG_HEAD;
 	c.is_insecure = flags & FLAG_INSECURE;
 	c.is_dns_tcp = flags & FLAG_DNS_TCP;
-	*ret_more = c;
-	*ret_kind = kind;
+	*ret_more = (struct more){c, kind};
 	return 0;
 }
 
@@ -279,54 +278,34 @@ static void take_more(struct model_check *c, const struct model_check *more, uin
 	}
 }
 
-int model_check_read(struct mp_reader *r, struct model_check *ret_check)
+int model_check_read(struct mp_reader *r, void *to)
 {
-	bool has_kind = false, has_timeout = false, has_send = false, has_more = false;
-	struct model_check c, more = {0};
-	uint32_t kind = 0;
-	struct model_map m;
-	int rc;
+	struct model_check *ret_check = to;
+	bool has_timeout = false, has_send = false, has_more = false;
+	struct more more = {0};
+	struct model_check c;
+	const struct model_field fields[] = {
+		MODEL_UINT("k", c.kind, MODEL_CHECK_UDP, MODEL_REQUIRED),
+		MODEL_UINT("p", c.port, UINT16_MAX),
+		MODEL_UINT("i", c.interval_ms, CHECK_INTERVAL_MAX_MS),
+		MODEL_UINT("t", c.timeout_ms, CHECK_INTERVAL_MAX_MS, .seen = &has_timeout),
+		MODEL_UINT("r", c.rise, CHECK_STREAK_MAX),
+		MODEL_UINT("f", c.fall, CHECK_STREAK_MAX),
+		MODEL_OTHER("s", c, read_send, .seen = &has_send),
+		MODEL_OTHER("e", c, read_expect),
+		MODEL_OTHER("x", more, read_more, .seen = &has_more),
+		{0},
+	};
 
 	model_check_default(MODEL_CHECK_NONE, &c);
-	if (model_map_open(&m, r))
+	if (model_read_fields(r, fields))
 		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "k")) {
-			rc = model_read_u8(r, MODEL_CHECK_UDP, &c.kind);
-			has_kind = true;
-		} else if (model_map_is(&m, "p")) {
-			rc = model_read_u16(r, UINT16_MAX, &c.port);
-		} else if (model_map_is(&m, "i")) {
-			rc = model_read_u32(r, CHECK_INTERVAL_MAX_MS, &c.interval_ms);
-		} else if (model_map_is(&m, "t")) {
-			rc = model_read_u32(r, CHECK_INTERVAL_MAX_MS, &c.timeout_ms);
-			has_timeout = true;
-		} else if (model_map_is(&m, "r")) {
-			rc = model_read_u8(r, CHECK_STREAK_MAX, &c.rise);
-		} else if (model_map_is(&m, "f")) {
-			rc = model_read_u8(r, CHECK_STREAK_MAX, &c.fall);
-		} else if (model_map_is(&m, "s")) {
-			rc = read_payload(r, c.send, sizeof(c.send), &c.send_len);
-			has_send = true;
-		} else if (model_map_is(&m, "e")) {
-			rc = read_payload(r, c.expect, sizeof(c.expect), &c.expect_len);
-		} else if (model_map_is(&m, "x")) {
-			rc = read_more(r, &more, &kind);
-			has_more = true;
-		} else {
-			rc = mp_skip(r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
 	if (!has_timeout)
 		c.timeout_ms = model_check_timeout_ms(c.interval_ms);
 	if (!has_send && c.kind == MODEL_CHECK_UDP)
 		c.send_len = 1;
-	if (rc || !has_kind)
-		return -EBADMSG;
 	if (has_more && c.kind != MODEL_CHECK_NONE)
-		take_more(&c, &more, kind);
+		take_more(&c, &more.check, more.kind);
 	if (model_check_rules(&c))
 		return -EBADMSG;
 	if (c.kind == MODEL_CHECK_NONE)
@@ -337,12 +316,6 @@ int model_check_read(struct mp_reader *r, struct model_check *ret_check)
 
 /* ---- writing */
 
-static void pack_string(struct model_packer *p, const char *key, const char *text)
-{
-	model_pack_text(p, key);
-	model_pack_text(p, text);
-}
-
 static void pack_more(struct model_packer *p, const struct model_check *c)
 {
 	uint32_t flags = (c->is_head ? FLAG_HEAD : 0u) | (c->is_insecure ? FLAG_INSECURE : 0u) |
@@ -352,18 +325,18 @@ static void pack_more(struct model_packer *p, const struct model_check *c)
 	model_pack_text(p, "x");
 	if (c->kind == MODEL_CHECK_UDP) {
 		msgpack_pack_map(&p->pk, 1);
-		pack_string(p, "m", c->match);
+		model_pack_key_text(p, "m", c->match);
 		return;
 	}
 	msgpack_pack_map(&p->pk, model_check_is_http(c)	      ? 8
 				 : c->kind == MODEL_CHECK_DNS ? 6u + has_answer
 							      : 2);
 	model_pack_key_uint(p, "k", c->kind);
-	pack_string(p, "g", c->target);
+	model_pack_key_text(p, "g", c->target);
 	if (model_check_is_http(c)) {
-		pack_string(p, "m", c->match);
-		pack_string(p, "h", c->host);
-		pack_string(p, "n", c->sni);
+		model_pack_key_text(p, "m", c->match);
+		model_pack_key_text(p, "h", c->host);
+		model_pack_key_text(p, "n", c->sni);
 		model_pack_key_uint(p, "a", c->status_lo);
 		model_pack_key_uint(p, "b", c->status_hi);
 		model_pack_key_uint(p, "o", flags);
@@ -372,10 +345,8 @@ static void pack_more(struct model_packer *p, const struct model_check *c)
 		model_pack_key_uint(p, "c", c->dns_class);
 		model_pack_key_uint(p, "d", c->dns_rcode);
 		model_pack_key_uint(p, "o", flags);
-		if (has_answer) {
-			model_pack_text(p, "w");
-			model_pack_addr(p, &c->answer);
-		}
+		if (has_answer)
+			model_pack_key_addr(p, "w", &c->answer);
 	}
 }
 
@@ -397,10 +368,8 @@ void model_check_pack(struct model_packer *p, const struct model_check *c)
 	model_pack_key_uint(p, "r", c->rise);
 	model_pack_key_uint(p, "f", c->fall);
 	if (udp) {
-		model_pack_text(p, "s");
-		model_pack_bin(p, c->send, c->send_len);
-		model_pack_text(p, "e");
-		model_pack_bin(p, c->expect, c->expect_len);
+		model_pack_key_bin(p, "s", c->send, c->send_len);
+		model_pack_key_bin(p, "e", c->expect, c->expect_len);
 	}
 	if (has_more)
 		pack_more(p, c);

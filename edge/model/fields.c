@@ -131,6 +131,74 @@ int model_read_free_text(struct mp_reader *r, char *ret_text, size_t cap)
 	return 0;
 }
 
+static int read_uint(struct mp_reader *r, const struct model_field *f)
+{
+	switch (f->size) {
+	case sizeof(uint8_t):
+		return model_read_u8(r, f->max, f->to);
+	case sizeof(uint16_t):
+		return model_read_u16(r, f->max, f->to);
+	case sizeof(uint32_t):
+		return model_read_u32(r, f->max, f->to);
+	}
+	return mp_read_uint(r, f->max, f->to);
+}
+
+static int read_field(struct mp_reader *r, const struct model_field *f)
+{
+	switch (f->type) {
+	case FIELD_UINT:
+		return read_uint(r, f);
+	case FIELD_BOOL:
+		return mp_read_bool(r, f->to);
+	case FIELD_TEXT:
+		return mp_read_text(r, f->to, f->size);
+	case FIELD_FREE_TEXT:
+		return model_read_free_text(r, f->to, f->size);
+	case FIELD_BYTES:
+		return mp_read_bytes(r, f->to, f->size);
+	case FIELD_ADDR:
+		return model_read_addr(r, f->to);
+	case FIELD_OTHER:
+		break;
+	}
+	return f->read(r, f->to);
+}
+
+int model_read_fields(struct mp_reader *r, const struct model_field *fields)
+{
+	const struct model_field *f;
+	struct model_map m;
+	size_t missing = 0; /* no key comes twice, so counting is enough */
+	int rc;
+
+	for (f = fields; f->key; f++)
+		missing += f->is_required;
+	if (model_map_open(&m, r))
+		return -EBADMSG;
+	while ((rc = model_map_next(&m)) > 0) {
+		for (f = fields; f->key && !model_map_is(&m, f->key);)
+			f++;
+		rc = f->key ? read_field(r, f) : mp_skip(r);
+		if (rc)
+			return rc == -ENOMEM ? rc : -EBADMSG;
+		missing -= f->is_required;
+		if (f->seen)
+			*f->seen = true;
+	}
+	return rc || missing ? -EBADMSG : 0;
+}
+
+int model_decode(const uint8_t *buf, size_t len, const struct model_field *fields)
+{
+	struct mp_reader r;
+	int rc;
+
+	mp_reader_init(&r, buf, len);
+	rc = model_read_fields(&r, fields);
+	return rc || mp_at_end(&r) ? rc : -EBADMSG;
+}
+
 void model_pack_begin(struct model_packer *p, uint8_t *buf, size_t cap, size_t pairs)
 {
 	p->buf = (struct mp_buf){.p = buf, .cap = cap};
@@ -192,4 +260,40 @@ void model_pack_key_uint(struct model_packer *p, const char *key, uint64_t value
 {
 	model_pack_text(p, key);
 	msgpack_pack_uint64(&p->pk, value);
+}
+
+void model_pack_key_text(struct model_packer *p, const char *key, const char *text)
+{
+	model_pack_text(p, key);
+	model_pack_text(p, text);
+}
+
+void model_pack_key_free_text(struct model_packer *p, const char *key, const char *text, size_t cap)
+{
+	model_pack_text(p, key);
+	model_pack_free_text(p, text, cap);
+}
+
+void model_pack_key_bin(struct model_packer *p, const char *key, const uint8_t *data, size_t len)
+{
+	model_pack_text(p, key);
+	model_pack_bin(p, data, len);
+}
+
+void model_pack_key_addr(struct model_packer *p, const char *key, const struct ip_addr *a)
+{
+	model_pack_text(p, key);
+	model_pack_addr(p, a);
+}
+
+void model_pack_key_bool(struct model_packer *p, const char *key, bool value)
+{
+	model_pack_text(p, key);
+	(value ? msgpack_pack_true : msgpack_pack_false)(&p->pk);
+}
+
+void model_pack_key_array(struct model_packer *p, const char *key, size_t count)
+{
+	model_pack_text(p, key);
+	msgpack_pack_array(&p->pk, count);
 }

@@ -9,10 +9,8 @@ static void pack_query(struct model_packer *p, const struct flow_message *m)
 {
 	model_pack_key_uint(p, "q", m->id);
 	model_pack_key_uint(p, "a", m->max_age_ms);
-	model_pack_text(p, "d");
-	model_pack_text(p, m->drain);
-	model_pack_text(p, "t");
-	msgpack_pack_array(&p->pk, m->token_count);
+	model_pack_key_text(p, "d", m->drain);
+	model_pack_key_array(p, "t", m->token_count);
 	for (size_t i = 0; i < m->token_count; i++)
 		msgpack_pack_uint32(&p->pk, m->token[i]);
 }
@@ -22,8 +20,7 @@ static void pack_reply(struct model_packer *p, const struct flow_message *m)
 	model_pack_key_uint(p, "r", m->id);
 	model_pack_key_uint(p, "p", m->is_pending);
 	model_pack_key_uint(p, "k", m->has_drain);
-	model_pack_text(p, "c");
-	msgpack_pack_array(&p->pk, m->count_count);
+	model_pack_key_array(p, "c", m->count_count);
 	for (size_t i = 0; i < m->count_count; i++) {
 		if (!m->count[i].is_known) {
 			msgpack_pack_nil(&p->pk);
@@ -47,8 +44,9 @@ int flow_message_encode(const struct flow_message *m, uint8_t *buf, size_t cap)
 	return model_pack_end(&p);
 }
 
-static int read_tokens(struct mp_reader *r, struct flow_message *m)
+static int read_tokens(struct mp_reader *r, void *to)
 {
+	struct flow_message *m = to;
 	int rc = mp_read_array(r, FLOW_QUERY_TOKENS_MAX, &m->token_count);
 
 	for (size_t i = 0; !rc && i < m->token_count; i++)
@@ -69,8 +67,9 @@ static int read_count(struct mp_reader *r, struct flow_count *c)
 	return 0;
 }
 
-static int read_counts(struct mp_reader *r, struct flow_message *m)
+static int read_counts(struct mp_reader *r, void *to)
 {
+	struct flow_message *m = to;
 	int rc = mp_read_array(r, FLOW_QUERY_TOKENS_MAX, &m->count_count);
 
 	for (size_t i = 0; !rc && i < m->count_count; i++)
@@ -78,50 +77,23 @@ static int read_counts(struct mp_reader *r, struct flow_message *m)
 	return rc;
 }
 
-static int read_flag(struct mp_reader *r, bool *ret_flag)
-{
-	uint64_t n;
-	int rc = mp_read_uint(r, 1, &n);
-
-	if (!rc)
-		*ret_flag = n;
-	return rc;
-}
-
 int flow_message_decode(const uint8_t *buf, size_t len, struct flow_message *ret_message)
 {
 	struct flow_message m = {0};
-	struct model_map map;
-	struct mp_reader r;
-	int rc, ids = 0;
+	bool is_query = false;
+	const struct model_field fields[] = {
+		MODEL_UINT("q", m.id, UINT64_MAX, .seen = &is_query),
+		MODEL_UINT("r", m.id, UINT64_MAX, .seen = &m.is_reply),
+		MODEL_UINT("a", m.max_age_ms, UINT32_MAX),
+		MODEL_TEXT("d", m.drain),
+		MODEL_OTHER("t", m, read_tokens),
+		MODEL_UINT("p", m.is_pending, 1),
+		MODEL_UINT("k", m.has_drain, 1),
+		MODEL_OTHER("c", m, read_counts),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&map, &r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&map)) > 0) {
-		if (model_map_is(&map, "q") || model_map_is(&map, "r")) {
-			m.is_reply = model_map_is(&map, "r");
-			ids++;
-			rc = mp_read_uint(&r, UINT64_MAX, &m.id);
-		} else if (model_map_is(&map, "a")) {
-			rc = model_read_u32(&r, UINT32_MAX, &m.max_age_ms);
-		} else if (model_map_is(&map, "d")) {
-			rc = mp_read_text(&r, m.drain, sizeof(m.drain));
-		} else if (model_map_is(&map, "t")) {
-			rc = read_tokens(&r, &m);
-		} else if (model_map_is(&map, "p")) {
-			rc = read_flag(&r, &m.is_pending);
-		} else if (model_map_is(&map, "k")) {
-			rc = read_flag(&r, &m.has_drain);
-		} else if (model_map_is(&map, "c")) {
-			rc = read_counts(&r, &m);
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r) || ids != 1)
+	if (model_decode(buf, len, fields) || is_query == m.is_reply)
 		return -EBADMSG;
 	*ret_message = m;
 	return 0;

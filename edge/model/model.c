@@ -95,8 +95,9 @@ static size_t primary_count(const struct model_node *n)
 	return count;
 }
 
-static int read_primaries(struct mp_reader *r, struct model_node *n)
+static int read_primaries(struct mp_reader *r, void *to)
 {
+	struct model_node *n = to;
 	size_t count;
 
 	if (mp_read_array(r, MODEL_PRIMARIES_MAX, &count))
@@ -146,29 +147,20 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
 				 (primaries > 0) + (n->share.addr_count > 0));
-	model_pack_text(&p, "n");
-	model_pack_text(&p, n->name);
-	model_pack_text(&p, "r");
-	model_pack_text(&p, n->region);
-	model_pack_text(&p, "a");
-	model_pack_addr(&p, &n->mesh_addr);
+	model_pack_key_text(&p, "n", n->name);
+	model_pack_key_text(&p, "r", n->region);
+	model_pack_key_addr(&p, "a", &n->mesh_addr);
 	model_pack_key_uint(&p, "f",
 			    (n->is_edge ? NODE_EDGE : 0) | (n->is_worker ? NODE_WORKER : 0) |
 				    (n->has_forwarder ? NODE_FORWARDER : 0) |
 				    (n->knows_shares ? NODE_KNOWS_SHARES : 0));
-	model_pack_text(&p, "v");
-	model_pack_free_text(&p, n->version, sizeof(n->version));
-	if (has_second) {
-		model_pack_text(&p, "a2");
-		model_pack_addr(&p, &n->mesh_addr2);
-	}
-	if (has_key) {
-		model_pack_text(&p, "wk");
-		model_pack_bin(&p, n->wg_pub, sizeof(n->wg_pub));
-	}
+	model_pack_key_free_text(&p, "v", n->version, sizeof(n->version));
+	if (has_second)
+		model_pack_key_addr(&p, "a2", &n->mesh_addr2);
+	if (has_key)
+		model_pack_key_bin(&p, "wk", n->wg_pub, sizeof(n->wg_pub));
 	if (has_endpoint) {
-		model_pack_text(&p, "wa");
-		model_pack_addr(&p, &n->wg_addr);
+		model_pack_key_addr(&p, "wa", &n->wg_addr);
 		model_pack_key_uint(&p, "wp", n->wg_port);
 	}
 	if (n->vips.is_told) {
@@ -180,8 +172,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		model_share_pack(&p, &n->share);
 	}
 	if (primaries) {
-		model_pack_text(&p, "pa");
-		msgpack_pack_array(&p.pk, primaries);
+		model_pack_key_array(&p, "pa", primaries);
 		for (size_t i = 0; i < primaries; i++)
 			model_pack_addr(&p, &n->primary[i]);
 	}
@@ -190,59 +181,32 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 
 int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_node)
 {
-	enum { N = 1, R = 2, A = 4, F = 8, REQUIRED = N | R | A | F };
 	struct model_node n = {0};
-	unsigned int seen = 0;
-	struct mp_reader r;
-	struct model_map m;
+	bool has_key = false;
 	uint8_t flags = 0;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_TEXT("n", n.name, MODEL_REQUIRED),
+		MODEL_TEXT("r", n.region, MODEL_REQUIRED),
+		MODEL_ADDR("a", n.mesh_addr, MODEL_REQUIRED),
+		MODEL_ADDR("a2", n.mesh_addr2),
+		MODEL_UINT("f", flags, UINT8_MAX, MODEL_REQUIRED),
+		MODEL_BYTES("wk", n.wg_pub, .seen = &has_key),
+		MODEL_ADDR("wa", n.wg_addr),
+		MODEL_UINT("wp", n.wg_port, UINT16_MAX),
+		MODEL_FREE_TEXT("v", n.version),
+		MODEL_OTHER("vp", n.vips, model_prefixes_read),
+		MODEL_OTHER("sh", n.share, model_share_read),
+		MODEL_OTHER("pa", n, read_primaries),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
+	if (model_decode(buf, len, fields) || (has_key && is_zero(n.wg_pub, sizeof(n.wg_pub))))
 		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "n")) {
-			rc = mp_read_text(&r, n.name, sizeof(n.name));
-			seen |= N;
-		} else if (model_map_is(&m, "r")) {
-			rc = mp_read_text(&r, n.region, sizeof(n.region));
-			seen |= R;
-		} else if (model_map_is(&m, "a")) {
-			rc = model_read_addr(&r, &n.mesh_addr);
-			seen |= A;
-		} else if (model_map_is(&m, "a2")) {
-			rc = model_read_addr(&r, &n.mesh_addr2);
-		} else if (model_map_is(&m, "f")) {
-			rc = model_read_u8(&r, UINT8_MAX, &flags);
-			seen |= F;
-		} else if (model_map_is(&m, "wk")) {
-			rc = mp_read_bytes(&r, n.wg_pub, sizeof(n.wg_pub));
-			if (!rc && is_zero(n.wg_pub, sizeof(n.wg_pub)))
-				rc = -EBADMSG;
-		} else if (model_map_is(&m, "wa")) {
-			rc = model_read_addr(&r, &n.wg_addr);
-		} else if (model_map_is(&m, "wp")) {
-			rc = model_read_u16(&r, UINT16_MAX, &n.wg_port);
-		} else if (model_map_is(&m, "v")) {
-			rc = model_read_free_text(&r, n.version, sizeof(n.version));
-		} else if (model_map_is(&m, "vp")) {
-			rc = model_prefixes_read(&r, &n.vips);
-		} else if (model_map_is(&m, "sh")) {
-			rc = model_share_read(&r, &n.share);
-		} else if (model_map_is(&m, "pa")) {
-			rc = read_primaries(&r, &n);
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
 	n.is_edge = flags & NODE_EDGE;
 	n.is_worker = flags & NODE_WORKER;
 	n.has_forwarder = flags & NODE_FORWARDER;
 	n.knows_shares = flags & NODE_KNOWS_SHARES;
-	if (rc || !mp_at_end(&r) || (seen & REQUIRED) != REQUIRED || model_node_rules(&n))
+	if (model_node_rules(&n))
 		return -EBADMSG;
 	*ret_node = n;
 	return 0;
@@ -308,14 +272,11 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 	if (service_rules(s))
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap, 5u + has_policy);
-	model_pack_text(&p, "n");
-	model_pack_text(&p, s->name);
-	model_pack_text(&p, "v");
-	msgpack_pack_array(&p.pk, s->vip_count);
+	model_pack_key_text(&p, "n", s->name);
+	model_pack_key_array(&p, "v", s->vip_count);
 	for (size_t i = 0; i < s->vip_count; i++)
 		model_pack_addr(&p, &s->vip[i]);
-	model_pack_text(&p, "p");
-	msgpack_pack_array(&p.pk, s->port_count);
+	model_pack_key_array(&p, "p", s->port_count);
 	for (size_t i = 0; i < s->port_count; i++) {
 		msgpack_pack_array(&p.pk, 3);
 		msgpack_pack_uint8(&p.pk, s->port[i].l4_proto);
@@ -331,8 +292,10 @@ int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap
 	return model_pack_end(&p);
 }
 
-static int read_vips(struct mp_reader *r, struct model_service *s)
+static int read_vips(struct mp_reader *r, void *to)
 {
+	struct model_service *s = to;
+
 	if (mp_read_array(r, MODEL_VIPS_MAX, &s->vip_count))
 		return -EBADMSG;
 	for (size_t i = 0; i < s->vip_count; i++)
@@ -341,8 +304,9 @@ static int read_vips(struct mp_reader *r, struct model_service *s)
 	return 0;
 }
 
-static int read_ports(struct mp_reader *r, struct model_service *s)
+static int read_ports(struct mp_reader *r, void *to)
 {
+	struct model_service *s = to;
 	size_t n;
 
 	if (mp_read_array(r, MODEL_PORTS_MAX, &s->port_count))
@@ -361,40 +325,18 @@ static int read_ports(struct mp_reader *r, struct model_service *s)
 
 int model_service_decode(const uint8_t *buf, size_t len, struct model_service *ret_service)
 {
-	enum { N = 1, V = 2, P = 4, C = 8, REQUIRED = N | V | P | C };
 	struct model_service s = {0};
-	unsigned int seen = 0;
-	struct mp_reader r;
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_TEXT("n", s.name, MODEL_REQUIRED),
+		MODEL_OTHER("v", s, read_vips, MODEL_REQUIRED),
+		MODEL_OTHER("p", s, read_ports, MODEL_REQUIRED),
+		MODEL_UINT("h", s.hash, DP_HASH_PACKET),
+		MODEL_OTHER("o", s.policy, model_policy_read),
+		MODEL_UINT("c", s.created, UINT64_MAX, MODEL_REQUIRED),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "n")) {
-			rc = mp_read_text(&r, s.name, sizeof(s.name));
-			seen |= N;
-		} else if (model_map_is(&m, "v")) {
-			rc = read_vips(&r, &s);
-			seen |= V;
-		} else if (model_map_is(&m, "p")) {
-			rc = read_ports(&r, &s);
-			seen |= P;
-		} else if (model_map_is(&m, "h")) {
-			rc = model_read_u8(&r, DP_HASH_PACKET, &s.hash);
-		} else if (model_map_is(&m, "o")) {
-			rc = model_policy_read(&r, &s.policy);
-		} else if (model_map_is(&m, "c")) {
-			rc = mp_read_uint(&r, UINT64_MAX, &s.created);
-			seen |= C;
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r) || (seen & REQUIRED) != REQUIRED || service_rules(&s))
+	if (model_decode(buf, len, fields) || service_rules(&s))
 		return -EBADMSG;
 	*ret_service = s;
 	return 0;

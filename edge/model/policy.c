@@ -136,8 +136,9 @@ void model_policy_pack(struct model_packer *p, const struct model_policy *policy
 			model_pack_key_uint(p, policies[i].name, get(policy, &policies[i]));
 }
 
-int model_policy_read(struct mp_reader *r, struct model_policy *ret_policy)
+int model_policy_read(struct mp_reader *r, void *to)
 {
+	struct model_policy *ret_policy = to;
 	struct model_policy p = {0};
 	struct model_map m;
 	int rc;
@@ -365,56 +366,30 @@ int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap)
 	if (filter_rules(f))
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap, 6);
-	model_pack_text(&p, "s");
-	model_pack_text(&p, f->service);
-	model_pack_text(&p, "a");
-	model_pack_addr(&p, &f->prefix.addr);
+	model_pack_key_text(&p, "s", f->service);
+	model_pack_key_addr(&p, "a", &f->prefix.addr);
 	model_pack_key_uint(&p, "l", f->prefix.bits - (ip_is_v4(&f->prefix.addr) ? 96u : 0u));
 	model_pack_key_uint(&p, "v", f->verb);
-	model_pack_text(&p, "w");
-	model_pack_free_text(&p, f->why, sizeof(f->why));
-	model_pack_text(&p, "b");
-	model_pack_free_text(&p, f->author, sizeof(f->author));
+	model_pack_key_free_text(&p, "w", f->why, sizeof(f->why));
+	model_pack_key_free_text(&p, "b", f->author, sizeof(f->author));
 	return model_pack_end(&p);
 }
 
 int model_filter_decode(const uint8_t *buf, size_t len, struct model_filter *ret_filter)
 {
-	enum { A = 1, L = 2, V = 4, REQUIRED = A | L | V };
 	struct model_filter f = {0};
-	unsigned int seen = 0;
 	uint8_t bits = 0;
-	struct mp_reader r;
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_TEXT("s", f.service),
+		MODEL_ADDR("a", f.prefix.addr, MODEL_REQUIRED),
+		MODEL_UINT("l", bits, 128, MODEL_REQUIRED),
+		MODEL_UINT("v", f.verb, DP_FILTER_ALLOW, MODEL_REQUIRED),
+		MODEL_FREE_TEXT("w", f.why),
+		MODEL_FREE_TEXT("b", f.author),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "s")) {
-			rc = mp_read_text(&r, f.service, sizeof(f.service));
-		} else if (model_map_is(&m, "a")) {
-			rc = model_read_addr(&r, &f.prefix.addr);
-			seen |= A;
-		} else if (model_map_is(&m, "l")) {
-			rc = model_read_u8(&r, 128, &bits);
-			seen |= L;
-		} else if (model_map_is(&m, "v")) {
-			rc = model_read_u8(&r, DP_FILTER_ALLOW, &f.verb);
-			seen |= V;
-		} else if (model_map_is(&m, "w")) {
-			rc = model_read_free_text(&r, f.why, sizeof(f.why));
-		} else if (model_map_is(&m, "b")) {
-			rc = model_read_free_text(&r, f.author, sizeof(f.author));
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r) || (seen & REQUIRED) != REQUIRED ||
-	    (ip_is_v4(&f.prefix.addr) && bits > 32))
+	if (model_decode(buf, len, fields) || (ip_is_v4(&f.prefix.addr) && bits > 32))
 		return -EBADMSG;
 	f.prefix.bits = (uint8_t)(bits + (ip_is_v4(&f.prefix.addr) ? 96 : 0));
 	if (filter_rules(&f))

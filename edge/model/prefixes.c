@@ -39,8 +39,9 @@ int model_prefixes_rules(const struct model_prefixes *l)
 	return 0;
 }
 
-int model_prefixes_read(struct mp_reader *r, struct model_prefixes *ret_list)
+int model_prefixes_read(struct mp_reader *r, void *to)
 {
+	struct model_prefixes *ret_list = to;
 	struct model_prefixes l = {.is_told = true};
 	size_t count, fields;
 

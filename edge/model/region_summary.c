@@ -210,23 +210,17 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 
 	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint + n->vips.is_told +
 					 (n->share.addr_count > 0));
-	model_pack_text(p, "i");
-	model_pack_bin(p, from->id.b, sizeof(from->id.b));
-	model_pack_text(p, "n");
-	model_pack_text(p, n->name);
-	model_pack_text(p, "a");
-	model_pack_addr(p, &n->mesh_addr);
+	model_pack_key_bin(p, "i", from->id.b, sizeof(from->id.b));
+	model_pack_key_text(p, "n", n->name);
+	model_pack_key_addr(p, "a", &n->mesh_addr);
 	model_pack_key_uint(p, "f",
 			    (n->is_edge ? SUMMARY_EDGE : 0) | (n->is_worker ? SUMMARY_WORKER : 0) |
 				    (n->has_forwarder ? SUMMARY_FORWARDER : 0) |
 				    (n->knows_shares ? SUMMARY_KNOWS_SHARES : 0));
-	if (has_key) {
-		model_pack_text(p, "wk");
-		model_pack_bin(p, n->wg_pub, sizeof(n->wg_pub));
-	}
+	if (has_key)
+		model_pack_key_bin(p, "wk", n->wg_pub, sizeof(n->wg_pub));
 	if (has_endpoint) {
-		model_pack_text(p, "wa");
-		model_pack_addr(p, &n->wg_addr);
+		model_pack_key_addr(p, "wa", &n->wg_addr);
 		model_pack_key_uint(p, "wp", n->wg_port);
 	}
 	if (n->share.addr_count) {
@@ -252,8 +246,7 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 
 	msgpack_pack_map(&p->pk, 6u + 2u * (b->ports.lo != 0) + (b->quic_id != 0));
 	model_pack_key_uint(p, "n", m->number[c->node]);
-	model_pack_text(p, "a");
-	model_pack_addr(p, &b->addr);
+	model_pack_key_addr(p, "a", &b->addr);
 	model_pack_key_uint(p, "p", b->port);
 	model_pack_key_uint(p, "w", b->weight);
 	model_pack_key_uint(p, "t", b->token);
@@ -282,27 +275,22 @@ static void pack_service(const struct making *m, struct model_packer *p, size_t 
 			way[n++] = &m->c[from + i];
 	qsort(way, n, sizeof(struct candidate *), cmp_way);
 	msgpack_pack_map(&p->pk, 5);
-	model_pack_text(p, "n");
-	model_pack_text(p, m->c[from].b->backend->service);
+	model_pack_key_text(p, "n", m->c[from].b->backend->service);
 	model_pack_key_uint(p, "u", usable);
 	model_pack_key_uint(p, "k", known);
 	model_pack_key_uint(p, "b", to - from);
-	model_pack_text(p, "w");
-	msgpack_pack_array(&p->pk, n);
+	model_pack_key_array(p, "w", n);
 	for (size_t i = 0; i < n; i++)
 		pack_way(m, p, way[i]);
 }
 
 static void pack_keys(struct model_packer *p, const struct summary_keys *k)
 {
-	model_pack_text(p, "k");
-	msgpack_pack_array(&p->pk, k->count);
+	model_pack_key_array(p, "k", k->count);
 	for (size_t i = 0; i < k->count; i++)
 		model_pack_bin(p, k->hold[i], sizeof(k->hold[i]));
-	if (k->is_one) {
-		model_pack_text(p, "e");
-		model_pack_bin(p, k->seals, sizeof(k->seals));
-	}
+	if (k->is_one)
+		model_pack_key_bin(p, "e", k->seals, sizeof(k->seals));
 }
 
 static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
@@ -314,13 +302,11 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 
 	model_pack_begin(&p, buf, cap, 3u + f->keys.is_one);
 	pack_keys(&p, &f->keys);
-	model_pack_text(&p, "n");
-	msgpack_pack_array(&p.pk, nodes);
+	model_pack_key_array(&p, "n", nodes);
 	for (size_t i = 0; i < f->node_count; i++)
 		if (m->number[i] != UINT32_MAX)
 			pack_node(&p, &f->node[i], &last);
-	model_pack_text(&p, "s");
-	msgpack_pack_array(&p.pk, services);
+	model_pack_key_array(&p, "s", services);
 	for (size_t i = 0, k = 0; k < services && !p.buf.is_full; i = to, k++) {
 		to = service_end(m, i);
 		pack_service(m, &p, k, i, to);

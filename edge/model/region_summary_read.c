@@ -22,68 +22,52 @@ static void *grown(void *list, size_t count, size_t size)
 /* ---- nodes */
 
 /* Nil stands for the list that was read last. */
-static int read_vips(struct mp_reader *r, struct model_prefixes *last)
+static int read_vips(struct mp_reader *r, void *to)
 {
+	struct model_prefixes *last = to;
+
 	return last->is_told && mp_peek(r) == MP_NIL ? mp_read_nil(r)
 						     : model_prefixes_read(r, last);
 }
 
 static int read_node(struct mp_reader *r, struct model_prefixes *last, struct summary_node *n)
 {
-	enum { I = 1, N = 2, A = 4, F = 8, REQUIRED = I | N | A | F };
 	static const char any_region[] = "any";
-	unsigned int seen = 0;
-	struct model_map m;
+	bool has_vips = false;
 	uint8_t flags = 0;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_BYTES("i", n->id.b, MODEL_REQUIRED),
+		MODEL_TEXT("n", n->node.name, MODEL_REQUIRED),
+		MODEL_ADDR("a", n->node.mesh_addr, MODEL_REQUIRED),
+		MODEL_UINT("f", flags, UINT8_MAX, MODEL_REQUIRED),
+		MODEL_BYTES("wk", n->node.wg_pub),
+		MODEL_ADDR("wa", n->node.wg_addr),
+		MODEL_UINT("wp", n->node.wg_port, UINT16_MAX),
+		MODEL_OTHER("sh", n->node.share, model_share_read),
+		MODEL_OTHER("vp", *last, read_vips, .seen = &has_vips),
+		{0},
+	};
 
 	memset(n, 0, sizeof(*n));
-	if (model_map_open(&m, r))
+	/* The rules want a region, which is not said. */
+	memcpy(n->node.region, any_region, sizeof(any_region));
+	if (model_read_fields(r, fields))
 		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "i")) {
-			rc = mp_read_bytes(r, n->id.b, sizeof(n->id.b));
-			seen |= I;
-		} else if (model_map_is(&m, "n")) {
-			rc = mp_read_text(r, n->node.name, sizeof(n->node.name));
-			seen |= N;
-		} else if (model_map_is(&m, "a")) {
-			rc = model_read_addr(r, &n->node.mesh_addr);
-			seen |= A;
-		} else if (model_map_is(&m, "f")) {
-			rc = model_read_u8(r, UINT8_MAX, &flags);
-			seen |= F;
-		} else if (model_map_is(&m, "wk")) {
-			rc = mp_read_bytes(r, n->node.wg_pub, sizeof(n->node.wg_pub));
-		} else if (model_map_is(&m, "wa")) {
-			rc = model_read_addr(r, &n->node.wg_addr);
-		} else if (model_map_is(&m, "wp")) {
-			rc = model_read_u16(r, UINT16_MAX, &n->node.wg_port);
-		} else if (model_map_is(&m, "sh")) {
-			rc = model_share_read(r, &n->node.share);
-		} else if (model_map_is(&m, "vp")) {
-			rc = read_vips(r, last);
-			n->node.vips = *last;
-		} else {
-			rc = mp_skip(r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
+	if (has_vips)
+		n->node.vips = *last;
 	n->node.is_edge = flags & SUMMARY_EDGE;
 	n->node.is_worker = flags & SUMMARY_WORKER;
 	n->node.has_forwarder = flags & SUMMARY_FORWARDER;
 	n->node.knows_shares = flags & SUMMARY_KNOWS_SHARES;
-	/* The rules want a region, which is not said. */
-	memcpy(n->node.region, any_region, sizeof(any_region));
-	if (rc || (seen & REQUIRED) != REQUIRED || model_node_rules(&n->node))
+	if (model_node_rules(&n->node))
 		return -EBADMSG;
 	memset(n->node.region, 0, sizeof(n->node.region));
 	return 0;
 }
 
-static int read_nodes(struct mp_reader *r, struct summary *s)
+static int read_nodes(struct mp_reader *r, void *to)
 {
+	struct summary *s = to;
 	struct model_prefixes last = {0};
 	size_t count;
 	void *list;
@@ -124,51 +108,27 @@ void summary_backend(const struct summary *s, const struct summary_service *serv
 
 static int read_way(struct mp_reader *r, struct summary_way *w)
 {
-	enum { N = 1, A = 2, P = 4, W = 8, T = 16, F = 32, REQUIRED = N | A | P | W | T | F };
-	unsigned int seen = 0;
-	struct model_map m;
 	uint8_t flags = 0;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_UINT("n", w->node, SUMMARY_NODES_MAX, MODEL_REQUIRED),
+		MODEL_ADDR("a", w->addr, MODEL_REQUIRED),
+		MODEL_UINT("p", w->port, UINT16_MAX, MODEL_REQUIRED),
+		MODEL_UINT("w", w->weight, MODEL_WEIGHT_MAX, MODEL_REQUIRED),
+		MODEL_UINT("t", w->token, UINT32_MAX, MODEL_REQUIRED),
+		MODEL_UINT("f", flags, UINT8_MAX, MODEL_REQUIRED),
+		MODEL_UINT("l", w->ports.lo, UINT16_MAX),
+		MODEL_UINT("h", w->ports.hi, UINT16_MAX),
+		MODEL_UINT("q", w->quic_id, UINT32_MAX),
+		{0},
+	};
 
 	memset(w, 0, sizeof(*w));
-	if (model_map_open(&m, r))
+	if (model_read_fields(r, fields))
 		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "n")) {
-			rc = model_read_u32(r, SUMMARY_NODES_MAX, &w->node);
-			seen |= N;
-		} else if (model_map_is(&m, "a")) {
-			rc = model_read_addr(r, &w->addr);
-			seen |= A;
-		} else if (model_map_is(&m, "p")) {
-			rc = model_read_u16(r, UINT16_MAX, &w->port);
-			seen |= P;
-		} else if (model_map_is(&m, "w")) {
-			rc = model_read_u16(r, MODEL_WEIGHT_MAX, &w->weight);
-			seen |= W;
-		} else if (model_map_is(&m, "t")) {
-			rc = model_read_u32(r, UINT32_MAX, &w->token);
-			seen |= T;
-		} else if (model_map_is(&m, "f")) {
-			rc = model_read_u8(r, UINT8_MAX, &flags);
-			seen |= F;
-		} else if (model_map_is(&m, "l")) {
-			rc = model_read_u16(r, UINT16_MAX, &w->ports.lo);
-		} else if (model_map_is(&m, "h")) {
-			rc = model_read_u16(r, UINT16_MAX, &w->ports.hi);
-		} else if (model_map_is(&m, "q")) {
-			rc = model_read_u32(r, UINT32_MAX, &w->quic_id);
-		} else {
-			rc = mp_skip(r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
 	w->health = flags & SUMMARY_HEALTH;
 	w->is_checked = flags & SUMMARY_CHECKED;
 	w->is_draining = flags & SUMMARY_DRAINING;
-	return rc || (seen & REQUIRED) != REQUIRED || w->health > MODEL_HEALTH_FAILING ? -EBADMSG
-										       : 0;
+	return w->health > MODEL_HEALTH_FAILING ? -EBADMSG : 0;
 }
 
 static int cmp_way(const struct summary_way *a, const struct summary_way *b)
@@ -182,8 +142,10 @@ static int cmp_way(const struct summary_way *a, const struct summary_way *b)
 }
 
 /* The service's name may come behind them: their rules are looked at when it is whole. */
-static int read_ways(struct mp_reader *r, struct summary *s, struct summary_service *v)
+static int read_ways(struct mp_reader *r, void *to)
 {
+	struct summary *s = to;
+	struct summary_service *v = &s->service[s->service_count]; /* being read */
 	size_t count;
 	void *list;
 
@@ -222,46 +184,36 @@ static int service_rules(const struct summary *s, const struct summary_service *
 
 static int read_service(struct mp_reader *r, struct summary *s, struct summary_service *v)
 {
-	enum { N = 1, U = 2, K = 4, B = 8, W = 16, REQUIRED = N | U | K | B | W };
-	unsigned int seen = 0;
-	struct model_map m;
 	int rc;
+	const struct model_field fields[] = {
+		MODEL_TEXT("n", v->name, MODEL_REQUIRED),
+		MODEL_UINT("u", v->usable, UINT32_MAX, MODEL_REQUIRED),
+		MODEL_UINT("k", v->known, UINT32_MAX, MODEL_REQUIRED),
+		MODEL_UINT("b", v->backends, UINT32_MAX, MODEL_REQUIRED),
+		MODEL_OTHER("w", *s, read_ways, MODEL_REQUIRED),
+		{0},
+	};
 
 	memset(v, 0, sizeof(*v));
-	if (model_map_open(&m, r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "n")) {
-			rc = mp_read_text(r, v->name, sizeof(v->name));
-			seen |= N;
-		} else if (model_map_is(&m, "u")) {
-			rc = model_read_u32(r, UINT32_MAX, &v->usable);
-			seen |= U;
-		} else if (model_map_is(&m, "k")) {
-			rc = model_read_u32(r, UINT32_MAX, &v->known);
-			seen |= K;
-		} else if (model_map_is(&m, "b")) {
-			rc = model_read_u32(r, UINT32_MAX, &v->backends);
-			seen |= B;
-		} else if (model_map_is(&m, "w")) {
-			rc = read_ways(r, s, v);
-			seen |= W;
-		} else {
-			rc = mp_skip(r);
-		}
-		if (rc)
-			return rc == -ENOMEM ? rc : -EBADMSG;
-	}
-	return rc || (seen & REQUIRED) != REQUIRED ? -EBADMSG : service_rules(s, v);
+	rc = model_read_fields(r, fields);
+	return rc ? rc : service_rules(s, v);
 }
 
-static int read_services(struct mp_reader *r, struct summary *s)
+struct reading {
+	struct summary *summary;
+	bool has_nodes;
+};
+
+static int read_services(struct mp_reader *r, void *to)
 {
+	const struct reading *reading = to;
+	struct summary *s = reading->summary;
 	size_t count;
 	void *list;
 	int rc;
 
-	if (mp_read_array(r, SUMMARY_SERVICES_MAX, &count))
+	/* Ways name nodes: those come first. */
+	if (!reading->has_nodes || mp_read_array(r, SUMMARY_SERVICES_MAX, &count))
 		return -EBADMSG;
 	for (size_t i = 0; i < count; i++) {
 		list = grown(s->service, s->service_count, sizeof(*s->service));
@@ -278,8 +230,10 @@ static int read_services(struct mp_reader *r, struct summary *s)
 	return 0;
 }
 
-static int read_keys(struct mp_reader *r, struct summary_keys *k)
+static int read_keys(struct mp_reader *r, void *to)
 {
+	struct summary_keys *k = to;
+
 	if (mp_read_array(r, SUMMARY_KEYS_MAX, &k->count))
 		return -EBADMSG;
 	for (size_t i = 0; i < k->count; i++)
@@ -291,40 +245,23 @@ static int read_keys(struct mp_reader *r, struct summary_keys *k)
 
 /* ---- the whole */
 
-static int read_all(struct mp_reader *r, struct summary *s)
+static int read_all(const uint8_t *value, size_t len, struct summary *s)
 {
-	bool has_nodes = false, has_services = false;
-	struct model_map m;
-	int rc;
+	struct reading reading = {.summary = s};
+	const struct model_field fields[] = {
+		MODEL_OTHER("n", *s, read_nodes, MODEL_REQUIRED, .seen = &reading.has_nodes),
+		MODEL_OTHER("s", reading, read_services, MODEL_REQUIRED),
+		MODEL_OTHER("k", s->keys, read_keys),
+		MODEL_BYTES("e", s->keys.seals, .seen = &s->keys.is_one),
+		{0},
+	};
 
-	if (model_map_open(&m, r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "n")) {
-			rc = read_nodes(r, s);
-			has_nodes = true;
-		} else if (model_map_is(&m, "s")) {
-			/* Ways name nodes: those come first. */
-			rc = has_nodes ? read_services(r, s) : -EBADMSG;
-			has_services = true;
-		} else if (model_map_is(&m, "k")) {
-			rc = read_keys(r, &s->keys);
-		} else if (model_map_is(&m, "e")) {
-			rc = mp_read_bytes(r, s->keys.seals, sizeof(s->keys.seals));
-			s->keys.is_one = true;
-		} else {
-			rc = mp_skip(r);
-		}
-		if (rc)
-			return rc == -ENOMEM ? rc : -EBADMSG;
-	}
-	return rc || !mp_at_end(r) || !has_nodes || !has_services ? -EBADMSG : 0;
+	return model_decode(value, len, fields);
 }
 
 int summary_decode(const uint8_t *value, size_t len, struct summary **ret_summary)
 {
 	struct summary *s;
-	struct mp_reader r;
 	int rc;
 
 	if (len > SUMMARY_VALUE_MAX)
@@ -332,8 +269,7 @@ int summary_decode(const uint8_t *value, size_t len, struct summary **ret_summar
 	s = calloc(1, sizeof(*s));
 	if (!s)
 		return -ENOMEM;
-	mp_reader_init(&r, value, len);
-	rc = read_all(&r, s);
+	rc = read_all(value, len, s);
 	if (rc)
 		summary_free(s);
 	else

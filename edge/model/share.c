@@ -144,13 +144,11 @@ void model_share_pack(struct model_packer *p, const struct model_share *sh)
 		*to++ = (uint8_t)sh->port[i].port;
 	}
 	msgpack_pack_map(&p->pk, 3);
-	model_pack_text(p, "a");
-	msgpack_pack_array(&p->pk, sh->addr_count);
+	model_pack_key_array(p, "a", sh->addr_count);
 	for (size_t i = 0; i < sh->addr_count; i++)
 		model_pack_addr(p, &sh->addr[i]);
 	model_pack_key_uint(p, "w", sh->wg_port);
-	model_pack_text(p, "p");
-	model_pack_bin(p, ports, (size_t)(to - ports));
+	model_pack_key_bin(p, "p", ports, (size_t)(to - ports));
 }
 
 static int read_addrs(struct mp_reader *r, struct model_share *sh)
@@ -165,8 +163,9 @@ static int read_addrs(struct mp_reader *r, struct model_share *sh)
 	return 0;
 }
 
-static int read_ports(struct mp_reader *r, struct model_share *sh)
+static int read_ports(struct mp_reader *r, void *to)
 {
+	struct model_share *sh = to;
 	const uint8_t *at;
 	size_t len;
 
@@ -179,8 +178,9 @@ static int read_ports(struct mp_reader *r, struct model_share *sh)
 	return 0;
 }
 
-int model_share_read(struct mp_reader *r, struct model_share *ret_share)
+int model_share_read(struct mp_reader *r, void *to)
 {
+	struct model_share *ret_share = to;
 	struct model_share sh = {0};
 	struct model_map m;
 	int rc;

@@ -13,20 +13,19 @@ int model_trouble_encode(const struct model_trouble *t, uint8_t *buf, size_t cap
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap, 4);
 	model_pack_key_uint(&p, "b", t->boot_nonce);
-	model_pack_text(&p, "i");
-	msgpack_pack_array(&p.pk, t->count);
+	model_pack_key_array(&p, "i", t->count);
 	for (size_t i = 0; i < t->count; i++)
 		model_pack_text(&p, problem_info(t->problem[i])->id);
 	model_pack_key_uint(&p, "m", t->left_out);
-	model_pack_text(&p, "t");
-	msgpack_pack_array(&p.pk, t->count);
+	model_pack_key_array(&p, "t", t->count);
 	for (size_t i = 0; i < t->count; i++)
 		model_pack_free_text(&p, t->text[i], sizeof(t->text[i]));
 	return model_pack_end(&p);
 }
 
-static int read_texts(struct mp_reader *r, struct model_trouble *t)
+static int read_texts(struct mp_reader *r, void *to)
 {
+	struct model_trouble *t = to;
 	size_t count;
 	int rc = mp_read_array(r, MODEL_TROUBLES_MAX, &count);
 
@@ -35,8 +34,9 @@ static int read_texts(struct mp_reader *r, struct model_trouble *t)
 	return rc;
 }
 
-static int read_ids(struct mp_reader *r, struct model_trouble *t)
+static int read_ids(struct mp_reader *r, void *to)
 {
+	struct model_trouble *t = to;
 	char id[PROBLEM_ID_MAX];
 	size_t count;
 	int rc = mp_read_array(r, MODEL_TROUBLES_MAX, &count);
@@ -52,31 +52,15 @@ static int read_ids(struct mp_reader *r, struct model_trouble *t)
 int model_trouble_decode(const uint8_t *buf, size_t len, struct model_trouble *ret_trouble)
 {
 	struct model_trouble t = {0};
-	bool has_nonce = false;
-	struct mp_reader r;
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_UINT("b", t.boot_nonce, UINT64_MAX, MODEL_REQUIRED),
+		MODEL_OTHER("i", t, read_ids),
+		MODEL_UINT("m", t.left_out, UINT32_MAX),
+		MODEL_OTHER("t", t, read_texts),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "b")) {
-			rc = mp_read_uint(&r, UINT64_MAX, &t.boot_nonce);
-			has_nonce = true;
-		} else if (model_map_is(&m, "i")) {
-			rc = read_ids(&r, &t);
-		} else if (model_map_is(&m, "m")) {
-			rc = model_read_u32(&r, UINT32_MAX, &t.left_out);
-		} else if (model_map_is(&m, "t")) {
-			rc = read_texts(&r, &t);
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r) || !has_nonce || !t.count)
+	if (model_decode(buf, len, fields) || !t.count)
 		return -EBADMSG;
 	for (size_t i = t.count; i < MODEL_TROUBLES_MAX; i++)
 		t.problem[i] = PROBLEM_OTHER;

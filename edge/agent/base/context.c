@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What every part of the agent uses, and what uses none of them. */
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "edge/agent/base/context.h"
 #include "edge/base/log.h"
+#include "gossip/os/file.h"
 
 uint64_t agent_now_ms(const struct agent *a)
 {
@@ -152,25 +150,15 @@ const struct reports *agent_events(const struct agent *a)
 	return a->reports;
 }
 
-/* ---- closing */
+/* ---- files and handles */
 
 int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, size_t len)
 {
-	char path[PATH_MAX], fresh[PATH_MAX];
-	ssize_t n;
-	int fd, err;
+	char path[PATH_MAX];
 
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	snprintf(fresh, sizeof(fresh), "%s/%s.new", dir, name);
-	fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return -errno;
-	n = write(fd, buf, len);
-	if (!close(fd) && n == (ssize_t)len && !rename(fresh, path))
-		return 0;
-	err = n >= 0 && n != (ssize_t)len ? -ENOSPC : -errno;
-	unlink(fresh);
-	return err;
+	return file_create(path, buf, len,
+			   (struct file_options){.flags = FILE_REPLACE | FILE_CACHE});
 }
 
 void agent_handle_closed(void *agent)

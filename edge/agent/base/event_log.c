@@ -30,8 +30,7 @@ int report_encode(const struct report_msg *m, uint8_t *buf, size_t cap)
 	struct model_packer p;
 
 	model_pack_begin(&p, buf, cap, 2);
-	model_pack_text(&p, "r");
-	msgpack_pack_array(&p.pk, m->told_count);
+	model_pack_key_array(&p, "r", m->told_count);
 	for (size_t i = 0; i < m->told_count; i++) {
 		const struct report_told *t = &m->told[i];
 
@@ -39,8 +38,7 @@ int report_encode(const struct report_msg *m, uint8_t *buf, size_t cap)
 			     (uint64_t[]){t->origin, t->generation, t->seq, t->wrote_us, t->ago_us},
 			     TOLD_FIELDS);
 	}
-	model_pack_text(&p, "c");
-	msgpack_pack_array(&p.pk, m->own_count);
+	model_pack_key_array(&p, "c", m->own_count);
 	for (size_t i = 0; i < m->own_count; i++) {
 		const struct report_own *o = &m->own[i];
 
@@ -78,8 +76,9 @@ static bool is_u32(const uint64_t *n, size_t count)
 	return true;
 }
 
-static int read_told(struct mp_reader *r, struct report_msg *m)
+static int read_told(struct mp_reader *r, void *to)
 {
+	struct report_msg *m = to;
 	size_t count;
 
 	if (mp_read_array(r, REPORT_TOLD_MAX, &count))
@@ -98,8 +97,9 @@ static int read_told(struct mp_reader *r, struct report_msg *m)
 	return 0;
 }
 
-static int read_own(struct mp_reader *r, struct report_msg *m)
+static int read_own(struct mp_reader *r, void *to)
 {
+	struct report_msg *m = to;
 	size_t count;
 
 	if (mp_read_array(r, REPORT_SUMS_MAX, &count))
@@ -123,24 +123,13 @@ static int read_own(struct mp_reader *r, struct report_msg *m)
 int report_decode(const uint8_t *buf, size_t len, struct report_msg *ret_msg)
 {
 	struct report_msg msg = {0};
-	struct mp_reader r;
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_OTHER("r", msg, read_told),
+		MODEL_OTHER("c", msg, read_own),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "r"))
-			rc = read_told(&r, &msg);
-		else if (model_map_is(&m, "c"))
-			rc = read_own(&r, &msg);
-		else
-			rc = mp_skip(&r);
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r))
+	if (model_decode(buf, len, fields))
 		return -EBADMSG;
 	*ret_msg = msg;
 	return 0;

@@ -26,12 +26,12 @@ static void pack_sums(struct model_packer *p, const char *key, const uint32_t su
 	for (size_t i = 0; i < PLAN_SUMS; i++)
 		for (size_t k = 0; k < 4; k++)
 			b[i * 4 + k] = (uint8_t)(sum[i] >> (8 * k));
-	model_pack_text(p, key);
-	model_pack_bin(p, b, sizeof(b));
+	model_pack_key_bin(p, key, b, sizeof(b));
 }
 
-static int read_sums(struct mp_reader *r, uint32_t ret_sum[PLAN_SUMS])
+static int read_sums(struct mp_reader *r, void *to)
 {
+	uint32_t *ret_sum = to;
 	uint8_t b[PLAN_SUMS * 4];
 	int rc = mp_read_bytes(r, b, sizeof(b));
 
@@ -46,8 +46,7 @@ int agent_tables_encode(const struct agent_tables *t, uint8_t *buf, size_t cap)
 	struct model_packer p;
 
 	model_pack_begin(&p, buf, cap, t->has_sums ? 5 : 3);
-	model_pack_text(&p, "d");
-	model_pack_bin(&p, t->digest, sizeof(t->digest));
+	model_pack_key_bin(&p, "d", t->digest, sizeof(t->digest));
 	model_pack_key_uint(&p, "w", t->is_written);
 	model_pack_key_uint(&p, "n", t->times);
 	if (t->has_sums) {
@@ -60,40 +59,18 @@ int agent_tables_encode(const struct agent_tables *t, uint8_t *buf, size_t cap)
 int agent_tables_decode(const uint8_t *buf, size_t len, struct agent_tables *ret_tables)
 {
 	struct agent_tables t = {0};
-	bool has_digest = false, has_owners = false, has_prevs = false;
-	struct mp_reader r;
-	struct model_map m;
-	uint64_t n;
-	int rc;
+	bool has_prevs = false;
+	const struct model_field fields[] = {
+		MODEL_BYTES("d", t.digest, MODEL_REQUIRED),
+		MODEL_UINT("w", t.is_written, 1),
+		MODEL_UINT("n", t.times, UINT32_MAX),
+		MODEL_OTHER("o", t.sums.owners, read_sums, .seen = &t.has_sums),
+		MODEL_OTHER("p", t.sums.prevs, read_sums, .seen = &has_prevs),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (model_map_open(&m, &r))
+	if (model_decode(buf, len, fields) || t.has_sums != has_prevs)
 		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "d")) {
-			rc = mp_read_bytes(&r, t.digest, sizeof(t.digest));
-			has_digest = true;
-		} else if (model_map_is(&m, "w")) {
-			rc = mp_read_uint(&r, 1, &n);
-			t.is_written = !rc && n;
-		} else if (model_map_is(&m, "n")) {
-			rc = mp_read_uint(&r, UINT32_MAX, &n);
-			t.times = rc ? 0 : (uint32_t)n;
-		} else if (model_map_is(&m, "o")) {
-			rc = read_sums(&r, t.sums.owners);
-			has_owners = true;
-		} else if (model_map_is(&m, "p")) {
-			rc = read_sums(&r, t.sums.prevs);
-			has_prevs = true;
-		} else {
-			rc = mp_skip(&r);
-		}
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !mp_at_end(&r) || !has_digest || has_owners != has_prevs)
-		return -EBADMSG;
-	t.has_sums = has_owners;
 	*ret_tables = t;
 	return 0;
 }
