@@ -2,10 +2,9 @@
 #include "edge/model/removal.h"
 
 #include <errno.h>
-#include <msgpack.h>
 #include <string.h>
 
-#include "gossip/base/mp.h"
+#include "edge/model/fields.h"
 
 #define PAIRS_MAX 32
 #define NAME_BYTES_MAX 32
@@ -16,25 +15,16 @@ int model_removal_encode(const struct model_removal *removal, const char *author
 	static const uint8_t no_key[sizeof(removal->wg_pub)];
 	bool has_key = memcmp(removal->wg_pub, no_key, sizeof(no_key)) != 0;
 	bool has_addr = !ip_is_zero(&removal->mesh_addr);
-	const char *text[] = {author ? author : "", reason ? reason : ""};
-	struct mp_buf b = {.p = buf, .cap = cap};
-	msgpack_packer pk;
+	struct model_packer p;
 
-	msgpack_packer_init(&pk, &b, mp_buf_write);
-	msgpack_pack_map(&pk, 2u + has_key + has_addr);
-	for (size_t i = 0; i < 2; i++) {
-		msgpack_pack_str_with_body(&pk, i ? "r" : "a", 1);
-		msgpack_pack_str_with_body(&pk, text[i], strlen(text[i]));
-	}
-	if (has_key) {
-		msgpack_pack_str_with_body(&pk, "k", 1);
-		msgpack_pack_bin_with_body(&pk, removal->wg_pub, sizeof(removal->wg_pub));
-	}
-	if (has_addr) {
-		msgpack_pack_str_with_body(&pk, "m", 1);
-		msgpack_pack_bin_with_body(&pk, &removal->mesh_addr, sizeof(removal->mesh_addr));
-	}
-	return b.is_full ? -EMSGSIZE : (int)b.len;
+	model_pack_begin(&p, buf, cap, 2u + has_key + has_addr);
+	model_pack_key_text(&p, "a", author ? author : "");
+	model_pack_key_text(&p, "r", reason ? reason : "");
+	if (has_key)
+		model_pack_key_bin(&p, "k", removal->wg_pub, sizeof(removal->wg_pub));
+	if (has_addr)
+		model_pack_key_bin(&p, "m", removal->mesh_addr.b, sizeof(removal->mesh_addr.b));
+	return model_pack_end(&p);
 }
 
 int model_removal_decode(const uint8_t *buf, size_t len, struct model_removal *ret_removal)

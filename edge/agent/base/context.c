@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What every part of the agent uses, and what uses none of them. */
+#include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "edge/agent/base/context.h"
 #include "edge/base/log.h"
@@ -159,6 +163,26 @@ int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, si
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	return file_create(path, buf, len,
 			   (struct file_options){.flags = FILE_REPLACE | FILE_CACHE});
+}
+
+ssize_t agent_file_read(const char *dir, const char *name, size_t max, uint8_t **ret_data)
+{
+	char path[PATH_MAX];
+	uint8_t *buf = NULL;
+	struct stat st;
+	bool is_read;
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/%s", dir, name);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	if (fd < 0)
+		return -errno;
+	if (!fstat(fd, &st) && (size_t)st.st_size <= max)
+		buf = malloc((size_t)st.st_size + 1);
+	is_read = buf && read(fd, buf, (size_t)st.st_size) == st.st_size;
+	close(fd);
+	*ret_data = buf;
+	return is_read ? st.st_size : -EBADMSG;
 }
 
 void agent_handle_closed(void *agent)

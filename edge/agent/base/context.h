@@ -123,6 +123,8 @@ agent_say(struct agent *a, const char *kind, const struct node_id *who, const ch
 
 /* Replaces DIR/NAME by renaming, without waiting for the disk. 0 or a negative errno. */
 int agent_file_replace(const char *dir, const char *name, const uint8_t *buf, size_t len);
+/* Returns the length or a negative errno. *ret_data starts as NULL; the caller frees it, also after a failure. */
+ssize_t agent_file_read(const char *dir, const char *name, size_t max, uint8_t **ret_data);
 
 /* One of a->open_handles is closed. With the last one the agent ends. */
 void agent_handle_closed(void *agent);

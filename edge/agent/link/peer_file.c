@@ -6,13 +6,9 @@
  * holder   [bin: node id, is_guest, is_dormant, setting]
  * setting  [bin: key, bin: first address, bin: second address, bin: endpoint, port] */
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <msgpack.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
@@ -174,20 +170,11 @@ static int unpack(struct agent_peers *f, const uint8_t *buf, size_t len)
 /* After a failure the tables are empty. */
 static int load(const char *state_dir, struct agent_peers *f)
 {
-	char path[PATH_MAX];
 	uint8_t *buf = NULL;
-	struct stat st;
-	int fd, err = -EBADMSG;
+	ssize_t len = agent_file_read(state_dir, FWD_PEERS_FILE,
+				      (size_t)ENTRIES_MAX * ENTRY_BYTES_MAX, &buf);
+	int err = len < 0 ? (int)len : unpack(f, buf, (size_t)len);
 
-	snprintf(path, sizeof(path), "%s/" FWD_PEERS_FILE, state_dir);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	if (fd < 0)
-		return -errno;
-	if (!fstat(fd, &st) && st.st_size <= (off_t)ENTRIES_MAX * ENTRY_BYTES_MAX)
-		buf = malloc((size_t)st.st_size + 1);
-	if (buf && read(fd, buf, (size_t)st.st_size) == st.st_size)
-		err = unpack(f, buf, (size_t)st.st_size);
-	close(fd);
 	free(buf);
 	if (err)
 		agent_peers_forget(f);

@@ -450,7 +450,6 @@ static int put_own(struct agent *a)
 	}
 	if (!err)
 		err = gossip_core_put_summary(a->core, agent_now_ms(a), value, len);
-	a->regions->own_bytes = len;
 	free(value);
 	free(from.node);
 	free(from.backend);
@@ -462,7 +461,6 @@ static void on_say(uv_timer_t *t)
 	struct agent *a = t->data;
 	int err = put_own(a);
 
-	a->regions->is_say_armed = false;
 	a->regions->said_ms = uv_now(a->uv);
 	if (err)
 		agent_log("error", "summary_not_made", "error=\"%s\"", strerror(-err));
@@ -474,11 +472,10 @@ void agent_regions_changed(struct agent *a)
 	struct agent_regions *g = a->regions;
 	uint64_t now, due;
 
-	if (!g || g->is_say_armed || a->is_closing)
+	if (!g || uv_is_active((uv_handle_t *)&g->say_timer) || a->is_closing)
 		return;
 	now = uv_now(a->uv);
 	due = g->said_ms + SAY_EVERY_MS;
-	g->is_say_armed = true;
 	uv_timer_start(&g->say_timer, on_say, due > now + SAY_SOON_MS ? due - now : SAY_SOON_MS, 0);
 }
 

@@ -22,9 +22,7 @@ struct agent_regions {
 	struct agent_region *r[GOSSIP_REGIONS_MAX]; /* by name; they live as long as the agent */
 	size_t count;
 	uv_timer_t say_timer;
-	bool is_say_armed;
 	uint64_t said_ms;
-	size_t own_bytes;
 	char clash_text[AGENT_TEXT_MAX]; /* of the last view: a number that two have, "" = none */
 };
 

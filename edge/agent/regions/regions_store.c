@@ -5,13 +5,9 @@
  * [1, region, removals, lives, marks, bin 8: hash, bin: value] */
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <msgpack.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "edge/agent/regions/regions.h"
 #include "edge/base/log.h"
@@ -84,21 +80,6 @@ void agent_regions_store(struct agent *a, bool is_last)
 
 /* ---- in */
 
-static int read_whole(const char *path, uint8_t *buf, size_t *ret_len)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-	ssize_t n;
-
-	if (fd < 0)
-		return -errno;
-	n = read(fd, buf, FILE_MAX);
-	close(fd);
-	if (n < 0)
-		return -EIO;
-	*ret_len = (size_t)n;
-	return 0;
-}
-
 static int unpack(const uint8_t *buf, size_t len, struct gossip_summary *ret_summary)
 {
 	struct gossip_summary s = {0};
@@ -119,17 +100,13 @@ static int unpack(const uint8_t *buf, size_t len, struct gossip_summary *ret_sum
 	return 0;
 }
 
-static void load(struct agent *a, const char *name, uint8_t *buf)
+static void load(struct agent *a, const char *name)
 {
-	char path[PATH_MAX];
+	uint8_t *buf = NULL;
+	ssize_t len = agent_file_read(a->cfg.state_dir, name, FILE_MAX, &buf);
 	struct gossip_summary s;
-	size_t len = 0;
-	int err;
+	int err = len < 0 ? (int)len : unpack(buf, (size_t)len, &s);
 
-	snprintf(path, sizeof(path), "%s/%s", a->cfg.state_dir, name);
-	err = read_whole(path, buf, &len);
-	if (!err)
-		err = unpack(buf, len, &s);
 	if (!err)
 		err = gossip_core_load_summary(a->core, &s);
 	if (err)
@@ -137,21 +114,20 @@ static void load(struct agent *a, const char *name, uint8_t *buf)
 			  strerror(-err));
 	else
 		agent_regions_summary(a, &s);
+	free(buf);
 }
 
 void agent_regions_load(struct agent *a)
 {
-	uint8_t *buf = a->regions && a->cfg.state_dir ? malloc(FILE_MAX) : NULL;
-	DIR *d = buf ? opendir(a->cfg.state_dir) : NULL;
+	DIR *d = a->regions && a->cfg.state_dir ? opendir(a->cfg.state_dir) : NULL;
 	const struct dirent *e;
 
 	while (d && (e = readdir(d)))
 		if (!strncmp(e->d_name, PREFIX, strlen(PREFIX)) &&
 		    !model_name_check(e->d_name + strlen(PREFIX)))
-			load(a, e->d_name, buf);
+			load(a, e->d_name);
 	if (d)
 		closedir(d);
-	free(buf);
 	/* What is on disk need not be written again. */
 	for (size_t i = 0; a->regions && i < a->regions->count; i++)
 		a->regions->r[i]->is_unstored = false;
