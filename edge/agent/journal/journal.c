@@ -16,7 +16,7 @@ void agent_key_text(const uint8_t *key, size_t len, char buf[AGENT_KEY_TEXT])
 		bool is_printable = key[i] >= 0x20 && key[i] < 0x7f;
 
 		is_plain &= is_printable;
-		buf[i] = is_printable ? (char)key[i] : '?';
+		buf[i] = (char)(is_printable ? key[i] : '?');
 	}
 	buf[len] = 0;
 	if (!is_plain)

@@ -87,6 +87,7 @@ static void child_suspects(const struct trial *t, size_t k)
 	begin_child(t);
 	for (size_t i = 0; i < n; i++)
 		(void)agent_record_apply(a, &r[i], NULL);
+	free(r);
 	compute_and_end(a);
 }
 

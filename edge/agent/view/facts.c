@@ -191,11 +191,11 @@ enum agent_change agent_record_apply(struct agent *a, const struct record *r,
 
 void agent_facts_free(struct agent *a)
 {
-	struct fact *f, *next;
+	struct fact *f = a->view->facts;
 
-	HASH_ITER(hh, a->view->facts, f, next)
-	{
-		HASH_DEL(a->view->facts, f);
+	HASH_CLEAR(hh, a->view->facts);
+	for (struct fact *next; f; f = next) {
+		next = f->hh.next;
 		free(f->value);
 		free(f);
 	}
