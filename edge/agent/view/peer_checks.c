@@ -411,9 +411,10 @@ void agent_peer_checks_close(struct agent *a)
 		return;
 	while ((j = TAILQ_FIRST(&a->view->judging->judged)))
 		stop(a, j);
-	HASH_ITER(hh, a->view->judging->verdicts, d, next)
-	{
-		HASH_DEL(a->view->judging->verdicts, d);
+	d = a->view->judging->verdicts;
+	HASH_CLEAR(hh, a->view->judging->verdicts);
+	for (; d; d = next) {
+		next = d->hh.next;
 		free(d);
 	}
 	free(a->view->judging);
