@@ -5,6 +5,7 @@
 
 #include "bpf/edge/dp_edge.h"
 #include "bpf/edge/dp_select_backend.h"
+#include "bpf/edge/dp_share.h"
 #include "bpf/edge/dp_xdp_encap.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
@@ -28,6 +29,11 @@ static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_p
 	if (!vip)
 		return DP_IS_PASS;
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
+	if ((vip->flags & DP_VIP_SHARED) && (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) ||
+					     dp_share_is_delivered(ctx, by != DP_BY_TC))) {
+		c->svc_idx = 0;
+		return DP_IS_PASS;
+	}
 	svc = dp_svc_get(c->svc_idx);
 	/* hash=packet draws lots: who goes on to the full path would draw again. */
 	if (!c->svc_idx || !svc || !self || !self->ready || !ctl || (ctl->flags & DP_CTL_FILTER) ||

@@ -45,6 +45,34 @@ static __always_inline __u32 dp_svc_on_port(const struct dp_vip *vip, __u8 l4_pr
 	return svc_idx ? *svc_idx : 0;
 }
 
+/* Does a client's packet come from a VIP? The other ports of a shared address are an ordinary client's. */
+static __always_inline int dp_is_from_vip(const struct dp_pkt *p)
+{
+	struct dp_vip *vip = dp_vip_find(p->src);
+
+	return vip &&
+	       (!(vip->flags & DP_VIP_SHARED) || dp_svc_on_port(vip, p->l4_proto, p->sport_be));
+}
+
+/* Is this outgoing packet a reply that has its VIP already? A local backend may answer from a shared address, even from the
+ * service's port. Its packet has entered by no other interface. */
+static __always_inline int dp_leaves_from_vip(const struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	struct dp_vip *vip = dp_vip_find(p->src);
+
+	if (!vip || !(vip->flags & DP_VIP_SHARED))
+		return !!vip;
+	return skb->ingress_ifindex && skb->ingress_ifindex != skb->ifindex &&
+	       (dp_is_icmp(p) || dp_svc_on_port(vip, p->l4_proto, p->sport_be));
+}
+
+static __always_inline int dp_is_shared(const void *addr)
+{
+	struct dp_vip *vip = dp_vip_find(addr);
+
+	return vip && (vip->flags & DP_VIP_SHARED);
+}
+
 static __always_inline __u32 *dp_known_get(const void *addr)
 {
 	struct dp_addr_key from __attribute__((aligned(8)));

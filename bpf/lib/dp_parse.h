@@ -110,6 +110,13 @@ static __always_inline int dp_addr_is_v4(const void *a)
 	return !(x[0] | x[1]) && x[2] == bpf_htonl(0xffff);
 }
 
+/* Clients' packets that came through a tunnel are put into the uplink's ingress (dp_deliver.h). No card sends from address zero. */
+static __always_inline int dp_eth_is_ours(const struct ethhdr *eth)
+{
+	return !(eth->h_source[0] | eth->h_source[1] | eth->h_source[2] | eth->h_source[3] |
+		 eth->h_source[4] | eth->h_source[5]);
+}
+
 static __always_inline enum dp_reason dp_parse_ip4(void *data, void *end, __u32 l3_off,
 						   struct dp_pkt *p)
 {

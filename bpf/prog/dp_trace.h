@@ -167,6 +167,8 @@ static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *
 	enum dp_step out = dp_trace_decide(ctx, p, &c);
 	enum dp_reason reason = dp_is_end(out) ? DP_OUT_REASON(out) : 0;
 
+	if (out == DP_IS_PASS)
+		return DP_R_PASS_NOT_OURS;
 	t->svc_idx = c.svc_idx;
 	if (!w || !dp_trace_service(p, c.svc_idx, reason))
 		return reason;
@@ -251,7 +253,7 @@ int dp_trace(struct xdp_md *ctx)
 		t->vip_flags = vip->flags;
 		t->reason = dp_trace_edge(ctx, t, &p);
 	}
-	if (dp_vip_find(p.src))
+	if (dp_is_from_vip(&p))
 		t->steps |= DP_TRACE_FROM_VIP;
 	dp_trace_flows(t, &p);
 	return XDP_PASS;

@@ -100,7 +100,7 @@ static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_se
 	enum dp_reason rc;
 
 	/* Answers to it would be taken for a client's packets. */
-	if (dp_vip_find(w->pkt.src))
+	if (dp_is_from_vip(&w->pkt))
 		return DP_STOP(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
 	out = dp_flow_place(is_searched);
 	if (out != DP_GO)

@@ -110,7 +110,7 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))
 		return DP_BACK_NOT;
 	/* A client's reply from the VIP itself, on its way out of an edge that is a worker too, is no host socket's. */
-	if (!is_bridge && dp_vip_find(w->pkt.src))
+	if (!is_bridge && dp_leaves_from_vip(skb, &w->pkt))
 		return DP_BACK_NOT;
 	return r ? (int)dp_flow_reply(skb, w, r, is_assured) : dp_client_back(w);
 }

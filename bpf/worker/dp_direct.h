@@ -143,13 +143,6 @@ __noinline int dp_direct_in(struct __sk_buff *skb, __u32 l2, __u32 at)
 	return 0;
 }
 
-/* Clients' packets that came through a tunnel are put into the uplink's ingress (dp_deliver.h). No card sends from address zero. */
-static __always_inline int dp_eth_is_ours(const struct ethhdr *eth)
-{
-	return !(eth->h_source[0] | eth->h_source[1] | eth->h_source[2] | eth->h_source[3] |
-		 eth->h_source[4] | eth->h_source[5]);
-}
-
 /* The destination port as an index of dp_bport, 0 = none. Without options and extension headers: what has them is left alone. */
 static __always_inline __u32 dp_direct_port(struct __sk_buff *skb, const __u32 l2)
 {

@@ -146,8 +146,8 @@ __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 		return 0;
 	note = bpf_map_lookup_elem(&dp_path_probe, &w->rev_key);
 	/* From a VIP comes a client's reply on its way out of an edge. */
-	if (!note || dp_ago_s(note->sent_s) > DP_PATH_PROBE_KEEP_S || dp_vip_find(w->pkt.src) ||
-	    dp_path_probe_is_flow(w))
+	if (!note || dp_ago_s(note->sent_s) > DP_PATH_PROBE_KEEP_S ||
+	    dp_leaves_from_vip(skb, &w->pkt) || dp_path_probe_is_flow(w))
 		return 0;
 	if (dp_is_tcp_udp(&w->pkt))
 		dp_path_probe_count(&w->pkt, note->slot);

@@ -253,6 +253,15 @@ static void tell_edge(struct teller *w)
 		step(w, "vip", "%s is not a VIP of this mesh, so the packet goes to the host", ip);
 		return;
 	}
+	if ((t->vip_flags & DP_VIP_SHARED) && !(t->steps & DP_TRACE_SVC)) {
+		step(w, "vip",
+		     t->vip_flags & DP_VIP_REMOTE
+			     ? "%s is another node's shared address; run the trace on that node"
+			     : "%s is shared and no service has this port, so the packet goes to "
+			       "the host",
+		     ip);
+		return;
+	}
 	step(w, "vip", "%s is a VIP", ip);
 	if (!(t->steps & DP_TRACE_SVC)) {
 		step(w, "service", "no service uses this protocol and port: %s",

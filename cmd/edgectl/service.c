@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include <errno.h>
 #include <stdio.h>
 
 #include "cmd/edgectl/edgectl.h"
@@ -64,6 +65,13 @@ static void show_one(const msgpack_object *r)
 			  ? " (shadowed: an older service uses the same VIP and port)"
 			  : "");
 	ectl_line("vips      %s", ectl_join(s, "vips", text));
+	for (size_t i = 0; i < ectl_count(r, "shared_addresses"); i++) {
+		const msgpack_object *at = ectl_at(r, "shared_addresses", i);
+		char node[ECTL_TEXT_MAX];
+
+		ectl_line("          %s on %s", ectl_text(at, "address", text),
+			  ectl_text(at, "node", node));
+	}
 	ectl_line("ports     %s", ectl_join(s, "ports", text));
 	ectl_line("policies  %s", ectl_policy(s, text));
 	ectl_line("usable    %llu of %llu, by region: %s",
@@ -87,8 +95,15 @@ static int check_set(struct ectl_line *l, struct err *e)
 
 static int check_add(struct ectl_line *l, struct err *e)
 {
+	struct ctl_texts *policy = &l->args.policy;
 	struct model_service s;
 
+	if (l->is_forced && policy->count == MODEL_POLICIES_MAX)
+		return err_set(e, -EINVAL, "service add: --force: there are too many policies");
+	if (l->is_forced) {
+		snprintf(policy->text[policy->count++], CTL_TEXT_BYTES, "host_ports=take");
+		l->args.has |= CTL_BIT(policy);
+	}
 	return ctl_args_service(&l->args, &s, e);
 }
 
@@ -135,13 +150,17 @@ const struct ectl_command ectl_service_commands[] = {
 		    "backend add --help.",
 	 .example = "edgectl service add dns --vip 198.51.100.53 --port udp/53 --port tcp/53",
 	 .positional = {{"NAME", ECTL_PARAM(name)}},
-	 .option = {{"vip", "ADDRESS", "IPv4 or IPv6 address that clients connect to",
+	 .option = {{"vip", "ADDRESS",
+		     "IPv4 or IPv6 address that clients connect to; shared or shared6 for the "
+		     "addresses that edges share",
 		     ECTL_PARAM(vips), .is_required = true, .is_repeatable = true},
 		    {"port", "PROTO/PORT",
 		     "udp/53, tcp/80, 80/tcp, or a range such as udp/5000-5999", ECTL_PARAM(ports),
 		     .is_required = true, .is_repeatable = true},
 		    {"policy", "KEY=VALUE", "a policy; edgectl service set --help lists them",
-		     ECTL_PARAM(policy), .is_repeatable = true}},
+		     ECTL_PARAM(policy), .is_repeatable = true},
+		    {"force", NULL, "take ports of shared addresses even where the host listens",
+		     ECTL_COMMON(is_forced)}},
 	 .check = check_add,
 	 .show = ectl_show_text},
 	{.noun = "service",

@@ -8,6 +8,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "cmd/files/reader.h"
+#include "edge/model/share.h"
 #include "cmd/rpc/args.h"
 #include "edge/health/process_watch.h"
 #include "edge/route/quic_id.h"
@@ -224,7 +225,7 @@ static void add_vip(struct read *r, const char *text)
 	struct model_service *s = &r->now.service;
 	struct ip_addr a;
 
-	if (ip_parse(text, &a) || !ip_is_unicast(&a)) {
+	if (model_vip_parse(text, &a) || !ip_is_unicast(&a)) {
 		wrong(r, "vip", text, "an IPv4 or IPv6 address, not loopback");
 		return;
 	}

@@ -202,6 +202,10 @@ int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, char ret_tok
 		return err_set(e, -EOPNOTSUPP,
 			       "this mesh was configured by hand and does not support join tokens: "
 			       "configure the new node by hand too");
+	if (!v->cfg.endpoint_port)
+		return err_set(e, -EOPNOTSUPP,
+			       "this node has no endpoint, so a new machine cannot reach it: "
+			       "create the token on another node");
 	if (a->token_count == INVITES_MAX)
 		return err_set(e, -ENOSPC,
 			       "this node already has %d open tokens: list them with 'edgectl mesh "

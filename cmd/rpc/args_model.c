@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/model/share.h"
 #include "edge/health/process_watch.h"
 #include "edge/route/quic_id.h"
 
@@ -109,8 +110,9 @@ int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service
 		return err_set(e, -EINVAL, "%s: %s: at least one is required", method,
 			       a->vips.count ? "--port" : "--vip");
 	for (size_t i = 0; i < a->vips.count; i++)
-		if (ip_parse(a->vips.text[i], &s.vip[s.vip_count++]))
-			return bad(e, method, "--vip", a->vips.text[i], "an IPv4 or IPv6 address");
+		if (model_vip_parse(a->vips.text[i], &s.vip[s.vip_count++]))
+			return bad(e, method, "--vip", a->vips.text[i],
+				   "an IPv4 or IPv6 address, shared or shared6");
 	for (size_t i = 0; i < a->ports.count; i++)
 		if (ctl_port_parse(a->ports.text[i], &s.port[s.port_count++]))
 			return bad(e, method, "--port", a->ports.text[i],

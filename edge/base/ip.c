@@ -37,6 +37,17 @@ bool ip_is_multicast(const struct ip_addr *a)
 	return (a->b[12] & 0xf0) == 0xe0 || memcmp(a->b + 12, broadcast, 4) == 0;
 }
 
+bool ip_is_private(const struct ip_addr *a)
+{
+	uint8_t first = a->b[12], second = a->b[13];
+
+	if (!ip_is_v4(a))
+		return (a->b[0] & 0xfe) == 0xfc || (a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80);
+	return first == 10 || (first == 172 && (second & 0xf0) == 16) ||
+	       (first == 192 && second == 168) || (first == 100 && (second & 0xc0) == 64) ||
+	       (first == 169 && second == 254);
+}
+
 bool ip_is_unicast(const struct ip_addr *a)
 {
 	return !ip_is_zero(a) && !ip_is_loopback(a) && !ip_is_multicast(a);

@@ -28,6 +28,8 @@ bool ip_is_v4(const struct ip_addr *a);
 bool ip_is_zero(const struct ip_addr *a);      /* :: or 0.0.0.0 */
 bool ip_is_loopback(const struct ip_addr *a);  /* ::1, 127/8 */
 bool ip_is_multicast(const struct ip_addr *a); /* ff00::/8, 224/4, 255.255.255.255 */
+/* Unique only within a site: RFC 1918, RFC 6598, unique local and link-local addresses. */
+bool ip_is_private(const struct ip_addr *a);
 /* One host may have it and another reach it: none of the above. */
 bool ip_is_unicast(const struct ip_addr *a);
 bool ip_equal(const struct ip_addr *a, const struct ip_addr *b);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/model/share.h"
 
 const char *model_declared_name(const struct model_declared *d, char buf[MODEL_DECLARED_NAME_MAX])
 {
@@ -51,7 +52,7 @@ static bool next_of_service(const struct model_service *s, size_t *cursor, struc
 
 	if (at < s->vip_count) {
 		++*cursor;
-		return set(l, "vip", ip_text(&s->vip[at], text));
+		return set(l, "vip", model_vip_text(&s->vip[at], text));
 	}
 	if (at < first) {
 		const struct model_port *p = &s->port[at - s->vip_count];

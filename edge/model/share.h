@@ -13,6 +13,11 @@
 /* A node that shares an address has at most so many lines of vip_prefix. More might not fit its record. */
 #define MODEL_SHARE_PREFIXES_MAX 4
 
+/* Linux's default range of ports for outgoing connections, and how many of them services must leave to a sharing host. */
+#define MODEL_EPHEMERAL_LO 32768
+#define MODEL_EPHEMERAL_HI 60999
+#define MODEL_EPHEMERAL_KEPT 1024
+
 /* The placeholder of this address's family. */
 const struct ip_addr *model_share_placeholder(const struct ip_addr *addr);
 bool model_is_placeholder(const struct ip_addr *vip);

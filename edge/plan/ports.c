@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "edge/model/share.h"
 #include "edge/plan/internal.h"
+#include "edge/route/shares.h"
 
 static const uint8_t dir_proto[PLAN_DIRS] = {
 	[PLAN_DIR_TCP] = IPPROTO_TCP,
@@ -27,10 +29,25 @@ static int vip_order(const void *a, const void *b)
 	return memcmp(&x->vip, &y->vip, sizeof(x->vip));
 }
 
-/* The VIPs of all services, each once, sorted. */
-static int gather_vips(const struct route_view *view, struct vip_of **ret_vip, size_t *ret_count)
+/* Appends the shared addresses whose placeholder is among the n sorted VIPs. Returns the new count. */
+static size_t add_shares(const struct route_shares *shares, struct vip_of *vip, size_t n)
 {
-	size_t n = 0, kept = 0;
+	size_t count = n;
+
+	for (const struct route_share *s = shares->share; s < shares->share + shares->count; s++)
+		if (bsearch(model_share_placeholder(&s->addr), vip, n, sizeof(*vip), route_vip_cmp))
+			vip[count++] = (struct vip_of){
+				s->addr, DP_VIP_SHARED | DP_VIP_UNLISTED |
+						 (s->is_remote ? DP_VIP_REMOTE : 0) |
+						 (s->is_ambiguous ? DP_VIP_AMBIGUOUS : 0)};
+	return count;
+}
+
+/* The VIPs of all services, each once, sorted. */
+static int gather_vips(const struct route_view *view, const struct route_shares *shares,
+		       struct vip_of **ret_vip, size_t *ret_count)
+{
+	size_t n = shares->count, kept = 0;
 	struct vip_of *vip;
 
 	for (size_t i = 0; i < view->service_count; i++)
@@ -44,6 +61,8 @@ static int gather_vips(const struct route_view *view, struct vip_of **ret_vip, s
 			vip[n++] = (struct vip_of){
 				view->service[i].vip[j],
 				view->service[i].policy.is_rejecting ? DP_VIP_REJECT : 0};
+	qsort(vip, n, sizeof(*vip), vip_order);
+	n = add_shares(shares, vip, n);
 	qsort(vip, n, sizeof(*vip), vip_order);
 	for (size_t i = 0; i < n; i++) {
 		if (kept == 0 || !ip_equal(&vip[i].vip, &vip[kept - 1].vip))
@@ -353,9 +372,15 @@ int plan_diff_ports(struct plan_work *w)
 {
 	const struct route_claims *c = &w->claims;
 	struct vip_of *vip = NULL;
-	size_t count, at = 0;
-	int rc = gather_vips(w->view, &vip, &count);
+	struct route_shares shares = {0};
+	size_t count = 0, at = 0;
+	int rc = route_shares_find(w->view, &shares);
 
+	if (!rc)
+		rc = route_shares_claim(w->view, &shares, &w->claims);
+	if (!rc)
+		rc = gather_vips(w->view, &shares, &vip, &count);
+	free(shares.share);
 	if (rc)
 		return rc;
 	rc = -ENOMEM;
@@ -368,7 +393,7 @@ int plan_diff_ports(struct plan_work *w)
 
 		if (!known.is_listed)
 			vip[i].flags |= DP_VIP_UNLISTED;
-		if (known.use == ROUTE_VIP_FREE)
+		if (known.use == ROUTE_VIP_FREE || (vip[i].flags & DP_VIP_SHARED))
 			rc = diff_vip(w, &vip[i], &at);
 		if (rc == -ENOSPC)
 			rc = without(w, vip[i].vip.b);

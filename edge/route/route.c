@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/model/share.h"
 #include "edge/route/internal.h"
 
 #include <errno.h>
@@ -127,6 +128,8 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 		return ROUTE_NODE_DOWN;
 	if (!n->node.has_forwarder)
 		return ROUTE_NO_FORWARDER;
+	if (!n->node.knows_shares && model_service_is_only_shared(s, e->family))
+		return ROUTE_NO_SHARES;
 	/* Drained on its own node, it has both. */
 	if (b->backend.is_draining)
 		return ROUTE_DRAINING;

@@ -60,6 +60,7 @@ int route_capacity_cmp(const void *a, const void *b); /* for qsort() and bsearch
 enum route_vip_use {
 	ROUTE_VIP_FREE,
 	/* Known from records: */
+	ROUTE_VIP_SHARED,
 	ROUTE_VIP_MESH,
 	ROUTE_VIP_ENDPOINT,
 	ROUTE_VIP_PRIMARY,
@@ -106,6 +107,7 @@ enum route_why { /* why a backend is or is not used; route_why_text() */
 		 ROUTE_NODE_DOWN, /* suspect, dead or left */
 		 ROUTE_NO_FORWARDER,
 		 ROUTE_OTHER_FAMILY,
+		 ROUTE_NO_SHARES, /* the service has only shared addresses, which its node does not know */
 		 ROUTE_PORT_OVERFLOW, /* the service's ports, shifted to the backend's, go beyond 65535 */
 };
 const char *route_why_text(enum route_why w);

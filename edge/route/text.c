@@ -23,6 +23,8 @@ const char *route_why_text(enum route_why w)
 		return "its node is down";
 	case ROUTE_NO_FORWARDER:
 		return "its node has no forwarder";
+	case ROUTE_NO_SHARES:
+		return "its node is too old for shared addresses";
 	case ROUTE_OTHER_FAMILY:
 		return "other address family";
 	case ROUTE_PORT_OVERFLOW:

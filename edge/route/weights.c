@@ -84,7 +84,7 @@ static struct tier tier_at(const struct route_view *view, const struct route_ent
 		const struct route_choice *c = &e->choice[t.to];
 
 		if (c->why == ROUTE_OTHER_FAMILY || c->why == ROUTE_PORT_OVERFLOW ||
-		    c->why == ROUTE_NO_FORWARDER)
+		    c->why == ROUTE_NO_FORWARDER || c->why == ROUTE_NO_SHARES)
 			continue;
 		t.all += 100ull * weight_of(view, c);
 		good += is_good(&view->backend[c->backend_idx]) ? weight_of(view, c) : 0;

@@ -8,6 +8,7 @@
 
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
+#include "edge/model/share.h"
 
 /* ---- this machine's addresses */
 
@@ -135,7 +136,8 @@ static void reserve(const struct vips *l, const struct ip_addr *addr, enum route
 {
 	struct route_vip *v = bsearch(addr, l->vip, l->count, sizeof(*v), route_vip_cmp);
 
-	if (!v || v->use != ROUTE_VIP_FREE)
+	/* A placeholder is one of the dummy addresses, which a host may have as the source of ICMP errors. */
+	if (!v || v->use != ROUTE_VIP_FREE || model_is_placeholder(addr))
 		return;
 	/* An operator may put a VIP on an interface, for example to answer ARP. */
 	if (use == ROUTE_VIP_LOCAL && v->is_listed)
@@ -164,6 +166,8 @@ static void judge(const struct agent *a, const struct route_view *view, const st
 	for (size_t i = 0; i < view->node_count; i++) {
 		const struct model_node *n = &view->node[i].node;
 
+		for (size_t k = 0; k < n->share.addr_count; k++)
+			reserve(l, &n->share.addr[k], ROUTE_VIP_SHARED, i);
 		reserve(l, &n->mesh_addr, ROUTE_VIP_MESH, i);
 		reserve(l, &n->mesh_addr2, ROUTE_VIP_MESH, i);
 		reserve(l, &n->wg_addr, ROUTE_VIP_ENDPOINT, i);
@@ -205,6 +209,10 @@ const char *agent_vip_use_text(const struct agent *a, const struct route_vip *v,
 
 	switch (v->use) {
 	case ROUTE_VIP_FREE:
+		break;
+	case ROUTE_VIP_SHARED:
+		what = "the shared address";
+		more = ip_is_v4(&v->addr) ? "; use the vip 'shared'" : "; use the vip 'shared6'";
 		break;
 	case ROUTE_VIP_MESH:
 		what = "the mesh address";

@@ -44,6 +44,8 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 				 .is_lost = tunnels_is_lost(a->view->tunnels, &m->id)};
 	if (v) {
 		n->node = v->node;
+		if (m->is_self) /* the newest record may not be applied yet */
+			n->node.share = a->cfg.self.share;
 		/* The record may be of its last life. This node plans for the maps that it is about to fill. */
 		n->node.has_forwarder &= m->has_forwarder || m->is_self;
 		return;

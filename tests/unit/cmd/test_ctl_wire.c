@@ -268,7 +268,8 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		 "service add: name: got 'Dns', expected 1 to 31 lowercase letters, digits and "
 		 "hyphens, with no hyphen at either end"},
 		{"dns", "192.0.2.256", "udp/53", NULL,
-		 "service add: --vip: got '192.0.2.256', expected an IPv4 or IPv6 address"},
+		 "service add: --vip: got '192.0.2.256', expected an IPv4 or IPv6 address, shared "
+		 "or shared6"},
 		{"dns", "192.0.2.1", "sctp/53", NULL,
 		 "service add: --port: got 'sctp/53', expected udp/PORT, tcp/PORT, or a range of "
 		 "up to 16384 ports such as udp/5000-5999"},

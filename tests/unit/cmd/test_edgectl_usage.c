@@ -47,7 +47,8 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"service add dns", "--vip is required"},
 		{"service add dns --vip 1.2.3.4", "--port is required"},
 		{"service add dns --vip 1.2.3 --port udp/53",
-		 "service add: --vip: got '1.2.3', expected an IPv4 or IPv6 address"},
+		 "service add: --vip: got '1.2.3', expected an IPv4 or IPv6 address, shared or "
+		 "shared6"},
 		{"service add dns --vip 1.2.3.4 --port 53",
 		 "service add: --port: got '53', expected udp/PORT, tcp/PORT, or a range of up to "
 		 "16384 ports such as udp/5000-5999"},

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/edge/dp_share.h - divides the packets to a shared address (DP_VIP_SHARED) between the services and the host.
+ *
+ * Services   TCP and UDP to a service's port, the later fragments of such a datagram, and ICMP errors that quote a service's reply
+ * Host       everything else, including what the parser does not understand
+ */
+#ifndef DP_SHARE_H
+#define DP_SHARE_H
+
+#include "bpf/lib/dp_frag_table.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_quote.h"
+#include "bpf/lib/dp_work.h"
+
+/* Has dp_deliver.h injected this frame? A backend may listen on the shared address and on the service's own port, and its packets
+ * must not be balanced a second time. */
+static __always_inline int dp_share_is_delivered(void *ctx, const int is_xdp)
+{
+	struct xdp_md *xdp = ctx;
+	struct __sk_buff *skb = ctx;
+	struct ethhdr *eth = (void *)(long)(is_xdp ? xdp->data : skb->data);
+	void *end = (void *)(long)(is_xdp ? xdp->data_end : skb->data_end);
+
+	return (void *)(eth + 1) <= end && dp_eth_is_ours(eth);
+}
+
+/* Does the fragment in dp_work.pkt, which shows no service's port, follow a first fragment that went to a service? */
+/* Work: reads pkt; changes frag_key. */
+__noinline int dp_share_follows(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_frag *f;
+
+	if (!w)
+		return 0;
+	dp_frag_key_set(w, DP_FRAG_EDGE_IN);
+	if (w->pkt.frag == DP_FRAG_FIRST) {
+		/* The sender may have used this id for a service a moment ago. */
+		bpf_map_delete_elem(&dp_frag, &w->frag_key);
+		return 0;
+	}
+	f = bpf_map_lookup_elem(&dp_frag, &w->frag_key);
+	return f && dp_now_s() - f->seen_s <= DP_FRAG_IDLE_S;
+}
+
+/* Is dp_work.embed a reply of a service on the address that the error goes to? */
+/* Work: reads embed, pkt. */
+__noinline int dp_share_quotes_service(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_vip *vip = w ? dp_vip_find(w->pkt.dst) : 0;
+
+	return w && vip && dp_addr_same(w->embed.dst, w->pkt.dst) &&
+	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
+}
+
+/* For a packet from a public interface to a shared address. `is_xdp` is a constant in each caller. */
+static __always_inline int dp_share_is_service(void *ctx, const struct dp_pkt *p,
+					       const struct dp_vip *vip, const int is_xdp)
+{
+	struct dp_work *w;
+
+	if ((vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, is_xdp))
+		return 0;
+	if (dp_svc_on_port(vip, p->l4_proto, p->dport_be))
+		return 1;
+	w = p->frag || dp_is_icmp(p) ? dp_work_get() : 0;
+	if (!w)
+		return 0;
+	if (p != &w->pkt)
+		w->pkt = *p;
+	if (p->frag)
+		return dp_share_follows();
+	return !(is_xdp ? dp_embed_xdp(ctx) : dp_embed_tc(ctx, 1)) && dp_share_quotes_service();
+}
+
+#endif
