@@ -16,21 +16,7 @@
 
 #define PORT_BYTES 3
 
-static const struct {
-	const char *name;
-	struct ip_addr addr;
-} placeholder[] = {{"shared", {.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8}}},
-		   {"shared6", {.b = {0x01, [7] = 1, [15] = 1}}}};
-
-const struct ip_addr *model_share_placeholder(const struct ip_addr *addr)
-{
-	return &placeholder[!ip_is_v4(addr)].addr;
-}
-
-bool model_is_placeholder(const struct ip_addr *vip)
-{
-	return ip_equal(vip, model_share_placeholder(vip));
-}
+static const char *const name[] = {"shared", "shared6"};
 
 bool model_service_is_shared(const struct model_service *s)
 {
@@ -51,8 +37,8 @@ bool model_service_is_only_shared(const struct model_service *s, uint8_t family)
 int model_vip_parse(const char *text, struct ip_addr *ret_vip)
 {
 	for (size_t i = 0; i < 2; i++) {
-		if (!strcmp(text, placeholder[i].name)) {
-			*ret_vip = placeholder[i].addr;
+		if (!strcmp(text, name[i])) {
+			*ret_vip = model_placeholder[i];
 			return 0;
 		}
 	}
@@ -63,7 +49,7 @@ const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX])
 {
 	if (!model_is_placeholder(vip))
 		return ip_text(vip, buf);
-	snprintf(buf, IP_TEXT_MAX, "%s", placeholder[!ip_is_v4(vip)].name);
+	snprintf(buf, IP_TEXT_MAX, "%s", name[!ip_is_v4(vip)]);
 	return buf;
 }
 

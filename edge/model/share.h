@@ -18,9 +18,21 @@
 #define MODEL_EPHEMERAL_HI 60999
 #define MODEL_EPHEMERAL_KEPT 1024
 
+/* Inline, because edgefwd needs them and must link no decoder of records. */
+static const struct ip_addr model_placeholder[2] = {
+	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8}}, {.b = {0x01, [7] = 1, [15] = 1}}};
+
 /* The placeholder of this address's family. */
-const struct ip_addr *model_share_placeholder(const struct ip_addr *addr);
-bool model_is_placeholder(const struct ip_addr *vip);
+static inline const struct ip_addr *model_share_placeholder(const struct ip_addr *addr)
+{
+	return &model_placeholder[!ip_is_v4(addr)];
+}
+
+static inline bool model_is_placeholder(const struct ip_addr *vip)
+{
+	return ip_equal(vip, model_share_placeholder(vip));
+}
+
 bool model_service_is_shared(const struct model_service *s);
 /* Is the placeholder the service's only VIP of this family (4 or 6)? */
 bool model_service_is_only_shared(const struct model_service *s, uint8_t family);
