@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/daemon/daemon.h - edged: wires store, keys, core, agent, loop and control socket together. Wiring only.
+ *
+ * Start  configuration, then privileges are dropped for good, then: store (lock), keys, generation (durable), core,
+ *        agent, loop, control socket, join. The first packet leaves after the generation is on disk.
+ * Reload SIGHUP: files of services.d are read again. The configuration is read at start alone.
+ * Stop   SIGTERM, SIGINT: tell everyone that this node leaves. SIGUSR1: stop and stay a member (a restart: the
+ *        forwarder goes on, the node is headless meanwhile). Then everything is closed, newest first.
+ */
+#ifndef CMD_DAEMON_DAEMON_H
+#define CMD_DAEMON_DAEMON_H
+
+#include "cmd/conf.h"
+#include "cmd/control/server.h"
+#include "cmd/keys.h"
+#include "cmd/mesh/invites.h"
+#include "cmd/monitor/child.h"
+#include "cmd/services_d.h"
+#include "cmd/watchdog.h"
+#include "edge/base/log.h"
+#include "gossip/blackbox/blackbox.h"
+#include "gossip/crypto/writers.h"
+
+struct daemon {
+	uv_loop_t uv;
+	struct watchdog *dog;
+	struct conf conf;
+	struct err conf_problem; /* a line of conf that is ignored */
+	struct node_key *key;
+	struct seal *seal;
+	struct store *store;
+	bool has_lost_records; /* of its own: the store is new, the node is not */
+	struct blackbox *box;
+	struct gossip_core *core;
+	struct agent *agent;
+	struct gossip_loop *loop;
+	struct writers writers;
+	uint8_t writers_sum[WRITERS_SUM_BYTES];
+	struct keys *keys;
+	struct invites *invites;
+	struct ctl *ctl;
+	uv_signal_t sig[4];
+	struct services_d *files;
+	struct monitor *monitor;
+	uv_timer_t leave_timer, machine_timer;
+	uv_work_t machine_work; /* data: set while it runs */
+	int machine_err;
+	bool is_stopping;
+	int status;
+};
+
+/* ---- process.c */
+int daemon_restrict_keys(const struct conf *c); /* returns the exit code of --restrict-keys */
+/* Raises the limit of open files, drops privileges, and checks that the state directory is still writable. */
+int daemon_prepare_process(const struct conf *c, struct err *e);
+
+/* ---- start.c: opens all parts. After a failure, those that are open must be closed. */
+int daemon_start(struct daemon *d, struct err *e);
+
+/* ---- run.c: from the start until a signal stops the daemon. Returns the exit code. */
+int daemon_run(struct daemon *d);
+
+#endif
