@@ -303,26 +303,20 @@ struct dp_host {
 	__u32 deliver_ifindex4; /* host sockets get their packets through it: the uplink, or 0 = the mesh device */
 	__u32 deliver_ifindex6; /*   itself, where reverse path filtering would refuse the uplink */
 	__u32 flags;		/* DP_HOST_* */
-	__u32 uplink_mtu;	/* 0 = not known */
+	__u32 uplink_mtu;	/* the smallest of the working uplinks, 0 = not known */
 };
 DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_HOST_FABRIC 1u	/* the mesh is a trusted Ethernet: XDP takes tunnels off there */
-#define DP_HOST_UPLINKS 2u	/* several uplinks: dp_egress says which one leads to a client */
+#define DP_HOST_UPLINKS 2u	/* several uplinks: the programs look up the route to a client */
 #define DP_HOST_FABRIC_OUT 4u	/* and XDP on the public interfaces puts them on (dp_l2) */
 #define DP_HOST_FABRIC_REPLY 8u /* and XDP on the mesh interface can send out of every uplink */
 #define DP_HOST_EDGE 32u	/* has a public interface */
 #define DP_HOST_NO_META 16u	/* for edged to tell: this kernel lets XDP leave no metadata */
 #define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
 #define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
+#define DP_HOST_EXTRA_IFS 0x4000u /* dp_tc_up_out also runs on interfaces that are no uplinks */
 /* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
 #define DP_HOST_HZ_SHIFT 16u
-
-/* ---- dp_egress (LPM_TRIE): destination -> interface, __u32. Writer edgefwd, from the routing table. */
-struct dp_egress_key {
-	__u32 prefix_bits; /* v4-mapped: 96 + the prefix length */
-	__u8 addr[16];
-};
-DP_ASSERT_SIZE(struct dp_egress_key, 20);
 
 /* ---- dp_own (ARRAY): this machine's own addresses, by hash; a collision takes one of the next slots. Writer edgefwd: an address,
  * and zero behind it; TC: by which interface its last packet to a VIP left. */

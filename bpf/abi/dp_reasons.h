@@ -104,7 +104,9 @@
 	  "worker: the flow search is over its rate limit (hop_pps)")                              \
 	X(JOIN_ONLY, "join_only", 1,                                                               \
 	  "the packet came through a join token's tunnel and is not a join request")               \
-	X(CONTAINER_GONE, "container_gone", 1, "worker: the backend's container has stopped")
+	X(CONTAINER_GONE, "container_gone", 1, "worker: the backend's container has stopped")      \
+	X(REPLY_SPLIT, "reply_split", 0,                                                           \
+	  "edge: fragment of a reply that exceeds the MTU of the uplink")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

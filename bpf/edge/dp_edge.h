@@ -222,7 +222,7 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_
 
 /* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
  * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
-/* Work: reads choice, path, tunnel; changes bytes, embed, pkt. */
+/* Work: reads choice, path, tunnel; changes bytes, embed, pkt, route. */
 __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -242,7 +242,9 @@ __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 	if (DP_OUT_REASON(out) != DP_R_REJECTED)
 		return out;
 	/* The packet came back through the mesh, but the client is behind an uplink. */
-	return DP_OUT(DP_R_REJECTED, bpf_redirect_neigh(dp_uplink(host, w->pkt.src), 0, 0, 0));
+	dp_route_find(skb, w, host, w->pkt.dst, w->pkt.dport_be, w->pkt.src, w->pkt.sport_be,
+		      skb->len - DP_ETH_BYTES);
+	return DP_OUT(DP_R_REJECTED, dp_route_send(w));
 }
 
 #endif

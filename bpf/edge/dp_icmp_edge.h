@@ -12,11 +12,10 @@
 
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_quote.h"
 #include "bpf/lib/dp_work.h"
-
-#define DP_ANSWER_TTL 64
 
 static __always_inline int dp_icmp_is_echo(const struct dp_pkt *p)
 {
@@ -126,16 +125,6 @@ static __always_inline enum dp_end dp_echo_xdp(struct xdp_md *ctx, const struct 
 	return DP_OUT(DP_R_ECHO_ANSWERED, XDP_TX);
 }
 
-/* The link header, back to who sent it. */
-static __always_inline int dp_eth_turn(struct __sk_buff *skb)
-{
-	__u8 mac[12];
-
-	if (bpf_skb_load_bytes(skb, 0, mac + 6, 6) || bpf_skb_load_bytes(skb, 6, mac, 6))
-		return -1;
-	return (int)bpf_skb_store_bytes(skb, 0, mac, sizeof(mac), 0);
-}
-
 static __always_inline int dp_echo_rewrite_tc(struct __sk_buff *skb, const struct dp_pkt *p)
 {
 	__u16 icmp[2], ttl[2];
@@ -164,13 +153,6 @@ static __always_inline int dp_echo_rewrite_tc(struct __sk_buff *skb, const struc
 		return -1;
 	dp_echo_turn(icmp, p->family);
 	return dp_store(skb, p->l4_off, icmp, sizeof(icmp));
-}
-
-/* An answer goes back by the interface of its question: out of it, or, to what this machine sends itself, into it. */
-static __always_inline int dp_send_back(const struct __sk_buff *skb)
-{
-	return (int)bpf_redirect(skb->ifindex,
-				 skb->ingress_ifindex == skb->ifindex ? 0 : BPF_F_INGRESS);
 }
 
 /* Sent to our link address, or to everybody's? */

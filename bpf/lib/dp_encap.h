@@ -170,14 +170,22 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	return 0;
 }
 
-/* The same by dp_work.wrap. */
+/* A priority tag is valid on one link only. The fast path leaves tagged frames alone. */
+static __always_inline int dp_untag(struct __sk_buff *skb)
+{
+	return skb->vlan_present && bpf_skb_vlan_pop(skb);
+}
+
+/* The same as dp_encap_as(), by dp_work.wrap. */
 /* Work: reads wrap. */
 __noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 
-	return host && w ? dp_encap_as(skb, &w->wrap, host) : DP_R_ENCAP_FAILED;
+	if (!host || !w || dp_untag(skb))
+		return DP_R_ENCAP_FAILED;
+	return dp_encap_as(skb, &w->wrap, host);
 }
 
 /* Verdict that sends an encapsulated packet out of the mesh device. */
@@ -214,7 +222,7 @@ __noinline int dp_tunnel_strip(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	__u32 strip;
 
-	if (!w)
+	if (!w || dp_untag(skb))
 		return -1;
 	if (!w->tunnel.outer_family)
 		return 0;

@@ -161,15 +161,6 @@ struct {
 	__type(value, __u32);
 } dp_filter SEC(".maps");
 
-/* destination prefix -> uplink. Writer edgefwd; readers XDP and TC, on machines with several. Full: edgefwd's write fails. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
-	__uint(max_entries, 4096);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_egress_key);
-	__type(value, __u32);
-} dp_egress SEC(".maps");
-
 /* hash of an address -> this machine's own address there. Writers edgefwd, and TC for the interface; reader TC. */
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);

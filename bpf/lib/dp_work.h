@@ -16,6 +16,7 @@
 /* Notes for later hooks of ours, the high byte of skb->tc_index: other programs have flags of their own in the low one. A filter that ends
  * the chain wipes them out. Then a client that uses a container's VIP and its own address from one port, at the same time, may get
  * one's answer from the other; nobody else notices. */
+#define DP_NOTE_PIECE 0xec00u  /* a clone that is to become a fragment (dp_split.h) */
 #define DP_NOTE_DIRECT 0xed00u /* came in and is for no VIP */
 #define DP_NOTE_SEEN 0xee00u   /* to a container: looked at already, or a VIP's */
 #define DP_NOTE_BACK 0xef00u   /* from a container: a direct answer, done with */
@@ -106,6 +107,14 @@ struct dp_wrap {
 	__u32 may_exceed;    /* 1: beyond the mesh MTU it is carried all the same */
 };
 
+/* The way to a client (dp_uplink.h). */
+struct dp_route {
+	struct bpf_fib_lookup fib;
+	__u32 ifindex;
+	__u32 exceeded_mtu; /* 0 = the packet fits */
+	__u32 has_hop;	    /* fib names the next hop */
+};
+
 struct dp_work {
 	struct dp_pkt pkt; /* the packet; the inner one once a tunnel has been read */
 	struct dp_pkt
@@ -119,6 +128,7 @@ struct dp_work {
 	struct dp_nat nat;
 	struct dp_wrap wrap;
 	struct dp_search search;
+	struct dp_route route __attribute__((aligned(8)));
 	struct dp_flow_fwd_key affinity_key __attribute__((aligned(8)));
 	struct dp_affinity affinity __attribute__((aligned(8)));
 	struct dp_flow_fwd_key fwd_key __attribute__((aligned(8)));
@@ -226,9 +236,12 @@ static __always_inline __u32 dp_packets(const struct __sk_buff *skb)
 	return count ? count : 1;
 }
 
+/* A tag with VLAN id 0 carries only a priority, and the frame belongs to the interface itself. */
+#define DP_VLAN_ID 0x0fffu
+
 static __always_inline int dp_skb_is_ip(const struct __sk_buff *skb)
 {
-	return !skb->vlan_present &&
+	return (!skb->vlan_present || !(skb->vlan_tci & DP_VLAN_ID)) &&
 	       (skb->protocol == bpf_htons(ETH_P_IP) || skb->protocol == bpf_htons(ETH_P_IPV6));
 }
 

@@ -17,6 +17,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_entry.h"
@@ -157,6 +158,8 @@ static __always_inline enum dp_end dp_leaving(struct __sk_buff *skb, __u32 l2, _
 	enum dp_end out;
 	enum dp_step own;
 
+	if (w && hook == DP_REPLY_UPLINK && DP_NOTE_OF(skb) == DP_NOTE_PIECE)
+		return dp_split_piece(skb, &w->pkt);
 	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
 		return dp_path_probe_in(skb, l2);
 	out = dp_reply(skb, l2, hook);

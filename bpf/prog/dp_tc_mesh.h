@@ -12,6 +12,7 @@
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_invite.h"
@@ -133,7 +134,7 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 }
 
 /* We are the edge: a worker's reply, out to the client. */
-/* Work: reads path, tunnel; changes bytes, embed, frag, frag_key, pkt, wrap. */
+/* Work: reads path, tunnel; changes bytes, embed, frag, frag_key, pkt, route, wrap. */
 __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -154,13 +155,15 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 		return dp_own_in(skb, reason);
 	if (dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	if (!dp_uplink_takes(host, w->wrap.segment_bytes)) {
-		w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
-		w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
-		return dp_reply_too_big(skb);
-	}
-	return DP_OUT(reason, bpf_redirect_neigh(dp_uplink(host, w->pkt.dst), 0, 0, 0));
+	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
+		      dp_segment_bytes(skb, &w->pkt));
+	if (!w->route.exceeded_mtu)
+		return DP_OUT(reason, dp_route_send(w));
+	if (!w->pkt.is_df)
+		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
+	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
+	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
+	return dp_reply_too_big(skb);
 }
 
 /* The tunnel that replies will go through: as the packet's own, or, if that is off already, as its sender's address. */
@@ -178,7 +181,7 @@ static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
 
 /* We are the worker: a client's packet from an edge. */
 /* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
- * rev_key, search, tunnel, wrap. */
+ * rev_key, route, search, tunnel, wrap. */
 __noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();

@@ -46,6 +46,19 @@ static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step 
 	return DP_OUT(kind == DP_IS_PASS ? DP_R_XDP_PASS : DP_R_FORWARD_CHOSEN, XDP_PASS);
 }
 
+/* The kernel moves a priority tag out of the frame after XDP. Such a frame gets no verdict, so TC decides. */
+static __always_inline enum dp_end dp_xdp_not_ip(struct xdp_md *ctx, const struct dp_choice *c)
+{
+	struct ethhdr *eth = (void *)(long)ctx->data;
+	__be16 *tci_be = (void *)(eth + 1);
+
+	if ((void *)(tci_be + 1) <= (void *)(long)ctx->data_end &&
+	    (eth->h_proto == bpf_htons(ETH_P_8021Q) || eth->h_proto == bpf_htons(ETH_P_8021AD)) &&
+	    !(*tci_be & bpf_htons(DP_VLAN_ID)))
+		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
+	return dp_xdp_pass(ctx, DP_IS_PASS, c);
+}
+
 static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
@@ -58,7 +71,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 
 	if ((void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
-		return dp_xdp_pass(ctx, DP_IS_PASS, &c);
+		return dp_xdp_not_ip(ctx, &c);
 	if (dp_mesh_l2) {
 		out = dp_quick_fabric(ctx, &p);
 		if (out != DP_GO)

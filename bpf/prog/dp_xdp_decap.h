@@ -132,7 +132,7 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	struct bpf_fib_lookup fib = {};
+	struct bpf_fib_lookup fib;
 	struct dp_vip *vip;
 	struct ethhdr eth;
 
@@ -141,20 +141,12 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 	vip = dp_vip_find(w->pkt.src);
 	if (!vip || !dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.sport_be))
 		return DP_GO;
-	fib.ifindex = ctx->ingress_ifindex;
-	fib.l4_protocol = w->pkt.l4_proto;
-	fib.tot_len = (__u16)w->pkt.l3_bytes;
-	if (w->pkt.family == 4) {
-		fib.family = 2; /* AF_INET */
-		fib.ipv4_src = ((const dp_word32 *)w->pkt.src)[3];
-		fib.ipv4_dst = ((const dp_word32 *)w->pkt.dst)[3];
-	} else {
-		fib.family = 10; /* AF_INET6 */
-		dp_addr_copy(fib.ipv6_src, w->pkt.src);
-		dp_addr_copy(fib.ipv6_dst, w->pkt.dst);
-	}
+	dp_fib_ask(&fib, &w->pkt, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
+		   w->pkt.l3_bytes);
+	if (!(host->flags & DP_HOST_UPLINKS))
+		fib.ifindex = ctx->ingress_ifindex; /* lo does not forward */
 	if (bpf_fib_lookup(ctx, &fib, sizeof(fib), 0) != BPF_FIB_LKUP_RET_SUCCESS ||
-	    fib.ifindex != dp_uplink(host, w->pkt.dst))
+	    !dp_fib_is_usable(host, &fib))
 		return DP_GO;
 	__builtin_memcpy(eth.h_dest, fib.dmac, sizeof(eth.h_dest));
 	__builtin_memcpy(eth.h_source, fib.smac, sizeof(eth.h_source));

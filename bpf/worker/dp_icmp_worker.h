@@ -35,8 +35,22 @@ static __always_inline enum dp_step dp_icmp_hop(struct dp_work *w, __u32 away_id
 	return dp_hop_to(w, away_idx, DP_GRE_F_SECOND | DP_GRE_F_FINAL, DP_R_PASSED_ON);
 }
 
-/* The error is about a connection that is not here (dp_work.fwd_key). It goes the way of that
- * connection's own packets: a client that gets no data sends none, so no search may be under way.
+/* Is the error worth a search of all workers? A lost "too big" stalls a UDP flow, too. *f is the
+ * flow's entry, or 0. */
+static __always_inline int dp_icmp_is_searched(const struct dp_work *w, const struct dp_flow_fwd *f)
+{
+	const struct dp_pkt *p = &w->pkt;
+
+	if (w->embed.l4_proto == IPPROTO_TCP)
+		return 1;
+	if (f && !dp_flow_is_note(f))
+		return 0;
+	return p->family == 4 ? p->icmp_type == DP_ICMP4_UNREACH && p->icmp_code == DP_ICMP4_TOO_BIG
+			      : p->icmp_type == DP_ICMP6_TOO_BIG;
+}
+
+/* The error is about a flow that is not here (dp_work.fwd_key). It goes the way of a connection's
+ * own packets: a client that gets no data sends none, so no search may be under way.
  * DP_IS_HOP, or the end. */
 /* Work: reads embed, fwd_key, tunnel; changes affinity, affinity_key, choice, error, fwd, hop, pkt, search, wrap. */
 __noinline enum dp_step dp_icmp_search(void)
@@ -52,8 +66,10 @@ __noinline enum dp_step dp_icmp_search(void)
 		return dp_hop_back(w);
 	w->error = w->pkt;
 	w->pkt = w->embed;
-	w->pkt.tcp_flags = DP_TCP_ACK;
 	dp_flow_service(w);
+	/* Only a packet in mid-stream is taken to every worker. */
+	w->pkt.l4_proto = IPPROTO_TCP;
+	w->pkt.tcp_flags = DP_TCP_ACK;
 	f = dp_fwd_find(&w->fwd_key, &is_assured);
 	if (f && dp_flow_is_note(f)) {
 		out = dp_search_follow(w, dp_flow_note_of(f), is_assured);
@@ -80,7 +96,7 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	dp_fwd_key(&w->embed, &w->fwd_key);
 	f = dp_fwd_find(&w->fwd_key, &ignored);
-	if ((!f || dp_flow_is_away(f)) && w->embed.l4_proto == IPPROTO_TCP)
+	if ((!f || dp_flow_is_away(f)) && dp_icmp_is_searched(w, f))
 		return dp_icmp_search();
 	if (!f || dp_flow_is_away(f))
 		return dp_icmp_hop(w, f ? f->away_idx : 0);

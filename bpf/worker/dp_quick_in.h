@@ -260,13 +260,13 @@ static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
 	struct dp_vip *vip = dp_vip_find(p->src);
 
 	if (!vip || !dp_svc_on_port(vip, p->l4_proto, p->sport_be) || !host->uplink_ifindex ||
-	    !dp_uplink_takes(host, dp_segment_bytes(skb, p)) || !dp_known_get(from) ||
-	    dp_own_find(p->dst))
+	    (host->flags & DP_HOST_UPLINKS) || !dp_uplink_takes(host, dp_segment_bytes(skb, p)) ||
+	    !dp_known_get(from) || dp_own_find(p->dst))
 		return DP_GO;
 	if (dp_quick_decap(skb, tunnel_bytes, p->family) || dp_quick_eth(skb, host, p->family, 0))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
-	return DP_STOP(DP_R_REPLY_OUT, bpf_redirect_neigh(dp_uplink(host, p->dst), 0, 0, 0));
+	return DP_STOP(DP_R_REPLY_OUT, bpf_redirect_neigh(host->uplink_ifindex, 0, 0, 0));
 }
 
 static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,

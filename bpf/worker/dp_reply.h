@@ -7,8 +7,10 @@
 #define DP_REPLY_H
 
 #include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_conntrack_reply.h"
@@ -22,22 +24,6 @@
 static __always_inline enum dp_end dp_reply_pass(__u32 hook)
 {
 	return DP_OUT(hook == DP_REPLY_MESH ? DP_R_MESH_PASS : DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-}
-
-/* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
- * wants replies so. */
-static __always_inline enum dp_end dp_reply_local(struct __sk_buff *skb, const struct dp_work *w,
-						  const struct dp_host *host, __u32 reason)
-{
-	if (dp_own_find(w->pkt.dst))
-		return dp_own_in(skb, reason);
-	if (w->path.hook == DP_REPLY_UPLINK)
-		return DP_OUT(reason, TC_ACT_OK);
-	if (!host->uplink_ifindex)
-		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	if (w->path.hook == DP_REPLY_MESH && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	return DP_OUT(reason, bpf_redirect_neigh(dp_uplink(host, w->pkt.dst), 0, 0, 0));
 }
 
 static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
@@ -72,6 +58,53 @@ static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_wor
 	if (dp_nat(skb))
 		return -1;
 	return overhead ? dp_clamp_syn(skb, &w->pkt, mesh_mtu, overhead) : 0;
+}
+
+/* Finds the way of a reply that leaves by this machine's uplink, and is not rewritten yet.
+ * 0: the kernel has already routed it there, and has made it fit. */
+static __always_inline int dp_reply_route(struct __sk_buff *skb, struct dp_work *w,
+					  const struct dp_host *host)
+{
+	__u32 is_routed = w->path.hook == DP_REPLY_UPLINK;
+
+	if (is_routed && !(host->flags & (DP_HOST_UPLINKS | DP_HOST_EXTRA_IFS)))
+		return 0;
+	dp_route_find(skb, w, host, w->back.vip, w->back.vport_be, w->pkt.dst, w->back.cport_be,
+		      dp_segment_bytes(skb, &w->pkt));
+	return !is_routed || w->route.ifindex != skb->ifindex;
+}
+
+/* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
+ * wants replies so. `overhead`: the tunnel that the client's packets come through, 0 = none. */
+/* Work: reads back, path; changes bytes, nat, pkt, route. */
+__noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u32 reason)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	int is_own, is_rerouted;
+
+	if (!w || !host)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	is_own = !!dp_own_find(w->pkt.dst);
+	is_rerouted = !is_own && dp_reply_route(skb, w, host);
+	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df) {
+		if (!w->path.l2 || dp_reply_error_make(skb))
+			return DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
+		return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_back(skb));
+	}
+	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (is_own)
+		return dp_own_in(skb, reason);
+	if (!is_rerouted)
+		return DP_OUT(reason, TC_ACT_OK);
+	if (!w->route.ifindex)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	if (w->path.hook == DP_REPLY_MESH && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (w->route.exceeded_mtu)
+		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
+	return DP_OUT(reason, dp_route_send(w));
 }
 
 /* Does the service want this reply to leave from the VIP here (return=direct)? What the host itself has routed into the mesh
@@ -114,7 +147,7 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 }
 
 /* The way is known (dp_work.back): rewrite and send. */
-/* Work: reads path; changes back, nat, pkt, wrap. */
+/* Work: reads path; changes back, bytes, nat, pkt, route, wrap. */
 __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -136,21 +169,22 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 		overhead = dp_overhead(host, edge->addr,
 				       1); /* clients' packets may bear a sequence word */
 	}
-	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (is_local)
-		return dp_reply_local(skb, w, host,
+		return dp_reply_local(skb, 0,
 				      dp_is_icmp(&w->pkt)
 					      ? DP_R_ICMP_OUT
 					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
 	if (dp_reply_is_direct(w, host))
-		return dp_reply_local(skb, w, host, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
+		return dp_reply_local(skb, overhead, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
+	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);
 	return dp_reply_mesh(skb, w, host, segment_bytes, reason);
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
-/* Work: changes affinity, affinity_key, back, embed, frag, frag_key, fwd, fwd_key, nat, path, pkt, rev, rev_key, wrap. */
+/* Work: changes affinity, affinity_key, back, bytes, embed, frag, frag_key, fwd, fwd_key, nat, path, pkt, rev, rev_key, route,
+ * wrap. */
 __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();

@@ -93,8 +93,14 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 /* edgefwd sends only a text. */
 static enum problem forwarder_problem(const char *text)
 {
-	return strstr(text, problem_info(PROBLEM_TC_BLOCKED)->phrase) ? PROBLEM_TC_BLOCKED
-								      : PROBLEM_ATTACH_FAILED;
+	static const enum problem known[] = {PROBLEM_TC_BLOCKED, PROBLEM_NO_PUBLIC_INTERFACE,
+					     PROBLEM_UPLINK_DOWN, PROBLEM_UPLINKS_NOT_ROUTED,
+					     PROBLEM_REPLIES_BYPASS};
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+		if (strstr(text, problem_info(known[i])->phrase))
+			return known[i];
+	return PROBLEM_ATTACH_FAILED;
 }
 
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */

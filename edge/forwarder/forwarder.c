@@ -19,12 +19,8 @@
 
 static void settle_soon(struct keeper *k)
 {
-	uint64_t now = uv_now(k->uv), wait = SETTLE_MS;
-
-	if (k->is_routes_dirty && k->routes_after_ms > now + wait)
-		wait = k->routes_after_ms - now;
 	if (!uv_is_active((uv_handle_t *)&k->settle))
-		(void)uv_timer_start(&k->settle, k->settle.timer_cb, wait, 0);
+		(void)uv_timer_start(&k->settle, k->settle.timer_cb, SETTLE_MS, 0);
 }
 
 static void settle_cb(uv_timer_t *t)
@@ -35,8 +31,9 @@ static void settle_cb(uv_timer_t *t)
 	keeper_gw_tick(k);
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
-	if (k->is_routes_dirty)
-		settle_soon(k);
+	if (k->is_rules_dirty)
+		keeper_own_rules(k);
+	k->is_rules_dirty = false;
 }
 
 static void link_cb(const struct nl_link *l, void *arg)
@@ -67,8 +64,33 @@ static void route_cb(const struct nl_route *r, void *arg)
 
 	if (r->dst_bits == 0)
 		k->is_routes_dirty = true;
-	else if (r->is_gone && nl_route_is_own(r) && !keeper_vip_gone(k, r))
+	else if (!r->is_gone || !nl_route_is_own(r))
+		return;
+	else if (keeper_vip_gone(k, r))
+		k->is_vip_route_gone = k->is_host_dirty = true;
+	else
 		keeper_mesh_gone(k, r);
+}
+
+static void rule_cb(const struct nl_rule *r, void *arg)
+{
+	struct keeper *k = arg;
+
+	if (!r->is_own)
+		k->is_routes_dirty = true;
+	else if (r->is_gone)
+		k->is_rules_dirty = k->is_host_dirty = true;
+}
+
+/* A BGP daemon withdraws a VIP while its route is missing, so this does not wait for the settle timer.
+ * A program that deletes the route again and again does have to wait for it. */
+static void restore_vip_routes(struct keeper *k)
+{
+	if (k->is_vip_route_gone && uv_now(k->uv) - k->repaired_ms >= SETTLE_MS) {
+		k->repaired_ms = uv_now(k->uv);
+		keeper_vip_judge(k);
+	}
+	k->is_vip_route_gone = false;
 }
 
 static void neigh_cb(const struct nl_neigh *n, void *arg)
@@ -92,6 +114,7 @@ static void look_again(struct keeper *k)
 	for (int i = 0; rc == -ENOBUFS && i < OVERRUNS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
 	k->is_scan_due = k->is_host_dirty = k->is_routes_dirty = k->is_own_dirty = true;
+	k->is_rules_dirty = true;
 	keeper_vip_look(k);
 }
 
@@ -112,6 +135,7 @@ static void netlink_cb(uv_poll_t *h, int status, int events)
 			     .addr_cb = addr_cb,
 			     .route_cb = route_cb,
 			     .neigh_cb = neigh_cb,
+			     .rule_cb = rule_cb,
 			     .arg = k};
 
 	(void)events;
@@ -121,6 +145,7 @@ static void netlink_cb(uv_poll_t *h, int status, int events)
 		look_again(k);
 	else if (rc < 0)
 		keeper_log("error", "netlink_failed", "text=\"%s\"", strerror(-rc));
+	restore_vip_routes(k);
 	scan_if_due(k);
 	if (status < 0) /* libuv takes the socket's error for a bad one, and stops */
 		(void)uv_poll_start(h, UV_READABLE, netlink_cb);
@@ -166,7 +191,7 @@ static void older_tick(struct keeper *k)
 	if (!dp_has_older(k->dp) || dp_old_abi(k->dp))
 		return;
 	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].failed)
+		if (k->ifs[i].failed && !k->ifs[i].is_extra)
 			return; /* its program may still be there */
 	if (++k->older_ticks == KEEPER_OLDER_LIFE_S)
 		dp_forget_older(k->dp);
@@ -189,8 +214,10 @@ static void tick_cb(uv_timer_t *t)
 	keeper_gw_tick(k);
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
-	if (k->tick_count % VERIFY_TICKS == 1) /* somebody may have taken them off */
-		keeper_own_rules(k);
+	if (k->tick_count % VERIFY_TICKS == 1) {
+		keeper_own_rules(k); /* bridges come and go */
+		keeper_extra_check(k);
+	}
 	k->gone_ticks = keeper_if_mesh(k) ? 0 : k->gone_ticks + 1;
 	if (k->cfg.lost_cb && k->gone_ticks == LOST_TICKS)
 		k->cfg.lost_cb(k->cfg.lost_arg);
@@ -220,7 +247,7 @@ static int look_cb(const struct fwd_msg *msg, uint8_t ret_data[FWD_DATA_MAX], ui
 	struct dp_trace found;
 
 	if (msg->kind == FWD_TROUBLE) {
-		*ret_bytes = (uint16_t)keeper_front_text(k, (char *)ret_data, FWD_DATA_MAX);
+		*ret_bytes = (uint16_t)keeper_trouble_text(k, (char *)ret_data, FWD_DATA_MAX);
 		return 0;
 	}
 	int rc = dp_trace(k->dp, msg->data, msg->data_bytes, &found);
@@ -287,7 +314,7 @@ static int open_parts(struct keeper *k, struct err *e)
 		rc = nl_open(&k->nl, e);
 	if (rc == 0)
 		rc = dp_open(&dp, &k->dp, &was_adopted, e);
-	if (rc == 0 && (keeper_l2_open(k) < 0 || keeper_egress_open(k) < 0))
+	if (rc == 0 && keeper_l2_open(k) < 0)
 		rc = err_set(e, -ENOMEM, "out of memory");
 	if (rc < 0)
 		return rc;
@@ -354,10 +381,10 @@ static int start_handles(struct keeper *k)
 static void free_parts(struct keeper *k)
 {
 	keeper_l2_close(k);
-	keeper_egress_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);
 	free(k->ifs);
+	free(k->addressed.at);
 	free(k->vips);
 	free(k->mesh_to);
 	free(k);

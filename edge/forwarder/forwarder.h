@@ -7,7 +7,7 @@
  *             Protocol 238: all others, such as `default dev MESH metric 4000000000` per family that has no default
  * Own         each VIP with a blackhole has a copy of the default route in a table of ours, for what this machine sends and its
  *             containers; dp_own has this machine's addresses
- * Uplinks     with several, dp_egress gets the main table's prefixes that lead out of them, KEEPER_EGRESS_MAX at most
+ * Uplinks     with several, dp_uplink gets those that work, and forwarding is enabled on lo for the programs' route lookups
  * Fabric      dp_l2 gets the mesh interface's neighbours that are nodes; XDP carries the mesh where all XDP is native
  * Neighbours  a default gateway that doesn't answer gets the uplink's own MAC as a placeholder: TC egress runs only on
  *             what has a next hop (docs/adr/0005)

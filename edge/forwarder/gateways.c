@@ -11,7 +11,7 @@
 #define UNRESOLVED_MS                                                                              \
 	2000 /* a live gateway answers in milliseconds; the kernel itself gives up after 3 s */
 #define RESOLICIT                                                                                  \
-	"3" /* broadcasts after unicast probes failed: finds a gateway whose MAC has changed */
+	3 /* broadcasts after unicast probes failed: finds a gateway whose MAC has changed */
 
 static bool is_same_gw(const struct keeper_gw *g, int ifindex, const struct ip_addr *addr)
 {
@@ -21,28 +21,13 @@ static bool is_same_gw(const struct keeper_gw *g, int ifindex, const struct ip_a
 /* The kernel forgets a stale entry's failure only if it may ask everyone again. */
 static void set_resolicit(const char *ifname)
 {
-	static const char *const family[] = {"ipv4", "ipv6"};
+	static const char *const dir[] = {"ipv4/neigh", "ipv6/neigh"};
 
-	for (size_t i = 0; i < 2; i++) {
-		char path[128], old[16] = "";
-
-		snprintf(path, sizeof(path), "/proc/sys/net/%s/neigh/%s/mcast_resolicit", family[i],
-			 ifname);
-		FILE *f = fopen(path, "re");
-
-		if (!f)
-			continue; /* no such family */
-		bool is_zero = fgets(old, sizeof(old), f) && old[0] == '0';
-
-		fclose(f);
-		f = is_zero ? fopen(path, "we") : NULL;
-		if (!f)
-			continue;
-		bool is_bad = fputs(RESOLICIT, f) < 0;
-
-		if (fclose(f) != 0 || is_bad)
-			keeper_log("warn", "sysctl_failed", "path=%s", path);
-	}
+	for (size_t i = 0; i < 2; i++)
+		if (keeper_sysctl_get(dir[i], ifname, "mcast_resolicit") == 0 &&
+		    keeper_sysctl_set(dir[i], ifname, "mcast_resolicit", RESOLICIT) < 0)
+			keeper_log("warn", "sysctl_failed",
+				   "path=/proc/sys/net/%s/%s/mcast_resolicit", dir[i], ifname);
 }
 
 /* All default routes' gateways on interfaces where our egress program waits. */
@@ -55,8 +40,8 @@ void keeper_gw_retarget(struct keeper *k)
 		const struct keeper_if *out = keeper_if_find(k, d->oif);
 		size_t i = 0;
 
-		if (ip_is_zero(&d->gateway) || !out || !out->is_up || !out->has_mac ||
-		    !out->is_arp || !(out->roles & DP_ROLE_UPLINK))
+		if (ip_is_zero(&d->gateway) || !keeper_is_uplink(out) || !out->has_mac ||
+		    !out->is_arp)
 			continue;
 		while (i < k->gw_count && !is_same_gw(&k->gw[i], d->oif, &d->gateway))
 			i++;
@@ -66,6 +51,8 @@ void keeper_gw_retarget(struct keeper *k)
 			k->gw[i] = (struct keeper_gw){.ifindex = d->oif, .addr = d->gateway};
 			k->gw_count++;
 		}
+		k->gw[i].family = d->family;
+		k->gw[i].metric = d->metric;
 		k->gw[i].is_wanted = true;
 	}
 	for (size_t i = k->gw_count; i-- > 0;)
@@ -73,17 +60,43 @@ void keeper_gw_retarget(struct keeper *k)
 			k->gw[i] = k->gw[--k->gw_count];
 }
 
+/* Does the kernel send through another gateway while this one is unresolved? A placeholder would prevent that. */
+static bool is_avoided(const struct keeper *k, const struct keeper_gw *g)
+{
+	for (size_t i = 0; i < k->gw_count; i++) {
+		const struct keeper_gw *other = &k->gw[i];
+
+		if (other == g || other->is_silent || other->family != g->family ||
+		    other->metric != g->metric)
+			continue;
+		return g->family == AF_INET
+			       ? keeper_sysctl_get("ipv4", ".", "fib_multipath_use_neigh") > 0
+			       : keeper_sysctl_get("ipv6/conf", "all", "forwarding") == 0;
+	}
+	return false;
+}
+
 static void place(struct keeper *k, struct keeper_gw *g, const struct keeper_if *out)
 {
 	char text[IP_TEXT_MAX];
 	int rc;
 
+	if (is_avoided(k, g)) {
+		if (!g->is_silent)
+			keeper_log("warn", "gateway_silent",
+				   "gateway=%s if=%s placeholder=unneeded", ip_text(&g->addr, text),
+				   out->name);
+		g->is_silent = true;
+		g->is_placeholder = false;
+		return;
+	}
 	set_resolicit(out->name);
 	rc = nl_neigh_set_stale(k->nl, g->ifindex, &g->addr, out->mac);
 	if (!g->is_placeholder || rc < 0)
 		keeper_log("warn", "gateway_silent", "gateway=%s if=%s placeholder=%s",
 			   ip_text(&g->addr, text), out->name, rc < 0 ? strerror(-rc) : "set");
 	g->is_placeholder = rc == 0;
+	g->is_silent = true;
 	g->unresolved_ms = 0;
 }
 
@@ -102,16 +115,20 @@ static void look(struct keeper *k, struct keeper_gw *g)
 		return; /* the interface is on its way out */
 	bool is_ours = n.has_mac && memcmp(n.mac, out->mac, 6) == 0;
 
-	if (n.state & (NUD_PERMANENT | NUD_NOARP))
+	if (n.state & (NUD_PERMANENT | NUD_NOARP)) {
+		g->is_silent = false;
 		return; /* the operator's own */
+	}
 	if ((n.state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)) && !is_ours) {
-		if (g->is_placeholder)
+		if (g->is_silent)
 			keeper_log("info", "gateway_back", "gateway=%s if=%s",
 				   ip_text(&g->addr, text), out->name);
-		g->is_placeholder = false;
+		g->is_placeholder = g->is_silent = false;
 		g->unresolved_ms = 0;
 		return;
 	}
+	if (is_ours && is_avoided(k, g))
+		(void)nl_neigh_del(k->nl, g->ifindex, &g->addr); /* again on the next tick */
 	if (n.state & NUD_FAILED) {
 		place(k, g, out);
 	} else if (n.state & NUD_INCOMPLETE) {
@@ -121,7 +138,7 @@ static void look(struct keeper *k, struct keeper_gw *g)
 			place(k, g, out);
 	}
 	if (n.state & (NUD_STALE | NUD_DELAY | NUD_PROBE))
-		g->is_placeholder = true; /* of an earlier run, perhaps */
+		g->is_placeholder = g->is_silent = true; /* of an earlier run, perhaps */
 	if (!g->probed_ms || now - g->probed_ms >= PROBE_MS) {
 		(void)nl_neigh_probe(k->nl, g->ifindex, &g->addr); /* again in two seconds */
 		g->probed_ms = now;
@@ -132,6 +149,14 @@ void keeper_gw_tick(struct keeper *k)
 {
 	for (size_t i = 0; i < k->gw_count; i++)
 		look(k, &k->gw[i]);
+}
+
+bool keeper_gw_is_silent(const struct keeper *k, const struct nl_route *r)
+{
+	for (size_t i = 0; i < k->gw_count; i++)
+		if (is_same_gw(&k->gw[i], r->oif, &r->gateway))
+			return k->gw[i].is_silent;
+	return false;
 }
 
 void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n)

@@ -8,67 +8,15 @@
 #include <string.h>
 #include <sys/random.h>
 
-#define DUMP_SHARE 10 /* reading routes takes at most a tenth of our time */
-
 /* ---- default routes */
-
-static void default_cb(const struct nl_route *r, void *arg)
-{
-	struct keeper *k = arg;
-
-	if (k->default_count < KEEPER_DEFAULTS_MAX)
-		k->defaults[k->default_count++] = *r;
-}
-
-static void read_defaults(struct keeper *k)
-{
-	struct nl_cbs cbs = {.route_cb = default_cb, .arg = k};
-	uint64_t begin_ns = uv_hrtime();
-
-	k->default_count = 0;
-	int rc = nl_dump_defaults(k->nl, &cbs);
-
-	if (rc < 0)
-		keeper_log("error", "routes_unreadable", "text=\"%s\"", strerror(-rc));
-	uint64_t took_ms = (uv_hrtime() - begin_ns) / 1000000;
-
-	k->is_routes_dirty = rc < 0;
-	k->routes_after_ms = uv_now(k->uv) + took_ms * DUMP_SHARE;
-}
-
-static const struct nl_route *best_default(struct keeper *k, uint8_t family, uint32_t role)
-{
-	const struct nl_route *best = NULL;
-
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *r = &k->defaults[i];
-		const struct keeper_if *out = keeper_if_find(k, r->oif);
-
-		if (r->family != family || nl_route_is_own(r))
-			continue;
-		if (role && (!out || !out->is_up || !(out->roles & role)))
-			continue;
-		if (!best || r->metric < best->metric)
-			best = r;
-	}
-	return best;
-}
-
-const struct nl_route *keeper_default(struct keeper *k, uint8_t family)
-{
-	const struct nl_route *best = best_default(k, family, 0);
-
-	for (size_t i = 0; i < k->default_count && !best; i++)
-		if (k->defaults[i].family == family)
-			best = &k->defaults[i];
-	return best;
-}
 
 /* With no default of its own a family gets one through the mesh device, for sendto() needs a route. */
 static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct keeper_if *mesh)
 {
 	/* On a fabric the kernel would ask for the client's MAC there and never come to send. */
-	bool is_wanted = mesh && mesh->is_up && !k->cfg.is_fabric && !best_default(k, family, 0);
+	const struct nl_route *best = keeper_default(k, family);
+	bool is_wanted =
+		mesh && mesh->is_up && !k->cfg.is_fabric && (!best || nl_route_is_own(best));
 	int *logged = &k->mesh_default_err[family == AF_INET6];
 	bool is_there = false;
 
@@ -113,52 +61,12 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 
 /* ---- facts */
 
-static int read_int(const char *path)
-{
-	FILE *f = fopen(path, "re");
-	int value = 0;
-
-	if (!f)
-		return 0;
-	if (fscanf(f, "%d", &value) != 1)
-		value = 0;
-	fclose(f);
-	return value;
-}
-
 static bool is_rp_filter_strict(const char *ifname)
 {
-	char path[96];
-	int all = read_int("/proc/sys/net/ipv4/conf/all/rp_filter");
-
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/rp_filter", ifname);
-	int own = read_int(path);
+	int all = keeper_sysctl_get("ipv4/conf", "all", "rp_filter");
+	int own = keeper_sysctl_get("ipv4/conf", ifname, "rp_filter");
 
 	return (all > own ? all : own) == 1;
-}
-
-static const struct keeper_if *choose_uplink(struct keeper *k)
-{
-	const uint8_t family[] = {AF_INET, AF_INET6};
-	const struct keeper_if *first = NULL;
-
-	for (size_t i = 0; i < 2; i++) {
-		const struct nl_route *best = best_default(k, family[i], DP_ROLE_UPLINK);
-
-		if (best)
-			return keeper_if_find(k, best->oif);
-	}
-	for (size_t i = 0; i < k->if_count; i++) {
-		const struct keeper_if *c = &k->ifs[i];
-
-		if (!(c->roles & DP_ROLE_UPLINK) || !c->is_up)
-			continue;
-		if (c->ifindex == (int)k->host.uplink_ifindex)
-			return c; /* no reason to change */
-		if (!first || c->ifindex < first->ifindex)
-			first = c;
-	}
-	return first;
 }
 
 static void addr_cb(const struct nl_addr *a, void *arg)
@@ -183,22 +91,6 @@ static void find_mesh_addrs(struct keeper *k, const struct keeper_if *mesh)
 	}
 }
 
-/* A default route that no uplink pattern names: replies would leave where no program of ours is. */
-static void warn_stray_default(struct keeper *k)
-{
-	const struct nl_route *any = best_default(k, AF_INET, 0);
-	const struct keeper_if *out = any ? keeper_if_find(k, any->oif) : NULL;
-	char name[IF_NAMESIZE];
-	int oif = any && !out ? any->oif : 0;
-
-	if (oif && oif != k->stray_default_oif && if_indextoname((unsigned int)oif, name))
-		keeper_log("warn", "default_not_uplink",
-			   "if=%s text=\"the default route uses this interface, but it is not an "
-			   "uplink; add it to [worker] uplink\"",
-			   name);
-	k->stray_default_oif = oif;
-}
-
 /* XDP handles tunnels only where every frame it sees is one packet with a finished checksum: natively. */
 static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
 {
@@ -212,7 +104,7 @@ static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
 		if ((f->roles & DP_ROLE_PUBLIC) && f->xdp != DP_XDP_NATIVE)
 			flags &= ~DP_HOST_FABRIC_OUT;
 		/* A driver sends frames of XDP for sure where it has a program of XDP itself. */
-		if ((f->roles & DP_ROLE_UPLINK) && f->xdp != DP_XDP_NATIVE)
+		if ((f->roles & DP_ROLE_UPLINK) && !f->is_extra && f->xdp != DP_XDP_NATIVE)
 			flags &= ~DP_HOST_FABRIC_REPLY;
 	}
 	return flags;
@@ -256,21 +148,21 @@ void keeper_host_adopt(struct keeper *k)
 
 void keeper_host_update(struct keeper *k)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	bool is_over_mesh[2], is_due = k->is_routes_dirty;
 	struct dp_host h = k->host;
-	bool is_over_mesh[2], is_due;
 
-	is_due = k->is_routes_dirty && uv_now(k->uv) >= k->routes_after_ms;
-	if (is_due)
-		read_defaults(k);
+	keeper_defaults_read(k);
+	keeper_extra_update(k);
+	k->is_routes_dirty = false;
+	const struct keeper_if *mesh = keeper_if_mesh(k);
+
 	is_over_mesh[0] = keep_mesh_default(k, AF_INET, mesh);
 	is_over_mesh[1] = keep_mesh_default(k, AF_INET6, mesh);
-	warn_stray_default(k);
 	keeper_own_routes(k, is_due);
 	keeper_own_addrs(k);
 	keeper_gw_retarget(k);
 	find_mesh_addrs(k, mesh);
-	const struct keeper_if *up = choose_uplink(k);
+	const struct keeper_if *up = keeper_uplink_main(k);
 
 	h.mesh_ifindex = mesh ? (uint32_t)mesh->ifindex : 0;
 	h.mesh_mtu = mesh ? (uint16_t)(mesh->mtu < UINT16_MAX ? mesh->mtu : UINT16_MAX) : 0;
@@ -286,8 +178,7 @@ void keeper_host_update(struct keeper *k)
 	if (up && is_over_mesh[0] && is_rp_filter_strict(up->name))
 		h.deliver_ifindex4 = 0;
 	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
-	if (keeper_egress_update(k, is_due))
-		h.flags |= DP_HOST_UPLINKS;
+	keeper_uplinks_update(k, &h);
 	for (size_t i = 0; i < k->if_count; i++)
 		if (k->ifs[i].roles & DP_ROLE_PUBLIC)
 			h.flags |= DP_HOST_EDGE;

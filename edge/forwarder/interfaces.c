@@ -56,24 +56,22 @@ uint32_t keeper_roles_of(const struct keeper_config *cfg, const char *name)
 	return roles;
 }
 
-/* Does a pattern stand in `p` that isn't in `other`, nor this name? */
-static bool has_more(const struct keeper_patterns *p, const struct keeper_patterns *other,
-		     const char *but)
+/* Does `p` have a pattern other than this name? */
+static bool has_more(const struct keeper_patterns *p, const char *but)
 {
 	for (size_t i = 0; i < p->count; i++)
-		if (strcmp(p->text[i], but) && (!other || !is_named(other, p->text[i])))
+		if (strcmp(p->text[i], but) != 0)
 			return true;
 	return false;
 }
 
 uint32_t keeper_kinds(const struct keeper_config *cfg)
 {
-	uint32_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device));
+	/* Any host may get an extra interface. */
+	uint32_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device)) | DP_KIND(DP_ROLE_UPLINK);
 
-	if (has_more(&cfg->public_if, NULL, cfg->mesh_device))
+	if (has_more(&cfg->public_if, cfg->mesh_device))
 		kinds |= DP_KIND(DP_ROLE_PUBLIC | DP_ROLE_UPLINK);
-	if (has_more(&cfg->uplink, &cfg->public_if, cfg->mesh_device))
-		kinds |= DP_KIND(DP_ROLE_UPLINK);
 	if (cfg->bridge.count)
 		kinds |= DP_KIND(DP_ROLE_BRIDGE);
 	return kinds;
@@ -267,7 +265,8 @@ static void attach(struct keeper *k, struct keeper_if *i)
 				fprintf(stderr, "%s", more);
 		}
 		i->failed = rc;
-		snprintf(i->trouble, sizeof(i->trouble), "%s", e.text);
+		if (!i->is_extra) /* keeper_extra_check() reports it if replies go there */
+			snprintf(i->trouble, sizeof(i->trouble), "%s", e.text);
 		return;
 	}
 	i->failed = 0;
@@ -294,9 +293,12 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 {
 	struct keeper_if *i = keeper_if_find(k, l->ifindex);
 	uint32_t roles = roles_of_link(&k->cfg, l);
+	bool is_extra = !roles && keeper_extra_wants(k, l);
 
 	if (is_unfit(k, l, roles))
 		roles = 0;
+	if (is_extra)
+		roles = DP_ROLE_UPLINK;
 
 	/* A default route may leave through an interface that has no role here. */
 	for (size_t r = 0; r < k->default_count; r++)
@@ -314,14 +316,20 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 		keeper_log("info", "detached", "if=%s was=%s", l->name, i->name);
 		i->attached &= roles;
 	}
-	if (i->is_up != l->is_up || i->mtu != l->mtu || i->has_mac != l->has_mac ||
-	    memcmp(i->mac, l->mac, 6) != 0 || i->roles != roles)
+	if (i->is_up != l->is_up || i->has_carrier != l->has_carrier || i->is_extra != is_extra ||
+	    i->mtu != l->mtu || i->has_mac != l->has_mac || memcmp(i->mac, l->mac, 6) != 0 ||
+	    i->roles != roles)
 		k->is_host_dirty = k->is_routes_dirty = true;
 	snprintf(i->name, sizeof(i->name), "%s", l->name);
 	memcpy(i->mac, l->mac, 6);
 	i->has_mac = l->has_mac;
 	i->is_arp = l->is_arp;
 	i->is_up = l->is_up;
+	i->has_carrier = l->has_carrier;
+	/* A pattern may also match ports without a cable. */
+	i->needs_carrier |= l->has_carrier || is_named(&k->cfg.public_if, l->name) ||
+			    is_named(&k->cfg.uplink, l->name);
+	i->is_extra = is_extra;
 	i->mtu = l->mtu;
 	i->roles = roles;
 	i->is_seen = true;
@@ -361,7 +369,8 @@ void keeper_if_verify(struct keeper *k)
 		bool is_there = i->attached == i->roles;
 
 		if (is_there && !is_free && dp_is_attached(k->dp, i->ifindex, i->roles, i->xdp)) {
-			keeper_front_look(k, i);
+			if (!i->is_extra)
+				keeper_front_look(k, i);
 			continue;
 		}
 		if (is_there && !is_free) {
@@ -382,7 +391,7 @@ bool keeper_if_switch(struct keeper *k)
 
 	for (size_t n = 0; n < k->if_count; n++) {
 		attach(k, &k->ifs[n]);
-		is_done &= !k->ifs[n].failed;
+		is_done &= !k->ifs[n].failed || k->ifs[n].is_extra;
 	}
 	return is_done;
 }

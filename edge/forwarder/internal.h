@@ -19,11 +19,7 @@
 #define KEEPER_OWN_TABLE 237	   /* routing table: VIPs for what this machine sends */
 #define KEEPER_OWN_PRIORITY 32237u /* of its rules: behind an operator's, before the main table */
 #define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
-#define KEEPER_EGRESS_MAX                                                                          \
-	4095 /* prefixes in dp_egress; what more there is goes out of the first uplink. One less than it has room for: kernels
-	      * before 6.12.5 and their like refuse to write to an entry of a full one */
 
-struct keeper_egress;
 struct keeper_l2;
 
 struct keeper_if {
@@ -33,7 +29,10 @@ struct keeper_if {
 	bool has_mac;
 	bool is_arp;
 	bool is_up;
-	bool is_seen; /* by the dump that is going on */
+	bool has_carrier;
+	bool needs_carrier; /* it has had one, or edge.conf has its exact name */
+	bool is_extra; /* it has the uplink role only to intercept replies: extra_interfaces.c */
+	bool is_seen;  /* by the dump that is going on */
 	uint32_t mtu;
 	uint32_t roles;	   /* wanted */
 	uint32_t attached; /* in force */
@@ -53,8 +52,17 @@ struct keeper_gw {
 	struct ip_addr addr;
 	uint64_t unresolved_ms; /* uv_now when it began to be unresolved, 0 = it isn't */
 	uint64_t probed_ms;
+	uint8_t family; /* of its route */
+	uint32_t metric;
+	bool is_silent;
 	bool is_placeholder;
 	bool is_wanted;
+};
+
+/* In ascending order; an index may be repeated. */
+struct keeper_ifindexes {
+	int *at;
+	size_t count, room;
 };
 
 struct keeper_vip {
@@ -85,6 +93,9 @@ struct keeper {
 		older_ticks; /* since our programs run, where there are maps of an edgefwd without dp_young */
 	struct nl_route defaults[KEEPER_DEFAULTS_MAX];
 	size_t default_count;
+	struct ip_addr far_address[2];	   /* IPv4 and IPv6: only a default route leads there */
+	struct keeper_ifindexes addressed; /* interfaces with a global address */
+	char bypass[KEEPER_TROUBLE_MAX];   /* which replies no program sees, "" = none */
 	struct keeper_gw gw[KEEPER_GATEWAYS_MAX];
 	size_t gw_count;
 	struct keeper_vip *vips;
@@ -99,8 +110,9 @@ struct keeper {
 	int own_err, own_rules_err; /* logged already */
 	size_t own_over;
 	bool has_own_rules;
-	bool is_own_dirty; /* addresses of this machine have changed */
-	struct keeper_egress *egress;
+	bool is_own_dirty;	/* addresses of this machine have changed */
+	int uplinks_err;	/* logged already */
+	size_t working_uplinks; /* logged already */
 	struct keeper_l2 *l2;
 	/* mesh_routes.c: where WireGuard peers' routes lead. */
 	struct ip_addr *mesh_to;
@@ -111,12 +123,12 @@ struct keeper {
 	bool is_syncing;
 	bool is_fresh; /* no maps of an earlier run */
 
-	struct dp_host host;	 /* as it stands in the map */
-	int mesh_default_err[2]; /* logged already */
-	int stray_default_oif; /* logged already: a default out of an interface that is no uplink */
+	struct dp_host host;	      /* as it stands in the map */
+	int mesh_default_err[2];      /* logged already */
 	struct ip_addr mesh_found[2]; /* addresses of the mesh device, IPv4 and IPv6; zero = none */
 	bool is_host_dirty, is_routes_dirty;
-	uint64_t routes_after_ms; /* no dump before: a big table is not read all the time */
+	bool is_rules_dirty, is_vip_route_gone; /* a rule or a route of ours was deleted */
+	uint64_t repaired_ms; /* when announce routes were last restored without waiting */
 
 	uv_poll_t nl_poll;
 	uv_timer_t
@@ -150,6 +162,9 @@ int keeper_if_first_failure(struct keeper *k, struct err *e);
 /* host.c */
 void keeper_host_adopt(struct keeper *k);
 void keeper_host_update(struct keeper *k); /* routes, uplink, dp_host */
+
+/* defaults.c */
+void keeper_defaults_read(struct keeper *k);
 /* The best one that is not ours, else ours; NULL = none. */
 const struct nl_route *keeper_default(struct keeper *k, uint8_t family);
 
@@ -180,15 +195,30 @@ int keeper_l2_open(struct keeper *k);
 void keeper_l2_close(struct keeper *k);
 void keeper_l2_update(struct keeper *k);
 
-/* uplinks.c: which uplink leads where. */
-int keeper_egress_open(struct keeper *k);
-void keeper_egress_close(struct keeper *k);
-/* Reads the routes again if they are due; true: there are several uplinks, and dp_egress knows them. */
-bool keeper_egress_update(struct keeper *k, bool is_due);
+/* uplinks.c */
+/* Is it configured as an uplink, and up? NULL is not. */
+bool keeper_is_uplink(const struct keeper_if *i);
+/* For deliveries to host sockets, and for replies that have no route of their own. NULL = none. */
+const struct keeper_if *keeper_uplink_main(struct keeper *k);
+/* Writes dp_uplink, adds to h->flags and lowers h->uplink_mtu. */
+void keeper_uplinks_update(struct keeper *k, struct dp_host *h);
+
+/* extra_interfaces.c */
+bool keeper_extra_wants(const struct keeper *k, const struct nl_link *l); /* l has no role */
+void keeper_extra_update(struct keeper *k); /* follows is_own_dirty and is_routes_dirty */
+void keeper_extra_check(struct keeper *k);  /* sets k->bypass */
+
+/* trouble.c: what edgectl status should name. Returns its length, 0 = nothing. */
+size_t keeper_trouble_text(const struct keeper *k, char *buf, size_t cap);
+
+/* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. Both return a negative errno on failure. */
+int keeper_sysctl_get(const char *dir, const char *ifname, const char *key);
+int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int value);
 
 /* gateways.c */
 void keeper_gw_retarget(struct keeper *k);
 void keeper_gw_tick(struct keeper *k);
+bool keeper_gw_is_silent(const struct keeper *k, const struct nl_route *r);
 void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n);
 void keeper_gw_remove_placeholders(struct nl *nl, const struct nl_link *l);
 

@@ -23,6 +23,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_see_abi.h"
+#include "bpf/abi/dp_uplink_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
 
@@ -119,11 +120,11 @@ int dp_get_host(struct dp_loader *d, struct dp_host *ret_host);
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count);
 int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2);
 int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2);
-/* ifindex 0: no such prefix any more. */
-int dp_set_egress(struct dp_loader *d, const struct dp_egress_key *prefix, uint32_t ifindex);
-/* The prefix behind `prev` (NULL: the first); -ENOENT: no more. */
-int dp_next_egress(struct dp_loader *d, const struct dp_egress_key *prev,
-		   struct dp_egress_key *ret_next);
+int dp_set_uplink(struct dp_loader *d, uint32_t ifindex,
+		  const struct dp_uplink *up); /* NULL: delete */
+size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX]);
+/* Every slot of dp_local, until a read fails. */
+void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg);
 int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own);
 int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own);
 void dp_beat(struct dp_loader *d, uint64_t now_s);

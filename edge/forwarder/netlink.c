@@ -17,6 +17,7 @@
 
 #define EVENT_RCVBUF_BYTES (4 << 20) /* a burst of some ten thousand interface events */
 #define DRAIN_READS_MAX 64 /* datagrams per call: other handles of the loop get their turn */
+#define HOP_IS_DOWN (RTNH_F_DEAD | RTNH_F_LINKDOWN)
 
 struct nl {
 	struct mnl_socket *events;
@@ -47,6 +48,7 @@ static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	snprintf(l.name, sizeof(l.name), "%s", mnl_attr_get_str(a.of[IFLA_IFNAME]));
 	l.mtu = netlink_u32(a.of[IFLA_MTU]);
 	l.is_up = ifi->ifi_flags & IFF_UP;
+	l.has_carrier = l.is_up && (ifi->ifi_flags & IFF_LOWER_UP);
 	l.is_gone = nlh->nlmsg_type == RTM_DELLINK;
 	l.master = (int)netlink_u32(a.of[IFLA_MASTER]);
 	l.is_guest = is_guest_kind(a.of[IFLA_LINKINFO]);
@@ -75,17 +77,21 @@ static void parse_addr(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 		cbs->addr_cb(&out, cbs->arg);
 }
 
-static void parse_first_hop(const struct nlattr *multipath, struct nl_route *r)
+static void parse_hops(const struct nlattr *multipath, struct nl_route *r, const struct nl_cbs *cbs)
 {
 	const struct rtnexthop *nh = mnl_attr_get_payload(multipath);
-	struct netlink_attrs a;
+	size_t left = mnl_attr_get_payload_len(multipath);
 
-	if (mnl_attr_get_payload_len(multipath) < sizeof(*nh) || nh->rtnh_len < sizeof(*nh) ||
-	    nh->rtnh_len > mnl_attr_get_payload_len(multipath))
-		return;
-	r->oif = nh->rtnh_ifindex;
-	a = netlink_attrs_in(nh + 1, nh->rtnh_len - sizeof(*nh));
-	r->gateway = netlink_gateway(&a);
+	while (left >= sizeof(*nh) && nh->rtnh_len >= sizeof(*nh) && nh->rtnh_len <= left) {
+		struct netlink_attrs a = netlink_attrs_in(nh + 1, nh->rtnh_len - sizeof(*nh));
+
+		r->oif = nh->rtnh_ifindex;
+		r->gateway = netlink_gateway(&a);
+		r->is_down = nh->rtnh_flags & HOP_IS_DOWN;
+		cbs->route_cb(r, cbs->arg);
+		left -= nh->rtnh_len;
+		nh = (const void *)((const char *)nh + nh->rtnh_len);
+	}
 }
 
 static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
@@ -97,6 +103,7 @@ static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 			     .protocol = rtm->rtm_protocol,
 			     .table = rtm->rtm_table,
 			     .dst_bits = rtm->rtm_dst_len,
+			     .is_down = rtm->rtm_flags & HOP_IS_DOWN,
 			     .is_gone = nlh->nlmsg_type == RTM_DELROUTE};
 
 	if (!cbs->route_cb || (rtm->rtm_flags & RTM_F_CLONED) ||
@@ -108,8 +115,9 @@ static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	r.src = netlink_ip(a.of[RTA_PREFSRC], 0);
 	r.gateway = netlink_gateway(&a);
 	if (a.of[RTA_MULTIPATH])
-		parse_first_hop(a.of[RTA_MULTIPATH], &r);
-	cbs->route_cb(&r, cbs->arg);
+		parse_hops(a.of[RTA_MULTIPATH], &r, cbs);
+	else
+		cbs->route_cb(&r, cbs->arg);
 }
 
 static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
@@ -144,6 +152,7 @@ static void parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 
 	r.is_own = proto && mnl_attr_get_payload_len(proto) == 1 &&
 		   mnl_attr_get_u8(proto) == NL_PROTO_RULE;
+	r.is_gone = nlh->nlmsg_type == RTM_DELRULE;
 	r.priority = netlink_u32(a.of[FRA_PRIORITY]);
 	r.dst = netlink_ip(a.of[FRA_DST], 0);
 	snprintf(r.iif, sizeof(r.iif), "%s", netlink_text(a.of[FRA_IIFNAME]));
@@ -205,7 +214,8 @@ static int filter_events(int fd)
 int nl_open(struct nl **ret_nl, struct err *e)
 {
 	const int group[] = {RTNLGRP_LINK,	 RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR,
-			     RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE,  RTNLGRP_NEIGH};
+			     RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE,  RTNLGRP_NEIGH,
+			     RTNLGRP_IPV4_RULE,	 RTNLGRP_IPV6_RULE};
 	struct nl *nl = calloc(1, sizeof(*nl));
 	int size = EVENT_RCVBUF_BYTES, rc = -ENOMEM;
 
@@ -286,24 +296,29 @@ int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs)
 	return transact(nl, NETLINK_REQUEST(RTM_GETADDR, NLM_F_DUMP, &ifa), cbs);
 }
 
-static void pass_default(const struct nl_route *r, void *arg)
+static void link_found_cb(const struct nl_link *l, void *arg)
 {
-	const struct nl_cbs *cbs = arg;
-
-	if (r->dst_bits == 0 && r->table == RT_TABLE_MAIN)
-		cbs->route_cb(r, cbs->arg);
+	*(struct nl_link *)arg = *l;
 }
 
-static int dump_routes(struct nl *nl, uint8_t table, uint8_t kind, uint8_t protocol,
-		       const struct nl_cbs *cbs)
+int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link)
+{
+	struct nl_cbs cbs = {.link_cb = link_found_cb, .arg = ret_link};
+	struct ifinfomsg ifi = {.ifi_index = ifindex};
+
+	ret_link->ifindex = 0;
+	int rc = transact(nl, NETLINK_REQUEST(RTM_GETLINK, 0, &ifi), &cbs);
+
+	return rc == 0 && !ret_link->ifindex ? -ENODEV : rc;
+}
+
+int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs)
 {
 	const uint8_t family[] = {AF_INET, AF_INET6};
 
 	for (size_t i = 0; i < 2; i++) {
-		struct rtmsg rtm = {.rtm_family = family[i],
-				    .rtm_table = table,
-				    .rtm_type = kind,
-				    .rtm_protocol = protocol};
+		struct rtmsg rtm = {
+			.rtm_family = family[i], .rtm_table = table, .rtm_protocol = protocol};
 		int rc = transact(nl, NETLINK_REQUEST(RTM_GETROUTE, NLM_F_DUMP, &rtm), cbs);
 
 		/* No such family, or no table yet: nothing to list. */
@@ -311,33 +326,6 @@ static int dump_routes(struct nl *nl, uint8_t table, uint8_t kind, uint8_t proto
 			return rc;
 	}
 	return 0;
-}
-
-int nl_dump_defaults(struct nl *nl, const struct nl_cbs *cbs)
-{
-	struct nl_cbs only = {.route_cb = pass_default, .arg = (void *)cbs};
-
-	return dump_routes(nl, RT_TABLE_MAIN, RTN_UNICAST, 0, &only);
-}
-
-static void pass_main(const struct nl_route *r, void *arg)
-{
-	const struct nl_cbs *cbs = arg;
-
-	if (r->table == RT_TABLE_MAIN)
-		cbs->route_cb(r, cbs->arg);
-}
-
-int nl_dump_unicast(struct nl *nl, const struct nl_cbs *cbs)
-{
-	struct nl_cbs only = {.route_cb = pass_main, .arg = (void *)cbs};
-
-	return dump_routes(nl, RT_TABLE_MAIN, RTN_UNICAST, 0, &only);
-}
-
-int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs)
-{
-	return dump_routes(nl, table, 0, protocol, cbs);
 }
 
 int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs)
@@ -403,8 +391,27 @@ static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl
 	return transact(nl, nlh, NULL);
 }
 
+int nl_route_match(struct nl *nl, int ifindex, const struct ip_addr *src,
+		   const struct ip_addr *addr, const struct nl_cbs *cbs)
+{
+	uint8_t bits = ip_is_v4(addr) ? 32 : 128;
+	/* FIB_MATCH: as it stands in the table, not as resolved for a packet. */
+	struct rtmsg rtm = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
+			    .rtm_dst_len = bits,
+			    .rtm_src_len = src ? bits : 0,
+			    .rtm_flags = RTM_F_FIB_MATCH};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
+
+	netlink_put_ip(nlh, RTA_DST, addr);
+	if (src)
+		netlink_put_ip(nlh, RTA_SRC, src);
+	mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)ifindex);
+	return transact(nl, nlh, cbs);
+}
+
 struct found_route {
 	struct nl_route route;
+	int ifindex; /* wanted, 0 = any */
 	bool is_found;
 };
 
@@ -412,24 +419,17 @@ static void found_route_cb(const struct nl_route *r, void *arg)
 {
 	struct found_route *f = arg;
 
+	if ((f->ifindex && r->oif != f->ifindex) || (f->is_found && !f->route.is_down))
+		return;
 	f->route = *r;
 	f->is_found = true;
 }
 
 int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct nl_route *ret_route)
 {
-	uint8_t family = ip_is_v4(addr) ? AF_INET : AF_INET6;
-	struct found_route found = {};
+	struct found_route found = {.ifindex = ifindex};
 	struct nl_cbs cbs = {.route_cb = found_route_cb, .arg = &found};
-	/* FIB_MATCH: as it stands in the table, not as resolved for a packet. */
-	struct rtmsg rtm = {.rtm_family = family,
-			    .rtm_dst_len = family == AF_INET ? 32 : 128,
-			    .rtm_flags = RTM_F_FIB_MATCH};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
-
-	netlink_put_ip(nlh, RTA_DST, addr);
-	mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)ifindex);
-	int rc = transact(nl, nlh, &cbs);
+	int rc = nl_route_match(nl, ifindex, NULL, addr, &cbs);
 
 	if (rc < 0)
 		return rc;

@@ -29,9 +29,10 @@ struct nl_link {
 	bool has_mac;  /* Ethernet: 6 bytes */
 	bool is_arp;   /* neighbours are resolved on it */
 	bool is_up;
-	bool is_gone;  /* RTM_DELLINK */
-	bool is_guest; /* veth or tap: the near end of a container's or VM's interface */
-	int master;    /* bridge or the like that it is a port of, 0 = none */
+	bool has_carrier; /* implies is_up */
+	bool is_gone;	  /* RTM_DELLINK */
+	bool is_guest;	  /* veth or tap: the near end of a container's or VM's interface */
+	int master;	  /* bridge or the like that it is a port of, 0 = none */
 	uint32_t mtu;
 };
 struct nl_addr {
@@ -39,6 +40,7 @@ struct nl_addr {
 	struct ip_addr addr;
 	bool is_global;
 };
+/* A route with several next hops is reported once for each. */
 struct nl_route {
 	uint8_t family; /* AF_INET, AF_INET6 */
 	uint8_t kind;	/* RTN_UNICAST, RTN_BLACKHOLE, ... */
@@ -46,8 +48,9 @@ struct nl_route {
 	uint8_t table;	  /* 0 = main, where a route is set or removed */
 	uint8_t dst_bits; /* of the family's 32 or 128 */
 	bool is_gone;	  /* RTM_DELROUTE */
+	bool is_down;	  /* the next hop is dead, or its interface has no carrier */
 	struct ip_addr dst;
-	struct ip_addr gateway; /* zero = none; the first hop of several */
+	struct ip_addr gateway; /* zero = none */
 	struct ip_addr src;	/* preferred source, zero = none */
 	uint32_t metric;
 	int oif;
@@ -58,6 +61,7 @@ struct nl_rule {
 	uint8_t table;
 	uint8_t dst_bits; /* of the family's 32 or 128 */
 	bool is_own;	  /* NL_PROTO_RULE */
+	bool is_gone;	  /* RTM_DELRULE */
 	uint32_t priority;
 	struct ip_addr dst;
 	char iif[IFNAMSIZ];
@@ -89,11 +93,8 @@ int nl_event_fd(const struct nl *nl);
 int nl_drain(struct nl *nl, const struct nl_cbs *cbs);
 
 int nl_dump_links(struct nl *nl, const struct nl_cbs *cbs);
+int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link);
 int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs); /* 0: of all */
-/* Default routes of the main table, unicast. Reads the whole table once: not for the steady state. */
-int nl_dump_defaults(struct nl *nl, const struct nl_cbs *cbs);
-/* All unicast routes of the main table. The same cost. */
-int nl_dump_unicast(struct nl *nl, const struct nl_cbs *cbs);
 /* All routes of one protocol in one table; the kernel filters. */
 int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs);
 /* Everybody's routing rules, both families. */
@@ -112,7 +113,11 @@ int nl_route_del(struct nl *nl, const struct nl_route *r);
 int nl_rule_add(struct nl *nl, const struct nl_rule *r);
 int nl_rule_del(struct nl *nl, const struct nl_rule *r);
 
-/* The route to `addr` out of that interface, of any table that rules lead to; a gateway of zero: on the link. */
+/* The route that this machine's packets to `addr` take, in any table that rules lead to. ifindex: only routes through that
+ * interface, 0 = any. src may be NULL. */
+int nl_route_match(struct nl *nl, int ifindex, const struct ip_addr *src,
+		   const struct ip_addr *addr, const struct nl_cbs *cbs);
+/* Its first working next hop on that interface; a gateway of zero: on the link. */
 int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr,
 		 struct nl_route *ret_route);
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/next_hops.c - the keeper's maps of ways: neighbours on an Ethernet mesh (dp_l2), uplinks by destination (dp_egress). */
+/* edge/forwarder/next_hops.c - the keeper's maps of ways: neighbours on an Ethernet mesh (dp_l2), working uplinks (dp_uplink). */
 #include "edge/forwarder/loader_internal.h"
 
 #include <bpf/bpf.h>
 #include <errno.h>
 #include <sys/mman.h>
+
+#define LOCALS_PER_READ 512
 
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count)
 {
@@ -39,18 +41,38 @@ int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2)
 	return bpf_map_lookup_elem(map_fd(d, "dp_l2"), &node_idx, ret_l2);
 }
 
-int dp_set_egress(struct dp_loader *d, const struct dp_egress_key *prefix, uint32_t ifindex)
+int dp_set_uplink(struct dp_loader *d, uint32_t ifindex, const struct dp_uplink *up)
 {
-	int rc = ifindex ? bpf_map_update_elem(map_fd(d, "dp_egress"), prefix, &ifindex, BPF_ANY)
-			 : bpf_map_delete_elem(map_fd(d, "dp_egress"), prefix);
+	int fd = map_fd(d, "dp_uplink");
 
-	return !ifindex && rc == -ENOENT ? 0 : rc;
+	return up ? bpf_map_update_elem(fd, &ifindex, up, BPF_ANY)
+		  : bpf_map_delete_elem(fd, &ifindex);
 }
 
-int dp_next_egress(struct dp_loader *d, const struct dp_egress_key *prev,
-		   struct dp_egress_key *ret_next)
+size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX])
 {
-	return bpf_map_get_next_key(map_fd(d, "dp_egress"), prev, ret_next);
+	int fd = map_fd(d, "dp_uplink");
+	size_t n = 0;
+
+	while (n < DP_UPLINKS_MAX &&
+	       bpf_map_get_next_key(fd, n ? &ret_ifindex[n - 1] : NULL, &ret_ifindex[n]) == 0)
+		n++;
+	return n;
+}
+
+void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg)
+{
+	struct dp_local local[LOCALS_PER_READ];
+	uint32_t slot[LOCALS_PER_READ], cursor;
+
+	for (int rc = 0, round = 0; rc == 0; round++) {
+		uint32_t count = LOCALS_PER_READ;
+
+		rc = bpf_map_lookup_batch(map_fd(d, "dp_local"), round ? &cursor : NULL, &cursor,
+					  slot, local, &count, NULL);
+		for (uint32_t i = 0; i < count && (rc == 0 || rc == -ENOENT); i++)
+			cb(&local[i], arg);
+	}
 }
 
 int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own)

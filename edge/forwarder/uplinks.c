@@ -1,200 +1,176 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/uplinks.c - several uplinks: which one leads where, from the routing table to dp_egress.
+/* edge/forwarder/uplinks.c - which uplinks work, and what the programs need to route replies.
  *
- * Programs can't ask the kernel on a machine that doesn't forward, so they get a table: the main table's unicast prefixes
- * that lead out of an uplink, each family's default among them. The kernel still finds the next hop on that interface. Of
- * several next hops the first counts. More than KEEPER_EGRESS_MAX prefixes: the rest go where the shorter ones lead.
+ * With several uplinks the programs ask the kernel for each reply's route (bpf/lib/dp_uplink.h).
+ * dp_uplink tells them which answers they may use.
  */
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
-/* Other routes than defaults change without an event here: looked at in turns, sooner while something is going on. */
-#define EVERY_MS 10000
-#define SOON_MS 500
-#define SOON_FOR_MS 10000
+#define ACCEPT_RA_AS_HOST 1
+#define ACCEPT_RA_ALWAYS 2
 
-struct way {
-	struct dp_egress_key prefix;
-	uint32_t ifindex;
+bool keeper_is_uplink(const struct keeper_if *i)
+{
+	return i && i->is_up && !i->is_extra && (i->roles & DP_ROLE_UPLINK);
+}
+
+static bool is_working(const struct keeper_if *i)
+{
+	return keeper_is_uplink(i) && i->has_carrier;
+}
+
+/* ---- the main uplink */
+
+/* Reasons to prefer an uplink, weakest first. */
+enum {
+	RANK_IS_CURRENT = 1,
+	RANK_HAS_DEFAULT = 2,
+	RANK_HAS_DEFAULT4 = 4,
+	RANK_GATEWAY_RESPONDS = 8,
+	RANK_HAS_CARRIER = 16,
+};
+
+struct candidate {
+	const struct keeper_if *uplink;
+	unsigned int rank;
 	uint32_t metric;
 };
 
-struct keeper_egress {
-	struct way *was, *now; /* KEEPER_EGRESS_MAX + some, sorted */
-	size_t was_count, now_count, room;
-	size_t over;	  /* prefixes that had no place */
-	size_t over_told; /* logged */
-	uint64_t after_ms, soon_until_ms;
-	uint32_t uplinks; /* up */
-	bool is_several;
-};
-
-int keeper_egress_open(struct keeper *k)
+static void consider(const struct keeper *k, struct candidate *best, struct candidate c)
 {
-	struct keeper_egress *g = calloc(1, sizeof(*g));
-	struct dp_egress_key key;
-
-	k->egress = g;
-	if (!g)
-		return -ENOMEM;
-	/* A table may have one prefix several times, with metrics of their own. */
-	g->room = KEEPER_EGRESS_MAX * 2;
-	g->was = calloc(g->room, sizeof(*g->was));
-	g->now = calloc(g->room, sizeof(*g->now));
-	if (!g->was || !g->now)
-		return -ENOMEM;
-	/* An earlier run's: unknown where to, so that each is written again. */
-	for (int rc = dp_next_egress(k->dp, NULL, &key); rc == 0 && g->was_count < g->room;
-	     rc = dp_next_egress(k->dp, &key, &key))
-		g->was[g->was_count++] = (struct way){.prefix = key};
-	return 0;
-}
-
-void keeper_egress_close(struct keeper *k)
-{
-	if (!k->egress)
+	if (!keeper_is_uplink(c.uplink))
 		return;
-	free(k->egress->was);
-	free(k->egress->now);
-	free(k->egress);
-	k->egress = NULL;
+	if (c.uplink->has_carrier)
+		c.rank |= RANK_HAS_CARRIER;
+	if (!(c.rank & RANK_HAS_DEFAULT) && c.uplink->ifindex == (int)k->host.uplink_ifindex)
+		c.rank |= RANK_IS_CURRENT;
+	if (!best->uplink || c.rank > best->rank ||
+	    (c.rank == best->rank && c.metric < best->metric))
+		*best = c;
 }
 
-static void route_cb(const struct nl_route *r, void *arg)
+const struct keeper_if *keeper_uplink_main(struct keeper *k)
 {
-	struct keeper *k = arg;
-	struct keeper_egress *g = k->egress;
-	const struct keeper_if *out = keeper_if_find(k, r->oif);
-	struct way w = {.ifindex = (uint32_t)r->oif, .metric = r->metric};
+	struct candidate best = {};
 
-	if (!out || !out->is_up || !(out->roles & DP_ROLE_UPLINK))
-		return;
-	if (g->now_count == g->room) {
-		g->over++;
-		return;
+	for (size_t i = 0; i < k->default_count; i++) {
+		const struct nl_route *d = &k->defaults[i];
+		struct candidate c = {keeper_if_find(k, d->oif), RANK_HAS_DEFAULT, d->metric};
+
+		if (d->family == AF_INET)
+			c.rank |= RANK_HAS_DEFAULT4;
+		if (!keeper_gw_is_silent(k, d))
+			c.rank |= RANK_GATEWAY_RESPONDS;
+		if (!nl_route_is_own(d))
+			consider(k, &best, c);
 	}
-	/* A default has no destination in the message, of neither family. */
-	w.prefix.prefix_bits = r->dst_bits + (r->family == AF_INET ? 96u : 0u);
-	if (r->dst_bits) {
-		memcpy(w.prefix.addr, r->dst.b, sizeof(w.prefix.addr));
-	} else if (r->family == AF_INET) {
-		memset(w.prefix.addr + 10, 0xff, 2);
-	}
-	g->now[g->now_count++] = w;
+	for (size_t i = 0; i < k->if_count; i++)
+		consider(k, &best, (struct candidate){&k->ifs[i], 0, (uint32_t)k->ifs[i].ifindex});
+	return best.uplink;
 }
 
-static int by_prefix(const void *a, const void *b)
+/* ---- lookups by the programs */
+
+/* When IPv6 forwarding is enabled on any interface, the kernel deletes the routes that it has
+ * learned from router advertisements. It spares those of interfaces with accept_ra = 2. */
+static int enable_lookups6(void)
 {
-	return memcmp(a, b, sizeof(struct dp_egress_key));
-}
-
-static int by_prefix_and_metric(const void *a, const void *b)
-{
-	const struct way *x = a, *y = b;
-	int rc = by_prefix(a, b);
-
-	return rc ? rc : (x->metric > y->metric) - (x->metric < y->metric);
-}
-
-/* One way a prefix: the best metric's. Short prefixes sort first, and stay when there are too many. */
-static void thin_out(struct keeper_egress *g)
-{
-	size_t kept = 0;
-
-	qsort(g->now, g->now_count, sizeof(*g->now), by_prefix_and_metric);
-	for (size_t i = 0; i < g->now_count; i++) {
-		if (kept && by_prefix(&g->now[kept - 1], &g->now[i]) == 0)
-			continue;
-		g->now[kept++] = g->now[i];
-	}
-	g->over += kept > KEEPER_EGRESS_MAX ? kept - KEEPER_EGRESS_MAX : 0;
-	g->now_count = kept > KEEPER_EGRESS_MAX ? KEEPER_EGRESS_MAX : kept;
-}
-
-static int write_all(struct keeper *k)
-{
-	struct keeper_egress *g = k->egress;
+	struct if_nameindex *ifs = if_nameindex();
 	int rc = 0;
 
-	/* What goes, goes first: the map has room for what is wanted and no more. */
-	for (size_t i = 0; rc == 0 && i < g->was_count; i++)
-		if (!bsearch(&g->was[i], g->now, g->now_count, sizeof(*g->now), by_prefix))
-			rc = dp_set_egress(k->dp, &g->was[i].prefix, 0);
-	for (size_t i = 0; rc == 0 && i < g->now_count; i++) {
-		const struct way *old = g->was_count ? bsearch(&g->now[i], g->was, g->was_count,
-							       sizeof(*g->was), by_prefix)
-						     : NULL;
+	if (!ifs)
+		return -errno;
+	for (struct if_nameindex *i = ifs; i->if_name; i++) {
+		int set_rc = -ENOENT;
 
-		if (!old || old->ifindex != g->now[i].ifindex)
-			rc = dp_set_egress(k->dp, &g->now[i].prefix, g->now[i].ifindex);
+		if (keeper_sysctl_get("ipv6/conf", i->if_name, "accept_ra") == ACCEPT_RA_AS_HOST)
+			set_rc = keeper_sysctl_set("ipv6/conf", i->if_name, "accept_ra",
+						   ACCEPT_RA_ALWAYS);
+		if (set_rc < 0)
+			i->if_index = 0; /* it needs no restoring */
+		if (set_rc < 0 && set_rc != -ENOENT)
+			rc = set_rc;
 	}
+	if (rc == 0)
+		rc = keeper_sysctl_set("ipv6/conf", "lo", "forwarding", 1);
+	for (const struct if_nameindex *i = ifs; i->if_name; i++)
+		if (i->if_index) /* fails only if the interface has gone */
+			(void)keeper_sysctl_set("ipv6/conf", i->if_name, "accept_ra",
+						ACCEPT_RA_AS_HOST);
+	if_freenameindex(ifs);
 	return rc;
 }
 
-static uint32_t uplinks_up(const struct keeper *k)
+/* Forwarding on lo forwards nothing, because every packet there already has its route. Setting
+ * ip_forward resets it, so it is looked at again on every tick. */
+static int enable_lookups(void)
 {
-	uint32_t n = 0;
+	int rc4 = 0, rc6 = 0;
 
-	for (size_t i = 0; i < k->if_count; i++)
-		n += k->ifs[i].is_up && (k->ifs[i].roles & DP_ROLE_UPLINK);
-	return n;
+	if (keeper_sysctl_get("ipv4/conf", "lo", "forwarding") == 0)
+		rc4 = keeper_sysctl_set("ipv4/conf", "lo", "forwarding", 1);
+	if (keeper_sysctl_get("ipv6/conf", "lo", "forwarding") == 0)
+		rc6 = enable_lookups6();
+	return rc4 < 0 ? rc4 : rc6;
 }
 
-static bool leads_to_several(const struct keeper_egress *g)
+static int put_uplink(struct keeper *k, const struct keeper_if *i)
 {
-	for (size_t i = 1; i < g->now_count; i++)
-		if (g->now[i].ifindex != g->now[0].ifindex)
-			return true;
-	return false;
+	struct dp_uplink up = {};
+	size_t silent = 0;
+
+	for (size_t n = 0; n < k->gw_count && silent < sizeof(up.silent) / sizeof(up.silent[0]);
+	     n++)
+		if (k->gw[n].ifindex == i->ifindex && k->gw[n].is_silent)
+			memcpy(up.silent[silent++], k->gw[n].addr.b, sizeof(up.silent[0]));
+	return dp_set_uplink(k->dp, (uint32_t)i->ifindex, &up);
 }
 
-bool keeper_egress_update(struct keeper *k, bool is_due)
+static int write_map(struct keeper *k, bool is_several)
 {
-	struct nl_cbs cbs = {.route_cb = route_cb, .arg = k};
-	struct keeper_egress *g = k->egress;
-	uint32_t uplinks = uplinks_up(k);
-	uint64_t now_ms = uv_now(k->uv);
+	uint32_t ifindex[DP_UPLINKS_MAX];
+	size_t count = dp_list_uplinks(k->dp, ifindex);
+	int rc = 0;
 
-	if (!is_due && uplinks == g->uplinks && (uplinks < 2 || now_ms < g->after_ms))
-		return g->is_several;
-	if (is_due || uplinks != g->uplinks)
-		g->soon_until_ms = now_ms + SOON_FOR_MS;
-	g->uplinks = uplinks;
-	g->now_count = g->over = 0;
-	uint64_t begin_ns = uv_hrtime();
-	int rc = uplinks > 1 ? nl_dump_unicast(k->nl, &cbs) : 0;
-	uint64_t took_ms = (uv_hrtime() - begin_ns) / 1000000;
-	uint64_t pause_ms = now_ms < g->soon_until_ms ? SOON_MS : EVERY_MS;
+	for (size_t n = 0; n < count && rc == 0; n++)
+		if (!is_several || !is_working(keeper_if_find(k, (int)ifindex[n])))
+			rc = dp_set_uplink(k->dp, ifindex[n], NULL);
+	for (size_t n = 0; is_several && n < k->if_count && rc == 0; n++)
+		if (is_working(&k->ifs[n]))
+			rc = put_uplink(k, &k->ifs[n]);
+	return rc;
+}
 
-	/* A table of a million routes takes a second to read: not more than a tenth of our time. */
-	g->after_ms = now_ms + (took_ms * 10 > pause_ms ? took_ms * 10 : pause_ms);
-	if (rc == 0) {
-		thin_out(g);
-		if (uplinks < 2 || !leads_to_several(g))
-			g->now_count = 0;
-		rc = write_all(k);
+void keeper_uplinks_update(struct keeper *k, struct dp_host *h)
+{
+	size_t uplinks = 0, working = 0;
+
+	for (size_t n = 0; n < k->if_count; n++) {
+		const struct keeper_if *i = &k->ifs[n];
+
+		uplinks += keeper_is_uplink(i);
+		working += is_working(i);
+		if (i->is_extra)
+			h->flags |= DP_HOST_EXTRA_IFS;
+		if (is_working(i) && i->mtu < h->uplink_mtu)
+			h->uplink_mtu = i->mtu;
 	}
-	if (rc < 0) {
-		keeper_log("error", "egress_failed", "text=\"%s\"", strerror(-rc));
-		return g->is_several;
-	}
-	if (g->over != g->over_told && g->over)
-		keeper_log("warn", "egress_full",
-			   "prefixes=%zu over=%zu text=\"too many routes; replies to the extra "
-			   "prefixes follow less specific routes\"",
-			   g->now_count, g->over);
-	if ((g->now_count > 0) != g->is_several || g->now_count != g->was_count)
-		keeper_log("info", "egress", "uplinks=%u prefixes=%zu", uplinks, g->now_count);
-	g->over_told = g->over;
-	g->is_several = g->now_count > 0;
-	struct way *spare = g->was;
+	if (uplinks > 1 && working != k->working_uplinks)
+		keeper_log("info", "egress", "uplinks=%zu", working);
+	k->working_uplinks = working;
+	if (uplinks > 1)
+		h->flags |= DP_HOST_UPLINKS;
+	int map_rc = write_map(k, uplinks > 1), rc = uplinks > 1 ? enable_lookups() : 0;
 
-	g->was = g->now;
-	g->was_count = g->now_count;
-	g->now = spare;
-	return g->is_several;
+	if (rc == 0)
+		rc = map_rc;
+	if (rc < 0 && rc != k->uplinks_err)
+		keeper_log("error", rc == -E2BIG ? "egress_full" : "egress_failed",
+			   "text=\"replies cannot be routed over several uplinks: %s\"",
+			   strerror(-rc));
+	k->uplinks_err = rc;
 }

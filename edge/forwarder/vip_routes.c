@@ -125,7 +125,7 @@ static const char *why_not(struct keeper *k)
 	for (size_t n = 0; n < k->if_count; n++) {
 		const struct keeper_if *i = &k->ifs[n];
 
-		has_public |= i->is_up && (i->roles & i->attached & DP_ROLE_PUBLIC);
+		has_public |= i->has_carrier && (i->roles & i->attached & DP_ROLE_PUBLIC);
 		/* One of several is enough: the network sends clients by each. */
 		if (i->is_up && i->is_blocked && (i->roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH)))
 			blocked = i->trouble;
@@ -138,7 +138,7 @@ static const char *why_not(struct keeper *k)
 		return "the mesh device has no BPF programs attached";
 	if (blocked)
 		return blocked;
-	return has_public ? NULL : "no public interface is up with BPF programs attached";
+	return has_public ? NULL : "no public interface is up with a carrier and BPF programs";
 }
 
 static bool is_edged_silent(const struct keeper *k)

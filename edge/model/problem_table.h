@@ -156,6 +156,19 @@
 	X(TC_BLOCKED, "tc_blocked", WARNING, "past to edgefwd's", \
 	  "[Another TC program](../how-to/other-bpf-programs.md) takes the packets before edgefwd sees them.", \
 	  "Make the other program pass packets on, or attach it after edgefwd's.") \
+	X(NO_PUBLIC_INTERFACE, "no_public_interface", CRITICAL, "no public interface is up", \
+	  "Every public interface is missing, down or without a carrier. The edge announces no VIP.", \
+	  "Check the cables and switches, and `ip link`.") \
+	X(UPLINK_DOWN, "uplink_down", WARNING, "has no carrier", \
+	  "An uplink has lost its link. Replies take the other uplinks.", \
+	  "Check the cable and the switch. If the interface is unused, run `ip link set NAME down`.") \
+	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, "all replies take one uplink", \
+	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
+	  "Let edgefwd write to /proc/sys/net, and configure at most 256 uplinks.") \
+	X(REPLIES_BYPASS, "replies_bypass", WARNING, "bypass the load balancer", \
+	  "A backend's replies leave with its own address, through an interface that is not Ethernet " \
+	  "or that refuses edgefwd's programs.", \
+	  "Route the backend's address through an Ethernet interface.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, "the forwarder's maps are not written", \
 	  "The kernel's forwarding tables are outdated or full.", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \

@@ -280,6 +280,13 @@ static bool is_elsewhere(const struct model_step *s)
 	       DP_BE_NODE(s->w->backend[c.backend_idx]) != s->w->self.node_idx;
 }
 
+static bool is_too_big(const struct model_step *s)
+{
+	const uint8_t *icmp = s->a->frame + s->p.l4;
+
+	return s->p.family == 4 ? icmp[0] == 3 && icmp[1] == 4 : icmp[0] == 2;
+}
+
 /* An error about a reply of ours, to the backend that sent it. */
 static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 {
@@ -301,7 +308,7 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 	/* It follows a note, or starts a search. */
 	s->a->is_unknown =
 		f ? f->away_idx != 0
-		  : vip && q.l4_proto == IPPROTO_TCP &&
+		  : vip && (q.l4_proto == IPPROTO_TCP || is_too_big(s)) &&
 				s->w->workers[model_svc_on(s->w, vip, q.l4_proto, q.dport)]
 					.node_end;
 	if (!f || !slot_serves(s->w, f)) {

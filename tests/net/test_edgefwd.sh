@@ -189,9 +189,9 @@ if [ $failed -gt 0 ]; then
 	echo "1..$tests"
 	exit 1
 fi
-# For the mesh, for clients and for bridges two each, and XDP: none for an uplink alone, a fabric, or a trace.
+# For the mesh, for clients and for bridges two each, XDP, and one for extra interfaces: none for a fabric or a trace.
 programs() { find "/proc/$pid/fd" -lname '*bpf-prog' | wc -l; }
-check "only programs are loaded that an interface here can have" contains '^7$' programs
+check "only programs are loaded that an interface here can have" contains '^8$' programs
 vip_room() { bpftool -j map show pinned "$pin/v$abi/maps/dp_vip" | jq .max_entries; }
 check "room for a VIP for each of the default of 4096 services" contains '^4096$' vip_room
 check "public: XDP" has_xdp pub0
