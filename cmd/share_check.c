@@ -3,51 +3,9 @@
 
 #include <errno.h>
 #include <fnmatch.h>
-#include <ifaddrs.h>
-#include <netinet/in.h>
-#include <stdio.h>
 #include <string.h>
 
-/* Zero for other families. */
-static struct ip_addr ip_of(const struct sockaddr *sa)
-{
-	struct ip_addr a = {0};
-
-	if (sa && sa->sa_family == AF_INET6) {
-		memcpy(a.b, &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr, 16);
-	} else if (sa && sa->sa_family == AF_INET) {
-		a.b[10] = a.b[11] = 0xff;
-		memcpy(a.b + 12, &((const struct sockaddr_in *)(const void *)sa)->sin_addr, 4);
-	}
-	return a;
-}
-
-int share_find_interface(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
-			 struct err *e)
-{
-	char text[IP_TEXT_MAX];
-	struct ifaddrs *all;
-	bool is_found = false;
-
-	if (getifaddrs(&all))
-		return err_set(e, -errno, "cannot read this machine's addresses: %s",
-			       strerror(errno));
-	for (const struct ifaddrs *i = all; i && !is_found; i = i->ifa_next) {
-		struct ip_addr own = ip_of(i->ifa_addr);
-
-		is_found = ip_equal(&own, addr);
-		if (is_found) /* the name may be a label, such as eth0:1 */
-			snprintf(ret_name, IFNAMSIZ, "%.*s", (int)strcspn(i->ifa_name, ":"),
-				 i->ifa_name);
-	}
-	freeifaddrs(all);
-	if (is_found)
-		return 0;
-	return err_set(e, -EADDRNOTAVAIL,
-		       "%s: this machine does not have the address %s; behind a provider's NAT, "
-		       "share the private address that 'ip address' shows",
-		       setting, ip_text(addr, text));
-}
+#include "edge/os/interface_of.h"
 
 static bool is_public(const struct conf *c, const char *name)
 {
@@ -62,7 +20,7 @@ int share_check(const struct conf *c, struct err *e)
 	char name[IFNAMSIZ], text[IP_TEXT_MAX];
 
 	for (size_t i = 0; i < c->share_count; i++) {
-		int rc = share_find_interface("[edge] share", &c->share[i], name, e);
+		int rc = interface_of_address("[edge] share", &c->share[i], name, e);
 
 		if (rc)
 			return rc;

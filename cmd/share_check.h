@@ -7,13 +7,8 @@
 #ifndef CMD_SHARE_CHECK_H
 #define CMD_SHARE_CHECK_H
 
-#include <net/if.h>
-
 #include "cmd/conf.h"
 
-/* The interface that has the address. `setting` begins the error's sentence. */
-int share_find_interface(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
-			 struct err *e);
 /* For --check. */
 int share_check(const struct conf *c, struct err *e);
 

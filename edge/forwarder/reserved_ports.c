@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
-#include "edge/model/share.h"
+#include "edge/base/ephemeral_ports.h"
 #include "gossip/os/file.h"
 
 #define RESERVED "/proc/sys/net/ipv4/ip_local_reserved_ports"
@@ -178,7 +178,7 @@ static int apply(struct update *u, const char *path)
 	}
 	if (!has_changed)
 		return 0;
-	if (gained && left < MODEL_EPHEMERAL_KEPT)
+	if (gained && left < EPHEMERAL_KEPT)
 		return -EADDRNOTAVAIL;
 	rc = write_added(path, &u->added);
 	if (!rc)
@@ -211,7 +211,7 @@ int reserved_ports_update(const char *socket_path, const struct dp_fds *fds,
 		return err_set(e, rc,
 			       "the services' ports are not reserved, because fewer than %d "
 			       "ephemeral ports would be left: widen net.ipv4.ip_local_port_range",
-			       MODEL_EPHEMERAL_KEPT);
+			       EPHEMERAL_KEPT);
 	return rc ? err_set(e, rc, "cannot update net.ipv4.ip_local_reserved_ports: %s",
 			    strerror(-rc))
 		  : 0;

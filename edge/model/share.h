@@ -13,11 +13,6 @@
 /* A node that shares an address has at most so many lines of vip_prefix. More might not fit its record. */
 #define MODEL_SHARE_PREFIXES_MAX 4
 
-/* Linux's default range of ports for outgoing connections, and how many of them services must leave to a sharing host. */
-#define MODEL_EPHEMERAL_LO 32768
-#define MODEL_EPHEMERAL_HI 60999
-#define MODEL_EPHEMERAL_KEPT 1024
-
 /* Inline, because edgefwd needs them and must link no decoder of records. */
 static const struct ip_addr model_placeholder[2] = {
 	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8}}, {.b = {0x01, [7] = 1, [15] = 1}}};
