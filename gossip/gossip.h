@@ -94,7 +94,6 @@ struct gossip_tap {
 	void *arg;
 	void (*input)(void *arg, const struct gossip_core *c, const struct gossip_input *in);
 };
-struct arena;
 
 struct version_range { /* of the protocol, both ends included; lo 0: not known */
 	uint8_t lo, hi;
@@ -121,14 +120,13 @@ struct gossip_config {
 	bool has_regions; /* summaries between regions: "regions" below; the same on all nodes */
 	struct version_range
 		version; /* that it speaks; lo 0: what this build speaks (core/protocol_version.h) */
-	struct arena *arena; /* where its memory comes from; NULL = the heap */
 };
 
 int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gossip_core **ret_core,
 		    struct err *e);
 void gossip_core_free(struct gossip_core *c);
 
-/* ---- in. Each of these calls core_told() first (gossip/core/core.h), and blackbox/replay.c knows it. */
+/* ---- in. Each of these calls core_told() first (gossip/core/core.h), and tests/sim/blackbox_play.c replays it. */
 
 enum gossip_via { GOSSIP_DGRAM, GOSSIP_STREAM, GOSSIP_PING };
 

@@ -26,6 +26,7 @@ TOOLS    += $(OUT)/lab/speaks-1-2/edged $(OUT)/lab/speaks-2-3/edged
 TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/lib/*.c)))
 MODEL    := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/model/*.c)))
 SIM_LIB  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/sim/sim_*.c)))
+GOSSIP_LIB := $(OUT)/tests/sim/libgossip.a
 UNIT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/unit/*/test_*.c)))
 SIM      := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/sim/test_*.c)))
 BPFT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/bpf/test_*.c)))
@@ -212,7 +213,11 @@ $(OUT)/lab/fast/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/fast_clock.o
 POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_diff plan_replay mapw_apply
 $(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))
-$(OUT)/lab/replay: $(OUT)/tests/sim/replay.o $(OUT)/libedge.a
+# An archive, so that a test that fakes the gossip core does not get the real one with these.
+$(GOSSIP_LIB): $(OUT)/tests/sim/blackbox_play.o
+	@rm -f $@
+	$(Q)ar rcs $@ $^
+$(OUT)/lab/replay: $(OUT)/tests/sim/replay.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)
 $(OUT)/lab/sealflood: $(OUT)/tests/lab/sealflood.o $(OUT)/libedge.a
 	$(LINK)
@@ -229,19 +234,19 @@ $(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(if $(SAN),,-O0 -U_FO
 # They are many: the faster linker, if it is there.
 TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
-$(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(OUT)/libedge.a
+$(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) -lcmocka $(TEST_LIBS)
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
 $(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
-$(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(OUT)/libedge.a
+$(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) -lcmocka
 $(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
 	$(LINK) -lcmocka
 $(OUT)/tests/bpf/test_model: $(MODEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
-$(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(OUT)/libedge.a
+$(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)
-$(OUT)/fuzz/%: $(OUT)/tests/fuzz/fuzz_%.o $(OUT)/libedge.a
+$(OUT)/fuzz/%: $(OUT)/tests/fuzz/fuzz_%.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(call say,LD,$@)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) -fsanitize=fuzzer,address,undefined -o $@ $^ $(PKG_LIBS)

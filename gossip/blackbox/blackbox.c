@@ -10,21 +10,29 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "gossip/core/arena.h"
 #include "gossip/blackbox/format.h"
 
 struct blackbox {
 	struct box_head *head;
 	size_t bytes;
-	struct arena *arena;
 	struct gossip_signer inner;
 	unsigned int at; /* the half that is written */
 	unsigned int since_digest;
-	uint64_t written, number;
+	uint64_t number;
 	size_t kept; /* in the half at `at`, what was written before this is not kept mapped */
 };
 
 #define KEEP_BYTES (128u << 10) /* more of what was written than this is given back at once */
+
+uint64_t box_layout(void)
+{
+	const size_t sizes[] = {sizeof(struct gossip_config), sizeof(struct gossip_sender),
+				sizeof(struct record),	      sizeof(struct gossip_member),
+				sizeof(struct gossip_origin), sizeof(struct gossip_summary)};
+
+	return hash_add(hash_add(HASH_INIT, sizes, sizeof(sizes)), EDGE_VERSION,
+			sizeof(EDGE_VERSION));
+}
 
 uint64_t box_packet_hash(const struct gossip_packet *p)
 {
@@ -58,26 +66,17 @@ static void give_back(struct blackbox *b)
 	b->kept = used;
 }
 
-static void begin_half(struct blackbox *b, const struct gossip_core *core)
+static void begin_half(struct blackbox *b, enum box_start start)
 {
 	struct box_half *h;
-	size_t len = b->arena ? arena_used(b->arena) : 0;
 
 	give_back(b);
 	b->at = b->number ? 1 - b->at : 0;
 	b->kept = 0;
 	h = &b->head->half[b->at];
 	__atomic_store_n(&h->number, 0, __ATOMIC_SEQ_CST);
-	h->used = h->copy_len = h->is_cut = 0;
-	h->core = (uintptr_t)core;
-	h->start = !core					? BOX_BIRTH
-		   : b->arena && len <= b->head->half_bytes / 2 ? BOX_COPY
-								: BOX_NOTHING;
-	if (h->start == BOX_COPY) {
-		memcpy(base(b), b->arena, len);
-		h->copy_len = h->used = len;
-		b->written += len;
-	}
+	h->used = h->is_cut = 0;
+	h->start = start;
 	b->since_digest = 0;
 	__atomic_store_n(&h->number, ++b->number, __ATOMIC_SEQ_CST);
 }
@@ -127,7 +126,6 @@ static void put(struct blackbox *b, const struct box_entry *e, const void *what,
 	p = put_bytes(p, addr, addr ? sizeof(*addr) : 0);
 	p = put_bytes(p, key, e->key_len);
 	p = put_bytes(p, buf, e->buf_len);
-	b->written += (uint64_t)(p - start);
 	__atomic_store_n(&h->used, h->used + (uint64_t)(p - start), __ATOMIC_RELEASE);
 	if (h->used - b->kept >= KEEP_BYTES)
 		give_back(b);
@@ -159,7 +157,6 @@ static void put_input(struct blackbox *b, const struct gossip_input *in)
 		cfg = *(const struct gossip_config *)in->what;
 		memset(&cfg.signer, 0, sizeof(cfg.signer)); /* no pointer to a key */
 		memset(&cfg.tap, 0, sizeof(cfg.tap));
-		cfg.arena = NULL;
 		what = &cfg;
 		e.what_len = sizeof(cfg);
 		break;
@@ -221,10 +218,10 @@ static void on_input(void *arg, const struct gossip_core *c, const struct gossip
 	struct blackbox *b = arg;
 	const struct box_half *h = &b->head->half[b->at];
 
-	/* These tell of something that is being done: no place for a copy. */
+	/* These are reported after the core has acted, so they stay in the half of that input. */
 	if (in->kind != GOSSIP_IN_PACKET && in->kind != GOSSIP_IN_EVENT) {
 		if (!c || h->is_cut || h->used + BOX_RESERVE + in->len > b->head->half_bytes)
-			begin_half(b, c);
+			begin_half(b, c ? BOX_NOTHING : BOX_BIRTH);
 		if (c && ++b->since_digest >= BOX_CHECK_EVERY) {
 			b->since_digest = 0;
 			put_digest(b, c);
@@ -282,7 +279,6 @@ void blackbox_attach(struct blackbox *b, struct gossip_config *cfg)
 					     .id_of = box_id_of,
 					     .hash = box_hash16};
 	cfg->tap = (struct gossip_tap){.arg = b, .input = on_input};
-	cfg->arena = b->arena;
 }
 
 /* ---- the file */
@@ -329,9 +325,6 @@ int blackbox_open(const char *path, size_t bytes, struct blackbox **ret_box, str
 	b->head->half_bytes = (uint32_t)((b->bytes - BOX_HEAD_BYTES) / 2 & ~15ul);
 	b->head->layout = box_layout();
 	b->head->magic = BOX_MAGIC;
-	/* Without it there are no copies: only what happened since the birth can be played. */
-	if (arena_open(&b->arena))
-		b->arena = NULL;
 	*ret_box = b;
 	return 0;
 }
@@ -340,12 +333,6 @@ void blackbox_close(struct blackbox *b)
 {
 	if (!b)
 		return;
-	arena_close(b->arena);
 	munmap(b->head, b->bytes);
 	free(b);
-}
-
-uint64_t blackbox_bytes(const struct blackbox *b)
-{
-	return b->written;
 }

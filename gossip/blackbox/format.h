@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* gossip/blackbox/format.h - how a box lies in its file; for this folder alone. Numbers as the machine has them. */
+/* gossip/blackbox/format.h - how a box lies in its file; for the writer and the replay tool. Numbers as the machine has them. */
 #ifndef GOSSIP_BLACKBOX_FORMAT_H
 #define GOSSIP_BLACKBOX_FORMAT_H
 
@@ -11,15 +11,16 @@
 #define BOX_RESERVE                                                                                \
 	(192u << 10) /* in a half, for what the largest input brings: itself, and its signatures */
 
+/* BOX_COPY is not written: in files of older builds it marks a half that begins with a copy of memory, which readers skip. */
 enum box_start { BOX_EMPTY, BOX_BIRTH, BOX_COPY, BOX_NOTHING };
 
 struct box_half {
 	uint64_t number; /* higher is later, 0 = never used */
 	uint64_t used;	 /* bytes, written last */
 	uint64_t start;	 /* enum box_start */
-	uint64_t core;	 /* its address, for BOX_COPY */
-	uint64_t copy_len;
-	uint64_t is_cut; /* something did not fit: ends there */
+	uint64_t unused;
+	uint64_t copy_len; /* bytes before the first entry */
+	uint64_t is_cut;   /* something did not fit: ends there */
 };
 struct box_head {
 	uint32_t magic, half_bytes;

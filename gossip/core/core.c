@@ -100,12 +100,11 @@ int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gos
 
 	if (err)
 		return err;
-	arena_enter(cfg->arena);
 	if (cfg->tap.input)
 		cfg->tap.input(cfg->tap.arg, NULL,
 			       &(struct gossip_input){
 				       .kind = GOSSIP_IN_NEW, .now_ms = now_ms, .what = cfg});
-	c = arena_calloc(1, sizeof(*c));
+	c = calloc(1, sizeof(*c));
 	if (!c)
 		return err_set(e, -ENOMEM, "no memory for the gossip core");
 	c->cfg = *cfg;
@@ -150,13 +149,12 @@ void gossip_core_free(struct gossip_core *c)
 {
 	if (!c)
 		return;
-	arena_enter(c->cfg.arena);
 	queue_free_all(c);
 	table_free_all(c);
 	member_free_all(c);
 	region_free_all(c);
-	arena_free(c->stream);
-	arena_free(c);
+	free(c->stream);
+	free(c);
 }
 
 int gossip_core_join(struct gossip_core *c, uint64_t now_ms, const struct gossip_addr *seeds,

@@ -16,19 +16,15 @@
 #ifndef GOSSIP_CORE_CORE_H
 #define GOSSIP_CORE_CORE_H
 
+#include <stdlib.h>
 #include <sys/queue.h>
-
-#include "gossip/core/arena.h"
-/* What a core is made of comes from its arena, tables too; check_layers looks that nothing comes from elsewhere. */
-#define uthash_malloc(bytes) arena_malloc(bytes)
-#define uthash_free(p, bytes) arena_free(p)
 #include <uthash.h>
 
 #include "gossip/gossip.h"
 #include "gossip/core/reach.h"
 #include "gossip/core/wire.h"
 
-/* Two for each backend that the maps can hold, and room for shared ones and tombstones. At 1 kB each they fit the arena. */
+/* Two for each backend that the maps can hold, and room for shared ones and tombstones. Each takes about 1 kB. */
 #define CORE_RECORDS_DEFAULT (1u << 20)
 #define CORE_OUT_MAX 8192	       /* packets that wait to be sent */
 #define CORE_OUT_BYTES_MAX (32u << 20) /* and their bytes */
@@ -378,10 +374,9 @@ void queue_drop_all(struct gossip_core *c); /* packets */
 void queue_free_all(struct gossip_core *c);
 void rblob_unref(struct rblob *b);
 
-/* At the start of whatever the caller may call: its memory, and the tap. */
+/* At the start of whatever the caller may call. */
 static inline void core_told(const struct gossip_core *c, const struct gossip_input *in)
 {
-	arena_enter(c->cfg.arena);
 	if (c->cfg.tap.input)
 		c->cfg.tap.input(c->cfg.tap.arg, c, in);
 }

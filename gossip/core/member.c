@@ -138,7 +138,7 @@ static void drop(struct gossip_core *c, struct member *m)
 	c->ring_count--;
 	memmove(c->ring + at, c->ring + at + 1, (c->ring_count - at) * sizeof(struct member *));
 	HASH_DEL(c->members, m);
-	arena_free(m);
+	free(m);
 	if (o)
 		origin_standing(c, o);
 }
@@ -173,14 +173,14 @@ static struct member *add(struct gossip_core *c, const struct node_id *id, bool 
 	at = ring_place(c, id);
 	if (c->ring_count >= c->ring_cap) {
 		size_t cap = c->ring_cap ? c->ring_cap * 2 : 16;
-		struct member **ring = arena_realloc(c->ring, cap * sizeof(struct member *));
+		struct member **ring = realloc(c->ring, cap * sizeof(struct member *));
 
 		if (!ring)
 			return NULL;
 		c->ring = ring;
 		c->ring_cap = cap;
 	}
-	m = arena_calloc(1, sizeof(*m));
+	m = calloc(1, sizeof(*m));
 	if (!m)
 		return NULL;
 	m->id = *id;
@@ -569,6 +569,6 @@ void member_free_all(struct gossip_core *c)
 {
 	HASH_CLEAR(hh, c->members);
 	for (size_t i = 0; i < c->ring_count; i++)
-		arena_free(c->ring[i]);
-	arena_free(c->ring);
+		free(c->ring[i]);
+	free(c->ring);
 }

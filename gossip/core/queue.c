@@ -12,7 +12,7 @@
 void rblob_unref(struct rblob *b)
 {
 	if (b && --b->refs == 0)
-		arena_free(b);
+		free(b);
 }
 
 void queue_packet(struct gossip_core *c, enum gossip_via via, const struct gossip_addr *to,
@@ -26,7 +26,7 @@ void queue_packet(struct gossip_core *c, enum gossip_via via, const struct gossi
 		c->n.queue_drops++;
 		return;
 	}
-	o = arena_malloc(sizeof(*o) + to_count * sizeof(*to) + len);
+	o = malloc(sizeof(*o) + to_count * sizeof(*to) + len);
 	if (!o) {
 		c->n.queue_drops++;
 		return;
@@ -47,8 +47,7 @@ bool gossip_core_next_packet(struct gossip_core *c, struct gossip_packet *ret_pa
 {
 	struct out *o;
 
-	arena_enter(c->cfg.arena);
-	arena_free(c->out_current);
+	free(c->out_current);
 	c->out_current = NULL;
 	if (TAILQ_EMPTY(&c->out))
 		dissem_flush(c);
@@ -84,7 +83,7 @@ bool gossip_core_next_packet(struct gossip_core *c, struct gossip_packet *ret_pa
 
 static struct queued_event *queue_event(struct gossip_core *c, enum gossip_event_kind kind)
 {
-	struct queued_event *q = arena_calloc(1, sizeof(*q));
+	struct queued_event *q = calloc(1, sizeof(*q));
 
 	if (!q) {
 		c->n.queue_drops++;
@@ -134,11 +133,11 @@ void queue_summary_event(struct gossip_core *c, const struct gossip_summary *s,
 
 void queue_region_event(struct gossip_core *c, const struct gossip_region *r, bool is_new)
 {
-	struct gossip_region *copy = arena_malloc(sizeof(*copy));
+	struct gossip_region *copy = malloc(sizeof(*copy));
 	struct queued_event *q = copy ? queue_event(c, GOSSIP_EV_REGION) : NULL;
 
 	if (!q) {
-		arena_free(copy);
+		free(copy);
 		return;
 	}
 	*copy = *r;
@@ -162,8 +161,8 @@ static void event_free(struct queued_event *q)
 		return;
 	rblob_unref(q->blob);
 	region_value_unref(q->value);
-	arena_free(q->region);
-	arena_free(q);
+	free(q->region);
+	free(q);
 }
 
 static bool next_event(struct gossip_core *c, struct gossip_event *ret_event)
@@ -187,7 +186,6 @@ bool gossip_core_next_event(struct gossip_core *c, struct gossip_event *ret_even
 {
 	bool is_there;
 
-	arena_enter(c->cfg.arena);
 	is_there = next_event(c, ret_event);
 	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_EVENT,
 					    .number = is_there ? ret_event->kind : 0,
@@ -201,7 +199,7 @@ void queue_drop_all(struct gossip_core *c)
 
 	while ((o = TAILQ_FIRST(&c->out))) {
 		TAILQ_REMOVE(&c->out, o, link);
-		arena_free(o);
+		free(o);
 	}
 	c->out_count = c->out_bytes = 0;
 }
@@ -211,7 +209,7 @@ void queue_free_all(struct gossip_core *c)
 	struct queued_event *q;
 
 	queue_drop_all(c);
-	arena_free(c->out_current);
+	free(c->out_current);
 	while ((q = TAILQ_FIRST(&c->events))) {
 		TAILQ_REMOVE(&c->events, q, link);
 		event_free(q);

@@ -159,7 +159,7 @@ static int cmp_seq(const void *a, const void *b)
 /* Let all but the newest of our tombstones go; the next head tells everyone up to where. */
 static void collect(struct gossip_core *c)
 {
-	uint64_t *seq = arena_malloc(c->own_tombstones * sizeof(*seq));
+	uint64_t *seq = malloc(c->own_tombstones * sizeof(*seq));
 	struct rec *r, *next;
 	size_t n = 0;
 
@@ -180,7 +180,7 @@ static void collect(struct gossip_core *c)
 		}
 		c->is_head_stale = true;
 	}
-	arena_free(seq);
+	free(seq);
 }
 
 uint64_t own_deadline(const struct gossip_core *c)

@@ -385,13 +385,13 @@ void shared_tick(struct gossip_core *c)
 	    !knows_members(c) || !is_lowest_alive(c) || !region_is_collector(c) ||
 	    !is_floor_known(c))
 		return;
-	list = arena_malloc(c->shared_tombstones * sizeof(struct rec *));
+	list = malloc(c->shared_tombstones * sizeof(struct rec *));
 	if (!list)
 		return;
 	count = find_floor(c, list, &to);
 	if (count > 0)
 		write_floor(c, list, count, to);
-	arena_free(list);
+	free(list);
 }
 
 /* Only speakers get receipts. The other nodes know no more than which regions are dead. */

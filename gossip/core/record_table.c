@@ -73,7 +73,7 @@ static struct origin *origin_add(struct gossip_core *c, const struct node_id *id
 
 	if (HASH_COUNT(c->origins) >= GOSSIP_MEMBERS_MAX)
 		return NULL;
-	o = arena_calloc(1, sizeof(*o));
+	o = calloc(1, sizeof(*o));
 	if (!o)
 		return NULL;
 	o->id = *id;
@@ -208,7 +208,7 @@ void table_drop(struct gossip_core *c, struct rec *r)
 	unlink_rec(c, r);
 	queue_record_event(c, GOSSIP_EV_RECORD_GONE, r->blob);
 	rblob_unref(r->blob);
-	arena_free(r);
+	free(r);
 }
 
 void table_drop_origin(struct gossip_core *c, struct origin *o)
@@ -220,7 +220,7 @@ void table_drop_origin(struct gossip_core *c, struct origin *o)
 	if (o->is_changed)
 		TAILQ_REMOVE(&c->origins_changed, o, changed);
 	HASH_DELETE(hh, c->origins, o);
-	arena_free(o);
+	free(o);
 }
 
 /* ---- versions */
@@ -232,7 +232,7 @@ size_t table_max(const struct gossip_core *c)
 
 static struct rblob *blob_new(const struct record *r)
 {
-	struct rblob *b = arena_malloc(sizeof(*b) + r->key_len + r->value_len);
+	struct rblob *b = malloc(sizeof(*b) + r->key_len + r->value_len);
 
 	if (!b)
 		return NULL;
@@ -255,14 +255,14 @@ static struct rec *rec_new(struct gossip_core *c, const struct record *r)
 
 	if (c->rec_count >= c->rec_cap) {
 		size_t cap = c->rec_cap ? c->rec_cap * 2 : 64;
-		struct rec **recs = arena_realloc(c->recs, cap * sizeof(struct rec *));
+		struct rec **recs = realloc(c->recs, cap * sizeof(struct rec *));
 
 		if (!recs)
 			return NULL;
 		c->recs = recs;
 		c->rec_cap = cap;
 	}
-	e = arena_calloc(1, sizeof(*e) + len);
+	e = calloc(1, sizeof(*e) + len);
 	if (!e)
 		return NULL;
 	e->ident_len = (uint8_t)len;
@@ -399,12 +399,12 @@ void table_free_all(struct gossip_core *c)
 
 		HASH_DELETE(hh, c->table, r);
 		rblob_unref(r->blob);
-		arena_free(r);
+		free(r);
 	}
-	arena_free(c->recs);
+	free(c->recs);
 	HASH_ITER(hh, c->origins, o, next)
 	{
 		HASH_DELETE(hh, c->origins, o);
-		arena_free(o);
+		free(o);
 	}
 }

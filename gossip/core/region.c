@@ -24,7 +24,7 @@ int gossip_version_cmp(const struct gossip_version *a, const struct gossip_versi
 void region_value_unref(struct region_value *v)
 {
 	if (v && --v->refs == 0)
-		arena_free(v);
+		free(v);
 }
 
 /* ---- the table */
@@ -45,7 +45,7 @@ struct region *region_get(struct gossip_core *c, const char *name)
 
 	if (r || rs->count == GOSSIP_REGIONS_MAX)
 		return r;
-	r = arena_calloc(1, sizeof(*r));
+	r = calloc(1, sizeof(*r));
 	if (!r)
 		return NULL;
 	memcpy(r->name, name, strnlen(name, GOSSIP_NAME_MAX - 1));
@@ -66,7 +66,7 @@ int region_begin(struct gossip_core *c)
 {
 	if (!c->cfg.has_regions)
 		return 0;
-	c->regions = arena_calloc(1, sizeof(*c->regions));
+	c->regions = calloc(1, sizeof(*c->regions));
 	if (!c->regions || !region_get(c, c->cfg.region))
 		return -ENOMEM;
 	c->regions->rank = -1;
@@ -83,13 +83,13 @@ void region_free_all(struct gossip_core *c)
 
 		for (size_t k = 0; k < REGION_SLOTS; k++) {
 			rblob_unref(r->slot[k].state);
-			arena_free(r->slot[k].m);
+			free(r->slot[k].m);
 		}
 		region_value_unref(r->value);
-		arena_free(r->in.value);
-		arena_free(r);
+		free(r->in.value);
+		free(r);
 	}
-	arena_free(c->regions);
+	free(c->regions);
 	c->regions = NULL;
 }
 
@@ -124,7 +124,7 @@ void region_drained(struct gossip_core *c)
 
 static struct region_value *value_new(const uint8_t *bytes, size_t len)
 {
-	struct region_value *v = arena_malloc(sizeof(*v) + len);
+	struct region_value *v = malloc(sizeof(*v) + len);
 
 	if (!v)
 		return NULL;

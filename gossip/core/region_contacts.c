@@ -145,7 +145,7 @@ struct region_slot *region_pick(const struct gossip_core *c, const struct region
 static void slot_clear(struct region_slot *s)
 {
 	rblob_unref(s->state);
-	arena_free(s->m);
+	free(s->m);
 	memset(s, 0, sizeof(*s));
 }
 
@@ -234,7 +234,7 @@ void region_offer_card(struct gossip_core *c, const struct wire_card *card)
 	s = find_place(c, r, &id);
 	if (s->m)
 		slot_clear(s);
-	s->m = arena_calloc(1, sizeof(*s->m));
+	s->m = calloc(1, sizeof(*s->m));
 	if (!s->m)
 		return;
 	s->m->id = id;
@@ -247,7 +247,7 @@ void region_offer_card(struct gossip_core *c, const struct wire_card *card)
 
 static struct rblob *blob_of(const struct record *r)
 {
-	struct rblob *b = arena_malloc(sizeof(*b) + r->key_len + r->value_len);
+	struct rblob *b = malloc(sizeof(*b) + r->key_len + r->value_len);
 
 	if (!b)
 		return NULL;

@@ -240,7 +240,7 @@ static void compare_shared(struct gossip_core *c, struct region_slot *s, const s
 		return;
 	m->sync_ms = c->regions->shared_ms = c->now_ms;
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	if (!c->stream)
 		return;
 	version_begin(c, &o, c->stream, GOSSIP_STREAM_MAX, WIRE_SYNC);

@@ -36,7 +36,7 @@ struct wire_region region_describe(const struct gossip_core *c, const struct reg
 static bool stream_begin(struct gossip_core *c, struct wire_out *o)
 {
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	if (c->stream)
 		version_begin(c, o, c->stream, GOSSIP_STREAM_MAX, WIRE_SUMMARY);
 	return c->stream != NULL;
@@ -85,7 +85,7 @@ static bool in_begin(struct gossip_core *c, struct region *r, const struct node_
 	    node_id_cmp(&r->in.from, from) != 0)
 		return false;
 	in_drop(r);
-	r->in.value = arena_malloc(sizeof(*r->in.value) + s->total);
+	r->in.value = malloc(sizeof(*r->in.value) + s->total);
 	if (!r->in.value)
 		return false;
 	r->in.value->refs = 1;

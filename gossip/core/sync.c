@@ -139,7 +139,7 @@ static int cmp_origin(const void *a, const void *b)
 static struct origin **sorted_origins(const struct gossip_core *c, const struct node_id *lo,
 				      const struct node_id *hi, size_t *ret_count)
 {
-	struct origin **list = arena_malloc((HASH_COUNT(c->origins) + 1) * sizeof(struct origin *));
+	struct origin **list = malloc((HASH_COUNT(c->origins) + 1) * sizeof(struct origin *));
 	struct origin *o, *next;
 	size_t n = 0;
 
@@ -221,7 +221,7 @@ static void send_pages(struct gossip_core *c, struct member *to, const struct no
 	bool is_first = true;
 
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	if (!origins || !c->stream)
 		goto out;
 	while (m < c->ring_count && node_id_cmp(&c->ring[m]->id, lo) < 0)
@@ -259,7 +259,7 @@ static void send_pages(struct gossip_core *c, struct member *to, const struct no
 			;
 	}
 out:
-	arena_free(origins);
+	free(origins);
 }
 
 /* ---- sums first */
@@ -286,7 +286,7 @@ static void send_sums(struct gossip_core *c, struct member *to, bool is_reply)
 	struct wire_out o;
 
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	if (!c->stream)
 		return;
 	node_sums(c, sum);

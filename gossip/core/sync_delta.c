@@ -21,7 +21,7 @@ void sync_run_begin(struct sync_run *run, struct gossip_core *c, struct member *
 	run->to = to;
 	run->messages_max = SYNC_CHUNKS_MAX;
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	run->is_over = !c->stream;
 }
 
@@ -185,7 +185,7 @@ static bool plan_collect(struct delta_plan *p, const struct wire_origin *w)
 {
 	struct rec *r;
 
-	p->loose = arena_malloc(2 * (p->o->rec_count + 1) * sizeof(struct rec *));
+	p->loose = malloc(2 * (p->o->rec_count + 1) * sizeof(struct rec *));
 	if (!p->loose)
 		return false;
 	p->ordered = p->loose + p->o->rec_count + 1;
@@ -325,7 +325,7 @@ static void answer_origin(struct sync_run *run, struct origin *o, const struct w
 		send_delta(run, &p);
 	else if (run->c->now_ms >= run->to->burst_ms)
 		send_burst(run, &p);
-	arena_free(p.loose);
+	free(p.loose);
 }
 
 static bool is_in_range(const struct wire_msg *msg, const struct node_id *id)

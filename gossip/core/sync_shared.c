@@ -59,7 +59,7 @@ static void send_keys(struct gossip_core *c, struct member *to, const uint8_t *m
 	struct wire_out o;
 
 	if (!c->stream)
-		c->stream = arena_malloc(GOSSIP_STREAM_MAX);
+		c->stream = malloc(GOSSIP_STREAM_MAX);
 	if (!c->stream)
 		return;
 	keys_begin(c, &o, covered, is_reply);

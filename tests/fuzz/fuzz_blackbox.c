@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* A black box whose entries are anybody's: it is read to its end or refused with a place, and what a reader is shown is there.
- * Memory copies and what is played from them are this machine's own and trusted: the halves here say that they hold none.
+ * What is replayed from a start is this machine's own and trusted: the halves here say that they hold no start.
  * Input: flags (1: halves follow each other, 2: the first is cut, 4: one says it is too long, 8: the head's numbers are the first
  * HEAD_BYTES of what follows, to be xored in), length of the first half's entries as 2 bytes, the first's entries, the second's. */
 #include <fcntl.h>
@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "gossip/blackbox/format.h"
+#include "tests/sim/blackbox_play.h"
 #include "gossip/base/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -87,7 +87,7 @@ static void fill(uint8_t *file, struct box_head *head, unsigned int i, const uin
 	memcpy(file + BOX_HEAD_BYTES + (i + 1) * HALF_BYTES - len, data, len);
 }
 
-/* All but what says that a half is a copy of memory. */
+/* All but what says that a half holds a start. */
 static void damage(struct box_head *head, const uint8_t *data)
 {
 	uint64_t v[3];

@@ -23,18 +23,6 @@ if lacks "${objects[@]}" | grep -E ":($forbidden)\$"; then
 	bad=1
 fi
 
-# A black box copies the core's memory, so all of that must be its arena's.
-objects=()
-for c in gossip/core/*.c; do
-	# The arena itself, and what sums up rows for those who look.
-	case $c in */arena.c | */reach_find.c | */reach_text.c) continue ;; esac
-	objects+=("$out/${c%.c}.o")
-done
-if lacks "${objects[@]}" | grep -E ':(malloc|calloc|realloc|free|strdup)$'; then
-	echo 'the core calls these, want arena_malloc() and the like'
-	bad=1
-fi
-
 # Folder, and what its files may include of ours: one line a room. A header without a folder is a folder's own.
 may() {
 	local dir=$1 allowed=$2 hits

@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "gossip/blackbox/blackbox.h"
 #include "gossip/crypto/seal.h"
 #include "gossip/core/wire.h"
+#include "tests/sim/blackbox_play.h"
 
 static uint64_t first_ms, now_ms;
 
@@ -168,10 +168,10 @@ int main(int argc, char **argv)
 		fprintf(stderr, "replay: %s\n", e.text);
 		return rc == -EILSEQ ? 1 : 2;
 	}
-	printf("%s: %llu inputs over %.1f s, %llu packets, %llu events, %llu digests, from %s\n",
-	       r.is_played ? "the same" : "only read, for there is no copy to begin with",
+	printf("%s: %llu inputs over %.1f s, %llu packets, %llu events, %llu digests%s\n",
+	       r.is_played ? "the same" : "only read, because the start is overwritten",
 	       (unsigned long long)r.steps, (double)(r.last_ms - r.first_ms) / 1000.0,
 	       (unsigned long long)r.packets, (unsigned long long)r.events,
-	       (unsigned long long)r.digests, r.copies ? "a copy" : "the birth");
+	       (unsigned long long)r.digests, r.is_played ? ", from the birth" : "");
 	return r.is_played ? 0 : 1;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* What a core was told, played back: the same packets and digests, from its birth and from a copy in mid-life, after loss,
+/* What a core was told, played back: the same packets and digests, from its birth on, after loss,
  * partitions, crashes; and a box that was tampered with is found out. */
 #include <errno.h>
 #include <setjmp.h>
@@ -12,11 +12,12 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "gossip/blackbox/blackbox.h"
+#include "tests/sim/blackbox_play.h"
 #include "tests/sim/sim_cluster.h"
 
 #define NODES 9
 #define SMALL (2u << 20)
+#define LARGE (4u << 20) /* 130 rounds fill more than one half of this, and less than two */
 
 static char dir[] = "/tmp/test_blackbox.XXXXXX";
 static char path[64], old[80];
@@ -49,8 +50,20 @@ static void put_box(const struct sim_node *n, struct gossip_config *cfg, void *a
 	blackbox_attach(arg, cfg);
 }
 
-/* A life with everything in it; node 4 has the box, and ends with `digest`. */
-static uint64_t live(uint64_t seed, unsigned int rounds, size_t box_bytes, uint8_t digest[16])
+static struct box_head read_head(void)
+{
+	FILE *f = fopen(path, "r");
+	struct box_head head;
+
+	assert_non_null(f);
+	assert_int_equal(fread(&head, sizeof(head), 1, f), 1);
+	fclose(f);
+	return head;
+}
+
+/* A life with everything in it; node 4 has the box, and ends with `digest`. Returns the head of the file. */
+static struct box_head live(uint64_t seed, unsigned int rounds, size_t box_bytes,
+			    uint8_t digest[16])
 {
 	struct sim_config cfg = {.nodes = NODES,
 				 .seed = seed,
@@ -61,7 +74,6 @@ static uint64_t live(uint64_t seed, unsigned int rounds, size_t box_bytes, uint8
 	struct blackbox *b = NULL;
 	struct err e = {0};
 	struct sim *s;
-	uint64_t bytes;
 	char key[32];
 
 	assert_int_equal(blackbox_open(path, box_bytes, &b, &e), 0);
@@ -97,11 +109,10 @@ static uint64_t live(uint64_t seed, unsigned int rounds, size_t box_bytes, uint8
 		sim_run(s, 400);
 	}
 	gossip_core_digest(s->node[4].core, digest);
-	bytes = blackbox_bytes(b);
-	/* As kill -9 would: nothing is said at the end. But the arena has to go before another is made. */
+	/* As kill -9 would: nothing is said at the end. */
 	sim_free(s);
 	blackbox_close(b);
-	return bytes;
+	return read_head();
 }
 
 struct seen {
@@ -133,11 +144,9 @@ static void one_seed(uint64_t seed)
 {
 	struct blackbox_report r;
 	uint8_t digest[16];
-	uint64_t bytes = live(seed, 6, SMALL, digest);
 
-	assert_true(bytes < SMALL / 2);
+	assert_int_equal(live(seed, 6, SMALL, digest).half[1].number, 0);
 	must_play(&r, digest);
-	assert_int_equal(r.copies, 0);
 	assert_true(r.packets > 100 && r.events > 20);
 }
 
@@ -151,18 +160,30 @@ static void one_long(uint64_t seed)
 {
 	struct blackbox_report r;
 	uint8_t digest[16];
-	uint64_t bytes = live(seed, 130, SMALL, digest);
+	struct box_head head = live(seed, 130, LARGE, digest);
 
-	assert_true(bytes > SMALL);
+	assert_true(head.half[0].number == 1 && head.half[1].number == 2);
 	must_play(&r, digest);
-	assert_int_equal(r.copies, 1);
 	assert_true(r.packets > 1000 && r.digests > 1);
 }
 
-static void test_play_when_the_file_went_round_then_from_a_copy_the_same(void **state)
+static void test_play_when_the_second_half_is_in_use_then_the_same(void **state)
 {
 	(void)state;
-	sim_seeds(4, one_long);
+	sim_seeds(3, one_long);
+}
+
+static void test_play_when_the_start_is_overwritten_then_both_halves_are_read(void **state)
+{
+	struct blackbox_report r;
+	uint8_t digest[16];
+	struct err e = {0};
+
+	(void)state;
+	assert_true(live(1, 130, SMALL, digest).half[0].number > 1);
+	assert_int_equal(blackbox_play(path, &pure, NULL, NULL, &r, &e), 0);
+	assert_false(r.is_played);
+	assert_true(r.steps > 1000 && r.last_ms > r.first_ms + 10000);
 }
 
 static void test_play_when_a_byte_is_another_then_it_does_not_pass(void **state)
@@ -174,7 +195,7 @@ static void test_play_when_a_byte_is_another_then_it_does_not_pass(void **state)
 	struct err e = {0};
 
 	(void)state;
-	bytes = live(7, 6, SMALL, digest);
+	bytes = live(7, 6, SMALL, digest).half[0].used;
 	/* Bytes of messages and numbers all over the first half: a core that hears another thing says another. */
 	for (unsigned int i = 0; i < 200; i++) {
 		long at = 4096 + (long)(bytes * (i + 20) / 250);
@@ -227,7 +248,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_play_from_birth_then_the_same),
-		CASE(test_play_when_the_file_went_round_then_from_a_copy_the_same),
+		CASE(test_play_when_the_second_half_is_in_use_then_the_same),
+		CASE(test_play_when_the_start_is_overwritten_then_both_halves_are_read),
 		CASE(test_play_when_a_byte_is_another_then_it_does_not_pass),
 		CASE(test_open_again_then_the_former_box_is_kept),
 	};

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/blackbox/format.h"
+#include "tests/sim/blackbox_play.h"
 
 #define HALF 4096u
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
@@ -128,11 +128,34 @@ static void test_play_when_the_head_is_damaged_then_ebadmsg_and_what(void **stat
 	assert_int_equal(play(sizeof(file)), -EPROTONOSUPPORT);
 }
 
+static void test_play_when_an_older_build_wrote_a_memory_copy_then_it_is_skipped(void **state)
+{
+	uint8_t half[100 + 4 + sizeof(struct gossip_config) + sizeof(void *) + 3] = {0};
+	size_t config = sizeof(struct gossip_config) + sizeof(void *);
+	uint8_t *p = half + 100;
+
+	(void)state;
+	memset(half, 0xff, 100);
+	*p++ = GOSSIP_IN_NEW;
+	*p++ = BOX_WHAT;
+	*p++ = (uint8_t)(config | 0x80);
+	*p++ = (uint8_t)(config >> 7);
+	memcpy(p + config, (uint8_t[]){GOSSIP_IN_TICK, BOX_NOW, 5}, 3);
+	fill(half, sizeof(half));
+	head->layout = BOX_LAYOUT_WITH_COPIES;
+	head->half[1].start = BOX_COPY;
+	head->half[1].copy_len = 100;
+	assert_int_equal(play(sizeof(file)), 0);
+	assert_true(report.steps == 2 && report.last_ms == 5 && !report.is_played);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_play_when_an_entry_is_damaged_then_ebadmsg_and_where),
 		cmocka_unit_test(test_play_when_the_head_is_damaged_then_ebadmsg_and_what),
+		cmocka_unit_test(
+			test_play_when_an_older_build_wrote_a_memory_copy_then_it_is_skipped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

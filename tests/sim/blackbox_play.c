@@ -8,10 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "gossip/base/hash.h"
-#include "gossip/blackbox/format.h"
 #include "gossip/core/core.h"
-#include "gossip/core/region.h"
+#include "tests/sim/blackbox_play.h"
 
 struct play {
 	const uint8_t *file;
@@ -19,7 +17,6 @@ struct play {
 	const struct box_head *head;
 	const uint8_t *p, *end; /* of the half that is played */
 	const struct gossip_signer *pure;
-	struct arena *arena;
 	struct gossip_core *core;
 	struct blackbox_report report;
 	void (*step_cb)(const struct gossip_core *c, const struct blackbox_step *s, void *arg);
@@ -27,21 +24,6 @@ struct play {
 	bool is_over; /* the end came in the middle of an input */
 	struct err *e;
 };
-
-uint64_t box_layout(void)
-{
-	const size_t sizes[] = {sizeof(struct gossip_core),   sizeof(struct gossip_config),
-				sizeof(struct member),	      sizeof(struct rec),
-				sizeof(struct rblob),	      sizeof(struct origin),
-				sizeof(struct probe),	      sizeof(struct record),
-				sizeof(struct gossip_member), sizeof(struct gossip_origin),
-				sizeof(struct wire_card),     sizeof(struct out),
-				sizeof(struct queued_event),  sizeof(struct region),
-				sizeof(struct regions),	      offsetof(struct gossip_core, out)};
-
-	return hash_add(hash_add(HASH_INIT, sizes, sizeof(sizes)), EDGE_VERSION,
-			sizeof(EDGE_VERSION));
-}
 
 /* ---- entries */
 
@@ -189,7 +171,6 @@ static int play_new(struct play *p, const struct entry *x)
 	memcpy(&cfg, x->what, sizeof(cfg));
 	cfg.signer = signer(p);
 	memset(&cfg.tap, 0, sizeof(cfg.tap));
-	cfg.arena = p->arena;
 	gossip_core_free(p->core);
 	p->core = NULL;
 	if (gossip_core_new(&cfg, x->e.now_ms, &p->core, p->e) && !p->is_over)
@@ -257,17 +238,18 @@ static size_t what_bytes(enum gossip_input_kind kind, uint64_t number)
 }
 
 /* What is read below and by whom it is shown to is there, whoever wrote the file. What structs hold is taken as it is. */
-static bool is_shaped(const struct entry *x)
+static bool is_shaped(const struct play *p, const struct entry *x)
 {
 	enum gossip_input_kind kind = (enum gossip_input_kind)op_of(x);
 	bool has_what = x->e.flags & BOX_WHAT;
+	bool is_longer = kind == GOSSIP_IN_NEW && p->head->layout == BOX_LAYOUT_WITH_COPIES;
 	struct record r;
 
 	if (kind > GOSSIP_IN_LAST || x->e.key_len > RECORD_KEY_MAX + 1)
 		return false;
 	if (kind == GOSSIP_IN_JOIN && x->e.number > CORE_SEEDS_MAX)
 		return false;
-	if (x->e.what_len != what_bytes(kind, x->e.number) &&
+	if (x->e.what_len != what_bytes(kind, x->e.number) + (is_longer ? sizeof(void *) : 0) &&
 	    !(kind == GOSSIP_IN_RECV && !has_what))
 		return false;
 	if ((kind == GOSSIP_IN_RECV || kind == GOSSIP_IN_SEND_FAILED) &&
@@ -400,7 +382,7 @@ static int step(struct play *p, const struct entry *x)
 						   "the recording has a signature that the replay "
 						   "did not request")
 					   : 0;
-	if (!is_shaped(x))
+	if (!is_shaped(p, x))
 		return err_set(p->e, -EBADMSG,
 			       "byte %llu: no input of kind %u is like this, want 0 to %d",
 			       (unsigned long long)x->at, op_of(x), GOSSIP_IN_LAST);
@@ -423,21 +405,6 @@ static int step(struct play *p, const struct entry *x)
 
 /* ---- halves */
 
-static int restore(struct play *p, const struct box_half *h, const uint8_t *at)
-{
-	struct gossip_core *core = (struct gossip_core *)(uintptr_t)h->core;
-
-	if (arena_restore(p->arena, at, h->copy_len) || h->core < (uintptr_t)p->arena ||
-	    h->core + sizeof(*core) > (uintptr_t)p->arena + h->copy_len)
-		return err_set(p->e, -EBADMSG, "the snapshot of the gossip state is damaged");
-	p->core = core;
-	core->cfg.signer = signer(p);
-	memset(&core->cfg.tap, 0, sizeof(core->cfg.tap));
-	core->cfg.arena = p->arena;
-	p->report.copies++;
-	return 0;
-}
-
 static int play_half(struct play *p, unsigned int i, bool is_next)
 {
 	const struct box_half *h = &p->head->half[i];
@@ -451,10 +418,11 @@ static int play_half(struct play *p, unsigned int i, bool is_next)
 			       "want at most %u",
 			       i, (unsigned long long)h->used, (unsigned long long)h->copy_len,
 			       p->head->half_bytes);
+	p->is_over = false;
 	if (!is_next) {
-		p->report.is_played = h->start == BOX_BIRTH || h->start == BOX_COPY;
-		if (h->start == BOX_COPY)
-			rc = restore(p, h, at);
+		p->report.is_played = h->start == BOX_BIRTH;
+		gossip_core_free(p->core);
+		p->core = NULL;
 	}
 	p->p = at + h->copy_len;
 	p->end = at + h->used;
@@ -474,22 +442,11 @@ static int play_file(struct play *p)
 	unsigned int first = h->half[0].number < h->half[1].number ? 0 : 1;
 	const struct box_half *a = &h->half[first], *b = &h->half[1 - first];
 	bool is_row = a->number && b->number == a->number + 1;
-	int rc = 0;
+	int rc = is_row ? play_half(p, first, false) : 0;
 
-	/* A half that can't be played is no use before one that can. */
-	if (is_row && (a->start == BOX_BIRTH || a->start == BOX_COPY || b->start == BOX_NOTHING))
-		rc = play_half(p, first, false);
-	else
-		is_row = false;
 	if (rc)
 		return rc;
-	if (!is_row || a->is_cut || !p->report.is_played) {
-		if (p->core && b->start == BOX_COPY)
-			p->core = NULL; /* what it was made of is written over */
-		return play_half(p, 1 - first, false);
-	}
-	p->is_over = false;
-	return play_half(p, 1 - first, true);
+	return play_half(p, 1 - first, p->report.is_played && !a->is_cut);
 }
 
 int blackbox_play(const char *path, const struct gossip_signer *pure,
@@ -516,15 +473,11 @@ int blackbox_play(const char *path, const struct gossip_signer *pure,
 	if (p.len < BOX_HEAD_BYTES || p.head->magic != BOX_MAGIC ||
 	    p.len < BOX_HEAD_BYTES + 2 * (size_t)p.head->half_bytes)
 		rc = err_set(e, -EBADMSG, "%s: no black box", path);
-	else if (p.head->layout != box_layout())
+	else if (p.head->layout != box_layout() && p.head->layout != BOX_LAYOUT_WITH_COPIES)
 		rc = err_set(e, -EPROTONOSUPPORT, "%s: made by another build", path);
 	else
-		rc = arena_open(&p.arena);
-	if (!rc)
 		rc = play_file(&p);
-	else if (!e->text[0])
-		err_set(e, rc, "there is no place for a core: %s", strerror(-rc));
-	arena_close(p.arena);
+	gossip_core_free(p.core);
 	munmap(at, p.len);
 	if (!rc)
 		*ret_report = p.report;
