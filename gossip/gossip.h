@@ -119,14 +119,14 @@ struct gossip_config {
 	struct gossip_tap tap;	    /* may be empty */
 	bool has_regions; /* summaries between regions: "regions" below; the same on all nodes */
 	struct version_range
-		version; /* that it speaks; lo 0: what this build speaks (core/protocol_version.h) */
+		version; /* that it speaks; lo 0: what this build speaks (protocol_version.h) */
 };
 
 int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gossip_core **ret_core,
 		    struct err *e);
 void gossip_core_free(struct gossip_core *c);
 
-/* ---- in. Each of these calls core_told() first (gossip/core/core.h), and tests/sim/blackbox_play.c replays it. */
+/* ---- in. Each of these calls core_told() first (gossip/core/context/context.h), and tests/sim/blackbox_play.c replays it. */
 
 enum gossip_via { GOSSIP_DGRAM, GOSSIP_STREAM, GOSSIP_PING };
 
@@ -392,9 +392,6 @@ bool gossip_core_is_recalling(const struct gossip_core *c);
 
 /* Digest of all stored-scope records: equal digests mean equal records. */
 void gossip_core_digest(const struct gossip_core *c, uint8_t ret_digest[16]);
-
-/* The bounds that hold after every step; abort()s in tests when broken. O(all state). */
-void gossip_core_check(const struct gossip_core *c);
 
 /* Counters, by name for metrics: X(name, "what"). */
 #define GOSSIP_COUNTERS(X)                                                                         \

@@ -214,7 +214,7 @@ POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_di
 $(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))
 # An archive, so that a test that fakes the gossip core does not get the real one with these.
-$(GOSSIP_LIB): $(OUT)/tests/sim/blackbox_play.o
+$(GOSSIP_LIB): $(OUT)/tests/sim/blackbox_play.o $(OUT)/tests/sim/sim_check.o
 	@rm -f $@
 	$(Q)ar rcs $@ $^
 $(OUT)/lab/replay: $(OUT)/tests/sim/replay.o $(GOSSIP_LIB) $(OUT)/libedge.a

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* node.show: one node, and who hears whom about it (gossip/core/reach.h).
+/* node.show: one node, and who hears whom about it (gossip/core/connectivity/reach.h).
  *
  * node.show   {nodes: [the one; several, if they have one name], findings: [sentence], says: [word], said: [word],
  *              regions: [{region, rtt_below_ms (nil = it is far), loss: text}], stall_pct, row_ms (nil = it has said nothing)}
@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
-#include "gossip/core/reach_text.h"
+#include "gossip/core/connectivity/reach_text.h"
 
 static bool is_one(const struct reach_node *n, const char *name)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* reach: who hears whom, of the whole mesh (gossip/core/reach.h).
+/* reach: who hears whom, of the whole mesh (gossip/core/connectivity/reach.h).
  *
  * reach   {regions: [name], paths: [{from, to, rtt_below_ms (nil = it is far), loss: text}]: what the nodes of one region say of
  *          the other, in the middle; words: [{node, of, cause: text, for_ms}]: with whom nodes have trouble, left_out: words}
@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
-#include "gossip/core/reach_text.h"
+#include "gossip/core/connectivity/reach_text.h"
 
 #define REGIONS_SHOWN 32
 #define WORDS_SHOWN 200

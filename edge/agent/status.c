@@ -7,7 +7,7 @@
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
 #include "gossip/base/hash.h"
-#include "gossip/core/reach_text.h"
+#include "gossip/core/connectivity/reach_text.h"
 
 #define STORE_SLOW_MS 2000    /* for one batch, which takes some 10 */
 #define REACH_EVERY_MS 2000   /* findings are looked for again after so long */

@@ -47,6 +47,9 @@ enum record_scope { RECORD_OWN, RECORD_SHARED, RECORD_VOLATILE, RECORD_REFUSED }
 	127 /* shared; key = hex id of its writer; written by gossip alone: tombstones of shared records
 				  with a counter up to this are gone: {"to": n} */
 
+#define REACH_KIND 128 /* volatile; the writer's connectivity report */
+#define REACH_KEY "reach"
+
 struct record {
 	uint8_t kind;
 	bool is_tombstone;

@@ -127,7 +127,7 @@ static bool is_whole(struct sim *s, void *arg)
 	(void)arg;
 	for (size_t i = 0; i < s->cfg.nodes; i++)
 		if (s->node[i].life == SIM_UP &&
-		    s->node[i].core->state_count[GOSSIP_ALIVE] != s->cfg.nodes)
+		    s->node[i].core->members->state_count[GOSSIP_ALIVE] != s->cfg.nodes)
 			return false;
 	return true;
 }

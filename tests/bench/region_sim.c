@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "gossip/core/region.h"
+#include "gossip/core/regions/region.h"
 #include "gossip/crypto/seal.h"
 #include "tests/sim/sim_cluster.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/core/region.h"
+#include "gossip/core/regions/region.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  * checks that precede its use. */
 #include <stdlib.h>
 
-#include "gossip/core/record_table.h"
-#include "gossip/core/wire.h"
+#include "gossip/core/records/record_table.h"
+#include "gossip/core/wire/wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

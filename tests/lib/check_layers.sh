@@ -5,7 +5,7 @@ set -u
 out=${OUT:-build/std}
 bad=0
 
-pure='gossip/base gossip/core edge/base edge/model edge/route edge/plan'
+pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan"
 forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen'
 # FILE:SYMBOL of what objects lack, by their names in libc.
 lacks() { nm -A -u "$@" | sed 's/^\([^:]*\): *U */\1:/; s/@.*//; s/:__/:/; s/_chk$//'; }
@@ -39,11 +39,17 @@ may bpf/worker          'bpf/(abi|lib|worker)/|bpf/edge/dp_(select_backend|previ
 may bpf/prog            'bpf/'
 may gossip/base         'gossip/base/'
 may gossip              'gossip/(gossip\.h|base/)'
+# A layer of the gossip core sees the structs of the layers before it in this list, and of no others.
+below='gossip\.h|base/'
+for room in wire context membership records dissemination connectivity detector regions; do
+	below+="|core/$room/"
+	may "gossip/core/$room" "gossip/($below)"
+done
 may gossip/core         'gossip/(gossip\.h|base/|core/)'
 may gossip/os           'gossip/os/'
 may gossip/crypto       'gossip/(gossip\.h|base/|os/|crypto/)'
 may gossip/transport    'gossip/(gossip\.h|base/|crypto/|transport/)'
-may gossip/blackbox     'gossip/(gossip\.h|base/|core/|blackbox/)'
+may gossip/blackbox     'gossip/(gossip\.h|base/|blackbox/)'
 may store               'store/|gossip/base/'
 may edge/base           'edge/base/'
 may edge/os             'edge/(base|os)/|gossip/base/err\.h'

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "gossip/crypto/seal.h"
-#include "gossip/core/wire.h"
+#include "gossip/core/wire/wire.h"
 #include "tests/sim/blackbox_play.h"
 
 static uint64_t first_ms, now_ms;

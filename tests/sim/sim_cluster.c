@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/sim/sim_watch.h"
 
 #define EPOCH_S 1700000000ull /* what the nodes' clocks say at virtual time 0 */
@@ -298,7 +298,7 @@ void sim_pump(struct sim *s, size_t i)
 	n->has_lost_records = gossip_core_is_recalling(n->core);
 	if (n->is_summary_stale && s->cfg.regions)
 		sim_summary_put(s, n);
-	if (!TAILQ_EMPTY(&n->core->out))
+	if (!TAILQ_EMPTY(&n->core->queues->out))
 		sim_pump(s, i);
 	else
 		arm(s, n);

@@ -12,7 +12,7 @@
 #ifndef SIM_CLUSTER_H
 #define SIM_CLUSTER_H
 
-#include "gossip/core/core.h"
+#include "tests/sim/sim_check.h"
 #include "tests/sim/sim_net.h"
 
 #define SIM_NODES_MAX 256

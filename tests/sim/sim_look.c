@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/sim/sim_cluster.h"
 
 int sim_put(struct sim *s, size_t i, uint8_t kind, const char *key, uint64_t value, bool is_urgent)
@@ -67,9 +67,9 @@ bool sim_is_equal(struct sim *s, void *arg)
 	for (size_t i = 0; i < s->cfg.nodes; i++) {
 		if (!is_up(s, i))
 			continue;
-		if (first && !digest_eq(first, &s->node[i].core->root))
+		if (first && !digest_eq(first, &s->node[i].core->records->root))
 			return false;
-		first = &s->node[i].core->root;
+		first = &s->node[i].core->records->root;
 	}
 	return true;
 }
@@ -81,7 +81,7 @@ bool sim_is_converged(struct sim *s, void *arg)
 	for (size_t i = 0; i < s->cfg.nodes; i++)
 		up += is_up(s, i);
 	for (size_t i = 0; i < s->cfg.nodes; i++)
-		if (is_up(s, i) && s->node[i].core->state_count[GOSSIP_ALIVE] != up)
+		if (is_up(s, i) && s->node[i].core->members->state_count[GOSSIP_ALIVE] != up)
 			return false;
 	return sim_is_equal(s, arg);
 }
@@ -147,7 +147,7 @@ static bool pair_holds(const struct sim *s, struct gossip_core *a, struct gossip
 {
 	struct origin *o, *next, *x;
 
-	HASH_ITER(hh, a->origins, o, next)
+	HASH_ITER(hh, a->records->origins, o, next)
 	{
 		x = table_origin(b, &o->id);
 		if (!x || x->generation != o->generation || x->watermark != o->watermark ||

@@ -231,7 +231,8 @@ void sim_mayhem_end(struct sim *s)
 		const struct gossip_core *c = s->node[i].core;
 
 		/* Who has met nobody yet may look for seeds where they were: it is told where they are. */
-		if (s->node[i].life == SIM_UP && !c->is_joined && c->state_count[GOSSIP_ALIVE] <= 1)
+		if (s->node[i].life == SIM_UP && !c->members->is_joined &&
+		    c->members->state_count[GOSSIP_ALIVE] <= 1)
 			sim_crash(s, i);
 		if (s->node[i].life != SIM_UP)
 			sim_start(s, i);

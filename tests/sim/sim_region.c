@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
-#include "gossip/core/region.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
+#include "gossip/core/regions/region.h"
 #include "tests/sim/sim_cluster.h"
 
 const char *sim_region_of(const struct sim *s, const struct sim_node *n, char buf[GOSSIP_NAME_MAX])
@@ -24,8 +24,8 @@ size_t sim_summary(struct sim *s, size_t i, uint8_t *buf, size_t cap)
 	uint64_t count = 0, h;
 
 	/* A function of the records in force alone, whatever their order. */
-	for (size_t k = 0; k < c->rec_count; k++) {
-		const struct rec *r = c->recs[k];
+	for (size_t k = 0; k < c->records->rec_count; k++) {
+		const struct rec *r = c->records->recs[k];
 		struct digest x = {{0, 0}};
 
 		if (!table_is_in_force(r) ||
@@ -89,10 +89,10 @@ static bool is_member_view(const struct sim *s, size_t i, size_t up)
 {
 	const struct gossip_core *c = s->node[i].core;
 
-	for (size_t k = 0; k < c->ring_count; k++)
-		if (strcmp(c->ring[k]->card.region, c->cfg.region) != 0)
+	for (size_t k = 0; k < c->members->ring_count; k++)
+		if (strcmp(c->members->ring[k]->card.region, c->cfg.region) != 0)
 			return false;
-	return c->state_count[GOSSIP_ALIVE] == up;
+	return c->members->state_count[GOSSIP_ALIVE] == up;
 }
 
 static bool has_all(struct sim *s, size_t i, const size_t *first, const uint8_t *want, size_t len)
@@ -131,7 +131,8 @@ bool sim_regions_are_one(struct sim *s, void *arg)
 		if (n->life != SIM_UP)
 			continue;
 		is_one = is_member_view(s, i, up[n->region]) &&
-			 digest_eq(&n->core->root, &s->node[first[n->region]].core->root) &&
+			 digest_eq(&n->core->records->root,
+				   &s->node[first[n->region]].core->records->root) &&
 			 has_all(s, i, first, want, len);
 	}
 	free(want);

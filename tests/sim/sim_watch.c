@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
 
 #define STORY_LEN 16384
 #define STORY_LEN_ALL 131072 /* when all is to be told */
@@ -384,14 +384,16 @@ void sim_watch_step(struct sim *s, struct sim_node *n)
 	const struct sim_watch_config *cfg = &s->watch->cfg;
 	size_t own = cfg->own_keys + CORE_TOMBSTONES_MAX + cfg->burst + 1;
 
-	if (!TAILQ_EMPTY(&c->out) || !TAILQ_EMPTY(&c->events))
+	if (!TAILQ_EMPTY(&c->queues->out) || !TAILQ_EMPTY(&c->queues->events))
 		sim_watch_fail(s, n->idx, SIZE_MAX, "n%zu left something in its queues", n->idx);
-	if (c->ring_count > s->cfg.nodes || HASH_COUNT(c->origins) > s->cfg.nodes)
+	if (c->members->ring_count > s->cfg.nodes || HASH_COUNT(c->records->origins) > s->cfg.nodes)
 		sim_watch_fail(s, n->idx, SIZE_MAX, "n%zu knows %zu members and %u writers of %zu",
-			       n->idx, c->ring_count, HASH_COUNT(c->origins), s->cfg.nodes);
+			       n->idx, c->members->ring_count, HASH_COUNT(c->records->origins),
+			       s->cfg.nodes);
 	/* And a floor of each node. */
-	if (c->rec_count > s->cfg.nodes * (own + 1) + cfg->shared_keys)
-		sim_watch_fail(s, n->idx, SIZE_MAX, "n%zu holds %zu records", n->idx, c->rec_count);
+	if (c->records->rec_count > s->cfg.nodes * (own + 1) + cfg->shared_keys)
+		sim_watch_fail(s, n->idx, SIZE_MAX, "n%zu holds %zu records", n->idx,
+			       c->records->rec_count);
 	if (s->queue.count > s->cfg.nodes * FLIGHT_MAX)
 		sim_watch_fail(s, n->idx, SIZE_MAX, "%zu packets under way", s->queue.count);
 }
@@ -426,7 +428,7 @@ void sim_watch_agree(struct sim *s)
 		for (size_t k = i + 1; k < s->cfg.nodes; k++) {
 			if (s->node[i].life != SIM_UP || s->node[k].life != SIM_UP)
 				continue;
-			HASH_ITER(hh, s->node[i].core->origins, o, next)
+			HASH_ITER(hh, s->node[i].core->records->origins, o, next)
 			{
 				x = table_origin(s->node[k].core, &o->id);
 				if (x && !heads_agree(o, x) && !sim_is_used_twice(s, o))

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/sim/sim_cluster.h"
 
 #define NODES 50

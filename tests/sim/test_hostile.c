@@ -211,7 +211,7 @@ static void run(uint64_t seed)
 	sim_run(s, 20000);
 	for (size_t i = 0; i < MAD; i++) {
 		assert_true(gossip_core_member_count(s->node[i].core) <= NODES);
-		assert_true(s->node[i].core->rec_count <= 64);
+		assert_true(s->node[i].core->records->rec_count <= 64);
 		for (size_t k = 0; k < MAD; k++) {
 			wrong += sim_get(s, i, k, SIM_KIND, "key") != (int64_t)(100 + k);
 			wrong += sim_state_of(s, i, k) != GOSSIP_ALIVE;

@@ -49,7 +49,7 @@ static bool all_see_all(struct sim *s, void *arg)
 {
 	(void)arg;
 	for (size_t i = 0; i < s->cfg.nodes; i++)
-		if (s->node[i].core->state_count[GOSSIP_ALIVE] != s->cfg.nodes)
+		if (s->node[i].core->members->state_count[GOSSIP_ALIVE] != s->cfg.nodes)
 			return false;
 	return true;
 }
@@ -99,7 +99,7 @@ static void test_join_when_two_halves_began_apart_then_they_meet(void **state)
 	}
 	sim_run(s, 20000);
 	for (size_t i = 0; i < 4; i++)
-		assert_int_equal(s->node[i].core->state_count[GOSSIP_ALIVE], 2);
+		assert_int_equal(s->node[i].core->members->state_count[GOSSIP_ALIVE], 2);
 	sim_heal(s);
 	assert_in_range(sim_run_until(s, all_see_all, NULL, 30000), 0, 30000);
 	assert_in_range(sim_run_until(s, sim_is_converged, NULL, 30000), 0, 30000);

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/record_table.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/sim/sim_cluster.h"
 
 #define NODES 4
@@ -40,7 +40,7 @@ static void delete_some(struct sim *s, size_t writer)
 	for (size_t k = 0; k < 300; k++)
 		assert_int_equal(sim_del(s, writer, SIM_KIND, key_of(k, key), false), 0);
 	sim_run(s, 2 * CORE_HEAD_MS);
-	assert_true(s->node[writer].core->own->gc > 0);
+	assert_true(s->node[writer].core->records->own->gc > 0);
 }
 
 static size_t held(struct sim *s, size_t node, size_t writer)
@@ -133,7 +133,7 @@ static void test_restart_when_the_disk_is_lost_then_all_records_come_back(void *
 
 static bool has_own(struct sim *s, void *arg)
 {
-	return s->node[2].core->own->rec_count >= *(size_t *)arg;
+	return s->node[2].core->records->own->rec_count >= *(size_t *)arg;
 }
 
 /* It waits for them for a limited time, whatever else there is to learn. */
@@ -152,7 +152,7 @@ static void test_restart_when_the_disk_is_lost_then_its_own_records_come_first(v
 	sim_run(s, 3000);
 	sim_start(s, 2);
 	assert_true(sim_run_until(s, has_own, &own, LIMIT_MS) >= 0);
-	assert_in_range(s->node[2].core->rec_count, own, FULL / 2);
+	assert_in_range(s->node[2].core->records->rec_count, own, FULL / 2);
 	sim_free(s);
 }
 
@@ -168,7 +168,7 @@ static void test_join_when_a_writer_died_while_restating_then_it_gets_both_gener
 	sim_crash(s, 2);
 	sim_partition(s, 2, 1);
 	sim_start(s, 2);
-	TAILQ_FOREACH(r, &s->node[2].core->own->recs, of_origin)
+	TAILQ_FOREACH(r, &s->node[2].core->records->own->recs, of_origin)
 	for (size_t i = 0; i < 2 && rec_is_stored(r) && r->blob->r.seq <= 10; i++)
 		assert_int_equal(table_offer(s->node[i].core, &r->blob->r, TABLE_SYNCED, 0), 1);
 	sim_off(s, 2);

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/sim/sim_cluster.h"
 
 #define DAY_S 86400
@@ -307,7 +307,7 @@ static void test_partition_when_of_90_s_then_it_heals_in_time(void **state)
 		sim_partition(s, i, 1);
 	sim_run(s, 90000);
 	for (size_t i = 0; i < 50; i++)
-		assert_int_equal(s->node[i].core->state_count[GOSSIP_ALIVE], 25);
+		assert_int_equal(s->node[i].core->members->state_count[GOSSIP_ALIVE], 25);
 	sim_heal(s);
 	ms = sim_run_until(s, sim_is_converged, NULL, 30000);
 	printf("# 50 nodes, halves apart for 90 s: one view %lld ms after the heal\n",
@@ -334,7 +334,7 @@ static void test_partition_when_of_three_days_then_it_heals_by_itself(void **sta
 		assert_int_equal(sim_state_of(s, 0, 2), GOSSIP_ALIVE);
 	}
 	for (size_t i = 0; i < 4; i++)
-		s->node[i].core->seed_count = 0;
+		s->node[i].core->members->seed_count = 0;
 	sim_heal(s);
 	ms = sim_run_until(s, sim_is_converged, NULL, 60000);
 	printf("# 4 nodes, halves apart for three days: one view %lld ms after the heal\n",

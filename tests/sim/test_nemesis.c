@@ -12,8 +12,8 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/sim/sim_mayhem.h"
 #include "tests/sim/sim_watch.h"
 
@@ -39,12 +39,13 @@ static bool find_discord(struct sim *s, size_t *ret_a, size_t *ret_b, const char
 			if (!o || !o->is_whole)
 				return true;
 			*ret_what = "holds other records than it wrote itself:";
-			if (!digest_eq(&o->sum, &s->node[k].core->own->sum))
+			if (!digest_eq(&o->sum, &s->node[k].core->records->own->sum))
 				return true;
 		}
 	*ret_what = "holds other records, of somebody else, than";
 	for (*ret_a = 0, *ret_b = 1; *ret_b < s->cfg.nodes; ++*ret_b)
-		if (!digest_eq(&s->node[0].core->root, &s->node[*ret_b].core->root))
+		if (!digest_eq(&s->node[0].core->records->root,
+			       &s->node[*ret_b].core->records->root))
 			return true;
 	return false;
 }
@@ -63,12 +64,12 @@ static void note_records(struct sim *s, size_t a, size_t b)
 {
 	const struct gossip_core *c = s->node[a].core;
 
-	for (size_t i = 0; i < c->rec_count; i++) {
-		const struct record *r = &c->recs[i]->blob->r;
+	for (size_t i = 0; i < c->records->rec_count; i++) {
+		const struct record *r = &c->records->recs[i]->blob->r;
 		struct rec *x =
 			table_find(s->node[b].core, &r->writer, r->kind, r->key, r->key_len);
 
-		if (x && digest_eq(&x->hash, &c->recs[i]->hash))
+		if (x && digest_eq(&x->hash, &c->records->recs[i]->hash))
 			continue;
 		sim_watch_note(s, a,
 			       "-- alone holds kind %u '%.*s' of %02x%02x %llu.%llu%s, bucket %u",

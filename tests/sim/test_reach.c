@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/sim/sim_cluster.h"
 
 #define FINDINGS_MAX 64
@@ -423,7 +423,7 @@ static void test_bands_when_regions_are_far_then_all_say_the_same_and_keep_sayin
 					band[from][to] = b;
 				assert_int_equal(b.rtt, band[from][to].rtt);
 			}
-		seq_before += s->node[i].core->volatile_seq;
+		seq_before += s->node[i].core->records->volatile_seq;
 	}
 	for (size_t from = 0; from < SIM_REGIONS; from++) {
 		assert_true(reach_rtt_ms(band[from][from].rtt) <= 8);
@@ -437,7 +437,7 @@ static void test_bands_when_regions_are_far_then_all_say_the_same_and_keep_sayin
 	assert_in_range(reach_rtt_ms(band[0][7].rtt), 200, 300);
 	sim_run(s, 600000);
 	for (size_t i = 0; i < 36; i++)
-		seq_after += s->node[i].core->volatile_seq;
+		seq_after += s->node[i].core->records->volatile_seq;
 	printf("# 36 nodes, ten minutes: %llu rows written anew\n",
 	       (unsigned long long)(seq_after - seq_before));
 	assert_in_range(seq_after - seq_before, 0, 72);

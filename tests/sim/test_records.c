@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/record_table.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/sim_watch.h"
 
@@ -286,7 +286,7 @@ static void test_start_when_cut_off_then_it_knows_what_it_stored(void **state)
 	sim_start(s, 2);
 	for (size_t i = 0; i < 8; i++)
 		assert_int_equal(sim_get(s, 2, i, SIM_KIND, "a"), 100 + i);
-	assert_int_equal(s->node[2].core->ring_count, 8);
+	assert_int_equal(s->node[2].core->members->ring_count, 8);
 	sim_heal(s);
 	assert_true(sim_run_until(s, sim_is_converged, NULL, 20000) >= 0);
 	sim_free(s);
@@ -343,8 +343,8 @@ static void test_gc_when_a_node_slept_through_it_then_nothing_comes_back(void **
 		assert_int_equal(sim_del(s, 2, SIM_KIND, key, false), 0);
 	}
 	sim_run(s, 20000);
-	assert_true(s->node[2].core->own->gc > 0);
-	assert_true(s->node[2].core->own_tombstones <= CORE_TOMBSTONES_MAX);
+	assert_true(s->node[2].core->records->own->gc > 0);
+	assert_true(s->node[2].core->records->own_tombstones <= CORE_TOMBSTONES_MAX);
 	sim_start(s, 5);
 	assert_true(sim_get(s, 5, 2, SIM_KIND, "k0") == 1); /* as its disk remembers */
 	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
@@ -607,7 +607,7 @@ static void assert_as_owners_say(struct sim *s)
 			struct origin *o = table_origin(s->node[k].core, &s->node[i].id);
 
 			assert_non_null(o);
-			assert_true(digest_eq(&o->sum, &own->own->sum));
+			assert_true(digest_eq(&o->sum, &own->records->own->sum));
 			assert_true(o->is_whole);
 			gossip_core_check(s->node[k].core);
 		}

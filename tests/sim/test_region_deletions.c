@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/region.h"
+#include "gossip/core/regions/region.h"
 #include "tests/sim/sim_cluster.h"
 
 #define REGIONS 3

@@ -14,9 +14,9 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
-#include "gossip/core/region.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
+#include "gossip/core/regions/region.h"
 #include "tests/sim/sim_mayhem.h"
 #include "tests/sim/sim_watch.h"
 
@@ -29,7 +29,7 @@ static bool is_other(struct sim *s, size_t i, size_t k)
 	struct origin *o = table_origin(s->node[i].core, &s->node[k].id);
 
 	return sim_state_of(s, i, k) != GOSSIP_ALIVE || !o || !o->is_whole ||
-	       !digest_eq(&o->sum, &s->node[k].core->own->sum);
+	       !digest_eq(&o->sum, &s->node[k].core->records->own->sum);
 }
 
 /* Whose region's summary is not, for this node, what the other one would make of its records now. */

@@ -10,9 +10,9 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
-#include "gossip/core/region.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/records/record_table.h"
+#include "gossip/core/regions/region.h"
 #include "tests/sim/sim_cluster.h"
 
 #define REGIONS 5
@@ -44,7 +44,8 @@ static void explain(struct sim *s)
 		if (!c || !c->regions)
 			continue;
 		printf("# n%zu region %zu rank %d alive %zu ring %zu:", i, s->node[i].region,
-		       c->regions->rank, c->state_count[GOSSIP_ALIVE], c->ring_count);
+		       c->regions->rank, c->members->state_count[GOSSIP_ALIVE],
+		       c->members->ring_count);
 		for (size_t k = 0; k < gossip_core_region_count(c); k++) {
 			struct gossip_region g;
 
@@ -322,14 +323,14 @@ static void know_the_highest_alone(struct sim *s, size_t i)
 
 	assert_non_null(r);
 	for (size_t k = 0; k < REGION_SLOTS; k++) {
-		rblob_unref(r->slot[k].state);
+		ref_put(r->slot[k].state);
 		free(r->slot[k].m);
 		memset(&r->slot[k], 0, sizeof(r->slot[k]));
 	}
 	memset(&r->counts, 0, sizeof(r->counts));
 	memset(r->wanted, 0, sizeof(r->wanted));
 	for (size_t k = 0; k < REGION_SLOTS; k++)
-		region_offer_card(c, &of->ring[of->ring_count - 1 - k]->card);
+		region_offer_card(c, &of->members->ring[of->members->ring_count - 1 - k]->card);
 	for (size_t k = 0; k < REGION_SLOTS; k++) {
 		assert_non_null(r->slot[k].m);
 		r->slot[k].m->heard_ms = c->now_ms;

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/protocol_version.h"
+#include "gossip/core/membership/member.h"
+#include "gossip/core/membership/protocol_version.h"
 #include "tests/sim/sim_cluster.h"
 
 #define NODES 12

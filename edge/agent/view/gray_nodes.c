@@ -7,7 +7,7 @@
 
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 
 #define GRAY_PCT 25
 #define LOOK_MS 10000 /* a change moves rows */

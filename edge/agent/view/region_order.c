@@ -6,7 +6,7 @@
 
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 
 #define LOOK_MS 10000 /* bands change rarely, and a change moves rows */
 

@@ -19,7 +19,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "gossip/core/record_table.h" /* first: it tells uthash of its memory */
+#include "gossip/core/core.h"
 #include "edge/agent/shell.h"
 #include "gossip/crypto/seal.h"
 #include "tests/unit/agent/forwarder_fake.h"
@@ -370,7 +370,7 @@ static inline void offer(struct node_key *by, struct record r, const char *key,
 	assert_int_equal(
 		s.sign(s.arg, bytes, (size_t)record_signed_bytes(&r, bytes, sizeof(bytes)), r.sig),
 		0);
-	assert_int_equal(table_offer(current->core, &r, TABLE_SYNCED, 0), 1);
+	assert_int_equal(core_offer_record(current->core, &r, TABLE_SYNCED), 1);
 	pump();
 }
 

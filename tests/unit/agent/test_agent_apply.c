@@ -204,7 +204,7 @@ static void test_apply_when_no_more_deletions_fit_then_nothing_changes(void **st
 
 	node_ready(*state);
 	assert_int_equal(apply(want, 2, true, NULL), 2);
-	tombstones = &current->agent->core->shared_tombstones;
+	tombstones = &current->agent->core->records->shared_tombstones;
 	*tombstones += CORE_SHARED_TOMBSTONES_MAX - 1;
 	apply(&want[2], 1, true, NULL);
 	assert_non_null(strstr(faults, "2 removals: the limit is 1"));

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What a backend's node tells of the past, and what an edge that comes new makes of it before it announces anything. */
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define MINUTE_MS 60000

@@ -2,7 +2,7 @@
 /* No operation answers as if all were done when the core has refused one of its writes. */
 #include <arpa/inet.h>
 
-#include "gossip/core/record_table.h"
+#include "gossip/core/records/record_table.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define BACKEND "web/10.80.0.1:80"

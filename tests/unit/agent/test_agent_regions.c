@@ -4,7 +4,7 @@
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
 #include "edge/model/region_summary.h"
-#include "gossip/core/region.h"
+#include "gossip/core/regions/region.h"
 #include "tests/unit/agent/agent_fake.h"
 
 /* A region of up to four nodes with one backend each of the service dns. */

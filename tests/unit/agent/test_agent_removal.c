@@ -2,7 +2,7 @@
 /* Nodes that are gone for good, and what is known of another's records, with a real core and store. */
 #include <arpa/inet.h>
 
-#include "gossip/core/record_table.h"
+#include "gossip/core/records/record_table.h"
 #include "gossip/crypto/seal.h"
 #include "tests/unit/agent/agent_fake.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The order of other regions: what is configured, then distance, then names; and the weight of nodes that half work. */
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 #include "tests/unit/agent/agent_fake.h"
 
 /* This node says how far the others are. */

@@ -3,7 +3,7 @@
  * run. */
 #include "edge/plan/internal.h"
 #include "edge/agent/base/event_log.h"
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define MEMBERS 6

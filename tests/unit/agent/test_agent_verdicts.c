@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Which verdicts of peers may put a headless node's backend back in service. */
-#include "gossip/core/member.h"
+#include "gossip/core/membership/member.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define KEY "dns/10.0.0.1:53"

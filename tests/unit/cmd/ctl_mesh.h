@@ -22,7 +22,7 @@
 
 #include "cmd/control/internal.h"
 #include "edge/plan/plan.h"
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 
 #define FAKE_NOW_MS 1000000u
 
@@ -194,6 +194,11 @@ void gossip_core_member_at(const struct gossip_core *c, size_t i, struct gossip_
 }
 
 /* a1 hears f1, which does not hear a1; f1 stands still for a part of the time. s2 has said nothing. */
+size_t reach_node_count(const struct gossip_core *c)
+{
+	return gossip_core_member_count(c);
+}
+
 size_t reach_collect(const struct gossip_core *c, struct reach_node *ret_nodes, size_t max)
 {
 	(void)c;

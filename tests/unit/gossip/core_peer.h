@@ -13,8 +13,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/member.h"
-#include "gossip/core/record_table.h"
+#include "tests/sim/sim_check.h"
 
 #define KIND 2
 #define SHARED 65

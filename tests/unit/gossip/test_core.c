@@ -89,7 +89,7 @@ static void test_members_when_too_many_then_refused(void **state)
 		p.pub[3] = p.card.pub[3] = (uint8_t)i;
 		snprintf(p.card.name, sizeof(p.card.name), "n%u", i);
 		card_sign(&p);
-		(void)member_offer_card(f->c, &p.card, NULL, NULL);
+		(void)core_offer_card(f->c, &p.card, NULL);
 	}
 	assert_int_equal(gossip_core_member_count(f->c), GOSSIP_MEMBERS_MAX);
 	drain(f);
@@ -113,7 +113,7 @@ static void test_members_when_full_of_left_then_newcomers_take_their_place(void 
 		p.card.is_left = true;
 		snprintf(p.card.name, sizeof(p.card.name), "n%u", i);
 		card_sign(&p);
-		(void)member_offer_card(f->c, &p.card, NULL, NULL);
+		(void)core_offer_card(f->c, &p.card, NULL);
 	}
 	drain(f);
 	assert_int_equal(gossip_core_member_count(f->c), GOSSIP_MEMBERS_MAX);
@@ -127,7 +127,7 @@ static void test_members_when_full_of_left_then_newcomers_take_their_place(void 
 		assert_int_equal(g.state, GOSSIP_ALIVE);
 	}
 	assert_int_equal(gossip_core_member_count(f->c), GOSSIP_MEMBERS_MAX);
-	assert_int_equal(f->c->state_count[GOSSIP_ALIVE], 202);
+	assert_int_equal(f->c->members->state_count[GOSSIP_ALIVE], 202);
 	assert_int_equal(state_of(f, &a), GOSSIP_ALIVE);
 	fixture_free(f);
 }
@@ -188,7 +188,7 @@ static void test_recv_when_a_twin_is_not_proven_then_we_do_not_yield(void **stat
 	twin.card.addr = peer_new(4).card.addr;
 	twin.card.boot_nonce = 9;
 	twin.sender = (struct gossip_sender){f->c->self->id, 9};
-	f->c->is_taken = false;
+	f->c->detector->is_taken = false;
 	/* Its card is not signed by our key: we don't even ask. */
 	begin(f, WIRE_PROBE);
 	wire_put_cookie(&f->o, 3);

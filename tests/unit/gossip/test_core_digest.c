@@ -7,11 +7,11 @@ static void probe_from(struct fixture *f, const struct peer *p, bool is_same)
 {
 	uint8_t root[16];
 
-	digest_bytes(&f->c->root, root);
+	digest_bytes(&f->c->records->root, root);
 	root[0] ^= !is_same;
 	begin(f, WIRE_PROBE);
 	wire_put_cookie(&f->o, 5);
-	wire_put_digest(&f->o, root, f->c->members_digest, f->c->standing, NULL);
+	wire_put_digest(&f->o, root, f->c->members->digest, f->c->records->standing, NULL);
 	assert_int_equal(deliver(f, p), 0);
 	assert_true(f->acked);
 }
@@ -69,7 +69,7 @@ static void test_ack_when_it_says_same_then_it_has_what_the_probe_said(void **st
 	ack_same(f, &a);
 	assert_int_equal(m->digest_ms, f->now);
 	assert_int_equal(m->differs_since_ms, 0);
-	assert_int_equal(m->has_top, f->c->shared_top);
+	assert_int_equal(m->has_top, f->c->records->shared_top);
 	fixture_free(f);
 }
 

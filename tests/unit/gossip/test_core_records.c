@@ -83,7 +83,7 @@ static void test_recv_when_full_then_refuses_and_stays_full(void **state)
 		r = record_of(f, a.pub, KIND, key, 100, i, 1);
 		assert_int_equal(news(f, &a, &r), 0);
 	}
-	assert_int_equal(f->c->rec_count, 200);
+	assert_int_equal(f->c->records->rec_count, 200);
 	gossip_core_counters(f->c, &n);
 	assert_int_equal(n.refused_records, 101);
 	assert_int_equal(
@@ -374,7 +374,7 @@ static void test_floor_when_taken_then_only_listed_tombstones_go(void **state)
 	(void)news(f, &a, &r);
 	dead = tombstone_of(f, &a, "dead", 2);
 	(void)news(f, &a, &dead);
-	assert_int_equal(f->c->shared_tombstones, 2);
+	assert_int_equal(f->c->records->shared_tombstones, 2);
 	/* Another's, or at its own height: nothing. */
 	r = floor_of(f, &a, other, 9, 5, &dead, value);
 	(void)news(f, &a, &r);
@@ -382,12 +382,12 @@ static void test_floor_when_taken_then_only_listed_tombstones_go(void **state)
 	assert_int_equal(n.refused_records, 1);
 	r = floor_of(f, &a, key, 9, 9, &dead, value);
 	(void)news(f, &a, &r);
-	assert_int_equal(f->c->shared_tombstones, 2);
-	assert_int_equal(f->c->floor, 0);
+	assert_int_equal(f->c->records->shared_tombstones, 2);
+	assert_int_equal(f->c->records->floor, 0);
 	r = floor_of(f, &a, key, 10, 5, &dead, value);
 	(void)news(f, &a, &r);
 	assert_int_equal(f->gone_events, 1);
-	assert_int_equal(f->c->floor, 5);
+	assert_int_equal(f->c->records->floor, 5);
 	assert_null(shared(f, "dead"));
 	assert_int_equal(value_of(f, NULL, SHARED, "lives"), 1);
 	/* Not again; nor another that we never had; nor what they deleted, if it lay about until now. By comparing, what lives may come
@@ -402,7 +402,7 @@ static void test_floor_when_taken_then_only_listed_tombstones_go(void **state)
 	r = record_of(f, a.pub, SHARED, "late", 0, 1, 7);
 	(void)news(f, &a, &r);
 	assert_null(shared(f, "late"));
-	assert_int_equal(table_offer(f->c, &r, TABLE_SYNCED, 0), 1);
+	assert_int_equal(core_offer_record(f->c, &r, TABLE_SYNCED), 1);
 	assert_int_equal(value_of(f, NULL, SHARED, "late"), 7);
 	/* One that deletes what we hold does. */
 	r = tombstone_of(f, &a, "late", 2);

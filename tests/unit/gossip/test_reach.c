@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/reach.h"
+#include "gossip/core/connectivity/reach.h"
 
 static struct reach_row full_row(void)
 {

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "gossip/core/wire.h"
+#include "gossip/core/wire/wire.h"
 
 static const uint8_t value[] = {0x81, 0xa1, 'k', 0x01};
 

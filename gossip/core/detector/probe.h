@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* gossip/core/detector/probe.h - probes of every kind; what they find out goes to failure_detector.c as a vote, a state or local health.
+ *
+ * Own       PROBE -> ack. None in time: a burst of direct probes, requests to three helpers and data-path pings every 30 ms for
+ *           120 ms. Then: an ack by anyone ends it; only the kernel answered: headless; nothing did: a vote.
+ * Asked     a probe for somebody else; what comes back is passed on
+ * Retry     one probe without consequences when it fails
+ * Late      a failed burst whose answer would still tell how far it is
+ * Challenge, join   to addresses whose node we don't know
+ */
+#ifndef GOSSIP_CORE_PROBE_H
+#define GOSSIP_CORE_PROBE_H
+
+#include "gossip/core/membership/member.h"
+
+#define PROBE_INTERVAL_MS 225
+#define ASKED_FRESH_MS 1000 /* a helper's probe older than this says nothing about now */
+#define PROBE_WARM_MS 60000 /* heard so lately: the tunnel between us is up */
+#define JOIN_WAIT_MS 500
+#define JOIN_WAIT_MAX_MS 5000
+#define SEEDS_AGAIN_MS 10000
+
+#define PROBES_MAX 128
+#define PROBE_HELPERS 3
+
+enum probe_role {
+	PROBE_FREE,
+	PROBE_OWN,
+	PROBE_ASKED,
+	PROBE_CHALLENGE,
+	PROBE_JOIN,
+	PROBE_RETRY,
+	PROBE_LATE
+};
+
+struct probe {
+	enum probe_role role;
+	struct member *m; /* NULL: challenge, join */
+	struct gossip_addr addr;
+	uint64_t cookie, data_cookie;
+	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
+	uint64_t start_ms, sent_ms, next_ms;
+	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
+	bool is_sent, is_data_acked, is_pinged, is_helped;
+	struct member *helper[PROBE_HELPERS];
+	struct member *requester; /* asked */
+	uint64_t requester_cookie;
+};
+
+struct detector {
+	struct probe probe[PROBES_MAX];
+	size_t probe_top; /* from here on all are free */
+	uint64_t probe_next_ms, scan_next_ms, retry_next_ms;
+	size_t retry_at[2]; /* in the ring: which of the dead, of the headless, is tried next */
+	unsigned int probe_count;
+	unsigned int health;	/* Lifeguard's: 0 is well */
+	uint64_t unanswered_ms; /* the first of our probes since any had an answer, 0 = none */
+	uint64_t stood_ms;	/* how long we stood still, all gaps together */
+	uint64_t refuted_ms;
+	uint64_t join_next_ms;
+	uint32_t join_wait_ms;
+
+	/* another machine with our key (duplicate_id.h) */
+	bool is_taken; /* somebody answered us as who we are */
+	struct gossip_addr twin_addr;
+	uint64_t twin_cookie, twin_next_ms, twin_heard_ms;
+};
+
+/* Does silence say something of it? A tunnel that was not in use for minutes has to be made anew, and until then loses all. */
+bool probe_is_path_known(const struct gossip_core *c, const struct member *m);
+void probe_start(struct gossip_core *c, struct member *m);
+void probe_burst(struct gossip_core *c, struct member *m);
+void probe_once(struct gossip_core *c, struct member *m);
+/* The same once more, if it is not answered yet. */
+void probe_again(struct gossip_core *c, struct member *m);
+/* An ack that shows nothing but the card that we know its sender by. */
+void probe_ack_held(struct gossip_core *c, struct member *m, const struct gossip_addr *addr,
+		    uint64_t cookie);
+/* It goes: nothing may point to it. */
+void probe_forget(struct gossip_core *c, struct member *m);
+void probe_join(struct gossip_core *c);
+/* Those that no member is: they may belong to another half, which began without us. */
+void probe_unmet_seeds(struct gossip_core *c);
+void probe_tick(struct gossip_core *c);
+uint64_t probe_deadline(const struct gossip_core *c);
+void probe_void_all(struct gossip_core *c);
+/* After a freeze of this process: cancels open probes, except those to members that had not answered for seconds before. */
+void probe_void(struct gossip_core *c);
+/* It was asked for seconds in which we ran, and did not answer once. */
+bool probe_is_unheard(const struct gossip_core *c, const struct member *m);
+
+/* failure_detector.c */
+void suspect_cast_vote(struct gossip_core *c, struct member *m);
+void suspect_health(struct gossip_core *c, int change);
+
+#endif
