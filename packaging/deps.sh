@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Installs what building, testing and the demo need and this machine lacks (Debian 12, apt, as root). Says nothing when
+# Installs what building, testing and the demo need and this machine lacks (Debian 12 or 13, apt, as root). Says nothing when
 # nothing is missing. Services that come with packages (nginx, nsd) are not started: the lab runs its own.
 # deps.sh [THING:PACKAGE...]: these as well.
 set -u
@@ -74,7 +74,7 @@ if ! apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=600 "
 fi
 rm -f "$log"
 # They were not here before, so nobody here runs them: not at the next boot either.
-for unit in nginx nsd haproxy keepalived; do
+for unit in nginx nsd haproxy keepalived frr; do
 	case " ${packages[*]} " in
 	*" $unit"*) systemctl disable -q $unit 2>/dev/null ;;
 	esac

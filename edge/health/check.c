@@ -100,7 +100,7 @@ void check_printable(char *text)
 
 	for (size_t i = 0; i < len; i++)
 		if (text[i] < 0x20 || text[i] > 0x7e)
-			text[i] = text[i] >= 0 && text[i] < 0x20 ? ' ' : '?';
+			text[i] = (unsigned char)text[i] < 0x20 ? ' ' : '?';
 	while (len && text[len - 1] == ' ')
 		text[--len] = 0;
 }

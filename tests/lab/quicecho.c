@@ -296,7 +296,11 @@ static struct conn *find_conn(const ngtcp2_version_cid *vc)
 			continue;
 		if (ngtcp2_cid_eq(&c->first_dcid, &dcid))
 			return c;
+#if NGTCP2_VERSION_NUM < 0x010000
 		n = ngtcp2_conn_get_num_scid(c->quic);
+#else
+		n = ngtcp2_conn_get_scid(c->quic, NULL);
+#endif
 		if (n > 32)
 			continue;
 		ngtcp2_conn_get_scid(c->quic, scid);

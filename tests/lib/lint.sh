@@ -18,10 +18,20 @@ files() { # PATTERN...
 }
 mapfile -t c_files < <(files '*.c' '*.h')
 mapfile -t sh_files < <(files '*.sh' .ci/run)
+# Other releases of these tools judge the same code differently, so only Debian 12's decide.
+is_reference() { # TOOL VERSION-PATTERN
+	command -v "$1" >/dev/null || return 0
+	"$1" --version | grep -qE "$2" && return
+	echo "lint: the findings of $1 do not count, because it is not Debian 12's version" >&2
+	return 1
+}
 out=$(clang-format --dry-run "${c_files[@]}" 2>&1 | grep -E 'warning:' | cut -d: -f1 | sort | uniq -c)
-if [ -n "$out" ]; then echo "not as clang-format wants it (make format):"; echo "$out"; bad=1; fi
+if [ -n "$out" ] && is_reference clang-format 'version 14\.'; then echo "not as clang-format wants it (make format):"; echo "$out"; bad=1; fi
 mapfile -t py_files < <(files '*.py')
-black -q --check --diff "${py_files[@]}" || { echo 'not as black wants it (make format)'; bad=1; }
+if ! out=$(black -q --check --diff "${py_files[@]}") && is_reference black '^black, 23\.'; then
+	printf '%s\n' "$out" 'not as black wants it (make format)'
+	bad=1
+fi
 flake8 "${py_files[@]}" || bad=1
 for f in "${c_files[@]}" "${sh_files[@]}" "${py_files[@]}"; do
 	grep -q 'SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause' "$f" || { echo "$f: no SPDX line"; bad=1; }
@@ -38,5 +48,5 @@ for event in "${logged[@]}"; do
 done
 tests/lib/check_bpf_work.py || bad=1
 tests/lib/check_docs.sh || bad=1
-tests/lib/lint_new.sh "$@" || bad=1
+if ! tests/lib/lint_new.sh "$@" && is_reference clang-tidy 'version 14\.' && is_reference shellcheck '^version: 0\.9\.'; then bad=1; fi
 exit $bad

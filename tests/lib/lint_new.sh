@@ -55,7 +55,7 @@ new_lines() {
 
 cflags="-std=gnu11 -D_GNU_SOURCE -DEDGE_VERSION=__FILE__ -iquote . -iquote $out
 	$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
-bpf_cflags="-target bpf -mcpu=v3 -D__TARGET_ARCH_x86 -iquote . -I/usr/include/$(gcc -print-multiarch)"
+bpf_cflags="-target bpf -mcpu=v3 -iquote . -I/usr/include/$(gcc -print-multiarch)"
 
 tidy() { # FILE FLAGS FILTER
 	local found

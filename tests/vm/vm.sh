@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Runs a command on Debian's own kernel, in an emulated machine (no KVM needed):
 #
-#   tests/vm/vm.sh [--systemd] [--seconds N] COMMAND        or: make test-vm CMD='...' [SYSTEMD=1] [LIMIT=N]
+#   tests/vm/vm.sh [--systemd | --arch A] [--seconds N] COMMAND        or: make test-vm CMD='...' [SYSTEMD=1] [LIMIT=N]
 #
 # The machine sees this one's files, and writes to a scratch disk above them: nothing that it changes comes back. COMMAND is
 # bash, runs as root in this folder, and its output and exit code are passed on. /vm is shared with nobody else and kept until
@@ -15,8 +15,9 @@
 #               make test-vm SYSTEMD=1 CMD='[ $VM_BOOT = 2 ] || { systemctl enable edged; systemctl reboot; exit; }
 #                   systemctl is-active edged'
 #
+# --arch      amd64 or arm64; the default is this machine's. With another one, only the programs that fetch.sh lists can run.
 # --seconds   all boots together, 600 unless said. 124: not done by then. 125: the machine did not come up, or fell over.
-# VM_CPUS (2), VM_MB (3072): the machine's size.
+# VM_CPUS (2), VM_MB (3072): the machine's size. VM_CACHE (build/vm): the folder for downloads.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -24,12 +25,18 @@ die() { # CODE TEXT
 	echo "vm: $2" >&2
 	exit "$1"
 }
-usage() { die 2 "$1; usage: tests/vm/vm.sh [--systemd] [--seconds N] COMMAND"; }
+usage() { die 2 "$1; usage: tests/vm/vm.sh [--systemd | --arch A] [--seconds N] COMMAND"; }
 
-init=guest seconds=600
+own_arch=$(dpkg --print-architecture)
+init=guest seconds=600 arch=$own_arch
 while [ $# -gt 0 ]; do
 	case $1 in
 	--systemd) init=systemd ;;
+	--arch)
+		[[ ${2-} =~ ^(amd64|arm64)$ ]] || usage "--arch: got '${2-}', expected amd64 or arm64"
+		arch=$2
+		shift
+		;;
 	--seconds)
 		[[ ${2-} =~ ^[1-9][0-9]{0,5}$ ]] || usage "--seconds: got '${2-}', want a number from 1 to 999999"
 		seconds=$2
@@ -43,11 +50,16 @@ done
 [ $# -le 1 ] || usage "got $# commands, want one: quote it"
 [ -n "${1-}" ] || usage "got no command, want one (with make: CMD='...')"
 command=$1
-tests/vm/fetch.sh || exit 125
+cache=$(realpath -m "${VM_CACHE:-build/vm}")
+if [ "$arch" != "$own_arch" ]; then
+	[ $init = guest ] || usage "--systemd works only with this machine's architecture, $own_arch"
+	cache+=/$arch
+fi
+tests/vm/fetch.sh "$arch" "$cache" || exit 125
 
-layer=$PWD/build/vm/layer
+layer=$cache/layer
 kernel=$(basename "$layer"/lib/modules/*)
-run=$(mktemp -d build/vm/run.XXXXXX)
+run=$(mktemp -d "$cache/run.XXXXXX")
 machine='' shown='' writing=''
 finish() {
 	trap '' INT TERM HUP
@@ -71,15 +83,22 @@ writing=$! # as long as it lives, more may come
 tail --pid=$writing -s 0.1 -f -n +1 "$share/out" &
 shown=$!
 
-boot() { # SECONDS: until the machine is down
+if [ "$arch" = amd64 ]; then
+	emulator=(qemu-system-x86_64 -machine q35 -cpu max)
 	# An emulator steps through "rep movs" word by word, and leaves the processor for every look at a clock but the TSC.
-	local fast='clearcpuid=rep_good,erms,fsrm tsc=reliable'
+	options='console=ttyS0 clearcpuid=rep_good,erms,fsrm tsc=reliable'
+else
+	emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1)
+	options=console=ttyAMA0
+fi
+
+boot() { # SECONDS: until the machine is down
 	local disks="file=$run/disk,format=raw,if=virtio,cache=unsafe"
 	local files=security_model=none,multidevs=remap
-	setpriv --pdeathsig TERM timeout -k 5 "$1" qemu-system-x86_64 -machine q35 -accel tcg,thread=multi -cpu max \
+	setpriv --pdeathsig TERM timeout -k 5 "$1" "${emulator[@]}" -accel tcg,thread=multi \
 		-smp "${VM_CPUS:-2}" -m "${VM_MB:-3072}" -nographic -no-reboot -nic none -drive "$disks" \
-		-kernel "$layer/boot/vmlinuz-$kernel" -initrd build/vm/initrd \
-		-append "console=ttyS0 quiet $fast mitigations=off nokaslr panic=-1 vm_init=$init systemd.show_status=1" \
+		-kernel "$layer/boot/vmlinuz-$kernel" -initrd "$cache/initrd" \
+		-append "$options quiet mitigations=off nokaslr panic=-1 vm_init=$init systemd.show_status=1" \
 		-virtfs "local,path=/,mount_tag=machine,readonly=on,$files" \
 		-virtfs "local,path=$layer,mount_tag=layer,readonly=on,$files" \
 		-virtfs "local,path=$share,mount_tag=vm,$files" </dev/null >"$run/console" 2>&1 &
