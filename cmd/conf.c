@@ -347,6 +347,7 @@ static const struct key keys[] = {
 	{"mesh", "wireguard_key", 0, parse_path, AT(wg_key_file), .want = WANT_PATH},
 	{"mesh", "peer", LIST(peer, peer_count), .parse = parse_peer,
 	 .want = "a public key, its endpoint ADDRESS:PORT and its mesh address, separated by spaces"},
+	{"mesh", "mtu", 0, NUMBER(mesh_mtu, MESH_MTU_MIN, MESH_MTU_MAX, "a number from 1280 to 9000")},
 	{"edge", "public", LIST(public_if, public_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"edge", "vip_prefix", LIST(vip_prefix, vip_prefix_count), .parse = parse_prefix,
 	 .want = "ADDRESS/LENGTH without host bits"},
@@ -372,6 +373,7 @@ static const struct key keys[] = {
 	{"forwarder", "pages", 0, NUMBER(sizes.pages, 16, 65536, "a number from 16 to 65536")},
 	{"forwarder", "flows", 0, NUMBER(sizes.flows, 1024, 1u << 26, "a number from 1024 to 67108864")},
 	{"forwarder", "flows_new", 0, NUMBER(sizes.flows_new, 1024, 1u << 26, "a number from 1024 to 67108864")},
+	{"forwarder", "clients", 0, NUMBER(sizes.clients, 1024, 1u << 26, "a number from 1024 to 67108864")},
 	{"forwarder", "xdp", 0, parse_xdp, .want = "auto, native, generic or off", .def = "auto"},
 };
 /* clang-format on */
@@ -577,9 +579,9 @@ static int check_whole(struct load *l)
 	if (!c->wireguard_managed && (c->wg_key_file[0] || c->peer_count))
 		return err_set(l->e, -EINVAL, "%s: [mesh] %s requires wireguard = managed", l->path,
 			       c->wg_key_file[0] ? "wireguard_key" : "peer");
-	if (c->peer_count && !c->wg_key_file[0])
-		return err_set(l->e, -EINVAL, "%s: [mesh] peer requires the key wireguard_key",
-			       l->path);
+	if ((c->peer_count || c->mesh_mtu) && !c->wg_key_file[0])
+		return err_set(l->e, -EINVAL, "%s: [mesh] %s requires the key wireguard_key",
+			       l->path, c->peer_count ? "peer" : "mtu");
 	return 0;
 }
 
@@ -604,4 +606,17 @@ int conf_load(const char *path, struct conf *ret_conf, struct err *e)
 		files_escape(e->text, sizeof(e->text));
 	free(l);
 	return rc;
+}
+
+struct mesh_device conf_mesh_device(const struct conf *c)
+{
+	return (struct mesh_device){.name = c->mesh_device,
+				    .key_file = c->wg_key_file,
+				    .endpoint = c->wg_endpoint,
+				    .port = c->wg_endpoint_port,
+				    .mtu = c->mesh_mtu,
+				    .addr = {c->mesh_addr[0], c->mesh_addr[1]},
+				    .addr_count = c->mesh_addr_count,
+				    .peer = c->peer,
+				    .peer_count = c->peer_count};
 }

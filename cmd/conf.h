@@ -8,7 +8,7 @@
  * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group
  * [mesh]       device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
  *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
- *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it);
+ *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
  *              service_writers * (all, or node ids, blanks between)
  * [edge]       public * (interface pattern), vip_prefix *, share * (address)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
@@ -16,7 +16,7 @@
  * [regions]    mode (flat | summaries), order * (names, blanks between)
  * [monitor]    listen (127.0.0.1:7947; off)
  * [forwarder]  socket (/run/edge/edgefwd.sock), pin_dir (/sys/fs/bpf/edge), user (edge), rows, services, backends,
- *              nodes, pages, flows, flows_new, xdp (auto | native | generic | off)
+ *              nodes, pages, flows, flows_new, clients, xdp (auto | native | generic | off)
  */
 #ifndef CMD_CONF_H
 #define CMD_CONF_H
@@ -47,6 +47,7 @@ struct conf {
 	struct ip_addr wg_endpoint;
 	uint16_t wg_endpoint_port;
 	bool is_behind_nat; /* endpoint = none */
+	uint32_t mesh_mtu;  /* 0: automatic */
 	uint8_t wg_pub[32];
 	char wg_key_file[CONF_TEXT_MAX]; /* "": the device is made by somebody else */
 	struct mesh_peer peer[MESH_PEERS_MAX];
@@ -75,6 +76,8 @@ struct conf {
 enum conf_xdp { CONF_XDP_AUTO, CONF_XDP_NATIVE, CONF_XDP_GENERIC, CONF_XDP_OFF };
 
 int conf_load(const char *path, struct conf *ret_conf, struct err *e);
+/* The result points into c. */
+struct mesh_device conf_mesh_device(const struct conf *c);
 
 /* The table of keys, for documents and their tests; false past the end. */
 struct conf_doc {

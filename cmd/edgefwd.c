@@ -17,10 +17,12 @@
 #include "edge/base/log.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/forwarder/forwarder.h"
+#include "edge/forwarder/load_check.h"
 #include "edge/health/host_addresses.h"
 #include "edge/ipc/protocol.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
+#define DEVICE_TICK_MS 1000
 
 enum exit_code { EXIT_OK = 0, EXIT_REFUSED = 1, EXIT_USAGE = 2 };
 
@@ -39,7 +41,11 @@ struct options {
 struct stopper {
 	uv_signal_t sig[2];
 	struct keeper *keeper;
-	bool is_stopping, is_lost;
+	const struct mesh_device *device; /* NULL: the operator creates it */
+	uv_timer_t device_tick;
+	uint32_t automatic_mtu;
+	bool is_stopping;
+	struct err lost; /* what has happened to the device */
 };
 
 static void usage(FILE *out)
@@ -47,7 +53,8 @@ static void usage(FILE *out)
 	fputs("usage: edgefwd [-c FILE] [--detach | --check]\n"
 	      "  -c, --config FILE  configuration file (default: " CONF_PATH ")\n"
 	      "      --detach       remove the programs, filters, routes and pins; traffic stops\n"
-	      "      --check        check the configuration and the interfaces; change nothing\n"
+	      "      --check        check the configuration, interfaces and programs; change "
+	      "nothing\n"
 	      "      --version      print the version\n"
 	      "      --help         print this help\n"
 	      "By default, edgefwd loads and attaches the BPF programs and keeps them attached.\n"
@@ -143,6 +150,8 @@ static void stop_cb(uv_signal_t *s, int signum)
 	keeper_close(st->keeper, NULL, NULL);
 	for (size_t i = 0; i < 2; i++)
 		uv_close((uv_handle_t *)&st->sig[i], NULL);
+	if (st->device)
+		uv_close((uv_handle_t *)&st->device_tick, NULL);
 }
 
 /* It is made at the start. */
@@ -150,7 +159,31 @@ static void lost_cb(void *arg)
 {
 	struct stopper *st = arg;
 
-	st->is_lost = true;
+	(void)err_set(&st->lost, -ENODEV, "%s is missing; edgefwd creates it at its next start",
+		      st->device->name);
+	stop_cb(&st->sig[0], 0);
+}
+
+static void follow_mtu(struct stopper *st)
+{
+	int rc = st->device->mtu ? 0 : mesh_mtu_follow(st->device, &st->automatic_mtu);
+
+	if (rc < 0)
+		keeper_log("error", "host_failed", "text=\"cannot set the MTU of %s: %s\"",
+			   st->device->name, strerror(-rc));
+}
+
+/* Sysctls change without an event, and the uplink may get its MTU after edgefwd has started. */
+static void device_tick_cb(uv_timer_t *t)
+{
+	struct stopper *st = t->data;
+
+	follow_mtu(st);
+	if (!mesh_device_lacks_ipv6(st->device))
+		return;
+	(void)err_set(&st->lost, -EAFNOSUPPORT,
+		      "IPv6 was switched off on %s; edgefwd switches it on at its next start",
+		      st->device->name);
 	stop_cb(&st->sig[0], 0);
 }
 
@@ -165,22 +198,18 @@ static bool has_edged_set_peers(const struct conf *c)
 
 static int make_device(const struct conf *c, struct err *e)
 {
-	struct mesh_device d = {.name = c->mesh_device,
-				.key_file = c->wg_key_file,
-				.port = c->wg_endpoint_port,
-				.addr_count = c->mesh_addr_count,
-				.peer = c->peer,
-				.peer_count = has_edged_set_peers(c) ? 0 : c->peer_count};
+	struct mesh_device d = conf_mesh_device(c);
 
-	memcpy(d.addr, c->mesh_addr, sizeof(d.addr));
+	if (has_edged_set_peers(c))
+		d.peer_count = 0;
 	return c->wg_key_file[0] ? mesh_device_make(&d, e) : 0;
 }
 
-static int run(const struct keeper_config *cfg, bool is_device_ours, struct err *e)
+static int run(const struct keeper_config *cfg, const struct mesh_device *device, struct err *e)
 {
 	static const int signals[] = {SIGTERM, SIGINT};
 	struct watchdog *dog = NULL;
-	struct stopper st = {};
+	struct stopper st = {.device = device, .automatic_mtu = MESH_MTU_USUAL};
 	struct keeper_config watched = *cfg;
 	struct err unwatched;
 	uv_loop_t loop;
@@ -188,7 +217,8 @@ static int run(const struct keeper_config *cfg, bool is_device_ours, struct err 
 
 	if (rc < 0)
 		return err_set(e, rc, "event loop: %s", uv_strerror(rc));
-	if (is_device_ours) {
+	if (device) {
+		follow_mtu(&st);
 		watched.lost_cb = lost_cb;
 		watched.lost_arg = &st;
 	}
@@ -197,6 +227,12 @@ static int run(const struct keeper_config *cfg, bool is_device_ours, struct err 
 		(void)uv_signal_init(&loop, &st.sig[i]); /* fails only without file descriptors */
 		st.sig[i].data = &st;
 		(void)uv_signal_start(&st.sig[i], stop_cb, signals[i]);
+	}
+	if (rc == 0 && device) {
+		(void)uv_timer_init(&loop, &st.device_tick); /* never fails */
+		st.device_tick.data = &st;
+		(void)uv_timer_start(&st.device_tick, device_tick_cb, DEVICE_TICK_MS,
+				     DEVICE_TICK_MS);
 	}
 	if (rc == 0) {
 		/* Without a thread to look, it runs all the same. */
@@ -209,29 +245,36 @@ static int run(const struct keeper_config *cfg, bool is_device_ours, struct err 
 	watchdog_stop(dog);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
-	return st.is_lost
-		       ? err_set(e, -ENODEV, "%s is missing; edgefwd creates it at its next start",
-				 cfg->mesh_device)
-		       : rc;
+	return st.lost.code ? err_set(e, st.lost.code, "%s", st.lost.text) : rc;
 }
 
-/* Who may not load programs can look at a configuration all the same. */
-static void show_kernel(void)
+/* A user other than root can check the configuration, but not the programs. */
+static int check(const struct keeper_config *cfg, struct err *e)
 {
 	char text[DP_KERNEL_TEXT_MAX];
 	struct dp_kernel kernel;
-	struct err e;
+	int rc = keeper_check(cfg, e);
 
-	if (dp_kernel_probe(&kernel, &e) < 0) {
-		printf("kernel: %s\n", e.text);
-		return;
+	if (rc < 0)
+		return rc;
+	rc = dp_kernel_probe(&kernel, e);
+	if (rc == -EPERM && geteuid() != 0) {
+		printf("kernel: %s\nprograms: not checked, because that requires root\n", e->text);
+		return 0;
 	}
+	if (rc < 0)
+		return rc;
 	dp_kernel_text(&kernel, text);
 	printf("kernel: %s\n", text);
+	rc = keeper_check_load(cfg, &kernel, e);
+	if (rc >= 0)
+		printf("programs: the kernel accepts all %d BPF programs of this node\n", rc);
+	return rc;
 }
 
 static int start(struct conf *c, struct keeper_config *cfg, struct err *e)
 {
+	struct mesh_device device;
 	struct err ignored;
 	int rc = mesh_check_start(c, &ignored, e);
 
@@ -240,7 +283,8 @@ static int start(struct conf *c, struct keeper_config *cfg, struct err *e)
 	cfg->mesh_addr_count = c->mesh_addr_count;
 	if (!rc)
 		rc = make_device(c, e);
-	return rc ? rc : run(cfg, c->wg_key_file[0], e);
+	device = conf_mesh_device(c);
+	return rc ? rc : run(cfg, c->wg_key_file[0] ? &device : NULL, e);
 }
 
 int main(int argc, char **argv)
@@ -272,7 +316,7 @@ int main(int argc, char **argv)
 	if (opts.is_detach)
 		rc = keeper_detach(&cfg, &e);
 	else if (opts.is_check)
-		rc = keeper_check(&cfg, &e);
+		rc = check(&cfg, &e);
 	else
 		rc = start(&conf, &cfg, &e);
 	if (rc < 0) {
@@ -280,9 +324,7 @@ int main(int argc, char **argv)
 		watchdog_failed(e.text);
 		return EXIT_REFUSED;
 	}
-	if (opts.is_check) {
-		show_kernel();
+	if (opts.is_check)
 		printf("%s: fine\n", opts.conf_path);
-	}
 	return EXIT_OK;
 }

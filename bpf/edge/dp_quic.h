@@ -49,10 +49,11 @@ struct dp_quic_seen {
 	__u32 backend_idx; /* 0: nothing is remembered here */
 	__u32 pad;
 };
-#define DP_QUIC_SEEN_BITS 12u
+#define DP_QUIC_SEEN_MAX 4096u
+const volatile __u32 dp_quic_seen_entries = DP_QUIC_SEEN_MAX; /* set before loading */
 struct {
 	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 1 << DP_QUIC_SEEN_BITS);
+	__uint(max_entries, DP_QUIC_SEEN_MAX);
 	__type(key, __u32);
 	__type(value, struct dp_quic_seen);
 } dp_quic_seen SEC(".maps");
@@ -64,7 +65,7 @@ static __always_inline __u32 dp_quic_backend(const struct dp_quic_key *key)
 	struct dp_ctl *ctl = dp_ctl_get();
 	struct dp_quic_seen *seen;
 
-	at >>= 32 - DP_QUIC_SEEN_BITS;
+	at = dp_row_pick(at, dp_quic_seen_entries);
 	seen = bpf_map_lookup_elem(&dp_quic_seen, &at);
 	if (!ctl || !seen)
 		return 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* doctor: what this machine is like, as edge needs it. Each look adds findings; it changes nothing. */
+/* doctor: what this machine is like, as edge needs it. Each look adds findings, and changes no setting. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -17,12 +17,16 @@
 #include "cmd/conf.h"
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/edgectl/mesh.h"
+#include "cmd/edgectl/port_test.h"
 #include "cmd/machine.h"
 #include "edge/os/run.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 #define OUTPUT_BYTES (1u << 20)
 #define BPF_MAGIC 0xcafe4a11
+#define LOAD_S                                                                                     \
+	300 /* the verifier needs a second on a fast machine, and minutes on an emulated one */
+#define MEND_MAX 100
 #define FILES_WANTED 4096
 #define DISK_BYTES_WANTED (64ull << 20)
 
@@ -33,6 +37,8 @@ struct doctor {
 	const char *path;
 	struct conf conf;
 	bool has_conf, is_json;
+	const char *firewall; /* "ufw", "firewalld", "nftables", or NULL: another or none */
+	size_t open_ports;
 	char *output; /* of programs, OUTPUT_BYTES */
 	json_t *findings;
 	enum level worst;
@@ -95,24 +101,30 @@ static void look_at_kernel(struct doctor *d)
 	const char *const check[] = {"edgefwd", "--check", "-c", d->path, NULL};
 	unsigned int major = 0, minor = 0;
 	struct utsname u;
-	const char *text;
+	struct err e;
 
 	if (!uname(&u) && sscanf(u.release, "%u.%u", &major, &minor) == 2 &&
 	    (major < 6 || (major == 6 && minor < 1)))
 		find(d, BAD, "Upgrade to Linux 6.1 or newer.", "kernel %s is too old", u.release);
 	if (geteuid() != 0) {
 		find(d, WORTH_A_LOOK, "Run `sudo edgectl doctor`.",
-		     "the kernel features were not checked, because that requires root");
+		     "the BPF programs and the firewall were not checked, because that requires "
+		     "root");
 		return;
 	}
-	text = d->has_conf ? output(d, check) : NULL;
-	if (text)
-		find(d, GOOD, NULL, "%.*s", (int)strcspn(text, "\n"), text);
-	else if (d->has_conf)
+	if (!d->has_conf)
+		return;
+	if (run_program_within(LOAD_S, check, NULL, d->output, OUTPUT_BYTES, &e)) {
 		find(d, BAD,
 		     "Correct the error that is printed above. `systemctl status edgefwd` also "
 		     "shows it.",
 		     "edgefwd cannot run on this machine with the settings in %s", d->path);
+		return;
+	}
+	for (char *at, *line = strtok_r(d->output, "\n", &at); line;
+	     line = strtok_r(NULL, "\n", &at))
+		if (strstr(line, "kernel: ") == line || strstr(line, "programs: ") == line)
+			find(d, GOOD, NULL, "%s", line);
 }
 
 static void look_at_bpffs(struct doctor *d)
@@ -145,9 +157,32 @@ static void look_at_ipv6(struct doctor *d)
 
 	for (size_t i = 0; d->has_conf && i < d->conf.mesh_addr_count; i++)
 		is_needed |= !ip_is_v4(&d->conf.mesh_addr[i]);
-	if (is_needed && mesh_check_ipv6(d->has_conf ? d->conf.mesh_device : MESH_DEVICE, &e))
+	if (is_needed && mesh_check_ipv6(&e))
 		find(d, BAD, "Enable IPv6, then restart edgefwd and edged if they are running.",
 		     "%s", e.text);
+}
+
+static void look_at_mtu(struct doctor *d)
+{
+	struct mesh_device device = conf_mesh_device(&d->conf);
+	uint32_t overhead = ip_is_v4(&device.endpoint) || ip_is_zero(&device.endpoint)
+				    ? MESH_MTU_OVERHEAD4
+				    : MESH_MTU_OVERHEAD6;
+	uint32_t mtu = d->has_conf && !d->conf.mesh_fabric ? mesh_mtu_of(device.name) : 0;
+	uint32_t below = mtu ? mesh_mtu_below(&device) : 0;
+
+	if (!below)
+		return;
+	if (mtu + overhead <= below)
+		find(d, GOOD, NULL, "the MTU of %s, %u, fits the network's MTU of %u", device.name,
+		     mtu, below);
+	else
+		find(d, WORTH_A_LOOK,
+		     "Lower the mesh device's MTU to 80 below the network's, but not below 1280. "
+		     "See mtu in `man edge.conf`.",
+		     "the MTU of %s, %u, is too large for the network's MTU of %u, so WireGuard "
+		     "fragments large packets",
+		     device.name, mtu, below);
 }
 
 /* What a ruleset does with a UDP port, as far as it can be told. */
@@ -168,22 +203,40 @@ static enum wall wall_of(const char *ruleset, uint16_t port)
 	return strstr(ruleset, " drop") || strstr(ruleset, "reject") ? UNKNOWN : OPEN;
 }
 
+static const char *how_to_open(const struct doctor *d, const char *proto, unsigned int port,
+			       char buf[MEND_MAX])
+{
+	if (!d->firewall)
+		snprintf(buf, MEND_MAX,
+			 "Allow %s port %u in the firewall; see docs/how-to/firewall.md.", proto,
+			 port);
+	else if (!strcmp(d->firewall, "ufw"))
+		snprintf(buf, MEND_MAX, "ufw allow %u/%s", port, proto);
+	else if (!strcmp(d->firewall, "firewalld"))
+		snprintf(buf, MEND_MAX,
+			 "firewall-cmd --add-port=%u/%s --permanent && firewall-cmd --reload", port,
+			 proto);
+	else
+		snprintf(buf, MEND_MAX, "nft add rule inet filter input %s dport %u accept", proto,
+			 port);
+	return buf;
+}
+
 /* What can't be told from the rules is left to `mesh status`. */
 static void look_at_firewall(struct doctor *d)
 {
 	const char *const list[] = {"nft", "list", "ruleset", NULL};
 	const char *text = geteuid() ? NULL : output(d, list);
 	unsigned int port = d->has_conf ? d->conf.wg_endpoint_port : 0;
-	char mend[80];
+	char mend[MEND_MAX];
 
+	if (text && strstr(text, "hook input"))
+		d->firewall = strstr(text, "ufw-")	  ? "ufw"
+			      : strstr(text, "firewalld") ? "firewalld"
+							  : "nftables";
 	if (!text || !port)
 		return;
-	snprintf(mend, sizeof(mend),
-		 strstr(text, "ufw-")	     ? "ufw allow %u/udp"
-		 : strstr(text, "firewalld") ? "firewall-cmd --add-port=%u/udp --permanent && "
-					       "firewall-cmd --reload"
-					     : "nft add rule inet filter input udp dport %u accept",
-		 port);
+	how_to_open(d, "udp", port, mend);
 	switch (wall_of(text, (uint16_t)port)) {
 	case SHUT:
 		find(d, WORTH_A_LOOK, mend,
@@ -306,6 +359,82 @@ static void look_at_limits(struct doctor *d)
 		     (unsigned long long)l.rlim_max, FILES_WANTED);
 }
 
+static void report_port(const struct port_result *r, void *arg)
+{
+	struct doctor *d = arg;
+	char mend[MEND_MAX], what[ECTL_TEXT_MAX];
+
+	snprintf(what, sizeof(what), "%s port %u of %s%.150s", r->proto[0] == 't' ? "TCP" : "UDP",
+		 r->port, r->backend ? "backend " : "gossip", r->backend ? r->backend : "");
+	if (r->verdict == PORT_UNTESTED)
+		find(d, WORTH_A_LOOK, NULL, "%s was not tested: %s", what, r->why);
+	else if (r->verdict == PORT_OPEN && r->backend)
+		d->open_ports++;
+	else if (r->verdict == PORT_OPEN)
+		find(d, GOOD, NULL, "packets from the mesh reach %s", what);
+	else if (r->is_guest)
+		find(d, BAD,
+		     "Check the firewall of the container or VM, and that the application listens "
+		     "there.",
+		     "%s does not answer a client's packet", what);
+	else
+		find(d, BAD, how_to_open(d, r->proto, r->port, mend),
+		     "the firewall or the reverse path filter drops %s packets to %s",
+		     r->backend ? "clients'" : "other nodes'", what);
+}
+
+/* The mesh address of another node, in the family of this node's first one. */
+static bool find_peer(const struct doctor *d, struct ctl_client *c, struct ip_addr *ret_addr)
+{
+	const struct ctl_args none = {0};
+	msgpack_unpacked result;
+	char text[ECTL_TEXT_MAX];
+	bool is_found = false;
+	struct err e;
+	uint16_t port;
+
+	if (ectl_call(c, "node.list", &none, &result, &e))
+		return false;
+	for (size_t i = 0; !is_found && i < ectl_count(&result.data, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+
+		is_found = !ectl_bool(n, "is_self") && !ectl_bool(n, "is_summary") &&
+			   !ectl_bool(n, "is_removed") &&
+			   !ip_parse_addr_port(ectl_text(n, "addr", text), ret_addr, &port) &&
+			   ip_is_v4(ret_addr) == ip_is_v4(&d->conf.mesh_addr[0]);
+	}
+	msgpack_unpacked_destroy(&result);
+	return is_found;
+}
+
+/* A node whose gossip is blocked knows the others only from its configuration. */
+static void look_at_ports(struct doctor *d, const char *socket_path)
+{
+	struct ctl_client *c = NULL;
+	struct ip_addr peer;
+	struct err e = {0};
+	bool has_peer;
+
+	if (geteuid() != 0 || !d->has_conf || !mesh_mtu_of(d->conf.mesh_device))
+		return;
+	if (ctl_connect(socket_path, &c, &e))
+		return; /* look_at_daemon() reports it */
+	has_peer = find_peer(d, c, &peer);
+	for (size_t i = 0; !has_peer && i < d->conf.seed_count; i++) {
+		memcpy(peer.b, d->conf.seed[i].ip, sizeof(peer.b));
+		has_peer = ip_is_v4(&peer) == ip_is_v4(&d->conf.mesh_addr[0]) &&
+			   !ip_equal(&peer, &d->conf.mesh_addr[0]);
+	}
+	port_test_gossip(&d->conf, has_peer ? &peer : NULL, report_port, d);
+	if (port_test_backends(c, report_port, d, &e))
+		find(d, WORTH_A_LOOK, "Restart edged if it is older than edgectl.",
+		     "the backends' ports were not tested: %s", e.text);
+	if (d->open_ports)
+		find(d, GOOD, NULL, "clients' packets reach %zu port%s of this node's backends",
+		     d->open_ports, d->open_ports == 1 ? "" : "s");
+	ctl_disconnect(c);
+}
+
 /* What edged finds, it says itself. */
 static void look_at_daemon(struct doctor *d, const char *socket_path)
 {
@@ -360,7 +489,9 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 	look_at_bpffs(&d);
 	look_at_tools(&d);
 	look_at_ipv6(&d);
+	look_at_mtu(&d);
 	look_at_firewall(&d);
+	look_at_ports(&d, l->socket);
 	look_at_routes(&d);
 	look_at_bgp(&d);
 	look_at_clock(&d);

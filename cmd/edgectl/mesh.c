@@ -258,6 +258,9 @@ static int check_node(struct ectl_line *l, struct err *e)
 	if (check_names(&o->public_if, "--public", e) || check_names(&o->uplink, "--uplink", e) ||
 	    check_names(&o->bridge, "--bridge", e))
 		return e->code;
+	if (o->mtu && o->mtu < MESH_MTU_MIN)
+		return err_set(e, -EINVAL, "--mtu: got %u, expected %u to %u", (unsigned int)o->mtu,
+			       MESH_MTU_MIN, MESH_MTU_MAX);
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
 		if (check_prefix(&o->vip_prefix, i, e))
 			return e->code;
@@ -301,6 +304,8 @@ static void show_tokens(const msgpack_object *r)
 	{"endpoint", "ADDRESS[:PORT]",                                                             \
 	 "address at which other nodes reach this node's WireGuard (default port: 51820)",         \
 	 NODE(endpoint)},                                                                          \
+	{"mtu", "BYTES", "MTU of the mesh device (default: 80 below the network's, at most 1420)", \
+	 NODE(mtu), .max = MESH_MTU_MAX},                                                          \
 	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
 /* clang-format on */
 

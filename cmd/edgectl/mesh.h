@@ -23,6 +23,7 @@ struct mesh_node_options {
 	const char *cluster; /* init only */
 	const char *token;   /* join only */
 	struct ectl_texts public_if, vip_prefix, uplink, bridge;
+	uint64_t mtu;
 	bool is_no_start;
 };
 struct mesh_leave_options {
@@ -66,7 +67,7 @@ void mesh_hold_signals(sigset_t *ret_before);
 /* ---- mesh_checks.c */
 int mesh_check_machine(struct err *e); /* what does not depend on the options */
 int mesh_check_node(const struct mesh_setup *s, struct err *e);
-int mesh_check_ipv6(const char *device, struct err *e); /* the device need not exist yet */
+int mesh_check_ipv6(struct err *e);
 
 /* ---- mesh_join.c */
 /* Reads the token from the argument, which it overwrites, or from stdin if the argument is "-". */

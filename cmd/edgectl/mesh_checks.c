@@ -102,29 +102,14 @@ static int check_programs(struct err *e)
 
 /* ---- the kernel */
 
-int mesh_check_ipv6(const char *device, struct err *e)
+/* A sysctl that switches IPv6 off is no obstacle: edgefwd switches it on for the mesh device. */
+int mesh_check_ipv6(struct err *e)
 {
-	char path[80];
-	int is_off;
-	FILE *f;
-
-	if (!if_nametoindex(device))
-		device = "default"; /* a new interface inherits this value */
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%s/disable_ipv6", device);
-	f = fopen(path, "re");
-	if (!f)
-		return err_set(e, -EAFNOSUPPORT,
-			       "the kernel has no IPv6, which the mesh uses inside its tunnels: "
-			       "remove ipv6.disable=1 from the kernel command line");
-	is_off = getc(f) != '0';
-	fclose(f);
-	if (is_off)
-		return err_set(
-			e, -EAFNOSUPPORT,
-			"IPv6 is switched off, but the mesh uses it inside its tunnels: run "
-			"'sysctl net.ipv6.conf.%s.disable_ipv6=0', and correct /etc/sysctl.d too",
-			device);
-	return 0;
+	if (!access("/proc/sys/net/ipv6", F_OK))
+		return 0;
+	return err_set(e, -EAFNOSUPPORT,
+		       "the kernel has no IPv6, which the mesh uses inside its tunnels: "
+		       "remove ipv6.disable=1 from the kernel command line");
 }
 
 int mesh_check_machine(struct err *e)
@@ -135,7 +120,7 @@ int mesh_check_machine(struct err *e)
 		return err_set(e, -EPERM, "only root can set up a node: run the command with sudo");
 	if (check_leftovers(e) || check_user(e) || check_writable(MESH_DIR, "/etc", e) ||
 	    check_writable(MESH_STATE_DIR, "/var/lib", e) || check_programs(e) ||
-	    mesh_check_ipv6(MESH_DEVICE, e) || dp_kernel_probe(&kernel, e))
+	    mesh_check_ipv6(e) || dp_kernel_probe(&kernel, e))
 		return e->code;
 	return 0;
 }

@@ -96,10 +96,13 @@ static int link_quietly(struct err *e)
 
 int mesh_try_wireguard(struct err *e)
 {
-	if (link_quietly(e))
-		return e->code;
+	int rc = link_quietly(e);
+
+	if (rc)
+		return rc;
+	rc = mesh_device_allow_ipv6(DEVICE, e);
 	device_remove();
-	return 0;
+	return rc;
 }
 
 static int device_make(const struct mesh_token *t, struct err *e)
@@ -120,9 +123,11 @@ static int device_make(const struct mesh_token *t, struct err *e)
 	if (!rc)
 		rc = run_program(set, secret, NULL, 0, e);
 	if (!rc)
+		rc = mesh_device_allow_ipv6(DEVICE, e);
+	if (!rc)
 		rc = RUN(e, "ip", "address", "replace", guest, "dev", DEVICE, "nodad");
 	if (!rc)
-		rc = RUN(e, "ip", "link", "set", "dev", DEVICE, "mtu", MESH_MTU, "up");
+		rc = RUN(e, "ip", "link", "set", "dev", DEVICE, "up");
 	if (!rc)
 		rc = RUN(e, "ip", "-6", "route", "replace", inviter, "dev", DEVICE);
 	explicit_bzero(secret, sizeof(secret));

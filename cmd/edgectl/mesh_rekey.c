@@ -173,9 +173,7 @@ static int tell_all(struct rekey *r, struct err *e)
 
 static int set_key(const struct rekey *r, const char *file, struct err *e)
 {
-	const char *const set[] = {"wg", "set", r->conf.mesh_device, "private-key", file, NULL};
-
-	return run_program(set, NULL, NULL, 0, e);
+	return mesh_device_set_key(r->conf.mesh_device, file, e);
 }
 
 /* Of the live nodes, those whose tunnel was made anew since then. */

@@ -75,6 +75,9 @@ static uint32_t configured_size(const struct dp_sizes *s, const char *map, const
 		{"dp_fwd", "flows", s->flows ? s->flows : 262144},
 		{"dp_rev", "flows", s->flows ? s->flows : 262144},
 		{"dp_young", "flows_new", DP_YOUNG_SETS(s->flows_new ? s->flows_new : 65536)},
+		{"dp_client", "clients", s->clients ? s->clients : 65536},
+		{"dp_source", "clients", s->clients ? s->clients : 65536},
+		{"dp_proved", "clients", s->clients ? s->clients : 65536},
 	};
 
 	for (size_t i = 0; i < sizeof(size) / sizeof(size[0]); i++)
@@ -99,6 +102,7 @@ static int check_sizes(const struct dp_sizes *s, struct err *e)
 		{"pages", s->pages, 1u << 16},
 		{"flows", s->flows, 1u << 26},
 		{"flows_new", s->flows_new, 1u << 26},
+		{"clients", s->clients, 1u << 26},
 	};
 
 	for (size_t i = 0; i < sizeof(limit) / sizeof(limit[0]); i++)
@@ -310,6 +314,7 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	int rc = dp_kernel_probe(&d->kernel, e);
 
 	d->young_sets = configured_size(&cfg->sizes, "dp_young", &size_key);
+	d->clients = cfg->sizes.clients;
 	d->has_older = has_older(d->pin_dir);
 	if (rc == 0)
 		rc = dp_open_programs(d, cfg->kinds, NULL, &d->obj, e);

@@ -35,6 +35,7 @@ struct dp_sizes {	    /* entries at creation; 0 = default */
 	uint32_t pages;	    /* two for each VIP */
 	uint32_t flows;	    /* 262144 assured */
 	uint32_t flows_new; /* 65536 unassured */
+	uint32_t clients;   /* 65536 */
 };
 
 enum dp_role {

@@ -35,6 +35,7 @@ struct dp_loader {
 	uint32_t node_count;
 	struct dp_front *fronts; /* front.c */
 	uint32_t young_sets;	 /* entries of dp_young */
+	uint32_t clients;	 /* struct dp_sizes */
 	bool has_older;		 /* maps of an edgefwd without dp_young are in use, too */
 };
 

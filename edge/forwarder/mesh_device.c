@@ -2,12 +2,14 @@
 #include "edge/forwarder/mesh_device.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <net/if.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "edge/forwarder/forwarder.h"
 #include "edge/forwarder/netlink.h"
@@ -32,6 +34,70 @@ int mesh_device_link(const char *name, struct err *e)
 		e, -EOPNOTSUPP,
 		"%s: the kernel makes no WireGuard device (%.80s), and there is no wireguard-go",
 		name, no_kernel.text);
+}
+
+/* wg gets the key on its standard input, because Ubuntu's AppArmor profile lets it open files only in /etc/wireguard. */
+int mesh_device_set_key(const char *name, const char *key_file, struct err *e)
+{
+	const char *const set[] = {"wg", "set", name, "private-key", "/dev/stdin", NULL};
+	int fd = open(key_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK), rc;
+	char key[128] = "";
+
+	if (fd < 0 || read(fd, key, sizeof(key) - 1) < 0)
+		rc = err_set(e, -errno, "cannot read %.120s: %s", key_file, strerror(errno));
+	else if (!key[0]) /* wg would remove the device's key */
+		rc = err_set(e, -EINVAL, "%.120s is empty; expected a WireGuard key", key_file);
+	else
+		rc = run_program(set, key, NULL, 0, e);
+	if (fd >= 0)
+		close(fd);
+	sodium_memzero(key, sizeof(key));
+	return rc;
+}
+
+static int open_ipv6_switch(const char *name, int flags)
+{
+	char path[80];
+
+	snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%.16s/disable_ipv6", name);
+	return open(path, flags | O_CLOEXEC);
+}
+
+static bool is_ipv6_off(const char *name)
+{
+	int fd = open_ipv6_switch(name, O_RDONLY);
+	char value = '0';
+
+	if (fd >= 0 && read(fd, &value, 1) != 1)
+		value = '0';
+	if (fd >= 0)
+		close(fd);
+	return value != '0';
+}
+
+bool mesh_device_lacks_ipv6(const struct mesh_device *d)
+{
+	for (size_t i = 0; i < d->addr_count; i++)
+		if (!ip_is_v4(&d->addr[i]))
+			return is_ipv6_off(d->name);
+	return false;
+}
+
+int mesh_device_allow_ipv6(const char *name, struct err *e)
+{
+	int fd, rc = 0;
+
+	if (!is_ipv6_off(name))
+		return 0;
+	fd = open_ipv6_switch(name, O_WRONLY);
+	if (fd < 0 || write(fd, "0", 1) != 1)
+		rc = err_set(e, -errno,
+			     "the mesh needs IPv6 inside its tunnels, but "
+			     "net.ipv6.conf.%s.disable_ipv6 cannot be set to 0: %s",
+			     name, strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return rc;
 }
 
 static const char *host_prefix(const struct ip_addr *a, char buf[IP_TEXT_MAX + 4])
@@ -125,6 +191,17 @@ static int remove_former_addresses(const struct mesh_device *d, struct err *e)
 	return rc;
 }
 
+/* A value below the minimum was set by hand, but has cost the device its IPv6 address. */
+static int set_mtu(const struct mesh_device *d, struct err *e)
+{
+	uint32_t mtu = d->mtu ? d->mtu : mesh_mtu_of(d->name) < MESH_MTU_MIN ? MESH_MTU_MIN : 0;
+	int rc = mtu ? mesh_mtu_set(d->name, mtu) : 0;
+
+	return rc ? err_set(e, rc, "cannot set the MTU of %s to %u: %s", d->name, mtu,
+			    strerror(-rc))
+		  : 0;
+}
+
 int mesh_device_make(const struct mesh_device *d, struct err *e)
 {
 	char port[8], addr[IP_TEXT_MAX + 4];
@@ -132,14 +209,20 @@ int mesh_device_make(const struct mesh_device *d, struct err *e)
 
 	snprintf(port, sizeof(port), "%u", d->port);
 	if (!rc)
-		rc = RUN(e, "wg", "set", d->name, "private-key", d->key_file, "listen-port", port);
+		rc = mesh_device_set_key(d->name, d->key_file, e);
+	if (!rc)
+		rc = RUN(e, "wg", "set", d->name, "listen-port", port);
+	if (!rc)
+		rc = set_mtu(d, e);
+	if (!rc && mesh_device_lacks_ipv6(d))
+		rc = mesh_device_allow_ipv6(d->name, e);
 	for (size_t i = 0; i < d->addr_count && !rc; i++)
 		rc = RUN(e, "ip", "address", "replace", host_prefix(&d->addr[i], addr), "dev",
 			 d->name, "metric", ADDR_MARK);
 	if (!rc)
 		rc = remove_former_addresses(d, e);
 	if (!rc)
-		rc = RUN(e, "ip", "link", "set", "dev", d->name, "mtu", MESH_MTU, "up");
+		rc = RUN(e, "ip", "link", "set", "dev", d->name, "up");
 	for (size_t i = 0; i < d->peer_count && !rc; i++)
 		rc = add_peer(d, &d->peer[i], e);
 	return rc;

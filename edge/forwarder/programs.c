@@ -47,7 +47,13 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_has_meta = d->kernel.has_meta;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_has_older = d->has_older;
-	rc = bpf_map__set_initial_value(map, constants, bytes);
+	/* Each possible CPU has a copy of this cache, so it is small on a small server. */
+	if (d->clients && d->clients / 16 < constants->dp_quic_seen_entries)
+		constants->dp_quic_seen_entries = d->clients / 16;
+	rc = bpf_map__set_max_entries(bpf_object__find_map_by_name(obj, "dp_quic_seen"),
+				      constants->dp_quic_seen_entries);
+	if (!rc)
+		rc = bpf_map__set_initial_value(map, constants, bytes);
 	free(constants);
 	return rc;
 }

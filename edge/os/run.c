@@ -3,16 +3,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdbool.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#define RUN_MS_MAX 5000 /* wg and ip talk to the kernel: over this they hang */
+#define RUN_S_MAX 5 /* wg and ip talk to the kernel: over this they hang */
 
 static int64_t now_ms(void)
 {
@@ -23,9 +24,9 @@ static int64_t now_ms(void)
 }
 
 /* Until the program closes its output: it ends then. */
-static int read_all(int fd, char *out, size_t cap)
+static int read_all(int fd, int limit_s, char *out, size_t cap)
 {
-	int64_t end = now_ms() + RUN_MS_MAX;
+	int64_t end = now_ms() + limit_s * 1000L;
 	char nowhere[256];
 	size_t len = 0;
 
@@ -50,19 +51,23 @@ static int read_all(int fd, char *out, size_t cap)
 	return 0;
 }
 
-/* In memory: a pipe might be full before anybody reads. */
+/* A pipe, because AppArmor's profile for wg lets it open /dev/stdin only if that is no file. */
 static int input_fd(const char *text)
 {
 	size_t len = text ? strlen(text) : 0;
-	int fd =
-		text ? memfd_create("input", MFD_CLOEXEC) : open("/dev/null", O_RDONLY | O_CLOEXEC);
+	int end[2];
+	bool is_written;
 
-	if (fd >= 0 && len &&
-	    (write(fd, text, len) != (ssize_t)len || lseek(fd, 0, SEEK_SET) != 0)) {
-		close(fd);
-		return -EIO;
-	}
-	return fd < 0 ? -errno : fd;
+	if (len > PIPE_BUF)
+		return -E2BIG;
+	if (pipe2(end, O_CLOEXEC))
+		return -errno;
+	is_written = !len || write(end[1], text, len) == (ssize_t)len;
+	close(end[1]);
+	if (is_written)
+		return end[0];
+	close(end[0]);
+	return -EIO;
 }
 
 pid_t run_start(const char *path, const char *const *argv, char *const *env, const int fd[3])
@@ -99,6 +104,12 @@ pid_t run_start(const char *path, const char *const *argv, char *const *env, con
 
 int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e)
 {
+	return run_program_within(RUN_S_MAX, argv, input, out, cap, e);
+}
+
+int run_program_within(int limit_s, const char *const *argv, const char *input, char *out,
+		       size_t cap, struct err *e)
+{
 	int end[2], in = input_fd(input), status = 0, rc;
 	pid_t pid;
 
@@ -115,14 +126,14 @@ int run_program(const char *const *argv, const char *input, char *out, size_t ca
 		close(end[0]);
 		return err_set(e, pid, "cannot run %s: %s", argv[0], strerror(-pid));
 	}
-	rc = read_all(end[0], out, cap);
+	rc = read_all(end[0], limit_s, out, cap);
 	close(end[0]);
 	if (rc)
 		(void)kill(pid, SIGKILL); /* it may have ended just now */
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	if (rc == -ETIMEDOUT)
-		return err_set(e, rc, "%s did not finish within 5 s", argv[0]);
+		return err_set(e, rc, "%s did not finish within %d s", argv[0], limit_s);
 	if (rc || status)
 		return err_set(e, rc ? rc : -EIO, "%s %s %s: exit %d signal %d", argv[0],
 			       argv[1] ? argv[1] : "", argv[1] && argv[2] ? argv[2] : "",

@@ -42,11 +42,6 @@ port_refused() { # PORT SOCAT-ADDRESS
 }
 ok "WireGuard's port is in use" port_refused 51820 UDP4-RECV:51820
 ok 'the gossip port is in use' port_refused 7946 TCP6-LISTEN:7946
-lab_in ams-1 sysctl -qw net.ipv6.conf.default.disable_ipv6=1
-ok 'IPv6 is switched off' init_refused net.ipv6.conf.default.disable_ipv6=0
-doctor_names() { on ams-1 edgectl doctor 2>&1 | grep "^bad .*$1"; }
-ok '... and doctor says so' doctor_names IPv6
-lab_in ams-1 sysctl -qw net.ipv6.conf.default.disable_ipv6=0
 on ams-1 mount --bind /dev/null "$(command -v wg)"
 ok 'wg cannot be run' init_refused wireguard-tools
 on ams-1 umount "$(command -v wg)"

@@ -255,7 +255,7 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		 "outside it"},
 		{"prot = 1\n", ":9: key: got 'prot', want device, address, port, cluster, "
 			       "key_file, seed, service_writers, transport, wireguard, "
-			       "wireguard_pub, endpoint, wireguard_key or peer"},
+			       "wireguard_pub, endpoint, wireguard_key, peer or mtu"},
 		{"[mash]\n", ":9: section: got 'mash', want node, mesh, edge, worker, regions, "
 			     "monitor or forwarder"},
 		{"port = 70\u2013\u2013\n", ":9: port: got '70--', want a port from 1 to 65535"},

@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/edgectl/port_test.h"
+
+#include <linux/filter.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bpf/abi/dp_abi.h"
+#include "edge/maps/trace_packet.h"
+#include "edge/os/inject.h"
+
+#define TRIES 10 /* a blocked port costs a second */
+#define TRY_MS 100
+#define SEND_EVERY 5		/* tries; a queue may overflow */
+#define BUFFER_BYTES (32 << 20) /* for the probes of thousands of backends */
+#define ARRIVALS_MAX (1u << 20) /* read at a time, because clients use these source ports too */
+#define GOSSIP_MSS 1220		/* some firewalls drop a SYN without this option */
+
+/* ---- what has passed the firewall */
+
+enum { IS_TCP = 1, IS_V6 = 2, KINDS = 4 };
+struct arrivals {
+	int fd[KINDS];		      /* -1: the kernel lacks that family */
+	uint8_t has[KINDS][1u << 16]; /* by destination port */
+};
+
+static size_t kind_of(bool is_tcp, const struct ip_addr *addr)
+{
+	return (is_tcp ? IS_TCP : 0) | (ip_is_v4(addr) ? 0 : IS_V6);
+}
+
+/* An IPv4 socket gets the IP header too. */
+static int open_raw(size_t kind)
+{
+	_Static_assert(DP_PATH_PROBE_PORTS == 256 && DP_PATH_PROBE_PORT_LO % 256 == 0,
+		       "the filter compares one byte");
+	struct sock_filter from_probe_port[] = {
+		BPF_STMT(kind & IS_V6 ? BPF_LDX | BPF_IMM : BPF_LDX | BPF_B | BPF_MSH, 0),
+		BPF_STMT(BPF_LD | BPF_B | BPF_IND, 0),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, DP_PATH_PROBE_PORT_LO >> 8, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, 128), BPF_STMT(BPF_RET | BPF_K, 0)};
+	struct sock_fprog filter = {sizeof(from_probe_port) / sizeof(from_probe_port[0]),
+				    from_probe_port};
+	int fd = socket(kind & IS_V6 ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC,
+			kind & IS_TCP ? IPPROTO_TCP : IPPROTO_UDP);
+	int bytes = BUFFER_BYTES;
+
+	if (fd < 0)
+		return -1;
+	/* Without these options a busy machine may lose a probe, which is sent again. */
+	(void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter));
+	(void)setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, sizeof(bytes));
+	return fd;
+}
+
+static struct arrivals *arrivals_open(void)
+{
+	struct arrivals *a = ectl_need(calloc(1, sizeof(*a)));
+
+	for (size_t kind = 0; kind < KINDS; kind++)
+		a->fd[kind] = open_raw(kind);
+	return a;
+}
+
+static void arrivals_close(struct arrivals *a)
+{
+	for (size_t kind = 0; kind < KINDS; kind++)
+		if (a->fd[kind] >= 0)
+			close(a->fd[kind]);
+	free(a);
+}
+
+static void arrivals_read(struct arrivals *a)
+{
+	uint8_t packet[128];
+	ssize_t bytes;
+
+	for (size_t kind = 0; kind < KINDS; kind++)
+		for (size_t n = 0;
+		     n < ARRIVALS_MAX && (bytes = recv(a->fd[kind], packet, sizeof(packet), 0)) > 0;
+		     n++) {
+			ssize_t at = kind & IS_V6 ? 0 : (packet[0] & 15) * 4;
+			const uint8_t *l4 = packet + at;
+
+			if (bytes < at + (kind & IS_TCP ? 20 : 8) ||
+			    l4[0] != DP_PATH_PROBE_PORT_LO >> 8)
+				continue;
+			/* A firewall may pass the reset that follows a SYN that it has dropped. */
+			if (!(kind & IS_TCP) || (l4[13] & (TH_SYN | TH_ACK)) == TH_SYN)
+				a->has[kind][l4[2] << 8 | l4[3]] = true;
+		}
+}
+
+/* ---- gossip */
+
+static int inject(const char *interface, struct trace_flow packet)
+{
+	uint8_t frame[TRACE_FRAME_MAX];
+	size_t bytes;
+	int rc = trace_build(&packet, frame, &bytes);
+
+	return rc ? rc : inject_frame(interface, frame, bytes);
+}
+
+static int send_gossip_probe(const struct conf *conf, const struct ip_addr *from, bool is_tcp)
+{
+	struct trace_flow packet = {.l4_proto = is_tcp ? IPPROTO_TCP : IPPROTO_UDP,
+				    .src = *from,
+				    .dst = conf->mesh_addr[0],
+				    .sport = (uint16_t)(DP_PATH_PROBE_PORT_LO +
+							randombytes_uniform(DP_PATH_PROBE_PORTS)),
+				    .dport = conf->mesh_port,
+				    .mss = is_tcp ? GOSSIP_MSS : 0};
+	int rc = inject(conf->mesh_device, packet);
+
+	packet.tcp_flags = TH_RST;
+	packet.mss = 0;
+	packet.seq++;
+	return rc || !is_tcp ? rc : inject(conf->mesh_device, packet);
+}
+
+/* Without a peer the source is this node's own address, so that no reply leaves the machine. IPv4 refuses such a packet. */
+static struct port_result test_gossip(struct arrivals *a, const struct conf *conf,
+				      const struct ip_addr *peer, bool is_tcp)
+{
+	struct port_result r = {
+		.proto = is_tcp ? "tcp" : "udp", .port = conf->mesh_port, .verdict = PORT_UNTESTED};
+	size_t kind = kind_of(is_tcp, &conf->mesh_addr[0]);
+
+	if (!peer && !(kind & IS_V6))
+		r.why = "this node knows no other node yet";
+	else if (a->fd[kind] < 0)
+		r.why = "no raw socket could be opened";
+	for (int i = 0; !r.why && i < TRIES && !a->has[kind][r.port]; i++) {
+		if (i % SEND_EVERY == 0 &&
+		    send_gossip_probe(conf, peer ? peer : &conf->mesh_addr[0], is_tcp))
+			r.why = "no packet could be delivered on the mesh device";
+		(void)poll(NULL, 0, i ? TRY_MS : 0);
+		arrivals_read(a);
+	}
+	if (!r.why)
+		r.verdict = a->has[kind][r.port] ? PORT_OPEN : PORT_BLOCKED;
+	return r;
+}
+
+void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_result_cb cb,
+		      void *arg)
+{
+	struct arrivals *a = arrivals_open();
+
+	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
+		struct port_result r = test_gossip(a, conf, peer, is_tcp);
+
+		cb(&r, arg);
+	}
+	arrivals_close(a);
+}
+
+/* ---- backends */
+
+/* Compares entry i of two results of backend.probe. ret_backend is for the result's name. */
+static struct port_result judge(const struct arrivals *a, const msgpack_object *first,
+				const msgpack_object *latest, size_t i,
+				char ret_backend[ECTL_TEXT_MAX])
+{
+	const msgpack_object *before = ectl_at(first, "probes", i),
+			     *now = ectl_at(latest, "probes", i);
+	char text[ECTL_TEXT_MAX];
+	bool is_tcp = !strcmp(ectl_text(before, "proto", text), "tcp");
+	struct port_result r = {.backend = ectl_text(before, "backend", ret_backend),
+				.proto = is_tcp ? "tcp" : "udp",
+				.is_guest = ectl_bool(before, "is_guest"),
+				.verdict = PORT_UNTESTED};
+	struct ip_addr addr = {0};
+
+	(void)ip_parse_addr_port(ectl_text(before, "addr", text), &addr,
+				 &r.port); /* edged's own text */
+	if (!now || strcmp(r.backend, ectl_text(now, "backend", text)) != 0)
+		r.why = "the backends changed during the test";
+	else if (r.is_guest && !ectl_bool(now, "is_answer_due"))
+		r.why = "it is behind a bridge, and has no UDP check whose request it must answer";
+	else if (ectl_uint(now, "sent") == ectl_uint(before, "sent"))
+		r.why = "no packet could be delivered to it";
+	else if (r.is_guest)
+		r.verdict = ectl_uint(now, "answered") != ectl_uint(before, "answered")
+				    ? PORT_OPEN
+				    : PORT_BLOCKED;
+	else if (a->fd[kind_of(is_tcp, &addr)] < 0)
+		r.why = "no raw socket could be opened";
+	else
+		r.verdict = a->has[kind_of(is_tcp, &addr)][r.port] ? PORT_OPEN : PORT_BLOCKED;
+	return r;
+}
+
+static bool is_any_blocked(const struct arrivals *a, const msgpack_object *first,
+			   const msgpack_object *latest)
+{
+	char backend[ECTL_TEXT_MAX];
+
+	for (size_t i = 0; i < ectl_count(first, "probes"); i++)
+		if (judge(a, first, latest, i, backend).verdict == PORT_BLOCKED)
+			return true;
+	return false;
+}
+
+int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struct err *e)
+{
+	const struct ctl_args send = {0}, look = {.has = CTL_BIT(verb), .verb = "look"};
+	struct arrivals *a = arrivals_open();
+	msgpack_unpacked first, latest;
+	char backend[ECTL_TEXT_MAX];
+	int rc = ectl_call(c, "backend.probe", &send, &first, e);
+
+	if (rc)
+		goto out;
+	for (int i = 1;
+	     !(rc = ectl_call(c, "backend.probe", i % SEND_EVERY ? &look : &send, &latest, e));
+	     i++) {
+		arrivals_read(a);
+		if (i == TRIES + 2 || !is_any_blocked(a, &first.data, &latest.data))
+			break;
+		msgpack_unpacked_destroy(&latest);
+		(void)poll(NULL, 0, TRY_MS);
+	}
+	for (size_t i = 0; !rc && i < ectl_count(&first.data, "probes"); i++) {
+		struct port_result r = judge(a, &first.data, &latest.data, i, backend);
+
+		cb(&r, arg);
+	}
+	if (!rc)
+		msgpack_unpacked_destroy(&latest);
+	msgpack_unpacked_destroy(&first);
+out:
+	arrivals_close(a);
+	return rc;
+}

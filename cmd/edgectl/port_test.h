@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/edgectl/port_test.h - finds out whether packets pass this machine's firewall, by letting some arrive.
+ *
+ * A raw socket gets a copy of each packet that has passed the firewall and the reverse path filter. That works for every kind of
+ * firewall, and for applications that never answer. A backend behind a bridge must answer instead.
+ * Needs     root
+ */
+#ifndef CMD_EDGECTL_PORT_TEST_H
+#define CMD_EDGECTL_PORT_TEST_H
+
+#include "cmd/conf.h"
+#include "cmd/edgectl/edgectl.h"
+
+enum port_verdict { PORT_OPEN, PORT_BLOCKED, PORT_UNTESTED };
+struct port_result {
+	const char *backend; /* NULL: the gossip port */
+	const char *proto;   /* "tcp" or "udp" */
+	uint16_t port;
+	bool is_guest; /* the backend is behind a bridge */
+	enum port_verdict verdict;
+	const char *why; /* of PORT_UNTESTED */
+};
+typedef void (*port_result_cb)(const struct port_result *r, void *arg);
+
+/* The packets arrive on the mesh device, from `peer`. NULL: this node knows no other node. */
+void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_result_cb cb,
+		      void *arg);
+/* edged delivers the packets to each of its backends as it would a client's. Errors as ectl_call(). */
+int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struct err *e);
+
+#endif

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/forwarder/mesh_device.h"
+
+#include <errno.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "edge/os/netlink_request.h"
+
+/* Documentation addresses stand for the default routes. Nothing is sent to them. */
+static const struct ip_addr anywhere[] = {
+	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [14] = 2, [15] = 1}},
+	{.b = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}}};
+
+static int mtu_ioctl(unsigned long request, const char *interface, uint32_t *mtu)
+{
+	struct ifreq r = {.ifr_mtu = (int)*mtu};
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc;
+
+	if (fd < 0)
+		return -errno;
+	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", interface);
+	rc = ioctl(fd, request, &r) ? -errno : 0;
+	close(fd);
+	if (!rc)
+		*mtu = (uint32_t)r.ifr_mtu;
+	return rc;
+}
+
+uint32_t mesh_mtu_of(const char *interface)
+{
+	uint32_t mtu = 0;
+
+	return mtu_ioctl(SIOCGIFMTU, interface, &mtu) ? 0 : mtu;
+}
+
+int mesh_mtu_set(const char *interface, uint32_t mtu)
+{
+	return mtu_ioctl(SIOCSIFMTU, interface, &mtu);
+}
+
+struct route {
+	uint32_t ifindex, mtu; /* 0 = the route has none */
+};
+
+static int route_cb(const struct nlmsghdr *reply, void *arg)
+{
+	struct netlink_attrs a = netlink_attrs(reply, sizeof(struct rtmsg));
+	struct route *r = arg;
+
+	r->ifindex = netlink_u32(a.of[RTA_OIF]);
+	r->mtu = netlink_u32(netlink_nested(a.of[RTA_METRICS]).of[RTAX_MTU]);
+	return MNL_CB_OK;
+}
+
+static struct route route_to(const struct ip_addr *addr, unsigned int flags)
+{
+	struct rtmsg head = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
+			     .rtm_dst_len = ip_is_v4(addr) ? 32 : 128,
+			     .rtm_flags = flags};
+	struct nlmsghdr *request = NETLINK_REQUEST(RTM_GETROUTE, 0, &head);
+	struct route r = {0};
+
+	netlink_put_ip(request, RTA_DST, addr);
+	return netlink_ask(NULL, request, route_cb, &r) ? (struct route){0} : r;
+}
+
+static uint32_t smaller(uint32_t a, uint32_t b)
+{
+	return a && (!b || a < b) ? a : b;
+}
+
+/* The table's entry names the interface of a local address, and has no MTU that an ICMP error has lowered for a while. An entry
+ * with several next hops names no interface. */
+static uint32_t mtu_towards(const struct mesh_device *d, const struct ip_addr *addr)
+{
+	struct route r = route_to(addr, RTM_F_FIB_MATCH);
+	char name[IF_NAMESIZE];
+
+	if (!r.ifindex)
+		r.ifindex = route_to(addr, 0).ifindex;
+	if (r.ifindex == if_nametoindex(d->name) || !if_indextoname(r.ifindex, name))
+		return 0;
+	return smaller(r.mtu, mesh_mtu_of(name));
+}
+
+uint32_t mesh_mtu_below(const struct mesh_device *d)
+{
+	bool has_endpoint = !ip_is_zero(&d->endpoint);
+	uint32_t mtu = has_endpoint ? mtu_towards(d, &d->endpoint) : 0;
+
+	for (size_t i = 0; i < 2; i++)
+		if (!has_endpoint || ip_is_v4(&d->endpoint) == ip_is_v4(&anywhere[i]))
+			mtu = smaller(mtu, mtu_towards(d, &anywhere[i]));
+	for (size_t i = 0; i < d->peer_count; i++)
+		mtu = smaller(mtu, mtu_towards(d, &d->peer[i].endpoint));
+	return mtu;
+}
+
+/* Any peer may have an IPv6 endpoint, so the larger overhead counts. */
+static uint32_t fitting(uint32_t below)
+{
+	if (below < MESH_MTU_MIN + MESH_MTU_OVERHEAD6)
+		return MESH_MTU_MIN;
+	return smaller(below - MESH_MTU_OVERHEAD6, MESH_MTU_USUAL);
+}
+
+int mesh_mtu_follow(const struct mesh_device *d, uint32_t *automatic)
+{
+	uint32_t below = mesh_mtu_below(d), present = mesh_mtu_of(d->name), wanted = fitting(below);
+	int rc;
+
+	if (!below || (present != wanted && present != *automatic))
+		return 0;
+	rc = present == wanted ? 0 : mesh_mtu_set(d->name, wanted);
+	if (!rc)
+		*automatic = wanted;
+	return rc;
+}
