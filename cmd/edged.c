@@ -7,6 +7,7 @@
 #include "cmd/daemon/daemon.h"
 #include "cmd/machine.h"
 #include "cmd/mesh_check.h"
+#include "cmd/share_check.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 
@@ -46,6 +47,7 @@ static int check(const struct conf *c, struct err *e)
 	memcpy(self.wg_pub, c->wg_pub, sizeof(self.wg_pub));
 	return unless_denied(seal_check_file(c->key_file, e), e) ||
 	       unless_denied(services_d_check(c->services_dir, e), e) || mesh_check_all(c, e) ||
+	       share_check(c, e) ||
 	       (c->wireguard_managed && agent_peers_check(c->state_dir, &self, e));
 }
 

@@ -14,6 +14,7 @@
 #include "bpf/edge/dp_ptb.h"
 #include "bpf/edge/dp_quic.h"
 #include "bpf/edge/dp_select_backend.h"
+#include "bpf/edge/dp_share.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_uplink.h"
@@ -124,10 +125,11 @@ static __always_inline enum dp_step dp_edge_special(void *ctx, const struct dp_p
 }
 
 /* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with *c filled in, or how the program ends. parse_rc is what the parser said:
- * a malformed packet is dropped only if it is for a VIP. */
-static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
-					    enum dp_reason parse_rc, struct dp_choice *c,
-					    const enum dp_caller by, __u32 is_dry)
+ * a malformed packet is dropped only if it is for a VIP. is_public: the packet is not this machine's own. */
+static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt *p,
+						 enum dp_reason parse_rc, struct dp_choice *c,
+						 const enum dp_caller by, __u32 is_dry,
+						 const int is_public)
 {
 	struct dp_self *self;
 	struct dp_ctl *ctl;
@@ -141,6 +143,9 @@ static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
 		return DP_IS_PASS;
 	vip = dp_vip_find(p->dst);
 	if (!vip)
+		return DP_IS_PASS;
+	if (is_public && (vip->flags & DP_VIP_SHARED) &&
+	    !dp_share_is_service(ctx, p, vip, by != DP_BY_TC))
 		return DP_IS_PASS;
 	if (parse_rc)
 		return DP_EDGE_DROP(parse_rc);
@@ -176,6 +181,14 @@ static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
 			return DP_EDGE_DROP(DP_R_FRAGMENT);
 	}
 	return DP_IS_ROW;
+}
+
+/* The same for a packet from a public interface. */
+static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
+					    enum dp_reason parse_rc, struct dp_choice *c,
+					    const enum dp_caller by, __u32 is_dry)
+{
+	return dp_edge_from(ctx, p, parse_rc, c, by, is_dry, 1);
 }
 
 /* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */

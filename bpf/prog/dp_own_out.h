@@ -121,12 +121,13 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 	if (out != DP_IS_PASS || !self->ready)
 		return out;
 	own = dp_own_find(w->pkt.src);
-	if (!own || !dp_own_is_plain(w, vip) || dp_own_note(skb, w, own))
+	if (!own || (vip->flags & DP_VIP_AMBIGUOUS) || !dp_own_is_plain(w, vip) ||
+	    dp_own_note(skb, w, own))
 		return DP_IS_PASS;
 	out = dp_probe_send(skb);
 	if (out != DP_IS_PASS)
 		return out;
-	out = dp_edge(skb, &w->pkt, 0, &c, DP_BY_TC, 0);
+	out = dp_edge_from(skb, &w->pkt, 0, &c, DP_BY_TC, 0, 0);
 	/* A later fragment that follows no first one of a service. */
 	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;

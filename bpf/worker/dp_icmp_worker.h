@@ -157,7 +157,7 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	if (!r)
 		r = dp_embed_back(w, 1);
 	/* In a VIP's name it has been here before, or is this machine's as an edge. */
-	if (!r || (r->state & DP_FLOW_DIRECT) || dp_vip_find(w->pkt.src))
+	if (!r || (r->state & DP_FLOW_DIRECT) || dp_leaves_from_vip(skb, &w->pkt))
 		return DP_IS_PASS;
 	dp_addr_copy(w->back.vip, r->vip);
 	w->back.vport_be = r->vport_be;

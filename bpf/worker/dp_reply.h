@@ -132,6 +132,9 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 	if (w->back.edge_idx == self->node_idx ||
 	    (edge && *(volatile __u32 *)&edge->state == DP_NODE_UP))
 		return edge;
+	/* No other edge can send from a shared address. */
+	if (dp_is_shared(w->back.vip))
+		return edge;
 	for (__u32 try = 0; try < DP_EDGE_TRIES; try++) {
 		__u32 row = (first + try) % DP_MEET_ROWS,
 		      *idx = bpf_map_lookup_elem(&dp_meet, &row);

@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/control/internal.h"
+#include "cmd/control/shares.h"
+#include "edge/model/share.h"
 #include "edge/route/admission.h"
 
 #define PROBLEMS_MAX 100      /* shown; more are counted */
@@ -41,6 +42,11 @@ static struct entry *add(struct problems *p, enum problem problem, const char *f
 	vsnprintf(e->text, sizeof(e->text), fmt, ap);
 	va_end(ap);
 	return e;
+}
+
+static void add_text(enum problem problem, const char *text, void *arg)
+{
+	add(arg, problem, "%s", text);
 }
 
 static void add_reported(struct problems *p, const struct gossip_member *m, enum problem problem,
@@ -145,6 +151,8 @@ static void add_vips(const struct ctl_look *l, struct problems *p)
 		for (size_t k = 0; k < s->vip_count; k++) {
 			const struct route_node *n = edge_of(&s->vip[k], edge, count);
 
+			if (model_is_placeholder(&s->vip[k]))
+				continue;
 			if (!n)
 				add(p, PROBLEM_VIP_OUTSIDE_PREFIX,
 				    "vip %s of service %s is outside the vip_prefix of every edge",
@@ -385,6 +393,7 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 
 	add_services(l, &p);
 	add_vips(l, &p);
+	ctl_find_share_problems(l->v.view, add_text, &p);
 	add_filters(l, &p);
 	for (size_t i = 0; i < l->v.problem_count; i++)
 		add(&p, l->v.problem_id[i], "%s", l->v.problem[i]);

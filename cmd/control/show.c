@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* service.show, backend.show, filter.list.
  *
- * service.show   {services: [the one], filters: [its own], backends: [backend]}    services and backends: lists.c
+ * service.show   {services: [the one], shared_addresses: shares.h, filters: [its own], backends: [backend]}    services and backends: lists.c
  * backend.show   {backends: [the one]}; without NODE/ one of this node
  * filter.list    {filters: [filter]}; parameter service: only its own, "*" those of every service
  *   filter       {service (nil = every one), prefix, verb: "deny" | "allow", why, author}   by service, prefix
@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_abi.h"
-#include "cmd/control/internal.h"
+#include "cmd/control/shares.h"
 
 /* ---- filters */
 
@@ -106,6 +106,7 @@ int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	ctl_item(&list);
 	ctl_put_service(l, idx, o);
 	ctl_end(o, &list);
+	ctl_put_shared_addresses(l->v.view, &l->v.view->service[idx], o, &m);
 	rc = put_filters(l, a->name, o, &m, e);
 	ctl_put_backends(l, a->name, o, &m);
 	ctl_end(o, &m);

@@ -8,6 +8,7 @@
 #include "cmd/daemon/daemon.h"
 #include "cmd/mesh_check.h"
 #include "edge/agent/flows/flows.h"
+#include "edge/model/share.h"
 
 _Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX,
 	       "the agent has room for what is configured");
@@ -134,6 +135,18 @@ static int open_core(struct daemon *d, struct err *e)
 	return gossip_core_new(&g, uv_hrtime() / 1000000, &d->core, e);
 }
 
+static void copy_shares(const struct conf *c, struct model_node *self)
+{
+	self->knows_shares = true;
+	for (size_t i = 0; i < c->share_count; i++) {
+		self->share.addr[self->share.addr_count++] = c->share[i];
+		self->share.wg_port = c->mesh_fabric ? 0 : c->wg_endpoint_port;
+		/* Without this, older releases report that no edge announces the placeholder. */
+		self->vips.prefix[self->vips.count++] =
+			(struct ip_prefix){*model_share_placeholder(&c->share[i]), 128};
+	}
+}
+
 static void copy_first_peers(const struct conf *c, struct agent_config *a)
 {
 	_Static_assert(MESH_PEERS_MAX <= AGENT_FIRST_PEERS_MAX, "first_peer is too small");
@@ -164,6 +177,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .version = EDGE_VERSION,
 				 .state_dir = c->state_dir,
 				 .read_host = host_addresses_read,
+				 .read_ports = host_ports_read,
 				 .read_underlay = host_underlay_read,
 				 .mesh_device = c->mesh_device,
 				 .conf_problem = d->conf_problem.text,
@@ -187,6 +201,7 @@ static int open_agent(struct daemon *d, struct err *e)
 	memcpy(a.self.vips.prefix, c->vip_prefix, c->vip_prefix_count * sizeof(*c->vip_prefix));
 	a.self.vips.count = (uint8_t)c->vip_prefix_count;
 	a.self.vips.is_told = a.self.is_edge;
+	copy_shares(c, &a.self);
 	memcpy(a.bridge, c->bridge, sizeof(a.bridge));
 	if (c->check_dir[0] && check_dir_trust(c->check_dir, check_dir, e))
 		return e->code;

@@ -23,6 +23,7 @@
 #include "edge/maps/capture.h"
 #include "edge/health/check.h"
 #include "edge/health/host_addresses.h"
+#include "edge/health/host_ports.h"
 #include "edge/ipc/client.h"
 #include "edge/maps/hist.h"
 #include "edge/agent/base/event_log.h"
@@ -67,6 +68,8 @@ struct agent_config {
 	const char *state_dir; /* where the quarantine outlives this process; NULL = it doesn't */
 	/* host_addresses_read(); NULL = the machine has no addresses to protect from VIPs */
 	int (*read_host)(const struct model_prefixes *vips, struct host_addresses *ret_list);
+	/* host_ports_read(); NULL = no program listens */
+	int (*read_ports)(const struct model_share *share, struct host_ports *ret_set);
 	/* host_underlay_read() and its argument; NULL = the machine has no addresses to protect from peers */
 	underlay_read_fn read_underlay;
 	const char *mesh_device;

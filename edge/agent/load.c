@@ -133,18 +133,16 @@ static int restate(struct agent *a, const struct own_record *o)
 	return agent_put(a, o->r.kind, key, o->value, (int)o->r.value_len, false);
 }
 
-static void recall_forwarder(struct agent *a, const struct load *l)
+static void recall_node(struct agent *a, const struct load *l)
 {
-	bool is_same = is_same_boot(a->store);
+	bool is_same = is_same_boot(a->store), is_stored = false;
+	struct model_node n = {0};
 
-	a->cfg.self.has_forwarder = false;
-	for (const struct own_record *o = l->own; a->cfg.fwd_socket && is_same && o; o = o->next) {
-		struct model_node n;
-
-		if (o->r.kind == MODEL_KIND_NODE && !o->r.is_tombstone &&
-		    !model_node_decode(o->value, o->r.value_len, &n))
-			a->cfg.self.has_forwarder = n.has_forwarder;
-	}
+	for (const struct own_record *o = l->own; o && !is_stored; o = o->next)
+		is_stored = o->r.kind == MODEL_KIND_NODE && !o->r.is_tombstone &&
+			    !model_node_decode(o->value, o->r.value_len, &n);
+	a->cfg.self.has_forwarder = a->cfg.fwd_socket && is_same && n.has_forwarder;
+	agent_host_ports_open(a, is_stored ? &n : NULL);
 }
 
 int agent_load(struct agent *a, struct err *e)
@@ -164,7 +162,7 @@ int agent_load(struct agent *a, struct err *e)
 		err_set(e, err, "cannot read the database: %s", strerror(-err));
 		goto out;
 	}
-	recall_forwarder(a, &l);
+	recall_node(a, &l);
 	err = adopt_backends(a, &l);
 	for (const struct own_record *o = l.own; o && !err; o = o->next)
 		err = restate(a, o);

@@ -6,6 +6,7 @@
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
+#include "edge/model/share.h"
 #include "gossip/base/hash.h"
 #include "gossip/core/connectivity/reach_text.h"
 
@@ -58,6 +59,29 @@ static void add_ignored_vips(struct agent *a, struct agent_view *v, bool is_loca
 	if (count > IGNORED_MAX)
 		add_problem(a, v, PROBLEM_VIP_RESERVED, "more VIPs are ignored: %zu",
 			    count - IGNORED_MAX);
+}
+
+static void add_share_problems(struct agent *a, struct agent_view *v)
+{
+	const struct host_ports_state *st = &a->view->host_ports;
+	const struct model_share *sh = &a->cfg.self.share;
+	char ip[IP_TEXT_MAX];
+
+	for (size_t i = 0; a->cfg.read_host && i < sh->addr_count; i++)
+		if (!agent_host_has(a, &sh->addr[i]))
+			add_problem(a, v, PROBLEM_SHARE_MISSING,
+				    "the shared address %s is on no interface of this machine",
+				    ip_text(&sh->addr[i], ip));
+	if (st->err)
+		add_problem(a, v, PROBLEM_HOST_PORTS_UNKNOWN,
+			    "cannot list the ports on which this machine listens: %s",
+			    strerror(-st->err));
+	if (st->hidden_by[0])
+		add_problem(a, v, PROBLEM_HOST_PORT_HIDDEN,
+			    "a program listens on port %s/%u, but service %s gets that port of the "
+			    "shared address",
+			    model_proto_text((uint8_t)st->hidden.l4_proto), st->hidden.port,
+			    st->hidden_by);
 }
 
 static void add_peer_conflicts(struct agent *a, struct agent_view *v)
@@ -257,6 +281,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 
 	add_store_problems(a, v);
 	add_ignored_vips(a, v, true);
+	add_share_problems(a, v);
 	if (a->cfg.conf_problem && a->cfg.conf_problem[0])
 		add_problem(a, v, PROBLEM_CONFIG_IGNORED,
 			    "edge.conf has a line that is ignored: %s", a->cfg.conf_problem);

@@ -49,6 +49,8 @@ struct keeper_config {
 	struct keeper_patterns public_if, uplink, bridge; /* no uplink: public_if */
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
+	const struct ip_addr *share;
+	size_t share_count;
 	bool is_wireguard_managed;
 	underlay_read_fn read_underlay; /* required if WireGuard is managed */
 	uint16_t invite_port;		/* the only port that join tokens may reach; 0 = no check */

@@ -28,6 +28,25 @@
 	  "The VIP is [an address that a node depends on](reserved-addresses.md#addresses-that-cannot-be-vips).", \
 	  "Choose another VIP. If it is on an interface on purpose, add it to `vip_prefix`. " \
 	  "If the named node is gone for good, run `edgectl node rm NODE`.") \
+	X(NO_SHARED_ADDRESS, "no_shared_address", CRITICAL, "", \
+	  "The service uses [shared addresses](../how-to/share-an-address.md), but no running edge has one of this family.", \
+	  "Set `share` under [edge] in edge.conf on an edge, and restart edgefwd and edged there.") \
+	X(SHARE_MISSING, "shared_address_missing", CRITICAL, "", \
+	  "The machine does not have the address that it shares.", \
+	  "Correct `share` in edge.conf, and restart edgefwd and edged.") \
+	X(SHARE_UNSUPPORTED, "shared_address_unsupported", CRITICAL, "", \
+	  "The backend's node drops packets that came to a shared address.", \
+	  "Upgrade edge on that node.") \
+	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, "", \
+	  "The host keeps a port of its shared address, because it listened there before the service came.", \
+	  "Stop the program and wait 30 s, or run `edgectl service set SERVICE host_ports=take`. " \
+	  "A service never gets WireGuard's port.") \
+	X(HOST_PORT_HIDDEN, "host_port_hidden", WARNING, "", \
+	  "A program started to listen on a service's port of a shared address, and gets no clients there.", \
+	  "Move the program to another port. If it is a backend, run `edgectl service set SERVICE host_ports=take`.") \
+	X(HOST_PORTS_UNKNOWN, "host_ports_unknown", WARNING, "", \
+	  "edged cannot keep services off the ports that the host uses.", \
+	  "Run `modprobe -a tcp_diag udp_diag`.") \
 	X(SERVICE_SHADOWED, "service_shadowed", WARNING, "is shadowed", \
 	  "Two services share a VIP and port. The older one gets the packets.", \
 	  "Remove one of the services with `edgectl service rm`, or give it another port.") \

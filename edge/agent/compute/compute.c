@@ -11,6 +11,8 @@ void agent_compute(struct agent *a)
 	uint64_t start_ns = uv_hrtime();
 	int err;
 
+	if (agent_is_invalid(a, AGENT_WORLD))
+		agent_host_ports_scan(a);
 	agent_validate(a, AGENT_ROUTES);
 	poison_batch_begin(a->poison);
 	err = agent_world_update(a);

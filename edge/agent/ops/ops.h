@@ -45,6 +45,8 @@ void agent_ops_refresh(struct agent *a);
 
 /* ---- service.c */
 /* By itself, not beside others. */
+/* shared_ports.c; part of the next one */
+int agent_shared_ports_check(const struct agent *a, const struct model_service *s, struct err *e);
 int agent_service_check(const struct agent *a, const struct model_service *s, struct err *e);
 /* -EEXIST: both have a VIP with one port. */
 int agent_service_clash(const struct model_service *s, const struct model_service *other,

@@ -5,18 +5,15 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
-
-static const char *proto_text(uint8_t l4_proto)
-{
-	return l4_proto == IPPROTO_TCP ? "tcp" : l4_proto == IPPROTO_UDP ? "udp" : "?";
-}
+#include "edge/model/share.h"
 
 static const char *port_text(const struct model_port *p, char buf[32])
 {
 	if (p->ports.lo == p->ports.hi)
-		snprintf(buf, 32, "%s/%u", proto_text(p->l4_proto), p->ports.lo);
+		snprintf(buf, 32, "%s/%u", model_proto_text(p->l4_proto), p->ports.lo);
 	else
-		snprintf(buf, 32, "%s/%u-%u", proto_text(p->l4_proto), p->ports.lo, p->ports.hi);
+		snprintf(buf, 32, "%s/%u-%u", model_proto_text(p->l4_proto), p->ports.lo,
+			 p->ports.hi);
 	return buf;
 }
 
@@ -47,7 +44,7 @@ int agent_service_clash(const struct model_service *s, const struct model_servic
 				if (ports_overlap(&s->port[i], &other->port[k]))
 					return err_set(
 						e, -EEXIST, "vip %s %s belongs to service %s",
-						ip_text(&s->vip[v], ip),
+						model_vip_text(&s->vip[v], ip),
 						port_text(&other->port[k], port), other->name);
 	}
 	return 0;
@@ -61,7 +58,7 @@ static int check_vips(const struct agent *a, const struct model_service *s, stru
 		return err_set(e, -EINVAL, "service %s: got %zu VIPs, want 1 to %d", s->name,
 			       s->vip_count, MODEL_VIPS_MAX);
 	for (size_t i = 0; i < s->vip_count; i++) {
-		ip_text(&s->vip[i], ip);
+		model_vip_text(&s->vip[i], ip);
 		if (!ip_is_unicast(&s->vip[i]))
 			return err_set(e, -EINVAL,
 				       "vip %s: expected a unicast address other than loopback",
@@ -110,6 +107,8 @@ int agent_service_check(const struct agent *a, const struct model_service *s, st
 	err = check_vips(a, s, e);
 	if (!err)
 		err = check_ports(s, e);
+	if (!err)
+		err = agent_shared_ports_check(a, s, e);
 	return err ? err : model_policy_check(s, e);
 }
 
@@ -131,7 +130,8 @@ static int check_new(const struct agent *a, const struct model_service *s, struc
 const struct ip_addr *agent_service_outside(const struct agent *a, const struct model_service *s)
 {
 	for (size_t i = 0; a->cfg.self.is_edge && i < s->vip_count; i++)
-		if (!model_prefixes_have(&a->cfg.self.vips, &s->vip[i]))
+		if (!model_is_placeholder(&s->vip[i]) &&
+		    !model_prefixes_have(&a->cfg.self.vips, &s->vip[i]))
 			return &s->vip[i];
 	return NULL;
 }
@@ -154,6 +154,7 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 	char text[AGENT_TEXT_MAX], ip[IP_TEXT_MAX];
 	struct err e = {0}, room = {0};
 
+	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
 	if (check_new(a, s, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);

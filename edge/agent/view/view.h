@@ -4,6 +4,7 @@
 #define EDGE_AGENT_VIEW_VIEW_H
 
 #include "edge/agent/journal/journal.h"
+#include "edge/agent/view/host_ports.h"
 #include "edge/health/tunnels.h"
 
 /* A fact is a decoded record that is in force. */
@@ -74,6 +75,7 @@ struct view_state {
 	uint64_t gray_ms;		      /* when gray nodes were */
 	uint64_t isolated_since_ms; /* too few nodes are heard since then, 0 = enough are */
 	bool is_stale;		    /* isolated for so long that routes may be out of date */
+	struct host_ports_state host_ports;
 	/* vip_guard.c */
 	struct host_addresses host;
 	int host_err;		  /* of the last reading */

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/control/shares.h"
+
+#include <netinet/in.h>
+#include <stdio.h>
+
+#include "edge/model/share.h"
+
+#define TEXT_MAX 320
+
+void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
+			      struct ctl_out *o, struct ctl_block *m)
+{
+	struct ctl_block list, one;
+	char text[IP_TEXT_MAX];
+
+	ctl_key(o, m, "shared_addresses");
+	ctl_array(o, &list);
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		for (size_t i = 0; i < s->vip_count; i++) {
+			const struct ip_addr *addr = model_share_addr(&n->node.share, &s->vip[i]);
+
+			if (!addr)
+				continue;
+			ctl_item(&list);
+			ctl_map(o, &one);
+			ctl_key_text(o, &one, "node", n->node.name);
+			ctl_key_text(o, &one, "address", ip_text(addr, text));
+			ctl_end(o, &one);
+		}
+	}
+	ctl_end(o, &list);
+}
+
+/* Names the first such port of each service and address. */
+static void find_kept_port(const struct model_service *s, const struct model_node *n,
+			   const struct ip_addr *addr, ctl_problem_cb cb, void *arg)
+{
+	char text[TEXT_MAX], ip[IP_TEXT_MAX];
+
+	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++) {
+		uint16_t port = model_share_first_kept(&n->share, s, p);
+
+		if (!port)
+			continue;
+		snprintf(text, sizeof(text),
+			 "service %s does not get port %s/%u of %s: %s on node %s listens there",
+			 s->name, model_proto_text(p->l4_proto), port, ip_text(addr, ip),
+			 p->l4_proto == IPPROTO_UDP && port == n->share.wg_port ? "WireGuard"
+										: "a program",
+			 n->name);
+		cb(PROBLEM_HOST_PORT_KEPT, text, arg);
+		return;
+	}
+}
+
+static void find_of_vip(const struct route_view *v, const struct model_service *s,
+			const struct ip_addr *vip, ctl_problem_cb cb, void *arg)
+{
+	char text[TEXT_MAX], ip[IP_TEXT_MAX];
+	bool is_shared = false;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		const struct ip_addr *addr = model_share_addr(&n->node.share, vip);
+
+		if (!addr)
+			continue;
+		is_shared |= n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
+		find_kept_port(s, &n->node, addr, cb, arg);
+	}
+	if (is_shared)
+		return;
+	snprintf(text, sizeof(text),
+		 "service %s has the vip %s, but no running edge shares an IPv%d address", s->name,
+		 model_vip_text(vip, ip), ip_is_v4(vip) ? 4 : 6);
+	cb(PROBLEM_NO_SHARED_ADDRESS, text, arg);
+}
+
+static void find_of_backend(const struct route_view *v, size_t idx, ctl_problem_cb cb, void *arg)
+{
+	const struct route_backend *b = &v->backend[idx];
+	const struct model_node *n = &v->node[b->node_idx].node;
+	char text[TEXT_MAX + CTL_SPEC_MAX], spec[CTL_SPEC_MAX];
+	size_t service;
+
+	/* The version is empty until the node's record arrives. */
+	if (n->knows_shares || !(n->version[0] || v->node[b->node_idx].is_summary) ||
+	    !ctl_find_service(v, b->backend.service, &service) ||
+	    !model_service_is_shared(&v->service[service]))
+		return;
+	snprintf(text, sizeof(text),
+		 "backend %s cannot serve shared addresses: its node runs an older release",
+		 ctl_backend_spec(v, (uint32_t)idx, spec));
+	cb(PROBLEM_SHARE_UNSUPPORTED, text, arg);
+}
+
+void ctl_find_share_problems(const struct route_view *v, ctl_problem_cb cb, void *arg)
+{
+	for (const struct model_service *s = v->service; s < v->service + v->service_count; s++)
+		for (size_t i = 0; i < s->vip_count; i++)
+			if (model_is_placeholder(&s->vip[i]))
+				find_of_vip(v, s, &s->vip[i], cb, arg);
+	for (size_t i = 0; i < v->backend_count; i++)
+		find_of_backend(v, i, cb, arg);
+}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* A node that shares its address: which ports the host keeps, and what reaches the maps. */
+#define FAKE_CONFIGURE configure
+#include "edge/agent/agent.h"
+
+static void configure(struct agent_config *c);
+
+#include "edge/model/share.h"
+#include "tests/unit/agent/agent_fake.h"
+
+#define SHARED "203.0.113.10"
+#define PLACEHOLDER "192.0.0.8"
+#define SSH ((struct model_host_port){IPPROTO_TCP, 22})
+
+static struct host_ports listening;
+static const struct node_id other = {{9}};
+
+static int read_ports(const struct model_share *share, struct host_ports *ret_set)
+{
+	(void)share;
+	*ret_set = listening;
+	return 0;
+}
+
+static void configure(struct agent_config *c)
+{
+	c->read_ports = read_ports;
+	c->self.knows_shares = true;
+	c->self.share = (struct model_share){.addr_count = 1, .wg_port = 51820};
+	assert_int_equal(ip_parse(SHARED, &c->self.share.addr[0]), 0);
+}
+
+static void pass(uint64_t ms)
+{
+	now_ms += ms;
+	agent_host_ports_tick(current->agent);
+	agent_compute(current->agent);
+}
+
+static const struct dp_vip *entry_of(const char *text)
+{
+	struct ip_addr addr;
+
+	assert_int_equal(ip_parse(text, &addr), 0);
+	for (size_t i = 0; i < sizeof(maps->vip) / sizeof(maps->vip[0]); i++)
+		if (!memcmp(maps->vip[i].addr, addr.b, sizeof(addr.b)))
+			return &maps->vip[i];
+	fail_msg("%s is not in the maps", text);
+	return NULL;
+}
+
+static bool is_taken(uint8_t l4_proto, uint16_t port)
+{
+	const struct dp_vip *vip = entry_of(SHARED);
+	uint32_t dir = l4_proto == IPPROTO_TCP ? vip->dir_tcp : vip->dir_udp;
+	uint32_t page = dir ? maps->portdir[dir * DP_PORTS_PER_PAGE + port / 256] : 0;
+
+	return page && maps->portpage[page * DP_PORTS_PER_PAGE + port % 256];
+}
+
+/* A record that no check of this node has seen. */
+static void hear_service(const char *name, const char *vip, uint8_t l4_proto, uint16_t lo,
+			 uint16_t hi, bool is_forced)
+{
+	struct model_service s = service(name, vip, l4_proto, lo, hi);
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	s.policy.takes_host_ports = is_forced;
+	hear(&other, MODEL_KIND_SERVICE, name, buf, model_service_encode(&s, buf, sizeof(buf)));
+	agent_compute(current->agent);
+}
+
+static bool has_problem(enum problem problem)
+{
+	struct agent_view v;
+
+	agent_look(current->agent, &v);
+	for (size_t i = 0; i < v.problem_count; i++)
+		if (v.problem_id[i] == problem)
+			return true;
+	return false;
+}
+
+static void begin(struct node *n)
+{
+	memset(&listening, 0, sizeof(listening));
+	node_ready(n);
+}
+
+static void test_add_when_the_host_needs_the_port_then_refused(void **state)
+{
+	struct model_service s = service("ssh", PLACEHOLDER, IPPROTO_TCP, 20, 30);
+
+	begin(*state);
+	host_ports_add(&listening, SSH);
+	add_service(&s, -EADDRINUSE, "a program on node a listens on port tcp/22");
+	s.policy.takes_host_ports = 1;
+	add_service(&s, 0, "service ssh added");
+	pass(0);
+	assert_true(is_taken(IPPROTO_TCP, 22));
+	assert_int_equal(entry_of(SHARED)->flags, DP_VIP_SHARED | DP_VIP_UNLISTED);
+	s = service("wg", PLACEHOLDER, IPPROTO_UDP, 51000, 52000);
+	s.policy.takes_host_ports = 1;
+	add_service(&s, -EADDRINUSE, "port udp/51820 is WireGuard's port on node a");
+	s = service("direct", SHARED, IPPROTO_UDP, 53, 53);
+	add_service(&s, -EINVAL, "is the shared address of node a; use the vip 'shared'");
+	s = service("low", PLACEHOLDER, IPPROTO_TCP, 32768, 49151);
+	add_service(&s, 0, "service low added");
+	s = service("high", PLACEHOLDER, IPPROTO_TCP, 49152, 60000);
+	add_service(&s, -ENOSPC, "would leave the sharing hosts 999 of the ports 32768-60999");
+	node_stop(*state);
+}
+
+static void test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts(void **state)
+{
+	begin(*state);
+	host_ports_add(&listening, SSH); /* no periodic scan has seen it */
+	hear_service("ssh", PLACEHOLDER, IPPROTO_TCP, 21, 23, false);
+	assert_true(is_taken(IPPROTO_TCP, 21) && !is_taken(IPPROTO_TCP, 22) &&
+		    is_taken(IPPROTO_TCP, 23));
+	hear_service("wg", PLACEHOLDER, IPPROTO_UDP, 51819, 51820, true);
+	assert_true(is_taken(IPPROTO_UDP, 51819) && !is_taken(IPPROTO_UDP, 51820));
+	hear_service("direct", SHARED, IPPROTO_UDP, 53, 53, false);
+	assert_false(is_taken(IPPROTO_UDP, 53));
+	assert_true(entry_of(SHARED)->flags & DP_VIP_SHARED);
+	assert_true(has_problem(PROBLEM_VIP_RESERVED));
+	node_stop(*state);
+}
+
+static void test_restart_when_both_want_a_port_then_its_first_user_keeps_it(void **state)
+{
+	const struct model_host_port web = {IPPROTO_TCP, 80};
+	struct model_service s = service("s", PLACEHOLDER, IPPROTO_TCP, 20, 80);
+	const char *const keep[] = {"host_ports=keep"};
+
+	begin(*state);
+	host_ports_add(&listening, SSH);
+	s.policy.takes_host_ports = 1;
+	add_service(&s, 0, "added");
+	agent_service_set(current->agent, "s", keep, 1, on_answer, NULL);
+	expect(0, "service s has");
+	pass(0);
+	host_ports_add(&listening, web);
+	pass(HOST_PORTS_SCAN_MS);
+	assert_true(is_taken(IPPROTO_TCP, 80) && !is_taken(IPPROTO_TCP, 22));
+	assert_true(has_problem(PROBLEM_HOST_PORT_HIDDEN));
+	node_stop(*state);
+
+	/* After a boot, the web server starts before edged and sshd after it. */
+	memset(&listening, 0, sizeof(listening));
+	host_ports_add(&listening, web);
+	node_ready(*state);
+	pass(HOST_PORTS_SCAN_MS);
+	assert_true(is_taken(IPPROTO_TCP, 80) && !is_taken(IPPROTO_TCP, 22));
+	pass(HOST_PORTS_LINGER_MS);
+	assert_true(is_taken(IPPROTO_TCP, 22));
+	node_stop(*state);
+}
+
+static void test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published(void **state)
+{
+	const struct model_share *sh;
+
+	begin(*state);
+	sh = &current->agent->cfg.self.share;
+	host_ports_add(&listening, (struct model_host_port){IPPROTO_UDP, 41641});
+	pass(HOST_PORTS_SCAN_MS);
+	assert_int_equal(sh->port_count, 0);
+	pass(HOST_PORTS_SCAN_MS);
+	assert_int_equal(sh->port_count, 1);
+	for (uint16_t port = 1; port < 1000; port++)
+		host_ports_add(&listening, (struct model_host_port){IPPROTO_TCP, port});
+	pass(HOST_PORTS_SCAN_MS);
+	assert_int_equal(sh->port_count, MODEL_HOST_PORTS_MAX);
+	assert_int_equal(sh->port[MODEL_HOST_PORTS_MAX - 1].port, 41641);
+	node_stop(*state);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_add_when_the_host_needs_the_port_then_refused),
+		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
+		TEST(test_restart_when_both_want_a_port_then_its_first_user_keeps_it),
+		TEST(test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published),
+	};
+
+	if (getenv("T"))
+		cmocka_set_test_filter(getenv("T"));
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
