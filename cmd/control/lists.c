@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
+#include "edge/health/containers.h"
 #include "edge/plan/plan.h"
 #include "edge/route/quic_id.h"
 
@@ -299,6 +300,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	char id[QUIC_ID_TEXT_MAX];
 	struct model_health h = {0};
 	struct ctl_block m;
+	char tied_to[17] = "";
 
 	if (!agent_health(l->cfg->agent, idx, &h))
 		h = (struct model_health){0};
@@ -334,6 +336,9 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 		ctl_key_nil(o, &m, "tier");
 	ctl_key_text(o, &m, "cause", cause_text(&h));
 	ctl_key_text(o, &m, "watch", b->backend.watch);
+	if (b->backend.container_id)
+		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, b->backend.container_id);
+	ctl_key_text(o, &m, "tied_to", tied_to);
 	ctl_key_bool(o, &m, "is_from_file", b->backend.is_from_file);
 	put_checked(l, idx, o, &m);
 	ctl_put_flows(l, idx, o, &m);

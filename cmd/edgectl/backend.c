@@ -117,6 +117,7 @@ static int run_list(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 
 struct add_options {
 	const char *pid, *pidfile, *unit, *cgroup;
+	bool is_any_container;
 };
 
 /* Splits [NODE/]SERVICE/ADDR:PORT into the parameters of backend.add. run_add() checks the node. */
@@ -152,6 +153,10 @@ static int check_add(struct ectl_line *l, struct err *e)
 	    ctl_args_watch(a, "unit", o->unit, "the name of a systemd unit", e) ||
 	    ctl_args_watch(a, "cgroup", o->cgroup, "an absolute path", e))
 		return -EINVAL;
+	if (o->is_any_container) {
+		a->any_container = 1;
+		a->has |= CTL_BIT(any_container);
+	}
 	return ctl_args_backend(a, &b, e);
 }
 
@@ -236,6 +241,8 @@ static void show_one(const msgpack_object *r)
 	show_checked(b);
 	if (ectl_text(b, "watch", text)[0])
 		ectl_line("watches   %s", text);
+	if (ectl_text(b, "tied_to", text)[0])
+		ectl_line("tied to   container %s", text);
 	if (ectl_bool(b, "is_from_file"))
 		ectl_line("source    a file in services.d on its node");
 	if (!strcmp(ectl_text(b, "cause", text), "others"))
@@ -294,7 +301,11 @@ const struct ectl_command ectl_backend_commands[] = {
 		    {"unit", "NAME", "the same when this systemd unit has no process left",
 		     OWN(unit)},
 		    {"cgroup", "PATH", "the same when this control group has no process left",
-		     OWN(cgroup)}},
+		     OWN(cgroup)},
+		    {"any-container", NULL,
+		     "use whichever container has the address (default: only the first one that "
+		     "is seen there)",
+		     OWN(is_any_container)}},
 	 .options_bytes = sizeof(struct add_options),
 	 .check = check_add,
 	 .run = run_add,

@@ -345,9 +345,17 @@ static void set_watch(struct read *r, const struct files_item *it, const char *p
 
 static void backend_key(struct read *r, const struct files_item *it)
 {
-	static const char *const keys[] = {"ports", "weight",  "check", "quic_id", "watch",
-					   "pid",   "pidfile", "unit",	"cgroup"};
-	enum { PORTS, WEIGHT, CHECK, QUIC_ID, WATCH, COUNT = sizeof(keys) / sizeof(keys[0]) };
+	static const char *const keys[] = {"ports", "weight", "check",	 "quic_id", "any_container",
+					   "watch", "pid",    "pidfile", "unit",    "cgroup"};
+	enum {
+		PORTS,
+		WEIGHT,
+		CHECK,
+		QUIC_ID,
+		ANY_CONTAINER,
+		WATCH,
+		COUNT = sizeof(keys) / sizeof(keys[0])
+	};
 	struct model_backend *b = &r->now.backend;
 	struct err e = {0};
 	size_t i = 0;
@@ -358,7 +366,8 @@ static void backend_key(struct read *r, const struct files_item *it)
 		i++;
 	if (i == COUNT) {
 		wrong(r, "key", it->key,
-		      "ports, weight, check, quic_id, watch, pid, pidfile, unit or cgroup");
+		      "ports, weight, check, quic_id, any_container, watch, pid, pidfile, unit or "
+		      "cgroup");
 		return;
 	}
 	/* What it stands on is one thing, however it is said. */
@@ -385,6 +394,11 @@ static void backend_key(struct read *r, const struct files_item *it)
 	case QUIC_ID:
 		if (quic_id_parse(it->value, &b->quic_id))
 			wrong(r, it->key, it->value, "eight hex digits (0-9, a-f), not all zero");
+		break;
+	case ANY_CONTAINER:
+		b->is_any_container = !strcmp(it->value, "yes");
+		if (!b->is_any_container && strcmp(it->value, "no") != 0)
+			wrong(r, it->key, it->value, "yes or no");
 		break;
 	default:
 		set_watch(r, it, i == WATCH ? "" : it->key);

@@ -88,9 +88,12 @@ void keeper_extra_update(struct keeper *k)
 {
 	if (k->is_own_dirty)
 		read_addresses(k);
-	for (size_t i = 0; i < k->default_count && k->is_routes_dirty; i++)
-		if (!keeper_if_find(k, k->defaults[i].oif))
+	for (size_t i = 0; i < k->default_count && k->is_routes_dirty; i++) {
+		const struct keeper_if *out = keeper_if_find(k, k->defaults[i].oif);
+
+		if (!out || out->is_guest_bridge)
 			review(k, k->defaults[i].oif);
+	}
 	/* An interface that loses its role is replaced by the last one, which has had its turn. */
 	for (size_t n = k->if_count; n-- > 0;)
 		if (k->ifs[n].is_extra && !is_routed(k, k->ifs[n].ifindex))

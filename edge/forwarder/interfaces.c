@@ -2,6 +2,7 @@
 /* edge/forwarder/interfaces.c - which interfaces are ours, and that they have their programs. */
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
+#include "edge/os/link_kind.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -72,9 +73,7 @@ uint32_t keeper_kinds(const struct keeper_config *cfg)
 
 	if (has_more(&cfg->public_if, cfg->mesh_device))
 		kinds |= DP_KIND(DP_ROLE_PUBLIC | DP_ROLE_UPLINK);
-	if (cfg->bridge.count)
-		kinds |= DP_KIND(DP_ROLE_BRIDGE);
-	return kinds;
+	return kinds | DP_KIND(DP_ROLE_BRIDGE); /* a container engine may come at any time */
 }
 
 /* Guests' ports of our bridges have the bridge's hook too. Where the bridge also leads outside, a guest sends past this host's own
@@ -89,6 +88,32 @@ static uint32_t roles_of_link(const struct keeper_config *cfg, const struct nl_l
 	    matches(&cfg->bridge, bridge))
 		roles = DP_ROLE_BRIDGE;
 	return roles;
+}
+
+/* Bridges that lead only to this machine's guests need no configuration. deliver_find() accepts backends by the same rule. */
+static bool is_guest_bridge(struct keeper *k, const struct nl_link *l)
+{
+	const struct keeper_if *known = keeper_if_find(k, l->ifindex);
+	int kind;
+
+	if (!l->is_bridge || l->is_gone)
+		return false;
+	for (size_t i = 0; i < k->default_count; i++)
+		if (k->defaults[i].oif == l->ifindex)
+			return false;
+	kind = link_kind_of((uint32_t)l->ifindex);
+	return kind < 0 ? known && known->is_guest_bridge : kind == LINK_GUEST_BRIDGE;
+}
+
+/* The role of a port of such a bridge. Tap ports get no programs: before Linux 6.6 those conflict with libvirt's bandwidth limits. */
+static uint32_t roles_of_guest_port(struct keeper *k, const struct nl_link *l)
+{
+	const struct keeper_if *bridge = l->master ? keeper_if_find(k, l->master) : NULL;
+
+	if (!bridge || !bridge->is_guest_bridge)
+		return 0;
+	k->is_scan_due |= !l->is_guest; /* the bridge leads outside now */
+	return l->is_veth ? DP_ROLE_BRIDGE : 0;
 }
 
 static int check_exact(const struct keeper_patterns *p, const char *key, struct err *e)
@@ -141,7 +166,7 @@ static int check_kinds(const struct keeper_patterns *p, const char *key, struct 
 	for (size_t i = 0; i < p->count; i++) {
 		uint16_t kind = is_exact(p->text[i]) ? kind_of(p->text[i]) : ARPHRD_ETHER;
 
-		if (kind != ARPHRD_ETHER)
+		if (kind != ARPHRD_ETHER && kind != ARPHRD_VOID) /* a bridge may come later */
 			return err_set(e, -EINVAL,
 				       "%s: %s is %s; use an interface with Ethernet headers", key,
 				       p->text[i], kind_text(kind));
@@ -164,8 +189,6 @@ int keeper_check(const struct keeper_config *cfg, struct err *e)
 
 	if (rc == 0)
 		rc = check_exact(&cfg->uplink, "[worker] uplink", e);
-	if (rc == 0)
-		rc = check_exact(&cfg->bridge, "[worker] bridge", e);
 	if (rc == 0)
 		rc = check_kinds(&cfg->public_if, "[edge] public", e);
 	if (rc == 0)
@@ -293,6 +316,11 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 {
 	struct keeper_if *i = keeper_if_find(k, l->ifindex);
 	uint32_t roles = roles_of_link(&k->cfg, l);
+	bool is_unlisted = !roles && is_guest_bridge(k, l);
+
+	if (!roles)
+		roles = is_unlisted ? DP_ROLE_BRIDGE : roles_of_guest_port(k, l);
+	k->is_scan_due |= is_unlisted != (i && i->is_guest_bridge); /* for the roles of its ports */
 	bool is_extra = !roles && keeper_extra_wants(k, l);
 
 	if (is_unfit(k, l, roles))
@@ -331,6 +359,7 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 			    is_named(&k->cfg.uplink, l->name);
 	i->is_extra = is_extra;
 	i->mtu = l->mtu;
+	i->is_guest_bridge = is_unlisted;
 	i->roles = roles;
 	i->is_seen = true;
 	if (!roles)
@@ -344,7 +373,7 @@ static void seen_cb(const struct nl_link *l, void *arg)
 	keeper_if_event(l, arg);
 }
 
-int keeper_if_scan(struct keeper *k)
+static int scan(struct keeper *k)
 {
 	struct nl_cbs cbs = {.link_cb = seen_cb, .arg = k};
 
@@ -358,6 +387,16 @@ int keeper_if_scan(struct keeper *k)
 		if (!k->ifs[i].is_seen)
 			forget(k, &k->ifs[i]);
 	return 0;
+}
+
+int keeper_if_scan(struct keeper *k)
+{
+	int rc;
+
+	k->is_scan_due = false;
+	rc = scan(k);
+	/* A bridge has changed its role, and its ports may come before it in the list. */
+	return rc == 0 && k->is_scan_due ? scan(k) : rc;
 }
 
 void keeper_if_verify(struct keeper *k)

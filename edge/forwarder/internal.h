@@ -32,7 +32,8 @@ struct keeper_if {
 	bool has_carrier;
 	bool needs_carrier; /* it has had one, or edge.conf has its exact name */
 	bool is_extra; /* it has the uplink role only to intercept replies: extra_interfaces.c */
-	bool is_seen;  /* by the dump that is going on */
+	bool is_guest_bridge; /* it has the bridge role although edge.conf does not list it */
+	bool is_seen;	      /* by the dump that is going on */
 	uint32_t mtu;
 	uint32_t roles;	   /* wanted */
 	uint32_t attached; /* in force */

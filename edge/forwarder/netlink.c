@@ -26,18 +26,11 @@ struct nl {
 
 /* ---- parsing */
 
-static bool is_guest_kind(const struct nlattr *linkinfo)
-{
-	struct netlink_attrs a = netlink_nested(linkinfo);
-	const char *kind = netlink_text(a.of[IFLA_INFO_KIND]);
-
-	return !strcmp(kind, "veth") || !strcmp(kind, "tun");
-}
-
 static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifi));
+	const char *driver = netlink_text(netlink_nested(a.of[IFLA_LINKINFO]).of[IFLA_INFO_KIND]);
 	struct nl_link l = {.ifindex = ifi->ifi_index};
 
 	/* Bridges speak of their ports in AF_BRIDGE, deletion from the bridge included. */
@@ -51,7 +44,9 @@ static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	l.has_carrier = l.is_up && (ifi->ifi_flags & IFF_LOWER_UP);
 	l.is_gone = nlh->nlmsg_type == RTM_DELLINK;
 	l.master = (int)netlink_u32(a.of[IFLA_MASTER]);
-	l.is_guest = is_guest_kind(a.of[IFLA_LINKINFO]);
+	l.is_veth = !strcmp(driver, "veth");
+	l.is_guest = l.is_veth || !strcmp(driver, "tun");
+	l.is_bridge = !strcmp(driver, "bridge");
 	l.kind = ifi->ifi_type;
 	l.is_arp = !(ifi->ifi_flags & (IFF_NOARP | IFF_LOOPBACK));
 	if (ifi->ifi_type == ARPHRD_ETHER && a.of[IFLA_ADDRESS] &&

@@ -32,7 +32,8 @@ struct nl_link {
 	bool has_carrier; /* implies is_up */
 	bool is_gone;	  /* RTM_DELLINK */
 	bool is_guest;	  /* veth or tap: the near end of a container's or VM's interface */
-	int master;	  /* bridge or the like that it is a port of, 0 = none */
+	bool is_veth, is_bridge;
+	int master; /* bridge or the like that it is a port of, 0 = none */
 	uint32_t mtu;
 };
 struct nl_addr {

@@ -15,7 +15,7 @@
 
 #include "bpf/abi/dp_hash.h"
 
-#define RULES_MAX 64 /* each costs every packet that the kernel routes a comparison */
+#define RULES_MAX 256 /* each costs every packet that the kernel routes a comparison */
 
 static uint8_t family_of(size_t i)
 {
@@ -76,6 +76,8 @@ void keeper_own_routes(struct keeper *k, bool is_due)
 	}
 	for (size_t i = 0; i < k->vip_count; i++)
 		keeper_own_follow(k, &k->vips[i]);
+	if (is_due && k->has_own_rules)
+		keeper_own_rules(k); /* a bridge may have come or gone */
 }
 
 /* ---- rules */
@@ -143,6 +145,9 @@ void keeper_own_rules(struct keeper *k)
 	 * in by it may be anybody's. */
 	for (size_t i = 0; i < k->if_count && has_vip; i++)
 		if (k->ifs[i].roles == DP_ROLE_BRIDGE && keeper_roles_of(&k->cfg, k->ifs[i].name))
+			want_rules(k, k->ifs[i].name, &want);
+	for (size_t i = 0; i < k->if_count && has_vip; i++)
+		if (k->ifs[i].is_guest_bridge)
 			want_rules(k, k->ifs[i].name, &want);
 	if (want.over != k->own_over && want.over)
 		keeper_log("warn", "own_rules_full",

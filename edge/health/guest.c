@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/health/guest.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <linux/if_arp.h>
-#include <linux/net_namespace.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "edge/health/internal.h"
-#include "edge/os/netlink_request.h"
+#include "edge/health/netns.h"
 
 #define MISSES_CERTAIN 2 /* a link that flaps for less than GUEST_LOOK_MS is missed once at most */
 #define MISSES_SILENT 4	 /* three seconds, the time in which the kernel sends three solicitations */
 #define NSID_MAX 65536	 /* the kernel assigns the lowest free namespace id */
-#define LIST_LINES_MAX 4096 /* a namespace with more routes than that is not read to the end */
-#define CLOCK_SLACK_MS 50   /* the kernel reports a neighbour's age in ticks of 10 ms */
+#define CLOCK_SLACK_MS 50 /* the kernel reports a neighbour's age in ticks of 10 ms */
 #define DISCARD_PORT 9
 #define NUD_RESOLVED (NUD_PERMANENT | NUD_NOARP | NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)
 
@@ -149,77 +145,47 @@ static uint32_t ask_port(struct look *l, const struct neighbour *n)
 		       : entry.ifindex;
 }
 
-static int on_nsid(const struct nlmsghdr *nlh, void *arg)
-{
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct rtgenmsg));
-	const int32_t *nsid = netlink_payload(a.of[NETNSA_NSID], sizeof(*nsid));
-
-	if (nsid)
-		*(int32_t *)arg = *nsid;
-	return MNL_CB_OK;
-}
-
-/* The id of a process's network namespace; negative if it has none. */
-static int32_t ask_nsid(struct look *l, pid_t pid)
-{
-	struct rtgenmsg head = {0};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNSID, 0, &head);
-	int32_t nsid = -1;
-
-	mnl_attr_put_u32(nlh, NETNSA_PID, (uint32_t)pid);
-	return netlink_ask(l->nl, nlh, on_nsid, &nsid) ? -1 : nsid;
-}
-
 /* ---- a container's own addresses, which /proc shows to every user */
+
+static void on_process(pid_t pid, int32_t nsid, void *arg)
+{
+	pid_t *pid_by_nsid = arg;
+
+	if (nsid < NSID_MAX && !pid_by_nsid[nsid])
+		pid_by_nsid[nsid] = pid;
+}
 
 /* A process in that namespace, or 0. /proc is read once in a look. */
 static pid_t find_process(struct look *l, int32_t nsid)
 {
-	const struct dirent *entry;
-	DIR *proc;
-
 	if (l->pid_by_nsid)
 		return l->pid_by_nsid[nsid];
 	l->pid_by_nsid = calloc(NSID_MAX, sizeof(pid_t));
-	proc = l->pid_by_nsid ? opendir("/proc") : NULL;
-	if (!proc)
+	if (!l->pid_by_nsid || !netns_each_process(l->nl, on_process, l->pid_by_nsid))
 		return 0;
-	while ((entry = readdir(proc))) {
-		pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-		int32_t id = pid > 0 ? ask_nsid(l, pid) : -1;
-
-		if (id >= 0 && id < NSID_MAX && !l->pid_by_nsid[id])
-			l->pid_by_nsid[id] = pid;
-	}
-	closedir(proc);
 	return l->pid_by_nsid[nsid];
 }
 
 enum listing { LISTING_UNKNOWN, LISTING_HAS, LISTING_LACKS };
 
-/* A line of if_inet6 begins with the address in hexadecimal. In fib_trie, "|-- ADDRESS" is followed by that address's routes. */
+struct address_search {
+	const struct ip_addr *addr;
+	bool is_found;
+};
+
+static void on_address(const struct ip_addr *addr, void *arg)
+{
+	struct address_search *search = arg;
+
+	search->is_found |= ip_equal(addr, search->addr);
+}
+
 static enum listing read_listing(pid_t pid, const struct ip_addr *addr)
 {
-	char path[48], line[128], want[IP_TEXT_MAX + 8], text[IP_TEXT_MAX];
-	bool is_v4 = ip_is_v4(addr), is_at = false, is_found = false, is_whole;
-	FILE *f;
+	struct address_search search = {.addr = addr};
+	bool is_whole = netns_each_address(pid, ip_is_v4(addr), on_address, &search);
 
-	snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, is_v4 ? "fib_trie" : "if_inet6");
-	f = fopen(path, "re");
-	if (!f)
-		return LISTING_UNKNOWN;
-	if (is_v4)
-		snprintf(want, sizeof(want), "-- %s\n", ip_text(addr, text));
-	for (size_t i = 0; !is_v4 && i < sizeof(addr->b); i++)
-		snprintf(want + 2 * i, 3, "%02x", addr->b[i]);
-	for (int i = 0; i < LIST_LINES_MAX && !is_found && fgets(line, sizeof(line), f); i++) {
-		if (!is_v4 || strstr(line, "-- "))
-			is_at = strstr(line, want);
-		is_found = is_at && (!is_v4 || strstr(line, "/32 host LOCAL"));
-	}
-	is_whole = feof(f);
-	(void)fclose(f); /* it was only read */
-	if (is_found)
+	if (search.is_found)
 		return LISTING_HAS;
 	return is_whole ? LISTING_LACKS : LISTING_UNKNOWN;
 }
@@ -228,7 +194,7 @@ static enum listing listing_of(struct look *l, struct guest *g, const struct lin
 {
 	if (!port->is_veth || port->peer_nsid < 0 || port->peer_nsid >= NSID_MAX)
 		return LISTING_UNKNOWN;
-	if (!g->state.pid || ask_nsid(l, g->state.pid) != port->peer_nsid)
+	if (!g->state.pid || netns_id_of(l->nl, g->state.pid) != port->peer_nsid)
 		g->state.pid = find_process(l, port->peer_nsid);
 	return g->state.pid ? read_listing(g->state.pid, &g->addr) : LISTING_UNKNOWN;
 }

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "edge/os/link_kind.h"
 #include "edge/os/netlink_request.h"
 
 #define REFUSED "%s is not on this node: its route is a blackhole or rejects packets"
@@ -51,55 +52,112 @@ static bool is_multicast(const struct ip_addr *a)
 	return ip_is_v4(a) ? a->b[12] >= 224 : a->b[0] == 0xff;
 }
 
-static bool is_link_local(const struct ip_addr *a)
+bool deliver_is_link_local(const struct ip_addr *a)
 {
 	return ip_is_v4(a) ? a->b[12] == 169 && a->b[13] == 254
 			   : a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80;
 }
 
+/* Asks for the route to a reserved address that only a default route covers: 240.0.0.1 or 3fff::1. Nothing is sent to it. */
+static int ask_default(bool is_v4, struct answer *ret_ans)
+{
+	static const struct ip_addr far4 = {.b = {[10] = 0xff, 0xff, 240, 0, 0, 1}};
+	static const struct ip_addr far6 = {.b = {0x3f, 0xff, [15] = 1}};
+
+	return ask_route(is_v4 ? &far4 : &far6, 0, ret_ans);
+}
+
 /* Does the route lead to the rest of the network? A route through any other gateway may lead to a guest that is a router. */
 static bool is_upstream(const struct ip_addr *addr, const struct answer *ans)
 {
-	/* Reserved addresses that only a default route covers: 240.0.0.1 and 3fff::1. Nothing is sent to them. */
-	static const struct ip_addr far4 = {.b = {[10] = 0xff, 0xff, 240, 0, 0, 1}};
-	static const struct ip_addr far6 = {.b = {0x3f, 0xff, [15] = 1}};
 	struct answer other = {0};
 
 	if (!ask_route(addr, RTM_F_FIB_MATCH, &other) && other.prefix_bits == 0)
 		return true;
-	return !ask_route(ip_is_v4(addr) ? &far4 : &far6, 0, &other) && other.oif == ans->oif &&
+	return !ask_default(ip_is_v4(addr), &other) && other.oif == ans->oif &&
 	       ip_equal(&other.next_hop, &ans->next_hop);
 }
 
+static bool has_default_route(uint32_t ifindex)
+{
+	struct answer v4 = {0}, v6 = {0};
+
+	return (!ask_default(true, &v4) && v4.oif == ifindex) ||
+	       (!ask_default(false, &v6) && v6.oif == ifindex);
+}
+
+/* May guests be behind this interface? `addr` is for the message. */
+static int check_interface(const char *addr, const struct deliver_way *way, bool is_listed,
+			   struct err *e)
+{
+	int kind = link_kind_of(way->ifindex);
+
+	if (kind < 0)
+		return err_set(e, kind, "%s: cannot look up its interface %s: %s", addr,
+			       way->ifname, strerror(-kind));
+	if (kind == LINK_MACVLAN)
+		return err_set(e, -EHOSTUNREACH,
+			       "%s is on a macvlan or ipvlan network (%s), whose replies bypass "
+			       "this host; connect the container to a bridge network instead",
+			       addr, way->ifname);
+	if (is_listed || (kind == LINK_GUEST_BRIDGE && !has_default_route(way->ifindex)))
+		return 0;
+	return err_set(e, -EHOSTUNREACH,
+		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
+		       "bridge in edge.conf%s",
+		       addr, way->ifname,
+		       kind == LINK_OTHER ? "; containers on macvlan networks cannot be backends"
+					  : "");
+}
+
+static bool is_cached(const struct deliver_cache *cache, uint32_t ifindex)
+{
+	for (size_t i = 0; i < cache->count; i++)
+		if (cache->ifindex[i] == ifindex)
+			return true;
+	return false;
+}
+
 static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
-		       const char (*bridge)[32], size_t bridge_count, struct deliver_way *ret_way,
-		       struct err *e)
+		       const char (*bridge)[32], size_t bridge_count, struct deliver_cache *cache,
+		       struct deliver_way *ret_way, struct err *e)
 {
 	struct deliver_way way = {.ifindex = ans->oif, .next_hop = ans->next_hop};
 	char text[IP_TEXT_MAX];
+	bool is_listed = false;
 
+	ip_text(addr, text);
 	if (!if_indextoname(way.ifindex, way.ifname))
 		return err_set(e, -EHOSTUNREACH, "%s: its interface (index %u) no longer exists",
-			       ip_text(addr, text), way.ifindex);
-	for (size_t i = 0; i < bridge_count; i++) {
-		if (fnmatch(bridge[i], way.ifname, 0) != 0)
-			continue;
-		if (is_upstream(addr, ans))
-			return err_set(e, -EHOSTUNREACH,
-				       "%s is not on this node: its route leads to the default "
-				       "gateway on %s; add the backend on the node that runs it",
-				       ip_text(addr, text), way.ifname);
-		*ret_way = way;
-		return 0;
+			       text, way.ifindex);
+	if (is_upstream(addr, ans))
+		return err_set(e, -EHOSTUNREACH,
+			       "%s is not on this node: its route leads to the default gateway on "
+			       "%s; add the backend on the node that runs it",
+			       text, way.ifname);
+	for (size_t i = 0; i < bridge_count; i++)
+		is_listed |= fnmatch(bridge[i], way.ifname, 0) == 0;
+	if (!is_cached(cache, way.ifindex)) {
+		int err = check_interface(text, &way, is_listed, e);
+
+		if (err)
+			return err;
+		if (cache->count < sizeof(cache->ifindex) / sizeof(cache->ifindex[0]))
+			cache->ifindex[cache->count++] = way.ifindex;
 	}
-	return err_set(e, -EHOSTUNREACH,
-		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
-		       "bridge in edge.conf",
-		       ip_text(addr, text), way.ifname);
+	*ret_way = way;
+	return 0;
 }
 
 int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
 		 struct deliver_way *ret_way, struct err *e)
+{
+	return deliver_find_cached(addr, bridge, bridge_count, &(struct deliver_cache){0}, ret_way,
+				   e);
+}
+
+int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
+			struct deliver_cache *cache, struct deliver_way *ret_way, struct err *e)
 {
 	char text[IP_TEXT_MAX];
 	struct answer ans;
@@ -115,7 +173,7 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 			       "%s is a loopback address, which packets from the mesh cannot "
 			       "reach; use another address of this node",
 			       text);
-	if (is_multicast(addr) || is_link_local(addr))
+	if (is_multicast(addr) || deliver_is_link_local(addr))
 		return err_set(e, -EINVAL, "%s is a %s address, which a backend cannot use", text,
 			       is_multicast(addr) ? "multicast" : "link-local");
 	err = ask_route(addr, 0, &ans);
@@ -133,7 +191,7 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 	}
 	if (ans.route_kind != RTN_UNICAST || !ans.oif)
 		return err_set(e, -EHOSTUNREACH, REFUSED, text);
-	return find_bridge(addr, &ans, bridge, bridge_count, ret_way, e);
+	return find_bridge(addr, &ans, bridge, bridge_count, cache, ret_way, e);
 }
 
 int deliver_watch_open(void)
@@ -157,9 +215,22 @@ int deliver_watch_open(void)
 	return fd;
 }
 
-bool deliver_watch_drain(int fd)
+static void tell_deleted(const struct nlmsghdr *nlh, int bytes,
+			 void (*cb)(uint32_t ifindex, void *arg), void *arg)
 {
-	char buf[16384];
+	for (; mnl_nlmsg_ok(nlh, bytes); nlh = mnl_nlmsg_next(nlh, &bytes)) {
+		const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
+
+		/* In the family AF_BRIDGE, this message says that a port has left its bridge. */
+		if (nlh->nlmsg_type == RTM_DELLINK &&
+		    mnl_nlmsg_get_payload_len(nlh) >= sizeof(*ifi) && ifi->ifi_family == AF_UNSPEC)
+			cb((uint32_t)ifi->ifi_index, arg);
+	}
+}
+
+bool deliver_watch_drain(int fd, void (*cb)(uint32_t ifindex, void *arg), void *arg)
+{
+	struct nlmsghdr buf[16384 / sizeof(struct nlmsghdr)];
 	bool is_changed = false;
 
 	for (int i = 0; i < 256; i++) {
@@ -169,6 +240,8 @@ bool deliver_watch_drain(int fd)
 		if (n < 0 && errno != ENOBUFS && errno != EINTR)
 			break;
 		is_changed = true;
+		if (cb)
+			tell_deleted(buf, (int)n, cb, arg);
 	}
 	return is_changed;
 }

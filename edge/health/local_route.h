@@ -2,11 +2,11 @@
 /* edge/health/local_route.h - how a backend's address is reached on this machine: a socket of the host, or behind a bridge.
  *
  * Asks the kernel's own routing (rtnetlink, RTM_GETROUTE), which needs no privilege: a local address is a host socket;
- * a route out of an interface that matches a configured pattern is a container or VM behind it, unless it leads to
- * the default gateway; anything else is no backend of this node.
+ * a route out of a bridge of guests (edge/os/link_kind.h), or of an interface that matches a configured pattern, is a container or VM
+ * behind it, unless it leads to the default gateway; anything else is no backend of this node.
  * Errors    -EINVAL an address that no backend can have | -EHOSTUNREACH not local and not behind a bridge of ours, or
  *           no route | netlink's errno; the sentence names the address and the interface
- * Blocks    for up to four netlink round trips, some 10 us each; sockets are opened and closed in the call
+ * Blocks    for a few netlink round trips, some 10 us each, and to list the ports of a bridge; sockets are opened and closed in the call
  */
 #ifndef EDGE_HEALTH_LOCAL_ROUTE_H
 #define EDGE_HEALTH_LOCAL_ROUTE_H
@@ -26,9 +26,19 @@ struct deliver_way {
 int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
 		 struct deliver_way *ret_way, struct err *e);
 
+/* The interfaces that guests may be behind. All zero is empty; empty it when links change. */
+struct deliver_cache {
+	uint32_t ifindex[64];
+	size_t count;
+};
+/* The same for many addresses: it lists the ports of each bridge once. */
+int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
+			struct deliver_cache *cache, struct deliver_way *ret_way, struct err *e);
+bool deliver_is_link_local(const struct ip_addr *addr);
+
 /* A non-blocking socket that turns readable when links, addresses, routes or rules change, or a negative errno. */
 int deliver_watch_open(void);
-/* Read it empty. True when something changed since the last call. */
-bool deliver_watch_drain(int fd);
+/* Read it empty. True when something changed since the last call. cb, which may be NULL, is told of each deleted link. */
+bool deliver_watch_drain(int fd, void (*cb)(uint32_t ifindex, void *arg), void *arg);
 
 #endif

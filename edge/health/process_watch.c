@@ -114,8 +114,7 @@ int watch_check(const char *spec, struct err *e)
 				 prefix[kind]);
 }
 
-/* When the process began, in ticks since boot; 0 = can't be told. */
-static unsigned long long started(long pid)
+unsigned long long watch_process_start(long pid)
 {
 	unsigned long long start = 0;
 	char path[64], buf[1024], *p;
@@ -167,12 +166,37 @@ int watch_complete(char spec[WATCH_SPEC_MAX], struct err *e)
 	fd = open_pid(pid);
 	if (fd == -ESRCH || fd == -EINVAL)
 		return err_set(e, -ESRCH, "watch: there is no process %ld", pid);
-	start = started(pid);
+	start = watch_process_start(pid);
 	if (fd >= 0)
 		close(fd);
 	if (start)
 		snprintf(spec, WATCH_SPEC_MAX, "pid:%ld:%llu", pid, start);
 	return 0;
+}
+
+/* The START of "pid:N:START"; 0 for any other spec. */
+static unsigned long long start_in(const char *spec, long *ret_pid)
+{
+	unsigned long long start;
+	enum kind kind = PID;
+	const char *name = parse(spec, &kind);
+
+	return name && kind == PID && read_pid(name, ret_pid, &start) ? start : 0;
+}
+
+unsigned long long watch_pid_start(const char *spec)
+{
+	long pid;
+
+	return start_in(spec, &pid);
+}
+
+bool watch_pid_has_exited(const char *spec)
+{
+	long pid = 0;
+	unsigned long long start = start_in(spec, &pid);
+
+	return start && watch_process_start(pid) != start;
 }
 
 /* ---- telling */
@@ -297,7 +321,7 @@ static void look_pid(struct watch *w)
 	fd = pid ? open_pid(pid) : -ESRCH;
 	if (fd < 0 && fd != -ESRCH && fd != -EINVAL)
 		return; /* what we lack says nothing about it */
-	now = fd >= 0 && start ? started(pid) : 0;
+	now = fd >= 0 && start ? watch_process_start(pid) : 0;
 	if (fd >= 0 && now && now != start) {
 		close(fd);
 		fd = -ESRCH;

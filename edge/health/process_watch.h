@@ -32,6 +32,11 @@ typedef void (*watch_cb)(enum watch_state state, const char *why, void *arg);
 int watch_check(const char *spec, struct err *e);
 /* "pid:N" gets its START; the others stay. -ESRCH: there is no such process. */
 int watch_complete(char spec[WATCH_SPEC_MAX], struct err *e);
+/* When the process began, in ticks since boot; 0 = can't be told. */
+unsigned long long watch_process_start(long pid);
+/* Of a spec "pid:N:START": its START, and whether that process is gone. For other specs, 0 and false. */
+unsigned long long watch_pid_start(const char *spec);
+bool watch_pid_has_exited(const char *spec);
 /* false: nobody has made such a control group now; a name may be misspelt. */
 bool watch_is_there(const char *spec);
 int watch_open(uv_loop_t *uv, const char *spec, watch_cb cb, void *arg, struct watch **ret_watch);

@@ -51,7 +51,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
-				 b->is_from_file);
+				 b->is_from_file + b->is_any_container + (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -67,6 +67,10 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_free_text(&p, "o", b->watch, sizeof(b->watch));
 	if (b->is_from_file)
 		model_pack_key_bool(&p, "f", true);
+	if (b->is_any_container)
+		model_pack_key_bool(&p, "ca", true);
+	if (b->container_id)
+		model_pack_key_uint(&p, "ci", b->container_id);
 	model_pack_key_bool(&p, "d", b->is_draining);
 	model_pack_text(&p, "c");
 	model_check_pack(&p, &b->check);
@@ -88,6 +92,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_FREE_TEXT("o", b.watch),
 		MODEL_BOOL("d", b.is_draining),
 		MODEL_BOOL("f", b.is_from_file),
+		MODEL_BOOL("ca", b.is_any_container),
+		MODEL_UINT("ci", b.container_id, UINT64_MAX),
 		MODEL_OTHER("c", b.check, model_check_read),
 		{0},
 	};

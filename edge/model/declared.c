@@ -96,6 +96,10 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 			if (b->watch[0])
 				return set(l, "watch", b->watch);
 			break;
+		case 5:
+			if (b->is_any_container)
+				return set(l, "any_container", "yes");
+			break;
 		default:
 			return false;
 		}

@@ -212,7 +212,10 @@ struct model_backend {
 	bool is_draining; /* by its own node */
 	uint32_t
 		quic_id; /* server id in connection ids that its operator chose, 0 = edge/route/quic_id.h makes one */
-	bool is_from_file; /* of its node's services.d */
+	bool is_from_file;     /* of its node's services.d */
+	bool is_any_container; /* whichever container has the address serves */
+	uint64_t
+		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */
 	struct model_check check;
 	char watch
 		[MODEL_WATCH_MAX]; /* edge/health/process_watch.h: what it stands on, "" = nothing that is watched */

@@ -189,10 +189,19 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 {
 	bool is_other_watch = strcmp(o->model.watch, b->watch) != 0;
 	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check);
+	/* A new process id declares the container anew. */
+	bool is_untied = b->is_any_container != o->model.is_any_container ||
+			 (is_other_watch && watch_pid_start(b->watch));
+	uint64_t container_id = is_untied ? 0 : o->model.container_id;
 	uint32_t token = o->model.token;
 
 	o->model = *b;
 	o->model.token = token;
+	o->model.container_id = container_id;
+	if (is_untied) {
+		agent_way_find(o);
+		agent_health_presence(o);
+	}
 	agent_own_unwritten(o, true);
 	if (!is_other)
 		return;
@@ -236,9 +245,16 @@ void agent_local_write(struct own_backend *o, const struct plan_state *plan)
 {
 	struct mapw_ops ops = mapw_real_ops(o->agent->backends->mapw);
 	struct dp_local want = local_of(o, plan);
+	uint32_t veth = o->model.container_id ? o->container.veth_ifindex : 0;
 	int err = 0;
 
-	if (memcmp(&want, &o->written, sizeof(want)) != 0)
+	/* Before the slot is live, and never a stranger's device. */
+	if (want.live && (!o->written.live || veth != o->written_veth)) {
+		err = mapw_set_veth(o->agent->backends->mapw, DP_TOKEN_SLOT(o->model.token), veth);
+		if (!err)
+			o->written_veth = veth;
+	}
+	if (!err && memcmp(&want, &o->written, sizeof(want)) != 0)
 		err = ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &want);
 	if (err)
 		agent_log("error", "slot_not_written", "backend=%s error=\"%s\"", o->key,
@@ -253,6 +269,7 @@ void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_
 {
 	struct own_backend *o, *next;
 
+	agent_ties_write(a, is_whole);
 	if (is_whole) {
 		TAILQ_FOREACH(o, &a->backends->own, link)
 		agent_local_write(o, plan);

@@ -4,6 +4,7 @@
 #define EDGE_AGENT_BACKENDS_BACKENDS_H
 
 #include "edge/agent/view/view.h"
+#include "edge/health/containers.h"
 #include "edge/health/guest.h"
 #include "edge/health/process_watch.h"
 #include "edge/maps/passive_signals.h"
@@ -20,6 +21,9 @@ struct own_backend {
 	struct deliver_way way; /* if has_way */
 	bool has_way;
 	struct guest_state guest;      /* if way.ifindex */
+	uint64_t guest_set_ms;	       /* agent_guest_set() */
+	struct container container;    /* that has its address now; it may not be its own */
+	uint32_t written_veth;	       /* last entry of dp_veth written for its slot */
 	char way_text[AGENT_TEXT_MAX]; /* why there is no way to it */
 	struct dp_local written;       /* last dp_local written for its slot */
 	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
@@ -80,7 +84,15 @@ struct backends_state {
 		bool is_watching, is_look_due;
 		uint64_t next_ms;
 		uint64_t guests_next_ms; /* UINT64_MAX while guests.c looks */
+		struct deliver_cache bridges;
 	} ways;
+	struct agent_ties {		       /* ties.c */
+		struct containers *containers; /* NULL until a backend is behind a bridge */
+		uint64_t read_ms[CONTAINERS_DEPTHS];
+		bool is_save_due; /* a backend's record may lack its container */
+		bool is_map_due;
+		int map_err;
+	} ties;
 };
 
 /* A token's slot stays free for so long: no edge keeps a stale word for the old token longer. */
@@ -122,6 +134,18 @@ void agent_ways_close(struct agent *a);
 
 /* ---- guests.c: begins a look at the containers and VMs that have backends, if one is due. */
 void agent_guests_look(struct agent *a);
+/* Replaces what is known of its guest. A look that is under way does not overwrite it. */
+void agent_guest_set(struct own_backend *o, struct guest_state state);
+
+/* ---- ties.c */
+/* Updates o->container, and ties the backend to it if it has none yet. -EHOSTUNREACH: its own container is not at the address. */
+int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct err *e);
+/* Has its container started again since the process that the backend watches by its id? */
+bool agent_tie_has_restarted(const struct own_backend *o);
+void agent_ties_read(struct agent *a, enum containers_depth depth);
+void agent_ties_link_deleted(uint32_t ifindex, void *arg); /* arg: the agent */
+void agent_ties_tick(struct agent *a);
+void agent_ties_write(struct agent *a, bool is_whole); /* dp_multihomed */
 
 /* ---- health.c */
 void agent_check_start(struct own_backend *o);
@@ -174,6 +198,8 @@ struct route_plan *agent_past_routes(const struct agent *a);
 int agent_own_adopt(struct agent *a, const struct record *r, const struct record *health);
 /* A record that was held at the start is free: it is served again, unless another one has its place. */
 void agent_own_return(struct agent *a, const struct record *r);
+/* Writes its record anew from o->model. */
+int agent_own_save(const struct own_backend *o);
 /* The store was lost, and other nodes have not shown this one's backends yet, or still show much else: the maps stay as they are, for some seconds. */
 bool agent_awaits_own(const struct agent *a);
 /* It came into force: one of those, maybe. */

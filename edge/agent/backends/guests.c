@@ -11,7 +11,7 @@
 struct guests_job {
 	uv_work_t work;
 	struct agent *agent;
-	uint64_t cpu_ms;
+	uint64_t began_ms, cpu_ms;
 	size_t count;
 	struct guest guest[]; /* ordered by address */
 };
@@ -43,7 +43,7 @@ static void take_results(struct agent *a, const struct guests_job *job)
 		const struct guest *g =
 			bsearch(&key, job->guest, job->count, sizeof(key), compare_addr);
 
-		if (!g || g->way.ifindex != o->way.ifindex)
+		if (!g || g->way.ifindex != o->way.ifindex || o->guest_set_ms >= job->began_ms)
 			continue;
 		a->backends->ways.is_look_due |= o->guest.gone != g->state.gone;
 		o->guest = g->state;
@@ -87,6 +87,12 @@ static struct guests_job *job_new(struct agent *a)
 	return job;
 }
 
+void agent_guest_set(struct own_backend *o, struct guest_state state)
+{
+	o->guest = state;
+	o->guest_set_ms = uv_now(o->agent->uv);
+}
+
 void agent_guests_look(struct agent *a)
 {
 	struct guests_job *job;
@@ -98,6 +104,7 @@ void agent_guests_look(struct agent *a)
 	if (!job)
 		return;
 	job->agent = a;
+	job->began_ms = uv_now(a->uv);
 	job->work.data = job;
 	(void)uv_queue_work(a->uv, &job->work, run_job,
 			    on_job_done); /* fails without run_job only */

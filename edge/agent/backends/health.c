@@ -8,7 +8,8 @@
  * Kind none has no probe: back after RETURN_MIN_MS, doubled up to RETURN_MAX_MS when it is taken out again within ten times that.
  * Silence is never believed alone: packets that deserve no answer can be sent by anybody.
  * The verdict of path_check.c is laid over a passing check when the health is published.
- * What is gone for certain (a process, an address) is out until its check says otherwise, or, without one, until it is back.
+ * A backend whose process is gone is out until its check says otherwise, or, without one, until the process is back.
+ * No check brings back a backend whose address or container is gone: it may have reached another container.
  */
 #include <errno.h>
 #include <netinet/in.h>
@@ -193,6 +194,13 @@ static void distrust(struct own_backend *o)
 		  o->key, o->distrust_ms);
 }
 
+/* Can whatever answers its check be something other than the backend? */
+static bool is_beyond_check(const struct own_backend *o)
+{
+	return !o->has_way || o->container.has_exited ||
+	       (o->watch_text[0] && o->container.veth_ifindex && !o->model.container_id);
+}
+
 static void on_check(const struct check_result *r, void *arg)
 {
 	struct own_backend *o = arg;
@@ -201,8 +209,7 @@ static void on_check(const struct check_result *r, void *arg)
 	/* The first word of a check of kind none is for what was never known. */
 	if (o->model.check.kind == MODEL_CHECK_NONE && o->gone_text[0])
 		return;
-	/* The check may reach it, but no client's packet does. */
-	if (is_good && !o->has_way) {
+	if (is_good && is_beyond_check(o)) {
 		agent_health_presence(o);
 		return;
 	}
@@ -324,7 +331,8 @@ static void on_signal(const struct dp_signal *s, void *arg)
 
 static void gone(struct own_backend *o, const char *why)
 {
-	if (o->gone_text[0])
+	/* A check may have brought it back while its process was gone. */
+	if (o->gone_text[0] && (o->health.cause == MODEL_CAUSE_GONE || !is_beyond_check(o)))
 		return;
 	snprintf(o->gone_text, sizeof(o->gone_text), "%s", why);
 	if (o->health.state == MODEL_HEALTH_FAILING) {
@@ -353,7 +361,9 @@ void agent_health_presence(struct own_backend *o)
 {
 	if (!o->has_way)
 		gone(o, NO_WAY);
-	else if (o->watch_text[0])
+	else if (o->container.has_exited)
+		gone(o, "its container has stopped");
+	else if (o->watch_text[0] && !agent_tie_has_restarted(o))
 		gone(o, o->watch_text);
 	else
 		back(o);
@@ -453,6 +463,7 @@ void agent_health_tick(struct agent *a)
 	bool is_second = a->backends->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
 	struct own_backend *o;
 
+	agent_ties_tick(a);
 	agent_ways_look(a);
 	agent_guests_look(a);
 	if (is_second) {

@@ -44,6 +44,16 @@ static int put_record(struct agent *a, const struct own_backend *own, const stru
 	return agent_put(a, MODEL_KIND_BACKEND, own->key, merged, len, is_urgent);
 }
 
+int agent_own_save(const struct own_backend *o)
+{
+	struct agent *a = o->agent;
+	struct record r;
+
+	if (!gossip_core_get_record(a->core, &a->self, MODEL_KIND_BACKEND, o->key, &r))
+		return -ENOENT;
+	return put_record(a, o, &r, false);
+}
+
 static int adopt(struct agent *a, struct model_backend *b, const struct model_health *health,
 		 const struct record *r)
 {

@@ -27,11 +27,14 @@ void agent_way_find(struct own_backend *o)
 	const struct agent *a = o->agent;
 	struct deliver_way way = {0};
 	struct err e = {0};
-	int err = deliver_find(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count, &way, &e);
+	int err = deliver_find_cached(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count,
+				      &a->backends->ways.bridges, &way, &e);
 	char text[IP_TEXT_MAX];
 
 	if (!err && (!way.ifindex || (o->way.ifindex && way.ifindex != o->way.ifindex)))
 		o->guest = (struct guest_state){0};
+	if (!err)
+		err = agent_tie_check(o, &way, &e);
 	if (!err && o->guest.gone)
 		err = err_set(&e, -EHOSTUNREACH, "%s is gone from %s: %s",
 			      ip_text(&o->model.addr, text), way.ifname,
@@ -45,13 +48,17 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 	struct own_backend *same;
 
 	HASH_FIND(by_addr, *seen, &o->model.addr, sizeof(o->model.addr), same);
-	if (same) {
+	if (same && same->model.container_id == o->model.container_id &&
+	    same->model.is_any_container == o->model.is_any_container) {
 		o->guest = same->guest;
+		o->guest_set_ms = same->guest_set_ms;
+		o->container = same->container;
 		set_way(o, &same->way, same->way_text);
 		return;
 	}
 	agent_way_find(o);
-	HASH_ADD(by_addr, *seen, model.addr, sizeof(o->model.addr), o);
+	if (!same)
+		HASH_ADD(by_addr, *seen, model.addr, sizeof(o->model.addr), o);
 }
 
 static void look_at_all(struct agent *a)
@@ -61,10 +68,12 @@ static void look_at_all(struct agent *a)
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		uint32_t was = o->way.ifindex;
+		struct container old = o->container;
 		bool had = o->has_way;
 
 		find_once(o, &seen);
-		if (had != o->has_way)
+		if (had != o->has_way || old.veth_ifindex != o->container.veth_ifindex ||
+		    old.has_exited != o->container.has_exited)
 			agent_health_presence(o);
 		else if (o->check && had && o->way.ifindex != was)
 			check_kick(o->check);
@@ -77,7 +86,8 @@ static void look_at_all(struct agent *a)
 static void on_watch(uv_poll_t *p, int status, int events)
 {
 	struct agent *a = p->data;
-	bool is_changed = deliver_watch_drain(a->backends->ways.watch_fd);
+	bool is_changed =
+		deliver_watch_drain(a->backends->ways.watch_fd, agent_ties_link_deleted, a);
 
 	(void)events;
 	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
@@ -93,6 +103,8 @@ void agent_ways_look(struct agent *a)
 
 	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
 		return;
+	b->bridges.count = 0;
+	agent_ties_read(a, CONTAINERS_LINKS);
 	b->is_look_due = agent_host_read(a) != 0;
 	look_at_all(a);
 	rest_ms = LOOK_SHARE * (uv_hrtime() / 1000000 - began_ms);
@@ -151,6 +163,8 @@ int agent_ways_watch(struct agent *a)
 
 void agent_ways_close(struct agent *a)
 {
+	containers_free(a->backends->ties.containers);
+	a->backends->ties.containers = NULL;
 	if (a->backends->ways.is_watching)
 		uv_close((uv_handle_t *)&a->backends->ways.watch, on_watch_closed);
 }

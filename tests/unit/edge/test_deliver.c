@@ -136,12 +136,12 @@ static void test_deliver_watch_when_address_comes_then_wakes(void **state)
 		skip();
 	p.fd = deliver_watch_open();
 	assert_true(p.fd >= 0);
-	(void)deliver_watch_drain(p.fd);
-	assert_false(deliver_watch_drain(p.fd));
+	(void)deliver_watch_drain(p.fd, NULL, NULL);
+	assert_false(deliver_watch_drain(p.fd, NULL, NULL));
 	assert_int_equal(system("ip addr add 10.82.0.1/24 dev eagt-u0"), 0);
 	assert_int_equal(poll(&p, 1, 5000), 1);
-	assert_true(deliver_watch_drain(p.fd));
-	assert_false(deliver_watch_drain(p.fd));
+	assert_true(deliver_watch_drain(p.fd, NULL, NULL));
+	assert_false(deliver_watch_drain(p.fd, NULL, NULL));
 	close(p.fd);
 }
 

@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Ties a backend to the first container that is seen at its address, so that a later container there gets none of its traffic.
+ * The container's id is kept in the backend's record. bpf/worker/dp_container.h enforces the tie while edged is stopped. */
+#include <errno.h>
+#include <string.h>
+
+#include "edge/agent/backends/backends.h"
+#include "edge/base/log.h"
+
+/* ---- which container has the address */
+
+static void note_change(struct agent *a, bool has_changed)
+{
+	a->backends->ties.is_map_due |= has_changed;
+	a->backends->ways.is_look_due |= has_changed;
+}
+
+/* Judges the backends behind this device at once. A look at all ways may have to wait. */
+static void judge_behind(struct agent *a, uint32_t ifindex, bool is_deleted)
+{
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		uint32_t veth = o->container.veth_ifindex;
+
+		if (!o->way.ifindex || ifindex != (veth ? veth : o->guest.port_ifindex))
+			continue;
+		if (is_deleted)
+			agent_guest_set(o, (struct guest_state){.gone = GUEST_NO_LINK,
+								.port_ifindex = ifindex});
+		agent_way_find(o);
+		agent_health_presence(o);
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
+	}
+}
+
+static void on_exit_of(uint32_t veth_ifindex, void *arg)
+{
+	judge_behind(arg, veth_ifindex, false);
+}
+
+void agent_ties_link_deleted(uint32_t ifindex, void *arg)
+{
+	struct agent *a = arg;
+
+	if (!a->backends->ties.containers)
+		return;
+	containers_link_deleted(a->backends->ties.containers, ifindex);
+	judge_behind(a, ifindex, true);
+}
+
+void agent_ties_read(struct agent *a, enum containers_depth depth)
+{
+	if (a->backends->ties.containers)
+		note_change(a, containers_read(a->backends->ties.containers, depth));
+}
+
+/* Reads to this depth once per turn of the loop, however many backends are added in it. */
+static void read_once(struct agent *a, enum containers_depth depth)
+{
+	uint64_t *read_ms = &a->backends->ties.read_ms[depth];
+
+	if (*read_ms != uv_now(a->uv))
+		agent_ties_read(a, depth);
+	*read_ms = uv_now(a->uv);
+}
+
+static struct container find(const struct own_backend *o, uint32_t ifindex)
+{
+	const struct containers *all = o->agent->backends->ties.containers;
+
+	return all ? containers_find(all, &o->model.addr, ifindex, o->model.container_id)
+		   : (struct container){0};
+}
+
+/* A backend that has just been added or found its bridge must not be judged by what was read before its container started. */
+static struct container find_afresh(const struct own_backend *o, uint32_t ifindex)
+{
+	struct agent *a = o->agent;
+	struct container found;
+
+	if (!a->backends->ties.containers)
+		a->backends->ties.containers = containers_new(a->uv, on_exit_of, a);
+	read_once(a, CONTAINERS_LINKS);
+	found = find(o, ifindex);
+	if (found.id && !found.has_exited)
+		return found;
+	read_once(a, CONTAINERS_ALL);
+	return find(o, ifindex);
+}
+
+/* ---- the tie */
+
+static void tie(struct own_backend *o)
+{
+	/* If its watched process has exited, the container that was declared is not this one. */
+	if (o->model.is_any_container || o->model.container_id || !o->container.id ||
+	    o->container.has_exited || watch_pid_has_exited(o->model.watch))
+		return;
+	o->model.container_id = o->container.id;
+	o->agent->backends->ties.is_save_due = true;
+	agent_log("info", "backend_tied", "backend=%s container=" CONTAINER_ID_FORMAT, o->key,
+		  o->container.id);
+}
+
+int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct err *e)
+{
+	const struct container was = o->container, *now = &o->container;
+	char text[IP_TEXT_MAX];
+
+	if (!way->ifindex)
+		o->container = (struct container){0};
+	else if (way->ifindex != o->way.ifindex)
+		o->container = find_afresh(o, way->ifindex);
+	else
+		o->container = find(o, way->ifindex);
+	/* A namespace that lists the address is present, whatever was known of its predecessor. */
+	if (now->is_up && (!was.is_up || now->veth_ifindex != was.veth_ifindex))
+		agent_guest_set(o, (struct guest_state){0});
+	tie(o);
+	if (!o->model.container_id || o->model.container_id == now->id)
+		return 0;
+	ip_text(&o->model.addr, text);
+	if (!now->id)
+		return err_set(e, -EHOSTUNREACH,
+			       "its container " CONTAINER_ID_FORMAT " is not running at %s",
+			       o->model.container_id, text);
+	return err_set(e, -EHOSTUNREACH,
+		       "%s now belongs to container " CONTAINER_ID_FORMAT
+		       ", not to " CONTAINER_ID_FORMAT
+		       "; to use the new container, remove the backend and add it again",
+		       text, now->id, o->model.container_id);
+}
+
+bool agent_tie_has_restarted(const struct own_backend *o)
+{
+	uint64_t watched_ticks = watch_pid_start(o->model.watch);
+
+	return o->model.container_id && watched_ticks && o->container.start_ticks > watched_ticks;
+}
+
+void agent_ties_tick(struct agent *a)
+{
+	struct agent_ties *t = &a->backends->ties;
+	struct own_backend *o;
+
+	agent_ties_read(a, CONTAINERS_DUE);
+	if (!t->is_save_due)
+		return;
+	t->is_save_due = false;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		const union fact_value *v =
+			agent_fact_find(a, &a->self, MODEL_KIND_BACKEND, o->key);
+
+		if (v && v->backend.container_id != o->model.container_id && agent_own_save(o))
+			t->is_save_due = true;
+	}
+	agent_pump(a);
+}
+
+/* ---- dp_multihomed */
+
+static int want_address(const struct ip_addr *addr, uint32_t number, void *arg)
+{
+	return mapset_add(arg, addr->b, number);
+}
+
+static int write_multihomed(struct agent_ties *t, struct mapw *mapw, struct err *e)
+{
+	struct mapset have = {0}, want = {.key_bytes = sizeof(struct dp_addr_key)};
+	struct mapset_ops ops = mapw_set_ops(mapw, MAPW_MULTIHOMED);
+	uint32_t room;
+	int err = mapw_set_read(mapw, MAPW_MULTIHOMED, &have, &room, e);
+
+	if (!err && t->containers && containers_each_multihomed(t->containers, want_address, &want))
+		err = err_set(e, -ENOMEM, "out of memory");
+	mapset_sort(&want);
+	if (!err)
+		err = mapset_apply(&have, &want, room, &ops, e);
+	mapset_clear(&have);
+	mapset_clear(&want);
+	return err;
+}
+
+void agent_ties_write(struct agent *a, bool is_whole)
+{
+	struct agent_ties *t = &a->backends->ties;
+	struct err e = {0};
+	int err;
+
+	if (!is_whole && !t->is_map_due)
+		return;
+	err = write_multihomed(t, a->backends->mapw, &e);
+	if (err && err != t->map_err)
+		agent_log("error", "container_addresses_not_written", "error=\"%s\"", e.text);
+	t->map_err = err;
+	t->is_map_due = err != 0;
+}
