@@ -332,6 +332,8 @@ static const struct key keys[] = {
 	{"node", "read_group", 0, parse_text, AT(read_group), .max = 32, .want = "a group name"},
 	{"mesh", "device", KEY_REQUIRED, parse_text, AT(mesh_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
+	{"mesh", "site_device", 0, parse_text, AT(site_device), .max = 16,
+	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "address", LIST(mesh_addr, mesh_addr_count) | KEY_REQUIRED, .parse = parse_address,
 	 .want = "an IPv4 or IPv6 address that other nodes can reach (at most one per family)"},
 	{"mesh", "port", 0, parse_port, AT(mesh_port), .want = "a port from 1 to 65535", .def = "7946"},

@@ -6,7 +6,7 @@
  * value a line. cmd/files/reader.h says what a line may look like, man edge.conf says more.
  *
  * [node]       name, region, state_dir (/var/lib/edge), control (/run/edge/edged.sock), group (edge), read_group
- * [mesh]       device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
+ * [mesh]       device, site_device, address *, port (7946), cluster, key_file, seed * (ADDR:PORT), transport (wireguard | fabric), wireguard (manual | managed),
  *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
  *              service_writers * (all, or node ids, blanks between)
@@ -44,6 +44,7 @@ struct conf {
 	size_t writer_count;
 	bool wireguard_managed;
 	bool mesh_fabric; /* transport = fabric */
+	char site_device[16];
 	struct ip_addr wg_endpoint;
 	uint16_t wg_endpoint_port;
 	bool is_behind_nat; /* endpoint = none */

@@ -97,7 +97,8 @@
 	  "worker: returned to the searching worker with more nodes to ask")                       \
 	X(LEFT_TO_TC, "left_to_tc", 0,                                                             \
 	  "edge: XDP metadata is unavailable, so TC chooses the backend")                          \
-	X(REPLY_TOO_BIG, "reply_too_big", 1, "edge: the reply exceeds the MTU of the uplink")      \
+	X(REPLY_TOO_BIG, "reply_too_big", 1,                                                       \
+	  "the reply exceeds the uplink's MTU, or for QUIC the mesh's")                            \
 	X(PROBE_SENT, "probe_sent", 0, "worker: a path probe was delivered to a backend")          \
 	X(PROBE_ANSWER, "probe_answer", 0, "worker: a backend answered a path probe")              \
 	X(SEARCH_LIMITED, "search_limited", 1,                                                     \
@@ -106,7 +107,9 @@
 	  "the packet came through a join token's tunnel and is not a join request")               \
 	X(CONTAINER_GONE, "container_gone", 1, "worker: the backend's container has stopped")      \
 	X(REPLY_SPLIT, "reply_split", 0,                                                           \
-	  "edge: fragment of a reply that exceeds the MTU of the uplink")
+	  "edge: fragment of a reply that exceeds the MTU of the uplink")                          \
+	X(SITE_IN, "site_in", 0,                                                                   \
+	  "tunnel packet from the site's Ethernet, passed to the mesh device")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

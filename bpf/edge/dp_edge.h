@@ -17,6 +17,7 @@
 #include "bpf/edge/dp_share.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
@@ -124,6 +125,13 @@ static __always_inline enum dp_step dp_edge_special(void *ctx, const struct dp_p
 	return out;
 }
 
+static __always_inline int dp_xdp_can_send(void)
+{
+	struct dp_host *host = DP_HAS_ETHERNET ? dp_host_get() : 0;
+
+	return host && (host->flags & DP_HOST_FABRIC_OUT);
+}
+
 /* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with *c filled in, or how the program ends. parse_rc is what the parser said:
  * a malformed packet is dropped only if it is for a VIP. is_public: the packet is not this machine's own. */
 static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt *p,
@@ -135,7 +143,7 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt 
 	struct dp_ctl *ctl;
 	struct dp_vip *vip;
 	struct dp_svc *svc;
-	__u32 has_gate;
+	__u32 has_gate, is_left;
 	enum dp_reason reason;
 	enum dp_step out;
 
@@ -167,11 +175,16 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt 
 	if (!svc || !ctl)
 		return DP_EDGE_DROP(DP_R_NO_SERVICE);
 	has_gate = (svc->flags & DP_SVC_GATE) || (ctl->flags & DP_CTL_FILTER);
-	if (has_gate || (svc->flags & DP_SVC_QUIC)) {
-		out = dp_edge_special(ctx, p, svc->flags, has_gate, c, by, is_dry);
+	/* TC will choose. XDP needs a choice only to send the packet itself, or to drop it for a service without backends. */
+	is_left = by == DP_BY_XDP && is_dry && svc->table && !(svc->flags & DP_SVC_REJECT) &&
+		  !dp_xdp_can_send();
+	if (has_gate || (!is_left && (svc->flags & DP_SVC_QUIC))) {
+		out = dp_edge_special(ctx, p, is_left ? 0 : svc->flags, has_gate, c, by, is_dry);
 		if (out != DP_GO)
 			return out;
 	}
+	if (is_left)
+		return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
 	reason = dp_pick(p, svc, self, c);
 	if (reason)
 		return DP_EDGE_DROP(reason);

@@ -12,6 +12,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_quote.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 
 /* ---- Too big ---- */
@@ -23,20 +24,28 @@ static __always_inline __u32 dp_is_untold(const struct dp_pkt *p, __u32 bytes)
 	return !p->is_df || p->frag || dp_is_icmp(p) || (p->family == 6 && bytes <= DP_IP6_MTU_MIN);
 }
 
-/* A datagram whose sender loses it if it is refused: nobody sends it again in smaller pieces, and an application that asked not to be
- * fragmented (DTLS) gives up. Not QUIC: that one looks for the path's MTU, and is to find what fits without fragments. It is known by
- * its port or the service's policy, and by its fixed bit, which DTLS, STUN and RTP on the same port don't have (RFC 9443). */
-static __always_inline int dp_is_lone(struct __sk_buff *skb, const struct dp_pkt *p,
-				      const struct dp_svc *svc)
-{
-	__u8 first = 0;
+#define DP_QUIC_FIXED_BIT 0x40
+#define DP_QUIC_LONG_HEADER 0x80
+#define DP_DTLS_MAJOR 0xfe
+#define DP_STUN_COOKIE 0x2112a442u
 
-	if (p->l4_proto != IPPROTO_UDP)
+/* An oversized datagram is carried in fragments, because most senders would not repeat it. QUIC searches for the path's MTU, and must find
+ * a size that needs no fragments. It is known by the VIP's port or the service's policy. Peers may clear its fixed bit (RFC 9287), so
+ * RTP, DTLS and STUN on the same port (RFC 9443) are told from it by their own headers. */
+static __always_inline int dp_is_quic(struct __sk_buff *skb, const struct dp_pkt *p,
+				      const struct dp_svc *svc, __be16 port_be)
+{
+	union {
+		__u8 byte[8];
+		__be32 word_be[2];
+	} h;
+
+	if ((!(svc->flags & DP_SVC_QUIC) && port_be != bpf_htons(443)) ||
+	    bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &h, sizeof(h)))
 		return 0;
-	if (!(svc->flags & DP_SVC_QUIC) && p->dport_be != bpf_htons(443))
-		return 1;
-	return bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &first, 1) ||
-	       !(first & 0x40);
+	return (h.byte[0] & DP_QUIC_FIXED_BIT) ||
+	       !((h.byte[0] & DP_QUIC_LONG_HEADER) || h.byte[1] == DP_DTLS_MAJOR ||
+		 h.word_be[1] == bpf_htonl(DP_STUN_COOKIE));
 }
 
 /* Does it fit but for the sequence word? That comes and goes with the rows, and is no reason to tell the client less. */
@@ -91,7 +100,7 @@ __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 	w->wrap.segment_bytes = sizeof(struct dp_error6) + sizeof(struct ipv6hdr) + DP_QUOTE_BYTES;
 	if (dp_encap(skb))
 		return dropped;
-	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_mesh(host));
+	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb));
 }
 
 /* ---- No service ---- */

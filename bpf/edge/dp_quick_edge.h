@@ -11,6 +11,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_quick.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
@@ -89,7 +90,7 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 	rc = dp_encap_as(skb, &wrap, host);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
-	return DP_STOP(DP_R_FORWARDED, dp_send_mesh(host));
+	return DP_STOP(DP_R_FORWARDED, dp_send_node(skb, &wrap, host));
 }
 
 /* Ingress of a public interface: how the program ends, DP_IS_PASS: for no VIP; or DP_GO. */
@@ -112,9 +113,8 @@ static __always_inline enum dp_step dp_quick_fabric_as(struct xdp_md *ctx,
 						       const struct dp_host *host,
 						       struct dp_pkt *ret_pkt, const __u32 family)
 {
-	__u32 frame_bytes = dp_frame_bytes(ctx), node_idx, overhead, total;
+	__u32 frame_bytes = dp_frame_bytes(ctx), overhead, total;
 	struct dp_choice c = {};
-	struct dp_node *node;
 	struct dp_pkt p = {};
 	struct dp_l2 *l2;
 	enum dp_step out;
@@ -127,11 +127,8 @@ static __always_inline enum dp_step dp_quick_fabric_as(struct xdp_md *ctx,
 		*ret_pkt = p;
 	if (out == DP_GO || out == DP_IS_PASS)
 		return out;
-	node_idx = DP_BE_NODE(c.backend_word);
-	node = dp_node_get(node_idx);
-	l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
-	if (!node || !l2 || !l2->ifindex || (node->flags & DP_NODE_SELF) ||
-	    !dp_addr_same(l2->addr, node->addr))
+	l2 = dp_l2_to(DP_BE_NODE(c.backend_word));
+	if (!l2)
 		return DP_GO;
 	overhead = dp_overhead(host, l2->addr, 0);
 	total = p.l3_bytes + overhead;

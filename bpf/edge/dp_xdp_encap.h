@@ -14,6 +14,7 @@
 #include "bpf/edge/dp_previous_owner.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
@@ -33,14 +34,16 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
+	__u32 ecn;
 
 	/* Without a sequence word its place is the inner packet's first bytes, and they are there. */
 	if (dp_addr_is_v4(l2->addr)) {
 		struct dp_outer4 *to = data + sizeof(*eth), h = {};
 
-		if ((void *)(to + 1) > end)
+		if ((void *)(to + 1) + 2 > end)
 			return -1;
-		dp_fill_outer4(&h, total, host->mesh_addr4, l2->addr, 1);
+		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
+		dp_fill_outer4(&h, total, host->mesh_addr4, l2->addr, 1, ecn);
 		dp_fill_gre(&h.gre, proto_be, key, seq);
 		__builtin_memcpy(to, &h, sizeof(h) - DP_GRE_SEQ_BYTES);
 		if (seq)
@@ -49,9 +52,10 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 	} else {
 		struct dp_outer6 *to = data + sizeof(*eth), h = {};
 
-		if ((void *)(to + 1) > end)
+		if ((void *)(to + 1) + 2 > end)
 			return -1;
-		dp_fill_outer6(&h, total, host->mesh_addr6, l2->addr);
+		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
+		dp_fill_outer6(&h, total, host->mesh_addr6, l2->addr, ecn);
 		dp_fill_gre(&h.gre, proto_be, key, seq);
 		__builtin_memcpy(to, &h, sizeof(h) - DP_GRE_SEQ_BYTES);
 		if (seq)
@@ -68,20 +72,16 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 /* Work: reads choice, pkt. */
 __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 {
-	__u32 frame_bytes = dp_frame_bytes(ctx), node_idx, seq, overhead, total;
+	__u32 frame_bytes = dp_frame_bytes(ctx), seq, overhead, total;
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	struct dp_node *node;
 	struct dp_l2 *l2;
 	enum dp_reason rc;
 
 	if (!w || !host || !(host->flags & DP_HOST_FABRIC_OUT) || dp_syn_is_narrow(host, &w->pkt))
 		return DP_GO;
-	node_idx = DP_BE_NODE(w->choice.backend_word);
-	node = dp_node_get(node_idx);
-	l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
-	if (!node || !l2 || !l2->ifindex || (node->flags & DP_NODE_SELF) ||
-	    !dp_addr_same(l2->addr, node->addr))
+	l2 = dp_l2_to(DP_BE_NODE(w->choice.backend_word));
+	if (!l2 || (dp_has_site && w->pkt.frag))
 		return DP_GO;
 	seq = dp_second_seq(w);
 	overhead = dp_overhead(host, l2->addr, seq);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/lib/dp_encap.h - GRE with key over IPv4 or IPv6 between mesh addresses: put on, take off, send.
  *
- * Wire      28 or 48 bytes in front of the inner packet; outer TTL 64, DSCP and ECN zero, DF on IPv4
+ * Wire      28 or 48 bytes in front of the inner packet; outer TTL 64, DSCP zero, ECN copied, DF on IPv4
  * Devices   the mesh device carries bare IP (WireGuard, TUN) and l2 is 0 there; with dp_mesh_l2 set to 14 it is an
  *           Ethernet, and the kernel finds the neighbour
  * Order     helpers that change the packet void all pointers into it: callers keep offsets only
@@ -9,6 +9,7 @@
 #ifndef DP_ENCAP_H
 #define DP_ENCAP_H
 
+#include "bpf/lib/dp_ecn.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_OUTER_TTL 64
@@ -69,10 +70,11 @@ struct dp_outer6 {
 
 /* total: bytes of the whole outer packet; a super-packet's may exceed the field, each of its segments gets its own. */
 static __always_inline void dp_fill_outer4(struct dp_outer4 *h, __u32 total, const void *from,
-					   const void *to, __u32 is_df)
+					   const void *to, __u32 is_df, __u32 ecn)
 {
 	h->ip.version = 4;
 	h->ip.ihl = 5;
+	h->ip.tos = (__u8)ecn;
 	h->ip.tot_len = bpf_htons(total > 0xffff ? 0xffff : total);
 	h->ip.frag_off = is_df ? bpf_htons(0x4000) : 0;
 	h->ip.ttl = DP_OUTER_TTL;
@@ -83,11 +85,12 @@ static __always_inline void dp_fill_outer4(struct dp_outer4 *h, __u32 total, con
 }
 
 static __always_inline void dp_fill_outer6(struct dp_outer6 *h, __u32 total, const void *from,
-					   const void *to)
+					   const void *to, __u32 ecn)
 {
 	__u32 payload = total - sizeof(h->ip);
 
 	h->ip.version = 6;
+	h->ip.flow_lbl[0] = (__u8)(ecn << 4);
 	h->ip.payload_len = bpf_htons(payload > 0xffff ? 0xffff : payload);
 	h->ip.nexthdr = DP_NH_GRE;
 	h->ip.hop_limit = DP_OUTER_TTL;
@@ -109,7 +112,8 @@ static __always_inline int dp_put_outer4(struct __sk_buff *skb, const struct dp_
 	struct dp_outer4 h = {};
 	__u32 l2 = wrap->l2;
 
-	dp_fill_outer4(&h, skb->len - l2, host->mesh_addr4, peer, is_df);
+	dp_fill_outer4(&h, skb->len - l2, host->mesh_addr4, peer, is_df,
+		       dp_ecn_at(skb, l2 + sizeof(h) - (wrap->seq ? 0 : DP_GRE_SEQ_BYTES)));
 	dp_fill_gre(&h.gre, proto_be, wrap->key, wrap->seq);
 	h.seq_be = bpf_htonl(wrap->seq);
 	if (wrap->seq)
@@ -124,7 +128,8 @@ static __always_inline int dp_put_outer6(struct __sk_buff *skb, const struct dp_
 	struct dp_outer6 h = {};
 	__u32 l2 = wrap->l2;
 
-	dp_fill_outer6(&h, skb->len - l2, host->mesh_addr6, peer);
+	dp_fill_outer6(&h, skb->len - l2, host->mesh_addr6, peer,
+		       dp_ecn_at(skb, l2 + sizeof(h) - (wrap->seq ? 0 : DP_GRE_SEQ_BYTES)));
 	dp_fill_gre(&h.gre, proto_be, wrap->key, wrap->seq);
 	h.seq_be = bpf_htonl(wrap->seq);
 	if (wrap->seq)

@@ -17,6 +17,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_deliver.h"
@@ -73,7 +74,7 @@ static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct d
 		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
+	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_wrapped(skb));
 }
 
 /* Is this packet for the edge's code? One that is for no service is only where that code can answer it (it turns an Ethernet header

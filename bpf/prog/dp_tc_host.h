@@ -8,6 +8,7 @@
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_tc_site.h"
 #include "bpf/worker/dp_direct.h"
 #include "bpf/worker/dp_guest.h"
 #include "bpf/worker/dp_probe.h"
@@ -18,6 +19,10 @@
 SEC("tc")
 int dp_tc_up_in(struct __sk_buff *skb)
 {
+	int site = dp_has_site ? dp_site_in(skb) : TC_ACT_UNSPEC;
+
+	if (site != TC_ACT_UNSPEC)
+		return site;
 	if (dp_skb_is_ip(skb))
 		dp_direct(skb, DP_ETH_BYTES);
 	return TC_ACT_UNSPEC;

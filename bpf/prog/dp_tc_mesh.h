@@ -211,6 +211,8 @@ static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_
 
 	if (!rc)
 		rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
+	if (!rc && dp_ecn_mark(skb, dp_mesh_l2, w->tunnel.inner_off))
+		rc = DP_R_ENCAP_FAILED;
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)

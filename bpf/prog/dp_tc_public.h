@@ -13,8 +13,10 @@
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_tc_site.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_direct.h"
 
@@ -93,7 +95,8 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 			     dp_is_untold(&w->pkt, w->wrap.segment_bytes) ||
 			     dp_seq_exceeds(w, host);
 	rc = dp_encap(skb);
-	if (rc == DP_R_TOO_BIG && !dp_mesh_l2 && dp_is_lone(skb, &w->pkt, svc)) {
+	if (rc == DP_R_TOO_BIG && !dp_mesh_l2 && w->pkt.l4_proto == IPPROTO_UDP &&
+	    !dp_is_quic(skb, &w->pkt, svc, w->pkt.dport_be)) {
 		w->wrap.may_exceed = 1;
 		rc = dp_encap(skb);
 	}
@@ -106,7 +109,7 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 	}
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_mesh(host));
+	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_wrapped(skb));
 }
 
 /* `out` and *c: what the verdict says. */
@@ -165,8 +168,12 @@ static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 SEC("tc")
 int dp_tc_pub_in(struct __sk_buff *skb)
 {
-	__u64 began_ns = dp_see_begin();
+	int site = dp_has_site ? dp_site_in(skb) : TC_ACT_UNSPEC;
+	__u64 began_ns;
 
+	if (site != TC_ACT_UNSPEC)
+		return site;
+	began_ns = dp_see_begin();
 	return dp_leave_tc(skb, DP_HOOK_PUB_IN, began_ns, dp_pub_in_run(skb));
 }
 

@@ -14,6 +14,7 @@
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_entry.h"
 
@@ -78,17 +79,13 @@ __noinline int dp_trace_row(__u32 i, __u32 row)
 static __always_inline __u32 dp_trace_way(struct dp_trace *t)
 {
 	struct dp_host *host = dp_host_get();
-	__u32 node_idx = t->node_idx;
-	struct dp_l2 *l2;
 
 	if (t->node_flags & DP_NODE_SELF)
 		return DP_R_LOCAL_DELIVERED;
 	if (!host || dp_addr_is_zero(t->node_addr) || !dp_overhead(host, t->node_addr, 0))
 		return DP_R_NODE_NO_ADDR;
 	t->mesh_mtu = host->mesh_mtu;
-	l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
-	if ((host->flags & DP_HOST_FABRIC_OUT) && l2 && l2->ifindex &&
-	    dp_addr_same(l2->addr, t->node_addr))
+	if ((host->flags & DP_HOST_FABRIC_OUT) && dp_l2_to(t->node_idx))
 		return DP_R_FABRIC_OUT;
 	return DP_R_FORWARDED;
 }

@@ -72,7 +72,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 	if ((void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
 		return dp_xdp_not_ip(ctx, &c);
-	if (dp_mesh_l2) {
+	if (DP_HAS_ETHERNET) {
 		out = dp_quick_fabric(ctx, &p);
 		if (out != DP_GO)
 			return out == DP_IS_PASS ? dp_xdp_pass(ctx, out, &c) : dp_end_of(out);
@@ -85,7 +85,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 		return dp_xdp_pass(ctx, out, &c);
 	if (!is_dry)
 		dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
-	if (dp_mesh_l2 && dp_edge_show(&p, &c)) {
+	if (DP_HAS_ETHERNET && dp_edge_show(&p, &c)) {
 		enum dp_step sent = dp_fabric_out(ctx, is_dry);
 
 		if (sent != DP_GO)
@@ -108,7 +108,7 @@ int dp_xdp(struct xdp_md *ctx)
 	return dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, dp_xdp_run(ctx));
 }
 
-/* The mesh interface of a fabric. */
+/* The mesh interface of a fabric, or a site's interface. */
 SEC("xdp")
 int dp_xdp_mesh(struct xdp_md *ctx)
 {

@@ -27,7 +27,8 @@ static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w
 		struct dp_outer4 *o = data + sizeof(*eth);
 
 		if ((void *)(o + 1) > end || o->ip.version != 4 || o->ip.ihl != 5 ||
-		    o->ip.protocol != DP_NH_GRE || (o->ip.frag_off & bpf_htons(0x3fff)))
+		    o->ip.protocol != DP_NH_GRE || dp_ecn_of(o) == DP_ECN_CE ||
+		    (o->ip.frag_off & bpf_htons(0x3fff)))
 			return 0;
 		dp_addr_map4(from, o->ip.saddr);
 		dp_addr_map4(to, o->ip.daddr);
@@ -39,7 +40,8 @@ static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w
 	} else if (eth->h_proto == bpf_htons(ETH_P_IPV6)) {
 		struct dp_outer6 *o = data + sizeof(*eth);
 
-		if ((void *)(o + 1) > end || o->ip.version != 6 || o->ip.nexthdr != DP_NH_GRE)
+		if ((void *)(o + 1) > end || o->ip.version != 6 || o->ip.nexthdr != DP_NH_GRE ||
+		    dp_ecn_of(o) == DP_ECN_CE)
 			return 0;
 		dp_addr_copy(from, &o->ip.saddr);
 		if (!dp_addr_same(&o->ip.daddr, host->mesh_addr6))
@@ -164,10 +166,10 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 	struct dp_host *host = dp_host_get();
 	enum dp_step out = DP_GO;
 
-	if (!dp_mesh_l2 || !w || !host || !(host->flags & DP_HOST_FABRIC))
+	if (!DP_HAS_ETHERNET || !w || !host || !(host->flags & DP_HOST_FABRIC))
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 	if (dp_fabric_read(ctx, w, host)) {
-		if (!DP_GRE_KEY_FLAGS(w->tunnel.key))
+		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
 			out = dp_fabric_in(ctx);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)
 			out = dp_fabric_reply(ctx);

@@ -50,6 +50,8 @@ static __always_inline __u32 dp_quick_outer(struct __sk_buff *skb, const struct 
 		bytes = sizeof(o->ip);
 		gre = &o->gre;
 	}
+	if (dp_ecn_of(at) == DP_ECN_CE)
+		return 0;
 	*ret_proto_be = gre->proto_be;
 	*ret_key = bpf_ntohl(gre->key_be);
 	if (gre->flags_be != bpf_htons(DP_GRE_FLAG_KEY) ||

@@ -6,6 +6,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_quick.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
@@ -98,15 +99,18 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	    r->edge_idx == self->node_idx || *(volatile __u32 *)&edge->state != DP_NODE_UP ||
 	    !dp_overhead(host, edge->addr, 0))
 		return DP_GO;
-	dp_signal_heard(r->slot);
 	wrap.node_idx = r->edge_idx;
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
+	if (p.l4_proto == IPPROTO_UDP &&
+	    wrap.segment_bytes + dp_overhead(host, edge->addr, 0) > host->mesh_mtu)
+		return DP_GO; /* it may be QUIC */
+	dp_signal_heard(r->slot);
 	if (dp_quick_nat_out(skb, &p, r, check, family))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap_as(skb, &wrap, host);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
-	return DP_STOP(DP_R_REPLY_ENCAP, dp_send_mesh(host));
+	return DP_STOP(DP_R_REPLY_ENCAP, dp_send_node(skb, &wrap, host));
 }
 
 /* A hook that replies pass, enum dp_reply_hook: how the program ends, or DP_GO. */

@@ -15,6 +15,7 @@
 #include "bpf/edge/dp_previous_owner.h"
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_young.h"
 
@@ -301,7 +302,7 @@ __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 		rc = dp_tunnel_strip(skb) ? DP_R_ENCAP_FAILED : dp_encap(skb);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(w->hop.reason, dp_send_mesh(host));
+	return DP_OUT(w->hop.reason, dp_send_wrapped(skb));
 }
 
 #endif

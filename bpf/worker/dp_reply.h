@@ -10,6 +10,7 @@
 #include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
@@ -42,7 +43,7 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 	rc = dp_encap(skb);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	return DP_OUT(reason, dp_send_mesh(host));
+	return DP_OUT(reason, dp_send_wrapped(skb));
 }
 
 /* Puts the VIP back, except where that has been done (ICMP). */
@@ -74,6 +75,14 @@ static __always_inline int dp_reply_route(struct __sk_buff *skb, struct dp_work 
 	return !is_routed || w->route.ifindex != skb->ifindex;
 }
 
+/* Tells the backend that its reply exceeds dp_work.route.exceeded_mtu. */
+static __always_inline enum dp_end dp_reply_refuse(struct __sk_buff *skb, const struct dp_work *w)
+{
+	if (!w->path.l2 || dp_reply_error_make(skb))
+		return DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
+	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_back(skb));
+}
+
 /* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
  * wants replies so. `overhead`: the tunnel that the client's packets come through, 0 = none. */
 /* Work: reads back, path; changes bytes, nat, pkt, route. */
@@ -87,11 +96,8 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 	is_own = !!dp_own_find(w->pkt.dst);
 	is_rerouted = !is_own && dp_reply_route(skb, w, host);
-	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df) {
-		if (!w->path.l2 || dp_reply_error_make(skb))
-			return DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
-		return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_back(skb));
-	}
+	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df)
+		return dp_reply_refuse(skb, w);
 	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (is_own)
@@ -105,6 +111,22 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 	if (w->route.exceeded_mtu)
 		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
 	return DP_OUT(reason, dp_route_send(w));
+}
+
+/* Is it a QUIC packet that the mesh could carry only in fragments? mtu: the largest inner packet that fits. */
+static __always_inline int dp_reply_is_refused(struct __sk_buff *skb, const struct dp_work *w,
+					       __u32 segment_bytes, __u32 mtu)
+{
+	struct dp_local *l;
+	struct dp_svc *svc;
+
+	if (segment_bytes <= mtu || w->pkt.l4_proto != IPPROTO_UDP ||
+	    dp_is_untold(&w->pkt, segment_bytes))
+		return 0;
+	l = dp_local_get(w->back.slot);
+	svc = l ? dp_svc_get(l->svc_idx) : 0;
+	return svc && !(svc->flags & DP_SVC_CARRY) &&
+	       dp_is_quic(skb, &w->pkt, svc, w->back.vport_be);
 }
 
 /* Does the service want this reply to leave from the VIP here (return=direct)? What the host itself has routed into the mesh
@@ -156,7 +178,7 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
-	__u32 segment_bytes, overhead = 0, is_local, reason;
+	__u32 segment_bytes, overhead = 0, is_local, reason, mtu;
 	struct dp_node *edge;
 
 	if (!w || !host || !self)
@@ -179,6 +201,11 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
 	if (dp_reply_is_direct(w, host))
 		return dp_reply_local(skb, overhead, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
+	mtu = host->mesh_mtu - dp_overhead(host, edge->addr, 0);
+	if (dp_reply_is_refused(skb, w, segment_bytes, mtu)) {
+		w->route.exceeded_mtu = mtu;
+		return dp_reply_refuse(skb, w);
+	}
 	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);

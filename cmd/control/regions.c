@@ -50,6 +50,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_nil(o, &b, "data_heard_ms");
 	ctl_key_nil(o, &b, "rtt_us");
 	ctl_key_bool(o, &b, "is_self", false);
+	ctl_key_bool(o, &b, "is_in_site", false);
 	ctl_key_bool(o, &b, "is_summary", true);
 	ctl_key_bool(o, &b, "is_removed", false);
 	ctl_key_bool(o, &b, "is_edge", n->node.is_edge);

@@ -7,13 +7,14 @@
  *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max}, gossip, loop (stats.c)}
  * node.list  {nodes: [node]}
  *   node     {name, region, id: hex, addr: "ADDR:PORT", state, since_ms, heard_ms, data_heard_ms, rtt_us (nil = not
- *             measured), is_self, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
+ *             measured), is_self, is_in_site, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
  *             lacks_shared, ahead_writers (0 unless it is behind), generation, version}
  */
 #include <errno.h>
 #include <string.h>
 
 #include "cmd/control/internal.h"
+#include "edge/maps/stats.h"
 
 static void hex(const uint8_t *p, size_t len, char *buf)
 {
@@ -51,6 +52,7 @@ void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struc
 	else
 		ctl_key_nil(o, &b, "rtt_us");
 	ctl_key_bool(o, &b, "is_self", m->is_self);
+	ctl_key_bool(o, &b, "is_in_site", l->v.fds && stats_is_in_site(l->v.fds, ip.b));
 	ctl_key_bool(o, &b, "is_summary", false);
 	ctl_key_bool(o, &b, "is_removed", m->is_removed);
 	ctl_key_bool(o, &b, "is_edge", n && n->node.is_edge);

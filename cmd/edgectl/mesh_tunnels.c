@@ -157,9 +157,9 @@ static int show_trouble(struct ctl_client *c, const struct ectl_line *l, struct 
 int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		struct err *e)
 {
-	static const char *const heads[] = {"NODE",	  "STATE",  "ENDPOINT",
-					    ">HANDSHAKE", ">MB IN", ">MB OUT",
-					    ">RTT MS",	  ">MTU",   NULL};
+	static const char *const heads[] = {"NODE",   "STATE",	 "ENDPOINT", ">HANDSHAKE",
+					    ">MB IN", ">MB OUT", ">RTT MS",  ">MTU",
+					    "PATH",   NULL};
 	const char *const show[] = {"wg", "show", "all", "dump", NULL};
 	char *dump = ectl_need(calloc(1, MESH_DUMP_BYTES)),
 	     *copy = ectl_need(calloc(1, MESH_DUMP_BYTES));
@@ -200,6 +200,7 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		else
 			ectl_cell(t, "-");
 		ectl_cell(t, "%d", path_mtu(&addr));
+		ectl_cell(t, "%s", ectl_bool(n, "is_in_site") ? "site" : "mesh");
 	}
 	ectl_table_print(t, "");
 	rc = show_trouble(c, l, e);

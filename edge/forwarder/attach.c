@@ -190,7 +190,7 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 	for (size_t i = 0; rc == 0 && i < TC_HOOKS; i++)
 		if (is_for(&tc_hooks[i], roles))
 			rc = hook_attach(d, ifindex, ifname, &tc_hooks[i], &undo, e);
-	if (rc == 0 && (roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH)))
+	if (rc == 0 && (roles & DP_ROLES_XDP))
 		rc = dp_xdp_attach(d, ifindex, ifname, roles, want, &xdp, e);
 	if (rc < 0) {
 		undo_hooks(d, ifindex, &undo);
@@ -216,14 +216,14 @@ bool dp_is_attached(struct dp_loader *d, int ifindex, uint32_t roles, enum dp_xd
 		if (!id || id != dp_prog_id(dp_prog_fd(d, tc_hooks[i].prog)))
 			return false;
 	}
-	if (d->is_waiting || !(roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH)) || xdp == DP_XDP_OFF)
+	if (d->is_waiting || !(roles & DP_ROLES_XDP) || xdp == DP_XDP_OFF)
 		return true;
 	return dp_xdp_mode(ifindex) == xdp;
 }
 
 void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 {
-	if (roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH))
+	if (roles & DP_ROLES_XDP)
 		dp_xdp_unlink(d->pin_dir, ifindex);
 	for (size_t i = TC_HOOKS; i-- > 0;) {
 		uint32_t id =

@@ -7,10 +7,13 @@
 #include <errno.h>
 #include <linux/if_link.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 const char *dp_xdp_prog(uint32_t roles, bool is_fabric)
 {
+	if (roles & DP_ROLE_SITE)
+		return roles & DP_ROLE_PUBLIC ? "dp_xdp_one" : "dp_xdp_mesh";
 	if (!(roles & DP_ROLE_MESH))
 		return roles & DP_ROLE_PUBLIC ? "dp_xdp" : NULL;
 	if (!is_fabric)
@@ -69,7 +72,8 @@ static int create(int fd, int ifindex, uint32_t mode_flag, const char *path)
 
 /* The link of an earlier run: 0 = replaced in place, 1 = there is none (any more), or an error. A link in another mode
  * than asked for goes (the TC program decides until the new one is there); ret_old says which mode it had. */
-static int replace(const char *path, int ifindex, int fd, enum dp_xdp want, enum dp_xdp *ret_old)
+static int replace(const char *path, int ifindex, int fd, enum dp_xdp want, bool may_be_generic,
+		   enum dp_xdp *ret_old)
 {
 	int link_fd = open_link(path, ifindex);
 	int rc = 1;
@@ -79,7 +83,7 @@ static int replace(const char *path, int ifindex, int fd, enum dp_xdp want, enum
 		return 1;
 	enum dp_xdp mode = dp_xdp_mode(ifindex);
 
-	if (want == DP_XDP_AUTO || want == mode) {
+	if (want == mode || (want == DP_XDP_AUTO && (may_be_generic || mode == DP_XDP_NATIVE))) {
 		rc = bpf_link_update(link_fd, fd, NULL);
 	} else {
 		(void)bpf_link_detach(link_fd); /* at once; the last reference may go later */
@@ -129,7 +133,8 @@ static const char *native_hint(enum dp_xdp want, int rc)
 int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t roles,
 		  enum dp_xdp want, enum dp_xdp *ret_xdp, struct err *e)
 {
-	bool is_mesh = roles == DP_ROLE_MESH;
+	bool is_mesh = !(roles & DP_ROLE_PUBLIC);
+	bool may_be_generic = !is_mesh && (want == DP_XDP_GENERIC || d->needs_xdp);
 	const char *prog = dp_xdp_prog(roles, d->is_fabric);
 	char path[DP_PATH_MAX];
 	enum dp_xdp old;
@@ -138,12 +143,12 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 
 	*ret_xdp = DP_XDP_OFF;
 	/* A tunnel can't be taken off super-packets: the mesh interface has it natively, or in TC. */
-	if (is_mesh && (!d->is_fabric || want == DP_XDP_GENERIC))
+	if (is_mesh && (!prog || want == DP_XDP_GENERIC))
 		want = DP_XDP_OFF;
 	if ((fd < 0 && want != DP_XDP_OFF) || rc < 0)
 		return err_set(e, -ENOENT, "the BPF object has no program %s",
 			       prog ? prog : "for this interface");
-	rc = replace(path, ifindex, fd, want, &old);
+	rc = replace(path, ifindex, fd, want, may_be_generic, &old);
 	if (rc < 0)
 		return err_set(e, rc, "%s: cannot replace the XDP program: %s", ifname,
 			       strerror(-rc));
@@ -151,7 +156,7 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 		*ret_xdp = dp_xdp_mode(ifindex);
 	if (rc == 0 || want == DP_XDP_OFF)
 		return 0;
-	rc = attach_new(fd, ifindex, want, !is_mesh, path, ret_xdp);
+	rc = attach_new(fd, ifindex, want, may_be_generic, path, ret_xdp);
 	/* AUTO, and there is no XDP to be had here, or it is another's: TC decides, with the same code. */
 	if (rc == 0 || want == DP_XDP_AUTO)
 		return 0;
@@ -166,6 +171,22 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 	return err_set(e, rc, "%s: cannot attach %s in %s mode: %s%s", ifname, prog,
 		       want == DP_XDP_NATIVE ? "native" : "generic", strerror(-rc),
 		       native_hint(want, rc));
+}
+
+bool dp_follow_syn_policies(struct dp_loader *d)
+{
+	const struct bpf_map *map = bpf_object__find_map_by_name(d->obj, "dp_svc");
+	size_t count = bpf_map__max_entries(map), bytes = count * sizeof(struct dp_svc);
+	struct dp_svc *svc = mmap(NULL, bytes, PROT_READ, MAP_SHARED, bpf_map__fd(map), 0);
+	bool had = d->needs_xdp;
+
+	if (svc == MAP_FAILED)
+		return false;
+	d->needs_xdp = false;
+	for (size_t i = 0; i < count; i++)
+		d->needs_xdp |= svc[i].syn_pps != 0;
+	munmap(svc, bytes);
+	return d->needs_xdp != had;
 }
 
 bool dp_is_xdp_taken(struct dp_loader *d, int ifindex)

@@ -206,6 +206,7 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	older_tick(k);
+	keeper_if_follow_xdp(k);
 	if (k->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
 	else
@@ -295,6 +296,7 @@ static int open_parts(struct keeper *k, struct err *e)
 	struct dp_config dp = {.pin_dir = k->cfg.pin_dir,
 			       .sizes = k->cfg.sizes,
 			       .is_fabric = k->cfg.is_fabric,
+			       .has_site = k->cfg.site_device,
 			       .invite_port = k->cfg.invite_port,
 			       .kinds = keeper_kinds(&k->cfg)};
 	char kernel[DP_KERNEL_TEXT_MAX];
@@ -325,6 +327,7 @@ static int open_parts(struct keeper *k, struct err *e)
 		   was_adopted ? "adopted" : "new");
 	keeper_routes_migrate(k->nl);
 	keeper_host_adopt(k);
+	keeper_if_follow_xdp(k);
 	dp_beat(k->dp, uv_hrtime() / 1000000000u);
 	rc = keeper_vip_adopt(k);
 	if (rc < 0)
@@ -371,6 +374,8 @@ static int start_handles(struct keeper *k)
 	k->nl_poll.data = k->tick.data = k->settle.data = k;
 	k->handles = 3;
 	rc = uv_poll_start(&k->nl_poll, UV_READABLE, netlink_cb);
+	if (rc == 0)
+		rc = keeper_site_open(k);
 	if (rc == 0)
 		rc = uv_timer_start(&k->tick, tick_cb, TICK_MS, TICK_MS);
 	if (rc == 0)
@@ -456,6 +461,7 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 	k->close_arg = arg;
 	/* Two parts beside the handles, and one for this call, so that nothing is freed under our feet. */
 	k->handles += 3;
+	keeper_site_close(k);
 	keeper_sock_close(k->sock, part_closed_cb, k);
 	keeper_wg_close(k->wg, part_closed_cb, k);
 	if (has_handles) {

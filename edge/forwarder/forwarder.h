@@ -42,7 +42,8 @@ struct keeper_config {
 	uid_t peer_uid; /* may connect, besides root */
 	gid_t peer_gid; /* group of the socket */
 	const char *mesh_device;
-	bool is_fabric; /* the mesh device is a trusted Ethernet, not WireGuard */
+	bool is_fabric;		 /* the mesh device is a trusted Ethernet, not WireGuard */
+	const char *site_device; /* a trusted Ethernet beside WireGuard; NULL = none */
 	struct ip_addr
 		mesh_addr[2]; /* at most one of each family; none: the device's first global ones */
 	size_t mesh_addr_count;

@@ -96,7 +96,9 @@ static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
 {
 	uint32_t flags = DP_HOST_FABRIC | DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY;
 
-	if (!k->cfg.is_fabric || !mesh || !mesh->is_up || mesh->xdp != DP_XDP_NATIVE)
+	if (!k->cfg.is_fabric)
+		mesh = keeper_if_site(k);
+	if (!mesh || !mesh->is_up || mesh->xdp != DP_XDP_NATIVE)
 		return 0;
 	for (size_t i = 0; i < k->if_count; i++) {
 		const struct keeper_if *f = &k->ifs[i];
@@ -121,7 +123,7 @@ static uint32_t flow_flags(const struct keeper *k)
 /* For the log: who takes tunnels off and puts them on. */
 static const char *fabric_text(const struct keeper *k, uint32_t flags)
 {
-	if (!k->cfg.is_fabric)
+	if (!k->cfg.is_fabric && !k->cfg.site_device)
 		return "no";
 	if (!(flags & DP_HOST_FABRIC))
 		return "tc";

@@ -73,6 +73,9 @@ uint32_t keeper_kinds(const struct keeper_config *cfg)
 
 	if (has_more(&cfg->public_if, cfg->mesh_device))
 		kinds |= DP_KIND(DP_ROLE_PUBLIC | DP_ROLE_UPLINK);
+	if (cfg->site_device)
+		kinds |= DP_KIND(keeper_roles_of(cfg, cfg->site_device) | DP_ROLE_UPLINK |
+				 DP_ROLE_SITE);
 	return kinds | DP_KIND(DP_ROLE_BRIDGE); /* a container engine may come at any time */
 }
 
@@ -174,6 +177,26 @@ static int check_kinds(const struct keeper_patterns *p, const char *key, struct 
 	return 0;
 }
 
+/* A missing interface is only a problem in the status, because WireGuard carries the traffic. */
+static int check_site(const struct keeper_config *cfg, struct err *e)
+{
+	uint16_t kind = kind_of(cfg->site_device);
+
+	if (cfg->is_fabric)
+		return err_set(e, -EINVAL,
+			       "[mesh] site_device cannot be used with transport = fabric");
+	if (kind != ARPHRD_ETHER && kind != ARPHRD_VOID)
+		return err_set(e, -EINVAL,
+			       "[mesh] site_device: %s is %s; use an Ethernet interface",
+			       cfg->site_device, kind_text(kind));
+	if (keeper_roles_of(cfg, cfg->site_device) & DP_ROLE_BRIDGE)
+		return err_set(e, -EINVAL,
+			       "[mesh] site_device: %s is also a [worker] bridge; use an interface "
+			       "that containers and VMs cannot send on",
+			       cfg->site_device);
+	return 0;
+}
+
 int keeper_check(const struct keeper_config *cfg, struct err *e)
 {
 	if (!if_nametoindex(cfg->mesh_device))
@@ -185,6 +208,8 @@ int keeper_check(const struct keeper_config *cfg, struct err *e)
 			       cfg->is_fabric ? "transport = fabric requires one"
 					      : "set transport = fabric if that network is "
 						"trusted, because traffic on it is not encrypted");
+	if (cfg->site_device && check_site(cfg, e))
+		return -EINVAL;
 	int rc = check_exact(&cfg->public_if, "[edge] public", e);
 
 	if (rc == 0)
@@ -265,9 +290,9 @@ static void forget(struct keeper *k, struct keeper_if *i)
 
 static const char *roles_text(uint32_t roles, char buf[40])
 {
-	snprintf(buf, 40, "%s%s%s%s", roles & DP_ROLE_PUBLIC ? ",public" : "",
+	snprintf(buf, 40, "%s%s%s%s%s", roles & DP_ROLE_PUBLIC ? ",public" : "",
 		 roles & DP_ROLE_UPLINK ? ",uplink" : "", roles & DP_ROLE_MESH ? ",mesh" : "",
-		 roles & DP_ROLE_BRIDGE ? ",bridge" : "");
+		 roles & DP_ROLE_BRIDGE ? ",bridge" : "", roles & DP_ROLE_SITE ? ",site" : "");
 	return buf[0] ? buf + 1 : buf;
 }
 
@@ -296,20 +321,19 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	i->is_blocked = false;
 	i->trouble[0] = '\0';
 	i->attached = i->roles;
-	i->is_xdp_taken = (i->roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH)) &&
-			  k->cfg.xdp == DP_XDP_AUTO && i->xdp == DP_XDP_OFF &&
-			  dp_is_xdp_taken(k->dp, i->ifindex);
+	i->is_xdp_taken = (i->roles & DP_ROLES_XDP) && k->cfg.xdp == DP_XDP_AUTO &&
+			  i->xdp == DP_XDP_OFF && dp_is_xdp_taken(k->dp, i->ifindex);
 	k->is_host_dirty = true;
 	keeper_log("info", "attached", "if=%s ifindex=%d roles=%s xdp=%s", i->name, i->ifindex,
 		   roles_text(i->roles, buf), xdp_text[i->xdp]);
 	if (k->cfg.xdp == DP_XDP_OFF || i->xdp != DP_XDP_OFF)
 		return;
-	if ((i->roles & DP_ROLE_PUBLIC) || ((i->roles & DP_ROLE_MESH) && k->cfg.is_fabric))
+	if ((i->roles & (DP_ROLE_PUBLIC | DP_ROLE_SITE)) ||
+	    ((i->roles & DP_ROLE_MESH) && k->cfg.is_fabric))
 		keeper_log("warn", "xdp_unavailable",
 			   "if=%s text=\"%sTC forwards the packets instead of XDP\"", i->name,
-			   i->is_xdp_taken	     ? "another XDP program is attached; "
-			   : i->roles & DP_ROLE_MESH ? "the driver has no native XDP; "
-						     : "");
+			   i->is_xdp_taken ? "another XDP program is attached; "
+					   : "the driver has no native XDP; ");
 }
 
 void keeper_if_event(const struct nl_link *l, struct keeper *k)
@@ -327,6 +351,10 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 		roles = 0;
 	if (is_extra)
 		roles = DP_ROLE_UPLINK;
+	if (k->cfg.site_device && !strcmp(l->name, k->cfg.site_device) && l->kind == ARPHRD_ETHER) {
+		is_extra |= !(roles & DP_ROLE_UPLINK);
+		roles = (roles & DP_ROLE_PUBLIC) | DP_ROLE_UPLINK | DP_ROLE_SITE;
+	}
 
 	/* A default route may leave through an interface that has no role here. */
 	for (size_t r = 0; r < k->default_count; r++)
@@ -397,6 +425,15 @@ int keeper_if_scan(struct keeper *k)
 	rc = scan(k);
 	/* A bridge has changed its role, and its ports may come before it in the list. */
 	return rc == 0 && k->is_scan_due ? scan(k) : rc;
+}
+
+void keeper_if_follow_xdp(struct keeper *k)
+{
+	if (k->cfg.xdp != DP_XDP_AUTO || !dp_follow_syn_policies(k->dp))
+		return;
+	for (size_t n = 0; n < k->if_count; n++)
+		if ((k->ifs[n].roles & DP_ROLE_PUBLIC) && k->ifs[n].xdp != DP_XDP_NATIVE)
+			attach(k, &k->ifs[n]);
 }
 
 void keeper_if_verify(struct keeper *k)

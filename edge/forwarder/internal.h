@@ -21,6 +21,7 @@
 #define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
 
 struct keeper_l2;
+struct keeper_site;
 
 struct keeper_if {
 	int ifindex;
@@ -115,6 +116,7 @@ struct keeper {
 	int uplinks_err;	/* logged already */
 	size_t working_uplinks; /* logged already */
 	struct keeper_l2 *l2;
+	struct keeper_site *site;
 	/* mesh_routes.c: where WireGuard peers' routes lead. */
 	struct ip_addr *mesh_to;
 	size_t mesh_to_count, mesh_to_room;
@@ -154,6 +156,7 @@ struct keeper_if *keeper_if_find(struct keeper *k, int ifindex);
 struct keeper_if *keeper_if_mesh(struct keeper *k);
 int keeper_if_scan(struct keeper *k); /* dump all links: attach what is new, forget what is gone */
 void keeper_if_event(const struct nl_link *l, struct keeper *k);
+void keeper_if_follow_xdp(struct keeper *k); /* generic XDP comes and goes with syn_pps */
 void keeper_if_verify(struct keeper *k);
 /* Our programs in place of another ABI's, everywhere; false: not on all yet. */
 bool keeper_if_switch(struct keeper *k);
@@ -189,6 +192,12 @@ void keeper_own_split(struct nl *nl);
 void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg);
 void keeper_mesh_gone(struct keeper *k, const struct nl_route *r); /* one of ours, by whomever */
 void keeper_mesh_up(struct keeper *k, int ifindex); /* the device has come, or is up again */
+
+/* site.c: does nothing without a site interface. */
+int keeper_site_open(struct keeper *k);
+void keeper_site_close(struct keeper *k);
+const struct keeper_if *keeper_if_site(const struct keeper *k);
+const char *keeper_site_fault(const struct keeper *k); /* why it is not used, or NULL */
 
 /* neighbours.c: a fabric's neighbours; without one nothing. Reads the neighbour table each time: for ticks and
  * settled events. */

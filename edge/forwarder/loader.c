@@ -67,6 +67,7 @@ static uint32_t configured_size(const struct dp_sizes *s, const char *map, const
 		{"dp_known", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_num", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_l2", "nodes", s->nodes ? s->nodes : 4096},
+		{"dp_site_peer", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_quic", "backends", s->backends ? s->backends : 16384},
 		{"dp_portpage", "pages", (s->pages ? s->pages : 2 * vips) * DP_PORTS_PER_PAGE},
 		{"dp_portdir", "services", 2 * vips * DP_PORTS_PER_PAGE},
@@ -390,6 +391,7 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	snprintf(d->pin_dir, sizeof(d->pin_dir), "%s", pin_dir);
 	d->lock_fd = -1;
 	d->is_fabric = cfg->is_fabric;
+	d->has_site = cfg->has_site;
 	d->invite_port = cfg->invite_port;
 	int rc = check_sizes(&cfg->sizes, e);
 

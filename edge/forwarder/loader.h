@@ -23,6 +23,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_see_abi.h"
+#include "bpf/abi/dp_site_abi.h"
 #include "bpf/abi/dp_uplink_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
@@ -43,7 +44,8 @@ enum dp_role {
 	DP_ROLE_UPLINK = 2, /* TC egress, L2: replies of host sockets */
 	DP_ROLE_MESH = 4,   /* TC ingress and egress, L3; of a fabric: L2, and XDP */
 	DP_ROLE_BRIDGE = 8, /* TC ingress: replies of containers and VMs; egress: who asks them */
-	DP_ROLES_END = 16,
+	DP_ROLE_SITE = 16,  /* with UPLINK: XDP, for replies that arrive on a site's Ethernet */
+	DP_ROLES_END = 32,
 };
 
 /* Asked for: AUTO is native, else generic, else off (TC decides). In force: never AUTO. */
@@ -55,11 +57,13 @@ struct dp_kernel;
 struct dp_config {
 	const char *pin_dir;
 	struct dp_sizes sizes;
-	bool is_fabric;	      /* the mesh device is an Ethernet, not WireGuard */
+	bool is_fabric; /* the mesh device is an Ethernet, not WireGuard */
+	bool has_site;
 	uint16_t invite_port; /* bpf/prog/dp_invite.h */
 	uint32_t
 		kinds; /* DP_KIND() of each set of roles that an interface may have: programs for others aren't loaded */
 };
+#define DP_ROLES_XDP (DP_ROLE_PUBLIC | DP_ROLE_MESH | DP_ROLE_SITE)
 #define DP_KIND(roles) (1u << (roles))
 
 /* ret_was_adopted: maps of an earlier run are in use, with what they hold. */
@@ -119,6 +123,10 @@ int dp_set_host(struct dp_loader *d, const struct dp_host *host);
 int dp_get_host(struct dp_loader *d, struct dp_host *ret_host);
 /* Nodes as edged has written them, entry 0 unused; they change while one looks. */
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count);
+const struct dp_node *dp_self_node(struct dp_loader *d); /* NULL: edged has not written it yet */
+int dp_set_site(struct dp_loader *d, const struct dp_site *site);
+/* With xdp = auto, only SYN challenges are worth generic XDP, which turns GRO off. True: that need has changed, so attach again. */
+bool dp_follow_syn_policies(struct dp_loader *d);
 int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2);
 int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2);
 int dp_set_uplink(struct dp_loader *d, uint32_t ifindex,

@@ -26,7 +26,8 @@ struct dp_loader {
 	struct bpf_object *tracer; /* test_run.c; NULL until somebody asks */
 	struct dp_fds fds;
 	struct dp_beat *beat;
-	bool is_fabric;
+	bool is_fabric, has_site;
+	bool needs_xdp; /* a service has syn_pps */
 	uint16_t invite_port;
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */

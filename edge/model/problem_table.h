@@ -181,6 +181,9 @@
 	X(UPLINK_DOWN, "uplink_down", WARNING, "has no carrier", \
 	  "An uplink has lost its link. Replies take the other uplinks.", \
 	  "Check the cable and the switch. If the interface is unused, run `ip link set NAME down`.") \
+	X(SITE_UNUSED, "site_unused", WARNING, "the site interface", \
+	  "The node cannot use its `site_device`. Traffic inside the site takes WireGuard.", \
+	  "Check the interface's name, link and MTU.") \
 	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, "all replies take one uplink", \
 	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
 	  "Let edgefwd write to /proc/sys/net, and configure at most 256 uplinks.") \

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All benchmarks, or the parts named: prog, live, mesh. Each prints a table of its own; docs/reference/benchmarks.md keeps them.
+# All benchmarks, or the parts named: prog, live, mesh, peers. Each prints a table of its own; docs/reference/benchmarks.md keeps them.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}
@@ -12,9 +12,10 @@ for part in $parts; do
 	case $part in
 	prog) "$OUT/tests/bench/bench_prog" ;;
 	live) tests/bench/live.sh ;;
+	peers) tests/bench/peers.sh ;;
 	mesh) tests/bench/mesh.sh ;;
 	*)
-		echo "bench: part: got $part, want prog, live, mesh" >&2
+		echo "bench: part: got $part, want prog, live, mesh, peers" >&2
 		exit 2
 		;;
 	esac

@@ -262,6 +262,77 @@ static struct bf_in answer(const struct near *t, uint8_t proto)
 				      .l4_proto = proto}};
 }
 
+/* What is QUIC? The first bytes of a datagram for a service with quic=on. */
+static const struct {
+	uint8_t head[8];
+	bool is_quic;
+} datagrams[] = {
+	{{0x40, 7}, true},			       /* short header */
+	{{0x15, 7}, true},			       /* the same without the fixed bit */
+	{{0xc0, 0, 0, 0, 1}, true},		       /* long header */
+	{{22, 0xfe, 0xfd}, false},		       /* DTLS */
+	{{0, 1, 0, 0, 0x21, 0x12, 0xa4, 0x42}, false}, /* STUN */
+	{{0x80, 96}, false},			       /* RTP */
+};
+#define DATAGRAMS (sizeof(datagrams) / sizeof(*datagrams))
+
+static void test_datagram_when_too_big_then_only_quic_is_refused(void **state)
+{
+	static uint8_t data[PKT_MAX];
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t n = 0; n < FARS * DATAGRAMS; n++) {
+		struct bf_in in = packet(&fars[n % FARS], IPPROTO_UDP, 1500);
+		struct bf_out out;
+
+		memcpy(data, datagrams[n / FARS].head, sizeof(datagrams[0].head));
+		in.pkt.data = data;
+		bf_run(b, BF_PUB_IN, &in, &out);
+		bf_expect_reason(b,
+				 datagrams[n / FARS].is_quic ? DP_R_TOO_BIG_SENT : DP_R_FORWARDED,
+				 in.pkt.dst);
+	}
+}
+
+/* What is not refused is carried in WireGuard. This mesh is an Ethernet, where that counts as too_big. */
+static void test_reply_when_quic_is_too_big_then_backend_is_told(void **state)
+{
+	static uint8_t data[PKT_MAX];
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t n = 0; n < NEARS * DATAGRAMS * 2; n++) {
+		const struct near *t = &nears[n % NEARS];
+		bool is_carried = n / NEARS / DATAGRAMS;
+		bool is_told = datagrams[n / NEARS % DATAGRAMS].is_quic && !is_carried;
+		struct bf_in in = request(t, IPPROTO_UDP, 4);
+		struct icmp_seen seen;
+		struct bf_out out;
+
+		setup(state);
+		set_svc_flags(b, t->svc, is_carried ? DP_SVC_CARRY : 0);
+		bf_run(b, BF_MESH_IN, &in, &out);
+		in = answer(t, IPPROTO_UDP);
+		memcpy(data, datagrams[n / NEARS % DATAGRAMS].head, sizeof(datagrams[0].head));
+		in.pkt.data = data;
+		in.pkt.is_df = true;
+		in.pkt.payload = (uint16_t)(BF_MTU - 28 - (t->family == 4 ? 28 : 48));
+		bf_forget_reasons(b);
+		bf_run(b, t->hook, &in, &out);
+		bf_expect_reason(b, DP_R_REPLY_ENCAP, "just fits");
+		in.pkt.payload++;
+		bf_run(b, t->hook, &in, &out);
+		bf_expect_reason(b, is_told ? DP_R_REPLY_TOO_BIG : DP_R_TOO_BIG, t->vip);
+		if (!is_told)
+			continue;
+		assert_string_equal(out.seen.dst, t->backend);
+		assert_null(icmp_read(&out.seen, &seen));
+		assert_int_equal(seen.rest, BF_MTU - 28);
+		assert_null(icmp_quotes(&seen, &in.pkt));
+	}
+}
+
 /* On a mesh over Ethernet nothing larger can cross, so the reply is dropped there. */
 static void test_reply_when_too_big_on_ethernet_then_dropped(void **state)
 {
@@ -451,6 +522,7 @@ int main(void)
 	const struct CMUnitTest ethernet[] = {
 		T(test_reply_when_uplink_is_too_small_then_worker_is_told),
 		T(test_reply_when_too_big_on_ethernet_then_dropped),
+		T(test_reply_when_quic_is_too_big_then_backend_is_told),
 		T(test_packet_when_too_big_on_ethernet_then_told_or_dropped),
 		T(test_mss_when_through_a_tunnel_then_fits),
 		T(test_mss_when_uplink_is_smaller_then_fits),
@@ -460,6 +532,7 @@ int main(void)
 		T(test_packet_when_too_big_then_client_is_told),
 		T(test_packet_when_too_big_with_options_then_quoted_with_them),
 		T(test_packet_when_it_may_exceed_then_carried),
+		T(test_datagram_when_too_big_then_only_quic_is_refused),
 		T(test_datagram_when_too_big_and_no_quic_then_carried),
 		T(test_packet_when_only_the_sequence_word_exceeds_then_carried),
 		T(test_icmp_error_when_too_big_then_carried),

@@ -207,6 +207,17 @@ static size_t build_body(const struct pkt_spec *s, int family, const uint8_t *sr
 	return n;
 }
 
+static void set_tos(uint8_t *ip, uint8_t tos)
+{
+	if (ip[0] >> 4 == 6) {
+		put16(ip, 0x6000u | (unsigned)tos << 4);
+		return;
+	}
+	ip[1] = tos;
+	put16(ip + 10, 0);
+	put16(ip + 10, fold(sum_bytes(ip, (size_t)(ip[0] & 15) * 4, 0)));
+}
+
 /* IP packet of the spec itself, without GRE. */
 static size_t build_inner(const struct pkt_spec *s, uint8_t *p)
 {
@@ -223,6 +234,7 @@ static size_t build_inner(const struct pkt_spec *s, uint8_t *p)
 			s->frag_id, len);
 	else
 		head = build_ip6(p, src, dst, proto, s, frag, len);
+	set_tos(p, s->tos);
 	memcpy(p + head, body, len);
 	return head + len;
 }
@@ -268,6 +280,7 @@ size_t pkt_build(const struct pkt_spec *s, uint8_t *buf)
 					 s->is_outer_frag ? 0x2000 : 0x4000, 0, gre_len + len);
 		else
 			off += build_ip6(buf + off, src, dst, 47, NULL, 0, gre_len + len);
+		set_tos(buf + off - (family == 4 ? 20 : 40), s->outer_tos);
 		memcpy(buf + off, gre, gre_len);
 		off += gre_len;
 	}

@@ -35,6 +35,7 @@ struct pkt_spec {
 	uint16_t frag_lie; /* not 0: says that it begins at this byte */
 	uint8_t frag_next; /* IPv6, not 0: what a later fragment says comes next; only the first one's word counts */
 	uint8_t frag_options; /* IPv6: 8-byte destination option headers behind the fragment header */
+	uint8_t tos, outer_tos; /* DSCP and ECN */
 	bool is_udp_csum_zero;
 	bool is_vlan;
 	uint8_t ping_kind; /* 1: payload is a ping request, 2: a reply */

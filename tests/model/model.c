@@ -379,6 +379,9 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 		reason = DP_R_NO_SERVICE;
 	else if (is_denied(s->w, &s->w->svc[c->svc_idx], p->src))
 		reason = DP_R_DENIED;
+	else if (s->hook == MODEL_XDP && !s->w->has_meta && s->w->svc[c->svc_idx].table &&
+		 !(s->w->svc[c->svc_idx].flags & DP_SVC_REJECT))
+		return true; /* TC chooses */
 	else
 		reason = model_choose(s->w, p, c);
 	if (reason == DP_R_NO_BACKEND && (s->w->svc[c->svc_idx].flags & DP_SVC_REJECT))
@@ -397,6 +400,11 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 		f->svc_idx = c->svc_idx;
 	}
 	return true;
+}
+
+uint8_t model_ecn(const uint8_t *ip)
+{
+	return (ip[0] >> 4 == 4 ? ip[1] : ip[1] >> 4) & 3;
 }
 
 static uint16_t ip4_sum(const uint8_t *ip)
@@ -427,6 +435,9 @@ void model_encap(struct model_step *s, uint32_t node_idx, uint32_t key, uint32_t
 	if (s->p.l3_bytes + more > s->w->host.mesh_mtu) {
 		/* Over Ethernet nothing is carried that doesn't fit. */
 		s->a->is_unknown = seq || (is_told && is_answerable(&s->p) && !(f[0] & 1));
+		/* A QUIC server is told, too: tests/bpf/test_mtu.c. */
+		s->a->is_unknown |= s->p.l4_proto == IPPROTO_UDP && s->p.is_df && !s->p.frag &&
+				    model_get16(f + s->p.l4) == 443;
 		model_drop(s, DP_R_TOO_BIG);
 		return;
 	}
@@ -445,6 +456,7 @@ void model_encap(struct model_step *s, uint32_t node_idx, uint32_t key, uint32_t
 	f += ETH;
 	if (is_v4) {
 		f[0] = 0x45;
+		f[1] = model_ecn(f + more);
 		model_put16(f + 2, (uint32_t)(inner + more));
 		f[6] = 0x40;
 		f[8] = 64;
@@ -454,6 +466,7 @@ void model_encap(struct model_step *s, uint32_t node_idx, uint32_t key, uint32_t
 		model_put16(f + 10, ip4_sum(f));
 	} else {
 		f[0] = 0x60;
+		f[1] = (uint8_t)(model_ecn(f + more) << 4);
 		model_put16(f + 4, (uint32_t)(inner + gre_bytes));
 		f[6] = 47;
 		f[7] = 64;

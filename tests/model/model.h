@@ -145,6 +145,7 @@ struct model_step {
 };
 #define MODEL_HOP DP_REASON_COUNT /* no reason: it goes on to another node */
 
+uint8_t model_ecn(const uint8_t *ip);
 uint32_t model_get16(const uint8_t *p);
 uint32_t model_get32(const uint8_t *p);
 void model_put16(uint8_t *p, uint32_t v);

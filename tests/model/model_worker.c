@@ -502,6 +502,10 @@ void model_mesh_in(struct model_step *s)
 		model_drop(s, reason);
 		return;
 	}
+	if (model_ecn(s->a->frame + 14) == 3 && model_ecn(s->a->frame + inner)) {
+		s->a->is_unknown = true; /* tests/bpf/test_ecn.c has congestion marks */
+		return;
+	}
 	if (DP_GRE_KEY_FLAGS(key) & DP_GRE_F_REPLY) {
 		to_client(s, from, inner);
 		return;

@@ -104,9 +104,14 @@ jumbo_refused() {
 }
 ok 'MTU 9,000: native mode refuses and says why' jumbo_refused
 jumbo() {
-	again 'xdp = auto' && is "$(mode eth0) $(mode eth1)" '2 1' && traffic c "$C4" "$C6"
+	again 'xdp = auto' && is "$(mode eth0) $(mode eth1)" '0 1' && traffic c "$C4" "$C6"
 }
-ok '... and auto is generic there, native beside it' jumbo
+ok '... and auto leaves it to TC, which keeps GRO; native beside it' jumbo
+modes_are() { is "$(mode eth0) $(mode eth1)" "$1"; }
+with_syn_pps() { lab_ctl fra-1 service set web "syn_pps=$1" && lab_wait "the modes $2" 20 modes_are "$2" && traffic c "$C4" "$C6"; }
+ok '... but a SYN limit needs generic XDP, for its challenges' with_syn_pps 1000 '2 1'
+ok '... a restart keeps that' eval "again 'xdp = auto' && modes_are '2 1'"
+ok '... and it goes with the limit' with_syn_pps off '0 1'
 SUM=$(head -c 5242880 "$LAB_DIR/big" | sha256sum | cut -d' ' -f1)
 big() { lab_in c curl -gsf -m 60 -r 0-5242879 "$1" | sha256sum | cut -d' ' -f1; }
 ok '... HTTP, 5 MB, IPv4' is "$(big "http://$V4.2/big")" "$SUM"

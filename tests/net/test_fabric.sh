@@ -121,7 +121,8 @@ tc_only() {
 }
 ok 'generic XDP: the mesh by TC' adds fra-1 forwarded 12 tc_only
 mixed() {
-	again fra-2 'xdp = auto' && logged fra-2 fabric=xdp-in || return 1 # its public interface stays generic
+	lab_in r-fra ip link set fra-2 mtu 9000 # its public interface then has no native XDP
+	again fra-2 'xdp = auto' && logged fra-2 fabric=xdp-in || return 1
 	lab_wait 'an answer' 10 answers && traffic
 }
 ok "TC at the edge; at the worker taken off by $BY" adds fra-2 $TAKEN 12 mixed

@@ -19,6 +19,7 @@ LAB_WG=managed
 for r in fra nyc; do lab_region $r; done
 for n in fra-1 fra-2 nyc-1 nyc-2; do lab_node $n ${n%-*}; done
 lab_client c fra
+for n in fra-1 fra-2; do lab_site_device $n; done # both paths carry traffic in turn: do_site_toggled
 for n in fra-2 nyc-1 nyc-2; do lab_peer $n fra-1 && lab_peer fra-1 $n; done # edgefwd makes the other tunnels
 for n in "${LAB_NODES[@]}"; do lab_dns $n $n 5353 "$(lab_addr4 $n)"; lab_web $n $n 8080 "$(lab_addr4 $n)"; done
 lab_start_all
@@ -65,6 +66,10 @@ do_cut_off() {
 	lab_in "r-${NODE%-*}" ip -6 addr add "fd00:${LAB_REGION_IDX[${NODE%-*}]}:${LAB_NODE_IDX[$NODE]}::1/64" dev "$NODE" nodad 2>/dev/null
 	return 0
 }
+do_site_toggled() { # the site's switch fails, or comes back
+	if lab_in site ip link show br0 up | grep -q .; then lab_in site ip link set br0 down; else lab_in site ip link set br0 up; fi
+	sleep 1
+}
 do_drained() {
 	lab_ctl fra-1 node drain "$NODE" --reason soak >/dev/null && sleep 1 && lab_ctl fra-1 node undrain "$NODE" >/dev/null
 }
@@ -90,7 +95,7 @@ do_rebooted() { # [COMMAND while it is off]
 }
 do_rebooted_blank() { do_rebooted rm -f "$LAB_DIR/$NODE"/state/edge.db{,-wal,-shm}; }
 FAULTS=(edged_killed:0 edgefwd_killed:0 database_deleted:0 database_damaged:0 drained:0 keys_rotated:0
-	backend_killed:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000 rebooted_blank:1000)
+	backend_killed:1000 site_toggled:1000 tunnel_removed:1000 cut_off:1000 rebooted:1000 rebooted_blank:1000)
 
 # "FAULT COST NODE", COUNT times: each fault once, then by chance. Bash seeds RANDOM anew in each subshell, so it is seeded here.
 schedule() { # COUNT
