@@ -68,7 +68,7 @@ for room in base journal view backends maps regions link compute ops flows quara
 	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
 done
 may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
-may cmd/daemon          'cmd/|edge/(base|agent)/|gossip/'
+may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
