@@ -38,32 +38,31 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 
 	/* Without a sequence word its place is the inner packet's first bytes, and they are there. */
 	if (dp_addr_is_v4(l2->addr)) {
-		struct dp_outer4 *to = data + sizeof(*eth), h = {};
+		struct dp_outer4 *to = data + sizeof(*eth);
 
 		if ((void *)(to + 1) + 2 > end)
 			return -1;
 		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
-		dp_fill_outer4(&h, total, host->mesh_addr4, l2->addr, 1, ecn);
-		dp_fill_gre(&h.gre, proto_be, key, seq);
-		__builtin_memcpy(to, &h, sizeof(h) - DP_GRE_SEQ_BYTES);
+		dp_fill_outer4(to, total, host->mesh_addr4, l2->addr, 1, ecn);
+		dp_fill_gre(&to->gre, proto_be, key, seq);
 		if (seq)
 			to->seq_be = bpf_htonl(seq);
 		eth->h_proto = bpf_htons(ETH_P_IP);
 	} else {
-		struct dp_outer6 *to = data + sizeof(*eth), h = {};
+		struct dp_outer6 *to = data + sizeof(*eth);
 
 		if ((void *)(to + 1) + 2 > end)
 			return -1;
 		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
-		dp_fill_outer6(&h, total, host->mesh_addr6, l2->addr, ecn);
-		dp_fill_gre(&h.gre, proto_be, key, seq);
-		__builtin_memcpy(to, &h, sizeof(h) - DP_GRE_SEQ_BYTES);
+		dp_fill_outer6(to, total, host->mesh_addr6, l2->addr, ecn);
+		dp_fill_gre(&to->gre, proto_be, key, seq);
 		if (seq)
 			to->seq_be = bpf_htonl(seq);
 		eth->h_proto = bpf_htons(ETH_P_IPV6);
 	}
-	__builtin_memcpy(eth->h_dest, l2->dst, sizeof(eth->h_dest));
-	__builtin_memcpy(eth->h_source, l2->src, sizeof(eth->h_source));
+	for (__u32 i = 0; i < 2 * ETH_ALEN / sizeof(dp_word32); i++) /* both MACs */
+		((dp_word32 *)data)[i] = ((
+			const dp_word32 *)l2)[offsetof(struct dp_l2, dst) / sizeof(dp_word32) + i];
 	return 0;
 }
 

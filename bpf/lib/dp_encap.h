@@ -46,14 +46,18 @@ static __always_inline __u32 dp_segment_bytes(const struct __sk_buff *skb, const
 	return p->l3_bytes;
 }
 
-static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)
+static __always_inline __u16 dp_ip4_fold(__u64 sum)
 {
-	const dp_word32 *word = (const dp_word32 *)ip;
-	__u64 sum = (__u64)word[0] + word[1] + word[2] + word[3] + word[4];
-
 	sum = (sum & 0xffff) + (sum >> 16 & 0xffff) + (sum >> 32);
 	sum = (sum & 0xffff) + (sum >> 16);
 	return (__u16) ~(sum + (sum >> 16));
+}
+
+static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)
+{
+	const dp_word32 *word = (const dp_word32 *)ip;
+
+	return dp_ip4_fold((__u64)word[0] + word[1] + word[2] + word[3] + word[4]);
 }
 
 /* The headers of one encapsulation, as they will stand. */
@@ -72,28 +76,29 @@ struct dp_outer6 {
 static __always_inline void dp_fill_outer4(struct dp_outer4 *h, __u32 total, const void *from,
 					   const void *to, __u32 is_df, __u32 ecn)
 {
-	h->ip.version = 4;
-	h->ip.ihl = 5;
-	h->ip.tos = (__u8)ecn;
-	h->ip.tot_len = bpf_htons(total > 0xffff ? 0xffff : total);
-	h->ip.frag_off = is_df ? bpf_htons(0x4000) : 0;
-	h->ip.ttl = DP_OUTER_TTL;
-	h->ip.protocol = DP_NH_GRE;
-	h->ip.saddr = ((const dp_word32 *)from)[3];
-	h->ip.daddr = ((const dp_word32 *)to)[3];
-	h->ip.check = dp_ip4_csum(&h->ip);
+	/* Whole words, summed up in registers: reading back what was stored in smaller parts stalls the processor. */
+	__be32 first = bpf_htonl(0x45000000u | ecn << 16 | (total > 0xffff ? 0xffff : total));
+	__be32 flags = is_df ? bpf_htonl(0x4000u) : 0,
+	       third = bpf_htonl(DP_OUTER_TTL << 24 | DP_NH_GRE << 16);
+	__be32 src = ((const dp_word32 *)from)[3], dst = ((const dp_word32 *)to)[3];
+	dp_word32 *word = (dp_word32 *)&h->ip;
+
+	word[0] = first;
+	word[1] = flags;
+	word[2] = third | (__u32)dp_ip4_fold((__u64)first + flags + third + src + dst) << 16;
+	word[3] = src;
+	word[4] = dst;
 }
 
 static __always_inline void dp_fill_outer6(struct dp_outer6 *h, __u32 total, const void *from,
 					   const void *to, __u32 ecn)
 {
 	__u32 payload = total - sizeof(h->ip);
+	dp_word32 *word = (dp_word32 *)&h->ip;
 
-	h->ip.version = 6;
-	h->ip.flow_lbl[0] = (__u8)(ecn << 4);
-	h->ip.payload_len = bpf_htons(payload > 0xffff ? 0xffff : payload);
-	h->ip.nexthdr = DP_NH_GRE;
-	h->ip.hop_limit = DP_OUTER_TTL;
+	word[0] = bpf_htonl(0x60000000u | ecn << 20);
+	word[1] = bpf_htonl((payload > 0xffff ? 0xffff : payload) << 16 | DP_NH_GRE << 8 |
+			    DP_OUTER_TTL);
 	dp_addr_copy(&h->ip.saddr, from);
 	dp_addr_copy(&h->ip.daddr, to);
 }
