@@ -170,6 +170,8 @@ bool ctl_is_see(const char *method);
 int ctl_see(const char *method, const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 void ctl_see_gone(const struct ctl_config *cfg, const void *client);
 int ctl_trace(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+/* port_probe.c */
+int ctl_backend_probe(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
 /* ---- flows.c */
 /* True if the method is to be answered with flow counts: by ctl_flows_look(), which takes the question like ctl_see(). */

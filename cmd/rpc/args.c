@@ -49,6 +49,7 @@ const struct ctl_signature ctl_signatures[] = {
 	{"backend.drain", CTL_BIT(spec) | CTL_BIT(seconds) | CTL_BIT(author) | CTL_BIT(reason),
 	 CTL_BIT(spec)},
 	{"backend.undrain", CTL_BIT(spec) | CTL_BIT(author) | CTL_BIT(reason), CTL_BIT(spec)},
+	{"backend.probe", CTL_BIT(verb), 0},
 	{"drain.progress", CTL_BIT(spec) | CTL_BIT(name) | CTL_BIT(verb), 0},
 	{"node.show", CTL_BIT(name), CTL_BIT(name)},
 	{"node.drain", CTL_BIT(name) | CTL_BIT(seconds) | CTL_BIT(author) | CTL_BIT(reason),

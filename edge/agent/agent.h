@@ -226,6 +226,21 @@ void agent_trace(struct agent *a, const uint8_t *frame, size_t bytes, agent_trac
 int agent_hist_set(struct agent *a, uint32_t every, struct err *e);
 int agent_hist_get(struct agent *a, uint32_t *ret_every, struct hist ret_hist[DP_HOOK_COUNT],
 		   struct err *e);
+/* Path probes on request, for `edgectl doctor`. An answer also clears a backend that was silent. */
+struct agent_port_probe {
+	const char *key; /* SERVICE/ADDR:PORT */
+	struct ip_addr addr;
+	uint8_t l4_proto;
+	uint16_t port;
+	bool is_guest;		 /* the backend is behind a bridge */
+	bool is_answer_due;	 /* TCP, or UDP with the request of the backend's check */
+	uint32_t sent, answered; /* counters of this backend and protocol, before these probes */
+};
+typedef void (*agent_port_probe_cb)(const struct agent_port_probe *p, void *arg);
+
+/* Calls cb for the first port of each port range of each backend. If is_sending, each port gets probes from a port in the range
+ * of DP_PATH_PROBE_PORT_LO: a SYN and a reset, or a datagram. Without maps there are no ports. */
+void agent_probe_ports(struct agent *a, bool is_sending, agent_port_probe_cb cb, void *arg);
 /* One capture at a time, for whoever `owner` points out. -EBUSY: there is one. Reading: see capture_read(). */
 int agent_capture_start(struct agent *a, const void *owner, const struct capture_config *cfg,
 			struct err *e);

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/backends/backends.h"
+#include "edge/agent/backends/path_check.h"
 #include "edge/base/log.h"
 #include "edge/health/listener.h"
 
@@ -23,7 +23,6 @@
 #define ROUNDS_FAILED 4	  /* in a row make the verdict */
 #define ROUNDS_WITNESS 3  /* more, in which a sibling can name a client that the firewall admits */
 #define CLEARED_MS 10000u /* no probes after an answered one: clients can cause few of them */
-#define PROBE_MSS 1220	  /* some firewalls drop a SYN without this option */
 
 #define PATH_CLIENTS_KEPT 2
 /* The VIP, served clients, another backend's client, and clients that have asked. */
@@ -125,7 +124,7 @@ struct model_client agent_path_served(const struct own_backend *o)
 	return (struct model_client){0};
 }
 
-static const struct ip_addr *vip_of(const struct own_backend *o)
+const struct ip_addr *agent_path_vip(const struct own_backend *o)
 {
 	const union fact_value *v =
 		agent_fact_find(o->agent, NULL, MODEL_KIND_SERVICE, o->model.service);
@@ -161,15 +160,13 @@ static void add_source(const struct own_backend *o, struct path_check *c,
 
 /* ---- probes */
 
-/* The datagram that the backend must answer: that of its check. -1: it may be a one-way service. */
-static int udp_request(const struct own_backend *o, uint8_t ret_data[CHECK_DATAGRAM_MAX])
+int agent_path_udp_request(const struct own_backend *o, uint8_t ret_data[CHECK_DATAGRAM_MAX])
 {
 	return o->written.watch_proto == IPPROTO_UDP ? check_datagram(&o->model.check, ret_data)
 						     : -1;
 }
 
-/* An address whose route leads through an egress hook: the VIP, or a gateway if the VIP is on an interface of this machine. */
-static const struct ip_addr *carrier_for(const struct agent *a, const struct ip_addr *vip)
+const struct ip_addr *agent_path_carrier(const struct agent *a, const struct ip_addr *vip)
 {
 	if (!agent_host_has(a, vip))
 		return vip;
@@ -199,8 +196,8 @@ static void send_probe(struct own_backend *o, const struct path_check *c,
 		.dport = port_of(o, c, source),
 		.tcp_flags = tcp_flags,
 		.seq = tcp_flags == TH_RST ? r->seq + 1 : r->seq,
-		.mss = tcp_flags == TH_SYN ? PROBE_MSS : 0};
-	int len = c->l4_proto == IPPROTO_UDP ? udp_request(o, data) : 0;
+		.mss = tcp_flags == TH_SYN ? PATH_PROBE_MSS : 0};
+	int len = c->l4_proto == IPPROTO_UDP ? agent_path_udp_request(o, data) : 0;
 
 	if (len < 0)
 		return;
@@ -208,7 +205,7 @@ static void send_probe(struct own_backend *o, const struct path_check *c,
 	packet.data_bytes = (size_t)len;
 	/* A probe that is not delivered does not count: round_end() reports it. */
 	(void)path_prober_send(&a->backends->prober, a->backends->mapw,
-			       carrier_for(a, &r->source[0].addr), o->model.token, &packet);
+			       agent_path_carrier(a, &r->source[0].addr), o->model.token, &packet);
 }
 
 static bool read_drops(const struct own_backend *o, const struct path_check *c, uint32_t *ret_drops)
@@ -221,7 +218,7 @@ static bool read_drops(const struct own_backend *o, const struct path_check *c, 
 
 static void round_begin(struct own_backend *o, struct path_check *c, uint64_t now_ms)
 {
-	const struct ip_addr *vip = vip_of(o);
+	const struct ip_addr *vip = agent_path_vip(o);
 	uint32_t sport = c->round.sport ? c->round.sport + 2u : 2 * randombytes_random();
 
 	c->next_ms = now_ms + ROUND_MS;
@@ -343,7 +340,7 @@ static void look(struct own_backend *o, struct path_check *c, const struct dp_re
 		round_step(o, c, now_ms);
 	if (c->round.count || now_ms < c->next_ms)
 		return;
-	if (c->l4_proto == IPPROTO_UDP && udp_request(o, data) < 0)
+	if (c->l4_proto == IPPROTO_UDP && agent_path_udp_request(o, data) < 0)
 		clear(o, c, now_ms);
 	else
 		round_begin(o, c, now_ms);

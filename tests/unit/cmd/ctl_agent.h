@@ -302,6 +302,11 @@ bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_
 
 /* ---- looking at packets: hist keeps `every`; a capture gives what fake.frame holds, once; a trace says what fake.trace does */
 
+void agent_probe_ports(struct agent *a, bool is_sending, agent_port_probe_cb cb, void *arg)
+{
+	(void)a, (void)is_sending, (void)cb, (void)arg;
+}
+
 int agent_hist_set(struct agent *a, uint32_t every, struct err *e)
 {
 	(void)a;
