@@ -35,6 +35,7 @@ FUZZ     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/fuzz/fuz
 NET      := $(sort $(wildcard tests/net/test_*.sh))
 # On Debian's own kernel; they take longest, so they begin first.
 VM       := $(sort $(wildcard tests/vm/test_*.sh))
+PLATFORM := $(sort $(wildcard tests/platforms/test_*.sh))
 REQUIRE  ?= bpf,net
 
 RUN := tests/lib/run.sh
@@ -48,14 +49,14 @@ ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-ou
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_package.sh $(VM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_package.sh $(VM) $(PLATFORM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
 QUICK  := $(filter-out $(LONG),$(TESTS))
 programs_of = $(filter $(OUT)/%,$(subst =, ,$(1)))
 
-.PHONY: lab demo test test-long test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-vm check-layers check-headers \
+.PHONY: lab demo test test-long test-platforms test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-vm check-layers check-headers \
         fuzz fuzz-replay asan lint format bpf-stats model sim sim-false sim-regions sim-region-nemesis
 
 lab: ## build the product, the lab's tools and the test variants of the daemons
@@ -76,6 +77,9 @@ test: deps
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
 test-long: deps
 	$(Q)$(MAKE) --no-print-directory check-long REQUIRE=bpf,net
+
+test-platforms: ## Debian 13 with its kernel, and an emulated arm64 machine; not in CI (ONLY=debian13 or arm64; VM_CACHE=folder for downloads)
+	$(Q)tests/platforms/run.sh $(ONLY)
 
 check: ## the tests of both targets in one run, without make deps and make lint
 check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL) asan-build

@@ -21,7 +21,7 @@ sed '/^GPL-2.0-only$/,$d' "$doc/LICENSE" >"$doc/copyright"
 printf 'GPL-2.0-only\n\nThe text is in /usr/share/common-licenses/GPL-2.\n' >>"$doc/copyright"
 ln -sf copyright "$doc/LICENSE" # the manual links to it
 cat >"$doc/changelog" <<-E
-	edge ($version) bookworm; urgency=medium
+	edge ($version) $(. /etc/os-release && echo "${VERSION_CODENAME:-unstable}"); urgency=medium
 
 	  * See CHANGELOG.md.
 

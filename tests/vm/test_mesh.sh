@@ -58,6 +58,8 @@ killed() {
 ok "the mesh is the kernel's WireGuard" is_kernels
 ok 'XDP leaves its verdict as metadata' has_meta fra-1
 ok 'two services' declare_all
+has_metrics() { lab_in fra-1 curl -sf http://127.0.0.1:7947/metrics | grep -c '^edge_'; }
+ok 'edgemon answers from behind its system call filter' lab_wait 'the metrics' 10 has_metrics
 ok 'both nodes answer' eval 'is "$(who_answers)" "fra-1 fra-2"'
 ok '  over TCP, too' eval 'is "$(who_answers +tcp)" "fra-1 fra-2"'
 ok "the application on the other node sees the client's address" sees_client

@@ -1,0 +1,52 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# `make test-platforms`: builds and runs edge on the platforms that CI does not run it on.
+#
+#   tests/platforms/run.sh [debian13 | arm64]
+set -u
+log=build/platforms.log
+passed=0 failed=0
+mkdir -p build
+
+# Shows the test's own lines, or the end of its output if it fails.
+step() { # NAME COMMAND...
+	local start=$SECONDS
+	if "${@:2}" </dev/null >$log 2>&1; then
+		passed=$((passed + 1))
+		echo "ok     $1 ($((SECONDS - start)) s)"
+		grep -E '^(ok |Linux |dpkg-deb: |\[  PASSED)' $log | sed 's/^/         /'
+	else
+		failed=$((failed + 1))
+		echo "FAILED $1"
+		{ grep -A3 '^not ok' $log || tail -n 40 $log; } | sed 's/^/         /'
+		return 1
+	fi
+}
+
+debian13() {
+	local in=tests/platforms/debian13.sh
+	step 'Debian 13: make deps, make lab and make deb, with warnings as errors' $in 'make deps; make lab deb' || return
+	step 'Debian 13: apt can install the package' $in 'apt-get install --simulate ./build/edge_*.deb'
+	step "Debian 13: make demo, on this machine's kernel" $in 'make demo ARGS=--once'
+	step 'Debian 13: two nodes on its own kernel' $in \
+		"tests/vm/vm.sh --seconds 1800 'uname -srm; LAB_SLOW=8 tests/vm/test_mesh.sh'"
+}
+
+arm64() {
+	local model=build/arm64/tests/bpf/test_model sandbox=build/arm64/tests/unit/cmd/test_monitor_sandbox
+	step 'arm64: cross-compile, with warnings as errors' \
+		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe} $model $sandbox || return
+	step 'arm64: all BPF programs against the model, the seccomp filter, and two nodes' tests/vm/vm.sh --arch arm64 --seconds 2400 \
+		"uname -srm; SEEDS=5 $model && $sandbox && OUT=build/arm64 LAB_SLOW=16 tests/vm/test_mesh.sh"
+}
+
+case ${1-all} in
+all) debian13; arm64 ;;
+debian13 | arm64) "$1" ;;
+*)
+	echo "test-platforms: got '$1', expected debian13 or arm64" >&2
+	exit 2
+	;;
+esac
+echo "$passed passed, $failed failed"
+[ $failed -eq 0 ]
