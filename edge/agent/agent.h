@@ -64,6 +64,7 @@ struct agent_config {
 	const char *version;
 	struct check_pool_config checks;
 	bool has_regions;      /* of other regions there are summaries; the core has it too */
+	bool has_containers;   /* edgelabels reports labelled containers */
 	bool has_lost_records; /* the store is new, the node is not; the core knows it too */
 	const char *state_dir; /* where the quarantine outlives this process; NULL = it doesn't */
 	/* host_addresses_read(); NULL = the machine has no addresses to protect from VIPs */
