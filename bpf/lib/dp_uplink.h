@@ -71,7 +71,7 @@ static __always_inline int dp_fib_is_usable(const struct dp_host *host,
 	if (!(host->flags & DP_HOST_UPLINKS))
 		return ifindex == host->uplink_ifindex;
 	up = bpf_map_lookup_elem(&dp_uplink, &ifindex);
-	if (!up)
+	if (!up || up->is_extra)
 		return 0;
 	if (fib->family == DP_AF_INET)
 		dp_addr_map4(hop, fib->ipv4_dst);
@@ -80,8 +80,20 @@ static __always_inline int dp_fib_is_usable(const struct dp_host *host,
 	return !dp_addr_same(hop, up->silent[0]) && !dp_addr_same(hop, up->silent[1]);
 }
 
+/* The kernel's answer cannot be used. For IPv6, bpf_redirect_neigh() would find the same gateway
+ * again and look for it on the main uplink. For IPv4 it considers only that uplink's routes. */
+static __always_inline void dp_route_fall_back(struct dp_work *w)
+{
+	struct dp_uplink *up = bpf_map_lookup_elem(&dp_uplink, &w->route.ifindex);
+
+	if (!up || w->pkt.family != 6 || dp_addr_is_zero(up->gateway6))
+		return;
+	dp_addr_copy(w->route.fib.ipv6_dst, up->gateway6);
+	w->route.has_hop = 1;
+}
+
 /* Asks the question in dp_work.route.fib. A usable answer replaces the rest of dp_work.route. */
-/* Work: changes route. */
+/* Work: reads pkt; changes route. */
 __noinline int dp_route_lookup(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -101,8 +113,10 @@ __noinline int dp_route_lookup(struct __sk_buff *skb)
 		rc = bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
 	}
 	if ((rc != BPF_FIB_LKUP_RET_SUCCESS && rc != BPF_FIB_LKUP_RET_NO_NEIGH) ||
-	    !dp_fib_is_usable(host, fib))
+	    !dp_fib_is_usable(host, fib)) {
+		dp_route_fall_back(w);
 		return 0;
+	}
 	w->route.ifindex = fib->ifindex;
 	w->route.exceeded_mtu = mtu;
 	w->route.has_hop = 1;
@@ -122,6 +136,30 @@ static __always_inline void dp_route_find(struct __sk_buff *skb, struct dp_work 
 		return;
 	dp_fib_ask(&w->route.fib, &w->pkt, src, sport_be, dst, dport_be, bytes);
 	(void)dp_route_lookup(skb);
+}
+
+/* The interface on which a reverse path filter expects the IPv4 packet at this offset: the one that
+ * its reply would take. 0 = unknown. */
+/* Work: changes route. */
+__noinline __u32 dp_route_reverse(struct __sk_buff *skb, __u32 l3_off)
+{
+	struct dp_work *w = dp_work_get();
+	struct bpf_fib_lookup *fib;
+	__be32 addr[2];
+	long rc;
+
+	if (!w ||
+	    bpf_skb_load_bytes(skb, l3_off + offsetof(struct iphdr, saddr), addr, sizeof(addr)))
+		return 0;
+	fib = &w->route.fib;
+	__builtin_memset(fib, 0, sizeof(*fib));
+	fib->family = DP_AF_INET;
+	fib->ifindex = DP_LOOPBACK_IFINDEX;
+	fib->tot_len = 1;
+	fib->ipv4_src = addr[1];
+	fib->ipv4_dst = addr[0];
+	rc = bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
+	return rc == BPF_FIB_LKUP_RET_SUCCESS || rc == BPF_FIB_LKUP_RET_NO_NEIGH ? fib->ifindex : 0;
 }
 
 /* The verdict that sends an Ethernet frame along dp_work.route. */

@@ -101,7 +101,7 @@ __noinline int dp_own_has_flow(void)
 
 /* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
 /* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
- * rev_key, search, tunnel, wrap. */
+ * rev_key, route, search, tunnel, wrap. */
 __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();

@@ -7,6 +7,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_frag_table.h"
 #include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_conntrack_create.h"
 #include "bpf/worker/dp_conntrack_in.h"
@@ -47,12 +48,35 @@ static __always_inline int dp_client_is_mesh(const struct dp_work *w)
 	return edge && dp_addr_same(edge->addr, w->pkt.src);
 }
 
+/* Into the interface on which the reverse path filter expects this client. If dp_uplink lacks that
+ * interface, the packet stays where it is. */
+/* Work: reads path; changes route. */
+__noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, __u32 reason)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_uplink *up;
+	__u32 ifindex;
+
+	if (!w)
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	ifindex = dp_route_reverse(skb, w->path.l2);
+	up = bpf_map_lookup_elem(&dp_uplink, &ifindex);
+	if (!up || (ifindex == skb->ifindex && !w->path.is_mesh))
+		return DP_OUT(reason, TC_ACT_OK);
+	if (dp_put_eth(skb, w->path.l2, 4, 0) ||
+	    bpf_skb_store_bytes(skb, 0, up->mac, sizeof(up->mac), 0))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
+}
+
 static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const struct dp_work *w,
 						   const struct dp_host *host)
 {
 	__u32 ifindex = w->pkt.family == 4 ? host->deliver_ifindex4 : host->deliver_ifindex6;
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_HOST);
 
+	if (w->pkt.family == 4 && (host->flags & DP_HOST_REVERSE_PATH))
+		return dp_deliver_reverse(skb, reason);
 	if (!w->path.is_mesh || !ifindex || ifindex == host->mesh_ifindex || dp_client_is_mesh(w))
 		return DP_OUT(reason, TC_ACT_OK);
 	/* As if it had come in on the uplink: reverse path filters and firewalls expect clients there. */
@@ -82,7 +106,7 @@ static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, st
 }
 
 /* Rewrites VIP:port to the backend's (dp_work.hop) and sends the packet there. Offsets in dp_work.pkt are those of now. */
-/* Work: reads embed, hop, path, tunnel; changes nat, pkt. */
+/* Work: reads embed, hop, path, tunnel; changes nat, pkt, route. */
 __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();

@@ -122,7 +122,7 @@ static __always_inline enum dp_reason dp_alias_put(struct __sk_buff *skb, struct
 }
 
 /* This machine's own packet, bare, to the backend here that dp_work.hop names. */
-/* Work: reads embed, tunnel; changes hop, nat, path, pkt. */
+/* Work: reads embed, tunnel; changes hop, nat, path, pkt, route. */
 __noinline enum dp_end dp_own_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();

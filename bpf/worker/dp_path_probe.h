@@ -58,7 +58,7 @@ static __always_inline int dp_path_probe_is_wrapped(struct __sk_buff *skb, const
 }
 
 /* Unwraps dp_work.pkt, which begins behind l2 bytes, and delivers it. How the program ends. */
-/* Work: changes hop, path, pkt, rev_key, tunnel. */
+/* Work: changes hop, path, pkt, rev_key, route, tunnel. */
 __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 {
 	const enum dp_end bad = DP_OUT(DP_R_BAD_PACKET, TC_ACT_SHOT);

@@ -184,7 +184,7 @@ __noinline int dp_probe_claim(void)
 }
 
 /* Delivers a tunnelled probe to the backend that its token names. */
-/* Work: reads tunnel; changes embed, hop, nat, path, pkt. */
+/* Work: reads tunnel; changes embed, hop, nat, path, pkt, route. */
 __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();

@@ -139,6 +139,9 @@ static void look(struct keeper *k, struct keeper_gw *g)
 	}
 	if (n.state & (NUD_STALE | NUD_DELAY | NUD_PROBE))
 		g->is_placeholder = g->is_silent = true; /* of an earlier run, perhaps */
+	/* IPv6 avoids a router only while its entry has failed, and probes it by itself. */
+	if (g->family == AF_INET6 && (n.state & NUD_FAILED) && is_avoided(k, g))
+		return;
 	if (!g->probed_ms || now - g->probed_ms >= PROBE_MS) {
 		(void)nl_neigh_probe(k->nl, g->ifindex, &g->addr); /* again in two seconds */
 		g->probed_ms = now;

@@ -11,7 +11,7 @@
 /* ---- default routes */
 
 /* With no default of its own a family gets one through the mesh device, for sendto() needs a route. */
-static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct keeper_if *mesh)
+static void keep_mesh_default(struct keeper *k, uint8_t family, const struct keeper_if *mesh)
 {
 	/* On a fabric the kernel would ask for the client's MAC there and never come to send. */
 	const struct nl_route *best = keeper_default(k, family);
@@ -39,7 +39,7 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 			keeper_log("info", "mesh_default_removed", "family=%s", name);
 	}
 	if (!is_wanted || is_there)
-		return is_wanted;
+		return;
 	struct nl_route r = {.family = family,
 			     .kind = RTN_UNICAST,
 			     .protocol = NL_PROTO_INTERNAL,
@@ -56,18 +56,9 @@ static bool keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 		keeper_log("warn", "mesh_default_failed", "family=%s if=%s text=\"%s\"",
 			   family == AF_INET ? "ipv4" : "ipv6", mesh->name, strerror(-rc));
 	*logged = rc;
-	return rc == 0;
 }
 
 /* ---- facts */
-
-static bool is_rp_filter_strict(const char *ifname)
-{
-	int all = keeper_sysctl_get("ipv4/conf", "all", "rp_filter");
-	int own = keeper_sysctl_get("ipv4/conf", ifname, "rp_filter");
-
-	return (all > own ? all : own) == 1;
-}
 
 static void addr_cb(const struct nl_addr *a, void *arg)
 {
@@ -150,7 +141,7 @@ void keeper_host_adopt(struct keeper *k)
 
 void keeper_host_update(struct keeper *k)
 {
-	bool is_over_mesh[2], is_due = k->is_routes_dirty;
+	bool is_due = k->is_routes_dirty;
 	struct dp_host h = k->host;
 
 	keeper_defaults_read(k);
@@ -158,8 +149,8 @@ void keeper_host_update(struct keeper *k)
 	k->is_routes_dirty = false;
 	const struct keeper_if *mesh = keeper_if_mesh(k);
 
-	is_over_mesh[0] = keep_mesh_default(k, AF_INET, mesh);
-	is_over_mesh[1] = keep_mesh_default(k, AF_INET6, mesh);
+	keep_mesh_default(k, AF_INET, mesh);
+	keep_mesh_default(k, AF_INET6, mesh);
 	keeper_own_routes(k, is_due);
 	keeper_own_addrs(k);
 	keeper_gw_retarget(k);
@@ -176,9 +167,6 @@ void keeper_host_update(struct keeper *k)
 	if (up && up->has_mac)
 		memcpy(h.uplink_mac, up->mac, 6);
 	h.deliver_ifindex4 = h.deliver_ifindex6 = h.uplink_ifindex;
-	/* Strict reverse path filtering would miss the way back on the uplink; IPv6 has no such sysctl. */
-	if (up && is_over_mesh[0] && is_rp_filter_strict(up->name))
-		h.deliver_ifindex4 = 0;
 	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
 	keeper_uplinks_update(k, &h);
 	for (size_t i = 0; i < k->if_count; i++)

@@ -324,10 +324,49 @@ static void test_error_when_flow_is_elsewhere_then_passed_on_once(void **state)
 	}
 }
 
+/* With local=prefer, or in another region, no row names the flow's worker. */
+static void test_error_when_udp_flow_is_elsewhere_then_only_too_big_is_searched(void **state)
+{
+	struct dp_workers workers = {.node_end = BF_NODE_NO_ADDR,
+				     .bit = {1U << BF_NODE_V4 | 1U << BF_NODE_V6}};
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t n = REMOTE; n < TARGETS; n++) {
+		const struct target *t = &targets[n];
+		struct pkt_spec quote = answer(t, IPPROTO_UDP);
+		uint32_t token = DP_TOKEN(t->svc, BF_USE);
+		uint8_t msg[PKT_MAX];
+		struct bf_in in = to_vip(t, &kinds[1], &quote, 0, msg);
+		struct bf_out out;
+
+		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_workers"), &t->svc, &workers, 0),
+				 0);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		bf_expect_reason(b, DP_R_ICMP_NO_FLOW, "port unreachable");
+		in = to_vip(t, &kinds[0], &quote, 0, msg);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		bf_expect_reason(b, DP_R_PASSED_ON, "the first worker");
+		assert_string_equal(out.seen.outer_dst, "10.99.0.2");
+		in.pkt.gre_seq = BF_SELF * 1000;
+		through(&in.pkt, DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, token), 4);
+		bf_run(b, BF_MESH_IN, &in, &out);
+		bf_expect_reason(b, DP_R_PASSED_ON, "the second worker");
+		assert_string_equal(out.seen.outer_dst, "fd99::3");
+		through(&in.pkt, DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_FINAL, token), 6);
+		bf_run(b, BF_MESH_IN, &in, &out);
+		bf_expect_reason(b, DP_R_ICMP_NO_FLOW, "no worker has it");
+		through(&in.pkt, DP_GRE_KEY(DP_GRE_F_SECOND | DP_GRE_F_SEARCH, token), 6);
+		bf_run(b, BF_MESH_IN, &in, &out);
+		bf_expect_reason(b, DP_R_PASSED_BACK, "another node searches");
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		T(test_error_when_about_a_reply_then_same_row),
+		T(test_error_when_udp_flow_is_elsewhere_then_only_too_big_is_searched),
 		T(test_error_when_about_a_reply_then_encapsulated),
 		T(test_error_when_about_nothing_of_ours_then_dropped),
 		T(test_error_when_at_the_worker_then_rewritten_and_delivered),

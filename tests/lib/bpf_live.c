@@ -105,7 +105,7 @@ static int group_setup(void **state, int mesh_flags)
 	}
 	live.mesh = tun_open("mesh0", IFF_TUN | mesh_flags);
 	live.up = tun_open("up0", IFF_TAP | IFF_VNET_HDR);
-	live.ct = tun_open("ct0", IFF_TAP);
+	live.ct = tun_open("ct0", IFF_TAP | IFF_VNET_HDR);
 	if (live.mesh < 0 || live.up < 0 || live.ct < 0) {
 		live.skip = "no TUN devices";
 		return 0;
@@ -215,9 +215,9 @@ void live_send_frame(int fd, const struct pkt_spec *p, const char *dst_mac)
 		memcpy(frame, dst_mac, 6);
 	else /* bare IP */
 		memmove(frame, frame + 14, len -= 14);
-	if (fd == live.up && live.is_partial)
+	if (fd != live.mesh && live.is_partial)
 		undo_checksum(p, (struct virtio_net_hdr *)buf, frame, len);
-	if (fd == live.up)
+	if (fd != live.mesh)
 		assert_int_equal(write(fd, buf, VNET_BYTES + len), VNET_BYTES + len);
 	else
 		assert_int_equal(write(fd, frame, len), len);
@@ -253,8 +253,6 @@ static ssize_t read_frame(int fd, uint8_t *frame, size_t cap)
 		memcpy(frame + 12, frame[14] >> 4 == 4 ? "\x08\x00" : "\x86\xdd", 2);
 		return len < 0 ? len : len + 14;
 	}
-	if (fd != live.up)
-		return read(fd, frame, cap);
 	len = read(fd, buf, sizeof(buf)) - (ssize_t)VNET_BYTES;
 	if (len < 0 || (size_t)len > cap)
 		return -1;

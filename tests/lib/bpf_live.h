@@ -20,7 +20,7 @@ struct live {
 	struct bf *b;
 	int mesh, up, ct; /* TUN, TAP, TAP */
 	uint32_t up_if;
-	bool is_partial;       /* what we send to up0 has its checksum still to do */
+	bool is_partial;       /* what we send to up0 or ct0 has its checksum still to do */
 	uint32_t partial_seen; /* frames that left up0 with their checksum still to do */
 	const char *skip;
 };

@@ -289,7 +289,7 @@ size_t pkt_build(const struct pkt_spec *s, uint8_t *buf)
 	if (s->is_vlan) {
 		memmove(buf + 18, buf + 14, off + len - 14);
 		put16(buf + 12, 0x8100);
-		put16(buf + 14, 7);
+		put16(buf + 14, s->is_priority_only ? 5 << 13 : 7);
 		put16(buf + 16, family == 4 ? 0x0800 : 0x86dd);
 		off += 4;
 	}

@@ -38,7 +38,8 @@ struct pkt_spec {
 	uint8_t tos, outer_tos; /* DSCP and ECN */
 	bool is_udp_csum_zero;
 	bool is_vlan;
-	uint8_t ping_kind; /* 1: payload is a ping request, 2: a reply */
+	bool is_priority_only; /* with is_vlan: VLAN id 0 */
+	uint8_t ping_kind;     /* 1: payload is a ping request, 2: a reply */
 	/* GRE around it, if outer_src is set */
 	const char *outer_src, *outer_dst;
 	uint32_t gre_key;
