@@ -9,6 +9,7 @@
 
 #include "edge/health/internal.h"
 #include "edge/health/libcurl.h"
+#include "edge/os/path_trust.h"
 
 int check_pool_open(uv_loop_t *uv, const struct check_pool_config *cfg,
 		    struct check_pool **ret_pool)
@@ -49,13 +50,6 @@ void check_pool_close(struct check_pool *pool, void (*cb)(void *arg), void *arg)
 	check_pool_handle_closed(pool);
 }
 
-static bool is_trusted(const struct stat *st, bool may_be_sticky)
-{
-	if (st->st_uid != 0 && st->st_uid != geteuid())
-		return false;
-	return !(st->st_mode & (S_IWGRP | S_IWOTH)) || (may_be_sticky && st->st_mode & S_ISVTX);
-}
-
 int check_pool_allows(const struct check_pool *pool, const struct model_check *spec, struct err *e)
 {
 	char path[320];
@@ -74,7 +68,7 @@ int check_pool_allows(const struct check_pool *pool, const struct model_check *s
 	if (access(path, X_OK) || stat(path, &st) < 0)
 		return err_set(e, -errno, "program %.*s: %s (check_dir is %s)", name_len,
 			       spec->target, strerror(errno), pool->program_dir);
-	if (!is_trusted(&st, false))
+	if (!path_is_trusted(&st, false))
 		return err_set(e, -EPERM,
 			       "other users may write the check program %.100s (mode %04o, user "
 			       "%u); give it to root and run chmod go-w",
@@ -97,7 +91,7 @@ static int distrust(const char *path, const char *part, const struct stat *st, s
 
 int check_dir_trust(const char *path, char ret_real[CHECK_DIR_MAX], struct err *e)
 {
-	char real[PATH_MAX], *slash;
+	char real[PATH_MAX];
 	struct stat st;
 
 	if (!realpath(path, real) || stat(real, &st) < 0)
@@ -108,20 +102,15 @@ int check_dir_trust(const char *path, char ret_real[CHECK_DIR_MAX], struct err *
 		return err_set(e, -ENAMETOOLONG,
 			       "check_dir %s: the resolved path %.60s... is longer than %d bytes",
 			       path, real, CHECK_DIR_MAX - 1);
-	if (!is_trusted(&st, false))
+	if (!path_is_trusted(&st, false))
 		return distrust(path, "it", &st, e);
 	memcpy(ret_real, real, strlen(real) + 1);
 	/* Who may write above it may put another one in its place. */
-	while (strcmp(real, "/") != 0) {
-		slash = strrchr(real, '/');
-		slash[slash == real] = 0;
-		if (stat(real, &st) < 0)
-			return err_set(e, -errno, "check_dir %s: %s: %s", path, real,
-				       strerror(errno));
-		if (!is_trusted(&st, true))
-			return distrust(path, real, &st, e);
-	}
-	return 0;
+	int rc = path_trust_parents(real, &st);
+
+	if (rc == -EPERM)
+		return distrust(path, real, &st, e);
+	return rc ? err_set(e, rc, "check_dir %s: %s: %s", path, real, strerror(-rc)) : 0;
 }
 
 static bool has_room(const struct check_pool *pool, bool is_program)

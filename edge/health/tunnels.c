@@ -223,6 +223,13 @@ bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id)
 	return g && g->is_lost;
 }
 
+uint64_t tunnels_cut_ms(const struct tunnels *t, const struct node_id *id)
+{
+	const struct target *g = t ? find(t, id) : NULL;
+
+	return g && g->is_cut ? g->unanswered * uv_timer_get_repeat(&t->timer) : 0;
+}
+
 bool tunnels_are_all_cut(const struct tunnels *t)
 {
 	return t && t->are_all_cut;

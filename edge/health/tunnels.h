@@ -46,6 +46,8 @@ int tunnels_open(uv_loop_t *uv, const struct tunnels_config *cfg, struct tunnels
 int tunnels_set(struct tunnels *t, const struct tunnel_node *node, size_t count);
 bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id);
 bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id);
+/* For how long a tunnel that is cut has been silent, or 0. */
+uint64_t tunnels_cut_ms(const struct tunnels *t, const struct node_id *id);
 bool tunnels_are_all_cut(const struct tunnels *t);
 void tunnels_close(struct tunnels *t, void (*cb)(void *arg), void *arg);
 

@@ -25,6 +25,7 @@ enum fwd_kind {
 	FWD_REPLY,
 	FWD_TRACE, /* data: an Ethernet frame; its reply has data: struct dp_trace */
 	FWD_TROUBLE, /* its reply has data: a sentence for edgectl status, or none. An older edgefwd answers -EINVAL */
+	FWD_HOLD, /* layer 2 mode and floating addresses. An older edgefwd answers -EINVAL */
 };
 enum fwd_vip_verb {
 	FWD_VIP_ADD = 1,
@@ -32,6 +33,17 @@ enum fwd_vip_verb {
 	FWD_VIP_DEL,
 	FWD_VIP_SYNC_BEGIN,
 	FWD_VIP_SYNC_END
+};
+enum fwd_hold_verb {
+	FWD_HOLD_ANSWER = 1,	/* answer for the VIP, and announce it */
+	FWD_HOLD_STAND_BY,	/* check that another edge answers for the VIP */
+	FWD_HOLD_FORGET,	/* do neither */
+	FWD_HOLD_FORGET_OTHERS, /* the VIPs that this connection has not named */
+	FWD_HOLD_ANNOUNCE,	/* all VIPs that this edge answers for */
+	/* The first on a connection is answered at once, and the next ones when the answer has changed: 0 | -ENETDOWN this edge cannot
+	 * serve | -EADDRINUSE another machine answers too | -EHOSTUNREACH the holder does not answer */
+	FWD_HOLD_WATCH,
+	FWD_HOLD_RUN_HOOK, /* answered when the hook has ended; -EBUSY: it was not started */
 };
 enum fwd_wg_verb { FWD_WG_SET = 1, FWD_WG_DEL };
 

@@ -214,7 +214,7 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 		look(p, msg);
 		return;
 	}
-	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER) {
+	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER && msg->kind != FWD_HOLD) {
 		answer(p, msg->seq, -EINVAL, "unknown request");
 		return;
 	}

@@ -21,6 +21,8 @@ enum model_kind {
 	MODEL_KIND_BACKEND = 2,	  /* own; key "SERVICE/ADDR:PORT" */
 	MODEL_KIND_HEALTH = 3,	  /* own; key as the backend's */
 	MODEL_KIND_TROUBLE = 6,	  /* own; key "trouble": edge/model/trouble.h */
+	MODEL_KIND_SEGMENT = 7,	  /* own; key "segment": edge/model/segment.h */
+	MODEL_KIND_CLAIM = 8,	  /* own; key VIP: likewise */
 	MODEL_KIND_SERVICE = 65,  /* shared; key NAME */
 	MODEL_KIND_OVERRIDE = 66, /* shared; key "backend/NODE/SERVICE/ADDR:PORT" */
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */
@@ -65,6 +67,7 @@ struct model_node {
 	bool is_edge;		   /* takes client traffic */
 	bool is_worker;
 	bool has_forwarder;
+	bool has_segment;	/* its segment record counts: edge/model/segment.h */
 	uint8_t wg_pub[32];	/* zero = operator manages WireGuard by hand */
 	struct ip_addr wg_addr; /* endpoint, zero = none */
 	uint16_t wg_port;
