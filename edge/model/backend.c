@@ -43,6 +43,34 @@ int model_backend_rules(const struct model_backend *b)
 	return model_check_rules(&b->check);
 }
 
+static void pack_container(struct model_packer *p, const struct model_container *c)
+{
+	model_pack_text(p, "ct");
+	msgpack_pack_map(&p->pk, 4);
+	model_pack_key_free_text(p, "n", c->name, sizeof(c->name));
+	model_pack_key_uint(p, "e", c->engine);
+	model_pack_key_uint(p, "h", c->health);
+	model_pack_key_bool(p, "s", c->is_stopping);
+}
+
+static int read_container(struct mp_reader *r, void *ret_container)
+{
+	struct model_container c = {0};
+	const struct model_field fields[] = {
+		MODEL_FREE_TEXT("n", c.name),
+		MODEL_UINT("e", c.engine, UINT32_MAX),
+		MODEL_UINT("h", c.health, UINT8_MAX),
+		MODEL_BOOL("s", c.is_stopping),
+		{0},
+	};
+
+	if (model_read_fields(r, fields))
+		return -EBADMSG;
+	if (c.engine)
+		*(struct model_container *)ret_container = c;
+	return 0;
+}
+
 int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
@@ -51,7 +79,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
-				 b->is_from_file + b->is_any_container + (b->container_id != 0));
+				 b->is_from_file + (b->container.engine != 0) +
+				 b->is_any_container + (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -71,6 +100,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_bool(&p, "ca", true);
 	if (b->container_id)
 		model_pack_key_uint(&p, "ci", b->container_id);
+	if (b->container.engine)
+		pack_container(&p, &b->container);
 	model_pack_key_bool(&p, "d", b->is_draining);
 	model_pack_text(&p, "c");
 	model_check_pack(&p, &b->check);
@@ -94,6 +125,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_BOOL("f", b.is_from_file),
 		MODEL_BOOL("ca", b.is_any_container),
 		MODEL_UINT("ci", b.container_id, UINT64_MAX),
+		MODEL_OTHER("ct", b.container, read_container),
 		MODEL_OTHER("c", b.check, model_check_read),
 		{0},
 	};

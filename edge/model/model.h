@@ -203,6 +203,21 @@ const char *model_check_text(const struct model_check *c, char buf[MODEL_CHECK_T
 #define MODEL_DNS_TEXT_MAX 12
 const char *model_dns_rcode_text(uint8_t rcode, char buf[MODEL_DNS_TEXT_MAX]);
 
+#define MODEL_CONTAINER_NAME_MAX 64
+enum model_container_health {
+	MODEL_CONTAINER_HEALTHY, /* also without a health check of the engine */
+	MODEL_CONTAINER_UNHEALTHY,
+	MODEL_CONTAINER_PAUSED,
+	MODEL_CONTAINER_STARTING, /* no result yet; in reports only, never in a record */
+};
+/* The container whose labels declare a backend. All zero for any other backend. */
+struct model_container {
+	char name[MODEL_CONTAINER_NAME_MAX];
+	uint32_t engine;  /* a hash of the path of the engine's socket */
+	uint8_t health;	  /* enum model_container_health */
+	bool is_stopping; /* it has received its stop signal */
+};
+
 struct model_backend {
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr;
@@ -215,7 +230,8 @@ struct model_backend {
 	bool is_draining; /* by its own node */
 	uint32_t
 		quic_id; /* server id in connection ids that its operator chose, 0 = edge/route/quic_id.h makes one */
-	bool is_from_file;     /* of its node's services.d */
+	bool is_from_file; /* of its node's services.d */
+	struct model_container container;
 	bool is_any_container; /* whichever container has the address serves */
 	uint64_t
 		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/model/container.h - what edgelabels reports to edged about the containers of one engine. Types only. */
+#ifndef EDGE_MODEL_CONTAINER_H
+#define EDGE_MODEL_CONTAINER_H
+
+#include "edge/model/model.h"
+
+#define CONTAINER_ENTRIES_MAX 8192 /* in one report; half of a node's backend slots */
+#define CONTAINER_SOCKET_MAX 108
+#define CONTAINER_WATCH_MAX 40 /* "pid:N:START" */
+#define CONTAINER_TEXT_MAX 200
+#define CONTAINER_REPORT_MS 5000 /* edgelabels repeats its report at least this often */
+
+/* One service that a container asks to join. An entry without a service only carries a problem, or is_kept. */
+struct container_entry {
+	struct model_container container; /* edged fills in `engine` */
+	char watch[CONTAINER_WATCH_MAX]; /* its first process: a restarted container is a new one */
+	char problem[CONTAINER_TEXT_MAX]; /* "" = none */
+	bool is_kept;			  /* the backends that it already has stay */
+	bool is_waiting;		  /* it is not ready: it gets no new backend yet */
+	char service[MODEL_NAME_MAX];
+	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none */
+	uint16_t port;		/* 0 = the lowest port that it serves */
+	uint16_t weight;
+	struct ip_port_range ports;
+	struct model_check check;
+};
+
+enum container_outcome {
+	CONTAINER_LISTED, /* the entries are all that the engine has */
+	CONTAINER_FAILED, /* the engine did not answer */
+	CONTAINER_ABSENT, /* a default socket does not exist: that engine may not be installed */
+	CONTAINER_OUTCOMES
+};
+
+struct container_report {
+	char socket[CONTAINER_SOCKET_MAX]; /* identifies the engine */
+	uint8_t outcome;		   /* enum container_outcome */
+	char error[CONTAINER_TEXT_MAX];	   /* unless it is CONTAINER_LISTED */
+	struct container_entry *entry;
+	size_t count;
+};
+
+#endif
