@@ -70,6 +70,8 @@ lab_app_kill networkd
 for ((i = 1; i <= 300; i++)); do
 	printf 'link add a%d type veth peer name b%d\naddress add 10.99.%d.%d/32 dev a%d\n' $i $i $((i / 250)) $((i % 250 + 1)) $i
 done | host ip -batch -
+# Filters for reserved prefixes must not hide the default routes either.
+for prefix in 0.0.0.0/5 128.0.0.0/2 ::/3 8000::/1; do host ip route add blackhole $prefix; done
 lab_app churn fra-1 timeout 120 bash -c 'while :; do
 	printf "link add c0 type veth peer name c1\naddress add 10.98.0.1/32 dev c0\nlink del c0\n" | ip -batch -
 done'
