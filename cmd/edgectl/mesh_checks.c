@@ -156,7 +156,7 @@ static const char *list_interfaces(const char *pattern, char buf[64])
 	return buf;
 }
 
-/* edgefwd does not start while an interface with an exact name is missing. A pattern for bridges may match nothing yet. */
+/* edgefwd does not start while an interface with an exact name is missing, unless that is a bridge. */
 static int check_interfaces(const struct ectl_texts *list, const char *option, bool may_come_later,
 			    struct err *e)
 {
@@ -166,14 +166,9 @@ static int check_interfaces(const struct ectl_texts *list, const char *option, b
 		const char *name = list->text[i];
 		bool is_pattern = strpbrk(name, "*?[");
 
-		if ((is_pattern && may_come_later) || *list_interfaces(name, names))
+		if ((may_come_later && (is_pattern || !if_nametoindex(name))) ||
+		    *list_interfaces(name, names))
 			continue;
-		if (may_come_later && !if_nametoindex(name))
-			return err_set(
-				e, -ENODEV,
-				"%s: the interface '%s' does not exist; for a bridge that is "
-				"created later, give a pattern such as '%s*'",
-				option, name, name);
 		return err_set(
 			e, -ENODEV,
 			"%s: '%s' is not an Ethernet interface of this machine, which has: %s",

@@ -31,6 +31,7 @@ struct addresses {
 
 struct veth {
 	uint32_t ifindex, master_ifindex;
+	uint32_t peer_ifindex; /* in the namespace */
 	int32_t nsid;
 	bool is_up, has_exited;
 	bool is_listed; /* by the dump that is under way */
@@ -280,6 +281,7 @@ static int on_link(const struct nlmsghdr *nlh, void *arg)
 	if (is_new || v->is_up != is_up || v->master_ifindex != netlink_u32(a.of[IFLA_MASTER]))
 		namespace_changed(c, nsid);
 	v->master_ifindex = netlink_u32(a.of[IFLA_MASTER]);
+	v->peer_ifindex = netlink_u32(a.of[IFLA_LINK]);
 	v->is_up = is_up;
 	v->is_listed = true;
 	return MNL_CB_OK;
@@ -385,6 +387,24 @@ struct container containers_find(const struct containers *c, const struct ip_add
 			best = found;
 	}
 	return best;
+}
+
+bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,
+			   char ret_device[IF_NAMESIZE])
+{
+	struct netns_routes routes;
+	const struct veth *own;
+
+	HASH_FIND(hh, c->veths, &veth_ifindex, sizeof(veth_ifindex), own);
+	if (!own || !netns_read_routes(own->process.pid, is_v4, &routes))
+		return true;
+	memcpy(ret_device, routes.default_device, IF_NAMESIZE);
+	if (!routes.default_device[0])
+		return routes.has_gateway;
+	for (const struct veth *v = c->veths; v; v = v->hh.next)
+		if (v->nsid == own->nsid && v->peer_ifindex == routes.default_ifindex)
+			return true;
+	return !routes.default_ifindex;
 }
 
 int containers_each_multihomed(const struct containers *c,

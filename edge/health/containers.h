@@ -15,6 +15,7 @@
 #define EDGE_HEALTH_CONTAINERS_H
 
 #include <inttypes.h>
+#include <net/if.h>
 #include <uv.h>
 
 #include "edge/base/ip.h"
@@ -54,6 +55,11 @@ void containers_link_deleted(struct containers *c, uint32_t ifindex);
  * or else the one with the newest link. */
 struct container containers_find(const struct containers *c, const struct ip_addr *addr,
 				 uint32_t ifindex, uint64_t preferred_id);
+
+/* Do the replies of the container behind this veth device reach this machine? True if that cannot be told. If they do not, ret_device
+ * is the container's name for the device of its default route, or "" if it has no gateway at all. */
+bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,
+			   char ret_device[IF_NAMESIZE]);
 
 /* Calls cb for each address of a namespace that has several in that family. `number` is the same for all addresses of a namespace.
  * Stops at the first result that is not 0, and returns it. */

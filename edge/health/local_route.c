@@ -87,65 +87,69 @@ static bool has_default_route(uint32_t ifindex)
 }
 
 /* May guests be behind this interface? `addr` is for the message. */
-static int check_interface(const char *addr, const struct deliver_way *way, bool is_listed,
-			   struct err *e)
+static int check_interface(const char *addr, const struct deliver_interface *i,
+			   const char (*bridge)[32], size_t bridge_count, struct err *e)
 {
-	int kind = link_kind_of(way->ifindex);
+	int kind = link_kind_of(i->ifindex);
 
 	if (kind < 0)
-		return err_set(e, kind, "%s: cannot look up its interface %s: %s", addr,
-			       way->ifname, strerror(-kind));
+		return err_set(e, kind, "%s: cannot look up its interface %s: %s", addr, i->name,
+			       strerror(-kind));
 	if (kind == LINK_MACVLAN)
 		return err_set(e, -EHOSTUNREACH,
 			       "%s is on a macvlan or ipvlan network (%s), whose replies bypass "
-			       "this host; connect the container to a bridge network instead",
-			       addr, way->ifname);
-	if (is_listed || (kind == LINK_GUEST_BRIDGE && !has_default_route(way->ifindex)))
+			       "this host; move the container to a bridge network",
+			       addr, i->name);
+	if (kind == LINK_GUEST_BRIDGE && !i->has_default_route)
 		return 0;
+	for (size_t n = 0; n < bridge_count; n++)
+		if (fnmatch(bridge[n], i->name, 0) == 0)
+			return 0;
 	return err_set(e, -EHOSTUNREACH,
 		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
 		       "bridge in edge.conf%s",
-		       addr, way->ifname,
+		       addr, i->name,
 		       kind == LINK_OTHER ? "; containers on macvlan networks cannot be backends"
 					  : "");
 }
 
-static bool is_cached(const struct deliver_cache *cache, uint32_t ifindex)
+static const struct deliver_interface *cached(const struct deliver_cache *cache, uint32_t ifindex)
 {
 	for (size_t i = 0; i < cache->count; i++)
-		if (cache->ifindex[i] == ifindex)
-			return true;
-	return false;
+		if (cache->interface[i].ifindex == ifindex)
+			return &cache->interface[i];
+	return NULL;
 }
 
 static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
 		       const char (*bridge)[32], size_t bridge_count, struct deliver_cache *cache,
 		       struct deliver_way *ret_way, struct err *e)
 {
-	struct deliver_way way = {.ifindex = ans->oif, .next_hop = ans->next_hop};
+	const struct deliver_interface *known = cached(cache, ans->oif);
+	struct deliver_interface i = {.ifindex = ans->oif};
 	char text[IP_TEXT_MAX];
-	bool is_listed = false;
+	int err;
 
 	ip_text(addr, text);
-	if (!if_indextoname(way.ifindex, way.ifname))
+	if (known)
+		i = *known;
+	else if (if_indextoname(i.ifindex, i.name))
+		i.has_default_route = has_default_route(i.ifindex);
+	else
 		return err_set(e, -EHOSTUNREACH, "%s: its interface (index %u) no longer exists",
-			       text, way.ifindex);
-	if (is_upstream(addr, ans))
+			       text, i.ifindex);
+	if ((i.has_default_route || !ip_equal(addr, &ans->next_hop)) && is_upstream(addr, ans))
 		return err_set(e, -EHOSTUNREACH,
 			       "%s is not on this node: its route leads to the default gateway on "
 			       "%s; add the backend on the node that runs it",
-			       text, way.ifname);
-	for (size_t i = 0; i < bridge_count; i++)
-		is_listed |= fnmatch(bridge[i], way.ifname, 0) == 0;
-	if (!is_cached(cache, way.ifindex)) {
-		int err = check_interface(text, &way, is_listed, e);
-
-		if (err)
-			return err;
-		if (cache->count < sizeof(cache->ifindex) / sizeof(cache->ifindex[0]))
-			cache->ifindex[cache->count++] = way.ifindex;
-	}
-	*ret_way = way;
+			       text, i.name);
+	err = known ? 0 : check_interface(text, &i, bridge, bridge_count, e);
+	if (err)
+		return err;
+	if (!known && cache->count < sizeof(cache->interface) / sizeof(cache->interface[0]))
+		cache->interface[cache->count++] = i;
+	*ret_way = (struct deliver_way){.ifindex = i.ifindex, .next_hop = ans->next_hop};
+	memcpy(ret_way->ifname, i.name, sizeof(i.name));
 	return 0;
 }
 

@@ -28,10 +28,14 @@ int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t br
 
 /* The interfaces that guests may be behind. All zero is empty; empty it when links change. */
 struct deliver_cache {
-	uint32_t ifindex[64];
+	struct deliver_interface {
+		uint32_t ifindex;
+		char name[IF_NAMESIZE];
+		bool has_default_route;
+	} interface[64];
 	size_t count;
 };
-/* The same for many addresses: it lists the ports of each bridge once. */
+/* The same for many addresses: it asks about each interface once. */
 int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
 			struct deliver_cache *cache, struct deliver_way *ret_way, struct err *e);
 bool deliver_is_link_local(const struct ip_addr *addr);

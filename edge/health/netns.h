@@ -3,6 +3,7 @@
 #ifndef EDGE_HEALTH_NETNS_H
 #define EDGE_HEALTH_NETNS_H
 
+#include <net/if.h>
 #include <sys/types.h>
 
 #include "edge/os/netlink_request.h"
@@ -17,5 +18,13 @@ bool netns_each_process(struct mnl_socket *nl, void (*cb)(pid_t pid, int32_t nsi
 /* Calls cb for the namespace's own addresses of one family, possibly twice for one. False: the list was not read to its end. */
 bool netns_each_address(pid_t pid, bool is_v4, void (*cb)(const struct ip_addr *addr, void *arg),
 			void *arg);
+
+struct netns_routes {
+	bool has_gateway;		  /* any route has one */
+	char default_device[IF_NAMESIZE]; /* of the best default route, "" = there is none */
+	uint32_t default_ifindex;	  /* 0 = not known */
+};
+/* False: the routes of that family were not read to their end. */
+bool netns_read_routes(pid_t pid, bool is_v4, struct netns_routes *ret_routes);
 
 #endif

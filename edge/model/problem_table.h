@@ -63,7 +63,8 @@
 	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, "can't be delivered to", \
 	  "The node has no route to its backend, or the " \
 	  "[container or VM is gone](../design/failure-handling.md#containers-and-vms-that-disappear).", \
-	  "Bring the address up, start the container or VM, or correct the backend's address.") \
+	  "Bring the address up, start the container or VM, or correct the backend's address. " \
+	  "If another container has the address, remove the backend and add it again.") \
 	X(BACKEND_UNCHECKED, "backend_unchecked", WARNING, "is checked by nobody", \
 	  "No node can check the backend, so it keeps its last health state.", \
 	  "Start edged on the backend's node.") \

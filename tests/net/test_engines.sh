@@ -140,10 +140,13 @@ macvlan() {
 	dk fra-2 network create -d macvlan -o parent=eth0 --subnet 10.1.2.0/24 --gateway 10.1.2.1 --ip-range 10.1.2.128/25 lan &&
 		lab_box dk fra-2 outside --network lan
 }
-refuses() { like "$(ctl backend add echo "$(ip_of dk outside):7" 2>&1; echo " exit $?")" '*macvlan* exit [1-9]'; }
+refuses() { like "$(ctl backend add echo "$(ip_of dk outside "${1:-lan}"):7" 2>&1; echo " exit $?")" '*macvlan* exit [1-9]'; } # [NETWORK]
 ok 'a container on a macvlan network' macvlan
 ok '  is refused' refuses
 lab_in fra-2 ip link add shim0 link eth0 up type macvlan mode bridge
 lab_in fra-2 ip route add 10.1.2.128/25 dev shim0
 ok '  also if the host has an interface on that network' refuses
+internal() { dk fra-2 network create --internal private && dk fra-2 network connect private outside; }
+ok 'it joins an internal bridge network as well' internal
+ok '  and is refused there, because its default route bypasses the host' refuses private
 tap_end

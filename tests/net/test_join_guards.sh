@@ -29,7 +29,7 @@ init_refused() { refused ams-1 "$1" init --region ams "${@:2}"; }
 ok 'a missing interface' init_refused "'ens3' is not an Ethernet interface of this machine, which has: eth0" --public ens3
 ok 'a pattern that matches nothing' init_refused "'ens*'" --uplink 'ens*'
 ok 'an interface without Ethernet' init_refused "'lo'" --public lo
-ok 'a missing bridge' init_refused "'docker0*'" --bridge docker0
+ok 'a bridge that is not Ethernet' init_refused "'lo' is not an Ethernet interface" --bridge lo
 ok 'a bad name' init_refused '--name' --name Ams_1
 ok 'a link-local endpoint' init_refused '--endpoint' --endpoint fe80::1
 is_listening() { lab_in ams-1 ss -Htuln "sport = $1" | grep -q .; }
@@ -50,7 +50,7 @@ ok 'the database of another mesh is left' init_refused edge.db
 on ams-1 rm -r /var/lib/edge
 
 # ---- the join line, and the keys
-on ams-1 edgectl mesh init --region ams --public 'eth*' --vip-prefix 198.51.100.0/24 --bridge 'docker*' >"$LAB_DIR/line" 2>/dev/null
+on ams-1 edgectl mesh init --region ams --public 'eth*' --vip-prefix 198.51.100.0/24 --bridge 'docker*' --bridge podman0 >"$LAB_DIR/line" 2>/dev/null
 ok 'the join line has the options of an edge' grep -xE "edgectl mesh join edge-[^ ]+ --region REGION --public 'eth\*' --vip-prefix 198.51.100.0/24" "$LAB_DIR/line"
 token_peers() { is "$(on ams-1 wg show edge0 allowed-ips | grep -cE ':ffff(:[0-9a-f]*){3}/')" "$1"; }
 on ams-1 edgectl mesh revoke "$(on ams-1 edgectl --json mesh tokens | jq -r '.tokens[0].id')" >/dev/null

@@ -131,6 +131,15 @@ ok '  so does the next one at its address' replace_bare
 ok '  but a passing check does not overrule an exited process' gets_health bare-pid 'failing *'
 
 refuses() { like "$(ctl backend add plain "$1:7" 2>&1; echo " exit $?")" "*$2* exit [1-9]"; } # ADDRESS TEXT
+refuses_both() { refuses 10.91.0.3 "$1" && refuses '[fd91::3]' "$1"; } # TEXT
+for family in -4 -6; do lab_in next ip $family route del default; done
+ok 'a container without a gateway is refused' refuses_both 'no route to clients'
+lab_in next ip link add out0 up type veth peer name out1
+lab_in next ip link set out1 up
+lab_addr next out0 10.99.0.2/24 fd99::2/64
+for gateway in 10.91.0.1 fd91::1; do lab_in next ip route add default via $gateway metric 20; done
+for gateway in 10.99.0.1 fd99::1; do lab_in next ip route add default via $gateway metric 16; done
+ok '  and so is one whose best default route does not lead to the host' refuses_both 'default route uses out0'
 host ip link add br-shim link eth0 up type macvlan mode bridge && lab_addr fra-1 br-shim 10.95.0.1/24
 ok 'a macvlan network is refused, although a pattern lists it' refuses 10.95.0.2 'macvlan or ipvlan network (br-shim)'
 bridge 3 && host ip link add wire0 link eth0 master net3 up type macvlan

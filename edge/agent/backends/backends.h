@@ -140,6 +140,9 @@ void agent_guest_set(struct own_backend *o, struct guest_state state);
 /* ---- ties.c */
 /* Updates o->container, and ties the backend to it if it has none yet. -EHOSTUNREACH: its own container is not at the address. */
 int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct err *e);
+/* For a backend that is about to be added behind this interface. -EHOSTUNREACH: its container's replies would not reach the host. */
+int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifindex,
+		    struct err *e);
 /* Has its container started again since the process that the backend watches by its id? */
 bool agent_tie_has_restarted(const struct own_backend *o);
 void agent_ties_read(struct agent *a, enum containers_depth depth);

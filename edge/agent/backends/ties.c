@@ -66,28 +66,50 @@ static void read_once(struct agent *a, enum containers_depth depth)
 	*read_ms = uv_now(a->uv);
 }
 
-static struct container find(const struct own_backend *o, uint32_t ifindex)
+static struct container find(const struct agent *a, const struct model_backend *b, uint32_t ifindex)
 {
-	const struct containers *all = o->agent->backends->ties.containers;
+	const struct containers *all = a->backends->ties.containers;
 
-	return all ? containers_find(all, &o->model.addr, ifindex, o->model.container_id)
+	return all ? containers_find(all, &b->addr, ifindex, b->container_id)
 		   : (struct container){0};
 }
 
 /* A backend that has just been added or found its bridge must not be judged by what was read before its container started. */
-static struct container find_afresh(const struct own_backend *o, uint32_t ifindex)
+static struct container find_afresh(struct agent *a, const struct model_backend *b,
+				    uint32_t ifindex)
 {
-	struct agent *a = o->agent;
 	struct container found;
 
 	if (!a->backends->ties.containers)
 		a->backends->ties.containers = containers_new(a->uv, on_exit_of, a);
 	read_once(a, CONTAINERS_LINKS);
-	found = find(o, ifindex);
+	found = find(a, b, ifindex);
 	if (found.id && !found.has_exited)
 		return found;
 	read_once(a, CONTAINERS_ALL);
-	return find(o, ifindex);
+	return find(a, b, ifindex);
+}
+
+int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifindex, struct err *e)
+{
+	struct container found = find_afresh(a, b, ifindex);
+	char text[IP_TEXT_MAX], device[IF_NAMESIZE];
+
+	if (!found.id || found.has_exited ||
+	    containers_reach_host(a->backends->ties.containers, found.veth_ifindex,
+				  ip_is_v4(&b->addr), device))
+		return 0;
+	ip_text(&b->addr, text);
+	if (!device[0])
+		return err_set(
+			e, -EHOSTUNREACH,
+			"%s: its container has no route to clients; connect the container to "
+			"a bridge network that is not internal",
+			text);
+	return err_set(e, -EHOSTUNREACH,
+		       "%s: its container's default route uses %s, which bypasses this host, as a "
+		       "macvlan network does; route the container through a bridge network",
+		       text, device);
 }
 
 /* ---- the tie */
@@ -112,9 +134,9 @@ int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct
 	if (!way->ifindex)
 		o->container = (struct container){0};
 	else if (way->ifindex != o->way.ifindex)
-		o->container = find_afresh(o, way->ifindex);
+		o->container = find_afresh(o->agent, &o->model, way->ifindex);
 	else
-		o->container = find(o, way->ifindex);
+		o->container = find(o->agent, &o->model, way->ifindex);
 	/* A namespace that lists the address is present, whatever was known of its predecessor. */
 	if (now->is_up && (!was.is_up || now->veth_ifindex != was.veth_ifindex))
 		agent_guest_set(o, (struct guest_state){0});

@@ -100,7 +100,9 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 	err = agent_backend_fits(b, s, e);
 	if (!err)
 		err = check_pool_allows(a->checks, &b->check, e);
-	return err ? err : deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
+	if (!err)
+		err = deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
+	return err || !way.ifindex ? err : agent_tie_admit(a, b, way.ifindex, e);
 }
 
 /* A new one, beside those that there are. */
