@@ -15,6 +15,8 @@
 #include <linux/bpf.h>
 #include <linux/types.h>
 
+#include "bpf/abi/dp_flow_timeouts.h"
+
 #if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
 #define DP_ABI_VERSION 5
 #endif
@@ -93,9 +95,6 @@ DP_ASSERT_SIZE(struct dp_svc, 64);
 #define DP_SVC_UDP_STAY 64u /* udp_suspect=stay: UDP flows are looked for on suspect nodes, too */
 #define DP_SVC_FAIL_RESET 256u /* on_failure=reset: a failing backend's connections are reset */
 #define DP_SVC_REJECT 512u     /* reject=on and no backend is usable: new flows are refused */
-
-#define DP_IDLE_TCP_S                                                                              \
-	432000 /* the default of tcp_idle_s; bpf/worker/dp_life.h has the other times */
 
 enum dp_hash_policy {
 	DP_HASH_5TUPLE = 0,

@@ -13,18 +13,6 @@
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_signal.h"
 
-/* Seconds since the last packet of either direction. A UDP conversation: RFC 4787 recommends 5 minutes. TCP: as long as Linux
- * tracks an established connection (nf_conntrack_tcp_timeout_established). */
-#define DP_IDLE_UDP_NEW_S 30
-#define DP_IDLE_UDP_S 300
-#define DP_IDLE_TCP_NEW_S 60
-#define DP_IDLE_TCP_HALF_S 600
-/* Twice Linux's TIME_WAIT, which a repeated FIN restarts. Until then no other flow should get the
- * same client port: the server would refuse its SYN. */
-#define DP_IDLE_TCP_CLOSING_S 120
-/* A datagram that has been waiting for longer has no answer to come. */
-#define DP_BACK_UDP_S 86400
-
 static __always_inline __u32 dp_idle_max_s(const struct dp_svc *svc, __u32 l4_proto, __u32 state,
 					   __u32 is_assured)
 {

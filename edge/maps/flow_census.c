@@ -20,7 +20,7 @@
 struct walk {
 	struct flow_census *census;
 	uint32_t now_s;
-	int probe_fd; /* negative: sockets cannot be looked up */
+	struct mnl_socket *probe; /* NULL: sockets cannot be looked up */
 	uint32_t probes;
 	uint32_t absent[DP_LOCAL_MAX]; /* counted TCP flows that have no socket, by slot */
 	uint32_t index[BATCH];
@@ -54,7 +54,7 @@ static uint32_t tcp_limit_s(const struct census_backend *b, uint32_t state, bool
 	if (!is_assured)
 		return CENSUS_UNASSURED_S;
 	if (state & DP_FLOW_ENDING)
-		return CENSUS_TCP_HALF_S;
+		return DP_IDLE_TCP_HALF_S;
 	return b->tcp_idle_s ? b->tcp_idle_s : DP_IDLE_TCP_S;
 }
 
@@ -69,10 +69,10 @@ static enum socket_state probe(struct walk *w, struct census_backend *b,
 				   .ifindex = ifindex ? ifindex : host->mesh_ifindex};
 	enum socket_state state;
 
-	if (w->probe_fd < 0 || !b->is_on_host || (!b->is_drained && w->probes++ >= PROBES_MAX))
+	if (!w->probe || !b->is_on_host || (!b->is_drained && w->probes++ >= PROBES_MAX))
 		return SOCKET_UNKNOWN;
 	memcpy(name.remote.b, k->client, sizeof(name.remote.b));
-	state = socket_probe(w->probe_fd, &name);
+	state = socket_probe(w->probe, &name);
 	if (state == SOCKET_OPEN || state == SOCKET_FINISHED)
 		b->has_sockets = true;
 	return state;
@@ -175,15 +175,15 @@ int flow_census_take(struct flow_census *c)
 		return -ENOMEM;
 	w->census = c;
 	w->now_s = flow_census_now_s(hz);
-	w->probe_fd = socket_probe_open();
+	w->probe = socket_probe_open();
 	/* In this order, a flow that becomes assured during the walk may be counted twice but is never missed. */
 	rc = walk_map(w, false);
 	if (!rc)
 		rc = walk_map(w, true);
 	if (!rc)
 		discount_absent(w);
-	if (w->probe_fd >= 0)
-		close(w->probe_fd);
+	if (w->probe)
+		mnl_socket_close(w->probe);
 	free(w);
 	return rc;
 }

@@ -13,8 +13,7 @@
 
 /* For how many seconds of silence a flow counts, unless its service sets udp_idle or tcp_idle. */
 #define CENSUS_UDP_S 30 /* below the data path's 300 s: no deploy should wait so long for DNS */
-#define CENSUS_UNASSURED_S 5  /* a TCP handshake, or one UDP request with its reply */
-#define CENSUS_TCP_HALF_S 600 /* as in bpf/worker/dp_life.h */
+#define CENSUS_UNASSURED_S 5 /* a TCP handshake, or one UDP request with its reply */
 
 struct census_backend {
 	/* Set by the caller. */

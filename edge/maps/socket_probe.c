@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/inet_diag.h>
-#include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -12,53 +11,30 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-struct reply {
-	struct nlmsghdr head;
-	union {
-		struct inet_diag_msg socket;
-		int error;
-		char room[1024];
-	} body;
-};
+#include "edge/os/netlink_request.h"
 
-/* The kernel has queued its reply when send() returns. */
-static int ask(int fd, uint16_t flags, const struct inet_diag_req_v2 *request,
-	       struct reply *ret_reply)
+static int socket_cb(const struct nlmsghdr *nlh, void *arg)
 {
-	struct {
-		struct nlmsghdr head;
-		struct inet_diag_req_v2 body;
-	} msg = {.head = {.nlmsg_len = sizeof(msg),
-			  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-			  .nlmsg_flags = NLM_F_REQUEST | flags},
-		 .body = *request};
-
-	memset(ret_reply, 0, sizeof(*ret_reply));
-	if (send(fd, &msg, sizeof(msg), 0) < 0 ||
-	    recv(fd, ret_reply, sizeof(*ret_reply), MSG_DONTWAIT) < 0)
-		return -errno;
-	return ret_reply->head.nlmsg_type == SOCK_DIAG_BY_FAMILY ? 0 : ret_reply->body.error;
+	*(struct inet_diag_msg *)arg = *(const struct inet_diag_msg *)mnl_nlmsg_get_payload(nlh);
+	return MNL_CB_OK;
 }
 
-int socket_probe_open(void)
+struct mnl_socket *socket_probe_open(void)
 {
 	/* A kernel without tcp_diag answers every lookup with ENOENT, as for an absent socket. A dump of sockets in no state
 	 * tells the two apart: it is empty, or fails. */
 	const struct inet_diag_req_v2 none = {.sdiag_family = AF_INET,
 					      .sdiag_protocol = IPPROTO_TCP};
-	int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG), rc;
-	struct reply reply;
+	struct mnl_socket *nl = netlink_open(NETLINK_SOCK_DIAG);
 
-	if (fd < 0)
-		return -errno;
-	rc = ask(fd, NLM_F_DUMP, &none, &reply);
-	if (!rc && reply.head.nlmsg_type == NLMSG_DONE)
-		return fd;
-	close(fd);
-	return -EOPNOTSUPP;
+	if (!nl ||
+	    !netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &none), NULL, NULL))
+		return nl;
+	mnl_socket_close(nl);
+	return NULL;
 }
 
-enum socket_state socket_probe(int fd, const struct socket_name *name)
+enum socket_state socket_probe(struct mnl_socket *nl, const struct socket_name *name)
 {
 	bool is_v4 = ip_is_v4(&name->local);
 	struct inet_diag_req_v2 request = {
@@ -69,21 +45,21 @@ enum socket_state socket_probe(int fd, const struct socket_name *name)
 		       .idiag_if = name->ifindex,
 		       .idiag_cookie = {INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE}}};
 	size_t skip = is_v4 ? 12 : 0;
-	struct reply reply;
+	struct inet_diag_msg reply = {0};
 	int rc;
 
 	memcpy(request.id.idiag_src, name->local.b + skip, sizeof(name->local.b) - skip);
 	memcpy(request.id.idiag_dst, name->remote.b + skip, sizeof(name->remote.b) - skip);
-	rc = ask(fd, 0, &request, &reply);
+	rc = netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, 0, &request), socket_cb, &reply);
 	if (rc)
 		return rc == -ENOENT ? SOCKET_ABSENT : SOCKET_UNKNOWN;
-	switch (reply.body.socket.idiag_state) {
+	switch (reply.idiag_state) {
 	case TCP_LISTEN: /* the lookup falls back to the listener */
 		return SOCKET_ABSENT;
 	case TCP_TIME_WAIT:
 		return SOCKET_FINISHED;
 	case TCP_FIN_WAIT2: /* after shutdown(2) the application still reads */
-		return reply.body.socket.idiag_inode ? SOCKET_OPEN : SOCKET_FINISHED;
+		return reply.idiag_inode ? SOCKET_OPEN : SOCKET_FINISHED;
 	default:
 		return SOCKET_OPEN;
 	}

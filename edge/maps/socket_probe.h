@@ -9,7 +9,7 @@
 
 #include <linux/types.h>
 
-#include "edge/base/ip.h"
+#include "edge/os/netlink_request.h"
 
 struct socket_name {
 	struct ip_addr local, remote;
@@ -25,9 +25,9 @@ enum socket_state {
 	SOCKET_ABSENT,
 };
 
-/* A descriptor for socket_probe(), to be closed by the caller; negative if the kernel cannot look up TCP sockets. */
-int socket_probe_open(void);
-enum socket_state socket_probe(int fd, const struct socket_name *name);
+/* A socket for socket_probe(), which the caller closes; NULL if the kernel cannot look up TCP sockets. */
+struct mnl_socket *socket_probe_open(void);
+enum socket_state socket_probe(struct mnl_socket *nl, const struct socket_name *name);
 /* True if netfilter tracks connections here. NAT may then pass a connection on to a socket in a container. */
 bool socket_probe_may_nat(void);
 

@@ -42,7 +42,7 @@ static int exchange(struct mnl_socket *nl, struct nlmsghdr *request, mnl_cb_t cb
 {
 	static atomic_uint last_seq;
 	struct nlmsghdr buf[REPLY_BYTES / sizeof(struct nlmsghdr)];
-	int rc = MNL_CB_OK, is_interrupted = 0;
+	int rc = MNL_CB_OK, is_interrupted = 0, dump_rc = 0;
 
 	request->nlmsg_seq = ++last_seq;
 	if (mnl_socket_sendto(nl, request, request->nlmsg_len) < 0)
@@ -61,10 +61,16 @@ static int exchange(struct mnl_socket *nl, struct nlmsghdr *request, mnl_cb_t cb
 		     m = mnl_nlmsg_next(m, &left)) {
 			is_interrupted |= (m->nlmsg_flags & NLM_F_DUMP_INTR) != 0;
 			m->nlmsg_flags &= (uint16_t)~NLM_F_DUMP_INTR;
+			/* It would also take a dump that ends with an error for complete. */
+			if (m->nlmsg_type == NLMSG_DONE &&
+			    mnl_nlmsg_get_payload_len(m) >= sizeof(int))
+				dump_rc = *(const int *)mnl_nlmsg_get_payload(m);
 		}
 		rc = mnl_cb_run(buf, (size_t)n, 0, 0, cb, arg);
 	}
-	return rc < 0 ? -errno : is_interrupted;
+	if (rc < 0)
+		return -errno;
+	return dump_rc < 0 ? dump_rc : is_interrupted;
 }
 
 int netlink_ask(struct mnl_socket *nl, struct nlmsghdr *request, mnl_cb_t cb, void *arg)

@@ -57,7 +57,7 @@ may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
-may edge/maps           'edge/(base|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
+may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
 # The root process parses nothing that came from a network.
 may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
 may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'

@@ -176,12 +176,13 @@ static int connect_pair(int *ret_client, int *ret_server)
 
 static void test_take_when_sockets_are_gone_then_their_entries_do_not_count(void **state)
 {
-	int client, server, listener, probe = socket_probe_open(), tries = 500;
+	struct mnl_socket *probe = socket_probe_open();
+	int client, server, listener, tries = 500;
 
 	(void)state;
 	need_maps();
-	assert_true(probe >= 0);
-	close(probe);
+	assert_non_null(probe);
+	mnl_socket_close(probe);
 	listener = connect_pair(&client, &server);
 	for (uint16_t port = 1; port <= ENTRIES; port++)
 		put_assured(key_of(IPPROTO_TCP, htons(port), htons(1)), entry_of(0, 100));
