@@ -156,6 +156,8 @@ void agent_check_start(struct own_backend *o);
 void agent_health_signal(struct own_backend *o, const char *what, uint64_t detected_ns);
 /* Its way, or what it stands on, may have changed: what is gone for certain takes it out. */
 void agent_health_presence(struct own_backend *o);
+/* It is a new backend of a container, or the container's engine has changed its verdict. */
+void agent_health_container(struct own_backend *o);
 void agent_process_unwatch(struct own_backend *o);
 /* Fills in which port's refusals are its own. */
 void agent_local_watched_port(const struct own_backend *o, struct dp_local *l);

@@ -57,6 +57,16 @@ static void put_health(struct own_backend *o, enum model_health_state state,
 	agent_pump(a);
 }
 
+/* Why its container's engine keeps it out of use, or NULL. */
+static const char *engine_verdict(const struct own_backend *o)
+{
+	if (o->model.container.health == MODEL_CONTAINER_PAUSED)
+		return "its container is paused";
+	return o->model.container.health == MODEL_CONTAINER_UNHEALTHY
+		       ? "the engine reports its container as unhealthy"
+		       : NULL;
+}
+
 static void publish(struct own_backend *o, enum model_health_state state,
 		    enum model_health_cause cause, uint64_t detected_ns, bool is_warning,
 		    const char *why)
@@ -65,6 +75,9 @@ static void publish(struct own_backend *o, enum model_health_state state,
 
 	if (state == MODEL_HEALTH_FAILING)
 		put_health(o, state, cause, detected_ns, is_warning, why);
+	else if (engine_verdict(o))
+		put_health(o, MODEL_HEALTH_FAILING, MODEL_CAUSE_CHECK, detected_ns, false,
+			   engine_verdict(o));
 	else if (!silence)
 		put_health(o, state, MODEL_CAUSE_CHECK, detected_ns, is_warning, why);
 	else
@@ -261,6 +274,20 @@ void agent_check_start(struct own_backend *o)
 static bool has_check(const struct own_backend *o)
 {
 	return o->check && o->model.check.kind != MODEL_CHECK_NONE;
+}
+
+void agent_health_container(struct own_backend *o)
+{
+	if (o->gone_text[0])
+		return;
+	if (engine_verdict(o))
+		set_health(o, MODEL_HEALTH_FAILING, MODEL_CAUSE_CHECK, uv_hrtime(),
+			   engine_verdict(o));
+	else if (has_check(o))
+		check_signal(o->check, true);
+	else if (o->health.state == MODEL_HEALTH_FAILING)
+		set_health(o, MODEL_HEALTH_PASSING, MODEL_CAUSE_CHECK, uv_hrtime(),
+			   "the engine reports its container as running");
 }
 
 /* ---- signals */
