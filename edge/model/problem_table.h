@@ -70,7 +70,16 @@
 	  "Start edged on the backend's node.") \
 	X(SERVICE_FILE, "service_file_error", WARNING, "", \
 	  "A file in `services.d` cannot be applied.", \
-	  "Correct the file, then run `systemctl reload edged`.")
+	  "Correct the file, then run `systemctl reload edged`.") \
+	X(CONTAINER_LABEL, "container_refused", WARNING, "", \
+	  "A labelled container is not a backend, for the reason that the text gives.", \
+	  "Correct the container or its labels. `man edgelabels` describes them.") \
+	X(ENGINE_UNREACHABLE, "engine_unreachable", WARNING, "", \
+	  "edgelabels cannot list the containers of an engine. Their backends stay as they are.", \
+	  "Start Docker, or run `systemctl enable --now podman.socket` for Podman.") \
+	X(DISCOVERY_SILENT, "discovery_silent", WARNING, "", \
+	  "Discovery by labels is on, but edgelabels has not reported for 30 s.", \
+	  "Run `systemctl status edgelabels` on that node.")
 
 #define PROBLEMS_OF_NODES(X) \
 	X(NODE_HEADLESS, "node_headless", WARNING, "edged is silent there, its forwarder goes on", \
