@@ -278,6 +278,52 @@ static int parse_regions(struct conf *c, const struct key *k, const char *value)
 	return 0;
 }
 
+/* Returns false for a word that is not a service name in which * may stand for any characters. */
+static bool read_allowed(const char *word, char ret_item[MODEL_NAME_MAX])
+{
+	char name[MODEL_NAME_MAX];
+
+	if (copy_text(name, sizeof(name), word))
+		return false;
+	memcpy(ret_item, name, strlen(name));
+	for (char *star = name; (star = strchr(star, '*'));)
+		*star = 'x';
+	return !model_name_check(name);
+}
+
+static int parse_allow(struct conf *c, const struct key *k, const char *value)
+{
+	char copy[FILES_LINE_MAX + 1], *save = NULL;
+	int rc = -EINVAL;
+
+	if (copy_text(copy, sizeof(copy), value))
+		return -EINVAL;
+	for (char *w = strtok_r(copy, " \t,", &save); w; w = strtok_r(NULL, " \t,", &save)) {
+		char item[MODEL_NAME_MAX] = {0};
+
+		if (!read_allowed(w, item))
+			return -EINVAL;
+		rc = c ? append(c, k, CONF_ALLOW_MAX, item, sizeof(item)) : 0;
+		if (rc)
+			return rc;
+	}
+	return rc;
+}
+
+bool conf_allow_is_valid(const char *value)
+{
+	return !parse_allow(NULL, NULL, value);
+}
+
+static int parse_engine(struct conf *c, const struct key *k, const char *value)
+{
+	char item[CONF_TEXT_MAX] = {0};
+
+	if (value[0] != '/' || copy_text(item, sizeof(item), value))
+		return -EINVAL;
+	return append(c, k, CONF_ENGINES_MAX, item, sizeof(item));
+}
+
 static int parse_mode(struct conf *c, const struct key *k, const char *value)
 {
 	(void)k;
@@ -360,6 +406,9 @@ static const struct key keys[] = {
 	{"worker", "check_dir", 0, parse_path, AT(check_dir), .want = WANT_PATH},
 	{"worker", "check_ca", 0, parse_path, AT(check_ca), .want = WANT_PATH},
 	{"worker", "services_dir", 0, parse_path, AT(services_dir), .want = WANT_PATH, .def = "/etc/edge/services.d"},
+	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
+	 .want = "service names separated by spaces or commas, in which * matches any characters"},
+	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
 	{"regions", "mode", 0, parse_mode, .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},
@@ -556,6 +605,9 @@ static int check_whole(struct load *l)
 		if ((keys[i].flags & KEY_REQUIRED) && !l->seen[i])
 			return err_set(l->e, -EINVAL, "%s: [%s] %s is missing; set it to %s",
 				       l->path, keys[i].section, keys[i].name, keys[i].want);
+	if (c->container_socket_count && !c->container_allow_count)
+		return err_set(l->e, -EINVAL, "%s: [containers] engine requires the key allow",
+			       l->path);
 	if (c->vip_prefix_count && !c->public_count)
 		return err_set(
 			l->e, -EINVAL,

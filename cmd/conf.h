@@ -13,6 +13,7 @@
  * [edge]       public * (interface pattern), vip_prefix *, share * (address)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
+ * [containers] allow * (service names or patterns, blanks or commas between), engine * (a socket)
  * [regions]    mode (flat | summaries), order * (names, blanks between)
  * [monitor]    listen (127.0.0.1:7947; off)
  * [forwarder]  socket (/run/edge/edgefwd.sock), pin_dir (/sys/fs/bpf/edge), user (edge), rows, services, backends,
@@ -28,6 +29,8 @@
 
 #define CONF_TEXT_MAX 108 /* fits sun_path */
 #define CONF_PATTERNS_MAX 16
+#define CONF_ALLOW_MAX 256
+#define CONF_ENGINES_MAX 4
 
 struct conf {
 	char name[MODEL_NAME_MAX], region[MODEL_NAME_MAX];
@@ -64,6 +67,10 @@ struct conf {
 	char bridge[CONF_PATTERNS_MAX][32];
 	size_t bridge_count;
 	char check_dir[CONF_TEXT_MAX], check_ca[CONF_TEXT_MAX], services_dir[CONF_TEXT_MAX];
+	char container_allow[CONF_ALLOW_MAX][MODEL_NAME_MAX]; /* none: discovery is off */
+	size_t container_allow_count;
+	char container_socket[CONF_ENGINES_MAX][CONF_TEXT_MAX]; /* none: Docker's and Podman's */
+	size_t container_socket_count;
 	char order[ROUTE_REGIONS_MAX][MODEL_NAME_MAX];
 	size_t order_count;
 	bool has_summaries; /* [regions] mode */
@@ -79,6 +86,9 @@ enum conf_xdp { CONF_XDP_AUTO, CONF_XDP_NATIVE, CONF_XDP_GENERIC, CONF_XDP_OFF }
 int conf_load(const char *path, struct conf *ret_conf, struct err *e);
 /* The result points into c. */
 struct mesh_device conf_mesh_device(const struct conf *c);
+
+/* Is this a valid value of [containers] allow? */
+bool conf_allow_is_valid(const char *value);
 
 /* The table of keys, for documents and their tests; false past the end. */
 struct conf_doc {

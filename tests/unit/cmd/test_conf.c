@@ -424,7 +424,8 @@ static void test_example_when_read_then_good_and_complete(void **state)
 		char line[200];
 
 		if (d.is_required ||
-		    (d.is_list && strcmp(d.name, "peer") != 0 && strcmp(d.name, "share") != 0))
+		    (d.is_list && strcmp(d.name, "peer") != 0 && strcmp(d.name, "share") != 0 &&
+		     strcmp(d.section, "containers") != 0))
 			snprintf(line, sizeof(line), "\n%s = ", d.name);
 		else
 			snprintf(line, sizeof(line), "\n#%s = %s", d.name, d.def ? d.def : "");
