@@ -28,10 +28,12 @@ static __always_inline __u32 dp_is_untold(const struct dp_pkt *p, __u32 bytes)
 #define DP_QUIC_LONG_HEADER 0x80
 #define DP_DTLS_MAJOR 0xfe
 #define DP_STUN_COOKIE 0x2112a442u
+#define DP_WIREGUARD_DATA 0x04000000u
+#define DP_DNSCRYPT_REPLY 0x7236666eu
 
 /* An oversized datagram is carried in fragments, because most senders would not repeat it. QUIC searches for the path's MTU, and must find
  * a size that needs no fragments. It is known by the VIP's port or the service's policy. Peers may clear its fixed bit (RFC 9287), so
- * RTP, DTLS and STUN on the same port (RFC 9443) are told from it by their own headers. */
+ * other protocols on the same port (RFC 9443) are told from it by their own headers. */
 static __always_inline int dp_is_quic(struct __sk_buff *skb, const struct dp_pkt *p,
 				      const struct dp_svc *svc, __be16 port_be)
 {
@@ -42,6 +44,9 @@ static __always_inline int dp_is_quic(struct __sk_buff *skb, const struct dp_pkt
 
 	if ((!(svc->flags & DP_SVC_QUIC) && port_be != bpf_htons(443)) ||
 	    bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &h, sizeof(h)))
+		return 0;
+	if (h.word_be[0] == bpf_htonl(DP_WIREGUARD_DATA) ||
+	    h.word_be[0] == bpf_htonl(DP_DNSCRYPT_REPLY))
 		return 0;
 	return (h.byte[0] & DP_QUIC_FIXED_BIT) ||
 	       !((h.byte[0] & DP_QUIC_LONG_HEADER) || h.byte[1] == DP_DTLS_MAJOR ||

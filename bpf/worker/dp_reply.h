@@ -113,14 +113,15 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 	return DP_OUT(reason, dp_route_send(w));
 }
 
-/* Is it a QUIC packet that the mesh could carry only in fragments? mtu: the largest inner packet that fits. */
+/* Is it a QUIC packet that the mesh could carry only in fragments? mtu: the largest inner packet that fits. What the host has
+ * routed into the mesh device cannot be answered, so it is carried. */
 static __always_inline int dp_reply_is_refused(struct __sk_buff *skb, const struct dp_work *w,
 					       __u32 segment_bytes, __u32 mtu)
 {
 	struct dp_local *l;
 	struct dp_svc *svc;
 
-	if (segment_bytes <= mtu || w->pkt.l4_proto != IPPROTO_UDP ||
+	if (segment_bytes <= mtu || !w->path.l2 || w->pkt.l4_proto != IPPROTO_UDP ||
 	    dp_is_untold(&w->pkt, segment_bytes))
 		return 0;
 	l = dp_local_get(w->back.slot);

@@ -145,6 +145,8 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 	/* A tunnel can't be taken off super-packets: the mesh interface has it natively, or in TC. */
 	if (is_mesh && (!prog || want == DP_XDP_GENERIC))
 		want = DP_XDP_OFF;
+	if (is_mesh && (roles & DP_ROLE_SITE) && want == DP_XDP_NATIVE)
+		want = DP_XDP_AUTO; /* a VLAN has no native XDP, and TC is enough */
 	if ((fd < 0 && want != DP_XDP_OFF) || rc < 0)
 		return err_set(e, -ENOENT, "the BPF object has no program %s",
 			       prog ? prog : "for this interface");

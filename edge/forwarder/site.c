@@ -57,6 +57,8 @@ static const char *send_hello(struct keeper_site *s, const struct keeper_if *sit
 	const struct dp_node *self = dp_self_node(s->keeper->dp);
 	uint32_t bytes = s->keeper->host.mesh_mtu;
 
+	if (s->fd < 0)
+		return "edgefwd cannot open a packet socket, which needs CAP_NET_RAW";
 	if (!site)
 		return "the interface does not exist, or its programs are not attached";
 	if (!site->is_up || !site->has_carrier)
@@ -94,21 +96,15 @@ static void timer_cb(uv_timer_t *t)
 int keeper_site_open(struct keeper *k)
 {
 	struct keeper_site *s;
-	int fd;
 
+	/* An interface that an earlier run used may still have that run's programs. */
 	if (!k->cfg.site_device)
-		return 0;
-	fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	s = fd < 0 ? NULL : calloc(1, sizeof(*s));
-	if (!s) {
-		int rc = -errno;
-
-		if (fd >= 0)
-			close(fd);
-		return rc;
-	}
+		return dp_set_site(k->dp, &(struct dp_site){0});
+	s = calloc(1, sizeof(*s));
+	if (!s)
+		return -ENOMEM;
 	s->keeper = k;
-	s->fd = fd;
+	s->fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	s->seq = (uint32_t)uv_hrtime();
 	s->timer.data = k->site = s;
 	(void)uv_timer_init(k->uv, &s->timer); /* never fails */
@@ -124,7 +120,8 @@ static void closed_cb(uv_handle_t *h)
 {
 	struct keeper_site *s = h->data;
 
-	close(s->fd);
+	if (s->fd >= 0)
+		close(s->fd);
 	free(s);
 }
 

@@ -272,6 +272,8 @@ static const struct {
 	{{0xc0, 0, 0, 0, 1}, true},		       /* long header */
 	{{22, 0xfe, 0xfd}, false},		       /* DTLS */
 	{{0, 1, 0, 0, 0x21, 0x12, 0xa4, 0x42}, false}, /* STUN */
+	{{4, 0, 0, 0, 9}, false},		       /* WireGuard */
+	{{'r', '6', 'f', 'n'}, false},		       /* DNSCrypt */
 	{{0x80, 96}, false},			       /* RTP */
 };
 #define DATAGRAMS (sizeof(datagrams) / sizeof(*datagrams))

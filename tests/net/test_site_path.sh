@@ -97,7 +97,10 @@ fault 'the interface is deleted' 'lab_in fra-1 ip link del site0' 'lab_site_devi
 restart() { lab_kill "$1" edgefwd TERM && lab_conf "$1" && lab_start "$1" edgefwd; }
 lab_kill fra-2 edgefwd TERM
 ok 'edgefwd is stopped: the connection goes on' eval 'echoes stopped && lab_wait WireGuard 30 lab_path_is fra-2 fra-1 wireguard && echoes later'
+LAB_EXTRA[fra-2]=
+lab_conf fra-2
 lab_start fra-2 edgefwd
+ok 'a node that stops naming the Ethernet gets no more traffic on it' eval 'paths_are wireguard && mostly_by wireguard $V4.2'
 
 # ---- The Ethernet that leads to the router is the site's, too.
 lab_in r-fra ip link add lan type bridge
