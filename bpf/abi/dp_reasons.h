@@ -109,7 +109,8 @@
 	X(REPLY_SPLIT, "reply_split", 0,                                                           \
 	  "edge: fragment of a reply that exceeds the MTU of the uplink")                          \
 	X(SITE_IN, "site_in", 0,                                                                   \
-	  "tunnel packet from the site's Ethernet, passed to the mesh device")
+	  "tunnel packet from the site's Ethernet, passed to the mesh device")                     \
+	X(MESH_RELAYED, "mesh_relayed", 0, "forwarded between two nodes that have no endpoint")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

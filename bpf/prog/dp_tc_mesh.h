@@ -16,6 +16,7 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_invite.h"
+#include "bpf/prog/dp_mesh_relay.h"
 #include "bpf/prog/dp_own_out.h"
 #include "bpf/prog/dp_xdp_decap.h"
 #include "bpf/worker/dp_deliver.h"
@@ -243,7 +244,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	if (dp_fabric_took(skb, w, host))
 		return dp_mesh_to_backend(skb);
 	if (!dp_addr_same(w->pkt.dst, w->pkt.family == 4 ? host->mesh_addr4 : host->mesh_addr6))
-		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC) : dp_mesh_relay(skb);
 	if (dp_is_ping(skb, &w->pkt))
 		return dp_ping_answer(skb);
 	if (w->pkt.l4_proto != DP_NH_GRE)

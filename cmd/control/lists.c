@@ -22,6 +22,7 @@
 
 #include "cmd/control/internal.h"
 #include "edge/health/containers.h"
+#include "edge/model/share.h"
 #include "edge/plan/plan.h"
 #include "edge/route/quic_id.h"
 
@@ -39,7 +40,7 @@ static void put_vips(const struct model_service *s, uint8_t family, struct ctl_o
 		if (family && (family == 4) != ip_is_v4(&s->vip[i]))
 			continue;
 		ctl_item(&list);
-		ctl_text(o, ip_text(&s->vip[i], text));
+		ctl_text(o, model_vip_text(&s->vip[i], text));
 	}
 	ctl_end(o, &list);
 }

@@ -283,11 +283,13 @@ static void look_at_routes(struct doctor *d)
 static void look_at_bgp(struct doctor *d)
 {
 	const char *const show[] = {"birdc", "-r", "show", "protocols", NULL};
-	const char *text = d->has_conf && d->conf.public_count ? output(d, show) : NULL;
+	bool announces = d->has_conf && d->conf.public_count &&
+			 (d->conf.vip_prefix_count || !d->conf.share_count);
+	const char *text = announces ? output(d, show) : NULL;
 	char line[256], name[64], proto[64], table[64], state[64], since[64], info[64];
 	size_t up = 0;
 
-	if (!d->has_conf || !d->conf.public_count)
+	if (!announces)
 		return;
 	if (!text) {
 		find(d, WORTH_A_LOOK,

@@ -38,7 +38,7 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 	const char *const enable[] = {"systemctl", "enable", "edgefwd", "edged", NULL};
 	const char *const start[] = {"systemctl", "start", "--no-block", "edgefwd", "edged", NULL};
 
-	if (o->public_if.count && !o->vip_prefix.count)
+	if (o->public_if.count && !o->vip_prefix.count && !o->share.count)
 		fputs("edgectl: warning: this edge announces no VIP until you set vip_prefix "
 		      "in " MESH_CONF "\n",
 		      stderr);
@@ -264,7 +264,9 @@ static int check_node(struct ectl_line *l, struct err *e)
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
 		if (check_prefix(&o->vip_prefix, i, e))
 			return e->code;
-	if (o->vip_prefix.count && !o->public_if.count)
+	if (mesh_check_share_options(o, e))
+		return e->code;
+	if (o->vip_prefix.count && !o->public_if.count && !o->share.count)
 		return err_set(e, -EINVAL,
 			       "--vip-prefix requires --public INTERFACE, because only an edge "
 			       "announces VIPs");
@@ -297,12 +299,15 @@ static void show_tokens(const msgpack_object *r)
 	 NODE_LIST(public_if)},                                                                    \
 	{"vip-prefix", "PREFIX", "range of VIPs that this edge may announce",                      \
 	 NODE_LIST(vip_prefix)},                                                                   \
+	{"share", "ADDRESS", "address of this machine for services with the VIP shared; makes this node an edge", \
+	 NODE(share), .is_repeatable = true, .max = MODEL_SHARE_ADDRS_MAX},                        \
 	{"uplink", "INTERFACE",                                                                    \
 	 "interface through which backends send replies (default: that of the default route)",     \
 	 NODE_LIST(uplink)},                                                                       \
 	{"bridge", "PATTERN", "bridge that containers or VMs are attached to", NODE_LIST(bridge)}, \
 	{"endpoint", "ADDRESS[:PORT]",                                                             \
-	 "address at which other nodes reach this node's WireGuard (default port: 51820)",         \
+	 "address at which other nodes reach this node's WireGuard (default port: 51820); "        \
+	 "none for a node behind NAT",                                                             \
 	 NODE(endpoint)},                                                                          \
 	{"mtu", "BYTES", "MTU of the mesh device (default: 80 below the network's, at most 1420)", \
 	 NODE(mtu), .max = MESH_MTU_MAX},                                                          \

@@ -3,6 +3,7 @@
 #ifndef CMD_EDGECTL_MESH_H
 #define CMD_EDGECTL_MESH_H
 
+#include <net/if.h>
 #include <signal.h>
 
 #include "cmd/edgectl/edgectl.h"
@@ -22,7 +23,7 @@ struct mesh_node_options {
 	const char *region, *name, *endpoint;
 	const char *cluster; /* init only */
 	const char *token;   /* join only */
-	struct ectl_texts public_if, vip_prefix, uplink, bridge;
+	struct ectl_texts public_if, vip_prefix, share, uplink, bridge;
 	uint64_t mtu;
 	bool is_no_start;
 };
@@ -49,6 +50,9 @@ struct mesh_setup { /* of a node that is to be */
 	char uplink[32]; /* where its default route leads; "" = none */
 	struct ip_addr endpoint, addr;
 	uint16_t endpoint_port;
+	bool is_behind_nat; /* endpoint = none; `endpoint` then only tells this machine from others that join */
+	char share_if[MODEL_SHARE_ADDRS_MAX][IFNAMSIZ];
+	struct mesh_node_options completed; /* `options` points here */
 	uint8_t secret[MESH_KEY_BYTES], pub[MESH_KEY_BYTES], cluster_key[MESH_KEY_BYTES];
 	const struct mesh_node_options *options;
 	const struct mesh_token *token; /* NULL: it is the first */
@@ -63,6 +67,11 @@ int mesh_setup_write(const struct mesh_setup *s, struct err *e);
 int mesh_write_file(const char *name, mode_t mode, const char *text, struct err *e);
 /* Blocks SIGINT, SIGHUP and SIGTERM. ret_before may be NULL. */
 void mesh_hold_signals(sigset_t *ret_before);
+
+/* ---- mesh_share.c */
+int mesh_check_share_options(const struct mesh_node_options *o, struct err *e); /* on any machine */
+/* Decides whether the node has an endpoint. Without --public, the interfaces of the shared addresses are the public ones. */
+int mesh_setup_reach(struct mesh_setup *s, struct err *e);
 
 /* ---- mesh_checks.c */
 int mesh_check_machine(struct err *e); /* what does not depend on the options */
@@ -80,7 +89,7 @@ int mesh_try_wireguard(struct err *e);
 /* ---- mesh_tunnels.c */
 #define MESH_DUMP_BYTES (4u << 20)
 struct mesh_tunnel { /* of `wg show all dump` */
-	char key[MESH_KEY_TEXT], endpoint[IP_TEXT_MAX], allowed[1024];
+	char key[MESH_KEY_TEXT], endpoint[IP_TEXT_MAX], allowed[4096];
 	unsigned long long handshake_s, rx, tx; /* unix time; 0 = never */
 };
 /* The next one of the dump, which it cuts into lines; false: no more. */

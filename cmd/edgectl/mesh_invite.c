@@ -27,14 +27,16 @@ static void write_word(FILE *f, const char *word)
 	fputc('\'', f);
 }
 
-/* The options that make the new node an edge like this one. Returns false if this node is no edge. */
+/* The options that make the new node an edge like this one. Returns false if there are none: this node is no edge, or
+ * only shares its own address. */
 static bool write_edge_options(FILE *f, const char *socket)
 {
 	char text[IP_TEXT_MAX];
 	struct conf c;
 	struct err e;
 
-	if (conf_load(MESH_CONF, &c, &e) || strcmp(c.control, socket) != 0)
+	if (conf_load(MESH_CONF, &c, &e) || strcmp(c.control, socket) != 0 ||
+	    (c.share_count && !c.vip_prefix_count))
 		return false;
 	for (size_t i = 0; i < c.public_count; i++) {
 		fputs(" --public ", f);
@@ -52,7 +54,8 @@ static void explain(const msgpack_object *r, bool is_edge)
 
 	fprintf(stderr, "Run this command as root on the new machine, with its region. %s\n",
 		is_edge ? "On a worker, leave out --public and --vip-prefix."
-			: "On an edge, add --public INTERFACE --vip-prefix PREFIX.");
+			: "On an edge, add --share ADDRESS, or --public INTERFACE --vip-prefix "
+			  "PREFIX.");
 	fprintf(stderr,
 		"The token admits %llu machine%s and expires in %s. 'edgectl mesh invite' creates "
 		"another one.\n",

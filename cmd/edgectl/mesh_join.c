@@ -300,7 +300,8 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 {
 	struct mesh_question q = {.endpoint = s->endpoint,
 				  .endpoint_port = s->endpoint_port,
-				  .is_endpoint_explicit = s->options->endpoint != NULL};
+				  .is_endpoint_explicit =
+					  s->options->endpoint && !s->is_behind_nat};
 	struct mesh_answer a = {0};
 	int rc;
 

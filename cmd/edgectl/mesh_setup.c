@@ -120,6 +120,9 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 					 !own_address(&anywhere[1], &s->endpoint);
 
 	s->endpoint_port = MESH_WG_PORT;
+	s->is_behind_nat = given && !strcmp(given, "none");
+	if (s->is_behind_nat)
+		given = NULL;
 	if (given && ((ip_parse_addr_port(given, &s->endpoint, &s->endpoint_port) &&
 		       ip_parse(given, &s->endpoint)) ||
 		      !ip_is_unicast(&s->endpoint) || is_link_local(&s->endpoint)))
@@ -215,7 +218,7 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 		s->name, s->region, ip_text(&s->addr, addr), s->cluster, key_file,
 		path[WIREGUARD_KEY]);
 	fprintf(f, "wireguard_pub = %s\nendpoint = %s\n", mesh_key_text(s->pub, key),
-		ip_port_text(&s->endpoint, s->endpoint_port, endpoint));
+		s->is_behind_nat ? "none" : ip_port_text(&s->endpoint, s->endpoint_port, endpoint));
 	if (o->mtu)
 		fprintf(f, "mtu = %u\n", (unsigned int)o->mtu);
 	if (t) {
@@ -228,6 +231,7 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 		fputs("\n[edge]\n", f);
 		write_list(f, "public", &o->public_if);
 		write_list(f, "vip_prefix", &o->vip_prefix);
+		write_list(f, "share", &o->share);
 	}
 	if (o->uplink.count || o->bridge.count || s->uplink[0])
 		fputs("\n[worker]\n", f);
@@ -371,8 +375,9 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	struct mesh_setup *s = ret_setup;
 	struct ip_addr prefix = {.b = {0xfd}};
 
-	*s = (struct mesh_setup){.options = o, .token = token};
-	if (lock_setup(e) || mesh_check_machine(e) || read_names(s, e) || read_endpoint(s, e))
+	*s = (struct mesh_setup){.options = &s->completed, .completed = *o, .token = token};
+	if (lock_setup(e) || mesh_check_machine(e) || read_names(s, e) || read_endpoint(s, e) ||
+	    mesh_setup_reach(s, e))
 		return e->code;
 	find_uplink(s->uplink, sizeof(s->uplink));
 	mesh_key_new(s->secret, s->pub);

@@ -23,7 +23,7 @@ bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 
 		*at = end + (*end != 0);
 		*end = 0;
-		n = sscanf(line, "%*s %44s %*s %63s %1023s %llu %llu %llu", t.key, t.endpoint,
+		n = sscanf(line, "%*s %44s %*s %63s %4095s %llu %llu %llu", t.key, t.endpoint,
 			   t.allowed, &t.handshake_s, &t.rx, &t.tx);
 		if (n != 6)
 			continue; /* the device's own line */

@@ -8,6 +8,7 @@
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
+#include "edge/route/relays.h"
 #include "gossip/base/hash.h"
 
 /* A record of this node's former generation, kept until all are known: health needs its backend. */
@@ -142,6 +143,8 @@ static void recall_node(struct agent *a, const struct load *l)
 		is_stored = o->r.kind == MODEL_KIND_NODE && !o->r.is_tombstone &&
 			    !model_node_decode(o->value, o->r.value_len, &n);
 	a->cfg.self.has_forwarder = a->cfg.fwd_socket && is_same && n.has_forwarder;
+	if (route_has_no_endpoint(&a->cfg.self))
+		a->cfg.self.relay = n.relay;
 	agent_host_ports_open(a, is_stored ? &n : NULL);
 }
 

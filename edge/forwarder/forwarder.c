@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/forwarder.c - the loop's side: events and ticks in, the parts called in order. */
 #include "edge/base/log.h"
+#include "edge/forwarder/reserved_ports.h"
 #include "edge/forwarder/internal.h"
 
 #include <errno.h>
@@ -197,6 +198,20 @@ static void older_tick(struct keeper *k)
 		dp_forget_older(k->dp);
 }
 
+static void ports_tick(struct keeper *k)
+{
+	struct dp_fds fds;
+	struct err e;
+
+	dp_fds(k->dp, &fds);
+	int rc = reserved_ports_update(k->cfg.socket_path, &fds, k->cfg.share, k->cfg.share_count,
+				       &e);
+
+	if (rc && rc != k->ports_err)
+		keeper_log("warn", "ports_not_reserved", "text=\"%s\"", e.text);
+	k->ports_err = rc;
+}
+
 static void tick_cb(uv_timer_t *t)
 {
 	struct keeper *k = t->data;
@@ -206,6 +221,7 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	older_tick(k);
+	ports_tick(k);
 	keeper_if_follow_xdp(k);
 	if (k->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
@@ -509,6 +525,7 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	for (int i = 1; i <= links[0].ifindex; i++)
 		if (keeper_roles_of(&c, links[i].name) & DP_ROLE_UPLINK)
 			keeper_gw_remove_placeholders(nl, &links[i]);
+	rc = reserved_ports_update(c.socket_path, NULL, NULL, 0, e);
 out:
 	nl_close(nl);
 	free(links);

@@ -122,6 +122,7 @@ struct keeper {
 	size_t mesh_to_count, mesh_to_room;
 	int mesh_ifindex; /* of the device that has the peers, 0 = not seen yet */
 	uint32_t gone_ticks;
+	int ports_err; /* of reserved_ports_update(); logged already */
 	bool is_scan_due;
 	bool is_syncing;
 	bool is_fresh; /* no maps of an earlier run */

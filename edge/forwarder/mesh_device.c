@@ -210,7 +210,7 @@ int mesh_device_make(const struct mesh_device *d, struct err *e)
 	snprintf(port, sizeof(port), "%u", d->port);
 	if (!rc)
 		rc = mesh_device_set_key(d->name, d->key_file, e);
-	if (!rc)
+	if (!rc && d->port)
 		rc = RUN(e, "wg", "set", d->name, "listen-port", port);
 	if (!rc)
 		rc = set_mtu(d, e);

@@ -20,8 +20,8 @@ struct mesh_peer { /* one that the others can be heard of through */
 struct mesh_device {
 	const char *name, *key_file; /* as wg genkey writes it */
 	struct ip_addr endpoint;     /* zero = none */
-	uint16_t port;
-	uint32_t mtu; /* 0 = left to mesh_mtu_follow() */
+	uint16_t port;		     /* 0 = the device keeps its port, or picks one */
+	uint32_t mtu;		     /* 0 = left to mesh_mtu_follow() */
 	struct ip_addr addr[2];
 	size_t addr_count;
 	const struct mesh_peer *peer;

@@ -15,6 +15,7 @@
  *                 v    text <= 23                    version of the program                              ""
  *                 vp   array <= 16 of [addr, length] prefixes within which it announces VIPs             not told
  *                 pa   array <= 8 of addr            primary addresses of the machine, unicast           none
+ *                 rl   bin 16                        id of its relay, if it has no endpoint              none
  *                 sh   map                           shared addresses: edge/model/share.c                none
  *   2   backend   s    str <= 31                     service name                                        -
  *                 a    addr                          where the application is reached, unicast           -
@@ -139,6 +140,7 @@ static bool is_zero(const uint8_t *p, size_t len)
 int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 {
 	bool has_key = !is_zero(n->wg_pub, sizeof(n->wg_pub)), has_endpoint = n->wg_port != 0;
+	bool has_relay = !is_zero(n->relay.b, sizeof(n->relay.b));
 	bool has_second = !ip_is_zero(&n->mesh_addr2);
 	size_t primaries = primary_count(n);
 	struct model_packer p;
@@ -147,7 +149,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
-				 (primaries > 0) + (n->share.addr_count > 0));
+				 (primaries > 0) + has_relay + (n->share.addr_count > 0));
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -165,6 +167,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		model_pack_key_addr(&p, "wa", &n->wg_addr);
 		model_pack_key_uint(&p, "wp", n->wg_port);
 	}
+	if (has_relay)
+		model_pack_key_bin(&p, "rl", n->relay.b, sizeof(n->relay.b));
 	if (n->vips.is_told) {
 		model_pack_text(&p, "vp");
 		model_prefixes_pack(&p, &n->vips);
@@ -197,6 +201,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_UINT("wp", n.wg_port, UINT16_MAX),
 		MODEL_FREE_TEXT("v", n.version),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
+		MODEL_BYTES("rl", n.relay.b),
 		MODEL_OTHER("sh", n.share, model_share_read),
 		MODEL_OTHER("pa", n, read_primaries),
 		{0},

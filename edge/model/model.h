@@ -75,6 +75,7 @@ struct model_node {
 	struct model_prefixes vips; /* an edge announces VIPs within these */
 	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */
 	struct ip_addr primary[MODEL_PRIMARIES_MAX];
+	struct node_id relay; /* of a node without an endpoint (edge/route/relays.h); zero = none */
 	struct model_share share;
 	bool knows_shares; /* its version can deliver packets that came to a shared address */
 };

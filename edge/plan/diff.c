@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "edge/plan/internal.h"
+#include "edge/route/relays.h"
 
 int plan_take(struct plan_work *w, enum plan_pool_kind kind, uint32_t *ret_idx)
 {
@@ -224,6 +225,7 @@ static int diff_node(struct plan_work *w, const struct plan_node_ent *old, size_
 			  .node_num = plan_node_num(&n->id),
 			  .flags = (node_id_cmp(&n->id, w->self) == 0 ? DP_NODE_SELF : 0) |
 				   (n->is_summary ? DP_NODE_FAR : 0) |
+				   (route_has_no_endpoint(&n->node) ? DP_NODE_NO_ENDPOINT : 0) |
 				   (plan_is_near(w->view, n) ? 0 : DP_NODE_ABROAD)},
 	};
 	memcpy(next->value.addr, n->node.mesh_addr.b, sizeof(next->value.addr));

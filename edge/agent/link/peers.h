@@ -3,6 +3,7 @@
  *
  *   peer_claims.c     turns records, guests and removals into claims for route_peers_decide()
  *   peer_conflicts.c  describes the refused claims for `edgectl status`
+ *   peer_relays.c     on a node without an endpoint, finds the peers that lead to other such nodes
  *   wg_peers.c        asks edgefwd to make the device match the decision
  *   peer_file.c       keeps holders and sent peers in STATE_DIR/peers
  */
@@ -26,6 +27,8 @@ struct peer_holder { /* what the last decision granted to a node or guest */
 
 struct peer_sent { /* a peer that the device may have; hashed by its key */
 	struct peer_setting setting;
+	uint8_t relay_key
+		[PEER_KEY_BYTES]; /* of the peer that gets its addresses; zero = the peer itself */
 	bool is_wanted;
 	bool is_due;	  /* to be sent again */
 	bool is_deleting; /* edgefwd has not confirmed the deletion yet */
@@ -59,6 +62,13 @@ int agent_peers_decide(struct agent *a);
 /* Returns the entry, which is added if it is missing; NULL if memory ran out. */
 struct peer_holder *agent_peer_holder(struct agent_peers *f, const struct node_id *id);
 struct peer_setting agent_guest_setting(const struct agent_guest *g);
+
+/* peer_relays.c */
+void agent_relay_choose(struct agent *a);
+/* After a decision: the peer through which this node reaches `to`, or NULL if it needs none or has none. */
+const struct peer_setting *agent_relay_to(const struct agent *a, const struct peer_claim *to);
+/* May the device list this node's addresses under a relay, perhaps from an earlier run? */
+bool agent_relay_is_possible(const struct agent *a, const struct peer_claim *to);
 
 /* peer_conflicts.c */
 void agent_peer_conflicts_log(struct agent *a);

@@ -2,6 +2,7 @@
 /* Asks edgefwd for the WireGuard peers that the decision grants (peer_claims.c), and for the deletion of all others that this node
  * has ever asked for. Refused requests are repeated. */
 #include <errno.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -119,6 +120,42 @@ static struct peer_sent *find_sent(struct agent_peers *f, const struct peer_clai
 	return agent_peer_sent(f, &assumed);
 }
 
+/* A relay that is set again may have lost the addresses behind it. */
+static void update_relay(struct agent *a, const struct peer_claim *c, struct peer_sent *p)
+{
+	static const uint8_t none[PEER_KEY_BYTES];
+	const struct peer_setting *relay = agent_relay_to(a, c);
+	const struct peer_sent *sent = relay ? agent_peer_sent(a->link->peers, relay) : NULL;
+	const uint8_t *key = relay ? relay->key : none;
+
+	p->is_due |= memcmp(p->relay_key, key, PEER_KEY_BYTES) != 0 || (sent && sent->is_due);
+	memcpy(p->relay_key, key, PEER_KEY_BYTES);
+}
+
+static bool is_relayed(const struct peer_sent *p)
+{
+	return !sodium_is_zero(p->relay_key, sizeof(p->relay_key));
+}
+
+static bool ask_set(struct agent *a, const struct peer_claim *c, const struct peer_sent *p)
+{
+	struct peer_setting s = p->setting;
+
+	if (is_relayed(p))
+		memcpy(s.key, p->relay_key, sizeof(s.key));
+	return ask(a, FWD_WG_SET, &s,
+		   agent_relay_is_possible(a, c) || is_takeover(a->link->peers, c, p));
+}
+
+/* WireGuard takes an address from one peer only by giving it to another, so the peer gets its own back before it is deleted. */
+static bool ask_unrelay(struct agent *a, const struct peer_sent *p)
+{
+	const struct agent_peers *f = a->link->peers;
+
+	return !is_relayed(p) || is_granted(f, &p->setting.addr[0]) ||
+	       is_granted(f, &p->setting.addr[1]) || ask(a, FWD_WG_SET, &p->setting, true);
+}
+
 /* An old key is deleted after the new key has got its addresses, so that no packet is lost in between. */
 static void send_changes(struct agent *a)
 {
@@ -132,17 +169,20 @@ static void send_changes(struct agent *a)
 	for (const struct peer_claim *c = f->claim; c < end; c++)
 		if (is_peer(c) && (p = find_sent(f, c)))
 			update(a, p, &c->granted);
+	for (const struct peer_claim *c = f->claim; c < end; c++)
+		if (is_peer(c) && (p = agent_peer_sent(f, &c->granted)))
+			update_relay(a, c, p);
 	for (const struct peer_claim *c = f->claim; c < end && has_room; c++) {
 		p = is_peer(c) ? agent_peer_sent(f, &c->granted) : NULL;
 		if (!p || !p->is_due || memcmp(&p->setting, &c->granted, sizeof(p->setting)) != 0)
 			continue;
-		has_room = ask(a, FWD_WG_SET, &p->setting, is_takeover(f, c, p));
+		has_room = ask_set(a, c, p);
 		p->is_due = !has_room;
 	}
 	for (p = f->sent; p && has_room; p = p->hh.next) {
 		if (p->is_wanted || (p->is_deleting && !p->is_due))
 			continue;
-		has_room = p->is_deleting = ask_delete(a, &p->setting);
+		has_room = p->is_deleting = ask_unrelay(a, p) && ask_delete(a, &p->setting);
 		p->is_due = !has_room;
 	}
 }
@@ -172,6 +212,7 @@ void agent_peers_write(struct agent *a)
 {
 	if (!a->cfg.manage_wireguard || !a->world || a->is_closing)
 		return;
+	agent_relay_choose(a);
 	if (agent_peers_decide(a)) {
 		retry_in(a, 1);
 		return;

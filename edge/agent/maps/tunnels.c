@@ -8,6 +8,7 @@
 
 #include "edge/agent/maps/maps.h"
 #include "edge/base/log.h"
+#include "edge/route/relays.h"
 
 #define ASKED_MIN 4
 /* The pings' verdict takes 600 ms, and gossip's first probe may leave 225 ms after the fault. */
@@ -79,6 +80,8 @@ static size_t needed(const struct agent *a, struct tunnel_node *ret_node)
 		if (!node_id_cmp(&node->id, &a->self))
 			self = i;
 		is_asked[i] |= strcmp(node->node.region, v->region) == 0;
+		/* Only its own packets tell the others where a node without an endpoint is. */
+		is_asked[i] |= node->node.wg_port && route_has_no_endpoint(&a->cfg.self);
 		if (is_asked[i] && can_answer(a, node))
 			ret_node[n++] =
 				(struct tunnel_node){.id = node->id, .addr = node->node.mesh_addr};

@@ -176,6 +176,35 @@ static void test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published(
 	node_stop(*state);
 }
 
+static void test_maps_when_32_other_edges_share_then_each_address_is_there(void **state)
+{
+	struct model_node n = {.name = "n", .region = "r1", .share.addr_count = 1};
+	struct model_service s = service("dns", PLACEHOLDER, IPPROTO_UDP, 53, 53);
+	uint8_t buf[RECORD_VALUE_MAX];
+	char text[IP_TEXT_MAX];
+
+	begin(*state);
+	for (uint8_t key = 2; key < 2 + 32; key++) {
+		struct node_id id = add_member(key, "r1");
+
+		snprintf(text, sizeof(text), "10.80.0.%u", key);
+		assert_int_equal(ip_parse(text, &n.mesh_addr), 0);
+		snprintf(text, sizeof(text), "192.0.2.%u", key);
+		assert_int_equal(ip_parse(text, &n.share.addr[0]), 0);
+		hear(&id, MODEL_KIND_NODE, "node", buf, model_node_encode(&n, buf, sizeof(buf)));
+	}
+	add_service(&s, 0, "service dns added");
+	pass(0);
+	for (uint8_t key = 2; key < 2 + 32; key++) {
+		snprintf(text, sizeof(text), "192.0.2.%u", key);
+		assert_int_equal(entry_of(text)->flags,
+				 DP_VIP_SHARED | DP_VIP_UNLISTED | DP_VIP_REMOTE);
+		assert_int_not_equal(entry_of(text)->dir_udp, 0);
+	}
+	assert_true(is_taken(IPPROTO_UDP, 53));
+	node_stop(*state);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -184,6 +213,7 @@ int main(void)
 		TEST(test_add_when_the_host_needs_the_port_then_refused),
 		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
 		TEST(test_restart_when_both_want_a_port_then_its_first_user_keeps_it),
+		TEST(test_maps_when_32_other_edges_share_then_each_address_is_there),
 		TEST(test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published),
 	};
 

@@ -1,0 +1,108 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Bare machines around one router, the "internet": rented servers, homes behind NAT, and a client at 192.0.2.18 and 2001:db8:c::18.
+# shellcheck source=tests/net/net.sh
+. tests/net/net.sh
+
+CLIENT=192.0.2.18
+CLIENT6=2001:db8:c::18
+SSHD_CACHE=$PWD/build/sshd-package
+
+on() { # MACHINE COMMAND...
+	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "${@:2}"
+}
+
+attach() { # SPACE INTERFACE ROUTER ADDRESS [ADDRESS6]: the router has the subnet's first address
+	lab_link "$3" "$1" "$1" "$2"
+	lab_addr "$3" "$1" "${4%.*}.1/24"
+	lab_addr "$1" "$2" "$4/24"
+	lab_in "$1" ip route add default via "${4%.*}.1"
+	[ -n "${5:-}" ] || return 0
+	lab_addr "$3" "$1" "${5%:*}:1/64"
+	lab_addr "$1" "$2" "$5/64"
+	lab_in "$1" ip -6 route add default via "${5%:*}:1"
+}
+
+machine() { # NAME ROUTER ADDRESS [ADDRESS6]
+	lab_add_space "$1"
+	attach "$1" eth0 "${@:2}"
+	mkdir "$LAB_DIR/$1"
+	lab_in "$1" unshare -m -u tests/lab/machine.sh "$LAB_DIR/$1" "$1" >"$LAB_DIR/$1/machine.log" 2>&1 &
+	lab_wait "machine $1" 20 test -s "$LAB_DIR/$1/ready" || exit 1
+}
+
+internet() {
+	lab_up
+	lab_router internet
+	lab_add_space client
+	attach client eth0 internet $CLIENT $CLIENT6
+}
+
+# The router gives each flow a random port, and lets nothing in but replies.
+home() { # NAME PUBLIC-ADDRESS ADDRESS
+	lab_router "r-$1"
+	attach "r-$1" wan internet "$2"
+	machine "$1" "r-$1" "$3"
+	lab_in "r-$1" nft -f - <<-RULES || lab_die 'nft: no NAT'
+		table ip home {
+			chain out { type nat hook postrouting priority srcnat; oifname wan masquerade random; }
+			chain in { type filter hook forward priority 0; iifname wan ct state new drop; }
+		}
+	RULES
+}
+
+cloud() { # NAME PUBLIC-ADDRESS ADDRESS: one-to-one NAT
+	lab_router "r-$1"
+	attach "r-$1" wan internet "$2"
+	machine "$1" "r-$1" "$3"
+	lab_in "r-$1" nft -f - <<-RULES || lab_die 'nft: no NAT'
+		table ip cloud {
+			chain in { type nat hook prerouting priority dstnat; iifname wan dnat to $3; }
+			chain out { type nat hook postrouting priority srcnat; oifname wan snat to $2; }
+		}
+	RULES
+}
+
+# Installing the package would give this machine a service and a user, so it is only unpacked.
+unpack_sshd() (
+	mkdir -p "$SSHD_CACHE" && cd "$SSHD_CACHE" && exec 9>lock && flock 9 || exit
+	[ ! -e unpacked ] || exit 0
+	rm -f ./*.deb
+	download() { apt-get -qq -o APT::Sandbox::User=root download openssh-server libwrap0 libnsl2; }
+	download || { apt-get -qq update && download; } || exit
+	for deb in ./*.deb; do dpkg-deb -x "$deb" . || exit; done
+	touch unpacked
+)
+
+# sshd on port 22 of a machine. It admits the lab's user and the lab's key alone.
+start_sshd() { # MACHINE
+	local dir=$LAB_DIR/$1 libs
+	packaging/deps.sh ssh:openssh-client >&2 && unpack_sshd >&2 || lab_die 'openssh-server: cannot be unpacked'
+	ssh-keygen -q -t ed25519 -N '' -f "$dir/host_key"
+	[ -e "$LAB_DIR/user_key" ] || ssh-keygen -q -t ed25519 -N '' -f "$LAB_DIR/user_key"
+	install -m 644 "$LAB_DIR/user_key.pub" "$dir/authorized_keys"
+	echo "* $(<"$dir/host_key.pub")" >>"$LAB_DIR/known_hosts"
+	grep -q '^sshd:' "$dir/etc/passwd" || echo 'sshd:*:995:65534::/run/sshd:/usr/sbin/nologin' >>"$dir/etc/passwd"
+	echo 'lab-admin:*:60996:65534::/:/bin/sh' >>"$dir/etc/passwd"
+	printf '%s\n' 'HostKey /mnt/host_key' 'AuthorizedKeysFile /mnt/authorized_keys' 'AllowUsers lab-admin' \
+		'AuthenticationMethods publickey' 'StrictModes no' 'PidFile none' >"$dir/sshd_config"
+	libs=$(find "$SSHD_CACHE" -name '*.so.*' -printf '%h:')
+	on "$1" mkdir /run/sshd
+	on "$1" env "LD_LIBRARY_PATH=${libs%:}" "$SSHD_CACHE/usr/sbin/sshd" -f /mnt/sshd_config -E /mnt/sshd.log ||
+		lab_die "sshd: $(cat "$dir/sshd.log")"
+}
+
+login() { # ADDRESS COMMAND...: from the client
+	lab_in client ssh -F /dev/null -i "$LAB_DIR/user_key" -o IdentitiesOnly=yes -o IdentityAgent=none -o BatchMode=yes \
+		-o "UserKnownHostsFile=$LAB_DIR/known_hosts" -o ConnectTimeout=20 "lab-admin@$1" "${@:2}"
+}
+
+problems() { on "$1" edgectl --json status | jq -rn 'input.problem_list[].text' 2>&1; } # MACHINE
+
+no_problems() { # MACHINE...
+	local name
+	for name; do is "$name: $(problems "$name")" "$name: " || return 1; done
+}
+
+# eventually SECONDS COMMAND...: lab_wait that shows the command's last output
+eventually() { lab_wait "${*:2}" "$@" || "${@:2}"; }

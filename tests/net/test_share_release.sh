@@ -1,0 +1,58 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# A node of release d7efd4c stays in a mesh that has a shared address and a worker without an endpoint. It reads all records, and
+# takes no packet to the shared address.
+# Long: it builds a release
+# Limit: 900 s: the first run builds the release
+. tests/net/net.sh
+. tests/net/release.sh
+
+VIP=198.51.100.7
+LAB_WG=managed
+lab_up
+lab_region fra
+for n in shares old nat; do lab_node $n fra; done
+lab_client c fra
+SHARED=$(lab_addr4 shares)
+LAB_EXTRA[shares]=$'[edge]\n'"share = $SHARED"$'\n'
+LAB_PUBLIC[nat]=none
+for n in old nat; do
+	lab_peer $n shares
+	lab_peer shares $n
+done
+for n in "${LAB_NODES[@]}"; do
+	lab_conf "$n"
+	[ "$n" != nat ] || sed -i 's/^endpoint = .*/endpoint = none/' "$LAB_DIR/nat/edge.conf"
+	LAB_FROM=
+	[ "$n" != old ] || LAB_FROM=$(realpath --relative-to="$OUT" "$TREE/build/std")/
+	lab_start "$n" edgefwd
+	lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock"
+	lab_start "$n" edged
+	lab_echo "$n" "$n" 7000
+done
+
+problems() { lab_ctl "$1" --json status | jq -rn 'input.problems[]' 2>&1; }
+is_well() { lab_sees "$1" 3 && is "$(problems "$1")" ''; }
+has_problem() { like "$(problems "$1")" "*$2*"; }
+answers() { like "$(udp_whoami "$1" "$2" "$3")" "$4 *"; } # FROM ADDRESS PORT NAME
+serve() { lab_wait "service $2" 30 lab_ctl "$1" service show "$2" && lab_ctl "$1" backend add "$2" "$(lab_addr4 "$1"):7000"; }
+
+ok 'the old node meets both new ones' lab_wait 'the mesh' 60 is_well old
+ok 'a service is added on the shared address' lab_ctl shares service add echo --vip shared --port udp/7
+ok '... with a backend on the worker without an endpoint' serve nat echo
+ok '... and answers' lab_wait 'an answer' 30 answers c "$SHARED" 7 nat
+ok 'the old node adds a service after that' lab_ctl old service add plain --vip $VIP --port udp/7
+ok '... with its own backend' serve old plain
+ok '... which the sharing edge serves' lab_wait 'an answer' 30 answers c $VIP 7 old
+ok 'the old node knows the shared service' lab_wait 'the service' 30 lab_ctl old service show echo
+ok '... and can change it' lab_ctl old service set echo pps=100000
+ok "the old node reaches the host on the shared address" answers old "$SHARED" 7000 shares
+ok '... and the service' answers old "$SHARED" 7 nat
+for n in "${LAB_NODES[@]}"; do ok "status on $n names no problem" eval "lab_wait 'no problem' 30 is_well $n || is_well $n"; done
+ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/edged.log")" 0
+
+serve old echo >/dev/null
+ok 'a backend on the old node is reported' lab_wait 'the problem' 30 has_problem shares 'cannot serve shared addresses'
+all_answer() { for _ in $(seq 20); do answers c "$SHARED" 7 nat || return 1; done; }
+ok '... and gets no client' all_answer
+tap_end
