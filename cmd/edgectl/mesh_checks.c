@@ -211,8 +211,8 @@ static int check_ports(const struct mesh_setup *s, struct err *e)
 	} gossip[] = {
 		{SOCK_DGRAM, MESH_PORT}, {SOCK_STREAM, MESH_PORT}, {SOCK_DGRAM, DP_PING_PORT}};
 
-	if (is_in_use(AF_INET, SOCK_DGRAM, NULL, s->endpoint_port) ||
-	    is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port))
+	if (!s->is_behind_nat && (is_in_use(AF_INET, SOCK_DGRAM, NULL, s->endpoint_port) ||
+	    is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port)))
 		return err_set(e, -EADDRINUSE,
 			       "UDP port %u is in use, perhaps by another WireGuard interface: "
 			       "choose another port with --endpoint ADDRESS:PORT",
