@@ -341,6 +341,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, b->backend.container_id);
 	ctl_key_text(o, &m, "tied_to", tied_to);
 	ctl_key_bool(o, &m, "is_from_file", b->backend.is_from_file);
+	ctl_key_text(o, &m, "container", b->backend.container.name);
 	put_checked(l, idx, o, &m);
 	ctl_put_flows(l, idx, o, &m);
 	ctl_end(o, &m);

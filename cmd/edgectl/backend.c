@@ -37,6 +37,17 @@ static const char *quic_id(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
 	return buf;
 }
 
+/* "SPEC", or "SPEC (CONTAINER)" */
+static const char *backend_name(const msgpack_object *b, char buf[ECTL_TEXT_MAX])
+{
+	size_t len = strlen(ectl_text(b, "spec", buf));
+	char container[ECTL_TEXT_MAX];
+
+	if (ectl_text(b, "container", container)[0])
+		snprintf(buf + len, ECTL_TEXT_MAX - len, " (%.64s)", container);
+	return buf;
+}
+
 void ectl_show_backends(const msgpack_object *r, const char *indent)
 {
 	static const char *const heads[] = {"BACKEND", "REGION", "HEALTH", "SINCE",
@@ -50,7 +61,7 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 	for (size_t i = 0; i < ectl_count(r, "backends"); i++) {
 		const msgpack_object *b = ectl_at(r, "backends", i);
 
-		ectl_cell(t, "%s", ectl_text(b, "spec", text));
+		ectl_cell(t, "%s", backend_name(b, text));
 		ectl_cell(t, "%s%s", ectl_text(b, "region", text),
 			  ectl_bool(b, "is_summary") ? " (from summary)" : "");
 		ectl_cell(t, "%s%s", ectl_text(b, "health", text), flags(b));
@@ -243,6 +254,8 @@ static void show_one(const msgpack_object *r)
 		ectl_line("watches   %s", text);
 	if (ectl_text(b, "tied_to", text)[0])
 		ectl_line("tied to   container %s", text);
+	if (ectl_text(b, "container", text)[0])
+		ectl_line("source    the labels of container %s", text);
 	if (ectl_bool(b, "is_from_file"))
 		ectl_line("source    a file in services.d on its node");
 	if (!strcmp(ectl_text(b, "cause", text), "others"))
