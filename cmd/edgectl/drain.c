@@ -19,6 +19,7 @@ struct wait {
 	uint64_t begun_ms, limit_ms, report_ms;
 	struct ctl_args target; /* the backend or node that is being waited for */
 	bool is_region;		/* the target is then each of the region's nodes in turn */
+	bool ignores_flows;
 };
 
 static int ask_progress(const struct wait *w, bool asks_edges, msgpack_unpacked *ret_result,
@@ -32,10 +33,14 @@ static int ask_progress(const struct wait *w, bool asks_edges, msgpack_unpacked 
 	return ectl_call(w->client, "drain.progress", &a, ret_result, e);
 }
 
+static bool is_applied(const msgpack_object *r)
+{
+	return ectl_bool(r, "is_drained") && !ectl_count(r, "edges");
+}
+
 static bool is_empty(const msgpack_object *r)
 {
-	return ectl_bool(r, "is_drained") && !ectl_count(r, "edges") && ectl_has(r, "flows") &&
-	       !ectl_uint(r, "flows");
+	return is_applied(r) && ectl_has(r, "flows") && !ectl_uint(r, "flows");
 }
 
 static void print_left(const struct wait *w, bool is_error, const msgpack_object *r)
@@ -77,6 +82,8 @@ static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err
 
 		if (rc)
 			return rc;
+		if (w->ignores_flows && is_applied(r))
+			return 0;
 		if (is_empty(r) ? !asks_edges : !ectl_bool(r, "is_drained") || !left_ms)
 			return 0;
 		if (!w->line->is_json && waited_ms >= w->report_ms && !is_empty(r))
@@ -202,6 +209,28 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 	}
 	if (l->is_json)
 		print_json(&w, text, &result.data);
+	msgpack_unpacked_destroy(&result);
+	return 0;
+}
+
+int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
+		     const struct ectl_drain_wait *wait, bool *ret_is_done, struct err *e)
+{
+	struct wait w = {.line = l,
+			 .client = c,
+			 .begun_ms = wait->begun_ms,
+			 .limit_ms = wait->limit_ms,
+			 .report_ms = REPORT_FIRST_MS,
+			 .target = l->args,
+			 .ignores_flows = wait->ignores_flows};
+	msgpack_unpacked result;
+	int rc = wait_for_end(&w, &result, e);
+
+	if (rc)
+		return rc;
+	*ret_is_done = w.ignores_flows ? is_applied(&result.data) : is_empty(&result.data);
+	if (!*ret_is_done)
+		show_failure(&w, &result.data);
 	msgpack_unpacked_destroy(&result);
 	return 0;
 }

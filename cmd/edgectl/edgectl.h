@@ -43,11 +43,11 @@ struct ectl_command {
 };
 extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_region_commands[], ectl_service_commands[], ectl_backend_commands[],
-	ectl_route_commands[], ectl_stats_commands[], ectl_top_commands[], ectl_trace_commands[],
-	ectl_hist_commands[], ectl_capture_commands[], ectl_filter_commands[],
-	ectl_events_commands[], ectl_plan_commands[], ectl_verify_commands[], ectl_wait_commands[],
-	ectl_quarantine_commands[], ectl_keys_commands[], ectl_mesh_commands[],
-	ectl_doctor_commands[], ectl_apply_commands[],
+	ectl_container_commands[], ectl_route_commands[], ectl_stats_commands[],
+	ectl_top_commands[], ectl_trace_commands[], ectl_hist_commands[], ectl_capture_commands[],
+	ectl_filter_commands[], ectl_events_commands[], ectl_plan_commands[],
+	ectl_verify_commands[], ectl_wait_commands[], ectl_quarantine_commands[],
+	ectl_keys_commands[], ectl_mesh_commands[], ectl_doctor_commands[], ectl_apply_commands[],
 	ectl_export_commands[]; /* noun NULL ends each */
 extern bool ectl_is_wide;
 
@@ -158,6 +158,13 @@ struct ectl_drain_options {
 };
 int ectl_drain(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e);
+struct ectl_drain_wait {
+	uint64_t begun_ms, limit_ms;
+	bool ignores_flows; /* the wait ends when all edges apply the drain */
+};
+/* Waits for the drain of the backend in l->args.spec, and prints why if it is not done. As ectl_call(). */
+int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
+		     const struct ectl_drain_wait *wait, bool *ret_is_done, struct err *e);
 #define ECTL_WAIT_MAX_MS (UINT64_C(1000) * 3600 * 1000)
 /* clang-format off */
 #define ECTL_DRAIN_OPTIONS                                                                         \

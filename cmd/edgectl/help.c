@@ -23,6 +23,7 @@ static const char overview[] =
 	"  apply, export                      Load or save the configuration as a file\n"
 	"Maintain\n"
 	"  backend|node|region drain|undrain  Stop or resume sending new flows there\n"
+	"  container drain|undrain            The same for a labelled container\n"
 	"  node list|show|rm|restore          Inspect nodes; remove a dead node\n"
 	"  plan, wait                         Simulate a failure; wait for nodes to sync\n"
 	"Monitor\n"

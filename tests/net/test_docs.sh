@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Every command of edgectl that the pages name is run as it stands there, with this mesh's names for NODE, SERVICE and so on. One that
 # lacks an argument is looked up in its help, with the options that are named. test_tutorial.sh runs the tutorial, and
-# test_join.sh the commands that make a mesh.
+# test_join.sh the commands that make a mesh. test_containers_page.sh runs those for containers.
 . tests/net/net.sh
 
 lab_up
@@ -23,7 +23,7 @@ named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
-mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|mesh (init|join|invite|tokens|revoke|rekey|leave|remove))' |
+mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|container|mesh (init|join|invite|tokens|revoke|rekey|leave|remove))' |
 	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
 ok 'the pages name commands' [ ${#commands[@]} -ge 50 ]
 
