@@ -261,6 +261,13 @@ static int check_node(struct ectl_line *l, struct err *e)
 	if (o->mtu && o->mtu < MESH_MTU_MIN)
 		return err_set(e, -EINVAL, "--mtu: got %u, expected %u to %u", (unsigned int)o->mtu,
 			       MESH_MTU_MIN, MESH_MTU_MAX);
+	for (size_t i = 0; i < o->containers.count; i++)
+		if (!conf_allow_is_valid(o->containers.text[i]))
+			return err_set(
+				e, -EINVAL,
+				"--containers: got '%.60s', expected service names separated "
+				"by commas, in which * matches any characters",
+				o->containers.text[i]);
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
 		if (check_prefix(&o->vip_prefix, i, e))
 			return e->code;
@@ -305,6 +312,9 @@ static void show_tokens(const msgpack_object *r)
 	 "interface through which backends send replies (default: that of the default route)",     \
 	 NODE_LIST(uplink)},                                                                       \
 	{"bridge", "PATTERN", "bridge that containers or VMs are attached to", NODE_LIST(bridge)}, \
+	{"containers", "SERVICES",                                                                 \
+	 "let labelled containers join these services, such as web,dns or '*'",                    \
+	 NODE_LIST(containers)},                                                                   \
 	{"endpoint", "ADDRESS[:PORT]",                                                             \
 	 "address at which other nodes reach this node's WireGuard (default port: 51820); "        \
 	 "none for a node behind NAT",                                                             \

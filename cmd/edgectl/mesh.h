@@ -23,7 +23,7 @@ struct mesh_node_options {
 	const char *region, *name, *endpoint;
 	const char *cluster; /* init only */
 	const char *token;   /* join only */
-	struct ectl_texts public_if, vip_prefix, share, uplink, bridge;
+	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;
 	uint64_t mtu;
 	bool is_no_start;
 };

@@ -239,6 +239,9 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 	if (!o->uplink.count && s->uplink[0])
 		fprintf(f, "uplink = %s\n", s->uplink);
 	write_list(f, "bridge", &o->bridge);
+	if (o->containers.count)
+		fputs("\n[containers]\n", f);
+	write_list(f, "allow", &o->containers);
 	if (is_small_server())
 		fputs(SMALL_SIZES, f);
 }
