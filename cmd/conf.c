@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cmd/files/reader.h"
+#include "cmd/floating_hook.h"
 #include "edge/model/share.h"
 
 enum { KEY_REQUIRED = 1, KEY_REPEAT = 2 };
@@ -51,6 +52,12 @@ static int parse_name(struct conf *c, const struct key *k, const char *value)
 {
 	return model_name_check(value) ? -EINVAL
 				       : copy_text(field(c, k->at), MODEL_NAME_MAX, value);
+}
+
+static int parse_segment(struct conf *c, const struct key *k, const char *value)
+{
+	c->is_routed = strcmp(value, "none") == 0;
+	return c->is_routed ? 0 : parse_name(c, k, value);
 }
 
 static int parse_path(struct conf *c, const struct key *k, const char *value)
@@ -401,6 +408,12 @@ static const struct key keys[] = {
 	 .want = "ADDRESS/LENGTH without host bits"},
 	{"edge", "share", LIST(share, share_count), .parse = parse_share,
 	 .want = "an IPv4 or IPv6 address of this machine (at most one per family)"},
+	{"edge", "segment", 0, parse_segment, AT(segment), .want = "none, or " WANT_NAME},
+	{"edge", "floating_hook", 0, parse_path, AT(floating_hook), .want = WANT_PATH},
+	{"edge", "floating_user", 0, parse_text, AT(floating_user), .max = 32, .want = "a user name",
+	 .def = FLOATING_USER},
+	{"edge", "floating_timeout", 0, NUMBER(floating_timeout_s, 1, 3600, "a number of seconds from 1 to 3600"),
+	 .def = "90"},
 	{"worker", "uplink", LIST(uplink, uplink_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "bridge", LIST(bridge, bridge_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "check_dir", 0, parse_path, AT(check_dir), .want = WANT_PATH},
@@ -613,6 +626,12 @@ static int check_whole(struct load *l)
 			l->e, -EINVAL,
 			"%s: [edge] public is missing; vip_prefix requires a public interface",
 			l->path);
+	if (c->segment[0] && !c->vip_prefix_count)
+		return err_set(l->e, -EINVAL, "%s: [edge] segment requires the key vip_prefix",
+			       l->path);
+	if (c->floating_hook[0] && !c->segment[0])
+		return err_set(l->e, -EINVAL, "%s: [edge] floating_hook requires segment = NAME",
+			       l->path);
 	if (c->wireguard_managed && c->mesh_fabric)
 		return err_set(
 			l->e, -EINVAL,

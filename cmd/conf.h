@@ -10,7 +10,8 @@
  *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
  *              service_writers * (all, or node ids, blanks between)
- * [edge]       public * (interface pattern), vip_prefix *, share * (address)
+ * [edge]       public * (interface pattern), vip_prefix *, share * (address), segment (name | none), floating_hook (path),
+ *              floating_user (edge-hook), floating_timeout (90)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
  * [containers] allow * (service names or patterns, blanks or commas between), engine * (a socket)
@@ -60,6 +61,10 @@ struct conf {
 	size_t public_count;
 	struct ip_prefix vip_prefix[CONF_PATTERNS_MAX];
 	size_t vip_prefix_count;
+	char segment[MODEL_NAME_MAX]; /* "": not set, or none */
+	bool is_routed;		      /* segment = none */
+	char floating_hook[CONF_TEXT_MAX], floating_user[32];
+	uint32_t floating_timeout_s;
 	struct ip_addr share[MODEL_SHARE_ADDRS_MAX];
 	size_t share_count;
 	char uplink[CONF_PATTERNS_MAX][32];

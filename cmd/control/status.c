@@ -3,6 +3,7 @@
  *
  * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence] (problems.c),
  *             nodes: [node], regions: [region] (regions.c), services: [service], backends: [backend] (lists.c),
+ *             holders: [{vip, segment, mode: "layer2" | "floating", holder: node name, nil = none}],
  *             store: {is_broken, text, queued, commits},
  *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max}, gossip, loop (stats.c)}
  * node.list  {nodes: [node]}
@@ -142,6 +143,39 @@ static void put_forwarder(const struct ctl_look *l, struct ctl_out *o, struct ct
 	ctl_end(o, &b);
 }
 
+struct holders {
+	struct ctl_out *o;
+	struct ctl_block list;
+};
+
+static void put_holder(const struct agent_holder *h, void *arg)
+{
+	struct holders *to = arg;
+	char ip[IP_TEXT_MAX];
+	struct ctl_block b;
+
+	ctl_item(&to->list);
+	ctl_map(to->o, &b);
+	ctl_key_text(to->o, &b, "vip", ip_text(&h->vip->addr, ip));
+	ctl_key_text(to->o, &b, "segment", h->segment);
+	ctl_key_text(to->o, &b, "mode", h->is_floating ? "floating" : "layer2");
+	if (h->holder)
+		ctl_key_text(to->o, &b, "holder", h->holder);
+	else
+		ctl_key_nil(to->o, &b, "holder");
+	ctl_end(to->o, &b);
+}
+
+static void put_holders(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+{
+	struct holders to = {.o = o};
+
+	ctl_key(o, m, "holders");
+	ctl_array(o, &to.list);
+	agent_holders(l->cfg->agent, put_holder, &to);
+	ctl_end(o, &to.list);
+}
+
 static void put_self(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
@@ -177,6 +211,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	put_nodes(l, o, &m);
 	ctl_put_regions(l, o, &m);
 	ctl_put_services(l, o, &m);
+	put_holders(l, o, &m);
 	ctl_put_backends(l, NULL, o, &m);
 	ctl_put_drains(l, o, &m);
 	put_store(l, o, &m);

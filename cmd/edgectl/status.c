@@ -156,6 +156,24 @@ static void show_regions(const msgpack_object *r)
 	putchar('\n');
 }
 
+static void show_holders(const msgpack_object *r)
+{
+	static const char *const heads[] = {"VIP", "SEGMENT", "MODE", "HOLDER", NULL};
+	static const char *const keys[] = {"vip", "segment", "mode", "holder"};
+	char text[ECTL_TEXT_MAX];
+	struct ectl_table *t;
+
+	if (!ectl_count(r, "holders"))
+		return;
+	t = ectl_table_new(heads);
+	for (size_t i = 0; i < ectl_count(r, "holders"); i++)
+		for (size_t k = 0; k < sizeof(keys) / sizeof(keys[0]); k++)
+			ectl_cell(t, "%s",
+				  *ectl_text(ectl_at(r, "holders", i), keys[k], text) ? text : "-");
+	ectl_table_print(t, "");
+	putchar('\n');
+}
+
 static void show_here(const msgpack_object *r)
 {
 	const msgpack_object *f = ectl_get(r, "forwarder"), *s = ectl_get(r, "store"),
@@ -211,6 +229,7 @@ static void show(const msgpack_object *r)
 		ectl_show_services(r, "");
 		putchar('\n');
 	}
+	show_holders(r);
 	if (ectl_count(r, "backends")) {
 		ectl_show_backends(r, "");
 		putchar('\n');

@@ -164,6 +164,7 @@ static void on_tick(uv_timer_t *t)
 	agent_peers_tick(a);
 	agent_maps_tick(a);
 	agent_fwd_retry(a);
+	agent_segment_tick(a);
 	agent_tables_tick(a);
 	agent_regions_tick(a);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
@@ -215,6 +216,7 @@ static void free_all(struct agent *a)
 
 	agent_facts_free(a);
 	agent_regions_free(a);
+	agent_segment_free(a);
 	agent_world_free(a->world);
 	poison_close(a->poison);
 	free(a->link->peers);
@@ -236,6 +238,7 @@ static struct agent *agent_new(void)
 		struct backends_state backends;
 		struct maps_state maps;
 		struct link_state link;
+		struct segment_state segment;
 		struct compute_state compute;
 		struct ops_state ops;
 		struct flows_state flows;
@@ -249,6 +252,7 @@ static struct agent *agent_new(void)
 				    .backends = &all->backends,
 				    .maps = &all->maps,
 				    .link = &all->link,
+				    .segment = &all->segment,
 				    .compute = &all->compute,
 				    .ops = &all->ops,
 				    .flows = &all->flows,
@@ -298,6 +302,7 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 	if (!err)
 		err = agent_load(a, e);
 	if (!err) {
+		agent_segment_open(a);
 		agent_regions_load(a);
 		agent_poison_try(a);
 		poison_batch_begin(a->poison);

@@ -33,6 +33,8 @@
 #include "edge/route/route.h"
 #include "edge/maps/stats.h"
 #include "edge/model/region_summary.h"
+#include "edge/model/segment.h"
+#include "edge/os/subnets.h"
 #include "edge/model/trouble.h"
 #include "gossip/transport/loop.h"
 #include "store/store.h"
@@ -73,6 +75,13 @@ struct agent_config {
 	int (*read_ports)(const struct model_share *share, struct host_ports *ret_set);
 	/* host_underlay_read() and its argument; NULL = the machine has no addresses to protect from peers */
 	underlay_read_fn read_underlay;
+	struct model_segment segment; /* the name, "" = none, and is_floating */
+	bool is_routed;		      /* segment = none */
+	/* subnets_read() and its arguments, borrowed; NULL = the public interfaces have no subnets */
+	int (*read_subnets)(const char (*pattern)[SUBNETS_PATTERN_MAX], size_t pattern_count,
+			    struct subnets *ret_subnets);
+	const char (*public_if)[SUBNETS_PATTERN_MAX];
+	size_t public_count;
 	const char *mesh_device;
 	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX]; /* the `peer` lines */
 	size_t first_peer_count;
@@ -278,6 +287,17 @@ struct agent_view {
 	size_t problem_count;
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
+/* A VIP that the edges of a segment elect a holder for. */
+struct agent_holder {
+	const struct route_vip *vip;
+	const char *segment;
+	const char *holder,
+		*winner; /* the node that has it, and the one that should; NULL = none */
+	bool is_floating;
+	bool has_edge; /* some edge that may take it is not drained, dead or stopped */
+};
+typedef void (*agent_holder_cb)(const struct agent_holder *h, void *arg);
+void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg); /* by segment and VIP */
 /* What a member says is wrong with itself; false: nothing. */
 bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
 		      struct model_trouble *ret_trouble);

@@ -42,13 +42,22 @@ static void on_report(struct agent *a, const struct applied *done)
 	agent_propagation_record(a, done->record);
 }
 
+/* The election reads these records when it runs. */
+static void on_segment(struct agent *a, const struct applied *done)
+{
+	(void)done;
+	if (a->cfg.self.has_segment)
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+}
+
 /* A kind without a handler is only stored and passed on, like the kinds of later versions. */
 static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_fact,
 	[MODEL_KIND_HEALTH] = on_health,     [MODEL_KIND_SERVICE] = on_fact,
 	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
-	[REPORT_KIND] = on_report,
+	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
+	[MODEL_KIND_CLAIM] = on_segment,
 };
 
 /* A failure without an operator waiting shows in store_get_status(). */

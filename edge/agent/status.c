@@ -244,6 +244,15 @@ static void add_region_problems(struct agent *a, struct agent_view *v)
 		add_problem(a, v, id[i], "%s", text[i]);
 }
 
+static void add_segment_problems(struct agent *a, struct agent_view *v, bool is_local)
+{
+	struct segment_problems l;
+
+	agent_segment_problems(a, is_local, &l);
+	for (size_t i = 0; i < l.count; i++)
+		add_problem(a, v, l.id[i], "%s", l.text[i]);
+}
+
 static void add_store_problems(struct agent *a, struct agent_view *v)
 {
 	struct store_status st;
@@ -281,6 +290,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 
 	add_store_problems(a, v);
 	add_ignored_vips(a, v, true);
+	add_segment_problems(a, v, true);
 	add_share_problems(a, v);
 	if (a->cfg.conf_problem && a->cfg.conf_problem[0])
 		add_problem(a, v, PROBLEM_CONFIG_IGNORED,
@@ -322,6 +332,7 @@ static void add_problems(struct agent *a, struct agent_view *v)
 	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
 		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->shell->conflict_text);
 	add_ignored_vips(a, v, false);
+	add_segment_problems(a, v, false);
 	add_peer_conflicts(a, v);
 	add_contact_problems(a, v);
 	add_region_problems(a, v);

@@ -24,6 +24,28 @@
 	X(VIP_NOT_ANNOUNCED, "vip_not_announced", CRITICAL, "is announced by nobody", \
 	  "Every edge that could announce the VIP is out of service.", \
 	  "Start one of these edges, or run `edgectl node undrain NODE`.") \
+	X(VIP_ON_LINK, "vip_on_link", CRITICAL, "", \
+	  "The VIP is on an edge's own subnet, where neighbours ask for it by ARP or neighbour discovery.", \
+	  "Set `segment = NAME` under `[edge]` on each edge of that Ethernet, and restart both daemons. " \
+	  "If a router sends the VIP to this edge, set `segment = none`.") \
+	X(VIP_NOT_HELD, "vip_not_held", CRITICAL, "", \
+	  "No edge of the [segment](../how-to/one-ethernet.md) has taken the VIP.", \
+	  "Solve the other problems of the segment's edges. A floating address has no holder until its hook has succeeded.") \
+	X(VIP_CONFLICT, "vip_conflict", CRITICAL, "", \
+	  "Another machine on the Ethernet answers for a VIP that this edge holds.", \
+	  "Remove the address from that machine. If it is an edge, check that it reaches the mesh and has the same `segment`.") \
+	X(HOLDER_SILENT, "vip_holder_silent", WARNING, "", \
+	  "This edge asked for the VIP on its Ethernet three times, and the holder did not answer.", \
+	  "Check that both edges are on one Ethernet, and that the switch does not filter ARP or neighbour discovery.") \
+	X(SEGMENT_UNUSABLE, "segment_unusable", WARNING, "", \
+	  "The edge cannot receive or forward clients' packets, so other edges of its segment take its VIPs.", \
+	  "Repair the named interface, or run `systemctl restart edgefwd edged` on that node.") \
+	X(SEGMENT_MIXED, "segment_mixed", WARNING, "", \
+	  "Some edges of a segment move addresses with a hook, and others answer ARP.", \
+	  "Set `floating_hook` on all edges of the segment, or on none.") \
+	X(HOOK_FAILED, "floating_hook_failed", CRITICAL, "", \
+	  "The program that moves a [floating address](../how-to/floating-addresses.md) has failed. It is run again.", \
+	  "Run the hook by hand as its user, with the arguments `take ADDRESS`.") \
 	X(VIP_RESERVED, "vip_reserved", WARNING, "", \
 	  "The VIP is [an address that a node depends on](reserved-addresses.md#addresses-that-cannot-be-vips).", \
 	  "Choose another VIP. If it is on an interface on purpose, add it to `vip_prefix`. " \

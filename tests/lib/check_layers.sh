@@ -63,11 +63,11 @@ may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|
 may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='agent\.h'
-for room in base journal view backends maps regions link compute ops flows quarantine; do
+for room in base journal view backends maps regions link segment compute ops flows quarantine; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/"
+	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_segment_abi"
 done
-may edge/agent          'edge/(base|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may edge/agent          'edge/(base|os|model|route|plan|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'

@@ -7,6 +7,7 @@
  *   flows/       flow counts and the progress of drains
  *   ops/         what operators ask for
  *   compute/     one computation, from the view to the announced VIPs
+ *   segment/     which edge holds a VIP in layer 2 mode, or a floating address
  *   link/        the connection to edgefwd: VIP routes, WireGuard peers, traces
  *   regions/     summaries of other regions, and of this one
  *   maps/        the BPF maps
@@ -47,6 +48,7 @@ struct agent {
 	struct maps_state *maps;
 	struct agent_regions *regions; /* NULL with [regions] mode = flat */
 	struct link_state *link;
+	struct segment_state *segment;
 	struct compute_state *compute;
 	struct ops_state *ops;
 	struct flows_state *flows;

@@ -35,5 +35,6 @@ void agent_compute(struct agent *a)
 	poison_batch_end(a->poison, true);
 	if (a->link->is_fwd_up || a->maps->mapw)
 		agent_readiness_card(a);
+	agent_segment_update(a);
 	agent_computed(a, start_ns);
 }

@@ -3,7 +3,7 @@
 #ifndef EDGE_AGENT_COMPUTE_COMPUTE_H
 #define EDGE_AGENT_COMPUTE_COMPUTE_H
 
-#include "edge/agent/link/link.h"
+#include "edge/agent/segment/segment.h"
 
 struct compute_state { /* table_digests.c */
 	struct agent_tables said;

@@ -79,6 +79,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 	}
 	err = take_maps(a, fds, abi, &e);
 	a->link->is_fwd_up = true;
+	a->link->connections++;
 	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "connected");
 	agent_log("info", "forwarder", "state=connected abi=%u", abi);
 	agent_fwd_forget(a);
@@ -98,6 +99,8 @@ static void on_down(const char *why, void *arg)
 
 	if (a->link->is_fwd_up || strcmp(a->link->fwd_text, why))
 		agent_log("warn", "forwarder", "state=gone why=\"%s\"", why);
+	if (a->link->is_fwd_up && a->cfg.self.has_segment)
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	a->link->is_fwd_up = false;
 	agent_readiness_card(a);
 	a->link->fwd_trouble[0] = '\0';

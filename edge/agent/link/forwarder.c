@@ -106,6 +106,12 @@ static bool awaits_first_count(const struct agent *a)
 	return false;
 }
 
+bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip)
+{
+	return a->link->vip_count &&
+	       bsearch(vip, a->link->vip, a->link->vip_count, sizeof(*a->link->vip), cmp_addr);
+}
+
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
 			 const struct ip_addr *vip)
 {
@@ -113,9 +119,7 @@ static bool is_lingering(const struct agent *a, const struct route_entry *en,
 
 	if (!idx)
 		return false;
-	return a->link->forwarder.linger[idx].state == LINGER_FLOWS ||
-	       (a->link->vip_count &&
-		bsearch(vip, a->link->vip, a->link->vip_count, sizeof(*a->link->vip), cmp_addr));
+	return a->link->forwarder.linger[idx].state == LINGER_FLOWS || agent_fwd_announces(a, vip);
 }
 
 /* Services that share a VIP become one entry; what none of them serves goes. Returns how many are left. */
@@ -279,6 +283,10 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		return;
 	if (request->kind == FWD_TRACE) {
 		agent_trace_reply(a, request, reply);
+		return;
+	}
+	if (request->kind == FWD_HOLD) {
+		a->link->hold_reply_cb(a, request, reply);
 		return;
 	}
 	if (request->kind == FWD_TROUBLE) {

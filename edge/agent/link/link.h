@@ -48,6 +48,10 @@ struct agent_diagnostics {
 struct link_state {
 	struct fwd *fwd;
 	bool is_fwd_up;
+	uint32_t connections; /* made so far */
+	/* Gets the replies to FWD_HOLD. */
+	void (*hold_reply_cb)(struct agent *a, const struct fwd_msg *request,
+			      const struct fwd_msg *reply);
 	char fwd_text[AGENT_TEXT_MAX];	  /* the state of the connection */
 	char fwd_trouble[AGENT_TEXT_MAX]; /* the problem that edgefwd reports, "" = none */
 	char vip_text[AGENT_TEXT_MAX];	  /* the last refusal of a VIP or peer */
@@ -66,6 +70,7 @@ void agent_link_close(struct agent *a);
 
 /* ---- forwarder.c */
 void agent_fwd_announce(struct agent *a);
+bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip);
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 /* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.

@@ -269,6 +269,13 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	};
 }
 
+void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg)
+{
+	(void)a;
+	(void)cb;
+	(void)arg;
+}
+
 bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
 		      struct model_trouble *ret_trouble)
 {

@@ -272,6 +272,10 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		{"[edge]\npublic = " A32 "\n",
 		 ":10: public: got '" A32 "', want an interface name or pattern (eth0, "
 		 "br*) of at most 31 bytes"},
+		{"[edge]\npublic = eth0\nsegment = lan\n",
+		 ": [edge] segment requires the key vip_prefix"},
+		{"[edge]\nsegment = none\nfloating_hook = /bin/true\n",
+		 ": [edge] floating_hook requires segment = NAME"},
 		{"[edge]\nvip_prefix = 192.0.2.1/24\n",
 		 ":10: vip_prefix: got '192.0.2.1/24', want ADDRESS/LENGTH without host bits"},
 		{"[edge]\nvip_prefix = 192.0.2.0/24\n",

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/segment/segment.h - VIPs that no router learns by BGP: layer 2 mode and floating addresses. For edge/agent/ alone.
+ *
+ * docs/design/layer2.md describes the whole, and edge/route/election.h the rules.
+ */
+#ifndef EDGE_AGENT_SEGMENT_SEGMENT_H
+#define EDGE_AGENT_SEGMENT_SEGMENT_H
+
+#include "edge/agent/link/link.h"
+#include "edge/route/election.h"
+
+/* What this edge does about one VIP of its segment. */
+struct held_vip {
+	struct ip_addr addr;
+	uint64_t pass;	     /* the last pass that found the VIP */
+	uint8_t told;	     /* the last enum fwd_hold_verb on this connection, 0 = none */
+	uint64_t claimed_ms; /* when this edge last raised its term */
+	struct hook_state {
+		bool is_running;
+		bool has_succeeded; /* and the claim is still to be published */
+		uint8_t failures;   /* in a row */
+		uint64_t ended_ms;  /* 0 = never ran */
+		uint64_t members;   /* segment_state.members at the start of the last run */
+		char text[120];	    /* why the last run failed */
+	} hook;
+	UT_hash_handle hh;
+};
+
+struct segment_state {
+	struct held_vip *vips;
+	uint64_t pass;
+	uint64_t members;    /* a hash of which nodes are up */
+	uint32_t connection; /* link_state.connections, when the next four were reset */
+	bool is_watching, has_watched, is_listed;
+	struct err refusal;   /* of a VIP */
+	struct err forwarder; /* edgefwd's last answer to FWD_HOLD_WATCH */
+	bool has_heard_mesh;
+	bool is_swept;		/* this node has no claim on an address that is no VIP */
+	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
+	size_t on_link_claims;
+};
+
+/* ---- records.c */
+struct segment_edges { /* of all segments, sorted by segment name */
+	struct election_edge *edge;
+	size_t count;
+};
+int agent_segment_edges(const struct agent *a, struct segment_edges *ret_edges); /* free() edge */
+/* The edges of one segment, within `all`. */
+struct segment_edges agent_segment_named(const struct segment_edges *all, const char *name);
+struct election agent_segment_elect(const struct agent *a, const struct segment_edges *segment,
+				    const struct ip_addr *vip);
+struct model_claim agent_claim_of(const struct agent *a, const struct node_id *id,
+				  const struct ip_addr *vip);
+/* These write this node's records, and log a failure. The caller pumps. A claim with term 0 is deleted. */
+void agent_claim_put(struct agent *a, const struct ip_addr *vip, struct model_claim claim);
+void agent_segment_put(struct agent *a, const struct model_segment *segment);
+void agent_claims_sweep(struct agent *a);
+/* Is this VIP of the view one that the node could announce? */
+bool agent_vip_is_within(const struct route_vip *vip, const struct model_node *node);
+
+/* ---- holding.c */
+void agent_segment_open(struct agent *a);   /* after the records are loaded */
+void agent_segment_update(struct agent *a); /* after each computation */
+void agent_segment_tick(struct agent *a);
+void agent_segment_free(struct agent *a);
+
+/* ---- floating.c */
+void agent_floating_step(struct agent *a, struct held_vip *v, const struct election *result,
+			 bool is_holder, bool is_wanted);
+void agent_floating_done(struct agent *a, struct held_vip *v, const struct fwd_msg *reply);
+
+/* ---- on_link.c: an edge without a segment */
+void agent_on_link_tick(struct agent *a);
+/* The subnet of a public interface on which nothing is known to answer for this VIP, or NULL. */
+const struct subnet *agent_on_link_unanswered(const struct agent *a, const struct route_vip *vip);
+
+/* ---- segment_status.c */
+struct segment_problems {
+	enum problem id[AGENT_PROBLEMS_MAX / 2];
+	char text[AGENT_PROBLEMS_MAX / 2][AGENT_TEXT_MAX];
+	size_t count;
+};
+/* is_local: those that only this node can see, else those that every node finds in the records. */
+void agent_segment_problems(const struct agent *a, bool is_local,
+			    struct segment_problems *ret_list);
+
+#endif
