@@ -172,6 +172,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .seed = c->seed,
 				 .seed_count = c->seed_count,
 				 .has_regions = c->has_summaries,
+				 .has_containers = c->container_allow_count > 0,
 				 .has_lost_records = d->has_lost_records,
 				 .fwd_socket = has_forwarder(c) ? c->fwd_socket : NULL,
 				 .version = EDGE_VERSION,

@@ -284,6 +284,17 @@ static void add_store_problems(struct agent *a, struct agent_view *v)
 			    "a node that knows them");
 }
 
+/* cmd/control/problems.c adds the others. */
+static void add_container_problems(struct agent *a, struct agent_view *v)
+{
+	char text[AGENT_CONTAINER_PROBLEM_BYTES];
+	enum problem id;
+
+	for (size_t i = 0;
+	     i < AGENT_CONTAINER_PROBLEMS_SHOWN && agent_container_problem(a, i, &id, text); i++)
+		add_problem(a, v, id, "%s", text);
+}
+
 static void add_own_problems(struct agent *a, struct agent_view *v)
 {
 	char text[AGENT_TEXT_MAX];
@@ -328,6 +339,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 static void add_problems(struct agent *a, struct agent_view *v)
 {
 	add_own_problems(a, v);
+	add_container_problems(a, v);
 	a->shell->status.own_count = v->problem_count;
 	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
 		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->shell->conflict_text);

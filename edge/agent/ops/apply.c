@@ -182,6 +182,11 @@ static int compare(struct after *f, size_t i)
 
 	if (!find_present(f->a, is, &was, &own))
 		return add_change(f, AGENT_CHANGE_ADD, is, NULL, i);
+	if (own && own->model.container.engine) {
+		fault(f, i, "already exists, and comes from container %s",
+		      own->model.container.name);
+		return 0;
+	}
 	if (own && own->model.is_from_file && f->p->file)
 		snprintf(own->file, sizeof(own->file), "%s", f->p->file[i]);
 	if (is_same(is, &was) && (!own || !f->p->file || own->model.is_from_file))
@@ -191,6 +196,13 @@ static int compare(struct after *f, size_t i)
 		return 0;
 	}
 	return add_change(f, AGENT_CHANGE_SET, is, &was, i);
+}
+
+/* An operator's files, services.d and container labels each prune only their own backends. */
+static bool is_prunable(const struct after *f, const struct own_backend *o)
+{
+	return f->p->is_pruning && !o->model.container.engine &&
+	       o->model.is_from_file == !!f->p->file;
 }
 
 static int prune(struct after *f)
@@ -204,7 +216,7 @@ static int prune(struct after *f)
 	TAILQ_FOREACH(o, &f->a->backends->own, link)
 	{
 		was = of_own(o);
-		if (!err && o->model.is_from_file == !!f->p->file && !find_wanted(f, &was))
+		if (!err && is_prunable(f, o) && !find_wanted(f, &was))
 			err = add_change(f, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
 	}
 	for (const struct fact *x = f->a->view->facts; x && !err && !f->p->file; x = x->hh.next) {
@@ -312,8 +324,7 @@ static int look_ahead(struct after *f)
 	{
 		struct model_declared d = of_own(o);
 
-		if (!find_wanted(f, &d) &&
-		    !(f->p->is_pruning && o->model.is_from_file == !!f->p->file))
+		if (!find_wanted(f, &d) && !is_prunable(f, o))
 			f->backend[f->backend_count++].is = &o->model;
 	}
 	for (size_t i = 0; i < f->p->count; i++) {

@@ -4,6 +4,7 @@
 #define EDGE_AGENT_OPS_OPS_H
 
 #include "edge/agent/compute/compute.h"
+#include "edge/agent/ops/engines.h"
 #include "edge/agent/regions/regions.h"
 
 struct agent_op {	     /* one operator's write: answered when the store has it */
@@ -23,6 +24,8 @@ struct ops_state {
 	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
 	bool has_order_gone;		 /* of a backend of ours: own_backend.is_order_gone */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
+	struct agent_engine engine[AGENT_ENGINES_MAX];
+	bool has_no_containers; /* discovery is off, and its backends are removed */
 };
 
 /* ---- ops.c */

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Makes the backends of one container engine match its report: first what stays, then what goes, then what is new.
+ * No write waits for the disk, because the next report restores whatever a crash loses. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/ops/ops.h"
+#include "edge/base/log.h"
+
+#define FAMILIES 2
+
+struct sync {
+	struct agent *a;
+	struct agent_engine *engine;
+	const struct container_entry *
+		*kept; /* entries whose containers keep what they have, by name */
+	size_t kept_count;
+	bool is_wanted[DP_LOCAL_MAX]; /* by the slot of a backend's token */
+	size_t refused;
+};
+
+static void refuse(struct sync *s, const struct container_entry *en, const char *why)
+{
+	agent_engine_add_problem(s->engine, en->container.name, why);
+	s->refused++;
+}
+
+static int put_record(const struct own_backend *o)
+{
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	return agent_record_put(o->agent, MODEL_KIND_BACKEND, o->key, buf,
+				model_backend_encode(&o->model, buf, sizeof(buf)), true);
+}
+
+static const struct model_service *service_of(const struct agent *a,
+					      const struct container_entry *en)
+{
+	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, en->service);
+
+	return v ? &v->service : NULL;
+}
+
+/* One backend for each family in which the container has an address and the service has a VIP. */
+static size_t backends_of(const struct sync *s, const struct container_entry *en,
+			  const struct model_service *service, struct model_backend ret[FAMILIES])
+{
+	uint16_t lowest = en->ports.lo ? en->ports.lo : model_service_port_lo(service);
+	size_t count = 0;
+
+	for (size_t i = 0; i < FAMILIES; i++) {
+		struct model_backend *b = &ret[count];
+
+		if (!ip_is_unicast(&en->addr[i]) ||
+		    !model_service_has_family(service, ip_is_v4(&en->addr[i]) ? 4 : 6))
+			continue;
+		*b = (struct model_backend){.addr = en->addr[i],
+					    .port = en->port ? en->port : lowest,
+					    .weight = en->weight,
+					    .ports = en->ports,
+					    .check = en->check,
+					    .container = en->container};
+		b->container.engine = s->engine->id;
+		memcpy(b->service, en->service, sizeof(b->service));
+		memcpy(b->watch, en->watch, sizeof(en->watch));
+		count++;
+	}
+	return count;
+}
+
+static struct own_backend *holder_of(const struct agent *a, const struct model_backend *b)
+{
+	char key[MODEL_KEY_MAX];
+
+	return model_backend_key(b, key) ? NULL : agent_own_find(a, key);
+}
+
+/* The labels of a container never change while it runs, so its process identifies them. */
+static bool is_same_process(const struct own_backend *o, const struct model_backend *b)
+{
+	return o->model.container.engine && !strcmp(o->model.watch, b->watch);
+}
+
+/* ---- what stays */
+
+/* The stop signal drains a backend once, so that an operator can undrain a container that has survived it. */
+static void update(struct sync *s, struct own_backend *o, const struct model_container *now)
+{
+	struct model_container *c = &o->model.container;
+	const struct model_backend before = o->model;
+
+	s->is_wanted[DP_TOKEN_SLOT(o->model.token)] = true;
+	o->model.is_draining |= now->is_stopping && !c->is_stopping;
+	c->is_stopping = now->is_stopping;
+	c->engine = s->engine->id;
+	if (now->health != MODEL_CONTAINER_STARTING)
+		c->health = now->health;
+	snprintf(c->name, sizeof(c->name), "%s", now->name);
+	if (c->is_stopping == before.container.is_stopping &&
+	    c->engine == before.container.engine && c->health == before.container.health &&
+	    !strcmp(c->name, before.container.name))
+		return;
+	if (put_record(o)) { /* the next report tries again */
+		o->model = before;
+		s->refused++;
+		return;
+	}
+	if (c->is_stopping && !before.container.is_stopping)
+		agent_log("info", "container_stopping", "container=\"%s\" backend=%s", c->name,
+			  o->key);
+	if (c->health != before.container.health)
+		agent_health_container(o);
+}
+
+static int compare_entries(const void *x, const void *y)
+{
+	return strcmp((*(const struct container_entry *const *)x)->container.name,
+		      (*(const struct container_entry *const *)y)->container.name);
+}
+
+static int compare_name(const void *name, const void *entry)
+{
+	return strcmp(name, (*(const struct container_entry *const *)entry)->container.name);
+}
+
+static void match_entry(struct sync *s, const struct container_entry *en)
+{
+	const struct model_service *service = service_of(s->a, en);
+	struct model_backend b[FAMILIES];
+	size_t count = service ? backends_of(s, en, service, b) : 0;
+
+	for (size_t i = 0; i < count; i++) {
+		struct own_backend *o = holder_of(s->a, &b[i]);
+
+		if (o && is_same_process(o, &b[i]))
+			update(s, o, &en->container);
+	}
+	if (en->is_kept)
+		s->kept[s->kept_count++] = en;
+}
+
+static void match_kept(struct sync *s)
+{
+	struct own_backend *o;
+
+	qsort(s->kept, s->kept_count, sizeof(struct container_entry *), compare_entries);
+	TAILQ_FOREACH(o, &s->a->backends->own, link)
+	{
+		const struct container_entry **en =
+			bsearch(o->model.container.name, s->kept, s->kept_count,
+				sizeof(struct container_entry *), compare_name);
+
+		if (en && o->model.container.engine == s->engine->id)
+			update(s, o, &(*en)->container);
+	}
+}
+
+/* ---- what goes */
+
+/* The tables lose the backends before their slots are freed, because packets come for as long as a table names them.
+ * engine 0 stands for all engines. Returns false if a record could not be deleted. */
+static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_wanted[DP_LOCAL_MAX])
+{
+	bool is_deleted[DP_LOCAL_MAX] = {0}, is_done = true;
+	size_t count = 0;
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		uint32_t slot = DP_TOKEN_SLOT(o->model.token), its = o->model.container.engine;
+
+		if (!its || (engine && its != engine) || (is_wanted && is_wanted[slot]))
+			continue;
+		is_deleted[slot] = !agent_del(a, MODEL_KIND_BACKEND, o->key, true);
+		is_done &= is_deleted[slot];
+		count += is_deleted[slot];
+	}
+	if (!count)
+		return is_done;
+	agent_ops_refresh(a);
+	for (uint32_t slot = 0; slot < DP_LOCAL_MAX; slot++) {
+		char key[MODEL_KEY_MAX];
+
+		o = is_deleted[slot] ? agent_own_at(a, slot) : NULL;
+		if (!o)
+			continue;
+		agent_log("info", "container_removed", "container=\"%s\" backend=%s",
+			  o->model.container.name, o->key);
+		memcpy(key, o->key, sizeof(key));
+		agent_own_remove(a, o);
+		(void)agent_backend_forget(a, key); /* a drain that stays is shown in status */
+	}
+	agent_pump(a);
+	return is_done;
+}
+
+/* ---- what is new */
+
+static bool is_running(const char watch[MODEL_WATCH_MAX])
+{
+	char now[MODEL_WATCH_MAX];
+
+	snprintf(now, sizeof(now), "pid:%ld", strtol(watch + strlen("pid:"), NULL, 10));
+	return !watch_complete(now, NULL) && !strcmp(now, watch);
+}
+
+/* The world does not have the backends that this report has added so far. */
+static int check_clashes(struct agent *a, const struct model_backend *b, struct err *e)
+{
+	const struct route_backend *other;
+	const struct own_backend *o;
+	struct route_walk walk;
+	int err = 0;
+
+	if (!agent_backend_has_claim(b))
+		return 0;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	if (!err && !strcmp(o->model.service, b->service))
+		err = agent_backend_clash(a, b, &o->model, a->cfg.self.name, e);
+	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
+	while (!err && (other = route_walk_next(&walk)))
+		err = agent_backend_clash(a, b, &other->backend,
+					  a->world->node[other->node_idx].node.name, e);
+	return err;
+}
+
+static int add_backend(struct agent *a, const struct model_backend *wanted,
+		       const struct model_service *service, struct err *e)
+{
+	struct own_backend *o = holder_of(a, wanted);
+	struct model_backend b = *wanted;
+	uint8_t buf[RECORD_VALUE_MAX];
+	int err;
+
+	if ((o && is_same_process(o, &b)) || !is_running(b.watch))
+		return 0;
+	if (o)
+		return err_set(e, -EEXIST, "backend %.90s already exists, and comes from %s%s",
+			       o->key, o->model.container.engine ? "container " : "",
+			       o->model.container.engine ? o->model.container.name
+			       : o->model.is_from_file	 ? "a file in services.d"
+							 : "edgectl");
+	if (model_backend_encode(&b, buf, sizeof(buf)) == -EMSGSIZE)
+		return err_set(e, -EMSGSIZE, "label edge.check: the check is too long");
+	if (agent_backend_check(a, &b, service, e) || check_clashes(a, &b, e) ||
+	    agent_backend_begin(a, &b, &o, e))
+		return e->code;
+	agent_health_container(o); /* first, so that no edge uses an unhealthy container */
+	err = put_record(o);
+	if (err) {
+		(void)agent_backend_forget(a, o->key); /* it has no drain */
+		agent_own_remove(a, o);
+		return err_set(e, err, "its backend cannot be written: %s",
+			       agent_record_error(err));
+	}
+	agent_log("info", "container_added", "container=\"%s\" backend=%s", b.container.name,
+		  o->key);
+	agent_health_container(o);
+	return 0;
+}
+
+static void add_entry(struct sync *s, const struct container_entry *en)
+{
+	const struct model_service *service = service_of(s->a, en);
+	struct model_backend b[FAMILIES];
+	struct model_service copy;
+	struct err e = {0};
+	size_t count;
+
+	if (!service) {
+		err_set(&e, -ENOENT, "label edge.service: there is no service %s yet", en->service);
+		refuse(s, en, e.text);
+		return;
+	}
+	copy = *service; /* publishing a health may replace facts */
+	count = backends_of(s, en, &copy, b);
+	if (!count)
+		err_set(&e, -EINVAL, "it has no IPv%d address, and service %s has only such VIPs",
+			model_service_has_family(&copy, 4) ? 4 : 6, en->service);
+	for (size_t i = 0; i < count && !en->is_waiting; i++)
+		(void)add_backend(s->a, &b[i], &copy, &e); /* e keeps a failure */
+	if (e.code)
+		refuse(s, en, e.text);
+}
+
+/* ---- reports */
+
+static void apply_listing(struct sync *s, const struct container_report *report)
+{
+	agent_ops_refresh(s->a);
+	for (size_t i = 0; i < report->count; i++)
+		match_entry(s, &report->entry[i]);
+	match_kept(s);
+	s->refused += !remove_unwanted(s->a, s->engine->id, s->is_wanted);
+	for (size_t i = 0; i < report->count; i++) {
+		const struct container_entry *en = &report->entry[i];
+
+		if (en->problem[0])
+			agent_engine_add_problem(s->engine, en->container.name, en->problem);
+		if (en->service[0])
+			add_entry(s, en);
+	}
+	agent_ops_refresh(s->a); /* a drain takes effect now, not after the coalescing delay */
+}
+
+int agent_containers_report(struct agent *a, const struct container_report *report,
+			    size_t *ret_refused, struct err *e)
+{
+	struct sync s = {.a = a};
+
+	if (!a->cfg.has_containers)
+		return err_set(e, -EPERM,
+			       "edged was started without [containers] allow: restart edged");
+	s.engine = agent_engine_note(a, report);
+	if (!s.engine)
+		return err_set(e, -ENOSPC, "more than %d container engines", AGENT_ENGINES_MAX);
+	s.kept = calloc(report->count + 1, sizeof(struct container_entry *));
+	if (!s.kept)
+		return err_set(e, -ENOMEM, "out of memory");
+	/* A node that has lost its database would give out the tokens of its lost backends again. */
+	if (report->outcome == CONTAINER_LISTED && agent_awaits_own(a))
+		s.refused = 1;
+	else if (report->outcome == CONTAINER_LISTED)
+		apply_listing(&s, report);
+	free(s.kept);
+	*ret_refused = s.refused;
+	return 0;
+}
+
+void agent_containers_tick(struct agent *a)
+{
+	if (!a->cfg.has_containers && !a->ops->has_no_containers && a->loop)
+		a->ops->has_no_containers =
+			remove_unwanted(a, 0, NULL) && !a->backends->is_recalling;
+}
