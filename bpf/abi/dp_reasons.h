@@ -110,7 +110,9 @@
 	  "edge: fragment of a reply that exceeds the MTU of the uplink")                          \
 	X(SITE_IN, "site_in", 0,                                                                   \
 	  "tunnel packet from the site's Ethernet, passed to the mesh device")                     \
-	X(MESH_RELAYED, "mesh_relayed", 0, "forwarded between two nodes that have no endpoint")
+	X(MESH_RELAYED, "mesh_relayed", 0, "forwarded between two nodes that have no endpoint")    \
+	X(NEIGHBOUR_ANSWERED, "neighbour_answered", 0,                                             \
+	  "ARP request or neighbour solicitation for a VIP answered")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

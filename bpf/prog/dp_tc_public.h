@@ -7,6 +7,7 @@
 #include "bpf/edge/dp_previous_owner.h"
 #include "bpf/edge/dp_ptb.h"
 #include "bpf/edge/dp_quick_edge.h"
+#include "bpf/edge/dp_segment.h"
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
@@ -159,7 +160,10 @@ static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_choice c = {};
+	enum dp_step neighbour = dp_has_segment ? dp_segment_in(skb) : DP_GO;
 
+	if (neighbour != DP_GO)
+		return dp_end_of(neighbour);
 	if (!w || !dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	return dp_pub_in_told(skb, w, dp_verdict_get(skb, &c), &c);

@@ -10,6 +10,7 @@
 
 #include "bpf/edge/dp_edge.h"
 #include "bpf/edge/dp_quick_edge.h"
+#include "bpf/edge/dp_segment.h"
 #include "bpf/edge/dp_xdp_encap.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
@@ -72,6 +73,8 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 	if ((void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
 		return dp_xdp_not_ip(ctx, &c);
+	if (dp_segment_is_for_tc(data, end))
+		return dp_xdp_pass(ctx, DP_IS_PASS, &c);
 	if (DP_HAS_ETHERNET) {
 		out = dp_quick_fabric(ctx, &p);
 		if (out != DP_GO)

@@ -116,7 +116,7 @@ static int check_sizes(const struct dp_sizes *s, struct err *e)
 static bool is_flow_map(const char *name)
 {
 	return !strncmp(name, "dp_fwd", 6) || !strncmp(name, "dp_rev", 6) ||
-	       !strcmp(name, "dp_young");
+	       !strcmp(name, "dp_young") || !strcmp(name, "dp_segment");
 }
 
 /* Of an edgefwd before dp_young: taken over, never made. */
@@ -393,6 +393,7 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	d->is_fabric = cfg->is_fabric;
 	d->has_site = cfg->has_site;
 	d->invite_port = cfg->invite_port;
+	d->has_segment = cfg->has_segment;
 	int rc = check_sizes(&cfg->sizes, e);
 
 	if (rc == 0)
@@ -507,6 +508,11 @@ int dp_get_host(struct dp_loader *d, struct dp_host *ret_host)
 	uint32_t key = 0;
 
 	return bpf_map_lookup_elem(d->fds.host, &key, ret_host);
+}
+
+int dp_segment_fd(const struct dp_loader *d)
+{
+	return bpf_object__find_map_fd_by_name(d->obj, "dp_segment");
 }
 
 void dp_beat(struct dp_loader *d, uint64_t now_s)

@@ -60,6 +60,7 @@ struct dp_config {
 	bool is_fabric; /* the mesh device is an Ethernet, not WireGuard */
 	bool has_site;
 	uint16_t invite_port; /* bpf/prog/dp_invite.h */
+	bool has_segment;     /* bpf/edge/dp_segment.h */
 	uint32_t
 		kinds; /* DP_KIND() of each set of roles that an interface may have: programs for others aren't loaded */
 };
@@ -136,6 +137,7 @@ size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX]
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg);
 int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own);
 int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own);
+int dp_segment_fd(const struct dp_loader *d); /* bpf/abi/dp_segment_abi.h */
 void dp_beat(struct dp_loader *d, uint64_t now_s);
 /* edged's last one; 0 = none since these maps were made. */
 uint64_t dp_edged_beat(const struct dp_loader *d);

@@ -29,6 +29,7 @@ struct dp_loader {
 	bool is_fabric, has_site;
 	bool needs_xdp; /* a service has syn_pps */
 	uint16_t invite_port;
+	bool has_segment;
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */
 	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */

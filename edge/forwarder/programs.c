@@ -45,6 +45,7 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_mesh_l2 = d->is_fabric ? 14 : 0;
 	constants->dp_has_site = d->has_site;
 	constants->dp_invite_port = d->invite_port;
+	constants->dp_has_segment = d->has_segment;
 	constants->dp_has_meta = d->kernel.has_meta;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_has_older = d->has_older;

@@ -381,6 +381,7 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 	resize(b->skel);
 	b->skel->rodata->dp_mesh_l2 = mesh_l2;
 	b->skel->rodata->dp_invite_port = BF_INVITE_PORT;
+	b->skel->rodata->dp_has_segment = 1;
 	b->skel->rodata->dp_hz /= bf_faster;
 	b->load_rc = dp_kernel_probe(&kernel, &e);
 	if (require && strstr(require, "meta") && !kernel.has_meta)
@@ -459,6 +460,7 @@ int bf_setup(void **state)
 	bf_flows_clear(b);
 	bf_table_clear(bf_map(b, "dp_client"));
 	bf_table_clear(bf_map(b, "dp_workers"));
+	bf_table_clear(bf_map(b, "dp_segment"));
 	bf_table_clear(bf_map(b, "dp_frag"));
 	bf_table_clear(bf_map(b, "dp_frag_out"));
 	zero_percpu(b, "dp_reason", DP_REASON_SLOTS, sizeof(uint64_t));
