@@ -252,6 +252,10 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 	else if (!e.code && n.own->model.is_from_file)
 		err_set(&e, -EPERM, "backend %s comes from %s: remove it there and reload edged",
 			n.key, agent_own_file(n.own));
+	else if (!e.code && agent_engine_declares(a, &n.own->model))
+		err_set(&e, -EPERM,
+			"backend %.80s comes from container %s: stop or drain the container", n.key,
+			n.own->model.container.name);
 	if (e.code) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
@@ -344,6 +348,10 @@ void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, ag
 	else if (!find_named(a, spec, &n, &e) && !n.own)
 		err_set(&e, -EPERM, "backend %s belongs to node %s: set its weight there", n.key,
 			n.node);
+	else if (!e.code && n.own->model.container.engine)
+		err_set(&e, -EPERM,
+			"backend %.70s comes from container %s: set its label edge.weight", n.key,
+			n.own->model.container.name);
 	if (e.code) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
