@@ -289,7 +289,7 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 			continue;
 		d.backend = b->backend;
 		from_files += d.backend.is_from_file;
-		if (!d.backend.is_from_file)
+		if (!d.backend.is_from_file && !d.backend.container.engine)
 			put_item(o, &list, &d);
 	}
 	err = put_filters(l, o, &list);

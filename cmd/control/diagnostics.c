@@ -241,11 +241,17 @@ static const struct see {
 	const char *method;
 	int (*fn)(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 } sees[] = {
-	{"hist.on", hist_on},		{"hist.off", hist_off},
-	{"hist.show", hist_show},	{"capture.start", capture_start},
-	{"capture.read", capture_next}, {"capture.stop", capture_stop},
-	{"trace", ctl_trace},		{"backend.probe", ctl_backend_probe},
-	{"apply", ctl_apply},		{"drain.progress", ctl_drain_progress},
+	{"hist.on", hist_on},
+	{"hist.off", hist_off},
+	{"hist.show", hist_show},
+	{"capture.start", capture_start},
+	{"capture.read", capture_next},
+	{"capture.stop", capture_stop},
+	{"trace", ctl_trace},
+	{"backend.probe", ctl_backend_probe},
+	{"apply", ctl_apply},
+	{"containers.report", ctl_containers_report},
+	{"drain.progress", ctl_drain_progress},
 };
 
 static const struct see *find(const char *method)

@@ -183,6 +183,9 @@ void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out 
 		   struct ctl_block *m);
 int ctl_drain_progress(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
+/* ---- containers.c */
+int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+
 /* ---- apply.c */
 int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/control/shares.h"
+#include "edge/agent/containers.h"
 #include "edge/model/share.h"
 #include "edge/route/admission.h"
 
@@ -251,6 +252,17 @@ static void add_troubles(const struct ctl_look *l, struct problems *p)
 	}
 }
 
+/* Those that agent_look() has left out. */
+static void add_containers(const struct ctl_look *l, struct problems *p)
+{
+	char text[AGENT_CONTAINER_PROBLEM_BYTES];
+	enum problem id;
+
+	for (size_t i = AGENT_CONTAINER_PROBLEMS_SHOWN;
+	     agent_container_problem(l->cfg->agent, i, &id, text); i++)
+		add(p, id, "%s", text);
+}
+
 static void add_backends(const struct ctl_look *l, struct problems *p)
 {
 	const struct route_view *v = l->v.view;
@@ -272,8 +284,9 @@ static void add_backends(const struct ctl_look *l, struct problems *p)
 			    ctl_backend_spec(v, l->by_service[i], spec), h.why);
 		if (b->health != MODEL_HEALTH_FAILING)
 			continue;
-		add(p, PROBLEM_BACKEND_FAILING, "backend %s is failing%s%s%s",
+		add(p, PROBLEM_BACKEND_FAILING, "backend %s%s%s is failing%s%s%s",
 		    ctl_backend_spec(v, l->by_service[i], spec),
+		    b->backend.container.name[0] ? " of container " : "", b->backend.container.name,
 		    since(l->unix_ms, h.changed_unix_ms, text), h.why[0] ? ": " : "", h.why);
 	}
 }
@@ -404,6 +417,7 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 		  "it does not respond, so its traffic goes to other nodes", &p);
 	add_troubles(l, &p);
 	add_backends(l, &p);
+	add_containers(l, &p);
 	add_behind(l, &p);
 	add_writers(l, &p);
 	add_tombstones(l, &p);

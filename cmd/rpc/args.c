@@ -42,6 +42,7 @@ const struct ctl_signature ctl_signatures[] = {
 	{"apply", CTL_BIT(items) | CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_BIT(author),
 	 CTL_BIT(items)},
 	{"export", 0, 0},
+	{"containers.report", CTL_BIT(items), CTL_BIT(items)},
 	{"backend.list", CTL_BIT(service) | CTL_BIT(count) | CTL_BIT(seconds), 0},
 	{"backend.show", CTL_BIT(spec) | CTL_BIT(count) | CTL_BIT(seconds), CTL_BIT(spec)},
 	{"backend.rm", CTL_BIT(spec), CTL_BIT(spec)},

@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/rpc/containers.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/health/process_watch.h"
+#include "edge/model/fields.h"
+
+#define REPORT_FIELDS 4
+#define ENTRY_FIELDS 15
+
+static void pack_text(msgpack_packer *pk, const char *text)
+{
+	msgpack_pack_str_with_body(pk, text, strlen(text));
+}
+
+static void pack_bool(msgpack_packer *pk, bool value)
+{
+	if (value)
+		msgpack_pack_true(pk);
+	else
+		msgpack_pack_false(pk);
+}
+
+static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
+{
+	char check[MODEL_CHECK_TEXT_MAX];
+
+	msgpack_pack_array(pk, ENTRY_FIELDS);
+	pack_text(pk, en->container.name);
+	msgpack_pack_uint8(pk, en->container.health);
+	pack_bool(pk, en->container.is_stopping);
+	pack_text(pk, en->watch);
+	pack_text(pk, en->problem);
+	pack_bool(pk, en->is_kept);
+	pack_bool(pk, en->is_waiting);
+	pack_text(pk, en->service);
+	msgpack_pack_bin_with_body(pk, en->addr[0].b, sizeof(en->addr[0].b));
+	msgpack_pack_bin_with_body(pk, en->addr[1].b, sizeof(en->addr[1].b));
+	msgpack_pack_uint16(pk, en->port);
+	msgpack_pack_uint16(pk, en->weight);
+	msgpack_pack_uint16(pk, en->ports.lo);
+	msgpack_pack_uint16(pk, en->ports.hi);
+	pack_text(pk, model_check_text(&en->check, check));
+}
+
+void ctl_containers_pack(const struct container_report *report, msgpack_sbuffer *out)
+{
+	msgpack_packer pk;
+
+	msgpack_packer_init(&pk, out, msgpack_sbuffer_write);
+	msgpack_pack_array(&pk, REPORT_FIELDS);
+	pack_text(&pk, report->socket);
+	msgpack_pack_uint8(&pk, report->outcome);
+	pack_text(&pk, report->error);
+	msgpack_pack_array(&pk, report->count);
+	for (size_t i = 0; i < report->count; i++)
+		pack_entry(&pk, &report->entry[i]);
+}
+
+static int read_printable(struct mp_reader *r, char *ret_text, size_t cap)
+{
+	if (mp_read_text(r, ret_text, cap))
+		return -EBADMSG;
+	model_clean_text(ret_text, strlen(ret_text));
+	return 0;
+}
+
+/* Labels never run a program and watch only a process, whatever the sender has let through. */
+static bool is_allowed(const struct container_entry *en)
+{
+	if (!en->service[0])
+		return true;
+	return !model_name_check(en->service) && en->check.kind != MODEL_CHECK_EXEC &&
+	       !strncmp(en->watch, "pid:", 4) && !watch_check(en->watch, NULL) &&
+	       !en->ports.lo == !en->ports.hi && en->ports.lo <= en->ports.hi;
+}
+
+static int read_entry(struct mp_reader *r, struct container_entry *en)
+{
+	char check[MODEL_CHECK_TEXT_MAX];
+	struct err why;
+	size_t fields;
+
+	if (mp_read_array(r, ENTRY_FIELDS, &fields) || fields != ENTRY_FIELDS ||
+	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
+	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
+	    mp_read_bool(r, &en->container.is_stopping) ||
+	    mp_read_text(r, en->watch, sizeof(en->watch)) ||
+	    read_printable(r, en->problem, sizeof(en->problem)) || mp_read_bool(r, &en->is_kept) ||
+	    mp_read_bool(r, &en->is_waiting) || mp_read_text(r, en->service, sizeof(en->service)) ||
+	    mp_read_bytes(r, en->addr[0].b, sizeof(en->addr[0].b)) ||
+	    mp_read_bytes(r, en->addr[1].b, sizeof(en->addr[1].b)) ||
+	    model_read_u16(r, UINT16_MAX, &en->port) ||
+	    model_read_u16(r, MODEL_WEIGHT_MAX, &en->weight) ||
+	    model_read_u16(r, UINT16_MAX, &en->ports.lo) ||
+	    model_read_u16(r, UINT16_MAX, &en->ports.hi) || mp_read_text(r, check, sizeof(check)) ||
+	    model_check_parse(check, &en->check, &why))
+		return -EBADMSG;
+	return en->container.name[0] && is_allowed(en) ? 0 : -EBADMSG;
+}
+
+int ctl_containers_read(const uint8_t *buf, size_t len, struct container_report *ret_report,
+			struct err *e)
+{
+	struct container_report report = {0};
+	struct mp_reader r;
+	size_t fields;
+
+	mp_reader_init(&r, buf, len);
+	if (mp_read_array(&r, REPORT_FIELDS, &fields) || fields != REPORT_FIELDS ||
+	    read_printable(&r, report.socket, sizeof(report.socket)) ||
+	    model_read_u8(&r, CONTAINER_OUTCOMES - 1, &report.outcome) ||
+	    read_printable(&r, report.error, sizeof(report.error)) ||
+	    mp_read_array(&r, CONTAINER_ENTRIES_MAX, &report.count))
+		return err_set(
+			e, -EINVAL,
+			"containers report: items: expected [socket, outcome, error, at most "
+			"%d entries]",
+			CONTAINER_ENTRIES_MAX);
+	report.entry = calloc(report.count + 1, sizeof(*report.entry));
+	if (!report.entry)
+		return err_set(e, -ENOMEM, "out of memory");
+	for (size_t i = 0; i < report.count; i++) {
+		if (read_entry(&r, &report.entry[i])) {
+			free(report.entry);
+			return err_set(e, -EINVAL, "containers report: entry %zu is not valid", i);
+		}
+	}
+	*ret_report = report;
+	return 0;
+}
