@@ -51,17 +51,17 @@ Q := $(if $(V),,@)
 , := ,
 say = $(if $(V),,@printf '  %-7s %s\n' '$(1)' '$(2)')
 
-LIB_SRC  := $(filter-out cmd/edged.c cmd/edgefwd.c cmd/monitor/main.c cmd/edgectl/%,$(sort $(wildcard \
+LIB_SRC  := $(filter-out cmd/edged.c cmd/edgefwd.c cmd/monitor/main.c cmd/labels/main.c cmd/edgectl/%,$(sort $(wildcard \
             $(foreach d,gossip store edge cmd,$(d)/*.c $(d)/*/*.c $(d)/*/*/*.c))))
 LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
 BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
-PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon)
+PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon edgelabels)
 
 .PHONY: all deps install deb check-deb clean help
 
-all: ## build the product: edged, edgefwd, edgemon, edgectl
+all: ## build the product: edged, edgefwd, edgemon, edgelabels, edgectl
 all: $(PROGS)
 
 deps: ## install what is missing (apt, as root)
@@ -71,7 +71,7 @@ install: ## install into DESTDIR and PREFIX
 install: $(PROGS)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,sbin bin share/man/man5 share/man/man8 share/doc/edge lib/systemd/system \
 		lib/systemd/system-generators lib/sysusers.d share/bash-completion/completions $(ZSH_DIR))
-	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(DESTDIR)$(PREFIX)/sbin
+	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(OUT)/edgelabels $(DESTDIR)$(PREFIX)/sbin
 	install -m 755 $(OUT)/edgectl $(DESTDIR)$(PREFIX)/bin
 	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
 	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
@@ -142,6 +142,9 @@ $(OUT)/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/libedge.a
 $(OUT)/edgemon: ALL_LDFLAGS += -Wl,--as-needed
 $(OUT)/edgemon: $(OUT)/cmd/monitor/main.o $(OUT)/libedge.a
 	$(LINK) -lmicrohttpd -lseccomp
+$(OUT)/edgelabels: ALL_LDFLAGS += -Wl,--as-needed
+$(OUT)/edgelabels: $(OUT)/cmd/labels/main.o $(OUT)/libedge.a
+	$(LINK) -lcurl
 $(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
 	$(LINK)
 

@@ -46,6 +46,10 @@ ok 'edged has no privileges and a system call filter' sets edged User=edge Capab
 	ProtectSystem=strict 'SystemCallFilter=@system-service bpf seccomp'
 ok 'edgefwd has a system call filter and may write to two directories in /run' sets edgefwd NoNewPrivileges=yes \
 	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' ReadOnlyPaths=/run 'ReadWritePaths=-/run/edge -/run/wireguard'
+ok 'edgelabels has no capabilities and no network, and runs only if it is configured' sets edgelabels CapabilityBoundingSet= \
+	NoNewPrivileges=yes PrivateNetwork=yes RestrictAddressFamilies=AF_UNIX PartOf=edged.service \
+	'ExecCondition=/usr/sbin/edgelabels --is-enabled -c /etc/edge/edge.conf'
+ok '... with edged' sets edged 'Wants=edgefwd.service edgelabels.service'
 
 writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable for edgefwd
 	rm -rf "$dir/generated"

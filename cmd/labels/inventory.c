@@ -1,0 +1,384 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "cmd/labels/inventory.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <uthash.h>
+
+#include "cmd/labels/listening.h"
+#include "edge/health/process_watch.h"
+
+#define LISTEN_POLL_MIN_MS                                                                         \
+	10 /* the pause between two looks for a port is a quarter of the container's age */
+#define LISTEN_POLL_MAX_MS 1000
+#define HEALTH_DELAY_MS                                                                            \
+	300		/* Podman sends the event of a health check before it stores the result */
+#define MISSING_MS 5000 /* an engine notices the end of a process sooner than this */
+
+/* Podman lists paused containers only on request. */
+#define DOCKER_LISTING "/containers/json"
+#define PODMAN_LISTING                                                                             \
+	DOCKER_LISTING "?all=1&filters=%7B%22status%22:%5B%22running%22,%22paused%22%5D%7D"
+
+struct known {
+	char id[LISTING_ID_MAX];
+	struct container_entry *entry; /* as the last listing has them */
+	size_t count;
+	bool is_listed, has_listed_health;
+
+	struct listed_details details;
+	char watch[CONTAINER_WATCH_MAX]; /* "": it has no process */
+	bool needs_inspection;
+	bool is_unknown; /* the inspection failed */
+	uint64_t
+		missing_ms; /* since when the engine names a process that does not exist; 0 = it does not */
+	uint64_t health_due_ms;
+
+	/* About the process in `watch`. */
+	uint64_t found_ms;
+	double found_unix_s;
+	bool is_stopping;
+	bool is_overdue; /* INVENTORY_LISTEN_MS have passed */
+	bool is_listening[LABELS_SERVICES_MAX];
+	uint64_t listen_due_ms; /* 0 = all of its ports are open */
+
+	UT_hash_handle hh;
+};
+
+uint64_t inventory_now_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_MONOTONIC, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+static double unix_s(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_REALTIME, &ts);
+	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+}
+
+static bool is_running(const struct known *k)
+{
+	return k->watch[0] && (!kill(k->details.pid, 0) || errno != ESRCH);
+}
+
+/* ---- inspections */
+
+static void set_process(struct known *k, const char *watch, double asked_unix_s)
+{
+	if (!strcmp(k->watch, watch))
+		return;
+	snprintf(k->watch, sizeof(k->watch), "%.*s", CONTAINER_WATCH_MAX - 1, watch);
+	k->found_ms = inventory_now_ms();
+	k->found_unix_s = asked_unix_s;
+	k->is_stopping = k->is_overdue = false;
+	memset(k->is_listening, 0, sizeof(k->is_listening));
+}
+
+static int inspect(struct known *k, struct engine *en)
+{
+	char path[LISTING_ID_MAX + 32], watch[WATCH_SPEC_MAX];
+	double asked_unix_s = unix_s();
+	json_t *json = NULL;
+	int rc;
+
+	snprintf(path, sizeof(path), "/containers/%s/json", k->id);
+	rc = engine_get(en, path, &json, NULL);
+	if (rc && rc != -ENOENT)
+		return rc;
+	k->details = listing_read_details(json);
+	json_decref(json);
+	snprintf(watch, sizeof(watch), "pid:%d", k->details.pid);
+	if (!k->details.pid || watch_complete(watch, NULL))
+		watch[0] = 0;
+	if (watch[0] || !k->details.pid)
+		k->missing_ms = 0;
+	else if (!k->missing_ms)
+		k->missing_ms = inventory_now_ms();
+	set_process(k, watch, asked_unix_s);
+	k->needs_inspection = false;
+	return 0;
+}
+
+/* After a timeout, the other containers wait for the next listing. */
+static void inspect_all(struct inventory *inv, struct engine *en)
+{
+	int rc = 0;
+
+	inv->is_incomplete = false;
+	for (struct known *k = inv->known; k; k = k->hh.next) {
+		k->is_unknown = false;
+		if (k->needs_inspection || !is_running(k)) {
+			if (rc != -EIO)
+				rc = inspect(k, en);
+			k->is_unknown = rc != 0;
+		}
+		inv->is_incomplete |= k->is_unknown;
+		k->listen_due_ms = 1;
+	}
+}
+
+/* ---- listings */
+
+static int take_container(struct inventory *inv, const struct listed *l, bool is_podman)
+{
+	size_t bytes = l->labels.count * sizeof(l->labels.entry[0]);
+	struct container_entry *entry;
+	struct known *k;
+
+	HASH_FIND_STR(inv->known, l->id, k);
+	if (!k) {
+		k = calloc(1, sizeof(*k));
+		if (!k)
+			return -ENOMEM;
+		memcpy(k->id, l->id, sizeof(k->id));
+		HASH_ADD_STR(inv->known, id, k);
+	}
+	entry = realloc(k->entry, bytes);
+	if (!entry)
+		return -ENOMEM;
+	k->entry = memcpy(entry, l->labels.entry, bytes);
+	k->count = l->labels.count;
+	k->has_listed_health = l->has_health && !is_podman;
+	k->is_listed = true;
+	return 0;
+}
+
+/* Podman leaves a container out of its listing from the stop signal on. That container keeps its connections until it exits. */
+static void forget_unlisted(struct inventory *inv, bool is_podman)
+{
+	struct known *k, *next;
+
+	HASH_ITER(hh, inv->known, k, next)
+	{
+		if (k->is_listed)
+			continue;
+		if (is_podman && is_running(k)) {
+			k->is_stopping = true;
+			continue;
+		}
+		HASH_DEL(inv->known, k);
+		free(k->entry);
+		free(k);
+	}
+}
+
+static int take_listing(struct inventory *inv, json_t *listing, bool is_podman, struct err *e)
+{
+	struct listed l;
+	size_t i, entries = 0;
+	json_t *item;
+
+	if (!json_is_array(listing))
+		return err_set(e, -EBADMSG, "its listing is not a JSON array");
+	for (struct known *k = inv->known; k; k = k->hh.next)
+		k->is_listed = false;
+	json_array_foreach(listing, i, item)
+	{
+		int rc = listing_read_container(item, &inv->allowed, &l);
+
+		if (rc == -ENOENT)
+			continue;
+		if (rc)
+			return err_set(e, rc, "element %zu of its listing has no valid Id or State",
+				       i);
+		entries += l.labels.count;
+		if (entries > CONTAINER_ENTRIES_MAX)
+			return err_set(e, -E2BIG, "its labels ask for more than %d backends",
+				       CONTAINER_ENTRIES_MAX);
+		if (take_container(inv, &l, is_podman))
+			return err_set(e, -ENOMEM, "out of memory");
+	}
+	forget_unlisted(inv, is_podman);
+	return 0;
+}
+
+int inventory_list(struct inventory *inv, struct engine *en, struct err *e)
+{
+	bool is_podman = engine_is_podman(en);
+	json_t *listing = NULL;
+	int rc = engine_get(en, is_podman ? PODMAN_LISTING : DOCKER_LISTING, &listing, e);
+
+	if (!rc)
+		rc = take_listing(inv, listing, is_podman, e);
+	json_decref(listing);
+	if (!rc)
+		inspect_all(inv, en);
+	return rc;
+}
+
+void inventory_doubt(struct inventory *inv, bool only_health)
+{
+	for (struct known *k = inv->known; k; k = k->hh.next)
+		k->needs_inspection |=
+			!only_health || (k->details.has_health && !k->has_listed_health);
+}
+
+/* ---- events */
+
+/* A signal from before the inspection may have been meant for the container's previous process. */
+static bool is_stop(const struct known *k, const struct listed_event *event)
+{
+	return (event->signal == k->details.stop_signal || event->signal == SIGKILL) &&
+	       (event->unix_s <= 0 || event->unix_s >= k->found_unix_s);
+}
+
+void inventory_event(const struct listed_event *event, void *inventory)
+{
+	struct inventory *inv = inventory;
+	struct known *k = NULL;
+
+	if (event)
+		HASH_FIND_STR(inv->known, event->id, k);
+	if (!k) {
+		inv->needs_listing |= !event || event->action == LISTED_START ||
+				      (event->action != LISTED_OTHER && !event->id[0]);
+		return;
+	}
+	switch (event->action) {
+	case LISTED_START:
+		k->needs_inspection = inv->needs_listing = true;
+		break;
+	case LISTED_SIGNAL:
+		if (is_stop(k, event))
+			k->is_stopping = inv->needs_report = true;
+		break;
+	case LISTED_HEALTH:
+		if (k->has_listed_health)
+			inv->needs_listing = true;
+		else if (!k->health_due_ms)
+			k->health_due_ms = inventory_now_ms() + HEALTH_DELAY_MS;
+		break;
+	case LISTED_NETWORK: /* if it has ended, the event that says so follows */
+		inv->needs_listing |= is_running(k);
+		break;
+	case LISTED_CHANGE:
+		inv->needs_listing = true;
+		break;
+	case LISTED_OTHER:
+		break;
+	}
+}
+
+/* ---- polling */
+
+/* Returns true if the report changes. */
+static bool look_for_ports(struct known *k, uint64_t now_ms)
+{
+	uint64_t age_ms = now_ms > k->found_ms ? now_ms - k->found_ms : 0, pause_ms = age_ms / 4;
+	bool is_changed = false, is_waiting = false;
+
+	for (size_t i = 0; i < k->count && k->watch[0]; i++) {
+		if (k->is_listening[i] || !k->entry[i].service[0])
+			continue;
+		k->is_listening[i] = listening_on(k->details.pid, k->entry[i].port);
+		is_changed |= k->is_listening[i];
+		is_waiting |= !k->is_listening[i];
+	}
+	if (is_waiting && !k->is_overdue && age_ms >= INVENTORY_LISTEN_MS)
+		k->is_overdue = is_changed = true;
+	if (pause_ms < LISTEN_POLL_MIN_MS)
+		pause_ms = LISTEN_POLL_MIN_MS;
+	if (pause_ms > LISTEN_POLL_MAX_MS)
+		pause_ms = LISTEN_POLL_MAX_MS;
+	k->listen_due_ms = is_waiting ? now_ms + pause_ms : 0;
+	return is_changed;
+}
+
+uint64_t inventory_poll(struct inventory *inv, struct engine *en)
+{
+	uint64_t now_ms = inventory_now_ms(), next_ms = UINT64_MAX;
+
+	for (struct known *k = inv->known; k; k = k->hh.next) {
+		if (k->health_due_ms && k->health_due_ms <= now_ms) {
+			uint8_t before = k->details.health;
+
+			k->health_due_ms = 0;
+			k->needs_inspection = true;
+			inv->needs_listing |=
+				inv->needs_listing || inspect(k, en) || k->details.health != before;
+		}
+		if (k->listen_due_ms && k->listen_due_ms <= now_ms)
+			inv->needs_report |= look_for_ports(k, now_ms);
+		if (k->health_due_ms && k->health_due_ms < next_ms)
+			next_ms = k->health_due_ms;
+		if (k->listen_due_ms && k->listen_due_ms < next_ms)
+			next_ms = k->listen_due_ms;
+	}
+	return next_ms;
+}
+
+/* ---- the report */
+
+/* A runtime that puts containers into VMs hides their sockets, so in the end a check replaces the look for the port. */
+static void set_readiness(const struct known *k, size_t i, struct container_entry *en)
+{
+	char port[16] = "any port";
+
+	en->is_waiting =
+		en->container.is_stopping || en->container.health == MODEL_CONTAINER_STARTING;
+	if (k->is_listening[i] || en->is_waiting ||
+	    (k->is_overdue && en->check.kind != MODEL_CHECK_NONE))
+		return;
+	en->is_waiting = true;
+	if (en->port)
+		snprintf(port, sizeof(port), "port %u", en->port);
+	if (k->is_overdue)
+		snprintf(en->problem, sizeof(en->problem),
+			 "it does not listen on %s for service %s, or only on a loopback address",
+			 port, en->service);
+}
+
+/* Returns false if the entry is left out of the report. */
+static bool complete_entry(const struct known *k, size_t i, struct container_entry *en)
+{
+	*en = k->entry[i];
+	memcpy(en->watch, k->watch, sizeof(en->watch));
+	en->container.is_stopping |= k->is_stopping;
+	if (!k->has_listed_health && en->container.health != MODEL_CONTAINER_PAUSED)
+		en->container.health = k->details.health;
+	if (k->is_unknown || !k->watch[0])
+		en->service[0] = 0;
+	if (k->is_unknown) {
+		en->is_kept = true;
+		en->container.health = MODEL_CONTAINER_STARTING;
+		snprintf(en->problem, sizeof(en->problem), "the engine fails to inspect it");
+		return i == 0;
+	}
+	if (!k->watch[0]) {
+		snprintf(en->problem, sizeof(en->problem),
+			 "the engine names process %d, which does not exist on this machine",
+			 k->details.pid);
+		return i == 0 && k->missing_ms && inventory_now_ms() > k->missing_ms + MISSING_MS;
+	}
+	if (en->service[0]) {
+		set_readiness(k, i, en);
+	} else if (en->container.is_stopping) { /* it may have lost its network already */
+		en->is_kept = true;
+		en->problem[0] = 0;
+	}
+	return true;
+}
+
+int inventory_report(const struct inventory *inv, struct container_report *report)
+{
+	size_t count = 0;
+
+	for (const struct known *k = inv->known; k; k = k->hh.next)
+		count += k->count;
+	report->count = 0;
+	report->entry = calloc(count + 1, sizeof(*report->entry));
+	if (!report->entry)
+		return -ENOMEM;
+	for (const struct known *k = inv->known; k; k = k->hh.next)
+		for (size_t i = 0; i < k->count; i++)
+			report->count += complete_entry(k, i, &report->entry[report->count]);
+	return 0;
+}

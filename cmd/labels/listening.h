@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/labels/listening.h - whether the application in a container has opened its port. Reads /proc, and needs no privilege. */
+#ifndef CMD_LABELS_LISTENING_H
+#define CMD_LABELS_LISTENING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Does the network namespace of this process have a TCP listener or an unconnected UDP socket on that port, and not only on a loopback
+ * address? Port 0 stands for any port. */
+bool listening_on(int pid, uint16_t port);
+
+#endif
