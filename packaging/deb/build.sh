@@ -32,7 +32,7 @@ gzip -9n "$doc/changelog" "$root"/usr/share/man/man[58]/*
 # It reads the name of the package from debian/control.
 mkdir -p "$root/debian" "$root/DEBIAN"
 printf 'Source: edge\n\nPackage: edge\nArchitecture: any\n' >"$root/debian/control"
-shlibs=$(cd "$root" && dpkg-shlibdeps -O "$PWD"/usr/*bin/*)
+shlibs=$(cd "$root" && dpkg-shlibdeps -xlibcurl4 -O "$PWD"/usr/*bin/*)
 rm -r "$root/debian"
 
 sed "s/@VERSION@/$version/; s/@ARCH@/$(dpkg --print-architecture)/; s/@MAINTAINER@/$name <$mail>/; s/@SHLIBS@/${shlibs#*=}/
