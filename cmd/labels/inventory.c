@@ -203,11 +203,16 @@ static int take_listing(struct inventory *inv, json_t *listing, bool is_podman, 
 int inventory_list(struct inventory *inv, struct engine *en, struct err *e)
 {
 	bool is_podman = engine_is_podman(en);
-	json_t *listing = NULL;
+	json_t *listing = NULL, *networks = NULL;
 	int rc = engine_get(en, is_podman ? PODMAN_LISTING : DOCKER_LISTING, &listing, e);
 
+	/* If the engine refuses this request, no network counts as internal. */
+	if (!rc && !is_podman && engine_get(en, "/networks", &networks, e) == -EIO)
+		rc = -EIO;
+	listing_drop_internal(listing, networks);
 	if (!rc)
 		rc = take_listing(inv, listing, is_podman, e);
+	json_decref(networks);
 	json_decref(listing);
 	if (!rc)
 		inspect_all(inv, en);

@@ -47,6 +47,32 @@ static bool read_id(const char *text, char ret_id[LISTING_ID_MAX])
 	return true;
 }
 
+static json_t *networks_of(const json_t *item)
+{
+	return json_object_get(json_object_get(item, "NetworkSettings"), "Networks");
+}
+
+void listing_drop_internal(json_t *listing, json_t *networks)
+{
+	json_t *network, *item;
+	size_t i, k;
+
+	json_array_foreach(networks, i, network)
+	{
+		if (!json_is_true(json_object_get(network, "Internal")))
+			continue;
+		json_array_foreach(listing, k, item)
+		{
+			json_t *joined =
+				json_object_get(networks_of(item), text_of(network, "Name"));
+
+			/* Both fail harmlessly if the container is not on that network. */
+			(void)json_object_del(joined, "Gateway");
+			(void)json_object_del(joined, "IPv6Gateway");
+		}
+	}
+}
+
 /* ---- one container of a listing */
 
 /* Names also has the aliases of Docker's links, "/OTHER/ALIAS". A name that is too long ends with the id, to stay unique. */
@@ -145,8 +171,7 @@ static const json_t *find_network(const json_t *item, const json_t *networks, co
 /* -EINVAL: the container has no such address | -ENOTUNIQ: it has several */
 static int choose_addrs(json_t *item, const char *wanted, struct ip_addr ret_addr[2], struct err *e)
 {
-	json_t *network,
-		*networks = json_object_get(json_object_get(item, "NetworkSettings"), "Networks");
+	json_t *network, *networks = networks_of(item);
 	const json_t *named = wanted ? find_network(item, networks, wanted) : NULL;
 	char names[NETWORKS_TEXT];
 	const char *name;

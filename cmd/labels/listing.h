@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/labels/listing.h - reads the JSON of the Docker Engine API, which Podman also speaks. Pure.
  *
- * Source    Docker Engine API 1.24 to 1.52: /containers/json, /containers/ID/json and /events
+ * Source    Docker Engine API 1.24 to 1.52: /containers/json, /containers/ID/json, /networks and /events
  */
 #ifndef CMD_LABELS_LISTING_H
 #define CMD_LABELS_LISTING_H
@@ -13,6 +13,9 @@
 /* Returns a new reference, or NULL with e set. Changes the text in place: an escaped NUL becomes another control character, so that
  * one container's label cannot make the whole document unreadable. */
 json_t *listing_parse(char *text, size_t len, struct err *e);
+
+/* Docker 20.10 lists a gateway also on an internal network. This deletes those gateways from a listing, by the reply to /networks. */
+void listing_drop_internal(json_t *listing, json_t *networks);
 
 /* One element of /containers/json. The entries are complete, except for `watch` and `is_waiting`. */
 struct listed {
