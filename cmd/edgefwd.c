@@ -9,9 +9,9 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "bpf/abi/dp_invite_abi.h"
 #include "cmd/conf.h"
 #include "cmd/machine.h"
+#include "cmd/mesh/token.h"
 #include "cmd/mesh_check.h"
 #include "cmd/watchdog.h"
 #include "edge/base/log.h"
@@ -100,11 +100,15 @@ static int parse_args(int argc, char **argv, struct options *ret_opts)
  * the tokens' range, and a new node must be able to hear its seed. */
 static uint16_t invite_port(const struct conf *conf)
 {
-	if (!conf->wireguard_managed || ip_is_v4(&conf->mesh_addr[0]))
+	if (!conf->wireguard_managed || !mesh_addr_can_invite(&conf->mesh_addr[0]))
 		return 0;
-	for (size_t i = 0; i < conf->seed_count; i++)
-		if (DP_INVITE_IS_ADDR(conf->seed[i].ip))
+	for (size_t i = 0; i < conf->seed_count; i++) {
+		struct ip_addr seed;
+
+		memcpy(seed.b, conf->seed[i].ip, sizeof(seed.b));
+		if (mesh_addr_is_reserved(&seed))
 			return 0;
+	}
 	return conf->mesh_port;
 }
 

@@ -149,10 +149,9 @@ static void look_at_tools(struct doctor *d)
 		find(d, BAD, "Run `apt install iproute2`.", "the ip program is missing");
 }
 
-/* Without a configuration, the next step is `mesh init` or `mesh join`, and both need IPv6. */
 static void look_at_ipv6(struct doctor *d)
 {
-	bool is_needed = !d->has_conf;
+	bool is_needed = false;
 	struct err e;
 
 	for (size_t i = 0; d->has_conf && i < d->conf.mesh_addr_count; i++)

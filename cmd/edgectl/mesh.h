@@ -25,6 +25,7 @@ struct mesh_node_options {
 	const char *token;   /* join only */
 	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;
 	uint64_t mtu;
+	bool is_ipv4; /* init only */
 	bool is_no_start;
 };
 struct mesh_leave_options {

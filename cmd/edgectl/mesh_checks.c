@@ -108,8 +108,9 @@ int mesh_check_ipv6(struct err *e)
 	if (!access("/proc/sys/net/ipv6", F_OK))
 		return 0;
 	return err_set(e, -EAFNOSUPPORT,
-		       "the kernel has no IPv6, which the mesh uses inside its tunnels: "
-		       "remove ipv6.disable=1 from the kernel command line");
+		       "the kernel has no IPv6, which this mesh uses inside its tunnels: "
+		       "remove ipv6.disable=1 from the kernel command line, or create the mesh "
+		       "with 'edgectl mesh init --ipv4'");
 }
 
 int mesh_check_machine(struct err *e)
@@ -120,7 +121,7 @@ int mesh_check_machine(struct err *e)
 		return err_set(e, -EPERM, "only root can set up a node: run the command with sudo");
 	if (check_leftovers(e) || check_user(e) || check_writable(MESH_DIR, "/etc", e) ||
 	    check_writable(MESH_STATE_DIR, "/var/lib", e) || check_programs(e) ||
-	    mesh_check_ipv6(e) || dp_kernel_probe(&kernel, e))
+	    dp_kernel_probe(&kernel, e))
 		return e->code;
 	return 0;
 }
@@ -187,8 +188,10 @@ static bool is_in_use(int family, int type, const struct ip_addr *addr, uint16_t
 
 	if (fd < 0)
 		return false;
-	if (addr)
+	if (addr) {
 		memcpy(&v6.sin6_addr, addr->b, sizeof(v6.sin6_addr));
+		memcpy(&v4.sin_addr, addr->b + 12, sizeof(v4.sin_addr));
+	}
 	/* If an option fails, bind() fails with another error and the port counts as free. */
 	(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
 	if (family == AF_INET6)
@@ -212,13 +215,14 @@ static int check_ports(const struct mesh_setup *s, struct err *e)
 		{SOCK_DGRAM, MESH_PORT}, {SOCK_STREAM, MESH_PORT}, {SOCK_DGRAM, DP_PING_PORT}};
 
 	if (!s->is_behind_nat && (is_in_use(AF_INET, SOCK_DGRAM, NULL, s->endpoint_port) ||
-	    is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port)))
+				  is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port)))
 		return err_set(e, -EADDRINUSE,
 			       "UDP port %u is in use, perhaps by another WireGuard interface: "
 			       "choose another port with --endpoint ADDRESS:PORT",
 			       s->endpoint_port);
 	for (size_t i = 0; i < COUNT(gossip); i++)
-		if (is_in_use(AF_INET6, gossip[i].type, &s->addr, gossip[i].port))
+		if (is_in_use(ip_is_v4(&s->addr) ? AF_INET : AF_INET6, gossip[i].type, &s->addr,
+			      gossip[i].port))
 			return err_set(
 				e, -EADDRINUSE,
 				"edged needs %s port %u, but another program listens there on "
@@ -246,7 +250,8 @@ int mesh_check_node(const struct mesh_setup *s, struct err *e)
 {
 	const struct mesh_node_options *o = s->options;
 
-	if (check_identity(e) || check_interfaces(&o->public_if, "--public", false, e) ||
+	if ((!ip_is_v4(&s->addr) && mesh_check_ipv6(e)) || check_identity(e) ||
+	    check_interfaces(&o->public_if, "--public", false, e) ||
 	    check_interfaces(&o->uplink, "--uplink", false, e) ||
 	    check_interfaces(&o->bridge, "--bridge", true, e))
 		return e->code;

@@ -15,6 +15,7 @@
 #include "cmd/rpc/wire.h"
 #include "edge/forwarder/mesh_device.h"
 #include "edge/os/run.h"
+#include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"
 
 #define DEVICE "edge-join"
@@ -107,8 +108,9 @@ int mesh_try_wireguard(struct err *e)
 
 static int device_make(const struct mesh_token *t, struct err *e)
 {
-	char secret[MESH_KEY_TEXT], pub[MESH_KEY_TEXT], text[IP_TEXT_MAX], to[IP_TEXT_MAX];
-	char inviter[IP_TEXT_MAX + 4], guest[IP_TEXT_MAX + 4];
+	char secret[MESH_KEY_TEXT], pub[MESH_KEY_TEXT], to[IP_TEXT_MAX];
+	char inviter[IP_TEXT_MAX], guest[IP_TEXT_MAX];
+	bool is_v6 = !ip_is_v4(&t->addr);
 	const char *const set[] = {"wg",	 "set",	     DEVICE, "private-key",
 				   "/dev/stdin", "peer",     pub,    "allowed-ips",
 				   inviter,	 "endpoint", to,     "persistent-keepalive",
@@ -118,18 +120,19 @@ static int device_make(const struct mesh_token *t, struct err *e)
 	mesh_key_text(t->secret, secret);
 	mesh_key_text(t->wg_pub, pub);
 	ip_port_text(&t->endpoint, t->endpoint_port, to);
-	snprintf(inviter, sizeof(inviter), "%s/128", ip_text(&t->addr, text));
-	snprintf(guest, sizeof(guest), "%s/128", ip_text(&t->guest, text));
+	ip_text(&t->addr, inviter);
+	ip_text(&t->guest, guest);
 	if (!rc)
 		rc = run_program(set, secret, NULL, 0, e);
-	if (!rc)
+	if (!rc && is_v6)
 		rc = mesh_device_allow_ipv6(DEVICE, e);
 	if (!rc)
-		rc = RUN(e, "ip", "address", "replace", guest, "dev", DEVICE, "nodad");
+		rc = RUN(e, "ip", "address", "replace", guest, "dev", DEVICE,
+			 is_v6 ? "nodad" : NULL);
 	if (!rc)
 		rc = RUN(e, "ip", "link", "set", "dev", DEVICE, "up");
 	if (!rc)
-		rc = RUN(e, "ip", "-6", "route", "replace", inviter, "dev", DEVICE);
+		rc = RUN(e, "ip", "route", "replace", inviter, "dev", DEVICE);
 	explicit_bzero(secret, sizeof(secret));
 	return rc;
 }
@@ -148,20 +151,9 @@ static void shake_hands_again(const struct mesh_token *t)
 
 static int open_socket(const struct mesh_token *t, struct err *e)
 {
-	struct sockaddr_in6 from = {.sin6_family = AF_INET6}, to = {.sin6_family = AF_INET6};
-	int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int fd = udp_connect(&t->guest, &t->addr, t->port);
 
-	memcpy(&from.sin6_addr, t->guest.b, sizeof(from.sin6_addr));
-	memcpy(&to.sin6_addr, t->addr.b, sizeof(to.sin6_addr));
-	to.sin6_port = htons(t->port);
-	if (fd < 0 || bind(fd, (struct sockaddr *)&from, sizeof(from)) ||
-	    connect(fd, (struct sockaddr *)&to, sizeof(to))) {
-		(void)err_set(e, -errno, "cannot use the token's tunnel: %s", strerror(errno));
-		if (fd >= 0)
-			close(fd);
-		return -1;
-	}
-	return fd;
+	return fd < 0 ? err_set(e, fd, "cannot use the token's tunnel: %s", strerror(-fd)) : fd;
 }
 
 static bool is_answered(int fd, const struct mesh_question *q, struct mesh_answer *ret_answer)

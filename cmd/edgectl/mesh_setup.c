@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "edge/os/run.h"
+#include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
 #define CONF_BYTES 8192
@@ -57,22 +58,6 @@ static bool is_small_server(void)
 	return is_small;
 }
 
-/* From which of its addresses packets leave for there; nothing is sent. */
-static int own_address(const struct ip_addr *towards, struct ip_addr *ret_addr)
-{
-	struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_port = htons(9)}, from = {0};
-	socklen_t len = sizeof(from);
-	int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc;
-
-	memcpy(&to.sin6_addr, towards->b, sizeof(to.sin6_addr));
-	rc = fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) ||
-	     getsockname(fd, (struct sockaddr *)&from, &len);
-	if (fd >= 0)
-		close(fd);
-	memcpy(ret_addr->b, &from.sin6_addr, sizeof(ret_addr->b));
-	return rc ? -EHOSTUNREACH : 0;
-}
-
 /* Documentation's: somebody far away. */
 static const struct ip_addr anywhere[] = {
 	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [14] = 2, [15] = 1}},
@@ -99,7 +84,7 @@ static void find_uplink(char *ret_name, size_t cap)
 		struct ip_addr own;
 		struct err e;
 
-		if (!own_address(&anywhere[i], &own) &&
+		if (!udp_source_towards(&anywhere[i], &own) &&
 		    !run_program(get, NULL, route, sizeof(route), &e))
 			read_device(route, ret_name, cap);
 	}
@@ -115,9 +100,9 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 	const char *given = s->options->endpoint;
 	const struct mesh_token *t = s->token;
 	char text[IP_TEXT_MAX];
-	bool has_route = t ? !own_address(&t->endpoint, &s->endpoint)
-			   : !own_address(&anywhere[0], &s->endpoint) ||
-					 !own_address(&anywhere[1], &s->endpoint);
+	bool has_route = t ? !udp_source_towards(&t->endpoint, &s->endpoint)
+			   : !udp_source_towards(&anywhere[0], &s->endpoint) ||
+					 !udp_source_towards(&anywhere[1], &s->endpoint);
 
 	s->endpoint_port = MESH_WG_PORT;
 	s->is_behind_nat = given && !strcmp(given, "none");
@@ -386,6 +371,8 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	mesh_key_new(s->secret, s->pub);
 	randombytes_buf(s->cluster_key, sizeof(s->cluster_key));
 	randombytes_buf(prefix.b + 1, 5); /* a unique local /48 (RFC 4193) */
+	if (o->is_ipv4 || mesh_check_ipv6(NULL))
+		prefix = MESH_IPV4_RANGE;
 	s->addr = mesh_addr_of(token ? &token->addr : &prefix, s->pub);
 	return mesh_check_node(s, e) || try_conf(s, e) ? e->code : 0;
 }

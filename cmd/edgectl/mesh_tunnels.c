@@ -13,6 +13,7 @@
 
 #include "cmd/rpc/wire.h"
 #include "edge/os/run.h"
+#include "edge/os/udp_connect.h"
 
 bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 {
@@ -46,15 +47,12 @@ bool mesh_tunnel_leads(const struct mesh_tunnel *t, const struct ip_addr *addr)
 /* What the kernel knows of the way; 0: no way. */
 static int path_mtu(const struct ip_addr *addr)
 {
-	struct sockaddr_in6 to = {.sin6_family = AF_INET6, .sin6_port = htons(9)};
-	int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0), mtu = 0;
+	int fd = udp_connect(NULL, addr, MESH_PORT), mtu = 0;
 	bool is_v4 = ip_is_v4(addr);
 	socklen_t len = sizeof(mtu);
 
-	memcpy(&to.sin6_addr, addr->b, sizeof(to.sin6_addr));
-	if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof(to)) ||
-	    getsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_MTU : IPV6_MTU, &mtu,
-		       &len))
+	if (fd < 0 || getsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_MTU : IPV6_MTU,
+				 &mtu, &len))
 		mtu = 0;
 	if (fd >= 0)
 		close(fd);

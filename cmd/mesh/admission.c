@@ -169,6 +169,21 @@ static enum mesh_refusal conflict_with_pending(const struct admission *a,
 	return a->joining_count == ADMISSION_JOINING_MAX ? MESH_BUSY : MESH_ADMITTED;
 }
 
+/* Different keys can yield one IPv4 address. The same key is refused for that reason, with the node's name. */
+static bool is_address_taken(const struct admission *a, const struct admission_mesh *m,
+			     const struct mesh_question *q, const struct ip_addr *addr)
+{
+	struct admission_node n;
+
+	for (size_t i = 0; m->node_at(i, &n, m->arg); i++)
+		if (ip_equal(&n.addr, addr) && memcmp(n.wg_pub, q->wg_pub, MESH_KEY_BYTES) != 0)
+			return true;
+	for (size_t i = 0; i < a->joining_count; i++)
+		if (ip_equal(&a->joining[i].peer.addr, addr))
+			return true;
+	return ip_equal(&m->addr, addr);
+}
+
 static enum mesh_refusal find_refusal(const struct admission *a, const struct admission_mesh *m,
 				      const struct mesh_question *q, char ret_other[MODEL_NAME_MAX])
 {
@@ -177,7 +192,7 @@ static enum mesh_refusal find_refusal(const struct admission *a, const struct ad
 
 	if (q->cluster[0] && strcmp(q->cluster, m->cluster) != 0)
 		return MESH_OTHER_CLUSTER;
-	if (mesh_addr_is_reserved(&addr))
+	if (mesh_addr_is_reserved(&addr) || is_address_taken(a, m, q, &addr))
 		return MESH_KEY_UNFIT;
 	for (size_t i = 0; m->node_at(i, &n, m->arg); i++) {
 		enum mesh_refusal refusal = conflict_with_node(&n, q);

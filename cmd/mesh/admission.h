@@ -46,7 +46,7 @@ struct admission_node {
 	enum gossip_state state;
 	bool is_removed;
 	uint8_t wg_pub[MESH_KEY_BYTES];
-	struct ip_addr endpoint;
+	struct ip_addr addr, endpoint; /* in the mesh, and WireGuard's */
 	uint16_t endpoint_port;
 };
 struct admission_mesh {

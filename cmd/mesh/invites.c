@@ -91,6 +91,7 @@ static bool node_at(size_t i, struct admission_node *ret_node, void *arg)
 		.id = n->id,
 		.state = n->state,
 		.is_removed = gossip_core_member_get(v->cfg.core, &n->id, &m) && m.is_removed,
+		.addr = n->node.mesh_addr,
 		.endpoint = n->node.wg_addr,
 		.endpoint_port = n->node.wg_port};
 	memcpy(ret_node->name, n->node.name, sizeof(ret_node->name));
@@ -198,7 +199,7 @@ int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, char ret_tok
 	struct admission_token x = {.left = uses, .expires_s = t.expires_s};
 	int rc;
 
-	if (!v->cfg.is_managed || ip_is_v4(&v->cfg.addr))
+	if (!v->cfg.is_managed || !mesh_addr_can_invite(&v->cfg.addr))
 		return err_set(e, -EOPNOTSUPP,
 			       "this mesh was configured by hand and does not support join tokens: "
 			       "configure the new node by hand too");
@@ -213,8 +214,10 @@ int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, char ret_tok
 			       INVITES_MAX);
 	memcpy(t.wg_pub, v->cfg.wg_pub, sizeof(t.wg_pub));
 	snprintf(t.cluster, sizeof(t.cluster), "%s", v->cfg.cluster);
-	mesh_key_new(t.secret, x.wg_pub);
-	mesh_token_finish(&t);
+	do { /* IPv4 has only 256 addresses for tokens */
+		mesh_key_new(t.secret, x.wg_pub);
+		mesh_token_finish(&t);
+	} while (admission_token_at(a, &t.guest, 0));
 	x.addr = t.guest;
 	a->token[a->token_count++] = x;
 	rc = save(v, e);

@@ -76,7 +76,8 @@ static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 	put_number(&c, t->endpoint_port, 2);
 	put_number(&c, t->port, 2);
 	put(&c, t->secret, sizeof(t->secret));
-	put(&c, t->guest.b, sizeof(t->guest.b));
+	put(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
+	put(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	put_number(&c, t->expires_s, 8);
 	put(&c, t->cluster, strlen(t->cluster));
 	return (size_t)(c.p - ret_buf);
@@ -85,12 +86,19 @@ static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 void mesh_token_finish(struct mesh_token *t)
 {
 	uint8_t buf[BYTES_MAX], sum[crypto_generichash_BYTES_MIN];
+	size_t fixed = ip_is_v4(&t->addr) ? 14 : 8;
 
 	t->secret[0] |= SUM_MARK;
 	t->guest = t->addr;
-	memset(t->guest.b + 8, 0xff, 8);
+	memset(t->guest.b + fixed, 0xff, sizeof(t->guest.b) - fixed);
+	memset(t->sum4, 0, sizeof(t->sum4));
 	crypto_generichash(sum, sizeof(sum), buf, pack(t, buf), NULL, 0);
-	memcpy(t->guest.b + sizeof(t->guest.b) - SUM_BYTES, sum, SUM_BYTES);
+	if (ip_is_v4(&t->addr)) {
+		memcpy(t->sum4, sum, SUM_BYTES);
+		t->guest.b[15] = sum[SUM_BYTES];
+	} else {
+		memcpy(t->guest.b + sizeof(t->guest.b) - SUM_BYTES, sum, SUM_BYTES);
+	}
 	sodium_memzero(buf, sizeof(buf));
 }
 
@@ -111,9 +119,16 @@ static bool has_right_sum(const struct mesh_token *t)
 	bool is_right;
 
 	mesh_token_finish(&again);
-	is_right = again.secret[0] == t->secret[0] && ip_equal(&again.guest, &t->guest);
+	is_right = again.secret[0] == t->secret[0] && ip_equal(&again.guest, &t->guest) &&
+		   !memcmp(again.sum4, t->sum4, sizeof(t->sum4));
 	sodium_memzero(&again, sizeof(again));
 	return is_right;
+}
+
+/* Releases that wrote no checksum had only IPv6 meshes. */
+static bool is_older(const struct mesh_token *t)
+{
+	return !(t->secret[0] & SUM_MARK) && !ip_is_v4(&t->addr) && !ip_is_v4(&t->guest);
 }
 
 static bool is_intact(const struct mesh_token *t, size_t cluster_len)
@@ -121,7 +136,7 @@ static bool is_intact(const struct mesh_token *t, size_t cluster_len)
 	return !model_name_check(t->cluster) && strlen(t->cluster) == cluster_len &&
 	       ip_is_unicast(&t->endpoint) && ip_is_unicast(&t->addr) && t->endpoint_port &&
 	       t->port && mesh_addr_is_reserved(&t->guest) && !memcmp(t->guest.b, t->addr.b, 8) &&
-	       (!(t->secret[0] & SUM_MARK) || has_right_sum(t));
+	       (is_older(t) || has_right_sum(t));
 }
 
 static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
@@ -137,7 +152,8 @@ static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
 	t->endpoint_port = (uint16_t)get_number(&c, 2);
 	t->port = (uint16_t)get_number(&c, 2);
 	get(&c, t->secret, sizeof(t->secret));
-	get(&c, t->guest.b, sizeof(t->guest.b));
+	get(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
+	get(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	t->expires_s = get_number(&c, 8);
 	get(&c, t->cluster, len - FIXED_BYTES);
 	return is_intact(t, len - FIXED_BYTES);
@@ -266,13 +282,23 @@ struct ip_addr mesh_addr_of(const struct ip_addr *near, const uint8_t wg_pub[MES
 	struct ip_addr a = *near;
 
 	crypto_generichash(hash, sizeof(hash), wg_pub, MESH_KEY_BYTES, NULL, 0);
-	memcpy(a.b + 8, hash, 8);
+	if (ip_is_v4(near)) {
+		a.b[14] = hash[0] % 0xff; /* 255 is for tokens */
+		a.b[15] = hash[1];
+	} else {
+		memcpy(a.b + 8, hash, 8);
+	}
 	return a;
 }
 
 bool mesh_addr_is_reserved(const struct ip_addr *a)
 {
-	return DP_INVITE_IS_ADDR(a->b);
+	return ip_is_v4(a) ? DP_INVITE_IS_ADDR4(a->b + 12) : DP_INVITE_IS_ADDR(a->b);
+}
+
+bool mesh_addr_can_invite(const struct ip_addr *a)
+{
+	return !ip_is_v4(a) || DP_INVITE_IS_MESH4(a->b + 12);
 }
 
 void mesh_key_pub(const uint8_t secret[MESH_KEY_BYTES], uint8_t ret_pub[MESH_KEY_BYTES])

@@ -7,6 +7,7 @@
  *
  * Checksum  Older releases accept one token layout only, so the checksum occupies bits that they treat as random: the last 48
  *           bits of the token's address. The three lowest bits of the private key, which X25519 ignores, say that it is there.
+ *           In a mesh without IPv6 it replaces the first 48 bits of that address, which are zero.
  */
 #ifndef CMD_MESH_TOKEN_H
 #define CMD_MESH_TOKEN_H
@@ -26,6 +27,7 @@ struct mesh_token {
 	uint16_t endpoint_port, port;	/* WireGuard's, gossip's */
 	uint8_t secret[MESH_KEY_BYTES]; /* the guest's private key */
 	struct ip_addr guest;
+	uint8_t sum4[6];    /* the checksum, if the addresses are IPv4 */
 	uint64_t expires_s; /* unix time */
 	char cluster[MODEL_NAME_MAX];
 };
@@ -76,7 +78,11 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 void mesh_answer_write(const struct mesh_answer *a, uint8_t ret_msg[MESH_DATAGRAM]);
 int mesh_answer_read(const uint8_t *msg, size_t len, struct mesh_answer *ret);
 
-/* In the /64 of `near`: nobody has to be asked whether it is free. */
+#define MESH_IPV4_RANGE                                                                            \
+	((struct ip_addr){.b = {[10] = 0xff, 0xff, 198, 19}}) /* bpf/abi/dp_invite_abi.h */
+/* Can a node with this first mesh address create tokens? */
+bool mesh_addr_can_invite(const struct ip_addr *a);
+/* In the /64 of `near`, where nobody has to be asked whether it is free, or in its IPv4 /16. */
 struct ip_addr mesh_addr_of(const struct ip_addr *near, const uint8_t wg_pub[MESH_KEY_BYTES]);
 bool mesh_addr_is_reserved(const struct ip_addr *a); /* for tokens */
 /* WireGuard's keys, and their text. */

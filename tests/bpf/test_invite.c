@@ -84,12 +84,46 @@ static void test_source_when_it_is_no_token_then_not_confined(void **state)
 	assert_int_equal(bpf_map_delete_elem(bf_map(b, "dp_known"), &key), 0);
 }
 
+static void test_token_when_the_mesh_has_no_ipv6_then_confined_too(void **state)
+{
+	static const char *const name[] = {
+		"TCP",	  "ICMP",	   "another port", "another host",
+		"gossip", "one byte more", "a fragment",   "truncated header"};
+	struct pkt_spec p[sizeof(name) / sizeof(name[0])], good = join_request();
+	struct dp_host host = bf_host();
+	struct bf *b = *state;
+
+	bf_need(b);
+	good.src = "198.19.255.7";
+	good.dst = "198.19.3.4";
+	for (size_t i = 0; i < sizeof(p) / sizeof(p[0]); i++)
+		p[i] = good;
+	p[0].l4_proto = IPPROTO_TCP;
+	p[1].l4_proto = IPPROTO_ICMP;
+	p[2].dport = 53;
+	p[3].dst = "198.19.3.5";
+	p[4].data = gossip;
+	p[5].payload++;
+	p[6].is_first_frag = true;
+	p[7].cut = DP_INVITE_BYTES + 4;
+	expect(b, &p[0], DP_R_MESH_PASS, "a mesh in another range");
+	bf_addr(good.dst, host.mesh_addr4);
+	bf_set_host(b, &host);
+	expect(b, &good, DP_R_MESH_PASS, "a join request");
+	for (size_t i = 0; i < sizeof(p) / sizeof(p[0]); i++)
+		expect(b, &p[i], DP_R_JOIN_ONLY, name[i]);
+	p[0].src = "198.19.254.7";
+	expect(b, &p[0], DP_R_MESH_PASS, "a joining node");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(test_token_when_it_sends_anything_but_a_request_then_dropped,
 				       bf_setup),
 		cmocka_unit_test_setup(test_source_when_it_is_no_token_then_not_confined, bf_setup),
+		cmocka_unit_test_setup(test_token_when_the_mesh_has_no_ipv6_then_confined_too,
+				       bf_setup),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

@@ -18,6 +18,7 @@
 # --arch      amd64 or arm64; the default is this machine's. With another one, only the programs that fetch.sh lists can run.
 # --seconds   all boots together, 600 unless said. 124: not done by then. 125: the machine did not come up, or fell over.
 # VM_CPUS (2), VM_MB (3072): the machine's size. VM_CACHE (build/vm): the folder for downloads.
+# VM_KERNEL_ARGS: more words for the kernel's command line.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -98,7 +99,7 @@ boot() { # SECONDS: until the machine is down
 	setpriv --pdeathsig TERM timeout -k 5 "$1" "${emulator[@]}" -accel tcg,thread=multi \
 		-smp "${VM_CPUS:-2}" -m "${VM_MB:-3072}" -nographic -no-reboot -nic none -drive "$disks" \
 		-kernel "$layer/boot/vmlinuz-$kernel" -initrd "$cache/initrd" \
-		-append "$options quiet mitigations=off nokaslr panic=-1 vm_init=$init systemd.show_status=1" \
+		-append "$options ${VM_KERNEL_ARGS-} quiet mitigations=off nokaslr panic=-1 vm_init=$init systemd.show_status=1" \
 		-virtfs "local,path=/,mount_tag=machine,readonly=on,$files" \
 		-virtfs "local,path=$layer,mount_tag=layer,readonly=on,$files" \
 		-virtfs "local,path=$share,mount_tag=vm,$files" </dev/null >"$run/console" 2>&1 &

@@ -130,17 +130,18 @@ static void test_token_when_it_gets_a_checksum_then_layout_and_key_stay(void **s
 	assert_memory_equal(text, OLD_TOKEN, 90);
 }
 
-static void test_token_when_truncated_or_altered_then_refused(void **state)
+static void refuses_damage(struct ip_addr inviter)
 {
 	char good[MESH_TOKEN_TEXT], bad[MESH_TOKEN_TEXT + 1];
 	struct mesh_token t;
 	struct err e;
 
-	(void)state;
 	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
+	t.addr = inviter;
 	mesh_token_finish(&t);
 	mesh_token_write(&t, good);
 	assert_int_equal(mesh_token_read(good, &t, NULL), 0);
+	assert_true(mesh_addr_is_reserved(&t.guest) && ip_is_v4(&t.guest) == ip_is_v4(&inviter));
 	for (int at = 0; good[at]; at++) {
 		snprintf(bad, sizeof(bad), "%.*s", at, good);
 		assert_true(mesh_token_read(bad, &t, &e) < 0);
@@ -152,6 +153,52 @@ static void test_token_when_truncated_or_altered_then_refused(void **state)
 			assert_int_equal(mesh_token_read(bad, &t, &e) == 0, *c == good[at]);
 		}
 	}
+}
+
+static void test_token_when_truncated_or_altered_then_refused(void **state)
+{
+	(void)state;
+	refuses_damage((struct ip_addr)ADDR(1));
+	refuses_damage(mesh_addr_of(&MESH_IPV4_RANGE, nodes[0].wg_pub));
+}
+
+/* A key that differs from `key` and yields the same IPv4 address. */
+static struct mesh_question twin_of(const uint8_t key[MESH_KEY_BYTES])
+{
+	struct ip_addr taken = mesh_addr_of(&MESH_IPV4_RANGE, key), addr = {0};
+	struct mesh_question q = {.name = "twin", .wg_pub = {[31] = 1}};
+
+	while (!ip_equal(&addr, &taken)) {
+		sodium_increment(q.wg_pub, sizeof(q.wg_pub));
+		addr = mesh_addr_of(&MESH_IPV4_RANGE, q.wg_pub);
+		assert_false(mesh_addr_is_reserved(&addr));
+	}
+	return q;
+}
+
+static bool one_node_at(size_t i, struct admission_node *ret_node, void *arg)
+{
+	*ret_node = *(const struct admission_node *)arg;
+	return i == 0;
+}
+
+static void test_request_when_its_ipv4_address_is_taken_then_refused(void **state)
+{
+	const uint8_t own[MESH_KEY_BYTES] = {20};
+	struct admission_node other = {.id = {{1}}, .name = "other", .wg_pub = {21}};
+	struct mesh_question first = {.name = "first", .wg_pub = {22}};
+
+	(void)state;
+	other.addr = mesh_addr_of(&MESH_IPV4_RANGE, other.wg_pub);
+	mesh.addr = mesh_addr_of(&MESH_IPV4_RANGE, own);
+	mesh.node_at = one_node_at;
+	mesh.arg = &other;
+	assert_int_equal(request(0, first), MESH_ADMITTED);
+	assert_true(ip_is_v4(&answer.addr) && mesh_addr_can_invite(&answer.addr));
+	restart();
+	assert_int_equal(request(0, twin_of(own)), MESH_KEY_UNFIT);
+	assert_int_equal(request(0, twin_of(other.wg_pub)), MESH_KEY_UNFIT);
+	assert_int_equal(request(0, twin_of(first.wg_pub)), MESH_KEY_UNFIT);
 }
 
 static void test_request_when_it_conflicts_then_refused_and_no_use_is_taken(void **state)
@@ -251,6 +298,7 @@ int main(void)
 		T(test_token_when_it_gets_a_checksum_then_layout_and_key_stay),
 		T(test_token_when_truncated_or_altered_then_refused),
 		T(test_request_when_it_conflicts_then_refused_and_no_use_is_taken),
+		T(test_request_when_its_ipv4_address_is_taken_then_refused),
 		T(test_name_when_another_machine_is_joining_with_it_then_refused),
 		T(test_token_when_used_up_then_only_a_retransmission_gets_the_key),
 		T(test_joining_when_full_then_busy_until_one_becomes_a_node),
