@@ -13,7 +13,7 @@
 #define FILLED_TICKS 2 /* edged's first tables are followed by what its peers know better */
 #define WAIT_TICKS 60  /* a line in the log */
 #define LOST_TICKS 5   /* without the mesh device that we have made ourselves */
-#define OVERRUNS_MAX 64
+#define DISCARDS_MAX 1024 /* calls of nl_drain(): several times what the socket holds */
 #define SETTLE_MS 20 /* one look at the host's facts for a burst of events */
 
 /* ---- events */
@@ -112,7 +112,8 @@ static void look_again(struct keeper *k)
 
 	keeper_log("warn", "netlink_overrun",
 		   "text=\"kernel notifications were lost; reading interfaces and routes again\"");
-	for (int i = 0; rc == -ENOBUFS && i < OVERRUNS_MAX; i++)
+	/* Until the socket is empty, the kernel drops further events without reporting it. */
+	for (int i = 0; (rc == -ENOBUFS || rc > 0) && i < DISCARDS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
 	k->is_scan_due = k->is_host_dirty = k->is_routes_dirty = k->is_own_dirty = true;
 	k->is_rules_dirty = true;

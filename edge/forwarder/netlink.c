@@ -268,7 +268,7 @@ int nl_drain(struct nl *nl, const struct nl_cbs *cbs)
 			return errno == EAGAIN || errno == EINTR ? 0 : -errno;
 		(void)mnl_cb_run(buf, (size_t)n, 0, 0, parse_any, (void *)cbs);
 	}
-	return 0;
+	return 1;
 }
 
 /* ---- requests */

@@ -90,7 +90,7 @@ struct nl;
 int nl_open(struct nl **ret_nl, struct err *e);
 void nl_close(struct nl *nl);
 int nl_event_fd(const struct nl *nl);
-/* Read what is waiting, at most a few hundred messages. */
+/* Read what is waiting, at most a few hundred messages. 1: more may be waiting. */
 int nl_drain(struct nl *nl, const struct nl_cbs *cbs);
 
 int nl_dump_links(struct nl *nl, const struct nl_cbs *cbs);
