@@ -96,7 +96,7 @@ static void on_fib_trie(char *line, void *arg)
 
 	line[strcspn(line, "\n")] = 0;
 	if (leaf && ip_parse(leaf + 3, &r->addr))
-		r->addr = (struct ip_addr){0};
+		return; /* an inner node, such as "+-- 10.0.0.0/8 2 0 2" */
 	if (strstr(line, "/32 host LOCAL"))
 		r->cb(&r->addr, r->arg);
 }
