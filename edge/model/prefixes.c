@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "edge/model/fields.h"
+#include "edge/model/share.h"
 
 #define V4_AT 96u /* the first bit of an IPv4 address among the 128 */
 
@@ -13,6 +14,9 @@ static unsigned int first_bit(const struct ip_addr *addr)
 
 bool model_prefixes_have(const struct model_prefixes *l, const struct ip_addr *addr)
 {
+	/* No edge may announce or hold a placeholder. A sharing edge lists it only for older releases. */
+	if (model_is_placeholder(addr))
+		return false;
 	for (size_t i = 0; i < l->count; i++)
 		if (ip_in_prefix(addr, &l->prefix[i]))
 			return true;

@@ -61,6 +61,9 @@ ok 'a fragmented datagram reaches the backend' eventually 10 big $VPS 7000
 lab_echo host vps 7002
 ok '... and the host, on a port without a service' eventually 10 big $VPS 7002
 ok 'the host answers ping' lab_in client ping -c 1 -W 10 -s 3000 $VPS
+traces() { like "$(on vps edgectl trace "$1" $CLIENT:40000 "$VPS:$2" 2>&1)" "*$3*"; }
+ok 'trace follows a port with a service' traces udp 7000 echo/$WORKER:7000
+ok '... and one without' traces tcp 22 'goes to the host'
 ok 'SSH works' is "$(login $VPS hostname 2>&1)" vps
 
 on vps edgectl service add local --vip shared --vip shared6 --port udp/7002 --force >/dev/null
@@ -70,11 +73,11 @@ ok '... and answers there' eventually 30 answers $VPS6 7002 "host $CLIENT6"
 ok '... and through the other edge' eventually 30 answers $CLOUD 7002 "host $CLIENT"
 ok 'SSH works over IPv6' is "$(login $VPS6 hostname 2>&1)" vps
 
-reserves() { is "$(on vps sysctl -n $RESERVED)" "$1"; }
+reserves() { is "$(on "$1" sysctl -n $RESERVED)" "$2"; }
 on vps edgectl service add range --vip shared --port tcp/39990-40010 >/dev/null
-ok "a service's ephemeral ports are reserved" eventually 20 reserves 39990-40010,50000
+ok "a service's ephemeral ports are reserved" eventually 20 reserves vps 39990-40010,50000
 on vps edgectl service rm range --force >/dev/null
-ok "... and released, but not the operator's" eventually 20 reserves 40000,50000
+ok "... and released, but not the operator's" eventually 20 reserves vps 40000,50000
 
 on vps edgectl service add closed --vip shared --port tcp/22 --force >/dev/null
 on vps edgectl service set closed host_ports=keep >/dev/null
@@ -110,9 +113,19 @@ ok '... and the connection continues' echoes moved
 ok 'status still names no problem' eventually 30 no_problems vps cloud one two
 ok 'no node was ever declared dead' is "$(cat "$LAB_DIR"/*/edged.log | grep -c 'state=dead')" 0
 
+ok 'the relay changes its WireGuard key' on vps edgectl mesh rekey
+ok '... and the connection continues' echoes rekeyed
+lab_in vps ip address del $VPS6/64 dev eth0
+ok 'status names a shared address that is gone' eventually 30 has_problem vps "$VPS6 is on no interface"
+
 # Both workers chose vps while it was the only edge.
 lab_in internet ip link set vps down
 only_vps_is_missed() { has_problem "$1" 'node vps (a) is dead' && is "$(problems "$1" | grep -cE 'node (one|two)|\b(one|two) and')" 0; }
 ok 'the relay fails, and the connection continues through the other edge' echoes relayed
 for name in one two cloud; do ok "... and $name misses only that node" eventually 30 only_vps_is_missed $name; done
+
+on cloud edgectl service add range --vip shared --port udp/41000 >/dev/null
+ok 'the other edge reserves a port' eventually 20 reserves cloud 41000
+on cloud edgectl mesh leave --yes >"$LAB_DIR/leave.log" 2>&1
+ok '... and releases it when it leaves the mesh' reserves cloud ''
 tap_end

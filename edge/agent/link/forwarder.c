@@ -6,7 +6,6 @@
 
 #include "edge/agent/link/link.h"
 #include "edge/base/log.h"
-#include "edge/model/share.h"
 
 #define RETRY_MS 5000 /* between askings for what edgefwd refused */
 #define ASK_MS 2000   /* between askings what is wrong there */
@@ -166,7 +165,6 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 			bool lingers = is_lingering(a, en, &s->vip[k]);
 
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
-			    !model_is_placeholder(&s->vip[k]) &&
 			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&
 			    route_vip_of(&a->world->view, &s->vip[k]).use == ROUTE_VIP_FREE &&
 			    (lingers || !a->maps->plan ||

@@ -151,7 +151,7 @@ static bool is_listed(const struct route_view *view, const struct ip_addr *addr)
 	for (size_t i = 0; i < view->node_count; i++)
 		if (model_prefixes_have(&view->node[i].node.vips, addr))
 			return true;
-	return false;
+	return model_is_placeholder(addr); /* it is no host's address */
 }
 
 static void judge(const struct agent *a, const struct route_view *view, const struct vips *l)

@@ -384,6 +384,64 @@ static void test_check_when_another_node_holds_it_then_refuses(void **state)
 	node_stop(n);
 }
 
+/* The key that the last request has given this address to, 0 = none. */
+static uint8_t last_key_of(const char *addr)
+{
+	const struct ip_addr a = ip(addr);
+	uint8_t key = 0;
+
+	for (size_t i = 0; i < sent_count; i++)
+		if (sent[i].kind == FWD_WGPEER && sent[i].verb == FWD_WG_SET &&
+		    !memcmp(sent[i].addr, a.b, sizeof(a.b)))
+			key = sent[i].wg_pub[0];
+	return key;
+}
+
+/* The record of a node whose choice of relay is `relay`. `endpoint` NULL: it has none. */
+static void publish_reach(const struct node_id *id, uint8_t key, const char *endpoint,
+			  const struct node_id *relay)
+{
+	struct model_node n = {.region = "r1",
+			       .wg_pub = {key},
+			       .wg_addr = ip(endpoint),
+			       .wg_port = endpoint ? 51820 : 0,
+			       .relay = *relay,
+			       .has_forwarder = true,
+			       .knows_shares = true};
+	uint8_t buf[RECORD_VALUE_MAX];
+	struct gossip_member m;
+
+	assert_true(gossip_core_member_get(current->core, id, &m));
+	snprintf(n.name, sizeof(n.name), "%s", m.name);
+	memcpy(n.mesh_addr.b, m.addr.ip, sizeof(n.mesh_addr.b));
+	hear(id, MODEL_KIND_NODE, "node", buf, model_node_encode(&n, buf, sizeof(buf)));
+	settle();
+}
+
+static void test_relay_when_neither_has_an_endpoint_then_its_peer_has_the_address(void **state)
+{
+	const struct node_id none = {0};
+	struct node_id edge, worker;
+
+	begin(*state, 0, NULL);
+	edge = add_member(2, "r1");
+	worker = member("w", "10.80.0.3", GOSSIP_DEAD);
+	publish_reach(&edge, 2, "198.51.100.2", &none);
+	assert_memory_equal(&current->agent->cfg.self.relay, &edge, sizeof(edge));
+	publish_reach(&worker, 3, NULL, &edge);
+	assert_int_equal(last_key_of("10.80.0.3"), 2);
+	publish_reach(&edge, 4, "198.51.100.2", &none); /* the relay has a new key */
+	assert_int_equal(last_key_of("10.80.0.3"), 4);
+	publish_reach(&worker, 3, "198.51.100.3", &none);
+	assert_int_equal(last_key_of("10.80.0.3"), 3);
+	publish_reach(&worker, 3, NULL, &edge);
+	assert_int_equal(last_key_of("10.80.0.3"), 4);
+	remove_node("w");
+	assert_int_equal(last_key_of("10.80.0.3"), 3);
+	assert_false(has(3, "10.80.0.3") || has(4, "10.80.0.3"));
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -398,6 +456,7 @@ int main(void)
 		CASE(test_file_when_the_node_has_no_forwarder_then_it_is_not_written),
 		CASE(test_guest_when_it_ends_while_edged_is_stopped_then_its_peer_goes),
 		CASE(test_peer_when_its_node_is_unknown_then_it_stays_until_others_are_heard),
+		CASE(test_relay_when_neither_has_an_endpoint_then_its_peer_has_the_address),
 		CASE(test_check_when_another_node_holds_it_then_refuses),
 	};
 

@@ -177,6 +177,17 @@ static void test_record_when_all_lists_are_full_then_it_fits_and_reads_back(void
 	assert_int_equal(model_node_encode(&n, buf, sizeof(buf)), -EBADMSG);
 }
 
+static void test_prefixes_when_they_cover_a_placeholder_then_it_is_not_announced(void **state)
+{
+	struct model_prefixes l = {.count = 1};
+	const struct ip_addr placeholder = ip("shared"), beside = ip("192.0.0.9");
+
+	(void)state;
+	assert_int_equal(ip_parse_prefix("192.0.0.0/24", &l.prefix[0]), 0);
+	assert_true(model_prefixes_have(&l, &beside));
+	assert_false(model_prefixes_have(&l, &placeholder));
+}
+
 static void test_ports_read_when_sockets_are_bound_then_those_that_accept_the_address(void **state)
 {
 	static const struct {
@@ -224,6 +235,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_claim_when_the_host_has_ports_then_the_service_gets_the_others),
+		cmocka_unit_test(
+			test_prefixes_when_they_cover_a_placeholder_then_it_is_not_announced),
 		cmocka_unit_test(test_claim_when_64_edges_share_then_the_service_is_on_each),
 		cmocka_unit_test(test_find_when_an_address_may_be_another_hosts_then_ambiguous),
 		cmocka_unit_test(test_record_when_all_lists_are_full_then_it_fits_and_reads_back),
