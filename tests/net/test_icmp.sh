@@ -111,18 +111,20 @@ ok 'traceroute with SYN, IPv6' trace "$R6 $V6:1" -6 -T -p 80 $V6:1
 ok "traceroute to an UDP service's port" trace "$R4 $V4.3" -U -p 7 $V4.3
 
 # ---- sizes, with an ordinary path
+# The first reply of a QUIC service that exceeds the mesh MTU is refused, and its server learns the MTU from that.
+carried() { lab_in c "$OUT/lab/udpmtu" "$1" 7 "$2" may $((500 * ${LAB_SLOW:-1})) >/dev/null; udp c "$1" 7 "$2" may; } # VIP BYTES
 for n in 3:far 4:container; do
 	IFS=: read -r i where <<<"$n"
 	ok "UDP that fits, DF, IPv4, $where" is "$(udp c $V4.$i 7 1364 df)" 'echo 1364'
 	ok "UDP that fits, IPv6, $where" is "$(udp c $V6:$i 7 1344 df)" 'echo 1344'
 	for bytes in 1365 1400 1472; do
-		ok "UDP of $bytes, no DF, IPv4, $where: carried" is "$(udp c $V4.$i 7 $bytes may)" "echo $bytes"
+		ok "UDP of $bytes, no DF, IPv4, $where: carried" is "$(carried $V4.$i $bytes)" "echo $bytes"
 		ok "UDP of $bytes, DF, IPv4, $where: told" is "$(udp c $V4.$i 7 $bytes df)" 'mtu 1392'
 		ok "UDP of $bytes, IPv6, $where: told" is "$(udp c $V6:$i 7 $((bytes - 20)) df)" 'mtu 1392'
 		forget
 	done
 	# The kernel has learned it, and cuts.
-	ok "IPv6, $where: told once" is "$(udp c $V6:$i 7 1452 df) $(udp c $V6:$i 7 1452 may)" 'mtu 1392 echo 1452'
+	ok "IPv6, $where: told once" is "$(udp c $V6:$i 7 1452 df) $(carried $V6:$i 1452)" 'mtu 1392 echo 1452'
 	forget
 done
 ok 'UDP of 1,472, DF, IPv4, on the edge itself' is "$(udp c $V4.5 7 1472 df)" 'echo 1472'
@@ -176,6 +178,8 @@ for n in 3:far 4:container 5:local; do
 done
 
 # The edge's own link is the narrow one: it says so itself.
+not_quic() { lab_ctl fra-1 service set echo-far quic=off && lab_ctl fra-1 service set echo-box quic=off && lab_ctl fra-1 wait --converged; }
+ok 'no service is for QUIC, so that large replies reach the edge' not_quic
 forget
 uplink_takes() { lab_in fra-1 ip link set eth0 mtu "$1" && lab_in r-fra ip link set fra-1 mtu "$1"; }
 ok "the edge's uplink takes 1,300" uplink_takes 1300
