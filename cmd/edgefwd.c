@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "cmd/conf.h"
+#include "cmd/floating_hook.h"
 #include "cmd/machine.h"
 #include "cmd/mesh/token.h"
 #include "cmd/mesh_check.h"
@@ -140,10 +141,24 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.is_wireguard_managed = conf->wireguard_managed,
 		.read_underlay = host_underlay_read,
 		.invite_port = invite_port(conf),
+		.segment = conf->segment[0] ? conf->segment : NULL,
 		.build = EDGE_VERSION,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));
 	return 0;
+}
+
+static int add_hook(const struct conf *c, struct keeper_config *cfg, struct err *e)
+{
+	const struct floating_hook hook = {"floating_hook", c->floating_hook, c->floating_user,
+					   c->fwd_user, c->group};
+
+	if (!c->floating_hook[0])
+		return 0;
+	cfg->hook.path = c->floating_hook;
+	cfg->hook.node = c->name;
+	cfg->hook.timeout_s = c->floating_timeout_s;
+	return floating_hook_check(&hook, &cfg->hook.uid, &cfg->hook.gid, e);
 }
 
 static void stop_cb(uv_signal_t *s, int signum)
@@ -308,7 +323,8 @@ int main(int argc, char **argv)
 	/* Lines of the log appear whole and at once; a reader that went away doesn't end us. */
 	setvbuf(stderr, NULL, _IOLBF, 0);
 	signal(SIGPIPE, SIG_IGN);
-	if (conf_load(opts.conf_path, &conf, &e) < 0 || to_keeper(&conf, &cfg, &e) < 0) {
+	if (conf_load(opts.conf_path, &conf, &e) < 0 || to_keeper(&conf, &cfg, &e) < 0 ||
+	    (!opts.is_detach && add_hook(&conf, &cfg, &e) < 0)) {
 		log_startup_error("edgefwd", e.text);
 		watchdog_failed(e.text);
 		return EXIT_USAGE;

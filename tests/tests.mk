@@ -105,10 +105,11 @@ check-net: lab
 MINUTES ?= 10
 SOAK_        := tests/net/test_soak.sh
 SOAK_deploys := tests/net/test_deploy_soak.sh
+SOAK_layer2  := tests/net/test_layer2_soak.sh
 ifeq ($(SOAK_$(KIND))$(filter soak,$(MAKECMDGOALS)),soak)
-$(error soak: got KIND=$(KIND), want KIND=deploys or no KIND)
+$(error soak: got KIND=$(KIND), want KIND=deploys, KIND=layer2 or no KIND)
 endif
-soak: ## traffic while one thing after another breaks, or with KIND=deploys is deployed: MINUTES (10), SEED
+soak: ## traffic while one thing after another breaks, or with KIND=deploys is deployed, or with KIND=layer2 a VIP moves: MINUTES (10), SEED
 soak: lab
 	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) $(SOAK_$(KIND))
 .PHONY: soak

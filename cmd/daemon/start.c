@@ -180,6 +180,11 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .read_host = host_addresses_read,
 				 .read_ports = host_ports_read,
 				 .read_underlay = host_underlay_read,
+				 .read_subnets = subnets_read,
+				 .public_if = c->public_if,
+				 .public_count = c->public_count,
+				 .is_routed = c->is_routed,
+				 .segment.is_floating = c->floating_hook[0],
 				 .mesh_device = c->mesh_device,
 				 .conf_problem = d->conf_problem.text,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};
@@ -191,6 +196,8 @@ static int open_agent(struct daemon *d, struct err *e)
 	if (c->mesh_addr_count > 1)
 		a.self.mesh_addr2 = c->mesh_addr[1];
 	a.self.is_edge = c->public_count > 0;
+	a.self.has_segment = c->segment[0];
+	memcpy(a.segment.name, c->segment, sizeof(a.segment.name));
 	a.self.is_worker = c->uplink_count > 0 || c->bridge_count > 0;
 	if (c->wireguard_managed) {
 		memcpy(a.self.wg_pub, c->wg_pub, sizeof(a.self.wg_pub));

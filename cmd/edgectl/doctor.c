@@ -290,6 +290,8 @@ static void look_at_bgp(struct doctor *d)
 
 	if (!announces)
 		return;
+	if (!text && (d->conf.segment[0] || d->conf.is_routed))
+		return;
 	if (!text) {
 		find(d, WORTH_A_LOOK,
 		     "Set up BIRD (see docs/how-to/bgp.md), unless the VIPs are routed to this "

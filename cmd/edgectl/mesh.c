@@ -250,6 +250,31 @@ static int check_prefix(const struct ectl_texts *list, size_t i, struct err *e)
 				   : 0;
 }
 
+#define PATH_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+"
+
+static int check_segment(const struct mesh_node_options *o, struct err *e)
+{
+	const char *hook = o->floating_hook;
+
+	if (o->segment && model_name_check(o->segment))
+		return err_set(
+			e, -EINVAL,
+			"--segment: got '%.60s', expected 1 to 31 lower-case letters, digits "
+			"and inner hyphens",
+			o->segment);
+	if (o->segment && !o->vip_prefix.count)
+		return err_set(e, -EINVAL, "--segment requires --vip-prefix PREFIX");
+	if (hook && (!o->segment || !strcmp(o->segment, "none")))
+		return err_set(e, -EINVAL, "--floating-hook requires --segment NAME");
+	if (hook &&
+	    (hook[0] != '/' || strlen(hook) >= CONF_TEXT_MAX || hook[strspn(hook, PATH_BYTES)]))
+		return err_set(e, -EINVAL,
+			       "--floating-hook: got '%.60s', expected an absolute path of at most "
+			       "%d letters, digits and / . _ - +",
+			       hook, CONF_TEXT_MAX - 1);
+	return 0;
+}
+
 /* What is wrong on any machine. cmd/edgectl/mesh_checks.c has the checks of this one. */
 static int check_node(struct ectl_line *l, struct err *e)
 {
@@ -268,6 +293,8 @@ static int check_node(struct ectl_line *l, struct err *e)
 				"--containers: got '%.60s', expected service names separated "
 				"by commas, in which * matches any characters",
 				o->containers.text[i]);
+	if (check_segment(o, e))
+		return e->code;
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
 		if (check_prefix(&o->vip_prefix, i, e))
 			return e->code;
@@ -308,6 +335,11 @@ static void show_tokens(const msgpack_object *r)
 	 NODE_LIST(vip_prefix)},                                                                   \
 	{"share", "ADDRESS", "address of this machine for services with the VIP shared; makes this node an edge", \
 	 NODE(share), .is_repeatable = true, .max = MODEL_SHARE_ADDRS_MAX},                        \
+	{"segment", "NAME",                                                                        \
+	 "answer ARP for the VIPs, together with the other edges of this name (layer 2 mode)",     \
+	 NODE(segment)},                                                                           \
+	{"floating-hook", "PATH", "program that moves a provider's floating address to this edge", \
+	 NODE(floating_hook)},                                                                     \
 	{"uplink", "INTERFACE",                                                                    \
 	 "interface through which backends send replies (default: that of the default route)",     \
 	 NODE_LIST(uplink)},                                                                       \

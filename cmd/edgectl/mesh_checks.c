@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "cmd/floating_hook.h"
 #include "cmd/machine.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/os/run.h"
@@ -246,6 +247,16 @@ static int check_identity(struct err *e)
 		       conf.state_dir);
 }
 
+static int check_hook(const char *path, struct err *e)
+{
+	const struct floating_hook hook = {"--floating-hook", path, FLOATING_USER, MESH_USER,
+					   MESH_USER};
+	uid_t uid;
+	gid_t gid;
+
+	return path ? floating_hook_check(&hook, &uid, &gid, e) : 0;
+}
+
 int mesh_check_node(const struct mesh_setup *s, struct err *e)
 {
 	const struct mesh_node_options *o = s->options;
@@ -253,7 +264,7 @@ int mesh_check_node(const struct mesh_setup *s, struct err *e)
 	if ((!ip_is_v4(&s->addr) && mesh_check_ipv6(e)) || check_identity(e) ||
 	    check_interfaces(&o->public_if, "--public", false, e) ||
 	    check_interfaces(&o->uplink, "--uplink", false, e) ||
-	    check_interfaces(&o->bridge, "--bridge", true, e))
+	    check_interfaces(&o->bridge, "--bridge", true, e) || check_hook(o->floating_hook, e))
 		return e->code;
 	if (!o->uplink.count && s->uplink[0] && !is_ethernet(s->uplink))
 		return err_set(

@@ -216,6 +216,10 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 		fputs("\n[edge]\n", f);
 		write_list(f, "public", &o->public_if);
 		write_list(f, "vip_prefix", &o->vip_prefix);
+		if (o->segment)
+			fprintf(f, "segment = %s\n", o->segment);
+		if (o->floating_hook)
+			fprintf(f, "floating_hook = %s\n", o->floating_hook);
 		write_list(f, "share", &o->share);
 	}
 	if (o->uplink.count || o->bridge.count || s->uplink[0])

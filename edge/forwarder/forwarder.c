@@ -2,19 +2,19 @@
 /* edge/forwarder/forwarder.c - the loop's side: events and ticks in, the parts called in order. */
 #include "edge/base/log.h"
 #include "edge/forwarder/reserved_ports.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/segment.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define TICK_MS 1000
-#define VERIFY_TICKS 5 /* programs that somebody took off are back within 5 s */
-#define FILLED_TICKS 2 /* edged's first tables are followed by what its peers know better */
-#define WAIT_TICKS 60  /* a line in the log */
-#define LOST_TICKS 5   /* without the mesh device that we have made ourselves */
+#define VERIFY_TICKS 5	  /* programs that somebody took off are back within 5 s */
+#define FILLED_TICKS 2	  /* edged's first tables are followed by what its peers know better */
+#define WAIT_TICKS 60	  /* a line in the log */
+#define LOST_TICKS 5	  /* without the mesh device that we have made ourselves */
 #define DISCARDS_MAX 1024 /* calls of nl_drain(): several times what the socket holds */
-#define SETTLE_MS 20 /* one look at the host's facts for a burst of events */
+#define SETTLE_MS 20	  /* one look at the host's facts for a burst of events */
 
 /* ---- events */
 
@@ -32,6 +32,7 @@ static void settle_cb(uv_timer_t *t)
 	keeper_gw_tick(k);
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
+	keeper_segment_update(k); /* vip_gate may have changed */
 	if (k->is_rules_dirty)
 		keeper_own_rules(k);
 	k->is_rules_dirty = false;
@@ -44,6 +45,7 @@ static void link_cb(const struct nl_link *l, void *arg)
 	bool was_up = mesh && mesh->is_up;
 
 	keeper_if_event(l, k);
+	keeper_segment_link(k, l->ifindex);
 	mesh = keeper_if_mesh(k);
 	if (mesh && mesh->is_up && (!was_up || mesh->ifindex != k->mesh_ifindex))
 		keeper_mesh_up(k, mesh->ifindex);
@@ -232,6 +234,7 @@ static void tick_cb(uv_timer_t *t)
 	keeper_gw_tick(k);
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
+	keeper_segment_update(k); /* the BPF programs may have seen claims */
 	if (k->tick_count % VERIFY_TICKS == 1) {
 		keeper_own_rules(k); /* bridges come and go */
 		keeper_extra_check(k);
@@ -249,6 +252,8 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 
 	if (msg->kind == FWD_VIP)
 		return keeper_vip_request(k, msg, e);
+	if (msg->kind == FWD_HOLD)
+		return keeper_segment_request(k, msg, peer, e);
 	if (!k->wg)
 		return err_set(e, -EPERM,
 			       "WireGuard is not managed on this node ([mesh] wireguard = manual)");
@@ -292,6 +297,7 @@ static void gone_cb(void *arg)
 {
 	keeper_log("info", "peer_gone", "text=\"edged disconnected; the VIP routes are kept\"");
 	keeper_vip_peer_gone(arg);
+	keeper_segment_peer_gone(arg);
 }
 
 static void wg_done_cb(uint64_t peer, const struct fwd_msg *msg, int status, const char *text,
@@ -315,6 +321,7 @@ static int open_parts(struct keeper *k, struct err *e)
 			       .is_fabric = k->cfg.is_fabric,
 			       .has_site = k->cfg.site_device,
 			       .invite_port = k->cfg.invite_port,
+			       .has_segment = k->cfg.segment && !k->cfg.hook.path,
 			       .kinds = keeper_kinds(&k->cfg)};
 	char kernel[DP_KERNEL_TEXT_MAX];
 	bool was_adopted;
@@ -359,6 +366,8 @@ static int open_parts(struct keeper *k, struct err *e)
 		return err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
 	keeper_host_update(k);
 	rc = keeper_if_first_failure(k, e);
+	if (rc == 0)
+		rc = keeper_segment_open(k, e);
 	if (rc < 0)
 		return rc;
 	struct keeper_sock_config sock = {.path = k->cfg.socket_path,
@@ -388,8 +397,9 @@ static int start_handles(struct keeper *k)
 		return rc;
 	(void)uv_timer_init(k->uv, &k->tick); /* never fails */
 	(void)uv_timer_init(k->uv, &k->settle);
-	k->nl_poll.data = k->tick.data = k->settle.data = k;
-	k->handles = 3;
+	(void)uv_timer_init(k->uv, &k->segment_timer);
+	k->nl_poll.data = k->tick.data = k->settle.data = k->segment_timer.data = k;
+	k->handles = 4;
 	rc = uv_poll_start(&k->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
 		rc = keeper_site_open(k);
@@ -403,6 +413,7 @@ static int start_handles(struct keeper *k)
 static void free_parts(struct keeper *k)
 {
 	keeper_l2_close(k);
+	keeper_segment_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);
 	free(k->ifs);
@@ -485,6 +496,7 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 		uv_close((uv_handle_t *)&k->nl_poll, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->tick, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->settle, handle_closed_cb);
+		uv_close((uv_handle_t *)&k->segment_timer, handle_closed_cb);
 	}
 	part_closed_cb(k);
 }
@@ -517,6 +529,8 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	if (rc < 0)
 		goto out;
 	rc = keeper_routes_remove(nl);
+	if (rc == 0)
+		rc = segment_groups_set(NULL, 0);
 	if (rc == 0)
 		rc = nl_dump_links(nl, &cbs);
 	if (rc < 0) {

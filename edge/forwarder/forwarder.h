@@ -55,6 +55,14 @@ struct keeper_config {
 	bool is_wireguard_managed;
 	underlay_read_fn read_underlay; /* required if WireGuard is managed */
 	uint16_t invite_port;		/* the only port that join tokens may reach; 0 = no check */
+	const char *segment;		/* NULL = none */
+	struct {
+		const char *path; /* NULL = none; the segment is then in layer 2 mode */
+		const char *node;
+		uid_t uid;
+		gid_t gid;
+		uint32_t timeout_s;
+	} hook;
 	const char *build;
 	/* The mesh device has been gone for seconds; NULL: whoever makes it brings it back. */
 	void (*lost_cb)(void *arg);

@@ -116,6 +116,7 @@ struct keeper {
 	int uplinks_err;	/* logged already */
 	size_t working_uplinks; /* logged already */
 	struct keeper_l2 *l2;
+	struct keeper_segment *segment; /* NULL = none */
 	struct keeper_site *site;
 	/* mesh_routes.c: where WireGuard peers' routes lead. */
 	struct ip_addr *mesh_to;
@@ -138,6 +139,7 @@ struct keeper {
 	uv_timer_t
 		tick; /* every second: heartbeat, gateways, sysctls; every fifth: are the programs still there */
 	uv_timer_t settle; /* soon after an event: host facts, once for a burst */
+	uv_timer_t segment_timer;
 	uint64_t tick_count;
 	int handles; /* open */
 	void (*close_cb)(void *arg);
@@ -241,6 +243,7 @@ size_t keeper_front_text(const struct keeper *k, char *buf, size_t cap);
 
 /* vip_routes.c */
 int keeper_vip_adopt(struct keeper *k);
+bool keeper_vip_is_allowed(const struct keeper *k, const struct ip_addr *addr); /* by vip_prefix */
 int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *e);
 void keeper_vip_peer_gone(struct keeper *k);
 /* Can this host forward, and does edged live? Sets and removes routes by the answer. */

@@ -30,7 +30,7 @@ static struct keeper_vip *find(struct keeper *k, const struct ip_addr *addr)
 	return NULL;
 }
 
-static bool is_allowed(const struct keeper *k, const struct ip_addr *addr)
+bool keeper_vip_is_allowed(const struct keeper *k, const struct ip_addr *addr)
 {
 	for (size_t i = 0; i < k->cfg.vip_prefix_count; i++)
 		if (ip_in_prefix(addr, &k->cfg.vip_prefix[i]))
@@ -244,7 +244,7 @@ int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *
 	switch (msg->verb) {
 	case FWD_VIP_ADD:
 	case FWD_VIP_STALE:
-		if (!is_allowed(k, &addr))
+		if (!keeper_vip_is_allowed(k, &addr))
 			return err_set(e, -EPERM, "%s is outside every vip_prefix in edge.conf",
 				       ip_text(&addr, text));
 		rc = put(k, &addr, msg->verb == FWD_VIP_STALE);

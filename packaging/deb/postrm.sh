@@ -10,6 +10,7 @@ purge)
 	deb-systemd-helper purge edgefwd.service edged.service >/dev/null
 	rm -rf /etc/edge /var/lib/edge
 	if getent passwd edge >/dev/null; then userdel edge; fi
+	if getent passwd edge-hook >/dev/null; then userdel edge-hook; fi
 	if getent group edge >/dev/null; then groupdel edge; fi # it outlives its user while it has other members
 	;;
 esac

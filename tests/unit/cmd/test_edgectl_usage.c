@@ -96,6 +96,13 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "--public: got 'eth0' twice"},
 		{"mesh join x --region fra --uplink eth0/1",
 		 "--uplink: got 'eth0/1', expected one interface name or pattern"},
+		{"mesh init --region fra --public eth0 --segment lan",
+		 "--segment requires --vip-prefix PREFIX"},
+		{"mesh init --region fra --segment LAN",
+		 "--segment: got 'LAN', expected 1 to 31 lower-case letters, digits and inner "
+		 "hyphens"},
+		{"mesh init --region fra --floating-hook /bin/true",
+		 "--floating-hook requires --segment NAME"},
 		{"mesh init --region fra --vip-prefix 198.51.100.0/24",
 		 "--vip-prefix requires --public INTERFACE, because only an edge announces VIPs"},
 		{"backend add dns 10.0.0.1 --weight 5",

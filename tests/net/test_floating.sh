@@ -1,0 +1,135 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Floating addresses: packaging/floating-hook.example against tests/lab/provider.py, and hooks that fail, hang or cannot be trusted.
+# Long: it waits for failures, retries and a timeout
+. tests/net/net.sh
+
+VIP=198.51.100.7
+LAB_VIP_ROUTES=none
+lab_up
+lab_region fra
+for node in fra-1 fra-2 fra-3; do lab_node $node fra; done
+LAB_PUBLIC[fra-3]=none
+lab_client c fra
+lab_mesh
+
+# /run may forbid executing files.
+HOOKS=$LAB_DIR/hooks
+mkdir -p "$HOOKS/state" && mount -t tmpfs -o mode=755 hooks "$HOOKS/state"
+HOOK=$HOOKS/state/hook
+mkdir -m 777 "$HOOKS/out"
+echo 'Authorization: Bearer secret' | install -m 640 -g daemon /dev/stdin "$HOOKS/header"
+use_hook() { install -m 755 /dev/stdin "$HOOK.new" && mv "$HOOK.new" "$HOOK"; }
+use_example() { sed "s|^API=.*|API=http://172.20.1.2|; s|^HEADER_FILE=.*|HEADER_FILE=$HOOKS/header|" packaging/floating-hook.example | use_hook; }
+configure() { # NODE USER TIMEOUT
+	LAB_EXTRA[$1]=$'[edge]\nsegment = cloud\n'"floating_hook = $HOOK"$'\n'"floating_user = $2"$'\n'"floating_timeout = $3"$'\n'
+	lab_conf "$1"
+}
+
+# ---- refused before anything changes
+refuses() { # PATTERN
+	local out
+	! out=$(lab_in fra-1 timeout 60 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" 2>&1) && like "$out" "*$1*" && [ ! -e "$LAB_DIR/bpf/fra-1" ]
+}
+configure fra-1 daemon 60
+ok 'a missing hook is refused' refuses 'No such file'
+use_example
+chmod g+w "$HOOK"
+ok 'a hook that its group may write is refused' refuses "other users may write $HOOK (mode 0775"
+chmod g-w "$HOOK" && chown daemon "$HOOK"
+ok 'so is a hook that belongs to another user' refuses 'other users may write'
+chown root "$HOOK" && chmod o+w "$HOOKS"
+ok 'and one below a directory that others may write' refuses "other users may write $HOOKS (mode"
+chmod o-w "$HOOKS" && chmod o-x "$HOOK"
+ok 'and one that its user cannot run' refuses "user daemon lacks the permission x on $HOOK"
+chmod o+x "$HOOK"
+for user in root nobody; do
+	configure fra-1 $user 60
+	ok "user $user, which can read keys, is refused" refuses "floating_user: got '$user'"
+done
+
+# ---- the example. edgefwd has only the capabilities of its unit.
+capabilities=$(sed -n 's/^CapabilityBoundingSet=//p' packaging/edgefwd.service | xargs | sed 's/CAP_/,+/g; s/ //g' | tr '[:upper:]' '[:lower:]')
+printf '#!/bin/sh\nexec setpriv --no-new-privs --bounding-set=-all%s %s "$@"\n' "$capabilities" "$OUT/edgefwd" | install -m 755 /dev/stdin "$HOOKS/state/edgefwd"
+ln -s "$OUT/edged" "$HOOKS/state/edged"
+LAB_FROM=$(realpath --relative-to="$OUT" "$HOOKS/state")/
+configure fra-1 daemon 60
+configure fra-2 daemon 60
+lab_app provider r-fra python3 tests/lab/provider.py "$HOOKS" "fra-1=$(lab_addr4 fra-1)" "fra-2=$(lab_addr4 fra-2)"
+lab_echo fra-3 fra-3 7000
+touch "$HOOKS/broken"
+lab_start_all
+lab_ctl fra-3 service add s --vip $VIP --port udp/7000 >/dev/null
+lab_ctl fra-3 backend add s "$(lab_addr4 fra-3):7000" >/dev/null
+
+soon() { lab_wait "$*" 60 "$@" || { "$@"; lab_ctl fra-3 status; tail "$HOOKS/requests"; return 1; }; }
+reports() { like "$(lab_ctl fra-3 --json status | jq -r '.problem_list[]|"\(.id) \(.text)"')" "*$1*"; } # PATTERN
+holder() { lab_ctl fra-3 --json status | jq -r '.holders[]|select(.mode=="floating")|.holder'; }
+is_at() { # EDGE: by status and by the provider's route, and a client is served
+	is "$(holder)" "$1" && like "$(lab_in r-fra ip route show $VIP)" "*dev $1*" && like "$(udp_whoami c $VIP 7000)" 'fra-3 *'
+}
+is_well() { lab_ctl fra-3 status --check && lab_sees fra-1 3 && lab_sees fra-2 3; }
+requests() { grep -c "^$1 $VIP $(lab_addr4 "$2")\$" "$HOOKS/requests"; } # METHOD EDGE
+has_asked() { [ "$(requests GET "$1")" -gt "$2" ]; }			 # EDGE MORE-THAN
+cut_off() { lab_in r-fra nft "add table inet fault; add chain inet fault from { type filter hook prerouting priority 0; }; add rule inet fault from iifname $1 drop"; }
+
+ok 'a failing hook shows on another node, with its last line' soon reports "floating_hook_failed *vip $VIP: exit 22: curl*503"
+ok 'the address has no holder meanwhile' eval "is \$(holder) null && reports 'vip_not_held'"
+rm "$HOOKS/broken"
+ok 'the hook is repeated until it succeeds' soon eval 'is_at $(holder) && is_well'
+A=$(holder) B=fra-$((3 - ${A#fra-}))
+
+asked=$(requests GET "$A")
+lab_kill "$A" edged USR1
+soon lab_state fra-3 "$A" headless
+lab_kill "$A" edgefwd TERM
+lab_start "$A" edgefwd
+lab_start "$A" edged
+ok 'after a restart the holder checks the address, and keeps it' soon eval "has_asked $A $asked && is_well && is_at $A"
+ok 'the other edge has not moved it' is "$(requests PUT "$B")" 0
+
+cut_off "$A"
+ok 'the holder dies, and the other edge takes the address' soon is_at "$B"
+asked=$(requests GET "$B") moves=$(requests PUT "$A")
+lab_in r-fra nft delete table inet fault
+ok 'the hook runs again when a member returns' soon eval "has_asked $B $asked && is_well"
+ok 'the address does not move back' eval "is_at $B && is \$(requests PUT $A) $moves"
+
+cut_off "$A"
+soon lab_state fra-3 "$A" dead
+lab_in r-fra curl -sf -H 'Authorization: Bearer secret' -X PUT -d "server=$A" "http://127.0.0.1/floating-ips/$VIP" >/dev/null
+lab_in r-fra nft delete table inet fault
+ok 'after a partition the provider is taken back from the loser' soon eval "is_well && is_at $B"
+lab_ctl fra-3 node drain "$B" >/dev/null
+ok 'a drain moves the address' soon is_at "$A"
+
+# ---- a hook that hangs. Each run notes whether an earlier one, or a child of it, still holds the lock.
+use_hook <<-HOOK
+	#!/bin/sh
+	exec 9>$HOOKS/out/lock
+	flock -n 9 || echo overlap >>$HOOKS/out/overlaps
+	{ echo "\$*"; id -un; id -Gn; cat $LAB_DIR/cluster.key $LAB_DIR/$A/state/node.key; env; ls /proc/self/fd | xargs; } >$HOOKS/out/seen.new 2>&1
+	mv $HOOKS/out/seen.new $HOOKS/out/seen
+	echo run >>$HOOKS/out/runs
+	echo waiting
+	sleep 600 &
+	wait
+HOOK
+has_run() { [ "$(wc -l <"$HOOKS/out/runs")" -ge "$1" ]; } # TIMES
+lab_ctl fra-3 node undrain "$B" >/dev/null
+soon has_run 1
+ok 'the hook has its own user, and can read no key' like "$(<"$HOOKS/out/seen")" "take $VIP?daemon?daemon?cat*Permission denied?cat*Permission denied*"
+ok 'it has a small environment, and inherits no descriptor' is "$(tail -n +6 "$HOOKS/out/seen" | grep -v ^PWD= | sed 's/^PATH=.*/PATH/' | LC_ALL=C sort | xargs)" \
+	"0 1 2 3 9 EDGE_NODE=$A EDGE_SEGMENT=cloud PATH"
+lab_kill "$A" edged KILL
+lab_start "$A" edged
+soon is_well
+configure "$A" daemon 2
+lab_kill "$A" edgefwd KILL
+lab_start "$A" edgefwd
+ok 'a hook that hangs is killed, and status says so' soon reports 'floating_hook_failed *killed after 2 s: waiting'
+ok 'it is run again' soon has_run 3
+ok 'no two runs overlapped, although both daemons were killed' test ! -e "$HOOKS/out/overlaps"
+chmod o+w "$HOOK"
+ok 'a hook that has become writable is not run' soon reports 'floating_hook_failed *other users may write'
+tap_end
