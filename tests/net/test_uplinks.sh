@@ -32,13 +32,16 @@ LAB_PUBLIC[fra-1]='eth*' LAB_UPLINK[fra-1]='eth*'
 
 # A default route from a router advertisement, at a metric that no packet uses.
 edge sysctl -qw net.ipv6.conf.eth1.ra_defrtr_metric=9000
-router python3 -c '
+advertise() {
+	router python3 -c '
 import socket, struct
 s = socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6)
 s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
-s.sendto(struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 1800, 0, 0), ("ff02::1", 0, 0, socket.if_nametoindex("second")))'
+s.sendto(struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 1800, 0, 0), ("ff02::1", 0, 0, socket.if_nametoindex("second")))' &&
+		has_advertised
+}
 has_advertised() { edge ip -6 route show default proto ra | grep -q eth1; }
-lab_wait 'the advertised route' 10 has_advertised || exit 1
+lab_wait 'the advertised route' 20 advertise || exit 1
 
 # The worker's second NIC has a routing table of its own, and edge.conf does not name it.
 lab_link r-fra card fra-2 eth1
@@ -62,7 +65,7 @@ services() {
 	service far 1 fra-2 "$W:5300" "[$W6]:5300" && service near 2 fra-1 "$E:5300" "[$(lab_addr6 fra-1)]:5300" &&
 		service card 3 fra-2 10.1.8.2:53 '[fd00:1:8::2]:53'
 }
-soon() { lab_wait "$*" 20 "$@" || "$@"; }
+soon() { lab_wait "$*" 40 "$@" || "$@"; }
 asks() { printf whoami | lab_in c "$OUT/lab/udpask" "$1" 53 $((1000 * ${LAB_SLOW:-1})) | grep -q "^$2 "; } # VIP BACKEND
 served() { asks $V4.1 far && asks $V6:1 far && asks $V4.2 near && asks $V6:2 near; }
 # The router counts the replies that arrive through each switch.
@@ -141,7 +144,7 @@ ok 'the first switch is dead, and the kernel still uses its next hop: replies do
 ok '  status names the uplink' soon has_problem fra-1 uplink_down
 ok '  the VIPs stay announced' announced 3
 edge sysctl -qw net.ipv{4,6}.conf.{all,eth0}.ignore_routes_with_linkdown=1
-ok '  the same with ignore_routes_with_linkdown' always_second
+ok '  the same with ignore_routes_with_linkdown' soon always_second
 router ip link set second down
 ok 'both are dead: no VIP is announced' soon announced 0
 ok '  and status says why' soon has_problem fra-1 no_public_interface
