@@ -253,11 +253,13 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		 "192.0.2.0/24\nshare = 192.0.2.1\n",
 		 ": [edge] share = 192.0.2.1: the address is in vip_prefix; share an address "
 		 "outside it"},
-		{"prot = 1\n", ":9: key: got 'prot', want device, address, port, cluster, "
-			       "key_file, seed, service_writers, transport, wireguard, "
-			       "wireguard_pub, endpoint, wireguard_key, peer or mtu"},
-		{"[mash]\n", ":9: section: got 'mash', want node, mesh, edge, worker, regions, "
-			     "monitor or forwarder"},
+		{"prot = 1\n",
+		 ":9: key: got 'prot', want device, address, port, cluster, "
+		 "key_file, seed, service_writers, transport, site_device, wireguard, "
+		 "wireguard_pub, endpoint, wireguard_key, peer or mtu"},
+		{"[mash]\n",
+		 ":9: section: got 'mash', want node, mesh, edge, worker, containers, regions, "
+		 "monitor or forwarder"},
 		{"port = 70\u2013\u2013\n", ":9: port: got '70--', want a port from 1 to 65535"},
 		{"port = 70 # \xfc\nendpoint = \xfc\n",
 		 ":10: line: got byte 0xfc at column 12, want UTF-8 (only comments may use another "
@@ -352,7 +354,8 @@ static void test_load_when_the_file_is_odd_then_refused(void **state)
 	memcpy(longest + 7 + FILES_LINE_MAX, "\n[nowhere]\n", 11);
 	assert_int_equal(load_bytes(longest, 7 + FILES_LINE_MAX + 11, &c, &e), -EINVAL);
 	snprintf(want, sizeof(want),
-		 "%s:3: section: got 'nowhere', want node, mesh, edge, worker, regions, monitor or "
+		 "%s:3: section: got 'nowhere', want node, mesh, edge, worker, containers, "
+		 "regions, monitor or "
 		 "forwarder",
 		 path);
 	assert_string_equal(e.text, want);
