@@ -164,6 +164,7 @@ static void forget_unlisted(struct inventory *inv, bool is_podman)
 			k->is_stopping = true;
 			continue;
 		}
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the table has lost what was freed */
 		HASH_DEL(inv->known, k);
 		free(k->entry);
 		free(k);
@@ -207,7 +208,7 @@ int inventory_list(struct inventory *inv, struct engine *en, struct err *e)
 	int rc = engine_get(en, is_podman ? PODMAN_LISTING : DOCKER_LISTING, &listing, e);
 
 	/* If the engine refuses this request, no network counts as internal. */
-	if (!rc && !is_podman && engine_get(en, "/networks", &networks, e) == -EIO)
+	if (!rc && engine_get(en, "/networks", &networks, e) == -EIO)
 		rc = -EIO;
 	listing_drop_internal(listing, networks);
 	if (!rc)
@@ -228,11 +229,15 @@ void inventory_doubt(struct inventory *inv, bool only_health)
 
 /* ---- events */
 
-/* A signal from before the inspection may have been meant for the container's previous process. */
+/* An event from before the inspection may be about the container's previous process. */
+static bool is_new(const struct known *k, const struct listed_event *event)
+{
+	return event->unix_s <= 0 || event->unix_s >= k->found_unix_s;
+}
+
 static bool is_stop(const struct known *k, const struct listed_event *event)
 {
-	return (event->signal == k->details.stop_signal || event->signal == SIGKILL) &&
-	       (event->unix_s <= 0 || event->unix_s >= k->found_unix_s);
+	return event->signal == k->details.stop_signal || event->signal == SIGKILL;
 }
 
 void inventory_event(const struct listed_event *event, void *inventory)
@@ -249,10 +254,11 @@ void inventory_event(const struct listed_event *event, void *inventory)
 	}
 	switch (event->action) {
 	case LISTED_START:
-		k->needs_inspection = inv->needs_listing = true;
+		k->needs_inspection |= is_new(k, event);
+		inv->needs_listing = true;
 		break;
 	case LISTED_SIGNAL:
-		if (is_stop(k, event))
+		if (is_stop(k, event) && is_new(k, event))
 			k->is_stopping = inv->needs_report = true;
 		break;
 	case LISTED_HEALTH:

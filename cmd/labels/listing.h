@@ -14,7 +14,7 @@
  * one container's label cannot make the whole document unreadable. */
 json_t *listing_parse(char *text, size_t len, struct err *e);
 
-/* Docker 20.10 lists a gateway also on an internal network. This deletes those gateways from a listing, by the reply to /networks. */
+/* Engines may list a gateway also on an internal network. This deletes those gateways from a listing, by the reply to /networks. */
 void listing_drop_internal(json_t *listing, json_t *networks);
 
 /* One element of /containers/json. The entries are complete, except for `watch` and `is_waiting`. */

@@ -62,7 +62,7 @@ may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/base/|bpf/ab
 may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
 may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
-below='agent\.h'
+below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine; do
 	below+="|$room/"
 	may "edge/agent/$room" "edge/(base|os|model|route|plan|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_segment_abi"

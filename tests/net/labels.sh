@@ -3,7 +3,7 @@
 # Discovery by labels in a lab. Source this file after tests/net/net.sh. edgelabels is always given sockets in the lab's folder, so
 # it cannot reach an engine of the real machine.
 
-labels_conf() { # NODE ALLOW docker|podman...: before lab_start_all
+labels_conf() { # NODE ALLOW docker|podman|mock...: before lab_start_all
 	local engine
 	LAB_EXTRA[$1]+=$'[containers]\n'"allow = $2"$'\n'
 	for engine in "${@:3}"; do LAB_EXTRA[$1]+="engine = $LAB_DIR/$1/$engine.sock"$'\n'; done
@@ -22,14 +22,14 @@ has_backends() { # NODE CONTAINER EXPRESSION WANTED
 	got=$(backends_of "${@:1:3}") && is "$got" "$4"
 }
 # Waits for a command, and shows what it says if the wait fails. Once a case has failed, the others wait less.
-soon() { lab_wait "$*" $((tap_bad ? 5 : 60)) "$@" || "$@"; }
+soon() { lab_wait "$*" $((${tap_bad:-0} ? 5 : 60)) "$@" || "$@"; }
 problems_of() { lab_ctl "$1" --json status | jq -r --arg id "$2" '.problem_list[] | select(.id == $id) | .text'; } # NODE ID
 has_problem() { like "$(problems_of "$1" "$2")" "$3"; } # NODE ID PATTERN
 
 # ---- the mock engine, whose containers are addresses and processes in the namespace of lab_container
 
 mock_start() { # NODE MIN MAX: it speaks API 1.MIN to 1.MAX
-	MOCK=$LAB_DIR/$1/docker.sock
+	MOCK=$LAB_DIR/$1/mock.sock
 	rm -f "$MOCK"
 	lab_app mock "$1" python3 tests/lab/mock_engine.py "$MOCK" "$2" "$3"
 	lab_wait 'the mock engine' 30 mock <<<'{}' || exit 1

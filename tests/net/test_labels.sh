@@ -16,7 +16,7 @@ lab_client c fra
 lab_mesh
 lab_container fra-2
 lab_addr fra-2-box eth0 10.88.1.{3,4,5}/24
-labels_conf fra-2 'echo, late many part*' docker
+labels_conf fra-2 'echo, late many part*' mock
 lab_start_all
 mock_start fra-2 44 52
 labels_start fra-2
@@ -146,6 +146,11 @@ labels_start fra-2
 ok 'the engine is missed after a restart of both programs' soon has_problem fra-2 engine_unreachable '*does not accept the connection*'
 ok '... while its container serves' soon answers $VIP one
 ok '... under its name' has_backends fra-2 one .health passing
+chown nobody "$MOCK"
+ok 'the socket of a rootless engine is refused' soon has_problem fra-2 engine_unreachable '*rootless*'
+mock_start fra-2 12 23
+ok '... and so is an API that is too old' soon has_problem fra-2 engine_unreachable "*API version: got '1.23'*"
+lab_app_kill mock
 lab_kill fra-2 edgelabels KILL
 mock_start fra-2 24 30
 mock_box two $BOX "$(pid eight)" 'edge.service=echo edge.port=8' | mock_put
@@ -160,11 +165,12 @@ mock_many fra-2 500 "$(pid one)" | mock_put
 ok '500 containers become backends' soon count_is many 500
 ok '... and answer' soon web c 198.51.100.11:7 /
 inspections() { grep -c 'containers/[0-9a-f]*/json' "$LAB_DIR/app-mock.log"; }
-changes() { grep -c ' container_[a-z]* container="many' "$LAB_DIR/fra-2/edged.log"; }
-before=("$(inspections)" "$(changes)")
+additions() { grep -c ' container_added container="many' "$LAB_DIR/fra-2/edged.log"; }
+settle
+before="$(inspections) $(additions)"
 mock_rm many-1
 ok 'one of them ends' soon count_is many 499
-ok '... which inspects no container and changes one backend' is "$(inspections) $(changes)" "${before[0]} $((before[1] + 1))"
+ok '... and no other one is inspected or added again' is "$(inspections) $(additions)" "$before"
 ok 'the maps agree with the records' soon lab_ctl fra-2 verify
 
 lab_kill fra-2 edgelabels TERM

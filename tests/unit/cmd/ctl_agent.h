@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "edge/agent/containers.h"
 #include "tests/unit/cmd/ctl_mesh.h"
 
 static void fake_answer_pending(int status, const char *text)
@@ -247,6 +248,25 @@ void agent_changes_free(struct agent_changes *c)
 {
 	free(c->one);
 	*c = (struct agent_changes){0};
+}
+
+int agent_containers_report(struct agent *a, const struct container_report *report,
+			    size_t *ret_refused, struct err *e)
+{
+	(void)a;
+	(void)e;
+	*ret_refused = report->count;
+	return 0;
+}
+
+bool agent_container_problem(const struct agent *a, size_t i, enum problem *ret_id,
+			     char ret_text[AGENT_CONTAINER_PROBLEM_BYTES])
+{
+	(void)a;
+	(void)i;
+	(void)ret_id;
+	(void)ret_text;
+	return false;
 }
 
 void agent_look(struct agent *a, struct agent_view *ret_view)

@@ -136,12 +136,11 @@ static void test_container_when_labelled_then_entries_or_a_problem(void **state)
 
 		if (rc != (rows[i].want ? 0 : -ENOENT))
 			fail_msg("%s: got %d", rows[i].labels, rc);
-		if (!rc &&
-		    strncmp(describe(&l.labels, got), rows[i].want, strlen(rows[i].want)) != 0)
+		if (!rows[i].want)
+			continue;
+		if (strncmp(describe(&l.labels, got), rows[i].want, strlen(rows[i].want)) != 0)
 			fail_msg("%s: got \"%s\", want \"%s\"", rows[i].labels, got, rows[i].want);
-		if (!rc)
-			assert_int_equal(l.labels.entry[0].is_kept,
-					 !!strstr(got, "several networks"));
+		assert_int_equal(l.labels.entry[0].is_kept, !!strstr(got, "several networks"));
 	}
 }
 

@@ -1,0 +1,95 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Discovery by labels with Docker and Podman on one worker: services, networks, the engine's health check, pauses, signals, restarts,
+# and a stop under a download. The cases that take 30 s of waiting run meanwhile.
+# Long: it starts two container engines
+# Limit: 600 s: the engines are slow on a busy machine
+. tests/net/net.sh
+# shellcheck source=tests/net/engines.sh
+. tests/net/engines.sh
+# shellcheck source=tests/net/labels.sh
+. tests/net/labels.sh
+
+VIP=198.51.100.80
+lab_up
+lab_region fra
+lab_node fra-1 fra
+lab_node fra-2 fra
+lab_client c fra
+LAB_PUBLIC[fra-2]=none
+lab_mesh
+labels_conf fra-2 'web echo' docker podman mock
+labels_conf fra-1 web mock
+lab_start_all
+mock_start fra-2 24 45
+labels_start fra-2
+lab_wait 'the first listing' 60 grep -q 'engine_connected.*mock' "$LAB_DIR/fra-2/edgelabels.log"
+mock_box quiet 10.88.1.2 $$ edge.service=other | jq '{put: [.]}' | mock
+lab_docker fra-2
+lab_podman fra-2
+lab_ctl fra-2 service add web --vip $VIP --port tcp/8080 >/dev/null
+lab_ctl fra-2 service add echo --vip $VIP --port udp/7 >/dev/null
+
+serves() { like "$(web c $VIP:8080 /)" "$1 $(lab_client4 fra) *"; } # NAME
+has_health() { has_backends fra-1 "$1" .health "$2"; }              # NAME HEALTH...
+# Podman needs systemd to run a health check by itself.
+becomes() { # ENGINE NAME HEALTH
+	[ "$1" = dk ] || pm fra-2 healthcheck run "$2"
+	has_health "$2" "$3 $3"
+}
+
+for engine in dk pm; do
+	name=$engine-app
+	run() { $engine fra-2 "$@" >/dev/null; }
+	lab_box $engine fra-2 $name -l edge.service=web,echo -l edge.web.port=80 -l edge.web.check=http \
+		--health-cmd 'test ! -e /tmp/sick' --health-interval 1s --health-retries 1
+	ok "$engine: a container joins two services" soon becomes $engine $name passing
+	ok "$engine: ... and serves TCP" soon serves $name
+	ok "$engine: ... and UDP" like "$(udp_whoami c $VIP 7)" "$name *"
+	run exec $name touch /tmp/sick
+	ok "$engine: it fails while the engine calls it unhealthy" soon becomes $engine $name failing
+	run exec $name rm /tmp/sick
+	ok "$engine: ... and returns" soon becomes $engine $name passing
+	run pause $name
+	ok "$engine: it fails while it is paused" soon has_health $name 'failing failing'
+	run unpause $name
+	ok "$engine: ... and returns" soon becomes $engine $name passing
+	run kill --signal HUP $name
+	run rename $name $name-2
+	ok "$engine: SIGHUP does not drain it, and a new name shows" soon has_backends fra-1 $name-2 .is_draining 'false false'
+	run rm --force $name-2
+	ok "$engine: its backends go with it" soon has_health $name-2 ''
+
+	run network create $engine-front
+	run network create --internal $engine-inner
+	lab_box $engine fra-2 $name -l edge.service=web -l edge.port=80 --network $engine-inner
+	ok "$engine: an internal network is a problem" soon has_problem fra-2 container_refused "*container $name: *not internal*"
+	run network connect $engine-front $name
+	run restart --time 1 $name
+	ok "$engine: ... but not beside another network, whose bridge is new" soon serves $name
+	ok "$engine: ... and it has one backend" soon has_backends fra-1 $name .addr "$(lab_box_ip $engine fra-2 $name $engine-front):80"
+
+	lab_in c curl -s -m 100 -o "$LAB_DIR/$engine.body" -w '%{size_download}' http://$VIP:8080/slow >"$LAB_DIR/size" &
+	download=$!
+	lab_wait 'the download' 30 test -s "$LAB_DIR/$engine.body"
+	run stop --time 100 $name
+	wait $download
+	ok "$engine: a download outlasts the stop signal" is "$(<"$LAB_DIR/size")" 2000000
+	ok "$engine: the backend goes at the exit" soon has_health $name ''
+done
+ok "Docker's stop signal has drained its container" grep -q 'container_stopping container="dk-app"' "$LAB_DIR/fra-2/edged.log"
+
+dk fra-2 create --name both -l edge.service=web -l edge.port=80 lab serve both >/dev/null
+dk fra-2 network connect dk-front both
+dk fra-2 start both >/dev/null
+ok 'two networks need a label' soon has_problem fra-2 container_refused '*container both: *several networks*edge.network*'
+dk fra-2 create --name chosen -l edge.service=web -l edge.port=80 -l edge.network=dk-front lab serve chosen >/dev/null
+dk fra-2 network connect dk-front chosen
+dk fra-2 start chosen >/dev/null
+ok '... which chooses one' soon has_backends fra-1 chosen .addr "$(lab_box_ip dk fra-2 chosen dk-front):80"
+ok '... that serves' soon serves chosen
+lab_box dk fra-2 wrong-port -l edge.service=web -l edge.port=81
+ok 'a port on which nothing listens is a problem' soon has_problem fra-2 container_refused '*container wrong-port: it does not listen on port 81*'
+ok 'the periodic listing has found a container that came without an event' soon has_problem fra-2 container_refused '*container quiet: *'
+ok 'a node whose edgelabels does not run says so' soon has_problem fra-1 discovery_silent 'edgelabels does not report*'
+tap_end
