@@ -13,8 +13,8 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"nonsense", "unknown command 'nonsense'"},
 		{"stauts", "unknown command 'stauts'; did you mean 'status'?"},
 		{"services list", "unknown command 'services'; did you mean 'service'?"},
-		{"drain f1", "unknown command 'drain'; did you mean 'node drain', 'region drain' "
-			     "or 'backend drain'?"},
+		{"drain f1", "unknown command 'drain'; did you mean 'node drain', 'region drain', "
+			     "'backend drain' or 'container drain'?"},
 		{"help nonsense", "unknown command 'nonsense'"},
 		{"node", "'node' needs a subcommand: list, show, drain, undrain, rm or restore"},
 		{"region", "'region' needs a subcommand: drain or undrain"},
