@@ -61,11 +61,11 @@
 	  "Upgrade edge on that node.") \
 	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, "", \
 	  "The host keeps a port of its shared address, because it listened there before the service came.", \
-	  "Stop the program and wait 30 s, or run `edgectl service set SERVICE host_ports=take`. " \
+	  "Stop the program and wait 30 s, or set the policy `host_ports=take` with `edgectl service set`. " \
 	  "A service never gets WireGuard's port.") \
 	X(HOST_PORT_HIDDEN, "host_port_hidden", WARNING, "", \
 	  "A program started to listen on a service's port of a shared address, and gets no clients there.", \
-	  "Move the program to another port. If it is a backend, run `edgectl service set SERVICE host_ports=take`.") \
+	  "Move the program to another port. If it is a backend, set the policy `host_ports=take` with `edgectl service set`.") \
 	X(HOST_PORTS_UNKNOWN, "host_ports_unknown", WARNING, "", \
 	  "edged cannot keep services off the ports that the host uses.", \
 	  "Run `modprobe -a tcp_diag udp_diag`.") \
