@@ -126,6 +126,7 @@ declare_bare() {
 }
 ok 'a namespace without an id serves' declare_bare
 timed 'the link is deleted' bare host ip link del one1
+ok '  and is gone when its link is deleted' has_health bare 'failing *'
 replace_bare() { lab_app_kill echo-one && bare two && serves two 7 && is_checked two; }
 ok '  so does the next one at its address' replace_bare
 ok '  but a passing check does not overrule an exited process' gets_health bare-pid 'failing *'

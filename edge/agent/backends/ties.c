@@ -137,9 +137,10 @@ int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct
 		o->container = find_afresh(o->agent, &o->model, way->ifindex);
 	else
 		o->container = find(o->agent, &o->model, way->ifindex);
-	/* A namespace that lists the address is present, whatever was known of its predecessor. */
+	/* A namespace that lists the address is present, whatever was known of its predecessor. Its port is kept because a link leaves
+	 * the kernel's list before its deletion is reported. */
 	if (now->is_up && (!was.is_up || now->veth_ifindex != was.veth_ifindex))
-		agent_guest_set(o, (struct guest_state){0});
+		agent_guest_set(o, (struct guest_state){.port_ifindex = now->veth_ifindex});
 	tie(o);
 	if (!o->model.container_id || o->model.container_id == now->id)
 		return 0;
