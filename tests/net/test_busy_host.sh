@@ -37,7 +37,7 @@ returns_at_once() { # DELETION CHECK...
 		# shellcheck disable=SC2086 # words of a command
 		host ip $deletion && lab_wait 'its return' 20 "$@" || return 1
 		begin_us=${EPOCHREALTIME/[.,]/}
-		# shellcheck disable=SC2086
+		# shellcheck disable=SC2086 # words of a command
 		host ip $deletion && lab_wait 'its return' 20 "$@" || return 1
 		[ $((${EPOCHREALTIME/[.,]/} - begin_us)) -gt 300000 ] || return 0
 	done
