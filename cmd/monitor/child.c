@@ -28,6 +28,18 @@ struct monitor {
 	bool is_running, is_stopping;
 };
 
+/* Without root, edged may be unable to enter a parent of its working directory, such as /root. */
+static void make_relative(char *path)
+{
+	char cwd[PATH_MAX_BYTES];
+	size_t len = getcwd(cwd, sizeof(cwd)) ? strlen(cwd) : 0;
+
+	if (len < 2 || strncmp(path, cwd, len) != 0 || path[len] != '/')
+		return;
+	path[0] = '.';
+	memmove(path + 1, path + len, strlen(path + len) + 1);
+}
+
 /* Beside this program, also when that was replaced on disk while it runs. */
 static void find_program(struct monitor *m)
 {
@@ -40,6 +52,8 @@ static void find_program(struct monitor *m)
 	if (slash)
 		slash[1] = 0;
 	snprintf(m->program, sizeof(m->program), "%s%s", slash ? self : "", PROGRAM);
+	if (access(m->program, X_OK))
+		make_relative(m->program);
 }
 
 static void on_closed(uv_handle_t *h)
