@@ -91,6 +91,18 @@ static const struct keeper_if *dark_interface(struct keeper *k)
 	return NULL;
 }
 
+/* After an outage, the mesh on the same Ethernet works several seconds before the kernel finds the gateway again. */
+static bool has_silent_gateway(struct keeper *k)
+{
+	for (size_t n = 0; n < k->gw_count; n++) {
+		const struct keeper_if *i = keeper_if_find(k, k->gw[n].ifindex);
+
+		if (k->gw[n].is_placeholder && i && (i->roles & DP_ROLE_PUBLIC))
+			return true;
+	}
+	return false;
+}
+
 static void join_groups(struct keeper *k)
 {
 	struct keeper_segment *s = k->segment;
@@ -284,7 +296,7 @@ static struct err find_trouble(struct keeper *k)
 	if (k->vip_gate[0]) {
 		err_set(&e, -ENETDOWN, "%.110s", k->vip_gate);
 	} else if (i) {
-		err_set(&e, -ENETDOWN, "%s has no carrier", i->name);
+		err_set(&e, -ENOLINK, "%s has no carrier", i->name);
 	} else if (v && v->entry.is_answering) {
 		const uint8_t *mac = v->entry.other_mac;
 
@@ -293,6 +305,8 @@ static struct err find_trouble(struct keeper *k)
 	} else if (v && (i = interface_of(k, &v->addr))) {
 		err_set(&e, -EHOSTUNREACH, "the holder of vip %s does not answer on %s",
 			ip_text(&v->addr, ip), i->name);
+	} else if (has_silent_gateway(k)) {
+		err_set(&e, -ENETUNREACH, "the gateway does not answer");
 	}
 	return e;
 }

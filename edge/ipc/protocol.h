@@ -40,8 +40,9 @@ enum fwd_hold_verb {
 	FWD_HOLD_FORGET,	/* do neither */
 	FWD_HOLD_FORGET_OTHERS, /* the VIPs that this connection has not named */
 	FWD_HOLD_ANNOUNCE,	/* all VIPs that this edge answers for */
-	/* The first on a connection is answered at once, and the next ones when the answer has changed: 0 | -ENETDOWN this edge cannot
-	 * serve | -EADDRINUSE another machine answers too | -EHOSTUNREACH the holder does not answer */
+	/* The first on a connection is answered at once, and the next ones when the answer has changed:
+	 * 0 | -ENETDOWN this edge cannot forward | -ENOLINK one of its interfaces has no carrier | -EADDRINUSE another machine answers too |
+	 * -EHOSTUNREACH the holder does not answer | -ENETUNREACH the gateway does not answer */
 	FWD_HOLD_WATCH,
 	FWD_HOLD_RUN_HOOK, /* answered when the hook has ended; -EBUSY: it was not started */
 };

@@ -16,7 +16,7 @@
 /* How well an edge can serve the VIPs of its segment. Lower is better. */
 enum model_rank {
 	MODEL_RANK_READY,
-	MODEL_RANK_CUT,	   /* broken tunnels keep it from all backends of a service */
+	MODEL_RANK_CUT,	   /* it reaches no backend of some service, or its gateway is silent */
 	MODEL_RANK_BROKEN, /* it cannot receive or forward clients' packets */
 };
 

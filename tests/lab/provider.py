@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""provider.py DIR SERVER=GATEWAY... - the API that packaging/floating-hook.example calls.
+"""provider.py DIR SERVER=GATEWAY... - the API of packaging/floating-hook.example.
 
 It runs on a lab's router, and moves an address by changing its route. It appends each
 request to DIR/requests. While DIR/broken exists, it answers 503.

@@ -16,6 +16,7 @@ lacks() { ! reports "$@"; }
 soon() { lab_wait "$*" 40 "$@" || { "$@"; lab_ctl fra-3 status; lab_in r-fra ip neigh show dev br0; return 1; }; }
 forget() { lab_in r-fra ip neigh flush to "$1" dev br0; } # VIP
 is_asked_anew() { forget "$2" && ethernet_answers "$2" && is "$(ethernet_cached "$2")" "$(ethernet_mac "$1")"; } # EDGE VIP
+deafen() { lab_in "$1" nft "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in $2 drop"; } # NODE MATCH
 set_segment() { # NODE NAME
 	LAB_EXTRA[$1]=$'[edge]\nsegment = '$2$'\n'
 	lab_conf "$1"
@@ -72,11 +73,11 @@ ethernet_plug "$B"
 is_cached() { is "$(ethernet_cached "$2")" "$(ethernet_mac "$1")"; } # EDGE VIP
 ok 'after a partition the winner announces, although it has not changed' soon is_cached "$A" $VIP6
 soon ethernet_is_well
-lab_in "$A" ip link set "${LAB_WG_DEV[$A]}" down
+deafen "$A" "udp dport $LAB_WG_PORT"
 ok 'an edge that has lost the mesh, but not the Ethernet, gives way' soon eval "ethernet_is_at $B $VIP4 $VIP6 && has_one_holder"
-lab_wg_up "$A"
+lab_in "$A" nft delete table inet cut
 ok 'it returns' soon eval "ethernet_is_at $A $VIP6 && ethernet_is_well"
-lab_in "$A" nft "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in ip saddr $(lab_addr4 fra-3) drop"
+deafen "$A" "ip saddr $(lab_addr4 fra-3)"
 ok 'so does an edge whose tunnel to the only worker is broken' soon eval "is_cached $B $VIP6 && ethernet_answers $VIP6"
 lab_in "$A" nft delete table inet cut
 soon eval "ethernet_is_at $A $VIP6 && ethernet_is_well"
@@ -115,7 +116,7 @@ ok 'both problems end' soon ethernet_is_well
 # ---- two holders that cannot gossip, each with a backend of its own
 for n in fra-1 fra-2; do lab_ctl $n backend add s "[$(lab_addr6 $n)]:7000" --check none >/dev/null; done
 soon lab_ctl fra-3 wait --converged
-lab_in "$A" ip link set "${LAB_WG_DEV[$A]}" down
+deafen "$A" "udp dport $LAB_WG_PORT"
 ok 'both report the conflict' soon eval "reports $A 'also answers for vip $VIP6' && reports $B 'also answers for vip $VIP6'"
 HIGHER=$(for n in fra-1 fra-2; do echo "$(ethernet_mac $n) $n"; done | LC_ALL=C sort | sed -n '$s/.* //p')
 is_steady() {
@@ -125,7 +126,10 @@ is_steady() {
 	done
 }
 ok 'the router settles on one of them' soon is_steady
-lab_wg_up "$A"
+lab_in "$HIGHER" ip link set "${LAB_WG_DEV[$HIGHER]}" down
+ok 'an edge that knows that it cannot forward gives way, although it is alone' soon is_cached "$(ethernet_other "$HIGHER")" $VIP6
+lab_wg_up "$HIGHER"
+lab_in "$A" nft delete table inet cut
 soon lab_sees "$A" 3
 
 # ---- the end

@@ -30,13 +30,21 @@ do_killed() {
 		lab_in r-fra ip neigh flush to $VIP6 dev br0 && lab_wait 'answers' 10 eval "ethernet_answers $VIP4 && ethernet_answers $VIP6" &&
 		lab_start "$NODE" edgefwd && lab_start "$NODE" edged
 }
-do_unplugged() { ethernet_unplug "$NODE" && has_moved && ethernet_plug "$NODE"; }
-do_carrier_lost() { lab_in r-fra ip link set "$NODE" down && has_moved && lab_in r-fra ip link set "$NODE" up; }
-FAULTS=(drained:0 restarted:0 left:0 killed:0 unplugged:2000 carrier_lost:2000) # NAME:MILLISECONDS that it may cost
+# A returning node delivers its failure votes late, and in a mesh of three one vote makes the worker suspect for a moment.
+returns() { back=${EPOCHREALTIME/[.,]/} && "$@"; }
+do_unplugged() { ethernet_unplug "$NODE" && has_moved && returns ethernet_plug "$NODE"; }
+# Until edgefwd has put a placeholder in the place of the gateway, which the kernel is slow to replace.
+do_carrier_lost() {
+	: >"$LAB_DIR/$NODE/edgefwd.log"
+	lab_in r-fra ip link set "$NODE" down && has_moved && lab_wait 'the placeholder' 20 grep -q placeholder=set "$LAB_DIR/$NODE/edgefwd.log" &&
+		returns lab_in r-fra ip link set "$NODE" up && lab_wait 'the gateway' 30 grep -q gateway_back "$LAB_DIR/$NODE/edgefwd.log"
+}
+# NAME:MILLISECONDS after its start, and after the node's return, in which queries may be lost
+FAULTS=(drained:0 restarted:0 left:0 killed:0 unplugged:2000 carrier_lost:2000)
 
 is_ready() { ethernet_is_well && lab_uses_all fra-1 && lab_uses_all fra-2 && lab_uses_all fra-3; }
 one_fault() { # NAME MILLISECONDS
-	local vip at pids=() rc=0
+	local vip at back=0 pids=() rc=0
 	for vip in $VIP4 $VIP6; do
 		: >"$LAB_DIR/probe-$vip"
 		nsenter --net="/run/netns/$(lab_space c)" "$OUT/lab/failprobe" udp $vip 7000 50 60 >>"$LAB_DIR/probe-$vip" 2>&1 &
@@ -48,9 +56,10 @@ one_fault() { # NAME MILLISECONDS
 	kill "${pids[@]}"
 	wait "${pids[@]}"
 	# A query that was under way when the fault began is that fault's, too.
-	awk -v at="$at" -v ms="$2" '
+	awk -v at="$at" -v back="$back" -v ms="$2" '
+		function is_after(t) { return ms && $1 >= t - 100000 && $1 <= t + ms * 1000 }
 		/^sent/ { probes += $2 > 0 }
-		/^[0-9]/ && (!ms || $1 < at - 100000 || $1 > at + ms * 1000) { printf "lost %d ms after the fault\n", ($1 - at) / 1000; bad = 1 }
+		/^[0-9]/ && !is_after(at) && !is_after(back) { printf "lost %d ms after the fault\n", ($1 - at) / 1000; bad = 1 }
 		END { exit bad || probes != 2 }' "$LAB_DIR"/probe-* || rc=1
 	is "connections broken: $(ethernet_broken $VIP4) $(ethernet_broken $VIP6)" 'connections broken: 0 0' && return $rc
 }

@@ -109,9 +109,10 @@ static struct model_segment standing(struct agent *a)
 
 	now.is_paused = !s->has_heard_mesh || !a->link->is_fwd_up || !s->has_watched ||
 			!a->link->forwarder.is_vip_synced || is_forwarder_stuck(a);
-	if (s->forwarder.code == -ENETDOWN || s->forwarder.code == -EINVAL || s->refusal.code)
+	if (s->forwarder.code == -ENETDOWN || s->forwarder.code == -ENOLINK ||
+	    s->forwarder.code == -EINVAL || s->refusal.code)
 		now.rank = MODEL_RANK_BROKEN;
-	else if (is_cut_off(a))
+	else if (s->forwarder.code == -ENETUNREACH || is_cut_off(a))
 		now.rank = MODEL_RANK_CUT;
 	return now;
 }
@@ -187,8 +188,9 @@ static bool step_vips(struct agent *a, const struct segment_edges *segment)
 		}
 		v->pass = a->segment->pass;
 		result = agent_segment_elect(a, segment, &vip->addr);
-		/* An edge that has lost the mesh elects itself, but reaches no other node's backend. */
-		is_wanted = is_self(a, result.winner) && agent_fwd_announces(a, &vip->addr);
+		/* An edge that has lost the mesh elects itself, so it also has to be able to serve. */
+		is_wanted = is_self(a, result.winner) && agent_fwd_announces(a, &vip->addr) &&
+			    a->segment->forwarder.code != -ENETDOWN;
 		if (a->cfg.segment.is_floating)
 			agent_floating_step(a, v, &result, is_self(a, result.holder), is_wanted);
 		else
@@ -207,6 +209,7 @@ static void drop_removed(struct agent *a)
 	{
 		if (v->pass == s->pass || !tell(a, v, FWD_HOLD_FORGET))
 			continue;
+		/* NOLINTNEXTLINE(clang-analyzer-*): the table goes with its last entry */
 		HASH_DEL(s->vips, v);
 		free(v);
 		s->is_swept = false;

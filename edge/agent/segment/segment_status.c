@@ -137,7 +137,7 @@ static void add_forwarder(const struct agent *a, const struct err *e, struct seg
 		add(l, PROBLEM_VIP_CONFLICT, "the machine %s", e->text);
 	else if (e->code == -EHOSTUNREACH)
 		add(l, PROBLEM_HOLDER_SILENT, "%s", e->text);
-	else if (e->code)
+	else if (e->code && e->code != -ENETUNREACH) /* a LAN may work without its gateway */
 		add(l, PROBLEM_SEGMENT_UNUSABLE, "this edge cannot serve segment %s: %.150s",
 		    a->cfg.segment.name, e->text);
 }
