@@ -66,9 +66,17 @@ ethernet_is_well() {
 	for vip in $VIP4 $VIP6; do ethernet_is_at "$(ethernet_holder $vip)" $vip || return 1; done
 }
 
-# No frame passes the node's switch port, which keeps its carrier. To the others, the machine has lost power.
-ethernet_unplug() { lab_in r-fra ip link set "$1" nomaster; } # NODE
-ethernet_plug() { lab_in r-fra ip link set "$1" master br0; } # NODE
+# No frame passes the node's switch port, which keeps its carrier. To the others, the machine has lost power. The port stays in the
+# bridge: otherwise the switch would flood the node's frames to the other edge, which would serve them.
+ethernet_unplug() { # NODE [SWITCH]
+	lab_in "${2:-r-fra}" nft -f - <<-NFT
+		table netdev unplugged {
+			chain in { type filter hook ingress device $1 priority -500; policy drop; }
+			chain out { type filter hook egress device $1 priority -500; policy drop; }
+		}
+	NFT
+}
+ethernet_plug() { lab_in r-fra nft delete table netdev unplugged; }
 
 ethernet_restart() { # NODE [FROM]: as the package does it; FROM=lab/next/ upgrades to the next ABI
 	lab_kill "$1" edgefwd TERM && LAB_FROM=${2:-} lab_start "$1" edgefwd &&

@@ -63,13 +63,13 @@ ok 'and takes its own back' soon ethernet_is_at "$A" $VIP6
 ethernet_unplug "$A"
 ok 'the holder dies, and the other edge announces the VIPs' soon ethernet_is_at "$B" $VIP4 $VIP6
 ok 'no connection broke' is "$(ethernet_broken $VIP4) $(ethernet_broken $VIP6)" '0 0'
-ethernet_plug "$A"
+ethernet_plug
 ok 'the holder returns' soon eval "ethernet_is_at $A $VIP6 && ethernet_is_well"
 ethernet_unplug "$B"
 soon lab_state "$A" "$B" dead
 lab_in r-fra ip neigh replace $VIP6 lladdr "$(ethernet_mac "$B")" dev br0 nud stale
 lab_in r-fra sysctl -qw net.ipv6.neigh.br0.delay_first_probe_time=600
-ethernet_plug "$B"
+ethernet_plug
 is_cached() { is "$(ethernet_cached "$2")" "$(ethernet_mac "$1")"; } # EDGE VIP
 ok 'after a partition the winner announces, although it has not changed' soon is_cached "$A" $VIP6
 soon ethernet_is_well

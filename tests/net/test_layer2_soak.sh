@@ -32,7 +32,7 @@ do_killed() {
 }
 # A returning node delivers its failure votes late, and in a mesh of three one vote makes the worker suspect for a moment.
 returns() { back=${EPOCHREALTIME/[.,]/} && "$@"; }
-do_unplugged() { ethernet_unplug "$NODE" && has_moved && returns ethernet_plug "$NODE"; }
+do_unplugged() { ethernet_unplug "$NODE" && has_moved && returns ethernet_plug; }
 # Until edgefwd has put a placeholder in the place of the gateway, which the kernel is slow to replace.
 do_carrier_lost() {
 	: >"$LAB_DIR/$NODE/edgefwd.log"

@@ -4,6 +4,7 @@
 # prompt names, and must print what the page shows.
 # Long: it sets up three machines
 . tests/net/net.sh
+. tests/lab/ethernet.sh
 
 PAGE=docs/how-to/one-ethernet.md
 declare -A HOST=([lb-1]=11 [lb-2]=12 [web-1]=13 [client]=50)
@@ -13,7 +14,7 @@ run() { # MACHINE WORD...
 	shift
 	case $1 in
 	curl) lab_in client "$@" -gs -m 2 ;;
-	poweroff) lab_in switch ip link set "$machine" nomaster ;;
+	poweroff) ethernet_unplug "$machine" switch ;;
 	*) nsenter -t "$(<"$LAB_DIR/$machine/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@" ;;
 	esac >"$LAB_DIR/output" 2>&1
 }

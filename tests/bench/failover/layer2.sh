@@ -67,10 +67,10 @@ keepalived_restart() { keepalived_stop "$1" && keepalived_start "$1"; } # NODE
 for ((e = 0; e < EVENTS; e++)); do
 	node=$(ethernet_holder $VIP4)
 	measure edge-power udp $VIP4 2 ethernet_unplug "$node"
-	ethernet_plug "$node" && all_well
+	ethernet_plug && all_well
 	node=$(keepalived_master)
 	measure keepalived-power tcp $VRRP 5 ethernet_unplug "$node"
-	keepalived_restart "$node" && ethernet_plug "$node" && all_well
+	keepalived_restart "$node" && ethernet_plug && all_well
 	measure edge-drain udp $VIP4 1 drain "$(ethernet_holder $VIP4)" && all_well
 	measure edge-restart udp $VIP4 1 restart "$(ethernet_holder $VIP4)" && all_well
 	measure keepalived-restart tcp $VRRP 2 keepalived_restart "$(keepalived_master)" && all_well
