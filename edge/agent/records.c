@@ -10,6 +10,17 @@ static void on_fact(struct agent *a, const struct applied *done)
 	agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
+/* A container that has received its stop signal may close its port at any moment. */
+static void on_backend(struct agent *a, const struct applied *done)
+{
+	const union fact_value *v =
+		agent_fact_find(a, &done->record->writer, MODEL_KIND_BACKEND, done->key);
+
+	on_fact(a, done);
+	if (done->change != AGENT_SAME && v && v->backend.container.is_stopping)
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
+}
+
 static void on_health(struct agent *a, const struct applied *done)
 {
 	if (done->change == AGENT_SAME)
@@ -52,7 +63,7 @@ static void on_segment(struct agent *a, const struct applied *done)
 
 /* A kind without a handler is only stored and passed on, like the kinds of later versions. */
 static const agent_record_handler handlers[UINT8_MAX + 1] = {
-	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_fact,
+	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_backend,
 	[MODEL_KIND_HEALTH] = on_health,     [MODEL_KIND_SERVICE] = on_fact,
 	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
