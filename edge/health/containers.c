@@ -389,6 +389,18 @@ struct container containers_find(const struct containers *c, const struct ip_add
 	return best;
 }
 
+enum containers_place containers_place_of(const struct containers *c, pid_t pid,
+					  uint32_t veth_ifindex)
+{
+	uint64_t id = container_id_of(pid);
+	const struct veth *v;
+
+	if (!id || id == c->own_id)
+		return CONTAINERS_OUTSIDE;
+	HASH_FIND(hh, c->veths, &veth_ifindex, sizeof(veth_ifindex), v);
+	return v && netns_id_of(NULL, pid) == v->nsid ? CONTAINERS_HERE : CONTAINERS_ELSEWHERE;
+}
+
 bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,
 			   char ret_device[IF_NAMESIZE])
 {

@@ -56,6 +56,15 @@ void containers_link_deleted(struct containers *c, uint32_t ifindex);
 struct container containers_find(const struct containers *c, const struct ip_addr *addr,
 				 uint32_t ifindex, uint64_t preferred_id);
 
+enum containers_place {
+	CONTAINERS_OUTSIDE,   /* the process belongs to no container */
+	CONTAINERS_HERE,      /* it uses the namespace behind the veth device */
+	CONTAINERS_ELSEWHERE, /* it uses another one */
+};
+/* veth_ifindex may be 0. */
+enum containers_place containers_place_of(const struct containers *c, pid_t pid,
+					  uint32_t veth_ifindex);
+
 /* Do the replies of the container behind this veth device reach this machine? True if that cannot be told. If they do not, ret_device
  * is the container's name for the device of its default route, or "" if it has no gateway at all. */
 bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,

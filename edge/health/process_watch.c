@@ -184,11 +184,12 @@ static unsigned long long start_in(const char *spec, long *ret_pid)
 	return name && kind == PID && read_pid(name, ret_pid, &start) ? start : 0;
 }
 
-unsigned long long watch_pid_start(const char *spec)
+long watch_pid(const char *spec)
 {
-	long pid;
+	long pid = 0;
 
-	return start_in(spec, &pid);
+	(void)start_in(spec, &pid);
+	return pid;
 }
 
 bool watch_pid_has_exited(const char *spec)

@@ -34,8 +34,8 @@ int watch_check(const char *spec, struct err *e);
 int watch_complete(char spec[WATCH_SPEC_MAX], struct err *e);
 /* When the process began, in ticks since boot; 0 = can't be told. */
 unsigned long long watch_process_start(long pid);
-/* Of a spec "pid:N:START": its START, and whether that process is gone. For other specs, 0 and false. */
-unsigned long long watch_pid_start(const char *spec);
+/* Of a spec "pid:N" or "pid:N:START": N, and whether the process with that START is gone. For other specs, 0 and false. */
+long watch_pid(const char *spec);
 bool watch_pid_has_exited(const char *spec);
 /* false: nobody has made such a control group now; a name may be misspelt. */
 bool watch_is_there(const char *spec);

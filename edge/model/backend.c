@@ -80,7 +80,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + (b->container.engine != 0) +
-				 b->is_any_container + (b->container_id != 0));
+				 b->is_any_container + 2u * (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -98,8 +98,10 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_bool(&p, "f", true);
 	if (b->is_any_container)
 		model_pack_key_bool(&p, "ca", true);
-	if (b->container_id)
+	if (b->container_id) {
 		model_pack_key_uint(&p, "ci", b->container_id);
+		model_pack_key_uint(&p, "cs", b->container_start_ticks);
+	}
 	if (b->container.engine)
 		pack_container(&p, &b->container);
 	model_pack_key_bool(&p, "d", b->is_draining);
@@ -125,6 +127,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_BOOL("f", b.is_from_file),
 		MODEL_BOOL("ca", b.is_any_container),
 		MODEL_UINT("ci", b.container_id, UINT64_MAX),
+		MODEL_UINT("cs", b.container_start_ticks, UINT64_MAX),
 		MODEL_OTHER("ct", b.container, read_container),
 		MODEL_OTHER("c", b.check, model_check_read),
 		{0},

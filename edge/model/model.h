@@ -236,6 +236,7 @@ struct model_backend {
 	bool is_any_container; /* whichever container has the address serves */
 	uint64_t
 		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */
+	uint64_t container_start_ticks; /* of that container when the backend was tied to it */
 	struct model_check check;
 	char watch
 		[MODEL_WATCH_MAX]; /* edge/health/process_watch.h: what it stands on, "" = nothing that is watched */

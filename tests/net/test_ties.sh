@@ -22,9 +22,8 @@ plug() { # NAME NETWORK HOST
 	lab_link fra-1 "$1$2" "$1" "eth$2" && lab_in "$1" ip link set "eth$2" address "02:00:00:00:00:0$3" &&
 		host ip link set "$1$2" master "net$2" && lab_addr "$1" "eth$2" "10.9$2.0.$3/24" "fd9$2::$3/64"
 }
-namespace() { # NAME HOST
-	lab_add_space "$1" && plug "$1" 1 "$2" && lab_in "$1" ip route add default via 10.91.0.1 && lab_in "$1" ip route add default via fd91::1
-}
+route() { lab_in "$1" ip route add default via 10.91.0.1 && lab_in "$1" ip route add default via fd91::1; } # NAME
+namespace() { lab_add_space "$1" && plug "$1" 1 "$2" && route "$1"; }                                       # NAME HOST
 listens() { lab_wait "$1 to listen" 10 udp_whoami fra-1 "10.91.0.$2" 7; } # NAME HOST
 start() {                                                                 # NAME HOST
 	local group
@@ -107,6 +106,16 @@ ok '  the packets were counted' lab_wait container_gone 20 has_dropped
 return_unseen() { lab_kill fra-1 edged USR1 && replace payroll shop && start_edged && all_serve; }
 ok 'the first container returns while edged is stopped' return_unseen
 
+# A container that is older than the watched process stands for one that has started after a reboot.
+older_container() {
+	local group
+	group=$(lab_cgroup "$LAB_TAG")/docker-$(id_of boot).scope
+	mkdir -p "$group" && lab_add_space after && (echo $BASHPID >"$group/cgroup.procs" && lab_echo after after 7) && lab_nap 0.1 &&
+		start boot 5 && declare_service boot 9 1 5 --pid "$(cat "$LAB_DIR/app-echo-boot.pid")" && serves boot 9 && remove boot &&
+		gets_health boot 'failing *' && plug after 1 5 && route after && serves after 9
+}
+ok 'a container with --pid serves again if its start time is lower, as after a reboot' older_container
+
 declare_early() { declare_service early 5 1 3 && start late 3 && serves late 5 && lab_wait 'the tie' 20 is_tied early late; }
 ok 'a backend that is declared first is tied when its container starts' declare_early
 redeclare() {
@@ -132,6 +141,9 @@ ok '  so does the next one at its address' replace_bare
 ok '  but a passing check does not overrule an exited process' gets_health bare-pid 'failing *'
 
 refuses() { like "$(ctl backend add plain "$1:7" 2>&1; echo " exit $?")" "*$2* exit [1-9]"; } # ADDRESS TEXT
+refuses_pid() { like "$(ctl backend add plain "$1:7" --pid "$(cat "$LAB_DIR/app-echo-shop.pid")" 2>&1)" '*does not lead to the container of process*'; }
+ok "another container's process is refused as the watch" refuses_pid 10.91.0.3
+ok '  also for an address that no container has yet' refuses_pid 10.91.0.99
 refuses_both() { refuses 10.91.0.3 "$1" && refuses '[fd91::3]' "$1"; } # TEXT
 for family in -4 -6; do lab_in next ip $family route del default; done
 ok 'a container without a gateway is refused' refuses_both 'no route to clients'

@@ -191,13 +191,16 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check);
 	/* A new process id declares the container anew. */
 	bool is_untied = b->is_any_container != o->model.is_any_container ||
-			 (is_other_watch && watch_pid_start(b->watch));
+			 (is_other_watch && watch_pid(b->watch));
 	uint64_t container_id = is_untied ? 0 : o->model.container_id;
+	uint64_t start_ticks = o->model.container_start_ticks;
 	uint32_t token = o->model.token;
 
 	o->model = *b;
 	o->model.token = token;
 	o->model.container_id = container_id;
+	o->model.container_start_ticks = start_ticks;
+	o->is_watch_outside &= !is_other_watch;
 	if (is_untied) {
 		agent_way_find(o);
 		agent_health_presence(o);

@@ -24,6 +24,7 @@ struct own_backend {
 	uint64_t guest_set_ms;	       /* agent_guest_set() */
 	struct container container;    /* that has its address now; it may not be its own */
 	uint32_t written_veth;	       /* last entry of dp_veth written for its slot */
+	bool is_watch_outside;	       /* it is known to watch no container's process */
 	char way_text[AGENT_TEXT_MAX]; /* why there is no way to it */
 	struct dp_local written;       /* last dp_local written for its slot */
 	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
@@ -140,10 +141,11 @@ void agent_guest_set(struct own_backend *o, struct guest_state state);
 /* ---- ties.c */
 /* Updates o->container, and ties the backend to it if it has none yet. -EHOSTUNREACH: its own container is not at the address. */
 int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct err *e);
-/* For a backend that is about to be added behind this interface. -EHOSTUNREACH: its container's replies would not reach the host. */
+/* For a backend that is about to be added behind this interface. -EHOSTUNREACH: its container's replies would not reach the host,
+ * or it watches another container's process. */
 int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifindex,
 		    struct err *e);
-/* Has its container started again since the process that the backend watches by its id? */
+/* Does it watch a process by id, and has its container started again since the tie? */
 bool agent_tie_has_restarted(const struct own_backend *o);
 void agent_ties_read(struct agent *a, enum containers_depth depth);
 void agent_ties_link_deleted(uint32_t ifindex, void *arg); /* arg: the agent */

@@ -90,11 +90,36 @@ static struct container find_afresh(struct agent *a, const struct model_backend 
 	return find(a, b, ifindex);
 }
 
+/* A backend that watches a container's process by id is that container, whichever one has the address. */
+static enum containers_place place_of_watch(const struct agent *a, const struct model_backend *b,
+					    const struct container *found)
+{
+	const struct containers *all = a->backends->ties.containers;
+	long pid = watch_pid(b->watch);
+
+	return all && pid && !b->is_any_container
+		       ? containers_place_of(all, (pid_t)pid, found->veth_ifindex)
+		       : CONTAINERS_OUTSIDE;
+}
+
+static int refuse_watch(const struct model_backend *b, struct err *e)
+{
+	char text[IP_TEXT_MAX];
+
+	return err_set(
+		e, -EHOSTUNREACH,
+		"%s does not lead to the container of process %ld; check the address, and that "
+		"no two container networks overlap",
+		ip_text(&b->addr, text), watch_pid(b->watch));
+}
+
 int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifindex, struct err *e)
 {
 	struct container found = find_afresh(a, b, ifindex);
 	char text[IP_TEXT_MAX], device[IF_NAMESIZE];
 
+	if (place_of_watch(a, b, &found) == CONTAINERS_ELSEWHERE)
+		return refuse_watch(b, e);
 	if (!found.id || found.has_exited ||
 	    containers_reach_host(a->backends->ties.containers, found.veth_ifindex,
 				  ip_is_v4(&b->addr), device))
@@ -121,6 +146,7 @@ static void tie(struct own_backend *o)
 	    o->container.has_exited || watch_pid_has_exited(o->model.watch))
 		return;
 	o->model.container_id = o->container.id;
+	o->model.container_start_ticks = o->container.start_ticks;
 	o->agent->backends->ties.is_save_due = true;
 	agent_log("info", "backend_tied", "backend=%s container=" CONTAINER_ID_FORMAT, o->key,
 		  o->container.id);
@@ -141,6 +167,13 @@ int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct
 	 * the kernel's list before its deletion is reported. */
 	if (now->is_up && (!was.is_up || now->veth_ifindex != was.veth_ifindex))
 		agent_guest_set(o, (struct guest_state){.port_ifindex = now->veth_ifindex});
+	if (!o->model.container_id && !o->is_watch_outside && way->ifindex) {
+		enum containers_place place = place_of_watch(o->agent, &o->model, now);
+
+		if (place == CONTAINERS_ELSEWHERE)
+			return refuse_watch(&o->model, e);
+		o->is_watch_outside = place == CONTAINERS_OUTSIDE;
+	}
 	tie(o);
 	if (!o->model.container_id || o->model.container_id == now->id)
 		return 0;
@@ -158,9 +191,9 @@ int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct
 
 bool agent_tie_has_restarted(const struct own_backend *o)
 {
-	uint64_t watched_ticks = watch_pid_start(o->model.watch);
-
-	return o->model.container_id && watched_ticks && o->container.start_ticks > watched_ticks;
+	/* Ticks of different boots have no order. */
+	return o->model.container_id && watch_pid(o->model.watch) &&
+	       o->container.start_ticks != o->model.container_start_ticks;
 }
 
 void agent_ties_tick(struct agent *a)
