@@ -44,7 +44,7 @@ static void find_kept_port(const struct model_service *s, const struct model_nod
 		if (!port)
 			continue;
 		snprintf(text, sizeof(text),
-			 "service %s does not get port %s/%u of %s: %s on node %s listens there",
+			 "service %s does not get port %s/%u of %s: %s on node %s had it first",
 			 s->name, model_proto_text(p->l4_proto), port, ip_text(addr, ip),
 			 p->l4_proto == IPPROTO_UDP && port == n->share.wg_port ? "WireGuard"
 										: "a program",

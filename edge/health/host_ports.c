@@ -84,16 +84,17 @@ int host_ports_read(const struct model_share *share, struct host_ports *ret_set)
 	memset(ret_set, 0, sizeof(*ret_set));
 	if (!nl)
 		return -errno;
-	for (unsigned int i = 0; i < 4 && !err; i++) {
+	for (unsigned int i = 0; i < 4; i++) {
 		bool is_tcp = i < 2;
 		struct reading r = {share, ret_set, is_tcp ? IPPROTO_TCP : IPPROTO_UDP};
 		const struct inet_diag_req_v2 req = {
 			.sdiag_family = i % 2 ? AF_INET6 : AF_INET,
 			.sdiag_protocol = r.l4_proto,
 			.idiag_states = 1u << (is_tcp ? TCP_LISTEN : TCP_CLOSE)};
+		int rc = netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &req),
+				     on_socket, &r);
 
-		err = netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, NLM_F_DUMP, &req),
-				  on_socket, &r);
+		err = err ? err : rc;
 	}
 	mnl_socket_close(nl);
 	return err;

@@ -14,7 +14,7 @@ void host_ports_add(struct host_ports *set, struct model_host_port port);
 bool host_ports_next(const struct host_ports *set, struct model_host_port *port);
 
 /* The listening TCP sockets and the unconnected UDP sockets that accept packets to one of the shared addresses. Blocks for four
- * netlink dumps; needs no privilege. 0 | netlink's errno, and the set is incomplete */
+ * netlink dumps; needs no privilege. 0 | netlink's errno, and the set has what the other dumps found */
 int host_ports_read(const struct model_share *share, struct host_ports *ret_set);
 
 #endif

@@ -61,7 +61,7 @@
 	  "Upgrade edge on that node.") \
 	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, "", \
 	  "The host keeps a port of its shared address, because it listened there before the service came.", \
-	  "Stop the program and wait 30 s, or set the policy `host_ports=take` with `edgectl service set`. " \
+	  "Move the program, and set the policy `host_ports=take`. If it is set already, set `host_ports=keep` for 5 s first. " \
 	  "A service never gets WireGuard's port.") \
 	X(HOST_PORT_HIDDEN, "host_port_hidden", WARNING, "", \
 	  "A program started to listen on a service's port of a shared address, and gets no clients there.", \

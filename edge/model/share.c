@@ -4,6 +4,8 @@
  *   a   array 1..2 of addr   the shared addresses: unicast, one per family                     required
  *   w   uint 0..65535        WireGuard's UDP port                                              0: no WireGuard
  *   p   bin <= 144           the host's ports: protocol, and port in network order; ascending  none
+ *
+ * edge/model/share.h has the flags of the protocol, and the meaning of port 0.
  */
 #include "edge/model/share.h"
 
@@ -65,7 +67,8 @@ const struct ip_addr *model_share_addr(const struct model_share *sh, const struc
 
 static bool is_within(const struct model_port *p, struct model_host_port port)
 {
-	return p->l4_proto == port.l4_proto && p->ports.lo <= port.port && port.port <= p->ports.hi;
+	return p->l4_proto == (port.l4_proto & MODEL_PORT_PROTO) && p->ports.lo <= port.port &&
+	       port.port <= p->ports.hi;
 }
 
 bool model_service_has_port(const struct model_service *s, struct model_host_port port)
@@ -80,7 +83,15 @@ int model_host_port_cmp(const void *a, const void *b)
 {
 	const struct model_host_port *x = a, *y = b;
 
-	return x->l4_proto != y->l4_proto ? x->l4_proto - y->l4_proto : x->port - y->port;
+	int by_proto =
+		(int)(x->l4_proto & MODEL_PORT_PROTO) - (int)(y->l4_proto & MODEL_PORT_PROTO);
+
+	return by_proto ? by_proto : x->port - y->port;
+}
+
+bool model_share_is_incomplete(const struct model_share *sh)
+{
+	return sh->port_count && !sh->port[0].port;
 }
 
 const char *model_proto_text(uint8_t l4_proto)
@@ -94,8 +105,9 @@ uint16_t model_share_first_kept(const struct model_share *sh, const struct model
 	const struct model_host_port wireguard = {IPPROTO_UDP, sh->wg_port};
 	uint16_t first = is_within(ports, wireguard) ? sh->wg_port : 0;
 
-	for (size_t i = 0; i < sh->port_count && !s->policy.takes_host_ports; i++)
-		if (is_within(ports, sh->port[i]) && (!first || sh->port[i].port < first))
+	for (size_t i = 0; i < sh->port_count; i++)
+		if ((!s->policy.takes_host_ports || (sh->port[i].l4_proto & MODEL_PORT_FIRM)) &&
+		    is_within(ports, sh->port[i]) && (!first || sh->port[i].port < first))
 			first = sh->port[i].port;
 	return first;
 }
@@ -112,8 +124,9 @@ int model_share_rules(const struct model_share *sh)
 			return -EBADMSG;
 	for (size_t i = 0; i < sh->port_count; i++) {
 		const struct model_host_port *p = &sh->port[i];
+		unsigned int proto = p->l4_proto & ~MODEL_PORT_FIRM;
 
-		if ((p->l4_proto != IPPROTO_TCP && p->l4_proto != IPPROTO_UDP) || !p->port ||
+		if ((proto != IPPROTO_TCP && proto != IPPROTO_UDP) || (i && !p->port) ||
 		    (i && model_host_port_cmp(p - 1, p) >= 0))
 			return -EBADMSG;
 	}

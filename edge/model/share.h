@@ -8,10 +8,20 @@
 #ifndef EDGE_MODEL_SHARE_H
 #define EDGE_MODEL_SHARE_H
 
+#include <netinet/in.h>
+
 #include "edge/model/model.h"
 
 /* A node that shares an address has at most so many lines of vip_prefix. More might not fit its record. */
 #define MODEL_SHARE_PREFIXES_MAX 4
+
+/* Flags in the protocol of an entry of model_share.port. */
+#define MODEL_PORT_FIRM                                                                            \
+	0x80u /* host_ports=take does not apply: it was set before this node shared its address */
+#define MODEL_PORT_PROTO 0x7fu
+/* As the first entry: the node cannot list all of its listening ports. */
+#define MODEL_PORTS_UNKNOWN ((struct model_host_port){IPPROTO_TCP, 0})
+bool model_share_is_incomplete(const struct model_share *sh);
 
 /* Inline, because edgefwd needs them and must link no decoder of records. */
 static const struct ip_addr model_placeholder[2] = {
@@ -39,7 +49,8 @@ const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX]);
 /* The node's shared address that this placeholder stands for, or NULL. */
 const struct ip_addr *model_share_addr(const struct model_share *sh, const struct ip_addr *vip);
 bool model_service_has_port(const struct model_service *s, struct model_host_port port);
-int model_host_port_cmp(const void *a, const void *b); /* for qsort() and bsearch() */
+int model_host_port_cmp(const void *a,
+			const void *b); /* for qsort() and bsearch(); ignores flags */
 const char *model_proto_text(uint8_t l4_proto);
 
 /* The lowest port within `ports` that the host keeps from the service, or 0. */

@@ -37,6 +37,8 @@ token=$(on vps edgectl mesh init --region a --share $VPS --share $VPS6 2>"$LAB_D
 ok 'a worker joins from behind NAT' on one edgectl mesh join "$token" --region h
 ok 'a second one joins with --endpoint none' on two edgectl mesh join "$token" --region h --endpoint none
 ok 'a worker without an endpoint cannot invite' refuses 'has no endpoint' one edgectl mesh invite
+lab_echo early cloud 7003
+on vps edgectl service add forced --vip shared --port udp/7003 --force >/dev/null
 ok 'an edge joins from behind one-to-one NAT' on cloud edgectl mesh join "$token" --region b --share 10.0.0.2 --endpoint $CLOUD
 
 # ---- ports
@@ -72,6 +74,14 @@ ok '... also over IPv6' serve vps local "[$VPS6]:7002"
 ok '... and answers there' eventually 30 answers $VPS6 7002 "host $CLIENT6"
 ok '... and through the other edge' eventually 30 answers $CLOUD 7002 "host $CLIENT"
 ok 'SSH works over IPv6' is "$(login $VPS6 hostname 2>&1)" vps
+
+ok 'an edge that joined later keeps its port from a forced service' has_problem vps 'forced does not get port udp/7003 of 10.0.0.2'
+ok '... and its program answers' answers $CLOUD 7003 "early $CLIENT"
+on vps edgectl service set forced host_ports=keep >/dev/null
+forces() { on vps edgectl service set forced host_ports=take && ! has_problem vps 'does not get port udp/7003'; }
+forces_again() { on vps edgectl service set forced host_ports=keep && lab_nap 5 && forces; } # as the problem's fix says
+ok '... until the operator forces it again' eventually 60 forces_again
+on vps edgectl service rm forced --force >/dev/null
 
 reserves() { is "$(on "$1" sysctl -n $RESERVED)" "$2"; }
 on vps edgectl service add range --vip shared --port tcp/39990-40010 >/dev/null

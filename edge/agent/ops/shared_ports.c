@@ -21,6 +21,13 @@ static int check_node(const struct model_service *s, const struct model_node *n,
 		return err_set(e, -EADDRINUSE,
 			       "port udp/%u is WireGuard's port on node %s: choose other ports",
 			       sh->wg_port, n->name);
+	if (s->policy.takes_host_ports)
+		return 0;
+	if (model_share_is_incomplete(sh))
+		return err_set(e, -EADDRINUSE,
+			       "node %s cannot list the ports on which it listens (see edgectl "
+			       "status): correct that, or take the ports with --force",
+			       n->name);
 	for (size_t i = 0; i < s->port_count; i++) {
 		uint16_t port = model_share_first_kept(sh, s, &s->port[i]);
 

@@ -23,26 +23,50 @@ static const struct model_service *service_on(const struct agent *a, struct mode
 	return NULL;
 }
 
-struct kept {
-	struct model_host_port port; /* first, for model_host_port_cmp() */
-	uint64_t seen_ms;
-};
+/* Does the world have all services of the mesh? */
+static bool is_settled(const struct agent *a)
+{
+	bool has_heard = false;
 
-static size_t keep_former(const struct agent *a, const struct host_ports *now, struct kept *ret)
+	if (!a->world || agent_is_invalid(a, AGENT_WORLD))
+		return false;
+	if (!a->cfg.has_seeds)
+		return true;
+	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {
+		struct gossip_member m;
+
+		gossip_core_member_at(a->core, i, &m);
+		if (m.is_behind)
+			return false;
+		has_heard |= !m.is_self && m.state == GOSSIP_ALIVE && m.heard_ms;
+	}
+	return has_heard && agent_seed(a) && agent_now_ms(a) >= a->opened_ms + HOST_PORTS_SETTLE_MS;
+}
+
+static void keep(struct model_share *to, struct model_host_port port)
+{
+	if (to->port_count < MODEL_HOST_PORTS_MAX)
+		to->port[to->port_count++] = port;
+}
+
+static void keep_former(const struct agent *a, const struct host_ports *now, struct model_share *to)
 {
 	const struct model_share *sh = &a->cfg.self.share;
-	uint64_t now_ms = agent_now_ms(a);
-	size_t count = 0;
+	bool knows_services = is_settled(a);
 
-	for (size_t i = 0; i < sh->port_count; i++) {
-		uint64_t seen_ms = a->view->host_ports.seen_ms[i];
+	for (size_t i = model_share_is_incomplete(sh); i < sh->port_count; i++) {
+		struct model_host_port p = {sh->port[i].l4_proto & MODEL_PORT_PROTO,
+					    sh->port[i].port};
+		const struct model_service *s = service_on(a, p);
+		bool is_forced = s && s->policy.takes_host_ports;
+		bool is_firm =
+			(sh->port[i].l4_proto & MODEL_PORT_FIRM) && (is_forced || !knows_services);
 
-		if (host_ports_have(now, sh->port[i]))
-			ret[count++] = (struct kept){sh->port[i], now_ms};
-		else if (now_ms < seen_ms + HOST_PORTS_LINGER_MS && service_on(a, sh->port[i]))
-			ret[count++] = (struct kept){sh->port[i], seen_ms};
+		if (is_firm)
+			keep(to, sh->port[i]);
+		else if (host_ports_have(now, p) || a->view->host_ports.err || (s && !is_forced))
+			keep(to, p);
 	}
-	return count;
 }
 
 /* A resolver's socket for one query looks like a server's, until it is gone at the next scan. */
@@ -52,8 +76,7 @@ static bool may_be_client(const struct agent *a, struct model_host_port port)
 	       !host_ports_have(&a->view->host_ports.listening, port);
 }
 
-static size_t keep_new(struct agent *a, const struct host_ports *now, struct kept *kept,
-		       size_t count)
+static void keep_new(struct agent *a, const struct host_ports *now, struct model_share *to)
 {
 	struct host_ports_state *st = &a->view->host_ports;
 	const struct model_share *sh = &a->cfg.self.share;
@@ -66,40 +89,39 @@ static size_t keep_new(struct agent *a, const struct host_ports *now, struct kep
 		    bsearch(&p, sh->port, sh->port_count, sizeof(p), model_host_port_cmp))
 			continue;
 		s = service_on(a, p);
-		if (!s && count < MODEL_HOST_PORTS_MAX)
-			kept[count++] = (struct kept){p, agent_now_ms(a)};
+		if (!s)
+			keep(to, (struct model_host_port){
+					 p.l4_proto | (a->world ? 0 : MODEL_PORT_FIRM), p.port});
 		if (s && !s->policy.takes_host_ports && !st->hidden_by[0]) {
 			st->hidden = p;
 			memcpy(st->hidden_by, s->name, sizeof(st->hidden_by));
 		}
 	}
-	return count;
 }
 
 /* Returns true if the record has changed. */
 static bool scan(struct agent *a, bool is_periodic)
 {
 	struct host_ports_state *st = &a->view->host_ports;
-	struct model_share *sh = &a->cfg.self.share, was = *sh;
-	struct kept kept[MODEL_HOST_PORTS_MAX];
+	struct model_share *sh = &a->cfg.self.share, next = *sh;
 	struct host_ports now;
-	size_t count;
 
 	if (!sh->addr_count || !a->cfg.read_ports)
 		return false;
 	st->err = a->cfg.read_ports(sh, &now);
-	if (st->err)
-		return false;
-	count = keep_new(a, &now, kept, keep_former(a, &now, kept));
-	qsort(kept, count, sizeof(*kept), model_host_port_cmp);
-	memset(sh->port, 0, sizeof(sh->port));
-	for (sh->port_count = 0; sh->port_count < count; sh->port_count++) {
-		sh->port[sh->port_count] = kept[sh->port_count].port;
-		st->seen_ms[sh->port_count] = kept[sh->port_count].seen_ms;
-	}
+	memset(next.port, 0, sizeof(next.port));
+	next.port_count = 0;
+	if (st->err && (sh->port_count < MODEL_HOST_PORTS_MAX || model_share_is_incomplete(sh)))
+		keep(&next, MODEL_PORTS_UNKNOWN);
+	keep_former(a, &now, &next);
+	keep_new(a, &now, &next);
+	qsort(next.port, next.port_count, sizeof(*next.port), model_host_port_cmp);
 	if (is_periodic)
 		st->listening = now;
-	return memcmp(was.port, sh->port, sizeof(was.port)) != 0;
+	if (!memcmp(next.port, sh->port, sizeof(next.port)))
+		return false;
+	*sh = next;
+	return true;
 }
 
 void agent_host_ports_open(struct agent *a, const struct model_node *stored)
@@ -113,8 +135,6 @@ void agent_host_ports_open(struct agent *a, const struct model_node *stored)
 	}
 	memcpy(sh->port, stored->share.port, sizeof(sh->port));
 	sh->port_count = stored->share.port_count;
-	for (size_t i = 0; i < sh->port_count; i++)
-		a->view->host_ports.seen_ms[i] = agent_now_ms(a);
 }
 
 void agent_host_ports_scan(struct agent *a)

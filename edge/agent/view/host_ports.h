@@ -3,6 +3,8 @@
  *
  * The first user of a port keeps it. A service cannot take the port of a running sshd, and a program that starts later cannot
  * take a service's clients. The stored record carries the decision across restarts and reboots.
+ * A port that a service wants stays the host's even while no program listens, until the operator sets host_ports=take. That policy
+ * does not apply to a node that began to share after it was set, because the operator has not seen that node's conflict.
  * All functions do nothing on a node that shares no address.
  */
 #ifndef EDGE_AGENT_VIEW_HOST_PORTS_H
@@ -11,12 +13,10 @@
 #include "edge/agent/base/context.h"
 
 #define HOST_PORTS_SCAN_MS 2000
-/* A port that a service wants stays the host's for so long after its program has ended. That covers a restart, and a boot. */
-#define HOST_PORTS_LINGER_MS 30000
+#define HOST_PORTS_SETTLE_MS 3000 /* a comparison of records has shown a difference by then */
 
 struct host_ports_state {
-	struct host_ports listening;		/* at the last periodic scan */
-	uint64_t seen_ms[MODEL_HOST_PORTS_MAX]; /* by index of cfg.self.share.port */
+	struct host_ports listening; /* at the last periodic scan */
 	uint64_t scanned_ms;
 	int err;		       /* of the last scan */
 	struct model_host_port hidden; /* a program listens there, but a service gets the packets */

@@ -13,19 +13,23 @@ static void configure(struct agent_config *c);
 #define SSH ((struct model_host_port){IPPROTO_TCP, 22})
 
 static struct host_ports listening;
+static bool is_sharing = true;
+static int read_err;
 static const struct node_id other = {{9}};
 
 static int read_ports(const struct model_share *share, struct host_ports *ret_set)
 {
 	(void)share;
 	*ret_set = listening;
-	return 0;
+	return read_err;
 }
 
 static void configure(struct agent_config *c)
 {
 	c->read_ports = read_ports;
 	c->self.knows_shares = true;
+	if (!is_sharing)
+		return;
 	c->self.share = (struct model_share){.addr_count = 1, .wg_port = 51820};
 	assert_int_equal(ip_parse(SHARED, &c->self.share.addr[0]), 0);
 }
@@ -81,8 +85,16 @@ static bool has_problem(enum problem problem)
 	return false;
 }
 
+static void set_policy(const char *name, const char *policy)
+{
+	agent_service_set(current->agent, name, &policy, 1, on_answer, NULL);
+	expect(0, " has ");
+	pass(0);
+}
+
 static void begin(struct node *n)
 {
+	read_err = 0;
 	memset(&listening, 0, sizeof(listening));
 	node_ready(n);
 }
@@ -131,15 +143,12 @@ static void test_restart_when_both_want_a_port_then_its_first_user_keeps_it(void
 {
 	const struct model_host_port web = {IPPROTO_TCP, 80};
 	struct model_service s = service("s", PLACEHOLDER, IPPROTO_TCP, 20, 80);
-	const char *const keep[] = {"host_ports=keep"};
 
 	begin(*state);
 	host_ports_add(&listening, SSH);
 	s.policy.takes_host_ports = 1;
 	add_service(&s, 0, "added");
-	agent_service_set(current->agent, "s", keep, 1, on_answer, NULL);
-	expect(0, "service s has");
-	pass(0);
+	set_policy("s", "host_ports=keep");
 	host_ports_add(&listening, web);
 	pass(HOST_PORTS_SCAN_MS);
 	assert_true(is_taken(IPPROTO_TCP, 80) && !is_taken(IPPROTO_TCP, 22));
@@ -152,7 +161,9 @@ static void test_restart_when_both_want_a_port_then_its_first_user_keeps_it(void
 	node_ready(*state);
 	pass(HOST_PORTS_SCAN_MS);
 	assert_true(is_taken(IPPROTO_TCP, 80) && !is_taken(IPPROTO_TCP, 22));
-	pass(HOST_PORTS_LINGER_MS);
+	pass(3600000);
+	assert_false(is_taken(IPPROTO_TCP, 22));
+	set_policy("s", "host_ports=take");
 	assert_true(is_taken(IPPROTO_TCP, 22));
 	node_stop(*state);
 }
@@ -205,6 +216,52 @@ static void test_maps_when_32_other_edges_share_then_each_address_is_there(void 
 	node_stop(*state);
 }
 
+static void test_force_when_the_node_begins_to_share_later_then_it_keeps_its_port(void **state)
+{
+	struct model_service s = service("git", PLACEHOLDER, IPPROTO_TCP, 22, 23);
+
+	is_sharing = false;
+	begin(*state);
+	s.policy.takes_host_ports = 1;
+	add_service(&s, 0, "added");
+	node_stop(*state);
+	is_sharing = true;
+	host_ports_add(&listening, SSH);
+	for (int start = 0; start < 2; start++) {
+		node_ready(*state);
+		pass(HOST_PORTS_SCAN_MS);
+		assert_true(is_taken(IPPROTO_TCP, 23) && !is_taken(IPPROTO_TCP, 22));
+		if (!start)
+			node_stop(*state);
+	}
+	set_policy("git", "host_ports=keep");
+	pass(HOST_PORTS_SCAN_MS);
+	set_policy("git", "host_ports=take");
+	assert_true(is_taken(IPPROTO_TCP, 22));
+	node_stop(*state);
+}
+
+static void test_scan_when_it_fails_in_part_then_no_port_is_given_up(void **state)
+{
+	struct model_service s = service("dns", PLACEHOLDER, IPPROTO_UDP, 53, 53);
+
+	begin(*state);
+	host_ports_add(&listening, (struct model_host_port){IPPROTO_UDP, 123});
+	pass(HOST_PORTS_SCAN_MS);
+	read_err = -ENOENT;
+	memset(&listening, 0, sizeof(listening));
+	host_ports_add(&listening, SSH);
+	add_service(&s, -EADDRINUSE, "node a cannot list the ports");
+	assert_true(has_problem(PROBLEM_HOST_PORTS_UNKNOWN));
+	hear_service("ssh", PLACEHOLDER, IPPROTO_TCP, 22, 23, false);
+	hear_service("ntp", PLACEHOLDER, IPPROTO_UDP, 123, 124, false);
+	assert_true(is_taken(IPPROTO_TCP, 23) && !is_taken(IPPROTO_TCP, 22));
+	assert_true(is_taken(IPPROTO_UDP, 124) && !is_taken(IPPROTO_UDP, 123));
+	read_err = 0;
+	add_service(&s, 0, "service dns added");
+	node_stop(*state);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -214,6 +271,8 @@ int main(void)
 		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
 		TEST(test_restart_when_both_want_a_port_then_its_first_user_keeps_it),
 		TEST(test_maps_when_32_other_edges_share_then_each_address_is_there),
+		TEST(test_force_when_the_node_begins_to_share_later_then_it_keeps_its_port),
+		TEST(test_scan_when_it_fails_in_part_then_no_port_is_given_up),
 		TEST(test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published),
 	};
 
