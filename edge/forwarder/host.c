@@ -52,7 +52,7 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 	if (rc == 0)
 		keeper_log("info", "mesh_default_added", "family=%s if=%s",
 			   family == AF_INET ? "ipv4" : "ipv6", mesh->name);
-	else if (rc != *logged)
+	else if (rc != *logged && (family == AF_INET || rc != -EOPNOTSUPP)) /* no IPv6 at all */
 		keeper_log("warn", "mesh_default_failed", "family=%s if=%s text=\"%s\"",
 			   family == AF_INET ? "ipv4" : "ipv6", mesh->name, strerror(-rc));
 	*logged = rc;

@@ -13,6 +13,7 @@ if [ "${1-}" = first ]; then
 	mount -t tmpfs run /run
 	mkdir -p /run/lock /run/netns
 	ln -sfn /proc/self/fd /dev/fd
+	ln -sf /proc/self/fd/0 /dev/stdin
 	mount -t bpf bpf /sys/fs/bpf
 	mount -t cgroup2 cgroup /sys/fs/cgroup
 	modprobe tun # makes /dev/net/tun
