@@ -21,14 +21,14 @@
 
 static pid_t spawn(const struct keeper_config *cfg, const char *path, const char *addr, int out_fd)
 {
-	char uid[32], gid[32], node[64], segment[64];
+	char uid[32], gid[32], node[64], segment[64], home[] = "HOME=/";
 	char search[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 	/* clang-format off */
 	const char *const argv[] = {
 		"setpriv", uid, gid, "--clear-groups", "--no-new-privs", "--pdeathsig=TERM", "--",
 		"timeout", "--kill-after=0.2", "0", path, "take", addr, NULL};
 	/* clang-format on */
-	char *const env[] = {search, node, segment, NULL};
+	char *const env[] = {search, home, node, segment, NULL};
 
 	snprintf(uid, sizeof(uid), "--reuid=%u", (unsigned int)cfg->hook.uid);
 	snprintf(gid, sizeof(gid), "--regid=%u", (unsigned int)cfg->hook.gid);
@@ -59,6 +59,7 @@ int keeper_hook_start(struct keeper *k, struct keeper_hook hook[KEEPER_HOOKS_MAX
 	if (pipe2(output, O_CLOEXEC))
 		return err_set(e, -errno, "cannot create a pipe: %s", strerror(errno));
 	(void)fcntl(output[0], F_SETFL, O_NONBLOCK); /* the descriptor is valid */
+	(void)fchmod(output[1], 0622);		     /* so that the hook can open /dev/stderr */
 	run.pid = spawn(&k->cfg, path, ip_text(&run.addr, addr), output[1]);
 	close(output[1]);
 	if (run.pid < 0) {

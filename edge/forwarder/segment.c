@@ -74,6 +74,22 @@ static const struct keeper_if *interface_of(struct keeper *k, const struct ip_ad
 	return NULL;
 }
 
+/* An interface may lose its addresses with its carrier. It keeps its subnets here, or its VIPs would move to another Ethernet. */
+static void read_subnets(struct keeper *k)
+{
+	struct subnets *known = &k->segment->subnets, now;
+
+	if (subnets_read(k->cfg.public_if.text, k->cfg.public_if.count, &now))
+		return; /* the next tick tries again */
+	for (size_t n = 0; n < known->count && now.count < SUBNETS_MAX; n++) {
+		const struct keeper_if *i = keeper_if_find(k, known->entry[n].ifindex);
+
+		if (i && !i->has_carrier && !subnets_find(&now, &known->entry[n].prefix.addr))
+			now.entry[now.count++] = known->entry[n];
+	}
+	*known = now;
+}
+
 /* An interface without carrier that some VIP needs, or NULL. */
 static const struct keeper_if *dark_interface(struct keeper *k)
 {
@@ -97,7 +113,8 @@ static bool has_silent_gateway(struct keeper *k)
 	for (size_t n = 0; n < k->gw_count; n++) {
 		const struct keeper_if *i = keeper_if_find(k, k->gw[n].ifindex);
 
-		if (k->gw[n].is_placeholder && i && (i->roles & DP_ROLE_PUBLIC))
+		if (k->gw[n].is_silent && k->gw[n].is_placeholder && i &&
+		    (i->roles & DP_ROLE_PUBLIC))
 			return true;
 	}
 	return false;
@@ -332,8 +349,7 @@ void keeper_segment_update(struct keeper *k)
 
 	if (!s)
 		return;
-	/* After a failure, the last reading stays in force and the next tick tries again. */
-	(void)subnets_read(k->cfg.public_if.text, k->cfg.public_if.count, &s->subnets);
+	read_subnets(k);
 	for (struct segment_vip *v = s->vips; v; v = v->hh.next)
 		(void)write_entry(k, v);
 	tell_trouble(k);

@@ -24,7 +24,7 @@ struct model_segment {
 	char name[MODEL_NAME_MAX];
 	uint8_t rank;	  /* enum model_rank; a later release may use higher numbers */
 	bool is_floating; /* a hook moves the addresses */
-	bool is_paused; /* it keeps its VIPs but takes none: edged is starting, or edgefwd is stopped */
+	bool is_paused; /* it keeps its VIPs but takes none: a daemon is not ready, or its hook fails */
 };
 
 /* An edge's record about one VIP, whose text is the key. The highest term belongs to the edge that took the VIP last. */

@@ -3,7 +3,7 @@
 """provider.py DIR SERVER=GATEWAY... - the API of packaging/floating-hook.example.
 
 It runs on a lab's router, and moves an address by changing its route. It appends each
-request to DIR/requests. While DIR/broken exists, it answers 503.
+request to DIR/requests. It answers 503 to the clients that DIR/broken lists.
 """
 
 import http.server
@@ -24,7 +24,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             print(self.command, address, self.client_address[0], file=log)
         if self.headers["Authorization"] != "Bearer secret":
             return self.send_error(401)
-        if (DIR / "broken").exists():
+        if self.client_address[0] in (DIR / "broken").read_text().split():
             return self.send_error(503)
         if server:
             route = ["ip", "route", "replace", address, "via", GATEWAYS[server]]

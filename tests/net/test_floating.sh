@@ -57,7 +57,7 @@ configure fra-1 daemon 60
 configure fra-2 daemon 60
 lab_app provider r-fra python3 tests/lab/provider.py "$HOOKS" "fra-1=$(lab_addr4 fra-1)" "fra-2=$(lab_addr4 fra-2)"
 lab_echo fra-3 fra-3 7000
-touch "$HOOKS/broken"
+echo "$(lab_addr4 fra-1) $(lab_addr4 fra-2)" >"$HOOKS/broken"
 lab_start_all
 lab_ctl fra-3 service add s --vip $VIP --port udp/7000 >/dev/null
 lab_ctl fra-3 backend add s "$(lab_addr4 fra-3):7000" >/dev/null
@@ -75,9 +75,14 @@ cut_off() { lab_in r-fra nft "add table inet fault; add chain inet fault from { 
 
 ok 'a failing hook shows on another node, with its last line' soon reports "floating_hook_failed *vip $VIP: exit 22: curl*503"
 ok 'the address has no holder meanwhile' eval "is \$(holder) null && reports 'vip_not_held'"
-rm "$HOOKS/broken"
-ok 'the hook is repeated until it succeeds' soon eval 'is_at $(holder) && is_well'
-A=$(holder) B=fra-$((3 - ${A#fra-}))
+B=fra-$(head -n 1 "$HOOKS/requests" | cut -d' ' -f3 | cut -d. -f3)
+A=fra-$((3 - ${B#fra-}))
+lab_addr4 "$B" >"$HOOKS/broken"
+ok 'the hook is repeated, and then the other edge gets its turn' soon eval "has_asked $B 2 && is_at $A && is_well"
+: >"$HOOKS/broken"
+lab_kill "$B" edged USR1 # so that it does not give way for the rest of its 30 s
+lab_start "$B" edged
+soon is_well
 
 asked=$(requests GET "$A")
 lab_kill "$A" edged USR1
@@ -111,7 +116,7 @@ use_hook <<-HOOK
 	{ echo "\$*"; id -un; id -Gn; cat $LAB_DIR/cluster.key $LAB_DIR/$A/state/node.key; env; ls /proc/self/fd | xargs; } >$HOOKS/out/seen.new 2>&1
 	mv $HOOKS/out/seen.new $HOOKS/out/seen
 	echo run >>$HOOKS/out/runs
-	echo waiting
+	echo waiting >/dev/stderr
 	sleep 600 &
 	wait
 HOOK
@@ -120,7 +125,7 @@ lab_ctl fra-3 node undrain "$B" >/dev/null
 soon has_run 1
 ok 'the hook has its own user, and can read no key' like "$(<"$HOOKS/out/seen")" "take $VIP?daemon?daemon?cat*Permission denied?cat*Permission denied*"
 ok 'it has a small environment, and inherits no descriptor' is "$(tail -n +6 "$HOOKS/out/seen" | grep -v ^PWD= | sed 's/^PATH=.*/PATH/' | LC_ALL=C sort | xargs)" \
-	"0 1 2 3 9 EDGE_NODE=$A EDGE_SEGMENT=cloud PATH"
+	"0 1 2 3 9 EDGE_NODE=$A EDGE_SEGMENT=cloud HOME=/ PATH"
 lab_kill "$A" edged KILL
 lab_start "$A" edged
 soon is_well

@@ -8,6 +8,7 @@
 
 #define GAP_MS 1000 /* between two runs for one address; it doubles with each failure */
 #define BACKOFF_MAX_MS 30000
+#define TRIES 3 /* to take an address, before another edge gets its turn for BACKOFF_MAX_MS */
 #define REPEAT_MS 300000 /* corrects a change that was made at the provider */
 
 static uint64_t gap_ms(const struct agent *a, const struct hook_state *h, bool is_holder)
@@ -35,12 +36,14 @@ void agent_floating_step(struct agent *a, struct held_vip *v, const struct elect
 		agent_say(a, "vip", &a->self, ip_text(&v->addr, ip), "moved to this node");
 	}
 	h->has_succeeded = false;
-	if (!is_wanted)
+	if (!is_wanted && (agent_now_ms(a) >= a->segment->give_way_ms ||
+			   (result->holder && result->holder == result->winner)))
 		h->failures = 0;
 	if (!is_wanted || h->is_running ||
 	    (h->ended_ms && agent_now_ms(a) < h->ended_ms + gap_ms(a, h, is_holder)))
 		return;
 	memcpy(msg.addr, v->addr.b, sizeof(msg.addr));
+	h->is_taking = !is_holder;
 	h->is_running = !agent_fwd_ask(a, &msg);
 	h->members = h->is_running ? a->segment->members : 0;
 }
@@ -57,5 +60,7 @@ void agent_floating_done(struct agent *a, struct held_vip *v, const struct fwd_m
 	}
 	h->has_succeeded = !reply->status;
 	h->failures = reply->status ? (uint8_t)(h->failures + (h->failures < 16)) : 0;
+	if (h->failures >= TRIES && h->is_taking)
+		a->segment->give_way_ms = h->ended_ms + BACKOFF_MAX_MS;
 	snprintf(h->text, sizeof(h->text), "%.*s", (int)sizeof(h->text) - 1, reply->text);
 }

@@ -112,7 +112,7 @@ static struct model_segment standing(struct agent *a)
 	if (s->forwarder.code == -ENETDOWN || s->forwarder.code == -ENOLINK ||
 	    s->forwarder.code == -EINVAL || s->refusal.code)
 		now.rank = MODEL_RANK_BROKEN;
-	else if (s->forwarder.code == -ENETUNREACH || is_cut_off(a))
+	else if ((s->forwarder.code == -ENETUNREACH && !now.is_floating) || is_cut_off(a))
 		now.rank = MODEL_RANK_CUT;
 	return now;
 }
@@ -260,8 +260,11 @@ void agent_segment_update(struct agent *a)
 		return;
 	watch_forwarder(a);
 	now = standing(a);
+	bool can_act = !now.is_paused;
+
+	now.is_paused |= agent_now_ms(a) < a->segment->give_way_ms;
 	agent_segment_put(a, &now);
-	if (!now.is_paused)
+	if (can_act)
 		run_election(a);
 	agent_pump(a);
 }

@@ -44,7 +44,7 @@ const struct subnet *agent_on_link_unanswered(const struct agent *a, const struc
 	if (!net || agent_host_has(a, &vip->addr))
 		return NULL;
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++)
-		if (n->node.is_edge && n->state != GOSSIP_DEAD &&
+		if (n->node.is_edge && n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT &&
 		    agent_claim_of(a, &n->id, &vip->addr).is_held)
 			return NULL;
 	return net;

@@ -18,10 +18,11 @@ struct held_vip {
 	struct hook_state {
 		bool is_running;
 		bool has_succeeded; /* and the claim is still to be published */
-		uint8_t failures;   /* in a row */
-		uint64_t ended_ms;  /* 0 = never ran */
-		uint64_t members;   /* segment_state.members at the start of the last run */
-		char text[120];	    /* why the last run failed */
+		bool is_taking; /* the last run began while another edge was the holder, or none */
+		uint8_t failures;  /* in a row */
+		uint64_t ended_ms; /* 0 = never ran */
+		uint64_t members;  /* segment_state.members at the start of the last run */
+		char text[120];	   /* why the last run failed */
 	} hook;
 	UT_hash_handle hh;
 };
@@ -34,6 +35,7 @@ struct segment_state {
 	bool is_watching, has_watched, is_listed;
 	struct err refusal;   /* of a VIP */
 	struct err forwarder; /* edgefwd's last answer to FWD_HOLD_WATCH */
+	uint64_t give_way_ms; /* its hook keeps failing: until then, this edge takes no address */
 	bool has_heard_mesh;
 	bool is_swept;		/* this node has no claim on an address that is no VIP */
 	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
