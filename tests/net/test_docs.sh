@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Every command of edgectl that the pages name is run as it stands there, with this mesh's names for NODE, SERVICE and so on. One that
 # lacks an argument is looked up in its help, with the options that are named. test_tutorial.sh runs the tutorial, and
-# test_join.sh the commands that make a mesh. test_containers_page.sh runs those for containers.
+# test_join.sh the commands that make a mesh. test_containers_page.sh and test_one_ethernet.sh run their pages.
 . tests/net/net.sh
 
 lab_up
@@ -18,7 +18,7 @@ lab_web box fra-1-box 8080 0.0.0.0
 lab_start_all
 
 BACKEND=fra-1/dns/10.0.0.5:5353
-mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md)
+mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md -not -name one-ethernet.md)
 named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
