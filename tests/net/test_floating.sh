@@ -75,7 +75,8 @@ cut_off() { lab_in r-fra nft "add table inet fault; add chain inet fault from { 
 
 ok 'a failing hook shows on another node, with its last line' soon reports "floating_hook_failed *vip $VIP: exit 22: curl*503"
 ok 'the address has no holder meanwhile' eval "is \$(holder) null && reports 'vip_not_held'"
-B=fra-$(head -n 1 "$HOOKS/requests" | cut -d' ' -f3 | cut -d. -f3)
+soon eval 'has_asked fra-1 2 || has_asked fra-2 2'
+B=fra-$(awk '++tries[$3] == 3 { print $3; exit }' "$HOOKS/requests" | cut -d. -f3)
 A=fra-$((3 - ${B#fra-}))
 lab_addr4 "$B" >"$HOOKS/broken"
 ok 'the hook is repeated, and then the other edge gets its turn' soon eval "has_asked $B 2 && is_at $A && is_well"
