@@ -118,18 +118,19 @@ static int refuse_status(struct engine *en, long status, struct err *e)
 	return rc;
 }
 
-static int fetch(struct engine *en, const char *path, struct err *e)
+static int fetch(struct engine *en, const char *path, int timeout_ms, struct err *e)
 {
 	CURLcode rc = set_path(en, en->request, path);
 	long status = 0;
 
 	en->reply.len = 0;
+	curl_easy_setopt(en->request, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
 	if (!rc)
 		rc = curl_easy_perform(en->request);
 	if (rc == CURLE_WRITE_ERROR)
 		return err_set(e, -EIO, "its reply is larger than %u MiB", ENGINE_REPLY_MAX >> 20);
 	if (rc == CURLE_OPERATION_TIMEDOUT)
-		return err_set(e, -EIO, "it does not answer within %d s", ENGINE_TIMEOUT_MS / 1000);
+		return err_set(e, -EIO, "it does not answer within %d s", timeout_ms / 1000);
 	if (rc == CURLE_COULDNT_CONNECT)
 		return err_set(e, -EIO, "it does not accept the connection");
 	if (rc)
@@ -138,9 +139,10 @@ static int fetch(struct engine *en, const char *path, struct err *e)
 	return status == 200 ? 0 : refuse_status(en, status, e);
 }
 
-int engine_get(struct engine *en, const char *path, json_t **ret_json, struct err *e)
+int engine_get(struct engine *en, const char *path, int timeout_ms, json_t **ret_json,
+	       struct err *e)
 {
-	int rc = fetch(en, path, e);
+	int rc = fetch(en, path, timeout_ms, e);
 	json_t *json;
 
 	if (rc)
@@ -168,7 +170,7 @@ static int negotiate(struct engine *en, struct err *e)
 	unsigned long minor;
 	char *end;
 
-	if (fetch(en, "/_ping", e))
+	if (fetch(en, "/_ping", ENGINE_TIMEOUT_MS, e))
 		return e->code;
 	version = header(en, "Api-Version");
 	minor = strncmp(version, "1.", 2) ? 0 : strtoul(version + 2, &end, 10);
@@ -213,7 +215,6 @@ int engine_open(const char *socket, engine_event_cb cb, void *arg, struct engine
 		engine_close(en);
 		return err_set(e, -ENOMEM, "libcurl cannot be set up");
 	}
-	curl_easy_setopt(en->request, CURLOPT_TIMEOUT_MS, (long)ENGINE_TIMEOUT_MS);
 	if (negotiate(en, e) || subscribe(en, e)) {
 		engine_close(en);
 		return e->code;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* cmd/labels/engine.h - a connection to a container engine's Unix socket. It sends only GET requests.
  *
- * Blocks    engine_open() and engine_get() for up to ENGINE_TIMEOUT_MS
+ * Blocks    engine_open() for up to ENGINE_TIMEOUT_MS, and the other calls for up to their timeout_ms
  * Threads   one thread for each connection; the process calls curl_global_init() first
  */
 #ifndef CMD_LABELS_ENGINE_H
@@ -25,7 +25,8 @@ const char *engine_version(const struct engine *en);
 bool engine_is_podman(const struct engine *en);
 
 /* ret_json is a new reference. -ENOENT: status 404 | -EPROTO: another status | -EBADMSG: not JSON | -EIO: no reply */
-int engine_get(struct engine *en, const char *path, json_t **ret_json, struct err *e);
+int engine_get(struct engine *en, const char *path, int timeout_ms, json_t **ret_json,
+	       struct err *e);
 /* Passes on the events that have arrived. If there are none, waits up to timeout_ms for one. -ECONNRESET: the stream has ended. */
 int engine_wait(struct engine *en, int timeout_ms, struct err *e);
 

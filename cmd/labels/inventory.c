@@ -15,8 +15,12 @@
 	10 /* the pause between two looks for a port is a quarter of the container's age */
 #define LISTEN_POLL_MAX_MS 1000
 #define HEALTH_DELAY_MS                                                                            \
-	300		/* Podman sends the event of a health check before it stores the result */
-#define MISSING_MS 5000 /* an engine notices the end of a process sooner than this */
+	300 /* Podman sends the event of a health check before it stores the result */
+#define INSPECT_MS 5000
+#define INSPECT_AGAIN_MS 1000 /* after a failure: one stuck container must not hold up the others */
+#define INSPECT_PAUSE_MS 5000 /* between two such attempts */
+#define STARTING_MS 60000     /* twice Docker's default interval of health checks */
+#define MISSING_MS 5000	      /* an engine notices the end of a process sooner than this */
 
 /* Podman lists paused containers only on request. */
 #define DOCKER_LISTING "/containers/json"
@@ -36,14 +40,16 @@ struct known {
 	uint64_t
 		missing_ms; /* since when the engine names a process that does not exist; 0 = it does not */
 	uint64_t health_due_ms;
+	uint64_t retry_ms; /* when a failed inspection may be repeated; 0 = none has failed */
 
 	/* About the process in `watch`. */
 	uint64_t found_ms;
 	double found_unix_s;
 	bool is_stopping;
-	bool is_overdue; /* INVENTORY_LISTEN_MS have passed */
-	bool is_listening[LABELS_SERVICES_MAX];
-	uint64_t listen_due_ms; /* 0 = all of its ports are open */
+	uint8_t stop_count;
+	bool is_overdue;			     /* INVENTORY_LISTEN_MS have passed */
+	unsigned int listening[LABELS_SERVICES_MAX]; /* enum listening_family */
+	uint64_t listen_due_ms;			     /* 0 = all of its ports are open */
 
 	UT_hash_handle hh;
 };
@@ -79,7 +85,8 @@ static void set_process(struct known *k, const char *watch, double asked_unix_s)
 	k->found_ms = inventory_now_ms();
 	k->found_unix_s = asked_unix_s;
 	k->is_stopping = k->is_overdue = false;
-	memset(k->is_listening, 0, sizeof(k->is_listening));
+	k->stop_count = 0;
+	memset(k->listening, 0, sizeof(k->listening));
 }
 
 static int inspect(struct known *k, struct engine *en)
@@ -90,9 +97,12 @@ static int inspect(struct known *k, struct engine *en)
 	int rc;
 
 	snprintf(path, sizeof(path), "/containers/%s/json", k->id);
-	rc = engine_get(en, path, &json, NULL);
-	if (rc && rc != -ENOENT)
+	rc = engine_get(en, path, k->retry_ms ? INSPECT_AGAIN_MS : INSPECT_MS, &json, NULL);
+	if (rc && rc != -ENOENT) {
+		k->retry_ms = inventory_now_ms() + INSPECT_PAUSE_MS;
 		return rc;
+	}
+	k->retry_ms = 0;
 	k->details = listing_read_details(json);
 	json_decref(json);
 	snprintf(watch, sizeof(watch), "pid:%d", k->details.pid);
@@ -107,17 +117,26 @@ static int inspect(struct known *k, struct engine *en)
 	return 0;
 }
 
-/* After a timeout, the other containers wait for the next listing. */
+/* After a timeout, the other containers wait for the next listing. A container whose inspection has failed comes last, and only in a
+ * listing that has inspected no other. */
 static void inspect_all(struct inventory *inv, struct engine *en)
 {
+	bool has_inspected = false;
 	int rc = 0;
 
+	for (struct known *k = inv->known; k; k = k->hh.next) {
+		k->is_unknown = k->needs_inspection || !is_running(k);
+		if (k->is_unknown && !k->retry_ms && rc != -EIO) {
+			rc = inspect(k, en);
+			k->is_unknown = rc != 0;
+			has_inspected |= k->watch[0] || rc;
+		}
+	}
 	inv->is_incomplete = false;
 	for (struct known *k = inv->known; k; k = k->hh.next) {
-		k->is_unknown = false;
-		if (k->needs_inspection || !is_running(k)) {
-			if (rc != -EIO)
-				rc = inspect(k, en);
+		if (k->is_unknown && !has_inspected && rc != -EIO &&
+		    k->retry_ms <= inventory_now_ms()) {
+			rc = inspect(k, en);
 			k->is_unknown = rc != 0;
 		}
 		inv->is_incomplete |= k->is_unknown;
@@ -205,10 +224,11 @@ int inventory_list(struct inventory *inv, struct engine *en, struct err *e)
 {
 	bool is_podman = engine_is_podman(en);
 	json_t *listing = NULL, *networks = NULL;
-	int rc = engine_get(en, is_podman ? PODMAN_LISTING : DOCKER_LISTING, &listing, e);
+	int rc = engine_get(en, is_podman ? PODMAN_LISTING : DOCKER_LISTING, ENGINE_TIMEOUT_MS,
+			    &listing, e);
 
 	/* If the engine refuses this request, no network counts as internal. */
-	if (!rc && engine_get(en, "/networks", &networks, e) == -EIO)
+	if (!rc && engine_get(en, "/networks", ENGINE_TIMEOUT_MS, &networks, e) == -EIO)
 		rc = -EIO;
 	listing_drop_internal(listing, networks);
 	if (!rc)
@@ -258,8 +278,10 @@ void inventory_event(const struct listed_event *event, void *inventory)
 		inv->needs_listing = true;
 		break;
 	case LISTED_SIGNAL:
-		if (is_stop(k, event) && is_new(k, event))
+		if (is_stop(k, event) && is_new(k, event)) {
 			k->is_stopping = inv->needs_report = true;
+			k->stop_count++;
+		}
 		break;
 	case LISTED_HEALTH:
 		if (k->has_listed_health)
@@ -287,11 +309,17 @@ static bool look_for_ports(struct known *k, uint64_t now_ms)
 	bool is_changed = false, is_waiting = false;
 
 	for (size_t i = 0; i < k->count && k->watch[0]; i++) {
-		if (k->is_listening[i] || !k->entry[i].service[0])
+		const struct container_entry *en = &k->entry[i];
+		unsigned int found, missing = (ip_is_zero(&en->addr[0]) ? 0u : LISTENING_V4) |
+					      (ip_is_zero(&en->addr[1]) ? 0u : LISTENING_V6);
+
+		missing &= ~k->listening[i];
+		if (!missing || !en->service[0] || (k->listening[i] && k->is_overdue))
 			continue;
-		k->is_listening[i] = listening_on(k->details.pid, k->entry[i].port);
-		is_changed |= k->is_listening[i];
-		is_waiting |= !k->is_listening[i];
+		found = listening_on(k->details.pid, en->port, missing);
+		k->listening[i] |= found;
+		is_changed |= found != 0;
+		is_waiting |= found != missing;
 	}
 	if (is_waiting && !k->is_overdue && age_ms >= INVENTORY_LISTEN_MS)
 		k->is_overdue = is_changed = true;
@@ -313,8 +341,8 @@ uint64_t inventory_poll(struct inventory *inv, struct engine *en)
 
 			k->health_due_ms = 0;
 			k->needs_inspection = true;
-			inv->needs_listing |=
-				inv->needs_listing || inspect(k, en) || k->details.health != before;
+			inv->needs_listing |= k->retry_ms || inv->needs_listing || inspect(k, en) ||
+					      k->details.health != before;
 		}
 		if (k->listen_due_ms && k->listen_due_ms <= now_ms)
 			inv->needs_report |= look_for_ports(k, now_ms);
@@ -331,11 +359,19 @@ uint64_t inventory_poll(struct inventory *inv, struct engine *en)
 /* A runtime that puts containers into VMs hides their sockets, so in the end a check replaces the look for the port. */
 static void set_readiness(const struct known *k, size_t i, struct container_entry *en)
 {
+	bool is_starting = en->container.health == MODEL_CONTAINER_STARTING;
 	char port[16] = "any port";
 
-	en->is_waiting =
-		en->container.is_stopping || en->container.health == MODEL_CONTAINER_STARTING;
-	if (k->is_listening[i] || en->is_waiting ||
+	/* An application that listens in one family only gets no backend in the other. */
+	for (size_t family = 0; family < 2 && k->listening[i]; family++)
+		if (!(k->listening[i] & (family ? LISTENING_V6 : LISTENING_V4)))
+			en->addr[family] = (struct ip_addr){0};
+	if (is_starting && inventory_now_ms() > k->found_ms + STARTING_MS)
+		snprintf(en->problem, sizeof(en->problem),
+			 "the engine's health check has had no result for over %d s",
+			 STARTING_MS / 1000);
+	en->is_waiting = en->container.is_stopping || is_starting;
+	if (k->listening[i] || en->is_waiting ||
 	    (k->is_overdue && en->check.kind != MODEL_CHECK_NONE))
 		return;
 	en->is_waiting = true;
@@ -353,6 +389,7 @@ static bool complete_entry(const struct known *k, size_t i, struct container_ent
 	*en = k->entry[i];
 	memcpy(en->watch, k->watch, sizeof(en->watch));
 	en->container.is_stopping |= k->is_stopping;
+	en->stop_count = k->stop_count;
 	if (!k->has_listed_health && en->container.health != MODEL_CONTAINER_PAUSED)
 		en->container.health = k->details.health;
 	if (k->is_unknown || !k->watch[0])

@@ -11,7 +11,7 @@
 #define WORD_DIGITS 8
 
 /* The kernel prints an address as 32-bit words in host order. */
-static bool is_loopback(const char *hex)
+static unsigned int families_of(const char *hex)
 {
 	struct ip_addr addr = {.b = {[10] = 0xff, [11] = 0xff}};
 	size_t words = strlen(hex) / WORD_DIGITS;
@@ -24,35 +24,43 @@ static bool is_loopback(const char *hex)
 		word = (uint32_t)strtoul(digits, NULL, 16);
 		memcpy(addr.b + sizeof(addr.b) - (words - i) * sizeof(word), &word, sizeof(word));
 	}
-	return ip_is_loopback(&addr);
+	if (ip_is_loopback(&addr))
+		return 0;
+	if (ip_is_v4(&addr))
+		return LISTENING_V4;
+	return ip_is_zero(&addr) ? LISTENING_V4 | LISTENING_V6 : LISTENING_V6;
 }
 
 /* A line is "N: ADDRESS:PORT ADDRESS:PORT STATE ...". */
-static bool table_has(int pid, const char *table, unsigned long state, uint16_t port)
+static unsigned int read_table(int pid, const char *table, uint16_t port, unsigned int wanted)
 {
 	char path[64], line[256], addr[33], local_port[5], got_state[3];
-	bool has = false;
+	unsigned long state = table[0] == 't' ? TCP_LISTEN : TCP_CLOSE;
+	unsigned int found = 0;
 	FILE *f;
 
 	snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, table);
-	f = fopen(path, "re");
+	f = wanted ? fopen(path, "re") : NULL;
 	if (!f)
-		return false;
-	while (!has && fgets(line, sizeof(line), f)) {
+		return 0;
+	while (found != wanted && fgets(line, sizeof(line), f)) {
 		if (sscanf(line, "%*s %32[0-9A-F]:%4s %*s %2s", addr, local_port, got_state) != 3)
 			continue;
-		if (strtoul(got_state, NULL, 16) == state)
-			has = (!port || strtoul(local_port, NULL, 16) == port) &&
-			      !is_loopback(addr);
-		else if (state == TCP_LISTEN) /* listeners come before all connections */
-			break;
+		if (strtoul(got_state, NULL, 16) != state && state == TCP_LISTEN)
+			break; /* listeners come before all connections */
+		if (strtoul(got_state, NULL, 16) == state &&
+		    (!port || strtoul(local_port, NULL, 16) == port))
+			found |= families_of(addr) & wanted;
 	}
 	(void)fclose(f); /* it was only read */
-	return has;
+	return found;
 }
 
-bool listening_on(int pid, uint16_t port)
+unsigned int listening_on(int pid, uint16_t port, unsigned int wanted)
 {
-	return table_has(pid, "udp", TCP_CLOSE, port) || table_has(pid, "udp6", TCP_CLOSE, port) ||
-	       table_has(pid, "tcp", TCP_LISTEN, port) || table_has(pid, "tcp6", TCP_LISTEN, port);
+	unsigned int found = read_table(pid, "udp", port, wanted & LISTENING_V4);
+
+	found |= read_table(pid, "udp6", port, wanted & ~found);
+	found |= read_table(pid, "tcp", port, wanted & ~found & LISTENING_V4);
+	return found | read_table(pid, "tcp6", port, wanted & ~found);
 }

@@ -6,8 +6,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Does the network namespace of this process have a TCP listener or an unconnected UDP socket on that port, and not only on a loopback
- * address? Port 0 stands for any port. */
-bool listening_on(int pid, uint16_t port);
+enum listening_family { LISTENING_V4 = 1, LISTENING_V6 = 2 };
+
+/* Returns those of the wanted families in which the network namespace of this process has a TCP listener or an unconnected UDP socket
+ * on that port, and not only on a loopback address. Port 0 stands for any port. A socket on :: counts for both families, because /proc
+ * does not show IPV6_V6ONLY. */
+unsigned int listening_on(int pid, uint16_t port, unsigned int wanted);
 
 #endif

@@ -9,7 +9,7 @@
 #include "edge/model/fields.h"
 
 #define REPORT_FIELDS 4
-#define ENTRY_FIELDS 15
+#define ENTRY_FIELDS 16
 
 static void pack_text(msgpack_packer *pk, const char *text)
 {
@@ -32,6 +32,7 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
 	pack_text(pk, en->container.name);
 	msgpack_pack_uint8(pk, en->container.health);
 	pack_bool(pk, en->container.is_stopping);
+	msgpack_pack_uint8(pk, en->stop_count);
 	pack_text(pk, en->watch);
 	pack_text(pk, en->problem);
 	pack_bool(pk, en->is_kept);
@@ -88,6 +89,7 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    read_printable(r, en->container.name, sizeof(en->container.name)) ||
 	    model_read_u8(r, MODEL_CONTAINER_STARTING, &en->container.health) ||
 	    mp_read_bool(r, &en->container.is_stopping) ||
+	    model_read_u8(r, UINT8_MAX, &en->stop_count) ||
 	    mp_read_text(r, en->watch, sizeof(en->watch)) ||
 	    read_printable(r, en->problem, sizeof(en->problem)) || mp_read_bool(r, &en->is_kept) ||
 	    mp_read_bool(r, &en->is_waiting) || mp_read_text(r, en->service, sizeof(en->service)) ||

@@ -18,6 +18,7 @@ struct container_entry {
 	char problem[CONTAINER_TEXT_MAX]; /* "" = none */
 	bool is_kept;			  /* the backends that it already has stay */
 	bool is_waiting;		  /* it is not ready: it gets no new backend yet */
+	uint8_t stop_count;		  /* of the stop signals that it has received; wraps */
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none */
 	uint16_t port;		/* 0 = the lowest port that it serves */

@@ -4,7 +4,7 @@
 
 It speaks versions 1.MIN to 1.MAX, and prints the path of each GET request.
 A test changes it with POST /mock and a JSON object, whose keys are all optional:
-  put     containers: {name, ip, ip6, pid, labels, state, health, stop_signal}
+  put     containers: {name, ip, ip6, pid, labels, state, health, stop_signal, hangs}
   rm      names of containers to remove
   events  [NAME, ACTION] or [NAME, "kill", SIGNAL], sent after the change
   fault   how listings fail from now on: "status", "truncated", or "" for not at all
@@ -123,6 +123,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.reply(200, [{"Name": "bridge", "Internal": False}])
         elif match[3]:
             box = containers.get(match[3][:-1])
+            if box and box.get("hangs"):
+                self.close_connection = True
+                self.rfile.read()  # until the client gives up
+                return
             self.reply(200 if box else 404, inspected(box) if box else {})
         elif settings["fault"] == "status":
             self.reply(500, {"message": "the mock fails"})

@@ -119,6 +119,10 @@ ok 'its stop signal does' soon has_backends fra-1 one .is_draining true
 ok 'container undrain takes that back' lab_ctl fra-2 container undrain one
 settle
 ok '... for good' has_backends fra-2 one .is_draining false
+mock <<<'{"events": [["one", "kill", 3]]}'
+ok '... until the next stop signal' soon has_backends fra-1 one .is_draining true
+lab_ctl fra-2 container undrain one >/dev/null
+soon has_backends fra-1 one .is_draining false
 ok 'container drain returns' lab_ctl fra-2 container drain one --force
 ok '... when the other edge has the drain' has_backends fra-1 one .is_draining true
 ok '... and refuses an unknown name' fails "*no backend from a container named 'none'*" container drain none
@@ -130,7 +134,20 @@ start one 7
 one | mock_put
 ok 'a restart makes a new backend without the drain' soon has_backends fra-1 one '[.health, .is_draining, .is_overridden]' '["passing",false,false]'
 
+lab_web v4 fra-2-box 10 0.0.0.0
+mock_box v4 $BOX "$(pid one)" 'edge.service=echo edge.port=10' '{"ip6": "fd88:1::2"}' | mock_put
+ok 'an application that listens only on IPv4 gets no IPv6 backend' soon has_backends fra-2 v4 .addr $BOX:10
+mock_rm v4
+
 # ---- failures
+{
+	mock_box stuck $BOX "$(pid one)" 'edge.service=echo edge.port=9' '{"hangs": true}'
+	mock_box after $BOX "$(pid one)" 'edge.service=echo edge.port=8'
+} | mock_put
+ok 'an inspection that hangs does not keep later containers out' soon has_backends fra-2 after .addr $BOX:8
+ok '... and is a problem of its container' has_problem fra-2 container_refused 'container stuck: *inspect*'
+mock_rm stuck after
+ok '... until that container goes' soon has_backends fra-2 after .addr ''
 for fault in status truncated; do
 	mock <<<"{\"fault\": \"$fault\", \"events\": [[\"one\", \"rename\"]]}"
 	ok "a listing that fails ($fault) is a problem" soon has_problem fra-2 engine_unreachable "*$MOCK cannot be listed*"

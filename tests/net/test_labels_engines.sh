@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Discovery by labels with Docker and Podman on one worker: services, networks, the engine's health check, pauses, signals, restarts,
-# and a stop under a download. The cases that take 30 s of waiting run meanwhile.
+# and a stop under a download. The cases that take 30 or 60 s of waiting run meanwhile.
 # Long: it starts two container engines
 # Limit: 600 s: the engines are slow on a busy machine
 . tests/net/net.sh
@@ -22,6 +22,7 @@ labels_conf fra-2 'web echo' docker podman mock
 labels_conf fra-1 web mock
 lab_start_all
 mock_start fra-2 24 45
+mock_box undecided 10.88.1.3 $$ edge.service=echo '{"health": "health: starting"}' | mock_put
 labels_start fra-2
 lab_wait 'the first listing' 60 grep -q 'engine_connected.*mock' "$LAB_DIR/fra-2/edgelabels.log"
 mock_box quiet 10.88.1.2 $$ edge.service=other | jq '{put: [.]}' | mock
@@ -91,5 +92,6 @@ ok '... that serves' soon serves chosen
 lab_box dk fra-2 wrong-port -l edge.service=web -l edge.port=81
 ok 'a port on which nothing listens is a problem' soon has_problem fra-2 container_refused '*container wrong-port: it does not listen on port 81*'
 ok 'the periodic listing has found a container that came without an event' soon has_problem fra-2 container_refused '*container quiet: *'
+ok 'a health check without a result becomes a problem' soon has_problem fra-2 container_refused '*container undecided: *no result*'
 ok 'a node whose edgelabels does not run says so' soon has_problem fra-1 discovery_silent 'edgelabels does not report*'
 tap_end

@@ -48,6 +48,7 @@ struct own_backend {
 		uint8_t now, settled, was;
 		uint64_t since_ms, until_ms;
 	} past;
+	uint8_t stop_count; /* the last container_entry.stop_count; 0 = none since the start */
 	uint32_t signals_held, signals_lost;
 	struct agent *agent;
 	TAILQ_ENTRY(own_backend) link;

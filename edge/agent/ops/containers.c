@@ -84,29 +84,35 @@ static bool is_same_process(const struct own_backend *o, const struct model_back
 
 /* ---- what stays */
 
-/* The stop signal drains a backend once, so that an operator can undrain a container that has survived it. */
-static void update(struct sync *s, struct own_backend *o, const struct model_container *now)
+/* Each stop signal drains a backend once, so that an operator can undrain a container that has survived it. */
+static void update(struct sync *s, struct own_backend *o, const struct container_entry *en)
 {
+	const struct model_container *now = &en->container;
 	struct model_container *c = &o->model.container;
 	const struct model_backend before = o->model;
+	uint8_t stop_count = o->stop_count;
 
 	s->is_wanted[DP_TOKEN_SLOT(o->model.token)] = true;
-	o->model.is_draining |= now->is_stopping && !c->is_stopping;
+	o->model.is_draining |= now->is_stopping &&
+				(!c->is_stopping || (stop_count && stop_count != en->stop_count));
+	o->stop_count = en->stop_count;
 	c->is_stopping = now->is_stopping;
 	c->engine = s->engine->id;
 	if (now->health != MODEL_CONTAINER_STARTING)
 		c->health = now->health;
 	snprintf(c->name, sizeof(c->name), "%s", now->name);
-	if (c->is_stopping == before.container.is_stopping &&
+	if (o->model.is_draining == before.is_draining &&
+	    c->is_stopping == before.container.is_stopping &&
 	    c->engine == before.container.engine && c->health == before.container.health &&
 	    !strcmp(c->name, before.container.name))
 		return;
 	if (put_record(o)) { /* the next report tries again */
 		o->model = before;
+		o->stop_count = stop_count;
 		s->refused++;
 		return;
 	}
-	if (c->is_stopping && !before.container.is_stopping)
+	if (o->model.is_draining && !before.is_draining)
 		agent_log("info", "container_stopping", "container=\"%s\" backend=%s", c->name,
 			  o->key);
 	if (c->health != before.container.health)
@@ -134,7 +140,7 @@ static void match_entry(struct sync *s, const struct container_entry *en)
 		struct own_backend *o = holder_of(s->a, &b[i]);
 
 		if (o && is_same_process(o, &b[i]))
-			update(s, o, &en->container);
+			update(s, o, en);
 	}
 	if (en->is_kept)
 		s->kept[s->kept_count++] = en;
@@ -152,7 +158,7 @@ static void match_kept(struct sync *s)
 				sizeof(struct container_entry *), compare_name);
 
 		if (en && o->model.container.engine == s->engine->id)
-			update(s, o, &(*en)->container);
+			update(s, o, *en);
 	}
 }
 
@@ -276,7 +282,8 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 	copy = *service; /* publishing a health may replace facts */
 	count = backends_of(s, en, &copy, b);
 	if (!count)
-		err_set(&e, -EINVAL, "it has no IPv%d address, and service %s has only such VIPs",
+		err_set(&e, -EINVAL,
+			"it does not listen on an IPv%d address, and service %s has only such VIPs",
 			model_service_has_family(&copy, 4) ? 4 : 6, en->service);
 	for (size_t i = 0; i < count && !en->is_waiting; i++)
 		(void)add_backend(s->a, &b[i], &copy, &e); /* e keeps a failure */
