@@ -219,20 +219,52 @@ int deliver_watch_open(void)
 	return fd;
 }
 
-static void tell_deleted(const struct nlmsghdr *nlh, int bytes,
-			 void (*cb)(uint32_t ifindex, void *arg), void *arg)
+/* A container's veth device brings link-local addresses and routes, and no route to a backend unless it is a backend's way. */
+static bool may_move_routes(const struct nlmsghdr *nlh, const struct deliver_cache *cache)
+{
+	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
+	struct netlink_attrs a;
+	struct ip_addr addr;
+
+	switch (nlh->nlmsg_type) {
+	case RTM_NEWLINK:
+	case RTM_DELLINK:
+		if (ifi->ifi_family == AF_BRIDGE) /* of a port, which is reported as a link too */
+			return false;
+		a = netlink_nested(netlink_attrs(nlh, sizeof(*ifi)).of[IFLA_LINKINFO]);
+		return strcmp(netlink_text(a.of[IFLA_INFO_KIND]), "veth") != 0 ||
+		       cached(cache, (uint32_t)ifi->ifi_index) ||
+		       cache->count == sizeof(cache->interface) / sizeof(cache->interface[0]);
+	case RTM_NEWADDR:
+	case RTM_DELADDR:
+		addr = netlink_ip(netlink_attrs(nlh, sizeof(struct ifaddrmsg)).of[IFA_ADDRESS], 0);
+		break;
+	case RTM_NEWROUTE:
+	case RTM_DELROUTE:
+		addr = netlink_ip(netlink_attrs(nlh, sizeof(struct rtmsg)).of[RTA_DST], 0);
+		break;
+	default:
+		return true;
+	}
+	return ip_is_v4(&addr) || !(deliver_is_link_local(&addr) || is_multicast(&addr));
+}
+
+static void read_events(const struct nlmsghdr *nlh, int bytes, struct deliver_cache *cache,
+			void (*cb)(uint32_t ifindex, void *arg), void *arg)
 {
 	for (; mnl_nlmsg_ok(nlh, bytes); nlh = mnl_nlmsg_next(nlh, &bytes)) {
 		const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
 
+		cache->is_stale |= may_move_routes(nlh, cache);
 		/* In the family AF_BRIDGE, this message says that a port has left its bridge. */
-		if (nlh->nlmsg_type == RTM_DELLINK &&
+		if (cb && nlh->nlmsg_type == RTM_DELLINK &&
 		    mnl_nlmsg_get_payload_len(nlh) >= sizeof(*ifi) && ifi->ifi_family == AF_UNSPEC)
 			cb((uint32_t)ifi->ifi_index, arg);
 	}
 }
 
-bool deliver_watch_drain(int fd, void (*cb)(uint32_t ifindex, void *arg), void *arg)
+bool deliver_watch_drain(int fd, struct deliver_cache *cache,
+			 void (*cb)(uint32_t ifindex, void *arg), void *arg)
 {
 	struct nlmsghdr buf[16384 / sizeof(struct nlmsghdr)];
 	bool is_changed = false;
@@ -244,8 +276,8 @@ bool deliver_watch_drain(int fd, void (*cb)(uint32_t ifindex, void *arg), void *
 		if (n < 0 && errno != ENOBUFS && errno != EINTR)
 			break;
 		is_changed = true;
-		if (cb)
-			tell_deleted(buf, (int)n, cb, arg);
+		cache->is_stale |= n < 0;
+		read_events(buf, (int)n, cache, cb, arg);
 	}
 	return is_changed;
 }

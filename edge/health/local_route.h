@@ -26,7 +26,7 @@ struct deliver_way {
 int deliver_find(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
 		 struct deliver_way *ret_way, struct err *e);
 
-/* The interfaces that guests may be behind. All zero is empty; empty it when links change. */
+/* The interfaces that guests may be behind. All zero is empty. */
 struct deliver_cache {
 	struct deliver_interface {
 		uint32_t ifindex;
@@ -34,6 +34,7 @@ struct deliver_cache {
 		bool has_default_route;
 	} interface[64];
 	size_t count;
+	bool is_stale; /* a route to a backend may have changed: empty the cache and find all ways again */
 };
 /* The same for many addresses: it asks about each interface once. */
 int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], size_t bridge_count,
@@ -42,7 +43,9 @@ bool deliver_is_link_local(const struct ip_addr *addr);
 
 /* A non-blocking socket that turns readable when links, addresses, routes or rules change, or a negative errno. */
 int deliver_watch_open(void);
-/* Read it empty. True when something changed since the last call. cb, which may be NULL, is told of each deleted link. */
-bool deliver_watch_drain(int fd, void (*cb)(uint32_t ifindex, void *arg), void *arg);
+/* Read it empty. True when something changed since the last call. cb, which may be NULL, is told of each deleted link.
+ * Sets cache->is_stale, unless only containers have come or gone. */
+bool deliver_watch_drain(int fd, struct deliver_cache *cache,
+			 void (*cb)(uint32_t ifindex, void *arg), void *arg);
 
 #endif

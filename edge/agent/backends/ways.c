@@ -22,15 +22,18 @@ static void set_way(struct own_backend *o, const struct deliver_way *way, const 
 		o->way = *way;
 }
 
-void agent_way_find(struct own_backend *o)
+/* is_route_known: o->way is still the kernel's route. */
+static void find_way(struct own_backend *o, bool is_route_known)
 {
 	const struct agent *a = o->agent;
-	struct deliver_way way = {0};
+	struct deliver_way way = is_route_known ? o->way : (struct deliver_way){0};
 	struct err e = {0};
-	int err = deliver_find_cached(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count,
-				      &a->backends->ways.bridges, &way, &e);
 	char text[IP_TEXT_MAX];
+	int err = 0;
 
+	if (!is_route_known)
+		err = deliver_find_cached(&o->model.addr, a->cfg.bridge, a->cfg.bridge_count,
+					  &a->backends->ways.bridges, &way, &e);
 	if (!err && (!way.ifindex || (o->way.ifindex && way.ifindex != o->way.ifindex)))
 		o->guest = (struct guest_state){0};
 	if (!err)
@@ -40,6 +43,11 @@ void agent_way_find(struct own_backend *o)
 			      ip_text(&o->model.addr, text), way.ifname,
 			      guest_fault_text(o->guest.gone));
 	set_way(o, &way, err ? e.text : "");
+}
+
+void agent_way_find(struct own_backend *o)
+{
+	find_way(o, false);
 }
 
 /* Thousands may share an address; seen: who was asked for in this look. */
@@ -57,7 +65,7 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 		set_way(o, &same->way, same->way_text);
 		return;
 	}
-	agent_way_find(o);
+	find_way(o, o->has_way && o->way.ifindex && !o->agent->backends->ways.bridges.is_stale);
 	if (!same)
 		HASH_ADD(by_addr, *seen, model.addr, sizeof(o->model.addr), o);
 }
@@ -87,13 +95,14 @@ static void look_at_all(struct agent *a)
 static void on_watch(uv_poll_t *p, int status, int events)
 {
 	struct agent *a = p->data;
-	bool is_changed =
-		deliver_watch_drain(a->backends->ways.watch_fd, agent_ties_link_deleted, a);
+	bool is_changed = deliver_watch_drain(
+		a->backends->ways.watch_fd, &a->backends->ways.bridges, agent_ties_link_deleted, a);
 
 	(void)events;
 	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
 		(void)uv_poll_start(p, UV_READABLE, on_watch);
 	a->backends->ways.is_look_due |= is_changed || status < 0;
+	a->backends->ways.bridges.is_stale |= status < 0;
 	agent_ways_look(a);
 }
 
@@ -104,10 +113,12 @@ void agent_ways_look(struct agent *a)
 
 	if (!b->is_look_due || uv_now(a->uv) < b->next_ms)
 		return;
-	b->bridges.count = 0;
+	if (b->bridges.is_stale)
+		b->bridges.count = 0;
 	agent_ties_read(a, CONTAINERS_LINKS);
 	b->is_look_due = agent_host_read(a) != 0;
 	look_at_all(a);
+	b->bridges.is_stale = false;
 	rest_ms = LOOK_SHARE * (uv_hrtime() / 1000000 - began_ms);
 	b->next_ms = uv_now(a->uv) + (rest_ms > LOOK_MS ? rest_ms : LOOK_MS);
 }

@@ -129,6 +129,7 @@ static void test_deliver_find_when_bridge_is_the_uplink_then_guests_only(void **
 
 static void test_deliver_watch_when_address_comes_then_wakes(void **state)
 {
+	struct deliver_cache cache = {0};
 	struct pollfd p = {.events = POLLIN};
 
 	(void)state;
@@ -136,12 +137,20 @@ static void test_deliver_watch_when_address_comes_then_wakes(void **state)
 		skip();
 	p.fd = deliver_watch_open();
 	assert_true(p.fd >= 0);
-	(void)deliver_watch_drain(p.fd, NULL, NULL);
-	assert_false(deliver_watch_drain(p.fd, NULL, NULL));
+	(void)deliver_watch_drain(p.fd, &cache, NULL, NULL);
+	assert_false(deliver_watch_drain(p.fd, &cache, NULL, NULL));
 	assert_int_equal(system("ip addr add 10.82.0.1/24 dev eagt-u0"), 0);
 	assert_int_equal(poll(&p, 1, 5000), 1);
-	assert_true(deliver_watch_drain(p.fd, NULL, NULL));
-	assert_false(deliver_watch_drain(p.fd, NULL, NULL));
+	assert_true(deliver_watch_drain(p.fd, &cache, NULL, NULL));
+	assert_false(deliver_watch_drain(p.fd, &cache, NULL, NULL));
+	assert_true(cache.is_stale);
+	cache.is_stale = false;
+	assert_int_equal(system("ip link add eagt-c0 type veth peer name eagt-c1 && ip link set "
+				"eagt-c1 up && "
+				"ip link set eagt-c0 up && ip link del eagt-c0"),
+			 0);
+	assert_true(deliver_watch_drain(p.fd, &cache, NULL, NULL));
+	assert_false(cache.is_stale);
 	close(p.fd);
 }
 
