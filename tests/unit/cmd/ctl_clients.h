@@ -101,8 +101,8 @@ static inline size_t raw_reply(int fd, uint8_t *buf, size_t cap)
 	size_t len = 0;
 
 	while (ctl_scan(&scan, buf, len, cap) == 0) {
-		ssize_t n =
-			recv(fd, buf + len, 1, 0); /* one by one: what follows stays where it is */
+		ssize_t n = TEMP_FAILURE_RETRY(
+			recv(fd, buf + len, 1, 0)); /* one by one: what follows stays where it is */
 
 		if (n <= 0)
 			return 0;
@@ -111,10 +111,11 @@ static inline size_t raw_reply(int fd, uint8_t *buf, size_t cap)
 	return len;
 }
 
+/* With libuv 1.49 and newer, the end of an earlier loop interrupts a recv() that has a timeout. */
 static inline void must_end(int fd)
 {
 	char byte;
-	ssize_t n = recv(fd, &byte, 1, 0);
+	ssize_t n = TEMP_FAILURE_RETRY(recv(fd, &byte, 1, 0));
 
 	assert_true(n == 0 || (n < 0 && errno == ECONNRESET));
 	close(fd);
