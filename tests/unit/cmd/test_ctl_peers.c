@@ -80,8 +80,15 @@ static void test_server_when_request_is_too_long_then_refused(void **state)
 	memcpy(longest, "\x94\x00\x03\xdb\x00\xff\xff\xf8",
 	       8); /* the method fills it up, its params don't fit */
 	fd = raw_connect();
-	(void)send(fd, longest, sizeof(longest),
-		   MSG_NOSIGNAL); /* may be cut short: that is what is tested */
+	/* The server ends this early: that is what is tested. An interruption must not. */
+	for (size_t sent = 0; sent < sizeof(longest);) {
+		ssize_t n = TEMP_FAILURE_RETRY(
+			send(fd, longest + sent, sizeof(longest) - sent, MSG_NOSIGNAL));
+
+		if (n <= 0)
+			break;
+		sent += (size_t)n;
+	}
 	must_be_error(buf, raw_reply(fd, buf, sizeof(buf)), 3, EMSGSIZE);
 	must_end(fd);
 }
