@@ -39,6 +39,9 @@ ok 'segment = none says that it is routed' soon is_only_other
 set_segment fra-1 lan
 set_segment fra-2 lan
 ok 'with a segment, clients are served over both families, and status has no problem' soon ethernet_is_well
+# An edge that is still starting takes no VIP, so the first holder need not be the one that the hash prefers.
+has_started() { [ "$(bpftool -j map dump pinned "$LAB_DIR/bpf/$1"/flows-v*/dp_segment | jq length)" = 2 ]; } # EDGE
+soon eval 'has_started fra-1 && has_started fra-2 && lab_ctl fra-3 wait --converged && ethernet_is_well'
 A=$(ethernet_holder $VIP6) B=$(ethernet_other "$A")
 ok 'the table of status names the holder' like "$(lab_ctl "$B" status)" "*$VIP6 *lan *layer2 *$A*"
 answering() { # VIP: how many edges do
