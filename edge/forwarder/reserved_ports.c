@@ -71,7 +71,8 @@ static int list_text(const struct ports *p, char text[TEXT_BYTES])
 			continue;
 		if ((size_t)len + sizeof(",65535-65535\n") >= TEXT_BYTES)
 			return -E2BIG;
-		len += sprintf(text + len, lo == hi ? "%s%u" : "%s%u-%u", len ? "," : "", lo, hi);
+		len += snprintf(text + len, TEXT_BYTES - (size_t)len, lo == hi ? "%s%u" : "%s%u-%u",
+				len ? "," : "", lo, hi);
 	}
 	text[len] = '\n';
 	return len + 1;
