@@ -224,6 +224,10 @@ static bool read_now(const struct conf *c, unsigned int card_flags, struct machi
 		if (link && !has_card)
 			add_mac(f, link->sll_addr);
 	}
+	/* The default route may have moved to another interface since the facts were recorded. */
+	for (const struct ifaddrs *i = all; i && !has_card && !card_flags; i = i->ifa_next)
+		if (ethernet_of(i))
+			add_mac(f, ethernet_of(i)->sll_addr);
 	freeifaddrs(all);
 	return true;
 }

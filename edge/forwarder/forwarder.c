@@ -324,7 +324,7 @@ static int open_parts(struct keeper *k, struct err *e)
 			       .has_segment = k->cfg.segment && !k->cfg.hook.path,
 			       .kinds = keeper_kinds(&k->cfg)};
 	char kernel[DP_KERNEL_TEXT_MAX];
-	bool was_adopted;
+	bool was_adopted = false;
 	int rc = keeper_check(&k->cfg, e);
 
 	if (rc == -ENODEV) {
@@ -518,8 +518,11 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	struct nl_link *links = calloc(KEEPER_IFS_MAX + 1, sizeof(*links));
 	struct nl_cbs cbs = {.link_cb = remove_cb, .arg = links};
 	struct nl *nl = NULL;
-	int rc = links ? nl_open(&nl, e) : err_set(e, -ENOMEM, "out of memory");
+	int rc;
 
+	if (!links)
+		return err_set(e, -ENOMEM, "out of memory");
+	rc = nl_open(&nl, e);
 	if (rc < 0)
 		goto out;
 	if (!c.uplink.count)

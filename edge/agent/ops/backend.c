@@ -83,6 +83,15 @@ int agent_backend_fits(const struct model_backend *b, const struct model_service
 	return check_part(s, b, e);
 }
 
+/* Such a backend can be changed while its container is away: its tie keeps other containers out. */
+static bool is_tied_already(const struct agent *a, const struct model_backend *b)
+{
+	char key[MODEL_KEY_MAX];
+	const struct own_backend *o = model_backend_key(b, key) ? NULL : agent_own_find(a, key);
+
+	return o && o->model.container_id && !strcmp(o->model.watch, b->watch);
+}
+
 int agent_backend_check(struct agent *a, const struct model_backend *b,
 			const struct model_service *s, struct err *e)
 {
@@ -102,7 +111,9 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 		err = check_pool_allows(a->checks, &b->check, e);
 	if (!err)
 		err = deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
-	return err || !way.ifindex ? err : agent_tie_admit(a, b, way.ifindex, e);
+	if (err || !way.ifindex || is_tied_already(a, b))
+		return err;
+	return agent_tie_admit(a, b, way.ifindex, e);
 }
 
 /* A new one, beside those that there are. */

@@ -63,7 +63,7 @@ bool __wrap_gossip_core_member_get(const struct gossip_core *c, const struct nod
 	return false;
 }
 
-static void die(const char *what, int err)
+static _Noreturn void die(const char *what, int err)
 {
 	fprintf(stderr, "bench: %s: %s\n", what, strerror(err < 0 ? -err : err));
 	exit(1);
