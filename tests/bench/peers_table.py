@@ -70,9 +70,7 @@ def added(by_path, path):
 
 def main():
     runs = read_runs()
-    print(
-        "Median of the rounds (lowest to highest). Ratios and differences are within one round."
-    )
+    print("Median of the rounds (lowest to highest). Comparisons are within a round.")
     table("work per CPU second", runs, WORK, work)
     table("relative to edge over WireGuard", runs, WORK, ratio)
     table("microseconds added to WireGuard", runs, LATENCY, added)
