@@ -15,6 +15,8 @@ lab_container fra-2
 lab_mesh
 
 host() { lab_in fra-2 "$@"; }
+# Otherwise the bridge takes the lowest MAC address of its ports, and changes it when that port is deleted.
+host ip link set br0 address 02:00:00:00:00:01
 addresses() { # GUEST
 	case $1 in
 	routed) echo "10.89.1.${N[$1]} fd89:1::${N[$1]}" ;;
@@ -138,6 +140,8 @@ resume() { lab_app_kill vm-paused CONT && lab_app_kill frozen CONT && lab_in wal
 ok 'the paused, frozen and firewalled guests resume' resume
 ok '  none of them was gone' each never_gone paused frozen walled closed
 for g in paused frozen walled closed flapping; do ok "$g: its connections go on" goes_on $g; done
+passes_again() { lab_wait "$1 passing" 15 has_health "$1" 'passing *'; } # GUEST
+ok '  and the edge learns that they pass their checks' each passes_again paused frozen walled
 
 # The returning guest shows that the new process has looked.
 restart() {
