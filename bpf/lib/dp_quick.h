@@ -14,6 +14,7 @@
 #ifndef DP_QUICK_H
 #define DP_QUICK_H
 
+#include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_work.h"
 
 /* data + off, for an offset below 512. The verifier forgets the bounds of a 32-bit value that the compiler keeps on the stack, and
@@ -115,11 +116,7 @@ static __always_inline __u32 dp_sum_fold32(__u64 sum)
 /* An IPv4 header's checksum when one address becomes another. */
 static __always_inline __u16 dp_ip4_resum(__u16 check, __be32 from, __be32 to)
 {
-	__u64 sum = (__u64)(__u16)~check + (__u32)~from + to;
-
-	sum = (sum & 0xffff) + (sum >> 16 & 0xffff) + (sum >> 32);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (__u16) ~(sum + (sum >> 16));
+	return dp_ip4_fold((__u64)(__u16)~check + (__u32)~from + to);
 }
 
 /* The transport's checksum for a new address and new ports. */
