@@ -13,14 +13,15 @@ struct dp_site {
 };
 DP_ASSERT_SIZE(struct dp_site, 12);
 
-/* ---- dp_site_peer (ARRAY): node index -> the path to that node. Writer: TC, for each hello reply. */
-struct dp_site_peer {
+/* ---- dp_site_path (ARRAY): node index -> the path to that node. Writer: TC, for each hello reply. */
+struct dp_site_path {
 	struct dp_l2 l2;
-	__u64 until_ns; /* CLOCK_MONOTONIC_COARSE; afterwards packets take WireGuard */
+	__u64 until_ticks; /* afterwards packets take WireGuard; programs read jiffies without a call */
+	__u64 until_ns; /* the same time in CLOCK_MONOTONIC_COARSE, for user space */
 	__u32 seq;	/* of the last reply */
 	__u32 streak;	/* replies in a row, without a gap */
 };
-DP_ASSERT_SIZE(struct dp_site_peer, 48);
+DP_ASSERT_SIZE(struct dp_site_path, 56);
 
 /* edgefwd broadcasts a hello that is padded to the mesh MTU. Each node that knows the sender replies from TC, with the same size. */
 #define DP_SITE_ETHERTYPE 0x88b5u   /* IEEE 802 local experimental */

@@ -7,6 +7,7 @@
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/edge/dp_share.h"
 #include "bpf/edge/dp_xdp_encap.h"
+#include "bpf/edge/dp_xdp_pass.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
@@ -18,32 +19,85 @@
 /* 1: the fast path leaves its choice in dp_work, as the full path does. edgefwd leaves it 0, so the verifier removes that code. */
 const volatile __u32 dp_keeps_choice = 0;
 
-/* DP_IS_ROW or DP_IS_BACKEND with *c filled in, DP_IS_PASS: for no VIP; or DP_GO. Takes nothing from any limit. */
+/* The backend that the packet's connection id names, or 0. The packet is parsed again, because a copy of the caller's struct dp_pkt
+ * would keep all of its fields in memory for every packet. */
+static __always_inline __u32 dp_quick_quic(void *ctx, const __u32 family, __u32 svc_idx,
+					   const enum dp_caller by)
+{
+	struct dp_work *w = dp_work_get();
+	struct xdp_md *xdp = ctx;
+
+	if (!w ||
+	    !(by == DP_BY_TC ? dp_quick_parse(ctx, DP_ETH_BYTES, family, &w->pkt)
+			     : dp_quick_read((void *)(long)xdp->data, (void *)(long)xdp->data_end,
+					     DP_ETH_BYTES, 0, family, &w->pkt)))
+		return 0;
+	w->pkt.frag = DP_FRAG_NONE;
+	w->choice.svc_idx = svc_idx;
+	return (by == DP_BY_TC ? dp_quic_tc(ctx) : dp_quic_xdp(ctx)) == DP_IS_BACKEND
+		       ? w->choice.backend_idx
+		       : 0;
+}
+
+/* The owner of the flow's row, if that backend is up and the row remembers no other. Otherwise 0. */
+static __always_inline __u32 dp_quick_owner(const struct dp_pkt *p, const struct dp_svc *svc,
+					    const struct dp_self *self, struct dp_choice *c)
+{
+	__u32 hash = dp_packet_hash(p, svc, self), rows, row;
+	__u64 table = *(volatile __u64 *)&svc->table;
+	struct dp_row *r;
+
+	rows = dp_class_rows(DP_TABLE_CLASS(table));
+	if (DP_RARE(!(table & DP_TABLE_VALID) || !rows))
+		return 0;
+	c->row = row = DP_TABLE_OFFSET(table) + dp_row_pick(hash, rows);
+	r = bpf_map_lookup_elem(&dp_rows, &row);
+	if (DP_RARE(!r || *(volatile __u32 *)&r->prev))
+		return 0;
+	if (DP_RARE(r->formers) && dp_is_ambiguous(p, svc))
+		return 0;
+	return *(volatile __u32 *)&r->owner;
+}
+
+/* DP_IS_ROW or DP_IS_BACKEND with *c and *ret_node filled in, DP_IS_PASS: for no VIP; or DP_GO. Takes nothing from any limit. */
 static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_pkt *p,
-						    struct dp_choice *c, const enum dp_caller by)
+						    struct dp_choice *c, const enum dp_caller by,
+						    struct dp_node **ret_node)
 {
 	struct dp_vip *vip = dp_vip_find(p->dst);
-	struct dp_self *self = dp_self_get();
-	struct dp_ctl *ctl = dp_ctl_get();
+	struct dp_self *self;
+	struct dp_ctl *ctl;
 	struct dp_svc *svc;
+	enum dp_step kind;
+	__u32 backend_idx = 0;
 
-	if (!vip)
+	if (DP_RARE(!vip))
 		return DP_IS_PASS;
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
-	if ((vip->flags & DP_VIP_SHARED) && (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) ||
-					     dp_share_is_delivered(ctx, by != DP_BY_TC))) {
+	if (DP_RARE(vip->flags & DP_VIP_SHARED) && (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) ||
+						    dp_share_is_delivered(ctx, by != DP_BY_TC))) {
 		c->svc_idx = 0;
 		return DP_IS_PASS;
 	}
+	if (DP_RARE(!c->svc_idx))
+		return DP_GO;
+	ctl = dp_ctl_get();
+	if (DP_RARE(!ctl || (ctl->flags & DP_CTL_FILTER)))
+		return DP_GO;
 	svc = dp_svc_get(c->svc_idx);
 	/* hash=packet draws lots: who goes on to the full path would draw again. */
-	if (!c->svc_idx || !svc || !self || !self->ready || !ctl || (ctl->flags & DP_CTL_FILTER) ||
-	    (svc->flags & DP_SVC_GATE) || svc->hash == DP_HASH_PACKET)
+	if (DP_RARE(!svc || (svc->flags & DP_SVC_GATE) || svc->hash == DP_HASH_PACKET))
 		return DP_GO;
-	if ((svc->flags & DP_SVC_QUIC) &&
-	    dp_edge_special(ctx, p, svc->flags, 0, c, by, 0) == DP_IS_BACKEND)
-		return DP_IS_BACKEND;
-	return !dp_pick(p, svc, self, c) && !c->prev_idx ? DP_IS_ROW : DP_GO;
+	self = dp_self_get();
+	if (DP_RARE(!self || !self->ready))
+		return DP_GO;
+	if (DP_RARE(svc->flags & DP_SVC_QUIC))
+		backend_idx = dp_quick_quic(ctx, p->family, c->svc_idx, by);
+	kind = backend_idx ? DP_IS_BACKEND : DP_IS_ROW;
+	if (!backend_idx)
+		backend_idx = dp_quick_owner(p, svc, self, c);
+	*ret_node = dp_backend_node(backend_idx, c);
+	return DP_RARE(!*ret_node) ? DP_GO : kind;
 }
 
 /* `told` and `kind`: what XDP's verdict says, dp_verdict_take(). */
@@ -53,7 +107,7 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 {
 	struct dp_wrap wrap = {.l2 = DP_ETH_BYTES};
 	struct dp_host *host = dp_host_get();
-	struct dp_choice c = *told;
+	struct dp_choice c = kind == DP_GO ? (struct dp_choice){} : *told;
 	struct dp_node *node;
 	__u32 overhead, frame_bytes, packets = dp_packets(skb), bytes = skb->len - DP_ETH_BYTES;
 	struct dp_pkt p = {};
@@ -62,15 +116,16 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 	if (!host || !dp_quick_parse(skb, DP_ETH_BYTES, family, &p) || dp_syn_is_narrow(host, &p))
 		return DP_GO;
 	if (kind == DP_GO) {
-		enum dp_step chosen = dp_quick_choose(skb, &p, &c, DP_BY_TC);
+		enum dp_step chosen = dp_quick_choose(skb, &p, &c, DP_BY_TC, &node);
 
 		if (chosen == DP_IS_PASS || chosen == DP_GO)
 			return chosen;
+	} else {
+		node = dp_node_get(DP_BE_NODE(c.backend_word));
 	}
 	wrap.node_idx = DP_BE_NODE(c.backend_word);
 	wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word));
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
-	node = dp_node_get(wrap.node_idx);
 	if (!node || (node->flags & DP_NODE_SELF) || c.prev_idx)
 		return DP_GO;
 	overhead = dp_overhead(host, node->addr, 0);
@@ -107,62 +162,81 @@ __noinline enum dp_step dp_quick_pub(struct __sk_buff *skb, const struct dp_choi
 	return DP_GO;
 }
 
-/* ---- The same in XDP, on a fabric ---- */
+/* ---- The same in XDP, on a fabric or inside a site ---- */
 
-static __always_inline enum dp_step dp_quick_fabric_as(struct xdp_md *ctx,
-						       const struct dp_host *host,
-						       struct dp_pkt *ret_pkt, const __u32 family)
+/* Encapsulates the packet and sends it to l2. outer_family is a constant, so each family has straight code. */
+static __always_inline enum dp_step dp_quick_send(struct xdp_md *ctx, const struct dp_host *host,
+						  const struct dp_pkt *p, const struct dp_choice *c,
+						  const struct dp_l2 *l2, const __u32 outer_family)
 {
-	__u32 frame_bytes = dp_frame_bytes(ctx), overhead, total;
-	struct dp_choice c = {};
-	struct dp_pkt p = {};
-	struct dp_l2 *l2;
-	enum dp_step out;
+	const __u32 is_outer4 = outer_family == 4;
+	const __u32 overhead =
+		(is_outer4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr)) + DP_GRE_BYTES;
+	__u32 padding = dp_frame_bytes(ctx) - DP_ETH_BYTES - p->l3_bytes;
 
-	if (!dp_quick_read((void *)(long)ctx->data, (void *)(long)ctx->data_end, DP_ETH_BYTES,
-			   frame_bytes, family, &p))
+	if (DP_RARE(is_outer4 ? !((const dp_word32 *)host->mesh_addr4)[3]
+			      : !dp_overhead(host, l2->addr, 0)))
 		return DP_GO;
-	out = dp_syn_is_narrow(host, &p) ? DP_GO : dp_quick_choose(ctx, &p, &c, DP_BY_XDP);
-	if (out == DP_GO)
-		*ret_pkt = p;
-	if (out == DP_GO || out == DP_IS_PASS)
-		return out;
-	l2 = dp_l2_to(DP_BE_NODE(c.backend_word));
-	if (!l2)
-		return DP_GO;
-	overhead = dp_overhead(host, l2->addr, 0);
-	total = p.l3_bytes + overhead;
-	if (!overhead || total > host->mesh_mtu)
+	if (DP_RARE(p->l3_bytes + overhead > host->mesh_mtu))
 		return DP_GO;
 	/* Short frames are padded by the link; the padding is no part of the packet. */
-	if ((frame_bytes > DP_ETH_BYTES + p.l3_bytes &&
-	     bpf_xdp_adjust_tail(ctx, (int)(DP_ETH_BYTES + p.l3_bytes) - (int)frame_bytes)) ||
-	    bpf_xdp_adjust_head(ctx, -(int)overhead))
+	if (DP_RARE(padding) && bpf_xdp_adjust_tail(ctx, -(int)padding))
 		return DP_GO;
-	dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
-	if (dp_fabric_put(ctx, host, l2, family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6),
-			  total, DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word)), 0))
+	if (DP_RARE(bpf_xdp_adjust_head(ctx, -(int)overhead)))
+		return DP_GO;
+	dp_stat_add(c->svc_idx, c->backend_idx, 1, p->l3_bytes);
+	if (DP_RARE(dp_fabric_put(ctx, host, l2, is_outer4,
+				  p->family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6),
+				  p->l3_bytes + overhead,
+				  DP_GRE_KEY(0, DP_BE_TOKEN(c->backend_word)), 0)))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
 	if (l2->ifindex == ctx->ingress_ifindex)
 		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
 	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
 }
 
-/* XDP on a public interface: how the program ends, DP_IS_PASS: for no VIP; or DP_GO. Then *ret_pkt may be filled in, and says so
- * by has_addrs. */
-/* Work: changes bytes, choice, pkt. */
-__noinline enum dp_step dp_quick_fabric(struct xdp_md *ctx, struct dp_pkt *ret_pkt)
+static __always_inline enum dp_step
+dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 family)
 {
-	struct ethhdr *eth = (void *)(long)ctx->data;
-	struct dp_host *host = dp_host_get();
+	struct dp_choice c = {};
+	struct dp_pkt p = {};
+	struct dp_node *node;
+	struct dp_l2 *l2;
+	enum dp_step out;
 
-	if (!ret_pkt || !host || !(host->flags & DP_HOST_FABRIC_OUT) ||
-	    (void *)(eth + 1) > (void *)(long)ctx->data_end)
+	if (DP_RARE(!dp_quick_read((void *)(long)ctx->data, (void *)(long)ctx->data_end,
+				   DP_ETH_BYTES, 0, family, &p) ||
+		    !dp_parse_is_whole(&p, dp_frame_bytes(ctx)) || dp_syn_is_narrow(host, &p)))
 		return DP_GO;
-	if (eth->h_proto == bpf_htons(ETH_P_IP))
-		return dp_quick_fabric_as(ctx, host, ret_pkt, 4);
-	if (eth->h_proto == bpf_htons(ETH_P_IPV6))
-		return dp_quick_fabric_as(ctx, host, ret_pkt, 6);
+	out = dp_quick_choose(ctx, &p, &c, DP_BY_XDP, &node);
+	if (DP_RARE(out == DP_GO))
+		return out;
+	if (DP_RARE(out == DP_IS_PASS))
+		return dp_stop(dp_xdp_pass(ctx, out, &c));
+	l2 = dp_l2_of(DP_BE_NODE(c.backend_word), node);
+	if (DP_RARE(!l2)) { /* the backend is on this node, or behind WireGuard */
+		if (!dp_xdp_has_room(ctx))
+			return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
+		dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
+		return dp_stop(dp_xdp_pass(ctx, out, &c));
+	}
+	return dp_addr_is_v4(l2->addr) ? dp_quick_send(ctx, host, &p, &c, l2, 4)
+				       : dp_quick_send(ctx, host, &p, &c, l2, 6);
+}
+
+/* XDP on a public interface: how the program ends, or DP_GO. */
+static __always_inline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
+{
+	struct dp_host *host = dp_host_get();
+	const __be16 *proto_be = (void *)(long)ctx->data + offsetof(struct ethhdr, h_proto);
+
+	if (DP_RARE(!host || !(host->flags & DP_HOST_FABRIC_OUT) ||
+		    (void *)(proto_be + 1) > (void *)(long)ctx->data_end))
+		return DP_GO;
+	if (*proto_be == bpf_htons(ETH_P_IP))
+		return dp_quick_fabric_as(ctx, host, 4);
+	if (*proto_be == bpf_htons(ETH_P_IPV6))
+		return dp_quick_fabric_as(ctx, host, 6);
 	return DP_GO;
 }
 

@@ -9,23 +9,28 @@
 
 #include "bpf/lib/dp_work.h"
 
-/* Can this backend take packets now? Fills the backend half of *c. */
-static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice *c)
+/* The backend's node if the backend can take packets now, otherwise 0. Fills the backend half of *c. */
+static __always_inline struct dp_node *dp_backend_node(__u32 backend_idx, struct dp_choice *c)
 {
 	struct dp_node *node;
 	__u64 *word;
 
 	c->backend_idx = backend_idx;
-	if (!backend_idx)
+	if (DP_RARE(!backend_idx))
 		return 0;
 	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
-	if (!word)
+	if (DP_RARE(!word))
 		return 0;
 	c->backend_word = *(volatile __u64 *)word;
-	if (DP_BE_STATE(c->backend_word) != DP_BE_UP)
+	if (DP_RARE(DP_BE_STATE(c->backend_word) != DP_BE_UP))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(c->backend_word));
-	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
+	return DP_RARE(!node || *(volatile __u32 *)&node->state != DP_NODE_UP) ? 0 : node;
+}
+
+static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice *c)
+{
+	return !!dp_backend_node(backend_idx, c);
 }
 
 /* The same for the owner of a row. */

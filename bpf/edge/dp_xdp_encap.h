@@ -29,40 +29,42 @@ static __always_inline __u32 dp_frame_bytes(struct xdp_md *ctx)
 
 /* Ethernet, outer and GRE header into the room in front of the packet. -1: no room, as it cannot be. */
 static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_host *host,
-					 const struct dp_l2 *l2, __be16 proto_be, __u32 total,
-					 __u32 key, __u32 seq)
+					 const struct dp_l2 *l2, __u32 is_outer4, __be16 proto_be,
+					 __u32 total, __u32 key, __u32 seq)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
-	struct ethhdr *eth = data;
+	const dp_word32 *macs = (const dp_word32 *)l2->dst;
+	__be16 *outer_proto_be = data + offsetof(struct ethhdr, h_proto);
 	__u32 ecn;
 
 	/* Without a sequence word its place is the inner packet's first bytes, and they are there. */
-	if (dp_addr_is_v4(l2->addr)) {
-		struct dp_outer4 *to = data + sizeof(*eth);
+	if (is_outer4) {
+		struct dp_outer4 *to = data + DP_ETH_BYTES;
 
-		if ((void *)(to + 1) + 2 > end)
+		if (DP_RARE((void *)(to + 1) + 2 > end))
 			return -1;
-		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
+		ecn = dp_ecn_in(seq ? (void *)(to + 1) : &to->seq_be,
+				proto_be == bpf_htons(ETH_P_IP));
 		dp_fill_outer4(to, total, host->mesh_addr4, l2->addr, 1, ecn);
 		dp_fill_gre(&to->gre, proto_be, key, seq);
 		if (seq)
 			to->seq_be = bpf_htonl(seq);
-		eth->h_proto = bpf_htons(ETH_P_IP);
+		*outer_proto_be = bpf_htons(ETH_P_IP);
 	} else {
-		struct dp_outer6 *to = data + sizeof(*eth);
+		struct dp_outer6 *to = data + DP_ETH_BYTES;
 
-		if ((void *)(to + 1) + 2 > end)
+		if (DP_RARE((void *)(to + 1) + 2 > end))
 			return -1;
-		ecn = seq ? dp_ecn_of(to + 1) : dp_ecn_of(&to->seq_be);
+		ecn = dp_ecn_in(seq ? (void *)(to + 1) : &to->seq_be,
+				proto_be == bpf_htons(ETH_P_IP));
 		dp_fill_outer6(to, total, host->mesh_addr6, l2->addr, ecn);
 		dp_fill_gre(&to->gre, proto_be, key, seq);
 		if (seq)
 			to->seq_be = bpf_htonl(seq);
-		eth->h_proto = bpf_htons(ETH_P_IPV6);
+		*outer_proto_be = bpf_htons(ETH_P_IPV6);
 	}
-	for (__u32 i = 0; i < 2 * ETH_ALEN / sizeof(dp_word32); i++) /* both MACs */
-		((dp_word32 *)data)[i] = ((
-			const dp_word32 *)l2)[offsetof(struct dp_l2, dst) / sizeof(dp_word32) + i];
+	for (__u32 i = 0; i < 2 * ETH_ALEN / sizeof(*macs); i++)
+		((dp_word32 *)data)[i] = macs[i];
 	return 0;
 }
 
@@ -99,7 +101,7 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 			return DP_STOP(rc, XDP_DROP);
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
 	}
-	if (dp_fabric_put(ctx, host, l2,
+	if (dp_fabric_put(ctx, host, l2, dp_addr_is_v4(l2->addr),
 			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
 			  dp_second_key(w), seq))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);

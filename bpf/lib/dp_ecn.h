@@ -9,20 +9,23 @@
 #define DP_ECN_CE 3u
 
 /* ip: the first two bytes of an IPv4 or IPv6 header. */
-static __always_inline __u32 dp_ecn_of(const void *ip)
+static __always_inline __u32 dp_ecn_in(const void *ip, int is_v4)
 {
 	const __u8 *b = ip;
 
-	return (b[0] >> 4 == 4 ? b[1] : b[1] >> 4) & DP_ECN_CE;
+	return (is_v4 ? b[1] : b[1] >> 4) & DP_ECN_CE;
+}
+
+static __always_inline __u32 dp_ecn_of(const void *ip)
+{
+	return dp_ecn_in(ip, *(const __u8 *)ip >> 4 == 4);
 }
 
 /* Of the IP header at off; 0, which is always allowed, if that is not in the linear part. */
 static __always_inline __u32 dp_ecn_at(const struct __sk_buff *skb, __u32 off)
 {
-	void *at;
+	void *at = dp_packet_at((void *)(long)skb->data, off);
 
-	asm volatile("%0 &= 0x1ff" : "+r"(off)); /* a bound that the verifier keeps */
-	at = (void *)(long)skb->data + off;
 	return at + 2 > (void *)(long)skb->data_end ? 0 : dp_ecn_of(at);
 }
 

@@ -48,9 +48,10 @@ static __always_inline __u32 dp_segment_bytes(const struct __sk_buff *skb, const
 
 static __always_inline __u16 dp_ip4_fold(__u64 sum)
 {
-	sum = (sum & 0xffff) + (sum >> 16 & 0xffff) + (sum >> 32);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (__u16) ~(sum + (sum >> 16));
+	/* Adding a value to its own rotation leaves the folded sum, with the carry, in the upper half. */
+	__u32 word = (sum + dp_rotl(sum, 32)) >> 32;
+
+	return (__u16) ~((word + (word << 16 | word >> 16)) >> 16);
 }
 
 static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)

@@ -15,7 +15,7 @@ static __always_inline struct dp_vip *dp_vip_find(const void *addr)
 	if (!known || !*known)
 		return 0;
 	idx = *known;
-	if (idx == DP_VIP_SLOT_ASK) {
+	if (DP_RARE(idx == DP_VIP_SLOT_ASK)) {
 		struct dp_addr_key key __attribute__((aligned(8)));
 
 		dp_addr_copy(key.addr, addr);

@@ -68,6 +68,15 @@ struct dp_pkt {
 	__u16 frag_at; /* fragment: byte of the datagram it begins at */
 };
 
+/* data + off, for an offset below 512. The verifier forgets the bounds of a 32-bit value that the compiler keeps on the stack, and
+ * the compiler would remove a mask that is written in C. */
+static __always_inline void *dp_packet_at(void *data, __u32 off)
+{
+	if (!__builtin_constant_p(off))
+		asm volatile("%0 &= 0x1ff" : "+r"(off));
+	return data + off;
+}
+
 static __always_inline void dp_addr_copy(void *to, const void *from)
 {
 	dp_word32 *t = to;

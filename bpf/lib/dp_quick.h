@@ -17,30 +17,22 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_work.h"
 
-/* data + off, for an offset below 512. The verifier forgets the bounds of a 32-bit value that the compiler keeps on the stack, and
- * the compiler would remove a mask that is written in C. */
-static __always_inline void *dp_quick_at(void *data, __u32 off)
-{
-	asm volatile("%0 &= 0x1ff" : "+r"(off));
-	return data + off;
-}
-
 /* The IP header at data + off: 1 with *p filled in, or 0: not ordinary, or not in the linear part. frame_bytes: 0 of a
  * super-packet. */
 static __always_inline int dp_quick_read(void *data, void *end, __u32 off, __u32 frame_bytes,
 					 const __u32 family, struct dp_pkt *p)
 {
 	const __u32 ip_bytes = family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
-	void *at = dp_quick_at(data, off);
+	void *at = dp_packet_at(data, off);
 	struct udphdr *udp = at + ip_bytes;
 	__u8 *tcp = (__u8 *)udp;
 
-	if ((void *)(udp + 1) > end)
+	if (DP_RARE((void *)(udp + 1) > end))
 		return 0;
 	if (family == 4) {
 		struct iphdr *ip = at;
 
-		if (*(__u8 *)at != 0x45 || (ip->frag_off & bpf_htons(0x3fff)))
+		if (DP_RARE(*(__u8 *)at != 0x45 || (ip->frag_off & bpf_htons(0x3fff))))
 			return 0;
 		p->is_df = !!(ip->frag_off & bpf_htons(0x4000));
 		dp_addr_map4(p->src, ip->saddr);
@@ -50,7 +42,7 @@ static __always_inline int dp_quick_read(void *data, void *end, __u32 off, __u32
 	} else {
 		struct ipv6hdr *ip = at;
 
-		if (ip->version != 6 || !ip->payload_len)
+		if (DP_RARE(ip->version != 6 || !ip->payload_len))
 			return 0;
 		p->is_df = 1;
 		dp_addr_copy(p->src, &ip->saddr);
@@ -67,13 +59,13 @@ static __always_inline int dp_quick_read(void *data, void *end, __u32 off, __u32
 	p->l4_bytes = sizeof(*udp);
 	p->tcp_flags = 0;
 	if (p->l4_proto == IPPROTO_TCP) {
-		if ((void *)(tcp + sizeof(struct tcphdr)) > end)
+		if (DP_RARE((void *)(tcp + sizeof(struct tcphdr)) > end))
 			return 0;
 		p->l4_bytes = (tcp[12] >> 4) * 4;
 		p->tcp_flags = tcp[13];
-		if (p->l4_bytes < sizeof(struct tcphdr))
+		if (DP_RARE(p->l4_bytes < sizeof(struct tcphdr)))
 			return 0;
-	} else if (p->l4_proto != IPPROTO_UDP) {
+	} else if (DP_RARE(p->l4_proto != IPPROTO_UDP)) {
 		return 0;
 	}
 	return !frame_bytes || dp_parse_is_whole(p, frame_bytes);

@@ -32,6 +32,9 @@ enum dp_step {
 };
 #define DP_STOP(reason, action) ((enum dp_step)DP_OUT(reason, action))
 
+/* For the fast paths: the compiler keeps the usual case in registers and in one straight line. */
+#define DP_RARE(condition) __builtin_expect(!!(condition), 0)
+
 static __always_inline enum dp_step dp_stop(enum dp_end end)
 {
 	return (enum dp_step)end;

@@ -23,30 +23,37 @@ struct {
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1); /* as dp_node, set by the loader */
+	__uint(max_entries, 4096);
 	__type(key, __u32);
-	__type(value, struct dp_site_peer);
-} dp_site_peer SEC(".maps");
+	__type(value, struct dp_site_path);
+} dp_site_path SEC(".maps");
 
 /* The Ethernet next hop towards another node, on a fabric or inside a site. 0: there is none. */
-static __always_inline struct dp_l2 *dp_l2_to(__u32 node_idx)
+static __always_inline struct dp_l2 *dp_l2_of(__u32 node_idx, const struct dp_node *node)
 {
-	struct dp_node *node = dp_node_get(node_idx);
-	struct dp_site_peer *peer;
+	const dp_alias64 *addr = (const dp_alias64 *)node->addr, *known;
+	struct dp_site_path *path;
 	struct dp_l2 *l2;
 
 	if (dp_has_site) {
-		peer = bpf_map_lookup_elem(&dp_site_peer, &node_idx);
-		if (!peer || !peer->until_ns || peer->until_ns < bpf_ktime_get_coarse_ns())
+		path = bpf_map_lookup_elem(&dp_site_path, &node_idx);
+		if (DP_RARE(!path || path->until_ticks <= bpf_jiffies64()))
 			return 0;
-		l2 = &peer->l2;
+		l2 = &path->l2;
 	} else {
 		l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
 	}
-	if (!node || !l2 || !l2->ifindex || (node->flags & DP_NODE_SELF) ||
-	    !dp_addr_same(l2->addr, node->addr))
+	if (DP_RARE(!l2 || !l2->ifindex || (node->flags & DP_NODE_SELF)))
 		return 0;
-	return l2;
+	known = (const dp_alias64 *)l2->addr;
+	return DP_RARE(known[0] != addr[0] || known[1] != addr[1]) ? 0 : l2;
+}
+
+static __always_inline struct dp_l2 *dp_l2_to(__u32 node_idx)
+{
+	struct dp_node *node = dp_node_get(node_idx);
+
+	return node ? dp_l2_of(node_idx, node) : 0;
 }
 
 /* The verdict that sends a packet that dp_encap_as() has encapsulated by *wrap. Only WireGuard carries what exceeds the mesh MTU. */

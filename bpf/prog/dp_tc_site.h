@@ -11,7 +11,7 @@
 
 #define DP_PACKET_HOST 0
 
-static __always_inline void dp_site_note_reply(struct dp_site_peer *peer,
+static __always_inline void dp_site_note_reply(struct dp_site_path *peer,
 					       const struct dp_site *site,
 					       const struct dp_site_hello *hello, const __u8 *mac)
 {
@@ -27,6 +27,7 @@ static __always_inline void dp_site_note_reply(struct dp_site_peer *peer,
 	__builtin_memcpy(peer->l2.dst, mac, ETH_ALEN);
 	__builtin_memcpy(peer->l2.src, site->mac, ETH_ALEN);
 	peer->l2.ifindex = site->ifindex;
+	peer->until_ticks = bpf_jiffies64() + DP_SITE_LIFE_MS * dp_hz / 1000;
 	peer->until_ns = bpf_ktime_get_coarse_ns() + DP_SITE_LIFE_MS * 1000000ull;
 }
 
@@ -34,7 +35,7 @@ static __always_inline int dp_site_hello(struct __sk_buff *skb, const struct dp_
 {
 	struct dp_site_hello hello __attribute__((aligned(8)));
 	struct dp_self *self = dp_self_get();
-	struct dp_site_peer *peer;
+	struct dp_site_path *peer;
 	struct dp_node *node;
 	__u8 mac[2 * ETH_ALEN];
 	__u32 *node_idx;
@@ -44,7 +45,7 @@ static __always_inline int dp_site_hello(struct __sk_buff *skb, const struct dp_
 		return TC_ACT_UNSPEC;
 	node_idx = dp_known_get(hello.addr);
 	node = node_idx ? dp_node_get(*node_idx) : 0;
-	peer = node_idx ? bpf_map_lookup_elem(&dp_site_peer, node_idx) : 0;
+	peer = node_idx ? bpf_map_lookup_elem(&dp_site_path, node_idx) : 0;
 	if (!node || !peer || node->node_num != bpf_ntohl(hello.node_num_be))
 		return TC_ACT_UNSPEC;
 	if (hello.kind_be == bpf_htonl(DP_SITE_REPLY) && skb->pkt_type == DP_PACKET_HOST)

@@ -12,40 +12,12 @@
 #include "bpf/edge/dp_quick_edge.h"
 #include "bpf/edge/dp_segment.h"
 #include "bpf/edge/dp_xdp_encap.h"
+#include "bpf/edge/dp_xdp_pass.h"
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_xdp_decap.h"
-
-/* Can a verdict stand in front of this packet? A driver without room for one says so by where metadata would begin. */
-static __always_inline int dp_xdp_has_room(struct xdp_md *ctx)
-{
-	return dp_has_meta && (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
-}
-
-static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step kind,
-					       const struct dp_choice *c)
-{
-	struct dp_verdict *v;
-
-	if (dp_has_meta && !bpf_xdp_adjust_meta(ctx, -(int)sizeof(*v))) {
-		v = (void *)(long)ctx->data_meta;
-		if ((void *)(v + 1) <= (void *)(long)ctx->data) {
-			v->magic = DP_VERDICT_MAGIC;
-			v->version = DP_VERDICT_VERSION;
-			v->verdict = kind == DP_IS_ROW	     ? DP_VERDICT_FORWARD
-				     : kind == DP_IS_BACKEND ? DP_VERDICT_BACKEND
-							     : DP_VERDICT_PASS;
-			v->row = kind == DP_IS_BACKEND ? c->backend_idx : c->row;
-			v->svc_idx = c->svc_idx;
-			v->key = 0;
-			v->from_idx = 0;
-			v->seq = kind == DP_IS_ROW ? c->prev_idx : 0;
-		}
-	}
-	return DP_OUT(kind == DP_IS_PASS ? DP_R_XDP_PASS : DP_R_FORWARD_CHOSEN, XDP_PASS);
-}
 
 /* The kernel moves a priority tag out of the frame after XDP. Such a frame gets no verdict, so TC decides. */
 static __always_inline enum dp_end dp_xdp_not_ip(struct xdp_md *ctx, const struct dp_choice *c)
@@ -60,7 +32,9 @@ static __always_inline enum dp_end dp_xdp_not_ip(struct xdp_md *ctx, const struc
 	return dp_xdp_pass(ctx, DP_IS_PASS, c);
 }
 
-static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
+/* The full path. It is a function of its own, so that the fast path does not pay for its stack. */
+/* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
+__noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
@@ -75,12 +49,7 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 		return dp_xdp_not_ip(ctx, &c);
 	if (dp_segment_is_for_tc(data, end))
 		return dp_xdp_pass(ctx, DP_IS_PASS, &c);
-	if (DP_HAS_ETHERNET) {
-		out = dp_quick_fabric(ctx, &p);
-		if (out != DP_GO)
-			return out == DP_IS_PASS ? dp_xdp_pass(ctx, out, &c) : dp_end_of(out);
-	}
-	rc = p.has_addrs ? 0 : dp_parse_xdp(ctx, &p);
+	rc = dp_parse_xdp(ctx, &p);
 	out = dp_edge(ctx, &p, rc, &c, DP_BY_XDP, is_dry);
 	if (dp_is_end(out))
 		return dp_end_of(dp_edge_unserved(ctx, &p, &c, out, DP_BY_XDP));
@@ -101,6 +70,13 @@ static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
 		return DP_OUT(DP_R_FRAG_FOLLOWED, XDP_PASS);
 	}
 	return dp_xdp_pass(ctx, out, &c);
+}
+
+static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)
+{
+	enum dp_step out = DP_HAS_ETHERNET ? dp_quick_fabric(ctx) : DP_GO;
+
+	return out == DP_GO ? dp_xdp_full(ctx) : dp_end_of(out);
 }
 
 SEC("xdp")

@@ -174,7 +174,7 @@ static __always_inline int dp_quick_nat_fabric(struct __sk_buff *skb, const stru
 					       const void *to, __be16 sport_be, __be16 dport_be,
 					       const __u32 family)
 {
-	void *at = dp_quick_at((void *)(long)skb->data, p->l3_off);
+	void *at = dp_packet_at((void *)(long)skb->data, p->l3_off);
 	void *end = (void *)(long)skb->data_end;
 	__u32 ports = DP_PORTS(sport_be, dport_be);
 
@@ -199,7 +199,7 @@ static __always_inline int dp_quick_nat_in(struct __sk_buff *skb, const struct d
 					   const void *to, __be16 sport_be, __be16 dport_be,
 					   const __u32 family)
 {
-	void *at = dp_quick_at((void *)(long)skb->data, p->l3_off);
+	void *at = dp_packet_at((void *)(long)skb->data, p->l3_off);
 	void *end = (void *)(long)skb->data_end;
 	const __u32 ip_bytes = family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
 	struct udphdr *udp = at + ip_bytes;

@@ -40,7 +40,7 @@
 	X(workers, "dp_workers") \
 	X(rev, "dp_rev") \
 	X(young, "dp_young") \
-	X(site_peer, "dp_site_peer") \
+	X(site_path, "dp_site_path") \
 	X(veth, "dp_veth") \
 	X(multihomed, "dp_multihomed")
 

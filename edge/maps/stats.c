@@ -104,12 +104,12 @@ void stats_clear_backend(const struct dp_fds *fds, uint32_t backend_idx)
 
 bool stats_is_in_site(const struct dp_fds *fds, const uint8_t addr[16])
 {
-	struct dp_site_peer peer;
+	struct dp_site_path peer;
 	struct timespec now;
 	uint32_t node_idx;
 
 	return !bpf_map_lookup_elem(fds->known, addr, &node_idx) &&
-	       !bpf_map_lookup_elem(fds->site_peer, &node_idx, &peer) &&
+	       !bpf_map_lookup_elem(fds->site_path, &node_idx, &peer) &&
 	       !clock_gettime(CLOCK_MONOTONIC_COARSE, &now) &&
 	       peer.until_ns >= (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
 }

@@ -113,11 +113,13 @@ SEC("xdp")
 int bench_xdp(struct xdp_md *ctx)
 {
 	struct bench_job *j = job();
+	__u64 began_ns;
 	int action;
 
 	if (!j || prepare(ctx, j))
 		return XDP_ABORTED;
-	action = dp_leave_xdp(ctx, DP_HOOK_XDP, 0, dp_xdp_run(ctx));
+	began_ns = dp_see_begin();
+	action = dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, dp_xdp_run(ctx));
 	undo(ctx, j, j->overhead, ctx->data_meta < ctx->data ? sizeof(struct dp_verdict) : 0);
 	return action;
 }

@@ -55,6 +55,7 @@ struct row {
 	bool is_foreign;   /* not to a VIP */
 	bool is_dropped;   /* XDP: leaves no verdict that must be taken off again */
 	bool is_fabric;	   /* XDP: encapsulated and sent, as on a mesh over Ethernet */
+	bool is_site;	   /* with is_fabric: the Ethernet is a site's, beside WireGuard */
 	bool is_new;	   /* TC: every packet a new flow */
 	bool is_back;	   /* TC: a reply on its way out to a client */
 	bool is_alone;	   /* TC: a system call between packets, so caches are cold */
@@ -76,6 +77,7 @@ struct row {
 static const struct row rows[] = {
 	{.is_fabric = true, .name = "udp-v4"},
 	{.is_fabric = true, .name = "udp-v4, 64k flows", .flows = MANY},
+	{.is_fabric = true, .is_site = true, .name = "udp-v4, in a site, 64k flows", .flows = MANY},
 	{.is_fabric = true, .name = "udp-v4, 1M flows", .flows = MORE},
 	{.is_fabric = true, .name = "tcp-v4-ack", .l4_proto = IPPROTO_TCP, .tcp_flags = 0x10},
 	{.is_fabric = true,
@@ -477,14 +479,15 @@ static int no_print(enum libbpf_print_level level, const char *fmt, va_list args
 	return level == LIBBPF_WARN ? vfprintf(stderr, fmt, args) : 0;
 }
 
-static struct bench *load(uint32_t mesh_l2, uint32_t stage)
+static struct bench *load(const struct row *r, uint32_t stage)
 {
 	struct bench *s = bench__open();
 
 	if (!s)
 		bench_die("open");
 	bench_obj = s->obj;
-	s->rodata->dp_mesh_l2 = mesh_l2;
+	s->rodata->dp_mesh_l2 = r->is_fabric && !r->is_site ? 14 : 0;
+	s->rodata->dp_has_site = r->is_site;
 	s->rodata->bench_stage = stage;
 	s->rodata->dp_has_meta = bench_kernel()->has_meta;
 	bench_sizes();
@@ -510,7 +513,7 @@ static void measure_stages(void)
 
 	printf("\n| %-32s | %6s | %6s |\n|---|---|---|\n", "step", "ns", "sum");
 	for (uint32_t stage = 0; stage < sizeof(step) / sizeof(step[0]); stage++) {
-		struct bench *s = load(0, stage);
+		struct bench *s = load(&r, stage);
 		uint8_t frame[256];
 		size_t len = bare(&r, frame);
 		double ns[RUNS];
@@ -537,7 +540,7 @@ static void measure_peer(void)
 {
 	static const char *const name[BENCH_PEER_ROWS] = {"known flow", "64k known flows",
 							  "new flow"};
-	struct bench *s = load(0, 0);
+	struct bench *s = load(&(struct row){}, 0);
 	double ns[BENCH_PEER_ROWS];
 
 	bench_peer(mesh_ifindex, repeat, ns);
@@ -581,7 +584,7 @@ int main(int argc, char **argv)
 
 		if (argc > 1 && !strstr(rows[i].name, argv[1]))
 			continue;
-		s = load(rows[i].is_fabric ? 14 : 0, 0);
+		s = load(&rows[i], 0);
 		measure(&rows[i]);
 		if (getenv("BENCH_REASONS"))
 			for (uint32_t k = 0; k < DP_REASON_SLOTS; k++)

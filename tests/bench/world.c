@@ -10,6 +10,7 @@
 #include <bpf/bpf.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "bpf/abi/dp_site_abi.h"
 
 #define ROWS_CLASS 1u
 
@@ -184,6 +185,8 @@ void bench_fill(const struct bench_world *r)
 
 		bench_map4(BENCH_MESH4 + 1, l2.addr);
 		bench_put("dp_l2", &remote, &l2);
+		bench_put("dp_site_path", &remote,
+			  &(struct dp_site_path){.l2 = l2, .until_ticks = UINT64_MAX});
 	}
 	next_row = 0;
 	next_backend = 1;

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/edge/dp_xdp_pass.h - passes a packet from XDP to TC, with XDP's verdict as metadata where the kernel allows that. */
+#ifndef DP_XDP_PASS_H
+#define DP_XDP_PASS_H
+
+#include "bpf/lib/dp_work.h"
+
+/* Can a verdict stand in front of this packet? A driver without room for one says so by where metadata would begin. */
+static __always_inline int dp_xdp_has_room(struct xdp_md *ctx)
+{
+	return dp_has_meta && (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
+}
+
+static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step kind,
+					       const struct dp_choice *c)
+{
+	struct dp_verdict *v;
+
+	if (dp_has_meta && !bpf_xdp_adjust_meta(ctx, -(int)sizeof(*v))) {
+		v = (void *)(long)ctx->data_meta;
+		if ((void *)(v + 1) <= (void *)(long)ctx->data) {
+			v->magic = DP_VERDICT_MAGIC;
+			v->version = DP_VERDICT_VERSION;
+			v->verdict = kind == DP_IS_ROW	     ? DP_VERDICT_FORWARD
+				     : kind == DP_IS_BACKEND ? DP_VERDICT_BACKEND
+							     : DP_VERDICT_PASS;
+			v->row = kind == DP_IS_BACKEND ? c->backend_idx : c->row;
+			v->svc_idx = c->svc_idx;
+			v->key = 0;
+			v->from_idx = 0;
+			v->seq = kind == DP_IS_ROW ? c->prev_idx : 0;
+		}
+	}
+	return DP_OUT(kind == DP_IS_PASS ? DP_R_XDP_PASS : DP_R_FORWARD_CHOSEN, XDP_PASS);
+}
+
+#endif
