@@ -358,7 +358,8 @@ static int open_parts(struct keeper *k, struct err *e)
 		return err_set(e, rc, "cannot read routes: %s", strerror(-rc));
 	if (k->is_fresh)
 		keeper_vip_give_up(k); /* empty maps forward nothing */
-	keeper_own_split(k->nl);
+	if (k->cfg.vip_prefix_count) /* other nodes get no rules, which slow down every route lookup */
+		keeper_own_split(k->nl);
 	/* Without a scan the host's facts are unknown, without facts programs have nowhere to send: interfaces
 	 * are found first, but the programs of an earlier run go on with what is in the map. */
 	rc = keeper_if_scan(k);

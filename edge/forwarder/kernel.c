@@ -65,6 +65,6 @@ void dp_kernel_text(const struct dp_kernel *kernel, char ret_text[DP_KERNEL_TEXT
 
 	(void)uname(&name); /* fails for no reason that could apply here */
 	snprintf(ret_text, DP_KERNEL_TEXT_MAX, "%.64s, %s, %s", name.release,
-		 kernel->has_meta ? "XDP metadata" : "no XDP metadata: only TC is used",
+		 kernel->has_meta ? "XDP metadata" : "no XDP metadata: TC chooses backends",
 		 kernel->has_tcx ? "tcx" : "no tcx: TC filters");
 }

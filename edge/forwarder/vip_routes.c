@@ -116,6 +116,9 @@ static int put(struct keeper *k, const struct ip_addr *addr, bool is_stale)
 
 /* ---- whether to announce at all */
 
+/* This reason is no fault. */
+static const char worker_only[] = "this node is not an edge";
+
 static const char *why_not(struct keeper *k)
 {
 	const struct keeper_if *mesh = keeper_if_mesh(k);
@@ -138,6 +141,8 @@ static const char *why_not(struct keeper *k)
 		return "the mesh device has no BPF programs attached";
 	if (blocked)
 		return blocked;
+	if (!k->cfg.public_if.count)
+		return worker_only;
 	return has_public ? NULL : "no public interface is up with a carrier and BPF programs";
 }
 
@@ -158,7 +163,7 @@ void keeper_vip_judge(struct keeper *k)
 			   "text=\"%s\"",
 			   is_silent ? "edged does not respond; VIPs are announced as stale"
 				     : "edged responds again; VIPs are announced normally");
-	if (why && strcmp(why, k->vip_gate) != 0)
+	if (why && why != worker_only && strcmp(why, k->vip_gate) != 0)
 		keeper_log("error", "cannot_forward", "text=\"%s: no VIP is announced\"", why);
 	if (!why && k->vip_gate[0])
 		keeper_log("info", "forwards_again", "text=\"VIPs are announced again\"");
