@@ -9,16 +9,24 @@ set -u
 packaging/deps.sh haproxy:haproxy wrk:wrk gtlsclient:ngtcp2-client gtlsserver:ngtcp2-server || exit 1
 RUNS=${RUNS:-7} SECONDS_EACH=${SECONDS_EACH:-1} LOADS=${LOADS:-dns http tcp quic dns_latency http_latency}
 QUIC_BYTES=$((SECONDS_EACH * 40000000))
-PATHS=(edge site nginx haproxy nftables routed)
+PATHS=(edge tc site nginx haproxy nftables routed direct)
 
 lab_up
 lab_region fra
-for node in balancer worker neighbour proxy nat server; do lab_node $node fra; done
+for node in balancer worker neighbour proxy nat server tc gate plain; do lab_node $node fra; done
 lab_client c fra
 lab_mesh
-for node in balancer neighbour; do lab_site_device $node; done
+for node in gate neighbour; do lab_site_device $node; done
+lab_in site sysctl -qe -w net.bridge.bridge-nf-call-iptables=0 # a switch has no firewall
+lab_in gate sysctl -qw net.ipv4.conf.site0.forwarding=1
+LAB_PUBLIC=([worker]=none [neighbour]=none)
+# A veth device copies each packet for XDP, which a network card does not. The path "tc" is without that copy.
+LAB_EXTRA[tc]=$'[forwarder]\nxdp = off\n'
 SERVER=$(lab_mesh4 server)
-declare -A ADDRESS=([edge]=198.51.100.1 [site]=198.51.100.2 [nginx]=$(lab_addr4 proxy) [haproxy]=10.1.4.3 [nftables]=$(lab_addr4 nat) [routed]=$SERVER)
+declare -A ADDRESS=([edge]=198.51.100.1 [site]=198.51.100.2 [tc]=198.51.100.3 [nginx]=$(lab_addr4 proxy) [haproxy]=10.1.4.3
+	[nftables]=$(lab_addr4 nat) [routed]=$SERVER [direct]=$(lab_addr4 plain))
+lab_in r-fra ip route add "${ADDRESS[site]}" via "$(lab_addr4 gate)"
+lab_in r-fra ip route add "${ADDRESS[tc]}" via "$(lab_addr4 tc)"
 
 # ---- the servers
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=lab -keyout "$LAB_DIR/key.pem" -out "$LAB_DIR/cert.pem" 2>/dev/null
@@ -31,7 +39,7 @@ serve() { # NODE ADDRESS
 	truncate -s 100G "$LAB_DIR/web-$1/root/endless"
 	lab_app "quic-$1" "$1" gtlsserver -q -d "$LAB_DIR/quic" "$2" 443 "$LAB_DIR/key.pem" "$LAB_DIR/cert.pem"
 }
-for node in worker neighbour; do serve $node "$(lab_addr4 $node)"; done
+for node in worker neighbour plain; do serve $node "$(lab_addr4 $node)"; done
 serve server "$SERVER"
 
 # ---- the other programs
@@ -74,7 +82,7 @@ lab_in server ip route add "$(lab_client4 fra)" dev "${LAB_WG_DEV[server]}"
 for space in c proxy; do lab_in $space sysctl -qw net.ipv4.tcp_tw_reuse=1; done
 
 # ---- edge
-LAB_NODES=(balancer worker neighbour)
+LAB_NODES=(balancer worker neighbour tc gate)
 lab_start_all
 declare_on() { # PATH NODE
 	local service
@@ -83,8 +91,8 @@ declare_on() { # PATH NODE
 			lab_ctl "$2" backend add "$1-${service%:*}" "$(lab_addr4 "$2"):${service#*/}" || return 1
 	done
 }
-{ declare_on edge worker && declare_on site neighbour; } >/dev/null || exit 1
-lab_wait 'the site path' 20 lab_path_is balancer neighbour site || exit 1
+{ declare_on edge worker && declare_on tc worker && declare_on site neighbour; } >/dev/null || exit 1
+lab_wait 'the site path' 20 lab_path_is gate neighbour site || exit 1
 for path in "${PATHS[@]}"; do lab_wait "an answer over $path" 20 lab_in c curl -sf -m 2 "http://${ADDRESS[$path]}/" || exit 1; done
 
 # ---- Each load prints its work, or its latency in microseconds.

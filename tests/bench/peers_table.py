@@ -9,11 +9,13 @@ import sys
 
 PATHS = {
     "edge": "edge over WireGuard",
+    "tc": "the same with xdp = off",
     "site": "edge inside a site",
     "nginx": "nginx stream",
     "haproxy": "HAProxy",
     "nftables": "nftables DNAT",
     "routed": "WireGuard without a balancer",
+    "direct": "no balancer and no tunnel",
 }
 WORK = {
     "dns": "DNS queries",
