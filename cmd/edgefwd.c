@@ -241,6 +241,7 @@ static int run(const struct keeper_config *cfg, const struct mesh_device *device
 		return err_set(e, rc, "event loop: %s", uv_strerror(rc));
 	if (device) {
 		follow_mtu(&st);
+		watched.owns_mesh_device = true;
 		watched.lost_cb = lost_cb;
 		watched.lost_arg = &st;
 	}

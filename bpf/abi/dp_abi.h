@@ -263,6 +263,8 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 /* With SECOND: the sender has no entry for the flow, and it understands TELL.
  * Alone, from an edge: its row has former owners that the receiver's table lacks. */
 #define DP_GRE_F_SEARCH 32u
+/* The sequence word of a reply that the edge's kernel must not merge. GRO leaves GRE packets with a sequence word alone. */
+#define DP_GRE_SEQ_UNMERGED 1u
 #define DP_GRE_BYTES 8u /* flags+protocol, key */
 #define DP_GRE_SEQ_BYTES                                                                           \
 	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
@@ -314,6 +316,8 @@ DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_HOST_NO_META 16u	/* for edged to tell: this kernel lets XDP leave no metadata */
 #define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
 #define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
+/* dp_bport has the port of every flow. Flows that were adopted from another ABI have no marks. */
+#define DP_HOST_ALL_PORTS 0x100u
 #define DP_HOST_EXTRA_IFS 0x4000u /* dp_tc_up_out also runs on interfaces that are no uplinks */
 /* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
 #define DP_HOST_HZ_SHIFT 16u

@@ -142,7 +142,7 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 	frame_bytes = p.l3_off + p.l3_bytes;
 	if (!skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	rc = dp_encap_as(skb, &wrap, host);
+	rc = dp_encap_as(skb, &wrap, host, 0);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
 	return DP_STOP(DP_R_FORWARDED, dp_send_node(skb, &wrap, host));

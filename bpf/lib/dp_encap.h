@@ -16,6 +16,7 @@
 #define DP_GRE_FLAG_KEY 0x2000u
 #define DP_GRE_FLAG_SEQ 0x1000u
 #define DP_ETH_BYTES 14u
+#define DP_EALREADY 114 /* errno.h is not there for BPF */
 
 /* Bytes of link header on the mesh device: 0, or 14 for a mesh over Ethernet. Set before loading. */
 const volatile __u32 dp_mesh_l2 = 0;
@@ -143,14 +144,33 @@ static __always_inline int dp_put_outer6(struct __sk_buff *skb, const struct dp_
 	return bpf_skb_store_bytes(skb, l2, &h, sizeof(h) - DP_GRE_SEQ_BYTES, BPF_F_RECOMPUTE_CSUM);
 }
 
+/* Makes room in a packet that GRO has merged with its tunnel on. The kernel still takes it for a tunnel packet after dp_decap(), and
+ * refuses the flags for a new tunnel. A change of the family would break the segmentation of TCP, so that fails. */
+static __always_inline int dp_make_room_again(struct __sk_buff *skb, __u32 overhead,
+					      __u32 is_outer4, __u32 l4_proto)
+{
+	const __s32 grow = sizeof(struct ipv6hdr) - sizeof(struct iphdr);
+	__be16 outer_be = is_outer4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6);
+
+	if (skb->protocol == outer_be)
+		return (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC,
+						BPF_F_ADJ_ROOM_FIXED_GSO);
+	return (skb->gso_size && l4_proto == IPPROTO_TCP) ||
+	       bpf_skb_adjust_room(skb, (__s32)overhead + (is_outer4 ? grow : -grow),
+				   BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO) ||
+	       bpf_skb_change_proto(skb, outer_be, 0);
+}
+
 /* Puts GRE around the IP packet that begins at wrap->l2, as *wrap says, and sets the mark that lets it out of the mesh device.
- * 0, or the reason to drop; after TOO_BIG the packet is as it was, else it may be changed. */
+ * 0, or the reason to drop; after TOO_BIG the packet is as it was, else it may be changed.
+ * stripped: the packet, if dp_tunnel_strip() has taken it out of a tunnel, otherwise 0. */
 static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const struct dp_wrap *wrap,
-						  const struct dp_host *host)
+						  const struct dp_host *host,
+						  const struct dp_pkt *stripped)
 {
 	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_ENCAP_L4_GRE;
 	__u8 peer[16] __attribute__((aligned(8)));
-	__u32 overhead, is_big;
+	__u32 overhead, is_big, is_outer4;
 	__be16 proto_be = (__be16)skb->protocol; /* making room changes it */
 	struct dp_node *node = dp_node_get(wrap->node_idx);
 	int rc;
@@ -164,17 +184,14 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	is_big = wrap->segment_bytes + overhead > host->mesh_mtu;
 	if (is_big && (!wrap->may_exceed || dp_mesh_l2))
 		return DP_R_TOO_BIG;
-	if (dp_addr_is_v4(peer)) {
-		if (bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC,
-					flags | BPF_F_ADJ_ROOM_ENCAP_L3_IPV4))
-			return DP_R_ENCAP_FAILED;
-		rc = dp_put_outer4(skb, wrap, host, peer, proto_be, !is_big);
-	} else {
-		if (bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC,
-					flags | BPF_F_ADJ_ROOM_ENCAP_L3_IPV6))
-			return DP_R_ENCAP_FAILED;
-		rc = dp_put_outer6(skb, wrap, host, peer, proto_be);
-	}
+	is_outer4 = dp_addr_is_v4(peer);
+	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
+	rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
+	if (stripped && rc == -DP_EALREADY)
+		rc = dp_make_room_again(skb, overhead, is_outer4, stripped->l4_proto);
+	if (!rc)
+		rc = is_outer4 ? dp_put_outer4(skb, wrap, host, peer, proto_be, !is_big)
+			       : dp_put_outer6(skb, wrap, host, peer, proto_be);
 	if (rc)
 		return DP_R_ENCAP_FAILED;
 	skb->mark = host->gre_mark;
@@ -196,7 +213,17 @@ __noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 
 	if (!host || !w || dp_untag(skb))
 		return DP_R_ENCAP_FAILED;
-	return dp_encap_as(skb, &w->wrap, host);
+	return dp_encap_as(skb, &w->wrap, host, 0);
+}
+
+/* The same for a packet that has come out of a tunnel. */
+/* Work: reads pkt, wrap. */
+__noinline enum dp_reason dp_encap_again(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+
+	return host && w ? dp_encap_as(skb, &w->wrap, host, &w->pkt) : DP_R_ENCAP_FAILED;
 }
 
 /* Verdict that sends an encapsulated packet out of the mesh device. */

@@ -38,6 +38,19 @@ static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32
 	       bpf_skb_store_bytes(skb, off + half, a, half, 0);
 }
 
+#define DP_MERGED_MAX 64u /* datagrams that the kernel's GRO merges into one packet */
+
+/* Turns the further pings of a merged packet into replies. The kernel computes their checksums when it splits the packet. */
+static __always_inline void dp_ping_answer_merged(struct __sk_buff *skb, __u32 kind_off)
+{
+	__be32 reply_be = bpf_htonl(1);
+
+	for (__u32 i = 1; i < DP_MERGED_MAX && skb->gso_size; i++)
+		if (bpf_skb_store_bytes(skb, kind_off + i * skb->gso_size, &reply_be,
+					sizeof(reply_be), 0))
+			break; /* the end of the packet */
+}
+
 /* Answers in place. Swapping addresses and ports leaves every checksum as it is; only the kind changes. */
 /* Work: reads pkt. */
 __noinline enum dp_end dp_ping_answer(struct __sk_buff *skb)
@@ -63,6 +76,7 @@ __noinline enum dp_end dp_ping_answer(struct __sk_buff *skb)
 	rc = rc || bpf_skb_store_bytes(skb, kind_off, &reply_be, sizeof(reply_be), 0);
 	if (rc)
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	dp_ping_answer_merged(skb, kind_off);
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
 }
 

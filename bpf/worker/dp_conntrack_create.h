@@ -61,6 +61,26 @@ static __always_inline void dp_rev_fill(struct dp_flow_rev *r, const struct dp_w
 	r->state = dp_flow_state_next(w->hop.is_direct ? DP_FLOW_DIRECT : DP_FLOW_OPEN, &w->pkt, 0);
 }
 
+/* Records that this port has a backend, for dp_direct.h, dp_guest.h and dp_quick_out.h. Every reverse entry needs its port's mark. */
+static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct dp_local *l,
+					  const struct dp_hop *hop)
+{
+	__u32 at = dp_bport_at(p->l4_proto, hop->bport_be), value;
+	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
+	struct dp_local *noted;
+
+	if (!mark)
+		return;
+	value = (*mark & ~DP_BPORT_SLOT) | (hop->slot + 1);
+	if (l->ifindex) {
+		/* Many guests can share a port: the first is noted, unless the machine itself has it. */
+		noted = dp_local_get((*mark & DP_BPORT_SLOT) - 1);
+		value = (noted && noted->live ? *mark : value) | DP_BPORT_GUEST;
+	}
+	if (*mark != value)
+		*mark = value;
+}
+
 /* The way back of a flow that we know (dp_work.hop): refreshed, or made again if it was evicted.
  * 0, or -1: another flow has taken the reverse key meanwhile. */
 static __noinline int dp_rev_keep(struct dp_work *w, __u32 is_assured, __u32 state)
@@ -85,6 +105,7 @@ static __noinline int dp_rev_keep(struct dp_work *w, __u32 is_assured, __u32 sta
 	}
 	dp_rev_fill(&w->rev, w, l->use_count);
 	w->rev.state = state;
+	dp_bport_note(&w->pkt, l, &w->hop);
 	if (is_assured)
 		return bpf_map_update_elem(&dp_rev, &w->rev_key, &w->rev, BPF_ANY) ? -1 : 0;
 	return dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1);
@@ -170,26 +191,6 @@ static __always_inline int dp_svc_is_loose(__u32 svc_idx)
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 
 	return svc && svc->hash == DP_HASH_PACKET;
-}
-
-/* For packets to the backend's own address (dp_direct.h, dp_guest.h): there is one on this port. */
-static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct dp_local *l,
-					  const struct dp_hop *hop)
-{
-	__u32 at = dp_bport_at(p->l4_proto, hop->bport_be), value;
-	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
-	struct dp_local *noted;
-
-	if (!mark)
-		return;
-	value = (*mark & ~DP_BPORT_SLOT) | (hop->slot + 1);
-	if (l->ifindex) {
-		/* Many guests can share a port: the first is noted, unless the machine itself has it. */
-		noted = dp_local_get((*mark & DP_BPORT_SLOT) - 1);
-		value = (noted && noted->live ? *mark : value) | DP_BPORT_GUEST;
-	}
-	if (*mark != value)
-		*mark = value;
 }
 
 /* Which backend here takes a new flow of choice.svc_idx: the token's, else our own choice. hop.slot and 0, or the reason. */

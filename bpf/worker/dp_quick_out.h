@@ -14,6 +14,23 @@
 #include "bpf/worker/dp_signal.h"
 #include "bpf/worker/dp_young.h"
 
+/* Does the source port alone show that no flow has this packet? That spares the host's own traffic, and WireGuard's, two lookups. */
+static __always_inline int dp_quick_has_no_flow(const struct dp_host *host, const struct dp_pkt *p)
+{
+	return (host->flags & DP_HOST_ALL_PORTS) && !dp_bport_is(p->l4_proto, p->sport_be);
+}
+
+/* How the program ends for a packet without a flow, or DP_GO. To a VIP it may be this machine's own (dp_own_out.h), and a datagram
+ * may belong to a probe. */
+static __always_inline enum dp_step dp_quick_no_reply(const struct dp_pkt *p, __u32 hook)
+{
+	if (dp_vip_find(p->dst) ||
+	    (p->l4_proto != IPPROTO_TCP && (p->dport_be == bpf_htons(DP_PING_PORT) ||
+					    DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))))
+		return DP_GO;
+	return dp_stop(dp_reply_pass(hook));
+}
+
 /* The entry of the flow that this packet answers, if it stays as it is. 0, and *ret_out says how the program ends, or DP_GO. */
 static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, __u32 hook,
 							enum dp_step *ret_out)
@@ -25,14 +42,11 @@ static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, 
 	*ret_out = DP_GO;
 	r = bpf_map_lookup_elem(&dp_rev, &key);
 	if (!r) {
-		/* To a VIP it may be this machine's own (dp_own_out.h); a datagram may answer a flow that is forgotten. */
-		if (!dp_young_find(&key, DP_YOUNG_REV) && !dp_vip_find(p->dst) &&
-		    (p->l4_proto == IPPROTO_TCP ||
-		     (p->dport_be != bpf_htons(DP_PING_PORT) &&
-		      !DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))) &&
+		/* A datagram may answer a flow that is forgotten. */
+		if (!dp_young_find(&key, DP_YOUNG_REV) &&
 		    (p->l4_proto == IPPROTO_TCP ||
 		     (hook != DP_REPLY_BRIDGE && !dp_bport_is(p->l4_proto, p->sport_be))))
-			*ret_out = dp_stop(dp_reply_pass(hook));
+			*ret_out = dp_quick_no_reply(p, hook);
 		return 0;
 	}
 	if ((r->state & DP_FLOW_DIRECT) || !dp_is_now(r->seen_s) ||
@@ -89,6 +103,8 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	}
 	if (!dp_quick_is_plain(&p))
 		return DP_GO;
+	if (dp_quick_has_no_flow(host, &p))
+		return dp_quick_no_reply(&p, hook);
 	r = dp_quick_rev(&p, hook, &out);
 	if (!r)
 		return out;
@@ -107,7 +123,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	dp_signal_heard(r->slot);
 	if (dp_quick_nat_out(skb, &p, r, check, family))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	rc = dp_encap_as(skb, &wrap, host);
+	rc = dp_encap_as(skb, &wrap, host, 0);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
 	return DP_STOP(DP_R_REPLY_ENCAP, dp_send_node(skb, &wrap, host));

@@ -230,9 +230,8 @@ static __always_inline enum dp_step dp_second_frag(struct dp_work *w, __u32 node
 			 node_idx == w->tunnel.from_idx ? DP_R_PASSED_BACK : DP_R_PASSED_ON);
 }
 
-/* Out of a tunnel into one of the same family: the headers are written over, the word put between them. What was merged with
- * its tunnel on can't be given another one (bpf_skb_adjust_room says EALREADY), so this is the only way for it;
- * to a node of the other family it does not get. 0 or the reason. */
+/* Out of a tunnel into one of the same family: the headers are written over, the word put between them. Unlike dp_encap_again(),
+ * this works for all merged packets. 0 or the reason. */
 /* Work: reads path, tunnel, wrap. */
 __noinline enum dp_reason dp_hop_rewrap(struct __sk_buff *skb)
 {
@@ -298,8 +297,10 @@ __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (dp_hop_is_alike(w))
 		rc = dp_hop_rewrap(skb);
+	else if (dp_tunnel_strip(skb))
+		rc = DP_R_ENCAP_FAILED;
 	else
-		rc = dp_tunnel_strip(skb) ? DP_R_ENCAP_FAILED : dp_encap(skb);
+		rc = w->tunnel.outer_family ? dp_encap_again(skb) : dp_encap(skb);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	return DP_OUT(w->hop.reason, dp_send_wrapped(skb));

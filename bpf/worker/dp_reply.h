@@ -29,13 +29,16 @@ static __always_inline enum dp_end dp_reply_pass(__u32 hook)
 
 static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct dp_work *w,
 						 const struct dp_host *host, __u32 segment_bytes,
-						 __u32 reason)
+						 __u32 mtu, __u32 reason)
 {
+	/* A datagram above the mesh MTU may exceed the edge's uplink too. The edge can neither fragment a merged packet, nor turn it
+	 * into an ICMP error. */
+	__u32 is_unmerged = segment_bytes > mtu && w->pkt.l4_proto == IPPROTO_UDP && !w->pkt.frag;
 	enum dp_reason rc;
 
 	w->wrap.node_idx = w->back.edge_idx;
 	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
-	w->wrap.seq = 0;
+	w->wrap.seq = is_unmerged ? DP_GRE_SEQ_UNMERGED : 0;
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = segment_bytes;
 	w->wrap.may_exceed =
@@ -210,7 +213,7 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);
-	return dp_reply_mesh(skb, w, host, segment_bytes, reason);
+	return dp_reply_mesh(skb, w, host, segment_bytes, mtu, reason);
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */

@@ -52,6 +52,7 @@ struct keeper_config {
 	size_t vip_prefix_count;
 	const struct ip_addr *share;
 	size_t share_count;
+	bool owns_mesh_device; /* edgefwd has created it, and may change its settings */
 	bool is_wireguard_managed;
 	underlay_read_fn read_underlay; /* required if WireGuard is managed */
 	uint16_t invite_port;		/* the only port that join tokens may reach; 0 = no check */

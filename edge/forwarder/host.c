@@ -130,6 +130,10 @@ void keeper_host_adopt(struct keeper *k)
 	/* Without the flag an older edgefwd has written this, or one that had not done with it. */
 	if (k->host.flags & DP_HOST_YOUNG)
 		k->older_ticks = KEEPER_OLDER_RUNS_S;
+	if (dp_old_abi(k->dp) || dp_has_older(k->dp))
+		k->host.flags &= ~DP_HOST_ALL_PORTS;
+	else if (k->is_fresh)
+		k->host.flags |= DP_HOST_ALL_PORTS;
 	if (!k->host.gre_mark) /* what one program marks, another one lets out, whichever is replaced first */
 		k->host.gre_mark = dp_old_gre_mark(k->dp);
 	while (!k->host.gre_mark)
@@ -168,12 +172,14 @@ void keeper_host_update(struct keeper *k)
 		memcpy(h.uplink_mac, up->mac, 6);
 	h.deliver_ifindex4 = h.deliver_ifindex6 = h.uplink_ifindex;
 	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
+	h.flags |= k->host.flags & DP_HOST_ALL_PORTS;
 	keeper_uplinks_update(k, &h);
 	for (size_t i = 0; i < k->if_count; i++)
 		if (k->ifs[i].roles & DP_ROLE_PUBLIC)
 			h.flags |= DP_HOST_EDGE;
 	if (!dp_kernel_of(k->dp)->has_meta)
 		h.flags |= DP_HOST_NO_META;
+	keeper_udp_gro_follow(k, &h);
 	k->is_host_dirty = false;
 	if (memcmp(&h, &k->host, sizeof(h)) == 0)
 		return;

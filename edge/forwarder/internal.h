@@ -126,6 +126,10 @@ struct keeper {
 	int ports_err; /* of reserved_ports_update(); logged already */
 	bool is_scan_due;
 	bool is_syncing;
+	struct {
+		int ifindex;
+		bool is_on;
+	} merging;     /* as udp_gro.c has set it */
 	bool is_fresh; /* no maps of an earlier run */
 
 	struct dp_host host;	      /* as it stands in the map */
@@ -190,6 +194,9 @@ int keeper_own_remove(struct nl *nl); /* all rules */
 /* A machine's first rule has the kernel take its own addresses out of the main table, and for a moment it finds none of them: at the
  * start, rather than with the first VIP. */
 void keeper_own_split(struct nl *nl);
+
+/* udp_gro.c: with the facts that dp_host is about to get. */
+void keeper_udp_gro_follow(struct keeper *k, const struct dp_host *h);
 
 /* mesh_routes.c: after a WireGuard peer was set or removed. */
 void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg);

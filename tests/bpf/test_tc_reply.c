@@ -361,10 +361,46 @@ static void test_mesh_out_when_gre_then_only_marked_passes(void **state)
 	}
 }
 
+static void unmark(const struct bf *b, const struct way *w, uint8_t proto)
+{
+	uint32_t at = (proto == IPPROTO_TCP ? DP_BPORTS / 2 : 0) + w->bport, none = 0;
+
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_bport"), &at, &none, BPF_ANY), 0);
+}
+
+/* After an upgrade from another ABI, the flows are there and dp_bport is empty. */
+static void test_reply_when_its_port_has_no_mark_then_looked_up_only_after_an_upgrade(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t i = 0; i < WAYS * 2; i++) {
+		const struct way *w = &ways[i / 2];
+		struct bf_in in = answer(w, protos[i & 1]);
+		struct dp_host host = bf_host();
+		struct bf_out out;
+
+		bf_setup(state);
+		unmark(b, w, in.pkt.l4_proto);
+		request(b, w, in.pkt.l4_proto, 4);
+		bf_run(b, w->hook, &in, &out);
+		bf_expect_reason(b, DP_R_REPLY_ENCAP, "the request marks the port");
+		unmark(b, w, in.pkt.l4_proto);
+		bf_run(b, w->hook, &in, &out);
+		bf_expect_reason(b, w->hook == BF_MESH_OUT ? DP_R_MESH_PASS : DP_R_PASS_NOT_OURS,
+				 "no lookup without a mark");
+		host.flags &= ~DP_HOST_ALL_PORTS;
+		bf_set_host(b, &host);
+		bf_run(b, w->hook, &in, &out);
+		bf_expect_reason(b, DP_R_REPLY_ENCAP, "after an upgrade");
+	}
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup(f, bf_setup)
 	const struct CMUnitTest tests[] = {
+		T(test_reply_when_its_port_has_no_mark_then_looked_up_only_after_an_upgrade),
 		T(test_reply_when_edge_is_remote_then_encapsulated),
 		T(test_reply_when_edge_is_here_then_straight_out),
 		T(test_reply_when_source_differs_then_host_yes_bridge_no),

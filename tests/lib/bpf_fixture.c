@@ -153,7 +153,7 @@ struct dp_host bf_host(void)
 		.mesh_mtu = BF_MTU,
 		.deliver_ifindex4 = BF_UPLINK_IF,
 		.deliver_ifindex6 = BF_UPLINK_IF,
-		.flags = DP_HOST_YOUNG | DP_HOST_NOT_OLDER,
+		.flags = DP_HOST_YOUNG | DP_HOST_NOT_OLDER | DP_HOST_ALL_PORTS,
 	};
 
 	bf_addr("10.99.0.1", h.mesh_addr4);

@@ -92,7 +92,8 @@ static int merge_on_mesh(void)
 	    mount("sysfs", "/sys", "sysfs", 0, NULL))
 		return -1;
 	return system("echo 1000000000 > /sys/class/net/mesh0/gro_flush_timeout && "
-		      "echo 100 > /sys/class/net/mesh0/napi_defer_hard_irqs");
+		      "echo 100 > /sys/class/net/mesh0/napi_defer_hard_irqs && "
+		      "ethtool -K mesh0 rx-udp-gro-forwarding on");
 }
 
 static int group_setup(void **state, int mesh_flags)

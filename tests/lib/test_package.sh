@@ -34,7 +34,7 @@ depends() { # PACKAGE...
 	all=", $(dpkg-deb -f "$dir/edge.deb" Depends),"
 	for package; do [[ $all = *", $package,"* ]] || { echo "$package is missing from$all"; return 1; }; done
 }
-ok 'it depends on ip, wg, kill, systemctl and libcurl' depends iproute2 wireguard-tools procps systemd libcurl4
+ok 'it depends on ethtool, ip, wg, kill, systemctl and libcurl' depends ethtool iproute2 wireguard-tools procps systemd libcurl4
 
 sets() { # UNIT KEY=VALUE...: the unit has exactly this one line for each key
 	local line

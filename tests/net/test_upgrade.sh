@@ -58,6 +58,11 @@ to() { # NODE DAEMON SIGNAL FROM
 beside() { [ -d "$PINS/$1/v$ABI" ] && [ -d "$PINS/$1/v$NEXT" ]; }
 only() { [ -d "$PINS/$1/v$2" ] && [ "$(find "$PINS/$1" -maxdepth 1 -name 'v*' | wc -l)" = 1 ]; }
 
+knows_ports() { # ABI: prints DP_HOST_ALL_PORTS of the worker
+	bpftool -j map dump pinned "$PINS/fra-2/v$1/maps/dp_host" | jq '.[0].formatted.value.flags / 256 | floor % 2'
+}
+ok 'new maps have the ports of all flows' is "$(knows_ports "$ABI")" 1
+
 perf_begin 60
 for n in fra-1 fra-2; do
 	ok "$n: edgefwd of the next ABI starts" to $n edgefwd TERM lab/next/
@@ -69,6 +74,7 @@ for n in fra-1 fra-2; do
 	ok "$n: the old ones are gone" only $n $NEXT
 done
 ok 'both are up' lab_wait 'both' 20 passing fra-1 2
+ok 'the maps of the next ABI lack the ports of the adopted flows' is "$(knows_ports "$NEXT")" 0
 perf_end
 ok 'no query was lost' perf_lost_none
 
