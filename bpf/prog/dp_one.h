@@ -17,21 +17,23 @@
 #include "bpf/prog/dp_xdp.h"
 #include "bpf/prog/dp_xdp_decap.h"
 
-/* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
-__noinline enum dp_end dp_one_client(struct xdp_md *ctx)
+static __always_inline enum dp_end dp_xdp_one_run(struct xdp_md *ctx)
 {
-	return dp_xdp_run(ctx);
+	enum dp_step quick = DP_HAS_ETHERNET ? dp_quick_fabric(ctx) : DP_GO;
+	enum dp_end out;
+
+	if (quick != DP_GO)
+		return dp_end_of(quick);
+	out = dp_xdp_mesh_run(ctx);
+	return DP_OUT_REASON(out) == DP_R_XDP_PASS ? dp_xdp_full(ctx) : out;
 }
 
 SEC("xdp")
 int dp_xdp_one(struct xdp_md *ctx)
 {
 	__u64 began_ns = dp_see_begin();
-	enum dp_end out = dp_xdp_mesh_run(ctx);
 
-	if (DP_OUT_REASON(out) == DP_R_XDP_PASS)
-		out = dp_one_client(ctx);
-	return dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, out);
+	return dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, dp_xdp_one_run(ctx));
 }
 
 /* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,

@@ -39,25 +39,25 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
 	struct dp_choice c = {};
-	struct dp_pkt p = {};
+	struct dp_work *w = dp_work_get();
 	__u32 is_dry = !dp_xdp_has_room(ctx);
 	enum dp_reason rc;
 	enum dp_step out;
 
-	if ((void *)(eth + 1) > end ||
+	if (!w || (void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
 		return dp_xdp_not_ip(ctx, &c);
 	if (dp_segment_is_for_tc(data, end))
 		return dp_xdp_pass(ctx, DP_IS_PASS, &c);
-	rc = dp_parse_xdp(ctx, &p);
-	out = dp_edge(ctx, &p, rc, &c, DP_BY_XDP, is_dry);
+	rc = dp_parse_xdp(ctx, &w->pkt);
+	out = dp_edge(ctx, &w->pkt, rc, &c, DP_BY_XDP, is_dry);
 	if (dp_is_end(out))
-		return dp_end_of(dp_edge_unserved(ctx, &p, &c, out, DP_BY_XDP));
+		return dp_end_of(dp_edge_unserved(ctx, &w->pkt, &c, out, DP_BY_XDP));
 	if (out == DP_IS_PASS)
 		return dp_xdp_pass(ctx, out, &c);
 	if (!is_dry)
-		dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
-	if (DP_HAS_ETHERNET && dp_edge_show(&p, &c)) {
+		dp_stat_add(c.svc_idx, c.backend_idx, 1, w->pkt.l3_bytes);
+	if (DP_HAS_ETHERNET && dp_edge_show(&w->pkt, &c)) {
 		enum dp_step sent = dp_fabric_out(ctx, is_dry);
 
 		if (sent != DP_GO)
@@ -65,7 +65,7 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 	}
 	if (is_dry)
 		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);
-	if (out == DP_IS_BACKEND && p.frag) {
+	if (out == DP_IS_BACKEND && w->pkt.frag) {
 		(void)dp_xdp_pass(ctx, out, &c);
 		return DP_OUT(DP_R_FRAG_FOLLOWED, XDP_PASS);
 	}

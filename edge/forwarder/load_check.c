@@ -31,6 +31,8 @@ int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *k
 {
 	struct dp_loader d = {.kernel = *kernel,
 			      .is_fabric = cfg->is_fabric,
+			      .has_site = cfg->site_device,
+			      .has_segment = cfg->segment && !cfg->hook.path,
 			      .invite_port = cfg->invite_port,
 			      .young_sets = ENTRIES_MAX};
 	struct keeper_config used = *cfg;

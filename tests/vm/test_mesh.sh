@@ -57,6 +57,11 @@ killed() {
 }
 ok "the mesh is the kernel's WireGuard" is_kernels
 ok 'XDP leaves its verdict as metadata' has_meta fra-1
+accepts_site() { # the largest programs: one interface is public, uplink and site interface
+	{ cat "$LAB_DIR/fra-1/edge.conf" && printf '[mesh]\nsite_device = eth0\n'; } >"$LAB_DIR/site.conf"
+	lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/site.conf" --check | grep 'the kernel accepts all'
+}
+ok 'the verifier accepts the programs of a site' accepts_site
 ok 'two services' declare_all
 has_metrics() { lab_in fra-1 curl -sf http://127.0.0.1:7947/metrics | grep -c '^edge_'; }
 ok 'edgemon answers from behind its system call filter' lab_wait 'the metrics' 10 has_metrics
