@@ -16,12 +16,13 @@ DP_ASSERT_SIZE(struct dp_site, 12);
 /* ---- dp_site_path (ARRAY): node index -> the path to that node. Writer: TC, for each hello reply. */
 struct dp_site_path {
 	struct dp_l2 l2;
-	__u64 until_ticks; /* afterwards packets take WireGuard; programs read jiffies without a call */
-	__u64 until_ns; /* the same time in CLOCK_MONOTONIC_COARSE, for user space */
-	__u32 seq;	/* of the last reply */
-	__u32 streak;	/* replies in a row, without a gap */
+	__u64 until_ns;	   /* CLOCK_MONOTONIC_COARSE; afterwards packets take WireGuard */
+	__u32 until_ticks; /* the same time in jiffies, which the programs can read without a call */
+	__u16 until_ticks_high;
+	__u8 seq;    /* of the last reply */
+	__u8 streak; /* replies in a row, up to DP_SITE_STREAK */
 };
-DP_ASSERT_SIZE(struct dp_site_path, 56);
+DP_ASSERT_SIZE(struct dp_site_path, 48);
 
 /* edgefwd broadcasts a hello that is padded to the mesh MTU. Each node that knows the sender replies from TC, with the same size. */
 #define DP_SITE_ETHERTYPE 0x88b5u   /* IEEE 802 local experimental */

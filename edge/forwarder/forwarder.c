@@ -231,6 +231,7 @@ static void tick_cb(uv_timer_t *t)
 	else
 		keeper_front_tick(k);
 	keeper_host_update(k); /* sysctls change without an event */
+	keeper_udp_gro_tick(k);
 	keeper_gw_tick(k);
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
@@ -490,6 +491,7 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 	k->close_arg = arg;
 	/* Two parts beside the handles, and one for this call, so that nothing is freed under our feet. */
 	k->handles += 3;
+	keeper_udp_gro_close(k);
 	keeper_site_close(k);
 	keeper_sock_close(k->sock, part_closed_cb, k);
 	keeper_wg_close(k->wg, part_closed_cb, k);

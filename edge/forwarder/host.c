@@ -179,7 +179,6 @@ void keeper_host_update(struct keeper *k)
 			h.flags |= DP_HOST_EDGE;
 	if (!dp_kernel_of(k->dp)->has_meta)
 		h.flags |= DP_HOST_NO_META;
-	keeper_udp_gro_follow(k, &h);
 	k->is_host_dirty = false;
 	if (memcmp(&h, &k->host, sizeof(h)) == 0)
 		return;

@@ -126,10 +126,12 @@ struct keeper {
 	int ports_err; /* of reserved_ports_update(); logged already */
 	bool is_scan_due;
 	bool is_syncing;
-	struct {
+	struct keeper_merging {
 		int ifindex;
-		bool is_on;
-	} merging;     /* as udp_gro.c has set it */
+		bool is_on;  /* as last asked for */
+		bool is_set; /* the device does merge */
+		bool has_failed;
+	} merging;
 	bool is_fresh; /* no maps of an earlier run */
 
 	struct dp_host host;	      /* as it stands in the map */
@@ -195,8 +197,9 @@ int keeper_own_remove(struct nl *nl); /* all rules */
  * start, rather than with the first VIP. */
 void keeper_own_split(struct nl *nl);
 
-/* udp_gro.c: with the facts that dp_host is about to get. */
-void keeper_udp_gro_follow(struct keeper *k, const struct dp_host *h);
+/* udp_gro.c */
+void keeper_udp_gro_tick(struct keeper *k);
+void keeper_udp_gro_close(struct keeper *k);
 
 /* mesh_routes.c: after a WireGuard peer was set or removed. */
 void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg);

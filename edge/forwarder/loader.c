@@ -116,7 +116,8 @@ static int check_sizes(const struct dp_sizes *s, struct err *e)
 static bool is_flow_map(const char *name)
 {
 	return !strncmp(name, "dp_fwd", 6) || !strncmp(name, "dp_rev", 6) ||
-	       !strcmp(name, "dp_young") || !strcmp(name, "dp_segment");
+	       !strcmp(name, "dp_young") || !strcmp(name, "dp_segment") ||
+	       !strcmp(name, "dp_bport");
 }
 
 /* Of an edgefwd before dp_young: taken over, never made. */
