@@ -269,7 +269,7 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_GRE_SEQ_BYTES                                                                           \
 	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
 
-/* ---- Metadata from XDP to TC, in front of every passed packet. It names rows of one set of maps, so a program of another
+/* ---- Metadata from XDP to TC, in front of a packet for a backend. It names rows of one set of maps, so a program of another
  * ABI does not read it, and decides by itself. Nothing in it may differ between the packets of one flow: GRO merges only
  * what has equal metadata. */
 #define DP_VERDICT_VERSION DP_ABI_VERSION
@@ -286,7 +286,6 @@ struct dp_verdict {
 DP_ASSERT_SIZE(struct dp_verdict, 24);
 #define DP_VERDICT_MAGIC 0xed6eu
 enum dp_verdict_kind {
-	DP_VERDICT_PASS = 0,	/* not ours: the host's own stack has it */
 	DP_VERDICT_FORWARD = 1, /* the owner of `row` gets it */
 	DP_VERDICT_BACKEND = 2, /* that backend gets it, whatever the rows say (connection ids) */
 	DP_VERDICT_TUNNEL = 3,	/* was in a tunnel, which XDP took off */

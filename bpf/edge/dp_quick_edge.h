@@ -212,7 +212,7 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 	if (DP_RARE(out == DP_GO))
 		return out;
 	if (DP_RARE(out == DP_IS_PASS))
-		return dp_stop(dp_xdp_pass(ctx, out, &c));
+		return dp_stop(DP_XDP_TO_HOST);
 	l2 = dp_l2_of(DP_BE_NODE(c.backend_word), node);
 	if (DP_RARE(!l2)) { /* the backend is on this node, or behind WireGuard */
 		if (!dp_xdp_has_room(ctx))

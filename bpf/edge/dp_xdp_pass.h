@@ -11,6 +11,11 @@ static __always_inline int dp_xdp_has_room(struct xdp_md *ctx)
 	return dp_has_meta && (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
 }
 
+/* A packet for the host gets no metadata. WireGuard keeps the metadata's length through decryption, and GRO would then compare the
+ * bytes in front of each inner packet, find WireGuard's counter there, and merge nothing. */
+#define DP_XDP_TO_HOST DP_OUT(DP_R_XDP_PASS, XDP_PASS)
+
+/* kind: DP_IS_ROW or DP_IS_BACKEND. */
 static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step kind,
 					       const struct dp_choice *c)
 {
@@ -21,9 +26,7 @@ static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step 
 		if ((void *)(v + 1) <= (void *)(long)ctx->data) {
 			v->magic = DP_VERDICT_MAGIC;
 			v->version = DP_VERDICT_VERSION;
-			v->verdict = kind == DP_IS_ROW	     ? DP_VERDICT_FORWARD
-				     : kind == DP_IS_BACKEND ? DP_VERDICT_BACKEND
-							     : DP_VERDICT_PASS;
+			v->verdict = kind == DP_IS_ROW ? DP_VERDICT_FORWARD : DP_VERDICT_BACKEND;
 			v->row = kind == DP_IS_BACKEND ? c->backend_idx : c->row;
 			v->svc_idx = c->svc_idx;
 			v->key = 0;
@@ -31,7 +34,7 @@ static __always_inline enum dp_end dp_xdp_pass(struct xdp_md *ctx, enum dp_step 
 			v->seq = kind == DP_IS_ROW ? c->prev_idx : 0;
 		}
 	}
-	return DP_OUT(kind == DP_IS_PASS ? DP_R_XDP_PASS : DP_R_FORWARD_CHOSEN, XDP_PASS);
+	return DP_OUT(DP_R_FORWARD_CHOSEN, XDP_PASS);
 }
 
 #endif

@@ -21,7 +21,7 @@
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_direct.h"
 
-/* What a verdict says: DP_IS_PASS; DP_IS_ROW or DP_IS_BACKEND with *c filled in; or DP_GO: nothing usable, decide here. */
+/* What a verdict says: DP_IS_ROW or DP_IS_BACKEND with *c filled in; or DP_GO: nothing usable, decide here. */
 static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, struct dp_choice *c)
 {
 	if (v->magic != DP_VERDICT_MAGIC || v->version != DP_VERDICT_VERSION)
@@ -29,8 +29,6 @@ static __always_inline enum dp_step dp_verdict_take(const struct dp_verdict *v, 
 	c->svc_idx = v->svc_idx;
 	/* The owner may have died, or the table been rebuilt, since XDP looked: then ask again. */
 	switch (v->verdict) {
-	case DP_VERDICT_PASS:
-		return DP_IS_PASS;
 	case DP_VERDICT_FORWARD:
 		if (!dp_row_usable(v->row, c) && !dp_owner_is_suspect(c))
 			return DP_GO;
@@ -121,10 +119,6 @@ static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct 
 	enum dp_step quick;
 	enum dp_reason rc;
 
-	if (out == DP_IS_PASS) {
-		dp_direct(skb, DP_ETH_BYTES);
-		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	}
 	quick = dp_quick_pub(skb, c, out);
 	if (quick == DP_IS_PASS) {
 		dp_direct(skb, DP_ETH_BYTES);

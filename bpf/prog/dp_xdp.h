@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/prog/dp_xdp.h - the edge's public interface, first look: drop, answer, or leave a verdict in front of the packet.
  *
- * Never rewrites what goes on to the stack (docs/adr/0001). The verdict stands in front of every passed packet, for GRO
- * merges only what has equal metadata. Some kernels and drivers allow no metadata: there XDP drops, answers and sends as
+ * Never rewrites what goes on to the stack (docs/adr/0001). TC decides about a packet without a verdict.
+ * Some kernels and drivers allow no metadata: there XDP drops, answers and sends as
  * ever, but charges and counts nothing that goes on, and TC decides about that by itself (docs/adr/0017).
  */
 #ifndef DP_XDP_H
@@ -19,19 +19,6 @@
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_xdp_decap.h"
 
-/* The kernel moves a priority tag out of the frame after XDP. Such a frame gets no verdict, so TC decides. */
-static __always_inline enum dp_end dp_xdp_not_ip(struct xdp_md *ctx, const struct dp_choice *c)
-{
-	struct ethhdr *eth = (void *)(long)ctx->data;
-	__be16 *tci_be = (void *)(eth + 1);
-
-	if ((void *)(tci_be + 1) <= (void *)(long)ctx->data_end &&
-	    (eth->h_proto == bpf_htons(ETH_P_8021Q) || eth->h_proto == bpf_htons(ETH_P_8021AD)) &&
-	    !(*tci_be & bpf_htons(DP_VLAN_ID)))
-		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
-	return dp_xdp_pass(ctx, DP_IS_PASS, c);
-}
-
 /* The full path. It is a function of its own, so that the fast path does not pay for its stack. */
 /* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
 __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
@@ -46,15 +33,15 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 
 	if (!w || (void *)(eth + 1) > end ||
 	    (eth->h_proto != bpf_htons(ETH_P_IP) && eth->h_proto != bpf_htons(ETH_P_IPV6)))
-		return dp_xdp_not_ip(ctx, &c);
+		return DP_XDP_TO_HOST;
 	if (dp_segment_is_for_tc(data, end))
-		return dp_xdp_pass(ctx, DP_IS_PASS, &c);
+		return DP_XDP_TO_HOST;
 	rc = dp_parse_xdp(ctx, &w->pkt);
 	out = dp_edge(ctx, &w->pkt, rc, &c, DP_BY_XDP, is_dry);
 	if (dp_is_end(out))
 		return dp_end_of(dp_edge_unserved(ctx, &w->pkt, &c, out, DP_BY_XDP));
 	if (out == DP_IS_PASS)
-		return dp_xdp_pass(ctx, out, &c);
+		return DP_XDP_TO_HOST;
 	if (!is_dry)
 		dp_stat_add(c.svc_idx, c.backend_idx, 1, w->pkt.l3_bytes);
 	if (DP_HAS_ETHERNET && dp_edge_show(&w->pkt, &c)) {

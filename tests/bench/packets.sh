@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Counts the packets of bulk transfers through a VIP over the kernel's WireGuard, with each setting of the mesh device in turn.
 # On a kernel without WireGuard, run it in the emulated machine: make test-vm CMD=tests/bench/packets.sh LIMIT=1500
-# RUNS: rounds (3). MB: size of a transfer (10).
+# RUNS: rounds (3). MB: size of a transfer (10). LOADS: a subset of the loads below.
+# XDP: the edge's xdp setting (auto). A veth pair passes the metadata of a client's packet on to the worker, which a wire does not.
+# The worker then merges nothing, so count uploads with XDP=off.
 set -u
 . tests/lab/lab.sh
 packaging/deps.sh gtlsclient:ngtcp2-client gtlsserver:ngtcp2-server || exit 1
@@ -15,6 +17,7 @@ for node in balancer worker; do lab_node $node fra; done
 lab_client c fra
 lab_mesh
 lab_in worker ip -d link show "${LAB_WG_DEV[worker]}" | grep -qw wireguard || lab_die 'this kernel has no WireGuard; use make test-vm'
+LAB_EXTRA[balancer]=$'[forwarder]\n'"xdp = ${XDP:-auto}"$'\n'
 LAB_PUBLIC[worker]=none
 WORKER=$(lab_addr4 worker)
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=lab -keyout "$LAB_DIR/key.pem" -out "$LAB_DIR/cert.pem" 2>/dev/null
@@ -40,7 +43,8 @@ quic_download() { quic file; }
 quic_upload() { quic receipt --http-method POST --data "$FILE"; }
 tcp_download() { lab_in c socat -u TCP:$VIP:80,connect-timeout=5 - | cmp - "$FILE"; }
 tcp_upload() { [ "$(lab_in c socat -t 60 - TCP:$VIP:81,connect-timeout=5 <"$FILE")" = "$(sha256sum <"$FILE")" ]; }
-for load in tcp_download tcp_upload quic_download; do lab_wait "the load $load" 20 $load || exit 1; done
+is_ready() { lab_ctl balancer --json backend list | jq -e '.backends | length == 3'; }
+lab_wait 'three backends' 20 is_ready && lab_wait 'a download' 20 tcp_download || exit 1
 
 configure() { # plain|merged|rps
 	local node merges=on cpus=0
@@ -61,9 +65,9 @@ median() { # LOAD SETTING COLUMN: of the differences between two samples
 	awk -v c="$3" '{ print $(c + 4) - $c }' "$LAB_DIR/$1-$2" | sort -n | sed -n "$(((RUNS + 1) / 2))p"
 }
 
-LOADS=(tcp_download tcp_upload quic_download quic_upload) SETTINGS=(plain merged rps)
+LOADS=${LOADS:-tcp_download tcp_upload quic_download quic_upload} SETTINGS=(plain merged rps)
 for ((round = 0; round < RUNS; round++)); do
-	for load in "${LOADS[@]}"; do
+	for load in $LOADS; do
 		receiver=(balancer reply_out)
 		[[ $load == *download ]] || receiver=(worker delivered_host)
 		for ((i = 0; i < ${#SETTINGS[@]}; i++)); do
@@ -78,7 +82,7 @@ done
 echo "Medians of $RUNS transfers of $BYTES bytes. merged: rx-udp-gro-forwarding. rps: that, and RPS on all CPUs."
 echo '| transfer | mesh device | packets decrypted | runs of the BPF program | CPU ticks | ms |'
 echo '|---|---|---|---|---|---|'
-for load in "${LOADS[@]}"; do
+for load in $LOADS; do
 	for setting in "${SETTINGS[@]}"; do
 		echo "| $load | $setting |$(for column in 1 2 3 4; do printf ' %s |' "$(median "$load" "$setting" $column)"; done)"
 	done

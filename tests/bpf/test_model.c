@@ -246,7 +246,7 @@ static const char *difference(enum model_hook hook, const struct got *got)
 	if (hook == MODEL_XDP && !world.has_meta && got->has_verdict)
 		return "verdict";
 	if (hook == MODEL_XDP && world.has_meta && want.action == 2 &&
-	    (!got->has_verdict || got->verdict.verdict != want.verdict ||
+	    (got->has_verdict != !!want.verdict || got->verdict.verdict != want.verdict ||
 	     got->verdict.row != want.verdict_row || got->verdict.svc_idx != want.svc_idx))
 		return "verdict";
 	if (hook != MODEL_XDP && got->mark != want.mark)

@@ -162,7 +162,7 @@ static const struct row rows[] = {
 	{"v4 no table", {C4, .dst = "192.0.2.15", .dport = 80, TCP}, DP_R_NO_BACKEND, 0},
 };
 
-static void check_verdict(const struct bf *b, const struct row *r, const struct bf_out *out)
+static void check_verdict(const struct row *r, const struct bf_out *out)
 {
 	bool is_pass = r->reason == DP_R_XDP_PASS || r->reason == DP_R_FORWARD_CHOSEN;
 	struct dp_verdict v;
@@ -171,7 +171,7 @@ static void check_verdict(const struct bf *b, const struct row *r, const struct 
 		fail_msg("%s: returned %u", r->name, out->retval);
 	if (!is_pass)
 		return;
-	if (!b->has_meta && !r->svc) {
+	if (!r->svc) { /* metadata would keep GRO from merging what WireGuard decrypts */
 		assert_int_equal(out->meta_len, 0);
 		return;
 	}
@@ -179,10 +179,9 @@ static void check_verdict(const struct bf *b, const struct row *r, const struct 
 	memcpy(&v, out->meta, sizeof(v));
 	assert_int_equal(v.magic, DP_VERDICT_MAGIC);
 	assert_int_equal(v.version, DP_VERDICT_VERSION);
-	assert_int_equal(v.verdict, r->svc ? DP_VERDICT_FORWARD : DP_VERDICT_PASS);
+	assert_int_equal(v.verdict, DP_VERDICT_FORWARD);
 	assert_int_equal(v.svc_idx, r->svc);
-	if (r->svc)
-		assert_in_range(v.row, bf_row_of(r->svc), bf_row_of(r->svc) + 250);
+	assert_in_range(v.row, bf_row_of(r->svc), bf_row_of(r->svc) + 250);
 }
 
 static void test_xdp_rows(void **state)
@@ -198,7 +197,7 @@ static void test_xdp_rows(void **state)
 
 		bf_run(b, BF_XDP, &in, &out);
 		bf_expect_reason(b, rows[i].reason, rows[i].name);
-		check_verdict(b, &rows[i], &out);
+		check_verdict(&rows[i], &out);
 		assert_int_equal(out.len, len);
 		assert_memory_equal(out.frame, before, len); /* XDP never rewrites */
 		if (rows[i].svc) {

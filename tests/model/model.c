@@ -27,7 +27,7 @@ void model_drop(struct model_step *s, uint32_t reason)
 
 static void pass(struct model_step *s)
 {
-	s->a->verdict = DP_VERDICT_PASS;
+	s->a->verdict = 0;
 	s->a->verdict_row = 0;
 	s->a->svc_idx = 0;
 	if (s->hook == MODEL_XDP)

@@ -50,7 +50,7 @@ network_mtu fra-1 1391
 ok '... but not on an edge whose uplink is too narrow for a reply of 1,392 bytes' soon merges fra-1 off
 network_mtu fra-1 1460
 ok '... until the uplink is wider again' soon merges fra-1 on
-ok '... and not while edgefwd is stopped' eval 'on fra-1 systemctl stop edgefwd && merges fra-1 off'
+ok '... and not while edgefwd is stopped' eval 'on fra-1 systemctl disable --now edgefwd && merges fra-1 off'
 ok '... but after its start' eval 'on fra-1 systemctl start edgefwd && soon merges fra-1 on'
 ok 'IPv6 stays off on the other interfaces' is "$(lab_in fra-1 sysctl -n net.ipv6.conf.{all,default,eth0,lo}.disable_ipv6 | xargs)" '1 1 1 1'
 
