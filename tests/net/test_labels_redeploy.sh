@@ -5,7 +5,7 @@
 # ROUNDS=20 is the long run. DNS_POLICY= tests the default policy, under which a client that reuses a port stays until the exit.
 # Long: it starts two container engines, and replaces each container several times
 # Limit: 900 s: the engines are slow on a busy machine
-# Places: 2: it has constant traffic
+# Alone: a lost query has to be the doing of a stop.
 . tests/net/net.sh
 # shellcheck source=tests/net/engines.sh
 . tests/net/engines.sh
