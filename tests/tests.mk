@@ -5,24 +5,24 @@
 SIM_LIB  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/sim/sim_*.c)))
 include tests/bench/bench.mk
 
-# The lab's QUIC server needs a library that nothing else does; without it tests/net/test_quic.sh skips.
+# The lab's QUIC server needs a library that nothing else does; without it tests/net/forwarding/test_quic_migration.sh skips.
 QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
 TOOLS    := $(patsubst tests/lab/%.c,$(OUT)/lab/%,$(filter-out $(if $(shell pkg-config --exists $(QUIC_PKGS) 2>/dev/null && echo y),,tests/lab/quicecho.c),$(sort $(wildcard tests/lab/*.c))))
 
-# edged with records that crash it: tests/net/test_poison.sh.
+# edged with records that crash it: tests/net/failover/test_crash_quarantine.sh.
 TOOLS    += $(OUT)/lab/edged-poison
 # A black box through the core again: tests/sim/replay.c.
 TOOLS    += $(OUT)/lab/replay
 
-# Both daemons of the next ABI, for tests/net/test_upgrade.sh: all that says a number, compiled with another one.
+# Both daemons of the next ABI, for tests/net/upgrades/test_next_map_abi.sh: all that says a number, compiled with another one.
 NEXT_ABI := $(shell expr 1 + $$(awk '$$2 == "DP_ABI_VERSION" { print $$3 }' bpf/abi/dp_abi.h))
 NEXT_OBJ := $(patsubst %.c,$(OUT)/next/%.o,$(shell grep -rlE --include='*.c' 'DP_ABI_VERSION|include "bpf/dp\.skel\.h"' edge))
 TOOLS    += $(OUT)/lab/next/edged $(OUT)/lab/next/edgefwd
-# edgefwd that takes this kernel for one without tcx, and by that the release before it: tests/net/test_beside.sh.
+# edgefwd that takes this kernel for one without tcx, and by that the release before it: tests/net/hosts/test_other_tc_programs.sh.
 TOOLS    += $(OUT)/lab/clsact/edgefwd
-# edgefwd whose programs take a fiftieth of a second for one: tests/net/test_answers.sh.
+# edgefwd whose programs take a fiftieth of a second for one: tests/net/forwarding/test_late_replies.sh.
 TOOLS    += $(OUT)/lab/fast/edgefwd
-# edged that speaks other versions of the protocol, lowest and highest, for tests/net/test_versions.sh.
+# edged that speaks other versions of the protocol, lowest and highest, for tests/net/upgrades/test_protocol_versions.sh.
 TOOLS    += $(OUT)/lab/speaks-1-2/edged $(OUT)/lab/speaks-2-3/edged
 
 TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/lib/*.c)))
@@ -32,7 +32,8 @@ UNIT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/unit/*/t
 SIM      := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/sim/test_*.c)))
 BPFT     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/bpf/test_*.c)))
 FUZZ     := $(patsubst tests/%.c,$(OUT)/tests/%,$(sort $(wildcard tests/fuzz/fuzz_*.c)))
-NET      := $(sort $(wildcard tests/net/test_*.sh))
+NET      := $(sort $(wildcard tests/net/*/test_*.sh))
+FEATURES := $(patsubst tests/net/%/,%,$(sort $(dir $(wildcard tests/net/*/test_*.sh))))
 # On Debian's own kernel; they take longest, so they begin first.
 VM       := $(sort $(wildcard tests/vm/test_*.sh))
 PLATFORM := $(sort $(wildcard tests/platforms/test_*.sh))
@@ -56,7 +57,7 @@ LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
 QUICK  := $(filter-out $(LONG),$(TESTS))
 programs_of = $(filter $(OUT)/%,$(subst =, ,$(1)))
 
-.PHONY: lab demo test test-long test-platforms test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-vm check-layers check-headers \
+.PHONY: lab demo test test-long test-platforms test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-feature check-vm check-layers check-headers \
         fuzz fuzz-replay asan lint format bpf-stats model sim sim-false sim-regions sim-region-nemesis
 
 lab: ## build the product, the lab's tools and the test variants of the daemons
@@ -99,13 +100,21 @@ check-sim: $(SIM)
 check-bpf: ## BPF programs through BPF_PROG_TEST_RUN
 check-bpf: $(BPFT)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(BPFT)
-check-net: ## end to end in network namespaces (NET=tests/net/test_x.sh runs one)
+check-net: ## end to end in network namespaces (NET=tests/net/forwarding/test_icmp.sh runs one)
 check-net: lab
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(NET)
+ifeq ($(filter check-feature,$(MAKECMDGOALS)),check-feature)
+ifneq ($(or $(filter-out $(FEATURES),$(F)),$(if $(F),,none)),)
+$(error check-feature: got F=$(F), expected one or more of: $(FEATURES))
+endif
+endif
+check-feature: ## the end-to-end tests of one feature, quick and long (F=layer2; the features are the folders of tests/net)
+check-feature: lab
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter $(foreach f,$(F),tests/net/$(f)/%),$(NET))
 MINUTES ?= 10
-SOAK_        := tests/net/test_soak.sh
-SOAK_deploys := tests/net/test_deploy_soak.sh
-SOAK_layer2  := tests/net/test_layer2_soak.sh
+SOAK_        := tests/net/failover/test_soak.sh
+SOAK_deploys := tests/net/deploys/test_soak.sh
+SOAK_layer2  := tests/net/layer2/test_soak.sh
 ifeq ($(SOAK_$(KIND))$(filter soak,$(MAKECMDGOALS)),soak)
 $(error soak: got KIND=$(KIND), want KIND=deploys, KIND=layer2 or no KIND)
 endif

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """scenarios.py NAME [WORD...]: run one scenario. Exit code 0 says that it passed.
 
-The scripts tests/net/test_deploy_*.sh build the labs and name the scenarios.
+The scripts tests/net/deploys/test_*.sh build the labs and name the scenarios.
 """
 
 import select

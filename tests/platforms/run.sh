@@ -31,7 +31,7 @@ debian13() {
 	step 'Debian 13: two nodes on its own kernel' $in \
 		"tests/vm/vm.sh --seconds 1800 'uname -srm; LAB_SLOW=8 tests/vm/test_mesh.sh'"
 	step 'Debian 13: mesh init and mesh join on its own kernel, with ipv6.disable=1' $in \
-		"VM_KERNEL_ARGS=ipv6.disable=1 tests/vm/vm.sh --seconds 1800 'LAB_SLOW=8 tests/net/test_mesh_ipv4.sh'"
+		"VM_KERNEL_ARGS=ipv6.disable=1 tests/vm/vm.sh --seconds 1800 'LAB_SLOW=8 tests/net/join/test_ipv4_mesh.sh'"
 }
 
 arm64() {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Makes edged-poison (tests/net/test_poison.sh) out of edged, by --wrap. A service called poison-STEP with a limit of 666
+/* Makes edged-poison (tests/net/failover/test_crash_quarantine.sh) out of edged, by --wrap. A service called poison-STEP with a limit of 666
  * packets a second crashes that step. With 667 the step hangs until the process is killed. */
 #include <signal.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* What edgelabels makes of an engine's JSON, and how that reaches edged. tests/net/test_labels.sh runs the programs. */
+/* What edgelabels makes of an engine's JSON, and how that reaches edged. tests/net/labels/test_mock_engine.sh runs the programs. */
 #include <errno.h>
 #include <setjmp.h>
 #include <signal.h>

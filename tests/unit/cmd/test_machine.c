@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The rule that recognises a copied disk. tests/net/test_copied_disk.sh covers real interfaces and files. */
+/* The rule that recognises a copied disk. tests/net/join/test_copied_disk.sh covers real interfaces and files. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The id of a container in the names of its control groups. tests/net/test_ties.sh covers the rest of edge/health/containers.c. */
+/* The id of a container in the names of its control groups. tests/net/containers/test_tied_backends.sh covers the rest of edge/health/containers.c. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Blocks of a pcapng file, read back by a reader of this test's own. tests/net/test_see.sh asks tshark and capinfos. */
+/* Blocks of a pcapng file, read back by a reader of this test's own. tests/net/monitoring/test_trace_and_capture.sh asks tshark and capinfos. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

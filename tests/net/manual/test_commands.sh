@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Every command of edgectl that the pages name is run as it stands there, with this mesh's names for NODE, SERVICE and so on. One that
-# lacks an argument is looked up in its help, with the options that are named. test_tutorial.sh runs the tutorial, and
-# test_join.sh the commands that make a mesh. test_containers_page.sh and test_one_ethernet.sh run their pages.
+# lacks an argument is looked up in its help, with the options that are named. tests/net/manual/test_three_nodes.sh runs the tutorial, and
+# tests/net/join/test_many_machines.sh the commands that make a mesh. tests/net/manual/test_containers.sh and tests/net/manual/test_one_ethernet.sh run their pages.
 . tests/net/net.sh
 
 lab_up

@@ -64,7 +64,7 @@ all_services() {
 	lab_wait 'sixteen backends' 20 passing fra-1 16
 }
 ok 'eight services' all_services
-# QUIC is told what fits; other datagrams are carried (test_answers.sh).
+# QUIC is told what fits; other datagrams are carried (tests/net/forwarding/test_late_replies.sh).
 quic() { lab_ctl fra-1 service set echo-far quic=on && lab_ctl fra-1 service set echo-box quic=on; }
 ok 'two of them are for QUIC' quic
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Discovery by labels with a mock engine: what labels declare, wrong labels, health, the stop signal, failures of the engine and of
-# each program, backends from other sources, and 500 containers. test_labels_engines.sh uses the real engines.
+# each program, backends from other sources, and 500 containers. tests/net/labels/test_real_engines.sh uses the real engines.
 . tests/net/net.sh
 # shellcheck source=tests/net/labels.sh
 . tests/net/labels.sh
