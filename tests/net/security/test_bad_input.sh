@@ -62,17 +62,6 @@ ok 'both nodes alive' lab_wait 'both' 10 sees
 
 # ---- a flood of what nobody can open, and of what was there before
 FLOOD=20000
-# The flood and the DNS replies share the sockets of wireguard-go, so these must hold a whole flood. The kernel's WireGuard has none.
-enlarge_tunnel_buffers() { # NODE
-	lab_in "$1" ss -Hulnp "sport = :$LAB_WG_PORT" | grep -oE 'pid=[0-9]+,fd=[0-9]+' | python3 -c '
-import ctypes, os, re, socket, sys
-PIDFD_GETFD, SO_RCVBUFFORCE = 438, 33
-for line in sys.stdin:
-    pid, fd = map(int, re.findall("[0-9]+", line))
-    copy = ctypes.CDLL(None).syscall(PIDFD_GETFD, os.pidfd_open(pid), fd, 0)
-    socket.socket(fileno=copy).setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 64 << 20)'
-}
-enlarge_tunnel_buffers fra-1 || lab_die 'the socket buffers of wireguard-go cannot be enlarged'
 counted() { echo $(($(gossip_counter unsealed) + $(gossip_counter replayed))); }
 cpu() { awk '{print $14 + $15}' "/proc/$PID/stat"; } # ticks
 lives() { lab_state fra-2 fra-1 alive && lab_state fra-1 fra-2 alive; }
