@@ -171,8 +171,12 @@ static const char *eject_refused(const struct own_backend *o)
 		char key[MODEL_KEY_MAX];
 		uint8_t state;
 
-		if (!agent_is_same_part(&b->backend, &o->model) || b->backend.is_draining ||
-		    b->is_overridden || !node_serves(n) || model_backend_key(&b->backend, key))
+		if (!agent_is_same_part(&b->backend, &o->model) || !node_serves(n) ||
+		    model_backend_key(&b->backend, key))
+			continue;
+		/* A drained sibling cannot take over. The backend in question always counts. */
+		if ((b->backend.is_draining || b->is_overridden) &&
+		    (node_id_cmp(&n->id, &v->self) != 0 || strcmp(key, o->key) != 0))
 			continue;
 		total++;
 		/* As it is now: the view may be some milliseconds old. */

@@ -129,6 +129,28 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	node_stop(*state);
 }
 
+static void drain(uint16_t port)
+{
+	agent_backend_drain(current->agent, own(port)->key, true, &by_me, on_answer, NULL);
+	expect(0, "");
+	agent_compute(current->agent);
+}
+
+static void test_signal_when_backend_is_drained_then_one_usable_sibling_suffices(void **state)
+{
+	begin(*state, 3, MODEL_CHECK_NONE);
+	drain(8001);
+	drain(8002);
+	signal_now(8003);
+	assert_int_equal(own(8003)->health.state, PASSING);
+	signal_now(8001);
+	assert_int_equal(own(8001)->health.state, FAILING);
+	drain(8003);
+	signal_now(8002); /* no backend could take its flows */
+	assert_int_equal(own(8002)->health.state, PASSING);
+	node_stop(*state);
+}
+
 static void test_signal_when_there_is_no_check_then_back_ever_later(void **state)
 {
 	begin(*state, 2, MODEL_CHECK_NONE);
@@ -377,6 +399,7 @@ int main(void)
 		CASE(test_watch_when_the_check_fails_as_well_then_still_gone),
 		CASE(test_change_when_in_doubt_then_signals_count_again),
 		CASE(test_signal_when_share_is_reached_then_the_rest_stays),
+		CASE(test_signal_when_backend_is_drained_then_one_usable_sibling_suffices),
 		CASE(test_slow_start_when_backend_returns_then_its_share_rises_in_steps),
 		CASE(test_signal_when_there_is_no_check_then_back_ever_later),
 		CASE(test_signal_when_the_check_contradicts_then_not_believed_alone),
