@@ -50,7 +50,7 @@ ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-ou
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_package.sh $(VM) $(PLATFORM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh $(VM) $(PLATFORM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -91,7 +91,7 @@ check-quick: lab $(call programs_of,$(QUICK))
 check-long: lab $(call programs_of,$(LONG)) $(BPFT) $(BENCH_SKEL) asan-build
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(LONG)
 
-check-unit: ## unit tests only (T=name runs one case)
+check-unit: ## unit tests only (T=name or T='*part*' selects cases, also in check-sim and check-bpf)
 check-unit: all $(UNIT)
 	$(Q)OUT=$(OUT) $(RUN) $(UNIT)
 check-sim: ## simulator tests only
@@ -249,14 +249,16 @@ $(OUT)/tests/unit/%.o $(OUT)/tests/bpf/%.o: ALL_CFLAGS += $(if $(SAN),,-O0 -U_FO
 # They are many: the faster linker, if it is there.
 TEST_LD := $(if $(wildcard /usr/bin/ld.gold),-fuse-ld=gold)
 $(OUT)/tests/%: ALL_LDFLAGS += $(TEST_LD)
+# tests/lib/case_filter.c applies T=pattern.
+CMOCKA := -lcmocka -Wl,--wrap=_cmocka_run_group_tests
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
-	$(LINK) -lcmocka $(TEST_LIBS)
+	$(LINK) $(CMOCKA) $(TEST_LIBS)
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
 $(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
 $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
-	$(LINK) -lcmocka
+	$(LINK) $(CMOCKA)
 $(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
-	$(LINK) -lcmocka
+	$(LINK) $(CMOCKA)
 $(OUT)/tests/bpf/test_model: $(MODEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a

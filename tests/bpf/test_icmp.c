@@ -375,9 +375,6 @@ int main(void)
 		T(test_error_when_flow_is_not_here_then_dropped),
 		T(test_error_when_flow_is_elsewhere_then_passed_on_once),
 	};
-	const char *only = getenv("T");
 
-	if (only)
-		cmocka_set_test_filter(only);
 	return cmocka_run_group_tests(tests, group_setup, bf_group_teardown);
 }

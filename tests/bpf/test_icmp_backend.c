@@ -193,9 +193,6 @@ int main(void)
 		T(test_error_when_at_the_edge_then_out_to_the_client),
 		T(test_error_when_wrong_at_the_edge_then_dropped),
 	};
-	const char *only = getenv("T");
 
-	if (only)
-		cmocka_set_test_filter(only);
 	return cmocka_run_group_tests(tests, group_setup, bf_group_teardown);
 }

@@ -157,9 +157,6 @@ int main(void)
 		T(test_echo_when_flooded_then_limited),
 		T(test_neighbour_when_asked_for_a_vip_then_host_has_it),
 	};
-	const char *only = getenv("T");
 
-	if (only)
-		cmocka_set_test_filter(only);
 	return cmocka_run_group_tests(tests, group_setup, bf_group_teardown);
 }

@@ -87,9 +87,6 @@ int main(void)
 		L(test_error_when_checksum_was_still_to_do_then_right),
 		L(test_reset_when_checksum_was_still_to_do_then_right),
 	};
-	const char *only = getenv("T");
 
-	if (only)
-		cmocka_set_test_filter(only);
 	return cmocka_run_group_tests(tests, live_group_setup, live_group_teardown);
 }

@@ -542,11 +542,8 @@ int main(void)
 		T(test_packet_when_too_big_and_source_is_nobody_then_dropped),
 		T(test_packet_when_many_are_too_big_then_limited),
 	};
-	const char *only = getenv("T");
 	int bad;
 
-	if (only)
-		cmocka_set_test_filter(only);
 	bad = cmocka_run_group_tests(bare, bare_setup, bf_group_teardown);
 	return bad + cmocka_run_group_tests(ethernet, bf_group_setup, bf_group_teardown);
 }

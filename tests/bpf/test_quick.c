@@ -505,7 +505,7 @@ static void test_programs_when_on_a_fabric_then_no_copy_before_they_run(void **s
 	}
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup(test_known_flow_when_quick_then_the_same, bf_setup),
@@ -520,7 +520,5 @@ int main(int argc, char **argv)
 				       bf_setup),
 	};
 
-	if (argc > 1)
-		cmocka_set_test_filter(argv[1]);
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
 }

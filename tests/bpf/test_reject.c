@@ -164,9 +164,6 @@ int main(void)
 		T(test_service_when_it_has_no_backend_then_only_new_flows_are_refused),
 		T(test_refusal_when_flooded_then_limited),
 	};
-	const char *only = getenv("T");
 
-	if (only)
-		cmocka_set_test_filter(only);
 	return cmocka_run_group_tests(tests, bare_setup, bf_group_teardown);
 }

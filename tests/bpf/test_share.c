@@ -239,7 +239,5 @@ int main(void)
 		TEST(test_share_when_its_edge_is_suspect_then_replies_go_to_no_other),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
 }

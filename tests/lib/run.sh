@@ -59,6 +59,8 @@ report() { # ARG
 	file=$(file_of "$1")
 	read -r rc secs cpu <"$file.end"
 	rm -f "$file.end"
+	# T selected none of its cases: every plan is empty.
+	if [ -n "${T:-}" ] && [ "$rc" -eq 0 ] && grep -aq '^1\.\.0' "$file" && ! grep -aqE '^(not )?ok [0-9]+' "$file"; then return; fi
 	if [ -n "$kind" ]; then
 		p=0 f=0 s=0
 		[ "$rc" -eq 0 ] && p=1 || f=1
@@ -168,5 +170,8 @@ while [ $((${#waiting[@]} + ${#alone[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 
 done
 # Last, so that a log of which only the end is kept names them.
 if [ "$failed" -gt 0 ]; then printf 'failed:\n' && printf '%s\n' "${failures[@]}"; fi
+if [ -n "${T:-}" ] && [ $((passed + failed + skipped)) -eq 0 ]; then
+	echo "no case matches T=$T; the pattern must match a whole name, as in T='*part*'"
+fi
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]

@@ -253,9 +253,6 @@ int main(void)
 		CASE(test_play_when_a_byte_is_another_then_it_does_not_pass),
 		CASE(test_open_again_then_the_former_box_is_kept),
 	};
-	const char *t = getenv("T");
 
-	if (t)
-		cmocka_set_test_filter(t);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -235,6 +235,5 @@ int main(void)
 		cmocka_unit_test(test_member_when_mad_then_others_keep_what_is_theirs),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -192,6 +192,5 @@ int main(void)
 			test_restart_when_the_disk_is_lost_then_its_own_records_come_first),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -525,7 +525,7 @@ static void test_mode_when_one_has_another_then_both_say_so_and_the_rest_is_well
 	sim_free(s);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_start_then_all_have_all_summaries_and_no_others_members),
@@ -546,7 +546,5 @@ int main(int argc, char **argv)
 			test_mode_when_one_has_another_then_both_say_so_and_the_rest_is_well),
 	};
 
-	if (argc > 1)
-		cmocka_set_test_filter(argv[1]);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -235,7 +235,5 @@ int main(void)
 		CASE(test_drain_when_repeated_then_the_last_expiry_counts),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, setup_net, NULL);
 }

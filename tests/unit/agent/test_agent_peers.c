@@ -460,6 +460,5 @@ int main(void)
 		CASE(test_check_when_another_node_holds_it_then_refuses),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -407,9 +407,6 @@ int main(void)
 		CASE(test_release_when_it_is_no_more_known_then_just_forgotten),
 	};
 #undef CASE
-	const char *t = getenv("T");
 
-	if (t)
-		cmocka_set_test_filter(t);
 	return cmocka_run_group_tests(tests, setup_net, NULL);
 }

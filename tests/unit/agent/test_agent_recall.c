@@ -111,6 +111,5 @@ int main(void)
 		CASE(test_tables_when_said_before_a_restart_then_they_do_not_count),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, setup_net, NULL);
 }

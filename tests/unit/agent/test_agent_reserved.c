@@ -98,6 +98,5 @@ int main(void)
 			teardown),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, setup_net, NULL);
 }

@@ -276,7 +276,5 @@ int main(void)
 		TEST(test_scan_when_a_udp_socket_is_short_lived_then_it_is_not_published),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

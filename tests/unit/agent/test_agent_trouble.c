@@ -92,6 +92,5 @@ int main(void)
 			test_trouble_when_of_another_start_then_it_does_not_count, setup, teardown),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, setup_net, NULL);
 }

@@ -410,9 +410,6 @@ int main(void)
 		CASE(test_open_when_the_file_is_garbage_then_it_begins_anew),
 		CASE(test_open_when_there_is_no_directory_then_memory_serves),
 	};
-	const char *t = getenv("T");
 
-	if (t)
-		cmocka_set_test_filter(t);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,7 +130,5 @@ int main(void)
 	};
 
 	find_program();
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

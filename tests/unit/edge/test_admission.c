@@ -144,6 +144,5 @@ int main(void)
 			test_admission_when_all_lengths_are_nested_then_the_longest_decides),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -209,7 +209,5 @@ int main(void)
 		CASE(test_take_when_sockets_are_gone_then_their_entries_do_not_count),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -568,6 +568,5 @@ int main(void)
 		cmocka_unit_test(test_keeper_wg_args_when_given_then_exact),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -332,7 +332,6 @@ int main(void)
 	};
 	int failed;
 
-	cmocka_set_test_filter(getenv("T"));
 	failed = cmocka_run_group_tests(tests, NULL, NULL);
 	underlay_done(&underlay);
 	return failed;

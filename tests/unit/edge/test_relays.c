@@ -72,7 +72,5 @@ int main(void)
 			test_between_when_the_choices_differ_then_both_use_the_lower_nodes),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

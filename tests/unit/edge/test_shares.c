@@ -244,7 +244,5 @@ int main(void)
 			test_ports_read_when_sockets_are_bound_then_those_that_accept_the_address),
 	};
 
-	if (getenv("T"))
-		cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -531,6 +531,5 @@ int main(void)
 		TEST(test_told_decode_when_malformed_then_refused),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

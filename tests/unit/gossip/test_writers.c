@@ -110,6 +110,5 @@ int main(void)
 		cmocka_unit_test(test_sum_when_order_differs_then_the_same),
 	};
 
-	cmocka_set_test_filter(getenv("T"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
