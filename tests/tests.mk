@@ -9,6 +9,9 @@ include tests/bench/bench.mk
 QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
 TOOLS    := $(patsubst tests/lab/%.c,$(OUT)/lab/%,$(filter-out $(if $(shell pkg-config --exists $(QUIC_PKGS) 2>/dev/null && echo y),,tests/lab/quicecho.c),$(sort $(wildcard tests/lab/*.c))))
 
+# edged with long failure timers, which most end-to-end tests run. It starts the edgemon that is beside it.
+LONG_TIMERS_OBJ := $(addprefix $(OUT)/long-timers/,gossip/core/detector/probe.o edge/health/tunnels.o)
+TOOLS    += $(OUT)/lab/long-timers/edged $(OUT)/lab/long-timers/edgemon
 # edged with records that crash it: tests/net/failover/test_crash_quarantine.sh.
 TOOLS    += $(OUT)/lab/edged-poison
 # A black box through the core again: tests/sim/replay.c.
@@ -214,10 +217,19 @@ $(OUT)/next/%.o: %.c Makefile $(OUT)/next/bpf/dp.skel.h
 	$(call say,CC,$< of the next ABI)
 	@mkdir -p $(@D)
 	$(Q)$(CC) -iquote $(OUT)/next $(ALL_CFLAGS) -DDP_ABI_VERSION=$(NEXT_ABI) -MMD -MP -c $< -o $@
+$(OUT)/long-timers/%.o: %.c Makefile
+	$(call say,CC,$< with long timers)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(ALL_CFLAGS) -DFAILURE_TIMER_FACTOR=8 -MMD -MP -c $< -o $@
+$(OUT)/lab/long-timers/edged: $(OUT)/cmd/edged.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
+	$(LINK)
+$(OUT)/lab/long-timers/edgemon: $(OUT)/edgemon
+	@mkdir -p $(@D)
+	$(Q)ln -f $< $@
 $(OUT)/lab/speaks-%/version_built.o: tests/variants/speaks.c Makefile
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DSPEAKS='$(subst -,$(,),$*)' -MMD -MP -c $< -o $@
-$(OUT)/lab/speaks-%/edged: $(OUT)/lab/speaks-%/version_built.o $(OUT)/cmd/edged.o $(OUT)/libedge.a
+$(OUT)/lab/speaks-%/edged: $(OUT)/lab/speaks-%/version_built.o $(OUT)/cmd/edged.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK)
 $(OUT)/lab/next/%: $(OUT)/cmd/%.o $(NEXT_OBJ) $(OUT)/libedge.a
 	$(LINK)
@@ -226,7 +238,7 @@ $(OUT)/lab/clsact/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/no_tcx.o $
 $(OUT)/lab/fast/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/fast_clock.o $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=clock_getres
 POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_diff plan_replay mapw_apply
-$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(OUT)/libedge.a
+$(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))
 # An archive, so that a test that fakes the gossip core does not get the real one with these.
 $(GOSSIP_LIB): $(OUT)/tests/sim/blackbox_play.o $(OUT)/tests/sim/sim_check.o

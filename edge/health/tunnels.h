@@ -19,9 +19,10 @@
 #include "edge/base/ip.h"
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
+#include "gossip/base/timer_factor.h"
 
 #define TUNNEL_PING_MS 150
-#define TUNNEL_MISSES 4
+#define TUNNEL_MISSES (4 * FAILURE_TIMER_FACTOR)
 #define TUNNEL_OPEN_MS 1000
 #define TUNNEL_LOST_MS 10000
 

@@ -21,8 +21,6 @@ has_backends() { # NODE CONTAINER EXPRESSION WANTED
 	local got
 	got=$(backends_of "${@:1:3}") && is "$got" "$4"
 }
-# Waits for a command, and shows what it says if the wait fails. Once a case has failed, the others wait less.
-soon() { lab_wait "$*" $((${tap_bad:-0} ? 5 : 60)) "$@" || "$@"; }
 problems_of() { lab_ctl "$1" --json status | jq -r --arg id "$2" '.problem_list[] | select(.id == $id) | .text'; } # NODE ID
 has_problem() { like "$(problems_of "$1" "$2")" "$3"; } # NODE ID PATTERN
 

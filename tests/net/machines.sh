@@ -11,9 +11,8 @@ boot() { # MACHINE REGION
 }
 # Programs in $LAB_DIR/MACHINE/bin come first.
 on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=/mnt/bin:$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "${@:2}"
+	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=/mnt/bin:$(lab_machine_path)" "${@:2}"
 }
-soon() { lab_wait "$*" 60 "$@" 2>/dev/null || "$@"; } # COMMAND...
 starts_of() { grep -c "$2 ready" "$LAB_DIR/$1/$2.log"; } # MACHINE DAEMON
 has_started() { [ "$(starts_of "$1" "$2")" -gt "$3" ]; } # MACHINE DAEMON STARTS-BEFORE
 crash() { # MACHINE DAEMON: returns when it is ready again

@@ -9,44 +9,15 @@ if [ "$(id -u)" -ne 0 ]; then
 	echo 'ok 1 # skip needs root, for network namespaces and BPF'
 	exit 0
 fi
-tap_n=0 tap_bad=0
-# ok NAME COMMAND...: the command must succeed; what it said is shown if it doesn't.
-ok() {
-	local name=$1 out rc
-	shift
-	tap_n=$((tap_n + 1))
-	out=$("$@" 2>&1)
-	rc=$?
-	if [ $rc -eq 0 ]; then
-		echo "ok $tap_n - $name"
-	else
-		echo "not ok $tap_n - $name"
-		printf '%s\n' "$out" "exit $rc of: $*" | tail -n 40 | cut -c1-400 | sed 's/^/# /'
-		tap_bad=$((tap_bad + 1))
-	fi
-}
-# The lab goes with the script, and what went wrong is rarely in the last lines.
-keep_logs() {
-	local to
-	to=$OUT/log/$(basename "$0" .sh).$LAB_TAG.tar.gz
-	mkdir -p "$OUT/log"
-	(cd "$LAB_DIR" && find . -maxdepth 2 -name '*.log' | tar -czf - -T - 2>/dev/null) >"$to"
-	echo "# all logs of the lab: $to"
-}
-# Ends the script: plan line, logs of daemons where something failed, exit code.
-tap_end() {
-	echo "1..$tap_n"
-	if [ $tap_bad -ne 0 ]; then
-		for n in "${LAB_NODES[@]}"; do
-			echo "# $n"
-			lab_ctl "$n" stats 2>&1 | sed 's/^/# /'
-		done
-		[ -n "${LAB_DIR:-}" ] && lab_logs 20 2>&1 | sed 's/^/# /'
-		[ -n "${LAB_DIR:-}" ] && keep_logs
-	fi
-	[ $tap_bad -eq 0 ]
-	exit
-}
+# shellcheck source=tests/net/report.sh
+. tests/net/report.sh
+
+# A test gets long failure timers, so that a busy machine does not look like a failed node. A test of the timers themselves sets
+# LAB_TIMERS=real. Other scripts, such as benchmarks, run the product as it is.
+if [[ ${0##*/} = test_*.sh ]]; then
+	export LAB_TIMERS=${LAB_TIMERS:-long}
+	tap_begin_test
+fi
 
 is() { # GOT WANTED
 	[ "$1" = "$2" ] || { echo "got '$1', want '$2'"; return 1; }
@@ -61,13 +32,13 @@ like() { # GOT PATTERN
 dns() { # SPACE SERVER PORT [OPTION...]: the TXT of whoami.lab
 	local space=$1 server=$2 port=$3
 	shift 3
-	lab_in "$space" kdig +short +retry=0 +time=3 "$@" "@$server" -p "$port" whoami.lab TXT 2>&1 | tr -d '"'
+	lab_in "$space" kdig +short +retry=0 +time=$((3 * ${LAB_SLOW:-1})) "$@" "@$server" -p "$port" whoami.lab TXT 2>&1 | tr -d '"'
 }
 web() { # SPACE HOST:PORT PATH
-	lab_in "$1" curl -gsf -m 10 "http://$2$3"
+	lab_in "$1" curl -gsf -m $((10 * ${LAB_SLOW:-1})) "http://$2$3"
 }
 udp_ask() { # SPACE ADDRESS PORT: sends stdin, prints the answer
-	lab_in "$1" "$OUT/lab/udpask" "$2" "$3" 3000
+	lab_in "$1" "$OUT/lab/udpask" "$2" "$3" $((3000 * ${LAB_SLOW:-1}))
 }
 udp_whoami() { # SPACE ADDRESS PORT
 	printf whoami | udp_ask "$@"

@@ -9,7 +9,7 @@ CLIENT6=2001:db8:c::18
 SSHD_CACHE=$PWD/build/sshd-package
 
 on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "${@:2}"
+	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "${@:2}"
 }
 
 attach() { # SPACE INTERFACE ROUTER ADDRESS [ADDRESS6]: the router has the subnet's first address
@@ -104,5 +104,5 @@ no_problems() { # MACHINE...
 	for name; do is "$name: $(problems "$name")" "$name: " || return 1; done
 }
 
-# eventually SECONDS COMMAND...: lab_wait that shows the command's last output
-eventually() { lab_wait "${*:2}" "$@" || "${@:2}"; }
+# lab_wait with the command as its description.
+eventually() { lab_wait "${*:2}" "$@"; } # SECONDS COMMAND...

@@ -3,17 +3,19 @@
 
 #include <string.h>
 
+#include "gossip/base/timer_factor.h"
 #include "gossip/core/connectivity/reach.h"
 #include "gossip/core/context/queue.h"
 #include "gossip/core/detector/failure_detector.h"
 #include "gossip/core/dissemination/sync.h"
 #include "gossip/core/membership/protocol_version.h"
 
-#define ACK_MIN_MS 60	   /* the first probe's answer is waited for at least so long */
+/* the first probe's answer is waited for at least so long */
+#define ACK_MIN_MS (UINT64_C(60) * FAILURE_TIMER_FACTOR)
 #define ACK_UNKNOWN_MS 150 /* before a round trip was measured */
 #define ACK_SLACK_MS 20
 #define ACK_MAX_MS 1000
-#define BURST_STEP_MS 30
+#define BURST_STEP_MS (UINT64_C(30) * FAILURE_TIMER_FACTOR)
 #define BURST_ROUNDS 5	 /* at 0, 30, ... 120 ms */
 #define BURST_WAIT_MS 30 /* after the last round */
 #define ASKED_LIFE_MS 300

@@ -46,7 +46,6 @@ lab_app frr fra-1 unshare -m bash -ec '
 	wait' frr "$LAB_DIR/frr.conf"
 lab_start_all
 
-soon() { lab_wait "$*" 60 "$@" 2>/dev/null || "$@"; }
 router() { birdc -r -s "$LAB_DIR/router.ctl" "$@"; }
 # Each route from the edge as PREFIX*LENGTH-OF-AS-PATH.
 hears() {

@@ -19,7 +19,6 @@ lab_in fra-1 ip route del 10.77.0.0/16
 lab_in fra-1 ip -6 route del fd77::/64
 lab_echo app fra-2 5300
 
-soon() { lab_wait "$*" 20 "$@" || "$@"; }
 bird_on() { lab_app "bird-$1" "$1" bird -f -c "$LAB_DIR/$1.bird" -s "$LAB_DIR/$1.ctl" -P "$LAB_DIR/$1.birdpid"; }
 hears() { is "$(birdc -r -s "$LAB_DIR/r-fra.ctl" show route | awk '$1 ~ /\// { print $1 }' | LC_ALL=C sort | paste -sd' ')" "$*"; }
 routes() { lab_in fra-1 ip "$1" route show table all proto "$2"; } # -4|-6 PROTOCOL

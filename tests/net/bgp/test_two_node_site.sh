@@ -5,6 +5,7 @@
 # Long: BGP sessions and several failures in turn
 . tests/net/net.sh
 . tests/lab/site.sh
+LAB_TIMERS=real # the test is about the detection of failures
 
 site_up >/dev/null || { lab_logs; exit 1; }
 is_served() { # FAULT NODE: for a second the site answers every question

@@ -48,7 +48,7 @@ is_silent() { # NUMBER
 }
 field() { ctl --json backend list "$1" | jq -r "[.backends[]|$2]|unique|join(\",\")"; } # SERVICE EXPRESSION
 has_health() { like "$(field "$1" '.health+" "+.why')" "$2"; }                          # SERVICE PATTERN
-gets_health() { lab_wait "$1: $2" 20 has_health "$@" || has_health "$@"; }
+gets_health() { lab_wait "$1: $2" 20 has_health "$@"; }
 is_tied() { is "$(field "$1" .tied_to)" "$(id_of "$2" | cut -c1-12)"; } # SERVICE NAME
 status_has() { like "$(ctl status | tr -s ' \n' ' ')" "*$1*"; }
 # The check of `checked` passes on any container. A result after this call shows that it has reached the one that is there now.

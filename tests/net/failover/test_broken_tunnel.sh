@@ -4,6 +4,7 @@
 # round by another node or is ended, and a service that has nobody else is withdrawn there. Mending the tunnel breaks nothing.
 # Long: it waits for the timers of a broken tunnel
 . tests/net/net.sh
+LAB_TIMERS=real # the test is about the detection of a broken tunnel
 lab_up
 lab_region fra
 for n in 1 2 3; do lab_node fra-$n fra; done

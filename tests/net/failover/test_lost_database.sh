@@ -5,6 +5,7 @@
 # Alone: not one packet may be lost under load.
 # Long: it runs alone, under load
 . tests/net/net.sh
+LAB_TIMERS=real # a restart must not make the node suspect
 
 VIP=198.51.100.53
 lab_up

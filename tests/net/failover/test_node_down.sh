@@ -3,6 +3,7 @@
 # A worker that vanishes is routed around; a dead edged alone is not; a node that restarts cut off from everyone forwards
 # from what it knew.
 . tests/net/net.sh
+LAB_TIMERS=real # the test is about the detection of a failed node
 
 VIP=198.51.100.53 VIP_OWN=198.51.100.54
 lab_up

@@ -6,6 +6,7 @@
 # Limit: 7200 s: an hour of it, and what it takes to begin and end
 # Long: a soak
 . tests/net/net.sh
+LAB_TIMERS=real # each fault may cost a stated time
 
 if ! [[ ${MINUTES:-1} =~ ^[0-9]+(\.[0-9]+)?$ && ${SEED:-1} =~ ^[0-9]+$ ]]; then
 	echo "soak: got MINUTES=${MINUTES:-} SEED=${SEED:-}, want numbers" >&2
@@ -225,6 +226,6 @@ if [ -s "$LAB_DIR/at_end" ]; then
 	ok 'descriptors, memory, pins and map entries are what they were in the second minute' grown
 	grown | sed 's/^/# /'
 	is_well() { lab_ctl "$1" status --check && lab_ctl "$1" verify; }
-	for n in "${LAB_NODES[@]}"; do ok "$n names no problem, and has its region's tables" eval "lab_wait it 120 is_well $n || is_well $n"; done
+	for n in "${LAB_NODES[@]}"; do ok "$n names no problem, and has its region's tables" lab_wait it 120 is_well "$n"; done
 fi
 tap_end

@@ -37,7 +37,6 @@ services() {
 	lab_ctl fra-1 backend add box 10.88.1.2:5300 && lab_ctl fra-1 backend add box '[fd88:1::2]:5300' &&
 		lab_ctl fra-1 wait --converged
 }
-soon() { lab_wait "$*" 20 "$@" || "$@"; }
 forget() { for n in fra-1 fra-2 fra-1-box; do lab_in $n ip route flush cache && lab_in $n ip -6 route flush cache; done; }
 sized() { is "$(printf 'size %d' "$2" | lab_in c "$OUT/lab/udpask" "$1" 7 500 | wc -c)" "$2"; } # VIP BYTES
 ok 'four services' services

@@ -70,7 +70,7 @@ shows() { # NAME HEALTH OUTPUT-PATTERN
 	like "$(lab_ctl fra-1 --json backend show "$1/$A:9" | jq -r '.backends[0]|.health+" "+.checked.output')" "$2 $3"
 }
 checks() { # NAME SPEC HEALTH OUTPUT-PATTERN
-	add "$1" "$2" && lab_wait "$1" 10 shows "$1" "$3" "$4" || { shows "$1" "$3" "$4"; return 1; }
+	add "$1" "$2" && lab_wait "$1" 10 shows "$1" "$3" "$4"
 }
 Q=interval=300ms,timeout=250ms
 SLOW=interval=5s,timeout=5s

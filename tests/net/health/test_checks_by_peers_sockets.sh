@@ -48,7 +48,7 @@ has() { # 'HEALTH CAUSE' NAME...: as the edge knows them
 			return 1
 	done
 }
-becomes() { lab_wait "$*" 15 has "$@" || has "$@"; }
+becomes() { lab_wait "$*" 15 has "$@"; }
 host_answers() { is "$(for _ in $(seq 20); do udp_whoami c $VIP 7001 && echo; done | grep -c '^host')" 20; }
 
 ok 'six backends' declare_all

@@ -3,6 +3,8 @@
 # edgefwd alone, in a network namespace and on a bpffs of its own: attach, adopt, come back, refuse, detach.
 # Long: it loads the BPF programs many times
 set -u
+# shellcheck source=tests/lab/wait.sh
+. tests/lab/wait.sh
 fwd=${EDGEFWD:-$(realpath "${OUT:-build/std}")/edgefwd}
 id=efwd-$$
 ns=$id-n peer=$id-p
@@ -41,14 +43,6 @@ check() { # name, command...: one TAP line
 		tail -n 15 "$log" 2>/dev/null | sed 's/^/# log: /'
 	fi
 }
-within() { # seconds, command...: until it succeeds
-	local end=$((SECONDS + $1))
-	shift
-	until "$@" >/dev/null 2>&1; do
-		[ $SECONDS -lt $end ] || { "$@"; return 1; }
-		sleep 0.05
-	done
-}
 logged() { grep -qE "$1" "$log"; }
 not() { ! "$@"; }
 contains() { local want=$1; shift; "$@" | grep -qE -- "$want"; }
@@ -67,7 +61,7 @@ start() { # extra environment as VAR=value...
 	# Straight, for $! is to be edgefwd itself.
 	nsenter --net="/var/run/netns/$ns" "${wrap[@]}" setpriv --bounding-set="$caps" env "$@" "$fwd" -c "$conf" 2>>"$log" &
 	pid=$!
-	within 20 logged '^info edgefwd ready'
+	lab_wait it 20 logged '^info edgefwd ready'
 }
 crash() { kill -9 "$pid" && wait "$pid" 2>/dev/null; pid=; true; }
 stop() { kill -TERM "$pid" && wait "$pid"; local rc=$?; pid=; return $rc; }
@@ -209,38 +203,38 @@ check "--detach is refused while edgefwd runs" refuses 'another edgefwd is using
 check "no default: one through the mesh, IPv4" default_via -4 'dev mesh0 proto 238 .*metric 4000000000'
 check "no default: one through the mesh, IPv6" default_via -6 'dev mesh0 proto 238 .*metric 4000000000'
 ip -n "$ns" route add default via 192.0.2.1 dev pub0
-check "another default: ours goes" within 5 not default_via -4 'proto 238'
+check "another default: ours goes" lab_wait it 5 not default_via -4 'proto 238'
 check "  and IPv6's stays" default_via -6 'proto 238'
 
 # ---- a gateway that doesn't answer
-check "silent gateway gets a placeholder" within 15 neigh_is "$(mac "$ns" pub0)"
+check "silent gateway gets a placeholder" lab_wait it 15 neigh_is "$(mac "$ns" pub0)"
 in_peer timeout 20 tcpdump -lnni eth0 -c 1 'udp and dst host 203.0.113.9' >"$dir/seen" 2>"$dir/tcpdump" &
 sniffer=$!
-within 5 grep -q listening "$dir/tcpdump"
+check "tcpdump listens" lab_wait it 5 grep -q listening "$dir/tcpdump"
 in_ns bash -c 'echo hello >/dev/udp/203.0.113.9/9'
 check "  and packets leave the interface" wait $sniffer
 ip -n "$peer" addr add 192.0.2.1/24 dev eth0
-check "  until the gateway answers" within 40 neigh_is "$(mac "$peer" eth0)"
+check "  until the gateway answers" lab_wait it 40 neigh_is "$(mac "$peer" eth0)"
 ip -n "$peer" addr del 192.0.2.1/24 dev eth0
 ip -n "$ns" neigh flush dev pub0 2>/dev/null
-check "gone again: placeholder again" within 15 neigh_is "$(mac "$ns" pub0)"
+check "gone again: placeholder again" lab_wait it 15 neigh_is "$(mac "$ns" pub0)"
 
 ip -n "$ns" -6 route add default via fe80::1 dev pub0
-check "IPv6: ours goes when another default appears" within 5 not default_via -6 'proto 238'
-check "  and a silent gateway gets a placeholder" within 15 contains "^fe80::1 .*$(mac "$ns" pub0)" ip -n "$ns" neigh show dev pub0
+check "IPv6: ours goes when another default appears" lab_wait it 5 not default_via -6 'proto 238'
+check "  and a silent gateway gets a placeholder" lab_wait it 15 contains "^fe80::1 .*$(mac "$ns" pub0)" ip -n "$ns" neigh show dev pub0
 check "  and the kernel keeps looking for it" test "$(in_ns sysctl -n net.ipv6.neigh.pub0.mcast_resolicit)" = 3
 ip -n "$ns" -6 route del default via fe80::1 dev pub0
-check "  gone again: ours is back" within 5 default_via -6 'dev mesh0 proto 238'
+check "  gone again: ours is back" lab_wait it 5 default_via -6 'dev mesh0 proto 238'
 
 # ---- where host sockets get their packets
 pub_idx=$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')
 in_ns sysctl -qw net.ipv4.conf.all.rp_filter=1
 check "strict rp_filter, default on the uplink: through the uplink" logged "host .*uplink_ifindex=$pub_idx deliver4=$pub_idx"
 ip -n "$ns" route del default via 192.0.2.1 dev pub0
-check "strict rp_filter, default through the mesh: on the mesh device" within 5 logged "host .*uplink_ifindex=$pub_idx deliver4=0 deliver6=$pub_idx"
+check "strict rp_filter, default through the mesh: on the mesh device" lab_wait it 5 logged "host .*uplink_ifindex=$pub_idx deliver4=0 deliver6=$pub_idx"
 : >"$log"
 in_ns sysctl -qw net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.pub0.rp_filter=2
-check "  loose: through the uplink" within 5 logged "host .*deliver4=$pub_idx"
+check "  loose: through the uplink" lab_wait it 5 logged "host .*deliver4=$pub_idx"
 ip -n "$ns" route add default via 192.0.2.1 dev pub0
 
 # ---- edged's socket. A request is a fixed-size struct: kind, version, seq, abi, status, verb, address.
@@ -277,7 +271,7 @@ put hello_and
 check "HELLO is welcomed" contains '[0-9]\.[0-9]' ask
 check "  as the configured user" contains '[0-9]\.[0-9]' as nobody bash -c ask
 check "another user is refused with a reason" contains 'may not connect' as daemon bash -c ask
-check "  and with a line in the log" within 5 logged "peer_refused uid=$(id -u daemon)"
+check "  and with a line in the log" lab_wait it 5 logged "peer_refused uid=$(id -u daemon)"
 put printf short
 check "a message of the wrong size is refused" contains 'protocol version' ask
 
@@ -299,20 +293,20 @@ check "  and keeps what was" route_is -4 'blackhole 198.51.100.1 proto 237 metri
 
 # ---- who manages the network takes off what it doesn't know; events are lost where there are too many
 own_is() { contains '198.51.100.1 via' ip -n "$ns" route show table 237; }
-check "the machine's own way to the VIP" within 5 own_is
+check "the machine's own way to the VIP" lab_wait it 5 own_is
 ip -n "$ns" route del blackhole 198.51.100.1 proto 237 metric 100
 ip -n "$ns" route flush table 237
-check "an announced VIP's route that somebody deletes is back" within 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
-check "  and the machine's own way" within 5 own_is
+check "an announced VIP's route that somebody deletes is back" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
+check "  and the machine's own way" lab_wait it 5 own_is
 kill -STOP "$pid"
 for ((i = 0; i < 20000; i++)); do echo "link set dev pub0 txqueuelen $((1000 + i % 2))"; done | ip -n "$ns" -batch -
 ip -n "$ns" route del blackhole 198.51.100.1 proto 237 metric 100
 kill -CONT "$pid"
-check "events are lost" within 5 logged netlink_overrun
-check "  what went meanwhile is back" within 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
+check "events are lost" lab_wait it 5 logged netlink_overrun
+check "  what went meanwhile is back" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
 ip -n "$ns" link add br7 type bridge
 ip -n "$ns" link set br7 up
-check "  and events are heard again" within 5 logged 'attached if=br7'
+check "  and events are heard again" lab_wait it 5 logged 'attached if=br7'
 ip -n "$ns" link del br7
 
 # ---- what can't be forwarded isn't announced; what an edged that is silent said last is announced as stale
@@ -325,20 +319,20 @@ beat() { # SECONDS AGO
 	)
 }
 beat 15
-check "edged is silent for less than 30 s: announced as before" not within 2 route_is -4 'metric 2000'
+check "edged is silent for less than 30 s: announced as before" not lab_wait it 2 route_is -4 'metric 2000'
 beat 100
-check "  for longer: as stale" within 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 2000'
+check "  for longer: as stale" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 2000'
 check "  and the old route is gone" not route_is -4 'blackhole 198.51.100.1 proto 237 metric 100$'
 beat 0
-check "  it is back: as before" within 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
+check "  it is back: as before" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
 ip -n "$ns" link set mesh0 down
-check "mesh device down: withdrawn" within 5 not route_is -4 'blackhole 198.51.100.1'
+check "mesh device down: withdrawn" lab_wait it 5 not route_is -4 'blackhole 198.51.100.1'
 check "  with a line in the log" logged 'cannot_forward text="the mesh device is down'
 tell 4 1 $vip6
 check "  what edged asks for meanwhile waits" not route_is -6 'blackhole 2001:db8:100::1'
 ip -n "$ns" link set mesh0 up
-check "  up: announced again" within 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
-check "  with what was asked for meanwhile" within 5 route_is -6 'blackhole 2001:db8:100::1 .*proto 237 metric 100'
+check "  up: announced again" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
+check "  with what was asked for meanwhile" lab_wait it 5 route_is -6 'blackhole 2001:db8:100::1 .*proto 237 metric 100'
 tell 4 3 $vip6
 
 # ---- death and adoption
@@ -367,7 +361,7 @@ check "  one program each, not two" test "$(hook_prog pub0 ingress 2>/dev/null |
 { msg 1 0 $none; msg 5 1 00000000000000000000ffff0a090002 7; } >"$dir/msgs"
 ask >/dev/null
 key=$(for ((i = 0; i < 32; i++)); do le 7 1; done | base64)
-check "WireGuard peer: wg gets exactly one address" within 5 \
+check "WireGuard peer: wg gets exactly one address" lab_wait it 5 \
 	grep -qxF "set mesh0 peer $key allowed-ips 10.9.0.2/32 persistent-keepalive 24" "$dir/wg.args"
 sed 's/^rows = .*/rows = 8192/' "$conf" >"$dir/bad.conf"
 check "stops on SIGTERM with 0" stop
@@ -392,7 +386,7 @@ check "  whose flows are looked for" reads dp_fwd_new
 check "  and their ways back" reads dp_rev_new
 to_young() { [ $(($(hosts_map | jq .flags) & 64)) = "$1" ]; }
 check "  and begin there while its programs may run" to_young 0
-check "  but not for long" within 15 to_young 64
+check "  but not for long" lab_wait it 15 to_young 64
 stop
 check "starts again" start
 check "  and they don't begin there again" to_young 64
@@ -402,39 +396,39 @@ rm "$flows/dp_fwd_new" "$flows/dp_rev_new"
 # ---- interfaces come and go
 start >/dev/null
 ip -n "$ns" link add br7 type bridge
-check "a bridge that appears is attached" within 5 has_filter br7 ingress dp_tc_br_in
+check "a bridge that appears is attached" lab_wait it 5 has_filter br7 ingress dp_tc_br_in
 ip -n "$ns" link del br7
-check "  and forgotten when it goes" within 5 logged 'interface_gone if=br7'
+check "  and forgotten when it goes" lab_wait it 5 logged 'interface_gone if=br7'
 ip -n "$ns" tuntap add mode tun name br8
 ip -n "$ns" link set br8 mtu 1400
 ip -n "$ns" link add br9 type bridge
-check "a tun device that a pattern matches" within 5 logged 'attached if=br9'
+check "a tun device that a pattern matches" lab_wait it 5 logged 'attached if=br9'
 check "  is named, once" test "$(grep -c 'interface_ignored if=br8 text="it is a tun or WireGuard device, ' "$log")" = 1
 check "  and left alone" not logged 'attach.* if=br8'
 ip -n "$ns" link del br8
 ip -n "$ns" link del br9
 ip -n "$ns" link del pub0
-check "public interface gone" within 5 logged 'interface_gone if=pub0'
-check "  its default route too: ours is back" within 5 default_via -4 'proto 238'
+check "public interface gone" lab_wait it 5 logged 'interface_gone if=pub0'
+check "  its default route too: ours is back" lab_wait it 5 default_via -4 'proto 238'
 make_pub
-check "  created again: XDP is back" within 5 has_xdp pub0
-check "  and TC" within 5 has_filter pub0 ingress dp_tc_pub_in
-check "the VIP is announced" within 5 route_is -4 'blackhole 198.51.100.1'
+check "  created again: XDP is back" lab_wait it 5 has_xdp pub0
+check "  and TC" lab_wait it 5 has_filter pub0 ingress dp_tc_pub_in
+check "the VIP is announced" lab_wait it 5 route_is -4 'blackhole 198.51.100.1'
 ip -n "$ns" link del mesh0
-check "mesh device gone" within 5 logged 'interface_gone if=mesh0'
-check "  and the VIP is withdrawn" within 5 not route_is -4 'blackhole 198.51.100.1'
+check "mesh device gone" lab_wait it 5 logged 'interface_gone if=mesh0'
+check "  and the VIP is withdrawn" lab_wait it 5 not route_is -4 'blackhole 198.51.100.1'
 ip -n "$ns" link add mesh0 type bridge
-check "  an Ethernet in its place is no mesh device" within 5 logged 'interface_ignored if=mesh0 text="it is an Ethernet'
+check "  an Ethernet in its place is no mesh device" lab_wait it 5 logged 'interface_ignored if=mesh0 text="it is an Ethernet'
 check "  and gets no program" not has_filter mesh0 ingress dp_tc_mesh_in
 ip -n "$ns" link del mesh0
 make_mesh
-check "  created again: TC is back" within 5 has_filter mesh0 egress dp_tc_mesh_out
-check "  and the default through it" within 5 default_via -4 'dev mesh0 proto 238'
+check "  created again: TC is back" lab_wait it 5 has_filter mesh0 egress dp_tc_mesh_out
+check "  and the default through it" lab_wait it 5 default_via -4 'dev mesh0 proto 238'
 link=$pin/links/tcx-in-$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')
 : >"$log"
 if [ -e "$link" ]; then bpftool link detach pinned "$link"; else in_ns tc qdisc del dev pub0 clsact; fi
-check "a program that somebody took off is missed" within 15 logged 'programs_lost if=pub0'
-check "  and is back" within 5 has_filter pub0 ingress dp_tc_pub_in
+check "a program that somebody took off is missed" lab_wait it 15 logged 'programs_lost if=pub0'
+check "  and is back" lab_wait it 5 has_filter pub0 ingress dp_tc_pub_in
 if [ -e "$link" ]; then
 	mkfifo "$dir/hold"
 	in_ns "${OUT:-build/std}/lab/tcprog" pub0 ingress first -1 <"$dir/hold" >"$dir/theirs" &
@@ -445,14 +439,14 @@ else
 	in_ns tc filter add dev pub0 ingress prio 1 protocol all bpf bytecode '1,6 0 0 0,' classid 1:1
 	who='TC filter bpf.*, priority 1'
 fi
-check "another's program before ours is named, and its packets can be counted" within 10 logged "front if=pub0 hook=ingress who=\"$who\""
+check "another's program before ours is named, and its packets can be counted" lab_wait it 10 logged "front if=pub0 hook=ingress who=\"$who\""
 if [ -e "$link" ]; then exec 7>&- && wait "$theirs"; else in_ns tc filter del dev pub0 ingress prio 1; fi
 crash
 ip -n "$ns" link del pub0
 make_pub
 check "recreated while edgefwd was dead" start
 check "  XDP is on the new one" has_xdp pub0
-check "the VIP is announced" within 5 route_is -4 'blackhole 198.51.100.1'
+check "the VIP is announced" lab_wait it 5 route_is -4 'blackhole 198.51.100.1'
 stop
 check "  also when edgefwd has ended" route_is -4 'blackhole 198.51.100.1'
 ip -n "$ns" link del mesh0
@@ -480,7 +474,7 @@ check "  it stays" contains 'xdpgeneric' ip -n "$ns" link show pub0
 check "  TC decides" has_filter pub0 ingress dp_tc_pub_in
 check "  and that is said" grep -q 'xdp_unavailable if=pub0 text="another XDP program is attached' "$log"
 ip -n "$ns" link set dev pub0 xdpgeneric off
-check "  it goes: ours comes" within 10 has_xdp pub0
+check "  it goes: ours comes" lab_wait it 10 has_xdp pub0
 stop
 in_ns "$fwd" -c "$conf" --detach
 ip -n "$ns" link set dev pub0 xdpgeneric object "$dir/pass.o" section xdp
@@ -497,7 +491,7 @@ start >/dev/null
 
 # ---- detach
 ip -n "$ns" route add default via 192.0.2.1 dev pub0
-within 15 neigh_is "$(mac "$ns" pub0)"
+check "the placeholder is there" lab_wait it 15 neigh_is "$(mac "$ns" pub0)"
 tell 4 1 $vip4
 stop
 check "--detach" in_ns "$fwd" -c "$conf" --detach

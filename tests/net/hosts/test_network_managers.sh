@@ -28,20 +28,18 @@ served() { like "$(udp_whoami "$1" $V4 7) $(udp_whoami "$1" $V6 7)" 'e * e *'; }
 ok 'a service' service
 ok 'its routes and rules' lab_wait 'them' 20 is_complete
 
-# A timer would restore it a full second after the last time, in every round. One quick round is enough on a busy machine.
+# edgefwd also looks once a second. If only that timer restored things, 12 rounds would take at least 11 s.
 returns_at_once() { # DELETION CHECK...
-	local deletion=$1 begin_us
+	local deletion=$1 begin_us took_ms
 	shift
-	for _ in $(seq 15); do
-		lab_wait 'the last one' 20 "$@" || return 1
+	lab_wait 'the last one' 20 "$@" || return 1
+	begin_us=${EPOCHREALTIME/[.,]/}
+	for _ in {1..12}; do
 		# shellcheck disable=SC2086 # words of a command
 		host ip $deletion && lab_wait 'its return' 20 "$@" || return 1
-		begin_us=${EPOCHREALTIME/[.,]/}
-		# shellcheck disable=SC2086 # words of a command
-		host ip $deletion && lab_wait 'its return' 20 "$@" || return 1
-		[ $((${EPOCHREALTIME/[.,]/} - begin_us)) -gt 300000 ] || return 0
 	done
-	return 1
+	took_ms=$(((${EPOCHREALTIME/[.,]/} - begin_us) / 1000))
+	[ $took_ms -lt 10000 ] || { echo "12 rounds took $took_ms ms"; return 1; }
 }
 for family in -4 -6; do
 	ok "a deleted announce route returns at once, $family" returns_at_once "$family route flush proto 237" has_route $family main

@@ -65,7 +65,6 @@ services() {
 	service far 1 fra-2 "$W:5300" "[$W6]:5300" && service near 2 fra-1 "$E:5300" "[$(lab_addr6 fra-1)]:5300" &&
 		service card 3 fra-2 10.1.8.2:53 '[fd00:1:8::2]:53'
 }
-soon() { lab_wait "$*" 40 "$@" || "$@"; }
 asks() { printf whoami | lab_in c "$OUT/lab/udpask" "$1" 53 $((1000 * ${LAB_SLOW:-1})) | grep -q "^$2 "; } # VIP BACKEND
 served() { asks $V4.1 far && asks $V6:1 far && asks $V4.2 near && asks $V6:2 near; }
 # The router counts the replies that arrive through each switch.

@@ -20,7 +20,7 @@ lab_dns ams-2 ams-2 5353 "$(lab_addr4 ams-2)"
 on() { # MACHINE COMMAND...
 	local name=$1
 	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
+	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
 }
 copy_disk() { cp -a "$LAB_DIR/ams-2/etc/edge" "$LAB_DIR/$1/etc/" && cp -a "$LAB_DIR/ams-2/lib/edge" "$LAB_DIR/$1/lib/"; }
 stop() { on "$1" systemctl stop --now edged edgefwd; }

@@ -25,7 +25,7 @@ lab_dns nyc-1 nyc-1 5353 "$(lab_addr4 nyc-1)"
 on() { # MACHINE COMMAND...
 	local name=$1
 	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
+	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
 }
 # The page's commands that build the mesh and nyc-1's backend, each on the machine that its prompt names.
 token=
@@ -89,7 +89,7 @@ restarted() {
 ok 'another node starts edgefwd anew: the new key stays' restarted
 # Killed when the others are about to use a key that this machine has not yet taken up: they can't hear it.
 broken_off() {
-	timeout -s KILL 2 nsenter -t "$(<"$LAB_DIR/nyc-1/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" edgectl mesh rekey
+	timeout -s KILL 2 nsenter -t "$(<"$LAB_DIR/nyc-1/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" edgectl mesh rekey
 	on nyc-1 test -e /etc/edge/wireguard.key.new && lab_wait 'it to be cut off' 20 is_cut_off
 }
 is_cut_off() { ! sees_all "$founder"; }

@@ -14,7 +14,7 @@ for m in ams-1 fra-1; do
 done
 for m in ams-1 fra-1; do lab_wait "machine $m" 90 test -s "$LAB_DIR/$m/ready" || exit 1; done
 on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "${@:2}"
+	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "${@:2}"
 }
 is_untouched() { ! on "$1" test -e /etc/edge/edge.conf -o -e /etc/edge/cluster.key -o -e /etc/edge/wireguard.key && ! on "$1" ip link show edge-join 2>/dev/null; }
 refused() { # MACHINE TEXT ARGUMENT...

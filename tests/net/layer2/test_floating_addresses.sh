@@ -51,7 +51,7 @@ done
 # ---- the example. edgefwd has only the capabilities of its unit.
 capabilities=$(sed -n 's/^CapabilityBoundingSet=//p' packaging/edgefwd.service | xargs | sed 's/CAP_/,+/g; s/ //g' | tr '[:upper:]' '[:lower:]')
 printf '#!/bin/sh\nexec setpriv --no-new-privs --bounding-set=-all%s %s "$@"\n' "$capabilities" "$OUT/edgefwd" | install -m 755 /dev/stdin "$HOOKS/state/edgefwd"
-ln -s "$OUT/edged" "$HOOKS/state/edged"
+ln -s "$OUT/lab/long-timers/edged" "$HOOKS/state/edged"
 LAB_FROM=$(realpath --relative-to="$OUT" "$HOOKS/state")/
 configure fra-1 daemon 60
 configure fra-2 daemon 60
@@ -62,7 +62,6 @@ lab_start_all
 lab_ctl fra-3 service add s --vip $VIP --port udp/7000 >/dev/null
 lab_ctl fra-3 backend add s "$(lab_addr4 fra-3):7000" >/dev/null
 
-soon() { lab_wait "$*" 60 "$@" || { "$@"; lab_ctl fra-3 status; tail "$HOOKS/requests"; return 1; }; }
 reports() { like "$(lab_ctl fra-3 --json status | jq -r '.problem_list[]|"\(.id) \(.text)"')" "*$1*"; } # PATTERN
 holder() { lab_ctl fra-3 --json status | jq -r '.holders[]|select(.mode=="floating")|.holder'; }
 is_at() { # EDGE: by status and by the provider's route, and a client is served

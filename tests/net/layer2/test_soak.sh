@@ -7,6 +7,7 @@
 # Long: a soak
 . tests/net/net.sh
 . tests/lab/ethernet.sh
+LAB_TIMERS=real # a takeover may cost a stated time
 
 if ! [[ ${MINUTES:-1} =~ ^[0-9]+(\.[0-9]+)?$ && ${SEED:-1} =~ ^[0-9]+$ ]]; then
 	echo "soak: got MINUTES=${MINUTES:-} SEED=${SEED:-}, want numbers" >&2

@@ -4,6 +4,7 @@
 # Long: it waits for the checks that edges make every ten seconds
 . tests/net/net.sh
 . tests/lab/ethernet.sh
+LAB_TIMERS=real # the test is about takeovers
 
 ethernet_up ''
 lab_in r-fra ip link set br0 type bridge mcast_snooping 1 mcast_query_response_interval 50 mcast_query_interval 200 mcast_last_member_interval 10
@@ -13,7 +14,6 @@ ethernet_serve >/dev/null
 problems() { lab_ctl "$1" --json status | jq -r '.problem_list[]|"\(.id) \(.text)"'; }
 reports() { like "$(problems "$1")" "*$2*"; } # NODE PATTERN
 lacks() { ! reports "$@"; }
-soon() { lab_wait "$*" 40 "$@" || { "$@"; lab_ctl fra-3 status; lab_in r-fra ip neigh show dev br0; return 1; }; }
 forget() { lab_in r-fra ip neigh flush to "$1" dev br0; } # VIP
 is_asked_anew() { forget "$2" && ethernet_answers "$2" && is "$(ethernet_cached "$2")" "$(ethernet_mac "$1")"; } # EDGE VIP
 deafen() { lab_in "$1" nft "add table inet cut; add chain inet cut in { type filter hook input priority 0; }; add rule inet cut in $2 drop"; } # NODE MATCH

@@ -4,6 +4,8 @@
 # ending it leaves nothing.
 # Long: the whole demo
 set -u
+# shellcheck source=tests/lab/wait.sh
+. tests/lab/wait.sh
 out=${OUT:-build/std}
 story=$(mktemp)
 demo=
@@ -28,13 +30,8 @@ trap finish EXIT
 if [ "$(id -u)" -ne 0 ]; then echo 'ok 1 # skip needs root'; exit 0; fi
 
 told() { grep -qE "$1" "$story" || { cat "$story"; return 1; }; }
-until_told() { # PATTERN SECONDS
-	local end=$((SECONDS + $2))
-	until grep -qE "$1" "$story"; do
-		if [ $SECONDS -ge $end ] || ! kill -0 "$demo" 2>/dev/null; then cat "$story"; return 1; fi
-		sleep 0.05
-	done
-}
+has_ended_or_told() { ! kill -0 "$demo" || told "$1"; } # PATTERN
+until_told() { lab_wait "$1" "$2" has_ended_or_told "$1" && told "$1"; } # PATTERN SECONDS
 
 refused() { OUT=$out tests/lab/demo.sh --onec; [ $? -eq 2 ]; }
 ok 'a wrong argument is refused' refused

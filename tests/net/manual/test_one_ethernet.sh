@@ -15,7 +15,7 @@ run() { # MACHINE WORD...
 	case $1 in
 	curl) lab_in client "$@" -gs -m 2 ;;
 	poweroff) ethernet_unplug "$machine" switch ;;
-	*) nsenter -t "$(<"$LAB_DIR/$machine/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@" ;;
+	*) nsenter -t "$(<"$LAB_DIR/$machine/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@" ;;
 	esac >"$LAB_DIR/output" 2>&1
 }
 prints() { run "${@:2}" && like "$(<"$LAB_DIR/output")" "$1"; } # PATTERN MACHINE WORD...

@@ -15,7 +15,7 @@ LAB_TRANSPORT=bare
 on() { # MACHINE COMMAND...
 	local name=$1
 	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$PWD/tests/lab:$OUT:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
+	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
 }
 
 # Writes the page's files on a machine. The reader sets BIRD's four values for each machine, and so does this.

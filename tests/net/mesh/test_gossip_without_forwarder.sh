@@ -4,6 +4,8 @@
 # node cut off knows what it knew; wrong keys, a second daemon and bad configuration are refused.
 # Long: a scenario of many restarts
 set -u
+# shellcheck source=tests/lab/wait.sh
+. tests/lab/wait.sh
 out=$(realpath "${OUT:-build/std}")
 edged=$out/edged edgectl=$out/edgectl
 ns=eagt-$$
@@ -14,14 +16,6 @@ n=0 bad=0
 ok() { n=$((n + 1)); echo "ok $n - $1"; }
 not_ok() { n=$((n + 1)); bad=1; echo "not ok $n - $1"; }
 check() { local name=$1; shift; if "$@"; then ok "$name"; else not_ok "$name"; fi; }
-# until_true SECONDS COMMAND...: the event that is waited for, with a generous limit
-until_true() {
-	local end=$((SECONDS + $1)); shift
-	while ! "$@" >/dev/null 2>&1; do
-		[ "$SECONDS" -ge "$end" ] && { echo "# gave up on: $*"; return 1; }
-		sleep 0.05
-	done
-}
 
 cleanup() {
 	for p in "${pid[@]}"; do kill -9 "$p" 2>/dev/null; done
@@ -82,13 +76,13 @@ every_sees_all() { for i in 1 2 3; do for k in 1 2 3; do sees $i $k alive || ret
 status_of() { wait "${pid[$1]}"; local rc=$?; unset "pid[$1]"; return $rc; }
 
 for i in 1 2 3; do start $i; done
-check "three nodes form a cluster" until_true 20 every_sees_all
+check "three nodes form a cluster" lab_wait it 20 every_sees_all
 [ "$bad" -eq 0 ] || exit 1 # nothing below would tell more
 check "it has given up root" [ "$(awk '/^Uid:/ {print $2}' /proc/"${pid[n1]}"/status)" = "$(id -u nobody)" ]
 check "it has no capability" [ "$(awk '/^Cap(Prm|Eff)/ {print $2}' /proc/"${pid[n1]}"/status | sort -u)" = 0000000000000000 ]
 
 check "a service is added" ctl 1 service add dns --vip 198.51.100.1 --port udp/53 --port tcp/53
-check "every node has it" until_true 10 all has_service dns
+check "every node has it" lab_wait it 10 all has_service dns
 ctl 2 service add dns --vip 198.51.100.9 --port udp/53 >"$dir/out" 2>&1
 check "the same name on another node is refused with exit 1" [ $? -eq 1 ]
 ctl 2 service add other --vip 198.51.100.1 --port udp/53 >"$dir/out" 2>&1
@@ -101,25 +95,25 @@ check "a backend without a service is refused" grep -q "no service nothing" "$di
 nsenter --net=/run/netns/"$ns" socat TCP-LISTEN:5300,bind=10.66.0.2,fork,reuseaddr EXEC:/bin/true >/dev/null 2>&1 &
 pid[listener]=$!
 check "a backend is added" ctl 2 backend add dns 10.66.0.2:5300 --check "tcp:interval=200ms,timeout=100ms,rise=1,fall=1"
-check "every node sees it pass" until_true 10 all has_backend dns n2 passing
+check "every node sees it pass" lab_wait it 10 all has_backend dns n2 passing
 kill -9 "${pid[listener]}" 2>/dev/null
 status_of listener
-check "its listener is killed: every node sees it fail" until_true 10 all has_backend dns n2 failing
+check "its listener is killed: every node sees it fail" lab_wait it 10 all has_backend dns n2 failing
 
 start 4
-check "one with a wrong cluster key runs" until_true 5 sees 4 4 alive
+check "one with a wrong cluster key runs" lab_wait it 5 sees 4 4 alive
 heard_unsealed() { ctl "$1" stats --json 2>/dev/null | jq -e '.loop.unsealed > 2' >/dev/null; }
-check "what it says is counted" until_true 20 heard_unsealed 1
+check "what it says is counted" lab_wait it 20 heard_unsealed 1
 check "nobody knows the stranger" query 1 '[.nodes[] | select(.name == "n4")] | length == 0'
 check "the stranger knows nobody" query 4 '[.nodes[] | select(.name != "n4")] | length == 0'
 names() { query "$1" ".problems | any(test(\"$2\"))"; } # NODE REGEX: one of its problems
-check "it says that no seed answers, and names them" until_true 15 names 4 '^no seed has answered.*: 10.66.0.1:7946, 10.66.0.2:7946$'
+check "it says that no seed answers, and names them" lab_wait it 15 names 4 '^no seed has answered.*: 10.66.0.1:7946, 10.66.0.2:7946$'
 once() { [ "$(grep -c "$2" "$dir/$1.log")" -eq 1 ]; }
-check "... once in the log" until_true 5 once n4 'warn agent alone seeds="10.66.0.1:7946, 10.66.0.2:7946"'
+check "... once in the log" lab_wait it 5 once n4 'warn agent alone seeds="10.66.0.1:7946, 10.66.0.2:7946"'
 ctl 4 wait --converged --timeout 1 >"$dir/out"
 check "... and is not converged" [ "$? $(cat "$dir/out")" = "1 no seed has answered yet" ]
-check "the others say who speaks to them with another key" until_true 15 names 1 'another cluster key or name: 10.66.0.4:7946$'
-check "... also in the log" until_true 5 once n1 'warn agent other_key nodes=1 from="10.66.0.4:7946"'
+check "the others say who speaks to them with another key" lab_wait it 15 names 1 'another cluster key or name: 10.66.0.4:7946$'
+check "... also in the log" lab_wait it 5 once n1 'warn agent other_key nodes=1 from="10.66.0.4:7946"'
 kill -TERM "${pid[n4]}"
 check "SIGTERM ends it with 0" status_of n4
 
@@ -127,8 +121,8 @@ check "SIGTERM ends it with 0" status_of n4
 OLD=$(ctl 1 keys list --json | jq -r '.keys[0].id')
 ctl 1 keys add >"$dir/out"
 NEW=$(ctl 1 keys list --json | jq -r ".keys[] | select(.id != \"$OLD\") | .id")
-check "a key is added and used" until_true 15 ctl 1 keys use "$NEW"
-check "the old one is removed" until_true 15 ctl 1 keys rm "$OLD"
+check "a key is added and used" lab_wait it 15 ctl 1 keys use "$NEW"
+check "the old one is removed" lab_wait it 15 ctl 1 keys rm "$OLD"
 check "the present key goes into a file" [ "$(ctl 1 keys export "$dir/key.new")" = "key $NEW was written to $dir/key.new" ]
 check "... for its owner alone" [ "$(stat -c '%u %a' "$dir/key.new")" = "0 600" ]
 check "... or is printed" [ "$(ctl 1 keys export)" = "$(cat "$dir/key.new")" ]
@@ -140,8 +134,8 @@ check "... and is in no log" [ "$(cat "$dir"/*.log | grep -cFf "$dir/key.new")" 
 chown nobody "$dir/key.new"
 conf 4 key.new
 start 4
-check "a node that had the wrong key is let in with it" until_true 20 sees 1 4 alive
-check "... and nobody speaks with another key" until_true 5 query 1 '.problems | any(test("another cluster key")) | not'
+check "a node that had the wrong key is let in with it" lab_wait it 20 sees 1 4 alive
+check "... and nobody speaks with another key" lab_wait it 5 query 1 '.problems | any(test("another cluster key")) | not'
 kill -TERM "${pid[n4]}"
 status_of n4
 
@@ -151,34 +145,34 @@ check "and says why" grep -q "another edged uses $dir/n1" "$dir/second.log"
 check "the first goes on" sees 1 1 alive
 
 kill -9 "${pid[n2]}"; status_of n2
-check "a killed node is dead to the others" until_true 20 sees 1 2 dead
-check "and to all of them" until_true 20 sees 3 2 dead
+check "a killed node is dead to the others" lab_wait it 20 sees 1 2 dead
+check "and to all of them" lab_wait it 20 sees 3 2 dead
 kill -TERM "${pid[n3]}"; check "a node leaves with exit 0" status_of n3
-check "the others see that it left" until_true 10 sees 1 3 left
+check "the others see that it left" lab_wait it 10 sees 1 3 left
 kill -9 "${pid[n1]}"; status_of n1
 
 start 2
-check "a node restarted alone answers" until_true 10 has_service 2 dns
+check "a node restarted alone answers" lab_wait it 10 has_service 2 dns
 check "it knows its backend and its last health" has_backend 2 dns n2 failing
 check "it knows the others" query 2 '[.nodes[]] | length == 4'
 start 1
 start 3
-check "the cluster is whole again" until_true 20 every_sees_all
-check "with what it knew" until_true 10 all has_backend dns n2 failing
+check "the cluster is whole again" lab_wait it 20 every_sees_all
+check "with what it knew" lab_wait it 10 all has_backend dns n2 failing
 
 check "another node drains it" ctl 1 backend drain n2/dns/10.66.0.2:5300 --reason test
 drained() { query "$1" "[.backends[] | select(.is_overridden == $2)] | length == 1"; }
-check "every node sees that" until_true 10 all drained true
+check "every node sees that" lab_wait it 10 all drained true
 check "its own node undrains it" ctl 2 backend undrain dns/10.66.0.2:5300
-check "and every node sees that too" until_true 10 all drained false
+check "and every node sees that too" lab_wait it 10 all drained false
 ctl 1 backend rm n2/dns/10.66.0.2:5300 >"$dir/out" 2>&1
 check "another node can't remove it" grep -q "belongs to node n2" "$dir/out"
 check "a backend is removed" ctl 2 backend rm dns/10.66.0.2:5300
 gone() { query "$1" '[.backends[]] | length == 0'; }
-check "everywhere" until_true 10 all gone
+check "everywhere" lab_wait it 10 all gone
 check "a service is removed" ctl 3 service rm dns
 none() { query "$1" '[.services[]] | length == 0'; }
-check "everywhere too" until_true 10 all none
+check "everywhere too" lab_wait it 10 all none
 
 sed 's/^name = .*/name = Not_A_Name/' "$dir/n1.conf" >"$dir/bad.conf"
 "$edged" -c "$dir/bad.conf" >"$dir/out" 2>&1
@@ -207,7 +201,7 @@ sed "s,^state_dir = .*,state_dir = /proc," "$dir/n1.conf" >"$dir/ro.conf"
 check "an unwritable state_dir ends with 1 and says so" grep -q "state_dir /proc: user nobody can't write there" "$dir/out"
 
 kill -USR1 "${pid[n3]}"; check "SIGUSR1 ends it with 0" status_of n3
-check "without leaving" until_true 20 sees 1 3 dead
+check "without leaving" lab_wait it 20 sees 1 3 dead
 for i in 1 2; do kill -TERM "${pid[n$i]}"; check "n$i ends clean" status_of n$i; done
 check "no handle was left open" [ "$(grep -c unclean "$dir"/n*.log | awk -F: '{s += $2} END {print s}')" -eq 0 ]
 echo "1..$n"

@@ -3,6 +3,7 @@
 # Real daemons say who hears whom: a one-way link, a forwarder that is silent; and forget it when it is over.
 # Long: it waits for the reachability reports
 . tests/net/net.sh
+LAB_TIMERS=real # the reports count unanswered probes
 
 lab_up
 lab_region fra

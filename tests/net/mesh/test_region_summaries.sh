@@ -4,6 +4,7 @@
 # another one's, whose deaths are known here; a region that is cut off is not used; an edge that starts alone knows the ways.
 # Long: three regions and their timers
 . tests/net/net.sh
+LAB_TIMERS=real # the test includes the detection of a failed region
 
 VIP=198.51.100.53
 LAB_MESH=4
@@ -138,7 +139,7 @@ ok 'all of a region agree: records, summaries, tables, maps' same
 key() {
 	local id
 	id=$(lab_ctl fra-1 --json keys add | jq -r .text | sed 's/^key \([0-9a-f]*\) .*/\1/')
-	lab_wait "key $id with all nodes of all regions" 10 lab_ctl fra-1 keys use "$id" || { lab_ctl fra-1 keys use "$id"; return 1; }
+	lab_wait "key $id with all nodes of all regions" 10 lab_ctl fra-1 keys use "$id" || return 1
 	for n in sin-2 nyc-1; do lab_wait "$n to seal with it" 10 seals $n "$id" || return 1; done
 	lab_wait 'summaries at sin-2' 10 knows sin-2
 }

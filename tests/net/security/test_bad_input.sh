@@ -4,6 +4,7 @@
 # works, with the memory and the file descriptors of before.
 # Long: it sends bad input to every listener
 . tests/net/net.sh
+LAB_TIMERS=real # a flood must not make a node count as failed
 
 ABUSE=$OUT/lab/abuse VIP=198.51.100.53 VIP6=2001:db8:100::53
 lab_up

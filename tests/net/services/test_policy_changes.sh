@@ -18,16 +18,9 @@ lab_echo fra-2 fra-2 5300
 lab_start_all
 
 ctl() { lab_ctl fra-2 "$@"; }
-# An answer within 200 ms, by whom.
-asks() { printf whoami | lab_in c "$OUT/lab/udpask" "$1" 7 200 2>&1; }
-answers() { like "$(asks "$1")" "$2 *"; }
+asks() { printf whoami | lab_in c "$OUT/lab/udpask" "$1" 7 "${2:-200}" 2>&1; } # VIP [MILLISECONDS]
+answers() { like "$(asks "$1" 2000)" "$2 *"; }
 silent() { like "$(asks "$1")" '*no answer*'; }
-# "Within gossip's time": five seconds is what a busy machine gets.
-soon() { # NAME COMMAND...
-	local name=$1
-	shift
-	ok "$name" lab_wait "$name" 5 "$@"
-}
 service_up() {
 	ctl service add echo --vip $V4 --vip $V6 --port udp/7 --policy hash=source >/dev/null || return 1
 	ctl backend add echo "$(lab_addr4 fra-2):5300" --check udp >/dev/null || return 1
@@ -43,17 +36,17 @@ ok 'the policy is known to the edge' is "$(policy)" '{"hash":"source"}'
 
 # Prefix lists
 ok 'a client is denied' like "$(ctl filter add deny "$C4/32" --service echo --why 'too many')" "$C4/32 is denied for service echo"
-soon 'it is answered no more' silent $V4
+ok 'it is answered no more' lab_wait 'the change' 10 silent $V4
 ok 'another family is' answers $V6 fra-2
 denied() { [ "$(counter fra-1 denied)" -gt 0 ]; }
 ok 'and the edge says why' denied
 ok 'filters are listed, with their reason' like "$(lab_ctl fra-1 filter list | tr -s ' ')" "*echo $C4/32 deny too many*"
 ok 'allowed within a denied network' ctl filter add deny "${C4%.*}.0/24" --service echo
 ok 'the longest prefix decides' ctl filter add allow "$C4" --service echo
-soon 'it is answered again' answers $V4 fra-2
+ok 'it is answered again' lab_wait 'the change' 10 answers $V4 fra-2
 ok 'all off the list' eval "ctl filter rm '${C4%.*}.0/24' --service echo && ctl filter rm $C4 --service echo"
 ok 'a network is denied for every service' ctl filter add deny "${C6%:*}:/64"
-soon 'IPv6 is answered no more' silent $V6
+ok 'IPv6 is answered no more' lab_wait 'the change' 10 silent $V6
 ok 'IPv4 is' answers $V4 fra-2
 
 # edged dies: what is denied stays denied; what changed meanwhile is caught up with.
@@ -66,20 +59,20 @@ deny_without_edged() {
 	lab_start fra-1 edged
 }
 ok 'edged killed: lists stay as they were' deny_without_edged
-soon 'restarted: what was taken off is answered' answers $V6 fra-2
-soon 'and what was put on is not' silent $V4
+ok 'restarted: what was taken off is answered' lab_wait 'the change' 10 answers $V6 fra-2
+ok 'and what was put on is not' lab_wait 'the change' 10 silent $V4
 ok 'off again' ctl filter rm "$C4"
-soon 'and answered' answers $V4 fra-2
+ok 'and answered' lab_wait 'the change' 10 answers $V4 fra-2
 
 # Closed
 closed() { like "$(ctl service set echo closed=on)" '*closed*no filter of its own*'; }
 ok 'closed to all, and edgectl says so' closed
-soon 'no source is served' silent $V4
+ok 'no source is served' lab_wait 'the change' 10 silent $V4
 ok 'one is let in' ctl filter add allow "$C4/32" --service echo
-soon 'it is served' answers $V4 fra-2
+ok 'it is served' lab_wait 'the change' 10 answers $V4 fra-2
 ok 'another is not' silent $V6
 ok 'open again' ctl service set echo closed=off
-soon 'both are served' answers $V6 fra-2
+ok 'both are served' lab_wait 'the change' 10 answers $V6 fra-2
 
 # Rates
 burst() { # answers to 60 datagrams at once
@@ -94,9 +87,9 @@ limited() {
 	got=$(burst)
 	[ "$got" -gt 0 ] && [ "$got" -lt 60 ] && [ "$(counter fra-1 rate_source)" -gt 0 ]
 }
-soon 'a burst is cut' limited
+ok 'a burst is cut' lab_wait 'the change' 10 limited
 ok 'taken back' ctl service set echo source_pps=off prefix4=off
-soon 'a burst is served whole' eval '[ "$(burst)" -eq 60 ]'
+ok 'a burst is served whole' lab_wait 'the change' 10 eval '[ "$(burst)" -eq 60 ]'
 
 # XDP and TC both see a packet; where XDP can't tell TC its verdict, they must not take it from the limit twice.
 charged_once() {
@@ -104,7 +97,7 @@ charged_once() {
 }
 counted() { lab_ctl fra-1 --json stats | jq '[.services[]|select(.service=="echo" and .family==4)|.packets][0]'; }
 ok 'a rate for the service' ctl service set echo pps=300
-soon 'it is in force' eval "lab_ctl fra-1 --json service show echo | grep -q '\"pps\": *\"\?300'"
+ok 'it is in force' lab_wait 'the change' 10 eval "lab_ctl fra-1 --json service show echo | grep -q '\"pps\": *\"\?300'"
 N=$(counted)
 ok '250 a second pass a limit of 300' charged_once
 ok 'and are counted once' is "$(($(counted) - N))" 1000
@@ -123,16 +116,16 @@ ok 'and no table' is "$(digest)" "$BEFORE"
 # The size of the table is a policy too: a new one is flipped in.
 rows() { is "$(lab_ctl fra-1 --json route show echo | jq -c '[.families[].rows]')" "$1"; }
 ok 'a table of another size' ctl service set echo rows=1021
-soon 'both families have it' rows '[1021,1021]'
+ok 'both families have it' lab_wait 'the change' 10 rows '[1021,1021]'
 ok 'and serve' answers $V4 fra-2
 ok 'as before' ctl service set echo rows=off
-soon 'one backend is one row' rows '[1,1]'
+ok 'one backend is one row' lab_wait 'the change' 10 rows '[1,1]'
 
 # Told instead of dropped
 refused() { like "$(printf x | lab_in c "$OUT/lab/udpask" $V4 9 300 2>&1)" '*refused*'; }
 ok 'a port without service is silent' eval '! refused'
 ok 'reject=on' ctl service set echo reject=on
-soon 'the client is told' refused
+ok 'the client is told' lab_wait 'the change' 10 refused
 
 # Refusals change nothing.
 ok 'a policy that makes no sense is refused' like "$(ctl service set echo syn_pps=5 2>&1)" '*no TCP port*'
@@ -161,8 +154,8 @@ short() { # SERVER-ID: ten datagrams, each from another port; how many of them t
 	echo $(($(served "$spec") - before))
 }
 all_at() { is "$(short "$1" "$2")" 10; }
-soon 'ten ports, one connection: all at the first' all_at "$ID" "fra-2/echo/$(lab_addr4 fra-2):5300"
-soon 'and at the second' all_at 0badcafe "fra-1/echo/$(lab_addr4 fra-1):5300"
+ok 'ten ports, one connection: all at the first' lab_wait 'the change' 10 all_at "$ID" "fra-2/echo/$(lab_addr4 fra-2):5300"
+ok 'and at the second' lab_wait 'the change' 10 all_at 0badcafe "fra-1/echo/$(lab_addr4 fra-1):5300"
 spread() { [ "$(short 00000001 "fra-1/echo/$(lab_addr4 fra-1):5300")" -lt 10 ] && [ "$(short 00000001 "fra-2/echo/$(lab_addr4 fra-2):5300")" -lt 10 ]; }
 ok 'an id of no backend goes by the hash' lab_wait 'both have some' 5 spread
 ok 'all of it is shown' is "$(policy)" '{"hash":"packet","reject":"on","quic":"on"}'

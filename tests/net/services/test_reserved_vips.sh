@@ -31,7 +31,6 @@ logs_in() { # SPACE ADDRESS...
 		is "$(lab_in "$1" timeout 3 socat -u "TCP:$address:22,connect-timeout=1" - 2>&1)" login || return
 	done
 }
-soon() { lab_wait "$*" 15 "$@" || "$@"; }
 names() { like "$(lab_ctl "$1" --json status | jq -r '.problems[]')" "*$2*"; } # NODE PATTERN
 refuses() { # NODE VIP REASON
 	local said

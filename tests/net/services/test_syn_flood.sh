@@ -5,6 +5,7 @@
 # Alone: a flood at a rate, and what it costs a neighbour.
 # Long: it runs alone, under load
 . tests/net/net.sh
+LAB_TIMERS=real # a flood must not make a node count as failed
 
 V4=198.51.100 V6=2001:db8:100:
 SYN_PPS=200 FLOOD_PPS=10000 FLOOD_S=3

@@ -4,6 +4,7 @@
 # address, and cannot reach each other.
 # Long: it sets up and joins four machines
 . tests/net/rented.sh
+LAB_TIMERS=real # nodes that cannot reach each other must not count as failed
 
 VPS=203.0.113.10 VPS6=2001:db8:a::10 CLOUD=198.18.3.10 WORKER=192.168.1.20
 RESERVED=net.ipv4.ip_local_reserved_ports

@@ -6,6 +6,7 @@
 # Long: it builds a release, and waits until that release remembers owners
 # Limit: 900 s: the first run builds the release
 . tests/net/deploys.sh
+LAB_TIMERS=real # an upgrade must not make the node suspect
 . tests/net/release.sh
 
 deploys_lab fra-1 fra-2 fra-3 fra-4

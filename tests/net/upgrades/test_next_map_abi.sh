@@ -5,6 +5,7 @@
 # Alone: not one packet may be lost under load.
 # Long: it runs alone, under load
 . tests/net/net.sh
+LAB_TIMERS=real # an upgrade must not make the node suspect
 
 VIP_DNS=198.51.100.53 VIP_WEB=198.51.100.80
 lab_up

@@ -1,0 +1,29 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# How a script waits for an event. tests/lab/lab.sh sources this file. LAB_SLOW=n multiplies every limit by n.
+
+# Sleeps without starting a process, because a test sleeps thousands of times.
+exec {lab_nap_fd}<> <(:)
+lab_nap() { read -rt "$1" -u "$lab_nap_fd" _ || :; } # SECONDS
+
+# Repeats a command until it succeeds. After the limit, it shows the output of a last attempt and returns 1.
+# The failure is also noted in the file LAB_FAILED_WAITS, if that is set, unless an outer wait is going to try again.
+lab_wait() { # WHAT SECONDS COMMAND...
+	local what=$1 limit=$(($2 * ${LAB_SLOW:-1})) end nap=0.05 tries=0
+	local notes=${LAB_FAILED_WAITS:-/dev/null} LAB_FAILED_WAITS=
+	shift 2
+	end=$((${EPOCHREALTIME/[.,]/} + limit * 1000000))
+	until "$@" >/dev/null 2>&1; do
+		if [ "${EPOCHREALTIME/[.,]/}" -gt "$end" ]; then
+			"$@" >&2 && return 0
+			echo "lab: waited $limit s in vain for: $what" | tee -a "$notes" >&2
+			return 1
+		fi
+		# Most attempts start two processes, and other tests need the processors too.
+		[ $((++tries)) -ne 10 ] || nap=0.15
+		lab_nap $nap
+	done
+}
+
+# lab_wait for an event whose time does not matter.
+soon() { lab_wait "$*" 60 "$@"; } # COMMAND...
