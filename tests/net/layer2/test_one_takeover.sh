@@ -1,0 +1,21 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The short test of layer 2 mode: one edge answers ARP and neighbour discovery for a VIP. When that edge loses power, the other
+# edge takes the VIP, and open connections go on.
+. tests/net/net.sh
+. tests/lab/ethernet.sh
+
+ethernet_up 'segment = lan'
+ok 'the mesh starts with one service' ethernet_serve
+ok 'control: the backend answers at its own address' soon ethernet_answers "$(lab_addr4 fra-3)"
+# An edge that is still starting takes no VIP, so the holder can change until both have started.
+has_started() { is "$(bpftool -j map dump pinned "$LAB_DIR/bpf/$1"/flows-v*/dp_segment | jq length)" 2; } # EDGE
+is_settled() { has_started fra-1 && has_started fra-2 && lab_ctl fra-3 wait --converged && ethernet_is_well; }
+ok 'clients are served over both families, and status has no problem' soon is_settled
+
+HOLDER=$(ethernet_holder $VIP4)
+ethernet_connect $VIP4 10 || lab_die "no connections to $VIP4"
+ethernet_unplug "$HOLDER"
+ok 'the holder loses power, and the other edge serves both VIPs' soon ethernet_is_at "$(ethernet_other "$HOLDER")" $VIP4 $VIP6
+ok 'no connection broke' is "$(ethernet_broken $VIP4)" 0
+tap_end
