@@ -11,7 +11,7 @@ ifeq ($(MAKELEVEL)$(filter -j%,$(MAKEFLAGS)),0)
 MAKEFLAGS += -j$(shell nproc)
 endif
 
-VERSION := 0.1.0
+VERSION := $(shell packaging/version.sh)
 PREFIX  ?= /usr/local
 DESTDIR ?=
 SAN     ?=
@@ -39,7 +39,7 @@ HARDEN_CFLAGS := $(strip $(call unless_macro,__PIE__,-fPIE) $(if $(SAN),, \
                  $(if $(filter __OPTIMIZE__,$(CC_MACROS)),$(call unless_macro,_FORTIFY_SOURCE,-D_FORTIFY_SOURCE=2))))
 HARDEN_LDFLAGS := -pie -Wl,-z,relro,-z,now,-z,noexecstack
 # A program ends where a sanitizer finds something, so that its test fails.
-ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -DEDGE_VERSION='"$(VERSION)"' -iquote . -iquote $(OUT) \
+ALL_CFLAGS = -std=gnu11 $(OPT_CFLAGS) $(HARDEN_CFLAGS) $(WARN) -D_GNU_SOURCE -iquote . -iquote $(OUT) \
              $(if $(SAN),-fsanitize=$(SAN) -fno-sanitize-recover=undefined -fno-omit-frame-pointer) $(PKG_CFLAGS)
 ALL_LDFLAGS = $(LDFLAGS) $(HARDEN_LDFLAGS) $(if $(SAN),-fsanitize=$(SAN))
 # The BPF programs use the kernel headers and the memory barriers of the machine that CC compiles for.
@@ -59,7 +59,7 @@ BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
 PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon edgelabels)
 
-.PHONY: all deps install deb check-deb clean help
+.PHONY: all deps install deb check-deb clean help FORCE
 
 all: ## build the product: edged, edgefwd, edgemon, edgelabels, edgectl
 all: $(PROGS)
@@ -112,6 +112,14 @@ $(OUT)/%.o: %.c Makefile
 	$(Q)$(CC) $(ALL_CFLAGS) -MMD -MP -c $< -o $@
 # Only the files that include a skeleton wait for the BPF compiler.
 $(patsubst %.c,$(OUT)/%.o,$(shell grep -rlE --include='*.c' 'include ".*\.skel\.h"' cmd edge tests)): | $(BPF_SKEL)
+
+# One object holds the version. The file $(OUT)/version changes only when the version does.
+$(OUT)/edge/base/version.o: ALL_CFLAGS += -DEDGE_VERSION='"$(VERSION)"'
+$(OUT)/edge/base/version.o: $(OUT)/version
+$(OUT)/version: FORCE
+	$(if $(VERSION),,$(error packaging/version.sh printed no version))
+	@mkdir -p $(@D)
+	@echo '$(VERSION)' | cmp -s - $@ || echo '$(VERSION)' > $@
 
 # The schema and the status page are embedded, not compiled.
 $(OUT)/store/migrate.o: $(wildcard store/schema/*.sql)

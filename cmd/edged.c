@@ -8,6 +8,7 @@
 #include "cmd/machine.h"
 #include "cmd/mesh_check.h"
 #include "cmd/share_check.h"
+#include "edge/base/version.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 
@@ -76,7 +77,7 @@ int main(int argc, char **argv)
 			is_restrict = true;
 			break;
 		case 'V':
-			puts("edged " EDGE_VERSION);
+			printf("edged %s\n", edge_version);
 			return 0;
 		case 'h':
 			usage(stdout);

@@ -16,6 +16,7 @@
 #include "cmd/mesh_check.h"
 #include "cmd/watchdog.h"
 #include "edge/base/log.h"
+#include "edge/base/version.h"
 #include "edge/forwarder/kernel.h"
 #include "edge/forwarder/forwarder.h"
 #include "edge/forwarder/load_check.h"
@@ -82,7 +83,7 @@ static int parse_args(int argc, char **argv, struct options *ret_opts)
 		} else if (c == 'k') {
 			ret_opts->is_check = true;
 		} else if (c == 'v') {
-			printf("edgefwd %s\n", EDGE_VERSION);
+			printf("edgefwd %s\n", edge_version);
 			return EXIT_OK;
 		} else {
 			usage(c == 'h' ? stdout : stderr);
@@ -142,7 +143,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.read_underlay = host_underlay_read,
 		.invite_port = invite_port(conf),
 		.segment = conf->segment[0] ? conf->segment : NULL,
-		.build = EDGE_VERSION,
+		.build = edge_version,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));
 	return 0;

@@ -7,6 +7,7 @@
 
 #include "cmd/daemon/daemon.h"
 #include "cmd/machine.h"
+#include "edge/base/version.h"
 
 #define LEAVE_MS 300 /* for the word that we leave to get out, and again with the next probes */
 #define MACHINE_EVERY_MS 60000 /* how often the addresses of the machine are recorded */
@@ -190,7 +191,7 @@ int daemon_run(struct daemon *d)
 			edged_log("warn", "unwatched", "why=\"%s\"", e.text);
 		watchdog_ready(d->dog);
 		edged_log("info", "started", "node=%s region=%s version=%s", d->conf.name,
-			  d->conf.region, EDGE_VERSION);
+			  d->conf.region, edge_version);
 		open_monitor(d);
 		uv_timer_start(&d->machine_timer, on_machine_timer, 0, MACHINE_EVERY_MS);
 	}

@@ -8,6 +8,7 @@
 #include "cmd/daemon/daemon.h"
 #include "cmd/mesh_check.h"
 #include "edge/agent/flows/flows.h"
+#include "edge/base/version.h"
 #include "edge/model/share.h"
 
 _Static_assert(CONF_PATTERNS_MAX <= AGENT_PATTERNS_MAX,
@@ -175,7 +176,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .has_containers = c->container_allow_count > 0,
 				 .has_lost_records = d->has_lost_records,
 				 .fwd_socket = has_forwarder(c) ? c->fwd_socket : NULL,
-				 .version = EDGE_VERSION,
+				 .version = edge_version,
 				 .state_dir = c->state_dir,
 				 .read_host = host_addresses_read,
 				 .read_ports = host_ports_read,
@@ -191,7 +192,7 @@ static int open_agent(struct daemon *d, struct err *e)
 
 	snprintf(a.self.name, sizeof(a.self.name), "%s", c->name);
 	snprintf(a.self.region, sizeof(a.self.region), "%s", c->region);
-	snprintf(a.self.version, sizeof(a.self.version), "%s", EDGE_VERSION);
+	snprintf(a.self.version, sizeof(a.self.version), "%s", edge_version);
 	a.self.mesh_addr = c->mesh_addr[0];
 	if (c->mesh_addr_count > 1)
 		a.self.mesh_addr2 = c->mesh_addr[1];
@@ -315,7 +316,7 @@ static int open_network(struct daemon *d, struct err *e)
 				 .store = d->store,
 				 .keyring = keys_ring(d->keys),
 				 .writers_sum = d->writers_sum,
-				 .version = EDGE_VERSION};
+				 .version = edge_version};
 	int err;
 
 	memcpy(l.bind.ip, c->mesh_addr[0].b, sizeof(l.bind.ip));

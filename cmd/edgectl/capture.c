@@ -13,6 +13,7 @@
 
 #include "bpf/abi/dp_see_abi.h"
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/version.h"
 #include "edge/maps/pcapng.h"
 #include "edge/maps/reason.h"
 
@@ -87,11 +88,12 @@ static int put_section(struct writer *w, struct err *e)
 {
 	uint8_t block[PCAPNG_BLOCK_MAX];
 	struct utsname u;
-	char os[PCAPNG_TEXT_MAX] = "";
+	char os[PCAPNG_TEXT_MAX] = "", program[sizeof("edgectl ") + EDGE_VERSION_BYTES];
 
 	if (!uname(&u))
 		snprintf(os, sizeof(os), "%.64s %.64s", u.sysname, u.release);
-	return put(w, block, pcapng_section(block, sizeof(block), os, "edgectl " EDGE_VERSION), e);
+	snprintf(program, sizeof(program), "edgectl %s", edge_version);
+	return put(w, block, pcapng_section(block, sizeof(block), os, program), e);
 }
 
 static const char *interface_name(const msgpack_object *batch, uint32_t ifindex,

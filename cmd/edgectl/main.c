@@ -9,6 +9,7 @@
 
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/machine.h"
+#include "edge/base/version.h"
 
 /* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
 static size_t json_flags(void)
@@ -163,7 +164,7 @@ int main(int argc, char **argv)
 	if (ectl_parse(argc, argv, &l, &e))
 		status = fail(&l, ECTL_USAGE, &e);
 	else if (l.is_version)
-		puts("edgectl " EDGE_VERSION);
+		printf("edgectl %s\n", edge_version);
 	else if (l.is_help)
 		ectl_help(&l);
 	else

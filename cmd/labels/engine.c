@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/version.h"
+
 #define API_MINOR_MIN 24 /* of version 1: the oldest that has every field that listing.c reads */
 #define SUBSCRIBE_STEPS                                                                            \
 	20 /* of SUBSCRIBE_STEP_MS; an engine may hold back the headers of its event stream */
@@ -83,6 +85,7 @@ static size_t on_events(char *data, size_t size, size_t count, void *arg)
 
 static CURL *new_handle(const char *socket, curl_write_callback write_cb, void *arg)
 {
+	char agent[sizeof("edgelabels/") + EDGE_VERSION_BYTES];
 	CURL *curl = curl_easy_init();
 
 	/* Without the socket option, libcurl would connect to localhost. */
@@ -92,7 +95,8 @@ static CURL *new_handle(const char *socket, curl_write_callback write_cb, void *
 		return NULL;
 	}
 	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(curl, CURLOPT_USERAGENT, "edgelabels/" EDGE_VERSION);
+	snprintf(agent, sizeof(agent), "edgelabels/%s", edge_version);
+	curl_easy_setopt(curl, CURLOPT_USERAGENT, agent); /* libcurl copies the string */
 	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, write_cb);
 	curl_easy_setopt(curl, CURLOPT_WRITEDATA, arg);
 	return curl;

@@ -11,6 +11,7 @@
 #include "cmd/conf.h"
 #include "cmd/labels/follow.h"
 #include "edge/base/log.h"
+#include "edge/base/version.h"
 
 #define DOCKER_SOCKET "/run/docker.sock"
 #define PODMAN_SOCKET "/run/podman/podman.sock"
@@ -90,7 +91,10 @@ int main(int argc, char **argv)
 
 	while ((option = getopt_long(argc, argv, "c:h", options, NULL)) != -1 && option != '?') {
 		if (option == 'h' || option == 'v') {
-			fputs(option == 'h' ? usage : "edgelabels " EDGE_VERSION "\n", stdout);
+			if (option == 'h')
+				fputs(usage, stdout);
+			else
+				printf("edgelabels %s\n", edge_version);
 			return EXIT_OK;
 		}
 		is_question |= option == 'e';

@@ -9,6 +9,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "edge/base/version.h"
+
 #define RETRY_MS 500 /* edgefwd is back within a second of its restart */
 #define REFUSED_MS                                                                                 \
 	5000 /* what edgefwd refuses once it refuses again; each time is a line in its log */
@@ -297,7 +299,7 @@ static int connect_now(struct fwd *f)
 	if (!c)
 		return -ENOMEM;
 	memcpy(sun.sun_path, f->path, sizeof(sun.sun_path));
-	snprintf(hello.text, sizeof(hello.text), "%s", EDGE_VERSION);
+	snprintf(hello.text, sizeof(hello.text), "%s", edge_version);
 	c->fwd = f;
 	c->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&sun, sizeof(sun)) < 0 ||

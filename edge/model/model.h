@@ -12,6 +12,7 @@
 #define EDGE_MODEL_MODEL_H
 
 #include "edge/base/ip.h"
+#include "edge/base/version.h"
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
@@ -71,7 +72,7 @@ struct model_node {
 	uint8_t wg_pub[32];	/* zero = operator manages WireGuard by hand */
 	struct ip_addr wg_addr; /* endpoint, zero = none */
 	uint16_t wg_port;
-	char version[24];
+	char version[EDGE_VERSION_BYTES];
 	struct model_prefixes vips; /* an edge announces VIPs within these */
 	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */
 	struct ip_addr primary[MODEL_PRIMARIES_MAX];

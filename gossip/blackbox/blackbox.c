@@ -23,6 +23,8 @@ struct blackbox {
 };
 
 #define KEEP_BYTES (128u << 10) /* more of what was written than this is given back at once */
+/* The release that introduced this format. A different text makes replay refuse all older files. */
+#define FORMAT_SINCE "0.1.0"
 
 uint64_t box_layout(void)
 {
@@ -30,8 +32,8 @@ uint64_t box_layout(void)
 				sizeof(struct record),	      sizeof(struct gossip_member),
 				sizeof(struct gossip_origin), sizeof(struct gossip_summary)};
 
-	return hash_add(hash_add(HASH_INIT, sizes, sizeof(sizes)), EDGE_VERSION,
-			sizeof(EDGE_VERSION));
+	return hash_add(hash_add(HASH_INIT, sizes, sizeof(sizes)), FORMAT_SINCE,
+			sizeof(FORMAT_SINCE));
 }
 
 uint64_t box_packet_hash(const struct gossip_packet *p)

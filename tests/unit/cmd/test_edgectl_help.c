@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The program edgectl: its help, and the spellings that people know from other tools. */
+#include "edge/base/version.h"
 #include "tests/unit/cmd/edgectl_run.h"
 
 #define COMMANDS_MAX 128
@@ -99,10 +100,13 @@ static void test_help_when_it_lists_policies_then_all_of_them(void **state)
 
 static void test_words_when_known_from_other_tools_then_work(void **state)
 {
+	char version[sizeof("edgectl \n") + EDGE_VERSION_BYTES];
+
 	(void)state;
 	must_start();
 	assert_int_equal(run("version"), 0);
-	assert_string_equal(out, "edgectl " EDGE_VERSION "\n");
+	snprintf(version, sizeof(version), "edgectl %s\n", edge_version);
+	assert_string_equal(out, version);
 	assert_int_equal(run("service ls"), 0);
 	must_print("SERVICE");
 	assert_int_equal(run("service delete web"), 0);
