@@ -159,4 +159,4 @@ $(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
 include tests/tests.mk
 
 .SECONDARY:
--include $(shell find build \( -path build/vm -o -path 'build/engine*' \) -prune -o -name '*.d' -type f -print 2>/dev/null)
+-include $(shell find build \( -path build/vm -o -path 'build/engine*' -o -path 'build/release-*' \) -prune -o -name '*.d' -type f -print 2>/dev/null)
