@@ -189,8 +189,8 @@ static void tell_rows(struct teller *w)
 	}
 	if (t->prev_idx && t->prev_idx != t->backend_idx)
 		step(w, "previous",
-		     "the row previously belonged to %s; a worker that does not know the flow "
-		     "passes the packet there once",
+		     "the row previously belonged to %s; the search for an unknown flow "
+		     "begins there",
 		     backend_spec(w, t->prev_idx, spec));
 }
 

@@ -14,7 +14,7 @@ static const char *flags(const msgpack_object *b)
 	char cause[ECTL_TEXT_MAX];
 
 	if (!strcmp(ectl_text(b, "cause", cause), "stale"))
-		return " (stale)";
+		return " (unchecked)";
 	if (ectl_bool(b, "is_overridden"))
 		return " (drained)";
 	return ectl_bool(b, "is_draining") ? " (draining)" : "";
@@ -265,8 +265,7 @@ static void show_one(const msgpack_object *r)
 		ectl_line("cause     stale: edged is not running on its node, and no other node "
 			  "can check it");
 	else if (!strcmp(text, "silent"))
-		ectl_line("cause     silent: probes sent along the path of client traffic get no "
-			  "reply");
+		ectl_line("cause     silent: path probes, which imitate clients, get no reply");
 	else if (text[0])
 		ectl_line("cause     %s", text);
 	ectl_line("weight    %llu%s", (unsigned long long)ectl_uint(b, "weight"), slow(b, text));

@@ -320,7 +320,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 	if (a->view->is_stale)
 		add_problem(a, v, PROBLEM_EDGE_STALE,
 			    "this edge reaches too few nodes and may be cut off: its routes may be "
-			    "outdated, so it announces its VIPs as stale");
+			    "outdated, so its VIP routes have a higher metric");
 	if (a->link->vip_text[0])
 		add_problem(a, v, PROBLEM_FORWARDER_REFUSED, "%s", a->link->vip_text);
 	if (a->cfg.fwd_socket && !agent_seed(a) &&

@@ -161,7 +161,7 @@ void keeper_vip_judge(struct keeper *k)
 	if (is_silent != k->is_edged_silent)
 		keeper_log(is_silent ? "warn" : "info", is_silent ? "edged_silent" : "edged_back",
 			   "text=\"%s\"",
-			   is_silent ? "edged does not respond; VIPs are announced as stale"
+			   is_silent ? "edged does not respond; VIP routes get a higher metric"
 				     : "edged responds again; VIPs are announced normally");
 	if (why && why != worker_only && strcmp(why, k->vip_gate) != 0)
 		keeper_log("error", "cannot_forward", "text=\"%s: no VIP is announced\"", why);

@@ -45,7 +45,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} names {{ $value }} problems'
-          description: 'edgectl status there, worst first.'
+          description: 'Run edgectl status on that node.'
       - alert: EdgeNotForwarding
         expr: edge_forwarder_up == 1 and edge_maps_ready == 0
         for: 2m
