@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/model/problem_table.h - every problem that `status` can report. docs/reference/problems.md is generated from this table.
+/* edge/model/problem_table.h - every problem that `status` can report. docs/reference/problems.md and the phrases in
+ * docs/reference/json.md are generated from this table.
  *
  * X(NAME, id, severity, phrase, meaning, fix)
  *   id       stable: scripts match it, and nodes send it to each other
@@ -79,7 +80,7 @@
 	  "The backend's health check fails, or it does not answer clients.", \
 	  "Check the application. `edgectl backend show` lists the latest check results.") \
 	X(BACKEND_SILENT, "backend_silent", WARNING, "", \
-	  "The backend [does not answer clients](../design/failure-handling.md#silent-backends). " \
+	  "The backend [does not answer path probes](../design/failure-handling.md#silent-backends), usually because of a firewall. " \
 	  "It stays in use because no other backend can serve, or only UDP is affected.", \
 	  "Open the backend's port in the firewall of its machine or container.") \
 	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, "can't be delivered to", \
@@ -138,7 +139,7 @@
 	  "The nodes disagree about which nodes may change services.", \
 	  "Set the same `service_writers` in edge.conf on all nodes.") \
 	X(DELETIONS_PENDING, "deletions_pending", WARNING, "deletions are remembered until", \
-	  "A node has not confirmed many deletions. At 4,096, further deletions are refused.", \
+	  "A node has not confirmed many [tombstones](limits.md#fixed-limits).", \
 	  "Start or upgrade the node. If it is gone for good, run `edgectl node rm NODE`. " \
 	  "For a region, `edgectl status` on one of its nodes shows which node it is.") \
 	X(REGION_DEAD, "region_dead", CRITICAL, "nobody there answers, its ways in are not used", \
@@ -202,7 +203,7 @@
 	  "A VIP route or WireGuard peer cannot be set.", \
 	  "Correct the cause in the message. edged retries automatically.") \
 	X(ATTACH_FAILED, "attach_failed", CRITICAL, "", \
-	  "edgefwd cannot attach its programs to an interface.", \
+	  "edgefwd cannot attach its programs to an interface, or the `site_device` is unusable and its traffic takes WireGuard.", \
 	  "Check `journalctl -u edgefwd`, and run `edgectl doctor`.") \
 	X(TC_BLOCKED, "tc_blocked", WARNING, "past to edgefwd's", \
 	  "[Another TC program](../how-to/other-bpf-programs.md) takes the packets before edgefwd sees them.", \
@@ -214,7 +215,7 @@
 	  "An uplink has lost its link. Replies take the other uplinks.", \
 	  "Check the cable and the switch. If the interface is unused, run `ip link set NAME down`.") \
 	X(SITE_UNUSED, "site_unused", WARNING, "the site interface", \
-	  "The node cannot use its `site_device`. Traffic inside the site takes WireGuard.", \
+	  "Reserved for an unusable `site_device`, which is reported as `attach_failed`.", \
 	  "Check the interface's name, link and MTU.") \
 	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, "all replies take one uplink", \
 	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
@@ -224,7 +225,7 @@
 	  "or that refuses edgefwd's programs.", \
 	  "Route the backend's address through an Ethernet interface.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, "the forwarder's maps are not written", \
-	  "The kernel's forwarding tables are outdated or full.", \
+	  "The BPF maps are outdated or [full](sizing.md#raise-the-map-sizes).", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \
 	X(NO_FLOW_SEED, "no_flow_seed", CRITICAL, "no flow seed yet", \
 	  "The mesh has not yet created the hash key that edges use to choose backends.", \

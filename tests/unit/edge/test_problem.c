@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The table of problems: its stable phrases, its ids on the wire, and the reference page that it yields. */
+/* The table of problems: its stable phrases, its ids on the wire, and the parts of the manual that it yields. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,7 +13,12 @@
 #include "edge/model/trouble.h"
 #include "gossip/base/record.h"
 
-#define PAGE "docs/reference/problems.md"
+#define GENERATED_MARK                                                                             \
+	"<!-- Generated from edge/model/problem_table.h. To update: UPDATE=1 "                     \
+	"build/std/tests/unit/edge/test_problem -->\n\n"
+
+#define NAME(name, ...) PROBLEM_##name,
+static const enum problem all[] = {PROBLEM_TABLE(NAME)};
 
 /* Scripts match these in `problems`. Lines may be added, but not changed. */
 static const struct {
@@ -90,8 +95,6 @@ static void test_phrase_when_the_text_lacks_it_then_it_is_appended(void **state)
 
 static void test_ids_when_sent_then_each_arrives_with_the_longest_texts(void **state)
 {
-#define NAME(name, ...) PROBLEM_##name,
-	static const enum problem all[] = {PROBLEM_TABLE(NAME)};
 	struct model_trouble t = {.boot_nonce = UINT64_MAX, .count = 2, .left_out = UINT32_MAX},
 			     got;
 	uint8_t buf[RECORD_VALUE_MAX];
@@ -129,35 +132,28 @@ static void put_row(FILE *f, enum problem problem, const char *meaning)
 {
 	const struct problem_info *p = problem_info(problem);
 
-	fprintf(f, "| `%s` | %s | %s | %s | %s |\n", p->id, p->severity, meaning, p->fix,
-		p->phrase);
+	fprintf(f, "| `%s` | %s | %s |\n", p->id, p->severity, meaning);
 }
 
 #define ROW(name, id, severity, phrase, meaning, fix) put_row(f, PROBLEM_##name, meaning);
 
 static void put_heading(FILE *f, const char *title)
 {
-	fprintf(f, "\n## %s\n\n| Id | Severity | Meaning | Fix | Phrase |\n|---|---|---|---|---|\n",
-		title);
+	fprintf(f, "\n## %s\n\n| Id | Severity | Meaning |\n|---|---|---|\n", title);
 }
 
-static void put_page(FILE *f)
+static void put_problems(FILE *f)
 {
-	fputs("# Problems\n\n"
-	      "<!-- Generated from edge/model/problem_table.h. To update: UPDATE=1 "
-	      "build/std/tests/unit/edge/test_problem -->\n\n"
-	      "`edgectl status` and the status page list current problems, each with a fix. "
-	      "`edgectl events` shows when a problem of this node began.\n\n"
+	fputs("`edgectl status` and the status page list current problems, and print a fix below "
+	      "each. `edgectl events` shows when a problem of this node began.\n\n"
 	      "In scripts, match the `id` in `problem_list` of `edgectl --json status`. Ids are "
 	      "stable, but texts can change.\n"
 	      "The severity is `critical` if traffic is probably lost or a node is out of service, "
 	      "and `warning` otherwise.\n\n"
-	      "`problems` has the same list as strings. Each string contains the phrase in the "
-	      "last column, appended in brackets if necessary.\n\n"
 	      "A problem of one node that lasts for a second also appears on the other nodes, with "
-	      "the same id, as `node NAME (REGION) reports: ...`\n"
-	      "(`says:` in `problems`). Apply the fix on that node. With `mode = summaries`, only "
-	      "its own region sees the report.\n",
+	      "the same id, as `node NAME (REGION) reports: ...`.\n"
+	      "Apply the fix on that node. With `mode = summaries`, only its own region sees the "
+	      "report.\n",
 	      f);
 	put_heading(f, "Services and backends");
 	PROBLEMS_OF_SERVICES(ROW)
@@ -170,26 +166,60 @@ static void put_page(FILE *f)
 	PROBLEMS_OF_THE_LIST(ROW)
 }
 
+static void put_phrases(FILE *f)
+{
+	fputs("Each string in `problems` contains its problem's phrase, appended in brackets if "
+	      "necessary. Another node's problem has `says:` in place of `reports:`.\n\n"
+	      "| id | phrase |\n|---|---|\n",
+	      f);
+	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+		const struct problem_info *p = problem_info(all[i]);
+
+		if (p->phrase[0])
+			fprintf(f, "| `%s` | %s |\n", p->id, p->phrase);
+	}
+}
+
+/* The page must end with GENERATED_MARK and the output of put(). UPDATE=1 rewrites that part. */
+static void assert_generated(const char *path, void (*put)(FILE *))
+{
+	static char want[65536], page[sizeof(want)];
+	FILE *f = fmemopen(want, sizeof(want), "w");
+	const char *part;
+	size_t len;
+
+	assert_non_null(f);
+	fputs(GENERATED_MARK, f);
+	put(f);
+	assert_int_equal(fclose(f), 0);
+	f = fopen(path, "re");
+	assert_non_null(f);
+	len = fread(page, 1, sizeof(page) - 1, f);
+	assert_int_equal(fclose(f), 0);
+	assert_in_range(len, 1, sizeof(page) - 2);
+	page[len] = 0;
+	part = strstr(page, GENERATED_MARK);
+	assert_non_null(part);
+	if (getenv("UPDATE")) {
+		f = fopen(path, "we");
+		assert_non_null(f);
+		fprintf(f, "%.*s%s", (int)(part - page), page, want);
+		assert_int_equal(fclose(f), 0);
+	} else if (strcmp(part, want) != 0) {
+		fail_msg("%s differs from the table: run this test with UPDATE=1", path);
+	}
+}
+
 static void test_page_when_generated_then_it_equals_the_manual(void **state)
 {
-	static char want[65536], got[sizeof(want)];
-	FILE *f = getenv("UPDATE") ? fopen(PAGE, "we") : NULL;
-
 	(void)state;
-	if (f) {
-		put_page(f);
-		assert_int_equal(fclose(f), 0);
-	}
-	f = fmemopen(want, sizeof(want), "w");
-	assert_non_null(f);
-	put_page(f);
-	assert_int_equal(fclose(f), 0);
-	f = fopen(PAGE, "re");
-	assert_non_null(f);
-	assert_in_range(fread(got, 1, sizeof(got) - 1, f), 1, sizeof(got) - 2);
-	assert_int_equal(fclose(f), 0);
-	if (strcmp(got, want) != 0)
-		fail_msg(PAGE " differs from the table: run this test with UPDATE=1");
+	assert_generated("docs/reference/problems.md", put_problems);
+}
+
+static void test_phrases_when_generated_then_they_equal_the_manual(void **state)
+{
+	(void)state;
+	assert_generated("docs/reference/json.md", put_phrases);
 }
 
 int main(void)
@@ -199,6 +229,7 @@ int main(void)
 		cmocka_unit_test(test_ids_when_sent_then_each_arrives_with_the_longest_texts),
 		cmocka_unit_test(test_id_when_missing_or_unknown_then_the_text_still_arrives),
 		cmocka_unit_test(test_page_when_generated_then_it_equals_the_manual),
+		cmocka_unit_test(test_phrases_when_generated_then_they_equal_the_manual),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
