@@ -70,6 +70,20 @@ static bool has_answer(int fd)
 	return recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 1;
 }
 
+static int gate[2] = {-1, -1};
+
+/* While the gate exists, a new child process waits for a byte from it. */
+static void wait_at_gate(void)
+{
+	char byte;
+
+	if (gate[0] < 0)
+		return;
+	close(gate[1]);
+	if (read(gate[0], &byte, 1) != 1)
+		_exit(1);
+}
+
 static void test_plan_when_it_takes_long_then_others_are_served_meanwhile(void **state)
 {
 	static uint8_t buf[1 << 20];
@@ -78,6 +92,7 @@ static void test_plan_when_it_takes_long_then_others_are_served_meanwhile(void *
 
 	(void)state;
 	make_big();
+	assert_int_equal(pipe(gate) | pthread_atfork(NULL, NULL, wait_at_gate), 0);
 	must_start();
 	set(&kill, "plan", CTL_A_kill, "node:a1");
 	slow = raw_connect();
@@ -90,9 +105,13 @@ static void test_plan_when_it_takes_long_then_others_are_served_meanwhile(void *
 		must_have(ask("converged", &none), "is_converged");
 		assert_false(has_answer(slow));
 	}
+	assert_int_equal(write(gate[1], "", 1), 1);
 	assert_true(raw_reply(slow, buf, sizeof(buf)) > 1000);
 	close(slow);
 	fake_stop();
+	close(gate[0]);
+	close(gate[1]);
+	gate[0] = -1;
 	free_big();
 }
 
