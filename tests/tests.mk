@@ -266,6 +266,7 @@ CMOCKA := -lcmocka -Wl,--wrap=_cmocka_run_group_tests
 $(OUT)/tests/unit/%: $(OUT)/tests/unit/%.o $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA) $(TEST_LIBS)
 $(OUT)/tests/unit/agent/test_agent_poison: TEST_LIBS = -Wl,--wrap=route_compute_from
+$(OUT)/tests/unit/cmd/test_watchdog: TEST_LIBS = -Wl,--wrap=pthread_cond_timedwait
 $(OUT)/tests/unit/cmd/test_monitor_sandbox: TEST_LIBS = -lseccomp
 $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA)

@@ -69,10 +69,9 @@ static socklen_t address_of(const struct ip_addr *a, uint16_t port, struct socka
 
 /* ---- answers */
 
-static void heard(struct tunnels *t, const struct dp_ping *ping,
+static void heard(struct tunnels *t, uint64_t now_ms, const struct dp_ping *ping,
 		  const struct sockaddr_storage *from, socklen_t len)
 {
-	uint64_t now_ms = uv_now(t->timer.loop);
 	struct sockaddr_storage is;
 	struct target *g;
 	uint32_t at;
@@ -89,7 +88,7 @@ static void heard(struct tunnels *t, const struct dp_ping *ping,
 	g->heard_ms = now_ms;
 }
 
-static void read_answers(struct tunnels *t)
+static void read_answers(struct tunnels *t, uint64_t now_ms)
 {
 	for (int i = 0; i < READ_MAX; i++) {
 		struct sockaddr_storage from = {};
@@ -102,7 +101,7 @@ static void read_answers(struct tunnels *t)
 			return;
 		if (n == sizeof(ping) && ping.magic_be == htonl(DP_PING_MAGIC_BE) &&
 		    ping.kind_be == htonl(1))
-			heard(t, &ping, &from, len);
+			heard(t, now_ms, &ping, &from, len);
 	}
 }
 
@@ -110,7 +109,7 @@ static void on_readable(uv_poll_t *h, int status, int events)
 {
 	(void)status; /* an error is read with the rest */
 	(void)events;
-	read_answers(h->data);
+	read_answers(h->data, uv_now(h->loop));
 }
 
 /* ---- who is cut off */
@@ -133,9 +132,9 @@ static void judge_all(struct tunnels *t, uint64_t now_ms)
 	t->cfg.change_cb(NULL, are_cut, t->cfg.arg);
 }
 
-static void judge(struct tunnels *t)
+static void judge(struct tunnels *t, uint64_t now_ms)
 {
-	uint64_t now_ms = uv_now(t->timer.loop), every_ms = uv_timer_get_repeat(&t->timer);
+	uint64_t every_ms = uv_timer_get_repeat(&t->timer);
 	bool is_anyone_there = false;
 
 	for (size_t i = 0; i < t->count; i++)
@@ -177,13 +176,16 @@ static void ask(struct tunnels *t)
 	}
 }
 
+void tunnels_tick(struct tunnels *t, uint64_t now_ms)
+{
+	read_answers(t, now_ms); /* timers run before the loop reads */
+	judge(t, now_ms);
+	ask(t);
+}
+
 static void on_timer(uv_timer_t *h)
 {
-	struct tunnels *t = h->data;
-
-	read_answers(t); /* timers run before the loop reads */
-	judge(t);
-	ask(t);
+	tunnels_tick(h->data, uv_now(h->loop));
 }
 
 int tunnels_set(struct tunnels *t, const struct tunnel_node *node, size_t count)

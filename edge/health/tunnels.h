@@ -45,6 +45,8 @@ int tunnels_open(uv_loop_t *uv, const struct tunnels_config *cfg, struct tunnels
 		 struct err *e);
 /* These from now on; who was among them before keeps its state. -ENOMEM: those of before. */
 int tunnels_set(struct tunnels *t, const struct tunnel_node *node, size_t count);
+/* Reads the answers, judges the tunnels and sends the next pings. The module's timer calls this with the loop's time. */
+void tunnels_tick(struct tunnels *t, uint64_t now_ms);
 bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id);
 bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id);
 /* For how long a tunnel that is cut has been silent, or 0. */

@@ -23,6 +23,7 @@
 #include "edge/agent/shell.h"
 #include "gossip/crypto/seal.h"
 #include "tests/unit/agent/forwarder_fake.h"
+#include "tests/unit/lib/fake_clock.h"
 
 /* ---- one node */
 
@@ -95,15 +96,19 @@ static void pump(void)
 	gossip_loop_pump(NULL);
 }
 
-/* Turn the loop until `done`, at most ten seconds. */
+/* The store and the table digests use threads. */
+static bool is_working(void)
+{
+	return current->uv.active_reqs.count > 0;
+}
+
+/* Turns the loop until `done`, for at most ten seconds of the loop's clock. That clock is separate from now_ms. */
 static void turn_until(bool (*done)(void))
 {
-	uint64_t end = uv_hrtime() + 10000000000ull;
+	uint64_t end_ms = fake_clock_ms() + 10000;
 
-	while (!done() && uv_hrtime() < end) {
-		uv_run(&current->uv, UV_RUN_NOWAIT);
-		usleep(200);
-	}
+	while (!done() && fake_clock_ms() < end_ms)
+		fake_clock_turn(&current->uv);
 	assert_true(done());
 }
 
@@ -130,6 +135,7 @@ static void node_start(struct node *n, bool has_forwarder)
 	struct err e = {0};
 	bool was_reset;
 
+	fake_clock_start(is_working);
 	assert_int_equal(uv_loop_init(&n->uv), 0);
 	uv_timer_init(&n->uv, &fwd_close_timer);
 	if (!has_forwarder)
@@ -183,11 +189,11 @@ static void node_stop(struct node *n)
 
 	agent_close(n->agent, on_closed, &is_agent_closed);
 	while (!is_agent_closed)
-		uv_run(&n->uv, UV_RUN_ONCE);
+		fake_clock_turn(&n->uv);
 	n->agent = NULL;
 	store_close(n->store, on_closed, &is_store_closed);
 	while (!is_store_closed)
-		uv_run(&n->uv, UV_RUN_ONCE);
+		fake_clock_turn(&n->uv);
 	uv_run(&n->uv, UV_RUN_DEFAULT);
 	assert_int_equal(uv_loop_close(&n->uv), 0);
 	gossip_core_free(n->core);

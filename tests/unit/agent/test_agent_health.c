@@ -319,8 +319,7 @@ static void test_watch_when_the_check_fails_as_well_then_still_gone(void **state
 	put_group(n, "populated 0");
 	until(8001, FAILING, MODEL_CAUSE_GONE);
 	check_signal(own(8001)->check, true); /* the next result is told */
-	for (unsigned i = 0; i < 40; i++)
-		uv_run(&current->uv, UV_RUN_ONCE);
+	fake_clock_run(&current->uv, 2000);
 	assert_int_equal(own(8001)->health.cause, MODEL_CAUSE_GONE);
 	put_group(n, "populated 1");
 	until(8001, FAILING, MODEL_CAUSE_CHECK);

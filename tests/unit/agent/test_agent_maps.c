@@ -52,7 +52,7 @@ static bool is_withdrawn(void)
 /* The agent first tries to count the backend's flows. That fails for maps in memory, and it gives up after a minute. */
 static bool is_withdrawn_in_time(void)
 {
-	now_ms += 100;
+	now_ms += 1000;
 	return is_withdrawn();
 }
 
@@ -321,7 +321,7 @@ static void say_tables_a_second_later(void)
 	now_ms += 1000;
 	agent_tables_tick(current->agent);
 	while (current->agent->uv->active_reqs.count)
-		uv_run(current->agent->uv, UV_RUN_ONCE);
+		fake_clock_turn(current->agent->uv);
 }
 
 static void test_tables_when_a_computation_is_due_then_they_still_count_as_written(void **state)
@@ -426,8 +426,17 @@ static void test_refused_vip_when_the_list_ends_then_still_a_problem(void **stat
 	node_stop(*state);
 }
 
+static unsigned int compute_cpu_ms(void)
+{
+	uint64_t begun_ms = agent_thread_cpu_ms();
+
+	agent_compute(current->agent);
+	return (unsigned int)(agent_thread_cpu_ms() - begun_ms);
+}
+
 static void test_compute_when_100_services_then_within_the_budget(void **state)
 {
+	unsigned int cpu_ms;
 	struct agent_view v;
 
 	node_ready(*state);
@@ -445,17 +454,16 @@ static void test_compute_when_100_services_then_within_the_budget(void **state)
 			add_backend(&b, 0, "");
 		}
 	}
-	agent_compute(current->agent);
+	cpu_ms = compute_cpu_ms();
 	agent_look(current->agent, &v);
 	assert_int_equal(v.view->backend_count, 1000);
-	print_message("100 services, 1000 backends: %u us a computation, nothing changed\n",
-		      v.compute_us);
+	print_message("100 services, 1000 backends: %u ms of CPU, nothing changed\n", cpu_ms);
 	agent_backend_drain(current->agent, "s7/10.80.0.1:8003", true, &by_me, on_answer, NULL);
 	expect(0, "");
-	agent_compute(current->agent);
-	print_message("one backend drained: %u us\n", current->agent->schedule.compute_us);
-	/* Generous: sanitizers and busy machines; the figure above is what counts. */
-	assert_true(current->agent->schedule.compute_us < 500000);
+	cpu_ms = compute_cpu_ms();
+	print_message("one backend drained: %u ms of CPU\n", cpu_ms);
+	/* The limit leaves room for the sanitizers. */
+	assert_true(cpu_ms < 500);
 	node_stop(*state);
 }
 

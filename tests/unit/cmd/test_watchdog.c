@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Each case is a process of its own, for what is tested may end it. */
+#include <errno.h>
+#include <pthread.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -19,54 +21,102 @@
 #include <cmocka.h>
 
 #include "cmd/watchdog.h"
+#include "tests/unit/lib/fake_clock.h"
 
 #define LIMIT_MS 300
+#define LOOK_MS (LIMIT_MS / 10)
 
-struct child {
-	uv_loop_t uv;
-	uv_timer_t timer;
-	struct watchdog *dog;
-	unsigned int ticks;
-};
+static _Atomic uint64_t next_look_ms;
 
-static void stall(uv_timer_t *t)
+/* The watchdog's thread sleeps by the fake clock. Until its time has come, each call is a spurious wakeup. */
+int wrap_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock,
+		   const struct timespec *until) __asm__("__wrap_pthread_cond_timedwait");
+
+int wrap_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock, const struct timespec *until)
+{
+	(void)cond;
+	next_look_ms = (uint64_t)until->tv_sec * 1000 + (uint64_t)until->tv_nsec / 1000000;
+	if (fake_clock_ms() >= next_look_ms)
+		return ETIMEDOUT;
+	pthread_mutex_unlock(lock);
+	usleep(200);
+	pthread_mutex_lock(lock);
+	return 0;
+}
+
+static bool is_looking(void)
+{
+	return fake_clock_ms() >= next_look_ms;
+}
+
+/* Time passes while the loop does not run. The thread then looks once. */
+static void stand_still(uint64_t ms)
+{
+	fake_clock_jump(ms);
+	while (is_looking())
+		usleep(200);
+}
+
+/* The first look sees the last beat. The process survives the limit after that look, and ends at the next one. */
+static void stall(uv_loop_t *uv)
+{
+	fake_clock_run(uv, 0);
+	for (int i = 0; i < 1 + LIMIT_MS / LOOK_MS; i++)
+		stand_still(LOOK_MS);
+	fputs("still alive\n", stderr);
+	stand_still(LOOK_MS);
+}
+
+static void run_on(uv_loop_t *uv)
+{
+	for (int i = 0; i < 2 * LIMIT_MS; i++)
+		fake_clock_run(uv, 1);
+}
+
+/* The manager's socket holds ten datagrams, and the watchdog drops those that do not fit. */
+static void run_briefly(uv_loop_t *uv)
+{
+	fake_clock_run(uv, LOOK_MS);
+}
+
+static void freeze(uv_loop_t *uv)
+{
+	run_on(uv);
+	stand_still(100ull * LIMIT_MS);
+	run_on(uv);
+}
+
+static void on_work(uv_timer_t *t)
 {
 	(void)t;
-	for (;;)
-		pause();
 }
 
-static void run_on(uv_timer_t *t)
-{
-	struct child *c = t->data;
-
-	if (++c->ticks < 20)
-		return;
-	watchdog_stop(c->dog);
-	uv_close((uv_handle_t *)t, NULL);
-}
-
-static int child_main(uv_timer_cb cb)
+static int child_main(void (*live)(uv_loop_t *))
 {
 	static const struct rlimit none;
-	static struct child c;
+	static struct watchdog *dog;
+	static uv_timer_t work; /* keeps the loop alive, which the watchdog's timer does not */
+	static uv_loop_t uv;
 	struct err e;
 
 	setrlimit(RLIMIT_CORE, &none);
-	if (uv_loop_init(&c.uv) || watchdog_start(&c.uv, "edged", LIMIT_MS, &c.dog, &e))
+	fake_clock_start(is_looking);
+	if (uv_loop_init(&uv) || watchdog_start(&uv, "edged", LIMIT_MS, &dog, &e))
 		return 1;
-	watchdog_ready(c.dog);
-	uv_timer_init(&c.uv, &c.timer);
-	c.timer.data = &c;
-	uv_timer_start(&c.timer, cb, 10, LIMIT_MS / 10);
-	uv_run(&c.uv, UV_RUN_DEFAULT);
-	return uv_loop_close(&c.uv) ? 2 : 0;
+	watchdog_ready(dog);
+	uv_timer_init(&uv, &work);
+	uv_timer_start(&work, on_work, LIMIT_MS, LIMIT_MS);
+	live(&uv);
+	watchdog_stop(dog);
+	uv_close((uv_handle_t *)&work, NULL);
+	uv_run(&uv, UV_RUN_DEFAULT);
+	return uv_loop_close(&uv) ? 2 : 0;
 }
 
 /* Its wait status; what it said goes to said[]. */
 static char said[512];
 
-static pid_t start(uv_timer_cb cb, int *ret_fd)
+static pid_t start(void (*live)(uv_loop_t *), int *ret_fd)
 {
 	int fd[2];
 	pid_t pid;
@@ -78,7 +128,7 @@ static pid_t start(uv_timer_cb cb, int *ret_fd)
 		dup2(fd[1], STDERR_FILENO);
 		close(fd[0]);
 		close(fd[1]);
-		_exit(child_main(cb));
+		_exit(child_main(live));
 	}
 	close(fd[1]);
 	*ret_fd = fd[0];
@@ -109,7 +159,9 @@ static void test_watchdog_when_loop_stalls_then_process_says_so_and_ends(void **
 	status = finish(pid, fd);
 	assert_true(WIFSIGNALED(status));
 	assert_int_equal(WTERMSIG(status), SIGABRT);
-	assert_non_null(strstr(said, "error edged stalled text=\"the event loop stands still"));
+	assert_non_null(strstr(
+		said,
+		"still alive\nerror edged stalled text=\"the event loop stands still for 330 ms"));
 }
 
 static void test_watchdog_when_loop_runs_then_nothing_happens(void **state)
@@ -128,17 +180,11 @@ static void test_watchdog_when_loop_runs_then_nothing_happens(void **state)
 /* Stopped as a whole for longer than the limit: that is no stall. */
 static void test_watchdog_when_process_was_frozen_then_nothing_happens(void **state)
 {
-	struct timespec pause = {.tv_nsec = 2 * LIMIT_MS * 1000000L};
 	int fd, status;
 	pid_t pid;
 
 	(void)state;
-	pid = start(run_on, &fd);
-	assert_int_equal(kill(pid, SIGSTOP), 0);
-	assert_int_equal(waitpid(pid, &status, WUNTRACED), pid);
-	assert_true(WIFSTOPPED(status));
-	nanosleep(&pause, NULL);
-	assert_int_equal(kill(pid, SIGCONT), 0);
+	pid = start(freeze, &fd);
 	status = finish(pid, fd);
 	assert_true(WIFEXITED(status));
 	assert_int_equal(WEXITSTATUS(status), 0);
@@ -184,7 +230,7 @@ static void test_watchdog_when_a_manager_asked_then_it_hears(void **state)
 	pid_t pid;
 
 	(void)state;
-	pid = start(run_on, &fd);
+	pid = start(run_briefly, &fd);
 	unsetenv("NOTIFY_SOCKET");
 	while (!is_over) {
 		ssize_t n = recv(s, text, sizeof(text) - 1, 0);

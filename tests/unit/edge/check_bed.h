@@ -22,9 +22,10 @@
 #include <cmocka.h>
 
 #include "edge/health/internal.h"
+#include "tests/unit/lib/fake_clock.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
-#define LIMIT_MS 20000
+#define LIMIT_MS 20000 /* of the fake clock */
 
 /* ---- the server */
 
@@ -38,6 +39,7 @@ static struct server {
 	size_t asked_len;
 	volatile bool is_ended;
 	volatile bool is_asked, may_answer, is_reset; /* RESET waits in between */
+	volatile bool has_said_all;
 } server;
 
 #define ENDLESS "(endless)" /* a body without end */
@@ -84,6 +86,7 @@ static void answer(int fd)
 		(void)send(fd, "HTTP/1.1 200 OK\r\n\r\n", 19, MSG_NOSIGNAL);
 	else if (strcmp(server.say, HANG) != 0)
 		(void)send(fd, server.say, server.say_len, MSG_NOSIGNAL);
+	server.has_said_all = true;
 	if (server.say[0] == '(')
 		while (recv(fd, rest, sizeof(rest), 0) > 0)
 			;
@@ -121,6 +124,7 @@ static void answer_dns(void)
 		reply[0] ^= 0x55;
 	}
 	(void)sendto(server.fd, reply, (size_t)n, 0, (struct sockaddr *)&from, from_len);
+	server.has_said_all = true;
 }
 
 static void answer_dns_tcp(int fd)
@@ -211,7 +215,20 @@ static struct bed {
 	unsigned calls;
 	struct check_result last;
 	char dir[64];
+	bool (*may_time_out)(void); /* NULL: never */
 } bed;
+
+/* The clock stands still during a probe, so a probe times out only when the test wants that. */
+static bool is_probing(void)
+{
+	return bed.pool->running[0] + bed.pool->running[1] > 0 &&
+	       !(bed.may_time_out && bed.may_time_out());
+}
+
+static bool has_server_said_all(void)
+{
+	return server.has_said_all;
+}
 
 static void on_limit(uv_timer_t *t)
 {
@@ -227,6 +244,7 @@ static int setup(void **state)
 	memset(&bed, 0, sizeof(bed));
 	snprintf(bed.dir, sizeof(bed.dir), "/tmp/edge-check-XXXXXX");
 	assert_non_null(mkdtemp(bed.dir));
+	fake_clock_start(is_probing);
 	uv_loop_init(&bed.uv);
 	uv_timer_init(&bed.uv, &bed.limit);
 	uv_timer_start(&bed.limit, on_limit, LIMIT_MS, 0);
@@ -276,16 +294,23 @@ static void expect(const char *text, uint16_t port, enum model_health_state stat
 		   const char *why)
 {
 	struct check_look look;
+	unsigned int timeout_ms = 0;
 
+	if (strncmp(why, "timed out after ", 16) == 0)
+		timeout_ms = (unsigned int)strtoul(why + 16, NULL, 10);
+	if (timeout_ms && !bed.may_time_out)
+		bed.may_time_out = has_server_said_all;
 	start(text, port, MODEL_HEALTH_UNKNOWN);
 	while (!bed.calls && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	check_see(bed.check, &look);
 	if (!bed.calls || bed.last.state != state || bed.last.is_warning != is_warning ||
 	    strncmp(look.output, why, strlen(why)) != 0)
 		fail_msg("%s: state %d, '%s', want %d, '%s'", text, bed.last.state, look.output,
 			 state, why);
 	assert_true(look.unix_ms && look.streak == 1 && !look.is_under_way && look.next_ms);
+	/* After its timeout, a probe looks for an answer for one more millisecond. */
+	assert_int_equal(look.took_us, timeout_ms ? (timeout_ms + 1) * 1000 : 0);
 }
 
 #define PATIENT ",interval=60s,timeout=15s"

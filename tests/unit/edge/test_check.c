@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Checks against real listeners on loopback addresses. Time between probes is recorded, then shortened: uv_timer_start is
- * ours, so nothing here depends on how fast the machine is. */
+/* Checks against real listeners on loopback addresses. The clock is the test's, and uv_timer_start records each delay. */
 #include <arpa/inet.h>
 #include <dlfcn.h>
 #include <errno.h>
@@ -18,17 +17,16 @@
 #include <cmocka.h>
 
 #include "edge/health/check.h"
+#include "tests/unit/lib/fake_clock.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
-#define LIMIT_MS 20000 /* a test that waits so long has failed */
+#define LIMIT_MS 300000 /* of the fake clock: a test that waits so long has failed */
 #define DELAYS_MAX 64
 
 /* ---- the clock between probes */
 
 static uint64_t delay[DELAYS_MAX]; /* asked for, in order; probes' timeouts included */
 static size_t delay_count;
-static bool is_hasty; /* every delay becomes 1 ms, timeouts stay */
-static uint64_t timeout_ms;
 
 int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout, uint64_t repeat)
 {
@@ -38,8 +36,6 @@ int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout, uint64_t rep
 		*(void **)&real = dlsym(RTLD_NEXT, "uv_timer_start");
 	if (timeout != LIMIT_MS && timeout && delay_count < DELAYS_MAX)
 		delay[delay_count++] = timeout;
-	if (is_hasty && timeout != LIMIT_MS && timeout != timeout_ms && timeout)
-		timeout = 1;
 	return real(t, cb, timeout, repeat);
 }
 
@@ -78,7 +74,7 @@ static int setup(void **state)
 	memset(&bed, 0, sizeof(bed));
 	bed.fd = -1;
 	delay_count = 0;
-	is_hasty = false;
+	fake_clock_start(NULL);
 	uv_loop_init(&bed.uv);
 	assert_int_equal(check_pool_open(&bed.uv, &pool_config, &bed.pool), 0);
 	uv_timer_init(&bed.uv, &bed.limit);
@@ -115,7 +111,7 @@ static void on_result(const struct check_result *r, void *arg)
 static void until_calls(unsigned n)
 {
 	while (bed.calls < n && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	if (bed.calls < n)
 		fail_msg("%u results, want %u; the last says %s", bed.calls, n, bed.last.why);
 }
@@ -123,7 +119,7 @@ static void until_calls(unsigned n)
 static void until_requests(unsigned n)
 {
 	while (bed.requests < n && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_true(bed.requests >= n);
 }
 
@@ -205,7 +201,6 @@ static void start(const char *text, enum model_health_state state)
 
 	if (model_check_parse(text, &spec, &e))
 		fail_msg("%s", e.text);
-	timeout_ms = spec.timeout_ms;
 	assert_int_equal(check_start(bed.pool, &of, &spec, on_result, &bed, &bed.check), 0);
 }
 
@@ -254,7 +249,6 @@ static void test_check_when_backend_is_bad_then_failing_and_says_why(void **stat
 	static const struct {
 		const char *name, *addr, *spec, *why;
 	} row[] = {
-		/* Refused at once: the timeout would be over the limit of the test. */
 		{"tcp refused", "127.0.0.2", "tcp:interval=60s,timeout=60s", "connection refused"},
 		{"tcp refused, IPv6", "::1", "tcp:interval=60s,timeout=60s", "connection refused"},
 		{"udp refused", "127.0.0.3", UDP ",interval=60s,timeout=60s", "connection refused"},
@@ -378,7 +372,6 @@ static void test_state_when_results_vary_then_changes_after_rise_and_fall(void *
 
 		if (i)
 			setup(state);
-		is_hasty = true;
 		serve_udp("127.0.0.3", row[i].script);
 		snprintf(spec, sizeof(spec), "%s%s%s", UDP, PATIENT, row[i].spec);
 		start(spec, row[i].from);
@@ -394,7 +387,6 @@ static void test_state_when_results_vary_then_changes_after_rise_and_fall(void *
 static void test_state_when_it_agrees_then_no_callback(void **state)
 {
 	(void)state;
-	is_hasty = true;
 	serve_udp("127.0.0.3", "r");
 	start(UDP PATIENT, MODEL_HEALTH_PASSING);
 	until_requests(5);
@@ -407,7 +399,6 @@ static void test_interval_when_results_disagree_then_a_fifth_with_jitter(void **
 	size_t intervals = 0, fast = 0;
 
 	(void)state;
-	is_hasty = true;
 	serve_udp("127.0.0.3", "rrrrrrrrrrwwr");
 	start(UDP ",interval=10s,timeout=7s,fall=5", MODEL_HEALTH_PASSING);
 	until_requests(20);
@@ -432,12 +423,16 @@ static void test_interval_when_results_disagree_then_a_fifth_with_jitter(void **
 
 static void test_kick_when_called_then_next_one_comes_now(void **state)
 {
+	uint64_t kicked_ms;
+
 	(void)state;
 	serve_udp("127.0.0.3", "rw");
 	start(UDP ",interval=3600s,timeout=10s,fall=1", MODEL_HEALTH_UNKNOWN);
 	until_calls(1);
+	kicked_ms = fake_clock_ms();
 	check_kick(bed.check);
 	until_calls(2);
+	assert_int_equal(fake_clock_ms(), kicked_ms);
 	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
 }
 
@@ -475,16 +470,15 @@ static void test_check_when_no_descriptor_is_left_then_health_stays(void **state
 	size_t asked;
 
 	(void)state;
-	is_hasty = true;
 	serve_udp("127.0.0.3", "r");
-	start(UDP PATIENT, MODEL_HEALTH_PASSING);
+	start(UDP ",interval=100ms,timeout=100ms", MODEL_HEALTH_PASSING);
 	until_requests(1);
 	assert_int_equal(getrlimit(RLIMIT_NOFILE, &was), 0);
 	none = was;
 	none.rlim_cur = 3; /* no new one gets a number below it */
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &none), 0);
 	for (asked = delay_count; delay_count < asked + 10 && !bed.is_limit_over;)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(setrlimit(RLIMIT_NOFILE, &was), 0);
 	assert_int_equal(bed.calls, 0);
 	until_requests(bed.requests + 2);

@@ -86,7 +86,7 @@ static void test_https_when_server_speaks_plainly_then_failing(void **state)
 	server_start(SOCK_STREAM, OK, strlen(OK));
 	start("https:insecure=on" PATIENT, server.port, MODEL_HEALTH_UNKNOWN);
 	while (!bed.calls && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	server_stop();
 	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
 	assert_true(strlen(bed.last.why) > 5);
@@ -127,7 +127,7 @@ static void test_http_when_one_cannot_be_watched_then_the_others_go_on(void **st
 	for (size_t i = 0; i < COUNT(other); i++)
 		assert_int_equal(check_start(bed.pool, &of, &spec, on_good, NULL, &other[i]), 0);
 	while (good_results < COUNT(other) - 1 && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	server_stop();
 	for (size_t i = 0; i < COUNT(other); i++) {
 		check_see(other[i], &look);
@@ -148,12 +148,12 @@ static void test_http_when_a_reset_follows_the_answer_then_the_answer_counts(voi
 	server_start(SOCK_STREAM, RESET, strlen(RESET));
 	start("http:match=ok" PATIENT, server.port, MODEL_HEALTH_UNKNOWN);
 	while (!server.is_asked && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_NOWAIT);
+		fake_clock_turn(&bed.uv);
 	server.may_answer = true;
 	while (!server.is_reset)
 		usleep(1000);
 	while (!bed.calls && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	server_stop();
 	check_see(bed.check, &look);
 	if (bed.last.state != MODEL_HEALTH_PASSING ||
@@ -198,7 +198,7 @@ static void test_https_when_asked_again_then_certificates_are_kept(void **state)
 		bed.calls = 0;
 		start("https:path=/" PATIENT, server.port, MODEL_HEALTH_UNKNOWN);
 		while (!bed.calls && !bed.is_limit_over)
-			uv_run(&bed.uv, UV_RUN_ONCE);
+			fake_clock_turn(&bed.uv);
 		assert_int_equal(opened(watch) != 0, i == 0);
 		check_stop(bed.check);
 		bed.check = NULL;

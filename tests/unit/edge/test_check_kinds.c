@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* DNS and programs: what a check makes of what they say; and whose turn it is. */
+#include <sys/wait.h>
+
 #include "tests/unit/edge/check_bed.h"
 
 /* ---- DNS */
@@ -126,6 +128,19 @@ static void test_exec_when_run_then_its_code_decides(void **state)
 	}
 }
 
+static bool has_file(const char *name)
+{
+	char path[128];
+
+	snprintf(path, sizeof(path), "%s/%s", bed.dir, name);
+	return access(path, F_OK) == 0;
+}
+
+static bool is_program_running(void)
+{
+	return has_file("runs");
+}
+
 static void test_exec_when_time_is_over_then_all_of_it_is_killed(void **state)
 {
 	char path[128], text[32] = "";
@@ -134,7 +149,8 @@ static void test_exec_when_time_is_over_then_all_of_it_is_killed(void **state)
 
 	(void)state;
 	/* A child of its own, that holds the pipe. */
-	program("p", "#!/bin/sh\nsleep 300 &\necho $! >$(dirname $0)/pid\nwait\n");
+	program("p", "#!/bin/sh\ncd $(dirname $0)\nsleep 300 &\necho $! >pid\n>runs\nwait\n");
+	bed.may_time_out = is_program_running;
 	expect("exec:run=p,timeout=300ms,interval=60s", 7, MODEL_HEALTH_FAILING, false,
 	       "timed out after 300 ms");
 	snprintf(path, sizeof(path), "%s/pid", bed.dir);
@@ -145,7 +161,7 @@ static void test_exec_when_time_is_over_then_all_of_it_is_killed(void **state)
 	child = (pid_t)atoi(text);
 	assert_true(child > 1);
 	/* Whoever is its parent now may take a moment to collect it. */
-	for (int i = 0; i < 1000; i++) {
+	for (int i = 0; i < 6000; i++) {
 		char stat[64] = "", *end;
 
 		snprintf(path, sizeof(path), "/proc/%d/stat", child);
@@ -165,20 +181,21 @@ static void test_exec_when_time_is_over_then_all_of_it_is_killed(void **state)
 /* As when the machine stood still: the result has waited for longer than it may take. */
 static void test_exec_when_edged_was_late_then_the_result_counts(void **state)
 {
-	char path[100];
+	siginfo_t ended;
 
 	(void)state;
 	program("p",
 		"#!/bin/sh\ncd $(dirname $0)\n>runs\nwhile [ ! -e end ]; do sleep 0.05; done\n");
-	snprintf(path, sizeof(path), "%s/runs", bed.dir);
 	start("exec:run=p,timeout=2s,interval=60s", 7, MODEL_HEALTH_UNKNOWN);
-	while (access(path, F_OK) && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_NOWAIT);
+	while (!is_program_running() && !bed.is_limit_over)
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(bed.calls, 0);
 	program("end", "");
-	usleep(2200000);
+	/* WNOWAIT leaves the exit code for the check. */
+	assert_int_equal(waitid(P_ALL, 0, &ended, WEXITED | WNOWAIT), 0);
+	fake_clock_jump(2200);
 	while (!bed.calls && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
 }
 
@@ -193,7 +210,7 @@ static void test_exec_when_it_may_not_run_then_no_result(void **state)
 	(void)state;
 	start("exec:run=missing", 7, MODEL_HEALTH_UNKNOWN);
 	while (!look.unix_ms && !bed.is_limit_over) {
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 		check_see(bed.check, &look);
 	}
 	assert_int_equal(bed.calls, 0);
@@ -223,18 +240,19 @@ static void start_missing(bool is_for_peer)
 
 static void test_exec_when_program_stays_missing_then_failing_until_it_is_back(void **state)
 {
-	uint64_t begun_ns = uv_hrtime();
+	uint64_t begun_ms = fake_clock_ms();
 
 	(void)state;
 	start_missing(false);
 	while (!bed.calls && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(bed.last.state, MODEL_HEALTH_FAILING);
-	assert_true(uv_hrtime() - begun_ns >= GRACE_MS * 1000000ull);
+	/* The first probe may wait for an interval, and so may the verdict. */
+	assert_in_range(fake_clock_ms() - begun_ms, GRACE_MS, GRACE_MS + 3 * 55);
 	assert_non_null(strstr(bed.last.why, "check cannot run: "));
 	program("late", "#!/bin/sh\nexit 0\n");
 	while (bed.calls == 1 && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
 }
 
@@ -246,7 +264,7 @@ static void test_check_when_it_cannot_run_for_a_peer_then_no_verdict(void **stat
 	(void)state;
 	start_missing(true);
 	while (look.streak < probes && !bed.is_limit_over) {
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 		check_see(bed.check, &look);
 	}
 	assert_true(look.streak >= probes);
@@ -332,14 +350,14 @@ static void test_warning_when_it_varies_then_after_fall_and_rise(void **state)
 	start("exec:run=p,interval=60s,timeout=60s,rise=2,fall=2", 7, MODEL_HEALTH_UNKNOWN);
 	while (!(bed.calls && bed.last.is_warning) && !bed.is_limit_over) {
 		check_kick(bed.check);
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	}
 	assert_int_equal(bed.last.state, MODEL_HEALTH_PASSING);
 	check_see(bed.check, &look);
 	assert_int_equal(look.last, CHECK_WARN);
 	while (bed.last.is_warning && !bed.is_limit_over) {
 		check_kick(bed.check);
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	}
 	assert_false(bed.last.is_warning);
 }
@@ -359,7 +377,7 @@ static void test_pool_when_full_then_others_wait_their_turn(void **state)
 	for (size_t i = 0; i < MANY; i++)
 		assert_int_equal(check_start(bed.pool, &of, &spec, on_result, NULL, &check[i]), 0);
 	while (bed.calls < MANY && !bed.is_limit_over) {
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 		assert_true(bed.pool->running[1] <= CHECK_PROGRAMS_MAX);
 	}
 	assert_int_equal(bed.calls, MANY);

@@ -20,8 +20,9 @@
 #include "edge/base/ip.h"
 #include "edge/ipc/server.h"
 #include "edge/forwarder/wireguard.h"
+#include "tests/unit/lib/fake_clock.h"
 
-#define WAIT_MS 10000
+#define WAIT_MS 10000 /* of the fake clock */
 
 struct world {
 	uv_loop_t loop;
@@ -54,7 +55,7 @@ static void wait_for(struct world *w, const int *count, int want)
 	w->is_late = false;
 	assert_int_equal(uv_timer_start(&w->limit, late_cb, WAIT_MS, 0), 0);
 	while (*count < want && !w->is_late)
-		uv_run(&w->loop, UV_RUN_ONCE);
+		fake_clock_step(&w->loop, w->loop.active_reqs.count > 0, WAIT_MS);
 	uv_timer_stop(&w->limit);
 	assert_true(*count >= want);
 }
@@ -64,6 +65,7 @@ static int setup(void **state)
 	struct world *w = calloc(1, sizeof(*w));
 	int fd[DP_FD_COUNT];
 
+	fake_clock_start(NULL);
 	uv_loop_init(&w->loop);
 	uv_timer_init(&w->loop, &w->limit);
 	w->limit.data = w;
@@ -321,7 +323,7 @@ static struct fwd_msg raw_read(struct world *w, int fd)
 	w->is_late = false;
 	uv_timer_start(&w->limit, late_cb, WAIT_MS, 0);
 	while (n < 0 && !w->is_late) {
-		uv_run(&w->loop, UV_RUN_NOWAIT);
+		fake_clock_turn(&w->loop);
 		n = recv(fd, &m, sizeof(m), 0);
 	}
 	uv_timer_stop(&w->limit);

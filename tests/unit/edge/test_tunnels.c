@@ -14,15 +14,19 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/health/tunnels.h"
+#include "tests/unit/lib/fake_clock.h"
 
 #define NODES 3
-#define WAIT_MS 10000 /* for what takes a second */
+#define TICKS(ms) (((ms) + TUNNEL_PING_MS - 1) / TUNNEL_PING_MS)
+#define CUT_TICKS (TUNNEL_MISSES + 1) /* a tick judges the pings of the ticks before it */
+#define NEVER 100		      /* ticks */
 
 static const struct node_id self = {{1}};
 
 struct fake {
 	uv_loop_t uv;
 	struct tunnels *t;
+	uint64_t now_ms;
 	uint16_t port;
 	struct {
 		uv_poll_t poll;
@@ -34,18 +38,12 @@ struct fake {
 	bool is_unanswered;	 /* what gossip says */
 };
 
-static void on_ping(uv_poll_t *h, int status, int events)
+static void answer_pings(struct fake *f, size_t i)
 {
-	struct fake *f = h->loop->data;
 	struct sockaddr_in from;
 	socklen_t len = sizeof(from);
 	struct dp_ping ping;
-	size_t i = 0;
 
-	(void)status;
-	(void)events;
-	while (&f->node[i].poll != h)
-		i++;
 	while (recvfrom(f->node[i].fd, &ping, sizeof(ping), MSG_DONTWAIT, (struct sockaddr *)&from,
 			&len) == sizeof(ping)) {
 		ping.kind_be = htonl(1);
@@ -53,6 +51,14 @@ static void on_ping(uv_poll_t *h, int status, int events)
 			(void)sendto(f->node[i].fd, &ping, sizeof(ping), 0,
 				     (struct sockaddr *)&from, len);
 	}
+}
+
+static void on_ping(uv_poll_t *h, int status, int events)
+{
+	(void)status;
+	(void)events;
+	for (size_t i = 0; i < NODES; i++)
+		answer_pings(h->loop->data, i);
 }
 
 static void on_change(const struct node_id *id, bool is_cut, void *arg)
@@ -87,6 +93,7 @@ static int setup(void **state)
 	struct err e;
 
 	assert_non_null(f);
+	fake_clock_start(NULL);
 	assert_int_equal(uv_loop_init(&f->uv), 0);
 	f->uv.data = f;
 	for (int i = 0; i < NODES; i++) {
@@ -128,29 +135,57 @@ static int teardown(void **state)
 	return 0;
 }
 
-/* Until that many have changed to this, or *ret_ms are over; then how long it took. */
-static bool changes(struct fake *f, bool is_cut, unsigned int count, uint64_t ms)
+static void tick(struct fake *f)
 {
-	uint64_t end_ms = uv_hrtime() / 1000000 + ms;
+	f->now_ms += TUNNEL_PING_MS;
+	tunnels_tick(f->t, f->now_ms);
+	fake_clock_flush_loopback();
+	for (size_t i = 0; i < NODES; i++)
+		answer_pings(f, i);
+	fake_clock_flush_loopback();
+}
 
-	while (f->changes[is_cut] < count && uv_hrtime() / 1000000 < end_ms)
-		uv_run(&f->uv, UV_RUN_ONCE);
-	return f->changes[is_cut] >= count;
+/* The number of ticks until the first change to `is_cut`, or NEVER. */
+static unsigned int ticks_until(struct fake *f, bool is_cut)
+{
+	unsigned int ticks = 0;
+
+	for (; !f->changes[is_cut] && ticks < NEVER; ticks++)
+		tick(f);
+	return ticks;
 }
 
 static void test_tunnel_when_one_is_silent_then_cut_until_it_answers(void **state)
 {
 	struct fake *f = *state;
 
-	assert_false(changes(f, true, 1, 1500));
+	assert_int_equal(ticks_until(f, true), NEVER);
 	f->node[1].is_silent = true;
-	assert_true(changes(f, true, 1, WAIT_MS));
+	assert_int_equal(ticks_until(f, true), CUT_TICKS);
 	assert_true(tunnels_is_cut(f->t, &f->is[1].id));
 	assert_false(tunnels_is_lost(f->t, &f->is[1].id));
 	assert_false(tunnels_is_cut(f->t, &f->is[0].id));
 	f->node[1].is_silent = false;
-	assert_true(changes(f, false, 1, WAIT_MS));
+	/* The first tick sends a ping, and the second one reads its answer. */
+	assert_int_equal(ticks_until(f, false), 2 + TICKS(TUNNEL_OPEN_MS));
 	assert_false(tunnels_is_cut(f->t, &f->is[1].id));
+	assert_int_equal(f->changes[true], 1);
+}
+
+static void test_tunnel_when_the_loop_runs_then_cut_and_lost_on_time(void **state)
+{
+	struct fake *f = *state;
+	const struct node_id *id = &f->is[1].id;
+
+	f->node[1].is_silent = true;
+	fake_clock_run(&f->uv, CUT_TICKS * TUNNEL_PING_MS - 1);
+	assert_false(tunnels_is_cut(f->t, id));
+	fake_clock_run(&f->uv, 1);
+	assert_true(tunnels_is_cut(f->t, id));
+	fake_clock_run(&f->uv, (TICKS(TUNNEL_LOST_MS) - TUNNEL_MISSES) * TUNNEL_PING_MS - 1);
+	assert_false(tunnels_is_lost(f->t, id));
+	fake_clock_run(&f->uv, 1);
+	assert_true(tunnels_is_lost(f->t, id));
 	assert_int_equal(f->changes[true], 1);
 }
 
@@ -160,7 +195,7 @@ static void test_tunnel_when_it_never_answered_then_cut(void **state)
 	struct fake *f = *state;
 
 	f->node[2].is_silent = true;
-	assert_true(changes(f, true, 1, WAIT_MS));
+	assert_int_equal(ticks_until(f, true), CUT_TICKS);
 	assert_true(tunnels_is_cut(f->t, &f->is[2].id));
 }
 
@@ -168,10 +203,10 @@ static void test_tunnels_when_only_gossip_is_answered_then_nobody_is_accused(voi
 {
 	struct fake *f = *state;
 
-	assert_false(changes(f, true, 1, 1000));
+	assert_int_equal(ticks_until(f, true), NEVER);
 	for (int i = 0; i < NODES; i++)
 		f->node[i].is_silent = true;
-	assert_false(changes(f, true, 1, 3000));
+	assert_int_equal(ticks_until(f, true), NEVER);
 }
 
 static void test_tunnels_when_nothing_is_answered_then_all_are_cut(void **state)
@@ -180,20 +215,20 @@ static void test_tunnels_when_nothing_is_answered_then_all_are_cut(void **state)
 
 	assert_int_equal(tunnels_set(f->t, f->is, 2), 0);
 	f->is_unanswered = true;
-	assert_false(changes(f, true, 1, 1000));
+	assert_int_equal(ticks_until(f, true), NEVER);
 	for (int i = 0; i < NODES; i++)
 		f->node[i].is_silent = true;
-	assert_true(changes(f, true, 1, WAIT_MS));
+	assert_int_equal(ticks_until(f, true), CUT_TICKS);
 	for (int i = 0; i < NODES; i++)
 		assert_true(tunnels_is_cut(f->t, &f->is[i].id));
 	assert_false(tunnels_is_cut(f->t, &self));
 	/* Gossip gives the nodes up, one after the other. */
 	assert_int_equal(tunnels_set(f->t, f->is + 2, 1), 0);
-	assert_false(changes(f, false, 1, 300));
+	assert_int_equal(ticks_until(f, false), NEVER);
 	assert_int_equal(tunnels_set(f->t, f->is, 0), 0);
-	assert_false(changes(f, false, 1, TUNNEL_OPEN_MS + 300));
+	assert_int_equal(ticks_until(f, false), NEVER);
 	f->is_unanswered = false;
-	assert_true(changes(f, false, 1, WAIT_MS));
+	assert_int_equal(ticks_until(f, false), TICKS(TUNNEL_OPEN_MS));
 	assert_false(tunnels_is_cut(f->t, &f->is[0].id));
 }
 
@@ -202,10 +237,10 @@ static void test_tunnels_when_process_was_frozen_then_nobody_is_accused(void **s
 	struct fake *f = *state;
 
 	for (int i = 0; i < 3; i++) {
-		assert_false(changes(f, true, 1, 500));
-		usleep(2000000);
+		assert_int_equal(ticks_until(f, true), NEVER);
+		f->now_ms += 2000;
 	}
-	assert_false(changes(f, true, 1, 1000));
+	assert_int_equal(ticks_until(f, true), NEVER);
 }
 
 static void test_tunnels_when_others_are_named_then_states_stay(void **state)
@@ -214,7 +249,7 @@ static void test_tunnels_when_others_are_named_then_states_stay(void **state)
 	struct tunnel_node other[2] = {f->is[1], f->is[0]};
 
 	f->node[1].is_silent = true;
-	assert_true(changes(f, true, 1, WAIT_MS));
+	assert_int_equal(ticks_until(f, true), CUT_TICKS);
 	assert_int_equal(tunnels_set(f->t, other, 2), 0);
 	assert_true(tunnels_is_cut(f->t, &f->is[1].id));
 	assert_false(tunnels_is_cut(f->t, &f->is[2].id));
@@ -241,6 +276,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_tunnel_when_one_is_silent_then_cut_until_it_answers),
+		T(test_tunnel_when_the_loop_runs_then_cut_and_lost_on_time),
 		T(test_tunnel_when_it_never_answered_then_cut),
 		T(test_tunnels_when_only_gossip_is_answered_then_nobody_is_accused),
 		T(test_tunnels_when_nothing_is_answered_then_all_are_cut),

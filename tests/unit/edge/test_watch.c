@@ -18,8 +18,9 @@
 #include <cmocka.h>
 
 #include "edge/health/process_watch.h"
+#include "tests/unit/lib/fake_clock.h"
 
-#define LIMIT_MS 20000
+#define LIMIT_MS 20000 /* of the fake clock */
 
 static struct bed {
 	uv_loop_t uv;
@@ -45,6 +46,7 @@ static int setup(void **state)
 	memset(&bed, 0, sizeof(bed));
 	snprintf(bed.dir, sizeof(bed.dir), "/tmp/test_watch.XXXXXX");
 	assert_non_null(mkdtemp(bed.dir));
+	fake_clock_start(NULL);
 	uv_loop_init(&bed.uv);
 	uv_timer_init(&bed.uv, &bed.limit);
 	uv_timer_start(&bed.limit, on_limit, LIMIT_MS, 0);
@@ -58,6 +60,15 @@ static void end_child(void)
 		waitpid(bed.child, NULL, 0);
 	}
 	bed.child = 0;
+}
+
+/* The child is dead afterwards, but not collected. */
+static void kill_child(void)
+{
+	siginfo_t ended;
+
+	assert_int_equal(kill(bed.child, SIGKILL), 0);
+	assert_int_equal(waitid(P_PID, (id_t)bed.child, &ended, WEXITED | WNOWAIT), 0);
 }
 
 static int teardown(void **state)
@@ -83,7 +94,7 @@ static void on_watch(enum watch_state state, const char *why, void *arg)
 static void until_calls(unsigned n, enum watch_state state)
 {
 	while (bed.calls < n && !bed.is_limit_over)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+		fake_clock_turn(&bed.uv);
 	assert_int_equal(bed.calls, n);
 	if (bed.state != state)
 		fail_msg("it says: %s", bed.why);
@@ -165,7 +176,7 @@ static void test_pid_when_it_ends_then_told_once(void **state)
 	assert_non_null(strchr(spec + 4, ':'));
 	start("%s", spec);
 	until_calls(1, WATCH_ALIVE);
-	kill(bed.child, SIGKILL);
+	kill_child();
 	until_calls(2, WATCH_GONE);
 	assert_non_null(strstr(bed.why, "has exited"));
 	end_child();
@@ -201,8 +212,7 @@ static void test_pidfile_when_processes_come_and_go_then_told_each_time(void **s
 		until_calls(3 + 2 * i, WATCH_GONE);
 	}
 	put("pid", "rubbish");
-	for (int i = 0; i < 3; i++)
-		uv_run(&bed.uv, UV_RUN_ONCE);
+	fake_clock_run(&bed.uv, 3 * WATCH_LOOK_MS);
 	assert_int_equal(bed.calls, 5);
 }
 
@@ -212,12 +222,6 @@ static void put_pid(pid_t pid)
 
 	snprintf(text, sizeof(text), "%d\n", pid);
 	put("pid", text);
-}
-
-static void run_for(uint64_t ms)
-{
-	for (uint64_t end = uv_now(&bed.uv) + ms; uv_now(&bed.uv) < end;)
-		uv_run(&bed.uv, UV_RUN_ONCE);
 }
 
 /* A reload without downtime: the new process is named before the old one ends. */
@@ -235,7 +239,7 @@ static void test_pidfile_when_it_names_the_successor_then_nothing_is_told(void *
 	put_pid(bed.child);
 	kill(first, SIGKILL);
 	waitpid(first, NULL, 0);
-	run_for(3 * WATCH_LOOK_MS);
+	fake_clock_run(&bed.uv, 3 * WATCH_LOOK_MS);
 	assert_int_equal(bed.calls, 1);
 	end_child();
 	until_calls(2, WATCH_GONE);
@@ -249,9 +253,9 @@ static void test_pidfile_when_nobody_collects_it_then_told_once(void **state)
 	put_pid(bed.child);
 	start("pidfile:%s/pid", bed.dir);
 	until_calls(1, WATCH_ALIVE);
-	kill(bed.child, SIGKILL);
+	kill_child();
 	until_calls(2, WATCH_GONE);
-	run_for(4 * WATCH_LOOK_MS);
+	fake_clock_run(&bed.uv, 4 * WATCH_LOOK_MS);
 	assert_int_equal(bed.calls, 2);
 }
 
@@ -292,16 +296,14 @@ static void test_cgroup_when_its_processes_are_gone_then_told(void **state)
 static void test_cgroup_when_a_fifo_stands_there_then_nobody_waits(void **state)
 {
 	char path[sizeof(bed.dir) + 16];
-	unsigned left;
 
 	(void)state;
 	snprintf(path, sizeof(path), "%s/cgroup.events", bed.dir);
 	assert_int_equal(mkfifo(path, 0600), 0);
-	alarm(10);
+	alarm(60); /* ends the program if open() blocks */
 	start("cgroup:%s", bed.dir);
 	until_calls(1, WATCH_GONE);
-	left = alarm(0);
-	assert_true(left > 0);
+	alarm(0);
 	unlink(path);
 }
 
@@ -328,6 +330,8 @@ static void test_cgroup_when_of_the_kernel_then_waited_for(void **state)
 	start("cgroup:%s", group);
 	until_calls(1, WATCH_ALIVE);
 	end_child();
+	while (bed.calls < 2)
+		fake_clock_turn_still(&bed.uv);
 	until_calls(2, WATCH_GONE);
 	assert_int_equal(rmdir(group), 0);
 	watch_close(bed.watch);
@@ -436,7 +440,7 @@ static void test_close_when_anywhere_then_silent(void **state)
 	until_calls(1, WATCH_ALIVE);
 	watch_close(bed.watch);
 	bed.watch = NULL;
-	kill(bed.child, SIGKILL);
+	kill_child();
 	for (int i = 0; i < 3; i++)
 		uv_run(&bed.uv, UV_RUN_NOWAIT);
 	assert_int_equal(bed.calls, 1);

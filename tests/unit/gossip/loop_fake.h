@@ -18,8 +18,8 @@
 #include <cmocka.h>
 
 #include "gossip/transport/loop.h"
+#include "tests/unit/lib/fake_clock.h"
 
-#define LIMIT_MS 20000 /* for what should take milliseconds */
 #define QUEUE 1200
 
 /* ---- the core */
@@ -177,7 +177,6 @@ struct node {
 };
 
 static uv_loop_t uv;
-static uv_timer_t limit;
 static size_t turns;
 static uv_check_t turn_check;
 
@@ -187,21 +186,13 @@ static inline void turn_cb(uv_check_t *h)
 	turns++;
 }
 
-static inline void limit_cb(uv_timer_t *t)
-{
-	(void)t;
-	/* no jump out of libuv: its loop would be left half-way, and closing it would hang */
-	fprintf(stderr, "not ok - waited for %d ms\n", LIMIT_MS);
-	exit(1);
-}
-
 static inline int uv_setup(void **state)
 {
 	(void)state;
 	refuse_count = 0;
 	turns = 0;
+	fake_clock_start(NULL);
 	uv_loop_init(&uv);
-	uv_timer_init(&uv, &limit);
 	uv_check_init(&uv, &turn_check);
 	uv_check_start(&turn_check, turn_cb);
 	uv_unref((uv_handle_t *)&turn_check);
@@ -211,37 +202,22 @@ static inline int uv_setup(void **state)
 static inline int uv_teardown(void **state)
 {
 	(void)state;
-	uv_close((uv_handle_t *)&limit, NULL);
 	uv_close((uv_handle_t *)&turn_check, NULL);
 	for (int i = 0; i < 100; i++)
 		uv_run(&uv, UV_RUN_NOWAIT);
 	return uv_loop_close(&uv); /* 0, or something was left open */
 }
 
-/* Run until the condition holds. */
+/* Runs until the condition holds. No time passes. */
 #define WAIT(cond)                                                                                 \
 	do {                                                                                       \
-		uv_timer_start(&limit, limit_cb, LIMIT_MS, 0);                                     \
 		while (!(cond))                                                                    \
-			uv_run(&uv, UV_RUN_ONCE);                                                  \
-		uv_timer_stop(&limit);                                                             \
+			fake_clock_turn_still(&uv);                                                \
 	} while (0)
 
-static inline void nothing_cb(uv_timer_t *t)
-{
-	(void)t;
-}
-
-/* Run for a while, where nothing is supposed to happen. */
 static inline void run_for(uint64_t ms)
 {
-	uint64_t end = uv_hrtime() + ms * 1000000;
-
-	while (uv_hrtime() < end) {
-		uv_timer_start(&limit, nothing_cb, ms, 0);
-		uv_run(&uv, UV_RUN_ONCE);
-	}
-	uv_timer_stop(&limit);
+	fake_clock_run(&uv, ms);
 }
 
 static inline struct gossip_addr addr_of(const char *ip, uint16_t port)

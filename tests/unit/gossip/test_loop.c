@@ -205,7 +205,7 @@ static void test_send_when_port_closed_then_reported_and_no_spinning(void **stat
 		run_for(50);
 		before = turns;
 		run_for(200);
-		assert_true(turns - before < 20);
+		assert_int_equal(turns - before, 1); /* the one with which run_for() ends */
 		/* and the socket still works both ways */
 		node_start(&b, ips[f], 2);
 		core_send(a.core, GOSSIP_DGRAM, &b.addr, 1, "x", 1);
@@ -333,22 +333,27 @@ static void test_tick_when_frozen_then_after_what_arrived(void **state)
 	b.core->deadline_ms = gossip_loop_now_ms(b.loop) + 20;
 	gossip_loop_pump(b.loop); /* arms */
 	gossip_loop_pump(a.loop);
-	usleep(60000); /* frozen: this is what is tested, not a wait for something */
+	fake_clock_flush_loopback();
+	fake_clock_jump(60);
 	WAIT(b.core->tick_count == 1);
 	assert_int_equal(b.core->recv_at_tick, 100);
-	assert_in_range(counters_of(&b).lag_ms_max, 39, 5000);
+	assert_int_equal(counters_of(&b).lag_ms_max, 40);
 	/* a deadline that the core sets to the past is no lateness of ours */
 	b.core->deadline_ms = 1;
 	gossip_loop_pump(b.loop);
-	WAIT(b.core->tick_count == 2);
-	assert_in_range(counters_of(&b).lag_ms_max, 39, 5000);
+	run_for(1);
+	assert_int_equal(b.core->tick_count, 2);
+	assert_int_equal(counters_of(&b).lag_ms_max, 40);
 	/* a deadline far away costs no turns */
 	b.core->deadline_ms = gossip_loop_now_ms(b.loop) + 100;
 	gossip_loop_pump(b.loop);
 	run_for(10);
 	turns = 0;
-	WAIT(b.core->tick_count == 3);
-	assert_true(turns < 20);
+	run_for(89);
+	assert_int_equal(turns, 1); /* the one with which run_for() ends */
+	assert_int_equal(b.core->tick_count, 2);
+	run_for(1);
+	assert_int_equal(b.core->tick_count, 3);
 	node_stop(&a);
 	node_stop(&b);
 }

@@ -54,7 +54,12 @@ static void test_stream_when_peer_reads_nothing_then_bounded_and_cut(void **stat
 		gossip_loop_pump(a.loop);
 		uv_run(&uv, UV_RUN_NOWAIT);
 	}
-	WAIT(a.core->fail_count[GOSSIP_STREAM] == 1);
+	run_for(299);
+	assert_int_equal(a.core->fail_count[GOSSIP_STREAM], 0);
+	/* The kernel may take a few more bytes at any time, and the idle time then begins again. */
+	for (int i = 0; i < 100 && a.core->fail_count[GOSSIP_STREAM] == 0; i++)
+		run_for(300);
+	assert_int_equal(a.core->fail_count[GOSSIP_STREAM], 1);
 	assert_int_equal(a.core->error, -ETIMEDOUT);
 	close(fd);
 	node_stop(&a);
@@ -95,7 +100,7 @@ static void test_stream_when_a_burst_comes_then_all_of_it_a_little_each_turn(voi
 	while (b.core->recv_count[GOSSIP_STREAM] < GOSSIP_BURST_MAX) {
 		size_t had = b.core->recv_count[GOSSIP_STREAM];
 
-		uv_run(&uv, UV_RUN_ONCE);
+		fake_clock_turn_still(&uv);
 		assert_in_range(b.core->recv_count[GOSSIP_STREAM], had, had + 2);
 		assert_int_equal(a.core->fail_count[GOSSIP_STREAM], 0);
 	}
@@ -226,12 +231,15 @@ static void test_stream_when_idle_then_closed_quietly_and_opened_again(void **st
 	}
 	/* a stranger who says nothing is cut as well */
 	fd = client_socket("127.0.0.9", SOCK_STREAM, &b.addr);
+	run_for(149);
+	assert_false(is_cut(fd));
+	run_for(1 + 11); /* one and a half idle times, and one sweep */
 	WAIT(is_cut(fd));
 	close(fd);
 	run_for(50);
 	turns = 0;
 	run_for(200); /* with no connection left there is nothing to sweep */
-	assert_true(turns < 10);
+	assert_int_equal(turns, 1);
 	assert_int_equal(a.core->fail_count[GOSSIP_STREAM], 0);
 	node_stop(&a);
 	node_stop(&b);

@@ -14,9 +14,10 @@
 #include <cmocka.h>
 
 #include "store/store.h"
+#include "tests/unit/lib/fake_clock.h"
 
-#define LIMIT_MS 20000
-#define OWN 2 /* some kind of each scope */
+#define LIMIT_MS 20000 /* of the fake clock */
+#define OWN 2	       /* some kind of each scope */
 #define SHARED 70
 #define VOLATILE 130
 
@@ -31,12 +32,18 @@ static inline void limit_cb(uv_timer_t *t)
 	exit(1); /* no jump out of libuv */
 }
 
+static inline bool is_writing(void)
+{
+	return uv.active_reqs.count > 0;
+}
+
 static inline int setup(void **state)
 {
 	(void)state;
 	snprintf(dir, sizeof(dir), "/tmp/esto-store-XXXXXX");
 	if (!mkdtemp(dir))
 		return -1;
+	fake_clock_start(is_writing);
 	uv_loop_init(&uv);
 	uv_timer_init(&uv, &limit);
 	return 0;
@@ -60,7 +67,7 @@ static inline int teardown(void **state)
 	do {                                                                                       \
 		uv_timer_start(&limit, limit_cb, LIMIT_MS, 0);                                     \
 		while (!(cond))                                                                    \
-			uv_run(&uv, UV_RUN_ONCE);                                                  \
+			fake_clock_turn(&uv);                                                      \
 		uv_timer_stop(&limit);                                                             \
 	} while (0)
 

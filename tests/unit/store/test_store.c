@@ -398,7 +398,7 @@ static void test_callback_when_it_writes_then_queued(void **state)
 	assert_int_equal(store_write_record(s, &r, again_cb, &s), 0);
 	uv_timer_start(&limit, limit_cb, LIMIT_MS, 0);
 	while (st.commits < 2) { /* the second without a callback: it comes by itself, later */
-		uv_run(&uv, UV_RUN_ONCE);
+		fake_clock_turn(&uv);
 		store_get_status(s, &st);
 	}
 	uv_timer_stop(&limit);

@@ -53,7 +53,7 @@ static void test_open_when_killed_then_next_one_opens_with_what_was_answered(voi
 		    store_write_record(s, &r, ack_cb, &a) < 0)
 			_exit(1);
 		while (a.count == 0)
-			uv_run(&child, UV_RUN_ONCE);
+			fake_clock_turn_still(&child);
 		raise(SIGKILL);
 	}
 	assert_int_equal(waitpid(pid, &status, 0), pid);

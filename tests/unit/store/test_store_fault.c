@@ -18,7 +18,9 @@
 
 #include <cmocka.h>
 
-#define LIMIT_MS 20000
+#include "tests/unit/lib/fake_clock.h"
+
+#define LIMIT_MS 120000
 #define PUTS 6
 #define UNDO_MAX 4096
 #define KIND 70 /* shared */
@@ -29,9 +31,9 @@ enum fault { CRASH_KEEPS_ALL, CRASH_LOSES_UNSYNCED, CRASH_TEARS, FAILS_ONCE, FAU
 
 static struct disk {
 	enum fault fault;
-	int at, count;	  /* which operation; so far */
-	unsigned slow_ms; /* a sync takes */
-	struct undo {	  /* what stood there before a write that is not synced */
+	int at, count;			  /* which operation; so far */
+	atomic_bool is_stuck, is_syncing; /* a sync waits while is_stuck */
+	struct undo {			  /* what stood there before a write that is not synced */
 		sqlite3_file *real;
 		sqlite3_int64 at, size;
 		int len;
@@ -108,8 +110,8 @@ static int do_sync(sqlite3_file *f, int flags)
 
 	if (is_hit())
 		return SQLITE_IOERR_FSYNC;
-	if (disk.slow_ms)
-		usleep(disk.slow_ms * 1000);
+	for (disk.is_syncing = disk.is_stuck; disk.is_stuck;)
+		usleep(200);
 	for (size_t i = 0; i < disk.undo_count; i++)
 		if (disk.undo[i].real == real)
 			free(disk.undo[i].old);
@@ -329,7 +331,7 @@ static int put(uv_loop_t *uv, struct store *s, uint64_t n)
 	int rc = store_write_record(s, &r, ack_cb, &a);
 
 	while (!rc && !a.count)
-		uv_run(uv, UV_RUN_ONCE);
+		fake_clock_step(uv, uv->active_reqs.count > 0, 1000);
 	return rc ? rc : a.status;
 }
 
@@ -442,28 +444,18 @@ static void test_fault_when_at_any_write_then_no_state_that_was_not_there(void *
 	munmap(p, sizeof(*p));
 }
 
-struct beat {
-	uint64_t last_ms, gap_ms;
-};
-
 static void on_beat(uv_timer_t *t)
 {
-	struct beat *b = t->data;
-	uint64_t now = uv_hrtime() / 1000000;
-
-	if (b->last_ms && now - b->last_ms > b->gap_ms)
-		b->gap_ms = now - b->last_ms;
-	b->last_ms = now;
+	++*(unsigned int *)t->data;
 }
 
 static void test_write_when_disk_is_slow_then_the_loop_goes_on_and_it_is_told(void **state)
 {
-	struct beat beat = {0};
+	unsigned int beats = 0;
 	struct store_status st;
 	struct ack a = {0};
 	uint8_t value[4];
 	struct record r = record_of(value, 1);
-	uint64_t most_ms = 0;
 	struct store *s;
 	uv_timer_t timer;
 	uv_loop_t uv;
@@ -472,20 +464,22 @@ static void test_write_when_disk_is_slow_then_the_loop_goes_on_and_it_is_told(vo
 	use_disk(CRASH_KEEPS_ALL, 0);
 	uv_loop_init(&uv);
 	uv_timer_init(&uv, &timer);
-	timer.data = &beat;
+	timer.data = &beats;
 	assert_int_equal(store_open(dir, &uv, &s, NULL, NULL), 0);
-	disk.slow_ms = 1500;
-	uv_timer_start(&timer, on_beat, 0, 10);
+	disk.is_stuck = true;
+	uv_timer_start(&timer, on_beat, 10, 10);
 	assert_int_equal(store_write_record(s, &r, ack_cb, &a), 0);
-	while (!a.count) {
-		uv_run(&uv, UV_RUN_ONCE);
-		store_get_status(s, &st);
-		most_ms = st.busy_ms > most_ms ? st.busy_ms : most_ms;
-	}
-	disk.slow_ms = 0;
+	while (!disk.is_syncing)
+		fake_clock_turn_still(&uv);
+	fake_clock_run(&uv, 1500);
+	store_get_status(s, &st);
+	disk.is_stuck = false;
+	assert_int_equal(a.count, 0);
+	assert_int_equal(st.busy_ms, 1500);
+	assert_int_equal(beats, 150);
+	while (!a.count)
+		fake_clock_turn_still(&uv);
 	assert_int_equal(a.status, 0);
-	assert_true(most_ms >= 1000);
-	assert_true(beat.gap_ms < 1000);
 	store_get_status(s, &st);
 	assert_int_equal(st.busy_ms, 0);
 	uv_close((uv_handle_t *)&timer, NULL);
@@ -543,5 +537,6 @@ int main(void)
 	};
 #undef CASE
 
+	fake_clock_start(NULL);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
