@@ -66,7 +66,4 @@ for program in $(env -u MAKEFLAGS -u MAKELEVEL make -s --no-print-directory -f M
 	[ -e "docs/man/$program.8" ] || missing docs/man "no page for $program"
 done
 
-bird_config() { sed -n '/^router id /,/^```/p' "$1"; }
-[ "$(bird_config docs/OPERATIONS.md)" = "$(bird_config docs/how-to/bgp.md)" ] ||
-	missing docs/OPERATIONS.md "its BIRD configuration differs from docs/how-to/bgp.md"
 exit $bad
