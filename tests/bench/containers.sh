@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # containers.sh [COUNT]: the processor time that edged needs when one of COUNT containers (default 500) is started, added, stopped and
 # removed. Each container is a network namespace with one process in a control group that has an id, as an engine makes them.
+export LAB_TIMERS=real
 . tests/net/net.sh
 
 COUNT=${1:-500} ROUNDS=4 WINDOW_S=2

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Discovery by labels: the time from the return of `run` to the first answer through the VIP, the DNS queries that a plain `stop`
 # loses, and the CPU time of one change among 500 containers of a mock engine. EVENTS (10) is the number of each.
+export LAB_TIMERS=real
 . tests/net/net.sh
 # shellcheck source=tests/net/engines.sh
 . tests/net/engines.sh

@@ -6,7 +6,7 @@
 # Two runs differ by a fifth on a shared machine. So there are many short pairs, in changing order, and the ratio is the median of theirs.
 # RUNS pairs (25), SECONDS_EACH of each iperf3 (1).
 set -u
-. tests/lab/lab.sh
+. tests/bench/lab.sh
 RUNS=${RUNS:-25} SECONDS_EACH=${SECONDS_EACH:-1}
 VIP=198.51.100.1 VIP6=2001:db8:100::1
 

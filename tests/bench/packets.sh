@@ -6,7 +6,7 @@
 # XDP: the edge's xdp setting (auto). A veth pair passes the metadata of a client's packet on to the worker, which a wire does not.
 # The worker then merges nothing, so count uploads with XDP=off.
 set -u
-. tests/lab/lab.sh
+. tests/bench/lab.sh
 packaging/deps.sh gtlsclient:ngtcp2-client gtlsserver:ngtcp2-server || exit 1
 RUNS=${RUNS:-3} BYTES=$((${MB:-10} * 1000000)) VIP=198.51.100.1
 [ -z "${VM_BOOT-}" ] || LAB_SLOW=8

@@ -5,7 +5,7 @@
 # client, the server and both ends of WireGuard. The other programs run on machines without edge.
 # RUNS: rounds (7). SECONDS_EACH: length of one run (1). LOADS: a subset of the loads below.
 set -u
-. tests/lab/lab.sh
+. tests/bench/lab.sh
 packaging/deps.sh haproxy:haproxy wrk:wrk gtlsclient:ngtcp2-client gtlsserver:ngtcp2-server || exit 1
 RUNS=${RUNS:-7} SECONDS_EACH=${SECONDS_EACH:-1} LOADS=${LOADS:-dns http tcp quic dns_latency http_latency}
 QUIC_BYTES=$((SECONDS_EACH * 40000000))

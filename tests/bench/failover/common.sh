@@ -1,10 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # What the rows of `make bench-failover` share. A row measures EVENTS failures and says, for each thing that it measures, one
-# line "result ROW NAME UNIT EVENTS P50 P99 WORST AIM MET", fields apart by tabs; run.sh makes tables of them.
+# line "result ROW NAME UNIT EVENTS P50 P99 WORST AIM MET FILE", with tabs between the fields. run.sh makes a table of them, and
+# tests/bench/page.py finds a result by its FILE.
 #
-# shellcheck source=tests/lab/lab.sh
-. tests/lab/lab.sh
+# shellcheck source=tests/bench/lab.sh
+. tests/bench/lab.sh
 EVENTS=${EVENTS:-30}
 RATE=${RATE:-1000}
 case $EVENTS in '' | *[!0-9]* | 0)
@@ -27,10 +28,10 @@ took() {
 }
 # Median, 99th percentile and worst of took-FILE. AIM: "", or what p50, p99 or all must be at most: "p50<=0.4", "p99<=100".
 result() { # ROW NAME UNIT FILE [AIM...]
-	local row=$1 name=$2 unit=$3 file=$LAB_DIR/took-$4
+	local row=$1 name=$2 unit=$3 key=$4 file=$LAB_DIR/took-$4
 	shift 4
 	[ -s "$file" ] || { note "$row: $name: nothing was measured"; return 1; }
-	sort -g "$file" | awk -v row="$row" -v name="$name" -v unit="$unit" -v aims="$*" '
+	sort -g "$file" | awk -v row="$row" -v name="$name" -v unit="$unit" -v key="$key" -v aims="$*" '
 		{ a[NR] = $1 }
 		function short(x) { return sprintf(x >= 1000 ? "%.0f" : "%.4g", x) }
 		function at(q,   i) { i = int(NR * q); if (i < NR * q) i++; return a[i < 1 ? 1 : i] }
@@ -38,7 +39,7 @@ result() { # ROW NAME UNIT FILE [AIM...]
 			v["p50"] = at(0.5); v["p99"] = at(0.99); v["worst"] = a[NR]; met = aims == "" ? "" : "yes"
 			n = split(aims, aim, " ")
 			for (i = 1; i <= n; i++) { split(aim[i], p, "<="); if (v[p[1]] > p[2] + 0) met = "no" }
-			printf "result\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n", row, name, unit, NR, short(v["p50"]), short(v["p99"]), short(v["worst"]), aims, met
+			printf "result\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", row, name, unit, NR, short(v["p50"]), short(v["p99"]), short(v["worst"]), aims, met, key
 		}'
 }
 
