@@ -3,7 +3,12 @@
 
 BENCH_SKEL := $(OUT)/tests/bench/bench.skel.h $(OUT)/tests/bench/live.skel.h
 
-.PHONY: bench bench-gossip bench-failover
+.PHONY: bench bench-gossip bench-failover bench-page
+bench-page: ## measure this commit, and rewrite the figures of the benchmarks page and the README (about 10 minutes on an idle machine)
+bench-page: deps
+	$(Q)$(MAKE) --no-print-directory lab $(OUT)/tests/bench/region_sim
+	$(Q)OUT=$(OUT) tests/bench/page.py
+
 bench: ## nanoseconds per packet, live packets, the mesh: ratios to peers in one run (B=prog runs one part)
 bench: lab
 	$(Q)$(MAKE) --no-print-directory bench-build

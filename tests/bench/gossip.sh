@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Gossip, measured: real (daemons on addresses of the loopback device, each mesh in a network namespace of its own, beside
-# serf where it is installed), sim (cores in virtual time), and curve (how often to probe, in virtual time). Prints a table each;
-# docs/reference/benchmarks.md keeps them.
+# serf where it is installed), sim (cores in virtual time), and curve (how often to probe, in virtual time). Prints a table each.
 #
 # NODES=50 of the real meshes.
 set -euo pipefail

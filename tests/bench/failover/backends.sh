@@ -44,12 +44,12 @@ costs() { # NAME COMMAND...
 	took "$1-here" "$(($(loop_us fra-1) - here))e-3"
 	took "$1-there" "$(($(loop_us fra-2) - there))e-3"
 }
-restart() { # NAME COMMAND...: while edged is dead
+restart() { # FILE NAME COMMAND...: while edged is dead
 	local began
-	lab_kill fra-2 edged KILL && "${@:2}" && began=$SECONDS && lab_start fra-2 edged &&
+	lab_kill fra-2 edged KILL && "${@:3}" && began=$SECONDS && lab_start fra-2 edged &&
 		lab_wait 'fra-2 to answer' 600 lab_ctl fra-2 node list && settle fra-2 && settle || exit 1
 	took "$1" $((SECONDS - began))
-	result backends "$has backends: $1, until all agree" s "$1"
+	result backends "$has backends: $2, until all agree" s "$1"
 }
 
 for ((s = 0; s < SERVICES; s++)); do
@@ -65,10 +65,12 @@ for size in $SIZES; do
 	result backends "$size backends: at rest, CPU in 0.1 s" ms "rest-$size-here"
 	result backends "$size backends: with a backend add, at its node" ms "add-$size-here"
 	result backends "$size backends: with a backend add, at another node" ms "add-$size-there"
+	# RssAnon leaves out the BPF maps, whose size is a setting.
+	took "memory-$size" "$(awk '/RssAnon/ { print int($2 / 1024) }' "/proc/$(<"$LAB_DIR/fra-2/edged.pid")/status")"
+	result backends "$size backends: memory of one edged, without the BPF maps" MiB "memory-$size"
 done
-note "memory of one edged: $(awk '/VmRSS/ { print int($2 / 1024) }' "/proc/$(cat "$LAB_DIR/fra-2/edged.pid")/status") MiB"
-restart 'edged is killed' :
+restart killed 'edged is killed' :
 : >"$LAB_DIR/fra-2/edgefwd.log"
-restart 'its database is lost too' rm "$LAB_DIR"/fra-2/state/edge.db{,-wal,-shm}
+restart wiped 'its database is lost too' rm "$LAB_DIR"/fra-2/state/edge.db{,-wal,-shm}
 [ "$(lab_ctl fra-1 --json service list | jq '[.services[].usable]|add')" = $((has + port - 40000)) ] || { note 'backends are missing'; exit 1; }
 ! grep -m 3 vip_withdrawn "$LAB_DIR/fra-2/edgefwd.log" >&2

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Layer 2 mode, and keepalived with its defaults on the same two machines (tests/lab/ethernet.sh). keepalived moves an address in front
 # of a server on each machine. edge forwards to a third machine. The holder loses power, is drained, restarted or upgraded to the next ABI.
-# Then each node loses 20 % of the mesh's packets and of keepalived's adverts, for LOSS_S seconds (600).
+# Then each node loses 20 % of the mesh's packets and of keepalived's adverts, for LOSS_S seconds (600). POWER_ONLY=1 ends after the power losses.
 . tests/bench/failover/common.sh
 . tests/lab/ethernet.sh
 LOSS_S=${LOSS_S:-600}
@@ -71,6 +71,12 @@ for ((e = 0; e < EVENTS; e++)); do
 	node=$(keepalived_master)
 	measure keepalived-power tcp $VRRP 5 ethernet_unplug "$node"
 	keepalived_restart "$node" && ethernet_plug && all_well
+done
+result layer2 'layer 2: the holder loses power, no answer until' s edge-power 'p50<=0.4' 'worst<=0.8'
+result layer2 'keepalived: the master loses power, no answer until' s keepalived-power
+[ -z "${POWER_ONLY:-}" ] || exit 0
+
+for ((e = 0; e < EVENTS; e++)); do
 	measure edge-drain udp $VIP4 1 drain "$(ethernet_holder $VIP4)" && all_well
 	measure edge-restart udp $VIP4 1 restart "$(ethernet_holder $VIP4)" && all_well
 	measure keepalived-restart tcp $VRRP 2 keepalived_restart "$(keepalived_master)" && all_well
@@ -95,8 +101,6 @@ sleep "$LOSS_S"
 took edge-false $(($(takeovers edge) - edge_before))
 took keepalived-false $(($(takeovers keepalived) - keepalived_before))
 
-result layer2 'layer 2: the holder loses power, no answer until' s edge-power 'p50<=0.4' 'worst<=0.8'
-result layer2 'keepalived: the master loses power, no answer until' s keepalived-power
 for what in drain restart upgrade; do result layer2 "layer 2: queries lost by $what of the holder, $RATE a second" n "edge-$what-lost" 'worst<=0'; done
 result layer2 "keepalived: queries lost by restart of the master, $RATE a second" n keepalived-restart-lost
 result layer2 "layer 2: connections broken by any of these, of $CONNECTIONS" n edge-broken 'worst<=0'

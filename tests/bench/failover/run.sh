@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Failures, measured: all rows but `backends`, which takes 8 GB, or those named. EVENTS of each (30). Prints the "result" lines as they come, then a table with
-# the aims; docs/reference/benchmarks.md keeps it.
+# the aims.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 export OUT=${OUT:-build/std} EVENTS=${EVENTS:-30}

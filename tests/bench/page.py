@@ -1,0 +1,279 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Runs benchmarks, and rewrites the marked blocks of the benchmarks page and README.
+
+A block lies between the lines "<!-- bench-page: NAME -->" and "<!-- end -->".
+The output of each finished part is kept under $OUT/bench-page, so a second run for
+the same commit, machine and settings repeats only the parts that failed.
+`make bench-page` builds the programs and starts this script in the root of the tree.
+"""
+
+import concurrent.futures
+import datetime
+import hashlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import time
+
+OUT = os.environ.get("OUT", "build/std")
+RUNS = os.environ.get("RUNS", "5")
+EVENTS = os.environ.get("EVENTS", "5")
+BACKENDS = os.environ.get("BACKENDS", "1000 20000").split()
+IDLE_NODES = os.environ.get("IDLE_NODES", "2 5 10").split()
+SIM_NODES = os.environ.get("SIM_NODES", "1000")
+
+PAGES = {
+    "docs/reference/benchmarks.md": "run path failover backends idle simulation",
+    "README.md": "headlines",
+}
+BLOCK = re.compile(r"(<!-- bench-page: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
+MONTH_S = 30 * 86400
+
+FAILOVER = f"EVENTS={EVENTS} bash tests/bench/failover"
+# These parts measure time, so each has the machine to itself.
+TIMED = {
+    "path": f"RUNS={RUNS} LOADS='dns http tcp quic' tests/bench/peers.sh",
+    "kill": f"NODES=2 {FAILOVER}/kill.sh",
+    "cut": f"{FAILOVER}/cut.sh",
+    "edge": f"{FAILOVER}/edge.sh",
+    "site": f"FAULTS=tunnel HOLD_S=2 {FAILOVER}/site.sh",
+    "layer2": f"POWER_ONLY=1 {FAILOVER}/layer2.sh",
+    "backends": f"NODES=3 SIZES='{' '.join(BACKENDS)}' EVENTS=15 "
+    "bash tests/bench/failover/backends.sh",
+}
+# These parts count bytes or use virtual time, so they run together.
+UNTIMED = {
+    "simulation": f"{OUT}/tests/bench/region_sim {SIM_NODES} 20 1 0",
+    **{f"idle-{n}": f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_NODES},
+}
+
+# The row's text, the part, and the part's name for the result.
+FAILURES = [
+    ("A UDP backend is killed", "kill", "udp-last"),
+    ("A TCP backend is killed", "kill", "tcp-last"),
+    ("A worker loses power", "cut", "udp-all"),
+    ("The tunnel between a site's two nodes fails", "site", "tunnel"),
+    ("An edge loses power, with BGP and BFD", "edge", "udp"),
+    ("An edge loses power, in layer 2 mode", "layer2", "edge-power"),
+    ("For comparison: keepalived's master loses power", "layer2", "keepalived-power"),
+]
+# The page's text for a row, and the text of region_sim.
+SIMULATED = {
+    "All nodes start, until all agree, ms": "all start within 2 s: one view, ms",
+    "A change reaches its own region, ms": "to each node of its region, ms, p99",
+    "A change reaches the other regions, ms": (
+        "as a summary to each node of the others, ms, p99"
+    ),
+    "Its own region avoids a failed node, ms": (
+        "suspect to each node of its region, ms, p99"
+    ),
+    "The other regions avoid a failed node, ms": (
+        "down to each node of other regions, ms, p99"
+    ),
+    "Changes that miss a node for 30 s": "changes not everywhere after 30 s",
+    "Failures that a node misses for 30 s": "deaths not known everywhere after 30 s",
+    "Healthy nodes that are suspected": "members that are well held for suspect",
+}
+
+
+def say(text):
+    print(f"bench-page: {text}\n", end="", flush=True)  # one write, for threads
+
+
+def output_of(*command):
+    return subprocess.check_output(command, text=True).strip()
+
+
+def clean_commit():
+    changes = output_of("git", "status", "--porcelain")
+    if changes:
+        sys.exit(f"bench-page: commit or remove these changes first:\n{changes}")
+    return output_of("git", "rev-parse", "--short", "HEAD")
+
+
+def run_part(name, command, commit, machine):
+    """Returns the part's output, or None if the part failed."""
+    digest = hashlib.sha256(f"{machine} {command}".encode()).hexdigest()[:8]
+    kept = pathlib.Path(OUT, "bench-page", commit, f"{name}-{digest}.txt")
+    if kept.exists():
+        say(f"{name}: using {kept}")
+        return kept.read_text()
+    say(f"{name}: {command}")
+    began = time.monotonic()
+    part = subprocess.run(command, shell=True, stdout=subprocess.PIPE, text=True)
+    ending = "failed" if part.returncode else "finished"
+    say(f"{name}: {ending} after {time.monotonic() - began:.0f} s")
+    if part.returncode:
+        return None
+    if clean_commit() != commit:
+        sys.exit(f"bench-page: the tree left the commit {commit} during the run")
+    kept.parent.mkdir(parents=True, exist_ok=True)
+    kept.write_text(part.stdout)
+    return part.stdout
+
+
+def run_parts(commit, machine):
+    def run(name):
+        return name, run_part(name, {**TIMED, **UNTIMED}[name], commit, machine)
+
+    outputs = dict(map(run, TIMED))
+    with concurrent.futures.ThreadPoolExecutor(len(UNTIMED)) as pool:
+        outputs.update(pool.map(run, UNTIMED))
+    failed = ", ".join(name for name, text in outputs.items() if text is None)
+    if failed:
+        sys.exit(f"bench-page: no page was changed, because parts failed: {failed}")
+    return outputs
+
+
+def rows_of(text, title=""):
+    """Returns {first cell: other cells} of the table that starts with title."""
+    lines = text[text.index(f"| {title}") :].split("\n\n")[0].splitlines()
+    rows = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines)
+    return {row[0]: row[1:] for row in rows if row[0] != "---"}
+
+
+def result(text, key):
+    """Returns the median and the worst value of a result of failover/common.sh."""
+    lines = (line.split("\t") for line in text.splitlines())
+    fields = {line[-1]: line for line in lines if line[0] == "result"}[key]
+    scale = 1000 if fields[3] == "s" else 1  # all times are in milliseconds
+    return float(fields[5]) * scale, float(fields[7]) * scale
+
+
+def number(value):
+    return f"{value:,.1f}" if 0 < value < 10 else f"{value:,.0f}"
+
+
+def table(header, rows):
+    lines = ["| " + " | ".join(row) + " |" for row in [header, *rows]]
+    lines.insert(1, "|---" * len(header) + "|")
+    return "\n".join(lines)
+
+
+def path_table(text):
+    ratios = rows_of(text, "relative")
+    _, (baseline, _), *others = ratios.items()
+    dns, http, tcp, quic = rows_of(text, "work")[baseline]
+    work = [f"{dns} queries", f"{http} connections", f"{tcp} MB", f"{quic} MB"]
+    return table(
+        [
+            "Path",
+            "DNS queries",
+            "New HTTP connections",
+            "TCP download",
+            "QUIC download",
+        ],
+        [[baseline, *(f"1 ({x})" for x in work)]]
+        + [[name, *cells] for name, cells in others],
+    )
+
+
+def failover_table(outputs):
+    return table(
+        ["Failure", "Median outage, ms", "Worst, ms"],
+        [[row, *map(number, result(outputs[p], key))] for row, p, key in FAILURES],
+    )
+
+
+def backends_table(text):
+    def by_size(row, key):
+        return [row, *(number(result(text, key.format(n))[0]) for n in BACKENDS)]
+
+    def at_largest(row, key):
+        seconds = result(text, key)[0] / 1000
+        return [row, *[""] * (len(BACKENDS) - 1), f"{seconds:.0f}"]
+
+    return table(
+        ["Backends in the mesh", *(f"{int(n):,}" for n in BACKENDS)],
+        [
+            by_size("Memory of one `edged`, MiB", "memory-{}"),
+            by_size("CPU time without a command, ms", "rest-{}-here"),
+            by_size("CPU time with `backend add` on this node, ms", "add-{}-here"),
+            by_size("CPU time with `backend add` on another node, ms", "add-{}-there"),
+            at_largest("`edged` restarts, until all nodes agree, s", "killed"),
+            at_largest("The same after its database is lost, s", "wiped"),
+        ],
+    )
+
+
+def idle_row(outputs, nodes):
+    median, highest = result(outputs[f"idle-{nodes}"], "sent")
+    return [nodes, number(median), number(highest), number(median * MONTH_S / 1e9)]
+
+
+def simulation_table(text):
+    rows = rows_of(text)
+    return table(
+        ["Measure", f"{int(SIM_NODES):,} nodes"],
+        [[row, f"{int(rows[key][0]):,}"] for row, key in SIMULATED.items()],
+    )
+
+
+def headlines(outputs, machine, wireguard):
+    ratios = rows_of(outputs["path"], "relative")
+
+    def work(path):
+        dns, http, tcp, _ = (cell.split()[0] for cell in ratios[path])
+        return (
+            f"{dns} times the DNS queries, {http} times the new HTTP connections "
+            f"and {tcp} times the TCP bytes"
+        )
+
+    def outage(part, key):
+        return f"{result(outputs[part], key)[0] / 1000:.1f} s"
+
+    nodes, _, _, month_gb = idle_row(outputs, IDLE_NODES[0])
+    return f"""\
+These medians were measured on {machine}, with {wireguard}.
+
+- Per CPU second, and relative to edge over WireGuard:
+  - nginx `stream` over WireGuard serves {work("nginx stream")}.
+  - nftables DNAT over WireGuard serves {work("nftables DNAT")}.
+  - edge [inside a site](docs/how-to/site.md), without WireGuard, serves \
+{work("edge inside a site")}.
+- On one Ethernet, a VIP is answered again {outage("layer2", "edge-power")} after its \
+edge loses power. keepalived's defaults take {outage("layer2", "keepalived-power")}.
+- New flows avoid a worker {outage("cut", "udp-all")} after it loses power.
+- In an idle mesh of {nodes} nodes, each node sends {month_gb} GB a month."""
+
+
+def make_blocks(outputs, commit, machine):
+    wireguard = re.search(r"^WireGuard: (.*)", outputs["path"], re.MULTILINE)[1]
+    wireguard = "kernel WireGuard" if wireguard == "kernel" else f"`{wireguard}`"
+    return {
+        "run": f"Commit {commit}, measured on {datetime.date.today()} on {machine}, "
+        f"with {wireguard}. Rounds: {RUNS}. Failures of each kind: {EVENTS}.",
+        "path": path_table(outputs["path"]),
+        "failover": failover_table(outputs),
+        "backends": backends_table(outputs["backends"]),
+        "idle": table(
+            ["Nodes", "Median, bytes/s", "Highest, bytes/s", "GB in 30 days"],
+            [idle_row(outputs, nodes) for nodes in IDLE_NODES],
+        ),
+        "simulation": simulation_table(outputs["simulation"]),
+        "headlines": headlines(outputs, machine, wireguard),
+    }
+
+
+def main():
+    commit = clean_commit()
+    pages = {path: pathlib.Path(path).read_text() for path in PAGES}
+    for path, text in pages.items():
+        found = " ".join(block[2] for block in BLOCK.finditer(text))
+        if found != PAGES[path]:
+            sys.exit(f"bench-page: {path}: got blocks '{found}', want '{PAGES[path]}'")
+    described = output_of("tests/bench/machine.sh")
+    machine = "{} cores of {} under Linux {}".format(
+        *re.match(r"machine: (\d+) x (.*), kernel (.*), commit", described).groups()
+    )
+    blocks = make_blocks(run_parts(commit, machine), commit, machine)
+    for path, text in pages.items():
+        text = BLOCK.sub(lambda old: f"{old[1]}\n{blocks[old[2]]}\n\n{old[3]}", text)
+        pathlib.Path(path).write_text(text)
+        say(f"wrote {path}")
+
+
+main()
