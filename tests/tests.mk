@@ -141,6 +141,7 @@ fuzz-replay: $(FUZZ)
 FUZZ_S  ?= 60
 FUZZ_OF := $(patsubst $(OUT)/tests/fuzz/fuzz_%,%,$(FUZZ))
 fuzz: ## libFuzzer on each decoder for FUZZ_S seconds (60; F=name: one)
+	$(Q)packaging/deps.sh "$$($(CLANG) -print-resource-dir)/include/fuzzer:libclang-rt-dev"
 	$(Q)$(MAKE) --no-print-directory CC=$(CLANG) SAN=fuzzer-no-link,address,undefined CFLAGS="-O1 -g -w" fuzz-run
 .PHONY: fuzz-run
 fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
