@@ -143,15 +143,17 @@ static uint32_t formers_s(const struct model_service *s)
 	return most_s;
 }
 
+/* The backend's node is recorded even if the owner or the previous owner is on that node too. The
+ * row forgets either of them when it fails, and this backend's flows must still be found. */
 static void add_former(const struct plan_work *w, uint32_t backend_idx, struct row *next)
 {
 	struct plan_loser loser = loser_at(w, backend_idx);
 
-	if (loser.bits == loser_at(w, next->row.owner).bits)
+	if (backend_idx == next->row.owner)
 		return;
 	if (loser.is_near)
 		next->row.ever |= loser.bits;
-	if (loser.bits != loser_at(w, next->row.prev).bits)
+	if (backend_idx != next->row.prev)
 		next->row.formers |= loser.bits;
 }
 

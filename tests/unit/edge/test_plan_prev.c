@@ -73,7 +73,7 @@ static void who_is_who(const struct edge *g, uint32_t who[64])
 		char key[MODEL_KEY_MAX];
 
 		model_backend_key(&g->backend[i].backend, key);
-		who[plan_backend_idx(g->s, &g->node[i].id, key)] = 1 + i;
+		who[plan_backend_idx(g->s, &g->node[g->backend[i].node_idx].id, key)] = 1 + i;
 	}
 	who[0] = 0;
 }
@@ -642,7 +642,7 @@ static bool is_found(const struct edge *g, uint32_t flow, uint32_t backend)
 	return owner_of_flow(g, flow) == backend ||
 	       g->prev[dp_row_pick(flow * 0x9e3779b1U, g->rows)] == backend ||
 	       dp_former_has(row_of_flow(g, flow)->formers,
-			     plan_node_num(&g->node[backend - 1].id));
+			     plan_node_num(&g->node[g->backend[backend - 1].node_idx].id));
 }
 
 static uint32_t rows_with_formers(const struct edge *g)
@@ -754,6 +754,36 @@ static void test_diff_when_relaying_owner_fails_then_earlier_owners_are_named_ag
 	plan_state_free(g.s);
 }
 
+/* Backends 3 and 4 share a node. The flows of backend 3 must not depend on its sibling's health,
+ * whether the sibling owns their row or is the row's previous owner. */
+static void test_diff_when_sibling_on_the_node_fails_then_the_node_is_still_named(void **state)
+{
+	static uint32_t home[FLOWS];
+	static struct edge g;
+
+	(void)state;
+	for (int is_sibling_drained = 0; is_sibling_drained < 2; is_sibling_drained++) {
+		edge_init(&g, 5, 0);
+		g.backend[4].node_idx = 3;
+		g.backend[4].backend.port++;
+		g.backend[3].backend.is_draining = true;
+		step(&g, 0);
+		g.backend[3].backend.is_draining = false;
+		step(&g, 60000);
+		for (uint32_t f = 0; f < FLOWS; f++)
+			home[f] = owner_of_flow(&g, f);
+		g.backend[3].backend.is_draining = true;
+		step(&g, 1000);
+		g.backend[4].backend.is_draining = is_sibling_drained;
+		step(&g, 1000);
+		g.backend[4].health = MODEL_HEALTH_FAILING;
+		step(&g, 1000);
+		for (uint32_t f = 0; f < FLOWS; f++)
+			assert_true(home[f] == 5 || is_found(&g, f, home[f]));
+		plan_state_free(g.s);
+	}
+}
+
 static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed(void **state)
 {
 	struct route_backend backend[N];
@@ -803,6 +833,8 @@ int main(void)
 			test_diff_when_hash_is_source_then_formers_last_as_long_as_connections),
 		cmocka_unit_test(
 			test_diff_when_relaying_owner_fails_then_earlier_owners_are_named_again),
+		cmocka_unit_test(
+			test_diff_when_sibling_on_the_node_fails_then_the_node_is_still_named),
 		cmocka_unit_test(
 			test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed),
 	};
