@@ -385,10 +385,11 @@ struct __attribute__((__may_alias__)) dp_flow_note {
 	__u32 edge_idx;
 	__u32 seen_s;
 	__u32 away_idx;
-	__u32 state; /* DP_NOTE_SKIPPED, and a count in multiples of DP_NOTE_LATE */
+	__u32 state; /* DP_NOTE_ flags, and a count in multiples of DP_NOTE_LATE */
 };
 DP_ASSERT_SIZE(struct dp_flow_note, 24);
 #define DP_NOTE_SKIPPED 0x100u /* the search has passed over a suspect node */
+#define DP_NOTE_EDGE 0x200u    /* the next node to ask is the edge, which is in another region */
 #define DP_NOTE_LATE 0x10000u  /* a packet came back from a node that was asked earlier */
 
 /* In the place of a forward entry, under a key with protocol 0: where a client of a service with

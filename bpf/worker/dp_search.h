@@ -10,6 +10,8 @@
  *           mid-stream, every other worker of the service
  * Trigger   a TCP packet in mid-stream always starts a search. A packet that may begin a flow
  *           starts one only if the edge has marked its row as changed
+ * Age       a note can outlive its flow, which may begin again on a later owner of the row. So the
+ *           note keeps learning the row's owners from the packets that follow it
  * Budget    hop_pps hops a second to each node that an edge names, and as many for the rest
  * End       the cursor only moves forward, except when the mask gains a bit. A packet that comes
  *           back late follows the note, at most DP_SEARCH_LATE_MAX of them in a row
@@ -138,6 +140,23 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 	       dp_search_backend_bits(row->owner, except_idx);
 }
 
+/* The nodes that may have a flow of this packet's row. `named_idx` is the node that the edge names. */
+static __always_inline __u32 dp_search_candidates(const struct dp_work *w, __u32 named_idx,
+						  __u32 except_idx)
+{
+	if (dp_is_orphan(w))
+		return ~0U;
+	return dp_search_formers(except_idx) | dp_search_node_bits(named_idx, except_idx);
+}
+
+static __always_inline void dp_search_widen(struct dp_flow_note *note, __u32 formers)
+{
+	if (formers & ~note->formers) {
+		note->formers |= formers;
+		note->cursor = 0;
+	}
+}
+
 static __always_inline enum dp_step dp_search_ask(struct dp_work *w, __u32 node_idx)
 {
 	return dp_hop_to(w, node_idx, DP_GRE_F_SECOND | DP_GRE_F_SEARCH, DP_R_PASSED_ON);
@@ -183,12 +202,8 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 	if (!dp_hop_may_have(w, first_idx))
 		first_idx = dp_hop_may_have(w, named_idx) ? named_idx : 0;
 	__builtin_memset(&w->search, 0, sizeof(w->search));
-	if (dp_is_orphan(w))
-		w->search.formers = ~0u;
-	else
-		w->search.formers = dp_search_formers(first_idx) |
-				    dp_search_node_bits(named_idx, first_idx) |
-				    dp_search_node_bits(known_idx, first_idx);
+	w->search.formers = dp_search_candidates(w, named_idx, first_idx) |
+			    dp_search_node_bits(known_idx, first_idx);
 	w->search.node_idx = first_idx;
 	budget_idx = first_idx;
 	if (!first_idx && !dp_search_next())
@@ -212,12 +227,23 @@ static __always_inline enum dp_step dp_search_advance(struct dp_work *w, struct 
 	w->search.cursor = note->cursor;
 	w->search.has_skipped = !!(note->state & DP_NOTE_SKIPPED);
 	w->search.except_idx = note->away_idx;
-	if (!dp_search_next())
+	if ((note->state & DP_NOTE_EDGE) && dp_hop_may_have(w, note->edge_idx))
+		w->search.node_idx = note->edge_idx;
+	else if (!dp_search_next())
 		return DP_GO;
 	if (!dp_hop_take(w->choice.svc_idx, 0))
 		return dp_search_limited(w);
 	dp_search_save(&w->search, note);
 	return dp_search_ask(w, w->search.node_idx);
+}
+
+/* Adds to a note the candidates with which a search for this packet from an edge would begin. They
+ * are asked only if the node in the note has lost the flow. */
+static __always_inline void dp_search_renew(const struct dp_work *w, struct dp_flow_note *note)
+{
+	dp_search_widen(note, dp_search_candidates(w, dp_num_find(w->tunnel.seq), note->away_idx));
+	if (dp_second_is_search(w) && w->tunnel.edge_idx != note->away_idx)
+		note->state |= DP_NOTE_EDGE;
 }
 
 /* Sends a packet of a noted flow on. DP_IS_HOP; DP_GO: no worker has the flow; or the end. */
@@ -229,6 +255,8 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 	if ((__s32)(now_s - note->seen_s) > DP_SEARCH_PAUSE_S)
 		note->cursor = 0;
 	note->edge_idx = w->tunnel.edge_idx;
+	if (is_later && !dp_second_marks(w) && !dp_is_midstream(&w->pkt))
+		dp_search_renew(w, note);
 	if (!dp_hop_may_have(w, note->away_idx) ||
 	    (dp_second_marks(w) && w->tunnel.from_idx == note->away_idx))
 		return dp_search_advance(w, note);
@@ -277,7 +305,6 @@ __noinline enum dp_step dp_search_answer(__u32 away_idx)
 __noinline int dp_search_told(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_flow_note *note;
 	struct dp_flow_fwd *f;
 	__u32 ignored;
 
@@ -287,11 +314,8 @@ __noinline int dp_search_told(void)
 	f = dp_fwd_find(&w->fwd_key, &ignored);
 	if (!f)
 		return -1;
-	note = dp_flow_note_of(f);
-	if (dp_flow_is_note(f) && (w->tunnel.seq & ~note->formers)) {
-		note->formers |= w->tunnel.seq;
-		note->cursor = 0;
-	}
+	if (dp_flow_is_note(f))
+		dp_search_widen(dp_flow_note_of(f), w->tunnel.seq);
 	w->tunnel.edge_idx = f->edge_idx;
 	dp_second_mark(w, DP_GRE_F_SECOND | DP_GRE_F_FINAL);
 	return 0;

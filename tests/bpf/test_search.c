@@ -180,6 +180,57 @@ static void test_search_when_candidate_names_others_then_they_are_asked(void **s
 	}
 }
 
+/* Leaves a note that names c->prev, from a time when the row had no other former owner. */
+static struct bf_in relay_and_pause(struct bf *b, const struct cell *c)
+{
+	struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
+
+	expect_asked(b, c, &in, c->prev);
+	pass_time(b, 10);
+	return in;
+}
+
+/* While the row was elsewhere, the flow's backend failed and the flow began again on c->edge. */
+static void test_search_when_noted_flow_has_moved_then_newer_owners_are_asked(void **state)
+{
+	enum { NAMED_BY_EDGE, IN_OWN_TABLE, KNOWN_TO_FAR_EDGE, WAYS };
+
+	FOR_UDP(c)
+	{
+		for (int way = 0; way < WAYS; way++) {
+			struct bf *b = begin(state, c);
+			struct bf_in in = relay_and_pause(b, c);
+			struct bf_in near = from_worker(c, &in, c->prev, FINAL);
+			struct bf_in far = from_worker(c, &in, c->edge, FINAL);
+
+			if (way == NAMED_BY_EDGE) {
+				in.pkt.gre_seq = NUM(c->edge);
+			} else if (way == IN_OWN_TABLE) {
+				set_formers(b, c, svc_of(c), BITS(c->edge));
+			} else {
+				set_workers(b, c, c->prev, 0, false);
+				in = packet(c, c->edge, DP_GRE_F_SEARCH, NUM(c->prev));
+			}
+			expect_asked(b, c, &in, c->prev);
+			expect_asked(b, c, &near, c->edge);
+			expect_here(b, &far, DP_R_ADOPTED, name_of(c));
+		}
+	}
+}
+
+static void test_search_when_noted_node_is_dead_then_newer_owners_are_asked(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = relay_and_pause(b, c);
+
+		bf_set_node_state(b, c->prev, DP_NODE_DOWN);
+		in.pkt.gre_seq = NUM(c->edge);
+		expect_asked(b, c, &in, c->edge);
+	}
+}
+
 static void test_answer_when_flow_is_not_here_then_formers_and_relay_are_named(void **state)
 {
 	FOR_UDP(c)
@@ -353,6 +404,8 @@ int main(void)
 			test_search_when_packet_may_begin_a_flow_then_only_formers_are_asked),
 		cmocka_unit_test(test_edge_when_row_has_formers_then_only_datagrams_are_marked),
 		cmocka_unit_test(test_search_when_candidate_names_others_then_they_are_asked),
+		cmocka_unit_test(test_search_when_noted_flow_has_moved_then_newer_owners_are_asked),
+		cmocka_unit_test(test_search_when_noted_node_is_dead_then_newer_owners_are_asked),
 		cmocka_unit_test(
 			test_answer_when_flow_is_not_here_then_formers_and_relay_are_named),
 		cmocka_unit_test(test_search_when_older_node_asks_then_this_one_searches),
