@@ -132,6 +132,9 @@ class UdpFlow(Flow):
         super().__init__(service, socket.SOCK_DGRAM, region, source)
         self.offset = offset
         self.lost = 0
+        # When its last query was first sent, and whether it is known to be assured.
+        self.asked = 0
+        self.is_assured = False
         self.sock.connect(service.destination(region, offset, source))
         self.establish(pause_s)
 
@@ -153,7 +156,8 @@ class UdpFlow(Flow):
 
     def exchange(self):
         self.sequence += 1
-        deadline = time.monotonic() + Flow.patience_s
+        self.asked = time.monotonic()
+        deadline = self.asked + Flow.patience_s
         self.sock.settimeout(UDP_RESEND_S)
         while time.monotonic() < deadline:
             if lab.IS_CONTROL and self.backend and not self.backend.is_healthy:

@@ -19,6 +19,8 @@ CHURN = 0.02
 LONG_SILENCE_S = 15 * 60 / lab.FAST_CLOCK
 # An open connection expires after five days, which take 2.4 hours on the fast clock.
 SILENCE_MAX_S = 2 * 3600
+# A worker keeps a UDP flow that is not assured for 30 s on the fast clock.
+UNASSURED_S = 30 / lab.FAST_CLOCK
 # Each of these counts must be zero.
 BROKEN = "broken connections"
 NOT_OPENED = "new flows that failed without a cause"
@@ -26,6 +28,8 @@ UDP_BROKEN = "UDP flows that moved without a cause or got no answer"
 SPLIT = "hash=source clients with flows at two backends"
 MISPLACED = "new connections at a drained or failing backend"
 VERDICTS = BROKEN, NOT_OPENED, UDP_BROKEN, SPLIT, MISPLACED
+LEFT_FAILED = "UDP flows that left a failed or removed backend"
+EXPIRED = "UDP flows that expired and moved before they were assured"
 LONG_SILENCES = "connections verified after 15 silent minutes on the fast clock"
 
 
@@ -145,6 +149,8 @@ class Load:
         # A UDP port that is used again continues its old flow, so only TCP is judged.
         if client.is_tcp and self.closed_since[flow.backend] < began:
             self.fault(MISPLACED, flow)
+        if not client.is_tcp:
+            self.verify(client, flow.ask)
 
     def close(self, client):
         if self.verify(client, client.flow.finish):
@@ -154,17 +160,12 @@ class Load:
     def verify(self, client, exchange):
         """Return whether the flow is still there. A flow that broke is closed."""
         flow = client.flow
-        heard = flow.heard
-        silence_s = time.monotonic() - heard
+        silence_s = time.monotonic() - flow.heard
         try:
-            try:
+            if client.is_tcp:
                 exchange()
-            except flows.Moved as move:
-                if client.is_tcp or self.failed_until[move.old] < heard:
-                    raise
-                self.count("UDP flows that left a failed or removed backend")
-                flow.is_split = True
-                flow.establish()
+            else:
+                self.ask_until_assured(flow)
         except flows.ERRORS as error:
             detail = f"{flow} from {flow.region}, silent for {silence_s:.1f} s: {error}"
             self.fault(BROKEN if client.is_tcp else UDP_BROKEN, detail)
@@ -179,6 +180,31 @@ class Load:
             self.count(LONG_SILENCES)
             self.longest_silence_s = max(self.longest_silence_s, silence_s)
         return True
+
+    def ask_until_assured(self, flow):
+        """Judge a UDP flow by one query, and by more if it may have begun anew.
+
+        A flow begins anew when its backend fails, even if it returns to that backend.
+        It then outlasts a round only if two queries in a row reach the same backend.
+        """
+        deadline = time.monotonic() + flows.PATIENCE_S
+        while True:
+            backend, asked, move = flow.backend, flow.asked, None
+            try:
+                flow.ask()
+            except flows.Moved as error:
+                move = error
+            is_kept = flow.is_assured or flow.heard - asked < UNASSURED_S
+            has_failed = self.failed_until[backend] >= asked
+            if move and is_kept and not has_failed:
+                raise move
+            if move:
+                flow.is_split = True
+                self.count(LEFT_FAILED if has_failed else EXPIRED)
+            flow.is_assured = is_kept and not has_failed
+            if flow.is_assured or self.failed_until[flow.backend] == math.inf:
+                return
+            lab.expect(flow.heard < deadline, "too slow to become assured")
 
     def open_further_flows(self, first):
         """Expect a client's new flows at the backend of its first flow."""
