@@ -5,7 +5,7 @@
  *             nodes: [node], regions: [region] (regions.c), services: [service], backends: [backend] (lists.c),
  *             holders: [{vip, segment, mode: "layer2" | "floating", holder: node name, nil = none}],
  *             store: {is_broken, text, queued, commits},
- *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max}, gossip, loop (stats.c)}
+ *             forwarder: {is_up, text, has_metadata: XDP can tell TC its verdict, is_ready, routes_ms, compute_us, compute_us_max, version}, gossip, loop (stats.c)}
  * node.list  {nodes: [node]}
  *   node     {name, region, id: hex, addr: "ADDR:PORT", state, since_ms, heard_ms, data_heard_ms, rtt_us (nil = not
  *             measured), is_self, is_in_site, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
@@ -140,6 +140,7 @@ static void put_forwarder(const struct ctl_look *l, struct ctl_out *o, struct ct
 	ctl_key_age(o, &b, "routes_ms", l->now_ms, l->v.routes_at_ms);
 	ctl_key_uint(o, &b, "compute_us", l->v.compute_us);
 	ctl_key_uint(o, &b, "compute_us_max", l->v.compute_us_max);
+	ctl_key_text(o, &b, "version", l->v.fwd_version ? l->v.fwd_version : "");
 	ctl_end(o, &b);
 }
 

@@ -138,6 +138,8 @@ const char *ectl_plural(uint64_t count);
 
 /* Parts of results that several commands show. */
 void ectl_show_nodes(const msgpack_object *r, const char *indent);
+/* Lists the nodes of each version, followed by an empty line. Prints nothing if the known versions agree. */
+void ectl_show_versions(const msgpack_object *r);
 void ectl_show_services(const msgpack_object *r, const char *indent);
 void ectl_show_filters(const msgpack_object *r, const char *indent);
 /* "hash=source pps=1000" */

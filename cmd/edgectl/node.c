@@ -18,7 +18,7 @@ static int by_region_and_name(const void *x, const void *y)
 	return c ? c : strcmp(a->name, b->name);
 }
 
-static void put_node(struct ectl_table *t, const struct row *row)
+static void put_node(struct ectl_table *t, const struct row *row, bool has_version)
 {
 	const msgpack_object *n = row->node;
 	char text[ECTL_TEXT_MAX], age[32];
@@ -45,13 +45,17 @@ static void put_node(struct ectl_table *t, const struct row *row)
 	else
 		ectl_cell(t, "%s",
 			  ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ? "-" : "in sync");
-	ectl_cell(t, "%s", ectl_text(n, "version", text));
+	if (has_version)
+		ectl_cell(t, "%s", ectl_text(n, "version", text));
 }
 
 void ectl_show_nodes(const msgpack_object *r, const char *indent)
 {
-	static const char *const heads[] = {"NODE",  "STATE",	 "FOR",	    "LAST SEEN", ">RTT",
-					    "ROLES", "~ADDRESS", "RECORDS", "VERSION",	 NULL};
+	/* A table of limited width has no room for a version such as 0.2.0~1480.g1a2b3c4. */
+	bool has_version = !ectl_table_room;
+	const char *last = has_version ? "VERSION" : NULL;
+	const char *const heads[] = {"NODE",  "STATE",	  "FOR",     "LAST SEEN", ">RTT",
+				     "ROLES", "~ADDRESS", "RECORDS", last,	  NULL};
 	size_t count = ectl_count(r, "nodes");
 	struct row *rows = calloc(count + 1, sizeof(*rows));
 	struct ectl_table *t = ectl_table_new(heads);
@@ -66,7 +70,7 @@ void ectl_show_nodes(const msgpack_object *r, const char *indent)
 	for (size_t i = 0; rows && i < count; i++) {
 		if (i == 0 || strcmp(rows[i].region, rows[i - 1].region) != 0)
 			ectl_group(t, rows[i].region);
-		put_node(t, &rows[i]);
+		put_node(t, &rows[i], has_version);
 	}
 	free(rows);
 	ectl_table_print(t, indent);

@@ -174,6 +174,16 @@ static void show_holders(const msgpack_object *r)
 	putchar('\n');
 }
 
+static void show_forwarder_version(const msgpack_object *r)
+{
+	char edged[ECTL_TEXT_MAX], edgefwd[ECTL_TEXT_MAX];
+
+	ectl_text(r, "version", edged);
+	ectl_text(ectl_get(r, "forwarder"), "version", edgefwd);
+	if (edgefwd[0] && strcmp(edgefwd, edged) != 0)
+		ectl_line("this node runs edgefwd %s and edged %s", edgefwd, edged);
+}
+
 static void show_here(const msgpack_object *r)
 {
 	const msgpack_object *f = ectl_get(r, "forwarder"), *s = ectl_get(r, "store"),
@@ -219,11 +229,13 @@ static void show(const msgpack_object *r)
 	if (!ectl_is_wide)
 		ectl_table_room = STATUS_COLUMNS;
 	show_sums(r);
+	show_forwarder_version(r);
 	show_problems(r);
 	ectl_show_drains(r, NULL);
 	putchar('\n');
 	ectl_show_nodes(r, "  ");
 	putchar('\n');
+	ectl_show_versions(r);
 	show_regions(r);
 	if (ectl_count(r, "services")) {
 		ectl_show_services(r, "");

@@ -274,6 +274,8 @@ struct agent_view {
 	const struct dp_fds *fds; /* NULL = never had any */
 	bool is_fwd_up;
 	const char *fwd_text; /* "connected", or why not */
+	/* NULL unless edgefwd is connected. */
+	const char *fwd_version;
 	bool has_meta; /* XDP can leave metadata on this kernel; false also before there were maps */
 	bool is_ready;	  /* maps are filled */
 	bool is_stale;	  /* this edge may be cut off: VIPs are depreferred */

@@ -216,7 +216,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 	uv_timer_stop(&f->retry);
 	f->is_up = true;
 	f->why[0] = '\0';
-	f->cfg.up_cb(fds, msg->abi, f->cfg.arg);
+	f->cfg.up_cb(fds, msg->abi, msg->text, f->cfg.arg);
 }
 
 static void reply(struct fwd *f, const struct fwd_msg *msg)

@@ -27,8 +27,8 @@
 struct fwd;
 struct fwd_config {
 	const char *socket_path;
-	void (*up_cb)(const struct dp_fds *fds, uint32_t abi,
-		      void *arg); /* fds now belong to the callee */
+	/* The fds now belong to the callee. version is edgefwd's, and is valid during the call. */
+	void (*up_cb)(const struct dp_fds *fds, uint32_t abi, const char *version, void *arg);
 	void (*down_cb)(const char *why, void *arg);
 	void (*reply_cb)(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 	void *arg;

@@ -374,7 +374,7 @@ static void fwd_connect(uint32_t abi)
 	struct dp_fds fds;
 
 	memset(&fds, 0xff, sizeof(fds));
-	fwd_cfg.up_cb(&fds, abi, fwd_cfg.arg);
+	fwd_cfg.up_cb(&fds, abi, "0.1.0", fwd_cfg.arg);
 }
 
 #endif

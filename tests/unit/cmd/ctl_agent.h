@@ -279,6 +279,7 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 		.fds = fake.has_maps ? &fake.fds : NULL,
 		.is_fwd_up = true,
 		.fwd_text = "connected",
+		.fwd_version = fake.fwd_version,
 		.has_meta = !fake.lacks_meta,
 		.is_ready = true,
 		.routes_at_ms = FAKE_NOW_MS - 500,

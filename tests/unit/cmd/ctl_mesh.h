@@ -49,6 +49,7 @@ struct fake {
 	struct route_plan *routes;
 	struct dp_fds fds;
 	bool has_maps, lacks_meta, is_stopping;
+	const char *fwd_version;
 	/* what it was asked to do */
 	enum fake_answer answer;
 	int status;

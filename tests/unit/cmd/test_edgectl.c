@@ -44,6 +44,43 @@ static void test_status_when_a_node_is_removed_then_it_is_not_counted(void **sta
 	must_print("dead, removed");
 }
 
+static void set_version(size_t node, const char *version)
+{
+	snprintf(fake.node[node].node.version, sizeof(fake.node[node].node.version), "%s", version);
+}
+
+static void test_status_when_versions_agree_then_only_wide_tables_show_them(void **state)
+{
+	(void)state;
+	fake.fwd_version = "0.1.0";
+	set_version(1, ""); /* unknown, which is no difference */
+	set_version(2, "0.0.9");
+	fake.member[2].is_removed = true;
+	must_start();
+	assert_int_equal(run("status"), 0);
+	assert_null(strstr(out, "VERSION"));
+	assert_null(strstr(out, "runs edgefwd"));
+	assert_int_equal(run("status --wide"), 0);
+	must_print("VERSION\n");
+	assert_int_equal(run("node list"), 0);
+	must_print("  0.1.0\n");
+}
+
+static void test_status_when_versions_differ_then_lists_the_nodes_of_each(void **state)
+{
+	(void)state;
+	fake.fwd_version = "0.2.0";
+	set_version(2, "0.2.0~1480.g1a2b3c4");
+	set_version(3, "");
+	must_start();
+	assert_int_equal(run("status"), 0);
+	must_print("\nthis node runs edgefwd 0.2.0 and edged 0.1.0\n");
+	must_print("\nVERSION              COUNT  NODES\n"
+		   "unknown                  1  s2\n"
+		   "0.1.0                    2  a1, f1\n"
+		   "0.2.0~1480.g1a2b3c4      1  s1\n\n");
+}
+
 static void test_status_check_when_asked_then_one_line_and_a_code(void **state)
 {
 	(void)state;
@@ -237,6 +274,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		LIVE(test_status_when_asked_then_problems_come_first_and_ages_show),
 		LIVE(test_status_when_a_node_is_removed_then_it_is_not_counted),
+		LIVE(test_status_when_versions_agree_then_only_wide_tables_show_them),
+		LIVE(test_status_when_versions_differ_then_lists_the_nodes_of_each),
 		LIVE(test_status_check_when_asked_then_one_line_and_a_code),
 		LIVE(test_commands_when_json_then_the_result_as_it_is),
 		LIVE(test_lists_when_asked_then_tables),

@@ -112,10 +112,11 @@ static int teardown(void **state)
 
 /* ---- edged's side */
 
-static void up_cb(const struct dp_fds *fds, uint32_t abi, void *arg)
+static void up_cb(const struct dp_fds *fds, uint32_t abi, const char *version, void *arg)
 {
 	struct world *w = arg;
 
+	assert_string_equal(version, "test");
 	assert_int_equal(abi, DP_ABI_VERSION);
 	w->got = *fds;
 	w->up_count++;
