@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""upgrade.py DIRECTORY: upgrade the lab node by node to the programs in DIRECTORY.
+"""upgrade.py RELEASE DIRECTORY: upgrade each node to the programs in DIRECTORY.
 
-The lab runs release d7efd4c at first. The test makes only such changes as that release
+The lab runs RELEASE at first. The test makes only such changes as release d7efd4c
 survives: a table of fixed size, and one change while a flow is silent.
 """
 
@@ -17,8 +17,8 @@ from flows import Connection, UdpFlow
 from services import Service, settle
 
 WORKERS = ["fra-2", "fra-3", "fra-4"]
-# That release remembers a row's owner only after the owner has had the row for 30 s.
-OWNER_COUNTS_S = 32
+# This release remembers a row's owner only after the owner has had the row for 30 s.
+OWNER_COUNTS_S = {"d7efd4c": 32}
 
 
 class Traffic:
@@ -66,13 +66,13 @@ def open_both(service, count):
     return sum((flows.open_flows(k, service, count) for k in (Connection, UdpFlow)), [])
 
 
-def upgrade(directory):
+def upgrade(release, directory):
     # A service for each change, so that no silent flow sees two. The exception is
     # `twice`, whose flows are all busy.
     all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(7)]
     twice, before, reweighted, *mixed = all_services
     settle()
-    time.sleep(OWNER_COUNTS_S)
+    time.sleep(OWNER_COUNTS_S.get(release, 0))
     busy = [flow for service in all_services for flow in open_both(service, 15)]
     silent = [flow for service in all_services[1:] for flow in open_both(service, 30)]
     traffic = Traffic(before, busy)
@@ -119,7 +119,7 @@ def upgrade(directory):
 
 def main():
     try:
-        upgrade(pathlib.Path(sys.argv[1]))
+        upgrade(sys.argv[1], pathlib.Path(sys.argv[2]))
     except lab.Failure as failure:
         sys.exit(str(failure))
     finally:

@@ -1,24 +1,54 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Sets TREE to a tree in which release d7efd4c is built. Source it after tests/net/net.sh.
-# The release is built from the git history, once. RELEASE_TREE=path names a tree in which it is built already.
-# shellcheck disable=SC2034,SC2154 # variables of net.sh
-RELEASE=d7efd4c
-TREE=${RELEASE_TREE:-build/release-$RELEASE}
+# Builds earlier releases from the git history, for the tests of upgrades. The tests share one tree for each release,
+# build/release-COMMIT, and each test builds only the programs that it needs. The variable RELEASE names the commit.
+# shellcheck disable=SC2034,SC2154 # variables of the test and of net.sh
 
-build_release() {
-	mkdir -p build && exec 9>"$TREE.lock" && flock 9 || return 1 # two tests may start together
-	[ ! -e "$TREE/built" ] || return 0
-	rm -rf "$TREE" && mkdir -p "$TREE" && git archive $RELEASE | tar -x -C "$TREE" || return 1
-	env -u MAKEFLAGS -u MAKELEVEL make -C "$TREE" SAN= WERROR= CFLAGS=-O1 build/std/{edged,edgefwd,edgemon} && touch "$TREE/built"
+# The releases from which the tests upgrade.
+RELEASES=(d7efd4c 510e366)
+# What a release needs beyond the packages of today's packaging/deps.sh.
+declare -A RELEASE_NEEDS=([d7efd4c]=/usr/include/pcre2.h:libpcre2-dev)
+
+# Unless RELEASE is set, runs the script once for each release and exits. Call it before sourcing net.sh.
+for_each_release() {
+	local release status=0
+	[ -z "${RELEASE:-}" ] || return 0
+	for release in "${RELEASES[@]}"; do
+		echo "# release $release"
+		RELEASE=$release "$0" || status=1
+	done
+	exit $status
 }
-if [ -z "${RELEASE_TREE:-}" ] && [ ! -e "$TREE/built" ]; then
+
+# Runs in a subshell, which holds the lock. It compiles without optimisation, to save time.
+release_make() ( # TARGET...
+	tree=build/release-$RELEASE
+	mkdir -p build && exec 8>"$tree.lock" && flock 8 || exit
+	# shellcheck disable=SC2086 # a list of words
+	packaging/deps.sh ${RELEASE_NEEDS[$RELEASE]:-} || exit
+	if [ ! -d "$tree" ]; then
+		rm -rf "$tree.new" && mkdir "$tree.new" && git archive "$RELEASE" | tar -x -C "$tree.new" && mv "$tree.new" "$tree" || exit
+	fi
+	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
+		make -C "$tree" -j "$(nproc)" SAN= WERROR= CFLAGS='-O0 -w' "$@"
+)
+
+# Builds targets of the release's Makefile as the script's first case. Ends the script if that fails.
+release_build() { # TARGET...
 	if ! git rev-parse -q --verify "$RELEASE^{commit}" >/dev/null 2>&1; then
 		echo "ok 1 # skip commit $RELEASE is not in this history (a tarball, or a shallow clone: git fetch --unshallow)"
 		exit 0
 	fi
 	LAB_NODES=()
-	ok "release $RELEASE builds" build_release
-	[ $tap_bad -eq 0 ] || tap_end
-fi
-[ -x "$TREE/build/std/edged" ] || lab_die "$TREE: has no build/std/edged, want a tree in which $RELEASE is built"
+	ok "release $RELEASE builds" release_make "$@"
+	[ "$tap_bad" -eq 0 ] || tap_end
+}
+
+# Builds the daemons, and sets RELEASE_FROM to the value of LAB_FROM that starts them.
+release_daemons() {
+	local programs=(build/std/edged build/std/edgefwd)
+	# The edged of most releases starts edgemon.
+	if git cat-file -e "$RELEASE:cmd/monitor" 2>/dev/null; then programs+=(build/std/edgemon); fi
+	release_build "${programs[@]}"
+	RELEASE_FROM=$(realpath --relative-to="$OUT" "build/release-$RELEASE/build/std")/
+}

@@ -1,11 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A node of release d7efd4c stays in a mesh that has a shared address and a worker without an endpoint. It reads all records, and
-# takes no packet to the shared address.
-# Long: it builds a release
-# Limit: 900 s: the first run builds the release
-. tests/net/net.sh
+# A node of each release stays in a mesh that has a shared address and a worker without an endpoint. It reads all records, and
+# takes no packet to the shared address. RELEASE=commit tests one release.
+# Long: it builds the releases
+# Limit: 900 s: the first run builds the releases
 . tests/net/release.sh
+for_each_release
+. tests/net/net.sh
+release_daemons
 
 VIP=198.51.100.7
 LAB_WG=managed
@@ -24,7 +26,7 @@ for n in "${LAB_NODES[@]}"; do
 	lab_conf "$n"
 	[ "$n" != nat ] || sed -i 's/^endpoint = .*/endpoint = none/' "$LAB_DIR/nat/edge.conf"
 	LAB_FROM=
-	[ "$n" != old ] || LAB_FROM=$(realpath --relative-to="$OUT" "$TREE/build/std")/
+	[ "$n" != old ] || LAB_FROM=$RELEASE_FROM
 	lab_start "$n" edgefwd
 	lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock"
 	lab_start "$n" edged
@@ -48,11 +50,19 @@ ok 'the old node knows the shared service' lab_wait 'the service' 30 lab_ctl old
 ok '... and can change it' lab_ctl old service set echo pps=100000
 ok "the old node reaches the host on the shared address" answers old "$SHARED" 7000 shares
 ok '... and the service' answers old "$SHARED" 7 nat
-for n in "${LAB_NODES[@]}"; do ok "status on $n names no problem" eval "lab_wait 'no problem' 30 is_well $n || is_well $n"; done
+for n in "${LAB_NODES[@]}"; do ok "status on $n names no problem" lab_wait 'no problem' 30 is_well "$n"; done
 ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/edged.log")" 0
 
-serve old echo >/dev/null
-ok 'a backend on the old node is reported' lab_wait 'the problem' 30 has_problem shares 'cannot serve shared addresses'
+version_of() { lab_ctl "$1" --json node list | jq -r --arg name "$2" '.nodes[] | select(.name == $name) | .version'; } # VIEWER NODE
+ok "the old node reads a new node's version" is "$(version_of old shares)" "$(<"$OUT/version")"
+ok "... and a new node reads the old node's version" is "$(version_of shares old)" 0.1.0
+
 all_answer() { for _ in $(seq 20); do answers c "$SHARED" 7 nat || return 1; done; }
-ok '... and gets no client' all_answer
+ok 'the old node adds a backend to the shared service' serve old echo
+if [ "$RELEASE" = d7efd4c ]; then # it has no shared addresses
+	ok '... which is reported' lab_wait 'the problem' 30 has_problem shares 'cannot serve shared addresses'
+	ok '... and gets no client' all_answer
+else
+	ok '... which gets clients' lab_wait 'an answer' 30 answers c "$SHARED" 7 old
+fi
 tap_end
