@@ -53,7 +53,7 @@ new_lines() {
 		END { finish() }'
 }
 
-cflags="-std=gnu11 -D_GNU_SOURCE -DEDGE_VERSION=\"0\" -iquote . -iquote $out
+cflags="-std=gnu11 -D_GNU_SOURCE -DEDGE_VERSION=__TIME__ -iquote . -iquote $out
 	$(pkg-config --cflags libbpf libuv msgpack sqlite3 libsodium inih jansson libmnl 2>/dev/null)"
 bpf_cflags="-target bpf -mcpu=v3 -iquote . -I/usr/include/$(gcc -print-multiarch)"
 
