@@ -39,4 +39,6 @@ sed "s/@VERSION@/$version/; s/@ARCH@/$(dpkg --print-architecture)/; s/@MAINTAINE
 	s/@KIB@/$(du -sk --apparent-size "$root" | cut -f1)/" packaging/deb/control >"$root/DEBIAN/control"
 for script in postinst prerm postrm; do install -m 755 packaging/deb/$script.sh "$root/DEBIAN/$script"; done
 (cd "$root" && find usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+# The manual installs build/edge_*.deb, so a package replaces those of other versions there.
+case $package in build/edge_*.deb) rm -f build/edge_*.deb ;; esac
 dpkg-deb --root-owner-group --build "$root" "$package"
