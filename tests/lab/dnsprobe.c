@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* dnsprobe ADDRESS PORT NAME SECONDS INTERVAL_MS - ask for a TXT record at a steady rate and say who answered each time.
  *
- * Every query leaves from a socket of its own, so each is a new flow. Prints, in order of sending, "SENT ANSWER MS" with SENT
- * in Unix milliseconds and ANSWER the TXT's text or "lost" (no answer within 2 s of the last query). Says "begun" on stderr first.
+ * Every query leaves from a socket of its own, so each is a new flow unless the kernel picks the same source port again. Prints, in
+ * order of sending, "SENT ANSWER MS SOURCE_PORT" with SENT in Unix milliseconds and ANSWER the TXT's text or "lost" (no answer
+ * within 2 s of the last query). Says "begun" on stderr first.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,6 +22,7 @@
 
 struct query {
 	int fd; /* -1 = answered or given up */
+	uint16_t source_port;
 	uint64_t sent_ms;
 	uint64_t answered_ms;
 	char answer[64];
@@ -107,6 +109,8 @@ static int ask(struct query *q, const struct sockaddr_in *to, uint16_t id, const
 {
 	uint8_t buf[300];
 	size_t len = build(buf, id, name);
+	struct sockaddr_in from = {0};
+	socklen_t from_len = sizeof(from);
 
 	*ret_question_end = len;
 	q->fd = socket(AF_INET, SOCK_DGRAM, 0);
@@ -114,8 +118,9 @@ static int ask(struct query *q, const struct sockaddr_in *to, uint16_t id, const
 		return -errno;
 	q->sent_ms = now_ms();
 	if (connect(q->fd, (const struct sockaddr *)to, sizeof(*to)) ||
-	    send(q->fd, buf, len, 0) < 0)
+	    getsockname(q->fd, (struct sockaddr *)&from, &from_len) || send(q->fd, buf, len, 0) < 0)
 		return -errno;
+	q->source_port = ntohs(from.sin_port);
 	return 0;
 }
 
@@ -159,10 +164,11 @@ int main(int argc, char **argv)
 			first++;
 	}
 	for (size_t i = 0; i < count; i++)
-		printf("%llu %s %llu\n", (unsigned long long)queries[i].sent_ms,
+		printf("%llu %s %llu %u\n", (unsigned long long)queries[i].sent_ms,
 		       queries[i].answer[0] ? queries[i].answer : "lost",
 		       (unsigned long long)(queries[i].answered_ms
 						    ? queries[i].answered_ms - queries[i].sent_ms
-						    : 0));
+						    : 0),
+		       queries[i].source_port);
 	return 0;
 }
