@@ -65,7 +65,8 @@ static int open_socket(struct ctl_client *c, struct err *e)
 
 	memcpy(sun.sun_path, c->path, sizeof(sun.sun_path));
 	c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (c->fd < 0 || !set_timeouts(c) || connect(c->fd, (struct sockaddr *)&sun, sizeof(sun)))
+	if (c->fd < 0 || !set_timeouts(c) ||
+	    TEMP_FAILURE_RETRY(connect(c->fd, (struct sockaddr *)&sun, sizeof(sun))))
 		return err_set(e, -errno, "can't reach edged at %s: %s", c->path, cause(errno));
 	c->used_s = now_s();
 	return 0;
