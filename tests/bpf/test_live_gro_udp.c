@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* A mesh device that merges the datagrams of a flow (rx-udp-gro-forwarding). Each receiver must still get each datagram by itself. */
+#include <errno.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -98,7 +99,8 @@ static void test_host_socket_gets_each_datagram(void **state)
 		uint8_t got[DATAGRAMS * BYTES];
 
 		for (int n = 0; n < DATAGRAMS; n++)
-			assert_int_equal(recv(fd, got, sizeof(got), 0), bytes_of(n));
+			assert_int_equal(TEMP_FAILURE_RETRY(recv(fd, got, sizeof(got), 0)),
+					 bytes_of(n));
 		expect_merged(l, DP_R_DELIVERED_HOST, before);
 		close(fd);
 	}

@@ -344,7 +344,7 @@ void live_app_echo(int fd, int family, size_t got_bytes, size_t reply_bytes)
 	struct sockaddr_storage from;
 	socklen_t len = sizeof(from);
 	char text[PKT_TEXT];
-	ssize_t n = recvfrom(fd, buf, sizeof(buf), 0, (void *)&from, &len);
+	ssize_t n = TEMP_FAILURE_RETRY(recvfrom(fd, buf, sizeof(buf), 0, (void *)&from, &len));
 
 	assert_int_equal(n, got_bytes);
 	if (family == 4)

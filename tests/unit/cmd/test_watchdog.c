@@ -216,7 +216,7 @@ static void test_watchdog_when_start_fails_then_manager_hears_why(void **state)
 	(void)state;
 	watchdog_failed("wg0 does not exist\nREADY=1");
 	unsetenv("NOTIFY_SOCKET");
-	assert_true(recv(s, text, sizeof(text) - 1, 0) > 0);
+	assert_true(TEMP_FAILURE_RETRY(recv(s, text, sizeof(text) - 1, 0)) > 0);
 	assert_string_equal(text, "STATUS=failed: wg0 does not exist\\x0aREADY=1");
 	close(s);
 	watchdog_failed("nobody asked");
@@ -233,7 +233,7 @@ static void test_watchdog_when_a_manager_asked_then_it_hears(void **state)
 	pid = start(run_briefly, &fd);
 	unsetenv("NOTIFY_SOCKET");
 	while (!is_over) {
-		ssize_t n = recv(s, text, sizeof(text) - 1, 0);
+		ssize_t n = TEMP_FAILURE_RETRY(recv(s, text, sizeof(text) - 1, 0));
 
 		assert_true(n > 0);
 		text[n] = 0;
