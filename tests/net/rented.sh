@@ -63,16 +63,17 @@ cloud() { # NAME PUBLIC-ADDRESS ADDRESS: one-to-one NAT
 	RULES
 }
 
-# Installing the package would give this machine a service and a user, so it is only unpacked.
-unpack_sshd() (
-	mkdir -p "$SSHD_CACHE" && cd "$SSHD_CACHE" && exec 9>lock && flock 9 || exit
+# Unpacks packages whose installation would give this machine a service, a user or a firewall. FINISH runs once in the folder.
+unpack_packages() ( # FOLDER FINISH PACKAGE...
+	mkdir -p "$1" && cd "$1" && exec 9>lock && flock 9 || exit
 	[ ! -e unpacked ] || exit 0
 	rm -f ./*.deb
-	download() { apt-get -qq -o APT::Sandbox::User=root download openssh-server libwrap0 libnsl2; }
-	download || { apt-get -qq update && download; } || exit
+	download() { apt-get -qq -o APT::Sandbox::User=root download "$@"; }
+	download "${@:3}" || { apt-get -qq update && download "${@:3}"; } || exit
 	for deb in ./*.deb; do dpkg-deb -x "$deb" . || exit; done
-	touch unpacked
+	"$2" && touch unpacked
 )
+unpack_sshd() { unpack_packages "$SSHD_CACHE" true openssh-server libwrap0 libnsl2; }
 
 # sshd on port 22 of a machine. It admits the lab's user and the lab's key alone.
 start_sshd() { # MACHINE

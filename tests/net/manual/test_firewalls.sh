@@ -9,23 +9,17 @@ PAGE=docs/how-to/firewall.md
 CACHE=$PWD/build/firewall-packages
 declare -A NETWORK=([ufw]=1 [firewalld]=2 [nft]=3)
 
-# Installing the packages would give this machine a firewall, so they are only unpacked.
-unpack_firewalls() (
-	mkdir -p "$CACHE" && cd "$CACHE" && exec 9>lock && flock 9 || exit
-	[ ! -e unpacked ] || exit 0
-	rm -f ./*.deb
-	download() {
-		apt-get -qq -o APT::Sandbox::User=root download ufw firewalld python3-firewall python3-nftables \
-			iptables libip4tc2 libip6tc2 libnetfilter-conntrack3 libnfnetlink0
-	}
-	download || { apt-get -qq update && download; } || exit
-	for deb in ./*.deb; do dpkg-deb -x "$deb" . || exit; done
-	# The remaining steps are those of the packages' installation scripts.
-	[ ! -d lib ] || cp -a lib usr || exit
+# The steps of the packages' installation scripts.
+finish_firewalls() {
+	local name
+	[ ! -d lib ] || cp -a lib usr || return
 	for name in ip{,6}tables{,-save,-restore}; do ln -sf xtables-nft-multi "usr/sbin/$name"; done
-	cp usr/share/ufw/iptables/*.rules usr/share/ufw/ufw.conf etc/ufw &&
-		/usr/bin/python3 -m compileall -q usr/lib/python3 && touch unpacked
-)
+	cp usr/share/ufw/iptables/*.rules usr/share/ufw/ufw.conf etc/ufw && /usr/bin/python3 -m compileall -q usr/lib/python3
+}
+unpack_firewalls() {
+	unpack_packages "$CACHE" finish_firewalls ufw firewalld python3-firewall python3-nftables \
+		iptables libip4tc2 libip6tc2 libnetfilter-conntrack3 libnfnetlink0
+}
 
 # The programs are visible only inside the machine, whose /etc, /run and network are its own.
 add_programs() { # MACHINE
