@@ -154,7 +154,7 @@ daemons_back() {
 	local n
 	for n in nyc-1 nyc-2; do
 		lab_start $n edgefwd
-		lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock" || return 1
+		lab_wait_edgefwd "$n" || return 1
 		lab_start $n edged
 	done
 	lab_wait 'all alive' 30 lab_sees nyc-1 6 && expect_region nyc whoami_dns c-nyc $VIP_DNS

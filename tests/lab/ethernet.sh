@@ -80,7 +80,7 @@ ethernet_plug() { lab_in r-fra nft delete table netdev unplugged; }
 
 ethernet_restart() { # NODE [FROM]: as the package does it; FROM=lab/next/ upgrades to the next ABI
 	lab_kill "$1" edgefwd TERM && LAB_FROM=${2:-} lab_start "$1" edgefwd &&
-		lab_wait "edgefwd on $1" 60 test -S "$LAB_DIR/$1/edgefwd.sock" &&
+		lab_wait_edgefwd "$1" &&
 		lab_kill "$1" edged USR1 && LAB_FROM=${2:-} lab_start "$1" edged &&
 		lab_wait "edged on $1" 30 lab_ctl "$1" status
 }

@@ -51,7 +51,7 @@ deploys_start() {
 		LAB_FROM=${1:-} lab_start "$n" edgefwd
 	done
 	for n in "${LAB_NODES[@]}"; do
-		lab_wait "edgefwd on $n" 120 test -S "$LAB_DIR/$n/edgefwd.sock" || { lab_logs; exit 1; }
+		lab_wait_edgefwd "$n" || { lab_logs; exit 1; }
 		LAB_FROM=${2:-} lab_start "$n" edged
 	done
 	for n in "${LAB_NODES[@]}"; do

@@ -20,7 +20,7 @@ done
 printf '[worker]\nbridge = podman0\n' >>"$LAB_DIR/fra-2/edge.conf"
 for n in fra-1 fra-2; do lab_start $n edgefwd; done
 for n in fra-1 fra-2; do
-	ok "edgefwd starts on $n before any bridge exists" lab_wait edgefwd 60 test -S "$LAB_DIR/$n/edgefwd.sock"
+	ok "edgefwd starts on $n before any bridge exists" lab_wait_edgefwd "$n"
 	lab_start $n edged
 done
 for n in fra-1 fra-2; do

@@ -23,7 +23,7 @@ for n in "${LAB_NODES[@]}"; do
 	lab_start "$n" edgefwd
 done
 for n in "${LAB_NODES[@]}"; do
-	lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock" || exit 1
+	lab_wait_edgefwd "$n" || exit 1
 	lab_start "$n" edged
 done
 lab_wait 'edged' 30 lab_ctl fra-2 service add web --vip $VIP --vip $VIP6 --port tcp/80

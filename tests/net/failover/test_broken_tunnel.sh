@@ -77,7 +77,7 @@ begin_without_peer() {
 	lab_kill fra-1 edged TERM && lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && cut || return 1
 	: >"$LAB_DIR/fra-1/edged.log"
 	lab_start fra-1 edgefwd
-	lab_wait edgefwd 20 test -S "$LAB_DIR/fra-1/edgefwd.sock" && lab_start fra-1 edged
+	lab_wait_edgefwd fra-1 && lab_start fra-1 edged
 }
 ok 'the edge starts with empty maps and without one of its peers' begin_without_peer
 ok '... and sees that' lab_wait 'its line' 20 grep -q 'tunnel node=fra-2 state=cut' "$LAB_DIR/fra-1/edged.log"

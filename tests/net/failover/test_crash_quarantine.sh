@@ -35,7 +35,7 @@ start_all() {
 		*) sed -i -E '/^(public|uplink|bridge|vip_prefix) =/d' "$LAB_DIR/$n/edge.conf" ;; # no forwarder
 		esac
 	done
-	for n in fra-1 fra-2 fra-3; do lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock" || return 1; done
+	for n in fra-1 fra-2 fra-3; do lab_wait_edgefwd "$n" || return 1; done
 }
 ok 'three nodes with forwarders, eight without' start_all
 for n in "${NODES[@]}"; do supervise "$n" lab/edged-poison & done

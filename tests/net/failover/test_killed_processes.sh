@@ -96,7 +96,7 @@ both_gone() {
 	perf_lost_none
 	rc=$?
 	lab_start fra-1 edgefwd
-	lab_wait 'edgefwd' 20 test -S "$LAB_DIR/fra-1/edgefwd.sock"
+	lab_wait_edgefwd fra-1
 	lab_start fra-1 edged
 	lab_wait 'edged with its forwarder' 20 forwarder_up fra-1 && return $rc
 }

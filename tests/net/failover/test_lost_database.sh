@@ -67,7 +67,7 @@ switch_off() {
 		lab_wait 'it to be missed' 10 lab_state fra-1 fra-2 dead
 }
 boot() {
-	lab_start fra-2 edgefwd && lab_wait edgefwd 20 test -S "$LAB_DIR/fra-2/edgefwd.sock" && lab_start fra-2 edged &&
+	lab_start fra-2 edgefwd && lab_wait_edgefwd fra-2 && lab_start fra-2 edged &&
 		lab_wait 'its answer' 20 serves_again
 }
 serves_again() { is "$(dns c $VIP 53)" fra-2; }

@@ -73,7 +73,7 @@ alone() {
 	lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach || return 1
 	if own; then echo 'answered without a forwarder'; return 1; fi
 	lab_start fra-1 edgefwd
-	lab_wait edgefwd 20 test -S "$LAB_DIR/fra-1/edgefwd.sock" || return 1
+	lab_wait_edgefwd fra-1 || return 1
 	lab_start fra-1 edged
 	lab_wait 'an answer from what it knew' 20 own || return 1
 	is "$(lab_ctl fra-1 --json service list | jq '.services|length')" 2

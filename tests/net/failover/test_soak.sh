@@ -91,7 +91,7 @@ do_rebooted() { # [COMMAND while it is off]
 	lab_peer "$NODE" fra-1
 	"$@"
 	start edgefwd
-	lab_wait "edgefwd on $NODE" 20 test -S "$LAB_DIR/$NODE/edgefwd.sock"
+	lab_wait_edgefwd "$NODE"
 	start edged
 }
 do_rebooted_blank() { do_rebooted rm -f "$LAB_DIR/$NODE"/state/edge.db{,-wal,-shm}; }

@@ -30,7 +30,7 @@ for n in 2 3; do for p in 1 2; do lab_app "log$n$p" fra-$n socat -u UDP-RECV:514
 lab_start_all
 lab_kill fra-2 edgefwd TERM
 LAB_FROM=lab/fast/ lab_start fra-2 edgefwd
-lab_wait 'edged at it' 20 grep -q peer_connected "$LAB_DIR/fra-2/edgefwd.log"
+lab_wait 'edged at it' 120 grep -q peer_connected "$LAB_DIR/fra-2/edgefwd.log"
 
 serve() { # NAME VIP PORT... -- BACKEND...
 	local args=() name=$1 vip=$2

@@ -61,7 +61,7 @@ start() { # extra environment as VAR=value...
 	# Straight, for $! is to be edgefwd itself.
 	nsenter --net="/var/run/netns/$ns" "${wrap[@]}" setpriv --bounding-set="$caps" env "$@" "$fwd" -c "$conf" 2>>"$log" &
 	pid=$!
-	lab_wait it 20 logged '^info edgefwd ready'
+	lab_wait edgefwd 120 logged '^info edgefwd ready'
 }
 crash() { kill -9 "$pid" && wait "$pid" 2>/dev/null; pid=; true; }
 stop() { kill -TERM "$pid" && wait "$pid"; local rc=$?; pid=; return $rc; }

@@ -65,7 +65,7 @@ again() {
 	lab_conf fra-1
 	: >"$LAB_DIR/fra-1/edgefwd.log"
 	lab_start fra-1 edgefwd
-	lab_wait "edgefwd with '$1'" 10 has_log ' ready '
+	lab_wait "edgefwd with '$1'" 120 has_log ' ready '
 }
 mode() { lab_in fra-1 ip -j link show "$1" | jq -r '.[0].xdp.mode // 0'; } # 0 none, 1 native, 2 generic
 count() { counter fra-1 "$1"; }

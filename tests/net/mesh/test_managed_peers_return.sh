@@ -67,7 +67,7 @@ reboot() {
 }
 start_node() {
 	lab_start "$1" edgefwd
-	lab_wait "edgefwd on $1" 20 test -S "$LAB_DIR/$1/edgefwd.sock" || return 1
+	lab_wait_edgefwd "$1" || return 1
 	lab_start "$1" edged
 	lab_wait 'all to see each other' 30 all_see
 }

@@ -121,7 +121,7 @@ alone() {
 	lab_kill fra-1 edged KILL && lab_kill fra-1 edgefwd KILL || return 1
 	lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach || return 1
 	lab_start fra-1 edgefwd
-	lab_wait edgefwd 20 test -S "$LAB_DIR/fra-1/edgefwd.sock" || return 1
+	lab_wait_edgefwd fra-1 || return 1
 	lab_start fra-1 edged
 	lab_wait 'answers of nyc' 10 from nyc-1 nyc-2 || { lab_ctl fra-1 route show dns; return 1; }
 	lab_in fra-1 nft delete table inet alone

@@ -47,7 +47,7 @@ lacks() { ! lab_ctl fra-2 route show "$1"; }
 start() {
 	lab_conf "$1"
 	lab_start "$1" edgefwd
-	lab_wait "edgefwd on $1" 60 test -S "$LAB_DIR/$1/edgefwd.sock" || exit 1
+	lab_wait_edgefwd "$1" || exit 1
 	lab_start "$1" edged
 	lab_wait "edged on $1" 30 lab_ctl "$1" service list || exit 1
 }

@@ -21,7 +21,7 @@ to() { # NODE FROM
 for n in fra-1 fra-2 fra-3; do
 	lab_conf $n
 	lab_start $n edgefwd
-	lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock"
+	lab_wait_edgefwd "$n"
 	[ $n = fra-3 ] || start $n ''
 done
 ok 'one of them speaks a newer protocol, too' start fra-3 lab/speaks-1-2/
