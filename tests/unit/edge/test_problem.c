@@ -132,14 +132,14 @@ static void put_row(FILE *f, enum problem problem, const char *meaning)
 {
 	const struct problem_info *p = problem_info(problem);
 
-	fprintf(f, "| `%s` | %s | %s |\n", p->id, p->severity, meaning);
+	fprintf(f, "| `%s` | %s | %s | %s |\n", p->id, p->severity, meaning, p->fix);
 }
 
 #define ROW(name, id, severity, phrase, meaning, fix) put_row(f, PROBLEM_##name, meaning);
 
 static void put_heading(FILE *f, const char *title)
 {
-	fprintf(f, "\n## %s\n\n| Id | Severity | Meaning |\n|---|---|---|\n", title);
+	fprintf(f, "\n## %s\n\n| Id | Severity | Meaning | Fix |\n|---|---|---|---|\n", title);
 }
 
 static void put_problems(FILE *f)
