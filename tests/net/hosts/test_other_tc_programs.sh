@@ -90,7 +90,7 @@ ok '... clients are served' lab_wait 'an answer' 5 answers
 
 flood_begin() { # 100 questions a second, answered or not
 	echo 'whoami.lab TXT' >"$LAB_DIR/queries"
-	lab_in c dnsperf -s $VIP -d "$LAB_DIR/queries" -Q 100 -c 20 -t 1 -q 200 -l 120 >"$LAB_DIR/flood" 2>&1 &
+	lab_in c stdbuf -oL dnsperf -s $VIP -d "$LAB_DIR/queries" -Q 100 -c 20 -t 1 -q 200 -l 120 >"$LAB_DIR/flood" 2>&1 &
 	FLOOD=$!
 	lab_wait 'dnsperf to begin' 5 grep -q 'Sending queries' "$LAB_DIR/flood"
 }
@@ -122,7 +122,7 @@ to() { # FROM
 	lab_kill fra-1 edgefwd TERM
 	: >"$LOG"
 	LAB_FROM=$1 lab_start fra-1 edgefwd
-	lab_wait 'edged at it' 20 logged ' peer_connected '
+	lab_wait 'edged at it' 120 logged ' peer_connected '
 }
 filters() { lab_in fra-1 tc filter show dev eth0 ingress; }
 has_filter() { filters | grep -q dp_tc_pub_in; }

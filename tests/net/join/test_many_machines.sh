@@ -62,9 +62,10 @@ ok '... to programs, too' eval "on $founder edgectl --json mesh status | jq -e '
 rekey() { # MACHINE
 	local was now perf rc
 	was=$(on "$1" wg show edge0 public-key)
-	lab_in c dnsperf -s $VIP -d "$LAB_DIR/question" -l 8 -Q 200 >"$LAB_DIR/perf" 2>&1 &
+	rm -f "$LAB_DIR/perf"
+	lab_in c stdbuf -oL dnsperf -s $VIP -d "$LAB_DIR/question" -l 8 -Q 200 >"$LAB_DIR/perf" 2>&1 &
 	perf=$!
-	lab_nap 1
+	lab_wait 'dnsperf to begin' 20 grep -q 'Sending queries' "$LAB_DIR/perf"
 	on "$1" edgectl mesh rekey
 	rc=$?
 	wait $perf
