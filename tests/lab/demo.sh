@@ -141,8 +141,8 @@ kill_and_measure() { # CLIENT VICTIM
 daemons_killed() {
 	local n d
 	echo 'whoami.lab TXT' >"$LAB_DIR/queries"
-	lab_in c-nyc dnsperf -s $VIP_DNS -d "$LAB_DIR/queries" -Q 500 -c 20 -l 4 >"$LAB_DIR/perf.txt" 2>&1 &
-	lab_wait 'dnsperf to begin' 5 grep -q 'Sending queries' "$LAB_DIR/perf.txt" || return 1
+	lab_in c-nyc stdbuf -oL dnsperf -s $VIP_DNS -d "$LAB_DIR/queries" -Q 500 -c 20 -l 4 >"$LAB_DIR/perf.txt" 2>&1 &
+	lab_wait 'dnsperf to begin' 20 grep -q 'Sending queries' "$LAB_DIR/perf.txt" || return 1
 	for n in nyc-1 nyc-2; do
 		for d in edged edgefwd; do lab_kill $n $d KILL || return 1; done
 	done
