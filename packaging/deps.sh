@@ -5,7 +5,7 @@
 # deps.sh [THING:PACKAGE...]: these as well.
 set -u
 
-# What shows that a thing is there (a command, or a file under /usr), and the package that brings it.
+# What shows that a thing is there (a command, or a file), and the package that brings it.
 needs='
 gcc:gcc make:make clang:clang bpftool:bpftool pkg-config:pkg-config git:git
 /usr/include/bpf/libbpf.h:libbpf-dev /usr/include/libelf.h:libelf-dev /usr/include/zlib.h:zlib1g-dev
@@ -17,7 +17,7 @@ ip:iproute2 tc:iproute2 wg:wireguard-tools wireguard-go:wireguard-go nsd:nsd dns
 nginx:nginx-light /usr/lib/nginx/modules/ngx_stream_module.so:libnginx-mod-stream tcpdump:tcpdump tshark:tshark nft:nftables socat:socat curl:curl jq:jq bc:bc pgrep:procps
 ping:iputils-ping traceroute:traceroute ethtool:ethtool iperf3:iperf3 openssl:openssl in.tftpd:tftpd-hpa /usr/include/ngtcp2/ngtcp2_crypto_gnutls.h:libngtcp2-crypto-gnutls-dev /usr/include/ngtcp2/ngtcp2.h:libngtcp2-dev
 /usr/include/gnutls/gnutls.h:libgnutls28-dev clang-format:clang-format clang-tidy:clang-tidy shellcheck:shellcheck nsenter:util-linux bird:bird2
-zsh:zsh dpkg-shlibdeps:dpkg-dev
+zsh:zsh dpkg-shlibdeps:dpkg-dev /etc/protocols:netbase
 python3:python3 black:black flake8:flake8
 '
 [ $# -eq 0 ] || needs+=" $*"
