@@ -4,6 +4,7 @@
 # edgectl wait: until all know the same and have written it.
 # Long: it waits for edges to compare their tables
 . tests/net/net.sh
+LAB_TIMERS=real # the tool that replays a black box has the timers of the product
 
 V4=198.51.100 V6=2001:db8:100:
 LAB_TRANSPORT=fabric
