@@ -2,16 +2,18 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Makes a Debian package of what `make install PREFIX=/usr` has put into ROOT, and changes that.
 # build.sh ROOT VERSION PACKAGE
-# Who maintains the package: DEBFULLNAME and DEBEMAIL, else who made the last commit. In a tarball, which has no commits, these
-# and SOURCE_DATE_EPOCH must be set.
+# DEBFULLNAME, DEBEMAIL and SOURCE_DATE_EPOCH set the maintainer and the date. They default to those of the last commit.
 set -eu
 umask 022
 root=$1 version=$2 package=$3
 doc=$root/usr/share/doc/edge
-name=${DEBFULLNAME:-$(git log -1 --format=%an)}
-mail=${DEBEMAIL:-$(git log -1 --format=%ae)}
+last_commit() { # FORMAT DEFAULT: the default is for a tree without a history, such as a tarball
+	{ [ -e .git ] && git log -1 --format="$1" 2>/dev/null; } || echo "$2"
+}
+name=${DEBFULLNAME:-$(last_commit %an 'Local build')}
+mail=${DEBEMAIL:-$(last_commit %ae root@localhost)}
 # The same sources give the same package.
-SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
+SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(last_commit %ct "$(stat -c %Y CHANGELOG.md)")}
 export SOURCE_DATE_EPOCH
 
 strip --remove-section=.comment --remove-section=.note "$root"/usr/*bin/*
@@ -39,6 +41,6 @@ sed "s/@VERSION@/$version/; s/@ARCH@/$(dpkg --print-architecture)/; s/@MAINTAINE
 	s/@KIB@/$(du -sk --apparent-size "$root" | cut -f1)/" packaging/deb/control >"$root/DEBIAN/control"
 for script in postinst prerm postrm; do install -m 755 packaging/deb/$script.sh "$root/DEBIAN/$script"; done
 (cd "$root" && find usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
-# The manual installs build/edge_*.deb, so a package replaces those of other versions there.
+# The package replaces those of other versions, so that build/ holds only one.
 case $package in build/edge_*.deb) rm -f build/edge_*.deb ;; esac
 dpkg-deb --root-owner-group --build "$root" "$package"

@@ -10,11 +10,12 @@ trap 'rm -rf "$dir"' EXIT
 doc=$dir/root/usr/share/doc/edge
 units=$dir/root/usr/lib/systemd/system
 
+# GIT_DIR hides the history, as in a tarball. The version stays, because other tests are using the programs.
 builds() {
-	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
-		make -s deb DEB="$dir/edge.deb" && dpkg-deb -x "$dir/edge.deb" "$dir/root"
+	env -u MAKEFLAGS -u MAKELEVEL -u DEBFULLNAME -u DEBEMAIL -u SOURCE_DATE_EPOCH GIT_DIR="$dir/none" \
+		make -s deb VERSION="$(packaging/version.sh)" DEB="$dir/edge.deb" && dpkg-deb -x "$dir/edge.deb" "$dir/root"
 }
-ok 'the package builds' builds
+ok 'the package builds without a git history' builds
 ok 'it contains the whole manual' diff -r docs "$doc/docs"
 ok '... the alert rules' cmp packaging/prometheus/edge.rules.yml "$doc/packaging/prometheus/edge.rules.yml"
 ok '... and the dashboard' cmp packaging/grafana/edge.json "$doc/packaging/grafana/edge.json"
