@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -16,6 +17,7 @@
 #include "cmd/monitor/sandbox.h"
 #include "edge/base/ip.h"
 #include "edge/base/log.h"
+#include "edge/base/version.h"
 
 #define NICE 10			/* forwarding, gossip and checks go first */
 #define MEMORY_MAX (512u << 20) /* what one answer about a mesh of thousands takes, several times */
@@ -99,6 +101,10 @@ int main(int argc, char **argv)
 	int last = 0;
 	uint16_t port;
 
+	if (argc == 2 && strcmp(argv[1], "--version") == 0) {
+		printf("edgemon %s\n", edge_version);
+		return 0;
+	}
 	if (argc < 3 || argc > 4 || ip_parse_addr_port(argv[1], &addr, &port)) {
 		fputs("usage: edgemon ADDRESS:PORT SOCKET\n"
 		      "Serves the status page and the metrics of this node. edged starts this "
