@@ -28,7 +28,7 @@ for n in "${LAB_NODES[@]}"; do
 	LAB_FROM=
 	[ "$n" != old ] || LAB_FROM=$RELEASE_FROM
 	lab_start "$n" edgefwd
-	lab_wait "edgefwd on $n" 60 test -S "$LAB_DIR/$n/edgefwd.sock"
+	lab_wait_edgefwd "$n"
 	lab_start "$n" edged
 	lab_echo "$n" "$n" 7000
 done
