@@ -95,6 +95,9 @@ before=$(starts_of fra-2 edgefwd)
 switch_ipv6_off fra-2
 ok 'edgefwd notices that the sysctls were applied again' soon has_started fra-2 edgefwd "$before"
 ok '... and the service works' soon fetches
+# fra-2 had no mesh address meanwhile, so it may suspect fra-1. mesh rekey needs a node that is alive.
+hears_both() { is "$(on fra-2 edgectl --json node list | jq -c '[.nodes[].state]')" '["alive","alive"]'; }
+ok '... and the node hears the other one' soon hears_both
 ok 'mesh rekey works' on fra-2 edgectl mesh rekey
 LAB_NODES=()
 tap_end
