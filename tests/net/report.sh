@@ -59,7 +59,9 @@ ok() { # NAME COMMAND...
 # Prints a line, and returns when it and all earlier output have passed through tee.
 tap_flush() { # LINE
 	echo "$1"
-	[ -z "$tap_dir" ] || LAB_FAILED_WAITS='' soon grep -qF -- "$1" "$tap_dir/test.log"
+	# A signal can end the script inside a command whose output is redirected. The line then never reaches tee.
+	[ -n "$tap_dir" ] && [ -p /dev/fd/1 ] || return 0
+	LAB_FAILED_WAITS='' soon grep -qF -- "$1" "$tap_dir/test.log"
 }
 
 # The lab ends with the script, and the cause of a failure is rarely in the last lines of a log.

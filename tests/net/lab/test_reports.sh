@@ -25,6 +25,8 @@ ok 'a failed wait shows the output of its command' \
 ok 'the archive holds the cases and the remarks' like "$(archived_output test_output)" "# a remark*not ok 1 - case*got '1'*"
 ok 'a test that ends early fails' like "$(script test_early.sh 'ok first true' 'lab_die "no way"')" '*lab: no way*exit 1'
 ok 'it leaves an archive too' like "$(archived_output test_early)" 'ok 1 - first*lab: no way*'
+ok 'a signal inside a redirected command ends the test without a wait that runs out' \
+	is "$(script test_signal.sh 'signal() { kill $$ && :; }' 'signal >/dev/null')" 'exit 143'
 ok 'a script that is not a test may ignore a wait, and runs the real timers' \
 	like "$(unset LAB_TIMERS && script other.sh 'lab_wait nothing 0 false' 'ok case is "$LAB_TIMERS" ""')" '*ok 1 - case*exit 0'
 tap_end
