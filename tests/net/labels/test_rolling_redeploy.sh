@@ -71,6 +71,10 @@ for place in "${PLACES[@]}"; do
 	read -r engine node name <<<"$place"
 	ok "$name-0 is deployed" deploy "$engine" "$node" "$name-0"
 done
+# A new mesh writes its first maps after about two seconds, and the containers can be up sooner.
+answers() { like "$(dns c $VIP 53)" '[abc]-0' && like "$(web c $VIP /)" '[abc]-0 *'; }
+ok 'the VIP answers' soon answers
+ok 'both nodes have written their maps' lab_ctl fra-1 wait --converged
 load=()
 for i in $(seq $DOWNLOADS); do
 	until_done download >"$LAB_DIR/downloads.$i" &
