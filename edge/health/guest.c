@@ -265,8 +265,9 @@ static enum guest_fault judge(struct look *l, struct guest *g, const struct neig
 			(void)solicit(g);
 		return GUEST_PRESENT;
 	}
-	/* A located guest without an entry is idle. The kernel resolves it when a client sends. */
-	if (!n->state && !link->is_bridge && !s->gone)
+	/* A located guest without an entry is idle. The kernel resolves it when a client sends.
+	 * After a miss, the entry may have failed, and the kernel soon deletes such entries. */
+	if (!n->state && !link->is_bridge && !s->gone && !s->miss_count)
 		return GUEST_PRESENT;
 	if (!solicit(g))
 		return GUEST_PRESENT;

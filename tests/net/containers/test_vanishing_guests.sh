@@ -120,7 +120,22 @@ ok 'edged solicits a guest without a check or traffic' lab_wait 'a neighbour ent
 unplug_empty() { host ip link set p-empty down && is_gone empty && host ip link set p-empty up && all_pass; }
 ok 'a guest without a process is gone while its port is down' unplug_empty
 ok 'a VM is paused, a container frozen, one firewalled, one closes its listener' disturb
-silence_empty() { unaddress empty && forget empty && { host ping -c1 -W0.1 "10.88.1.${N[empty]}"; host ping -c1 -W0.1 "fd88:1::${N[empty]}"; is_gone empty 10; }; }
+solicited() { is "$(host nft list table inet solicited | grep -c 'packets [1-9]')" 2; }
+# The kernel deletes a failed entry by itself once the machine has over 128 neighbours. The second `forget` stands for that.
+silence_empty() {
+	local a
+	unaddress empty && forget empty && host nft -f - <<-NFT || return 1
+		table inet solicited {
+			chain out {
+				type filter hook output priority 0
+				ip daddr 10.88.1.${N[empty]} udp dport 9 counter
+				ip6 daddr fd88:1::${N[empty]} udp dport 9 counter
+			}
+		}
+	NFT
+	for a in $(addresses empty); do host ping -c1 -W0.1 "$a"; done
+	soon solicited && forget empty && is_gone empty 10
+}
 ok 'a guest that does not answer ARP or neighbour discovery is gone' silence_empty
 ok 'a link and a route flap' flap
 
