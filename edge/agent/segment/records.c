@@ -33,6 +33,14 @@ static bool read_edge(const struct agent *a, const struct route_node *n, struct 
 	return true;
 }
 
+bool agent_segment_watches(const struct agent *a, const struct route_node *n)
+{
+	struct election_edge e;
+
+	return a->cfg.segment.name[0] && node_id_cmp(&n->id, &a->self) && read_edge(a, n, &e) &&
+	       !strcmp(e.segment.name, a->cfg.segment.name);
+}
+
 int agent_segment_edges(const struct agent *a, struct segment_edges *ret_edges)
 {
 	const struct route_view *v = &a->world->view;
