@@ -10,15 +10,11 @@
 
 /* ---- events */
 
-static bool is_down(enum gossip_state s)
-{
-	return s != GOSSIP_ALIVE && s != GOSSIP_HEADLESS;
-}
-
 static void on_member(struct agent *a, const struct gossip_event *ev)
 {
 	const struct gossip_member *m = &ev->member;
-	bool has_fallen = is_down(m->state) && (ev->is_new || !is_down(ev->old_state));
+	bool is_down = !route_state_is_up(m->state);
+	bool has_fallen = is_down && (ev->is_new || route_state_is_up(ev->old_state));
 	struct store_member sm = {.id = m->id,
 				  .port = m->addr.port,
 				  .has_forwarder = m->has_forwarder,
@@ -44,7 +40,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 			agent_peer_checks_newcomer(a);
 	}
 	/* Who left still serves: its word follows the tables that do without it. */
-	if (is_down(m->state) && m->state != GOSSIP_LEFT)
+	if (is_down && m->state != GOSSIP_LEFT)
 		agent_maps_node_down(a, &m->id, m->state == GOSSIP_SUSPECT);
 	agent_invalidate(a, AGENT_MEMBERS, has_fallen ? AGENT_NOW : AGENT_SOON);
 }
@@ -155,8 +151,8 @@ static void on_tick(uv_timer_t *t)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 	else if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
-	if (agent_stale_tick(a, agent_now_ms(a)))
-		agent_fwd_announce(a);
+	if (agent_cut_off_update(a, &a->world->view))
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	agent_peer_checks_tick(a, agent_peer_probe_write);
 	agent_region_order_tick(a, agent_now_ms(a));
 	agent_gray_tick(a, agent_now_ms(a));

@@ -314,7 +314,7 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 			    a->maps->is_map_part ? " in full" : "", a->maps->map_text);
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
-	if (tunnels_are_all_cut(a->view->tunnels))
+	if (a->view->contact == ROUTE_ALONE)
 		add_problem(a, v, PROBLEM_NODE_ISOLATED,
 			    "no other node answers this one, so it uses only its local backends");
 	if (a->view->is_stale)

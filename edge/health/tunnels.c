@@ -18,7 +18,7 @@ struct target {
 	uint32_t unanswered; /* pings since its last answer */
 	uint64_t heard_ms;   /* its last answer, 0 = none yet */
 	uint64_t open_ms;    /* since when it answers without a gap */
-	bool is_cut, is_lost;
+	bool is_cut;
 };
 
 struct tunnels {
@@ -134,7 +134,6 @@ static void judge_all(struct tunnels *t, uint64_t now_ms)
 
 static void judge(struct tunnels *t, uint64_t now_ms)
 {
-	uint64_t every_ms = uv_timer_get_repeat(&t->timer);
 	bool is_anyone_there = false;
 
 	for (size_t i = 0; i < t->count; i++)
@@ -143,16 +142,11 @@ static void judge(struct tunnels *t, uint64_t now_ms)
 		struct target *g = &t->target[i];
 		bool is_silent = g->unanswered >= TUNNEL_MISSES;
 
-		if (g->is_cut && !g->is_lost && g->unanswered * every_ms >= TUNNEL_LOST_MS) {
-			g->is_lost = true;
-			t->cfg.lost_cb(&g->node.id, t->cfg.arg);
-		}
 		if (!g->is_cut && !(is_silent && is_anyone_there))
 			continue;
 		if (g->is_cut && (is_silent || now_ms < g->open_ms + TUNNEL_OPEN_MS))
 			continue;
 		g->is_cut = !g->is_cut;
-		g->is_lost = false;
 		t->cfg.change_cb(&g->node.id, g->is_cut, t->cfg.arg);
 	}
 	judge_all(t, now_ms);
@@ -216,13 +210,6 @@ bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id)
 	const struct target *g = t ? find(t, id) : NULL;
 
 	return (g && g->is_cut) || (tunnels_are_all_cut(t) && node_id_cmp(id, &t->cfg.self) != 0);
-}
-
-bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id)
-{
-	const struct target *g = t ? find(t, id) : NULL;
-
-	return g && g->is_lost;
 }
 
 uint64_t tunnels_cut_ms(const struct tunnels *t, const struct node_id *id)

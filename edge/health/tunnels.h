@@ -3,7 +3,6 @@
  *
  * Asks      data-path pings (struct dp_ping) to the nodes named, each TUNNEL_PING_MS, later where there are many
  * Cut       TUNNEL_MISSES pings in a row without an answer, while another node answers. Open again after TUNNEL_OPEN_MS of answers
- * Lost      cut, and silent for TUNNEL_LOST_MS: nothing should wait for it any longer. It stays so until it is open
  * All cut   nobody answers pings, and nobody answers gossip: every node is cut then, asked or not. Pings alone don't say so: a
  *           firewall that drops only these must not take an edge out
  * Frozen    a process that didn't run has asked nothing, so it accuses nobody; answers that wait are read before anyone is judged
@@ -37,7 +36,6 @@ struct tunnels_config {
 	bool (*is_unanswered_cb)(void *arg); /* does gossip get no answers either? */
 	/* id is NULL for all tunnels at once. */
 	void (*change_cb)(const struct node_id *id, bool is_cut, void *arg);
-	void (*lost_cb)(const struct node_id *id, void *arg);
 	void *arg;
 };
 struct tunnels;
@@ -48,7 +46,6 @@ int tunnels_set(struct tunnels *t, const struct tunnel_node *node, size_t count)
 /* Reads the answers, judges the tunnels and sends the next pings. The module's timer calls this with the loop's time. */
 void tunnels_tick(struct tunnels *t, uint64_t now_ms);
 bool tunnels_is_cut(const struct tunnels *t, const struct node_id *id);
-bool tunnels_is_lost(const struct tunnels *t, const struct node_id *id);
 /* For how long a tunnel that is cut has been silent, or 0. */
 uint64_t tunnels_cut_ms(const struct tunnels *t, const struct node_id *id);
 bool tunnels_are_all_cut(const struct tunnels *t);

@@ -166,8 +166,8 @@ uint32_t plan_node_state(const struct route_node *n)
 	/* Rows, here or at another edge, may still name it as their previous owner. */
 	if (!n->node.has_forwarder)
 		return DP_NODE_DOWN;
-	if (n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS)
-		return n->is_lost ? DP_NODE_NO_WAY : n->is_cut ? DP_NODE_SUSPECT : DP_NODE_UP;
+	if (route_node_is_up(n))
+		return n->is_cut ? DP_NODE_SUSPECT : DP_NODE_UP;
 	return n->state == GOSSIP_SUSPECT ? DP_NODE_SUSPECT : DP_NODE_DOWN;
 }
 

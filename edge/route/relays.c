@@ -13,8 +13,8 @@ bool route_has_no_endpoint(const struct model_node *n)
 /* The releases that know shared addresses also relay. */
 static bool can_relay(const struct route_node *n)
 {
-	return n->node.wg_port && n->node.has_forwarder && n->node.knows_shares && !n->is_cut &&
-	       (n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS);
+	return n->node.wg_port && n->node.has_forwarder && n->node.knows_shares &&
+	       route_node_is_reached(n);
 }
 
 /* A node of the own region comes first, and then the lower id. */

@@ -124,7 +124,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 		return ROUTE_OTHER_FAMILY;
 	if (b->backend.port + port_span(s, e) > UINT16_MAX)
 		return ROUTE_PORT_OVERFLOW;
-	if (n->state != GOSSIP_ALIVE && n->state != GOSSIP_HEADLESS)
+	if (!route_node_is_up(n))
 		return ROUTE_NODE_DOWN;
 	if (!n->node.has_forwarder)
 		return ROUTE_NO_FORWARDER;

@@ -39,9 +39,21 @@ struct route_node {
 	bool is_drained;   /* with all its backends; announces nothing */
 	uint8_t share_pct; /* of its backends' weights, 0 = all of them */
 	bool is_cut; /* this node can't reach it, whoever else can: of no matter to the tables, which are the region's */
-	bool is_lost;	 /* cut for so long that its connections are not waited for */
-	bool is_summary; /* all that is known of it is what its region's summary says */
+	bool is_summary;  /* all that is known of it is what its region's summary says */
+	uint64_t lost_ms; /* monotonic time at which it stopped being reached; 0 = it is reached */
 };
+static inline bool route_state_is_up(enum gossip_state state)
+{
+	return state == GOSSIP_ALIVE || state == GOSSIP_HEADLESS;
+}
+static inline bool route_node_is_up(const struct route_node *n)
+{
+	return route_state_is_up(n->state);
+}
+static inline bool route_node_is_reached(const struct route_node *n)
+{
+	return route_node_is_up(n) && !n->is_cut;
+}
 struct route_backend {
 	size_t node_idx; /* into view.node */
 	struct model_backend backend;

@@ -149,11 +149,6 @@ static void publish_served(struct agent *a)
 
 /* ---- how many may be out */
 
-static bool node_serves(const struct route_node *n)
-{
-	return n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS;
-}
-
 /* NULL, or why a signal must not take it out. Of two nodes that decide at the same moment neither knows of the other. */
 static const char *eject_refused(const struct own_backend *o)
 {
@@ -171,7 +166,7 @@ static const char *eject_refused(const struct own_backend *o)
 		char key[MODEL_KEY_MAX];
 		uint8_t state;
 
-		if (!agent_is_same_part(&b->backend, &o->model) || !node_serves(n) ||
+		if (!agent_is_same_part(&b->backend, &o->model) || !route_node_is_up(n) ||
 		    model_backend_key(&b->backend, key))
 			continue;
 		/* A drained sibling cannot take over. The backend in question always counts. */

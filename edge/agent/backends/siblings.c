@@ -32,8 +32,7 @@ static const struct model_health *next_usable(const struct own_backend *o, struc
 
 		if (is_sibling(o, b) && model_health_is_good(&b->backend.check, b->health) &&
 		    !b->backend.is_draining && !b->is_overridden && !n->is_drained &&
-		    n->node.has_forwarder &&
-		    (n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS))
+		    n->node.has_forwarder && route_node_is_up(n))
 			return &w->health[b - w->view.backend];
 	}
 	return NULL;

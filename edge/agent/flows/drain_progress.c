@@ -22,7 +22,8 @@ struct progress {
 /* To a node that is cut off itself, all others look dead. */
 static bool is_gone(const struct agent *a, const struct route_node *n)
 {
-	return n->state == GOSSIP_LEFT || (n->state == GOSSIP_DEAD && !a->view->isolated_since_ms);
+	return n->state == GOSSIP_LEFT ||
+	       (n->state == GOSSIP_DEAD && a->view->contact == ROUTE_IN_TOUCH);
 }
 
 static bool is_drained_node(const struct progress *p, const struct route_node *n)

@@ -155,8 +155,7 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 		const struct route_entry *en = &r->entry[i];
 		const struct model_service *s = &a->world->view.service[en->service_idx];
 		bool is_served = en->row_count && is_reached(a, en);
-		bool is_cut =
-			!is_served && (en->row_count || tunnels_are_all_cut(a->view->tunnels));
+		bool is_cut = !is_served && (en->row_count || a->view->contact == ROUTE_ALONE);
 
 		if (en->row_count)
 			a->link->forwarder.linger[svc_idx_of(a, en)] =

@@ -24,41 +24,24 @@ static bool is_unanswered(void *arg)
 static void on_change(const struct node_id *id, bool is_cut, void *arg)
 {
 	const char *level = is_cut ? "warn" : "info", *state = is_cut ? "cut" : "open";
-	char name[MODEL_NAME_MAX] = "the mesh";
+	char name[MODEL_NAME_MAX];
 	struct agent *a = arg;
 
 	if (a->is_closing)
 		return;
-	if (id)
-		agent_log(level, "tunnel", "node=%s state=%s", agent_node_name(a, id, name), state);
-	else
-		agent_log(level, "all_tunnels", "state=%s", state);
+	agent_invalidate(a, AGENT_MEMBERS, AGENT_NOW);
+	if (!id)
+		return;
+	agent_log(level, "tunnel", "node=%s state=%s", agent_node_name(a, id, name), state);
 	agent_say(a, "tunnel", &a->self, name,
 		  is_cut ? "is unreachable from this node" : "is reachable again");
-	if (is_cut && id)
+	if (is_cut)
 		agent_maps_node_down(a, id, true);
-	agent_invalidate(a, AGENT_MEMBERS, AGENT_NOW);
-}
-
-static void on_lost(const struct node_id *id, void *arg)
-{
-	struct agent *a = arg;
-	char name[MODEL_NAME_MAX];
-
-	if (a->is_closing)
-		return;
-	agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, id, name));
-	agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
-}
-
-static bool is_up(const struct route_node *n)
-{
-	return n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS;
 }
 
 static bool can_answer(const struct agent *a, const struct route_node *n)
 {
-	return is_up(n) && n->node.has_forwarder && !ip_is_zero(&n->node.mesh_addr) &&
+	return route_node_is_up(n) && n->node.has_forwarder && !ip_is_zero(&n->node.mesh_addr) &&
 	       node_id_cmp(&n->id, &a->self) != 0;
 }
 
@@ -105,7 +88,6 @@ static void open_tunnels(struct agent *a)
 				     .self = a->self,
 				     .is_unanswered_cb = is_unanswered,
 				     .change_cb = on_change,
-				     .lost_cb = on_lost,
 				     .arg = a};
 	struct err e;
 

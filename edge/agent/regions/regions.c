@@ -182,7 +182,6 @@ static size_t add_nodes(const struct agent *a, struct route_node *node, size_t c
 				.node = from->node,
 				.state = state_of(r, &from->id),
 				.is_cut = tunnels_is_cut(a->view->tunnels, &from->id),
-				.is_lost = tunnels_is_lost(a->view->tunnels, &from->id),
 				.is_summary = true};
 			snprintf(node[n].node.region, sizeof(node[n].node.region), "%s", r->name);
 			n++;

@@ -6,6 +6,7 @@
 #include "edge/agent/journal/journal.h"
 #include "edge/agent/view/host_ports.h"
 #include "edge/health/tunnels.h"
+#include "edge/route/contact.h"
 
 /* A fact is a decoded record that is in force. */
 struct fact_id {	       /* hash key, compared as bytes: zeroed before it is filled */
@@ -73,9 +74,11 @@ struct view_state {
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */
 	uint64_t gray_ms;		      /* when gray nodes were */
-	uint64_t isolated_since_ms; /* too few nodes are heard since then, 0 = enough are */
-	bool is_stale;		    /* isolated for so long that routes may be out of date */
 	struct host_ports_state host_ports;
+	/* cut_off.c */
+	enum route_contact contact;
+	uint64_t in_touch_ms; /* when this node was last in touch */
+	bool is_stale;	      /* cut off for so long that its routes may be out of date */
 	/* vip_guard.c */
 	struct host_addresses host;
 	int host_err;		  /* of the last reading */
@@ -180,8 +183,11 @@ bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const
 const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 			    char buf[MODEL_KEY_MAX]);
 
-/* ---- staleness.c; true: is_stale changed. */
-bool agent_stale_tick(struct agent *a, uint64_t now_ms);
+/* ---- cut_off.c */
+/* Sets lost_ms of a node that has just been filled. `was` is that node in the last computation, or NULL. */
+void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n);
+/* Updates `contact` and `is_stale`. Returns true if either has changed. */
+bool agent_cut_off_update(struct agent *a, const struct route_view *view);
 
 /* ---- peer_checks.c */
 int agent_peer_checks_open(struct agent *a);

@@ -38,10 +38,8 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 {
 	const union fact_value *v = agent_fact_find(a, &m->id, MODEL_KIND_NODE, "node");
 
-	*n = (struct route_node){.id = m->id,
-				 .state = m->state,
-				 .is_cut = tunnels_is_cut(a->view->tunnels, &m->id),
-				 .is_lost = tunnels_is_lost(a->view->tunnels, &m->id)};
+	*n = (struct route_node){
+		.id = m->id, .state = m->state, .is_cut = tunnels_is_cut(a->view->tunnels, &m->id)};
 	if (v) {
 		n->node = v->node;
 		if (m->is_self) /* the newest record may not be applied yet */
@@ -188,6 +186,8 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	}
 	qsort(w->node, members, sizeof(*w->node), agent_node_cmp);
 	w->view.node_count = more ? more->add_nodes(a, w->node, members) : members;
+	for (struct route_node *at = w->node; at < w->node + w->view.node_count; at++)
+		agent_note_reach(a, agent_world_node(a->world, &at->id), at);
 	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
 		if (f->id.kind == MODEL_KIND_SERVICE)
 			w->service[w->view.service_count++] = f->u.service;
@@ -212,6 +212,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	w->view.self = a->self;
 	agent_region_order(a, &w->view);
 	agent_gray(a, w);
+	(void)agent_cut_off_update(a, &w->view);
 	err = agent_vips_judge(a, w);
 	if (!err)
 		err = route_compute_from(&w->view, a->world ? a->world->routes : NULL, &w->routes);

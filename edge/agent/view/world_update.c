@@ -20,11 +20,12 @@ static int look_at_members(struct agent *a)
 		n = agent_world_node(w, &is.id);
 		if (!n)
 			return -EAGAIN;
-		if (n->state != is.state || n->is_cut != is.is_cut || n->is_lost != is.is_lost)
+		agent_note_reach(a, n, &is);
+		if (n->state != is.state || n->is_cut != is.is_cut)
 			agent_touch(&w->touched_node, (size_t)(n - w->node));
 		n->state = is.state;
 		n->is_cut = is.is_cut;
-		n->is_lost = is.is_lost;
+		n->lost_ms = is.lost_ms;
 		is.is_drained = n->is_drained;
 		/* What its record says has not changed, or it would be built anew; what membership says may have. */
 		if (memcmp(&n->node.mesh_addr, &is.node.mesh_addr, sizeof(is.node.mesh_addr)) ||
@@ -79,6 +80,7 @@ int agent_world_update(struct agent *a)
 		return -EAGAIN;
 	if (agent_is_invalid(a, AGENT_MEMBERS) && look_at_members(a))
 		return -EAGAIN;
+	(void)agent_cut_off_update(a, &w->view);
 	err = agent_moves_do(a, &moves);
 	if (err)
 		return err;

@@ -69,13 +69,6 @@ static void on_change(const struct node_id *id, bool is_cut, void *arg)
 	f->changes[is_cut]++;
 }
 
-static void on_lost(const struct node_id *id, void *arg)
-{
-	const struct fake *f = arg;
-
-	assert_true(tunnels_is_cut(f->t, id) && tunnels_is_lost(f->t, id));
-}
-
 static bool is_unanswered(void *arg)
 {
 	return ((const struct fake *)arg)->is_unanswered;
@@ -84,11 +77,8 @@ static bool is_unanswered(void *arg)
 static int setup(void **state)
 {
 	struct fake *f = calloc(1, sizeof(*f));
-	struct tunnels_config cfg = {.self = self,
-				     .is_unanswered_cb = is_unanswered,
-				     .change_cb = on_change,
-				     .lost_cb = on_lost,
-				     .arg = f};
+	struct tunnels_config cfg = {
+		.self = self, .is_unanswered_cb = is_unanswered, .change_cb = on_change, .arg = f};
 	char text[32];
 	struct err e;
 
@@ -163,7 +153,6 @@ static void test_tunnel_when_one_is_silent_then_cut_until_it_answers(void **stat
 	f->node[1].is_silent = true;
 	assert_int_equal(ticks_until(f, true), CUT_TICKS);
 	assert_true(tunnels_is_cut(f->t, &f->is[1].id));
-	assert_false(tunnels_is_lost(f->t, &f->is[1].id));
 	assert_false(tunnels_is_cut(f->t, &f->is[0].id));
 	f->node[1].is_silent = false;
 	/* The first tick sends a ping, and the second one reads its answer. */
@@ -172,7 +161,7 @@ static void test_tunnel_when_one_is_silent_then_cut_until_it_answers(void **stat
 	assert_int_equal(f->changes[true], 1);
 }
 
-static void test_tunnel_when_the_loop_runs_then_cut_and_lost_on_time(void **state)
+static void test_tunnel_when_the_loop_runs_then_cut_on_time(void **state)
 {
 	struct fake *f = *state;
 	const struct node_id *id = &f->is[1].id;
@@ -182,10 +171,6 @@ static void test_tunnel_when_the_loop_runs_then_cut_and_lost_on_time(void **stat
 	assert_false(tunnels_is_cut(f->t, id));
 	fake_clock_run(&f->uv, 1);
 	assert_true(tunnels_is_cut(f->t, id));
-	fake_clock_run(&f->uv, (TICKS(TUNNEL_LOST_MS) - TUNNEL_MISSES) * TUNNEL_PING_MS - 1);
-	assert_false(tunnels_is_lost(f->t, id));
-	fake_clock_run(&f->uv, 1);
-	assert_true(tunnels_is_lost(f->t, id));
 	assert_int_equal(f->changes[true], 1);
 }
 
@@ -276,7 +261,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(test_tunnel_when_one_is_silent_then_cut_until_it_answers),
-		T(test_tunnel_when_the_loop_runs_then_cut_and_lost_on_time),
+		T(test_tunnel_when_the_loop_runs_then_cut_on_time),
 		T(test_tunnel_when_it_never_answered_then_cut),
 		T(test_tunnels_when_only_gossip_is_answered_then_nobody_is_accused),
 		T(test_tunnels_when_nothing_is_answered_then_all_are_cut),

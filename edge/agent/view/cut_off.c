@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Keeps the times at which nodes were lost, and at which this node was cut off. edge/route/contact.h decides. */
+#include "edge/agent/view/view.h"
+#include "edge/base/log.h"
+
+#define STALE_MS 30000 /* an edge that is cut off for this long announces the worse metric */
+
+void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n)
+{
+	if (!route_node_is_reached(n))
+		n->lost_ms = was && was->lost_ms ? was->lost_ms : agent_now_ms(a);
+}
+
+static void log_alone(struct agent *a, bool is_alone)
+{
+	agent_log(is_alone ? "warn" : "info", "all_tunnels", "state=%s", is_alone ? "cut" : "open");
+	agent_say(a, "tunnel", &a->self, "the mesh",
+		  is_alone ? "is unreachable from this node" : "is reachable again");
+}
+
+bool agent_cut_off_update(struct agent *a, const struct route_view *view)
+{
+	struct view_state *s = a->view;
+	uint64_t now_ms = agent_now_ms(a);
+	struct route_census census = route_census_of(view, now_ms);
+	enum route_contact was = s->contact;
+	bool was_stale = s->is_stale;
+
+	s->contact = route_contact_of(&census);
+	if (was == ROUTE_IN_TOUCH)
+		s->in_touch_ms = now_ms;
+	s->is_stale = s->contact != ROUTE_IN_TOUCH && now_ms >= s->in_touch_ms + STALE_MS;
+	if ((s->contact == ROUTE_ALONE) != (was == ROUTE_ALONE))
+		log_alone(a, s->contact == ROUTE_ALONE);
+	if (s->is_stale != was_stale)
+		agent_log(s->is_stale ? "warn" : "info", s->is_stale ? "stale" : "current",
+			  "known=%zu heard=%zu outside_known=%zu outside_heard=%zu",
+			  census.inside.known, census.inside.reached, census.outside.known,
+			  census.outside.reached);
+	return s->contact != was || s->is_stale != was_stale;
+}
