@@ -18,7 +18,7 @@
 #include "bpf/abi/dp_flow_timeouts.h"
 
 #if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
-#define DP_ABI_VERSION 5
+#define DP_ABI_VERSION 6
 #endif
 
 #define DP_ASSERT_SIZE(type, bytes)                                                                \
@@ -125,15 +125,19 @@ struct dp_row {
 DP_ASSERT_SIZE(struct dp_row, 16);
 
 /* ---- dp_workers (HASH): service index -> the other nodes that have a backend of it on record,
- * whatever its health. A search asks them in the order of their bits. Writer edged. */
+ * whatever its health. A search asks them in the order of their bits. A suspect node is asked only
+ * while it has a bit. Writer edged. */
 #define DP_WORKER_BITS (2 * DP_NODE_MAX)
 struct dp_workers {
-	__u32 node_end;	   /* 1 + the highest node index that has a bit, 0 = none has */
-	__u32 has_drained; /* 1: a drained backend is healthy, so it may have UDP flows */
+	__u32 node_end; /* 1 + the highest node index that has a bit, 0 = none has */
+	__u32 flags;	/* DP_WORKERS_* */
 	/* A node of this node's region has the bit of its index; any other DP_NODE_MAX more. */
 	__u64 bit[DP_WORKER_BITS / 64];
 };
 DP_ASSERT_SIZE(struct dp_workers, 8 + DP_WORKER_BITS / 8);
+#define DP_WORKERS_DRAINED 1u /* a drained backend is healthy, so it may have UDP flows */
+/* All owners in the table are suspect, and a reachable node may have flows on a drained or failing backend. */
+#define DP_WORKERS_SEARCH_FIRST 2u
 
 /* ---- dp_backend (ARRAY of __u64, mmapable): one word per backend as an edge sees it. Writer edged.
  * bits 0..23 token, 24..47 node index, 48..55 enum dp_be_state. */
@@ -153,16 +157,20 @@ struct dp_node {
 	__u32 node_num; /* first 4 bytes of the node id */
 	__u8 addr[16];	/* mesh address */
 	__u32 flags;	/* DP_NODE_* */
-	__u32 pad;
+	/* The programs set these marks for each tunnel packet other than a ping, and edged clears them. In this node's own entry,
+	 * has_heard means that a client's TCP packet arrived for a connection that is not here. */
+	__u8 has_sent;
+	__u8 has_heard;
+	__u16 site_lease_s; /* the site path is used for so long after a sign of life on it */
 };
 DP_ASSERT_SIZE(struct dp_node, 32);
+#define DP_NODE_PLAN_BYTES __builtin_offsetof(struct dp_node, has_sent) /* what edge/plan decides */
 enum dp_node_state {
-	DP_NODE_DOWN = 0,
+	DP_NODE_DOWN = 0, /* its flows are lost for certain */
 	DP_NODE_UP = 1,
-	/* Nothing new goes there; flows that it may have do: dp_node_may_have(). */
+	/* Not reached, so it gets new flows only if no other node can serve. A higher value, which maps of an older ABI may
+	 * hold, means the same. */
 	DP_NODE_SUSPECT = 2,
-	/* Alive, but no way leads there from here: no packet is passed to it, and it is named to other workers, which may have one. */
-	DP_NODE_NO_WAY = 3,
 };
 #define DP_NODE_SELF 1u	  /* this machine: deliver here, don't encapsulate */
 #define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
@@ -317,6 +325,7 @@ DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
 /* dp_bport has the port of every flow. Flows that were adopted from another ABI have no marks. */
 #define DP_HOST_ALL_PORTS 0x100u
+#define DP_HOST_SITE 0x200u	  /* the site interface is usable */
 #define DP_HOST_EXTRA_IFS 0x4000u /* dp_tc_up_out also runs on interfaces that are no uplinks */
 /* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
 #define DP_HOST_HZ_SHIFT 16u
@@ -514,14 +523,21 @@ DP_ASSERT_SIZE(struct dp_stat, 16);
 /* ---- Data-path ping (docs/design/gossip.md). UDP to the mesh address, answered in TC. */
 #define DP_PING_PORT                                                                               \
 	7947u /* destination port of requests; replies go to the request's source port */
-#define DP_PING_BYTES 16u	     /* payload: magic, kind, cookie */
+#define DP_PING_BYTES 16u	     /* the shortest payload: release 0.1 sends no form */
 #define DP_PING_MAGIC_BE 0x65645031u /* "edP1", as it stands on the wire */
 struct dp_ping {
 	__be32 magic_be;
 	__be32 kind_be; /* 0 request, 1 reply */
 	__u8 cookie[8];
+	__be32 form_be; /* enum dp_ping_form */
 };
-DP_ASSERT_SIZE(struct dp_ping, 16);
+DP_ASSERT_SIZE(struct dp_ping, 20);
+enum dp_ping_form {
+	DP_PING_BARE = 1,   /* plain UDP */
+	DP_PING_OFFER = 2,  /* the reply to BARE of a node that answers the next two forms */
+	DP_PING_TUNNEL = 3, /* in GRE, through the mesh device */
+	DP_PING_SITE = 4,   /* in GRE and padded to the mesh MTU, over the site interface */
+};
 
 /* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the
  * backend's token (__u32, host order) and an IP packet to that backend, from one of these ports.

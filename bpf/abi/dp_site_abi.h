@@ -16,9 +16,9 @@ DP_ASSERT_SIZE(struct dp_site, 12);
 /* ---- dp_site_path (ARRAY): node index -> the path to that node. Writer: TC, for each hello reply. */
 struct dp_site_path {
 	struct dp_l2 l2;
-	__u64 until_ns;	   /* CLOCK_MONOTONIC_COARSE; afterwards packets take WireGuard */
-	__u32 until_ticks; /* the same time in jiffies, which the programs can read without a call */
-	__u16 until_ticks_high;
+	__u64 heard_ticks; /* jiffies at the last sign of life on this path */
+	__u32 heard_ms;	   /* the same in CLOCK_MONOTONIC_COARSE */
+	__u16 pad;
 	__u8 seq;    /* of the last reply */
 	__u8 streak; /* replies in a row, up to DP_SITE_STREAK */
 };

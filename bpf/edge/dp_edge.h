@@ -214,7 +214,19 @@ static __always_inline int dp_edge_is_orphan(const struct dp_pkt *p, const struc
 		return 0;
 	workers = dp_workers_get(svc_idx);
 	return workers && (dp_is_midstream(p) || dp_is_icmp(p) ||
-			   (workers->has_drained && dp_is_ambiguous(p, svc)));
+			   ((workers->flags & DP_WORKERS_DRAINED) && dp_is_ambiguous(p, svc)));
+}
+
+/* The owner in dp_work.choice is suspect. Is the packet an orphan, whose flow is first sought on the reachable nodes? */
+/* Work: reads choice, pkt. */
+__noinline int dp_edge_searches_first(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
+	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
+
+	return svc && workers && (workers->flags & DP_WORKERS_SEARCH_FIRST) &&
+	       dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx);
 }
 
 /* An orphan goes to this node as if it were a worker without the flow. */

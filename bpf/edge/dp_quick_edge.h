@@ -126,7 +126,7 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 	wrap.node_idx = DP_BE_NODE(c.backend_word);
 	wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word));
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
-	if (!node || (node->flags & DP_NODE_SELF) || c.prev_idx)
+	if (!node || (node->flags & DP_NODE_SELF) || c.prev_idx || node->state != DP_NODE_UP)
 		return DP_GO;
 	overhead = dp_overhead(host, node->addr, 0);
 	if (!overhead || wrap.segment_bytes + overhead > host->mesh_mtu)
@@ -220,6 +220,7 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 		dp_stat_add(c.svc_idx, c.backend_idx, 1, p.l3_bytes);
 		return dp_stop(dp_xdp_pass(ctx, out, &c));
 	}
+	dp_mark(&node->has_sent);
 	return dp_addr_is_v4(l2->addr) ? dp_quick_send(ctx, host, &p, &c, l2, 4)
 				       : dp_quick_send(ctx, host, &p, &c, l2, 6);
 }

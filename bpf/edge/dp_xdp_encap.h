@@ -76,12 +76,16 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 	__u32 frame_bytes = dp_frame_bytes(ctx), seq, overhead, total;
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
+	struct dp_node *node;
 	struct dp_l2 *l2;
 	enum dp_reason rc;
 
 	if (!w || !host || !(host->flags & DP_HOST_FABRIC_OUT) || dp_syn_is_narrow(host, &w->pkt))
 		return DP_GO;
-	l2 = dp_l2_to(DP_BE_NODE(w->choice.backend_word));
+	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
+	if (!node || node->state != DP_NODE_UP) /* TC may search first */
+		return DP_GO;
+	l2 = dp_l2_of(DP_BE_NODE(w->choice.backend_word), node);
 	if (!l2 || (dp_has_site && w->pkt.frag))
 		return DP_GO;
 	seq = dp_second_seq(w);
@@ -101,6 +105,7 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 			return DP_STOP(rc, XDP_DROP);
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
 	}
+	dp_mark(&node->has_sent);
 	if (dp_fabric_put(ctx, host, l2, dp_addr_is_v4(l2->addr),
 			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
 			  dp_second_key(w), seq))

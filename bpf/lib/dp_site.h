@@ -37,8 +37,8 @@ static __always_inline struct dp_l2 *dp_l2_of(__u32 node_idx, const struct dp_no
 
 	if (dp_has_site) {
 		path = bpf_map_lookup_elem(&dp_site_path, &node_idx);
-		if (DP_RARE(!path || ((__u64)path->until_ticks_high << 32 | path->until_ticks) <=
-					     bpf_jiffies64()))
+		if (DP_RARE(!path ||
+			    path->heard_ticks + DP_SITE_LIFE_MS * dp_hz / 1000 <= bpf_jiffies64()))
 			return 0;
 		l2 = &path->l2;
 	} else {

@@ -186,6 +186,21 @@ static __always_inline struct dp_node *dp_node_get(__u32 node_idx)
 	return node_idx ? bpf_map_lookup_elem(&dp_node, &node_idx) : 0;
 }
 
+/* Stores only once until edged clears the mark, so that all CPUs keep the entry in their caches. */
+static __always_inline void dp_mark(__u8 *mark)
+{
+	if (DP_RARE(!*(volatile __u8 *)mark))
+		*mark = 1;
+}
+
+static __always_inline void dp_mark_heard(__u32 node_idx)
+{
+	struct dp_node *node = dp_node_get(node_idx);
+
+	if (node)
+		dp_mark(&node->has_heard);
+}
+
 static __always_inline struct dp_workers *dp_workers_get(__u32 svc_idx)
 {
 	return bpf_map_lookup_elem(&dp_workers, &svc_idx);

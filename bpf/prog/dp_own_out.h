@@ -132,7 +132,8 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 	/* A later fragment that follows no first one of a service. */
 	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;
-	if (dp_is_end(out) && DP_OUT_REASON(out) == DP_R_NO_BACKEND) {
+	/* Without a usable backend, the network's next edge may do better. */
+	if (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND : dp_owner_is_suspect(&c)) {
 		if (!dp_own_has_flow())
 			return DP_IS_PASS;
 		dp_choose_self(&c);
@@ -143,9 +144,7 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 		return out;
 	w->choice = c;
 	node = dp_node_get(DP_BE_NODE(c.backend_word));
-	/* Where nobody here is well, the network's next edge may do better. */
-	if (!node || *(volatile __u32 *)&node->state != DP_NODE_UP ||
-	    ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
+	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;
 	if (node->flags & DP_NODE_SELF)
 		return dp_stop(dp_own_local(skb, w, self));

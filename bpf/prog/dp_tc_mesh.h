@@ -85,9 +85,9 @@ static __always_inline int dp_is_ping(struct __sk_buff *skb, const struct dp_pkt
 	struct dp_ping ping;
 
 	if (p->l4_proto != IPPROTO_UDP || p->frag || p->dport_be != bpf_htons(DP_PING_PORT) ||
-	    p->l3_off + p->l3_bytes < p->l4_off + sizeof(struct udphdr) + sizeof(ping))
+	    p->l3_off + p->l3_bytes < p->l4_off + sizeof(struct udphdr) + DP_PING_BYTES)
 		return 0;
-	if (bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &ping, sizeof(ping)))
+	if (bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &ping, DP_PING_BYTES))
 		return 0;
 	return ping.magic_be == bpf_htonl(DP_PING_MAGIC_BE) && ping.kind_be == 0;
 }
@@ -207,6 +207,7 @@ __noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 	w->path.mss_overhead = dp_tunnel_bytes(&w->tunnel);
 	w->path.packets = dp_packets(skb);
 	out = dp_deliver_where(skb, w);
+	dp_mark_stray(w);
 	if (out == DP_IS_ORPHAN)
 		return dp_edge_orphan_end(skb);
 	if (out != DP_GO)
@@ -232,6 +233,7 @@ static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_
 		return DP_OUT(rc, TC_ACT_SHOT);
 	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
+	dp_mark_heard(w->tunnel.from_idx);
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)

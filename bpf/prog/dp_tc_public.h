@@ -65,6 +65,7 @@ static __always_inline enum dp_end dp_pub_local(struct __sk_buff *skb, struct dp
 	w->path.is_mesh = 0;
 	w->path.mss_overhead = 0;
 	out = dp_deliver_where(skb, w);
+	dp_mark_stray(w);
 	if (out == DP_IS_ORPHAN)
 		return dp_edge_orphan_end(skb);
 	return out == DP_GO ? dp_deliver(skb) : dp_end_of(out);
@@ -144,7 +145,9 @@ static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct 
 		return DP_OUT(rc, TC_ACT_SHOT);
 	}
 	w->choice = *c;
-	node = dp_node_get(DP_BE_NODE(c->backend_word));
+	if (out == DP_IS_ROW && dp_owner_is_suspect(c) && dp_edge_searches_first())
+		dp_choose_self(&w->choice);
+	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	return node->flags & DP_NODE_SELF ? dp_pub_local(skb, w) : dp_pub_remote(skb, w);

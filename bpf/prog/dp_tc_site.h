@@ -15,7 +15,6 @@ static __always_inline void dp_site_note_reply(struct dp_site_path *peer,
 					       const struct dp_site *site,
 					       const struct dp_site_hello *hello, const __u8 *mac)
 {
-	__u64 until_ticks = bpf_jiffies64() + DP_SITE_LIFE_MS * dp_hz / 1000;
 	__u8 seq = (__u8)bpf_ntohl(hello->seq_be);
 
 	if (seq == peer->seq)
@@ -31,9 +30,8 @@ static __always_inline void dp_site_note_reply(struct dp_site_path *peer,
 	__builtin_memcpy(peer->l2.dst, mac, ETH_ALEN);
 	__builtin_memcpy(peer->l2.src, site->mac, ETH_ALEN);
 	peer->l2.ifindex = site->ifindex;
-	peer->until_ticks_high = (__u16)(until_ticks >> 32);
-	peer->until_ticks = (__u32)until_ticks;
-	peer->until_ns = bpf_ktime_get_coarse_ns() + DP_SITE_LIFE_MS * 1000000ull;
+	peer->heard_ticks = bpf_jiffies64();
+	peer->heard_ms = (__u32)(bpf_ktime_get_coarse_ns() / 1000000);
 }
 
 static __always_inline int dp_site_hello(struct __sk_buff *skb, const struct dp_site *site)

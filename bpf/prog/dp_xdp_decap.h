@@ -182,6 +182,7 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 	if (!DP_HAS_ETHERNET || !w || !host || !(host->flags & DP_HOST_FABRIC))
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 	if (dp_fabric_read(ctx, w, host)) {
+		dp_mark_heard(w->tunnel.from_idx);
 		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
 			out = dp_fabric_in(ctx);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)

@@ -87,9 +87,9 @@ __noinline enum dp_step dp_flow_place(__u32 is_searched)
 		return DP_GO;
 	}
 	if (dp_is_orphan(w))
-		return DP_IS_ORPHAN;
+		return dp_is_midstream(&w->pkt) ? DP_IS_ORPHAN : dp_second_miss(1);
 	if (rc == DP_R_TOKEN_UNKNOWN)
-		return dp_second_miss();
+		return dp_second_miss(0);
 	return DP_STOP(rc ? rc : DP_R_NO_BACKEND, TC_ACT_SHOT);
 }
 

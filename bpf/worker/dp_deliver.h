@@ -131,6 +131,15 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 			  : dp_deliver_host(skb, w, host);
 }
 
+/* After dp_deliver_where(), for a packet that has come from outside: marks this node if the packet's connection is elsewhere. */
+static __always_inline void dp_mark_stray(const struct dp_work *w)
+{
+	struct dp_self *self = dp_self_get();
+
+	if (self && w->hop.node_idx && !dp_second_marks(w) && dp_is_midstream(&w->pkt))
+		dp_mark_heard(self->node_idx);
+}
+
 /* Which backend here gets dp_work.pkt? DP_GO with dp_work.hop filled in; DP_IS_ORPHAN: none does; or how the program
  * ends, also on the way to another node. */
 static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, struct dp_work *w)

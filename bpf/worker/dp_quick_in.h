@@ -99,6 +99,7 @@ static __always_inline enum dp_step dp_quick_first(const struct dp_pkt *p, const
 
 	if (!w || !node_idx)
 		return DP_GO;
+	dp_mark_heard(*node_idx);
 	w->pkt = *p;
 	w->tunnel.edge_idx = *node_idx;
 	w->tunnel.key = gre_key;
@@ -136,6 +137,7 @@ static __always_inline enum dp_step dp_quick_where(const struct dp_pkt *p, const
 	node = dp_node_get(f->edge_idx);
 	if (!node || dp_addr_is_zero(from) || !dp_addr_same(node->addr, from))
 		return DP_GO;
+	dp_mark(&node->has_heard);
 	l = dp_local_get(f->slot);
 	if (!dp_slot_serves(l, f->use_count))
 		return DP_GO;
@@ -260,11 +262,13 @@ static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
 						    const struct dp_pkt *p, __u32 tunnel_bytes)
 {
 	struct dp_vip *vip = dp_vip_find(p->src);
+	__u32 *node_idx = dp_known_get(from);
 
 	if (!vip || !dp_svc_on_port(vip, p->l4_proto, p->sport_be) || !host->uplink_ifindex ||
 	    (host->flags & DP_HOST_UPLINKS) || !dp_uplink_takes(host, dp_segment_bytes(skb, p)) ||
-	    !dp_known_get(from) || dp_own_find(p->dst))
+	    !node_idx || dp_own_find(p->dst))
 		return DP_GO;
+	dp_mark_heard(*node_idx);
 	if (dp_quick_decap(skb, tunnel_bytes, p->family) || dp_quick_eth(skb, host, p->family, 0))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;

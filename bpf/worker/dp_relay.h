@@ -53,7 +53,7 @@ static __always_inline int dp_second_is_search(const struct dp_work *w)
 	return !!(DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_SEARCH);
 }
 
-/* Did the packet enter at this node while its service had no usable backend? */
+/* Did the packet enter at this node while its service had no usable backend, or only suspect ones? */
 static __always_inline int dp_is_orphan(const struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
@@ -97,16 +97,34 @@ static __always_inline int dp_hop_is_open(__u32 node_idx)
 	return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
 }
 
-/* Can a flow of dp_work.choice.svc_idx be there, and can a packet get there? */
+/* Can this packet's flow be on that other node? */
+static __always_inline int dp_hop_fits(const struct dp_work *w, const struct dp_node *node)
+{
+	/* A new connection does not wait for a suspect node. */
+	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_midstream(&w->pkt))
+		return *(volatile __u32 *)&node->state == DP_NODE_UP;
+	return dp_node_may_have(w, node);
+}
+
+/* Does the node have a bit among the service's workers? */
+/* Work: none. */
+__noinline int dp_is_worker(__u32 svc_idx, __u32 node_idx)
+{
+	struct dp_workers *workers = dp_workers_get(svc_idx);
+	__u64 at = node_idx / 64 % (DP_NODE_MAX / 64);
+
+	return workers &&
+	       (workers->bit[at] | workers->bit[at + DP_NODE_MAX / 64]) >> node_idx % 64 & 1;
+}
+
+/* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit. */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
-	/* A new connection does not wait for a suspect node. */
-	if (w->pkt.l4_proto == IPPROTO_TCP && !dp_is_midstream(&w->pkt))
-		return node && *(volatile __u32 *)&node->state == DP_NODE_UP;
-	return node && *(volatile __u32 *)&node->state != DP_NODE_NO_WAY &&
-	       dp_node_may_have(w, node);
+	return node && dp_hop_fits(w, node) &&
+	       (*(volatile __u32 *)&node->state == DP_NODE_UP ||
+		dp_is_worker(w->choice.svc_idx, node_idx));
 }
 
 /* One more hop for this service to that node: 1 = there is one left. */
@@ -193,23 +211,26 @@ __noinline enum dp_step dp_second_ask(void)
 }
 
 /* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.
- * DP_IS_HOP, or the end. */
+ * An orphan goes there even if the owner is suspect. DP_IS_HOP, DP_IS_ORPHAN, or the end. */
 /* Work: reads fwd_key, pkt; changes choice, fwd, hop, tunnel, wrap. */
-__noinline enum dp_step dp_second_miss(void)
+__noinline enum dp_step dp_second_miss(__u32 is_orphan)
 {
-	const enum dp_step dropped = DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	const enum dp_step dropped =
+		is_orphan ? DP_IS_ORPHAN : DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	struct dp_work *w = dp_work_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_svc *svc;
 	__u32 node_idx;
 
-	if (!w || !self || dp_second_marks(w) || !w->choice.svc_idx)
+	if (!w || !self || (!is_orphan && dp_second_marks(w)) || !w->choice.svc_idx)
 		return dropped;
 	svc = dp_svc_get(w->choice.svc_idx);
 	if (!svc || dp_pick(&w->pkt, svc, self, &w->choice))
 		return dropped;
 	node_idx = DP_BE_NODE(w->choice.backend_word);
-	if (!dp_hop_is_open(node_idx) || !dp_hop_take(w->choice.svc_idx, node_idx))
+	if (node_idx == self->node_idx ||
+	    (!is_orphan &&
+	     (!dp_hop_is_open(node_idx) || !dp_hop_take(w->choice.svc_idx, node_idx))))
 		return dropped;
 	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
 	if (svc->hash != DP_HASH_PACKET) /* its packets belong to nobody */
@@ -254,6 +275,7 @@ __noinline enum dp_reason dp_hop_rewrap(struct __sk_buff *skb)
 	is_big = w->wrap.segment_bytes + bytes > host->mesh_mtu;
 	if (is_big && dp_mesh_l2)
 		return DP_R_TOO_BIG;
+	dp_mark(&node->has_sent);
 	had = w->tunnel.inner_off - w->path.l2;
 	if (bytes != had && bpf_skb_adjust_room(skb, (__s32)(bytes - had), BPF_ADJ_ROOM_MAC,
 						BPF_F_ADJ_ROOM_FIXED_GSO))

@@ -179,9 +179,7 @@ static void tell_rows(struct teller *w)
 		     : !is_up				? " is dead"
 		     : is_node_up			? " and its node are up"
 		     : y->node_state == DP_NODE_SUSPECT ? " is up, but its node is suspect"
-		     : y->node_state == DP_NODE_NO_WAY
-			     ? " is up, but its node is unreachable from this node"
-			     : " is up, but its node is down");
+							: " is up, but its node is down");
 	}
 	if (!(t->steps & DP_TRACE_OWNER)) {
 		step(w, "owner", "none of the %u rows tried has a usable backend", t->try_count);

@@ -210,6 +210,7 @@ void keeper_mesh_up(struct keeper *k, int ifindex); /* the device has come, or i
 int keeper_site_open(struct keeper *k);
 void keeper_site_close(struct keeper *k);
 const struct keeper_if *keeper_if_site(const struct keeper *k);
+const char *keeper_site_check(const struct keeper *k, uint32_t mesh_mtu); /* NULL: usable */
 const char *keeper_site_fault(const struct keeper *k); /* why it is not used, or NULL */
 
 /* neighbours.c: a fabric's neighbours; without one nothing. Reads the neighbour table each time: for ticks and

@@ -47,6 +47,19 @@ static void write_interface(struct keeper_site *s, const struct keeper_if *site)
 	s->written = want;
 }
 
+const char *keeper_site_check(const struct keeper *k, uint32_t mesh_mtu)
+{
+	const struct keeper_if *site = keeper_if_site(k);
+
+	if (!site)
+		return "the interface does not exist, or its programs are not attached";
+	if (!site->is_up || !site->has_carrier)
+		return "the interface is down";
+	if (site->mtu < mesh_mtu || mesh_mtu > HELLO_BYTES_MAX)
+		return "its MTU is below the MTU of the mesh device";
+	return NULL;
+}
+
 /* NULL, or why this node cannot use the Ethernet. */
 static const char *send_hello(struct keeper_site *s, const struct keeper_if *site)
 {
@@ -56,15 +69,12 @@ static const char *send_hello(struct keeper_site *s, const struct keeper_if *sit
 				 .sll_addr = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff}};
 	const struct dp_node *self = dp_self_node(s->keeper->dp);
 	uint32_t bytes = s->keeper->host.mesh_mtu;
+	const char *why = keeper_site_check(s->keeper, bytes);
 
 	if (s->fd < 0)
 		return "edgefwd cannot open a packet socket, which needs CAP_NET_RAW";
-	if (!site)
-		return "the interface does not exist, or its programs are not attached";
-	if (!site->is_up || !site->has_carrier)
-		return "the interface is down";
-	if (site->mtu < bytes || bytes > HELLO_BYTES_MAX)
-		return "its MTU is below the MTU of the mesh device";
+	if (why)
+		return why;
 	if (!self || bytes < sizeof(s->hello))
 		return NULL; /* edged has not filled the maps yet */
 	to.sll_ifindex = site->ifindex;

@@ -111,5 +111,6 @@ bool stats_is_in_site(const struct dp_fds *fds, const uint8_t addr[16])
 	return !bpf_map_lookup_elem(fds->known, addr, &node_idx) &&
 	       !bpf_map_lookup_elem(fds->site_path, &node_idx, &peer) &&
 	       !clock_gettime(CLOCK_MONOTONIC_COARSE, &now) &&
-	       peer.until_ns >= (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+	       (uint32_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000) - peer.heard_ms <=
+		       DP_SITE_LIFE_MS;
 }

@@ -220,6 +220,26 @@ void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on)
 		__atomic_and_fetch(&m->ctl->flags, ~flag, __ATOMIC_RELEASE);
 }
 
+static bool take_mark(uint8_t *mark)
+{
+	return __atomic_load_n(mark, __ATOMIC_RELAXED) &&
+	       __atomic_exchange_n(mark, 0, __ATOMIC_RELAXED);
+}
+
+struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx)
+{
+	if (node_idx >= m->sizes.nodes)
+		return (struct mapw_traffic){0};
+	return (struct mapw_traffic){.has_sent = take_mark(&m->node[node_idx].has_sent),
+				     .has_heard = take_mark(&m->node[node_idx].has_heard)};
+}
+
+void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s)
+{
+	if (node_idx && node_idx < m->sizes.nodes && m->node[node_idx].site_lease_s != lease_s)
+		__atomic_store_n(&m->node[node_idx].site_lease_s, lease_s, __ATOMIC_RELAXED);
+}
+
 void mapw_quic_changed(struct mapw *m)
 {
 	__atomic_add_fetch(&m->ctl->quic_gen, 1, __ATOMIC_RELEASE);
@@ -254,7 +274,6 @@ static int write_node(struct mapw *m, const struct plan_op *op)
 	to->node_num = from.node_num;
 	memcpy(to->addr, from.addr, sizeof(to->addr));
 	to->flags = from.flags;
-	to->pad = 0;
 	__atomic_store_n(&to->state, from.state, __ATOMIC_RELEASE);
 	rc = write_addr(m->fds.known, from.addr, op->idx);
 	if (!rc && bpf_map_update_elem(m->fds.num, &from.node_num, &op->idx, BPF_ANY))

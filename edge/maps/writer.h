@@ -55,6 +55,14 @@ void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on);
 /* The programs take path probes from the socket with this cookie. */
 void mapw_set_probe_cookie(struct mapw *m, uint64_t cookie);
 
+/* Reads and clears a node's traffic marks (struct dp_node). Index 0 has none. */
+struct mapw_traffic {
+	bool has_sent, has_heard;
+};
+struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx);
+/* 0 ends the use of the site path. The lease lasts until it is changed or the node leaves the maps. */
+void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s);
+
 /* edge/maps/writer_sets.c: one row of dp_meet. 0 or the kernel's errno. */
 int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx);
 /* One entry of dp_veth. 0 or the kernel's errno. */

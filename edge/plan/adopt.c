@@ -70,7 +70,7 @@ static int adopt_nodes(struct adopt *a)
 				      .node_num = value->node_num};
 		const struct route_node *n;
 
-		if (memcmp(value, &none, sizeof(none)) == 0)
+		if (memcmp(value, &none, DP_NODE_PLAN_BYTES) == 0)
 			continue;
 		a->is_used[POOL_NODE][i] = true;
 		n = node_of(a->view, value);

@@ -56,7 +56,7 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 			continue;
 		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN) &&
 		    model_health_is_good(&b->backend.check, b->health))
-			ret_workers->has_drained = 1;
+			ret_workers->flags |= DP_WORKERS_DRAINED;
 		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0 ||
 		    (n->is_summary && !is_known_far))
 			continue;

@@ -76,13 +76,13 @@ static int verify_nodes(struct verify *v)
 		if (map->state != n->value.state)
 			differs(v, "dp_node %u: state %u in memory, %u in the map", n->idx,
 				n->value.state, map->state);
-		else if (memcmp(map, &n->value, sizeof(*map)) != 0)
+		else if (memcmp(map, &n->value, DP_NODE_PLAN_BYTES) != 0)
 			differs(v, "dp_node %u: the map has a different node than memory", n->idx);
 		verify_hash(v, PLAN_HASH_KNOWN, "dp_known", n->value.addr, n->idx);
 		verify_hash(v, PLAN_HASH_NUM, "dp_num", &n->value.node_num, n->idx);
 	}
 	for (uint32_t i = 1; i < v->s->sizes.nodes; i++)
-		if (!used[i] && !is_zero(&v->image->node[i], sizeof(struct dp_node)) &&
+		if (!used[i] && !is_zero(&v->image->node[i], DP_NODE_PLAN_BYTES) &&
 		    !rests(v->s, REST_NODE, i))
 			differs(v, "dp_node %u: none in memory, one in the map", i);
 	free(used);

@@ -186,7 +186,7 @@ void bench_fill(const struct bench_world *r)
 		bench_map4(BENCH_MESH4 + 1, l2.addr);
 		bench_put("dp_l2", &remote, &l2);
 		bench_put("dp_site_path", &remote,
-			  &(struct dp_site_path){.l2 = l2, .until_ticks_high = UINT16_MAX});
+			  &(struct dp_site_path){.l2 = l2, .heard_ticks = INT64_MAX});
 	}
 	next_row = 0;
 	next_backend = 1;

@@ -22,9 +22,9 @@ static inline uint32_t token_of(const struct cell *c)
 
 /* The service's other workers: one of this region and one of another. 0 = none. */
 static inline void set_workers(struct bf *b, const struct cell *c, uint32_t near, uint32_t far,
-			       bool has_drained)
+			       uint32_t flags)
 {
-	struct dp_workers w = {.node_end = BF_NODE_NO_ADDR, .has_drained = has_drained};
+	struct dp_workers w = {.node_end = BF_NODE_NO_ADDR, .flags = flags};
 	uint32_t idx = svc_of(c);
 
 	w.bit[0] = near ? 1U << near : 0;
@@ -51,7 +51,7 @@ static inline struct bf *begin(void **state, const struct cell *c)
 
 	bf_need(b);
 	setup(state);
-	set_workers(b, c, c->prev, c->edge, false);
+	set_workers(b, c, c->prev, c->edge, 0);
 	return b;
 }
 

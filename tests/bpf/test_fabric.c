@@ -83,6 +83,7 @@ static void test_fabric_out_when_neighbour_known_then_encapsulated_and_sent(void
 		in.pkt.padding = i & 8 ? 7 : 0;
 		bf_run(b, BF_XDP, &in, &out);
 		bf_expect_reason(b, DP_R_FABRIC_OUT, in.pkt.dst);
+		assert_int_equal(bf_take_marks(b, outer == 4 ? BF_NODE_V4 : BF_NODE_V6), BF_SENT);
 		assert_int_equal(out.retval, outer == 4 ? XDP_ACT_TX : XDP_ACT_REDIRECT);
 		assert_int_equal(out.meta_len, 0);
 		assert_memory_equal(out.seen.eth_dst, NEXT_HOP, 6);
@@ -235,6 +236,7 @@ static void test_fabric_in_when_from_a_node_then_bare_with_a_verdict(void **stat
 		(void)pkt_build(&in.pkt, frame);
 		bf_run(b, BF_XDP_MESH, &in, &out);
 		bf_expect_reason(b, DP_R_FABRIC_IN, in.pkt.dst);
+		assert_int_equal(bf_take_marks(b, outer == 4 ? BF_NODE_V4 : BF_NODE_V6), BF_HEARD);
 		assert_int_equal(out.retval, XDP_ACT_PASS);
 		assert_int_equal(out.meta_len, sizeof(v));
 		memcpy(&v, out.meta, sizeof(v));

@@ -28,7 +28,7 @@ static void test_flow_when_policy_is_reset_then_failing_backend_adopts_nothing(v
 		struct bf *b = begin(state, c);
 		struct bf_in in = establish(b, c, 40000);
 
-		set_workers(b, c, 0, 0, false);
+		set_workers(b, c, 0, 0, 0);
 		set_svc_flags(b, svc_of(c), DP_SVC_FAIL_RESET);
 		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
 		pass_time(b, 5);

@@ -208,7 +208,7 @@ static void test_search_when_noted_flow_has_moved_then_newer_owners_are_asked(vo
 			} else if (way == IN_OWN_TABLE) {
 				set_formers(b, c, svc_of(c), BITS(c->edge));
 			} else {
-				set_workers(b, c, c->prev, 0, false);
+				set_workers(b, c, c->prev, 0, 0);
 				in = packet(c, c->edge, DP_GRE_F_SEARCH, NUM(c->prev));
 			}
 			expect_asked(b, c, &in, c->prev);
@@ -359,14 +359,14 @@ static void test_orphan_when_connection_is_nowhere_then_its_client_is_reset(void
 		struct bf *b = begin(state, c);
 		struct bf_in in = orphan(b, c, SYN), back = packet(c, c->prev, 0, NUM(BF_SELF));
 
-		set_workers(b, c, c->prev, 0, false);
+		set_workers(b, c, c->prev, 0, 0);
 		expect_end(b, BF_PUB_IN, &in, DP_R_NO_BACKEND);
 		in.pkt.tcp_flags = ACK;
 		expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, BF_SELF,
 			   DP_TOKEN_NONE);
 		back.pkt.gre_key = DP_GRE_KEY(FINAL, DP_TOKEN_NONE);
 		expect_end(b, BF_MESH_IN, &back, DP_R_REJECTED);
-		set_workers(b, c, 0, 0, false);
+		set_workers(b, c, 0, 0, 0);
 		expect_end(b, BF_PUB_IN, &in, DP_R_REJECTED);
 	}
 }
@@ -379,7 +379,7 @@ static void test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow(voi
 		struct bf_in in = orphan(b, c, 0), back = packet(c, c->prev, 0, NUM(BF_SELF));
 
 		expect_end(b, BF_PUB_IN, &in, DP_R_NO_BACKEND);
-		set_workers(b, c, c->prev, 0, true);
+		set_workers(b, c, c->prev, 0, DP_WORKERS_DRAINED);
 		set_svc(b, svc_of(c), 1 + svc_of(c), 0);
 		back.pkt.gre_key = DP_GRE_KEY(FINAL, DP_TOKEN_NONE);
 		for (uint32_t flags = 0; flags <= DP_SVC_REJECT; flags += DP_SVC_REJECT) {
@@ -387,6 +387,114 @@ static void test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow(voi
 			expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, BF_SELF,
 				   DP_TOKEN_NONE);
 			expect_end(b, BF_MESH_IN, &back, flags ? DP_R_REJECTED : DP_R_NO_BACKEND);
+		}
+	}
+}
+
+/* The only owner in the table is on c->edge, which is suspect. c->prev has a drained backend. */
+static struct bf_in suspect_table(struct bf *b, const struct cell *c, uint32_t flags)
+{
+	struct bf_in in = orphan(b, c, ACK);
+
+	set_rows(b, svc_of(c), BF_SVC_EXACT4, 0);
+	bf_set_backend(b, BF_SVC_EXACT4, DP_BE_UP, c->edge);
+	bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+	set_workers(b, c, c->edge, c->prev, flags);
+	return in;
+}
+
+static void expect_forwarded(struct bf *b, const struct cell *c, const struct bf_in *in)
+{
+	struct bf_out out;
+
+	bf_run(b, BF_PUB_IN, in, &out);
+	bf_expect_reason(b, DP_R_FORWARDED, name_of(c));
+	assert_string_equal(out.seen.outer_dst, addr_of(c->edge));
+}
+
+static void test_orphan_when_owners_are_suspect_then_reachable_nodes_come_first(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = suspect_table(b, c, DP_WORKERS_DRAINED);
+		struct bf_in back = packet(c, c->prev, 0, NUM(BF_SELF));
+		const uint32_t token = DP_TOKEN(BF_SVC_EXACT4, BF_USE);
+
+		expect_forwarded(b, c, &in);
+		suspect_table(b, c, DP_WORKERS_DRAINED | DP_WORKERS_SEARCH_FIRST);
+		expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->prev, SEARCH, BF_SELF,
+			   DP_TOKEN_NONE);
+		back.pkt.gre_key = DP_GRE_KEY(FINAL, DP_TOKEN_NONE);
+		if (c->proto == IPPROTO_UDP) {
+			expect_hop(b, BF_MESH_IN, &back, DP_R_PASSED_ON, c->edge, FINAL, BF_SELF,
+				   token);
+			/* A datagram needs no budget to reach the owner. */
+			set_budget(b, 1000000);
+			in.pkt.sport++;
+			expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->edge, FINAL, BF_SELF,
+				   token);
+			expect_hop(b, BF_PUB_IN, &in, DP_R_PASSED_ON, c->edge, FINAL, BF_SELF,
+				   token);
+			continue;
+		}
+		expect_hop(b, BF_MESH_IN, &back, DP_R_PASSED_ON, c->edge, SEARCH, BF_SELF,
+			   DP_TOKEN_NONE);
+		in.pkt.tcp_flags = SYN;
+		expect_forwarded(b, c, &in);
+	}
+}
+
+static void test_orphan_when_owners_are_suspect_then_own_flows_stay_here(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in;
+		struct bf_out out;
+
+		establish(b, c, 40000);
+		in = suspect_table(b, c, DP_WORKERS_DRAINED | DP_WORKERS_SEARCH_FIRST);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		bf_expect_reason(b, DP_R_LOCAL_DELIVERED, name_of(c));
+	}
+}
+
+static void test_marks_when_traffic_passes_then_its_nodes_are_marked(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, SYN), answer = in;
+		struct bf_out out;
+
+		for (int i = 0; i < 2; i++) {
+			expect_here(b, &in, DP_R_DELIVERED_HOST, name_of(c));
+			assert_int_equal(bf_take_marks(b, c->edge), BF_HEARD);
+			reply(b, c, 40000, ACK);
+			assert_int_equal(bf_take_marks(b, c->edge), BF_SENT);
+			in.pkt.tcp_flags = ACK;
+		}
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "the fast path");
+		assert_int_equal(bf_take_marks(b, c->edge), BF_HEARD);
+		answer.pkt.src = in.pkt.dst;
+		answer.pkt.dst = in.pkt.src;
+		answer.pkt.sport = in.pkt.dport;
+		answer.pkt.gre_key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
+		bf_run(b, BF_MESH_IN, &answer, &out);
+		bf_expect_reason(b, DP_R_REPLY_OUT, name_of(c));
+		assert_int_equal(bf_take_marks(b, c->edge), BF_HEARD);
+		assert_int_equal(bf_take_marks(b, c->prev) | bf_take_marks(b, BF_SELF), 0);
+		/* A flow that is not here. */
+		in.pkt.sport++;
+		in.pkt.outer_src = NULL;
+		set_formers(b, c, svc_of(c), BITS(c->prev));
+		for (int i = 0; i < 2; i++) {
+			bf_run(b, BF_PUB_IN, &in, &out);
+			bf_expect_reason(b, DP_R_PASSED_ON, name_of(c));
+			assert_int_equal(bf_take_marks(b, c->prev), BF_SENT);
+			assert_int_equal(bf_take_marks(b, BF_SELF),
+					 c->proto == IPPROTO_TCP ? BF_HEARD : 0);
 		}
 	}
 }
@@ -418,6 +526,10 @@ int main(void)
 		cmocka_unit_test(test_search_when_notes_form_a_cycle_then_the_packet_ends),
 		cmocka_unit_test(test_orphan_when_connection_is_nowhere_then_its_client_is_reset),
 		cmocka_unit_test(test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow),
+		cmocka_unit_test(
+			test_orphan_when_owners_are_suspect_then_reachable_nodes_come_first),
+		cmocka_unit_test(test_orphan_when_owners_are_suspect_then_own_flows_stay_here),
+		cmocka_unit_test(test_marks_when_traffic_passes_then_its_nodes_are_marked),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

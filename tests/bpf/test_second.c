@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Flows that live elsewhere, as one worker sees them: passed on once, passed back, adopted; tokens that name nothing. The
  * edge's side: test_second_edge.c; whole ways over three nodes: test_second_views.c. */
-#include "tests/bpf/second_cells.h"
+#include "tests/bpf/search_cells.h"
 
 /* ---- A worker without the flow ---- */
 
@@ -39,6 +39,7 @@ static void test_second_when_previous_owner_is_suspect_then_connections_are_look
 		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
 
 		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		set_workers(b, c, c->prev, 0, 0);
 		for (uint32_t flags = 0; flags <= DP_SVC_UDP_STAY; flags += DP_SVC_UDP_STAY) {
 			bf_flows_clear(b);
 			set_svc_flags(b, svc_of(c), flags);
@@ -54,7 +55,7 @@ static void test_second_when_previous_owner_is_suspect_then_connections_are_look
 	}
 }
 
-static void test_second_when_no_way_leads_to_previous_owner_then_here(void **state)
+static void test_second_when_previous_owner_is_given_up_then_here(void **state)
 {
 	struct bf *b = *state;
 
@@ -64,8 +65,11 @@ static void test_second_when_no_way_leads_to_previous_owner_then_here(void **sta
 		struct bf_in in = packet(c, c->edge, 0, NUM(c->prev));
 
 		bf_flows_clear(b);
+		set_svc_flags(b, svc_of(c), DP_SVC_UDP_STAY);
+		bf_set_node_state(b, c->prev, c->family == 4 ? DP_NODE_SUSPECT : BF_NODE_STATE_OLD);
+		set_workers(b, c, 0, c->prev, 0);
 		expect_passed_on(b, c, &in);
-		bf_set_node_state(b, c->prev, DP_NODE_NO_WAY);
+		set_workers(b, c, 0, 0, 0);
 		expect_here(b, &in, DP_R_DELIVERED_HOST, "known to be there");
 		bf_flows_clear(b);
 		expect_here(b, &in, DP_R_DELIVERED_HOST, "not known");
@@ -464,7 +468,7 @@ int main(void)
 		T(test_away_when_it_no_longer_holds_then_begins_anew),
 		T(test_second_when_flow_is_here_then_served_by_the_edge_named),
 		T(test_second_when_flow_is_not_here_then_passed_back),
-		T(test_second_when_no_way_leads_to_previous_owner_then_here),
+		T(test_second_when_previous_owner_is_given_up_then_here),
 		T(test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked),
 		T(test_second_when_flow_went_on_then_it_ends_there),
 		T(test_second_when_edge_is_unknown_then_dropped),

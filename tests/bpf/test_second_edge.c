@@ -73,7 +73,7 @@ test_edge_when_previous_owner_is_suspect_then_named_where_flows_are_looked_for(v
 					   .payload = 100}};
 		struct bf_out out;
 
-		bf_set_node_state(b, BF_NODE_V6, i & 4 ? DP_NODE_SUSPECT : DP_NODE_NO_WAY);
+		bf_set_node_state(b, BF_NODE_V6, i & 4 ? DP_NODE_SUSPECT : BF_NODE_STATE_OLD);
 		set_svc_flags(b, BF_SVC_EXACT4, is_stay ? DP_SVC_UDP_STAY : 0);
 		bf_run(b, BF_PUB_IN, &in, &out);
 		bf_expect_reason(b, DP_R_FORWARDED, is_tcp ? "TCP" : "UDP");

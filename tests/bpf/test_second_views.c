@@ -140,7 +140,8 @@ static void view_service(uint32_t n, uint32_t s)
 	struct dp_row row = {.owner = backend_of(of, draw(NODES)),
 			     .prev = chance(70) ? backend_of(of, draw(NODES)) : 0,
 			     .formers = chance(40) ? dp_former_bits(1000 * (draw(NODES) + 1)) : 0};
-	struct dp_workers workers = {.node_end = NODES + 1, .has_drained = chance(50)};
+	struct dp_workers workers = {.node_end = NODES + 1,
+				     .flags = chance(50) ? DP_WORKERS_DRAINED : 0};
 	struct dp_local local = bf_local(BF_SVC_HOST4);
 	struct dp_svc svc = {.table = DP_TABLE(at, 5),
 			     .rows = 1,

@@ -142,6 +142,18 @@ void bf_set_node_state(struct bf *b, uint32_t node_idx, enum dp_node_state state
 	put(b, "dp_node", &node_idx, &n);
 }
 
+unsigned int bf_take_marks(struct bf *b, uint32_t node_idx)
+{
+	struct dp_node n;
+	unsigned int marks;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &node_idx, &n), 0);
+	marks = (n.has_sent ? BF_SENT : 0) | (n.has_heard ? BF_HEARD : 0);
+	n.has_sent = n.has_heard = 0;
+	put(b, "dp_node", &node_idx, &n);
+	return marks;
+}
+
 struct dp_host bf_host(void)
 {
 	struct dp_host h = {

@@ -34,8 +34,9 @@
 #define BF_MARK 0xed6e0001u
 #define BF_INVITE_PORT 7946
 #define BF_MTU 1420u
-#define BF_USE 5u	   /* use count of every slot */
-#define BF_FRAGS_MAX 1024u /* datagrams in fragments: few, so that a flood of them is short */
+#define BF_USE 5u	    /* use count of every slot */
+#define BF_FRAGS_MAX 1024u  /* datagrams in fragments: few, so that a flood of them is short */
+#define BF_NODE_STATE_OLD 3 /* maps of ABI 5 may hold it; it means DP_NODE_SUSPECT */
 #define BF_CLIENT4 "198.51.100.7"
 #define BF_CLIENT6 "2001:db8:c::7"
 
@@ -139,6 +140,8 @@ void bf_sums(const struct bf *b, const char *map, size_t value_bytes, uint32_t c
 void bf_addr(const char *text, uint8_t addr[16]);
 void bf_set_backend(struct bf *b, uint32_t backend_idx, enum dp_be_state state, uint32_t node_idx);
 void bf_set_node_state(struct bf *b, uint32_t node_idx, enum dp_node_state state);
+enum { BF_SENT = 1, BF_HEARD = 2 };
+unsigned int bf_take_marks(struct bf *b, uint32_t node_idx); /* reads and clears them */
 void bf_set_row(struct bf *b, uint32_t row, uint32_t owner);
 uint32_t bf_row_of(uint32_t svc_idx); /* first row of a service's table; 251 rows */
 struct dp_host bf_host(void);

@@ -76,7 +76,7 @@ static bool backend_is_suspect(const struct model_world *w, uint32_t backend_idx
 	uint32_t node = DP_BE_NODE(word);
 
 	return backend_idx && DP_BE_STATE(word) == DP_BE_UP && node && node < MODEL_NODES &&
-	       (w->node[node].state == DP_NODE_SUSPECT || w->node[node].state == DP_NODE_NO_WAY);
+	       w->node[node].state == DP_NODE_SUSPECT;
 }
 
 /* The flow's row, or the first of its substitutes whose owner can serve. */
@@ -498,7 +498,7 @@ static void xdp(struct model_step *s, uint32_t parse_reason)
 /* Where a flow of this service may be, if its node is suspect: a connection always, else where the service says so. */
 bool model_may_be_at(const struct model_world *w, uint32_t node, uint8_t l4_proto, uint32_t svc_idx)
 {
-	if (w->node[node].state == DP_NODE_SUSPECT || w->node[node].state == DP_NODE_NO_WAY)
+	if (w->node[node].state == DP_NODE_SUSPECT)
 		return l4_proto == IPPROTO_TCP || (w->svc[svc_idx].flags & DP_SVC_UDP_STAY);
 	return w->node[node].state == DP_NODE_UP;
 }

@@ -15,10 +15,13 @@ bool model_is_midstream(const struct model_pkt *p)
 	return p->l4_proto == IPPROTO_TCP && !(p->tcp_flags & TCP_SYN);
 }
 
-static bool may_be_there(const struct model_world *w, uint32_t node_idx)
+static bool may_be_there(const struct model_world *w, uint32_t svc_idx, uint32_t node_idx)
 {
-	return node_idx != w->self.node_idx && (w->node[node_idx].state == DP_NODE_UP ||
-						w->node[node_idx].state == DP_NODE_SUSPECT);
+	const struct dp_workers *workers = &w->workers[svc_idx];
+
+	if (w->node[node_idx].state == DP_NODE_SUSPECT)
+		return (workers->bit[0] | workers->bit[DP_NODE_MAX / 64]) >> node_idx & 1;
+	return node_idx != w->self.node_idx && w->node[node_idx].state == DP_NODE_UP;
 }
 
 static uint32_t bits_of_backend(const struct model_world *w, uint32_t backend_idx)
@@ -59,7 +62,7 @@ static uint32_t first_candidate(const struct model_step *s, uint32_t svc_idx)
 		uint32_t rank = dp_former_has(formers, w->node[i].node_num) ? 0 : 2;
 		bool is_near = w->workers[svc_idx].bit[0] >> i & 1;
 
-		if (!may_be_there(w, i) ||
+		if (!may_be_there(w, svc_idx, i) ||
 		    (!is_near && !(w->workers[svc_idx].bit[DP_NODE_MAX / 64] >> i & 1)))
 			continue;
 		if (w->node[i].state != DP_NODE_UP)
@@ -96,7 +99,8 @@ bool model_search_follow(struct model_step *s, struct model_flow *f, uint32_t ed
 	if (!model_is_midstream(&s->p))
 		return false;
 	/* The search goes on past a node that is gone. A relay's note of the client depends on time. */
-	s->a->is_unknown = s->p.frag != MODEL_WHOLE || !may_be_there(s->w, f->away_idx) ||
+	s->a->is_unknown = s->p.frag != MODEL_WHOLE ||
+			   !may_be_there(s->w, f->svc_idx, f->away_idx) ||
 			   (f->is_followed && s->w->svc[f->svc_idx].hash == DP_HASH_SOURCE);
 	f->is_followed = true;
 	f->edge_idx = edge_idx;

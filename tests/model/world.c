@@ -62,7 +62,6 @@ static void make_nodes(struct model_world *w, uint64_t *seed)
 		n->node_num = i * 1000;
 		n->state = i == 1 || chance(seed, 85) ? DP_NODE_UP
 			   : chance(seed, 50)	      ? DP_NODE_DOWN
-			   : chance(seed, 50)	      ? DP_NODE_NO_WAY
 						      : DP_NODE_SUSPECT;
 		n->flags = i == 1 ? DP_NODE_SELF : 0;
 		if (i == 1 || !chance(seed, 8))

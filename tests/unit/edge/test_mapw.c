@@ -197,6 +197,15 @@ static void test_apply_when_node_comes_and_goes_then_known_follows(void **state)
 	assert_int_equal(known, 3);
 	assert_int_equal(bpf_map_lookup_elem(t->fds.num, &num, &known), 0);
 	assert_int_equal(known, 3);
+	got.has_heard = 1;
+	assert_int_equal(bpf_map_update_elem(t->fds.node, &idx, &got, BPF_ANY), 0);
+	mapw_set_site_lease(t->m, idx, 7);
+	apply_ok(t, op); /* it keeps the marks and the lease */
+	assert_true(mapw_take_traffic(t->m, idx).has_heard);
+	assert_false(mapw_take_traffic(t->m, idx).has_heard);
+	assert_false(mapw_take_traffic(t->m, UINT32_MAX).has_sent);
+	assert_int_equal(bpf_map_lookup_elem(t->fds.node, &idx, &got), 0);
+	assert_int_equal(got.site_lease_s, 7);
 	op.kind = PLAN_NODE_STATE;
 	op.arg.node.state = DP_NODE_DOWN;
 	apply_ok(t, op);

@@ -787,7 +787,7 @@ static void test_diff_when_sibling_on_the_node_fails_then_the_node_is_still_name
 static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed(void **state)
 {
 	struct route_backend backend[N];
-	struct dp_workers got, want = {.has_drained = 1};
+	struct dp_workers got, want = {.flags = DP_WORKERS_DRAINED};
 	struct route_plan *routes;
 	struct route_view view;
 	static struct edge g;
