@@ -273,6 +273,9 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 #define DP_GRE_F_SEARCH 32u
 /* The sequence word of a reply that the edge's kernel must not merge. GRO leaves GRE packets with a sequence word alone. */
 #define DP_GRE_SEQ_UNMERGED 1u
+/* The keys of a tunnelled ping on its way out and back. It always has a sequence word. */
+#define DP_GRE_KEY_PING DP_GRE_KEY(DP_GRE_F_REPLY, 0xfffffeu)
+#define DP_GRE_KEY_PING_BACK DP_GRE_KEY(DP_GRE_F_REPLY, 0xfffffdu)
 #define DP_GRE_BYTES 8u /* flags+protocol, key */
 #define DP_GRE_SEQ_BYTES                                                                           \
 	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
@@ -520,7 +523,7 @@ struct dp_stat {
 };
 DP_ASSERT_SIZE(struct dp_stat, 16);
 
-/* ---- Data-path ping (docs/design/gossip.md). UDP to the mesh address, answered in TC. */
+/* ---- Data-path ping (docs/design/wire-format.md). UDP to the mesh address, answered in TC. */
 #define DP_PING_PORT                                                                               \
 	7947u /* destination port of requests; replies go to the request's source port */
 #define DP_PING_BYTES 16u	     /* the shortest payload: release 0.1 sends no form */

@@ -112,7 +112,10 @@
 	  "tunnel packet from the site's Ethernet, passed to the mesh device")                     \
 	X(MESH_RELAYED, "mesh_relayed", 0, "forwarded between two nodes that have no endpoint")    \
 	X(NEIGHBOUR_ANSWERED, "neighbour_answered", 0,                                             \
-	  "ARP request or neighbour solicitation for a VIP answered")
+	  "ARP request or neighbour solicitation for a VIP answered")                              \
+	X(PING_SENT, "ping_sent", 0, "data-path ping sent in a tunnel")                            \
+	X(PING_RETURNED, "ping_returned", 0, "data-path ping came back in a tunnel")               \
+	X(PING_STRAY, "ping_stray", 1, "data-path ping that cannot take, or did not take, its path")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

@@ -184,7 +184,8 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	is_big = wrap->segment_bytes + overhead > host->mesh_mtu;
 	if (is_big && (!wrap->may_exceed || dp_mesh_l2))
 		return DP_R_TOO_BIG;
-	dp_mark(&node->has_sent);
+	if (!wrap->seq || wrap->key != DP_GRE_KEY_PING)
+		dp_mark(&node->has_sent);
 	is_outer4 = dp_addr_is_v4(peer);
 	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
 	rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);

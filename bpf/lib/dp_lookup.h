@@ -73,6 +73,11 @@ static __always_inline int dp_is_shared(const void *addr)
 	return vip && (vip->flags & DP_VIP_SHARED);
 }
 
+static __always_inline int dp_is_mesh_addr(const struct dp_host *host, const void *addr)
+{
+	return dp_addr_same(addr, dp_addr_is_v4(addr) ? host->mesh_addr4 : host->mesh_addr6);
+}
+
 static __always_inline __u32 *dp_known_get(const void *addr)
 {
 	struct dp_addr_key from __attribute__((aligned(8)));

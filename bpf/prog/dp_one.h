@@ -12,6 +12,7 @@
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_tc_mesh.h"
 #include "bpf/prog/dp_tc_public.h"
 #include "bpf/prog/dp_xdp.h"
@@ -66,15 +67,16 @@ static __always_inline enum dp_end dp_one_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
+	enum dp_step ping;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
 	if (!w || !host || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	if (w->pkt.l4_proto == DP_NH_GRE &&
-	    dp_addr_same(w->pkt.src, w->pkt.family == 4 ? host->mesh_addr4 : host->mesh_addr6))
+	if (w->pkt.l4_proto == DP_NH_GRE && dp_is_mesh_addr(host, w->pkt.src))
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	return dp_leaving(skb, DP_ETH_BYTES, DP_REPLY_UPLINK);
+	ping = dp_ping_out(skb);
+	return ping == DP_GO ? dp_leaving(skb, DP_ETH_BYTES, DP_REPLY_UPLINK) : dp_end_of(ping);
 }
 
 SEC("tc")

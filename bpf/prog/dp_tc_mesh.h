@@ -18,6 +18,7 @@
 #include "bpf/prog/dp_invite.h"
 #include "bpf/prog/dp_mesh_relay.h"
 #include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_xdp_decap.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_direct.h"
@@ -26,71 +27,6 @@
 #include "bpf/worker/dp_quick_in.h"
 #include "bpf/worker/dp_quick_out.h"
 #include "bpf/worker/dp_relay.h"
-
-static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32 half)
-{
-	__u8 a[16], b[16];
-
-	if (half > sizeof(a) || bpf_skb_load_bytes(skb, off, a, half) ||
-	    bpf_skb_load_bytes(skb, off + half, b, half))
-		return -1;
-	return bpf_skb_store_bytes(skb, off, b, half, 0) ||
-	       bpf_skb_store_bytes(skb, off + half, a, half, 0);
-}
-
-#define DP_MERGED_MAX 64u /* datagrams that the kernel's GRO merges into one packet */
-
-/* Turns the further pings of a merged packet into replies. The kernel computes their checksums when it splits the packet. */
-static __always_inline void dp_ping_answer_merged(struct __sk_buff *skb, __u32 kind_off)
-{
-	__be32 reply_be = bpf_htonl(1);
-
-	for (__u32 i = 1; i < DP_MERGED_MAX && skb->gso_size; i++)
-		if (bpf_skb_store_bytes(skb, kind_off + i * skb->gso_size, &reply_be,
-					sizeof(reply_be), 0))
-			break; /* the end of the packet */
-}
-
-/* Answers in place. Swapping addresses and ports leaves every checksum as it is; only the kind changes. */
-/* Work: reads pkt. */
-__noinline enum dp_end dp_ping_answer(struct __sk_buff *skb)
-{
-	struct dp_work *w = dp_work_get();
-	struct dp_host *host = dp_host_get();
-	__u32 addr_off, kind_off, is_v4;
-	__be32 reply_be = bpf_htonl(1);
-	int rc;
-
-	if (!host || !w)
-		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	if (!dp_rate_take(DP_RATE_PING, DP_RATE_PING_MAX))
-		return DP_OUT(DP_R_PING_LIMITED, TC_ACT_SHOT);
-	is_v4 = w->pkt.family == 4;
-	addr_off = w->pkt.l3_off +
-		   (is_v4 ? offsetof(struct iphdr, saddr) : offsetof(struct ipv6hdr, saddr));
-	kind_off = w->pkt.l4_off + sizeof(struct udphdr) + offsetof(struct dp_ping, kind_be);
-	rc = is_v4 ? dp_swap_bytes(skb, addr_off, 4) : dp_swap_bytes(skb, addr_off, 16);
-	rc = rc || dp_swap_bytes(skb, w->pkt.l4_off, 2);
-	rc = rc || bpf_l4_csum_replace(skb, w->pkt.l4_off + offsetof(struct udphdr, check), 0,
-				       reply_be, BPF_F_MARK_MANGLED_0 | sizeof(reply_be));
-	rc = rc || bpf_skb_store_bytes(skb, kind_off, &reply_be, sizeof(reply_be), 0);
-	if (rc)
-		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	dp_ping_answer_merged(skb, kind_off);
-	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
-}
-
-static __always_inline int dp_is_ping(struct __sk_buff *skb, const struct dp_pkt *p)
-{
-	struct dp_ping ping;
-
-	if (p->l4_proto != IPPROTO_UDP || p->frag || p->dport_be != bpf_htons(DP_PING_PORT) ||
-	    p->l3_off + p->l3_bytes < p->l4_off + sizeof(struct udphdr) + DP_PING_BYTES)
-		return 0;
-	if (bpf_skb_load_bytes(skb, p->l4_off + sizeof(struct udphdr), &ping, DP_PING_BYTES))
-		return 0;
-	return ping.magic_be == bpf_htonl(DP_PING_MAGIC_BE) && ping.kind_be == 0;
-}
 
 /* Reads the tunnel of dp_work.pkt into dp_work.tunnel. 0 or the reason to drop. */
 /* Work: reads pkt; changes tunnel. */
@@ -233,6 +169,8 @@ static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_
 		return DP_OUT(rc, TC_ACT_SHOT);
 	if (!dp_is_tcp_udp(&w->pkt) && !dp_is_icmp(&w->pkt) && w->pkt.frag != DP_FRAG_LATER)
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
+	if (dp_is_tunnel_ping(skb, w))
+		return dp_ping_in(skb);
 	dp_mark_heard(w->tunnel.from_idx);
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
@@ -246,6 +184,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	enum dp_step out = dp_quick_in(skb, 0);
+	__u32 form;
 
 	if (out == DP_IS_FIRST)
 		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1) : DP_GO;
@@ -259,10 +198,11 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	w->path.is_mesh = 1;
 	if (dp_fabric_took(skb, w, host))
 		return dp_mesh_to_backend(skb);
-	if (!dp_addr_same(w->pkt.dst, w->pkt.family == 4 ? host->mesh_addr4 : host->mesh_addr6))
+	if (!dp_is_mesh_addr(host, w->pkt.dst))
 		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC) : dp_mesh_relay(skb);
-	if (dp_is_ping(skb, &w->pkt))
-		return dp_ping_answer(skb);
+	form = dp_ping_form(skb, &w->pkt);
+	if (form != DP_PING_NONE)
+		return dp_ping_answer(skb, form);
 	if (w->pkt.l4_proto != DP_NH_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	return dp_mesh_gre(skb, w);
@@ -283,7 +223,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	enum dp_step quick;
+	enum dp_step quick, ping;
 	enum dp_reason rc;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
@@ -298,7 +238,8 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	if (w->pkt.l4_proto == DP_NH_GRE)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	return dp_leaving(skb, dp_mesh_l2, DP_REPLY_MESH);
+	ping = dp_ping_out(skb);
+	return ping == DP_GO ? dp_leaving(skb, dp_mesh_l2, DP_REPLY_MESH) : dp_end_of(ping);
 }
 
 SEC("tc")

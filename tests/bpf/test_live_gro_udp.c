@@ -155,7 +155,8 @@ static void test_each_ping_gets_a_reply(void **state)
 				     .dport = DP_PING_PORT,
 				     .l4_proto = IPPROTO_UDP,
 				     .is_df = !is_v6,
-				     .ping_kind = 1};
+				     .ping_kind = 1,
+				     .ping_form = DP_PING_BARE};
 		uint64_t before = send_all(l, &p, DP_R_PING_ANSWERED);
 
 		for (int n = 0; n < DATAGRAMS; n++) {
@@ -164,6 +165,7 @@ static void test_each_ping_gets_a_reply(void **state)
 			live_recv_frame(l->mesh, &seen, p.src);
 			assert_string_equal(seen.dst, p.src);
 			assert_int_equal(seen.ping_kind, 1);
+			assert_int_equal(seen.ping_form, DP_PING_OFFER);
 		}
 		expect_merged(l, DP_R_PING_ANSWERED, before);
 	}

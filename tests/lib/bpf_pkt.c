@@ -90,6 +90,8 @@ static size_t build_l4(const struct pkt_spec *s, uint8_t *p)
 		put32(p + head, DP_PING_MAGIC_BE);
 		put32(p + head + 4, s->ping_kind - 1u);
 	}
+	if (s->ping_form)
+		put32(p + head + 16, s->ping_form);
 	if (s->l4_proto == IPPROTO_UDP)
 		put16(p + 4, head + s->payload);
 	return head + s->payload;
@@ -405,6 +407,8 @@ static const char *read_l4(const struct ip_view *v, bool is_whole, struct pkt_se
 	seen->payload_at = l4 + head;
 	if (seen->payload >= 8 && get32(l4 + head) == DP_PING_MAGIC_BE)
 		seen->ping_kind = get32(l4 + head + 4);
+	if (seen->payload >= 20 && get32(l4 + head) == DP_PING_MAGIC_BE)
+		seen->ping_form = get32(l4 + head + 16);
 	if (v->proto == IPPROTO_UDP && get16(l4 + 6) == 0)
 		return NULL;
 	if (is_whole && l4_sum(v->family, v->src, v->dst, v->proto, l4, v->l4_len))

@@ -40,6 +40,7 @@ struct pkt_spec {
 	bool is_vlan;
 	bool is_priority_only; /* with is_vlan: VLAN id 0 */
 	uint8_t ping_kind;     /* 1: payload is a ping request, 2: a reply */
+	uint8_t ping_form;     /* not 0: the payload has this form, if it is long enough */
 	/* GRE around it, if outer_src is set */
 	const char *outer_src, *outer_dst;
 	uint32_t gre_key;
@@ -68,7 +69,7 @@ struct pkt_seen {
 	uint32_t seq;
 	size_t payload; /* bytes behind the L4 header, by the packet's own length */
 	size_t trailer; /* bytes behind the packet */
-	uint32_t ping_kind;
+	uint32_t ping_kind, ping_form;
 	const uint8_t *payload_at;
 	/* of a fragment */
 	bool is_frag, is_last_frag;

@@ -385,6 +385,13 @@ static bool is_ping(const struct model_step *s)
 	       model_get32(ping) == DP_PING_MAGIC_BE && !model_get32(ping + 4);
 }
 
+static uint32_t ping_form(const struct model_step *s)
+{
+	return s->p.l3 + s->p.l3_bytes >= s->p.l4 + 8 + 20
+		       ? model_get32(s->a->frame + s->p.l4 + 8 + 16)
+		       : 0;
+}
+
 static void swap(uint8_t *a, uint8_t *b, size_t bytes)
 {
 	for (size_t i = 0; i < bytes; i++) {
@@ -399,8 +406,14 @@ static void answer_ping(struct model_step *s)
 {
 	size_t bytes = s->p.family == 4 ? 4 : 16;
 	uint8_t *f = s->a->frame, *addr = f + s->p.l3 + (bytes == 4 ? 12 : 8), *l4 = f + s->p.l4;
-	static const uint8_t one[4] = {0, 0, 0, 1};
+	static const uint8_t one[4] = {0, 0, 0, 1}, offer[4] = {0, 0, 0, DP_PING_OFFER};
 
+	if (ping_form(s) == DP_PING_SITE) {
+		model_drop(s, DP_R_PING_STRAY);
+		return;
+	}
+	if (ping_form(s) == DP_PING_BARE)
+		model_put_bytes(s, s->p.l4 + 8 + 16, offer, 4, false);
 	model_put_bytes(s, s->p.l4 + 8 + 4, one, 4, false);
 	swap(addr, addr + bytes, bytes);
 	swap(l4, l4 + 2, 2);
@@ -504,6 +517,10 @@ void model_mesh_in(struct model_step *s)
 	}
 	if (model_ecn(s->a->frame + 14) == 3 && model_ecn(s->a->frame + inner)) {
 		s->a->is_unknown = true; /* tests/bpf/test_ecn.c has congestion marks */
+		return;
+	}
+	if ((key == DP_GRE_KEY_PING || key == DP_GRE_KEY_PING_BACK) && is_ping(s)) {
+		s->a->is_unknown = true; /* tests/bpf/test_ping.c has tunnelled pings */
 		return;
 	}
 	if (DP_GRE_KEY_FLAGS(key) & DP_GRE_F_REPLY) {
@@ -666,6 +683,10 @@ void model_reply(struct model_step *s, uint32_t mark)
 	(void)mark;
 	if (s->hook == MODEL_MESH_OUT && s->p.l4_proto == 47) {
 		model_drop(s, DP_R_GRE_UNMARKED);
+		return;
+	}
+	if (s->hook == MODEL_MESH_OUT && is_ping(s) && ping_form(s) >= DP_PING_TUNNEL) {
+		s->a->is_unknown = true;
 		return;
 	}
 	if (s->p.frag == MODEL_LATER) {

@@ -538,14 +538,15 @@ static void draft_ping(struct draft *d, uint64_t *seed)
 	bool is_v4 = chance(seed, 50);
 
 	memset(d, 0, sizeof(*d));
-	d->spec = (struct pkt_spec){.src = is_v4 ? "10.99.0.2" : "fd99::2",
-				    .dst = is_v4 ? "10.99.0.1" : "fd99::1",
-				    .l4_proto = IPPROTO_UDP,
-				    .sport = (uint16_t)world_rnd(seed, 65536),
-				    .dport = DP_PING_PORT,
-				    .payload =
-					    (uint16_t)(chance(seed, 80) ? 16 : world_rnd(seed, 20)),
-				    .ping_kind = (uint8_t)world_rnd(seed, 3)};
+	d->spec = (struct pkt_spec){
+		.src = is_v4 ? "10.99.0.2" : "fd99::2",
+		.dst = is_v4 ? "10.99.0.1" : "fd99::1",
+		.l4_proto = IPPROTO_UDP,
+		.sport = (uint16_t)world_rnd(seed, 65536),
+		.dport = DP_PING_PORT,
+		.payload = (uint16_t)(chance(seed, 60) ? 20 : 12 + world_rnd(seed, 12)),
+		.ping_form = (uint8_t)world_rnd(seed, 6),
+		.ping_kind = (uint8_t)world_rnd(seed, 3)};
 }
 
 static size_t mutate(uint8_t *frame, size_t len, uint64_t *seed)

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_ping.h - sends and answers the pings of edged. docs/design/wire-format.md has their forms.
+ *
+ * A peer returns a tunnelled ping with only the tunnel's addresses and key changed. The sender's own program turns it into a reply.
+ */
+#ifndef DP_PING_H
+#define DP_PING_H
+
+#include "bpf/lib/dp_count.h"
+#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+
+#define DP_MERGED_MAX 64u /* datagrams that the kernel's GRO merges into one packet */
+#define DP_PING_NONE (~0u)
+
+/* The form of the request in the payload at `off`. 0: it has no form. DP_PING_NONE: it is no request. */
+/* Work: none. */
+__noinline __u32 dp_ping_form_at(struct __sk_buff *skb, __u32 off, __u32 bytes)
+{
+	struct dp_ping ping = {};
+
+	if (bytes < DP_PING_BYTES ||
+	    bpf_skb_load_bytes(skb, off, &ping,
+			       bytes < sizeof(ping) ? DP_PING_BYTES : sizeof(ping)) ||
+	    ping.magic_be != bpf_htonl(DP_PING_MAGIC_BE) || ping.kind_be)
+		return DP_PING_NONE;
+	return bpf_ntohl(ping.form_be);
+}
+
+/* The bytes of the first datagram's payload. */
+static __always_inline __u32 dp_ping_bytes(struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	return p->l3_off + dp_segment_bytes(skb, p) - p->l4_off - sizeof(struct udphdr);
+}
+
+static __always_inline __u32 dp_ping_form(struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	if (p->l4_proto != IPPROTO_UDP || p->frag || p->dport_be != bpf_htons(DP_PING_PORT))
+		return DP_PING_NONE;
+	return dp_ping_form_at(skb, p->l4_off + sizeof(struct udphdr), dp_ping_bytes(skb, p));
+}
+
+static __always_inline int dp_swap_bytes(struct __sk_buff *skb, __u32 off, __u32 half)
+{
+	__u8 a[16], b[16];
+
+	if (half > sizeof(a) || bpf_skb_load_bytes(skb, off, a, half) ||
+	    bpf_skb_load_bytes(skb, off + half, b, half))
+		return -1;
+	return bpf_skb_store_bytes(skb, off, b, half, 0) ||
+	       bpf_skb_store_bytes(skb, off + half, a, half, 0);
+}
+
+/* Swapping addresses or ports changes no checksum. */
+static __always_inline int dp_swap_addrs(struct __sk_buff *skb, __u32 l3_off)
+{
+	if (skb->protocol == bpf_htons(ETH_P_IP))
+		return dp_swap_bytes(skb, l3_off + offsetof(struct iphdr, saddr), 4);
+	return dp_swap_bytes(skb, l3_off + offsetof(struct ipv6hdr, saddr), 16);
+}
+
+/* Replaces a word of the payload. The kernel computes the checksums of a merged packet when it splits the packet. */
+/* Work: none. */
+__noinline int dp_ping_put(struct __sk_buff *skb, __u32 l4_off, __u32 off, __u32 from, __u32 to)
+{
+	__be32 to_be = bpf_htonl(to);
+
+	return bpf_skb_store_bytes(skb, off, &to_be, sizeof(to_be), 0) ||
+	       bpf_l4_csum_replace(skb, l4_off + offsetof(struct udphdr, check), bpf_htonl(from),
+				   to_be, BPF_F_MARK_MANGLED_0 | sizeof(to_be));
+}
+
+/* Turns dp_work.pkt into a reply, and with it all pings that GRO has merged into the packet. 0, or it has failed. */
+/* Work: reads pkt. */
+__noinline int dp_ping_turn(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 off, bytes;
+
+	if (!w || dp_swap_addrs(skb, w->pkt.l3_off) || dp_swap_bytes(skb, w->pkt.l4_off, 2))
+		return -1;
+	off = w->pkt.l4_off + sizeof(struct udphdr);
+	bytes = dp_ping_bytes(skb, &w->pkt);
+	for (__u32 i = 0; i < DP_MERGED_MAX && off < skb->len; i++, off += bytes) {
+		__u32 form =
+			dp_ping_form_at(skb, off, bytes < skb->len - off ? bytes : skb->len - off);
+
+		if (form == DP_PING_NONE || (i && form == DP_PING_SITE))
+			continue;
+		if (dp_ping_put(skb, w->pkt.l4_off, off + offsetof(struct dp_ping, kind_be), 0,
+				1) ||
+		    (form == DP_PING_BARE &&
+		     dp_ping_put(skb, w->pkt.l4_off, off + offsetof(struct dp_ping, form_be), form,
+				 DP_PING_OFFER)))
+			return -1;
+	}
+	return 0;
+}
+
+/* 0, or the reason to leave a ping unanswered. A worker can serve without the flow seed, so dp_self.ready is not required. */
+static __always_inline enum dp_reason dp_ping_admit(void)
+{
+	struct dp_self *self = dp_self_get();
+
+	if (!self || !self->node_idx)
+		return DP_R_NOT_READY;
+	return dp_rate_take(DP_RATE_PING, DP_RATE_PING_MAX) ? 0 : DP_R_PING_LIMITED;
+}
+
+/* Answers a bare ping in place. */
+/* Work: reads pkt. */
+__noinline enum dp_end dp_ping_answer(struct __sk_buff *skb, __u32 form)
+{
+	struct dp_host *host = dp_host_get();
+	enum dp_reason rc = form == DP_PING_SITE ? DP_R_PING_STRAY : dp_ping_admit();
+
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	if (!host || dp_ping_turn(skb))
+		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
+}
+
+/* Addresses a tunnelled ping back to its sender. 0, or the reason to drop it. */
+static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, __u32 l3_off,
+						      __u32 gre_off)
+{
+	__be32 key_be = bpf_htonl(DP_GRE_KEY_PING_BACK);
+	enum dp_reason rc = dp_ping_admit();
+
+	if (!rc && (dp_swap_addrs(skb, l3_off) ||
+		    bpf_skb_store_bytes(skb, gre_off + offsetof(struct dp_gre, key_be), &key_be,
+					sizeof(key_be), BPF_F_RECOMPUTE_CSUM)))
+		return DP_R_REDIRECT_FAILED;
+	return rc;
+}
+
+/* Is dp_work.pkt a ping in a tunnel, on its way out or back? The key alone could be that of a health check. */
+static __always_inline int dp_is_tunnel_ping(struct __sk_buff *skb, const struct dp_work *w)
+{
+	return w->tunnel.seq &&
+	       (w->tunnel.key == DP_GRE_KEY_PING || w->tunnel.key == DP_GRE_KEY_PING_BACK) &&
+	       dp_ping_form(skb, &w->pkt) != DP_PING_NONE;
+}
+
+/* Sends such a ping back, or hands this node's own ping to edged as a reply. */
+/* Work: reads path, tunnel; changes embed, pkt. */
+__noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_node *peer = w ? dp_node_get(w->tunnel.from_idx) : 0;
+	enum dp_reason rc;
+
+	if (!host || !peer)
+		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
+	if (w->tunnel.key == DP_GRE_KEY_PING_BACK) {
+		if (!dp_is_mesh_addr(host, w->pkt.src) || !dp_addr_same(w->pkt.dst, peer->addr))
+			return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
+		if (dp_tunnel_strip(skb) || dp_ping_turn(skb))
+			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+		return DP_OUT(DP_R_PING_RETURNED, TC_ACT_OK);
+	}
+	rc = dp_ping_reflect(skb, w->path.l2,
+			     w->tunnel.inner_off - DP_GRE_BYTES - DP_GRE_SEQ_BYTES);
+	if (rc)
+		return DP_OUT(rc, TC_ACT_SHOT);
+	skb->mark = host->gre_mark;
+	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
+}
+
+/* dp_work.pkt leaves by the mesh device. DP_GO: it is no ping that needs a tunnel. Otherwise how the program ends. */
+/* Work: reads pkt; changes wrap. */
+__noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	__u32 *node_idx;
+	enum dp_reason rc;
+
+	if (!host || !w || dp_ping_form(skb, &w->pkt) != DP_PING_TUNNEL ||
+	    !dp_is_mesh_addr(host, w->pkt.src))
+		return DP_GO;
+	node_idx = dp_known_get(w->pkt.dst);
+	if (!node_idx)
+		return DP_GO;
+	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
+				   .key = DP_GRE_KEY_PING,
+				   .seq = DP_GRE_SEQ_UNMERGED,
+				   .l2 = dp_mesh_l2,
+				   .segment_bytes = w->pkt.l3_bytes};
+	rc = dp_encap(skb);
+	return rc ? DP_STOP(rc, TC_ACT_SHOT) : DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));
+}
+
+#endif
