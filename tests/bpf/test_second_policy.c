@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Flows that live elsewhere: their service's policies count for as long as they are known to be there, and all their fragments follow. */
-#include "tests/bpf/second_cells.h"
+#include "tests/bpf/search_cells.h"
 
 static void change_svc(struct bf *b, uint32_t svc_idx, uint32_t udp_idle_s, uint32_t flags,
 		       uint8_t hash)
@@ -54,6 +54,7 @@ static void test_away_when_its_node_is_suspect_then_its_own_service_decides(void
 	change_svc(b, svc_of(c), 0, DP_SVC_UDP_STAY, DP_HASH_5TUPLE);
 	expect_passed_on(b, c, &in);
 	bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+	set_workers(b, c, c->prev, 0, 0);
 	bf_run(b, BF_MESH_IN, &other, &out);
 	bf_expect_reason(b, DP_R_DELIVERED_HOST, "a new flow of another service");
 	expect_passed_on(b, c, &bare);
