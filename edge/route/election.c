@@ -19,10 +19,9 @@ static bool wins_tie(const struct ip_addr *vip, const struct election_edge *a,
 
 static bool is_up(const struct election_edge *e)
 {
-	enum gossip_state state = e->node->state;
-
-	return e->node->node.has_forwarder && (state == GOSSIP_ALIVE || state == GOSSIP_HEADLESS ||
-					       (state == GOSSIP_SUSPECT && e->segment.is_floating));
+	return e->node->node.has_forwarder &&
+	       (route_node_is_up(e->node) ||
+		(e->node->state == GOSSIP_SUSPECT && e->segment.is_floating));
 }
 
 static bool is_candidate(const struct ip_addr *vip, const struct election_edge *e, bool is_holder)

@@ -10,6 +10,7 @@
 
 /* A tunnel must be silent for so long before VIPs move. With 20 % loss, tunnels count as cut several times a minute. */
 #define CUT_MS 3000
+#define FLOATING_CUT_MS 10000
 /* Two edges that disagree about a third must not outbid each other at the speed of the network. */
 #define RECLAIM_MS 500
 
@@ -74,25 +75,38 @@ static void watch_forwarder(struct agent *a)
 
 /* ---- this edge's record */
 
-/* Has a service backends in use, and this edge has long heard from none of their nodes? */
-static bool is_cut_off(const struct agent *a)
+/* Does this edge reach no backend of some service, although other nodes do? No edge reaches a node that is down. */
+static bool misses_service(const struct agent *a)
 {
-	uint64_t limit_ms = a->cfg.segment.is_floating ? TUNNEL_LOST_MS : CUT_MS;
+	const struct route_view *view = &a->world->view;
 	const struct route_plan *r = a->world->routes;
 
 	for (const struct route_entry *en = r->entry; en < r->entry + r->entry_count; en++) {
-		const struct model_service *s = &a->world->view.service[en->service_idx];
-		size_t silent = 0;
+		const struct model_service *s = &view->service[en->service_idx];
+		bool is_any_up = false;
 
-		while (silent < en->used_count &&
-		       tunnels_cut_ms(a->view->tunnels,
-				      &a->world->view.node[en->used_node[silent]].id) >= limit_ms)
-			silent++;
-		for (size_t k = 0; silent && silent == en->used_count && k < s->vip_count; k++)
+		if (!route_entry_lost_ms(view, en))
+			continue;
+		for (size_t i = 0; i < en->used_count; i++)
+			is_any_up |= route_node_is_up(&view->node[en->used_node[i]]);
+		for (size_t k = 0; is_any_up && k < s->vip_count; k++)
 			if (model_prefixes_have(&a->cfg.self.vips, &s->vip[k]))
 				return true;
 	}
 	return false;
+}
+
+/* The time for which a worker was down does not count, because the edges notice its return at different moments. */
+static bool is_cut_off(struct agent *a)
+{
+	uint64_t limit_ms = a->cfg.segment.is_floating ? FLOATING_CUT_MS : CUT_MS;
+	struct segment_state *s = a->segment;
+
+	if (a->view->contact == ROUTE_ALONE || !misses_service(a))
+		s->missed_ms = 0;
+	else if (!s->missed_ms)
+		s->missed_ms = agent_now_ms(a);
+	return s->missed_ms && agent_now_ms(a) >= s->missed_ms + limit_ms;
 }
 
 static bool is_forwarder_stuck(const struct agent *a)
@@ -107,13 +121,13 @@ static struct model_segment standing(struct agent *a)
 	const struct segment_state *s = a->segment;
 	struct model_segment now = a->cfg.segment;
 
+	if (is_cut_off(a) || (s->forwarder.code == -ENETUNREACH && !now.is_floating))
+		now.rank = MODEL_RANK_CUT;
 	now.is_paused = !s->has_heard_mesh || !a->link->is_fwd_up || !s->has_watched ||
 			!a->link->forwarder.is_vip_synced || is_forwarder_stuck(a);
 	if (s->forwarder.code == -ENETDOWN || s->forwarder.code == -ENOLINK ||
 	    s->forwarder.code == -EINVAL || s->refusal.code)
 		now.rank = MODEL_RANK_BROKEN;
-	else if ((s->forwarder.code == -ENETUNREACH && !now.is_floating) || is_cut_off(a))
-		now.rank = MODEL_RANK_CUT;
 	return now;
 }
 
@@ -222,7 +236,7 @@ static uint64_t members_hash(const struct agent *a)
 	uint64_t h = HASH_INIT;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
-		if (n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS ||
+		if (route_node_is_up(n) ||
 		    (n->state == GOSSIP_SUSPECT && a->cfg.segment.is_floating))
 			h = hash_add(hash_add(h, n->id.b, sizeof(n->id.b)), &n->is_drained, 1);
 	return h;

@@ -36,6 +36,7 @@ struct segment_state {
 	struct err refusal;   /* of a VIP */
 	struct err forwarder; /* edgefwd's last answer to FWD_HOLD_WATCH */
 	uint64_t give_way_ms; /* its hook keeps failing: until then, this edge takes no address */
+	uint64_t missed_ms;   /* since when only other nodes reach some service, or 0 */
 	bool has_heard_mesh;
 	bool is_swept;		/* this node has no claim on an address that is no VIP */
 	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
