@@ -16,6 +16,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "edge/os/interface_of.h"
+#include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
 #define PATH_BYTES (CONF_TEXT_MAX + 32)
@@ -150,52 +152,14 @@ static void add_cards(struct machine_facts *f, const struct ifaddrs *all, unsign
 		close(fd);
 }
 
-static bool addr_of(const struct sockaddr *sa, struct ip_addr *ret_addr)
-{
-	if (sa && sa->sa_family == AF_INET6) {
-		memcpy(ret_addr->b, &((const struct sockaddr_in6 *)sa)->sin6_addr, 16);
-		return true;
-	}
-	if (!sa || sa->sa_family != AF_INET)
-		return false;
-	*ret_addr = (struct ip_addr){.b = {[10] = 0xff, [11] = 0xff}};
-	memcpy(ret_addr->b + 12, &((const struct sockaddr_in *)sa)->sin_addr, 4);
-	return true;
-}
-
-/* Looks up the route to a documentation address. Connecting a UDP socket sends nothing. */
-static struct ip_addr default_source(int family)
-{
-	struct sockaddr_in v4 = {AF_INET, htons(9), {htonl(0xc0000201)}, {0}};
-	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6,
-				  .sin6_port = htons(9),
-				  .sin6_addr.s6_addr = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}};
-	struct sockaddr *sa = family == AF_INET ? (void *)&v4 : (void *)&v6;
-	socklen_t len = family == AF_INET ? sizeof(v4) : sizeof(v6);
-	int fd = socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	struct ip_addr source = {0};
-
-	if (fd < 0)
-		return source;
-	if (!connect(fd, sa, len) && !getsockname(fd, sa, &len))
-		addr_of(sa, &source);
-	close(fd);
-	return source;
-}
-
 /* The Ethernet interface that has this address, or NULL. */
 static const struct sockaddr_ll *holder_of(const struct ifaddrs *all, const struct ip_addr *addr)
 {
-	const struct ifaddrs *i = all;
 	char name[IF_NAMESIZE];
-	struct ip_addr has;
 
-	while (i && !(addr_of(i->ifa_addr, &has) && ip_equal(&has, addr)))
-		i = i->ifa_next;
-	if (!i)
+	if (ip_is_zero(addr) || interface_of_address("", addr, name, NULL))
 		return NULL;
-	snprintf(name, sizeof(name), "%.*s", (int)strcspn(i->ifa_name, ":"), i->ifa_name);
-	for (i = all; i; i = i->ifa_next)
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next)
 		if (ethernet_of(i) && !strcmp(i->ifa_name, name))
 			return ethernet_of(i);
 	return NULL;
@@ -204,14 +168,15 @@ static const struct sockaddr_ll *holder_of(const struct ifaddrs *all, const stru
 /* Counts the network cards that have all of `card_flags`. false: the kernel did not list the interfaces. */
 static bool read_now(const struct conf *c, unsigned int card_flags, struct machine_facts *f)
 {
-	const struct ip_addr addr[] = {default_source(AF_INET), default_source(AF_INET6),
-				       c->wg_endpoint};
+	struct ip_addr addr[] = {[2] = c->wg_endpoint};
 	char text[IP_TEXT_MAX];
 	struct ifaddrs *all;
 	bool has_card;
 
 	if (sodium_init() < 0 || getifaddrs(&all))
 		return false;
+	for (size_t i = 0; i < 2; i++)
+		(void)udp_source_towards(&ip_anywhere[i], &addr[i]); /* zero without a route */
 	*f = (struct machine_facts){"\n"};
 	add_keys(f, c);
 	add_cards(f, all, card_flags);

@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* doctor: what this machine is like, as edge needs it. Each look adds findings, and changes no setting. */
-#include <arpa/inet.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
 #include <sys/statvfs.h>
 #include <sys/timex.h>
 #include <sys/utsname.h>
@@ -20,6 +17,7 @@
 #include "cmd/edgectl/port_test.h"
 #include "cmd/machine.h"
 #include "edge/os/run.h"
+#include "edge/os/udp_connect.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 #define OUTPUT_BYTES (1u << 20)
@@ -251,25 +249,15 @@ static void look_at_firewall(struct doctor *d)
 	}
 }
 
-static bool has_default_route(void)
-{
-	struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0xc0000201)};
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	bool has = fd >= 0 && !connect(fd, (struct sockaddr *)&to, sizeof(to)); /* sends nothing */
-
-	if (fd >= 0)
-		close(fd);
-	return has;
-}
-
 static void look_at_routes(struct doctor *d)
 {
 	FILE *f = fopen("/proc/sys/net/ipv4/conf/all/rp_filter", "re");
 	int strict = f ? getc(f) : EOF;
+	struct ip_addr source;
 
 	if (f)
 		fclose(f);
-	if (has_default_route())
+	if (!udp_source_towards(&ip_anywhere[0], &source))
 		return;
 	find(d, WORTH_A_LOOK,
 	     strict == '1' ? "With rp_filter=1, packets are delivered on the mesh interface. Allow "

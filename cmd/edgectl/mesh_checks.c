@@ -181,27 +181,21 @@ static int check_interfaces(const struct ectl_texts *list, const char *option, b
 
 /* ---- ports */
 
-static bool is_in_use(int family, int type, const struct ip_addr *addr, uint16_t port)
+static bool is_in_use(int type, const struct ip_addr *addr, uint16_t port)
 {
-	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-	struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
-	int fd = socket(family, type | SOCK_CLOEXEC, 0), one = 1, rc;
+	struct sockaddr_storage ss;
+	socklen_t len = ip_to_sockaddr(addr, port, &ss);
+	int fd = socket(ss.ss_family, type | SOCK_CLOEXEC, 0), one = 1, rc;
 
 	if (fd < 0)
 		return false;
-	if (addr) {
-		memcpy(&v6.sin6_addr, addr->b, sizeof(v6.sin6_addr));
-		memcpy(&v4.sin_addr, addr->b + 12, sizeof(v4.sin_addr));
-	}
 	/* If an option fails, bind() fails with another error and the port counts as free. */
 	(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof(one));
-	if (family == AF_INET6)
+	if (!ip_is_v4(addr))
 		(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof(one));
 	if (type == SOCK_STREAM)
 		(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-	rc = family == AF_INET ? bind(fd, (struct sockaddr *)&v4, sizeof(v4))
-			       : bind(fd, (struct sockaddr *)&v6, sizeof(v6));
-	rc = rc ? errno : 0;
+	rc = bind(fd, (struct sockaddr *)&ss, len) ? errno : 0;
 	close(fd);
 	return rc == EADDRINUSE;
 }
@@ -214,16 +208,16 @@ static int check_ports(const struct mesh_setup *s, struct err *e)
 		uint16_t port;
 	} gossip[] = {
 		{SOCK_DGRAM, MESH_PORT}, {SOCK_STREAM, MESH_PORT}, {SOCK_DGRAM, DP_PING_PORT}};
+	static const struct ip_addr any4 = {.b = {[10] = 0xff, 0xff}}, any6;
 
-	if (!s->is_behind_nat && (is_in_use(AF_INET, SOCK_DGRAM, NULL, s->endpoint_port) ||
-				  is_in_use(AF_INET6, SOCK_DGRAM, NULL, s->endpoint_port)))
+	if (!s->is_behind_nat && (is_in_use(SOCK_DGRAM, &any4, s->endpoint_port) ||
+				  is_in_use(SOCK_DGRAM, &any6, s->endpoint_port)))
 		return err_set(e, -EADDRINUSE,
 			       "UDP port %u is in use, perhaps by another WireGuard interface: "
 			       "choose another port with --endpoint ADDRESS:PORT",
 			       s->endpoint_port);
 	for (size_t i = 0; i < COUNT(gossip); i++)
-		if (is_in_use(ip_is_v4(&s->addr) ? AF_INET : AF_INET6, gossip[i].type, &s->addr,
-			      gossip[i].port))
+		if (is_in_use(gossip[i].type, &s->addr, gossip[i].port))
 			return err_set(
 				e, -EADDRINUSE,
 				"edged needs %s port %u, but another program listens there on "

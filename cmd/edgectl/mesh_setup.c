@@ -58,11 +58,6 @@ static bool is_small_server(void)
 	return is_small;
 }
 
-/* Documentation's: somebody far away. */
-static const struct ip_addr anywhere[] = {
-	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [14] = 2, [15] = 1}},
-	{.b = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}}};
-
 /* "192.0.2.1 via 10.0.0.1 dev eth0 src ...": the address may be another interface's, such as lo's. */
 static void read_device(const char *route, char *ret_name, size_t cap)
 {
@@ -79,12 +74,12 @@ static void find_uplink(char *ret_name, size_t cap)
 
 	ret_name[0] = 0;
 	for (size_t i = 0; i < 2 && !ret_name[0]; i++) {
-		const char *const get[] = {"ip", "-o", "route", "get", ip_text(&anywhere[i], text),
-					   NULL};
+		const char *const get[] = {
+			"ip", "-o", "route", "get", ip_text(&ip_anywhere[i], text), NULL};
 		struct ip_addr own;
 		struct err e;
 
-		if (!udp_source_towards(&anywhere[i], &own) &&
+		if (!udp_source_towards(&ip_anywhere[i], &own) &&
 		    !run_program(get, NULL, route, sizeof(route), &e))
 			read_device(route, ret_name, cap);
 	}
@@ -101,8 +96,8 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 	const struct mesh_token *t = s->token;
 	char text[IP_TEXT_MAX];
 	bool has_route = t ? !udp_source_towards(&t->endpoint, &s->endpoint)
-			   : !udp_source_towards(&anywhere[0], &s->endpoint) ||
-					 !udp_source_towards(&anywhere[1], &s->endpoint);
+			   : !udp_source_towards(&ip_anywhere[0], &s->endpoint) ||
+					 !udp_source_towards(&ip_anywhere[1], &s->endpoint);
 
 	s->endpoint_port = MESH_WG_PORT;
 	s->is_behind_nat = given && !strcmp(given, "none");

@@ -48,21 +48,16 @@ static void become_harmless(pid_t parent)
 /* A listening socket, or negative errno. */
 static int listen_at(const struct ip_addr *a, uint16_t port)
 {
-	struct sockaddr_in sin = {.sin_family = AF_INET, .sin_port = htons(port)};
-	struct sockaddr_in6 sin6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
-	bool is_v4 = ip_is_v4(a);
-	int fd = socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct sockaddr_storage ss;
+	socklen_t len = ip_to_sockaddr(a, port, &ss);
+	int fd = socket(ss.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	int yes = 1, err;
 
 	if (fd < 0)
 		return -errno;
-	memcpy(&sin.sin_addr, a->b + 12, sizeof(sin.sin_addr));
-	memcpy(&sin6.sin6_addr, a->b, sizeof(sin6.sin6_addr));
 	/* Connections of the one before this are no reason to wait. */
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-	if (!bind(fd, is_v4 ? (struct sockaddr *)&sin : (struct sockaddr *)&sin6,
-		  is_v4 ? sizeof(sin) : sizeof(sin6)) &&
-	    !listen(fd, CONNECTIONS_MAX))
+	if (!bind(fd, (struct sockaddr *)&ss, len) && !listen(fd, CONNECTIONS_MAX))
 		return fd;
 	err = -errno;
 	close(fd);

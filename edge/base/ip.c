@@ -8,6 +8,9 @@
 
 static const uint8_t v4_mapped[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
+const struct ip_addr ip_anywhere[2] = {{.b = {[10] = 0xff, 0xff, 192, 0, 2, 1}},
+				       {.b = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}}};
+
 bool ip_is_v4(const struct ip_addr *a)
 {
 	return memcmp(a->b, v4_mapped, sizeof(v4_mapped)) == 0;
@@ -189,6 +192,38 @@ int ip_parse_port_range(const char *text, struct ip_port_range *ret_range)
 		return -EINVAL;
 	*ret_range = r;
 	return 0;
+}
+
+struct ip_addr ip_from_bytes(int family, const void *bytes)
+{
+	size_t skip = family == AF_INET ? sizeof(v4_mapped) : 0;
+	struct ip_addr a;
+
+	memcpy(a.b, v4_mapped, skip);
+	memcpy(a.b + skip, bytes, sizeof(a.b) - skip);
+	return a;
+}
+
+struct ip_addr ip_from_sockaddr(const struct sockaddr *sa)
+{
+	if (sa && sa->sa_family == AF_INET)
+		return ip_from_bytes(AF_INET, &((const struct sockaddr_in *)sa)->sin_addr);
+	if (sa && sa->sa_family == AF_INET6)
+		return ip_from_bytes(AF_INET6, &((const struct sockaddr_in6 *)sa)->sin6_addr);
+	return (struct ip_addr){0};
+}
+
+socklen_t ip_to_sockaddr(const struct ip_addr *a, uint16_t port, struct sockaddr_storage *ret_ss)
+{
+	struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
+	struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons(port)};
+	socklen_t len = ip_is_v4(a) ? sizeof(v4) : sizeof(v6);
+
+	memcpy(&v6.sin6_addr, a->b, sizeof(v6.sin6_addr));
+	memcpy(&v4.sin_addr, a->b + 12, sizeof(v4.sin_addr));
+	memset(ret_ss, 0, sizeof(*ret_ss));
+	memcpy(ret_ss, ip_is_v4(a) ? (void *)&v4 : (void *)&v6, len);
+	return len;
 }
 
 const char *ip_text(const struct ip_addr *a, char buf[IP_TEXT_MAX])

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/socket.h>
 
 #define IP_TEXT_MAX 64 /* "[addr]:port" or "addr/len" with the NUL */
 
@@ -23,6 +24,9 @@ struct ip_prefix {
 struct ip_port_range {
 	uint16_t lo, hi; /* inclusive, lo >= 1 */
 };
+
+/* An IPv4 and an IPv6 documentation address. A route lookup for them finds the default routes. */
+extern const struct ip_addr ip_anywhere[2];
 
 bool ip_is_v4(const struct ip_addr *a);
 bool ip_is_zero(const struct ip_addr *a);      /* :: or 0.0.0.0 */
@@ -44,6 +48,13 @@ int ip_parse_addr_port(const char *text, struct ip_addr *ret_addr,
 int ip_parse_port(const char *text, uint16_t *ret_port); /* 1..65535, no leading zero */
 int ip_parse_port_range(const char *text,
 			struct ip_port_range *ret_range); /* "53" or "5000-5999" */
+
+/* `bytes` has 4 bytes for AF_INET and 16 bytes for AF_INET6. */
+struct ip_addr ip_from_bytes(int family, const void *bytes);
+/* Returns zero for NULL and for other families. */
+struct ip_addr ip_from_sockaddr(const struct sockaddr *sa);
+/* Returns the length. An IPv4 address gets AF_INET, so that it works on a kernel without IPv6. */
+socklen_t ip_to_sockaddr(const struct ip_addr *a, uint16_t port, struct sockaddr_storage *ret_ss);
 
 /* Print into buf (IP_TEXT_MAX bytes) and return it. */
 const char *ip_text(const struct ip_addr *a, char buf[IP_TEXT_MAX]);

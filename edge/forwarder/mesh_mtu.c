@@ -9,11 +9,6 @@
 
 #include "edge/os/netlink_request.h"
 
-/* Documentation addresses stand for the default routes. Nothing is sent to them. */
-static const struct ip_addr anywhere[] = {
-	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [14] = 2, [15] = 1}},
-	{.b = {0x20, 0x01, 0x0d, 0xb8, [15] = 1}}};
-
 static int mtu_ioctl(unsigned long request, const char *interface, uint32_t *mtu)
 {
 	struct ifreq r = {.ifr_mtu = (int)*mtu};
@@ -92,8 +87,8 @@ uint32_t mesh_mtu_below(const struct mesh_device *d)
 	uint32_t mtu = has_endpoint ? mtu_towards(d, &d->endpoint) : 0;
 
 	for (size_t i = 0; i < 2; i++)
-		if (!has_endpoint || ip_is_v4(&d->endpoint) == ip_is_v4(&anywhere[i]))
-			mtu = smaller(mtu, mtu_towards(d, &anywhere[i]));
+		if (!has_endpoint || ip_is_v4(&d->endpoint) == ip_is_v4(&ip_anywhere[i]))
+			mtu = smaller(mtu, mtu_towards(d, &ip_anywhere[i]));
 	for (size_t i = 0; i < d->peer_count; i++)
 		mtu = smaller(mtu, mtu_towards(d, &d->peer[i].endpoint));
 	return mtu;

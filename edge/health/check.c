@@ -105,25 +105,6 @@ void check_printable(char *text)
 		text[--len] = 0;
 }
 
-socklen_t check_sockaddr(const struct ip_addr *a, uint16_t port, struct sockaddr_storage *ret_ss)
-{
-	memset(ret_ss, 0, sizeof(*ret_ss));
-	if (ip_is_v4(a)) {
-		struct sockaddr_in *in = (struct sockaddr_in *)ret_ss;
-
-		in->sin_family = AF_INET;
-		in->sin_port = htons(port);
-		memcpy(&in->sin_addr, a->b + 12, 4);
-		return sizeof(*in);
-	}
-	struct sockaddr_in6 *in6 = (struct sockaddr_in6 *)ret_ss;
-
-	in6->sin6_family = AF_INET6;
-	in6->sin6_port = htons(port);
-	memcpy(&in6->sin6_addr, a->b, 16);
-	return sizeof(*in6);
-}
-
 /* ---- when */
 
 static uint32_t next_random(struct check *c) /* xorshift32 */

@@ -205,7 +205,7 @@ static enum listing listing_of(struct look *l, struct guest *g, const struct lin
 static bool solicit(const struct guest *g)
 {
 	struct sockaddr_storage ss;
-	socklen_t len = check_sockaddr(&g->addr, DISCARD_PORT, &ss);
+	socklen_t len = ip_to_sockaddr(&g->addr, DISCARD_PORT, &ss);
 	int fd = socket(ss.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	bool is_sent;
 

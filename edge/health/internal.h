@@ -49,7 +49,6 @@ bool check_is_our_fault(int err);
 bool check_matches(const struct check_probe *p, char *data, size_t len);
 /* Printable ASCII, one line. */
 void check_printable(char *text);
-socklen_t check_sockaddr(const struct ip_addr *a, uint16_t port, struct sockaddr_storage *ret_ss);
 
 /* ---- pool.c */
 struct check_waiter { /* a check that waits its turn */

@@ -53,7 +53,7 @@ int sock_wait(struct sock_probe *s, int events)
 int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(struct sock_probe *s))
 {
 	struct sockaddr_storage ss;
-	socklen_t len = check_sockaddr(&s->base.via_addr, s->base.via_port, &ss);
+	socklen_t len = ip_to_sockaddr(&s->base.via_addr, s->base.via_port, &ss);
 	int rc;
 
 	s->ready = ready;

@@ -43,11 +43,10 @@ static int path_prober_open(struct path_prober *p)
 int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		     uint32_t token, const struct trace_flow *packet)
 {
-	struct sockaddr_in6 to6 = {.sin6_family = AF_INET6, .sin6_port = htons(DP_PING_PORT)};
-	struct sockaddr_in to4 = {.sin_family = AF_INET, .sin_port = htons(DP_PING_PORT)};
+	struct sockaddr_storage to; /* Linux accepts AF_INET on a socket for both families */
+	socklen_t len = ip_to_sockaddr(via, DP_PING_PORT, &to);
 	uint8_t buf[sizeof(token) + TRACE_PACKET_MAX];
 	size_t bytes = 0;
-	ssize_t sent;
 	int err = p->is_open ? 0 : path_prober_open(p);
 
 	if (!err)
@@ -56,16 +55,8 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 		return err;
 	memcpy(buf, &token, sizeof(token));
 	bytes += sizeof(token);
-	memcpy(&to6.sin6_addr, via->b, sizeof(to6.sin6_addr));
-	memcpy(&to4.sin_addr, via->b + 12, sizeof(to4.sin_addr));
 	mapw_set_probe_cookie(m, p->cookie);
-	if (p->family == AF_INET6)
-		sent = sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to6, sizeof(to6));
-	else if (ip_is_v4(via))
-		sent = sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to4, sizeof(to4));
-	else
-		return -EAFNOSUPPORT;
-	return sent < 0 ? -errno : 0;
+	return sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to, len) < 0 ? -errno : 0;
 }
 
 void path_prober_close(struct path_prober *p)

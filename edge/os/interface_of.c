@@ -3,23 +3,8 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
-
-/* Zero for other families. */
-static struct ip_addr ip_of(const struct sockaddr *sa)
-{
-	struct ip_addr a = {0};
-
-	if (sa && sa->sa_family == AF_INET6) {
-		memcpy(a.b, &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr, 16);
-	} else if (sa && sa->sa_family == AF_INET) {
-		a.b[10] = a.b[11] = 0xff;
-		memcpy(a.b + 12, &((const struct sockaddr_in *)(const void *)sa)->sin_addr, 4);
-	}
-	return a;
-}
 
 int interface_of_address(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
 			 struct err *e)
@@ -32,7 +17,7 @@ int interface_of_address(const char *setting, const struct ip_addr *addr, char r
 		return err_set(e, -errno, "cannot read this machine's addresses: %s",
 			       strerror(errno));
 	for (const struct ifaddrs *i = all; i && !is_found; i = i->ifa_next) {
-		struct ip_addr own = ip_of(i->ifa_addr);
+		struct ip_addr own = ip_from_sockaddr(i->ifa_addr);
 
 		is_found = ip_equal(&own, addr);
 		if (is_found) /* the name may be a label, such as eth0:1 */

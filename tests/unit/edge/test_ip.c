@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include <errno.h>
+#include <netdb.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -189,6 +190,26 @@ static void test_parse_port_range_when_given_then_bounds_hold(void **state)
 	}
 }
 
+static void test_to_sockaddr_when_either_family_then_libc_agrees(void **state)
+{
+	static const char *const text[] = {"192.0.2.1", "2001:db8::1"};
+	struct ip_addr back = ip_from_sockaddr(NULL);
+
+	(void)state;
+	assert_true(ip_is_zero(&back));
+	for (size_t i = 0; i < COUNT(text); i++) {
+		struct addrinfo hints = {.ai_flags = AI_NUMERICHOST}, *want;
+		struct sockaddr_storage ss;
+
+		assert_int_equal(getaddrinfo(text[i], "53", &hints, &want), 0);
+		assert_int_equal(ip_to_sockaddr(&ip_anywhere[i], 53, &ss), want->ai_addrlen);
+		assert_memory_equal(&ss, want->ai_addr, want->ai_addrlen);
+		back = ip_from_sockaddr(want->ai_addr);
+		assert_true(ip_equal(&back, &ip_anywhere[i]));
+		freeaddrinfo(want);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -198,6 +219,7 @@ int main(void)
 		cmocka_unit_test(test_parse_prefix_when_malformed_then_einval),
 		cmocka_unit_test(test_parse_addr_port_when_valid_then_round_trips),
 		cmocka_unit_test(test_parse_port_range_when_given_then_bounds_hold),
+		cmocka_unit_test(test_to_sockaddr_when_either_family_then_libc_agrees),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
