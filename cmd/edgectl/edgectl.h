@@ -27,7 +27,8 @@ struct ectl_command {
 	const char *noun, *verb; /* verb NULL: the noun alone */
 	const char *method;	 /* NULL if run() chooses its own calls */
 	const char *help;	 /* one sentence */
-	const char *details;	 /* optional; lines that begin with a space are not wrapped */
+	const char *
+		details; /* optional; indented lines are not wrapped, and a tab makes two columns */
 	const char *example; /* command lines; the first one also appears in the help of the noun */
 	struct ectl_option positional[ECTL_WORDS_MAX], option[ECTL_OPTIONS_MAX];
 	size_t options_bytes; /* the size of the struct that its ECTL_OWN() rows refer to */

@@ -119,19 +119,24 @@ static void print_usage(const char *before, const struct ectl_command *c)
 	print_wrapped(line, strlen(before), strlen(before) + 6);
 }
 
+/* Prints a term, and beside it one line of text. Returns the next line. */
+static const char *print_term(const char *term, size_t len, const char *text)
+{
+	if (len > OPTION_COLUMN - 4)
+		printf("  %.*s\n%*s", (int)len, term, OPTION_COLUMN, "");
+	else
+		printf("  %-*.*s", OPTION_COLUMN - 2, (int)len, term);
+	return print_wrapped(text, OPTION_COLUMN, OPTION_COLUMN);
+}
+
 static void print_options(const struct ectl_command *c)
 {
+	char form[ECTL_NAME_MAX];
+
 	if (c->option[0].name)
 		puts("\nOptions:");
-	for (size_t i = 0; i < ECTL_OPTIONS_MAX && c->option[i].name; i++) {
-		char form[ECTL_NAME_MAX];
-
-		if (strlen(option_form(&c->option[i], form)) > OPTION_COLUMN - 4)
-			printf("  %s\n%*s", form, OPTION_COLUMN, "");
-		else
-			printf("  %-*s", OPTION_COLUMN - 2, form);
-		print_wrapped(c->option[i].help, OPTION_COLUMN, OPTION_COLUMN);
-	}
+	for (size_t i = 0; i < ECTL_OPTIONS_MAX && c->option[i].name; i++)
+		print_term(form, strlen(option_form(&c->option[i], form)), c->option[i].help);
 }
 
 static void help_command(const struct ectl_command *c)
@@ -141,8 +146,14 @@ static void help_command(const struct ectl_command *c)
 	print_wrapped(c->help, 0, 0);
 	if (c->details)
 		putchar('\n');
-	for (const char *p = c->details; p && *p;)
-		p = *p == ' ' ? print_verbatim(p, "") : print_wrapped(p, 0, 0);
+	for (const char *p = c->details; p && *p;) {
+		size_t len = strcspn(p, "\t\n");
+
+		if (p[len] == '\t')
+			p = print_term(p, len, p + len + 1);
+		else
+			p = *p == ' ' ? print_verbatim(p, "") : print_wrapped(p, 0, 0);
+	}
 	print_options(c);
 	printf("\n%s\nExample:\n", global_help);
 	for (const char *p = c->example; *p;)

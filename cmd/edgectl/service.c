@@ -108,38 +108,11 @@ static int check_add(struct ectl_line *l, struct err *e)
 }
 
 /* packaging/edgectl.completion reads the first word of each indented line. */
+#define POLICY_HELP(name, field, values, by_default, l4_proto, flags, help, ...)                   \
+	name "=" POLICY_FORM(values) "\t" help " [default: " by_default "]\n"
 static const char policy_help[] =
-	"The value off removes a numeric policy. The manual's page on policies has the details.\n\n"
-	"  hash=5tuple|source|packet\n"
-	"                          pick the backend per flow (default), client or packet\n"
-	"  pps=N                   packets per second that each edge accepts\n"
-	"  source_pps=N            the same limit for each source\n"
-	"  prefix4=BITS            length of one IPv4 source (default: 32)\n"
-	"  prefix6=BITS            length of one IPv6 source (default: 64)\n"
-	"  syn_pps=N               above N SYNs per second, verify client addresses\n"
-	"  hop_pps=N               limit on queries per second by which a worker looks\n"
-	"                          for a moved flow on other workers\n"
-	"  return=edge|direct      reply through the edge (default) or directly\n"
-	"  mtu=too-big|carry       report (default) or fragment oversized packets\n"
-	"  reject=on|off           refuse, rather than drop, what cannot be served\n"
-	"  quic=on|off             route QUIC packets by connection id\n"
-	"  closed=on|off           accept only clients that a filter allows\n"
-	"  eject=PERCENT           limit on the share of backends that are taken out\n"
-	"                          for refusing clients (default: 50)\n"
-	"  spill=PERCENT           also use the next region if a smaller share of this\n"
-	"                          region's backends is usable\n"
-	"  panic=PERCENT           also use failing backends if a smaller share of all\n"
-	"                          backends passes its check\n"
-	"  slow_start=DURATION     raise a new backend's weight over this time\n"
-	"  udp_idle=DURATION       idle timeout of UDP flows (default: 5m)\n"
-	"  tcp_idle=DURATION       idle timeout of TCP connections (default: 5d)\n"
-	"  local=prefer|off        prefer backends on the edge's own node\n"
-	"  udp_suspect=move|stay   UDP flows of a suspect node move (default) or stay\n"
-	"  on_failure=keep|reset   keep (default) or reset a failing backend's TCP\n"
-	"  host_ports=keep|take    on a shared address, leave the ports on which the\n"
-	"                          host listens to the host (default), or take them\n"
-	"  moves=on|off            has no effect on nodes of this version\n"
-	"  rows=N                  lookup table size: 251, 1021, 4099, 16381 or 65537\n";
+	"The value off removes a numeric policy. The manual's page on policies has the details.\n"
+	"\n" POLICY_TABLE(POLICY_HELP);
 
 const struct ectl_command ectl_service_commands[] = {
 	{.noun = "service",

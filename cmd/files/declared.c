@@ -29,7 +29,7 @@ struct read {
 	char why[sizeof(((struct model_filter *)0)->why)];
 	size_t first;  /* thing of the section, of filters */
 	int line;      /* of the item at hand */
-	uint32_t seen; /* keys of a backend or filter, policies of a service: once each */
+	uint64_t seen; /* keys of a backend or filter, policies of a service: once each */
 	bool is_in,
 		has_fault; /* a section that is known; it has one, so as a whole it says nothing */
 	int rc;		   /* memory is short */
@@ -301,11 +301,11 @@ static void each(struct read *r, const struct files_item *it)
 
 static bool is_second(struct read *r, const struct files_item *it, size_t bit, const char *want)
 {
-	bool is_seen = r->seen & 1u << bit;
+	bool is_seen = r->seen & 1ull << bit;
 
 	if (is_seen)
 		wrong(r, it->key, it->value, want);
-	r->seen |= 1u << bit;
+	r->seen |= 1ull << bit;
 	return is_seen;
 }
 

@@ -13,6 +13,7 @@
 
 #include "edge/base/ip.h"
 #include "edge/base/version.h"
+#include "edge/model/policy_table.h"
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
@@ -88,37 +89,14 @@ struct model_port {
 
 /* What an operator may ask of a service beyond addresses and ports; all zero is how it is by default. */
 struct model_policy {
-	uint32_t pps; /* packets a second of all sources together at one edge, 0 = no limit */
-	uint32_t source_pps; /* of one source prefix, 0 = no limit */
-	uint32_t
-		syn_pps; /* more SYNs a second than these: clients are asked for proof, 0 = never */
-	uint32_t
-		udp_idle_s; /* a silent client belongs to its backend for so long, 0 = the programs' own number */
-	uint32_t tcp_idle_s;
-	uint32_t hop_pps; /* second chances a second at one worker, 0 = the programs' own number */
-	uint32_t rows;	  /* of its table, 0 = as its backends need */
-	uint32_t
-		slow_start_s; /* a backend that comes back gets its weight in steps over so long, 0 = at once */
-	uint8_t prefix4;   /* bits of a source prefix, 0 = 32 */
-	uint8_t prefix6;   /* 0 = 64 */
-	uint8_t is_direct; /* return=direct: workers answer from the VIP, not through the edge */
-	uint8_t is_carried; /* mtu=carry: too large packets are fragmented on the mesh, the sender isn't told */
-	uint8_t is_rejecting; /* reject=on: clients are told that a port of its VIPs has no service */
-	uint8_t is_quic;      /* quic=on: connection ids name the backend */
-	uint8_t is_closed;    /* closed=on: only sources that a filter of its own allows */
-	uint8_t eject_pct; /* of its backends, that passive signals alone may take out; 0 = MODEL_EJECT_PCT */
-	uint8_t spill_pct; /* a tier of which less is usable hands on what it lacks, 0 = never */
-	uint8_t panic_pct; /* less than these pass, of all: those that fail are used too, the more the fewer pass; 0 = never */
-	uint8_t is_udp_stay; /* udp_suspect=stay: UDP flows of a suspect node are looked for there */
-	uint8_t is_local;    /* local=prefer: an edge's own backends before its region's */
-	uint8_t is_moving;   /* moves=on: only nodes of map ABI 4 act on it */
-	uint8_t is_reset_on_failure; /* on_failure=reset: a failing backend loses its TCP connections */
-	uint8_t takes_host_ports; /* host_ports=take: also where a sharing host listens */
-	uint8_t pad[1];
+#define X(name, field, ...) uint32_t field;
+	POLICIES_IN_MAP(X)
+#undef X
 };
-#define MODEL_EJECT_PCT 50
+#define MODEL_EJECT_PCT 50	/* the default of eject_pct */
+#define MODEL_RESET_AFTER_S 10u /* the default of reset_after_s */
 #define MODEL_PPS_MAX 1000000000u
-#define MODEL_POLICIES_MAX 24 /* there are fewer */
+#define MODEL_POLICIES_MAX (1 + sizeof(struct model_policy) / sizeof(uint32_t)) /* with the hash */
 
 struct model_service {
 	char name[MODEL_NAME_MAX];
@@ -141,6 +119,8 @@ int model_policy_set(struct model_service *s, const char *text, struct err *e);
 /* Do the service's policies make sense together, and with its ports? For operators: a record that is in force already is
  * not refused for it. -EINVAL. */
 int model_policy_check(const struct model_service *s, struct err *e);
+/* The DP_SVC_ flags of the policies that are set. */
+uint32_t model_policy_flags(const struct model_policy *p);
 /* The i-th policy's name, NULL behind the last. */
 const char *model_policy_name(size_t i);
 struct model_policy_item {
@@ -151,7 +131,7 @@ struct model_policy_item {
  * at 0. */
 bool model_policy_next(const struct model_service *s, size_t *cursor,
 		       struct model_policy_item *ret_item);
-#define MODEL_POLICY_TEXT_MAX 384
+#define MODEL_POLICY_TEXT_MAX (MODEL_POLICIES_MAX * 24)
 const char *model_policy_text(const struct model_service *s, char buf[MODEL_POLICY_TEXT_MAX]);
 
 enum model_check_kind {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Policies of a service: one table for what operators type, what is shown and what the record carries; and the value of
- * filter records. The tables of keys are in edge/model/model.c. */
+/* Parses, prints and encodes the policies of edge/model/policy_table.h. Also encodes filter records. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stddef.h>
@@ -15,79 +14,31 @@
 
 #define WORDS_MAX 4
 
-enum kind { HASH, NUMBER, SECONDS, ROWS, BITS, WORD };
-
 static const struct policy {
-	const char *name;
-	enum kind kind;
-	size_t at;		     /* in struct model_policy */
-	uint32_t max;		     /* NUMBER, SECONDS, BITS */
-	const char *word[WORDS_MAX]; /* HASH, WORD: by value */
-	const char *want;
+	uint8_t l4_proto;
+	uint32_t flags;
+	const char *name, *form, *want;
+	enum { NUMBER, SECONDS, ROWS, WORD } kind;
+	uint32_t max;
+	const char *word[WORDS_MAX]; /* by value */
 } policies[] = {
-#define AT(field) offsetof(struct model_policy, field)
-#define PPS(field)                                                                                 \
-	{                                                                                          \
-#field, NUMBER, AT(field), MODEL_PPS_MAX,                                          \
-			{NULL }, "1 to 1000000000 packets per second, or off"                      \
-	}
-#define SWITCH(name, field)                                                                        \
-	{                                                                                          \
-		name, WORD, AT(field), 1, {"off", "on"}, "on or off"                               \
-	}
-	{"hash",
-	 HASH,
-	 0,
-	 DP_HASH_PACKET,
-	 {"5tuple", "source", "packet"},
-	 "5tuple, source or packet"},
-	PPS(pps),
-	PPS(source_pps),
-	{"prefix4", BITS, AT(prefix4), 32, {NULL}, "a prefix length from 1 to 32, or off"},
-	{"prefix6", BITS, AT(prefix6), 128, {NULL}, "a prefix length from 1 to 128, or off"},
-	PPS(syn_pps),
-	PPS(hop_pps),
-	{"return", WORD, AT(is_direct), 1, {"edge", "direct"}, "edge or direct"},
-	{"mtu", WORD, AT(is_carried), 1, {"too-big", "carry"}, "too-big or carry"},
-	SWITCH("reject", is_rejecting),
-	SWITCH("quic", is_quic),
-	SWITCH("closed", is_closed),
-	{"eject", BITS, AT(eject_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
-	{"spill", BITS, AT(spill_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
-	{"panic", BITS, AT(panic_pct), 100, {NULL}, "a percentage from 1 to 100, or off"},
-	{"slow_start", SECONDS, AT(slow_start_s), 3600, {NULL}, "a duration from 1s to 1h, or off"},
-	{"udp_idle", SECONDS, AT(udp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
-	{"tcp_idle", SECONDS, AT(tcp_idle_s), 604800, {NULL}, "a duration from 1s to 7d, or off"},
-	{"local", WORD, AT(is_local), 1, {"off", "prefer"}, "prefer or off"},
-	{"udp_suspect", WORD, AT(is_udp_stay), 1, {"move", "stay"}, "move or stay"},
-	{"on_failure", WORD, AT(is_reset_on_failure), 1, {"keep", "reset"}, "keep or reset"},
-	{"host_ports", WORD, AT(takes_host_ports), 1, {"keep", "take"}, "keep or take"},
-	SWITCH("moves", is_moving),
-	{"rows", ROWS, AT(rows), 0, {NULL}, "251, 1021, 4099, 16381, 65537, or off"},
+#define X(name, field, values, by_default, l4_proto, flags, ...) {l4_proto, flags, name, values},
+	POLICY_TABLE(X)
+#undef X
 };
-#define POLICY_COUNT (sizeof(policies) / sizeof(policies[0]))
-_Static_assert(POLICY_COUNT <= MODEL_POLICIES_MAX, "all of them fit one command");
+static const struct policy *const hash = policies, *const first_in_map = policies + 1;
+static const struct policy *const table_end = policies + MODEL_POLICIES_MAX;
+_Static_assert(MODEL_POLICIES_MAX <= MODEL_MAP_PAIRS_MAX, "every release refuses a larger map");
 
-static bool is_wide(const struct policy *k)
-{
-	return k->kind == NUMBER || k->kind == SECONDS || k->kind == ROWS;
-}
-
+/* The fields of struct model_policy have the order of the rows. */
 static uint32_t get(const struct model_policy *p, const struct policy *k)
 {
-	const char *at = (const char *)p + k->at;
-
-	return is_wide(k) ? *(const uint32_t *)(const void *)at : *(const uint8_t *)at;
+	return ((const uint32_t *)p)[k - first_in_map];
 }
 
 static void put(struct model_policy *p, const struct policy *k, uint32_t value)
 {
-	char *at = (char *)p + k->at;
-
-	if (is_wide(k))
-		*(uint32_t *)(void *)at = value;
-	else
-		*(uint8_t *)at = (uint8_t)value;
+	((uint32_t *)p)[k - first_in_map] = value;
 }
 
 static bool is_rows(uint64_t n)
@@ -116,10 +67,20 @@ bool model_policy_is_default(const struct model_policy *p)
 
 int model_policy_rules(const struct model_policy *p)
 {
-	for (size_t i = 0; i < POLICY_COUNT; i++)
-		if (policies[i].kind != HASH && !is_value(&policies[i], get(p, &policies[i])))
+	for (const struct policy *k = first_in_map; k < table_end; k++)
+		if (!is_value(k, get(p, k)))
 			return -EBADMSG;
 	return 0;
+}
+
+uint32_t model_policy_flags(const struct model_policy *p)
+{
+	uint32_t flags = 0;
+
+	for (const struct policy *k = first_in_map; k < table_end; k++)
+		if (get(p, k))
+			flags |= k->flags;
+	return flags;
 }
 
 /* ---- the record's map: name -> number */
@@ -128,43 +89,22 @@ void model_policy_pack(struct model_packer *p, const struct model_policy *policy
 {
 	size_t count = 0;
 
-	for (size_t i = 0; i < POLICY_COUNT; i++)
-		count += policies[i].kind != HASH && get(policy, &policies[i]);
+	for (const struct policy *k = first_in_map; k < table_end; k++)
+		count += get(policy, k) != 0;
 	msgpack_pack_map(&p->pk, count);
-	for (size_t i = 0; i < POLICY_COUNT; i++)
-		if (policies[i].kind != HASH && get(policy, &policies[i]))
-			model_pack_key_uint(p, policies[i].name, get(policy, &policies[i]));
+	for (const struct policy *k = first_in_map; k < table_end; k++)
+		if (get(policy, k))
+			model_pack_key_uint(p, k->name, get(policy, k));
 }
 
-int model_policy_read(struct mp_reader *r, void *to)
+int model_policy_read(struct mp_reader *r, void *ret_policy)
 {
-	struct model_policy *ret_policy = to;
-	struct model_policy p = {0};
-	struct model_map m;
-	int rc;
+	struct model_policy *p = ret_policy;
+#define X(name, field, ...) MODEL_UINT(name, p->field, UINT32_MAX),
+	const struct model_field fields[] = {POLICIES_IN_MAP(X){0}};
+#undef X
 
-	if (model_map_open(&m, r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		const struct policy *k = NULL;
-		uint64_t n;
-
-		for (size_t i = 0; i < POLICY_COUNT && !k; i++)
-			if (policies[i].kind != HASH && model_map_is(&m, policies[i].name))
-				k = &policies[i];
-		if (!k) {
-			if (mp_skip(r))
-				return -EBADMSG;
-			continue;
-		}
-		if (mp_read_uint(r, UINT32_MAX, &n) || !is_value(k, n))
-			return -EBADMSG;
-		put(&p, k, (uint32_t)n);
-	}
-	if (rc)
-		return -EBADMSG;
-	*ret_policy = p;
-	return 0;
+	return model_read_fields(r, fields) ? -EBADMSG : model_policy_rules(p);
 }
 
 /* ---- what operators type and see */
@@ -183,7 +123,7 @@ static int unknown(struct err *e, const char *text)
 		return err_set(e, -EINVAL,
 			       "policy: got '%.40s', expected KEY=VALUE, such as hash=source",
 			       text);
-	for (size_t i = 0; i < POLICY_COUNT; i++)
+	for (size_t i = 0; i < MODEL_POLICIES_MAX; i++)
 		suggestion_offer(&s, policies[i].name);
 	if (s.best)
 		return err_set(e, -EINVAL, "unknown policy '%.*s'; did you mean '%s'?", len, text,
@@ -239,7 +179,7 @@ int model_policy_set(struct model_service *s, const char *text, struct err *e)
 	const struct policy *k = NULL;
 	uint32_t value;
 
-	for (size_t i = 0; equals && i < POLICY_COUNT && !k; i++)
+	for (size_t i = 0; equals && i < MODEL_POLICIES_MAX && !k; i++)
 		if (strlen(policies[i].name) == (size_t)(equals - text) &&
 		    !memcmp(policies[i].name, text, (size_t)(equals - text)))
 			k = &policies[i];
@@ -247,7 +187,7 @@ int model_policy_set(struct model_service *s, const char *text, struct err *e)
 		return unknown(e, text);
 	if (k->word[0] ? read_word(k, equals + 1, &value) : read_number(k, equals + 1, &value))
 		return wants(e, k, equals + 1);
-	if (k->kind == HASH)
+	if (k == hash)
 		s->hash = (uint8_t)value;
 	else
 		put(&s->policy, k, value);
@@ -271,14 +211,12 @@ int model_policy_check(const struct model_service *s, struct err *e)
 			e, -EINVAL,
 			"policy hash=packet: the service has a TCP port, and the packets of a "
 			"connection must reach one backend; use hash=5tuple or hash=source");
-	if (p->is_quic && !model_service_has_proto(s, IPPROTO_UDP))
-		return err_set(e, -EINVAL, "policy quic=on: the service has no UDP port");
-	if (p->syn_pps && !model_service_has_proto(s, IPPROTO_TCP))
-		return err_set(e, -EINVAL, "policy syn_pps: the service has no TCP port");
-	if (p->is_moving && !model_service_has_proto(s, IPPROTO_TCP))
-		return err_set(e, -EINVAL, "policy moves=on: the service has no TCP port");
-	if (p->is_reset_on_failure && !model_service_has_proto(s, IPPROTO_TCP))
-		return err_set(e, -EINVAL, "policy on_failure=reset: the service has no TCP port");
+	for (const struct policy *k = first_in_map; k < table_end; k++)
+		if (k->l4_proto && get(p, k) && !model_service_has_proto(s, k->l4_proto))
+			return err_set(e, -EINVAL, "policy %s%s%s: the service has no %s port",
+				       k->name, k->kind == WORD ? "=" : "",
+				       k->kind == WORD ? k->word[get(p, k)] : "",
+				       k->l4_proto == IPPROTO_TCP ? "TCP" : "UDP");
 	if (p->takes_host_ports && !model_service_is_shared(s))
 		return err_set(e, -EINVAL,
 			       "policy host_ports=take: the service has neither the VIP shared nor "
@@ -287,10 +225,6 @@ int model_policy_check(const struct model_service *s, struct err *e)
 		return err_set(e, -EINVAL,
 			       "policy return=direct: replies from a shared address must leave "
 			       "through the edge that has it; use return=edge");
-	if (p->udp_idle_s && !model_service_has_proto(s, IPPROTO_UDP))
-		return err_set(e, -EINVAL, "policy udp_idle: the service has no UDP port");
-	if (p->tcp_idle_s && !model_service_has_proto(s, IPPROTO_TCP))
-		return err_set(e, -EINVAL, "policy tcp_idle: the service has no TCP port");
 	if ((p->prefix4 || p->prefix6) && !p->source_pps)
 		return err_set(e, -EINVAL,
 			       "policy prefix%d: it only affects source_pps; set source_pps too",
@@ -300,17 +234,17 @@ int model_policy_check(const struct model_service *s, struct err *e)
 
 const char *model_policy_name(size_t i)
 {
-	return i < POLICY_COUNT ? policies[i].name : NULL;
+	return i < MODEL_POLICIES_MAX ? policies[i].name : NULL;
 }
 
 bool model_policy_next(const struct model_service *s, size_t *cursor,
 		       struct model_policy_item *ret_item)
 {
-	while (*cursor < POLICY_COUNT) {
+	while (*cursor < MODEL_POLICIES_MAX) {
 		const struct policy *k = &policies[(*cursor)++];
-		uint32_t n = k->kind == HASH ? s->hash : get(&s->policy, k);
+		uint32_t n = k == hash ? s->hash : get(&s->policy, k);
 
-		if (!n && k->kind != HASH)
+		if (!n && k != hash)
 			continue;
 		*ret_item = (struct model_policy_item){
 			.name = k->name, .word = k->word[0] ? "?" : NULL, .number = n};

@@ -101,7 +101,7 @@ static struct tier tier_at(const struct route_view *view, const struct route_ent
 
 /* What of `left` the tier takes: all of it while at least `spill_pct` of its weight passes, else in proportion; but no less than
  * the shares of those that serve are of it. */
-static uint32_t take(const struct tier *t, uint32_t left, uint8_t spill_pct)
+static uint32_t take(const struct tier *t, uint32_t left, uint32_t spill_pct)
 {
 	uint64_t passing = 100 * (t->passing + t->behind), usable = 100 * (t->usable + t->behind);
 	uint64_t want = t->all * spill_pct, share;
@@ -136,7 +136,7 @@ static void set_plain(const struct route_view *view, struct route_entry *e, unsi
 
 size_t route_share(const struct route_view *view, struct route_entry *e, unsigned int panic_pct)
 {
-	uint8_t spill_pct = view->service[e->service_idx].policy.spill_pct;
+	uint32_t spill_pct = view->service[e->service_idx].policy.spill_pct;
 	uint32_t left = WHOLE;
 	size_t used = 0, tiers = 0;
 

@@ -15,6 +15,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/model.h"
 #include "gossip/base/mp.h"
+#include "tests/unit/lib/generated.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
@@ -173,6 +174,8 @@ static void test_policy_check_when_it_fits_no_port_then_einval(void **state)
 		{"syn_pps=5", IPPROTO_UDP, 0, false},
 		{"on_failure=reset", IPPROTO_UDP, IPPROTO_TCP, true},
 		{"on_failure=reset", IPPROTO_UDP, 0, false},
+		{"reset_after=1m", IPPROTO_TCP, 0, true},
+		{"reset_after=1m", IPPROTO_UDP, 0, false},
 		{"prefix4=24", IPPROTO_UDP, 0, false},
 		{"prefix6=48", IPPROTO_UDP, 0, false},
 	};
@@ -304,6 +307,108 @@ static void test_filter_when_a_rule_is_broken_then_ebadmsg(void **state)
 	assert_int_equal(model_filter_encode(&f, buf, 10), -EMSGSIZE);
 }
 
+enum section { CHOICE, FAILURES, ACCESS, FLOWS };
+
+#define ROW(name, field, values, by_default, l4_proto, flags, help, section, effect)               \
+	{name, POLICY_FORM(values), by_default, effect, section},
+static const struct {
+	const char *name, *form, *by_default, *effect;
+	enum section section;
+} table[] = {POLICY_TABLE(ROW)};
+
+static void put_section(FILE *f, enum section section, const char *heading)
+{
+	fprintf(f, "%s\n| policy | default | effect |\n|---|---|---|\n", heading);
+	for (size_t i = 0; i < COUNT(table); i++) {
+		if (table[i].section != section)
+			continue;
+		fprintf(f, "| `%s=", table[i].name);
+		for (const char *c = table[i].form; *c; c++) {
+			if (*c == '|')
+				fputs("`, `", f);
+			else
+				fputc(*c, f);
+		}
+		fprintf(f, "` | %s | %s |\n", table[i].by_default, table[i].effect);
+	}
+}
+
+static void put_policies(FILE *f)
+{
+	put_section(f, CHOICE, "## Choosing a backend\n");
+	put_section(f, FAILURES, "\n## Failures\n");
+	fputs("\n"
+	      "With `panic=P`, failing backends also receive traffic when less than P percent "
+	      "of the backends pass their checks. The failing backends' share grows from "
+	      "almost\n"
+	      "nothing just below P to their full weight when no backend passes. The passing "
+	      "percentage is calculated by weight over all regions, and excludes drained "
+	      "backends\n"
+	      "and nodes that are down. A backend whose process or address is gone is never "
+	      "used. Without `panic`, the VIP of a service with no passing backend is "
+	      "withdrawn.\n",
+	      f);
+	put_section(f, ACCESS,
+		    "\n## Rate limits and access\n\n"
+		    "Each edge node enforces rate limits independently. IPv4, IPv6 and each port "
+		    "sub-range (`backend add --ports`) have separate limits. See the "
+		    "[examples](../how-to/rate-limits-and-filters.md).\n");
+	put_section(f, FLOWS, "\n## Flows and packets\n");
+}
+
+static void test_page_when_generated_then_it_equals_the_manual(void **state)
+{
+	(void)state;
+	assert_generated("docs/reference/policies.md",
+			 "<!-- Generated from edge/model/policy_table.h. To update: UPDATE=1 "
+			 "build/std/tests/unit/edge/test_model_policy -->\n\n",
+			 put_policies);
+}
+
+/* Sets a policy to its longest value, other than the default. */
+static void set_longest(struct model_service *s, size_t row)
+{
+	char values[128], text[160], *rest = values;
+	const char *value;
+
+	snprintf(values, sizeof(values), "%s|1000000000|604800|65537|3600|128|100|32",
+		 table[row].form);
+	while ((value = strsep(&rest, "|"))) {
+		struct model_service was = *s;
+
+		snprintf(text, sizeof(text), "%s=%s", table[row].name, value);
+		if (!model_policy_set(s, text, NULL) &&
+		    (s->hash != was.hash ||
+		     memcmp(&s->policy, &was.policy, sizeof(was.policy)) != 0))
+			return;
+	}
+	fail_msg("no value for %s", table[row].name);
+}
+
+static void test_service_when_largest_with_every_policy_then_it_fits_a_record(void **state)
+{
+	struct model_service s = {.created = UINT64_MAX}, back;
+	char text[MODEL_POLICY_TEXT_MAX];
+	uint8_t buf[RECORD_VALUE_MAX];
+	int len;
+
+	(void)state;
+	memset(s.name, 'a', sizeof(s.name) - 1);
+	for (uint8_t i = 1; i <= MODEL_VIPS_MAX; i++)
+		s.vip[s.vip_count++] = (struct ip_addr){{0x20, 0x01, 0x0d, 0xb8, [15] = i}};
+	for (uint16_t port = 1000; port < 1000 + MODEL_PORTS_MAX; port++)
+		s.port[s.port_count++] = (struct model_port){IPPROTO_TCP, {port, port}};
+	assert_int_equal(COUNT(table), MODEL_POLICIES_MAX);
+	for (size_t i = 0; i < COUNT(table); i++)
+		set_longest(&s, i);
+	assert_true(strlen(model_policy_text(&s, text)) < sizeof(text) - 1);
+	len = model_service_encode(&s, buf, sizeof(buf));
+	assert_true(len > 0);
+	assert_int_equal(model_service_decode(buf, (size_t)len, &back), 0);
+	assert_memory_equal(&back.policy, &s.policy, sizeof(s.policy));
+	assert_int_equal(back.policy.reset_after_s, 3600);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -315,6 +420,8 @@ int main(void)
 		cmocka_unit_test(test_service_decode_when_policy_is_odd_then_by_rule),
 		cmocka_unit_test(test_filter_when_carried_then_the_same),
 		cmocka_unit_test(test_filter_when_a_rule_is_broken_then_ebadmsg),
+		cmocka_unit_test(test_page_when_generated_then_it_equals_the_manual),
+		cmocka_unit_test(test_service_when_largest_with_every_policy_then_it_fits_a_record),
 	};
 
 	return cmocka_run_group_tests_name("model_policy", tests, NULL, NULL);

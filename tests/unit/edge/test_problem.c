@@ -12,6 +12,7 @@
 
 #include "edge/model/trouble.h"
 #include "gossip/base/record.h"
+#include "tests/unit/lib/generated.h"
 
 #define GENERATED_MARK                                                                             \
 	"<!-- Generated from edge/model/problem_table.h. To update: UPDATE=1 "                     \
@@ -180,46 +181,16 @@ static void put_phrases(FILE *f)
 	}
 }
 
-/* The page must end with GENERATED_MARK and the output of put(). UPDATE=1 rewrites that part. */
-static void assert_generated(const char *path, void (*put)(FILE *))
-{
-	static char want[65536], page[sizeof(want)];
-	FILE *f = fmemopen(want, sizeof(want), "w");
-	const char *part;
-	size_t len;
-
-	assert_non_null(f);
-	fputs(GENERATED_MARK, f);
-	put(f);
-	assert_int_equal(fclose(f), 0);
-	f = fopen(path, "re");
-	assert_non_null(f);
-	len = fread(page, 1, sizeof(page) - 1, f);
-	assert_int_equal(fclose(f), 0);
-	assert_in_range(len, 1, sizeof(page) - 2);
-	page[len] = 0;
-	part = strstr(page, GENERATED_MARK);
-	assert_non_null(part);
-	if (getenv("UPDATE")) {
-		f = fopen(path, "we");
-		assert_non_null(f);
-		fprintf(f, "%.*s%s", (int)(part - page), page, want);
-		assert_int_equal(fclose(f), 0);
-	} else if (strcmp(part, want) != 0) {
-		fail_msg("%s differs from the table: run this test with UPDATE=1", path);
-	}
-}
-
 static void test_page_when_generated_then_it_equals_the_manual(void **state)
 {
 	(void)state;
-	assert_generated("docs/reference/problems.md", put_problems);
+	assert_generated("docs/reference/problems.md", GENERATED_MARK, put_problems);
 }
 
 static void test_phrases_when_generated_then_they_equal_the_manual(void **state)
 {
 	(void)state;
-	assert_generated("docs/reference/json.md", put_phrases);
+	assert_generated("docs/reference/json.md", GENERATED_MARK, put_phrases);
 }
 
 int main(void)
