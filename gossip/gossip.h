@@ -76,9 +76,10 @@ enum gossip_input_kind {
 	GOSSIP_IN_PUT_SUMMARY,
 	GOSSIP_IN_LOAD_SUMMARY, /* what: summary; buf: its value */
 	GOSSIP_IN_SET_FORWARDER,
-	GOSSIP_IN_SET_REGION_GONE /* key: its name */
+	GOSSIP_IN_SET_REGION_GONE, /* key: its name */
+	GOSSIP_IN_SET_PATH	   /* what: the path; buf: the member's id */
 };
-#define GOSSIP_IN_LAST GOSSIP_IN_SET_REGION_GONE
+#define GOSSIP_IN_LAST GOSSIP_IN_SET_PATH
 struct gossip_input {
 	enum gossip_input_kind kind;
 	uint64_t now_ms, number; /* number: via, error, record kind, generation, count of items */
@@ -120,6 +121,7 @@ struct gossip_config {
 	bool has_regions; /* summaries between regions: "regions" below; the same on all nodes */
 	struct version_range
 		version; /* that it speaks; lo 0: what this build speaks (protocol_version.h) */
+	bool can_rest;	 /* it probes slowly while nothing changes and no path is busy */
 };
 
 int gossip_core_new(const struct gossip_config *cfg, uint64_t now_ms, struct gossip_core **ret_core,
@@ -130,7 +132,7 @@ void gossip_core_free(struct gossip_core *c);
 
 enum gossip_via { GOSSIP_DGRAM, GOSSIP_STREAM, GOSSIP_PING };
 
-/* A message that arrived and was opened (seal.h). GOSSIP_PING: buf is the 8-byte cookie of a data-path reply.
+/* A message that arrived and was opened (seal.h). GOSSIP_PING: the data path of `from` gave a sign of life; there is no buf.
  * `sender` is the authenticated sender id and boot nonce that the seal carried (NULL for GOSSIP_PING). */
 struct gossip_sender {
 	struct node_id id;
@@ -153,6 +155,18 @@ int gossip_core_join(struct gossip_core *c, uint64_t now_ms, const struct gossip
 
 /* Whether packets may be sent to this node. It stands in the card, so nobody learns that the node lives without learning this. */
 void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_forwarder);
+
+/* What the caller's prober has measured on the data path to a member. */
+struct gossip_path {
+	uint32_t timeout_ms; /* of one round trip; 0 = not measured */
+	uint8_t loss_pct;
+	bool is_busy; /* it carries traffic that would go elsewhere if the member failed */
+	bool is_late; /* an answer is overdue */
+	bool is_silent;
+};
+/* Returns false, and does nothing, if the path is unchanged or the node is no member. */
+bool gossip_core_set_path(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
+			  const struct gossip_path *path);
 
 /* Tell everyone that this node goes away on purpose. Drain packets afterwards, then stop. */
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms);
@@ -308,8 +322,8 @@ size_t gossip_core_mismatches(const struct gossip_core *c,
 
 /* ---- out */
 
-/* One plaintext for one or many destinations (one seal per fan-out). For GOSSIP_PING, buf is an 8-byte cookie and
- * the port in `to` is meaningless: the shell sends a data-path ping. */
+/* One plaintext for one or many destinations (one seal per fan-out). GOSSIP_PING has no plaintext: it asks
+ * the caller's prober for a sign of life of that address's data path. */
 struct gossip_packet {
 	enum gossip_via via;
 	const struct gossip_addr *to;

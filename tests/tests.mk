@@ -10,7 +10,7 @@ QUIC_PKGS := libngtcp2 libngtcp2_crypto_gnutls gnutls
 TOOLS    := $(patsubst tests/lab/%.c,$(OUT)/lab/%,$(filter-out $(if $(shell pkg-config --exists $(QUIC_PKGS) 2>/dev/null && echo y),,tests/lab/quicecho.c),$(sort $(wildcard tests/lab/*.c))))
 
 # edged with long failure timers, which most end-to-end tests run. It starts the edgemon that is beside it.
-LONG_TIMERS_OBJ := $(addprefix $(OUT)/long-timers/,gossip/core/detector/probe.o edge/health/tunnels.o)
+LONG_TIMERS_OBJ := $(addprefix $(OUT)/long-timers/,gossip/core/detector/probe.o edge/prober/path.o)
 TOOLS    += $(OUT)/lab/long-timers/edged $(OUT)/lab/long-timers/edgemon
 # edged with records that crash it: tests/net/failover/test_crash_quarantine.sh.
 TOOLS    += $(OUT)/lab/edged-poison

@@ -105,7 +105,8 @@ static int open_core(struct daemon *d, struct err *e)
 {
 	const struct conf *c = &d->conf;
 	struct gossip_config g = {.has_forwarder = has_forwarder(c),
-				  .has_regions = c->has_summaries};
+				  .has_regions = c->has_summaries,
+				  .can_rest = true};
 	char path[CONF_TEXT_MAX + 16];
 	bool had_key;
 	int err;
@@ -225,6 +226,21 @@ static void on_event(const struct gossip_event *ev, void *arg)
 	agent_event(ev, d->agent);
 }
 
+static void on_ping(const struct gossip_addr *to, void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->agent)
+		agent_ping(d->agent, to);
+}
+
+static bool on_ping_reply(const struct gossip_addr *from, const uint8_t *msg, size_t len, void *arg)
+{
+	struct daemon *d = arg;
+
+	return d->agent && agent_ping_reply(d->agent, from, msg, len);
+}
+
 static void on_direct(const struct node_id *sender, const struct gossip_addr *from,
 		      const uint8_t *payload, size_t len, void *arg)
 {
@@ -299,12 +315,13 @@ static int open_network(struct daemon *d, struct err *e)
 {
 	const struct conf *c = &d->conf;
 	struct gossip_loop_config l = {.device = c->mesh_device[0] ? c->mesh_device : NULL,
-				       .ping_port = DP_PING_PORT,
 				       .core = d->core,
 				       .seal = d->seal,
 				       .event_cb = on_event,
 				       .arg = d,
 				       .direct_cb = on_direct,
+				       .ping_cb = on_ping,
+				       .ping_reply_cb = on_ping_reply,
 				       .clear_cb = on_clear,
 				       .clear_arg = d};
 	struct ctl_config ctl = {.path = c->control,

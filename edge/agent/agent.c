@@ -170,6 +170,7 @@ static void on_health_timer(uv_timer_t *t)
 {
 	struct agent *a = t->data;
 
+	agent_probing_tick(a);
 	agent_propagation_tick(a);
 	agent_status_tick(a);
 	agent_backend_orders(a);
@@ -276,6 +277,7 @@ int agent_open(uv_loop_t *uv, const struct agent_config *cfg, struct gossip_core
 	a->opened_ms = agent_now_ms(a);
 	TAILQ_INIT(&a->ops->pending);
 	agent_backends_open(a);
+	agent_probing_open(a);
 	if (agent_peers_open(a)) {
 		free_all(a);
 		return err_set(e, -ENOMEM, "out of memory");
@@ -339,7 +341,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	agent_regions_store(a, true);
 	agent_regions_close(a);
 	agent_backends_close(a);
-	agent_tunnels_close(a);
+	agent_probing_close(a);
 	agent_link_close(a);
 	agent_timer_close(&a->schedule.timer);
 	agent_timer_close(&a->shell->tick_timer);

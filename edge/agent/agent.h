@@ -30,6 +30,7 @@
 #include "edge/model/declared.h"
 #include "edge/model/problem.h"
 #include "edge/plan/plan.h"
+#include "edge/prober/prober.h"
 #include "edge/route/route.h"
 #include "edge/maps/stats.h"
 #include "edge/model/region_summary.h"
@@ -119,6 +120,11 @@ void agent_set_loop(struct agent *a, struct gossip_loop *loop);
 /* From the start until the first computation with edgefwd's maps, or until edgefwd has failed to answer (3 s at most). */
 bool agent_awaits_maps(const struct agent *a);
 void agent_event(const struct gossip_event *ev, void *arg /* struct agent * */);
+/* For ping_cb and ping_reply_cb of the gossip loop. */
+void agent_ping(struct agent *a, const struct gossip_addr *to);
+bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uint8_t *buf,
+		      size_t len);
+enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr);
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg);
 
 /* ---- operator's verbs; each answers once through cb, with 0 or a negative errno and a sentence: with 0 too there may

@@ -185,6 +185,9 @@ static void put_input(struct blackbox *b, const struct gossip_input *in)
 	case GOSSIP_IN_LOAD_SUMMARY:
 		e.what_len = sizeof(struct gossip_summary);
 		break;
+	case GOSSIP_IN_SET_PATH:
+		e.what_len = sizeof(struct gossip_path);
+		break;
 	case GOSSIP_IN_PACKET: /* its hash is enough */
 		e.number = what ? box_packet_hash(what) : 0;
 		e.flags |= what ? BOX_BUF : 0;

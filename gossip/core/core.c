@@ -144,6 +144,24 @@ void gossip_core_set_forwarder(struct gossip_core *c, uint64_t now_ms, bool has_
 	member_renew_self(c, true);
 }
 
+bool gossip_core_set_path(struct gossip_core *c, uint64_t now_ms, const struct node_id *id,
+			  const struct gossip_path *path)
+{
+	struct member *m = member_get(c, id);
+
+	if (!m || m->is_self || c->has_left || c->is_yielded ||
+	    !memcmp(&m->path, path, sizeof(*path)))
+		return false;
+	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_SET_PATH,
+					    .now_ms = now_ms,
+					    .what = path,
+					    .buf = id->b,
+					    .len = sizeof(id->b)});
+	c->now_ms = now_ms;
+	suspect_on_path(c, m, path);
+	return true;
+}
+
 void gossip_core_leave(struct gossip_core *c, uint64_t now_ms)
 {
 	core_told(c, &(struct gossip_input){.kind = GOSSIP_IN_LEAVE, .now_ms = now_ms});

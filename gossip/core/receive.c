@@ -119,20 +119,6 @@ static void dispatch(struct gossip_core *c, struct member *from, const struct go
 	}
 }
 
-static int on_pong(struct gossip_core *c, const uint8_t *buf, size_t len)
-{
-	uint64_t cookie = 0;
-
-	if (len != 8) {
-		c->n.bad_dgrams++;
-		return -EBADMSG;
-	}
-	for (unsigned int i = 0; i < 8; i++)
-		cookie |= (uint64_t)buf[i] << (8 * i);
-	suspect_on_pong(c, cookie);
-	return 0;
-}
-
 static bool is_for_stream(unsigned int type)
 {
 	return (type >= WIRE_SYNC && type <= WIRE_KEYS) || type == WIRE_SUMMARY;
@@ -165,8 +151,10 @@ static int recv_message(struct gossip_core *c, enum gossip_via via,
 
 	if (c->has_left)
 		return 0;
-	if (via == GOSSIP_PING)
-		return on_pong(c, buf, len);
+	if (via == GOSSIP_PING && from) {
+		suspect_on_life(c, from);
+		return 0;
+	}
 	if (!sender || !from)
 		return -EINVAL;
 	if (node_id_cmp(&sender->id, &c->self->id) == 0)

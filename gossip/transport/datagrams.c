@@ -12,19 +12,6 @@
 #define BUFFER_BYTES (4 << 20) /* asked for; the kernel gives what it allows */
 #define ERRORS_MAX 64	       /* read from the error queue in one turn; poll tells of the rest */
 
-/* The data-path ping as it stands on the wire; the same 16 bytes as struct dp_ping of the packet programs, which this
- * folder does not include. */
-#define PING_MAGIC 0x65645031u /* "edP1" */
-#define PING_REQUEST 0u
-#define PING_REPLY 1u
-#define PING_COOKIE_BYTES 8
-struct ping_wire {
-	uint32_t magic_be;
-	uint32_t kind_be;
-	uint8_t cookie[PING_COOKIE_BYTES];
-};
-_Static_assert(sizeof(struct ping_wire) == 16, "as the packet programs have it");
-
 static int on(int fd, int level, int name)
 {
 	int one = 1;
@@ -84,16 +71,8 @@ out:
 static void handle_ping(struct gossip_loop *l, const struct gossip_addr *from, const uint8_t *msg,
 			size_t len)
 {
-	struct ping_wire w;
-
-	if (len != sizeof(w) || from->port != l->cfg.ping_port)
-		return; /* anyone may send here; only the core knows whose cookie is right */
-	memcpy(&w, msg, sizeof(w));
-	if (ntohl(w.magic_be) != PING_MAGIC || ntohl(w.kind_be) != PING_REPLY)
-		return;
-	(void)gossip_core_recv(l->cfg.core, gossip_loop_now_ms(l), GOSSIP_PING, NULL, from,
-			       w.cookie, sizeof(w.cookie));
-	loop_mark(l);
+	if (l->cfg.ping_reply_cb && l->cfg.ping_reply_cb(from, msg, len, l->cfg.arg))
+		loop_mark(l);
 }
 
 static void handle_clear(struct gossip_loop *l, const struct gossip_addr *from, const uint8_t *msg,
@@ -312,21 +291,11 @@ void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to,
 		send_all(&l->dgram, buf, len, to, 1);
 }
 
-void loop_ping_send(struct gossip_loop *l, const struct gossip_packet *p)
+void gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
+			   size_t len)
 {
-	struct ping_wire w = {.magic_be = htonl(PING_MAGIC), .kind_be = htonl(PING_REQUEST)};
-	uint8_t buf[sizeof(w)];
-
-	if (l->cfg.ping_port == 0 || p->len != sizeof(w.cookie))
-		return;
-	memcpy(w.cookie, p->buf, sizeof(w.cookie));
-	memcpy(buf, &w, sizeof(w));
-	for (size_t i = 0; i < p->to_count; i++) {
-		struct gossip_addr to = p->to[i];
-
-		to.port = l->cfg.ping_port;
-		send_all(&l->ping, buf, sizeof(buf), &to, 1);
-	}
+	if (!l->is_closing)
+		send_all(&l->ping, buf, len, to, 1);
 }
 
 /* ---- poll */
@@ -346,7 +315,8 @@ static void poll_cb(uv_poll_t *h, int status, int events)
 		(void)getsockopt(s->fd, SOL_SOCKET, SO_ERROR, &error, &len);
 		(void)poll_start(s);
 	}
-	loop_mark(s->l);
+	if (s->via != GOSSIP_PING)
+		loop_mark(s->l);
 }
 
 /* UV_PRIORITIZED with SO_SELECT_ERR_QUEUE: a filled error queue wakes us as such, instead of as a bad fd. */

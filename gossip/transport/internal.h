@@ -126,7 +126,6 @@ int loop_dgram_socket(const struct gossip_addr *bind, const char *device, int *r
 int loop_dgram_start(struct gossip_loop *l, struct loop_sock *s);
 void loop_dgram_drain(struct loop_sock *s);
 void loop_dgram_send(struct gossip_loop *l, const struct gossip_packet *p);
-void loop_ping_send(struct gossip_loop *l, const struct gossip_packet *p);
 
 /* device_index 0: on all interfaces. */
 int loop_stream_socket(const struct gossip_addr *bind, unsigned int device_index, int *ret_fd,

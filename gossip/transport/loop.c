@@ -163,7 +163,8 @@ static void send_packet(struct gossip_loop *l, const struct gossip_packet *p)
 		loop_stream_send(l, p);
 		break;
 	case GOSSIP_PING:
-		loop_ping_send(l, p);
+		if (l->cfg.ping_cb)
+			l->cfg.ping_cb(p->to, l->cfg.arg);
 		break;
 	}
 	l->is_sending = false;

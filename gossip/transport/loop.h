@@ -13,7 +13,7 @@
  *           each direction. A peer that can't take a message, or finish one, within that time is cut off. What does
  *           not open with our key ends its connection; when too many come in, those that have not yet shown a sealed
  *           message go first, the longest silent first.
- * Pings     16 bytes (magic "edP1", kind, 8-byte cookie) from a socket of their own on the mesh address, to ping_port
+ * Pings     the caller's prober makes and reads them; they have a socket of their own on the mesh address
  * Device    the datagram sockets and the listener accept packets only from the mesh device and from lo (device.c). The
  *           device is followed by its name, so it may be deleted and created again
  * Errors    local send errors (EPERM too) and ICMP errors go to gossip_core_send_failed() as negative errno; a socket
@@ -49,7 +49,6 @@ struct gossip_loop;
 struct gossip_loop_config {
 	struct gossip_addr bind;  /* own mesh address and port */
 	const char *device;	  /* name of the mesh device; NULL or lo: all interfaces */
-	uint16_t ping_port;	  /* destination port of data-path pings; 0 = send none */
 	uint32_t stream_idle_ms;  /* 0 = LOOP_STREAM_IDLE_MS */
 	struct gossip_core *core; /* borrowed; outlives the loop */
 	struct seal *seal;	  /* borrowed */
@@ -61,6 +60,11 @@ struct gossip_loop_config {
 	/* The payload of another node's gossip_loop_send_direct(); gets `arg`. May be NULL. */
 	void (*direct_cb)(const struct node_id *sender, const struct gossip_addr *from,
 			  const uint8_t *payload, size_t len, void *arg);
+	/* The core asks for a sign of life (GOSSIP_PING). This must not call into the core. Gets `arg`. May be NULL. */
+	void (*ping_cb)(const struct gossip_addr *to, void *arg);
+	/* The start of a datagram to the ping socket. Returns true if it has called into the core. Gets `arg`. May be NULL. */
+	bool (*ping_reply_cb)(const struct gossip_addr *from, const uint8_t *msg, size_t len,
+			      void *arg);
 };
 
 #define GOSSIP_LOOP_WINDOW_MS 10000
@@ -90,6 +94,9 @@ void gossip_loop_hold(struct gossip_loop *l, bool is_held);
 /* One datagram as it is. What fails is lost. */
 void gossip_loop_send_clear(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
 			    size_t len);
+/* The same from the ping socket. */
+void gossip_loop_send_ping(struct gossip_loop *l, const struct gossip_addr *to, const uint8_t *buf,
+			   size_t len);
 /* One sealed datagram for the application of one node, which need not be a member. The core does not see it: it is not relayed,
  * stored or repeated. A build without direct messages ignores it. */
 #define GOSSIP_DIRECT_MAX 1024

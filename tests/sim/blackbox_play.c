@@ -232,6 +232,8 @@ static size_t what_bytes(enum gossip_input_kind kind, uint64_t number)
 		return sizeof(struct gossip_member);
 	case GOSSIP_IN_LOAD_SUMMARY:
 		return sizeof(struct gossip_summary);
+	case GOSSIP_IN_SET_PATH:
+		return sizeof(struct gossip_path);
 	default:
 		return 0;
 	}
@@ -257,6 +259,8 @@ static bool is_shaped(const struct play *p, const struct entry *x)
 		return false;
 	if ((kind == GOSSIP_IN_PUT || kind == GOSSIP_IN_DEL) && x->e.number > UINT8_MAX)
 		return false;
+	if (kind == GOSSIP_IN_SET_PATH)
+		return x->e.buf_len == sizeof(struct node_id);
 	if (kind == GOSSIP_IN_LOAD_RECORD) {
 		memcpy(&r, x->what, sizeof(r));
 		return r.key_len == x->e.key_len && r.value_len == x->e.buf_len;
@@ -295,6 +299,7 @@ static int feed(struct play *p, const struct entry *x, const struct gossip_input
 	struct gossip_origin origin;
 	struct gossip_member member;
 	struct gossip_summary summary;
+	struct gossip_path path;
 	struct record r;
 
 	switch (in->kind) {
@@ -313,6 +318,10 @@ static int feed(struct play *p, const struct entry *x, const struct gossip_input
 		return 0;
 	case GOSSIP_IN_JOIN:
 		(void)gossip_core_join(p->core, in->now_ms, what_of(x, seeds), in->number);
+		return 0;
+	case GOSSIP_IN_SET_PATH:
+		(void)gossip_core_set_path(p->core, in->now_ms, (const struct node_id *)in->buf,
+					   what_of(x, &path));
 		return 0;
 	case GOSSIP_IN_SET_FORWARDER:
 		gossip_core_set_forwarder(p->core, in->now_ms, in->number != 0);

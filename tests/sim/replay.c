@@ -58,6 +58,16 @@ static void print_recv(const struct gossip_input *in)
 		       addr_text(in->addr, addr), in->len);
 }
 
+static void print_path(const struct gossip_input *in)
+{
+	struct gossip_path p;
+
+	memcpy(&p, in->what, sizeof(p));
+	printf("path to %02x%02x%02x%02x: timeout %u ms, %u %% lost%s%s%s\n", in->buf[0],
+	       in->buf[1], in->buf[2], in->buf[3], p.timeout_ms, p.loss_pct,
+	       p.is_busy ? ", busy" : "", p.is_late ? ", late" : "", p.is_silent ? ", silent" : "");
+}
+
 static void print_record(const char *verb, const struct gossip_input *in)
 {
 	struct record r;
@@ -126,6 +136,9 @@ static void print_step(const struct gossip_core *c, const struct blackbox_step *
 		return;
 	case GOSSIP_IN_SET_GENERATION:
 		printf("takes generation %llu\n", (unsigned long long)in->number);
+		return;
+	case GOSSIP_IN_SET_PATH:
+		print_path(in);
 		return;
 	case GOSSIP_IN_SET_FORWARDER:
 		puts(in->number ? "says that it forwards" : "says that it does not forward");

@@ -540,6 +540,7 @@ void sim_start(struct sim *s, size_t i)
 		.boot_nonce = sim_random(&s->rng),
 		.records_max = s->cfg.records_max,
 		.probe_interval_ms = s->cfg.probe_interval_ms,
+		.can_rest = s->cfg.can_rest,
 	};
 	struct gossip_addr seeds[2] = {s->node[0].addr, s->node[s->cfg.nodes > 1].addr};
 	struct err e = {0};

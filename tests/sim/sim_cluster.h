@@ -40,6 +40,7 @@ struct sim_config {
 	 * (memory that turns bits over), when the receiver has to cope. */
 	unsigned int damage_wire_pm, damage_inside_pm;
 	uint32_t probe_interval_ms; /* 0: as built in */
+	bool can_rest;		    /* otherwise every node behaves as if it had traffic */
 	bool has_one_seed;	    /* all join through node 0 */
 	bool has_region_seeds; /* through the first node of their region, and of the next one */
 	/* Before a core is made: the last word on its configuration. */
@@ -131,6 +132,8 @@ void sim_freeze(struct sim *s, size_t i, uint64_t ms);
 void sim_leave(struct sim *s, size_t i);
 void sim_partition(struct sim *s, size_t i, int group);
 void sim_cut(struct sim *s, size_t src, size_t dst, bool is_cut); /* one way */
+/* What the prober of src reports about dst. */
+void sim_set_path(struct sim *s, size_t src, size_t dst, struct gossip_path path);
 void sim_deny(struct sim *s, size_t src, size_t dst, bool is_denied);
 /* `copy` becomes the same machine twice: key and disk, but its own address. */
 void sim_clone(struct sim *s, size_t from, size_t copy);

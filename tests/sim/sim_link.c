@@ -132,3 +132,11 @@ void sim_heal(struct sim *s)
 	memset(s->cut, 0, s->cfg.nodes * s->cfg.nodes);
 	memset(s->deny, 0, s->cfg.nodes * s->cfg.nodes);
 }
+
+void sim_set_path(struct sim *s, size_t src, size_t dst, struct gossip_path path)
+{
+	struct sim_node *n = &s->node[src];
+
+	if (gossip_core_set_path(n->core, sim_clock(s, n), &s->node[dst].id, &path))
+		sim_pump(s, src);
+}

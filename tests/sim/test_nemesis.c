@@ -132,6 +132,7 @@ static void run_nemesis(uint64_t seed)
 	struct sim *s = sim_new(&(struct sim_config){.nodes = nodes,
 						     .seed = seed,
 						     .has_regions = true,
+						     .can_rest = seed % 3 != 0,
 						     .dup_pct = 2,
 						     .loss_pct = 1,
 						     .cold_after_ms = 180000,

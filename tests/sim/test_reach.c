@@ -307,6 +307,8 @@ static void test_data_when_a_kernel_is_silent_then_named(void **state)
 
 	(void)state;
 	s->node[6].no_forwarder = true; /* its card says otherwise */
+	for (size_t i = 0; i < 2; i++)
+		sim_set_path(s, i, 6, (struct gossip_path){.is_silent = true});
 	ms = sim_run_until(s, all_name, &x, 120000);
 	printf("# a forwarder that is silent while its edged answers: named by all after %lld ms\n",
 	       (long long)ms);
@@ -314,6 +316,8 @@ static void test_data_when_a_kernel_is_silent_then_named(void **state)
 	for (size_t i = 0; i < 20; i++)
 		assert_int_equal(sim_state_of(s, i, 6), GOSSIP_ALIVE);
 	s->node[6].no_forwarder = false;
+	for (size_t i = 0; i < 2; i++)
+		sim_set_path(s, i, 6, (struct gossip_path){0});
 	assert_in_range(sim_run_until(s, none_name, &x, 60000), 0, 60000);
 	sim_free(s);
 }

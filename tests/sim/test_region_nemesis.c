@@ -144,6 +144,7 @@ static void run_nemesis(uint64_t seed)
 						     .has_regions = true,
 						     .regions = regions,
 						     .summary_bytes = seed % 4 == 0 ? 70000 : 0,
+						     .can_rest = seed % 3 != 0,
 						     .dup_pct = 2,
 						     .loss_pct = 1,
 						     .cold_after_ms = 180000,

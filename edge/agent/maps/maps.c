@@ -211,7 +211,6 @@ bool agent_maps_write(struct agent *a)
 	if (!agent_seed(a))
 		return false; /* without a seed nothing may be forwarded; problems say so */
 	if (agent_awaits_own(a)) {
-		agent_tunnels_write(a); /* a broken one is what makes the wait long */
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NEXT_TICK);
 		return false;
 	}

@@ -34,6 +34,15 @@ struct agent_propagation {
 	bool is_tell_urgent;
 };
 
+struct agent_probing {
+	struct prober prober;
+	uint64_t pass; /* counts the calls of agent_probing_update() */
+	uint32_t site_bytes;
+	bool has_choice;
+	bool has_warned;    /* that pings seem to be filtered */
+	bool has_told_core; /* since the tick began, so gossip may have something to send */
+};
+
 struct maps_state {
 	struct mapw *mapw; /* NULL = no maps */
 	struct dp_fds fds; /* if there is a mapw */
@@ -47,7 +56,7 @@ struct maps_state {
 	uint64_t map_writes;	       /* ever */
 	bool has_empty_maps;	       /* as this node's card says */
 	bool has_tried_maps;	       /* agent_awaits_maps() is over */
-	bool is_tunnel_told;	       /* the log says why no tunnel is watched */
+	struct agent_probing probing;
 	struct agent_key_sets key_sets;
 	struct agent_flow_dir flow_dir;
 	struct agent_propagation propagation;
@@ -95,9 +104,12 @@ int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e);
 /* ---- peer_probes.c: a peer_probe_cb. -ENODEV: no maps | -ENOENT: they lack the owner | the kernel's errno */
 int agent_peer_probe_write(struct agent *a, uint32_t slot, const struct peer_probe *probe);
 
-/* ---- tunnels.c: whom this node can't reach. After each computation: whom it has to reach now. */
-void agent_tunnels_write(struct agent *a);
-void agent_tunnels_close(struct agent *a);
+/* ---- probing.c */
+void agent_probing_open(struct agent *a);
+/* After each computation. partner, which may be NULL, is pinged quickly even without traffic. */
+void agent_probing_update(struct agent *a, const struct route_node *partner);
+void agent_probing_tick(struct agent *a); /* every SIGNAL_TICK_MS */
+void agent_probing_close(struct agent *a);
 
 /* ---- propagation.c */
 /* A record changed something; health is told of by agent_propagation_health(). */

@@ -177,12 +177,10 @@ static size_t add_nodes(const struct agent *a, struct route_node *node, size_t c
 
 			if (agent_is_removed(a, &from->id))
 				continue;
-			node[n] = (struct route_node){
-				.id = from->id,
-				.node = from->node,
-				.state = state_of(r, &from->id),
-				.is_cut = tunnels_is_cut(a->view->tunnels, &from->id),
-				.is_summary = true};
+			node[n] = (struct route_node){.id = from->id,
+						      .node = from->node,
+						      .state = state_of(r, &from->id),
+						      .is_summary = true};
 			snprintf(node[n].node.region, sizeof(node[n].node.region), "%s", r->name);
 			n++;
 		}

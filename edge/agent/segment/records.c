@@ -33,12 +33,21 @@ static bool read_edge(const struct agent *a, const struct route_node *n, struct 
 	return true;
 }
 
-bool agent_segment_watches(const struct agent *a, const struct route_node *n)
+const struct route_node *agent_segment_partner(const struct agent *a)
 {
-	struct election_edge e;
+	const struct route_node *self = agent_world_node(a->world, &a->self);
+	const struct route_view *v = &a->world->view;
 
-	return a->cfg.segment.name[0] && node_id_cmp(&n->id, &a->self) && read_edge(a, n, &e) &&
-	       !strcmp(e.segment.name, a->cfg.segment.name);
+	for (size_t i = 1; self && a->cfg.segment.name[0] && i < v->node_count; i++) {
+		const struct route_node *n =
+			&v->node[((size_t)(self - v->node) + i) % v->node_count];
+		struct election_edge e;
+
+		if (route_node_is_up(n) && read_edge(a, n, &e) &&
+		    !strcmp(e.segment.name, a->cfg.segment.name))
+			return n;
+	}
+	return NULL;
 }
 
 int agent_segment_edges(const struct agent *a, struct segment_edges *ret_edges)

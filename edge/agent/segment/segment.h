@@ -59,8 +59,8 @@ struct model_claim agent_claim_of(const struct agent *a, const struct node_id *i
 void agent_claim_put(struct agent *a, const struct ip_addr *vip, struct model_claim claim);
 void agent_segment_put(struct agent *a, const struct model_segment *segment);
 void agent_claims_sweep(struct agent *a);
-/* Is the node another edge of this node's segment? */
-bool agent_segment_watches(const struct agent *a, const struct route_node *n);
+/* The next edge of this node's segment that is up, or NULL. Each edge watches one other, so that all are watched. */
+const struct route_node *agent_segment_partner(const struct agent *a);
 /* Is this VIP of the view one that the node could announce? */
 bool agent_vip_is_within(const struct route_vip *vip, const struct model_node *node);
 

@@ -5,8 +5,19 @@
 
 #define STALE_MS 30000 /* an edge that is cut off for this long announces the worse metric */
 
+struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16])
+{
+	struct probed *p;
+
+	HASH_FIND(hh, a->view->probed, mesh_addr, sizeof(p->addr), p);
+	return p;
+}
+
 void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n)
 {
+	const struct probed *p = agent_probed(a, n->node.mesh_addr.b);
+
+	n->is_cut = p && p->record.is_cut && route_node_is_up(n);
 	if (!route_node_is_reached(n))
 		n->lost_ms = was && was->lost_ms ? was->lost_ms : agent_now_ms(a);
 }

@@ -5,7 +5,6 @@
 
 #include "edge/agent/journal/journal.h"
 #include "edge/agent/view/host_ports.h"
-#include "edge/health/tunnels.h"
 #include "edge/route/contact.h"
 
 /* A fact is a decoded record that is in force. */
@@ -66,10 +65,20 @@ struct world_source {
 	int (*add_backends)(struct agent *a, struct world *w); /* also w->capacity; -ENOMEM */
 };
 
+struct probed {
+	struct prober_peer record; /* first, so that the prober's callbacks find the rest */
+	struct prober_facts facts;
+	struct ip_addr addr;
+	struct node_id id;
+	uint32_t secret; /* a reply must return it */
+	uint64_t pass;	 /* the last one that found the node in the view, 0 = none has */
+	UT_hash_handle hh;
+};
+
 struct view_state {
 	struct fact *facts;
 	uint64_t next_expiry_s;		      /* of an override, 0 = none */
-	struct tunnels *tunnels;	      /* set by maps/tunnels.c; NULL: no node is pinged */
+	struct probed *probed;		      /* by mesh address; written by maps/probing.c */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */
@@ -184,7 +193,8 @@ const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 			    char buf[MODEL_KEY_MAX]);
 
 /* ---- cut_off.c */
-/* Sets lost_ms of a node that has just been filled. `was` is that node in the last computation, or NULL. */
+struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16]); /* or NULL */
+/* Sets is_cut and lost_ms of a node that has just been filled. `was` is that node in the last computation, or NULL. */
 void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n);
 /* Updates `contact` and `is_stale`. Returns true if either has changed. */
 bool agent_cut_off_update(struct agent *a, const struct route_view *view);

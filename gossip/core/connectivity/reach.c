@@ -10,13 +10,9 @@
 #define TICK_MS 1000
 #define FAILS_MIN 8	  /* so many probes in a row that only others had answered */
 #define FAILS_MIN_CLEAN 3 /* where hardly anything is lost */
-#define PINGS_MIN 12	  /* so many data-path pings in a row without an answer */
-#define PINGS_MIN_CLEAN 5
 #define CLEAN_SAMPLES 40
-#define CLEAN_PCT 3	   /* of round trips lost, and less */
-#define PING_EVERY_MS 2000 /* to a node that we probe anyway */
-#define PING_DOUBT 1	   /* after so many without an answer */
-#define PING_DOUBT_MS 400
+#define CLEAN_PCT 3	    /* of round trips lost, and less */
+#define SILENT_MS 2000	    /* a silent data path is reported once the votes have had their time */
 #define HEARD_FRESH_MS 5000 /* heard so lately: it is our packets that don't arrive */
 #define FLAP 100	    /* one return, in hundredths */
 #define FLAPS_GRAY 250	    /* about three within ten seconds */
@@ -101,36 +97,6 @@ void reach_on_sample(struct gossip_core *c, const struct member *m, bool is_lost
 		v->sent -= v->sent / REGION_SHARE;
 		v->lost -= v->lost / REGION_SHARE;
 	}
-}
-
-bool reach_wants_ping(const struct gossip_core *c, const struct member *m)
-{
-	uint64_t every_ms = m->reach.ping_fails >= PING_DOUBT ? PING_DOUBT_MS : PING_EVERY_MS;
-
-	return m->card.has_forwarder && m->state == GOSSIP_ALIVE &&
-	       c->now_ms >= m->reach.ping_ms + every_ms + 2 * member_rtt_ms(c, m);
-}
-
-void reach_on_ping(struct gossip_core *c, struct member *m)
-{
-	struct reach_path *p = &m->reach;
-
-	/* Control answered since, and the kernel did not. */
-	if (p->ping_ms && m->data_heard_ms < p->ping_ms && m->heard_ms > p->ping_ms) {
-		if (p->ping_fails < PINGS_MIN)
-			p->ping_fails++;
-		if (p->ping_fails >= (reach_is_clean(c, m) ? PINGS_MIN_CLEAN : PINGS_MIN) &&
-		    !p->data_bad_ms)
-			p->data_bad_ms = c->now_ms;
-	}
-	p->ping_ms = c->now_ms;
-}
-
-void reach_on_pong(struct gossip_core *c, struct member *m)
-{
-	(void)c;
-	m->reach.ping_fails = 0;
-	m->reach.data_bad_ms = 0;
 }
 
 /* ---- the half dead */
@@ -259,9 +225,13 @@ static void look_at_member(struct gossip_core *c, struct member *m, bool is_unwe
 		p->gray_ms = c->now_ms;
 	if (p->gray_ms && p->flaps < FLAPS_WELL && p->slow_looks == 0)
 		p->gray_ms = 0;
+	if (!m->path.is_silent || !m->card.has_forwarder || m->state > GOSSIP_HEADLESS)
+		p->data_bad_ms = 0;
+	else if (!p->data_bad_ms)
+		p->data_bad_ms = c->now_ms;
 	if (m->state >= GOSSIP_DEAD) {
-		p->bad_ms = p->data_bad_ms = p->gray_ms = 0;
-		p->fails = p->ping_fails = 0;
+		p->bad_ms = p->gray_ms = 0;
+		p->fails = 0;
 		p->flaps = p->slow_looks = 0;
 	}
 }
@@ -318,9 +288,11 @@ static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uin
 		*ret_since = p->bad_ms;
 		return c->now_ms < m->heard_ms + HEARD_FRESH_MS ? REACH_DEAF : REACH_UNHEARD;
 	}
-	if (p->data_bad_ms && m->state == GOSSIP_ALIVE) {
+	if (p->data_bad_ms && c->now_ms >= p->data_bad_ms + SILENT_MS) {
 		*ret_since = p->data_bad_ms;
-		return REACH_DATA;
+		if (m->heard_ms <= p->data_bad_ms)
+			return REACH_UNHEARD;
+		return p->fails ? REACH_DEAF : REACH_DATA;
 	}
 	return 0;
 }
@@ -410,7 +382,7 @@ bool reach_look_at_members(struct gossip_core *c, bool is_unwell, struct reach_d
 		read_row(c, m);
 		look_at_member(c, m, is_unwell);
 		/* In doubt, here or there: look again, so that it is not left to chance when. */
-		if ((m->reach.fails || m->reach.ping_fails || m->reach.names_us ||
+		if ((m->reach.fails || m->reach.data_bad_ms || m->reach.names_us ||
 		     m->reach.slow_looks) &&
 		    m->state == GOSSIP_ALIVE && ret_doubted->count < REACH_DOUBTED_MAX)
 			ret_doubted->m[ret_doubted->count++] = m;

@@ -134,9 +134,6 @@ void reach_on_answer(struct gossip_core *c, struct member *m); /* ours, from its
 bool reach_is_clean(struct gossip_core *c, const struct member *m);
 void reach_on_detour(struct gossip_core *c, struct member *m); /* only others' were answered */
 void reach_on_sample(struct gossip_core *c, const struct member *m, bool is_lost);
-bool reach_wants_ping(const struct gossip_core *c, const struct member *m);
-void reach_on_ping(struct gossip_core *c, struct member *m);
-void reach_on_pong(struct gossip_core *c, struct member *m);
 void reach_on_return(struct gossip_core *c, struct member *m); /* it was headless or suspect */
 void reach_on_frozen(struct gossip_core *c, uint64_t gap_ms);
 

@@ -14,7 +14,8 @@ void queue_packet(struct gossip_core *c, enum gossip_via via, const struct gossi
 {
 	struct out *o;
 
-	if (to_count == 0 || len == 0 || (c->is_yielded && !c->queues->is_for_twin))
+	if (to_count == 0 || (len == 0 && via != GOSSIP_PING) ||
+	    (c->is_yielded && !c->queues->is_for_twin))
 		return;
 	if (c->queues->out_count >= CORE_OUT_MAX ||
 	    c->queues->out_bytes + len > CORE_OUT_BYTES_MAX) {

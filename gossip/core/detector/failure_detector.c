@@ -27,6 +27,8 @@
 #define RANDOM_EVERY 5 /* regular probes: then one goes to a random member, too */
 #define HEARD_JUST_NOW_MS 1000
 #define SUSPICION_MIN_MS 1500
+#define REST_AFTER_MS 5000
+#define REST_EVERY 12 /* at rest, one regular probe in so many is sent: one in 2.7 s */
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
 {
@@ -43,7 +45,8 @@ void suspect_health(struct gossip_core *c, int change)
 
 static bool is_isolated(const struct gossip_core *c)
 {
-	return c->now_ms > c->members->any_heard_ms + ISOLATED_MS;
+	return c->now_ms > c->members->any_heard_ms + ISOLATED_MS &&
+	       c->now_ms > c->detector->rested_ms + ISOLATED_MS;
 }
 
 /* ---- votes */
@@ -226,6 +229,7 @@ void suspect_init(struct gossip_core *c)
 	struct detector *d = c->detector;
 
 	d->join_wait_ms = JOIN_WAIT_MS;
+	d->stirred_ms = c->now_ms;
 	d->probe_next_ms = d->scan_next_ms = c->now_ms + core_random_below(c, interval_ms(c));
 	d->retry_next_ms = c->now_ms + core_random_below(c, RETRY_MS);
 	d->retry_at[0] = d->retry_at[1] = core_random_below(c, GOSSIP_MEMBERS_MAX);
@@ -299,12 +303,42 @@ static void probe_successor(struct gossip_core *c)
 	}
 }
 
+/* Probes carry news and digests, and find failures. Is any of that urgent? */
+static bool is_stirred(const struct gossip_core *c)
+{
+	if (!c->cfg.can_rest || c->members->changes != c->detector->changes ||
+	    !TAILQ_EMPTY(&c->records->news.lazy))
+		return true;
+	for (size_t i = 0; i < c->members->ring_count; i++) {
+		const struct member *m = c->members->ring[i];
+		bool differs =
+			m->differs_since_ms || m->members_differ_since_ms || m->regions_differ_ms;
+
+		if (m->state < GOSSIP_DEAD &&
+		    (m->vote_count || (m->path.is_busy && m->card.has_forwarder) ||
+		     (differs && member_has_fresh_digest(c, m))))
+			return true;
+	}
+	return false;
+}
+
 static void regular_probe(struct gossip_core *c)
 {
+	struct detector *d = c->detector;
 	struct member *m = NULL;
+	bool is_resting;
 
+	if (is_stirred(c))
+		d->stirred_ms = c->now_ms;
+	d->changes = c->members->changes;
+	is_resting = !d->health && c->now_ms >= d->stirred_ms + REST_AFTER_MS;
+	d->probe_next_ms = c->now_ms + interval_ms(c) * (1 + d->health);
+	if (++d->probe_count % REST_EVERY && is_resting) {
+		d->rested_ms = c->now_ms;
+		return;
+	}
 	/* A random one as well, not instead: the successor would wait twice as long to be missed. */
-	if (++c->detector->probe_count % RANDOM_EVERY == 0)
+	if (is_resting || d->probe_count % RANDOM_EVERY == 0)
 		m = member_random_alive(c, NULL, NULL);
 	if (m)
 		probe_start(c, m);
@@ -316,7 +350,6 @@ static void regular_probe(struct gossip_core *c)
 				probe_start(c, m);
 		}
 	}
-	c->detector->probe_next_ms = c->now_ms + interval_ms(c) * (1 + c->detector->health);
 }
 
 static bool wants_join(const struct gossip_core *c)

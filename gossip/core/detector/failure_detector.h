@@ -28,7 +28,8 @@ bool suspect_is_awaited(const struct gossip_core *c, uint64_t cookie);
 enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 			       const struct wire_msg *msg);
 void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
-void suspect_on_pong(struct gossip_core *c, uint64_t cookie);
+void suspect_on_life(struct gossip_core *c, const struct gossip_addr *from);
+void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossip_path *path);
 void suspect_on_vote(struct gossip_core *c, struct member *from, const struct wire_vote *vote);
 void suspect_on_send_failed(struct gossip_core *c, struct member *m);
 

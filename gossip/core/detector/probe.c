@@ -2,6 +2,7 @@
 #include "gossip/core/detector/probe.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "gossip/base/timer_factor.h"
 #include "gossip/core/connectivity/reach.h"
@@ -22,8 +23,8 @@
 #define RETRY_LIFE_MS 2000
 #define LATE_LIFE_MS 2000 /* after a failed burst an answer still tells how far it is */
 #define HELPED_LIFE_MS 150
-#define PONG_LIFE_MS 500
-#define GUESS_MAX_MS 500 /* it may have been frozen, not far */
+#define LOSS_PCT_PER_ROUND 5u /* a lossy path gets a longer burst */
+#define GUESS_MAX_MS 500      /* it may have been frozen, not far */
 #define CHALLENGES_MAX 64
 #define UNHEARD_MS                                                                                 \
 	5000 /* of our running time, asked without an answer: that we stand still now and then is no excuse */
@@ -67,7 +68,6 @@ static struct probe *probe_new(struct gossip_core *c, enum probe_role role, stru
 			    .m = m,
 			    .addr = *addr,
 			    .cookie = core_random(c),
-			    .data_cookie = core_random(c),
 			    .start_ms = c->now_ms,
 			    .sent_ms = c->now_ms,
 			    .next_ms = c->now_ms + life_ms};
@@ -76,7 +76,7 @@ static struct probe *probe_new(struct gossip_core *c, enum probe_role role, stru
 
 bool probe_is_path_known(const struct gossip_core *c, const struct member *m)
 {
-	return (m->heard_ms && c->now_ms < m->heard_ms + PROBE_WARM_MS) ||
+	return m->path.timeout_ms || (m->heard_ms && c->now_ms < m->heard_ms + PROBE_WARM_MS) ||
 	       (m->try_ms && c->now_ms >= m->try_ms + HANDSHAKE_MS) ||
 	       c->now_ms >= c->members->any_heard_ms + HANDSHAKE_MS;
 }
@@ -92,6 +92,8 @@ static void send_probe(struct gossip_core *c, struct probe *p)
 		if (!p->m->unheard_ms)
 			p->m->unheard_ms = c->now_ms - c->detector->stood_ms;
 	}
+	if (p->role == PROBE_OWN && !c->detector->unanswered_ms)
+		c->detector->unanswered_ms = c->now_ms;
 	/* Which of several is answered can't be told. */
 	p->said = !p->is_sent || p->said == sync_word(c) ? sync_word(c) : 0;
 	p->is_sent = true;
@@ -107,13 +109,10 @@ static void send_probe(struct gossip_core *c, struct probe *p)
 
 static void send_data_ping(struct gossip_core *c, struct probe *p)
 {
-	uint8_t buf[8];
-
 	if (!p->m || !p->m->card.has_forwarder)
 		return;
-	for (unsigned int i = 0; i < 8; i++)
-		buf[i] = (uint8_t)(p->data_cookie >> (8 * i));
-	queue_packet(c, GOSSIP_PING, &p->addr, 1, buf, sizeof(buf));
+	p->is_pinged = true;
+	queue_packet(c, GOSSIP_PING, &p->addr, 1, c->dgram, 0);
 }
 
 static void send_ack(struct gossip_core *c, struct member *to, const struct gossip_addr *addr,
@@ -141,7 +140,7 @@ static uint64_t ack_wait_ms(const struct gossip_core *c, const struct member *m)
 	if (ms < ACK_MIN_MS)
 		ms = ACK_MIN_MS;
 	ms *= 1 + c->detector->health;
-	return ms < ACK_MAX_MS ? ms : ACK_MAX_MS;
+	return MAX(MIN(ms, ACK_MAX_MS), m->path.timeout_ms);
 }
 
 /* ---- our own */
@@ -155,6 +154,14 @@ static void choose_helpers(struct gossip_core *c, struct probe *p)
 	for (unsigned int i = 1; i < PROBE_HELPERS; i++)
 		if (p->helper[i] == p->m || p->helper[i] == p->helper[i - 1])
 			p->helper[i] = NULL;
+}
+
+/* Its machine lives, so there is no hurry: where much is lost on the way a second burst tells whether its daemon does. */
+static unsigned int burst_rounds(struct gossip_core *c, const struct probe *p)
+{
+	unsigned int rounds = BURST_ROUNDS + p->m->path.loss_pct / LOSS_PCT_PER_ROUND;
+
+	return p->is_data_acked && !reach_is_clean(c, p->m) ? 2 * rounds : rounds;
 }
 
 static void burst_round(struct gossip_core *c, struct probe *p)
@@ -175,8 +182,9 @@ static void burst_round(struct gossip_core *c, struct probe *p)
 		dissem_send(c, &o, &p->helper[i]->card.addr, 1);
 	}
 	p->next_ms = c->now_ms + BURST_STEP_MS;
-	if (p->stage % BURST_ROUNDS == 0)
-		p->next_ms = c->now_ms + BURST_WAIT_MS + member_rtt_ms(c, p->m) * 3 / 2;
+	if (p->stage >= burst_rounds(c, p))
+		p->next_ms = c->now_ms + MAX(BURST_WAIT_MS + member_rtt_ms(c, p->m) * 3 / 2,
+					     p->m->path.timeout_ms);
 }
 
 void probe_start(struct gossip_core *c, struct member *m)
@@ -188,17 +196,10 @@ void probe_start(struct gossip_core *c, struct member *m)
 	p = probe_new(c, PROBE_OWN, m, &m->card.addr, ack_wait_ms(c, m));
 	if (!p)
 		return;
-	if (!c->detector->unanswered_ms)
-		c->detector->unanswered_ms = c->now_ms;
 	send_probe(c, p);
 	/* Of a headless or suspected node the kernel is all that may answer. */
-	if (m->state != GOSSIP_ALIVE) {
+	if (m->state != GOSSIP_ALIVE)
 		send_data_ping(c, p);
-	} else if (reach_wants_ping(c, m)) {
-		reach_on_ping(c, m);
-		p->is_pinged = true;
-		send_data_ping(c, p);
-	}
 }
 
 void probe_burst(struct gossip_core *c, struct member *m)
@@ -266,6 +267,12 @@ void probe_forget(struct gossip_core *c, struct member *m)
 	}
 }
 
+/* On a slow path, a missing ack says nothing about the member's daemon. */
+static bool is_delayed(const struct gossip_core *c, const struct member *m)
+{
+	return m->path.is_late || c->now_ms < m->heard_ms + m->path.timeout_ms;
+}
+
 static void verdict(struct gossip_core *c, struct probe *p)
 {
 	struct member *m = p->m;
@@ -274,7 +281,7 @@ static void verdict(struct gossip_core *c, struct probe *p)
 	p->role = PROBE_LATE;
 	p->next_ms = c->now_ms + LATE_LIFE_MS;
 	c->n.probes_failed++;
-	if (!is_known)
+	if (!is_known || (is_data_alive && is_delayed(c, m)))
 		return;
 	/* Whom we know not to answer says nothing about us. */
 	if (m->state == GOSSIP_ALIVE)
@@ -288,12 +295,6 @@ static void verdict(struct gossip_core *c, struct probe *p)
 		member_set_state(c, m, GOSSIP_HEADLESS);
 		dissem_vote(c, m, GOSSIP_HEADLESS);
 	}
-}
-
-/* Its machine lives, so there is no hurry: where much is lost on the way a second burst tells whether its daemon does. */
-static unsigned int burst_rounds(struct gossip_core *c, const struct probe *p)
-{
-	return p->is_data_acked && !reach_is_clean(c, p->m) ? 2 * BURST_ROUNDS : BURST_ROUNDS;
 }
 
 static void probe_due(struct gossip_core *c, struct probe *p)
@@ -532,30 +533,32 @@ enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 		measure(c, p, GUESS_MAX_MS * 1000);
 	}
 	p->role = PROBE_FREE;
-	if (p->is_pinged && !p->is_data_acked) {
-		/* Its kernel's answer is still to come. */
-		p->role = PROBE_LATE;
-		p->is_helped = false;
-		p->cookie = core_random(c);
-		p->next_ms = c->now_ms + PONG_LIFE_MS + member_rtt_ms(c, p->m);
-	}
 	return role;
 }
 
-void suspect_on_pong(struct gossip_core *c, uint64_t cookie)
+void suspect_on_life(struct gossip_core *c, const struct gossip_addr *from)
 {
 	for (size_t i = 0; i < c->detector->probe_top; i++) {
 		struct probe *p = &c->detector->probe[i];
 
-		if (p->role == PROBE_FREE || !p->m || p->data_cookie != cookie)
+		if (p->role == PROBE_FREE || !p->is_pinged ||
+		    memcmp(p->addr.ip, from->ip, sizeof(from->ip)) != 0)
 			continue;
 		data_life(c, p);
-		reach_on_pong(c, p->m);
 		if (p->role == PROBE_ASKED)
 			send_ack(c, p->requester, &p->requester->card.addr, p->requester_cookie,
 				 WIRE_F_HELPER | WIRE_F_DATA);
-		return;
 	}
+}
+
+void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossip_path *path)
+{
+	bool is_worse =
+		(path->is_late && !m->path.is_late) || (path->is_silent && !m->path.is_silent);
+
+	m->path = *path;
+	if (is_worse && m->state <= GOSSIP_HEADLESS)
+		probe_burst(c, m);
 }
 
 void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wire_msg *msg)

@@ -37,7 +37,7 @@ struct probe {
 	enum probe_role role;
 	struct member *m; /* NULL: challenge, join */
 	struct gossip_addr addr;
-	uint64_t cookie, data_cookie;
+	uint64_t cookie;
 	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
 	uint64_t start_ms, sent_ms, next_ms;
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
@@ -56,6 +56,9 @@ struct detector {
 	unsigned int health;	/* Lifeguard's: 0 is well */
 	uint64_t unanswered_ms; /* the first of our probes since any had an answer, 0 = none */
 	uint64_t stood_ms;	/* how long we stood still, all gaps together */
+	uint64_t stirred_ms;	/* when there was last a reason to probe quickly */
+	uint64_t rested_ms;	/* when a regular probe was last left out */
+	uint64_t changes;	/* membership.changes at the last regular probe */
 	uint64_t refuted_ms;
 	uint64_t join_next_ms;
 	uint32_t join_wait_ms;

@@ -27,13 +27,12 @@ struct sync_lag {
 
 struct reach_path {	      /* of a member */
 	uint64_t bad_ms;      /* since when ours don't get an answer though others' do; 0 = well */
-	uint64_t data_bad_ms; /* since when its kernel does not answer though it does */
-	uint64_t ping_ms;     /* last data-path ping sent to it while alive */
+	uint64_t data_bad_ms; /* since when the prober has found its data path silent */
 	uint64_t flap_ms, gray_ms;
 	uint64_t row_ms, row_told; /* when its row came; sequence of ours that it was sent */
 	uint64_t row_seq, generation;
 	uint16_t flaps; /* decaying, in hundredths */
-	uint8_t fails, ping_fails, slow_looks;
+	uint8_t fails, slow_looks;
 	bool names_us; /* its row has trouble with us */
 };
 
@@ -72,6 +71,7 @@ struct member {
 	uint64_t regions_differ_ms; /* since then its digest of other regions is not ours */
 
 	/* connectivity */
+	struct gossip_path path;
 	struct reach_path reach;
 
 	/* detector. Two boot nonces that live at once are two nodes with one key. */

@@ -505,9 +505,7 @@ static void test_recv_when_not_ours_then_counted(void **state)
 	assert_int_equal(
 		gossip_core_recv(f->c, f->now, GOSSIP_DGRAM, &a.sender, &a.card.addr, array32, 0),
 		-EBADMSG);
-	assert_int_equal(
-		gossip_core_recv(f->c, f->now, GOSSIP_PING, NULL, &a.card.addr, array32, 5),
-		-EBADMSG);
+	assert_int_equal(gossip_core_recv(f->c, f->now, GOSSIP_PING, NULL, NULL, NULL, 0), -EINVAL);
 	assert_int_equal(
 		gossip_core_recv(f->c, f->now, GOSSIP_DGRAM, NULL, &a.card.addr, array32, 5),
 		-EINVAL);
@@ -522,7 +520,7 @@ static void test_recv_when_not_ours_then_counted(void **state)
 					  f->buf, wire_end(&f->o)),
 			 0);
 	gossip_core_counters(f->c, &n);
-	assert_int_equal(n.bad_dgrams, 4);
+	assert_int_equal(n.bad_dgrams, 3);
 	drain(f);
 	fixture_free(f);
 }

@@ -358,50 +358,59 @@ static void test_tick_when_frozen_then_after_what_arrived(void **state)
 	node_stop(&b);
 }
 
-static void test_ping_when_sent_then_the_forwarders_bytes_and_reply_with_cookie(void **state)
+static struct {
+	struct gossip_addr asked, from;
+	char reply[8];
+} pings;
+
+static void ping_cb(const struct gossip_addr *to, void *arg)
+{
+	(void)arg;
+	pings.asked = *to;
+}
+
+static bool ping_reply_cb(const struct gossip_addr *from, const uint8_t *msg, size_t len, void *arg)
+{
+	(void)arg;
+	assert_true(len < sizeof(pings.reply));
+	pings.from = *from;
+	memcpy(pings.reply, msg, len);
+	return false;
+}
+
+static void test_ping_when_asked_for_or_answered_then_the_prober_gets_it(void **state)
 {
 	struct node a;
 	struct gossip_loop_config cfg = config_of(&a, "127.0.0.1", 1, 5);
-	struct gossip_addr forwarder = addr_of("127.0.0.2", 1);
-	int fd = client_socket("127.0.0.2", SOCK_DGRAM, NULL),
-	    other = client_socket("127.0.0.2", SOCK_DGRAM, NULL);
-	struct sockaddr_in from;
+	int fd = client_socket("127.0.0.2", SOCK_DGRAM, NULL);
+	struct gossip_addr forwarder = addr_of("127.0.0.2", port_of(fd));
+	struct sockaddr_in from = {0};
 	socklen_t from_len = sizeof(from);
 	uint8_t buf[64];
 
 	(void)state;
-	cfg.ping_port = port_of(fd);
+	cfg.ping_cb = ping_cb;
+	cfg.ping_reply_cb = ping_reply_cb;
 	node_open(&a, &cfg);
-	core_send(a.core, GOSSIP_PING, &forwarder, 1, "\1\2\3\4\5\6\7\10", 8);
+	core_send(a.core, GOSSIP_PING, &forwarder, 1, "", 0);
 	gossip_loop_pump(a.loop);
-	assert_int_equal(recvfrom(fd, buf, sizeof(buf), 0, (struct sockaddr *)&from, &from_len),
-			 16);
-	assert_memory_equal(buf, "edP1\0\0\0\0\1\2\3\4\5\6\7\10", 16);
+	assert_true(gossip_addr_eq(&pings.asked, &forwarder));
+	gossip_loop_send_ping(a.loop, &forwarder, (const uint8_t *)"ping", 4);
+	assert_int_equal(recvfrom(fd, buf, sizeof(buf), 0, (struct sockaddr *)&from, &from_len), 4);
+	assert_memory_equal(buf, "ping", 4);
 	assert_int_equal(from.sin_addr.s_addr, htonl(INADDR_LOOPBACK));
 	assert_int_not_equal(ntohs(from.sin_port), a.addr.port);
-#define REPLY(sock, bytes, len)                                                                    \
-	assert_int_equal(sendto(sock, bytes, len, 0, (struct sockaddr *)&from, from_len), len)
-	REPLY(fd, "edP1\0\0\0\0\1\2\3\4\5\6\7\10", 16);	   /* a request */
-	REPLY(fd, "edP2\0\0\0\1\1\2\3\4\5\6\7\10", 16);	   /* another magic */
-	REPLY(fd, "edP1\0\0\0\1\1\2\3\4\5\6\7", 15);	   /* short */
-	REPLY(fd, "edP1\0\0\0\1\1\2\3\4\5\6\7\10\0", 17);  /* long */
-	REPLY(other, "edP1\0\0\0\1\1\2\3\4\5\6\7\10", 16); /* from another port */
-	REPLY(fd, "edP1\0\0\0\1\1\2\3\4\5\6\7\11", 16);
-#undef REPLY
-	WAIT(a.core->recv_count[GOSSIP_PING] == 1);
-	assert_int_equal(a.core->last_len, 8);
-	assert_memory_equal(a.core->last, "\1\2\3\4\5\6\7\11", 8);
-	assert_false(a.core->has_sender);
-	assert_memory_equal(a.core->from.ip, forwarder.ip, 16);
+	assert_int_equal(sendto(fd, "pong", 4, 0, (struct sockaddr *)&from, from_len), 4);
+	WAIT(pings.reply[0]);
+	assert_string_equal(pings.reply, "pong");
+	assert_true(gossip_addr_eq(&pings.from, &forwarder));
 	/* nobody there: ICMP says so */
 	close(fd);
-	core_send(a.core, GOSSIP_PING, &forwarder, 1, "\1\2\3\4\5\6\7\10", 8);
-	gossip_loop_pump(a.loop);
+	gossip_loop_send_ping(a.loop, &forwarder, buf, 4);
 	WAIT(a.core->fail_count[GOSSIP_PING] == 1);
 	assert_int_equal(a.core->error, -ECONNREFUSED);
 	assert_memory_equal(a.core->failed_to.ip, forwarder.ip, 16);
-	assert_int_equal(a.core->recv_count[GOSSIP_PING], 1);
-	close(other);
+	assert_int_equal(a.core->recv_count[GOSSIP_PING], 0);
 	node_stop(&a);
 }
 
@@ -495,7 +504,7 @@ int main(void)
 		LOOP_TEST(test_send_when_kernel_refuses_then_counts_as_failure),
 		LOOP_TEST(test_send_when_socket_full_for_long_then_bounded),
 		LOOP_TEST(test_tick_when_frozen_then_after_what_arrived),
-		LOOP_TEST(test_ping_when_sent_then_the_forwarders_bytes_and_reply_with_cookie),
+		LOOP_TEST(test_ping_when_asked_for_or_answered_then_the_prober_gets_it),
 		LOOP_TEST(test_event_when_callback_calls_in_then_safe),
 		LOOP_TEST(test_pump_when_held_then_events_are_told_and_nothing_leaves),
 		LOOP_TEST(test_open_when_address_taken_or_not_ours_then_says_so),

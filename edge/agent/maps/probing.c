@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Runs the prober (edge/prober/prober.h). The view and the traffic marks go in. The results go to gossip, the view and the maps. */
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/maps/maps.h"
+#include "edge/base/log.h"
+
+#define UNANSWERED_MS 200 /* gossip has waited for longer than one burst of its probes */
+#define FILTERED_MISSES 100
+#define PING_BYTES_MAX 9216u
+#define UDP_BYTES 8u
+
+struct cookie {
+	uint32_t secret;
+	struct path_stamp stamp;
+};
+_Static_assert(sizeof(struct cookie) == sizeof(((struct dp_ping *)0)->cookie), "fills the field");
+
+static struct gossip_addr address_of(const struct prober_peer *record)
+{
+	struct gossip_addr addr = {.port = DP_PING_PORT};
+
+	memcpy(addr.ip, ((const struct probed *)record)->addr.b, sizeof(addr.ip));
+	return addr;
+}
+
+static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct path_stamp stamp,
+		    void *arg)
+{
+	const struct cookie cookie = {((struct probed *)record)->secret, stamp};
+	const struct gossip_addr to = address_of(record);
+	const struct agent *a = arg;
+	static union {
+		struct dp_ping ping;
+		uint8_t padded[PING_BYTES_MAX];
+	} out;
+
+	out.ping = (struct dp_ping){.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(form)};
+	memcpy(out.ping.cookie, &cookie, sizeof(cookie));
+	gossip_loop_send_ping(a->loop, &to, out.padded,
+			      form == DP_PING_SITE ? a->maps->probing.site_bytes
+						   : sizeof(out.ping));
+}
+
+static void life_cb(struct prober_peer *record, void *arg)
+{
+	const struct gossip_addr from = address_of(record);
+	struct agent *a = arg;
+
+	/* A sign of life has no content that could be refused. */
+	(void)gossip_core_recv(a->core, agent_now_ms(a), GOSSIP_PING, NULL, &from, NULL, 0);
+	a->maps->probing.has_told_core = true;
+}
+
+/* NULL: out of memory. The next computation tries again. */
+static struct probed *find_or_add(struct agent *a, const uint8_t addr[16])
+{
+	struct probed *p = agent_probed(a, addr);
+
+	if (p || !(p = malloc(sizeof(*p))))
+		return p;
+	*p = (struct probed){.record = PROBER_PEER_INIT, .secret = randombytes_random()};
+	memcpy(p->addr.b, addr, sizeof(p->addr.b));
+	HASH_ADD(hh, a->view->probed, addr, sizeof(p->addr), p);
+	return p;
+}
+
+void agent_ping(struct agent *a, const struct gossip_addr *to)
+{
+	struct probed *p = a->is_closing ? NULL : find_or_add(a, to->ip);
+
+	if (p)
+		prober_ask(&a->maps->probing.prober, &p->record, agent_now_ms(a));
+}
+
+bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uint8_t *buf,
+		      size_t len)
+{
+	struct probed *p = agent_probed(a, from->ip);
+	struct cookie cookie;
+	struct dp_ping ping;
+
+	if (!p || len < sizeof(ping) || from->port != DP_PING_PORT)
+		return false;
+	memcpy(&ping, buf, sizeof(ping));
+	memcpy(&cookie, ping.cookie, sizeof(cookie));
+	if (ping.magic_be == htonl(DP_PING_MAGIC_BE) && ping.kind_be == htonl(1) &&
+	    cookie.secret == p->secret)
+		prober_answer(&a->maps->probing.prober, &p->record, ntohl(ping.form_be),
+			      cookie.stamp, agent_now_ms(a));
+	return a->maps->probing.has_told_core;
+}
+
+enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	const struct probed *p = agent_probed(a, mesh_addr->b);
+
+	return p ? p->record.site_state : PROBER_SITE_NONE;
+}
+
+/* ---- after each computation */
+
+static bool has_choice(const struct world *w)
+{
+	const struct route_plan *r = w->routes;
+	size_t edges = 0;
+
+	for (size_t i = 0; i < w->view.node_count; i++)
+		edges += w->node[i].node.is_edge && w->node[i].state != GOSSIP_LEFT;
+	for (const struct route_entry *e = r->entry; e < r->entry + r->entry_count; e++)
+		for (size_t i = 1; i < e->choice_count; i++)
+			if (w->backend[e->choice[i].backend_idx].node_idx !=
+			    w->backend[e->choice[0].backend_idx].node_idx)
+				return true;
+	return edges > 1;
+}
+
+static void forget_unlisted(struct agent *a)
+{
+	struct probed *p, *next;
+
+	HASH_ITER(hh, a->view->probed, p, next)
+	{
+		if (p->pass == a->maps->probing.pass)
+			continue;
+		if (p->record.is_cut)
+			agent_invalidate(a, AGENT_MEMBERS, AGENT_SOON);
+		/* NOLINTNEXTLINE(clang-analyzer-*): the table goes with its last entry */
+		HASH_DEL(a->view->probed, p);
+		free(p);
+	}
+}
+
+void agent_probing_update(struct agent *a, const struct route_node *partner)
+{
+	struct agent_probing *s = &a->maps->probing;
+	const struct route_view *v = &a->world->view;
+
+	s->pass++;
+	s->has_choice = has_choice(a->world);
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		struct probed *p;
+
+		if (!n->node.has_forwarder || n->state == GOSSIP_LEFT ||
+		    ip_is_zero(&n->node.mesh_addr) ||
+		    ip_equal(&n->node.mesh_addr, &a->cfg.self.mesh_addr))
+			continue;
+		p = find_or_add(a, n->node.mesh_addr.b);
+		/* A reinstalled machine has the address of the dead node that it replaces. */
+		if (!p || (p->pass == s->pass && n->state != GOSSIP_ALIVE))
+			continue;
+		p->pass = s->pass;
+		p->id = n->id;
+		p->facts.is_up = route_node_is_up(n);
+		/* A region that has only our summary knows our edges, but not all of our workers. */
+		p->facts.is_watched = !n->is_summary || a->cfg.self.is_edge;
+		p->facts.is_partner = n == partner;
+	}
+	forget_unlisted(a);
+}
+
+/* ---- each tick */
+
+/* The payload with which an encapsulated ping has the size of the largest tunnel packet. 0: there is no usable site interface. */
+static uint32_t site_bytes(const struct agent *a)
+{
+	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40, bytes;
+	struct dp_host host;
+
+	if (!a->maps->mapw || mapw_get_host(a->maps->mapw, &host) || !(host.flags & DP_HOST_SITE))
+		return 0;
+	bytes = host.mesh_mtu - (2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES);
+	return bytes <= PING_BYTES_MAX ? bytes : 0;
+}
+
+static void on_verdict(struct agent *a, const struct probed *p)
+{
+	bool is_cut = p->record.is_cut;
+	char name[MODEL_NAME_MAX];
+
+	agent_invalidate(a, AGENT_MEMBERS, AGENT_NOW);
+	agent_log(is_cut ? "warn" : "info", "tunnel", "node=%s state=%s",
+		  agent_node_name(a, &p->id, name), is_cut ? "cut" : "open");
+	agent_say(a, "tunnel", &a->self, name,
+		  is_cut ? "is unreachable from this node" : "is reachable again");
+	if (is_cut)
+		agent_maps_node_down(a, &p->id, true);
+}
+
+static void step(struct agent *a, struct probed *p, uint64_t now_ms)
+{
+	uint32_t idx = a->maps->plan ? plan_node_idx(a->maps->plan, &p->id) : 0;
+	struct mapw_traffic traffic = {0};
+	bool was_cut = p->record.is_cut;
+
+	if (idx)
+		traffic = mapw_take_traffic(a->maps->mapw, idx);
+	p->facts.has_sent = traffic.has_sent;
+	p->facts.has_heard = traffic.has_heard;
+	prober_step(&a->maps->probing.prober, &p->record, &p->facts, now_ms);
+	/* Until the site path has been judged, the lease that an earlier edged gave stays. */
+	if (idx && p->record.site_state != PROBER_SITE_NONE)
+		mapw_set_site_lease(a->maps->mapw, idx, p->record.site_lease_s);
+	if (gossip_core_set_path(a->core, now_ms, &p->id, &p->record.report))
+		a->maps->probing.has_told_core = true;
+	if (p->record.is_cut != was_cut)
+		on_verdict(a, p);
+	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&
+	    p->record.tunnel.is_silent && !p->record.is_cut &&
+	    p->record.site_state != PROBER_SITE_USED) {
+		agent_log("warn", "tunnels_unwatched",
+			  "why=\"gossip works, but no node answers pings to UDP port %u\"",
+			  DP_PING_PORT);
+		a->maps->probing.has_warned = true;
+	}
+}
+
+void agent_probing_tick(struct agent *a)
+{
+	struct agent_probing *s = &a->maps->probing;
+	struct prober_mesh mesh = {.peer_count = HASH_COUNT(a->view->probed),
+				   .has_choice = s->has_choice};
+
+	/* In a new mesh, no node can answer before there is a flow seed. */
+	if (!a->loop || (!agent_seed(a) && !agent_awaits_own(a)))
+		return;
+	s->site_bytes = site_bytes(a);
+	mesh.has_site = s->site_bytes > 0;
+	mesh.is_gossip_answered =
+		gossip_core_unanswered_ms(a->core, agent_now_ms(a)) < UNANSWERED_MS;
+	prober_begin(&s->prober, &mesh);
+	s->has_told_core = false;
+	for (struct probed *p = a->view->probed; p; p = p->hh.next)
+		if (p->pass)
+			step(a, p, agent_now_ms(a));
+	if (s->has_told_core)
+		agent_pump(a);
+}
+
+void agent_probing_open(struct agent *a)
+{
+	a->maps->probing.prober = (struct prober){.send_cb = send_cb, .life_cb = life_cb, .arg = a};
+}
+
+void agent_probing_close(struct agent *a)
+{
+	a->maps->probing.pass++;
+	forget_unlisted(a);
+}

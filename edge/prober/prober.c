@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/prober/prober.h"
+
+#include <sys/param.h>
+
+/* Intervals between the pings of one path. */
+#define GAP_MS 20u    /* the shortest */
+#define QUICK_MS 140u /* every third tick; with more peers than this, 1 ms for each */
+#define RETRY_MS 490u /* a silent path that would be used if it worked */
+#define IDLE_MS 5000u
+#define IDLE_PER_PEER_MS 250u	    /* keeps idle traffic constant in a large mesh */
+#define SITE_IDLE_PER_PEER_MS 2000u /* a site ping fills a whole frame */
+#define IDLE_PINGS_MAX 4u	    /* in one tick */
+
+#define TRAFFIC_MS 2000u /* a peer counts as busy for so long after a packet */
+/* Received traffic proves only one direction, so it delays the verdict on unanswered pings but does not prevent it. */
+#define HEARD_MS 300u
+#define GRACE_QUICK_MS 200u
+#define GRACE_IDLE_MS 5000u
+#define SITE_LOSSY 3u /* more lost pings, of 64, than in the tunnel */
+
+static bool is_within(uint64_t then_ms, uint64_t span_ms, uint64_t now_ms)
+{
+	return then_ms && now_ms < then_ms + span_ms;
+}
+
+static void note_life(struct prober *pr, struct prober_peer *p)
+{
+	if (!p->is_asked)
+		return;
+	p->is_asked = false;
+	pr->life_cb(p, pr->arg);
+}
+
+/* ---- sending */
+
+static void ping_tunnel(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	struct path_stamp stamp = path_send(&p->tunnel, now_ms);
+
+	if (p->has_tunnel_form)
+		pr->send_cb(p, DP_PING_TUNNEL, stamp, pr->arg);
+	/* A peer that stops answering may have been downgraded. */
+	if (!p->has_tunnel_form || p->tunnel.misses % 2 == 0)
+		pr->send_cb(p, DP_PING_BARE, stamp, pr->arg);
+}
+
+static void ping_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	struct path_stamp stamp = path_send(&p->site, now_ms);
+
+	if (pr->mesh.has_site)
+		pr->send_cb(p, DP_PING_SITE, stamp, pr->arg);
+}
+
+static bool is_due(struct prober *pr, const struct path *path, uint32_t interval_ms,
+		   uint64_t now_ms)
+{
+	if (path_is_in_doubt(path, now_ms))
+		interval_ms = GAP_MS;
+	return !is_within(path->sent_ms, interval_ms, now_ms) &&
+	       (interval_ms < IDLE_MS || pr->idle_pings++ < IDLE_PINGS_MAX);
+}
+
+void prober_ask(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	p->is_asked = true;
+	if (!is_within(p->tunnel.sent_ms, GAP_MS, now_ms))
+		ping_tunnel(pr, p, now_ms);
+	if (p->site_state == PROBER_SITE_USED && !is_within(p->site.sent_ms, GAP_MS, now_ms))
+		ping_site(pr, p, now_ms);
+}
+
+void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, struct path_stamp stamp,
+		   uint64_t now_ms)
+{
+	pr->answered_ms = now_ms;
+	if (form == DP_PING_SITE) {
+		if (path_answer(&p->site, stamp, now_ms) && p->site_state == PROBER_SITE_USED)
+			note_life(pr, p);
+		return;
+	}
+	/* A bare ping may pass where traffic does not. */
+	if (form == DP_PING_OFFER && p->has_tunnel_form)
+		return;
+	if (form != DP_PING_TUNNEL)
+		p->has_tunnel_form = form == DP_PING_OFFER;
+	if (path_answer(&p->tunnel, stamp, now_ms))
+		note_life(pr, p);
+}
+
+/* ---- one tick */
+
+static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
+			uint64_t now_ms)
+{
+	uint32_t interval_ms = MAX(IDLE_MS, pr->mesh.peer_count * IDLE_PER_PEER_MS);
+	bool is_quick = p->report.is_busy || facts->is_partner;
+	uint32_t grace_ms = is_quick ? GRACE_QUICK_MS : GRACE_IDLE_MS;
+	struct path *path = &p->tunnel;
+
+	path_judge(path, is_within(p->heard_ms, HEARD_MS, now_ms) ? grace_ms : 0, now_ms);
+	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent)
+		return;
+	/* If no peer has answered since this one stopped, the fault may be here. The other peers can tell. */
+	if (path_is_late(path, now_ms) && path->misses > 1 && pr->answered_ms <= path->asked_ms)
+		pr->unsure_ms = now_ms;
+	pr->quick_count += is_quick;
+	if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms))
+		interval_ms = pr->quick_ms;
+	else if (path->is_silent && (facts->is_up || is_within(p->traffic_ms, TRAFFIC_MS, now_ms)))
+		interval_ms = RETRY_MS;
+	if (is_due(pr, path, interval_ms, now_ms))
+		ping_tunnel(pr, p, now_ms);
+}
+
+static void step_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	uint32_t interval_ms = MAX(IDLE_MS, pr->mesh.peer_count * SITE_IDLE_PER_PEER_MS);
+	unsigned int lost = path_lost(&p->site), tunnel_lost = path_lost(&p->tunnel);
+	bool has_traffic = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
+	struct path *path = &p->site;
+
+	path_judge(path, 0, now_ms);
+	p->is_site_lossy = lost >= tunnel_lost + (p->is_site_lossy ? 1 : SITE_LOSSY);
+	if (!path->is_silent)
+		p->site_state = p->is_site_lossy ? PROBER_SITE_LOSSY : PROBER_SITE_USED;
+	else if (p->site_state != PROBER_SITE_NONE)
+		p->site_state = PROBER_SITE_SILENT;
+	if (p->site_state == PROBER_SITE_USED && (has_traffic || lost > tunnel_lost))
+		interval_ms = pr->quick_ms;
+	else if (has_traffic || p->site_state == PROBER_SITE_LOSSY)
+		interval_ms = RETRY_MS;
+	p->site_lease_s =
+		p->site_state == PROBER_SITE_USED ? (uint16_t)(interval_ms / 1000 + 1) : 0;
+	if (is_due(pr, path, interval_ms, now_ms))
+		ping_site(pr, p, now_ms);
+}
+
+/* If no peer answers any ping while gossip works, a firewall on this machine drops the pings. Traffic bypasses that firewall. */
+static bool is_cut(const struct prober *pr, const struct prober_peer *p)
+{
+	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED)
+		return false;
+	return p->is_cut || !pr->mesh.is_gossip_answered ||
+	       (!p->tunnel.answers &&
+		pr->answered_ms > p->tunnel.asked_ms + path_timeout_ms(&p->tunnel));
+}
+
+static void report(struct prober_peer *p, uint64_t now_ms)
+{
+	uint32_t timeout_ms = p->tunnel.rtt_ms[0] ? path_timeout_ms(&p->tunnel) : 0;
+	struct gossip_path *r = &p->report;
+
+	r->is_silent = p->tunnel.is_silent;
+	r->is_late = path_is_late(&p->tunnel, now_ms);
+	r->loss_pct = (uint8_t)(path_lost(&p->tunnel) * 100 / 64);
+	/* Gossip records each change in its black box, so jitter is left out. */
+	if (timeout_ms > r->timeout_ms || timeout_ms < r->timeout_ms * 3u / 4)
+		r->timeout_ms = timeout_ms;
+}
+
+void prober_begin(struct prober *pr, const struct prober_mesh *mesh)
+{
+	pr->mesh = *mesh;
+	pr->quick_ms = MAX(QUICK_MS, pr->quick_count);
+	pr->quick_count = pr->idle_pings = 0;
+}
+
+void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
+		 uint64_t now_ms)
+{
+	if (facts->has_sent || facts->has_heard)
+		p->traffic_ms = now_ms;
+	if (facts->has_heard)
+		p->heard_ms = now_ms;
+	p->report.is_busy = pr->mesh.has_choice && is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
+	step_tunnel(pr, p, facts, now_ms);
+	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
+		step_site(pr, p, now_ms);
+	p->is_cut = is_cut(pr, p);
+	report(p, now_ms);
+	if (facts->has_heard && !p->tunnel.is_silent)
+		note_life(pr, p);
+}

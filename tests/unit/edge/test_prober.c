@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The prober on simulated lines, in virtual time. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "edge/prober/prober.h"
+
+#define TICK_MS 50
+#define PEERS_MAX 50
+#define REPLIES_MAX 1024
+#define NEVER UINT32_MAX
+
+struct line {
+	struct prober_peer peer;
+	struct prober_facts facts;
+	uint32_t rtt_ms, loss_pct, site_loss_pct;
+	bool drops_gre, is_old;
+	unsigned int sent[DP_PING_SITE + 1], lives;
+};
+
+static struct {
+	struct prober prober;
+	struct prober_mesh mesh;
+	struct line line[PEERS_MAX];
+	struct reply {
+		uint64_t at_ms;
+		struct line *line;
+		uint32_t form;
+		struct path_stamp stamp;
+	} reply[REPLIES_MAX];
+	size_t reply_count;
+	uint64_t now_ms;
+	unsigned int seed;
+} net;
+
+static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_stamp stamp,
+		    void *arg)
+{
+	struct line *l = (struct line *)p;
+	uint32_t loss_pct = form == DP_PING_SITE ? l->site_loss_pct : l->loss_pct;
+
+	(void)arg;
+	l->sent[form]++;
+	if ((uint32_t)rand_r(&net.seed) % 100 < loss_pct ||
+	    (form == DP_PING_TUNNEL && (l->drops_gre || l->is_old)))
+		return;
+	if (form == DP_PING_BARE && !l->is_old)
+		form = DP_PING_OFFER;
+	assert_true(net.reply_count < REPLIES_MAX);
+	net.reply[net.reply_count++] = (struct reply){net.now_ms + l->rtt_ms, l, form, stamp};
+}
+
+static void life_cb(struct prober_peer *p, void *arg)
+{
+	(void)arg;
+	((struct line *)p)->lives++;
+}
+
+static void tick(void)
+{
+	size_t kept = 0;
+
+	net.now_ms += TICK_MS;
+	for (const struct reply *r = net.reply; r < net.reply + net.reply_count; r++) {
+		if (r->at_ms <= net.now_ms)
+			prober_answer(&net.prober, &r->line->peer, r->form, r->stamp, r->at_ms);
+		else
+			net.reply[kept++] = *r;
+	}
+	net.reply_count = kept;
+	prober_begin(&net.prober, &net.mesh);
+	for (struct line *l = net.line; l < net.line + net.mesh.peer_count; l++)
+		prober_step(&net.prober, &l->peer, &l->facts, net.now_ms);
+}
+
+static void run(uint32_t ms)
+{
+	for (uint32_t t = 0; t < ms; t += TICK_MS)
+		tick();
+}
+
+/* The time until the peer's is_cut has this value, or NEVER. */
+static uint32_t until_cut(const struct line *l, bool is_cut, uint32_t limit_ms)
+{
+	for (uint32_t t = 0; t <= limit_ms; t += TICK_MS, tick())
+		if (l->peer.is_cut == is_cut)
+			return t;
+	return NEVER;
+}
+
+static uint32_t until_site(const struct line *l, enum prober_site state, uint32_t limit_ms)
+{
+	for (uint32_t t = 0; t <= limit_ms; t += TICK_MS, tick())
+		if (l->peer.site_state == state)
+			return t;
+	return NEVER;
+}
+
+/* A settled LAN. Returns the first line. */
+static struct line *begin(uint32_t peer_count, bool has_traffic)
+{
+	memset(&net, 0, sizeof(net));
+	net.prober = (struct prober){.send_cb = send_cb, .life_cb = life_cb};
+	net.mesh = (struct prober_mesh){.peer_count = peer_count, .has_choice = true};
+	for (size_t i = 0; i < peer_count; i++)
+		net.line[i] = (struct line){.peer = PROBER_PEER_INIT,
+					    .facts = {.is_up = true, .is_watched = true}};
+	net.line[0].facts.has_sent = has_traffic;
+	run(3000);
+	return net.line;
+}
+
+static void test_pace_when_no_decision_depends_on_it_then_slow(void **state)
+{
+	static const struct {
+		uint32_t peers;
+		bool has_traffic, has_choice, is_partner;
+		unsigned int pings; /* to one peer in 150 s */
+	} row[] = {
+		{1, false, true, false, 30},  {1, true, false, false, 30},
+		{1, true, true, false, 1000}, {1, false, true, true, 1000},
+		{50, false, true, false, 12}, {50, true, true, false, 1000},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		struct line *l = begin(row[i].peers, row[i].has_traffic);
+
+		net.mesh.has_choice = row[i].has_choice;
+		l->facts.is_partner = row[i].is_partner;
+		memset(l->sent, 0, sizeof(l->sent));
+		run(150000);
+		assert_int_equal(l->sent[DP_PING_TUNNEL], row[i].pings);
+		assert_int_equal(l->sent[DP_PING_BARE] + l->sent[DP_PING_SITE], 0);
+	}
+}
+
+static void test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	for (uint32_t round = 0; round < 3; round++) {
+		l->loss_pct = 100;
+		run(200);
+		assert_true(l->peer.report.is_late);
+		assert_in_range(until_cut(l, true, 1000), 250, 400);
+		assert_int_equal(until_cut(l, false, 120000), NEVER);
+		l->loss_pct = 0;
+		assert_in_range(until_cut(l, false, 1000), 100, 300);
+		run(1000 + round * TICK_MS);
+	}
+}
+
+static void test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon(void **state)
+{
+	struct line *l = begin(50, false);
+
+	(void)state;
+	net.mesh.is_gossip_answered = true;
+	l->loss_pct = 100;
+	l->facts.has_sent = true;
+	assert_in_range(until_cut(l, true, 1000), 450, 500);
+}
+
+static void test_cut_when_the_own_line_fails_then_idle_peers_follow(void **state)
+{
+	(void)state;
+	begin(50, true);
+	for (size_t i = 0; i < 50; i++)
+		net.line[i].loss_pct = 100;
+	run(700);
+	for (size_t i = 0; i < 50; i++)
+		assert_true(net.line[i].peer.is_cut);
+}
+
+static void test_cut_when_the_line_is_lossy_then_never(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	for (l->loss_pct = 10; l->loss_pct <= 60; l->loss_pct += 10)
+		assert_int_equal(until_cut(l, true, 600000), NEVER);
+	assert_in_range(l->peer.report.loss_pct, 45, 75);
+	l->loss_pct = 100;
+	assert_in_range(until_cut(l, true, 5000), 700, 1800);
+}
+
+static void test_cut_when_a_queue_fills_then_never_and_the_timeout_follows(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	for (l->rtt_ms = 0; l->rtt_ms < 2500; l->rtt_ms += 100)
+		assert_int_equal(until_cut(l, true, 100), NEVER);
+	l->facts.has_sent = false;
+	assert_int_equal(until_cut(l, true, 60000), NEVER);
+	assert_in_range(l->peer.report.timeout_ms, 2500, 3500);
+	l->rtt_ms = 0;
+	run(60000);
+	assert_in_range(l->peer.report.timeout_ms, 40, 50);
+}
+
+static void test_cut_when_traffic_arrives_then_later_but_a_one_way_line_is_found(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	net.mesh.has_choice = false;
+	l->facts.has_heard = true;
+	l->loss_pct = 100;
+	prober_ask(&net.prober, &l->peer, net.now_ms + TICK_MS);
+	assert_in_range(until_cut(l, true, 10000), 5000, 6000);
+	assert_int_equal(l->lives, 1);
+	prober_ask(&net.prober, &l->peer, net.now_ms);
+	run(1000);
+	assert_int_equal(l->lives, 1);
+}
+
+static void test_cut_when_this_process_was_frozen_then_no_peer_is_accused(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	l->loss_pct = 100;
+	run(150);
+	net.now_ms += 30000;
+	l->loss_pct = 0;
+	assert_int_equal(until_cut(l, true, 5000), NEVER);
+}
+
+static void test_cut_when_only_pings_are_filtered_here_then_reported_but_not_cut(void **state)
+{
+	struct line *l = begin(2, true);
+
+	(void)state;
+	net.mesh.is_gossip_answered = true;
+	l[0].loss_pct = l[1].loss_pct = 100;
+	assert_int_equal(until_cut(l, true, 20000), NEVER);
+	assert_true(l->peer.report.is_silent);
+	l[1].loss_pct = 0;
+	assert_in_range(until_cut(l, true, 20000), 0, 600);
+}
+
+static void test_form_when_only_bare_pings_pass_then_cut_unless_the_peer_is_old(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	net.mesh.is_gossip_answered = true;
+	l->is_old = true;
+	assert_int_equal(until_cut(l, true, 20000), NEVER);
+	l->is_old = false;
+	l->drops_gre = true;
+	assert_in_range(until_cut(l, true, 20000), 450, 800);
+	assert_int_equal(until_cut(l, false, 20000), NEVER);
+}
+
+static void test_answer_when_repeated_or_never_asked_for_then_ignored(void **state)
+{
+	struct path p = {0};
+	struct path_stamp stamp = path_send(&p, 65530);
+
+	(void)state;
+	assert_false(path_answer(&p, (struct path_stamp){.seq = 2}, 65540));
+	assert_true(path_answer(&p, stamp, 65549));
+	assert_false(path_answer(&p, stamp, 66000));
+	assert_int_equal(path_timeout_ms(&p), 65);
+}
+
+static void test_site_when_silent_or_lossy_then_unused_until_it_works(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	net.mesh.has_site = true;
+	assert_in_range(until_site(l, PROBER_SITE_USED, 1000), 150, 250);
+	assert_int_equal(l->peer.site_lease_s, 1);
+	l->site_loss_pct = 100;
+	assert_in_range(until_site(l, PROBER_SITE_SILENT, 1000), 450, 600);
+	assert_int_equal(l->peer.site_lease_s, 0);
+	l->site_loss_pct = 19;
+	assert_in_range(until_site(l, PROBER_SITE_LOSSY, 10000), 0, 5000);
+	assert_int_equal(until_site(l, PROBER_SITE_USED, 600000), NEVER);
+	l->site_loss_pct = 0;
+	assert_in_range(until_site(l, PROBER_SITE_USED, 60000), 0, 33000);
+	l->loss_pct = 100;
+	assert_int_equal(until_cut(l, true, 20000), NEVER);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_pace_when_no_decision_depends_on_it_then_slow),
+		cmocka_unit_test(
+			test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return),
+		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
+		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
+		cmocka_unit_test(test_cut_when_the_line_is_lossy_then_never),
+		cmocka_unit_test(test_cut_when_a_queue_fills_then_never_and_the_timeout_follows),
+		cmocka_unit_test(
+			test_cut_when_traffic_arrives_then_later_but_a_one_way_line_is_found),
+		cmocka_unit_test(test_cut_when_this_process_was_frozen_then_no_peer_is_accused),
+		cmocka_unit_test(
+			test_cut_when_only_pings_are_filtered_here_then_reported_but_not_cut),
+		cmocka_unit_test(
+			test_form_when_only_bare_pings_pass_then_cut_unless_the_peer_is_old),
+		cmocka_unit_test(test_answer_when_repeated_or_never_asked_for_then_ignored),
+		cmocka_unit_test(test_site_when_silent_or_lossy_then_unused_until_it_works),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
