@@ -16,7 +16,8 @@
 #define TOLD_KEY "keys"
 #define USE_KEY "use"
 #define NAMED_PREFIX "k/"
-#define DEAF_MS 1500	  /* nothing opened for so long: our keys may be out of use */
+/* If no message opens for so long, our keys may be out of use. Resting gossip pauses for less. */
+#define DEAF_MS 3500
 #define READY_MS 500	  /* how long a start waits for an answer, when there may be one */
 #define OTHER_MS 10000	  /* after a member was heard to seal with another key */
 #define MEANWHILE_MS 5000 /* anti-entropy needs two */
