@@ -11,15 +11,15 @@ void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_bloc
 	const void *cursor = NULL;
 	struct ctl_block list, one;
 	const char *key;
+	uint64_t left_ms;
 
 	ctl_key(o, m, "drains");
 	ctl_array(o, &list);
-	while ((v = agent_override_next(l->cfg->agent, &cursor, &key))) {
-		uint64_t until_ms = v->expires_unix_s * 1000;
+	while ((v = agent_override_next(l->cfg->agent, &cursor, &key, &left_ms))) {
 		char what[CTL_SPEC_MAX + 16];
 		size_t noun = strcspn(key, "/");
 
-		if (!v->is_drained || !key[noun] || (until_ms && until_ms <= l->unix_ms))
+		if (!v->is_drained || !key[noun] || (v->expires_unix_s && !left_ms))
 			continue;
 		snprintf(what, sizeof(what), "%.*s %s", (int)noun, key, key + noun + 1);
 		ctl_item(&list);
@@ -27,8 +27,8 @@ void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_bloc
 		ctl_key_text(o, &one, "what", what);
 		ctl_key_text(o, &one, "by", v->author);
 		ctl_key_text(o, &one, "why", v->reason);
-		if (until_ms)
-			ctl_key_uint(o, &one, "left_ms", until_ms - l->unix_ms);
+		if (v->expires_unix_s)
+			ctl_key_uint(o, &one, "left_ms", left_ms);
 		else
 			ctl_key_nil(o, &one, "left_ms");
 		ctl_end(o, &one);

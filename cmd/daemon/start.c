@@ -83,11 +83,11 @@ static void open_box(struct daemon *d)
 		edged_log("warn", "no_blackbox", "why=\"%s\"", e.text);
 }
 
-/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring. */
+/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown. */
 #define GUARDED_KINDS                                                                              \
 	(1ull << (RECORD_KIND_REMOVAL - 64) | 1ull << (MODEL_KIND_SERVICE - 64) |                  \
 	 1ull << (MODEL_KIND_OVERRIDE - 64) | 1ull << (MODEL_KIND_FILTER - 64) |                   \
-	 1ull << (KEYRING_KIND - 64))
+	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64))
 
 static void guard(struct daemon *d, struct gossip_config *g)
 {

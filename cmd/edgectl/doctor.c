@@ -310,7 +310,7 @@ static void look_at_clock(struct doctor *d)
 
 	if (adjtimex(&t) == TIME_ERROR || (t.status & STA_UNSYNC))
 		find(d, WORTH_A_LOOK, "Run `apt install chrony`.",
-		     "the clock is not synchronized; timed drains and join tokens depend on it");
+		     "the clock is not synchronized; HTTPS checks and join tokens depend on it");
 	else
 		find(d, GOOD, NULL, "the clock is synchronized");
 }

@@ -147,9 +147,8 @@ static void on_tick(uv_timer_t *t)
 	agent_seed_tick(a);
 	agent_recall_tick(a);
 	agent_host_ports_tick(a);
-	if (a->view->next_expiry_s && agent_unix_ms() / 1000 >= a->view->next_expiry_s)
-		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
-	else if (agent_is_invalid(a, AGENT_ROUTES))
+	agent_drains_tick(a);
+	if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	if (agent_cut_off_update(a, &a->world->view))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);

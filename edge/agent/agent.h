@@ -327,6 +327,6 @@ const struct reports *agent_events(const struct agent *a);
 const struct model_filter *agent_filter_next(const struct agent *a, const void **cursor);
 /* Likewise what operators said of nodes, regions and backends; key: "node/NAME" and so on. */
 const struct model_override *agent_override_next(const struct agent *a, const void **cursor,
-						 const char **ret_key);
+						 const char **ret_key, uint64_t *ret_left_ms);
 
 #endif

@@ -233,6 +233,31 @@ int model_override_decode(const uint8_t *buf, size_t len, struct model_override 
 	return 0;
 }
 
+int model_countdown_encode(const struct model_countdown *c, uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	model_pack_begin(&p, buf, cap, 2);
+	model_pack_key_uint(&p, "x", c->drain_id);
+	model_pack_key_uint(&p, "l", c->left_ms);
+	return model_pack_end(&p);
+}
+
+int model_countdown_decode(const uint8_t *buf, size_t len, struct model_countdown *ret_countdown)
+{
+	struct model_countdown c = {0};
+	const struct model_field fields[] = {
+		MODEL_UINT("x", c.drain_id, UINT64_MAX, MODEL_REQUIRED),
+		MODEL_UINT("l", c.left_ms, UINT32_MAX, MODEL_REQUIRED),
+		{0},
+	};
+
+	if (model_decode(buf, len, fields))
+		return -EBADMSG;
+	*ret_countdown = c;
+	return 0;
+}
+
 int model_seed_encode(const struct model_seed *s, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;

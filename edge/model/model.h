@@ -30,6 +30,7 @@ enum model_kind {
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */
 	MODEL_KIND_FILTER =
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
+	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
 };
 
 #define MODEL_NAME_MAX 32 /* service, node, region: [a-z0-9]([a-z0-9-]*[a-z0-9])?, with the NUL */
@@ -262,8 +263,12 @@ struct model_override {
 	bool is_drained;
 	char author[MODEL_NAME_MAX];
 	char reason[64];
-	uint64_t
-		expires_unix_s; /* 0 = never; judged by each node's clock, for people's convenience only */
+	uint64_t expires_unix_s; /* 0 = never; by the writer's clock */
+};
+
+struct model_countdown {
+	uint64_t drain_id; /* the expires_unix_s of its drain */
+	uint64_t left_ms;
 };
 
 struct model_seed {
@@ -298,6 +303,8 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap);
 int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret_health);
 int model_override_encode(const struct model_override *o, uint8_t *buf, size_t cap);
 int model_override_decode(const uint8_t *buf, size_t len, struct model_override *ret_override);
+int model_countdown_encode(const struct model_countdown *c, uint8_t *buf, size_t cap);
+int model_countdown_decode(const uint8_t *buf, size_t len, struct model_countdown *ret_countdown);
 int model_seed_encode(const struct model_seed *s, uint8_t *buf, size_t cap);
 int model_seed_decode(const uint8_t *buf, size_t len, struct model_seed *ret_seed);
 int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap);

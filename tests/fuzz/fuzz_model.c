@@ -16,6 +16,7 @@ union noun {
 	struct model_health health;
 	struct model_service service;
 	struct model_override override;
+	struct model_countdown countdown;
 	struct model_seed seed;
 	struct model_filter filter;
 	struct report_msg report;
@@ -38,6 +39,8 @@ static int decode(uint8_t kind, const uint8_t *buf, size_t len, union noun *n)
 		return model_filter_decode(buf, len, &n->filter);
 	case 9:
 		return report_decode(buf, len, &n->report);
+	case 10:
+		return model_countdown_decode(buf, len, &n->countdown);
 	}
 	return model_seed_decode(buf, len, &n->seed);
 }
@@ -59,6 +62,8 @@ static int encode(uint8_t kind, const union noun *n, uint8_t *buf, size_t cap)
 		return model_filter_encode(&n->filter, buf, cap);
 	case 9:
 		return report_encode(&n->report, buf, cap);
+	case 10:
+		return model_countdown_encode(&n->countdown, buf, cap);
 	}
 	return model_seed_encode(&n->seed, buf, cap);
 }
@@ -116,7 +121,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size == 0)
 		return 0;
-	kind = data[0] % 10;
+	kind = data[0] % 11;
 	if (kind == 6 || kind == 8) { /* the text form of a check, of a policy */
 		char text[MODEL_CHECK_TEXT_MAX + 1];
 		struct model_service service = {.hash = 0};

@@ -17,7 +17,6 @@
 static uint8_t use_of(const struct own_backend *o)
 {
 	struct agent *a = o->agent;
-	uint64_t now_s;
 
 	if (!model_health_is_good(&o->model.check, (enum model_health_state)o->health.state) ||
 	    o->model.is_draining)
@@ -25,9 +24,8 @@ static uint8_t use_of(const struct own_backend *o)
 	/* Asked of each backend every second, and mostly nothing at all is drained. */
 	if (a->world && !agent_is_invalid(a, AGENT_WORLD) && !a->world->has_overrides)
 		return MODEL_WAS_USED;
-	now_s = agent_unix_ms() / 1000;
-	return agent_backend_is_drained(a, &a->cfg.self, o->key, now_s) ||
-			       agent_node_is_drained(a, &a->cfg.self, now_s)
+	return agent_backend_is_drained(a, &a->cfg.self, o->key) ||
+			       agent_node_is_drained(a, &a->cfg.self)
 		       ? MODEL_WAS_UNUSED
 		       : MODEL_WAS_USED;
 }

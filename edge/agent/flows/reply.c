@@ -64,8 +64,7 @@ static void on_work_done(uv_work_t *req, int status)
 static void describe_backends(struct agent *a, struct flow_census *census)
 {
 	const struct census_work *last = a->flows->census.last;
-	uint64_t now_s = agent_unix_ms() / 1000;
-	bool is_node_drained = agent_node_is_drained(a, &a->cfg.self, now_s);
+	bool is_node_drained = agent_node_is_drained(a, &a->cfg.self);
 	const struct own_backend *o;
 
 	TAILQ_FOREACH(o, &a->backends->own, link)
@@ -82,7 +81,7 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 			.tcp_idle_s = v ? v->service.policy.tcp_idle_s : 0,
 			.is_on_host = o->has_way && !o->way.ifindex,
 			.is_drained = is_node_drained || o->model.is_draining ||
-				      agent_backend_is_drained(a, &a->cfg.self, o->key, now_s),
+				      agent_backend_is_drained(a, &a->cfg.self, o->key),
 			.has_sockets =
 				before && before->token == o->model.token && before->has_sockets};
 	}
@@ -169,7 +168,7 @@ bool agent_drain_is_in_view(struct agent *a, const char *drain)
 				return b->backend.is_draining || b->is_overridden;
 	}
 	/* The summary of another region need not name what is drained. */
-	return agent_override_stands(a, drain, agent_unix_ms() / 1000);
+	return agent_override_stands(a, drain);
 }
 
 static bool are_maps_current(const struct agent *a)

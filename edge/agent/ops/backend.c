@@ -382,8 +382,8 @@ static void put_override(struct agent *a, const char *key, const struct agent_or
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 
-	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf, agent_drain_encode(order, buf),
-			       text, cb, arg);
+	(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, buf,
+			       agent_drain_begin(a, key, order, buf), text, cb, arg);
 }
 
 /* The backend's own record has the drain. The override beside it only says who ordered it and why, so a node that may not
@@ -393,7 +393,7 @@ static void drain_own(struct own_backend *o, const char *override, const struct 
 {
 	struct agent *a = o->agent;
 	uint8_t buf[RECORD_VALUE_MAX];
-	int err, len = agent_drain_encode(order, buf);
+	int err, len = agent_drain_begin(a, override, order, buf);
 
 	o->model.is_draining = true;
 	if (put_backend(o, text, cb, arg)) {
@@ -413,7 +413,7 @@ static void undrain_own(struct own_backend *o, const char *override, const char 
 	struct agent *a = o->agent;
 	int err = del_override(a, override);
 
-	if (err && agent_override_stands(a, override, agent_unix_ms() / 1000)) {
+	if (err && agent_override_stands(a, override)) {
 		agent_ops_refuse(cb, arg, err, "backend %s stays drained: %s", o->key,
 				 agent_ops_del_error(err));
 		return;

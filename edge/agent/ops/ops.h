@@ -84,8 +84,9 @@ int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MO
 void agent_backend_order_changed(struct agent *a, const char *override);
 void agent_backend_orders(struct agent *a);
 
-/* ---- drain.c: the value of a drain's override record; the length, or negative. */
-int agent_drain_encode(const struct agent_order *order, uint8_t buf[RECORD_VALUE_MAX]);
+/* ---- drain.c: writes a timed drain's countdown, and encodes the override for the caller to write. Returns its length. */
+int agent_drain_begin(struct agent *a, const char *key, const struct agent_order *order,
+		      uint8_t buf[RECORD_VALUE_MAX]);
 
 /* ---- apply.c: its record's value; the length, or negative. */
 int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);

@@ -138,11 +138,13 @@ const struct model_filter *agent_filter_next(const struct agent *a, const void *
 }
 
 const struct model_override *agent_override_next(const struct agent *a, const void **cursor,
-						 const char **ret_key)
+						 const char **ret_key, uint64_t *ret_left_ms)
 {
 	const struct fact *f = next_of_kind(a, cursor, MODEL_KIND_OVERRIDE);
 
-	if (f)
-		*ret_key = f->id.key;
-	return f ? &f->u.override : NULL;
+	if (!f)
+		return NULL;
+	*ret_key = f->id.key;
+	*ret_left_ms = agent_drain_left_ms(a, f);
+	return &f->u.override;
 }

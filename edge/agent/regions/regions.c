@@ -194,7 +194,7 @@ static size_t add_nodes(const struct agent *a, struct route_node *node, size_t c
 }
 
 static void add_way(struct agent *a, struct world *w, const struct agent_region *r,
-		    const struct summary_service *s, const struct summary_way *way, uint64_t now_s)
+		    const struct summary_service *s, const struct summary_way *way)
 {
 	const struct route_node *n = agent_world_node(w, &r->summary->node[way->node].id);
 	struct route_backend *b = &w->backend[w->view.backend_count];
@@ -207,8 +207,7 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 	b->health = (enum model_health_state)way->health;
 	w->health[w->view.backend_count] = (struct model_health){.state = way->health};
 	if (w->has_overrides && !model_backend_key(&b->backend, key))
-		b->is_overridden =
-			n->is_drained || agent_backend_is_drained(a, &n->node, key, now_s);
+		b->is_overridden = n->is_drained || agent_backend_is_drained(a, &n->node, key);
 	w->view.backend_count++;
 }
 
@@ -245,8 +244,6 @@ static int fill_capacity(const struct agent *a, struct world *w)
 
 static int add_backends(struct agent *a, struct world *w)
 {
-	uint64_t now_s = agent_unix_ms() / 1000;
-
 	for (size_t i = 0; i < a->regions->count; i++) {
 		const struct agent_region *r = a->regions->r[i];
 
@@ -254,7 +251,7 @@ static int add_backends(struct agent *a, struct world *w)
 			const struct summary_service *s = &r->summary->service[k];
 
 			for (size_t n = s->first; n < s->first + s->count; n++)
-				add_way(a, w, r, s, &r->summary->way[n], now_s);
+				add_way(a, w, r, s, &r->summary->way[n]);
 		}
 	}
 	return fill_capacity(a, w);

@@ -14,7 +14,7 @@ const char *agent_fact_kind_name(uint8_t kind)
 		[MODEL_KIND_NODE] = "node",	    [MODEL_KIND_BACKEND] = "backend",
 		[MODEL_KIND_HEALTH] = "health",	    [MODEL_KIND_SERVICE] = "service",
 		[MODEL_KIND_OVERRIDE] = "override", [MODEL_KIND_SEED] = "seed",
-		[MODEL_KIND_FILTER] = "filter"};
+		[MODEL_KIND_FILTER] = "filter",	    [MODEL_KIND_COUNTDOWN] = "countdown"};
 
 	return name[kind];
 }
@@ -38,6 +38,8 @@ static bool decode(const struct fact_id *id, const uint8_t *value, size_t len, u
 		       !strcmp(id->key, u->service.name);
 	case MODEL_KIND_OVERRIDE:
 		return !model_override_decode(value, len, &u->override);
+	case MODEL_KIND_COUNTDOWN:
+		return !model_countdown_decode(value, len, &u->countdown);
 	case MODEL_KIND_SEED:
 		return !strcmp(id->key, "flow") && !model_seed_decode(value, len, &u->seed);
 	case MODEL_KIND_FILTER:
@@ -70,15 +72,19 @@ static struct fact *find(const struct agent *a, const struct fact_id *id)
 	return f;
 }
 
+struct fact *agent_fact_get(const struct agent *a, const struct node_id *writer, uint8_t kind,
+			    const char *key)
+{
+	struct fact_id id;
+
+	return make_id(writer, kind, key, strlen(key), &id) ? NULL : find(a, &id);
+}
+
 const union fact_value *agent_fact_find(const struct agent *a, const struct node_id *writer,
 					uint8_t kind, const char *key)
 {
-	struct fact_id id;
-	struct fact *f;
+	const struct fact *f = agent_fact_get(a, writer, kind, key);
 
-	if (make_id(writer, kind, key, strlen(key), &id))
-		return NULL;
-	f = find(a, &id);
 	return f ? &f->u : NULL;
 }
 

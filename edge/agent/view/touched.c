@@ -44,6 +44,10 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 {
 	struct fact_id backend = f->id;
 
+	if (!is_gone && (f->id.kind == MODEL_KIND_OVERRIDE || f->id.kind == MODEL_KIND_COUNTDOWN))
+		agent_drain_changed(a, f);
+	if (f->id.kind == MODEL_KIND_COUNTDOWN)
+		return;
 	if (f->id.kind == MODEL_KIND_FILTER)
 		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
 	if (!a->world || (f->id.kind != MODEL_KIND_HEALTH && f->id.kind != MODEL_KIND_BACKEND))

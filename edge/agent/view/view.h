@@ -21,12 +21,15 @@ struct fact {
 		struct model_backend backend;
 		struct model_health health;
 		struct model_override override;
+		struct model_countdown countdown;
 		struct model_seed seed;
 		struct model_filter filter;
 	} u;
 	uint8_t *value; /* as it came */
 	size_t value_len;
-	size_t at; /* of a backend: 1 + its index in the world, 0 = it is not in there */
+	size_t at;	 /* of a backend: 1 + its index in the world, 0 = it is not in there */
+	uint64_t end_ms; /* of a countdown, or a drain that has had one: by agent_now_ms() */
+	bool is_expired; /* of a drain */
 	UT_hash_handle hh;
 };
 
@@ -77,7 +80,6 @@ struct probed {
 
 struct view_state {
 	struct fact *facts;
-	uint64_t next_expiry_s;		      /* of an override, 0 = none */
 	struct probed *probed;		      /* by mesh address; written by maps/probing.c */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
@@ -113,6 +115,8 @@ typedef void (*agent_record_handler)(struct agent *a, const struct applied *done
  * record meanwhile. */
 enum agent_change agent_record_apply(struct agent *a, const struct record *r,
 				     agent_record_handler handler);
+struct fact *agent_fact_get(const struct agent *a, const struct node_id *writer, uint8_t kind,
+			    const char *key);
 const char *agent_fact_kind_name(uint8_t kind); /* NULL: records of this kind are no facts */
 void agent_facts_free(struct agent *a);
 /* writer NULL for shared kinds. */
@@ -145,7 +149,7 @@ void agent_fill_health(const struct agent *a, struct world *w, size_t backend_id
 size_t agent_service_at(const struct world *w, const char *name); /* SIZE_MAX: there is none */
 /* The next place is that of a backend on this node; there must be room. */
 void agent_place_backend(struct agent *a, struct world *w, struct fact *f,
-			 const struct route_node *n, uint64_t now_s);
+			 const struct route_node *n);
 
 /* ---- world_update.c: the world in place, after changes of state, and of a few backends.
  * -EAGAIN: it is to be built | -ENOMEM: the routes are the former ones */
@@ -184,11 +188,14 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone);
 void agent_node_changed(struct agent *a, const struct node_id *id);
 
 /* ---- overrides.c */
-bool agent_override_stands(struct agent *a, const char *key, uint64_t now_s);
-bool agent_node_is_drained(struct agent *a, const struct model_node *n, uint64_t now_s);
+void agent_drain_changed(struct agent *a, struct fact *f); /* f is a drain or a countdown */
+void agent_drains_tick(struct agent *a);
+void agent_countdown_put(struct agent *a, const char *key, struct model_countdown c);
+uint64_t agent_drain_left_ms(const struct agent *a, const struct fact *drain);
+bool agent_override_stands(struct agent *a, const char *key);
+bool agent_node_is_drained(struct agent *a, const struct model_node *n);
 /* By an operator's word on this backend alone; its node may be drained besides. */
-bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const char *backend_key,
-			      uint64_t now_s);
+bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const char *backend_key);
 const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 			    char buf[MODEL_KEY_MAX]);
 

@@ -56,10 +56,8 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 
 static void mark_drained(struct agent *a, struct world *w)
 {
-	uint64_t now_s = agent_unix_ms() / 1000;
-
 	for (size_t i = 0; i < w->view.node_count; i++)
-		w->node[i].is_drained = agent_node_is_drained(a, &w->node[i].node, now_s);
+		w->node[i].is_drained = agent_node_is_drained(a, &w->node[i].node);
 }
 
 /* By its own account, or by others' if its node is headless. */
@@ -80,29 +78,26 @@ void agent_fill_health(const struct agent *a, struct world *w, size_t backend_id
 }
 
 void agent_place_backend(struct agent *a, struct world *w, struct fact *f,
-			 const struct route_node *n, uint64_t now_s)
+			 const struct route_node *n)
 {
 	struct route_backend *b = &w->backend[w->view.backend_count];
 
 	*b = (struct route_backend){.node_idx = (size_t)(n - w->node), .backend = f->u.backend};
 	w->fact[w->view.backend_count] = f;
 	agent_fill_health(a, w, w->view.backend_count);
-	b->is_overridden =
-		w->has_overrides &&
-		(n->is_drained || agent_backend_is_drained(a, &n->node, f->id.key, now_s));
+	b->is_overridden = w->has_overrides &&
+			   (n->is_drained || agent_backend_is_drained(a, &n->node, f->id.key));
 	f->at = ++w->view.backend_count;
 }
 
 static void fill_backends(struct agent *a, struct world *w, struct fact **fact, size_t count)
 {
-	uint64_t now_s = agent_unix_ms() / 1000;
-
 	for (size_t i = 0; i < count; i++) {
 		const struct route_node *n = agent_world_node(w, &fact[i]->id.writer);
 
 		fact[i]->at = 0;
 		if (n) /* else it is not a member (yet): the member event comes back here */
-			agent_place_backend(a, w, fact[i], n, now_s);
+			agent_place_backend(a, w, fact[i], n);
 	}
 }
 
@@ -195,7 +190,6 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	}
 	qsort(w->service, services, sizeof(*w->service), cmp_service);
 	qsort(fact, n, sizeof(struct fact *), cmp_backend_fact);
-	a->view->next_expiry_s = 0;
 	if (w->has_overrides)
 		mark_drained(a, w);
 	fill_backends(a, w, fact, n);

@@ -165,7 +165,6 @@ static void forget_places(struct world *w)
 
 static void add_fresh(struct agent *a, struct world *w)
 {
-	uint64_t now_s = agent_unix_ms() / 1000;
 	struct world_moves *m = w->moves;
 
 	for (size_t k = 0; k < m->fresh_count; k++) {
@@ -175,7 +174,7 @@ static void add_fresh(struct agent *a, struct world *w)
 		if (!n)
 			continue; /* its node is not a member yet: the member event builds the world anew */
 		m->come[m->come_count++] = w->view.backend_count;
-		agent_place_backend(a, w, f, n, now_s);
+		agent_place_backend(a, w, f, n);
 		touch_service(w, f->u.backend.service);
 	}
 	m->fresh_count = 0;

@@ -75,7 +75,6 @@ int agent_world_update(struct agent *a)
 	/* Summaries of other regions come with nodes and backends of their own, which have no facts. */
 	if (agent_is_invalid(a, AGENT_WORLD) || !w || a->view->summaries ||
 	    gossip_core_member_count(a->core) != w->view.node_count ||
-	    (a->view->next_expiry_s && agent_unix_ms() / 1000 >= a->view->next_expiry_s) ||
 	    agent_region_order_changed(a, &now))
 		return -EAGAIN;
 	if (agent_is_invalid(a, AGENT_MEMBERS) && look_at_members(a))

@@ -198,8 +198,9 @@ static bool is_own_flag_clear(void)
 
 static bool stands_in(uint64_t seconds)
 {
-	return agent_override_stands(current->agent, "backend/a/" SPEC,
-				     agent_unix_ms() / 1000 + seconds);
+	now_ms += seconds * 1000;
+	agent_drains_tick(current->agent);
+	return agent_override_stands(current->agent, "backend/a/" SPEC);
 }
 
 static void drain(uint64_t seconds, const char *part)

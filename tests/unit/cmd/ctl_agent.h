@@ -180,7 +180,7 @@ int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_swit
 
 /* Three: of a node, of a service's backend until long ago, and one that drains nothing. */
 const struct model_override *agent_override_next(const struct agent *a, const void **cursor,
-						 const char **ret_key)
+						 const char **ret_key, uint64_t *ret_left_ms)
 {
 	static const struct {
 		const char *key;
@@ -197,6 +197,7 @@ const struct model_override *agent_override_next(const struct agent *a, const vo
 		return NULL;
 	*cursor = &all[at];
 	*ret_key = all[at].key;
+	*ret_left_ms = 0;
 	return &all[at].is;
 }
 
