@@ -133,7 +133,7 @@ static bool is_heard_by_other(const struct mesh_device *d, const char *key, cons
 			is_heard = sscanf(line, "%63s %*s %*s %1023s %llu %*u %*u", has, allowed,
 					  &handshake_s) == 3 &&
 				   strcmp(has, key) != 0 && is_in_list(allowed, prefix) &&
-				   handshake_s + HEARD_S > now_s;
+				   handshake_s && llabs((long long)(now_s - handshake_s)) < HEARD_S;
 	if (out)
 		sodium_memzero(out, DUMP_BYTES); /* the private key is in it */
 	sodium_memzero(has, sizeof(has));

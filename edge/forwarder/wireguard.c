@@ -169,8 +169,9 @@ static int check_others(const struct keeper_wg_facts *f, const struct fwd_msg *m
 			return err_set(e, -EEXIST,
 				       "%s belongs to peer %.8s..., which was set by hand", text,
 				       other.key);
+		/* After the clock has stepped back, an old handshake lies in the future. */
 		if (!msg->is_takeover && other.handshake_s &&
-		    other.handshake_s + IN_USE_S > f->unix_s)
+		    llabs((long long)(f->unix_s - other.handshake_s)) < IN_USE_S)
 			return err_set(e, -EEXIST, "%s belongs to peer %.8s..., which is in use",
 				       text, other.key);
 	}

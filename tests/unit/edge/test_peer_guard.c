@@ -12,12 +12,14 @@
 
 #define NOW_S 1000
 #define OWN_KEY 9
-/* Key 2 is in use, key 3 has been silent for long. */
+/* Key 2 is in use, key 3 has been silent for long. Key 5 was last heard before the clock stepped back. */
 #define SHOWN                                                                                      \
 	"private\tCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQk=\t51820\toff\n"                      \
 	"AgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgI=\t(none)\t[2001:db8::2]:1\t10.9.0.2/32\t990"  \
 	"\t0\t0\t24\n"                                                                             \
 	"AwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwMDAwM=\t(none)\t203.0.113.3:1\t10.9.0.3/32\t100"    \
+	"\t0\t0\t24\n"                                                                             \
+	"BQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQUFBQU=\t(none)\t203.0.113.5:1\t10.9.0.5/32\t9000"   \
 	"\t0\t0\t24\n"
 
 static const struct row {
@@ -43,6 +45,7 @@ static const struct row {
 	{"10.9.0.2", NULL, NULL, 4, true, NULL},
 	{"10.9.0.2", NULL, NULL, 2, false, NULL},
 	{"10.9.0.3", NULL, NULL, 4, false, NULL},
+	{"10.9.0.5", NULL, NULL, 4, false, NULL},
 };
 
 static void put(uint8_t to[16], const char *text)
