@@ -26,7 +26,7 @@ int model_map_next(struct model_map *m)
 	return 1;
 }
 
-bool model_map_is(const struct model_map *m, const char *key)
+static bool model_map_is(const struct model_map *m, const char *key)
 {
 	const struct model_map_key *k = &m->key[m->next - 1];
 

@@ -67,7 +67,6 @@ struct model_map {
 int model_map_open(struct model_map *m, struct mp_reader *r);
 int model_map_next(
 	struct model_map *m); /* 1 = a key, its value comes next in r; 0 = end | -EBADMSG */
-bool model_map_is(const struct model_map *m, const char *key);
 
 int model_read_u16(struct mp_reader *r, uint64_t max, uint16_t *ret_value);
 int model_read_u32(struct mp_reader *r, uint64_t max, uint32_t *ret_value);

@@ -109,11 +109,6 @@ int model_policy_read(struct mp_reader *r, void *ret_policy)
 
 /* ---- what operators type and see */
 
-static int wants(struct err *e, const struct policy *k, const char *got)
-{
-	return err_set(e, -EINVAL, "policy %s: got '%.40s', want %s", k->name, got, k->want);
-}
-
 static int unknown(struct err *e, const char *text)
 {
 	struct suggestion s = {.typed = text, .typed_len = strcspn(text, "=")};
@@ -133,30 +128,15 @@ static int unknown(struct err *e, const char *text)
 		       text);
 }
 
-static int read_seconds(const struct policy *k, const char *text, uint32_t *ret_value)
-{
-	uint64_t seconds;
-
-	if (duration_parse_s(text, k->max, &seconds) || !seconds)
-		return -EINVAL;
-	*ret_value = (uint32_t)seconds;
-	return 0;
-}
-
 static int read_number(const struct policy *k, const char *text, uint32_t *ret_value)
 {
-	unsigned long long n;
-	char *end;
+	uint64_t n = 0;
 
-	if (!strcmp(text, "off")) {
-		*ret_value = 0;
-		return 0;
-	}
 	if (k->kind == SECONDS)
-		return read_seconds(k, text, ret_value);
-	errno = 0;
-	n = strtoull(text, &end, 10);
-	if (text[0] < '0' || text[0] > '9' || errno || *end || !n || !is_value(k, n))
+		(void)duration_parse_s(text, k->max, &n); /* leaves 0, which is refused below */
+	else if (!text[strspn(text, "0123456789")])
+		n = strtoull(text, NULL, 10);
+	if (n ? !is_value(k, n) : strcmp(text, "off") != 0)
 		return -EINVAL;
 	*ret_value = (uint32_t)n;
 	return 0;
@@ -186,7 +166,8 @@ int model_policy_set(struct model_service *s, const char *text, struct err *e)
 	if (!k)
 		return unknown(e, text);
 	if (k->word[0] ? read_word(k, equals + 1, &value) : read_number(k, equals + 1, &value))
-		return wants(e, k, equals + 1);
+		return err_set(e, -EINVAL, "policy %s: got '%.40s', want %s", k->name, equals + 1,
+			       k->want);
 	if (k == hash)
 		s->hash = (uint8_t)value;
 	else
@@ -262,14 +243,11 @@ const char *model_policy_text(const struct model_service *s, char buf[MODEL_POLI
 
 	buf[0] = 0;
 	while (model_policy_next(s, &cursor, &item) && len < MODEL_POLICY_TEXT_MAX) {
-		len += (size_t)snprintf(buf + len, MODEL_POLICY_TEXT_MAX - len,
-					"%s%s=", len ? " " : "", item.name);
-		if (len >= MODEL_POLICY_TEXT_MAX)
-			break;
-		len += (size_t)(item.word ? snprintf(buf + len, MODEL_POLICY_TEXT_MAX - len, "%s",
-						     item.word)
-					  : snprintf(buf + len, MODEL_POLICY_TEXT_MAX - len, "%u",
-						     item.number));
+		char number[16];
+
+		snprintf(number, sizeof(number), "%u", item.number);
+		len += (size_t)snprintf(buf + len, MODEL_POLICY_TEXT_MAX - len, "%s%s=%s",
+					len ? " " : "", item.name, item.word ? item.word : number);
 	}
 	return buf;
 }

@@ -150,8 +150,9 @@ void model_share_pack(struct model_packer *p, const struct model_share *sh)
 	model_pack_key_bin(p, "p", ports, (size_t)(to - ports));
 }
 
-static int read_addrs(struct mp_reader *r, struct model_share *sh)
+static int read_addrs(struct mp_reader *r, void *to)
 {
+	struct model_share *sh = to;
 	size_t count;
 
 	if (mp_read_array(r, MODEL_SHARE_ADDRS_MAX, &count))
@@ -181,24 +182,14 @@ int model_share_read(struct mp_reader *r, void *to)
 {
 	struct model_share *ret_share = to;
 	struct model_share sh = {0};
-	struct model_map m;
-	int rc;
+	const struct model_field fields[] = {
+		MODEL_OTHER("a", sh, read_addrs),
+		MODEL_UINT("w", sh.wg_port, UINT16_MAX),
+		MODEL_OTHER("p", sh, read_ports),
+		{0},
+	};
 
-	if (model_map_open(&m, r))
-		return -EBADMSG;
-	while ((rc = model_map_next(&m)) > 0) {
-		if (model_map_is(&m, "a"))
-			rc = read_addrs(r, &sh);
-		else if (model_map_is(&m, "w"))
-			rc = model_read_u16(r, UINT16_MAX, &sh.wg_port);
-		else if (model_map_is(&m, "p"))
-			rc = read_ports(r, &sh);
-		else
-			rc = mp_skip(r);
-		if (rc)
-			return -EBADMSG;
-	}
-	if (rc || !sh.addr_count || model_share_rules(&sh))
+	if (model_read_fields(r, fields) || !sh.addr_count || model_share_rules(&sh))
 		return -EBADMSG;
 	*ret_share = sh;
 	return 0;
