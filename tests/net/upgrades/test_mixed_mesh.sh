@@ -51,6 +51,14 @@ ok '... and can change it' lab_ctl old service set echo pps=100000
 ok "the old node reaches the host on the shared address" answers old "$SHARED" 7000 shares
 ok '... and the service' answers old "$SHARED" 7 nat
 for n in "${LAB_NODES[@]}"; do ok "status on $n names no problem" lab_wait 'no problem' 30 is_well "$n"; done
+is_usable() { is "$(lab_ctl "$1" --json backend list plain | jq '.backends[0].is_usable')" "$2"; } # VIEWER BOOL
+timed_drain_works() { # WRITER VIEWER
+	lab_ctl "$1" backend drain "old/plain/$(lab_addr4 old):7000" --force --seconds 900 && soon is_usable "$2" false &&
+		lab_ctl "$1" backend drain "old/plain/$(lab_addr4 old):7000" --force --seconds 1 && soon is_usable "$2" true &&
+		soon is_usable "$1" true
+}
+ok "a new node's timed drain begins and ends on the old node" timed_drain_works shares old
+ok '... and the reverse' timed_drain_works old shares
 ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/edged.log")" 0
 
 version_of() { lab_ctl "$1" --json node list | jq -r --arg name "$2" '.nodes[] | select(.name == $name) | .version'; } # VIEWER NODE
