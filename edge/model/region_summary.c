@@ -24,7 +24,7 @@ struct candidate {
 /* How much of all is said; each step says less. */
 struct measure {
 	size_t ways, services; /* at most: of a service; that have ways */
-	bool with_unusable, with_edges;
+	bool with_workers, with_unusable, with_edges;
 };
 
 struct making {
@@ -185,6 +185,8 @@ static size_t number_nodes(struct making *m)
 		m->number[i] =
 			i < SUMMARY_LOWEST || (is_edge && m->measure.with_edges) ? 0 : UINT32_MAX;
 	}
+	for (size_t i = 0; i < m->count && m->measure.with_workers; i++)
+		m->number[m->c[i].node] = 0;
 	for (size_t i = 0; i < m->count; i = to, k++) {
 		to = service_end(m, i);
 		for (size_t w = 0; w < way_count(m, k, i, to); w++)
@@ -318,7 +320,9 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 /* One step less; false: there is none. */
 static bool say_less(struct measure *m)
 {
-	if (m->with_unusable)
+	if (m->with_workers)
+		m->with_workers = false;
+	else if (m->with_unusable)
 		m->with_unusable = false;
 	else if (m->ways > 1)
 		m->ways /= 2;
@@ -336,6 +340,7 @@ int summary_encode(struct summary_from *from, size_t cap, uint8_t **ret_value, s
 	struct making m = {.from = from,
 			   .measure = {.ways = SUMMARY_WAYS_MAX,
 				       .services = SUMMARY_SERVICES_MAX,
+				       .with_workers = from->node_count <= SUMMARY_NODES_MAX,
 				       .with_unusable = true,
 				       .with_edges = true}};
 	uint8_t *buf = malloc(cap + 1), *less;

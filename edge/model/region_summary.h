@@ -3,13 +3,15 @@
  * and ways in to it (docs/adr/0014). PURE.
  *
  * Made of    records alone, so that all nodes of a region that hold the same ones make the same bytes, whatever their order
- * Nodes      those that a chosen way goes to; every edge with a forwarder: a worker answers only edges that it knows; and the
+ * Nodes      every node with a backend, because a backend that is no longer chosen may still have connections;
+ *            every edge with a forwarder: a worker answers only edges that it knows; and the
  *            lowest ids, for those of them that live speak for the region and must be reached through WireGuard
  * Ways in    at most SUMMARY_WAYS_MAX of a service: usable ones first, then those that an operator drained, then the rest; within
  *            these one of each family and part of the ports before a second of any, and by a hash of the backend's name, so
  *            that one that fails makes room for one other and moves no third
- * Left out   when the value would be longer than `cap`: first ways that are not usable, then more and more of each service's
- *            (16, 8, 4, 2, 1), then the ways of services from the end of the alphabet, then edges that are no way in
+ * Left out   when the value would be longer than `cap`: first workers without a chosen way, then ways that are not usable,
+ *            then more and more of each service's (16, 8, 4, 2, 1), then the ways of services from the end of the alphabet,
+ *            then edges that are no way in
  * Capacity   of all backends of a service, chosen or not: sums of weights
  * Liveness   is in no record: who is down there is told beside the summary (GOSSIP_EV_REGION)
  * Memory     decoding allocates one struct summary, in proportion to what was read

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
-#include "edge/model/region_summary.h"
 #include "edge/plan/internal.h"
 
 bool plan_is_near(const struct route_view *view, const struct route_node *n)
@@ -23,48 +22,42 @@ struct plan_loser plan_loser_of(const struct route_view *view, const struct rout
 	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), plan_is_near(view, n)};
 }
 
-/* Do regions that have only our summary know this node? They drop its packets if they do not. */
-static bool is_in_summary(const struct route_view *view, const struct route_entry *e)
+static void add_worker(const struct plan_state *s, const struct route_view *view,
+		       const struct route_node *n, struct dp_workers *workers)
 {
-	bool is_edge = true; /* a node without a backend searches only as an edge */
-	size_t near = 0;
+	uint32_t idx = plan_node_idx(s, &n->id),
+		 at = idx + (plan_is_near(view, n) ? 0 : DP_NODE_MAX);
 
-	for (size_t i = 0; i < e->choice_count; i++) {
-		const struct route_node *n =
-			&view->node[view->backend[e->choice[i].backend_idx].node_idx];
-
-		near += plan_is_near(view, n);
-		if (node_id_cmp(&n->id, &view->self) == 0)
-			is_edge = n->node.is_edge;
-	}
-	return is_edge || near <= SUMMARY_WAYS_MAX;
+	if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0)
+		return;
+	workers->bit[at / 64] |= 1ull << (at % 64);
+	if (idx >= workers->node_end)
+		workers->node_end = idx + 1;
 }
 
 void plan_workers(const struct plan_state *s, const struct route_view *view,
 		  const struct route_entry *e, struct dp_workers *ret_workers)
 {
-	bool is_known_far = is_in_summary(view, e);
+	bool has_omitted = false;
 
 	*ret_workers = (struct dp_workers){0};
 	for (size_t i = 0; i < e->choice_count; i++) {
 		const struct route_choice *c = &e->choice[i];
 		const struct route_backend *b = &view->backend[c->backend_idx];
 		const struct route_node *n = &view->node[b->node_idx];
-		uint32_t idx = plan_node_idx(s, &n->id), at;
 
 		if (c->why == ROUTE_OTHER_FAMILY)
 			continue;
 		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN) &&
 		    model_health_is_good(&b->backend.check, b->health))
 			ret_workers->flags |= DP_WORKERS_DRAINED;
-		if (!idx || idx >= DP_NODE_MAX || node_id_cmp(&n->id, &view->self) == 0 ||
-		    (n->is_summary && !is_known_far))
-			continue;
-		at = idx + (plan_is_near(view, n) ? 0 : DP_NODE_MAX);
-		ret_workers->bit[at / 64] |= 1ull << (at % 64);
-		if (idx >= ret_workers->node_end)
-			ret_workers->node_end = idx + 1;
+		add_worker(s, view, n, ret_workers);
+		has_omitted = has_omitted || route_capacity_of(view, e, n);
 	}
+	/* An omitted backend may have flows from the time when it was listed. It can be on any worker of its region. */
+	for (size_t i = 0; has_omitted && i < view->node_count; i++)
+		if (view->node[i].node.is_worker && route_capacity_of(view, e, &view->node[i]))
+			add_worker(s, view, &view->node[i], ret_workers);
 }
 
 /* Rows in front of which the service's word is to be written. */

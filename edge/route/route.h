@@ -208,5 +208,9 @@ uint8_t maglev_class(const uint32_t *w, size_t n);
 uint32_t maglev_size(uint8_t size_class); /* rows; 0 for no class */
 const char *route_state_text(enum gossip_state s);
 const char *route_health_text(enum model_health_state s);
+/* Returns NULL unless the summary of the node's region omits some backends of the entry's service. */
+const struct route_capacity *route_capacity_of(const struct route_view *view,
+					       const struct route_entry *e,
+					       const struct route_node *n);
 
 #endif

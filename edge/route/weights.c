@@ -54,20 +54,28 @@ static bool is_good(const struct route_backend *b)
 	       model_health_is_good(&b->backend.check, b->health);
 }
 
+const struct route_capacity *route_capacity_of(const struct route_view *view,
+					       const struct route_entry *e,
+					       const struct route_node *n)
+{
+	struct route_capacity probe;
+
+	if (!n->is_summary || !view->capacity_count)
+		return NULL;
+	memcpy(probe.service, view->service[e->service_idx].name, sizeof(probe.service));
+	memcpy(probe.region, n->node.region, sizeof(probe.region));
+	return bsearch(&probe, view->capacity, view->capacity_count, sizeof(probe),
+		       route_capacity_cmp);
+}
+
 /* A summary names at most 32 of a service's backends: how short the region is of usable ones is told of all. */
 static void add_unnamed(const struct route_view *view, const struct route_entry *e, struct tier *t,
 			uint64_t good)
 {
 	const struct route_backend *b = &view->backend[e->choice[t->from].backend_idx];
 	const struct route_node *n = &view->node[b->node_idx];
-	const struct route_capacity *c = NULL;
-	struct route_capacity probe;
+	const struct route_capacity *c = route_capacity_of(view, e, n);
 
-	memcpy(probe.service, view->service[e->service_idx].name, sizeof(probe.service));
-	memcpy(probe.region, n->node.region, sizeof(probe.region));
-	if (n->is_summary && view->capacity_count)
-		c = bsearch(&probe, view->capacity, view->capacity_count, sizeof(probe),
-			    route_capacity_cmp);
 	if (!c || 100ull * c->known <= t->all)
 		return;
 	t->all = 100ull * c->known;

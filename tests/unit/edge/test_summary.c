@@ -234,6 +234,31 @@ static void test_encode_when_one_of_many_fails_then_one_way_is_exchanged(void **
 	free(r);
 }
 
+static void test_encode_when_backends_are_left_out_then_their_nodes_are_named(void **state)
+{
+	struct region *r = region_new();
+	struct summary *s;
+	size_t len;
+
+	(void)state;
+	for (size_t i = 0; i < 100; i++) {
+		add_node(r, false);
+		add_backend(r, i, "dns", i % 5 ? MODEL_HEALTH_PASSING : MODEL_HEALTH_FAILING);
+		r->from_backend[i].is_drained = i % 5 == 1;
+		r->backend[i].is_draining = i % 5 == 2;
+	}
+	s = summary_of(r, SUMMARY_VALUE_MAX, &len);
+	assert_int_equal(s->way_count, SUMMARY_WAYS_MAX);
+	assert_int_equal(s->node_count, 100);
+	summary_free(s);
+	/* These nodes never take the room of a backend. */
+	s = summary_of(r, len - 1, NULL);
+	assert_int_equal(s->way_count, SUMMARY_WAYS_MAX);
+	assert_in_range(s->node_count, SUMMARY_WAYS_MAX, SUMMARY_WAYS_MAX + SUMMARY_LOWEST);
+	summary_free(s);
+	free(r);
+}
+
 /* No backend of another family, or of other ports, can serve for one that isn't named. */
 static void test_encode_when_some_kinds_are_few_then_each_has_a_way(void **state)
 {
@@ -404,6 +429,7 @@ int main(void)
 		cmocka_unit_test(
 			test_encode_when_a_node_is_neither_way_nor_edge_then_named_if_its_id_is_low),
 		cmocka_unit_test(test_encode_when_one_of_many_fails_then_one_way_is_exchanged),
+		cmocka_unit_test(test_encode_when_backends_are_left_out_then_their_nodes_are_named),
 		cmocka_unit_test(test_encode_when_some_kinds_are_few_then_each_has_a_way),
 		cmocka_unit_test(
 			test_encode_when_few_are_usable_then_the_others_are_told_behind_them),
