@@ -81,6 +81,15 @@ bool ip_in_prefix(const struct ip_addr *a, const struct ip_prefix *p)
 	return true;
 }
 
+struct ip_prefix ip_prefix_of(const struct ip_addr *a, unsigned int bits)
+{
+	struct ip_prefix p = {*a, (uint8_t)bits};
+
+	for (unsigned int i = 0; i < 16; i++)
+		p.addr.b[i] &= prefix_byte_mask(bits, i);
+	return p;
+}
+
 int ip_parse(const char *text, struct ip_addr *ret_addr)
 {
 	struct ip_addr a;

@@ -39,6 +39,8 @@ bool ip_is_unicast(const struct ip_addr *a);
 bool ip_equal(const struct ip_addr *a, const struct ip_addr *b);
 /* An IPv4 address is only in IPv4 prefixes: never in ::/0. */
 bool ip_in_prefix(const struct ip_addr *a, const struct ip_prefix *p);
+/* The prefix of `bits` bits, out of 128, that contains the address. */
+struct ip_prefix ip_prefix_of(const struct ip_addr *a, unsigned int bits);
 
 int ip_parse(const char *text, struct ip_addr *ret_addr);
 int ip_parse_prefix(const char *text,

@@ -8,7 +8,7 @@
 int underlay_add(struct underlay *u, const struct ip_addr *addr, unsigned int bits,
 		 enum underlay_use use)
 {
-	struct underlay_entry item = {{*addr, (uint8_t)bits}, (uint8_t)use};
+	struct underlay_entry item = {ip_prefix_of(addr, bits), (uint8_t)use};
 
 	if (u->count == u->room) {
 		size_t room = u->room ? 2 * u->room : 32;
@@ -19,8 +19,6 @@ int underlay_add(struct underlay *u, const struct ip_addr *addr, unsigned int bi
 		u->entry = entry;
 		u->room = room;
 	}
-	for (unsigned int bit = bits; bit < 128; bit++)
-		item.prefix.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
 	u->entry[u->count++] = item;
 	return 0;
 }

@@ -538,7 +538,7 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	if (rc == 0)
 		rc = segment_groups_set(NULL, 0);
 	if (rc == 0)
-		rc = nl_dump_links(nl, &cbs);
+		rc = nl_dump_links(nl, NULL, 0, &cbs);
 	if (rc < 0) {
 		(void)err_set(e, rc, "netlink: %s", strerror(-rc));
 		goto out;

@@ -407,7 +407,7 @@ static int scan(struct keeper *k)
 
 	for (size_t i = 0; i < k->if_count; i++)
 		k->ifs[i].is_seen = false;
-	int rc = nl_dump_links(k->nl, &cbs);
+	int rc = nl_dump_links(k->nl, NULL, 0, &cbs);
 
 	if (rc < 0)
 		return rc;

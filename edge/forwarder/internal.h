@@ -5,7 +5,7 @@
 
 #include "edge/forwarder/kernel.h"
 #include "edge/forwarder/forwarder.h"
-#include "edge/forwarder/netlink.h"
+#include "edge/os/netlink.h"
 #include "edge/ipc/server.h"
 #include "edge/forwarder/wireguard.h"
 

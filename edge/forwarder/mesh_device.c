@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "edge/forwarder/forwarder.h"
-#include "edge/forwarder/netlink.h"
+#include "edge/os/netlink.h"
 #include "edge/forwarder/wireguard.h"
 #include "edge/os/run.h"
 

@@ -7,7 +7,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "edge/os/netlink_request.h"
+#include "edge/os/netlink.h"
 
 static int mtu_ioctl(unsigned long request, const char *interface, uint32_t *mtu)
 {
@@ -36,32 +36,6 @@ int mesh_mtu_set(const char *interface, uint32_t mtu)
 	return mtu_ioctl(SIOCSIFMTU, interface, &mtu);
 }
 
-struct route {
-	uint32_t ifindex, mtu; /* 0 = the route has none */
-};
-
-static int route_cb(const struct nlmsghdr *reply, void *arg)
-{
-	struct netlink_attrs a = netlink_attrs(reply, sizeof(struct rtmsg));
-	struct route *r = arg;
-
-	r->ifindex = netlink_u32(a.of[RTA_OIF]);
-	r->mtu = netlink_u32(netlink_nested(a.of[RTA_METRICS]).of[RTAX_MTU]);
-	return MNL_CB_OK;
-}
-
-static struct route route_to(const struct ip_addr *addr, unsigned int flags)
-{
-	struct rtmsg head = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
-			     .rtm_dst_len = ip_is_v4(addr) ? 32 : 128,
-			     .rtm_flags = flags};
-	struct nlmsghdr *request = NETLINK_REQUEST(RTM_GETROUTE, 0, &head);
-	struct route r = {0};
-
-	netlink_put_ip(request, RTA_DST, addr);
-	return netlink_ask(NULL, request, route_cb, &r) ? (struct route){0} : r;
-}
-
 static uint32_t smaller(uint32_t a, uint32_t b)
 {
 	return a && (!b || a < b) ? a : b;
@@ -71,12 +45,13 @@ static uint32_t smaller(uint32_t a, uint32_t b)
  * with several next hops names no interface. */
 static uint32_t mtu_towards(const struct mesh_device *d, const struct ip_addr *addr)
 {
-	struct route r = route_to(addr, RTM_F_FIB_MATCH);
+	struct nl_route r = {0}, resolved;
 	char name[IF_NAMESIZE];
 
-	if (!r.ifindex)
-		r.ifindex = route_to(addr, 0).ifindex;
-	if (r.ifindex == if_nametoindex(d->name) || !if_indextoname(r.ifindex, name))
+	(void)nl_route_lookup(addr, RTM_F_FIB_MATCH, &r); /* no route, no interface */
+	if (!r.oif && !nl_route_lookup(addr, 0, &resolved))
+		r.oif = resolved.oif;
+	if (r.oif == (int)if_nametoindex(d->name) || !if_indextoname((unsigned int)r.oif, name))
 		return 0;
 	return smaller(r.mtu, mesh_mtu_of(name));
 }

@@ -9,11 +9,10 @@
 #include <unistd.h>
 #include <uthash.h>
 
-#include <linux/if.h> /* after net/if.h */
-
 #include "edge/health/local_route.h"
 #include "edge/health/netns.h"
 #include "edge/health/process_watch.h"
+#include "edge/os/netlink.h"
 
 #define PAUSE_MIN_MS 64u
 #define FULL_ID_DIGITS 64
@@ -254,59 +253,50 @@ void containers_link_deleted(struct containers *c, uint32_t ifindex)
 	forget(c, v);
 }
 
-static int on_link(const struct nlmsghdr *nlh, void *arg)
+static void on_link(const struct nl_link *l, void *arg)
 {
-	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifi)),
-			     info = netlink_nested(a.of[IFLA_LINKINFO]);
-	uint32_t ifindex = (uint32_t)ifi->ifi_index;
-	int32_t nsid = (int32_t)netlink_u32(a.of[IFLA_LINK_NETNSID]);
-	bool is_up = ifi->ifi_flags & IFF_LOWER_UP, is_new;
+	uint32_t ifindex = (uint32_t)l->ifindex;
+	int32_t nsid = l->peer_nsid;
 	struct containers *c = arg;
 	struct veth *v;
+	bool is_new;
 
-	if (!a.of[IFLA_LINK_NETNSID] || nsid < 0 ||
-	    strcmp(netlink_text(info.of[IFLA_INFO_KIND]), "veth") != 0)
-		return MNL_CB_OK;
+	if (nsid < 0 || !l->is_veth)
+		return;
 	HASH_FIND(hh, c->veths, &ifindex, sizeof(ifindex), v);
 	is_new = !v || v->nsid != nsid;
 	if (is_new) {
 		containers_link_deleted(c, ifindex);
 		v = calloc(1, sizeof(*v));
+		c->is_list_due |= !v;
 		if (!v)
-			return MNL_CB_ERROR;
+			return;
 		*v = (struct veth){.ifindex = ifindex, .nsid = nsid, .all = c};
 		HASH_ADD(hh, c->veths, ifindex, sizeof(ifindex), v);
 	}
-	if (is_new || v->is_up != is_up || v->master_ifindex != netlink_u32(a.of[IFLA_MASTER]))
+	if (is_new || v->is_up != l->has_carrier || v->master_ifindex != (uint32_t)l->master)
 		namespace_changed(c, nsid);
-	v->master_ifindex = netlink_u32(a.of[IFLA_MASTER]);
-	v->peer_ifindex = netlink_u32(a.of[IFLA_LINK]);
-	v->is_up = is_up;
+	v->master_ifindex = (uint32_t)l->master;
+	v->peer_ifindex = l->peer_ifindex;
+	v->is_up = l->has_carrier;
 	v->is_listed = true;
-	return MNL_CB_OK;
 }
 
-static int list_links(struct containers *c, struct mnl_socket *nl)
+static void list_links(struct containers *c, struct mnl_socket *nl)
 {
-	struct ifinfomsg ifi = {0};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &ifi);
-	struct nlattr *info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
+	struct nl_cbs cbs = {.link_cb = on_link, .arg = c};
 	struct veth *v, *next;
-	int err;
 
-	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, "veth");
-	mnl_attr_nest_end(nlh, info);
-	mnl_attr_put_u32(nlh, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
 	for (v = c->veths; v; v = v->hh.next)
 		v->is_listed = false;
-	err = netlink_ask(nl, nlh, on_link, c);
-	for (v = c->veths; v && !err; v = next) {
+	c->is_list_due = false;
+	if (nl_dump_links(&(struct nl){.requests = nl}, "veth", 0, &cbs))
+		c->is_list_due = true;
+	for (v = c->veths; v && !c->is_list_due; v = next) {
 		next = v->hh.next;
 		if (!v->is_listed)
 			containers_link_deleted(c, v->ifindex);
 	}
-	return err;
 }
 
 /* ---- the whole */
@@ -360,7 +350,8 @@ bool containers_read(struct containers *c, enum containers_depth depth)
 	if (has_work)
 		nl = netlink_open(NETLINK_ROUTE);
 	if (nl) {
-		c->is_list_due = c->is_list_due && list_links(c, nl);
+		if (c->is_list_due)
+			list_links(c, nl);
 		read_namespaces(c, nl);
 		mnl_socket_close(nl);
 	}

@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <uv.h>
 
-#include "edge/health/internal.h"
 #include "edge/health/netns.h"
+#include "edge/os/netlink.h"
 
 #define MISSES_CERTAIN 2 /* a link that flaps for less than GUEST_LOOK_MS is missed once at most */
 #define MISSES_SILENT 4	 /* three seconds, the time in which the kernel sends three solicitations */
@@ -19,130 +20,58 @@
 
 /* What the guests of one look share. */
 struct look {
-	struct mnl_socket *nl;
+	struct nl nl;
 	pid_t *pid_by_nsid; /* NULL until a guest needs it */
 	bool is_tap_known, has_tap;
 };
 
-struct link {
-	uint32_t master_ifindex;
-	int32_t peer_nsid; /* negative: it has no peer in another namespace */
-	bool is_up, is_bridge, is_veth, is_tap;
-};
-
-struct neighbour {
-	uint32_t ifindex;
-	uint16_t state; /* NUD_*, 0 = there is no entry */
-	uint8_t mac[ETH_ALEN];
-	uint64_t confirmed_ago_ms;
-};
-
 /* ---- rtnetlink */
 
-static int on_link(const struct nlmsghdr *nlh, void *arg)
-{
-	const struct ifinfomsg *ifi = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifi)),
-			     info = netlink_nested(a.of[IFLA_LINKINFO]);
-	const char *kind = netlink_text(info.of[IFLA_INFO_KIND]);
-
-	*(struct link *)arg = (struct link){
-		.master_ifindex = netlink_u32(a.of[IFLA_MASTER]),
-		.peer_nsid = a.of[IFLA_LINK_NETNSID] ? (int32_t)netlink_u32(a.of[IFLA_LINK_NETNSID])
-						     : -1,
-		.is_up = ifi->ifi_flags & IFF_LOWER_UP,
-		.is_bridge = !strcmp(kind, "bridge"),
-		.is_veth = !strcmp(kind, "veth"),
-		.is_tap = !strcmp(kind, "tun") && ifi->ifi_type == ARPHRD_ETHER,
-	};
-	return MNL_CB_OK;
-}
-
 /* A link that does not exist is reported as down. */
-static int ask_link(struct look *l, uint32_t ifindex, struct link *ret_link)
+static int ask_link(struct look *l, uint32_t ifindex, struct nl_link *ret_link)
 {
-	struct ifinfomsg ifi = {.ifi_index = (int)ifindex};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETLINK, 0, &ifi);
-	int err;
+	int err = nl_link_get(&l->nl, (int)ifindex, ret_link);
 
-	mnl_attr_put_u32(nlh, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
-	*ret_link = (struct link){0};
-	err = netlink_ask(l->nl, nlh, on_link, ret_link);
 	return err == -ENODEV ? 0 : err;
 }
 
-static int on_any_link(const struct nlmsghdr *nlh, void *arg)
+static void on_any_link(const struct nl_link *link, void *arg)
 {
 	struct look *l = arg;
-	struct link link;
 
-	on_link(nlh, &link);
-	l->has_tap |= link.is_tap && link.is_up;
-	return MNL_CB_OK;
+	l->has_tap |=
+		link->is_guest && !link->is_veth && link->kind == ARPHRD_ETHER && link->has_carrier;
 }
 
 /* Does any VM run on this machine? True if that cannot be found out. */
 static bool has_tap(struct look *l)
 {
-	struct ifinfomsg ifi = {0};
-	struct nlmsghdr *nlh;
-	struct nlattr *info;
-
 	if (l->is_tap_known)
 		return l->has_tap;
-	nlh = NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &ifi);
-	info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
-	mnl_attr_put_strz(nlh, IFLA_INFO_KIND, "tun");
-	mnl_attr_nest_end(nlh, info);
-	if (netlink_ask(l->nl, nlh, on_any_link, l))
+	if (nl_dump_links(&l->nl, "tun", 0, &(struct nl_cbs){.link_cb = on_any_link, .arg = l}))
 		l->has_tap = true;
 	l->is_tap_known = true;
 	return l->has_tap;
 }
 
-static int on_neighbour(const struct nlmsghdr *nlh, void *arg)
+static int on_port(const struct nlmsghdr *nlh, void *arg)
 {
-	const struct ndmsg *nd = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*nd));
-	const struct nda_cacheinfo *age = netlink_payload(a.of[NDA_CACHEINFO], sizeof(*age));
-	const void *mac = netlink_payload(a.of[NDA_LLADDR], ETH_ALEN);
-	struct neighbour *n = arg;
-
-	n->ifindex = (uint32_t)nd->ndm_ifindex;
-	n->state = nd->ndm_state;
-	n->confirmed_ago_ms =
-		age ? age->ndm_confirmed * 1000ull / (uint64_t)sysconf(_SC_CLK_TCK) : UINT32_MAX;
-	if (mac)
-		memcpy(n->mac, mac, ETH_ALEN);
+	*(int *)arg = ((const struct ndmsg *)mnl_nlmsg_get_payload(nlh))->ndm_ifindex;
 	return MNL_CB_OK;
 }
 
-static int ask_neighbour(struct look *l, const struct deliver_way *way, struct neighbour *ret_n)
-{
-	bool is_v4 = ip_is_v4(&way->next_hop);
-	struct ndmsg nd = {.ndm_family = is_v4 ? AF_INET : AF_INET6,
-			   .ndm_ifindex = (int)way->ifindex};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNEIGH, 0, &nd);
-	int err;
-
-	netlink_put_ip(nlh, NDA_DST, &way->next_hop);
-	*ret_n = (struct neighbour){0};
-	err = netlink_ask(l->nl, nlh, on_neighbour, ret_n);
-	return err == -ENOENT ? 0 : err;
-}
-
 /* The port on which the bridge has learned this neighbour, or 0. */
-static uint32_t ask_port(struct look *l, const struct neighbour *n)
+static uint32_t ask_port(struct look *l, const struct nl_neigh *n)
 {
 	struct ndmsg nd = {.ndm_family = AF_BRIDGE};
 	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETNEIGH, 0, &nd);
-	struct neighbour entry = {0};
+	int port = 0;
 
 	mnl_attr_put(nlh, NDA_LLADDR, ETH_ALEN, n->mac);
-	mnl_attr_put_u32(nlh, NDA_MASTER, n->ifindex);
-	return netlink_ask(l->nl, nlh, on_neighbour, &entry) || entry.ifindex == n->ifindex
+	mnl_attr_put_u32(nlh, NDA_MASTER, (uint32_t)n->ifindex);
+	return netlink_ask(l->nl.requests, nlh, on_port, &port) || port == n->ifindex
 		       ? 0
-		       : entry.ifindex;
+		       : (uint32_t)port;
 }
 
 /* ---- a container's own addresses, which /proc shows to every user */
@@ -161,7 +90,7 @@ static pid_t find_process(struct look *l, int32_t nsid)
 	if (l->pid_by_nsid)
 		return l->pid_by_nsid[nsid];
 	l->pid_by_nsid = calloc(NSID_MAX, sizeof(pid_t));
-	if (!l->pid_by_nsid || !netns_each_process(l->nl, on_process, l->pid_by_nsid))
+	if (!l->pid_by_nsid || !netns_each_process(l->nl.requests, on_process, l->pid_by_nsid))
 		return 0;
 	return l->pid_by_nsid[nsid];
 }
@@ -190,11 +119,11 @@ static enum listing read_listing(pid_t pid, const struct ip_addr *addr)
 	return is_whole ? LISTING_LACKS : LISTING_UNKNOWN;
 }
 
-static enum listing listing_of(struct look *l, struct guest *g, const struct link *port)
+static enum listing listing_of(struct look *l, struct guest *g, const struct nl_link *port)
 {
 	if (!port->is_veth || port->peer_nsid < 0 || port->peer_nsid >= NSID_MAX)
 		return LISTING_UNKNOWN;
-	if (!g->state.pid || netns_id_of(l->nl, g->state.pid) != port->peer_nsid)
+	if (!g->state.pid || netns_id_of(l->nl.requests, g->state.pid) != port->peer_nsid)
 		g->state.pid = find_process(l, port->peer_nsid);
 	return g->state.pid ? read_listing(g->state.pid, &g->addr) : LISTING_UNKNOWN;
 }
@@ -217,7 +146,7 @@ static bool solicit(const struct guest *g)
 }
 
 /* Finds the link that leads to the guest. While the bridge does not know the port, that link is the bridge itself. */
-static int locate(struct look *l, struct guest *g, const struct neighbour *n, struct link *link)
+static int locate(struct look *l, struct guest *g, const struct nl_neigh *n, struct nl_link *link)
 {
 	struct guest_state *s = &g->state;
 	uint32_t learned;
@@ -233,17 +162,17 @@ static int locate(struct look *l, struct guest *g, const struct neighbour *n, st
 	if (!s->port_ifindex)
 		return 0;
 	err = ask_link(l, s->port_ifindex, link);
-	link->is_up &= link->master_ifindex == g->way.ifindex;
+	link->has_carrier &= link->master == (int)g->way.ifindex;
 	return err;
 }
 
-static enum guest_fault judge(struct look *l, struct guest *g, const struct neighbour *n,
-			      const struct link *link)
+static enum guest_fault judge(struct look *l, struct guest *g, const struct nl_neigh *n,
+			      const struct nl_link *link)
 {
 	struct guest_state *s = &g->state;
 	enum listing listing;
 
-	if (!link->is_up) {
+	if (!link->has_carrier) {
 		(void)solicit(g); /* it may be behind another port by now */
 		return GUEST_NO_LINK;
 	}
@@ -281,10 +210,11 @@ static void look_at(struct look *l, struct guest *g)
 	struct guest_state *s = &g->state;
 	uint64_t now_ms = uv_hrtime() / 1000000;
 	enum guest_fault fault;
-	struct neighbour n;
-	struct link link;
+	struct nl_neigh n = {0}; /* state 0: there is no entry */
+	struct nl_link link;
+	int err = nl_neigh_get(&l->nl, (int)g->way.ifindex, &g->way.next_hop, &n);
 
-	if (ask_neighbour(l, &g->way, &n))
+	if (err && err != -ENOENT)
 		return;
 	/* An answer since the first miss overrules what was known about the guest's port and namespace. */
 	if (s->miss_count && n.state == NUD_REACHABLE &&
@@ -306,14 +236,14 @@ static void look_at(struct look *l, struct guest *g)
 
 void guests_look(struct guest *guest, size_t count)
 {
-	struct look l = {.nl = netlink_open(NETLINK_ROUTE)};
+	struct look l = {.nl.requests = netlink_open(NETLINK_ROUTE)};
 
-	if (!l.nl)
+	if (!l.nl.requests)
 		return;
 	for (size_t i = 0; i < count; i++)
 		look_at(&l, &guest[i]);
 	free(l.pid_by_nsid);
-	mnl_socket_close(l.nl);
+	mnl_socket_close(l.nl.requests);
 }
 
 const char *guest_fault_text(enum guest_fault fault)

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "edge/os/netlink_request.h"
+#include "edge/os/netlink.h"
 
 #define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
 #define UPLINKS_MAX 64	/* pairs of interface and family */
@@ -21,7 +21,7 @@ enum {
 };
 
 struct uplink {
-	uint32_t ifindex;
+	int ifindex;
 	uint8_t family;
 	struct ip_addr gateway; /* of its first route, zero = none */
 	struct ip_addr primary;
@@ -38,7 +38,7 @@ struct reading {
 	bool has_source;	   /* a default route names its source address */
 	bool is_short;		   /* memory ran out */
 	struct underlay *underlay; /* NULL = not wanted */
-	uint32_t mesh_ifindex;
+	int mesh_ifindex;
 };
 
 /* bits: of the address's family; 0 = a single address. */
@@ -72,7 +72,7 @@ static void add(struct reading *r, const struct ip_addr *addr, enum host_role ro
 
 /* ---- routes */
 
-static struct uplink *find_uplink(struct reading *r, uint32_t ifindex, uint8_t family)
+static struct uplink *find_uplink(struct reading *r, int ifindex, uint8_t family)
 {
 	for (size_t i = 0; i < r->uplink_count; i++)
 		if (r->uplink[i].ifindex == ifindex && r->uplink[i].family == family)
@@ -80,115 +80,77 @@ static struct uplink *find_uplink(struct reading *r, uint32_t ifindex, uint8_t f
 	return NULL;
 }
 
-static void add_next_hop(struct reading *r, const struct rtmsg *rtm, uint32_t ifindex,
-			 const struct netlink_attrs *a)
+static void next_hop_cb(const struct nl_route *hop, void *arg)
 {
-	struct ip_addr gateway = netlink_gateway(a);
-	struct ip_addr dst = netlink_ip(a->of[RTA_DST], 0);
+	bool is_main = hop->table == RT_TABLE_MAIN, is_on_link = ip_is_zero(&hop->gateway);
+	struct reading *r = arg;
 
-	add(r, &gateway, HOST_GATEWAY);
-	if (ifindex != r->mesh_ifindex) {
-		add_underlay(r, &gateway, 0, UNDERLAY_GATEWAY);
-		if (ip_is_zero(&gateway) && rtm->rtm_table == RT_TABLE_MAIN)
-			add_underlay(r, &dst, rtm->rtm_dst_len, UNDERLAY_LAN);
+	if (is_main && !hop->dst_bits && !ip_is_zero(&hop->src)) {
+		add(r, &hop->src, HOST_PRIMARY);
+		r->has_source = true;
 	}
-	if (rtm->rtm_table != RT_TABLE_MAIN || (rtm->rtm_dst_len && ip_is_zero(&gateway)))
+	if (!hop->oif)
 		return;
-	if (r->uplink_count < UPLINKS_MAX && !find_uplink(r, ifindex, rtm->rtm_family))
-		r->uplink[r->uplink_count++] = (struct uplink){
-			.ifindex = ifindex, .family = rtm->rtm_family, .gateway = gateway};
-}
-
-static void add_multipath(struct reading *r, const struct rtmsg *rtm, const struct nlattr *attr)
-{
-	const char *at = mnl_attr_get_payload(attr);
-	size_t left = mnl_attr_get_payload_len(attr);
-	struct rtnexthop hop;
-
-	while (left >= sizeof(hop)) {
-		struct netlink_attrs a;
-
-		memcpy(&hop, at, sizeof(hop));
-		if (hop.rtnh_len < sizeof(hop) || hop.rtnh_len > left)
-			return;
-		a = netlink_attrs_in(at + sizeof(hop), hop.rtnh_len - sizeof(hop));
-		add_next_hop(r, rtm, (uint32_t)hop.rtnh_ifindex, &a);
-		at += hop.rtnh_len;
-		left -= hop.rtnh_len;
+	add(r, &hop->gateway, HOST_GATEWAY);
+	if (hop->oif != r->mesh_ifindex) {
+		add_underlay(r, &hop->gateway, 0, UNDERLAY_GATEWAY);
+		if (is_on_link && is_main && !hop->is_multipath)
+			add_underlay(r, &hop->dst, hop->dst_bits, UNDERLAY_LAN);
 	}
+	if (!is_main || (hop->dst_bits && is_on_link))
+		return;
+	if (r->uplink_count < UPLINKS_MAX && !find_uplink(r, hop->oif, hop->family))
+		r->uplink[r->uplink_count++] = (struct uplink){
+			.ifindex = hop->oif, .family = hop->family, .gateway = hop->gateway};
 }
 
 static int route_cb(const struct nlmsghdr *nlh, void *arg)
 {
-	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
 	struct reading *r = arg;
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
 
-	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*rtm) ||
-	    (rtm->rtm_family != AF_INET && rtm->rtm_family != AF_INET6))
-		return MNL_CB_OK;
-	if (a.of[RTA_MULTIPATH])
-		add_multipath(r, rtm, a.of[RTA_MULTIPATH]);
-	else if (a.of[RTA_OIF])
-		add_next_hop(r, rtm, mnl_attr_get_u32(a.of[RTA_OIF]), &a);
-	if (rtm->rtm_table == RT_TABLE_MAIN && !rtm->rtm_dst_len && a.of[RTA_PREFSRC]) {
-		struct ip_addr source = netlink_ip(a.of[RTA_PREFSRC], 0);
-
-		add(r, &source, HOST_PRIMARY);
-		r->has_source = true;
-	}
+	nl_parse(nlh, &(struct nl_cbs){.route_cb = next_hop_cb, .arg = r});
 	return ++r->route_count < ROUTES_MAX ? MNL_CB_OK : MNL_CB_STOP;
 }
 
 /* ---- addresses */
 
 static unsigned int rank_of(const struct reading *r, const struct uplink *u,
-			    const struct ip_addr *addr, const struct ifaddrmsg *ifa)
+			    const struct nl_addr *a)
 {
-	unsigned int bits = ifa->ifa_prefixlen + (ip_is_v4(addr) ? 96u : 0u), rank = RANK_EXISTS;
-	struct ip_prefix subnet = {.addr = *addr, .bits = (uint8_t)bits};
+	struct ip_prefix subnet = ip_prefix_of(&a->addr, a->bits);
+	unsigned int rank = RANK_EXISTS;
 
-	for (unsigned int bit = bits; bit < 128; bit++)
-		subnet.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
-	if (bits < 128 || !(ifa->ifa_flags & IFA_F_PERMANENT))
+	if (a->bits < 128 || !a->is_permanent)
 		rank |= RANK_UNLIKE_VIP;
 	rank |= RANK_NO_VIP_PREFIX;
 	for (size_t i = 0; r->vips && i < r->vips->count; i++)
-		if (ip_in_prefix(addr, &r->vips->prefix[i]))
+		if (ip_in_prefix(&a->addr, &r->vips->prefix[i]))
 			rank &= ~(unsigned int)RANK_NO_VIP_PREFIX;
 	if (ip_in_prefix(&u->gateway, &subnet))
 		rank |= RANK_GATEWAY_SUBNET;
 	return rank;
 }
 
-static int address_cb(const struct nlmsghdr *nlh, void *arg)
+static void address_cb(const struct nl_addr *a, void *arg)
 {
-	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
+	bool is_v4 = ip_is_v4(&a->addr);
 	struct reading *r = arg;
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
-	struct ip_addr addr;
-	struct uplink *u;
+	struct uplink *u = find_uplink(r, a->ifindex, is_v4 ? AF_INET : AF_INET6);
 	unsigned int rank;
 
-	if (mnl_nlmsg_get_payload_len(nlh) < sizeof(*ifa))
-		return MNL_CB_OK;
-	/* On a point-to-point device IFA_ADDRESS is the other end. */
-	addr = netlink_ip(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
-	add(r, &addr, HOST_LOCAL);
-	add_underlay(r, &addr, 0, ifa->ifa_index == r->mesh_ifindex ? UNDERLAY_MESH : UNDERLAY_OWN);
+	add(r, &a->addr, HOST_LOCAL);
+	add_underlay(r, &a->addr, 0, a->ifindex == r->mesh_ifindex ? UNDERLAY_MESH : UNDERLAY_OWN);
 	/* The subnet's route may lie beyond ROUTES_MAX. */
-	if (ifa->ifa_index != r->mesh_ifindex && ifa->ifa_prefixlen < (ip_is_v4(&addr) ? 32 : 128))
-		add_underlay(r, &addr, ifa->ifa_prefixlen, UNDERLAY_LAN);
-	u = find_uplink(r, ifa->ifa_index, ifa->ifa_family);
-	if (!u || ifa->ifa_scope != RT_SCOPE_UNIVERSE)
-		return MNL_CB_OK;
+	if (a->ifindex != r->mesh_ifindex && a->bits < 128)
+		add_underlay(r, &a->addr, a->bits - (is_v4 ? 96u : 0u), UNDERLAY_LAN);
+	if (!u || !a->is_global)
+		return;
 	/* Among equals the oldest wins. The kernel lists IPv4 addresses oldest first, IPv6 addresses newest first. */
-	rank = rank_of(r, u, &addr, ifa);
-	if (rank > u->rank || (rank == u->rank && ifa->ifa_family == AF_INET6)) {
-		u->primary = addr;
+	rank = rank_of(r, u, a);
+	if (rank > u->rank || (rank == u->rank && !is_v4)) {
+		u->primary = a->addr;
 		u->rank = rank;
 	}
-	return MNL_CB_OK;
 }
 
 /* A permanent /32 or /128 may be a VIP in a family in which the machine has no address. It counts only if the machine has no other
@@ -243,7 +205,6 @@ static int read_all(struct reading *r)
 {
 	/* The main table has a dump of its own, so that other tables cannot use up its limit. */
 	static const uint8_t tables[] = {RT_TABLE_MAIN, RT_TABLE_UNSPEC};
-	const struct ifaddrmsg all = {0};
 	int rc = 0;
 
 	for (size_t i = 0; i < sizeof(tables) && !rc; i++) {
@@ -251,20 +212,18 @@ static int read_all(struct reading *r)
 		if (!rc)
 			rc = dump_routes(r, AF_INET6, tables[i]);
 	}
-	return rc ? rc
-		  : netlink_ask(NULL, NETLINK_REQUEST(RTM_GETADDR, NLM_F_DUMP, &all), address_cb,
-				r);
+	return rc ? rc : nl_dump_addrs(NULL, 0, &(struct nl_cbs){.addr_cb = address_cb, .arg = r});
 }
 
 int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay)
 {
 	struct underlay u = {0};
-	struct reading r = {.underlay = &u, .mesh_ifindex = if_nametoindex(mesh_device)};
+	struct reading r = {.underlay = &u, .mesh_ifindex = (int)if_nametoindex(mesh_device)};
 	int rc = read_all(&r);
 
 	free(r.list.entry);
 	/* The routes of a device that was made meanwhile would pass for local subnets. */
-	if (!rc && r.mesh_ifindex != if_nametoindex(mesh_device))
+	if (!rc && r.mesh_ifindex != (int)if_nametoindex(mesh_device))
 		rc = -EINTR;
 	if (rc || r.is_short) {
 		underlay_done(&u);

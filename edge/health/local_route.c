@@ -8,43 +8,13 @@
 #include <unistd.h>
 
 #include "edge/os/link_kind.h"
-#include "edge/os/netlink_request.h"
+#include "edge/os/netlink.h"
 
 #define REFUSED "%s is not on this node: its route is a blackhole or rejects packets"
 
-/* What RTM_GETROUTE answered. */
-struct answer {
-	uint32_t oif;
-	struct ip_addr next_hop;
-	uint8_t route_kind;  /* RTN_* */
-	uint8_t prefix_bits; /* with RTM_F_FIB_MATCH: of the route that matched */
-};
-
-static int on_route(const struct nlmsghdr *nlh, void *arg)
+static const struct ip_addr *next_hop(const struct nl_route *r)
 {
-	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
-	struct answer *ans = arg;
-
-	ans->route_kind = rtm->rtm_type;
-	ans->prefix_bits = rtm->rtm_dst_len;
-	ans->oif = netlink_u32(a.of[RTA_OIF]);
-	if (a.of[RTA_GATEWAY] || a.of[RTA_VIA])
-		ans->next_hop = netlink_gateway(&a);
-	return MNL_CB_OK;
-}
-
-/* 0 | negative errno: what the kernel's lookup says for addr. */
-static int ask_route(const struct ip_addr *addr, uint32_t flags, struct answer *ret_ans)
-{
-	struct rtmsg rtm = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
-			    .rtm_dst_len = ip_is_v4(addr) ? 32 : 128,
-			    .rtm_flags = flags};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
-
-	netlink_put_ip(nlh, RTA_DST, addr);
-	*ret_ans = (struct answer){.next_hop = *addr};
-	return netlink_ask(NULL, nlh, on_route, ret_ans);
+	return ip_is_zero(&r->gateway) ? &r->dst : &r->gateway;
 }
 
 static bool is_multicast(const struct ip_addr *a)
@@ -59,28 +29,28 @@ bool deliver_is_link_local(const struct ip_addr *a)
 }
 
 /* Asks for the route to a reserved address that only a default route covers: 240.0.0.1 or 3fff::1. Nothing is sent to it. */
-static int ask_default(bool is_v4, struct answer *ret_ans)
+static int ask_default(bool is_v4, struct nl_route *ret_ans)
 {
 	static const struct ip_addr far4 = {.b = {[10] = 0xff, 0xff, 240, 0, 0, 1}};
 	static const struct ip_addr far6 = {.b = {0x3f, 0xff, [15] = 1}};
 
-	return ask_route(is_v4 ? &far4 : &far6, 0, ret_ans);
+	return nl_route_lookup(is_v4 ? &far4 : &far6, 0, ret_ans);
 }
 
 /* Does the route lead to the rest of the network? A route through any other gateway may lead to a guest that is a router. */
-static bool is_upstream(const struct ip_addr *addr, const struct answer *ans)
+static bool is_upstream(const struct ip_addr *addr, const struct nl_route *ans)
 {
-	struct answer other = {0};
+	struct nl_route other = {0};
 
-	if (!ask_route(addr, RTM_F_FIB_MATCH, &other) && other.prefix_bits == 0)
+	if (!nl_route_lookup(addr, RTM_F_FIB_MATCH, &other) && other.dst_bits == 0)
 		return true;
 	return !ask_default(ip_is_v4(addr), &other) && other.oif == ans->oif &&
-	       ip_equal(&other.next_hop, &ans->next_hop);
+	       ip_equal(next_hop(&other), next_hop(ans));
 }
 
-static bool has_default_route(uint32_t ifindex)
+static bool has_default_route(int ifindex)
 {
-	struct answer v4 = {0}, v6 = {0};
+	struct nl_route v4 = {0}, v6 = {0};
 
 	return (!ask_default(true, &v4) && v4.oif == ifindex) ||
 	       (!ask_default(false, &v6) && v6.oif == ifindex);
@@ -121,12 +91,12 @@ static const struct deliver_interface *cached(const struct deliver_cache *cache,
 	return NULL;
 }
 
-static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
+static int find_bridge(const struct ip_addr *addr, const struct nl_route *ans,
 		       const char (*bridge)[32], size_t bridge_count, struct deliver_cache *cache,
 		       struct deliver_way *ret_way, struct err *e)
 {
-	const struct deliver_interface *known = cached(cache, ans->oif);
-	struct deliver_interface i = {.ifindex = ans->oif};
+	const struct deliver_interface *known = cached(cache, (uint32_t)ans->oif);
+	struct deliver_interface i = {.ifindex = (uint32_t)ans->oif};
 	char text[IP_TEXT_MAX];
 	int err;
 
@@ -134,11 +104,11 @@ static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
 	if (known)
 		i = *known;
 	else if (if_indextoname(i.ifindex, i.name))
-		i.has_default_route = has_default_route(i.ifindex);
+		i.has_default_route = has_default_route(ans->oif);
 	else
 		return err_set(e, -EHOSTUNREACH, "%s: its interface (index %u) no longer exists",
 			       text, i.ifindex);
-	if ((i.has_default_route || !ip_equal(addr, &ans->next_hop)) && is_upstream(addr, ans))
+	if ((i.has_default_route || !ip_equal(addr, next_hop(ans))) && is_upstream(addr, ans))
 		return err_set(e, -EHOSTUNREACH,
 			       "%s is not on this node: its route leads to the default gateway on "
 			       "%s; add the backend on the node that runs it",
@@ -148,7 +118,7 @@ static int find_bridge(const struct ip_addr *addr, const struct answer *ans,
 		return err;
 	if (!known && cache->count < sizeof(cache->interface) / sizeof(cache->interface[0]))
 		cache->interface[cache->count++] = i;
-	*ret_way = (struct deliver_way){.ifindex = i.ifindex, .next_hop = ans->next_hop};
+	*ret_way = (struct deliver_way){.ifindex = i.ifindex, .next_hop = *next_hop(ans)};
 	memcpy(ret_way->ifname, i.name, sizeof(i.name));
 	return 0;
 }
@@ -164,7 +134,7 @@ int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], si
 			struct deliver_cache *cache, struct deliver_way *ret_way, struct err *e)
 {
 	char text[IP_TEXT_MAX];
-	struct answer ans;
+	struct nl_route ans = {0};
 	int err;
 
 	ip_text(addr, text);
@@ -180,7 +150,7 @@ int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], si
 	if (is_multicast(addr) || deliver_is_link_local(addr))
 		return err_set(e, -EINVAL, "%s is a %s address, which a backend cannot use", text,
 			       is_multicast(addr) ? "multicast" : "link-local");
-	err = ask_route(addr, 0, &ans);
+	err = nl_route_lookup(addr, 0, &ans);
 	if (err == -ENETUNREACH || err == -EHOSTUNREACH)
 		return err_set(e, -EHOSTUNREACH, "%s is not on this node: there is no route to it",
 			       text);
@@ -189,11 +159,11 @@ int deliver_find_cached(const struct ip_addr *addr, const char (*bridge)[32], si
 		return err_set(e, -EHOSTUNREACH, REFUSED, text);
 	if (err)
 		return err_set(e, err, "%s: cannot look up its route: %s", text, strerror(-err));
-	if (ans.route_kind == RTN_LOCAL) {
+	if (ans.kind == RTN_LOCAL) {
 		*ret_way = (struct deliver_way){0};
 		return 0;
 	}
-	if (ans.route_kind != RTN_UNICAST || !ans.oif)
+	if (ans.kind != RTN_UNICAST || !ans.oif)
 		return err_set(e, -EHOSTUNREACH, REFUSED, text);
 	return find_bridge(addr, &ans, bridge, bridge_count, cache, ret_way, e);
 }

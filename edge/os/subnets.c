@@ -3,7 +3,7 @@
 
 #include <fnmatch.h>
 
-#include "edge/os/netlink_request.h"
+#include "edge/os/netlink.h"
 
 struct reading {
 	const char (*pattern)[SUBNETS_PATTERN_MAX];
@@ -23,31 +23,23 @@ static bool is_wanted(const struct reading *r, const struct subnet *s)
 	return false;
 }
 
-static int address_cb(const struct nlmsghdr *nlh, void *arg)
+static void address_cb(const struct nl_addr *a, void *arg)
 {
-	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
-	struct subnet s = {.prefix.addr = netlink_ip(a.of[IFA_ADDRESS], 0),
-			   .ifindex = (int)ifa->ifa_index};
+	struct subnet s = {.prefix = ip_prefix_of(&a->peer, a->bits), .ifindex = a->ifindex};
 	struct reading *r = arg;
 
-	s.prefix.bits = (uint8_t)(ifa->ifa_prefixlen + (ifa->ifa_family == AF_INET ? 96 : 0));
-	if (ifa->ifa_scope != RT_SCOPE_UNIVERSE || !ip_is_unicast(&s.prefix.addr) ||
-	    s.prefix.bits >= 128 || !if_indextoname(ifa->ifa_index, s.ifname))
-		return MNL_CB_OK;
-	for (unsigned int bit = s.prefix.bits; bit < 128; bit++)
-		s.prefix.addr.b[bit / 8] &= (uint8_t) ~(0x80u >> bit % 8);
+	if (!a->is_global || !ip_is_unicast(&a->peer) || a->bits >= 128 ||
+	    !if_indextoname((unsigned int)a->ifindex, s.ifname))
+		return;
 	if (r->found.count < SUBNETS_MAX && is_wanted(r, &s))
 		r->found.entry[r->found.count++] = s;
-	return MNL_CB_OK;
 }
 
 int subnets_read(const char (*pattern)[SUBNETS_PATTERN_MAX], size_t pattern_count,
 		 struct subnets *ret_subnets)
 {
 	struct reading r = {.pattern = pattern, .pattern_count = pattern_count};
-	const struct ifaddrmsg all = {0};
-	int rc = netlink_ask(NULL, NETLINK_REQUEST(RTM_GETADDR, NLM_F_DUMP, &all), address_cb, &r);
+	int rc = nl_dump_addrs(NULL, 0, &(struct nl_cbs){.addr_cb = address_cb, .arg = &r});
 
 	if (rc < 0)
 		return rc;

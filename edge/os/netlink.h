@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/netlink.h - rtnetlink for the keeper: events and dumps in, routes and neighbour entries out.
+/* edge/os/netlink.h - rtnetlink: events and dumps in, routes and neighbour entries out.
  *
  * Two sockets: events (non-blocking; a socket filter lets only default routes, those of ours that go, and neighbours without an answer through,
  * so that a full BGP table or a busy segment costs nothing) and requests (blocking, answered at once by the kernel).
  * Memory   what a callback gets is valid during the call
  * Errors   0 or negative errno; -ENOBUFS from nl_drain: events were lost, dump again
- * Threads  one
+ * Threads  a struct nl belongs to one thread
  */
-#ifndef EDGE_FORWARDER_NETLINK_H
-#define EDGE_FORWARDER_NETLINK_H
+#ifndef EDGE_OS_NETLINK_H
+#define EDGE_OS_NETLINK_H
 
 #include <net/if.h>
 #include <stdbool.h>
 
-#include "edge/base/ip.h"
+#include "edge/os/netlink_request.h"
 #include "gossip/base/err.h"
 
 /* Protocol numbers. BGP daemons export every route that has the first, so only announce routes may have it. */
@@ -33,13 +33,18 @@ struct nl_link {
 	bool is_gone;	  /* RTM_DELLINK */
 	bool is_guest;	  /* veth or tap: the near end of a container's or VM's interface */
 	bool is_veth, is_bridge;
+	bool is_macvlan;   /* also ipvlan, and their tap variants */
+	int32_t peer_nsid; /* negative: it has no peer in another namespace */
+	uint32_t peer_ifindex;
 	int master; /* bridge or the like that it is a port of, 0 = none */
 	uint32_t mtu;
 };
 struct nl_addr {
 	int ifindex;
 	struct ip_addr addr;
-	bool is_global;
+	struct ip_addr peer; /* the other end of a point-to-point device, or else addr */
+	uint8_t bits;	     /* of the 128 */
+	bool is_global, is_permanent;
 };
 /* A route with several next hops is reported once for each. */
 struct nl_route {
@@ -53,7 +58,8 @@ struct nl_route {
 	struct ip_addr dst;
 	struct ip_addr gateway; /* zero = none */
 	struct ip_addr src;	/* preferred source, zero = none */
-	uint32_t metric;
+	uint32_t metric, mtu;	/* mtu: 0 = none */
+	bool is_multipath;
 	int oif;
 };
 /* What comes in by `iif` (lo: what this machine sends) towards `dst` is looked up in `table` first. */
@@ -71,6 +77,7 @@ struct nl_neigh {
 	int ifindex;
 	struct ip_addr addr;
 	uint16_t state; /* NUD_* */
+	uint64_t confirmed_ago_ms;
 	uint8_t mac[6];
 	bool has_mac;
 	bool is_gone;
@@ -86,14 +93,22 @@ struct nl_cbs {
 	void *arg;
 };
 
-struct nl;
+/* Passes one message to the callbacks. This is an mnl_cb_t. */
+int nl_parse(const struct nlmsghdr *nlh, void *cbs);
+
+/* A caller that needs no events may set only `requests`. With a NULL struct nl, each request opens its own socket. */
+struct nl {
+	struct mnl_socket *events;
+	struct mnl_socket *requests;
+};
 int nl_open(struct nl **ret_nl, struct err *e);
 void nl_close(struct nl *nl);
 int nl_event_fd(const struct nl *nl);
 /* Read what is waiting, at most a few hundred messages. 1: more may be waiting. */
 int nl_drain(struct nl *nl, const struct nl_cbs *cbs);
 
-int nl_dump_links(struct nl *nl, const struct nl_cbs *cbs);
+/* driver: NULL = any; the kernel ignores a driver that is not loaded. master: 0 = any. */
+int nl_dump_links(struct nl *nl, const char *driver, uint32_t master, const struct nl_cbs *cbs);
 int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link);
 int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs); /* 0: of all */
 /* All routes of one protocol in one table; the kernel filters. */
@@ -121,6 +136,8 @@ int nl_route_match(struct nl *nl, int ifindex, const struct ip_addr *src,
 /* Its first working next hop on that interface; a gateway of zero: on the link. */
 int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr,
 		 struct nl_route *ret_route);
+/* One lookup with RTM_F_* flags. With RTM_F_FIB_MATCH, a route with several next hops names no interface. */
+int nl_route_lookup(const struct ip_addr *addr, uint32_t flags, struct nl_route *ret_route);
 
 /* -ENOENT: no entry. */
 int nl_neigh_get(struct nl *nl, int ifindex, const struct ip_addr *addr,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/netlink.c - rtnetlink by libmnl. */
-#include "edge/forwarder/netlink.h"
+/* edge/os/netlink.c - rtnetlink by libmnl. */
+#include "edge/os/netlink.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -13,16 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "edge/os/netlink_request.h"
-
 #define EVENT_RCVBUF_BYTES (4 << 20) /* a burst of some ten thousand interface events */
 #define DRAIN_READS_MAX 64 /* datagrams per call: other handles of the loop get their turn */
 #define HOP_IS_DOWN (RTNH_F_DEAD | RTNH_F_LINKDOWN)
-
-struct nl {
-	struct mnl_socket *events;
-	struct mnl_socket *requests;
-};
 
 /* ---- parsing */
 
@@ -47,6 +40,10 @@ static void parse_link(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	l.is_veth = !strcmp(driver, "veth");
 	l.is_guest = l.is_veth || !strcmp(driver, "tun");
 	l.is_bridge = !strcmp(driver, "bridge");
+	l.is_macvlan = !strcmp(driver, "macvlan") || !strcmp(driver, "macvtap") ||
+		       !strcmp(driver, "ipvlan") || !strcmp(driver, "ipvtap");
+	l.peer_nsid = a.of[IFLA_LINK_NETNSID] ? (int32_t)netlink_u32(a.of[IFLA_LINK_NETNSID]) : -1;
+	l.peer_ifindex = netlink_u32(a.of[IFLA_LINK]);
 	l.kind = ifi->ifi_type;
 	l.is_arp = !(ifi->ifi_flags & (IFF_NOARP | IFF_LOOPBACK));
 	if (ifi->ifi_type == ARPHRD_ETHER && a.of[IFLA_ADDRESS] &&
@@ -62,12 +59,14 @@ static void parse_addr(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	const struct ifaddrmsg *ifa = mnl_nlmsg_get_payload(nlh);
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
 	struct nl_addr out = {.ifindex = (int)ifa->ifa_index,
+			      .peer = netlink_ip(a.of[IFA_ADDRESS], 0),
+			      .is_permanent = ifa->ifa_flags & IFA_F_PERMANENT,
 			      .is_global = ifa->ifa_scope == RT_SCOPE_UNIVERSE};
 
 	if (!cbs->addr_cb)
 		return;
-	/* On a point-to-point device IFA_ADDRESS is the other end. */
-	out.addr = netlink_ip(a.of[IFA_LOCAL] ? a.of[IFA_LOCAL] : a.of[IFA_ADDRESS], 0);
+	out.addr = a.of[IFA_LOCAL] ? netlink_ip(a.of[IFA_LOCAL], 0) : out.peer;
+	out.bits = (uint8_t)(ifa->ifa_prefixlen + (ifa->ifa_family == AF_INET ? 96 : 0));
 	if (!ip_is_zero(&out.addr))
 		cbs->addr_cb(&out, cbs->arg);
 }
@@ -89,7 +88,7 @@ static void parse_hops(const struct nlattr *multipath, struct nl_route *r, const
 	}
 }
 
-static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
+static int read_route(const struct nlmsghdr *nlh, void *ret_route)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*rtm));
@@ -101,16 +100,28 @@ static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 			     .is_down = rtm->rtm_flags & HOP_IS_DOWN,
 			     .is_gone = nlh->nlmsg_type == RTM_DELROUTE};
 
-	if (!cbs->route_cb || (rtm->rtm_flags & RTM_F_CLONED) ||
-	    (r.family != AF_INET && r.family != AF_INET6))
-		return;
 	r.oif = (int)netlink_u32(a.of[RTA_OIF]);
 	r.metric = netlink_u32(a.of[RTA_PRIORITY]);
 	r.dst = netlink_ip(a.of[RTA_DST], 0); /* none: the default */
 	r.src = netlink_ip(a.of[RTA_PREFSRC], 0);
 	r.gateway = netlink_gateway(&a);
-	if (a.of[RTA_MULTIPATH])
-		parse_hops(a.of[RTA_MULTIPATH], &r, cbs);
+	r.mtu = netlink_u32(netlink_nested(a.of[RTA_METRICS]).of[RTAX_MTU]);
+	r.is_multipath = a.of[RTA_MULTIPATH];
+	*(struct nl_route *)ret_route = r;
+	return MNL_CB_OK;
+}
+
+static void parse_route(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
+{
+	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
+	struct nl_route r;
+
+	read_route(nlh, &r);
+	if (!cbs->route_cb || (rtm->rtm_flags & RTM_F_CLONED) ||
+	    (r.family != AF_INET && r.family != AF_INET6))
+		return;
+	if (r.is_multipath)
+		parse_hops(netlink_attrs(nlh, sizeof(*rtm)).of[RTA_MULTIPATH], &r, cbs);
 	else
 		cbs->route_cb(&r, cbs->arg);
 }
@@ -119,6 +130,7 @@ static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
 	const struct ndmsg *ndm = mnl_nlmsg_get_payload(nlh);
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ndm));
+	const struct nda_cacheinfo *age = netlink_payload(a.of[NDA_CACHEINFO], sizeof(*age));
 	struct nl_neigh n = {.ifindex = ndm->ndm_ifindex,
 			     .state = ndm->ndm_state,
 			     .is_gone = nlh->nlmsg_type == RTM_DELNEIGH};
@@ -132,6 +144,8 @@ static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 		memcpy(n.mac, mnl_attr_get_payload(a.of[NDA_LLADDR]), 6);
 		n.has_mac = true;
 	}
+	n.confirmed_ago_ms =
+		age ? age->ndm_confirmed * 1000ull / (uint64_t)sysconf(_SC_CLK_TCK) : UINT32_MAX;
 	cbs->neigh_cb(&n, cbs->arg);
 }
 
@@ -154,7 +168,7 @@ static void parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	cbs->rule_cb(&r, cbs->arg);
 }
 
-static int parse_any(const struct nlmsghdr *nlh, void *arg)
+int nl_parse(const struct nlmsghdr *nlh, void *cbs)
 {
 	static const struct {
 		uint16_t add, del;
@@ -171,7 +185,7 @@ static int parse_any(const struct nlmsghdr *nlh, void *arg)
 	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
 		if ((nlh->nlmsg_type == row[i].add || nlh->nlmsg_type == row[i].del) &&
 		    mnl_nlmsg_get_payload_len(nlh) >= row[i].bytes)
-			row[i].parse(nlh, arg);
+			row[i].parse(nlh, cbs);
 	return MNL_CB_OK;
 }
 
@@ -266,7 +280,7 @@ int nl_drain(struct nl *nl, const struct nl_cbs *cbs)
 
 		if (n < 0)
 			return errno == EAGAIN || errno == EINTR ? 0 : -errno;
-		(void)mnl_cb_run(buf, (size_t)n, 0, 0, parse_any, (void *)cbs);
+		(void)mnl_cb_run(buf, (size_t)n, 0, 0, nl_parse, (void *)cbs);
 	}
 	return 1;
 }
@@ -276,12 +290,22 @@ int nl_drain(struct nl *nl, const struct nl_cbs *cbs)
 /* Send, and read until the kernel's ack, error or end of dump. */
 static int transact(struct nl *nl, struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 {
-	return netlink_ask(nl->requests, nlh, cbs ? parse_any : NULL, (void *)cbs);
+	return netlink_ask(nl ? nl->requests : NULL, nlh, cbs ? nl_parse : NULL, (void *)cbs);
 }
 
-int nl_dump_links(struct nl *nl, const struct nl_cbs *cbs)
+int nl_dump_links(struct nl *nl, const char *driver, uint32_t master, const struct nl_cbs *cbs)
 {
-	return transact(nl, NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &(struct ifinfomsg){0}), cbs);
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETLINK, NLM_F_DUMP, &(struct ifinfomsg){0});
+
+	if (driver) {
+		struct nlattr *info = mnl_attr_nest_start(nlh, IFLA_LINKINFO);
+
+		mnl_attr_put_strz(nlh, IFLA_INFO_KIND, driver);
+		mnl_attr_nest_end(nlh, info);
+	}
+	mnl_attr_put_u32(nlh, IFLA_MASTER, master);
+	mnl_attr_put_u32(nlh, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+	return transact(nl, nlh, cbs);
 }
 
 int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs)
@@ -300,9 +324,11 @@ int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link)
 {
 	struct nl_cbs cbs = {.link_cb = link_found_cb, .arg = ret_link};
 	struct ifinfomsg ifi = {.ifi_index = ifindex};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETLINK, 0, &ifi);
 
-	ret_link->ifindex = 0;
-	int rc = transact(nl, NETLINK_REQUEST(RTM_GETLINK, 0, &ifi), &cbs);
+	mnl_attr_put_u32(nlh, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+	*ret_link = (struct nl_link){0};
+	int rc = transact(nl, nlh, &cbs);
 
 	return rc == 0 && !ret_link->ifindex ? -ENODEV : rc;
 }
@@ -434,6 +460,17 @@ int nl_route_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct 
 	return 0;
 }
 
+int nl_route_lookup(const struct ip_addr *addr, uint32_t flags, struct nl_route *ret_route)
+{
+	struct rtmsg rtm = {.rtm_family = ip_is_v4(addr) ? AF_INET : AF_INET6,
+			    .rtm_dst_len = ip_is_v4(addr) ? 32 : 128,
+			    .rtm_flags = flags};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
+
+	netlink_put_ip(nlh, RTA_DST, addr);
+	return netlink_ask(NULL, nlh, read_route, ret_route);
+}
+
 bool nl_route_is_own(const struct nl_route *r)
 {
 	return r->protocol == NL_PROTO_ANNOUNCE || r->protocol == NL_PROTO_INTERNAL;
@@ -504,31 +541,23 @@ static int ask_neigh(struct nl *nl, uint16_t kind, struct ndmsg ndm, const struc
 	return transact(nl, nlh, cbs);
 }
 
-struct found_neigh {
-	struct nl_neigh neigh;
-	bool is_found;
-};
-
-static void found_cb(const struct nl_neigh *n, void *arg)
+static void neigh_found_cb(const struct nl_neigh *n, void *arg)
 {
-	struct found_neigh *f = arg;
-
-	f->neigh = *n;
-	f->is_found = true;
+	*(struct nl_neigh *)arg = *n;
 }
 
 int nl_neigh_get(struct nl *nl, int ifindex, const struct ip_addr *addr, struct nl_neigh *ret_neigh)
 {
-	struct found_neigh found = {};
-	struct nl_cbs cbs = {.neigh_cb = found_cb, .arg = &found};
+	struct nl_neigh found = {0};
+	struct nl_cbs cbs = {.neigh_cb = neigh_found_cb, .arg = &found};
 	int rc = ask_neigh(nl, RTM_GETNEIGH, (struct ndmsg){.ndm_ifindex = ifindex}, addr, NULL,
 			   &cbs);
 
 	if (rc < 0)
 		return rc;
-	if (!found.is_found)
+	if (!found.ifindex)
 		return -ENOENT;
-	*ret_neigh = found.neigh;
+	*ret_neigh = found;
 	return 0;
 }
 
