@@ -12,8 +12,6 @@
 #include <netpacket/packet.h>
 #include <sodium.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "edge/os/interface_of.h"
@@ -133,9 +131,7 @@ static const struct sockaddr_ll *ethernet_of(const struct ifaddrs *i)
 /* Bridges and bonds have no permanent address. systemd derives theirs from the disk, so a copy has the same. */
 static void add_cards(struct machine_facts *f, const struct ifaddrs *all, unsigned int flags)
 {
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-	for (const struct ifaddrs *i = all; fd >= 0 && i; i = i->ifa_next) {
+	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
 		union {
 			struct ethtool_perm_addr addr;
 			uint8_t room[sizeof(struct ethtool_perm_addr) + HARDWARE_ADDR_MAX];
@@ -144,12 +140,9 @@ static void add_cards(struct machine_facts *f, const struct ifaddrs *all, unsign
 
 		if (!ethernet_of(i) || (i->ifa_flags & flags) != flags)
 			continue;
-		snprintf(request.ifr_name, sizeof(request.ifr_name), "%s", i->ifa_name);
-		if (!ioctl(fd, SIOCETHTOOL, &request) && u.addr.size == ETH_ALEN)
+		if (!interface_ioctl(i->ifa_name, SIOCETHTOOL, &request) && u.addr.size == ETH_ALEN)
 			add_mac(f, u.room + sizeof(u.addr));
 	}
-	if (fd >= 0)
-		close(fd);
 }
 
 /* The Ethernet interface that has this address, or NULL. */

@@ -10,7 +10,6 @@
 #include <netinet/in.h>
 #include <pwd.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -19,6 +18,7 @@
 #include "cmd/floating_hook.h"
 #include "cmd/machine.h"
 #include "edge/forwarder/kernel.h"
+#include "edge/os/interface_of.h"
 #include "edge/os/run.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
@@ -129,19 +129,6 @@ int mesh_check_machine(struct err *e)
 
 /* ---- interfaces */
 
-static bool is_ethernet(const char *name)
-{
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	struct ifreq r = {0};
-	bool is_it;
-
-	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", name);
-	is_it = fd >= 0 && !ioctl(fd, SIOCGIFHWADDR, &r) && r.ifr_hwaddr.sa_family == ARPHRD_ETHER;
-	if (fd >= 0)
-		close(fd);
-	return is_it;
-}
-
 /* The Ethernet interfaces that match, separated by commas, as many as fit. */
 static const char *list_interfaces(const char *pattern, char buf[64])
 {
@@ -150,7 +137,7 @@ static const char *list_interfaces(const char *pattern, char buf[64])
 
 	buf[0] = 0;
 	for (const struct if_nameindex *i = all; i && i->if_name && len + IFNAMSIZ + 2 < 64; i++)
-		if (!fnmatch(pattern, i->if_name, 0) && is_ethernet(i->if_name))
+		if (!fnmatch(pattern, i->if_name, 0) && interface_type(i->if_name) == ARPHRD_ETHER)
 			len += (size_t)snprintf(buf + len, 64 - len, "%s%s", len ? ", " : "",
 						i->if_name);
 	if (all)
@@ -260,7 +247,7 @@ int mesh_check_node(const struct mesh_setup *s, struct err *e)
 	    check_interfaces(&o->uplink, "--uplink", false, e) ||
 	    check_interfaces(&o->bridge, "--bridge", true, e) || check_hook(o->floating_hook, e))
 		return e->code;
-	if (!o->uplink.count && s->uplink[0] && !is_ethernet(s->uplink))
+	if (!o->uplink.count && s->uplink[0] && interface_type(s->uplink) != ARPHRD_ETHER)
 		return err_set(
 			e, -ENODEV,
 			"the default route uses %s, which is not an Ethernet interface: name "

@@ -2,6 +2,7 @@
 /* edge/forwarder/interfaces.c - which interfaces are ours, and that they have their programs. */
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
+#include "edge/os/interface_of.h"
 #include "edge/os/link_kind.h"
 
 #include <errno.h>
@@ -9,7 +10,6 @@
 #include <linux/if_arp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -128,21 +128,6 @@ static int check_exact(const struct keeper_patterns *p, const char *key, struct 
 	return 0;
 }
 
-/* ARPHRD_*; of an interface that has just gone ARPHRD_VOID. */
-static uint16_t kind_of(const char *ifname)
-{
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	struct ifreq r = {};
-
-	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", ifname);
-	uint16_t kind =
-		fd >= 0 && ioctl(fd, SIOCGIFHWADDR, &r) == 0 ? r.ifr_hwaddr.sa_family : ARPHRD_VOID;
-
-	if (fd >= 0)
-		close(fd);
-	return kind;
-}
-
 static const char *kind_text(uint16_t kind)
 {
 	switch (kind) {
@@ -167,7 +152,7 @@ static const char *kind_text(uint16_t kind)
 static int check_kinds(const struct keeper_patterns *p, const char *key, struct err *e)
 {
 	for (size_t i = 0; i < p->count; i++) {
-		uint16_t kind = is_exact(p->text[i]) ? kind_of(p->text[i]) : ARPHRD_ETHER;
+		uint16_t kind = is_exact(p->text[i]) ? interface_type(p->text[i]) : ARPHRD_ETHER;
 
 		if (kind != ARPHRD_ETHER && kind != ARPHRD_VOID) /* a bridge may come later */
 			return err_set(e, -EINVAL,
@@ -180,7 +165,7 @@ static int check_kinds(const struct keeper_patterns *p, const char *key, struct 
 /* A missing interface is only a problem in the status, because WireGuard carries the traffic. */
 static int check_site(const struct keeper_config *cfg, struct err *e)
 {
-	uint16_t kind = kind_of(cfg->site_device);
+	uint16_t kind = interface_type(cfg->site_device);
 
 	if (cfg->is_fabric)
 		return err_set(e, -EINVAL,
@@ -202,7 +187,7 @@ int keeper_check(const struct keeper_config *cfg, struct err *e)
 	if (!if_nametoindex(cfg->mesh_device))
 		return err_set(e, -ENODEV, "[mesh] device: interface %s does not exist",
 			       cfg->mesh_device);
-	if ((kind_of(cfg->mesh_device) == ARPHRD_ETHER) != cfg->is_fabric)
+	if ((interface_type(cfg->mesh_device) == ARPHRD_ETHER) != cfg->is_fabric)
 		return err_set(e, -EINVAL, "[mesh] device: %s is %s Ethernet interface; %s",
 			       cfg->mesh_device, cfg->is_fabric ? "not an" : "an",
 			       cfg->is_fabric ? "transport = fabric requires one"

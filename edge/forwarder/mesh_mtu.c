@@ -1,39 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/forwarder/mesh_device.h"
 
-#include <errno.h>
 #include <net/if.h>
-#include <stdio.h>
 #include <sys/ioctl.h>
-#include <unistd.h>
 
+#include "edge/os/interface_of.h"
 #include "edge/os/netlink.h"
-
-static int mtu_ioctl(unsigned long request, const char *interface, uint32_t *mtu)
-{
-	struct ifreq r = {.ifr_mtu = (int)*mtu};
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc;
-
-	if (fd < 0)
-		return -errno;
-	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", interface);
-	rc = ioctl(fd, request, &r) ? -errno : 0;
-	close(fd);
-	if (!rc)
-		*mtu = (uint32_t)r.ifr_mtu;
-	return rc;
-}
 
 uint32_t mesh_mtu_of(const char *interface)
 {
-	uint32_t mtu = 0;
+	struct ifreq r = {0};
 
-	return mtu_ioctl(SIOCGIFMTU, interface, &mtu) ? 0 : mtu;
+	return interface_ioctl(interface, SIOCGIFMTU, &r) ? 0 : (uint32_t)r.ifr_mtu;
 }
 
 int mesh_mtu_set(const char *interface, uint32_t mtu)
 {
-	return mtu_ioctl(SIOCSIFMTU, interface, &mtu);
+	return interface_ioctl(interface, SIOCSIFMTU, &(struct ifreq){.ifr_mtu = (int)mtu});
 }
 
 static uint32_t smaller(uint32_t a, uint32_t b)

@@ -6,24 +6,11 @@
 #include <errno.h>
 #include <net/ethernet.h>
 #include <net/if.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static int address_to(const char *interface, uint8_t *frame)
-{
-	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc;
-	struct ifreq r = {0};
-
-	if (fd < 0)
-		return -errno;
-	snprintf(r.ifr_name, sizeof(r.ifr_name), "%s", interface);
-	rc = ioctl(fd, SIOCGIFHWADDR, &r) ? -errno : 0;
-	close(fd);
-	memcpy(frame, r.ifr_hwaddr.sa_data, ETH_ALEN);
-	return rc;
-}
+#include "edge/os/interface_of.h"
 
 int inject_frame(const char *interface, uint8_t *frame, size_t bytes)
 {
@@ -36,10 +23,12 @@ int inject_frame(const char *interface, uint8_t *frame, size_t bytes)
 		{.code = BPF_JMP | BPF_CALL, .imm = BPF_FUNC_clone_redirect},
 		{.code = BPF_JMP | BPF_EXIT}};
 	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = frame, .data_size_in = (uint32_t)bytes);
-	int rc = bytes < ETH_HLEN ? -EINVAL : address_to(interface, frame), fd;
+	struct ifreq r = {0};
+	int rc = bytes < ETH_HLEN ? -EINVAL : interface_ioctl(interface, SIOCGIFHWADDR, &r), fd;
 
 	if (rc)
 		return rc;
+	memcpy(frame, r.ifr_hwaddr.sa_data, ETH_ALEN);
 	fd = bpf_prog_load(BPF_PROG_TYPE_SCHED_CLS, "edge_inject", "Dual BSD/GPL", program,
 			   sizeof(program) / sizeof(program[0]), NULL);
 	if (fd < 0)

@@ -3,8 +3,11 @@
 
 #include <errno.h>
 #include <ifaddrs.h>
+#include <net/if_arp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
 
 int interface_of_address(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
 			 struct err *e)
@@ -31,4 +34,23 @@ int interface_of_address(const char *setting, const struct ip_addr *addr, char r
 		       "%s: this machine does not have the address %s; behind a provider's NAT, "
 		       "share the private address that 'ip address' shows",
 		       setting, ip_text(addr, text));
+}
+
+int interface_ioctl(const char *name, unsigned long request, struct ifreq *r)
+{
+	int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc;
+
+	if (fd < 0)
+		return -errno;
+	snprintf(r->ifr_name, sizeof(r->ifr_name), "%s", name);
+	rc = ioctl(fd, request, r) ? -errno : 0;
+	close(fd);
+	return rc;
+}
+
+uint16_t interface_type(const char *name)
+{
+	struct ifreq r = {0};
+
+	return interface_ioctl(name, SIOCGIFHWADDR, &r) ? ARPHRD_VOID : r.ifr_hwaddr.sa_family;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/os/interface_of.h - finds the interface of this machine that has an address. */
+/* edge/os/interface_of.h - finds and queries the interfaces of this machine. */
 #ifndef EDGE_OS_INTERFACE_OF_H
 #define EDGE_OS_INTERFACE_OF_H
 
@@ -11,5 +11,9 @@
 /* `setting` names the option that gave the address, and begins the error's sentence. -EADDRNOTAVAIL: no interface has it. */
 int interface_of_address(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
 			 struct err *e);
+/* Sends a request of netdevice(7). Fills in r->ifr_name. 0 | negative errno */
+int interface_ioctl(const char *name, unsigned long request, struct ifreq *r);
+/* ARPHRD_*; ARPHRD_VOID if there is no such interface. */
+uint16_t interface_type(const char *name);
 
 #endif
