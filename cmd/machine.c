@@ -12,7 +12,6 @@
 #include <netpacket/packet.h>
 #include <sodium.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "edge/os/interface_of.h"
 #include "edge/os/udp_connect.h"
@@ -58,25 +57,18 @@ bool machine_facts_are_copy(const struct machine_facts *recorded, const struct m
 /* ---- the state directory */
 
 /* edgefwd reads as root in a directory of another user: it follows no link and waits for no pipe. */
-static size_t read_state(const struct conf *c, const char *name, char *buf, size_t cap)
+static ssize_t read_state(const struct conf *c, const char *name, char *buf, size_t cap)
 {
 	char path[PATH_BYTES];
-	ssize_t len;
-	int fd;
 
 	snprintf(path, sizeof(path), "%s/%s", c->state_dir, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-	if (fd < 0)
-		return 0;
-	len = read(fd, buf, cap);
-	close(fd);
-	return len < 0 ? 0 : (size_t)len;
+	return file_read(path, O_NOFOLLOW, buf, cap);
 }
 
 static void read_recorded(const struct conf *c, struct machine_facts *ret_facts)
 {
 	*ret_facts = (struct machine_facts){"\n"};
-	read_state(c, MACHINE_FILE, ret_facts->text + 1, sizeof(ret_facts->text) - 2);
+	read_state(c, MACHINE_FILE, ret_facts->text + 1, sizeof(ret_facts->text) - 1);
 }
 
 static int write_recorded(const struct conf *c, const struct machine_facts *f)
@@ -101,10 +93,10 @@ static void add_key(struct machine_facts *f, const void *key, size_t len)
 
 static void add_keys(struct machine_facts *f, const struct conf *c)
 {
-	char seed[64]; /* the hex digits, without the newline */
+	char seed[64 + 1]; /* the hex digits, without the newline */
 
-	if (read_state(c, "node.key", seed, sizeof(seed)) == sizeof(seed))
-		add_key(f, seed, sizeof(seed));
+	if (read_state(c, "node.key", seed, sizeof(seed)) == sizeof(seed) - 1)
+		add_key(f, seed, sizeof(seed) - 1);
 	sodium_memzero(seed, sizeof(seed));
 	if (c->wireguard_managed)
 		add_key(f, c->wg_pub, sizeof(c->wg_pub));

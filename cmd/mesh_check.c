@@ -2,12 +2,12 @@
 #include "cmd/mesh_check.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "edge/health/host_addresses.h"
+#include "gossip/os/file.h"
 
 #define READ_TRIES 5 /* the kernel breaks a dump off when its lists change */
 
@@ -116,10 +116,9 @@ static int check_peer(const struct conf *c, const struct underlay *u, const stru
 /* Only root can read the private key, and edgefwd reports a file that is missing or malformed. */
 static int check_key(const struct conf *c, struct err *e)
 {
-	char text[sodium_base64_ENCODED_LEN(32, sodium_base64_VARIANT_ORIGINAL) + 2];
+	char text[sodium_base64_ENCODED_LEN(32, sodium_base64_VARIANT_ORIGINAL) + 3];
 	uint8_t secret[crypto_scalarmult_SCALARBYTES], pub[crypto_scalarmult_BYTES];
-	int fd = open(c->wg_key_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	ssize_t len = fd < 0 ? -1 : read(fd, text, sizeof(text));
+	ssize_t len = file_read(c->wg_key_file, 0, text, sizeof(text));
 	size_t bytes = 0;
 	bool has_key = len > 0 &&
 		       !sodium_base642bin(secret, sizeof(secret), text, (size_t)len, "\r\n", &bytes,
@@ -127,8 +126,6 @@ static int check_key(const struct conf *c, struct err *e)
 		       bytes == sizeof(secret) && sodium_init() >= 0 &&
 		       !crypto_scalarmult_base(pub, secret);
 
-	if (fd >= 0)
-		close(fd);
 	sodium_memzero(secret, sizeof(secret));
 	sodium_memzero(text, sizeof(text));
 	if (!has_key || !memcmp(pub, c->wg_pub, sizeof(pub)))

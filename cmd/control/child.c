@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cmd/control/internal.h"
+#include "gossip/os/file.h"
 
 #define CHILDREN_MAX 2
 #define CHUNK_BYTES 65536
@@ -45,7 +46,6 @@ static void become_harmless(pid_t parent)
 	static const int signum[] = {SIGSEGV, SIGBUS,  SIGFPE,	SIGILL,	 SIGABRT, SIGSYS,
 				     SIGALRM, SIGTERM, SIGUSR1, SIGUSR2, SIGINT,  SIGHUP};
 	const struct rlimit none = {0, 0};
-	FILE *f;
 
 	for (size_t i = 0; i < sizeof(signum) / sizeof(signum[0]); i++)
 		signal(signum[i], SIG_DFL);
@@ -56,11 +56,7 @@ static void become_harmless(pid_t parent)
 	/* The rest makes it a good neighbour; it can do its work without. */
 	(void)setrlimit(RLIMIT_CORE, &none);
 	(void)setpriority(PRIO_PROCESS, 0, NICE);
-	f = fopen("/proc/self/oom_score_adj", "we");
-	if (f) {
-		(void)fputs("1000\n", f);
-		(void)fclose(f);
-	}
+	(void)file_set("/proc/self/oom_score_adj", "1000", strlen("1000"));
 }
 
 /* A peer's end of a connection must not stay open because a copy of ours is. */
@@ -80,23 +76,6 @@ static void close_sockets(void)
 		closedir(d);
 }
 
-static bool write_all(int fd, const void *data, size_t len)
-{
-	const char *p = data;
-
-	while (len) {
-		ssize_t n = write(fd, p, len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return false;
-		p += n;
-		len -= (size_t)n;
-	}
-	return true;
-}
-
 __attribute__((noreturn)) static void child(int fd, pid_t parent, ctl_child_fn fn, void *arg)
 {
 	struct head h = {0};
@@ -113,7 +92,7 @@ __attribute__((noreturn)) static void child(int fd, pid_t parent, ctl_child_fn f
 	memcpy(h.text, e.text, sizeof(h.text));
 	h.is_doubtful = is_doubtful;
 	h.bytes = h.code ? 0 : o.sb.size;
-	if (!write_all(fd, &h, sizeof(h)) || !write_all(fd, o.sb.data, h.bytes))
+	if (file_write_all(fd, &h, sizeof(h)) || file_write_all(fd, o.sb.data, h.bytes))
 		_exit(1);
 	_exit(0);
 }

@@ -18,6 +18,7 @@
 
 #include "cmd/conf.h"
 #include "edge/os/run.h"
+#include "gossip/os/file.h"
 
 #define CONF "/etc/edge/edge.conf"
 #define CONF_BYTES (1u << 20)
@@ -73,21 +74,17 @@ static int take_key(struct rekey *r, struct err *e)
 static int next_conf(struct rekey *r, struct err *e)
 {
 	char old[MESH_KEY_TEXT], now[MESH_KEY_TEXT], *text, *at;
-	FILE *f;
-	size_t len;
+	ssize_t len;
 	int rc = 0;
 
 	if (!memcmp(r->conf.wg_pub, r->pub, sizeof(r->pub)))
 		return 0;
 	text = ectl_need(calloc(1, CONF_BYTES));
-	f = fopen(CONF, "re");
-	len = f ? fread(text, 1, CONF_BYTES - 1, f) : 0;
-	if (f)
-		fclose(f);
+	len = file_read(CONF, 0, text, CONF_BYTES);
 	mesh_key_text(r->conf.wg_pub, old);
 	mesh_key_text(r->pub, now);
 	at = strstr(text, old);
-	if (!at || strlen(text) != len)
+	if (!at || strlen(text) != (size_t)len)
 		rc = err_set(e, -EINVAL,
 			     CONF
 			     ": cannot find the wireguard_pub value %s: save the file as UTF-8",

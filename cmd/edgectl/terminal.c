@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "gossip/os/file.h"
 
 #define WRAPPERS_MAX                                                                               \
 	8 /* sudo takes two processes if it runs the command on a terminal of its own */
@@ -24,17 +25,11 @@ struct process {
 static size_t read_proc(long pid, const char *file, char *buf, size_t cap)
 {
 	char path[64];
-	size_t len = 0;
-	FILE *f;
+	ssize_t len;
 
 	snprintf(path, sizeof(path), "/proc/%ld/%s", pid, file);
-	f = fopen(path, "re");
-	if (f) {
-		len = fread(buf, 1, cap - 1, f);
-		(void)fclose(f); /* it was only read */
-	}
-	buf[len] = 0;
-	return len;
+	len = file_read(path, 0, buf, cap);
+	return len < 0 ? 0 : (size_t)len;
 }
 
 /* The line is "PID (NAME) STATE PARENT GROUP SESSION TTY FOREGROUND_GROUP ...", see proc(5). */

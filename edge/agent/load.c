@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The start: what the store holds goes into the core, and what this node says of itself is said again. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"
 #include "edge/route/relays.h"
 #include "gossip/base/hash.h"
+#include "gossip/os/file.h"
 
 /* A record of this node's former generation, kept until all are known: health needs its backend. */
 struct own_record {
@@ -80,11 +79,8 @@ static bool is_same_boot(struct store *store)
 {
 	char text[64] = "";
 	uint64_t now, was;
-	int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
+	ssize_t n = file_read("/proc/sys/kernel/random/boot_id", 0, text, sizeof(text));
 
-	if (fd >= 0)
-		close(fd);
 	now = hash_add(HASH_INIT, text, n > 0 ? (size_t)n : 0) >>
 	      1; /* SQLite's integers are signed */
 	if (n > 0 && !store_get_setting(store, "boot", &was, 0) && was == now)

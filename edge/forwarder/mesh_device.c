@@ -2,7 +2,6 @@
 #include "edge/forwarder/mesh_device.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <net/if.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -12,9 +11,10 @@
 #include <unistd.h>
 
 #include "edge/forwarder/forwarder.h"
-#include "edge/os/netlink.h"
+#include "edge/forwarder/internal.h"
 #include "edge/forwarder/wireguard.h"
 #include "edge/os/run.h"
+#include "gossip/os/file.h"
 
 #define DUMP_BYTES (1u << 20)
 /* The metric of the addresses that edgefwd puts on the device, which tells them from an operator's. */
@@ -40,39 +40,22 @@ int mesh_device_link(const char *name, struct err *e)
 int mesh_device_set_key(const char *name, const char *key_file, struct err *e)
 {
 	const char *const set[] = {"wg", "set", name, "private-key", "/dev/stdin", NULL};
-	int fd = open(key_file, O_RDONLY | O_CLOEXEC | O_NONBLOCK), rc;
-	char key[128] = "";
+	char key[128];
+	int rc = (int)file_read(key_file, 0, key, sizeof(key));
 
-	if (fd < 0 || read(fd, key, sizeof(key) - 1) < 0)
-		rc = err_set(e, -errno, "cannot read %.120s: %s", key_file, strerror(errno));
+	if (rc < 0)
+		err_set(e, rc, "cannot read %.120s: %s", key_file, strerror(-rc));
 	else if (!key[0]) /* wg would remove the device's key */
 		rc = err_set(e, -EINVAL, "%.120s is empty; expected a WireGuard key", key_file);
 	else
 		rc = run_program(set, key, NULL, 0, e);
-	if (fd >= 0)
-		close(fd);
 	sodium_memzero(key, sizeof(key));
 	return rc;
 }
 
-static int open_ipv6_switch(const char *name, int flags)
-{
-	char path[80];
-
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv6/conf/%.16s/disable_ipv6", name);
-	return open(path, flags | O_CLOEXEC);
-}
-
 static bool is_ipv6_off(const char *name)
 {
-	int fd = open_ipv6_switch(name, O_RDONLY);
-	char value = '0';
-
-	if (fd >= 0 && read(fd, &value, 1) != 1)
-		value = '0';
-	if (fd >= 0)
-		close(fd);
-	return value != '0';
+	return keeper_sysctl_get("ipv6/conf", name, "disable_ipv6") > 0;
 }
 
 bool mesh_device_lacks_ipv6(const struct mesh_device *d)
@@ -85,18 +68,13 @@ bool mesh_device_lacks_ipv6(const struct mesh_device *d)
 
 int mesh_device_allow_ipv6(const char *name, struct err *e)
 {
-	int fd, rc = 0;
+	int rc = is_ipv6_off(name) ? keeper_sysctl_set("ipv6/conf", name, "disable_ipv6", 0) : 0;
 
-	if (!is_ipv6_off(name))
-		return 0;
-	fd = open_ipv6_switch(name, O_WRONLY);
-	if (fd < 0 || write(fd, "0", 1) != 1)
-		rc = err_set(e, -errno,
-			     "the mesh needs IPv6 inside its tunnels, but "
-			     "net.ipv6.conf.%s.disable_ipv6 cannot be set to 0: %s",
-			     name, strerror(errno));
-	if (fd >= 0)
-		close(fd);
+	if (rc)
+		err_set(e, rc,
+			"the mesh needs IPv6 inside its tunnels, but "
+			"net.ipv6.conf.%s.disable_ipv6 cannot be set to 0: %s",
+			name, strerror(-rc));
 	return rc;
 }
 

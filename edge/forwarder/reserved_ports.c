@@ -29,26 +29,13 @@ struct update {
 
 /* ---- lists in the kernel's format: "53,5000-5999" */
 
-static int read_text(const char *path, char text[TEXT_BYTES])
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK), rc;
-	ssize_t len;
-
-	text[0] = 0;
-	if (fd < 0)
-		return -errno;
-	len = read(fd, text, TEXT_BYTES);
-	rc = len < 0 ? -errno : len == TEXT_BYTES ? -E2BIG : 0;
-	close(fd);
-	text[rc ? 0 : len] = 0;
-	return rc;
-}
-
 static int read_list(const char *path, struct ports *to)
 {
-	char text[TEXT_BYTES], *save = NULL;
-	int rc = read_text(path, text);
+	char text[TEXT_BYTES + 1], *save = NULL;
+	int len = (int)file_read(path, O_NOFOLLOW, text, sizeof(text));
 
+	if (len == TEXT_BYTES)
+		return -E2BIG;
 	for (char *w = strtok_r(text, ",\n", &save); w; w = strtok_r(NULL, ",\n", &save)) {
 		unsigned long lo = strtoul(w, &w, 10),
 			      hi = *w == '-' ? strtoul(w + 1, NULL, 10) : lo;
@@ -56,7 +43,7 @@ static int read_list(const char *path, struct ports *to)
 		for (; lo <= hi && lo < PORTS; lo++)
 			to->has[lo] = true;
 	}
-	return rc;
+	return len < 0 ? len : 0;
 }
 
 /* Returns the length, or -E2BIG. */
@@ -81,16 +68,9 @@ static int list_text(const struct ports *p, char text[TEXT_BYTES])
 static int write_kernel(const struct ports *p)
 {
 	char text[TEXT_BYTES];
-	int len = list_text(p, text), fd, rc;
+	int len = list_text(p, text);
 
-	if (len < 0)
-		return len;
-	fd = open(RESERVED, O_WRONLY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	rc = write(fd, text, (size_t)len) < 0 ? -errno : 0;
-	close(fd);
-	return rc;
+	return len < 0 ? len : file_set(RESERVED, text, (size_t)len);
 }
 
 static int write_added(const char *path, const struct ports *p)
@@ -149,11 +129,11 @@ static int want_address(struct update *u, const struct dp_fds *fds, const struct
 static int read_range(struct update *u)
 {
 	char text[TEXT_BYTES], *end;
-	int rc = read_text(RANGE, text);
+	int len = (int)file_read(RANGE, 0, text, sizeof(text));
 
 	u->lo = strtoul(text, &end, 10);
 	u->hi = strtoul(end, NULL, 10) % PORTS;
-	return rc;
+	return len < 0 ? len : 0;
 }
 
 /* ---- */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/health/containers.h"
 
-#include <fcntl.h>
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "edge/health/netns.h"
 #include "edge/health/process_watch.h"
 #include "edge/os/netlink.h"
+#include "gossip/os/file.h"
 
 #define PAUSE_MIN_MS 64u
 #define FULL_ID_DIGITS 64
@@ -75,17 +75,9 @@ uint64_t container_id_in(const char *cgroups)
 static uint64_t container_id_of(pid_t pid)
 {
 	char path[32], text[8192];
-	ssize_t n;
-	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%d/cgroup", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return 0;
-	n = read(fd, text, sizeof(text) - 1);
-	close(fd);
-	text[n > 0 ? n : 0] = 0;
-	return container_id_in(text);
+	return file_read(path, 0, text, sizeof(text)) < 0 ? 0 : container_id_in(text);
 }
 
 static void read_soon(struct veth *v)

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "edge/health/process_unit.h"
+#include "gossip/os/file.h"
 
 #define PID_LIMIT 4194304 /* the kernel's own */
 #define CGROUP_ROOT "/sys/fs/cgroup"
@@ -118,18 +119,10 @@ unsigned long long watch_process_start(long pid)
 {
 	unsigned long long start = 0;
 	char path[64], buf[1024], *p;
-	ssize_t n;
-	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
+	if (file_read(path, 0, buf, sizeof(buf)) <= 0)
 		return 0;
-	n = read(fd, buf, sizeof(buf) - 1);
-	close(fd);
-	if (n <= 0)
-		return 0;
-	buf[n] = 0;
 	p = strrchr(buf, ')'); /* a name may have anything in it */
 	for (int field = 2; p && field < 22; field++)
 		p = strchr(p + 1, ' ');
@@ -286,18 +279,11 @@ static void on_ended(uv_poll_t *h, int status, int events)
 static long pid_in_file(const char *path)
 {
 	char buf[32];
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	ssize_t n;
-	long pid;
+	ssize_t n = file_read(path, 0, buf, sizeof(buf));
+	long pid = strtol(buf, NULL, 10);
 
-	if (fd < 0)
-		return errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
-	n = read(fd, buf, sizeof(buf) - 1);
-	close(fd);
-	if (n <= 0)
-		return 0;
-	buf[n] = 0;
-	pid = strtol(buf, NULL, 10);
+	if (n < 0 && n != -ENOENT && n != -ENOTDIR && n != -EISDIR && n != -EAGAIN)
+		return n;
 	return pid >= 1 && pid <= PID_LIMIT ? pid : 0;
 }
 

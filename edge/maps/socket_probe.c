@@ -2,16 +2,15 @@
 #include "edge/maps/socket_probe.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include "edge/os/netlink_request.h"
+#include "gossip/os/file.h"
 
 static int socket_cb(const struct nlmsghdr *nlh, void *arg)
 {
@@ -67,13 +66,9 @@ enum socket_state socket_probe(struct mnl_socket *nl, const struct socket_name *
 
 bool socket_probe_may_nat(void)
 {
-	int fd = open("/proc/sys/net/netfilter/nf_conntrack_count", O_RDONLY | O_CLOEXEC);
-	char first = 0;
+	char text[2];
+	ssize_t len =
+		file_read("/proc/sys/net/netfilter/nf_conntrack_count", 0, text, sizeof(text));
 
-	if (fd < 0)
-		return errno != ENOENT;
-	if (read(fd, &first, 1) != 1)
-		first = 0;
-	close(fd);
-	return first != '0';
+	return len != -ENOENT && text[0] != '0';
 }

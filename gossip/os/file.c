@@ -10,8 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int fill(int fd, const char *data, size_t len, struct file_options how)
+int file_write_all(int fd, const void *bytes, size_t len)
 {
+	const char *data = bytes;
+
 	while (len) {
 		ssize_t n = write(fd, data, len);
 
@@ -20,8 +22,13 @@ static int fill(int fd, const char *data, size_t len, struct file_options how)
 		data += n > 0 ? n : 0;
 		len -= n > 0 ? (size_t)n : 0;
 	}
-	if ((how.owner && fchown(fd, how.owner, (gid_t)-1)) || (how.mode && fchmod(fd, how.mode)) ||
-	    (!(how.flags & FILE_CACHE) && fsync(fd)))
+	return 0;
+}
+
+static int fill(int fd, const char *data, size_t len, struct file_options how)
+{
+	if (file_write_all(fd, data, len) || (how.owner && fchown(fd, how.owner, (gid_t)-1)) ||
+	    (how.mode && fchmod(fd, how.mode)) || (!(how.flags & FILE_CACHE) && fsync(fd)))
 		return -errno;
 	return 0;
 }
@@ -67,4 +74,28 @@ int file_create(const char *path, const void *data, size_t len, struct file_opti
 		rc = -errno;
 	unlink(name);
 	return rc || (how.flags & FILE_CACHE) ? rc : sync_directory(dirname(name));
+}
+
+ssize_t file_read(const char *path, int open_flags, char *text, size_t cap)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | open_flags);
+	ssize_t len = fd < 0 ? -1 : read(fd, text, cap - 1);
+
+	text[len < 0 ? 0 : len] = 0;
+	if (len < 0)
+		len = -errno;
+	if (fd >= 0)
+		close(fd);
+	return len;
+}
+
+int file_set(const char *path, const char *text, size_t len)
+{
+	int fd = open(path, O_WRONLY | O_CLOEXEC), rc;
+
+	if (fd < 0)
+		return -errno;
+	rc = write(fd, text, len) < 0 ? -errno : 0;
+	close(fd);
+	return rc;
 }

@@ -58,10 +58,10 @@ may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/a
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_abi'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
-may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/base/|bpf/abi/'
+may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.
 may edge/forwarder      'edge/(base|os|ipc|forwarder)/|gossip/(base/err\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
-may edge/health         'edge/(base|os|model|health)/|gossip/base/|bpf/abi/dp_abi'
+may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine; do
