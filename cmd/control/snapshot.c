@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/control/internal.h"
+#include "edge/base/clock.h"
 #include "edge/route/quic_id.h"
 
 /* Then by node, address, port. */
@@ -60,13 +60,11 @@ int ctl_look_begin(const struct ctl_config *cfg, struct ctl_look *ret_look)
 {
 	struct ctl_look l = {.cfg = cfg};
 	const struct route_view *v;
-	struct timespec ts;
 
 	agent_look(cfg->agent, &l.v);
 	v = l.v.view;
 	l.now_ms = gossip_loop_now_ms(cfg->loop);
-	clock_gettime(CLOCK_REALTIME, &ts);
-	l.unix_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	l.unix_ms = clock_ms(CLOCK_REALTIME);
 	l.use = calloc(v->backend_count + 1, sizeof(*l.use));
 	l.by_service = calloc(v->backend_count + 1, sizeof(*l.by_service));
 	l.by_id = calloc(v->node_count + 1, sizeof(*l.by_id));

@@ -8,11 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bpf/abi/dp_see_abi.h"
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/clock.h"
 #include "edge/base/version.h"
 #include "edge/maps/pcapng.h"
 #include "edge/maps/reason.h"
@@ -64,14 +64,6 @@ static void on_signal(int signum)
 {
 	(void)signum;
 	is_interrupted = 1;
-}
-
-static uint64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
 /* ---- writing */
@@ -237,13 +229,14 @@ static int take_all(struct writer *w, const struct ectl_line *l, struct ctl_clie
 {
 	const struct capture_options *o = l->options;
 	uint64_t seconds = o->seconds ? o->seconds : SECONDS_DEFAULT;
-	uint64_t end_ms = now_ms() + seconds * 1000;
+	uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + seconds * 1000;
 	msgpack_unpacked result;
 	int rc = 0;
 
 	fprintf(stderr, "capturing up to %llu packets for up to %llu s; press Ctrl-C to stop\n",
 		(unsigned long long)w->most, (unsigned long long)seconds);
-	while (!rc && !is_interrupted && w->packets < w->most && now_ms() < end_ms) {
+	while (!rc && !is_interrupted && w->packets < w->most &&
+	       clock_ms(CLOCK_MONOTONIC) < end_ms) {
 		rc = ectl_call(c, "capture.read", &l->args, &result, e);
 		if (rc)
 			break;
@@ -269,7 +262,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	const struct capture_options *o = l->options;
 	struct sigaction sa = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
 	struct writer *w = ectl_need(calloc(1, sizeof(*w)));
-	uint64_t began_ms = now_ms();
+	uint64_t began_ms = clock_ms(CLOCK_MONOTONIC);
 	int rc;
 
 	(void)ret_exit;
@@ -305,7 +298,8 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 		fprintf(stderr,
 			"captured %llu packets in %.1f s; %llu more were lost because the buffer "
 			"was full\n",
-			(unsigned long long)w->packets, (double)(now_ms() - began_ms) / 1000.0,
+			(unsigned long long)w->packets,
+			(double)(clock_ms(CLOCK_MONOTONIC) - began_ms) / 1000.0,
 			(unsigned long long)w->lost);
 	free(w);
 	return rc;

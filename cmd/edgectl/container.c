@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/clock.h"
 
 #define EDGES_WAIT_MS 30000 /* without --wait */
 
@@ -99,7 +100,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	       struct err *e)
 {
 	const struct container_options *o = l->options;
-	struct ectl_drain_wait wait = {.begun_ms = ectl_now_ms(),
+	struct ectl_drain_wait wait = {.begun_ms = clock_ms(CLOCK_MONOTONIC),
 				       .limit_ms = o->wait_ms ? o->wait_ms : EDGES_WAIT_MS,
 				       .ignores_flows = !o->wait_ms};
 	bool is_drain = !strcmp(l->command->verb, "drain"), is_done = true;

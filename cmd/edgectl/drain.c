@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/clock.h"
 #include "edge/base/duration.h"
 
 #define POLL_MS 250
@@ -77,7 +78,7 @@ static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err
 	for (;;) {
 		int rc = ask_progress(w, asks_edges, ret_result, e);
 		const msgpack_object *r = &ret_result->data;
-		uint64_t waited_ms = ectl_now_ms() - w->begun_ms;
+		uint64_t waited_ms = clock_ms(CLOCK_MONOTONIC) - w->begun_ms;
 		uint64_t left_ms = waited_ms < w->limit_ms ? w->limit_ms - waited_ms : 0;
 
 		if (rc)
@@ -195,7 +196,7 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 	if (!l->is_json)
 		ectl_line("%s", text);
 	(void)fflush(stdout); /* main() checks the stream at the end */
-	w.begun_ms = ectl_now_ms();
+	w.begun_ms = clock_ms(CLOCK_MONOTONIC);
 	rc = nodes ? wait_for_region(&w, nodes, &result, e) : wait_for_end(&w, &result, e);
 	if (rc == CTL_REFUSED && e->code == -ENOSYS)
 		err_set(e, -ENOSYS, "the drain is in effect, but this edged is too old for --wait");

@@ -96,7 +96,6 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit);
 void ectl_print_json_line(const json_t *j); /* on one line */
 void ectl_print_json(json_t *j);	    /* and lets go of it */
-uint64_t ectl_now_ms(void);		    /* monotonic */
 void *ectl_need(void *p);		    /* NULL: says that memory ran out, and ends */
 
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */

@@ -33,14 +33,6 @@ void ectl_print_json(json_t *j)
 	json_decref(j);
 }
 
-uint64_t ectl_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 static void point_to_help(const struct ectl_line *l)
 {
 	char name[ECTL_NAME_MAX];

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/clock.h"
 
 #define WAIT_DEFAULT_S 60
 #define WAIT_MAX_S 86400
@@ -17,19 +18,19 @@ static int ask_until(const struct ectl_line *l, struct ctl_client *c,
 		     bool (*is_final)(const msgpack_object *r), uint64_t seconds,
 		     enum ectl_exit *ret_exit, struct err *e)
 {
-	uint64_t end_ms = ectl_now_ms() + seconds * 1000;
+	uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + seconds * 1000;
 	msgpack_unpacked result;
 
 	for (;;) {
-		uint64_t asked_ms = ectl_now_ms(), took_ms;
+		uint64_t asked_ms = clock_ms(CLOCK_MONOTONIC), took_ms;
 		int rc = ectl_call(c, l->command->method, &l->args, &result, e);
 
 		if (rc)
 			return rc;
-		if (is_final(&result.data) || ectl_now_ms() >= end_ms)
+		if (is_final(&result.data) || clock_ms(CLOCK_MONOTONIC) >= end_ms)
 			break;
 		msgpack_unpacked_destroy(&result);
-		took_ms = ectl_now_ms() - asked_ms;
+		took_ms = clock_ms(CLOCK_MONOTONIC) - asked_ms;
 		(void)poll(NULL, 0, (int)(took_ms > WAIT_POLL_MS ? took_ms : WAIT_POLL_MS));
 	}
 	ectl_answer(l, &result.data, ret_exit);

@@ -12,6 +12,7 @@
 #include "cmd/rpc/args.h"
 #include "cmd/rpc/client.h"
 #include "cmd/rpc/containers.h"
+#include "edge/base/clock.h"
 #include "edge/base/log.h"
 
 #define ANSWER_S 10	/* of edged */
@@ -97,7 +98,7 @@ static void report(struct follower *f, enum container_outcome outcome, const cha
 	if (is_news(f->edged_error, rc < 0 ? e.text : "") && rc < 0)
 		labels_log("warn", "report_failed", "socket=%s why=\"%s\"", r.socket, e.text);
 	f->inventory.needs_report = false;
-	f->report_due_ms = inventory_now_ms() + (rc ? FOLLOW_RETRY_MS : CONTAINER_REPORT_MS);
+	f->report_due_ms = clock_ms(CLOCK_MONOTONIC) + (rc ? FOLLOW_RETRY_MS : CONTAINER_REPORT_MS);
 }
 
 /* ---- the engine */
@@ -122,7 +123,7 @@ static int check_socket(const struct follow_config *cfg, struct err *e)
 
 static int list(struct follower *f, struct err *e)
 {
-	uint64_t began_ms = inventory_now_ms(), now_ms;
+	uint64_t began_ms = clock_ms(CLOCK_MONOTONIC), now_ms;
 	struct inventory *inv = &f->inventory;
 
 	if (began_ms >= f->list_due_ms) {
@@ -132,7 +133,7 @@ static int list(struct follower *f, struct err *e)
 	inv->needs_listing = false;
 	if (inventory_list(inv, f->engine, e))
 		return e->code;
-	now_ms = inventory_now_ms();
+	now_ms = clock_ms(CLOCK_MONOTONIC);
 	f->rest_until_ms = now_ms + earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
 	if (inv->is_incomplete)
 		f->list_due_ms = now_ms + FOLLOW_RETRY_MS;
@@ -144,7 +145,7 @@ static int list(struct follower *f, struct err *e)
 static int step(struct follower *f, struct err *e)
 {
 	struct inventory *inv = &f->inventory;
-	uint64_t now_ms = inventory_now_ms(), next_ms;
+	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC), next_ms;
 
 	if ((now_ms >= f->list_due_ms || (inv->needs_listing && now_ms >= f->rest_until_ms)) &&
 	    list(f, e))
@@ -155,7 +156,7 @@ static int step(struct follower *f, struct err *e)
 	next_ms = earlier(next_ms, earlier(f->list_due_ms, f->report_due_ms));
 	if (inv->needs_listing)
 		next_ms = earlier(next_ms, f->rest_until_ms);
-	now_ms = inventory_now_ms();
+	now_ms = clock_ms(CLOCK_MONOTONIC);
 	return engine_wait(f->engine, next_ms > now_ms ? (int)(next_ms - now_ms) : 0, e);
 }
 
@@ -191,7 +192,7 @@ void follow_engine(const struct follow_config *cfg)
 		if (is_new)
 			labels_log(is_absent ? "info" : "warn", "engine_failed",
 				   "socket=%s why=\"%s\"", cfg->socket, e.text);
-		if (is_new || inventory_now_ms() >= f.report_due_ms)
+		if (is_new || clock_ms(CLOCK_MONOTONIC) >= f.report_due_ms)
 			report(&f, is_absent ? CONTAINER_ABSENT : CONTAINER_FAILED, e.text);
 		(void)poll(NULL, 0, FOLLOW_RETRY_MS);
 	}

@@ -5,10 +5,10 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <uthash.h>
 
 #include "cmd/labels/listening.h"
+#include "edge/base/clock.h"
 #include "edge/health/process_watch.h"
 
 #define LISTEN_POLL_MIN_MS                                                                         \
@@ -54,22 +54,6 @@ struct known {
 	UT_hash_handle hh;
 };
 
-uint64_t inventory_now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
-static double unix_s(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
-	return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
-}
-
 static bool is_running(const struct known *k)
 {
 	return k->watch[0] && (!kill(k->details.pid, 0) || errno != ESRCH);
@@ -82,7 +66,7 @@ static void set_process(struct known *k, const char *watch, double asked_unix_s)
 	if (!strcmp(k->watch, watch))
 		return;
 	snprintf(k->watch, sizeof(k->watch), "%.*s", CONTAINER_WATCH_MAX - 1, watch);
-	k->found_ms = inventory_now_ms();
+	k->found_ms = clock_ms(CLOCK_MONOTONIC);
 	k->found_unix_s = asked_unix_s;
 	k->is_stopping = k->is_overdue = false;
 	k->stop_count = 0;
@@ -92,14 +76,14 @@ static void set_process(struct known *k, const char *watch, double asked_unix_s)
 static int inspect(struct known *k, struct engine *en)
 {
 	char path[LISTING_ID_MAX + 32], watch[WATCH_SPEC_MAX];
-	double asked_unix_s = unix_s();
+	double asked_unix_s = (double)clock_ns(CLOCK_REALTIME) / 1e9;
 	json_t *json = NULL;
 	int rc;
 
 	snprintf(path, sizeof(path), "/containers/%s/json", k->id);
 	rc = engine_get(en, path, k->retry_ms ? INSPECT_AGAIN_MS : INSPECT_MS, &json, NULL);
 	if (rc && rc != -ENOENT) {
-		k->retry_ms = inventory_now_ms() + INSPECT_PAUSE_MS;
+		k->retry_ms = clock_ms(CLOCK_MONOTONIC) + INSPECT_PAUSE_MS;
 		return rc;
 	}
 	k->retry_ms = 0;
@@ -111,7 +95,7 @@ static int inspect(struct known *k, struct engine *en)
 	if (watch[0] || !k->details.pid)
 		k->missing_ms = 0;
 	else if (!k->missing_ms)
-		k->missing_ms = inventory_now_ms();
+		k->missing_ms = clock_ms(CLOCK_MONOTONIC);
 	set_process(k, watch, asked_unix_s);
 	k->needs_inspection = false;
 	return 0;
@@ -135,7 +119,7 @@ static void inspect_all(struct inventory *inv, struct engine *en)
 	inv->is_incomplete = false;
 	for (struct known *k = inv->known; k; k = k->hh.next) {
 		if (k->is_unknown && !has_inspected && rc != -EIO &&
-		    k->retry_ms <= inventory_now_ms()) {
+		    k->retry_ms <= clock_ms(CLOCK_MONOTONIC)) {
 			rc = inspect(k, en);
 			k->is_unknown = rc != 0;
 		}
@@ -287,7 +271,7 @@ void inventory_event(const struct listed_event *event, void *inventory)
 		if (k->has_listed_health)
 			inv->needs_listing = true;
 		else if (!k->health_due_ms)
-			k->health_due_ms = inventory_now_ms() + HEALTH_DELAY_MS;
+			k->health_due_ms = clock_ms(CLOCK_MONOTONIC) + HEALTH_DELAY_MS;
 		break;
 	case LISTED_NETWORK: /* if it has ended, the event that says so follows */
 		inv->needs_listing |= is_running(k);
@@ -333,7 +317,7 @@ static bool look_for_ports(struct known *k, uint64_t now_ms)
 
 uint64_t inventory_poll(struct inventory *inv, struct engine *en)
 {
-	uint64_t now_ms = inventory_now_ms(), next_ms = UINT64_MAX;
+	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC), next_ms = UINT64_MAX;
 
 	for (struct known *k = inv->known; k; k = k->hh.next) {
 		if (k->health_due_ms && k->health_due_ms <= now_ms) {
@@ -366,7 +350,7 @@ static void set_readiness(const struct known *k, size_t i, struct container_entr
 	for (size_t family = 0; family < 2 && k->listening[i]; family++)
 		if (!(k->listening[i] & (family ? LISTENING_V6 : LISTENING_V4)))
 			en->addr[family] = (struct ip_addr){0};
-	if (is_starting && inventory_now_ms() > k->found_ms + STARTING_MS)
+	if (is_starting && clock_ms(CLOCK_MONOTONIC) > k->found_ms + STARTING_MS)
 		snprintf(en->problem, sizeof(en->problem),
 			 "the engine's health check has had no result for over %d s",
 			 STARTING_MS / 1000);
@@ -404,7 +388,8 @@ static bool complete_entry(const struct known *k, size_t i, struct container_ent
 		snprintf(en->problem, sizeof(en->problem),
 			 "the engine names process %d, which does not exist on this machine",
 			 k->details.pid);
-		return i == 0 && k->missing_ms && inventory_now_ms() > k->missing_ms + MISSING_MS;
+		return i == 0 && k->missing_ms &&
+		       clock_ms(CLOCK_MONOTONIC) > k->missing_ms + MISSING_MS;
 	}
 	if (en->service[0]) {
 		set_readiness(k, i, en);

@@ -20,8 +20,6 @@ struct inventory {
 	bool is_incomplete;		  /* an inspection failed in the last listing */
 };
 
-uint64_t inventory_now_ms(void); /* monotonic */
-
 /* After a failure, the inventory must not be reported until a listing succeeds. */
 int inventory_list(struct inventory *inv, struct engine *en, struct err *e);
 /* An engine_event_cb. */

@@ -6,10 +6,10 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cmd/monitor/connections.h"
 #include "cmd/monitor/host.h"
+#include "edge/base/clock.h"
 
 #define AGE_MS_MIN 1000u
 #define AGE_MS_MAX 10000u
@@ -41,14 +41,6 @@ static struct page {
 	{.path = "/status.json", .type = "application/json", .make = pages_status},
 	{.path = "/events.json", .type = "application/json", .make = pages_events},
 };
-
-static uint64_t now_ms(void)
-{
-	struct timespec now = {0};
-
-	(void)clock_gettime(CLOCK_MONOTONIC, &now); /* always there */
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* ---- responses */
 
@@ -100,7 +92,7 @@ static enum MHD_Result refuse(struct MHD_Connection *c, unsigned int code, const
 
 static void make(struct page *p)
 {
-	uint64_t begun_ms = now_ms(), took_ms;
+	uint64_t begun_ms = clock_ms(CLOCK_MONOTONIC), took_ms;
 	struct err e = {0};
 	char *text = NULL, line[sizeof(e.text) + 1];
 	size_t len = 0;
@@ -116,7 +108,7 @@ static void make(struct page *p)
 		snprintf(line, sizeof(line), "%s\n", e.text);
 		p->response = respond_text(line);
 	}
-	took_ms = now_ms() - begun_ms;
+	took_ms = clock_ms(CLOCK_MONOTONIC) - begun_ms;
 	p->until_ms = begun_ms + took_ms +
 		      (SHARE * took_ms < AGE_MS_MIN || p->code != MHD_HTTP_OK ? AGE_MS_MIN
 		       : SHARE * took_ms > AGE_MS_MAX			      ? AGE_MS_MAX
@@ -132,7 +124,7 @@ static enum MHD_Result answer(struct MHD_Connection *c, const char *url)
 	for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
 		if (strcmp(url, pages[i].path) != 0)
 			continue;
-		if (!pages[i].response || now_ms() >= pages[i].until_ms)
+		if (!pages[i].response || clock_ms(CLOCK_MONOTONIC) >= pages[i].until_ms)
 			make(&pages[i]);
 		return pages[i].response ? MHD_queue_response(c, pages[i].code, pages[i].response)
 					 : MHD_NO;

@@ -5,11 +5,11 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cmd/rpc/client.h"
 #include "cmd/rpc/wire.h"
+#include "edge/base/clock.h"
 
 #define READ_BYTES 65536
 #define QUIET_S 20 /* edged ends a connection on which nothing is said for 30 */
@@ -18,7 +18,7 @@ struct ctl_client {
 	int fd;
 	unsigned int answer_s;
 	uint64_t next_id;
-	time_t used_s; /* CLOCK_MONOTONIC */
+	uint64_t used_s; /* CLOCK_MONOTONIC */
 	uint8_t *buf;
 	size_t len, cap;
 	bool is_adopted, is_reply_late;
@@ -43,14 +43,6 @@ int ctl_connect(const char *path, struct ctl_client **ret_client, struct err *e)
 	return ctl_connect_for(path, CTL_ANSWER_S, ret_client, e);
 }
 
-static time_t now_s(void)
-{
-	struct timespec t = {0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return t.tv_sec;
-}
-
 static bool set_timeouts(const struct ctl_client *c)
 {
 	const struct timeval limit = {.tv_sec = c->answer_s};
@@ -68,7 +60,7 @@ static int open_socket(struct ctl_client *c, struct err *e)
 	if (c->fd < 0 || !set_timeouts(c) ||
 	    TEMP_FAILURE_RETRY(connect(c->fd, (struct sockaddr *)&sun, sizeof(sun))))
 		return err_set(e, -errno, "can't reach edged at %s: %s", c->path, cause(errno));
-	c->used_s = now_s();
+	c->used_s = clock_ms(CLOCK_MONOTONIC) / 1000;
 	return 0;
 }
 
@@ -115,7 +107,7 @@ int ctl_adopt(int fd, unsigned int answer_s, struct ctl_client **ret_client, str
 /* Somebody has thought for a while, or slept between two looks. */
 static int wake(struct ctl_client *c, struct err *e)
 {
-	if (c->is_adopted || now_s() - c->used_s < QUIET_S)
+	if (c->is_adopted || clock_ms(CLOCK_MONOTONIC) / 1000 - c->used_s < QUIET_S)
 		return 0;
 	close(c->fd);
 	return open_socket(c, e);
@@ -283,6 +275,6 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 	if (rc)
 		return err_set(e, rc, "edged at %s: %s", c->path, strerror(-rc));
 	rc = receive(c, &len, e);
-	c->used_s = now_s();
+	c->used_s = clock_ms(CLOCK_MONOTONIC) / 1000;
 	return rc ? rc : open_answer(c, len, id, ret_result, e);
 }

@@ -7,8 +7,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
+#include "edge/base/clock.h"
 #include "edge/health/internal.h"
 #include "gossip/base/hash.h"
 
@@ -202,11 +202,8 @@ static bool is_overdue(const struct check *c)
 /* c->look.output is written. */
 static void end_probe(struct check *c, enum check_verdict verdict, uint64_t took_ns)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_REALTIME, &ts);
 	check_printable(c->look.output);
-	c->look.unix_ms = (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	c->look.unix_ms = clock_ms(CLOCK_REALTIME);
 	c->look.took_us = (uint32_t)(took_ns / 1000);
 	c->look.streak = verdict == c->look.last ? c->look.streak + 1 : 1;
 	c->look.last = verdict;

@@ -6,10 +6,11 @@
 #include <netinet/ip.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
+
+#include "edge/base/clock.h"
 
 struct capture {
 	struct dp_fds fds;
@@ -46,14 +47,6 @@ static void switch_on(struct dp_ctl *ctl, const struct capture_config *cfg)
 
 /* ---- the ring */
 
-static int64_t clock_ns(clockid_t id)
-{
-	struct timespec ts;
-
-	clock_gettime(id, &ts); /* fails for no clock that is asked for here */
-	return (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec;
-}
-
 /* A program that puts a tunnel on leaves the link header as it was, for the packet goes on without it. One that says
  * another IP version than what follows it is such a leftover, and no tool could read the packet behind it. */
 static void cut_stale_link(struct dp_captured *rec)
@@ -89,7 +82,7 @@ static int on_record(void *arg, void *data, size_t len)
 
 static void take(struct capture *c)
 {
-	c->unix_less_mono_ns = (uint64_t)(clock_ns(CLOCK_REALTIME) - clock_ns(CLOCK_MONOTONIC));
+	c->unix_less_mono_ns = clock_ns(CLOCK_REALTIME) - clock_ns(CLOCK_MONOTONIC);
 	c->count = 0;
 	(void)ring_buffer__consume(c->ring); /* only on_record() fails, when the batch is full */
 }

@@ -10,29 +10,22 @@
 #include <stdbool.h>
 #include <string.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "edge/base/clock.h"
+
 #define RUN_S_MAX 5 /* wg and ip talk to the kernel: over this they hang */
-
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 /* Until the program closes its output: it ends then. */
 static int read_all(int fd, int limit_s, char *out, size_t cap)
 {
-	int64_t end = now_ms() + limit_s * 1000L;
+	int64_t end = (int64_t)clock_ms(CLOCK_MONOTONIC) + limit_s * 1000L;
 	char nowhere[256];
 	size_t len = 0;
 
 	for (;;) {
 		struct pollfd p = {.fd = fd, .events = POLLIN};
-		int64_t left = end - now_ms();
+		int64_t left = end - (int64_t)clock_ms(CLOCK_MONOTONIC);
 		ssize_t got;
 
 		if (left <= 0 || poll(&p, 1, (int)left) == 0)

@@ -7,24 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "edge/agent/base/context.h"
+#include "edge/base/clock.h"
 #include "edge/base/log.h"
 #include "gossip/os/file.h"
 
 uint64_t agent_now_ms(const struct agent *a)
 {
 	return gossip_loop_now_ms(a->loop);
-}
-
-static uint64_t clock_ms(clockid_t clock)
-{
-	struct timespec ts;
-
-	clock_gettime(clock, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
 uint64_t agent_unix_ms(void)
