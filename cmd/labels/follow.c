@@ -28,15 +28,6 @@ struct follower {
 		edged_error[CONTAINER_TEXT_MAX]; /* the last ones logged */
 };
 
-LOG_FORMAT static void labels_log(const char *level, const char *event, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	module_vlog(level, "edgelabels", event, fmt, ap);
-	va_end(ap);
-}
-
 /* Remembers the text. */
 static bool is_news(char last[CONTAINER_TEXT_MAX], const char *text)
 {

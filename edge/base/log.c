@@ -46,39 +46,12 @@ void agent_log(const char *level, const char *event, const char *fmt, ...)
 	va_end(ap);
 }
 
-void keeper_log(const char *level, const char *event, const char *fmt, ...)
+void module_log(const char *module, const char *level, const char *event, const char *fmt, ...)
 {
 	va_list ap;
 
 	va_start(ap, fmt);
-	module_vlog(level, "edgefwd", event, fmt, ap);
-	va_end(ap);
-}
-
-void ctl_log(const char *level, const char *event, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	module_vlog(level, "ctl", event, fmt, ap);
-	va_end(ap);
-}
-
-void edged_log(const char *level, const char *event, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	module_vlog(level, "edged", event, fmt, ap);
-	va_end(ap);
-}
-
-void monitor_log(const char *level, const char *event, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	module_vlog(level, "monitor", event, fmt, ap);
+	module_vlog(level, module, event, fmt, ap);
 	va_end(ap);
 }
 

@@ -16,10 +16,13 @@
 
 #define LOG_FORMAT __attribute__((format(printf, 3, 4)))
 void agent_log(const char *level, const char *event, const char *fmt, ...) LOG_FORMAT;
-void keeper_log(const char *level, const char *event, const char *fmt, ...) LOG_FORMAT;
-void ctl_log(const char *level, const char *event, const char *fmt, ...) LOG_FORMAT;
-void edged_log(const char *level, const char *event, const char *fmt, ...) LOG_FORMAT;
-void monitor_log(const char *level, const char *event, const char *fmt, ...) LOG_FORMAT;
+__attribute__((format(printf, 4, 5))) void module_log(const char *module, const char *level,
+						      const char *event, const char *fmt, ...);
+#define keeper_log(...) module_log("edgefwd", __VA_ARGS__)
+#define ctl_log(...) module_log("ctl", __VA_ARGS__)
+#define edged_log(...) module_log("edged", __VA_ARGS__)
+#define monitor_log(...) module_log("monitor", __VA_ARGS__)
+#define labels_log(...) module_log("edgelabels", __VA_ARGS__)
 /* For a library that passes its events to a callback. */
 __attribute__((format(printf, 4, 0))) void
 module_vlog(const char *level, const char *module, const char *event, const char *fmt, va_list ap);
