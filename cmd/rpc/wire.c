@@ -6,69 +6,9 @@
 
 /* ---- where a message ends */
 
-struct head {
-	size_t bytes;	 /* head with all lengths in it */
-	uint64_t body;	 /* bytes that follow */
-	uint64_t values; /* values that follow */
-	bool is_nest;
-};
-
-/* The head of a value: 1, 0 when it is not whole yet, -EBADMSG. */
-static int read_head(const uint8_t *p, size_t left, struct head *ret)
-{
-	/* Bytes of the number behind 0xc4..0xdf: a length, a count, or the value itself. */
-	static const uint8_t number_bytes[] = {
-		[0x00] = 1, [0x01] = 2, [0x02] = 4, [0x03] = 1, [0x04] = 2,
-		[0x05] = 4,						    /* bin, ext */
-		[0x06] = 4, [0x07] = 8,					    /* float */
-		[0x08] = 1, [0x09] = 2, [0x0a] = 4, [0x0b] = 8,		    /* uint */
-		[0x0c] = 1, [0x0d] = 2, [0x0e] = 4, [0x0f] = 8,		    /* int */
-		[0x10] = 1, [0x11] = 1, [0x12] = 1, [0x13] = 1, [0x14] = 1, /* fixext: the type */
-		[0x15] = 1, [0x16] = 2, [0x17] = 4,			    /* str */
-		[0x18] = 2, [0x19] = 4, [0x1a] = 2, [0x1b] = 4,		    /* array, map */
-	};
-	struct head h = {.bytes = 1};
-	uint64_t n = 0;
-	uint8_t b;
-
-	if (!left)
-		return 0;
-	b = p[0];
-	if (b <= 0x7f || b >= 0xe0 || b == 0xc0 || b == 0xc2 || b == 0xc3) {
-		*ret = h;
-		return 1;
-	}
-	if (b == 0xc1)
-		return -EBADMSG;
-	if (b >= 0xc4) {
-		h.bytes += number_bytes[b - 0xc4];
-		if (left < h.bytes)
-			return 0;
-		for (size_t i = 1; i < h.bytes; i++)
-			n = n << 8 | p[i];
-	} else {
-		n = b & (b >= 0xa0 ? 0x1f : 0x0f);
-	}
-	if (b <= 0x8f || b == 0xde || b == 0xdf) {
-		h.values = 2 * n;
-		h.is_nest = true;
-	} else if (b <= 0x9f || b == 0xdc || b == 0xdd) {
-		h.values = n;
-		h.is_nest = true;
-	} else if (b <= 0xbf || (b >= 0xd9 && b <= 0xdb) || (b >= 0xc4 && b <= 0xc6)) {
-		h.body = n;
-	} else if (b >= 0xc7 && b <= 0xc9) {
-		h.body = n + 1; /* and the type */
-	} else if (b >= 0xd4 && b <= 0xd8) {
-		h.body = 1ull << (b - 0xd4);
-	}
-	*ret = h;
-	return 1;
-}
-
 int ctl_scan(struct ctl_scan *s, const uint8_t *buf, size_t len, size_t max)
 {
-	struct head h;
+	struct mp_head h;
 	int rc;
 
 	if (!s->is_begun) {
@@ -82,7 +22,7 @@ int ctl_scan(struct ctl_scan *s, const uint8_t *buf, size_t len, size_t max)
 				return 1;
 			s->depth--;
 		}
-		rc = read_head(buf + s->at, len - s->at, &h);
+		rc = mp_read_head(buf + s->at, len - s->at, &h);
 		if (rc < 0)
 			return rc;
 		/* What is claimed must fit: a value takes a byte at least. */

@@ -221,29 +221,64 @@ int mp_read_map(struct mp_reader *r, size_t max, size_t *ret_pairs)
 	return 0;
 }
 
-static int skip_ext(struct mp_reader *r)
+int mp_read_head(const uint8_t *p, size_t len, struct mp_head *ret)
 {
-	const uint8_t *data;
-	uint64_t len;
-	size_t got;
+	/* Bytes of the number behind 0xc4..0xdf: a length, a count, or the value itself. */
+	static const uint8_t number_bytes[] = {
+		[0x00] = 1, [0x01] = 2, [0x02] = 4, [0x03] = 1, [0x04] = 2,
+		[0x05] = 4,						    /* bin, ext */
+		[0x06] = 4, [0x07] = 8,					    /* float */
+		[0x08] = 1, [0x09] = 2, [0x0a] = 4, [0x0b] = 8,		    /* uint */
+		[0x0c] = 1, [0x0d] = 2, [0x0e] = 4, [0x0f] = 8,		    /* int */
+		[0x10] = 1, [0x11] = 1, [0x12] = 1, [0x13] = 1, [0x14] = 1, /* fixext: the type */
+		[0x15] = 1, [0x16] = 2, [0x17] = 4,			    /* str */
+		[0x18] = 2, [0x19] = 4, [0x1a] = 2, [0x1b] = 4,		    /* array, map */
+	};
+	struct mp_head h = {.bytes = 1};
+	uint64_t n = 0;
+	uint8_t b;
 
-	if (*r->p >= 0xd4) {
-		len = 1ull << (*r->p - 0xd4);
-		r->p++;
-	} else if (read_be(r, (size_t)1 << (*r->p - 0xc7), &len)) {
-		return -EBADMSG;
+	if (!len)
+		return 0;
+	b = p[0];
+	if (b <= 0x7f || b >= 0xe0 || b == 0xc0 || b == 0xc2 || b == 0xc3) {
+		*ret = h;
+		return 1;
 	}
-	return read_blob(r, len + 1, SIZE_MAX, &data, &got); /* + the type byte */
+	if (b == 0xc1)
+		return -EBADMSG;
+	if (b >= 0xc4) {
+		h.bytes += number_bytes[b - 0xc4];
+		if (len < h.bytes)
+			return 0;
+		for (size_t i = 1; i < h.bytes; i++)
+			n = n << 8 | p[i];
+	} else {
+		n = b & (b >= 0xa0 ? 0x1f : 0x0f);
+	}
+	if (b <= 0x8f || b == 0xde || b == 0xdf) {
+		h.values = 2 * n;
+		h.is_nest = true;
+	} else if (b <= 0x9f || b == 0xdc || b == 0xdd) {
+		h.values = n;
+		h.is_nest = true;
+	} else if (b <= 0xbf || (b >= 0xd9 && b <= 0xdb) || (b >= 0xc4 && b <= 0xc6)) {
+		h.body = n;
+	} else if (b >= 0xc7 && b <= 0xc9) {
+		h.body = n + 1; /* and the type */
+	} else if (b >= 0xd4 && b <= 0xd8) {
+		h.body = 1ull << (b - 0xd4);
+	}
+	*ret = h;
+	return 1;
 }
 
 int mp_skip(struct mp_reader *r)
 {
 	/* Values still to come on each open level; no recursion, so depth costs nothing. */
 	uint64_t todo[MP_DEPTH_MAX + 1] = {1};
-	const uint8_t *data;
-	const char *text;
-	size_t depth = 0, n;
-	uint64_t v;
+	struct mp_head h;
+	size_t depth = 0;
 
 	for (;;) {
 		while (todo[depth] == 0) {
@@ -252,49 +287,13 @@ int mp_skip(struct mp_reader *r)
 			depth--;
 		}
 		todo[depth]--;
-		switch (mp_peek(r)) {
-		case MP_NONE:
+		if (mp_read_head(r->p, left(r), &h) != 1 || h.bytes + h.body > left(r))
 			return -EBADMSG;
-		case MP_NIL:
-		case MP_BOOL:
-			r->p++;
-			break;
-		case MP_UINT:
-			if (mp_read_uint(r, UINT64_MAX, &v))
+		r->p += h.bytes + h.body;
+		if (h.is_nest) {
+			if (depth == MP_DEPTH_MAX)
 				return -EBADMSG;
-			break;
-		case MP_INT:
-			if (*r->p >= 0xe0)
-				r->p++;
-			else if (read_be(r, (size_t)1 << (*r->p - 0xd0), &v))
-				return -EBADMSG;
-			break;
-		case MP_FLOAT:
-			if (read_be(r, *r->p == 0xca ? 4 : 8, &v))
-				return -EBADMSG;
-			break;
-		case MP_STR:
-			if (mp_read_str(r, SIZE_MAX, &text, &n))
-				return -EBADMSG;
-			break;
-		case MP_BIN:
-			if (mp_read_bin(r, SIZE_MAX, &data, &n))
-				return -EBADMSG;
-			break;
-		case MP_EXT:
-			if (skip_ext(r))
-				return -EBADMSG;
-			break;
-		case MP_ARRAY:
-			if (depth + 1 > MP_DEPTH_MAX || mp_read_array(r, SIZE_MAX, &n))
-				return -EBADMSG;
-			todo[++depth] = n;
-			break;
-		case MP_MAP:
-			if (depth + 1 > MP_DEPTH_MAX || mp_read_map(r, SIZE_MAX, &n))
-				return -EBADMSG;
-			todo[++depth] = (uint64_t)n * 2;
-			break;
+			todo[++depth] = h.values;
 		}
 	}
 }

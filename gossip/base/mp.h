@@ -56,6 +56,16 @@ int mp_read_map(struct mp_reader *r, size_t max, size_t *ret_pairs);
 /* One value of any type, with all that is in it. */
 int mp_skip(struct mp_reader *r);
 
+struct mp_head {
+	size_t bytes;	 /* head with all lengths in it */
+	uint64_t body;	 /* bytes that follow */
+	uint64_t values; /* values that follow */
+	bool is_nest;
+};
+
+/* The head of a value: 1, 0 when it is not whole yet, -EBADMSG. */
+int mp_read_head(const uint8_t *p, size_t len, struct mp_head *ret);
+
 /* 0 if buf is exactly one well-formed value of at most MP_DEPTH_MAX levels. */
 int mp_check(const uint8_t *buf, size_t len);
 
