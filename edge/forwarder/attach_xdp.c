@@ -21,31 +21,6 @@ const char *dp_xdp_prog(uint32_t roles, bool is_fabric)
 	return roles == DP_ROLE_MESH ? "dp_xdp_mesh" : "dp_xdp_one";
 }
 
-static int link_path(const char *pin_dir, int ifindex, char ret_path[DP_PATH_MAX])
-{
-	char name[32];
-
-	snprintf(name, sizeof(name), "xdp-%d", ifindex);
-	return dp_pin_path(pin_dir, "links", name, ret_path);
-}
-
-/* The pinned link if it is alive on this interface, else -1; a dead one's pin is removed. */
-static int open_link(const char *path, int ifindex)
-{
-	struct bpf_link_info info = {};
-	uint32_t len = sizeof(info);
-	int fd = bpf_obj_get(path);
-
-	if (fd < 0)
-		return -1;
-	if (bpf_obj_get_info_by_fd(fd, &info, &len) == 0 && info.type == BPF_LINK_TYPE_XDP &&
-	    (int)info.xdp.ifindex == ifindex)
-		return fd;
-	close(fd);
-	(void)unlink(path); /* its interface went while no edgefwd ran */
-	return -1;
-}
-
 enum dp_xdp dp_xdp_mode(int ifindex)
 {
 	LIBBPF_OPTS(bpf_xdp_query_opts, opts);
@@ -75,7 +50,7 @@ static int create(int fd, int ifindex, uint32_t mode_flag, const char *path)
 static int replace(const char *path, int ifindex, int fd, enum dp_xdp want, bool may_be_generic,
 		   enum dp_xdp *ret_old)
 {
-	int link_fd = open_link(path, ifindex);
+	int link_fd = dp_link_open(path, BPF_LINK_TYPE_XDP, ifindex, NULL);
 	int rc = 1;
 
 	*ret_old = DP_XDP_OFF;
@@ -139,7 +114,7 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 	char path[DP_PATH_MAX];
 	enum dp_xdp old;
 	int fd = prog ? dp_prog_fd(d, prog) : -ENOENT;
-	int rc = link_path(d->pin_dir, ifindex, path);
+	int rc = dp_link_path(d->pin_dir, "xdp", ifindex, path);
 
 	*ret_xdp = DP_XDP_OFF;
 	/* A tunnel can't be taken off super-packets: the mesh interface has it natively, or in TC. */
@@ -195,9 +170,9 @@ bool dp_is_xdp_taken(struct dp_loader *d, int ifindex)
 {
 	char path[DP_PATH_MAX];
 
-	if (dp_xdp_mode(ifindex) == DP_XDP_OFF || link_path(d->pin_dir, ifindex, path))
+	if (dp_xdp_mode(ifindex) == DP_XDP_OFF || dp_link_path(d->pin_dir, "xdp", ifindex, path))
 		return false;
-	int fd = open_link(path, ifindex);
+	int fd = dp_link_open(path, BPF_LINK_TYPE_XDP, ifindex, NULL);
 
 	if (fd < 0)
 		return true;
@@ -207,17 +182,5 @@ bool dp_is_xdp_taken(struct dp_loader *d, int ifindex)
 
 void dp_xdp_unlink(const char *pin_dir, int ifindex)
 {
-	char path[DP_PATH_MAX];
-	int fd;
-
-	if (link_path(pin_dir, ifindex, path))
-		return;
-	/* The kernel lets go of a link some time after its last reference; asked to, it detaches at once. */
-	fd = bpf_obj_get(path);
-	if (fd >= 0) {
-		(void)bpf_link_detach(
-			fd); /* fails where the interface is gone: so is the program */
-		close(fd);
-	}
-	(void)unlink(path);
+	dp_link_remove(pin_dir, "xdp", ifindex);
 }

@@ -8,14 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int mark_path(const char *pin_dir, int ifindex, char ret_path[DP_PATH_MAX])
-{
-	char name[32];
-
-	snprintf(name, sizeof(name), "clsact-%d", ifindex);
-	return dp_pin_path(pin_dir, "links", name, ret_path);
-}
-
 int dp_clsact_make(const char *pin_dir, int ifindex, const char *ifname, struct err *e)
 {
 	LIBBPF_OPTS(bpf_tc_hook, hook, .ifindex = ifindex,
@@ -27,7 +19,7 @@ int dp_clsact_make(const char *pin_dir, int ifindex, const char *ifname, struct 
 		return 0; /* ours of an earlier run (marked), or another's: it stays either way */
 	if (rc < 0)
 		return err_set(e, rc, "%s: cannot add a clsact qdisc: %s", ifname, strerror(-rc));
-	if (mark_path(pin_dir, ifindex, mark) == 0)
+	if (dp_link_path(pin_dir, "clsact", ifindex, mark) == 0)
 		(void)mkdir(mark,
 			    0700); /* without the mark the empty qdisc stays behind: harmless */
 	return 0;
@@ -39,7 +31,7 @@ void dp_clsact_drop(const char *pin_dir, int ifindex)
 		    .attach_point = BPF_TC_INGRESS | BPF_TC_EGRESS);
 	char mark[DP_PATH_MAX];
 
-	if (mark_path(pin_dir, ifindex, mark) < 0 || access(mark, F_OK) < 0 ||
+	if (dp_link_path(pin_dir, "clsact", ifindex, mark) < 0 || access(mark, F_OK) < 0 ||
 	    dp_filter_has_any(ifindex))
 		return;			  /* not ours, or in use */
 	(void)rmdir(mark);		  /* we have just seen it */
@@ -50,7 +42,7 @@ void dp_clsact_forget(const char *pin_dir, int ifindex)
 {
 	char mark[DP_PATH_MAX];
 
-	if (mark_path(pin_dir, ifindex, mark) == 0)
+	if (dp_link_path(pin_dir, "clsact", ifindex, mark) == 0)
 		(void)rmdir(mark);
 }
 

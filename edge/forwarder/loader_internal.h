@@ -94,6 +94,10 @@ const char *dp_hook_prog(uint32_t roles, enum bpf_tc_attach_point point);
 
 /* pins.c. Paths are built by these alone. 0 or -ENAMETOOLONG. */
 int dp_pin_path(const char *pin_dir, const char *sub, const char *name, char ret_path[DP_PATH_MAX]);
+int dp_link_path(const char *pin_dir, const char *kind, int ifindex, char ret_path[DP_PATH_MAX]);
+/* Opens a pinned link that is alive on this interface. Otherwise removes the pin and returns -1. ret_prog_id may be NULL. */
+int dp_link_open(const char *path, uint32_t link_type, int ifindex, uint32_t *ret_prog_id);
+void dp_link_remove(const char *pin_dir, const char *kind, int ifindex);
 /* Make the directory on a bpffs (mounting /sys/fs/bpf if that is where it lies) and lock it: fd or negative errno. */
 int dp_pin_lock(const char *pin_dir, struct err *e);
 int dp_pin_mkdir(const char *path, struct err *e);

@@ -253,3 +253,47 @@ size_t dp_pin_map_ids(const char *pin_dir, uint32_t *ret_id, size_t max)
 	closedir(dir);
 	return count;
 }
+
+int dp_link_path(const char *pin_dir, const char *kind, int ifindex, char ret_path[DP_PATH_MAX])
+{
+	char name[32];
+
+	snprintf(name, sizeof(name), "%s-%d", kind, ifindex);
+	return dp_pin_path(pin_dir, "links", name, ret_path);
+}
+
+int dp_link_open(const char *path, uint32_t link_type, int ifindex, uint32_t *ret_prog_id)
+{
+	struct bpf_link_info info = {};
+	uint32_t len = sizeof(info);
+	int fd = bpf_obj_get(path);
+
+	if (fd < 0)
+		return -1;
+	/* info.tcx.ifindex is in the same place. Older headers know only XDP's. */
+	if (bpf_obj_get_info_by_fd(fd, &info, &len) == 0 && info.type == link_type &&
+	    (int)info.xdp.ifindex == ifindex) {
+		if (ret_prog_id)
+			*ret_prog_id = info.prog_id;
+		return fd;
+	}
+	close(fd);
+	(void)unlink(path); /* the link was detached, or its interface is gone */
+	return -1;
+}
+
+void dp_link_remove(const char *pin_dir, const char *kind, int ifindex)
+{
+	char path[DP_PATH_MAX];
+	int fd;
+
+	if (dp_link_path(pin_dir, kind, ifindex, path))
+		return;
+	/* The kernel lets go of a link some time after its last reference; asked to, it detaches at once. */
+	fd = bpf_obj_get(path);
+	if (fd >= 0) {
+		(void)bpf_link_detach(fd); /* fails if the interface is gone */
+		close(fd);
+	}
+	(void)unlink(path);
+}

@@ -24,13 +24,9 @@ static enum bpf_attach_type attach_type(enum bpf_tc_attach_point point)
 	return point == BPF_TC_INGRESS ? DP_TCX_INGRESS : DP_TCX_EGRESS;
 }
 
-static int link_path(const char *pin_dir, int ifindex, enum bpf_tc_attach_point point,
-		     char ret_path[DP_PATH_MAX])
+static const char *pin_kind(enum bpf_tc_attach_point point)
 {
-	char name[32];
-
-	snprintf(name, sizeof(name), "tcx-%s-%d", point == BPF_TC_INGRESS ? "in" : "out", ifindex);
-	return dp_pin_path(pin_dir, "links", name, ret_path);
+	return point == BPF_TC_INGRESS ? "tcx-in" : "tcx-out";
 }
 
 int dp_tcx_link(int prog_fd, int ifindex, enum bpf_tc_attach_point point, int before_fd)
@@ -45,35 +41,14 @@ int dp_tcx_link(int prog_fd, int ifindex, enum bpf_tc_attach_point point, int be
 	return fd < 0 ? -errno : (int)fd;
 }
 
-/* Our pinned link if it is alive on this interface, with the id of its program; else -1, and a dead one's pin is removed. */
-static int open_link(const char *path, int ifindex, uint32_t *ret_prog_id)
-{
-	struct bpf_link_info info = {};
-	uint32_t len = sizeof(info);
-	int fd = bpf_obj_get(path);
-
-	if (fd < 0)
-		return -1;
-	/* info.tcx.ifindex, where older headers know only XDP's. */
-	if (bpf_obj_get_info_by_fd(fd, &info, &len) == 0 && info.type == LINK_TYPE_TCX &&
-	    (int)info.xdp.ifindex == ifindex) {
-		*ret_prog_id = info.prog_id;
-		return fd;
-	}
-	close(fd);
-	(void)unlink(path); /* detached by somebody, or its interface went */
-	return -1;
-}
-
 int dp_tcx_put(const char *pin_dir, int ifindex, enum bpf_tc_attach_point point, int prog_fd)
 {
 	char path[DP_PATH_MAX];
-	uint32_t old;
-	int rc = link_path(pin_dir, ifindex, point, path);
+	int rc = dp_link_path(pin_dir, pin_kind(point), ifindex, path);
 
 	if (rc < 0)
 		return rc;
-	int fd = open_link(path, ifindex, &old);
+	int fd = dp_link_open(path, LINK_TYPE_TCX, ifindex, NULL);
 
 	if (fd >= 0) {
 		rc = bpf_link_update(fd, prog_fd, NULL);
@@ -95,9 +70,9 @@ uint32_t dp_tcx_prog_id(const char *pin_dir, int ifindex, enum bpf_tc_attach_poi
 	char path[DP_PATH_MAX];
 	uint32_t id = 0;
 
-	if (link_path(pin_dir, ifindex, point, path))
+	if (dp_link_path(pin_dir, pin_kind(point), ifindex, path))
 		return 0;
-	int fd = open_link(path, ifindex, &id);
+	int fd = dp_link_open(path, LINK_TYPE_TCX, ifindex, &id);
 
 	if (fd < 0)
 		return 0;
@@ -107,17 +82,7 @@ uint32_t dp_tcx_prog_id(const char *pin_dir, int ifindex, enum bpf_tc_attach_poi
 
 void dp_tcx_unlink(const char *pin_dir, int ifindex, enum bpf_tc_attach_point point)
 {
-	char path[DP_PATH_MAX];
-
-	if (link_path(pin_dir, ifindex, point, path))
-		return;
-	int fd = bpf_obj_get(path);
-
-	if (fd < 0)
-		return;
-	(void)bpf_link_detach(fd); /* fails where the interface is gone: so is the program */
-	close(fd);
-	(void)unlink(path);
+	dp_link_remove(pin_dir, pin_kind(point), ifindex);
 }
 
 int dp_tcx_chain(int ifindex, enum bpf_tc_attach_point point, uint32_t ret_id[DP_TCX_CHAIN_MAX])
