@@ -5,7 +5,17 @@
 
 #include "cmd/control/internal.h"
 
+struct done;
+struct verb {
+	const char *method;
+	int (*fn)(struct agent *agent, const struct ctl_args *a, const struct done *d,
+		  struct err *e);
+	bool is_drained; /* of the methods that drain or undrain */
+	enum agent_drain_scope scope;
+};
+
 struct done {
+	const struct verb *verb;
 	agent_cb cb;
 	void *arg;
 };
@@ -99,42 +109,17 @@ static int backend_drain(struct agent *agent, const struct ctl_args *a, const st
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
 
 	(void)e;
-	agent_backend_drain(agent, a->spec, true, &order, d->cb, d->arg);
+	agent_backend_drain(agent, a->spec, d->verb->is_drained, &order, d->cb, d->arg);
 	return 0;
 }
 
-static int backend_undrain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			   struct err *e)
-{
-	struct agent_order order = {.author = a->author, .reason = a->reason};
-
-	(void)e;
-	agent_backend_drain(agent, a->spec, false, &order, d->cb, d->arg);
-	return 0;
-}
-
-static void drain(struct agent *agent, enum agent_drain_scope scope, bool is_drained,
-		  const struct ctl_args *a, const struct done *d)
+static int drain(struct agent *agent, const struct ctl_args *a, const struct done *d, struct err *e)
 {
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
 
-	agent_drain(agent, scope, a->name, is_drained, &order, d->cb, d->arg);
-}
-
-static int node_drain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		      struct err *e)
-{
 	(void)e;
-	drain(agent, AGENT_DRAIN_NODE, true, a, d);
-	return 0;
-}
-
-static int node_undrain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			struct err *e)
-{
-	(void)e;
-	drain(agent, AGENT_DRAIN_NODE, false, a, d);
+	agent_drain(agent, d->verb->scope, a->name, d->verb->is_drained, &order, d->cb, d->arg);
 	return 0;
 }
 
@@ -156,22 +141,6 @@ static int node_restore(struct agent *agent, const struct ctl_args *a, const str
 	return 0;
 }
 
-static int region_drain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			struct err *e)
-{
-	(void)e;
-	drain(agent, AGENT_DRAIN_REGION, true, a, d);
-	return 0;
-}
-
-static int region_undrain(struct agent *agent, const struct ctl_args *a, const struct done *d,
-			  struct err *e)
-{
-	(void)e;
-	drain(agent, AGENT_DRAIN_REGION, false, a, d);
-	return 0;
-}
-
 static int quarantine_release(struct agent *agent, const struct ctl_args *a, const struct done *d,
 			      struct err *e)
 {
@@ -182,28 +151,24 @@ static int quarantine_release(struct agent *agent, const struct ctl_args *a, con
 	return rc;
 }
 
-static const struct verb {
-	const char *method;
-	int (*fn)(struct agent *agent, const struct ctl_args *a, const struct done *d,
-		  struct err *e);
-} verbs[] = {
-	{"service.add", service_add},
-	{"service.rm", service_rm},
-	{"service.set", service_set},
-	{"filter.add", filter_add},
-	{"filter.rm", filter_rm},
-	{"backend.add", backend_add},
-	{"backend.rm", backend_rm},
-	{"backend.set", backend_set},
-	{"backend.drain", backend_drain},
-	{"backend.undrain", backend_undrain},
-	{"node.drain", node_drain},
-	{"node.undrain", node_undrain},
-	{"node.rm", node_rm},
-	{"node.restore", node_restore},
-	{"region.drain", region_drain},
-	{"region.undrain", region_undrain},
-	{"quarantine.release", quarantine_release},
+static const struct verb verbs[] = {
+	{"service.add", .fn = service_add},
+	{"service.rm", .fn = service_rm},
+	{"service.set", .fn = service_set},
+	{"filter.add", .fn = filter_add},
+	{"filter.rm", .fn = filter_rm},
+	{"backend.add", .fn = backend_add},
+	{"backend.rm", .fn = backend_rm},
+	{"backend.set", .fn = backend_set},
+	{"backend.drain", .fn = backend_drain, .is_drained = true},
+	{"backend.undrain", .fn = backend_drain, .is_drained = false},
+	{"node.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_NODE},
+	{"node.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_NODE},
+	{"node.rm", .fn = node_rm},
+	{"node.restore", .fn = node_restore},
+	{"region.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_REGION},
+	{"region.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_REGION},
+	{"quarantine.release", .fn = quarantine_release},
 };
 
 static const struct verb *find(const char *method)
@@ -223,7 +188,7 @@ int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, 
 	     void *arg, struct err *e)
 {
 	const struct verb *v = find(method);
-	const struct done d = {.cb = cb, .arg = arg};
+	const struct done d = {.verb = v, .cb = cb, .arg = arg};
 
 	return v ? v->fn(agent, a, &d, e)
 		 : err_set(e, -ENOSYS, "%s is not a method that makes changes", method);
