@@ -231,20 +231,13 @@ static int cmp_filter(const void *a, const void *b)
 
 static int put_filters(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *list)
 {
-	const struct model_filter **filter, *f;
-	const void *cursor = NULL;
-	size_t count = 0, i = 0;
+	size_t count;
+	const struct model_filter **filter = ctl_look_filters(l, &count);
 
-	while (agent_filter_next(l->cfg->agent, &cursor))
-		count++;
-	filter = calloc(count + 1, sizeof(struct model_filter *));
 	if (!filter)
 		return -ENOMEM;
-	cursor = NULL;
-	while (i < count && (f = agent_filter_next(l->cfg->agent, &cursor)))
-		filter[i++] = f;
 	qsort(filter, count, sizeof(struct model_filter *), cmp_filter);
-	for (i = 0; i < count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		struct model_declared d;
 
 		memset(&d, 0, sizeof(d));
@@ -254,13 +247,6 @@ static int put_filters(const struct ctl_look *l, struct ctl_out *o, struct ctl_b
 	}
 	free(filter);
 	return 0;
-}
-
-static bool is_self(const struct ctl_look *l, const struct node_id *id)
-{
-	struct gossip_member m;
-
-	return gossip_core_member_get(l->cfg->core, id, &m) && m.is_self;
 }
 
 int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
@@ -285,7 +271,7 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[l->by_service[i]];
 
-		if (!is_self(l, &v->node[b->node_idx].id))
+		if (!ctl_is_self(l, &v->node[b->node_idx].id))
 			continue;
 		d.backend = b->backend;
 		from_files += d.backend.is_from_file;

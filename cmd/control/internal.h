@@ -45,6 +45,9 @@ int ctl_look_begin(const struct ctl_config *cfg, struct ctl_look *ret_look); /* 
 void ctl_look_end(struct ctl_look *l);
 /* The backends of a service: l->by_service[*ret_first .. + count). */
 size_t ctl_look_service(const struct ctl_look *l, const char *service, size_t *ret_first);
+/* All filters, in an array that the caller frees. NULL: no memory. */
+const struct model_filter **ctl_look_filters(const struct ctl_look *l, size_t *ret_count);
+bool ctl_is_self(const struct ctl_look *l, const struct node_id *id);
 /* Does the i-th entry of the routes, a service in a family or a part of its ports, get no answer here? Shadows are the agent's. */
 bool ctl_is_unserved(const struct ctl_look *l, size_t i);
 const struct route_node *ctl_look_node(const struct ctl_look *l,

@@ -108,17 +108,12 @@ static void put_regions(const struct ctl_look *l, const char *service, struct ct
 static size_t first_entry(const struct ctl_look *l, const char *name)
 {
 	const struct route_plan *r = l->v.routes;
-	size_t lo = 0, hi = r ? r->entry_count : 0;
+	struct route_walk walk;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(l->v.view->service[r->entry[mid].service_idx].name, name) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return lo;
+	if (!r)
+		return 0;
+	route_walk_begin(&walk, r, l->v.view, name);
+	return (size_t)(walk.entry - r->entry);
 }
 
 /* Some older service has one of its addresses and ports. */

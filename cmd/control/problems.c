@@ -195,16 +195,9 @@ static void add_admission(const struct ctl_look *l, const struct admission_lists
 /* A list that lets nobody in is a mistake more often than a wish. */
 static void add_filters(const struct ctl_look *l, struct problems *p)
 {
-	const struct model_filter **filter;
-	const void *cursor = NULL;
-	size_t count = 0;
+	size_t count;
+	const struct model_filter **filter = ctl_look_filters(l, &count);
 
-	while (agent_filter_next(l->cfg->agent, &cursor))
-		count++;
-	filter = calloc(count + 1, sizeof(struct model_filter *));
-	cursor = NULL;
-	for (size_t i = 0; filter && i < count; i++)
-		filter[i] = agent_filter_next(l->cfg->agent, &cursor);
 	for (uint8_t family = 4; filter && family <= 6; family += 2) {
 		struct admission_lists *lists;
 

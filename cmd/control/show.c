@@ -47,24 +47,18 @@ static void put_filter(const struct model_filter *f, struct ctl_out *o)
 static int put_filters(const struct ctl_look *l, const char *service, struct ctl_out *o,
 		       struct ctl_block *m, struct err *e)
 {
-	const struct model_filter *f, **list;
-	const void *cursor = NULL;
+	size_t n;
+	const struct model_filter **list = ctl_look_filters(l, &n);
 	struct ctl_block block;
-	size_t n = 0, i = 0;
 
-	while (agent_filter_next(l->cfg->agent, &cursor))
-		n++;
-	list = calloc(n + 1, sizeof(*list));
 	if (!list)
 		return err_set(e, -ENOMEM, "out of memory");
-	n = 0;
-	for (cursor = NULL; (f = agent_filter_next(l->cfg->agent, &cursor));)
-		if (!service || !strcmp(f->service, service))
-			list[n++] = f;
-	qsort(list, n, sizeof(*list), cmp_filter);
+	qsort(list, n, sizeof(struct model_filter *), cmp_filter);
 	ctl_key(o, m, "filters");
 	ctl_array(o, &block);
-	for (i = 0; i < n; i++) {
+	for (size_t i = 0; i < n; i++) {
+		if (service && strcmp(list[i]->service, service) != 0)
+			continue;
 		ctl_item(&block);
 		put_filter(list[i], o);
 	}
@@ -113,18 +107,6 @@ int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	return rc;
 }
 
-static bool is_self(const struct ctl_look *l, const struct node_id *id)
-{
-	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
-		struct gossip_member m;
-
-		gossip_core_member_at(l->cfg->core, i, &m);
-		if (m.is_self)
-			return !node_id_cmp(&m.id, id);
-	}
-	return false;
-}
-
 size_t ctl_find_backend(const struct ctl_look *l, const char *spec)
 {
 	const struct route_view *v = l->v.view;
@@ -136,7 +118,7 @@ size_t ctl_find_backend(const struct ctl_look *l, const char *spec)
 
 		ctl_backend_spec(v, i, has);
 		if (!strcmp(has_node ? has : strchr(has, '/') + 1, spec) &&
-		    (has_node || is_self(l, &v->node[v->backend[i].node_idx].id)))
+		    (has_node || ctl_is_self(l, &v->node[v->backend[i].node_idx].id)))
 			return i;
 	}
 	return SIZE_MAX;

@@ -185,14 +185,6 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 	ctl_end(o, &list);
 }
 
-static bool has_service(const struct ctl_look *l, const char *name)
-{
-	for (size_t i = 0; i < l->v.view->service_count; i++)
-		if (strcmp(l->v.view->service[i].name, name) == 0)
-			return true;
-	return false;
-}
-
 int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
 	struct stats_reason reason[DP_REASON_COUNT];
@@ -202,7 +194,7 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	struct ctl_block m;
 	int rc = 0;
 
-	if (only && !has_service(l, only))
+	if (only && !ctl_find_service(l->v.view, only, &(size_t){0}))
 		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
 			       only);
 	if (has_maps)

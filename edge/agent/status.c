@@ -151,12 +151,7 @@ static bool is_removed(const struct agent *a)
 {
 	struct gossip_member m;
 
-	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {
-		gossip_core_member_at(a->core, i, &m);
-		if (m.is_self)
-			return m.is_removed;
-	}
-	return false;
+	return gossip_core_member_get(a->core, &a->self, &m) && m.is_removed;
 }
 
 static enum problem reach_problem(const struct reach_finding *f)
