@@ -17,6 +17,7 @@
  *   choice       {spec, node, region, is_summary, tier, is_used, use: sentence, health, weight, rows}   by tier, in the table's order
  */
 #include <errno.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -420,9 +421,7 @@ static void put_hex(struct ctl_out *o, struct ctl_block *m, const char *key,
 {
 	char hex[2 * 16 + 1];
 
-	for (size_t i = 0; i < 16; i++)
-		snprintf(hex + 2 * i, 3, "%02x", digest[i]);
-	ctl_key_text(o, m, key, hex);
+	ctl_key_text(o, m, key, sodium_bin2hex(hex, sizeof(hex), digest, 16));
 }
 
 static void put_prev(const struct ctl_look *l, const struct route_entry *en, struct ctl_out *o,

@@ -12,16 +12,11 @@
  *             lacks_shared, ahead_writers (0 unless it is behind), generation, version}
  */
 #include <errno.h>
+#include <sodium.h>
 #include <string.h>
 
 #include "cmd/control/internal.h"
 #include "edge/maps/stats.h"
-
-static void hex(const uint8_t *p, size_t len, char *buf)
-{
-	for (size_t i = 0; i < len; i++)
-		snprintf(buf + 2 * i, 3, "%02x", p[i]);
-}
 
 /* ---- nodes */
 
@@ -32,7 +27,7 @@ void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struc
 	struct ip_addr ip;
 	struct ctl_block b;
 
-	hex(m->id.b, sizeof(m->id.b), id);
+	sodium_bin2hex(id, sizeof(id), m->id.b, sizeof(m->id.b));
 	memcpy(ip.b, m->addr.ip, sizeof(ip.b));
 	ctl_map(o, &b);
 	ctl_key_text(o, &b, "name", m->name);
@@ -200,7 +195,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	(void)a;
 	(void)e;
 	gossip_core_digest(l->cfg->core, digest);
-	hex(digest, sizeof(digest), text);
+	sodium_bin2hex(text, sizeof(text), digest, sizeof(digest));
 	ctl_map(o, &m);
 	ctl_key_text(o, &m, "cluster", l->cfg->cluster ? l->cfg->cluster : "");
 	put_self(l, o, &m);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "cmd/rpc/json.h"
 
 #define TOP_ROWS 12
 #define INTERVAL_MAX_S 3600
@@ -117,13 +118,6 @@ static void show(const msgpack_object *r)
 
 /* ---- rates */
 
-static const char *text_of(const json_t *o, const char *key)
-{
-	const char *s = json_string_value(json_object_get(o, key));
-
-	return s ? s : "";
-}
-
 static json_int_t int_of(const json_t *o, const char *key)
 {
 	return json_integer_value(json_object_get(o, key));
@@ -137,7 +131,7 @@ static const json_t *find_same(const json_t *list, const json_t *like, const cha
 
 	json_array_foreach(list, i, one)
 	{
-		if (!strcmp(text_of(one, name), text_of(like, name)) &&
+		if (!strcmp(ctl_text_of(one, name), ctl_text_of(like, name)) &&
 		    int_of(one, "family") == int_of(like, "family"))
 			return one;
 	}
@@ -229,7 +223,7 @@ static void show_rates(const json_t *list, const char *head, const char *name, b
 	char num[24];
 
 	for (size_t i = 0; i < count; i++) {
-		const char *spec = text_of(row[i], name);
+		const char *spec = ctl_text_of(row[i], name);
 		bool is_v6 = json_object_get(row[i], "family") ? int_of(row[i], "family") == 6
 							       : strchr(spec, '[') != NULL;
 
@@ -257,12 +251,12 @@ static void show_reason_rates(const json_t *list, bool is_top)
 	for (size_t i = 0; i < count; i++) {
 		if (!int_of(row[i], "packets") || (is_top && rate(row[i], "packets_per_s") == 0.0))
 			continue;
-		ectl_cell(t, "%s", text_of(row[i], "name"));
+		ectl_cell(t, "%s", ctl_text_of(row[i], "name"));
 		ectl_cell(t, "%s", short_number(rate(row[i], "packets_per_s"), num));
 		ectl_cell(t, "%s", short_number((double)int_of(row[i], "packets"), num));
 		ectl_cell(t, "%s",
 			  json_is_true(json_object_get(row[i], "is_drop")) ? "drop" : "    ");
-		ectl_cell(t, "%s", text_of(row[i], "meaning"));
+		ectl_cell(t, "%s", ctl_text_of(row[i], "meaning"));
 	}
 	free(row);
 	ectl_table_print(t, "");
@@ -296,7 +290,7 @@ static void show_watched(const json_t *now, bool is_top)
 	if (isatty(STDOUT_FILENO))
 		fputs("\033[H\033[J", stdout);
 	if (!json_is_true(json_object_get(now, "is_forwarding"))) {
-		ectl_line("no packet counters: %s", text_of(now, "text"));
+		ectl_line("no packet counters: %s", ctl_text_of(now, "text"));
 		return;
 	}
 	show_totals(now);

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "cmd/rpc/json.h"
+
 #define PID_LIMIT 4194304 /* the kernel's own */
 #define SHORT_ID 12
 #define NETWORKS_TEXT 80
@@ -26,14 +28,6 @@ json_t *listing_parse(char *text, size_t len, struct err *e)
 	if (!all)
 		err_set(e, -EBADMSG, "its reply is not JSON: %.120s", error.text);
 	return all;
-}
-
-/* "" if the key is missing or has another type. */
-static const char *text_of(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
 }
 
 /* An id becomes part of a URL. */
@@ -64,7 +58,7 @@ void listing_drop_internal(json_t *listing, json_t *networks)
 		json_array_foreach(listing, k, item)
 		{
 			json_t *joined =
-				json_object_get(networks_of(item), text_of(network, "Name"));
+				json_object_get(networks_of(item), ctl_text_of(network, "Name"));
 
 			/* Both fail harmlessly if the container is not on that network. */
 			(void)json_object_del(joined, "Gateway");
@@ -118,7 +112,7 @@ static bool read_addr(const json_t *network, const char *key, bool is_v4, struct
 {
 	struct ip_addr addr;
 
-	if (ip_parse(text_of(network, key), &addr) || !ip_is_unicast(&addr) ||
+	if (ip_parse(ctl_text_of(network, key), &addr) || !ip_is_unicast(&addr) ||
 	    ip_is_v4(&addr) != is_v4)
 		return false;
 	*ret_addr = addr;
@@ -164,7 +158,7 @@ static const json_t *find_network(const json_t *item, const json_t *networks, co
 	if (network)
 		return network;
 	snprintf(full, sizeof(full), "%.200s_%.256s",
-		 text_of(json_object_get(item, "Labels"), "com.docker.compose.project"), name);
+		 ctl_text_of(json_object_get(item, "Labels"), "com.docker.compose.project"), name);
 	return json_object_get(networks, full);
 }
 
@@ -207,13 +201,13 @@ static int choose_addrs(json_t *item, const char *wanted, struct ip_addr ret_add
 int listing_read_container(json_t *item, const struct labels_allowed *allowed,
 			   struct listed *listed)
 {
-	const char *state = text_of(item, "State");
+	const char *state = ctl_text_of(item, "State");
 	struct model_container container = {.is_stopping = !strcmp(state, "stopping")};
 	struct labels *l = &listed->labels;
 	struct err e = {0};
 	int rc;
 
-	if (!read_id(text_of(item, "Id"), listed->id))
+	if (!read_id(ctl_text_of(item, "Id"), listed->id))
 		return -EBADMSG;
 	if (strcmp(state, "running") != 0 && strcmp(state, "paused") != 0 && !container.is_stopping)
 		return state[0] ? -ENOENT : -EBADMSG;
@@ -221,7 +215,7 @@ int listing_read_container(json_t *item, const struct labels_allowed *allowed,
 	if (rc == -ENOENT)
 		return rc;
 	read_name(item, listed->id, container.name);
-	listed->has_health = read_status(text_of(item, "Status"), &container.health);
+	listed->has_health = read_status(ctl_text_of(item, "Status"), &container.health);
 	if (!strcmp(state, "paused"))
 		container.health = MODEL_CONTAINER_PAUSED;
 	for (size_t i = 0; i < l->count && !rc; i++) {
@@ -264,12 +258,12 @@ static int read_signal(const char *text)
 struct listed_details listing_read_details(json_t *object)
 {
 	const json_t *state = json_object_get(object, "State");
-	const char *health = text_of(json_object_get(state, "Health"), "Status");
+	const char *health = ctl_text_of(json_object_get(state, "Health"), "Status");
 	double pid = json_number_value(json_object_get(state, "Pid"));
 	struct listed_details d = {
 		.pid = pid >= 1 && pid <= PID_LIMIT ? (int)pid : 0,
 		.stop_signal =
-			read_signal(text_of(json_object_get(object, "Config"), "StopSignal")),
+			read_signal(ctl_text_of(json_object_get(object, "Config"), "StopSignal")),
 		.has_health = health[0],
 	};
 
@@ -309,14 +303,14 @@ struct listed_event listing_read_event(json_t *object)
 	const json_t *actor = json_object_get(object, "Actor");
 	const json_t *attributes = json_object_get(actor, "Attributes");
 	struct listed_event ev = {
-		.action = read_action(text_of(object, "Type"), text_of(object, "Action")),
-		.signal = read_signal(text_of(attributes, "signal")),
+		.action = read_action(ctl_text_of(object, "Type"), ctl_text_of(object, "Action")),
+		.signal = read_signal(ctl_text_of(attributes, "signal")),
 		.unix_s = json_number_value(json_object_get(object, "timeNano")) / 1e9,
 	};
 
 	/* An id that is not valid stays empty. */
-	(void)read_id(ev.action == LISTED_NETWORK ? text_of(attributes, "container")
-						  : text_of(actor, "ID"),
+	(void)read_id(ev.action == LISTED_NETWORK ? ctl_text_of(attributes, "container")
+						  : ctl_text_of(actor, "ID"),
 		      ev.id);
 	return ev;
 }

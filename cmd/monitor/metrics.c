@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/rpc/json.h"
+
 #define PARTS_MAX 64 /* of a service's ports; of more the sum is shown */
 
 /* ---- the format */
@@ -63,13 +65,6 @@ static void sample(struct out *o, double value, ...)
 }
 
 /* ---- reading */
-
-static const char *text(const json_t *j, const char *key)
-{
-	const char *s = json_string_value(json_object_get(j, key));
-
-	return s ? s : "";
-}
 
 static double number(const json_t *j, const char *key)
 {
@@ -193,7 +188,7 @@ static struct region *region_of(struct regions *g, const char *name)
 
 static void add_node(struct regions *g, const json_t *n)
 {
-	struct region *r = region_of(g, text(n, "region"));
+	struct region *r = region_of(g, ctl_text_of(n, "region"));
 	double rtt_s = number(n, "rtt_us") / 1e6;
 
 	if (is_true(n, "is_self"))
@@ -203,7 +198,7 @@ static void add_node(struct regions *g, const json_t *n)
 		return;
 	}
 	for (size_t i = 0; i < STATES; i++)
-		r->nodes[i] += !strcmp(text(n, "state"), states[i]);
+		r->nodes[i] += !strcmp(ctl_text_of(n, "state"), states[i]);
 	r->drained += is_true(n, "is_drained");
 	r->behind += is_true(n, "is_behind");
 	if (rtt_s > 0 && (r->rtt_s <= 0 || rtt_s < r->rtt_s))
@@ -221,7 +216,7 @@ static void add_round_trips(struct regions *g, const json_t *status)
 		double rtt_s = number(one, "rtt_us") / 1e6;
 
 		for (size_t k = 0; k < g->count; k++)
-			if (rtt_s > 0 && !strcmp(g->at[k].name, text(one, "name")) &&
+			if (rtt_s > 0 && !strcmp(g->at[k].name, ctl_text_of(one, "name")) &&
 			    (g->at[k].rtt_s <= 0 || rtt_s < g->at[k].rtt_s))
 				g->at[k].rtt_s = rtt_s;
 	}
@@ -258,8 +253,9 @@ static void put_regions(struct out *o, const json_t *status, const struct region
 		if (i == METRICS_REGIONS)
 			break;
 		sample(o,
-		       !strcmp(text(one, "state"), "own") || !strcmp(text(one, "state"), "alive"),
-		       "region", text(one, "name"), NULL);
+		       !strcmp(ctl_text_of(one, "state"), "own") ||
+			       !strcmp(ctl_text_of(one, "state"), "alive"),
+		       "region", ctl_text_of(one, "name"), NULL);
 	}
 }
 
@@ -283,10 +279,11 @@ static void put_traffic_of(struct out *o, const json_t *s, const json_t *part, c
 	const char *ports = json_string_value(json_object_get(part, "ports"));
 
 	if (ports)
-		sample(o, number(part, key), "service", text(s, "service"), "family", family,
+		sample(o, number(part, key), "service", ctl_text_of(s, "service"), "family", family,
 		       "ports", ports, NULL);
 	else
-		sample(o, number(part, key), "service", text(s, "service"), "family", family, NULL);
+		sample(o, number(part, key), "service", ctl_text_of(s, "service"), "family", family,
+		       NULL);
 }
 
 static void put_service_traffic(struct out *o, const json_t *shown, const json_t *stats,
@@ -298,7 +295,7 @@ static void put_service_traffic(struct out *o, const json_t *shown, const json_t
 	family(o, name, COUNTER, help);
 	json_array_foreach(json_object_get(stats, "services"), i, s)
 	{
-		if (!json_object_get(shown, text(s, "service")))
+		if (!json_object_get(shown, ctl_text_of(s, "service")))
 			continue;
 		parts = json_object_get(s, "parts");
 		if (!parts || json_array_size(parts) > PARTS_MAX)
@@ -334,7 +331,7 @@ static void put_backend_sums(struct out *o, const json_t *status)
 	size_t i;
 
 	json_array_foreach(json_object_get(status, "backends"), i, b) for (size_t k = 0; k < 4; k++)
-		count[k][is_true(b, "is_usable")] += !strcmp(text(b, "health"), health[k]);
+		count[k][is_true(b, "is_usable")] += !strcmp(ctl_text_of(b, "health"), health[k]);
 	family(o, "edge_backends", GAUGE,
 	       "Backends of the whole mesh by health, and whether this node's region may use "
 	       "them.");
@@ -347,8 +344,8 @@ static void put_backend_sums(struct out *o, const json_t *status)
 /* "NODE/SERVICE/ADDR:PORT" is one label each. */
 static void put_backend(struct out *o, const json_t *b, double value)
 {
-	sample(o, value, "service", text(b, "service"), "node", text(b, "node"), "address",
-	       text(b, "addr"), NULL);
+	sample(o, value, "service", ctl_text_of(b, "service"), "node", ctl_text_of(b, "node"),
+	       "address", ctl_text_of(b, "addr"), NULL);
 }
 
 static void put_backend_traffic(struct out *o, const json_t *shown, const json_t *stats,
@@ -360,7 +357,7 @@ static void put_backend_traffic(struct out *o, const json_t *shown, const json_t
 	family(o, name, COUNTER, help);
 	json_array_foreach(json_object_get(stats, "backends"), i, s)
 	{
-		const json_t *b = json_object_get(shown, text(s, "spec"));
+		const json_t *b = json_object_get(shown, ctl_text_of(s, "spec"));
 
 		if (b)
 			put_backend(o, b, number(s, key));
@@ -374,9 +371,10 @@ static void put_backends(struct out *o, const json_t *shown, const json_t *stats
 
 	family(o, "edge_backend_healthy", GAUGE,
 	       "Whether a backend of this region passes its check.");
-	json_object_foreach((json_t *)shown, spec, b) put_backend(
-		o, b,
-		!strcmp(text(b, "health"), "passing") || !strcmp(text(b, "health"), "warning"));
+	json_object_foreach((json_t *)shown, spec, b)
+		put_backend(o, b,
+			    !strcmp(ctl_text_of(b, "health"), "passing") ||
+				    !strcmp(ctl_text_of(b, "health"), "warning"));
 	family(o, "edge_backend_usable", GAUGE,
 	       "Whether this region sends new flows to the backend.");
 	json_object_foreach((json_t *)shown, spec, b) put_backend(o, b, is_true(b, "is_usable"));
@@ -410,7 +408,7 @@ static void put_reasons(struct out *o, const json_t *stats, bool is_drop, const 
 	family(o, name, COUNTER, help);
 	json_array_foreach(json_object_get(stats, "reasons"), i,
 			   r) if (is_true(r, "is_drop") == is_drop)
-		sample(o, number(r, "packets"), "reason", text(r, "name"), NULL);
+		sample(o, number(r, "packets"), "reason", ctl_text_of(r, "name"), NULL);
 }
 
 /* ---- all */
@@ -425,11 +423,11 @@ static json_t *choose(const json_t *list, const char *key, const char *region, s
 	*ret_left_out = 0;
 	json_array_foreach(list, i, one)
 	{
-		if (region && strcmp(text(one, "region"), region) != 0)
+		if (region && strcmp(ctl_text_of(one, "region"), region) != 0)
 			continue;
 		if (json_object_size(shown) == max)
 			(*ret_left_out)++;
-		else if (json_object_set(shown, text(one, key), one))
+		else if (json_object_set(shown, ctl_text_of(one, key), one))
 			break;
 	}
 	if (i < json_array_size(list)) {
@@ -442,10 +440,10 @@ static json_t *choose(const json_t *list, const char *key, const char *region, s
 static void put_about(struct out *o, const json_t *status, const struct regions *g)
 {
 	family(o, "edge_build_info", GAUGE, "Version of edged.");
-	sample(o, 1, "version", text(status, "version"), NULL);
+	sample(o, 1, "version", ctl_text_of(status, "version"), NULL);
 	family(o, "edge_node_info", GAUGE, "Cluster, name and region of this node.");
-	sample(o, 1, "cluster", text(status, "cluster"), "node", text(status, "self"), "region",
-	       text(status, "region"), NULL);
+	sample(o, 1, "cluster", ctl_text_of(status, "cluster"), "node", ctl_text_of(status, "self"),
+	       "region", ctl_text_of(status, "region"), NULL);
 	family(o, "edge_uptime_seconds", GAUGE, "Time since edged started.");
 	sample(o, g->up_s, NULL);
 	family(o, "edge_problems", GAUGE, "Number of problems that edgectl status reports.");
@@ -485,7 +483,7 @@ int metrics_text(const json_t *status, const json_t *stats, char **ret_text, siz
 	json_t *services = choose(json_object_get(status, "services"), "name", NULL,
 				  METRICS_SERVICES, &left_out[0]);
 	json_t *backends = choose(json_object_get(status, "backends"), "spec",
-				  text(status, "region"), METRICS_BACKENDS, &left_out[1]);
+				  ctl_text_of(status, "region"), METRICS_BACKENDS, &left_out[1]);
 	char *buf = NULL;
 	struct out o = {.f = services && backends ? open_memstream(&buf, &len) : NULL};
 	bool is_whole = o.f;

@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "cmd/rpc/json.h"
+
 #define KEYS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* Worth its bytes? A reader takes what is missing for nothing; but a node that was never heard is not one that is heard now, and an
@@ -44,16 +46,10 @@ static json_t *pick(const json_t *from, const char *const *key)
 	return to;
 }
 
-static bool is_text(const json_t *j, const char *key, const char *want)
-{
-	const char *s = json_string_value(json_object_get(j, key));
-
-	return s && !strcmp(s, want);
-}
-
 static bool is_node_well(const json_t *n)
 {
-	return is_text(n, "state", "alive") && !json_is_true(json_object_get(n, "is_behind"));
+	return !strcmp(ctl_text_of(n, "state"), "alive") &&
+	       !json_is_true(json_object_get(n, "is_behind"));
 }
 
 static bool is_service_well(const json_t *s)
@@ -63,7 +59,8 @@ static bool is_service_well(const json_t *s)
 
 static bool is_backend_well(const json_t *b)
 {
-	return is_text(b, "health", "passing") && json_is_true(json_object_get(b, "is_usable"));
+	return !strcmp(ctl_text_of(b, "health"), "passing") &&
+	       json_is_true(json_object_get(b, "is_usable"));
 }
 
 struct part {
@@ -105,7 +102,7 @@ static json_t *sum_nodes(const json_t *status)
 		if (json_is_true(json_object_get(n, "is_removed")))
 			continue;
 		count++;
-		alive += is_text(n, "state", "alive");
+		alive += !strcmp(ctl_text_of(n, "state"), "alive");
 	}
 	return json_pack("{s:I, s:I}", "count", count, "alive", alive);
 }

@@ -113,3 +113,10 @@ json_t *ctl_to_json(const msgpack_object *o)
 	}
 	return json_null();
 }
+
+const char *ctl_text_of(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "";
+}

@@ -12,5 +12,7 @@
 json_t *ctl_to_json(const msgpack_object *o); /* new reference, NULL = out of memory */
 json_t *
 ctl_text_json(const char *text); /* likewise, for json_pack()'s "o": its "s" takes UTF-8 alone */
+/* Returns "" if the key is missing or has another type. */
+const char *ctl_text_of(const json_t *object, const char *key);
 
 #endif

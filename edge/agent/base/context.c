@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <sodium.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,13 +56,7 @@ const char *agent_node_name(const struct agent *a, const struct node_id *id,
 
 void agent_id_text(const struct node_id *id, char text[AGENT_ID_TEXT])
 {
-	static const char digit[] = "0123456789abcdef";
-
-	for (size_t i = 0; i < NODE_ID_BYTES; i++) {
-		text[2 * i] = digit[id->b[i] >> 4];
-		text[2 * i + 1] = digit[id->b[i] & 15];
-	}
-	text[2 * NODE_ID_BYTES] = 0;
+	sodium_bin2hex(text, AGENT_ID_TEXT, id->b, sizeof(id->b));
 }
 
 /* ---- records */
