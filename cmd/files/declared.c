@@ -8,6 +8,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "cmd/files/reader.h"
+#include "edge/base/array.h"
 #include "edge/model/share.h"
 #include "cmd/rpc/args.h"
 #include "edge/health/process_watch.h"
@@ -106,21 +107,8 @@ static void add(struct read *r)
 		     name, DECLARED_MAX);
 		return;
 	}
-	if (d->count == d->room) {
-		size_t room = d->room ? 2 * d->room : 16;
-		void *thing = realloc(d->thing, room * sizeof(*d->thing)), *at;
-
-		if (thing)
-			d->thing = thing;
-		at = thing ? realloc(d->at, room * sizeof(*d->at)) : NULL;
-		if (!at) {
-			r->rc = -ENOMEM;
-			return;
-		}
-		d->at = at;
-		d->room = room;
-	}
-	x = calloc(1, sizeof(*x));
+	if (ARRAY_GROW(&d->thing, d->count, &d->room) && ARRAY_GROW(&d->at, d->count, &d->at_room))
+		x = calloc(1, sizeof(*x));
 	if (!x) {
 		r->rc = -ENOMEM;
 		return;

@@ -25,7 +25,7 @@ struct declared {
 		size_t file; /* index of path */
 		int line;    /* of its section */
 	} * at;		     /* where each thing stands */
-	size_t count, room;
+	size_t count, room, at_room;
 	const char *path[DECLARED_FILES_MAX]; /* borrowed */
 	size_t path_count;
 	char *faults; /* "FILE:LINE: what\n" each */

@@ -5,20 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
+
 int underlay_add(struct underlay *u, const struct ip_addr *addr, unsigned int bits,
 		 enum underlay_use use)
 {
 	struct underlay_entry item = {ip_prefix_of(addr, bits), (uint8_t)use};
 
-	if (u->count == u->room) {
-		size_t room = u->room ? 2 * u->room : 32;
-		struct underlay_entry *entry = realloc(u->entry, room * sizeof(*entry));
-
-		if (!entry)
-			return -ENOMEM;
-		u->entry = entry;
-		u->room = room;
-	}
+	if (!ARRAY_GROW(&u->entry, u->count, &u->room))
+		return -ENOMEM;
 	u->entry[u->count++] = item;
 	return 0;
 }

@@ -5,6 +5,7 @@
  * intercept such replies. Replies to clients never leave through it. Other kinds of interface cannot
  * have the programs, so a backend whose replies go there is reported.
  */
+#include "edge/base/array.h"
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
 
@@ -45,15 +46,8 @@ static void address_cb(const struct nl_addr *a, void *arg)
 	if (!a->is_global || a->ifindex == DP_LOOPBACK_IFINDEX ||
 	    (set->count && set->at[set->count - 1] == a->ifindex))
 		return;
-	if (set->count == set->room) {
-		size_t room = set->room ? 2 * set->room : 64;
-		int *at = realloc(set->at, room * sizeof(*at));
-
-		if (!at)
-			return; /* the next change of an address tries again */
-		set->at = at;
-		set->room = room;
-	}
+	if (!ARRAY_GROW(&set->at, set->count, &set->room))
+		return; /* the next change of an address tries again */
 	set->at[set->count++] = a->ifindex;
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/interfaces.c - which interfaces are ours, and that they have their programs. */
+#include "edge/base/array.h"
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
 #include "edge/os/interface_of.h"
@@ -243,20 +244,12 @@ struct keeper_if *keeper_if_mesh(struct keeper *k)
 
 static struct keeper_if *add(struct keeper *k, const struct nl_link *l)
 {
-	if (k->if_count == k->if_room) {
-		size_t room = k->if_room ? k->if_room * 2 : 16;
-		struct keeper_if *ifs =
-			room <= KEEPER_IFS_MAX ? realloc(k->ifs, room * sizeof(*ifs)) : NULL;
-
-		if (!ifs) {
-			keeper_log("error", "interface_ignored",
-				   "if=%s text=\"too many interfaces match the patterns in "
-				   "edge.conf\"",
-				   l->name);
-			return NULL;
-		}
-		k->ifs = ifs;
-		k->if_room = room;
+	if (k->if_count == KEEPER_IFS_MAX || !ARRAY_GROW(&k->ifs, k->if_count, &k->if_room)) {
+		keeper_log("error", "interface_ignored",
+			   "if=%s text=\"too many interfaces match the patterns in "
+			   "edge.conf\"",
+			   l->name);
+		return NULL;
 	}
 	struct keeper_if *i = &k->ifs[k->if_count++];
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/leftover_routes.c - routes that an earlier edgefwd left in the kernel: migrated at the start, removed by detach. */
+#include "edge/base/array.h"
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
 
@@ -21,16 +22,9 @@ static void collect_cb(const struct nl_route *r, void *arg)
 {
 	struct routes *list = arg;
 
-	if (list->count == list->room) {
-		size_t room = list->room ? 2 * list->room : 64;
-		struct nl_route *route = realloc(list->route, room * sizeof(*route));
-
-		if (!route) {
-			list->is_short = true;
-			return;
-		}
-		list->route = route;
-		list->room = room;
+	if (!ARRAY_GROW(&list->route, list->count, &list->room)) {
+		list->is_short = true;
+		return;
 	}
 	list->route[list->count++] = *r;
 }

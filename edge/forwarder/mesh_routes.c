@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
 #include "edge/base/log.h"
 
 /* Does somebody else's route lead there, out of another interface? A default route says nothing of the mesh. */
@@ -61,15 +62,8 @@ static void remember(struct keeper *k, const struct ip_addr *addr, bool is_wante
 		k->mesh_to[i] = k->mesh_to[--k->mesh_to_count];
 	if (!is_wanted || i < k->mesh_to_count)
 		return;
-	if (k->mesh_to_count == k->mesh_to_room) {
-		size_t room = k->mesh_to_room ? 2 * k->mesh_to_room : 64;
-		struct ip_addr *to = realloc(k->mesh_to, room * sizeof(*to));
-
-		if (!to)
-			return; /* its route is set, and not again */
-		k->mesh_to = to;
-		k->mesh_to_room = room;
-	}
+	if (!ARRAY_GROW(&k->mesh_to, k->mesh_to_count, &k->mesh_to_room))
+		return; /* its route is set, and not again */
 	k->mesh_to[k->mesh_to_count++] = *addr;
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include <uthash.h>
 
+#include "edge/base/array.h"
 #include "edge/health/local_route.h"
 #include "edge/health/netns.h"
 #include "edge/health/process_watch.h"
@@ -24,7 +25,7 @@ struct process {
 
 struct addresses {
 	struct ip_addr *addr;
-	size_t count;
+	size_t count, room;
 	bool has_failed; /* for lack of memory */
 };
 
@@ -179,16 +180,13 @@ static bool has_address(const struct addresses *list, const struct ip_addr *addr
 static void on_address(const struct ip_addr *addr, void *arg)
 {
 	struct addresses *list = arg;
-	struct ip_addr *more;
 
 	if (!ip_is_unicast(addr) || deliver_is_link_local(addr) || has_address(list, addr))
 		return;
-	more = reallocarray(list->addr, list->count + 1, sizeof(*more));
-	if (!more) {
+	if (!ARRAY_GROW(&list->addr, list->count, &list->room)) {
 		list->has_failed = true;
 		return;
 	}
-	list->addr = more;
 	list->addr[list->count++] = *addr;
 }
 

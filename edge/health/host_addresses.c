@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "edge/base/array.h"
 #include "edge/os/netlink.h"
 
 #define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
@@ -56,16 +57,9 @@ static void add(struct reading *r, const struct ip_addr *addr, enum host_role ro
 {
 	if (!ip_is_unicast(addr))
 		return;
-	if (r->list.count == r->room) {
-		size_t room = r->room ? 2 * r->room : 32;
-		struct host_address *entry = realloc(r->list.entry, room * sizeof(*entry));
-
-		if (!entry) {
-			r->is_short = true;
-			return;
-		}
-		r->list.entry = entry;
-		r->room = room;
+	if (!ARRAY_GROW(&r->list.entry, r->list.count, &r->room)) {
+		r->is_short = true;
+		return;
 	}
 	r->list.entry[r->list.count++] = (struct host_address){*addr, role};
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/base/array.h"
 
 struct wanted {
 	char name[MODEL_DECLARED_NAME_MAX];
@@ -149,15 +150,8 @@ static int add_change(struct after *f, enum agent_change_verb verb, const struct
 	struct agent_changes *c = f->c;
 	struct agent_change_one *one;
 
-	if (c->count == c->room) {
-		size_t room = c->room ? 2 * c->room : 16;
-
-		one = realloc(c->one, room * sizeof(*one));
-		if (!one)
-			return -ENOMEM;
-		c->one = one;
-		c->room = room;
-	}
+	if (!ARRAY_GROW(&c->one, c->count, &c->room))
+		return -ENOMEM;
 	one = &c->one[c->count];
 	*one = (struct agent_change_one){.verb = verb, .is = is, .want = want};
 	c->count++;
