@@ -118,7 +118,9 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o);
 
 /* Parts that status and the lists share: "services": [...], "backends": [...] into the open map. */
 void ctl_put_services(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
-void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struct ctl_out *o);
+/* Puts the nodes with this name, or all for NULL, and returns their number. */
+size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
+		     struct ctl_block *m);
 void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_out *o);
 void ctl_put_backend(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o);
 const struct model_service *ctl_find_service(const struct route_view *v, const char *name,

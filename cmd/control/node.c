@@ -122,36 +122,6 @@ static void put_findings(const struct reach_look *r, const char *name, struct ct
 	ctl_end(o, &list);
 }
 
-static size_t put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
-			struct ctl_block *m)
-{
-	size_t count = gossip_core_member_count(l->cfg->core), n = 0;
-	struct gossip_member member;
-	struct ctl_block list;
-
-	ctl_key(o, m, "nodes");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < count; i++) {
-		gossip_core_member_at(l->cfg->core, i, &member);
-		if (strcmp(member.name, name) != 0)
-			continue;
-		ctl_item(&list);
-		ctl_put_node(l, &member, o);
-		n++;
-	}
-	for (size_t i = 0; i < l->v.view->node_count; i++) {
-		const struct route_node *far = &l->v.view->node[i];
-
-		if (!far->is_summary || strcmp(far->node.name, name) != 0)
-			continue;
-		ctl_item(&list);
-		ctl_put_far_node(far, o);
-		n++;
-	}
-	ctl_end(o, &list);
-	return n;
-}
-
 int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		  struct err *e)
 {
@@ -162,7 +132,7 @@ int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	if (reach_look_begin(l->cfg->core, &r))
 		return err_set(e, -ENOMEM, "out of memory");
 	ctl_map(o, &m);
-	if (!put_nodes(l, a->name, o, &m)) {
+	if (!ctl_put_nodes(l, a->name, o, &m)) {
 		reach_look_end(&r);
 		return err_set(e, -ENOENT, "there is no node %.63s; see edgectl node list",
 			       a->name);

@@ -20,7 +20,7 @@
 
 /* ---- nodes */
 
-void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struct ctl_out *o)
+static void put_node(const struct ctl_look *l, const struct gossip_member *m, struct ctl_out *o)
 {
 	const struct route_node *n = ctl_look_node(l, &m->id);
 	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
@@ -68,27 +68,34 @@ void ctl_put_node(const struct ctl_look *l, const struct gossip_member *m, struc
 	ctl_end(o, &b);
 }
 
-static void put_nodes(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
+		     struct ctl_block *m)
 {
-	size_t count = gossip_core_member_count(l->cfg->core);
+	size_t count = gossip_core_member_count(l->cfg->core), n = 0;
+	struct gossip_member member;
 	struct ctl_block list;
 
 	ctl_key(o, m, "nodes");
 	ctl_array(o, &list);
 	for (size_t i = 0; i < count; i++) {
-		struct gossip_member member;
-
 		gossip_core_member_at(l->cfg->core, i, &member);
-		ctl_item(&list);
-		ctl_put_node(l, &member, o);
-	}
-	for (size_t i = 0; i < l->v.view->node_count; i++) {
-		if (!l->v.view->node[i].is_summary)
+		if (name && strcmp(member.name, name) != 0)
 			continue;
 		ctl_item(&list);
-		ctl_put_far_node(&l->v.view->node[i], o);
+		put_node(l, &member, o);
+		n++;
+	}
+	for (size_t i = 0; i < l->v.view->node_count; i++) {
+		const struct route_node *far = &l->v.view->node[i];
+
+		if (!far->is_summary || (name && strcmp(far->node.name, name) != 0))
+			continue;
+		ctl_item(&list);
+		ctl_put_far_node(far, o);
+		n++;
 	}
 	ctl_end(o, &list);
+	return n;
 }
 
 int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
@@ -99,7 +106,7 @@ int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	(void)a;
 	(void)e;
 	ctl_map(o, &m);
-	put_nodes(l, o, &m);
+	ctl_put_nodes(l, NULL, o, &m);
 	ctl_put_drains(l, o, &m);
 	ctl_end(o, &m);
 	return 0;
@@ -204,7 +211,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_key_uint(o, &m, "protocol", gossip_core_version(l->cfg->core, NULL));
 	ctl_key_text(o, &m, "digest", text);
 	ctl_put_problems(l, o, &m);
-	put_nodes(l, o, &m);
+	ctl_put_nodes(l, NULL, o, &m);
 	ctl_put_regions(l, o, &m);
 	ctl_put_services(l, o, &m);
 	put_holders(l, o, &m);
