@@ -49,7 +49,6 @@ struct own_backend {
 		uint64_t since_ms, until_ms;
 	} past;
 	uint8_t stop_count; /* the last container_entry.stop_count; 0 = none since the start */
-	uint32_t signals_held, signals_lost;
 	struct agent *agent;
 	TAILQ_ENTRY(own_backend) link;
 	/* dp_local may want other words, whatever a new plan says. */

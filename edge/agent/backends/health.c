@@ -514,8 +514,6 @@ void agent_health_tick(struct agent *a)
 		if (!a->backends->signals)
 			continue;
 		pulse = signals_pulse(a->backends->signals, DP_TOKEN_SLOT(o->model.token));
-		o->signals_held = pulse.held;
-		o->signals_lost = pulse.lost;
 		agent_path_tick(o, &pulse);
 		publish_path(o);
 		if (silence_look(&o->silence, &pulse) && has_check(o) &&

@@ -92,12 +92,23 @@ static void take_out(struct poison_entry *list, uint32_t *count, uint32_t i)
 	(*count)--;
 }
 
+struct record poison_record(const struct poison_entry *e)
+{
+	return (struct record){.kind = e->kind,
+			       .writer = e->writer,
+			       .generation = e->generation,
+			       .seq = e->seq,
+			       .key = e->key,
+			       .key_len = e->key_len,
+			       .value = e->value,
+			       .value_len = e->value_len};
+}
+
 static bool is_same_entry(const struct poison_entry *a, const struct poison_entry *b)
 {
-	return a->kind == b->kind && a->key_len == b->key_len &&
-	       memcmp(a->key, b->key, a->key_len) == 0 &&
-	       (record_scope_of(a->kind) == RECORD_SHARED ||
-		node_id_cmp(&a->writer, &b->writer) == 0);
+	const struct record r = poison_record(b);
+
+	return is_identity(a, &r);
 }
 
 static void quarantine(struct page *g, const struct poison_entry *e)
@@ -369,16 +380,10 @@ void poison_begin(struct poison *p, const struct record *r, const uint8_t *forme
 	set_doing(p, DOING_ONE);
 }
 
-static struct record version_of(const struct poison_entry *e)
-{
-	return (struct record){
-		.kind = e->kind, .writer = e->writer, .generation = e->generation, .seq = e->seq};
-}
-
 /* A process may die before its store has the record: that the version before goes well says nothing of the suspect. */
 static bool is_before_suspect(const struct poison_entry *e, const struct poison_entry *suspect)
 {
-	const struct record is = version_of(e), suspected = version_of(suspect);
+	const struct record is = poison_record(e), suspected = poison_record(suspect);
 
 	return suspect->strikes && e->content != suspect->content &&
 	       record_cmp_version(&is, &suspected) < 0;
@@ -475,7 +480,7 @@ void poison_again(struct poison *p, const struct record *r, const uint8_t *forme
 
 	for (uint32_t i = 0; i < g->held_count; i++) {
 		struct poison_entry *e = &g->held[i];
-		const struct record held = version_of(e);
+		const struct record held = poison_record(e);
 		struct poison_entry next;
 
 		if (!is_identity(e, r) || e->content != content ||
@@ -522,7 +527,7 @@ void poison_outdated(struct poison *p, const struct record *r)
 
 	for (uint32_t i = 0; i < g->held_count; i++) {
 		struct poison_entry *e = &g->held[i];
-		const struct record held = version_of(e);
+		const struct record held = poison_record(e);
 
 		if (!is_identity(e, r) || record_cmp_version(&held, r) > 0)
 			continue;

@@ -49,6 +49,9 @@ struct poison_entry {
 	uint8_t former[RECORD_VALUE_MAX];
 };
 
+/* The result points into the entry. */
+struct record poison_record(const struct poison_entry *e);
+
 /* What has to be done about the last death, once all records are loaded. */
 enum poison_trial {
 	POISON_NO_TRIAL,

@@ -48,18 +48,6 @@ bool agent_poison_core_record(const struct agent *a, const struct poison_entry *
 				      e->kind, key, ret_record);
 }
 
-struct record agent_poison_record(const struct poison_entry *e)
-{
-	return (struct record){.kind = e->kind,
-			       .writer = e->writer,
-			       .generation = e->generation,
-			       .seq = e->seq,
-			       .key = e->key,
-			       .key_len = e->key_len,
-			       .value = e->value,
-			       .value_len = e->value_len};
-}
-
 bool agent_quarantine_at(const struct agent *a, size_t i, struct agent_quarantined *ret_q)
 {
 	const struct poison_entry *e;
@@ -97,7 +85,7 @@ int agent_quarantine_release(struct agent *a, const char *spec, struct err *e)
 		if (strcmp(q.spec, spec) != 0)
 			continue;
 		held = *poison_at(a->poison, i);
-		r = agent_poison_record(&held);
+		r = poison_record(&held);
 		poison_drop(a->poison, &r);
 		agent_log("info", "record_released", "record=\"%s\"", q.spec);
 		if (held.kind == AGENT_KIND_SUMMARY)
@@ -125,7 +113,7 @@ int agent_poison_open(struct agent *a)
 	if (a->cfg.state_dir)
 		poison_catch(a->poison);
 	for (size_t i = 0; i < poison_count(a->poison); i++) {
-		const struct record r = agent_poison_record(poison_at(a->poison, i));
+		const struct record r = poison_record(poison_at(a->poison, i));
 
 		agent_quarantine_log(a, &r, "since before this start");
 	}

@@ -9,8 +9,7 @@
 int agent_poison_open(struct agent *a);
 /* A sentence about the i-th that is quarantined. */
 const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX]);
-/* The record that an entry holds, good as long as the entry; and the one that the core has under its name. */
-struct record agent_poison_record(const struct poison_entry *e);
+/* The record that the core has under an entry's name. */
 bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,
 			      struct record *ret_record);
 

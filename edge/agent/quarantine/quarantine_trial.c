@@ -68,7 +68,7 @@ static void begin_child(const struct trial *t)
 static bool suspect_record(const struct agent *a, size_t i, struct record *ret_record)
 {
 	const struct poison_entry *e = poison_suspect_at(a->poison, i);
-	struct record r = agent_poison_record(e), known;
+	struct record r = poison_record(e), known;
 
 	*ret_record = r;
 	return !agent_poison_core_record(a, e, &known) || record_cmp_version(&r, &known) >= 0;
@@ -201,7 +201,7 @@ static bool try_suspects(const struct trial *t)
 			continue; /* what was there before was deadly too, or alone */
 		if (k == 0 || k > n)
 			break;
-		r = agent_poison_record(poison_suspect_at(a->poison, k - 1));
+		r = poison_record(poison_suspect_at(a->poison, k - 1));
 		agent_quarantine_log(a, &r, "it crashes edged");
 		poison_convict(a->poison, k - 1);
 	}
@@ -229,8 +229,7 @@ void agent_poison_try(struct agent *a)
 	case POISON_TRY_SUSPECTS:
 		has_found = try_suspects(&trial);
 		for (size_t i = 0; i < poison_suspect_count(a->poison); i++) {
-			const struct record own =
-				agent_poison_record(poison_suspect_at(a->poison, i));
+			const struct record own = poison_record(poison_suspect_at(a->poison, i));
 
 			if (has_found || !poison_suspect_at(a->poison, i)->is_tried)
 				agent_own_return(a, &own); /* else it is held from now on */
