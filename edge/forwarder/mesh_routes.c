@@ -3,9 +3,7 @@
  * the peer. */
 #include "edge/forwarder/internal.h"
 
-#include <errno.h>
 #include <linux/rtnetlink.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/base/array.h"

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <linux/if_arp.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 #include <uv.h>
 
