@@ -25,7 +25,7 @@ static void put_reach(const struct ctl_look *l, const struct report_sum *s, stru
 	ctl_key_uint(o, &one, "p99_us", s->p99_us);
 	ctl_key_uint(o, &one, "most_us", s->most_us);
 	for (size_t i = 0; i < v->node_count; i++) {
-		if (report_node_num(&v->node[i].id) != s->slowest)
+		if (plan_node_num(&v->node[i].id) != s->slowest)
 			continue;
 		ctl_key_text(o, &one, "slowest", v->node[i].node.name);
 		break;

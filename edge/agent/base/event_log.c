@@ -10,12 +10,6 @@
 #define TOLD_FIELDS 5
 #define OWN_FIELDS 7
 
-uint32_t report_node_num(const struct node_id *id)
-{
-	return (uint32_t)id->b[0] << 24 | (uint32_t)id->b[1] << 16 | (uint32_t)id->b[2] << 8 |
-	       id->b[3];
-}
-
 /* ---- the record */
 
 static void pack_numbers(struct model_packer *p, const uint64_t *n, size_t count)

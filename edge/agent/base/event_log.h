@@ -34,9 +34,6 @@
 #define REPORT_SUMS_MAX 4
 #define REPORT_BYTES_MAX 400
 
-/* The number by which reports name a node: the first four bytes of its id (as plan_node_num()). */
-uint32_t report_node_num(const struct node_id *id);
-
 struct report_sum { /* of one change; edges 0: nothing known */
 	uint32_t edges, p50_us, p99_us, most_us;
 	uint32_t slowest; /* its node number */

@@ -59,7 +59,7 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 	if (!v || !a->loop) /* what the store remembers is no news */
 		return;
 	h = &a->maps->propagation.heard[a->maps->propagation.heard_count++ % REPORT_HEARD_MAX];
-	*h = (struct report_heard){.origin = report_node_num(&r->writer),
+	*h = (struct report_heard){.origin = plan_node_num(&r->writer),
 				   .generation = (uint32_t)r->generation,
 				   .seq = r->seq,
 				   .heard_us = done->heard_us};
@@ -77,7 +77,7 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 static void update_event(struct agent *a, const struct report_change *c)
 {
 	struct report_event *e =
-		report_event_of(a->reports, report_node_num(&a->self), c->generation, c->seq);
+		report_event_of(a->reports, plan_node_num(&a->self), c->generation, c->seq);
 
 	if (e)
 		report_change_sum(c, &e->sum);
@@ -117,7 +117,7 @@ static size_t edges_alive(const struct agent *a)
 static bool is_sampled(const struct agent *a, const struct report_heard *h)
 {
 	size_t edges = edges_alive(a);
-	uint32_t x = report_node_num(&a->self) ^ (uint32_t)h->seq * 0x9e3779b1u ^ h->origin;
+	uint32_t x = plan_node_num(&a->self) ^ (uint32_t)h->seq * 0x9e3779b1u ^ h->origin;
 
 	x = (x ^ x >> 16) * 0x85ebca6bu;
 	x = (x ^ x >> 13) * 0xc2b2ae35u;
@@ -134,7 +134,7 @@ static void written(struct agent *a, struct report_heard *h)
 	if (h->written_us || !h->heard_us)
 		return;
 	h->written_us = now;
-	if (h->origin == report_node_num(&a->self)) {
+	if (h->origin == plan_node_num(&a->self)) {
 		t = told_of(h, now);
 		told(a, h->origin, &t);
 		return;
@@ -154,7 +154,7 @@ void agent_propagation_word(struct agent *a, const struct record *r)
 	for (size_t i = 0; i < REPORT_HEARD_MAX; i++)
 		if (p->heard[i].seq == r->seq &&
 		    p->heard[i].generation == (uint32_t)r->generation &&
-		    p->heard[i].origin == report_node_num(&r->writer))
+		    p->heard[i].origin == plan_node_num(&r->writer))
 			written(a, &p->heard[i]);
 }
 
@@ -176,7 +176,7 @@ static void fill_msg(const struct agent *a, struct report_msg *m)
 						    REPORT_HEARD_MAX];
 
 		if (h->written_us && m->told_count < REPORT_TOLD_MAX &&
-		    h->origin != report_node_num(&a->self) && a->cfg.self.is_edge &&
+		    h->origin != plan_node_num(&a->self) && a->cfg.self.is_edge &&
 		    now - h->written_us < TELL_AGE_MS * 1000ull)
 			m->told[m->told_count++] = told_of(h, now);
 	}
@@ -220,7 +220,7 @@ static void say_sum(struct agent *a, struct report_event *of, const struct repor
 	struct report_event *e;
 
 	for (size_t i = 0; i < a->world->view.node_count; i++)
-		if (report_node_num(&a->world->view.node[i].id) == sum->slowest)
+		if (plan_node_num(&a->world->view.node[i].id) == sum->slowest)
 			snprintf(slowest, sizeof(slowest), "%s", a->world->view.node[i].node.name);
 	e = agent_say(a, "reach", NULL, of->what,
 		      "applied by %u edge%s within %.1f ms (p50), %.1f ms (p99); slowest: %s",
@@ -232,7 +232,7 @@ static void say_sum(struct agent *a, struct report_event *of, const struct repor
 
 void agent_propagation_record(struct agent *a, const struct record *r)
 {
-	uint32_t from = report_node_num(&r->writer);
+	uint32_t from = plan_node_num(&r->writer);
 	struct report_msg m;
 
 	if (r->is_tombstone || r->key_len != strlen(REPORT_KEY) ||
@@ -240,7 +240,7 @@ void agent_propagation_record(struct agent *a, const struct record *r)
 	    report_decode(r->value, r->value_len, &m))
 		return;
 	for (size_t i = 0; i < m.told_count; i++)
-		if (m.told[i].origin == report_node_num(&a->self))
+		if (m.told[i].origin == plan_node_num(&a->self))
 			told(a, from, &m.told[i]);
 	for (size_t i = 0; i < m.own_count; i++) {
 		struct report_event *e =
@@ -276,7 +276,7 @@ void agent_propagation_tick(struct agent *a)
 			continue;
 		c->is_summed = true;
 		report_change_sum(c, &sum);
-		e = report_event_of(a->reports, report_node_num(&a->self), c->generation, c->seq);
+		e = report_event_of(a->reports, plan_node_num(&a->self), c->generation, c->seq);
 		if (!sum.edges || !e)
 			continue;
 		struct report_event copy = *e;

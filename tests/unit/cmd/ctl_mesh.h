@@ -386,6 +386,12 @@ unsigned int plan_sums_bucket(const char *service)
 	return (unsigned int)service[0] % PLAN_SUMS;
 }
 
+uint32_t plan_node_num(const struct node_id *id)
+{
+	return (uint32_t)id->b[0] << 24 | (uint32_t)id->b[1] << 16 | (uint32_t)id->b[2] << 8 |
+	       id->b[3];
+}
+
 uint32_t plan_svc_id(const char *name)
 {
 	return (uint32_t)name[0];
