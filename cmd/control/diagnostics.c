@@ -239,7 +239,7 @@ static int capture_stop(const struct ctl_args *a, struct ctl_ask *ask, struct er
 
 static const struct see {
 	const char *method;
-	int (*fn)(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+	ctl_see_fn fn;
 } sees[] = {
 	{"hist.on", hist_on},
 	{"hist.off", hist_off},
@@ -254,24 +254,12 @@ static const struct see {
 	{"drain.progress", ctl_drain_progress},
 };
 
-static const struct see *find(const char *method)
+ctl_see_fn ctl_see_find(const char *method)
 {
 	for (size_t i = 0; i < sizeof(sees) / sizeof(sees[0]); i++)
 		if (strcmp(sees[i].method, method) == 0)
-			return &sees[i];
+			return sees[i].fn;
 	return NULL;
-}
-
-bool ctl_is_see(const char *method)
-{
-	return find(method) != NULL;
-}
-
-int ctl_see(const char *method, const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
-{
-	const struct see *s = find(method);
-
-	return s ? s->fn(a, ask, e) : err_set(e, -ENOSYS, "%s is not a diagnostic method", method);
 }
 
 void ctl_see_gone(const struct ctl_config *cfg, const void *client)

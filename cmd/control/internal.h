@@ -170,16 +170,16 @@ int ctl_child_start(uv_loop_t *uv, ctl_child_fn fn, void *fn_arg, ctl_child_cb e
 /* Nobody waits for it any more. end_cb is called all the same, soon. */
 void ctl_child_kill(struct ctl_child *c);
 
-bool ctl_is_see(const char *method);
 /* 0: the question is taken. Else e says why not, and it is the caller's. */
-int ctl_see(const char *method, const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+typedef int (*ctl_see_fn)(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
+ctl_see_fn ctl_see_find(const char *method); /* or NULL */
 void ctl_see_gone(const struct ctl_config *cfg, const void *client);
 int ctl_trace(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 /* port_probe.c */
 int ctl_backend_probe(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
 /* ---- flows.c */
-/* True if the method is to be answered with flow counts: by ctl_flows_look(), which takes the question like ctl_see(). */
+/* True if the method is to be answered with flow counts: by ctl_flows_look(), which takes the question like a ctl_see_fn. */
 bool ctl_wants_flows(const char *method, const struct ctl_args *a);
 int ctl_flows_look(const char *method, const struct ctl_args *a, struct ctl_ask *ask,
 		   struct err *e);

@@ -184,12 +184,13 @@ static void ask_agent(struct peer *p, const struct ctl_request *q, const struct 
 {
 	struct ctl_ask *ask = ask_new(p, q, a);
 	struct err e = {0};
+	ctl_see_fn see = ctl_see_find(q->method);
 	int rc;
 
 	if (!ask)
 		return;
-	if (ctl_is_see(q->method))
-		rc = ctl_see(q->method, a, ask, &e);
+	if (see)
+		rc = see(a, ask, &e);
 	else if (ctl_wants_flows(q->method, a))
 		rc = ctl_flows_look(q->method, a, ask, &e);
 	else
@@ -395,7 +396,7 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	}
 	/* What the client says of itself is a help at most. */
 	ctl_args_author(&a, s, p->uid);
-	if (ctl_is_verb(q.method) || ctl_is_see(q.method) || ctl_wants_flows(q.method, &a)) {
+	if (ctl_is_verb(q.method) || ctl_see_find(q.method) || ctl_wants_flows(q.method, &a)) {
 		ask_agent(p, &q, &a);
 	} else if (is_long(q.method)) {
 		ask_long(p, &q, &a);
