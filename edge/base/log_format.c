@@ -38,8 +38,7 @@ static bool is_unicode_control(uint32_t c)
 	return c < 0xa0 || (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069);
 }
 
-/* The length of the printable UTF-8 character at s (RFC 3629), or 0 if there is none. */
-static size_t printable_bytes(const char *s, size_t len)
+size_t log_printable_bytes(const char *s, size_t len, bool (*is_hidden)(uint32_t code))
 {
 	static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
 	uint32_t c = (unsigned char)s[0];
@@ -57,13 +56,13 @@ static size_t printable_bytes(const char *s, size_t len)
 	}
 	if (c < lowest[count] || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff))
 		return 0;
-	return is_unicode_control(c) ? 0 : count;
+	return is_hidden(c) ? 0 : count;
 }
 
 /* Appends the character at s, or its first byte as \xNN. Returns the number of bytes consumed. */
 static size_t append_character(struct line *l, const char *s, size_t len)
 {
-	size_t count = printable_bytes(s, len);
+	size_t count = log_printable_bytes(s, len, is_unicode_control);
 	char hex[sizeof("\\xNN")];
 
 	if (count) {
@@ -91,7 +90,7 @@ static void append_trusted(struct line *l, const char *s, size_t len)
 static bool needs_quotes(const char *s, size_t len)
 {
 	for (size_t i = 0, count; i < len; i += count) {
-		count = printable_bytes(s + i, len - i);
+		count = log_printable_bytes(s + i, len - i, is_unicode_control);
 		if (!count || strchr(" \"\\", s[i]))
 			return true;
 	}

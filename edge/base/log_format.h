@@ -14,6 +14,9 @@
 #define EDGE_BASE_LOG_FORMAT_H
 
 #include <stdarg.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #define LOG_LINE_MAX 2048
 
@@ -21,5 +24,7 @@ __attribute__((format(printf, 2, 0))) void log_format(char ret_line[LOG_LINE_MAX
 						      va_list ap);
 /* For a message without fields: only control characters and bytes that are not UTF-8 are escaped. Returns ret_line. */
 const char *log_printable(const char *text, char ret_line[LOG_LINE_MAX]);
+/* The length of the printable UTF-8 character at s (RFC 3629), or 0 if there is none. is_hidden judges the codes beyond ASCII. */
+size_t log_printable_bytes(const char *s, size_t len, bool (*is_hidden)(uint32_t code));
 
 #endif

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "edge/base/log_format.h"
+
 int model_map_open(struct model_map *m, struct mp_reader *r)
 {
 	m->r = r;
@@ -84,34 +86,11 @@ int model_read_addr(struct mp_reader *r, struct ip_addr *ret_addr)
 	return 0;
 }
 
-/* Bytes of the printable UTF-8 character at p, 0 = none: a control, a surrogate, an overlong form, a stray byte. */
-static size_t utf8_printable(const uint8_t *p, size_t left)
+/* What reorders or hides text on a terminal is no text: controls, marks, embeddings, isolates. */
+static bool is_hidden(uint32_t c)
 {
-	static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-	size_t len = p[0] < 0x80	     ? 1
-		     : (p[0] & 0xe0) == 0xc0 ? 2
-		     : (p[0] & 0xf0) == 0xe0 ? 3
-		     : (p[0] & 0xf8) == 0xf0 ? 4
-					     : 0;
-	uint32_t c;
-
-	if (len == 0 || len > left)
-		return 0;
-	if (len == 1)
-		return p[0] >= 0x20 && p[0] != 0x7f ? 1 : 0;
-	c = p[0] & (0x7fu >> len);
-	for (size_t i = 1; i < len; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-		c = c << 6 | (p[i] & 0x3f);
-	}
-	if (c < least[len] || c < 0xa0 || (c >= 0xd800 && c < 0xe000) || c > 0x10ffff)
-		return 0;
-	/* What reorders or hides text on a terminal is no text: marks, embeddings, isolates. */
-	if ((c >= 0x200b && c <= 0x200f) || (c >= 0x2028 && c <= 0x202e) ||
-	    (c >= 0x2066 && c <= 0x2069) || c == 0xfeff)
-		return 0;
-	return len;
+	return c < 0xa0 || (c >= 0x200b && c <= 0x200f) || (c >= 0x2028 && c <= 0x202e) ||
+	       (c >= 0x2066 && c <= 0x2069) || c == 0xfeff;
 }
 
 int model_read_free_text(struct mp_reader *r, char *ret_text, size_t cap)
@@ -122,7 +101,7 @@ int model_read_free_text(struct mp_reader *r, char *ret_text, size_t cap)
 	if (mp_read_str(r, cap - 1, &text, &len))
 		return -EBADMSG;
 	for (size_t i = 0; i < len; i += n) {
-		n = utf8_printable((const uint8_t *)text + i, len - i);
+		n = log_printable_bytes(text + i, len - i, is_hidden);
 		if (n == 0)
 			return -EBADMSG;
 	}
@@ -223,7 +202,7 @@ void model_clean_text(char *text, size_t len)
 	size_t n;
 
 	for (size_t i = 0; i < len; i += n) {
-		n = utf8_printable((const uint8_t *)text + i, len - i);
+		n = log_printable_bytes(text + i, len - i, is_hidden);
 		if (n == 0) {
 			text[i] = '?';
 			n = 1;
