@@ -27,7 +27,7 @@
 #define RANDOM_EVERY 5 /* regular probes: then one goes to a random member, too */
 #define HEARD_JUST_NOW_MS 1000
 #define SUSPICION_MIN_MS 1500
-#define REST_AFTER_MS 5000
+#define REST_AFTER_MS 2000
 #define REST_EVERY 12 /* at rest, one regular probe in so many is sent: one in 2.7 s */
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
