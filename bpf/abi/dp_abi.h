@@ -158,7 +158,7 @@ struct dp_node {
 	__u8 addr[16];	/* mesh address */
 	__u32 flags;	/* DP_NODE_* */
 	/* The programs set these marks for each tunnel packet other than a ping, and edged clears them. In this node's own entry,
-	 * has_heard means that a client's TCP packet arrived for a connection that is not here. */
+	 * has_heard means that a client's packet arrived for a flow that is not here. */
 	__u8 has_sent;
 	__u8 has_heard;
 	__u16 site_lease_s; /* the site path is used for so long after a sign of life on it */

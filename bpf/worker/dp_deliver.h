@@ -131,12 +131,12 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 			  : dp_deliver_host(skb, w, host);
 }
 
-/* After dp_deliver_where(), for a packet that has come from outside: marks this node if the packet's connection is elsewhere. */
+/* After dp_deliver_where(), for a packet that has come from outside: marks this node if the packet's flow is sought elsewhere. */
 static __always_inline void dp_mark_stray(const struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
 
-	if (self && w->hop.node_idx && !dp_second_marks(w) && dp_is_midstream(&w->pkt))
+	if (self && w->hop.node_idx && !dp_second_marks(w))
 		dp_mark_heard(self->node_idx);
 }
 

@@ -155,7 +155,7 @@ bool ctl_is_unserved(const struct ctl_look *l, size_t i)
 {
 	const struct route_entry *en = &l->v.routes->entry[i];
 
-	return !en->row_count && !en->is_shadowed && (en->part.lo || !is_shared_out(l, i));
+	return !route_usable_rows(en) && !en->is_shadowed && (en->part.lo || !is_shared_out(l, i));
 }
 
 /* Families, and parts of its ports, that get no answer here. */
@@ -449,13 +449,13 @@ static void put_family(const struct ctl_look *l, const struct route_entry *en, u
 
 	for (size_t i = 0; i < en->choice_count; i++)
 		rows_of[en->choice[i].backend_idx] = 0;
-	for (uint32_t i = 0; i < en->row_count; i++)
+	for (uint32_t i = 0; i < route_usable_rows(en); i++)
 		rows_of[en->row[i]]++;
 	route_digest(v, en, digest);
 	ctl_map(o, &m);
 	ctl_key_uint(o, &m, "family", en->family);
 	put_vips(&v->service[en->service_idx], en->family, o, &m);
-	ctl_key_uint(o, &m, "rows", en->row_count);
+	ctl_key_uint(o, &m, "rows", route_usable_rows(en));
 	put_part(o, &m, "part", en->part);
 	ctl_key_bool(o, &m, "is_shadowed", en->is_shadowed);
 	put_hex(o, &m, "digest", digest);

@@ -26,9 +26,9 @@ static uint64_t permille(uint64_t rows, const struct route_entry *e, uint64_t lo
 
 static uint64_t moved(const struct comparison *c)
 {
-	uint64_t n = 0, rows = c->was->row_count;
+	uint64_t n = 0, rows = route_usable_rows(c->was);
 
-	if (!rows || !c->will->row_count)
+	if (!rows || !route_usable_rows(c->will))
 		return rows ? 1000 : 0;
 	/* Tables of two sizes are laid over each other in parts of their length. */
 	for (uint64_t r = 0; r < rows; r++)
@@ -46,8 +46,7 @@ static void put_regions(const struct comparison *c, struct ctl_out *o, struct ct
 	ctl_key(o, m, "regions");
 	ctl_array(o, &list);
 	for (size_t i = 0; i < c->was->choice_count; i++) {
-		const char *region =
-			v->node[v->backend[c->was->choice[i].backend_idx].node_idx].node.region;
+		const char *region = route_node_of(v, &c->was->choice[i])->node.region;
 		uint64_t before, after;
 		size_t k = 0;
 
@@ -130,7 +129,7 @@ static int put_entry(const struct comparison *c, struct ctl_out *o, struct ctl_b
 	ctl_map(o, &m);
 	ctl_key_text(o, &m, "service", c->l->v.view->service[c->was->service_idx].name);
 	ctl_key_uint(o, &m, "family", c->was->family);
-	ctl_key_bool(o, &m, "is_lost", c->was->row_count && !c->will->row_count);
+	ctl_key_bool(o, &m, "is_lost", route_usable_rows(c->was) && !route_usable_rows(c->will));
 	ctl_key_uint(o, &m, "moved", share);
 	put_regions(c, o, &m);
 	rc = put_backends(c, o, &m);

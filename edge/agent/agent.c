@@ -41,7 +41,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 	}
 	/* Who left still serves: its word follows the tables that do without it. */
 	if (is_down && m->state != GOSSIP_LEFT)
-		agent_maps_node_down(a, &m->id, m->state == GOSSIP_SUSPECT);
+		agent_maps_node_down(a, &m->id);
 	agent_invalidate(a, AGENT_MEMBERS, has_fallen ? AGENT_NOW : AGENT_SOON);
 }
 

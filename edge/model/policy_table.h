@@ -64,7 +64,7 @@
 	X("reject", is_rejecting, POLICY_SWITCH("on"), "off", 0, 0, \
 	  "refuse, rather than drop, what cannot be served", FAILURES, \
 	  "Refuses clients instead of silently dropping their packets. `reject` applies to unused ports of the service's VIPs, and to the " \
-	  "service's own ports while it has no usable backend. TCP clients get a reset and UDP clients get an ICMP port unreachable.") \
+	  "service's own ports while no backend is left to try. TCP clients get a reset and UDP clients get an ICMP port unreachable.") \
 	X("quic", is_quic, POLICY_SWITCH("on"), "off", IPPROTO_UDP, DP_SVC_QUIC, \
 	  "route QUIC packets by connection id", CHOICE, \
 	  "Routes QUIC packets by their [connection id](../how-to/services.md#route-quic-by-connection-id), so that a connection survives a " \

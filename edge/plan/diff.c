@@ -164,11 +164,9 @@ static int expire_all(struct plan_work *w)
 uint32_t plan_node_state(const struct route_node *n)
 {
 	/* Rows, here or at another edge, may still name it as their previous owner. */
-	if (!n->node.has_forwarder)
+	if (route_node_is_gone(n))
 		return DP_NODE_DOWN;
-	if (route_node_is_up(n))
-		return n->is_cut ? DP_NODE_SUSPECT : DP_NODE_UP;
-	return n->state == GOSSIP_SUSPECT ? DP_NODE_SUSPECT : DP_NODE_DOWN;
+	return route_node_is_reached(n) ? DP_NODE_UP : DP_NODE_SUSPECT;
 }
 
 static int node_id_order(const void *pa, const void *pb, void *arg)

@@ -12,7 +12,7 @@
  * Indexes   0 is none. A node, backend or service keeps its index as long as it exists; a node whose mesh address
  *           changes gets a new one (16 bytes can't be exchanged under readers). Freed ones rest PLAN_REST_MS.
  * Words     a backend's word is DEAD when its health is not good or its record is gone; a draining one stays UP until
- *           no table has it. A node is DOWN when dead or without a forwarder, and when it left, once no table has it.
+ *           no table has it. A node is DOWN when without a forwarder, and when it left, once no table has it.
  * VIPs      one index each; a directory per protocol, 0 = no service there. dp_vipslot names the only VIP of a slot, or
  *           says that several share it
  * Previous  a row whose owner changes remembers the owner that its flows live on, PLAN_PREV_MS long: a worker passes
@@ -31,7 +31,7 @@
 #define EDGE_PLAN_PLAN_H
 
 #include "bpf/abi/dp_abi.h"
-#include "edge/route/route.h"
+#include "edge/route/contact.h"
 
 enum plan_op_kind {
 	PLAN_NODE, /* dp_node[idx] = node, then dp_known[node.addr] and dp_num[node.node_num] = idx */
@@ -152,9 +152,7 @@ int plan_adopt(struct plan_state *s, const struct plan_image *image, const struc
  * so the next diff does not repeat it. false: unknown, or already so. */
 bool plan_backend_down(struct plan_state *s, const struct node_id *node, const char *backend_key,
 		       struct plan_op *ret_op);
-/* state: DP_NODE_SUSPECT or DP_NODE_DOWN. */
-bool plan_node_down(struct plan_state *s, const struct node_id *id, enum dp_node_state state,
-		    struct plan_op *ret_op);
+bool plan_node_down(struct plan_state *s, const struct node_id *id, struct plan_op *ret_op);
 
 /* Lookups for status, stats and urgent writes; 0 = unknown. O(log n). */
 uint32_t plan_node_idx(const struct plan_state *s, const struct node_id *id);
@@ -166,7 +164,8 @@ uint32_t plan_svc_idx(const struct plan_state *s, const char *service, uint8_t f
 
 /* What dp_workers should hold for one entry of the routes. */
 void plan_workers(const struct plan_state *s, const struct route_view *view,
-		  const struct route_entry *e, struct dp_workers *ret_workers);
+		  const struct route_entry *e, const struct route_trust *trust,
+		  struct dp_workers *ret_workers);
 
 /* -ENOSPC: the maps have no room for this service beside all that they hold; e says of what. Rows are not counted: they depend on
  * its backends. edge/plan/room.c */

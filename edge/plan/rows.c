@@ -205,6 +205,23 @@ static uint32_t drained_formers(const struct plan_work *w, const struct route_en
 	return formers;
 }
 
+/* A node that is back in touch has missed the tables by which the other edges placed flows, so any row may have flows on any
+ * node of the region or the table. */
+static uint32_t missed_formers(const struct plan_work *w, const struct route_entry *e)
+{
+	uint32_t formers = 0;
+
+	if (!w->view->back_ms || w->now_ms > w->view->back_ms + ROUTE_NOTICE_MS)
+		return 0;
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		struct plan_loser loser = loser_at(w, w->backend_idx[c->backend_idx]);
+
+		if (c->weight || (loser.is_near && c->why != ROUTE_OTHER_FAMILY))
+			formers |= loser.bits;
+	}
+	return formers;
+}
+
 /* When the row forgets something next; UINT64_MAX = it has nothing to forget. */
 static uint64_t forget_ms_of(const struct row *r, uint32_t keep_s)
 {
@@ -251,7 +268,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 {
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
 	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
-	uint32_t drained = old ? 0 : drained_formers(w, e);
+	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
 	bool is_any_cut = has_substitutes(w, e);
 	struct plan_block *b = NULL;
 	uint64_t forget_ms = UINT64_MAX;
@@ -272,8 +289,8 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 		} else if (old) {
 			inherit_all(w, old, i, count, keep_s, &next);
 		}
-		if (drained) {
-			next.row.formers |= drained;
+		if (drained || (missed & ~loser_at(w, next.row.owner).bits)) {
+			next.row.formers |= drained | missed;
 			next.past.changed_s = plan_second(w->now_ms);
 		}
 		due_ms = forget_ms_of(&next, keep_s);

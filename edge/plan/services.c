@@ -36,19 +36,22 @@ static void add_worker(const struct plan_state *s, const struct route_view *view
 }
 
 void plan_workers(const struct plan_state *s, const struct route_view *view,
-		  const struct route_entry *e, struct dp_workers *ret_workers)
+		  const struct route_entry *e, const struct route_trust *trust,
+		  struct dp_workers *ret_workers)
 {
 	bool has_omitted = false;
 
 	*ret_workers = (struct dp_workers){0};
+	if (route_entry_lost_ms(view, e) && route_entry_has_node(view, e, route_node_is_reached))
+		ret_workers->flags = DP_WORKERS_SEARCH_FIRST;
 	for (size_t i = 0; i < e->choice_count; i++) {
 		const struct route_choice *c = &e->choice[i];
 		const struct route_backend *b = &view->backend[c->backend_idx];
 		const struct route_node *n = &view->node[b->node_idx];
 
-		if (c->why == ROUTE_OTHER_FAMILY)
+		if (c->why == ROUTE_OTHER_FAMILY || route_gives_up(view, e, n, trust))
 			continue;
-		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN) &&
+		if ((b->backend.is_draining || b->is_overridden) && !route_node_is_gone(n) &&
 		    model_health_is_good(&b->backend.check, b->health))
 			ret_workers->flags |= DP_WORKERS_DRAINED;
 		add_worker(s, view, n, ret_workers);
@@ -191,8 +194,12 @@ int plan_diff_svc(struct plan_work *w, const struct plan_svc_ent *old, const str
 	plan_policy_fill(w->view, e->service_idx, &next->value);
 	if (s->policy.is_rejecting && !e->used_count)
 		next->value.flags |= DP_SVC_REJECT;
+	/* The flows of a drained backend have no other node to move to. */
+	if (!e->used_count && route_entry_has_node(w->view, e, route_node_is_silent) &&
+	    !route_entry_has_node(w->view, e, route_node_is_reached))
+		next->value.flags |= DP_SVC_UDP_STAY;
 	memcpy(next->name, s->name, sizeof(next->name));
-	next->is_local = s->policy.is_local;
+	next->is_local = s->policy.is_local || e->is_last_resort;
 	next->forget_ms = UINT64_MAX;
 	if (old) {
 		next->idx = old->idx;

@@ -26,5 +26,28 @@ enum route_contact route_contact_of(const struct route_census *census);
 
 /* Since when no node of the entry's table has been reached. 0: one is reached, or there is no table. */
 uint64_t route_entry_lost_ms(const struct route_view *view, const struct route_entry *e);
+/* Is any backend of the entry, usable or not, on such a node? */
+bool route_entry_has_node(const struct route_view *view, const struct route_entry *e,
+			  bool (*is_wanted)(const struct route_node *n));
+
+/* How far this node can believe that the silence of other nodes is their fault. It starts zeroed. */
+struct route_trust {
+	bool is_in_doubt; /* the fault may be in the line of this node or its site */
+	size_t reached;
+	uint64_t since_ms;   /* when a node was last lost or regained in doubt */
+	uint64_t back_ms;    /* when a node was last regained in doubt; 0 = never */
+	uint64_t trusted_ms; /* how much of the time after since_ms had no doubt, or had clients */
+	uint64_t updated_ms, polled_ms, clients_until_ms;
+};
+void route_trust_update(struct route_trust *t, const struct route_census *census, uint64_t now_ms);
+/* Reports whether clients of other nodes' flows have reached this node since the last call. */
+void route_trust_clients(struct route_trust *t, bool has_clients, uint64_t now_ms);
+
+/* May the entry's connections on that node be reset? */
+bool route_gives_up(const struct route_view *view, const struct route_entry *e,
+		    const struct route_node *n, const struct route_trust *t);
+/* This edge reaches no usable backend of the entry. Is another edge of the VIP likely to reach one? */
+bool route_has_better_edge(const struct route_view *view, const struct route_entry *e,
+			   const struct ip_addr *vip, const struct route_trust *t);
 
 #endif

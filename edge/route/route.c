@@ -124,7 +124,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 		return ROUTE_OTHER_FAMILY;
 	if (b->backend.port + port_span(s, e) > UINT16_MAX)
 		return ROUTE_PORT_OVERFLOW;
-	if (!route_node_is_up(n))
+	if (!route_node_is_up(n) && (!e->is_last_resort || route_node_is_gone(n)))
 		return ROUTE_NODE_DOWN;
 	if (!n->node.has_forwarder)
 		return ROUTE_NO_FORWARDER;
@@ -159,7 +159,7 @@ static void collect_used(const struct route_work *w, struct route_entry *e)
 	for (size_t i = 0; i < e->choice_count; i++) {
 		size_t b = e->choice[i].backend_idx;
 
-		if (e->choice[i].why != ROUTE_USED)
+		if (!e->choice[i].weight)
 			continue;
 		e->used[n] = (uint32_t)b;
 		e->weight[n] = e->choice[i].weight;
@@ -237,6 +237,29 @@ static void add_choice(const struct route_work *w, struct route_entry *e, size_t
 	};
 }
 
+/* Shares the table as if the nodes that fell silent last were up. A node that was lost earlier would take their packets. */
+static void use_last_resort(const struct route_view *view, struct route_entry *e)
+{
+	struct route_choice *c, *end = e->choice + e->choice_count;
+	uint64_t last_ms = 0;
+
+	e->is_last_resort = true;
+	for (c = e->choice; c < end; c++) {
+		c->why = judge(view, e, &view->backend[c->backend_idx]);
+		if (c->why == ROUTE_USED && route_node_of(view, c)->lost_ms > last_ms)
+			last_ms = route_node_of(view, c)->lost_ms;
+	}
+	for (c = e->choice; c < end; c++)
+		if (c->why == ROUTE_USED &&
+		    route_node_of(view, c)->lost_ms + ROUTE_NOTICE_MS < last_ms)
+			c->why = ROUTE_NODE_DOWN;
+	e->used_count = route_share(view, e, route_panic(view, e));
+	for (c = e->choice; c < end; c++)
+		if (c->why != ROUTE_OTHER_FAMILY && c->why != ROUTE_PORT_OVERFLOW &&
+		    !route_node_is_up(route_node_of(view, c)))
+			c->why = ROUTE_NODE_DOWN;
+}
+
 static void end_entry(struct route_work *w, struct route_entry *e)
 {
 	const struct route_view *view = w->view;
@@ -244,6 +267,8 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 	w->choice_count += e->choice_count;
 	qsort_r(e->choice, e->choice_count, sizeof(*e->choice), choice_cmp, (void *)view);
 	e->used_count = route_share(view, e, route_panic(view, e));
+	if (!e->used_count)
+		use_last_resort(view, e);
 	if (e->used_count) {
 		e->size_class = class_of(w, e);
 		e->row_count = maglev_size(e->size_class);

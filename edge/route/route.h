@@ -9,6 +9,8 @@
  *           usable backend is used whole. With the policy local=prefer backends on `self` are a tier before these, and the
  *           table is that edge's own
  * Usable    health passing (or check none), not draining, not overridden, node alive or headless, family matches
+ * Last      an entry without a usable backend keeps a table of those whose nodes fell silent last. Their choices have a
+ *           weight, but stay ROUTE_NODE_DOWN. Such a table is that edge's own
  * Table     weighted Maglev (Eisenbud et al., NSDI 2016, section 3.4)
  * Class     by number and weights of all backends of the tier that needs most, used or not: who drains, fails, recovers
  *           or takes over from another tier changes no table's size, only who is added and removed can; and edges with
@@ -31,6 +33,8 @@
 #include "gossip/gossip.h"
 
 #define ROUTE_REGIONS_MAX 64
+/* One outage, or its end, is noticed for all nodes within this time. */
+#define ROUTE_NOTICE_MS 10000
 
 struct route_node {
 	struct node_id id;
@@ -39,8 +43,9 @@ struct route_node {
 	bool is_drained;   /* with all its backends; announces nothing */
 	uint8_t share_pct; /* of its backends' weights, 0 = all of them */
 	bool is_cut; /* this node can't reach it, whoever else can: of no matter to the tables, which are the region's */
-	bool is_summary;  /* all that is known of it is what its region's summary says */
-	uint64_t lost_ms; /* monotonic time at which it stopped being reached; 0 = it is reached */
+	bool is_summary;   /* all that is known of it is what its region's summary says */
+	uint64_t lost_ms;  /* monotonic time at which it stopped being reached; 0 = it is reached */
+	uint64_t state_ms; /* monotonic time at which `state` last changed */
 };
 static inline bool route_state_is_up(enum gossip_state state)
 {
@@ -53,6 +58,15 @@ static inline bool route_node_is_up(const struct route_node *n)
 static inline bool route_node_is_reached(const struct route_node *n)
 {
 	return route_node_is_up(n) && !n->is_cut;
+}
+/* Its flows are lost for certain. */
+static inline bool route_node_is_gone(const struct route_node *n)
+{
+	return n->state == GOSSIP_LEFT || !n->node.has_forwarder;
+}
+static inline bool route_node_is_silent(const struct route_node *n)
+{
+	return !route_node_is_reached(n) && !route_node_is_gone(n);
 }
 struct route_backend {
 	size_t node_idx; /* into view.node */
@@ -105,6 +119,7 @@ struct route_view {
 	size_t order_count;
 	const struct route_vip *vip; /* by address; for the plan, routes do not depend on it */
 	size_t vip_count;
+	uint64_t back_ms; /* of struct route_trust; for the plan */
 };
 /* A VIP that the view does not name is free and listed. */
 struct route_vip route_vip_of(const struct route_view *view, const struct ip_addr *addr);
@@ -147,9 +162,10 @@ struct route_entry {
 	struct route_choice *
 		choice; /* every backend of the service, sorted by (tier, node id, address, port) */
 	size_t choice_count;
-	uint32_t row_count; /* 0 = nothing usable */
+	uint32_t row_count; /* 0 = no table */
 	uint32_t *row;	    /* view.backend indexes */
 	uint8_t size_class;
+	bool is_last_resort; /* no backend is usable, so any table has only nodes that are down */
 	/* What went into the table, in order: view.backend indexes, hashes of names, weights. */
 	size_t used_count;
 	uint32_t *used;
@@ -158,6 +174,15 @@ struct route_entry {
 	uint32_t *used_node;	   /* view.node indexes: a walk through these misses no cache */
 	struct route_piece *piece; /* all of this entry's memory; counted */
 };
+static inline uint32_t route_usable_rows(const struct route_entry *e)
+{
+	return e->is_last_resort ? 0 : e->row_count;
+}
+static inline const struct route_node *route_node_of(const struct route_view *view,
+						     const struct route_choice *c)
+{
+	return &view->node[view->backend[c->backend_idx].node_idx];
+}
 struct route_plan {
 	struct route_entry *
 		entry; /* sorted by (service name, family, part); only families the service has a VIP of */

@@ -40,7 +40,8 @@ const char *route_use_text(const struct route_view *view, const struct route_cho
 	uint8_t node_pct = view->node[b->node_idx].share_pct;
 
 	if (c->why != ROUTE_USED)
-		return route_why_text(c->why);
+		return c->weight ? "its node is down; tried as a last resort"
+				 : route_why_text(c->why);
 	snprintf(buf, ROUTE_USE_TEXT_MAX, "used");
 	if (c->is_panic)
 		snprintf(buf, ROUTE_USE_TEXT_MAX, "used in panic: it fails, but too few pass");

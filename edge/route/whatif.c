@@ -102,7 +102,7 @@ uint32_t whatif_rows_region(const struct route_view *view, const struct route_en
 {
 	uint32_t n = 0;
 
-	for (uint32_t r = 0; r < e->row_count; r++)
+	for (uint32_t r = 0; r < route_usable_rows(e); r++)
 		n += strcmp(view->node[view->backend[e->row[r]].node_idx].node.region, region) == 0;
 	return n;
 }
@@ -111,7 +111,7 @@ uint32_t whatif_rows_backend(const struct route_entry *e, size_t backend_idx)
 {
 	uint32_t n = 0;
 
-	for (uint32_t r = 0; r < e->row_count; r++)
+	for (uint32_t r = 0; r < route_usable_rows(e); r++)
 		n += e->row[r] == backend_idx;
 	return n;
 }

@@ -42,22 +42,11 @@ static bool is_self_drained(const struct agent *a)
 	return false;
 }
 
-/* Is one of those in the table not cut off from this edge? */
-static bool is_reached(const struct agent *a, const struct route_entry *en)
-{
-	const struct route_view *v = &a->world->view;
-
-	for (size_t i = 0; i < en->used_count; i++)
-		if (!v->node[en->used_node[i]].is_cut)
-			return true;
-	return false;
-}
-
 bool agent_linger_may_hold(const struct route_view *v, const struct route_choice *c)
 {
 	return (c->why == ROUTE_UNHEALTHY || c->why == ROUTE_DRAINING ||
 		c->why == ROUTE_OVERRIDDEN) &&
-	       !v->node[v->backend[c->backend_idx].node_idx].is_cut;
+	       !route_node_of(v, c)->is_cut;
 }
 
 static uint32_t svc_idx_of(const struct agent *a, const struct route_entry *en)
@@ -72,7 +61,7 @@ uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en)
 {
 	uint32_t idx;
 
-	for (size_t i = 0; !en->row_count && i < en->choice_count; i++) {
+	for (size_t i = 0; !route_usable_rows(en) && i < en->choice_count; i++) {
 		if (!agent_linger_may_hold(&a->world->view, &en->choice[i]))
 			continue;
 		idx = svc_idx_of(a, en);
@@ -121,6 +110,17 @@ static bool is_lingering(const struct agent *a, const struct route_entry *en,
 	return a->link->forwarder.linger[idx].state == LINGER_FLOWS || agent_fwd_announces(a, vip);
 }
 
+/* Does this edge wait for unreached nodes, which have the entry's table or its last flows? */
+static bool is_waiting(const struct agent *a, const struct route_entry *en)
+{
+	const struct route_view *v = &a->world->view;
+
+	if (en->row_count)
+		return route_entry_lost_ms(v, en) != 0;
+	return a->link->forwarder.linger[svc_idx_of(a, en)].state == LINGER_FLOWS &&
+	       route_entry_has_node(v, en, route_node_is_silent);
+}
+
 /* Services that share a VIP become one entry; what none of them serves goes. Returns how many are left. */
 static size_t merge_vips(struct agent_vip *vip, size_t count)
 {
@@ -154,14 +154,21 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 	for (size_t i = 0; is_any && i < r->entry_count; i++) {
 		const struct route_entry *en = &r->entry[i];
 		const struct model_service *s = &a->world->view.service[en->service_idx];
-		bool is_served = en->row_count && is_reached(a, en);
-		bool is_cut = !is_served && (en->row_count || a->view->contact == ROUTE_ALONE);
+		bool waits = is_waiting(a, en), is_served = en->row_count && !waits;
+		bool is_cut =
+			!is_served && (route_usable_rows(en) || a->view->contact == ROUTE_ALONE);
 
-		if (en->row_count)
+		/* For a cut tunnel, the answer of route_has_better_edge() depends on the time. */
+		if (waits && route_usable_rows(en) && !a->link->forwarder.retry_ms)
+			a->link->forwarder.retry_ms = agent_now_ms(a) + 1;
+		if (route_usable_rows(en))
 			a->link->forwarder.linger[svc_idx_of(a, en)] =
 				(struct service_linger){LINGER_UNCOUNTED, 0};
 		for (size_t k = 0; k < s->vip_count; k++) {
-			bool lingers = is_lingering(a, en, &s->vip[k]);
+			bool lingers =
+				is_lingering(a, en, &s->vip[k]) ||
+				(waits && !route_has_better_edge(&a->world->view, en, &s->vip[k],
+								 &a->view->trust));
 
 			if ((ip_is_v4(&s->vip[k]) ? 4 : 6) == en->family &&
 			    model_prefixes_have(&a->cfg.self.vips, &s->vip[k]) &&

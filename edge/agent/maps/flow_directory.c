@@ -70,7 +70,7 @@ static int write_workers(struct agent *a, const struct route_entry *entry)
 
 	if (!idx || idx >= DP_SVC_MAX)
 		return 0;
-	plan_workers(a->maps->plan, v, entry, &workers);
+	plan_workers(a->maps->plan, v, entry, &a->view->trust, &workers);
 	now = hash_end(hash_add(HASH_INIT, &workers, sizeof(workers))) | 1;
 	if (a->maps->flow_dir.workers[idx] == now)
 		return 0;
@@ -99,6 +99,19 @@ void agent_flow_dir_workers(struct agent *a, bool is_whole)
 	dir->is_workers_failing = err != 0;
 	if (err)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NEXT_TICK);
+}
+
+void agent_flow_dir_tick(struct agent *a)
+{
+	struct mapw_traffic own = mapw_take_traffic(a->maps->mapw, a->maps->self_written.node_idx);
+	const struct route_plan *r = a->world->routes;
+
+	route_trust_clients(&a->view->trust, own.has_heard, agent_now_ms(a));
+	if (!a->maps->plan || agent_is_invalid(a, AGENT_PLAN))
+		return;
+	for (size_t i = 0; i < r->entry_count; i++)
+		if (route_entry_has_node(&a->world->view, &r->entry[i], route_node_is_silent))
+			(void)write_workers(a, &r->entry[i]); /* the next tick tries again */
 }
 
 void agent_flow_dir_no_maps(struct agent *a)

@@ -285,13 +285,12 @@ bool agent_maps_backend_down(struct agent *a, const struct node_id *node, const 
 	return s && plan_backend_down(s, node, backend_key, &op) && write_word(a, &op);
 }
 
-void agent_maps_node_down(struct agent *a, const struct node_id *id, bool is_suspect)
+void agent_maps_node_down(struct agent *a, const struct node_id *id)
 {
-	enum dp_node_state state = is_suspect ? DP_NODE_SUSPECT : DP_NODE_DOWN;
 	struct plan_state *s = mirror(a);
 	struct plan_op op;
 
-	if (s && plan_node_down(s, id, state, &op)) {
+	if (s && plan_node_down(s, id, &op)) {
 		(void)write_word(a, &op);
 		agent_node_changed(a, id);
 	}
@@ -310,6 +309,7 @@ void agent_maps_tick(struct agent *a)
 	if (!a->maps->mapw)
 		return;
 	agent_readiness_record(a);
+	agent_flow_dir_tick(a);
 	mapw_beat(a->maps->mapw, uv_hrtime() / 1000000000);
 	if (a->maps->plan && plan_due_ms(a->maps->plan) <= agent_now_ms(a))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);

@@ -72,7 +72,7 @@ void agent_maps_failed(struct agent *a, const char *why); /* for status, the log
 bool agent_maps_write(struct agent *a);
 /* One word at once, before routes are computed again. True: it is in the map. */
 bool agent_maps_backend_down(struct agent *a, const struct node_id *node, const char *backend_key);
-void agent_maps_node_down(struct agent *a, const struct node_id *id, bool is_suspect);
+void agent_maps_node_down(struct agent *a, const struct node_id *id);
 void agent_maps_tick(struct agent *a);
 /* edged stops. If a new mesh has no flow seed yet, this fills the maps for the worker's role, which needs none: the other nodes
  * will send packets to this node's backends. */
@@ -97,6 +97,7 @@ void agent_key_sets_forget(struct agent *a);
 /* ---- flow_directory.c */
 /* Writes dp_workers of the services that were touched, or of all. */
 void agent_flow_dir_workers(struct agent *a, bool is_whole);
+void agent_flow_dir_tick(struct agent *a); /* gives up the nodes whose time has run out */
 void agent_flow_dir_no_maps(struct agent *a);
 /* has_other_nodes: keepers may have changed. */
 int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e);

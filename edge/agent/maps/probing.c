@@ -186,7 +186,7 @@ static void on_verdict(struct agent *a, const struct probed *p)
 	agent_say(a, "tunnel", &a->self, name,
 		  is_cut ? "is unreachable from this node" : "is reachable again");
 	if (is_cut)
-		agent_maps_node_down(a, &p->id, true);
+		agent_maps_node_down(a, &p->id);
 }
 
 static void step(struct agent *a, struct probed *p, uint64_t now_ms)

@@ -95,7 +95,7 @@ static void add_unheld(const struct agent *a, struct segment_problems *l)
 	for (const struct route_entry *en = r->entry; en < r->entry + r->entry_count; en++) {
 		const struct model_service *s = &view->service[en->service_idx];
 
-		for (size_t k = 0; en->row_count && k < s->vip_count; k++) {
+		for (size_t k = 0; route_usable_rows(en) && k < s->vip_count; k++) {
 			const struct route_vip *vip =
 				bsearch(&s->vip[k], view->vip, view->vip_count, sizeof(*vip),
 					route_vip_cmp);

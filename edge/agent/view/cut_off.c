@@ -18,6 +18,7 @@ void agent_note_reach(struct agent *a, const struct route_node *was, struct rout
 	const struct probed *p = agent_probed(a, n->node.mesh_addr.b);
 
 	n->is_cut = p && p->record.is_cut && route_node_is_up(n);
+	n->state_ms = was && was->state == n->state ? was->state_ms : agent_now_ms(a);
 	if (!route_node_is_reached(n))
 		n->lost_ms = was && was->lost_ms ? was->lost_ms : agent_now_ms(a);
 }
@@ -29,7 +30,7 @@ static void log_alone(struct agent *a, bool is_alone)
 		  is_alone ? "is unreachable from this node" : "is reachable again");
 }
 
-bool agent_cut_off_update(struct agent *a, const struct route_view *view)
+bool agent_cut_off_update(struct agent *a, struct route_view *view)
 {
 	struct view_state *s = a->view;
 	uint64_t now_ms = agent_now_ms(a);
@@ -37,6 +38,8 @@ bool agent_cut_off_update(struct agent *a, const struct route_view *view)
 	enum route_contact was = s->contact;
 	bool was_stale = s->is_stale;
 
+	route_trust_update(&s->trust, &census, now_ms);
+	view->back_ms = s->trust.back_ms;
 	s->contact = route_contact_of(&census);
 	if (was == ROUTE_IN_TOUCH)
 		s->in_touch_ms = now_ms;

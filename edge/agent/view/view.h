@@ -88,6 +88,7 @@ struct view_state {
 	struct host_ports_state host_ports;
 	/* cut_off.c */
 	enum route_contact contact;
+	struct route_trust trust;
 	uint64_t in_touch_ms; /* when this node was last in touch */
 	bool is_stale;	      /* cut off for so long that its routes may be out of date */
 	/* vip_guard.c */
@@ -203,8 +204,8 @@ const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16]); /* or NULL */
 /* Sets is_cut and lost_ms of a node that has just been filled. `was` is that node in the last computation, or NULL. */
 void agent_note_reach(struct agent *a, const struct route_node *was, struct route_node *n);
-/* Updates `contact` and `is_stale`. Returns true if either has changed. */
-bool agent_cut_off_update(struct agent *a, const struct route_view *view);
+/* Updates `trust` and view->back_ms. Returns true if `contact` or `is_stale` has changed. */
+bool agent_cut_off_update(struct agent *a, struct route_view *view);
 
 /* ---- peer_checks.c */
 int agent_peer_checks_open(struct agent *a);

@@ -126,7 +126,9 @@ static size_t used(void)
 	struct agent_view v;
 
 	agent_look(current->agent, &v);
-	return v.routes->entry_count ? v.routes->entry[0].used_count : 0;
+	return v.routes->entry_count && route_usable_rows(v.routes->entry)
+		       ? v.routes->entry[0].used_count
+		       : 0;
 }
 
 static uint8_t map_state(const struct node_id *id)
@@ -175,7 +177,7 @@ test_region_when_nodes_or_all_of_it_fall_then_words_first_and_routes_follow(void
 	assert_int_equal(map_state(&f.id[0]), DP_NODE_UP);
 	assert_int_equal(used(), 2);
 	tell_region("nyc", true, NULL);
-	assert_int_equal(map_state(&f.id[0]), DP_NODE_DOWN);
+	assert_int_equal(map_state(&f.id[0]), DP_NODE_SUSPECT);
 	assert_int_equal(used(), 0);
 	tell_region("nyc", false, NULL);
 	assert_int_equal(used(), 3);

@@ -109,11 +109,176 @@ static void test_entry_is_lost_since_its_last_node_was(void **state)
 	assert_int_equal(route_entry_lost_ms(&view, &e), 0);
 }
 
+static struct model_service service;
+static struct route_backend backends[NODES_MAX];
+
+/* One service with a backend on each node whose index is a digit of `at`. */
+static struct route_plan *routes_with(const char *at)
+{
+	struct route_plan *routes;
+
+	service = (struct model_service){.name = "s", .vip_count = 1};
+	assert_int_equal(ip_parse("192.0.2.1", &service.vip[0]), 0);
+	view.service = &service;
+	view.service_count = 1;
+	view.backend = backends;
+	for (view.backend_count = 0; *at; at++)
+		backends[view.backend_count++] = (struct route_backend){
+			.node_idx = (size_t)(*at - '0'),
+			.backend = {.service = "s", .addr = service.vip[0], .port = 7},
+			.health = MODEL_HEALTH_PASSING};
+	assert_int_equal(route_compute(&view, &routes), 0);
+	return routes;
+}
+
+/* One letter for each second from LOST_MS on: '.' nothing happens, 'c' clients arrive, or a digit: that node returns. */
+static struct route_trust trust_after(const char *seconds)
+{
+	struct route_trust trust = {0};
+
+	for (uint64_t now_ms = LOST_MS; *seconds; seconds++, now_ms += 1000) {
+		struct route_census census;
+
+		if (*seconds != '.' && *seconds != 'c') {
+			nodes[*seconds - '0'].state = GOSSIP_ALIVE;
+			nodes[*seconds - '0'].state_ms = now_ms;
+			if (!nodes[*seconds - '0'].is_cut)
+				nodes[*seconds - '0'].lost_ms = 0;
+		}
+		census = route_census_of(&view, now_ms);
+		route_trust_update(&trust, &census, now_ms);
+		route_trust_clients(&trust, *seconds == 'c', now_ms);
+	}
+	return trust;
+}
+
+#define TEN ".........."
+
+static void test_node_is_given_up_only_for_another_backend_and_in_time(void **state)
+{
+	static const struct {
+		const char *name, *inside, *outside, *backends, *seconds;
+		uint16_t after_s;
+		bool gives_up; /* node 1 */
+	} rows[] = {
+		{"reached", "AA", "", "01", TEN TEN, 0, false},
+		{"dead for 9 s", "DA", "", "01", TEN, 0, false},
+		{"dead for 10 s", "DA", "", "01", TEN ".", 0, true},
+		{"cut for 10 s", "CA", "", "01", TEN ".", 0, true},
+		{"a short policy", "DA", "", "01", "...", 2, true},
+		{"a long policy", "DA", "", "01", TEN TEN, 60, false},
+		{"the only backend", "DA", "", "1", TEN TEN, 0, false},
+		{"the other backend is cut", "DCAA", "", "12", TEN TEN, 0, false},
+		{"the other backend is far", "D", "A", "12", TEN ".", 0, true},
+		{"alone, a client retransmits", "D", "", "01", "cc.c..c....", 0, true},
+		{"alone, clients for 9 s", "D", "", "01", "cccccccccc", 0, false},
+		{"alone, clients, a short policy", "D", "", "01", "ccc", 2, true},
+		{"alone, rare clients", "D", "", "01", ".c" TEN TEN "c" TEN, 0, true},
+		{"cable out", "D", "", "01", "c" TEN TEN, 2, false},
+		{"cable back", "D", "", "01", TEN TEN "ccccccccc", 2, false},
+		{"cable back, no peer", "D", "", "01", TEN TEN "cccccccccc", 2, true},
+		{"one peer is back", "DD", "", "01", "cccccccccccc2.........", 2, false},
+		{"only one peer came back", "DD", "", "01", TEN "2" TEN, 0, true},
+		{"the site's line is out", "DA", "D", "01", TEN TEN, 0, false},
+		{"half of the mesh", "DDA", "", "01", TEN TEN, 0, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct route_plan *routes;
+		struct route_trust trust;
+
+		begin(rows[i].inside, rows[i].outside);
+		trust = trust_after(rows[i].seconds);
+		routes = routes_with(rows[i].backends);
+		service.policy.reset_after_s = rows[i].after_s;
+		if (route_gives_up(&view, routes->entry, &nodes[1], &trust) != rows[i].gives_up)
+			fail_msg("%s", rows[i].name);
+		route_free(routes);
+	}
+}
+
+static void test_last_resort_has_the_nodes_that_were_lost_last(void **state)
+{
+	static const struct {
+		const char *name, *inside, *outside, *used;
+		uint64_t earlier_ms; /* by which node 1 was lost */
+		bool is_usable;
+	} rows[] = {
+		{"a far backend is usable", "S", "A", "2", 0, true},
+		{"lost together", "DS", "", "12", 5000, false},
+		{"the nearer tier", "D", "D", "1", 0, false},
+		{"the nearer tier was lost long ago", "D", "D", "2", 60000, false},
+		{"one has left", "LD", "", "2", 0, false},
+		{"both have left", "LL", "", "", 0, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		char used[NODES_MAX] = "";
+		struct route_plan *routes;
+		struct route_entry *e;
+
+		begin(rows[i].inside, rows[i].outside);
+		nodes[1].lost_ms -= rows[i].earlier_ms;
+		routes = routes_with("12");
+		e = routes->entry;
+		for (size_t k = 0; k < e->used_count; k++)
+			used[k] = (char)('0' + e->used_node[k]);
+		if (strcmp(used, rows[i].used) != 0 ||
+		    (route_usable_rows(e) > 0) != rows[i].is_usable)
+			fail_msg("%s: uses '%s'", rows[i].name, used);
+		assert_int_equal(e->choice[0].why, ROUTE_NODE_DOWN);
+		route_free(routes);
+	}
+}
+
+/* Node 1 has the backend, and node 2 may be another edge. */
+static void test_vip_is_left_only_to_a_better_edge(void **state)
+{
+	static const struct {
+		const char *name, *inside, *seconds;
+		uint64_t earlier_ms; /* by which node 2 was lost */
+		bool is_edge, is_better;
+	} rows[] = {
+		{"the only edge", "CA", TEN, 0, false, false},
+		{"the only edge, alone", "DD", TEN, 0, false, false},
+		{"a cut tunnel", "CA", "...", 0, true, true},
+		{"the worker may be down for all", "CA", "..", 0, true, false},
+		{"the worker has just returned", "CA", TEN "1.", 0, true, false},
+		{"the worker is down for all", "DA", TEN, 0, true, false},
+		{"the other edge has left", "CL", TEN, 0, true, false},
+		{"the other edge is dead", "CDAA", TEN, 0, true, false},
+		{"alone", "DD", ".", 0, true, true},
+		{"alone, the other edge died long ago", "DD", TEN, 60000, true, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct route_plan *routes;
+		struct route_trust trust;
+
+		begin(rows[i].inside, "");
+		nodes[0].node.is_edge = true;
+		nodes[2].node.is_edge = rows[i].is_edge;
+		nodes[2].lost_ms -= rows[i].earlier_ms;
+		trust = trust_after(rows[i].seconds);
+		routes = routes_with("1");
+		if (route_has_better_edge(&view, routes->entry, service.vip, &trust) !=
+		    rows[i].is_better)
+			fail_msg("%s", rows[i].name);
+		route_free(routes);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_contact_follows_the_nodes_that_are_reached),
 		cmocka_unit_test(test_entry_is_lost_since_its_last_node_was),
+		cmocka_unit_test(test_node_is_given_up_only_for_another_backend_and_in_time),
+		cmocka_unit_test(test_last_resort_has_the_nodes_that_were_lost_last),
+		cmocka_unit_test(test_vip_is_left_only_to_a_better_edge),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -190,14 +190,10 @@ static void test_down_when_urgent_then_the_diff_does_not_repeat_it(void **state)
 	assert_false(plan_backend_down(s, &w.node[6].id, key, &op));
 	assert_false(plan_backend_down(s, &w.node[5].id, "nonsense", &op));
 	w.backend[5].health = MODEL_HEALTH_FAILING;
-	assert_true(plan_node_down(s, &w.node[2].id, DP_NODE_SUSPECT, &op));
+	assert_true(plan_node_down(s, &w.node[2].id, &op));
 	assert_int_equal(op.kind, PLAN_NODE_STATE);
 	assert_int_equal(op.arg.node.state, DP_NODE_SUSPECT);
-	assert_false(plan_node_down(s, &w.node[2].id, DP_NODE_SUSPECT, &op));
-	assert_true(plan_node_down(s, &w.node[2].id, DP_NODE_DOWN, &op));
-	assert_int_equal(op.arg.node.state, DP_NODE_DOWN);
-	assert_false(plan_node_down(s, &w.node[2].id, DP_NODE_DOWN, &op));
-	assert_false(plan_node_down(s, &w.node[2].id, DP_NODE_SUSPECT, &op));
+	assert_false(plan_node_down(s, &w.node[2].id, &op));
 	w.node[2].state = GOSSIP_DEAD;
 	diff(&w, s, 5, &l);
 	assert_int_equal(count_kind(&l, PLAN_BACKEND), 0);

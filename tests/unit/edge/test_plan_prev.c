@@ -29,7 +29,7 @@ struct edge { /* one edge's view and maps */
 	struct plan_state *s;
 	struct dp_row mem[20000];
 	struct dp_svc svc;
-	uint64_t now_ms;
+	uint64_t now_ms, back_ms;
 	unsigned int shuffle; /* order in which plan and route see things */
 	size_t last_ops;
 	/* by name: 1 + number of the backend, 0 = none */
@@ -85,6 +85,7 @@ static void see(const struct edge *g, struct route_backend *backend, struct rout
 					.service = &g->service,
 					.service_count = 1,
 					.backend = backend,
+					.back_ms = g->back_ms,
 					.region = "fra"};
 	for (size_t i = 0; i < N; i++)
 		if (g->has[(i * 5 + g->shuffle) % N])
@@ -801,7 +802,7 @@ static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed
 	see(&g, backend, &view);
 	assert_int_equal(route_compute(&view, &routes), 0);
 	view.self = g.node[0].id;
-	plan_workers(g.s, &view, &routes->entry[0], &got);
+	plan_workers(g.s, &view, &routes->entry[0], &(struct route_trust){0}, &got);
 	for (size_t i = 1; i < 4; i++) {
 		uint32_t idx = plan_node_idx(g.s, &g.node[i].id);
 
@@ -813,9 +814,34 @@ static void test_workers_when_backends_fail_or_drain_then_their_nodes_are_listed
 	plan_state_free(g.s);
 }
 
+static void test_diff_when_back_in_touch_then_own_rows_name_the_other_workers(void **state)
+{
+	static struct edge g;
+
+	(void)state;
+	for (int was_cut_off = 0; was_cut_off < 2; was_cut_off++) {
+		uint32_t found = 0;
+
+		edge_init(&g, 2, 0);
+		g.node[1].state = GOSSIP_DEAD;
+		step(&g, 0);
+		g.node[1].state = GOSSIP_ALIVE;
+		g.back_ms = was_cut_off ? g.now_ms + 60000 : 0;
+		step(&g, 60000);
+		step(&g, 60000);
+		for (uint32_t f = 0; f < FLOWS; f++)
+			found += is_found(&g, f, 2);
+		assert_int_equal(found == FLOWS, was_cut_off);
+		step(&g, PLAN_PREV_MS);
+		assert_int_equal(rows_with_formers(&g), 0);
+		plan_state_free(g.s);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_diff_when_back_in_touch_then_own_rows_name_the_other_workers),
 		cmocka_unit_test(test_diff_when_one_thing_changes_then_moved_rows_name_their_owner),
 		cmocka_unit_test(test_diff_when_owner_can_not_answer_then_it_is_not_named),
 		cmocka_unit_test(test_diff_when_previous_owner_dies_then_it_is_forgotten),

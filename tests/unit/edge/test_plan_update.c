@@ -135,7 +135,7 @@ static void change_states(struct twins *t)
 	t->touched = (struct plan_touched){
 		.node = t->node, .backend = t->backend, .service = t->service};
 	t->moves = (struct route_moves){.left = t->left, .come = t->come};
-	if (rnd(3) == 0)
+	if (rnd(2) == 0)
 		move_backends(t);
 	for (unsigned int n = rnd(4); n > 0; n--) {
 		size_t i = rnd(BACKENDS);

@@ -243,7 +243,7 @@ static void check_final(struct run *r, const struct seen *o, const struct plan_s
 		assert_int_equal(r->m.node[idx].state,
 				 n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS
 					 ? DP_NODE_UP
-				 : n->state == GOSSIP_SUSPECT ? DP_NODE_SUSPECT
+				 : n->state != GOSSIP_LEFT ? DP_NODE_SUSPECT
 							      : DP_NODE_DOWN);
 	}
 	for (size_t i = 0; i < o->view.service_count; i++) {

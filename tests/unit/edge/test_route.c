@@ -154,7 +154,7 @@ static void test_compute_when_backend_has_a_fault_then_why_says_it(void **state)
 		assert_int_equal(plan->entry_count, 1);
 		if (plan->entry[0].choice[0].why != row[i].why)
 			fail_msg("row %zu: %s", i, route_why_text(plan->entry[0].choice[0].why));
-		assert_int_equal(plan->entry[0].row_count, row[i].why == ROUTE_USED ? 1 : 0);
+		assert_int_equal(route_usable_rows(plan->entry), row[i].why == ROUTE_USED ? 1 : 0);
 		route_free(plan);
 	}
 }
