@@ -173,6 +173,20 @@ int mapw_get_host(const struct mapw *m, struct dp_host *ret_host)
 	return 0;
 }
 
+struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx)
+{
+	(void)m;
+	(void)node_idx;
+	return (struct mapw_traffic){0};
+}
+
+void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s)
+{
+	(void)m;
+	(void)node_idx;
+	(void)lease_s;
+}
+
 bool mapw_is_filled(const struct mapw *m)
 {
 	(void)m;
