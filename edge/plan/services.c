@@ -49,17 +49,20 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		const struct route_backend *b = &view->backend[c->backend_idx];
 		const struct route_node *n = &view->node[b->node_idx];
 
-		if (c->why == ROUTE_OTHER_FAMILY || route_gives_up(view, e, n, trust))
+		if (c->why == ROUTE_OTHER_FAMILY)
+			continue;
+		has_omitted = has_omitted || route_capacity_of(view, e, n);
+		if (route_gives_up(view, e, n, trust))
 			continue;
 		if ((b->backend.is_draining || b->is_overridden) && !route_node_is_gone(n) &&
 		    model_health_is_good(&b->backend.check, b->health))
 			ret_workers->flags |= DP_WORKERS_DRAINED;
 		add_worker(s, view, n, ret_workers);
-		has_omitted = has_omitted || route_capacity_of(view, e, n);
 	}
 	/* An omitted backend may have flows from the time when it was listed. It can be on any worker of its region. */
 	for (size_t i = 0; has_omitted && i < view->node_count; i++)
-		if (view->node[i].node.is_worker && route_capacity_of(view, e, &view->node[i]))
+		if (view->node[i].node.is_worker && route_capacity_of(view, e, &view->node[i]) &&
+		    !route_gives_up(view, e, &view->node[i], trust))
 			add_worker(s, view, &view->node[i], ret_workers);
 }
 

@@ -175,10 +175,11 @@ def stop_machine(node):
 @scenario
 def reset(cause, *words):
     """Causes: kill, remove, policy, machine. Words: alone, ipv6."""
+    policies = dict(policy=["on_failure=reset"], machine=["reset_after=1s"])
     service = Service(
         ["fra-3"] if "alone" in words else ["fra-3", "fra-2"],
         ipv6="ipv6" in words,
-        policies=["on_failure=reset"] if cause == "policy" else [],
+        policies=policies.get(cause, []),
     )
     ending, *others = service.first
     settle()

@@ -105,12 +105,15 @@ void agent_flow_dir_tick(struct agent *a)
 {
 	struct mapw_traffic own = mapw_take_traffic(a->maps->mapw, a->maps->self_written.node_idx);
 	const struct route_plan *r = a->world->routes;
+	const struct route_view *v = &a->world->view;
+	/* A silent node may have a backend that its region's summary omits. */
+	bool is_all = v->capacity_count && a->view->trust.reached < v->node_count;
 
 	route_trust_clients(&a->view->trust, own.has_heard, agent_now_ms(a));
 	if (!a->maps->plan || agent_is_invalid(a, AGENT_PLAN))
 		return;
 	for (size_t i = 0; i < r->entry_count; i++)
-		if (route_entry_has_node(&a->world->view, &r->entry[i], route_node_is_silent))
+		if (is_all || route_entry_has_node(v, &r->entry[i], route_node_is_silent))
 			(void)write_workers(a, &r->entry[i]); /* the next tick tries again */
 }
 

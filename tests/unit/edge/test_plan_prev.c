@@ -838,9 +838,74 @@ static void test_diff_when_back_in_touch_then_own_rows_name_the_other_workers(vo
 	}
 }
 
+static void
+test_workers_when_only_a_drained_backend_is_reached_then_it_is_searched_first(void **state)
+{
+	const struct route_trust trust = {.trusted_ms = 60000, .updated_ms = 60000};
+	struct route_backend backend[N];
+	static struct edge g;
+
+	(void)state;
+	for (int is_drained = 0; is_drained < 2; is_drained++) {
+		struct route_plan *routes;
+		struct route_view view;
+		struct dp_workers got;
+
+		edge_init(&g, 2, 0);
+		g.backend[0].backend.is_draining = is_drained;
+		g.node[1].state = GOSSIP_DEAD;
+		g.node[1].lost_ms = 1;
+		step(&g, 0);
+		see(&g, backend, &view);
+		assert_int_equal(route_compute(&view, &routes), 0);
+		plan_workers(g.s, &view, routes->entry, &trust, &got);
+		assert_int_equal(!!(got.flags & DP_WORKERS_SEARCH_FIRST), is_drained);
+		assert_int_equal(got.bit[0] >> plan_node_idx(g.s, &g.node[1].id) & 1, is_drained);
+		route_free(routes);
+		plan_state_free(g.s);
+	}
+}
+
+static void test_workers_when_a_summary_omits_a_dead_worker_then_it_is_given_up_too(void **state)
+{
+	const struct route_capacity capacity = {
+		.service = "dns", .region = "nyc", .usable = 200, .known = 200};
+	struct route_backend backend[N];
+	struct route_plan *routes;
+	struct route_view view;
+	struct dp_workers got;
+	static struct edge g;
+
+	(void)state;
+	edge_init(&g, 2, 0);
+	for (size_t i = 1; i < 3; i++) {
+		snprintf(g.node[i].node.region, sizeof(g.node[i].node.region), "nyc");
+		g.node[i].is_summary = g.node[i].node.is_worker = true;
+	}
+	g.node[2].state = GOSSIP_DEAD;
+	step(&g, 0);
+	see(&g, backend, &view);
+	view.capacity = &capacity;
+	view.capacity_count = 1;
+	assert_int_equal(route_compute(&view, &routes), 0);
+	for (uint64_t ms = 9999; ms <= 10000; ms++) {
+		const struct route_trust trust = {.trusted_ms = ms, .updated_ms = ms};
+
+		plan_workers(g.s, &view, routes->entry, &trust, &got);
+		assert_int_equal(got.bit[DP_NODE_MAX / 64] >> plan_node_idx(g.s, &g.node[2].id) & 1,
+				 ms < 10000);
+	}
+	route_free(routes);
+	plan_state_free(g.s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_workers_when_only_a_drained_backend_is_reached_then_it_is_searched_first),
+		cmocka_unit_test(
+			test_workers_when_a_summary_omits_a_dead_worker_then_it_is_given_up_too),
 		cmocka_unit_test(test_diff_when_back_in_touch_then_own_rows_name_the_other_workers),
 		cmocka_unit_test(test_diff_when_one_thing_changes_then_moved_rows_name_their_owner),
 		cmocka_unit_test(test_diff_when_owner_can_not_answer_then_it_is_not_named),
