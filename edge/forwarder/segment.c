@@ -23,7 +23,7 @@ static const uint32_t announce_gap_ms[] = {100, 900, 2000, 5000, 60000};
 #define ANOMALIES_MAX 3 /* probes in a row that make a problem */
 #define PACE_VIPS 32	/* VIPs per PACE_MS, because routers limit the rate of ARP */
 #define PACE_MS 10
-#define HOOK_POLL_MS 20
+#define POLL_MS 10	     /* of running hooks, and of listen_fd */
 #define GROUPS_EVERY_MS 5000 /* a network manager may remove the entries */
 
 struct segment_vip {
@@ -48,6 +48,10 @@ struct keeper_segment {
 	bool is_trouble_told;
 	uint64_t watch_peer; /* of a FWD_HOLD_WATCH that waits, 0 = none */
 	uint32_t watch_seq;
+	uint64_t listen_peer; /* of a FWD_HOLD_LISTEN that waits, 0 = none */
+	uint32_t listen_seq;
+	int listen_fd;
+	bool is_muted; /* no announcement is sent */
 	struct keeper_hook hook[KEEPER_HOOKS_MAX];
 };
 
@@ -136,6 +140,42 @@ static void join_groups(struct keeper *k)
 		keeper_log("warn", "groups_not_joined", "text=\"%s\"", strerror(-rc));
 	s->groups_err = rc;
 	s->groups_ms = uv_now(k->uv) + GROUPS_EVERY_MS;
+}
+
+/* ---- the test of reception */
+
+/* Closing a packet socket blocks for several milliseconds, so it is left to the tick after the answer. */
+static void close_listener(struct keeper_segment *s)
+{
+	if (s->listen_fd >= 0)
+		close(s->listen_fd);
+	s->listen_fd = -1;
+}
+
+static void tend_listener(struct keeper *k)
+{
+	const struct keeper_if *i = interface_of(k, k->vip_count ? &k->vips[0].addr : NULL);
+
+	if (!k->segment->listen_peer)
+		close_listener(k->segment);
+	else if (i)
+		segment_solicit(k, k->segment->listen_fd, i);
+}
+
+static int start_listener(struct keeper *k, uint64_t peer, uint32_t seq, struct err *e)
+{
+	struct keeper_segment *s = k->segment;
+
+	close_listener(s);
+	s->listen_fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (s->listen_fd < 0)
+		return err_set(e, -errno, "cannot open a packet socket: %s", strerror(errno));
+	s->listen_peer = peer;
+	s->listen_seq = seq;
+	s->is_muted = true;
+	tend_listener(k);
+	wake(k, 1);
+	return 1;
 }
 
 /* ---- one VIP */
@@ -273,7 +313,7 @@ static uint64_t send_due(struct keeper *k, bool is_probing, size_t *budget)
 			continue;
 		}
 		if (*due_ms <= now_ms) {
-			if (!v->round || !is_outranked(v))
+			if (!k->segment->is_muted && (!v->round || !is_outranked(v)))
 				(void)segment_announce(k->segment->packet_fd, &v->addr, &v->entry);
 			*due_ms = now_ms + announce_gap_ms[v->round];
 			v->round += v->round < ROUND_MAX;
@@ -290,13 +330,19 @@ void keeper_segment_timer(uv_timer_t *t)
 	uint64_t now_ms = uv_now(k->uv), next_ms, probe_ms;
 	size_t budget = PACE_VIPS;
 
+	if (k->segment->listen_peer &&
+	    (!k->segment->is_muted || segment_has_received(k->segment->listen_fd))) {
+		keeper_sock_answer(k->sock, k->segment->listen_peer, k->segment->listen_seq, 0, "");
+		k->segment->listen_peer = 0;
+	}
 	next_ms = send_due(k, false, &budget);
 	if (k->segment->groups_ms <= now_ms)
 		join_groups(k);
 	probe_ms = send_due(k, true, &budget);
 	next_ms = probe_ms < next_ms ? probe_ms : next_ms;
-	if (keeper_hooks_poll(k, k->segment->hook) && next_ms > now_ms + HOOK_POLL_MS)
-		next_ms = now_ms + HOOK_POLL_MS;
+	if ((keeper_hooks_poll(k, k->segment->hook) || k->segment->listen_peer) &&
+	    next_ms > now_ms + POLL_MS)
+		next_ms = now_ms + POLL_MS;
 	if (next_ms != UINT64_MAX)
 		wake(k, next_ms - now_ms);
 }
@@ -353,6 +399,7 @@ void keeper_segment_update(struct keeper *k)
 	for (struct segment_vip *v = s->vips; v; v = v->hh.next)
 		(void)write_entry(k, v);
 	tell_trouble(k);
+	tend_listener(k);
 	wake(k, 0);
 }
 
@@ -434,7 +481,10 @@ int keeper_segment_request(struct keeper *k, const struct fwd_msg *msg, uint64_t
 	case FWD_HOLD_FORGET_OTHERS:
 		drop_unnamed(s);
 		return 0;
+	case FWD_HOLD_LISTEN:
+		return start_listener(k, peer, msg->seq, e);
 	case FWD_HOLD_ANNOUNCE:
+		s->is_muted = false;
 		announce_all(k);
 		return 0;
 	case FWD_HOLD_WATCH:
@@ -451,8 +501,8 @@ void keeper_segment_peer_gone(struct keeper *k)
 {
 	if (!k->segment)
 		return;
-	k->segment->watch_peer = 0;
-	k->segment->is_trouble_told = false;
+	k->segment->watch_peer = k->segment->listen_peer = 0;
+	k->segment->is_trouble_told = k->segment->is_muted = false;
 	for (struct segment_vip *v = k->segment->vips; v; v = v->hh.next)
 		v->is_named = false;
 }
@@ -479,7 +529,8 @@ int keeper_segment_open(struct keeper *k, struct err *e)
 
 	k->segment = s;
 	if (s)
-		*s = (struct keeper_segment){.map_fd = dp_segment_fd(k->dp), .packet_fd = -1};
+		*s = (struct keeper_segment){
+			.map_fd = dp_segment_fd(k->dp), .packet_fd = -1, .listen_fd = -1};
 	if (!s || adopt(s))
 		return err_set(e, -ENOMEM, "out of memory");
 	if (!k->cfg.segment || k->cfg.hook.path) {
@@ -508,6 +559,7 @@ void keeper_segment_close(struct keeper *k)
 	if (!s)
 		return;
 	keeper_hooks_kill(s->hook);
+	close_listener(s);
 	v = s->vips;
 	HASH_CLEAR(hh, s->vips);
 	for (; v; v = next) {

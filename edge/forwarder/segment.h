@@ -25,6 +25,11 @@ int segment_announce(int fd, const struct ip_addr *vip, const struct dp_segment_
 /* Asks who has the VIP. The BPF program counts each answer as a claim. */
 int segment_probe(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at);
 
+/* ---- segment_listen.c: fd is a packet socket for one test. */
+/* Listens on the interface, and asks other machines for an answer. A failure counts as a lost frame. */
+void segment_solicit(struct keeper *k, int fd, const struct keeper_if *i);
+bool segment_has_received(int fd);
+
 /* ---- segment_groups.c */
 struct segment_group {
 	int ifindex;

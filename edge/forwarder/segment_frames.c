@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The frames that edgefwd sends in layer 2 mode. It receives none. */
+/* The frames that edgefwd sends in layer 2 mode. */
 #include "edge/forwarder/segment.h"
 
 #include <errno.h>

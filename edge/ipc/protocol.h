@@ -45,6 +45,8 @@ enum fwd_hold_verb {
 	 * -EHOSTUNREACH the holder does not answer | -ENETUNREACH the gateway does not answer */
 	FWD_HOLD_WATCH,
 	FWD_HOLD_RUN_HOOK, /* answered when the hook has ended; -EBUSY: it was not started */
+	/* Answered when the segment's interface receives a frame. Suspends announcements until FWD_HOLD_ANNOUNCE, which also ends the wait. */
+	FWD_HOLD_LISTEN,
 };
 enum fwd_wg_verb { FWD_WG_SET = 1, FWD_WG_DEL };
 

@@ -1,7 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/route/election.h"
 
+#include <sys/param.h>
+
 #include "gossip/base/hash.h"
+
+#define PROMPT_MS 200 /* a neighbour answers a probe within this time */
+#define FROZEN_MS 3000
+#define SYNC_MS 2000	    /* for the claims of a peer that is reached again to arrive */
+#define SETTLE_MAX_MS 10000 /* WireGuard repeats a handshake after 5 s */
 
 static uint64_t score(const struct ip_addr *vip, const struct election_edge *e)
 {
@@ -75,4 +82,29 @@ struct election election_run(const struct ip_addr *vip, const struct election_ed
 		    (!result.winner || is_better(vip, &edge[i], result.winner, result.holder)))
 			result.winner = &edge[i];
 	return result;
+}
+
+enum election_trust election_trust_of(struct election_memory *m, const struct election_facts *f,
+				      uint64_t now_ms)
+{
+	bool is_listening = f->misses_rival && f->received_ms < f->lost_ms;
+	uint64_t silent_ms = m->listening_ms ? now_ms - m->listening_ms : 0;
+	uint64_t wait_ms = m->facts.is_alone && !f->is_alone ? SYNC_MS : 0;
+
+	/* The wait grows with the silence, so that one lost probe delays a takeover only briefly. */
+	if (silent_ms >= PROMPT_MS)
+		wait_ms = MAX(wait_ms, 2 * silent_ms);
+	if (m->judged_ms && now_ms >= m->judged_ms + FROZEN_MS)
+		wait_ms = SETTLE_MAX_MS;
+	m->settled_ms = MAX(m->settled_ms, now_ms + wait_ms);
+	m->settled_ms = MIN(m->settled_ms, now_ms + (f->lost_ms ? SETTLE_MAX_MS : SYNC_MS));
+	/* All peers are back. Acting on an old claim is costly only for a floating address. */
+	if (m->facts.lost_ms && !f->lost_ms && !f->is_floating)
+		m->settled_ms = 0;
+	m->listening_ms = is_listening ? now_ms - silent_ms : 0;
+	m->judged_ms = now_ms;
+	m->facts = *f;
+	if (is_listening)
+		return now_ms < m->settled_ms ? ELECTION_DEAF : ELECTION_LISTENING;
+	return f->has_rival && now_ms < m->settled_ms ? ELECTION_RETURNING : ELECTION_SURE;
 }

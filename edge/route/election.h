@@ -33,4 +33,29 @@ struct election {
 struct election election_run(const struct ip_addr *vip, const struct election_edge *edge,
 			     size_t count);
 
+/* May this edge act on its own election? Unless it is sure, it takes and announces no VIP, but keeps those that it holds. */
+enum election_trust {
+	ELECTION_SURE,
+	ELECTION_LISTENING, /* it misses an edge, and has yet to show that it can receive */
+	ELECTION_DEAF,	    /* that evidence is overdue, or the edge is also returning */
+	ELECTION_RETURNING, /* it was deaf, alone or frozen, and waits to hear from its peers */
+};
+
+struct election_facts {
+	bool is_floating;
+	bool has_rival, misses_rival; /* another edge of the segment, which has not left */
+	bool is_alone;		      /* it reaches no other node */
+	uint64_t lost_ms;	      /* the latest route_node.lost_ms; 0 = it reaches all nodes */
+	uint64_t received_ms;	      /* when its interface last proved to receive */
+};
+
+struct election_memory { /* starts zeroed */
+	uint64_t judged_ms, listening_ms, settled_ms;
+	struct election_facts facts;
+};
+
+/* Call it every second, and when the facts change. Times are monotonic, and never 0. */
+enum election_trust election_trust_of(struct election_memory *m, const struct election_facts *f,
+				      uint64_t now_ms);
+
 #endif

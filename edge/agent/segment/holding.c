@@ -47,6 +47,10 @@ static void on_reply(struct agent *a, const struct fwd_msg *request, const struc
 		s->has_watched = true;
 		err_set(&s->forwarder, reply->status, "%.*s", (int)sizeof(reply->text),
 			reply->text);
+	} else if (request->verb == FWD_HOLD_LISTEN) {
+		/* An edgefwd that cannot run the test must not prevent a takeover. */
+		s->is_listening = false;
+		s->facts.received_ms = agent_now_ms(a);
 	} else if (reply->status) {
 		err_set(&s->refusal, reply->status, "%.*s", (int)sizeof(reply->text), reply->text);
 	} else {
@@ -61,7 +65,7 @@ static void watch_forwarder(struct agent *a)
 
 	if (s->connection != a->link->connections) {
 		s->connection = a->link->connections;
-		s->is_watching = s->has_watched = s->is_listed = false;
+		s->is_watching = s->has_watched = s->is_listed = s->is_listening = false;
 		s->refusal = (struct err){0};
 		for (struct held_vip *v = s->vips; v; v = v->hh.next) {
 			v->told = 0;
@@ -131,6 +135,32 @@ static struct model_segment standing(struct agent *a)
 	return now;
 }
 
+static void update_trust(struct agent *a)
+{
+	const struct route_view *v = &a->world->view;
+	struct segment_state *s = a->segment;
+	struct election_facts *f = &s->facts;
+
+	*f = (struct election_facts){.is_floating = a->cfg.segment.is_floating,
+				     .is_alone = a->view->contact == ROUTE_ALONE,
+				     .received_ms = f->received_ms};
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		bool is_rival = agent_segment_has_rival(a, n);
+
+		if (n->state == GOSSIP_LEFT)
+			continue;
+		f->has_rival |= is_rival;
+		f->misses_rival |= is_rival && !route_node_is_reached(n);
+		if (n->lost_ms > f->lost_ms)
+			f->lost_ms = n->lost_ms;
+	}
+	s->trust = election_trust_of(&s->memory, f, agent_now_ms(a));
+	if (!s->is_listening && (s->trust == ELECTION_LISTENING || s->trust == ELECTION_DEAF)) {
+		s->is_listening = !ask(a, FWD_HOLD_LISTEN, NULL);
+		s->announced = 0;
+	}
+}
+
 /* ---- VIPs */
 
 /* What edgefwd has no room for is sent again by the next pass. Returns true if edgefwd has it. */
@@ -182,6 +212,19 @@ static bool is_self(const struct agent *a, const struct election_edge *e)
 	return e && !node_id_cmp(&e->node->id, &a->self);
 }
 
+static bool wants(const struct agent *a, const struct ip_addr *vip, const struct election *result)
+{
+	const struct segment_state *s = a->segment;
+
+	/* An edge that has lost the mesh elects itself, so it also has to be able to serve. */
+	if (!agent_fwd_announces(a, vip) || s->forwarder.code == -ENETDOWN)
+		return false;
+	/* The winner may still distrust its view, so the holder answers until the winner's claim arrives. */
+	if (!a->cfg.segment.is_floating && is_self(a, result->holder))
+		return true;
+	return is_self(a, result->winner) && s->trust == ELECTION_SURE;
+}
+
 /* Returns true if edgefwd has been told of every VIP. */
 static bool step_vips(struct agent *a, const struct segment_edges *segment)
 {
@@ -202,9 +245,7 @@ static bool step_vips(struct agent *a, const struct segment_edges *segment)
 		}
 		v->pass = a->segment->pass;
 		result = agent_segment_elect(a, segment, &vip->addr);
-		/* An edge that has lost the mesh elects itself, so it also has to be able to serve. */
-		is_wanted = is_self(a, result.winner) && agent_fwd_announces(a, &vip->addr) &&
-			    a->segment->forwarder.code != -ENETDOWN;
+		is_wanted = wants(a, &vip->addr, &result);
 		if (a->cfg.segment.is_floating)
 			agent_floating_step(a, v, &result, is_self(a, result.holder), is_wanted);
 		else
@@ -245,22 +286,20 @@ static uint64_t members_hash(const struct agent *a)
 static void run_election(struct agent *a)
 {
 	struct segment_state *s = a->segment;
-	uint64_t members = members_hash(a);
 	struct segment_edges all, own;
 
 	if (agent_segment_edges(a, &all))
 		return; /* the tick tries again */
 	own = agent_segment_named(&all, a->cfg.segment.name);
-	bool has_changed = members != s->members;
-
-	s->members = members;
+	s->members = members_hash(a);
 	s->pass++;
 	if (step_vips(a, &own) && !s->is_listed)
 		s->is_listed = !ask(a, FWD_HOLD_FORGET_OTHERS, NULL);
 	drop_removed(a);
 	/* After a partition the winner may be the same, while the router remembers the other side's. */
-	if (has_changed)
-		(void)ask(a, FWD_HOLD_ANNOUNCE, NULL); /* edgefwd also repeats by itself */
+	if (s->trust == ELECTION_SURE && s->announced != s->members &&
+	    !ask(a, FWD_HOLD_ANNOUNCE, NULL))
+		s->announced = s->members;
 	free(all.edge);
 }
 
@@ -276,7 +315,10 @@ void agent_segment_update(struct agent *a)
 	now = standing(a);
 	bool can_act = !now.is_paused;
 
-	now.is_paused |= agent_now_ms(a) < a->segment->give_way_ms;
+	if (can_act)
+		update_trust(a);
+	now.is_paused |=
+		agent_now_ms(a) < a->segment->give_way_ms || a->segment->trust >= ELECTION_DEAF;
 	agent_segment_put(a, &now);
 	if (can_act)
 		run_election(a);

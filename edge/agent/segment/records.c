@@ -33,6 +33,14 @@ static bool read_edge(const struct agent *a, const struct route_node *n, struct 
 	return true;
 }
 
+bool agent_segment_has_rival(const struct agent *a, const struct route_node *n)
+{
+	struct election_edge e;
+
+	return node_id_cmp(&n->id, &a->self) && read_edge(a, n, &e) &&
+	       !strcmp(e.segment.name, a->cfg.segment.name);
+}
+
 const struct route_node *agent_segment_partner(const struct agent *a)
 {
 	const struct route_node *self = agent_world_node(a->world, &a->self);
@@ -41,10 +49,8 @@ const struct route_node *agent_segment_partner(const struct agent *a)
 	for (size_t i = 1; self && a->cfg.segment.name[0] && i < v->node_count; i++) {
 		const struct route_node *n =
 			&v->node[((size_t)(self - v->node) + i) % v->node_count];
-		struct election_edge e;
 
-		if (route_node_is_up(n) && read_edge(a, n, &e) &&
-		    !strcmp(e.segment.name, a->cfg.segment.name))
+		if (route_node_is_up(n) && agent_segment_has_rival(a, n))
 			return n;
 	}
 	return NULL;

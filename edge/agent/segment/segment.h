@@ -31,12 +31,16 @@ struct segment_state {
 	struct held_vip *vips;
 	uint64_t pass;
 	uint64_t members;    /* a hash of which nodes are up */
-	uint32_t connection; /* link_state.connections, when the next four were reset */
-	bool is_watching, has_watched, is_listed;
+	uint32_t connection; /* link_state.connections, when the next five were reset */
+	bool is_watching, has_watched, is_listed, is_listening;
 	struct err refusal;   /* of a VIP */
 	struct err forwarder; /* edgefwd's last answer to FWD_HOLD_WATCH */
 	uint64_t give_way_ms; /* its hook keeps failing: until then, this edge takes no address */
 	uint64_t missed_ms;   /* since when only other nodes reach some service, or 0 */
+	uint64_t announced;   /* `members` at the last FWD_HOLD_ANNOUNCE; 0 = another one is due */
+	struct election_facts facts;
+	struct election_memory memory;
+	enum election_trust trust;
 	bool has_heard_mesh;
 	bool is_swept;		/* this node has no claim on an address that is no VIP */
 	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
@@ -59,6 +63,8 @@ struct model_claim agent_claim_of(const struct agent *a, const struct node_id *i
 void agent_claim_put(struct agent *a, const struct ip_addr *vip, struct model_claim claim);
 void agent_segment_put(struct agent *a, const struct model_segment *segment);
 void agent_claims_sweep(struct agent *a);
+/* Is the node another edge of this node's segment? */
+bool agent_segment_has_rival(const struct agent *a, const struct route_node *n);
 /* The next edge of this node's segment that is up, or NULL. Each edge watches one other, so that all are watched. */
 const struct route_node *agent_segment_partner(const struct agent *a);
 /* Is this VIP of the view one that the node could announce? */

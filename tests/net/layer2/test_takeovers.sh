@@ -116,9 +116,21 @@ ok 'a holder that a neighbour cannot reach is named' soon reports "$B" "vip_hold
 lab_in r-fra nft delete table netdev filter
 ok 'both problems end' soon ethernet_is_well
 
-# ---- two holders that cannot gossip, each with a backend of its own
+# ---- a holder with a backend of its own returns
+ethernet_broken $VIP6 >/dev/null
+for n in fra-1 fra-2; do lab_app flows-$n $n "$OUT/lab/flows" serve 7000 $n; done
 for n in fra-1 fra-2; do lab_ctl $n backend add s "[$(lab_addr6 $n)]:7000" --check none >/dev/null; done
 soon lab_ctl fra-3 wait --converged
+lab_in r-fra ip link set "$A" down
+soon eval "lab_state $A fra-3 dead && is_cached $B $VIP6"
+ok 'control: the connections of the worker survive a pulled cable' is "$(ethernet_broken $VIP6)" 0
+deafen "$A" "udp dport $LAB_WG_PORT"
+lab_in r-fra ip link set "$A" up
+ok 'they survive while the returning edge believes its peers dead' is "$(ethernet_broken $VIP6) $(ethernet_cached $VIP6)" "0 $(ethernet_mac "$B")"
+lab_in "$A" nft delete table inet cut
+ok 'and when it takes the VIP back' eval 'soon eval "lab_sees $A 3 && is_cached $A $VIP6" && is "$(ethernet_broken $VIP6)" 0'
+
+# ---- two holders that cannot gossip, each with a backend of its own
 deafen "$A" "udp dport $LAB_WG_PORT"
 ok 'both report the conflict' soon eval "reports $A 'also answers for vip $VIP6' && reports $B 'also answers for vip $VIP6'"
 HIGHER=$(for n in fra-1 fra-2; do echo "$(ethernet_mac $n) $n"; done | LC_ALL=C sort | sed -n '$s/.* //p')

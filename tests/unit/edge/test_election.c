@@ -225,10 +225,105 @@ static void test_node_record_when_it_has_a_segment_then_one_flag_differs(void **
 	assert_true(read.has_segment && read.is_edge);
 }
 
+/* From at_ms on, these facts hold. Letters: f floating addresses,
+ * r it misses its rival, a it is alone, o it is the only edge, z it was frozen until now. */
+struct moment {
+	uint64_t at_ms;
+	const char *letters;
+	uint64_t lost_ms, received_ms;
+	enum election_trust want;
+};
+
+static const struct story {
+	const char *name;
+	struct moment moment[6];
+} stories[] = {
+	{"a survivor, or an edge that boots alone",
+	 {{100, "ra", 100, 0, ELECTION_LISTENING},
+	  {102, "ra", 100, 102, ELECTION_SURE},
+	  {90000, "ra", 100, 102, ELECTION_SURE}}},
+	{"only a worker is lost", {{100, "", 100, 0, ELECTION_SURE}}},
+	{"deaf, before it misses the workers",
+	 {{100, "r", 100, 50, ELECTION_LISTENING},
+	  {300, "r", 100, 50, ELECTION_DEAF},
+	  {900000, "ra", 5000, 50, ELECTION_DEAF}}},
+	{"deaf after its rival died",
+	 {{100, "r", 100, 101, ELECTION_SURE}, {9000, "ra", 9000, 101, ELECTION_LISTENING}}},
+	{"one probe is lost",
+	 {{100, "ra", 100, 0, ELECTION_LISTENING},
+	  {600, "ra", 100, 600, ELECTION_RETURNING},
+	  {1600, "ra", 100, 600, ELECTION_SURE}}},
+	{"the port opens after 30 s, and all peers answer",
+	 {{100, "ra", 100, 0, ELECTION_LISTENING},
+	  {30000, "ra", 100, 30000, ELECTION_RETURNING},
+	  {33000, "", 0, 30000, ELECTION_SURE}}},
+	{"a floating address also waits for the claims",
+	 {{100, "fra", 100, 0, ELECTION_LISTENING},
+	  {33000, "f", 0, 30000, ELECTION_RETURNING},
+	  {35000, "f", 0, 30000, ELECTION_SURE}}},
+	{"it returns, and hears only some peers",
+	 {{100, "ra", 100, 0, ELECTION_LISTENING},
+	  {30000, "ra", 100, 30000, ELECTION_RETURNING},
+	  {31000, "", 100, 30000, ELECTION_RETURNING},
+	  {39999, "", 100, 30000, ELECTION_RETURNING},
+	  {40000, "", 100, 30000, ELECTION_SURE}}},
+	{"it returns, and its peers are dead",
+	 {{100, "ra", 100, 0, ELECTION_LISTENING},
+	  {30000, "ra", 100, 30000, ELECTION_RETURNING},
+	  {40000, "ra", 100, 30000, ELECTION_SURE}}},
+	{"a mute edge is heard again",
+	 {{100, "ra", 100, 101, ELECTION_SURE},
+	  {30000, "r", 100, 101, ELECTION_RETURNING},
+	  {32000, "r", 100, 101, ELECTION_SURE}}},
+	{"it resumes with its old view",
+	 {{100, "", 0, 0, ELECTION_SURE},
+	  {60000, "z", 0, 0, ELECTION_RETURNING},
+	  {62000, "", 0, 0, ELECTION_SURE}}},
+	{"it resumes and suspects all peers",
+	 {{100, "", 0, 0, ELECTION_SURE},
+	  {60000, "zra", 60000, 0, ELECTION_DEAF},
+	  {60002, "ra", 60000, 60002, ELECTION_RETURNING},
+	  {70000, "ra", 60000, 60002, ELECTION_SURE}}},
+	{"the only edge loses its worker",
+	 {{100, "oa", 100, 0, ELECTION_SURE},
+	  {9000, "o", 0, 0, ELECTION_SURE},
+	  {60000, "oz", 0, 0, ELECTION_SURE}}},
+};
+
+static void play(const struct story *s)
+{
+	struct election_memory memory = {0};
+	struct election_facts facts = {0};
+
+	for (const struct moment *m = s->moment; m->at_ms; m++) {
+		while (!strchr(m->letters, 'z') && memory.judged_ms + 1000 < m->at_ms)
+			(void)election_trust_of(&memory, &facts, memory.judged_ms + 1000);
+		facts = (struct election_facts){.is_floating = strchr(m->letters, 'f'),
+						.has_rival = !strchr(m->letters, 'o'),
+						.misses_rival = strchr(m->letters, 'r'),
+						.is_alone = strchr(m->letters, 'a'),
+						.lost_ms = m->lost_ms,
+						.received_ms = m->received_ms};
+		enum election_trust got = election_trust_of(&memory, &facts, m->at_ms);
+
+		if (got != m->want)
+			fail_msg("%s: at %d ms: got %d, want %d", s->name, (int)m->at_ms, got,
+				 m->want);
+	}
+}
+
+static void test_trust_by_history(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < sizeof(stories) / sizeof(stories[0]); i++)
+		play(&stories[i]);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_election_by_state),
+		cmocka_unit_test(test_trust_by_history),
 		cmocka_unit_test(test_election_when_an_edge_fails_then_only_its_vips_move),
 		cmocka_unit_test(test_next_term_outranks_dead_and_released_claims),
 		cmocka_unit_test(test_records_have_these_bytes),
