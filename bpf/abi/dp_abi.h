@@ -138,6 +138,8 @@ DP_ASSERT_SIZE(struct dp_workers, 8 + DP_WORKER_BITS / 8);
 #define DP_WORKERS_DRAINED 1u /* a drained backend is healthy, so it may have UDP flows */
 /* All owners in the table are suspect, and a reachable node may have flows on a drained or failing backend. */
 #define DP_WORKERS_SEARCH_FIRST 2u
+#define DP_WORKERS_TRUST_EDGE                                                                      \
+	4u /* this node has been cut off, so an edge knows better which nodes are up */
 
 /* ---- dp_backend (ARRAY of __u64, mmapable): one word per backend as an edge sees it. Writer edged.
  * bits 0..23 token, 24..47 node index, 48..55 enum dp_be_state. */

@@ -117,12 +117,23 @@ __noinline int dp_is_worker(__u32 svc_idx, __u32 node_idx)
 	       (workers->bit[at] | workers->bit[at + DP_NODE_MAX / 64]) >> node_idx % 64 & 1;
 }
 
+/* An edge names a datagram's previous owner only while it reaches that node. Does that overrule this node's suspicion? */
+/* Work: reads choice, pkt, tunnel. */
+__noinline int dp_edge_vouches(__u32 node_num)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_workers *workers = w ? dp_workers_get(w->choice.svc_idx) : 0;
+
+	return workers && (workers->flags & DP_WORKERS_TRUST_EDGE) &&
+	       w->pkt.l4_proto == IPPROTO_UDP && !dp_second_marks(w) && w->tunnel.seq == node_num;
+}
+
 /* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit. */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
-	return node && dp_hop_fits(w, node) &&
+	return node && (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
 	       (*(volatile __u32 *)&node->state == DP_NODE_UP ||
 		dp_is_worker(w->choice.svc_idx, node_idx));
 }

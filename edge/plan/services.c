@@ -44,6 +44,8 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 	*ret_workers = (struct dp_workers){0};
 	if (route_entry_lost_ms(view, e) && route_entry_has_node(view, e, route_node_is_reached))
 		ret_workers->flags = DP_WORKERS_SEARCH_FIRST;
+	if (trust->is_in_doubt || (trust->back_ms && trust->trusted_ms < ROUTE_NOTICE_MS))
+		ret_workers->flags |= DP_WORKERS_TRUST_EDGE;
 	for (size_t i = 0; i < e->choice_count; i++) {
 		const struct route_choice *c = &e->choice[i];
 		const struct route_backend *b = &view->backend[c->backend_idx];

@@ -493,8 +493,7 @@ static void test_marks_when_traffic_passes_then_its_nodes_are_marked(void **stat
 			bf_run(b, BF_PUB_IN, &in, &out);
 			bf_expect_reason(b, DP_R_PASSED_ON, name_of(c));
 			assert_int_equal(bf_take_marks(b, c->prev), BF_SENT);
-			assert_int_equal(bf_take_marks(b, BF_SELF),
-					 c->proto == IPPROTO_TCP ? BF_HEARD : 0);
+			assert_int_equal(bf_take_marks(b, BF_SELF), BF_HEARD);
 		}
 	}
 }

@@ -51,6 +51,14 @@ static void test_second_when_previous_owner_is_suspect_then_connections_are_look
 			}
 		}
 		set_svc_flags(b, svc_of(c), 0);
+		/* A worker that has been cut off believes the edge, for as long as the edge names the node. */
+		bf_flows_clear(b);
+		set_workers(b, c, c->prev, 0, DP_WORKERS_TRUST_EDGE);
+		expect_passed_on(b, c, &in);
+		expect_passed_on(b, c, &in);
+		in.pkt.gre_seq = 0;
+		if (c->proto == IPPROTO_UDP)
+			expect_here(b, &in, DP_R_DELIVERED_HOST, name_of(c));
 		bf_set_node_state(b, c->prev, DP_NODE_UP);
 	}
 }
