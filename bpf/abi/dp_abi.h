@@ -187,15 +187,29 @@ DP_ASSERT_SIZE(struct dp_addr_key, 16);
 
 /* ---- dp_num (HASH): node number -> node index, for the GRE sequence word. Writer edged. */
 
-/* ---- dp_l2 (ARRAY): node index -> the way to it on a mesh over Ethernet. Writer edgefwd, from the neighbour table. */
+/* ---- dp_l2 (ARRAY): node index -> its Ethernet next hop. Writer: on a fabric edgefwd, from the neighbour table; in a site
+ * the programs, from returned pings. */
 struct dp_l2 {
 	__u8 addr
 		[16]; /* the mesh address it belongs to: node indexes are used again, readers compare */
 	__u8 dst[6];
 	__u8 src[6];
 	__u32 ifindex; /* 0 = not known: the kernel finds the neighbour, in TC */
+	/* Only a site uses the remaining fields. */
+	__u64 heard_ticks;   /* jiffies at the last sign of life on this path */
+	__u32 unanswered;    /* pings sent since one returned */
+	__be16 ping_port_be; /* their source port */
+	__u16 pad;
 };
-DP_ASSERT_SIZE(struct dp_l2, 32);
+DP_ASSERT_SIZE(struct dp_l2, 48);
+
+/* ---- dp_site (ARRAY[1]): this node's site interface. Writer edgefwd. */
+struct dp_site {
+	__u32 ifindex; /* 0 = none */
+	__u8 mac[6];
+	__u8 pad[2];
+};
+DP_ASSERT_SIZE(struct dp_site, 12);
 
 /* ---- dp_quic (HASH): server id in a connection id -> backend index. Writer edged. docs/design/datapath.md has the encoding. */
 struct dp_quic_key {
@@ -278,7 +292,10 @@ DP_ASSERT_SIZE(struct dp_local, 40);
 /* The keys of a tunnelled ping on its way out and back. It always has a sequence word. */
 #define DP_GRE_KEY_PING DP_GRE_KEY(DP_GRE_F_REPLY, 0xfffffeu)
 #define DP_GRE_KEY_PING_BACK DP_GRE_KEY(DP_GRE_F_REPLY, 0xfffffdu)
-#define DP_GRE_BYTES 8u /* flags+protocol, key */
+/* The sequence word of a site ping names both nodes, which keeps two meshes with equal addresses apart. It is never 0. */
+#define DP_GRE_SEQ_SITE(num_a, num_b) (((num_a) ^ (num_b)) << 2 | 1u)
+#define DP_GRE_SEQ_BROADCAST 2u /* added if the ping left as a broadcast */
+#define DP_GRE_BYTES 8u		/* flags+protocol, key */
 #define DP_GRE_SEQ_BYTES                                                                           \
 	4u /* with the sequence word: previous owner's node number, or with SECOND and FINAL the edge's */
 

@@ -4,7 +4,6 @@
 #ifndef DP_SITE_H
 #define DP_SITE_H
 
-#include "bpf/abi/dp_site_abi.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_work.h"
 
@@ -21,30 +20,23 @@ struct {
 	__type(value, struct dp_site);
 } dp_site SEC(".maps");
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, struct dp_site_path);
-} dp_site_path SEC(".maps");
+static __always_inline struct dp_site *dp_site_get(void)
+{
+	__u32 zero = 0;
+
+	return dp_has_site ? bpf_map_lookup_elem(&dp_site, &zero) : 0;
+}
 
 /* The Ethernet next hop towards another node, on a fabric or inside a site. 0: there is none. */
 static __always_inline struct dp_l2 *dp_l2_of(__u32 node_idx, const struct dp_node *node)
 {
 	const dp_alias64 *addr = (const dp_alias64 *)node->addr, *known;
-	struct dp_site_path *path;
-	struct dp_l2 *l2;
+	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
 
-	if (dp_has_site) {
-		path = bpf_map_lookup_elem(&dp_site_path, &node_idx);
-		if (DP_RARE(!path ||
-			    path->heard_ticks + DP_SITE_LIFE_MS * dp_hz / 1000 <= bpf_jiffies64()))
-			return 0;
-		l2 = &path->l2;
-	} else {
-		l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
-	}
 	if (DP_RARE(!l2 || !l2->ifindex || (node->flags & DP_NODE_SELF)))
+		return 0;
+	if (dp_has_site &&
+	    DP_RARE(l2->heard_ticks + (__u64)node->site_lease_s * dp_hz <= bpf_jiffies64()))
 		return 0;
 	known = (const dp_alias64 *)l2->addr;
 	return DP_RARE(known[0] != addr[0] || known[1] != addr[1]) ? 0 : l2;
@@ -57,20 +49,46 @@ static __always_inline struct dp_l2 *dp_l2_to(__u32 node_idx)
 	return node ? dp_l2_of(node_idx, node) : 0;
 }
 
+/* Did a tunnel packet come from the node's proved MAC address? If so, it renews the lease of the path. */
+static __always_inline int dp_site_hear(__u32 node_idx, __u32 ifindex, const void *frame,
+					const void *end)
+{
+	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &node_idx);
+	const __u16 *mac = frame + ETH_ALEN, *known;
+	__u64 now_ticks = bpf_jiffies64();
+
+	if (!l2 || l2->ifindex != ifindex || (const void *)(mac + 3) > end)
+		return 0;
+	known = (const __u16 *)l2->dst;
+	if (mac[0] != known[0] || mac[1] != known[1] || mac[2] != known[2])
+		return 0;
+	if (DP_RARE(l2->heard_ticks != now_ticks)) /* all CPUs read this cache line */
+		l2->heard_ticks = now_ticks;
+	return 1;
+}
+
+/* The verdict that sends the IP packet at l3_off on an Ethernet. macs holds the destination and then the source. */
+static __always_inline int dp_send_frame(struct __sk_buff *skb, __u32 l3_off, const __u8 *macs,
+					 __u32 ifindex)
+{
+	__be16 proto_be = (__be16)skb->protocol;
+
+	if ((!l3_off && bpf_skb_change_head(skb, DP_ETH_BYTES, 0)) ||
+	    bpf_skb_store_bytes(skb, 0, macs, 2 * ETH_ALEN, 0) ||
+	    bpf_skb_store_bytes(skb, 2 * ETH_ALEN, &proto_be, sizeof(proto_be), 0))
+		return TC_ACT_SHOT;
+	return (int)bpf_redirect(ifindex, 0);
+}
+
 /* The verdict that sends a packet that dp_encap_as() has encapsulated by *wrap. Only WireGuard carries what exceeds the mesh MTU. */
 static __always_inline int dp_send_node(struct __sk_buff *skb, const struct dp_wrap *wrap,
 					const struct dp_host *host)
 {
 	struct dp_l2 *l2 = dp_has_site ? dp_l2_to(wrap->node_idx) : 0;
-	__be16 proto_be = (__be16)skb->protocol;
 
 	if (!l2 || wrap->segment_bytes + dp_overhead(host, l2->addr, wrap->seq) > host->mesh_mtu)
 		return dp_send_mesh(host);
-	if ((!wrap->l2 && bpf_skb_change_head(skb, DP_ETH_BYTES, 0)) ||
-	    bpf_skb_store_bytes(skb, 0, l2->dst, 2 * ETH_ALEN, 0) ||
-	    bpf_skb_store_bytes(skb, 2 * ETH_ALEN, &proto_be, sizeof(proto_be), 0))
-		return TC_ACT_SHOT;
-	return (int)bpf_redirect(l2->ifindex, 0);
+	return dp_send_frame(skb, wrap->l2, l2->dst, l2->ifindex);
 }
 
 /* The same by dp_work.wrap. Fragments take WireGuard: a small last one must not overtake the large first one. */

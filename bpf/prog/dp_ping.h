@@ -9,10 +9,13 @@
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_MERGED_MAX 64u /* datagrams that the kernel's GRO merges into one packet */
 #define DP_PING_NONE (~0u)
+#define DP_SITE_UNICASTS                                                                           \
+	3u /* after so many unanswered pings, the peer may have another MAC address */
 
 /* The form of the request in the payload at `off`. 0: it has no form. DP_PING_NONE: it is no request. */
 /* Work: none. */
@@ -122,16 +125,16 @@ __noinline enum dp_end dp_ping_answer(struct __sk_buff *skb, __u32 form)
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
 }
 
-/* Addresses a tunnelled ping back to its sender. 0, or the reason to drop it. */
+/* Addresses a tunnelled ping back to where it came from, with a new key and sequence word. 0, or the reason to drop it. */
 static __always_inline enum dp_reason dp_ping_reflect(struct __sk_buff *skb, __u32 l3_off,
-						      __u32 gre_off)
+						      __u32 inner_off, __u32 key, __u32 seq)
 {
-	__be32 key_be = bpf_htonl(DP_GRE_KEY_PING_BACK);
+	__be32 words_be[] = {bpf_htonl(key), bpf_htonl(seq)};
 	enum dp_reason rc = dp_ping_admit();
 
 	if (!rc && (dp_swap_addrs(skb, l3_off) ||
-		    bpf_skb_store_bytes(skb, gre_off + offsetof(struct dp_gre, key_be), &key_be,
-					sizeof(key_be), BPF_F_RECOMPUTE_CSUM)))
+		    bpf_skb_store_bytes(skb, inner_off - sizeof(words_be), words_be,
+					sizeof(words_be), BPF_F_RECOMPUTE_CSUM)))
 		return DP_R_REDIRECT_FAILED;
 	return rc;
 }
@@ -162,12 +165,39 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PING_RETURNED, TC_ACT_OK);
 	}
-	rc = dp_ping_reflect(skb, w->path.l2,
-			     w->tunnel.inner_off - DP_GRE_BYTES - DP_GRE_SEQ_BYTES);
+	if (dp_ping_form(skb, &w->pkt) == DP_PING_SITE)
+		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
+	rc = dp_ping_reflect(skb, w->path.l2, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
+			     w->tunnel.seq);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	skb->mark = host->gre_mark;
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
+}
+
+/* Sends the ping that dp_work.wrap describes on the site interface, whatever the lease says. */
+static __always_inline enum dp_step dp_ping_out_site(struct __sk_buff *skb, struct dp_work *w)
+{
+	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &w->wrap.node_idx);
+	struct dp_node *peer = dp_node_get(w->wrap.node_idx);
+	struct dp_site *site = dp_site_get();
+	struct dp_self *self = dp_self_get();
+	__u8 macs[2 * ETH_ALEN];
+	enum dp_reason rc;
+
+	if (!site || !site->ifindex || !l2 || !peer || !self)
+		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
+	w->wrap.seq = DP_GRE_SEQ_SITE(self->node_num, peer->node_num);
+	__builtin_memcpy(macs, l2->dst, ETH_ALEN);
+	__builtin_memcpy(macs + ETH_ALEN, site->mac, ETH_ALEN);
+	if (l2->unanswered++ >= DP_SITE_UNICASTS || !dp_addr_same(l2->addr, peer->addr)) {
+		w->wrap.seq |= DP_GRE_SEQ_BROADCAST;
+		__builtin_memset(macs, 0xff, ETH_ALEN);
+	}
+	l2->ping_port_be = w->pkt.sport_be;
+	rc = dp_encap(skb);
+	return rc ? DP_STOP(rc, TC_ACT_SHOT)
+		  : DP_STOP(DP_R_PING_SENT, dp_send_frame(skb, dp_mesh_l2, macs, site->ifindex));
 }
 
 /* dp_work.pkt leaves by the mesh device. DP_GO: it is no ping that needs a tunnel. Otherwise how the program ends. */
@@ -176,20 +206,22 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
-	__u32 *node_idx;
+	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, *node_idx;
 	enum dp_reason rc;
 
-	if (!host || !w || dp_ping_form(skb, &w->pkt) != DP_PING_TUNNEL ||
+	if (!host || !w || (form != DP_PING_TUNNEL && form != DP_PING_SITE) ||
 	    !dp_is_mesh_addr(host, w->pkt.src))
 		return DP_GO;
 	node_idx = dp_known_get(w->pkt.dst);
 	if (!node_idx)
-		return DP_GO;
+		return form == DP_PING_SITE ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
 	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
 				   .key = DP_GRE_KEY_PING,
 				   .seq = DP_GRE_SEQ_UNMERGED,
 				   .l2 = dp_mesh_l2,
 				   .segment_bytes = w->pkt.l3_bytes};
+	if (form == DP_PING_SITE)
+		return dp_ping_out_site(skb, w);
 	rc = dp_encap(skb);
 	return rc ? DP_STOP(rc, TC_ACT_SHOT) : DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));
 }

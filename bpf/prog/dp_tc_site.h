@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/prog/dp_tc_site.h - what arrives on a site's Ethernet: hellos, and tunnel packets. A tunnel packet enters the mesh device as if
+/* bpf/prog/dp_tc_site.h - what arrives on a site's Ethernet: pings, and tunnel packets. A tunnel packet enters the mesh device as if
  * WireGuard had decrypted it. Nothing else is touched, so gossip and the host's own traffic cannot take this path. */
 #ifndef DP_TC_SITE_H
 #define DP_TC_SITE_H
@@ -8,95 +8,122 @@
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_ping.h"
+#include "bpf/prog/dp_tc_mesh.h"
 
 #define DP_PACKET_HOST 0
+#define DP_PACKET_BROADCAST 1
 
-static __always_inline void dp_site_note_reply(struct dp_site_path *peer,
-					       const struct dp_site *site,
-					       const struct dp_site_hello *hello, const __u8 *mac)
+/* dp_work.pkt is a tunnelled ping. DP_GO: it is this node's own and has proved the path. Otherwise how the program ends.
+ * A broadcast proves nothing, so a ping that left as one travels again, to the MAC address that returned it. */
+static __always_inline enum dp_step dp_site_ping_in(struct __sk_buff *skb, struct dp_work *w)
 {
-	__u8 seq = (__u8)bpf_ntohl(hello->seq_be);
-
-	if (seq == peer->seq)
-		return;
-	if (seq != (__u8)(peer->seq + 1))
-		peer->streak = 1;
-	else if (peer->streak < DP_SITE_STREAK)
-		peer->streak++;
-	peer->seq = seq;
-	if (peer->streak < DP_SITE_STREAK)
-		return;
-	dp_addr_copy(peer->l2.addr, hello->addr);
-	__builtin_memcpy(peer->l2.dst, mac, ETH_ALEN);
-	__builtin_memcpy(peer->l2.src, site->mac, ETH_ALEN);
-	peer->l2.ifindex = site->ifindex;
-	peer->heard_ticks = bpf_jiffies64();
-	peer->heard_ms = (__u32)(bpf_ktime_get_coarse_ns() / 1000000);
-}
-
-static __always_inline int dp_site_hello(struct __sk_buff *skb, const struct dp_site *site)
-{
-	struct dp_site_hello hello __attribute__((aligned(8)));
+	struct dp_l2 *l2 = bpf_map_lookup_elem(&dp_l2, &w->tunnel.from_idx);
+	struct dp_node *peer = dp_node_get(w->tunnel.from_idx);
+	struct dp_site *site = dp_site_get();
 	struct dp_self *self = dp_self_get();
-	struct dp_site_path *peer;
-	struct dp_node *node;
-	__u8 mac[2 * ETH_ALEN];
-	__u32 *node_idx;
+	__u8 macs[2 * ETH_ALEN];
+	enum dp_reason rc;
+	__u32 seq;
 
-	if (!self || !self->ready || bpf_skb_load_bytes(skb, DP_ETH_BYTES, &hello, sizeof(hello)) ||
-	    bpf_skb_load_bytes(skb, ETH_ALEN, mac, ETH_ALEN))
-		return TC_ACT_UNSPEC;
-	node_idx = dp_known_get(hello.addr);
-	node = node_idx ? dp_node_get(*node_idx) : 0;
-	peer = node_idx ? bpf_map_lookup_elem(&dp_site_path, node_idx) : 0;
-	if (!node || !peer || node->node_num != bpf_ntohl(hello.node_num_be))
-		return TC_ACT_UNSPEC;
-	if (hello.kind_be == bpf_htonl(DP_SITE_REPLY) && skb->pkt_type == DP_PACKET_HOST)
-		dp_site_note_reply(peer, site, &hello, mac);
-	node = dp_node_get(self->node_idx);
-	if (hello.kind_be != bpf_htonl(DP_SITE_REQUEST) || !node)
-		return TC_ACT_SHOT;
-	hello.kind_be = bpf_htonl(DP_SITE_REPLY);
-	hello.node_num_be = bpf_htonl(node->node_num);
-	dp_addr_copy(hello.addr, node->addr);
-	__builtin_memcpy(mac + ETH_ALEN, site->mac, ETH_ALEN);
-	if (bpf_skb_store_bytes(skb, 0, mac, sizeof(mac), 0) ||
-	    bpf_skb_store_bytes(skb, DP_ETH_BYTES, &hello, sizeof(hello), 0))
-		return TC_ACT_SHOT;
-	return (int)bpf_redirect(site->ifindex, 0);
+	if (!l2 || !peer || !site || !self || skb->gso_size ||
+	    dp_ping_form(skb, &w->pkt) != DP_PING_SITE ||
+	    bpf_skb_load_bytes(skb, ETH_ALEN, macs, ETH_ALEN))
+		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
+	__builtin_memcpy(macs + ETH_ALEN, site->mac, ETH_ALEN);
+	seq = DP_GRE_SEQ_SITE(self->node_num, peer->node_num);
+	if (w->tunnel.seq != (seq | DP_GRE_SEQ_BROADCAST) &&
+	    (w->tunnel.seq != seq || skb->pkt_type != DP_PACKET_HOST))
+		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
+	if (w->tunnel.key == DP_GRE_KEY_PING) {
+		rc = dp_ping_reflect(skb, DP_ETH_BYTES, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
+				     w->tunnel.seq);
+	} else if (!l2->ping_port_be || w->pkt.sport_be != l2->ping_port_be) {
+		rc = DP_R_PING_STRAY; /* it would reach another socket than the prober's */
+	} else if (w->tunnel.seq != seq) {
+		rc = dp_ping_reflect(skb, DP_ETH_BYTES, w->tunnel.inner_off, DP_GRE_KEY_PING, seq);
+	} else {
+		__builtin_memcpy(l2->dst, macs, ETH_ALEN);
+		__builtin_memcpy(l2->src, site->mac, ETH_ALEN);
+		dp_addr_copy(l2->addr, peer->addr);
+		l2->ifindex = site->ifindex;
+		l2->heard_ticks = bpf_jiffies64();
+		l2->unanswered = 0;
+		return DP_GO;
+	}
+	return rc ? DP_STOP(rc, TC_ACT_SHOT)
+		  : DP_STOP(DP_R_PING_ANSWERED,
+			    dp_send_frame(skb, DP_ETH_BYTES, macs, site->ifindex));
 }
 
-/* Is it GRE to this node's mesh address? */
-static __always_inline int dp_site_is_tunnel(struct __sk_buff *skb, const struct dp_host *host)
+/* The same for any tunnel packet. DP_IS_PASS: it is no ping. */
+/* Work: changes pkt, tunnel. */
+__noinline enum dp_step dp_site_ping(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	enum dp_reason rc;
+
+	if (!w || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) || dp_tunnel_read(skb))
+		return DP_IS_PASS;
+	rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
+	if (rc)
+		return DP_STOP(rc, TC_ACT_SHOT);
+	return dp_is_tunnel_ping(skb, w) ? dp_site_ping_in(skb, w) : DP_IS_PASS;
+}
+
+/* The GRE flags of a tunnel packet to this node's mesh address, with its sender in `from`. 0: it is another packet. */
+static __always_inline __u32 dp_site_gre_flags(struct __sk_buff *skb, const struct dp_host *host,
+					       void *from)
 {
 	union {
-		struct iphdr v4;
-		struct ipv6hdr v6;
-	} ip __attribute__((aligned(8)));
+		struct dp_outer4 v4;
+		struct dp_outer6 v6;
+	} h __attribute__((aligned(8)));
 
-	if (skb->pkt_type != DP_PACKET_HOST || !dp_skb_is_ip(skb) ||
-	    bpf_skb_load_bytes(skb, DP_ETH_BYTES, &ip, sizeof(ip)))
+	if (!dp_skb_is_ip(skb) ||
+	    bpf_skb_load_bytes(skb, DP_ETH_BYTES, &h, offsetof(struct dp_outer6, seq_be)))
 		return 0;
-	if (skb->protocol == bpf_htons(ETH_P_IP))
-		return ip.v4.protocol == DP_NH_GRE &&
-		       ip.v4.daddr == ((const dp_word32 *)host->mesh_addr4)[3];
-	return ip.v6.nexthdr == DP_NH_GRE && dp_addr_same(&ip.v6.daddr, host->mesh_addr6);
+	if (skb->protocol == bpf_htons(ETH_P_IP)) {
+		if (h.v4.ip.protocol != DP_NH_GRE || h.v4.ip.ihl != 5 ||
+		    h.v4.ip.daddr != ((const dp_word32 *)host->mesh_addr4)[3])
+			return 0;
+		dp_addr_map4(from, h.v4.ip.saddr);
+		return bpf_ntohs(h.v4.gre.flags_be);
+	}
+	if (h.v6.ip.nexthdr != DP_NH_GRE || !dp_addr_same(&h.v6.ip.daddr, host->mesh_addr6))
+		return 0;
+	dp_addr_copy(from, &h.v6.ip.saddr);
+	return bpf_ntohs(h.v6.gre.flags_be);
 }
 
 /* Ingress of any Ethernet interface. TC_ACT_UNSPEC: the packet is not a site's. */
-/* Work: none. */
+/* Work: changes pkt, tunnel. */
 __noinline int dp_site_in(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
-	__u32 zero = 0;
-	struct dp_site *site = bpf_map_lookup_elem(&dp_site, &zero);
+	struct dp_site *site = dp_site_get();
+	__u8 from[16] __attribute__((aligned(8)));
+	__u32 flags, *node_idx;
+	enum dp_step step;
 
-	if (!dp_has_site || !host || !site || skb->ifindex != site->ifindex)
+	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > DP_PACKET_BROADCAST)
 		return TC_ACT_UNSPEC;
-	if (skb->protocol == bpf_htons(DP_SITE_ETHERTYPE))
-		return skb->vlan_present ? TC_ACT_UNSPEC : dp_site_hello(skb, site);
-	if (!dp_site_is_tunnel(skb, host))
+	flags = dp_site_gre_flags(skb, host, from);
+	step = flags & DP_GRE_FLAG_SEQ ? dp_site_ping(skb) : DP_IS_PASS;
+	if (step == DP_GO)
+		return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
+	if (step != DP_IS_PASS) {
+		dp_count(DP_OUT_REASON(dp_end_of(step)));
+		return DP_OUT_ACTION(dp_end_of(step));
+	}
+	if (!flags || skb->pkt_type != DP_PACKET_HOST)
 		return TC_ACT_UNSPEC;
+	/* Native XDP has renewed the lease already, unless the packet has a sequence word. */
+	node_idx = (flags & DP_GRE_FLAG_SEQ) || !(host->flags & DP_HOST_FABRIC) ? dp_known_get(from)
+										: 0;
+	if (node_idx)
+		dp_site_hear(*node_idx, site->ifindex, (void *)(long)skb->data,
+			     (void *)(long)skb->data_end);
 	dp_count(DP_R_SITE_IN);
 	return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
 }

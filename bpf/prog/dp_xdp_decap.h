@@ -59,19 +59,6 @@ static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w
 	       (gre->proto_be == bpf_htons(ETH_P_IP) || gre->proto_be == bpf_htons(ETH_P_IPV6));
 }
 
-/* A card may hide a frame's VLAN from XDP. TC sees the VLAN, so it gets all frames that are not clearly from that node. */
-static __always_inline int dp_site_is_from(struct xdp_md *ctx, __u32 node_idx)
-{
-	struct dp_l2 *l2 = dp_l2_to(node_idx);
-	const __u16 *mac = (void *)(long)ctx->data + ETH_ALEN, *known;
-
-	if (!l2 || l2->ifindex != ctx->ingress_ifindex ||
-	    (void *)(mac + 3) > (void *)(long)ctx->data_end)
-		return 0;
-	known = (const __u16 *)l2->dst;
-	return mac[0] == known[0] && mac[1] == known[1] && mac[2] == known[2];
-}
-
 /* 1 with dp_work.tunnel and dp_work.pkt (the inner packet) filled in; 0: nothing for us, TC decides. */
 static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 					  const struct dp_host *host)
@@ -82,7 +69,10 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 	if (!dp_fabric_outer(ctx, w, host, from))
 		return 0;
 	node_idx = dp_known_get(from);
-	if (!node_idx || (dp_has_site && !dp_site_is_from(ctx, *node_idx)))
+	/* A card may hide a frame's VLAN from XDP. TC sees the VLAN, so it gets all frames that are not clearly from that node. */
+	if (!node_idx ||
+	    (dp_has_site && !dp_site_hear(*node_idx, ctx->ingress_ifindex, (void *)(long)ctx->data,
+					  (void *)(long)ctx->data_end)))
 		return 0;
 	w->tunnel.from_idx = *node_idx;
 	w->tunnel.edge_idx = *node_idx;

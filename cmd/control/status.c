@@ -16,7 +16,6 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
-#include "edge/maps/stats.h"
 
 /* ---- nodes */
 
@@ -48,7 +47,7 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	else
 		ctl_key_nil(o, &b, "rtt_us");
 	ctl_key_bool(o, &b, "is_self", m->is_self);
-	ctl_key_bool(o, &b, "is_in_site", l->v.fds && stats_is_in_site(l->v.fds, ip.b));
+	ctl_key_bool(o, &b, "is_in_site", agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
 	ctl_key_bool(o, &b, "is_summary", false);
 	ctl_key_bool(o, &b, "is_removed", m->is_removed);
 	ctl_key_bool(o, &b, "is_edge", n && n->node.is_edge);

@@ -14,6 +14,7 @@
 #define REACH_EVERY_MS 2000   /* findings are looked for again after so long */
 #define QUARANTINED_MAX 8     /* so that other problems have room; `quarantine list` has all */
 #define IGNORED_MAX 3	      /* VIPs of each kind, likewise */
+#define SITE_PATHS_MAX 3      /* likewise */
 #define RESCUE_SHOWN_MS 10000 /* it is mended; log and events keep it */
 #define RECALL_MS 5000	      /* usually they are there by then */
 #define BEAT_SILENT_S 5 /* edgefwd beats every second; a busy host is not yet a stuck daemon */
@@ -117,9 +118,9 @@ static void add_record_problems(struct agent *a, struct agent_view *v)
 /* edgefwd sends only a text. */
 static enum problem forwarder_problem(const char *text)
 {
-	static const enum problem known[] = {PROBLEM_TC_BLOCKED, PROBLEM_NO_PUBLIC_INTERFACE,
-					     PROBLEM_UPLINK_DOWN, PROBLEM_UPLINKS_NOT_ROUTED,
-					     PROBLEM_REPLIES_BYPASS};
+	static const enum problem known[] = {PROBLEM_TC_BLOCKED,     PROBLEM_NO_PUBLIC_INTERFACE,
+					     PROBLEM_UPLINK_DOWN,    PROBLEM_UPLINKS_NOT_ROUTED,
+					     PROBLEM_REPLIES_BYPASS, PROBLEM_SITE_UNUSED};
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
 		if (strstr(text, problem_info(known[i])->phrase))
@@ -145,6 +146,28 @@ static void add_forwarder_problem(struct agent *a, struct agent_view *v)
 		add_problem(a, v, PROBLEM_FORWARDER_STUCK,
 			    "edgefwd is stuck: its heartbeat is %llu s old",
 			    (unsigned long long)(now_s - beat_s));
+}
+
+/* edgefwd reports an unusable interface, and an unreachable peer is another problem. */
+static void add_site_problems(struct agent *a, struct agent_view *v)
+{
+	size_t end = v->problem_count + SITE_PATHS_MAX;
+	char name[MODEL_NAME_MAX];
+
+	if (!a->maps->probing.site_bytes)
+		return;
+	for (const struct probed *p = a->view->probed; p && v->problem_count < end;
+	     p = p->hh.next) {
+		enum prober_site state = p->record.site_state;
+
+		if ((state == PROBER_SITE_SILENT || state == PROBER_SITE_LOSSY) &&
+		    !p->record.tunnel.is_silent)
+			add_problem(a, v, PROBLEM_SITE_UNUSED,
+				    "the site interface is not used for %s: %s",
+				    agent_node_name(a, &p->id, name),
+				    state == PROBER_SITE_LOSSY ? "the path loses packets"
+							       : "pings get no answer");
+	}
 }
 
 static bool is_removed(const struct agent *a)
@@ -335,6 +358,7 @@ static void add_problems(struct agent *a, struct agent_view *v)
 {
 	add_own_problems(a, v);
 	add_container_problems(a, v);
+	add_site_problems(a, v);
 	a->shell->status.own_count = v->problem_count;
 	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
 		add_problem(a, v, PROBLEM_IDENTITY_CONFLICT, "%s", a->shell->conflict_text);

@@ -404,8 +404,6 @@ static int start_handles(struct keeper *k)
 	k->handles = 4;
 	rc = uv_poll_start(&k->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
-		rc = keeper_site_open(k);
-	if (rc == 0)
 		rc = uv_timer_start(&k->tick, tick_cb, TICK_MS, TICK_MS);
 	if (rc == 0)
 		rc = uv_timer_start(&k->settle, settle_cb, 0, 0);
@@ -492,7 +490,6 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 	/* Two parts beside the handles, and one for this call, so that nothing is freed under our feet. */
 	k->handles += 3;
 	keeper_udp_gro_close(k);
-	keeper_site_close(k);
 	keeper_sock_close(k->sock, part_closed_cb, k);
 	keeper_wg_close(k->wg, part_closed_cb, k);
 	if (has_handles) {

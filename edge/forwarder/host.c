@@ -177,8 +177,7 @@ void keeper_host_update(struct keeper *k)
 	for (size_t i = 0; i < k->if_count; i++)
 		if (k->ifs[i].roles & DP_ROLE_PUBLIC)
 			h.flags |= DP_HOST_EDGE;
-	if (!keeper_site_check(k, h.mesh_mtu))
-		h.flags |= DP_HOST_SITE;
+	keeper_site_update(k, &h);
 	if (!dp_kernel_of(k->dp)->has_meta)
 		h.flags |= DP_HOST_NO_META;
 	k->is_host_dirty = false;

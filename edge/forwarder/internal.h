@@ -21,7 +21,6 @@
 #define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
 
 struct keeper_l2;
-struct keeper_site;
 
 struct keeper_if {
 	int ifindex;
@@ -117,7 +116,7 @@ struct keeper {
 	size_t working_uplinks; /* logged already */
 	struct keeper_l2 *l2;
 	struct keeper_segment *segment; /* NULL = none */
-	struct keeper_site *site;
+	const char *site_fault;		/* why the site interface is not used, or NULL */
 	/* mesh_routes.c: where WireGuard peers' routes lead. */
 	struct ip_addr *mesh_to;
 	size_t mesh_to_count, mesh_to_room;
@@ -206,12 +205,9 @@ void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg);
 void keeper_mesh_gone(struct keeper *k, const struct nl_route *r); /* one of ours, by whomever */
 void keeper_mesh_up(struct keeper *k, int ifindex); /* the device has come, or is up again */
 
-/* site.c: does nothing without a site interface. */
-int keeper_site_open(struct keeper *k);
-void keeper_site_close(struct keeper *k);
+/* site.c */
 const struct keeper_if *keeper_if_site(const struct keeper *k);
-const char *keeper_site_check(const struct keeper *k, uint32_t mesh_mtu); /* NULL: usable */
-const char *keeper_site_fault(const struct keeper *k); /* why it is not used, or NULL */
+void keeper_site_update(struct keeper *k, struct dp_host *h); /* dp_site and DP_HOST_SITE */
 
 /* neighbours.c: a fabric's neighbours; without one nothing. Reads the neighbour table each time: for ticks and
  * settled events. */

@@ -67,7 +67,6 @@ static uint32_t configured_size(const struct dp_sizes *s, const char *map, const
 		{"dp_known", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_num", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_l2", "nodes", s->nodes ? s->nodes : 4096},
-		{"dp_site_path", "nodes", s->nodes ? s->nodes : 4096},
 		{"dp_quic", "backends", s->backends ? s->backends : 16384},
 		{"dp_portpage", "pages", (s->pages ? s->pages : 2 * vips) * DP_PORTS_PER_PAGE},
 		{"dp_portdir", "services", 2 * vips * DP_PORTS_PER_PAGE},

@@ -23,7 +23,6 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_see_abi.h"
-#include "bpf/abi/dp_site_abi.h"
 #include "bpf/abi/dp_uplink_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
@@ -124,7 +123,6 @@ int dp_set_host(struct dp_loader *d, const struct dp_host *host);
 int dp_get_host(struct dp_loader *d, struct dp_host *ret_host);
 /* Nodes as edged has written them, entry 0 unused; they change while one looks. */
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count);
-const struct dp_node *dp_self_node(struct dp_loader *d); /* NULL: edged has not written it yet */
 int dp_set_site(struct dp_loader *d, const struct dp_site *site);
 /* With xdp = auto, only SYN challenges are worth generic XDP, which turns GRO off. True: that need has changed, so attach again. */
 bool dp_follow_syn_policies(struct dp_loader *d);

@@ -31,17 +31,6 @@ static int map_fd(const struct dp_loader *d, const char *name)
 	return bpf_object__find_map_fd_by_name(d->obj, name);
 }
 
-const struct dp_node *dp_self_node(struct dp_loader *d)
-{
-	uint32_t zero = 0, count;
-	const struct dp_node *nodes = dp_nodes(d, &count);
-	struct dp_self self;
-
-	if (!nodes || bpf_map_lookup_elem(map_fd(d, "dp_self"), &zero, &self) || !self.ready)
-		return NULL;
-	return self.node_idx < count ? &nodes[self.node_idx] : NULL;
-}
-
 int dp_set_site(struct dp_loader *d, const struct dp_site *site)
 {
 	return bpf_map_update_elem(map_fd(d, "dp_site"), &(uint32_t){0}, site, BPF_ANY);

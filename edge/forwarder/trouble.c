@@ -35,9 +35,9 @@ size_t keeper_trouble_text(const struct keeper *k, char *buf, size_t cap)
 		snprintf(buf, cap,
 			 "all replies take one uplink, because route lookups cannot be set up: %s",
 			 strerror(-k->uplinks_err));
-	else if (!k->bypass[0] && !failed && keeper_site_fault(k))
+	else if (!k->bypass[0] && !failed && k->site_fault)
 		snprintf(buf, cap, "the site interface %s is not used: %s", k->cfg.site_device,
-			 keeper_site_fault(k));
+			 k->site_fault);
 	else if (k->bypass[0] || !failed)
 		snprintf(buf, cap, "%s", k->bypass);
 	else

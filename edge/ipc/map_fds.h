@@ -40,7 +40,6 @@
 	X(workers, "dp_workers") \
 	X(rev, "dp_rev") \
 	X(young, "dp_young") \
-	X(site_path, "dp_site_path") \
 	X(veth, "dp_veth") \
 	X(multihomed, "dp_multihomed")
 

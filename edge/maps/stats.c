@@ -4,12 +4,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 
-#include "bpf/abi/dp_site_abi.h"
 #include "edge/maps/reason.h"
 
 #define CPUS_MAX                                                                                   \
@@ -100,17 +98,4 @@ void stats_clear_svc(const struct dp_fds *fds, uint32_t svc_idx)
 void stats_clear_backend(const struct dp_fds *fds, uint32_t backend_idx)
 {
 	clear_stat(fds->be_stat, backend_idx);
-}
-
-bool stats_is_in_site(const struct dp_fds *fds, const uint8_t addr[16])
-{
-	struct dp_site_path peer;
-	struct timespec now;
-	uint32_t node_idx;
-
-	return !bpf_map_lookup_elem(fds->known, addr, &node_idx) &&
-	       !bpf_map_lookup_elem(fds->site_path, &node_idx, &peer) &&
-	       !clock_gettime(CLOCK_MONOTONIC_COARSE, &now) &&
-	       (uint32_t)(now.tv_sec * 1000 + now.tv_nsec / 1000000) - peer.heard_ms <=
-		       DP_SITE_LIFE_MS;
 }

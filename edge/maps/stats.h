@@ -23,8 +23,6 @@ struct stats_reason {
 int stats_reasons(const struct dp_fds *fds, struct stats_reason ret_reason[DP_REASON_COUNT]);
 int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_stat *ret_stat);
 int stats_backend(const struct dp_fds *fds, uint32_t backend_idx, struct dp_stat *ret_stat);
-/* Does traffic to the node with this mesh address take the site's Ethernet now? */
-bool stats_is_in_site(const struct dp_fds *fds, const uint8_t addr[16]);
 /* An index is free again: whoever has it next begins at 0. */
 void stats_clear_svc(const struct dp_fds *fds, uint32_t svc_idx);
 void stats_clear_backend(const struct dp_fds *fds, uint32_t backend_idx);

@@ -203,7 +203,7 @@
 	  "A VIP route or WireGuard peer cannot be set.", \
 	  "Correct the cause in the message. edged retries automatically.") \
 	X(ATTACH_FAILED, "attach_failed", CRITICAL, "", \
-	  "edgefwd cannot attach its programs to an interface, or the `site_device` is unusable and its traffic takes WireGuard.", \
+	  "edgefwd cannot attach its programs to an interface.", \
 	  "Check `journalctl -u edgefwd`, and run `edgectl doctor`.") \
 	X(TC_BLOCKED, "tc_blocked", WARNING, "past to edgefwd's", \
 	  "[Another TC program](../how-to/other-bpf-programs.md) takes the packets before edgefwd sees them.", \
@@ -215,8 +215,8 @@
 	  "An uplink has lost its link. Replies take the other uplinks.", \
 	  "Check the cable and the switch. If the interface is unused, run `ip link set NAME down`.") \
 	X(SITE_UNUSED, "site_unused", WARNING, "the site interface", \
-	  "Reserved for an unusable `site_device`, which is reported as `attach_failed`.", \
-	  "Check the interface's name, link and MTU.") \
+	  "The `site_device` is unusable, or its path to a peer is silent or lossy, so traffic takes WireGuard.", \
+	  "Check the link, MTU and GRE filters. If the peer has left the site, restart edged.") \
 	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, "all replies take one uplink", \
 	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
 	  "Let edgefwd write to /proc/sys/net, and configure at most 256 uplinks.") \

@@ -120,19 +120,22 @@ static void step_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 	unsigned int lost = path_lost(&p->site), tunnel_lost = path_lost(&p->tunnel);
 	bool has_traffic = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	struct path *path = &p->site;
+	uint32_t lease_ms;
 
 	path_judge(path, 0, now_ms);
-	p->is_site_lossy = lost >= tunnel_lost + (p->is_site_lossy ? 1 : SITE_LOSSY);
+	p->is_site_lossy =
+		!p->tunnel.is_silent && lost >= tunnel_lost + (p->is_site_lossy ? 1 : SITE_LOSSY);
 	if (!path->is_silent)
 		p->site_state = p->is_site_lossy ? PROBER_SITE_LOSSY : PROBER_SITE_USED;
 	else if (p->site_state != PROBER_SITE_NONE)
 		p->site_state = PROBER_SITE_SILENT;
-	if (p->site_state == PROBER_SITE_USED && (has_traffic || lost > tunnel_lost))
+	if (!path->is_silent && (has_traffic || (lost > tunnel_lost && !p->is_site_lossy)))
 		interval_ms = pr->quick_ms;
 	else if (has_traffic || p->site_state == PROBER_SITE_LOSSY)
 		interval_ms = RETRY_MS;
-	p->site_lease_s =
-		p->site_state == PROBER_SITE_USED ? (uint16_t)(interval_ms / 1000 + 1) : 0;
+	/* If edged stops, a failed path loses traffic for one lease. A long lease is therefore given only for want of a tunnel. */
+	lease_ms = p->tunnel.is_silent ? interval_ms : MIN(interval_ms, IDLE_MS);
+	p->site_lease_s = p->site_state == PROBER_SITE_USED ? (uint16_t)(lease_ms / 1000 + 1) : 0;
 	if (is_due(pr, path, interval_ms, now_ms))
 		ping_site(pr, p, now_ms);
 }

@@ -10,7 +10,6 @@
 #include <bpf/bpf.h>
 
 #include "bpf/abi/dp_hash.h"
-#include "bpf/abi/dp_site_abi.h"
 
 #define ROWS_CLASS 1u
 
@@ -184,9 +183,8 @@ void bench_fill(const struct bench_world *r)
 		struct dp_l2 l2 = r->l2;
 
 		bench_map4(BENCH_MESH4 + 1, l2.addr);
+		l2.heard_ticks = INT64_MAX;
 		bench_put("dp_l2", &remote, &l2);
-		bench_put("dp_site_path", &remote,
-			  &(struct dp_site_path){.l2 = l2, .heard_ticks = INT64_MAX});
 	}
 	next_row = 0;
 	next_backend = 1;

@@ -374,6 +374,8 @@ static void leave_out(const struct bf *b)
 			bpf_program__set_autoload(program(b, prog), false);
 }
 
+bool bf_has_site;
+
 int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 {
 	struct bf *b = calloc(1, sizeof(*b));
@@ -394,6 +396,7 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 	b->skel->rodata->dp_mesh_l2 = mesh_l2;
 	b->skel->rodata->dp_invite_port = BF_INVITE_PORT;
 	b->skel->rodata->dp_has_segment = 1;
+	b->skel->rodata->dp_has_site = bf_has_site;
 	b->skel->rodata->dp_hz /= bf_faster;
 	b->load_rc = dp_kernel_probe(&kernel, &e);
 	if (require && strstr(require, "meta") && !kernel.has_meta)

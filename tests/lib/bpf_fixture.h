@@ -110,6 +110,7 @@ extern uint32_t bf_faster;
 /* Programs to load, 1u << enum bf_prog each, 0 = all: for who needs sets of its own, for that is what takes longest on an emulated
  * machine. Set before bf_open(). */
 extern uint32_t bf_only;
+extern bool bf_has_site; /* load the programs of a site. Set before bf_open(), with bf_only. */
 /* mesh_l2: link header on the mesh device, 0 or 14. Not allowed to load is 0 with load_rc set. In the environment: NO_META=1
  * loads the programs as for a kernel without metadata, REQUIRE=meta fails on such a kernel. */
 int bf_open(uint32_t mesh_l2, struct bf **ret_bf);

@@ -212,6 +212,8 @@ void live_send_frame(int fd, const struct pkt_spec *p, const char *dst_mac)
 	uint8_t buf[VNET_BYTES + PKT_MAX] = {}, *frame = buf + VNET_BYTES;
 	size_t len = pkt_build(p, frame);
 
+	if (p->eth_src)
+		memcpy(frame + 6, p->eth_src, 6);
 	if (dst_mac)
 		memcpy(frame, dst_mac, 6);
 	else /* bare IP */

@@ -37,6 +37,7 @@ struct pkt_spec {
 	uint8_t frag_options; /* IPv6: 8-byte destination option headers behind the fragment header */
 	uint8_t tos, outer_tos; /* DSCP and ECN */
 	bool is_udp_csum_zero;
+	const char *eth_src; /* for live_send_frame(): 6 bytes, or NULL */
 	bool is_vlan;
 	bool is_priority_only; /* with is_vlan: VLAN id 0 */
 	uint8_t ping_kind;     /* 1: payload is a ping request, 2: a reply */

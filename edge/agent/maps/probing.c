@@ -201,7 +201,8 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 	p->facts.has_heard = traffic.has_heard;
 	prober_step(&a->maps->probing.prober, &p->record, &p->facts, now_ms);
 	/* Until the site path has been judged, the lease that an earlier edged gave stays. */
-	if (idx && p->record.site_state != PROBER_SITE_NONE)
+	if (idx && (p->record.site_state != PROBER_SITE_NONE || !a->maps->probing.site_bytes ||
+		    p->record.site.misses > 1))
 		mapw_set_site_lease(a->maps->mapw, idx, p->record.site_lease_s);
 	if (gossip_core_set_path(a->core, now_ms, &p->id, &p->record.report))
 		a->maps->probing.has_told_core = true;

@@ -33,8 +33,11 @@ answers() { # N
 	is "$(dns c "$V4.$1" 53)" "fra-$1" && is "$(dns c "$V6:$1" 53)" "fra-$1" &&
 		like "$(web c "$V4.$1" /)" "fra-$1 $(lab_client4 fra) *" && like "$(web c "[$V6:$1]" /)" "fra-$1 $(lab_client6 fra) *"
 }
+mkfifo "$LAB_DIR/say"
+exec {say}<>"$LAB_DIR/say"
+# Idle paths are pinged rarely, so the wait sends empty lines on the connection that is opened below.
 paths_are() { lab_wait "the path $1" 30 both_are "$1"; }
-both_are() { lab_path_is fra-1 fra-2 "$1" && lab_path_is fra-2 fra-1 "$1"; }
+both_are() { echo >&"$say" && lab_path_is fra-1 fra-2 "$1" && lab_path_is fra-2 fra-1 "$1"; }
 ok 'services on fra-2' serve 2
 ok 'services on fra-3' serve 3
 ok 'two nodes that name the Ethernet use it' paths_are site
@@ -73,30 +76,65 @@ lab_app echo fra-2 socat TCP4-LISTEN:7,fork,reuseaddr PIPE
 lab_ctl fra-2 service add echo --vip $V4.7 --port tcp/7 >/dev/null
 lab_ctl fra-2 backend add echo "$(lab_addr4 fra-2):7" >/dev/null
 lab_wait 'the echo service' 30 eval "echo x | lab_in c socat -t 2 - TCP:$V4.7:7,connect-timeout=2 | grep x"
-mkfifo "$LAB_DIR/say"
-exec {say}<>"$LAB_DIR/say"
 lab_app talk c socat "OPEN:$LAB_DIR/say!!STDOUT" TCP:$V4.7:7
 echoes() { echo "$1" >&"$say" && lab_wait "the echo of '$1'" 30 grep -qx "$1" "$LAB_DIR/app-talk.log"; }
 ok 'a connection is open' echoes open
-fault() { # NAME BREAK MEND
+has_problem() { lab_ctl fra-1 status | grep "$1"; }
+has_no_problem() { ! has_problem 'site interface'; }
+ok 'control: status reports no site path' has_no_problem
+fault() { # NAME BREAK MEND [PROBLEM]
 	eval "$2"
 	ok "$1: the connection goes on" echoes "$1"
 	ok '... both nodes take WireGuard' paths_are wireguard
 	ok '... and new requests are served' answers 2
+	[ -z "${4-}" ] || ok '... status names the peer' soon has_problem "site interface.* fra-2.* $4"
 	eval "$3"
 	ok '... after the repair they take the Ethernet again' eval "paths_are site && echoes '$1, repaired'"
 }
 fault 'a cable is pulled' 'lab_in site ip link set fra-2 down' 'lab_in site ip link set fra-2 up'
-fault 'the switch drops everything' 'lab_in site ip link set fra-2 nomaster' 'lab_in site ip link set fra-2 master br0'
+switch_drops() { lab_in site nft "table bridge fault { chain forward { type filter hook forward priority 0; $1 drop; }; }"; }
+switch_heals() { lab_in site nft delete table bridge fault; }
+fault 'the switch drops GRE' "switch_drops 'meta l4proto gre'" switch_heals 'no answer'
+fault 'the switch loses one frame in five' "switch_drops 'numgen random mod 5 0'" switch_heals 'loses'
+ok '... and status reports no site path' has_no_problem
 fault 'one direction fails' 'lab_in site tc qdisc add dev fra-2 root pfifo limit 0' 'lab_in site tc qdisc del dev fra-2 root'
 fault 'the MTU of the switch is too small' 'lab_in site ip link set fra-2 mtu 1300' 'lab_in site ip link set fra-2 mtu 1500'
 fault 'the MTU of a node is too small' 'lab_in fra-1 ip link set site0 mtu 1300' 'lab_in fra-1 ip link set site0 mtu 1500'
 ok '... and edgefwd has named that cause' grep 'site_unusable if=site0 .*MTU' "$LAB_DIR/fra-1/edgefwd.log"
 fault 'the interface is deleted' 'lab_in fra-1 ip link del site0' 'lab_site_device fra-1'
 
+# ---- The leases work without edged.
+ask() { # SECONDS: fra-2 answers all queries
+	is "$(lab_in c "$OUT/lab/dnsprobe" $V4.2 53 whoami.lab "$1" 20 2>/dev/null | cut -d' ' -f2 | sort -u)" fra-2
+}
+restart_edged() {
+	local asking
+	ask 3 &
+	asking=$!
+	lab_kill fra-1 edged KILL && lab_start fra-1 edged && wait $asking
+}
+ok 'a restart of edged loses no query' restart_edged
+ok '... and the path is in use' paths_are site
+without_edged() { # Under traffic, a lease lasts 1 s.
+	local asking
+	ask 3 &
+	asking=$!
+	lab_kill fra-1 edged KILL && wait $asking && takes_site
+}
+takes_site() {
+	local before
+	before=$(received fra-2 site0)
+	printf '%0999d\n' {1..500} >&"$say" && echoes uploaded && [ $(($(received fra-2 site0) - before)) -gt 250000 ]
+}
+ok 'an edge without edged keeps using the Ethernet' without_edged
+switch_drops ''
+ok '... and leaves it when it fails' echoes 'without edged'
+switch_heals
+lab_start fra-1 edged
+
 restart() { lab_kill "$1" edgefwd TERM && lab_conf "$1" && lab_start "$1" edgefwd; }
 lab_kill fra-2 edgefwd TERM
-ok 'edgefwd is stopped: the connection goes on' eval 'echoes stopped && lab_wait WireGuard 30 lab_path_is fra-2 fra-1 wireguard && echoes later'
+ok 'edgefwd is stopped: the connection goes on' echoes stopped
 LAB_EXTRA[fra-2]=
 lab_conf fra-2
 lab_start fra-2 edgefwd
@@ -116,8 +154,8 @@ for n in 1 2; do
 done
 lab_in r-fra ip route replace "$LAB_VIP4" via "$(lab_addr4 fra-1)" metric 10
 lab_in r-fra ip -6 route replace "$LAB_VIP6" via "$(lab_addr6 fra-1)" metric 10
-has_problem() { lab_ctl fra-1 status | grep "$1"; }
 ok 'a missing interface is a problem in the status' lab_wait 'the problem' 30 has_problem 'site interface site0 is not used'
+ok '... with the id site_unused' is "$(lab_ctl fra-1 --json status | jq -r '[.problem_list[] | select(.text | contains("site0"))][0].id')" site_unused
 for n in 1 2; do restart fra-$n; done
 ok 'the public interface is the site interface: the path is used' paths_are site
 on_one_interface() {

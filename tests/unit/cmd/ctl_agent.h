@@ -307,6 +307,13 @@ bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
 	return fake.trouble.count > 0;
 }
 
+enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	(void)a;
+	(void)mesh_addr;
+	return PROBER_SITE_LOSSY;
+}
+
 bool agent_check_look(const struct agent *a, size_t backend_idx, struct check_look *ret_look)
 {
 	(void)a;

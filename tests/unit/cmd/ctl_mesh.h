@@ -405,13 +405,6 @@ uint32_t plan_backend_idx(const struct plan_state *s, const struct node_id *node
 	return node->b[0];
 }
 
-bool stats_is_in_site(const struct dp_fds *fds, const uint8_t addr[16])
-{
-	(void)fds;
-	(void)addr;
-	return false;
-}
-
 int stats_reasons(const struct dp_fds *fds, struct stats_reason ret_reason[DP_REASON_COUNT])
 {
 	(void)fds;

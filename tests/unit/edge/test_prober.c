@@ -288,9 +288,27 @@ static void test_site_when_silent_or_lossy_then_unused_until_it_works(void **sta
 	assert_in_range(until_site(l, PROBER_SITE_LOSSY, 10000), 0, 5000);
 	assert_int_equal(until_site(l, PROBER_SITE_USED, 600000), NEVER);
 	l->site_loss_pct = 0;
-	assert_in_range(until_site(l, PROBER_SITE_USED, 60000), 0, 33000);
+	assert_in_range(until_site(l, PROBER_SITE_USED, 60000), 0, 10000);
 	l->loss_pct = 100;
 	assert_int_equal(until_cut(l, true, 20000), NEVER);
+}
+
+static void test_site_when_the_tunnel_is_silent_then_used_even_if_idle_or_lossy(void **state)
+{
+	struct line *l = begin(50, false);
+
+	(void)state;
+	net.mesh.has_site = true;
+	run(3000);
+	assert_int_equal(l->peer.site_lease_s, 6);
+	l->loss_pct = 100;
+	run(30000);
+	assert_int_equal(l->peer.site_lease_s, 101);
+	l->facts.has_sent = true;
+	l->site_loss_pct = 10;
+	assert_int_equal(until_cut(l, true, 60000), NEVER);
+	l->loss_pct = 0;
+	assert_in_range(until_site(l, PROBER_SITE_LOSSY, 10000), 0, 10000);
 }
 
 int main(void)
@@ -312,6 +330,8 @@ int main(void)
 			test_form_when_only_bare_pings_pass_then_cut_unless_the_peer_is_old),
 		cmocka_unit_test(test_answer_when_repeated_or_never_asked_for_then_ignored),
 		cmocka_unit_test(test_site_when_silent_or_lossy_then_unused_until_it_works),
+		cmocka_unit_test(
+			test_site_when_the_tunnel_is_silent_then_used_even_if_idle_or_lossy),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
