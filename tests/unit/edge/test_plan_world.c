@@ -240,11 +240,11 @@ static void check_final(struct run *r, const struct seen *o, const struct plan_s
 		assert_memory_equal(r->m.node[idx].addr, n->node.mesh_addr.b, 16);
 		assert_int_equal(addrs_get(&r->m.known, n->node.mesh_addr.b), idx);
 		assert_int_equal(num_get(&r->m, plan_node_num(&n->id)), idx);
-		assert_int_equal(r->m.node[idx].state,
-				 n->state == GOSSIP_ALIVE || n->state == GOSSIP_HEADLESS
-					 ? DP_NODE_UP
-				 : n->state != GOSSIP_LEFT ? DP_NODE_SUSPECT
-							      : DP_NODE_DOWN);
+		if (n->state == GOSSIP_LEFT)
+			assert_int_equal(r->m.node[idx].state, DP_NODE_DOWN);
+		else
+			assert_int_equal(r->m.node[idx].state,
+					 route_node_is_up(n) ? DP_NODE_UP : DP_NODE_SUSPECT);
 	}
 	for (size_t i = 0; i < o->view.service_count; i++) {
 		for (size_t v = 0; v < o->service[i].vip_count; v++) {
