@@ -151,7 +151,7 @@ static __always_inline int dp_hop_take(__u32 svc_idx, __u32 node_idx)
 		return 0;
 	max = (svc->hop_pps ? svc->hop_pps : DP_HOP_PPS) / DP_HOP_WINDOWS;
 	/* Two CPUs may both begin a window: then it is a little longer. */
-	if (h->window != window) {
+	if (h->window < window) {
 		h->window = window;
 		h->used = 0;
 	}

@@ -127,7 +127,7 @@ static inline void set_rows(struct bf *b, uint32_t svc_idx, uint32_t owner, uint
 	bf_put_many(b, "dp_rows", at, rows, 251);
 }
 
-/* Every budget fresh, or spent for this window and the next. */
+/* Every budget fresh, or spent until the next call. */
 static inline void set_budget(struct bf *b, uint64_t used)
 {
 	static struct {
@@ -141,8 +141,10 @@ static inline void set_budget(struct bf *b, uint64_t used)
 					  NULL) ||
 		    errno == ENOENT);
 	assert_int_equal(count, 4096);
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
+		hops[i].window = used ? UINT64_MAX : 0;
 		hops[i].used = used;
+	}
 	bf_put_many(b, "dp_hops", keys, hops, count);
 }
 
