@@ -231,7 +231,7 @@
 	  "The mesh has not yet created the hash key that edges use to choose backends.", \
 	  "Run `edgectl wait --converged`. If this lasts, check that the seed nodes are reachable.") \
 	X(NODE_ISOLATED, "node_isolated", CRITICAL, "no other node answers this one", \
-	  "No tunnel works in both directions. VIPs without a local backend are withdrawn.", \
+	  "No tunnel works in both directions. VIPs without a local backend are left to other edges.", \
 	  "Check `wg show`, and that the firewall allows the WireGuard port in and out.") \
 	X(EDGE_STALE, "edge_stale", WARNING, "this edge hears too few nodes and may be cut off", \
 	  "The edge [may be cut off](../design/failure-handling.md#cut-off), so routers prefer other edges.", \
