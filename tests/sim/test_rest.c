@@ -102,6 +102,46 @@ static void test_path_when_slow_then_the_member_stays_alive(void **state)
 	}
 }
 
+static void count_suspicion(struct sim *s, struct sim_node *n, const struct gossip_event *ev,
+			    void *arg)
+{
+	unsigned int *count = arg;
+
+	(void)s;
+	(void)n;
+	*count += ev->kind == GOSSIP_EV_MEMBER && ev->member.state == GOSSIP_SUSPECT;
+}
+
+/* Either one node of three returns in a mesh without pings, or two of five return while pings pass. */
+static void part_and_return(uint64_t seed)
+{
+	size_t away = 1 + seed % 2, nodes = 2 * away + 1;
+	struct sim *s = sim_new(&(struct sim_config){
+		.nodes = nodes, .seed = seed, .can_rest = true, .no_forwarder = away == 1});
+	unsigned int suspicions = 0;
+
+	sim_start_all(s, 200);
+	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
+	for (size_t i = 0; i < away; i++)
+		sim_partition(s, i, 1);
+	sim_run(s, 60000);
+	for (size_t i = 0; away > 1 && i < nodes; i++)
+		for (size_t k = 0; k < nodes; k++)
+			sim_set_path(s, i, k, (struct gossip_path){.timeout_ms = 45});
+	s->event_cb = count_suspicion;
+	s->arg = &suspicions;
+	sim_heal(s);
+	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
+	assert_int_equal(suspicions, 0);
+	sim_free(s);
+}
+
+static void test_votes_when_nodes_return_then_their_old_view_accuses_no_member(void **state)
+{
+	(void)state;
+	sim_seeds(40, part_and_return);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -110,6 +150,8 @@ int main(void)
 		cmocka_unit_test(test_rest_when_a_node_fails_then_it_is_found),
 		cmocka_unit_test(test_path_when_late_then_the_member_is_probed_at_once),
 		cmocka_unit_test(test_path_when_slow_then_the_member_stays_alive),
+		cmocka_unit_test(
+			test_votes_when_nodes_return_then_their_old_view_accuses_no_member),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

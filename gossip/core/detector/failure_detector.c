@@ -62,6 +62,8 @@ void suspect_clear(struct member *m)
  * doubt: if all fall silent at once, it is more likely us, and only time (is_isolated) makes our word enough. */
 static unsigned int votes_needed(const struct gossip_core *c, const struct member *m)
 {
+	if (!m->my_vote)
+		return VOTES_NEEDED;
 	if (is_isolated(c))
 		return 1;
 	for (size_t i = 0; i < c->members->ring_count; i++) {
@@ -204,6 +206,13 @@ void suspect_on_vote(struct gossip_core *c, struct member *from, const struct wi
 	}
 	if (m->state == GOSSIP_DEAD || m->state == GOSSIP_LEFT)
 		return;
+	/* Nodes that return from a partition believe the others dead. The prober knows better, or will after a ping. */
+	if (v->state == GOSSIP_DEAD && !m->my_vote && m->path.timeout_ms && !m->path.is_late &&
+	    !m->path.is_silent) {
+		if (c->now_ms >= m->heard_ms + HEARD_JUST_NOW_MS)
+			probe_start(c, m);
+		return;
+	}
 	add_vote(c, m, &from->id);
 	if (!m->my_vote && m->vote_count < VOTES_MAX && m->state != GOSSIP_SUSPECT) {
 		if (has_evidence(c, m))
