@@ -382,7 +382,7 @@ static void look(struct agent *a, struct agent_view *ret_view)
 	v.fds = a->maps->mapw ? &a->maps->fds : NULL;
 	v.is_fwd_up = a->link->is_fwd_up;
 	v.fwd_text = a->link->fwd_text;
-	v.fwd_version = a->link->is_fwd_up ? a->link->fwd_version : NULL;
+	v.fwd_version = a->link->fwd ? fwd_version(a->link->fwd) : NULL;
 	v.has_meta = a->link->has_meta;
 	v.is_ready = a->is_ready;
 	v.is_stale = a->view->is_stale;

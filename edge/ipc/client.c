@@ -39,6 +39,8 @@ struct fwd {
 	bool is_up;
 	bool is_polling_write;
 	char why[160]; /* last reason told */
+	char version[EDGE_VERSION_BYTES];
+	uint32_t older_abi; /* for the next HELLO, or 0 */
 	struct slot slot[FWD_QUEUE_MAX];
 	size_t slot_count;
 	uint32_t order[FWD_QUEUE_MAX]; /* slots that wait to be sent, a ring */
@@ -81,6 +83,9 @@ static void down(struct fwd *f, uint64_t again_ms, const char *why)
 		uv_close((uv_handle_t *)&f->conn->poll, conn_closed_cb);
 	f->conn = NULL;
 	f->is_up = false;
+	f->older_abi = 0;
+	if (is_news)
+		f->version[0] = '\0';
 	memset(f->slot, 0, sizeof(f->slot));
 	f->slot_count = f->order_count = f->order_first = 0;
 	snprintf(f->why, sizeof(f->why), "%s", why);
@@ -202,6 +207,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 {
 	char why[160];
 
+	snprintf(f->version, sizeof(f->version), "%.*s", EDGE_VERSION_BYTES - 1, msg->text);
 	if (!has_fds || f->is_up || msg->abi != DP_ABI_VERSION) {
 		if (has_fds)
 			close_fds(fds);
@@ -216,7 +222,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 	uv_timer_stop(&f->retry);
 	f->is_up = true;
 	f->why[0] = '\0';
-	f->cfg.up_cb(fds, msg->abi, msg->text, f->cfg.arg);
+	f->cfg.up_cb(fds, msg->abi, f->cfg.arg);
 }
 
 static void reply(struct fwd *f, const struct fwd_msg *msg)
@@ -252,7 +258,12 @@ static void take(struct fwd *f, const struct fwd_msg *msg, const struct dp_fds *
 			other_abi(msg->abi, why, sizeof(why));
 		else
 			snprintf(why, sizeof(why), "edgefwd refuses: %s", msg->text);
-		down(f, REFUSED_MS, why);
+		/* Only a WELCOME has the version, so an older edgefwd is greeted once with its own ABI.
+		 * A newer one is not, because it would copy the lookup tables too early. */
+		bool asks_version = msg->abi < DP_ABI_VERSION && strcmp(f->why, why) != 0;
+
+		down(f, asks_version ? 0 : REFUSED_MS, why);
+		f->older_abi = asks_version ? msg->abi : 0;
 	} else if (msg->kind == FWD_REPLY) {
 		reply(f, msg);
 	}
@@ -290,8 +301,9 @@ static void ready_cb(uv_poll_t *h, int status, int events)
 
 static int connect_now(struct fwd *f)
 {
-	struct fwd_msg hello = {
-		.kind = FWD_HELLO, .version = FWD_PROTO_VERSION, .abi = DP_ABI_VERSION};
+	struct fwd_msg hello = {.kind = FWD_HELLO,
+				.version = FWD_PROTO_VERSION,
+				.abi = f->older_abi ? f->older_abi : DP_ABI_VERSION};
 	struct sockaddr_un sun = {.sun_family = AF_UNIX};
 	struct conn *c = calloc(1, sizeof(*c));
 	int rc;
@@ -370,6 +382,11 @@ int fwd_open(uv_loop_t *uv, const struct fwd_config *cfg, struct fwd **ret_fwd, 
 bool fwd_is_up(const struct fwd *f)
 {
 	return f->is_up;
+}
+
+const char *fwd_version(const struct fwd *f)
+{
+	return f->version;
 }
 
 static void timer_closed_cb(uv_handle_t *h)

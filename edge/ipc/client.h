@@ -27,14 +27,16 @@
 struct fwd;
 struct fwd_config {
 	const char *socket_path;
-	/* The fds now belong to the callee. version is edgefwd's, and is valid during the call. */
-	void (*up_cb)(const struct dp_fds *fds, uint32_t abi, const char *version, void *arg);
+	/* The fds now belong to the callee. */
+	void (*up_cb)(const struct dp_fds *fds, uint32_t abi, void *arg);
 	void (*down_cb)(const char *why, void *arg);
 	void (*reply_cb)(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 	void *arg;
 };
 int fwd_open(uv_loop_t *uv, const struct fwd_config *cfg, struct fwd **ret_fwd, struct err *e);
 bool fwd_is_up(const struct fwd *f);
+/* edgefwd's version, or "" if it is unknown. It is also known of an edgefwd with an older ABI. */
+const char *fwd_version(const struct fwd *f);
 /* kind, verb and the verb's fields are the caller's; the rest is filled in. -ENOTCONN, -ENOBUFS (bounded queue). */
 int fwd_send(struct fwd *f, const struct fwd_msg *msg);
 void fwd_close(struct fwd *f, void (*cb)(void *arg), void *arg);

@@ -67,7 +67,7 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 	return 0;
 }
 
-static void on_up(const struct dp_fds *fds, uint32_t abi, const char *version, void *arg)
+static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 {
 	struct agent *a = arg;
 	struct err e = {0};
@@ -81,7 +81,6 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, const char *version, v
 	a->link->is_fwd_up = true;
 	a->link->connections++;
 	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "connected");
-	snprintf(a->link->fwd_version, sizeof(a->link->fwd_version), "%s", version);
 	agent_log("info", "forwarder", "state=connected abi=%u", abi);
 	agent_fwd_forget(a);
 	agent_peers_again(a);

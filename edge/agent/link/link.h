@@ -53,7 +53,6 @@ struct link_state {
 	void (*hold_reply_cb)(struct agent *a, const struct fwd_msg *request,
 			      const struct fwd_msg *reply);
 	/* Of the edgefwd that connected last. */
-	char fwd_version[EDGE_VERSION_BYTES];
 	char fwd_text[AGENT_TEXT_MAX];	  /* the state of the connection */
 	char fwd_trouble[AGENT_TEXT_MAX]; /* the problem that edgefwd reports, "" = none */
 	char vip_text[AGENT_TEXT_MAX];	  /* the last refusal of a VIP or peer */

@@ -75,6 +75,8 @@ ok 'the mixed mesh answers and has no problem' lab_wait 'the service' 60 serves
 ok "dpkg upgrades fra-2 to $NEW" installs fra-2 new.deb "$NEW"
 ok '... and only edged restarts' restart fra-2 edged
 ok 'status on fra-2 shows that edgefwd is old' lab_wait 'the versions' 60 shows fra-2 "this node runs edgefwd $OLD and edged $NEW"
+answers() { like "$(udp_whoami c $VIP 7)" 'fra-2 *'; }
+ok '... while its backend still answers' soon answers
 ok '... until edgefwd restarts too' restart fra-2 edgefwd
 for m in fra-1 fra-2; do
 	ok "$m knows only the new version" lab_wait 'one version' 60 json_has $m "$NEW $NEW $NEW"

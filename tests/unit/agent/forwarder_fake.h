@@ -356,6 +356,12 @@ int fwd_open(uv_loop_t *uv, const struct fwd_config *cfg, struct fwd **ret_fwd, 
 	return 0;
 }
 
+const char *fwd_version(const struct fwd *f)
+{
+	(void)f;
+	return "0.1.0";
+}
+
 int fwd_send(struct fwd *f, const struct fwd_msg *msg)
 {
 	(void)f;
@@ -388,7 +394,7 @@ static void fwd_connect(uint32_t abi)
 	struct dp_fds fds;
 
 	memset(&fds, 0xff, sizeof(fds));
-	fwd_cfg.up_cb(&fds, abi, "0.1.0", fwd_cfg.arg);
+	fwd_cfg.up_cb(&fds, abi, fwd_cfg.arg);
 }
 
 #endif

@@ -112,11 +112,11 @@ static int teardown(void **state)
 
 /* ---- edged's side */
 
-static void up_cb(const struct dp_fds *fds, uint32_t abi, const char *version, void *arg)
+static void up_cb(const struct dp_fds *fds, uint32_t abi, void *arg)
 {
 	struct world *w = arg;
 
-	assert_string_equal(version, "test");
+	assert_string_equal(fwd_version(w->fwd), "test");
 	assert_int_equal(abi, DP_ABI_VERSION);
 	w->got = *fds;
 	w->up_count++;
@@ -286,6 +286,7 @@ static void test_fwd_when_keeper_goes_and_comes_then_down_and_up_again(void **st
 	keeper_sock_close(w->sock, closed_cb, w);
 	wait_for(w, &w->down_count, 1);
 	assert_false(fwd_is_up(w->fwd));
+	assert_string_equal(fwd_version(w->fwd), "");
 	open_sock(w, getuid());
 	wait_for(w, &w->up_count, 2);
 	close_fds(&w->got);
