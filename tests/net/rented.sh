@@ -107,3 +107,23 @@ no_problems() { # MACHINE...
 
 # lab_wait with the command as its description.
 eventually() { lab_wait "${*:2}" "$@"; } # SECONDS COMMAND...
+
+# The machines vps and home of docs/tutorial/two-machines.md, with their service on port 7000.
+TUTORIAL_VIP=203.0.113.10
+tutorial_up() {
+	local token
+	internet
+	machine vps internet $TUTORIAL_VIP
+	home home 198.51.100.7 192.168.1.20
+	lab_app hello home "$OUT/lab/flows" serve 7000 home
+	token=$(on vps edgectl --json mesh init --region ams --share $TUTORIAL_VIP | jq -er .token) &&
+		eventually 120 grep -q 'agent ready' "$LAB_DIR/vps/edged.log" && # a busy kernel verifies programs for longer than a join waits
+		on home edgectl mesh join "$token" --region home &&
+		on home edgectl service add hello --vip shared --port udp/7000 --port tcp/7000 &&
+		on home edgectl backend add hello 192.168.1.20:7000 && soon tutorial_answers && prioritize vps && prioritize home
+}
+# Gives edged and wireguard-go a high priority, as lab_start does, so that other tests do not delay the probes.
+prioritize() { # MACHINE
+	pgrep -w --ns "$(<"$LAB_DIR/$1/ready")" --nslist mnt -x 'edged|wireguard-go' | xargs renice -n -15 -p
+}
+tutorial_answers() { is "$(udp_whoami client $TUTORIAL_VIP 7000)" home; }
