@@ -23,6 +23,7 @@ RUNS = os.environ.get("RUNS", "5")
 EVENTS = os.environ.get("EVENTS", "5")
 BACKENDS = os.environ.get("BACKENDS", "1000 20000").split()
 IDLE_NODES = os.environ.get("IDLE_NODES", "2 5 10").split()
+IDLE_MESHES = ["tutorial", *IDLE_NODES]
 SIM_NODES = os.environ.get("SIM_NODES", "1000")
 
 PAGES = {
@@ -47,7 +48,7 @@ TIMED = {
 # These parts count bytes or use virtual time, so they run together.
 UNTIMED = {
     "simulation": f"{OUT}/tests/bench/region_sim {SIM_NODES} 20 1 0",
-    **{f"idle-{n}": f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_NODES},
+    **{f"idle-{n}": f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_MESHES},
 }
 
 # The row's text, the part, and the part's name for the result.
@@ -200,8 +201,9 @@ def backends_table(text):
 
 
 def idle_row(outputs, nodes):
-    median, highest = result(outputs[f"idle-{nodes}"], "sent")
-    return [nodes, number(median), number(highest), number(median * MONTH_S / 1e9)]
+    median, highest = result(outputs[f"idle-{nodes}"], "wire")
+    name = "The tutorial's 2" if nodes == "tutorial" else nodes
+    return [name, number(median), number(highest), number(median * MONTH_S / 1e9)]
 
 
 def simulation_table(text):
@@ -225,7 +227,7 @@ def headlines(outputs, machine, wireguard):
     def outage(part, key):
         return f"{result(outputs[part], key)[0] / 1000:.1f} s"
 
-    nodes, _, _, month_gb = idle_row(outputs, IDLE_NODES[0])
+    month_gb = idle_row(outputs, "tutorial")[-1]
     return f"""\
 These medians were measured on {machine}, with {wireguard}.
 
@@ -237,7 +239,7 @@ These medians were measured on {machine}, with {wireguard}.
 - On one Ethernet, a VIP is answered again {outage("layer2", "edge-power")} after its \
 edge loses power. keepalived's defaults take {outage("layer2", "keepalived-power")}.
 - New flows avoid a worker {outage("cut", "udp-all")} after it loses power.
-- In an idle mesh of {nodes} nodes, each node sends {month_gb} GB a month."""
+- The tutorial's two machines exchange {month_gb} GB a month when idle."""
 
 
 def make_blocks(outputs, commit, machine):
@@ -251,7 +253,7 @@ def make_blocks(outputs, commit, machine):
         "backends": backends_table(outputs["backends"]),
         "idle": table(
             ["Nodes", "Median, bytes/s", "Highest, bytes/s", "GB in 30 days"],
-            [idle_row(outputs, nodes) for nodes in IDLE_NODES],
+            [idle_row(outputs, nodes) for nodes in IDLE_MESHES],
         ),
         "simulation": simulation_table(outputs["simulation"]),
         "headlines": headlines(outputs, machine, wireguard),

@@ -44,7 +44,7 @@ results s 0.6 0.7 tunnel | benchmark tests/bench/failover/site.sh
 	results ms 2.5 3 {rest,add}-{1,2}000-{here,there}
 	results MiB 20 20 memory-1000 && results MiB 30 30 memory-2000 && results s 7 7 killed wiped
 } | benchmark tests/bench/failover/backends.sh
-results bytes/s 5000 5100 sent | benchmark tests/bench/idle.sh
+results bytes/s 5000 5100 wire | benchmark tests/bench/idle.sh
 benchmark $OUT/tests/bench/region_sim <<'SAMPLE'
 | all start within 2 s: one view, ms | 21280 |
 | to each node of its region, ms, p99 | 2 |
@@ -89,6 +89,8 @@ ok 'milliseconds are kept' has $PAGE '| A UDP backend is killed | 5.2 | 12 |'
 ok 'seconds become milliseconds' has $PAGE '| A worker loses power | 310 | 420 |'
 ok 'each number of backends has a column' has $PAGE 'MiB | 20 | 30 |'
 ok 'idle traffic is also given for a month' has $PAGE '| 2 | 5,000 | 5,100 | 13 |'
+ok "the tutorial's machines have a row" has $PAGE "| The tutorial's 2 | 5,000 |"
+ok 'the README has their traffic' has README.md 'two machines exchange 13 GB a month'
 ok 'the simulation is copied' has $PAGE 'until all agree, ms | 21,280 |'
 ok 'the README has the same ratio' has README.md 'over WireGuard serves 1.25 times the DNS queries'
 ok 'the README has the same outages' has README.md "0.4 s after its edge loses power. keepalived's defaults take 3.4 s."
