@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A worker that vanishes is routed around; a dead edged alone is not; a node that restarts cut off from everyone forwards
-# from what it knew.
+# from what it knew. A booting node gets no traffic before edged has filled its maps.
 . tests/net/net.sh
 LAB_TIMERS=real # the test is about the detection of a failed node
 
@@ -54,6 +54,25 @@ heal() {
 	lab_wait 'alive again' 60 lab_state fra-1 fra-3 alive && lab_wait 'both answer' 30 from_both
 }
 ok 'the link is back: alive, and it serves' heal
+
+loses_power() {
+	cut down
+	lab_kill fra-3 edged KILL && lab_kill fra-3 edgefwd KILL && rm "$LAB_DIR/fra-3/edgefwd.sock" &&
+		lab_in fra-3 "$OUT/edgefwd" -c "$LAB_DIR/fra-3/edge.conf" --detach && soon lab_state fra-1 fra-3 dead
+}
+ok 'a worker loses power, and with it its maps' loses_power
+cut up
+lab_start fra-3 edgefwd
+lab_wait_edgefwd fra-3
+tunnel_works() { like "$(udp_whoami fra-1 "$(lab_mesh4 fra-3)" 7)" 'fra-3 *'; }
+lab_echo fra-3 fra-3 7
+ok 'control: it boots without edged, and its tunnel works' soon tunnel_works
+# The queries last longer than the longest interval between two probes.
+answerers() { lab_in c "$OUT/lab/dnsprobe" $VIP 53 whoami.lab 6 20 2>/dev/null | command cut -d' ' -f2 | sort -u | xargs; }
+ok 'the other worker still answers every query' is "$(answerers)" fra-2
+ok '... and the booting one does not count as headless' lab_state fra-1 fra-3 dead
+lab_start fra-3 edged
+ok 'control: it serves once edged runs' heal
 
 # By itself: no packet to or from anyone on the mesh, pins gone, daemons started afresh.
 alone() {

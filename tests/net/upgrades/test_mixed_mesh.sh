@@ -1,13 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A node of each release stays in a mesh that has a shared address and a worker without an endpoint. It reads all records, and
-# takes no packet to the shared address. RELEASE=commit tests one release.
+# takes no packet to the shared address. Neither release takes a healthy node of the other for dead. RELEASE=commit tests one release.
 # Long: it builds the releases
 # Limit: 900 s: the first run builds the releases
 . tests/net/release.sh
 for_each_release
 . tests/net/net.sh
 release_daemons
+[ "$RELEASE" = d7efd4c ] || LAB_TIMERS=real # the failure detectors of the two releases must work together
 
 VIP=198.51.100.7
 LAB_WG=managed
@@ -73,4 +74,21 @@ if [ "$RELEASE" = d7efd4c ]; then # it has no shared addresses
 else
 	ok '... which gets clients' lab_wait 'an answer' 30 answers c "$SHARED" 7 old
 fi
+[ "$RELEASE" != d7efd4c ] || tap_end
+
+verdicts() { grep -E ' member .* state=(dead|headless) ' "$LAB_DIR"/*/edged.log; }
+all_stay_alive() { # COMMAND...: while it runs
+	local before n
+	before=$(verdicts)
+	"$@" && is "$(verdicts)" "$before" || return 1
+	for n in "${LAB_NODES[@]}"; do soon is_well "$n" || return 1; done
+}
+queries() { is "$(lab_in c "$OUT/lab/failprobe" udp "$SHARED" 7 50 8 | awk '$1 == "sent" { print ($2 > 0), $4 }')" '1 0'; }
+has_verdict() { verdicts | grep "/$1/edged.log:.* node=$2 .* state=dead "; } # VIEWER NODE
+# The new nodes need some quiet seconds to slow their probes down.
+ok 'no node is declared dead or headless in an idle mesh' all_stay_alive sleep 30
+ok '... or when traffic begins, and no query is lost' all_stay_alive queries
+lab_in r-fra ip link set old down
+ok 'control: a new node declares the unplugged old node dead' soon has_verdict shares old
+ok '... and the old node declares the new one dead' soon has_verdict old shares
 tap_end
