@@ -115,7 +115,8 @@ static __always_inline int dp_flow_may_prove(const struct dp_pkt *p, __u32 state
 	       (p->tcp_flags & (DP_TCP_ACK | DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_ACK;
 }
 
-/* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend. */
+/* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend.
+ * Returns 1 if the client acknowledges a SYN-ACK other than this backend's. */
 static __noinline int dp_flow_prove(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -132,14 +133,17 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 	r = dp_young_find(&w->rev_key, DP_YOUNG_REV);
 	if (!r || !dp_rev_is_of(r, &w->pkt))
 		return 0;
-	if (w->pkt.l4_proto == IPPROTO_TCP &&
-	    (!r->proof ||
-	     bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, ack_seq), &ack_be,
-				sizeof(ack_be)) ||
-	     dp_flow_proof(ack_be, 0) != r->proof))
-		return 0;
+	if (w->pkt.l4_proto == IPPROTO_TCP) {
+		if (!r->proof ||
+		    bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, ack_seq),
+				       &ack_be, sizeof(ack_be)))
+			return 0;
+		if (dp_flow_proof(ack_be, 0) != r->proof)
+			return 1;
+	}
 	w->rev = *r;
-	return dp_flow_assure(w);
+	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */
+	return 0;
 }
 
 #endif

@@ -173,6 +173,14 @@ static __always_inline enum dp_step dp_flow_doubt(struct dp_work *w, struct dp_f
 	return out;
 }
 
+/* Could another worker of this backend's service still be asked for the packet's flow? */
+static __always_inline int dp_flow_may_ask(const struct dp_work *w, const struct dp_local *l)
+{
+	struct dp_workers *workers = dp_workers_get(l->svc_idx);
+
+	return workers && workers->node_end && !(dp_second_marks(w) & DP_GRE_F_FINAL);
+}
+
 /* The connection of dp_work.hop has closed, and its client has been silent since `seen_s`. May the
  * packet belong to a later connection with the same ports, on another worker? Not while the backend
  * is sending its last data. */
@@ -181,14 +189,10 @@ __noinline int dp_flow_is_superseded(__u32 seen_s)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
-	struct dp_workers *workers;
 	struct dp_flow_rev *r;
 	__u32 ignored;
 
-	if (!l || dp_ago_s(seen_s) <= DP_DOUBT_S || (dp_second_marks(w) & DP_GRE_F_FINAL))
-		return 0;
-	workers = dp_workers_get(l->svc_idx);
-	if (!workers || !workers->node_end)
+	if (!l || dp_ago_s(seen_s) <= DP_DOUBT_S || !dp_flow_may_ask(w, l))
 		return 0;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
 	r = dp_rev_find(&w->rev_key, &ignored);
@@ -236,8 +240,9 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 		return DP_IS_STALE;
 	}
 	/* Last, for the entry moves. */
-	if (!is_assured && dp_flow_may_prove(&w->pkt, state))
-		(void)dp_flow_prove(skb);
+	if (!is_assured && dp_flow_may_prove(&w->pkt, state) && dp_flow_prove(skb) &&
+	    dp_flow_may_ask(w, l))
+		return DP_IS_STALE; /* another worker has answered a repeated SYN */
 	return DP_GO;
 }
 

@@ -45,6 +45,7 @@ struct model_flow {
 	uint8_t l4_proto;
 	uint32_t slot, use_count, edge_idx, state;
 	bool is_assured;
+	bool has_syn_ack; /* the backend sent one; no random packet acknowledges it */
 	/* Not here, but there, which is asked for the flow or has it; ports and backend mean nothing then. */
 	uint32_t away_idx, svc_idx;
 	bool is_followed; /* a packet has gone there */

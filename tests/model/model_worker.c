@@ -193,6 +193,13 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	f->state = next_state(f->state, &s->p, false);
 	if (is_changed)
 		model_affinity_note(s->w, f, f->is_assured);
+	/* The client acknowledges the SYN-ACK of another worker. */
+	if (f->has_syn_ack && !f->is_assured && !(f->state & DP_FLOW_CLOSING) &&
+	    (s->p.tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_ACK &&
+	    s->w->workers[s->w->local[f->slot].svc_idx].node_end) {
+		flow_forget(s->w, f);
+		return flow_begin(s, token, edge_idx, ret_flow);
+	}
 	if (f->l4_proto == IPPROTO_UDP && f->state)
 		f->is_assured = true;
 	*ret_flow = f;
@@ -580,6 +587,7 @@ static struct model_flow *reply_flow(struct model_step *s)
 	if (model_affinity_is_open(s->w, f))
 		s->a->is_unknown = true;
 	was = *f;
+	f->has_syn_ack |= is_syn(&s->p);
 	f->state = next_state(f->state, &s->p, true);
 	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & TCP_SYN) &&
 	    !(f->state & DP_FLOW_CLOSING))
