@@ -405,9 +405,9 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 		add(&p, l->v.problem_id[i], "%s", l->v.problem[i]);
 	add_nodes(l, GOSSIP_HEADLESS, PROBLEM_NODE_HEADLESS,
 		  "its edged does not respond, but it still forwards packets", &p);
-	add_nodes(l, GOSSIP_DEAD, PROBLEM_NODE_DEAD, "its traffic goes to other nodes", &p);
+	add_nodes(l, GOSSIP_DEAD, PROBLEM_NODE_DEAD, "new flows avoid it where they can", &p);
 	add_nodes(l, GOSSIP_SUSPECT, PROBLEM_NODE_SUSPECT,
-		  "it does not respond, so its traffic goes to other nodes", &p);
+		  "it does not respond, so new flows avoid it where they can", &p);
 	add_troubles(l, &p);
 	add_backends(l, &p);
 	add_containers(l, &p);

@@ -333,9 +333,8 @@ static void add_own_problems(struct agent *a, struct agent_view *v)
 	if (a->cfg.fwd_socket)
 		add_forwarder_problem(a, v);
 	if (a->view->contact == ROUTE_ALONE)
-		add_problem(a, v, PROBLEM_NODE_ISOLATED,
-			    "no other node answers this one, so it uses only its local backends");
-	if (a->view->is_stale)
+		add_problem(a, v, PROBLEM_NODE_ISOLATED, "no other node answers this one");
+	if (a->view->is_stale && a->cfg.self.is_edge)
 		add_problem(a, v, PROBLEM_EDGE_STALE,
 			    "this edge reaches too few nodes and may be cut off: its routes may be "
 			    "outdated, so its VIP routes have a higher metric");

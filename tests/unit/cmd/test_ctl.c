@@ -53,7 +53,7 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 		"service web (IPv4) has no backend",
 		"the made-up problem",
 		"node f1 (fra) is headless for 3.2 s: its edged does not respond",
-		("node s1 (sin) is dead for 3.2 s: its traffic goes to other nodes [packets go "
+		("node s1 (sin) is dead for 3.2 s: new flows avoid it where they can [packets go "
 		 "elsewhere]"),
 		"node s2 (sin) is suspect for 3.2 s: it does not respond",
 		"backend f1/dns/10.0.0.2:5300 is failing for 1.0 min: connection refused",
@@ -64,7 +64,7 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 		 "\"text\"=>\"service dns (IPv6) has no usable backend (3 configured)\", "
 		 "\"fix\"=>\"Run `edgectl route show"),
 		"\"node_headless\", \"severity\"=>\"warning\"",
-		"its traffic goes to other nodes\", \"fix\"",
+		"new flows avoid it where they can\", \"fix\"",
 		"\"backend_failing\"",
 		"\"records_differ\"",
 		"\"deletions_pending\"",
