@@ -29,6 +29,8 @@ static const uint32_t announce_gap_ms[] = {100, 900, 2000, 5000, 60000};
 struct segment_vip {
 	struct ip_addr addr;
 	bool is_holder;			/* edged wants this edge to answer */
+	bool fills_in;			/* but only while no other machine answers */
+	bool has_ceded;			/* it fills in, and another machine may be answering */
 	bool is_named;			/* by the edged that is connected */
 	struct dp_segment_vip entry;	/* as last read or written */
 	size_t round;			/* index into announce_gap_ms */
@@ -188,9 +190,11 @@ static void announce_soon(struct keeper *k, struct segment_vip *v)
 }
 
 /* Two holders that cannot gossip may have different backends, and connections would break each time that the router changes sides.
- * So in a lasting conflict, only the higher MAC goes on announcing. */
+ * So in a lasting conflict, only the higher MAC goes on announcing, unless that edge only fills in. */
 static bool is_outranked(const struct segment_vip *v)
 {
+	if (v->fills_in)
+		return v->anomalies > 0;
 	return v->anomalies >= ANOMALIES_MAX && memcmp(v->entry.other_mac, v->entry.mac, 6) > 0;
 }
 
@@ -210,8 +214,12 @@ static void judge_probe(struct keeper *k, struct segment_vip *v, bool has_heard)
 			announce_soon(k, v);
 		v->anomalies = 0;
 	}
+	/* If both holders fill in, the lower MAC cedes first. */
+	v->has_ceded = v->fills_in && has_heard &&
+		       (v->has_ceded || v->anomalies >= ANOMALIES_MAX ||
+			memcmp(v->entry.other_mac, v->entry.mac, 6) > 0);
 	v->probed_ms = 0;
-	v->probe_ms = now_ms + (v->anomalies ? PROBE_AGAIN_MS : PROBE_EVERY_MS);
+	v->probe_ms = now_ms + (v->anomalies || v->fills_in ? PROBE_AGAIN_MS : PROBE_EVERY_MS);
 }
 
 /* Makes the map's entry what it should be. A VIP that the BPF program has given up stays so until a running edged says otherwise. */
@@ -225,7 +233,10 @@ static int write_entry(struct keeper *k, struct segment_vip *v)
 	char ip[IP_TEXT_MAX];
 	int rc;
 
-	want.is_answering = v->is_holder && (is_attended || !is_there || v->entry.is_answering);
+	if (is_there && v->entry.is_answering == was.is_answering)
+		judge_probe(k, v, v->entry.claims != was.claims);
+	want.is_answering = v->is_holder && !v->has_ceded &&
+			    (is_attended || !is_there || v->entry.is_answering);
 	if (i)
 		memcpy(want.mac, i->mac, sizeof(want.mac));
 	if (want.is_answering != was.is_answering) {
@@ -234,10 +245,8 @@ static int write_entry(struct keeper *k, struct segment_vip *v)
 		v->anomalies = 0;
 	}
 	if (is_there && v->entry.ifindex == want.ifindex && !memcmp(v->entry.mac, want.mac, 6) &&
-	    v->entry.is_answering == want.is_answering) {
-		judge_probe(k, v, v->entry.claims != was.claims);
+	    v->entry.is_answering == want.is_answering)
 		return 0;
-	}
 	rc = bpf_map_update_elem(k->segment->map_fd, &v->addr, &want, BPF_ANY);
 	if (rc)
 		return rc;
@@ -423,15 +432,20 @@ void keeper_segment_link(struct keeper *k, int ifindex)
 
 /* ---- requests of edged */
 
-static int name_vip(struct keeper *k, const struct ip_addr *addr, bool is_holder, struct err *e)
+static int name_vip(struct keeper *k, const struct ip_addr *addr, enum fwd_hold_verb verb,
+		    struct err *e)
 {
 	struct segment_vip *v = find(k->segment, addr);
 	int rc = -ENOSPC;
 
 	if (v || (v = add(k->segment, addr))) {
-		v->is_holder = is_holder;
+		v->is_holder = verb != FWD_HOLD_STAND_BY;
+		v->fills_in = verb == FWD_HOLD_FILL_IN;
+		v->has_ceded = v->fills_in && !v->entry.is_answering;
 		v->is_named = true;
 		rc = write_entry(k, v);
+		if (v->has_ceded)
+			v->probe_ms = 0;
 		announce_soon(k, v);
 	}
 	return rc ? err_set(e, rc, "dp_segment: %s", strerror(-rc)) : 0;
@@ -452,7 +466,7 @@ static int vip_request(struct keeper *k, const struct fwd_msg *msg, uint64_t pee
 		return err_set(e, -EINVAL,
 			       "edged and edgefwd differ about floating_hook; restart both");
 	if (!is_floating)
-		return name_vip(k, &addr, msg->verb == FWD_HOLD_ANSWER, e);
+		return name_vip(k, &addr, msg->verb, e);
 	rc = keeper_hook_start(k, k->segment->hook, msg, peer, e);
 	wake(k, 0);
 	if (rc == -EBUSY) /* routine, and not worth a warning in the log */
@@ -470,6 +484,7 @@ int keeper_segment_request(struct keeper *k, const struct fwd_msg *msg, uint64_t
 		return err_set(e, -EINVAL, "edgefwd has no segment; restart edgefwd");
 	switch (msg->verb) {
 	case FWD_HOLD_ANSWER:
+	case FWD_HOLD_FILL_IN:
 	case FWD_HOLD_STAND_BY:
 	case FWD_HOLD_RUN_HOOK:
 		return vip_request(k, msg, peer, e);

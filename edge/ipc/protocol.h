@@ -47,6 +47,7 @@ enum fwd_hold_verb {
 	FWD_HOLD_RUN_HOOK, /* answered when the hook has ended; -EBUSY: it was not started */
 	/* Answered when the segment's interface receives a frame. Suspends announcements until FWD_HOLD_ANNOUNCE, which also ends the wait. */
 	FWD_HOLD_LISTEN,
+	FWD_HOLD_FILL_IN, /* answer for the VIP only while no other machine does */
 };
 enum fwd_wg_verb { FWD_WG_SET = 1, FWD_WG_DEL };
 

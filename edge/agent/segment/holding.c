@@ -140,6 +140,7 @@ static void update_trust(struct agent *a)
 	const struct route_view *v = &a->world->view;
 	struct segment_state *s = a->segment;
 	struct election_facts *f = &s->facts;
+	size_t known = 0;
 
 	*f = (struct election_facts){.is_floating = a->cfg.segment.is_floating,
 				     .is_alone = a->view->contact == ROUTE_ALONE,
@@ -149,11 +150,13 @@ static void update_trust(struct agent *a)
 
 		if (n->state == GOSSIP_LEFT)
 			continue;
+		known++;
 		f->has_rival |= is_rival;
 		f->misses_rival |= is_rival && !route_node_is_reached(n);
 		if (n->lost_ms > f->lost_ms)
 			f->lost_ms = n->lost_ms;
 	}
+	s->is_minority = f->misses_rival && known > 2 && a->view->contact != ROUTE_IN_TOUCH;
 	s->trust = election_trust_of(&s->memory, f, agent_now_ms(a));
 	if (!s->is_listening && (s->trust == ELECTION_LISTENING || s->trust == ELECTION_DEAF)) {
 		s->is_listening = !ask(a, FWD_HOLD_LISTEN, NULL);
@@ -174,6 +177,7 @@ static bool tell(struct agent *a, struct held_vip *v, enum fwd_hold_verb verb)
 static bool layer2_step(struct agent *a, struct held_vip *v, const struct election *result,
 			bool is_holder, bool is_wanted)
 {
+	enum fwd_hold_verb answer = a->segment->is_minority ? FWD_HOLD_FILL_IN : FWD_HOLD_ANSWER;
 	struct model_claim claim;
 	char ip[IP_TEXT_MAX];
 
@@ -186,13 +190,14 @@ static bool layer2_step(struct agent *a, struct held_vip *v, const struct electi
 		return true;
 	}
 	if (is_holder || agent_now_ms(a) < v->claimed_ms + RECLAIM_MS)
-		return tell(a, v, FWD_HOLD_ANSWER);
+		return tell(a, v, answer);
 	v->told = 0; /* another edge may have announced the VIP meanwhile */
-	if (!tell(a, v, FWD_HOLD_ANSWER))
+	if (!tell(a, v, answer))
 		return false;
 	v->claimed_ms = agent_now_ms(a);
 	agent_claim_put(a, &v->addr, (struct model_claim){result->next_term, true});
-	agent_say(a, "vip", &a->self, ip_text(&v->addr, ip), "this node answers for it");
+	agent_say(a, "vip", &a->self, ip_text(&v->addr, ip), "this node answers for it%s",
+		  answer == FWD_HOLD_FILL_IN ? ", unless another machine does" : "");
 	return true;
 }
 

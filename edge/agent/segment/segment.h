@@ -41,6 +41,7 @@ struct segment_state {
 	struct election_facts facts;
 	struct election_memory memory;
 	enum election_trust trust;
+	bool is_minority; /* an edge that this one misses may reach more of the mesh */
 	bool has_heard_mesh;
 	bool is_swept;		/* this node has no claim on an address that is no VIP */
 	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
