@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "edge/base/array.h"
 #include "edge/plan/internal.h"
 
 struct adopt {
@@ -37,13 +38,6 @@ static const struct route_node *node_of(const struct route_view *view, const str
 			return n;
 	}
 	return NULL;
-}
-
-static int node_ent_cmp(const void *a, const void *b)
-{
-	const struct plan_node_ent *x = a, *y = b;
-
-	return node_id_cmp(&x->id, &y->id);
 }
 
 static bool has_node(const struct plan_state *s, const struct node_id *id)
@@ -82,18 +76,11 @@ static int adopt_nodes(struct adopt *a)
 		if (plan_rest_add(s, &r))
 			return -ENOMEM;
 	}
-	qsort(s->node, s->node_count, sizeof(*s->node), node_ent_cmp);
+	qsort(s->node, s->node_count, sizeof(*s->node), plan_node_ent_cmp);
 	return 0;
 }
 
 /* ---- backends, by node and token */
-
-static int backend_ent_cmp(const void *a, const void *b)
-{
-	const struct plan_backend_ent *x = a, *y = b;
-
-	return plan_backend_key_cmp(&x->key, &y->key);
-}
 
 /* What a word has to be, its state aside, for the backend of the view; UINT64_MAX = its node is not in the maps. */
 static uint64_t identity_of(const struct adopt *a, size_t backend_idx)
@@ -172,7 +159,7 @@ static int adopt_backends(struct adopt *a)
 		plan_backend_key_of(a->view, known->backend_idx, &ent->key);
 		s->backend_count++;
 	}
-	qsort(s->backend, s->backend_count, sizeof(*s->backend), backend_ent_cmp);
+	qsort(s->backend, s->backend_count, sizeof(*s->backend), plan_backend_ent_cmp);
 	free(id);
 	return rc;
 }
@@ -198,12 +185,9 @@ static int adopt_pages(struct adopt *a, const struct plan_vip_ent *v, enum plan_
 
 		if (!idx || idx >= s->sizes.pages || a->is_used[POOL_PAGE][idx])
 			continue;
-		p = realloc(s->page, (s->page_count + 1) * sizeof(*p));
-		if (!p)
+		if (!ARRAY_GROW(&s->page, s->page_count, &s->page_room))
 			return -ENOMEM;
-		s->page = p;
-		s->page_room = s->page_count + 1;
-		p += s->page_count;
+		p = &s->page[s->page_count];
 		*p = (struct plan_page_ent){
 			.key = {.which = (uint8_t)which, .high = (uint8_t)high},
 			.idx = idx,

@@ -183,6 +183,7 @@ struct plan_state {
 void plan_state_done(struct plan_state *s);			    /* contents only */
 int plan_rest_add(struct plan_state *s, const struct plan_rest *r); /* 0 | -ENOMEM */
 
+uint64_t plan_name_hash(const struct plan_backend_key *key, uint64_t h); /* omits the service */
 int plan_backend_key_cmp(const struct plan_backend_key *a, const struct plan_backend_key *b);
 struct plan_svc_key {
 	const char *name;
@@ -194,6 +195,9 @@ static inline struct plan_svc_key plan_svc_key_of(const struct plan_svc_ent *s)
 {
 	return (struct plan_svc_key){s->name, s->value.family, s->part};
 }
+/* These compare entries or keys: the key is the first member of its entry. */
+int plan_node_ent_cmp(const void *a, const void *b);
+int plan_backend_ent_cmp(const void *a, const void *b);
 struct plan_node_ent *plan_find_node(const struct plan_state *s, const struct node_id *id);
 const struct plan_svc_ent *plan_find_svc(const struct plan_state *s,
 					 const struct plan_svc_key *key);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
+
 static size_t row_bytes(const struct mapset *s)
 {
 	return s->key_bytes + sizeof(uint32_t);
@@ -32,15 +34,8 @@ int mapset_add(struct mapset *s, const void *key, uint32_t value)
 {
 	uint8_t *row;
 
-	if (s->count == s->room) {
-		size_t room = s->room ? 2 * s->room : 64;
-		uint8_t *p = realloc(s->rows, room * row_bytes(s));
-
-		if (!p)
-			return -ENOMEM;
-		s->rows = p;
-		s->room = room;
-	}
+	if (!array_grow(&s->rows, row_bytes(s), s->count, &s->room))
+		return -ENOMEM;
 	row = s->rows + s->count++ * row_bytes(s);
 	memcpy(row, key, s->key_bytes);
 	memcpy(row + s->key_bytes, &value, sizeof(value));

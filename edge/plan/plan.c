@@ -158,41 +158,29 @@ int plan_svc_cmp(const struct plan_svc_key *a, const struct plan_svc_key *b)
 
 /* ---- lookups */
 
+/* An empty array may be NULL, which bsearch() does not accept. */
+#define FIND(key, array, count, cmp)                                                               \
+	((count) ? bsearch(key, array, count, sizeof(*(array)), cmp) : NULL)
+
+int plan_node_ent_cmp(const void *a, const void *b)
+{
+	return node_id_cmp(a, b);
+}
+
 struct plan_node_ent *plan_find_node(const struct plan_state *s, const struct node_id *id)
 {
-	size_t lo = 0, hi = s->node_count;
+	return FIND(id, s->node, s->node_count, plan_node_ent_cmp);
+}
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-		int rc = node_id_cmp(&s->node[mid].id, id);
-
-		if (rc == 0)
-			return &s->node[mid];
-		if (rc < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+int plan_backend_ent_cmp(const void *a, const void *b)
+{
+	return plan_backend_key_cmp(a, b);
 }
 
 struct plan_backend_ent *plan_find_backend(const struct plan_state *s,
 					   const struct plan_backend_key *key)
 {
-	size_t lo = 0, hi = s->backend_count;
-
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-		int rc = plan_backend_key_cmp(&s->backend[mid].key, key);
-
-		if (rc == 0)
-			return &s->backend[mid];
-		if (rc < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+	return FIND(key, s->backend, s->backend_count, plan_backend_ent_cmp);
 }
 
 static struct plan_backend_ent *find_backend(const struct plan_state *s, const struct node_id *node,
@@ -209,40 +197,24 @@ static struct plan_backend_ent *find_backend(const struct plan_state *s, const s
 	return plan_find_backend(s, &key);
 }
 
+static int vip_key_cmp(const void *addr, const void *ent)
+{
+	return memcmp(addr, ((const struct plan_vip_ent *)ent)->value.addr, sizeof(struct ip_addr));
+}
+
 struct plan_vip_ent *plan_find_vip(const struct plan_state *s, const uint8_t addr[16])
 {
-	size_t lo = 0, hi = s->vip_count;
+	return FIND(addr, s->vip, s->vip_count, vip_key_cmp);
+}
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-		int rc = memcmp(s->vip[mid].value.addr, addr, sizeof(s->vip[mid].value.addr));
-
-		if (rc == 0)
-			return &s->vip[mid];
-		if (rc < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+static int page_key_cmp(const void *key, const void *ent)
+{
+	return memcmp(key, &((const struct plan_page_ent *)ent)->key, sizeof(struct plan_page_key));
 }
 
 struct plan_page_ent *plan_find_page(const struct plan_state *s, const struct plan_page_key *key)
 {
-	size_t lo = 0, hi = s->page_count;
-
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-		int rc = memcmp(&s->page[mid].key, key, sizeof(*key));
-
-		if (rc == 0)
-			return &s->page[mid];
-		if (rc < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+	return FIND(key, s->page, s->page_count, page_key_cmp);
 }
 
 uint32_t plan_node_idx(const struct plan_state *s, const struct node_id *id)
@@ -260,23 +232,16 @@ uint32_t plan_backend_idx(const struct plan_state *s, const struct node_id *node
 	return b ? b->idx : 0;
 }
 
+static int svc_key_cmp(const void *key, const void *ent)
+{
+	struct plan_svc_key here = plan_svc_key_of(ent);
+
+	return plan_svc_cmp(key, &here);
+}
+
 const struct plan_svc_ent *plan_find_svc(const struct plan_state *s, const struct plan_svc_key *key)
 {
-	size_t lo = 0, hi = s->svc_count;
-
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-		struct plan_svc_key here = plan_svc_key_of(&s->svc[mid]);
-		int rc = plan_svc_cmp(&here, key);
-
-		if (rc == 0)
-			return &s->svc[mid];
-		if (rc < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
-	return NULL;
+	return FIND(key, s->svc, s->svc_count, svc_key_cmp);
 }
 
 uint32_t plan_svc_idx(const struct plan_state *s, const char *service, uint8_t family,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
 #include "edge/plan/internal.h"
 
 static struct plan_block *block_new(uint32_t count, size_t size)
@@ -46,15 +47,8 @@ void plan_block_unref(struct plan_block *b)
 
 int plan_list_add(struct plan_list *l, const struct plan_op *op, struct plan_block *b)
 {
-	if (l->op_count == l->op_cap) {
-		size_t cap = l->op_cap ? 2 * l->op_cap : 16;
-		struct plan_op *p = realloc(l->op, cap * sizeof(*p));
-
-		if (!p)
-			return -ENOMEM;
-		l->op = p;
-		l->op_cap = cap;
-	}
+	if (!ARRAY_GROW(&l->op, l->op_count, &l->op_cap))
+		return -ENOMEM;
 	l->op[l->op_count++] = *op;
 	if (b) {
 		b->list_next = l->blocks;
@@ -109,15 +103,8 @@ int plan_pool_take(struct plan_pool *p, uint32_t *ret_idx)
 
 int plan_pool_give(struct plan_pool *p, uint32_t idx)
 {
-	if (p->head + p->count == p->room) {
-		size_t room = p->room ? 2 * p->room : 16;
-		uint32_t *f = realloc(p->free, room * sizeof(*f));
-
-		if (!f)
-			return -ENOMEM;
-		p->free = f;
-		p->room = room;
-	}
+	if (!ARRAY_GROW(&p->free, p->head + p->count, &p->room))
+		return -ENOMEM;
 	p->free[p->head + p->count++] = idx;
 	return 0;
 }
@@ -146,15 +133,8 @@ static void range_remove(struct plan_ranges *s, size_t i)
 
 static int range_insert(struct plan_ranges *s, size_t i, uint32_t offset, uint32_t count)
 {
-	if (s->count == s->room) {
-		size_t room = s->room ? 2 * s->room : 16;
-		struct plan_range *r = realloc(s->r, room * sizeof(*r));
-
-		if (!r)
-			return -ENOMEM;
-		s->r = r;
-		s->room = room;
-	}
+	if (!ARRAY_GROW(&s->r, s->count, &s->room))
+		return -ENOMEM;
 	memmove(s->r + i + 1, s->r + i, (s->count - i) * sizeof(*s->r));
 	s->r[i] = (struct plan_range){offset, count};
 	s->count++;
@@ -246,15 +226,8 @@ int plan_ranges_give(struct plan_ranges *s, uint32_t offset, uint32_t count)
 
 int plan_rest_add(struct plan_state *s, const struct plan_rest *r)
 {
-	if (s->rest_count == s->rest_room) {
-		size_t room = s->rest_room ? 2 * s->rest_room : 16;
-		struct plan_rest *p = realloc(s->rest, room * sizeof(*p));
-
-		if (!p)
-			return -ENOMEM;
-		s->rest = p;
-		s->rest_room = room;
-	}
+	if (!ARRAY_GROW(&s->rest, s->rest_count, &s->rest_room))
+		return -ENOMEM;
 	s->rest[s->rest_count++] = *r;
 	return 0;
 }

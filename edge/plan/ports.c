@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "edge/base/array.h"
 #include "edge/model/share.h"
 #include "edge/plan/internal.h"
 #include "edge/route/shares.h"
@@ -77,15 +78,8 @@ static int gather_vips(const struct route_view *view, const struct route_shares 
 
 static struct plan_page_ent *page_append(struct plan_state *s)
 {
-	if (s->page_count == s->page_room) {
-		size_t room = s->page_room ? 2 * s->page_room : 16;
-		struct plan_page_ent *p = realloc(s->page, room * sizeof(*p));
-
-		if (!p)
-			return NULL;
-		s->page = p;
-		s->page_room = room;
-	}
+	if (!ARRAY_GROW(&s->page, s->page_count, &s->page_room))
+		return NULL;
 	s->page[s->page_count] = (struct plan_page_ent){0};
 	return &s->page[s->page_count++];
 }

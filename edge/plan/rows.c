@@ -319,7 +319,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 
 /* ---- digest */
 
-static uint64_t name_hash(const struct plan_backend_key *key, uint64_t h)
+uint64_t plan_name_hash(const struct plan_backend_key *key, uint64_t h)
 {
 	uint8_t port_be[2] = {(uint8_t)(key->port >> 8), (uint8_t)key->port};
 
@@ -339,7 +339,7 @@ static uint64_t digest_half(const struct plan_svc_ent *svc, const struct plan_ba
 	for (uint32_t i = 0; i < svc->value.rows; i++) {
 		const struct plan_backend_ent *b = by_idx[plan_rows_of(svc->rows)[i].prev];
 
-		h = hash_end(h ^ (b ? name_hash(&b->key, init) : 0));
+		h = hash_end(h ^ (b ? plan_name_hash(&b->key, init) : 0));
 	}
 	return hash_end(h);
 }

@@ -317,15 +317,6 @@ struct plan_summing {
 	} svc[];
 };
 
-static uint64_t backend_hash(const struct plan_backend_key *k)
-{
-	uint8_t port_be[2] = {(uint8_t)(k->port >> 8), (uint8_t)k->port};
-	uint64_t h = hash_add(HASH_INIT, k->node.b, sizeof(k->node.b));
-
-	h = hash_add(h, k->addr.b, sizeof(k->addr.b));
-	return hash_end(hash_add(h, port_be, sizeof(port_be)));
-}
-
 struct plan_summing *plan_summing_new(const struct plan_state *s)
 {
 	struct plan_summing *x = calloc(1, sizeof(*x) + s->svc_count * sizeof(x->svc[0]));
@@ -340,7 +331,7 @@ struct plan_summing *plan_summing_new(const struct plan_state *s)
 	for (uint32_t i = 0; i < x->backends; i++)
 		x->backend[i] = hash_end(0);
 	for (size_t i = 0; i < s->backend_count; i++)
-		x->backend[s->backend[i].idx] = backend_hash(&s->backend[i].key);
+		x->backend[s->backend[i].idx] = plan_name_hash(&s->backend[i].key, HASH_INIT);
 	for (; x->count < s->svc_count; x->count++) {
 		const struct plan_svc_ent *svc = &s->svc[x->count];
 		struct summing_svc *to = &x->svc[x->count];
