@@ -18,6 +18,7 @@
 
 #include "bpf/abi/dp_reasons.h"
 #include "bpf/abi/front_abi.h"
+#include "edge/os/percpu.h"
 
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wsign-conversion"
@@ -31,7 +32,6 @@
 	60 /* nothing comes, perhaps because no VIP is announced: he may have changed his mind */
 #define VIP_LOST_MIN 64 /* with tcx */
 #define VIP_LOOKS_MIN 10
-#define CPUS_MAX 4096
 #define WHO_IDS 3 /* programs by number; more are counted */
 
 static const enum bpf_tc_attach_point points[] = {BPF_TC_INGRESS, BPF_TC_EGRESS};
@@ -66,15 +66,9 @@ struct dp_front {
 
 static uint32_t sum(int map_fd, uint32_t key)
 {
-	static uint64_t per_cpu[CPUS_MAX];
-	int cpus = libbpf_num_possible_cpus();
-	uint64_t all = 0;
+	uint64_t all;
 
-	if (cpus < 1 || cpus > CPUS_MAX || bpf_map_lookup_elem(map_fd, &key, per_cpu) < 0)
-		return 0;
-	for (int i = 0; i < cpus; i++)
-		all += per_cpu[i];
-	return (uint32_t)all;
+	return percpu_sum(map_fd, key, 1, &all) ? 0 : (uint32_t)all;
 }
 
 static uint32_t counted(const struct counter *c, enum dp_front_what what)

@@ -11,6 +11,7 @@
 #include <bpf/libbpf.h>
 
 #include "edge/base/clock.h"
+#include "edge/os/percpu.h"
 
 struct capture {
 	struct dp_fds fds;
@@ -87,27 +88,6 @@ static void take(struct capture *c)
 	(void)ring_buffer__consume(c->ring); /* only on_record() fails, when the batch is full */
 }
 
-static int read_lost(const struct dp_fds *fds, uint64_t *ret_lost)
-{
-	int cpus = libbpf_num_possible_cpus(), rc = 0;
-	uint64_t *value, sum = 0;
-	uint32_t zero = 0;
-
-	if (cpus <= 0)
-		return cpus ? cpus : -EIO;
-	value = calloc((size_t)cpus, sizeof(*value));
-	if (!value)
-		return -ENOMEM;
-	if (bpf_map_lookup_elem(fds->capture_lost, &zero, value))
-		rc = -errno;
-	for (int i = 0; i < cpus; i++)
-		sum += value[i];
-	free(value);
-	if (!rc)
-		*ret_lost = sum;
-	return rc;
-}
-
 /* ---- reading */
 
 static void on_timer(uv_timer_t *t);
@@ -119,7 +99,7 @@ static void answer(struct capture *c, int status)
 	uint64_t lost;
 
 	c->read_cb = NULL;
-	if (!read_lost(&c->fds, &lost))
+	if (!percpu_sum(c->fds.capture_lost, 0, 1, &lost))
 		batch.lost = lost - c->lost_before;
 	if (!uv_is_closing((uv_handle_t *)&c->timer)) {
 		uv_poll_stop(&c->poll);
@@ -221,7 +201,7 @@ int capture_open(uv_loop_t *uv, const struct dp_fds *fds, struct dp_ctl *ctl,
 		free(c);
 		return rc;
 	}
-	rc = read_lost(fds, &c->lost_before);
+	rc = percpu_sum(fds->capture_lost, 0, 1, &c->lost_before);
 	if (!rc)
 		rc = uv_poll_init(uv, &c->poll, ring_buffer__epoll_fd(c->ring));
 	if (rc) {

@@ -5,10 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <bpf/bpf.h>
-#include <bpf/libbpf.h>
-
-#define CPUS_MAX 8192 /* more than the kernel can be built for */
+#include "edge/os/percpu.h"
 
 static const char *const hook_name[] = {
 #define HOOK_NAME(name, text, is_out) text,
@@ -16,33 +13,17 @@ static const char *const hook_name[] = {
 #undef HOOK_NAME
 };
 
-static int new_value(uint64_t **ret_value)
-{
-	int cpus = libbpf_num_possible_cpus();
-
-	if (cpus <= 0 || cpus > CPUS_MAX)
-		return cpus < 0 ? cpus : -E2BIG;
-	*ret_value = calloc((size_t)cpus, sizeof(**ret_value));
-	return *ret_value ? cpus : -ENOMEM;
-}
-
 int hist_read(const struct dp_fds *fds, struct hist ret_hist[DP_HOOK_COUNT])
 {
 	struct hist hist[DP_HOOK_COUNT] = {0};
-	uint64_t *value;
-	int cpus = new_value(&value), rc = 0;
+	int rc = 0;
 
-	if (cpus < 0)
-		return cpus;
 	for (uint32_t i = 0; !rc && i < DP_HOOK_COUNT * DP_HIST_SLOTS; i++) {
 		struct hist *h = &hist[i / DP_HIST_SLOTS];
 		uint32_t slot = i % DP_HIST_SLOTS;
 		uint64_t sum = 0;
 
-		if (bpf_map_lookup_elem(fds->hist, &i, value))
-			rc = -errno;
-		for (int c = 0; c < cpus; c++)
-			sum += value[c];
+		rc = percpu_sum(fds->hist, i, 1, &sum);
 		h->name = hook_name[i / DP_HIST_SLOTS];
 		if (slot == DP_HIST_SUM) {
 			h->sum_ns = sum;
@@ -51,7 +32,6 @@ int hist_read(const struct dp_fds *fds, struct hist ret_hist[DP_HOOK_COUNT])
 		h->slot[slot] = sum;
 		h->runs += sum;
 	}
-	free(value);
 	if (!rc)
 		memcpy(ret_hist, hist, sizeof(hist));
 	return rc;
@@ -59,16 +39,10 @@ int hist_read(const struct dp_fds *fds, struct hist ret_hist[DP_HOOK_COUNT])
 
 int hist_clear(const struct dp_fds *fds)
 {
-	uint64_t *zero;
-	int rc = new_value(&zero);
+	int rc = 0;
 
-	if (rc < 0)
-		return rc;
-	rc = 0;
 	for (uint32_t i = 0; !rc && i < DP_HOOK_COUNT * DP_HIST_SLOTS; i++)
-		if (bpf_map_update_elem(fds->hist, &i, zero, BPF_ANY))
-			rc = -errno;
-	free(zero);
+		rc = percpu_clear(fds->hist, i, 1);
 	return rc;
 }
 
