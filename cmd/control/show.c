@@ -12,19 +12,9 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "cmd/control/shares.h"
+#include "edge/route/admission.h"
 
 /* ---- filters */
-
-static int cmp_filter(const void *x, const void *y)
-{
-	const struct model_filter *a = *(const struct model_filter *const *)x;
-	const struct model_filter *b = *(const struct model_filter *const *)y;
-	int c = strcmp(a->service, b->service);
-
-	if (!c)
-		c = memcmp(a->prefix.addr.b, b->prefix.addr.b, sizeof(a->prefix.addr.b));
-	return c ? c : (a->prefix.bits > b->prefix.bits) - (a->prefix.bits < b->prefix.bits);
-}
 
 static void put_filter(const struct model_filter *f, struct ctl_out *o)
 {
@@ -53,7 +43,7 @@ static int put_filters(const struct ctl_look *l, const char *service, struct ctl
 
 	if (!list)
 		return err_set(e, -ENOMEM, "out of memory");
-	qsort(list, n, sizeof(struct model_filter *), cmp_filter);
+	qsort(list, n, sizeof(struct model_filter *), admission_filter_cmp);
 	ctl_key(o, m, "filters");
 	ctl_array(o, &block);
 	for (size_t i = 0; i < n; i++) {

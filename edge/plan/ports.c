@@ -18,17 +18,10 @@ static const uint8_t dir_proto[PLAN_DIRS] = {
 };
 
 struct vip_of {
-	struct ip_addr vip;
+	struct ip_addr vip; /* first, for route_vip_cmp() */
 	uint32_t
 		flags; /* DP_VIP_*: one that several services share is of the mind of any of them */
 };
-
-static int vip_order(const void *a, const void *b)
-{
-	const struct vip_of *x = a, *y = b;
-
-	return memcmp(&x->vip, &y->vip, sizeof(x->vip));
-}
 
 /* Appends the shared addresses whose placeholder is among the n sorted VIPs. Returns the new count. */
 static size_t add_shares(const struct route_shares *shares, struct vip_of *vip, size_t n)
@@ -62,9 +55,9 @@ static int gather_vips(const struct route_view *view, const struct route_shares 
 			vip[n++] = (struct vip_of){
 				view->service[i].vip[j],
 				view->service[i].policy.is_rejecting ? DP_VIP_REJECT : 0};
-	qsort(vip, n, sizeof(*vip), vip_order);
+	qsort(vip, n, sizeof(*vip), route_vip_cmp);
 	n = add_shares(shares, vip, n);
-	qsort(vip, n, sizeof(*vip), vip_order);
+	qsort(vip, n, sizeof(*vip), route_vip_cmp);
 	for (size_t i = 0; i < n; i++) {
 		if (kept == 0 || !ip_equal(&vip[i].vip, &vip[kept - 1].vip))
 			vip[kept++] = vip[i];

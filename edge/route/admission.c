@@ -31,7 +31,7 @@ static struct span span_of(const struct ip_prefix *p)
 	return (struct span){lo, p->bits == 128 ? lo : lo | ~(__uint128_t)0 >> p->bits};
 }
 
-static int cmp_filter(const void *x, const void *y)
+int admission_filter_cmp(const void *x, const void *y)
 {
 	const struct model_filter *a = *(const struct model_filter *const *)x;
 	const struct model_filter *b = *(const struct model_filter *const *)y;
@@ -136,7 +136,7 @@ int admission_new(const struct model_filter *const *filter, size_t count, uint8_
 	for (size_t i = 0; i < count; i++)
 		if (ip_is_v4(&filter[i]->prefix.addr) == (family == 4))
 			l->filter[l->count++] = filter[i];
-	qsort(l->filter, l->count, sizeof(struct model_filter *), cmp_filter);
+	qsort(l->filter, l->count, sizeof(struct model_filter *), admission_filter_cmp);
 	walk_begin(&w, l, "", true);
 	while (walk_next(&w, &l->open[l->open_count]))
 		l->open_count++;

@@ -22,5 +22,6 @@ int admission_new(const struct model_filter *const *filter, size_t count, uint8_
 		  struct admission_lists **ret_lists);
 enum admission admission_of(const struct admission_lists *l, const struct model_service *s);
 void admission_free(struct admission_lists *l);
+int admission_filter_cmp(const void *x, const void *y); /* for qsort() of pointers to filters */
 
 #endif

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/route/quic_id.h"
+#include "edge/route/internal.h"
 #include "gossip/base/hash.h"
 
 #include <errno.h>
@@ -32,20 +33,6 @@ static void take(struct taken **all, struct taken *room, uint32_t id, uint8_t fa
 {
 	*room = (struct taken){.id = id, .families = families};
 	HASH_ADD(hh, *all, id, sizeof(room->id), room);
-}
-
-static int order(const void *pa, const void *pb, void *arg)
-{
-	const struct route_view *v = arg;
-	const struct route_backend *a = &v->backend[*(const size_t *)pa];
-	const struct route_backend *b = &v->backend[*(const size_t *)pb];
-	int c = strcmp(a->backend.service, b->backend.service);
-
-	if (!c)
-		c = node_id_cmp(&v->node[a->node_idx].id, &v->node[b->node_idx].id);
-	if (!c)
-		c = memcmp(a->backend.addr.b, b->backend.addr.b, sizeof(a->backend.addr.b));
-	return c ? c : (a->backend.port > b->backend.port) - (a->backend.port < b->backend.port);
 }
 
 static uint32_t make_id(const struct route_view *v, const struct route_backend *b, uint32_t try)
@@ -106,7 +93,7 @@ int quic_ids_of(const struct route_view *view, size_t *idx, size_t n, uint32_t *
 
 	if (!room)
 		return -ENOMEM;
-	qsort_r(idx, n, sizeof(*idx), order, (void *)view);
+	qsort_r(idx, n, sizeof(*idx), route_backend_cmp, (void *)view);
 	for (; from < n; from = to) {
 		const char *service = view->backend[idx[from]].backend.service;
 

@@ -74,7 +74,7 @@ static int backend_name_cmp(const struct route_view *view, size_t ia, size_t ib)
 	return rc ? rc : (int)a->backend.port - (int)b->backend.port;
 }
 
-static int backend_cmp(const void *pa, const void *pb, void *arg)
+int route_backend_cmp(const void *pa, const void *pb, void *arg)
 {
 	size_t a = *(const size_t *)pa, b = *(const size_t *)pb;
 	const struct route_view *view = arg;
@@ -484,7 +484,8 @@ int route_compute_from(const struct route_view *view, const struct route_plan *o
 	qsort_r(w.service, view->service_count, sizeof(*w.service), service_name_cmp, (void *)view);
 	for (size_t i = 0; i < view->backend_count; i++)
 		w.backend[i] = i;
-	qsort_r(w.backend, view->backend_count, sizeof(*w.backend), backend_cmp, (void *)view);
+	qsort_r(w.backend, view->backend_count, sizeof(*w.backend), route_backend_cmp,
+		(void *)view);
 	add_entries(&w);
 	rc = build_plan(&w, old, ret_plan);
 out:

@@ -13,16 +13,11 @@
 #define UNKNOWN_COUNTS_MAX 20
 
 struct agent_vip {
-	struct ip_addr addr; /* first, for cmp_addr() */
+	struct ip_addr addr; /* first, for route_vip_cmp() */
 	bool is_served;	     /* this edge reaches a backend of a service on it */
 	bool is_stale;	     /* other edges should be preferred */
 	bool is_lingering;   /* a service on it has no usable backend, but may still have flows */
 };
-
-static int cmp_addr(const void *x, const void *y)
-{
-	return memcmp(x, y, sizeof(struct ip_addr));
-}
 
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 {
@@ -97,7 +92,7 @@ static bool awaits_first_count(const struct agent *a)
 bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip)
 {
 	return a->link->vip_count &&
-	       bsearch(vip, a->link->vip, a->link->vip_count, sizeof(*a->link->vip), cmp_addr);
+	       bsearch(vip, a->link->vip, a->link->vip_count, sizeof(*a->link->vip), route_vip_cmp);
 }
 
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
@@ -126,9 +121,9 @@ static size_t merge_vips(struct agent_vip *vip, size_t count)
 {
 	size_t kept = 0;
 
-	qsort(vip, count, sizeof(*vip), cmp_addr);
+	qsort(vip, count, sizeof(*vip), route_vip_cmp);
 	for (size_t i = 0; i < count; i++) {
-		if (i + 1 < count && !cmp_addr(&vip[i], &vip[i + 1])) {
+		if (i + 1 < count && !route_vip_cmp(&vip[i], &vip[i + 1])) {
 			vip[i + 1].is_served |= vip[i].is_served;
 			vip[i + 1].is_stale |= vip[i].is_stale;
 			vip[i + 1].is_lingering |= vip[i].is_lingering;
@@ -215,7 +210,7 @@ static int send_changes(struct agent *a, const struct agent_vip *vip, size_t cou
 	while (i < a->link->vip_count || k < count) {
 		int c = i == a->link->vip_count ? 1
 			: k == count		? -1
-						: cmp_addr(&a->link->vip[i], &vip[k]);
+						: route_vip_cmp(&a->link->vip[i], &vip[k]);
 
 		if (c < 0)
 			err = send_vip(a, FWD_VIP_DEL, &a->link->vip[i].addr);

@@ -20,7 +20,7 @@ struct placed {
 };
 
 struct vip_use {
-	struct ip_addr vip; /* first, for cmp_vip() */
+	struct ip_addr vip; /* first, for route_vip_cmp() */
 	const struct model_service *service;
 };
 
@@ -269,11 +269,6 @@ static const struct placed *backend_bound(const struct after *f, const char *ser
 	return &f->backend[lo];
 }
 
-static int cmp_vip(const void *x, const void *y)
-{
-	return memcmp(x, y, sizeof(struct ip_addr));
-}
-
 static int list_vips(struct after *f)
 {
 	f->use = calloc(f->service_count * MODEL_VIPS_MAX + 1, sizeof(*f->use));
@@ -283,7 +278,7 @@ static int list_vips(struct after *f)
 		for (size_t k = 0; k < f->service[i]->vip_count && k < MODEL_VIPS_MAX; k++)
 			f->use[f->use_count++] =
 				(struct vip_use){f->service[i]->vip[k], f->service[i]};
-	qsort(f->use, f->use_count, sizeof(*f->use), cmp_vip);
+	qsort(f->use, f->use_count, sizeof(*f->use), route_vip_cmp);
 	return 0;
 }
 
@@ -350,12 +345,12 @@ static int look_ahead(struct after *f)
 static int check_vip(const struct after *f, const struct model_service *s,
 		     const struct ip_addr *vip, struct err *e)
 {
-	const struct vip_use *u = bsearch(vip, f->use, f->use_count, sizeof(*u), cmp_vip);
+	const struct vip_use *u = bsearch(vip, f->use, f->use_count, sizeof(*u), route_vip_cmp);
 	int err = 0;
 
-	while (u && u > f->use && !cmp_vip(u - 1, vip))
+	while (u && u > f->use && !route_vip_cmp(u - 1, vip))
 		u--;
-	for (; u && u < f->use + f->use_count && !cmp_vip(u, vip) && !err; u++)
+	for (; u && u < f->use + f->use_count && !route_vip_cmp(u, vip) && !err; u++)
 		if (u->service != s)
 			err = agent_service_clash(s, u->service, e);
 	return err;
