@@ -161,8 +161,7 @@ static void put_frame(const struct capture_frame *f, struct ctl_out *o)
 	else
 		msgpack_pack_false(&o->pk);
 	msgpack_pack_uint32(&o->pk, rec->frame_bytes);
-	msgpack_pack_bin(&o->pk, rec->bytes);
-	msgpack_pack_bin_body(&o->pk, rec->data, rec->bytes);
+	msgpack_pack_bin_with_body(&o->pk, rec->data, rec->bytes);
 }
 
 /* Names as they are now; an interface that is gone has none. */

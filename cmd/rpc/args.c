@@ -206,10 +206,7 @@ int ctl_args_append(struct ctl_args *a, enum ctl_arg which, const char *text, co
 
 static void pack_text(msgpack_packer *pk, const char *text)
 {
-	size_t len = strlen(text);
-
-	msgpack_pack_str(pk, len);
-	msgpack_pack_str_body(pk, text, len);
+	msgpack_pack_str_with_body(pk, text, strlen(text));
 }
 
 void ctl_args_pack(const struct ctl_args *a, msgpack_sbuffer *out)

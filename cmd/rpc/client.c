@@ -260,8 +260,7 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 	msgpack_pack_array(&pk, 4);
 	msgpack_pack_uint64(&pk, 0);
 	msgpack_pack_uint64(&pk, id);
-	msgpack_pack_str(&pk, strlen(method));
-	msgpack_pack_str_body(&pk, method, strlen(method));
+	msgpack_pack_str_with_body(&pk, method, strlen(method));
 	rc = msgpack_sbuffer_write(&sb, params->data, params->size);
 	if (rc || sb.size > CTL_REQUEST_MAX) {
 		msgpack_sbuffer_destroy(&sb);

@@ -103,8 +103,7 @@ void ctl_declared_pack(const struct model_declared *d, msgpack_sbuffer *out)
 	len = strlen(methods[i].name);
 	msgpack_packer_init(&pk, out, msgpack_sbuffer_write);
 	msgpack_pack_array(&pk, 2);
-	msgpack_pack_str(&pk, len);
-	msgpack_pack_str_body(&pk, methods[i].name, len);
+	msgpack_pack_str_with_body(&pk, methods[i].name, len);
 	ctl_args_pack(&a, out);
 }
 

@@ -157,8 +157,7 @@ void ctl_text(struct ctl_out *o, const char *text)
 {
 	size_t len = strlen(text);
 
-	msgpack_pack_str(&o->pk, len);
-	msgpack_pack_str_body(&o->pk, text, len);
+	msgpack_pack_str_with_body(&o->pk, text, len);
 }
 
 void ctl_key(struct ctl_out *o, struct ctl_block *b, const char *key)

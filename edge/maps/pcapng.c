@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "gossip/base/mp.h"
+
 enum block { BLOCK_INTERFACE = 1, BLOCK_PACKET = 6, BLOCK_SECTION = 0x0a0d0d0a };
 #define BYTE_ORDER_MAGIC 0x1a2b3c4du
 
@@ -21,35 +23,24 @@ enum option {
 #define EPB_INBOUND 1u
 #define EPB_OUTBOUND 2u
 
-/* A block under way; what does not fit leaves is_full. */
-struct out {
-	uint8_t *buf;
-	size_t cap, len;
-	bool is_full;
-};
-
-static void put(struct out *o, const void *p, size_t len)
+/* What does not fit sets is_full, which end() checks. */
+static void put(struct mp_buf *o, const void *p, size_t len)
 {
-	if (o->is_full || len > o->cap - o->len) {
-		o->is_full = true;
-		return;
-	}
-	memcpy(o->buf + o->len, p, len);
-	o->len += len;
+	(void)mp_buf_write(o, p, len);
 }
 
-static void put16(struct out *o, uint16_t x)
+static void put16(struct mp_buf *o, uint16_t x)
 {
 	put(o, &x, sizeof(x));
 }
 
-static void put32(struct out *o, uint32_t x)
+static void put32(struct mp_buf *o, uint32_t x)
 {
 	put(o, &x, sizeof(x));
 }
 
 /* Everything is padded to 32 bits; the padding is in no length. */
-static void put_padded(struct out *o, const void *p, size_t len)
+static void put_padded(struct mp_buf *o, const void *p, size_t len)
 {
 	static const uint8_t zero[4];
 
@@ -57,27 +48,27 @@ static void put_padded(struct out *o, const void *p, size_t len)
 	put(o, zero, (4 - len % 4) % 4);
 }
 
-static void put_option(struct out *o, enum option code, const void *p, size_t len)
+static void put_option(struct mp_buf *o, enum option code, const void *p, size_t len)
 {
 	put16(o, (uint16_t)code);
 	put16(o, (uint16_t)len);
 	put_padded(o, p, len);
 }
 
-static void put_text(struct out *o, enum option code, const char *text)
+static void put_text(struct mp_buf *o, enum option code, const char *text)
 {
 	if (text && text[0])
 		put_option(o, code, text, strnlen(text, PCAPNG_TEXT_MAX));
 }
 
-static void begin(struct out *o, uint8_t *buf, size_t cap, enum block kind)
+static void begin(struct mp_buf *o, uint8_t *buf, size_t cap, enum block kind)
 {
-	*o = (struct out){.buf = buf, .cap = cap};
+	*o = (struct mp_buf){.p = buf, .cap = cap};
 	put32(o, (uint32_t)kind);
 	put32(o, 0); /* length of the block, known at its end */
 }
 
-static size_t end(struct out *o)
+static size_t end(struct mp_buf *o)
 {
 	uint32_t len = (uint32_t)o->len + 8;
 
@@ -85,13 +76,13 @@ static size_t end(struct out *o)
 	put32(o, len);
 	if (o->is_full)
 		return 0;
-	memcpy(o->buf + 4, &len, sizeof(len));
+	memcpy(o->p + 4, &len, sizeof(len));
 	return o->len;
 }
 
 size_t pcapng_section(uint8_t *buf, size_t cap, const char *os, const char *application)
 {
-	struct out o;
+	struct mp_buf o;
 
 	begin(&o, buf, cap, BLOCK_SECTION);
 	put32(&o, BYTE_ORDER_MAGIC);
@@ -108,7 +99,7 @@ size_t pcapng_interface(uint8_t *buf, size_t cap, enum pcapng_link link, uint32_
 			const char *name, const char *description)
 {
 	const uint8_t tsresol = TSRESOL_NS;
-	struct out o;
+	struct mp_buf o;
 
 	begin(&o, buf, cap, BLOCK_INTERFACE);
 	put16(&o, (uint16_t)link);
@@ -124,7 +115,7 @@ size_t pcapng_packet(uint8_t *buf, size_t cap, const struct pcapng_packet *p)
 {
 	uint32_t flags = p->is_out ? EPB_OUTBOUND : EPB_INBOUND;
 	uint8_t verdict[9] = {(uint8_t)p->hook};
-	struct out o;
+	struct mp_buf o;
 
 	memcpy(verdict + 1, &p->verdict, sizeof(p->verdict));
 	begin(&o, buf, cap, BLOCK_PACKET);

@@ -29,12 +29,9 @@ int agent_fwd_ask(struct agent *a, struct fwd_msg *msg)
 
 static bool is_self_drained(const struct agent *a)
 {
-	const struct route_view *v = &a->world->view;
+	const struct route_node *self = agent_world_node(a->world, &a->self);
 
-	for (size_t i = 0; i < v->node_count; i++)
-		if (!node_id_cmp(&v->node[i].id, &a->self))
-			return v->node[i].is_drained;
-	return false;
+	return self && self->is_drained;
 }
 
 bool agent_linger_may_hold(const struct route_view *v, const struct route_choice *c)
