@@ -76,9 +76,8 @@ int mesh_check_start(struct conf *c, struct err *ret_warning, struct err *e)
 
 static bool is_mesh_address(const struct conf *c, const struct ip_addr *addr)
 {
-	for (size_t i = 0; i < c->mesh_addr_count; i++)
-		if (ip_equal(addr, &c->mesh_addr[i]))
-			return true;
+	if (ip_is_among(addr, c->mesh_addr, c->mesh_addr_count))
+		return true;
 	for (size_t i = 0; i < c->peer_count; i++)
 		if (ip_equal(addr, &c->peer[i].addr))
 			return true;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
+#include "edge/base/array.h"
 #include "edge/base/clock.h"
 #include "edge/route/quic_id.h"
 
@@ -96,16 +97,10 @@ void ctl_look_end(struct ctl_look *l)
 size_t ctl_look_service(const struct ctl_look *l, const char *service, size_t *ret_first)
 {
 	const struct route_view *v = l->v.view;
-	size_t lo = 0, hi = v->backend_count, end;
+	size_t lo, end;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(v->backend[l->by_service[mid]].backend.service, service) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, v->backend_count,
+			  strcmp(v->backend[l->by_service[lo]].backend.service, service) < 0);
 	for (end = lo; end < v->backend_count; end++)
 		if (strcmp(v->backend[l->by_service[end]].backend.service, service) != 0)
 			break;

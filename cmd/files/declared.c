@@ -217,11 +217,9 @@ static void add_vip(struct read *r, const char *text)
 		wrong(r, "vip", text, "an IPv4 or IPv6 address, not loopback");
 		return;
 	}
-	for (size_t i = 0; i < s->vip_count; i++) {
-		if (ip_equal(&s->vip[i], &a)) {
-			wrong(r, "vip", text, "each VIP only once");
-			return;
-		}
+	if (ip_is_among(&a, s->vip, s->vip_count)) {
+		wrong(r, "vip", text, "each VIP only once");
+		return;
 	}
 	if (s->vip_count == MODEL_VIPS_MAX)
 		wrong(r, "vip", text, "at most 8 VIPs");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/base/array.h - grows an array on the heap. */
+/* edge/base/array.h - grows and searches arrays. */
 #ifndef EDGE_BASE_ARRAY_H
 #define EDGE_BASE_ARRAY_H
 
@@ -25,5 +25,19 @@ static inline bool array_grow(void *array, size_t element_bytes, size_t count, s
 	*room = more;
 	return true;
 }
+
+/* Binary search: sets the size_t `at` to the first index for which `is_before`, an expression in `at`, is false, or to `count`. */
+#define ARRAY_LOWER_BOUND(at, count, is_before)                                                    \
+	do {                                                                                       \
+		size_t lo_ = 0, hi_ = (count);                                                     \
+		while (lo_ < hi_) {                                                                \
+			(at) = lo_ + (hi_ - lo_) / 2;                                              \
+			if (is_before)                                                             \
+				lo_ = (at) + 1;                                                    \
+			else                                                                       \
+				hi_ = (at);                                                        \
+		}                                                                                  \
+		(at) = lo_;                                                                        \
+	} while (0)
 
 #endif

@@ -61,6 +61,14 @@ bool ip_equal(const struct ip_addr *a, const struct ip_addr *b)
 	return memcmp(a->b, b->b, sizeof(a->b)) == 0;
 }
 
+bool ip_is_among(const struct ip_addr *a, const struct ip_addr *list, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (ip_equal(&list[i], a))
+			return true;
+	return false;
+}
+
 /* The bits of byte i that belong to a prefix of `bits` bits. */
 static uint8_t prefix_byte_mask(unsigned int bits, unsigned int i)
 {

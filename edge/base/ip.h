@@ -37,6 +37,7 @@ bool ip_is_private(const struct ip_addr *a);
 /* One host may have it and another reach it: none of the above. */
 bool ip_is_unicast(const struct ip_addr *a);
 bool ip_equal(const struct ip_addr *a, const struct ip_addr *b);
+bool ip_is_among(const struct ip_addr *a, const struct ip_addr *list, size_t count);
 /* An IPv4 address is only in IPv4 prefixes: never in ::/0. */
 bool ip_in_prefix(const struct ip_addr *a, const struct ip_prefix *p);
 /* The prefix of `bits` bits, out of 128, that contains the address. */

@@ -169,19 +169,12 @@ static void search_processes(struct containers *c, struct mnl_socket *nl)
 
 /* ---- addresses */
 
-static bool has_address(const struct addresses *list, const struct ip_addr *addr)
-{
-	for (size_t i = 0; i < list->count; i++)
-		if (ip_equal(&list->addr[i], addr))
-			return true;
-	return false;
-}
-
 static void on_address(const struct ip_addr *addr, void *arg)
 {
 	struct addresses *list = arg;
 
-	if (!ip_is_unicast(addr) || deliver_is_link_local(addr) || has_address(list, addr))
+	if (!ip_is_unicast(addr) || deliver_is_link_local(addr) ||
+	    ip_is_among(addr, list->addr, list->count))
 		return;
 	if (!ARRAY_GROW(&list->addr, list->count, &list->room)) {
 		list->has_failed = true;
@@ -207,7 +200,8 @@ static void read_addresses(struct veth *v, struct mnl_socket *nl)
 	}
 	v->all->has_changed |= now.count != v->addresses.count;
 	for (size_t i = 0; i < now.count; i++)
-		v->all->has_changed |= !has_address(&v->addresses, &now.addr[i]);
+		v->all->has_changed |=
+			!ip_is_among(&now.addr[i], v->addresses.addr, v->addresses.count);
 	free(v->addresses.addr);
 	v->addresses = now;
 }
@@ -360,7 +354,7 @@ struct container containers_find(const struct containers *c, const struct ip_add
 					  v->ifindex, v->is_up, v->has_exited};
 
 		if ((v->master_ifindex != ifindex && v->ifindex != ifindex) ||
-		    !has_address(&v->addresses, addr))
+		    !ip_is_among(addr, v->addresses.addr, v->addresses.count))
 			continue;
 		if (preferred_id && found.id == preferred_id && !found.has_exited)
 			return found;

@@ -189,9 +189,8 @@ static int service_rules(const struct model_service *s)
 	for (size_t i = 0; i < s->vip_count; i++) {
 		if (!ip_is_unicast(&s->vip[i]))
 			return -EBADMSG;
-		for (size_t j = 0; j < i; j++)
-			if (ip_equal(&s->vip[i], &s->vip[j]))
-				return -EBADMSG;
+		if (ip_is_among(&s->vip[i], s->vip, i))
+			return -EBADMSG;
 	}
 	for (size_t i = 0; i < s->port_count; i++)
 		if (port_rules(s, i))

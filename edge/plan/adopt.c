@@ -108,16 +108,9 @@ static int identity_cmp(const void *a, const void *b)
 
 static struct identity *find_identity(struct identity *id, size_t n, uint64_t word)
 {
-	size_t lo = 0, hi = n;
+	size_t lo;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (id[mid].word < word)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, n, id[lo].word < word);
 	while (lo < n && id[lo].word == word && id[lo].is_taken)
 		lo++;
 	return lo < n && id[lo].word == word ? &id[lo] : NULL;

@@ -161,16 +161,9 @@ int plan_ranges_take(struct plan_ranges *s, uint32_t count, uint32_t *ret_offset
 /* First range that ends behind `offset`. */
 static size_t range_at(const struct plan_ranges *s, uint32_t offset)
 {
-	size_t lo = 0, hi = s->count;
+	size_t lo;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if ((uint64_t)s->r[mid].offset + s->r[mid].count > offset)
-			hi = mid;
-		else
-			lo = mid + 1;
-	}
+	ARRAY_LOWER_BOUND(lo, s->count, (uint64_t)s->r[lo].offset + s->r[lo].count <= offset);
 	return lo;
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
 #include "edge/plan/internal.h"
 
 struct change { /* of one entry of the mirror, when all else is done */
@@ -330,16 +331,9 @@ static int begin(struct update *u)
 
 static size_t place_of(const struct plan_state *s, const struct plan_backend_key *key)
 {
-	size_t lo = 0, hi = s->backend_count;
+	size_t lo;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (plan_backend_key_cmp(&s->backend[mid].key, key) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, s->backend_count, plan_backend_key_cmp(&s->backend[lo].key, key) < 0);
 	return lo;
 }
 

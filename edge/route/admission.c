@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/base/array.h"
 
 #define DEPTH_MAX 130 /* all addresses, and prefixes of 0 to 128 bits within each other */
 
@@ -44,16 +45,9 @@ int admission_filter_cmp(const void *x, const void *y)
 
 static size_t list_begin(const struct admission_lists *l, const char *list)
 {
-	size_t lo = 0, hi = l->count;
+	size_t lo;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(l->filter[mid]->service, list) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, l->count, strcmp(l->filter[lo]->service, list) < 0);
 	return lo;
 }
 

@@ -2,21 +2,17 @@
 /* The backends of one service, by its entries: those of one family name each of them once. */
 #include <string.h>
 
+#include "edge/base/array.h"
 #include "edge/route/route.h"
 
 void route_walk_begin(struct route_walk *w, const struct route_plan *p,
 		      const struct route_view *view, const char *service)
 {
-	size_t lo = 0, hi = p->entry_count;
+	size_t lo, hi;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(view->service[p->entry[mid].service_idx].name, service) < 0)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, p->entry_count,
+			  strcmp(view->service[p->entry[lo].service_idx].name, service) < 0);
+	hi = lo;
 	while (hi < p->entry_count && p->entry[hi].family == p->entry[lo].family &&
 	       !strcmp(view->service[p->entry[hi].service_idx].name, service))
 		hi++;

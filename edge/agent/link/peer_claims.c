@@ -116,9 +116,8 @@ static bool is_guest_removed(const struct agent *a, const struct ip_addr *addr, 
 	const struct agent_peers *f = a->link->peers;
 	const struct route_view *v = &a->world->view;
 
-	for (size_t i = 0; i < f->removed_count; i++)
-		if (ip_equal(&f->removed_addr[i], addr))
-			return true;
+	if (ip_is_among(addr, f->removed_addr, f->removed_count))
+		return true;
 	/* The removal records of older versions name no address. */
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
 		if (ip_equal(&n->node.mesh_addr, addr) && (is_configured || is_down(n)) &&

@@ -256,16 +256,10 @@ static int cmp_placed(const void *x, const void *y)
 static const struct placed *backend_bound(const struct after *f, const char *service,
 					  bool is_behind)
 {
-	size_t lo = 0, hi = f->backend_count;
+	size_t lo;
 
-	while (lo < hi) {
-		size_t mid = lo + (hi - lo) / 2;
-
-		if (strcmp(f->backend[mid].is->service, service) < (int)is_behind)
-			lo = mid + 1;
-		else
-			hi = mid;
-	}
+	ARRAY_LOWER_BOUND(lo, f->backend_count,
+			  strcmp(f->backend[lo].is->service, service) < (int)is_behind);
 	return &f->backend[lo];
 }
 

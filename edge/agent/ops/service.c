@@ -23,21 +23,13 @@ static bool ports_overlap(const struct model_port *a, const struct model_port *b
 	       b->ports.lo <= a->ports.hi;
 }
 
-static bool has_vip(const struct model_service *s, const struct ip_addr *vip)
-{
-	for (size_t i = 0; i < s->vip_count; i++)
-		if (ip_equal(&s->vip[i], vip))
-			return true;
-	return false;
-}
-
 int agent_service_clash(const struct model_service *s, const struct model_service *other,
 			struct err *e)
 {
 	char ip[IP_TEXT_MAX], port[32];
 
 	for (size_t v = 0; v < s->vip_count; v++) {
-		if (!has_vip(other, &s->vip[v]))
+		if (!ip_is_among(&s->vip[v], other->vip, other->vip_count))
 			continue;
 		for (size_t i = 0; i < s->port_count; i++)
 			for (size_t k = 0; k < other->port_count; k++)
@@ -63,9 +55,8 @@ static int check_vips(const struct agent *a, const struct model_service *s, stru
 			return err_set(e, -EINVAL,
 				       "vip %s: expected a unicast address other than loopback",
 				       ip);
-		for (size_t k = 0; k < i; k++)
-			if (ip_equal(&s->vip[i], &s->vip[k]))
-				return err_set(e, -EINVAL, "vip %s is given twice", ip);
+		if (ip_is_among(&s->vip[i], s->vip, i))
+			return err_set(e, -EINVAL, "vip %s is given twice", ip);
 		if (agent_vip_check(a, &s->vip[i], e))
 			return -EINVAL;
 	}
