@@ -298,6 +298,24 @@ int mp_skip(struct mp_reader *r)
 	}
 }
 
+int mp_read_tuple(struct mp_reader *r, size_t min, size_t max, size_t *ret_extra)
+{
+	size_t n;
+
+	if (mp_read_array(r, max, &n) || n < min)
+		return -EBADMSG;
+	*ret_extra = n - min;
+	return 0;
+}
+
+int mp_skip_extra(struct mp_reader *r, size_t extra)
+{
+	while (extra-- > 0)
+		if (mp_skip(r))
+			return -EBADMSG;
+	return 0;
+}
+
 int mp_check(const uint8_t *buf, size_t len)
 {
 	struct mp_reader r;

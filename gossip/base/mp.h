@@ -55,6 +55,9 @@ int mp_read_array(struct mp_reader *r, size_t max, size_t *ret_count);
 int mp_read_map(struct mp_reader *r, size_t max, size_t *ret_pairs);
 /* One value of any type, with all that is in it. */
 int mp_skip(struct mp_reader *r);
+/* An array of at least `min` fields. Later versions may append fields, which mp_skip_extra() skips. */
+int mp_read_tuple(struct mp_reader *r, size_t min, size_t max, size_t *ret_extra);
+int mp_skip_extra(struct mp_reader *r, size_t extra);
 
 struct mp_head {
 	size_t bytes;	 /* head with all lengths in it */

@@ -41,7 +41,7 @@ int record_cmp_version(const struct record *a, const struct record *b)
 	return d;
 }
 
-static uint8_t *put_be(uint8_t *p, uint64_t v, int bytes)
+uint8_t *record_put_be(uint8_t *p, uint64_t v, int bytes)
 {
 	for (int i = bytes - 1; i >= 0; i--)
 		*p++ = (uint8_t)(v >> (8 * i));
@@ -59,12 +59,12 @@ int record_signed_bytes(const struct record *r, uint8_t *buf, size_t cap)
 	p += sizeof(domain);
 	*p++ = r->kind;
 	*p++ = r->is_tombstone;
-	p = put_be(p, r->generation, 8);
-	p = put_be(p, r->seq, 8);
-	p = put_be(p, r->key_len, 2);
+	p = record_put_be(p, r->generation, 8);
+	p = record_put_be(p, r->seq, 8);
+	p = record_put_be(p, r->key_len, 2);
 	memcpy(p, r->key, r->key_len);
 	p += r->key_len;
-	p = put_be(p, r->value_len, 2);
+	p = record_put_be(p, r->value_len, 2);
 	if (r->value_len > 0)
 		memcpy(p, r->value, r->value_len);
 	return (int)len;

@@ -72,6 +72,7 @@ int record_cmp_version(const struct record *a, const struct record *b);
 
 int node_id_cmp(const struct node_id *a, const struct node_id *b);
 
+uint8_t *record_put_be(uint8_t *p, uint64_t v, int bytes); /* big-endian; returns p + bytes */
 /* The bytes that are signed: domain, kind, tombstone, generation, seq, key, value, in that order, lengths
  * included. Returns the length, or -EMSGSIZE. `buf` of RECORD_SIGNED_MAX always suffices. */
 #define RECORD_SIGNED_MAX (64 + RECORD_KEY_MAX + RECORD_VALUE_MAX)

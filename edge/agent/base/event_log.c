@@ -47,19 +47,14 @@ int report_encode(const struct report_msg *m, uint8_t *buf, size_t cap)
 /* An array of `count` numbers; later versions may append. */
 static int read_numbers(struct mp_reader *r, uint64_t *n, size_t count)
 {
-	size_t had;
+	size_t extra;
 
-	if (mp_read_array(r, 32, &had) || had < count)
+	if (mp_read_tuple(r, count, 32, &extra))
 		return -EBADMSG;
-	for (size_t i = 0; i < had; i++) {
-		if (i >= count) {
-			if (mp_skip(r))
-				return -EBADMSG;
-		} else if (mp_read_uint(r, UINT64_MAX, &n[i])) {
+	for (size_t i = 0; i < count; i++)
+		if (mp_read_uint(r, UINT64_MAX, &n[i]))
 			return -EBADMSG;
-		}
-	}
-	return 0;
+	return mp_skip_extra(r, extra);
 }
 
 static bool is_u32(const uint64_t *n, size_t count)

@@ -90,25 +90,6 @@ int reach_encode(const struct reach_row *row, uint8_t *buf, size_t cap)
 	return b.is_full ? -EMSGSIZE : (int)b.len;
 }
 
-/* An array of at least `least`; what follows them is skipped by element_end(). */
-static int element_begin(struct mp_reader *r, size_t least, size_t *ret_extra)
-{
-	size_t n;
-
-	if (mp_read_array(r, least + PAIRS_MAX, &n) || n < least)
-		return -EBADMSG;
-	*ret_extra = n - least;
-	return 0;
-}
-
-static int element_end(struct mp_reader *r, size_t extra)
-{
-	while (extra-- > 0)
-		if (mp_skip(r))
-			return -EBADMSG;
-	return 0;
-}
-
 static int read_peers(struct mp_reader *r, struct reach_row *row)
 {
 	uint64_t cause, age;
@@ -117,10 +98,10 @@ static int read_peers(struct mp_reader *r, struct reach_row *row)
 	if (mp_read_array(r, REACH_PEERS_MAX, &row->peer_count))
 		return -EBADMSG;
 	for (size_t i = 0; i < row->peer_count; i++) {
-		if (element_begin(r, 3, &extra) ||
+		if (mp_read_tuple(r, 3, 3 + PAIRS_MAX, &extra) ||
 		    mp_read_bytes(r, row->peer[i].number, NUMBER_BYTES) ||
 		    mp_read_uint(r, UINT8_MAX, &cause) || mp_read_uint(r, REACH_AGE_MAX_S, &age) ||
-		    element_end(r, extra))
+		    mp_skip_extra(r, extra))
 			return -EBADMSG;
 		row->peer[i].cause = (uint8_t)cause;
 		row->peer[i].age_s = (uint16_t)age;
@@ -136,9 +117,10 @@ static int read_regions(struct mp_reader *r, struct reach_row *row)
 	if (mp_read_array(r, REACH_REGIONS_MAX, &row->region_count))
 		return -EBADMSG;
 	for (size_t i = 0; i < row->region_count; i++) {
-		if (element_begin(r, 3, &extra) || mp_read_uint(r, UINT32_MAX, &region) ||
+		if (mp_read_tuple(r, 3, 3 + PAIRS_MAX, &extra) ||
+		    mp_read_uint(r, UINT32_MAX, &region) ||
 		    mp_read_uint(r, REACH_RTT_BANDS - 1, &rtt) ||
-		    mp_read_uint(r, REACH_LOSS_BANDS - 1, &loss) || element_end(r, extra))
+		    mp_read_uint(r, REACH_LOSS_BANDS - 1, &loss) || mp_skip_extra(r, extra))
 			return -EBADMSG;
 		row->region[i] =
 			(struct reach_region){(uint32_t)region, {(uint8_t)rtt, (uint8_t)loss}};

@@ -84,14 +84,12 @@ int region_view_encode(const struct region_view *v, uint8_t *buf, size_t cap)
 static int read_view_of(struct mp_reader *m, struct region_view_of *ret)
 {
 	uint64_t region, is_dead;
-	size_t n;
+	size_t extra;
 
-	if (mp_read_array(m, 64, &n) || n < 3 || mp_read_uint(m, UINT32_MAX, &region) ||
-	    mp_read_uint(m, 1, &is_dead) || mp_read_bytes(m, ret->speaker, sizeof(ret->speaker)))
+	if (mp_read_tuple(m, 3, 64, &extra) || mp_read_uint(m, UINT32_MAX, &region) ||
+	    mp_read_uint(m, 1, &is_dead) || mp_read_bytes(m, ret->speaker, sizeof(ret->speaker)) ||
+	    mp_skip_extra(m, extra))
 		return -EBADMSG;
-	for (; n > 3; n--)
-		if (mp_skip(m))
-			return -EBADMSG;
 	ret->region = (uint32_t)region;
 	ret->is_dead = is_dead;
 	return 0;

@@ -5,26 +5,8 @@
 #include <string.h>
 
 #define FIELDS_MAX 64 /* top-level keys of one message, unknown ones included */
+#define TUPLE_MAX 64  /* fields of one element, unknown ones included */
 #define LIST_MAX 65536
-
-/* Elements are arrays of at least `min` fields; later versions may append, we skip what we don't know. */
-static int element_begin(struct mp_reader *r, size_t min, size_t *ret_extra)
-{
-	size_t n;
-
-	if (mp_read_array(r, 64, &n) || n < min)
-		return -EBADMSG;
-	*ret_extra = n - min;
-	return 0;
-}
-
-static int element_end(struct mp_reader *r, size_t extra)
-{
-	while (extra-- > 0)
-		if (mp_skip(r))
-			return -EBADMSG;
-	return 0;
-}
 
 static int read_id(struct mp_reader *r, struct node_id *ret_id)
 {
@@ -69,12 +51,12 @@ static int read_card(struct mp_reader *r, struct wire_card *c)
 	size_t extra;
 
 	memset(c, 0, sizeof(*c));
-	if (element_begin(r, 9, &extra) || mp_read_bytes(r, c->pub, sizeof(c->pub)) ||
+	if (mp_read_tuple(r, 9, TUPLE_MAX, &extra) || mp_read_bytes(r, c->pub, sizeof(c->pub)) ||
 	    mp_read_bytes(r, c->sig, sizeof(c->sig)) || read_name(r, c->name) ||
 	    read_name(r, c->region) || read_addr(r, &c->addr) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &c->generation) ||
 	    mp_read_uint(r, UINT64_MAX, &c->boot_nonce) || read_incarnation(r, &c->incarnation) ||
-	    mp_read_uint(r, UINT16_MAX, &flags) || element_end(r, extra))
+	    mp_read_uint(r, UINT16_MAX, &flags) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	c->has_forwarder = flags & 1;
 	c->is_left = flags & 2;
@@ -89,10 +71,10 @@ static int read_vote(struct mp_reader *r, struct wire_vote *v)
 	uint64_t state;
 	size_t extra;
 
-	if (element_begin(r, 4, &extra) || read_id(r, &v->id) ||
+	if (mp_read_tuple(r, 4, TUPLE_MAX, &extra) || read_id(r, &v->id) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &v->generation) ||
 	    read_incarnation(r, &v->incarnation) || mp_read_uint(r, GOSSIP_DEAD, &state) ||
-	    element_end(r, extra) || state < GOSSIP_HEADLESS)
+	    mp_skip_extra(r, extra) || state < GOSSIP_HEADLESS)
 		return -EBADMSG;
 	v->state = (enum gossip_state)state;
 	return 0;
@@ -102,9 +84,9 @@ static int read_seen(struct mp_reader *r, struct wire_seen *s)
 {
 	size_t extra;
 
-	if (element_begin(r, 3, &extra) || read_id(r, &s->id) ||
+	if (mp_read_tuple(r, 3, TUPLE_MAX, &extra) || read_id(r, &s->id) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &s->generation) ||
-	    read_incarnation(r, &s->incarnation) || element_end(r, extra))
+	    read_incarnation(r, &s->incarnation) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }
@@ -113,11 +95,11 @@ static int read_origin(struct mp_reader *r, struct wire_origin *o)
 {
 	size_t extra;
 
-	if (element_begin(r, 6, &extra) || read_id(r, &o->id) ||
+	if (mp_read_tuple(r, 6, TUPLE_MAX, &extra) || read_id(r, &o->id) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &o->generation) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &o->watermark) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &o->top) || mp_read_uint(r, RECORD_SEQ_MAX, &o->gc) ||
-	    mp_read_bytes(r, o->sum, sizeof(o->sum)) || element_end(r, extra))
+	    mp_read_bytes(r, o->sum, sizeof(o->sum)) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }
@@ -128,10 +110,10 @@ static int read_shared_key(struct mp_reader *r, struct wire_shared_key *k)
 	uint64_t kind;
 	size_t extra;
 
-	if (element_begin(r, 4, &extra) || mp_read_uint(r, UINT8_MAX, &kind) ||
+	if (mp_read_tuple(r, 4, TUPLE_MAX, &extra) || mp_read_uint(r, UINT8_MAX, &kind) ||
 	    mp_read_str(r, RECORD_KEY_MAX, &text, &k->key_len) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &k->counter) || read_id(r, &k->writer) ||
-	    element_end(r, extra))
+	    mp_skip_extra(r, extra))
 		return -EBADMSG;
 	k->kind = (uint8_t)kind;
 	k->key = (const uint8_t *)text;
@@ -154,11 +136,11 @@ static int read_region(struct mp_reader *r, struct wire_region *x)
 	size_t extra;
 
 	memset(x, 0, sizeof(*x));
-	if (element_begin(r, 10, &extra) || read_name(r, x->name) || read_version(r, &x->version) ||
-	    mp_read_uint(r, GOSSIP_SUMMARY_MAX, &x->len) || read_id(r, &x->speaker) ||
-	    mp_read_uint(r, RECORD_SEQ_MAX, &x->generation) ||
+	if (mp_read_tuple(r, 10, TUPLE_MAX, &extra) || read_name(r, x->name) ||
+	    read_version(r, &x->version) || mp_read_uint(r, GOSSIP_SUMMARY_MAX, &x->len) ||
+	    read_id(r, &x->speaker) || mp_read_uint(r, RECORD_SEQ_MAX, &x->generation) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &x->seq) || mp_read_uint(r, UINT64_MAX, &x->cards) ||
-	    element_end(r, extra))
+	    mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }
@@ -169,10 +151,10 @@ static int read_summary(struct mp_reader *r, struct wire_msg *m)
 	size_t extra;
 
 	m->has_summary = true;
-	if (element_begin(r, 8, &extra) || read_name(r, s->region) ||
+	if (mp_read_tuple(r, 8, TUPLE_MAX, &extra) || read_name(r, s->region) ||
 	    read_version(r, &s->version) || mp_read_uint(r, GOSSIP_SUMMARY_MAX, &s->total) ||
 	    mp_read_uint(r, s->total, &s->offset) ||
-	    mp_read_bin(r, s->total - s->offset, &s->data, &s->len) || element_end(r, extra))
+	    mp_read_bin(r, s->total - s->offset, &s->data, &s->len) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }
@@ -184,13 +166,14 @@ static int read_record(struct mp_reader *r, struct record *rec)
 	size_t extra;
 
 	memset(rec, 0, sizeof(*rec));
-	if (element_begin(r, 8, &extra) || mp_read_uint(r, UINT8_MAX, &kind) ||
+	if (mp_read_tuple(r, 8, TUPLE_MAX, &extra) || mp_read_uint(r, UINT8_MAX, &kind) ||
 	    mp_read_uint(r, UINT32_MAX, &flags) || mp_read_bytes(r, rec->pub, sizeof(rec->pub)) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &rec->generation) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &rec->seq) ||
 	    mp_read_bytes(r, rec->sig, sizeof(rec->sig)) ||
 	    mp_read_str(r, RECORD_KEY_MAX, &key, &rec->key_len) ||
-	    mp_read_bin(r, RECORD_VALUE_MAX, &rec->value, &rec->value_len) || element_end(r, extra))
+	    mp_read_bin(r, RECORD_VALUE_MAX, &rec->value, &rec->value_len) ||
+	    mp_skip_extra(r, extra))
 		return -EBADMSG;
 	rec->kind = (uint8_t)kind;
 	rec->key = (const uint8_t *)key;
@@ -205,7 +188,7 @@ static int read_delta(struct mp_reader *r, struct wire_delta *d)
 	struct record rec;
 	size_t extra;
 
-	if (element_begin(r, 7, &extra) || read_id(r, &d->id) ||
+	if (mp_read_tuple(r, 7, TUPLE_MAX, &extra) || read_id(r, &d->id) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &d->generation) ||
 	    mp_read_uint(r, RECORD_SEQ_MAX, &d->from) || mp_read_uint(r, RECORD_SEQ_MAX, &d->gc) ||
 	    mp_read_array(r, LIST_MAX, &d->records.count))
@@ -215,7 +198,7 @@ static int read_delta(struct mp_reader *r, struct wire_delta *d)
 		if (read_record(r, &rec))
 			return -EBADMSG;
 	if (mp_read_uint(r, RECORD_SEQ_MAX, &d->to) || mp_read_uint(r, UINT32_MAX, &flags) ||
-	    element_end(r, extra))
+	    mp_skip_extra(r, extra))
 		return -EBADMSG;
 	d->flags = (unsigned int)flags;
 	return 0;
@@ -308,7 +291,7 @@ static int read_digest(struct mp_reader *r, struct wire_msg *m)
 	size_t extra;
 
 	m->has_digest = true;
-	if (element_begin(r, 2, &extra) || mp_read_bytes(r, m->root, sizeof(m->root)) ||
+	if (mp_read_tuple(r, 2, TUPLE_MAX, &extra) || mp_read_bytes(r, m->root, sizeof(m->root)) ||
 	    mp_read_uint(r, UINT64_MAX, &m->members))
 		return -EBADMSG;
 	if (extra > 0) {
@@ -323,7 +306,7 @@ static int read_digest(struct mp_reader *r, struct wire_msg *m)
 			return -EBADMSG;
 		extra--;
 	}
-	return element_end(r, extra) ? -EBADMSG : 0;
+	return mp_skip_extra(r, extra) ? -EBADMSG : 0;
 }
 
 static int read_range(struct mp_reader *r, struct wire_msg *m)
@@ -331,8 +314,8 @@ static int read_range(struct mp_reader *r, struct wire_msg *m)
 	size_t extra;
 
 	m->has_range = true;
-	if (element_begin(r, 2, &extra) || read_id(r, &m->range_lo) || read_id(r, &m->range_hi) ||
-	    element_end(r, extra))
+	if (mp_read_tuple(r, 2, TUPLE_MAX, &extra) || read_id(r, &m->range_lo) ||
+	    read_id(r, &m->range_hi) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }
@@ -351,9 +334,9 @@ static int read_receipt(struct mp_reader *r, struct wire_msg *m)
 	size_t extra;
 
 	m->has_receipt = true;
-	if (element_begin(r, 7, &extra) || mp_read_uint(r, UINT64_MAX, &m->receipt.regions) ||
-	    read_mark(r, &m->receipt.mark) || read_mark(r, &m->receipt.receipt) ||
-	    element_end(r, extra))
+	if (mp_read_tuple(r, 7, TUPLE_MAX, &extra) ||
+	    mp_read_uint(r, UINT64_MAX, &m->receipt.regions) || read_mark(r, &m->receipt.mark) ||
+	    read_mark(r, &m->receipt.receipt) || mp_skip_extra(r, extra))
 		return -EBADMSG;
 	return 0;
 }

@@ -9,13 +9,6 @@
 
 static const char card_domain[] = "edge-card-v1";
 
-static uint8_t *put_be(uint8_t *p, uint64_t v, int bytes)
-{
-	for (int i = bytes - 1; i >= 0; i--)
-		*p++ = (uint8_t)(v >> (8 * i));
-	return p;
-}
-
 static unsigned int card_flags(const struct wire_card *c)
 {
 	unsigned int lo = c->version.lo ? c->version.lo - 1u : 0,
@@ -39,11 +32,11 @@ size_t wire_card_signed_bytes(const struct wire_card *card, uint8_t buf[WIRE_CAR
 	memcpy(p, card->region, strnlen(card->region, GOSSIP_NAME_MAX - 1));
 	p += GOSSIP_NAME_MAX;
 	memcpy(p, card->addr.ip, 16);
-	p = put_be(p + 16, card->addr.port, 2);
-	p = put_be(p, card->generation, 8);
-	p = put_be(p, card->boot_nonce, 8);
-	p = put_be(p, card->incarnation, 4);
-	p = put_be(p, card_flags(card), 2);
+	p = record_put_be(p + 16, card->addr.port, 2);
+	p = record_put_be(p, card->generation, 8);
+	p = record_put_be(p, card->boot_nonce, 8);
+	p = record_put_be(p, card->incarnation, 4);
+	p = record_put_be(p, card_flags(card), 2);
 	return (size_t)(p - buf);
 }
 
@@ -212,7 +205,7 @@ static void array_patch(struct wire_out *o)
 {
 	o->depth--;
 	if (!o->b.is_full)
-		put_be(o->b.p + o->list[o->depth].count_at, o->list[o->depth].count, 4);
+		record_put_be(o->b.p + o->list[o->depth].count_at, o->list[o->depth].count, 4);
 }
 
 void wire_list_begin(struct wire_out *o, enum wire_key key)
@@ -263,7 +256,7 @@ bool wire_add_card(struct wire_out *o, const struct wire_card *card)
 	str(o, card->name, strnlen(card->name, GOSSIP_NAME_MAX));
 	str(o, card->region, strnlen(card->region, GOSSIP_NAME_MAX));
 	memcpy(addr, card->addr.ip, 16);
-	put_be(addr + 16, card->addr.port, 2);
+	record_put_be(addr + 16, card->addr.port, 2);
 	bin(o, addr, sizeof(addr));
 	num(o, card->generation);
 	num(o, card->boot_nonce);
@@ -388,7 +381,7 @@ size_t wire_end(struct wire_out *o)
 {
 	if (o->b.is_full)
 		return 0;
-	put_be(o->b.p + 1, o->pairs, 2);
+	record_put_be(o->b.p + 1, o->pairs, 2);
 	return o->b.len;
 }
 
