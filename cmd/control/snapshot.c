@@ -12,16 +12,9 @@
 /* Then by node, address, port. */
 static int cmp_by_service(const void *x, const void *y, void *arg)
 {
-	const struct route_view *v = arg;
-	const struct route_backend *a = &v->backend[*(const uint32_t *)x];
-	const struct route_backend *b = &v->backend[*(const uint32_t *)y];
-	int c = strcmp(a->backend.service, b->backend.service);
+	size_t a = *(const uint32_t *)x, b = *(const uint32_t *)y;
 
-	if (!c)
-		c = node_id_cmp(&v->node[a->node_idx].id, &v->node[b->node_idx].id);
-	if (!c)
-		c = memcmp(a->backend.addr.b, b->backend.addr.b, sizeof(a->backend.addr.b));
-	return c ? c : (int)a->backend.port - (int)b->backend.port;
+	return route_backend_cmp(&a, &b, arg);
 }
 
 static int cmp_by_id(const void *x, const void *y)

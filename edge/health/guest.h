@@ -37,7 +37,7 @@ struct guest_state {
 };
 
 struct guest {
-	struct ip_addr addr;
+	struct ip_addr addr; /* first, for route_vip_cmp() */
 	struct deliver_way way;
 	struct guest_state state;
 };

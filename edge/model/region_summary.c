@@ -35,13 +35,6 @@ struct making {
 	uint32_t *number; /* of a node in the value, by from.node; UINT32_MAX: it is not said */
 };
 
-static int cmp_node(const void *x, const void *y)
-{
-	const struct summary_from_node *a = x, *b = y;
-
-	return node_id_cmp(&a->id, &b->id);
-}
-
 static int cmp_rank(const struct candidate *a, const struct candidate *b)
 {
 	int c = strcmp(a->b->backend->service, b->b->backend->service);
@@ -123,7 +116,7 @@ static void collect(struct making *m)
 		const struct summary_from_backend *b = &f->backend[i];
 		struct summary_from_node probe = {.id = b->id};
 		const struct summary_from_node *n =
-			bsearch(&probe, f->node, f->node_count, sizeof(probe), cmp_node);
+			bsearch(&probe, f->node, f->node_count, sizeof(probe), node_id_first_cmp);
 
 		if (!n || !n->node->has_forwarder || model_backend_rules(b->backend))
 			continue;
@@ -352,7 +345,7 @@ int summary_encode(struct summary_from *from, size_t cap, uint8_t **ret_value, s
 	if (!buf || !m.c || !m.number)
 		goto out;
 	if (from->node_count)
-		qsort(from->node, from->node_count, sizeof(*from->node), cmp_node);
+		qsort(from->node, from->node_count, sizeof(*from->node), node_id_first_cmp);
 	collect(&m);
 	do
 		rc = pack(&m, cap, buf, &len);

@@ -42,7 +42,7 @@ struct summary_keys {
 /* ---- making one */
 
 struct summary_from_node {
-	struct node_id id;
+	struct node_id id; /* first, for node_id_first_cmp() */
 	const struct model_node *node;
 };
 struct summary_from_backend {

@@ -76,7 +76,7 @@ static int adopt_nodes(struct adopt *a)
 		if (plan_rest_add(s, &r))
 			return -ENOMEM;
 	}
-	qsort(s->node, s->node_count, sizeof(*s->node), plan_node_ent_cmp);
+	qsort(s->node, s->node_count, sizeof(*s->node), node_id_first_cmp);
 	return 0;
 }
 

@@ -107,8 +107,8 @@ struct plan_rest {
 	uint32_t node_num;   /* REST_NODE */
 };
 
-struct plan_node_ent { /* by id */
-	struct node_id id;
+struct plan_node_ent {	   /* by id */
+	struct node_id id; /* first, for node_id_first_cmp() */
 	uint32_t idx;
 	struct dp_node value;
 };
@@ -195,8 +195,7 @@ static inline struct plan_svc_key plan_svc_key_of(const struct plan_svc_ent *s)
 {
 	return (struct plan_svc_key){s->name, s->value.family, s->part};
 }
-/* These compare entries or keys: the key is the first member of its entry. */
-int plan_node_ent_cmp(const void *a, const void *b);
+/* Compares entries or keys: the key is the first member of its entry. */
 int plan_backend_ent_cmp(const void *a, const void *b);
 struct plan_node_ent *plan_find_node(const struct plan_state *s, const struct node_id *id);
 const struct plan_svc_ent *plan_find_svc(const struct plan_state *s,

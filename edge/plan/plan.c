@@ -162,14 +162,9 @@ int plan_svc_cmp(const struct plan_svc_key *a, const struct plan_svc_key *b)
 #define FIND(key, array, count, cmp)                                                               \
 	((count) ? bsearch(key, array, count, sizeof(*(array)), cmp) : NULL)
 
-int plan_node_ent_cmp(const void *a, const void *b)
-{
-	return node_id_cmp(a, b);
-}
-
 struct plan_node_ent *plan_find_node(const struct plan_state *s, const struct node_id *id)
 {
-	return FIND(id, s->node, s->node_count, plan_node_ent_cmp);
+	return FIND(id, s->node, s->node_count, node_id_first_cmp);
 }
 
 int plan_backend_ent_cmp(const void *a, const void *b)

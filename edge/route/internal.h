@@ -41,7 +41,5 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 		     struct route_entry *e);
 int route_fill_rows(struct route_entry *e);
 void route_work_done(struct route_work *w);
-/* For qsort_r() of indexes into the backends of the view `arg`: by service, node, address and port. */
-int route_backend_cmp(const void *pa, const void *pb, void *arg);
 
 #endif

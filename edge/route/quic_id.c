@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/route/quic_id.h"
-#include "edge/route/internal.h"
 #include "gossip/base/hash.h"
 
 #include <errno.h>

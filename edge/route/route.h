@@ -37,7 +37,7 @@
 #define ROUTE_NOTICE_MS 10000
 
 struct route_node {
-	struct node_id id;
+	struct node_id id; /* first, for node_id_first_cmp() */
 	struct model_node node;
 	enum gossip_state state;
 	bool is_drained;   /* with all its backends; announces nothing */
@@ -121,6 +121,8 @@ struct route_view {
 	size_t vip_count;
 	uint64_t back_ms; /* of struct route_trust; for the plan */
 };
+/* For qsort_r() of size_t indexes into the backends of the view `arg`: by service, node, address and port. */
+int route_backend_cmp(const void *pa, const void *pb, void *arg);
 /* A VIP that the view does not name is free and listed. */
 struct route_vip route_vip_of(const struct route_view *view, const struct ip_addr *addr);
 

@@ -25,6 +25,11 @@ int node_id_cmp(const struct node_id *a, const struct node_id *b)
 	return memcmp(a->b, b->b, NODE_ID_BYTES);
 }
 
+int node_id_first_cmp(const void *a, const void *b)
+{
+	return node_id_cmp(a, b);
+}
+
 static int cmp_u64(uint64_t a, uint64_t b)
 {
 	return a < b ? -1 : a > b;

@@ -71,6 +71,7 @@ enum record_scope record_scope_of(uint8_t kind);
 int record_cmp_version(const struct record *a, const struct record *b);
 
 int node_id_cmp(const struct node_id *a, const struct node_id *b);
+int node_id_first_cmp(const void *a, const void *b); /* of structs that begin with a node id */
 
 uint8_t *record_put_be(uint8_t *p, uint64_t v, int bytes); /* big-endian; returns p + bytes */
 /* The bytes that are signed: domain, kind, tombstone, generation, seq, key, value, in that order, lengths

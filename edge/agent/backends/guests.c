@@ -16,18 +16,12 @@ struct guests_job {
 	struct guest guest[]; /* ordered by address */
 };
 
-static int compare_addr(const void *x, const void *y)
-{
-	return memcmp(&((const struct guest *)x)->addr, &((const struct guest *)y)->addr,
-		      sizeof(struct ip_addr));
-}
-
 static void run_job(uv_work_t *work)
 {
 	struct guests_job *job = work->data;
 	uint64_t began_ms = agent_thread_cpu_ms();
 
-	qsort(job->guest, job->count, sizeof(job->guest[0]), compare_addr);
+	qsort(job->guest, job->count, sizeof(job->guest[0]), route_vip_cmp);
 	guests_look(job->guest, job->count);
 	job->cpu_ms = agent_thread_cpu_ms() - began_ms;
 }
@@ -41,7 +35,7 @@ static void take_results(struct agent *a, const struct guests_job *job)
 	{
 		const struct guest key = {.addr = o->model.addr};
 		const struct guest *g =
-			bsearch(&key, job->guest, job->count, sizeof(key), compare_addr);
+			bsearch(&key, job->guest, job->count, sizeof(key), route_vip_cmp);
 
 		if (!g || g->way.ifindex != o->way.ifindex || o->guest_set_ms >= job->began_ms)
 			continue;

@@ -30,13 +30,6 @@ uint64_t agent_thread_cpu_ms(void)
 	return clock_ms(CLOCK_THREAD_CPUTIME_ID);
 }
 
-int agent_node_cmp(const void *x, const void *y)
-{
-	const struct route_node *a = x, *b = y;
-
-	return node_id_cmp(&a->id, &b->id);
-}
-
 const char *agent_node_name(const struct agent *a, const struct node_id *id,
 			    char buf[MODEL_NAME_MAX])
 {
@@ -46,7 +39,7 @@ const char *agent_node_name(const struct agent *a, const struct node_id *id,
 	if (gossip_core_member_get(a->core, id, &m) && m.name[0])
 		snprintf(buf, MODEL_NAME_MAX, "%s", m.name);
 	else if (a->known && (n = bsearch(&probe, a->known->node, a->known->node_count,
-					  sizeof(probe), agent_node_cmp)))
+					  sizeof(probe), node_id_first_cmp)))
 		snprintf(buf, MODEL_NAME_MAX, "%s", n->node.name);
 	else
 		snprintf(buf, MODEL_NAME_MAX, "%02x%02x%02x%02x", id->b[0], id->b[1], id->b[2],

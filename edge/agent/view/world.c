@@ -30,7 +30,7 @@ struct route_node *agent_world_node(const struct world *w, const struct node_id 
 {
 	struct route_node probe = {.id = *id};
 
-	return w ? bsearch(&probe, w->node, w->view.node_count, sizeof(probe), agent_node_cmp)
+	return w ? bsearch(&probe, w->node, w->view.node_count, sizeof(probe), node_id_first_cmp)
 		 : NULL;
 }
 
@@ -178,7 +178,7 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 		gossip_core_member_at(a->core, i, &m);
 		agent_fill_node(a, &m, &w->node[i]);
 	}
-	qsort(w->node, members, sizeof(*w->node), agent_node_cmp);
+	qsort(w->node, members, sizeof(*w->node), node_id_first_cmp);
 	w->view.node_count = more ? more->add_nodes(a, w->node, members) : members;
 	for (struct route_node *at = w->node; at < w->node + w->view.node_count; at++)
 		agent_note_reach(a, agent_world_node(a->world, &at->id), at);
