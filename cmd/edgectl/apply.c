@@ -33,12 +33,7 @@ static void show_changes(const msgpack_object *r)
 			if (!strcmp(signs[k].verb, text))
 				sign = signs[k].sign;
 		ectl_line("%c %s", sign, ectl_text(c, "what", text));
-		for (size_t k = 0; k < ectl_count(c, "lines"); k++) {
-			const msgpack_object *l = ectl_at(c, "lines", k);
-
-			if (l->type == MSGPACK_OBJECT_STR)
-				ectl_line("    %.*s", (int)l->via.str.size, l->via.str.ptr);
-		}
+		ectl_lines(c, "lines", "    ");
 	}
 }
 

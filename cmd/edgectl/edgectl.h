@@ -130,6 +130,8 @@ void ectl_group(struct ectl_table *t,
 void ectl_table_print(struct ectl_table *t, const char *indent); /* and frees it */
 /* One line of text, made harmless. */
 void ectl_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+void ectl_lines(const msgpack_object *map, const char *key,
+		const char *prefix); /* a list of texts */
 
 /* The same on standard error. */
 void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));

@@ -301,17 +301,12 @@ static void say(const struct rekey *r)
 static int hold(struct rekey *r, struct err *e)
 {
 	int fd = r->dir = open("/etc/edge", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	sigset_t set;
 
-	sigemptyset(&set);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	sigaddset(&set, SIGTERM);
 	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB)) /* until the process ends */
 		return err_set(e, -EBUSY, "/etc/edge: %s",
 			       fd < 0 ? strerror(errno)
 				      : "another 'edgectl mesh rekey' is running");
-	(void)sigprocmask(SIG_BLOCK, &set, NULL);
+	mesh_hold_signals(NULL);
 	return 0;
 }
 

@@ -100,12 +100,7 @@ static void show_node(const msgpack_object *r)
 	struct ectl_table *t;
 
 	ectl_show_nodes(r, "  ");
-	for (size_t i = 0; i < ectl_count(r, "findings"); i++) {
-		const msgpack_object *f = ectl_at(r, "findings", i);
-
-		if (f->type == MSGPACK_OBJECT_STR)
-			ectl_line("problem: %.*s", (int)f->via.str.size, f->via.str.ptr);
-	}
+	ectl_lines(r, "findings", "problem: ");
 	if (ectl_count(r, "says") + ectl_count(r, "said") > 0)
 		puts("connectivity problems:");
 	show_words(r, "says", "reported by this node about");

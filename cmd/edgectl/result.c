@@ -85,6 +85,16 @@ const char *ectl_join(const msgpack_object *map, const char *key, char buf[ECTL_
 	return buf;
 }
 
+void ectl_lines(const msgpack_object *map, const char *key, const char *prefix)
+{
+	for (size_t i = 0; i < ectl_count(map, key); i++) {
+		const msgpack_object *o = ectl_at(map, key, i);
+
+		if (o->type == MSGPACK_OBJECT_STR)
+			ectl_line("%s%.*s", prefix, (int)o->via.str.size, o->via.str.ptr);
+	}
+}
+
 const char *ectl_span(const msgpack_object *map, const char *key, char buf[32])
 {
 	char span[24];

@@ -71,12 +71,7 @@ static void show_verify(const msgpack_object *r)
 		show_correct(maps);
 	else
 		puts("maps: DIFFERENT from what edged computed");
-	for (size_t i = 0; i < ectl_count(r, "differences"); i++) {
-		const msgpack_object *d = ectl_at(r, "differences", i);
-
-		if (d->type == MSGPACK_OBJECT_STR)
-			ectl_line("  %.*s", (int)d->via.str.size, d->via.str.ptr);
-	}
+	ectl_lines(r, "differences", "  ");
 	if (ectl_uint(r, "left_out"))
 		ectl_line("  and %llu more", (unsigned long long)ectl_uint(r, "left_out"));
 	for (size_t i = 0; i < ectl_count(r, "edges"); i++) {
@@ -124,12 +119,7 @@ static void show_wait(const msgpack_object *r)
 	if (ectl_bool(r, "is_converged"))
 		ectl_line("converged: %llu node%s", (unsigned long long)ectl_uint(r, "nodes"),
 			  ectl_plural(ectl_uint(r, "nodes")));
-	for (size_t i = 0; i < ectl_count(r, "missing"); i++) {
-		const msgpack_object *d = ectl_at(r, "missing", i);
-
-		if (d->type == MSGPACK_OBJECT_STR)
-			ectl_line("%.*s", (int)d->via.str.size, d->via.str.ptr);
-	}
+	ectl_lines(r, "missing", "");
 }
 
 static bool is_converged(const msgpack_object *r)
