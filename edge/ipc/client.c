@@ -184,15 +184,6 @@ static int receive(int fd, struct fwd_msg *ret_msg, struct dp_fds *ret_fds, bool
 		       : -EPROTONOSUPPORT;
 }
 
-static void close_fds(const struct dp_fds *fds)
-{
-	int fd[DP_FD_COUNT];
-
-	memcpy(fd, fds, sizeof(fd));
-	for (size_t i = 0; i < DP_FD_COUNT; i++)
-		close(fd[i]);
-}
-
 /* What the operator has to do; which may be half-way through an upgrade. */
 static void other_abi(uint32_t abi, char *why, size_t cap)
 {
@@ -210,7 +201,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 	snprintf(f->version, sizeof(f->version), "%.*s", EDGE_VERSION_BYTES - 1, msg->text);
 	if (!has_fds || f->is_up || msg->abi != DP_ABI_VERSION) {
 		if (has_fds)
-			close_fds(fds);
+			dp_fds_close(fds);
 		if (msg->abi != DP_ABI_VERSION)
 			other_abi(msg->abi, why, sizeof(why));
 		else
@@ -252,7 +243,7 @@ static void take(struct fwd *f, const struct fwd_msg *msg, const struct dp_fds *
 		return;
 	}
 	if (has_fds)
-		close_fds(fds);
+		dp_fds_close(fds);
 	if (msg->kind == FWD_REFUSED) {
 		if (msg->abi != DP_ABI_VERSION)
 			other_abi(msg->abi, why, sizeof(why));
@@ -289,7 +280,7 @@ static void ready_cb(uv_poll_t *h, int status, int events)
 			continue;
 		}
 		if (has_fds)
-			close_fds(&fds);
+			dp_fds_close(&fds);
 		snprintf(why, sizeof(why), "%s: connection lost: %s", f->path, strerror(-rc));
 		down(f, RETRY_MS, why);
 	}

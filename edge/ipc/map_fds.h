@@ -3,6 +3,8 @@
 #ifndef EDGE_IPC_MAP_FDS_H
 #define EDGE_IPC_MAP_FDS_H
 
+#include <unistd.h>
+
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_see_abi.h"
 
@@ -53,5 +55,13 @@ enum { DP_FD_COUNT = 0 DP_MAPS(DP_MAP_ONE) };
 #undef DP_MAP_ONE
 /* clang-format on */
 _Static_assert(sizeof(struct dp_fds) == DP_FD_COUNT * sizeof(int), "dp_fds is passed as an array");
+
+static inline void dp_fds_close(const struct dp_fds *fds)
+{
+	const int *fd = (const int *)fds;
+
+	for (size_t i = 0; i < DP_FD_COUNT; i++)
+		close(fd[i]);
+}
 
 #endif

@@ -45,7 +45,7 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 	if (err)
 		return err_set(e, err, "cannot inspect edgefwd's maps: %s", strerror(-err));
 	if (a->maps->mapw && !memcmp(id, a->link->map_id, sizeof(id))) {
-		agent_maps_close_fds(fds);
+		dp_fds_close(fds);
 		return 0;
 	}
 	err = mapw_open(fds, &m, e);
@@ -74,7 +74,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 	int err;
 
 	if (a->is_closing) {
-		agent_maps_close_fds(fds);
+		dp_fds_close(fds);
 		return;
 	}
 	err = take_maps(a, fds, abi, &e);
@@ -85,7 +85,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 	agent_fwd_forget(a);
 	agent_peers_again(a);
 	if (err) {
-		agent_maps_close_fds(fds);
+		dp_fds_close(fds);
 		drop_maps(a);
 		agent_maps_failed(a, e.text);
 	}

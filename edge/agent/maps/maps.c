@@ -10,14 +10,6 @@
 #define FOUND_MS                                                                                   \
 	500 /* a mirror of maps that are not written yet is so good, for the world grows meanwhile */
 
-void agent_maps_close_fds(const struct dp_fds *fds)
-{
-	const int *fd = (const int *)fds;
-
-	for (size_t i = 0; i < DP_FD_COUNT; i++)
-		close(fd[i]);
-}
-
 void agent_maps_drop(struct agent *a)
 {
 	a->maps->map_writes++;
@@ -28,7 +20,7 @@ void agent_maps_drop(struct agent *a)
 	a->maps->plan = a->maps->found = NULL;
 	if (a->maps->mapw) {
 		mapw_close(a->maps->mapw);
-		agent_maps_close_fds(&a->maps->fds);
+		dp_fds_close(&a->maps->fds);
 	}
 	a->maps->mapw = NULL;
 	agent_key_sets_forget(a);

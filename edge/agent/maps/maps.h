@@ -66,7 +66,6 @@ struct maps_state {
 /* Takes over the writer and its descriptors. There must be no maps yet. */
 void agent_maps_take(struct agent *a, struct mapw *mapw, const struct dp_fds *fds);
 void agent_maps_drop(struct agent *a);
-void agent_maps_close_fds(const struct dp_fds *fds);
 void agent_maps_failed(struct agent *a, const char *why); /* for status, the log and the events */
 /* True: the maps follow the current world, so its VIPs may be announced. */
 bool agent_maps_write(struct agent *a);
