@@ -248,13 +248,6 @@ uint32_t plan_svc_idx(const struct plan_state *s, const char *service, uint8_t f
 	return svc ? svc->idx : 0;
 }
 
-uint32_t plan_vip_idx(const struct plan_state *s, const struct ip_addr *vip)
-{
-	const struct plan_vip_ent *v = plan_find_vip(s, vip->b);
-
-	return v ? v->idx : 0;
-}
-
 bool plan_vip_is_served(const struct plan_state *s, const struct ip_addr *vip)
 {
 	const struct plan_vip_ent *v = plan_find_vip(s, vip->b);

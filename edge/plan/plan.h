@@ -218,8 +218,6 @@ struct plan_summing *plan_summing_new(const struct plan_state *s); /* NULL: no m
 void plan_summing_run(struct plan_summing *x);
 void plan_summing_free(struct plan_summing *x, struct plan_sums *ret_sums);
 
-/* 0 = not in the maps: no service has it, or there was no room. */
-uint32_t plan_vip_idx(const struct plan_state *s, const struct ip_addr *vip);
 /* A port of it leads to a table as of the last plan_diff(): with less, it must not be announced. */
 bool plan_vip_is_served(const struct plan_state *s, const struct ip_addr *vip);
 size_t plan_vip_count(const struct plan_state *s);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "gossip/core/regions/region.h"
+#include "tests/lib/wire_default.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

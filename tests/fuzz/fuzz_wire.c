@@ -5,6 +5,7 @@
 
 #include "gossip/core/records/record_table.h"
 #include "gossip/core/wire/wire.h"
+#include "tests/lib/wire_default.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

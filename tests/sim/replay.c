@@ -9,8 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "gossip/crypto/seal.h"
 #include "gossip/core/wire/wire.h"
+#include "gossip/crypto/seal.h"
+#include "tests/lib/wire_default.h"
 #include "tests/sim/blackbox_play.h"
 
 static uint64_t first_ms, now_ms;

@@ -12,6 +12,7 @@
 
 #include "gossip/core/membership/member.h"
 #include "gossip/core/records/record_table.h"
+#include "tests/lib/wire_default.h"
 
 #define STORY_LEN 16384
 #define STORY_LEN_ALL 131072 /* when all is to be told */

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "tests/lib/wire_default.h"
 #include "tests/sim/sim_cluster.h"
 
 #define NODES 8

@@ -301,7 +301,6 @@ static struct rec *rec_new(struct gossip_core *c, const struct record *r)
 	e = calloc(1, sizeof(*e) + len);
 	if (!e)
 		return NULL;
-	e->ident_len = (uint8_t)len;
 	memcpy(e->ident, ident, len);
 	e->idx = c->records->rec_count;
 	c->records->recs[c->records->rec_count++] = e;

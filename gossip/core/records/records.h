@@ -69,7 +69,6 @@ struct rec { /* the version in force of one identity */
 	uint32_t touch;	  /* last restatement or comparison that named it */
 	struct news news;
 	TAILQ_ENTRY(rec) of_origin;
-	uint8_t ident_len;
 	uint8_t ident[]; /* kind, writer (zero in shared), key */
 };
 TAILQ_HEAD(rec_list, rec);

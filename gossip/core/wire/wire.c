@@ -409,12 +409,6 @@ static int read_field(struct mp_reader *r, uint64_t key, struct wire_msg *m)
 	return mp_skip(r); /* a number between that is another version's */
 }
 
-int wire_decode(const uint8_t *buf, size_t len, struct wire_msg *ret_msg)
-{
-	return wire_decode_as(buf, len, (struct version_range){WIRE_VERSION, WIRE_VERSION},
-			      ret_msg);
-}
-
 int wire_decode_as(const uint8_t *buf, size_t len, struct version_range readable,
 		   struct wire_msg *ret_msg)
 {

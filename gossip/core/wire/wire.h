@@ -191,11 +191,10 @@ struct wire_msg {
 	const uint8_t *sums;	/* WIRE_BUCKETS * WIRE_BUCKET_BYTES, or NULL */
 };
 
-int wire_decode(const uint8_t *buf, size_t len, struct wire_msg *ret_msg); /* of WIRE_VERSION */
 int wire_decode_as(const uint8_t *buf, size_t len, struct version_range readable,
 		   struct wire_msg *ret_msg);
 
-/* Take the next element; false at the end. After wire_decode() succeeded they can't fail otherwise. */
+/* Take the next element; false at the end. After wire_decode_as() succeeded they can't fail otherwise. */
 bool wire_next_card(struct wire_list *l, struct wire_card *ret_card);
 bool wire_next_vote(struct wire_list *l, struct wire_vote *ret_vote);
 bool wire_next_seen(struct wire_list *l, struct wire_seen *ret_seen);
@@ -221,7 +220,6 @@ struct wire_out {
 	} list[WIRE_LIST_DEPTH];
 };
 
-void wire_begin(struct wire_out *o, uint8_t *buf, size_t cap, enum wire_type type);
 void wire_begin_as(struct wire_out *o, uint8_t *buf, size_t cap, enum wire_type type,
 		   uint8_t version);
 void wire_put_cookie(struct wire_out *o, uint64_t cookie);

@@ -71,11 +71,6 @@ static void field(struct wire_out *o, enum wire_key key)
 	o->pairs++;
 }
 
-void wire_begin(struct wire_out *o, uint8_t *buf, size_t cap, enum wire_type type)
-{
-	wire_begin_as(o, buf, cap, type, WIRE_VERSION);
-}
-
 void wire_begin_as(struct wire_out *o, uint8_t *buf, size_t cap, enum wire_type type,
 		   uint8_t version)
 {

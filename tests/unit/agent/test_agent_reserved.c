@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* VIPs on addresses that nodes depend on, whichever node wrote the record and in whichever order the records come. */
+#include "tests/lib/plan_vip.h"
 #include "tests/unit/agent/agent_fake.h"
 
 static struct ip_addr address(const char *text)

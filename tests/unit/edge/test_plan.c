@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Single changes of a small world, and the list of operations that each makes. */
 #include "edge/plan/internal.h"
+#include "tests/lib/plan_vip.h"
 #include "tests/unit/edge/plan_small.h"
 
 static void test_diff_when_first_then_writes_all_of_it(void **state)

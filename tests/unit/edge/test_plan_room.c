@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Maps without room: who is served all the same, what is said of the others, and what plan_room() says beforehand. */
 #include "edge/plan/internal.h"
+#include "tests/lib/plan_vip.h"
 #include "tests/unit/edge/plan_small.h"
 
 static void test_diff_when_vips_have_no_room_then_the_others_are_served(void **state)

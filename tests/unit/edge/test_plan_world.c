@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The plan against maps made of plain memory: a model world changes at random, every operation is applied one by one,
  * and after each one the memory is walked as the forwarder walks it. SEED= in the environment repeats a run. */
+#include "tests/lib/plan_vip.h"
 #include "tests/unit/edge/plan_mem.h"
 
 static void mutate(struct world *w)

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "tests/lib/wire_default.h"
 #include "tests/sim/sim_check.h"
 
 #define KIND 2

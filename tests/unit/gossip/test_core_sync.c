@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What one core asks for, tells and takes when it compares with another. */
 #include "gossip/core/dissemination/sync.h"
+#include "tests/lib/wire_default.h"
 #include "tests/unit/gossip/core_peer.h"
 
 /* It slept while something was deleted and collected: the restatement takes that away, and nothing else. */

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "gossip/core/wire/wire.h"
+#include "tests/lib/wire_default.h"
 
 static const uint8_t value[] = {0x81, 0xa1, 'k', 0x01};
 
