@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cmd/control/internal.h"
 #include "gossip/core/connectivity/reach_text.h"

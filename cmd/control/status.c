@@ -11,7 +11,6 @@
  *             measured), is_self, is_in_site, is_summary: all that is known of it comes from its region's summary, is_removed, is_edge, is_worker, is_drained, has_forwarder, is_behind, behind_ms, lacks_records, lacks_writers,
  *             lacks_shared, ahead_writers (0 unless it is behind), generation, version}
  */
-#include <errno.h>
 #include <sodium.h>
 #include <string.h>
 

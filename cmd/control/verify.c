@@ -6,10 +6,8 @@
  * converged        {is_converged, missing: [sentence], nodes: that agree}     of other regions: their summaries
  * quarantine.list  {records: [{spec, kind, key, writer, generation, seq, why, age_ms, has_former}]}
  */
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/control/internal.h"

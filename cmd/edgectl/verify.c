@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* verify, wait, quarantine. */
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
 #include "edge/base/clock.h"

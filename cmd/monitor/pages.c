@@ -7,7 +7,6 @@
 #include "cmd/monitor/metrics.h"
 #include "cmd/monitor/view.h"
 #include "cmd/rpc/args.h"
-#include "cmd/rpc/client.h"
 #include "cmd/rpc/json.h"
 
 /* `status` counts the flows of the backends that are shown. All monitors of a mesh share one walk for so many seconds. */

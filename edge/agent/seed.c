@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The flow seed: all edges hash flows with the same one, and one node makes it. */
 #include <sodium.h>
-#include <string.h>
 
 #include "edge/agent/shell.h"
 #include "edge/base/log.h"

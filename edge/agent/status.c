@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What `edgectl status` says of this node, and which problems it names. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <linux/if_arp.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>

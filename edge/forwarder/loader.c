@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Text of libbpf and the verifier, kept until a failure makes it interesting: libbpf warns about things that are no

@@ -9,7 +9,6 @@
 #include "edge/base/log.h"
 #include "edge/forwarder/internal.h"
 
-#include <errno.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/test_run.c - runs the program dp_trace on one packet, over the live maps. */
 #include <errno.h>
-#include <string.h>
 
 #include <bpf/bpf.h>
 

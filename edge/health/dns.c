@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* A DNS check asks one question, over UDP or TCP, and passes when the answer has the wanted code and address. */
 #include <errno.h>
-#include <string.h>
 #include <sys/random.h>
 
 #include "edge/health/internal.h"

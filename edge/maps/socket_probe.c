@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#include "edge/os/netlink_request.h"
 #include "gossip/os/file.h"
 
 static int socket_cb(const struct nlmsghdr *nlh, void *arg)

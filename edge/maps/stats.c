@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/maps/stats.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/maps/reason.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Health check specifications as text for people. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/base/duration.h"

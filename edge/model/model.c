@@ -3,7 +3,6 @@
 #include "edge/model/model.h"
 
 #include <errno.h>
-#include <string.h>
 #include <netinet/in.h>
 
 #include "bpf/abi/dp_abi.h"

@@ -10,7 +10,6 @@
 #include "edge/model/share.h"
 
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
 

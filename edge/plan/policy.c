@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Policies of a service as the programs read them. */
-#include <string.h>
 
 #include "edge/plan/internal.h"
 

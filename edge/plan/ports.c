@@ -2,7 +2,6 @@
 /* Port pages, directories, VIPs and their slots of the next mirror. */
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <linux/errqueue.h>
-#include <stdio.h>
 #include <string.h>
 #include <arpa/inet.h>
 #include <unistd.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Looks at the containers and VMs of this node's backends, once for each address, in a thread. ways.c applies the verdicts. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "edge/agent/backends/backends.h"
 

@@ -11,9 +11,7 @@
  * A backend whose process is gone is out until its check says otherwise, or, without one, until the process is back.
  * No check brings back a backend whose address or container is gone: it may have reached another container.
  */
-#include <errno.h>
 #include <netinet/in.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/backends/backends.h"

@@ -2,7 +2,6 @@
 /* Ties a backend to the first container that is seen at its address, so that a later container there gets none of its traffic.
  * The container's id is kept in the backend's record. bpf/worker/dp_container.h enforces the tie while edged is stopped. */
 #include <errno.h>
-#include <string.h>
 
 #include "edge/agent/backends/backends.h"
 #include "edge/base/log.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* On a node without an endpoint: publishes its relay, and finds the peer that leads to each other such node. */
-#include <string.h>
 
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Where the programs look for a flow, and for a way out for its replies: dp_workers and dp_meet. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 

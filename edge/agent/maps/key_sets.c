@@ -2,7 +2,6 @@
 /* What dp_filter and dp_quic should hold, against what they hold. */
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "edge/agent/maps/maps.h"
 #include "edge/plan/prefix_list.h"

@@ -3,8 +3,6 @@
  *
  * An edge tells at most once a second. Of a mesh of more than SAMPLE edges each tells at once of some changes, by chance,
  * so that SAMPLE of them do for each; of the others it tells at leisure, which says less about the last moments. */
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/maps/maps.h"

@@ -2,7 +2,6 @@
 /* Operators' verbs about this node's backends, and drains of any. */
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"

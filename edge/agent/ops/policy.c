@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Policies and filters of a service. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"

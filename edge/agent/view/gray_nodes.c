@@ -2,7 +2,6 @@
 /* Nodes that go and come, or stand still for a part of the time: they serve with a quarter of their weight until they are well, or
  * dead. By what the mesh's rows say alone, so that all edges that have the same rows give the same. If that is said of half
  * of all nodes, it says more of the network than of them, and all keep their weight. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "edge/agent/view/view.h"

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Drains of nodes, regions and backends, and their expiry. docs/design/wire-format.md describes the countdown of a timed drain.
  * The countdown is a separate record, because a node with an outdated view must never overwrite an operator's newer order. */
-#include <string.h>
 
 #include "edge/agent/view/view.h"
 

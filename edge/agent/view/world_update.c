@@ -2,7 +2,6 @@
 /* The world after a change of health or of who is alive, or of a few backends: the same nodes and services, some in another state.
  * What has changed is gathered as events come, and looked at alone. Whatever else happens builds the world anew. */
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/view/view.h"

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Anti-entropy of shared records: bucket sums, then keys and versions of the buckets that differ. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "gossip/core/context/queue.h"

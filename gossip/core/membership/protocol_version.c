@@ -2,8 +2,6 @@
 /* Counts of live members by the lowest and the highest version that they speak; what is spoken follows from them. */
 #include "gossip/core/membership/protocol_version.h"
 
-#include <string.h>
-
 #include "gossip/core/membership/mismatch.h"
 
 static bool counts(const struct member *m)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* When what is due between regions; what this node says; shared records on their way to other regions. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "gossip/core/connectivity/reach.h"

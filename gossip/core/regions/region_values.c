@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Values in chunks, asked for and passed on; lists compared within a region. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "gossip/core/context/queue.h"
