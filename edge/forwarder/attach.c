@@ -150,13 +150,8 @@ static void undo_done(struct undo *undo)
  * drops outgoing packets while it deletes a qdisc. */
 static void drop_filters(int ifindex)
 {
-	const enum bpf_tc_attach_point point[] = {BPF_TC_INGRESS, BPF_TC_EGRESS};
-
-	for (size_t i = 0; i < 2; i++)
-		if (dp_clsact_prog_id(ifindex, point[i], DP_TC_PRIORITY) &&
-		    dp_filter_is_ours(ifindex, point[i], DP_TC_PRIORITY))
-			dp_clsact_take_off(ifindex, point[i], DP_TC_PRIORITY);
-	dp_front_sweep(ifindex);
+	dp_filters_sweep(ifindex, DP_TC_PRIORITY);
+	dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
 }
 
 /* ---- the face */
@@ -294,7 +289,7 @@ int dp_detach_all(const char *pin_dir, struct err *e)
 			    belongs_to(id, map_id, map_count))
 				dp_clsact_take_off(ifindex, point, DP_TC_PRIORITY);
 		}
-		dp_front_sweep(ifindex);
+		dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
 		dp_clsact_drop(pin_dir, ifindex);
 	}
 	if (ifs)

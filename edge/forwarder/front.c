@@ -142,12 +142,12 @@ void dp_front_drop_all(struct dp_loader *d)
 		dp_front_drop(d, d->fronts->ifindex);
 }
 
-void dp_front_sweep(int ifindex)
+void dp_filters_sweep(int ifindex, uint32_t priority)
 {
 	for (size_t s = 0; s < 2; s++)
-		if (dp_clsact_prog_id(ifindex, points[s], DP_TC_COUNTER_PRIORITY) &&
-		    dp_filter_is_ours(ifindex, points[s], DP_TC_COUNTER_PRIORITY))
-			dp_clsact_take_off(ifindex, points[s], DP_TC_COUNTER_PRIORITY);
+		if (dp_clsact_prog_id(ifindex, points[s], priority) &&
+		    dp_filter_is_ours(ifindex, points[s], priority))
+			dp_clsact_take_off(ifindex, points[s], priority);
 }
 
 static struct dp_front *get(struct dp_loader *d, int ifindex)
@@ -159,7 +159,7 @@ static struct dp_front *get(struct dp_loader *d, int ifindex)
 	if (f)
 		return f;
 	if (!d->kernel.has_tcx)
-		dp_front_sweep(ifindex);
+		dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
 	f = calloc(1, sizeof(*f));
 	if (!f)
 		return NULL;

@@ -83,8 +83,8 @@ int dp_filter_count(int ifindex, struct dp_qdisc_count *ret_count);
 /* front.c: counters on an interface that goes, or on all. Take no time where there are none. */
 void dp_front_drop(struct dp_loader *d, int ifindex);
 void dp_front_drop_all(struct dp_loader *d);
-/* What an edgefwd that was killed left on clsact. */
-void dp_front_sweep(int ifindex);
+/* Removes the clsact filters of this priority that an earlier edgefwd left. */
+void dp_filters_sweep(int ifindex, uint32_t priority);
 
 /* attach.c */
 int dp_prog_fd(const struct dp_loader *d, const char *name);
