@@ -4,20 +4,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/base/array.h"
 #include "edge/model/fields.h"
 #include "edge/model/region_summary.h"
 #include "edge/model/region_summary_bits.h"
 
-/* Room for one more; grown in proportion to what was read, never to what a header claims. */
-static void *grown(void *list, size_t count, size_t size)
-{
-	size_t room = count ? count : 1;
-
-	/* Room is the next power of two: full exactly when count is one. */
-	if (count & (count - 1))
-		return list;
-	return realloc(list, 2 * room * size);
-}
+/* The lists grow in proportion to what was read, never to what a header claims. */
+struct reading {
+	struct summary *summary;
+	size_t node_room, way_room, service_room;
+	bool has_nodes;
+};
 
 /* ---- nodes */
 
@@ -67,18 +64,16 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 
 static int read_nodes(struct mp_reader *r, void *to)
 {
-	struct summary *s = to;
+	struct reading *reading = to;
+	struct summary *s = reading->summary;
 	struct model_prefixes last = {0};
 	size_t count;
-	void *list;
 
 	if (mp_read_array(r, SUMMARY_NODES_MAX, &count))
 		return -EBADMSG;
 	for (size_t i = 0; i < count; i++) {
-		list = grown(s->node, s->node_count, sizeof(*s->node));
-		if (!list)
+		if (!ARRAY_GROW(&s->node, s->node_count, &reading->node_room))
 			return -ENOMEM;
-		s->node = list;
 		if (read_node(r, &last, &s->node[i]) ||
 		    (i && node_id_cmp(&s->node[i - 1].id, &s->node[i].id) >= 0))
 			return -EBADMSG;
@@ -144,10 +139,10 @@ static int cmp_way(const struct summary_way *a, const struct summary_way *b)
 /* The service's name may come behind them: their rules are looked at when it is whole. */
 static int read_ways(struct mp_reader *r, void *to)
 {
-	struct summary *s = to;
+	struct reading *reading = to;
+	struct summary *s = reading->summary;
 	struct summary_service *v = &s->service[s->service_count]; /* being read */
 	size_t count;
-	void *list;
 
 	if (mp_read_array(r, SUMMARY_WAYS_MAX, &count))
 		return -EBADMSG;
@@ -156,10 +151,8 @@ static int read_ways(struct mp_reader *r, void *to)
 	for (size_t i = 0; i < count; i++) {
 		struct summary_way *w;
 
-		list = grown(s->way, s->way_count, sizeof(*s->way));
-		if (!list)
+		if (!ARRAY_GROW(&s->way, s->way_count, &reading->way_room))
 			return -ENOMEM;
-		s->way = list;
 		w = &s->way[s->way_count];
 		if (read_way(r, w) || w->node >= s->node_count || (i && cmp_way(w - 1, w) >= 0))
 			return -EBADMSG;
@@ -182,7 +175,7 @@ static int service_rules(const struct summary *s, const struct summary_service *
 	return 0;
 }
 
-static int read_service(struct mp_reader *r, struct summary *s, struct summary_service *v)
+static int read_service(struct mp_reader *r, struct reading *reading, struct summary_service *v)
 {
 	int rc;
 	const struct model_field fields[] = {
@@ -190,37 +183,29 @@ static int read_service(struct mp_reader *r, struct summary *s, struct summary_s
 		MODEL_UINT("u", v->usable, UINT32_MAX, MODEL_REQUIRED),
 		MODEL_UINT("k", v->known, UINT32_MAX, MODEL_REQUIRED),
 		MODEL_UINT("b", v->backends, UINT32_MAX, MODEL_REQUIRED),
-		MODEL_OTHER("w", *s, read_ways, MODEL_REQUIRED),
+		MODEL_OTHER("w", *reading, read_ways, MODEL_REQUIRED),
 		{0},
 	};
 
 	memset(v, 0, sizeof(*v));
 	rc = model_read_fields(r, fields);
-	return rc ? rc : service_rules(s, v);
+	return rc ? rc : service_rules(reading->summary, v);
 }
-
-struct reading {
-	struct summary *summary;
-	bool has_nodes;
-};
 
 static int read_services(struct mp_reader *r, void *to)
 {
-	const struct reading *reading = to;
+	struct reading *reading = to;
 	struct summary *s = reading->summary;
 	size_t count;
-	void *list;
 	int rc;
 
 	/* Ways name nodes: those come first. */
 	if (!reading->has_nodes || mp_read_array(r, SUMMARY_SERVICES_MAX, &count))
 		return -EBADMSG;
 	for (size_t i = 0; i < count; i++) {
-		list = grown(s->service, s->service_count, sizeof(*s->service));
-		if (!list)
+		if (!ARRAY_GROW(&s->service, s->service_count, &reading->service_room))
 			return -ENOMEM;
-		s->service = list;
-		rc = read_service(r, s, &s->service[i]);
+		rc = read_service(r, reading, &s->service[i]);
 		if (rc)
 			return rc;
 		if (i && strcmp(s->service[i - 1].name, s->service[i].name) >= 0)
@@ -249,7 +234,7 @@ static int read_all(const uint8_t *value, size_t len, struct summary *s)
 {
 	struct reading reading = {.summary = s};
 	const struct model_field fields[] = {
-		MODEL_OTHER("n", *s, read_nodes, MODEL_REQUIRED, .seen = &reading.has_nodes),
+		MODEL_OTHER("n", reading, read_nodes, MODEL_REQUIRED, .seen = &reading.has_nodes),
 		MODEL_OTHER("s", reading, read_services, MODEL_REQUIRED),
 		MODEL_OTHER("k", s->keys, read_keys),
 		MODEL_BYTES("e", s->keys.seals, .seen = &s->keys.is_one),
