@@ -42,36 +42,22 @@ static void show_reasons(const msgpack_object *r)
 	putchar('\n');
 }
 
-static void show_services(const msgpack_object *r)
+static void show_traffic(const msgpack_object *r, const char *key)
 {
-	static const char *const heads[] = {"SERVICE", "FAMILY", ">PACKETS", ">BYTES", NULL};
-	struct ectl_table *t = ectl_table_new(heads);
+	static const char *const services[] = {"SERVICE", "FAMILY", ">PACKETS", ">BYTES", NULL};
+	static const char *const backends[] = {"BACKEND", ">PACKETS", ">BYTES", NULL};
+	bool is_services = !strcmp(key, "services");
+	struct ectl_table *t = ectl_table_new(is_services ? services : backends);
 	char text[ECTL_TEXT_MAX];
 
-	for (size_t i = 0; i < ectl_count(r, "services"); i++) {
-		const msgpack_object *s = ectl_at(r, "services", i);
+	for (size_t i = 0; i < ectl_count(r, key); i++) {
+		const msgpack_object *s = ectl_at(r, key, i);
 
-		ectl_cell(t, "%s", ectl_text(s, "service", text));
-		ectl_cell(t, "IPv%u", (unsigned)ectl_uint(s, "family"));
+		ectl_cell(t, "%s", ectl_text(s, is_services ? "service" : "spec", text));
+		if (is_services)
+			ectl_cell(t, "IPv%u", (unsigned)ectl_uint(s, "family"));
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(s, "packets"));
 		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(s, "bytes"));
-	}
-	ectl_table_print(t, "");
-	putchar('\n');
-}
-
-static void show_backends(const msgpack_object *r)
-{
-	static const char *const heads[] = {"BACKEND", ">PACKETS", ">BYTES", NULL};
-	struct ectl_table *t = ectl_table_new(heads);
-	char text[ECTL_TEXT_MAX];
-
-	for (size_t i = 0; i < ectl_count(r, "backends"); i++) {
-		const msgpack_object *b = ectl_at(r, "backends", i);
-
-		ectl_cell(t, "%s", ectl_text(b, "spec", text));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "packets"));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "bytes"));
 	}
 	ectl_table_print(t, "");
 	putchar('\n');
@@ -107,8 +93,8 @@ static void show(const msgpack_object *r)
 
 	if (ectl_bool(r, "is_forwarding")) {
 		show_reasons(r);
-		show_services(r);
-		show_backends(r);
+		show_traffic(r, "services");
+		show_traffic(r, "backends");
 	} else {
 		ectl_line("no packet counters: %s", ectl_text(r, "text", text));
 		putchar('\n');
