@@ -84,8 +84,13 @@ static int read_key(const char *path, const struct key_rule *rule, uint8_t ret_k
 {
 	char text[KEY_FILE_MAX];
 	size_t len = 0, digits = 0, key_len;
-	int r = read_text(path, rule, text, sizeof(text), &len, e);
+	int r;
 
+	if (sodium_init() < 0)
+		return err_set(e, -EIO,
+			       "cannot initialize libsodium; check that the system provides random "
+			       "numbers");
+	r = read_text(path, rule, text, sizeof(text), &len, e);
 	if (r < 0)
 		goto out;
 	while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r'))
@@ -179,13 +184,8 @@ int node_key_from_seed(const uint8_t seed[SEAL_KEY_BYTES], struct node_key **ret
 int node_key_open(const char *path, struct node_key **ret_key, struct err *e)
 {
 	uint8_t seed[SEAL_KEY_BYTES];
-	int r;
+	int r = read_key(path, &node_rule, seed, e);
 
-	if (sodium_init() < 0)
-		return err_set(e, -EIO,
-			       "cannot initialize libsodium; check that the system provides random "
-			       "numbers");
-	r = read_key(path, &node_rule, seed, e);
 	if (r == -ENOENT) {
 		randombytes_buf(seed, sizeof(seed));
 		r = write_new_key(path, seed);
@@ -268,13 +268,8 @@ int seal_open_file(const char *path, const char *cluster, const struct node_key 
 		   uint64_t boot_nonce, struct seal **ret_seal, struct err *e)
 {
 	uint8_t key[SEAL_KEY_BYTES];
-	int r;
+	int r = read_key(path, &cluster_rule, key, e);
 
-	if (sodium_init() < 0)
-		return err_set(e, -EIO,
-			       "cannot initialize libsodium; check that the system provides random "
-			       "numbers");
-	r = read_key(path, &cluster_rule, key, e);
 	if (r < 0)
 		return r;
 	r = seal_new(key, cluster, self, boot_nonce, ret_seal);
