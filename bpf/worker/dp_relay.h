@@ -210,13 +210,15 @@ static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx)
 
 /* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
  * suspect: the flow would wait for an answer that may never come. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
-/* Work: reads choice; changes hop, tunnel, wrap. */
+/* Work: reads choice, pkt; changes hop, tunnel, wrap. */
 __noinline enum dp_step dp_second_ask(void)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 prev_idx = w ? dp_num_find(w->tunnel.seq) : 0;
 
-	if (!w || !dp_hop_is_open(prev_idx) || !dp_hop_take(w->choice.svc_idx, prev_idx))
+	if (!w || !dp_node_other(prev_idx) ||
+	    !(dp_hop_is_open(prev_idx) || dp_edge_vouches(w->tunnel.seq)) ||
+	    !dp_hop_take(w->choice.svc_idx, prev_idx))
 		return DP_GO;
 	return dp_hop_doubt(w, prev_idx);
 }

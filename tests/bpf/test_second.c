@@ -239,6 +239,11 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 		put_entry(b, &in, &f);
 		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
 		expect_here(b, &in, DP_R_DELIVERED_HOST, "a suspect one may never answer");
+		put_entry(b, &in, &f);
+		set_workers(b, c, c->prev, 0, DP_WORKERS_TRUST_EDGE);
+		expect_doubt(b, c, &in);
+		expect_doubt(b, c, &in);
+		set_workers(b, c, 0, 0, 0);
 		bf_set_node_state(b, c->prev, DP_NODE_UP);
 		/* Asked in turn meanwhile: it is where we think it is, also if the asker is that one and in doubt itself;
 		 * ours if that one is down. */
