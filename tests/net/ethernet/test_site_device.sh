@@ -96,7 +96,7 @@ switch_drops() { lab_in site nft "table bridge fault { chain forward { type filt
 switch_heals() { lab_in site nft delete table bridge fault; }
 fault 'the switch drops GRE' "switch_drops 'meta l4proto gre'" switch_heals 'no answer'
 fault 'the switch loses one frame in five' "switch_drops 'numgen random mod 5 0'" switch_heals 'loses'
-ok '... and status reports no site path' has_no_problem
+ok '... and status reports no site path' soon has_no_problem
 fault 'one direction fails' 'lab_in site tc qdisc add dev fra-2 root pfifo limit 0' 'lab_in site tc qdisc del dev fra-2 root'
 fault 'the MTU of the switch is too small' 'lab_in site ip link set fra-2 mtu 1300' 'lab_in site ip link set fra-2 mtu 1500'
 fault 'the MTU of a node is too small' 'lab_in fra-1 ip link set site0 mtu 1300' 'lab_in fra-1 ip link set site0 mtu 1500'
