@@ -26,8 +26,8 @@
 #include "bpf/front.skel.h"
 #pragma GCC diagnostic pop
 
-#define LOST_MIN 8 /* packets */
-#define LOOKS_MIN 2
+#define LOST_MIN 8  /* packets */
+#define LOOKS_MIN 4 /* seconds: resting gossip sends a packet within 3 */
 #define IDLE_LOOKS_MAX                                                                             \
 	60 /* nothing comes, perhaps because no VIP is announced: he may have changed his mind */
 #define VIP_LOST_MIN 64 /* with tcx */
