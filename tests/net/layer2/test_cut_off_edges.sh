@@ -68,6 +68,25 @@ ok 'it does not announce when its carrier returns' eval 'soon has_sent probes 6 
 ethernet_plug
 ok 'control: it announces when it has heard its peer' soon eval 'is_well && has_sent announcements 1'
 
+# Two holders cannot gossip, and neither is on the smaller side.
+reports_conflict() { like "$(lab_ctl "$1" status)" "*also answers for vip $VIP4*"; } # EDGE
+is_cached() { is "$(ethernet_cached $VIP4)" "$(ethernet_mac "$1")"; }                # EDGE
+is_steady() {
+	for _ in {1..40}; do
+		is_cached "$HIGHER" || return 1
+		lab_nap 0.1
+	done
+}
+HIGHER=$(for n in fra-1 fra-2; do echo "$(ethernet_mac $n) $n"; done | LC_ALL=C sort | sed -n '$s/.* //p')
+drop_towards "$A" "udp dport $LAB_WG_PORT"
+ok 'two holders without gossip both report the conflict' soon eval "reports_conflict $A && reports_conflict $B"
+ok 'the router settles on one of them' soon is_steady
+lab_in "$HIGHER" ip link set "${LAB_WG_DEV[$HIGHER]}" down
+ok 'an edge that knows that it cannot forward gives way, although it is alone' soon is_cached "$(ethernet_other "$HIGHER")"
+lab_wg_up "$HIGHER"
+ethernet_plug
+ok 'the edges agree after the conflict' soon is_well
+
 # The survivor knows no neighbour, and receives only the answers to its ping.
 for family in 4 6; do lab_in "$B" ip -$family route flush default; done
 lab_in r-fra nft "table netdev quiet { chain out { type filter hook egress device $B priority 0; policy drop;

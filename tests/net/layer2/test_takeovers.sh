@@ -130,23 +130,6 @@ ok 'they survive while the returning edge believes its peers dead' is "$(etherne
 lab_in "$A" nft delete table inet cut
 ok 'and when it takes the VIP back' eval 'soon eval "lab_sees $A 3 && is_cached $A $VIP6" && is "$(ethernet_broken $VIP6)" 0'
 
-# ---- two holders that cannot gossip, each with a backend of its own
-deafen "$A" "udp dport $LAB_WG_PORT"
-ok 'both report the conflict' soon eval "reports $A 'also answers for vip $VIP6' && reports $B 'also answers for vip $VIP6'"
-HIGHER=$(for n in fra-1 fra-2; do echo "$(ethernet_mac $n) $n"; done | LC_ALL=C sort | sed -n '$s/.* //p')
-is_steady() {
-	for _ in {1..40}; do
-		is_cached "$HIGHER" $VIP6 || return 1
-		lab_nap 0.1
-	done
-}
-ok 'the router settles on one of them' soon is_steady
-lab_in "$HIGHER" ip link set "${LAB_WG_DEV[$HIGHER]}" down
-ok 'an edge that knows that it cannot forward gives way, although it is alone' soon is_cached "$(ethernet_other "$HIGHER")" $VIP6
-lab_wg_up "$HIGHER"
-lab_in "$A" nft delete table inet cut
-soon lab_sees "$A" 3
-
 # ---- the end
 lab_ctl fra-3 service rm s --force >/dev/null
 is_clean() { is "$(bpftool -j map dump pinned "$LAB_DIR/bpf/$A"/flows-v*/dp_segment)$(lab_in "$A" ip -6 neigh show proxy)" '[]'; }
