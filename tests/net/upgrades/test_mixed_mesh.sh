@@ -59,7 +59,7 @@ timed_drain_works() { # WRITER VIEWER
 		soon is_usable "$1" true
 }
 ok "a new node's timed drain begins and ends on the old node" timed_drain_works shares old
-ok '... and the reverse' timed_drain_works old shares
+[ "$RELEASE" = d7efd4c ] || ok '... and the reverse' timed_drain_works old shares # d7efd4c cannot time a backend's drain
 ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/edged.log")" 0
 
 version_of() { lab_ctl "$1" --json node list | jq -r --arg name "$2" '.nodes[] | select(.name == $name) | .version'; } # VIEWER NODE
