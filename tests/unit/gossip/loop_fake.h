@@ -325,7 +325,7 @@ static inline int client_socket(const char *ip, int kind, const struct gossip_ad
 
 static inline uint16_t port_of(int fd)
 {
-	struct sockaddr_in a;
+	struct sockaddr_in a = {0};
 	socklen_t len = sizeof(a);
 
 	assert_int_equal(getsockname(fd, (struct sockaddr *)&a, &len), 0);
