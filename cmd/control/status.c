@@ -39,7 +39,8 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 		ctl_key_nil(o, &b, "data_heard_ms");
 	} else {
 		ctl_key_age(o, &b, "heard_ms", l->now_ms, m->heard_ms);
-		ctl_key_age(o, &b, "data_heard_ms", l->now_ms, m->data_heard_ms);
+		ctl_key_age(o, &b, "data_heard_ms", l->now_ms,
+			    agent_data_heard_ms(l->cfg->agent, &ip));
 	}
 	if (m->rtt_us)
 		ctl_key_uint(o, &b, "rtt_us", m->rtt_us);

@@ -124,6 +124,8 @@ void agent_event(const struct gossip_event *ev, void *arg /* struct agent * */);
 void agent_ping(struct agent *a, const struct gossip_addr *to);
 bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uint8_t *buf,
 		      size_t len);
+uint64_t agent_data_heard_ms(const struct agent *a,
+			     const struct ip_addr *mesh_addr); /* 0 = never */
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr);
 void agent_close(struct agent *a, void (*cb)(void *arg), void *arg);
 

@@ -24,8 +24,9 @@ static bool is_within(uint64_t then_ms, uint64_t span_ms, uint64_t now_ms)
 	return then_ms && now_ms < then_ms + span_ms;
 }
 
-static void note_life(struct prober *pr, struct prober_peer *p)
+static void note_life(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 {
+	p->life_ms = now_ms;
 	if (!p->is_asked)
 		return;
 	p->is_asked = false;
@@ -77,7 +78,7 @@ void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, stru
 	pr->answered_ms = now_ms;
 	if (form == DP_PING_SITE) {
 		if (path_answer(&p->site, stamp, now_ms) && p->site_state == PROBER_SITE_USED)
-			note_life(pr, p);
+			note_life(pr, p, now_ms);
 		return;
 	}
 	/* A bare ping may pass where traffic does not. */
@@ -86,7 +87,7 @@ void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, stru
 	if (form != DP_PING_TUNNEL)
 		p->has_tunnel_form = form == DP_PING_OFFER;
 	if (path_answer(&p->tunnel, stamp, now_ms))
-		note_life(pr, p);
+		note_life(pr, p, now_ms);
 }
 
 /* ---- one tick */
@@ -184,5 +185,5 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	p->is_cut = is_cut(pr, p);
 	report(p, now_ms);
 	if (facts->has_heard && !p->tunnel.is_silent)
-		note_life(pr, p);
+		note_life(pr, p, now_ms);
 }

@@ -23,6 +23,7 @@ struct prober_peer {
 	struct path tunnel, site;
 	uint64_t traffic_ms;  /* when client traffic last went in either direction */
 	uint64_t heard_ms;    /* when client traffic last came from the peer */
+	uint64_t life_ms;     /* the last sign of life, 0 = none */
 	bool has_tunnel_form; /* it answers pings that are encapsulated like traffic */
 	bool is_asked;	      /* gossip waits for a sign of life */
 	bool is_site_lossy;

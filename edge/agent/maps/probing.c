@@ -93,6 +93,13 @@ bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uin
 	return a->maps->probing.has_told_core;
 }
 
+uint64_t agent_data_heard_ms(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	const struct probed *p = agent_probed(a, mesh_addr->b);
+
+	return p ? p->record.life_ms : 0;
+}
+
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
 {
 	const struct probed *p = agent_probed(a, mesh_addr->b);

@@ -25,7 +25,10 @@ silence_for_a_second() {
 	RULES
 }
 
+all_answer_pings() { lab_ctl fra-1 --json status | jq -e '[.nodes[] | select(.data_heard_ms != null)] | length == 2'; }
+
 lab_start_all
+ok 'control: status shows when each peer answered a ping' soon all_answer_pings
 ok 'a node is silent for a second' silence_for_a_second
 ok 'no node notices' is "$(alarms)" ''
 ok 'a longer silence is noticed' silence soon lab_state fra-1 fra-3 dead

@@ -307,6 +307,13 @@ bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
 	return fake.trouble.count > 0;
 }
 
+uint64_t agent_data_heard_ms(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	(void)a;
+	(void)mesh_addr;
+	return 0;
+}
+
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
 {
 	(void)a;
