@@ -15,6 +15,7 @@
 #include "gossip/os/file.h"
 
 #define PAUSE_MIN_MS 64u
+#define PAUSE_WANTED_MS 1024u /* while a caller waits for a namespace to get a process */
 #define FULL_ID_DIGITS 64
 
 struct process {
@@ -363,6 +364,24 @@ struct container containers_find(const struct containers *c, const struct ip_add
 	return best;
 }
 
+pid_t containers_pid(const struct containers *c, uint32_t veth_ifindex)
+{
+	struct veth *v = NULL;
+
+	if (c)
+		HASH_FIND(hh, c->veths, &veth_ifindex, sizeof(veth_ifindex), v);
+	if (!v || v->has_exited)
+		return 0;
+	/* Nothing reports the exit of a process that has no watch. */
+	if (v->process.pid && (v->watch || netns_id_of(NULL, v->process.pid) == v->nsid))
+		return v->process.pid;
+	if (v->due_ms > uv_now(c->uv) + PAUSE_WANTED_MS)
+		v->due_ms = 0;
+	if (v->pause_ms > PAUSE_WANTED_MS)
+		v->pause_ms = PAUSE_WANTED_MS;
+	return 0;
+}
+
 enum containers_place containers_place_of(const struct containers *c, pid_t pid,
 					  uint32_t veth_ifindex)
 {
@@ -378,19 +397,20 @@ enum containers_place containers_place_of(const struct containers *c, pid_t pid,
 bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,
 			   char ret_device[IF_NAMESIZE])
 {
+	struct ip_prefix all = ip_prefix_of(&ip_anywhere[!is_v4], is_v4 ? 96 : 0);
 	struct netns_routes routes;
 	const struct veth *own;
 
 	HASH_FIND(hh, c->veths, &veth_ifindex, sizeof(veth_ifindex), own);
-	if (!own || !netns_read_routes(own->process.pid, is_v4, &routes))
+	if (!own || !own->process.pid || !netns_read_routes(own->process.pid, all, &routes))
 		return true;
-	memcpy(ret_device, routes.default_device, IF_NAMESIZE);
-	if (!routes.default_device[0])
+	memcpy(ret_device, routes.device, IF_NAMESIZE);
+	if (!routes.device[0])
 		return routes.has_gateway;
 	for (const struct veth *v = c->veths; v; v = v->hh.next)
-		if (v->nsid == own->nsid && v->peer_ifindex == routes.default_ifindex)
+		if (v->nsid == own->nsid && v->peer_ifindex == routes.ifindex)
 			return true;
-	return !routes.default_ifindex;
+	return !routes.ifindex;
 }
 
 int containers_each_multihomed(const struct containers *c,

@@ -56,6 +56,10 @@ void containers_link_deleted(struct containers *c, uint32_t ifindex);
 struct container containers_find(const struct containers *c, const struct ip_addr *addr,
 				 uint32_t ifindex, uint64_t preferred_id);
 
+/* A process in the namespace behind this veth device, which need not be a container's. c may be NULL.
+ * 0: none is known, and containers_read() searches again within a second. */
+pid_t containers_pid(const struct containers *c, uint32_t veth_ifindex);
+
 enum containers_place {
 	CONTAINERS_OUTSIDE,   /* the process belongs to no container */
 	CONTAINERS_HERE,      /* it uses the namespace behind the veth device */

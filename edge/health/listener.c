@@ -2,57 +2,181 @@
 #include "edge/health/listener.h"
 
 #include <errno.h>
-#include <linux/inet_diag.h>
-#include <linux/sock_diag.h>
 #include <netinet/in.h>
-#include <string.h>
+#include <netinet/tcp.h>
 
-#include "edge/os/netlink_request.h"
+#include "edge/health/netns.h"
+#include "edge/os/netlink.h"
 
-static int on_socket(const struct nlmsghdr *nlh, void *arg)
+struct search {
+	const struct listener_query *query;
+	struct listener result;
+	uint32_t uid; /* of the socket that was found */
+};
+
+static void on_socket(const struct socket_entry *s, void *arg)
 {
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct inet_diag_msg));
-	const uint32_t *figure = netlink_payload(a.of[INET_DIAG_SKMEMINFO],
-						 (SK_MEMINFO_DROPS + 1) * sizeof(*figure));
+	struct search *search = arg;
+	const struct listener_query *q = search->query;
+	struct listener *l = &search->result;
 
-	if (figure)
-		*(int64_t *)arg = figure[SK_MEMINFO_DROPS];
+	if (s->name.local_port != q->port)
+		return;
+	l->has_half_open |= s->state == TCP_SYN_RECV && s->name.remote_port == q->probe_port &&
+			    ip_equal(&s->name.remote, &q->probe_source);
+	if (s->state != (q->l4_proto == IPPROTO_TCP ? TCP_LISTEN : TCP_CLOSE))
+		return;
+	if (socket_accepts(s, &q->addr)) {
+		l->is_found = true;
+		l->elsewhere = (struct ip_addr){0};
+		l->queued += s->queued;
+		l->drops += s->drops;
+		search->uid = s->uid;
+	} else if (!l->is_found && !ip_is_zero(&s->name.local) &&
+		   (ip_is_zero(&l->elsewhere) || ip_is_v4(&s->name.local) == ip_is_v4(&q->addr))) {
+		l->elsewhere = s->name.local;
+	}
+}
+
+static bool wants_half_open(const struct search *s)
+{
+	return s->query->l4_proto == IPPROTO_TCP && s->query->probe_port && s->result.is_found &&
+	       !s->result.has_half_open;
+}
+
+static bool search_host(struct search *s)
+{
+	const struct listener_query *q = s->query;
+	struct socket_name probe = {q->addr, q->probe_source, q->port, q->probe_port, 0};
+	struct mnl_socket *nl = netlink_open(NETLINK_SOCK_DIAG);
+	struct socket_entry found = {0};
+	int err;
+
+	if (!nl)
+		return false;
+	err = sockets_each_listener(nl, q->l4_proto, q->port, on_socket, s);
+	if (wants_half_open(s) && !sockets_find_tcp(nl, &probe, &found))
+		s->result.has_half_open = found.state == TCP_SYN_RECV;
+	mnl_socket_close(nl);
+	return !err || s->result.is_found;
+}
+
+static bool on_listed(const struct socket_entry *s, void *arg)
+{
+	struct search *search = arg;
+
+	on_socket(s, search);
+	return search->query->l4_proto != IPPROTO_TCP || s->state == TCP_LISTEN ||
+	       wants_half_open(search);
+}
+
+static bool search_proc(struct search *s)
+{
+	const struct listener_query *q = s->query;
+	bool is_v4 = ip_is_v4(&q->addr);
+	bool is_whole = netns_each_socket(q->pid, q->l4_proto, is_v4, on_listed, s);
+
+	if (!s->result.is_found)
+		is_whole &= netns_each_socket(q->pid, q->l4_proto, !is_v4, on_listed, s);
+	return is_whole || s->result.is_found;
+}
+
+static bool read_counters(const struct listener_query *q, struct listener *l)
+{
+	bool is_v4 = ip_is_v4(&q->addr);
+	const struct netns_counter list[] = {
+		{is_v4 ? "UdpInDatagrams" : "Udp6InDatagrams", &l->udp_received},
+		{is_v4 ? "UdpRcvbufErrors" : "Udp6RcvbufErrors", &l->udp_received},
+		{is_v4 ? "UdpOutDatagrams" : "Udp6OutDatagrams", &l->udp_sent},
+		{is_v4 ? "IpOutDiscards" : "Ip6OutDiscards", &l->send_errors},
+		{is_v4 ? "IpOutNoRoutes" : "Ip6OutNoRoutes", &l->send_errors},
+		{"TcpExtListenDrops", &l->listen_drops},
+		{0}};
+
+	return netns_add_counters(q->pid, is_v4 ? "snmp" : "snmp6", list) &&
+	       netns_add_counters(q->pid, "netstat", list);
+}
+
+int listener_inspect(const struct listener_query *q, struct listener *ret_listener)
+{
+	struct search s = {.query = q};
+	/* /proc also serves a host whose kernel lacks sock_diag for the protocol. */
+	bool is_known = (!q->pid && search_host(&s)) || search_proc(&s);
+
+	if (!is_known || !read_counters(q, &s.result))
+		return -ENODATA;
+	*ret_listener = s.result;
+	return 0;
+}
+
+/* ---- the way back */
+
+static int on_route(const struct nlmsghdr *nlh, void *ret_route)
+{
+	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct rtmsg));
+
+	*(struct nl_route *)ret_route = (struct nl_route){.oif = (int)netlink_u32(a.of[RTA_OIF]),
+							  .gateway = netlink_gateway(&a)};
 	return MNL_CB_OK;
 }
 
-static void fill_request(struct inet_diag_req_v2 *req, uint8_t l4_proto, const struct ip_addr *addr,
-			 uint16_t port)
+static int host_route(const struct listener_query *q, const struct ip_addr *client,
+		      struct nl_route *ret_route)
 {
-	size_t skip = ip_is_v4(addr) ? 12 : 0;
+	uint8_t bits = ip_is_v4(client) ? 32 : 128;
+	struct rtmsg rtm = {.rtm_family = ip_is_v4(client) ? AF_INET : AF_INET6,
+			    .rtm_dst_len = bits,
+			    .rtm_src_len = bits};
+	struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, 0, &rtm);
+	struct search s = {.query = q};
+	int err;
 
-	req->sdiag_family = skip ? AF_INET : AF_INET6;
-	req->sdiag_protocol = l4_proto;
-	req->idiag_ext = 1 << (INET_DIAG_SKMEMINFO - 1);
-	req->id.idiag_cookie[0] = req->id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
-	/* The local end is the source for TCP, and the destination for UDP. */
-	if (l4_proto == IPPROTO_TCP) {
-		memcpy(req->id.idiag_src, addr->b + skip, sizeof(addr->b) - skip);
-		req->id.idiag_sport = htons(port);
-	} else {
-		memcpy(req->id.idiag_dst, addr->b + skip, sizeof(addr->b) - skip);
-		req->id.idiag_dport = htons(port);
-	}
+	(void)search_host(&s); /* without a socket, the rules for root apply */
+	netlink_put_ip(nlh, RTA_DST, client);
+	netlink_put_ip(nlh, RTA_SRC, &q->addr);
+	mnl_attr_put_u8(nlh, RTA_IP_PROTO, q->l4_proto);
+	mnl_attr_put_u16(nlh, RTA_SPORT, htons(q->port));
+	mnl_attr_put_u32(nlh, RTA_UID, s.uid);
+	err = netlink_ask(NULL, nlh, on_route, ret_route);
+	/* These are the errors of the route types unreachable, blackhole and prohibit. */
+	return err == -EHOSTUNREACH || err == -EINVAL || err == -EACCES ? -ENETUNREACH : err;
+}
+
+static int container_route(pid_t pid, const struct ip_addr *client)
+{
+	struct netns_routes routes;
+
+	if (!netns_read_routes(pid, ip_prefix_of(client, 128), &routes))
+		return -ENODATA;
+	return routes.device[0] ? 0 : -ENETUNREACH;
+}
+
+int listener_reply_route(const struct listener_query *q, const struct ip_addr *client,
+			 uint32_t *ret_ifindex)
+{
+	struct nl_route r = {0};
+	struct nl_neigh n;
+	int err;
+
+	if (ip_is_v4(client) != ip_is_v4(&q->addr))
+		return -EAFNOSUPPORT;
+	err = q->pid ? container_route(q->pid, client) : host_route(q, client, &r);
+	if (err)
+		return err;
+	if (r.oif && !nl_neigh_get(NULL, r.oif, ip_is_zero(&r.gateway) ? client : &r.gateway, &n) &&
+	    (n.state & (NUD_FAILED | NUD_INCOMPLETE)))
+		return -EHOSTUNREACH;
+	*ret_ifindex = (uint32_t)r.oif;
+	return 0;
 }
 
 int listener_drops(uint8_t l4_proto, const struct ip_addr *addr, uint16_t port, uint32_t *ret_drops)
 {
-	struct mnl_socket *nl = netlink_open(NETLINK_SOCK_DIAG);
-	struct inet_diag_req_v2 req = {0};
-	int64_t drops = -1;
-	int err;
+	struct listener_query q = {.l4_proto = l4_proto, .addr = *addr, .port = port};
+	struct search s = {.query = &q};
 
-	if (!nl)
-		return -errno;
-	fill_request(&req, l4_proto, addr, port);
-	err = netlink_ask(nl, NETLINK_REQUEST(SOCK_DIAG_BY_FAMILY, 0, &req), on_socket, &drops);
-	mnl_socket_close(nl);
-	if (err || drops < 0)
-		return err ? err : -ENODATA;
-	*ret_drops = (uint32_t)drops;
+	if (!search_host(&s) || !s.result.is_found)
+		return -ENOENT;
+	*ret_drops = s.result.drops;
 	return 0;
 }

@@ -1,14 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/health/netns.h"
 
+#include <ctype.h>
 #include <dirent.h>
 #include <linux/net_namespace.h>
 #include <net/route.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define LIST_LINES_MAX 4096 /* a namespace with more routes than that is not read to the end */
+#define SOCKETS_MAX 1024    /* the kernel needs about a millisecond to print these */
+#define LINE_BYTES 8192	    /* the heading of TcpExt has over 2,000 */
+#define COLUMNS_MAX 18
 
 static int on_nsid(const struct nlmsghdr *nlh, void *arg)
 {
@@ -49,15 +55,24 @@ bool netns_each_process(struct mnl_socket *nl, void (*cb)(pid_t pid, int32_t nsi
 	return true;
 }
 
+static FILE *open_list(pid_t pid, const char *name)
+{
+	char path[48];
+
+	if (pid)
+		snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, name);
+	else
+		snprintf(path, sizeof(path), "/proc/self/net/%s", name);
+	return fopen(path, "re");
+}
+
 /* Passes each line of /proc/PID/net/NAME to cb. False: the file was not read to its end. */
 static bool each_line(pid_t pid, const char *name, void (*cb)(char *line, void *arg), void *arg)
 {
-	char path[48], line[256];
+	FILE *f = open_list(pid, name);
+	char line[LINE_BYTES];
 	bool is_whole;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, name);
-	f = fopen(path, "re");
 	if (!f)
 		return false;
 	for (int i = 0; i < LIST_LINES_MAX && fgets(line, sizeof(line), f); i++)
@@ -65,6 +80,35 @@ static bool each_line(pid_t pid, const char *name, void (*cb)(char *line, void *
 	is_whole = feof(f);
 	(void)fclose(f); /* it was only read */
 	return is_whole;
+}
+
+/* Missing columns are empty. */
+static void split(char *line, const char *column[COLUMNS_MAX])
+{
+	char *rest = NULL;
+
+	for (size_t i = 0; i < COLUMNS_MAX; i++) {
+		column[i] = strtok_r(i ? NULL : line, " \t\n:", &rest);
+		if (!column[i])
+			column[i] = "";
+	}
+}
+
+/* /proc prints an address as one or four hexadecimal words. is_raw: it has not converted them from network order. */
+static struct ip_addr parse_address(const char *text, bool is_raw)
+{
+	size_t count = strspn(text, "0123456789abcdefABCDEF") / 8;
+	uint32_t word[4] = {0};
+
+	for (size_t i = 0; i < count && i < 4; i++) {
+		char digits[9] = "";
+
+		memcpy(digits, text + 8 * i, 8);
+		word[i] = (uint32_t)strtoul(digits, NULL, 16);
+		if (!is_raw)
+			word[i] = htonl(word[i]);
+	}
+	return ip_from_bytes(count == 1 ? AF_INET : AF_INET6, word);
 }
 
 /* ---- addresses */
@@ -80,11 +124,7 @@ static void on_if_inet6(char *line, void *arg)
 {
 	struct address_reader *r = arg;
 
-	if (strspn(line, "0123456789abcdef") != 2 * sizeof(r->addr.b))
-		return;
-	for (size_t i = 0; i < sizeof(r->addr.b); i++)
-		r->addr.b[i] =
-			(uint8_t)strtoul((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
+	r->addr = parse_address(line, false);
 	r->cb(&r->addr, r->arg);
 }
 
@@ -112,12 +152,11 @@ bool netns_each_address(pid_t pid, bool is_v4, void (*cb)(const struct ip_addr *
 
 /* ---- routes */
 
-#define COLUMNS_MAX 10
-
 /* Where a file of /proc has what is needed, counted from 0. */
 struct route_format {
 	const char *file;
-	size_t device, prefix, metric, flags; /* prefix: the mask or its length, in hexadecimal */
+	size_t device, dst, prefix, metric,
+		flags; /* prefix: the mask or its length, in hexadecimal */
 	int metric_base;
 	const char *index_file; /* lists devices with their indexes */
 	size_t index_device, index;
@@ -126,6 +165,7 @@ struct route_format {
 static const struct route_format format4 = {
 	.file = "route",
 	.device = 0,
+	.dst = 1,
 	.prefix = 7,
 	.metric = 6,
 	.flags = 3,
@@ -138,6 +178,7 @@ static const struct route_format format4 = {
 static const struct route_format format6 = {
 	.file = "ipv6_route",
 	.device = 9,
+	.dst = 0,
 	.prefix = 1,
 	.metric = 5,
 	.flags = 8,
@@ -151,40 +192,38 @@ static const struct route_format format6 = {
 struct route_reader {
 	const struct route_format *format;
 	struct netns_routes routes;
+	struct ip_prefix to;
+	int best_bits;
 	unsigned long best_metric;
 };
-
-/* Missing columns are empty. */
-static void split(char *line, const char *column[COLUMNS_MAX])
-{
-	char *rest = NULL;
-
-	for (size_t i = 0; i < COLUMNS_MAX; i++) {
-		column[i] = strtok_r(i ? NULL : line, " \t\n:", &rest);
-		if (!column[i])
-			column[i] = "";
-	}
-}
 
 static void on_route(char *line, void *arg)
 {
 	struct route_reader *r = arg;
 	const struct route_format *f = r->format;
 	const char *column[COLUMNS_MAX];
-	unsigned long flags, metric;
+	unsigned long flags, metric, prefix;
+	bool is_v4 = f == &format4, is_usable;
+	struct ip_prefix dst;
 	char *end;
 
 	split(line, column);
 	flags = strtoul(column[f->flags], &end, 16);
+	if (*end) /* the heading */
+		return;
 	metric = strtoul(column[f->metric], NULL, f->metric_base);
-	if (*end || !(flags & RTF_UP) || (flags & RTF_REJECT)) /* *end: the heading */
+	prefix = strtoul(column[f->prefix], NULL, 16);
+	dst.addr = parse_address(column[f->dst], is_v4);
+	dst.bits = is_v4 ? (uint8_t)(96 + __builtin_popcountl(prefix)) : (uint8_t)prefix;
+	/* An IPv4 blackhole has no flag of its own, and no device. */
+	is_usable = (flags & RTF_UP) && !(flags & RTF_REJECT) && column[f->device][0] != '*';
+	r->routes.has_gateway |= is_usable && (flags & RTF_GATEWAY);
+	if (dst.bits > r->to.bits || !ip_in_prefix(&r->to.addr, &dst) || dst.bits < r->best_bits ||
+	    (dst.bits == r->best_bits && metric >= r->best_metric))
 		return;
-	r->routes.has_gateway |= (flags & RTF_GATEWAY) != 0;
-	if (strtoul(column[f->prefix], NULL, 16) ||
-	    (r->routes.default_device[0] && metric >= r->best_metric))
-		return;
+	r->best_bits = dst.bits;
 	r->best_metric = metric;
-	snprintf(r->routes.default_device, IF_NAMESIZE, "%s", column[f->device]);
+	snprintf(r->routes.device, IF_NAMESIZE, "%s", is_usable ? column[f->device] : "");
 }
 
 static void on_device(char *line, void *arg)
@@ -194,19 +233,110 @@ static void on_device(char *line, void *arg)
 	const char *column[COLUMNS_MAX];
 
 	split(line, column);
-	if (!strcmp(column[f->index_device], r->routes.default_device))
-		r->routes.default_ifindex =
-			(uint32_t)strtoul(column[f->index], NULL, f->index_base);
+	if (!strcmp(column[f->index_device], r->routes.device))
+		r->routes.ifindex = (uint32_t)strtoul(column[f->index], NULL, f->index_base);
 }
 
-bool netns_read_routes(pid_t pid, bool is_v4, struct netns_routes *ret_routes)
+bool netns_read_routes(pid_t pid, struct ip_prefix to, struct netns_routes *ret_routes)
 {
-	struct route_reader r = {.format = is_v4 ? &format4 : &format6};
+	struct route_reader r = {
+		.format = ip_is_v4(&to.addr) ? &format4 : &format6, .to = to, .best_bits = -1};
 
 	if (!each_line(pid, r.format->file, on_route, &r))
 		return false;
-	if (r.routes.default_device[0]) /* without the file, the index is not known */
+	if (r.routes.device[0]) /* without the file, the index is not known */
 		(void)each_line(pid, r.format->index_file, on_device, &r);
 	*ret_routes = r.routes;
 	return true;
+}
+
+/* ---- sockets */
+
+static struct socket_entry parse_socket(char *line, bool is_tcp)
+{
+	const char *column[COLUMNS_MAX];
+
+	split(line, column);
+	return (struct socket_entry){.name.local = parse_address(column[1], true),
+				     .name.local_port = (uint16_t)strtoul(column[2], NULL, 16),
+				     .name.remote = parse_address(column[3], true),
+				     .name.remote_port = (uint16_t)strtoul(column[4], NULL, 16),
+				     .state = (uint8_t)strtoul(column[5], NULL, 16),
+				     .queued = (uint32_t)strtoul(column[7], NULL, 16),
+				     .uid = (uint32_t)strtoul(column[11], NULL, 10),
+				     .drops = is_tcp ? 0 : (uint32_t)strtoul(column[16], NULL, 10)};
+}
+
+static void on_sockstat(char *line, void *has_tcp)
+{
+	const char *column[COLUMNS_MAX];
+
+	split(line, column);
+	if (!strncmp(column[0], "TCP", 3))
+		*(bool *)has_tcp = strtoul(column[2], NULL, 10) != 0;
+}
+
+bool netns_each_socket(pid_t pid, uint8_t l4_proto, bool is_v4,
+		       bool (*cb)(const struct socket_entry *s, void *arg), void *arg)
+{
+	static const char *const file[2][2] = {{"udp6", "udp"}, {"tcp6", "tcp"}};
+	bool is_tcp = l4_proto == IPPROTO_TCP, has_any = true, is_done = false;
+	char line[256];
+	FILE *f;
+
+	/* Even for an empty TCP list, the kernel walks the connection table of the whole machine. */
+	if (is_tcp && each_line(pid, is_v4 ? "sockstat" : "sockstat6", on_sockstat, &has_any) &&
+	    !has_any)
+		return true;
+	f = open_list(pid, file[is_tcp][is_v4]);
+	if (!f) /* a kernel without IPv6 has no such sockets */
+		return !is_v4 && access("/proc/self/net/udp6", F_OK);
+	for (int i = 0; i <= SOCKETS_MAX && !is_done && fgets(line, sizeof(line), f); i++) {
+		struct socket_entry s = parse_socket(line, is_tcp);
+
+		is_done = i && !cb(&s, arg); /* line 0 is the heading */
+	}
+	is_done |= feof(f) != 0;
+	(void)fclose(f); /* it was only read */
+	return is_done;
+}
+
+/* ---- counters */
+
+struct counter_reader {
+	const struct netns_counter *list;
+	char names[LINE_BYTES];
+};
+
+static void add_counter(const struct netns_counter *c, const char *group, const char *name,
+			const char *value)
+{
+	size_t skip = strlen(group);
+
+	for (; c->name; c++)
+		if (!strncmp(c->name, group, skip) && !strcmp(c->name + skip, name))
+			*c->sum += strtoull(value, NULL, 10);
+}
+
+/* snmp6 has lines "NAME VALUE". The other files have a line "GROUP: NAMES" before each line "GROUP: VALUES". */
+static void on_counters(char *line, void *arg)
+{
+	struct counter_reader *r = arg;
+	bool is_group = strchr(line, ':');
+	char *names = r->names, *first = strsep(&line, ": \t");
+
+	if (!line)
+		return;
+	if (!is_group)
+		add_counter(r->list, "", first, line);
+	else if (isalpha((unsigned char)line[1]))
+		snprintf(r->names, sizeof(r->names), "%s", line);
+	else
+		while (names && line)
+			add_counter(r->list, first, strsep(&names, " \n"), strsep(&line, " "));
+}
+
+bool netns_add_counters(pid_t pid, const char *file, const struct netns_counter *list)
+{
+	return each_line(pid, file, on_counters, &(struct counter_reader){.list = list});
 }

@@ -64,8 +64,8 @@ static enum socket_state probe(struct walk *w, struct census_backend *b,
 	const struct dp_host *host = &w->census->host;
 	uint32_t ifindex = ip_is_v4(&b->addr) ? host->deliver_ifindex4 : host->deliver_ifindex6;
 	struct socket_name name = {.local = b->addr,
-				   .local_port_be = k->bport_be,
-				   .remote_port_be = k->cport_be,
+				   .local_port = ntohs(k->bport_be),
+				   .remote_port = ntohs(k->cport_be),
 				   .ifindex = ifindex ? ifindex : host->mesh_ifindex};
 	enum socket_state state;
 

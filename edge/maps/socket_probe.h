@@ -7,16 +7,7 @@
 #ifndef EDGE_MAPS_SOCKET_PROBE_H
 #define EDGE_MAPS_SOCKET_PROBE_H
 
-#include <linux/types.h>
-
-#include "edge/os/netlink_request.h"
-
-struct socket_name {
-	struct ip_addr local, remote;
-	__be16 local_port_be, remote_port_be;
-	uint32_t
-		ifindex; /* its packets arrive here: finds sockets that are bound to this device too */
-};
+#include "edge/os/sockets.h"
 
 enum socket_state {
 	SOCKET_UNKNOWN, /* the kernel did not tell */
