@@ -16,10 +16,11 @@
 /* Notes for later hooks of ours, the high byte of skb->tc_index: other programs have flags of their own in the low one. A filter that ends
  * the chain wipes them out. Then a client that uses a container's VIP and its own address from one port, at the same time, may get
  * one's answer from the other; nobody else notices. */
-#define DP_NOTE_PIECE 0xec00u  /* a clone that is to become a fragment (dp_split.h) */
-#define DP_NOTE_DIRECT 0xed00u /* came in and is for no VIP */
-#define DP_NOTE_SEEN 0xee00u   /* to a container: looked at already, or a VIP's */
-#define DP_NOTE_BACK 0xef00u   /* from a container: a direct answer, done with */
+#define DP_NOTE_ARRIVAL 0xeb00u /* an arrival probe (dp_arrival.h) */
+#define DP_NOTE_PIECE 0xec00u	/* a clone that is to become a fragment (dp_split.h) */
+#define DP_NOTE_DIRECT 0xed00u	/* came in and is for no VIP */
+#define DP_NOTE_SEEN 0xee00u	/* to a container: looked at already, or a VIP's */
+#define DP_NOTE_BACK 0xef00u	/* from a container: a direct answer, done with */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
 
 /* A global function must use its context, else the compiler passes none and the verifier refuses the call. */

@@ -15,6 +15,7 @@
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_arrival.h"
 #include "bpf/worker/dp_client.h"
 #include "bpf/worker/dp_conntrack_create.h"
 #include "bpf/worker/dp_entry.h"
@@ -173,6 +174,10 @@ static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 {
 	__u32 at = dp_direct_port(skb, l2), *mark;
 
+	if (DP_NOTE_OF(skb) == DP_NOTE_ARRIVAL) {
+		(void)dp_arrival_in(skb, l2);
+		return;
+	}
 	skb->tc_index = DP_NOTE_DIRECT;
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_SLOT))

@@ -14,6 +14,7 @@
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_quote.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_arrival.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
@@ -96,6 +97,7 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	w->path.is_mesh = 1;
 	w->tunnel.edge_idx = self->node_idx;
 	w->hop.reason = DP_R_PROBE_SENT;
+	dp_arrival_mark(skb, &w->pkt);
 	out = l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
 			 : dp_deliver_host(skb, w, host);
 	if (DP_OUT_ACTION(out) != TC_ACT_OK)

@@ -2,8 +2,10 @@
 #include "edge/maps/path_prober.h"
 
 #include <errno.h>
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
+#include <sodium.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -40,8 +42,8 @@ static int path_prober_open(struct path_prober *p)
 	return 0;
 }
 
-int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
-		     uint32_t token, const struct trace_flow *packet)
+static int send_wrapped(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+			uint32_t token, const struct trace_flow *packet)
 {
 	struct sockaddr_storage to; /* Linux accepts AF_INET on a socket for both families */
 	socklen_t len = ip_to_sockaddr(via, DP_PING_PORT, &to);
@@ -59,9 +61,103 @@ int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr
 	return sendto(p->fd, buf, bytes, 0, (struct sockaddr *)&to, len) < 0 ? -errno : 0;
 }
 
+int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+		     uint32_t token, const struct trace_flow *packet)
+{
+	struct trace_flow probe = *packet;
+
+	if (probe.l4_proto == IPPROTO_UDP && probe.sport == DP_ARRIVAL_PORT)
+		probe.sport--;
+	return send_wrapped(p, m, via, token, &probe);
+}
+
+/* The socket is connected to the probes' source port, because netfilter's NAT hook cancels the assignment of a packet to a socket
+ * with any other remote port. Its filter admits only datagrams that begin with the secret. */
+static int open_arrivals(struct path_prober *p)
+{
+	const uint32_t secret = randombytes_random();
+	struct sock_filter code[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, sizeof(struct udphdr)),
+				     BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, secret, 0, 1),
+				     BPF_STMT(BPF_RET | BPF_K, UINT16_MAX),
+				     BPF_STMT(BPF_RET | BPF_K, 0)};
+	const struct sock_fprog filter = {sizeof(code) / sizeof(code[0]), code};
+	struct sockaddr_in sa = {.sin_family = AF_INET,
+				 .sin_port = htons(DP_ARRIVAL_PORT),
+				 .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	const int off = 0, one = 1, bytes = 4 << 20; /* the kernel lowers it to rmem_max */
+	int fd = socket(p->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	socklen_t len = sizeof(sa); /* both families have the port in the same place */
+
+	if (fd < 0)
+		return -errno;
+	if (setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)) ||
+	    setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof(bytes)) ||
+	    setsockopt(fd, IPPROTO_UDP, UDP_NO_CHECK6_RX, &one, sizeof(one)) ||
+	    (p->family == AF_INET6 &&
+	     setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off))) ||
+	    connect(fd, (struct sockaddr *)&sa, len) ||
+	    getsockname(fd, (struct sockaddr *)&sa, &len)) {
+		int err = -errno;
+
+		close(fd);
+		return err;
+	}
+	p->arrival_fd = fd;
+	p->arrival = (struct dp_arrival){.secret_be = htonl(secret), .socket_port_be = sa.sin_port};
+	return 0;
+}
+
+static uint32_t arrived_bytes(const struct path_prober *p)
+{
+	uint32_t bytes = 0; /* SK_MEMINFO_RMEM_ALLOC is the first figure */
+	socklen_t len = sizeof(bytes);
+
+	return getsockopt(p->arrival_fd, SOL_SOCKET, SO_MEMINFO, &bytes, &len) ? 0 : bytes;
+}
+
+int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+			     uint32_t token, const struct trace_flow *packet)
+{
+	struct trace_flow probe = *packet;
+	int err = p->is_open ? 0 : path_prober_open(p);
+	uint32_t before;
+
+	if (!err && !p->arrival.socket_port_be)
+		err = open_arrivals(p);
+	if (err)
+		return err;
+	p->arrival.token = token;
+	p->arrival.port = packet->dport;
+	probe.sport = DP_ARRIVAL_PORT;
+	probe.data = (const uint8_t *)&p->arrival;
+	probe.data_bytes = sizeof(p->arrival);
+	probe.is_undeliverable = true;
+	before = arrived_bytes(p);
+	err = send_wrapped(p, m, via, token, &probe);
+	if (err || arrived_bytes(p) > before)
+		return err;
+	/* The kernel silently drops an assigned packet that it should forward. An unassigned one causes the ICMP error. */
+	probe.sport = packet->sport;
+	probe.data_bytes = 0;
+	return path_prober_send(p, m, via, token, &probe);
+}
+
+bool path_prober_next_arrival(struct path_prober *p, uint32_t *ret_token, uint16_t *ret_port)
+{
+	struct dp_arrival a;
+
+	if (!p->arrival.socket_port_be || recv(p->arrival_fd, &a, sizeof(a), 0) != sizeof(a))
+		return false;
+	*ret_token = a.token;
+	*ret_port = a.port;
+	return true;
+}
+
 void path_prober_close(struct path_prober *p)
 {
 	if (p->is_open)
 		close(p->fd);
-	p->is_open = false;
+	if (p->arrival.socket_port_be)
+		close(p->arrival_fd);
+	*p = (struct path_prober){0};
 }

@@ -7,6 +7,7 @@
 #ifndef EDGE_MAPS_PATH_PROBER_H
 #define EDGE_MAPS_PATH_PROBER_H
 
+#include "bpf/abi/dp_arrival_abi.h"
 #include "edge/maps/trace_packet.h"
 #include "edge/maps/writer.h"
 
@@ -14,12 +15,21 @@ struct path_prober { /* zero: closed */
 	bool is_open;
 	int fd, family;
 	uint64_t cookie;
+	int arrival_fd; /* open if arrival.socket_port_be is set */
+	struct dp_arrival arrival;
 };
 
 /* Has `packet` delivered to the backend with that token. `via` is an address of the packet's family whose
  * route leads through an egress hook. 0 or a negative errno. */
 int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		     uint32_t token, const struct trace_flow *packet);
+/* The same for an arrival probe (bpf/worker/dp_arrival.h) to a UDP socket of this host. The packet's data are ignored.
+ * If a NAT rule forwards the port, nothing arrives, and the kernel answers with an ICMP time-exceeded error.
+ * Limit: a TPROXY rule, or source NAT in the input chain, takes an IPv4 probe away from edged's socket. */
+int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
+			     uint32_t token, const struct trace_flow *packet);
+/* The backend and port of the next probe that has passed the firewall. False: there is none. */
+bool path_prober_next_arrival(struct path_prober *p, uint32_t *ret_token, uint16_t *ret_port);
 void path_prober_close(struct path_prober *p);
 
 #endif

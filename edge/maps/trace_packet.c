@@ -11,9 +11,11 @@
 #include <string.h>
 
 #define TTL 64
-#define QUIC_SHORT 0x40 /* a short header, and the bit that is always set */
-#define QUIC_REST 16	/* what stands behind the connection id: as good as any */
-#define WINDOW 64240	/* what Linux offers first */
+#define QUIC_SHORT 0x40	     /* a short header, and the bit that is always set */
+#define QUIC_REST 16	     /* what stands behind the connection id: as good as any */
+#define TRAILER_BYTES 2	     /* zeros behind an undeliverable datagram */
+#define UNDELIVERABLE_MAX 64 /* Linux verifies up to 76 bytes before it looks for a socket */
+#define WINDOW 64240	     /* what Linux offers first */
 
 static uint32_t sum16(const void *bytes, size_t len, uint32_t sum)
 {
@@ -38,7 +40,7 @@ static size_t put_ip(const struct trace_flow *f, uint8_t *at, size_t l4_bytes)
 				   .ihl = 5,
 				   .tot_len = htons((uint16_t)(sizeof(ip) + l4_bytes)),
 				   .frag_off = htons(IP_DF),
-				   .ttl = TTL,
+				   .ttl = f->is_undeliverable ? 1 : TTL,
 				   .protocol = f->l4_proto};
 
 		memcpy(&ip.saddr, f->src.b + 12, 4);
@@ -52,7 +54,7 @@ static size_t put_ip(const struct trace_flow *f, uint8_t *at, size_t l4_bytes)
 	ip6.ip6_flow = htonl(6u << 28);
 	ip6.ip6_plen = htons((uint16_t)l4_bytes);
 	ip6.ip6_nxt = f->l4_proto;
-	ip6.ip6_hlim = TTL;
+	ip6.ip6_hlim = f->is_undeliverable ? 1 : TTL;
 	memcpy(&ip6.ip6_src, f->src.b, 16);
 	memcpy(&ip6.ip6_dst, f->dst.b, 16);
 	memcpy(at, &ip6, sizeof(ip6));
@@ -63,9 +65,10 @@ static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 {
 	size_t addr = ip_is_v4(&f->dst) ? 12 : 0;
 	size_t payload = f->cid_bytes ? 1u + f->cid_bytes + QUIC_REST : f->data_bytes;
+	size_t trailer = f->is_undeliverable ? TRAILER_BYTES : 0;
 	size_t len = f->l4_proto == IPPROTO_TCP
 			     ? sizeof(struct tcphdr) + (f->mss ? TCPOLEN_MAXSEG : 0)
-			     : sizeof(struct udphdr) + payload;
+			     : sizeof(struct udphdr) + payload + trailer;
 	uint32_t sum = f->l4_proto + (uint32_t)len; /* of the pseudo-header */
 
 	memset(at, 0, len + 1);
@@ -88,7 +91,7 @@ static size_t put_l4(const struct trace_flow *f, uint8_t *at)
 	} else {
 		struct udphdr udp = {.source = htons(f->sport),
 				     .dest = htons(f->dport),
-				     .len = htons((uint16_t)len)};
+				     .len = htons((uint16_t)(len - trailer))};
 
 		if (f->cid_bytes) {
 			at[sizeof(udp)] = QUIC_SHORT;
@@ -117,7 +120,7 @@ int trace_build_ip(const struct trace_flow *f, uint8_t ret_packet[TRACE_PACKET_M
 		return -EPROTONOSUPPORT;
 	if (ip_is_v4(&f->src) != ip_is_v4(&f->dst))
 		return -EAFNOSUPPORT;
-	if (f->data_bytes > TRACE_DATA_MAX)
+	if (f->data_bytes > (f->is_undeliverable ? UNDELIVERABLE_MAX : TRACE_DATA_MAX))
 		return -EMSGSIZE;
 	l4_bytes = put_l4(f, l4);
 	bytes = put_ip(f, ret_packet, l4_bytes);

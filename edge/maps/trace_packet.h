@@ -29,6 +29,9 @@ struct trace_flow {
 	uint8_t tcp_flags; /* 0 = SYN */
 	uint16_t mss;	   /* 0 = no such option */
 	uint32_t seq;
+	/* UDP: the datagram passes a firewall, but no socket receives it and no router forwards it. Its checksum is right for the
+	 * length in the IP header, which netfilter uses, and wrong for the shorter length in the UDP header. */
+	bool is_undeliverable;
 };
 /* An Ethernet frame. -EMSGSIZE: the data do not fit. */
 int trace_build(const struct trace_flow *f, uint8_t ret_frame[TRACE_FRAME_MAX], size_t *ret_bytes);
