@@ -108,6 +108,9 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 
 /* problems.c: "problems": [...] into the open map. */
 void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+/* problem_output.c: "problems" and "problem_list", with the affected services. */
+void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p, struct ctl_out *o,
+			  struct ctl_block *m);
 
 /* drains.c */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);

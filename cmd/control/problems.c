@@ -1,65 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The problems that status names, worst first. edge/model/problem_table.h has their ids and fixes. */
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/control/shares.h"
-#include "edge/agent/containers.h"
 #include "edge/model/share.h"
 #include "edge/route/admission.h"
 
-#define PROBLEMS_MAX 100      /* shown; more are counted */
 #define TOMBSTONES_SHOWN 1024 /* a quarter of what there is room for */
-#define TEXT_MAX 448
-
-struct entry {
-	enum problem problem;
-	char node[2 * MODEL_NAME_MAX + 8]; /* "NAME (REGION)" of the node that reports it, or "" */
-	char text[TEXT_MAX];
-};
-
-struct problems {
-	struct entry entry[PROBLEMS_MAX + 1]; /* the last one counts those that are left out */
-	size_t count, left_out;
-};
-
-/* NULL if the list is full. */
-static struct entry *add(struct problems *p, enum problem problem, const char *fmt, ...)
-	__attribute__((format(printf, 3, 4)));
-static struct entry *add(struct problems *p, enum problem problem, const char *fmt, ...)
-{
-	struct entry *e = &p->entry[p->count];
-	va_list ap;
-
-	if (p->count == PROBLEMS_MAX && problem != PROBLEM_MORE) {
-		p->left_out++;
-		return NULL;
-	}
-	p->count++;
-	e->problem = problem;
-	e->node[0] = 0;
-	va_start(ap, fmt);
-	vsnprintf(e->text, sizeof(e->text), fmt, ap);
-	va_end(ap);
-	return e;
-}
-
-static void add_text(enum problem problem, const char *text, void *arg)
-{
-	add(arg, problem, "%s", text);
-}
-
-static void add_reported(struct problems *p, const struct gossip_member *m, enum problem problem,
-			 const char *text)
-{
-	struct entry *e = add(p, problem, "%s", text);
-
-	if (!e)
-		return;
-	problem_strip_phrase(problem, e->text);
-	snprintf(e->node, sizeof(e->node), "%s (%s)", m->name, m->region);
-}
 
 static const char *plural(size_t count)
 {
@@ -78,8 +26,15 @@ static const char *since(uint64_t now_ms, uint64_t then_ms, char buf[32])
 	return buf;
 }
 
-/* What nobody can reach any more comes first. */
-static void add_services(const struct ctl_look *l, struct problems *p)
+static enum problem_hop unserved_hop(const struct route_entry *en)
+{
+	for (size_t i = 0; i < en->choice_count; i++)
+		if (en->choice[i].why == ROUTE_NODE_DOWN)
+			return PROBLEM_HOP_TUNNEL;
+	return PROBLEM_HOP_EDGE;
+}
+
+static void add_services(const struct ctl_look *l, struct problem_list *p)
 {
 	const struct route_plan *r = l->v.routes;
 
@@ -90,12 +45,13 @@ static void add_services(const struct ctl_look *l, struct problems *p)
 		if (!ctl_is_unserved(l, i))
 			continue;
 		if (en->choice_count)
-			add(p, PROBLEM_NO_USABLE_BACKEND,
-			    "service %s (IPv%u) has no usable backend (%zu configured)", name,
-			    en->family, en->choice_count);
+			problem_add(p, PROBLEM_NO_USABLE_BACKEND,
+				    PROBLEM_OF(.service = name, .hop = unserved_hop(en)),
+				    "service %s (IPv%u) has no usable backend (%zu configured)",
+				    name, en->family, en->choice_count);
 		else
-			add(p, PROBLEM_NO_BACKEND, "service %s (IPv%u) has no backend", name,
-			    en->family);
+			problem_add(p, PROBLEM_NO_BACKEND, PROBLEM_OF(.service = name),
+				    "service %s (IPv%u) has no backend", name, en->family);
 	}
 }
 
@@ -139,7 +95,7 @@ static const struct route_node *edge_of(const struct ip_addr *vip, const struct 
 	return NULL;
 }
 
-static void add_vips(const struct ctl_look *l, struct problems *p)
+static void add_vips(const struct ctl_look *l, struct problem_list *p)
 {
 	const struct route_view *v = l->v.view;
 	const struct route_node **edge = calloc(v->node_count + 1, sizeof(struct route_node *));
@@ -155,21 +111,25 @@ static void add_vips(const struct ctl_look *l, struct problems *p)
 			if (model_is_placeholder(&s->vip[k]))
 				continue;
 			if (!n)
-				add(p, PROBLEM_VIP_OUTSIDE_PREFIX,
-				    "vip %s of service %s is outside the vip_prefix of every edge",
-				    ip_text(&s->vip[k], ip), s->name);
+				problem_add(p, PROBLEM_VIP_OUTSIDE_PREFIX,
+					    PROBLEM_OF(.service = s->name),
+					    "vip %s of service %s is outside the vip_prefix of "
+					    "every edge",
+					    ip_text(&s->vip[k], ip), s->name);
 			else if (!is_announcing(n))
-				add(p, PROBLEM_VIP_NOT_ANNOUNCED,
-				    "vip %s of service %s is not announced: every edge that has it "
-				    "in its vip_prefix is drained, dead or stopped",
-				    ip_text(&s->vip[k], ip), s->name);
+				problem_add(p, PROBLEM_VIP_NOT_ANNOUNCED,
+					    PROBLEM_OF(.service = s->name, .node = n->node.name),
+					    "vip %s of service %s is not announced: every edge "
+					    "that has it "
+					    "in its vip_prefix is drained, dead or stopped",
+					    ip_text(&s->vip[k], ip), s->name);
 		}
 	}
 	free(edge);
 }
 
 static void add_admission(const struct ctl_look *l, const struct admission_lists *lists,
-			  uint8_t family, struct problems *p)
+			  uint8_t family, struct problem_list *p)
 {
 	for (size_t i = 0; i < l->v.view->service_count; i++) {
 		const struct model_service *s = &l->v.view->service[i];
@@ -179,21 +139,24 @@ static void add_admission(const struct ctl_look *l, const struct admission_lists
 		case ADMISSION_SOME:
 			break;
 		case ADMISSION_NONE:
-			add(p, PROBLEM_ALL_CLIENTS_DENIED,
-			    "service %s rejects all clients: %sthe filters allow no IPv%u address",
-			    s->name, s->policy.is_closed ? "it is closed, and " : "", family);
+			problem_add(p, PROBLEM_ALL_CLIENTS_DENIED, PROBLEM_OF(.service = s->name),
+				    "service %s rejects all clients: %sthe filters allow no IPv%u "
+				    "address",
+				    s->name, s->policy.is_closed ? "it is closed, and " : "",
+				    family);
 			break;
 		case ADMISSION_COMMON:
-			add(p, PROBLEM_ALL_CLIENTS_DENIED,
-			    "every service rejects all clients: the filters allow no IPv%u address",
-			    family);
+			problem_add(p, PROBLEM_ALL_CLIENTS_DENIED, PROBLEM_OF(.family = family),
+				    "every service rejects all clients: the filters allow no IPv%u "
+				    "address",
+				    family);
 			return;
 		}
 	}
 }
 
 /* A list that lets nobody in is a mistake more often than a wish. */
-static void add_filters(const struct ctl_look *l, struct problems *p)
+static void add_filters(const struct ctl_look *l, struct problem_list *p)
 {
 	size_t count;
 	const struct model_filter **filter = ctl_look_filters(l, &count);
@@ -210,7 +173,7 @@ static void add_filters(const struct ctl_look *l, struct problems *p)
 }
 
 static void add_nodes(const struct ctl_look *l, enum gossip_state state, enum problem problem,
-		      const char *meaning, struct problems *p)
+		      const char *meaning, struct problem_list *p)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
 
@@ -220,67 +183,72 @@ static void add_nodes(const struct ctl_look *l, enum gossip_state state, enum pr
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.state == state && !m.is_removed)
-			add(p, problem, "node %s (%s) is %s%s: %s", m.name, m.region,
-			    route_state_text(state), since(l->now_ms, m.since_ms, text), meaning);
+			problem_add(p, problem, PROBLEM_OF(.node = m.name),
+				    "node %s (%s) is %s%s: %s", m.name, m.region,
+				    route_state_text(state), since(l->now_ms, m.since_ms, text),
+				    meaning);
 	}
 }
 
-/* What only the node itself can see. That of a silent one may be over. */
-static void add_troubles(const struct ctl_look *l, struct problems *p)
+/* The reports of a silent node may be outdated. */
+static void add_troubles(const struct ctl_look *l, struct problem_list *p)
 {
 	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
-		struct model_trouble t;
+		struct problem_list told;
 		struct gossip_member m;
-		char more[32];
 
 		gossip_core_member_at(l->cfg->core, i, &m);
-		if (m.is_self || m.state != GOSSIP_ALIVE ||
-		    !agent_trouble_of(l->cfg->agent, &m, &t))
+		if (m.is_self || m.state != GOSSIP_ALIVE)
 			continue;
-		for (size_t k = 0; k < t.count; k++)
-			add_reported(p, &m, t.problem[k], t.text[k]);
-		snprintf(more, sizeof(more), "%u more problem%s", t.left_out, plural(t.left_out));
-		if (t.left_out)
-			add_reported(p, &m, PROBLEM_OTHER, more);
+		agent_trouble_of(l->cfg->agent, &m, &told);
+		if (told.left_out && told.count < PROBLEMS_MAX) {
+			problem_add(&told, PROBLEM_OTHER, NULL, "%zu more problem%s", told.left_out,
+				    plural(told.left_out));
+			told.left_out = 0;
+		}
+		for (size_t k = 0; k < told.count; k++) {
+			struct problem_entry *e = &told.entry[k];
+
+			snprintf(e->reporter, sizeof(e->reporter), "%s (%s)", m.name, m.region);
+			if (!e->node[0])
+				snprintf(e->node, sizeof(e->node), "%s", m.name);
+		}
+		problem_list_merge(p, &told);
+		problem_list_clear(&told);
 	}
 }
 
-/* Those that agent_look() has left out. */
-static void add_containers(const struct ctl_look *l, struct problems *p)
-{
-	char text[AGENT_CONTAINER_PROBLEM_BYTES];
-	enum problem id;
-
-	for (size_t i = AGENT_CONTAINER_PROBLEMS_SHOWN;
-	     agent_container_problem(l->cfg->agent, i, &id, text); i++)
-		add(p, id, "%s", text);
-}
-
-static void add_backends(const struct ctl_look *l, struct problems *p)
+static void add_backends(const struct ctl_look *l, struct problem_list *p)
 {
 	const struct route_view *v = l->v.view;
 
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[l->by_service[i]];
 		char spec[CTL_SPEC_MAX], text[32];
+		struct problem_subject of = {.service = b->backend.service,
+					     .node = v->node[b->node_idx].node.name,
+					     .item = spec};
 		struct model_health h;
 
 		if (!agent_health(l->cfg->agent, l->by_service[i], &h))
 			h = (struct model_health){0};
 		if (h.cause == MODEL_CAUSE_STALE && b->backend.check.kind != MODEL_CHECK_NONE)
-			add(p, PROBLEM_BACKEND_UNCHECKED,
-			    "backend %s is not being checked: edged on its node does not respond, "
-			    "and no other node can reach the backend",
-			    ctl_backend_spec(v, l->by_service[i], spec));
+			problem_add(p, PROBLEM_BACKEND_UNCHECKED, &of,
+				    "backend %s is not being checked: edged on its node does not "
+				    "respond, "
+				    "and no other node can reach the backend",
+				    ctl_backend_spec(v, l->by_service[i], spec));
 		if (h.cause == MODEL_CAUSE_SILENT && b->health != MODEL_HEALTH_FAILING)
-			add(p, PROBLEM_BACKEND_SILENT, "backend %s is silent but stays in use: %s",
-			    ctl_backend_spec(v, l->by_service[i], spec), h.why);
+			problem_add(p, PROBLEM_BACKEND_SILENT, &of,
+				    "backend %s is silent but stays in use: %s",
+				    ctl_backend_spec(v, l->by_service[i], spec), h.why);
 		if (b->health != MODEL_HEALTH_FAILING)
 			continue;
-		add(p, PROBLEM_BACKEND_FAILING, "backend %s%s%s is failing%s%s%s",
-		    ctl_backend_spec(v, l->by_service[i], spec),
-		    b->backend.container.name[0] ? " of container " : "", b->backend.container.name,
-		    since(l->unix_ms, h.changed_unix_ms, text), h.why[0] ? ": " : "", h.why);
+		problem_add(p, PROBLEM_BACKEND_FAILING, &of, "backend %s%s%s is failing%s%s%s",
+			    ctl_backend_spec(v, l->by_service[i], spec),
+			    b->backend.container.name[0] ? " of container " : "",
+			    b->backend.container.name, since(l->unix_ms, h.changed_unix_ms, text),
+			    h.why[0] ? ": " : "", h.why);
 	}
 }
 
@@ -299,7 +267,7 @@ static const char *by_how_much(const struct gossip_member *m, char *buf, size_t 
 	return buf;
 }
 
-static void add_behind(const struct ctl_look *l, struct problems *p)
+static void add_behind(const struct ctl_look *l, struct problem_list *p)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
 
@@ -309,29 +277,30 @@ static void add_behind(const struct ctl_look *l, struct problems *p)
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (m.is_behind && m.state == GOSSIP_ALIVE)
-			add(p, PROBLEM_RECORDS_DIFFER,
-			    "node %s (%s) is out of sync with this node%s%s", m.name, m.region,
-			    since(l->now_ms, m.behind_since_ms, text),
-			    by_how_much(&m, much, sizeof(much)));
+			problem_add(p, PROBLEM_RECORDS_DIFFER, PROBLEM_OF(.node = m.name),
+				    "node %s (%s) is out of sync with this node%s%s", m.name,
+				    m.region, since(l->now_ms, m.behind_since_ms, text),
+				    by_how_much(&m, much, sizeof(much)));
 	}
 }
 
 /* Such nodes never have the same records, once somebody writes whom only one of them lets. */
-static void add_writers(const struct ctl_look *l, struct problems *p)
+static void add_writers(const struct ctl_look *l, struct problem_list *p)
 {
 	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core); i++) {
 		struct gossip_member m;
 
 		gossip_core_member_at(l->cfg->core, i, &m);
 		if (!m.is_self && m.state == GOSSIP_ALIVE && ctl_keys_writers_differ(l, &m.id))
-			add(p, PROBLEM_WRITERS_DIFFER,
-			    "node %s (%s) has a different service_writers setting than this node",
-			    m.name, m.region);
+			problem_add(p, PROBLEM_WRITERS_DIFFER, PROBLEM_OF(.node = m.name),
+				    "node %s (%s) has a different service_writers setting than "
+				    "this node",
+				    m.name, m.region);
 	}
 }
 
 /* Deletions that can't be forgotten, long before there is no room for more. */
-static void add_tombstones(const struct ctl_look *l, struct problems *p)
+static void add_tombstones(const struct ctl_look *l, struct problem_list *p)
 {
 	struct gossip_shared shared;
 	struct gossip_member m;
@@ -341,68 +310,44 @@ static void add_tombstones(const struct ctl_look *l, struct problems *p)
 	if (!shared.is_waiting || shared.tombstones < TOMBSTONES_SHOWN)
 		return;
 	if (shared.region[0])
-		add(p, PROBLEM_DELETIONS_PENDING,
-		    "%zu deletions are remembered until every node of region %s has seen them",
-		    shared.tombstones, shared.region);
+		problem_add(
+			p, PROBLEM_DELETIONS_PENDING, NULL,
+			"%zu deletions are remembered until every node of region %s has seen them",
+			shared.tombstones, shared.region);
 	else if (gossip_core_member_get(l->cfg->core, &shared.whom, &m))
-		add(p, PROBLEM_DELETIONS_PENDING,
-		    "%zu deletions are remembered until node %s (%s%s) has seen them",
-		    shared.tombstones, m.name, route_state_text(m.state),
-		    since(l->now_ms, m.since_ms, text));
+		problem_add(p, PROBLEM_DELETIONS_PENDING, PROBLEM_OF(.peer = m.name),
+			    "%zu deletions are remembered until node %s (%s%s) has seen them",
+			    shared.tombstones, m.name, route_state_text(m.state),
+			    since(l->now_ms, m.since_ms, text));
 	else
-		add(p, PROBLEM_DELETIONS_PENDING,
-		    "%zu deletions are remembered until an unknown node has seen them",
-		    shared.tombstones);
+		problem_add(p, PROBLEM_DELETIONS_PENDING, NULL,
+			    "%zu deletions are remembered until an unknown node has seen them",
+			    shared.tombstones);
 }
 
-static void put_texts(const struct problems *p, struct ctl_out *o, struct ctl_block *m)
+/* The packets of a service without a usable backend stop where those of its backends stop. */
+static void inherit_hops(struct problem_list *p)
 {
-	char text[TEXT_MAX], line[sizeof(struct entry) + 32];
-	struct ctl_block list;
+	for (size_t i = 0; i < p->count; i++) {
+		struct problem_entry *e = &p->entry[i];
 
-	ctl_key(o, m, "problems");
-	ctl_array(o, &list);
-	for (const struct entry *e = p->entry; e < p->entry + p->count; e++) {
-		problem_add_phrase(e->problem, e->text, text, sizeof(text));
-		snprintf(line, sizeof(line), "node %s says: %s", e->node, text);
-		ctl_item(&list);
-		ctl_text(o, e->node[0] ? line : text);
+		for (size_t k = 0; e->id == PROBLEM_NO_USABLE_BACKEND &&
+				   e->hop == PROBLEM_HOP_EDGE && k < p->count;
+		     k++)
+			if (p->entry[k].hop && !strcmp(p->entry[k].service, e->service))
+				e->hop = p->entry[k].hop;
 	}
-	ctl_end(o, &list);
-}
-
-static void put_list(const struct problems *p, struct ctl_out *o, struct ctl_block *m)
-{
-	char line[sizeof(struct entry) + 32];
-	struct ctl_block list, item;
-
-	ctl_key(o, m, "problem_list");
-	ctl_array(o, &list);
-	for (const struct entry *e = p->entry; e < p->entry + p->count; e++) {
-		const struct problem_info *info = problem_info(e->problem);
-
-		snprintf(line, sizeof(line), "node %s reports: %s", e->node, e->text);
-		ctl_item(&list);
-		ctl_map(o, &item);
-		ctl_key_text(o, &item, "id", info->id);
-		ctl_key_text(o, &item, "severity", info->severity);
-		ctl_key_text(o, &item, "text", e->node[0] ? line : e->text);
-		ctl_key_text(o, &item, "fix", info->fix);
-		ctl_end(o, &item);
-	}
-	ctl_end(o, &list);
 }
 
 void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
 {
-	struct problems p = {0};
+	struct problem_list p = {0};
 
 	add_services(l, &p);
 	add_vips(l, &p);
-	ctl_find_share_problems(l->v.view, add_text, &p);
+	ctl_find_share_problems(l->v.view, &p);
 	add_filters(l, &p);
-	for (size_t i = 0; i < l->v.problem_count; i++)
-		add(&p, l->v.problem_id[i], "%s", l->v.problem[i]);
+	problem_list_merge(&p, l->v.problems);
 	add_nodes(l, GOSSIP_HEADLESS, PROBLEM_NODE_HEADLESS,
 		  "its edged does not respond, but it still forwards packets", &p);
 	add_nodes(l, GOSSIP_DEAD, PROBLEM_NODE_DEAD, "new flows avoid it where they can", &p);
@@ -410,12 +355,10 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 		  "it does not respond, so new flows avoid it where they can", &p);
 	add_troubles(l, &p);
 	add_backends(l, &p);
-	add_containers(l, &p);
 	add_behind(l, &p);
 	add_writers(l, &p);
 	add_tombstones(l, &p);
-	if (p.left_out)
-		add(&p, PROBLEM_MORE, "and %zu more", p.left_out);
-	put_texts(&p, o, m);
-	put_list(&p, o, m);
+	inherit_hops(&p);
+	ctl_put_problem_list(l, &p, o, m);
+	problem_list_clear(&p);
 }

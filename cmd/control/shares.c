@@ -2,11 +2,8 @@
 #include "cmd/control/shares.h"
 
 #include <netinet/in.h>
-#include <stdio.h>
 
 #include "edge/model/share.h"
-
-#define TEXT_MAX 320
 
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
 			      struct ctl_out *o, struct ctl_block *m)
@@ -34,30 +31,30 @@ void ctl_put_shared_addresses(const struct route_view *v, const struct model_ser
 
 /* Names the first such port of each service and address. */
 static void find_kept_port(const struct model_service *s, const struct model_node *n,
-			   const struct ip_addr *addr, ctl_problem_cb cb, void *arg)
+			   const struct ip_addr *addr, struct problem_list *l)
 {
-	char text[TEXT_MAX], ip[IP_TEXT_MAX];
+	char ip[IP_TEXT_MAX];
 
 	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++) {
 		uint16_t port = model_share_first_kept(&n->share, s, p);
 
 		if (!port)
 			continue;
-		snprintf(text, sizeof(text),
-			 "service %s does not get port %s/%u of %s: %s on node %s had it first",
-			 s->name, model_proto_text(p->l4_proto), port, ip_text(addr, ip),
-			 p->l4_proto == IPPROTO_UDP && port == n->share.wg_port ? "WireGuard"
-										: "a program",
-			 n->name);
-		cb(PROBLEM_HOST_PORT_KEPT, text, arg);
+		problem_add(l, PROBLEM_HOST_PORT_KEPT,
+			    PROBLEM_OF(.service = s->name, .node = n->name),
+			    "service %s does not get port %s/%u of %s: %s on node %s had it first",
+			    s->name, model_proto_text(p->l4_proto), port, ip_text(addr, ip),
+			    p->l4_proto == IPPROTO_UDP && port == n->share.wg_port ? "WireGuard"
+										   : "a program",
+			    n->name);
 		return;
 	}
 }
 
 static void find_of_vip(const struct route_view *v, const struct model_service *s,
-			const struct ip_addr *vip, ctl_problem_cb cb, void *arg)
+			const struct ip_addr *vip, struct problem_list *l)
 {
-	char text[TEXT_MAX], ip[IP_TEXT_MAX];
+	char ip[IP_TEXT_MAX];
 	bool is_shared = false;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
@@ -66,21 +63,20 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 		if (!addr)
 			continue;
 		is_shared |= n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
-		find_kept_port(s, &n->node, addr, cb, arg);
+		find_kept_port(s, &n->node, addr, l);
 	}
 	if (is_shared)
 		return;
-	snprintf(text, sizeof(text),
-		 "service %s has the vip %s, but no running edge shares an IPv%d address", s->name,
-		 model_vip_text(vip, ip), ip_is_v4(vip) ? 4 : 6);
-	cb(PROBLEM_NO_SHARED_ADDRESS, text, arg);
+	problem_add(l, PROBLEM_NO_SHARED_ADDRESS, PROBLEM_OF(.service = s->name),
+		    "service %s has the vip %s, but no running edge shares an IPv%d address",
+		    s->name, model_vip_text(vip, ip), ip_is_v4(vip) ? 4 : 6);
 }
 
-static void find_of_backend(const struct route_view *v, size_t idx, ctl_problem_cb cb, void *arg)
+static void find_of_backend(const struct route_view *v, size_t idx, struct problem_list *l)
 {
 	const struct route_backend *b = &v->backend[idx];
 	const struct model_node *n = &v->node[b->node_idx].node;
-	char text[TEXT_MAX + CTL_SPEC_MAX], spec[CTL_SPEC_MAX];
+	char spec[CTL_SPEC_MAX];
 	size_t service;
 
 	/* The version is empty until the node's record arrives. */
@@ -88,18 +84,18 @@ static void find_of_backend(const struct route_view *v, size_t idx, ctl_problem_
 	    !ctl_find_service(v, b->backend.service, &service) ||
 	    !model_service_is_shared(&v->service[service]))
 		return;
-	snprintf(text, sizeof(text),
-		 "backend %s cannot serve shared addresses: its node runs an older release",
-		 ctl_backend_spec(v, (uint32_t)idx, spec));
-	cb(PROBLEM_SHARE_UNSUPPORTED, text, arg);
+	problem_add(l, PROBLEM_SHARE_UNSUPPORTED,
+		    PROBLEM_OF(.service = b->backend.service, .node = n->name),
+		    "backend %s cannot serve shared addresses: its node runs an older release",
+		    ctl_backend_spec(v, (uint32_t)idx, spec));
 }
 
-void ctl_find_share_problems(const struct route_view *v, ctl_problem_cb cb, void *arg)
+void ctl_find_share_problems(const struct route_view *v, struct problem_list *l)
 {
 	for (const struct model_service *s = v->service; s < v->service + v->service_count; s++)
 		for (size_t i = 0; i < s->vip_count; i++)
 			if (model_is_placeholder(&s->vip[i]))
-				find_of_vip(v, s, &s->vip[i], cb, arg);
+				find_of_vip(v, s, &s->vip[i], l);
 	for (size_t i = 0; i < v->backend_count; i++)
-		find_of_backend(v, i, cb, arg);
+		find_of_backend(v, i, l);
 }

@@ -9,7 +9,6 @@
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
 			      struct ctl_out *o, struct ctl_block *m);
 
-typedef void (*ctl_problem_cb)(enum problem problem, const char *text, void *arg);
-void ctl_find_share_problems(const struct route_view *v, ctl_problem_cb cb, void *arg);
+void ctl_find_share_problems(const struct route_view *v, struct problem_list *l);
 
 #endif

@@ -16,7 +16,13 @@
 #include "cmd/rpc/args.h"
 #include "cmd/rpc/json.h"
 
-enum ectl_exit { ECTL_OK = 0, ECTL_REFUSED = 1, ECTL_USAGE = 2, ECTL_UNREACHABLE = 3 };
+enum ectl_exit {
+	ECTL_OK = 0,
+	ECTL_REFUSED = 1,
+	ECTL_USAGE = 2,
+	ECTL_CRITICAL = 2,
+	ECTL_UNREACHABLE = 3
+};
 
 /* ---- commands */
 
@@ -70,6 +76,7 @@ struct ectl_line {
 	bool is_wide;	/* tables have more columns */
 	bool is_forced; /* no question is asked */
 	bool is_check; /* the output is one line for a monitoring system, and any failure exits with ECTL_UNREACHABLE */
+	bool is_nagios; /* is_check, and a critical problem exits with ECTL_CRITICAL */
 	const struct ectl_command *table;   /* of the noun, or NULL */
 	const struct ectl_command *command; /* NULL: only is_help or is_version */
 	struct ctl_args args;		    /* the parameters of the request */

@@ -45,8 +45,10 @@ static void point_to_help(const struct ectl_line *l)
 /* The sentence on stderr; with --json an object on stdout too, so that scripts parse one thing. */
 static int fail(const struct ectl_line *l, int status, const struct err *e)
 {
+	bool is_unknown = l->is_nagios || (l->is_check && status != ECTL_USAGE);
+
 	/* Monitors read one line of stdout. */
-	if (l->is_check && status != ECTL_USAGE && !l->is_json) {
+	if (is_unknown && !l->is_json) {
 		ectl_line("unknown: %s", e->text);
 		return ECTL_UNREACHABLE;
 	}
@@ -56,7 +58,7 @@ static int fail(const struct ectl_line *l, int status, const struct err *e)
 					  ctl_text_json(e->text)));
 	if (status == ECTL_USAGE)
 		point_to_help(l);
-	return l->is_check && status != ECTL_USAGE ? ECTL_UNREACHABLE : status;
+	return is_unknown ? ECTL_UNREACHABLE : status;
 }
 
 int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,

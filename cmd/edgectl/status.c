@@ -269,16 +269,23 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	       struct err *e)
 {
 	msgpack_unpacked result;
-	char line[512];
+	char line[512], severity[ECTL_TEXT_MAX];
 	int rc;
 
-	if (!l->is_check)
+	if (!l->is_check && !l->is_nagios)
 		return (l->is_wide ? ectl_ask_counted : ectl_ask_once)(l, c, ret_exit, e);
 	rc = ectl_call(c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;
 	check_line(&result.data, line, sizeof(line));
 	*ret_exit = ectl_count(&result.data, "problems") ? ECTL_REFUSED : ECTL_OK;
+	/* An older edged does not sort the list. */
+	for (size_t i = 0; l->is_nagios && i < ectl_count(&result.data, "problem_list"); i++) {
+		const msgpack_object *p = ectl_at(&result.data, "problem_list", i);
+
+		if (!strcmp(ectl_text(p, "severity", severity), "critical"))
+			*ret_exit = ECTL_CRITICAL;
+	}
 	if (l->is_json)
 		ectl_print_json(json_pack("{s:b, s:o}", "is_well", *ret_exit == ECTL_OK, "text",
 					  ctl_text_json(line)));
@@ -297,7 +304,9 @@ const struct ectl_command ectl_status_commands[] = {
 		    {"check", NULL,
 		     "print one line for a monitoring system; exit with 0 if all is healthy, 1 if "
 		     "there are problems, 3 if edged does not respond",
-		     ECTL_COMMON(is_check)}},
+		     ECTL_COMMON(is_check)},
+		    {"nagios", NULL, "like --check, but exit with 2 if a problem is critical",
+		     ECTL_COMMON(is_nagios)}},
 	 .show = show,
 	 .run = run},
 	{0},

@@ -437,6 +437,38 @@ static json_t *choose(const json_t *list, const char *key, const char *region, s
 	return shown;
 }
 
+static size_t count_like(const json_t *list, size_t end, const json_t *problem)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < end; i++) {
+		const json_t *p = json_array_get(list, i);
+
+		count += !strcmp(ctl_text_of(p, "id"), ctl_text_of(problem, "id")) &&
+			 !strcmp(ctl_text_of(p, "hop"), ctl_text_of(problem, "hop"));
+	}
+	return count;
+}
+
+static void put_problems(struct out *o, const json_t *list)
+{
+	size_t count = json_array_size(list), critical = 0;
+
+	family(o, "edge_problem", GAUGE, "Number of problems with this id and hop.");
+	for (size_t i = 0; i < count; i++) {
+		const json_t *p = json_array_get(list, i);
+
+		critical += !strcmp(ctl_text_of(p, "severity"), "critical");
+		if (!count_like(list, i, p))
+			sample(o, (double)count_like(list, count, p), "id", ctl_text_of(p, "id"),
+			       "severity", ctl_text_of(p, "severity"), "hop", ctl_text_of(p, "hop"),
+			       NULL);
+	}
+	family(o, "edge_problems_by_severity", GAUGE, "Number of problems of this severity.");
+	sample(o, (double)critical, "severity", "critical", NULL);
+	sample(o, (double)(count - critical), "severity", "warning", NULL);
+}
+
 static void put_about(struct out *o, const json_t *status, const struct regions *g)
 {
 	family(o, "edge_build_info", GAUGE, "Version of edged.");
@@ -448,6 +480,7 @@ static void put_about(struct out *o, const json_t *status, const struct regions 
 	sample(o, g->up_s, NULL);
 	family(o, "edge_problems", GAUGE, "Number of problems that edgectl status reports.");
 	sample(o, (double)json_array_size(json_object_get(status, "problems")), NULL);
+	put_problems(o, json_object_get(status, "problem_list"));
 }
 
 static void put_all(struct out *o, const json_t *status, const json_t *stats,

@@ -214,6 +214,7 @@ static void free_all(struct agent *a)
 	agent_facts_free(a);
 	agent_regions_free(a);
 	agent_segment_free(a);
+	agent_status_free(a);
 	agent_world_free(a->world);
 	poison_close(a->poison);
 	free(a->link->peers);

@@ -42,7 +42,6 @@
 
 #define AGENT_PATTERNS_MAX 16
 #define AGENT_COALESCE_MS 20
-#define AGENT_PROBLEMS_MAX 16
 #define AGENT_FIRST_PEERS_MAX 16
 
 /* A WireGuard peer that has no node record. */
@@ -292,9 +291,8 @@ struct agent_view {
 	uint64_t routes_at_ms;
 	uint32_t compute_us,
 		compute_us_max; /* view, routes, plan and map writes: the last time, and the worst */
-	const char *problem[AGENT_PROBLEMS_MAX]; /* sentences, worst first */
-	enum problem problem_id[AGENT_PROBLEMS_MAX];
-	size_t problem_count;
+	const char *self_name;
+	const struct problem_list *problems;
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
 /* A VIP that the edges of a segment elect a holder for. */
@@ -308,9 +306,9 @@ struct agent_holder {
 };
 typedef void (*agent_holder_cb)(const struct agent_holder *h, void *arg);
 void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg); /* by segment and VIP */
-/* What a member says is wrong with itself; false: nothing. */
-bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
-		      struct model_trouble *ret_trouble);
+/* The problems that a member reports of itself. The caller clears the list. */
+void agent_trouble_of(const struct agent *a, const struct gossip_member *m,
+		      struct problem_list *ret_list);
 /* Health details of a backend of the view, for lists. */
 bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_health);
 /* What its check did last; false: it is another node's, or has none. */

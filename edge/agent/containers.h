@@ -13,17 +13,10 @@
 
 #define AGENT_ENGINES_MAX 4
 #define AGENT_ENGINE_SILENT_MS (6 * CONTAINER_REPORT_MS) /* a report is forgotten after this time */
-#define AGENT_CONTAINER_PROBLEMS_MAX 64			 /* of one engine; more are counted */
-#define AGENT_CONTAINER_PROBLEMS_SHOWN 3 /* agent_look() has so many, so that others have room */
 
 /* ret_refused: the entries that a later report may add, if their service or bridge has appeared by then.
  * -EPERM: discovery is off in the configuration | -ENOSPC: too many engines | -ENOMEM */
 int agent_containers_report(struct agent *a, const struct container_report *report,
 			    size_t *ret_refused, struct err *e);
-
-#define AGENT_CONTAINER_PROBLEM_BYTES 320
-/* Problem i of discovery, worst first. Returns false past the last one. */
-bool agent_container_problem(const struct agent *a, size_t i, enum problem *ret_id,
-			     char ret_text[AGENT_CONTAINER_PROBLEM_BYTES]);
 
 #endif

@@ -6,20 +6,17 @@
 #include "edge/agent/flows/internal.h"
 #include "edge/agent/quarantine/quarantine.h"
 
-#define AGENT_REACH_MAX 8 /* findings that status shows */
 struct agent_status {
-	char problem_text[AGENT_PROBLEMS_MAX][AGENT_TEXT_MAX]; /* what agent_look() shows */
-	uint64_t problem_seen[AGENT_PROBLEMS_MAX];	       /* hashes of those in the events */
-	size_t problem_seen_count;
-	size_t own_count; /* the first so many problems are this node's own: no other node sees them */
-	uint64_t own_told; /* a sum of the hashes of those in its record, 0 = not known */
-	uint32_t rescues;  /* of the store, and when the last one was seen */
+	struct problem_list own;	     /* what only this node can see */
+	struct problem_list reach;	     /* connectivity findings, as of reach_ms */
+	struct problem_list all;	     /* what agent_look() shows */
+	uint64_t seen_key[2 * PROBLEMS_MAX]; /* of `own` and `all`, as of problems_ms */
+	size_t seen_count;
+	uint64_t slot_key[PROBLEMS_MAX]; /* of the published problems; 0 = the slot is free */
+	uint64_t refresh_ms;		 /* when their texts are published again */
+	uint32_t rescues;		 /* of the store, and when the last one was seen */
 	uint64_t rescue_ms;
-	uint64_t problems_ms;				  /* when they were last compared */
-	char reach_text[AGENT_REACH_MAX][AGENT_TEXT_MAX]; /* members that don't hear each other */
-	enum problem reach_id[AGENT_REACH_MAX];
-	size_t reach_count;
-	uint64_t reach_ms;
+	uint64_t problems_ms, reach_ms;
 	bool is_removed; /* this node, by the others */
 };
 
@@ -67,9 +64,9 @@ void agent_contact_tick(struct agent *a);
 /* ---- status.c */
 /* Problems that come and go, and how much was written, once a second into the events. */
 void agent_status_tick(struct agent *a);
+void agent_status_free(struct agent *a); /* every list of problems */
 
-/* ---- trouble.c: these sentences, worst first, are what is wrong with this node; none takes the record back. */
-int agent_trouble_tell(struct agent *a, const enum problem *id, const char *const *text,
-		       size_t count);
+/* ---- trouble.c: publishes the problems of this node, and withdraws those that have ended. */
+void agent_trouble_tell(struct agent *a, const struct problem_list *l);
 
 #endif

@@ -264,14 +264,13 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 }
 
 /* What is wrong, or a frame to look at; nothing is sent and nothing changes. */
-static int look_cb(const struct fwd_msg *msg, uint8_t ret_data[FWD_DATA_MAX], uint16_t *ret_bytes,
-		   struct err *e, void *arg)
+static int look_cb(const struct fwd_msg *msg, struct fwd_msg *reply, struct err *e, void *arg)
 {
 	struct keeper *k = arg;
 	struct dp_trace found;
 
 	if (msg->kind == FWD_TROUBLE) {
-		*ret_bytes = (uint16_t)keeper_trouble_text(k, (char *)ret_data, FWD_DATA_MAX);
+		keeper_problem(k, msg->verb, reply);
 		return 0;
 	}
 	int rc = dp_trace(k->dp, msg->data, msg->data_bytes, &found);
@@ -279,8 +278,8 @@ static int look_cb(const struct fwd_msg *msg, uint8_t ret_data[FWD_DATA_MAX], ui
 	_Static_assert(sizeof(found) <= FWD_DATA_MAX, "the answer does not fit");
 	if (rc < 0)
 		return err_set(e, rc, "the trace program did not run: %s", strerror(-rc));
-	memcpy(ret_data, &found, sizeof(found));
-	*ret_bytes = sizeof(found);
+	memcpy(reply->data, &found, sizeof(found));
+	reply->data_bytes = sizeof(found);
 	return 0;
 }
 

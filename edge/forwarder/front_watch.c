@@ -86,18 +86,20 @@ void keeper_front_look(struct keeper *k, struct keeper_if *i)
 		if (look.who[0])
 			tell_who(i, &look);
 	}
+	if (look.is_moved || look.takes)
+		i->fault = look.is_ingress ? KEEPER_IF_INGRESS_TAKEN : KEEPER_IF_EGRESS_TAKEN;
 	if (look.is_moved) {
 		moved(k, i, &look);
 	} else if (look.takes) {
 		set_blocked(i, &look);
 	} else if (i->is_blocked && (!i->moves || now_ms - i->moved_ms > CONTEST_MS)) {
 		i->is_blocked = false;
-		i->trouble[0] = '\0';
+		i->fault = KEEPER_IF_WELL;
 		keeper_log("info", "unblocked",
 			   "if=%s text=\"packets reach edgefwd's programs again\"", i->name);
 	}
-	if (!i->is_blocked && i->trouble[0] && now_ms - i->moved_ms > TOLD_MS)
-		i->trouble[0] = '\0';
+	if (!i->is_blocked && i->fault != KEEPER_IF_UNATTACHED && now_ms - i->moved_ms > TOLD_MS)
+		i->fault = KEEPER_IF_WELL;
 }
 
 void keeper_front_tick(struct keeper *k)
@@ -105,26 +107,4 @@ void keeper_front_tick(struct keeper *k)
 	for (size_t n = 0; n < k->if_count; n++)
 		if (k->ifs[n].front[0])
 			keeper_front_look(k, &k->ifs[n]);
-}
-
-size_t keeper_front_text(const struct keeper *k, char *buf, size_t cap)
-{
-	const struct keeper_if *worst = NULL;
-	size_t count = 0;
-
-	for (size_t n = 0; n < k->if_count; n++) {
-		const struct keeper_if *i = &k->ifs[n];
-
-		count += i->trouble[0] != '\0';
-		if (i->trouble[0] && (!worst || i->is_blocked > worst->is_blocked))
-			worst = i;
-	}
-	if (!worst)
-		return 0;
-	int len = snprintf(buf, cap, "%s%s", worst->trouble,
-			   k->vip_gate[0] && worst->is_blocked ? ": no VIP is announced" : "");
-
-	if (count > 1 && len > 0 && (size_t)len < cap)
-		len += snprintf(buf + len, cap - (size_t)len, " (and %zu more)", count - 1);
-	return (size_t)len < cap ? (size_t)len : cap - 1;
 }

@@ -291,12 +291,13 @@ static void attach(struct keeper *k, struct keeper_if *i)
 		}
 		i->failed = rc;
 		if (!i->is_extra) /* keeper_extra_check() reports it if replies go there */
-			snprintf(i->trouble, sizeof(i->trouble), "%s", e.text);
+			i->fault = KEEPER_IF_UNATTACHED;
+		snprintf(i->trouble, sizeof(i->trouble), "%s", e.text);
 		return;
 	}
 	i->failed = 0;
 	i->is_blocked = false;
-	i->trouble[0] = '\0';
+	i->fault = KEEPER_IF_WELL;
 	i->attached = i->roles;
 	i->is_xdp_taken = (i->roles & DP_ROLES_XDP) && k->cfg.xdp == DP_XDP_AUTO &&
 			  i->xdp == DP_XDP_OFF && dp_is_xdp_taken(k->dp, i->ifindex);

@@ -22,6 +22,13 @@
 
 struct keeper_l2;
 
+enum keeper_if_fault {
+	KEEPER_IF_WELL,
+	KEEPER_IF_UNATTACHED,
+	KEEPER_IF_INGRESS_TAKEN, /* by another TC program: now if is_blocked, else recently */
+	KEEPER_IF_EGRESS_TAKEN,
+};
+
 struct keeper_if {
 	int ifindex;
 	char name[IFNAMSIZ];
@@ -41,8 +48,9 @@ struct keeper_if {
 	bool is_xdp_taken; /* another's XDP program was there when we came */
 	int failed;	   /* last attach error that was logged, 0 = none */
 	/* Of others before our TC programs: front_watch.c. */
-	char front[DP_WHO_MAX];		  /* who, as logged; "" = nobody */
-	char trouble[KEEPER_TROUBLE_MAX]; /* for edgectl status; "" = none */
+	char front[DP_WHO_MAX]; /* who, as logged; "" = nobody */
+	enum keeper_if_fault fault;
+	char trouble[KEEPER_TROUBLE_MAX]; /* describes the fault */
 	bool is_blocked;		  /* packets don't reach our programs */
 	unsigned moves;			  /* ours were put first so often lately */
 	uint64_t moved_ms;
@@ -228,8 +236,8 @@ bool keeper_extra_wants(const struct keeper *k, const struct nl_link *l); /* l h
 void keeper_extra_update(struct keeper *k); /* follows is_own_dirty and is_routes_dirty */
 void keeper_extra_check(struct keeper *k);  /* sets k->bypass */
 
-/* trouble.c: what edgectl status should name. Returns its length, 0 = nothing. */
-size_t keeper_trouble_text(const struct keeper *k, char *buf, size_t cap);
+/* trouble.c: answers FWD_TROUBLE. */
+void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply);
 
 /* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. Both return a negative errno on failure. */
 int keeper_sysctl_get(const char *dir, const char *ifname, const char *key);
@@ -245,8 +253,6 @@ void keeper_gw_remove_placeholders(struct nl *nl, const struct nl_link *l);
 /* front_watch.c */
 void keeper_front_look(struct keeper *k, struct keeper_if *i);
 void keeper_front_tick(struct keeper *k); /* interfaces where somebody stands before us */
-/* What edgectl status should name, without a null byte: its length, 0 = nothing. */
-size_t keeper_front_text(const struct keeper *k, char *buf, size_t cap);
 
 /* vip_routes.c */
 int keeper_vip_adopt(struct keeper *k);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/trouble.c - the one sentence that edgefwd contributes to `edgectl status`.
- * edged recognizes the kind of problem by its phrase in edge/model/problem_table.h. */
+/* edge/forwarder/trouble.c - the problems that edgefwd contributes to `edgectl status`. */
 #include "edge/forwarder/internal.h"
 
 #include <string.h>
+
+#include "edge/model/problem.h"
 
 /* Is this an edge whose public interfaces are all missing, down or without a carrier? */
 static bool has_no_public(const struct keeper *k)
@@ -14,33 +15,67 @@ static bool has_no_public(const struct keeper *k)
 	return k->cfg.public_if.count > 0;
 }
 
-static const struct keeper_if *failed_uplink(const struct keeper *k)
+static enum problem_hop hop_of(const struct keeper_if *i, bool is_egress)
 {
-	for (size_t n = 0; n < k->if_count; n++)
-		if (keeper_is_uplink(&k->ifs[n]) && k->ifs[n].needs_carrier &&
-		    !k->ifs[n].has_carrier)
-			return &k->ifs[n];
-	return NULL;
+	if (i->roles & DP_ROLE_PUBLIC)
+		return is_egress ? PROBLEM_HOP_WAY_BACK : PROBLEM_HOP_EDGE;
+	if (i->roles & DP_ROLE_MESH)
+		return PROBLEM_HOP_TUNNEL;
+	return is_egress && (i->roles & DP_ROLE_BRIDGE) ? PROBLEM_HOP_WORKER : PROBLEM_HOP_WAY_BACK;
 }
 
-size_t keeper_trouble_text(const struct keeper *k, char *buf, size_t cap)
+static void add_interface(const struct keeper *k, const struct keeper_if *i, struct problem_list *l)
 {
-	const struct keeper_if *failed = failed_uplink(k);
+	struct problem_subject s = {.item = i->name,
+				    .hop = hop_of(i, i->fault == KEEPER_IF_EGRESS_TAKEN)};
 
+	if (i->fault == KEEPER_IF_UNATTACHED)
+		problem_add(l, PROBLEM_ATTACH_FAILED, &s, "%s", i->trouble);
+	else if (i->is_blocked)
+		problem_add(l, PROBLEM_TC_BLOCKED, &s, "%s%s", i->trouble,
+			    k->vip_gate[0] ? ": no VIP is announced" : "");
+	else if (i->fault)
+		problem_add(l, PROBLEM_TC_BLOCKED, PROBLEM_OF(.item = i->name, .has_no_hop = true),
+			    "%s", i->trouble);
+	if (keeper_is_uplink(i) && i->needs_carrier && !i->has_carrier)
+		problem_add(l, PROBLEM_UPLINK_DOWN, &s, "the uplink %s has no carrier", i->name);
+}
+
+static void add_problems(const struct keeper *k, struct problem_list *l)
+{
 	if (has_no_public(k))
-		snprintf(buf, cap, "no public interface is up with a carrier: no VIP is announced");
-	else if (keeper_front_text(k, buf, cap))
-		return strlen(buf);
-	else if (k->uplinks_err)
-		snprintf(buf, cap,
-			 "all replies take one uplink, because route lookups cannot be set up: %s",
-			 strerror(-k->uplinks_err));
-	else if (!k->bypass[0] && !failed && k->site_fault)
-		snprintf(buf, cap, "the site interface %s is not used: %s", k->cfg.site_device,
-			 k->site_fault);
-	else if (k->bypass[0] || !failed)
-		snprintf(buf, cap, "%s", k->bypass);
-	else
-		snprintf(buf, cap, "the uplink %s has no carrier", failed->name);
-	return strlen(buf);
+		problem_add(l, PROBLEM_NO_PUBLIC_INTERFACE, NULL,
+			    "no public interface is up with a carrier: no VIP is announced");
+	for (size_t n = 0; n < k->if_count; n++)
+		add_interface(k, &k->ifs[n], l);
+	if (k->uplinks_err)
+		problem_add(
+			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,
+			"all replies take one uplink, because route lookups cannot be set up: %s",
+			strerror(-k->uplinks_err));
+	if (k->bypass[0])
+		problem_add(l, PROBLEM_REPLIES_BYPASS, NULL, "%s", k->bypass);
+	if (k->site_fault)
+		problem_add(l, PROBLEM_SITE_UNUSED, PROBLEM_OF(.item = k->cfg.site_device),
+			    "the site interface %s is not used: %s", k->cfg.site_device,
+			    k->site_fault);
+}
+
+void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply)
+{
+	struct fwd_problem *p = &reply->problem;
+	struct problem_list l = {0};
+
+	add_problems(k, &l);
+	p->count = (uint8_t)l.count;
+	if (index < l.count) {
+		const struct problem_entry *e = &l.entry[index];
+
+		snprintf(p->id, sizeof(p->id), "%s", problem_info(e->id)->id);
+		memcpy(p->interface, e->item, sizeof(p->interface) - 1);
+		p->hop = (uint8_t)e->hop;
+		reply->data_bytes = (uint16_t)strnlen(e->text, FWD_DATA_MAX);
+		memcpy(reply->data, e->text, reply->data_bytes);
+	}
+	problem_list_clear(&l);
 }

@@ -24,7 +24,7 @@ enum fwd_kind {
 	FWD_WGPEER,
 	FWD_REPLY,
 	FWD_TRACE, /* data: an Ethernet frame; its reply has data: struct dp_trace */
-	FWD_TROUBLE, /* its reply has data: a sentence for edgectl status, or none. An older edgefwd answers -EINVAL */
+	FWD_TROUBLE, /* verb: the index of a problem, worst first. The reply has `problem`, and any text as data */
 	FWD_HOLD, /* layer 2 mode and floating addresses. An older edgefwd answers -EINVAL */
 };
 enum fwd_vip_verb {
@@ -51,6 +51,13 @@ enum fwd_hold_verb {
 };
 enum fwd_wg_verb { FWD_WG_SET = 1, FWD_WG_DEL };
 
+struct fwd_problem { /* all zero from an older edgefwd, which sends only the worst text */
+	char id[32]; /* of edge/model/problem_table.h */
+	char interface[16];
+	uint8_t hop;   /* enum problem_hop */
+	uint8_t count; /* of all problems */
+};
+
 struct fwd_msg {
 	uint16_t kind;	  /* enum fwd_kind */
 	uint16_t version; /* FWD_PROTO_VERSION */
@@ -66,7 +73,10 @@ struct fwd_msg {
 	uint8_t endpoint[16]; /* WGPEER; zero = keep */
 	uint16_t endpoint_port;
 	uint8_t pad2[2];
-	char text[120]; /* REPLY, REFUSED: why; WELCOME, HELLO: build */
+	union {
+		char text[120]; /* REPLY, REFUSED: why; WELCOME, HELLO: build */
+		struct fwd_problem problem;
+	};
 	uint16_t data_bytes;
 	uint8_t pad3[2];
 	uint8_t data[FWD_DATA_MAX];

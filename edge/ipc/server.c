@@ -190,7 +190,7 @@ static void look(struct peer *p, const struct fwd_msg *msg)
 	struct keeper_sock *s = p->sock;
 	struct fwd_msg m = make_msg(FWD_REPLY, msg->seq, 0, "");
 	struct err e = {};
-	int rc = s->cfg.look_cb(msg, m.data, &m.data_bytes, &e, s->cfg.arg);
+	int rc = s->cfg.look_cb(msg, &m, &e, s->cfg.arg);
 
 	if (rc < 0)
 		m = make_msg(FWD_REPLY, msg->seq, rc, e.text);

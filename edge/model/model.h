@@ -22,7 +22,7 @@ enum model_kind {
 	MODEL_KIND_NODE = 1,	  /* own; key "node" */
 	MODEL_KIND_BACKEND = 2,	  /* own; key "SERVICE/ADDR:PORT" */
 	MODEL_KIND_HEALTH = 3,	  /* own; key as the backend's */
-	MODEL_KIND_TROUBLE = 6,	  /* own; key "trouble": edge/model/trouble.h */
+	MODEL_KIND_TROUBLE = 6,	  /* own; keys "trouble" and "trouble/SLOT": edge/model/trouble.h */
 	MODEL_KIND_SEGMENT = 7,	  /* own; key "segment": edge/model/segment.h */
 	MODEL_KIND_CLAIM = 8,	  /* own; key VIP: likewise */
 	MODEL_KIND_SERVICE = 65,  /* shared; key NAME */

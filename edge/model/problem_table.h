@@ -2,268 +2,270 @@
 /* edge/model/problem_table.h - every problem that `status` can report. docs/reference/problems.md and the phrases in
  * docs/reference/json.md are generated from this table.
  *
- * X(NAME, id, severity, phrase, meaning, fix)
+ * X(NAME, id, severity, hop, phrase, meaning, fix)
  *   id       stable: scripts match it, and nodes send it to each other
+ *   hop      where packets stop, unless the reporter knows better
  *   phrase   stable: the entry of `problems` always contains it; "" = none
  *   meaning  Markdown, for the reference page only
- *   fix      shown to the user; commands are in backquotes
+ *   fix      shown to the user; commands are in backquotes. {service}, {node}, {peer}, {item} and {vip} stand for
+ *            the subjects. It blames no cause that is not known
  */
 #ifndef EDGE_MODEL_PROBLEM_TABLE_H
 #define EDGE_MODEL_PROBLEM_TABLE_H
 
 /* clang-format off */
 #define PROBLEMS_OF_SERVICES(X) \
-	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, "has no usable backend", \
+	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, EDGE, "has no usable backend", \
 	  "Every backend of the service is failing, drained or unreachable.", \
-	  "Run `edgectl route show SERVICE` to see why each backend is not used.") \
-	X(NO_BACKEND, "no_backend", CRITICAL, "has no backend", \
+	  "Run `edgectl route show {service}` to see why each backend is not used.") \
+	X(NO_BACKEND, "no_backend", CRITICAL, EDGE, "has no backend", \
 	  "The service has no backend for this address family.", \
-	  "Run `edgectl backend add` on the node where the application runs.") \
-	X(VIP_OUTSIDE_PREFIX, "vip_outside_prefix", CRITICAL, "is in no edge's vip_prefix", \
+	  "Run `edgectl backend add {service}` on the node where the application runs.") \
+	X(VIP_OUTSIDE_PREFIX, "vip_outside_prefix", CRITICAL, EDGE, "is in no edge's vip_prefix", \
 	  "No edge is configured to announce the VIP.", \
 	  "Add the VIP's prefix to `vip_prefix` on the edges, or choose another VIP.") \
-	X(VIP_NOT_ANNOUNCED, "vip_not_announced", CRITICAL, "is announced by nobody", \
+	X(VIP_NOT_ANNOUNCED, "vip_not_announced", CRITICAL, EDGE, "is announced by nobody", \
 	  "Every edge that could announce the VIP is out of service.", \
-	  "Start one of these edges, or run `edgectl node undrain NODE`.") \
-	X(VIP_ON_LINK, "vip_on_link", CRITICAL, "", \
+	  "Start one of these edges, or run `edgectl node undrain {node}`.") \
+	X(VIP_ON_LINK, "vip_on_link", CRITICAL, EDGE, "", \
 	  "The VIP is on an edge's own subnet, where neighbours ask for it by ARP or neighbour discovery.", \
-	  "Set `segment = NAME` under `[edge]` on each edge of that Ethernet, and restart both daemons. " \
+	  "Set the same `segment` under `[edge]` on each edge of that Ethernet, and restart both daemons. " \
 	  "If a router sends the VIP to this edge, set `segment = none`.") \
-	X(VIP_NOT_HELD, "vip_not_held", CRITICAL, "", \
+	X(VIP_NOT_HELD, "vip_not_held", CRITICAL, EDGE, "", \
 	  "No edge of the [segment](../how-to/one-ethernet.md) has taken the VIP.", \
 	  "Solve the other problems of the segment's edges. A floating address has no holder until its hook has succeeded.") \
-	X(VIP_CONFLICT, "vip_conflict", CRITICAL, "", \
+	X(VIP_CONFLICT, "vip_conflict", CRITICAL, EDGE, "", \
 	  "Another machine on the Ethernet answers for a VIP that this edge holds.", \
 	  "Remove the address from that machine. If it is an edge, check that it reaches the mesh and has the same `segment`.") \
-	X(HOLDER_SILENT, "vip_holder_silent", WARNING, "", \
+	X(HOLDER_SILENT, "vip_holder_silent", WARNING, EDGE, "", \
 	  "This edge asked for the VIP on its Ethernet three times, and the holder did not answer.", \
 	  "Check that both edges are on one Ethernet, and that the switch does not filter ARP or neighbour discovery.") \
-	X(SEGMENT_UNUSABLE, "segment_unusable", WARNING, "", \
+	X(SEGMENT_UNUSABLE, "segment_unusable", WARNING, EDGE, "", \
 	  "The edge cannot receive or forward clients' packets, so other edges of its segment take its VIPs.", \
-	  "Repair the named interface, or run `systemctl restart edgefwd edged` on that node.") \
-	X(SEGMENT_MIXED, "segment_mixed", WARNING, "", \
+	  "Repair the named interface, or run `systemctl restart edgefwd edged` on {node}.") \
+	X(SEGMENT_MIXED, "segment_mixed", WARNING, NONE, "", \
 	  "Some edges of a segment move addresses with a hook, and others answer ARP.", \
 	  "Set `floating_hook` on all edges of the segment, or on none.") \
-	X(HOOK_FAILED, "floating_hook_failed", CRITICAL, "", \
+	X(HOOK_FAILED, "floating_hook_failed", CRITICAL, EDGE, "", \
 	  "The program that moves a [floating address](../how-to/floating-addresses.md) has failed. It is run again.", \
-	  "Run the hook by hand as its user, with the arguments `take ADDRESS`.") \
-	X(VIP_RESERVED, "vip_reserved", WARNING, "", \
+	  "Run the hook by hand as its user. Its arguments are `take {vip}`.") \
+	X(VIP_RESERVED, "vip_reserved", WARNING, EDGE, "", \
 	  "The VIP is [an address that a node depends on](reserved-addresses.md#addresses-that-cannot-be-vips).", \
 	  "Choose another VIP. If it is on an interface on purpose, add it to `vip_prefix`. " \
-	  "If the named node is gone for good, run `edgectl node rm NODE`.") \
-	X(NO_SHARED_ADDRESS, "no_shared_address", CRITICAL, "", \
+	  "If {peer} is gone for good, run `edgectl node rm {peer}`.") \
+	X(NO_SHARED_ADDRESS, "no_shared_address", CRITICAL, EDGE, "", \
 	  "The service uses [shared addresses](../how-to/share-an-address.md), but no running edge has one of this family.", \
 	  "Set `share` under [edge] in edge.conf on an edge, and restart edgefwd and edged there.") \
-	X(SHARE_MISSING, "shared_address_missing", CRITICAL, "", \
+	X(SHARE_MISSING, "shared_address_missing", CRITICAL, EDGE, "", \
 	  "The machine does not have the address that it shares.", \
 	  "Correct `share` in edge.conf, and restart edgefwd and edged.") \
-	X(SHARE_UNSUPPORTED, "shared_address_unsupported", CRITICAL, "", \
+	X(SHARE_UNSUPPORTED, "shared_address_unsupported", CRITICAL, WORKER, "", \
 	  "The backend's node drops packets that came to a shared address.", \
-	  "Upgrade edge on that node.") \
-	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, "", \
+	  "Upgrade edge on {node}.") \
+	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, EDGE, "", \
 	  "The host keeps a port of its shared address, because it listened there before the service came.", \
 	  "Move the program, and set the policy `host_ports=take`. If it is set already, set `host_ports=keep` for 5 s first. " \
 	  "A service never gets WireGuard's port.") \
-	X(HOST_PORT_HIDDEN, "host_port_hidden", WARNING, "", \
+	X(HOST_PORT_HIDDEN, "host_port_hidden", WARNING, NONE, "", \
 	  "A program started to listen on a service's port of a shared address, and gets no clients there.", \
 	  "Move the program to another port. If it is a backend, set the policy `host_ports=take` with `edgectl service set`.") \
-	X(HOST_PORTS_UNKNOWN, "host_ports_unknown", WARNING, "", \
+	X(HOST_PORTS_UNKNOWN, "host_ports_unknown", WARNING, NONE, "", \
 	  "edged cannot keep services off the ports that the host uses.", \
 	  "Run `modprobe -a tcp_diag udp_diag`.") \
-	X(SERVICE_SHADOWED, "service_shadowed", WARNING, "is shadowed", \
+	X(SERVICE_SHADOWED, "service_shadowed", WARNING, EDGE, "is shadowed", \
 	  "Two services share a VIP and port. The older one gets the packets.", \
 	  "Remove one of the services with `edgectl service rm`, or give it another port.") \
-	X(ALL_CLIENTS_DENIED, "all_clients_denied", CRITICAL, "denies everybody", \
+	X(ALL_CLIENTS_DENIED, "all_clients_denied", CRITICAL, EDGE, "denies everybody", \
 	  "The filters allow no client address of one family.", \
 	  "Check `edgectl filter list`. Allow a prefix, or remove a filter.") \
-	X(BACKEND_FAILING, "backend_failing", WARNING, "is failing", \
+	X(BACKEND_FAILING, "backend_failing", WARNING, APPLICATION, "is failing", \
 	  "The backend's health check fails, or it does not answer clients.", \
-	  "Check the application. `edgectl backend show` lists the latest check results.") \
-	X(BACKEND_SILENT, "backend_silent", WARNING, "", \
-	  "The backend [does not answer path probes](../design/failure-handling.md#silent-backends), usually because of a firewall. " \
+	  "Check the application. `edgectl backend show {item}` lists the latest check results.") \
+	X(BACKEND_SILENT, "backend_silent", WARNING, WORKER, "", \
+	  "The backend [does not answer path probes](../design/failure-handling.md#silent-backends). " \
 	  "It stays in use because no other backend can serve, or only UDP is affected.", \
-	  "Open the backend's port in the firewall of its machine or container.") \
-	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, "can't be delivered to", \
+	  "Run `edgectl doctor` on {node}.") \
+	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, WORKER, "can't be delivered to", \
 	  "The node has no route to its backend, or the " \
 	  "[container or VM is gone](../design/failure-handling.md#containers-and-vms-that-disappear).", \
 	  "Bring the address up, start the container or VM, or correct the backend's address. " \
 	  "If another container has the address, remove the backend and add it again.") \
-	X(BACKEND_UNCHECKED, "backend_unchecked", WARNING, "is checked by nobody", \
+	X(BACKEND_UNCHECKED, "backend_unchecked", WARNING, NONE, "is checked by nobody", \
 	  "No node can check the backend, so it keeps its last health state.", \
-	  "Start edged on the backend's node.") \
-	X(SERVICE_FILE, "service_file_error", WARNING, "", \
+	  "Start edged on {node}.") \
+	X(SERVICE_FILE, "service_file_error", WARNING, NONE, "", \
 	  "A file in `services.d` cannot be applied.", \
 	  "Correct the file, then run `systemctl reload edged`.") \
-	X(CONTAINER_LABEL, "container_refused", WARNING, "", \
+	X(CONTAINER_LABEL, "container_refused", WARNING, NONE, "", \
 	  "A labelled container is not a backend, for the reason that the text gives.", \
 	  "Correct the container or its labels. `man edgelabels` describes them.") \
-	X(ENGINE_UNREACHABLE, "engine_unreachable", WARNING, "", \
+	X(ENGINE_UNREACHABLE, "engine_unreachable", WARNING, NONE, "", \
 	  "edgelabels cannot list the containers of an engine. Their backends stay as they are.", \
 	  "Start Docker, or run `systemctl enable --now podman.socket` for Podman.") \
-	X(DISCOVERY_SILENT, "discovery_silent", WARNING, "", \
+	X(DISCOVERY_SILENT, "discovery_silent", WARNING, NONE, "", \
 	  "Discovery by labels is on, but edgelabels has not reported for 30 s.", \
-	  "Run `systemctl status edgelabels` on that node.")
+	  "Run `systemctl status edgelabels` on {node}.")
 
 #define PROBLEMS_OF_NODES(X) \
-	X(NODE_HEADLESS, "node_headless", WARNING, "edged is silent there, its forwarder goes on", \
+	X(NODE_HEADLESS, "node_headless", WARNING, NONE, "edged is silent there, its forwarder goes on", \
 	  "The node forwards packets, but its edged does not respond.", \
-	  "Run `systemctl restart edged` on that node.") \
-	X(NODE_DEAD, "node_dead", CRITICAL, "packets go elsewhere", \
+	  "Run `systemctl restart edged` on {node}.") \
+	X(NODE_DEAD, "node_dead", CRITICAL, TUNNEL, "packets go elsewhere", \
 	  "Neither edged nor the kernel of the node responds.", \
-	  "Check the machine. If it is gone for good, run `edgectl node rm NODE`.") \
-	X(NODE_SUSPECT, "node_suspect", WARNING, "packets go elsewhere", \
+	  "Check the machine. If it is gone for good, run `edgectl node rm {node}`.") \
+	X(NODE_SUSPECT, "node_suspect", WARNING, TUNNEL, "packets go elsewhere", \
 	  "The node has just stopped responding.", \
 	  "If this lasts, check the machine and its network.") \
-	X(NODE_DEGRADED, "node_degraded", WARNING, "is half dead", \
+	X(NODE_DEGRADED, "node_degraded", WARNING, NONE, "is half dead", \
 	  "The node stalls, or responds much more slowly than its neighbours.", \
-	  "Check the machine's load and hardware. `edgectl node drain NODE` moves traffic away.") \
-	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, "its edged answers, its forwarder does not", \
+	  "Check the machine's load and hardware. `edgectl node drain {node}` moves traffic away.") \
+	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, WORKER, "its edged answers, its forwarder does not", \
 	  "Probes through the node's forwarder get no reply, so its backends are not used.", \
-	  "On that node, check `systemctl status edgefwd` and the mesh interface.") \
-	X(NODE_PARTLY_REACHABLE, "node_partly_reachable", WARNING, "can't be reached by many that others reach", \
+	  "On {node}, check `systemctl status edgefwd` and the mesh interface.") \
+	X(NODE_PARTLY_REACHABLE, "node_partly_reachable", WARNING, TUNNEL, "can't be reached by many that others reach", \
 	  "A part of the mesh cannot reach the node.", \
-	  "Check the node's uplink and firewall.") \
-	X(LINK_ONE_WAY, "link_one_way", WARNING, "one-way link", \
+	  "Run `edgectl node show {node}` to see which paths fail.") \
+	X(LINK_ONE_WAY, "link_one_way", WARNING, TUNNEL, "one-way link", \
 	  "Packets between two nodes pass in one direction only.", \
-	  "On both nodes, check the firewall, and the endpoint and allowed IPs in `wg show`.") \
-	X(LINK_DOWN, "link_down", WARNING, "their tunnel is stuck", \
+	  "Compare the endpoints, allowed IPs and transfer counts in `wg show` on both nodes.") \
+	X(LINK_DOWN, "link_down", WARNING, TUNNEL, "their tunnel is stuck", \
 	  "Two live nodes cannot reach each other.", \
-	  "On both nodes, look for an outdated endpoint or key in `wg show`.") \
-	X(LINK_SILENT, "link_silent", WARNING, "hears nothing of", \
+	  "Compare the endpoints, keys and handshakes in `wg show` on both nodes.") \
+	X(LINK_SILENT, "link_silent", WARNING, TUNNEL, "hears nothing of", \
 	  "One node receives nothing from another live node.", \
-	  "On both nodes, look for an outdated endpoint or key in `wg show`.") \
-	X(RECORDS_DIFFER, "records_differ", WARNING, "has other records than this one", \
+	  "Compare the endpoints, keys and handshakes in `wg show` on both nodes.") \
+	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
-	  "Wait a few seconds. If this lasts, check the link with `edgectl node show NODE`.") \
-	X(WRITERS_DIFFER, "service_writers_differ", WARNING, "has another service_writers than this one", \
+	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \
+	X(WRITERS_DIFFER, "service_writers_differ", WARNING, NONE, "has another service_writers than this one", \
 	  "The nodes disagree about which nodes may change services.", \
 	  "Set the same `service_writers` in edge.conf on all nodes.") \
-	X(DELETIONS_PENDING, "deletions_pending", WARNING, "deletions are remembered until", \
+	X(DELETIONS_PENDING, "deletions_pending", WARNING, NONE, "deletions are remembered until", \
 	  "A node has not confirmed many [tombstones](limits.md#fixed-limits).", \
-	  "Start or upgrade the node. If it is gone for good, run `edgectl node rm NODE`. " \
+	  "Start or upgrade the node. If it is gone for good, run `edgectl node rm {peer}`. " \
 	  "For a region, `edgectl status` on one of its nodes shows which node it is.") \
-	X(REGION_DEAD, "region_dead", CRITICAL, "nobody there answers, its ways in are not used", \
+	X(REGION_DEAD, "region_dead", CRITICAL, TUNNEL, "nobody there answers, its ways in are not used", \
 	  "No node of the region responds. Services use backends in other regions.", \
 	  "Check the region's network.") \
-	X(SUMMARY_MISSING, "summary_missing", WARNING, "has sent no summary", \
+	X(SUMMARY_MISSING, "summary_missing", WARNING, NONE, "has sent no summary", \
 	  "The region's backends are unknown on this node.", \
 	  "Run `edgectl status` on a node of that region.") \
-	X(SUMMARY_OUTDATED, "summary_outdated", WARNING, "the summary of region", \
+	X(SUMMARY_OUTDATED, "summary_outdated", WARNING, NONE, "the summary of region", \
 	  "Another node has a newer summary of the region.", \
 	  "Wait a few seconds. If this lasts, check `edgectl quarantine list`.")
 
 #define PROBLEMS_OF_MEMBERSHIP(X) \
-	X(NODE_CLONED, "node_cloned", CRITICAL, "another machine has this node's key", \
+	X(NODE_CLONED, "node_cloned", CRITICAL, NONE, "another machine has this node's key", \
 	  "This machine is a copy of another node and [needs its own identity](../how-to/recover.md#give-a-cloned-machine-its-own-identity).", \
 	  "Give the copy its own identity: see \"Give a cloned machine its own identity\" in the manual.") \
-	X(NODE_REMOVED, "node_removed", CRITICAL, "this node was removed from the mesh", \
+	X(NODE_REMOVED, "node_removed", CRITICAL, NONE, "this node was removed from the mesh", \
 	  "An operator removed this node with `edgectl node rm`.", \
-	  "Run `edgectl node restore NODE` on another node, or `edgectl mesh leave` on this one.") \
-	X(IDENTITY_DUPLICATE, "identity_duplicate", WARNING, "two machines claim the id, name or number", \
+	  "Run `edgectl node restore {node}` on another node, or `edgectl mesh leave` on this one.") \
+	X(IDENTITY_DUPLICATE, "identity_duplicate", WARNING, NONE, "two machines claim the id, name or number", \
 	  "Another node reports two machines with one identity.", \
 	  "Give one of the machines its own node key and name.") \
-	X(IDENTITY_CONFLICT, "identity_conflict", WARNING, "two nodes claim one identity", \
+	X(IDENTITY_CONFLICT, "identity_conflict", WARNING, NONE, "two nodes claim one identity", \
 	  "This node has seen two machines with one identity in the last minute.", \
 	  "Give one of the machines its own node key and name.") \
-	X(NAME_DUPLICATE, "name_duplicate", WARNING, "two nodes are called", \
+	X(NAME_DUPLICATE, "name_duplicate", WARNING, NONE, "two nodes are called", \
 	  "Two nodes have the same name.", \
 	  "Change `name` in edge.conf on one of the nodes, and restart its edged.") \
-	X(NAME_IN_OTHER_REGION, "name_in_other_region", WARNING, "like this one: rename one", \
+	X(NAME_IN_OTHER_REGION, "name_in_other_region", WARNING, NONE, "like this one: rename one", \
 	  "A node of another region has this node's name.", \
 	  "Change `name` in edge.conf on one of the nodes, and restart its edged.") \
-	X(NUMBER_COLLISION, "number_collision", WARNING, "has the number of node", \
+	X(NUMBER_COLLISION, "number_collision", WARNING, NONE, "has the number of node", \
 	  "Two node keys yield the same node number. The chance is 1 in 4 billion.", \
 	  "Delete node.key on the node that is named first, and restart its edged.") \
-	X(SEEDS_SILENT, "seeds_silent", WARNING, "no seed has answered", \
+	X(SEEDS_SILENT, "seeds_silent", WARNING, NONE, "no seed has answered", \
 	  "This node has not reached the mesh.", \
-	  "Check the seed addresses, WireGuard and the firewall, then the cluster name and key.") \
-	X(WRONG_CLUSTER, "wrong_cluster", WARNING, "with another cluster key or name", \
+	  "Check the seed addresses and `wg show`, then the cluster name and key.") \
+	X(WRONG_CLUSTER, "wrong_cluster", WARNING, NONE, "with another cluster key or name", \
 	  "This node receives gossip that it cannot decrypt.", \
 	  "If the sender belongs to this mesh, give it the key from `edgectl keys export` and the same cluster name.") \
-	X(PROTOCOL_MISMATCH, "protocol_mismatch", WARNING, "is not let in", \
+	X(PROTOCOL_MISMATCH, "protocol_mismatch", WARNING, NONE, "is not let in", \
 	  "The node shares no protocol version with the mesh.", \
 	  "Upgrade the older nodes.") \
-	X(MODE_MISMATCH, "regions_mode_mismatch", WARNING, "another [regions] mode than this one", \
+	X(MODE_MISMATCH, "regions_mode_mismatch", WARNING, NONE, "another [regions] mode than this one", \
 	  "Some nodes use `flat` and others `summaries`.", \
 	  "Set the same `mode` under [regions] on all nodes.") \
-	X(PEER_CONFLICT, "peer_conflict", WARNING, "", \
+	X(PEER_CONFLICT, "peer_conflict", WARNING, NONE, "", \
 	  "A node claims a WireGuard key, mesh address or endpoint that " \
 	  "[it cannot have](reserved-addresses.md#wireguard-keys-and-mesh-addresses).", \
 	  "Correct edge.conf on the node that is wrong, and restart edgefwd and edged there. " \
-	  "If the holder is gone for good, run `edgectl node rm NODE`.")
+	  "If {peer} is gone for good, run `edgectl node rm {peer}`.")
 
 #define PROBLEMS_OF_ONE_NODE(X) \
-	X(FORWARDER_DISCONNECTED, "forwarder_disconnected", WARNING, "edgefwd is not connected", \
+	X(FORWARDER_DISCONNECTED, "forwarder_disconnected", WARNING, NONE, "edgefwd is not connected", \
 	  "New routes do not reach the kernel. Packets follow the last routes.", \
 	  "Check `systemctl status edgefwd`, and that edged may open its socket.") \
-	X(FORWARDER_STUCK, "forwarder_stuck", WARNING, "edgefwd is stuck", \
+	X(FORWARDER_STUCK, "forwarder_stuck", WARNING, NONE, "edgefwd is stuck", \
 	  "edgefwd is connected but does not work.", \
 	  "Run `systemctl restart edgefwd`. Traffic continues during the restart.") \
-	X(FORWARDER_REFUSED, "forwarder_refused", WARNING, "edgefwd refused", \
+	X(FORWARDER_REFUSED, "forwarder_refused", WARNING, EDGE, "edgefwd refused", \
 	  "A VIP route or WireGuard peer cannot be set.", \
 	  "Correct the cause in the message. edged retries automatically.") \
-	X(ATTACH_FAILED, "attach_failed", CRITICAL, "", \
+	X(ATTACH_FAILED, "attach_failed", CRITICAL, EDGE, "", \
 	  "edgefwd cannot attach its programs to an interface.", \
 	  "Check `journalctl -u edgefwd`, and run `edgectl doctor`.") \
-	X(TC_BLOCKED, "tc_blocked", WARNING, "past to edgefwd's", \
+	X(TC_BLOCKED, "tc_blocked", WARNING, EDGE, "past to edgefwd's", \
 	  "[Another TC program](../how-to/other-bpf-programs.md) takes the packets before edgefwd sees them.", \
 	  "Make the other program pass packets on, or attach it after edgefwd's.") \
-	X(NO_PUBLIC_INTERFACE, "no_public_interface", CRITICAL, "no public interface is up", \
+	X(NO_PUBLIC_INTERFACE, "no_public_interface", CRITICAL, EDGE, "no public interface is up", \
 	  "Every public interface is missing, down or without a carrier. The edge announces no VIP.", \
 	  "Check the cables and switches, and `ip link`.") \
-	X(UPLINK_DOWN, "uplink_down", WARNING, "has no carrier", \
+	X(UPLINK_DOWN, "uplink_down", WARNING, WAY_BACK, "has no carrier", \
 	  "An uplink has lost its link. Replies take the other uplinks.", \
-	  "Check the cable and the switch. If the interface is unused, run `ip link set NAME down`.") \
-	X(SITE_UNUSED, "site_unused", WARNING, "the site interface", \
+	  "Check the cable and the switch. If the interface is unused, run `ip link set {item} down`.") \
+	X(SITE_UNUSED, "site_unused", WARNING, NONE, "the site interface", \
 	  "The `site_device` is unusable, or its path to a peer is silent or lossy, so traffic takes WireGuard.", \
 	  "Check the link, MTU and GRE filters. If the peer has left the site, restart edged.") \
-	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, "all replies take one uplink", \
+	X(UPLINKS_NOT_ROUTED, "uplinks_not_routed", WARNING, NONE, "all replies take one uplink", \
 	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
 	  "Let edgefwd write to /proc/sys/net, and configure at most 256 uplinks.") \
-	X(REPLIES_BYPASS, "replies_bypass", WARNING, "bypass the load balancer", \
+	X(REPLIES_BYPASS, "replies_bypass", WARNING, WAY_BACK, "bypass the load balancer", \
 	  "A backend's replies leave with its own address, through an interface that is not Ethernet " \
 	  "or that refuses edgefwd's programs.", \
 	  "Route the backend's address through an Ethernet interface.") \
-	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, "the forwarder's maps are not written", \
+	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, EDGE, "the forwarder's maps are not written", \
 	  "The BPF maps are outdated or [full](sizing.md#raise-the-map-sizes).", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \
-	X(NO_FLOW_SEED, "no_flow_seed", CRITICAL, "no flow seed yet", \
+	X(NO_FLOW_SEED, "no_flow_seed", CRITICAL, EDGE, "no flow seed yet", \
 	  "The mesh has not yet created the hash key that edges use to choose backends.", \
 	  "Run `edgectl wait --converged`. If this lasts, check that the seed nodes are reachable.") \
-	X(NODE_ISOLATED, "node_isolated", CRITICAL, "no other node answers this one", \
+	X(NODE_ISOLATED, "node_isolated", CRITICAL, TUNNEL, "no other node answers this one", \
 	  "No tunnel works in both directions. VIPs without a local backend are left to other edges.", \
-	  "Check `wg show`, and that the firewall allows the WireGuard port in and out.") \
-	X(EDGE_STALE, "edge_stale", WARNING, "this edge hears too few nodes and may be cut off", \
+	  "Check `wg show`, and run `edgectl doctor` on {node}.") \
+	X(EDGE_STALE, "edge_stale", WARNING, NONE, "this edge hears too few nodes and may be cut off", \
 	  "The edge [may be cut off](../design/failure-handling.md#cut-off), so routers prefer other edges.", \
 	  "Check the edge's connection to the mesh with `edgectl node list`.") \
-	X(CONFIG_IGNORED, "config_line_ignored", WARNING, "", \
+	X(CONFIG_IGNORED, "config_line_ignored", WARNING, NONE, "", \
 	  "The node's second `address` is its gateway, an endpoint or in a local subnet.", \
 	  "Correct or delete the line, and restart edgefwd and edged.") \
-	X(STORE_BROKEN, "store_broken", WARNING, "the store is broken", \
+	X(STORE_BROKEN, "store_broken", WARNING, NONE, "the store is broken", \
 	  "The disk is full, read-only or failing. The node runs from memory.", \
 	  "Free disk space or repair the disk. edged then saves its state automatically.") \
-	X(STORE_SLOW, "store_slow", WARNING, "the disk is slow", \
+	X(STORE_SLOW, "store_slow", WARNING, NONE, "the disk is slow", \
 	  "Writes are queued in memory.", \
 	  "Check the disk, and which other programs write to it.") \
-	X(STORE_REPLACED, "store_replaced", WARNING, "edge.db was deleted or replaced", \
+	X(STORE_REPLACED, "store_replaced", WARNING, NONE, "edge.db was deleted or replaced", \
 	  "edged has rewritten the database from memory. This is shown for 10 s.", \
 	  "Find the program that deletes or replaces files in the state directory.") \
-	X(STORE_LOST, "store_lost", WARNING, "edge.db was lost", \
+	X(STORE_LOST, "store_lost", WARNING, NONE, "edge.db was lost", \
 	  "The node is waiting to recover its backends from other nodes.", \
 	  "Start another node of the mesh, or add the backends again.") \
-	X(RECORD_QUARANTINED, "record_quarantined", WARNING, "record written by", \
+	X(RECORD_QUARANTINED, "record_quarantined", WARNING, NONE, "record written by", \
 	  "This version cannot read the record, or crashed on it.", \
 	  "Check `edgectl quarantine list`. Upgrade, then run `edgectl quarantine release`.") \
-	X(SUMMARY_QUARANTINED, "summary_quarantined", WARNING, "the summary of region", \
+	X(SUMMARY_QUARANTINED, "summary_quarantined", WARNING, NONE, "the summary of region", \
 	  "This version cannot read a region's summary, or crashed on it.", \
 	  "Check `edgectl quarantine list`. Upgrade, then run `edgectl quarantine release`.")
 
 #define PROBLEMS_OF_THE_LIST(X) \
-	X(OTHER, "other", WARNING, "", \
-	  "Another node reports a problem without an id that this version knows, or more than two problems.", \
-	  "Run `edgectl status` on that node.") \
-	X(MORE, "more", WARNING, "", \
-	  "There are more than 100 problems.", \
+	X(OTHER, "other", WARNING, NONE, "", \
+	  "Another node reports a problem without an id that this version knows, or more problems than it can send.", \
+	  "Run `edgectl status` on {node}.") \
+	X(MORE, "more", WARNING, NONE, "", \
+	  "There are more than 100 problems. The least severe are left out.", \
 	  "Fix the listed problems to see the others.")
 
 #define PROBLEM_TABLE(X) \

@@ -39,6 +39,13 @@ groups:
         annotations:
           summary: '{{ $value }} nodes of region {{ $labels.region }} are dead or headless'
           description: 'edgectl status names them. One that is gone for good: edgectl node rm.'
+      - alert: EdgeCriticalProblem
+        expr: max by (id, hop) (edge_problem{severity="critical"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The mesh has the critical problem {{ $labels.id }}'
+          description: 'Run edgectl status to see the affected services and the fix.'
       - alert: EdgeProblems
         expr: edge_problems > 0
         for: 15m

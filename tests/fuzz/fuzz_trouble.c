@@ -11,8 +11,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct model_trouble t, again;
 	uint8_t buf[RECORD_VALUE_MAX];
+	struct problem_entry e, e_again;
+	char fix[PROBLEM_TEXT_MAX];
+	uint64_t nonce;
 	int len;
 
+	if (!model_problem_decode(data, size, &e, &nonce)) {
+		problem_fix(&e, fix);
+		len = model_problem_encode(&e, nonce, buf, sizeof(buf));
+		if (len < 0 || model_problem_decode(buf, (size_t)len, &e_again, &nonce) ||
+		    problem_key(&e) != problem_key(&e_again))
+			abort();
+	}
 	if (model_trouble_decode(data, size, &t))
 		return 0;
 	len = model_trouble_encode(&t, buf, sizeof(buf));

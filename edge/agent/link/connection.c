@@ -103,7 +103,7 @@ static void on_down(const char *why, void *arg)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	a->link->is_fwd_up = false;
 	agent_readiness_card(a);
-	a->link->fwd_trouble[0] = '\0';
+	problem_list_clear(&a->link->fwd_problems);
 	agent_traces_fail(a, UINT64_MAX, "the connection to edgefwd is lost");
 	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "%s", why);
 }

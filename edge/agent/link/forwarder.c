@@ -267,6 +267,31 @@ void agent_fwd_announce(struct agent *a)
 	free(vip);
 }
 
+/* edgefwd sends one problem in each reply. */
+static void take_problem(struct agent *a, uint8_t index, const struct fwd_msg *reply)
+{
+	struct fwd_msg next = {.kind = FWD_TROUBLE, .verb = (uint8_t)(index + 1)};
+	struct problem_list *l = &a->link->fwd_arriving;
+	struct fwd_problem p = reply->problem;
+
+	if (!index)
+		problem_list_clear(l);
+	if (reply->status || index != l->count) /* two rounds of requests can overlap */
+		return;
+	p.id[sizeof(p.id) - 1] = p.interface[sizeof(p.interface) - 1] = 0;
+	if (reply->data_bytes && reply->data_bytes <= FWD_DATA_MAX)
+		problem_add(l, problem_by_id(p.id),
+			    PROBLEM_OF(.item = p.interface, .hop = p.hop, .has_no_hop = !p.hop),
+			    "%.*s", (int)reply->data_bytes, (const char *)reply->data);
+	if (next.verb < p.count) {
+		(void)agent_fwd_ask(a,
+				    &next); /* if the queue is full, the next round starts again */
+		return;
+	}
+	problem_list_clear(&a->link->fwd_problems);
+	problem_list_merge(&a->link->fwd_problems, l);
+}
+
 /* ---- answers */
 
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg)
@@ -286,11 +311,7 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 		return;
 	}
 	if (request->kind == FWD_TROUBLE) {
-		size_t bytes = reply->status ? 0 : reply->data_bytes;
-
-		snprintf(a->link->fwd_trouble, sizeof(a->link->fwd_trouble), "%.*s",
-			 (int)(bytes < sizeof(reply->data) ? bytes : sizeof(reply->data)),
-			 (const char *)reply->data);
+		take_problem(a, request->verb, reply);
 		return;
 	}
 	if (reply->status == 0) {
@@ -308,10 +329,12 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 	if (strcmp(text, a->link->vip_text))
 		agent_log("error", "refused", "why=\"%s\"", text);
 	memcpy(a->link->vip_text, text, sizeof(a->link->vip_text));
+	a->link->refused_vip = (struct ip_addr){0};
 	if (request->kind == FWD_WGPEER) {
 		agent_peers_answered(a, request, true);
 		return;
 	}
+	memcpy(a->link->refused_vip.b, request->addr, sizeof(request->addr));
 	/* Asked again later, with everything: the cause may go away. */
 	a->link->forwarder.is_refused = true;
 	a->link->forwarder.retry_ms = agent_now_ms(a) + RETRY_MS;

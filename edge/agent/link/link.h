@@ -54,7 +54,9 @@ struct link_state {
 			      const struct fwd_msg *reply);
 	/* Of the edgefwd that connected last. */
 	char fwd_text[AGENT_TEXT_MAX];	  /* the state of the connection */
-	char fwd_trouble[AGENT_TEXT_MAX]; /* the problem that edgefwd reports, "" = none */
+	struct ip_addr refused_vip;	  /* the subject of vip_text; zero for a WireGuard peer */
+	struct problem_list fwd_problems; /* the last complete report of edgefwd */
+	struct problem_list fwd_arriving; /* its next report */
 	char vip_text[AGENT_TEXT_MAX];	  /* the last refusal of a VIP or peer */
 	uint32_t map_id[DP_FD_COUNT];	  /* of the maps that edgefwd has passed */
 	bool has_meta;			  /* XDP programs can leave metadata for TC programs */
@@ -98,10 +100,8 @@ void agent_peers_close(struct agent *a);
 void agent_peers_removals_changed(struct agent *a);
 /* What the removal record of this node should name, so that its machine stays out. */
 struct model_removal agent_peers_removal(const struct agent *a, const struct node_id *id);
-#define AGENT_PEER_CONFLICTS_MAX 4 /* that status describes; it counts the others */
-/* Describes the first refused claims, and returns the number of all. */
-size_t agent_peer_conflicts(const struct agent *a,
-			    char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX]);
+/* Adds the refused claims. is_local: those that conflict with this node's own networks, else the others. */
+void agent_peer_conflicts(const struct agent *a, bool is_local, struct problem_list *l);
 
 /* ---- diagnostics.c */
 void agent_diagnostics_maps(struct agent *a); /* there are new maps */

@@ -5,7 +5,6 @@
 
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
-#include "gossip/base/hash.h"
 
 /* Guests and the predecessors of live nodes lose their claims in normal operation. */
 static bool is_conflict(const struct peer_claim *c, const struct peer_refusal *r)
@@ -70,39 +69,40 @@ static void describe_reason(const struct peer_refusal *r, enum peer_part part, c
 	}
 }
 
-size_t agent_peer_conflicts(const struct agent *a,
-			    char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX])
+void agent_peer_conflicts(const struct agent *a, bool is_local, struct problem_list *l)
 {
 	const struct agent_peers *f = a->link->peers;
 	char value[64], reason[112];
-	size_t count = 0;
 
 	for (const struct peer_claim *c = f->claim; c < f->claim + f->claim_count; c++) {
 		for (enum peer_part part = 0; part < PEER_PARTS; part++) {
-			if (!is_conflict(c, &c->refusal[part]) ||
-			    count++ >= AGENT_PEER_CONFLICTS_MAX)
+			const struct peer_refusal *r = &c->refusal[part];
+			struct problem_subject s = {.node = c->name, .item = value};
+
+			if (!is_conflict(c, r) || is_local != (r->reason == PEER_IN_UNDERLAY))
 				continue;
+			if (r->holder && r->holder->kind != PEER_GUEST && r->holder->is_down)
+				s.peer = r->holder->name;
 			describe_value(c, part, value, sizeof(value));
-			describe_reason(&c->refusal[part], part, reason, sizeof(reason));
-			snprintf(text[count - 1], AGENT_TEXT_MAX,
-				 "%s of %s%s is ignored, because it %s", value,
-				 c->kind == PEER_GUEST ? "" : "node ", c->name, reason);
+			describe_reason(r, part, reason, sizeof(reason));
+			problem_add(l, PROBLEM_PEER_CONFLICT, &s,
+				    "%s of %s%s is ignored, because it %s", value,
+				    c->kind == PEER_GUEST ? "" : "node ", c->name, reason);
 		}
 	}
-	return count;
 }
 
 void agent_peer_conflicts_log(struct agent *a)
 {
-	char text[AGENT_PEER_CONFLICTS_MAX][AGENT_TEXT_MAX];
-	size_t count = agent_peer_conflicts(a, text);
+	struct problem_list l = {0};
 	uint64_t sum = 0;
 
-	if (count > AGENT_PEER_CONFLICTS_MAX)
-		count = AGENT_PEER_CONFLICTS_MAX;
-	for (size_t i = 0; i < count; i++)
-		sum += hash_add(HASH_INIT, text[i], strlen(text[i]));
-	for (size_t i = 0; i < count && sum != a->link->peers->logged_sum; i++)
-		agent_log("warn", "peer_conflict", "text=\"%s\"", text[i]);
+	agent_peer_conflicts(a, true, &l);
+	agent_peer_conflicts(a, false, &l);
+	for (size_t i = 0; i < l.count; i++)
+		sum += problem_key(&l.entry[i]);
+	for (size_t i = 0; i < l.count && sum != a->link->peers->logged_sum; i++)
+		agent_log("warn", "peer_conflict", "text=\"%s\"", l.entry[i].text);
 	a->link->peers->logged_sum = sum;
+	problem_list_clear(&l);
 }

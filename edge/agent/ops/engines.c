@@ -28,16 +28,14 @@ struct agent_engine *agent_engine_note(struct agent *a, const struct container_r
 	engine->outcome = report->outcome;
 	memcpy(engine->error, report->error, sizeof(engine->error));
 	engine->reported_ms = agent_now_ms(a);
-	engine->problem_count = 0;
+	problem_list_clear(&engine->problems);
 	return engine;
 }
 
 void agent_engine_add_problem(struct agent_engine *engine, const char *container, const char *text)
 {
-	if (engine->problem_count < AGENT_CONTAINER_PROBLEMS_MAX)
-		snprintf(engine->problem[engine->problem_count], AGENT_CONTAINER_PROBLEM_BYTES,
-			 "container %s: %s", container, text);
-	engine->problem_count++;
+	problem_add(&engine->problems, PROBLEM_CONTAINER_LABEL, PROBLEM_OF(.item = container),
+		    "container %s: %s", container, text);
 }
 
 bool agent_engine_declares(const struct agent *a, const struct model_backend *b)
@@ -76,44 +74,20 @@ static bool is_silent(const struct agent *a)
 	return a->cfg.has_containers && agent_now_ms(a) >= a->opened_ms + AGENT_ENGINE_SILENT_MS;
 }
 
-bool agent_container_problem(const struct agent *a, size_t i, enum problem *ret_id,
-			     char ret_text[AGENT_CONTAINER_PROBLEM_BYTES])
+void agent_container_problems(const struct agent *a, struct problem_list *l)
 {
-	const struct agent_engine *engine, *end = a->ops->engine + AGENT_ENGINES_MAX;
-	size_t left_out = 0;
+	if (is_silent(a))
+		problem_add(l, PROBLEM_DISCOVERY_SILENT, NULL,
+			    "edgelabels does not report, so new containers are not discovered");
+	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++) {
+		const struct agent_engine *engine = &a->ops->engine[i];
 
-	if (is_silent(a) && !i--) {
-		*ret_id = PROBLEM_DISCOVERY_SILENT;
-		snprintf(ret_text, AGENT_CONTAINER_PROBLEM_BYTES,
-			 "edgelabels does not report, so new containers are not discovered");
-		return true;
+		if (is_failing(a, engine))
+			problem_add(l, PROBLEM_ENGINE_UNREACHABLE,
+				    PROBLEM_OF(.item = engine->socket),
+				    "the container engine at %s cannot be listed: %.160s",
+				    engine->socket, engine->error);
+		if (is_fresh(a, engine))
+			problem_list_merge(l, &engine->problems);
 	}
-	for (engine = a->ops->engine; engine < end; engine++) {
-		if (!is_failing(a, engine) || i--)
-			continue;
-		*ret_id = PROBLEM_ENGINE_UNREACHABLE;
-		snprintf(ret_text, AGENT_CONTAINER_PROBLEM_BYTES,
-			 "the container engine at %s cannot be listed: %.160s", engine->socket,
-			 engine->error);
-		return true;
-	}
-	for (engine = a->ops->engine; engine < end; engine++) {
-		size_t count = is_fresh(a, engine) ? engine->problem_count : 0;
-		size_t stored =
-			count < AGENT_CONTAINER_PROBLEMS_MAX ? count : AGENT_CONTAINER_PROBLEMS_MAX;
-
-		if (i < stored) {
-			*ret_id = PROBLEM_CONTAINER_LABEL;
-			memcpy(ret_text, engine->problem[i], AGENT_CONTAINER_PROBLEM_BYTES);
-			return true;
-		}
-		i -= stored;
-		left_out += count - stored;
-	}
-	if (i || !left_out)
-		return false;
-	*ret_id = PROBLEM_CONTAINER_LABEL;
-	snprintf(ret_text, AGENT_CONTAINER_PROBLEM_BYTES, "more problems of containers: %zu",
-		 left_out);
-	return true;
 }

@@ -11,14 +11,14 @@ struct agent_engine {
 	uint8_t outcome; /* enum container_outcome */
 	char error[CONTAINER_TEXT_MAX];
 	uint64_t reported_ms;
-	char problem[AGENT_CONTAINER_PROBLEMS_MAX][AGENT_CONTAINER_PROBLEM_BYTES];
-	size_t problem_count; /* also those that are not stored */
+	struct problem_list problems; /* of its containers */
 };
 
 /* ---- engines.c */
 /* Notes the outcome of a report, and forgets the engine's problems. NULL: there are too many engines. */
 struct agent_engine *agent_engine_note(struct agent *a, const struct container_report *report);
 void agent_engine_add_problem(struct agent_engine *engine, const char *container, const char *text);
+void agent_container_problems(const struct agent *a, struct problem_list *l);
 /* Would the next report restore this backend? */
 bool agent_engine_declares(const struct agent *a, const struct model_backend *b);
 

@@ -13,28 +13,33 @@ static const char *kind_text(uint8_t kind)
 	return name ? name : "unknown";
 }
 
-const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX])
+static void add_problem(const struct agent *a, const struct poison_entry *e, struct problem_list *l)
 {
-	const struct poison_entry *e = poison_at(a->poison, i);
 	char name[MODEL_NAME_MAX], key[AGENT_KEY_TEXT];
 
 	agent_key_text(e->key, e->key_len, key);
 	if (e->kind == AGENT_KIND_SUMMARY)
-		snprintf(buf, AGENT_TEXT_MAX,
-			 "the summary of region %s %s; the previous summary, if any, stays in "
-			 "effect",
-			 key,
-			 e->cause == POISON_DEATH ? "crashed edged and is not applied"
-						  : "can't be read");
+		problem_add(l, PROBLEM_SUMMARY_QUARANTINED, PROBLEM_OF(.item = key),
+			    "the summary of region %s %s; the previous summary, if any, stays in "
+			    "effect",
+			    key,
+			    e->cause == POISON_DEATH ? "crashed edged and is not applied"
+						     : "can't be read");
 	else
-		snprintf(buf, AGENT_TEXT_MAX, "a %s record written by %s %s, %s: \"%.100s\"",
-			 kind_text(e->kind), agent_node_name(a, &e->writer, name),
-			 e->cause == POISON_DEATH ? "crashed edged and is not applied"
-						  : "can't be read",
-			 e->has_former ? "so its previous version stays in effect"
-				       : "so it is ignored",
-			 key);
-	return buf;
+		problem_add(l, PROBLEM_RECORD_QUARANTINED, PROBLEM_OF(.peer = name, .item = key),
+			    "a %s record written by %s %s, %s: \"%.100s\"", kind_text(e->kind),
+			    agent_node_name(a, &e->writer, name),
+			    e->cause == POISON_DEATH ? "crashed edged and is not applied"
+						     : "can't be read",
+			    e->has_former ? "so its previous version stays in effect"
+					  : "so it is ignored",
+			    key);
+}
+
+void agent_poison_problems(const struct agent *a, struct problem_list *l)
+{
+	for (size_t i = 0; i < poison_count(a->poison); i++)
+		add_problem(a, poison_at(a->poison, i), l);
 }
 
 bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,

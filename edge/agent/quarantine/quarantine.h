@@ -7,8 +7,7 @@
 
 /* ---- quarantine.c */
 int agent_poison_open(struct agent *a);
-/* A sentence about the i-th that is quarantined. */
-const char *agent_poison_text(const struct agent *a, size_t i, char buf[AGENT_TEXT_MAX]);
+void agent_poison_problems(const struct agent *a, struct problem_list *l);
 /* The record that the core has under an entry's name. */
 bool agent_poison_core_record(const struct agent *a, const struct poison_entry *e,
 			      struct record *ret_record);

@@ -42,8 +42,8 @@ void agent_regions_again(struct agent *a);
 bool agent_regions_find(const struct agent *a, const char *name, struct gossip_member *ret_member);
 
 /* ---- regions_status.c */
-size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*text)[AGENT_TEXT_MAX],
-			      size_t max);
+/* is_local: those that only this node can see, else those that its whole region finds. */
+void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l);
 
 /* ---- regions_store.c */
 void agent_regions_load(struct agent *a);

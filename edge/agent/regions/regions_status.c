@@ -29,26 +29,7 @@ bool agent_region_look(const struct agent *a, const char *name, struct agent_reg
 	return false;
 }
 
-struct texts {
-	enum problem *id;
-	char (*text)[AGENT_TEXT_MAX];
-	size_t count, max;
-};
-
-__attribute__((format(printf, 3, 4))) static void add(struct texts *t, enum problem problem,
-						      const char *fmt, ...)
-{
-	va_list ap;
-
-	if (t->count == t->max)
-		return;
-	t->id[t->count] = problem;
-	va_start(ap, fmt);
-	vsnprintf(t->text[t->count++], AGENT_TEXT_MAX, fmt, ap);
-	va_end(ap);
-}
-
-static void add_region(const struct agent *a, const struct gossip_region *g, struct texts *t)
+static void add_region(const struct agent *a, const struct gossip_region *g, struct problem_list *l)
 {
 	uint64_t now = agent_now_ms(a);
 	char name[MODEL_NAME_MAX];
@@ -56,22 +37,25 @@ static void add_region(const struct agent *a, const struct gossip_region *g, str
 	if (g->is_dead && agent_region_is_gone(a, g->name))
 		return;
 	if (g->is_dead)
-		add(t, PROBLEM_REGION_DEAD,
-		    "region %s is dead for %llu s: none of its nodes responds, so its backends are "
-		    "not used",
-		    g->name, (unsigned long long)((now - g->since_ms) / 1000));
+		problem_add(l, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = g->name),
+			    "region %s is dead for %llu s: none of its nodes responds, so its "
+			    "backends are "
+			    "not used",
+			    g->name, (unsigned long long)((now - g->since_ms) / 1000));
 	else if (!g->has_value && now > a->opened_ms + BEHIND_MS)
-		add(t, PROBLEM_SUMMARY_MISSING,
-		    "region %s has sent no summary, so its backends are unknown", g->name);
+		problem_add(l, PROBLEM_SUMMARY_MISSING, PROBLEM_OF(.item = g->name),
+			    "region %s has sent no summary, so its backends are unknown", g->name);
 	if (g->is_behind && !g->is_dead && now > g->behind_since_ms + BEHIND_MS)
-		add(t, PROBLEM_SUMMARY_OUTDATED,
-		    "the summary of region %s is outdated: node %s has had a newer one for %llu s, "
-		    "and this node has requested it",
-		    g->name, agent_node_name(a, &g->newest_from, name),
-		    (unsigned long long)((now - g->behind_since_ms) / 1000));
+		problem_add(l, PROBLEM_SUMMARY_OUTDATED, PROBLEM_OF(.item = g->name),
+			    "the summary of region %s is outdated: node %s has had a newer one for "
+			    "%llu s, "
+			    "and this node has requested it",
+			    g->name, agent_node_name(a, &g->newest_from, name),
+			    (unsigned long long)((now - g->behind_since_ms) / 1000));
 }
 
-static void add_mismatch(const struct agent *a, const struct gossip_mismatch *x, struct texts *t)
+static void add_mismatch(const struct agent *a, const struct gossip_mismatch *x,
+			 struct problem_list *l)
 {
 	char name[MODEL_NAME_MAX], ip[IP_TEXT_MAX];
 	const char *at =
@@ -80,60 +64,61 @@ static void add_mismatch(const struct agent *a, const struct gossip_mismatch *x,
 	unsigned int spoken = gossip_core_version(a->core, &own);
 
 	if (x->version_lo)
-		add(t, PROBLEM_PROTOCOL_MISMATCH,
-		    "node %s at %s cannot join: it supports protocol versions %u-%u, this node "
-		    "supports %u-%u, and the mesh uses %u",
-		    agent_node_name(a, &x->id, name), at, x->version_lo, x->version_hi, own.lo,
-		    own.hi, spoken);
+		problem_add(
+			l, PROBLEM_PROTOCOL_MISMATCH, PROBLEM_OF(.item = at),
+			"node %s at %s cannot join: it supports protocol versions %u-%u, this node "
+			"supports %u-%u, and the mesh uses %u",
+			agent_node_name(a, &x->id, name), at, x->version_lo, x->version_hi, own.lo,
+			own.hi, spoken);
 	else
-		add(t, PROBLEM_MODE_MISMATCH,
-		    "node %s at %s uses a different [regions] mode than this node (%s), so they "
-		    "exchange only part of their state",
-		    agent_node_name(a, &x->id, name), at,
-		    a->cfg.has_regions ? "summaries" : "flat");
+		problem_add(l, PROBLEM_MODE_MISMATCH, PROBLEM_OF(.item = at),
+			    "node %s at %s uses a different [regions] mode than this node (%s), so "
+			    "they "
+			    "exchange only part of their state",
+			    agent_node_name(a, &x->id, name), at,
+			    a->cfg.has_regions ? "summaries" : "flat");
 }
 
-static void add_mismatches(const struct agent *a, struct texts *t)
+static void add_mismatches(const struct agent *a, struct problem_list *l)
 {
 	struct gossip_mismatch list[GOSSIP_MISMATCHES_MAX];
 	size_t count = gossip_core_mismatches(a->core, list);
 
 	for (size_t i = 0; i < count; i++)
-		add_mismatch(a, &list[i], t);
+		add_mismatch(a, &list[i], l);
 }
 
-/* One name or number twice, in two regions: nobody there could refuse it. */
-static void add_clashes(const struct agent *a, struct texts *t)
+/* One name twice, in two regions: nobody there could refuse it. */
+static void add_clashes(const struct agent *a, struct problem_list *l)
 {
 	const struct route_view *v = &a->world->view;
 
-	if (a->regions->clash_text[0])
-		add(t, PROBLEM_NUMBER_COLLISION, "%s", a->regions->clash_text);
 	for (size_t i = 0; i < v->node_count; i++) {
 		const struct route_node *n = &v->node[i];
 
 		if (n->is_summary && !strcmp(n->node.name, a->cfg.self.name)) {
-			add(t, PROBLEM_NAME_IN_OTHER_REGION,
-			    "a node of region %s has the same name as this node, %s",
-			    n->node.region, n->node.name);
+			problem_add(l, PROBLEM_NAME_IN_OTHER_REGION, NULL,
+				    "a node of region %s has the same name as this node, %s",
+				    n->node.region, n->node.name);
 			return;
 		}
 	}
 }
 
-size_t agent_regions_problems(const struct agent *a, enum problem *id, char (*text)[AGENT_TEXT_MAX],
-			      size_t max)
+void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l)
 {
-	struct texts t = {.id = id, .text = text, .max = max};
 	struct gossip_region g;
 
+	if (is_local) {
+		add_mismatches(a, l);
+		add_clashes(a, l);
+		return;
+	}
 	for (size_t i = 0; i < gossip_core_region_count(a->core); i++) {
 		gossip_core_region_at(a->core, i, &g);
 		if (!g.is_own)
-			add_region(a, &g, &t);
+			add_region(a, &g, l);
 	}
-	add_mismatches(a, &t);
-	if (a->regions && a->world)
-		add_clashes(a, &t);
-	return t.count;
+	if (a->regions && a->regions->clash_text[0])
+		problem_add(l, PROBLEM_NUMBER_COLLISION, NULL, "%s", a->regions->clash_text);
 }

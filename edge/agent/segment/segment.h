@@ -88,13 +88,7 @@ void agent_on_link_tick(struct agent *a);
 const struct subnet *agent_on_link_unanswered(const struct agent *a, const struct route_vip *vip);
 
 /* ---- segment_status.c */
-struct segment_problems {
-	enum problem id[AGENT_PROBLEMS_MAX / 2];
-	char text[AGENT_PROBLEMS_MAX / 2][AGENT_TEXT_MAX];
-	size_t count;
-};
 /* is_local: those that only this node can see, else those that every node finds in the records. */
-void agent_segment_problems(const struct agent *a, bool is_local,
-			    struct segment_problems *ret_list);
+void agent_segment_problems(const struct agent *a, bool is_local, struct problem_list *l);
 
 #endif

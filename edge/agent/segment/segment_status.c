@@ -1,29 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What `edgectl status` shows of segments: the holder of each VIP, and problems. */
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/segment/segment.h"
-
-#define SHOWN_MAX 3 /* VIPs for each kind of problem, so that other problems have room */
-
-__attribute__((format(printf, 3, 4))) static void add(struct segment_problems *l, enum problem id,
-						      const char *fmt, ...)
-{
-	size_t same = 0;
-	va_list ap;
-
-	for (size_t i = 0; i < l->count; i++)
-		same += l->id[i] == id;
-	if (same == SHOWN_MAX || l->count == sizeof(l->id) / sizeof(l->id[0]))
-		return;
-	l->id[l->count] = id;
-	va_start(ap, fmt);
-	vsnprintf(l->text[l->count++], sizeof(l->text[0]), fmt, ap);
-	va_end(ap);
-}
 
 static void show_vip(const struct agent *a, const struct segment_edges *segment,
 		     const struct route_vip *vip, agent_holder_cb cb, void *arg)
@@ -69,7 +50,7 @@ void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg)
 struct unheld {
 	const struct route_view *view;
 	bool *is_served; /* by index into view->vip */
-	struct segment_problems *list;
+	struct problem_list *list;
 };
 
 /* A VIP without a usable backend or without a running edge has a problem of its own. */
@@ -79,12 +60,14 @@ static void unheld_cb(const struct agent_holder *h, void *arg)
 	char ip[IP_TEXT_MAX];
 
 	if (!h->holder && h->has_edge && u->is_served[h->vip - u->view->vip])
-		add(u->list, PROBLEM_VIP_NOT_HELD, "vip %s has no holder on segment %s%s%s",
-		    ip_text(&h->vip->addr, ip), h->segment, h->winner ? "; waiting for node " : "",
-		    h->winner ? h->winner : "");
+		problem_add(u->list, PROBLEM_VIP_NOT_HELD,
+			    PROBLEM_OF(.vip = h->vip->addr, .item = h->segment),
+			    "vip %s has no holder on segment %s%s%s", ip_text(&h->vip->addr, ip),
+			    h->segment, h->winner ? "; waiting for node " : "",
+			    h->winner ? h->winner : "");
 }
 
-static void add_unheld(const struct agent *a, struct segment_problems *l)
+static void add_unheld(const struct agent *a, struct problem_list *l)
 {
 	const struct route_view *view = &a->world->view;
 	const struct route_plan *r = a->world->routes;
@@ -108,7 +91,7 @@ static void add_unheld(const struct agent *a, struct segment_problems *l)
 	free(u.is_served);
 }
 
-static void add_shared(const struct agent *a, struct segment_problems *l)
+static void add_shared(const struct agent *a, struct problem_list *l)
 {
 	struct segment_edges all;
 
@@ -119,10 +102,11 @@ static void add_shared(const struct agent *a, struct segment_problems *l)
 
 		if (!strcmp(x->segment.name, y->segment.name) &&
 		    x->segment.is_floating != y->segment.is_floating)
-			add(l, PROBLEM_SEGMENT_MIXED,
-			    "on segment %s, node %s has a floating_hook and node %s has none",
-			    x->segment.name, (x->segment.is_floating ? x : y)->node->node.name,
-			    (x->segment.is_floating ? y : x)->node->node.name);
+			problem_add(
+				l, PROBLEM_SEGMENT_MIXED, PROBLEM_OF(.item = x->segment.name),
+				"on segment %s, node %s has a floating_hook and node %s has none",
+				x->segment.name, (x->segment.is_floating ? x : y)->node->node.name,
+				(x->segment.is_floating ? y : x)->node->node.name);
 	}
 	if (all.count)
 		add_unheld(a, l);
@@ -131,18 +115,19 @@ static void add_shared(const struct agent *a, struct segment_problems *l)
 
 /* ---- problems of this node */
 
-static void add_forwarder(const struct agent *a, const struct err *e, struct segment_problems *l)
+static void add_forwarder(const struct agent *a, const struct err *e, struct problem_list *l)
 {
 	if (e->code == -EADDRINUSE)
-		add(l, PROBLEM_VIP_CONFLICT, "the machine %s", e->text);
+		problem_add(l, PROBLEM_VIP_CONFLICT, NULL, "the machine %s", e->text);
 	else if (e->code == -EHOSTUNREACH)
-		add(l, PROBLEM_HOLDER_SILENT, "%s", e->text);
+		problem_add(l, PROBLEM_HOLDER_SILENT, NULL, "%s", e->text);
 	else if (e->code && e->code != -ENETUNREACH) /* a LAN may work without its gateway */
-		add(l, PROBLEM_SEGMENT_UNUSABLE, "this edge cannot serve segment %s: %.150s",
-		    a->cfg.segment.name, e->text);
+		problem_add(l, PROBLEM_SEGMENT_UNUSABLE, NULL,
+			    "this edge cannot serve segment %s: %.150s", a->cfg.segment.name,
+			    e->text);
 }
 
-static void add_local(const struct agent *a, struct segment_problems *l)
+static void add_local(const struct agent *a, struct problem_list *l)
 {
 	const struct route_view *view = &a->world->view;
 	const struct segment_state *s = a->segment;
@@ -152,25 +137,25 @@ static void add_local(const struct agent *a, struct segment_problems *l)
 		add_forwarder(a, s->refusal.code ? &s->refusal : &s->forwarder, l);
 	for (const struct held_vip *v = s->vips; v; v = v->hh.next)
 		if (v->hook.failures)
-			add(l, PROBLEM_HOOK_FAILED, "floating_hook failed for vip %s: %s",
-			    ip_text(&v->addr, ip), v->hook.text);
+			problem_add(l, PROBLEM_HOOK_FAILED, PROBLEM_OF(.vip = v->addr),
+				    "floating_hook failed for vip %s: %s", ip_text(&v->addr, ip),
+				    v->hook.text);
 	for (size_t i = 0; s->subnets.count && i < view->vip_count; i++) {
 		const struct route_vip *vip = &view->vip[i];
 		const struct subnet *net = agent_on_link_unanswered(a, vip);
 
 		if (net)
-			add(l, PROBLEM_VIP_ON_LINK,
-			    "vip %s is on the subnet of %s, but no edge answers %s for it",
-			    ip_text(&vip->addr, ip), net->ifname,
-			    ip_is_v4(&vip->addr) ? "ARP" : "neighbour solicitations");
+			problem_add(l, PROBLEM_VIP_ON_LINK, PROBLEM_OF(.vip = vip->addr),
+				    "vip %s is on the subnet of %s, but no edge answers %s for it",
+				    ip_text(&vip->addr, ip), net->ifname,
+				    ip_is_v4(&vip->addr) ? "ARP" : "neighbour solicitations");
 	}
 }
 
-void agent_segment_problems(const struct agent *a, bool is_local, struct segment_problems *ret_list)
+void agent_segment_problems(const struct agent *a, bool is_local, struct problem_list *l)
 {
-	ret_list->count = 0;
 	if (is_local)
-		add_local(a, ret_list);
+		add_local(a, l);
 	else
-		add_shared(a, ret_list);
+		add_shared(a, l);
 }

@@ -147,6 +147,7 @@ ok '  the same with ignore_routes_with_linkdown' soon always_second
 router ip link set second down
 ok 'both are dead: no VIP is announced' soon announced 0
 ok '  and status says why' soon has_problem fra-1 no_public_interface
+ok '  beside the uplink, which is a second problem of edgefwd' soon has_problem fra-1 uplink_down
 router ip link set second up
 router ip link set fra-1 up
 lab_addr r-fra fra-1 fd00:1:1::1/64

@@ -17,15 +17,24 @@ problems() { lab_ctl "${1:-fra-1}" --json status | jq -r '.problems[]'; }
 has() { problems "${2:-}" | grep -F -- "$1"; }
 names() { lab_wait "the problem: $1" 15 has "$@" || { problems "${2:-}"; return 1; }; }
 is_well() { lab_wait 'no problem' 15 lab_ctl fra-1 status --check || { problems; return 1; }; }
+exits() { # CODE OPTION...
+	lab_ctl fra-1 status --check "${@:2}"
+	is $? "$1"
+}
+first() { lab_ctl fra-1 --json status | jq -r '.problem_list[0] | "\(.id) \(.hop) \(.services | join(",")) \(.fix)"'; }
 serve() { lab_ctl fra-1 service add "$1" --vip "$2" --port udp/53 && lab_ctl fra-1 backend add "$1" "$(lab_addr4 fra-1):5353"; }
 remove() { lab_ctl fra-1 backend rm "$1/$(lab_addr4 fra-1):5353" && lab_ctl fra-1 service rm "$1"; }
 restart() { lab_kill "$1" edged KILL && lab_start "$1" edged && lab_wait "edged on $1" 20 lab_ctl "$1" status; }
 
 ok 'a VIP that only the other edge announces' serve dns 203.0.113.1
 ok '... is no problem' eval 'lab_ctl fra-1 wait --converged && is_well'
+ok '... for Nagios either' exits 0 --nagios
 ok 'verify right after a change' eval 'lab_ctl fra-1 service set dns pps=1000 && lab_ctl fra-1 verify'
 ok 'that edge is drained' lab_ctl fra-1 node drain fra-2
 ok '... which is named' names 'vip 203.0.113.1 of service dns is not announced'
+ok '... with its hop, its service and the node in the fix' like "$(first)" 'vip_not_announced edge dns *node undrain fra-2*'
+ok '... --check exits with 1' exits 1
+ok '... and with 2 for Nagios' exits 2 --nagios
 lab_ctl fra-1 node undrain fra-2 >/dev/null
 ok 'the events show the drain and its end' like "$(lab_ctl fra-1 events)" '*node/fra-2 drained*node/fra-2 no longer drained*'
 ok "a VIP in nobody's prefix" serve odd 203.0.113.128
@@ -60,6 +69,7 @@ rm "$DISK/filler"
 ok '... until there is room' is_well
 lab_kill fra-2 edgefwd KILL
 ok "the other node's edgefwd is gone: that is named" names 'node fra-2 (fra) says: edgefwd is not connected'
+ok '... as a warning for Nagios' exits 1 --nagios
 lab_start fra-2 edgefwd
 is_loaded() { is "$(grep -c ' ready ' "$LAB_DIR/fra-2/edgefwd.log")" 2; }
 lab_wait 'edgefwd on fra-2' 60 is_loaded
@@ -67,5 +77,6 @@ ok '... and not after a restart of both daemons' eval 'restart fra-2 && is_well'
 ok 'verify right after a restart' eval 'restart fra-2 && lab_wait it 10 lab_sees fra-2 2 && lab_ctl fra-2 verify && lab_ctl fra-1 verify'
 
 lab_kill fra-1 edged KILL
+ok 'without edged, the state is unknown for Nagios' exits 3 --nagios
 ok 'a node starts, and no seed is there: it never says that all is well' eval "restart fra-2 && has 'no seed has answered' fra-2"
 tap_end

@@ -145,8 +145,8 @@ static bool is_named(const char *part)
 	struct agent_view v;
 
 	agent_look(current->agent, &v);
-	for (size_t i = 0; i < v.problem_count; i++)
-		if (strstr(v.problem[i], part))
+	for (size_t i = 0; i < v.problems->count; i++)
+		if (strstr(v.problems->entry[i].text, part))
 			return true;
 	return false;
 }

@@ -300,11 +300,12 @@ static void test_summary_when_a_number_is_taken_then_left_out_and_named(void **s
 	tell("nyc", &f, 1);
 	assert_int_equal(used(), 1);
 	agent_look(current->agent, &v);
-	assert_true(v.problem_count > 0);
-	for (size_t i = 0; i < v.problem_count; i++)
-		if (strstr(v.problem[i], "node nyc-1 (nyc) has the number of node a (r1)"))
-			i = v.problem_count = 0;
-	assert_int_equal(v.problem_count, 0);
+	size_t found = 0;
+
+	for (size_t i = 0; i < v.problems->count; i++)
+		found += strstr(v.problems->entry[i].text,
+				"node nyc-1 (nyc) has the number of node a (r1)") != NULL;
+	assert_int_equal(found, 1);
 	node_stop(*state);
 }
 

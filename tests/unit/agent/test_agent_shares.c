@@ -79,8 +79,8 @@ static bool has_problem(enum problem problem)
 	struct agent_view v;
 
 	agent_look(current->agent, &v);
-	for (size_t i = 0; i < v.problem_count; i++)
-		if (v.problem_id[i] == problem)
+	for (size_t i = 0; i < v.problems->count; i++)
+		if (v.problems->entry[i].id == problem)
 			return true;
 	return false;
 }

@@ -260,18 +260,11 @@ int agent_containers_report(struct agent *a, const struct container_report *repo
 	return 0;
 }
 
-bool agent_container_problem(const struct agent *a, size_t i, enum problem *ret_id,
-			     char ret_text[AGENT_CONTAINER_PROBLEM_BYTES])
-{
-	(void)a;
-	(void)i;
-	(void)ret_id;
-	(void)ret_text;
-	return false;
-}
-
 void agent_look(struct agent *a, struct agent_view *ret_view)
 {
+	static struct problem_entry made_up = {.text = "the made-up problem"};
+	static const struct problem_list problems = {.entry = &made_up, .count = 1};
+
 	(void)a;
 	*ret_view = (struct agent_view){
 		.view = &fake.view,
@@ -286,8 +279,8 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 		.routes_at_ms = FAKE_NOW_MS - 500,
 		.compute_us = 120,
 		.compute_us_max = 300,
-		.problem = {"the made-up problem"},
-		.problem_count = 1,
+		.self_name = fake.node[0].node.name,
+		.problems = &problems,
 	};
 }
 
@@ -298,13 +291,13 @@ void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg)
 	(void)arg;
 }
 
-bool agent_trouble_of(const struct agent *a, const struct gossip_member *m,
-		      struct model_trouble *ret_trouble)
+void agent_trouble_of(const struct agent *a, const struct gossip_member *m,
+		      struct problem_list *ret_list)
 {
 	(void)a;
 	(void)m;
-	*ret_trouble = fake.trouble;
-	return fake.trouble.count > 0;
+	*ret_list = (struct problem_list){0};
+	problem_list_merge(ret_list, &fake.trouble);
 }
 
 uint64_t agent_data_heard_ms(const struct agent *a, const struct ip_addr *mesh_addr)

@@ -41,7 +41,7 @@ struct fake {
 	struct route_node node[4];
 	struct gossip_member member[4];
 	struct gossip_shared shared;
-	struct model_trouble trouble; /* of each member */
+	struct problem_list trouble; /* of each member */
 	struct model_service service[2];
 	struct route_backend backend[3];
 	struct model_health health[3];

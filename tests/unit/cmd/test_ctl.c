@@ -51,20 +51,21 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 	static const char *const want[] = {
 		"\"problems\"=>[\"service dns (IPv6) has no usable backend (3 configured)\"",
 		"service web (IPv4) has no backend",
-		"the made-up problem",
-		"node f1 (fra) is headless for 3.2 s: its edged does not respond",
 		("node s1 (sin) is dead for 3.2 s: new flows avoid it where they can [packets go "
 		 "elsewhere]"),
+		"the made-up problem",
+		"node f1 (fra) is headless for 3.2 s: its edged does not respond",
 		"node s2 (sin) is suspect for 3.2 s: it does not respond",
 		"backend f1/dns/10.0.0.2:5300 is failing for 1.0 min: connection refused",
 		("node a1 (ams) is out of sync with this node: it is missing 5 updates and has "
 		 "newer records from 3 nodes [has other records than this one]"),
 		"2000 deletions are remembered until node s1 (dead for 3.2 s) has seen them",
 		("\"problem_list\"=>[{\"id\"=>\"no_usable_backend\", \"severity\"=>\"critical\", "
-		 "\"text\"=>\"service dns (IPv6) has no usable backend (3 configured)\", "
-		 "\"fix\"=>\"Run `edgectl route show"),
+		 "\"text\"=>\"service dns (IPv6) has no usable backend (3 configured) (hop: "),
+		"Run `edgectl route show dns`",
+		"new flows avoid it where they can (hop: tunnel; service",
+		"run `edgectl node rm s1`",
 		"\"node_headless\", \"severity\"=>\"warning\"",
-		"new flows avoid it where they can\", \"fix\"",
 		"\"backend_failing\"",
 		"\"records_differ\"",
 		"\"deletions_pending\"",
@@ -115,7 +116,9 @@ static void test_status_when_a_live_node_tells_of_trouble_then_it_is_named(void 
 	const char *text;
 
 	(void)state;
-	fake.trouble = (struct model_trouble){.text = {"one", "two"}, .count = 2, .left_out = 3};
+	problem_add(&fake.trouble, PROBLEM_OTHER, NULL, "one");
+	problem_add(&fake.trouble, PROBLEM_OTHER, NULL, "two");
+	fake.trouble.left_out = 3;
 	fake.member[3].state = GOSSIP_ALIVE;
 	must_start();
 	text = ask("status", NULL);
@@ -125,13 +128,44 @@ static void test_status_when_a_live_node_tells_of_trouble_then_it_is_named(void 
 			 strstr(text, "s2 (sin) says: ") + strlen("s2 (sin)"));
 	must_have(text,
 		  "\"other\", \"severity\"=>\"warning\", \"text\"=>\"node s2 (sin) reports: one\"");
-	fake.trouble = (struct model_trouble){.text = {"disk full [the store is broken]"},
-					      .problem = {PROBLEM_STORE_BROKEN},
-					      .count = 1};
+	problem_add(&fake.trouble, PROBLEM_STORE_BROKEN, NULL, "disk full");
 	text = ask("status", NULL);
+	problem_list_clear(&fake.trouble);
 	must_have(text, "\"node s2 (sin) says: disk full [the store is broken]\"");
 	must_have(text, "\"store_broken\", \"severity\"=>\"warning\", \"text\"=>\"node s2 (sin) "
 			"reports: disk full\"");
+}
+
+/* a1, f1 and s1 have backends of dns. Only s2 is an edge, and it announces only web. */
+static void test_status_when_a_problem_has_a_hop_then_it_names_the_services_there(void **state)
+{
+	const char *text;
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++)
+		fake.node[i].node.is_edge = false;
+	fake.node[3].node.vips = (struct model_prefixes){.count = 1, .is_told = true};
+	assert_int_equal(ip_parse_prefix("192.0.2.80/32", fake.node[3].node.vips.prefix), 0);
+	fake.member[3].state = GOSSIP_ALIVE;
+	problem_add(&fake.trouble, PROBLEM_TC_BLOCKED, NULL, "blocked");
+	problem_add(&fake.trouble, PROBLEM_LINK_DOWN, PROBLEM_OF(.peer = "f1"), "link");
+	problem_add(&fake.trouble, PROBLEM_HOOK_FAILED, PROBLEM_OF(.vip = fake.service[0].vip[0]),
+		    "hook");
+	problem_add(&fake.trouble, PROBLEM_REGION_DEAD, PROBLEM_OF(.item = "fra"), "region");
+	must_start();
+	text = ask("status", NULL);
+	must_have(text, "where they can (hop: tunnel; service: dns)");
+	must_have(text, "\"hop\"=>\"tunnel\", \"services\"=>[\"dns\"]");
+	must_have(text, "\"hop\"=>nil, \"services\"=>[]");
+	must_have(text, "reports: blocked (hop: edge; service: web)");
+	must_have(text, "reports: hook (hop: edge; service: dns)");
+	must_have(text, "reports: region (hop: tunnel; service: dns)");
+	must_have(text, "reports: link\""); /* no service uses that tunnel */
+	fake.node[3].node.vips.is_told = false;
+	text = ask("status", NULL);
+	must_have(text, "reports: blocked (hop: edge; services: dns, web)");
+	must_have(text, "reports: link (hop: tunnel; service: dns)");
+	problem_list_clear(&fake.trouble);
 }
 
 static void test_status_when_a_filter_denies_everybody_then_says_so(void **state)
@@ -501,6 +535,7 @@ int main(void)
 		LIVE(test_verbs_when_client_goes_first_then_the_answer_is_dropped),
 		LIVE(test_close_when_an_answer_is_due_then_client_is_cut_off),
 		LIVE(test_status_when_no_edge_announces_a_vip_then_says_so),
+		LIVE(test_status_when_a_problem_has_a_hop_then_it_names_the_services_there),
 		LIVE(test_status_when_a_live_node_tells_of_trouble_then_it_is_named),
 	};
 #undef LIVE

@@ -28,7 +28,10 @@ static json_t *parse(const char *text)
 
 static const char status_text[] =
 	"{\"cluster\": \"lab\", \"self\": \"a1\", \"region\": \"ams\", \"version\": \"0.1.0\","
-	" \"problems\": [\"one\", \"two\"],"
+	" \"problems\": [\"one\", \"two\", \"three\"], \"problem_list\": ["
+	"  {\"id\": \"node_dead\", \"severity\": \"critical\", \"hop\": \"tunnel\"},"
+	"  {\"id\": \"node_dead\", \"severity\": \"critical\", \"hop\": \"tunnel\"},"
+	"  {\"id\": \"store_slow\", \"severity\": \"warning\", \"hop\": null}],"
 	" \"nodes\": ["
 	"  {\"name\": \"a1\", \"region\": \"ams\", \"state\": \"alive\", \"since_ms\": 90500, "
 	"\"is_self\": true, \"rtt_us\": null},"

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The table of problems: its stable phrases, its ids on the wire, and the parts of the manual that it yields. */
+#include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -129,14 +130,85 @@ static void test_id_when_missing_or_unknown_then_the_text_still_arrives(void **s
 	}
 }
 
+static void test_entry_when_every_subject_is_longest_then_it_arrives(void **state)
+{
+	struct problem_list l = {0};
+	uint8_t buf[RECORD_VALUE_MAX];
+	char x[PROBLEM_TEXT_MAX] = "";
+	struct problem_entry got;
+	uint64_t nonce;
+	int len;
+
+	(void)state;
+	memset(x, 'x', sizeof(x) - 1);
+	problem_add(&l, PROBLEM_SHARE_UNSUPPORTED,
+		    PROBLEM_OF(.service = x, .node = x, .peer = x, .item = x, .vip = {{0x20}},
+			       .hop = PROBLEM_HOP_WAY_BACK),
+		    "%s", x);
+	len = model_problem_encode(l.entry, UINT64_MAX, buf, sizeof(buf));
+	assert_true(len > 0);
+	assert_int_equal(model_problem_decode(buf, (size_t)len, &got, &nonce), 0);
+	assert_int_equal(got.hop, PROBLEM_HOP_WAY_BACK);
+	assert_int_equal(problem_key(&got), problem_key(l.entry));
+	problem_list_clear(&l);
+}
+
+static void test_list_when_full_then_the_most_frequent_warning_is_dropped(void **state)
+{
+	struct problem_list l = {0};
+
+	(void)state;
+	for (int i = 0; i < PROBLEMS_MAX; i++)
+		problem_add(&l, PROBLEM_CONTAINER_LABEL, NULL, "%d", i);
+	problem_add(&l, PROBLEM_STORE_SLOW, NULL, "slow");
+	problem_add(&l, PROBLEM_NODE_DEAD, NULL, "dead");
+	assert_int_equal(l.count, PROBLEMS_MAX);
+	assert_int_equal(l.left_out, 2);
+	assert_string_equal(l.entry[0].text, "dead");
+	assert_string_equal(l.entry[1].text, "0");
+	assert_string_equal(l.entry[PROBLEMS_MAX - 1].text, "slow");
+	for (int i = 1; i < PROBLEMS_MAX; i++)
+		problem_add(&l, PROBLEM_NO_BACKEND, NULL, "%d", i);
+	problem_add(&l, PROBLEM_STORE_SLOW, NULL, "slow");
+	assert_int_equal(l.entry[PROBLEMS_MAX - 1].id, PROBLEM_NO_BACKEND);
+	problem_list_clear(&l);
+}
+
+static void test_fix_when_shown_then_it_has_names_and_no_placeholder(void **state)
+{
+	static const char *const placeholder[] = {"{", "}", "SERVICE", "NODE", "NAME", "ADDRESS"};
+	struct problem_entry e = {.service = "web", .node = "fra-1"};
+	char fix[PROBLEM_TEXT_MAX];
+
+	(void)state;
+	for (e.id = 0; e.id < PROBLEM_COUNT; e.id++) {
+		assert_true(strlen(problem_fix(&e, fix)) > 0);
+		for (size_t i = 0; i < sizeof(placeholder) / sizeof(placeholder[0]); i++)
+			assert_null(strstr(fix, placeholder[i]));
+	}
+	e.id = PROBLEM_VIP_RESERVED;
+	assert_null(strstr(problem_fix(&e, fix), "node rm"));
+	snprintf(e.peer, sizeof(e.peer), "fra-2");
+	assert_non_null(strstr(problem_fix(&e, fix),
+			       ". If fra-2 is gone for good, run `edgectl node rm fra-2`."));
+}
+
 static void put_row(FILE *f, enum problem problem, const char *meaning)
 {
 	const struct problem_info *p = problem_info(problem);
+	bool is_name = false;
 
-	fprintf(f, "| `%s` | %s | %s | %s |\n", p->id, p->severity, meaning, p->fix);
+	fprintf(f, "| `%s` | %s | %s | ", p->id, problem_severity_name(problem), meaning);
+	for (const char *c = p->fix; *c; c++) {
+		if (*c == '{' || *c == '}')
+			is_name = *c == '{';
+		else
+			fputc(is_name ? toupper(*c) : *c, f);
+	}
+	fputs(" |\n", f);
 }
 
-#define ROW(name, id, severity, phrase, meaning, fix) put_row(f, PROBLEM_##name, meaning);
+#define ROW(name, id, severity, hop, phrase, meaning, fix) put_row(f, PROBLEM_##name, meaning);
 
 static void put_heading(FILE *f, const char *title)
 {
@@ -145,12 +217,15 @@ static void put_heading(FILE *f, const char *title)
 
 static void put_problems(FILE *f)
 {
-	fputs("`edgectl status` and the status page list current problems, and print a fix below "
+	fputs("`edgectl status` and the status page list current problems, worst first, and print "
+	      "a fix below "
 	      "each. `edgectl events` shows when a problem of this node began.\n\n"
 	      "In scripts, match the `id` in `problem_list` of `edgectl --json status`. Ids are "
 	      "stable, but texts can change.\n"
 	      "The severity is `critical` if traffic is probably lost or a node is out of service, "
-	      "and `warning` otherwise.\n\n"
+	      "and `warning` otherwise.\n"
+	      "The `hop` is where packets stop: `edge`, `tunnel`, `worker`, `application` or "
+	      "`way_back`. `services` lists up to 100 services that use that place.\n\n"
 	      "A problem of one node that lasts for a second also appears on the other nodes, with "
 	      "the same id, as `node NAME (REGION) reports: ...`.\n"
 	      "Apply the fix on that node. With `mode = summaries`, only its own region sees the "
@@ -199,6 +274,9 @@ int main(void)
 		cmocka_unit_test(test_phrase_when_the_text_lacks_it_then_it_is_appended),
 		cmocka_unit_test(test_ids_when_sent_then_each_arrives_with_the_longest_texts),
 		cmocka_unit_test(test_id_when_missing_or_unknown_then_the_text_still_arrives),
+		cmocka_unit_test(test_entry_when_every_subject_is_longest_then_it_arrives),
+		cmocka_unit_test(test_list_when_full_then_the_most_frequent_warning_is_dropped),
+		cmocka_unit_test(test_fix_when_shown_then_it_has_names_and_no_placeholder),
 		cmocka_unit_test(test_page_when_generated_then_it_equals_the_manual),
 		cmocka_unit_test(test_phrases_when_generated_then_they_equal_the_manual),
 	};
