@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <linux/if_arp.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -12,15 +11,12 @@
 
 #define MISSES_CERTAIN 2 /* a link that flaps for less than GUEST_LOOK_MS is missed once at most */
 #define MISSES_SILENT 4	 /* three seconds, the time in which the kernel sends three solicitations */
-#define NSID_MAX 65536	 /* the kernel assigns the lowest free namespace id */
 #define CLOCK_SLACK_MS 50 /* the kernel reports a neighbour's age in ticks of 10 ms */
-#define DISCARD_PORT 9
 #define NUD_RESOLVED (NUD_PERMANENT | NUD_NOARP | NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)
 
 /* What the guests of one look share. */
 struct look {
 	struct nl nl;
-	pid_t *pid_by_nsid; /* NULL until a guest needs it */
 	bool is_tap_known, has_tap;
 };
 
@@ -75,25 +71,6 @@ static uint32_t ask_port(struct look *l, const struct nl_neigh *n)
 
 /* ---- a container's own addresses, which /proc shows to every user */
 
-static void on_process(pid_t pid, int32_t nsid, void *arg)
-{
-	pid_t *pid_by_nsid = arg;
-
-	if (nsid < NSID_MAX && !pid_by_nsid[nsid])
-		pid_by_nsid[nsid] = pid;
-}
-
-/* A process in that namespace, or 0. /proc is read once in a look. */
-static pid_t find_process(struct look *l, int32_t nsid)
-{
-	if (l->pid_by_nsid)
-		return l->pid_by_nsid[nsid];
-	l->pid_by_nsid = calloc(NSID_MAX, sizeof(pid_t));
-	if (!l->pid_by_nsid || !netns_each_process(l->nl.requests, on_process, l->pid_by_nsid))
-		return 0;
-	return l->pid_by_nsid[nsid];
-}
-
 enum listing { LISTING_UNKNOWN, LISTING_HAS, LISTING_LACKS };
 
 struct address_search {
@@ -108,40 +85,37 @@ static void on_address(const struct ip_addr *addr, void *arg)
 	search->is_found |= ip_equal(addr, search->addr);
 }
 
-static enum listing read_listing(pid_t pid, const struct ip_addr *addr)
+static enum listing listing_of(struct look *l, const struct guest *g, const struct nl_link *port)
 {
-	struct address_search search = {.addr = addr};
-	bool is_whole = netns_each_address(pid, ip_is_v4(addr), on_address, &search);
+	struct address_search search = {.addr = &g->addr};
+	bool is_whole;
 
+	if (!g->pid || !port->is_veth || port->peer_nsid < 0 ||
+	    netns_id_of(l->nl.requests, g->pid) != port->peer_nsid)
+		return LISTING_UNKNOWN;
+	is_whole = netns_each_address(g->pid, ip_is_v4(&g->addr), on_address, &search);
 	if (search.is_found)
 		return LISTING_HAS;
 	return is_whole ? LISTING_LACKS : LISTING_UNKNOWN;
 }
 
-static enum listing listing_of(struct look *l, struct guest *g, const struct nl_link *port)
-{
-	if (!port->is_veth || port->peer_nsid < 0 || port->peer_nsid >= NSID_MAX)
-		return LISTING_UNKNOWN;
-	if (!g->state.pid || netns_id_of(l->nl.requests, g->state.pid) != port->peer_nsid)
-		g->state.pid = find_process(l, port->peer_nsid);
-	return g->state.pid ? read_listing(g->state.pid, &g->addr) : LISTING_UNKNOWN;
-}
-
 /* ---- the verdict */
 
 /* Makes the kernel resolve the guest, and the bridge learn its port from the answer. False: nothing was sent. */
-static bool solicit(const struct guest *g)
+static bool solicit(struct look *l, const struct guest *g)
 {
 	struct sockaddr_storage ss;
-	socklen_t len = ip_to_sockaddr(&g->addr, DISCARD_PORT, &ss);
-	int fd = socket(ss.ss_family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	bool is_sent;
+	socklen_t len = ip_to_sockaddr(&g->addr, 0, &ss);
+	int fd = socket(ss.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	struct nl_neigh n;
 
 	if (fd < 0)
 		return false;
-	is_sent = sendto(fd, "", 0, 0, (struct sockaddr *)&ss, len) == 0;
+	/* connect() does not report that a firewall has dropped the SYN, but the neighbour entry shows it. */
+	(void)connect(fd, (struct sockaddr *)&ss, len);
 	close(fd);
-	return is_sent;
+	return !nl_neigh_get(&l->nl, (int)g->way.ifindex, &g->way.next_hop, &n) &&
+	       (n.state & ~(NUD_STALE | NUD_FAILED));
 }
 
 /* Finds the link that leads to the guest. While the bridge does not know the port, that link is the bridge itself. */
@@ -172,7 +146,7 @@ static enum guest_fault judge(struct look *l, struct guest *g, const struct nl_n
 	enum listing listing;
 
 	if (!link->has_carrier) {
-		(void)solicit(g); /* it may be behind another port by now */
+		(void)solicit(l, g); /* it may be behind another port by now */
 		return GUEST_NO_LINK;
 	}
 	listing = listing_of(l, g, link);
@@ -181,23 +155,23 @@ static enum guest_fault judge(struct look *l, struct guest *g, const struct nl_n
 		return GUEST_PRESENT;
 	}
 	if (s->was_listed && (listing == LISTING_LACKS || s->gone == GUEST_NO_ADDRESS)) {
-		(void)solicit(g); /* another guest may have the address by now */
+		(void)solicit(l, g); /* another guest may have the address by now */
 		return GUEST_NO_ADDRESS;
 	}
 	if (n->state & NUD_RESOLVED) {
 		/* After a restart of edged, the entry may be older than the guest's disappearance. */
 		if (s->gone == GUEST_NO_ANSWER && !(n->state & (NUD_PERMANENT | NUD_NOARP)) &&
 		    (link->is_bridge || listing == LISTING_LACKS))
-			return solicit(g) ? GUEST_NO_ANSWER : GUEST_PRESENT;
+			return solicit(l, g) ? GUEST_NO_ANSWER : GUEST_PRESENT;
 		if (link->is_bridge && n->state == NUD_STALE)
-			(void)solicit(g);
+			(void)solicit(l, g);
 		return GUEST_PRESENT;
 	}
 	/* A located guest without an entry is idle. The kernel resolves it when a client sends.
 	 * After a miss, the entry may have failed, and the kernel soon deletes such entries. */
 	if (!n->state && !link->is_bridge && !s->gone && !s->miss_count)
 		return GUEST_PRESENT;
-	if (!solicit(g))
+	if (!solicit(l, g))
 		return GUEST_PRESENT;
 	if (s->gone)
 		return s->gone;
@@ -208,6 +182,7 @@ static void look_at(struct look *l, struct guest *g)
 {
 	struct guest_state *s = &g->state;
 	uint64_t now_ms = uv_hrtime() / 1000000;
+	uint32_t old_port = s->port_ifindex;
 	enum guest_fault fault;
 	struct nl_neigh n = {0}; /* state 0: there is no entry */
 	struct nl_link link;
@@ -220,6 +195,9 @@ static void look_at(struct look *l, struct guest *g)
 	    n.confirmed_ago_ms + CLOCK_SLACK_MS < now_ms - s->missed_ms)
 		*s = (struct guest_state){0};
 	if (locate(l, g, &n, &link))
+		return;
+	/* Only the next look has a process behind a new port. */
+	if (s->gone && link.is_veth && s->port_ifindex != old_port)
 		return;
 	fault = judge(l, g, &n, &link);
 	if (fault == GUEST_PRESENT) {
@@ -241,7 +219,6 @@ void guests_look(struct guest *guest, size_t count)
 		return;
 	for (size_t i = 0; i < count; i++)
 		look_at(&l, &guest[i]);
-	free(l.pid_by_nsid);
 	mnl_socket_close(l.nl.requests);
 }
 

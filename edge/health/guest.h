@@ -11,7 +11,7 @@
  * The neighbour entry alone is late and ambiguous. It stays valid for up to a minute, and only a privileged process can expire it.
  * It also fails for a paused VM, and for a guest whose firewall drops ICMPv6.
  *
- * Traffic   an empty UDP datagram to the discard port makes the kernel resolve a guest that is missing or not located yet
+ * Traffic   a SYN to port 0, where no application can listen, makes the kernel resolve a guest that is missing or not located yet
  * Blocks    on the kernel's RTNL lock and on /proc: call it outside the event loop
  * Threads   re-entrant; no globals
  */
@@ -30,8 +30,7 @@ enum guest_fault { GUEST_PRESENT, GUEST_NO_LINK, GUEST_NO_ADDRESS, GUEST_NO_ANSW
 struct guest_state {
 	enum guest_fault gone;
 	uint32_t port_ifindex; /* 0 = not known */
-	pid_t pid;	       /* a process in the guest's network namespace, 0 = none is known */
-	bool was_listed;       /* that namespace has listed the address */
+	bool was_listed;       /* the guest's network namespace has listed the address */
 	uint32_t miss_count;   /* consecutive looks that found a fault */
 	uint64_t missed_ms;    /* the first of them, CLOCK_MONOTONIC */
 };
@@ -40,6 +39,7 @@ struct guest {
 	struct ip_addr addr; /* first, for route_vip_cmp() */
 	struct deliver_way way;
 	struct guest_state state;
+	pid_t pid; /* containers_pid() of its port */
 };
 
 /* Updates each guest's state. A guest keeps its state if the kernel cannot be asked about it. */

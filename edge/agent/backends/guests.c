@@ -74,8 +74,12 @@ static struct guests_job *job_new(struct agent *a)
 	}
 	if (seen)
 		job = calloc(1, sizeof(*job) + HASH_CNT(by_addr, seen) * sizeof(job->guest[0]));
-	for (o = seen; job && o; o = o->by_addr.next)
-		job->guest[job->count++] = (struct guest){o->model.addr, o->way, o->guest};
+	for (o = seen; job && o; o = o->by_addr.next) {
+		uint32_t port = o->guest.port_ifindex ? o->guest.port_ifindex : o->way.ifindex;
+		pid_t pid = containers_pid(a->backends->ties.containers, port);
+
+		job->guest[job->count++] = (struct guest){o->model.addr, o->way, o->guest, pid};
+	}
 	HASH_CLEAR(by_addr, seen);
 	return job;
 }

@@ -128,8 +128,8 @@ silence_empty() {
 		table inet solicited {
 			chain out {
 				type filter hook output priority 0
-				ip daddr 10.88.1.${N[empty]} udp dport 9 counter
-				ip6 daddr fd88:1::${N[empty]} udp dport 9 counter
+				ip daddr 10.88.1.${N[empty]} tcp dport 0 counter
+				ip6 daddr fd88:1::${N[empty]} tcp dport 0 counter
 			}
 		}
 	NFT
