@@ -20,6 +20,7 @@ static __always_inline void dp_arrival_mark(struct __sk_buff *skb, const struct 
 }
 
 /* Gives the marked packet behind l2 bytes to edged's socket. Not 0: the packet stays undeliverable. */
+/* Work: none. */
 __noinline int dp_arrival_in(struct __sk_buff *skb, __u32 l2)
 {
 	__u32 udp = l2 + (skb->protocol == bpf_htons(ETH_P_IP) ? sizeof(struct iphdr)

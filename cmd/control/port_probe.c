@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* backend.probe  {probes: [{backend, addr, proto, is_guest, is_answer_due, sent, answered}]}: agent_probe_ports(). With the verb
+/* backend.probe  {probes: [{backend, addr, proto, is_guest, pid, is_range, is_answer_due, sent, answered}]}: agent_probe_ports(). With the verb
  * `look`, nothing is sent. */
 #include <errno.h>
 #include <netinet/in.h>
@@ -24,6 +24,8 @@ static void put_probe(const struct agent_port_probe *p, void *arg)
 	ctl_key_text(l->out, &one, "addr", ip_port_text(&p->addr, p->port, text));
 	ctl_key_text(l->out, &one, "proto", p->l4_proto == IPPROTO_TCP ? "tcp" : "udp");
 	ctl_key_bool(l->out, &one, "is_guest", p->is_guest);
+	ctl_key_uint(l->out, &one, "pid", (uint64_t)p->pid);
+	ctl_key_bool(l->out, &one, "is_range", p->is_range);
 	ctl_key_bool(l->out, &one, "is_answer_due", p->is_answer_due);
 	ctl_key_uint(l->out, &one, "sent", p->sent);
 	ctl_key_uint(l->out, &one, "answered", p->answered);

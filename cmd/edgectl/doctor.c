@@ -34,7 +34,7 @@ static const char *const level_text[] = {"ok", "warn", "bad"};
 struct doctor {
 	const char *path;
 	struct conf conf;
-	bool has_conf, is_json;
+	bool has_conf, has_dnat, is_json;
 	const char *firewall; /* "ufw", "firewalld", "nftables", or NULL: another or none */
 	size_t open_ports;
 	char *output; /* of programs, OUTPUT_BYTES */
@@ -231,6 +231,7 @@ static void look_at_firewall(struct doctor *d)
 		d->firewall = strstr(text, "ufw-")	  ? "ufw"
 			      : strstr(text, "firewalld") ? "firewalld"
 							  : "nftables";
+	d->has_dnat = text && strcasestr(text, "dnat");
 	if (!text || !port)
 		return;
 	how_to_open(d, "udp", port, mend);
@@ -353,7 +354,7 @@ static void look_at_limits(struct doctor *d)
 static void report_port(const struct port_result *r, void *arg)
 {
 	struct doctor *d = arg;
-	char mend[MEND_MAX], what[ECTL_TEXT_MAX];
+	char mend[MEND_MAX], what[ECTL_TEXT_MAX], text[IP_TEXT_MAX];
 
 	snprintf(what, sizeof(what), "%s port %u of %s%.150s", r->proto[0] == 't' ? "TCP" : "UDP",
 		 r->port, r->backend ? "backend " : "gossip", r->backend ? r->backend : "");
@@ -363,15 +364,21 @@ static void report_port(const struct port_result *r, void *arg)
 		d->open_ports++;
 	else if (r->verdict == PORT_OPEN)
 		find(d, GOOD, NULL, "packets from the mesh reach %s", what);
+	else if (r->verdict == PORT_CLOSED && ip_is_zero(&r->elsewhere))
+		find(d, BAD, "Start the application, or correct the backend's address and port.",
+		     "nothing listens on %s", what);
+	else if (r->verdict == PORT_CLOSED)
+		find(d, BAD, "Make the application listen on the backend's address.",
+		     "the application for %s listens only on %s", what,
+		     ip_text(&r->elsewhere, text));
 	else if (r->is_guest)
-		find(d, BAD,
-		     "Check the firewall of the container or VM, and that the application listens "
-		     "there.",
+		find(d, BAD, "Check the application, routes and firewall of the container or VM.",
 		     "%s does not answer a client's packet", what);
 	else
 		find(d, BAD, how_to_open(d, r->proto, r->port, mend),
-		     "the firewall or the reverse path filter drops %s packets to %s",
-		     r->backend ? "clients'" : "other nodes'", what);
+		     "the firewall or the reverse path filter drops %s packets to %s%s",
+		     r->backend ? "clients'" : "other nodes'", what,
+		     r->backend && d->has_dnat ? ", unless a NAT rule forwards them" : "");
 }
 
 /* The mesh address of another node, in the family of this node's first one. */

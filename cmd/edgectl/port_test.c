@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/health/listener.h"
 #include "edge/maps/trace_packet.h"
 #include "edge/os/inject.h"
 
@@ -19,11 +20,13 @@
 #define SEND_EVERY 5		/* tries; a queue may overflow */
 #define BUFFER_BYTES (32 << 20) /* for the probes of thousands of backends */
 #define ARRIVALS_MAX (1u << 20) /* read at a time, because clients use these source ports too */
+#define PROBE_BYTES 12		/* an undeliverable datagram: UDP header, port and trailer */
 #define GOSSIP_MSS 1220		/* some firewalls drop a SYN without this option */
 
 /* ---- what has passed the firewall */
 
 enum { IS_TCP = 1, IS_V6 = 2, KINDS = 4 };
+enum { ARRIVED = 1, REDIRECTED };
 struct arrivals {
 	int fd[KINDS];		      /* -1: the kernel lacks that family */
 	uint8_t has[KINDS][1u << 16]; /* by destination port */
@@ -86,13 +89,17 @@ static void arrivals_read(struct arrivals *a)
 		     n++) {
 			ssize_t at = kind & IS_V6 ? 0 : (packet[0] & 15) * 4;
 			const uint8_t *l4 = packet + at;
+			uint16_t port, sent_to;
 
 			if (bytes < at + (kind & IS_TCP ? 20 : 8) ||
 			    l4[0] != DP_PATH_PROBE_PORT_LO >> 8)
 				continue;
+			port = sent_to = (uint16_t)(l4[2] << 8 | l4[3]);
+			if (!(kind & IS_TCP) && bytes == at + PROBE_BYTES && l4[5] < PROBE_BYTES)
+				memcpy(&sent_to, l4 + 8, sizeof(sent_to));
 			/* A firewall may pass the reset that follows a SYN that it has dropped. */
 			if (!(kind & IS_TCP) || (l4[13] & (TH_SYN | TH_ACK)) == TH_SYN)
-				a->has[kind][l4[2] << 8 | l4[3]] = true;
+				a->has[kind][sent_to] = port == sent_to ? ARRIVED : REDIRECTED;
 		}
 }
 
@@ -176,25 +183,44 @@ static struct port_result judge(const struct arrivals *a, const msgpack_object *
 				.proto = is_tcp ? "tcp" : "udp",
 				.is_guest = ectl_bool(before, "is_guest"),
 				.verdict = PORT_UNTESTED};
-	struct ip_addr addr = {0};
+	uint8_t arrival;
 
-	(void)ip_parse_addr_port(ectl_text(before, "addr", text), &addr,
-				 &r.port); /* edged's own text */
+	/* The text is edged's own. */
+	(void)ip_parse_addr_port(ectl_text(before, "addr", text), &r.addr, &r.port);
+	arrival = r.is_guest ? 0 : a->has[kind_of(is_tcp, &r.addr)][r.port];
 	if (!now || strcmp(r.backend, ectl_text(now, "backend", text)) != 0)
 		r.why = "the backends changed during the test";
 	else if (r.is_guest && !ectl_bool(now, "is_answer_due"))
 		r.why = "it is behind a bridge, and has no UDP check whose request it must answer";
 	else if (ectl_uint(now, "sent") == ectl_uint(before, "sent"))
 		r.why = "no packet could be delivered to it";
-	else if (r.is_guest)
-		r.verdict = ectl_uint(now, "answered") != ectl_uint(before, "answered")
-				    ? PORT_OPEN
-				    : PORT_BLOCKED;
-	else if (a->fd[kind_of(is_tcp, &addr)] < 0)
+	else if (!r.is_guest && a->fd[kind_of(is_tcp, &r.addr)] < 0)
 		r.why = "no raw socket could be opened";
-	else
-		r.verdict = a->has[kind_of(is_tcp, &addr)][r.port] ? PORT_OPEN : PORT_BLOCKED;
+	if (r.why)
+		return r;
+	r.is_served = arrival == REDIRECTED ||
+		      (!arrival && ectl_uint(now, "answered") != ectl_uint(before, "answered"));
+	r.verdict = arrival || r.is_served ? PORT_OPEN : PORT_BLOCKED;
 	return r;
+}
+
+static void check_listener(const msgpack_object *probe, struct port_result *r)
+{
+	struct listener_query q = {.pid = (pid_t)ectl_uint(probe, "pid"),
+				   .l4_proto = r->proto[0] == 't' ? IPPROTO_TCP : IPPROTO_UDP,
+				   .addr = r->addr,
+				   .port = r->port};
+	struct listener l;
+
+	if (r->is_served || (r->is_guest && !q.pid) || listener_inspect(&q, &l) || l.is_found)
+		return;
+	r->elsewhere = l.elsewhere;
+	if (!ectl_bool(probe, "is_range") || !ip_is_zero(&l.elsewhere)) {
+		r->verdict = PORT_CLOSED;
+	} else if (r->is_guest) {
+		r->verdict = PORT_UNTESTED;
+		r->why = "nothing listens on this first port of a range";
+	}
 }
 
 static bool is_any_blocked(const struct arrivals *a, const msgpack_object *first,
@@ -230,6 +256,7 @@ int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struc
 	for (size_t i = 0; !rc && i < ectl_count(&first.data, "probes"); i++) {
 		struct port_result r = judge(a, &first.data, &latest.data, i, backend);
 
+		check_listener(ectl_at(&first.data, "probes", i), &r);
 		cb(&r, arg);
 	}
 	if (!rc)

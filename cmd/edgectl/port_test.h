@@ -11,14 +11,17 @@
 #include "cmd/conf.h"
 #include "cmd/edgectl/edgectl.h"
 
-enum port_verdict { PORT_OPEN, PORT_BLOCKED, PORT_UNTESTED };
+enum port_verdict { PORT_OPEN, PORT_BLOCKED, PORT_CLOSED, PORT_UNTESTED };
 struct port_result {
 	const char *backend; /* NULL: the gossip port */
 	const char *proto;   /* "tcp" or "udp" */
 	uint16_t port;
 	bool is_guest; /* the backend is behind a bridge */
 	enum port_verdict verdict;
-	const char *why; /* of PORT_UNTESTED */
+	const char *why;	  /* of PORT_UNTESTED */
+	struct ip_addr addr;	  /* of the backend */
+	struct ip_addr elsewhere; /* of PORT_CLOSED: another address that has the port, or zero */
+	bool is_served;		  /* a guest has answered, or a NAT rule passes the packets on */
 };
 typedef void (*port_result_cb)(const struct port_result *r, void *arg);
 

@@ -250,13 +250,16 @@ struct agent_port_probe {
 	uint8_t l4_proto;
 	uint16_t port;
 	bool is_guest;		 /* the backend is behind a bridge */
+	pid_t pid;		 /* a process in the guest's network namespace, 0 = none is known */
+	bool is_range;		 /* more ports follow, so this one may be unused */
 	bool is_answer_due;	 /* TCP, or UDP with the request of the backend's check */
 	uint32_t sent, answered; /* counters of this backend and protocol, before these probes */
 };
 typedef void (*agent_port_probe_cb)(const struct agent_port_probe *p, void *arg);
 
 /* Calls cb for the first port of each port range of each backend. If is_sending, each port gets probes from a port in the range
- * of DP_PATH_PROBE_PORT_LO: a SYN and a reset, or a datagram. Without maps there are no ports. */
+ * of DP_PATH_PROBE_PORT_LO: a SYN and a reset, the check's request, or an undeliverable datagram that holds the port.
+ * Without maps there are no ports. */
 void agent_probe_ports(struct agent *a, bool is_sending, agent_port_probe_cb cb, void *arg);
 /* One capture at a time, for whoever `owner` points out. -EBUSY: there is one. Reading: see capture_read(). */
 int agent_capture_start(struct agent *a, const void *owner, const struct capture_config *cfg,

@@ -60,14 +60,18 @@ static void probe_backend(struct own_backend *o, bool is_sending, agent_port_pro
 		uint16_t port = first_port(&o->model, &v->service, range->ports);
 		bool has_request =
 			!is_tcp && request_bytes >= 0 && port == ntohs(o->written.watch_port_be);
-		struct agent_port_probe p = {.key = o->key,
-					     .addr = o->model.addr,
-					     .l4_proto = range->l4_proto,
-					     .port = port,
-					     .is_guest = o->way.ifindex != 0,
-					     .is_answer_due = is_tcp || has_request,
-					     .sent = counts->probes_sent,
-					     .answered = counts->probes_answered};
+		struct agent_port_probe p = {
+			.key = o->key,
+			.addr = o->model.addr,
+			.l4_proto = range->l4_proto,
+			.port = port,
+			.is_range = range->ports.lo != range->ports.hi,
+			.pid = containers_pid(o->agent->backends->ties.containers,
+					      o->container.veth_ifindex),
+			.is_guest = o->way.ifindex != 0,
+			.is_answer_due = is_tcp || has_request,
+			.sent = counts->probes_sent,
+			.answered = counts->probes_answered};
 
 		if (!port)
 			continue;
@@ -77,8 +81,10 @@ static void probe_backend(struct own_backend *o, bool is_sending, agent_port_pro
 					    .l4_proto = p.l4_proto,
 					    .dst = p.addr,
 					    .dport = port,
-					    .data = is_tcp ? NULL : request,
-					    .data_bytes = has_request ? (size_t)request_bytes : 0,
+					    .data = has_request ? request : (uint8_t *)&port,
+					    .data_bytes = has_request ? (size_t)request_bytes
+								      : sizeof(port),
+					    .is_undeliverable = !p.is_answer_due,
 					    .mss = is_tcp ? PATH_PROBE_MSS : 0,
 					    .seq = randombytes_random()});
 		cb(&p, arg);

@@ -14,7 +14,10 @@ lab_client c ams
 own=$(lab_addr4 ams-1) own6=$(lab_addr6 ams-1)
 lab_in ams-1 sysctl -qw net.ipv4.conf.all.rp_filter=2
 lab_dns ams-1 ams-1 5353 "$own" "$own6"
-lab_app logs ams-1 socat -u UDP4-RECV:5514 /dev/null
+lab_app logs ams-1 python3 -uc 'import socket
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.bind(("", 5514))
+while True: print(s.recv(99))'
 lab_dns box ams-1-box 53 10.88.1.2
 
 set_up() {
@@ -77,6 +80,22 @@ ok 'with the rules of the manual nothing is blocked' blocked ''
 ok '... no answer to a probe leaves the machine' like "$(lab_in r-ams nft list table netdev spy)" '*packets 0 *'
 ok '... the probes cause no problem' soon on ams-1 edgectl status --check
 ok '... and the client is served' soon answers
+has_logged() { is "$(cat "$LAB_DIR/app-logs.log")" "$1"; }
+printf hello | lab_in c socat -u - UDP:$VIP:514
+ok "the application without a check has received only a client's datagram" soon has_logged "b'hello'"
+
+# ---- ports without a socket
+lab_in ams-1 nft 'flush ruleset; table ip nat { chain in { type nat hook prerouting priority -100
+	tcp dport 6002 redirect to 5353; udp dport 6002 redirect to 5353; }; }'
+lab_dns loopback ams-1 6000 127.0.0.1
+lab_dns box-loopback ams-1-box 6000 127.0.0.1
+for backend in "$own":600{0,1,2} 10.88.1.2:600{0,1}; do on ams-1 edgectl backend add dns "$backend" >/dev/null; done
+doctor
+count() { is "$(says "$1" | wc -l)" "$2" || ! cat "$LAB_DIR/said"; }
+ok 'doctor names a wrong bind address, on the host and in a container' count '^bad .*:6000 listens only on 127.0.0.1$' 4
+ok '... and a port without an application' count '^bad +nothing listens on .*:6001$' 4
+ok '... but no firewall and no redirected port' count '^bad .* of backend ' 8
+for backend in "$own":600{0,1,2} 10.88.1.2:600{0,1}; do on ams-1 edgectl backend rm "dns/$backend" >/dev/null; done
 
 # ---- programs that the verifier refuses
 # Every "w0 = 0; exit" in the embedded object gets an opcode that does not exist.
@@ -93,6 +112,6 @@ chmod +x "$LAB_DIR/ams-1/bin/edgefwd"
 ok 'edgefwd --check fails if the kernel refuses the programs' like "$(on ams-1 edgefwd --check 2>&1; echo "exit $?")" '*refuses the BPF programs*exit 1'
 doctor
 ok '... and so does doctor' says '^bad .*edgefwd cannot run'
-ok '... while the running programs serve' answers
+ok '... while the running programs serve' soon answers
 LAB_NODES=()
 tap_end
