@@ -16,6 +16,7 @@
 #include <linux/types.h>
 
 #include "bpf/abi/dp_flow_timeouts.h"
+#include "bpf/abi/dp_outcome_abi.h"
 
 #if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
 #define DP_ABI_VERSION 6
@@ -255,11 +256,14 @@ struct dp_local {
 	__u16 use_count;   /* 10 bits: the token's second half */
 	__u32 backend_idx; /* this backend's own index in dp_backend, for counters */
 	__u8 live;	   /* 1 = serves; 0 = slot is free or resting */
-	__u8 watch_proto;  /* a refusal here is a signal (dp_signal.h); 0 = nowhere */
-	__be16 watch_port_be;
+	__u8 range_count;
+	__u8 tcp_ranges;
+	__u8 pad;
 	__u32 health_id; /* changes whenever the backend fails or recovers; see dp_pulse */
+	/* The backend's first port of each range of the service: those of TCP, then those of UDP, each in ascending order. */
+	__u16 range_lo[DP_RANGES_MAX];
 };
-DP_ASSERT_SIZE(struct dp_local, 40);
+DP_ASSERT_SIZE(struct dp_local, 72);
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
@@ -568,57 +572,10 @@ enum dp_ping_form {
 #define DP_PATH_PROBE_PORTS 256u
 #define DP_IS_PATH_PROBE_PORT(port) ((__u32)(port)-DP_PATH_PROBE_PORT_LO < DP_PATH_PROBE_PORTS)
 
-/* The latest of a kind of packets between a client and a backend. */
-struct dp_sample {
-	__u32 at; /* ticks of the kernel's clock, 0 = there was none */
-	__u8 client[16];
-	__be16 port_be; /* of the backend */
-	__u8 pad[2];
-};
+/* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
-/* Does a backend answer new clients of one protocol? */
-struct dp_requests {
-	struct dp_sample asked;	 /* a SYN, or a datagram */
-	struct dp_sample served; /* a SYN-ACK, or a flow's first datagram back */
-	__u32 probes_sent;
-	__u32 probes_answered;
-	__u32 probes_refused; /* by a reset, at the watched port */
-	__u32 pad;
-};
-DP_ASSERT_SIZE(struct dp_requests, 64);
-enum dp_request_kind { DP_REQUESTS_TCP, DP_REQUESTS_UDP, DP_REQUEST_KINDS };
-
-/* ---- dp_pulse (ARRAY, mmapable): token slot -> the last packet to its backend that wants an answer, its last answer, in
- * ticks of the kernel's clock, for comparing with itself alone; and its signals. Writer: the TC programs. */
-struct dp_pulse {
-	__u32 asked;
-	__u32 heard;
-	__u64 due_ns;	 /* no signal before that */
-	__u32 held;	 /* signals that came too soon after the last one */
-	__u32 lost;	 /* that found no room in the ring */
-	__u32 health_id; /* dp_local.health_id as the programs saw it last, 0 = they never did */
-	__u32 health_s;	 /* when they saw it change, on the clock of flow entries; 0 = never */
-	struct dp_requests requests[DP_REQUEST_KINDS];
-};
-DP_ASSERT_SIZE(struct dp_pulse, 160);
-
-/* ---- dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. Writer: the TC programs. */
-#define DP_SIGNAL_RING (1u << 16)
-#define DP_SIGNAL_NS 20000000ull /* at most one per backend and so many nanoseconds */
-enum dp_signal_kind {
-	DP_SIGNAL_PORT = 1,  /* ICMP: nobody has that port */
-	DP_SIGNAL_HOST = 2,  /* ICMP: no way to it */
-	DP_SIGNAL_RESET = 3, /* a SYN was answered with a reset */
-};
-struct dp_signal {
-	__u64 time_ns; /* CLOCK_MONOTONIC */
-	__u32 slot;
-	__u32 use_count;
-	__u32 held; /* dp_pulse.held so far */
-	__u8 kind;  /* enum dp_signal_kind */
-	__u8 l4_proto;
-	__be16 port_be; /* of the backend */
-};
-DP_ASSERT_SIZE(struct dp_signal, 24);
+DP_ASSERT_SIZE(struct dp_outcomes, 96);
+DP_ASSERT_SIZE(struct dp_pulse, 448);
+DP_ASSERT_SIZE(struct dp_signal, 40);
 
 #endif

@@ -140,6 +140,8 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 			return 0;
 		if (dp_flow_proof(ack_be, 0) != r->proof)
 			return 1;
+		if (!(r->state & DP_FLOW_DIRECT))
+			dp_outcome_confirmed();
 	}
 	w->rev = *r;
 	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */

@@ -42,6 +42,14 @@ static __always_inline int dp_flow_goes_on(const struct dp_pkt *p, __u32 state, 
 	return !(p->tcp_flags & (DP_TCP_SYN | DP_TCP_RST));
 }
 
+static __always_inline int dp_flow_is_first_answer(const struct dp_pkt *p,
+						   const struct dp_flow_rev *r)
+{
+	if (r->state & (DP_FLOW_DIRECT | DP_FLOW_ANSWERED))
+		return 0;
+	return p->l4_proto != IPPROTO_TCP || (dp_is_syn(p) && !r->proof);
+}
+
 enum dp_back_kind {
 	DP_BACK_NOT = 0,  /* no reply of a flow */
 	DP_BACK_FLOW = 1, /* dp_work.back is filled in */
@@ -70,6 +78,8 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 		if (was_s != now_s)
 			r->seen_s = now_s;
 		w->rev.seen_s = now_s;
+		if (!is_assured && dp_flow_is_first_answer(&w->pkt, r))
+			dp_outcome_answered();
 		if (dp_is_syn(&w->pkt))
 			dp_flow_ask_proof(skb, &w->pkt, r);
 		if (was != state) {

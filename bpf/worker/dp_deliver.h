@@ -15,7 +15,7 @@
 #include "bpf/worker/dp_icmp_worker.h"
 #include "bpf/worker/dp_relay.h"
 #include "bpf/worker/dp_search.h"
-#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_outcome.h"
 
 static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of_worker)
 {
@@ -124,7 +124,8 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
 		return dp_end_of(out);
-	dp_signal_asked(&w->pkt, w->hop.slot, w->hop.bport_be);
+	if (w->pkt.frag != DP_FRAG_LATER)
+		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
 	if (w->path.is_mesh)
 		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);
 	return l->ifindex ? dp_deliver_bridge(skb, w, w->hop.slot, l->ifindex)

@@ -11,7 +11,7 @@
 #define DP_LIFE_H
 
 #include "bpf/lib/dp_work.h"
-#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_outcome.h"
 
 static __always_inline __u32 dp_idle_max_s(const struct dp_svc *svc, __u32 l4_proto, __u32 state,
 					   __u32 is_assured)

@@ -19,7 +19,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_own.h"
-#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_outcome.h"
 
 #define DP_PATH_PROBE_KEEP_S 70 /* Linux repeats a SYN-ACK for 63 s, if the probe's reset is lost */
 
@@ -67,7 +67,6 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
-	struct dp_requests *requests;
 	struct dp_local *l;
 	__u32 at, token;
 	enum dp_end out;
@@ -83,16 +82,14 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	l = dp_local_get(note.slot);
 	if (!l || !l->live || l->use_count != DP_TOKEN_USE(token))
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
-	requests = dp_requests_get(note.slot, w->pkt.l4_proto);
-	if (!requests || !dp_is_tcp_udp(&w->pkt) || w->pkt.frag ||
-	    !dp_addr_same(w->pkt.dst, l->addr) ||
+	if (!dp_is_tcp_udp(&w->pkt) || w->pkt.frag || !dp_addr_same(w->pkt.dst, l->addr) ||
 	    !DP_IS_PATH_PROBE_PORT(bpf_ntohs(w->pkt.sport_be)))
 		return bad;
 	dp_rev_key_at(&w->pkt, 0, l->ifindex, &w->rev_key);
 	if (dp_path_probe_is_flow(w) ||
 	    bpf_map_update_elem(&dp_path_probe, &w->rev_key, &note, BPF_ANY))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	__sync_fetch_and_add(&requests->probes_sent, 1);
+	dp_outcome_sign(note.slot, w->pkt.l4_proto, w->pkt.dport_be, DP_SIGN_PROBE_SENT);
 	w->path.l2 = l2;
 	w->path.is_mesh = 1;
 	w->tunnel.edge_idx = self->node_idx;
@@ -105,20 +102,12 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	return dp_own_enter(skb, w, host, host->mesh_ifindex, host->uplink_mac, DP_R_PROBE_SENT);
 }
 
-/* Counts a TCP or UDP answer. A reset for a SYN is a refusal at the watched port, where the
- * application must listen. At any other port it shows that the probe reached the backend. */
-static __always_inline void dp_path_probe_count(const struct dp_pkt *p, __u32 slot)
+/* Does this packet refuse a probe? A reset without ACK answers a stray ACK, and "time exceeded" shows that the probe was forwarded. */
+static __always_inline int dp_path_probe_is_refusal(const struct dp_pkt *p)
 {
-	struct dp_requests *requests = dp_requests_get(slot, p->l4_proto);
-	struct dp_local *l = dp_local_get(slot);
-
-	if (!requests || !l)
-		return;
-	if (p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_RST) &&
-	    (p->tcp_flags & DP_TCP_ACK) && dp_signal_is_watched(l, IPPROTO_TCP, p->sport_be))
-		__sync_fetch_and_add(&requests->probes_refused, 1);
-	else
-		__sync_fetch_and_add(&requests->probes_answered, 1);
+	if (dp_is_icmp(p))
+		return p->icmp_type != (p->family == 4 ? 11 : 3);
+	return (p->tcp_flags & DP_TCP_RST) && (p->tcp_flags & DP_TCP_ACK);
 }
 
 /* Could this outgoing packet answer a probe? Most packets end here. */
@@ -151,8 +140,9 @@ __noinline int dp_path_probe_back(struct __sk_buff *skb, __u32 is_bridge)
 	if (!note || dp_ago_s(note->sent_s) > DP_PATH_PROBE_KEEP_S ||
 	    dp_leaves_from_vip(skb, &w->pkt) || dp_path_probe_is_flow(w))
 		return 0;
-	if (dp_is_tcp_udp(&w->pkt))
-		dp_path_probe_count(&w->pkt, note->slot);
+	dp_outcome_sign(note->slot, w->rev_key.l4_proto, w->rev_key.bport_be,
+			dp_path_probe_is_refusal(&w->pkt) ? DP_SIGN_PROBE_REFUSED
+							  : DP_SIGN_PROBE_ANSWERED);
 	return 1;
 }
 

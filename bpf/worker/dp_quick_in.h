@@ -16,7 +16,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_own.h"
-#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_outcome.h"
 
 /* An outer header that we would have written ourselves, for this machine: its bytes with GRE, the sender's address, and the
  * key. 0: another. */
@@ -305,7 +305,7 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 	if (dp_quick_nat_in(skb, &p, l->addr, to.cport_be, to.bport_be, family) ||
 	    dp_quick_decap(skb, tunnel_bytes, family))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	dp_signal_asked(&p, to.slot, to.bport_be);
+	dp_outcome_request(&p, to.slot, to.cport_be, to.bport_be);
 	p.l4_off -= tunnel_bytes;
 	if (dp_clamp_syn(skb, &p, host->mesh_mtu, tunnel_bytes))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);

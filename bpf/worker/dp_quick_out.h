@@ -11,7 +11,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_reply.h"
-#include "bpf/worker/dp_signal.h"
+#include "bpf/worker/dp_outcome.h"
 #include "bpf/worker/dp_young.h"
 
 /* Does the source port alone show that no flow has this packet? That spares the host's own traffic, and WireGuard's, two lookups. */
@@ -120,7 +120,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	if (p.l4_proto == IPPROTO_UDP &&
 	    wrap.segment_bytes + dp_overhead(host, edge->addr, 0) > host->mesh_mtu)
 		return DP_GO; /* it may be QUIC */
-	dp_signal_heard(r->slot);
+	dp_outcome_reply(&p, r->slot);
 	if (dp_quick_nat_out(skb, &p, r, check, family))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap_as(skb, &wrap, host, 0);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cmd/control/shares.h"
+#include "edge/model/fault.h"
 #include "edge/model/share.h"
 #include "edge/route/admission.h"
 
@@ -34,6 +35,31 @@ static enum problem_hop unserved_hop(const struct route_entry *en)
 	return PROBLEM_HOP_EDGE;
 }
 
+/* A service's last backends stay in use even if they fail their clients. */
+static void add_failing_clients(const struct ctl_look *l, const struct route_entry *en,
+				struct problem_list *p)
+{
+	const struct route_backend *b = NULL;
+	struct model_health h = {0};
+	char spec[CTL_SPEC_MAX];
+
+	for (const struct route_choice *c = en->choice; c < en->choice + en->choice_count; c++) {
+		if (c->why != ROUTE_USED)
+			continue;
+		if (!agent_health(l->cfg->agent, c->backend_idx, &h) ||
+		    h.cause != MODEL_CAUSE_SILENT)
+			return;
+		b = &l->v.view->backend[c->backend_idx];
+		ctl_backend_spec(l->v.view, c->backend_idx, spec);
+	}
+	if (b)
+		problem_add(p, PROBLEM_CLIENTS_UNSERVED,
+			    PROBLEM_OF(.service = b->backend.service, .item = spec,
+				       .hop = fault_info(h.fault)->hop),
+			    "service %s (IPv%u) fails its clients: %s", b->backend.service,
+			    en->family, h.why);
+}
+
 static void add_services(const struct ctl_look *l, struct problem_list *p)
 {
 	const struct route_plan *r = l->v.routes;
@@ -42,6 +68,7 @@ static void add_services(const struct ctl_look *l, struct problem_list *p)
 		const struct route_entry *en = &r->entry[i];
 		const char *name = l->v.view->service[en->service_idx].name;
 
+		add_failing_clients(l, en, p);
 		if (!ctl_is_unserved(l, i))
 			continue;
 		if (en->choice_count)
@@ -238,10 +265,16 @@ static void add_backends(const struct ctl_look *l, struct problem_list *p)
 				    "respond, "
 				    "and no other node can reach the backend",
 				    ctl_backend_spec(v, l->by_service[i], spec));
-		if (h.cause == MODEL_CAUSE_SILENT && b->health != MODEL_HEALTH_FAILING)
+		of.hop = fault_info(h.fault)->hop;
+		of.fix = fault_info(h.fault)->fix;
+		if ((h.fault || h.cause == MODEL_CAUSE_SILENT) && b->health != MODEL_HEALTH_FAILING)
 			problem_add(p, PROBLEM_BACKEND_SILENT, &of,
-				    "backend %s is silent but stays in use: %s",
-				    ctl_backend_spec(v, l->by_service[i], spec), h.why);
+				    "backend %s%s%s is %s but stays in use%s: %s",
+				    ctl_backend_spec(v, l->by_service[i], spec),
+				    b->backend.container.name[0] ? " of container " : "",
+				    b->backend.container.name,
+				    fault_is_refusal(h.fault) ? "closed" : "silent",
+				    h.share_pct ? " with a small share" : "", h.why);
 		if (b->health != MODEL_HEALTH_FAILING)
 			continue;
 		problem_add(p, PROBLEM_BACKEND_FAILING, &of, "backend %s%s%s is failing%s%s%s",

@@ -169,14 +169,3 @@ int listener_reply_route(const struct listener_query *q, const struct ip_addr *c
 	*ret_ifindex = (uint32_t)r.oif;
 	return 0;
 }
-
-int listener_drops(uint8_t l4_proto, const struct ip_addr *addr, uint16_t port, uint32_t *ret_drops)
-{
-	struct listener_query q = {.l4_proto = l4_proto, .addr = *addr, .port = port};
-	struct search s = {.query = &q};
-
-	if (!search_host(&s) || !s.result.is_found)
-		return -ENOENT;
-	*ret_drops = s.result.drops;
-	return 0;
-}

@@ -39,9 +39,4 @@ int listener_inspect(const struct listener_query *q, struct listener *ret_listen
 int listener_reply_route(const struct listener_query *q, const struct ip_addr *client,
 			 uint32_t *ret_ifindex);
 
-/* How many packets have reached the TCP or UDP socket at addr:port and were dropped there, for
- * example because its queue was full. Does not block. 0 | -ENOENT: no such socket | another errno */
-int listener_drops(uint8_t l4_proto, const struct ip_addr *addr, uint16_t port,
-		   uint32_t *ret_drops);
-
 #endif

@@ -47,55 +47,9 @@ static void on_ready(uv_poll_t *h, int status, int events)
 	(void)ring_buffer__consume(s->ring); /* on_record() alone fails, when the batch is full */
 }
 
-const char *signal_kind_text(uint8_t kind)
+const struct dp_pulse *signals_pulse(const struct signals *s, uint32_t slot)
 {
-	switch (kind) {
-	case DP_SIGNAL_PORT:
-		return "port unreachable";
-	case DP_SIGNAL_HOST:
-		return "host unreachable";
-	case DP_SIGNAL_RESET:
-		return "connection refused";
-	}
-	return "unknown signal";
-}
-
-/* ---- silence */
-
-struct dp_pulse signals_pulse(const struct signals *s, uint32_t slot)
-{
-	struct dp_pulse p = {0};
-
-	if (slot < DP_LOCAL_MAX) {
-		p.asked = __atomic_load_n(&s->pulse[slot].asked, __ATOMIC_RELAXED);
-		p.heard = __atomic_load_n(&s->pulse[slot].heard, __ATOMIC_RELAXED);
-		p.held = __atomic_load_n(&s->pulse[slot].held, __ATOMIC_RELAXED);
-		p.lost = __atomic_load_n(&s->pulse[slot].lost, __ATOMIC_RELAXED);
-		memcpy(p.requests, s->pulse[slot].requests, sizeof(p.requests));
-	}
-	return p;
-}
-
-bool silence_look(struct silence *s, const struct dp_pulse *now)
-{
-	bool is_asked = s->is_begun && now->asked != s->asked;
-	bool is_heard = s->is_begun && now->heard != s->heard;
-
-	s->is_begun = true;
-	s->asked = now->asked;
-	s->heard = now->heard;
-	if (is_heard) {
-		s->silent = 0;
-		if (s->steady < SIGNAL_STEADY_LOOKS)
-			s->steady++;
-		return false;
-	}
-	if (!is_asked || s->steady < SIGNAL_STEADY_LOOKS)
-		return false;
-	if (++s->silent < SIGNAL_SILENT_LOOKS)
-		return false;
-	s->steady = s->silent = 0;
-	return true;
+	return &s->pulse[slot % DP_LOCAL_MAX];
 }
 
 /* ---- open and close */

@@ -156,7 +156,8 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 3u + (h->cause != 0) + h->is_warning + h->is_exact + (h->share_pct != 0) +
-				 (h->was != 0) + 2u * has_served);
+				 (h->was != 0) + 2u * has_served + 2u * (h->fault != 0) +
+				 h->is_doubted + (h->serving_ports != 0));
 	model_pack_key_uint(&p, "s", h->state);
 	model_pack_key_free_text(&p, "w", h->why, sizeof(h->why));
 	model_pack_key_uint(&p, "t", h->changed_unix_ms);
@@ -174,6 +175,14 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		model_pack_key_addr(&p, "a", &h->served.addr);
 		model_pack_key_uint(&p, "o", h->served.port_offset);
 	}
+	if (h->fault) {
+		model_pack_key_uint(&p, "f", h->fault);
+		model_pack_key_uint(&p, "i", h->fault_port_idx);
+	}
+	if (h->is_doubted)
+		model_pack_key_bool(&p, "d", true);
+	if (h->serving_ports)
+		model_pack_key_uint(&p, "v", h->serving_ports);
 	return model_pack_end(&p);
 }
 
@@ -191,6 +200,10 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 		MODEL_UINT("b", h.was, UINT8_MAX),
 		MODEL_ADDR("a", h.served.addr),
 		MODEL_UINT("o", h.served.port_offset, UINT16_MAX),
+		MODEL_UINT("f", h.fault, UINT8_MAX),
+		MODEL_UINT("i", h.fault_port_idx, UINT8_MAX),
+		MODEL_BOOL("d", h.is_doubted),
+		MODEL_UINT("v", h.serving_ports, UINT16_MAX),
 		{0},
 	};
 
@@ -200,6 +213,8 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 		h.cause = MODEL_CAUSE_CHECK;
 	if (h.was >= MODEL_WAS_COUNT) /* likewise */
 		h.was = MODEL_WAS_SAME;
+	if (!h.fault)
+		h.fault_port_idx = 0;
 	*ret_health = h;
 	return 0;
 }

@@ -251,9 +251,13 @@ struct model_health {
 	bool is_exact; /* of a peer's verdict: its probes can reach no other socket than the backend's */
 	uint8_t share_pct; /* of PASSING: of its weight, while it starts slowly; 0 = all of it */
 	uint8_t was; /* enum model_health_was: before its last change, for as long as rows remember that */
-	struct model_client served; /* while another backend of the service is silent */
-	char why[64];		    /* last check output, short */
-	uint64_t changed_unix_ms;   /* for people only */
+	uint8_t fault;		/* enum fault; release 0.1 writes none */
+	uint8_t fault_port_idx; /* among the service's ports, in the order of dp_local.range_lo */
+	bool is_doubted; /* its requests go unanswered, so its siblings fill in the next two */
+	uint16_t serving_ports; /* a bit for each port that answers clients, in that order */
+	struct model_client served;
+	char why[64];		  /* last check output, short */
+	uint64_t changed_unix_ms; /* for people only */
 };
 
 /* Usable by its own account: passing, or never checked (kind none) and not said to fail. */

@@ -92,7 +92,7 @@ void problem_add(struct problem_list *l, enum problem id, const struct problem_s
 		 const char *fmt, ...)
 {
 	const struct problem_subject *s = subject ? subject : PROBLEM_OF(0);
-	struct problem_entry e = {.id = id, .vip = s->vip, .family = s->family};
+	struct problem_entry e = {.id = id, .vip = s->vip, .family = s->family, .fix = s->fix};
 	va_list ap;
 
 	e.hop = s->hop || s->has_no_hop ? s->hop : table[id].hop;
@@ -154,7 +154,8 @@ const char *problem_fix(const struct problem_entry *e, char buf[PROBLEM_TEXT_MAX
 	bool is_complete = true;
 	char ip[IP_TEXT_MAX];
 
-	for (const char *c = table[e->id].fix; *c && len < PROBLEM_TEXT_MAX - 1; c++) {
+	for (const char *c = e->fix ? e->fix : table[e->id].fix; *c && len < PROBLEM_TEXT_MAX - 1;
+	     c++) {
 		if (*c == '{') {
 			const char *name = subject_name(e, c[1], ip);
 

@@ -59,6 +59,7 @@ struct problem_subject {
 	uint8_t family; /* 4 or 6: all services of that family. It is not sent to other nodes */
 	enum problem_hop hop; /* overrides the hop in the table */
 	bool has_no_hop;      /* overrides it with PROBLEM_HOP_NONE */
+	const char *fix; /* a constant that overrides the fix in the table, on this node only */
 };
 #define PROBLEM_OF(...) (&(const struct problem_subject){__VA_ARGS__})
 
@@ -71,6 +72,7 @@ struct problem_entry {
 	uint8_t family;
 	char reporter[2 * PROBLEM_NAME_MAX + 8]; /* "NAME (REGION)" of another node, or "" */
 	char text[PROBLEM_TEXT_MAX];
+	const char *fix;
 };
 
 /* Ordered by severity, then by arrival. A zeroed list is empty, and problem_list_clear() frees it. */

@@ -18,6 +18,9 @@
 	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, EDGE, "has no usable backend", \
 	  "Every backend of the service is failing, drained or unreachable.", \
 	  "Run `edgectl route show {service}` to see why each backend is not used.") \
+	X(CLIENTS_UNSERVED, "clients_unserved", CRITICAL, WORKER, "", \
+	  "Every backend in use fails its clients on a port.", \
+	  "Repair a backend. `edgectl backend show {item}` shows the fault of one.") \
 	X(NO_BACKEND, "no_backend", CRITICAL, EDGE, "has no backend", \
 	  "The service has no backend for this address family.", \
 	  "Run `edgectl backend add {service}` on the node where the application runs.") \
@@ -82,8 +85,8 @@
 	  "The backend's health check fails, or it does not answer clients.", \
 	  "Check the application. `edgectl backend show {item}` lists the latest check results.") \
 	X(BACKEND_SILENT, "backend_silent", WARNING, WORKER, "", \
-	  "The backend [does not answer path probes](../design/failure-handling.md#silent-backends). " \
-	  "It stays in use because no other backend can serve, or only UDP is affected.", \
+	  "The backend [fails its clients](../design/failure-handling.md#examinations). " \
+	  "It stays in use for a trial, or because it cannot be replaced.", \
 	  "Run `edgectl doctor` on {node}.") \
 	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, WORKER, "can't be delivered to", \
 	  "The node has no route to its backend, or the " \

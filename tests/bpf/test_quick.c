@@ -201,9 +201,9 @@ static void both_ways(struct bf *b, const struct way *w, enum bf_prog prog, cons
 			fail_msg("%s: reason %u", where, i);
 	assert_int_equal(at_quick.svc - before.svc, is_reply ? 0 : 1);
 	assert_int_equal(at_quick.backend - before.backend, at_quick.svc - before.svc);
-	assert_int_equal(!at_quick.pulse.heard, !is_reply);
-	assert_int_equal(!at_quick.pulse.heard, !at_long.pulse.heard);
-	assert_int_equal(!at_quick.pulse.asked, !at_long.pulse.asked);
+	assert_int_equal(at_quick.pulse.signs[0][is_reply ? DP_SIGN_REPLY : DP_SIGN_REQUEST],
+			 in->pkt.l4_proto == IPPROTO_UDP || in->pkt.payload);
+	assert_memory_equal(at_quick.pulse.signs, at_long.pulse.signs, sizeof(at_long.pulse.signs));
 }
 
 /* A flow that goes on behind an answer: in the tables of the assured. */
@@ -281,9 +281,10 @@ static void first(struct bf *b, const struct way *w, const struct bf_in *in, str
 	clear_pulse(b, w);
 	bf_run(b, BF_MESH_IN, in, &ret->out);
 	read_left(b, w, &ret->left);
-	ret->left.pulse.asked = !!ret->left.pulse.asked; /* a time */
-	for (size_t i = 0; i < DP_REQUEST_KINDS; i++)
-		ret->left.pulse.requests[i].asked.at = !!ret->left.pulse.requests[i].asked.at;
+	/* Times differ between runs. */
+	memset(&ret->left.pulse, 0, offsetof(struct dp_pulse, outcomes));
+	for (size_t i = 0; i < DP_SAMPLE_KINDS; i++)
+		ret->left.pulse.asked[i].at = !!ret->left.pulse.asked[i].at;
 	bf_flow_each(b, false, false, fwd_cb, ret);
 	bf_flow_each(b, false, true, rev_cb, ret);
 }

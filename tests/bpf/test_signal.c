@@ -63,17 +63,13 @@ static struct dp_pulse pulse(struct bf *b, uint32_t slot)
 	return p;
 }
 
-/* Each backend is watched at `port` (0: as it listens), nothing has been asked, the ring is empty. */
-static void watch(struct bf *b, uint8_t proto, uint16_t port)
+/* Nothing has been asked, and the ring is empty. */
+static void forget(struct bf *b)
 {
+	const struct dp_pulse none = {0};
+
 	(void)signals(b);
 	for (size_t i = 0; i < WAYS; i++) {
-		struct dp_local l = bf_local(ways[i].svc);
-		struct dp_pulse none = {0};
-
-		l.watch_proto = proto;
-		l.watch_port_be = htons(port ? port : ways[i].bport);
-		bf_set_local(b, ways[i].svc, &l);
 		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_pulse"), &ways[i].svc, &none, 0),
 				 0);
 	}
@@ -169,49 +165,77 @@ static void expect_one(struct bf *b, const struct way *w, uint8_t kind, uint8_t 
 	assert_int_equal(got[0].l4_proto, proto);
 	assert_int_equal(ntohs(got[0].port_be), w->bport);
 	assert_true(got[0].time_ns > 0);
+	assert_true(pulse(b, w->svc).outcomes.refused > got[0].held);
 }
 
 /* ---- pulse */
 
-static void test_pulse_when_asked_and_answered_then_says_when(void **state)
+static void test_outcomes_when_packets_repeat_then_a_flow_counts_once(void **state)
 {
-	static const uint8_t protos[] = {IPPROTO_UDP, IPPROTO_TCP};
 	struct bf *b = *state;
 
 	bf_need(b);
 	for (size_t i = 0; i < WAYS * 2; i++) {
 		const struct way *w = &ways[i / 2];
-		uint8_t proto = protos[i & 1];
+		uint8_t proto = i & 1 ? IPPROTO_TCP : IPPROTO_UDP;
+		unsigned timed = 0;
+		struct dp_pulse p;
 
-		watch(b, proto, 0);
+		forget(b);
 		request(b, w, proto);
-		assert_int_not_equal(pulse(b, w->svc).asked, 0);
-		assert_int_equal(pulse(b, w->svc).heard, 0);
+		request(b, w, proto);
+		assert_int_equal(pulse(b, w->svc).outcomes.answered, 0);
 		reply(b, w, proto, SYN | ACK, 77, 0);
-		assert_int_not_equal(pulse(b, w->svc).heard, 0);
+		reply(b, w, proto, SYN | ACK, 77, 0);
+		p = pulse(b, w->svc);
+		assert_int_equal(p.outcomes.flows, 1);
+		assert_int_equal(p.outcomes.answered, 1);
+		assert_int_equal(p.signs[0][DP_SIGN_ACCEPTED], 1);
+		/* A SYN-ACK comes from the kernel, and not from the application. */
+		for (size_t k = 0; k < DP_REPLY_BUCKETS; k++)
+			timed += p.outcomes.replies[k];
+		assert_int_equal(timed, proto == IPPROTO_UDP);
+		assert_int_equal(p.signs[0][DP_SIGN_REPLY] != 0, proto == IPPROTO_UDP);
 		assert_int_equal(signals(b), 0);
 	}
 }
 
-static void test_pulse_when_no_answer_is_due_then_as_before(void **state)
+static void test_outcomes_when_the_handshake_completes_then_confirmed(void **state)
 {
+	struct pkt_spec p = asked(ways, IPPROTO_TCP);
 	struct bf *b = *state;
 
 	bf_need(b);
-	for (size_t i = 0; i < WAYS; i++) {
-		const struct way *w = &ways[i];
-		struct pkt_spec p = asked(w, IPPROTO_TCP);
+	forget(b);
+	send_in(b, &p);
+	reply(b, ways, IPPROTO_TCP, SYN | ACK, 77, 0);
+	p.tcp_flags = ACK;
+	p.ack = 78;
+	send_in(b, &p);
+	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 0);
+	p.payload = 1;
+	send_in(b, &p);
+	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 1);
+	assert_int_equal(pulse(b, ways->svc).outcomes.confirmed, 1);
+}
 
-		watch(b, IPPROTO_TCP, 0);
-		p.tcp_flags = ACK;
-		send_in(b, &p);
-		assert_int_equal(pulse(b, w->svc).asked, 0);
-		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 0);
-		assert_int_equal(pulse(b, w->svc).heard, 0);
-		p.payload = 1;
-		send_in(b, &p);
-		assert_int_not_equal(pulse(b, w->svc).asked, 0);
-	}
+static void test_signs_when_there_are_several_ports_then_each_has_its_own(void **state)
+{
+	static const uint16_t range_lo[] = {7000, 7200, 7201, 7000, 7100, 7300};
+	const struct way *w = &ways[2];
+	struct dp_local l = bf_local(w->svc);
+	struct bf *b = *state;
+
+	bf_need(b);
+	forget(b);
+	l.tcp_ranges = 3;
+	l.range_count = 6;
+	memcpy(l.range_lo, range_lo, sizeof(range_lo));
+	bf_set_local(b, w->svc, &l);
+	request(b, w, IPPROTO_TCP);
+	request(b, w, IPPROTO_UDP);
+	for (size_t i = 0; i < DP_RANGES_MAX; i++)
+		assert_int_equal(pulse(b, w->svc).signs[i][DP_SIGN_OPENED], i == 1 || i == 4);
 }
 
 /* ---- resets */
@@ -222,7 +246,7 @@ static void test_reset_when_it_answers_a_syn_then_signal(void **state)
 
 	bf_need(b);
 	for (size_t i = 0; i < WAYS; i++) {
-		watch(b, IPPROTO_TCP, 0);
+		forget(b);
 		request(b, &ways[i], IPPROTO_TCP);
 		reply(b, &ways[i], IPPROTO_TCP, RST | ACK, 0, 0);
 		expect_one(b, &ways[i], DP_SIGNAL_RESET, IPPROTO_TCP);
@@ -237,23 +261,15 @@ static void test_reset_when_not_of_a_closed_port_then_none(void **state)
 	for (size_t i = 0; i < WAYS; i++) {
 		const struct way *w = &ways[i];
 
-		watch(b, IPPROTO_TCP, 0);
+		forget(b);
 		request(b, w, IPPROTO_TCP);
 		/* What a stray ACK gets; what a connection's end looks like; a FIN. */
 		reply(b, w, IPPROTO_TCP, RST, 0, 0);
 		reply(b, w, IPPROTO_TCP, RST | ACK, 4711, 0);
 		reply(b, w, IPPROTO_TCP, FIN | ACK, 0, 0);
 		assert_int_equal(signals(b), 0);
-		/* Another port than the watched one; watched for UDP; not at all. */
-		watch(b, IPPROTO_TCP, (uint16_t)(w->bport - 1));
-		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 0);
-		watch(b, IPPROTO_UDP, 0);
-		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 0);
-		watch(b, 0, 0);
-		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 0);
-		assert_int_equal(signals(b), 0);
 		/* Forwarded by this machine; a bridge's own hook matches the address instead. */
-		watch(b, IPPROTO_TCP, 0);
+		forget(b);
 		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 1);
 		assert_int_equal(signals(b), w->hook == BF_BR_IN);
 	}
@@ -271,7 +287,7 @@ static void test_icmp_when_port_unreachable_then_signal(void **state)
 		const struct way *w = &ways[i / 2];
 		uint8_t proto = protos[i & 1];
 
-		watch(b, proto, 0);
+		forget(b);
 		request(b, w, proto);
 		port_unreachable(b, w, proto);
 		expect_one(b, w, DP_SIGNAL_PORT, proto);
@@ -288,7 +304,7 @@ static void test_icmp_when_the_host_has_no_way_then_signal(void **state)
 		const struct way *w = &ways[i];
 		bool is_v4 = w->family == 4;
 
-		watch(b, IPPROTO_TCP, 1);
+		forget(b);
 		request(b, w, IPPROTO_UDP);
 		refuse(b, w, BF_UP_OUT, is_v4 ? "10.0.0.1" : "2001:db8:1::1", IPPROTO_UDP,
 		       is_v4 ? 3 : 1, is_v4 ? 1 : 3, 0);
@@ -309,7 +325,7 @@ static void test_icmp_when_anybody_could_have_made_it_then_none(void **state)
 		struct way stranger = *w;
 
 		/* About no flow of ours. */
-		watch(b, IPPROTO_UDP, 0);
+		forget(b);
 		port_unreachable(b, w, IPPROTO_UDP);
 		assert_int_equal(signals(b), 0);
 		request(b, w, IPPROTO_UDP);
@@ -356,7 +372,7 @@ static void test_icmp_when_from_the_client_then_none(void **state)
 		uint8_t msg[PKT_MAX];
 		struct bf_out out;
 
-		watch(b, IPPROTO_UDP, 0);
+		forget(b);
 		request(b, w, IPPROTO_UDP);
 		icmp_fill(&in.pkt, &icmp, msg);
 		in.pkt.outer_src = "10.99.0.2";
@@ -377,7 +393,7 @@ static void test_signals_when_many_then_one_and_a_count(void **state)
 	struct dp_pulse p;
 
 	bf_need(b);
-	watch(b, IPPROTO_UDP, 0);
+	forget(b);
 	request(b, w, IPPROTO_UDP);
 	for (int i = 0; i < 5; i++)
 		port_unreachable(b, w, IPPROTO_UDP);
@@ -401,7 +417,7 @@ static void test_signals_when_the_ring_is_full_then_counted(void **state)
 	struct dp_pulse p = {0};
 
 	bf_need(b);
-	watch(b, IPPROTO_UDP, 0);
+	forget(b);
 	request(b, w, IPPROTO_UDP);
 	for (unsigned i = 0; i < DP_SIGNAL_RING / sizeof(struct dp_signal) && !p.lost; i++) {
 		p = pulse(b, w->svc);
@@ -423,10 +439,8 @@ static void test_signals_when_the_slot_rests_then_none(void **state)
 		const struct way *w = &ways[i];
 		struct dp_local l = bf_local(w->svc);
 
-		watch(b, IPPROTO_TCP, 0);
+		forget(b);
 		request(b, w, IPPROTO_TCP);
-		l.watch_proto = IPPROTO_TCP;
-		l.watch_port_be = htons(w->bport);
 		l.live = 0;
 		bf_set_local(b, w->svc, &l);
 		reply(b, w, IPPROTO_TCP, RST | ACK, 0, 0);
@@ -438,8 +452,12 @@ static void test_signals_when_the_slot_rests_then_none(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup(test_pulse_when_asked_and_answered_then_says_when, bf_setup),
-		cmocka_unit_test_setup(test_pulse_when_no_answer_is_due_then_as_before, bf_setup),
+		cmocka_unit_test_setup(test_outcomes_when_packets_repeat_then_a_flow_counts_once,
+				       bf_setup),
+		cmocka_unit_test_setup(test_outcomes_when_the_handshake_completes_then_confirmed,
+				       bf_setup),
+		cmocka_unit_test_setup(
+			test_signs_when_there_are_several_ports_then_each_has_its_own, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),

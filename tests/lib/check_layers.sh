@@ -5,7 +5,7 @@ set -u
 out=${OUT:-build/std}
 bad=0
 
-pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober"
+pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober edge/verdict"
 forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen'
 # FILE:SYMBOL of what objects lack, by their names in libc.
 lacks() { nm -A -u "$@" | sed 's/^\([^:]*\): *U */\1:/; s/@.*//; s/:__/:/; s/_chk$//'; }
@@ -57,6 +57,7 @@ may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_abi'
+may edge/verdict        'edge/(base|model|verdict)/|bpf/abi/dp_abi'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.
@@ -66,9 +67,9 @@ may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/
 below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_segment_abi"
+	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_segment_abi"
 done
-may edge/agent          'edge/(base|os|model|route|plan|prober|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
+may edge/agent          'edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
 may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'

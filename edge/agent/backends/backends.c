@@ -4,8 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/agent/backends/backends.h"
+#include "edge/agent/backends/ports.h"
 #include "edge/base/log.h"
+#include "edge/model/merge.h"
 
 /* Use counts that no map and no record remembers move on by this much with every start, so that tokens given out
  * before a reboot are not given out again soon: 64 starts. */
@@ -58,27 +59,6 @@ bool agent_tokens_suffice(const struct agent *a, size_t count)
 	return !count;
 }
 
-/* False: its slot belongs to another already. */
-static bool take_token(struct own_backend *o)
-{
-	uint32_t token = o->model.token;
-	struct token_slot *s = &o->agent->backends->slot[DP_TOKEN_SLOT(token)];
-
-	if (!DP_TOKEN_SLOT(token) || s->own)
-		return false;
-	s->own = o;
-	s->use_count = (uint16_t)DP_TOKEN_USE(token);
-	return true;
-}
-
-static void free_token(struct agent *a, uint32_t token)
-{
-	struct token_slot *s = &a->backends->slot[DP_TOKEN_SLOT(token)];
-
-	s->own = NULL;
-	s->free_at_ms = agent_now_ms(a) + AGENT_TOKEN_REUSE_MS;
-}
-
 /* Pinned maps remember more than the store: use counts of free slots, and slots of backends that are no more. */
 void agent_tokens_adopt(struct agent *a)
 {
@@ -127,104 +107,12 @@ struct own_backend *agent_own_at(const struct agent *a, uint32_t slot)
 	return slot < DP_LOCAL_MAX ? a->backends->slot[slot].own : NULL;
 }
 
-int agent_own_add(struct agent *a, const struct model_backend *b, const struct model_health *h,
-		  struct own_backend **ret_own)
-{
-	struct own_backend *o = calloc(1, sizeof(*o));
-	int err;
-
-	if (!o)
-		return -ENOMEM;
-	o->agent = a;
-	o->model = *b;
-	o->health = *h;
-	err = model_backend_key(b, o->key);
-	if (!err && !take_token(o))
-		err = -EEXIST;
-	if (err) {
-		free(o);
-		return err;
-	}
-	/* A guest that was gone when edged stopped remains gone until it answers. */
-	if (h->state == MODEL_HEALTH_FAILING && !strcmp(h->why, NO_WAY))
-		o->guest.gone = GUEST_NO_ANSWER;
-	agent_way_find(o);
-	TAILQ_INSERT_TAIL(&a->backends->own, o, link);
-	HASH_ADD_STR(a->backends->own_by_key, key, o);
-	a->backends->own_count++;
-	agent_path_restore(o);
-	agent_check_start(o);
-	*ret_own = o;
-	return 0;
-}
-
-void agent_own_remove(struct agent *a, struct own_backend *o)
-{
-	agent_process_unwatch(o);
-	if (o->check)
-		check_stop(o->check);
-	if (o->written.live && a->backends->mapw) {
-		struct mapw_ops ops = mapw_real_ops(a->backends->mapw);
-
-		o->written.live = 0;
-		(void)ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &o->written);
-	}
-	free_token(a, o->model.token);
-	agent_own_unwritten(o, false);
-	TAILQ_REMOVE(&a->backends->own, o, link);
-	HASH_DEL(a->backends->own_by_key, o);
-	a->backends->own_count--;
-	agent_path_free(o);
-	free(o);
-}
-
-static bool is_other_check(const struct model_check *a, const struct model_check *b)
-{
-	char one[MODEL_CHECK_TEXT_MAX], two[MODEL_CHECK_TEXT_MAX];
-
-	return strcmp(model_check_text(a, one), model_check_text(b, two)) != 0;
-}
-
-void agent_own_change(struct own_backend *o, const struct model_backend *b)
-{
-	bool is_other_watch = strcmp(o->model.watch, b->watch) != 0;
-	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check);
-	/* A new process id declares the container anew. */
-	bool is_untied = b->is_any_container != o->model.is_any_container ||
-			 (is_other_watch && watch_pid(b->watch));
-	uint64_t container_id = is_untied ? 0 : o->model.container_id;
-	uint64_t start_ticks = o->model.container_start_ticks;
-	uint32_t token = o->model.token;
-
-	o->model = *b;
-	o->model.token = token;
-	o->model.container_id = container_id;
-	o->model.container_start_ticks = start_ticks;
-	o->is_watch_outside &= !is_other_watch;
-	if (is_untied) {
-		agent_way_find(o);
-		agent_health_presence(o);
-	}
-	agent_own_unwritten(o, true);
-	if (!is_other)
-		return;
-	agent_process_unwatch(o);
-	if (o->check)
-		check_stop(o->check);
-	o->check = NULL;
-	o->is_doubted = false; /* nobody answers that any more */
-	if (is_other_watch)
-		o->watch_text[0] = 0;
-	agent_check_start(o);
-	agent_health_presence(o);
-}
-
 const char *agent_own_file(const struct own_backend *o)
 {
 	return o->file[0] ? o->file : "a file in services.d";
 }
 
-static struct dp_local local_of(const struct own_backend *o, const struct plan_state *plan)
+static struct dp_local local_of(struct own_backend *o, const struct plan_state *plan)
 {
 	const struct agent *a = o->agent;
 	uint8_t family = ip_is_v4(&o->model.addr) ? 4 : 6;
@@ -239,7 +127,7 @@ static struct dp_local local_of(const struct own_backend *o, const struct plan_s
 
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = o->has_way && want.svc_idx;
-	agent_local_watched_port(o, &want);
+	agent_ports_update(o, &want);
 	return want;
 }
 
@@ -272,7 +160,6 @@ void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_
 {
 	struct own_backend *o, *next;
 
-	agent_ties_write(a, is_whole);
 	if (is_whole) {
 		TAILQ_FOREACH(o, &a->backends->own, link)
 		agent_local_write(o, plan);
@@ -284,19 +171,25 @@ void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_
 	}
 }
 
-void agent_backends_close(struct agent *a)
+int agent_own_put(struct agent *a, const struct own_backend *own, const struct record *from,
+		  bool is_urgent)
 {
-	struct own_backend *o;
+	uint8_t buf[RECORD_VALUE_MAX], merged[RECORD_VALUE_MAX];
+	int len = model_backend_encode(&own->model, buf, sizeof(buf));
 
-	while ((o = TAILQ_FIRST(&a->backends->own))) {
-		/* Slots stay as they are: the forwarder serves on. */
-		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the list has lost what was freed */
-		agent_process_unwatch(o);
-		if (o->check)
-			check_stop(o->check);
-		TAILQ_REMOVE(&a->backends->own, o, link);
-		HASH_DEL(a->backends->own_by_key, o);
-		free(o);
-	}
-	agent_ways_close(a);
+	if (len >= 0)
+		len = model_merge(MODEL_KIND_BACKEND,
+				  (struct model_bytes){from->value, from->value_len},
+				  (struct model_bytes){buf, (size_t)len}, merged);
+	return agent_put(a, MODEL_KIND_BACKEND, own->key, merged, len, is_urgent);
+}
+
+int agent_own_save(const struct own_backend *o)
+{
+	struct agent *a = o->agent;
+	struct record r;
+
+	if (!gossip_core_get_record(a->core, &a->self, MODEL_KIND_BACKEND, o->key, &r))
+		return -ENOENT;
+	return agent_own_put(a, o, &r, false);
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/agent/backends/backends.h - this node's own backends. For edge/agent/ alone. */
+/* edge/agent/backends/backends.h - this node's own backends. For edge/agent/ alone.
+ *
+ * tests/lib/layers.txt has the order in which the files of this folder may call each other.
+ */
 #ifndef EDGE_AGENT_BACKENDS_BACKENDS_H
 #define EDGE_AGENT_BACKENDS_BACKENDS_H
 
@@ -10,6 +13,8 @@
 #include "edge/maps/passive_signals.h"
 #include "edge/maps/path_prober.h"
 #include "edge/maps/writer.h"
+#include "edge/model/outcomes.h"
+#include "edge/verdict/health.h"
 
 struct own_backend {
 	struct model_backend model;
@@ -29,20 +34,20 @@ struct own_backend {
 	struct dp_local written;       /* last dp_local written for its slot */
 	uint64_t detected_ns;	       /* when its health last changed: the signal's own time */
 	uint64_t published_ns;	       /* when that was published */
-	struct silence silence;
-	struct path_check *path[DP_REQUEST_KINDS]; /* backends/path_check.c; NULL = no requests */
-	bool is_doubted;    /* a probe that a passive signal asked for is under way */
-	char gone_text[64]; /* why its address, way or process is gone, "" = nothing is */
+	struct check_result checked;   /* the check's latest report */
 	struct watch *watch;
-	char watch_text[64]; /* why its process is gone, "" = it runs, or is not watched */
-	/* Passive signals that a probe disproved are ignored for a time, which doubles with each. */
-	uint32_t distrust_ms;
-	uint64_t distrust_until_ms;
-	/* Without a check a failed backend returns after a time, which doubles if it fails again soon. */
-	uint32_t backoff_ms;
-	uint64_t return_ms;
-	uint64_t refused_ms; /* when an ignored signal was last logged */
-	uint64_t slow_ms;    /* when its slow start began, 0 = it is over */
+	bool is_process_gone;
+	char watch_text[64]; /* why */
+	/* These two are as the latest verdict saw them. */
+	enum fault absence;
+	enum model_container_health engine_health;
+	struct own_port *port; /* ports.h; NULL until its slot is first written */
+	size_t port_count;
+	bool is_counting;		/* `seen` comes from the present maps */
+	struct dp_pulse seen;		/* at the latest reading */
+	struct model_outcomes outcomes; /* since edged started */
+	uint64_t compared_ms;		/* when a sibling was last seen in doubt */
+	uint64_t slow_ms;		/* when its slow start began, 0 = it is over */
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */
 	struct own_past {
 		uint8_t now, settled, was;
@@ -75,6 +80,8 @@ struct backends_state {
 	struct signals *signals; /* NULL = no maps */
 	struct path_prober prober;
 	uint32_t health_ticks;
+	uint32_t exam_count;	   /* ports under examination */
+	uint32_t inspections_left; /* in this tick */
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
 	uint64_t recalled_count; /* records since such a start */
@@ -87,8 +94,9 @@ struct backends_state {
 		uint64_t guests_next_ms; /* UINT64_MAX while guests.c looks */
 		struct deliver_cache bridges;
 	} ways;
-	struct agent_ties {		       /* ties.c */
-		struct containers *containers; /* NULL until a backend is behind a bridge */
+	struct agent_ties { /* ties.c */
+		struct containers *containers;
+		bool is_needed; /* a backend has been behind a bridge */
 		uint64_t read_ms[CONTAINERS_DEPTHS];
 		bool is_save_due; /* a backend's record may lack its container */
 		bool is_map_due;
@@ -103,12 +111,6 @@ struct backends_state {
 void agent_backends_open(struct agent *a);
 /* A token that is free; agent_own_add() takes it. -ENOSPC. */
 int agent_token_new(struct agent *a, uint32_t *ret_token);
-/* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */
-int agent_own_add(struct agent *a, const struct model_backend *b, const struct model_health *h,
-		  struct own_backend **ret_own);
-void agent_own_remove(struct agent *a, struct own_backend *o);
-/* Another weight, part, check or watch, in place: its token, health and flows stay. */
-void agent_own_change(struct own_backend *o, const struct model_backend *b);
 /* Of one that is_from_file. */
 const char *agent_own_file(const struct own_backend *o);
 /* Could so many be added? */
@@ -121,10 +123,21 @@ void agent_own_unwritten(struct own_backend *o,
 			 bool is_unwritten); /* its slot, for agent_locals_write() */
 /* is_whole: of all of them, whatever has changed. */
 void agent_locals_write(struct agent *a, const struct plan_state *plan, bool is_whole);
-void agent_backends_close(struct agent *a);
+/* Writes its record anew from o->model. */
+int agent_own_save(const struct own_backend *o);
+/* The same, with the unknown fields of the record `from`. */
+int agent_own_put(struct agent *a, const struct own_backend *own, const struct record *from,
+		  bool is_urgent);
 
-/* The reason in the health record of a backend without has_way. */
-#define NO_WAY "its address or the way to it is gone"
+/* ---- lifecycle.c */
+/* Takes the token, finds the way, starts the check. -EEXIST: its token's slot is taken. */
+int agent_own_add(struct agent *a, const struct model_backend *b, const struct model_health *h,
+		  struct own_backend **ret_own);
+void agent_own_remove(struct agent *a, struct own_backend *o);
+/* Another weight, part, check or watch, in place: its token, health and flows stay. */
+void agent_own_change(struct own_backend *o, const struct model_backend *b);
+void agent_backends_close(struct agent *a);
+void agent_health_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 
 /* ---- ways.c */
 void agent_way_find(struct own_backend *o);
@@ -135,61 +148,44 @@ void agent_ways_close(struct agent *a);
 
 /* ---- guests.c: begins a look at the containers and VMs that have backends, if one is due. */
 void agent_guests_look(struct agent *a);
-/* Replaces what is known of its guest. A look that is under way does not overwrite it. */
-void agent_guest_set(struct own_backend *o, struct guest_state state);
 
 /* ---- ties.c */
+/* Replaces what is known of its guest. A look that is under way does not overwrite it. */
+void agent_guest_set(struct own_backend *o, struct guest_state state);
 /* Updates o->container, and ties the backend to it if it has none yet. -EHOSTUNREACH: its own container is not at the address. */
 int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct err *e);
 /* For a backend that is about to be added behind this interface. -EHOSTUNREACH: its container's replies would not reach the host,
  * or it watches another container's process. */
 int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifindex,
 		    struct err *e);
-/* Does it watch a process by id, and has its container started again since the tie? */
-bool agent_tie_has_restarted(const struct own_backend *o);
 void agent_ties_read(struct agent *a, enum containers_depth depth);
-void agent_ties_link_deleted(uint32_t ifindex, void *arg); /* arg: the agent */
 void agent_ties_tick(struct agent *a);
 void agent_ties_write(struct agent *a, bool is_whole); /* dp_multihomed */
 
 /* ---- health.c */
+/* Takes the first facts from a stored health record. */
+void agent_health_restore(struct own_backend *o, const struct model_health *h);
+/* Decides anew, because a fact may have changed at detected_ns (uv_hrtime). Only a change is published. */
+void agent_health_update(struct own_backend *o, uint64_t detected_ns);
+/* These two also start and stop the watch on its process. */
 void agent_check_start(struct own_backend *o);
-/* A packet told `what` about it at detected_ns (uv_hrtime). */
-void agent_health_signal(struct own_backend *o, const char *what, uint64_t detected_ns);
-/* Its way, or what it stands on, may have changed: what is gone for certain takes it out. */
-void agent_health_presence(struct own_backend *o);
-/* It is a new backend of a container, or the container's engine has changed its verdict. */
-void agent_health_container(struct own_backend *o);
-void agent_process_unwatch(struct own_backend *o);
-/* Fills in which port's refusals are its own. */
-void agent_local_watched_port(const struct own_backend *o, struct dp_local *l);
+void agent_check_stop(struct own_backend *o);
+/* The check runs at once, and one failure counts. */
+void agent_check_hurry(struct own_backend *o);
+
+/* ---- traffic.c */
 void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *fds); /* new maps */
 void agent_health_no_maps(struct agent *a);
-void agent_health_tick(struct agent *a); /* every SIGNAL_TICK_MS */
-
-/* ---- path_check.c */
-void agent_path_restore(struct own_backend *o); /* the verdict of its stored health record */
-void agent_path_tick(struct own_backend *o, const struct dp_pulse *pulse);
-/* Why it is named in status, or NULL if it answers clients. */
-const char *agent_path_silence(const struct own_backend *o);
-/* Should a silent backend get no new flows? */
-bool agent_path_is_out(const struct own_backend *o);
-struct model_client agent_path_served(const struct own_backend *o); /* its latest client */
-void agent_path_no_maps(struct own_backend *o);
-void agent_path_free(struct own_backend *o);
+void agent_traffic_signal(const struct dp_signal *s, void *arg); /* arg: the agent */
+void agent_traffic_tick(struct agent *a);
 
 /* ---- siblings.c */
-bool agent_is_same_part(const struct model_backend *x, const struct model_backend *y);
-/* Is a sibling usable, and not silent? */
-bool agent_sibling_serves(const struct own_backend *o);
-/* A client that a random sibling has served; zero if none says so. */
-struct model_client agent_sibling_client(const struct own_backend *o);
-/* The silent backends of the mesh. The list is valid until the view changes. */
-#define AGENT_SILENT_MAX 256
-size_t agent_silent_backends(struct agent *a,
-			     const struct route_backend *ret_list[AGENT_SILENT_MAX]);
-bool agent_has_sibling_in(const struct own_backend *o, const struct route_backend *const *list,
-			  size_t count);
+/* Counts the siblings, and tells each port of the backend what they serve. */
+struct verdict_siblings agent_siblings_compare(struct own_backend *o);
+/* Marks this node's backends that have a doubted sibling. */
+void agent_siblings_find_doubts(struct agent *a);
+/* Fills in what such a sibling needs to know. */
+void agent_siblings_inform(const struct own_backend *o, struct model_health *h);
 
 /* ---- history.c: whether backends served before, for edges that start with empty maps: they rebuild previous owners. */
 uint8_t agent_previous_use(struct own_backend *o);
@@ -205,8 +201,6 @@ struct route_plan *agent_past_routes(const struct agent *a);
 int agent_own_adopt(struct agent *a, const struct record *r, const struct record *health);
 /* A record that was held at the start is free: it is served again, unless another one has its place. */
 void agent_own_return(struct agent *a, const struct record *r);
-/* Writes its record anew from o->model. */
-int agent_own_save(const struct own_backend *o);
 /* The store was lost, and other nodes have not shown this one's backends yet, or still show much else: the maps stay as they are, for some seconds. */
 bool agent_awaits_own(const struct agent *a);
 /* It came into force: one of those, maybe. */

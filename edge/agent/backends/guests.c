@@ -84,12 +84,6 @@ static struct guests_job *job_new(struct agent *a)
 	return job;
 }
 
-void agent_guest_set(struct own_backend *o, struct guest_state state)
-{
-	o->guest = state;
-	o->guest_set_ms = uv_now(o->agent->uv);
-}
-
 void agent_guests_look(struct agent *a)
 {
 	struct guests_job *job;

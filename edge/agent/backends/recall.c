@@ -5,7 +5,6 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/base/log.h"
-#include "edge/model/merge.h"
 
 #define HOLD_MS                                                                                    \
 	15000 /* the maps know the backends; nobody there who shows them: they are written all the same */
@@ -30,30 +29,6 @@ static int add_with_new_token(struct agent *a, struct model_backend *b,
 	return err ? err : agent_own_add(a, b, health, ret_own);
 }
 
-/* `from` is the record that the backend was read from: its unknown fields are kept. */
-static int put_record(struct agent *a, const struct own_backend *own, const struct record *from,
-		      bool is_urgent)
-{
-	uint8_t buf[RECORD_VALUE_MAX], merged[RECORD_VALUE_MAX];
-	int len = model_backend_encode(&own->model, buf, sizeof(buf));
-
-	if (len >= 0)
-		len = model_merge(MODEL_KIND_BACKEND,
-				  (struct model_bytes){from->value, from->value_len},
-				  (struct model_bytes){buf, (size_t)len}, merged);
-	return agent_put(a, MODEL_KIND_BACKEND, own->key, merged, len, is_urgent);
-}
-
-int agent_own_save(const struct own_backend *o)
-{
-	struct agent *a = o->agent;
-	struct record r;
-
-	if (!gossip_core_get_record(a->core, &a->self, MODEL_KIND_BACKEND, o->key, &r))
-		return -ENOENT;
-	return put_record(a, o, &r, false);
-}
-
 static int adopt(struct agent *a, struct model_backend *b, const struct model_health *health,
 		 const struct record *r)
 {
@@ -65,7 +40,7 @@ static int adopt(struct agent *a, struct model_backend *b, const struct model_he
 	if (!a->cfg.has_lost_records)
 		return lost(r, "another backend of this node has the same internal id");
 	err = add_with_new_token(a, b, health, &own);
-	return err ? err : put_record(a, own, r, false);
+	return err ? err : agent_own_put(a, own, r, false);
 }
 
 int agent_own_adopt(struct agent *a, const struct record *r, const struct record *health)
@@ -102,7 +77,7 @@ void agent_own_return(struct agent *a, const struct record *r)
 	if (err == -EEXIST)
 		err = add_with_new_token(a, &b, &unknown, &own);
 	if (!err)
-		err = put_record(a, own, r, true);
+		err = agent_own_put(a, own, r, true);
 	if (err)
 		(void)lost(r, strerror(-err));
 }

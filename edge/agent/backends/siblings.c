@@ -1,101 +1,111 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* What a path check needs to know of a backend's siblings: the other backends of its service, family
- * and part of the ports, on any node. */
+/* Compares a backend with its siblings: the other backends of its service, family and part of the ports, on any node.
+ *
+ * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish which ports they serve,
+ * and one of their clients.
+ */
 #include <sodium.h>
 #include <string.h>
 
-#include "edge/agent/backends/backends.h"
+#include "edge/agent/backends/ports.h"
 
-bool agent_is_same_part(const struct model_backend *x, const struct model_backend *y)
-{
-	return !strcmp(x->service, y->service) && ip_is_v4(&x->addr) == ip_is_v4(&y->addr) &&
-	       !memcmp(&x->ports, &y->ports, sizeof(x->ports));
-}
+#define DOUBTS_MAX 256	  /* doubted backends of the mesh that get an answer */
+#define COMPARED_MS 3000u /* the answer outlasts the doubt, which is looked for once a second */
 
 static bool is_sibling(const struct own_backend *o, const struct route_backend *b)
 {
 	const struct route_node *n = &o->agent->world->view.node[b->node_idx];
+	const struct model_backend *x = &b->backend, *y = &o->model;
 
-	return agent_is_same_part(&b->backend, &o->model) &&
-	       (node_id_cmp(&n->id, &o->agent->self) != 0 || b->backend.port != o->model.port ||
-		!ip_equal(&b->backend.addr, &o->model.addr));
+	if (strcmp(x->service, y->service) != 0 || ip_is_v4(&x->addr) != ip_is_v4(&y->addr) ||
+	    x->ports.lo != y->ports.lo || x->ports.hi != y->ports.hi)
+		return false;
+	return node_id_cmp(&n->id, &o->agent->self) != 0 || x->port != y->port ||
+	       !ip_equal(&x->addr, &y->addr);
 }
 
-/* The health of the next sibling that the routes may use; NULL at the end. */
-static const struct model_health *next_usable(const struct own_backend *o, struct route_walk *walk)
+/* The view may be some milliseconds old, which matters when several backends of this node fail together. */
+static const struct model_health *health_of(const struct agent *a, const struct route_backend *b)
 {
+	const struct world *w = a->world;
+	const struct own_backend *own = NULL;
+
+	if (!node_id_cmp(&w->view.node[b->node_idx].id, &a->self))
+		own = agent_own_at(a, DP_TOKEN_SLOT(b->backend.token));
+	return own ? &own->health : &w->health[b - w->view.backend];
+}
+
+struct verdict_siblings agent_siblings_compare(struct own_backend *o)
+{
+	struct verdict_siblings s = {.are_unheard = !agent_is_synced(o->agent)};
 	const struct world *w = o->agent->world;
+	uint32_t serving = 0, client_count = 0;
 	const struct route_backend *b;
-
-	while ((b = route_walk_next(walk))) {
-		const struct route_node *n = &w->view.node[b->node_idx];
-
-		if (is_sibling(o, b) && model_health_is_good(&b->backend.check, b->health) &&
-		    !b->backend.is_draining && !b->is_overridden && !n->is_drained &&
-		    n->node.has_forwarder && route_node_is_up(n))
-			return &w->health[b - w->view.backend];
-	}
-	return NULL;
-}
-
-static bool walk_begin(const struct own_backend *o, struct route_walk *walk)
-{
-	const struct world *w = o->agent->world;
+	struct ip_addr client = {0};
+	struct route_walk walk;
 
 	if (!w || !w->routes)
-		return false;
-	route_walk_begin(walk, w->routes, &w->view, o->model.service);
-	return true;
+		return s;
+	route_walk_begin(&walk, w->routes, &w->view, o->model.service);
+	while ((b = route_walk_next(&walk))) {
+		const struct route_node *n = &w->view.node[b->node_idx];
+		const struct model_health *h = health_of(o->agent, b);
+
+		if (!is_sibling(o, b) || b->backend.is_draining || b->is_overridden ||
+		    n->is_drained || !n->node.has_forwarder || !route_node_is_up(n))
+			continue;
+		s.count++;
+		if (!model_health_is_good(&b->backend.check, h->state)) {
+			s.ejected +=
+				h->cause == MODEL_CAUSE_SIGNAL || h->cause == MODEL_CAUSE_SILENT;
+			continue;
+		}
+		s.usable += h->cause != MODEL_CAUSE_SILENT;
+		serving |= h->serving_ports;
+		if (!ip_is_zero(&h->served.addr) && !randombytes_uniform(++client_count))
+			client = h->served.addr;
+	}
+	for (size_t i = 0; i < o->port_count; i++)
+		o->port[i].record.sibling = (struct verdict_sibling){serving >> i & 1, client};
+	return s;
 }
 
-bool agent_sibling_serves(const struct own_backend *o)
-{
-	const struct model_health *h;
-	struct route_walk walk;
-
-	if (walk_begin(o, &walk))
-		while ((h = next_usable(o, &walk)))
-			if (h->cause != MODEL_CAUSE_SILENT)
-				return true;
-	/* Just after a start the siblings' nodes are not heard yet: what was decided stands. */
-	return o->health.state == MODEL_HEALTH_FAILING && !agent_is_synced(o->agent);
-}
-
-struct model_client agent_sibling_client(const struct own_backend *o)
-{
-	struct model_client client = {0};
-	const struct model_health *h;
-	struct route_walk walk;
-	uint32_t count = 0;
-
-	if (!walk_begin(o, &walk))
-		return client;
-	while ((h = next_usable(o, &walk)))
-		if (!ip_is_zero(&h->served.addr) && !randombytes_uniform(++count))
-			client = h->served;
-	return client;
-}
-
-size_t agent_silent_backends(struct agent *a,
-			     const struct route_backend *ret_list[AGENT_SILENT_MAX])
+void agent_siblings_find_doubts(struct agent *a)
 {
 	struct world *w = a->world;
+	const struct route_backend *doubted[DOUBTS_MAX];
+	struct own_backend *o;
 	size_t count = 0;
 
-	if (!w || !w->may_have_silent)
-		return 0;
-	for (size_t i = 0; i < w->view.backend_count && count < AGENT_SILENT_MAX; i++)
-		if (w->health[i].cause == MODEL_CAUSE_SILENT)
-			ret_list[count++] = &w->view.backend[i];
-	w->may_have_silent = count != 0;
-	return count;
+	if (!w || !w->may_have_doubts)
+		return;
+	for (size_t i = 0; i < w->view.backend_count && count < DOUBTS_MAX; i++)
+		if (w->health[i].is_doubted || w->health[i].cause == MODEL_CAUSE_SILENT)
+			doubted[count++] = &w->view.backend[i];
+	w->may_have_doubts = count != 0;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		for (size_t i = 0; i < count; i++)
+			if (is_sibling(o, doubted[i]))
+				o->compared_ms = agent_now_ms(a);
+	}
 }
 
-bool agent_has_sibling_in(const struct own_backend *o, const struct route_backend *const *list,
-			  size_t count)
+void agent_siblings_inform(const struct own_backend *o, struct model_health *h)
 {
-	for (size_t i = 0; i < count; i++)
-		if (is_sibling(o, list[i]))
-			return true;
-	return false;
+	uint64_t now_ms = agent_now_ms(o->agent);
+
+	h->serving_ports = 0;
+	if (!o->compared_ms || now_ms - o->compared_ms > COMPARED_MS) {
+		h->served = (struct model_client){0};
+		return;
+	}
+	for (size_t i = 0; i < o->port_count; i++) {
+		const struct verdict_port *r = &o->port[i].record;
+
+		h->serving_ports |= (uint16_t)(verdict_port_is_serving(r, now_ms) << i);
+		if (ip_is_zero(&h->served.addr) && !ip_is_zero(&r->past.known[0]))
+			h->served = (struct model_client){r->past.known[0],
+							  (uint16_t)(r->port - o->model.port)};
+	}
 }

@@ -14,44 +14,9 @@ static void note_change(struct agent *a, bool has_changed)
 	a->backends->ways.is_look_due |= has_changed;
 }
 
-/* Judges the backends behind this device at once. A look at all ways may have to wait. */
-static void judge_behind(struct agent *a, uint32_t ifindex, bool is_deleted)
-{
-	struct own_backend *o;
-
-	TAILQ_FOREACH(o, &a->backends->own, link)
-	{
-		uint32_t veth = o->container.veth_ifindex;
-
-		if (!o->way.ifindex || ifindex != (veth ? veth : o->guest.port_ifindex))
-			continue;
-		if (is_deleted)
-			agent_guest_set(o, (struct guest_state){.gone = GUEST_NO_LINK,
-								.port_ifindex = ifindex});
-		agent_way_find(o);
-		agent_health_presence(o);
-		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
-	}
-}
-
-static void on_exit_of(uint32_t veth_ifindex, void *arg)
-{
-	judge_behind(arg, veth_ifindex, false);
-}
-
-void agent_ties_link_deleted(uint32_t ifindex, void *arg)
-{
-	struct agent *a = arg;
-
-	if (!a->backends->ties.containers)
-		return;
-	containers_link_deleted(a->backends->ties.containers, ifindex);
-	judge_behind(a, ifindex, true);
-}
-
 void agent_ties_read(struct agent *a, enum containers_depth depth)
 {
-	if (a->backends->ties.containers)
+	if (a->backends->ties.is_needed)
 		note_change(a, containers_read(a->backends->ties.containers, depth));
 }
 
@@ -67,10 +32,7 @@ static void read_once(struct agent *a, enum containers_depth depth)
 
 static struct container find(const struct agent *a, const struct model_backend *b, uint32_t ifindex)
 {
-	const struct containers *all = a->backends->ties.containers;
-
-	return all ? containers_find(all, &b->addr, ifindex, b->container_id)
-		   : (struct container){0};
+	return containers_find(a->backends->ties.containers, &b->addr, ifindex, b->container_id);
 }
 
 /* A backend that has just been added or found its bridge must not be judged by what was read before its container started. */
@@ -79,8 +41,7 @@ static struct container find_afresh(struct agent *a, const struct model_backend 
 {
 	struct container found;
 
-	if (!a->backends->ties.containers)
-		a->backends->ties.containers = containers_new(a->uv, on_exit_of, a);
+	a->backends->ties.is_needed = true;
 	read_once(a, CONTAINERS_LINKS);
 	found = find(a, b, ifindex);
 	if (found.id && !found.has_exited)
@@ -96,7 +57,7 @@ static enum containers_place place_of_watch(const struct agent *a, const struct 
 	const struct containers *all = a->backends->ties.containers;
 	long pid = watch_pid(b->watch);
 
-	return all && pid && !b->is_any_container
+	return pid && !b->is_any_container
 		       ? containers_place_of(all, (pid_t)pid, found->veth_ifindex)
 		       : CONTAINERS_OUTSIDE;
 }
@@ -137,6 +98,12 @@ int agent_tie_admit(struct agent *a, const struct model_backend *b, uint32_t ifi
 }
 
 /* ---- the tie */
+
+void agent_guest_set(struct own_backend *o, struct guest_state state)
+{
+	o->guest = state;
+	o->guest_set_ms = uv_now(o->agent->uv);
+}
 
 static void tie(struct own_backend *o)
 {
@@ -188,13 +155,6 @@ int agent_tie_check(struct own_backend *o, const struct deliver_way *way, struct
 		       text, now->id, o->model.container_id);
 }
 
-bool agent_tie_has_restarted(const struct own_backend *o)
-{
-	/* Ticks of different boots have no order. */
-	return o->model.container_id && watch_pid(o->model.watch) &&
-	       o->container.start_ticks != o->model.container_start_ticks;
-}
-
 void agent_ties_tick(struct agent *a)
 {
 	struct agent_ties *t = &a->backends->ties;
@@ -229,7 +189,7 @@ static int write_multihomed(struct agent_ties *t, struct mapw *mapw, struct err 
 	uint32_t room;
 	int err = mapw_set_read(mapw, MAPW_MULTIHOMED, &have, &room, e);
 
-	if (!err && t->containers && containers_each_multihomed(t->containers, want_address, &want))
+	if (!err && containers_each_multihomed(t->containers, want_address, &want))
 		err = err_set(e, -ENOMEM, "out of memory");
 	mapset_sort(&want);
 	if (!err)

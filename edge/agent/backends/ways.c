@@ -10,14 +10,14 @@
 #define LOOK_MS 100   /* between two looks at all ways, however often routes change */
 #define LOOK_SHARE 10 /* and looking takes a tenth of the time at most */
 
-/* why "": it has this way. The way to a guest that is gone is kept, so that guests.c sees it return. */
+/* `why` is NULL if the way works. The way to a guest that is gone is kept, so that guests.c sees it return. */
 static void set_way(struct own_backend *o, const struct deliver_way *way, const char *why)
 {
 	agent_own_unwritten(o, true);
-	if (why[0] && strcmp(o->way_text, why) != 0)
+	if (why && (o->has_way || o->absence != FAULT_NO_WAY))
 		agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key, why);
-	snprintf(o->way_text, sizeof(o->way_text), "%s", why);
-	o->has_way = !why[0];
+	snprintf(o->way_text, sizeof(o->way_text), "%s", why ? why : "");
+	o->has_way = !why;
 	if (o->has_way || way->ifindex)
 		o->way = *way;
 }
@@ -42,7 +42,7 @@ static void find_way(struct own_backend *o, bool is_route_known)
 		err = err_set(&e, -EHOSTUNREACH, "%s is gone from %s: %s",
 			      ip_text(&o->model.addr, text), way.ifname,
 			      guest_fault_text(o->guest.gone));
-	set_way(o, &way, err ? e.text : "");
+	set_way(o, &way, err ? e.text : NULL);
 }
 
 void agent_way_find(struct own_backend *o)
@@ -62,7 +62,7 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 		o->guest = same->guest;
 		o->guest_set_ms = same->guest_set_ms;
 		o->container = same->container;
-		set_way(o, &same->way, same->way_text);
+		set_way(o, &same->way, same->has_way ? NULL : same->way_text);
 		return;
 	}
 	find_way(o, o->has_way && o->way.ifindex && !o->agent->backends->ways.bridges.is_stale);
@@ -83,7 +83,7 @@ static void look_at_all(struct agent *a)
 		find_once(o, &seen);
 		if (had != o->has_way || old.veth_ifindex != o->container.veth_ifindex ||
 		    old.has_exited != o->container.has_exited)
-			agent_health_presence(o);
+			agent_health_update(o, uv_hrtime());
 		else if (o->check && had && o->way.ifindex != was)
 			check_kick(o->check);
 	}
@@ -92,11 +92,44 @@ static void look_at_all(struct agent *a)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
+/* Judges the backends behind this device at once. A look at all ways may have to wait. */
+static void judge_behind(struct agent *a, uint32_t ifindex, bool is_deleted)
+{
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		uint32_t veth = o->container.veth_ifindex;
+
+		if (!o->way.ifindex || ifindex != (veth ? veth : o->guest.port_ifindex))
+			continue;
+		if (is_deleted)
+			agent_guest_set(o, (struct guest_state){.gone = GUEST_NO_LINK,
+								.port_ifindex = ifindex});
+		agent_way_find(o);
+		agent_health_update(o, uv_hrtime());
+		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
+	}
+}
+
+static void on_exit_of(uint32_t veth_ifindex, void *arg)
+{
+	judge_behind(arg, veth_ifindex, false);
+}
+
+static void on_link_deleted(uint32_t ifindex, void *arg)
+{
+	struct agent *a = arg;
+
+	containers_link_deleted(a->backends->ties.containers, ifindex);
+	judge_behind(a, ifindex, true);
+}
+
 static void on_watch(uv_poll_t *p, int status, int events)
 {
 	struct agent *a = p->data;
-	bool is_changed = deliver_watch_drain(
-		a->backends->ways.watch_fd, &a->backends->ways.bridges, agent_ties_link_deleted, a);
+	bool is_changed = deliver_watch_drain(a->backends->ways.watch_fd,
+					      &a->backends->ways.bridges, on_link_deleted, a);
 
 	(void)events;
 	if (status < 0) /* events were lost; libuv takes that for a bad socket, and stops */
@@ -136,7 +169,7 @@ void agent_ways_retry(struct agent *a)
 		find_once(o, &seen);
 		if (!o->has_way)
 			continue;
-		agent_health_presence(o);
+		agent_health_update(o, uv_hrtime());
 		is_back = true;
 	}
 	HASH_CLEAR(by_addr, seen);
@@ -157,6 +190,9 @@ int agent_ways_watch(struct agent *a)
 	struct agent_ways *b = &a->backends->ways;
 	int err;
 
+	a->backends->ties.containers = containers_new(a->uv, on_exit_of, a);
+	if (!a->backends->ties.containers)
+		return -ENOMEM;
 	b->watch_fd = deliver_watch_open();
 	if (b->watch_fd < 0)
 		return b->watch_fd;

@@ -165,6 +165,7 @@ static int write_plan(struct agent *a, struct err *e)
 	agent_key_sets_filters(a);
 	err = update_plan(a, &list, e, &is_whole);
 	if (!err) {
+		agent_ties_write(a, is_whole);
 		agent_locals_write(a, a->maps->plan, is_whole);
 		agent_flow_dir_workers(a, is_whole);
 		a->maps->ops_written += (uint32_t)list.op_count;

@@ -116,7 +116,7 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 		agent_log("info", "container_stopping", "container=\"%s\" backend=%s", c->name,
 			  o->key);
 	if (c->health != before.container.health)
-		agent_health_container(o);
+		agent_health_update(o, uv_hrtime());
 }
 
 static int compare_entries(const void *x, const void *y)
@@ -252,7 +252,8 @@ static int add_backend(struct agent *a, const struct model_backend *wanted,
 	if (agent_backend_check(a, &b, service, e) || check_clashes(a, &b, e) ||
 	    agent_backend_begin(a, &b, &o, e))
 		return e->code;
-	agent_health_container(o); /* first, so that no edge uses an unhealthy container */
+	agent_health_update(o,
+			    uv_hrtime()); /* first, so that no edge uses an unhealthy container */
 	err = put_record(o);
 	if (err) {
 		(void)agent_backend_forget(a, o->key); /* it has no drain */
@@ -262,7 +263,6 @@ static int add_backend(struct agent *a, const struct model_backend *wanted,
 	}
 	agent_log("info", "container_added", "container=\"%s\" backend=%s", b.container.name,
 		  o->key);
-	agent_health_container(o);
 	return 0;
 }
 

@@ -14,6 +14,7 @@
 
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
+#include "edge/model/fault.h"
 
 #define JUDGES 2
 #define VERDICTS_MAX 4096
@@ -348,11 +349,14 @@ bool agent_peer_checks_record(struct agent *a, const struct record *r)
 }
 
 /* May a passing verdict overrule what the backend's own node said last? Older versions probe the node's mesh address,
- * where another socket may answer. And no probe can tell that a watched process is back. */
+ * where another socket may answer. A check also says nothing about a watched process, the engine's verdict or
+ * a fault that was found while the check passed. */
 static bool may_pass(const struct model_health *own, const struct model_health *verdict)
 {
 	return own->state == MODEL_HEALTH_PASSING ||
-	       (verdict->is_exact && own->cause != MODEL_CAUSE_GONE);
+	       (verdict->is_exact && own->cause != MODEL_CAUSE_GONE &&
+		own->cause != MODEL_CAUSE_SILENT && own->fault != FAULT_UNHEALTHY &&
+		own->fault != FAULT_PAUSED);
 }
 
 void agent_peer_checks_apply(const struct agent *a, const struct route_node *node,

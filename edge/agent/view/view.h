@@ -52,7 +52,7 @@ struct world {
 	struct fact **fact; /* likewise; good until AGENT_WORLD is invalid; NULL: it is gone */
 	size_t backend_room;
 	bool has_overrides;
-	bool may_have_silent;	   /* a backend with MODEL_CAUSE_SILENT */
+	bool may_have_doubts;	   /* a backend with is_doubted */
 	struct world_moves *moves; /* view/world_moves.c */
 	struct route_plan *routes;
 	struct touched touched_node, touched_backend,

@@ -74,7 +74,7 @@ void agent_fill_health(const struct agent *a, struct world *w, size_t backend_id
 	b->health = (enum model_health_state)health->state;
 	b->is_gone = h && h->health.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
 	b->share_pct = health->share_pct;
-	w->may_have_silent |= health->cause == MODEL_CAUSE_SILENT;
+	w->may_have_doubts |= health->is_doubted || health->cause == MODEL_CAUSE_SILENT;
 }
 
 void agent_place_backend(struct agent *a, struct world *w, struct fact *f,

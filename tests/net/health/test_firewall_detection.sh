@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A firewall keeps clients from backends whose checks pass. The backends are named, get no new TCP flows while others can
+# A firewall keeps clients from backends whose checks pass. The backends are named, get no new flows while others can
 # serve, and return when the firewall is opened.
 . tests/net/net.sh
 lab_up
@@ -32,6 +32,7 @@ done
 lab_web fra-box.82 fra-2-box 82 0.0.0.0
 lab_web fra-3.82 fra-3 82 0.0.0.0
 lab_web fra-2.83 fra-2 83 0.0.0.0
+lab_app sink fra-2 socat -u UDP4-RECV:514 "CREATE:$LAB_DIR/sink"
 lab_start_all
 
 service() { # NAME VIP PORT
@@ -73,12 +74,12 @@ served() { # HOST:PORT: who answers 30 clients, if all are answered
 }
 served_by() { is "$(served "$1")" "$2"; }
 
-ALL='box=failing dns=passing lone=passing six=failing web=failing'
-ok 'TCP backends go out; a last one and a UDP one stay; a one-way service is left alone' lab_wait 'the verdicts' 30 silent_are fra-1 "$ALL"
+ALL='box=failing dns=failing lone=passing oneway=passing six=failing web=failing'
+ok 'blocked backends go out, unless they are the last ones' lab_wait 'the verdicts' 30 silent_are fra-1 "$ALL"
 lab_app_kill clients
 lab_ctl fra-1 wait --converged >/dev/null
-ok 'status on another node names one that is out' like "$(lab_ctl fra-3 status)" "*fra-2/web/$W2:80 is failing*answers no client on TCP*"
-ok 'and one that stays' like "$(lab_ctl fra-3 status)" "*fra-2/dns/$W2:53 is silent but stays in use*on UDP*"
+ok 'status on another node names one that is out' like "$(lab_ctl fra-3 status)" "*fra-2/web/$W2:80 is failing*dropped before they reach tcp/80*"
+ok 'and one that stays' like "$(lab_ctl fra-3 status)" "*fra-2/oneway/$W2:514 is silent but stays in use*udp/514*"
 ok 'backend show gives the cause' like "$(lab_ctl fra-1 backend show "fra-2/web/$W2:80")" '*cause     silent*'
 for to in $V4:80 "[$V6]:81" $V4:82; do ok "all clients of $to are served by the other backend" served_by "$to" fra-3; done
 
@@ -93,7 +94,7 @@ ok 'the verdicts survive a restart of edged' lab_wait 'edged' 20 silent_are fra-
 
 # No client sends anything now. Port 80 is opened for the client's address alone.
 lab_in fra-2 nft "insert rule inet filter input ip saddr $C4 tcp dport 80 accept
-	insert rule inet filter input meta l4proto { tcp, udp } th dport { 53, 81, 83 } accept"
+	insert rule inet filter input meta l4proto { tcp, udp } th dport { 53, 81, 83, 514 } accept"
 lab_in fra-2-box nft flush chain inet filter input
 ok 'all return by themselves when the firewall is opened' lab_wait 'their return' 10 silent_are fra-1 ''
 lab_ctl fra-1 wait --converged >/dev/null
@@ -101,6 +102,7 @@ ok 'both backends serve' served_by $V4:80 'fra-2 fra-3'
 ok 'over IPv6 too' served_by "[$V6]:81" 'fra-2 fra-3'
 ok 'and so does the container' served_by $V4:82 'fra-3 fra-box'
 ok 'status has no problem' lab_wait 'a clean status' 10 lab_ctl fra-1 status --check
+ok 'the one-way application received no probe' is "$(wc -c <"$LAB_DIR/sink")" 0
 ok 'no probe left a half-open connection' is "$(lab_in fra-2 ss -Htn state syn-recv '( dport >= :61184 )')" ''
 ok 'no answer to a probe reached the client' like "$(lab_in c nft list counter inet leaks leaked)" '*packets 0 *'
 

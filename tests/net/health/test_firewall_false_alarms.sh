@@ -92,8 +92,9 @@ lab_ctl fra-3 service add deployed --vip $VIP --port tcp/86 >/dev/null
 lab_ctl fra-3 backend add deployed "$W3:86" --check none >/dev/null
 ok 'a first backend serves an admitted client' lab_wait 'an answer' 10 lab_in c curl -sf -m 2 --interface $GOOD http://$VIP:86/
 lab_ctl fra-2 backend add deployed "$W2:86" --check none >/dev/null
+answers=$(counter fra-2 probe_answer)
 lab_app knock c python3 -c "$KNOCK" "$BAD" $VIP 86
-logged() { grep -q "$1" "$LAB_DIR/fra-2/edged.log"; }
-ok "the sibling's client clears the new backend" lab_wait 'its clearing' 30 logged 'backend_path_open backend=deployed/'
+is_answered() { [ "$(counter fra-2 probe_answer)" -ge $((answers + 3)) ]; }
+ok "the new backend answers probes with the sibling's client" lab_wait 'three answers' 30 is_answered
 ok 'which never went out' is "$(grep -c 'backend=deployed/.* state=failing' "$LAB_DIR/fra-2/edged.log")" 0
 tap_end

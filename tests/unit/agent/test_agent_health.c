@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Signals become health: who may be taken out, who comes back when, whose signals are believed; which port is watched. */
+/* Signals become health: who may be taken out, who comes back when, whose signals are believed; which ports it has. */
 #include "tests/unit/agent/agent_fake.h"
+
+#include "edge/agent/backends/ports.h"
 
 #define PASSING MODEL_HEALTH_PASSING
 #define FAILING MODEL_HEALTH_FAILING
@@ -18,7 +20,12 @@ static struct own_backend *own(uint16_t port)
 
 static void signal_now(uint16_t port)
 {
-	agent_health_signal(own(port), "port unreachable", uv_hrtime());
+	struct dp_signal s = {.slot = DP_TOKEN_SLOT(own(port)->model.token),
+			      .use_count = DP_TOKEN_USE(own(port)->model.token),
+			      .l4_proto = IPPROTO_TCP,
+			      .port_be = htons(port)};
+
+	agent_traffic_signal(&s, current->agent);
 }
 
 static uint16_t awaited_port;
@@ -83,7 +90,7 @@ static void test_slow_start_when_backend_returns_then_its_share_rises_in_steps(v
 	expect(0, "");
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.share_pct, 0);
-	now_ms += 5000;
+	agent_ports_clear(own(8001));
 	until(8001, PASSING, MODEL_CAUSE_CHECK);
 	assert_int_equal(own(8001)->health.share_pct, 10);
 	now_ms += 9999;
@@ -115,7 +122,7 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, FAILING);
 	assert_int_equal(own(8001)->health.cause, MODEL_CAUSE_SIGNAL);
-	assert_non_null(strstr(own(8001)->health.why, "port unreachable"));
+	assert_non_null(strstr(own(8001)->health.why, "nothing listens on tcp/8001"));
 	signal_now(8002);
 	assert_int_equal(own(8002)->health.state, FAILING);
 	signal_now(8003); /* three of four are more than half */
@@ -141,31 +148,29 @@ static void test_signal_when_backend_is_drained_then_one_usable_sibling_suffices
 	begin(*state, 3, MODEL_CHECK_NONE);
 	drain(8001);
 	drain(8002);
-	signal_now(8003);
-	assert_int_equal(own(8003)->health.state, PASSING);
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, FAILING);
+	signal_now(8003);
+	assert_int_equal(own(8003)->health.state, PASSING);
 	drain(8003);
 	signal_now(8002); /* no backend could take its flows */
 	assert_int_equal(own(8002)->health.state, PASSING);
 	node_stop(*state);
 }
 
-static void test_signal_when_there_is_no_check_then_back_ever_later(void **state)
+static void test_fault_when_edged_restarts_then_out_until_a_trial_with_a_small_share(void **state)
 {
 	begin(*state, 2, MODEL_CHECK_NONE);
-	for (unsigned i = 0; i < 3; i++) {
-		signal_now(8001);
-		assert_int_equal(own(8001)->health.state, FAILING);
-		assert_int_equal(own(8001)->backoff_ms, 5000 << i);
-		assert_int_equal(own(8001)->return_ms, now_ms + (5000 << i));
-		now_ms += 5000ull << i;
-		until(8001, PASSING, MODEL_CAUSE_CHECK);
-	}
-	/* Long after that it begins anew. */
-	now_ms += 10 * 20000;
 	signal_now(8001);
-	assert_int_equal(own(8001)->backoff_ms, 5000);
+	node_stop(*state);
+	node_ready(*state);
+	fake_clock_run(&current->uv, 2000);
+	assert_int_equal(own(8001)->health.state, FAILING);
+	now_ms += 5000;
+	until(8001, PASSING, MODEL_CAUSE_SILENT);
+	assert_int_equal(own(8001)->health.share_pct, VERDICT_TRIAL_PCT);
+	agent_ports_clear(own(8001));
+	until_share(8001, 0);
 	node_stop(*state);
 }
 
@@ -181,38 +186,17 @@ static int listening(uint16_t port)
 	return fd;
 }
 
-static bool is_not_doubted(void)
+static void test_signal_when_the_socket_exists_then_not_believed(void **state)
 {
-	return !own(8001)->is_doubted;
-}
+	int one = listening(8001);
 
-static void test_signal_when_the_check_contradicts_then_not_believed_alone(void **state)
-{
-	int one = listening(8001), two = listening(8002);
-
-	begin(*state, 2, MODEL_CHECK_TCP);
-	signal_now(8001);
-	assert_int_equal(own(8001)->health.state, FAILING);
-	until(8001, PASSING, MODEL_CAUSE_CHECK);
-	assert_int_equal(own(8001)->distrust_ms, 10000);
-	/* Not believed now: it stays, whatever is said, while its check passes. */
+	begin(*state, 2, MODEL_CHECK_NONE);
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, PASSING);
-	turn_until(is_not_doubted);
-	assert_int_equal(own(8001)->health.state, PASSING);
-	/* Believed again later, and wrong again: for twice as long. */
-	now_ms += 10001;
-	signal_now(8001);
-	assert_int_equal(own(8001)->health.state, FAILING);
-	until(8001, PASSING, MODEL_CAUSE_CHECK);
-	assert_int_equal(own(8001)->distrust_ms, 20000);
-	/* Right this time: one failing probe is enough, though five would be needed without. */
 	close(one);
+	now_ms += 100;
 	signal_now(8001);
-	assert_int_equal(own(8001)->health.state, PASSING);
-	until(8001, FAILING, MODEL_CAUSE_CHECK);
-	assert_int_equal(own(8001)->distrust_ms, 0);
-	close(two);
+	assert_int_equal(own(8001)->health.state, FAILING);
 	node_stop(*state);
 }
 
@@ -246,7 +230,7 @@ static void test_way_when_it_was_missed_then_failing_until_it_is_found(void **st
 
 	begin(*state, 1, MODEL_CHECK_TCP);
 	own(8001)->has_way = false;
-	agent_health_presence(own(8001));
+	agent_health_update(own(8001), 0);
 	assert_int_equal(own(8001)->health.state, FAILING);
 	turn_until(is_found);
 	until(8001, PASSING, MODEL_CAUSE_CHECK);
@@ -270,11 +254,6 @@ static void put_group(struct node *n, const char *events)
 	fclose(f);
 }
 
-static bool is_known_gone(void)
-{
-	return own(8001)->gone_text[0];
-}
-
 static void test_watch_when_group_was_never_seen_then_only_what_was_known_counts(void **state)
 {
 	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
@@ -292,7 +271,7 @@ static void test_watch_when_group_was_never_seen_then_only_what_was_known_counts
 	node_stop(n);
 	put_group(n, NULL);
 	node_start(n, true);
-	turn_until(is_known_gone);
+	fake_clock_run(&current->uv, 2000);
 	assert_int_equal(own(8001)->health.state, FAILING);
 	put_group(n, "populated 1");
 	until(8001, PASSING, MODEL_CAUSE_CHECK);
@@ -326,41 +305,24 @@ static void test_watch_when_the_check_fails_as_well_then_still_gone(void **state
 	node_stop(n);
 }
 
-/* A probe that was to contradict a signal ends with its check. */
-static void test_change_when_in_doubt_then_signals_count_again(void **state)
-{
-	int one = listening(8001), two = listening(8002);
-	struct model_backend b;
-
-	begin(*state, 2, MODEL_CHECK_TCP);
-	signal_now(8001);
-	until(8001, PASSING, MODEL_CAUSE_CHECK);
-	signal_now(8001); /* not believed now */
-	assert_true(own(8001)->is_doubted);
-	b = own(8001)->model;
-	b.check.interval_ms = 50000;
-	agent_own_change(own(8001), &b);
-	now_ms += 10001;
-	signal_now(8001);
-	assert_int_equal(own(8001)->health.state, FAILING);
-	close(one);
-	close(two);
-	node_stop(*state);
-}
-
-/* ---- the watched port */
+/* ---- the port that must be open */
 
 static void watched(const char *name, const char *check, uint8_t proto, uint16_t port)
 {
 	struct own_backend o = {.agent = current->agent};
+	struct verdict_port got = {0};
 	struct dp_local l = {0};
 
 	o.model = backend(name, "10.80.0.1", 7000);
 	assert_int_equal(model_check_parse(check, &o.model.check, NULL), 0);
-	agent_local_watched_port(&o, &l);
-	if (l.watch_proto != proto || ntohs(l.watch_port_be) != port)
-		fail_msg("%s with %s: %u/%u, want %u/%u", name, check, l.watch_proto,
-			 ntohs(l.watch_port_be), proto, port);
+	agent_ports_update(&o, &l);
+	for (size_t i = 0; i < o.port_count; i++)
+		if (o.port[i].record.is_required)
+			got = o.port[i].record;
+	free(o.port);
+	if (got.l4_proto != proto || got.port != port)
+		fail_msg("%s with %s: %u/%u, want %u/%u", name, check, got.l4_proto, got.port,
+			 proto, port);
 }
 
 static void test_watch_when_ports_and_checks_vary_then_the_one_that_says_most(void **state)
@@ -396,12 +358,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_watch_when_the_check_fails_as_well_then_still_gone),
-		CASE(test_change_when_in_doubt_then_signals_count_again),
 		CASE(test_signal_when_share_is_reached_then_the_rest_stays),
 		CASE(test_signal_when_backend_is_drained_then_one_usable_sibling_suffices),
 		CASE(test_slow_start_when_backend_returns_then_its_share_rises_in_steps),
-		CASE(test_signal_when_there_is_no_check_then_back_ever_later),
-		CASE(test_signal_when_the_check_contradicts_then_not_believed_alone),
+		CASE(test_fault_when_edged_restarts_then_out_until_a_trial_with_a_small_share),
+		CASE(test_signal_when_the_socket_exists_then_not_believed),
 		CASE(test_signal_when_the_check_agrees_then_the_check_has_it),
 		CASE(test_way_when_it_was_missed_then_failing_until_it_is_found),
 		CASE(test_watch_when_group_was_never_seen_then_only_what_was_known_counts),

@@ -20,10 +20,13 @@ static void test_passing_verdicts_when_the_node_said_failing_then_by_rule(void *
 		uint8_t cause;
 		bool is_exact;
 		enum model_health_state want;
+		uint8_t fault;
 	} row[] = {
-		{"exact probes", MODEL_CAUSE_CHECK, true, MODEL_HEALTH_PASSING},
-		{"probes of an older version", MODEL_CAUSE_CHECK, false, MODEL_HEALTH_FAILING},
-		{"its process is gone", MODEL_CAUSE_GONE, true, MODEL_HEALTH_FAILING},
+		{"exact probes", MODEL_CAUSE_CHECK, true, MODEL_HEALTH_PASSING, 0},
+		{"probes of an older version", MODEL_CAUSE_CHECK, false, MODEL_HEALTH_FAILING, 0},
+		{"unhealthy", MODEL_CAUSE_CHECK, true, MODEL_HEALTH_FAILING, FAULT_UNHEALTHY},
+		{"blocked", MODEL_CAUSE_SILENT, true, MODEL_HEALTH_FAILING, FAULT_BLOCKED},
+		{"its process is gone", MODEL_CAUSE_GONE, true, MODEL_HEALTH_FAILING, 0},
 	};
 	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
 	struct model_backend b = backend("dns", "10.0.0.1", 53);
@@ -43,7 +46,9 @@ static void test_passing_verdicts_when_the_node_said_failing_then_by_rule(void *
 	model_check_default(MODEL_CHECK_TCP, &b.check);
 	hear(&id[0], MODEL_KIND_BACKEND, KEY, buf, model_backend_encode(&b, buf, sizeof(buf)));
 	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
-		struct model_health own = {.state = MODEL_HEALTH_FAILING, .cause = row[i].cause};
+		struct model_health own = {.state = MODEL_HEALTH_FAILING,
+					   .cause = row[i].cause,
+					   .fault = row[i].fault};
 		struct model_health verdict = {.state = MODEL_HEALTH_PASSING,
 					       .is_exact = row[i].is_exact};
 		const struct world *w;

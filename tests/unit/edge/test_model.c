@@ -10,6 +10,10 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 				 .why = "connection refused",
 				 .changed_unix_ms = 1,
 				 .cause = MODEL_CAUSE_SILENT,
+				 .fault = 9,
+				 .fault_port_idx = 2,
+				 .is_doubted = true,
+				 .serving_ports = 0x8001,
 				 .served = {.addr = {{0x20, 1, 0xd, 0xb8}}, .port_offset = 7},
 				 .was = MODEL_WAS_USED};
 	struct model_seed seed = {{1, 2, 3}}, seed2;

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/abi/dp_outcome_abi.h - what a worker's programs report about its backends' traffic. dp_abi.h includes this file.
+ *
+ * Writer    the TC programs (bpf/worker/dp_outcome.h)
+ * Counters  all of them wrap, and none is cleared when a slot is reused, so readers take differences
+ */
+#ifndef DP_OUTCOME_ABI_H
+#define DP_OUTCOME_ABI_H
+
+#include <linux/types.h>
+
+#define DP_RANGES_MAX 16u /* ports or port ranges of one service */
+
+/* Events at one port or range of a backend. */
+enum dp_sign {
+	DP_SIGN_OPENED,	  /* a SYN, or a flow's first datagram */
+	DP_SIGN_ACCEPTED, /* a flow's first SYN-ACK or datagram back */
+	DP_SIGN_REQUEST,  /* a client's data; counted at most once a tick */
+	DP_SIGN_REPLY,	  /* the application's data or FIN; likewise */
+	DP_SIGN_REFUSED,
+	DP_SIGN_PROBE_SENT,
+	DP_SIGN_PROBE_ANSWERED,
+	DP_SIGN_PROBE_REFUSED,
+	DP_SIGNS
+};
+
+/* The latest of a kind of packets between a client and a backend. */
+struct dp_sample {
+	__u32 at; /* ticks of the kernel's clock, 0 = there was none */
+	__u8 client[16];
+	__be16 port_be; /* of the backend */
+	__u16 bytes;	/* of the IP packet */
+};
+enum dp_sample_kind { DP_SAMPLE_TCP, DP_SAMPLE_UDP, DP_SAMPLE_KINDS };
+
+/* Times one flow, from its request to the application's first data. */
+struct dp_stopwatch {
+	__u32 tag; /* of the client's address and port, 0 = free */
+	__u32 start_us;
+};
+#define DP_STOPWATCHES 8u
+#define DP_STAMPS 8u
+/* A bucket holds the reply times up to its bound: 16, 24, 32, 48 us and so on, up to 12.6 s. */
+#define DP_REPLY_BUCKETS 40u
+#define DP_REPLY_BOUND_US(bucket) ((16u + 8u * ((bucket)&1u)) << ((bucket) / 2u))
+
+struct dp_outcomes {
+	__u32 flows;
+	__u32 answered;
+	__u32 refused;	 /* packets, so a UDP flow can count more than once */
+	__u32 confirmed; /* TCP handshakes that the client completed */
+	__u16 replies[DP_REPLY_BUCKETS];
+};
+
+/* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. */
+struct dp_pulse {
+	/* The ticks in which requests and replies were last counted, by a hash of the port. */
+	__u16 request_stamp[DP_STAMPS];
+	__u16 reply_stamp[DP_STAMPS];
+	__u64 due_ns;	 /* no signal before that */
+	__u32 held;	 /* signals that came too soon after the last one */
+	__u32 lost;	 /* that found no room in the ring */
+	__u32 health_id; /* dp_local.health_id as the programs saw it last, 0 = they never did */
+	__u32 health_s;	 /* when they saw it change, on the clock of flow entries; 0 = never */
+	__u32 timed_at;	 /* the tick in which a new flow was last offered a stopwatch */
+	__u32 pad;
+	struct dp_stopwatch stopwatch[DP_STOPWATCHES];
+	struct dp_outcomes outcomes;
+	struct dp_sample asked[DP_SAMPLE_KINDS];
+	struct dp_sample served[DP_SAMPLE_KINDS];
+	__u8 signs[DP_RANGES_MAX][DP_SIGNS]; /* in the order of dp_local.range_lo */
+};
+
+/* dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. */
+#define DP_SIGNAL_RING (1u << 16)
+#define DP_SIGNAL_NS 20000000ull /* at most one per backend and so many nanoseconds */
+enum dp_signal_kind {
+	DP_SIGNAL_PORT = 1,  /* ICMP: nobody has that port */
+	DP_SIGNAL_HOST = 2,  /* ICMP: no way to it */
+	DP_SIGNAL_RESET = 3, /* a SYN was answered with a reset */
+};
+struct dp_signal {
+	__u64 time_ns; /* CLOCK_MONOTONIC */
+	__u32 slot;
+	__u32 use_count;
+	__u32 held; /* dp_pulse.held so far */
+	__u8 kind;  /* enum dp_signal_kind */
+	__u8 l4_proto;
+	__be16 port_be; /* of the backend */
+	__u8 client[16];
+};
+
+#endif

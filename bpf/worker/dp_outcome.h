@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_outcome.h - counts what becomes of the flows of this worker's backends. edge/verdict judges the counts.
+ *
+ * Flows     every new flow is counted, and so is its first answer
+ * Packets   data in either direction is counted once per tick and port, so CPUs rarely write to a shared cache line
+ * Times     at most one new flow per tick gets a stopwatch, so few packets read the clock
+ */
+#ifndef DP_OUTCOME_H
+#define DP_OUTCOME_H
+
+#include "bpf/lib/dp_work.h"
+
+#define DP_STOPWATCH_MAX_US 10000000u /* then a flow without a reply loses its stopwatch */
+#define DP_STOPWATCH_ARMED 1u	      /* in a tag: the client's first data restarts the stopwatch */
+
+/* token slot -> the traffic of its backend. Writers TC; reader edged. */
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, DP_LOCAL_MAX);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__type(key, __u32);
+	__type(value, struct dp_pulse);
+} dp_pulse SEC(".maps");
+
+static __always_inline struct dp_pulse *dp_pulse_get(__u32 slot)
+{
+	return bpf_map_lookup_elem(&dp_pulse, &slot);
+}
+
+/* Counts an enum dp_sign for the range that has this port of the backend. */
+/* Work: none. */
+__noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 sign)
+{
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+	struct dp_local *l = dp_local_get(slot);
+	__u32 range = 0;
+
+	if (!pulse || !l)
+		return 0;
+	for (__u32 i = 1; i < DP_RANGES_MAX && i < l->range_count; i++) {
+		if (i < l->tcp_ranges && l4_proto != IPPROTO_TCP)
+			continue;
+		if ((i >= l->tcp_ranges && l4_proto == IPPROTO_TCP) ||
+		    l->range_lo[i] > bpf_ntohs((__be16)port_be))
+			break;
+		range = i;
+	}
+	pulse->signs[range % DP_RANGES_MAX][sign % DP_SIGNS]++;
+	return 0;
+}
+
+/* Is this the port's first packet in this tick? The hash changes with each tick, so a busy port cannot hide another for long. */
+static __always_inline int dp_stamp_is_new(__u16 *stamps, __u32 now, __u32 l4_proto, __be16 port_be)
+{
+	__u32 hash = (port_be | l4_proto << 16) * now * 0x9e3779b1u;
+	__u16 *stamp = &stamps[(hash >> 29) % DP_STAMPS];
+	__u16 tick = (__u16)(now | 0x8000); /* differs from an unused stamp */
+
+	if (*stamp == tick)
+		return 0;
+	*stamp = tick;
+	return 1;
+}
+
+/* At most once a tick. Two CPUs may mix their addresses: a probe from the result only fails. */
+static __always_inline void dp_sample_put(struct dp_sample *samples, const struct dp_pkt *p,
+					  const __u8 *client, __be16 port_be)
+{
+	struct dp_sample *s = &samples[p->l4_proto == IPPROTO_TCP ? DP_SAMPLE_TCP : DP_SAMPLE_UDP];
+	__u32 now = (__u32)bpf_jiffies64();
+
+	if (s->at == now)
+		return;
+	for (__u32 i = 0; i < 4; i++)
+		((dp_word32 *)s->client)[i] = ((const dp_word32 *)client)[i];
+	s->port_be = port_be;
+	s->bytes = (__u16)p->l3_bytes;
+	s->at = now;
+}
+
+static __always_inline int dp_has_data(const struct dp_pkt *p)
+{
+	return p->l4_proto == IPPROTO_UDP ||
+	       (p->l4_proto == IPPROTO_TCP && p->l3_off + p->l3_bytes > p->l4_off + p->l4_bytes);
+}
+
+/* ---- reply times */
+
+static __always_inline __u32 dp_now_us(void)
+{
+	return (__u32)(bpf_ktime_get_ns() / 1000);
+}
+
+/* Never 0, and without DP_STOPWATCH_ARMED. cport_be is the port that the application sees. */
+static __always_inline __u32 dp_stopwatch_tag(const __u8 *client, __be16 cport_be)
+{
+	return (((const dp_word32 *)client)[3] ^ cport_be) << 2 | 2;
+}
+
+/* Bit 9 of cport_be is the port's second lowest. Linux gives connect() only even ports. */
+static __always_inline struct dp_stopwatch *dp_stopwatch_of(struct dp_pulse *pulse, __u32 cport_be)
+{
+	return &pulse->stopwatch[(cport_be >> 9) % DP_STOPWATCHES];
+}
+
+/* Work: none. */
+__noinline int dp_stopwatch_record(__u32 slot, __u32 start_us)
+{
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+	__u32 took_us = dp_now_us() - start_us, bucket = 0;
+
+	while (bucket < DP_REPLY_BUCKETS - 1 && took_us > DP_REPLY_BOUND_US(bucket))
+		bucket++;
+	if (pulse)
+		pulse->outcomes.replies[bucket]++;
+	return 0;
+}
+
+/* ---- flows */
+
+/* dp_work.pkt has begun a flow on the backend in dp_work.hop. */
+/* Work: reads hop, pkt. */
+__noinline int dp_outcome_begun(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_pulse *pulse = w ? dp_pulse_get(w->hop.slot) : 0;
+	__u32 now = (__u32)bpf_jiffies64(), now_us;
+	struct dp_stopwatch *watch;
+
+	if (!pulse)
+		return 0;
+	__sync_fetch_and_add(&pulse->outcomes.flows, 1);
+	if (w->pkt.l4_proto != IPPROTO_TCP)
+		dp_outcome_sign(w->hop.slot, IPPROTO_UDP, w->hop.bport_be, DP_SIGN_OPENED);
+	if (pulse->timed_at == now)
+		return 0;
+	pulse->timed_at = now;
+	now_us = dp_now_us();
+	watch = dp_stopwatch_of(pulse, w->hop.cport_be);
+	if (watch->tag && now_us - watch->start_us < DP_STOPWATCH_MAX_US)
+		return 0;
+	watch->start_us = now_us;
+	watch->tag = dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) |
+		     (w->pkt.l4_proto == IPPROTO_TCP ? DP_STOPWATCH_ARMED : 0);
+	return 0;
+}
+
+/* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
+/* Work: reads back, pkt. */
+__noinline int dp_outcome_answered(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
+
+	if (!pulse)
+		return 0;
+	__sync_fetch_and_add(&pulse->outcomes.answered, 1);
+	dp_sample_put(pulse->served, &w->pkt, w->pkt.dst, w->pkt.sport_be);
+	return dp_outcome_sign(w->back.slot, w->pkt.l4_proto, w->pkt.sport_be, DP_SIGN_ACCEPTED);
+}
+
+/* dp_work.pkt completes a handshake. A server that speaks first is timed from here. */
+/* Work: reads hop, pkt. */
+__noinline int dp_outcome_confirmed(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_pulse *pulse = w ? dp_pulse_get(w->hop.slot) : 0;
+	struct dp_stopwatch *watch;
+
+	if (!pulse)
+		return 0;
+	__sync_fetch_and_add(&pulse->outcomes.confirmed, 1);
+	watch = dp_stopwatch_of(pulse, w->hop.cport_be);
+	if (watch->tag == (dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) | DP_STOPWATCH_ARMED))
+		watch->start_us = dp_now_us();
+	return 0;
+}
+
+/* ---- every packet */
+
+/* A client's packet is on its way to that backend. The ports are those that the application sees. */
+static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slot, __be16 cport_be,
+					       __be16 bport_be)
+{
+	__u32 is_syn = p->l4_proto == IPPROTO_TCP && (p->tcp_flags & DP_TCP_SYN);
+	struct dp_pulse *pulse = is_syn || dp_has_data(p) ? dp_pulse_get(slot) : 0;
+	struct dp_stopwatch *watch;
+
+	if (!pulse)
+		return;
+	if (DP_RARE(is_syn || dp_stamp_is_new(pulse->request_stamp, (__u32)bpf_jiffies64(),
+					      p->l4_proto, bport_be))) {
+		dp_sample_put(pulse->asked, p, p->src, bport_be);
+		dp_outcome_sign(slot, p->l4_proto, bport_be,
+				is_syn ? DP_SIGN_OPENED : DP_SIGN_REQUEST);
+	}
+	watch = dp_stopwatch_of(pulse, cport_be);
+	if (DP_RARE(watch->tag == (dp_stopwatch_tag(p->src, cport_be) | DP_STOPWATCH_ARMED)) &&
+	    !is_syn) {
+		watch->tag &= ~DP_STOPWATCH_ARMED;
+		watch->start_us = dp_now_us();
+	}
+}
+
+/* A packet of that backend, not rewritten yet. A bare acknowledgement comes from its kernel, so it is no reply. */
+static __always_inline void dp_outcome_reply(const struct dp_pkt *p, __u32 slot)
+{
+	__u32 has_data = dp_has_data(p);
+	struct dp_pulse *pulse =
+		has_data || (p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST)) ? dp_pulse_get(slot) : 0;
+	struct dp_stopwatch *watch;
+
+	if (!pulse)
+		return;
+	if (!(p->tcp_flags & DP_TCP_RST) &&
+	    DP_RARE(dp_stamp_is_new(pulse->reply_stamp, (__u32)bpf_jiffies64(), p->l4_proto,
+				    p->sport_be)))
+		dp_outcome_sign(slot, p->l4_proto, p->sport_be, DP_SIGN_REPLY);
+	watch = dp_stopwatch_of(pulse, p->dport_be);
+	if (DP_RARE((watch->tag & ~DP_STOPWATCH_ARMED) == dp_stopwatch_tag(p->dst, p->dport_be))) {
+		watch->tag = 0;
+		if (has_data)
+			dp_stopwatch_record(slot, watch->start_us);
+	}
+}
+
+#endif

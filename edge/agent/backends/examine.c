@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Gathers the facts for edge/verdict/exam.h: sends path probes, and asks the kernel about the socket and the route of replies.
+ *
+ * An examination tries several source addresses, one per tick, because a firewall may admit or ban certain clients.
+ */
+#include <errno.h>
+#include <net/if_arp.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sodium.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/agent/backends/ports.h"
+#include "edge/base/log.h"
+#include "edge/os/interface_of.h"
+
+#define EXAM_COST_MS 20u     /* with many examinations, each lasts so long times their number */
+#define REFUSAL_PAUSE_MS 60u /* after a harmless refusal; it delays a failover by no more */
+
+/* ---- the kernel's view */
+
+static bool query_of(const struct own_backend *o, const struct own_port *p,
+		     struct listener_query *ret_query)
+{
+	pid_t pid = containers_pid(o->agent->backends->ties.containers, o->container.veth_ifindex);
+
+	if (o->way.ifindex && !pid)
+		return false;
+	*ret_query = (struct listener_query){.pid = pid,
+					     .l4_proto = p->record.l4_proto,
+					     .addr = o->model.addr,
+					     .port = p->record.port};
+	if (p->exam.end_ms && p->exam.sent) {
+		ret_query->probe_port = p->exam.sport;
+		ret_query->probe_source = p->exam.source[0];
+	}
+	return true;
+}
+
+static enum verdict_socket inspect(const struct own_backend *o, struct own_port *p,
+				   struct listener *l)
+{
+	struct listener_query q;
+
+	*l = (struct listener){0};
+	if (!query_of(o, p, &q) || listener_inspect(&q, l))
+		return VERDICT_SOCKET_UNKNOWN;
+	if (!l->is_found)
+		return ip_is_zero(&l->elsewhere) ? VERDICT_SOCKET_NONE : VERDICT_SOCKET_ELSEWHERE;
+	p->record.past.visibility = VERDICT_VISIBLE;
+	return VERDICT_SOCKET_FOUND;
+}
+
+static bool is_deaf(const struct own_backend *o)
+{
+	struct listener l;
+
+	for (size_t i = 0; i < o->port_count; i++)
+		if (o->port[i].record.past.answered_ms ||
+		    inspect(o, &o->port[i], &l) < VERDICT_SOCKET_NONE)
+			return false;
+	return true;
+}
+
+/* The programs see replies only on Ethernet interfaces and on the mesh device. */
+static enum fault route_fault(const struct own_backend *o, const struct listener_query *q,
+			      const struct ip_addr *client, bool is_known)
+{
+	char name[IF_NAMESIZE];
+	struct dp_host host;
+	uint32_t ifindex = 0;
+	int err = listener_reply_route(q, client, &ifindex);
+	uint16_t kind;
+
+	/* A forged address on the local network has no neighbour entry. */
+	if (err == -ENETUNREACH || (err == -EHOSTUNREACH && is_known))
+		return FAULT_NO_ROUTE;
+	if (err || !ifindex || !if_indextoname(ifindex, name) ||
+	    mapw_get_host(o->agent->backends->mapw, &host) || ifindex == host.mesh_ifindex)
+		return FAULT_NONE;
+	kind = interface_type(name);
+	return kind == ARPHRD_ETHER || kind == ARPHRD_LOOPBACK ? FAULT_NONE : FAULT_BYPASS;
+}
+
+/* A fault counts only if it affects both the client that asks and one that has been served. */
+static enum fault reply_route(const struct own_backend *o, const struct own_port *p)
+{
+	const struct verdict_silence *s = &p->record.silence;
+	const struct ip_addr *known = s->witness_ms ? &s->witness : &p->record.past.known[0];
+	bool has_known = !ip_is_zero(known);
+	struct listener_query q;
+	enum fault fault = FAULT_NONE;
+
+	if (!query_of(o, p, &q))
+		return FAULT_NONE;
+	if (has_known)
+		fault = route_fault(o, &q, known, true);
+	if ((has_known && !fault) || ip_is_zero(&s->asker))
+		return fault;
+	return route_fault(o, &q, &s->asker, has_known);
+}
+
+/* ---- probes */
+
+const struct ip_addr *agent_path_vip(const struct own_backend *o)
+{
+	const union fact_value *v =
+		agent_fact_find(o->agent, NULL, MODEL_KIND_SERVICE, o->model.service);
+
+	for (size_t i = 0; v && i < v->service.vip_count; i++)
+		if (ip_is_v4(&v->service.vip[i]) == ip_is_v4(&o->model.addr))
+			return &v->service.vip[i];
+	return NULL;
+}
+
+const struct ip_addr *agent_path_carrier(const struct agent *a, const struct ip_addr *vip)
+{
+	if (!agent_host_has(a, vip))
+		return vip;
+	for (size_t i = 0; i < a->view->host.count; i++) {
+		const struct host_address *h = &a->view->host.entry[i];
+		bool is_link_local = h->addr.b[0] == 0xfe && (h->addr.b[1] & 0xc0) == 0x80;
+
+		if (h->role == HOST_GATEWAY && ip_is_v4(&h->addr) == ip_is_v4(vip) &&
+		    !is_link_local)
+			return &h->addr;
+	}
+	return vip;
+}
+
+int agent_path_udp_request(const struct own_backend *o, const struct own_port *p,
+			   uint8_t ret_data[CHECK_DATAGRAM_MAX])
+{
+	return p->is_checked ? check_datagram(&o->model.check, ret_data) : -1;
+}
+
+static bool is_answer_due(const struct own_port *p)
+{
+	return p->record.l4_proto == IPPROTO_TCP || p->is_checked;
+}
+
+/* The counter DP_SIGN_PROBE_SENT shows whether a probe was delivered, so errors are ignored here. */
+static void send_probe(struct own_backend *o, const struct own_port *p,
+		       const struct ip_addr *source, uint8_t tcp_flags)
+{
+	const struct ip_addr *vip = agent_path_vip(o), *via;
+	struct backends_state *b = o->agent->backends;
+	const struct port_exam *x = &p->exam;
+	uint8_t data[CHECK_DATAGRAM_MAX];
+	int len = agent_path_udp_request(o, p, data);
+	struct trace_flow packet = {
+		.l4_proto = p->record.l4_proto,
+		.src = *source,
+		.dst = o->model.addr,
+		/* To connection tracking, an ACK on the ports of an unanswered SYN is invalid. */
+		.sport = tcp_flags == TH_ACK ? x->sport + 1 : x->sport,
+		.dport = p->record.port,
+		.tcp_flags = tcp_flags,
+		.seq = tcp_flags == TH_RST ? x->seq + 1 : x->seq,
+		.mss = tcp_flags == TH_SYN ? PATH_PROBE_MSS : 0,
+		.data = data,
+		.data_bytes = (size_t)MAX(len, 0)};
+
+	if (!vip)
+		return;
+	via = agent_path_carrier(o->agent, vip);
+	if (is_answer_due(p))
+		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
+	if (packet.l4_proto == IPPROTO_UDP && !o->way.ifindex && x->socket == VERDICT_SOCKET_FOUND)
+		(void)path_prober_send_arrival(&b->prober, b->mapw, via, o->model.token, &packet);
+}
+
+static void add_source(struct port_exam *x, const struct ip_addr *source)
+{
+	if (!source || ip_is_zero(source))
+		return;
+	for (size_t i = 0; i < x->count; i++)
+		if (ip_equal(&x->source[i], source))
+			return;
+	x->source[x->count++] = *source;
+}
+
+/* ---- one examination */
+
+static bool has_passed(const struct own_port *p)
+{
+	return p->record.round.sign[DP_SIGN_PROBE_ANSWERED] ||
+	       (p->exam.has_arrived && !is_answer_due(p));
+}
+
+static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	uint32_t sport = p->exam.sport ? p->exam.sport + 2u : 2 * randombytes_random();
+	struct verdict_port *r = &p->record;
+	struct port_exam *x = &p->exam;
+
+	/* New ports each time: a firewall admits what its connection tracking remembers. */
+	*x = (struct port_exam){
+		.end_ms = now_ms +
+			  MAX(VERDICT_ROUND_MS, EXAM_COST_MS * o->agent->backends->exam_count),
+		.silence_ms = r->silence.since_ms,
+		.sport = (uint16_t)(DP_PATH_PROBE_PORT_LO + sport % DP_PATH_PROBE_PORTS),
+		.seq = randombytes_random()};
+	x->socket = inspect(o, p, &x->before);
+	verdict_port_exam_begin(r, now_ms);
+	if (verdict_port_knows(r, &r->silence.witness))
+		add_source(x, &r->silence.witness);
+	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
+		add_source(x, &r->past.known[i]);
+	add_source(x, agent_path_vip(o));
+	add_source(x, &r->sibling.client);
+	add_source(x, &r->silence.asker);
+	if (x->count)
+		send_probe(o, p, &x->source[x->sent++], TH_SYN);
+}
+
+/* Also ends the half-open connections that the probes may have made. */
+static void exam_stop(struct own_backend *o, struct own_port *p, bool may_be_open)
+{
+	for (size_t i = 0; may_be_open && p->record.l4_proto == IPPROTO_TCP && i < p->exam.sent;
+	     i++)
+		send_probe(o, p, &p->exam.source[i], TH_RST);
+	p->exam.end_ms = 0;
+}
+
+static struct verdict_exam socket_facts(const struct own_backend *o, struct own_port *p,
+					struct listener *l)
+{
+	struct verdict_exam facts = {.socket = inspect(o, p, l),
+				     .is_guest = o->way.ifindex != 0,
+				     .is_answer_due = is_answer_due(p)};
+
+	facts.is_backend_deaf =
+		facts.socket >= VERDICT_SOCKET_NONE && !p->record.is_required && is_deaf(o);
+	return facts;
+}
+
+static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	const struct listener *before = &p->exam.before;
+	struct verdict_port *r = &p->record;
+	struct port_exam *x = &p->exam;
+	struct listener l;
+	struct verdict_exam facts = socket_facts(o, p, &l);
+	struct verdict_finding found;
+
+	facts.route = reply_route(o, p);
+	facts.has_arrived = x->has_arrived || l.has_half_open;
+	facts.is_selective = x->has_arrived && x->sent > 1;
+	facts.queued_before = before->queued;
+	facts.queued = l.queued;
+	facts.drops = l.drops - before->drops;
+	if (facts.is_guest && r->l4_proto == IPPROTO_TCP)
+		facts.drops = l.listen_drops - before->listen_drops;
+	facts.udp_received = l.udp_received - before->udp_received;
+	facts.udp_sent = l.udp_sent - before->udp_sent;
+	facts.send_errors = l.send_errors - before->send_errors;
+	found = verdict_examine(r, &facts, now_ms);
+	if (facts.is_answer_due && !r->round.sign[DP_SIGN_PROBE_SENT] && !found.fault)
+		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
+	/* A one-way service serves no client, so this is how it learns an admitted address. */
+	if (!r->past.answered_ms && has_passed(p) && x->sent > 1 && !x->is_ack_sent)
+		verdict_port_admits(r, &x->source[x->sent - 1]);
+	if (!r->past.answered_ms && facts.is_guest && facts.udp_received &&
+	    ip_is_zero(&r->past.known[0]))
+		verdict_port_admits(r, &r->silence.asker);
+	/* The counts of a socket that has come or gone meanwhile mean nothing. */
+	if (facts.socket == x->socket || !found.fault)
+		verdict_port_exam_end(r, found, now_ms);
+	exam_stop(o, p, facts.has_arrived || facts.route || has_passed(p));
+}
+
+static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	bool is_refused = p->record.round.sign[DP_SIGN_PROBE_REFUSED];
+	struct port_exam *x = &p->exam;
+
+	if (!p->record.fault && p->record.silence.since_ms != x->silence_ms) {
+		exam_stop(o, p, true);
+	} else if (x->is_urgent && is_refused) {
+		exam_end(o, p, now_ms);
+	} else if (x->sent < x->count && !has_passed(p)) {
+		x->is_urgent = false;
+		send_probe(o, p, &x->source[x->sent++], TH_SYN);
+	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket != VERDICT_SOCKET_FOUND &&
+		   !has_passed(p) && !is_refused && !x->is_ack_sent) {
+		/* The queue of an unseen socket may be full. A listener then still resets a stray ACK. */
+		for (size_t i = 0; i < x->count; i++)
+			send_probe(o, p, &x->source[i], TH_ACK);
+		x->is_ack_sent = true;
+	} else if (now_ms >= x->end_ms) {
+		exam_end(o, p, now_ms);
+	}
+}
+
+void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	struct backends_state *b = o->agent->backends;
+	struct verdict_past *past = &p->record.past;
+	struct listener l;
+
+	if (past->visibility == VERDICT_UNTESTED && past->answered_ms == now_ms &&
+	    b->inspections_left) {
+		b->inspections_left--;
+		if (inspect(o, p, &l) != VERDICT_SOCKET_FOUND)
+			past->visibility = VERDICT_HIDDEN;
+	}
+	if (p->exam.end_ms)
+		exam_step(o, p, now_ms);
+	if (!p->exam.end_ms && b->inspections_left && verdict_port_wants_exam(&p->record, now_ms)) {
+		b->inspections_left--;
+		exam_begin(o, p, now_ms);
+	}
+}
+
+void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client)
+{
+	uint64_t now_ms = agent_now_ms(o->agent);
+	struct verdict_finding found;
+	struct verdict_exam facts;
+	struct listener l;
+
+	if (now_ms < p->next_refusal_ms)
+		return;
+	p->next_refusal_ms = now_ms + REFUSAL_PAUSE_MS;
+	facts = socket_facts(o, p, &l);
+	found = verdict_refusal(&p->record, &facts, client);
+	if (found.fault) {
+		exam_stop(o, p, p->exam.end_ms != 0);
+		verdict_port_convict(&p->record, found, now_ms);
+	} else if (found.is_undecided && !p->exam.end_ms && now_ms >= p->record.examine_ms) {
+		exam_begin(o, p, now_ms);
+		p->exam.is_urgent = true;
+	}
+}

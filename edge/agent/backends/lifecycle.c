@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Adds, changes and removes this node's backends, and runs their periodic work. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/backends/backends.h"
+
+/* False: its slot belongs to another already. */
+static bool take_token(struct own_backend *o)
+{
+	uint32_t token = o->model.token;
+	struct token_slot *s = &o->agent->backends->slot[DP_TOKEN_SLOT(token)];
+
+	if (!DP_TOKEN_SLOT(token) || s->own)
+		return false;
+	s->own = o;
+	s->use_count = (uint16_t)DP_TOKEN_USE(token);
+	return true;
+}
+
+static void free_token(struct agent *a, uint32_t token)
+{
+	struct token_slot *s = &a->backends->slot[DP_TOKEN_SLOT(token)];
+
+	s->own = NULL;
+	s->free_at_ms = agent_now_ms(a) + AGENT_TOKEN_REUSE_MS;
+}
+
+int agent_own_add(struct agent *a, const struct model_backend *b, const struct model_health *h,
+		  struct own_backend **ret_own)
+{
+	struct own_backend *o = calloc(1, sizeof(*o));
+	int err;
+
+	if (!o)
+		return -ENOMEM;
+	o->agent = a;
+	o->model = *b;
+	err = model_backend_key(b, o->key);
+	if (!err && !take_token(o))
+		err = -EEXIST;
+	if (err) {
+		free(o);
+		return err;
+	}
+	agent_health_restore(o, h);
+	agent_way_find(o);
+	TAILQ_INSERT_TAIL(&a->backends->own, o, link);
+	HASH_ADD_STR(a->backends->own_by_key, key, o);
+	a->backends->own_count++;
+	agent_check_start(o);
+	*ret_own = o;
+	return 0;
+}
+
+void agent_own_remove(struct agent *a, struct own_backend *o)
+{
+	agent_check_stop(o);
+	if (o->written.live && a->backends->mapw) {
+		struct mapw_ops ops = mapw_real_ops(a->backends->mapw);
+
+		o->written.live = 0;
+		(void)ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &o->written);
+	}
+	free_token(a, o->model.token);
+	agent_own_unwritten(o, false);
+	TAILQ_REMOVE(&a->backends->own, o, link);
+	HASH_DEL(a->backends->own_by_key, o);
+	a->backends->own_count--;
+	free(o->port);
+	free(o);
+}
+
+static bool is_other_check(const struct model_check *a, const struct model_check *b)
+{
+	char one[MODEL_CHECK_TEXT_MAX], two[MODEL_CHECK_TEXT_MAX];
+
+	return strcmp(model_check_text(a, one), model_check_text(b, two)) != 0;
+}
+
+void agent_own_change(struct own_backend *o, const struct model_backend *b)
+{
+	bool is_other_watch = strcmp(o->model.watch, b->watch) != 0;
+	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check);
+	/* A new process id declares the container anew. */
+	bool is_untied = b->is_any_container != o->model.is_any_container ||
+			 (is_other_watch && watch_pid(b->watch));
+	uint64_t container_id = is_untied ? 0 : o->model.container_id;
+	uint64_t start_ticks = o->model.container_start_ticks;
+	uint32_t token = o->model.token;
+
+	o->model = *b;
+	o->model.token = token;
+	o->model.container_id = container_id;
+	o->model.container_start_ticks = start_ticks;
+	o->is_watch_outside &= !is_other_watch;
+	if (is_untied) {
+		agent_way_find(o);
+		agent_health_update(o, uv_hrtime());
+	}
+	agent_own_unwritten(o, true);
+	if (!is_other)
+		return;
+	agent_check_stop(o);
+	o->is_process_gone &= !is_other_watch;
+	agent_check_start(o);
+	agent_health_update(o, uv_hrtime());
+}
+
+void agent_backends_close(struct agent *a)
+{
+	struct own_backend *o;
+
+	while ((o = TAILQ_FIRST(&a->backends->own))) {
+		/* Slots stay as they are: the forwarder serves on. */
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the list has lost what was freed */
+		agent_check_stop(o);
+		TAILQ_REMOVE(&a->backends->own, o, link);
+		HASH_DEL(a->backends->own_by_key, o);
+		free(o->port);
+		free(o);
+	}
+	agent_ways_close(a);
+}
+
+void agent_health_tick(struct agent *a)
+{
+	bool is_second = a->backends->health_ticks++ % (1000 / SIGNAL_TICK_MS) == 0;
+	struct own_backend *o;
+
+	agent_ties_tick(a);
+	agent_ways_look(a);
+	agent_guests_look(a);
+	agent_traffic_tick(a);
+	if (is_second) {
+		agent_ways_retry(a);
+		agent_siblings_find_doubts(a);
+	}
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (is_second || o->slow_ms || !o->has_way)
+			agent_health_update(o, uv_hrtime());
+	}
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/agent/backends/ports.h - the ports of this node's backends, and the sources of facts about them. For this folder alone. */
+#ifndef EDGE_AGENT_BACKENDS_PORTS_H
+#define EDGE_AGENT_BACKENDS_PORTS_H
+
+#include "edge/agent/backends/backends.h"
+#include "edge/health/listener.h"
+#include "edge/verdict/exam.h"
+
+#define PATH_PROBE_MSS 1220 /* some firewalls drop a SYN without this option */
+/* A witness, the VIP, the known clients, a sibling's client and the latest client. */
+#define PATH_SOURCES_MAX (VERDICT_CLIENTS + 4)
+
+struct own_port {
+	struct verdict_port record;
+	bool is_checked;	  /* record.port is the health check's port */
+	enum fault reported;	  /* the fault that the backend's health has taken into account */
+	uint64_t next_refusal_ms; /* refusals are ignored until then */
+	struct port_exam {
+		uint64_t end_ms;     /* 0: no examination is under way */
+		uint64_t silence_ms; /* the start of the silence that it is about */
+		struct ip_addr source[PATH_SOURCES_MAX];
+		uint8_t count, sent; /* of the sources */
+		uint16_t sport;
+		uint32_t seq;
+		bool has_arrived, is_ack_sent;
+		bool is_urgent;		    /* one refused probe ends it */
+		enum verdict_socket socket; /* at its start */
+		struct listener before;
+	} exam;
+};
+
+/* ---- ports.c */
+/* Derives the backend's ports from its service and its check, and lists them in *l. Unchanged ports keep their records. */
+void agent_ports_update(struct own_backend *o, struct dp_local *l);
+struct own_port *agent_port_find(const struct own_backend *o, uint8_t l4_proto, uint16_t port);
+void agent_ports_clear(struct own_backend *o); /* their silences and faults */
+/* The sample's client, or zero if the sample concerns another port. */
+struct ip_addr agent_port_sampled(const struct own_backend *o, const struct own_port *p,
+				  const struct dp_sample *s);
+enum dp_sample_kind agent_port_sample_kind(const struct own_port *p);
+
+/* ---- examine.c */
+/* The service's VIP of the backend's family, or NULL. */
+const struct ip_addr *agent_path_vip(const struct own_backend *o);
+/* An address whose route leads through an egress hook: the VIP, or a gateway if the VIP is on an interface of this machine. */
+const struct ip_addr *agent_path_carrier(const struct agent *a, const struct ip_addr *vip);
+/* The length of the datagram that the port must answer, which is that of the check. -1: the operator has configured none. */
+int agent_path_udp_request(const struct own_backend *o, const struct own_port *p,
+			   uint8_t ret_data[CHECK_DATAGRAM_MAX]);
+/* Begins, continues or ends the port's examination. */
+void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms);
+void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
+
+#endif

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Reads what the BPF programs report about this node's backends, and passes it to the records of their ports. */
+#include <netinet/in.h>
+#include <string.h>
+
+#include "edge/agent/backends/ports.h"
+#include "edge/base/log.h"
+
+#define INSPECTIONS_PER_TICK 16 /* each takes up to a millisecond */
+
+static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
+			 uint64_t now_ms)
+{
+	struct own_port *p = &o->port[idx];
+	enum dp_sample_kind kind = agent_port_sample_kind(p);
+	struct verdict_traffic t = {.asked_bytes = now->asked[kind].bytes};
+
+	for (size_t i = 0; i < DP_SIGNS; i++)
+		t.sign[i] = now->signs[idx][i] - o->seen.signs[idx][i];
+	if (now->asked[kind].at != o->seen.asked[kind].at)
+		t.asked = agent_port_sampled(o, p, &now->asked[kind]);
+	if (now->served[kind].at != o->seen.served[kind].at)
+		t.served = agent_port_sampled(o, p, &now->served[kind]);
+	if (!ip_is_zero(&t.served))
+		t.served_port = ntohs(now->served[kind].port_be);
+	verdict_port_observe(&p->record, &t, now_ms);
+}
+
+/* False: the backend is idle. */
+static bool observe(struct own_backend *o, uint64_t now_ms)
+{
+	const struct dp_pulse *live =
+		signals_pulse(o->agent->backends->signals, DP_TOKEN_SLOT(o->model.token));
+	bool is_busy = live->outcomes.confirmed != o->seen.outcomes.confirmed ||
+		       memcmp(live->signs, o->seen.signs, o->port_count * DP_SIGNS) != 0;
+	struct dp_pulse now;
+
+	for (size_t i = 0; i < o->port_count; i++)
+		is_busy |= o->port[i].record.silence.since_ms || o->port[i].record.fault ||
+			   o->port[i].exam.end_ms;
+	if (!is_busy)
+		return false;
+	now = *live;
+	for (size_t i = 0; i < o->port_count; i++)
+		observe_port(o, i, &now, now_ms);
+	/* The kernel completes handshakes for an application that hangs. */
+	if (o->port_count == 1 &&
+	    (o->port->record.fault == FAULT_STALLED || o->port->record.fault == FAULT_MUTE))
+		o->seen.outcomes.answered = now.outcomes.answered;
+	model_outcomes_count(&o->outcomes, &o->seen.outcomes, &now.outcomes);
+	o->seen = now;
+	return true;
+}
+
+void agent_traffic_signal(const struct dp_signal *s, void *arg)
+{
+	struct agent *a = arg;
+	struct own_backend *o = a->is_closing ? NULL : agent_own_at(a, s->slot);
+	struct own_port *p = o ? agent_port_find(o, s->l4_proto, ntohs(s->port_be)) : NULL;
+	struct ip_addr client;
+
+	if (!p || DP_TOKEN_USE(o->model.token) != s->use_count ||
+	    p->record.port != ntohs(s->port_be) || o->health.state == MODEL_HEALTH_FAILING)
+		return;
+	memcpy(client.b, s->client, sizeof(client.b));
+	if (o->is_counting)
+		(void)observe(o, agent_now_ms(a)); /* earlier answers must not clear the fault */
+	agent_exam_refusal(o, p, &client);
+	if (p->record.fault)
+		agent_health_update(o, s->time_ns);
+}
+
+static void take_arrivals(struct agent *a)
+{
+	uint32_t token;
+	uint16_t port;
+
+	while (path_prober_next_arrival(&a->backends->prober, &token, &port)) {
+		struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(token));
+		struct own_port *p = o ? agent_port_find(o, IPPROTO_UDP, port) : NULL;
+
+		if (p)
+			p->exam.has_arrived = true;
+	}
+}
+
+/* Returns the number of examinations under way. */
+static uint32_t backend_tick(struct own_backend *o, uint64_t now_ms)
+{
+	uint32_t exam_count = 0;
+	bool is_changed = false;
+
+	if (!o->is_counting || !observe(o, now_ms) || !o->written.live)
+		return 0;
+	for (size_t i = 0; i < o->port_count; i++) {
+		struct own_port *p = &o->port[i];
+
+		agent_exam_tick(o, p, now_ms);
+		exam_count += p->exam.end_ms != 0;
+		is_changed |= p->record.fault != p->reported;
+		if (verdict_port_hurries_check(&p->record))
+			agent_check_hurry(o);
+	}
+	if (is_changed)
+		agent_health_update(o, uv_hrtime());
+	return exam_count;
+}
+
+void agent_traffic_tick(struct agent *a)
+{
+	uint64_t now_ms = agent_now_ms(a);
+	uint32_t exam_count = 0;
+	struct own_backend *o;
+
+	take_arrivals(a);
+	a->backends->inspections_left = INSPECTIONS_PER_TICK;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	exam_count += backend_tick(o, now_ms);
+	a->backends->exam_count = exam_count;
+}
+
+void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *fds)
+{
+	struct err e = {0};
+
+	a->backends->mapw = mapw;
+	if (signals_open(a->uv, fds, agent_traffic_signal, a, &a->backends->signals, &e)) {
+		a->backends->signals = NULL;
+		agent_log("error", "signals_unavailable", "error=\"%s\"", e.text);
+		return;
+	}
+	a->open_handles++;
+}
+
+void agent_health_no_maps(struct agent *a)
+{
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		o->is_counting = false;
+		for (size_t i = 0; i < o->port_count; i++)
+			o->port[i].exam.end_ms = 0;
+	}
+	path_prober_close(&a->backends->prober);
+	if (a->backends->signals)
+		signals_close(a->backends->signals, agent_handle_closed, a);
+	a->backends->signals = NULL;
+	a->backends->mapw = NULL;
+}

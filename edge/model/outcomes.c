@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/model/outcomes.h"
+
+#include <sys/param.h>
+
+void model_outcomes_count(struct model_outcomes *sum, const struct dp_outcomes *before,
+			  const struct dp_outcomes *now)
+{
+	uint32_t answered = now->answered - before->answered;
+	uint32_t refused = now->refused - before->refused;
+	uint32_t flows = now->flows - before->flows;
+
+	/* A flow may have begun before the first reading, and a UDP flow may be refused repeatedly. */
+	sum->flows += flows;
+	sum->answered = MIN(sum->answered + answered, sum->flows - sum->refused);
+	sum->refused = MIN(sum->refused + refused, sum->flows - sum->answered);
+	sum->confirmed += now->confirmed - before->confirmed;
+	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
+		sum->replies[i] += (uint16_t)(now->replies[i] - before->replies[i]);
+}
+
+uint32_t model_reply_bucket_us(size_t bucket)
+{
+	return DP_REPLY_BOUND_US((uint32_t)bucket);
+}
+
+uint32_t model_reply_quantile_us(const struct model_outcomes *o, unsigned pct)
+{
+	uint64_t rank = 0; /* in hundredths of a reply */
+
+	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
+		rank += o->replies[i] * pct;
+	for (size_t i = 0; rank && i < DP_REPLY_BUCKETS; i++) {
+		uint32_t low_us = i ? model_reply_bucket_us(i - 1) : 0;
+		uint64_t here = o->replies[i] * 100;
+
+		if (rank <= here)
+			return low_us +
+			       (uint32_t)((model_reply_bucket_us(i) - low_us) * rank / here);
+		rank -= here;
+	}
+	return 0;
+}

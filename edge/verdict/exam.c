@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/verdict/exam.h"
+
+#include <netinet/in.h>
+
+#define NOTHING ((struct verdict_finding){0})
+#define UNDECIDED ((struct verdict_finding){.is_undecided = true})
+#define MEASURED(what) ((struct verdict_finding){.fault = (what)})
+#define INFERRED(what) ((struct verdict_finding){.fault = (what), .needs_clients = true})
+
+static bool is_single(const struct verdict_port *p)
+{
+	return p->range.lo == p->range.hi;
+}
+
+static bool is_absent(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return x->socket >= VERDICT_SOCKET_NONE && p->past.visibility != VERDICT_HIDDEN;
+}
+
+/* Must something listen on the port? An application may ignore a declared port, and may open and close the ports of a range. */
+static bool is_expected(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return p->is_required || (is_single(p) && (p->past.answered_ms || p->sibling.is_serving ||
+						   p->fault || x->is_backend_deaf));
+}
+
+/* Do the port's usual clients keep opening flows in vain, although it has just served them, or a sibling does? */
+static bool has_lost_clients(const struct verdict_port *p, uint64_t now_ms)
+{
+	return verdict_port_is_witnessed(p, now_ms) && !p->silence.has_replied &&
+	       p->round.sign[DP_SIGN_OPENED] &&
+	       (p->l4_proto == IPPROTO_TCP || p->round.usual > 0) &&
+	       (p->silence.was_steady || p->sibling.is_serving || p->fault);
+}
+
+/* The clients have shown no fault. That acquits the port only if they had the occasion. */
+static struct verdict_finding unproven(const struct verdict_port *p)
+{
+	const uint32_t *sign = p->round.sign;
+	bool had_occasion = sign[DP_SIGN_OPENED] || (sign[DP_SIGN_REQUEST] && !p->silence.findings);
+
+	return had_occasion && !p->fault ? NOTHING : UNDECIDED;
+}
+
+static struct verdict_finding closed(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	bool is_seen = is_absent(p, x) && p->past.visibility == VERDICT_VISIBLE;
+
+	return (struct verdict_finding){
+		.fault = x->socket == VERDICT_SOCKET_ELSEWHERE ? FAULT_WRONG_ADDRESS : FAULT_CLOSED,
+		.needs_clients = !x->is_answer_due && !is_seen};
+}
+
+struct verdict_finding verdict_refusal(const struct verdict_port *p, const struct verdict_exam *x,
+				       const struct ip_addr *client)
+{
+	/* A firewall may refuse strangers in the name of a working application. */
+	if (x->socket == VERDICT_SOCKET_FOUND || !is_expected(p, x))
+		return NOTHING;
+	if (is_absent(p, x) || verdict_port_knows(p, client) || !p->past.answered_ms)
+		return closed(p, x);
+	return UNDECIDED;
+}
+
+static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
+{
+	const uint32_t *sign = p->round.sign;
+
+	if (x->socket == VERDICT_SOCKET_FOUND || sign[DP_SIGN_PROBE_ANSWERED] ||
+	    sign[DP_SIGN_ACCEPTED])
+		return false;
+	if (is_absent(p, x))
+		return p->past.visibility == VERDICT_VISIBLE || sign[DP_SIGN_PROBE_REFUSED] ||
+		       sign[DP_SIGN_REFUSED];
+	return sign[DP_SIGN_PROBE_REFUSED] ||
+	       (sign[DP_SIGN_REFUSED] && verdict_port_is_witnessed(p, now_ms));
+}
+
+/* A flood can also keep a queue full, so an overflowing one needs a witness. */
+static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
+{
+	if (!x->queued_before || x->queued < x->queued_before || p->round.sign[DP_SIGN_REPLY])
+		return false;
+	return !x->drops || p->fault == FAULT_STALLED || verdict_port_is_witnessed(p, now_ms);
+}
+
+static enum fault stopped_inbound(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	if (x->socket != VERDICT_SOCKET_FOUND)
+		return FAULT_SILENT;
+	/* The kernel limits the rate of ICMP errors, so some rounds see none. */
+	return p->round.sign[DP_SIGN_PROBE_REFUSED] || p->round.sign[DP_SIGN_REFUSED] ||
+			       p->fault == FAULT_REJECTED
+		       ? FAULT_REJECTED
+		       : FAULT_BLOCKED;
+}
+
+static struct verdict_finding examine_tcp(const struct verdict_port *p,
+					  const struct verdict_exam *x, uint64_t now_ms)
+{
+	const uint32_t *sign = p->round.sign;
+
+	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, now_ms))
+		return INFERRED(FAULT_MUTE);
+	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
+		return !p->fault || p->fault == FAULT_MUTE ? unproven(p) : NOTHING;
+	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
+		return NOTHING;
+	return MEASURED(x->has_arrived ? FAULT_REPLY_LOST : stopped_inbound(p, x));
+}
+
+/* The requests reach a UDP socket, or may do so. */
+static struct verdict_finding examine_replies(const struct verdict_port *p,
+					      const struct verdict_exam *x, uint64_t now_ms)
+{
+	uint32_t requests = p->round.sign[DP_SIGN_REQUEST];
+	bool is_lost = x->send_errors && 2 * x->send_errors >= requests;
+	enum fault fault = FAULT_MUTE;
+
+	if (x->socket != VERDICT_SOCKET_FOUND)
+		fault = FAULT_SILENT;
+	else if (is_lost || (x->is_guest && requests && 2 * x->udp_sent >= requests))
+		fault = FAULT_REPLY_LOST;
+	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
+		return MEASURED(fault);
+	if (x->is_selective || p->silence.has_replied ||
+	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
+		return NOTHING;
+	if (is_lost && requests && p->past.answered_ms && verdict_port_is_witnessed(p, now_ms))
+		return INFERRED(fault);
+	if (is_single(p) && has_lost_clients(p, now_ms))
+		return INFERRED(fault);
+	return unproven(p);
+}
+
+static struct verdict_finding examine_udp(const struct verdict_port *p,
+					  const struct verdict_exam *x, uint64_t now_ms)
+{
+	const uint32_t *sign = p->round.sign;
+	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
+	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
+
+	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
+	    (is_found && fault_is_refusal(p->fault)))
+		return NOTHING;
+	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
+	    !x->has_arrived)
+		return MEASURED(stopped_inbound(p, x));
+	/* A container's counter shows whether datagrams arrive. Other traffic raises it too, which can only hide a fault. */
+	if (!x->is_guest || !is_found || x->queued || x->drops)
+		return examine_replies(p, x, now_ms);
+	if (!sent)
+		return UNDECIDED;
+	if (x->is_answer_due || p->past.answered_ms ? 2 * x->udp_received > sent
+						    : x->udp_received != 0)
+		return p->trial_ms && !p->past.answered_ms && p->fault != FAULT_MUTE
+			       ? NOTHING
+			       : examine_replies(p, x, now_ms);
+	if (x->is_answer_due)
+		return MEASURED(stopped_inbound(p, x));
+	if (verdict_port_is_witnessed(p, now_ms) || ip_is_zero(&p->past.known[0]))
+		return INFERRED(stopped_inbound(p, x));
+	return UNDECIDED;
+}
+
+struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				       uint64_t now_ms)
+{
+	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
+
+	if (is_closed(p, x, now_ms)) {
+		if (is_expected(p, x))
+			return closed(p, x);
+		if (p->past.answered_ms && has_lost_clients(p, now_ms))
+			return INFERRED(FAULT_CLOSED);
+		return unproven(p);
+	}
+	if (is_absent(p, x) && !is_expected(p, x))
+		return unproven(p);
+	if (is_stalled(p, x, now_ms))
+		return MEASURED(FAULT_STALLED);
+	if (x->route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
+		return MEASURED(x->route);
+	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/verdict/exam.h - finds out where the packets of a silent port stop. PURE.
+ *
+ * An examination sends probes along the clients' path, and asks the kernel about the application's socket and the route of its replies.
+ * Where these facts leave the question open, the port is compared with its own past and with its siblings.
+ */
+#ifndef EDGE_VERDICT_EXAM_H
+#define EDGE_VERDICT_EXAM_H
+
+#include "edge/verdict/port.h"
+
+enum verdict_socket {
+	VERDICT_SOCKET_UNKNOWN, /* as in a VM */
+	VERDICT_SOCKET_FOUND,
+	VERDICT_SOCKET_NONE,
+	VERDICT_SOCKET_ELSEWHERE, /* the port is bound to another address */
+};
+
+/* The facts of one examination, beside the counts in verdict_port.round. */
+struct verdict_exam {
+	enum verdict_socket socket;
+	bool is_guest;
+	bool is_backend_deaf; /* none of its ports has answered, and none has a socket */
+	bool is_answer_due;   /* the probes are SYNs, or the health check's datagram */
+
+	enum fault route;  /* of replies: FAULT_NONE, FAULT_NO_ROUTE or FAULT_BYPASS */
+	bool has_arrived;  /* a probe has passed the firewall */
+	bool is_selective; /* but the probe with the witness's address has not */
+
+	uint32_t queued_before, queued; /* in the socket */
+	/* Counted during the examination. The last three concern the socket's whole network namespace. */
+	uint64_t drops, udp_received, udp_sent, send_errors;
+};
+
+struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				       uint64_t now_ms);
+/* The port has just refused this client. Of the facts, only those of the first group are needed. */
+struct verdict_finding verdict_refusal(const struct verdict_port *p, const struct verdict_exam *x,
+				       const struct ip_addr *client);
+
+#endif

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/verdict/health.h - decides the health of one of this node's backends. PURE.
+ *
+ * Every source of facts only reports. The first of these that has a fault decides: the backend's presence, its container's engine,
+ * its health check, and the traffic of its ports.
+ */
+#ifndef EDGE_VERDICT_HEALTH_H
+#define EDGE_VERDICT_HEALTH_H
+
+#include "edge/verdict/port.h"
+
+#define VERDICT_TRIAL_PCT 10 /* of its weight, for a backend that clients try again */
+
+/* The other backends of the same service, family and ports, unless they are drained or their node is down. */
+struct verdict_siblings {
+	uint32_t count;
+	uint32_t usable;  /* healthy, and without a fault */
+	uint32_t ejected; /* for a fault of a port */
+	bool are_unheard; /* edged has just started */
+};
+
+struct verdict_facts {
+	enum fault absence;	 /* FAULT_NONE, or a fault with MODEL_CAUSE_GONE */
+	bool is_check_ambiguous; /* another container at the same address could answer the check */
+	enum model_container_health engine;
+	bool has_check;
+	enum model_health_state checked;
+	const struct verdict_port *port; /* one with a fault, or NULL */
+	/* The remaining facts are needed only with such a port. */
+	struct verdict_siblings siblings;
+	uint32_t eject_pct; /* the policy, 0 = not set */
+	bool is_out;	    /* at present */
+};
+
+/* Why a backend with a fault stays in use. */
+enum verdict_stay {
+	VERDICT_STAY_NOT,
+	VERDICT_STAY_LAST,
+	VERDICT_STAY_ALIKE, /* no sibling is known to do better */
+	VERDICT_STAY_LIMIT, /* the policy `eject` */
+	VERDICT_STAY_TRIAL,
+};
+
+struct verdict {
+	enum model_health_state state;
+	enum model_health_cause cause;
+	enum fault fault;
+	enum verdict_stay stay;
+};
+
+struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/verdict/port.h"
+
+#include <netinet/in.h>
+#include <string.h>
+#include <sys/param.h>
+
+#define SUSPECT_MS 1000u   /* of silence, before the first examination */
+#define ACQUITTED_MS 2000u /* between examinations that find nothing: clients can cause few */
+#define PAUSE_MS 10000u	   /* without traffic: what follows is a new episode */
+#define SERVING_MS                                                                                 \
+	2000u /* shorter than a conviction, so backends that fall silent together do not accuse each other */
+#define WITNESS_MS 4000u /* spans a client's usual timeouts */
+#define STEADY_ANSWERS 5u
+#define CROWD_CLIENTS 8u /* a port with so many new clients is public: anybody is a witness */
+#define HURRY_REQUESTS 5u
+#define FINDINGS 3u	     /* in a row make a fault */
+#define FINDINGS_UNKNOWN 5u  /* without a known client: a sibling gets time to name one */
+#define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
+#define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
+#define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
+
+/* ---- clients */
+
+bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client)
+{
+	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
+		if (ip_equal(&p->past.known[i], client))
+			return true;
+	return false;
+}
+
+void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
+{
+	struct ip_addr *known = p->past.known;
+
+	if (ip_is_zero(client) || verdict_port_knows(p, client))
+		return;
+	memmove(known + 1, known, (VERDICT_CLIENTS - 1) * sizeof(*known));
+	known[0] = *client;
+	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
+}
+
+bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->silence.witness_ms && now_ms - p->silence.witness_ms < WITNESS_MS;
+}
+
+/* ---- traffic */
+
+static uint64_t size_bit(const struct verdict_traffic *t)
+{
+	return ip_is_zero(&t->asked) ? 0 : 1ull << t->asked_bytes % 64;
+}
+
+static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	struct verdict_silence *s = &p->silence;
+
+	if (!s->since_ms) {
+		s->since_ms = now_ms;
+		s->was_steady =
+			p->past.answers == STEADY_ANSWERS && verdict_port_is_serving(p, now_ms);
+	}
+	s->asked_ms = now_ms;
+	s->requests++;
+	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
+	if (ip_is_zero(&t->asked))
+		return;
+	s->asker = t->asked;
+	p->round.usual += !p->past.sizes || (p->past.sizes & size_bit(t)) ? 1 : -1;
+	if (verdict_port_knows(p, &t->asked) || ip_equal(&t->asked, &p->sibling.client) ||
+	    (s->was_steady && p->past.newcomers == CROWD_CLIENTS)) {
+		s->witness = t->asked;
+		s->witness_ms = now_ms;
+	}
+}
+
+static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	if (now_ms - p->past.answered_ms > PAUSE_MS)
+		p->past.answers = p->past.newcomers = 0;
+	p->past.answered_ms = now_ms;
+	p->past.sizes |= size_bit(t);
+	p->silence.is_unaccepted &= !t->sign[DP_SIGN_ACCEPTED];
+	if (!t->sign[DP_SIGN_REPLY])
+		return;
+	p->past.answers += p->past.answers < STEADY_ANSWERS;
+	p->silence.has_replied = true;
+	if (!p->silence.is_unaccepted)
+		verdict_port_clear(p);
+}
+
+void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	for (size_t i = 0; i < DP_SIGNS; i++)
+		p->round.sign[i] += t->sign[i];
+	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST])
+		note_requests(p, t, now_ms);
+	if (t->sign[DP_SIGN_ACCEPTED] || t->sign[DP_SIGN_REPLY])
+		note_answers(p, t, now_ms);
+	verdict_port_admits(p, &t->served);
+	if (t->served_port && !p->is_required)
+		p->port = t->served_port;
+	if (p->fault ? p->trial_ms && now_ms > p->trial_ms + TRIAL_SPAN_MS
+		     : p->silence.since_ms && now_ms > p->silence.asked_ms + PAUSE_MS)
+		verdict_port_clear(p);
+}
+
+bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->past.answered_ms && now_ms - p->past.answered_ms < SERVING_MS &&
+	       !verdict_port_is_doubted(p, now_ms);
+}
+
+bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_silence *s = &p->silence;
+
+	return p->fault || (s->since_ms && s->asked_ms >= s->since_ms + SUSPECT_MS / 2 &&
+			    now_ms >= s->since_ms + SUSPECT_MS);
+}
+
+bool verdict_port_hurries_check(struct verdict_port *p)
+{
+	struct verdict_silence *s = &p->silence;
+
+	if (s->is_check_hurried || !s->was_steady || s->has_replied || s->requests < HURRY_REQUESTS)
+		return false;
+	s->is_check_hurried = true;
+	return true;
+}
+
+/* ---- examinations */
+
+bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)
+{
+	return now_ms >= p->examine_ms &&
+	       (p->fault || p->silence.findings ||
+		(p->silence.requests && verdict_port_is_doubted(p, now_ms)));
+}
+
+void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms)
+{
+	p->round = (struct verdict_round){0};
+	p->examine_ms = now_ms + VERDICT_ROUND_MS;
+}
+
+void verdict_port_clear(struct verdict_port *p)
+{
+	p->silence = (struct verdict_silence){0};
+	p->fault = FAULT_NONE;
+	p->is_confirmed = false;
+	p->trial_ms = p->trial_wait_ms = 0;
+}
+
+void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
+{
+	p->fault = found.fault;
+	p->is_confirmed = !found.needs_clients && p->silence.findings >= FINDINGS;
+	/* Old connections may go on replying after the listener has closed. */
+	p->silence.is_unaccepted |= p->l4_proto == IPPROTO_TCP && fault_is_refusal(found.fault);
+	if (!found.needs_clients) {
+		p->trial_ms = 0;
+	} else if (now_ms >= p->trial_ms) {
+		p->trial_wait_ms = MIN(MAX(2 * p->trial_wait_ms, TRIAL_MIN_MS), TRIAL_MAX_MS);
+		p->trial_ms = now_ms + p->trial_wait_ms;
+	}
+}
+
+void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
+{
+	struct verdict_silence *s = &p->silence;
+	unsigned needed = ip_is_zero(&p->past.known[0]) ? FINDINGS_UNKNOWN : FINDINGS;
+
+	if (found.fault) {
+		s->findings += s->findings < FINDINGS_UNKNOWN;
+		if (p->fault || s->findings >= needed ||
+		    (fault_is_refusal(found.fault) && !found.needs_clients))
+			verdict_port_convict(p, found, now_ms);
+		return;
+	}
+	/* A fault that examinations had measured is over when they no longer find it. */
+	if (found.is_undecided &&
+	    (p->fault ? p->trial_ms != 0 : verdict_port_is_witnessed(p, now_ms)))
+		return;
+	if (p->fault)
+		verdict_port_clear(p);
+	s->requests = s->findings = 0;
+	s->is_unaccepted = false;
+	p->examine_ms = now_ms + ACQUITTED_MS;
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/verdict/port.h - what is known about the traffic of one port or port range of a backend. PURE.
+ *
+ * Anybody can send requests that deserve no answer, so a silence only starts examinations.
+ *
+ *   answered --requests, no answer--> silent --1 s--> examined --3 findings--> fault
+ *      ^                                                 |                       |
+ *      +-------------- an answer, or an examination that finds nothing ----------+
+ *
+ * Units     *_ms are monotonic milliseconds, given by the caller, and 0 means never
+ * Memory    a record is ready when it is zero apart from its first group of members
+ */
+#ifndef EDGE_VERDICT_PORT_H
+#define EDGE_VERDICT_PORT_H
+
+#include "bpf/abi/dp_abi.h"
+#include "edge/model/fault.h"
+
+#define VERDICT_CLIENTS 4
+#define VERDICT_ROUND_MS 750u /* one examination; shorter than TCP's first retransmission */
+
+/* What happened since the previous observation. */
+struct verdict_traffic {
+	uint8_t sign[DP_SIGNS];
+	struct ip_addr asked, served; /* a sample of the clients; zero = none */
+	uint16_t asked_bytes, served_port;
+};
+
+/* The result of one examination. */
+struct verdict_finding {
+	enum fault fault;
+	bool is_undecided;  /* it lacked the traffic that would tell */
+	bool needs_clients; /* only clients can show that the fault is over */
+};
+
+/* Does the kernel list a socket for the port while the port answers? Behind a NAT rule it does not. */
+enum verdict_visibility { VERDICT_UNTESTED, VERDICT_VISIBLE, VERDICT_HIDDEN };
+
+struct verdict_port {
+	uint8_t l4_proto;
+	struct ip_port_range range; /* of the backend */
+	uint16_t port;		    /* the one that is examined */
+	bool is_required;	    /* that is the check's port, or the service's only port */
+
+	struct verdict_past {
+		uint64_t answered_ms;
+		uint32_t answers;   /* observations with an answer, since the last long pause */
+		uint32_t newcomers; /* served clients that were not known, likewise */
+		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
+		struct ip_addr known[VERDICT_CLIENTS]; /* admitted clients, newest first */
+		enum verdict_visibility visibility;
+	} past;
+	struct verdict_sibling {
+		bool is_serving; /* this port, at present */
+		struct ip_addr client;
+	} sibling;
+	struct verdict_silence {
+		uint64_t since_ms, asked_ms;
+		uint32_t requests;	/* observations with a request, since the last acquittal */
+		bool is_unaccepted;	/* a new flow has no answer */
+		bool has_replied;	/* to older flows */
+		bool was_steady;	/* it had answered steadily until then */
+		bool is_check_hurried;	/* see verdict_port_hurries_check() */
+		struct ip_addr asker;	/* the latest client */
+		struct ip_addr witness; /* the latest client that would usually be served */
+		uint64_t witness_ms;
+		uint32_t findings; /* examinations in a row that found a fault */
+	} silence;
+	struct verdict_round { /* since the examination began */
+		uint32_t sign[DP_SIGNS];
+		int32_t usual; /* requests of a usual size, less the others */
+	} round;
+	uint64_t examine_ms; /* no examination begins earlier */
+
+	enum fault fault;
+	bool is_confirmed; /* repeatedly, and without relying on clients */
+	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
+	uint32_t trial_wait_ms;
+};
+
+void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
+/* Remembers a client that the backend's firewall admits. */
+void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
+bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
+bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
+bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
+/* Have new flows been unanswered for so long that a comparison with the siblings is needed? */
+bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms);
+/* True once per silence, when a port that answered steadily has left several requests unanswered. */
+bool verdict_port_hurries_check(struct verdict_port *p);
+
+bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms);
+void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);
+void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
+/* Sets the fault without further examinations. */
+void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms);
+/* Ends the silence and the fault. */
+void verdict_port_clear(struct verdict_port *p);
+
+#endif

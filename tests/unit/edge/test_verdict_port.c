@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Plays traffic and examinations to a port's record, in virtual time. Faults are found in time, and clients cannot feign them. */
+#include <netinet/in.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include "edge/verdict/exam.h"
+
+#define STEP_MS 250u
+#define REQUEST_BYTES 60
+
+enum trait {
+	UDP = 1 << 0,
+	RANGE = 1 << 1,
+	OPTIONAL = 1 << 2, /* one of several ports */
+	FRESH = 1 << 3,	   /* it has never answered */
+	SIBLING = 1 << 4,  /* a sibling serves the client */
+	STRANGER = 1 << 5, /* the unanswered requests come from another address */
+	GARBAGE = 1 << 6,  /* they have another size */
+	ONE_FLOW = 1 << 7,
+	ACCEPTS = 1 << 8,
+	REFUSES = 1 << 9,
+	ANSWERS_PROBES = 1 << 10,
+	NO_PROBES = 1 << 11,
+};
+#define FOUND .socket = VERDICT_SOCKET_FOUND
+#define ABSENT .socket = VERDICT_SOCKET_NONE
+#define ARRIVES FOUND, .has_arrived = true
+#define QUEUED .queued_before = 9, .queued = 9
+
+static const struct scene {
+	const char *name;
+	enum fault want;
+	unsigned traits;
+	struct verdict_exam exam;
+} scenes[] = {
+	{"exited", FAULT_CLOSED, REFUSES, {ABSENT}},
+	{"exited, in a VM", FAULT_CLOSED, UDP | REFUSES | NO_PROBES, {.is_guest = true}},
+	{"exited, with a range", FAULT_CLOSED, RANGE | REFUSES, {ABSENT}},
+	{"never started",
+	 FAULT_CLOSED,
+	 OPTIONAL | FRESH | REFUSES,
+	 {ABSENT, .is_backend_deaf = true}},
+	{"lacks its sibling's port", FAULT_CLOSED, OPTIONAL | FRESH | REFUSES | SIBLING, {ABSENT}},
+	{"on loopback", FAULT_WRONG_ADDRESS, FRESH | REFUSES, {.socket = VERDICT_SOCKET_ELSEWHERE}},
+	{"stopped, TCP", FAULT_STALLED, ACCEPTS | ANSWERS_PROBES, {FOUND, QUEUED}},
+	{"stopped, UDP", FAULT_STALLED, UDP, {ARRIVES, QUEUED, .drops = 3}},
+	{"hangs after accept", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES, {FOUND}},
+	{"reads and ignores", FAULT_MUTE, UDP, {ARRIVES}},
+	{"ignores what its sibling answers", FAULT_MUTE, UDP | FRESH | SIBLING, {ARRIVES}},
+	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
+	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
+	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
+	{"rejected", FAULT_REJECTED, REFUSES, {FOUND}},
+	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
+	{"no route", FAULT_NO_ROUTE, ANSWERS_PROBES, {FOUND, .route = FAULT_NO_ROUTE, .drops = 3}},
+	{"VPN", FAULT_BYPASS, UDP | NO_PROBES, {FOUND, .route = FAULT_BYPASS}},
+	{"SYN-ACKs are dropped", FAULT_REPLY_LOST, 0, {ARRIVES}},
+	{"datagrams are dropped", FAULT_REPLY_LOST, UDP | ONE_FLOW, {ARRIVES, .send_errors = 3}},
+
+	{"scan of an unused port", FAULT_NONE, OPTIONAL | FRESH | REFUSES, {ABSENT}},
+	{"scan of a range", FAULT_NONE, RANGE | REFUSES | STRANGER, {ABSENT}},
+	{"scan of a range by a client", FAULT_NONE, UDP | RANGE | REFUSES, {ARRIVES}},
+	{"a call in a range has ended", FAULT_NONE, UDP | RANGE | REFUSES | ONE_FLOW, {ABSENT}},
+	{"allow list", FAULT_NONE, STRANGER | REFUSES | ANSWERS_PROBES, {FOUND}},
+	{"allow list in a container",
+	 FAULT_NONE,
+	 UDP | STRANGER | NO_PROBES,
+	 {FOUND, .is_guest = true}},
+	{"allow list in a VM",
+	 FAULT_NONE,
+	 UDP | STRANGER | REFUSES | NO_PROBES,
+	 {.is_guest = true}},
+	{"a banned client", FAULT_NONE, UDP | SIBLING, {ARRIVES, .is_selective = true}},
+	{"SYN flood", FAULT_NONE, STRANGER, {FOUND, .drops = 99}},
+	{"UDP flood", FAULT_NONE, UDP | STRANGER | SIBLING, {ARRIVES, QUEUED, .drops = 99}},
+	{"a client's garbage", FAULT_NONE, UDP | GARBAGE | SIBLING, {ARRIVES}},
+	{"an upload", FAULT_NONE, ONE_FLOW | ANSWERS_PROBES | SIBLING, {FOUND}},
+	{"one-way", FAULT_NONE, UDP | FRESH, {ARRIVES, .route = FAULT_NO_ROUTE, .send_errors = 9}},
+	{"one-way in a container",
+	 FAULT_NONE,
+	 UDP | FRESH | NO_PROBES,
+	 {FOUND, .is_guest = true, .udp_received = 1}},
+	{"probes get lost", FAULT_NONE, NO_PROBES, {FOUND}},
+};
+
+static const struct ip_addr client = {{0x20, 1, 0xd, 0xb8, 1}},
+			    stranger = {{0x20, 1, 0xd, 0xb8, 2}};
+static struct verdict_port port;
+static uint64_t now_ms, exam_end_ms;
+
+static void serve(void)
+{
+	struct verdict_traffic t = {
+		.asked = client, .served = client, .asked_bytes = REQUEST_BYTES};
+
+	t.sign[DP_SIGN_OPENED] = t.sign[DP_SIGN_ACCEPTED] = 1;
+	t.sign[DP_SIGN_REQUEST] = t.sign[DP_SIGN_REPLY] = 1;
+	now_ms += STEP_MS;
+	verdict_port_observe(&port, &t, now_ms);
+}
+
+static void begin(unsigned traits)
+{
+	now_ms = 100000;
+	exam_end_ms = 0;
+	port = (struct verdict_port){.l4_proto = traits & UDP ? IPPROTO_UDP : IPPROTO_TCP,
+				     .range = {80, traits & RANGE ? 90 : 80},
+				     .is_required = !(traits & (RANGE | OPTIONAL))};
+	if (traits & SIBLING)
+		port.sibling = (struct verdict_sibling){true, client};
+	for (int i = 0; !(traits & FRESH) && i < 8; i++)
+		serve();
+}
+
+static void step(const struct scene *s, bool has_request)
+{
+	struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES + !!(s->traits & GARBAGE)};
+	bool has_probe = exam_end_ms && !(s->traits & NO_PROBES);
+	struct verdict_exam exam = s->exam;
+
+	if (has_request) {
+		t.asked = s->traits & STRANGER ? stranger : client;
+		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
+		t.sign[DP_SIGN_REQUEST] = !!(s->traits & (UDP | ACCEPTS | ONE_FLOW));
+		t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
+		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
+	}
+	t.sign[DP_SIGN_PROBE_SENT] = has_probe;
+	t.sign[DP_SIGN_PROBE_REFUSED] = has_probe && (s->traits & REFUSES);
+	t.sign[DP_SIGN_PROBE_ANSWERED] = has_probe && (s->traits & ANSWERS_PROBES);
+	now_ms += STEP_MS;
+	verdict_port_observe(&port, &t, now_ms);
+	exam.is_answer_due = !(s->traits & UDP);
+	if (exam_end_ms == now_ms) {
+		verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
+		exam_end_ms = 0;
+	}
+	if (verdict_port_wants_exam(&port, now_ms)) {
+		verdict_port_exam_begin(&port, now_ms);
+		exam_end_ms = now_ms + VERDICT_ROUND_MS;
+	}
+}
+
+static void play(const struct scene *s, unsigned request_ms)
+{
+	begin(s->traits);
+	for (unsigned ms = 0; ms < 90000; ms += STEP_MS) {
+		step(s, ms % request_ms == 0);
+		if (port.fault != s->want && (port.fault || ms > 8000))
+			fail_msg("%s, a request every %u ms: fault %d after %u ms, want %d",
+				 s->name, request_ms, port.fault, ms, s->want);
+	}
+	serve();
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_each_scene_gets_its_fault_within_8_s_and_keeps_it(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < sizeof(scenes) / sizeof(*scenes); i++) {
+		play(&scenes[i], STEP_MS);
+		play(&scenes[i], 1000);
+	}
+}
+
+static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **state)
+{
+	static const unsigned wait_ms[] = {5000, 10000, 20000, 20000};
+	const struct scene mute = {.traits = UDP, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(mute.traits);
+	for (size_t i = 0; i < 4; i++) {
+		for (int k = 0; k < 40 && port.trial_ms <= now_ms; k++)
+			step(&mute, true);
+		assert_int_equal(port.trial_ms - now_ms, wait_ms[i]);
+		while (now_ms < port.trial_ms)
+			step(&mute, false);
+	}
+	for (unsigned ms = 0; ms <= 30000; ms += STEP_MS) {
+		assert_int_equal(port.fault, FAULT_MUTE);
+		step(&mute, false);
+	}
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(void **state)
+{
+	const struct verdict_exam absent = {ABSENT}, found = {FOUND}, unknown = {0};
+
+	(void)state;
+	begin(OPTIONAL);
+	assert_int_equal(verdict_refusal(&port, &absent, &stranger).fault, FAULT_CLOSED);
+	assert_int_equal(verdict_refusal(&port, &found, &client).fault, FAULT_NONE);
+	assert_int_equal(verdict_refusal(&port, &unknown, &client).fault, FAULT_CLOSED);
+	assert_true(verdict_refusal(&port, &unknown, &stranger).is_undecided);
+	port.past.visibility = VERDICT_HIDDEN;
+	assert_true(verdict_refusal(&port, &absent, &stranger).is_undecided);
+	begin(OPTIONAL | FRESH);
+	assert_int_equal(verdict_refusal(&port, &absent, &client).fault, FAULT_NONE);
+}
+
+static void test_a_sudden_silence_hurries_the_check_once(void **state)
+{
+	const struct scene silence = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
+
+	(void)state;
+	for (int is_fresh = 0; is_fresh < 2; is_fresh++) {
+		begin(is_fresh ? UDP | FRESH : UDP);
+		for (int i = 1; i < 100; i++) {
+			step(&silence, true);
+			assert_int_equal(verdict_port_hurries_check(&port), i == 5 && !is_fresh);
+		}
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
+		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
+		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
+		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
