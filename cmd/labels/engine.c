@@ -27,9 +27,10 @@ struct engine {
 	bool is_podman;
 	struct buffer reply, line;
 	bool is_line_lost; /* the current line is too long */
-	bool has_news;	   /* bytes of the stream have arrived in this call */
-	engine_event_cb cb;
-	void *arg;
+	bool has_news;	   /* bytes of the stream have arrived since engine_wait() returned */
+	bool has_ended;	   /* the stream */
+	CURLcode result;   /* of the request; CURLE_AGAIN while it runs */
+	struct engine_listener listener;
 };
 
 static bool append(struct buffer *b, const char *data, size_t len, size_t max)
@@ -59,7 +60,7 @@ static void end_line(struct engine *en)
 	json_t *json = en->is_line_lost ? NULL : listing_parse(en->line.data, en->line.len, NULL);
 	struct listed_event event = listing_read_event(json);
 
-	en->cb(json ? &event : NULL, en->arg);
+	en->listener.on_event(json ? &event : NULL, en->listener.arg);
 	json_decref(json);
 	en->line.len = 0;
 	en->is_line_lost = false;
@@ -122,6 +123,34 @@ static int refuse_status(struct engine *en, long status, struct err *e)
 	return rc;
 }
 
+/* Waits up to timeout_ms, and then advances the event stream and the request. Returns false if libcurl fails. */
+static bool advance(struct engine *en, int timeout_ms)
+{
+	int count;
+
+	if (curl_multi_poll(en->multi, NULL, 0, timeout_ms, NULL) ||
+	    curl_multi_perform(en->multi, &count))
+		return false;
+	for (const CURLMsg *done; (done = curl_multi_info_read(en->multi, &count));) {
+		if (done->easy_handle == en->events)
+			en->has_ended = true;
+		else
+			en->result = done->data.result;
+	}
+	return true;
+}
+
+static CURLcode perform(struct engine *en)
+{
+	en->result = CURLE_AGAIN;
+	if (curl_multi_add_handle(en->multi, en->request))
+		return CURLE_OUT_OF_MEMORY;
+	while (advance(en, ENGINE_TIMEOUT_MS) && en->result == CURLE_AGAIN)
+		en->listener.on_wait(en->listener.arg);
+	(void)curl_multi_remove_handle(en->multi, en->request); /* it has been added */
+	return en->result;
+}
+
 static int fetch(struct engine *en, const char *path, int timeout_ms, struct err *e)
 {
 	CURLcode rc = set_path(en, en->request, path);
@@ -130,7 +159,7 @@ static int fetch(struct engine *en, const char *path, int timeout_ms, struct err
 	en->reply.len = 0;
 	curl_easy_setopt(en->request, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
 	if (!rc)
-		rc = curl_easy_perform(en->request);
+		rc = perform(en);
 	if (rc == CURLE_WRITE_ERROR)
 		return err_set(e, -EIO, "its reply is larger than %u MiB", ENGINE_REPLY_MAX >> 20);
 	if (rc == CURLE_OPERATION_TIMEDOUT)
@@ -203,15 +232,14 @@ static int subscribe(struct engine *en, struct err *e)
 	return 0;
 }
 
-int engine_open(const char *socket, engine_event_cb cb, void *arg, struct engine **ret_engine,
+int engine_open(const char *socket, struct engine_listener listener, struct engine **ret_engine,
 		struct err *e)
 {
 	struct engine *en = calloc(1, sizeof(*en));
 
 	if (!en)
 		return err_set(e, -ENOMEM, "out of memory");
-	en->cb = cb;
-	en->arg = arg;
+	en->listener = listener;
 	en->request = new_handle(socket, on_reply, &en->reply);
 	en->events = new_handle(socket, on_events, en);
 	en->multi = curl_multi_init();
@@ -253,15 +281,8 @@ bool engine_is_podman(const struct engine *en)
 
 int engine_wait(struct engine *en, int timeout_ms, struct err *e)
 {
-	int running = 0;
-	CURLMcode rc;
-
+	if (en->has_ended || !advance(en, en->has_news ? 0 : timeout_ms) || en->has_ended)
+		return err_set(e, -ECONNRESET, "its event stream has ended");
 	en->has_news = false;
-	rc = curl_multi_perform(en->multi, &running);
-	if (!rc && running && !en->has_news && timeout_ms > 0) {
-		rc = curl_multi_poll(en->multi, NULL, 0, timeout_ms, NULL);
-		if (!rc)
-			rc = curl_multi_perform(en->multi, &running);
-	}
-	return rc || !running ? err_set(e, -ECONNRESET, "its event stream has ended") : 0;
+	return 0;
 }

@@ -14,11 +14,15 @@
 #define ENGINE_EVENT_MAX (1u << 20)
 
 struct engine;
-/* event is NULL for a line that cannot be read. */
-typedef void (*engine_event_cb)(const struct listed_event *event, void *arg);
+/* Events are also passed on while engine_get() waits for its reply. The callbacks must not use the engine. */
+struct engine_listener {
+	void (*on_event)(const struct listed_event *event, void *arg); /* NULL: unreadable */
+	void (*on_wait)(void *arg); /* engine_get() is about to wait for more of its reply */
+	void *arg;
+};
 
 /* Asks for the engine's API version, uses that version from then on, and subscribes to its events. */
-int engine_open(const char *socket, engine_event_cb cb, void *arg, struct engine **ret_engine,
+int engine_open(const char *socket, struct engine_listener listener, struct engine **ret_engine,
 		struct err *e);
 void engine_close(struct engine *en); /* NULL is allowed */
 const char *engine_version(const struct engine *en);
@@ -27,7 +31,7 @@ bool engine_is_podman(const struct engine *en);
 /* ret_json is a new reference. -ENOENT: status 404 | -EPROTO: another status | -EBADMSG: not JSON | -EIO: no reply */
 int engine_get(struct engine *en, const char *path, int timeout_ms, json_t **ret_json,
 	       struct err *e);
-/* Passes on the events that have arrived. If there are none, waits up to timeout_ms for one. -ECONNRESET: the stream has ended. */
+/* Passes on the events that have arrived. If none has since the last call, waits up to timeout_ms for one. -ECONNRESET: the stream has ended. */
 int engine_wait(struct engine *en, int timeout_ms, struct err *e);
 
 #endif

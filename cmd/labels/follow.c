@@ -17,12 +17,15 @@
 #define ANSWER_S 10	/* of edged */
 #define REST_FACTOR 3	/* the pause after a listing, in multiples of its duration */
 #define REST_MAX_MS 250 /* a new container waits no longer than this for its listing */
+/* An engine can send an event before its listing shows the change, so listings follow at doubling intervals. */
+#define RELIST_MIN_MS 500
 
 struct follower {
 	const struct follow_config *cfg;
 	struct inventory inventory;
 	struct engine *engine;
 	uint64_t rest_until_ms, list_due_ms, report_due_ms;
+	uint64_t relist_pause_ms, relist_due_ms;
 	char engine_error[CONTAINER_TEXT_MAX],
 		edged_error[CONTAINER_TEXT_MAX]; /* the last ones logged */
 };
@@ -111,6 +114,21 @@ static int check_socket(const struct follow_config *cfg, struct err *e)
 	return 0;
 }
 
+static void on_event(const struct listed_event *event, void *follower)
+{
+	inventory_event(&((struct follower *)follower)->inventory, event);
+}
+
+/* A slow engine must not delay the report of a stop signal. */
+static void report_if_due(void *follower)
+{
+	struct follower *f = follower;
+
+	if (f->inventory.is_valid &&
+	    (f->inventory.needs_report || clock_ms(CLOCK_MONOTONIC) >= f->report_due_ms))
+		report(f, CONTAINER_LISTED, "");
+}
+
 static int list(struct follower *f, struct err *e)
 {
 	uint64_t began_ms = clock_ms(CLOCK_MONOTONIC), now_ms;
@@ -120,32 +138,36 @@ static int list(struct follower *f, struct err *e)
 		inventory_doubt(inv, true);
 		f->list_due_ms = began_ms + FOLLOW_LIST_MS;
 	}
+	f->relist_pause_ms = inv->needs_listing ? RELIST_MIN_MS
+						: earlier(2 * f->relist_pause_ms, FOLLOW_LIST_MS);
 	inv->needs_listing = false;
 	if (inventory_list(inv, f->engine, e))
 		return e->code;
 	now_ms = clock_ms(CLOCK_MONOTONIC);
 	f->rest_until_ms = now_ms + earlier(REST_FACTOR * (now_ms - began_ms), REST_MAX_MS);
+	f->relist_due_ms = now_ms + f->relist_pause_ms;
 	if (inv->is_incomplete)
 		f->list_due_ms = now_ms + FOLLOW_RETRY_MS;
 	inv->needs_report = true;
 	return 0;
 }
 
+static uint64_t next_listing_ms(const struct follower *f)
+{
+	return earlier(f->list_due_ms,
+		       f->inventory.needs_listing ? f->rest_until_ms : f->relist_due_ms);
+}
+
 /* Does what is due, then waits for an event or for the next deadline. */
 static int step(struct follower *f, struct err *e)
 {
-	struct inventory *inv = &f->inventory;
 	uint64_t now_ms = clock_ms(CLOCK_MONOTONIC), next_ms;
 
-	if ((now_ms >= f->list_due_ms || (inv->needs_listing && now_ms >= f->rest_until_ms)) &&
-	    list(f, e))
+	if (now_ms >= next_listing_ms(f) && list(f, e))
 		return e->code;
-	next_ms = inventory_poll(inv, f->engine);
-	if (inv->needs_report || now_ms >= f->report_due_ms)
-		report(f, CONTAINER_LISTED, "");
-	next_ms = earlier(next_ms, earlier(f->list_due_ms, f->report_due_ms));
-	if (inv->needs_listing)
-		next_ms = earlier(next_ms, f->rest_until_ms);
+	next_ms = inventory_poll(&f->inventory, f->engine);
+	report_if_due(f);
+	next_ms = earlier(next_ms, earlier(next_listing_ms(f), f->report_due_ms));
 	now_ms = clock_ms(CLOCK_MONOTONIC);
 	return engine_wait(f->engine, next_ms > now_ms ? (int)(next_ms - now_ms) : 0, e);
 }
@@ -153,9 +175,11 @@ static int step(struct follower *f, struct err *e)
 /* Returns when the engine fails, with the reason in e. */
 static void follow_connection(struct follower *f, struct err *e)
 {
-	if (check_socket(f->cfg, e) ||
-	    engine_open(f->cfg->socket, inventory_event, &f->inventory, &f->engine, e))
+	const struct engine_listener listener = {on_event, report_if_due, f};
+
+	if (check_socket(f->cfg, e) || engine_open(f->cfg->socket, listener, &f->engine, e))
 		return;
+	f->inventory.needs_listing = true;
 	if (!list(f, e)) {
 		labels_log("info", "engine_connected", "socket=%s engine=%s api=%s", f->cfg->socket,
 			   engine_is_podman(f->engine) ? "podman" : "docker",
@@ -165,6 +189,7 @@ static void follow_connection(struct follower *f, struct err *e)
 			;
 	}
 	engine_close(f->engine);
+	f->inventory.is_valid = false;
 	inventory_doubt(&f->inventory, false); /* events may be lost from here on */
 }
 

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <uthash.h>
 
 #include "cmd/labels/listening.h"
@@ -19,6 +20,7 @@
 #define INSPECT_MS 5000
 #define INSPECT_AGAIN_MS 1000 /* after a failure: one stuck container must not hold up the others */
 #define INSPECT_PAUSE_MS 5000 /* between two such attempts */
+#define INSPECT_TURN_MS 500   /* after this time, inspections give way to a listing */
 #define STARTING_MS 60000     /* twice Docker's default interval of health checks */
 #define MISSING_MS 5000	      /* an engine notices the end of a process sooner than this */
 
@@ -36,7 +38,8 @@ struct known {
 	struct listed_details details;
 	char watch[CONTAINER_WATCH_MAX]; /* "": it has no process */
 	bool needs_inspection;
-	bool is_unknown; /* the inspection failed */
+	bool is_unknown;	       /* the inspection has failed, or is still to come */
+	uint64_t signal_boot_ms[NSIG]; /* when each signal was last sent; 0 = never, or handled */
 	uint64_t
 		missing_ms; /* since when the engine names a process that does not exist; 0 = it does not */
 	uint64_t health_due_ms;
@@ -44,7 +47,7 @@ struct known {
 
 	/* About the process in `watch`. */
 	uint64_t found_ms;
-	double found_unix_s;
+	uint64_t started_boot_ms, asked_boot_ms;
 	bool is_stopping;
 	uint8_t stop_count;
 	bool is_overdue;			     /* INVENTORY_LISTEN_MS have passed */
@@ -61,29 +64,47 @@ static bool is_running(const struct known *k)
 
 /* ---- inspections */
 
-static void set_process(struct known *k, const char *watch, double asked_unix_s)
+/* Returns true for a new stop signal. A signal from before the process started was for the container's previous process. */
+static bool take_stop_signal(struct known *k)
+{
+	uint64_t *sent_ms = k->signal_boot_ms;
+
+	if (!is_running(k) || (sent_ms[k->details.stop_signal] <= k->started_boot_ms &&
+			       sent_ms[SIGKILL] <= k->started_boot_ms))
+		return false;
+	sent_ms[k->details.stop_signal] = sent_ms[SIGKILL] = 0;
+	k->is_stopping = true;
+	k->stop_count++;
+	return true;
+}
+
+static void set_process(struct known *k, const char *watch, uint64_t asked_boot_ms)
 {
 	if (!strcmp(k->watch, watch))
 		return;
 	snprintf(k->watch, sizeof(k->watch), "%.*s", CONTAINER_WATCH_MAX - 1, watch);
 	k->found_ms = clock_ms(CLOCK_MONOTONIC);
-	k->found_unix_s = asked_unix_s;
+	k->asked_boot_ms = asked_boot_ms;
+	k->started_boot_ms =
+		watch_process_start(k->details.pid) * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
 	k->is_stopping = k->is_overdue = false;
 	k->stop_count = 0;
 	memset(k->listening, 0, sizeof(k->listening));
 }
 
-static int inspect(struct known *k, struct engine *en)
+static int inspect(struct inventory *inv, struct known *k, struct engine *en)
 {
 	char path[LISTING_ID_MAX + 32], watch[WATCH_SPEC_MAX];
-	double asked_unix_s = (double)clock_ns(CLOCK_REALTIME) / 1e9;
+	uint64_t asked_boot_ms = clock_ms(CLOCK_BOOTTIME);
 	json_t *json = NULL;
 	int rc;
 
 	snprintf(path, sizeof(path), "/containers/%s/json", k->id);
+	k->needs_inspection = false; /* an event during the request may set it again */
 	rc = engine_get(en, path, k->retry_ms ? INSPECT_AGAIN_MS : INSPECT_MS, &json, NULL);
 	if (rc && rc != -ENOENT) {
 		k->retry_ms = clock_ms(CLOCK_MONOTONIC) + INSPECT_PAUSE_MS;
+		k->needs_inspection = true;
 		return rc;
 	}
 	k->retry_ms = 0;
@@ -96,8 +117,9 @@ static int inspect(struct known *k, struct engine *en)
 		k->missing_ms = 0;
 	else if (!k->missing_ms)
 		k->missing_ms = clock_ms(CLOCK_MONOTONIC);
-	set_process(k, watch, asked_unix_s);
-	k->needs_inspection = false;
+	set_process(k, watch, asked_boot_ms);
+	k->is_unknown = false;
+	inv->needs_report |= take_stop_signal(k);
 	return 0;
 }
 
@@ -105,24 +127,26 @@ static int inspect(struct known *k, struct engine *en)
  * listing that has inspected no other. */
 static void inspect_all(struct inventory *inv, struct engine *en)
 {
+	uint64_t turn_end_ms = clock_ms(CLOCK_MONOTONIC) + INSPECT_TURN_MS;
 	bool has_inspected = false;
 	int rc = 0;
 
-	for (struct known *k = inv->known; k; k = k->hh.next) {
+	for (struct known *k = inv->known; k; k = k->hh.next)
 		k->is_unknown = k->needs_inspection || !is_running(k);
-		if (k->is_unknown && !k->retry_ms && rc != -EIO) {
-			rc = inspect(k, en);
-			k->is_unknown = rc != 0;
+	inv->is_valid = true;
+	for (struct known *k = inv->known; k && rc != -EIO; k = k->hh.next) {
+		if (has_inspected && inv->needs_listing && clock_ms(CLOCK_MONOTONIC) > turn_end_ms)
+			break;
+		if (k->is_unknown && !k->retry_ms) {
+			rc = inspect(inv, k, en);
 			has_inspected |= k->watch[0] || rc;
 		}
 	}
 	inv->is_incomplete = false;
 	for (struct known *k = inv->known; k; k = k->hh.next) {
 		if (k->is_unknown && !has_inspected && rc != -EIO &&
-		    k->retry_ms <= clock_ms(CLOCK_MONOTONIC)) {
-			rc = inspect(k, en);
-			k->is_unknown = rc != 0;
-		}
+		    k->retry_ms <= clock_ms(CLOCK_MONOTONIC))
+			rc = inspect(inv, k, en);
 		inv->is_incomplete |= k->is_unknown;
 		k->listen_due_ms = 1;
 	}
@@ -233,20 +257,19 @@ void inventory_doubt(struct inventory *inv, bool only_health)
 
 /* ---- events */
 
-/* An event from before the inspection may be about the container's previous process. */
-static bool is_new(const struct known *k, const struct listed_event *event)
+/* The wall clock can be set at any time, so it measures only the short time that the event was on its way. */
+static uint64_t boot_ms_of(const struct listed_event *event)
 {
-	return event->unix_s <= 0 || event->unix_s >= k->found_unix_s;
+	double age_ms = (double)clock_ms(CLOCK_REALTIME) - event->unix_s * 1000;
+	uint64_t now_ms = clock_ms(CLOCK_BOOTTIME);
+
+	if (event->unix_s <= 0 || age_ms <= 0)
+		return now_ms;
+	return age_ms < (double)now_ms ? now_ms - (uint64_t)age_ms : 0;
 }
 
-static bool is_stop(const struct known *k, const struct listed_event *event)
+void inventory_event(struct inventory *inv, const struct listed_event *event)
 {
-	return event->signal == k->details.stop_signal || event->signal == SIGKILL;
-}
-
-void inventory_event(const struct listed_event *event, void *inventory)
-{
-	struct inventory *inv = inventory;
 	struct known *k = NULL;
 
 	if (event)
@@ -258,14 +281,12 @@ void inventory_event(const struct listed_event *event, void *inventory)
 	}
 	switch (event->action) {
 	case LISTED_START:
-		k->needs_inspection |= is_new(k, event);
+		k->needs_inspection |= k->watch[0] && boot_ms_of(event) >= k->asked_boot_ms;
 		inv->needs_listing = true;
 		break;
 	case LISTED_SIGNAL:
-		if (is_stop(k, event) && is_new(k, event)) {
-			k->is_stopping = inv->needs_report = true;
-			k->stop_count++;
-		}
+		k->signal_boot_ms[event->signal] = boot_ms_of(event);
+		inv->needs_report |= take_stop_signal(k);
 		break;
 	case LISTED_HEALTH:
 		if (k->has_listed_health)
@@ -325,8 +346,9 @@ uint64_t inventory_poll(struct inventory *inv, struct engine *en)
 
 			k->health_due_ms = 0;
 			k->needs_inspection = true;
-			inv->needs_listing |= k->retry_ms || inv->needs_listing || inspect(k, en) ||
-					      k->details.health != before;
+			if (k->retry_ms || inv->needs_listing || inspect(inv, k, en) ||
+			    k->details.health != before)
+				inv->needs_listing = true;
 		}
 		if (k->listen_due_ms && k->listen_due_ms <= now_ms)
 			inv->needs_report |= look_for_ports(k, now_ms);
@@ -381,7 +403,9 @@ static bool complete_entry(const struct known *k, size_t i, struct container_ent
 	if (k->is_unknown) {
 		en->is_kept = true;
 		en->container.health = MODEL_CONTAINER_STARTING;
-		snprintf(en->problem, sizeof(en->problem), "the engine fails to inspect it");
+		if (k->retry_ms)
+			snprintf(en->problem, sizeof(en->problem),
+				 "the engine fails to inspect it");
 		return i == 0;
 	}
 	if (!k->watch[0]) {

@@ -17,13 +17,14 @@ struct inventory {
 	struct labels_allowed allowed;
 	struct known *known;
 	bool needs_listing, needs_report; /* the caller clears these */
-	bool is_incomplete;		  /* an inspection failed in the last listing */
+	bool is_incomplete;		  /* the last listing has left a container uninspected */
+	bool is_valid; /* it may be reported, also while a request to the engine runs */
 };
 
-/* After a failure, the inventory must not be reported until a listing succeeds. */
+/* After a failure, the caller clears is_valid. */
 int inventory_list(struct inventory *inv, struct engine *en, struct err *e);
-/* An engine_event_cb. */
-void inventory_event(const struct listed_event *event, void *inventory);
+void inventory_event(struct inventory *inv,
+		     const struct listed_event *event); /* NULL: unreadable */
 /* Makes the next listing inspect every container again, or with only_health those whose health only an inspection shows. */
 void inventory_doubt(struct inventory *inv, bool only_health);
 /* Looks at the containers that are due: for an open port, or for a new health result. Returns when the next one is due. */

@@ -4,9 +4,10 @@
 
 It speaks versions 1.MIN to 1.MAX, and prints the path of each GET request.
 A test changes it with POST /mock and a JSON object, whose keys are all optional:
-  put     containers: {name, ip, ip6, pid, labels, state, health, stop_signal, hangs}
+  put     containers: {name, ip, ip6, pid, labels, state, health, stop_signal, hangs,
+          inspect_s}
   rm      names of containers to remove
-  events  [NAME, ACTION] or [NAME, "kill", SIGNAL], sent after the change
+  events  [NAME, ACTION] or [NAME, "kill", SIGNAL, AGE_S = 0], sent after the change
   fault   how listings fail from now on: "status", "truncated", or "" for not at all
 """
 import hashlib
@@ -14,6 +15,7 @@ import http.server
 import json
 import queue
 import re
+import select
 import socketserver
 import sys
 import time
@@ -67,16 +69,19 @@ def listed(box):
 
 
 def inspected(box):
+    # time.sleep() fails under libfaketime.
+    select.select([], [], [], box.get("inspect_s", 0))
     return {
         "State": {"Pid": box["pid"]},
         "Config": {"StopSignal": box.get("stop_signal", "")},
     }
 
 
-def event(name, action, signal=None):
+def event(name, action, signal=None, age_s=0):
     actor = {"ID": id_of(name), "Attributes": {"name": name, "signal": str(signal)}}
     line = {"Type": "container", "Action": action, "Actor": actor}
-    return json.dumps({**line, "timeNano": time.time_ns()}).encode() + b"\n"
+    line["timeNano"] = time.time_ns() - age_s * 10**9
+    return json.dumps(line).encode() + b"\n"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

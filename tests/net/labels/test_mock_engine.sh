@@ -128,8 +128,10 @@ ok '... when the other edge has the drain' has_backends fra-1 one .is_draining t
 ok '... and refuses an unknown name' fails "*no backend from a container named 'none'*" container drain none
 settle
 ok 'a listing leaves the drain in effect' has_backends fra-2 one .is_draining true
+kill -STOP "$(<"$LAB_DIR/fra-2/edgelabels.pid")" # a listing would remove the backend
 lab_app_kill echo-one
 ok 'a container whose process ends fails without an event' soon has_backends fra-1 one .cause gone
+kill -CONT "$(<"$LAB_DIR/fra-2/edgelabels.pid")"
 start one 7
 one | mock_put
 ok 'a restart makes a new backend without the drain' soon has_backends fra-1 one '[.health, .is_draining, .is_overridden]' '["passing",false,false]'
