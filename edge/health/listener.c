@@ -90,6 +90,8 @@ static bool read_counters(const struct listener_query *q, struct listener *l)
 		{is_v4 ? "UdpOutDatagrams" : "Udp6OutDatagrams", &l->udp_sent},
 		{is_v4 ? "IpOutDiscards" : "Ip6OutDiscards", &l->send_errors},
 		{is_v4 ? "IpOutNoRoutes" : "Ip6OutNoRoutes", &l->send_errors},
+		{is_v4 ? "IpInReceives" : "Ip6InReceives", &l->ip_received},
+		{is_v4 ? "IpInDelivers" : "Ip6InDelivers", &l->ip_delivered},
 		{"TcpExtListenDrops", &l->listen_drops},
 		{0}};
 

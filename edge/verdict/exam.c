@@ -103,11 +103,15 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 
 	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, now_ms))
 		return INFERRED(FAULT_MUTE);
+	if (x->has_arrived && !sign[DP_SIGN_ACCEPTED] &&
+	    (!sign[DP_SIGN_PROBE_ANSWERED] ||
+	     (x->is_selective && (p->fault || verdict_port_is_witnessed(p, now_ms)))))
+		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return !p->fault || p->fault == FAULT_MUTE ? unproven(p) : NOTHING;
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
 		return NOTHING;
-	return MEASURED(x->has_arrived ? FAULT_REPLY_LOST : stopped_inbound(p, x));
+	return MEASURED(stopped_inbound(p, x));
 }
 
 /* The requests reach a UDP socket, or may do so. */
@@ -134,6 +138,15 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 	return unproven(p);
 }
 
+/* A container's counters include its other traffic. For a one-way service, which has no other evidence, that may only hide a fault. */
+static bool has_reached_container(const struct verdict_port *p, const struct verdict_exam *x,
+				  uint32_t sent)
+{
+	if (!x->is_answer_due && !p->past.answered_ms)
+		return x->udp_received != 0;
+	return 2 * x->udp_received > sent && 2 * x->filtered < sent;
+}
+
 static struct verdict_finding examine_udp(const struct verdict_port *p,
 					  const struct verdict_exam *x, uint64_t now_ms)
 {
@@ -147,13 +160,11 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
 	    !x->has_arrived)
 		return MEASURED(stopped_inbound(p, x));
-	/* A container's counter shows whether datagrams arrive. Other traffic raises it too, which can only hide a fault. */
 	if (!x->is_guest || !is_found || x->queued || x->drops)
 		return examine_replies(p, x, now_ms);
 	if (!sent)
 		return UNDECIDED;
-	if (x->is_answer_due || p->past.answered_ms ? 2 * x->udp_received > sent
-						    : x->udp_received != 0)
+	if (has_reached_container(p, x, sent))
 		return p->trial_ms && !p->past.answered_ms && p->fault != FAULT_MUTE
 			       ? NOTHING
 			       : examine_replies(p, x, now_ms);

@@ -23,13 +23,14 @@ struct verdict_exam {
 	bool is_backend_deaf; /* none of its ports has answered, and none has a socket */
 	bool is_answer_due;   /* the probes are SYNs, or the health check's datagram */
 
-	enum fault route;  /* of replies: FAULT_NONE, FAULT_NO_ROUTE or FAULT_BYPASS */
-	bool has_arrived;  /* a probe has passed the firewall */
-	bool is_selective; /* but the probe with the witness's address has not */
+	enum fault route; /* of replies: FAULT_NONE, FAULT_NO_ROUTE or FAULT_BYPASS */
+	bool has_arrived; /* a UDP probe has passed the firewall, or the first SYN has left a half-open socket */
+	bool is_selective; /* a later probe has succeeded, but not the first, which has a known client's address */
 
 	uint32_t queued_before, queued; /* in the socket */
-	/* Counted during the examination. The last three concern the socket's whole network namespace. */
-	uint64_t drops, udp_received, udp_sent, send_errors;
+	uint64_t drops;			/* by the socket, during the examination */
+	/* Likewise, in the socket's whole network namespace. */
+	uint64_t filtered, udp_received, udp_sent, send_errors;
 };
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,

@@ -16,7 +16,8 @@
 #include "edge/os/interface_of.h"
 
 #define EXAM_COST_MS 20u     /* with many examinations, each lasts so long times their number */
-#define REFUSAL_PAUSE_MS 60u /* after a harmless refusal; it delays a failover by no more */
+#define REFUSAL_PAUSE_MS 60u /* after a harmless refusal, so that clients cause few inspections */
+#define REFUSAL_SHARE 100u   /* the pause is also so many times as long as the inspection */
 
 /* ---- the kernel's view */
 
@@ -56,9 +57,10 @@ static bool is_deaf(const struct own_backend *o)
 {
 	struct listener l;
 
+	if (o->outcomes.answered)
+		return false;
 	for (size_t i = 0; i < o->port_count; i++)
-		if (o->port[i].record.past.answered_ms ||
-		    inspect(o, &o->port[i], &l) < VERDICT_SOCKET_NONE)
+		if (inspect(o, &o->port[i], &l) < VERDICT_SOCKET_NONE)
 			return false;
 	return true;
 }
@@ -247,15 +249,22 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 
 	facts.route = reply_route(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
-	facts.is_selective = x->has_arrived && x->sent > 1;
+	facts.is_selective = has_passed(p) && x->sent > 1;
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;
 	facts.drops = l.drops - before->drops;
 	if (facts.is_guest && r->l4_proto == IPPROTO_TCP)
 		facts.drops = l.listen_drops - before->listen_drops;
+	facts.filtered = (uint64_t)MAX(0, (int64_t)(l.ip_received - before->ip_received -
+						    (l.ip_delivered - before->ip_delivered)));
 	facts.udp_received = l.udp_received - before->udp_received;
 	facts.udp_sent = l.udp_sent - before->udp_sent;
 	facts.send_errors = l.send_errors - before->send_errors;
+	/* The replies of another port say nothing about this one. */
+	for (const struct own_port *other = o->port; other < o->port + o->port_count; other++)
+		if (other != p && other->record.l4_proto == IPPROTO_UDP &&
+		    verdict_port_is_serving(&other->record, now_ms))
+			facts.udp_sent = 0;
 	found = verdict_examine(r, &facts, now_ms);
 	if (facts.is_answer_due && !r->round.sign[DP_SIGN_PROBE_SENT] && !found.fault)
 		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
@@ -316,15 +325,16 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client)
 {
-	uint64_t now_ms = agent_now_ms(o->agent);
+	uint64_t now_ms = agent_now_ms(o->agent), began_ms = agent_thread_cpu_ms();
 	struct verdict_finding found;
 	struct verdict_exam facts;
 	struct listener l;
 
 	if (now_ms < p->next_refusal_ms)
 		return;
-	p->next_refusal_ms = now_ms + REFUSAL_PAUSE_MS;
 	facts = socket_facts(o, p, &l);
+	p->next_refusal_ms =
+		now_ms + MAX(REFUSAL_PAUSE_MS, REFUSAL_SHARE * (agent_thread_cpu_ms() - began_ms));
 	found = verdict_refusal(&p->record, &facts, client);
 	if (found.fault) {
 		exam_stop(o, p, p->exam.end_ms != 0);

@@ -6,7 +6,7 @@
 #include "edge/agent/backends/ports.h"
 #include "edge/base/log.h"
 
-#define INSPECTIONS_PER_TICK 16 /* each takes up to a millisecond */
+#define INSPECTIONS_PER_TICK 4 /* each takes 0.3 ms, or 4 ms for TCP in a container */
 
 static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
 			 uint64_t now_ms)

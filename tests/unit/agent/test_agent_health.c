@@ -194,7 +194,7 @@ static void test_signal_when_the_socket_exists_then_not_believed(void **state)
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, PASSING);
 	close(one);
-	now_ms += 100;
+	now_ms = own(8001)->port->next_refusal_ms;
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, FAILING);
 	node_stop(*state);

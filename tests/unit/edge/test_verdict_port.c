@@ -57,7 +57,12 @@ static const struct scene {
 	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
 	{"no route", FAULT_NO_ROUTE, ANSWERS_PROBES, {FOUND, .route = FAULT_NO_ROUTE, .drops = 3}},
 	{"VPN", FAULT_BYPASS, UDP | NO_PROBES, {FOUND, .route = FAULT_BYPASS}},
-	{"SYN-ACKs are dropped", FAULT_REPLY_LOST, 0, {ARRIVES}},
+	{"SYN-ACKs are dropped", FAULT_REPLY_LOST, 0, {ARRIVES, .drops = 1}},
+	{"a split route", FAULT_REPLY_LOST, ANSWERS_PROBES, {ARRIVES, .is_selective = true}},
+	{"one of a container's ports is dropped",
+	 FAULT_BLOCKED,
+	 UDP | NO_PROBES,
+	 {FOUND, .is_guest = true, .filtered = 3, .udp_received = 9}},
 	{"datagrams are dropped", FAULT_REPLY_LOST, UDP | ONE_FLOW, {ARRIVES, .send_errors = 3}},
 
 	{"scan of an unused port", FAULT_NONE, OPTIONAL | FRESH | REFUSES, {ABSENT}},
