@@ -8,6 +8,8 @@
 #include "cmd/control/internal.h"
 #include "edge/agent/base/event_log.h"
 
+static const char *const tone_name[] = {"neutral", "routine", "good", "warn", "bad"};
+
 static void put_reach(const struct ctl_look *l, const struct report_sum *s, struct ctl_out *o,
 		      struct ctl_block *m)
 {
@@ -59,6 +61,7 @@ int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 		ctl_key_text(o, &one, "who", ev->who);
 		ctl_key_text(o, &one, "what", ev->what);
 		ctl_key_text(o, &one, "text", ev->text);
+		ctl_key_text(o, &one, "tone", tone_name[ev->tone]);
 		put_reach(l, &ev->sum, o, &one);
 		ctl_end(o, &one);
 	}

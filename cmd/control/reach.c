@@ -94,6 +94,7 @@ static void put_paths(const struct regions *g, struct ctl_out *o, struct ctl_blo
 		else
 			ctl_key_uint(o, &b, "rtt_below_ms", ms);
 		ctl_key_text(o, &b, "loss", reach_loss_text(middle(s->loss, s->count)));
+		ctl_key_bool(o, &b, "is_lossy", middle(s->loss, s->count) > 0);
 		ctl_end(o, &b);
 	}
 	ctl_end(o, &list);

@@ -10,6 +10,15 @@
 
 /* ---- events */
 
+static enum report_tone tone_of(enum gossip_state state)
+{
+	if (state == GOSSIP_ALIVE)
+		return REPORT_GOOD;
+	if (state == GOSSIP_DEAD)
+		return REPORT_BAD;
+	return state == GOSSIP_LEFT ? REPORT_NEUTRAL : REPORT_WARN;
+}
+
 static void on_member(struct agent *a, const struct gossip_event *ev)
 {
 	const struct gossip_member *m = &ev->member;
@@ -23,7 +32,8 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 
 	if (ev->is_new || m->state != ev->old_state) {
 		agent_say(a, "member", &a->self, m->name, "%s, was %s", route_state_text(m->state),
-			  ev->is_new ? "unknown" : route_state_text(ev->old_state));
+			  ev->is_new ? "unknown" : route_state_text(ev->old_state))
+			->tone = tone_of(m->state);
 		agent_log("info", "member", "node=%s region=%s state=%s was=%s", m->name, m->region,
 			  route_state_text(m->state),
 			  ev->is_new ? "new" : route_state_text(ev->old_state));

@@ -399,9 +399,11 @@ static void watch_problems(struct agent *a)
 	find_problems(a);
 	for (size_t i = 0; i < st->all.count; i++)
 		if (!was_seen(st, &st->all.entry[i]))
-			agent_say(a, "problem", &a->self, "", "%s", st->all.entry[i].text);
+			agent_say(a, "problem", &a->self, "", "%s", st->all.entry[i].text)->tone =
+				REPORT_WARN;
 	if (st->seen_count && !st->all.count)
-		agent_say(a, "problem", &a->self, "", "all problems are resolved");
+		agent_say(a, "problem", &a->self, "", "all problems are resolved")->tone =
+			REPORT_GOOD;
 	for (size_t i = 0; i < st->own.count; i++)
 		if (was_seen(st, &st->own.entry[i]))
 			problem_insert(&lasting, &st->own.entry[i]);
@@ -440,6 +442,7 @@ void agent_status_tick(struct agent *a)
 	if (a->maps->ops_written)
 		agent_say(a, "maps", &a->self, "",
 			  "%u table updates; the last route computation took %u us",
-			  a->maps->ops_written, a->schedule.compute_us);
+			  a->maps->ops_written, a->schedule.compute_us)
+			->tone = REPORT_ROUTINE;
 	a->maps->ops_written = 0;
 }

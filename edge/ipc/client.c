@@ -41,6 +41,7 @@ struct fwd {
 	char why[160]; /* last reason told */
 	char version[EDGE_VERSION_BYTES];
 	uint32_t older_abi; /* for the next HELLO, or 0 */
+	uint32_t last_abi;  /* of the edgefwd that answered the last attempt, or 0 */
 	struct slot slot[FWD_QUEUE_MAX];
 	size_t slot_count;
 	uint32_t order[FWD_QUEUE_MAX]; /* slots that wait to be sent, a ring */
@@ -83,7 +84,7 @@ static void down(struct fwd *f, uint64_t again_ms, const char *why)
 		uv_close((uv_handle_t *)&f->conn->poll, conn_closed_cb);
 	f->conn = NULL;
 	f->is_up = false;
-	f->older_abi = 0;
+	f->older_abi = f->last_abi = 0;
 	if (is_news)
 		f->version[0] = '\0';
 	memset(f->slot, 0, sizeof(f->slot));
@@ -208,6 +209,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 			snprintf(why, sizeof(why), "edgefwd's answer has %s maps",
 				 has_fds ? "all" : "not all");
 		down(f, REFUSED_MS, why);
+		f->last_abi = msg->abi;
 		return;
 	}
 	uv_timer_stop(&f->retry);
@@ -251,10 +253,11 @@ static void take(struct fwd *f, const struct fwd_msg *msg, const struct dp_fds *
 			snprintf(why, sizeof(why), "edgefwd refuses: %s", msg->text);
 		/* Only a WELCOME has the version, so an older edgefwd is greeted once with its own ABI.
 		 * A newer one is not, because it would copy the lookup tables too early. */
-		bool asks_version = msg->abi < DP_ABI_VERSION && strcmp(f->why, why) != 0;
+		bool asks_version = msg->abi < DP_ABI_VERSION && msg->abi != f->last_abi;
 
 		down(f, asks_version ? 0 : REFUSED_MS, why);
 		f->older_abi = asks_version ? msg->abi : 0;
+		f->last_abi = msg->abi;
 	} else if (msg->kind == FWD_REPLY) {
 		reply(f, msg);
 	}

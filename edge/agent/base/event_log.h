@@ -39,6 +39,9 @@ struct report_sum { /* of one change; edges 0: nothing known */
 	uint32_t slowest; /* its node number */
 };
 
+/* How the status page shows an event. */
+enum report_tone { REPORT_NEUTRAL, REPORT_ROUTINE, REPORT_GOOD, REPORT_WARN, REPORT_BAD };
+
 struct report_event {
 	uint64_t seq; /* from 1 */
 	uint64_t unix_ms;
@@ -46,6 +49,7 @@ struct report_event {
 	char who[32];	  /* node that said so */
 	char what[128];	  /* what it is about */
 	char text[160];
+	enum report_tone tone;
 	/* of health */
 	uint32_t origin, generation;
 	uint64_t record_seq;

@@ -35,7 +35,8 @@ static void set_map_text(struct agent *a, bool is_part, const char *text)
 	agent_log(text[0] ? "error" : "info", text[0] ? "maps_not_written" : "maps_written",
 		  "why=\"%s\"", text);
 	agent_say(a, "maps", &a->self, "", "%s",
-		  text[0] ? text : "forwarding tables are up to date again");
+		  text[0] ? text : "forwarding tables are up to date again")
+		->tone = text[0] ? REPORT_BAD : REPORT_GOOD;
 	snprintf(a->maps->map_text, sizeof(a->maps->map_text), "%s", text);
 }
 

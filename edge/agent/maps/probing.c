@@ -191,7 +191,8 @@ static void on_verdict(struct agent *a, const struct probed *p)
 	agent_log(is_cut ? "warn" : "info", "tunnel", "node=%s state=%s",
 		  agent_node_name(a, &p->id, name), is_cut ? "cut" : "open");
 	agent_say(a, "tunnel", &a->self, name,
-		  is_cut ? "is unreachable from this node" : "is reachable again");
+		  is_cut ? "is unreachable from this node" : "is reachable again")
+		->tone = is_cut ? REPORT_BAD : REPORT_GOOD;
 	if (is_cut)
 		agent_maps_node_down(a, &p->id);
 }

@@ -40,7 +40,9 @@ void agent_propagation_fact(struct agent *a, const struct applied *done)
 
 	agent_say(a, r->kind == MODEL_KIND_OVERRIDE ? "drain" : agent_fact_kind_name(r->kind),
 		  &r->writer, done->key, "%s",
-		  state_of(r, agent_fact_find(a, &r->writer, r->kind, done->key)));
+		  state_of(r, agent_fact_find(a, &r->writer, r->kind, done->key)))
+		->tone =
+		r->kind == MODEL_KIND_NODE && !r->is_tombstone ? REPORT_ROUTINE : REPORT_NEUTRAL;
 }
 
 /* ---- changes of health */
@@ -63,6 +65,10 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 				   .heard_us = done->heard_us};
 	e = agent_say(a, "health", &r->writer, key, "%s: %s", route_health_text(v->health.state),
 		      v->health.why);
+	if (v->health.state == MODEL_HEALTH_FAILING)
+		e->tone = REPORT_BAD;
+	else if (v->health.state == MODEL_HEALTH_PASSING)
+		e->tone = REPORT_GOOD;
 	e->origin = h->origin;
 	e->generation = h->generation;
 	e->record_seq = h->seq;

@@ -325,7 +325,8 @@ void agent_regions_region(struct agent *a, const struct gossip_region *g)
 			  r->is_dead ? "dead" : "heard");
 		agent_say(a, "region", &a->self, r->name, "%s",
 			  r->is_dead ? "does not respond, so its backends are not used"
-				     : "responds again");
+				     : "responds again")
+			->tone = r->is_dead ? REPORT_BAD : REPORT_GOOD;
 	}
 	for (size_t i = 0; r->summary && i < r->summary->node_count; i++) {
 		const struct node_id *id = &r->summary->node[i].id;

@@ -27,7 +27,8 @@ static void log_alone(struct agent *a, bool is_alone)
 {
 	agent_log(is_alone ? "warn" : "info", "all_tunnels", "state=%s", is_alone ? "cut" : "open");
 	agent_say(a, "tunnel", &a->self, "the mesh",
-		  is_alone ? "is unreachable from this node" : "is reachable again");
+		  is_alone ? "is unreachable from this node" : "is reachable again")
+		->tone = is_alone ? REPORT_BAD : REPORT_GOOD;
 }
 
 bool agent_cut_off_update(struct agent *a, struct route_view *view)

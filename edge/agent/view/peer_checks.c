@@ -343,7 +343,8 @@ bool agent_peer_checks_record(struct agent *a, const struct record *r)
 	}
 	if (d->health.state != h.state)
 		agent_say(a, "verdict", &r->writer, id.record + strlen(PREFIX), "%s: %s",
-			  h.state == MODEL_HEALTH_PASSING ? "passing" : "failing", h.why);
+			  h.state == MODEL_HEALTH_PASSING ? "passing" : "failing", h.why)
+			->tone = h.state == MODEL_HEALTH_PASSING ? REPORT_GOOD : REPORT_BAD;
 	d->health = h;
 	return true;
 }

@@ -62,6 +62,8 @@ rm "$LAB_DIR"/fra-1/state/edge.db*
 head -c 32M /dev/zero >"$DISK/filler" 2>/dev/null
 ok "one node's edge.db is deleted, the other's disk is full" lab_ctl fra-1 service set dns pps=2000
 ok '... the first is named' names 'edge.db was deleted'
+has_tone() { lab_ctl fra-1 --json events | jq -e --arg t "$1" '.events | any(.kind == "problem" and .tone == $t)'; }
+ok '... and its event is a warning' soon has_tone warn
 ok '... and stands in the log' lab_wait 'its line' 5 grep 'store_rescued' "$LAB_DIR/fra-1/edged.log"
 ok "... the other node's disk is named" names 'node fra-2 (fra) says: the database cannot be written, so this node runs from memory: database or disk is full'
 ok '... also to a node that starts later' eval "restart fra-1 && names 'node fra-2 (fra) says: the database cannot be written'"

@@ -258,7 +258,8 @@ static void test_reach_when_asked_then_says_who_hears_whom(void **state)
 	must_start();
 	must_have(ask("reach", NULL),
 		  "{\"regions\"=>[\"ams\", \"fra\", \"sin\"], \"paths\"=>[{\"from\"=>\"ams\", "
-		  "\"to\"=>\"fra\", \"rtt_below_ms\"=>60, \"loss\"=>\"1 to 5 %\"}], "
+		  "\"to\"=>\"fra\", \"rtt_below_ms\"=>60, \"loss\"=>\"1 to 5 %\", "
+		  "\"is_lossy\"=>true}], "
 		  "\"words\"=>[{\"node\"=>\"a1\", \"of\"=>\"f1\", \"cause\"=>\"does not hear it\", "
 		  "\"for_ms\"=>5000}], \"left_out\"=>0}");
 }
