@@ -32,7 +32,7 @@ static enum problem_hop unserved_hop(const struct route_entry *en)
 	for (size_t i = 0; i < en->choice_count; i++)
 		if (en->choice[i].why == ROUTE_NODE_DOWN)
 			return PROBLEM_HOP_TUNNEL;
-	return PROBLEM_HOP_EDGE;
+	return PROBLEM_HOP_NONE;
 }
 
 /* A service's last backends stay in use even if they fail their clients. */
@@ -122,6 +122,7 @@ static const struct route_node *edge_of(const struct ip_addr *vip, const struct 
 	return NULL;
 }
 
+/* An edge that seems dead may only be cut off from this node, so its hop is unknown. */
 static void add_vips(const struct ctl_look *l, struct problem_list *p)
 {
 	const struct route_view *v = l->v.view;
@@ -145,7 +146,8 @@ static void add_vips(const struct ctl_look *l, struct problem_list *p)
 					    ip_text(&s->vip[k], ip), s->name);
 			else if (!is_announcing(n))
 				problem_add(p, PROBLEM_VIP_NOT_ANNOUNCED,
-					    PROBLEM_OF(.service = s->name, .node = n->node.name),
+					    PROBLEM_OF(.service = s->name, .node = n->node.name,
+						       .has_no_hop = n->state == GOSSIP_DEAD),
 					    "vip %s of service %s is not announced: every edge "
 					    "that has it "
 					    "in its vip_prefix is drained, dead or stopped",
@@ -364,10 +366,10 @@ static void inherit_hops(struct problem_list *p)
 	for (size_t i = 0; i < p->count; i++) {
 		struct problem_entry *e = &p->entry[i];
 
-		for (size_t k = 0; e->id == PROBLEM_NO_USABLE_BACKEND &&
-				   e->hop == PROBLEM_HOP_EDGE && k < p->count;
+		for (size_t k = 0; e->id == PROBLEM_NO_USABLE_BACKEND && !e->hop && k < p->count;
 		     k++)
-			if (p->entry[k].hop && !strcmp(p->entry[k].service, e->service))
+			if (p->entry[k].id == PROBLEM_BACKEND_FAILING &&
+			    !strcmp(p->entry[k].service, e->service))
 				e->hop = p->entry[k].hop;
 	}
 }

@@ -55,7 +55,7 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 			const struct ip_addr *vip, struct problem_list *l)
 {
 	char ip[IP_TEXT_MAX];
-	bool is_shared = false;
+	bool is_shared = false, has_dead = false;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
 		const struct ip_addr *addr = model_share_addr(&n->node.share, vip);
@@ -63,11 +63,13 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 		if (!addr)
 			continue;
 		is_shared |= n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
+		has_dead |= n->state == GOSSIP_DEAD; /* perhaps only its tunnel is cut */
 		find_kept_port(s, &n->node, addr, l);
 	}
 	if (is_shared)
 		return;
-	problem_add(l, PROBLEM_NO_SHARED_ADDRESS, PROBLEM_OF(.service = s->name),
+	problem_add(l, PROBLEM_NO_SHARED_ADDRESS,
+		    PROBLEM_OF(.service = s->name, .has_no_hop = has_dead),
 		    "service %s has the vip %s, but no running edge shares an IPv%d address",
 		    s->name, model_vip_text(vip, ip), ip_is_v4(vip) ? 4 : 6);
 }

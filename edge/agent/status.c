@@ -154,14 +154,6 @@ static enum problem reach_problem(const struct reach_finding *f)
 	return PROBLEM_OTHER;
 }
 
-static bool has_backend(const struct route_view *v, const struct node_id *id)
-{
-	for (size_t i = 0; i < v->backend_count; i++)
-		if (!node_id_cmp(&v->node[v->backend[i].node_idx].id, id))
-			return true;
-	return false;
-}
-
 static void add_findings(struct agent *a, struct problem_list *l)
 {
 	char text[REACH_TEXT_MAX];
@@ -175,8 +167,6 @@ static void add_findings(struct agent *a, struct problem_list *l)
 
 		if (f->b != REACH_NOBODY)
 			s.peer = r.node[f->b].name;
-		if (f->kind == REACH_FOUND_DATA && !has_backend(&a->world->view, &r.node[f->a].id))
-			s.hop = PROBLEM_HOP_EDGE;
 		problem_add(l, reach_problem(f), &s, "%s", reach_finding_text(&r, f, text));
 	}
 	reach_look_end(&r);

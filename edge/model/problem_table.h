@@ -15,7 +15,7 @@
 
 /* clang-format off */
 #define PROBLEMS_OF_SERVICES(X) \
-	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, EDGE, "has no usable backend", \
+	X(NO_USABLE_BACKEND, "no_usable_backend", CRITICAL, NONE, "has no usable backend", \
 	  "Every backend of the service is failing, drained or unreachable.", \
 	  "Run `edgectl route show {service}` to see why each backend is not used.") \
 	X(CLIENTS_UNSERVED, "clients_unserved", CRITICAL, WORKER, "", \
@@ -122,7 +122,7 @@
 	X(NODE_DEGRADED, "node_degraded", WARNING, NONE, "is half dead", \
 	  "The node stalls, or responds much more slowly than its neighbours.", \
 	  "Check the machine's load and hardware. `edgectl node drain {node}` moves traffic away.") \
-	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, WORKER, "its edged answers, its forwarder does not", \
+	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, TUNNEL, "its edged answers, its forwarder does not", \
 	  "Probes through the node's forwarder get no reply, so its backends are not used.", \
 	  "On {node}, check `systemctl status edgefwd` and the mesh interface.") \
 	X(NODE_PARTLY_REACHABLE, "node_partly_reachable", WARNING, TUNNEL, "can't be reached by many that others reach", \

@@ -107,6 +107,7 @@ static void test_status_when_no_edge_announces_a_vip_then_says_so(void **state)
 	assert_null(strstr(text, "vip 192.0.2.53")); /* a headless edge announces */
 	must_have(text, "vip 192.0.2.80 of service web is not announced");
 	must_have(text, "vip 2001:db8::53 of service dns is outside the vip_prefix of every edge");
+	must_have(text, "drained, dead or stopped\", \"fix"); /* a dead edge gives no hop */
 	fake.node[0].node.vips.is_told = false; /* an older build may announce anything */
 	assert_null(strstr(ask("status", NULL), "vip_prefix"));
 }
