@@ -74,7 +74,7 @@ if ! apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=600 "
 fi
 rm -f "$log"
 # They were not here before, so nobody here runs them: not at the next boot either.
-for unit in nginx nsd haproxy keepalived frr; do
+for unit in nginx nsd haproxy keepalived frr prometheus; do
 	case " ${packages[*]} " in
 	*" $unit"*) systemctl disable -q $unit 2>/dev/null ;;
 	esac

@@ -15,7 +15,7 @@ static const char *const read_methods[] = {
 	"backend.list", "backend.show", "filter.list", "route.show",	  "export",
 	"stats",	"reach",	"events",      "verify",	  "plan",
 	"converged",	"keys.list",	"mesh.tokens", "quarantine.list", "drain.progress",
-	"trace",	"hist.show",
+	"trace",	"hist.show",	"history",
 };
 
 static bool only_reads(const char *method, const struct ctl_args *a)

@@ -112,6 +112,14 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p, struct ctl_out *o,
 			  struct ctl_block *m);
 
+/* outcomes.c: the key "outcomes" into the open map, and the method `history`. */
+void ctl_put_service_outcomes(const struct ctl_look *l, const char *service, struct ctl_out *o,
+			      struct ctl_block *m);
+void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backend *b,
+			      struct ctl_out *o, struct ctl_block *m);
+int ctl_history(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		struct err *e);
+
 /* drains.c */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
 

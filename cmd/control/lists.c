@@ -1,27 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* service.list, backend.list, route.show. `*_ms` is how long ago, in milliseconds; nil = never.
- *
- * service.list   {services: [service]}
- *   service      {name, vips: [text], ports: ["udp/53", "tcp/80-89"], hash, policy: {name: word or number; those that
- *                 are as by default left out}, is_shadowed, usable, backends,
- *                 regions: [{region, usable, backends}]}            usable: by this node's routes, of all tiers
- * backend.list   {backends: [backend]}; parameter service: only its ones, -ENOENT if there is neither
- *   backend      {spec: "NODE/SERVICE/ADDR:PORT", node, region, service, addr: "ADDR:PORT", ports: "LO-HI" (nil = all
- *                 that nobody takes a part of), weight, is_summary: a way in that its region's summary names (its check is not told), quic_id: hex (nil = its chosen id is another's), check, health,
- *                 why, changed_ms, checked: {last: "good" | "warning" | "bad" | "none", output, ended_ms, took_us, streak,
- *                 is_under_way, next_ms} (nil = another node's, or has no check), is_draining, is_overridden, is_usable, use: sentence, tier (nil = not in any route)}
- * route.show     {service, region, vips, ports, families: [family]}
- *   family       {family: 4 | 6, vips: [text], rows, part: "LO-HI" (nil = what is no part), is_shadowed, digest: hex of
- *                 the owners, prev_rows: that remember a previous owner, prev_digest: hex (nil = not in the maps),
- *                 choices: [choice]}
- *   choice       {spec, node, region, is_summary, tier, is_used, use: sentence, health, weight, rows}   by tier, in the table's order
- */
+/* service.list, backend.list and route.show. docs/reference/json.md describes their results. */
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/control/internal.h"
+#include "cmd/control/shares.h"
 #include "edge/health/containers.h"
 #include "edge/model/share.h"
 #include "edge/plan/plan.h"
@@ -202,6 +186,9 @@ void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_ou
 	ctl_key_bool(o, &one, "is_shadowed", is_shadowed(l, service_idx));
 	ctl_key_uint(o, &one, "unserved", unserved(l, service_idx));
 	put_regions(l, s->name, o, &one);
+	if (model_service_is_shared(s))
+		ctl_put_shared_addresses(l->v.view, s, o, &one);
+	ctl_put_service_outcomes(l, s->name, o, &one);
 	ctl_end(o, &one);
 }
 
@@ -340,6 +327,8 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "container", b->backend.container.name);
 	put_checked(l, idx, o, &m);
 	ctl_put_flows(l, idx, o, &m);
+	ctl_key_bool(o, &m, "is_local", ctl_is_self(l, &n->id));
+	ctl_put_backend_outcomes(l, b, o, &m);
 	ctl_end(o, &m);
 }
 
@@ -413,6 +402,7 @@ static void put_choice(const struct ctl_look *l, const struct route_choice *ch, 
 	ctl_key_bool(o, &m, "is_summary", n->is_summary);
 	ctl_key_uint(o, &m, "weight", b->backend.weight);
 	ctl_key_uint(o, &m, "rows", rows);
+	ctl_put_backend_outcomes(l, b, o, &m);
 	ctl_end(o, &m);
 }
 
@@ -491,6 +481,7 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 	ctl_key_text(o, &m, "region", l->v.view->region);
 	put_vips(s, 0, o, &m);
 	put_ports(s, o, &m);
+	ctl_put_service_outcomes(l, s->name, o, &m);
 	ctl_key(o, &m, "families");
 	ctl_array(o, &list);
 	for (size_t i = first_entry(l, s->name);

@@ -224,6 +224,7 @@ static const struct look_method {
 	{"filter.list", ctl_filter_list, LOOK_ONLY},
 	{"route.show", ctl_route_show, LOOK_ONLY},
 	{"stats", ctl_stats, LOOK_ONLY},
+	{"history", ctl_history, LOOK_ONLY},
 	{"reach", ctl_reach, LOOK_ONLY},
 	{"events", ctl_events, LOOK_ONLY},
 	{"verify", ctl_verify, LOOK_LONG},

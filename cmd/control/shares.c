@@ -5,6 +5,12 @@
 
 #include "edge/model/share.h"
 
+static bool is_behind_nat(const struct ip_addr *addr, const struct ip_addr *endpoint)
+{
+	return ip_is_v4(addr) && ip_is_private(addr) && ip_is_v4(endpoint) &&
+	       ip_is_unicast(endpoint) && !ip_is_private(endpoint);
+}
+
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
 			      struct ctl_out *o, struct ctl_block *m)
 {
@@ -23,6 +29,8 @@ void ctl_put_shared_addresses(const struct route_view *v, const struct model_ser
 			ctl_map(o, &one);
 			ctl_key_text(o, &one, "node", n->node.name);
 			ctl_key_text(o, &one, "address", ip_text(addr, text));
+			if (is_behind_nat(addr, &n->node.wg_addr))
+				ctl_key_text(o, &one, "behind", ip_text(&n->node.wg_addr, text));
 			ctl_end(o, &one);
 		}
 	}

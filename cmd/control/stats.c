@@ -151,6 +151,7 @@ static void put_services(const struct ctl_look *l, const char *only, bool has_ma
 		put_stat(&s, o, &one);
 		if (next - i > 1)
 			put_parts(l, name, r->entry + i, next - i, o, &one);
+		ctl_put_service_outcomes(l, name, o, &one);
 		ctl_end(o, &one);
 	}
 	ctl_end(o, &list);
@@ -180,6 +181,7 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		ctl_map(o, &one);
 		ctl_key_text(o, &one, "spec", ctl_backend_spec(v, l->by_service[i], spec));
 		put_stat(&s, o, &one);
+		ctl_put_backend_outcomes(l, b, o, &one);
 		ctl_end(o, &one);
 	}
 	ctl_end(o, &list);

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_see_abi.h"
-#include "cmd/edgectl/edgectl.h"
+#include "cmd/edgectl/frame.h"
 #include "edge/base/clock.h"
 #include "edge/base/version.h"
 #include "edge/maps/pcapng.h"
@@ -39,13 +39,6 @@ struct writer {
 	struct interface known[INTERFACES_MAX];
 	uint32_t known_count;
 	uint64_t packets, lost, most;
-};
-struct frame { /* as it comes from the daemon, checked */
-	uint64_t unix_ns;
-	uint32_t hook, reason, action, ifindex, frame_bytes;
-	bool is_raw_ip;
-	const uint8_t *data;
-	uint32_t bytes;
 };
 
 static const struct hook {
@@ -101,7 +94,7 @@ static const char *interface_name(const msgpack_object *batch, uint32_t ifindex,
 	return buf;
 }
 
-static int find_interface(struct writer *w, const msgpack_object *batch, const struct frame *f,
+static int find_interface(struct writer *w, const msgpack_object *batch, const struct ectl_frame *f,
 			  uint32_t *ret_interface, struct err *e)
 {
 	enum pcapng_link link = f->is_raw_ip ? PCAPNG_RAW_IP : PCAPNG_ETHERNET;
@@ -130,7 +123,7 @@ static int find_interface(struct writer *w, const msgpack_object *batch, const s
 		e);
 }
 
-static int put_frame(struct writer *w, const msgpack_object *batch, const struct frame *f,
+static int put_frame(struct writer *w, const msgpack_object *batch, const struct ectl_frame *f,
 		     struct err *e)
 {
 	uint8_t block[PCAPNG_BLOCK_MAX + DP_CAPTURE_BYTES];
@@ -168,7 +161,7 @@ static bool read_number(const msgpack_object *o, uint64_t max, uint64_t *ret)
 	return true;
 }
 
-static bool read_frame(const msgpack_object *o, struct frame *ret)
+bool ectl_frame_read(const msgpack_object *o, struct ectl_frame *ret)
 {
 	static const uint64_t max[7] = {
 		UINT64_MAX, DP_HOOK_COUNT - 1, UINT32_MAX, UINT8_MAX, UINT32_MAX, 0, UINT32_MAX};
@@ -182,25 +175,25 @@ static bool read_frame(const msgpack_object *o, struct frame *ret)
 	for (size_t i = 0; i < 7; i++)
 		if (i != 5 && !read_number(&v[i], max[i], &n[i]))
 			return false;
-	*ret = (struct frame){.unix_ns = n[0],
-			      .hook = (uint32_t)n[1],
-			      .reason = (uint32_t)n[2],
-			      .action = (uint32_t)n[3],
-			      .ifindex = (uint32_t)n[4],
-			      .frame_bytes = (uint32_t)n[6],
-			      .is_raw_ip = v[5].via.boolean,
-			      .data = (const uint8_t *)v[7].via.bin.ptr,
-			      .bytes = v[7].via.bin.size};
+	*ret = (struct ectl_frame){.unix_ns = n[0],
+				   .hook = (uint32_t)n[1],
+				   .reason = (uint32_t)n[2],
+				   .action = (uint32_t)n[3],
+				   .ifindex = (uint32_t)n[4],
+				   .frame_bytes = (uint32_t)n[6],
+				   .is_raw_ip = v[5].via.boolean,
+				   .data = (const uint8_t *)v[7].via.bin.ptr,
+				   .bytes = v[7].via.bin.size};
 	return ret->frame_bytes >= ret->bytes;
 }
 
 static int take_batch(struct writer *w, const msgpack_object *batch, struct err *e)
 {
-	struct frame f;
+	struct ectl_frame f;
 
 	w->lost = ectl_uint(batch, "lost");
 	for (size_t i = 0; i < ectl_count(batch, "frames") && w->packets < w->most; i++) {
-		int rc = read_frame(ectl_at(batch, "frames", i), &f)
+		int rc = ectl_frame_read(ectl_at(batch, "frames", i), &f)
 				 ? put_frame(w, batch, &f, e)
 				 : err_set(e, -EBADMSG, "edged sent a malformed packet record");
 

@@ -55,7 +55,7 @@ extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_filter_commands[], ectl_events_commands[], ectl_plan_commands[],
 	ectl_verify_commands[], ectl_wait_commands[], ectl_quarantine_commands[],
 	ectl_keys_commands[], ectl_mesh_commands[], ectl_doctor_commands[], ectl_apply_commands[],
-	ectl_export_commands[]; /* noun NULL ends each */
+	ectl_clients_commands[], ectl_export_commands[]; /* noun NULL ends each */
 extern bool ectl_is_wide;
 
 /* ---- commands.c: finding a command */
@@ -162,6 +162,20 @@ int ectl_ask_counted(const struct ectl_line *l, struct ctl_client *c, enum ectl_
 		     struct err *e);
 /* Who drained what, until when and why; only: of the one with this name, NULL = all. */
 void ectl_show_drains(const msgpack_object *r, const char *only);
+
+/* ---- outcomes.c: a table of the items that have "outcomes". It follows an empty line; without such items, nothing is printed. */
+struct ectl_outcomes {
+	size_t busiest; /* each list adds only so many of its busiest items; 0 = all, in order */
+	struct ectl_table *table;
+	json_t *names; /* of the rows, because results repeat items for each address family */
+};
+void ectl_outcomes_add(struct ectl_outcomes *list, const msgpack_object *item,
+		       const char *name_key);
+void ectl_outcomes_add_all(struct ectl_outcomes *list, const msgpack_object *r, const char *key,
+			   const char *name_key);
+void ectl_outcomes_print(struct ectl_outcomes *list); /* and frees the rows */
+/* The table of a result's services and backends. */
+void ectl_show_outcomes(const msgpack_object *r, const char *service_key, size_t busiest);
 
 /* ---- drain.c: what `backend drain`, `node drain` and `region drain` share */
 struct ectl_drain_options {

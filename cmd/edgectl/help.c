@@ -27,7 +27,7 @@ static const char overview[] =
 	"  plan, wait                         Simulate a failure; wait for nodes to sync\n"
 	"Monitor\n"
 	"  status, events                     Show problems and state; recent changes\n"
-	"  stats, top                         Show packet counters; current rates\n"
+	"  stats, top, clients                Show packet counters; rates; top sources\n"
 	"Troubleshoot\n"
 	"  doctor, verify                     Check this machine; its forwarding tables\n"
 	"  route show, trace                  Explain where a service or a packet goes\n"

@@ -47,11 +47,16 @@ static void show_family(const msgpack_object *f)
 static void show(const msgpack_object *r)
 {
 	char name[ECTL_TEXT_MAX], region[ECTL_TEXT_MAX], ports[ECTL_TEXT_MAX];
+	struct ectl_outcomes outcomes = {0};
 
 	ectl_line("service %s  %s  for clients of region %s", ectl_text(r, "service", name),
 		  ectl_join(r, "ports", ports), ectl_text(r, "region", region));
-	for (size_t i = 0; i < ectl_count(r, "families"); i++)
+	ectl_outcomes_add(&outcomes, r, "service");
+	for (size_t i = 0; i < ectl_count(r, "families"); i++) {
 		show_family(ectl_at(r, "families", i));
+		ectl_outcomes_add_all(&outcomes, ectl_at(r, "families", i), "choices", "spec");
+	}
+	ectl_outcomes_print(&outcomes);
 }
 
 const struct ectl_command ectl_route_commands[] = {

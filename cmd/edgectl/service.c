@@ -86,6 +86,7 @@ static void show_one(const msgpack_object *r)
 		ectl_is_wide = true;
 		ectl_show_backends(r, "  ");
 	}
+	ectl_show_outcomes(r, "name", 0);
 }
 
 static int check_set(struct ectl_line *l, struct err *e)

@@ -268,10 +268,9 @@ static void show_totals(const json_t *now)
 	}
 	ectl_line("services: %s packets/s, %s bytes/s; dropped: %s packets/s",
 		  short_number(packets, a), short_number(bytes, b), short_number(drops, c));
-	putchar('\n');
 }
 
-static void show_watched(const json_t *now, bool is_top)
+static void show_watched(const msgpack_object *r, const json_t *now, bool is_top)
 {
 	if (isatty(STDOUT_FILENO))
 		fputs("\033[H\033[J", stdout);
@@ -280,6 +279,8 @@ static void show_watched(const json_t *now, bool is_top)
 		return;
 	}
 	show_totals(now);
+	ectl_show_outcomes(r, "service", is_top ? TOP_ROWS : 0);
+	putchar('\n');
 	show_rates(json_object_get(now, "services"), "SERVICE", "service", is_top);
 	show_rates(json_object_get(now, "backends"), "BACKEND", "spec", is_top);
 	show_reason_rates(json_object_get(now, "reasons"), is_top);
@@ -302,15 +303,15 @@ static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, s
 		if (rc)
 			break;
 		now = ectl_need(ctl_to_json(&result.data));
-		msgpack_unpacked_destroy(&result);
 		if (before) {
 			add_rates(now, before);
 			if (l->is_json)
 				ectl_print_json_line(now);
 			else
-				show_watched(now, is_top);
+				show_watched(&result.data, now, is_top);
 			fflush(stdout); /* an error stays with the stream: the loop's condition */
 		}
+		msgpack_unpacked_destroy(&result);
 		json_decref(before);
 		before = now;
 	}

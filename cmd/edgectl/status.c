@@ -244,6 +244,7 @@ static void show(const msgpack_object *r)
 	show_holders(r);
 	if (ectl_count(r, "backends")) {
 		ectl_show_backends(r, "");
+		ectl_show_outcomes(r, "name", 0);
 		putchar('\n');
 	}
 	show_here(r);

@@ -40,6 +40,7 @@ static struct page {
 	 .make = pages_metrics},
 	{.path = "/status.json", .type = "application/json", .make = pages_status},
 	{.path = "/events.json", .type = "application/json", .make = pages_events},
+	{.path = "/history.json", .type = "application/json", .make = pages_history},
 };
 
 /* ---- responses */
@@ -129,9 +130,9 @@ static enum MHD_Result answer(struct MHD_Connection *c, const char *url)
 		return pages[i].response ? MHD_queue_response(c, pages[i].code, pages[i].response)
 					 : MHD_NO;
 	}
-	return refuse(
-		c, MHD_HTTP_NOT_FOUND,
-		"Not found. The available paths are /, /metrics, /status.json and /events.json.\n");
+	return refuse(c, MHD_HTTP_NOT_FOUND,
+		      "Not found. The available paths are /, /metrics, /status.json, /history.json "
+		      "and /events.json.\n");
 }
 
 static int connection_fd(struct MHD_Connection *c)

@@ -2,76 +2,15 @@
 #include "cmd/monitor/metrics.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/rpc/json.h"
+#include "cmd/monitor/exposition.h"
 
 #define PARTS_MAX 64 /* of a service's ports; of more the sum is shown */
-
-/* ---- the format */
-
-struct out {
-	FILE *f;
-	const char *name; /* of the family that is being written */
-};
-
-static void family(struct out *o, const char *name, const char *type, const char *help)
-{
-	o->name = name;
-	fprintf(o->f, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
-
-static void put_escaped(FILE *f, const char *text)
-{
-	for (; *text; text++) {
-		if (*text == '\n')
-			fputs("\\n", f);
-		else if (*text == '"' || *text == '\\')
-			fprintf(f, "\\%c", *text);
-		else
-			fputc(*text, f);
-	}
-}
-
-/* Pairs of label and value, NULL ends. */
-static void sample(struct out *o, double value, ...) __attribute__((sentinel));
-static void sample(struct out *o, double value, ...)
-{
-	const char *label;
-	char sep = '{';
-	va_list ap;
-
-	fputs(o->name, o->f);
-	va_start(ap, value);
-	while ((label = va_arg(ap, const char *))) {
-		fprintf(o->f, "%c%s=\"", sep, label);
-		put_escaped(o->f, va_arg(ap, const char *));
-		fputc('"', o->f);
-		sep = ',';
-	}
-	va_end(ap);
-	if (sep == ',')
-		fputc('}', o->f);
-	/* All digits of a counter; of a time, what was measured. */
-	fprintf(o->f,
-		value >= 1 && value < 1e17 && value == (double)(uint64_t)value ? " %.0f\n"
-									       : " %.9g\n",
-		value);
-}
-
-/* ---- reading */
-
-static double number(const json_t *j, const char *key)
-{
-	const json_t *v = json_object_get(j, key);
-
-	return json_is_true(v) ? 1 : json_number_value(v);
-}
 
 static bool is_true(const json_t *j, const char *key)
 {
@@ -80,8 +19,6 @@ static bool is_true(const json_t *j, const char *key)
 
 /* ---- single figures */
 
-#define GAUGE "gauge"
-#define COUNTER "counter"
 static const struct figure {
 	const char *part, *key, *name, *type, *help;
 	double unit; /* in base units */
@@ -341,13 +278,6 @@ static void put_backend_sums(struct out *o, const json_t *status)
 	}
 }
 
-/* "NODE/SERVICE/ADDR:PORT" is one label each. */
-static void put_backend(struct out *o, const json_t *b, double value)
-{
-	sample(o, value, "service", ctl_text_of(b, "service"), "node", ctl_text_of(b, "node"),
-	       "address", ctl_text_of(b, "addr"), NULL);
-}
-
 static void put_backend_traffic(struct out *o, const json_t *shown, const json_t *stats,
 				const char *name, const char *help, const char *key)
 {
@@ -497,6 +427,7 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	put_services(o, services, stats);
 	put_backend_sums(o, status);
 	put_backends(o, backends, stats);
+	metrics_put_outcomes(o, status, services);
 	put_reasons(o, stats, true, "edge_dropped_packets_total", "Packets dropped, by reason.");
 	put_reasons(o, stats, false, "edge_handled_packets_total",
 		    "Packets not dropped, by what was done with them.");

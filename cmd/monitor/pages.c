@@ -93,14 +93,26 @@ int pages_status(const struct pages_source *source, char **ret_text, size_t *ret
 	return rc;
 }
 
-int pages_events(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
+static int print_result(const struct pages_source *source, const char *method, uint64_t count,
+			char **ret_text, size_t *ret_len, struct err *e)
 {
-	const struct ctl_args a = {.has = CTL_BIT(count), .count = PAGES_EVENTS};
+	const struct ctl_args a = {.has = CTL_BIT(count), .count = count};
 	json_t *j = NULL;
-	int rc = ask_all(source, (const char *const[]){"events"}, 1, &a, &j, e);
+	int rc = ask_all(source, &method, 1, &a, &j, e);
 
 	if (!rc)
 		rc = print(j, ret_text, ret_len, e);
 	json_decref(j);
 	return rc;
+}
+
+int pages_events(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
+{
+	return print_result(source, "events", PAGES_EVENTS, ret_text, ret_len, e);
+}
+
+int pages_history(const struct pages_source *source, char **ret_text, size_t *ret_len,
+		  struct err *e)
+{
+	return print_result(source, "history", VIEW_SERVICES, ret_text, ret_len, e);
 }

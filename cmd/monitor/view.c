@@ -115,11 +115,12 @@ json_t *view_make(const json_t *status, const json_t *stats, const json_t *reach
 		      "is_summary", "is_removed", "is_edge", "is_worker", "is_drained", "is_behind",
 		      "addr", "version")},
 		{"services", VIEW_SERVICES, is_service_well,
-		 KEYS("name", "vips", "ports", "usable", "backends", "regions", "is_shadowed")},
+		 KEYS("name", "vips", "ports", "usable", "backends", "regions", "is_shadowed",
+		      "shared_addresses", "outcomes")},
 		{"backends", VIEW_BACKENDS, is_backend_well,
 		 KEYS("spec", "node", "region", "service", "addr", "weight", "health", "why",
 		      "changed_ms", "is_usable", "use", "is_draining", "is_overridden", "checked",
-		      "flows")},
+		      "flows", "container", "tied_to", "outcomes")},
 	};
 	json_t *view = pick(status, KEYS("cluster", "self", "region", "version", "problems",
 					 "problem_list", "store", "forwarder", "loop", "regions"));

@@ -69,6 +69,7 @@ const struct ctl_signature ctl_signatures[] = {
 	{"route.show", CTL_BIT(service), CTL_BIT(service)},
 	{"plan", CTL_BIT(kill) | CTL_BIT(load), 0},
 	{"stats", CTL_BIT(service), 0},
+	{"history", CTL_BIT(count), CTL_BIT(count)},
 	{"reach", 0, 0},
 	{"events", CTL_BIT(after) | CTL_BIT(count), 0},
 	{"verify", 0, 0},

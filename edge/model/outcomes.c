@@ -19,6 +19,30 @@ void model_outcomes_count(struct model_outcomes *sum, const struct dp_outcomes *
 		sum->replies[i] += (uint16_t)(now->replies[i] - before->replies[i]);
 }
 
+void model_outcomes_add(struct model_outcomes *sum, const struct model_outcomes *more)
+{
+	sum->flows += more->flows;
+	sum->answered += more->answered;
+	sum->refused += more->refused;
+	sum->confirmed += more->confirmed;
+	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
+		sum->replies[i] += more->replies[i];
+}
+
+struct model_outcomes model_outcomes_since(const struct model_outcomes *now,
+					   const struct model_outcomes *before)
+{
+	struct model_outcomes added = *now;
+
+	added.flows -= before->flows;
+	added.answered -= before->answered;
+	added.refused -= before->refused;
+	added.confirmed -= before->confirmed;
+	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
+		added.replies[i] -= before->replies[i];
+	return added;
+}
+
 uint32_t model_reply_bucket_us(size_t bucket)
 {
 	return DP_REPLY_BOUND_US((uint32_t)bucket);

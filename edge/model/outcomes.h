@@ -17,6 +17,9 @@ struct model_outcomes {
 /* Adds what the BPF programs have counted between two readings. answered + refused never exceeds flows. */
 void model_outcomes_count(struct model_outcomes *sum, const struct dp_outcomes *before,
 			  const struct dp_outcomes *now);
+void model_outcomes_add(struct model_outcomes *sum, const struct model_outcomes *more);
+struct model_outcomes model_outcomes_since(const struct model_outcomes *now,
+					   const struct model_outcomes *before);
 /* The upper bound of a bucket. */
 uint32_t model_reply_bucket_us(size_t bucket);
 /* The time within which pct percent of the replies came, interpolated inside its bucket. 0: there was no reply. */

@@ -3,6 +3,42 @@
 rule_files: [edge.rules.yml]
 evaluation_interval: 1m
 tests:
+  # After an hour, the services change as their names say. Only "broken" and "slowed" may alert.
+  - interval: 1m
+    input_series:
+      - {series: 'edge_backend_new_flows_total{service="broken"}', values: '0+600x90'}
+      - {series: 'edge_backend_answered_flows_total{service="broken"}', values: '0+600x60 36000x29'}
+      - {series: 'edge_backend_new_flows_total{service="one-way"}', values: '0+600x90'}
+      - {series: 'edge_backend_answered_flows_total{service="one-way"}', values: '0x90'}
+      - {series: 'edge_backend_new_flows_total{service="scanned"}', values: '0+600x60 96000+60000x29'}
+      - {series: 'edge_backend_answered_flows_total{service="scanned"}', values: '0+600x90'}
+      - {series: 'edge_backend_new_flows_total{service="idle-and-scanned"}', values: '0x60 600+600x29'}
+      - {series: 'edge_backend_answered_flows_total{service="idle-and-scanned"}', values: '0x90'}
+      - {series: 'edge_backend_new_flows_total{service="unused"}', values: '0+600x60 36000x29'}
+      - {series: 'edge_backend_answered_flows_total{service="unused"}', values: '0+600x60 36000x29'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="slowed", le="0.01"}', values: '0+600x60 36000x29'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="slowed", le="1"}', values: '0+600x90'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="slowed", le="+Inf"}', values: '0+600x90'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="always-slow", le="0.01"}', values: '0x90'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="always-slow", le="1"}', values: '0+600x90'}
+      - {series: 'edge_backend_reply_seconds_bucket{service="always-slow", le="+Inf"}', values: '0+600x90'}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: EdgeServiceUnanswered, exp_alerts: []}
+      - eval_time: 68m
+        alertname: EdgeServiceUnanswered
+        exp_alerts:
+          - exp_labels: {severity: critical, service: broken}
+            exp_annotations:
+              summary: Service broken answers far fewer flows than before
+              description: edgectl route show broken shows the answered share of each backend.
+      - {eval_time: 60m, alertname: EdgeServiceSlow, exp_alerts: []}
+      - eval_time: 75m
+        alertname: EdgeServiceSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, service: slowed}
+            exp_annotations:
+              summary: Service slowed replies much more slowly than before
+              description: edgectl route show slowed shows the reply times of each backend.
   - interval: 1m
     input_series:
       - {series: 'edge_node_info{instance="a", cluster="lab", node="a1", region="ams"}', values: '1x20'}

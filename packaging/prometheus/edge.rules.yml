@@ -18,6 +18,32 @@ groups:
         annotations:
           summary: 'Service {{ $labels.service }} is down for some in region {{ $labels.region }}: an address family, or a part of its ports'
           description: 'edgectl status there says which.'
+      - record: service:edge_answered_flows:rate5m
+        expr: sum by (service) (rate(edge_backend_answered_flows_total[5m]))
+      - record: service:edge_answered_flows:ratio5m
+        expr: service:edge_answered_flows:rate5m / (sum by (service) (rate(edge_backend_new_flows_total[5m])) > 0)
+      - record: service:edge_reply_seconds:p99_5m
+        expr: histogram_quantile(0.99, sum by (service, le) (rate(edge_backend_reply_seconds_bucket[5m]))) > 0
+      # A scan lowers the answered share, but not the rate of answers. A one-way service has no answers to lose.
+      - alert: EdgeServiceUnanswered
+        expr: >-
+          service:edge_answered_flows:ratio5m < 0.7
+          and quantile_over_time(0.9, service:edge_answered_flows:ratio5m[6h]) > 0.9
+          and service:edge_answered_flows:rate5m < 0.7 * (avg_over_time(service:edge_answered_flows:rate5m[1h]) > 0.1)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Service {{ $labels.service }} answers far fewer flows than before'
+          description: 'edgectl route show {{ $labels.service }} shows the answered share of each backend.'
+      - alert: EdgeServiceSlow
+        expr: >-
+          service:edge_reply_seconds:p99_5m > 0.25
+          and service:edge_reply_seconds:p99_5m > 4 * quantile_over_time(0.5, service:edge_reply_seconds:p99_5m[6h])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Service {{ $labels.service }} replies much more slowly than before'
+          description: 'edgectl route show {{ $labels.service }} shows the reply times of each backend.'
       - alert: EdgeServiceThin
         expr: max by (service) (edge_service_usable_backends / edge_service_backends) < 0.5
         for: 10m

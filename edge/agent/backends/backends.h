@@ -46,6 +46,7 @@ struct own_backend {
 	bool is_counting;		/* `seen` comes from the present maps */
 	struct dp_pulse seen;		/* at the latest reading */
 	struct model_outcomes outcomes; /* since edged started */
+	struct model_outcomes reported; /* the part of them that other nodes were told */
 	uint64_t compared_ms;		/* when a sibling was last seen in doubt */
 	uint64_t slow_ms;		/* when its slow start began, 0 = it is over */
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */

@@ -10,8 +10,9 @@
 
 #include "edge/agent/agent.h"
 #include "edge/model/flow_query.h"
+#include "edge/model/outcomes.h"
 
-/* A direct message from another node: a query, or the reply to one. */
+/* A direct message from another node: a query, the reply to one, or outcome reports. */
 void agent_flows_recv(struct agent *a, const struct node_id *sender, const struct gossip_addr *from,
 		      const uint8_t *payload, size_t len);
 
@@ -51,5 +52,21 @@ typedef void (*agent_drain_cb)(const struct agent_drain_progress *progress, void
 /* -EINVAL, -ENOMEM: cb is not called. */
 int agent_drain_progress(struct agent *a, const struct agent_drain_request *request,
 			 agent_drain_cb cb, void *arg, struct err *e);
+
+/* ---- recent.c: the outcomes that workers have reported */
+#define AGENT_HISTORY_MINUTES 60
+struct agent_figures {
+	uint64_t flows, answered, refused;
+	uint32_t p50_us, p99_us; /* of the reply time; 0 = no sample */
+};
+/* The last 40 to 60 s of a backend. With node NULL and token 0, those of the whole service. */
+struct agent_figures agent_recent(const struct agent *a, const char *service,
+				  const struct node_id *node, uint32_t token);
+/* The current minute comes last. False: the service had no traffic. */
+bool agent_history(const struct agent *a, const char *service,
+		   struct agent_figures ret_minute[AGENT_HISTORY_MINUTES]);
+/* The totals of a backend, or NULL if it is on another node. */
+const struct model_outcomes *agent_own_outcomes(const struct agent *a, const struct node_id *node,
+						uint32_t token);
 
 #endif

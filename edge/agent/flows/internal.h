@@ -17,7 +17,15 @@ struct agent_surveys {
 	uv_timer_t timer;
 };
 
+struct agent_recent {
+	struct recent_series *series;
+	uint64_t expired_slice, round_ms;
+	uint32_t next_slot; /* of the backend to report next; DP_LOCAL_MAX between rounds */
+	uint32_t datagrams; /* sent, less the allowance of each tick since */
+};
+
 struct flows_state {
+	struct agent_recent recent;
 	struct agent_census census;
 	struct agent_surveys surveys;
 	uint64_t linger_due_ms; /* linger.c: the next count; UINT64_MAX = one is under way */
@@ -30,6 +38,12 @@ void agent_flows_reply(struct agent *a, const struct flow_message *query,
 		       struct flow_message *ret_reply);
 /* Does this node's view have the drain with this override key? */
 bool agent_drain_is_in_view(struct agent *a, const char *drain);
+
+/* ---- recent.c */
+void agent_recent_tick(struct agent *a); /* every second */
+void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint8_t *payload,
+		       size_t len);
+void agent_recent_expire(struct agent *a); /* frees everything if the agent is closing */
 
 /* ---- linger.c: counts the flows of services without a usable backend, for their VIPs */
 void agent_linger_tick(struct agent *a);
@@ -51,6 +65,8 @@ struct survey_config {
 	void (*cb)(void *arg);
 	void *arg;
 };
+bool agent_direct_addr(const struct agent *a, const struct node_id *id,
+		       struct gossip_addr *ret_addr);
 void agent_surveys_close(struct agent *a);
 int agent_survey_start(struct agent *a, const struct survey_config *cfg); /* -ENOMEM */
 

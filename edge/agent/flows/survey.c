@@ -70,7 +70,8 @@ static void send_message(struct agent *a, const struct gossip_addr *to,
 }
 
 /* False: its edged is not known to run. A summary has no ports, so its nodes are taken to use the same one as this node. */
-static bool find_addr(const struct agent *a, const struct node_id *id, struct gossip_addr *ret_addr)
+bool agent_direct_addr(const struct agent *a, const struct node_id *id,
+		       struct gossip_addr *ret_addr)
 {
 	const struct route_node *n = agent_world_node(a->world, id);
 	struct gossip_member m;
@@ -111,7 +112,7 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 	if (!node_id_cmp(&q->node, &a->self)) {
 		agent_flows_reply(a, &q->message, &reply);
 		take_reply(a, s, q, &reply);
-	} else if (!a->loop || !find_addr(a, &q->node, &to)) {
+	} else if (!a->loop || !agent_direct_addr(a, &q->node, &to)) {
 		q->is_over = true;
 	} else if (q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
 		note_silent(&a->flows->surveys, &q->node);
@@ -217,8 +218,12 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 {
 	struct flow_message m, reply;
 
-	if (a->is_closing || flow_message_decode(payload, len, &m))
+	if (a->is_closing)
 		return;
+	if (flow_message_decode(payload, len, &m)) {
+		agent_recent_recv(a, sender, payload, len);
+		return;
+	}
 	if (m.is_reply) {
 		on_reply(a, sender, &m);
 		return;

@@ -2,6 +2,7 @@
 /* Queries for flow counts and drains between nodes, and the expiry of a backend's drain. The walk itself is made up. */
 #include "edge/agent/flows/flows.h"
 #include "edge/maps/flow_census.h"
+#include "edge/model/outcome_report.h"
 #include "tests/unit/agent/agent_fake.h"
 
 #define SPEC "web/10.80.0.1:8080"
@@ -224,6 +225,96 @@ static void test_drain_when_repeated_then_the_last_expiry_counts(void **state)
 	node_stop(*state);
 }
 
+static void report(const struct node_id *from, struct outcome_report r, int missing_bytes)
+{
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	int len = outcome_report_encode(&r, buf, sizeof(buf));
+
+	assert_true(len > 0);
+	agent_flows_recv(current->agent, from, &(struct gossip_addr){0}, buf,
+			 (size_t)(len - missing_bytes));
+}
+
+static struct agent_figures recent(void)
+{
+	return agent_recent(current->agent, "web", NULL, 0);
+}
+
+static void tick(uint64_t ms)
+{
+	now_ms += ms;
+	direct.count = 0;
+	agent_recent_tick(current->agent);
+}
+
+static void test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour(void **state)
+{
+	const struct outcome_report fast = {
+		"web", 1, {.flows = 90, .answered = 90, .replies[1] = 90}};
+	const struct outcome_report slow = {"web", 1, {.flows = 10, .refused = 3, .replies[9] = 5}};
+	const struct node_id one = {{7}}, two = {{8}};
+	struct agent_figures minute[AGENT_HISTORY_MINUTES];
+
+	start_with_backend(*state);
+	report(&one, fast, 1);
+	assert_false(agent_history(current->agent, "web", minute));
+	report(&one, (struct outcome_report){"unknown", 1, {.flows = 1}}, 0);
+	assert_null(current->agent->flows->recent.series);
+	report(&one, fast, 0);
+	report(&two, slow, 0);
+	tick(40000);
+	assert_int_equal(recent().flows, 100);
+	assert_in_range(recent().p50_us, model_reply_bucket_us(0), model_reply_bucket_us(1));
+	assert_in_range(recent().p99_us, model_reply_bucket_us(8), model_reply_bucket_us(9));
+	assert_int_equal(agent_recent(current->agent, "web", &two, 1).flows, 10);
+	tick(20000);
+	assert_int_equal(recent().flows, 0);
+	tick(58 * UINT64_C(60000));
+	report(&two, slow, 0);
+	assert_true(agent_history(current->agent, "web", minute));
+	for (size_t i = 0; i < AGENT_HISTORY_MINUTES; i++)
+		assert_int_equal(minute[i].flows, i == 0 ? 100 : i == 59 ? 10 : 0);
+	tick(60000);
+	assert_true(agent_history(current->agent, "web", minute));
+	assert_int_equal(minute[59].flows, 0);
+	tick(59 * UINT64_C(60000));
+	assert_null(current->agent->flows->recent.series);
+	node_stop(*state);
+}
+
+static void test_recent_when_backends_have_traffic_then_reports_it_once_and_paced(void **state)
+{
+	struct own_backend *o;
+	struct flow_message m;
+
+	start_with_backend(*state);
+	for (uint16_t port = 1; port < 200; port++) {
+		struct model_backend b = backend("web", "10.80.0.1", port);
+
+		add_backend(&b, 0, "");
+	}
+	for (uint8_t i = 0; i < 50; i++)
+		add_member((uint8_t)(i + 2), "r1");
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	tick(20000);
+	assert_int_equal(direct.count, 0);
+	TAILQ_FOREACH(o, &current->agent->backends->own, link)
+	{
+		o->outcomes.flows += 2;
+	}
+	tick(20000);
+	assert_int_equal(direct.count, 100);
+	assert_in_range(recent().flows, 2, 398);
+	/* A release that knows only flow counts ignores the message. */
+	assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), -EBADMSG);
+	for (int i = 0; i < 20; i++)
+		tick(1000);
+	assert_int_equal(recent().flows, 400);
+	tick(20000);
+	assert_int_equal(direct.count, 0);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -233,6 +324,8 @@ int main(void)
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),
+		CASE(test_recent_when_backends_have_traffic_then_reports_it_once_and_paced),
 		CASE(test_drain_when_repeated_then_the_last_expiry_counts),
 	};
 

@@ -99,6 +99,28 @@ int agent_flows_count(struct agent *a, const struct agent_flows_request *request
 	return 0;
 }
 
+/* The fake mesh has no traffic. tests/net/monitoring/test_outcomes.sh tests the figures. */
+struct agent_figures agent_recent(const struct agent *a, const char *service,
+				  const struct node_id *node, uint32_t token)
+{
+	(void)a, (void)service, (void)node, (void)token;
+	return (struct agent_figures){0};
+}
+
+bool agent_history(const struct agent *a, const char *service,
+		   struct agent_figures ret_minute[AGENT_HISTORY_MINUTES])
+{
+	(void)a, (void)service, (void)ret_minute;
+	return false;
+}
+
+const struct model_outcomes *agent_own_outcomes(const struct agent *a, const struct node_id *node,
+						uint32_t token)
+{
+	(void)a, (void)node, (void)token;
+	return NULL;
+}
+
 int agent_drain_progress(struct agent *a, const struct agent_drain_request *request,
 			 agent_drain_cb cb, void *arg, struct err *e)
 {

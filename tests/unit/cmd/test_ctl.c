@@ -278,7 +278,7 @@ static void test_route_show_when_asked_then_says_who_and_why_not(void **state)
 	must_have(text, "{\"spec\"=>\"a1/dns/10.0.0.1:5300\", \"node\"=>\"a1\", "
 			"\"region\"=>\"ams\", \"tier\"=>0, "
 			"\"is_used\"=>true");
-	must_have(text, "\"rows\"=>251}");
+	must_have(text, "\"rows\"=>251, \"outcomes\"=>nil}");
 	must_have(text, route_why_text(ROUTE_UNHEALTHY));
 	must_have(text, route_why_text(ROUTE_NODE_DOWN));
 	must_have(text, route_why_text(ROUTE_OTHER_FAMILY));
@@ -305,8 +305,10 @@ static void test_stats_when_maps_then_counts(void **state)
 	must_start();
 	text = ask("stats", NULL);
 	must_have(text, "\"is_drop\"=>true, \"packets\"=>99");
-	must_have(text, "{\"service\"=>\"dns\", \"family\"=>6, \"packets\"=>6, \"bytes\"=>600}");
-	must_have(text, "{\"spec\"=>\"s1/dns/10.0.0.3:5300\", \"packets\"=>8, \"bytes\"=>800}");
+	must_have(text, "{\"service\"=>\"dns\", \"family\"=>6, \"packets\"=>6, \"bytes\"=>600, "
+			"\"outcomes\"=>nil}");
+	must_have(text, "{\"spec\"=>\"s1/dns/10.0.0.3:5300\", \"packets\"=>8, \"bytes\"=>800, "
+			"\"outcomes\"=>nil}");
 	assert_null(strstr(text, "web"));
 }
 

@@ -92,7 +92,8 @@ static bool only_reads(const char *method)
 
 	snprintf(word, sizeof(word), " %s ", method);
 	return strstr(method, ".list") || strstr(method, ".show") ||
-	       strstr(" status export stats reach events verify plan converged trace mesh.tokens "
+	       strstr(" status export stats history reach events verify plan converged trace "
+		      "mesh.tokens "
 		      "drain.progress ",
 		      word);
 }

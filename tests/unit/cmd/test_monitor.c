@@ -300,7 +300,7 @@ static size_t must_name(const char *from, const char *begin, const char *to, cha
 	for (const char *p = from; (p = strstr(p, begin)); names++) {
 		p += strlen(begin) - strlen("edge_");
 		snprintf(want, sizeof(want), "%c%.*s%c", around,
-			 (int)strspn(p, "abcdefghijklmnopqrstuvwxyz_"), p, around);
+			 (int)strspn(p, "abcdefghijklmnopqrstuvwxyz_0123456789"), p, around);
 		if (!strstr(to, want))
 			fail_msg("no %s in the other", want);
 	}
@@ -314,6 +314,8 @@ static void test_manual_when_read_then_has_each_metric_and_no_other(void **state
 	(void)state;
 	read_file("docs/reference/metrics.md", manual, sizeof(manual));
 	read_file("cmd/monitor/metrics.c", source, sizeof(source));
+	read_file("cmd/monitor/metrics_outcomes.c", source + strlen(source),
+		  sizeof(source) - strlen(source));
 	assert_in_range(must_name(source, "\"edge_", manual, '`'), 40, 100);
 	assert_in_range(must_name(manual, "\n| `edge_", source, '"'), 40, 100);
 }

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The recent outcomes of all services and backends of the mesh. Workers send their new outcomes to every node, so a reader never
+ * waits for another node, and a service's history outlasts its workers. Only what has traffic costs messages and memory. */
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/agent/flows/internal.h"
+#include "edge/model/outcome_report.h"
+
+#define SLICES 3 /* of a minute; the recent outcomes are the sum of the last so many slices */
+#define SLICE_MS (60000 / SLICES)
+/* A round reports all backends of this node. Larger meshes begin rounds less often, up to once in a slice. */
+#define ROUND_MS 1500
+#define ROUND_PER_NODE_MS 100
+#define DATAGRAMS_PER_TICK 100
+#define MESSAGES_PER_TICK 32 /* each goes to all nodes, and must not crowd out their gossip */
+#define SERIES_MAX 65536
+
+struct recent_minute {
+	uint64_t number;
+	struct agent_figures figures;
+};
+
+struct recent_series {
+	struct recent_key {
+		char service[MODEL_NAME_MAX];
+		struct node_id node; /* zero, like the token, for a whole service */
+		uint32_t token;
+	} key;
+	bool is_service;
+	uint64_t last_slice; /* the number of the slice of the last report */
+	struct model_outcomes slice[SLICES];
+	UT_hash_handle hh;
+	struct recent_minute minute[]; /* of a service: a ring of AGENT_HISTORY_MINUTES */
+};
+
+static struct recent_key key_of(const char *service, const struct node_id *node, uint32_t token)
+{
+	struct recent_key key = {.token = token};
+
+	memcpy(key.service, service, strnlen(service, sizeof(key.service) - 1));
+	if (node)
+		key.node = *node;
+	return key;
+}
+
+static struct recent_series *find(const struct agent *a, struct recent_key key)
+{
+	struct recent_series *s;
+
+	HASH_FIND(hh, a->flows->recent.series, &key, sizeof(key), s);
+	return s;
+}
+
+/* The numbers begin at one hour, so that earlier slices and minutes have numbers too. */
+static uint64_t current_slice(const struct agent *a)
+{
+	return agent_now_ms(a) / SLICE_MS + (uint64_t)AGENT_HISTORY_MINUTES * SLICES;
+}
+
+static struct agent_figures figures_since(const struct recent_series *s, uint64_t first_slice)
+{
+	struct model_outcomes sum = {0};
+
+	for (uint64_t i = first_slice; s && i <= s->last_slice; i++)
+		model_outcomes_add(&sum, &s->slice[i % SLICES]);
+	/* A flow may have begun before the first slice and got its outcome in it. */
+	return (struct agent_figures){.flows = MAX(sum.flows, sum.answered + sum.refused),
+				      .answered = sum.answered,
+				      .refused = sum.refused,
+				      .p50_us = model_reply_quantile_us(&sum, 50),
+				      .p99_us = model_reply_quantile_us(&sum, 99)};
+}
+
+struct agent_figures agent_recent(const struct agent *a, const char *service,
+				  const struct node_id *node, uint32_t token)
+{
+	return figures_since(find(a, key_of(service, node, token)), current_slice(a) + 1 - SLICES);
+}
+
+bool agent_history(const struct agent *a, const char *service,
+		   struct agent_figures ret_minute[AGENT_HISTORY_MINUTES])
+{
+	const struct recent_series *s = find(a, key_of(service, NULL, 0));
+	uint64_t first = current_slice(a) / SLICES + 1 - AGENT_HISTORY_MINUTES;
+
+	for (size_t i = 0; s && i < AGENT_HISTORY_MINUTES; i++) {
+		const struct recent_minute *m = &s->minute[(first + i) % AGENT_HISTORY_MINUTES];
+
+		ret_minute[i] = m->number == first + i ? m->figures : (struct agent_figures){0};
+	}
+	return s;
+}
+
+const struct model_outcomes *agent_own_outcomes(const struct agent *a, const struct node_id *node,
+						uint32_t token)
+{
+	const struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(token));
+
+	return o && o->model.token == token && !node_id_cmp(node, &a->self) ? &o->outcomes : NULL;
+}
+
+/* ---- receiving */
+
+/* Adds the report to its backend, or to its service if `node` is NULL. Without room, that series has no figures. */
+static void add(struct agent *a, const struct outcome_report *report, const struct node_id *node)
+{
+	struct recent_key key = key_of(report->service, node, node ? report->token : 0);
+	struct recent_series *s = find(a, key);
+	uint64_t now = current_slice(a), minute = now / SLICES;
+
+	if (!s) {
+		if (node && HASH_COUNT(a->flows->recent.series) >= SERIES_MAX)
+			return;
+		s = calloc(1, sizeof(*s) + (node ? 0 : AGENT_HISTORY_MINUTES * sizeof(*s->minute)));
+		if (!s)
+			return;
+		s->key = key;
+		s->is_service = !node;
+		HASH_ADD(hh, a->flows->recent.series, key, sizeof(key), s);
+	}
+	for (uint64_t i = MAX(s->last_slice, now - SLICES) + 1; i <= now; i++)
+		s->slice[i % SLICES] = (struct model_outcomes){0};
+	s->last_slice = now;
+	model_outcomes_add(&s->slice[now % SLICES], &report->added);
+	if (s->is_service)
+		s->minute[minute % AGENT_HISTORY_MINUTES] =
+			(struct recent_minute){minute, figures_since(s, minute * SLICES)};
+}
+
+void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint8_t *payload,
+		       size_t len)
+{
+	struct outcome_report report;
+	struct mp_reader r;
+
+	if (agent_is_removed(a, sender))
+		return;
+	mp_reader_init(&r, payload, len);
+	while (!outcome_report_read(&r, &report)) {
+		if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, report.service))
+			continue;
+		add(a, &report, NULL);
+		add(a, &report, sender);
+	}
+}
+
+void agent_recent_expire(struct agent *a)
+{
+	struct recent_series *s, *next;
+	uint64_t now = current_slice(a);
+
+	a->flows->recent.expired_slice = now;
+	HASH_ITER(hh, a->flows->recent.series, s, next)
+	{
+		uint64_t minutes = s->is_service ? AGENT_HISTORY_MINUTES : 1;
+
+		if (!a->is_closing && now - s->last_slice < minutes * SLICES)
+			continue;
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): only the head has no predecessor */
+		HASH_DEL(a->flows->recent.series, s);
+		free(s);
+	}
+}
+
+/* ---- sending */
+
+/* Continues the round until the message is full. Returns the length, which is 0 when the round is over. */
+static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
+{
+	size_t used = 0;
+
+	for (uint32_t *slot = &a->flows->recent.next_slot; *slot < DP_LOCAL_MAX; ++*slot) {
+		struct own_backend *o = agent_own_at(a, *slot);
+		struct outcome_report report;
+		int len;
+
+		if (!o || !memcmp(&o->outcomes, &o->reported, sizeof(o->outcomes)))
+			continue;
+		memcpy(report.service, o->model.service, sizeof(report.service));
+		report.token = o->model.token;
+		report.added = model_outcomes_since(&o->outcomes, &o->reported);
+		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
+		if (len < 0)
+			break;
+		used += (size_t)len;
+		o->reported = o->outcomes;
+	}
+	return used;
+}
+
+static void send_to_all(struct agent *a, const uint8_t *buf, size_t len)
+{
+	const struct route_view *v = &a->world->view;
+	struct gossip_addr to;
+
+	agent_recent_recv(a, &a->self, buf, len);
+	for (size_t i = 0; a->loop && i < v->node_count; i++) {
+		if (!node_id_cmp(&v->node[i].id, &a->self) ||
+		    !agent_direct_addr(a, &v->node[i].id, &to))
+			continue;
+		gossip_loop_send_direct(a->loop, &to, buf, len);
+		a->flows->recent.datagrams++;
+	}
+}
+
+void agent_recent_tick(struct agent *a)
+{
+	struct agent_recent *r = &a->flows->recent;
+	uint64_t pause_ms = MIN(ROUND_MS + ROUND_PER_NODE_MS * a->world->view.node_count, SLICE_MS);
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+
+	if (r->expired_slice != current_slice(a))
+		agent_recent_expire(a);
+	if (r->next_slot == DP_LOCAL_MAX && agent_now_ms(a) - r->round_ms >= pause_ms) {
+		r->next_slot = 0;
+		r->round_ms = agent_now_ms(a);
+	}
+	r->datagrams -= MIN(r->datagrams, DATAGRAMS_PER_TICK);
+	for (int i = 0; i < MESSAGES_PER_TICK && r->datagrams < DATAGRAMS_PER_TICK; i++) {
+		size_t len = fill_message(a, buf);
+
+		if (!len)
+			break;
+		send_to_all(a, buf, len);
+	}
+}
