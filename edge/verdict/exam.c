@@ -25,13 +25,15 @@ static bool is_expected(const struct verdict_port *p, const struct verdict_exam 
 						   p->fault || x->is_backend_deaf));
 }
 
-/* Do the port's usual clients keep opening flows in vain, although it has just served them, or a sibling does? */
-static bool has_lost_clients(const struct verdict_port *p, uint64_t now_ms)
+/* Do the port's usual clients keep opening flows in vain, although it has served them, or a sibling does? */
+static bool has_lost_clients(const struct verdict_port *p, const struct verdict_exam *x,
+			     uint64_t now_ms)
 {
-	return verdict_port_is_witnessed(p, now_ms) && !p->silence.has_replied &&
+	return verdict_port_is_witnessed(p, now_ms) && !p->round.sign[DP_SIGN_REPLY] &&
 	       p->round.sign[DP_SIGN_OPENED] &&
 	       (p->l4_proto == IPPROTO_TCP || p->round.usual > 0) &&
-	       (p->silence.was_steady || p->sibling.is_serving || p->fault);
+	       now_ms - p->silence.since_ms > x->reply_ms &&
+	       (p->past.has_replied || p->sibling.is_serving || p->fault);
 }
 
 /* The clients have shown no fault. That acquits the port only if they had the occasion. */
@@ -71,8 +73,9 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 	    sign[DP_SIGN_ACCEPTED])
 		return false;
 	if (is_absent(p, x))
-		return p->past.visibility == VERDICT_VISIBLE || sign[DP_SIGN_PROBE_REFUSED] ||
-		       sign[DP_SIGN_REFUSED];
+		return (p->past.visibility == VERDICT_VISIBLE &&
+			(p->fault || sign[DP_SIGN_OPENED])) ||
+		       sign[DP_SIGN_PROBE_REFUSED] || sign[DP_SIGN_REFUSED];
 	return sign[DP_SIGN_PROBE_REFUSED] ||
 	       (sign[DP_SIGN_REFUSED] && verdict_port_is_witnessed(p, now_ms));
 }
@@ -101,7 +104,7 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 {
 	const uint32_t *sign = p->round.sign;
 
-	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, now_ms))
+	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
 		return INFERRED(FAULT_MUTE);
 	if (x->has_arrived && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] ||
@@ -128,12 +131,12 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 		fault = FAULT_REPLY_LOST;
 	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
 		return MEASURED(fault);
-	if (x->is_selective || p->silence.has_replied ||
+	if (x->is_selective || p->round.sign[DP_SIGN_REPLY] ||
 	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
 		return NOTHING;
 	if (is_lost && requests && p->past.answered_ms && verdict_port_is_witnessed(p, now_ms))
 		return INFERRED(fault);
-	if (is_single(p) && has_lost_clients(p, now_ms))
+	if (is_single(p) && has_lost_clients(p, x, now_ms))
 		return INFERRED(fault);
 	return unproven(p);
 }
@@ -181,9 +184,12 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
 
 	if (is_closed(p, x, now_ms)) {
+		/* A server that shuts down closes its listener, and then finishes its connections. */
+		if (p->l4_proto == IPPROTO_TCP && !p->fault && !p->silence.has_new_flows)
+			return NOTHING;
 		if (is_expected(p, x))
 			return closed(p, x);
-		if (p->past.answered_ms && has_lost_clients(p, now_ms))
+		if ((p->silence.was_steady || p->fault) && has_lost_clients(p, x, now_ms))
 			return INFERRED(FAULT_CLOSED);
 		return unproven(p);
 	}

@@ -27,6 +27,7 @@ struct verdict_exam {
 	bool has_arrived; /* a UDP probe has passed the firewall, or the first SYN has left a half-open socket */
 	bool is_selective; /* a later probe has succeeded, but not the first, which has a known client's address */
 
+	uint32_t reply_ms; /* nine of ten of the backend's replies came within this time */
 	uint32_t queued_before, queued; /* in the socket */
 	uint64_t drops;			/* by the socket, during the examination */
 	/* Likewise, in the socket's whole network namespace. */

@@ -8,14 +8,15 @@
 #define SUSPECT_MS 1000u   /* of silence, before the first examination */
 #define ACQUITTED_MS 2000u /* between examinations that find nothing: clients can cause few */
 #define PAUSE_MS 10000u	   /* without traffic: what follows is a new episode */
-#define SERVING_MS                                                                                 \
-	2000u /* shorter than a conviction, so backends that fall silent together do not accuse each other */
+/* Shorter than a conviction, so backends that fall silent together do not accuse each other. */
+#define SERVING_MS 2000u
 #define WITNESS_MS 4000u /* spans a client's usual timeouts */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 8u /* a port with so many new clients is public: anybody is a witness */
 #define HURRY_REQUESTS 5u
-#define FINDINGS 3u	     /* in a row make a fault */
-#define FINDINGS_UNKNOWN 5u  /* without a known client: a sibling gets time to name one */
+#define FINDINGS 3u /* in a row make a fault */
+#define FINDINGS_WEAK                                                                              \
+	5u /* for a mute application, and while a sibling may name an admitted client */
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
 #define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
@@ -64,6 +65,7 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 	}
 	s->asked_ms = now_ms;
 	s->requests++;
+	s->has_new_flows |= t->sign[DP_SIGN_OPENED] != 0;
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
 		return;
@@ -86,7 +88,7 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	if (!t->sign[DP_SIGN_REPLY])
 		return;
 	p->past.answers += p->past.answers < STEADY_ANSWERS;
-	p->silence.has_replied = true;
+	p->past.has_replied = p->silence.has_replied = true;
 	if (!p->silence.is_unaccepted)
 		verdict_port_clear(p);
 }
@@ -107,18 +109,25 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		verdict_port_clear(p);
 }
 
+/* One unanswered request, or one burst, is normal at the end of a conversation. */
+static bool is_suspect(const struct verdict_silence *s, uint64_t now_ms)
+{
+	return s->since_ms && s->asked_ms >= s->since_ms + SUSPECT_MS / 2 &&
+	       now_ms >= s->since_ms + SUSPECT_MS;
+}
+
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms)
 {
-	return p->past.answered_ms && now_ms - p->past.answered_ms < SERVING_MS &&
-	       !verdict_port_is_doubted(p, now_ms);
+	return p->past.answered_ms && now_ms - p->past.answered_ms < SERVING_MS && !p->fault &&
+	       !is_suspect(&p->silence, now_ms);
 }
 
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_silence *s = &p->silence;
 
-	return p->fault || (s->since_ms && s->asked_ms >= s->since_ms + SUSPECT_MS / 2 &&
-			    now_ms >= s->since_ms + SUSPECT_MS);
+	return p->fault || s->findings ||
+	       (!p->past.has_replied && s->has_new_flows && is_suspect(s, now_ms));
 }
 
 bool verdict_port_hurries_check(struct verdict_port *p)
@@ -137,7 +146,7 @@ bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)
 {
 	return now_ms >= p->examine_ms &&
 	       (p->fault || p->silence.findings ||
-		(p->silence.requests && verdict_port_is_doubted(p, now_ms)));
+		(p->silence.requests && is_suspect(&p->silence, now_ms)));
 }
 
 void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms)
@@ -171,10 +180,11 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	struct verdict_silence *s = &p->silence;
-	unsigned needed = ip_is_zero(&p->past.known[0]) ? FINDINGS_UNKNOWN : FINDINGS;
+	unsigned needed = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]) ? FINDINGS_WEAK
+										     : FINDINGS;
 
 	if (found.fault) {
-		s->findings += s->findings < FINDINGS_UNKNOWN;
+		s->findings += s->findings < FINDINGS_WEAK;
 		if (p->fault || s->findings >= needed ||
 		    (fault_is_refusal(found.fault) && !found.needs_clients))
 			verdict_port_convict(p, found, now_ms);

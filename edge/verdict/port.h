@@ -44,6 +44,7 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
+		bool has_replied;   /* the application has, and not only its kernel */
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
@@ -56,7 +57,8 @@ struct verdict_port {
 	} sibling;
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;
-		uint32_t requests;	/* observations with a request, since the last acquittal */
+		uint32_t requests; /* observations with a request, since the last acquittal */
+		bool has_new_flows;
 		bool is_unaccepted;	/* a new flow has no answer */
 		bool has_replied;	/* to older flows */
 		bool was_steady;	/* it had answered steadily until then */
@@ -84,7 +86,7 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
-/* Have new flows been unanswered for so long that a comparison with the siblings is needed? */
+/* Is a comparison with the siblings worth the gossip that it costs? */
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms);
 /* True once per silence, when a port that answered steadily has left several requests unanswered. */
 bool verdict_port_hurries_check(struct verdict_port *p);

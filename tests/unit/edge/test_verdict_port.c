@@ -88,6 +88,8 @@ static const struct scene {
 	 FAULT_NONE,
 	 UDP | FRESH | NO_PROBES,
 	 {FOUND, .is_guest = true, .udp_received = 1}},
+	{"a graceful shutdown", FAULT_NONE, ONE_FLOW | REFUSES, {ABSENT}},
+	{"a slow application", FAULT_NONE, ACCEPTS | ANSWERS_PROBES, {FOUND, .reply_ms = 90000}},
 	{"probes get lost", FAULT_NONE, NO_PROBES, {FOUND}},
 };
 
