@@ -3,6 +3,7 @@
  *
  * Limits    NAT rules are invisible, so a published or redirected port can serve clients without a socket.
  *           In a container, a socket on [::] counts for IPv4 even with IPV6_V6ONLY, and only 1,024 sockets of a family are read
+ * Cost      0.3 ms. For a container that has few TCP sockets, the kernel needs milliseconds to walk the machine's connection table
  * Threads   any
  */
 #ifndef EDGE_HEALTH_LISTENER_H

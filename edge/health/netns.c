@@ -276,12 +276,38 @@ static void on_sockstat(char *line, void *has_tcp)
 		*(bool *)has_tcp = strtoul(column[2], NULL, 10) != 0;
 }
 
+/* A short read ends the list. stdio would read once more, and the kernel would then walk its table again. */
+static bool read_sockets(int fd, bool is_tcp, bool (*cb)(const struct socket_entry *s, void *arg),
+			 void *arg)
+{
+	char text[1024] = "";
+
+	for (int count = 0; count <= SOCKETS_MAX;) {
+		size_t kept = strlen(text), room = sizeof(text) - 1 - kept;
+		ssize_t bytes = read(fd, text + kept, room);
+		char *rest = text;
+
+		if (bytes < 0 || !room)
+			return false;
+		text[kept + (size_t)bytes] = 0;
+		while (strchr(rest, '\n')) {
+			struct socket_entry s = parse_socket(strsep(&rest, "\n"), is_tcp);
+
+			if (count++ && !cb(&s, arg)) /* line 0 is the heading */
+				return true;
+		}
+		if ((size_t)bytes < room)
+			return true;
+		memmove(text, rest, strlen(rest) + 1);
+	}
+	return false;
+}
+
 bool netns_each_socket(pid_t pid, uint8_t l4_proto, bool is_v4,
 		       bool (*cb)(const struct socket_entry *s, void *arg), void *arg)
 {
 	static const char *const file[2][2] = {{"udp6", "udp"}, {"tcp6", "tcp"}};
-	bool is_tcp = l4_proto == IPPROTO_TCP, has_any = true, is_done = false;
-	char line[256];
+	bool is_tcp = l4_proto == IPPROTO_TCP, has_any = true, is_done;
 	FILE *f;
 
 	/* Even for an empty TCP list, the kernel walks the connection table of the whole machine. */
@@ -291,12 +317,7 @@ bool netns_each_socket(pid_t pid, uint8_t l4_proto, bool is_v4,
 	f = open_list(pid, file[is_tcp][is_v4]);
 	if (!f) /* a kernel without IPv6 has no such sockets */
 		return !is_v4 && access("/proc/self/net/udp6", F_OK);
-	for (int i = 0; i <= SOCKETS_MAX && !is_done && fgets(line, sizeof(line), f); i++) {
-		struct socket_entry s = parse_socket(line, is_tcp);
-
-		is_done = i && !cb(&s, arg); /* line 0 is the heading */
-	}
-	is_done |= feof(f) != 0;
+	is_done = read_sockets(fileno(f), is_tcp, cb, arg);
 	(void)fclose(f); /* it was only read */
 	return is_done;
 }

@@ -175,6 +175,20 @@ static void test_inspect_when_datagrams_overflow_then_counted(void **state)
 	}
 }
 
+static void test_inspect_when_list_needs_many_reads_then_each_is_found(void **state)
+{
+	struct listener_query q = query(true, IPPROTO_UDP, own[0]);
+	int fd[50];
+
+	(void)state;
+	for (int i = 0; i < 50; i++)
+		fd[i] = open_bound(IPPROTO_UDP, q.addr, (uint16_t)(PORT + i));
+	for (int i = 0; i <= 50; i++, q.port++)
+		assert_int_equal(inspect(&q).is_found, i < 50);
+	for (int i = 0; i < 50; i++)
+		close(fd[i]);
+}
+
 static void test_inspect_when_process_is_gone_then_unknown(void **state)
 {
 	struct listener_query q = query(true, IPPROTO_TCP, own[0]);
@@ -232,6 +246,7 @@ int main(void)
 		cmocka_unit_test(test_inspect_when_bound_then_found_or_elsewhere),
 		cmocka_unit_test(test_inspect_when_handshake_proceeds_then_half_open_and_queued),
 		cmocka_unit_test(test_inspect_when_datagrams_overflow_then_counted),
+		cmocka_unit_test(test_inspect_when_list_needs_many_reads_then_each_is_found),
 		cmocka_unit_test(test_inspect_when_process_is_gone_then_unknown),
 		cmocka_unit_test(test_reply_route_when_routes_change_then_follows),
 	};
