@@ -179,6 +179,7 @@ enum dp_node_state {
 #define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
 #define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
 #define DP_NODE_NO_ENDPOINT 8u /* it reaches other such nodes through a relay (dp_mesh_relay.h) */
+#define DP_NODE_LOSSY 16u /* its tunnel loses many packets, so new flows prefer other nodes */
 
 /* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
 struct dp_addr_key {

@@ -97,7 +97,7 @@ static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_p
 	if (!backend_idx)
 		backend_idx = dp_quick_owner(p, svc, self, c);
 	*ret_node = dp_backend_node(backend_idx, c);
-	return DP_RARE(!*ret_node) ? DP_GO : kind;
+	return DP_RARE(!*ret_node || ((*ret_node)->flags & DP_NODE_LOSSY)) ? DP_GO : kind;
 }
 
 /* `told` and `kind`: what XDP's verdict says, dp_verdict_take(). */

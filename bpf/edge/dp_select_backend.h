@@ -87,8 +87,33 @@ static __always_inline int dp_row_has_past(__u32 row)
 	return r && (r->prev | r->formers | r->ever);
 }
 
+static __always_inline int dp_owner_is_lossy(const struct dp_choice *c)
+{
+	struct dp_node *node = dp_node_get(DP_BE_NODE(c->backend_word));
+
+	return node && (node->flags & DP_NODE_LOSSY);
+}
+
+/* Replaces the lossy owner in *c with a substitute, if a better one exists. With is_kept, the substitute asks that owner for flows. */
+/* Work: none. */
+__noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows, __u32 is_kept)
+{
+	struct dp_choice other = {};
+
+	for (__u32 try = 1; c && rows && try <= DP_SUBST_TRIES; try++) {
+		if (!dp_row_usable(offset + dp_row_subst(c->row - offset, try, rows), &other) ||
+		    dp_owner_is_lossy(&other))
+			continue;
+		other.svc_idx = c->svc_idx;
+		other.prev_idx = (c->prev_idx & DP_PREV_MORE) | (is_kept ? c->backend_idx : 0);
+		*c = other;
+		break;
+	}
+	return 0;
+}
+
 /* The row of a flow hash, or of its substitute: 0 with *c filled in, or the reason to drop. */
-static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash,
+static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash, __u32 l4_proto,
 						  struct dp_choice *c)
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
@@ -97,8 +122,12 @@ static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u3
 	if (!(table & DP_TABLE_VALID) || !rows)
 		return DP_R_NO_BACKEND;
 	first = dp_row_pick(hash, rows);
-	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c))
+	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c)) {
+		if (DP_RARE(dp_owner_is_lossy(c)))
+			dp_avoid_lossy(c, DP_TABLE_OFFSET(table), rows,
+				       l4_proto == IPPROTO_TCP || (svc->flags & DP_SVC_UDP_STAY));
 		return 0;
+	}
 	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
 	more = dp_row_has_past(DP_TABLE_OFFSET(table) + first) ? DP_PREV_MORE : 0;
 	other = dp_subst_find(DP_TABLE_OFFSET(table), first, rows);
@@ -141,7 +170,7 @@ static __always_inline enum dp_reason dp_pick(const struct dp_pkt *p, const stru
 {
 	__u32 hash =
 		svc->hash == DP_HASH_PACKET ? bpf_get_prandom_u32() : dp_packet_hash(p, svc, self);
-	enum dp_reason reason = dp_pick_row(svc, hash, c);
+	enum dp_reason reason = dp_pick_row(svc, hash, p->l4_proto, c);
 
 	if (!dp_is_ambiguous(p, svc))
 		c->prev_idx &= ~DP_PREV_MORE;

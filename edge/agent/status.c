@@ -294,6 +294,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	agent_peer_conflicts(a, true, l);
 	add_strangers(a, l);
 	add_site_problems(a, l);
+	agent_transit_problems(a, l);
 	add_backend_problems(a, l);
 }
 

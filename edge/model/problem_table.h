@@ -137,6 +137,9 @@
 	X(LINK_SILENT, "link_silent", WARNING, TUNNEL, "hears nothing of", \
 	  "One node receives nothing from another live node.", \
 	  "Compare the endpoints, keys and handshakes in `wg show` on both nodes.") \
+	X(TUNNEL_LOSSY, "tunnel_lossy", WARNING, TUNNEL, "", \
+	  "Over 15 % of the pings were lost. New flows prefer other nodes.", \
+	  "Check the lines of {node} and {peer} for loss or overload.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
 	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \

@@ -91,30 +91,37 @@ static uint32_t owner_at(const struct plan_work *w, const struct route_entry *e,
 
 static bool has_substitutes(const struct plan_work *w, const struct route_entry *e)
 {
-	size_t cut = 0;
+	size_t cut = 0, lossy = 0;
 
-	for (size_t k = 0; k < e->used_count; k++)
+	for (size_t k = 0; k < e->used_count; k++) {
 		cut += w->view->node[e->used_node[k]].is_cut;
-	return cut && cut < e->used_count;
+		lossy += w->view->node[e->used_node[k]].is_lossy;
+	}
+	return (cut || lossy) && cut < e->used_count;
 }
 
-static bool is_cut_at(const struct plan_work *w, const struct route_entry *e, uint32_t i,
+/* A substitute has a lower rank than the owner. */
+static unsigned int rank_at(const struct plan_work *w, const struct route_entry *e, uint32_t i,
 		      uint32_t count)
 {
-	return w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx].is_cut;
+	const struct route_node *n = &w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx];
+
+	return n->is_cut ? 2 : n->is_lossy;
 }
 
-/* Flows that begin while the owner is cut off live on the substitute that dp_pick_row() finds. The row names that one already, so
+/* Flows that begin while the owner is cut off or lossy live on the substitute that dp_pick_row() finds. The row names that one already, so
  * that the owner knows whom to ask from its first packet on. */
 static void remember_substitute(const struct plan_work *w, const struct route_entry *e, uint32_t i,
 				uint32_t count, struct row *next)
 {
-	if (!is_cut_at(w, e, i, count))
+	unsigned int rank = rank_at(w, e, i, count);
+
+	if (!rank)
 		return;
 	for (uint32_t try = 1; try <= DP_SUBST_TRIES; try++) {
 		uint32_t at = dp_row_subst(i, try, count), idx;
 
-		if (is_cut_at(w, e, at, count))
+		if (rank_at(w, e, at, count) >= rank)
 			continue;
 		idx = owner_at(w, e, at, count);
 		if (idx != next->row.owner) {

@@ -9,6 +9,9 @@
 #define TRIES_MIN 8u
 #define TRY_MS (45u * FAILURE_TIMER_FACTOR)
 #define OPEN_ANSWERS 3u /* end a silence */
+#define LOSSY_PINGS 10u /* of 64 */
+#define LOSSY_BURSTS 5 /* fewer bursts are pauses of the line or of a machine */
+#define CLEAN_PINGS 32u /* in a row; at 30 % loss, their chance is 1 in 90,000 */
 
 struct path_stamp path_send(struct path *p, uint64_t now_ms)
 {
@@ -49,6 +52,19 @@ uint32_t path_timeout_ms(const struct path *p)
 unsigned int path_lost(const struct path *p)
 {
 	return (unsigned int)__builtin_popcountll(p->losses);
+}
+
+bool path_has_lost(const struct path *p, unsigned int pings)
+{
+	return p->losses << (64 - pings);
+}
+
+bool path_is_lossy(const struct path *p, bool was_lossy)
+{
+	int bursts = __builtin_popcountll(p->losses & ~(p->losses << 1));
+
+	return path_has_lost(p, CLEAN_PINGS) &&
+	       (was_lossy || (path_lost(p) >= LOSSY_PINGS && bursts >= LOSSY_BURSTS));
 }
 
 /* Up to 60 % of random loss, all tries fail less than once in a million times. A process that was frozen has not made its tries,

@@ -35,6 +35,8 @@ void path_judge(struct path *p, uint32_t grace_ms, uint64_t now_ms);
 
 uint32_t path_timeout_ms(const struct path *p);
 unsigned int path_lost(const struct path *p); /* of the last 64 pings */
+bool path_has_lost(const struct path *p, unsigned int pings); /* any of the last 1 to 64 pings */
+bool path_is_lossy(const struct path *p, bool was_lossy);
 /* An answer is overdue, but the path does not count as silent yet. */
 bool path_is_late(const struct path *p, uint64_t now_ms);
 /* The path is late, or has just begun to answer. It needs a ping in every tick until that is settled. */

@@ -6,7 +6,7 @@
 /* Intervals between the pings of one path. */
 #define GAP_MS 20u    /* the shortest */
 #define QUICK_MS 140u /* every third tick; with more peers than this, 1 ms for each */
-#define RETRY_MS 490u /* a silent path that would be used if it worked */
+#define RETRY_MS 490u /* a path with traffic, or a silent one that would be used if it worked */
 #define IDLE_MS 5000u
 #define IDLE_PER_PEER_MS 250u	    /* keeps idle traffic constant in a large mesh */
 #define SITE_IDLE_PER_PEER_MS 2000u /* a site ping fills a whole frame */
@@ -17,6 +17,7 @@
 #define HEARD_MS 300u
 #define GRACE_QUICK_MS 200u
 #define GRACE_IDLE_MS 5000u
+#define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
 #define SITE_LOSSY 3u /* more lost pings, of 64, than in the tunnel */
 
 static bool is_within(uint64_t then_ms, uint64_t span_ms, uint64_t now_ms)
@@ -92,24 +93,35 @@ void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, stru
 
 /* ---- one tick */
 
+/* Do quick pings have to show whether a loss has begun or ended? An idle line that stays lossy gets few of them. */
+static bool is_loss_in_doubt(const struct prober_peer *p, uint64_t now_ms)
+{
+	if (p->tunnel.is_silent)
+		return false;
+	if (p->is_lossy)
+		return is_within(p->traffic_ms, AVOIDED_MS, now_ms) || !path_has_lost(&p->tunnel, 4);
+	return is_within(p->traffic_ms, TRAFFIC_MS, now_ms) && path_has_lost(&p->tunnel, 16);
+}
+
 static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
 			uint64_t now_ms)
 {
 	uint32_t interval_ms = MAX(IDLE_MS, pr->mesh.peer_count * IDLE_PER_PEER_MS);
 	bool is_quick = p->report.is_busy || facts->is_partner;
+	bool has_traffic = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	uint32_t grace_ms = is_quick ? GRACE_QUICK_MS : GRACE_IDLE_MS;
 	struct path *path = &p->tunnel;
 
 	path_judge(path, is_within(p->heard_ms, HEARD_MS, now_ms) ? grace_ms : 0, now_ms);
-	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent)
+	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent && !p->is_lossy)
 		return;
 	/* If no peer has answered since this one stopped, the fault may be here. The other peers can tell. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && pr->answered_ms <= path->asked_ms)
 		pr->unsure_ms = now_ms;
 	pr->quick_count += is_quick;
-	if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms))
+	if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms) || is_loss_in_doubt(p, now_ms))
 		interval_ms = pr->quick_ms;
-	else if (path->is_silent && (facts->is_up || is_within(p->traffic_ms, TRAFFIC_MS, now_ms)))
+	else if (has_traffic || (path->is_silent && facts->is_up))
 		interval_ms = RETRY_MS;
 	if (is_due(pr, path, interval_ms, now_ms))
 		ping_tunnel(pr, p, now_ms);
@@ -183,6 +195,7 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
 	p->is_cut = is_cut(pr, p);
+	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent && path_is_lossy(&p->tunnel, p->is_lossy);
 	report(p, now_ms);
 	if (facts->has_heard && !p->tunnel.is_silent)
 		note_life(pr, p, now_ms);

@@ -30,6 +30,7 @@ struct prober_peer {
 
 	/* The results of the last step. */
 	bool is_cut;
+	bool is_lossy; /* traffic takes the tunnel, which loses many packets */
 	enum prober_site site_state;
 	uint16_t site_lease_s; /* for struct dp_node */
 	struct gossip_path report;

@@ -145,6 +145,40 @@ static void test_edge_when_owner_is_suspect_then_substitute_names_it(void **stat
 	assert_in_range(none, 25, 75);
 }
 
+static void test_edge_when_owner_is_lossy_then_used_only_without_a_better_node(void **state)
+{
+	uint32_t node_idx = BF_NODE_V6, named = 0;
+	struct bf *b = *state;
+	struct dp_node node;
+
+	bf_need(b);
+	set_rows(b, BF_SVC_EXACT4, BF_SVC_EXACT4, 0);
+	for (uint32_t i = 0; i < 251; i += 2)
+		bf_set_row(b, bf_row_of(BF_SVC_EXACT4) + i, BF_SVC_RANGE4);
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &node_idx, &node), 0);
+	node.flags |= DP_NODE_LOSSY;
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_node"), &node_idx, &node, 0), 0);
+	for (uint16_t i = 0; i < 100; i++) {
+		struct bf_in in = {.pkt = {.src = BF_CLIENT4,
+					   .dst = "192.0.2.10",
+					   .sport = (uint16_t)(40000 + i),
+					   .dport = 53,
+					   .l4_proto = i % 2 ? IPPROTO_TCP : IPPROTO_UDP,
+					   .tcp_flags = 0x10}};
+		struct bf_out out;
+
+		bf_set_node_state(b, BF_NODE_V4, DP_NODE_UP);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		assert_string_equal(out.seen.outer_dst, "10.99.0.2");
+		assert_true(i % 2 || !out.seen.gre_seq);
+		named += out.seen.gre_seq == 3000;
+		bf_set_node_state(b, BF_NODE_V4, DP_NODE_SUSPECT);
+		bf_run(b, BF_PUB_IN, &in, &out);
+		assert_string_equal(out.seen.outer_dst, "fd99::3");
+	}
+	assert_in_range(named, 12, 38);
+}
+
 /* The word is 4 bytes: what just fits without it does not with it, and the client is told. */
 static void test_edge_when_word_makes_it_too_big_then_counted(void **state)
 {
@@ -253,6 +287,7 @@ int main(void)
 		T(test_edge_when_row_has_previous_owner_elsewhere_then_names_it),
 		T(test_edge_when_previous_owner_is_suspect_then_named_where_flows_are_looked_for),
 		T(test_edge_when_owner_is_suspect_then_substitute_names_it),
+		T(test_edge_when_owner_is_lossy_then_used_only_without_a_better_node),
 		T(test_edge_when_word_makes_it_too_big_then_counted),
 		T(test_edge_when_it_is_the_owner_then_passes_on_itself),
 		T(test_second_when_fragments_then_they_stay_together),

@@ -111,6 +111,9 @@ void agent_probing_update(struct agent *a, const struct route_node *partner);
 void agent_probing_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 void agent_probing_close(struct agent *a);
 
+/* ---- transit.c */
+void agent_transit_problems(const struct agent *a, struct problem_list *l);
+
 /* ---- propagation.c */
 /* A record changed something; health is told of by agent_propagation_health(). */
 void agent_propagation_fact(struct agent *a, const struct applied *done);

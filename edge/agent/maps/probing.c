@@ -201,7 +201,7 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 {
 	uint32_t idx = a->maps->plan ? plan_node_idx(a->maps->plan, &p->id) : 0;
 	struct mapw_traffic traffic = {0};
-	bool was_cut = p->record.is_cut;
+	bool was_cut = p->record.is_cut, was_lossy = p->record.is_lossy;
 
 	if (idx)
 		traffic = mapw_take_traffic(a->maps->mapw, idx);
@@ -216,6 +216,8 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 		a->maps->probing.has_told_core = true;
 	if (p->record.is_cut != was_cut)
 		on_verdict(a, p);
+	if (p->record.is_lossy != was_lossy)
+		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&
 	    p->record.tunnel.is_silent && !p->record.is_cut &&
 	    p->record.site_state != PROBER_SITE_USED) {

@@ -622,6 +622,22 @@ static void test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_i
 	plan_state_free(g.s);
 }
 
+static void test_diff_when_tunnel_is_lossy_then_rows_remember_substitutes(void **state)
+{
+	struct edge g;
+
+	(void)state;
+	edge_init(&g, 3, 0);
+	step(&g, 0);
+	settle(&g);
+	g.node[1].is_lossy = true;
+	step(&g, 1000);
+	g.node[1].is_lossy = false;
+	step(&g, 1000);
+	check_substitutes_named(&g, 2);
+	plan_state_free(g.s);
+}
+
 /* ---- former owners */
 
 #define FLOWS 4096U
@@ -917,6 +933,7 @@ int main(void)
 		cmocka_unit_test(test_diff_when_table_grows_then_rows_inherit_by_place),
 		cmocka_unit_test(
 			test_diff_when_tunnel_is_cut_then_rows_remember_substitutes_beyond_it),
+		cmocka_unit_test(test_diff_when_tunnel_is_lossy_then_rows_remember_substitutes),
 		cmocka_unit_test(test_adopt_when_rows_remember_then_they_still_do),
 		cmocka_unit_test(test_diff_when_two_edges_saw_the_same_then_the_same_names),
 		cmocka_unit_test(test_diff_when_changes_follow_each_other_then_every_flow_is_found),

@@ -122,7 +122,7 @@ static void test_pace_when_no_decision_depends_on_it_then_slow(void **state)
 		bool has_traffic, has_choice, is_partner;
 		unsigned int pings; /* to one peer in 150 s */
 	} row[] = {
-		{1, false, true, false, 30},  {1, true, false, false, 30},
+		{1, false, true, false, 30},  {1, true, false, false, 300},
 		{1, true, true, false, 1000}, {1, false, true, true, 1000},
 		{50, false, true, false, 12}, {50, true, true, false, 1000},
 	};
@@ -189,6 +189,46 @@ static void test_cut_when_the_line_is_lossy_then_never(void **state)
 	assert_in_range(l->peer.report.loss_pct, 45, 75);
 	l->loss_pct = 100;
 	assert_in_range(until_cut(l, true, 5000), 700, 1800);
+}
+
+static uint32_t until_lossy(const struct line *l, bool is_lossy, uint32_t limit_ms)
+{
+	for (uint32_t t = 0; t <= limit_ms; t += TICK_MS, tick())
+		if (l->peer.is_lossy == is_lossy)
+			return t;
+	return NEVER;
+}
+
+static void test_lossy_when_the_loss_is_heavy_then_soon_and_until_it_ends(void **state)
+{
+	(void)state;
+	for (unsigned int seed = 0; seed < 40; seed++) {
+		struct line *l = begin(1, true);
+
+		net.seed = seed;
+		net.mesh.has_choice = seed % 2;
+		l->loss_pct = 51; /* 30 % in each direction */
+		assert_in_range(until_lossy(l, true, 20000), 500, 7000);
+		l->facts.has_sent = false;
+		assert_int_equal(until_lossy(l, false, 30000), NEVER);
+		l->loss_pct = 0;
+		assert_in_range(until_lossy(l, false, 20000), 3000, 5500);
+	}
+}
+
+static void test_lossy_when_the_loss_is_light_or_the_line_pauses_then_never(void **state)
+{
+	struct line *l = begin(1, true);
+
+	(void)state;
+	for (uint32_t pause_ms = 100; pause_ms < 3000; pause_ms += 100) {
+		l->loss_pct = 100;
+		assert_int_equal(until_lossy(l, true, pause_ms), NEVER);
+		l->loss_pct = 0;
+		assert_int_equal(until_lossy(l, true, 3000), NEVER);
+	}
+	l->loss_pct = 2;
+	assert_int_equal(until_lossy(l, true, 3600000), NEVER);
 }
 
 static void test_cut_when_a_queue_fills_then_never_and_the_timeout_follows(void **state)
@@ -320,6 +360,8 @@ int main(void)
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
 		cmocka_unit_test(test_cut_when_the_line_is_lossy_then_never),
+		cmocka_unit_test(test_lossy_when_the_loss_is_heavy_then_soon_and_until_it_ends),
+		cmocka_unit_test(test_lossy_when_the_loss_is_light_or_the_line_pauses_then_never),
 		cmocka_unit_test(test_cut_when_a_queue_fills_then_never_and_the_timeout_follows),
 		cmocka_unit_test(
 			test_cut_when_traffic_arrives_then_later_but_a_one_way_line_is_found),
