@@ -179,7 +179,7 @@ enum dp_node_state {
 #define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
 #define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
 #define DP_NODE_NO_ENDPOINT 8u /* it reaches other such nodes through a relay (dp_mesh_relay.h) */
-#define DP_NODE_LOSSY 16u /* its tunnel loses many packets, so new flows prefer other nodes */
+#define DP_NODE_LOSSY 16u      /* its tunnel loses many packets, so new flows prefer other nodes */
 
 /* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
 struct dp_addr_key {
@@ -280,7 +280,7 @@ DP_ASSERT_SIZE(struct dp_local, 72);
 #define DP_GRE_KEY_FLAGS(key) (((key) >> 24) & 0x3fu)
 #define DP_GRE_KEY_TOKEN(key) ((key)&0xffffffu)
 #define DP_GRE_F_REPLY                                                                             \
-	1u /* worker -> edge: decapsulate and send to the client; token is the worker's own, unused */
+	1u /* worker -> edge: decapsulate and send to the client; token is the backend's slot, or 0 */
 #define DP_GRE_F_SECOND                                                                            \
 	2u /* second chance: passed on by a worker; sequence word = edge's node number */
 /* With SECOND: the packet came back from a worker that does not have the flow. */
@@ -544,8 +544,9 @@ DP_ASSERT_SIZE(struct dp_frag, 48);
 struct dp_stat {
 	__u64 packets;
 	__u64 bytes;
+	__u64 replies; /* of a backend: TCP and UDP packets that it sent here, or that came from it */
 };
-DP_ASSERT_SIZE(struct dp_stat, 16);
+DP_ASSERT_SIZE(struct dp_stat, 24);
 
 /* ---- Data-path ping (docs/design/wire-format.md). UDP to the mesh address, answered in TC. */
 #define DP_PING_PORT                                                                               \

@@ -102,7 +102,7 @@ __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 	w->wrap.key = DP_GRE_KEY(0, 0);
 	w->wrap.seq = 0;
 	w->wrap.l2 = DP_ETH_BYTES;
-	w->wrap.segment_bytes = sizeof(struct dp_error6) + sizeof(struct ipv6hdr) + DP_QUOTE_BYTES;
+	w->wrap.segment_bytes = skb->len - DP_ETH_BYTES;
 	if (dp_encap(skb))
 		return dropped;
 	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb));

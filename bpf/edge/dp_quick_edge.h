@@ -185,6 +185,7 @@ static __always_inline enum dp_step dp_quick_send(struct xdp_md *ctx, const stru
 	if (DP_RARE(bpf_xdp_adjust_head(ctx, -(int)overhead)))
 		return DP_GO;
 	dp_stat_add(c->svc_idx, c->backend_idx, 1, p->l3_bytes);
+	dp_transit_sent(DP_BE_NODE(c->backend_word), DP_BE_TOKEN(c->backend_word), p->l3_bytes);
 	if (DP_RARE(dp_fabric_put(ctx, host, l2, is_outer4,
 				  p->family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6),
 				  p->l3_bytes + overhead,

@@ -113,8 +113,8 @@ __noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows, __u
 }
 
 /* The row of a flow hash, or of its substitute: 0 with *c filled in, or the reason to drop. */
-static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash, __u32 l4_proto,
-						  struct dp_choice *c)
+static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash,
+						  __u32 l4_proto, struct dp_choice *c)
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
 	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;

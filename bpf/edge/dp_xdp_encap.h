@@ -106,6 +106,8 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
 	}
 	dp_mark(&node->has_sent);
+	dp_transit_sent(DP_BE_NODE(w->choice.backend_word), DP_BE_TOKEN(w->choice.backend_word),
+			w->pkt.l3_bytes);
 	if (dp_fabric_put(ctx, host, l2, dp_addr_is_v4(l2->addr),
 			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
 			  dp_second_key(w), seq))

@@ -4,6 +4,7 @@
 #define DP_COUNT_H
 
 #include "bpf/lib/dp_see.h"
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 
 static __always_inline void dp_count(__u32 reason)
@@ -27,6 +28,8 @@ static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 
 				       enum dp_end out)
 {
 	dp_count(DP_OUT_REASON(out));
+	if (DP_RARE(DP_OUT_ACTION(out) == TC_ACT_SHOT))
+		dp_transit_dropped(DP_OUT_REASON(out));
 	dp_see_tc(skb, hook, began_ns, out);
 	return DP_OUT_ACTION(out);
 }
@@ -46,6 +49,23 @@ static __always_inline void dp_stat_add(__u32 svc_idx, __u32 backend_idx, __u32 
 {
 	dp_stat_one(&dp_svc_stat, svc_idx, packets, bytes);
 	dp_stat_one(&dp_be_stat, backend_idx, packets, bytes);
+}
+
+static __always_inline void dp_stat_reply(__u32 backend_idx, __u32 packets)
+{
+	struct dp_stat *s = bpf_map_lookup_elem(&dp_be_stat, &backend_idx);
+
+	if (s)
+		s->replies += packets;
+}
+
+/* The same for a reply that came from that node with that GRE key. */
+static __always_inline void dp_stat_reply_from(__u32 node_idx, __u32 key, __u32 packets)
+{
+	struct dp_transit *t = dp_transit_get();
+
+	if (t)
+		dp_stat_reply(t->backend_idx[DP_TRANSIT_BACKEND_AT(node_idx, key)], packets);
 }
 
 /* What a CPU answers within one window of 2^26 ns, 67 ms: a flood of questions makes no flood of answers. */

@@ -10,6 +10,7 @@
 #define DP_ENCAP_H
 
 #include "bpf/lib/dp_ecn.h"
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_OUTER_TTL 64
@@ -184,8 +185,10 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	is_big = wrap->segment_bytes + overhead > host->mesh_mtu;
 	if (is_big && (!wrap->may_exceed || dp_mesh_l2))
 		return DP_R_TOO_BIG;
-	if (!wrap->seq || wrap->key != DP_GRE_KEY_PING)
+	if (!wrap->seq || wrap->key != DP_GRE_KEY_PING) {
 		dp_mark(&node->has_sent);
+		dp_transit_sent(wrap->node_idx, wrap->key, wrap->segment_bytes);
+	}
 	is_outer4 = dp_addr_is_v4(peer);
 	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
 	rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);

@@ -21,6 +21,7 @@
 #define DP_NOTE_DIRECT 0xed00u	/* came in and is for no VIP */
 #define DP_NOTE_SEEN 0xee00u	/* to a container: looked at already, or a VIP's */
 #define DP_NOTE_BACK 0xef00u	/* from a container: a direct answer, done with */
+#define DP_NOTE_REPLY 0xea00U	/* a reply whose departure is to be marked (dp_transit.h) */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
 
 /* A global function must use its context, else the compiler passes none and the verifier refuses the call. */

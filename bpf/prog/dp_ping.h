@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/prog/dp_ping.h - sends and answers the pings of edged. docs/design/wire-format.md has their forms.
  *
- * A peer returns a tunnelled ping with only the tunnel's addresses and key changed. The sender's own program turns it into a reply.
+ * A peer returns a tunnelled ping with only the tunnel's header changed. The sender's own program turns it into a reply.
  */
 #ifndef DP_PING_H
 #define DP_PING_H
@@ -154,13 +154,16 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_node *peer = w ? dp_node_get(w->tunnel.from_idx) : 0;
+	struct dp_transit_peer *marks = w ? dp_transit_peer(w->tunnel.from_idx) : 0;
 	enum dp_reason rc;
 
-	if (!host || !peer)
+	if (!host || !peer || !marks)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 	if (w->tunnel.key == DP_GRE_KEY_PING_BACK) {
 		if (!dp_is_mesh_addr(host, w->pkt.src) || !dp_addr_same(w->pkt.dst, peer->addr))
 			return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
+		if (dp_ping_form(skb, &w->pkt) == DP_PING_TUNNEL)
+			marks->tunnel.passed |= ~w->tunnel.seq | DP_LANE_REPORT;
 		if (dp_tunnel_strip(skb) || dp_ping_turn(skb))
 			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PING_RETURNED, TC_ACT_OK);
@@ -168,9 +171,10 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 	if (dp_ping_form(skb, &w->pkt) == DP_PING_SITE)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 	rc = dp_ping_reflect(skb, w->path.l2, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
-			     w->tunnel.seq);
+			     ~marks->heard);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
+	marks->heard = 0;
 	skb->mark = host->gre_mark;
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
 }

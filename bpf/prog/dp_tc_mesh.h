@@ -71,21 +71,20 @@ __noinline enum dp_reason dp_tunnel_read(struct __sk_buff *skb)
 /* Is a worker's reply one that a service of ours could have given? DP_GO, or how the program ends. */
 static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, struct dp_work *w)
 {
-	struct dp_vip *vip;
-
+	w->choice.svc_idx = 0;
 	if (w->pkt.frag == DP_FRAG_LATER)
 		return dp_frag_edge_out(skb);
 	if (dp_is_icmp(&w->pkt))
 		return w->pkt.frag ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 				   : dp_icmp_edge_out(skb);
-	vip = dp_vip_find(w->pkt.src);
-	if (!vip || !dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.sport_be))
+	w->choice.svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
+	if (!w->choice.svc_idx)
 		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return w->pkt.frag ? dp_frag_edge_out(skb) : DP_GO;
 }
 
 /* We are the edge: a worker's reply, out to the client. */
-/* Work: reads path, tunnel; changes bytes, embed, frag, frag_key, pkt, route, wrap. */
+/* Work: reads path, tunnel; changes bytes, choice, embed, frag, frag_key, pkt, route, wrap. */
 __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -98,6 +97,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	out = dp_mesh_reply_check(skb, w);
 	if (out != DP_GO)
 		return dp_end_of(out);
+	dp_stat_reply_from(w->tunnel.from_idx, w->tunnel.key, dp_packets(skb));
 	if (dp_tunnel_strip(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
@@ -108,8 +108,11 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
 		      dp_segment_bytes(skb, &w->pkt));
-	if (!w->route.exceeded_mtu)
+	if (!w->route.exceeded_mtu) {
+		if (w->choice.svc_idx)
+			dp_transit_redirect(skb, w->choice.svc_idx, w->pkt.dst);
 		return DP_OUT(reason, dp_route_send(w));
+	}
 	if (!w->pkt.is_df)
 		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
 	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
@@ -172,6 +175,7 @@ static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb);
 	dp_mark_heard(w->tunnel.from_idx);
+	dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, dp_segment_bytes(skb, &w->pkt));
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)

@@ -138,13 +138,13 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct bpf_fib_lookup fib;
-	struct dp_vip *vip;
 	struct ethhdr eth;
+	__u32 svc_idx;
 
 	if (!w || !host || !(host->flags & DP_HOST_FABRIC_REPLY))
 		return DP_GO;
-	vip = dp_vip_find(w->pkt.src);
-	if (!vip || !dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.sport_be))
+	svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
+	if (!svc_idx)
 		return DP_GO;
 	dp_fib_ask(&fib, &w->pkt, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
 		   w->pkt.l3_bytes);
@@ -158,6 +158,8 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
+	dp_stat_reply_from(w->tunnel.from_idx, w->tunnel.key, 1);
+	dp_transit_leave(svc_idx, w->pkt.dst, (void *)(long)ctx->data, (void *)(long)ctx->data_end);
 	if (fib.ifindex == ctx->ingress_ifindex)
 		return DP_STOP(DP_R_FABRIC_REPLY, XDP_TX);
 	return DP_STOP(DP_R_FABRIC_REPLY, bpf_redirect(fib.ifindex, 0));
@@ -173,6 +175,7 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 	if (dp_fabric_read(ctx, w, host)) {
 		dp_mark_heard(w->tunnel.from_idx);
+		dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, w->pkt.l3_bytes);
 		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
 			out = dp_fabric_in(ctx);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)

@@ -3,6 +3,7 @@
 #ifndef DP_CONNTRACK_ASSURE_H
 #define DP_CONNTRACK_ASSURE_H
 
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_affinity.h"
 #include "bpf/worker/dp_conntrack_create.h"
@@ -142,6 +143,7 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 			return 1;
 		if (!(r->state & DP_FLOW_DIRECT))
 			dp_outcome_confirmed();
+		dp_transit_responded(w, l->svc_idx, 1);
 	}
 	w->rev = *r;
 	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */

@@ -17,6 +17,7 @@
 
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_affinity.h"
 #include "bpf/worker/dp_conntrack_assure.h"
@@ -239,6 +240,8 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 		/* A port's next question, however soon: the two entries are evicted one by one. */
 		return DP_IS_STALE;
 	}
+	if (!is_assured && (w->pkt.tcp_flags & DP_TCP_RST))
+		dp_transit_responded(w, l->svc_idx, 0);
 	/* Last, for the entry moves. */
 	if (!is_assured && dp_flow_may_prove(&w->pkt, state) && dp_flow_prove(skb) &&
 	    dp_flow_may_ask(w, l))

@@ -4,6 +4,7 @@
 #define DP_CONNTRACK_REPLY_H
 
 #include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_client.h"
 #include "bpf/worker/dp_conntrack_assure.h"
@@ -82,6 +83,8 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 			dp_outcome_answered();
 		if (dp_is_syn(&w->pkt))
 			dp_flow_ask_proof(skb, &w->pkt, r);
+		if (dp_is_syn(&w->pkt) && !is_assured && !w->rev.proof && !(was & DP_FLOW_DIRECT))
+			dp_transit_offered(l->svc_idx);
 		if (was != state) {
 			r->state = state;
 			w->rev.state = state;

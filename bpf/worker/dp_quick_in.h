@@ -62,6 +62,7 @@ static __always_inline __u32 dp_quick_outer(struct __sk_buff *skb, const struct 
 
 /* Where it goes. */
 struct dp_quick_to {
+	__u32 edge_idx;
 	__u32 slot;
 	__be16 cport_be; /* the client's port as the application sees it */
 	__be16 bport_be;
@@ -141,6 +142,7 @@ static __always_inline enum dp_step dp_quick_where(const struct dp_pkt *p, const
 	l = dp_local_get(f->slot);
 	if (!dp_slot_serves(l, f->use_count))
 		return DP_GO;
+	to->edge_idx = f->edge_idx;
 	to->slot = f->slot;
 	to->cport_be = f->cport_be;
 	to->bport_be = dp_backend_port(p, l);
@@ -154,6 +156,7 @@ static __always_inline enum dp_step dp_quick_begun(struct dp_quick_to *to)
 
 	if (!w)
 		return DP_GO;
+	to->edge_idx = w->tunnel.edge_idx;
 	to->slot = w->hop.slot;
 	to->cport_be = w->hop.cport_be;
 	to->bport_be = w->hop.bport_be;
@@ -259,16 +262,19 @@ static __always_inline int dp_quick_decap(struct __sk_buff *skb, __u32 tunnel_by
 /* We are the edge: a worker's reply, out to the client. */
 static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
 						    const struct dp_host *host, const void *from,
-						    const struct dp_pkt *p, __u32 tunnel_bytes)
+						    const struct dp_pkt *p, __u32 tunnel_bytes,
+						    __u32 gre_key)
 {
-	struct dp_vip *vip = dp_vip_find(p->src);
+	__u32 svc_idx = dp_svc_at(p->src, p->l4_proto, p->sport_be);
 	__u32 *node_idx = dp_known_get(from);
 
-	if (!vip || !dp_svc_on_port(vip, p->l4_proto, p->sport_be) || !host->uplink_ifindex ||
-	    (host->flags & DP_HOST_UPLINKS) || !dp_uplink_takes(host, dp_segment_bytes(skb, p)) ||
-	    !node_idx || dp_own_find(p->dst))
+	if (!svc_idx || !host->uplink_ifindex || (host->flags & DP_HOST_UPLINKS) ||
+	    !dp_uplink_takes(host, dp_segment_bytes(skb, p)) || !node_idx || dp_own_find(p->dst))
 		return DP_GO;
 	dp_mark_heard(*node_idx);
+	dp_transit_heard(*node_idx, gre_key, dp_segment_bytes(skb, p));
+	dp_stat_reply_from(*node_idx, gre_key, dp_packets(skb));
+	dp_transit_redirect(skb, svc_idx, p->dst);
 	if (dp_quick_decap(skb, tunnel_bytes, p->family) || dp_quick_eth(skb, host, p->family, 0))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
@@ -290,10 +296,11 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 	if (!dp_quick_parse(skb, inner_off, family, &p) || dp_addr_same(p.src, from))
 		return DP_GO;
 	if (DP_GRE_KEY_FLAGS(gre_key))
-		return dp_quick_client(skb, host, from, &p, tunnel_bytes);
+		return dp_quick_client(skb, host, from, &p, tunnel_bytes, gre_key);
 	out = is_begun ? dp_quick_begun(&to) : dp_quick_where(&p, from, gre_key, &to);
 	if (out != DP_IS_BACKEND)
 		return out;
+	dp_transit_heard(to.edge_idx, gre_key, dp_segment_bytes(skb, &p));
 	l = dp_local_get(to.slot);
 	if (!l || !dp_local_is_family(l, family))
 		return DP_GO;

@@ -3,6 +3,7 @@
 #ifndef DP_QUICK_OUT_H
 #define DP_QUICK_OUT_H
 
+#include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_quick.h"
@@ -82,7 +83,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
-	struct dp_wrap wrap = {.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0), .l2 = l2, .may_exceed = 1};
+	struct dp_wrap wrap = {.l2 = l2, .may_exceed = 1};
 	struct dp_flow_rev *r;
 	struct dp_local *l;
 	struct dp_svc *svc;
@@ -115,6 +116,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	    r->edge_idx == self->node_idx || *(volatile __u32 *)&edge->state != DP_NODE_UP ||
 	    !dp_overhead(host, edge->addr, 0))
 		return DP_GO;
+	wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, r->slot);
 	wrap.node_idx = r->edge_idx;
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
 	if (p.l4_proto == IPPROTO_UDP &&
@@ -123,6 +125,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	dp_outcome_reply(&p, r->slot);
 	if (dp_quick_nat_out(skb, &p, r, check, family))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	dp_stat_reply(l->backend_idx, dp_packets(skb));
 	rc = dp_encap_as(skb, &wrap, host, 0);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);

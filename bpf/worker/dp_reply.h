@@ -6,6 +6,7 @@
 #ifndef DP_REPLY_H
 #define DP_REPLY_H
 
+#include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_frag_table.h"
@@ -37,7 +38,7 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 	enum dp_reason rc;
 
 	w->wrap.node_idx = w->back.edge_idx;
-	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, 0);
+	w->wrap.key = DP_GRE_KEY(DP_GRE_F_REPLY, dp_is_icmp(&w->pkt) ? 0 : w->back.slot);
 	w->wrap.seq = is_unmerged ? DP_GRE_SEQ_UNMERGED : 0;
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = segment_bytes;
@@ -86,6 +87,21 @@ static __always_inline enum dp_end dp_reply_refuse(struct __sk_buff *skb, const 
 	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_back(skb));
 }
 
+/* The reply in dp_work.pkt leaves by the uplink that it is on, or is_rerouted to another. */
+static __always_inline void dp_reply_mark(struct __sk_buff *skb, const struct dp_work *w,
+					  int is_rerouted)
+{
+	struct dp_local *l = dp_local_get(w->back.slot);
+
+	if (!l || w->pkt.frag || dp_is_icmp(&w->pkt))
+		return;
+	if (!is_rerouted)
+		dp_transit_leave(l->svc_idx, w->pkt.dst, (void *)(long)skb->data,
+				 (void *)(long)skb->data_end);
+	else if (!w->route.exceeded_mtu)
+		dp_transit_redirect(skb, l->svc_idx, w->pkt.dst);
+}
+
 /* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
  * wants replies so. `overhead`: the tunnel that the client's packets come through, 0 = none. */
 /* Work: reads back, path; changes bytes, nat, pkt, route. */
@@ -105,6 +121,7 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (is_own)
 		return dp_own_in(skb, reason);
+	dp_reply_mark(skb, w, is_rerouted);
 	if (!is_rerouted)
 		return DP_OUT(reason, TC_ACT_OK);
 	if (!w->route.ifindex)
@@ -216,6 +233,20 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 	return dp_reply_mesh(skb, w, host, segment_bytes, mtu, reason);
 }
 
+static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const struct dp_work *w)
+{
+	__u32 packets = dp_is_icmp(&w->pkt) ? 0 : dp_packets(skb);
+	enum dp_end out = dp_reply_send(skb);
+	struct dp_local *l = dp_local_get(w->back.slot);
+	struct dp_transit *t = dp_transit_get();
+
+	if (l && t && DP_OUT_ACTION(out) != TC_ACT_SHOT) {
+		dp_stat_reply(l->backend_idx, packets);
+		dp_lanes_mark(&t->program[DP_MASK_OF(l->svc_idx)].passed, DP_BIT_OF(l->svc_idx));
+	}
+	return out;
+}
+
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
 /* Work: changes affinity, affinity_key, back, bytes, embed, frag, frag_key, fwd, fwd_key, nat, path, pkt, rev, rev_key, route,
  * wrap. */
@@ -250,7 +281,7 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 		dp_signal_reset(skb, hook == DP_REPLY_BRIDGE);
 	if (out == DP_GO && kind == DP_BACK_FLOW)
 		dp_outcome_reply(&w->pkt, w->back.slot);
-	return out == DP_GO ? dp_reply_send(skb) : dp_end_of(out);
+	return out == DP_GO ? dp_reply_counted(skb, w) : dp_end_of(out);
 }
 
 #endif

@@ -5,7 +5,7 @@
  *  reasons:  [{name, meaning, is_drop, packets}]              in the order of bpf/abi/dp_reasons.h
  *  services: [{service, family: 4 | 6, packets, bytes}]       through this node as an edge; where backends take parts of its
  *            ports, also parts: [{ports: "LO-HI", or null: the others, packets, bytes}]
- *  backends: [{spec, packets, bytes}]
+ *  backends: [{spec, packets, replies, bytes}]
  *  gossip:   {counter: n}, loop: {counter: n}}                gossip/gossip.h GOSSIP_COUNTERS, gossip/transport/loop.h
  */
 #include <errno.h>
@@ -180,6 +180,7 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		ctl_item(&list);
 		ctl_map(o, &one);
 		ctl_key_text(o, &one, "spec", ctl_backend_spec(v, l->by_service[i], spec));
+		ctl_key_uint(o, &one, "replies", s.replies);
 		put_stat(&s, o, &one);
 		ctl_put_backend_outcomes(l, b, o, &one);
 		ctl_end(o, &one);

@@ -323,6 +323,8 @@ static void put_backends(struct out *o, const json_t *shown, const json_t *stats
 	put_backend_traffic(o, shown, stats, "edge_backend_packets_total",
 			    "Packets to a backend that this node forwarded or delivered.",
 			    "packets");
+	put_backend_traffic(o, shown, stats, "edge_backend_reply_packets_total",
+			    "Packets from a backend that this node forwarded.", "replies");
 	put_backend_traffic(o, shown, stats, "edge_backend_bytes_total",
 			    "Bytes to a backend that this node forwarded or delivered.", "bytes");
 }

@@ -42,6 +42,7 @@
 	X(workers, "dp_workers") \
 	X(rev, "dp_rev") \
 	X(young, "dp_young") \
+	X(transit, "dp_transit") \
 	X(veth, "dp_veth") \
 	X(multihomed, "dp_multihomed")
 

@@ -30,6 +30,7 @@ enum {
 	AREA_VIPSLOT,
 	AREA_BEAT,
 	AREA_CTL,
+	AREA_TRANSIT,
 	AREA_COUNT
 };
 
@@ -110,6 +111,7 @@ static int map_areas(struct mapw *m, struct err *e)
 		[AREA_VIPSLOT] = {f->vipslot, "dp_vipslot", sizeof(uint32_t), &slots},
 		[AREA_BEAT] = {f->beat, "dp_beat", sizeof(struct dp_beat), &one},
 		[AREA_CTL] = {f->ctl, "dp_ctl", sizeof(struct dp_ctl), &one},
+		[AREA_TRANSIT] = {f->transit, "dp_transit", sizeof(struct dp_transit), &one},
 	};
 	int rc = 0;
 
@@ -156,6 +158,15 @@ static int map_all(struct mapw *m, struct err *e)
 	return rc;
 }
 
+/* Lets the programs count the backend's replies. */
+static void index_backend(struct mapw *m, uint32_t idx)
+{
+	uint64_t word = m->backend[idx];
+
+	if (word)
+		mapw_transit(m)->backend_idx[DP_TRANSIT_BACKEND_AT(DP_BE_NODE(word), word)] = idx;
+}
+
 int mapw_open(const struct dp_fds *fds, struct mapw **ret_mapw, struct err *e)
 {
 	struct mapw *m = calloc(1, sizeof(*m));
@@ -179,6 +190,8 @@ int mapw_open(const struct dp_fds *fds, struct mapw **ret_mapw, struct err *e)
 	m->vipslot = m->area[AREA_VIPSLOT].p;
 	m->beat = m->area[AREA_BEAT].p;
 	m->ctl = m->area[AREA_CTL].p;
+	for (uint32_t i = 1; i < m->sizes.backends; i++) /* they may come from an older ABI */
+		index_backend(m, i);
 	*ret_mapw = m;
 	return 0;
 }
@@ -232,6 +245,11 @@ struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx)
 		return (struct mapw_traffic){0};
 	return (struct mapw_traffic){.has_sent = take_mark(&m->node[node_idx].has_sent),
 				     .has_heard = take_mark(&m->node[node_idx].has_heard)};
+}
+
+struct dp_transit *mapw_transit(const struct mapw *m)
+{
+	return m->area[AREA_TRANSIT].p;
 }
 
 void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s)
@@ -394,6 +412,7 @@ static int real_apply(void *arg, const struct plan_op *op)
 		__atomic_store_n(&m->backend[op->idx], op->arg.word, __ATOMIC_RELEASE);
 		if (!op->arg.word)
 			stats_clear_backend(&m->fds, op->idx);
+		index_backend(m, op->idx);
 		return 0;
 	case PLAN_ROWS:
 		write_rows(m, op);

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "bpf/abi/dp_probe_abi.h"
+#include "bpf/abi/dp_transit_abi.h"
 #include "edge/ipc/map_fds.h"
 #include "edge/plan/key_set.h"
 #include "edge/plan/plan.h"
@@ -60,6 +61,7 @@ struct mapw_traffic {
 	bool has_sent, has_heard;
 };
 struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx);
+struct dp_transit *mapw_transit(const struct mapw *m); /* the map itself */
 /* 0 ends the use of the site path. The lease lasts until it is changed or the node leaves the maps. */
 void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s);
 

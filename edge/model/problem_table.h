@@ -139,7 +139,19 @@
 	  "Compare the endpoints, keys and handshakes in `wg show` on both nodes.") \
 	X(TUNNEL_LOSSY, "tunnel_lossy", WARNING, TUNNEL, "", \
 	  "Over 15 % of the pings were lost. New flows prefer other nodes.", \
-	  "Check the lines of {node} and {peer} for loss or overload.") \
+	  "Check the lines of both nodes for loss or overload.") \
+	X(TUNNEL_DROPS, "tunnel_drops", CRITICAL, TUNNEL, "", \
+	  "The peer receives pings, but no large packets or none of one backend.", \
+	  "Check the path MTU and the mesh devices' filters on both nodes.") \
+	X(PACKETS_DROPPED, "packets_dropped", CRITICAL, EDGE, "", \
+	  "The node [drops](drop-reasons.md) the service's packets.", \
+	  "Run `edgectl doctor` on {node}.") \
+	X(REPLIES_NOT_SENT, "replies_not_sent", CRITICAL, WAY_BACK, "", \
+	  "Replies to previously served clients do not leave the node.", \
+	  "Check the routes, rules, gateway and egress filters of {node}.") \
+	X(REPLIES_LOST, "replies_lost", CRITICAL, WAY_BACK, "", \
+	  "Previously served clients complete no TCP handshake.", \
+	  "Check that {peer} and its routers pass packets from the VIP. With `return=direct`, check {node}.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
 	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \

@@ -102,9 +102,10 @@ static bool has_substitutes(const struct plan_work *w, const struct route_entry 
 
 /* A substitute has a lower rank than the owner. */
 static unsigned int rank_at(const struct plan_work *w, const struct route_entry *e, uint32_t i,
-		      uint32_t count)
+			    uint32_t count)
 {
-	const struct route_node *n = &w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx];
+	const struct route_node *n =
+		&w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx];
 
 	return n->is_cut ? 2 : n->is_lossy;
 }

@@ -10,7 +10,7 @@
 #define TRY_MS (45u * FAILURE_TIMER_FACTOR)
 #define OPEN_ANSWERS 3u /* end a silence */
 #define LOSSY_PINGS 10u /* of 64 */
-#define LOSSY_BURSTS 5 /* fewer bursts are pauses of the line or of a machine */
+#define LOSSY_BURSTS 5	/* fewer bursts are pauses of the line or of a machine */
 #define CLEAN_PINGS 32u /* in a row; at 30 % loss, their chance is 1 in 90,000 */
 
 struct path_stamp path_send(struct path *p, uint64_t now_ms)

@@ -34,7 +34,7 @@ bool path_answer(struct path *p, struct path_stamp stamp, uint64_t now_ms);
 void path_judge(struct path *p, uint32_t grace_ms, uint64_t now_ms);
 
 uint32_t path_timeout_ms(const struct path *p);
-unsigned int path_lost(const struct path *p); /* of the last 64 pings */
+unsigned int path_lost(const struct path *p);		      /* of the last 64 pings */
 bool path_has_lost(const struct path *p, unsigned int pings); /* any of the last 1 to 64 pings */
 bool path_is_lossy(const struct path *p, bool was_lossy);
 /* An answer is overdue, but the path does not count as silent yet. */

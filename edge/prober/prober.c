@@ -18,7 +18,7 @@
 #define GRACE_QUICK_MS 200u
 #define GRACE_IDLE_MS 5000u
 #define AVOIDED_MS 60000u /* a lossy peer may have no traffic only because it is avoided */
-#define SITE_LOSSY 3u /* more lost pings, of 64, than in the tunnel */
+#define SITE_LOSSY 3u	  /* more lost pings, of 64, than in the tunnel */
 
 static bool is_within(uint64_t then_ms, uint64_t span_ms, uint64_t now_ms)
 {
@@ -99,7 +99,8 @@ static bool is_loss_in_doubt(const struct prober_peer *p, uint64_t now_ms)
 	if (p->tunnel.is_silent)
 		return false;
 	if (p->is_lossy)
-		return is_within(p->traffic_ms, AVOIDED_MS, now_ms) || !path_has_lost(&p->tunnel, 4);
+		return is_within(p->traffic_ms, AVOIDED_MS, now_ms) ||
+		       !path_has_lost(&p->tunnel, 4);
 	return is_within(p->traffic_ms, TRAFFIC_MS, now_ms) && path_has_lost(&p->tunnel, 16);
 }
 
@@ -195,7 +196,8 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
 	p->is_cut = is_cut(pr, p);
-	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent && path_is_lossy(&p->tunnel, p->is_lossy);
+	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent &&
+		      path_is_lossy(&p->tunnel, p->is_lossy);
 	report(p, now_ms);
 	if (facts->has_heard && !p->tunnel.is_silent)
 		note_life(pr, p, now_ms);

@@ -43,7 +43,7 @@ struct route_node {
 	bool is_drained;   /* with all its backends; announces nothing */
 	uint8_t share_pct; /* of its backends' weights, 0 = all of them */
 	bool is_cut; /* this node can't reach it, whoever else can: of no matter to the tables, which are the region's */
-	bool is_lossy; /* likewise, its tunnel from this node loses many packets */
+	bool is_lossy;	   /* likewise, its tunnel from this node loses many packets */
 	bool is_summary;   /* all that is known of it is what its region's summary says */
 	uint64_t lost_ms;  /* monotonic time at which it stopped being reached; 0 = it is reached */
 	uint64_t state_ms; /* monotonic time at which `state` last changed */

@@ -615,7 +615,7 @@ static uint32_t edge_for(const struct model_step *s, uint32_t edge_idx)
 }
 
 /* To the edge that the flow comes by; from here if that is this machine, or if it is_direct. */
-static void reply_out(struct model_step *s, uint32_t edge_idx, bool is_direct,
+static void reply_out(struct model_step *s, uint32_t edge_idx, uint32_t slot, bool is_direct,
 		      uint32_t local_reason, uint32_t reason)
 {
 	bool is_here = edge_idx == s->w->self.node_idx || is_direct;
@@ -625,7 +625,7 @@ static void reply_out(struct model_step *s, uint32_t edge_idx, bool is_direct,
 		return;
 	}
 	if (!is_here) {
-		model_encap(s, edge_idx, DP_GRE_KEY(DP_GRE_F_REPLY, 0), 0, false, reason);
+		model_encap(s, edge_idx, DP_GRE_KEY(DP_GRE_F_REPLY, slot), 0, false, reason);
 		return;
 	}
 	if (s->hook == MODEL_MESH_OUT)
@@ -652,7 +652,7 @@ static void reply_send(struct model_step *s, const uint8_t *vip, uint16_t vport,
 	if (!is_local) /* room for a sequence word, too: clients' packets may bear one */
 		model_clamp_mss(s, (model_is_mapped4(edge->addr) ? 20 : 40) + 12);
 	model_note_sums(s);
-	reply_out(s, edge_idx, is_direct,
+	reply_out(s, edge_idx, slot, is_direct,
 		  is_later   ? DP_R_FRAG_FOLLOWED
 		  : is_local ? DP_R_REPLY_LOCAL
 			     : DP_R_REPLY_DIRECT,
@@ -679,7 +679,7 @@ static void error_back(struct model_step *s)
 		return;
 	}
 	model_put_quoted(s, &q, true, f->vip, f->cport, f->vport);
-	reply_out(s, edge_for(s, f->edge_idx), false, DP_R_ICMP_OUT, DP_R_ICMP_BACK);
+	reply_out(s, edge_for(s, f->edge_idx), 0, false, DP_R_ICMP_OUT, DP_R_ICMP_BACK);
 }
 
 void model_reply(struct model_step *s, uint32_t mark)

@@ -43,6 +43,12 @@ struct agent_probing {
 	bool has_told_core; /* since the tick began, so gossip may have something to send */
 };
 
+struct agent_transit {
+	struct transit uplink[DP_MASKS], program[DP_MASKS], handshake[DP_MASKS];
+	struct transit_facts handshake_facts[DP_MASKS]; /* what the peers add during a tick */
+	uint64_t requests[DP_OWN_LANES]; /* of each lane's services, when they were last read */
+};
+
 struct maps_state {
 	struct mapw *mapw; /* NULL = no maps */
 	struct dp_fds fds; /* if there is a mapw */
@@ -57,6 +63,7 @@ struct maps_state {
 	bool has_empty_maps;	       /* as this node's card says */
 	bool has_tried_maps;	       /* agent_awaits_maps() is over */
 	struct agent_probing probing;
+	struct agent_transit transit;
 	struct agent_key_sets key_sets;
 	struct agent_flow_dir flow_dir;
 	struct agent_propagation propagation;
@@ -112,6 +119,9 @@ void agent_probing_tick(struct agent *a); /* every SIGNAL_TICK_MS */
 void agent_probing_close(struct agent *a);
 
 /* ---- transit.c */
+/* Each tick of the prober judges the marks of each peer that is in the maps, and those of this node. */
+void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx);
+void agent_transit_self(struct agent *a);
 void agent_transit_problems(const struct agent *a, struct problem_list *l);
 
 /* ---- propagation.c */

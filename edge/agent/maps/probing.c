@@ -208,6 +208,8 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 	p->facts.has_sent = traffic.has_sent;
 	p->facts.has_heard = traffic.has_heard;
 	prober_step(&a->maps->probing.prober, &p->record, &p->facts, now_ms);
+	if (idx)
+		agent_transit_peer(a, p, idx);
 	/* Until the site path has been judged, the lease that an earlier edged gave stays. */
 	if (idx && (p->record.site_state != PROBER_SITE_NONE || !a->maps->probing.site_bytes ||
 		    p->record.site.misses > 1))
@@ -246,6 +248,8 @@ void agent_probing_tick(struct agent *a)
 	for (struct probed *p = a->view->probed; p; p = p->hh.next)
 		if (p->pass)
 			step(a, p, agent_now_ms(a));
+	if (a->maps->plan)
+		agent_transit_self(a);
 	if (s->has_told_core)
 		agent_pump(a);
 }

@@ -1,14 +1,206 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Reports packets that are lost on their way to or from a worker. */
+/* Reports packets that are lost on their way to or from a worker. edge/prober/transit.h judges the programs' marks. */
+#include <sys/param.h>
+
 #include "edge/agent/maps/maps.h"
+#include "edge/maps/reason.h"
+#include "edge/maps/stats.h"
+
+#define ALL_LANES UINT32_MAX
+
+static struct dp_lanes take(struct dp_lanes *marks)
+{
+	return (struct dp_lanes){.tried = __atomic_exchange_n(&marks->tried, 0, __ATOMIC_RELAXED),
+				 .passed =
+					 __atomic_exchange_n(&marks->passed, 0, __ATOMIC_RELAXED)};
+}
+
+/* A handshake needs the tunnel to its edge. */
+static void inform_handshakes(struct agent *a, uint32_t edge_idx, bool is_excused,
+			      uint32_t delay_ms)
+{
+	const struct dp_transit *marks = mapw_transit(a->maps->mapw);
+	struct agent_transit *t = &a->maps->transit;
+
+	for (uint32_t i = 0; i < DP_MASKS; i++)
+		for (uint32_t k = 0; t->handshake[i].waiting && k < DP_LANES; k++) {
+			struct transit_facts *facts = &t->handshake_facts[i];
+
+			if (marks->edge_idx[i * DP_LANES + k] != edge_idx)
+				continue;
+			facts->excused |= is_excused ? DP_BIT_OF(k) : 0;
+			facts->delay_ms = MAX(facts->delay_ms, delay_ms);
+		}
+}
+
+void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx)
+{
+	struct dp_transit_peer *marks = &mapw_transit(a->maps->mapw)->peer[node_idx];
+	const struct path *path = &p->record.tunnel;
+	struct transit_facts facts = {.delay_ms = path_timeout_ms(path), .has_sizes = true};
+
+	/* A lost ping takes the peer's marks with it. */
+	if (path->is_silent || path->misses > PATH_RTTS || path_is_lossy(path, p->record.is_lossy))
+		facts.excused = ALL_LANES;
+	if (marks->tunnel.passed & DP_LANE_REPORT)
+		facts.marks = take(&marks->tunnel);
+	transit_judge(&p->tunnel, &facts, agent_now_ms(a));
+	inform_handshakes(a, node_idx, facts.excused || (p->tunnel.doubted & ~DP_LANES_OF_SIZES),
+			  facts.delay_ms);
+}
+
+static uint32_t svc_idx_of(const struct agent *a, const struct route_entry *e)
+{
+	return plan_svc_idx(a->maps->plan, a->world->view.service[e->service_idx].name, e->family,
+			    e->part);
+}
+
+/* Those of the lanes that have had new requests. A backend may keep sending to a client that has left the network. */
+static uint32_t with_requests(struct agent *a, uint32_t mask_idx, uint32_t lanes)
+{
+	const struct route_plan *r = a->world->routes;
+	uint64_t *last = &a->maps->transit.requests[(size_t)mask_idx * DP_LANES];
+	uint64_t requests[DP_LANES] = {0};
+	struct dp_stat stat;
+
+	for (size_t i = 0; lanes && i < r->entry_count; i++) {
+		uint32_t idx = svc_idx_of(a, &r->entry[i]);
+
+		if (DP_MASK_OF(idx) == mask_idx && (lanes & DP_BIT_OF(idx)) &&
+		    !stats_svc(&a->maps->fds, idx, &stat))
+			requests[idx % DP_LANES] += stat.packets;
+	}
+	for (uint32_t i = 0; lanes && i < DP_LANES; i++) {
+		if (requests[i] && requests[i] != last[i])
+			last[i] = requests[i];
+		else
+			lanes &= ~DP_BIT_OF(i);
+	}
+	return lanes;
+}
+
+void agent_transit_self(struct agent *a)
+{
+	struct dp_transit *marks = mapw_transit(a->maps->mapw);
+	struct agent_transit *t = &a->maps->transit;
+	uint64_t now_ms = agent_now_ms(a);
+
+	for (uint32_t i = 0; i < DP_MASKS; i++) {
+		struct transit_facts uplink = {.marks = take(&marks->uplink[i])};
+		struct transit_facts program = {.marks = take(&marks->program[i])};
+
+		uplink.marks.tried = with_requests(a, i, uplink.marks.tried & ~uplink.marks.passed);
+		transit_judge(&t->uplink[i], &uplink, now_ms);
+		program.marks.passed |= uplink.marks.passed;
+		transit_judge(&t->program[i], &program, now_ms);
+		t->handshake_facts[i].marks = take(&marks->handshake[i]);
+		transit_judge(&t->handshake[i], &t->handshake_facts[i], now_ms);
+		t->handshake_facts[i] = (struct transit_facts){0};
+	}
+}
+
+/* ---- problems */
+
+/* Does the entry have a backend on that node in one of these lanes? */
+static bool has_lane(const struct route_view *v, const struct route_entry *e,
+		     const struct node_id *node, uint32_t lanes)
+{
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++)
+		if ((lanes & DP_LANE_OF_TOKEN(v->backend[c->backend_idx].backend.token)) &&
+		    !node_id_cmp(&route_node_of(v, c)->id, node))
+			return true;
+	return false;
+}
+
+static void report_tunnel(const struct agent *a, struct problem_list *l, const struct probed *p)
+{
+	uint32_t lanes = p->tunnel.stopped & ~DP_LANES_OF_SIZES;
+	const struct route_view *v = &a->world->view;
+	const struct route_plan *r = a->world->routes;
+	char name[MODEL_NAME_MAX];
+
+	agent_node_name(a, &p->id, name);
+	if (p->record.is_lossy && a->cfg.self.is_edge)
+		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
+			    "the tunnel to %s loses many packets", name);
+	if (p->tunnel.stopped && !lanes)
+		problem_add(l, PROBLEM_TUNNEL_DROPS, PROBLEM_OF(.peer = name),
+			    "large packets are lost in the tunnel to %s, although small ones pass",
+			    name);
+	for (const struct route_entry *e = r->entry; lanes && e < r->entry + r->entry_count; e++)
+		if (has_lane(v, e, &p->id, lanes) || has_lane(v, e, &a->self, lanes))
+			problem_add(
+				l, PROBLEM_TUNNEL_DROPS,
+				PROBLEM_OF(.family = e->family,
+					   .service = v->service[e->service_idx].name,
+					   .peer = name),
+				"IPv%u packets are lost in the tunnel to %s, although pings pass",
+				e->family, name);
+}
+
+static bool is_stopped(const struct transit *masks, uint32_t lane)
+{
+	return masks[DP_MASK_OF(lane)].stopped & DP_BIT_OF(lane);
+}
+
+static enum problem_hop hop_of(const struct agent *a, struct dp_transit_drop drop)
+{
+	if (drop.is_reply)
+		return PROBLEM_HOP_WAY_BACK;
+	if (a->cfg.self.is_edge &&
+	    (drop.reason == DP_R_ENCAP_FAILED || drop.reason == DP_R_NODE_NO_ADDR))
+		return PROBLEM_HOP_EDGE;
+	return PROBLEM_HOP_WORKER;
+}
+
+static void report_service(const struct agent *a, struct problem_list *l,
+			   const struct route_entry *e)
+{
+	const struct dp_transit *marks = mapw_transit(a->maps->mapw);
+	const struct agent_transit *t = &a->maps->transit;
+	const struct route_view *v = &a->world->view;
+	const char *service = v->service[e->service_idx].name;
+	uint32_t idx = svc_idx_of(a, e);
+	struct dp_transit_drop drop = marks->drop[idx % DP_OWN_LANES];
+
+	if (is_stopped(t->program, idx))
+		problem_add(
+			l, PROBLEM_PACKETS_DROPPED,
+			PROBLEM_OF(.family = e->family, .service = service, .hop = hop_of(a, drop)),
+			"the BPF programs drop IPv%u packets with the reason %s", e->family,
+			reason_name(drop.reason));
+	if (is_stopped(t->uplink, idx))
+		problem_add(l, PROBLEM_REPLIES_NOT_SENT,
+			    PROBLEM_OF(.family = e->family, .service = service),
+			    "replies to IPv%u clients do not leave through an uplink", e->family);
+	if (!has_lane(v, e, &a->self, ALL_LANES))
+		return;
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		uint32_t edge_idx = n->node.is_edge ? plan_node_idx(a->maps->plan, &n->id) : 0;
+		uint32_t lane = DP_HANDSHAKE_LANE(idx, edge_idx);
+
+		if (is_stopped(t->handshake, lane) && marks->edge_idx[lane] == edge_idx)
+			problem_add(l, PROBLEM_REPLIES_LOST,
+				    PROBLEM_OF(.family = e->family, .service = service,
+					       .peer = n->node.name),
+				    "IPv%u clients of the edge %s do not acknowledge the replies "
+				    "to their new connections",
+				    e->family, n->node.name);
+	}
+}
 
 void agent_transit_problems(const struct agent *a, struct problem_list *l)
 {
-	char name[MODEL_NAME_MAX];
+	const struct agent_transit *t = &a->maps->transit;
+	uint32_t stopped = 0;
 
+	if (!a->maps->plan)
+		return;
+	for (uint32_t i = 0; i < DP_MASKS; i++)
+		stopped |= t->uplink[i].stopped | t->program[i].stopped | t->handshake[i].stopped;
+	for (size_t i = 0; stopped && i < a->world->routes->entry_count; i++)
+		report_service(a, l, &a->world->routes->entry[i]);
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
-		if (p->record.is_lossy && a->cfg.self.is_edge)
-			problem_add(l, PROBLEM_TUNNEL_LOSSY,
-				    PROBLEM_OF(.peer = agent_node_name(a, &p->id, name)),
-				    "the tunnel to %s loses many packets", name);
+		if (p->record.is_lossy || p->tunnel.stopped)
+			report_tunnel(a, l, p);
 }

@@ -6,6 +6,7 @@
 #include "edge/agent/journal/journal.h"
 #include "edge/agent/view/host_ports.h"
 #include "edge/route/contact.h"
+#include "edge/prober/transit.h"
 
 /* A fact is a decoded record that is in force. */
 struct fact_id {	       /* hash key, compared as bytes: zeroed before it is filled */
@@ -71,6 +72,7 @@ struct world_source {
 struct probed {
 	struct prober_peer record; /* first, so that the prober's callbacks find the rest */
 	struct prober_facts facts;
+	struct transit tunnel;
 	struct ip_addr addr;
 	struct node_id id;
 	uint32_t secret; /* a reply must return it */

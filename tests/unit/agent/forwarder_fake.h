@@ -173,6 +173,14 @@ int mapw_get_host(const struct mapw *m, struct dp_host *ret_host)
 	return 0;
 }
 
+struct dp_transit *mapw_transit(const struct mapw *m)
+{
+	static struct dp_transit marks;
+
+	(void)m;
+	return &marks;
+}
+
 struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx)
 {
 	(void)m;

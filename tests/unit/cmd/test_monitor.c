@@ -64,7 +64,8 @@ static const char stats_text[] =
 	"   \"parts\": [{\"ports\": null, \"packets\": 1, \"bytes\": 100},"
 	"    {\"ports\": \"54-59\", \"packets\": 4, \"bytes\": 400}]},"
 	"  {\"service\": \"dns\", \"family\": 6, \"packets\": 2, \"bytes\": 300}],"
-	" \"backends\": [{\"spec\": \"a1/dns/10.0.0.1:53\", \"packets\": 7, \"bytes\": 800},"
+	" \"backends\": [{\"spec\": \"a1/dns/10.0.0.1:53\", \"packets\": 7, \"bytes\": 800,"
+	"  \"replies\": 5},"
 	"  {\"spec\": \"f1/dns/10.0.0.2:53\", \"packets\": 1, \"bytes\": 90}]}";
 
 static char *metrics_of(const char *status, const char *stats)

@@ -74,6 +74,7 @@ static int setup(void **state)
 			       false),
 		.filter = bpf_map_create(BPF_MAP_TYPE_LPM_TRIE, "t_filter",
 					 sizeof(struct dp_filter_key), 4, 16, &no_prealloc),
+		.transit = array("t_transit", sizeof(struct dp_transit), 1),
 		.ctl = array("t_ctl", sizeof(struct dp_ctl), 1),
 		.local = create(BPF_MAP_TYPE_ARRAY, "t_local", 4, sizeof(struct dp_local), 64,
 				false),

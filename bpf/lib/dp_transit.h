@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/lib/dp_transit.h - sets the marks of bpf/abi/dp_transit_abi.h. */
+#ifndef DP_TRANSIT_H
+#define DP_TRANSIT_H
+
+#include "bpf/abi/dp_transit_abi.h"
+#include "bpf/lib/dp_lookup.h"
+#include "bpf/lib/dp_work.h"
+
+struct {
+	__uint(type, BPF_MAP_TYPE_ARRAY);
+	__uint(max_entries, 1);
+	__uint(map_flags, BPF_F_MMAPABLE);
+	__type(key, __u32);
+	__type(value, struct dp_transit);
+} dp_transit SEC(".maps");
+
+static __always_inline struct dp_transit *dp_transit_get(void)
+{
+	__u32 zero = 0;
+
+	return bpf_map_lookup_elem(&dp_transit, &zero);
+}
+
+static __always_inline struct dp_transit_peer *dp_transit_peer(__u32 node_idx)
+{
+	struct dp_transit *t = dp_transit_get();
+
+	return t ? &t->peer[node_idx % DP_NODE_MAX] : 0;
+}
+
+/* Two CPUs may overwrite each other's bits. The next packet sets them again. */
+static __always_inline void dp_lanes_mark(__u32 *mask, __u32 lanes)
+{
+	if (DP_RARE((*mask & lanes) != lanes))
+		*mask |= lanes;
+}
+
+static __always_inline void dp_transit_sent(__u32 node_idx, __u32 key, __u32 bytes)
+{
+	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
+
+	if (peer)
+		dp_lanes_mark(&peer->tunnel.tried, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
+}
+
+static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 bytes)
+{
+	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
+
+	if (peer)
+		dp_lanes_mark(&peer->heard, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
+}
+
+/* Is the client in that table of known clients? With is_proof, the client is added. */
+static __always_inline int dp_transit_knows(__u32 *table, const void *client, const int is_proof)
+{
+	__u32 hash = dp_addr_hash(client) | 1,
+	      *known = &table[hash >> (32 - DP_TRANSIT_CLIENT_BITS)];
+
+	if (is_proof && *known != hash)
+		*known = hash;
+	return *known == hash;
+}
+
+static __always_inline __u32 dp_svc_at(const void *addr, __u8 l4_proto, __be16 port_be)
+{
+	struct dp_vip *vip = dp_vip_find(addr);
+
+	return vip ? dp_svc_on_port(vip, l4_proto, port_be) : 0;
+}
+
+/* A reply is redirected to an uplink. The uplink's hook looks at replies only until one has left in this tick. */
+static __always_inline void dp_transit_redirect(struct __sk_buff *skb, __u32 svc_idx,
+						const void *client)
+{
+	struct dp_transit *t = dp_transit_get();
+
+	if (!t || (t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx)))
+		return;
+	skb->tc_index = DP_NOTE_REPLY;
+	if (dp_transit_knows(t->routed, client, 0))
+		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
+}
+
+/* A reply leaves in this frame. A silent gateway has the uplink's own MAC address (edge/forwarder/gateways.c). */
+static __always_inline void dp_transit_leave(__u32 svc_idx, const void *client, const void *frame,
+					     const void *end)
+{
+	struct dp_transit *t = dp_transit_get();
+	const __u16 *mac = frame;
+
+	if (!t || (t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx)) ||
+	    frame + 2 * ETH_ALEN > end)
+		return;
+	if (mac[0] != mac[3] || mac[1] != mac[4] || mac[2] != mac[5]) {
+		t->uplink[DP_MASK_OF(svc_idx)].passed |= DP_BIT_OF(svc_idx);
+		dp_transit_knows(t->routed, client, 1);
+	} else if (dp_transit_knows(t->routed, client, 0)) {
+		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
+	}
+}
+
+/* A reply with DP_NOTE_REPLY has passed routing and neighbour resolution. */
+/* Work: changes pkt. */
+__noinline int dp_transit_egress(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 svc_idx;
+
+	skb->tc_index = 0;
+	if (!w || dp_parse_skb(skb, ETH_HLEN, skb->protocol))
+		return 0;
+	svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
+	dp_transit_leave(svc_idx, w->pkt.dst, (void *)(long)skb->data, (void *)(long)skb->data_end);
+	return 0;
+}
+
+/* dp_work.pkt is the first SYN-ACK of the flow in dp_work.back. A rate limit may admit a SYN and drop its ACK. */
+/* Work: reads back, pkt. */
+__noinline int dp_transit_offered(__u32 svc_idx)
+{
+	struct dp_transit *t = dp_transit_get();
+	struct dp_svc *svc = dp_svc_get(svc_idx);
+	struct dp_work *w = dp_work_get();
+	__u32 lane;
+
+	if (!t || !w || !svc || svc->pps || svc->source_pps ||
+	    !dp_transit_knows(t->proved, w->pkt.dst, 0))
+		return 0;
+	lane = DP_HANDSHAKE_LANE(svc_idx, w->back.edge_idx);
+	if (t->edge_idx[lane] != w->back.edge_idx)
+		t->edge_idx[lane] = (__u16)w->back.edge_idx;
+	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
+	return 0;
+}
+
+/* dp_work.pkt responds to a SYN-ACK, with the right ACK (is_proof) or with a reset. */
+static __always_inline void dp_transit_responded(const struct dp_work *w, __u32 svc_idx,
+						 const int is_proof)
+{
+	__u32 lane = DP_HANDSHAKE_LANE(svc_idx, w->tunnel.edge_idx);
+	struct dp_transit *t = dp_transit_get();
+
+	if (!t)
+		return;
+	dp_transit_knows(t->proved, w->pkt.src, is_proof);
+	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].passed, DP_BIT_OF(lane));
+}
+
+/* Notes a drop of dp_work.pkt, unless a client or a policy can be its cause, or status knows the cause from the records. */
+/* Work: reads back, pkt. */
+__noinline int dp_transit_dropped(__u32 reason)
+{
+	struct dp_transit *t = dp_transit_get();
+	struct dp_work *w = dp_work_get();
+	__u32 svc_idx, is_reply;
+
+	if (!t || !w ||
+	    (reason != DP_R_ENCAP_FAILED && reason != DP_R_NODE_NO_ADDR &&
+	     reason != DP_R_TOKEN_UNKNOWN && reason != DP_R_FLOW_TABLE_FULL &&
+	     reason != DP_R_REPLY_NO_EDGE && reason != DP_R_REDIRECT_FAILED &&
+	     reason != DP_R_FAMILY_MISMATCH))
+		return 0;
+	svc_idx = dp_svc_at(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be);
+	is_reply = !svc_idx;
+	if (is_reply)
+		svc_idx = reason == DP_R_REPLY_NO_EDGE
+				  ? dp_svc_at(w->back.vip, w->pkt.l4_proto, w->back.vport_be)
+				  : dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
+	if (!svc_idx)
+		return 0;
+	t->drop[svc_idx % DP_OWN_LANES] = (struct dp_transit_drop){(__u8)reason, (__u8)is_reply};
+	dp_lanes_mark(&t->program[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
+	return 0;
+}
+
+#endif
