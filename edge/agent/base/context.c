@@ -116,7 +116,7 @@ struct report_event *agent_say(struct agent *a, const char *kind, const struct n
 	va_list ap;
 
 	if (!a->loop)
-		return NULL;
+		return &a->reports->discarded;
 	e = report_event_new(a->reports);
 	e->kind = kind;
 	e->unix_ms = agent_unix_ms();

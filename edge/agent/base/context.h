@@ -117,7 +117,7 @@ int agent_put_node(struct agent *a, bool is_urgent);
 void agent_publish_node(struct agent *a); /* puts and sends it; a failure is logged */
 
 /* An event for `edgectl events`. who NULL: nobody in particular. kind is a static text. Returns the event, so that more can be
- * filled in; NULL: there is no loop yet, and what the store remembers is no news. */
+ * filled in, and never NULL. Before the loop runs, the event is discarded, because stored state is no news. */
 __attribute__((format(printf, 5, 6))) struct report_event *
 agent_say(struct agent *a, const char *kind, const struct node_id *who, const char *what,
 	  const char *fmt, ...);

@@ -89,7 +89,8 @@ struct report_change {
 
 struct reports {
 	struct report_event event[REPORT_EVENTS_MAX];
-	uint64_t next_seq; /* of the next event, less 1 */
+	struct report_event discarded; /* written, but never shown */
+	uint64_t next_seq;	       /* of the next event, less 1 */
 	struct report_change change[REPORT_CHANGES_MAX];
 	uint32_t changes; /* ever */
 };
