@@ -67,12 +67,23 @@ def select(patterns, seeds):
     return selection
 
 
+def kind_of(fault):
+    """Only faults of one kind share a wave.
+
+    The kernel counts send errors for a whole namespace. While one service loses its
+    replies, another service's mute UDP application therefore seems to lose them too.
+    """
+    if fault.is_node_wide:
+        return fault.name
+    if not fault.hops:
+        return "calm"
+    return "replies" if "way_back" in fault.hops else "requests"
+
+
 def waves(cases):
-    """Calm runs, faults of one service, and each fault of a node never share a wave."""
     groups = collections.defaultdict(list)
     for case in cases:
-        fault = case.fault
-        groups[fault if fault.is_node_wide else bool(fault.hops)].append(case)
+        groups[kind_of(case.fault)].append(case)
     for group in groups.values():
         count = -(-len(group) // WAVE_MAX)
         yield from (group[i::count] for i in range(count))

@@ -122,10 +122,6 @@ def nft(space, hook, rule, family="inet", kind="filter", table="{service}"):
     return shell(space, damage, f"nft delete table {table}")
 
 
-def nft_egress(space, device, rule):
-    return nft(space, f"egress device {device}", rule, "netdev")
-
-
 def tc(space, device, direction, port):
     """A port mirror that redirects the packets instead of copying them."""
     where = f"dev {device} {direction} prio {{n}}"
@@ -140,6 +136,17 @@ def tc(space, device, direction, port):
 
 def full_queue(space, device):
     return added(space, f"tc qdisc add dev {device} root pfifo limit 0")
+
+
+def no_gre(space, device):
+    """A traffic shaper whose class for GRE has no room. Gossip passes."""
+    match = f"tc filter add dev {device} parent 1: protocol"
+    damage = f"""tc qdisc add dev {device} root handle 1: htb
+        tc class add dev {device} parent 1: classid 1:1 htb rate 1mbit
+        tc qdisc add dev {device} parent 1:1 pfifo limit 0
+        {match} ip prio 1 u32 match ip protocol 47 0xff flowid 1:1
+        {match} ipv6 prio 2 u32 match ip6 protocol 47 0xff flowid 1:1"""
+    return shell(space, damage, f"tc qdisc del dev {device} root")
 
 
 def vpn(space, *networks):
@@ -265,7 +272,9 @@ node_fault(
 fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
 fault("output-reject", "way_back", nft(APP, "output", f"{REPLY} reject"))
 fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{REPLY} drop"))
-fault("egress-drop", "way_back", nft_egress(APP, "eth0", f"{REPLY} drop"))
+fault(
+    "egress-drop", "way_back", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev")
+)
 fault("egress-tc", "way_back", tc(APP, "eth0", "egress", "sport"), only="container")
 fault("route-blackhole", "way_back", added(APP, "ip route add blackhole {clients}"))
 fault(
@@ -285,15 +294,14 @@ fault(
     has_own_address=True,
 )
 fault("vpn-split", "way_back", vpn(APP, "{clients}"))
-FULL_VPN = vpn(APP, "0.0.0.0/1", "128.0.0.0/1", "2000::/3")
+INTERNET = "0.0.0.0/1", "128.0.0.0/1", "2000::/3"
+FULL_VPN = vpn(APP, *INTERNET)
 fault("vpn-full", "way_back", FULL_VPN, only="container")
 node_fault("worker-vpn-full", "way_back", FULL_VPN, only="host")
 node_fault(
-    "worker-no-default-route",
+    "worker-vpn-kill-switch",
     "way_back",
-    deleted(
-        WORKER, "ip route del default via 10.1.2.1; ip route del ::/0 via fd00:1:2::1"
-    ),
+    *(added(WORKER, f"ip route add unreachable {net}") for net in INTERNET),
     only="host",
 )
 
@@ -311,8 +319,8 @@ for name, damage in {
     "allowed-ips": shell(
         WORKER, ALLOWED_IPS + "10.77.9.9", ALLOWED_IPS + "10.77.1.1,fd77::1:1"
     ),
-    "gre-to-worker": nft_egress(EDGE, "{edge_mesh}", "meta l4proto gre drop"),
-    "gre-to-edge": nft_egress(WORKER, "{worker_mesh}", "meta l4proto gre drop"),
+    "gre-to-worker": no_gre(EDGE, "{edge_mesh}"),
+    "gre-to-edge": no_gre(WORKER, "{worker_mesh}"),
     "full-queue": full_queue(WORKER, "{worker_mesh}"),
 }.items():
     node_fault(f"tunnel-{name}", "tunnel", damage)
@@ -329,16 +337,13 @@ for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
 fault(
     "edge-closed",
     "edge",
-    edgectl(
-        "service set {service} closed=on", "service set {service} closed=off"
-    ),
+    edgectl("service set {service} closed=on", "service set {service} closed=off"),
 )
 node_fault(
     "edge-tc-program",
     "edge",
     program(EDGE, "{out}/lab/tcprog", "eth0", "ingress", "first", "0"),
 )
-fault("edge-egress-drop", "way_back", nft_egress(EDGE, "eth0", f"{REPLY} drop"))
 fault("edge-egress-tc", "way_back", tc(EDGE, "eth0", "egress", "sport"))
 fault(
     "edge-route-blackhole", "way_back", added(EDGE, "ip route add blackhole {clients}")
