@@ -29,6 +29,8 @@
 
 /* Beyond this a flow of ours may have gone elsewhere while its backend was dead: no backend is dead and well again sooner. */
 #define DP_DOUBT_S 1
+/* While an entry is in doubt, its state also holds the search's cursor, in multiples of this. */
+#define DP_DOUBT_CURSOR 0x10000u
 
 /* May the flow, or with hash=source another flow of its client, be on another worker? */
 static __always_inline int dp_flow_may_be_away(const struct dp_work *w)
@@ -153,24 +155,19 @@ static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_
 	       dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_rev_assured);
 }
 
-/* Where the row names a previous owner, a UDP flow that was silent here may live there under the
+/* In a row that has changed, a UDP flow that was silent here may live on another worker under the
  * same ports: it went there while this node was suspect or cut off, or is a new one. Then the entry says that
  * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
-static __always_inline enum dp_step dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f,
-						  __u32 svc_idx, __u32 now_s)
+static __always_inline enum dp_step dp_flow_doubt(struct dp_work *w, struct dp_flow_fwd *f)
 {
-	enum dp_step out;
+	enum dp_step out = dp_search_doubt(f->state / DP_DOUBT_CURSOR, f->away_idx);
 
-	if (w->pkt.l4_proto == IPPROTO_TCP || !w->tunnel.seq || dp_second_marks(w) ||
-	    (__s32)(now_s - f->seen_s) <= DP_DOUBT_S)
-		return DP_GO;
-	w->choice.svc_idx = svc_idx;
-	out = dp_second_ask();
 	if (out != DP_IS_HOP)
 		return out;
 	f->away_idx = w->hop.node_idx;
+	f->state = f->state % DP_DOUBT_CURSOR + w->search.cursor * DP_DOUBT_CURSOR;
 	f->edge_idx = w->tunnel.edge_idx;
-	f->seen_s = now_s;
+	f->seen_s = dp_now_s();
 	return out;
 }
 
@@ -227,9 +224,13 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 			return DP_IS_STALE;
 		if (w->pkt.l4_proto != IPPROTO_TCP && dp_slot_has_changed(f->slot, f->seen_s))
 			return DP_IS_STALE;
-		out = dp_flow_doubt(w, f, l->svc_idx, now_s);
-		if (out != DP_GO)
-			return out;
+		if (w->pkt.l4_proto != IPPROTO_TCP && w->tunnel.seq && !dp_second_marks(w) &&
+		    (__s32)(now_s - f->seen_s) > DP_DOUBT_S) {
+			w->choice.svc_idx = l->svc_idx;
+			out = dp_flow_doubt(w, f);
+			if (out != DP_GO)
+				return out;
+		}
 		f->edge_idx = w->tunnel.edge_idx;
 		f->seen_s = now_s;
 		f->state = state;
@@ -256,13 +257,20 @@ static __always_inline int dp_flow_away_counts(const struct dp_work *w, const st
 	       !dp_flow_is_idle(f->seen_s, w->choice.svc_idx, w->pkt.l4_proto, DP_FLOW_OPEN, 1);
 }
 
-/* An own entry in doubt: DP_IS_HOP; DP_IS_STALE: the doubt is over and the entry serves; or the end. */
+/* An own entry in doubt: DP_IS_HOP; DP_GO or DP_IS_STALE: the doubt is over and the entry serves; or the end. */
 static __always_inline enum dp_step dp_flow_doubted(struct dp_work *w, struct dp_flow_fwd *f)
 {
 	__u32 marks = dp_second_marks(w);
 
-	if (!dp_flow_away_counts(w, f) || (marks & DP_GRE_F_FINAL) || dp_is_syn(&w->pkt))
+	if (!dp_flow_away_counts(w, f) || dp_is_syn(&w->pkt))
 		return DP_IS_STALE;
+	if ((marks & DP_GRE_F_FINAL) && f->away_idx == w->tunnel.from_idx)
+		return dp_flow_doubt(w, f);
+	/* A packet that an earlier candidate returns late follows the search. */
+	if (marks & DP_GRE_F_FINAL)
+		return f->state >= DP_DOUBT_CURSOR && !dp_node_other(w->tunnel.edge_idx)
+			       ? dp_hop_doubt(w, f->away_idx)
+			       : DP_IS_STALE;
 	/* If the sender is in doubt as well, its entry is the newer one. */
 	if (marks && f->away_idx == w->tunnel.from_idx)
 		return dp_second_is_search(w) ? DP_IS_STALE : dp_hop_back(w);
@@ -339,6 +347,7 @@ __noinline enum dp_step dp_flow_in(struct __sk_buff *skb)
 		if (out == DP_IS_STALE && dp_flow_is_in_doubt(f)) {
 			f->away_idx = 0;
 			f->edge_idx = 0;
+			f->state %= DP_DOUBT_CURSOR;
 		}
 	}
 	if (f && out == DP_IS_STALE && !dp_flow_is_away(f))

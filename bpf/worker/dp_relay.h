@@ -208,21 +208,6 @@ static __always_inline void dp_second_note(struct dp_work *w, __u32 node_idx)
 	(void)dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
 }
 
-/* Worker with an entry for the flow (of choice.svc_idx) that may be out of date: the previous owner is asked first, unless it is
- * suspect: the flow would wait for an answer that may never come. DP_GO: there is none to ask; DP_IS_HOP; or the end. */
-/* Work: reads choice, pkt; changes hop, tunnel, wrap. */
-__noinline enum dp_step dp_second_ask(void)
-{
-	struct dp_work *w = dp_work_get();
-	__u32 prev_idx = w ? dp_num_find(w->tunnel.seq) : 0;
-
-	if (!w || !dp_node_other(prev_idx) ||
-	    !(dp_hop_is_open(prev_idx) || dp_edge_vouches(w->tunnel.seq)) ||
-	    !dp_hop_take(w->choice.svc_idx, prev_idx))
-		return DP_GO;
-	return dp_hop_doubt(w, prev_idx);
-}
-
 /* Worker without the flow, and without a backend that could take it: to the owner by this worker's own tables, for good.
  * An orphan goes there even if the owner is suspect. DP_IS_HOP, DP_IS_ORPHAN, or the end. */
 /* Work: reads fwd_key, pkt; changes choice, fwd, hop, tunnel, wrap. */

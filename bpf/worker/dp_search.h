@@ -279,6 +279,32 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 	return dp_search_ask(w, w->search.node_idx);
 }
 
+/* Asks the next node for a flow whose entry here may be outdated: first the previous owner that the
+ * edge names, then the former owners from `cursor` on. Those are asked only if this node is the
+ * edge, because it has not seen where its flows went during its own outage. A suspect node is not
+ * asked, because it may never reply. DP_GO: no node is left; DP_IS_HOP; or the end. */
+/* Work: reads choice, pkt; changes hop, search, tunnel, wrap. */
+__noinline enum dp_step dp_search_doubt(__u32 cursor, __u32 asked_idx)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 node_idx = w && !asked_idx ? dp_num_find(w->tunnel.seq) : 0;
+
+	if (!w)
+		return DP_GO;
+	w->search.cursor = cursor;
+	if (!dp_node_other(node_idx) && !dp_node_other(w->tunnel.edge_idx)) {
+		w->search.formers = dp_search_formers(asked_idx);
+		w->search.except_idx = asked_idx;
+		node_idx = dp_search_next();
+	}
+	struct dp_node *node = dp_node_other(node_idx);
+
+	if (!node || !(dp_hop_is_open(node_idx) || dp_edge_vouches(node->node_num)) ||
+	    !dp_hop_take(w->choice.svc_idx, node_idx))
+		return DP_GO;
+	return dp_hop_doubt(w, node_idx);
+}
+
 /* Replies to a worker that asks for a flow which is not here. A search that covers only former
  * owners is told those of this node's table, which may be another region's, and `away_idx`: the
  * node to which this one relays the flow or its client, or 0. DP_IS_HOP, or the end. */

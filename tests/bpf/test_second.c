@@ -265,6 +265,43 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 	}
 }
 
+static void
+test_second_when_the_doubting_worker_is_the_edge_then_former_owners_are_asked(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in first = packet(c, c->edge, 0, 0), in = first;
+		struct bf_in from_near = packet(c, c->prev, FINAL, NUM(BF_SELF));
+		struct bf_in from_far = packet(c, c->edge, FINAL, NUM(BF_SELF));
+		const struct {
+			enum bf_prog prog;
+			const struct bf_in *in;
+			uint32_t to;
+		} steps[] = {
+			{BF_PUB_IN, &in, c->prev},	   {BF_PUB_IN, &in, c->prev},
+			{BF_MESH_IN, &from_near, c->edge}, {BF_MESH_IN, &from_near, c->edge},
+			{BF_PUB_IN, &in, c->edge},
+		};
+		struct dp_flow_fwd f;
+		struct dp_row row;
+		uint32_t at = bf_row_of(svc_of(c));
+
+		in.pkt.outer_src = in.pkt.outer_dst = NULL;
+		expect_here(b, &first, DP_R_DELIVERED_HOST, "before the outage");
+		pass_time(b, 3);
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_rows"), &at, &row), 0);
+		set_formers(b, c, row.owner, BITS(c->prev) | BITS(c->edge));
+		for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++)
+			expect_hop(b, steps[i].prog, steps[i].in, DP_R_PASSED_ON, steps[i].to,
+				   SECOND, BF_SELF, DP_TOKEN_NONE);
+		expect_here(b, &from_far, DP_R_DELIVERED_HOST, "no other worker has the flow");
+		assert_int_equal(entry(b, &first, &f), 0);
+		assert_int_equal(f.away_idx, 0);
+		assert_int_equal(f.state, DP_FLOW_OPEN);
+	}
+}
+
 /* ---- The previous owner ---- */
 
 static void test_second_when_flow_is_here_then_served_by_the_edge_named(void **state)
@@ -483,6 +520,7 @@ int main(void)
 		T(test_second_when_flow_is_not_here_then_passed_back),
 		T(test_second_when_previous_owner_is_given_up_then_here),
 		T(test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked),
+		T(test_second_when_the_doubting_worker_is_the_edge_then_former_owners_are_asked),
 		T(test_second_when_flow_went_on_then_it_ends_there),
 		T(test_second_when_edge_is_unknown_then_dropped),
 		T(test_second_when_sender_is_no_node_then_dropped),
