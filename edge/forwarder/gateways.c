@@ -7,7 +7,8 @@
 #include <linux/neighbour.h>
 #include <string.h>
 
-#define PROBE_MS 2000 /* ask again this often while there is no answer */
+#define CONFIRM_MS 1500 /* in layer 2 mode; the kernel's six probes then take 6 s to fail */
+#define PROBE_MS 2000	/* ask again this often while there is no answer */
 #define UNRESOLVED_MS                                                                              \
 	2000 /* a live gateway answers in milliseconds; the kernel itself gives up after 3 s */
 #define RESOLICIT                                                                                  \
@@ -118,6 +119,13 @@ static void look(struct keeper *k, struct keeper_gw *g)
 	if (n.state & (NUD_PERMANENT | NUD_NOARP)) {
 		g->is_silent = false;
 		return; /* the operator's own */
+	}
+	/* By itself, the kernel trusts an answer for up to 50 s. */
+	if (k->cfg.segment && !k->cfg.hook.path && (out->roles & DP_ROLE_PUBLIC) &&
+	    (n.state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY)) &&
+	    n.confirmed_ago_ms >= CONFIRM_MS) {
+		set_resolicit(out->name);
+		(void)nl_neigh_confirm(k->nl, g->ifindex, &g->addr); /* again on the next tick */
 	}
 	if ((n.state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)) && !is_ours) {
 		if (g->is_silent)

@@ -85,6 +85,7 @@ static void next_hop_cb(const struct nl_route *hop, void *arg)
 	}
 	if (!hop->oif)
 		return;
+	r->list.has_default[hop->family == AF_INET6] |= !hop->dst_bits && !nl_route_is_own(hop);
 	add(r, &hop->gateway, HOST_GATEWAY);
 	if (hop->oif != r->mesh_ifindex) {
 		add_underlay(r, &hop->gateway, 0, UNDERLAY_GATEWAY);

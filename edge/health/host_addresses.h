@@ -26,6 +26,7 @@ struct host_address {
 struct host_addresses { /* sorted by (role, address), each once; comparable as bytes */
 	struct host_address *entry;
 	size_t count;
+	bool has_default[2]; /* a default route for IPv4, and for IPv6 */
 };
 
 /* vips: this node's vip_prefix. The caller frees ret_list->entry. */

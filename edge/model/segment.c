@@ -7,6 +7,8 @@
 
 #define SEGMENT_FLOATING 1u
 #define SEGMENT_PAUSED 2u
+#define SEGMENT_GATEWAY4 4u
+#define SEGMENT_GATEWAY6 8u
 #define CLAIM_HELD 1u
 
 int model_segment_encode(const struct model_segment *s, uint8_t *buf, size_t cap)
@@ -20,7 +22,9 @@ int model_segment_encode(const struct model_segment *s, uint8_t *buf, size_t cap
 	model_pack_key_uint(&p, "r", s->rank);
 	model_pack_key_uint(&p, "f",
 			    (s->is_floating ? SEGMENT_FLOATING : 0) |
-				    (s->is_paused ? SEGMENT_PAUSED : 0));
+				    (s->is_paused ? SEGMENT_PAUSED : 0) |
+				    (s->has_gateway[0] ? SEGMENT_GATEWAY4 : 0) |
+				    (s->has_gateway[1] ? SEGMENT_GATEWAY6 : 0));
 	return model_pack_end(&p);
 }
 
@@ -39,6 +43,8 @@ int model_segment_decode(const uint8_t *buf, size_t len, struct model_segment *r
 		return -EBADMSG;
 	s.is_floating = flags & SEGMENT_FLOATING;
 	s.is_paused = flags & SEGMENT_PAUSED;
+	s.has_gateway[0] = flags & SEGMENT_GATEWAY4;
+	s.has_gateway[1] = flags & SEGMENT_GATEWAY6;
 	*ret_segment = s;
 	return 0;
 }

@@ -16,7 +16,7 @@
 /* How well an edge can serve the VIPs of its segment. Lower is better. */
 enum model_rank {
 	MODEL_RANK_READY,
-	MODEL_RANK_CUT,	   /* it reaches no backend of some service, or its gateway is silent */
+	MODEL_RANK_CUT,	   /* it reaches no backend of some service, or no gateway */
 	MODEL_RANK_BROKEN, /* it cannot receive or forward clients' packets */
 };
 
@@ -25,6 +25,7 @@ struct model_segment {
 	uint8_t rank;	  /* enum model_rank; a later release may use higher numbers */
 	bool is_floating; /* a hook moves the addresses */
 	bool is_paused; /* it keeps its VIPs but takes none: a daemon is not ready, or its hook fails */
+	bool has_gateway[2]; /* a working default route for IPv4, and for IPv6 */
 };
 
 /* An edge's record about one VIP, whose text is the key. The highest term belongs to the edge that took the VIP last. */

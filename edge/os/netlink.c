@@ -568,6 +568,13 @@ int nl_neigh_probe(struct nl *nl, int ifindex, const struct ip_addr *addr)
 	return ask_neigh(nl, RTM_NEWNEIGH, ndm, addr, NULL, NULL);
 }
 
+int nl_neigh_confirm(struct nl *nl, int ifindex, const struct ip_addr *addr)
+{
+	struct ndmsg ndm = {.ndm_ifindex = ifindex, .ndm_state = NUD_PROBE};
+
+	return ask_neigh(nl, RTM_NEWNEIGH, ndm, addr, NULL, NULL);
+}
+
 int nl_neigh_set_stale(struct nl *nl, int ifindex, const struct ip_addr *addr, const uint8_t mac[6])
 {
 	struct ndmsg ndm = {.ndm_ifindex = ifindex, .ndm_state = NUD_STALE};

@@ -147,6 +147,8 @@ int nl_neigh_probe(struct nl *nl, int ifindex, const struct ip_addr *addr);
 /* Make it stale with this MAC unless it is valid by now. */
 int nl_neigh_set_stale(struct nl *nl, int ifindex, const struct ip_addr *addr,
 		       const uint8_t mac[6]);
+/* Makes the kernel probe a resolved neighbour now. The entry stays in use meanwhile. */
+int nl_neigh_confirm(struct nl *nl, int ifindex, const struct ip_addr *addr);
 int nl_neigh_del(struct nl *nl, int ifindex, const struct ip_addr *addr);
 
 #endif

@@ -122,10 +122,14 @@ static bool is_forwarder_stuck(const struct agent *a)
 
 static struct model_segment standing(struct agent *a)
 {
-	const struct segment_state *s = a->segment;
+	struct segment_state *s = a->segment;
 	struct model_segment now = a->cfg.segment;
+	bool is_gateway_silent = s->forwarder.code == -ENETUNREACH && !now.is_floating;
 
-	if (is_cut_off(a) || (s->forwarder.code == -ENETUNREACH && !now.is_floating))
+	if (!is_gateway_silent && !now.is_floating)
+		memcpy(now.has_gateway, a->view->host.has_default, sizeof(now.has_gateway));
+	s->lacks_gateway = agent_segment_lacks_gateway(a, &now);
+	if (is_cut_off(a) || is_gateway_silent || s->lacks_gateway)
 		now.rank = MODEL_RANK_CUT;
 	now.is_paused = !s->has_heard_mesh || !a->link->is_fwd_up || !s->has_watched ||
 			!a->link->forwarder.is_vip_synced || is_forwarder_stuck(a);

@@ -41,6 +41,26 @@ bool agent_segment_has_rival(const struct agent *a, const struct route_node *n)
 	       !strcmp(e.segment.name, a->cfg.segment.name);
 }
 
+bool agent_segment_lacks_gateway(const struct agent *a, const struct model_segment *own)
+{
+	const struct route_view *v = &a->world->view;
+	bool is_missing[2] = {false, false};
+	struct election_edge e;
+
+	for (const struct route_vip *vip = v->vip; vip < v->vip + v->vip_count; vip++) {
+		size_t family = !ip_is_v4(&vip->addr);
+
+		is_missing[family] |=
+			!own->has_gateway[family] && agent_vip_is_within(vip, &a->cfg.self);
+	}
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (route_node_is_up(n) && agent_segment_has_rival(a, n) && read_edge(a, n, &e) &&
+		    ((is_missing[0] && e.segment.has_gateway[0]) ||
+		     (is_missing[1] && e.segment.has_gateway[1])))
+			return true;
+	return false;
+}
+
 const struct route_node *agent_segment_partner(const struct agent *a)
 {
 	const struct route_node *self = agent_world_node(a->world, &a->self);

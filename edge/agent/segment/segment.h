@@ -42,7 +42,7 @@ struct segment_state {
 	struct election_memory memory;
 	enum election_trust trust;
 	bool is_minority; /* an edge that this one misses may reach more of the mesh */
-	bool has_heard_mesh;
+	bool has_heard_mesh, lacks_gateway;
 	bool is_swept;		/* this node has no claim on an address that is no VIP */
 	struct subnets subnets; /* of the public interfaces, on an edge without a segment */
 	size_t on_link_claims;
@@ -66,6 +66,8 @@ void agent_segment_put(struct agent *a, const struct model_segment *segment);
 void agent_claims_sweep(struct agent *a);
 /* Is the node another edge of this node's segment? */
 bool agent_segment_has_rival(const struct agent *a, const struct route_node *n);
+/* Does another edge of the segment have a gateway that this edge lacks for one of its VIPs? A LAN may have none at all. */
+bool agent_segment_lacks_gateway(const struct agent *a, const struct model_segment *own);
 /* The next edge of this node's segment that is up, or NULL. Each edge watches one other, so that all are watched. */
 const struct route_node *agent_segment_partner(const struct agent *a);
 /* Is this VIP of the view one that the node could announce? */

@@ -15,6 +15,7 @@
 static bool is_same_list(const struct host_addresses *x, const struct host_addresses *y)
 {
 	return x->count == y->count &&
+	       !memcmp(x->has_default, y->has_default, sizeof(x->has_default)) &&
 	       (!x->count || !memcmp(x->entry, y->entry, x->count * sizeof(*x->entry)));
 }
 

@@ -87,6 +87,15 @@ lab_wg_up "$HIGHER"
 ethernet_plug
 ok 'the edges agree after the conflict' soon is_well
 
+# The kernel alone would trust the gateway's last answer for at least half an hour.
+lab_in "$A" sysctl -qw net.ipv{4,6}.neigh.eth0.base_reachable_time_ms=3600000
+lab_in "$A" ip neigh replace 10.1.0.1 dev eth0 lladdr 02:00:00:00:00:01 nud reachable
+drop_towards "$A" 'arp saddr ip 10.1.0.1'
+ok 'a holder whose gateway is silent loses the VIP' soon is_at "$B"
+ok '... and status says why' soon eval "lab_ctl $A status | grep 'the gateway does not answer'"
+ethernet_plug
+ok '... and the VIP returns with the gateway' soon is_well
+
 # The survivor knows no neighbour, and receives only the answers to its ping.
 for family in 4 6; do lab_in "$B" ip -$family route flush default; done
 lab_in r-fra nft "table netdev quiet { chain out { type filter hook egress device $B priority 0; policy drop;

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The short test of layer 2 mode: one edge answers ARP and neighbour discovery for a VIP. When that edge loses power, the other
-# edge takes the VIP, and open connections go on.
+# The short test of layer 2 mode: one edge answers ARP and neighbour discovery for a VIP. When that edge loses its default
+# route or power, the other edge takes the VIP, and open connections go on.
 . tests/net/net.sh
 . tests/lab/ethernet.sh
 
@@ -15,7 +15,18 @@ ok 'clients are served over both families, and status has no problem' soon is_se
 
 HOLDER=$(ethernet_holder $VIP4)
 ethernet_connect $VIP4 10 || lab_die "no connections to $VIP4"
+OTHER=$(ethernet_other "$HOLDER")
+reports() { like "$(lab_ctl fra-3 status)" "*$HOLDER*$1*"; } # TEXT
+lab_in "$HOLDER" ip route del default
+ok 'the holder loses its default route, and the other edge serves the VIP' soon ethernet_is_at "$OTHER" $VIP4
+ok '... and status says why' soon reports 'no default route'
+lab_in "$OTHER" ip route del default
+ok 'control: without a gateway on any edge, the VIP returns' soon eval "is \$(ethernet_holder $VIP4) $HOLDER && ! reports 'no default route'"
+ok '... and serves the LAN' soon eval "is \"\$(udp_whoami r-fra $VIP4 7000)\" fra-3"
+for edge in "$HOLDER" "$OTHER"; do lab_in "$edge" ip route add default via 10.1.0.1; done
+ok 'the routes return' soon ethernet_is_at "$HOLDER" $VIP4
+
 ethernet_unplug "$HOLDER"
-ok 'the holder loses power, and the other edge serves both VIPs' soon ethernet_is_at "$(ethernet_other "$HOLDER")" $VIP4 $VIP6
+ok 'the holder loses power, and the other edge serves both VIPs' soon ethernet_is_at "$OTHER" $VIP4 $VIP6
 ok 'no connection broke' is "$(ethernet_broken $VIP4)" 0
 tap_end
