@@ -39,7 +39,7 @@ static void put_ports(const struct model_service *s, struct ctl_out *o, struct c
 	ctl_array(o, &list);
 	for (size_t i = 0; i < s->port_count; i++) {
 		ctl_item(&list);
-		ctl_text(o, ctl_port_text(&s->port[i], text));
+		ctl_text(o, model_port_text(&s->port[i], text));
 	}
 	ctl_end(o, &list);
 }

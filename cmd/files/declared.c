@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
 #include "bpf/abi/dp_abi.h"
 #include "cmd/files/reader.h"
@@ -13,6 +12,7 @@
 #include "cmd/rpc/args.h"
 #include "edge/health/process_watch.h"
 #include "edge/route/quic_id.h"
+#include "gossip/base/hash_table.h"
 
 #define LIST " \t,"
 
@@ -448,13 +448,7 @@ int declared_read(struct declared *d, const char *path, struct err *e)
 
 void declared_free(struct declared *d)
 {
-	struct declared_index *x = d->index, *next;
-
-	HASH_CLEAR(hh, d->index); /* the table; what was in it is still a list */
-	for (; x; x = next) {
-		next = x->hh.next;
-		free(x);
-	}
+	HASH_FREE_ALL(d->index, free);
 	free(d->thing);
 	free(d->at);
 	free(d->faults);

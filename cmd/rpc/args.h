@@ -125,7 +125,6 @@ int ctl_args_policy(const struct ctl_args *a, struct err *e);
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e);
 /* "udp/53", "tcp/5000-5999" or "80/tcp"; and back, 24 bytes. */
 int ctl_port_parse(const char *text, struct model_port *ret_port);
-const char *ctl_port_text(const struct model_port *p, char buf[24]);
 const char *ctl_hash_text(uint8_t hash);
 
 #endif

@@ -56,19 +56,6 @@ int ctl_port_parse(const char *text, struct model_port *ret_port)
 	return 0;
 }
 
-const char *ctl_port_text(const struct model_port *p, char buf[24])
-{
-	const char *proto = p->l4_proto == IPPROTO_TCP	 ? "tcp"
-			    : p->l4_proto == IPPROTO_UDP ? "udp"
-							 : "?";
-
-	if (p->ports.lo == p->ports.hi)
-		snprintf(buf, 24, "%s/%u", proto, p->ports.lo);
-	else
-		snprintf(buf, 24, "%s/%u-%u", proto, p->ports.lo, p->ports.hi);
-	return buf;
-}
-
 static int read_name(const char *method, const char *param, const char *text,
 		     char ret_name[MODEL_NAME_MAX], struct err *e)
 {

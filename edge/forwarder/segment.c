@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include <uthash.h>
 
 #include "edge/base/log.h"
 #include "edge/os/subnets.h"
+#include "gossip/base/hash_table.h"
 
 /* The gaps between announcements. One may be lost, and the last gap repeats: a switch forgets a MAC after five minutes. */
 static const uint32_t announce_gap_ms[] = {100, 900, 2000, 5000, 60000};
@@ -569,18 +569,12 @@ int keeper_segment_open(struct keeper *k, struct err *e)
 void keeper_segment_close(struct keeper *k)
 {
 	struct keeper_segment *s = k->segment;
-	struct segment_vip *v, *next;
 
 	if (!s)
 		return;
 	keeper_hooks_kill(s->hook);
 	close_listener(s);
-	v = s->vips;
-	HASH_CLEAR(hh, s->vips);
-	for (; v; v = next) {
-		next = v->hh.next;
-		free(v);
-	}
+	HASH_FREE_ALL(s->vips, free);
 	if (s->packet_fd >= 0)
 		close(s->packet_fd);
 	free(s);

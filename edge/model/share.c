@@ -98,6 +98,16 @@ const char *model_proto_text(uint8_t l4_proto)
 	return l4_proto == IPPROTO_TCP ? "tcp" : l4_proto == IPPROTO_UDP ? "udp" : "?";
 }
 
+const char *model_port_text(const struct model_port *p, char buf[24])
+{
+	if (p->ports.lo == p->ports.hi)
+		snprintf(buf, 24, "%s/%u", model_proto_text(p->l4_proto), p->ports.lo);
+	else
+		snprintf(buf, 24, "%s/%u-%u", model_proto_text(p->l4_proto), p->ports.lo,
+			 p->ports.hi);
+	return buf;
+}
+
 uint16_t model_share_first_kept(const struct model_share *sh, const struct model_service *s,
 				const struct model_port *ports)
 {

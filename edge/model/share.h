@@ -52,6 +52,7 @@ bool model_service_has_port(const struct model_service *s, struct model_host_por
 int model_host_port_cmp(const void *a,
 			const void *b); /* for qsort() and bsearch(); ignores flags */
 const char *model_proto_text(uint8_t l4_proto);
+const char *model_port_text(const struct model_port *p, char buf[24]);
 
 /* The lowest port within `ports` that the host keeps from the service, or 0. */
 uint16_t model_share_first_kept(const struct model_share *sh, const struct model_service *s,

@@ -6,6 +6,7 @@
 #include "cmd/rpc/args.h"
 #include "edge/base/duration.h"
 #include "edge/route/quic_id.h"
+#include "edge/model/share.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -37,7 +38,7 @@ static void try_numbers(const char *text)
 	char buf[64];
 
 	if (!ctl_port_parse(text, &port[0]) &&
-	    (ctl_port_parse(ctl_port_text(&port[0], buf), &port[1]) ||
+	    (ctl_port_parse(model_port_text(&port[0], buf), &port[1]) ||
 	     port[0].l4_proto != port[1].l4_proto || port[0].ports.lo != port[1].ports.lo ||
 	     port[0].ports.hi != port[1].ports.hi))
 		abort();

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "edge/agent/flows/internal.h"
+#include "gossip/base/hash_table.h"
 
 #define WINDOW 32    /* open queries of one survey: their replies must not crowd out gossip */
 #define RETRY_MS 250 /* without a reply */
@@ -235,17 +236,12 @@ void agent_flows_recv(struct agent *a, const struct node_id *sender, const struc
 void agent_surveys_close(struct agent *a)
 {
 	struct agent_surveys *all = &a->flows->surveys;
-	struct silent_node *n = all->silent, *next_node;
 	struct survey *next;
 
 	for (struct survey *s = LIST_FIRST(&all->open); s; s = next) {
 		next = LIST_NEXT(s, link);
 		finish(s);
 	}
-	HASH_CLEAR(hh, all->silent);
-	for (; n; n = next_node) {
-		next_node = n->hh.next;
-		free(n);
-	}
+	HASH_FREE_ALL(all->silent, free);
 	agent_timer_close(&all->timer);
 }

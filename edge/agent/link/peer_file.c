@@ -13,6 +13,7 @@
 #include "edge/agent/link/peers.h"
 #include "edge/base/log.h"
 #include "gossip/base/mp.h"
+#include "gossip/base/hash_table.h"
 
 #define FORMAT 1
 #define ENTRY_BYTES_MAX 128
@@ -39,19 +40,8 @@ struct peer_sent *agent_peer_sent(struct agent_peers *f, const struct peer_setti
 
 void agent_peers_forget(struct agent_peers *f)
 {
-	struct peer_holder *h = f->holders;
-	struct peer_sent *p = f->sent;
-
-	HASH_CLEAR(hh, f->holders);
-	HASH_CLEAR(hh, f->sent);
-	for (void *next; h; h = next) {
-		next = h->hh.next;
-		free(h);
-	}
-	for (void *next; p; p = next) {
-		next = p->hh.next;
-		free(p);
-	}
+	HASH_FREE_ALL(f->holders, free);
+	HASH_FREE_ALL(f->sent, free);
 }
 
 /* ---- writing */

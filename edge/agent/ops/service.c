@@ -7,16 +7,6 @@
 #include "edge/agent/ops/ops.h"
 #include "edge/model/share.h"
 
-static const char *port_text(const struct model_port *p, char buf[32])
-{
-	if (p->ports.lo == p->ports.hi)
-		snprintf(buf, 32, "%s/%u", model_proto_text(p->l4_proto), p->ports.lo);
-	else
-		snprintf(buf, 32, "%s/%u-%u", model_proto_text(p->l4_proto), p->ports.lo,
-			 p->ports.hi);
-	return buf;
-}
-
 static bool ports_overlap(const struct model_port *a, const struct model_port *b)
 {
 	return a->l4_proto == b->l4_proto && a->ports.lo <= b->ports.hi &&
@@ -34,10 +24,11 @@ int agent_service_clash(const struct model_service *s, const struct model_servic
 		for (size_t i = 0; i < s->port_count; i++)
 			for (size_t k = 0; k < other->port_count; k++)
 				if (ports_overlap(&s->port[i], &other->port[k]))
-					return err_set(
-						e, -EEXIST, "vip %s %s belongs to service %s",
-						model_vip_text(&s->vip[v], ip),
-						port_text(&other->port[k], port), other->name);
+					return err_set(e, -EEXIST,
+						       "vip %s %s belongs to service %s",
+						       model_vip_text(&s->vip[v], ip),
+						       model_port_text(&other->port[k], port),
+						       other->name);
 	}
 	return 0;
 }
@@ -78,11 +69,12 @@ static int check_ports(const struct model_service *s, struct err *e)
 			return err_set(
 				e, -EINVAL,
 				"port %s: expected 1 to 65535, and at most %d ports in a range",
-				port_text(p, one), MODEL_RANGE_MAX);
+				model_port_text(p, one), MODEL_RANGE_MAX);
 		for (size_t k = 0; k < i; k++)
 			if (ports_overlap(p, &s->port[k]))
 				return err_set(e, -EINVAL, "ports %s and %s overlap",
-					       port_text(p, one), port_text(&s->port[k], two));
+					       model_port_text(p, one),
+					       model_port_text(&s->port[k], two));
 	}
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include "bpf/abi/dp_segment_abi.h"
 #include "edge/agent/segment/segment.h"
 #include "gossip/base/hash.h"
+#include "gossip/base/hash_table.h"
 
 /* A tunnel must be silent for so long before VIPs move. With 20 % loss, tunnels count as cut several times a minute. */
 #define CUT_MS 3000
@@ -362,11 +363,5 @@ void agent_segment_open(struct agent *a)
 
 void agent_segment_free(struct agent *a)
 {
-	struct held_vip *v = a->segment->vips, *next;
-
-	HASH_CLEAR(hh, a->segment->vips);
-	for (; v; v = next) {
-		next = v->hh.next;
-		free(v);
-	}
+	HASH_FREE_ALL(a->segment->vips, free);
 }

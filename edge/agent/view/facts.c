@@ -6,6 +6,7 @@
 
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
+#include "gossip/base/hash_table.h"
 
 /* The kinds of record that become facts. A new kind needs a name here, a case in decode() and a member of union fact_value. */
 const char *agent_fact_kind_name(uint8_t kind)
@@ -103,12 +104,17 @@ static enum agent_change health_changed(struct agent *a, const struct fact_id *i
 	return is->state == MODEL_HEALTH_FAILING ? AGENT_URGENT : AGENT_HEALTH;
 }
 
+static void free_fact(struct fact *f)
+{
+	free(f->value);
+	free(f);
+}
+
 static enum agent_change remove_fact(struct agent *a, struct fact *f)
 {
 	agent_fact_changed(a, f, true);
 	HASH_DEL(a->view->facts, f);
-	free(f->value);
-	free(f);
+	free_fact(f);
 	return AGENT_CHANGED;
 }
 
@@ -197,14 +203,7 @@ enum agent_change agent_record_apply(struct agent *a, const struct record *r,
 
 void agent_facts_free(struct agent *a)
 {
-	struct fact *f = a->view->facts;
-
-	HASH_CLEAR(hh, a->view->facts);
-	for (struct fact *next; f; f = next) {
-		next = f->hh.next;
-		free(f->value);
-		free(f);
-	}
+	HASH_FREE_ALL(a->view->facts, free_fact);
 }
 
 const struct model_seed *agent_seed(const struct agent *a)

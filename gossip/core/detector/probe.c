@@ -68,7 +68,6 @@ static struct probe *probe_new(struct gossip_core *c, enum probe_role role, stru
 			    .m = m,
 			    .addr = *addr,
 			    .cookie = core_random(c),
-			    .start_ms = c->now_ms,
 			    .sent_ms = c->now_ms,
 			    .next_ms = c->now_ms + life_ms};
 	return p;

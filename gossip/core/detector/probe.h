@@ -39,7 +39,7 @@ struct probe {
 	struct gossip_addr addr;
 	uint64_t cookie;
 	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
-	uint64_t start_ms, sent_ms, next_ms;
+	uint64_t sent_ms, next_ms;
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
 	bool is_sent, is_data_acked, is_pinged, is_helped;
 	struct member *helper[PROBE_HELPERS];

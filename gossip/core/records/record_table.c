@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "gossip/core/context/queue.h"
+#include "gossip/base/hash_table.h"
 
 void digest_bytes(const struct digest *d, uint8_t ret[16])
 {
@@ -366,7 +367,6 @@ fail:
 void table_free_all(struct gossip_core *c)
 {
 	struct records *t = c->records;
-	struct origin *o = t->origins, *next;
 
 	HASH_CLEAR(hh, t->table);
 	for (size_t i = 0; i < t->rec_count; i++) {
@@ -374,9 +374,5 @@ void table_free_all(struct gossip_core *c)
 		free(t->recs[i]);
 	}
 	free(t->recs);
-	HASH_CLEAR(hh, t->origins);
-	for (; o; o = next) {
-		next = o->hh.next;
-		free(o);
-	}
+	HASH_FREE_ALL(t->origins, free);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Messages and parameters of the control socket, without a socket. */
 #include "tests/unit/cmd/ctl_clients.h"
+#include "edge/model/share.h"
 
 static void test_scan_when_fed_byte_by_byte_then_finds_the_same_end(void **state)
 {
@@ -251,7 +252,7 @@ static void test_port_parse_when_in_either_order_then_the_same(void **state)
 	(void)state;
 	for (size_t i = 0; i < COUNT(same); i++) {
 		assert_int_equal(ctl_port_parse(same[i][0], &p), 0);
-		assert_string_equal(ctl_port_text(&p, text), same[i][1]);
+		assert_string_equal(model_port_text(&p, text), same[i][1]);
 	}
 	for (size_t i = 0; i < COUNT(bad); i++)
 		assert_int_equal(ctl_port_parse(bad[i], &p), -EINVAL);
