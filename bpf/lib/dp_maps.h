@@ -14,39 +14,30 @@
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_reasons.h"
 
+/* Arrays have a 32-bit index as their key. User space maps a DP_MMAP_ARRAY into its memory. */
+#define DP_ARRAY_OF(map_type, flags, name, value_type, count)                                      \
+	struct {                                                                                   \
+		__uint(type, map_type);                                                            \
+		__uint(max_entries, count);                                                        \
+		__uint(map_flags, flags);                                                          \
+		__type(key, __u32);                                                                \
+		__type(value, value_type);                                                         \
+	} name SEC(".maps")
+#define DP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, 0, __VA_ARGS__)
+#define DP_MMAP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, __VA_ARGS__)
+#define DP_PERCPU_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_PERCPU_ARRAY, 0, __VA_ARGS__)
+
 /* 0 -> facts about this host. Writer edgefwd; readers all programs. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_host);
-} dp_host SEC(".maps");
+DP_ARRAY(dp_host, struct dp_host, 1);
 
 /* 0 -> what gossip says about this node. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_self);
-} dp_self SEC(".maps");
+DP_ARRAY(dp_self, struct dp_self, 1);
 
 /* 0 -> heartbeats. Writers and readers: edgefwd and edged; no program looks at it. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_beat);
-} dp_beat SEC(".maps");
+DP_MMAP_ARRAY(dp_beat, struct dp_beat, 1);
 
 /* VIP index -> address, directories, policy. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_vip);
-} dp_vip SEC(".maps");
+DP_MMAP_ARRAY(dp_vip, struct dp_vip, 4096);
 
 /* address -> VIP index. Writer edged; readers XDP and TC, only where dp_vipslot sends them. Full: edged's write fails and it
  * says so. */
@@ -58,67 +49,25 @@ struct {
 } dp_vipmap SEC(".maps");
 
 /* dp_vip_slot(address) -> VIP index, none, or ask. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_VIP_SLOTS);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_vipslot SEC(".maps");
+DP_MMAP_ARRAY(dp_vipslot, __u32, DP_VIP_SLOTS);
 
 /* directory * 256 + (port >> 8) -> page. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 8192 * DP_PORTS_PER_PAGE);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_portdir SEC(".maps");
+DP_MMAP_ARRAY(dp_portdir, __u32, 8192 * DP_PORTS_PER_PAGE);
 
 /* page * 256 + (port & 255) -> service. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 8192 * DP_PORTS_PER_PAGE);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_portpage SEC(".maps");
+DP_MMAP_ARRAY(dp_portpage, __u32, 8192 * DP_PORTS_PER_PAGE);
 
 /* service -> its table and policy. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_svc);
-} dp_svc SEC(".maps");
+DP_MMAP_ARRAY(dp_svc, struct dp_svc, 4096);
 
 /* row -> (owner, previous owner): the Maglev tables of all services. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1 << 20);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_row);
-} dp_rows SEC(".maps");
+DP_MMAP_ARRAY(dp_rows, struct dp_row, 1 << 20);
 
 /* backend -> (state, node, token) in one word. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 16384);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, __u64);
-} dp_backend SEC(".maps");
+DP_MMAP_ARRAY(dp_backend, __u64, 16384);
 
 /* node -> state and mesh address. Writer edged; readers XDP and TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_node);
-} dp_node SEC(".maps");
+DP_MMAP_ARRAY(dp_node, struct dp_node, 4096);
 
 /* mesh address -> node: who may send us GRE. Writer edged; reader dp_tc_mesh_in. Full: edged's write fails. */
 struct {
@@ -137,12 +86,7 @@ struct {
 } dp_num SEC(".maps");
 
 /* node -> its neighbour on a mesh over Ethernet. Writer edgefwd; reader XDP. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, struct dp_l2);
-} dp_l2 SEC(".maps");
+DP_ARRAY(dp_l2, struct dp_l2, 4096);
 
 /* server id of a connection id -> backend. Writer edged; readers XDP and TC. Full: edged's write fails. */
 struct {
@@ -162,12 +106,7 @@ struct {
 } dp_filter SEC(".maps");
 
 /* hash of an address -> this machine's own address there. Writers edgefwd, and TC for the interface; reader TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_OWN_SLOTS);
-	__type(key, __u32);
-	__type(value, struct dp_own);
-} dp_own SEC(".maps");
+DP_ARRAY(dp_own, struct dp_own, DP_OWN_SLOTS);
 
 /* A program on this machine that asks a backend on this machine: the client that the backend sees -> the real one. With is_later
  * cport_be and bport_be are the id of a reply in fragments. Writer and reader TC (bpf/worker/dp_own.h). Full: the least recently used goes, and
@@ -193,45 +132,19 @@ struct {
 } dp_alias SEC(".maps");
 
 /* 0 -> switches. Writer edged; readers all programs. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_ctl);
-} dp_ctl SEC(".maps");
+DP_MMAP_ARRAY(dp_ctl, struct dp_ctl, 1);
 
 /* token slot -> a backend of this worker. Writer edged; readers TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_LOCAL_MAX);
-	__type(key, __u32);
-	__type(value, struct dp_local);
-} dp_local SEC(".maps");
+DP_ARRAY(dp_local, struct dp_local, DP_LOCAL_MAX);
 
 /* enum dp_reason -> packets. Writer every program, one per exit; readers edged, edgectl. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, DP_REASON_SLOTS);
-	__type(key, __u32);
-	__type(value, __u64);
-} dp_reason SEC(".maps");
+DP_PERCPU_ARRAY(dp_reason, __u64, DP_REASON_SLOTS);
 
 /* service -> packets and bytes: chosen here as an edge, or delivered here as a worker. Writers XDP, TC; reader edged. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, struct dp_stat);
-} dp_svc_stat SEC(".maps");
+DP_PERCPU_ARRAY(dp_svc_stat, struct dp_stat, 4096);
 
 /* backend -> the same. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 16384);
-	__type(key, __u32);
-	__type(value, struct dp_stat);
-} dp_be_stat SEC(".maps");
+DP_PERCPU_ARRAY(dp_be_stat, struct dp_stat, 16384);
 
 /* Assured flows of this worker, by what the client sent. Writers and readers TC. Full: the least recently used goes; no flood of new
  * flows comes here. */
@@ -251,12 +164,7 @@ struct {
 } dp_rev SEC(".maps");
 
 /* All other flows, both ways. Writers and readers TC. Full: within a set, an entry that was not looked up lately goes. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_YOUNG_SETS(65536));
-	__type(key, __u32);
-	__type(value, struct dp_young);
-} dp_young SEC(".maps");
+DP_ARRAY(dp_young, struct dp_young, DP_YOUNG_SETS(65536));
 
 /* Where an older edgefwd kept them (dp_young.h): its own stand in the place of these. */
 struct {
@@ -274,20 +182,10 @@ struct {
 } dp_rev_new SEC(".maps");
 
 /* port of this host -> the backend there. Writer and reader TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_BPORTS);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_bport SEC(".maps");
+DP_ARRAY(dp_bport, __u32, DP_BPORTS);
 
 /* hash of a client -> an edge for replies whose own edge is down. Writer edged; readers TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_MEET_ROWS);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_meet SEC(".maps");
+DP_ARRAY(dp_meet, __u32, DP_MEET_ROWS);
 
 /* service -> the nodes that may have its flows. Writer edged; readers XDP and TC. It has room for
  * every service index. */
@@ -324,12 +222,7 @@ struct dp_hops {
 	__u64 window;
 	__u64 used;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1 << DP_HOPS_BITS);
-	__type(key, __u32);
-	__type(value, struct dp_hops);
-} dp_hops SEC(".maps");
+DP_ARRAY(dp_hops, struct dp_hops, 1 << DP_HOPS_BITS);
 
 /* enum dp_rate_kind -> answers given in the window under way, per CPU. Writers and readers: who answers. */
 enum dp_rate_kind {
@@ -343,12 +236,7 @@ struct dp_rate {
 	__u64 window;
 	__u64 used;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, DP_RATE_KINDS);
-	__type(key, __u32);
-	__type(value, struct dp_rate);
-} dp_rate SEC(".maps");
+DP_PERCPU_ARRAY(dp_rate, struct dp_rate, DP_RATE_KINDS);
 
 /* service -> its rates, as dp_meter.h keeps them. Writers and readers XDP and TC, for services with DP_SVC_GATE. */
 struct dp_gate {
@@ -358,12 +246,7 @@ struct dp_gate {
 	__u64 syn_tc_due; /* SYNs that XDP did not see */
 	__u64 pad[4];	  /* a cache line each: a flood on one service slows no other */
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, struct dp_gate);
-} dp_gate SEC(".maps");
+DP_ARRAY(dp_gate, struct dp_gate, 4096);
 
 /* service -> packets that this CPU has taken from its rate and not used yet. */
 struct dp_lot {
@@ -371,12 +254,7 @@ struct dp_lot {
 	__u32 left;
 	__u32 pad;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, struct dp_lot);
-} dp_lot SEC(".maps");
+DP_PERCPU_ARRAY(dp_lot, struct dp_lot, 4096);
 
 /* source prefix at a service -> its rate. Writers and readers XDP and TC, for services with source_pps. Full: the least
  * recently used goes, and may begin anew. */

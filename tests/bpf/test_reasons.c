@@ -50,14 +50,15 @@ static void test_doc_when_reason_exists_then_listed(void **state)
 static void test_doc_when_map_exists_then_listed(void **state)
 {
 	char *doc = read_all("docs/design/bpf-maps.md"), *maps = read_all("bpf/lib/dp_maps.h"),
-	     name[16], quoted[20];
+	     name[16], quoted[24];
 
 	(void)state;
-	for (char *at = maps; (at = strstr(at, "} dp_")); at++) {
-		if (sscanf(at, "} %15[a-z0-9_] SEC", name) != 1)
+	for (char *at = maps; *at; at++) {
+		if (sscanf(at, "} dp_%15[a-z0-9_]", name) != 1 &&
+		    sscanf(at, "ARRAY(dp_%15[a-z0-9_]", name) != 1)
 			continue;
 
-		snprintf(quoted, sizeof(quoted), "`%s`", name);
+		snprintf(quoted, sizeof(quoted), "`dp_%s`", name);
 		if (!strstr(doc, quoted))
 			fail_msg("docs/design/bpf-maps.md lacks the map %s", quoted);
 	}
