@@ -66,8 +66,22 @@ tidy() { # FILE FLAGS FILTER
 	return 1
 }
 
+# Prints what a script can see of a library: the files that it sources, its functions, its arrays and the variables that it reads.
+outline() { # FILE
+	local code
+	local -x LC_ALL=C
+	code=$(grep -vE '^\s*#' "$1")
+	grep -E '^\s*(\. |# shellcheck source=)' "$1"
+	grep -oE '^\w+\(\)' <<<"$code" | sed 's/$/ { :; }/'
+	grep -oE '\w+=\(' <<<"$code" | sort -u | sed 's/$/)/'
+	grep -oE 'declare -g?[aA]g?( \w+(=\(\))?)+' <<<"$code"
+	echo ": $(grep -oP '(?<!\\)\$(\{[#!]?)?\K[A-Za-z_]\w*' <<<"$code" | sort -u | sed 's/^/$/' | xargs)"
+}
+
 shell() { # FILE FIRST-LAST...
 	local found
+	# The libraries cost ten times as much as a test that sources them. They are read again only to confirm a finding.
+	if [[ $1 = tests/net/*/test_*.sh ]] && (cd "$outlines" && shellcheck --norc -x -S warning - >/dev/null) <"$1"; then return; fi
 	found=$(shellcheck -S warning -f gcc "$1" | awk -F: -v ranges="${*:2}" '
 		BEGIN { n = split(ranges, range, " ") }
 		{ for (i = 1; i <= n; i++) { split(range[i], at, "-"); if ($2 >= at[1] + 0 && $2 <= at[2] + 0) print } }')
@@ -96,7 +110,14 @@ look() { # FILE FIRST-LAST...
 mkdir -p "$passed"
 find "$passed" -type f -mtime +30 -delete
 tidy_version=$(clang-tidy --version)
-export cflags bpf_cflags passed tidy_version
+outlines=$(mktemp -d)
+trap 'rm -rf "$outlines"' EXIT
+for library in $(git ls-files tests/{lab,lib,net}/'*.sh' ':!*/test_*.sh'); do
+	mkdir -p "$outlines/${library%/*}"
+	outline "$library" >"$outlines/$library"
+done
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # fewer page faults
+export outlines cflags bpf_cflags passed tidy_version
 export -f tidy shell look
 new_lines | xargs -r -P "$(nproc)" -L 1 bash -c 'look "$@"' look || bad=1
 exit $bad
