@@ -87,6 +87,17 @@ lab_wg_up "$HIGHER"
 ethernet_plug
 ok 'the edges agree after the conflict' soon is_well
 
+# The healthy edge still reaches the other one's kernel, so it is not cut off.
+has_metric() { is "$(lab_in "$1" ip -j route show proto 237 | jq '.[0].metric')" "$2"; } # EDGE METRIC
+is_long_headless() { lab_ctl "$A" --json node list | jq -e 'any(.nodes[]; .state == "headless" and .since_ms > 32000)'; }
+lab_kill "$B" edged USR1
+lab_nap 30 # no edge changes its metric sooner
+ok 'control: an edge without edged raises its metric' soon eval "is_long_headless && has_metric $B 2000"
+ok 'the healthy edge keeps its metric' has_metric "$A" 100
+ok '... and does not report that it is cut off' is "$(lab_ctl "$A" --json status | jq 'any(.problem_list[]; .id == "edge_stale")')" false
+lab_start "$B" edged
+ok 'the edges agree when edged is back' soon is_well
+
 # The kernel alone would trust the gateway's last answer for at least half an hour.
 lab_in "$A" sysctl -qw net.ipv{4,6}.neigh.eth0.base_reachable_time_ms=3600000
 lab_in "$A" ip neigh replace 10.1.0.1 dev eth0 lladdr 02:00:00:00:00:01 nud reachable
