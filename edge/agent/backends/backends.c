@@ -126,7 +126,7 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	};
 
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
-	want.live = o->has_way && want.svc_idx;
+	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx;
 	agent_ports_update(o, &want);
 	return want;
 }

@@ -10,6 +10,23 @@
 #define LOOK_MS 100   /* between two looks at all ways, however often routes change */
 #define LOOK_SHARE 10 /* and looking takes a tenth of the time at most */
 
+/* Sockets outlive an address of the host, which may return with the next DHCP lease. So their connections wait for reset_after,
+ * which does not run while this node is cut off. */
+static void keep_connections(struct own_backend *o)
+{
+	struct agent *a = o->agent;
+	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, o->model.service);
+	uint32_t after_s = v ? v->service.policy.reset_after_s : 0;
+
+	if (o->has_way || a->view->contact == ROUTE_ALONE) {
+		o->kept_until_ms =
+			agent_now_ms(a) + 1000ull * (after_s ? after_s : MODEL_RESET_AFTER_S);
+	} else if (agent_now_ms(a) >= o->kept_until_ms) {
+		o->kept_until_ms = 0;
+		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
+	}
+}
+
 /* `why` is NULL if the way works. The way to a guest that is gone is kept, so that guests.c sees it return. */
 static void set_way(struct own_backend *o, const struct deliver_way *way, const char *why)
 {
@@ -17,6 +34,10 @@ static void set_way(struct own_backend *o, const struct deliver_way *way, const 
 	if (why && (o->has_way || o->absence != FAULT_NO_WAY))
 		agent_log("warn", "backend_unreachable", "backend=%s why=\"%s\"", o->key, why);
 	snprintf(o->way_text, sizeof(o->way_text), "%s", why ? why : "");
+	if (why && !o->way.ifindex && (o->has_way || o->kept_until_ms))
+		keep_connections(o);
+	else
+		o->kept_until_ms = 0;
 	o->has_way = !why;
 	if (o->has_way || way->ifindex)
 		o->way = *way;

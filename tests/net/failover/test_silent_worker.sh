@@ -61,6 +61,29 @@ open_flows datagrams $BOTH DGRAM
 lab_ctl fra-1 backend add both "$(lab_addr4 fra-1):7000" --check tcp >/dev/null
 ok 'the edge adds its own backend to one' soon passing fra-1 3
 
+# The worker loses a backend's address for a while, as with a DHCP lease.
+LEASED=198.51.100.3
+lease() { lab_in fra-2 ip addr "$1" 10.9.9.9/32 dev lo; } # add|del
+lease add
+lab_in r-fra ip route add $LEASED via "$(lab_addr4 fra-1)" metric 9999
+lab_ctl fra-2 service add leased --vip $LEASED --port tcp/7000 --policy reset_after=1m >/dev/null
+lab_ctl fra-2 backend add leased 10.9.9.9:7000 --check tcp >/dev/null
+soon announced $LEASED
+open_flows renewed $LEASED STREAM
+open_flows expired $LEASED STREAM
+lease del
+soon passing fra-1 3
+ask renewed
+ok 'clients of a lost address retransmit' soon eval "lab_in c ss -Hti dst $LEASED | grep backoff"
+lease add
+ok '... and their connections survive' answers renewed fra-2
+lab_ctl fra-2 service set leased reset_after=1s >/dev/null
+lease del
+ask expired
+ok 'control: they are reset if the address stays away' answers expired reset
+lab_ctl fra-2 backend rm leased/10.9.9.9:7000 --force >/dev/null
+lab_ctl fra-2 service rm leased >/dev/null
+
 mute
 ok 'the edge declares the silent worker dead' soon lab_state fra-1 fra-2 dead
 ok '... reports that the last backend is down' soon eval "lab_ctl fra-1 route show only | grep -q 'its node is down'"
