@@ -366,6 +366,18 @@ bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_
 	if (backend_idx >= a->world->view.backend_count)
 		return false;
 	*ret_health = a->world->health[backend_idx];
+	if (a->world->node[a->world->backend[backend_idx].node_idx].is_summary)
+		return true;
+	const struct fact *f = a->world->fact[backend_idx];
+
+	/* The writer's wall clock may differ from this node's, so the record's arrival dates the change where it can. */
+	f = f ? agent_fact_get(a, &f->id.writer, MODEL_KIND_HEALTH, f->id.key) : NULL;
+	if (f && f->u.health.changed_unix_ms == ret_health->changed_unix_ms) {
+		uint64_t heard_unix_ms = agent_unix_ms() - (agent_now_ms(a) - f->heard_ms);
+
+		if (f->is_prompt || heard_unix_ms < ret_health->changed_unix_ms)
+			ret_health->changed_unix_ms = heard_unix_ms;
+	}
 	return true;
 }
 

@@ -8,6 +8,8 @@
 #include "edge/base/log.h"
 #include "gossip/base/hash_table.h"
 
+#define SYNC_MS 2000 /* after a node appears, its older records may arrive for so long */
+
 /* The kinds of record that become facts. A new kind needs a name here, a case in decode() and a member of union fact_value. */
 const char *agent_fact_kind_name(uint8_t kind)
 {
@@ -145,6 +147,14 @@ static enum agent_change put_fact(struct agent *a, const struct fact_id *id, con
 		}
 		f->id = *id;
 		HASH_ADD(hh, a->view->facts, id, sizeof(f->id), f);
+	}
+	if (id->kind == MODEL_KIND_HEALTH &&
+	    f->u.health.changed_unix_ms != u->health.changed_unix_ms) {
+		const struct route_node *n = agent_world_node(a->world, &id->writer);
+
+		f->heard_ms = agent_now_ms(a);
+		f->is_prompt =
+			n && n->state == GOSSIP_ALIVE && f->heard_ms >= n->state_ms + SYNC_MS;
 	}
 	memcpy(&f->u, u, sizeof(*u));
 	free(f->value);

@@ -28,9 +28,11 @@ struct fact {
 	} u;
 	uint8_t *value; /* as it came */
 	size_t value_len;
-	size_t at;	 /* of a backend: 1 + its index in the world, 0 = it is not in there */
-	uint64_t end_ms; /* of a countdown, or a drain that has had one: by agent_now_ms() */
-	bool is_expired; /* of a drain */
+	size_t at;	   /* of a backend: 1 + its index in the world, 0 = it is not in there */
+	uint64_t end_ms;   /* of a countdown, or a drain that has had one: by agent_now_ms() */
+	bool is_expired;   /* of a drain */
+	bool is_prompt;	   /* of a health record: its last change arrived as it happened */
+	uint64_t heard_ms; /* when that change arrived, by agent_now_ms() */
 	UT_hash_handle hh;
 };
 

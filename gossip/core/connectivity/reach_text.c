@@ -63,7 +63,10 @@ const char *reach_finding_text(const struct reach_look *l, const struct reach_fi
 {
 	const struct reach_node *a = &l->node[f->a];
 	const char *b = f->b == REACH_NOBODY ? "" : l->node[f->b].name;
+	bool others = false;
 
+	for (size_t i = 0; i < l->node_count; i++)
+		others |= i != f->a && i != f->b && l->node[i].is_up;
 	switch (f->kind) {
 	case REACH_FOUND_TWIN:
 		if (f->b != REACH_NOBODY)
@@ -101,14 +104,12 @@ const char *reach_finding_text(const struct reach_look *l, const struct reach_fi
 			 a->name, b, b, a->name);
 		break;
 	case REACH_FOUND_TUNNEL:
-		snprintf(buf, REACH_TEXT_MAX,
-			 "the tunnel between %s and %s loses packets, although other nodes reach "
-			 "both",
-			 a->name, b);
+		snprintf(buf, REACH_TEXT_MAX, "the tunnel between %s and %s loses packets%s",
+			 a->name, b, others ? ", although other nodes reach both" : "");
 		break;
 	case REACH_FOUND_UNHEARD:
-		snprintf(buf, REACH_TEXT_MAX,
-			 "node %s receives nothing from %s, although other nodes do", a->name, b);
+		snprintf(buf, REACH_TEXT_MAX, "node %s receives no gossip from %s%s", a->name, b,
+			 others ? ", although other nodes do" : "");
 		break;
 	}
 	return buf;

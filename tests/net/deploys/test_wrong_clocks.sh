@@ -39,6 +39,10 @@ ok 'it is drained for 15 minutes' drain 15m
 ok "control: the edge's clock is ahead, and the writer's is behind" is "$(days_ahead edge) $(days_ahead worker)" '1 -1'
 ok 'the edge applies the drain' soon is_avoided
 ok '... and knows the remaining time' has_time_left
+is_new() { lab_ctl edge --json backend show "worker/app/$(lab_addr4 worker):7002" | jq -e '.backends[0] | .health == "failing" and .changed_ms > 0 and .changed_ms < 600000'; }
+soon eval "lab_ctl edge --json node list | jq -e 'all(.nodes[]; .state == \"alive\" and .since_ms > 3000)'" >/dev/null
+lab_ctl worker backend add app "$(lab_addr4 worker):7002" --check tcp >/dev/null
+ok 'the edge knows for how long a backend has been failing' soon is_new
 set_clock worker +9d
 restart_with_clock edge +5d
 ok 'both clocks step forward and the edge restarts: the drain remains' soon is_avoided
