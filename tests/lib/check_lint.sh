@@ -50,6 +50,15 @@ printf '#!/bin/bash\ncd /tmp\n' >new.sh
 git add -A
 expect 'new lines in older files, and a new one' 1 '^renamed.c:8:.*sizeof' '^renamed.sh:5:.*SC2164' '^bpf/renamed.h:7:.*null' '^new.sh:2:.*SC2164'
 
+commit
+base=HEAD
+mkdir -p tests/net/feature
+printf '#!/bin/bash\nLIST=(a b)\necho "${LIST[@]}" "$SETTING"\n' >tests/net/library.sh
+printf '#!/bin/bash\n. tests/net/library.sh\nSETTING=1\nSETING=1\n' >tests/net/feature/test_typo.sh
+printf '#!/bin/bash\n. tests/net/library.sh\necho "$LIST"\n' >tests/net/feature/test_array.sh
+git add -A
+expect 'tests that misuse a library' 1 'test_typo.sh:4:.*SC2034' 'test_array.sh:3:.*SC2128'
+
 base=$(printf '1%.0s' {1..40})
 expect 'no history' 0
 "$root/tests/lib/lint_new.sh" "$base" | grep -q 'did not run' || { echo 'no history: nothing is said'; bad=1; }
