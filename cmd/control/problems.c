@@ -211,7 +211,14 @@ static void add_nodes(const struct ctl_look *l, enum gossip_state state, enum pr
 		char text[32];
 
 		gossip_core_member_at(l->cfg->core, i, &m);
-		if (m.state == state && !m.is_removed)
+		if (m.state != state || m.is_removed)
+			continue;
+		if (state == GOSSIP_HEADLESS && agent_is_site_only(l->cfg->agent, m.addr.ip))
+			problem_add(p, PROBLEM_LINK_SILENT, PROBLEM_OF(.node = m.name),
+				    "the tunnel to node %s is silent: traffic takes the site "
+				    "interface, but gossip cannot",
+				    m.name);
+		else
 			problem_add(p, problem, PROBLEM_OF(.node = m.name),
 				    "node %s (%s) is %s%s: %s", m.name, m.region,
 				    route_state_text(state), since(l->now_ms, m.since_ms, text),

@@ -122,7 +122,8 @@ static void add_site_problems(struct agent *a, struct problem_list *l)
 				    PROBLEM_OF(.peer = agent_node_name(a, &p->id, name)),
 				    "the site interface is not used for %s: %s", name,
 				    state == PROBER_SITE_LOSSY ? "the path loses packets"
-							       : "pings get no answer");
+							       : "full-size pings get no answer; "
+								 "the path may drop large frames");
 	}
 }
 

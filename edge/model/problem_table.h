@@ -45,7 +45,7 @@
 	  "Check that both edges are on one Ethernet, and that the switch does not filter ARP or neighbour discovery.") \
 	X(SEGMENT_UNUSABLE, "segment_unusable", WARNING, EDGE, "", \
 	  "The edge cannot receive or forward clients' packets, so other edges of its segment take its VIPs.", \
-	  "Repair the named interface, or run `systemctl restart edgefwd edged` on {node}.") \
+	  "Repair the interface or gateway, or run `systemctl restart edgefwd edged` on {node}.") \
 	X(SEGMENT_MIXED, "segment_mixed", WARNING, NONE, "", \
 	  "Some edges of a segment move addresses with a hook, and others answer ARP.", \
 	  "Set `floating_hook` on all edges of the segment, or on none.") \

@@ -107,6 +107,13 @@ enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *m
 	return p ? p->record.site_state : PROBER_SITE_NONE;
 }
 
+bool agent_is_site_only(const struct agent *a, const uint8_t mesh_addr[16])
+{
+	const struct probed *p = agent_probed(a, mesh_addr);
+
+	return p && p->record.site_state == PROBER_SITE_USED && p->record.tunnel.is_silent;
+}
+
 /* ---- after each computation */
 
 static bool has_choice(const struct world *w)

@@ -135,6 +135,13 @@ static void add_local(const struct agent *a, struct problem_list *l)
 
 	if (a->link->is_fwd_up)
 		add_forwarder(a, s->refusal.code ? &s->refusal : &s->forwarder, l);
+	if (s->lacks_gateway)
+		problem_add(l, PROBLEM_SEGMENT_UNUSABLE, NULL,
+			    "this edge cannot serve clients beyond segment %s: %s",
+			    a->cfg.segment.name,
+			    s->forwarder.code == -ENETUNREACH
+				    ? "the gateway does not answer"
+				    : "it has no default route for a VIP's family");
 	for (const struct held_vip *v = s->vips; v; v = v->hh.next)
 		if (v->hook.failures)
 			problem_add(l, PROBLEM_HOOK_FAILED, PROBLEM_OF(.vip = v->addr),

@@ -94,9 +94,14 @@ fault() { # NAME BREAK MEND [PROBLEM]
 fault 'a cable is pulled' 'lab_in site ip link set fra-2 down' 'lab_in site ip link set fra-2 up'
 switch_drops() { lab_in site nft "table bridge fault { chain forward { type filter hook forward priority 0; $1 drop; }; }"; }
 switch_heals() { lab_in site nft delete table bridge fault; }
-fault 'the switch drops GRE' "switch_drops 'meta l4proto gre'" switch_heals 'no answer'
+fault 'the switch drops GRE' "switch_drops 'meta l4proto gre'" switch_heals 'no answer.*large frames'
 fault 'the switch loses one frame in five' "switch_drops 'numgen random mod 5 0'" switch_heals 'loses'
 ok '... and status reports no site path' soon has_no_problem
+lab_in fra-2 nft "table inet mute { chain in { type filter hook input priority 0; udp dport $LAB_WG_PORT drop; }; }"
+ok 'WireGuard is blocked: status names the tunnel' soon has_problem 'tunnel to node fra-2 is silent'
+ok '... and does not blame edged' eval "! has_problem 'fra-2.* is headless'"
+lab_in fra-2 nft delete table inet mute
+for n in 1 2 3; do soon lab_sees fra-$n 3; done
 fault 'one direction fails' 'lab_in site tc qdisc add dev fra-2 root pfifo limit 0' 'lab_in site tc qdisc del dev fra-2 root'
 fault 'the MTU of the switch is too small' 'lab_in site ip link set fra-2 mtu 1300' 'lab_in site ip link set fra-2 mtu 1500'
 fault 'the MTU of a node is too small' 'lab_in fra-1 ip link set site0 mtu 1300' 'lab_in fra-1 ip link set site0 mtu 1500'

@@ -329,6 +329,13 @@ uint64_t agent_data_heard_ms(const struct agent *a, const struct ip_addr *mesh_a
 	return 0;
 }
 
+bool agent_is_site_only(const struct agent *a, const uint8_t mesh_addr[16])
+{
+	(void)a;
+	(void)mesh_addr;
+	return false;
+}
+
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
 {
 	(void)a;
