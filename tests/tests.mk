@@ -75,7 +75,7 @@ demo: deps
 
 test: ## install what is missing, build, lint, run the quick tests (10 minutes at most on two cores)
 test: deps
-	$(Q)$(MAKE) --no-print-directory lint
+	$(Q)$(MAKE) --no-print-directory lint lab
 	$(Q)$(MAKE) --no-print-directory check-quick REQUIRE=bpf,net
 
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history

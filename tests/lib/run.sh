@@ -6,7 +6,7 @@
 #
 # JOBS=n tests run at a time (default: one more than there are CPUs, because tests often wait; at most 4), each for at most
 # TEST_TIMEOUT seconds (300). Comment lines in a script change how it runs:
-#   # Alone: why       after all others, with only an idle test beside it
+#   # Alone: why       after all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
 #   # Places: 2: why   it counts as two jobs
 #   # Limit: N s: why  it may take N seconds
@@ -156,9 +156,10 @@ start_alone() {
 	start "${alone[0]}"
 	alone=("${alone[@]:1}")
 }
-# One idle test runs beside the others. When these are done, idle tests take all places.
+# One idle test runs beside the others, and two beside a test that runs alone. When these are done, idle tests take all places.
 start_idle() {
 	local arg room=1
+	for arg in "${running[@]}"; do ! has_line "$arg" Alone || room=2; done
 	[ $((${#waiting[@]} + ${#alone[@]} + taken)) -gt 0 ] || room=$jobs
 	for arg in "${running[@]}"; do [ "${places[$arg]}" -gt 0 ] || room=$((room - 1)); done
 	[ ${#idle[@]} -gt 0 ] && [ $room -gt 0 ] || return 1

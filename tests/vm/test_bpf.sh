@@ -26,7 +26,17 @@ run() { # PROGRAM
 	} >"/tmp/$name.tap"
 	flock /tmp/tap cat "/tmp/$name.tap"
 }
-export -f run
-# One on each CPU.
-printf '%s\n' tests/bpf/test_*.c | sed "s,.*/\(.*\)\.c,$OUT/tests/bpf/\1," | xargs -P "$(nproc)" -I{} bash -c 'run {}' || exit 1
+run_all() { for source; do run "$OUT/${source%.c}"; done; } # SOURCE...
+# One sequence on each CPU. Tests that run together cannot share loaded programs, and a load takes longer than most tests. So each
+# sequence has its own kind of programs, and the tests that need both kinds come last.
+plain=() live=() both=()
+for source in tests/bpf/test_*.c; do
+	case $(<"$source") in
+	*bpf_live.h* | *bf_only*) live+=("$source") ;;
+	*far_cells.h*) both+=("$source") ;;
+	*) plain+=("$source") ;;
+	esac
+done
+run_all "${live[@]}" &
+run_all "${plain[@]}" "${both[@]}" && wait $! || exit 1
 ! grep -q '^not ok' /tmp/*.tap
