@@ -126,6 +126,20 @@ static bool has_silent_gateway(struct keeper *k)
 	return false;
 }
 
+/* The kernel sends half of its probes to the placeholder, so it would find a gateway that returns several seconds late. */
+static void seek_gateways(struct keeper *k)
+{
+	for (const struct keeper_gw *g = k->gw; g < k->gw + k->gw_count; g++) {
+		const struct keeper_if *i = keeper_if_find(k, g->ifindex);
+		struct dp_segment_vip from = {.ifindex = (uint32_t)g->ifindex};
+
+		if (!i || !g->is_placeholder)
+			continue;
+		memcpy(from.mac, i->mac, sizeof(from.mac));
+		(void)segment_probe(k->segment->packet_fd, &g->addr, &from);
+	}
+}
+
 static void join_groups(struct keeper *k)
 {
 	struct keeper_segment *s = k->segment;
@@ -408,6 +422,8 @@ void keeper_segment_update(struct keeper *k)
 	for (struct segment_vip *v = s->vips; v; v = v->hh.next)
 		(void)write_entry(k, v);
 	tell_trouble(k);
+	if (!s->listen_peer) /* the listener probes them too */
+		seek_gateways(k);
 	tend_listener(k);
 	wake(k, 0);
 }
