@@ -72,7 +72,8 @@ __noinline enum dp_step dp_flow_place(__u32 is_searched)
 	is_client_here = where == DP_AFFINITY_HERE;
 	away_idx = is_client_here ? 0 : where;
 	if (dp_second_marks(w) == DP_GRE_F_SECOND)
-		return is_client_here ? DP_GO : dp_search_answer(away_idx);
+		return is_client_here && !dp_second_is_doubt(w) ? DP_GO
+								: dp_search_answer(away_idx);
 	/* A datagram of a known client may still belong to a flow that lives elsewhere. */
 	if (is_client_here && (w->pkt.l4_proto == IPPROTO_TCP || dp_is_orphan(w)))
 		return DP_GO;
@@ -266,7 +267,7 @@ static __always_inline enum dp_step dp_flow_doubted(struct dp_work *w, struct dp
 		return DP_IS_STALE;
 	if ((marks & DP_GRE_F_FINAL) && f->away_idx == w->tunnel.from_idx)
 		return dp_flow_doubt(w, f);
-	/* A packet that an earlier candidate returns late follows the search. */
+	/* A packet that an earlier candidate returns late follows the search. Only its edge does that, so it cannot circle. */
 	if (marks & DP_GRE_F_FINAL)
 		return f->state >= DP_DOUBT_CURSOR && !dp_node_other(w->tunnel.edge_idx)
 			       ? dp_hop_doubt(w, f->away_idx)

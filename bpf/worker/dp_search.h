@@ -280,8 +280,7 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 }
 
 /* Asks the next node for a flow whose entry here may be outdated: first the previous owner that the
- * edge names, then the former owners from `cursor` on. Those are asked only if this node is the
- * edge, because it has not seen where its flows went during its own outage. A suspect node is not
+ * edge names, then the former owners from `cursor` on. A suspect node is not
  * asked, because it may never reply. DP_GO: no node is left; DP_IS_HOP; or the end. */
 /* Work: reads choice, pkt; changes hop, search, tunnel, wrap. */
 __noinline enum dp_step dp_search_doubt(__u32 cursor, __u32 asked_idx)
@@ -292,7 +291,7 @@ __noinline enum dp_step dp_search_doubt(__u32 cursor, __u32 asked_idx)
 	if (!w)
 		return DP_GO;
 	w->search.cursor = cursor;
-	if (!dp_node_other(node_idx) && !dp_node_other(w->tunnel.edge_idx)) {
+	if (!dp_node_other(node_idx)) {
 		w->search.formers = dp_search_formers(asked_idx);
 		w->search.except_idx = asked_idx;
 		node_idx = dp_search_next();

@@ -265,8 +265,7 @@ static void test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked(
 	}
 }
 
-static void
-test_second_when_the_doubting_worker_is_the_edge_then_former_owners_are_asked(void **state)
+static void test_second_when_own_entry_is_doubtful_then_former_owners_are_asked(void **state)
 {
 	FOR_UDP(c)
 	{
@@ -299,6 +298,13 @@ test_second_when_the_doubting_worker_is_the_edge_then_former_owners_are_asked(vo
 		assert_int_equal(entry(b, &first, &f), 0);
 		assert_int_equal(f.away_idx, 0);
 		assert_int_equal(f.state, DP_FLOW_OPEN);
+		/* Another edge names a previous owner that does not have the flow. */
+		pass_time(b, 3);
+		first.pkt.gre_seq = NUM(c->prev);
+		from_near.pkt.gre_seq = NUM(c->edge);
+		expect_doubt(b, c, &first);
+		expect_hop(b, BF_MESH_IN, &from_near, DP_R_PASSED_ON, c->edge, SECOND, c->edge,
+			   DP_TOKEN_NONE);
 	}
 }
 
@@ -520,7 +526,7 @@ int main(void)
 		T(test_second_when_flow_is_not_here_then_passed_back),
 		T(test_second_when_previous_owner_is_given_up_then_here),
 		T(test_second_when_own_entry_is_doubtful_then_previous_owner_is_asked),
-		T(test_second_when_the_doubting_worker_is_the_edge_then_former_owners_are_asked),
+		T(test_second_when_own_entry_is_doubtful_then_former_owners_are_asked),
 		T(test_second_when_flow_went_on_then_it_ends_there),
 		T(test_second_when_edge_is_unknown_then_dropped),
 		T(test_second_when_sender_is_no_node_then_dropped),

@@ -3,6 +3,7 @@
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
 
+#define FROZEN_MS 3000 /* three ticks */
 #define STALE_MS 30000 /* an edge that is cut off for this long announces the worse metric */
 
 struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16])
@@ -40,6 +41,11 @@ bool agent_cut_off_update(struct agent *a, struct route_view *view)
 	enum route_contact was = s->contact;
 	bool was_stale = s->is_stale;
 
+	/* A frozen node has missed the edges' tables, although it has never lost a peer. */
+	if (s->trust.reached > 1 && now_ms >= s->trust.updated_ms + FROZEN_MS) {
+		s->trust.back_ms = now_ms;
+		agent_invalidate(a, AGENT_PLAN, AGENT_NOW);
+	}
 	route_trust_update(&s->trust, &census, now_ms);
 	view->back_ms = s->trust.back_ms;
 	s->contact = route_contact_of(&census);

@@ -102,11 +102,35 @@ test_start_when_the_maps_are_empty_then_rows_know_their_owners_before_a_vip_is_a
 	node_stop(*state);
 }
 
+static bool has_formers(void)
+{
+	return maps->row[DP_TABLE_OFFSET(maps->svc[1].table)].formers;
+}
+
+static void test_rows_when_the_node_was_frozen_then_any_worker_may_have_their_flows(void **state)
+{
+	struct model_service s = service("dns", "198.51.100.53", IPPROTO_UDP, 53, 53);
+
+	node_ready(*state);
+	add_service(&s, 0, "");
+	for (uint8_t i = 0; i < 2; i++) {
+		struct node_id n = add_member((uint8_t)(50 + i), "r1");
+
+		say(&n, (uint16_t)(5000 + i), false, MODEL_WAS_SAME);
+	}
+	turn_until(is_written);
+	assert_false(has_formers());
+	now_ms += 5000;
+	turn_until(has_formers);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		CASE(test_rows_when_the_node_was_frozen_then_any_worker_may_have_their_flows),
 		CASE(test_was_when_use_changes_then_told_for_as_long_as_rows_remember),
 		CASE(test_start_when_the_maps_are_empty_then_rows_know_their_owners_before_a_vip_is_announced),
 	};
