@@ -61,7 +61,7 @@ may edge/verdict        'edge/(base|model|verdict)/|bpf/abi/dp_abi'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.
-may edge/forwarder      'edge/(base|os|ipc|forwarder)/|edge/model/problem\.h|gossip/(base/err\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
+may edge/forwarder      'edge/(base|os|ipc|forwarder)/|edge/model/problem\.h|gossip/(base/(err|hash_table)\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
 may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='(agent|containers)\.h'
