@@ -51,12 +51,7 @@ struct dp_quic_seen {
 };
 #define DP_QUIC_SEEN_MAX 4096u
 const volatile __u32 dp_quic_seen_entries = DP_QUIC_SEEN_MAX; /* set before loading */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, DP_QUIC_SEEN_MAX);
-	__type(key, __u32);
-	__type(value, struct dp_quic_seen);
-} dp_quic_seen SEC(".maps");
+DP_PERCPU_ARRAY(dp_quic_seen, struct dp_quic_seen, DP_QUIC_SEEN_MAX);
 
 /* Backend index, 0 = none has this id. */
 static __always_inline __u32 dp_quic_backend(const struct dp_quic_key *key)

@@ -14,12 +14,7 @@
 #include "bpf/lib/dp_work.h"
 
 /* hook * DP_HIST_SLOTS + slot -> runs, or nanoseconds. Writers all programs, while dp_ctl.hist_every is set. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, DP_HOOK_COUNT *DP_HIST_SLOTS);
-	__type(key, __u32);
-	__type(value, __u64);
-} dp_hist SEC(".maps");
+DP_PERCPU_ARRAY(dp_hist, __u64, DP_HOOK_COUNT *DP_HIST_SLOTS);
 
 /* packets with their verdicts, struct dp_captured. Writers all programs, while dp_ctl.capture_every is set; reader edged.
  * Full: the packet is not written, dp_capture_lost counts. */
@@ -29,23 +24,13 @@ struct {
 } dp_capture SEC(".maps");
 
 /* 0 -> packets that found no room in dp_capture. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, __u64);
-} dp_capture_lost SEC(".maps");
+DP_PERCPU_ARRAY(dp_capture_lost, __u64, 1);
 
 /* 0 -> packets of this CPU until one is looked at. Writers all programs. */
 struct dp_see_left {
 	__u32 hist, capture;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_see_left);
-} dp_see_left SEC(".maps");
+DP_PERCPU_ARRAY(dp_see_left, struct dp_see_left, 1);
 
 /* Is it this packet's turn? */
 static __always_inline int dp_see_turn(__u32 *left, __u32 every)

@@ -13,12 +13,7 @@ const volatile __u32 dp_has_site = 0;
 /* Can XDP send tunnel packets in this configuration? */
 #define DP_HAS_ETHERNET (dp_mesh_l2 || dp_has_site)
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_site);
-} dp_site SEC(".maps");
+DP_ARRAY(dp_site, struct dp_site, 1);
 
 static __always_inline struct dp_site *dp_site_get(void)
 {

@@ -143,12 +143,7 @@ struct dp_work {
 };
 
 /* 0 -> the packet under way. Writers and readers: all programs, on their own CPU. */
-struct {
-	__uint(type, BPF_MAP_TYPE_PERCPU_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_work);
-} dp_work SEC(".maps");
+DP_PERCPU_ARRAY(dp_work, struct dp_work, 1);
 
 static __always_inline struct dp_work *dp_work_get(void)
 {

@@ -19,12 +19,7 @@
 #include "bpf/worker/dp_entry.h"
 
 /* 0 -> findings. Writer dp_trace; reader edgefwd, right after the run. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_trace);
-} dp_trace_out SEC(".maps");
+DP_ARRAY(dp_trace_out, struct dp_trace, 1);
 
 static __always_inline struct dp_trace *dp_trace_get(void)
 {

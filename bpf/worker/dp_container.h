@@ -12,12 +12,7 @@
 #include "bpf/lib/dp_work.h"
 
 /* Token slot -> index of the host's end of the container's veth pair, 0 = the backend is not tied to a container. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_LOCAL_MAX);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_veth SEC(".maps");
+DP_ARRAY(dp_veth, __u32, DP_LOCAL_MAX);
 
 /* Address of a container that has several in that family -> a number for the container. Full: edged's write fails and it says so. */
 struct {

@@ -23,12 +23,7 @@
 #include "bpf/worker/dp_own.h"
 
 /* Writer edged; reader TC. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_PROBE_SLOTS);
-	__type(key, __u32);
-	__type(value, struct dp_probe);
-} dp_probe SEC(".maps");
+DP_ARRAY(dp_probe, struct dp_probe, DP_PROBE_SLOTS);
 
 /* A probe as the backend sees it -> the peer's socket. Writer and reader TC. Full: the least recently used entry is removed. */
 struct dp_prober {
