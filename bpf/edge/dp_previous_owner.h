@@ -3,21 +3,23 @@
 #ifndef DP_PREVIOUS_OWNER_H
 #define DP_PREVIOUS_OWNER_H
 
+#include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_work.h"
+
+static __always_inline int dp_flow_stays(const struct dp_work *w)
+{
+	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
+
+	return w->pkt.l4_proto == IPPROTO_TCP || (svc && (svc->flags & DP_SVC_UDP_STAY));
+}
 
 /* May a flow of dp_work.choice.svc_idx be looked for there? A suspect node may be well, and a connection that is moved away
  * from it is lost for certain; a datagram that is lost there is asked again elsewhere. */
 static __always_inline int dp_node_may_have(const struct dp_work *w, const struct dp_node *node)
 {
 	__u32 state = *(const volatile __u32 *)&node->state;
-	struct dp_svc *svc;
 
-	if (state < DP_NODE_SUSPECT)
-		return state == DP_NODE_UP;
-	if (w->pkt.l4_proto == IPPROTO_TCP)
-		return 1;
-	svc = dp_svc_get(w->choice.svc_idx);
-	return svc && (svc->flags & DP_SVC_UDP_STAY);
+	return state < DP_NODE_SUSPECT ? state == DP_NODE_UP : dp_flow_stays(w);
 }
 
 /* The number of the previous owner's node, 0 = it is not worth asking. A backend that is dead has
@@ -35,6 +37,10 @@ static __always_inline __u32 dp_second_prev(const struct dp_work *w, __u32 prev_
 	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(w->choice.backend_word))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(word));
+	/* The first datagram of every new flow would visit the lossy node. */
+	if (node && (node->flags & DP_NODE_LOSSY) && !dp_flow_stays(w) &&
+	    !dp_owner_is_lossy(&w->choice))
+		return 0;
 	return node && dp_node_may_have(w, node) ? node->node_num : 0;
 }
 

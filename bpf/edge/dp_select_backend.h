@@ -94,9 +94,9 @@ static __always_inline int dp_owner_is_lossy(const struct dp_choice *c)
 	return node && (node->flags & DP_NODE_LOSSY);
 }
 
-/* Replaces the lossy owner in *c with a substitute, if a better one exists. With is_kept, the substitute asks that owner for flows. */
+/* Replaces the lossy owner in *c with a substitute, if a better one exists. The lossy one becomes the previous owner. */
 /* Work: none. */
-__noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows, __u32 is_kept)
+__noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows)
 {
 	struct dp_choice other = {};
 
@@ -105,7 +105,7 @@ __noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows, __u
 		    dp_owner_is_lossy(&other))
 			continue;
 		other.svc_idx = c->svc_idx;
-		other.prev_idx = (c->prev_idx & DP_PREV_MORE) | (is_kept ? c->backend_idx : 0);
+		other.prev_idx = (c->prev_idx & DP_PREV_MORE) | c->backend_idx;
 		*c = other;
 		break;
 	}
@@ -114,7 +114,7 @@ __noinline int dp_avoid_lossy(struct dp_choice *c, __u32 offset, __u32 rows, __u
 
 /* The row of a flow hash, or of its substitute: 0 with *c filled in, or the reason to drop. */
 static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u32 hash,
-						  __u32 l4_proto, struct dp_choice *c)
+						  struct dp_choice *c)
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
 	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;
@@ -124,8 +124,7 @@ static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u3
 	first = dp_row_pick(hash, rows);
 	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c)) {
 		if (DP_RARE(dp_owner_is_lossy(c)))
-			dp_avoid_lossy(c, DP_TABLE_OFFSET(table), rows,
-				       l4_proto == IPPROTO_TCP || (svc->flags & DP_SVC_UDP_STAY));
+			dp_avoid_lossy(c, DP_TABLE_OFFSET(table), rows);
 		return 0;
 	}
 	suspect_idx = dp_owner_is_suspect(c) ? c->backend_idx : 0;
@@ -170,7 +169,7 @@ static __always_inline enum dp_reason dp_pick(const struct dp_pkt *p, const stru
 {
 	__u32 hash =
 		svc->hash == DP_HASH_PACKET ? bpf_get_prandom_u32() : dp_packet_hash(p, svc, self);
-	enum dp_reason reason = dp_pick_row(svc, hash, p->l4_proto, c);
+	enum dp_reason reason = dp_pick_row(svc, hash, c);
 
 	if (!dp_is_ambiguous(p, svc))
 		c->prev_idx &= ~DP_PREV_MORE;

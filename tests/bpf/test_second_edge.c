@@ -152,7 +152,7 @@ static void test_edge_when_owner_is_lossy_then_used_only_without_a_better_node(v
 	struct dp_node node;
 
 	bf_need(b);
-	set_rows(b, BF_SVC_EXACT4, BF_SVC_EXACT4, 0);
+	set_rows(b, BF_SVC_EXACT4, BF_SVC_EXACT4, BF_SVC_RANGE4);
 	for (uint32_t i = 0; i < 251; i += 2)
 		bf_set_row(b, bf_row_of(BF_SVC_EXACT4) + i, BF_SVC_RANGE4);
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &node_idx, &node), 0);
@@ -176,7 +176,7 @@ static void test_edge_when_owner_is_lossy_then_used_only_without_a_better_node(v
 		bf_run(b, BF_PUB_IN, &in, &out);
 		assert_string_equal(out.seen.outer_dst, "fd99::3");
 	}
-	assert_in_range(named, 12, 38);
+	assert_int_equal(named, 50);
 }
 
 /* The word is 4 bytes: what just fits without it does not with it, and the client is told. */
