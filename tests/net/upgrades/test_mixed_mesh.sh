@@ -88,6 +88,9 @@ has_verdict() { verdicts | grep "/$1/edged.log:.* node=$2 .* state=dead "; } # V
 # The new nodes need some quiet seconds to slow their probes down.
 ok 'no node is declared dead or headless in an idle mesh' all_stay_alive sleep 30
 ok '... or when traffic begins, and no query is lost' all_stay_alive queries
+for n in shares old; do lab_kill $n edgefwd KILL; done
+ok "the old node reads a new node's problem" soon has_problem old 'node shares (fra) says: edgefwd is not connected'
+ok '... and the reverse' soon has_problem shares 'node old (fra) says: edgefwd is not connected'
 lab_in r-fra ip link set old down
 ok 'control: a new node declares the unplugged old node dead' soon has_verdict shares old
 ok '... and the old node declares the new one dead' soon has_verdict old shares
