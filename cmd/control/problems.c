@@ -275,7 +275,9 @@ static void add_backends(const struct ctl_look *l, struct problem_list *p)
 				    "and no other node can reach the backend",
 				    ctl_backend_spec(v, l->by_service[i], spec));
 		of.hop = fault_info(h.fault)->hop;
-		of.fix = fault_info(h.fault)->fix;
+		of.has_no_hop = !of.hop;
+		if (h.cause != MODEL_CAUSE_CHECK || of.hop != PROBLEM_HOP_APPLICATION)
+			of.fix = fault_info(h.fault)->fix;
 		if ((h.fault || h.cause == MODEL_CAUSE_SILENT) && b->health != MODEL_HEALTH_FAILING)
 			problem_add(p, PROBLEM_BACKEND_SILENT, &of,
 				    "backend %s%s%s is %s but stays in use%s: %s",

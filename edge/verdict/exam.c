@@ -103,12 +103,14 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 					  const struct verdict_exam *x, uint64_t now_ms)
 {
 	const uint32_t *sign = p->round.sign;
+	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
+	/* A container's kernel drops a half-open socket whose SYN-ACK has no route or next hop. */
+	bool is_abandoned = x->is_guest && x->drops && !x->queued && is_witnessed;
 
 	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
 		return INFERRED(FAULT_MUTE);
-	if (x->has_arrived && !sign[DP_SIGN_ACCEPTED] &&
-	    (!sign[DP_SIGN_PROBE_ANSWERED] ||
-	     (x->is_selective && (p->fault || verdict_port_is_witnessed(p, now_ms)))))
+	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
+	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return !p->fault || p->fault == FAULT_MUTE ? unproven(p) : NOTHING;
@@ -163,7 +165,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
 	    !x->has_arrived)
 		return MEASURED(stopped_inbound(p, x));
-	if (!x->is_guest || !is_found || x->queued || x->drops)
+	if (!x->is_guest || !is_found || x->queued || x->drops ||
+	    (!is_single(p) && sign[DP_SIGN_REFUSED]))
 		return examine_replies(p, x, now_ms);
 	if (!sent)
 		return UNDECIDED;

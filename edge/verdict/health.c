@@ -46,7 +46,7 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 		return failing(FAULT_PAUSED);
 	if (f->engine == MODEL_CONTAINER_UNHEALTHY)
 		return failing(FAULT_UNHEALTHY);
-	if (checked == MODEL_HEALTH_FAILING)
+	if (checked == MODEL_HEALTH_FAILING && (f->port || !f->is_check_examined))
 		return (struct verdict){.state = checked,
 					.fault = f->port ? f->port->fault : FAULT_CHECK};
 	if (checked == MODEL_HEALTH_UNKNOWN || !f->port)

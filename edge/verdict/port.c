@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "gossip/base/hash.h"
+
 #define SUSPECT_MS 1000u   /* of silence, before the first examination */
 #define ACQUITTED_MS 2000u /* between examinations that find nothing: clients can cause few */
 #define PAUSE_MS 10000u	   /* without traffic: what follows is a new episode */
@@ -12,7 +14,7 @@
 #define SERVING_MS 2000u
 #define WITNESS_MS 4000u /* spans a client's usual timeouts */
 #define STEADY_ANSWERS 5u
-#define CROWD_CLIENTS 8u /* a port with so many new clients is public: anybody is a witness */
+#define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
 #define HURRY_REQUESTS 5u
 #define FINDINGS 3u /* in a row make a fault */
 #define FINDINGS_WEAK                                                                              \
@@ -25,8 +27,10 @@
 
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client)
 {
-	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
-		if (ip_equal(&p->past.known[i], client))
+	uint32_t hash = hash32(client->b, sizeof(client->b));
+
+	for (size_t i = 0; i < VERDICT_RECOGNIZED; i++)
+		if (p->past.recognized[i] == hash)
 			return true;
 	return false;
 }
@@ -39,6 +43,9 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
 		return;
 	memmove(known + 1, known, (VERDICT_CLIENTS - 1) * sizeof(*known));
 	known[0] = *client;
+	memmove(p->past.recognized + 1, p->past.recognized,
+		(VERDICT_RECOGNIZED - 1) * sizeof(uint32_t));
+	p->past.recognized[0] = hash32(client->b, sizeof(client->b));
 	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
 }
 
@@ -183,6 +190,9 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	unsigned needed = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]) ? FINDINGS_WEAK
 										     : FINDINGS;
 
+	/* Just after a repair, the probes pass but no client has been answered yet. */
+	if (p->is_confirmed && found.needs_clients && found.fault != p->fault)
+		found = (struct verdict_finding){0};
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;
 		if (p->fault || s->findings >= needed ||

@@ -16,7 +16,8 @@
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/fault.h"
 
-#define VERDICT_CLIENTS 4
+#define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
+#define VERDICT_RECOGNIZED 32 /* clients that are recognized */
 #define VERDICT_ROUND_MS 750u /* one examination; shorter than TCP's first retransmission */
 
 /* What happened since the previous observation. */
@@ -48,7 +49,8 @@ struct verdict_port {
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
-		struct ip_addr known[VERDICT_CLIENTS]; /* admitted clients, newest first */
+		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
+		uint32_t recognized[VERDICT_RECOGNIZED]; /* their hashes, likewise */
 		enum verdict_visibility visibility;
 	} past;
 	struct verdict_sibling {

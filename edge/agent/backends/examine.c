@@ -324,6 +324,19 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	}
 }
 
+void agent_exam_check_failed(struct own_backend *o)
+{
+	struct listener l;
+
+	for (size_t i = 0; i < o->port_count; i++) {
+		struct own_port *p = &o->port[i];
+
+		if (p->is_checked && !p->record.fault && !p->record.silence.findings &&
+		    inspect(o, p, &l) == VERDICT_SOCKET_FOUND)
+			p->record.silence.findings = 1;
+	}
+}
+
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client)
 {
 	uint64_t now_ms = agent_now_ms(o->agent), began_ms = agent_thread_cpu_ms();

@@ -55,6 +55,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 
 		o->port[i].reported = r->fault;
 		r->sibling = (struct verdict_sibling){0};
+		f.is_check_examined |= o->port[i].is_checked && r->silence.findings;
 		is_doubted |= verdict_port_is_doubted(r, now_ms);
 		/* A measured fault says more than one that rests on clients. */
 		if (r->fault && (!f.port || (f.port->trial_ms && !r->trial_ms))) {
@@ -207,6 +208,8 @@ static void on_check(const struct check_result *r, void *arg)
 
 	if (r->state == MODEL_HEALTH_PASSING && o->checked.state == MODEL_HEALTH_FAILING)
 		agent_ports_clear(o);
+	if (r->state == MODEL_HEALTH_FAILING && o->is_counting)
+		agent_exam_check_failed(o);
 	o->checked = *r;
 	update(o, uv_hrtime(), r->state == MODEL_HEALTH_FAILING || !r->is_first);
 }

@@ -50,6 +50,8 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 			   uint8_t ret_data[CHECK_DATAGRAM_MAX]);
 /* Begins, continues or ends the port's examination. */
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms);
+/* A firewall can also fail a check, so the check's port is examined if it has a socket. */
+void agent_exam_check_failed(struct own_backend *o);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 
 #endif

@@ -37,7 +37,7 @@ static bool observe(struct own_backend *o, uint64_t now_ms)
 
 	for (size_t i = 0; i < o->port_count; i++)
 		is_busy |= o->port[i].record.silence.since_ms || o->port[i].record.fault ||
-			   o->port[i].exam.end_ms;
+			   o->port[i].record.silence.findings || o->port[i].exam.end_ms;
 	if (!is_busy)
 		return false;
 	now = *live;

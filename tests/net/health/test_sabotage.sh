@@ -7,6 +7,7 @@
 #   T='PATTERN...'   all cases that match, such as T='tunnel-* input-drop/udp?'. T='*' is the whole matrix.
 #   SEED=n           one random case, of those that match T
 #   SEEDS='1 2 3'    one case for each seed
+# Alone: it measures how soon status names a fault
 # Long: each fault lasts 15 s
 # Limit: 600 s: a problem that does not clear is awaited for a minute
 export SEEDS=${SEEDS:-${SEED:-}}

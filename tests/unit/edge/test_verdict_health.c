@@ -27,6 +27,7 @@ static const struct {
 } rows[] = {
 	{"no check", IN, FAULT_NONE, 0, {0}},
 	{"no result yet", MODEL_HEALTH_UNKNOWN, FAULT_NONE, 0, {.has_check = true}},
+	{"the hop is being sought", OUT, FAULT_NONE, 0, {CHECK(OUT), .is_check_examined = true}},
 	{"the check fails", OUT, FAULT_CHECK, 0, {CHECK(OUT)}},
 	{"the traffic explains the check",
 	 OUT,

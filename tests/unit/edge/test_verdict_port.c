@@ -210,6 +210,21 @@ static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(voi
 	assert_int_equal(verdict_refusal(&port, &absent, &client).fault, FAULT_NONE);
 }
 
+static void test_a_stranger_is_a_witness_only_at_a_port_with_many_clients(void **state)
+{
+	const struct scene blocked = {.traits = UDP | STRANGER};
+
+	(void)state;
+	for (unsigned clients = 20; clients <= 200; clients += 180) {
+		begin(UDP);
+		for (unsigned i = 0; i < 1000; i++)
+			verdict_port_admits(&port,
+					    &(struct ip_addr){{0xfd, (uint8_t)(i % clients)}});
+		step(&blocked, true);
+		assert_int_equal(verdict_port_is_witnessed(&port, now_ms), clients == 200);
+	}
+}
+
 static void test_a_sudden_silence_hurries_the_check_once(void **state)
 {
 	const struct scene silence = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
@@ -230,6 +245,7 @@ int main(void)
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
+		cmocka_unit_test(test_a_stranger_is_a_witness_only_at_a_port_with_many_clients),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
 
