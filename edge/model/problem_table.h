@@ -83,7 +83,7 @@
 	  "Check `edgectl filter list`. Allow a prefix, or remove a filter.") \
 	X(BACKEND_FAILING, "backend_failing", WARNING, APPLICATION, "is failing", \
 	  "The backend's health check fails, or it does not answer clients.", \
-	  "Check the application. `edgectl backend show {item}` lists the latest check results.") \
+	  "Check the application. `edgectl backend show {item}` has details.") \
 	X(BACKEND_SILENT, "backend_silent", WARNING, WORKER, "", \
 	  "The backend [fails its clients](../design/failure-handling.md#examinations). " \
 	  "It stays in use for a trial, or because it cannot be replaced.", \

@@ -97,6 +97,13 @@ static uint32_t backend_tick(struct own_backend *o, uint64_t now_ms)
 
 		agent_exam_tick(o, p, now_ms);
 		exam_count += p->exam.end_ms != 0;
+		/* The check failed because of the path, so its result is out of date. */
+		if (p->is_checked && p->reported && !p->record.fault && o->check &&
+		    o->checked.state == MODEL_HEALTH_FAILING &&
+		    fault_info(p->reported)->hop != PROBLEM_HOP_APPLICATION) {
+			agent_exam_check_failed(o);
+			check_signal(o->check, true);
+		}
 		is_changed |= p->record.fault != p->reported;
 		if (verdict_port_hurries_check(&p->record))
 			agent_check_hurry(o);

@@ -24,7 +24,7 @@ named() {
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'
 }
 mapfile -t commands < <(named | sed -E 's/ *#.*//; s/  .*//; s/ *$//' | grep -E '^edgectl (--json )?[a-z]+' | grep -vE '^edgectl (doctor|container|mesh (init|join|invite|tokens|revoke|rekey|leave|remove))' |
-	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
+	sed -E "s|NODE/dns/.*:5353|$BACKEND|; s/(NODE|PEER|node:X)/fra-2/; s/SERVICE/dns/; s/(SPEC|BACKEND|ITEM)/${BACKEND//\//\\/}/; s/REGION/nyc/; s/FILE(\.\.\.)?/all.edge/; s/www.example.com/www.lab/; s/ W$/ 50/; s/--kill fra-2/--kill node:fra-2/" | sort -u)
 ok 'the pages name commands' [ ${#commands[@]} -ge 50 ]
 
 in_help() { # WORD...: the command without arguments has a page, with the options that were named
@@ -35,8 +35,8 @@ in_help() { # WORD...: the command without arguments has a page, with the option
 }
 as_written() { # WORD...
 	local rc limit_s=2
-	# The short limit ends commands that run until interrupted. --wait ends by itself, once the new mesh has written its maps.
-	[[ $* != *--wait* ]] || limit_s=30
+	# The short limit ends commands that run until interrupted. `clients` and --wait end by themselves.
+	[[ $* != *--wait* && $1 != clients ]] || limit_s=30
 	(cd "$LAB_DIR" && timeout -s INT $limit_s "$EDGECTL" --socket "$LAB_DIR/fra-1/edged.sock" "$@")
 	rc=$?
 	case "$rc $*" in
