@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "edge/agent/containers.h"
+#include "edge/model/fault.h"
 #include "tests/unit/cmd/ctl_mesh.h"
 
 static void fake_answer_pending(int status, const char *text)
@@ -362,6 +363,8 @@ bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_
 	if (backend_idx >= fake.view.backend_count)
 		return false;
 	*ret_health = fake.health[backend_idx];
+	if (fake.view.backend[backend_idx].health == MODEL_HEALTH_FAILING)
+		ret_health->fault = FAULT_CHECK;
 	return true;
 }
 
