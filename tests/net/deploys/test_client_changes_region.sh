@@ -34,9 +34,11 @@ lab_start_all
 
 add() { # SERVICE PORT BACKEND_PORT
 	local r
-	for r in fra nyc; do
+	# If fra came first, the rows in nyc could remember it as their previous owner.
+	for r in nyc fra; do
 		lab_wait "$1 at w-$r" 10 lab_ctl w-$r route show "$1" || return 1
 		lab_ctl w-$r backend add "$1" "$(lab_addr4 w-$r):$3" --check tcp:interval=200ms >/dev/null || return 1
+		lab_wait "$1 in nyc" 15 used e-nyc "$1" w-nyc || return 1
 	done
 }
 used() { # EDGE SERVICE NODE...: their backends alone
