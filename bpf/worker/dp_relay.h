@@ -128,13 +128,16 @@ __noinline int dp_edge_vouches(__u32 node_num)
 	       w->pkt.l4_proto == IPPROTO_UDP && !dp_second_marks(w) && w->tunnel.seq == node_num;
 }
 
-/* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit. */
+/* Is that node worth asking for this packet's flow? edged gives a suspect node up by clearing its bit.
+ * An edge that names itself as the previous owner has returned, even if edged does not know that yet. */
 static __always_inline int dp_hop_may_have(const struct dp_work *w, __u32 node_idx)
 {
 	struct dp_node *node = dp_node_other(node_idx);
 
 	return node && (dp_hop_fits(w, node) || dp_edge_vouches(node->node_num)) &&
 	       (*(volatile __u32 *)&node->state == DP_NODE_UP ||
+		(node_idx == w->tunnel.from_idx && w->tunnel.seq == node->node_num &&
+		 !dp_second_marks(w)) ||
 		dp_is_worker(w->choice.svc_idx, node_idx));
 }
 

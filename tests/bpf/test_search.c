@@ -56,6 +56,21 @@ static void test_search_when_worker_is_suspect_then_it_is_asked_last(void **stat
 	}
 }
 
+/* An edge may notice a repaired tunnel before this worker does. */
+static void test_search_when_a_given_up_edge_names_itself_then_it_is_asked(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = packet(c, c->edge, 0, NUM(c->edge));
+
+		bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+		set_workers(b, c, c->prev, 0, 0);
+		expect_asked(b, c, &in, c->edge);
+		expect_asked(b, c, &in, c->edge);
+	}
+}
+
 static void test_search_when_note_is_old_then_it_starts_over(void **state)
 {
 	FOR_TCP(c)
@@ -526,6 +541,7 @@ int main(void)
 			test_search_when_connection_is_unknown_then_near_and_far_are_asked),
 		cmocka_unit_test(test_search_when_row_has_former_owner_then_it_is_asked_first),
 		cmocka_unit_test(test_search_when_worker_is_suspect_then_it_is_asked_last),
+		cmocka_unit_test(test_search_when_a_given_up_edge_names_itself_then_it_is_asked),
 		cmocka_unit_test(test_search_when_note_is_old_then_it_starts_over),
 		cmocka_unit_test(test_search_when_budget_is_spent_then_no_connection_is_adopted),
 		cmocka_unit_test(
