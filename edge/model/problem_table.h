@@ -147,10 +147,10 @@
 	  "The node [drops](drop-reasons.md) the service's packets.", \
 	  "Run `edgectl doctor` on {node}.") \
 	X(REPLIES_NOT_SENT, "replies_not_sent", CRITICAL, WAY_BACK, "", \
-	  "Replies to previously served clients do not leave the node.", \
+	  "Replies to known clients do not leave the node.", \
 	  "Check the routes, rules, gateway and egress filters of {node}.") \
 	X(REPLIES_LOST, "replies_lost", CRITICAL, WAY_BACK, "", \
-	  "Previously served clients complete no TCP handshake.", \
+	  "Known clients complete no TCP handshake.", \
 	  "Check that {peer} and its routers pass packets from the VIP. With `return=direct`, check {node}.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
