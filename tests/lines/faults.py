@@ -4,11 +4,13 @@
 import asyncio
 import contextlib
 import dataclasses
+import json
 import sys
 
 OUTAGES = ["pause", "deaf", "mute", "unplugged"]
 IMPAIRMENTS = ["loss", "queue-in", "queue-out"]
 LINE_BYTES_PER_S = 250_000
+DRAIN_TIMEOUT_S = 60
 
 # Fills a queue with frames of an experimental EtherType, which no switch forwards.
 FILLER = """
@@ -40,7 +42,7 @@ class Port:
     device: str
 
     async def run(self, *command):
-        await run("nsenter", f"--net=/run/netns/{self.namespace}", *command)
+        return await run("nsenter", f"--net=/run/netns/{self.namespace}", *command)
 
     @contextlib.asynccontextmanager
     async def dropping(self, *hooks, rule="drop"):
@@ -70,6 +72,11 @@ class Port:
                 await self.run(sys.executable, "-ISc", FILLER, self.device, size)
                 await asyncio.sleep(delay_s * 1.2)  # the clients need the line too
 
+        async def drain():
+            show = ["tc", "-j", "-s", "qdisc", "show", *root]
+            while json.loads(await self.run(*show))[0]["qlen"]:
+                await asyncio.sleep(0.1)
+
         root = ["dev", self.device, "root"]
         tbf = f"tbf rate {LINE_BYTES_PER_S}bps burst 16k latency 4s"
         await self.run("tc", "qdisc", "add", *root, *tbf.split())
@@ -77,6 +84,9 @@ class Port:
         yield
         is_over = True
         await filler
+        # Deleting the qdisc drops its packets. That would harm only the busier tunnel,
+        # whose packets come last because they have waited for its socket's buffer.
+        await asyncio.wait_for(drain(), DRAIN_TIMEOUT_S)
         await self.run("tc", "qdisc", "del", *root)
 
 

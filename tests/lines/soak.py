@@ -80,7 +80,7 @@ class Soak:
             self.lines = {n: line("r-fra", n) for n in ("fra-1", "fra-2", "fra-3")}
             self.services["several"] = (args.vip, 7001)
         self.connections = []
-        self.fault_at = time.monotonic()
+        self.fault, self.fault_at = "before any fault", time.monotonic()
         # Quiet connections are silent during a fault, and speak as soon as it ends.
         self.is_repaired = asyncio.Event()
         self.is_repaired.set()
@@ -170,7 +170,7 @@ class Soak:
         # Both counts are random, so they may differ by 4.5 standard deviations.
         variance = (lost + control) * (1 - (lost + control) / (2 * count))
         if lost - control > 4.5 * math.sqrt(variance):
-            raise Failure("edge loses more datagrams than plain WireGuard")
+            raise Failure(f"edge lost {lost} datagrams, and plain WireGuard {control}")
 
     async def expect_failover(self, node):
         """The outage continues until the clients no longer depend on the node."""
@@ -220,7 +220,8 @@ class Soak:
     async def inject(self, kind, role, seconds, severity):
         node = await self.node_of(role)
         text, fault = self.lines[node].fault(kind, severity)
-        self.say(f"for {seconds} s, the line of {node} ({role}) {text}")
+        self.fault = f"for {seconds} s, the line of {node} ({role}) {text}"
+        self.say(self.fault)
         outage_s, comparisons = seconds if kind in OUTAGES else 0, []
         self.is_repaired.clear()
         async with fault:
@@ -242,9 +243,11 @@ class Soak:
                 await self.inject(*fault)
                 await self.replenish()
         except Failure as failure:
-            for text in failure.args:
-                self.say(f"FAILED: {text}")
+            print(f"{self.fault}:", "\n".join(failure.args), file=sys.stderr)
             return 1
+        except Exception as error:
+            print(f"{self.fault}: {error!r}", file=sys.stderr)
+            raise
         return 0
 
 

@@ -63,7 +63,9 @@ lan_up() {
 "${MESH}_up" >/dev/null || lab_die "the mesh $MESH does not start"
 # The soak runs as a job, so that a signal ends this script at once.
 lab_in "$client" python3 -Bu tests/lines/soak.py "$MESH" --vip "$vip" --control $CONTROL --lab "$LAB_DIR" --edgectl "$OUT/edgectl" \
-	--seed "$SEED" --minutes "$MINUTES" &
+	--seed "$SEED" --minutes "$MINUTES" 2>"$LAB_DIR/soak.log" &
 wait $!
-ok "$MESH: no fault does more harm than it may (SEED=$SEED)" is "exit code $?" 'exit code 0'
+status=$?
+has_passed() { cat "$LAB_DIR/soak.log" && is "exit code $status" 'exit code 0'; }
+ok "$MESH: no fault does more harm than it may (SEED=$SEED)" has_passed
 tap_end
