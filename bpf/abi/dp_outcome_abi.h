@@ -16,7 +16,9 @@ enum dp_sign {
 	DP_SIGN_OPENED,	  /* a SYN, or a flow's first datagram */
 	DP_SIGN_ACCEPTED, /* a flow's first SYN-ACK or datagram back */
 	DP_SIGN_REQUEST,  /* a client's data; counted at most once a tick */
-	DP_SIGN_REPLY,	  /* the application's data or FIN; likewise */
+	DP_SIGN_REPLY,	  /* the application's data; likewise */
+	DP_SIGN_CLOSED,	  /* its FIN without data */
+	DP_SIGN_ACKED,	  /* a bare ACK or a reset from its kernel; at most once a tick */
 	DP_SIGN_REFUSED,
 	DP_SIGN_PROBE_SENT,
 	DP_SIGN_PROBE_ANSWERED,
@@ -29,7 +31,7 @@ struct dp_sample {
 	__u32 at; /* ticks of the kernel's clock, 0 = there was none */
 	__u8 client[16];
 	__be16 port_be; /* of the backend */
-	__u16 bytes;	/* of the IP packet */
+	__u16 bytes;	/* of the latest IP packet with data */
 };
 enum dp_sample_kind { DP_SAMPLE_TCP, DP_SAMPLE_UDP, DP_SAMPLE_KINDS };
 
@@ -54,9 +56,10 @@ struct dp_outcomes {
 
 /* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. */
 struct dp_pulse {
-	/* The ticks in which requests and replies were last counted, by a hash of the port. */
+	/* The ticks in which packets were last counted, by a hash of the port. */
 	__u16 request_stamp[DP_STAMPS];
 	__u16 reply_stamp[DP_STAMPS];
+	__u16 ack_stamp[DP_STAMPS];
 	__u64 due_ns;	 /* no signal before that */
 	__u32 held;	 /* signals that came too soon after the last one */
 	__u32 lost;	 /* that found no room in the ring */
@@ -68,6 +71,7 @@ struct dp_pulse {
 	struct dp_outcomes outcomes;
 	struct dp_sample asked[DP_SAMPLE_KINDS];
 	struct dp_sample served[DP_SAMPLE_KINDS];
+	struct dp_sample accepted;	     /* got a SYN-ACK, as a forged address also does */
 	__u8 signs[DP_RANGES_MAX][DP_SIGNS]; /* in the order of dp_local.range_lo */
 };
 

@@ -7,13 +7,7 @@
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_work.h"
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_transit);
-} dp_transit SEC(".maps");
+DP_MMAP_ARRAY(dp_transit, struct dp_transit, 1);
 
 static __always_inline struct dp_transit *dp_transit_get(void)
 {
@@ -116,9 +110,9 @@ __noinline int dp_transit_egress(struct __sk_buff *skb)
 	return 0;
 }
 
-/* dp_work.pkt is the first SYN-ACK of the flow in dp_work.back. A rate limit may admit a SYN and drop its ACK. */
-/* Work: reads back, pkt. */
-__noinline int dp_transit_offered(__u32 svc_idx)
+/* dp_work.pkt is a flow's first SYN-ACK, or a SYN that the client repeats after it. A rate limit may admit a SYN and drop its ACK. */
+/* Work: reads pkt. */
+__noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 {
 	struct dp_transit *t = dp_transit_get();
 	struct dp_svc *svc = dp_svc_get(svc_idx);
@@ -126,11 +120,11 @@ __noinline int dp_transit_offered(__u32 svc_idx)
 	__u32 lane;
 
 	if (!t || !w || !svc || svc->pps || svc->source_pps ||
-	    !dp_transit_knows(t->proved, w->pkt.dst, 0))
+	    !dp_transit_knows(t->proved, is_reply ? w->pkt.dst : w->pkt.src, 0))
 		return 0;
-	lane = DP_HANDSHAKE_LANE(svc_idx, w->back.edge_idx);
-	if (t->edge_idx[lane] != w->back.edge_idx)
-		t->edge_idx[lane] = (__u16)w->back.edge_idx;
+	lane = DP_HANDSHAKE_LANE(svc_idx, edge_idx);
+	if (t->edge_idx[lane] != edge_idx)
+		t->edge_idx[lane] = (__u16)edge_idx;
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
 }

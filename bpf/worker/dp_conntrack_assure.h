@@ -116,7 +116,7 @@ static __always_inline int dp_flow_may_prove(const struct dp_pkt *p, __u32 state
 	       (p->tcp_flags & (DP_TCP_ACK | DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_ACK;
 }
 
-/* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend.
+/* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend. A repeated SYN shows that it has not.
  * Returns 1 if the client acknowledges a SYN-ACK other than this backend's. */
 static __noinline int dp_flow_prove(struct __sk_buff *skb)
 {
@@ -134,6 +134,11 @@ static __noinline int dp_flow_prove(struct __sk_buff *skb)
 	r = dp_young_find(&w->rev_key, DP_YOUNG_REV);
 	if (!r || !dp_rev_is_of(r, &w->pkt))
 		return 0;
+	if (dp_is_syn(&w->pkt)) {
+		if (r->proof && !(r->state & DP_FLOW_DIRECT))
+			dp_transit_offered(l->svc_idx, w->tunnel.edge_idx, 0);
+		return 0;
+	}
 	if (w->pkt.l4_proto == IPPROTO_TCP) {
 		if (!r->proof ||
 		    bpf_skb_load_bytes(skb, w->pkt.l4_off + offsetof(struct tcphdr, ack_seq),

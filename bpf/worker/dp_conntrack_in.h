@@ -245,8 +245,8 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 	if (!is_assured && (w->pkt.tcp_flags & DP_TCP_RST))
 		dp_transit_responded(w, l->svc_idx, 0);
 	/* Last, for the entry moves. */
-	if (!is_assured && dp_flow_may_prove(&w->pkt, state) && dp_flow_prove(skb) &&
-	    dp_flow_may_ask(w, l))
+	if (!is_assured && (dp_is_syn(&w->pkt) || dp_flow_may_prove(&w->pkt, state)) &&
+	    dp_flow_prove(skb) && dp_flow_may_ask(w, l))
 		return DP_IS_STALE; /* another worker has answered a repeated SYN */
 	return DP_GO;
 }

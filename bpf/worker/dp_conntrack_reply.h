@@ -84,7 +84,7 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 		if (dp_is_syn(&w->pkt))
 			dp_flow_ask_proof(skb, &w->pkt, r);
 		if (dp_is_syn(&w->pkt) && !is_assured && !w->rev.proof && !(was & DP_FLOW_DIRECT))
-			dp_transit_offered(l->svc_idx);
+			dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
 		if (was != state) {
 			r->state = state;
 			w->rev.state = state;
@@ -106,7 +106,7 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 
 /* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
  * flow's key holds its source address. */
-/* Work: reads pkt; changes affinity, affinity_key, back, fwd, fwd_key, rev, rev_key. */
+/* Work: changes affinity, affinity_key, back, fwd, fwd_key, pkt, rev, rev_key. */
 __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

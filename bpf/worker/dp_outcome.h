@@ -14,13 +14,7 @@
 #define DP_STOPWATCH_ARMED 1u	      /* in a tag: the client's first data restarts the stopwatch */
 
 /* token slot -> the traffic of its backend. Writers TC; reader edged. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, DP_LOCAL_MAX);
-	__uint(map_flags, BPF_F_MMAPABLE);
-	__type(key, __u32);
-	__type(value, struct dp_pulse);
-} dp_pulse SEC(".maps");
+DP_MMAP_ARRAY(dp_pulse, struct dp_pulse, DP_LOCAL_MAX);
 
 static __always_inline struct dp_pulse *dp_pulse_get(__u32 slot)
 {
@@ -35,7 +29,7 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 	struct dp_local *l = dp_local_get(slot);
 	__u32 range = 0;
 
-	if (!pulse || !l)
+	if (!pulse || !l || sign >= DP_SIGNS)
 		return 0;
 	for (__u32 i = 1; i < DP_RANGES_MAX && i < l->range_count; i++) {
 		if (i < l->tcp_ranges && l4_proto != IPPROTO_TCP)
@@ -45,7 +39,7 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 			break;
 		range = i;
 	}
-	pulse->signs[range % DP_RANGES_MAX][sign % DP_SIGNS]++;
+	pulse->signs[range % DP_RANGES_MAX][sign]++;
 	return 0;
 }
 
@@ -62,11 +56,15 @@ static __always_inline int dp_stamp_is_new(__u16 *stamps, __u32 now, __u32 l4_pr
 	return 1;
 }
 
-/* At most once a tick. Two CPUs may mix their addresses: a probe from the result only fails. */
-static __always_inline void dp_sample_put(struct dp_sample *samples, const struct dp_pkt *p,
-					  const __u8 *client, __be16 port_be)
+static __always_inline struct dp_sample *dp_sample_of(struct dp_sample *samples,
+						      const struct dp_pkt *p)
 {
-	struct dp_sample *s = &samples[p->l4_proto == IPPROTO_TCP ? DP_SAMPLE_TCP : DP_SAMPLE_UDP];
+	return &samples[p->l4_proto == IPPROTO_TCP ? DP_SAMPLE_TCP : DP_SAMPLE_UDP];
+}
+
+/* At most once a tick. Two CPUs may mix their addresses: a probe from the result only fails. */
+static __always_inline void dp_sample_put(struct dp_sample *s, const __u8 *client, __be16 port_be)
+{
 	__u32 now = (__u32)bpf_jiffies64();
 
 	if (s->at == now)
@@ -74,7 +72,6 @@ static __always_inline void dp_sample_put(struct dp_sample *samples, const struc
 	for (__u32 i = 0; i < 4; i++)
 		((dp_word32 *)s->client)[i] = ((const dp_word32 *)client)[i];
 	s->port_be = port_be;
-	s->bytes = (__u16)p->l3_bytes;
 	s->at = now;
 }
 
@@ -146,7 +143,7 @@ __noinline int dp_outcome_begun(void)
 }
 
 /* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
-/* Work: reads back, pkt. */
+/* Work: reads back; changes pkt. */
 __noinline int dp_outcome_answered(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -155,7 +152,9 @@ __noinline int dp_outcome_answered(void)
 	if (!pulse)
 		return 0;
 	__sync_fetch_and_add(&pulse->outcomes.answered, 1);
-	dp_sample_put(pulse->served, &w->pkt, w->pkt.dst, w->pkt.sport_be);
+	dp_sample_put(w->pkt.l4_proto == IPPROTO_TCP ? &pulse->accepted
+						     : &pulse->served[DP_SAMPLE_UDP],
+		      w->pkt.dst, w->pkt.sport_be);
 	return dp_outcome_sign(w->back.slot, w->pkt.l4_proto, w->pkt.sport_be, DP_SIGN_ACCEPTED);
 }
 
@@ -190,7 +189,11 @@ static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slo
 		return;
 	if (DP_RARE(is_syn || dp_stamp_is_new(pulse->request_stamp, (__u32)bpf_jiffies64(),
 					      p->l4_proto, bport_be))) {
-		dp_sample_put(pulse->asked, p, p->src, bport_be);
+		struct dp_sample *asked = dp_sample_of(pulse->asked, p);
+
+		dp_sample_put(asked, p->src, bport_be);
+		if (!is_syn)
+			asked->bytes = (__u16)p->l3_bytes;
 		dp_outcome_sign(slot, p->l4_proto, bport_be,
 				is_syn ? DP_SIGN_OPENED : DP_SIGN_REQUEST);
 	}
@@ -205,17 +208,24 @@ static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slo
 /* A packet of that backend, not rewritten yet. A bare acknowledgement comes from its kernel, so it is no reply. */
 static __always_inline void dp_outcome_reply(const struct dp_pkt *p, __u32 slot)
 {
-	__u32 has_data = dp_has_data(p);
-	struct dp_pulse *pulse =
-		has_data || (p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST)) ? dp_pulse_get(slot) : 0;
+	__u32 has_data = dp_has_data(p), now = (__u32)bpf_jiffies64();
+	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_stopwatch *watch;
 
-	if (!pulse)
+	if (!pulse || (p->tcp_flags & DP_TCP_SYN))
 		return;
-	if (!(p->tcp_flags & DP_TCP_RST) &&
-	    DP_RARE(dp_stamp_is_new(pulse->reply_stamp, (__u32)bpf_jiffies64(), p->l4_proto,
-				    p->sport_be)))
+	if (!has_data && (p->tcp_flags & DP_TCP_FIN)) {
+		dp_outcome_sign(slot, IPPROTO_TCP, p->sport_be, DP_SIGN_CLOSED);
+	} else if (!has_data) {
+		if (DP_RARE(p->tcp_flags &&
+			    dp_stamp_is_new(pulse->ack_stamp, now, IPPROTO_TCP, p->sport_be)))
+			dp_outcome_sign(slot, IPPROTO_TCP, p->sport_be, DP_SIGN_ACKED);
+		if (!(p->tcp_flags & DP_TCP_RST))
+			return;
+	} else if (DP_RARE(dp_stamp_is_new(pulse->reply_stamp, now, p->l4_proto, p->sport_be))) {
+		dp_sample_put(dp_sample_of(pulse->served, p), p->dst, p->sport_be);
 		dp_outcome_sign(slot, p->l4_proto, p->sport_be, DP_SIGN_REPLY);
+	}
 	watch = dp_stopwatch_of(pulse, p->dport_be);
 	if (DP_RARE((watch->tag & ~DP_STOPWATCH_ARMED) == dp_stopwatch_tag(p->dst, p->dport_be))) {
 		watch->tag = 0;

@@ -12,7 +12,6 @@
 
 #define CONTEST_MS 60000 /* without a move: it is over */
 #define CONTEST_MOVES 3
-#define TOLD_MS 600000 /* edgectl status names who was got out of the way */
 
 static const char *hook_text(const struct dp_front_look *look)
 {
@@ -98,7 +97,7 @@ void keeper_front_look(struct keeper *k, struct keeper_if *i)
 		keeper_log("info", "unblocked",
 			   "if=%s text=\"packets reach edgefwd's programs again\"", i->name);
 	}
-	if (!i->is_blocked && i->fault != KEEPER_IF_UNATTACHED && now_ms - i->moved_ms > TOLD_MS)
+	if (!i->is_blocked && i->fault != KEEPER_IF_UNATTACHED && now_ms - i->moved_ms > CONTEST_MS)
 		i->fault = KEEPER_IF_WELL;
 }
 

@@ -3,6 +3,7 @@
 
 #include <netinet/in.h>
 
+#define ACKED_MS 1500u /* a kernel that gets requests has acknowledged one within this time */
 #define NOTHING ((struct verdict_finding){0})
 #define UNDECIDED ((struct verdict_finding){.is_undecided = true})
 #define MEASURED(what) ((struct verdict_finding){.fault = (what)})
@@ -108,12 +109,13 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	bool is_abandoned = x->is_guest && x->drops && !x->queued && is_witnessed;
 
 	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
-		return INFERRED(FAULT_MUTE);
+		return INFERRED(now_ms - p->past.acked_ms < ACKED_MS ? FAULT_MUTE : FAULT_BLOCKED);
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
-		return !p->fault || p->fault == FAULT_MUTE ? unproven(p) : NOTHING;
+		return !p->fault || (p->trial_ms && !fault_is_refusal(p->fault)) ? unproven(p)
+										 : NOTHING;
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));

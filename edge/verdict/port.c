@@ -56,9 +56,25 @@ bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms)
 
 /* ---- traffic */
 
-static uint64_t size_bit(const struct verdict_traffic *t)
+static void note_size(struct verdict_port *p, uint16_t bytes)
 {
-	return ip_is_zero(&t->asked) ? 0 : 1ull << t->asked_bytes % 64;
+	uint64_t bit = 1ull << bytes % 64;
+	int vote = !p->past.sizes || (p->past.sizes & bit) ? 1 : -1;
+
+	p->silence.size = bit;
+	p->silence.usual += vote;
+	p->round.usual += vote;
+}
+
+/* A public port has too many clients to recognize them, so any changing addresses stand for them. */
+static bool is_witness(const struct verdict_port *p, const struct ip_addr *client)
+{
+	const struct verdict_silence *s = &p->silence;
+
+	if (verdict_port_knows(p, client) || ip_equal(client, &p->sibling.client))
+		return true;
+	return s->was_steady && p->past.newcomers == CROWD_CLIENTS && !ip_is_zero(&s->asker) &&
+	       !ip_equal(client, &s->asker);
 }
 
 static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -76,13 +92,25 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
 		return;
-	s->asker = t->asked;
-	p->round.usual += !p->past.sizes || (p->past.sizes & size_bit(t)) ? 1 : -1;
-	if (verdict_port_knows(p, &t->asked) || ip_equal(&t->asked, &p->sibling.client) ||
-	    (s->was_steady && p->past.newcomers == CROWD_CLIENTS)) {
+	if (t->sign[DP_SIGN_REQUEST])
+		note_size(p, t->asked_bytes);
+	if (is_witness(p, &t->asked)) {
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
 	}
+	s->asker = t->asked;
+}
+
+/* An application may close a connection without a reply, unless it has been replying to such requests all along. */
+static void note_close(struct verdict_port *p)
+{
+	const struct verdict_silence *s = &p->silence;
+
+	if (s->is_unaccepted || (s->was_steady && s->usual > 0))
+		return;
+	if (s->size)
+		p->past.answers = 0;
+	verdict_port_clear(p);
 }
 
 static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -90,10 +118,10 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	if (now_ms - p->past.answered_ms > PAUSE_MS)
 		p->past.answers = p->past.newcomers = 0;
 	p->past.answered_ms = now_ms;
-	p->past.sizes |= size_bit(t);
 	p->silence.is_unaccepted &= !t->sign[DP_SIGN_ACCEPTED];
 	if (!t->sign[DP_SIGN_REPLY])
 		return;
+	p->past.sizes |= p->silence.size;
 	p->past.answers += p->past.answers < STEADY_ANSWERS;
 	p->past.has_replied = p->silence.has_replied = true;
 	if (!p->silence.is_unaccepted)
@@ -108,6 +136,10 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		note_requests(p, t, now_ms);
 	if (t->sign[DP_SIGN_ACCEPTED] || t->sign[DP_SIGN_REPLY])
 		note_answers(p, t, now_ms);
+	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED])
+		p->past.acked_ms = now_ms;
+	if (t->sign[DP_SIGN_CLOSED])
+		note_close(p);
 	verdict_port_admits(p, &t->served);
 	if (t->served_port && !p->is_required)
 		p->port = t->served_port;

@@ -45,6 +45,7 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
+		uint64_t acked_ms;  /* its kernel has responded to a segment other than a SYN */
 		bool has_replied;   /* the application has, and not only its kernel */
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
@@ -60,6 +61,8 @@ struct verdict_port {
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;
 		uint32_t requests; /* observations with a request, since the last acquittal */
+		uint64_t size;	   /* of the latest request, as a bit of past.sizes */
+		int32_t usual;	   /* as in the round */
 		bool has_new_flows;
 		bool is_unaccepted;	/* a new flow has no answer */
 		bool has_replied;	/* to older flows */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bpf/abi/dp_transit_abi.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_icmp.h"
 
@@ -217,6 +218,42 @@ static void test_outcomes_when_the_handshake_completes_then_confirmed(void **sta
 	send_in(b, &p);
 	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 1);
 	assert_int_equal(pulse(b, ways->svc).outcomes.confirmed, 1);
+	/* A close without data serves no client. */
+	reply(b, ways, IPPROTO_TCP, FIN | ACK, 78, 0);
+	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_CLOSED], 1);
+	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REPLY], 0);
+	assert_int_equal(pulse(b, ways->svc).served[DP_SAMPLE_TCP].at, 0);
+}
+
+/* Has a handshake been marked as tried since the last call? */
+static bool take_handshake_try(struct bf *b)
+{
+	static struct dp_transit marks;
+	uint32_t zero = 0, tried = 0;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_transit"), &zero, &marks), 0);
+	for (size_t i = 0; i < DP_MASKS; i++)
+		tried |= marks.handshake[i].tried;
+	memset(marks.handshake, 0, sizeof(marks.handshake));
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_transit"), &zero, &marks, 0), 0);
+	return tried != 0;
+}
+
+static void test_handshake_when_a_known_client_repeats_its_syn_then_tried_again(void **state)
+{
+	struct bf *b = *state;
+
+	test_outcomes_when_the_handshake_completes_then_confirmed(state);
+	(void)take_handshake_try(b);
+	for (int i = 0; i < 2; i++)
+		request(b, &ways[4], IPPROTO_TCP);
+	assert_false(take_handshake_try(b));
+	for (int i = 0; i < 2; i++) {
+		reply(b, &ways[4], IPPROTO_TCP, SYN | ACK, 77, 0);
+		assert_int_equal(take_handshake_try(b), i == 0);
+	}
+	request(b, &ways[4], IPPROTO_TCP);
+	assert_true(take_handshake_try(b));
 }
 
 static void test_signs_when_there_are_several_ports_then_each_has_its_own(void **state)
@@ -458,6 +495,9 @@ int main(void)
 				       bf_setup),
 		cmocka_unit_test_setup(
 			test_signs_when_there_are_several_ports_then_each_has_its_own, bf_setup),
+		cmocka_unit_test_setup(
+			test_handshake_when_a_known_client_repeats_its_syn_then_tried_again,
+			bf_setup),
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),

@@ -60,9 +60,6 @@ def select(patterns, seeds):
     selection = []
     for group in groups:
         fault = group[0].fault
-        if fault.name.endswith("dead-gateway"):
-            # IPv6 avoids a dead gateway at times, so the damage differs between runs.
-            group = [case for case in group if case.variant.family == 4]
         if not fault.is_node_wide:
             selection.append(random.Random(fault.name).choice(group))
         elif fault.name in DEFAULT_NODE_FAULTS:

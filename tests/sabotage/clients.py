@@ -27,6 +27,7 @@ class Stream:
     per_s: int = 5
     awaits_reply: bool = True
     due: float = 0
+    served_by_victim: set = dataclasses.field(default_factory=set)  # source addresses
     results: list = dataclasses.field(default_factory=list)
 
     def servers(self, since, until=float("inf")):
@@ -95,5 +96,7 @@ class Clients(threading.Thread):
     def _end(self, key, server):
         stream, sent = key.data
         stream.results.append(Result(sent, server))
+        if server == "victim":
+            stream.served_by_victim.add(key.fileobj.getsockname()[0])
         self.selector.unregister(key.fileobj)
         key.fileobj.close()

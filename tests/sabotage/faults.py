@@ -10,8 +10,8 @@ The hop of a fault is the place where the clients' packets stop:
   way_back     The reply is lost between the socket and the client, outside the tunnel.
 
 Names in braces are the words of a service; see lab.py. No machine has the host number
-254. The table lacks two faults that no node can observe: a router that drops requests
-before they reach the edge, and a router that drops UDP replies.
+254. The table lacks two faults that no node can observe: requests that are lost
+before the edge, and UDP replies that are lost after its last hook.
 """
 
 import contextlib
@@ -160,6 +160,12 @@ def vpn(space, *networks):
     return program(space, "sh", "-ec", script)
 
 
+def dead_gateway(space, gateway):
+    """The table has no other route, because IPv6 would fall back to it at times."""
+    route = f"{{ip}} route add default via {gateway} table {{port}}"
+    return added(space, route + "; {ip} rule add to {clients} table {port}")
+
+
 def setting(space, name, damage, repair):
     return shell(space, f"sysctl -qw {name}={damage}", f"sysctl -qw {name}={repair}")
 
@@ -175,6 +181,9 @@ fault("app-killed", "application", killed())
 fault("app-killed-two-protocols", "application", killed(), ports=(PORT, OTHER_PROTOCOL))
 fault("app-stopped", "application", signals(signal.SIGSTOP, signal.SIGCONT))
 fault("app-mute", "application", signals(signal.SIGUSR1, signal.SIGUSR1))
+fault(
+    "app-hangs-up", "application", signals(signal.SIGUSR2, signal.SIGUSR2), only="tcp"
+)
 fault("app-on-loopback", "application", killed(), started(address="{loopback}"))
 fault("app-on-other-port", "application", killed(), started(ports=[NEXT_PORT]))
 fault(
@@ -192,6 +201,12 @@ fault("input-drop", "worker", DROP_INPUT)
 fault("input-drop-one-port", "worker", DROP_INPUT, ports=(PORT, NEXT_PORT))
 fault("input-drop-one-protocol", "worker", DROP_INPUT, ports=(PORT, OTHER_PROTOCOL))
 fault("input-drop-new", "worker", nft(APP, "input", f"{REQUEST} ct state new drop"))
+fault(
+    "input-admits-only-syn",
+    "worker",
+    nft(APP, "input", f"iif != lo {REQUEST} tcp flags ack drop"),
+    only="tcp",
+)
 fault("input-reject", "worker", nft(APP, "input", f"iif != lo {REQUEST} reject"))
 fault(
     "input-prohibit",
@@ -237,6 +252,7 @@ fault(
 for name, damage in {
     "drop": nft(WORKER, "output", f"{REQUEST} drop", "bridge"),
     "port-tc": tc(WORKER, "{service}", "egress", "dport"),
+    "port-full-queue": full_queue(WORKER, "{service}"),
     "port-down": link(WORKER, "{service}", "down", "up"),
     "port-removed": link(WORKER, "{service}", "nomaster", "master br0"),
     "stale-neighbour": shell(
@@ -276,10 +292,14 @@ fault(
     "egress-drop", "way_back", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev")
 )
 fault("egress-tc", "way_back", tc(APP, "eth0", "egress", "sport"), only="container")
-fault("route-blackhole", "way_back", added(APP, "ip route add blackhole {clients}"))
+fault("egress-full-queue", "way_back", full_queue(APP, "eth0"), only="container")
 fault(
-    "route-dead-gateway", "way_back", added(APP, "ip route add {clients} via {net}254")
+    "output-changes-port",
+    "way_back",
+    nft(APP, "output", f"oif != lo {REPLY} {{protocol}} sport set {{last_port}}"),
 )
+fault("route-blackhole", "way_back", added(APP, "ip route add blackhole {clients}"))
+fault("route-dead-gateway", "way_back", dead_gateway(APP, "{net}254"))
 fault("route-on-link", "way_back", added(APP, "ip route add {clients} dev eth0"))
 fault(
     "route-no-default",
@@ -344,15 +364,11 @@ node_fault(
     "edge",
     program(EDGE, "{out}/lab/tcprog", "eth0", "ingress", "first", "0"),
 )
-fault("edge-egress-tc", "way_back", tc(EDGE, "eth0", "egress", "sport"))
+fault("edge-egress-tc", "way_back", tc(EDGE, "eth0", "egress", "sport"), only="tcp")
 fault(
     "edge-route-blackhole", "way_back", added(EDGE, "ip route add blackhole {clients}")
 )
-fault(
-    "edge-dead-gateway",
-    "way_back",
-    added(EDGE, "ip route add {clients} via {edge_net}254"),
-)
+fault("edge-dead-gateway", "way_back", dead_gateway(EDGE, "{edge_net}254"))
 node_fault(
     "edge-no-default-route",
     "way_back",
@@ -404,6 +420,7 @@ calm(
     declared_ports=[PORT, OTHER_PROTOCOL],
 )
 calm("syn-flood", FLOOD, only="tcp")
+calm("garbage", dict(STRANGERS, request=b"garbage"))
 calm("garbage-flood", dict(FLOOD, request=b"garbage"), only="udp")
 NOT_ALLOWED = REQUEST + " {nft_ip} saddr != {{ {clients}, {net}0/{prefix} }}"
 for verb in "drop", "reject":

@@ -22,6 +22,8 @@ WAIT_S = 60 * SLOW
 POLL_S = 0.5
 # This many requests in a row show that clients are served.
 SERVED_COUNT = 12
+# A worker believes only clients that it has served. A fault waits for so many of 8.
+KNOWN_COUNT = 6
 # The noise of a calm run must bring at least this many packets to the victim.
 NOISE_MIN = 40
 COUNT_NOISE = faults.nft(
@@ -112,7 +114,7 @@ class Trial:
             last = servers[-SERVED_COUNT:]
             if len(last) < SERVED_COUNT or None in last or wanted - set(servers):
                 return False
-        return True
+        return all(len(s.served_by_victim) >= KNOWN_COUNT for s in self.streams)
 
     def has_recovered(self):
         if not self.is_served() or describe(self.observer.latest(), self.concerns):

@@ -2,7 +2,8 @@
 """server.py NAME ADDRESS PROTOCOL/PORT...: the application of the sabotage test.
 
 It answers a request that starts with "ask" with its name, padded to the request's size.
-It ignores all other requests. SIGUSR1 turns its answers off and on.
+It ignores all other requests. SIGUSR1 turns its answers off and on. SIGUSR2 turns on
+and off that it closes a connection in place of an answer.
 """
 import selectors
 import signal
@@ -11,16 +12,15 @@ import sys
 
 name, address, *ports = sys.argv[1:]
 selector = selectors.DefaultSelector()
-is_mute = False
+toggled = set()
 
 
-def toggle(*_):
-    global is_mute
-    is_mute = not is_mute
+def toggle(number, _):
+    toggled.symmetric_difference_update({number})
 
 
 def answer(request):
-    if request.startswith(b"ask") and not is_mute:
+    if request.startswith(b"ask") and signal.SIGUSR1 not in toggled:
         return name.encode().ljust(len(request))
     return None
 
@@ -40,7 +40,7 @@ def on_bytes(sock):
         request = sock.recv(2048)
     except OSError:
         request = b""
-    if not request:
+    if not request or signal.SIGUSR2 in toggled:
         selector.unregister(sock)
         sock.close()
     elif reply := answer(request):
@@ -60,6 +60,7 @@ def listen(protocol, port):
 
 
 signal.signal(signal.SIGUSR1, toggle)
+signal.signal(signal.SIGUSR2, toggle)
 for text in ports:
     listen(*text.split("/"))
 print("ready", flush=True)

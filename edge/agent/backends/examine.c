@@ -206,7 +206,7 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 		.seq = randombytes_random()};
 	x->socket = inspect(o, p, &x->before);
 	verdict_port_exam_begin(r, now_ms);
-	if (verdict_port_knows(r, &r->silence.witness))
+	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
 		add_source(x, &r->silence.witness);
 	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
 		add_source(x, &r->past.known[i]);

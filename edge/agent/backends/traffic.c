@@ -14,15 +14,21 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 	struct own_port *p = &o->port[idx];
 	enum dp_sample_kind kind = agent_port_sample_kind(p);
 	struct verdict_traffic t = {.asked_bytes = now->asked[kind].bytes};
+	const struct dp_sample *served = &now->served[kind], *served_before = &o->seen.served[kind];
 
 	for (size_t i = 0; i < DP_SIGNS; i++)
 		t.sign[i] = now->signs[idx][i] - o->seen.signs[idx][i];
 	if (now->asked[kind].at != o->seen.asked[kind].at)
 		t.asked = agent_port_sampled(o, p, &now->asked[kind]);
-	if (now->served[kind].at != o->seen.served[kind].at)
-		t.served = agent_port_sampled(o, p, &now->served[kind]);
+	/* A TCP client counts as served when it gets data, unless the application never sends any. */
+	if (kind == DP_SAMPLE_TCP && !p->record.past.has_replied && !t.sign[DP_SIGN_REPLY]) {
+		served = &now->accepted;
+		served_before = &o->seen.accepted;
+	}
+	if (served->at != served_before->at)
+		t.served = agent_port_sampled(o, p, served);
 	if (!ip_is_zero(&t.served))
-		t.served_port = ntohs(now->served[kind].port_be);
+		t.served_port = ntohs(served->port_be);
 	verdict_port_observe(&p->record, &t, now_ms);
 }
 

@@ -7,6 +7,7 @@
 #include "edge/maps/stats.h"
 
 #define ALL_LANES UINT32_MAX
+#define SMALL_SIZES (DP_LANE_OF_SIZE(1024) - 1)
 
 static struct dp_lanes take(struct dp_lanes *marks)
 {
@@ -115,6 +116,7 @@ static bool has_lane(const struct route_view *v, const struct route_entry *e,
 static void report_tunnel(const struct agent *a, struct problem_list *l, const struct probed *p)
 {
 	uint32_t lanes = p->tunnel.stopped & ~DP_LANES_OF_SIZES;
+	uint32_t sizes = p->tunnel.stopped & DP_LANES_OF_SIZES;
 	const struct route_view *v = &a->world->view;
 	const struct route_plan *r = a->world->routes;
 	char name[MODEL_NAME_MAX];
@@ -123,7 +125,8 @@ static void report_tunnel(const struct agent *a, struct problem_list *l, const s
 	if (p->record.is_lossy && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
 			    "the tunnel to %s loses many packets", name);
-	if (p->tunnel.stopped && !lanes)
+	/* A service with only large packets also stops the lane of its backend. */
+	if (sizes && (!lanes || !(sizes & SMALL_SIZES)))
 		problem_add(l, PROBLEM_TUNNEL_DROPS, PROBLEM_OF(.peer = name),
 			    "large packets are lost in the tunnel to %s, although small ones pass",
 			    name);

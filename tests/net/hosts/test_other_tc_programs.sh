@@ -81,7 +81,7 @@ ok '... clients are served' lab_wait 'an answer' 5 answers
 ok "... the edge's status names it too" lab_wait 'the sentence' 20 names 'node fra-2 (fra) says: tcx program tcprog id .* at TC egress'
 gone
 kill $ASKING
-lab_kill fra-2 edgefwd TERM # it would tell of that for ten minutes
+lab_kill fra-2 edgefwd TERM # it would tell of that for a minute
 lab_start fra-2 edgefwd
 bpftool link detach pinned "$(hook_pin fra-1 eth0 ingress)"
 ok 'somebody takes our link off: that is told' lab_wait 'its line' 10 logged 'programs_lost if=eth0'

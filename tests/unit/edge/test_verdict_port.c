@@ -24,6 +24,8 @@ enum trait {
 	REFUSES = 1 << 9,
 	ANSWERS_PROBES = 1 << 10,
 	NO_PROBES = 1 << 11,
+	CLOSES = 1 << 12,
+	NO_ACKS = 1 << 13,
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -48,8 +50,10 @@ static const struct scene {
 	{"stopped, TCP", FAULT_STALLED, ACCEPTS | ANSWERS_PROBES, {FOUND, QUEUED}},
 	{"stopped, UDP", FAULT_STALLED, UDP, {ARRIVES, QUEUED, .drops = 3}},
 	{"hangs after accept", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES, {FOUND}},
+	{"closes without a reply", FAULT_MUTE, ACCEPTS | CLOSES | ANSWERS_PROBES, {FOUND}},
 	{"reads and ignores", FAULT_MUTE, UDP, {ARRIVES}},
 	{"ignores what its sibling answers", FAULT_MUTE, UDP | FRESH | SIBLING, {ARRIVES}},
+	{"only SYNs pass", FAULT_BLOCKED, ACCEPTS | ANSWERS_PROBES | NO_ACKS, {FOUND}},
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
@@ -82,6 +86,9 @@ static const struct scene {
 	{"SYN flood", FAULT_NONE, STRANGER, {FOUND, .drops = 99}},
 	{"UDP flood", FAULT_NONE, UDP | STRANGER | SIBLING, {ARRIVES, QUEUED, .drops = 99}},
 	{"a client's garbage", FAULT_NONE, UDP | GARBAGE | SIBLING, {ARRIVES}},
+	{"closes after garbage", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | GARBAGE, {FOUND}},
+	{"closes on strangers", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | STRANGER, {FOUND}},
+	{"one-way TCP", FAULT_NONE, FRESH | ACCEPTS | CLOSES | ANSWERS_PROBES | SIBLING, {FOUND}},
 	{"an upload", FAULT_NONE, ONE_FLOW | ANSWERS_PROBES | SIBLING, {FOUND}},
 	{"one-way", FAULT_NONE, UDP | FRESH, {ARRIVES, .route = FAULT_NO_ROUTE, .send_errors = 9}},
 	{"one-way in a container",
@@ -133,6 +140,8 @@ static void step(const struct scene *s, bool has_request)
 		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
 		t.sign[DP_SIGN_REQUEST] = !!(s->traits & (UDP | ACCEPTS | ONE_FLOW));
 		t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
+		t.sign[DP_SIGN_CLOSED] = !!(s->traits & CLOSES);
+		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & NO_ACKS);
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
 	t.sign[DP_SIGN_PROBE_SENT] = has_probe;
@@ -210,9 +219,11 @@ static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(voi
 	assert_int_equal(verdict_refusal(&port, &absent, &client).fault, FAULT_NONE);
 }
 
-static void test_a_stranger_is_a_witness_only_at_a_port_with_many_clients(void **state)
+static void
+test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients(void **state)
 {
 	const struct scene blocked = {.traits = UDP | STRANGER};
+	const struct verdict_traffic other = {.sign[DP_SIGN_OPENED] = 1, .asked = {{0xfc}}};
 
 	(void)state;
 	for (unsigned clients = 20; clients <= 200; clients += 180) {
@@ -221,6 +232,9 @@ static void test_a_stranger_is_a_witness_only_at_a_port_with_many_clients(void *
 			verdict_port_admits(&port,
 					    &(struct ip_addr){{0xfd, (uint8_t)(i % clients)}});
 		step(&blocked, true);
+		step(&blocked, true);
+		assert_false(verdict_port_is_witnessed(&port, now_ms));
+		verdict_port_observe(&port, &other, now_ms);
 		assert_int_equal(verdict_port_is_witnessed(&port, now_ms), clients == 200);
 	}
 }
@@ -245,7 +259,8 @@ int main(void)
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
-		cmocka_unit_test(test_a_stranger_is_a_witness_only_at_a_port_with_many_clients),
+		cmocka_unit_test(
+			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
 
