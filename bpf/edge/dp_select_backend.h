@@ -34,7 +34,7 @@ static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice
 }
 
 /* The same for the owner of a row. */
-static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
+static __always_inline struct dp_node *dp_row_node(__u32 row, struct dp_choice *c)
 {
 	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
 
@@ -42,7 +42,12 @@ static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
 		return 0;
 	c->row = row;
 	c->prev_idx = *(volatile __u32 *)&r->prev | (r->formers ? DP_PREV_MORE : 0);
-	return dp_backend_usable(*(volatile __u32 *)&r->owner, c);
+	return dp_backend_node(*(volatile __u32 *)&r->owner, c);
+}
+
+static __always_inline int dp_row_usable(__u32 row, struct dp_choice *c)
+{
+	return !!dp_row_node(row, c);
 }
 
 /* Is only its node's state against it? c: as dp_row_usable() left it. Until the table is rebuilt, the substitute of a suspect owner asks it as it asks a previous one: its flows are there, and in no
@@ -118,12 +123,14 @@ static __always_inline enum dp_reason dp_pick_row(const struct dp_svc *svc, __u3
 {
 	__u64 table = *(volatile __u64 *)&svc->table;
 	__u32 rows = dp_class_rows(DP_TABLE_CLASS(table)), first, other, suspect_idx, more;
+	struct dp_node *node;
 
 	if (!(table & DP_TABLE_VALID) || !rows)
 		return DP_R_NO_BACKEND;
 	first = dp_row_pick(hash, rows);
-	if (dp_row_usable(DP_TABLE_OFFSET(table) + first, c)) {
-		if (DP_RARE(dp_owner_is_lossy(c)))
+	node = dp_row_node(DP_TABLE_OFFSET(table) + first, c);
+	if (node) {
+		if (DP_RARE(node->flags & DP_NODE_LOSSY))
 			dp_avoid_lossy(c, DP_TABLE_OFFSET(table), rows);
 		return 0;
 	}

@@ -60,10 +60,9 @@ static __always_inline void dp_stat_reply(__u32 backend_idx, __u32 packets)
 }
 
 /* The same for a reply that came from that node with that GRE key. */
-static __always_inline void dp_stat_reply_from(__u32 node_idx, __u32 key, __u32 packets)
+static __always_inline void dp_stat_reply_from(const struct dp_transit *t, __u32 node_idx,
+					       __u32 key, __u32 packets)
 {
-	struct dp_transit *t = dp_transit_get();
-
 	if (t)
 		dp_stat_reply(t->backend_idx[DP_TRANSIT_BACKEND_AT(node_idx, key)], packets);
 }

@@ -38,12 +38,13 @@ static __always_inline void dp_transit_sent(__u32 node_idx, __u32 key, __u32 byt
 		dp_lanes_mark(&peer->tunnel.tried, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
-static __always_inline void dp_transit_heard(__u32 node_idx, __u32 key, __u32 bytes)
+/* Here and below, t is the result of dp_transit_get(), so that a reply needs only one lookup. */
+static __always_inline void dp_transit_heard(struct dp_transit *t, __u32 node_idx, __u32 key,
+					     __u32 bytes)
 {
-	struct dp_transit_peer *peer = dp_transit_peer(node_idx);
-
-	if (peer)
-		dp_lanes_mark(&peer->heard, DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
+	if (t)
+		dp_lanes_mark(&t->peer[node_idx % DP_NODE_MAX].heard,
+			      DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
 /* Is the client in that table of known clients? With is_proof, the client is added. */
@@ -65,12 +66,10 @@ static __always_inline __u32 dp_svc_at(const void *addr, __u8 l4_proto, __be16 p
 }
 
 /* A reply is redirected to an uplink. The uplink's hook looks at replies only until one has left in this tick. */
-static __always_inline void dp_transit_redirect(struct __sk_buff *skb, __u32 svc_idx,
-						const void *client)
+static __always_inline void dp_transit_redirect(struct dp_transit *t, struct __sk_buff *skb,
+						__u32 svc_idx, const void *client)
 {
-	struct dp_transit *t = dp_transit_get();
-
-	if (!t || (t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx)))
+	if (!DP_RARE(t && !(t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx))))
 		return;
 	skb->tc_index = DP_NOTE_REPLY;
 	if (dp_transit_knows(t->routed, client, 0))

@@ -97,7 +97,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	out = dp_mesh_reply_check(skb, w);
 	if (out != DP_GO)
 		return dp_end_of(out);
-	dp_stat_reply_from(w->tunnel.from_idx, w->tunnel.key, dp_packets(skb));
+	dp_stat_reply_from(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key, dp_packets(skb));
 	if (dp_tunnel_strip(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
@@ -110,7 +110,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 		      dp_segment_bytes(skb, &w->pkt));
 	if (!w->route.exceeded_mtu) {
 		if (w->choice.svc_idx)
-			dp_transit_redirect(skb, w->choice.svc_idx, w->pkt.dst);
+			dp_transit_redirect(dp_transit_get(), skb, w->choice.svc_idx, w->pkt.dst);
 		return DP_OUT(reason, dp_route_send(w));
 	}
 	if (!w->pkt.is_df)
@@ -175,7 +175,8 @@ static __always_inline enum dp_end dp_mesh_gre(struct __sk_buff *skb, struct dp_
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb);
 	dp_mark_heard(w->tunnel.from_idx);
-	dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, dp_segment_bytes(skb, &w->pkt));
+	dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
+			 dp_segment_bytes(skb, &w->pkt));
 	if (dp_is_probe(w))
 		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)

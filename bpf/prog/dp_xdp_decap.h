@@ -158,7 +158,7 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))
 		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
-	dp_stat_reply_from(w->tunnel.from_idx, w->tunnel.key, 1);
+	dp_stat_reply_from(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key, 1);
 	dp_transit_leave(svc_idx, w->pkt.dst, (void *)(long)ctx->data, (void *)(long)ctx->data_end);
 	if (fib.ifindex == ctx->ingress_ifindex)
 		return DP_STOP(DP_R_FABRIC_REPLY, XDP_TX);
@@ -175,7 +175,8 @@ static __always_inline enum dp_end dp_xdp_mesh_run(struct xdp_md *ctx)
 		return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
 	if (dp_fabric_read(ctx, w, host)) {
 		dp_mark_heard(w->tunnel.from_idx);
-		dp_transit_heard(w->tunnel.from_idx, w->tunnel.key, w->pkt.l3_bytes);
+		dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
+				 w->pkt.l3_bytes);
 		if (dp_mesh_l2 && !DP_GRE_KEY_FLAGS(w->tunnel.key))
 			out = dp_fabric_in(ctx);
 		else if (DP_GRE_KEY_FLAGS(w->tunnel.key) == DP_GRE_F_REPLY)

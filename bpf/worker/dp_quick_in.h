@@ -266,15 +266,17 @@ static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
 						    __u32 gre_key)
 {
 	__u32 svc_idx = dp_svc_at(p->src, p->l4_proto, p->sport_be);
-	__u32 *node_idx = dp_known_get(from);
+	__u32 *node_idx = dp_known_get(from), bytes = dp_segment_bytes(skb, p);
+	struct dp_transit *t;
 
 	if (!svc_idx || !host->uplink_ifindex || (host->flags & DP_HOST_UPLINKS) ||
-	    !dp_uplink_takes(host, dp_segment_bytes(skb, p)) || !node_idx || dp_own_find(p->dst))
+	    !dp_uplink_takes(host, bytes) || !node_idx || dp_own_find(p->dst))
 		return DP_GO;
 	dp_mark_heard(*node_idx);
-	dp_transit_heard(*node_idx, gre_key, dp_segment_bytes(skb, p));
-	dp_stat_reply_from(*node_idx, gre_key, dp_packets(skb));
-	dp_transit_redirect(skb, svc_idx, p->dst);
+	t = dp_transit_get();
+	dp_transit_heard(t, *node_idx, gre_key, bytes);
+	dp_stat_reply_from(t, *node_idx, gre_key, dp_packets(skb));
+	dp_transit_redirect(t, skb, svc_idx, p->dst);
 	if (dp_quick_decap(skb, tunnel_bytes, p->family) || dp_quick_eth(skb, host, p->family, 0))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
@@ -300,7 +302,7 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 	out = is_begun ? dp_quick_begun(&to) : dp_quick_where(&p, from, gre_key, &to);
 	if (out != DP_IS_BACKEND)
 		return out;
-	dp_transit_heard(to.edge_idx, gre_key, dp_segment_bytes(skb, &p));
+	dp_transit_heard(dp_transit_get(), to.edge_idx, gre_key, dp_segment_bytes(skb, &p));
 	l = dp_local_get(to.slot);
 	if (!l || !dp_local_is_family(l, family))
 		return DP_GO;

@@ -99,7 +99,7 @@ static __always_inline void dp_reply_mark(struct __sk_buff *skb, const struct dp
 		dp_transit_leave(l->svc_idx, w->pkt.dst, (void *)(long)skb->data,
 				 (void *)(long)skb->data_end);
 	else if (!w->route.exceeded_mtu)
-		dp_transit_redirect(skb, l->svc_idx, w->pkt.dst);
+		dp_transit_redirect(dp_transit_get(), skb, l->svc_idx, w->pkt.dst);
 }
 
 /* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service

@@ -10,6 +10,7 @@
 #include <bpf/bpf.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "bpf/abi/dp_transit_abi.h"
 
 #define ROWS_CLASS 1u
 
@@ -157,6 +158,17 @@ static void put_node(uint32_t idx, uint32_t addr, uint32_t flags)
 	bench_put("dp_known", &key, &idx);
 }
 
+/* On a real node, the uplink's hook sets these marks with the first reply of every 50 ms. */
+static void put_replies_leave(void)
+{
+	static struct dp_transit marks;
+	uint32_t zero = 0;
+
+	for (size_t i = 0; i < DP_MASKS; i++)
+		marks.uplink[i].passed = UINT32_MAX;
+	bench_put("dp_transit", &zero, &marks);
+}
+
 void bench_fill(const struct bench_world *r)
 {
 	struct dp_host h = {.abi = DP_ABI_VERSION,
@@ -177,6 +189,7 @@ void bench_fill(const struct bench_world *r)
 	h.flags = r->is_fabric ? DP_HOST_FABRIC | DP_HOST_FABRIC_OUT : 0;
 	bench_put("dp_host", &zero, &h);
 	bench_put("dp_self", &zero, &self);
+	put_replies_leave();
 	put_node(SELF, BENCH_MESH4, DP_NODE_SELF);
 	put_node(REMOTE, BENCH_MESH4 + 1, 0);
 	if (r->is_fabric) {
