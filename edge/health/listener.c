@@ -92,6 +92,9 @@ static bool read_counters(const struct listener_query *q, struct listener *l)
 		{is_v4 ? "IpOutNoRoutes" : "Ip6OutNoRoutes", &l->send_errors},
 		{is_v4 ? "IpInReceives" : "Ip6InReceives", &l->ip_received},
 		{is_v4 ? "IpInDelivers" : "Ip6InDelivers", &l->ip_delivered},
+		/* A bridge floods the multicasts of neighbours, which no socket wants. */
+		{is_v4 ? "IpExtInMcastPkts" : "Ip6InMcastPkts", &l->ip_delivered},
+		{"TcpExtIPReversePathFilter", &l->rp_drops},
 		{"TcpExtListenDrops", &l->listen_drops},
 		{0}};
 

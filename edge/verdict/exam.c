@@ -183,10 +183,29 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	return UNDECIDED;
 }
 
+/* A container that answers a stranger's probe, but no served client, may have banned the client. Its counters tell a ban from a wrong route. */
+static enum fault misrouted(const struct verdict_port *p, const struct verdict_exam *x,
+			    uint64_t now_ms)
+{
+	const uint32_t *sign = p->round.sign;
+
+	if (!x->is_guest || !x->is_selective || sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_REPLY] ||
+	    !(p->fault || verdict_port_is_witnessed(p, now_ms)))
+		return FAULT_NONE;
+	if (x->rp_drops)
+		return FAULT_BLOCKED;
+	if (p->l4_proto == IPPROTO_UDP && !x->filtered &&
+	    x->udp_sent + x->send_errors >= sign[DP_SIGN_PROBE_SENT] &&
+	    sign[DP_SIGN_PROBE_ANSWERED] < sign[DP_SIGN_PROBE_SENT] / 2)
+		return FAULT_REPLY_LOST;
+	return FAULT_NONE;
+}
+
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
 				       uint64_t now_ms)
 {
 	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
+	enum fault route = x->route ? x->route : misrouted(p, x, now_ms);
 
 	if (is_closed(p, x, now_ms)) {
 		/* A server that shuts down closes its listener, and then finishes its connections. */
@@ -202,7 +221,7 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 		return unproven(p);
 	if (is_stalled(p, x, now_ms))
 		return MEASURED(FAULT_STALLED);
-	if (x->route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
-		return MEASURED(x->route);
+	if (route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
+		return MEASURED(route);
 	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
 }

@@ -38,11 +38,21 @@ def name_of(fault, variant):
     return f"{fault.name}/{protocol}{family}/{place}/{sibling}/{check}"
 
 
+def has_words(variant, words):
+    return set(words.split()) <= set(map(str, variant))
+
+
+def hops_of(fault, variant):
+    if fault.traceless and has_words(variant, fault.traceless):
+        return [*fault.hops, "application"]
+    return fault.hops
+
+
 def cases_of(fault, patterns):
     return [
         Case(fault, variant)
         for variant in VARIANTS
-        if set(fault.only.split()) <= set(map(str, variant))
+        if has_words(variant, fault.only)
         and any(
             fnmatch.fnmatch(name_of(fault, variant) + "/", p + "/*") for p in patterns
         )

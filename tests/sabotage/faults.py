@@ -36,6 +36,9 @@ class Fault:
     hops: list  # Each of them is a correct answer. A calm run has none.
     steps: tuple
     only: str = ""  # Words that a variant must have, such as "tcp container".
+    # In variants with these words, the kernel keeps no trace of the lost reply.
+    # The hop "application" is then correct too.
+    traceless: str = ""
     is_node_wide: bool = False
     ports: tuple = (PORT,)  # Clients use all of them, and the fault affects the first.
     declared_ports: tuple = ()
@@ -297,6 +300,7 @@ fault(
     "output-changes-port",
     "way_back",
     nft(APP, "output", f"oif != lo {REPLY} {{protocol}} sport set {{last_port}}"),
+    traceless="udp host",
 )
 fault("route-blackhole", "way_back", added(APP, "ip route add blackhole {clients}"))
 fault("route-dead-gateway", "way_back", dead_gateway(APP, "{net}254"))
@@ -312,6 +316,7 @@ fault(
     "way_back",
     added(APP, "{ip} rule add from {addr} prohibit"),
     has_own_address=True,
+    traceless="udp container",
 )
 fault("vpn-split", "way_back", vpn(APP, "{clients}"))
 INTERNET = "0.0.0.0/1", "128.0.0.0/1", "2000::/3"

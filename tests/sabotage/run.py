@@ -85,6 +85,7 @@ class Trial:
 
     def __init__(self, case, clients, observer):
         self.fault, self.name = case.fault, cases.name_of(*case)
+        self.hops = cases.hops_of(*case)
         self.clients, self.observer = clients, observer
         self.service = lab.Service(*case)
         self.streams = self.service.streams if self.fault.clients != "none" else []
@@ -103,7 +104,7 @@ class Trial:
     def is_named(self, sample):
         return any(
             self.service.name in problem.get("services", [])
-            and problem["hop"] in self.fault.hops
+            and problem["hop"] in self.hops
             for problem in sample.problems
         )
 
@@ -160,7 +161,7 @@ class Trial:
         self.expect(
             not nodes or (late and None not in late),
             f"clients fail after {PROMISE_S} s, and status on {' '.join(nodes)} "
-            f"does not name the hop {' or '.join(self.fault.hops)}",
+            f"does not name the hop {' or '.join(self.hops)}",
             describe(
                 samples,
                 lambda p: self.fault.is_node_wide
@@ -185,12 +186,12 @@ class Trial:
 
     def judge_history(self):
         samples, name = self.observer.since(self.began), self.service.name
-        allowed = [None, *self.fault.hops] if self.fault.hops else []
+        allowed = [None, *self.hops] if self.hops else []
         wrong = describe(
             samples, lambda p: self.concerns(p) and p.get("hop") not in allowed
         )
         self.expect(not wrong, "wrong hop" if allowed else "false problem", wrong)
-        if not self.fault.hops:
+        if not self.hops:
             # The log also has the ejections that fall between two samples.
             log = "".join((lab.DIR / n / "edged.log").read_text() for n in lab.NODES)
             lines = re.findall(f"backend_ejected backend={name}/.*", log)
@@ -212,7 +213,7 @@ def sabotage(trials, clients, observer):
     ):
         raise lab.Failure("the clients have stopped")
     for trial in trials:
-        (trial.judge_fault if trial.fault.hops else trial.judge_calm)(until)
+        (trial.judge_fault if trial.hops else trial.judge_calm)(until)
     for trial in trials:
         trial.damage.close()
         trial.repaired = time.monotonic()
@@ -222,13 +223,13 @@ def sabotage(trials, clients, observer):
     for trial in trials:
         trial.expect_well("after the repair")
         trial.judge_history()
-        if trial.recovered and trial.fault.hops:
+        if trial.recovered and trial.hops:
             trial.notes.append(f"well after {trial.recovered - trial.repaired:.0f} s")
 
 
 def judge_other_problems(trials, observer):
     """Return the errors among the problems that concern none of the services."""
-    hops = {hop for trial in trials for hop in trial.fault.hops}
+    hops = {hop for trial in trials for hop in trial.hops}
     allowed = hops and hops | {None}
 
     def is_other(problem):

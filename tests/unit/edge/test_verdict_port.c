@@ -30,6 +30,7 @@ enum trait {
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
 #define ARRIVES FOUND, .has_arrived = true
+#define SELECTIVE_GUEST FOUND, .is_guest = true, .is_selective = true
 #define QUEUED .queued_before = 9, .queued = 9
 
 static const struct scene {
@@ -57,6 +58,7 @@ static const struct scene {
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
+	{"rp_filter", FAULT_BLOCKED, ANSWERS_PROBES, {SELECTIVE_GUEST, .rp_drops = 1}},
 	{"rejected", FAULT_REJECTED, REFUSES, {FOUND}},
 	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
 	{"no route", FAULT_NO_ROUTE, ANSWERS_PROBES, {FOUND, .route = FAULT_NO_ROUTE, .drops = 3}},
@@ -83,6 +85,7 @@ static const struct scene {
 	 UDP | STRANGER | REFUSES | NO_PROBES,
 	 {.is_guest = true}},
 	{"a banned client", FAULT_NONE, UDP | SIBLING, {ARRIVES, .is_selective = true}},
+	{"banned in a container", FAULT_NONE, ANSWERS_PROBES, {SELECTIVE_GUEST, .filtered = 1}},
 	{"SYN flood", FAULT_NONE, STRANGER, {FOUND, .drops = 99}},
 	{"UDP flood", FAULT_NONE, UDP | STRANGER | SIBLING, {ARRIVES, QUEUED, .drops = 99}},
 	{"a client's garbage", FAULT_NONE, UDP | GARBAGE | SIBLING, {ARRIVES}},
