@@ -38,11 +38,10 @@ static int read_duration(const struct ectl_option *o, uint64_t max, const char *
 		return 0;
 	}
 	if (duration_parse_ms(text, max * unit_ms, &ms) || !ms || ms % unit_ms)
-		return err_set(
-			e, -EINVAL,
-			"%s: got '%.40s', expected a duration from %s to %s, such as 30s or 5m",
-			label, text, duration_text(unit_ms, least),
-			duration_text(max * unit_ms, most));
+		return err_set(e, -EINVAL,
+			       "%s: got '%.40s', expected a duration from %s to %s, such as 30s",
+			       label, text, duration_text(unit_ms, least),
+			       duration_text(max * unit_ms, most));
 	*ret_n = ms / unit_ms;
 	return 0;
 }

@@ -151,7 +151,7 @@
 	  "Check the routes, rules, gateway and egress filters of {node}.") \
 	X(REPLIES_LOST, "replies_lost", CRITICAL, WAY_BACK, "", \
 	  "Known clients complete no TCP handshake.", \
-	  "Check that {peer} and its routers pass packets from the VIP. With `return=direct`, check {node}.") \
+	  "Check that {peer} and its routers pass packets from the VIP. With `return=direct`, check {node}. If there is only one client, check its firewall.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
 	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \

@@ -86,6 +86,8 @@ static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *
 {
 	if (!x->queued_before || x->queued < x->queued_before || p->round.sign[DP_SIGN_REPLY])
 		return false;
+	if (p->past.reads_in_batches && !p->past.answered_ms && !x->is_answer_due)
+		return x->drops || p->fault == FAULT_STALLED;
 	return !x->drops || p->fault == FAULT_STALLED || verdict_port_is_witnessed(p, now_ms);
 }
 

@@ -12,13 +12,16 @@
 #define PAUSE_MS 10000u	   /* without traffic: what follows is a new episode */
 /* Shorter than a conviction, so backends that fall silent together do not accuse each other. */
 #define SERVING_MS 2000u
-#define WITNESS_MS 4000u /* spans a client's usual timeouts */
+#define WITNESS_MS 6000u /* spans a client's usual timeouts */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
 #define HURRY_REQUESTS 5u
 #define FINDINGS 3u /* in a row make a fault */
-#define FINDINGS_WEAK                                                                              \
-	5u /* for a mute application, and while a sibling may name an admitted client */
+/* For a mute application, and while a sibling may name an admitted client. */
+#define FINDINGS_WEAK 5u
+/* Most examinations miss a rare client. Two findings suffice after so many requests and so much time. */
+#define RARE_REQUESTS 4u
+#define RARE_MS 5000u
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
 #define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
@@ -49,12 +52,28 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
 	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
 }
 
+static void forget(struct verdict_port *p, const struct ip_addr *client)
+{
+	uint32_t hash = hash32(client->b, sizeof(client->b));
+
+	for (size_t i = 0; i < VERDICT_RECOGNIZED; i++)
+		if (p->past.recognized[i] == hash)
+			p->past.recognized[i] = 0;
+}
+
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->silence.witness_ms && now_ms - p->silence.witness_ms < WITNESS_MS;
 }
 
 /* ---- traffic */
+
+/* One unanswered request, or one burst, is normal at the end of a conversation. */
+static bool is_suspect(const struct verdict_silence *s, uint64_t now_ms)
+{
+	return s->since_ms && s->asked_ms >= s->since_ms + SUSPECT_MS / 2 &&
+	       now_ms >= s->since_ms + SUSPECT_MS;
+}
 
 static void note_size(struct verdict_port *p, uint16_t bytes)
 {
@@ -87,14 +106,16 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 			p->past.answers == STEADY_ANSWERS && verdict_port_is_serving(p, now_ms);
 	}
 	s->asked_ms = now_ms;
-	s->requests++;
+	if (!s->requests++)
+		s->first_ms = now_ms;
 	s->has_new_flows |= t->sign[DP_SIGN_OPENED] != 0;
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
 		return;
 	if (t->sign[DP_SIGN_REQUEST])
 		note_size(p, t->asked_bytes);
-	if (is_witness(p, &t->asked)) {
+	if (is_witness(p, &t->asked) &&
+	    !(t->sign[DP_SIGN_REPLY] && ip_equal(&t->asked, &t->served))) {
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
 	}
@@ -124,6 +145,12 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	p->past.sizes |= p->silence.size;
 	p->past.answers += p->past.answers < STEADY_ANSWERS;
 	p->past.has_replied = p->silence.has_replied = true;
+	/* A client that the application ignores while it answers others is no witness, until it is served again. */
+	if (is_suspect(&p->silence, now_ms) && !ip_is_zero(&t->served) &&
+	    !ip_equal(&t->served, &p->silence.witness)) {
+		forget(p, &p->silence.witness);
+		p->past.ignored_ms = now_ms;
+	}
 	if (!p->silence.is_unaccepted)
 		verdict_port_clear(p);
 }
@@ -148,17 +175,10 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		verdict_port_clear(p);
 }
 
-/* One unanswered request, or one burst, is normal at the end of a conversation. */
-static bool is_suspect(const struct verdict_silence *s, uint64_t now_ms)
-{
-	return s->since_ms && s->asked_ms >= s->since_ms + SUSPECT_MS / 2 &&
-	       now_ms >= s->since_ms + SUSPECT_MS;
-}
-
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->past.answered_ms && now_ms - p->past.answered_ms < SERVING_MS && !p->fault &&
-	       !is_suspect(&p->silence, now_ms);
+	       !is_suspect(&p->silence, now_ms) && now_ms - p->past.ignored_ms >= SERVING_MS;
 }
 
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms)
@@ -216,26 +236,43 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	}
 }
 
+/* Does this finding make or change the fault? Counters of a whole namespace can mislead one examination. */
+static bool is_convincing(const struct verdict_port *p, struct verdict_finding found,
+			  uint64_t now_ms)
+{
+	const struct verdict_silence *s = &p->silence;
+	bool is_weak = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]);
+
+	if (found.fault == p->fault || (fault_is_refusal(found.fault) && !found.needs_clients))
+		return true;
+	if (!p->fault && s->findings == FINDINGS_WEAK)
+		return true;
+	if (s->findings < 2 || found.fault != s->found)
+		return false;
+	return p->fault || (!is_weak && s->findings >= FINDINGS) ||
+	       (found.needs_clients && s->requests >= RARE_REQUESTS &&
+		now_ms - s->first_ms >= RARE_MS);
+}
+
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	struct verdict_silence *s = &p->silence;
-	unsigned needed = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]) ? FINDINGS_WEAK
-										     : FINDINGS;
 
 	/* Just after a repair, the probes pass but no client has been answered yet. */
 	if (p->is_confirmed && found.needs_clients && found.fault != p->fault)
 		found = (struct verdict_finding){0};
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;
-		if (p->fault || s->findings >= needed ||
-		    (fault_is_refusal(found.fault) && !found.needs_clients))
+		if (is_convincing(p, found, now_ms))
 			verdict_port_convict(p, found, now_ms);
+		s->found = found.fault;
 		return;
 	}
 	/* A fault that examinations had measured is over when they no longer find it. */
 	if (found.is_undecided &&
 	    (p->fault ? p->trial_ms != 0 : verdict_port_is_witnessed(p, now_ms)))
 		return;
+	p->past.reads_in_batches |= p->fault == FAULT_STALLED;
 	if (p->fault)
 		verdict_port_clear(p);
 	s->requests = s->findings = 0;

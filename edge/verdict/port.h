@@ -45,11 +45,13 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
-		uint64_t acked_ms;  /* its kernel has responded to a segment other than a SYN */
-		bool has_replied;   /* the application has, and not only its kernel */
-		uint32_t answers;   /* observations with an answer, since the last long pause */
-		uint32_t newcomers; /* served clients that were not known, likewise */
-		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
+		uint64_t acked_ms;     /* its kernel has responded to a segment other than a SYN */
+		uint64_t ignored_ms;   /* a reply has ended a suspect silence */
+		bool reads_in_batches; /* it has caught up after a stall without a reply */
+		bool has_replied;      /* the application has, and not only its kernel */
+		uint32_t answers;      /* observations with an answer, since the last long pause */
+		uint32_t newcomers;    /* served clients that were not known, likewise */
+		uint64_t sizes; /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint32_t recognized[VERDICT_RECOGNIZED]; /* their hashes, likewise */
 		enum verdict_visibility visibility;
@@ -61,6 +63,7 @@ struct verdict_port {
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;
 		uint32_t requests; /* observations with a request, since the last acquittal */
+		uint64_t first_ms; /* of those */
 		uint64_t size;	   /* of the latest request, as a bit of past.sizes */
 		int32_t usual;	   /* as in the round */
 		bool has_new_flows;
@@ -72,6 +75,7 @@ struct verdict_port {
 		struct ip_addr witness; /* the latest client that would usually be served */
 		uint64_t witness_ms;
 		uint32_t findings; /* examinations in a row that found a fault */
+		enum fault found;  /* by the last of them */
 	} silence;
 	struct verdict_round { /* since the examination began */
 		uint32_t sign[DP_SIGNS];

@@ -27,7 +27,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	len = model_trouble_encode(&t, buf, sizeof(buf));
 	if (len < 0 || model_trouble_decode(buf, (size_t)len, &again) ||
-	    memcmp(&t, &again, sizeof(t)) != 0)
+	    t.boot_nonce != again.boot_nonce || t.count != again.count ||
+	    t.left_out != again.left_out || t.slots != again.slots ||
+	    memcmp(t.text, again.text, sizeof(t.text)) != 0 ||
+	    memcmp(t.problem, again.problem, sizeof(t.problem)) != 0)
 		abort();
 	return 0;
 }

@@ -84,6 +84,8 @@ struct backends_state {
 	uint32_t health_ticks;
 	uint32_t exam_count;	   /* ports under examination */
 	uint32_t inspections_left; /* in this tick */
+	/* The programs drop answers to UDP probes, which the host counts as send errors. IPv6 and IPv4. */
+	uint64_t dropped_answers[2];
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
 	uint64_t recalled_count; /* records since such a start */

@@ -47,6 +47,8 @@ static enum verdict_socket inspect(const struct own_backend *o, struct own_port 
 	*l = (struct listener){0};
 	if (!query_of(o, p, &q) || listener_inspect(&q, l))
 		return VERDICT_SOCKET_UNKNOWN;
+	if (!q.pid)
+		l->send_errors -= o->agent->backends->dropped_answers[ip_is_v4(&q.addr)];
 	if (!l->is_found)
 		return ip_is_zero(&l->elsewhere) ? VERDICT_SOCKET_NONE : VERDICT_SOCKET_ELSEWHERE;
 	p->record.past.visibility = VERDICT_VISIBLE;
@@ -261,7 +263,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.udp_received = l.udp_received - before->udp_received;
 	facts.udp_sent = l.udp_sent - before->udp_sent;
 	facts.rp_drops = l.rp_drops - before->rp_drops;
-	facts.send_errors = l.send_errors - before->send_errors;
+	facts.send_errors = (uint64_t)MAX(0, (int64_t)(l.send_errors - before->send_errors));
 	/* The replies of another port say nothing about this one. */
 	for (const struct own_port *other = o->port; other < o->port + o->port_count; other++)
 		if (other != p && other->record.l4_proto == IPPROTO_UDP &&

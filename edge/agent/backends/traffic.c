@@ -29,6 +29,9 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		t.served = agent_port_sampled(o, p, served);
 	if (!ip_is_zero(&t.served))
 		t.served_port = ntohs(served->port_be);
+	if (kind == DP_SAMPLE_UDP && !o->way.ifindex)
+		o->agent->backends->dropped_answers[ip_is_v4(&o->model.addr)] +=
+			t.sign[DP_SIGN_PROBE_ANSWERED];
 	verdict_port_observe(&p->record, &t, now_ms);
 }
 

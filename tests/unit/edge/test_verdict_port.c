@@ -182,6 +182,7 @@ static void test_each_scene_gets_its_fault_within_8_s_and_keeps_it(void **state)
 	for (size_t i = 0; i < sizeof(scenes) / sizeof(*scenes); i++) {
 		play(&scenes[i], STEP_MS);
 		play(&scenes[i], 1000);
+		play(&scenes[i], 2000);
 	}
 }
 
@@ -242,6 +243,42 @@ test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients(
 	}
 }
 
+static void test_a_client_that_is_ignored_while_others_are_served_is_no_witness(void **state)
+{
+	const struct scene ignored = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(UDP);
+	verdict_port_admits(&port, &stranger);
+	for (int i = 0; i < 100; i++) {
+		step(&ignored, true);
+		if (i == 8) {
+			exam_end_ms = 0;
+			serve();
+			assert_false(verdict_port_is_serving(&port, now_ms));
+		}
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
+static void test_a_collector_that_has_caught_up_stalls_only_when_it_drops(void **state)
+{
+	static const struct scene phases[] = {
+		{"first stall", FAULT_STALLED, UDP, {ARRIVES, QUEUED}},
+		{"reads", FAULT_NONE, UDP, {ARRIVES}},
+		{"collects", FAULT_NONE, UDP, {ARRIVES, QUEUED}},
+		{"overflows", FAULT_STALLED, UDP, {ARRIVES, QUEUED, .drops = 1}},
+	};
+
+	(void)state;
+	begin(UDP | FRESH);
+	for (size_t i = 0; i < sizeof(phases) / sizeof(*phases); i++) {
+		for (unsigned ms = 0; ms < 8000; ms += STEP_MS)
+			step(&phases[i], true);
+		assert_int_equal(port.fault, phases[i].want);
+	}
+}
+
 static void test_a_sudden_silence_hurries_the_check_once(void **state)
 {
 	const struct scene silence = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
@@ -264,6 +301,9 @@ int main(void)
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
 		cmocka_unit_test(
 			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),
+		cmocka_unit_test(
+			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
+		cmocka_unit_test(test_a_collector_that_has_caught_up_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
 
