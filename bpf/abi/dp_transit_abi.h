@@ -52,12 +52,13 @@ struct dp_transit {
 	/* A SYN-ACK went to a known client; any client responded to one. */
 	struct dp_lanes handshake[DP_MASKS];
 	__u16 edge_idx[DP_OWN_LANES]; /* of the last such SYN-ACK */
+	__u16 offered[DP_OWN_LANES];  /* 1 + the place of the first such client since a handshake */
 	struct dp_transit_peer peer[DP_NODE_MAX];
 	/* Known clients, as hashes of their addresses: a reply to them has left, or they have completed a handshake. */
 	__u32 routed[1U << DP_TRANSIT_CLIENT_BITS];
 	__u32 proved[1U << DP_TRANSIT_CLIENT_BITS];
 	__u32 backend_idx[DP_TRANSIT_BACKENDS]; /* of a reply's sender. Writer edged. */
 };
-DP_ASSERT_SIZE(struct dp_transit, 692992);
+DP_ASSERT_SIZE(struct dp_transit, 695040);
 
 #endif

@@ -47,11 +47,15 @@ static __always_inline void dp_transit_heard(struct dp_transit *t, __u32 node_id
 			      DP_LANE_OF_TOKEN(key) | DP_LANE_OF_SIZE(bytes));
 }
 
+static __always_inline __u32 dp_transit_place(const void *client)
+{
+	return dp_addr_hash(client) >> (32 - DP_TRANSIT_CLIENT_BITS);
+}
+
 /* Is the client in that table of known clients? With is_proof, the client is added. */
 static __always_inline int dp_transit_knows(__u32 *table, const void *client, const int is_proof)
 {
-	__u32 hash = dp_addr_hash(client) | 1,
-	      *known = &table[hash >> (32 - DP_TRANSIT_CLIENT_BITS)];
+	__u32 hash = dp_addr_hash(client) | 1, *known = &table[dp_transit_place(client)];
 
 	if (is_proof && *known != hash)
 		*known = hash;
@@ -124,6 +128,9 @@ __noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 	lane = DP_HANDSHAKE_LANE(svc_idx, edge_idx);
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;
+	if (!t->offered[lane])
+		t->offered[lane] =
+			(__u16)(dp_transit_place(is_reply ? w->pkt.dst : w->pkt.src) + 1);
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
 }
@@ -137,6 +144,11 @@ static __always_inline void dp_transit_responded(const struct dp_work *w, __u32 
 
 	if (!t)
 		return;
+	/* A client that fails while another one succeeds is unknown until its own next handshake. */
+	if (is_proof && t->offered[lane]) {
+		t->proved[(t->offered[lane] - 1u) % (1u << DP_TRANSIT_CLIENT_BITS)] = 0;
+		t->offered[lane] = 0;
+	}
 	dp_transit_knows(t->proved, w->pkt.src, is_proof);
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].passed, DP_BIT_OF(lane));
 }

@@ -30,11 +30,15 @@ static bool is_expected(const struct verdict_port *p, const struct verdict_exam 
 static bool has_lost_clients(const struct verdict_port *p, const struct verdict_exam *x,
 			     uint64_t now_ms)
 {
+	/* A port that has never replied cannot tell its clients from the scanners that it turns away. */
+	bool is_unlike_sibling =
+		p->sibling.is_serving && (!p->silence.has_closed || p->silence.has_sibling_client);
+
 	return verdict_port_is_witnessed(p, now_ms) && !p->round.sign[DP_SIGN_REPLY] &&
 	       p->round.sign[DP_SIGN_OPENED] &&
 	       (p->l4_proto == IPPROTO_TCP || p->round.usual > 0) &&
 	       now_ms - p->silence.since_ms > x->reply_ms &&
-	       (p->past.has_replied || p->sibling.is_serving || p->fault);
+	       (p->past.replied_ms || is_unlike_sibling || p->fault);
 }
 
 /* The clients have shown no fault. That acquits the port only if they had the occasion. */

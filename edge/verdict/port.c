@@ -15,6 +15,7 @@
 #define WITNESS_MS 6000u /* spans a client's usual timeouts */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
+#define VOTES_MAX 16
 #define HURRY_REQUESTS 5u
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */
@@ -81,7 +82,7 @@ static void note_size(struct verdict_port *p, uint16_t bytes)
 	int vote = !p->past.sizes || (p->past.sizes & bit) ? 1 : -1;
 
 	p->silence.size = bit;
-	p->silence.usual += vote;
+	p->silence.usual = MAX(-VOTES_MAX, MIN(p->silence.usual + vote, VOTES_MAX));
 	p->round.usual += vote;
 }
 
@@ -119,19 +120,16 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
 	}
+	s->has_sibling_client |= ip_equal(&t->asked, &p->sibling.client);
 	s->asker = t->asked;
 }
 
-/* An application may close a connection without a reply, unless it has been replying to such requests all along. */
+/* An application may close a connection without a reply, unless it has replied to such requests before. */
 static void note_close(struct verdict_port *p)
 {
-	const struct verdict_silence *s = &p->silence;
-
-	if (s->is_unaccepted || (s->was_steady && s->usual > 0))
-		return;
-	if (s->size)
-		p->past.answers = 0;
-	verdict_port_clear(p);
+	p->silence.has_closed = true;
+	if (!p->silence.is_unaccepted && p->silence.usual <= 0)
+		verdict_port_clear(p);
 }
 
 static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -144,7 +142,8 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 		return;
 	p->past.sizes |= p->silence.size;
 	p->past.answers += p->past.answers < STEADY_ANSWERS;
-	p->past.has_replied = p->silence.has_replied = true;
+	p->past.replied_ms = now_ms;
+	p->silence.has_replied = true;
 	/* A client that the application ignores while it answers others is no witness, until it is served again. */
 	if (is_suspect(&p->silence, now_ms) && !ip_is_zero(&t->served) &&
 	    !ip_equal(&t->served, &p->silence.witness)) {
@@ -177,7 +176,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms)
 {
-	return p->past.answered_ms && now_ms - p->past.answered_ms < SERVING_MS && !p->fault &&
+	return p->past.replied_ms && now_ms - p->past.replied_ms < SERVING_MS && !p->fault &&
 	       !is_suspect(&p->silence, now_ms) && now_ms - p->past.ignored_ms >= SERVING_MS;
 }
 
@@ -186,7 +185,7 @@ bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms)
 	const struct verdict_silence *s = &p->silence;
 
 	return p->fault || s->findings ||
-	       (!p->past.has_replied && s->has_new_flows && is_suspect(s, now_ms));
+	       (!p->past.replied_ms && s->has_new_flows && is_suspect(s, now_ms));
 }
 
 bool verdict_port_hurries_check(struct verdict_port *p)

@@ -48,7 +48,7 @@ struct verdict_port {
 		uint64_t acked_ms;     /* its kernel has responded to a segment other than a SYN */
 		uint64_t ignored_ms;   /* a reply has ended a suspect silence */
 		bool reads_in_batches; /* it has caught up after a stall without a reply */
-		bool has_replied;      /* the application has, and not only its kernel */
+		uint64_t replied_ms;   /* the application has answered, and not only its kernel */
 		uint32_t answers;      /* observations with an answer, since the last long pause */
 		uint32_t newcomers;    /* served clients that were not known, likewise */
 		uint64_t sizes; /* of requests while it answered: a bit for each, modulo 64 */
@@ -67,6 +67,8 @@ struct verdict_port {
 		uint64_t size;	   /* of the latest request, as a bit of past.sizes */
 		int32_t usual;	   /* as in the round */
 		bool has_new_flows;
+		bool has_closed; /* the application has closed a connection */
+		bool has_sibling_client;
 		bool is_unaccepted;	/* a new flow has no answer */
 		bool has_replied;	/* to older flows */
 		bool was_steady;	/* it had answered steadily until then */

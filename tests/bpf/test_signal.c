@@ -241,6 +241,15 @@ static bool take_handshake_try(struct bf *b)
 
 static void test_handshake_when_a_known_client_repeats_its_syn_then_tried_again(void **state)
 {
+	struct bf_in syn_ack = {.pkt = {.src = ways[4].backend,
+					.dst = "203.0.113.201",
+					.sport = ways[4].bport,
+					.dport = 40000,
+					.l4_proto = IPPROTO_TCP,
+					.tcp_flags = SYN | ACK,
+					.seq = 77}};
+	struct pkt_spec other = asked(&ways[4], IPPROTO_TCP);
+	struct bf_out out;
 	struct bf *b = *state;
 
 	test_outcomes_when_the_handshake_completes_then_confirmed(state);
@@ -254,6 +263,15 @@ static void test_handshake_when_a_known_client_repeats_its_syn_then_tried_again(
 	}
 	request(b, &ways[4], IPPROTO_TCP);
 	assert_true(take_handshake_try(b));
+	/* Another client's handshake shows that the fault is this client's own. */
+	other.src = syn_ack.pkt.dst;
+	send_in(b, &other);
+	bf_run(b, ways[4].hook, &syn_ack, &out);
+	other.tcp_flags = ACK;
+	other.ack = 78;
+	send_in(b, &other);
+	request(b, &ways[4], IPPROTO_TCP);
+	assert_false(take_handshake_try(b));
 }
 
 static void test_signs_when_there_are_several_ports_then_each_has_its_own(void **state)

@@ -21,7 +21,7 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 	if (now->asked[kind].at != o->seen.asked[kind].at)
 		t.asked = agent_port_sampled(o, p, &now->asked[kind]);
 	/* A TCP client counts as served when it gets data, unless the application never sends any. */
-	if (kind == DP_SAMPLE_TCP && !p->record.past.has_replied && !t.sign[DP_SIGN_REPLY]) {
+	if (kind == DP_SAMPLE_TCP && !p->record.past.replied_ms && !t.sign[DP_SIGN_REPLY]) {
 		served = &now->accepted;
 		served_before = &o->seen.accepted;
 	}
