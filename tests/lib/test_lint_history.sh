@@ -4,7 +4,8 @@
 # Long: several hundred files
 # Idle: linters read no clock
 set -u
-base=6e161891c4f0b5c82a5b719e01305a1351d0a9bc
+# All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
+base=371c564a3e59ab9794702eb9d6c298efd37a5eb0
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
