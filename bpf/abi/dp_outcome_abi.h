@@ -17,8 +17,8 @@ enum dp_sign {
 	DP_SIGN_ACCEPTED, /* a flow's first SYN-ACK or datagram back */
 	DP_SIGN_REQUEST,  /* a client's data; counted at most once a tick */
 	DP_SIGN_REPLY,	  /* the application's data; likewise */
-	DP_SIGN_CLOSED,	  /* its FIN without data */
-	DP_SIGN_ACKED,	  /* a bare ACK or a reset from its kernel; at most once a tick */
+	DP_SIGN_CLOSED,	  /* its FIN or reset without data */
+	DP_SIGN_ACKED,	  /* a bare ACK from its kernel; at most once a tick */
 	DP_SIGN_REFUSED,
 	DP_SIGN_PROBE_SENT,
 	DP_SIGN_PROBE_ANSWERED,

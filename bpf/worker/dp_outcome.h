@@ -214,14 +214,13 @@ static __always_inline void dp_outcome_reply(const struct dp_pkt *p, __u32 slot)
 
 	if (!pulse || (p->tcp_flags & DP_TCP_SYN))
 		return;
-	if (!has_data && (p->tcp_flags & DP_TCP_FIN)) {
+	if (!has_data && (p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST))) {
 		dp_outcome_sign(slot, IPPROTO_TCP, p->sport_be, DP_SIGN_CLOSED);
 	} else if (!has_data) {
 		if (DP_RARE(p->tcp_flags &&
 			    dp_stamp_is_new(pulse->ack_stamp, now, IPPROTO_TCP, p->sport_be)))
 			dp_outcome_sign(slot, IPPROTO_TCP, p->sport_be, DP_SIGN_ACKED);
-		if (!(p->tcp_flags & DP_TCP_RST))
-			return;
+		return;
 	} else if (DP_RARE(dp_stamp_is_new(pulse->reply_stamp, now, p->l4_proto, p->sport_be))) {
 		dp_sample_put(dp_sample_of(pulse->served, p), p->dst, p->sport_be);
 		dp_outcome_sign(slot, p->l4_proto, p->sport_be, DP_SIGN_REPLY);

@@ -131,7 +131,9 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 static struct verdict_finding examine_replies(const struct verdict_port *p,
 					      const struct verdict_exam *x, uint64_t now_ms)
 {
-	uint32_t requests = p->round.sign[DP_SIGN_REQUEST];
+	/* On the host, every second probe is an arrival probe, which the application does not get. */
+	uint32_t probes = p->round.sign[DP_SIGN_PROBE_SENT] / (x->is_guest ? 1 : 2);
+	uint32_t requests = p->round.sign[DP_SIGN_REQUEST] + (x->is_answer_due ? probes : 0);
 	bool is_lost = x->send_errors && 2 * x->send_errors >= requests;
 	enum fault fault = FAULT_MUTE;
 

@@ -128,7 +128,7 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 static void note_close(struct verdict_port *p)
 {
 	p->silence.has_closed = true;
-	if (!p->silence.is_unaccepted && p->silence.usual <= 0)
+	if (!p->fault && !p->silence.is_unaccepted && p->silence.usual <= 0)
 		verdict_port_clear(p);
 }
 
@@ -164,7 +164,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		note_answers(p, t, now_ms);
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED])
 		p->past.acked_ms = now_ms;
-	if (t->sign[DP_SIGN_CLOSED])
+	if (t->sign[DP_SIGN_CLOSED] && !t->sign[DP_SIGN_REFUSED])
 		note_close(p);
 	verdict_port_admits(p, &t->served);
 	if (t->served_port && !p->is_required)
