@@ -10,7 +10,7 @@
 #include "cmd/rpc/wire.h"
 #include "edge/os/run.h"
 
-#define START_S 30     /* until the daemon answers */
+#define START_S 90     /* until edged answers; systemd gives edgefwd this long to start first */
 #define HEARD_S 60     /* and until another node is heard */
 #define REMOVED_S 4    /* and until records are compared */
 #define FIRST_USES 100 /* of the token that a new mesh begins with */

@@ -117,7 +117,6 @@ tutorial_up() {
 	home home 198.51.100.7 192.168.1.20
 	lab_app hello home "$OUT/lab/flows" serve 7000 home
 	token=$(on vps edgectl --json mesh init --region ams --share $TUTORIAL_VIP | jq -er .token) &&
-		eventually 120 grep -q 'agent ready' "$LAB_DIR/vps/edged.log" && # a busy kernel verifies programs for longer than a join waits
 		on home edgectl mesh join "$token" --region home &&
 		on home edgectl service add hello --vip shared --port udp/7000 --port tcp/7000 &&
 		on home edgectl backend add hello 192.168.1.20:7000 && soon tutorial_answers && prioritize vps && prioritize home
