@@ -241,8 +241,8 @@ static __always_inline int dp_send_mesh(const struct dp_host *host)
 
 /* Takes `strip` bytes of outer and GRE header off behind l2. IPv6 out of IPv4, and the reverse, go through
  * bpf_skb_change_proto, which makes the outer header one of the inner family: 6.1 has no flag for it. */
-/* Work: none. */
-__noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
+static __always_inline int dp_decap_inline(struct __sk_buff *skb, __u32 strip, __u32 outer_family,
+					   __u32 inner_family)
 {
 	const __u32 grow = sizeof(struct ipv6hdr) - sizeof(struct iphdr);
 
@@ -256,6 +256,12 @@ __noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, 
 		strip -= grow;
 	}
 	return bpf_skb_adjust_room(skb, -(__s32)strip, BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO);
+}
+
+/* Work: none. */
+__noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
+{
+	return dp_decap_inline(skb, strip, outer_family, inner_family);
 }
 
 /* Strips the tunnel and makes the offsets in dp_work.pkt (and .embed) those of the bare packet. */

@@ -255,8 +255,9 @@ static __always_inline int dp_quick_eth(struct __sk_buff *skb, const struct dp_h
 static __always_inline int dp_quick_decap(struct __sk_buff *skb, __u32 tunnel_bytes,
 					  const __u32 family)
 {
-	return dp_decap(skb, tunnel_bytes,
-			tunnel_bytes == sizeof(struct iphdr) + DP_GRE_BYTES ? 4 : 6, family);
+	__u32 outer_family = tunnel_bytes == sizeof(struct iphdr) + DP_GRE_BYTES ? 4 : 6;
+
+	return dp_decap_inline(skb, tunnel_bytes, outer_family, family);
 }
 
 /* We are the edge: a worker's reply, out to the client. */
