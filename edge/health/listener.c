@@ -95,6 +95,8 @@ static bool read_counters(const struct listener_query *q, struct listener *l)
 		/* A bridge floods the multicasts of neighbours, which no socket wants. */
 		{is_v4 ? "IpExtInMcastPkts" : "Ip6InMcastPkts", &l->ip_delivered},
 		{"TcpExtIPReversePathFilter", &l->rp_drops},
+		{"TcpExtTCPReqQFullDrop", &l->flood_drops},
+		{"TcpExtListenOverflows", &l->flood_drops},
 		{"TcpExtListenDrops", &l->listen_drops},
 		{0}};
 

@@ -28,9 +28,9 @@ struct listener {
 	uint32_t queued;	  /* TCP: connections that wait for accept(2). UDP: bytes */
 	uint32_t drops;		  /* 0 if unknown */
 	bool has_half_open;	  /* a SYN_RECV socket for the probe exists */
-	/* Counters of the whole namespace. Only the last two include the other family. */
+	/* Counters of the whole namespace. Only the last three include the other family. */
 	uint64_t ip_received, ip_delivered, udp_received, udp_sent, send_errors;
-	uint64_t listen_drops, rp_drops;
+	uint64_t listen_drops, flood_drops, rp_drops;
 };
 
 /* `queued` and `drops` are sums over all matching sockets. 0, or a negative errno: nothing is known. */

@@ -111,8 +111,8 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 {
 	const uint32_t *sign = p->round.sign;
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
-	/* A container's kernel drops a half-open socket whose SYN-ACK has no route or next hop. */
-	bool is_abandoned = x->is_guest && x->drops && !x->queued && is_witnessed;
+	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
+	bool is_abandoned = x->drops && !x->flood_drops && !x->queued && is_witnessed;
 
 	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
 		return INFERRED(now_ms - p->past.acked_ms < ACKED_MS ? FAULT_MUTE : FAULT_BLOCKED);

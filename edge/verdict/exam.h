@@ -32,7 +32,8 @@ struct verdict_exam {
 	uint64_t drops;			/* by the socket, during the examination */
 	/* Likewise, in the socket's whole network namespace. */
 	uint64_t filtered, udp_received, udp_sent, send_errors;
-	uint64_t rp_drops; /* by the reverse path filter */
+	uint64_t flood_drops; /* of SYNs, because a queue was full */
+	uint64_t rp_drops;    /* by the reverse path filter */
 };
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,

@@ -262,6 +262,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 						    (l.ip_delivered - before->ip_delivered)));
 	facts.udp_received = l.udp_received - before->udp_received;
 	facts.udp_sent = l.udp_sent - before->udp_sent;
+	facts.flood_drops = l.flood_drops - before->flood_drops;
 	facts.rp_drops = l.rp_drops - before->rp_drops;
 	facts.send_errors = (uint64_t)MAX(0, (int64_t)(l.send_errors - before->send_errors));
 	/* The replies of another port say nothing about this one. */
