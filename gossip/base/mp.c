@@ -4,6 +4,21 @@
 #include <errno.h>
 #include <string.h>
 
+/* The formats 0xc0 to 0xdf. A number follows their first byte: a length, a count, or the value itself. */
+#define FORMAT_FIRST 0xc0
+static const struct {
+	uint8_t type, number_bytes;
+} formats[] = {
+	{MP_NIL, 0},   {MP_NONE, 0},  {MP_BOOL, 0},  {MP_BOOL, 0},  /* 0xc0 */
+	{MP_BIN, 1},   {MP_BIN, 2},   {MP_BIN, 4},   {MP_EXT, 1},   /* 0xc4 */
+	{MP_EXT, 2},   {MP_EXT, 4},   {MP_FLOAT, 4}, {MP_FLOAT, 8}, /* 0xc8 */
+	{MP_UINT, 1},  {MP_UINT, 2},  {MP_UINT, 4},  {MP_UINT, 8},  /* 0xcc */
+	{MP_INT, 1},   {MP_INT, 2},   {MP_INT, 4},   {MP_INT, 8},   /* 0xd0 */
+	{MP_EXT, 1},   {MP_EXT, 1},   {MP_EXT, 1},   {MP_EXT, 1},   /* 0xd4 */
+	{MP_EXT, 1},   {MP_STR, 1},   {MP_STR, 2},   {MP_STR, 4},   /* 0xd8 */
+	{MP_ARRAY, 2}, {MP_ARRAY, 4}, {MP_MAP, 2},   {MP_MAP, 4},   /* 0xdc */
+};
+
 void mp_reader_init(struct mp_reader *r, const uint8_t *buf, size_t len)
 {
 	r->p = buf;
@@ -37,57 +52,21 @@ enum mp_type mp_peek(const struct mp_reader *r)
 		return MP_STR;
 	if (b >= 0xe0)
 		return MP_INT;
-	switch (b) {
-	case 0xc0:
-		return MP_NIL;
-	case 0xc2:
-	case 0xc3:
-		return MP_BOOL;
-	case 0xc4:
-	case 0xc5:
-	case 0xc6:
-		return MP_BIN;
-	case 0xc7:
-	case 0xc8:
-	case 0xc9:
-	case 0xd4:
-	case 0xd5:
-	case 0xd6:
-	case 0xd7:
-	case 0xd8:
-		return MP_EXT;
-	case 0xca:
-	case 0xcb:
-		return MP_FLOAT;
-	case 0xcc:
-	case 0xcd:
-	case 0xce:
-	case 0xcf:
-		return MP_UINT;
-	case 0xd0:
-	case 0xd1:
-	case 0xd2:
-	case 0xd3:
-		return MP_INT;
-	case 0xd9:
-	case 0xda:
-	case 0xdb:
-		return MP_STR;
-	case 0xdc:
-	case 0xdd:
-		return MP_ARRAY;
-	case 0xde:
-	case 0xdf:
-		return MP_MAP;
-	}
-	return MP_NONE; /* 0xc1: never used */
+	return formats[b - FORMAT_FIRST].type;
 }
 
-/* A big-endian number of `bytes` bytes behind the head byte; moves past both. */
-static int read_be(struct mp_reader *r, size_t bytes, uint64_t *ret)
+/* Moves past the head of a value, which must have this type, and returns the head's number. */
+static inline int read_number(struct mp_reader *r, enum mp_type type, uint64_t *ret)
 {
+	size_t bytes = 0;
 	uint64_t v = 0;
 
+	if (mp_peek(r) != type)
+		return -EBADMSG;
+	if (*r->p < FORMAT_FIRST)
+		v = *r->p & (type == MP_UINT ? 0x7f : type == MP_STR ? 0x1f : 0x0f);
+	else if (*r->p < 0xe0)
+		bytes = formats[*r->p - FORMAT_FIRST].number_bytes;
 	if (left(r) < 1 + bytes)
 		return -EBADMSG;
 	for (size_t i = 0; i < bytes; i++)
@@ -117,30 +96,10 @@ int mp_read_uint(struct mp_reader *r, uint64_t max, uint64_t *ret_value)
 {
 	uint64_t v;
 
-	if (mp_peek(r) != MP_UINT)
-		return -EBADMSG;
-	if (*r->p <= 0x7f)
-		v = *r->p++;
-	else if (read_be(r, (size_t)1 << (*r->p - 0xcc), &v))
-		return -EBADMSG;
-	if (v > max)
+	if (read_number(r, MP_UINT, &v) || v > max)
 		return -EBADMSG;
 	*ret_value = v;
 	return 0;
-}
-
-/* Length or count behind the head byte: fixed in the head (base..base+fix), or 1 << shift bytes from `head` on. */
-static int read_len(struct mp_reader *r, uint8_t fix_base, uint8_t fix_max, uint8_t head,
-		    size_t first_bytes, uint64_t *ret)
-{
-	uint8_t b = *r->p;
-
-	if (fix_max && b >= fix_base && b <= fix_base + fix_max) {
-		*ret = (uint64_t)(b - fix_base);
-		r->p++;
-		return 0;
-	}
-	return read_be(r, first_bytes << (b - head), ret);
 }
 
 static int read_blob(struct mp_reader *r, uint64_t len, size_t max, const uint8_t **ret_data,
@@ -159,8 +118,7 @@ int mp_read_str(struct mp_reader *r, size_t max, const char **ret_text, size_t *
 	const uint8_t *data;
 	uint64_t len;
 
-	if (mp_peek(r) != MP_STR || read_len(r, 0xa0, 0x1f, 0xd9, 1, &len) ||
-	    read_blob(r, len, max, &data, ret_len))
+	if (read_number(r, MP_STR, &len) || read_blob(r, len, max, &data, ret_len))
 		return -EBADMSG;
 	*ret_text = (const char *)data;
 	return 0;
@@ -170,7 +128,7 @@ int mp_read_bin(struct mp_reader *r, size_t max, const uint8_t **ret_data, size_
 {
 	uint64_t len;
 
-	if (mp_peek(r) != MP_BIN || read_len(r, 0, 0, 0xc4, 1, &len))
+	if (read_number(r, MP_BIN, &len))
 		return -EBADMSG;
 	return read_blob(r, len, max, ret_data, ret_len);
 }
@@ -203,8 +161,7 @@ int mp_read_array(struct mp_reader *r, size_t max, size_t *ret_count)
 	uint64_t n;
 
 	/* Each element takes a byte at least. */
-	if (mp_peek(r) != MP_ARRAY || read_len(r, 0x90, 0x0f, 0xdc, 2, &n) || n > max ||
-	    n > left(r))
+	if (read_number(r, MP_ARRAY, &n) || n > max || n > left(r))
 		return -EBADMSG;
 	*ret_count = (size_t)n;
 	return 0;
@@ -214,8 +171,7 @@ int mp_read_map(struct mp_reader *r, size_t max, size_t *ret_pairs)
 {
 	uint64_t n;
 
-	if (mp_peek(r) != MP_MAP || read_len(r, 0x80, 0x0f, 0xde, 2, &n) || n > max ||
-	    n > left(r) / 2)
+	if (read_number(r, MP_MAP, &n) || n > max || n > left(r) / 2)
 		return -EBADMSG;
 	*ret_pairs = (size_t)n;
 	return 0;
@@ -223,52 +179,27 @@ int mp_read_map(struct mp_reader *r, size_t max, size_t *ret_pairs)
 
 int mp_read_head(const uint8_t *p, size_t len, struct mp_head *ret)
 {
-	/* Bytes of the number behind 0xc4..0xdf: a length, a count, or the value itself. */
-	static const uint8_t number_bytes[] = {
-		[0x00] = 1, [0x01] = 2, [0x02] = 4, [0x03] = 1, [0x04] = 2,
-		[0x05] = 4,						    /* bin, ext */
-		[0x06] = 4, [0x07] = 8,					    /* float */
-		[0x08] = 1, [0x09] = 2, [0x0a] = 4, [0x0b] = 8,		    /* uint */
-		[0x0c] = 1, [0x0d] = 2, [0x0e] = 4, [0x0f] = 8,		    /* int */
-		[0x10] = 1, [0x11] = 1, [0x12] = 1, [0x13] = 1, [0x14] = 1, /* fixext: the type */
-		[0x15] = 1, [0x16] = 2, [0x17] = 4,			    /* str */
-		[0x18] = 2, [0x19] = 4, [0x1a] = 2, [0x1b] = 4,		    /* array, map */
-	};
-	struct mp_head h = {.bytes = 1};
-	uint64_t n = 0;
-	uint8_t b;
+	struct mp_head h = {0};
+	struct mp_reader r;
+	enum mp_type type;
+	uint64_t n;
 
 	if (!len)
 		return 0;
-	b = p[0];
-	if (b <= 0x7f || b >= 0xe0 || b == 0xc0 || b == 0xc2 || b == 0xc3) {
-		*ret = h;
-		return 1;
-	}
-	if (b == 0xc1)
+	mp_reader_init(&r, p, len);
+	type = mp_peek(&r);
+	if (type == MP_NONE)
 		return -EBADMSG;
-	if (b >= 0xc4) {
-		h.bytes += number_bytes[b - 0xc4];
-		if (len < h.bytes)
-			return 0;
-		for (size_t i = 1; i < h.bytes; i++)
-			n = n << 8 | p[i];
-	} else {
-		n = b & (b >= 0xa0 ? 0x1f : 0x0f);
-	}
-	if (b <= 0x8f || b == 0xde || b == 0xdf) {
-		h.values = 2 * n;
-		h.is_nest = true;
-	} else if (b <= 0x9f || b == 0xdc || b == 0xdd) {
-		h.values = n;
-		h.is_nest = true;
-	} else if (b <= 0xbf || (b >= 0xd9 && b <= 0xdb) || (b >= 0xc4 && b <= 0xc6)) {
+	if (read_number(&r, type, &n))
+		return 0;
+	h.bytes = len - left(&r);
+	h.is_nest = type == MP_ARRAY || type == MP_MAP;
+	if (h.is_nest)
+		h.values = type == MP_MAP ? 2 * n : n;
+	else if (type == MP_STR || type == MP_BIN)
 		h.body = n;
-	} else if (b >= 0xc7 && b <= 0xc9) {
-		h.body = n + 1; /* and the type */
-	} else if (b >= 0xd4 && b <= 0xd8) {
-		h.body = 1ull << (b - 0xd4);
-	}
+	else if (type == MP_EXT) /* a fixext's number is its type; otherwise the type follows */
+		h.body = p[0] >= 0xd4 ? 1ull << (p[0] - 0xd4) : n + 1;
 	*ret = h;
 	return 1;
 }
