@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The bytes that a node without clients sends and receives on its uplink, with all headers from Ethernet up. The mesh is one region of
 # NODES (2) edges, each with a backend of one service. NODES=tutorial measures the tutorial's two machines instead.
-# After SETTLE_S (45) seconds, the mean of all nodes is taken in each of RUNS (5) periods of PERIOD_S (24) seconds.
-# Five such periods cover one WireGuard handshake with each peer.
+# SETTLE_S (45) seconds after the mesh has become healthy, the mean of all nodes is taken in each of RUNS (5) periods of
+# PERIOD_S (24) seconds. Five such periods cover one WireGuard handshake with each peer.
 . tests/net/rented.sh
 . tests/bench/failover/common.sh
 NODES=${NODES:-2} RUNS=${RUNS:-5} SETTLE_S=${SETTLE_S:-45} PERIOD_S=${PERIOD_S:-24}
@@ -32,11 +32,15 @@ if [ "$NODES" = tutorial ]; then
 else
 	region_up >/dev/null || exit 1
 	machines=("${LAB_NODES[@]}")
-	is_well() { lab_sees fra-1 "$NODES" && passing fra-1 "$NODES"; }
+	is_well() { lab_sees fra-1 "$NODES" && passing fra-1 "$NODES" && lab_ctl fra-1 status --check; }
 fi
 
+# Starting many nodes overloads a small machine. They then report each other as degraded, and withdraw those reports over a minute or two.
 soon is_well || exit 1
 sleep "$SETTLE_S" # gossip repeats the news of the joins for a while
 for ((round = 0; round < RUNS; round++)); do took wire "$(lab_wire_rate "$PERIOD_S" "${machines[@]}")"; done
 lab_wait 'a healthy mesh' 5 is_well || exit 1
-result idle "$NODES idle nodes: sent and received by one node" bytes/s wire
+note "idle: bytes/s in each period: $(xargs <"$LAB_DIR/took-wire")"
+took wire-mean "$(awk '{ sum += $1 } END { printf "%.0f", sum / NR }' "$LAB_DIR/took-wire")"
+result idle "$NODES idle nodes: sent and received by one node, in one period" bytes/s wire
+result idle "$NODES idle nodes: the mean of all periods" bytes/s wire-mean

@@ -201,9 +201,10 @@ def backends_table(text):
 
 
 def idle_row(outputs, nodes):
-    median, highest = result(outputs[f"idle-{nodes}"], "wire")
+    mean, _ = result(outputs[f"idle-{nodes}"], "wire-mean")
+    _, highest = result(outputs[f"idle-{nodes}"], "wire")
     name = "The tutorial's 2" if nodes == "tutorial" else nodes
-    return [name, number(median), number(highest), number(median * MONTH_S / 1e9)]
+    return [name, number(mean), number(highest), number(mean * MONTH_S / 1e9)]
 
 
 def simulation_table(text):
@@ -252,7 +253,7 @@ def make_blocks(outputs, commit, machine):
         "failover": failover_table(outputs),
         "backends": backends_table(outputs["backends"]),
         "idle": table(
-            ["Nodes", "Median, bytes/s", "Highest, bytes/s", "GB in 30 days"],
+            ["Nodes", "Mean, bytes/s", "Highest, bytes/s", "GB in 30 days"],
             [idle_row(outputs, nodes) for nodes in IDLE_MESHES],
         ),
         "simulation": simulation_table(outputs["simulation"]),

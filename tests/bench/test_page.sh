@@ -44,7 +44,7 @@ results s 0.6 0.7 tunnel | benchmark tests/bench/failover/site.sh
 	results ms 2.5 3 {rest,add}-{1,2}000-{here,there}
 	results MiB 20 20 memory-1000 && results MiB 30 30 memory-2000 && results s 7 7 killed wiped
 } | benchmark tests/bench/failover/backends.sh
-results bytes/s 5000 5100 wire | benchmark tests/bench/idle.sh
+{ results bytes/s 4000 5100 wire && results bytes/s 5000 5000 wire-mean; } | benchmark tests/bench/idle.sh
 benchmark $OUT/tests/bench/region_sim <<'SAMPLE'
 | all start within 2 s: one view, ms | 21280 |
 | to each node of its region, ms, p99 | 2 |
