@@ -51,6 +51,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_nil(o, &b, "rtt_us");
 	ctl_key_bool(o, &b, "is_self", false);
 	ctl_key_bool(o, &b, "is_in_site", false);
+	ctl_key_bool(o, &b, "is_site_only", false);
 	ctl_key_bool(o, &b, "is_summary", true);
 	ctl_key_bool(o, &b, "is_removed", false);
 	ctl_key_bool(o, &b, "is_edge", n->node.is_edge);

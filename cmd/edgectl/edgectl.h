@@ -112,6 +112,7 @@ const char *ectl_text(const msgpack_object *map, const char *key, char buf[ECTL_
 /* Problem i of a status result. Returns text. Both texts are "" past the last problem. */
 const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
 			 char fix[ECTL_TEXT_MAX]);
+const char *ectl_node_state(const msgpack_object *node, char text[ECTL_TEXT_MAX]);
 uint64_t ectl_uint(const msgpack_object *map, const char *key);
 bool ectl_has(const msgpack_object *map, const char *key); /* there, and not nil */
 bool ectl_bool(const msgpack_object *map, const char *key);

@@ -190,7 +190,7 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		    ip_parse_addr_port(ectl_text(n, "addr", text), &addr, &port))
 			continue;
 		ectl_cell(t, "%s", ectl_text(n, "name", text));
-		ectl_cell(t, "%s", ectl_text(n, "state", text));
+		ectl_cell(t, "%s", ectl_node_state(n, text));
 		memcpy(copy, dump, strlen(dump) + 1);
 		show_tunnel(t, copy, &addr);
 		if (ectl_has(n, "rtt_us"))

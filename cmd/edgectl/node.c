@@ -25,7 +25,7 @@ static void put_node(struct ectl_table *t, const struct row *row, bool has_versi
 	bool is_edge = ectl_bool(n, "is_edge"), is_worker = ectl_bool(n, "is_worker");
 
 	ectl_cell(t, "%s%s", row->name, ectl_bool(n, "is_self") ? " *" : "");
-	ectl_cell(t, "%s%s%s", ectl_text(n, "state", text),
+	ectl_cell(t, "%s%s%s", ectl_node_state(n, text),
 		  ectl_bool(n, "is_drained") ? ", drained" : "",
 		  ectl_bool(n, "is_removed") ? ", removed" : "");
 	ectl_cell(t, "%s", ectl_span(n, "since_ms", age));

@@ -16,12 +16,21 @@ static size_t count_nodes(const msgpack_object *r)
 	return count;
 }
 
+const char *ectl_node_state(const msgpack_object *node, char text[ECTL_TEXT_MAX])
+{
+	/* Gossip needs the tunnel, so it cannot tell whether such a node's edged runs. */
+	if (!strcmp(ectl_text(node, "state", text), "headless") && ectl_bool(node, "is_site_only"))
+		return "site-only";
+	return text;
+}
+
 /* "6 nodes: 5 alive, 1 dead" */
 static void show_sums(const msgpack_object *r)
 {
-	static const char *const state[] = {"alive", "headless", "suspect", "dead", "left"};
+	static const char *const state[] = {"alive",   "headless", "site-only",
+					    "suspect", "dead",	   "left"};
 	size_t services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
-	size_t nodes = count_nodes(r), behind = 0, count[5] = {0}, len = 0;
+	size_t nodes = count_nodes(r), behind = 0, count[6] = {0}, len = 0;
 	char line[256] = "", text[ECTL_TEXT_MAX];
 
 	for (size_t i = 0; i < ectl_count(r, "nodes"); i++) {
@@ -30,10 +39,10 @@ static void show_sums(const msgpack_object *r)
 		if (ectl_bool(n, "is_removed"))
 			continue;
 		behind += ectl_bool(n, "is_behind");
-		for (size_t k = 0; k < 5; k++)
-			count[k] += !strcmp(ectl_text(n, "state", text), state[k]);
+		for (size_t k = 0; k < 6; k++)
+			count[k] += !strcmp(ectl_node_state(n, text), state[k]);
 	}
-	for (size_t k = 0; k < 5; k++)
+	for (size_t k = 0; k < 6; k++)
 		if (count[k])
 			len += (size_t)snprintf(line + len, sizeof(line) - len, "%s%zu %s",
 						len ? ", " : ": ", count[k], state[k]);
