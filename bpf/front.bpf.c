@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/front.bpf.c - counts what comes by, and lets it pass. edge/forwarder/front.c puts it beside programs of others that stand before
+/* bpf/front.bpf.c - counts what comes by, and lets it pass. edge/forwarder/loader/front.c puts it beside programs of others that stand before
  * ours, and nowhere else. */
 #include <linux/bpf.h>
 #include <linux/if_ether.h>

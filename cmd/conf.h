@@ -23,8 +23,8 @@
 #ifndef CMD_CONF_H
 #define CMD_CONF_H
 
-#include "edge/forwarder/loader.h"
-#include "edge/forwarder/mesh_device.h"
+#include "edge/forwarder/loader/loader.h"
+#include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/route/route.h"
 #include "gossip/crypto/writers.h"
 

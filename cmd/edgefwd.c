@@ -17,7 +17,7 @@
 #include "cmd/watchdog.h"
 #include "edge/base/log.h"
 #include "edge/base/version.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/forwarder.h"
 #include "edge/forwarder/load_check.h"
 #include "edge/health/host_addresses.h"

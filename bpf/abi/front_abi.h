@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/abi/front_abi.h - what bpf/front.bpf.c counts, for edge/forwarder/front.c. */
+/* bpf/abi/front_abi.h - what bpf/front.bpf.c counts, for edge/forwarder/loader/front.c. */
 #ifndef FRONT_ABI_H
 #define FRONT_ABI_H
 

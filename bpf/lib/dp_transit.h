@@ -80,7 +80,7 @@ static __always_inline void dp_transit_redirect(struct dp_transit *t, struct __s
 		dp_lanes_mark(&t->uplink[DP_MASK_OF(svc_idx)].tried, DP_BIT_OF(svc_idx));
 }
 
-/* A reply leaves in this frame. A silent gateway has the uplink's own MAC address (edge/forwarder/gateways.c). */
+/* A reply leaves in this frame. A silent gateway has the uplink's own MAC address (edge/forwarder/host/gateways.c). */
 static __always_inline void dp_transit_leave(__u32 svc_idx, const void *client, const void *frame,
 					     const void *end)
 {

@@ -17,7 +17,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "cmd/floating_hook.h"
 #include "cmd/machine.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 #include "edge/os/interface_of.h"
 #include "edge/os/run.h"
 

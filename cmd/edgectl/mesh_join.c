@@ -12,7 +12,7 @@
 
 #include "cmd/edgectl/mesh.h"
 #include "cmd/rpc/wire.h"
-#include "edge/forwarder/mesh_device.h"
+#include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/forwarder.c - the loop's side: events and ticks in, the parts called in order. */
 #include "edge/base/log.h"
-#include "edge/forwarder/reserved_ports.h"
-#include "edge/forwarder/segment.h"
+#include "edge/forwarder/vip/reserved_ports.h"
+#include "edge/forwarder/segment/segment.h"
 
 #include <errno.h>
 #include <stdlib.h>

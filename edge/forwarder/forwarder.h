@@ -21,7 +21,7 @@
 #include <sys/types.h>
 #include <uv.h>
 
-#include "edge/forwarder/loader.h"
+#include "edge/forwarder/loader/loader.h"
 #include "edge/base/underlay.h"
 
 #define KEEPER_PATTERN_MAX 32

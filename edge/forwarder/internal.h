@@ -3,11 +3,11 @@
 #ifndef EDGE_FORWARDER_INTERNAL_H
 #define EDGE_FORWARDER_INTERNAL_H
 
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/forwarder.h"
 #include "edge/os/netlink.h"
 #include "edge/ipc/server.h"
-#include "edge/forwarder/wireguard.h"
+#include "edge/forwarder/wireguard/wireguard.h"
 
 #define KEEPER_TROUBLE_MAX 224
 #define KEEPER_IFS_MAX 4096 /* interfaces with a role; more are named in the log and left alone */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "edge/forwarder/internal.h"
-#include "edge/forwarder/loader_internal.h"
+#include "edge/forwarder/loader/internal.h"
 
 #define ENTRIES_MAX 1024 /* a small server has no room for a second set of full maps */
 #define LOG_LINES 8	 /* the verifier gives its reason at the end of thousands of lines */

@@ -9,7 +9,7 @@
 #define EDGE_FORWARDER_LOAD_CHECK_H
 
 #include "edge/forwarder/forwarder.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 
 /* Loads the programs that this configuration uses. Returns their number, or a negative errno. */
 int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *kernel,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/maps/writer.h - edged's writer of the tables: applies plan operations in order, and a worker's own backend slots.
  *
- * Through fds that edgefwd handed over (edge/forwarder/loader.h), as an unprivileged process. Arrays marked mmapable are written by
+ * Through fds that edgefwd handed over (edge/forwarder/loader/loader.h), as an unprivileged process. Arrays marked mmapable are written by
  * aligned stores; a service's table word, a backend word and a node's state are single stores.
  * Order is the caller's (edge/plan/plan.h); mapw stops at the first error and says which operation.
  * Errors    -EPROTONOSUPPORT a map of another layout (named) | -ERANGE an index the map does not have | the kernel's

@@ -10,7 +10,7 @@
 #include <bpf/libbpf.h>
 
 #include "bpf/abi/dp_abi.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 
 #define BENCH_PORT 53u
 #define BENCH_SERVER_ID 7u	/* of backend 1 in connection ids, with DP_SVC_QUIC */

@@ -6,7 +6,7 @@
 #include <bpf/libbpf.h>
 
 #include "bpf/dp.skel.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 
 static int no_print(enum libbpf_print_level level, const char *fmt, va_list args)
 {

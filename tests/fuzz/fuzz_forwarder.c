@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/forwarder/wireguard.h"
+#include "edge/forwarder/wireguard/wireguard.h"
 #include "edge/ipc/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

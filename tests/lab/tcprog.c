@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "edge/forwarder/tcx.h"
+#include "edge/forwarder/loader/tcx.h"
 
 #define LD_DST 30 /* of IPv4 behind Ethernet */
 

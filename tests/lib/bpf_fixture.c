@@ -19,7 +19,7 @@
 #include "bpf/dp.skel.h"
 #pragma GCC diagnostic pop
 #include "bpf/abi/dp_hash.h"
-#include "edge/forwarder/kernel.h"
+#include "edge/forwarder/loader/kernel.h"
 
 /* BPF_F_TEST_SKB_CHECKSUM_COMPLETE of Linux 6.17: EBADMSG if skb->csum is wrong behind the program. */
 #define TEST_COMPLETE (1u << 2)

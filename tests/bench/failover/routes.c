@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "edge/agent/shell.h"
-#include "edge/forwarder/loader.h"
+#include "edge/forwarder/loader/loader.h"
 #include "gossip/base/hash.h"
 #include "gossip/crypto/seal.h"
 

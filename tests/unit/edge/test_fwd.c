@@ -19,7 +19,7 @@
 
 #include "edge/base/ip.h"
 #include "edge/ipc/server.h"
-#include "edge/forwarder/wireguard.h"
+#include "edge/forwarder/wireguard/wireguard.h"
 #include "tests/unit/lib/fake_clock.h"
 
 #define WAIT_MS 10000 /* of the fake clock */

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "edge/forwarder/wireguard.h"
+#include "edge/forwarder/wireguard/wireguard.h"
 
 #define NOW_S 1000
 #define OWN_KEY 9

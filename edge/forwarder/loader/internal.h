@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/loader/internal.h - what the files that load, pin and attach programs share. */
+#ifndef EDGE_FORWARDER_LOADER_INTERNAL_H
+#define EDGE_FORWARDER_LOADER_INTERNAL_H
+
+#include <bpf/libbpf.h>
+
+#include "edge/forwarder/loader/loader.h"
+#include "edge/forwarder/loader/kernel.h"
+#include "edge/forwarder/loader/tcx.h"
+
+#define DP_PATH_MAX 256	 /* PIN_DIR (sun_path size) + directories + map name */
+#define DP_PINNED_MAX 96 /* maps of one object */
+
+/* One place on clsact, so that a new edgefwd replaces the old one's filter. Priority: before what `tc` picks by itself
+ * (49152), after an operator who wants to be first. */
+#define DP_TC_HANDLE 0xedu
+#define DP_TC_PRIORITY 237u
+#define DP_TC_COUNTER_PRIORITY (DP_TC_PRIORITY - 1) /* front.c's, right before it */
+
+struct dp_loader {
+	char pin_dir[DP_PATH_MAX];
+	int lock_fd;
+	struct dp_kernel kernel;
+	struct bpf_object *obj;
+	struct bpf_object *tracer; /* test_run.c; NULL until somebody asks */
+	struct dp_fds fds;
+	struct dp_beat *beat;
+	bool is_fabric, has_site;
+	bool needs_xdp; /* a service has syn_pps */
+	uint16_t invite_port;
+	bool has_segment;
+	unsigned int old_abi;	     /* its pins are there too; 0 = none */
+	bool is_waiting;	     /* and its programs stay where they are for now */
+	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
+	const struct dp_node *nodes; /* mapped read-only */
+	uint32_t node_count;
+	struct dp_front *fronts; /* front.c */
+	uint32_t young_sets;	 /* entries of dp_young */
+	uint32_t clients;	 /* struct dp_sizes */
+	bool has_older;		 /* maps of an edgefwd without dp_young are in use, too */
+};
+
+/* programs.c: with the programs that interfaces of these kinds have, and `also` (NULL: none more). */
+int dp_open_programs(const struct dp_loader *d, uint32_t kinds, const char *also,
+		     struct bpf_object **ret_obj, struct err *e);
+/* loader.c: one more program, over the same maps. */
+int dp_load_alone(const struct dp_loader *d, const char *prog, struct bpf_object **ret_obj);
+
+/* attach_xdp.c. The program of an interface with these roles, NULL = none. */
+const char *dp_xdp_prog(uint32_t roles, bool is_fabric);
+/* roles: PUBLIC, or MESH, where only a fabric has XDP, and only natively. */
+int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t roles,
+		  enum dp_xdp want, enum dp_xdp *ret_xdp, struct err *e);
+enum dp_xdp dp_xdp_mode(int ifindex); /* anyone's */
+void dp_xdp_unlink(const char *pin_dir, int ifindex);
+
+/* clsact.c */
+int dp_clsact_make(const char *pin_dir, int ifindex, const char *ifname, struct err *e);
+/* If we have made it, and nobody's filter is on it. */
+void dp_clsact_drop(const char *pin_dir, int ifindex);
+void dp_clsact_forget(const char *pin_dir, int ifindex); /* the interface went, and it with it */
+/* At our handle and this priority; 0 = none. */
+uint32_t dp_clsact_prog_id(int ifindex, enum bpf_tc_attach_point point, uint32_t priority);
+int dp_clsact_put(int ifindex, enum bpf_tc_attach_point point, uint32_t priority, int prog_fd);
+void dp_clsact_take_off(int ifindex, enum bpf_tc_attach_point point, uint32_t priority);
+
+/* tc_filters.c */
+#define DP_FILTER_NAME_MAX 64
+bool dp_filter_has_any(int ifindex); /* anyone's; true also when that can't be found out */
+/* At our handle and this priority, named like a program of ours. By netlink: asking for a program by its id takes
+ * CAP_SYS_ADMIN. */
+bool dp_filter_is_ours(int ifindex, enum bpf_tc_attach_point point, uint32_t priority);
+/* How many filters of others a packet meets before ours, and the first one's name. */
+size_t dp_filter_before_us(int ifindex, enum bpf_tc_attach_point point,
+			   char ret_name[DP_FILTER_NAME_MAX]);
+/* What has come to the clsact qdisc, and what its filters dropped, both ways together; counts go on at 2^32 from 0. */
+struct dp_qdisc_count {
+	uint32_t packets, drops;
+};
+int dp_filter_count(int ifindex, struct dp_qdisc_count *ret_count);
+
+/* front.c: counters on an interface that goes, or on all. Take no time where there are none. */
+void dp_front_drop(struct dp_loader *d, int ifindex);
+void dp_front_drop_all(struct dp_loader *d);
+/* Removes the clsact filters of this priority that an earlier edgefwd left. */
+void dp_filters_sweep(int ifindex, uint32_t priority);
+
+/* attach.c */
+int dp_prog_fd(const struct dp_loader *d, const char *name);
+uint32_t dp_prog_id(int prog_fd);
+/* The program of ours on that hook of an interface with these roles, NULL = none. */
+const char *dp_hook_prog(uint32_t roles, enum bpf_tc_attach_point point);
+
+/* pins.c. Paths are built by these alone. 0 or -ENAMETOOLONG. */
+int dp_pin_path(const char *pin_dir, const char *sub, const char *name, char ret_path[DP_PATH_MAX]);
+int dp_link_path(const char *pin_dir, const char *kind, int ifindex, char ret_path[DP_PATH_MAX]);
+/* Opens a pinned link that is alive on this interface. Otherwise removes the pin and returns -1. ret_prog_id may be NULL. */
+int dp_link_open(const char *path, uint32_t link_type, int ifindex, uint32_t *ret_prog_id);
+void dp_link_remove(const char *pin_dir, const char *kind, int ifindex);
+/* Make the directory on a bpffs (mounting /sys/fs/bpf if that is where it lies) and lock it: fd or negative errno. */
+int dp_pin_lock(const char *pin_dir, struct err *e);
+int dp_pin_mkdir(const char *path, struct err *e);
+/* Whose pins, if not this ABI's, are in pin_dir: 0 = nobody's. */
+unsigned int dp_pin_other_abi(const char *pin_dir);
+void dp_pin_remove_others(const char *pin_dir);
+/* Remove pin_dir and what is in it; stays on bpffs, bounded depth. */
+void dp_pin_remove(const char *pin_dir);
+/* Ids of the maps pinned in pin_dir. */
+size_t dp_pin_map_ids(const char *pin_dir, uint32_t *ret_id, size_t max);
+const char *dp_pin_maps_dir(void);  /* "v1/maps" */
+const char *dp_pin_flows_dir(void); /* "flows-v1" */
+
+#endif

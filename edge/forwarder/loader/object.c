@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/loader/object.c - the keeper's maps of ways: neighbours on an Ethernet mesh (dp_l2), working uplinks (dp_uplink). */
+#include "edge/forwarder/loader/internal.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <sys/mman.h>
+
+#define LOCALS_PER_READ 512
+
+const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count)
+{
+	const struct bpf_map *map = bpf_object__find_map_by_name(d->obj, "dp_node");
+
+	if (!d->nodes && map) {
+		uint32_t count = bpf_map__max_entries(map);
+		const void *at = mmap(NULL, count * sizeof(*d->nodes), PROT_READ, MAP_SHARED,
+				      bpf_map__fd(map), 0);
+
+		if (at != MAP_FAILED) {
+			d->nodes = at;
+			d->node_count = count;
+		}
+	}
+	*ret_count = d->node_count;
+	return d->nodes;
+}
+
+static int map_fd(const struct dp_loader *d, const char *name)
+{
+	return bpf_object__find_map_fd_by_name(d->obj, name);
+}
+
+int dp_set_site(struct dp_loader *d, const struct dp_site *site)
+{
+	return bpf_map_update_elem(map_fd(d, "dp_site"), &(uint32_t){0}, site, BPF_ANY);
+}
+
+int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2)
+{
+	return bpf_map_update_elem(map_fd(d, "dp_l2"), &node_idx, l2, BPF_ANY);
+}
+
+int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2)
+{
+	return bpf_map_lookup_elem(map_fd(d, "dp_l2"), &node_idx, ret_l2);
+}
+
+int dp_set_uplink(struct dp_loader *d, uint32_t ifindex, const struct dp_uplink *up)
+{
+	int fd = map_fd(d, "dp_uplink");
+
+	return up ? bpf_map_update_elem(fd, &ifindex, up, BPF_ANY)
+		  : bpf_map_delete_elem(fd, &ifindex);
+}
+
+size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX])
+{
+	int fd = map_fd(d, "dp_uplink");
+	size_t n = 0;
+
+	while (n < DP_UPLINKS_MAX &&
+	       bpf_map_get_next_key(fd, n ? &ret_ifindex[n - 1] : NULL, &ret_ifindex[n]) == 0)
+		n++;
+	return n;
+}
+
+void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg)
+{
+	struct dp_local local[LOCALS_PER_READ];
+	uint32_t slot[LOCALS_PER_READ], cursor;
+
+	for (int rc = 0, round = 0; rc == 0; round++) {
+		uint32_t count = LOCALS_PER_READ;
+
+		rc = bpf_map_lookup_batch(map_fd(d, "dp_local"), round ? &cursor : NULL, &cursor,
+					  slot, local, &count, NULL);
+		for (uint32_t i = 0; i < count && (rc == 0 || rc == -ENOENT); i++)
+			cb(&local[i], arg);
+	}
+}
+
+int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own)
+{
+	return bpf_map_update_elem(map_fd(d, "dp_own"), &slot, own, BPF_ANY);
+}
+
+int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own)
+{
+	return bpf_map_lookup_elem(map_fd(d, "dp_own"), &slot, ret_own);
+}

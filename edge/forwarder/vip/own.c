@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/vip/own.c - this machine as a client of VIPs: its addresses for the programs, and on an edge a way around the
+ * announce routes.
+ *
+ * An announce route is a blackhole, for this machine's own packets too. So each VIP that has one has another route in a table of
+ * ours: a copy of the default route. Rules lead there what this machine sends, and what comes from its containers; our programs
+ * take it on its way out. What comes from outside never gets there: the network might send it back, for ever.
+ */
+#include "edge/base/log.h"
+#include "edge/forwarder/internal.h"
+
+#include <linux/rtnetlink.h>
+#include <string.h>
+
+#include "bpf/abi/dp_hash.h"
+
+#define RULES_MAX 256 /* each costs every packet that the kernel routes a comparison */
+
+static uint8_t family_of(size_t i)
+{
+	return i ? AF_INET6 : AF_INET;
+}
+
+/* ---- routes */
+
+static bool is_default_same(const struct nl_route *a, const struct nl_route *b)
+{
+	return a->oif == b->oif && ip_equal(&a->gateway, &b->gateway) && ip_equal(&a->src, &b->src);
+}
+
+void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
+{
+	bool is_v4 = ip_is_v4(&v->addr);
+	uint32_t round = v->metric ? k->own_round[!is_v4] : 0;
+	struct nl_route r = {.family = is_v4 ? AF_INET : AF_INET6,
+			     .kind = RTN_UNICAST,
+			     .protocol = NL_PROTO_INTERNAL,
+			     .table = KEEPER_OWN_TABLE,
+			     .dst = v->addr,
+			     .dst_bits = is_v4 ? 32 : 128,
+			     .metric = KEEPER_METRIC_VIP};
+	char text[IP_TEXT_MAX];
+
+	if (v->own_round == round)
+		return;
+	if (round) {
+		r.oif = k->own_default[!is_v4].oif;
+		r.gateway = k->own_default[!is_v4].gateway;
+		r.src = k->own_default[!is_v4].src;
+	}
+	int rc = round ? nl_route_put(k->nl, &r) : nl_route_del(k->nl, &r);
+
+	if (rc < 0 && rc != k->own_err)
+		keeper_log("warn", "own_route_failed", "vip=%s text=\"%s\"",
+			   ip_text(&v->addr, text), strerror(-rc));
+	k->own_err = rc;
+	if (rc < 0)
+		return;
+	v->own_round = round;
+	if (round && !k->has_own_rules)
+		keeper_own_rules(k);
+}
+
+void keeper_own_routes(struct keeper *k, bool is_due)
+{
+	for (size_t i = 0; i < 2; i++) {
+		const struct nl_route *d = keeper_default(k, family_of(i));
+		struct nl_route now = d ? *d : (struct nl_route){};
+
+		/* The kernel takes routes away with their interface or address: then the defaults are read again, too. */
+		if (!is_due && is_default_same(&now, &k->own_default[i]))
+			continue;
+		k->own_default[i] = now;
+		k->own_round[i] = d ? ++k->own_rounds : 0;
+	}
+	for (size_t i = 0; i < k->vip_count; i++)
+		keeper_own_follow(k, &k->vips[i]);
+	if (is_due && k->has_own_rules)
+		keeper_own_rules(k); /* a bridge may have come or gone */
+}
+
+/* ---- rules */
+
+struct rules {
+	struct nl_rule rule[RULES_MAX];
+	size_t count, over;
+};
+
+static void put_rule(struct rules *to, const struct nl_rule *r)
+{
+	if (to->count < RULES_MAX)
+		to->rule[to->count++] = *r;
+	else
+		to->over++;
+}
+
+static bool is_rule_same(const struct nl_rule *a, const struct nl_rule *b)
+{
+	return a->family == b->family && a->table == b->table && a->dst_bits == b->dst_bits &&
+	       a->priority == b->priority && ip_equal(&a->dst, &b->dst) && !strcmp(a->iif, b->iif);
+}
+
+static bool has_rule(const struct rules *in, const struct nl_rule *r)
+{
+	for (size_t i = 0; i < in->count; i++)
+		if (is_rule_same(&in->rule[i], r))
+			return true;
+	return false;
+}
+
+static void rule_cb(const struct nl_rule *r, void *arg)
+{
+	if (r->is_own)
+		put_rule(arg, r);
+}
+
+static void want_rules(const struct keeper *k, const char *iif, struct rules *to)
+{
+	for (size_t i = 0; i < k->cfg.vip_prefix_count; i++) {
+		const struct ip_prefix *p = &k->cfg.vip_prefix[i];
+		bool is_v4 = ip_is_v4(&p->addr);
+		struct nl_rule r = {.family = is_v4 ? AF_INET : AF_INET6,
+				    .table = KEEPER_OWN_TABLE,
+				    .dst_bits = (uint8_t)(is_v4 ? p->bits - 96 : p->bits),
+				    .priority = KEEPER_OWN_PRIORITY,
+				    .dst = p->addr};
+
+		snprintf(r.iif, sizeof(r.iif), "%s", iif);
+		put_rule(to, &r);
+	}
+}
+
+void keeper_own_rules(struct keeper *k)
+{
+	struct nl_cbs cbs = {.rule_cb = rule_cb};
+	struct rules want = {}, have = {};
+	bool has_vip = false;
+
+	for (size_t i = 0; i < k->vip_count && !has_vip; i++)
+		has_vip = k->vips[i].metric;
+	if (has_vip)
+		want_rules(k, "lo", &want);
+	/* A bridge's own ports have its role, and no packet of theirs is routed by them. Where an uplink is a bridge, what comes
+	 * in by it may be anybody's. */
+	for (size_t i = 0; i < k->if_count && has_vip; i++)
+		if (k->ifs[i].roles == DP_ROLE_BRIDGE && keeper_roles_of(&k->cfg, k->ifs[i].name))
+			want_rules(k, k->ifs[i].name, &want);
+	for (size_t i = 0; i < k->if_count && has_vip; i++)
+		if (k->ifs[i].is_guest_bridge)
+			want_rules(k, k->ifs[i].name, &want);
+	if (want.over != k->own_over && want.over)
+		keeper_log("warn", "own_rules_full",
+			   "over=%zu text=\"too many routing rules are needed; containers on some "
+			   "bridges cannot reach VIPs\"",
+			   want.over);
+	k->own_over = want.over;
+	cbs.arg = &have;
+	int rc = nl_dump_rules(k->nl, &cbs);
+
+	for (size_t i = 0; rc == 0 && i < have.count; i++)
+		if (!has_rule(&want, &have.rule[i]))
+			rc = nl_rule_del(k->nl, &have.rule[i]);
+	for (size_t i = 0; rc == 0 && i < want.count; i++)
+		if (!has_rule(&have, &want.rule[i]))
+			rc = nl_rule_add(k->nl, &want.rule[i]);
+	if (rc < 0 && rc != k->own_rules_err)
+		keeper_log("warn", "own_rules_failed", "text=\"%s\"", strerror(-rc));
+	k->own_rules_err = rc;
+	k->has_own_rules = has_vip && rc == 0;
+}
+
+void keeper_own_split(struct nl *nl)
+{
+	const struct nl_rule r = {.family = AF_INET,
+				  .table = KEEPER_OWN_TABLE,
+				  .dst_bits = 32,
+				  .priority = KEEPER_OWN_PRIORITY,
+				  .dst = {.b = {[10] = 0xff, [11] = 0xff}},
+				  .iif = "lo"};
+
+	if (nl_rule_add(nl, &r) == 0)
+		(void)nl_rule_del(nl, &r); /* else keeper_own_rules() does */
+}
+
+int keeper_own_remove(struct nl *nl)
+{
+	int rc = 0;
+
+	for (bool is_moving = true; is_moving && rc == 0;) {
+		struct rules have = {};
+		struct nl_cbs cbs = {.rule_cb = rule_cb, .arg = &have};
+
+		rc = nl_dump_rules(nl, &cbs);
+		for (size_t i = 0; rc == 0 && i < have.count; i++)
+			rc = nl_rule_del(nl, &have.rule[i]);
+		is_moving = have.over;
+	}
+	return rc;
+}
+
+/* ---- addresses */
+
+struct addrs {
+	struct dp_own slot[DP_OWN_SLOTS];
+	size_t over;
+};
+
+static void addr_cb(const struct nl_addr *a, void *arg)
+{
+	struct addrs *to = arg;
+	uint32_t first = dp_vip_slot(a->addr.b);
+
+	if (!a->is_global)
+		return;
+	for (uint32_t i = 0; i < DP_OWN_TRIES; i++) {
+		struct dp_own *own = &to->slot[(first + i) & (DP_OWN_SLOTS - 1)];
+
+		if (!memcmp(own->addr, a->addr.b, sizeof(own->addr)))
+			return; /* on two interfaces */
+		if (ip_is_zero((const struct ip_addr *)own->addr)) {
+			memcpy(own->addr, a->addr.b, sizeof(own->addr));
+			return;
+		}
+	}
+	to->over++;
+}
+
+void keeper_own_addrs(struct keeper *k)
+{
+	struct addrs now = {};
+	struct nl_cbs cbs = {.addr_cb = addr_cb, .arg = &now};
+
+	if (!k->is_own_dirty)
+		return;
+	int rc = nl_dump_addrs(k->nl, 0, &cbs);
+
+	for (uint32_t i = 0; rc == 0 && i < DP_OWN_SLOTS; i++) {
+		struct dp_own old;
+
+		rc = dp_get_own(k->dp, i, &old);
+		if (rc == 0 && memcmp(old.addr, now.slot[i].addr, sizeof(old.addr)))
+			rc = dp_set_own(k->dp, i, &now.slot[i]);
+	}
+	if (rc < 0 || now.over)
+		keeper_log("warn", "own_addresses", "over=%zu text=\"%s\"", now.over,
+			   rc < 0 ? strerror(-rc)
+				  : "this node has too many addresses; VIP traffic from the extra "
+				    "ones is routed normally");
+	k->is_own_dirty = rc < 0;
+}

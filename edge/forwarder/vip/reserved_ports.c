@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/forwarder/vip/reserved_ports.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "bpf/abi/dp_abi.h"
+#include "edge/base/ephemeral_ports.h"
+#include "gossip/os/file.h"
+
+#define RESERVED "/proc/sys/net/ipv4/ip_local_reserved_ports"
+#define RANGE "/proc/sys/net/ipv4/ip_local_port_range"
+#define PORTS 65536u
+#define TEXT_BYTES 4096 /* the kernel parses at most a page of each write */
+
+struct ports {
+	bool has[PORTS];
+};
+struct update {
+	struct ports wanted, added, kernel;
+	unsigned long lo, hi; /* of the ephemeral ports */
+};
+
+/* ---- lists in the kernel's format: "53,5000-5999" */
+
+static int read_list(const char *path, struct ports *to)
+{
+	char text[TEXT_BYTES + 1], *save = NULL;
+	int len = (int)file_read(path, O_NOFOLLOW, text, sizeof(text));
+
+	if (len == TEXT_BYTES)
+		return -E2BIG;
+	for (char *w = strtok_r(text, ",\n", &save); w; w = strtok_r(NULL, ",\n", &save)) {
+		unsigned long lo = strtoul(w, &w, 10),
+			      hi = *w == '-' ? strtoul(w + 1, NULL, 10) : lo;
+
+		for (; lo <= hi && lo < PORTS; lo++)
+			to->has[lo] = true;
+	}
+	return len < 0 ? len : 0;
+}
+
+/* Returns the length, or -E2BIG. */
+static int list_text(const struct ports *p, char text[TEXT_BYTES])
+{
+	int len = 0;
+
+	for (uint32_t lo = 0, hi; lo < PORTS; lo = hi + 1) {
+		for (hi = lo; p->has[lo] && hi + 1 < PORTS && p->has[hi + 1]; hi++)
+			;
+		if (!p->has[lo])
+			continue;
+		if ((size_t)len + sizeof(",65535-65535\n") >= TEXT_BYTES)
+			return -E2BIG;
+		len += snprintf(text + len, TEXT_BYTES - (size_t)len, lo == hi ? "%s%u" : "%s%u-%u",
+				len ? "," : "", lo, hi);
+	}
+	text[len] = '\n';
+	return len + 1;
+}
+
+static int write_kernel(const struct ports *p)
+{
+	char text[TEXT_BYTES];
+	int len = list_text(p, text);
+
+	return len < 0 ? len : file_set(RESERVED, text, (size_t)len);
+}
+
+static int write_added(const char *path, const struct ports *p)
+{
+	char text[TEXT_BYTES];
+	int len = list_text(p, text);
+
+	if (len == 1)
+		return unlink(path) && errno != ENOENT ? -errno : 0;
+	return len < 0 ? len
+		       : file_create(path, text, (size_t)len,
+				     (struct file_options){.flags = FILE_REPLACE | FILE_CACHE});
+}
+
+/* ---- the services' ports */
+
+static int read_page(int fd, uint32_t idx, uint32_t ret_word[DP_PORTS_PER_PAGE])
+{
+	uint32_t key[DP_PORTS_PER_PAGE], count = DP_PORTS_PER_PAGE, last;
+	uint32_t before = idx * DP_PORTS_PER_PAGE - 1;
+	int rc = bpf_map_lookup_batch(fd, &before, &last, key, ret_word, &count, NULL);
+
+	/* -ENOENT: the page is the map's last one. */
+	return count == DP_PORTS_PER_PAGE && rc == -ENOENT ? 0 : rc;
+}
+
+static int want_directory(struct update *u, const struct dp_fds *fds, uint32_t idx)
+{
+	uint32_t page[DP_PORTS_PER_PAGE] = {0}, service[DP_PORTS_PER_PAGE] = {0};
+	int rc = idx ? read_page(fds->portdir, idx, page) : 0;
+
+	for (unsigned long port = u->lo; !rc && port <= u->hi; port++) {
+		if (!page[port >> 8])
+			continue;
+		if (port == u->lo || port % DP_PORTS_PER_PAGE == 0)
+			rc = read_page(fds->portpage, page[port >> 8], service);
+		u->wanted.has[port] |= service[port % DP_PORTS_PER_PAGE] != 0;
+	}
+	return rc;
+}
+
+static int want_address(struct update *u, const struct dp_fds *fds, const struct ip_addr *addr)
+{
+	struct dp_vip vip;
+	uint32_t idx;
+	int rc = bpf_map_lookup_elem(fds->vipmap, addr->b, &idx);
+
+	if (rc)
+		return rc == -ENOENT ? 0 : rc;
+	rc = bpf_map_lookup_elem(fds->vip, &idx, &vip);
+	if (!rc)
+		rc = want_directory(u, fds, vip.dir_tcp);
+	return rc ? rc : want_directory(u, fds, vip.dir_udp);
+}
+
+static int read_range(struct update *u)
+{
+	char text[TEXT_BYTES], *end;
+	int len = (int)file_read(RANGE, 0, text, sizeof(text));
+
+	u->lo = strtoul(text, &end, 10);
+	u->hi = strtoul(end, NULL, 10) % PORTS;
+	return len < 0 ? len : 0;
+}
+
+/* ---- */
+
+/* The file is written first. A port that it lists in vain is harmless, but one that it lacks would stay reserved. */
+static int apply(struct update *u, const char *path)
+{
+	bool has_changed = false, is_reserved;
+	size_t left = 0, gained = 0;
+	int rc;
+
+	for (uint32_t port = 0; port < PORTS; port++) {
+		bool is_operators = u->kernel.has[port] && !u->added.has[port];
+		bool is_added = u->wanted.has[port] && !is_operators;
+
+		is_reserved = is_operators || is_added;
+		has_changed |= is_added != u->added.has[port] || is_reserved != u->kernel.has[port];
+		gained += is_reserved && !u->kernel.has[port];
+		left += !is_reserved && u->lo <= port && port <= u->hi;
+		u->kernel.has[port] = is_reserved;
+		u->wanted.has[port] = is_added;
+		u->added.has[port] |= is_added;
+	}
+	if (!has_changed)
+		return 0;
+	if (gained && left < EPHEMERAL_KEPT)
+		return -EADDRNOTAVAIL;
+	rc = write_added(path, &u->added);
+	if (!rc)
+		rc = write_kernel(&u->kernel);
+	return rc ? rc : write_added(path, &u->wanted);
+}
+
+int reserved_ports_update(const char *socket_path, const struct dp_fds *fds,
+			  const struct ip_addr *addr, size_t count, struct err *e)
+{
+	char path[PATH_MAX];
+	struct update *u;
+	int rc;
+
+	snprintf(path, sizeof(path), "%s.ports", socket_path);
+	if (!count && access(path, F_OK))
+		return 0;
+	u = calloc(1, sizeof(*u));
+	rc = u ? read_range(u) : -ENOMEM;
+	for (size_t i = 0; !rc && i < count; i++)
+		rc = want_address(u, fds, &addr[i]);
+	if (!rc)
+		rc = read_list(RESERVED, &u->kernel);
+	if (!rc) {
+		(void)read_list(path, &u->added); /* without the file, no port was added */
+		rc = apply(u, path);
+	}
+	free(u);
+	if (rc == -EADDRNOTAVAIL)
+		return err_set(e, rc,
+			       "the services' ports are not reserved, because fewer than %d "
+			       "ephemeral ports would be left: widen net.ipv4.ip_local_port_range",
+			       EPHEMERAL_KEPT);
+	return rc ? err_set(e, rc, "cannot update net.ipv4.ip_local_reserved_ports: %s",
+			    strerror(-rc))
+		  : 0;
+}

@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/forwarder/wireguard/mesh_device.h"
+
+#include <errno.h>
+#include <net/if.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "edge/forwarder/forwarder.h"
+#include "edge/forwarder/internal.h"
+#include "edge/forwarder/wireguard/wireguard.h"
+#include "edge/os/run.h"
+#include "gossip/os/file.h"
+
+#define DUMP_BYTES (1u << 20)
+/* The metric of the addresses that edgefwd puts on the device, which tells them from an operator's. */
+#define ADDR_MARK "238"
+#define HEARD_S 180 /* a tunnel in use shakes hands every two minutes */
+
+int mesh_device_link(const char *name, struct err *e)
+{
+	struct err no_kernel;
+
+	if (if_nametoindex(name) ||
+	    !RUN(&no_kernel, "ip", "link", "add", "dev", name, "type", "wireguard"))
+		return 0;
+	if (!RUN(e, "wireguard-go", name))
+		return 0;
+	return err_set(
+		e, -EOPNOTSUPP,
+		"%s: the kernel makes no WireGuard device (%.80s), and there is no wireguard-go",
+		name, no_kernel.text);
+}
+
+/* wg gets the key on its standard input, because Ubuntu's AppArmor profile lets it open files only in /etc/wireguard. */
+int mesh_device_set_key(const char *name, const char *key_file, struct err *e)
+{
+	const char *const set[] = {"wg", "set", name, "private-key", "/dev/stdin", NULL};
+	char key[128];
+	int rc = (int)file_read(key_file, 0, key, sizeof(key));
+
+	if (rc < 0)
+		err_set(e, rc, "cannot read %.120s: %s", key_file, strerror(-rc));
+	else if (!key[0]) /* wg would remove the device's key */
+		rc = err_set(e, -EINVAL, "%.120s is empty; expected a WireGuard key", key_file);
+	else
+		rc = run_program(set, key, NULL, 0, e);
+	sodium_memzero(key, sizeof(key));
+	return rc;
+}
+
+static bool is_ipv6_off(const char *name)
+{
+	return keeper_sysctl_get("ipv6/conf", name, "disable_ipv6") > 0;
+}
+
+bool mesh_device_lacks_ipv6(const struct mesh_device *d)
+{
+	for (size_t i = 0; i < d->addr_count; i++)
+		if (!ip_is_v4(&d->addr[i]))
+			return is_ipv6_off(d->name);
+	return false;
+}
+
+int mesh_device_allow_ipv6(const char *name, struct err *e)
+{
+	int rc = is_ipv6_off(name) ? keeper_sysctl_set("ipv6/conf", name, "disable_ipv6", 0) : 0;
+
+	if (rc)
+		err_set(e, rc,
+			"the mesh needs IPv6 inside its tunnels, but "
+			"net.ipv6.conf.%s.disable_ipv6 cannot be set to 0: %s",
+			name, strerror(-rc));
+	return rc;
+}
+
+static const char *host_prefix(const struct ip_addr *a, char buf[IP_TEXT_MAX + 4])
+{
+	char text[IP_TEXT_MAX];
+
+	snprintf(buf, IP_TEXT_MAX + 4, "%s/%d", ip_text(a, text), ip_is_v4(a) ? 32 : 128);
+	return buf;
+}
+
+static bool is_in_list(const char *list, const char *text)
+{
+	for (size_t len; *list; list += len + (list[len] != 0)) {
+		len = strcspn(list, ",");
+		if (len == strlen(text) && !memcmp(list, text, len))
+			return true;
+	}
+	return false;
+}
+
+/* That node answers by another key, which it has taken since the configuration was written. */
+static bool is_heard_by_other(const struct mesh_device *d, const char *key, const char *prefix)
+{
+	const char *const show[] = {"wg", "show", d->name, "dump", NULL};
+	char *out = malloc(DUMP_BYTES), *at, *line, has[64], allowed[1024];
+	unsigned long long handshake_s, now_s = (unsigned long long)time(NULL);
+	bool is_heard = false;
+	struct err e;
+
+	if (out && !run_program(show, NULL, out, DUMP_BYTES, &e))
+		for (line = strtok_r(out, "\n", &at); line && !is_heard;
+		     line = strtok_r(NULL, "\n", &at))
+			is_heard = sscanf(line, "%63s %*s %*s %1023s %llu %*u %*u", has, allowed,
+					  &handshake_s) == 3 &&
+				   strcmp(has, key) != 0 && is_in_list(allowed, prefix) &&
+				   handshake_s && llabs((long long)(now_s - handshake_s)) < HEARD_S;
+	if (out)
+		sodium_memzero(out, DUMP_BYTES); /* the private key is in it */
+	sodium_memzero(has, sizeof(has));
+	free(out);
+	return is_heard;
+}
+
+/* As edged asks for it later: it takes both over. */
+static int add_peer(const struct mesh_device *d, const struct mesh_peer *p, struct err *e)
+{
+	char key[sodium_base64_ENCODED_LEN(32, 1)], to[IP_TEXT_MAX], addr[IP_TEXT_MAX + 4];
+	char metric[16], proto[8];
+	int rc;
+
+	sodium_bin2base64(key, sizeof(key), p->wg_pub, sizeof(p->wg_pub),
+			  sodium_base64_VARIANT_ORIGINAL);
+	host_prefix(&p->addr, addr);
+	rc = is_heard_by_other(d, key, addr)
+		     ? 0
+		     : RUN(e, "wg", "set", d->name, "peer", key, "allowed-ips", addr, "endpoint",
+			   ip_port_text(&p->endpoint, p->endpoint_port, to), "persistent-keepalive",
+			   KEEPER_WG_MARK);
+	if (rc)
+		return rc;
+	snprintf(metric, sizeof(metric), "%u", KEEPER_METRIC_MESH);
+	snprintf(proto, sizeof(proto), "%d", NL_PROTO_INTERNAL);
+	return RUN(e, "ip", ip_is_v4(&p->addr) ? "-4" : "-6", "route", "replace", addr, "dev",
+		   d->name, "metric", metric, "proto", proto);
+}
+
+static bool is_configured(const struct mesh_device *d, const char *prefix)
+{
+	char text[IP_TEXT_MAX + 4];
+
+	for (size_t i = 0; i < d->addr_count; i++)
+		if (!strcmp(prefix, host_prefix(&d->addr[i], text)))
+			return true;
+	return false;
+}
+
+/* An address that was taken out of the configuration may be another node's. */
+static int remove_former_addresses(const struct mesh_device *d, struct err *e)
+{
+	const char *const show[] = {"ip", "-o", "address", "show", "dev", d->name, NULL};
+	char *out = malloc(DUMP_BYTES), *at, *line, prefix[64], metric[16];
+	int rc = out ? run_program(show, NULL, out, DUMP_BYTES, e)
+		     : err_set(e, -ENOMEM, "out of memory");
+
+	for (line = rc ? NULL : strtok_r(out, "\n", &at); line && !rc;
+	     line = strtok_r(NULL, "\n", &at))
+		if (sscanf(line, "%*s %*s %*s %63s metric %15s", prefix, metric) == 2 &&
+		    !strcmp(metric, ADDR_MARK) && !is_configured(d, prefix))
+			rc = RUN(e, "ip", "address", "del", prefix, "dev", d->name);
+	free(out);
+	return rc;
+}
+
+/* A value below the minimum was set by hand, but has cost the device its IPv6 address. */
+static int set_mtu(const struct mesh_device *d, struct err *e)
+{
+	uint32_t mtu = d->mtu ? d->mtu : mesh_mtu_of(d->name) < MESH_MTU_MIN ? MESH_MTU_MIN : 0;
+	int rc = mtu ? mesh_mtu_set(d->name, mtu) : 0;
+
+	return rc ? err_set(e, rc, "cannot set the MTU of %s to %u: %s", d->name, mtu,
+			    strerror(-rc))
+		  : 0;
+}
+
+int mesh_device_make(const struct mesh_device *d, struct err *e)
+{
+	char port[8], addr[IP_TEXT_MAX + 4];
+	int rc = mesh_device_link(d->name, e);
+
+	snprintf(port, sizeof(port), "%u", d->port);
+	if (!rc)
+		rc = mesh_device_set_key(d->name, d->key_file, e);
+	if (!rc && d->port)
+		rc = RUN(e, "wg", "set", d->name, "listen-port", port);
+	if (!rc)
+		rc = set_mtu(d, e);
+	if (!rc && mesh_device_lacks_ipv6(d))
+		rc = mesh_device_allow_ipv6(d->name, e);
+	for (size_t i = 0; i < d->addr_count && !rc; i++)
+		rc = RUN(e, "ip", "address", "replace", host_prefix(&d->addr[i], addr), "dev",
+			 d->name, "metric", ADDR_MARK);
+	if (!rc)
+		rc = remove_former_addresses(d, e);
+	if (!rc)
+		rc = RUN(e, "ip", "link", "set", "dev", d->name, "up");
+	for (size_t i = 0; i < d->peer_count && !rc; i++)
+		rc = add_peer(d, &d->peer[i], e);
+	return rc;
+}

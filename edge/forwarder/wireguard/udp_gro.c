@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/wireguard/udp_gro.c - lets the mesh device merge the datagrams of a flow, so that the BPF programs and the network stack handle
+ * them as one packet (docs/design/datapath.md). */
+#include "edge/base/log.h"
+#include "edge/forwarder/internal.h"
+#include "edge/forwarder/wireguard/mesh_device.h"
+#include "edge/os/run.h"
+
+#define TUNNEL_BYTES_MIN 28u /* IPv4 and GRE */
+
+/* An edge cannot fragment a merged packet, or turn it into an ICMP error. Workers mark the replies that exceed their mesh MTU, so every
+ * smaller reply must fit this node's uplink. With several uplinks, a route may have a smaller MTU than its interface. */
+static bool may_merge(const struct dp_host *h)
+{
+	uint32_t mesh_mtu = h->mesh_mtu > MESH_MTU_USUAL ? h->mesh_mtu : MESH_MTU_USUAL;
+
+	if (!(h->flags & DP_HOST_EDGE))
+		return true;
+	return !(h->flags & DP_HOST_UPLINKS) && h->uplink_mtu + TUNNEL_BYTES_MIN >= mesh_mtu;
+}
+
+static void set(struct keeper *k, bool is_on)
+{
+	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const char *state = is_on ? "on" : "off";
+	struct err e;
+	int rc;
+
+	if (!k->cfg.owns_mesh_device || !mesh ||
+	    (k->merging.ifindex == mesh->ifindex && k->merging.is_on == is_on))
+		return;
+	rc = RUN(&e, "ethtool", "-K", mesh->name, "rx-udp-gro-forwarding", state);
+	if (!rc)
+		keeper_log("info", "udp_gro", "if=%s state=%s", mesh->name, state);
+	else if (!k->merging.has_failed)
+		keeper_log("warn", "udp_gro_failed",
+			   "if=%s text=\"cannot turn rx-udp-gro-forwarding %s: %s\"", mesh->name,
+			   state, e.text);
+	/* A device that was merging loses replies until it stops, so the next tick tries that again. */
+	if (rc && !is_on && k->merging.is_set)
+		k->merging.has_failed = true;
+	else
+		k->merging = (struct keeper_merging){
+			.ifindex = mesh->ifindex, .is_on = is_on, .is_set = is_on && !rc};
+}
+
+void keeper_udp_gro_tick(struct keeper *k)
+{
+	/* The programs of another ABI may not handle merged datagrams. Without an uplink, there is nothing to decide. */
+	if (!dp_old_abi(k->dp) && k->host.uplink_mtu)
+		set(k, may_merge(&k->host));
+}
+
+/* The next edgefwd may be an older one, and until then no daemon follows the uplink's MTU. */
+void keeper_udp_gro_close(struct keeper *k)
+{
+	if (k->merging.is_set)
+		set(k, false);
+}
