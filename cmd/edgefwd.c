@@ -19,7 +19,6 @@
 #include "edge/base/version.h"
 #include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/forwarder.h"
-#include "edge/forwarder/load_check.h"
 #include "edge/health/host_addresses.h"
 #include "edge/ipc/protocol.h"
 

@@ -2,7 +2,8 @@
 /* edge/forwarder/forwarder.c - the loop's side: events and ticks in, the parts called in order. */
 #include "edge/base/log.h"
 #include "edge/forwarder/vip/reserved_ports.h"
-#include "edge/forwarder/segment/segment.h"
+#include "edge/forwarder/internal.h"
+#include "edge/forwarder/loader/kernel.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -20,8 +21,8 @@
 
 static void settle_soon(struct keeper *k)
 {
-	if (!uv_is_active((uv_handle_t *)&k->settle))
-		(void)uv_timer_start(&k->settle, k->settle.timer_cb, SETTLE_MS, 0);
+	if (!uv_is_active((uv_handle_t *)&k->loop->settle))
+		(void)uv_timer_start(&k->loop->settle, k->loop->settle.timer_cb, SETTLE_MS, 0);
 }
 
 static void settle_cb(uv_timer_t *t)
@@ -33,21 +34,21 @@ static void settle_cb(uv_timer_t *t)
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
 	keeper_segment_update(k); /* vip_gate may have changed */
-	if (k->is_rules_dirty)
+	if (k->due.rules)
 		keeper_own_rules(k);
-	k->is_rules_dirty = false;
+	k->due.rules = false;
 }
 
 static void link_cb(const struct nl_link *l, void *arg)
 {
 	struct keeper *k = arg;
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	bool was_up = mesh && mesh->is_up;
 
 	keeper_if_event(l, k);
 	keeper_segment_link(k, l->ifindex);
-	mesh = keeper_if_mesh(k);
-	if (mesh && mesh->is_up && (!was_up || mesh->ifindex != k->mesh_ifindex))
+	mesh = keeper_if_mesh(&k->facts);
+	if (mesh && mesh->is_up && (!was_up || mesh->ifindex != k->mesh->ifindex))
 		keeper_mesh_up(k, mesh->ifindex);
 }
 
@@ -55,10 +56,10 @@ static void addr_cb(const struct nl_addr *a, void *arg)
 {
 	struct keeper *k = arg;
 
-	k->is_own_dirty = true;
+	k->due.addrs = true;
 	/* The kernel drops routes together with an address, and doesn't always say so. */
-	if (keeper_if_find(k, a->ifindex))
-		k->is_host_dirty = k->is_routes_dirty = true;
+	if (keeper_if_find(&k->facts, a->ifindex))
+		k->due.update = k->due.routes = true;
 }
 
 static void route_cb(const struct nl_route *r, void *arg)
@@ -66,11 +67,11 @@ static void route_cb(const struct nl_route *r, void *arg)
 	struct keeper *k = arg;
 
 	if (r->dst_bits == 0)
-		k->is_routes_dirty = true;
+		k->due.routes = true;
 	else if (!r->is_gone || !nl_route_is_own(r))
 		return;
 	else if (keeper_vip_gone(k, r))
-		k->is_vip_route_gone = k->is_host_dirty = true;
+		k->loop->is_vip_route_gone = k->due.update = true;
 	else
 		keeper_mesh_gone(k, r);
 }
@@ -80,30 +81,30 @@ static void rule_cb(const struct nl_rule *r, void *arg)
 	struct keeper *k = arg;
 
 	if (!r->is_own)
-		k->is_routes_dirty = true;
+		k->due.routes = true;
 	else if (r->is_gone)
-		k->is_rules_dirty = k->is_host_dirty = true;
+		k->due.rules = k->due.update = true;
 }
 
 /* A BGP daemon withdraws a VIP while its route is missing, so this does not wait for the settle timer.
  * A program that deletes the route again and again does have to wait for it. */
 static void restore_vip_routes(struct keeper *k)
 {
-	if (k->is_vip_route_gone && uv_now(k->uv) - k->repaired_ms >= SETTLE_MS) {
-		k->repaired_ms = uv_now(k->uv);
+	if (k->loop->is_vip_route_gone && uv_now(k->uv) - k->loop->repaired_ms >= SETTLE_MS) {
+		k->loop->repaired_ms = uv_now(k->uv);
 		keeper_vip_judge(k);
 	}
-	k->is_vip_route_gone = false;
+	k->loop->is_vip_route_gone = false;
 }
 
 static void neigh_cb(const struct nl_neigh *n, void *arg)
 {
 	struct keeper *k = arg;
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 
 	keeper_gw_failed(k, n);
 	if (mesh && n->ifindex == mesh->ifindex)
-		k->is_host_dirty = true; /* soon, once for all that failed */
+		k->due.update = true; /* soon, once for all that failed */
 }
 
 /* Events were lost. Those that are left are older than what is looked at now. */
@@ -117,17 +118,17 @@ static void look_again(struct keeper *k)
 	/* Until the socket is empty, the kernel drops further events without reporting it. */
 	for (int i = 0; (rc == -ENOBUFS || rc > 0) && i < DISCARDS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
-	k->is_scan_due = k->is_host_dirty = k->is_routes_dirty = k->is_own_dirty = true;
-	k->is_rules_dirty = true;
+	k->due.scan = k->due.update = k->due.routes = k->due.addrs = true;
+	k->due.rules = true;
 	keeper_vip_look(k);
 }
 
 /* The kernel breaks a list off where interfaces change meanwhile. */
 static void scan_if_due(struct keeper *k)
 {
-	int rc = k->is_scan_due ? keeper_if_scan(k) : 0;
+	int rc = k->due.scan ? keeper_if_scan(k) : 0;
 
-	k->is_scan_due = rc < 0;
+	k->due.scan = rc < 0;
 	if (rc < 0 && rc != -EINTR)
 		keeper_log("error", "netlink_failed", "text=\"%s\"", strerror(-rc));
 }
@@ -153,7 +154,7 @@ static void netlink_cb(uv_poll_t *h, int status, int events)
 	scan_if_due(k);
 	if (status < 0) /* libuv takes the socket's error for a bad one, and stops */
 		(void)uv_poll_start(h, UV_READABLE, netlink_cb);
-	if (k->is_host_dirty || k->is_routes_dirty)
+	if (k->due.update || k->due.routes)
 		settle_soon(k);
 }
 
@@ -167,22 +168,22 @@ static void switch_tick(struct keeper *k)
 	if (dp_is_waiting(k->dp)) {
 		bool is_filled = dp_is_filled(k->dp, uv_hrtime() / 1000000000u);
 
-		k->filled_ticks = is_filled ? k->filled_ticks + 1 : 0;
-		if (k->tick_count % WAIT_TICKS == 1 && !is_filled)
+		k->loop->filled_ticks = is_filled ? k->loop->filled_ticks + 1 : 0;
+		if (k->loop->tick_count % WAIT_TICKS == 1 && !is_filled)
 			keeper_log("warn", "upgrade_waits",
 				   "text=\"the programs of ABI %u keep forwarding until an edged "
 				   "of ABI %u has filled the new maps; restart edged\"",
 				   old, DP_ABI_VERSION);
-		if (k->filled_ticks < FILLED_TICKS)
+		if (k->loop->filled_ticks < FILLED_TICKS)
 			return;
 		dp_switch(k->dp);
 	}
 	if (keeper_if_switch(k)) {
 		dp_drop_old(k->dp);
-		k->is_switch_stuck = false;
+		k->loop->is_switch_stuck = false;
 		keeper_log("info", "upgraded", "from_abi=%u abi=%u", old, DP_ABI_VERSION);
-	} else if (!k->is_switch_stuck) {
-		k->is_switch_stuck = true;
+	} else if (!k->loop->is_switch_stuck) {
+		k->loop->is_switch_stuck = true;
 		keeper_log("error", "upgrade_incomplete",
 			   "text=\"some interfaces could not be upgraded and still run the "
 			   "programs of ABI %u; retrying\"",
@@ -194,10 +195,10 @@ static void older_tick(struct keeper *k)
 {
 	if (!dp_has_older(k->dp) || dp_old_abi(k->dp))
 		return;
-	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].failed && !k->ifs[i].is_extra)
+	for (size_t i = 0; i < k->facts.if_count; i++)
+		if (k->facts.ifs[i].failed && !k->facts.ifs[i].is_extra)
 			return; /* its program may still be there */
-	if (++k->older_ticks == KEEPER_OLDER_LIFE_S)
+	if (++k->host->older_ticks == KEEPER_OLDER_LIFE_S)
 		dp_forget_older(k->dp);
 }
 
@@ -210,9 +211,9 @@ static void ports_tick(struct keeper *k)
 	int rc = reserved_ports_update(k->cfg.socket_path, &fds, k->cfg.share, k->cfg.share_count,
 				       &e);
 
-	if (rc && rc != k->ports_err)
+	if (rc && rc != k->vip->ports_err)
 		keeper_log("warn", "ports_not_reserved", "text=\"%s\"", e.text);
-	k->ports_err = rc;
+	k->vip->ports_err = rc;
 }
 
 static void tick_cb(uv_timer_t *t)
@@ -220,13 +221,13 @@ static void tick_cb(uv_timer_t *t)
 	struct keeper *k = t->data;
 
 	dp_beat(k->dp, uv_hrtime() / 1000000000u);
-	k->tick_count++;
+	k->loop->tick_count++;
 	scan_if_due(k);
 	switch_tick(k);
 	older_tick(k);
 	ports_tick(k);
 	keeper_if_follow_xdp(k);
-	if (k->tick_count % VERIFY_TICKS == 0)
+	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
 	else
 		keeper_front_tick(k);
@@ -236,12 +237,12 @@ static void tick_cb(uv_timer_t *t)
 	keeper_l2_update(k);
 	keeper_vip_judge(k);
 	keeper_segment_update(k); /* the BPF programs may have seen claims */
-	if (k->tick_count % VERIFY_TICKS == 1) {
+	if (k->loop->tick_count % VERIFY_TICKS == 1) {
 		keeper_own_rules(k); /* bridges come and go */
 		keeper_extra_check(k);
 	}
-	k->gone_ticks = keeper_if_mesh(k) ? 0 : k->gone_ticks + 1;
-	if (k->cfg.lost_cb && k->gone_ticks == LOST_TICKS)
+	k->loop->gone_ticks = keeper_if_mesh(&k->facts) ? 0 : k->loop->gone_ticks + 1;
+	if (k->cfg.lost_cb && k->loop->gone_ticks == LOST_TICKS)
 		k->cfg.lost_cb(k->cfg.lost_arg);
 }
 
@@ -255,10 +256,10 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 		return keeper_vip_request(k, msg, e);
 	if (msg->kind == FWD_HOLD)
 		return keeper_segment_request(k, msg, peer, e);
-	if (!k->wg)
+	if (!k->mesh->wg)
 		return err_set(e, -EPERM,
 			       "WireGuard is not managed on this node ([mesh] wireguard = manual)");
-	int rc = keeper_wg_request(k->wg, peer, msg, e);
+	int rc = keeper_wg_request(k->mesh->wg, peer, msg, e);
 
 	return rc < 0 ? rc : 1;
 }
@@ -344,7 +345,7 @@ static int open_parts(struct keeper *k, struct err *e)
 		rc = err_set(e, -ENOMEM, "out of memory");
 	if (rc < 0)
 		return rc;
-	k->is_fresh = !was_adopted && !dp_is_waiting(k->dp);
+	k->host->is_fresh = !was_adopted && !dp_is_waiting(k->dp);
 	dp_kernel_text(dp_kernel_of(k->dp), kernel);
 	keeper_log("info", "kernel", "text=\"%s\"", kernel);
 	keeper_log("info", "loaded", "pin_dir=%s abi=%u maps=%s", k->cfg.pin_dir, DP_ABI_VERSION,
@@ -356,7 +357,7 @@ static int open_parts(struct keeper *k, struct err *e)
 	rc = keeper_vip_adopt(k);
 	if (rc < 0)
 		return err_set(e, rc, "cannot read routes: %s", strerror(-rc));
-	if (k->is_fresh)
+	if (k->host->is_fresh)
 		keeper_vip_give_up(k); /* empty maps forward nothing */
 	if (k->cfg.vip_prefix_count) /* other nodes get no rules, which slow down every route lookup */
 		keeper_own_split(k->nl);
@@ -389,23 +390,24 @@ static int start_handles(struct keeper *k)
 {
 	int rc = k->cfg.is_wireguard_managed
 			 ? keeper_wg_open(k->uv, k->cfg.mesh_device, k->cfg.read_underlay,
-					  wg_done_cb, k, &k->wg)
+					  wg_done_cb, k, &k->mesh->wg)
 			 : 0;
 
 	if (rc == 0)
-		rc = uv_poll_init(k->uv, &k->nl_poll, nl_event_fd(k->nl));
+		rc = uv_poll_init(k->uv, &k->loop->nl_poll, nl_event_fd(k->nl));
 	if (rc < 0)
 		return rc;
-	(void)uv_timer_init(k->uv, &k->tick); /* never fails */
-	(void)uv_timer_init(k->uv, &k->settle);
+	(void)uv_timer_init(k->uv, &k->loop->tick); /* never fails */
+	(void)uv_timer_init(k->uv, &k->loop->settle);
 	(void)uv_timer_init(k->uv, &k->segment_timer);
-	k->nl_poll.data = k->tick.data = k->settle.data = k->segment_timer.data = k;
-	k->handles = 4;
-	rc = uv_poll_start(&k->nl_poll, UV_READABLE, netlink_cb);
+	k->loop->nl_poll.data = k->loop->tick.data = k->loop->settle.data = k->segment_timer.data =
+		k;
+	k->loop->handles = 4;
+	rc = uv_poll_start(&k->loop->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
-		rc = uv_timer_start(&k->tick, tick_cb, TICK_MS, TICK_MS);
+		rc = uv_timer_start(&k->loop->tick, tick_cb, TICK_MS, TICK_MS);
 	if (rc == 0)
-		rc = uv_timer_start(&k->settle, settle_cb, 0, 0);
+		rc = uv_timer_start(&k->loop->settle, settle_cb, 0, 0);
 	return rc;
 }
 
@@ -415,24 +417,30 @@ static void free_parts(struct keeper *k)
 	keeper_segment_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);
-	free(k->ifs);
-	free(k->addressed.at);
-	free(k->vips);
-	free(k->mesh_to);
-	free(k);
+	free(k->facts.ifs);
+	free(k->facts.addressed.at);
+	free(k->vip->entry);
+	free(k->mesh->to);
+	free(k->loop);
 }
 
 int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **ret_keeper,
 		struct err *e)
 {
-	struct keeper *k = calloc(1, sizeof(*k));
+	struct keeper_loop *loop = calloc(1, sizeof(*loop));
 
-	if (!k)
+	if (!loop)
 		return err_set(e, -ENOMEM, "out of memory");
-	k->uv = uv;
-	k->cfg = *cfg;
-	if (!k->cfg.uplink.count)
-		k->cfg.uplink = k->cfg.public_if;
+	struct keeper *k = &loop->keeper;
+
+	*k = (struct keeper){.uv = uv,
+			     .cfg = *cfg,
+			     .facts.cfg = &k->cfg,
+			     .host = &loop->host,
+			     .mesh = &loop->mesh,
+			     .vip = &loop->vip,
+			     .paths = &loop->paths,
+			     .loop = loop};
 	int rc = open_parts(k, e);
 
 	if (rc == 0) {
@@ -446,7 +454,7 @@ int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **
 		if (*more)
 			fprintf(stderr, "%s", more);
 		/* What was there before is left as it was: nothing, or an earlier run's. */
-		bool is_fresh = k->is_fresh;
+		bool is_fresh = k->host->is_fresh;
 
 		keeper_close(k, NULL, NULL);
 		if (is_fresh)
@@ -459,8 +467,8 @@ int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **
 
 static void all_closed(struct keeper *k)
 {
-	void (*cb)(void *) = k->close_cb;
-	void *arg = k->close_arg;
+	void (*cb)(void *) = k->loop->close_cb;
+	void *arg = k->loop->close_arg;
 
 	free_parts(k);
 	if (cb)
@@ -471,7 +479,7 @@ static void part_closed_cb(void *arg)
 {
 	struct keeper *k = arg;
 
-	if (--k->handles == 0)
+	if (--k->loop->handles == 0)
 		all_closed(k);
 }
 
@@ -482,19 +490,19 @@ static void handle_closed_cb(uv_handle_t *h)
 
 void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 {
-	bool has_handles = k->handles > 0;
+	bool has_handles = k->loop->handles > 0;
 
-	k->close_cb = cb;
-	k->close_arg = arg;
+	k->loop->close_cb = cb;
+	k->loop->close_arg = arg;
 	/* Two parts beside the handles, and one for this call, so that nothing is freed under our feet. */
-	k->handles += 3;
+	k->loop->handles += 3;
 	keeper_udp_gro_close(k);
 	keeper_sock_close(k->sock, part_closed_cb, k);
-	keeper_wg_close(k->wg, part_closed_cb, k);
+	keeper_wg_close(k->mesh->wg, part_closed_cb, k);
 	if (has_handles) {
-		uv_close((uv_handle_t *)&k->nl_poll, handle_closed_cb);
-		uv_close((uv_handle_t *)&k->tick, handle_closed_cb);
-		uv_close((uv_handle_t *)&k->settle, handle_closed_cb);
+		uv_close((uv_handle_t *)&k->loop->nl_poll, handle_closed_cb);
+		uv_close((uv_handle_t *)&k->loop->tick, handle_closed_cb);
+		uv_close((uv_handle_t *)&k->loop->settle, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->segment_timer, handle_closed_cb);
 	}
 	part_closed_cb(k);
@@ -524,8 +532,6 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 	rc = nl_open(&nl, e);
 	if (rc < 0)
 		goto out;
-	if (!c.uplink.count)
-		c.uplink = c.public_if;
 	/* Programs first: it fails while an edgefwd runs, and then nothing is touched. */
 	rc = dp_detach_all(c.pin_dir, e);
 	if (rc < 0)

@@ -47,7 +47,8 @@ struct keeper_config {
 	struct ip_addr
 		mesh_addr[2]; /* at most one of each family; none: the device's first global ones */
 	size_t mesh_addr_count;
-	struct keeper_patterns public_if, uplink, bridge; /* no uplink: public_if */
+	struct keeper_patterns public_if, uplink,
+		bridge; /* each public interface is an uplink too */
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
 	const struct ip_addr *share;
@@ -73,6 +74,10 @@ struct keeper_config {
 struct keeper;
 /* -ENODEV: an interface configured by its exact name doesn't exist. */
 int keeper_check(const struct keeper_config *cfg, struct err *e);
+/* Does the kernel accept this configuration's programs? Returns their number, or a negative errno. Nothing is pinned or attached.
+ * The end of the verifier's log goes to standard error. */
+int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *kernel,
+		      struct err *e);
 int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **ret_keeper,
 		struct err *e);
 void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg);

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "edge/forwarder/load_check.h"
+/* edge/forwarder/load_check.c - loads the programs over small maps of their own, and drops them again. */
+#include "edge/forwarder/wanted/facts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "edge/forwarder/internal.h"
 #include "edge/forwarder/loader/internal.h"
 
 #define ENTRIES_MAX 1024 /* a small server has no room for a second set of full maps */
@@ -35,16 +35,13 @@ int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *k
 			      .has_segment = cfg->segment && !cfg->hook.path,
 			      .invite_port = cfg->invite_port,
 			      .young_sets = ENTRIES_MAX};
-	struct keeper_config used = *cfg;
 	struct bpf_program *prog;
 	struct bpf_object *obj;
 	struct bpf_map *map;
 	int count = 0, rc;
 
-	if (!used.uplink.count)
-		used.uplink = used.public_if;
 	libbpf_set_print(print_end);
-	rc = dp_open_programs(&d, keeper_kinds(&used), "dp_trace", &obj, e);
+	rc = dp_open_programs(&d, keeper_kinds(cfg), "dp_trace", &obj, e);
 	if (rc < 0)
 		return rc;
 	bpf_object__for_each_map(map, obj)

@@ -9,8 +9,8 @@
 /* Is this an edge whose public interfaces are all missing, down or without a carrier? */
 static bool has_no_public(const struct keeper *k)
 {
-	for (size_t n = 0; n < k->if_count; n++)
-		if (k->ifs[n].has_carrier && (k->ifs[n].roles & DP_ROLE_PUBLIC))
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		if (k->facts.ifs[n].has_carrier && (k->facts.ifs[n].roles & DP_ROLE_PUBLIC))
 			return false;
 	return k->cfg.public_if.count > 0;
 }
@@ -33,7 +33,7 @@ static void add_interface(const struct keeper *k, const struct keeper_if *i, str
 		problem_add(l, PROBLEM_ATTACH_FAILED, &s, "%s", i->trouble);
 	else if (i->is_blocked)
 		problem_add(l, PROBLEM_TC_BLOCKED, &s, "%s%s", i->trouble,
-			    k->vip_gate[0] ? ": no VIP is announced" : "");
+			    k->vip->gate[0] ? ": no VIP is announced" : "");
 	else if (i->fault)
 		problem_add(l, PROBLEM_TC_BLOCKED, PROBLEM_OF(.item = i->name, .has_no_hop = true),
 			    "%s", i->trouble);
@@ -46,19 +46,19 @@ static void add_problems(const struct keeper *k, struct problem_list *l)
 	if (has_no_public(k))
 		problem_add(l, PROBLEM_NO_PUBLIC_INTERFACE, NULL,
 			    "no public interface is up with a carrier: no VIP is announced");
-	for (size_t n = 0; n < k->if_count; n++)
-		add_interface(k, &k->ifs[n], l);
-	if (k->uplinks_err)
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		add_interface(k, &k->facts.ifs[n], l);
+	if (k->paths->uplinks_err)
 		problem_add(
 			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,
 			"all replies take one uplink, because route lookups cannot be set up: %s",
-			strerror(-k->uplinks_err));
-	if (k->bypass[0])
-		problem_add(l, PROBLEM_REPLIES_BYPASS, NULL, "%s", k->bypass);
-	if (k->site_fault)
+			strerror(-k->paths->uplinks_err));
+	if (k->host->bypass[0])
+		problem_add(l, PROBLEM_REPLIES_BYPASS, NULL, "%s", k->host->bypass);
+	if (k->paths->site_fault)
 		problem_add(l, PROBLEM_SITE_UNUSED, PROBLEM_OF(.item = k->cfg.site_device),
 			    "the site interface %s is not used: %s", k->cfg.site_device,
-			    k->site_fault);
+			    k->paths->site_fault);
 }
 
 void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply)

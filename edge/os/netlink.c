@@ -471,11 +471,6 @@ int nl_route_lookup(const struct ip_addr *addr, uint32_t flags, struct nl_route 
 	return netlink_ask(NULL, nlh, read_route, ret_route);
 }
 
-bool nl_route_is_own(const struct nl_route *r)
-{
-	return r->protocol == NL_PROTO_ANNOUNCE || r->protocol == NL_PROTO_INTERNAL;
-}
-
 int nl_route_add(struct nl *nl, const struct nl_route *r)
 {
 	int rc = change_route(nl, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_EXCL, r);

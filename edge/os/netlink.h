@@ -119,7 +119,10 @@ int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs);
 int nl_dump_neighs(struct nl *nl, int ifindex, const struct nl_cbs *cbs);
 
 /* Does the route have one of edgefwd's protocol numbers? */
-bool nl_route_is_own(const struct nl_route *r);
+static inline bool nl_route_is_own(const struct nl_route *r)
+{
+	return r->protocol == NL_PROTO_ANNOUNCE || r->protocol == NL_PROTO_INTERNAL;
+}
 /* The caller sets r->protocol. Adding what is there, or deleting what is not, is no error. */
 int nl_route_add(struct nl *nl, const struct nl_route *r);
 int nl_route_put(struct nl *nl,

@@ -5,8 +5,8 @@ set -u
 out=${OUT:-build/std}
 bad=0
 
-pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober edge/verdict"
-forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen'
+pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober edge/verdict edge/forwarder/wanted"
+forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen|nl_.*|module_log'
 # FILE:SYMBOL of what objects lack, by their names in libc.
 lacks() { nm -A -u "$@" | sed 's/^\([^:]*\): *U */\1:/; s/@.*//; s/:__/:/; s/_chk$//'; }
 objects=()
@@ -61,7 +61,14 @@ may edge/verdict        'edge/(base|model|verdict)/|gossip/base/|bpf/abi/dp_abi'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.
-may edge/forwarder      'edge/(base|os|ipc|forwarder)/|edge/model/problem\.h|gossip/(base/(err|hash_table)\.h|os/)|bpf/(abi/|(dp|front)\.skel)'
+outside='edge/(base|os|ipc)/|edge/model/problem\.h|gossip/(base/(err|hash_table)\.h|os/)|bpf/abi/'
+may edge/forwarder      "$outside|edge/forwarder/"
+may edge/forwarder/loader "$outside|edge/forwarder/loader/|bpf/(dp|front)\.skel"
+below='forwarder\.h|loader/kernel\.h'
+for room in wanted host wireguard vip segment paths; do
+	below+="|$room/"
+	may "edge/forwarder/$room" "$outside|edge/forwarder/($below)"
+done
 may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/dp_abi'
 # A folder of the agent sees the structs of the folders before it in this list, and of no others.
 below='(agent|containers)\.h'

@@ -5,7 +5,7 @@
  * route covers, first without an interface and then through each uplink. No packet is sent.
  */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -45,16 +45,16 @@ static void default_cb(const struct nl_route *r, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (r->dst_bits || r->kind != RTN_UNICAST || k->default_count == KEEPER_DEFAULTS_MAX)
+	if (r->dst_bits || r->kind != RTN_UNICAST || k->facts.default_count == KEEPER_DEFAULTS_MAX)
 		return;
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *d = &k->defaults[i];
+	for (size_t i = 0; i < k->facts.default_count; i++) {
+		const struct nl_route *d = &k->facts.defaults[i];
 
 		if (d->family == r->family && d->oif == r->oif &&
 		    ip_equal(&d->gateway, &r->gateway))
 			return;
 	}
-	k->defaults[k->default_count++] = *r;
+	k->facts.defaults[k->facts.default_count++] = *r;
 }
 
 /* 0 also if there is no route, which the kernel reports as an error. */
@@ -70,40 +70,17 @@ void keeper_defaults_read(struct keeper *k)
 {
 	int rc = 0;
 
-	k->default_count = 0;
+	k->facts.default_count = 0;
 	for (size_t f = 0; f < 2 && rc == 0; f++) {
-		k->far_address[f] = find_uncovered(k, f ? AF_INET6 : AF_INET);
-		rc = ask(k, 0, &k->far_address[f]);
-		for (size_t n = 0; n < k->if_count && rc == 0; n++) {
-			const struct keeper_if *i = &k->ifs[n];
+		k->host->far_address[f] = find_uncovered(k, f ? AF_INET6 : AF_INET);
+		rc = ask(k, 0, &k->host->far_address[f]);
+		for (size_t n = 0; n < k->facts.if_count && rc == 0; n++) {
+			const struct keeper_if *i = &k->facts.ifs[n];
 
 			if (keeper_is_uplink(i) || (i->is_up && (i->roles & DP_ROLE_MESH)))
-				rc = ask(k, i->ifindex, &k->far_address[f]);
+				rc = ask(k, i->ifindex, &k->host->far_address[f]);
 		}
 	}
 	if (rc < 0)
 		keeper_log("error", "routes_unreadable", "text=\"%s\"", strerror(-rc));
-}
-
-/* Higher is better for the machine's own packets to VIPs, which must pass a program of ours. */
-static int rank_of(struct keeper *k, const struct nl_route *r)
-{
-	const struct keeper_if *out = keeper_if_find(k, r->oif);
-
-	return !nl_route_is_own(r) * 4 + (out && out->attached) * 2 + !r->is_down;
-}
-
-const struct nl_route *keeper_default(struct keeper *k, uint8_t family)
-{
-	const struct nl_route *best = NULL;
-
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *r = &k->defaults[i];
-
-		if (r->family == family &&
-		    (!best || rank_of(k, r) > rank_of(k, best) ||
-		     (rank_of(k, r) == rank_of(k, best) && r->metric < best->metric)))
-			best = r;
-	}
-	return best;
 }

@@ -7,9 +7,8 @@
  */
 #include "edge/base/array.h"
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 
-#include <linux/if_arp.h>
 #include <linux/rtnetlink.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,24 +18,6 @@
 static int by_ifindex(const void *a, const void *b)
 {
 	return *(const int *)a - *(const int *)b;
-}
-
-static bool has(const struct keeper_ifindexes *set, int ifindex)
-{
-	return set->count && bsearch(&ifindex, set->at, set->count, sizeof(int), by_ifindex);
-}
-
-static bool is_routed(const struct keeper *k, int ifindex)
-{
-	for (size_t i = 0; i < k->default_count; i++)
-		if (k->defaults[i].oif == ifindex)
-			return true;
-	return has(&k->addressed, ifindex);
-}
-
-bool keeper_extra_wants(const struct keeper *k, const struct nl_link *l)
-{
-	return l->is_up && l->kind == ARPHRD_ETHER && l->is_arp && is_routed(k, l->ifindex);
 }
 
 static void address_cb(const struct nl_addr *a, void *arg)
@@ -61,7 +42,7 @@ static void review(struct keeper *k, int ifindex)
 
 static void read_addresses(struct keeper *k)
 {
-	struct keeper_ifindexes now = {}, old = k->addressed;
+	struct keeper_ifindexes now = {}, old = k->facts.addressed;
 	struct nl_cbs cbs = {.addr_cb = address_cb, .arg = &now};
 
 	if (nl_dump_addrs(k->nl, 0, &cbs) < 0) {
@@ -70,46 +51,47 @@ static void read_addresses(struct keeper *k)
 	}
 	if (now.count)
 		qsort(now.at, now.count, sizeof(int), by_ifindex);
-	k->addressed = now;
+	k->facts.addressed = now;
 	for (size_t i = 0; i < now.count; i++)
-		if ((!i || now.at[i] != now.at[i - 1]) && !has(&old, now.at[i]) &&
-		    !keeper_if_find(k, now.at[i]))
+		if ((!i || now.at[i] != now.at[i - 1]) && !keeper_has_ifindex(&old, now.at[i]) &&
+		    !keeper_if_find(&k->facts, now.at[i]))
 			review(k, now.at[i]);
 	free(old.at);
 }
 
 void keeper_extra_update(struct keeper *k)
 {
-	if (k->is_own_dirty)
+	if (k->due.addrs)
 		read_addresses(k);
-	for (size_t i = 0; i < k->default_count && k->is_routes_dirty; i++) {
-		const struct keeper_if *out = keeper_if_find(k, k->defaults[i].oif);
+	for (size_t i = 0; i < k->facts.default_count && k->due.routes; i++) {
+		const struct keeper_if *out = keeper_if_find(&k->facts, k->facts.defaults[i].oif);
 
 		if (!out || out->is_guest_bridge)
-			review(k, k->defaults[i].oif);
+			review(k, k->facts.defaults[i].oif);
 	}
 	/* An interface that loses its role is replaced by the last one, which has had its turn. */
-	for (size_t n = k->if_count; n-- > 0;)
-		if (k->ifs[n].is_extra && !is_routed(k, k->ifs[n].ifindex))
-			review(k, k->ifs[n].ifindex);
+	for (size_t n = k->facts.if_count; n-- > 0;)
+		if (k->facts.ifs[n].is_extra &&
+		    !keeper_is_routed(&k->facts, k->facts.ifs[n].ifindex))
+			review(k, k->facts.ifs[n].ifindex);
 }
 
 /* ---- replies that no program sees */
 
 static bool is_watched(struct keeper *k, int ifindex)
 {
-	const struct keeper_if *i = keeper_if_find(k, ifindex);
+	const struct keeper_if *i = keeper_if_find(&k->facts, ifindex);
 
 	return i && i->attached;
 }
 
 static bool has_unwatched(struct keeper *k)
 {
-	for (size_t i = 0; i < k->default_count; i++)
-		if (!is_watched(k, k->defaults[i].oif))
+	for (size_t i = 0; i < k->facts.default_count; i++)
+		if (!is_watched(k, k->facts.defaults[i].oif))
 			return true;
-	for (size_t i = 0; i < k->addressed.count; i++)
-		if (!is_watched(k, k->addressed.at[i]))
+	for (size_t i = 0; i < k->facts.addressed.count; i++)
+		if (!is_watched(k, k->facts.addressed.at[i]))
 			return true;
 	return false;
 }
@@ -137,13 +119,13 @@ static void backend_cb(const struct dp_local *l, void *arg)
 		return;
 	memcpy(b->backend.b, l->addr, sizeof(l->addr));
 	/* Without a route no reply leaves at all. */
-	(void)nl_route_match(b->k->nl, 0, &b->backend, &b->k->far_address[!ip_is_v4(&b->backend)],
-			     &cbs);
+	(void)nl_route_match(b->k->nl, 0, &b->backend,
+			     &b->k->host->far_address[!ip_is_v4(&b->backend)], &cbs);
 }
 
 void keeper_extra_check(struct keeper *k)
 {
-	char name[IF_NAMESIZE], addr[IP_TEXT_MAX], text[sizeof(k->bypass)] = "";
+	char name[IF_NAMESIZE], addr[IP_TEXT_MAX], text[sizeof(k->host->bypass)] = "";
 	struct bypass b = {.k = k};
 
 	if (has_unwatched(k))
@@ -153,7 +135,7 @@ void keeper_extra_check(struct keeper *k)
 			 "replies from the backend address %s are routed to %s, where they bypass "
 			 "the load balancer",
 			 ip_text(&b.backend, addr), name);
-	if (text[0] && strcmp(text, k->bypass) != 0)
+	if (text[0] && strcmp(text, k->host->bypass) != 0)
 		keeper_log("warn", "default_not_uplink", "if=%s text=\"%s\"", name, text);
-	memcpy(k->bypass, text, sizeof(text));
+	memcpy(k->host->bypass, text, sizeof(text));
 }

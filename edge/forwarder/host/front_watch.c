@@ -6,7 +6,7 @@
  * vip_routes.c then announces nothing.
  */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 
 #include <string.h>
 
@@ -77,8 +77,8 @@ void keeper_front_look(struct keeper *k, struct keeper_if *i)
 	struct dp_front_look look;
 	size_t publics = 0;
 
-	for (size_t n = 0; n < k->if_count; n++)
-		publics += (k->ifs[n].roles & DP_ROLE_PUBLIC) != 0;
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		publics += (k->facts.ifs[n].roles & DP_ROLE_PUBLIC) != 0;
 	dp_front_look(k->dp, i->ifindex, i->attached, publics == 1, &look);
 	if (strcmp(look.who, i->front) != 0) {
 		snprintf(i->front, sizeof(i->front), "%s", look.who);
@@ -103,7 +103,7 @@ void keeper_front_look(struct keeper *k, struct keeper_if *i)
 
 void keeper_front_tick(struct keeper *k)
 {
-	for (size_t n = 0; n < k->if_count; n++)
-		if (k->ifs[n].front[0])
-			keeper_front_look(k, &k->ifs[n]);
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		if (k->facts.ifs[n].front[0])
+			keeper_front_look(k, &k->facts.ifs[n]);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/host/gateways.c - default gateways that don't answer: a placeholder keeps packets coming to TC egress. */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 
 #include <errno.h>
 #include <linux/neighbour.h>
@@ -13,11 +13,6 @@
 	2000 /* a live gateway answers in milliseconds; the kernel itself gives up after 3 s */
 #define RESOLICIT                                                                                  \
 	3 /* broadcasts after unicast probes failed: finds a gateway whose MAC has changed */
-
-static bool is_same_gw(const struct keeper_gw *g, int ifindex, const struct ip_addr *addr)
-{
-	return g->ifindex == ifindex && ip_equal(&g->addr, addr);
-}
 
 /* The kernel forgets a stale entry's failure only if it may ask everyone again. */
 static void set_resolicit(const char *ifname)
@@ -34,38 +29,36 @@ static void set_resolicit(const char *ifname)
 /* All default routes' gateways on interfaces where our egress program waits. */
 void keeper_gw_retarget(struct keeper *k)
 {
-	for (size_t i = 0; i < k->gw_count; i++)
-		k->gw[i].is_wanted = false;
-	for (size_t r = 0; r < k->default_count; r++) {
-		const struct nl_route *d = &k->defaults[r];
-		const struct keeper_if *out = keeper_if_find(k, d->oif);
-		size_t i = 0;
+	for (size_t i = 0; i < k->facts.gw_count; i++)
+		k->facts.gw[i].is_wanted = false;
+	for (size_t r = 0; r < k->facts.default_count; r++) {
+		const struct nl_route *d = &k->facts.defaults[r];
+		const struct keeper_if *out = keeper_if_find(&k->facts, d->oif);
+		size_t i = keeper_gw_index(&k->facts, d->oif, &d->gateway);
 
 		if (ip_is_zero(&d->gateway) || !keeper_is_uplink(out) || !out->has_mac ||
 		    !out->is_arp)
 			continue;
-		while (i < k->gw_count && !is_same_gw(&k->gw[i], d->oif, &d->gateway))
-			i++;
 		if (i == KEEPER_GATEWAYS_MAX)
 			continue;
-		if (i == k->gw_count) {
-			k->gw[i] = (struct keeper_gw){.ifindex = d->oif, .addr = d->gateway};
-			k->gw_count++;
+		if (i == k->facts.gw_count) {
+			k->facts.gw[i] = (struct keeper_gw){.ifindex = d->oif, .addr = d->gateway};
+			k->facts.gw_count++;
 		}
-		k->gw[i].family = d->family;
-		k->gw[i].metric = d->metric;
-		k->gw[i].is_wanted = true;
+		k->facts.gw[i].family = d->family;
+		k->facts.gw[i].metric = d->metric;
+		k->facts.gw[i].is_wanted = true;
 	}
-	for (size_t i = k->gw_count; i-- > 0;)
-		if (!k->gw[i].is_wanted)
-			k->gw[i] = k->gw[--k->gw_count];
+	for (size_t i = k->facts.gw_count; i-- > 0;)
+		if (!k->facts.gw[i].is_wanted)
+			k->facts.gw[i] = k->facts.gw[--k->facts.gw_count];
 }
 
 /* Does the kernel send through another gateway while this one is unresolved? A placeholder would prevent that. */
 static bool is_avoided(const struct keeper *k, const struct keeper_gw *g)
 {
-	for (size_t i = 0; i < k->gw_count; i++) {
-		const struct keeper_gw *other = &k->gw[i];
+	for (size_t i = 0; i < k->facts.gw_count; i++) {
+		const struct keeper_gw *other = &k->facts.gw[i];
 
 		if (other == g || other->is_silent || other->family != g->family ||
 		    other->metric != g->metric)
@@ -103,7 +96,7 @@ static void place(struct keeper *k, struct keeper_gw *g, const struct keeper_if 
 
 static void look(struct keeper *k, struct keeper_gw *g)
 {
-	const struct keeper_if *out = keeper_if_find(k, g->ifindex);
+	const struct keeper_if *out = keeper_if_find(&k->facts, g->ifindex);
 	uint64_t now = uv_now(k->uv);
 	struct nl_neigh n = {};
 	char text[IP_TEXT_MAX];
@@ -158,23 +151,16 @@ static void look(struct keeper *k, struct keeper_gw *g)
 
 void keeper_gw_tick(struct keeper *k)
 {
-	for (size_t i = 0; i < k->gw_count; i++)
-		look(k, &k->gw[i]);
-}
-
-bool keeper_gw_is_silent(const struct keeper *k, const struct nl_route *r)
-{
-	for (size_t i = 0; i < k->gw_count; i++)
-		if (is_same_gw(&k->gw[i], r->oif, &r->gateway))
-			return k->gw[i].is_silent;
-	return false;
+	for (size_t i = 0; i < k->facts.gw_count; i++)
+		look(k, &k->facts.gw[i]);
 }
 
 void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n)
 {
-	for (size_t i = 0; i < k->gw_count; i++)
-		if (is_same_gw(&k->gw[i], n->ifindex, &n->addr))
-			look(k, &k->gw[i]);
+	size_t i = keeper_gw_index(&k->facts, n->ifindex, &n->addr);
+
+	if (i < k->facts.gw_count)
+		look(k, &k->facts.gw[i]);
 }
 
 struct placeholders {

@@ -2,81 +2,19 @@
 /* edge/forwarder/host/interfaces.c - which interfaces are ours, and that they have their programs. */
 #include "edge/base/array.h"
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 #include "edge/os/interface_of.h"
 #include "edge/os/link_kind.h"
 
 #include <errno.h>
-#include <fnmatch.h>
 #include <linux/if_arp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-static bool matches(const struct keeper_patterns *p, const char *name)
-{
-	for (size_t i = 0; i < p->count; i++)
-		if (fnmatch(p->text[i], name, 0) == 0)
-			return true;
-	return false;
-}
-
 static bool is_exact(const char *pattern)
 {
 	return !strpbrk(pattern, "*?[");
-}
-
-/* By its exact name. */
-static bool is_named(const struct keeper_patterns *p, const char *name)
-{
-	for (size_t i = 0; i < p->count; i++)
-		if (strcmp(p->text[i], name) == 0)
-			return true;
-	return false;
-}
-
-uint32_t keeper_roles_of(const struct keeper_config *cfg, const char *name)
-{
-	uint32_t roles = 0;
-
-	if (!strcmp(name, cfg->mesh_device))
-		/* And nothing else, whatever a wide pattern says; but one interface may be all there is. */
-		return cfg->is_fabric && is_named(&cfg->public_if, name)
-			       ? DP_ROLE_MESH | DP_ROLE_PUBLIC | DP_ROLE_UPLINK
-			       : DP_ROLE_MESH;
-	if (!strcmp(name, "lo"))
-		return 0;
-	/* Replies of local backends leave where clients come in. */
-	if (matches(&cfg->public_if, name))
-		roles |= DP_ROLE_PUBLIC | DP_ROLE_UPLINK;
-	if (matches(&cfg->uplink, name))
-		roles |= DP_ROLE_UPLINK;
-	/* One that leads outside has another program there: its guests are met at their ports. */
-	if (!roles && matches(&cfg->bridge, name))
-		roles |= DP_ROLE_BRIDGE;
-	return roles;
-}
-
-/* Does `p` have a pattern other than this name? */
-static bool has_more(const struct keeper_patterns *p, const char *but)
-{
-	for (size_t i = 0; i < p->count; i++)
-		if (strcmp(p->text[i], but) != 0)
-			return true;
-	return false;
-}
-
-uint32_t keeper_kinds(const struct keeper_config *cfg)
-{
-	/* Any host may get an extra interface. */
-	uint32_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device)) | DP_KIND(DP_ROLE_UPLINK);
-
-	if (has_more(&cfg->public_if, cfg->mesh_device))
-		kinds |= DP_KIND(DP_ROLE_PUBLIC | DP_ROLE_UPLINK);
-	if (cfg->site_device)
-		kinds |= DP_KIND(keeper_roles_of(cfg, cfg->site_device) | DP_ROLE_UPLINK |
-				 DP_ROLE_SITE);
-	return kinds | DP_KIND(DP_ROLE_BRIDGE); /* a container engine may come at any time */
 }
 
 /* Guests' ports of our bridges have the bridge's hook too. Where the bridge also leads outside, a guest sends past this host's own
@@ -88,7 +26,7 @@ static uint32_t roles_of_link(const struct keeper_config *cfg, const struct nl_l
 	char bridge[IF_NAMESIZE];
 
 	if (!roles && l->is_guest && l->master && if_indextoname((unsigned)l->master, bridge) &&
-	    matches(&cfg->bridge, bridge))
+	    keeper_matches(&cfg->bridge, bridge))
 		roles = DP_ROLE_BRIDGE;
 	return roles;
 }
@@ -96,14 +34,11 @@ static uint32_t roles_of_link(const struct keeper_config *cfg, const struct nl_l
 /* Bridges that lead only to this machine's guests need no configuration. deliver_find() accepts backends by the same rule. */
 static bool is_guest_bridge(struct keeper *k, const struct nl_link *l)
 {
-	const struct keeper_if *known = keeper_if_find(k, l->ifindex);
+	const struct keeper_if *known = keeper_if_find(&k->facts, l->ifindex);
 	int kind;
 
-	if (!l->is_bridge || l->is_gone)
+	if (!l->is_bridge || l->is_gone || keeper_has_default(&k->facts, l->ifindex))
 		return false;
-	for (size_t i = 0; i < k->default_count; i++)
-		if (k->defaults[i].oif == l->ifindex)
-			return false;
 	kind = link_kind_of((uint32_t)l->ifindex);
 	return kind < 0 ? known && known->is_guest_bridge : kind == LINK_GUEST_BRIDGE;
 }
@@ -111,11 +46,11 @@ static bool is_guest_bridge(struct keeper *k, const struct nl_link *l)
 /* The role of a port of such a bridge. Tap ports get no programs: before Linux 6.6 those conflict with libvirt's bandwidth limits. */
 static uint32_t roles_of_guest_port(struct keeper *k, const struct nl_link *l)
 {
-	const struct keeper_if *bridge = l->master ? keeper_if_find(k, l->master) : NULL;
+	const struct keeper_if *bridge = l->master ? keeper_if_find(&k->facts, l->master) : NULL;
 
 	if (!bridge || !bridge->is_guest_bridge)
 		return 0;
-	k->is_scan_due |= !l->is_guest; /* the bridge leads outside now */
+	k->due.scan |= !l->is_guest; /* the bridge leads outside now */
 	return l->is_veth ? DP_ROLE_BRIDGE : 0;
 }
 
@@ -215,9 +150,9 @@ static bool is_unfit(struct keeper *k, const struct nl_link *l, uint32_t roles)
 	if (!roles || l->is_gone || (l->kind == ARPHRD_ETHER) == wants_ethernet)
 		return false;
 	for (size_t i = 0; i < KEEPER_TOLD_MAX; i++)
-		if (k->told[i] == l->ifindex)
+		if (k->host->told[i] == l->ifindex)
 			return true;
-	k->told[k->told_next++ % KEEPER_TOLD_MAX] = l->ifindex;
+	k->host->told[k->host->told_next++ % KEEPER_TOLD_MAX] = l->ifindex;
 	keeper_log(roles & DP_ROLE_MESH ? "error" : "warn", "interface_ignored",
 		   "if=%s text=\"it is %s, but its role needs an interface %s\"", l->name,
 		   l->kind == ARPHRD_ETHER ? "an Ethernet interface" : kind_text(l->kind),
@@ -225,32 +160,17 @@ static bool is_unfit(struct keeper *k, const struct nl_link *l, uint32_t roles)
 	return true;
 }
 
-struct keeper_if *keeper_if_find(struct keeper *k, int ifindex)
-{
-	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].ifindex == ifindex)
-			return &k->ifs[i];
-	return NULL;
-}
-
-struct keeper_if *keeper_if_mesh(struct keeper *k)
-{
-	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].roles & DP_ROLE_MESH)
-			return &k->ifs[i];
-	return NULL;
-}
-
 static struct keeper_if *add(struct keeper *k, const struct nl_link *l)
 {
-	if (k->if_count == KEEPER_IFS_MAX || !ARRAY_GROW(&k->ifs, k->if_count, &k->if_room)) {
+	if (k->facts.if_count == KEEPER_IFS_MAX ||
+	    !ARRAY_GROW(&k->facts.ifs, k->facts.if_count, &k->facts.if_room)) {
 		keeper_log("error", "interface_ignored",
 			   "if=%s text=\"too many interfaces match the patterns in "
 			   "edge.conf\"",
 			   l->name);
 		return NULL;
 	}
-	struct keeper_if *i = &k->ifs[k->if_count++];
+	struct keeper_if *i = &k->facts.ifs[k->facts.if_count++];
 
 	memset(i, 0, sizeof(*i));
 	i->ifindex = l->ifindex;
@@ -260,9 +180,10 @@ static struct keeper_if *add(struct keeper *k, const struct nl_link *l)
 static void forget(struct keeper *k, struct keeper_if *i)
 {
 	keeper_log("info", "interface_gone", "if=%s ifindex=%d", i->name, i->ifindex);
+	dp_front_drop(k->dp, i->ifindex);
 	dp_forget(k->dp, i->ifindex);
-	*i = k->ifs[--k->if_count];
-	k->is_host_dirty = k->is_routes_dirty = true;
+	*i = k->facts.ifs[--k->facts.if_count];
+	k->due.update = k->due.routes = true;
 }
 
 static const char *roles_text(uint32_t roles, char buf[40])
@@ -301,7 +222,7 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	i->attached = i->roles;
 	i->is_xdp_taken = (i->roles & DP_ROLES_XDP) && k->cfg.xdp == DP_XDP_AUTO &&
 			  i->xdp == DP_XDP_OFF && dp_is_xdp_taken(k->dp, i->ifindex);
-	k->is_host_dirty = true;
+	k->due.update = true;
 	keeper_log("info", "attached", "if=%s ifindex=%d roles=%s xdp=%s", i->name, i->ifindex,
 		   roles_text(i->roles, buf), xdp_text[i->xdp]);
 	if (k->cfg.xdp == DP_XDP_OFF || i->xdp != DP_XDP_OFF)
@@ -316,14 +237,15 @@ static void attach(struct keeper *k, struct keeper_if *i)
 
 void keeper_if_event(const struct nl_link *l, struct keeper *k)
 {
-	struct keeper_if *i = keeper_if_find(k, l->ifindex);
+	struct keeper_if *i = keeper_if_find(&k->facts, l->ifindex);
 	uint32_t roles = roles_of_link(&k->cfg, l);
 	bool is_unlisted = !roles && is_guest_bridge(k, l);
 
 	if (!roles)
 		roles = is_unlisted ? DP_ROLE_BRIDGE : roles_of_guest_port(k, l);
-	k->is_scan_due |= is_unlisted != (i && i->is_guest_bridge); /* for the roles of its ports */
-	bool is_extra = !roles && keeper_extra_wants(k, l);
+	k->due.scan |= is_unlisted != (i && i->is_guest_bridge); /* for the roles of its ports */
+	bool is_extra = !roles && l->is_up && l->kind == ARPHRD_ETHER && l->is_arp &&
+			keeper_is_routed(&k->facts, l->ifindex);
 
 	if (is_unfit(k, l, roles))
 		roles = 0;
@@ -335,9 +257,7 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	}
 
 	/* A default route may leave through an interface that has no role here. */
-	for (size_t r = 0; r < k->default_count; r++)
-		if (k->defaults[r].oif == l->ifindex)
-			k->is_routes_dirty = true;
+	k->due.routes |= keeper_has_default(&k->facts, l->ifindex);
 	if (l->is_gone) {
 		if (i)
 			forget(k, i);
@@ -346,6 +266,7 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	if (!i && (!roles || !(i = add(k, l))))
 		return;
 	if (i->attached & ~roles) {
+		dp_front_drop(k->dp, i->ifindex);
 		dp_detach(k->dp, i->ifindex, i->attached & ~roles); /* renamed */
 		keeper_log("info", "detached", "if=%s was=%s", l->name, i->name);
 		i->attached &= roles;
@@ -353,7 +274,7 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	if (i->is_up != l->is_up || i->has_carrier != l->has_carrier || i->is_extra != is_extra ||
 	    i->mtu != l->mtu || i->has_mac != l->has_mac || memcmp(i->mac, l->mac, 6) != 0 ||
 	    i->roles != roles)
-		k->is_host_dirty = k->is_routes_dirty = true;
+		k->due.update = k->due.routes = true;
 	snprintf(i->name, sizeof(i->name), "%s", l->name);
 	memcpy(i->mac, l->mac, 6);
 	i->has_mac = l->has_mac;
@@ -361,15 +282,15 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	i->is_up = l->is_up;
 	i->has_carrier = l->has_carrier;
 	/* A pattern may also match ports without a cable. */
-	i->needs_carrier |= l->has_carrier || is_named(&k->cfg.public_if, l->name) ||
-			    is_named(&k->cfg.uplink, l->name);
+	i->needs_carrier |= l->has_carrier || keeper_is_named(&k->cfg.public_if, l->name) ||
+			    keeper_is_named(&k->cfg.uplink, l->name);
 	i->is_extra = is_extra;
 	i->mtu = l->mtu;
 	i->is_guest_bridge = is_unlisted;
 	i->roles = roles;
 	i->is_seen = true;
 	if (!roles)
-		*i = k->ifs[--k->if_count];
+		*i = k->facts.ifs[--k->facts.if_count];
 	else if (i->attached != roles)
 		attach(k, i);
 }
@@ -383,15 +304,15 @@ static int scan(struct keeper *k)
 {
 	struct nl_cbs cbs = {.link_cb = seen_cb, .arg = k};
 
-	for (size_t i = 0; i < k->if_count; i++)
-		k->ifs[i].is_seen = false;
+	for (size_t i = 0; i < k->facts.if_count; i++)
+		k->facts.ifs[i].is_seen = false;
 	int rc = nl_dump_links(k->nl, NULL, 0, &cbs);
 
 	if (rc < 0)
 		return rc;
-	for (size_t i = k->if_count; i-- > 0;)
-		if (!k->ifs[i].is_seen)
-			forget(k, &k->ifs[i]);
+	for (size_t i = k->facts.if_count; i-- > 0;)
+		if (!k->facts.ifs[i].is_seen)
+			forget(k, &k->facts.ifs[i]);
 	return 0;
 }
 
@@ -399,25 +320,26 @@ int keeper_if_scan(struct keeper *k)
 {
 	int rc;
 
-	k->is_scan_due = false;
+	k->due.scan = false;
 	rc = scan(k);
 	/* A bridge has changed its role, and its ports may come before it in the list. */
-	return rc == 0 && k->is_scan_due ? scan(k) : rc;
+	return rc == 0 && k->due.scan ? scan(k) : rc;
 }
 
 void keeper_if_follow_xdp(struct keeper *k)
 {
 	if (k->cfg.xdp != DP_XDP_AUTO || !dp_follow_syn_policies(k->dp))
 		return;
-	for (size_t n = 0; n < k->if_count; n++)
-		if ((k->ifs[n].roles & DP_ROLE_PUBLIC) && k->ifs[n].xdp != DP_XDP_NATIVE)
-			attach(k, &k->ifs[n]);
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		if ((k->facts.ifs[n].roles & DP_ROLE_PUBLIC) &&
+		    k->facts.ifs[n].xdp != DP_XDP_NATIVE)
+			attach(k, &k->facts.ifs[n]);
 }
 
 void keeper_if_verify(struct keeper *k)
 {
-	for (size_t n = 0; n < k->if_count; n++) {
-		struct keeper_if *i = &k->ifs[n];
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		struct keeper_if *i = &k->facts.ifs[n];
 
 		bool is_free = i->is_xdp_taken && !dp_is_xdp_taken(k->dp, i->ifindex);
 		bool is_there = i->attached == i->roles;
@@ -443,25 +365,23 @@ bool keeper_if_switch(struct keeper *k)
 {
 	bool is_done = true;
 
-	for (size_t n = 0; n < k->if_count; n++) {
-		attach(k, &k->ifs[n]);
-		is_done &= !k->ifs[n].failed || k->ifs[n].is_extra;
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		attach(k, &k->facts.ifs[n]);
+		is_done &= !k->facts.ifs[n].failed || k->facts.ifs[n].is_extra;
 	}
 	return is_done;
 }
 
 int keeper_if_first_failure(struct keeper *k, struct err *e)
 {
-	for (size_t n = 0; n < k->if_count; n++) {
-		struct keeper_if *i = &k->ifs[n];
-		const struct keeper_patterns *p[] = {&k->cfg.public_if, &k->cfg.uplink,
-						     &k->cfg.bridge};
-		bool is_named = i->roles & DP_ROLE_MESH;
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		struct keeper_if *i = &k->facts.ifs[n];
+		bool is_required = (i->roles & DP_ROLE_MESH) ||
+				   keeper_is_named(&k->cfg.public_if, i->name) ||
+				   keeper_is_named(&k->cfg.uplink, i->name) ||
+				   keeper_is_named(&k->cfg.bridge, i->name);
 
-		for (size_t j = 0; j < 3; j++)
-			for (size_t m = 0; m < p[j]->count; m++)
-				is_named = is_named || !strcmp(p[j]->text[m], i->name);
-		if (i->failed && is_named)
+		if (i->failed && is_required)
 			return err_set(e, i->failed,
 				       "interface %s: programs cannot be attached: %s", i->name,
 				       strerror(-i->failed));

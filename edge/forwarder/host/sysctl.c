@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/host/sysctl.c - numeric settings of one interface under /proc/sys/net. */
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/host/host.h"
 
 #include <errno.h>
 

@@ -51,21 +51,6 @@ struct undo {
 	size_t count;
 };
 
-int dp_prog_fd(const struct dp_loader *d, const char *name)
-{
-	const struct bpf_program *prog = bpf_object__find_program_by_name(d->obj, name);
-
-	return prog ? bpf_program__fd(prog) : -ENOENT;
-}
-
-uint32_t dp_prog_id(int fd)
-{
-	struct bpf_prog_info info = {};
-	uint32_t len = sizeof(info);
-
-	return bpf_obj_get_info_by_fd(fd, &info, &len) == 0 ? info.id : 0;
-}
-
 /* ---- one hook: a link where the kernel has tcx, else a filter */
 
 /* Id of the program in our place, 0 if none. */
@@ -228,13 +213,11 @@ void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 			   dp_filter_is_ours(ifindex, tc_hooks[i].point, DP_TC_PRIORITY)))
 			hook_clear(d, ifindex, tc_hooks[i].point);
 	}
-	dp_front_drop(d, ifindex);
 	dp_clsact_drop(d->pin_dir, ifindex);
 }
 
 void dp_forget(struct dp_loader *d, int ifindex)
 {
-	dp_front_drop(d, ifindex);
 	dp_xdp_unlink(d->pin_dir, ifindex);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_INGRESS);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_EGRESS);

@@ -70,3 +70,11 @@ void dp_clsact_take_off(int ifindex, enum bpf_tc_attach_point point, uint32_t pr
 
 	(void)bpf_tc_detach(&hook, &opts); /* gone already is fine */
 }
+
+void dp_filters_sweep(int ifindex, uint32_t priority)
+{
+	for (enum bpf_tc_attach_point point = BPF_TC_INGRESS; point <= BPF_TC_EGRESS; point++)
+		if (dp_clsact_prog_id(ifindex, point, priority) &&
+		    dp_filter_is_ours(ifindex, point, priority))
+			dp_clsact_take_off(ifindex, point, priority);
+}

@@ -142,14 +142,6 @@ void dp_front_drop_all(struct dp_loader *d)
 		dp_front_drop(d, d->fronts->ifindex);
 }
 
-void dp_filters_sweep(int ifindex, uint32_t priority)
-{
-	for (size_t s = 0; s < 2; s++)
-		if (dp_clsact_prog_id(ifindex, points[s], priority) &&
-		    dp_filter_is_ours(ifindex, points[s], priority))
-			dp_clsact_take_off(ifindex, points[s], priority);
-}
-
 static struct dp_front *get(struct dp_loader *d, int ifindex)
 {
 	struct dp_front *f = d->fronts;

@@ -64,6 +64,8 @@ void dp_clsact_forget(const char *pin_dir, int ifindex); /* the interface went, 
 uint32_t dp_clsact_prog_id(int ifindex, enum bpf_tc_attach_point point, uint32_t priority);
 int dp_clsact_put(int ifindex, enum bpf_tc_attach_point point, uint32_t priority, int prog_fd);
 void dp_clsact_take_off(int ifindex, enum bpf_tc_attach_point point, uint32_t priority);
+/* Removes the clsact filters of this priority that an earlier edgefwd left. */
+void dp_filters_sweep(int ifindex, uint32_t priority);
 
 /* tc_filters.c */
 #define DP_FILTER_NAME_MAX 64
@@ -80,16 +82,13 @@ struct dp_qdisc_count {
 };
 int dp_filter_count(int ifindex, struct dp_qdisc_count *ret_count);
 
-/* front.c: counters on an interface that goes, or on all. Take no time where there are none. */
-void dp_front_drop(struct dp_loader *d, int ifindex);
+/* front.c: removes the counters of all interfaces. */
 void dp_front_drop_all(struct dp_loader *d);
-/* Removes the clsact filters of this priority that an earlier edgefwd left. */
-void dp_filters_sweep(int ifindex, uint32_t priority);
 
-/* attach.c */
+/* object.c */
 int dp_prog_fd(const struct dp_loader *d, const char *name);
 uint32_t dp_prog_id(int prog_fd);
-/* The program of ours on that hook of an interface with these roles, NULL = none. */
+/* attach.c: the program of ours on that hook of an interface with these roles, NULL = none. */
 const char *dp_hook_prog(uint32_t roles, enum bpf_tc_attach_point point);
 
 /* pins.c. Paths are built by these alone. 0 or -ENAMETOOLONG. */

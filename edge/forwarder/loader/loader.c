@@ -494,37 +494,3 @@ void dp_close(struct dp_loader *d)
 		close(d->lock_fd);
 	free(d);
 }
-
-int dp_set_host(struct dp_loader *d, const struct dp_host *host)
-{
-	uint32_t key = 0;
-
-	return bpf_map_update_elem(d->fds.host, &key, host, BPF_ANY);
-}
-
-int dp_get_host(struct dp_loader *d, struct dp_host *ret_host)
-{
-	uint32_t key = 0;
-
-	return bpf_map_lookup_elem(d->fds.host, &key, ret_host);
-}
-
-int dp_segment_fd(const struct dp_loader *d)
-{
-	return bpf_object__find_map_fd_by_name(d->obj, "dp_segment");
-}
-
-void dp_beat(struct dp_loader *d, uint64_t now_s)
-{
-	__atomic_store_n(&d->beat->edgefwd_s, now_s, __ATOMIC_RELAXED);
-}
-
-uint64_t dp_edged_beat(const struct dp_loader *d)
-{
-	return __atomic_load_n(&d->beat->edged_s, __ATOMIC_RELAXED);
-}
-
-void dp_fds(const struct dp_loader *d, struct dp_fds *ret_fds)
-{
-	*ret_fds = d->fds;
-}

@@ -113,6 +113,8 @@ bool dp_has_older(const struct dp_loader *d);
 void dp_forget_older(const struct dp_loader *d);
 /* The mark that programs of the old ABI know; 0 = there are none, or it can't be read. */
 uint32_t dp_old_gre_mark(const struct dp_loader *d);
+/* Removes the counters of dp_front_look(). Call it before dp_detach() and dp_forget(). */
+void dp_front_drop(struct dp_loader *d, int ifindex);
 /* Take our programs off one interface that stays. */
 void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles);
 /* The interface went away, and the kernel took the filters with it: forget its pins. */

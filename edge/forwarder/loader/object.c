@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/loader/object.c - the keeper's maps of ways: neighbours on an Ethernet mesh (dp_l2), working uplinks (dp_uplink). */
+/* edge/forwarder/loader/object.c - access to the maps and programs of the loaded object. */
 #include "edge/forwarder/loader/internal.h"
 
 #include <bpf/bpf.h>
@@ -88,4 +88,53 @@ int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own)
 int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own)
 {
 	return bpf_map_lookup_elem(map_fd(d, "dp_own"), &slot, ret_own);
+}
+
+int dp_set_host(struct dp_loader *d, const struct dp_host *host)
+{
+	uint32_t key = 0;
+
+	return bpf_map_update_elem(d->fds.host, &key, host, BPF_ANY);
+}
+
+int dp_get_host(struct dp_loader *d, struct dp_host *ret_host)
+{
+	uint32_t key = 0;
+
+	return bpf_map_lookup_elem(d->fds.host, &key, ret_host);
+}
+
+int dp_segment_fd(const struct dp_loader *d)
+{
+	return bpf_object__find_map_fd_by_name(d->obj, "dp_segment");
+}
+
+void dp_beat(struct dp_loader *d, uint64_t now_s)
+{
+	__atomic_store_n(&d->beat->edgefwd_s, now_s, __ATOMIC_RELAXED);
+}
+
+uint64_t dp_edged_beat(const struct dp_loader *d)
+{
+	return __atomic_load_n(&d->beat->edged_s, __ATOMIC_RELAXED);
+}
+
+void dp_fds(const struct dp_loader *d, struct dp_fds *ret_fds)
+{
+	*ret_fds = d->fds;
+}
+
+int dp_prog_fd(const struct dp_loader *d, const char *name)
+{
+	const struct bpf_program *prog = bpf_object__find_program_by_name(d->obj, name);
+
+	return prog ? bpf_program__fd(prog) : -ENOENT;
+}
+
+uint32_t dp_prog_id(int fd)
+{
+	struct bpf_prog_info info = {};
+	uint32_t len = sizeof(info);
+
+	return bpf_obj_get_info_by_fd(fd, &info, &len) == 0 ? info.id : 0;
 }

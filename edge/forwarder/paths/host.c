@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/paths/host.c - default routes, the uplink, and what struct dp_host says about them. */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/paths/paths.h"
+#include "edge/forwarder/loader/kernel.h"
+#include "edge/forwarder/vip/vip.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
@@ -14,14 +16,14 @@
 static void keep_mesh_default(struct keeper *k, uint8_t family, const struct keeper_if *mesh)
 {
 	/* On a fabric the kernel would ask for the client's MAC there and never come to send. */
-	const struct nl_route *best = keeper_default(k, family);
+	const struct nl_route *best = keeper_default(&k->facts, family);
 	bool is_wanted =
 		mesh && mesh->is_up && !k->cfg.is_fabric && (!best || nl_route_is_own(best));
-	int *logged = &k->mesh_default_err[family == AF_INET6];
+	int *logged = &k->paths->mesh_default_err[family == AF_INET6];
 	bool is_there = false;
 
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *r = &k->defaults[i];
+	for (size_t i = 0; i < k->facts.default_count; i++) {
+		const struct nl_route *r = &k->facts.defaults[i];
 
 		if (r->family != family || !nl_route_is_own(r))
 			continue;
@@ -47,8 +49,8 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 			     .metric = KEEPER_METRIC_MESH};
 	int rc = nl_route_add(k->nl, &r);
 
-	if (rc == 0 && k->default_count < KEEPER_DEFAULTS_MAX)
-		k->defaults[k->default_count++] = r; /* its event comes later */
+	if (rc == 0 && k->facts.default_count < KEEPER_DEFAULTS_MAX)
+		k->facts.defaults[k->facts.default_count++] = r; /* its event comes later */
 	if (rc == 0)
 		keeper_log("info", "mesh_default_added", "family=%s if=%s",
 			   family == AF_INET ? "ipv4" : "ipv6", mesh->name);
@@ -63,7 +65,7 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 static void addr_cb(const struct nl_addr *a, void *arg)
 {
 	struct keeper *k = arg;
-	struct ip_addr *slot = &k->mesh_found[!ip_is_v4(&a->addr)];
+	struct ip_addr *slot = &k->paths->mesh_found[!ip_is_v4(&a->addr)];
 
 	if (a->is_global && ip_is_zero(slot))
 		*slot = a->addr;
@@ -73,10 +75,10 @@ static void find_mesh_addrs(struct keeper *k, const struct keeper_if *mesh)
 {
 	struct nl_cbs cbs = {.addr_cb = addr_cb, .arg = k};
 
-	memset(k->mesh_found, 0, sizeof(k->mesh_found));
+	memset(k->paths->mesh_found, 0, sizeof(k->paths->mesh_found));
 	if (k->cfg.mesh_addr_count) {
 		for (size_t i = 0; i < k->cfg.mesh_addr_count; i++)
-			k->mesh_found[!ip_is_v4(&k->cfg.mesh_addr[i])] = k->cfg.mesh_addr[i];
+			k->paths->mesh_found[!ip_is_v4(&k->cfg.mesh_addr[i])] = k->cfg.mesh_addr[i];
 	} else if (mesh) {
 		(void)nl_dump_addrs(k->nl, mesh->ifindex, &cbs); /* none found: no address */
 	}
@@ -88,11 +90,11 @@ static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
 	uint32_t flags = DP_HOST_FABRIC | DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY;
 
 	if (!k->cfg.is_fabric)
-		mesh = keeper_if_site(k);
+		mesh = keeper_if_site(&k->facts);
 	if (!mesh || !mesh->is_up || mesh->xdp != DP_XDP_NATIVE)
 		return 0;
-	for (size_t i = 0; i < k->if_count; i++) {
-		const struct keeper_if *f = &k->ifs[i];
+	for (size_t i = 0; i < k->facts.if_count; i++) {
+		const struct keeper_if *f = &k->facts.ifs[i];
 
 		if ((f->roles & DP_ROLE_PUBLIC) && f->xdp != DP_XDP_NATIVE)
 			flags &= ~DP_HOST_FABRIC_OUT;
@@ -106,9 +108,9 @@ static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
 /* Where unassured flows are: for our programs, and for those of a start before this one. */
 static uint32_t flow_flags(const struct keeper *k)
 {
-	if (dp_has_older(k->dp) && k->older_ticks < KEEPER_OLDER_RUNS_S)
+	if (dp_has_older(k->dp) && k->host->older_ticks < KEEPER_OLDER_RUNS_S)
 		return 0;
-	return DP_HOST_YOUNG | (k->older_ticks < KEEPER_OLDER_LIFE_S ? 0 : DP_HOST_NOT_OLDER);
+	return DP_HOST_YOUNG | (k->host->older_ticks < KEEPER_OLDER_LIFE_S ? 0 : DP_HOST_NOT_OLDER);
 }
 
 /* For the log: who takes tunnels off and puts them on. */
@@ -124,34 +126,35 @@ static const char *fabric_text(const struct keeper *k, uint32_t flags)
 void keeper_host_adopt(struct keeper *k)
 {
 	/* What an earlier run found out holds until we know better. */
-	if (dp_get_host(k->dp, &k->host) < 0)
-		memset(&k->host, 0, sizeof(k->host));
-	k->host.abi = DP_ABI_VERSION;
+	if (dp_get_host(k->dp, &k->facts.written) < 0)
+		memset(&k->facts.written, 0, sizeof(k->facts.written));
+	k->facts.written.abi = DP_ABI_VERSION;
 	/* Without the flag an older edgefwd has written this, or one that had not done with it. */
-	if (k->host.flags & DP_HOST_YOUNG)
-		k->older_ticks = KEEPER_OLDER_RUNS_S;
+	if (k->facts.written.flags & DP_HOST_YOUNG)
+		k->host->older_ticks = KEEPER_OLDER_RUNS_S;
 	if (dp_old_abi(k->dp) || dp_has_older(k->dp))
-		k->host.flags &= ~DP_HOST_ALL_PORTS;
-	else if (k->is_fresh)
-		k->host.flags |= DP_HOST_ALL_PORTS;
-	if (!k->host.gre_mark) /* what one program marks, another one lets out, whichever is replaced first */
-		k->host.gre_mark = dp_old_gre_mark(k->dp);
-	while (!k->host.gre_mark)
-		if (getrandom(&k->host.gre_mark, sizeof(k->host.gre_mark), 0) < 0)
-			k->host.gre_mark = (uint32_t)uv_hrtime() | 1;
-	(void)dp_set_host(k->dp, &k->host); /* keeper_host_update tells */
-	k->is_host_dirty = k->is_routes_dirty = k->is_own_dirty = true;
+		k->facts.written.flags &= ~DP_HOST_ALL_PORTS;
+	else if (k->host->is_fresh)
+		k->facts.written.flags |= DP_HOST_ALL_PORTS;
+	if (!k->facts.written
+		     .gre_mark) /* what one program marks, another one lets out, whichever is replaced first */
+		k->facts.written.gre_mark = dp_old_gre_mark(k->dp);
+	while (!k->facts.written.gre_mark)
+		if (getrandom(&k->facts.written.gre_mark, sizeof(k->facts.written.gre_mark), 0) < 0)
+			k->facts.written.gre_mark = (uint32_t)uv_hrtime() | 1;
+	(void)dp_set_host(k->dp, &k->facts.written); /* keeper_host_update tells */
+	k->due.update = k->due.routes = k->due.addrs = true;
 }
 
 void keeper_host_update(struct keeper *k)
 {
-	bool is_due = k->is_routes_dirty;
-	struct dp_host h = k->host;
+	bool is_due = k->due.routes;
+	struct dp_host h = k->facts.written;
 
 	keeper_defaults_read(k);
 	keeper_extra_update(k);
-	k->is_routes_dirty = false;
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	k->due.routes = false;
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 
 	keep_mesh_default(k, AF_INET, mesh);
 	keep_mesh_default(k, AF_INET6, mesh);
@@ -163,8 +166,8 @@ void keeper_host_update(struct keeper *k)
 
 	h.mesh_ifindex = mesh ? (uint32_t)mesh->ifindex : 0;
 	h.mesh_mtu = mesh ? (uint16_t)(mesh->mtu < UINT16_MAX ? mesh->mtu : UINT16_MAX) : 0;
-	memcpy(h.mesh_addr4, k->mesh_found[0].b, 16);
-	memcpy(h.mesh_addr6, k->mesh_found[1].b, 16);
+	memcpy(h.mesh_addr4, k->paths->mesh_found[0].b, 16);
+	memcpy(h.mesh_addr6, k->paths->mesh_found[1].b, 16);
 	h.uplink_ifindex = up ? (uint32_t)up->ifindex : 0;
 	h.uplink_mtu = up ? (uint32_t)up->mtu : 0;
 	memset(h.uplink_mac, 0, sizeof(h.uplink_mac));
@@ -172,16 +175,16 @@ void keeper_host_update(struct keeper *k)
 		memcpy(h.uplink_mac, up->mac, 6);
 	h.deliver_ifindex4 = h.deliver_ifindex6 = h.uplink_ifindex;
 	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
-	h.flags |= k->host.flags & DP_HOST_ALL_PORTS;
+	h.flags |= k->facts.written.flags & DP_HOST_ALL_PORTS;
 	keeper_uplinks_update(k, &h);
-	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].roles & DP_ROLE_PUBLIC)
+	for (size_t i = 0; i < k->facts.if_count; i++)
+		if (k->facts.ifs[i].roles & DP_ROLE_PUBLIC)
 			h.flags |= DP_HOST_EDGE;
 	keeper_site_update(k, &h);
 	if (!dp_kernel_of(k->dp)->has_meta)
 		h.flags |= DP_HOST_NO_META;
-	k->is_host_dirty = false;
-	if (memcmp(&h, &k->host, sizeof(h)) == 0)
+	k->due.update = false;
+	if (memcmp(&h, &k->facts.written, sizeof(h)) == 0)
 		return;
 	int rc = dp_set_host(k->dp, &h);
 
@@ -189,7 +192,7 @@ void keeper_host_update(struct keeper *k)
 		keeper_log("error", "host_failed", "text=\"%s\"", strerror(-rc));
 		return;
 	}
-	k->host = h;
+	k->facts.written = h;
 	keeper_log("info", "host",
 		   "mesh_ifindex=%u mesh_mtu=%u uplink_ifindex=%u deliver4=%u deliver6=%u "
 		   "fabric=%s uplinks=%s uplink_mtu=%u",

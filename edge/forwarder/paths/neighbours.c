@@ -7,7 +7,7 @@
  * written: at worst one packet goes to the MAC before.
  */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/paths/paths.h"
 
 #include <errno.h>
 #include <linux/neighbour.h>
@@ -39,7 +39,7 @@ int keeper_l2_open(struct keeper *k)
 {
 	struct keeper_l2 *l = calloc(1, sizeof(*l));
 
-	k->l2 = l;
+	k->paths->l2 = l;
 	if (!l)
 		return -ENOMEM;
 	if (!k->cfg.is_fabric || !dp_nodes(k->dp, &l->count))
@@ -58,13 +58,13 @@ int keeper_l2_open(struct keeper *k)
 
 void keeper_l2_close(struct keeper *k)
 {
-	if (!k->l2)
+	if (!k->paths->l2)
 		return;
-	free(k->l2->is);
-	free(k->l2->hop);
-	free(k->l2->neigh);
-	free(k->l2);
-	k->l2 = NULL;
+	free(k->paths->l2->is);
+	free(k->paths->l2->hop);
+	free(k->paths->l2->neigh);
+	free(k->paths->l2);
+	k->paths->l2 = NULL;
 }
 
 static void neigh_cb(const struct nl_neigh *n, void *arg)
@@ -94,14 +94,14 @@ static void put(struct keeper *k, uint32_t idx, const struct dp_l2 *want)
 {
 	int rc;
 
-	if (memcmp(&k->l2->is[idx], want, sizeof(*want)) == 0)
+	if (memcmp(&k->paths->l2->is[idx], want, sizeof(*want)) == 0)
 		return;
 	rc = dp_set_l2(k->dp, idx, want);
 	if (rc < 0)
 		keeper_log("error", "neighbour_failed", "node_idx=%u text=\"%s\"", idx,
 			   strerror(-rc));
 	else
-		k->l2->is[idx] = *want;
+		k->paths->l2->is[idx] = *want;
 }
 
 /* Questions to the kernel that this call may still ask. */
@@ -112,7 +112,7 @@ struct budget {
 static const struct ip_addr *hop_to(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 				    const struct ip_addr *node, struct budget *left)
 {
-	struct hop *h = &k->l2->hop[idx];
+	struct hop *h = &k->paths->l2->hop[idx];
 	uint64_t now_ms = uv_now(k->uv);
 	bool is_known = ip_equal(&h->node, node);
 	struct nl_route r;
@@ -120,7 +120,7 @@ static const struct ip_addr *hop_to(struct keeper *k, const struct keeper_if *me
 	if ((is_known && now_ms - h->looked_ms < ROUTE_MS) || !left->routes)
 		return is_known ? &h->addr : node;
 	if (--left->routes == 0)
-		k->l2->next = idx + 1;
+		k->paths->l2->next = idx + 1;
 	*h = (struct hop){.node = *node, .looked_ms = now_ms};
 	if (nl_route_get(k->nl, mesh->ifindex, node, &r) == 0 && r.oif == mesh->ifindex)
 		h->addr = ip_is_zero(&r.gateway) ? *node : r.gateway;
@@ -142,7 +142,7 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 		return;
 	}
 	hop = hop_to(k, mesh, idx, &addr, left);
-	n = ip_is_zero(hop) ? NULL : find(k->l2, hop->b);
+	n = ip_is_zero(hop) ? NULL : find(k->paths->l2, hop->b);
 	if (n && n->has_mac && (n->state & USABLE)) {
 		memcpy(want.addr, addr.b, sizeof(want.addr));
 		memcpy(want.dst, n->mac, sizeof(want.dst));
@@ -154,14 +154,14 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 		return;
 	(void)nl_neigh_probe(k->nl, mesh->ifindex, hop); /* if it fails, TC will do */
 	if (--left->probes == 0)
-		k->l2->next = idx + 1;
+		k->paths->l2->next = idx + 1;
 }
 
 void keeper_l2_update(struct keeper *k)
 {
-	struct nl_cbs cbs = {.neigh_cb = neigh_cb, .arg = k->l2};
-	const struct keeper_if *mesh = keeper_if_mesh(k);
-	struct keeper_l2 *l = k->l2;
+	struct nl_cbs cbs = {.neigh_cb = neigh_cb, .arg = k->paths->l2};
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
+	struct keeper_l2 *l = k->paths->l2;
 	struct dp_l2 none = {};
 	uint32_t count, known = 0;
 	struct budget left = {.probes = PROBES_MAX, .routes = ROUTES_MAX};

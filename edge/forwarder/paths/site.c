@@ -3,15 +3,7 @@
 #include <string.h>
 
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
-
-const struct keeper_if *keeper_if_site(const struct keeper *k)
-{
-	for (size_t i = 0; i < k->if_count; i++)
-		if (k->ifs[i].attached & DP_ROLE_SITE)
-			return &k->ifs[i];
-	return NULL;
-}
+#include "edge/forwarder/paths/paths.h"
 
 static const char *find_fault(const struct keeper_if *site, uint32_t mesh_mtu)
 {
@@ -26,7 +18,7 @@ static const char *find_fault(const struct keeper_if *site, uint32_t mesh_mtu)
 
 void keeper_site_update(struct keeper *k, struct dp_host *h)
 {
-	const struct keeper_if *site = keeper_if_site(k);
+	const struct keeper_if *site = keeper_if_site(&k->facts);
 	const char *name = k->cfg.site_device, *why = name ? find_fault(site, h->mesh_mtu) : NULL;
 	struct dp_site want = {.ifindex = site ? (uint32_t)site->ifindex : 0};
 
@@ -35,10 +27,10 @@ void keeper_site_update(struct keeper *k, struct dp_host *h)
 	/* This is written even without a site, because an interface may still have the programs of an earlier run. */
 	if (!dp_set_site(k->dp, &want) && site && !why)
 		h->flags |= DP_HOST_SITE;
-	if (why && why != k->site_fault)
+	if (why && why != k->paths->site_fault)
 		keeper_log("warn", "site_unusable", "if=%s text=\"%s; traffic takes WireGuard\"",
 			   name, why);
-	else if (!why && k->site_fault)
+	else if (!why && k->paths->site_fault)
 		keeper_log("info", "site_usable", "if=%s", name);
-	k->site_fault = why;
+	k->paths->site_fault = why;
 }

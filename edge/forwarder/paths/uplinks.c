@@ -5,7 +5,7 @@
  * dp_uplink tells them which answers they may use.
  */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/paths/paths.h"
 
 #include <errno.h>
 #include <string.h>
@@ -14,14 +14,16 @@
 #define ACCEPT_RA_AS_HOST 1
 #define ACCEPT_RA_ALWAYS 2
 
-bool keeper_is_uplink(const struct keeper_if *i)
-{
-	return i && i->is_up && !i->is_extra && (i->roles & DP_ROLE_UPLINK);
-}
-
 static bool is_working(const struct keeper_if *i)
 {
 	return keeper_is_uplink(i) && i->has_carrier;
+}
+
+static bool is_silent(const struct keeper_facts *f, const struct nl_route *r)
+{
+	size_t i = keeper_gw_index(f, r->oif, &r->gateway);
+
+	return i < f->gw_count && f->gw[i].is_silent;
 }
 
 /* ---- the main uplink */
@@ -47,7 +49,8 @@ static void consider(const struct keeper *k, struct candidate *best, struct cand
 		return;
 	if (c.uplink->has_carrier)
 		c.rank |= RANK_HAS_CARRIER;
-	if (!(c.rank & RANK_HAS_DEFAULT) && c.uplink->ifindex == (int)k->host.uplink_ifindex)
+	if (!(c.rank & RANK_HAS_DEFAULT) &&
+	    c.uplink->ifindex == (int)k->facts.written.uplink_ifindex)
 		c.rank |= RANK_IS_CURRENT;
 	if (!best->uplink || c.rank > best->rank ||
 	    (c.rank == best->rank && c.metric < best->metric))
@@ -58,19 +61,22 @@ const struct keeper_if *keeper_uplink_main(struct keeper *k)
 {
 	struct candidate best = {};
 
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *d = &k->defaults[i];
-		struct candidate c = {keeper_if_find(k, d->oif), RANK_HAS_DEFAULT, d->metric};
+	for (size_t i = 0; i < k->facts.default_count; i++) {
+		const struct nl_route *d = &k->facts.defaults[i];
+		struct candidate c = {keeper_if_find(&k->facts, d->oif), RANK_HAS_DEFAULT,
+				      d->metric};
 
 		if (d->family == AF_INET)
 			c.rank |= RANK_HAS_DEFAULT4;
-		if (!keeper_gw_is_silent(k, d))
+		if (!is_silent(&k->facts, d))
 			c.rank |= RANK_GATEWAY_RESPONDS;
 		if (!nl_route_is_own(d))
 			consider(k, &best, c);
 	}
-	for (size_t i = 0; i < k->if_count; i++)
-		consider(k, &best, (struct candidate){&k->ifs[i], 0, (uint32_t)k->ifs[i].ifindex});
+	for (size_t i = 0; i < k->facts.if_count; i++)
+		consider(
+			k, &best,
+			(struct candidate){&k->facts.ifs[i], 0, (uint32_t)k->facts.ifs[i].ifindex});
 	return best.uplink;
 }
 
@@ -106,7 +112,7 @@ static bool has_own_default(struct keeper *k, int ifindex)
 	struct nl_cbs hops = {.route_cb = hop_cb, .arg = &ifindex};
 
 	return nl_dump_addrs(k->nl, ifindex, &addrs) == 0 && !ip_is_zero(&addr) &&
-	       nl_route_match(k->nl, 0, &addr, &k->far_address[0], &hops) == 0 && !ifindex;
+	       nl_route_match(k->nl, 0, &addr, &k->host->far_address[0], &hops) == 0 && !ifindex;
 }
 
 /* Would the filter drop some requests on the main uplink, or on the interface that they arrive on? */
@@ -114,18 +120,19 @@ static bool needs_reverse_path(struct keeper *k, bool is_several)
 {
 	bool has_strict = false;
 
-	for (size_t n = 0; n < k->if_count && !has_strict; n++)
-		has_strict = keeper_is_uplink(&k->ifs[n]) && is_strict(&k->ifs[n]);
-	for (size_t n = 0; n < k->if_count && has_strict; n++)
-		if (is_several || (k->ifs[n].is_extra && has_own_default(k, k->ifs[n].ifindex)))
+	for (size_t n = 0; n < k->facts.if_count && !has_strict; n++)
+		has_strict = keeper_is_uplink(&k->facts.ifs[n]) && is_strict(&k->facts.ifs[n]);
+	for (size_t n = 0; n < k->facts.if_count && has_strict; n++)
+		if (is_several ||
+		    (k->facts.ifs[n].is_extra && has_own_default(k, k->facts.ifs[n].ifindex)))
 			return true;
 	return false;
 }
 
 static bool is_expected_on_mesh(struct keeper *k, const struct dp_host *h)
 {
-	const struct keeper_if *up = keeper_if_find(k, (int)h->uplink_ifindex);
-	const struct nl_route *d = keeper_default(k, AF_INET);
+	const struct keeper_if *up = keeper_if_find(&k->facts, (int)h->uplink_ifindex);
+	const struct nl_route *d = keeper_default(&k->facts, AF_INET);
 
 	return up && d && nl_route_is_own(d) && is_strict(up);
 }
@@ -180,10 +187,10 @@ static const struct nl_route *default6_of(const struct keeper *k, int ifindex)
 {
 	const struct nl_route *best = NULL;
 
-	for (size_t i = 0; i < k->default_count; i++) {
-		const struct nl_route *d = &k->defaults[i];
+	for (size_t i = 0; i < k->facts.default_count; i++) {
+		const struct nl_route *d = &k->facts.defaults[i];
 
-		if (d->family == AF_INET6 && d->oif == ifindex && !keeper_gw_is_silent(k, d) &&
+		if (d->family == AF_INET6 && d->oif == ifindex && !is_silent(&k->facts, d) &&
 		    (!best || d->metric < best->metric))
 			best = d;
 	}
@@ -195,9 +202,10 @@ static bool is_default6_elsewhere(struct keeper *k, const struct dp_host *h)
 {
 	const struct nl_route *own = default6_of(k, (int)h->uplink_ifindex);
 
-	for (size_t i = 0; own && i < k->default_count; i++)
-		if (k->defaults[i].family == AF_INET6 && k->defaults[i].oif != own->oif &&
-		    k->defaults[i].metric < own->metric)
+	for (size_t i = 0; own && i < k->facts.default_count; i++)
+		if (k->facts.defaults[i].family == AF_INET6 &&
+		    k->facts.defaults[i].oif != own->oif &&
+		    k->facts.defaults[i].metric < own->metric)
 			return true;
 	return false;
 }
@@ -211,10 +219,10 @@ static int put_uplink(struct keeper *k, const struct keeper_if *i)
 	if (default6)
 		memcpy(up.gateway6, default6->gateway.b, sizeof(up.gateway6));
 	memcpy(up.mac, i->mac, sizeof(up.mac));
-	for (size_t n = 0; n < k->gw_count && silent < sizeof(up.silent) / sizeof(up.silent[0]);
-	     n++)
-		if (k->gw[n].ifindex == i->ifindex && k->gw[n].is_silent)
-			memcpy(up.silent[silent++], k->gw[n].addr.b, sizeof(up.silent[0]));
+	for (size_t n = 0;
+	     n < k->facts.gw_count && silent < sizeof(up.silent) / sizeof(up.silent[0]); n++)
+		if (k->facts.gw[n].ifindex == i->ifindex && k->facts.gw[n].is_silent)
+			memcpy(up.silent[silent++], k->facts.gw[n].addr.b, sizeof(up.silent[0]));
 	return dp_set_uplink(k->dp, (uint32_t)i->ifindex, &up);
 }
 
@@ -232,13 +240,13 @@ static int write_map(struct keeper *k, uint32_t flags)
 	int rc = 0;
 
 	for (size_t n = 0; n < count && rc == 0; n++)
-		if (!is_listed(keeper_if_find(k, (int)ifindex[n]), flags))
+		if (!is_listed(keeper_if_find(&k->facts, (int)ifindex[n]), flags))
 			rc = dp_set_uplink(k->dp, ifindex[n], NULL);
 	/* Extra interfaces may take half of the map. */
-	for (size_t n = 0, extras = 0; n < k->if_count && rc == 0; n++)
-		if (is_listed(&k->ifs[n], flags) &&
-		    (!k->ifs[n].is_extra || extras++ < DP_UPLINKS_MAX / 2))
-			rc = put_uplink(k, &k->ifs[n]);
+	for (size_t n = 0, extras = 0; n < k->facts.if_count && rc == 0; n++)
+		if (is_listed(&k->facts.ifs[n], flags) &&
+		    (!k->facts.ifs[n].is_extra || extras++ < DP_UPLINKS_MAX / 2))
+			rc = put_uplink(k, &k->facts.ifs[n]);
 	return rc;
 }
 
@@ -246,8 +254,8 @@ void keeper_uplinks_update(struct keeper *k, struct dp_host *h)
 {
 	size_t uplinks = 0, working = 0;
 
-	for (size_t n = 0; n < k->if_count; n++) {
-		const struct keeper_if *i = &k->ifs[n];
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		const struct keeper_if *i = &k->facts.ifs[n];
 
 		uplinks += keeper_is_uplink(i);
 		working += is_working(i);
@@ -256,9 +264,9 @@ void keeper_uplinks_update(struct keeper *k, struct dp_host *h)
 		if (is_working(i) && i->mtu < h->uplink_mtu)
 			h->uplink_mtu = i->mtu;
 	}
-	if (uplinks > 1 && working != k->working_uplinks)
+	if (uplinks > 1 && working != k->paths->working_uplinks)
 		keeper_log("info", "egress", "uplinks=%zu", working);
-	k->working_uplinks = working;
+	k->paths->working_uplinks = working;
 	if (uplinks > 1 || is_default6_elsewhere(k, h))
 		h->flags |= DP_HOST_UPLINKS;
 	if (needs_reverse_path(k, uplinks > 1))
@@ -273,9 +281,9 @@ void keeper_uplinks_update(struct keeper *k, struct dp_host *h)
 
 	if (rc == 0)
 		rc = map_rc;
-	if (rc < 0 && rc != k->uplinks_err)
+	if (rc < 0 && rc != k->paths->uplinks_err)
 		keeper_log("error", rc == -E2BIG ? "egress_full" : "egress_failed",
 			   "text=\"replies cannot be routed over several uplinks: %s\"",
 			   strerror(-rc));
-	k->uplinks_err = rc;
+	k->paths->uplinks_err = rc;
 }

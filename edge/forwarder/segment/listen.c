@@ -50,9 +50,9 @@ void segment_solicit(struct keeper *k, int fd, const struct keeper_if *i)
 	memcpy(a.from.mac, i->mac, sizeof(a.from.mac));
 	if (bind(fd, (struct sockaddr *)&link, sizeof(link)))
 		return;
-	for (size_t n = 0; n < k->gw_count; n++)
-		if (k->gw[n].ifindex == i->ifindex)
-			(void)segment_probe(fd, &k->gw[n].addr, &a.from);
+	for (size_t n = 0; n < k->facts.gw_count; n++)
+		if (k->facts.gw[n].ifindex == i->ifindex)
+			(void)segment_probe(fd, &k->facts.gw[n].addr, &a.from);
 	(void)nl_dump_neighs(k->nl, i->ifindex, &(struct nl_cbs){.neigh_cb = probe_cb, .arg = &a});
 	ping_all_nodes(a.from.ifindex);
 }

@@ -69,14 +69,14 @@ static void wake(struct keeper *k, uint64_t after_ms)
 static const struct keeper_if *interface_of(struct keeper *k, const struct ip_addr *vip)
 {
 	const struct subnet *net = vip ? subnets_find(&k->segment->subnets, vip) : NULL;
-	const struct keeper_if *i =
-		keeper_if_find(k, net ? net->ifindex : (int)k->host.uplink_ifindex);
+	const struct keeper_if *i = keeper_if_find(
+		&k->facts, net ? net->ifindex : (int)k->facts.written.uplink_ifindex);
 
 	if (i && (i->roles & DP_ROLE_PUBLIC))
 		return i;
-	for (size_t n = 0; n < k->if_count; n++)
-		if (k->ifs[n].roles & DP_ROLE_PUBLIC)
-			return &k->ifs[n];
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		if (k->facts.ifs[n].roles & DP_ROLE_PUBLIC)
+			return &k->facts.ifs[n];
 	return NULL;
 }
 
@@ -88,7 +88,7 @@ static void read_subnets(struct keeper *k)
 	if (subnets_read(k->cfg.public_if.text, k->cfg.public_if.count, &now))
 		return; /* the next tick tries again */
 	for (size_t n = 0; n < known->count && now.count < SUBNETS_MAX; n++) {
-		const struct keeper_if *i = keeper_if_find(k, known->entry[n].ifindex);
+		const struct keeper_if *i = keeper_if_find(&k->facts, known->entry[n].ifindex);
 
 		if (i && !i->has_carrier && !subnets_find(&now, &known->entry[n].prefix.addr))
 			now.entry[now.count++] = known->entry[n];
@@ -99,15 +99,15 @@ static void read_subnets(struct keeper *k)
 /* An interface without carrier that some VIP needs, or NULL. */
 static const struct keeper_if *dark_interface(struct keeper *k)
 {
-	for (size_t n = 0; n < k->if_count; n++) {
-		const struct keeper_if *i = &k->ifs[n];
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		const struct keeper_if *i = &k->facts.ifs[n];
 
 		if (!(i->roles & DP_ROLE_PUBLIC) || i->has_carrier)
 			continue;
-		if (!k->vip_count && i == interface_of(k, NULL))
+		if (!k->vip->count && i == interface_of(k, NULL))
 			return i;
-		for (size_t v = 0; v < k->vip_count; v++)
-			if (i == interface_of(k, &k->vips[v].addr))
+		for (size_t v = 0; v < k->vip->count; v++)
+			if (i == interface_of(k, &k->vip->entry[v].addr))
 				return i;
 	}
 	return NULL;
@@ -116,10 +116,10 @@ static const struct keeper_if *dark_interface(struct keeper *k)
 /* After an outage, the mesh on the same Ethernet works several seconds before the kernel finds the gateway again. */
 static bool has_silent_gateway(struct keeper *k)
 {
-	for (size_t n = 0; n < k->gw_count; n++) {
-		const struct keeper_if *i = keeper_if_find(k, k->gw[n].ifindex);
+	for (size_t n = 0; n < k->facts.gw_count; n++) {
+		const struct keeper_if *i = keeper_if_find(&k->facts, k->facts.gw[n].ifindex);
 
-		if (k->gw[n].is_silent && k->gw[n].is_placeholder && i &&
+		if (k->facts.gw[n].is_silent && k->facts.gw[n].is_placeholder && i &&
 		    (i->roles & DP_ROLE_PUBLIC))
 			return true;
 	}
@@ -129,8 +129,8 @@ static bool has_silent_gateway(struct keeper *k)
 /* The kernel sends half of its probes to the placeholder, so it would find a gateway that returns several seconds late. */
 static void seek_gateways(struct keeper *k)
 {
-	for (const struct keeper_gw *g = k->gw; g < k->gw + k->gw_count; g++) {
-		const struct keeper_if *i = keeper_if_find(k, g->ifindex);
+	for (const struct keeper_gw *g = k->facts.gw; g < k->facts.gw + k->facts.gw_count; g++) {
+		const struct keeper_if *i = keeper_if_find(&k->facts, g->ifindex);
 		struct dp_segment_vip from = {.ifindex = (uint32_t)g->ifindex};
 
 		if (!i || !g->is_placeholder)
@@ -170,7 +170,7 @@ static void close_listener(struct keeper_segment *s)
 
 static void tend_listener(struct keeper *k)
 {
-	const struct keeper_if *i = interface_of(k, k->vip_count ? &k->vips[0].addr : NULL);
+	const struct keeper_if *i = interface_of(k, k->vip->count ? &k->vip->entry[0].addr : NULL);
 
 	if (!k->segment->listen_peer)
 		close_listener(k->segment);
@@ -379,8 +379,8 @@ static struct err find_trouble(struct keeper *k)
 
 	while (v && v->anomalies < ANOMALIES_MAX)
 		v = v->hh.next;
-	if (k->vip_gate[0]) {
-		err_set(&e, -ENETDOWN, "%.110s", k->vip_gate);
+	if (k->vip->gate[0]) {
+		err_set(&e, -ENETDOWN, "%.110s", k->vip->gate);
 	} else if (i) {
 		err_set(&e, -ENOLINK, "%s has no carrier", i->name);
 	} else if (v && v->entry.is_answering) {
@@ -437,7 +437,7 @@ static void announce_all(struct keeper *k)
 /* The interface may be on another switch port now, and the kernel drops proxy entries with the carrier. */
 void keeper_segment_link(struct keeper *k, int ifindex)
 {
-	const struct keeper_if *i = keeper_if_find(k, ifindex);
+	const struct keeper_if *i = keeper_if_find(&k->facts, ifindex);
 
 	if (!k->segment || !i || !(i->roles & DP_ROLE_PUBLIC))
 		return;

@@ -5,7 +5,7 @@
 #define EDGE_FORWARDER_SEGMENT_SEGMENT_H
 
 #include "bpf/abi/dp_segment_abi.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/vip/vip.h"
 
 /* ---- segment.c. Without a segment, opening removes what an earlier run left, and the other functions do nothing. */
 int keeper_segment_open(struct keeper *k, struct err *e);

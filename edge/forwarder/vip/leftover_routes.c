@@ -2,7 +2,7 @@
 /* edge/forwarder/vip/leftover_routes.c - routes that an earlier edgefwd left in the kernel: migrated at the start, removed by detach. */
 #include "edge/base/array.h"
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/vip/vip.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>

@@ -7,7 +7,7 @@
  * take it on its way out. What comes from outside never gets there: the network might send it back, for ever.
  */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/vip/vip.h"
 
 #include <linux/rtnetlink.h>
 #include <string.h>
@@ -31,7 +31,7 @@ static bool is_default_same(const struct nl_route *a, const struct nl_route *b)
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 {
 	bool is_v4 = ip_is_v4(&v->addr);
-	uint32_t round = v->metric ? k->own_round[!is_v4] : 0;
+	uint32_t round = v->metric ? k->vip->own_round[!is_v4] : 0;
 	struct nl_route r = {.family = is_v4 ? AF_INET : AF_INET6,
 			     .kind = RTN_UNICAST,
 			     .protocol = NL_PROTO_INTERNAL,
@@ -44,38 +44,38 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 	if (v->own_round == round)
 		return;
 	if (round) {
-		r.oif = k->own_default[!is_v4].oif;
-		r.gateway = k->own_default[!is_v4].gateway;
-		r.src = k->own_default[!is_v4].src;
+		r.oif = k->vip->own_default[!is_v4].oif;
+		r.gateway = k->vip->own_default[!is_v4].gateway;
+		r.src = k->vip->own_default[!is_v4].src;
 	}
 	int rc = round ? nl_route_put(k->nl, &r) : nl_route_del(k->nl, &r);
 
-	if (rc < 0 && rc != k->own_err)
+	if (rc < 0 && rc != k->vip->own_err)
 		keeper_log("warn", "own_route_failed", "vip=%s text=\"%s\"",
 			   ip_text(&v->addr, text), strerror(-rc));
-	k->own_err = rc;
+	k->vip->own_err = rc;
 	if (rc < 0)
 		return;
 	v->own_round = round;
-	if (round && !k->has_own_rules)
+	if (round && !k->vip->has_own_rules)
 		keeper_own_rules(k);
 }
 
 void keeper_own_routes(struct keeper *k, bool is_due)
 {
 	for (size_t i = 0; i < 2; i++) {
-		const struct nl_route *d = keeper_default(k, family_of(i));
+		const struct nl_route *d = keeper_default(&k->facts, family_of(i));
 		struct nl_route now = d ? *d : (struct nl_route){};
 
 		/* The kernel takes routes away with their interface or address: then the defaults are read again, too. */
-		if (!is_due && is_default_same(&now, &k->own_default[i]))
+		if (!is_due && is_default_same(&now, &k->vip->own_default[i]))
 			continue;
-		k->own_default[i] = now;
-		k->own_round[i] = d ? ++k->own_rounds : 0;
+		k->vip->own_default[i] = now;
+		k->vip->own_round[i] = d ? ++k->vip->own_rounds : 0;
 	}
-	for (size_t i = 0; i < k->vip_count; i++)
-		keeper_own_follow(k, &k->vips[i]);
-	if (is_due && k->has_own_rules)
+	for (size_t i = 0; i < k->vip->count; i++)
+		keeper_own_follow(k, &k->vip->entry[i]);
+	if (is_due && k->vip->has_own_rules)
 		keeper_own_rules(k); /* a bridge may have come or gone */
 }
 
@@ -136,24 +136,25 @@ void keeper_own_rules(struct keeper *k)
 	struct rules want = {}, have = {};
 	bool has_vip = false;
 
-	for (size_t i = 0; i < k->vip_count && !has_vip; i++)
-		has_vip = k->vips[i].metric;
+	for (size_t i = 0; i < k->vip->count && !has_vip; i++)
+		has_vip = k->vip->entry[i].metric;
 	if (has_vip)
 		want_rules(k, "lo", &want);
 	/* A bridge's own ports have its role, and no packet of theirs is routed by them. Where an uplink is a bridge, what comes
 	 * in by it may be anybody's. */
-	for (size_t i = 0; i < k->if_count && has_vip; i++)
-		if (k->ifs[i].roles == DP_ROLE_BRIDGE && keeper_roles_of(&k->cfg, k->ifs[i].name))
-			want_rules(k, k->ifs[i].name, &want);
-	for (size_t i = 0; i < k->if_count && has_vip; i++)
-		if (k->ifs[i].is_guest_bridge)
-			want_rules(k, k->ifs[i].name, &want);
-	if (want.over != k->own_over && want.over)
+	for (size_t i = 0; i < k->facts.if_count && has_vip; i++)
+		if (k->facts.ifs[i].roles == DP_ROLE_BRIDGE &&
+		    keeper_roles_of(&k->cfg, k->facts.ifs[i].name))
+			want_rules(k, k->facts.ifs[i].name, &want);
+	for (size_t i = 0; i < k->facts.if_count && has_vip; i++)
+		if (k->facts.ifs[i].is_guest_bridge)
+			want_rules(k, k->facts.ifs[i].name, &want);
+	if (want.over != k->vip->own_over && want.over)
 		keeper_log("warn", "own_rules_full",
 			   "over=%zu text=\"too many routing rules are needed; containers on some "
 			   "bridges cannot reach VIPs\"",
 			   want.over);
-	k->own_over = want.over;
+	k->vip->own_over = want.over;
 	cbs.arg = &have;
 	int rc = nl_dump_rules(k->nl, &cbs);
 
@@ -163,10 +164,10 @@ void keeper_own_rules(struct keeper *k)
 	for (size_t i = 0; rc == 0 && i < want.count; i++)
 		if (!has_rule(&have, &want.rule[i]))
 			rc = nl_rule_add(k->nl, &want.rule[i]);
-	if (rc < 0 && rc != k->own_rules_err)
+	if (rc < 0 && rc != k->vip->own_rules_err)
 		keeper_log("warn", "own_rules_failed", "text=\"%s\"", strerror(-rc));
-	k->own_rules_err = rc;
-	k->has_own_rules = has_vip && rc == 0;
+	k->vip->own_rules_err = rc;
+	k->vip->has_own_rules = has_vip && rc == 0;
 }
 
 void keeper_own_split(struct nl *nl)
@@ -230,7 +231,7 @@ void keeper_own_addrs(struct keeper *k)
 	struct addrs now = {};
 	struct nl_cbs cbs = {.addr_cb = addr_cb, .arg = &now};
 
-	if (!k->is_own_dirty)
+	if (!k->due.addrs)
 		return;
 	int rc = nl_dump_addrs(k->nl, 0, &cbs);
 
@@ -246,5 +247,5 @@ void keeper_own_addrs(struct keeper *k)
 			   rc < 0 ? strerror(-rc)
 				  : "this node has too many addresses; VIP traffic from the extra "
 				    "ones is routed normally");
-	k->is_own_dirty = rc < 0;
+	k->due.addrs = rc < 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/vip/vip_routes.c - announce routes: `blackhole VIP`, for a BGP daemon to export. */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/vip/vip.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
@@ -24,9 +24,9 @@ static struct nl_route vip_route(const struct ip_addr *vip, uint32_t metric)
 
 static struct keeper_vip *find(struct keeper *k, const struct ip_addr *addr)
 {
-	for (size_t i = 0; i < k->vip_count; i++)
-		if (ip_equal(&k->vips[i].addr, addr))
-			return &k->vips[i];
+	for (size_t i = 0; i < k->vip->count; i++)
+		if (ip_equal(&k->vip->entry[i].addr, addr))
+			return &k->vip->entry[i];
 	return NULL;
 }
 
@@ -47,9 +47,9 @@ static int del_route(struct keeper *k, const struct ip_addr *addr, uint32_t metr
 
 static uint32_t wanted_metric(const struct keeper *k, const struct keeper_vip *v)
 {
-	if (k->vip_gate[0])
+	if (k->vip->gate[0])
 		return 0;
-	return v->is_stale || k->is_edged_silent ? KEEPER_METRIC_STALE : KEEPER_METRIC_VIP;
+	return v->is_stale || k->vip->is_edged_silent ? KEEPER_METRIC_STALE : KEEPER_METRIC_VIP;
 }
 
 /* The new route first: the address is never without one in between. */
@@ -90,7 +90,7 @@ static int del(struct keeper *k, struct keeper_vip *v)
 		return rc;
 	v->metric = 0;
 	keeper_own_follow(k, v);
-	*v = k->vips[--k->vip_count];
+	*v = k->vip->entry[--k->vip->count];
 	return 0;
 }
 
@@ -99,10 +99,10 @@ static int put(struct keeper *k, const struct ip_addr *addr, bool is_stale)
 	struct keeper_vip *v = find(k, addr);
 	bool is_new = !v;
 
-	if (is_new && k->vip_count == KEEPER_VIPS_MAX)
+	if (is_new && k->vip->count == KEEPER_VIPS_MAX)
 		return -ENOBUFS;
 	if (is_new) {
-		v = &k->vips[k->vip_count++];
+		v = &k->vip->entry[k->vip->count++];
 		*v = (struct keeper_vip){.addr = *addr};
 	}
 	v->is_stale = is_stale;
@@ -110,7 +110,7 @@ static int put(struct keeper *k, const struct ip_addr *addr, bool is_stale)
 	int rc = apply(k, v);
 
 	if (rc < 0 && is_new)
-		k->vip_count--;
+		k->vip->count--;
 	return rc;
 }
 
@@ -121,12 +121,12 @@ static const char worker_only[] = "this node is not an edge";
 
 static const char *why_not(struct keeper *k)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	const char *blocked = NULL;
 	bool has_public = false;
 
-	for (size_t n = 0; n < k->if_count; n++) {
-		const struct keeper_if *i = &k->ifs[n];
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		const struct keeper_if *i = &k->facts.ifs[n];
 
 		has_public |= i->has_carrier && (i->roles & i->attached & DP_ROLE_PUBLIC);
 		/* One of several is enough: the network sends clients by each. */
@@ -158,20 +158,20 @@ void keeper_vip_judge(struct keeper *k)
 	const char *why = why_not(k);
 	bool is_silent = is_edged_silent(k);
 
-	if (is_silent != k->is_edged_silent)
+	if (is_silent != k->vip->is_edged_silent)
 		keeper_log(is_silent ? "warn" : "info", is_silent ? "edged_silent" : "edged_back",
 			   "text=\"%s\"",
 			   is_silent ? "edged does not respond; VIP routes get a higher metric"
 				     : "edged responds again; VIPs are announced normally");
-	if (why && why != worker_only && strcmp(why, k->vip_gate) != 0)
+	if (why && why != worker_only && strcmp(why, k->vip->gate) != 0)
 		keeper_log("error", "cannot_forward", "text=\"%s: no VIP is announced\"", why);
-	if (!why && k->vip_gate[0])
+	if (!why && k->vip->gate[0])
 		keeper_log("info", "forwards_again", "text=\"VIPs are announced again\"");
-	k->is_edged_silent = is_silent;
-	snprintf(k->vip_gate, sizeof(k->vip_gate), "%s", why ? why : "");
+	k->vip->is_edged_silent = is_silent;
+	snprintf(k->vip->gate, sizeof(k->vip->gate), "%s", why ? why : "");
 	/* What fails is tried again by the next tick. */
-	for (size_t i = 0; i < k->vip_count; i++)
-		(void)apply(k, &k->vips[i]);
+	for (size_t i = 0; i < k->vip->count; i++)
+		(void)apply(k, &k->vip->entry[i]);
 }
 
 /* Who manages the machine's network may take off what it doesn't know. */
@@ -200,30 +200,30 @@ void keeper_vip_look(struct keeper *k)
 {
 	struct nl_cbs cbs = {.route_cb = found_cb, .arg = k};
 
-	for (size_t i = 0; i < k->vip_count; i++)
-		k->vips[i].is_found = false;
+	for (size_t i = 0; i < k->vip->count; i++)
+		k->vip->entry[i].is_found = false;
 	if (nl_dump_own(k->nl, RT_TABLE_MAIN, NL_PROTO_ANNOUNCE, &cbs) < 0)
 		return;
-	for (size_t i = 0; i < k->vip_count; i++) {
-		if (!k->vips[i].is_found)
-			k->vips[i].metric = 0;
-		k->vips[i].own_round = KEEPER_OWN_UNKNOWN;
+	for (size_t i = 0; i < k->vip->count; i++) {
+		if (!k->vip->entry[i].is_found)
+			k->vip->entry[i].metric = 0;
+		k->vip->entry[i].own_round = KEEPER_OWN_UNKNOWN;
 	}
 }
 
 void keeper_vip_give_up(struct keeper *k)
 {
 	/* del() puts the last one in its place, which has had its turn. What stays is in the log. */
-	for (size_t i = k->vip_count; i-- > 0;)
-		(void)del(k, &k->vips[i]);
+	for (size_t i = k->vip->count; i-- > 0;)
+		(void)del(k, &k->vip->entry[i]);
 }
 
 static void adopt_cb(const struct nl_route *r, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (r->kind == RTN_BLACKHOLE && k->vip_count < KEEPER_VIPS_MAX && !find(k, &r->dst))
-		k->vips[k->vip_count++] =
+	if (r->kind == RTN_BLACKHOLE && k->vip->count < KEEPER_VIPS_MAX && !find(k, &r->dst))
+		k->vip->entry[k->vip->count++] =
 			(struct keeper_vip){.addr = r->dst,
 					    .is_stale = r->metric == KEEPER_METRIC_STALE,
 					    .metric = r->metric,
@@ -234,8 +234,8 @@ int keeper_vip_adopt(struct keeper *k)
 {
 	struct nl_cbs cbs = {.route_cb = adopt_cb, .arg = k};
 
-	k->vips = calloc(KEEPER_VIPS_MAX, sizeof(*k->vips));
-	return k->vips ? nl_dump_own(k->nl, RT_TABLE_MAIN, NL_PROTO_ANNOUNCE, &cbs) : -ENOMEM;
+	k->vip->entry = calloc(KEEPER_VIPS_MAX, sizeof(*k->vip->entry));
+	return k->vip->entry ? nl_dump_own(k->nl, RT_TABLE_MAIN, NL_PROTO_ANNOUNCE, &cbs) : -ENOMEM;
 }
 
 int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *e)
@@ -259,16 +259,16 @@ int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *
 		rc = v ? del(k, v) : 0;
 		break;
 	case FWD_VIP_SYNC_BEGIN:
-		for (size_t i = 0; i < k->vip_count; i++)
-			k->vips[i].is_named = false;
-		k->is_syncing = true;
+		for (size_t i = 0; i < k->vip->count; i++)
+			k->vip->entry[i].is_named = false;
+		k->vip->is_syncing = true;
 		break;
 	case FWD_VIP_SYNC_END:
-		if (!k->is_syncing)
+		if (!k->vip->is_syncing)
 			return err_set(e, -EINVAL, "SYNC_END without SYNC_BEGIN");
-		k->is_syncing = false;
-		for (size_t i = k->vip_count; i-- > 0;)
-			if (!k->vips[i].is_named && del(k, &k->vips[i]) < 0)
+		k->vip->is_syncing = false;
+		for (size_t i = k->vip->count; i-- > 0;)
+			if (!k->vip->entry[i].is_named && del(k, &k->vip->entry[i]) < 0)
 				rc = -EIO;
 		break;
 	default:
@@ -281,5 +281,5 @@ int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *
 
 void keeper_vip_peer_gone(struct keeper *k)
 {
-	k->is_syncing = false; /* half a list is no reason to withdraw anything */
+	k->vip->is_syncing = false; /* half a list is no reason to withdraw anything */
 }

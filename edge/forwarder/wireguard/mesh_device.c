@@ -10,9 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "edge/forwarder/forwarder.h"
-#include "edge/forwarder/internal.h"
-#include "edge/forwarder/wireguard/wireguard.h"
+#include "edge/forwarder/wireguard/mesh.h"
 #include "edge/os/run.h"
 #include "gossip/os/file.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/wireguard/mesh_routes.c - routes to other nodes' mesh addresses, for WireGuard that is managed. They come and go with
  * the peer. */
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/wireguard/mesh.h"
 
 #include <linux/rtnetlink.h>
 #include <string.h>
@@ -47,7 +47,7 @@ static size_t find(const struct keeper *k, const struct ip_addr *addr)
 {
 	size_t i = 0;
 
-	while (i < k->mesh_to_count && !ip_equal(&k->mesh_to[i], addr))
+	while (i < k->mesh->to_count && !ip_equal(&k->mesh->to[i], addr))
 		i++;
 	return i;
 }
@@ -56,18 +56,18 @@ static void remember(struct keeper *k, const struct ip_addr *addr, bool is_wante
 {
 	size_t i = find(k, addr);
 
-	if (!is_wanted && i < k->mesh_to_count)
-		k->mesh_to[i] = k->mesh_to[--k->mesh_to_count];
-	if (!is_wanted || i < k->mesh_to_count)
+	if (!is_wanted && i < k->mesh->to_count)
+		k->mesh->to[i] = k->mesh->to[--k->mesh->to_count];
+	if (!is_wanted || i < k->mesh->to_count)
 		return;
-	if (!ARRAY_GROW(&k->mesh_to, k->mesh_to_count, &k->mesh_to_room))
+	if (!ARRAY_GROW(&k->mesh->to, k->mesh->to_count, &k->mesh->to_room))
 		return; /* its route is set, and not again */
-	k->mesh_to[k->mesh_to_count++] = *addr;
+	k->mesh->to[k->mesh->to_count++] = *addr;
 }
 
 void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	struct ip_addr addr[KEEPER_WG_ADDRS_MAX];
 	size_t count = keeper_wg_addrs(msg, addr);
 
@@ -81,21 +81,22 @@ void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg)
 
 void keeper_mesh_gone(struct keeper *k, const struct nl_route *r)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 
-	if (mesh && mesh->is_up && r->table == RT_TABLE_MAIN && find(k, &r->dst) < k->mesh_to_count)
+	if (mesh && mesh->is_up && r->table == RT_TABLE_MAIN &&
+	    find(k, &r->dst) < k->mesh->to_count)
 		follow(k, mesh, &r->dst, true);
 }
 
 /* Routes go with a device that goes down; another one has no peers either: edged says all again to a new connection. */
 void keeper_mesh_up(struct keeper *k, int ifindex)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
-	bool is_other = k->mesh_ifindex && k->mesh_ifindex != ifindex;
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
+	bool is_other = k->mesh->ifindex && k->mesh->ifindex != ifindex;
 
-	k->mesh_ifindex = ifindex;
-	for (size_t i = 0; mesh && i < k->mesh_to_count; i++)
-		follow(k, mesh, &k->mesh_to[i], true);
-	if (is_other && k->wg)
+	k->mesh->ifindex = ifindex;
+	for (size_t i = 0; mesh && i < k->mesh->to_count; i++)
+		follow(k, mesh, &k->mesh->to[i], true);
+	if (is_other && k->mesh->wg)
 		keeper_sock_drop(k->sock);
 }

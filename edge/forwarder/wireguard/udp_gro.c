@@ -2,7 +2,7 @@
 /* edge/forwarder/wireguard/udp_gro.c - lets the mesh device merge the datagrams of a flow, so that the BPF programs and the network stack handle
  * them as one packet (docs/design/datapath.md). */
 #include "edge/base/log.h"
-#include "edge/forwarder/internal.h"
+#include "edge/forwarder/wireguard/mesh.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/run.h"
 
@@ -21,39 +21,39 @@ static bool may_merge(const struct dp_host *h)
 
 static void set(struct keeper *k, bool is_on)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(k);
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	const char *state = is_on ? "on" : "off";
 	struct err e;
 	int rc;
 
 	if (!k->cfg.owns_mesh_device || !mesh ||
-	    (k->merging.ifindex == mesh->ifindex && k->merging.is_on == is_on))
+	    (k->mesh->merging.ifindex == mesh->ifindex && k->mesh->merging.is_on == is_on))
 		return;
 	rc = RUN(&e, "ethtool", "-K", mesh->name, "rx-udp-gro-forwarding", state);
 	if (!rc)
 		keeper_log("info", "udp_gro", "if=%s state=%s", mesh->name, state);
-	else if (!k->merging.has_failed)
+	else if (!k->mesh->merging.has_failed)
 		keeper_log("warn", "udp_gro_failed",
 			   "if=%s text=\"cannot turn rx-udp-gro-forwarding %s: %s\"", mesh->name,
 			   state, e.text);
 	/* A device that was merging loses replies until it stops, so the next tick tries that again. */
-	if (rc && !is_on && k->merging.is_set)
-		k->merging.has_failed = true;
+	if (rc && !is_on && k->mesh->merging.is_set)
+		k->mesh->merging.has_failed = true;
 	else
-		k->merging = (struct keeper_merging){
+		k->mesh->merging = (struct keeper_merging){
 			.ifindex = mesh->ifindex, .is_on = is_on, .is_set = is_on && !rc};
 }
 
 void keeper_udp_gro_tick(struct keeper *k)
 {
 	/* The programs of another ABI may not handle merged datagrams. Without an uplink, there is nothing to decide. */
-	if (!dp_old_abi(k->dp) && k->host.uplink_mtu)
-		set(k, may_merge(&k->host));
+	if (!dp_old_abi(k->dp) && k->facts.written.uplink_mtu)
+		set(k, may_merge(&k->facts.written));
 }
 
 /* The next edgefwd may be an older one, and until then no daemon follows the uplink's MTU. */
 void keeper_udp_gro_close(struct keeper *k)
 {
-	if (k->merging.is_set)
+	if (k->mesh->merging.is_set)
 		set(k, false);
 }

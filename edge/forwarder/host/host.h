@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/host/host.h - follows the interfaces, routes and gateways of the machine, and keeps the programs attached. */
+#ifndef EDGE_FORWARDER_HOST_HOST_H
+#define EDGE_FORWARDER_HOST_HOST_H
+
+#include "edge/forwarder/wanted/facts.h"
+#include "edge/ipc/server.h"
+
+#define KEEPER_IFS_MAX 4096 /* interfaces with a role; more are named in the log and left alone */
+#define KEEPER_TOLD_MAX 64  /* unfit interfaces that are logged only once */
+/* Seconds until none of its programs runs, and until none of its entries counts: it noted connections that live elsewhere there, too
+ * (DP_IDLE_TCP_S). */
+#define KEEPER_OLDER_RUNS_S 10
+#define KEEPER_OLDER_LIFE_S 432000
+
+/* The state that all folders share. Each folder's own struct is visible only to that folder and to those above it. */
+struct keeper {
+	uv_loop_t *uv;
+	struct keeper_config cfg;
+	struct dp_loader *dp;
+	struct nl *nl;
+	struct keeper_sock *sock;
+	struct keeper_facts facts;
+	struct {
+		bool scan;		   /* list the links again */
+		bool update;		   /* do not wait for the tick */
+		bool addrs, routes, rules; /* these have changed in the kernel */
+	} due;
+	struct keeper_host *host;
+	struct keeper_mesh *mesh;
+	struct keeper_vips *vip;
+	struct keeper_segment *segment; /* NULL = none */
+	uv_timer_t segment_timer;
+	struct keeper_paths *paths;
+	struct keeper_loop *loop;
+};
+
+struct keeper_host {
+	int told[KEEPER_TOLD_MAX]; /* matched, and no Ethernet */
+	size_t told_next;
+	struct ip_addr far_address[2];	 /* IPv4 and IPv6: only a default route leads there */
+	char bypass[KEEPER_TROUBLE_MAX]; /* which replies no program sees, "" = none */
+	uint32_t older_ticks;		 /* since our programs replaced those without dp_young */
+	bool is_fresh;			 /* no maps of an earlier run */
+};
+
+/* interfaces.c */
+int keeper_if_scan(struct keeper *k); /* dump all links: attach what is new, forget what is gone */
+void keeper_if_event(const struct nl_link *l, struct keeper *k);
+void keeper_if_follow_xdp(struct keeper *k); /* generic XDP comes and goes with syn_pps */
+void keeper_if_verify(struct keeper *k);
+/* Our programs in place of another ABI's, everywhere; false: not on all yet. */
+bool keeper_if_switch(struct keeper *k);
+/* First failure among interfaces that are configured by their exact names. */
+int keeper_if_first_failure(struct keeper *k, struct err *e);
+
+/* defaults.c */
+void keeper_defaults_read(struct keeper *k);
+
+/* extra_interfaces.c */
+void keeper_extra_update(struct keeper *k); /* follows due.addrs and due.routes */
+void keeper_extra_check(struct keeper *k);  /* sets keeper_host.bypass */
+
+/* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. Both return a negative errno on failure. */
+int keeper_sysctl_get(const char *dir, const char *ifname, const char *key);
+int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int value);
+
+/* gateways.c */
+void keeper_gw_retarget(struct keeper *k);
+void keeper_gw_tick(struct keeper *k);
+void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n);
+void keeper_gw_remove_placeholders(struct nl *nl, const struct nl_link *l);
+
+/* front_watch.c */
+void keeper_front_look(struct keeper *k, struct keeper_if *i);
+void keeper_front_tick(struct keeper *k); /* interfaces where somebody stands before us */
+
+#endif

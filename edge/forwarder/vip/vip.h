@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/vip/vip.h - the routes, rules and reserved ports of VIPs. */
+#ifndef EDGE_FORWARDER_VIP_VIP_H
+#define EDGE_FORWARDER_VIP_VIP_H
+
+#include "edge/forwarder/host/host.h"
+
+#define KEEPER_VIPS_MAX 16384	   /* announce routes */
+#define KEEPER_OWN_TABLE 237	   /* routing table: VIPs for what this machine sends */
+#define KEEPER_OWN_PRIORITY 32237u /* of its rules: behind an operator's, before the main table */
+#define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
+
+struct keeper_vip {
+	struct ip_addr addr;
+	bool is_stale;	    /* edged said so */
+	bool is_named;	    /* since SYNC_BEGIN */
+	bool is_found;	    /* by keeper_vip_look() */
+	uint32_t metric;    /* of its route, 0 = it has none */
+	uint32_t own_round; /* of its route in KEEPER_OWN_TABLE, 0 = it has none */
+};
+
+struct keeper_vips {
+	struct keeper_vip *entry;
+	size_t count;
+	char gate[KEEPER_TROUBLE_MAX]; /* why no VIP has a route now, "" = each has one */
+	bool is_edged_silent, is_syncing;
+	int ports_err; /* of reserved_ports_update(); logged already */
+	/* own.c: the defaults that VIPs' own routes are copied from, IPv4 and IPv6, and which copy is in force. */
+	struct nl_route own_default[2];
+	uint32_t own_round[2]; /* 0 = there is none */
+	uint32_t own_rounds;
+	int own_err, own_rules_err; /* logged already */
+	size_t own_over;
+	bool has_own_rules;
+};
+
+/* leftover_routes.c */
+/* Gives NL_PROTO_INTERNAL to each route that has NL_PROTO_ANNOUNCE and announces nothing. Failures are logged. */
+void keeper_routes_migrate(struct nl *nl);
+int keeper_routes_remove(struct nl *nl); /* routes of both protocols, and rules */
+
+/* own.c: this machine as a client of VIPs */
+void keeper_own_follow(struct keeper *k, struct keeper_vip *v); /* after its metric has changed */
+void keeper_own_routes(struct keeper *k,
+		       bool is_due); /* is_due: the default routes were read anew */
+void keeper_own_rules(struct keeper *k);
+void keeper_own_addrs(struct keeper *k);
+int keeper_own_remove(struct nl *nl); /* all rules */
+/* A machine's first rule has the kernel take its own addresses out of the main table, and for a moment it finds none of them: at the
+ * start, rather than with the first VIP. */
+void keeper_own_split(struct nl *nl);
+
+/* vip_routes.c */
+int keeper_vip_adopt(struct keeper *k);
+bool keeper_vip_is_allowed(const struct keeper *k, const struct ip_addr *addr); /* by vip_prefix */
+int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *e);
+void keeper_vip_peer_gone(struct keeper *k);
+/* Can this host forward, and does edged live? Sets and removes routes by the answer. */
+void keeper_vip_judge(struct keeper *k);
+/* A route of ours has gone. True: a VIP's; if it wasn't us, the next keeper_vip_judge() sets it again. */
+bool keeper_vip_gone(struct keeper *k, const struct nl_route *r);
+void keeper_vip_look(struct keeper *k); /* which are still there? */
+/* What an earlier run announced, and this one can't serve, goes. */
+void keeper_vip_give_up(struct keeper *k);
+
+#endif

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/wanted/facts.h - what edgefwd knows about its machine, and questions about that. Pure. */
+#ifndef EDGE_FORWARDER_WANTED_FACTS_H
+#define EDGE_FORWARDER_WANTED_FACTS_H
+
+#include "edge/forwarder/forwarder.h"
+#include "edge/os/netlink.h"
+
+#define KEEPER_TROUBLE_MAX 224
+#define KEEPER_DEFAULTS_MAX 64 /* default routes looked at */
+#define KEEPER_GATEWAYS_MAX 16 /* watched; a host with more is a router of another kind */
+
+enum keeper_if_fault {
+	KEEPER_IF_WELL,
+	KEEPER_IF_UNATTACHED,
+	KEEPER_IF_INGRESS_TAKEN, /* by another TC program: now if is_blocked, else recently */
+	KEEPER_IF_EGRESS_TAKEN,
+};
+
+struct keeper_if {
+	int ifindex;
+	char name[IFNAMSIZ];
+	uint8_t mac[6];
+	bool has_mac;
+	bool is_arp;
+	bool is_up;
+	bool has_carrier;
+	bool needs_carrier; /* it has had one, or edge.conf has its exact name */
+	bool is_extra; /* it has the uplink role only to intercept replies: extra_interfaces.c */
+	bool is_guest_bridge; /* it has the bridge role although edge.conf does not list it */
+	bool is_seen;	      /* by the dump that is going on */
+	uint32_t mtu;
+	uint32_t roles;	   /* wanted */
+	uint32_t attached; /* in force */
+	enum dp_xdp xdp;
+	bool is_xdp_taken; /* another's XDP program was there when we came */
+	int failed;	   /* last attach error that was logged, 0 = none */
+	/* Of others before our TC programs: front_watch.c. */
+	char front[DP_WHO_MAX]; /* who, as logged; "" = nobody */
+	enum keeper_if_fault fault;
+	char trouble[KEEPER_TROUBLE_MAX]; /* describes the fault */
+	bool is_blocked;		  /* packets don't reach our programs */
+	unsigned moves;			  /* ours were put first so often lately */
+	uint64_t moved_ms;
+};
+
+struct keeper_gw {
+	int ifindex;
+	struct ip_addr addr;
+	uint64_t unresolved_ms; /* uv_now when it began to be unresolved, 0 = it isn't */
+	uint64_t probed_ms;
+	uint8_t family; /* of its route */
+	uint32_t metric;
+	bool is_silent;
+	bool is_placeholder;
+	bool is_wanted;
+};
+
+/* In ascending order; an index may be repeated. */
+struct keeper_ifindexes {
+	int *at;
+	size_t count, room;
+};
+
+struct keeper_facts {
+	const struct keeper_config *cfg;
+	struct keeper_if *ifs; /* those that have a role */
+	size_t if_count, if_room;
+	struct keeper_ifindexes addressed; /* interfaces with a global address */
+	struct nl_route defaults[KEEPER_DEFAULTS_MAX];
+	size_t default_count;
+	struct keeper_gw gw[KEEPER_GATEWAYS_MAX];
+	size_t gw_count;
+	struct dp_host written; /* as it stands in the map */
+};
+
+bool keeper_matches(const struct keeper_patterns *p, const char *name);
+bool keeper_is_named(const struct keeper_patterns *p, const char *name);
+uint32_t keeper_roles_of(const struct keeper_config *cfg, const char *name);
+/* DP_KIND() of all roles that keeper_roles_of() may name, now or when an interface comes. */
+uint32_t keeper_kinds(const struct keeper_config *cfg);
+struct keeper_if *keeper_if_find(const struct keeper_facts *f, int ifindex);
+struct keeper_if *keeper_if_mesh(const struct keeper_facts *f);
+const struct keeper_if *keeper_if_site(const struct keeper_facts *f);
+/* Is it configured as an uplink, and up? NULL is not. */
+bool keeper_is_uplink(const struct keeper_if *i);
+/* The best one that is not ours, else ours; NULL = none. */
+const struct nl_route *keeper_default(const struct keeper_facts *f, uint8_t family);
+bool keeper_has_default(const struct keeper_facts *f, int ifindex);
+bool keeper_has_ifindex(const struct keeper_ifindexes *set, int ifindex);
+/* Does the interface have a default route or a global address? */
+bool keeper_is_routed(const struct keeper_facts *f, int ifindex);
+/* Returns gw_count if the gateway is not watched. */
+size_t keeper_gw_index(const struct keeper_facts *f, int ifindex, const struct ip_addr *addr);
+
+#endif
