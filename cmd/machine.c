@@ -2,17 +2,14 @@
 #include "cmd/machine.h"
 
 #include <fcntl.h>
-#include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/sockios.h>
 #include <net/ethernet.h>
-#include <net/if.h>
-#include <net/if_arp.h>
-#include <netpacket/packet.h>
 #include <sodium.h>
 #include <string.h>
 
 #include "edge/os/interface_of.h"
+#include "edge/os/snapshot.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
 
@@ -111,73 +108,50 @@ static void add_mac(struct machine_facts *f, const uint8_t mac[ETH_ALEN])
 		add_fact(f, "mac", text);
 }
 
-static const struct sockaddr_ll *ethernet_of(const struct ifaddrs *i)
-{
-	const struct sockaddr_ll *link = (const struct sockaddr_ll *)i->ifa_addr;
-
-	return link && link->sll_family == AF_PACKET && link->sll_hatype == ARPHRD_ETHER ? link
-											 : NULL;
-}
-
 /* Bridges and bonds have no permanent address. systemd derives theirs from the disk, so a copy has the same. */
-static void add_cards(struct machine_facts *f, const struct ifaddrs *all, unsigned int flags)
+static void add_card(struct machine_facts *f, const char *name)
 {
-	for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
-		union {
-			struct ethtool_perm_addr addr;
-			uint8_t room[sizeof(struct ethtool_perm_addr) + HARDWARE_ADDR_MAX];
-		} u = {.addr = {.cmd = ETHTOOL_GPERMADDR, .size = HARDWARE_ADDR_MAX}};
-		struct ifreq request = {.ifr_data = (void *)&u};
+	union {
+		struct ethtool_perm_addr addr;
+		uint8_t room[sizeof(struct ethtool_perm_addr) + HARDWARE_ADDR_MAX];
+	} u = {.addr = {.cmd = ETHTOOL_GPERMADDR, .size = HARDWARE_ADDR_MAX}};
+	struct ifreq request = {.ifr_data = (void *)&u};
 
-		if (!ethernet_of(i) || (i->ifa_flags & flags) != flags)
-			continue;
-		if (!interface_ioctl(i->ifa_name, SIOCETHTOOL, &request) && u.addr.size == ETH_ALEN)
-			add_mac(f, u.room + sizeof(u.addr));
-	}
+	if (!interface_ioctl(name, SIOCETHTOOL, &request) && u.addr.size == ETH_ALEN)
+		add_mac(f, u.room + sizeof(u.addr));
 }
 
-/* The Ethernet interface that has this address, or NULL. */
-static const struct sockaddr_ll *holder_of(const struct ifaddrs *all, const struct ip_addr *addr)
-{
-	char name[IF_NAMESIZE];
-
-	if (ip_is_zero(addr) || interface_of_address("", addr, name, NULL))
-		return NULL;
-	for (const struct ifaddrs *i = all; i; i = i->ifa_next)
-		if (ethernet_of(i) && !strcmp(i->ifa_name, name))
-			return ethernet_of(i);
-	return NULL;
-}
-
-/* Counts the network cards that have all of `card_flags`. false: the kernel did not list the interfaces. */
-static bool read_now(const struct conf *c, unsigned int card_flags, struct machine_facts *f)
+/* false: the kernel did not list the interfaces. */
+static bool read_now(const struct conf *c, bool counts_down_cards, struct machine_facts *f)
 {
 	struct ip_addr addr[] = {[2] = c->wg_endpoint};
 	char text[IP_TEXT_MAX];
-	struct ifaddrs *all;
+	struct snapshot s = {};
 	bool has_card;
 
-	if (sodium_init() < 0 || getifaddrs(&all))
+	if (sodium_init() < 0 || SNAPSHOT_READ(NULL, &s, .links = true, .addrs = true))
 		return false;
 	for (size_t i = 0; i < 2; i++)
 		(void)udp_source_towards(&ip_anywhere[i], &addr[i]); /* zero without a route */
 	*f = (struct machine_facts){"\n"};
 	add_keys(f, c);
-	add_cards(f, all, card_flags);
+	for (size_t i = 0; i < s.link_count; i++)
+		if (s.link[i].has_mac && (s.link[i].is_up || counts_down_cards))
+			add_card(f, s.link[i].name);
 	has_card = strstr(f->text, "\nmac ");
 	for (size_t i = 0; i < sizeof(addr) / sizeof(addr[0]); i++) {
-		const struct sockaddr_ll *link = holder_of(all, &addr[i]);
+		const struct nl_link *link = snapshot_holder(&s, &addr[i]);
 
-		if (link)
+		if (link && link->has_mac)
 			add_fact(f, "ip", ip_text(&addr[i], text));
-		if (link && !has_card)
-			add_mac(f, link->sll_addr);
+		if (link && link->has_mac && !has_card)
+			add_mac(f, link->mac);
 	}
 	/* The default route may have moved to another interface since the facts were recorded. */
-	for (const struct ifaddrs *i = all; i && !has_card && !card_flags; i = i->ifa_next)
-		if (ethernet_of(i))
-			add_mac(f, ethernet_of(i)->sll_addr);
-	freeifaddrs(all);
+	for (size_t i = 0; i < s.link_count && !has_card && counts_down_cards; i++)
+		if (s.link[i].has_mac)
+			add_mac(f, s.link[i].mac);
+	snapshot_done(&s);
 	return true;
 }
 
@@ -187,7 +161,7 @@ bool machine_is_copy(const struct conf *c, char ret_text[MACHINE_TEXT_MAX])
 
 	read_recorded(c, &recorded);
 	/* Cards that are down count here: the daemons may start before the network does. */
-	if (!read_now(c, 0, &now) || !machine_facts_are_copy(&recorded, &now))
+	if (!read_now(c, true, &now) || !machine_facts_are_copy(&recorded, &now))
 		return false;
 	snprintf(
 		ret_text, MACHINE_TEXT_MAX,
@@ -209,7 +183,7 @@ int machine_record(const struct conf *c)
 
 	read_recorded(c, &recorded);
 	/* Unused cards do not count here: the USB link to a BMC has one address in many servers. */
-	if (!read_now(c, IFF_UP, &now) || !is_complete(&now) || !strcmp(recorded.text, now.text))
+	if (!read_now(c, false, &now) || !is_complete(&now) || !strcmp(recorded.text, now.text))
 		return 0;
 	return write_recorded(c, &now);
 }

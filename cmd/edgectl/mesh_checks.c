@@ -19,6 +19,7 @@
 #include "cmd/machine.h"
 #include "edge/forwarder/loader/kernel.h"
 #include "edge/os/interface_of.h"
+#include "edge/os/snapshot.h"
 #include "edge/os/run.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
@@ -132,16 +133,16 @@ int mesh_check_machine(struct err *e)
 /* The Ethernet interfaces that match, separated by commas, as many as fit. */
 static const char *list_interfaces(const char *pattern, char buf[64])
 {
-	struct if_nameindex *all = if_nameindex();
+	struct snapshot s = {};
 	size_t len = 0;
 
 	buf[0] = 0;
-	for (const struct if_nameindex *i = all; i && i->if_name && len + IFNAMSIZ + 2 < 64; i++)
-		if (!fnmatch(pattern, i->if_name, 0) && interface_type(i->if_name) == ARPHRD_ETHER)
+	(void)SNAPSHOT_READ(NULL, &s, .links = true); /* the list is then empty */
+	for (size_t i = 0; i < s.link_count && len + IFNAMSIZ + 2 < 64; i++)
+		if (!fnmatch(pattern, s.link[i].name, 0) && s.link[i].kind == ARPHRD_ETHER)
 			len += (size_t)snprintf(buf + len, 64 - len, "%s%s", len ? ", " : "",
-						i->if_name);
-	if (all)
-		if_freenameindex(all);
+						s.link[i].name);
+	snapshot_done(&s);
 	return buf;
 }
 

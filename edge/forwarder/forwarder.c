@@ -417,6 +417,7 @@ static void free_parts(struct keeper *k)
 	keeper_segment_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);
+	snapshot_done(&k->facts.seen);
 	free(k->facts.ifs);
 	free(k->facts.addressed.at);
 	free(k->vip->entry);
@@ -510,47 +511,23 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 
 /* ---- detach */
 
-static void remove_cb(const struct nl_link *l, void *arg)
-{
-	struct nl_link *links = arg;
-
-	/* The first is the count. */
-	if (links[0].ifindex < KEEPER_IFS_MAX)
-		links[++links[0].ifindex] = *l;
-}
-
 int keeper_detach(const struct keeper_config *cfg, struct err *e)
 {
-	struct keeper_config c = *cfg;
-	struct nl_link *links = calloc(KEEPER_IFS_MAX + 1, sizeof(*links));
-	struct nl_cbs cbs = {.link_cb = remove_cb, .arg = links};
-	struct nl *nl = NULL;
-	int rc;
+	struct keeper k = {.cfg = *cfg};
+	int rc = nl_open(&k.nl, e);
 
-	if (!links)
-		return err_set(e, -ENOMEM, "out of memory");
-	rc = nl_open(&nl, e);
-	if (rc < 0)
-		goto out;
+	if (rc == 0 && (rc = SNAPSHOT_READ(k.nl, &k.facts.seen, .links = true)))
+		err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
 	/* Programs first: it fails while an edgefwd runs, and then nothing is touched. */
-	rc = dp_detach_all(c.pin_dir, e);
-	if (rc < 0)
-		goto out;
-	rc = keeper_routes_remove(nl);
 	if (rc == 0)
-		rc = segment_groups_set(NULL, 0);
+		rc = dp_detach_all(cfg->pin_dir, &k.facts.seen, e);
+	if (rc == 0 && ((rc = keeper_routes_remove(k.nl)) || (rc = segment_groups_set(NULL, 0))))
+		err_set(e, rc, "netlink: %s", strerror(-rc));
 	if (rc == 0)
-		rc = nl_dump_links(nl, NULL, 0, &cbs);
-	if (rc < 0) {
-		(void)err_set(e, rc, "netlink: %s", strerror(-rc));
-		goto out;
-	}
-	for (int i = 1; i <= links[0].ifindex; i++)
-		if (keeper_roles_of(&c, links[i].name) & DP_ROLE_UPLINK)
-			keeper_gw_remove_placeholders(nl, &links[i]);
-	rc = reserved_ports_update(c.socket_path, NULL, NULL, 0, e);
-out:
-	nl_close(nl);
-	free(links);
+		rc = keeper_gw_remove_placeholders(&k);
+	if (rc == 0)
+		rc = reserved_ports_update(cfg->socket_path, NULL, NULL, 0, e);
+	snapshot_done(&k.facts.seen);
+	nl_close(k.nl);
 	return rc;
 }

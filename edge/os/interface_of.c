@@ -2,32 +2,28 @@
 #include "edge/os/interface_of.h"
 
 #include <errno.h>
-#include <ifaddrs.h>
 #include <net/if_arp.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "edge/os/snapshot.h"
+
 int interface_of_address(const char *setting, const struct ip_addr *addr, char ret_name[IFNAMSIZ],
 			 struct err *e)
 {
 	char text[IP_TEXT_MAX];
-	struct ifaddrs *all;
-	bool is_found = false;
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(NULL, &s, .links = true, .addrs = true);
+	const struct nl_link *link = snapshot_holder(&s, addr);
+	bool is_found = link;
 
-	if (getifaddrs(&all))
-		return err_set(e, -errno, "cannot read this machine's addresses: %s",
-			       strerror(errno));
-	for (const struct ifaddrs *i = all; i && !is_found; i = i->ifa_next) {
-		struct ip_addr own = ip_from_sockaddr(i->ifa_addr);
-
-		is_found = ip_equal(&own, addr);
-		if (is_found) /* the name may be a label, such as eth0:1 */
-			snprintf(ret_name, IFNAMSIZ, "%.*s", (int)strcspn(i->ifa_name, ":"),
-				 i->ifa_name);
-	}
-	freeifaddrs(all);
+	if (rc)
+		return err_set(e, rc, "cannot read this machine's addresses: %s", strerror(-rc));
+	if (is_found)
+		memcpy(ret_name, link->name, IFNAMSIZ);
+	snapshot_done(&s);
 	if (is_found)
 		return 0;
 	return err_set(e, -EADDRNOTAVAIL,

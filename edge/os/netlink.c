@@ -60,6 +60,7 @@ static void parse_addr(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*ifa));
 	struct nl_addr out = {.ifindex = (int)ifa->ifa_index,
 			      .peer = netlink_ip(a.of[IFA_ADDRESS], 0),
+			      .metric = netlink_u32(a.of[IFA_RT_PRIORITY]),
 			      .is_permanent = ifa->ifa_flags & IFA_F_PERMANENT,
 			      .is_global = ifa->ifa_scope == RT_SCOPE_UNIVERSE};
 

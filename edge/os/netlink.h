@@ -44,6 +44,7 @@ struct nl_addr {
 	struct ip_addr addr;
 	struct ip_addr peer; /* the other end of a point-to-point device, or else addr */
 	uint8_t bits;	     /* of the 128 */
+	uint32_t metric;
 	bool is_global, is_permanent;
 };
 /* A route with several next hops is reported once for each. */

@@ -3,47 +3,39 @@
 
 #include <fnmatch.h>
 
-#include "edge/os/netlink.h"
+#include "edge/os/snapshot.h"
 
-struct reading {
-	const char (*pattern)[SUBNETS_PATTERN_MAX];
-	size_t pattern_count;
-	struct subnets found;
-};
-
-static bool is_wanted(const struct reading *r, const struct subnet *s)
+static void add(struct subnets *to, const struct subnet *net)
 {
-	const struct subnet *known = subnets_find(&r->found, &s->prefix.addr);
+	const struct subnet *known = subnets_find(to, &net->prefix.addr);
 
-	if (known && known->prefix.bits == s->prefix.bits)
-		return false;
-	for (size_t i = 0; i < r->pattern_count; i++)
-		if (fnmatch(r->pattern[i], s->ifname, 0) == 0)
-			return true;
-	return false;
-}
-
-static void address_cb(const struct nl_addr *a, void *arg)
-{
-	struct subnet s = {.prefix = ip_prefix_of(&a->peer, a->bits), .ifindex = a->ifindex};
-	struct reading *r = arg;
-
-	if (!a->is_global || !ip_is_unicast(&a->peer) || a->bits >= 128 ||
-	    !if_indextoname((unsigned int)a->ifindex, s.ifname))
-		return;
-	if (r->found.count < SUBNETS_MAX && is_wanted(r, &s))
-		r->found.entry[r->found.count++] = s;
+	if (to->count < SUBNETS_MAX && (!known || known->prefix.bits != net->prefix.bits))
+		to->entry[to->count++] = *net;
 }
 
 int subnets_read(const char (*pattern)[SUBNETS_PATTERN_MAX], size_t pattern_count,
 		 struct subnets *ret_subnets)
 {
-	struct reading r = {.pattern = pattern, .pattern_count = pattern_count};
-	int rc = nl_dump_addrs(NULL, 0, &(struct nl_cbs){.addr_cb = address_cb, .arg = &r});
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(NULL, &s, .addrs = true);
 
 	if (rc < 0)
 		return rc;
-	*ret_subnets = r.found;
+	*ret_subnets = (struct subnets){};
+	for (size_t n = 0; n < s.addr_count; n++) {
+		const struct nl_addr *a = &s.addr[n];
+		struct subnet net = {ip_prefix_of(&a->peer, a->bits), .ifindex = a->ifindex};
+		size_t i = 0;
+
+		if (!a->is_global || !ip_is_unicast(&a->peer) || a->bits >= 128 ||
+		    !if_indextoname((unsigned int)a->ifindex, net.ifname))
+			continue;
+		while (i < pattern_count && fnmatch(pattern[i], net.ifname, 0) != 0)
+			i++;
+		if (i < pattern_count)
+			add(ret_subnets, &net);
+	}
+	snapshot_done(&s);
 	return 0;
 }
 

@@ -6,7 +6,7 @@ out=${OUT:-build/std}
 bad=0
 
 pure="gossip/base $(find gossip/core -type d) edge/base edge/model edge/route edge/plan edge/prober edge/verdict edge/forwarder/wanted"
-forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen|nl_.*|module_log'
+forbidden='uv_.*|bpf_.*|sqlite3_.*|clock_gettime|gettimeofday|time|rand|random|getrandom|randombytes.*|socket|send|sendto|sendmsg|sendmmsg|recv|recvfrom|recvmsg|recvmmsg|printf|fprintf|vfprintf|puts|syslog|open|fopen|nl_.*|snapshot_.*|module_log'
 # FILE:SYMBOL of what objects lack, by their names in libc.
 lacks() { nm -A -u "$@" | sed 's/^\([^:]*\): *U */\1:/; s/@.*//; s/:__/:/; s/_chk$//'; }
 objects=()

@@ -20,18 +20,6 @@ static int by_ifindex(const void *a, const void *b)
 	return *(const int *)a - *(const int *)b;
 }
 
-static void address_cb(const struct nl_addr *a, void *arg)
-{
-	struct keeper_ifindexes *set = arg;
-
-	if (!a->is_global || a->ifindex == DP_LOOPBACK_IFINDEX ||
-	    (set->count && set->at[set->count - 1] == a->ifindex))
-		return;
-	if (!ARRAY_GROW(&set->at, set->count, &set->room))
-		return; /* the next change of an address tries again */
-	set->at[set->count++] = a->ifindex;
-}
-
 static void review(struct keeper *k, int ifindex)
 {
 	struct nl_link l;
@@ -43,12 +31,17 @@ static void review(struct keeper *k, int ifindex)
 static void read_addresses(struct keeper *k)
 {
 	struct keeper_ifindexes now = {}, old = k->facts.addressed;
-	struct nl_cbs cbs = {.addr_cb = address_cb, .arg = &now};
+	struct snapshot s = {};
 
-	if (nl_dump_addrs(k->nl, 0, &cbs) < 0) {
-		free(now.at); /* keeper_own_addrs() reports the same failure */
-		return;
-	}
+	k->host->addrs_err = SNAPSHOT_READ(k->nl, &s, .addrs = true);
+	if (k->host->addrs_err)
+		return; /* keeper_own_addrs() reports it */
+	snapshot_done(&k->facts.seen);
+	k->facts.seen = s;
+	for (size_t i = 0; i < s.addr_count; i++)
+		if (s.addr[i].is_global && s.addr[i].ifindex != DP_LOOPBACK_IFINDEX &&
+		    ARRAY_GROW(&now.at, now.count, &now.room))
+			now.at[now.count++] = s.addr[i].ifindex;
 	if (now.count)
 		qsort(now.at, now.count, sizeof(int), by_ifindex);
 	k->facts.addressed = now;

@@ -163,28 +163,21 @@ void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n)
 		look(k, &k->facts.gw[i]);
 }
 
-struct placeholders {
-	struct ip_addr addr[KEEPER_GATEWAYS_MAX];
-	size_t count;
-	const struct nl_link *link;
-};
-
-static void collect_cb(const struct nl_neigh *n, void *arg)
+int keeper_gw_remove_placeholders(struct keeper *k)
 {
-	struct placeholders *p = arg;
+	for (size_t i = 0; i < k->facts.seen.link_count; i++) {
+		const struct nl_link *l = &k->facts.seen.link[i];
+		struct snapshot s = {};
 
-	if (n->ifindex == p->link->ifindex && n->has_mac && !(n->state & NUD_PERMANENT) &&
-	    memcmp(n->mac, p->link->mac, 6) == 0 && p->count < KEEPER_GATEWAYS_MAX)
-		p->addr[p->count++] = n->addr;
-}
-
-void keeper_gw_remove_placeholders(struct nl *nl, const struct nl_link *l)
-{
-	struct placeholders p = {.link = l};
-	struct nl_cbs cbs = {.neigh_cb = collect_cb, .arg = &p};
-
-	if (!l->has_mac || nl_dump_neighs(nl, l->ifindex, &cbs) < 0)
-		return;
-	for (size_t i = 0; i < p.count; i++)
-		(void)nl_neigh_del(nl, l->ifindex, &p.addr[i]); /* it may have found its MAC */
+		if (!l->has_mac || !(keeper_roles_of(&k->cfg, l->name) & DP_ROLE_UPLINK) ||
+		    SNAPSHOT_READ(k->nl, &s, .neighs_of = l->ifindex))
+			continue;
+		/* A deletion fails only if the interface has gone. */
+		for (size_t n = 0; n < s.neigh_count; n++)
+			if (s.neigh[n].has_mac && !(s.neigh[n].state & NUD_PERMANENT) &&
+			    !memcmp(s.neigh[n].mac, l->mac, 6))
+				(void)nl_neigh_del(k->nl, l->ifindex, &s.neigh[n].addr);
+		snapshot_done(&s);
+	}
+	return 0;
 }

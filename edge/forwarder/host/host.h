@@ -6,8 +6,7 @@
 #include "edge/forwarder/wanted/facts.h"
 #include "edge/ipc/server.h"
 
-#define KEEPER_IFS_MAX 4096 /* interfaces with a role; more are named in the log and left alone */
-#define KEEPER_TOLD_MAX 64  /* unfit interfaces that are logged only once */
+#define KEEPER_TOLD_MAX 64 /* unfit interfaces that are logged only once */
 /* Seconds until none of its programs runs, and until none of its entries counts: it noted connections that live elsewhere there, too
  * (DP_IDLE_TCP_S). */
 #define KEEPER_OLDER_RUNS_S 10
@@ -38,6 +37,7 @@ struct keeper {
 struct keeper_host {
 	int told[KEEPER_TOLD_MAX]; /* matched, and no Ethernet */
 	size_t told_next;
+	int addrs_err;			 /* of the last reading of the addresses */
 	struct ip_addr far_address[2];	 /* IPv4 and IPv6: only a default route leads there */
 	char bypass[KEEPER_TROUBLE_MAX]; /* which replies no program sees, "" = none */
 	uint32_t older_ticks;		 /* since our programs replaced those without dp_young */
@@ -69,7 +69,7 @@ int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int 
 void keeper_gw_retarget(struct keeper *k);
 void keeper_gw_tick(struct keeper *k);
 void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n);
-void keeper_gw_remove_placeholders(struct nl *nl, const struct nl_link *l);
+int keeper_gw_remove_placeholders(struct keeper *k);
 
 /* front_watch.c */
 void keeper_front_look(struct keeper *k, struct keeper_if *i);

@@ -12,6 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define KEEPER_IFS_MAX 4096 /* interfaces with a role; more are named in the log and left alone */
+
 static bool is_exact(const char *pattern)
 {
 	return !strpbrk(pattern, "*?[");
@@ -295,21 +297,18 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 		attach(k, i);
 }
 
-static void seen_cb(const struct nl_link *l, void *arg)
-{
-	keeper_if_event(l, arg);
-}
-
 static int scan(struct keeper *k)
 {
-	struct nl_cbs cbs = {.link_cb = seen_cb, .arg = k};
-
-	for (size_t i = 0; i < k->facts.if_count; i++)
-		k->facts.ifs[i].is_seen = false;
-	int rc = nl_dump_links(k->nl, NULL, 0, &cbs);
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(k->nl, &s, .links = true);
 
 	if (rc < 0)
 		return rc;
+	for (size_t i = 0; i < k->facts.if_count; i++)
+		k->facts.ifs[i].is_seen = false;
+	for (size_t i = 0; i < s.link_count; i++)
+		keeper_if_event(&s.link[i], k);
+	snapshot_done(&s);
 	for (size_t i = k->facts.if_count; i-- > 0;)
 		if (!k->facts.ifs[i].is_seen)
 			forget(k, &k->facts.ifs[i]);

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "edge/os/snapshot.h"
+
 /* A public interface gets its TC program before its XDP program: a verdict must not come before its reader. A row is for
  * interfaces that have of the roles `asked` just `has`. */
 static const struct tc_hook {
@@ -247,7 +249,7 @@ static bool belongs_to(uint32_t prog_id, const uint32_t *map_id, size_t map_coun
 	return false;
 }
 
-int dp_detach_all(const char *pin_dir, struct err *e)
+int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *e)
 {
 	uint32_t map_id[DP_PINNED_MAX];
 	bool is_there = access(pin_dir, F_OK) == 0;
@@ -257,10 +259,9 @@ int dp_detach_all(const char *pin_dir, struct err *e)
 	if (is_there && lock_fd < 0)
 		return lock_fd;
 	size_t map_count = dp_pin_map_ids(pin_dir, map_id, DP_PINNED_MAX);
-	struct if_nameindex *ifs = if_nameindex();
 
-	for (struct if_nameindex *i = ifs; i && i->if_index; i++) {
-		int ifindex = (int)i->if_index;
+	for (size_t i = 0; i < host->link_count; i++) {
+		int ifindex = host->link[i].ifindex;
 
 		dp_xdp_unlink(pin_dir, ifindex);
 		for (size_t p = 0; p < 2; p++) {
@@ -275,8 +276,6 @@ int dp_detach_all(const char *pin_dir, struct err *e)
 		dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
 		dp_clsact_drop(pin_dir, ifindex);
 	}
-	if (ifs)
-		if_freenameindex(ifs);
 	dp_pin_remove(pin_dir);
 	if (lock_fd >= 0)
 		close(lock_fd);

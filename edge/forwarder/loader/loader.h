@@ -52,6 +52,7 @@ enum dp_xdp { DP_XDP_AUTO, DP_XDP_NATIVE, DP_XDP_GENERIC, DP_XDP_OFF };
 
 struct dp_loader;
 struct dp_kernel;
+struct snapshot;
 
 struct dp_config {
 	const char *pin_dir;
@@ -147,9 +148,9 @@ uint64_t dp_edged_beat(const struct dp_loader *d);
 int dp_trace(struct dp_loader *d, const uint8_t *frame, size_t bytes, struct dp_trace *ret_trace);
 void dp_fds(const struct dp_loader *d, struct dp_fds *ret_fds);
 void dp_close(struct dp_loader *d); /* leaves everything attached and pinned */
-/* edgefwd --detach: remove our filters from all interfaces of this network namespace, all links and pins of pin_dir.
+/* edgefwd --detach: remove our filters from the interfaces in `host`, all links and pins of pin_dir.
  * Nothing there is no error. -EBUSY while an edgefwd runs on it. */
-int dp_detach_all(const char *pin_dir, struct err *e);
+int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *e);
 
 /* The last warnings of libbpf and the kernel's verifier, "" if none; forgotten when read. */
 const char *dp_libbpf_text(void);

@@ -62,26 +62,15 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 
 /* ---- facts */
 
-static void addr_cb(const struct nl_addr *a, void *arg)
+static struct ip_addr mesh_address(const struct keeper_facts *f, uint8_t family)
 {
-	struct keeper *k = arg;
-	struct ip_addr *slot = &k->paths->mesh_found[!ip_is_v4(&a->addr)];
+	const struct keeper_if *mesh = keeper_if_mesh(f);
 
-	if (a->is_global && ip_is_zero(slot))
-		*slot = a->addr;
-}
-
-static void find_mesh_addrs(struct keeper *k, const struct keeper_if *mesh)
-{
-	struct nl_cbs cbs = {.addr_cb = addr_cb, .arg = k};
-
-	memset(k->paths->mesh_found, 0, sizeof(k->paths->mesh_found));
-	if (k->cfg.mesh_addr_count) {
-		for (size_t i = 0; i < k->cfg.mesh_addr_count; i++)
-			k->paths->mesh_found[!ip_is_v4(&k->cfg.mesh_addr[i])] = k->cfg.mesh_addr[i];
-	} else if (mesh) {
-		(void)nl_dump_addrs(k->nl, mesh->ifindex, &cbs); /* none found: no address */
-	}
+	for (size_t i = 0; i < f->cfg->mesh_addr_count; i++)
+		if (ip_is_v4(&f->cfg->mesh_addr[i]) == (family == AF_INET))
+			return f->cfg->mesh_addr[i];
+	return mesh && !f->cfg->mesh_addr_count ? keeper_address_of(f, mesh->ifindex, family)
+						: (struct ip_addr){};
 }
 
 /* XDP handles tunnels only where every frame it sees is one packet with a finished checksum: natively. */
@@ -161,13 +150,12 @@ void keeper_host_update(struct keeper *k)
 	keeper_own_routes(k, is_due);
 	keeper_own_addrs(k);
 	keeper_gw_retarget(k);
-	find_mesh_addrs(k, mesh);
 	const struct keeper_if *up = keeper_uplink_main(k);
 
 	h.mesh_ifindex = mesh ? (uint32_t)mesh->ifindex : 0;
 	h.mesh_mtu = mesh ? (uint16_t)(mesh->mtu < UINT16_MAX ? mesh->mtu : UINT16_MAX) : 0;
-	memcpy(h.mesh_addr4, k->paths->mesh_found[0].b, 16);
-	memcpy(h.mesh_addr6, k->paths->mesh_found[1].b, 16);
+	memcpy(h.mesh_addr4, mesh_address(&k->facts, AF_INET).b, 16);
+	memcpy(h.mesh_addr6, mesh_address(&k->facts, AF_INET6).b, 16);
 	h.uplink_ifindex = up ? (uint32_t)up->ifindex : 0;
 	h.uplink_mtu = up ? (uint32_t)up->mtu : 0;
 	memset(h.uplink_mac, 0, sizeof(h.uplink_mac));

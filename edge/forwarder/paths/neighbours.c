@@ -29,10 +29,9 @@ struct keeper_l2 {
 	uint32_t count; /* nodes; 0: no fabric */
 	struct dp_l2 *is;
 	struct hop *hop;
-	struct nl_neigh *neigh;
-	size_t neigh_count, neigh_room;
-	uint32_t next;	/* where the last call ran out of questions */
-	uint32_t known; /* logged */
+	struct snapshot seen; /* during an update: the neighbours, sorted by address */
+	uint32_t next;	      /* where the last call ran out of questions */
+	uint32_t known;	      /* logged */
 };
 
 int keeper_l2_open(struct keeper *k)
@@ -46,9 +45,7 @@ int keeper_l2_open(struct keeper *k)
 		return 0;
 	l->is = calloc(l->count, sizeof(*l->is));
 	l->hop = calloc(l->count, sizeof(*l->hop));
-	l->neigh_room = l->count + 64;
-	l->neigh = calloc(l->neigh_room, sizeof(*l->neigh));
-	if (!l->is || !l->hop || !l->neigh)
+	if (!l->is || !l->hop)
 		return -ENOMEM;
 	/* Of an earlier run: it holds until the first look. */
 	for (uint32_t i = 0; i < l->count; i++)
@@ -62,17 +59,8 @@ void keeper_l2_close(struct keeper *k)
 		return;
 	free(k->paths->l2->is);
 	free(k->paths->l2->hop);
-	free(k->paths->l2->neigh);
 	free(k->paths->l2);
 	k->paths->l2 = NULL;
-}
-
-static void neigh_cb(const struct nl_neigh *n, void *arg)
-{
-	struct keeper_l2 *l = arg;
-
-	if (l->neigh_count < l->neigh_room)
-		l->neigh[l->neigh_count++] = *n;
 }
 
 static int by_addr(const void *a, const void *b)
@@ -82,12 +70,11 @@ static int by_addr(const void *a, const void *b)
 	return memcmp(x->addr.b, y->addr.b, sizeof(x->addr.b));
 }
 
-static const struct nl_neigh *find(const struct keeper_l2 *l, const uint8_t addr[16])
+static const struct nl_neigh *find(const struct snapshot *s, const struct ip_addr *addr)
 {
-	struct nl_neigh key = {};
+	struct nl_neigh key = {.addr = *addr};
 
-	memcpy(key.addr.b, addr, sizeof(key.addr.b));
-	return bsearch(&key, l->neigh, l->neigh_count, sizeof(*l->neigh), by_addr);
+	return s->neigh ? bsearch(&key, s->neigh, s->neigh_count, sizeof(key), by_addr) : NULL;
 }
 
 static void put(struct keeper *k, uint32_t idx, const struct dp_l2 *want)
@@ -142,7 +129,7 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 		return;
 	}
 	hop = hop_to(k, mesh, idx, &addr, left);
-	n = ip_is_zero(hop) ? NULL : find(k->paths->l2, hop->b);
+	n = ip_is_zero(hop) ? NULL : find(&k->paths->l2->seen, hop);
 	if (n && n->has_mac && (n->state & USABLE)) {
 		memcpy(want.addr, addr.b, sizeof(want.addr));
 		memcpy(want.dst, n->mac, sizeof(want.dst));
@@ -159,7 +146,6 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 
 void keeper_l2_update(struct keeper *k)
 {
-	struct nl_cbs cbs = {.neigh_cb = neigh_cb, .arg = k->paths->l2};
 	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	struct keeper_l2 *l = k->paths->l2;
 	struct dp_l2 none = {};
@@ -170,18 +156,19 @@ void keeper_l2_update(struct keeper *k)
 		return;
 	const struct dp_node *nodes = dp_nodes(k->dp, &count);
 
-	l->neigh_count = 0;
 	if (!mesh || !mesh->is_up || !mesh->has_mac || !nodes) {
 		for (uint32_t i = 0; i < l->count; i++)
 			put(k, i, &none);
-	} else if (nl_dump_neighs(k->nl, mesh->ifindex, &cbs) == 0) {
-		qsort(l->neigh, l->neigh_count, sizeof(*l->neigh), by_addr);
+	} else if (SNAPSHOT_READ(k->nl, &l->seen, .neighs_of = mesh->ifindex) == 0) {
+		if (l->seen.neigh)
+			qsort(l->seen.neigh, l->seen.neigh_count, sizeof(*l->seen.neigh), by_addr);
 		/* Round and round, so that each node gets its turn to be asked for. */
 		uint32_t first = l->next < l->count ? l->next : 0;
 
 		for (uint32_t i = 0; i < l->count; i++)
 			look(k, mesh, (first + i) % l->count, &nodes[(first + i) % l->count],
 			     &left);
+		snapshot_done(&l->seen);
 	}
 	for (uint32_t i = 0; i < l->count; i++)
 		known += l->is[i].ifindex != 0;

@@ -9,9 +9,8 @@ struct keeper_paths {
 	int uplinks_err;	/* logged already */
 	size_t working_uplinks; /* logged already */
 	struct keeper_l2 *l2;
-	const char *site_fault;	      /* why the site interface is not used, or NULL */
-	int mesh_default_err[2];      /* logged already */
-	struct ip_addr mesh_found[2]; /* addresses of the mesh device, IPv4 and IPv6; zero = none */
+	const char *site_fault;	 /* why the site interface is not used, or NULL */
+	int mesh_default_err[2]; /* logged already */
 };
 
 /* host.c */

@@ -90,12 +90,6 @@ static bool is_strict(const struct keeper_if *i)
 	return (all > own ? all : own) == 1;
 }
 
-static void address_cb(const struct nl_addr *a, void *arg)
-{
-	if (a->is_global && ip_is_v4(&a->addr) && ip_is_zero(arg))
-		*(struct ip_addr *)arg = a->addr;
-}
-
 static void hop_cb(const struct nl_route *r, void *arg)
 {
 	int *ifindex = arg;
@@ -107,11 +101,10 @@ static void hop_cb(const struct nl_route *r, void *arg)
 /* Do packets from the interface's own address take it to any destination, as on a cloud's second NIC? */
 static bool has_own_default(struct keeper *k, int ifindex)
 {
-	struct ip_addr addr = {};
-	struct nl_cbs addrs = {.addr_cb = address_cb, .arg = &addr};
+	struct ip_addr addr = keeper_address_of(&k->facts, ifindex, AF_INET);
 	struct nl_cbs hops = {.route_cb = hop_cb, .arg = &ifindex};
 
-	return nl_dump_addrs(k->nl, ifindex, &addrs) == 0 && !ip_is_zero(&addr) &&
+	return !ip_is_zero(&addr) &&
 	       nl_route_match(k->nl, 0, &addr, &k->host->far_address[0], &hops) == 0 && !ifindex;
 }
 
@@ -143,29 +136,28 @@ static bool is_expected_on_mesh(struct keeper *k, const struct dp_host *h)
  * learned from router advertisements. It spares those of interfaces with accept_ra = 2. */
 static int enable_lookups6(void)
 {
-	struct if_nameindex *ifs = if_nameindex();
-	int rc = 0;
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(NULL, &s, .links = true);
+	size_t raised = 0;
 
-	if (!ifs)
-		return -errno;
-	for (struct if_nameindex *i = ifs; i->if_name; i++) {
-		int set_rc = -ENOENT;
+	for (size_t i = 0; i < s.link_count; i++) {
+		const char *name = s.link[i].name;
 
-		if (keeper_sysctl_get("ipv6/conf", i->if_name, "accept_ra") == ACCEPT_RA_AS_HOST)
-			set_rc = keeper_sysctl_set("ipv6/conf", i->if_name, "accept_ra",
-						   ACCEPT_RA_ALWAYS);
-		if (set_rc < 0)
-			i->if_index = 0; /* it needs no restoring */
-		if (set_rc < 0 && set_rc != -ENOENT)
+		if (keeper_sysctl_get("ipv6/conf", name, "accept_ra") != ACCEPT_RA_AS_HOST)
+			continue;
+		int set_rc = keeper_sysctl_set("ipv6/conf", name, "accept_ra", ACCEPT_RA_ALWAYS);
+
+		if (set_rc == 0)
+			s.link[raised++] = s.link[i];
+		else if (set_rc != -ENOENT)
 			rc = set_rc;
 	}
 	if (rc == 0)
 		rc = keeper_sysctl_set("ipv6/conf", "lo", "forwarding", 1);
-	for (const struct if_nameindex *i = ifs; i->if_name; i++)
-		if (i->if_index) /* fails only if the interface has gone */
-			(void)keeper_sysctl_set("ipv6/conf", i->if_name, "accept_ra",
-						ACCEPT_RA_AS_HOST);
-	if_freenameindex(ifs);
+	for (size_t i = 0; i < raised; i++) /* fails only if the interface has gone */
+		(void)keeper_sysctl_set("ipv6/conf", s.link[i].name, "accept_ra",
+					ACCEPT_RA_AS_HOST);
+	snapshot_done(&s);
 	return rc;
 }
 

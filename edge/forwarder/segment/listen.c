@@ -11,21 +11,6 @@
 #define NEIGHBOURS_MAX 16 /* that are probed in addition to the gateways */
 #define FRAMES_MAX 256	  /* that are read at a time */
 
-struct asking {
-	int fd;
-	struct dp_segment_vip from;
-	size_t count;
-};
-
-static void probe_cb(const struct nl_neigh *n, void *arg)
-{
-	struct asking *a = arg;
-
-	if (n->ifindex == (int)a->from.ifindex && ip_is_unicast(&n->addr) &&
-	    a->count++ < NEIGHBOURS_MAX)
-		(void)segment_probe(a->fd, &n->addr, &a->from);
-}
-
 static void ping_all_nodes(uint32_t ifindex)
 {
 	struct sockaddr_in6 to = {.sin6_family = AF_INET6,
@@ -45,16 +30,21 @@ void segment_solicit(struct keeper *k, int fd, const struct keeper_if *i)
 	struct sockaddr_ll link = {.sll_family = AF_PACKET,
 				   .sll_protocol = htons(ETH_P_ALL),
 				   .sll_ifindex = i->ifindex};
-	struct asking a = {.fd = fd, .from.ifindex = (uint32_t)i->ifindex};
+	struct dp_segment_vip from = {.ifindex = (uint32_t)i->ifindex};
+	struct snapshot s = {};
 
-	memcpy(a.from.mac, i->mac, sizeof(a.from.mac));
+	memcpy(from.mac, i->mac, sizeof(from.mac));
 	if (bind(fd, (struct sockaddr *)&link, sizeof(link)))
 		return;
 	for (size_t n = 0; n < k->facts.gw_count; n++)
 		if (k->facts.gw[n].ifindex == i->ifindex)
-			(void)segment_probe(fd, &k->facts.gw[n].addr, &a.from);
-	(void)nl_dump_neighs(k->nl, i->ifindex, &(struct nl_cbs){.neigh_cb = probe_cb, .arg = &a});
-	ping_all_nodes(a.from.ifindex);
+			(void)segment_probe(fd, &k->facts.gw[n].addr, &from);
+	(void)SNAPSHOT_READ(k->nl, &s, .neighs_of = i->ifindex);
+	for (size_t n = 0, count = 0; n < s.neigh_count; n++)
+		if (ip_is_unicast(&s.neigh[n].addr) && count++ < NEIGHBOURS_MAX)
+			(void)segment_probe(fd, &s.neigh[n].addr, &from);
+	snapshot_done(&s);
+	ping_all_nodes(from.ifindex);
 }
 
 /* Other protocols prove nothing: a switch sends STP and LLDP also on a port that it blocks. */

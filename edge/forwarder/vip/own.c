@@ -94,24 +94,29 @@ static void put_rule(struct rules *to, const struct nl_rule *r)
 		to->over++;
 }
 
-static bool is_rule_same(const struct nl_rule *a, const struct nl_rule *b)
+static bool has_rule(const struct nl_rule *list, size_t count, const struct nl_rule *r)
 {
-	return a->family == b->family && a->table == b->table && a->dst_bits == b->dst_bits &&
-	       a->priority == b->priority && ip_equal(&a->dst, &b->dst) && !strcmp(a->iif, b->iif);
-}
-
-static bool has_rule(const struct rules *in, const struct nl_rule *r)
-{
-	for (size_t i = 0; i < in->count; i++)
-		if (is_rule_same(&in->rule[i], r))
+	for (size_t i = 0; i < count; i++)
+		if (list[i].is_own && list[i].family == r->family && list[i].table == r->table &&
+		    list[i].dst_bits == r->dst_bits && list[i].priority == r->priority &&
+		    ip_equal(&list[i].dst, &r->dst) && !strcmp(list[i].iif, r->iif))
 			return true;
 	return false;
 }
 
-static void rule_cb(const struct nl_rule *r, void *arg)
+static int set_rules(struct nl *nl, const struct nl_rule *want, size_t count)
 {
-	if (r->is_own)
-		put_rule(arg, r);
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(nl, &s, .rules = true);
+
+	for (size_t i = 0; rc == 0 && i < s.rule_count; i++)
+		if (s.rule[i].is_own && !has_rule(want, count, &s.rule[i]))
+			rc = nl_rule_del(nl, &s.rule[i]);
+	for (size_t i = 0; rc == 0 && i < count; i++)
+		if (!has_rule(s.rule, s.rule_count, &want[i]))
+			rc = nl_rule_add(nl, &want[i]);
+	snapshot_done(&s);
+	return rc;
 }
 
 static void want_rules(const struct keeper *k, const char *iif, struct rules *to)
@@ -123,6 +128,7 @@ static void want_rules(const struct keeper *k, const char *iif, struct rules *to
 				    .table = KEEPER_OWN_TABLE,
 				    .dst_bits = (uint8_t)(is_v4 ? p->bits - 96 : p->bits),
 				    .priority = KEEPER_OWN_PRIORITY,
+				    .is_own = true,
 				    .dst = p->addr};
 
 		snprintf(r.iif, sizeof(r.iif), "%s", iif);
@@ -132,8 +138,7 @@ static void want_rules(const struct keeper *k, const char *iif, struct rules *to
 
 void keeper_own_rules(struct keeper *k)
 {
-	struct nl_cbs cbs = {.rule_cb = rule_cb};
-	struct rules want = {}, have = {};
+	struct rules want = {};
 	bool has_vip = false;
 
 	for (size_t i = 0; i < k->vip->count && !has_vip; i++)
@@ -155,15 +160,8 @@ void keeper_own_rules(struct keeper *k)
 			   "bridges cannot reach VIPs\"",
 			   want.over);
 	k->vip->own_over = want.over;
-	cbs.arg = &have;
-	int rc = nl_dump_rules(k->nl, &cbs);
+	int rc = set_rules(k->nl, want.rule, want.count);
 
-	for (size_t i = 0; rc == 0 && i < have.count; i++)
-		if (!has_rule(&want, &have.rule[i]))
-			rc = nl_rule_del(k->nl, &have.rule[i]);
-	for (size_t i = 0; rc == 0 && i < want.count; i++)
-		if (!has_rule(&have, &want.rule[i]))
-			rc = nl_rule_add(k->nl, &want.rule[i]);
 	if (rc < 0 && rc != k->vip->own_rules_err)
 		keeper_log("warn", "own_rules_failed", "text=\"%s\"", strerror(-rc));
 	k->vip->own_rules_err = rc;
@@ -185,65 +183,46 @@ void keeper_own_split(struct nl *nl)
 
 int keeper_own_remove(struct nl *nl)
 {
-	int rc = 0;
-
-	for (bool is_moving = true; is_moving && rc == 0;) {
-		struct rules have = {};
-		struct nl_cbs cbs = {.rule_cb = rule_cb, .arg = &have};
-
-		rc = nl_dump_rules(nl, &cbs);
-		for (size_t i = 0; rc == 0 && i < have.count; i++)
-			rc = nl_rule_del(nl, &have.rule[i]);
-		is_moving = have.over;
-	}
-	return rc;
+	return set_rules(nl, NULL, 0);
 }
 
 /* ---- addresses */
 
-struct addrs {
-	struct dp_own slot[DP_OWN_SLOTS];
-	size_t over;
-};
-
-static void addr_cb(const struct nl_addr *a, void *arg)
+/* False: all slots that the address may take are in use. */
+static bool place(struct ip_addr slot[DP_OWN_SLOTS], const struct ip_addr *addr)
 {
-	struct addrs *to = arg;
-	uint32_t first = dp_vip_slot(a->addr.b);
-
-	if (!a->is_global)
-		return;
 	for (uint32_t i = 0; i < DP_OWN_TRIES; i++) {
-		struct dp_own *own = &to->slot[(first + i) & (DP_OWN_SLOTS - 1)];
+		struct ip_addr *own = &slot[(dp_vip_slot(addr->b) + i) & (DP_OWN_SLOTS - 1)];
 
-		if (!memcmp(own->addr, a->addr.b, sizeof(own->addr)))
-			return; /* on two interfaces */
-		if (ip_is_zero((const struct ip_addr *)own->addr)) {
-			memcpy(own->addr, a->addr.b, sizeof(own->addr));
-			return;
-		}
+		if (ip_is_zero(own))
+			*own = *addr;
+		if (ip_equal(own, addr))
+			return true;
 	}
-	to->over++;
+	return false;
 }
 
 void keeper_own_addrs(struct keeper *k)
 {
-	struct addrs now = {};
-	struct nl_cbs cbs = {.addr_cb = addr_cb, .arg = &now};
+	struct ip_addr slot[DP_OWN_SLOTS] = {};
+	int rc = k->host->addrs_err;
+	size_t over = 0;
 
 	if (!k->due.addrs)
 		return;
-	int rc = nl_dump_addrs(k->nl, 0, &cbs);
-
+	for (size_t i = 0; i < k->facts.seen.addr_count; i++)
+		over += k->facts.seen.addr[i].is_global &&
+			!place(slot, &k->facts.seen.addr[i].addr);
 	for (uint32_t i = 0; rc == 0 && i < DP_OWN_SLOTS; i++) {
-		struct dp_own old;
+		struct dp_own old, now = {};
 
+		memcpy(now.addr, slot[i].b, sizeof(now.addr));
 		rc = dp_get_own(k->dp, i, &old);
-		if (rc == 0 && memcmp(old.addr, now.slot[i].addr, sizeof(old.addr)))
-			rc = dp_set_own(k->dp, i, &now.slot[i]);
+		if (rc == 0 && memcmp(old.addr, now.addr, sizeof(old.addr)))
+			rc = dp_set_own(k->dp, i, &now);
 	}
-	if (rc < 0 || now.over)
-		keeper_log("warn", "own_addresses", "over=%zu text=\"%s\"", now.over,
+	if (rc < 0 || over)
+		keeper_log("warn", "own_addresses", "over=%zu text=\"%s\"", over,
 			   rc < 0 ? strerror(-rc)
 				  : "this node has too many addresses; VIP traffic from the extra "
 				    "ones is routed normally");

@@ -147,3 +147,15 @@ size_t keeper_gw_index(const struct keeper_facts *f, int ifindex, const struct i
 		i++;
 	return i;
 }
+
+struct ip_addr keeper_address_of(const struct keeper_facts *f, int ifindex, uint8_t family)
+{
+	for (size_t i = 0; i < f->seen.addr_count; i++) {
+		const struct nl_addr *a = &f->seen.addr[i];
+
+		if (a->ifindex == ifindex && a->is_global &&
+		    ip_is_v4(&a->addr) == (family == AF_INET))
+			return a->addr;
+	}
+	return (struct ip_addr){};
+}

@@ -4,7 +4,7 @@
 #define EDGE_FORWARDER_WANTED_FACTS_H
 
 #include "edge/forwarder/forwarder.h"
-#include "edge/os/netlink.h"
+#include "edge/os/snapshot.h"
 
 #define KEEPER_TROUBLE_MAX 224
 #define KEEPER_DEFAULTS_MAX 64 /* default routes looked at */
@@ -66,6 +66,7 @@ struct keeper_facts {
 	const struct keeper_config *cfg;
 	struct keeper_if *ifs; /* those that have a role */
 	size_t if_count, if_room;
+	struct snapshot seen;		   /* the addresses; at removal, the links instead */
 	struct keeper_ifindexes addressed; /* interfaces with a global address */
 	struct nl_route defaults[KEEPER_DEFAULTS_MAX];
 	size_t default_count;
@@ -90,6 +91,8 @@ bool keeper_has_default(const struct keeper_facts *f, int ifindex);
 bool keeper_has_ifindex(const struct keeper_ifindexes *set, int ifindex);
 /* Does the interface have a default route or a global address? */
 bool keeper_is_routed(const struct keeper_facts *f, int ifindex);
+/* The first global address of this family on the interface, or zero. */
+struct ip_addr keeper_address_of(const struct keeper_facts *f, int ifindex, uint8_t family);
 /* Returns gw_count if the gateway is not watched. */
 size_t keeper_gw_index(const struct keeper_facts *f, int ifindex, const struct ip_addr *addr);
 

@@ -16,7 +16,7 @@
 
 #define DUMP_BYTES (1u << 20)
 /* The metric of the addresses that edgefwd puts on the device, which tells them from an operator's. */
-#define ADDR_MARK "238"
+#define ADDR_MARK 238
 #define HEARD_S 180 /* a tunnel in use shakes hands every two minutes */
 
 int mesh_device_link(const char *name, struct err *e)
@@ -140,30 +140,21 @@ static int add_peer(const struct mesh_device *d, const struct mesh_peer *p, stru
 		   d->name, "metric", metric, "proto", proto);
 }
 
-static bool is_configured(const struct mesh_device *d, const char *prefix)
-{
-	char text[IP_TEXT_MAX + 4];
-
-	for (size_t i = 0; i < d->addr_count; i++)
-		if (!strcmp(prefix, host_prefix(&d->addr[i], text)))
-			return true;
-	return false;
-}
-
 /* An address that was taken out of the configuration may be another node's. */
 static int remove_former_addresses(const struct mesh_device *d, struct err *e)
 {
-	const char *const show[] = {"ip", "-o", "address", "show", "dev", d->name, NULL};
-	char *out = malloc(DUMP_BYTES), *at, *line, prefix[64], metric[16];
-	int rc = out ? run_program(show, NULL, out, DUMP_BYTES, e)
-		     : err_set(e, -ENOMEM, "out of memory");
+	struct snapshot s = {};
+	int ifindex = (int)if_nametoindex(d->name), rc = SNAPSHOT_READ(NULL, &s, .addrs = true);
+	char prefix[IP_TEXT_MAX + 4];
 
-	for (line = rc ? NULL : strtok_r(out, "\n", &at); line && !rc;
-	     line = strtok_r(NULL, "\n", &at))
-		if (sscanf(line, "%*s %*s %*s %63s metric %15s", prefix, metric) == 2 &&
-		    !strcmp(metric, ADDR_MARK) && !is_configured(d, prefix))
-			rc = RUN(e, "ip", "address", "del", prefix, "dev", d->name);
-	free(out);
+	if (rc)
+		return err_set(e, rc, "cannot read this machine's addresses: %s", strerror(-rc));
+	for (size_t i = 0; i < s.addr_count && !rc; i++)
+		if (s.addr[i].ifindex == ifindex && s.addr[i].metric == ADDR_MARK &&
+		    s.addr[i].bits == 128 && !ip_is_among(&s.addr[i].addr, d->addr, d->addr_count))
+			rc = RUN(e, "ip", "address", "del", host_prefix(&s.addr[i].addr, prefix),
+				 "dev", d->name);
+	snapshot_done(&s);
 	return rc;
 }
 
@@ -180,10 +171,11 @@ static int set_mtu(const struct mesh_device *d, struct err *e)
 
 int mesh_device_make(const struct mesh_device *d, struct err *e)
 {
-	char port[8], addr[IP_TEXT_MAX + 4];
+	char port[8], mark[8], addr[IP_TEXT_MAX + 4];
 	int rc = mesh_device_link(d->name, e);
 
 	snprintf(port, sizeof(port), "%u", d->port);
+	snprintf(mark, sizeof(mark), "%d", ADDR_MARK);
 	if (!rc)
 		rc = mesh_device_set_key(d->name, d->key_file, e);
 	if (!rc && d->port)
@@ -194,7 +186,7 @@ int mesh_device_make(const struct mesh_device *d, struct err *e)
 		rc = mesh_device_allow_ipv6(d->name, e);
 	for (size_t i = 0; i < d->addr_count && !rc; i++)
 		rc = RUN(e, "ip", "address", "replace", host_prefix(&d->addr[i], addr), "dev",
-			 d->name, "metric", ADDR_MARK);
+			 d->name, "metric", mark);
 	if (!rc)
 		rc = remove_former_addresses(d, e);
 	if (!rc)
