@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edge/forwarder/forwarder.c - the loop's side: events and ticks in, the parts called in order. */
 #include "edge/base/log.h"
-#include "edge/forwarder/vip/reserved_ports.h"
 #include "edge/forwarder/internal.h"
 #include "edge/forwarder/loader/kernel.h"
 
@@ -19,24 +18,9 @@
 
 /* ---- events */
 
-static void settle_soon(struct keeper *k)
-{
-	if (!uv_is_active((uv_handle_t *)&k->loop->settle))
-		(void)uv_timer_start(&k->loop->settle, k->loop->settle.timer_cb, SETTLE_MS, 0);
-}
-
 static void settle_cb(uv_timer_t *t)
 {
-	struct keeper *k = t->data;
-
-	keeper_host_update(k);
-	keeper_gw_tick(k);
-	keeper_l2_update(k);
-	keeper_vip_judge(k);
-	keeper_segment_update(k); /* vip_gate may have changed */
-	if (k->due.rules)
-		keeper_own_rules(k);
-	k->due.rules = false;
+	keeper_update(t->data, KEEPER_EVENT);
 }
 
 static void link_cb(const struct nl_link *l, void *arg)
@@ -92,6 +76,7 @@ static void restore_vip_routes(struct keeper *k)
 {
 	if (k->loop->is_vip_route_gone && uv_now(k->uv) - k->loop->repaired_ms >= SETTLE_MS) {
 		k->loop->repaired_ms = uv_now(k->uv);
+		keeper_want(&k->facts, &k->want);
 		keeper_vip_judge(k);
 	}
 	k->loop->is_vip_route_gone = false;
@@ -154,8 +139,8 @@ static void netlink_cb(uv_poll_t *h, int status, int events)
 	scan_if_due(k);
 	if (status < 0) /* libuv takes the socket's error for a bad one, and stops */
 		(void)uv_poll_start(h, UV_READABLE, netlink_cb);
-	if (k->due.update || k->due.routes)
-		settle_soon(k);
+	if ((k->due.update || k->due.routes) && !uv_is_active((uv_handle_t *)&k->loop->settle))
+		(void)uv_timer_start(&k->loop->settle, settle_cb, SETTLE_MS, 0);
 }
 
 /* Programs of another ABI carry the traffic until an edged of ours has filled our maps; then each hook is replaced in place. */
@@ -202,20 +187,6 @@ static void older_tick(struct keeper *k)
 		dp_forget_older(k->dp);
 }
 
-static void ports_tick(struct keeper *k)
-{
-	struct dp_fds fds;
-	struct err e;
-
-	dp_fds(k->dp, &fds);
-	int rc = reserved_ports_update(k->cfg.socket_path, &fds, k->cfg.share, k->cfg.share_count,
-				       &e);
-
-	if (rc && rc != k->vip->ports_err)
-		keeper_log("warn", "ports_not_reserved", "text=\"%s\"", e.text);
-	k->vip->ports_err = rc;
-}
-
 static void tick_cb(uv_timer_t *t)
 {
 	struct keeper *k = t->data;
@@ -225,22 +196,15 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	older_tick(k);
-	ports_tick(k);
 	keeper_if_follow_xdp(k);
 	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
 	else
 		keeper_front_tick(k);
-	keeper_host_update(k); /* sysctls change without an event */
-	keeper_udp_gro_tick(k);
-	keeper_gw_tick(k);
-	keeper_l2_update(k);
-	keeper_vip_judge(k);
-	keeper_segment_update(k); /* the BPF programs may have seen claims */
-	if (k->loop->tick_count % VERIFY_TICKS == 1) {
-		keeper_own_rules(k); /* bridges come and go */
+	k->due.rules |= k->loop->tick_count % VERIFY_TICKS == 1; /* bridges come and go */
+	keeper_update(k, KEEPER_TICK); /* sysctls change without an event */
+	if (k->loop->tick_count % VERIFY_TICKS == 1)
 		keeper_extra_check(k);
-	}
 	k->loop->gone_ticks = keeper_if_mesh(&k->facts) ? 0 : k->loop->gone_ticks + 1;
 	if (k->cfg.lost_cb && k->loop->gone_ticks == LOST_TICKS)
 		k->cfg.lost_cb(k->cfg.lost_arg);
@@ -366,7 +330,7 @@ static int open_parts(struct keeper *k, struct err *e)
 	rc = keeper_if_scan(k);
 	if (rc < 0)
 		return err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
-	keeper_host_update(k);
+	keeper_update(k, KEEPER_START);
 	rc = keeper_if_first_failure(k, e);
 	if (rc == 0)
 		rc = keeper_segment_open(k, e);
@@ -382,7 +346,7 @@ static int open_parts(struct keeper *k, struct err *e)
 					  .gone_cb = gone_cb,
 					  .arg = k};
 
-	dp_fds(k->dp, &sock.fds);
+	sock.fds = *dp_fds(k->dp);
 	return keeper_sock_open(k->uv, &sock, &k->sock, e);
 }
 
@@ -507,27 +471,4 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 		uv_close((uv_handle_t *)&k->segment_timer, handle_closed_cb);
 	}
 	part_closed_cb(k);
-}
-
-/* ---- detach */
-
-int keeper_detach(const struct keeper_config *cfg, struct err *e)
-{
-	struct keeper k = {.cfg = *cfg};
-	int rc = nl_open(&k.nl, e);
-
-	if (rc == 0 && (rc = SNAPSHOT_READ(k.nl, &k.facts.seen, .links = true)))
-		err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
-	/* Programs first: it fails while an edgefwd runs, and then nothing is touched. */
-	if (rc == 0)
-		rc = dp_detach_all(cfg->pin_dir, &k.facts.seen, e);
-	if (rc == 0 && ((rc = keeper_routes_remove(k.nl)) || (rc = segment_groups_set(NULL, 0))))
-		err_set(e, rc, "netlink: %s", strerror(-rc));
-	if (rc == 0)
-		rc = keeper_gw_remove_placeholders(&k);
-	if (rc == 0)
-		rc = reserved_ports_update(cfg->socket_path, NULL, NULL, 0, e);
-	snapshot_done(&k.facts.seen);
-	nl_close(k.nl);
-	return rc;
 }

@@ -28,6 +28,8 @@
 #define KEEPER_METRIC_VIP 100u
 #define KEEPER_METRIC_STALE 2000u
 #define KEEPER_METRIC_MESH 4000000000u
+/* WireGuard's default, which fits 1,500 bytes. Jumbo frames rarely reach another site, so the automatic MTU is never larger. */
+#define MESH_MTU_USUAL 1420u
 
 struct keeper_patterns {
 	const char (*text)[KEEPER_PATTERN_MAX]; /* fnmatch(3); without * ? [ it is an exact name */

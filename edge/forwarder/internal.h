@@ -28,6 +28,10 @@ struct keeper_loop {
 	void *close_arg;
 };
 
+/* changes.c: reads the facts, computes the wanted state and applies the difference. */
+enum keeper_occasion { KEEPER_START, KEEPER_EVENT, KEEPER_TICK };
+void keeper_update(struct keeper *k, enum keeper_occasion occasion);
+
 /* trouble.c: answers FWD_TROUBLE. */
 void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply);
 

@@ -3,7 +3,7 @@
 #ifndef EDGE_FORWARDER_HOST_HOST_H
 #define EDGE_FORWARDER_HOST_HOST_H
 
-#include "edge/forwarder/wanted/facts.h"
+#include "edge/forwarder/wanted/wanted.h"
 #include "edge/ipc/server.h"
 
 #define KEEPER_TOLD_MAX 64 /* unfit interfaces that are logged only once */
@@ -20,10 +20,12 @@ struct keeper {
 	struct nl *nl;
 	struct keeper_sock *sock;
 	struct keeper_facts facts;
+	struct keeper_wanted want;
 	struct {
 		bool scan;		   /* list the links again */
 		bool update;		   /* do not wait for the tick */
 		bool addrs, routes, rules; /* these have changed in the kernel */
+		bool own_routes; /* the kernel may have dropped the copies of a default route */
 	} due;
 	struct keeper_host *host;
 	struct keeper_mesh *mesh;
@@ -53,6 +55,10 @@ void keeper_if_verify(struct keeper *k);
 bool keeper_if_switch(struct keeper *k);
 /* First failure among interfaces that are configured by their exact names. */
 int keeper_if_first_failure(struct keeper *k, struct err *e);
+
+/* read.c */
+void keeper_host_adopt(struct keeper *k);
+void keeper_host_read(struct keeper *k);
 
 /* defaults.c */
 void keeper_defaults_read(struct keeper *k);

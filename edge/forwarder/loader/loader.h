@@ -131,9 +131,12 @@ int dp_set_site(struct dp_loader *d, const struct dp_site *site);
 bool dp_follow_syn_policies(struct dp_loader *d);
 int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2);
 int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2);
-int dp_set_uplink(struct dp_loader *d, uint32_t ifindex,
-		  const struct dp_uplink *up); /* NULL: delete */
-size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX]);
+struct dp_uplink_entry {
+	uint32_t ifindex;
+	struct dp_uplink value;
+};
+/* Deletes all other entries. */
+int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size_t count);
 /* Every slot of dp_local, until a read fails. */
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg);
 int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own);
@@ -146,7 +149,7 @@ uint64_t dp_edged_beat(const struct dp_loader *d);
  * DP_TRACE_FRAME_MAX | -EINVAL: no Ethernet frame */
 #define DP_TRACE_FRAME_MAX 2048
 int dp_trace(struct dp_loader *d, const uint8_t *frame, size_t bytes, struct dp_trace *ret_trace);
-void dp_fds(const struct dp_loader *d, struct dp_fds *ret_fds);
+const struct dp_fds *dp_fds(const struct dp_loader *d);
 void dp_close(struct dp_loader *d); /* leaves everything attached and pinned */
 /* edgefwd --detach: remove our filters from the interfaces in `host`, all links and pins of pin_dir.
  * Nothing there is no error. -EBUSY while an edgefwd runs on it. */

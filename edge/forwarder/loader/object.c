@@ -46,23 +46,25 @@ int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2)
 	return bpf_map_lookup_elem(map_fd(d, "dp_l2"), &node_idx, ret_l2);
 }
 
-int dp_set_uplink(struct dp_loader *d, uint32_t ifindex, const struct dp_uplink *up)
+int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size_t count)
 {
-	int fd = map_fd(d, "dp_uplink");
-
-	return up ? bpf_map_update_elem(fd, &ifindex, up, BPF_ANY)
-		  : bpf_map_delete_elem(fd, &ifindex);
-}
-
-size_t dp_list_uplinks(struct dp_loader *d, uint32_t ret_ifindex[DP_UPLINKS_MAX])
-{
-	int fd = map_fd(d, "dp_uplink");
+	int fd = map_fd(d, "dp_uplink"), rc = 0;
+	uint32_t old[DP_UPLINKS_MAX];
 	size_t n = 0;
 
-	while (n < DP_UPLINKS_MAX &&
-	       bpf_map_get_next_key(fd, n ? &ret_ifindex[n - 1] : NULL, &ret_ifindex[n]) == 0)
+	while (n < DP_UPLINKS_MAX && bpf_map_get_next_key(fd, n ? &old[n - 1] : NULL, &old[n]) == 0)
 		n++;
-	return n;
+	while (rc == 0 && n-- > 0) {
+		size_t i = 0;
+
+		while (i < count && want[i].ifindex != old[n])
+			i++;
+		if (i == count)
+			rc = bpf_map_delete_elem(fd, &old[n]);
+	}
+	for (size_t i = 0; i < count && rc == 0; i++)
+		rc = bpf_map_update_elem(fd, &want[i].ifindex, &want[i].value, BPF_ANY);
+	return rc;
 }
 
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg)
@@ -119,9 +121,9 @@ uint64_t dp_edged_beat(const struct dp_loader *d)
 	return __atomic_load_n(&d->beat->edged_s, __ATOMIC_RELAXED);
 }
 
-void dp_fds(const struct dp_loader *d, struct dp_fds *ret_fds)
+const struct dp_fds *dp_fds(const struct dp_loader *d)
 {
-	*ret_fds = d->fds;
+	return &d->fds;
 }
 
 int dp_prog_fd(const struct dp_loader *d, const char *name)

@@ -1,24 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/paths/host.c - default routes, the uplink, and what struct dp_host says about them. */
+/* edge/forwarder/paths/host.c - applies the wanted default routes, sysctls and map entries. */
 #include "edge/base/log.h"
 #include "edge/forwarder/paths/paths.h"
-#include "edge/forwarder/loader/kernel.h"
-#include "edge/forwarder/vip/vip.h"
 
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
-#include <sys/random.h>
 
-/* ---- default routes */
+#define ACCEPT_RA_AS_HOST 1
+#define ACCEPT_RA_ALWAYS 2
 
-/* With no default of its own a family gets one through the mesh device, for sendto() needs a route. */
-static void keep_mesh_default(struct keeper *k, uint8_t family, const struct keeper_if *mesh)
+static void keep_mesh_default(struct keeper *k, uint8_t family)
 {
-	/* On a fabric the kernel would ask for the client's MAC there and never come to send. */
-	const struct nl_route *best = keeper_default(&k->facts, family);
-	bool is_wanted =
-		mesh && mesh->is_up && !k->cfg.is_fabric && (!best || nl_route_is_own(best));
+	const char *name = family == AF_INET ? "ipv4" : "ipv6";
+	bool is_wanted = k->want.mesh_default[family == AF_INET6];
+	int ifindex = (int)k->want.host.mesh_ifindex;
 	int *logged = &k->paths->mesh_default_err[family == AF_INET6];
 	bool is_there = false;
 
@@ -27,12 +23,11 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 
 		if (r->family != family || !nl_route_is_own(r))
 			continue;
-		if (is_wanted && r->oif == mesh->ifindex && r->metric == KEEPER_METRIC_MESH) {
+		if (is_wanted && r->oif == ifindex && r->metric == KEEPER_METRIC_MESH) {
 			is_there = true;
 			continue;
 		}
 		int rc = nl_route_del(k->nl, r);
-		const char *name = family == AF_INET ? "ipv4" : "ipv6";
 
 		if (rc < 0)
 			keeper_log("warn", "mesh_default_removed", "family=%s text=\"%s\"", name,
@@ -45,61 +40,102 @@ static void keep_mesh_default(struct keeper *k, uint8_t family, const struct kee
 	struct nl_route r = {.family = family,
 			     .kind = RTN_UNICAST,
 			     .protocol = NL_PROTO_INTERNAL,
-			     .oif = mesh->ifindex,
+			     .oif = ifindex,
 			     .metric = KEEPER_METRIC_MESH};
 	int rc = nl_route_add(k->nl, &r);
 
 	if (rc == 0 && k->facts.default_count < KEEPER_DEFAULTS_MAX)
 		k->facts.defaults[k->facts.default_count++] = r; /* its event comes later */
 	if (rc == 0)
-		keeper_log("info", "mesh_default_added", "family=%s if=%s",
-			   family == AF_INET ? "ipv4" : "ipv6", mesh->name);
+		keeper_log("info", "mesh_default_added", "family=%s if=%s", name,
+			   k->cfg.mesh_device);
 	else if (rc != *logged && (family == AF_INET || rc != -EOPNOTSUPP)) /* no IPv6 at all */
-		keeper_log("warn", "mesh_default_failed", "family=%s if=%s text=\"%s\"",
-			   family == AF_INET ? "ipv4" : "ipv6", mesh->name, strerror(-rc));
+		keeper_log("warn", "mesh_default_failed", "family=%s if=%s text=\"%s\"", name,
+			   k->cfg.mesh_device, strerror(-rc));
 	*logged = rc;
+	keeper_want(&k->facts, &k->want);
 }
 
-/* ---- facts */
-
-static struct ip_addr mesh_address(const struct keeper_facts *f, uint8_t family)
+void keeper_defaults_apply(struct keeper *k)
 {
-	const struct keeper_if *mesh = keeper_if_mesh(f);
-
-	for (size_t i = 0; i < f->cfg->mesh_addr_count; i++)
-		if (ip_is_v4(&f->cfg->mesh_addr[i]) == (family == AF_INET))
-			return f->cfg->mesh_addr[i];
-	return mesh && !f->cfg->mesh_addr_count ? keeper_address_of(f, mesh->ifindex, family)
-						: (struct ip_addr){};
+	keep_mesh_default(k, AF_INET);
+	keep_mesh_default(k, AF_INET6);
 }
 
-/* XDP handles tunnels only where every frame it sees is one packet with a finished checksum: natively. */
-static uint32_t fabric_flags(struct keeper *k, const struct keeper_if *mesh)
+/* When IPv6 forwarding is enabled on any interface, the kernel deletes the routes that it has
+ * learned from router advertisements. It spares those of interfaces with accept_ra = 2. */
+static int enable_lookups6(void)
 {
-	uint32_t flags = DP_HOST_FABRIC | DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY;
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(NULL, &s, .links = true);
+	size_t raised = 0;
 
-	if (!k->cfg.is_fabric)
-		mesh = keeper_if_site(&k->facts);
-	if (!mesh || !mesh->is_up || mesh->xdp != DP_XDP_NATIVE)
-		return 0;
-	for (size_t i = 0; i < k->facts.if_count; i++) {
-		const struct keeper_if *f = &k->facts.ifs[i];
+	for (size_t i = 0; i < s.link_count; i++) {
+		const char *name = s.link[i].name;
 
-		if ((f->roles & DP_ROLE_PUBLIC) && f->xdp != DP_XDP_NATIVE)
-			flags &= ~DP_HOST_FABRIC_OUT;
-		/* A driver sends frames of XDP for sure where it has a program of XDP itself. */
-		if ((f->roles & DP_ROLE_UPLINK) && !f->is_extra && f->xdp != DP_XDP_NATIVE)
-			flags &= ~DP_HOST_FABRIC_REPLY;
+		if (keeper_sysctl_get("ipv6/conf", name, "accept_ra") != ACCEPT_RA_AS_HOST)
+			continue;
+		int set_rc = keeper_sysctl_set("ipv6/conf", name, "accept_ra", ACCEPT_RA_ALWAYS);
+
+		if (set_rc == 0)
+			s.link[raised++] = s.link[i];
+		else if (set_rc != -ENOENT)
+			rc = set_rc;
 	}
-	return flags;
+	if (rc == 0)
+		rc = keeper_sysctl_set("ipv6/conf", "lo", "forwarding", 1);
+	for (size_t i = 0; i < raised; i++) /* fails only if the interface has gone */
+		(void)keeper_sysctl_set("ipv6/conf", s.link[i].name, "accept_ra",
+					ACCEPT_RA_AS_HOST);
+	snapshot_done(&s);
+	return rc;
 }
 
-/* Where unassured flows are: for our programs, and for those of a start before this one. */
-static uint32_t flow_flags(const struct keeper *k)
+/* Forwarding on lo forwards nothing, because every packet there already has its route. Setting
+ * ip_forward resets it, so it is looked at again on every tick. */
+void keeper_lookups_apply(struct keeper *k)
 {
-	if (dp_has_older(k->dp) && k->host->older_ticks < KEEPER_OLDER_RUNS_S)
-		return 0;
-	return DP_HOST_YOUNG | (k->host->older_ticks < KEEPER_OLDER_LIFE_S ? 0 : DP_HOST_NOT_OLDER);
+	int rc4 = 0, rc6 = 0, was = k->facts.lookups_err;
+
+	if (k->want.lo_forwarding[0] && keeper_sysctl_get("ipv4/conf", "lo", "forwarding") == 0)
+		rc4 = keeper_sysctl_set("ipv4/conf", "lo", "forwarding", 1);
+	if (k->want.lo_forwarding[1] && keeper_sysctl_get("ipv6/conf", "lo", "forwarding") == 0)
+		rc6 = enable_lookups6();
+	k->facts.lookups_err = rc4 < 0 ? rc4 : rc6;
+	if (k->facts.lookups_err != was)
+		keeper_want(&k->facts, &k->want);
+}
+
+void keeper_uplinks_apply(struct keeper *k)
+{
+	const struct keeper_wanted *w = &k->want;
+	int rc = dp_set_uplinks(k->dp, w->entry, w->entry_count);
+
+	if (w->uplinks > 1 && w->working_uplinks != k->paths->working_uplinks)
+		keeper_log("info", "egress", "uplinks=%zu", w->working_uplinks);
+	k->paths->working_uplinks = w->working_uplinks;
+	if (k->facts.lookups_err)
+		rc = k->facts.lookups_err;
+	if (rc < 0 && rc != k->paths->uplinks_err)
+		keeper_log("error", rc == -E2BIG ? "egress_full" : "egress_failed",
+			   "text=\"replies cannot be routed over several uplinks: %s\"",
+			   strerror(-rc));
+	k->paths->uplinks_err = rc;
+}
+
+void keeper_site_apply(struct keeper *k)
+{
+	const char *name = k->cfg.site_device, *why = k->want.site_fault;
+
+	/* This is written even without a site, because an interface may still have the programs of an earlier run. */
+	if (dp_set_site(k->dp, &k->want.site))
+		k->want.host.flags &= ~DP_HOST_SITE;
+	if (why && why != k->paths->site_fault)
+		keeper_log("warn", "site_unusable", "if=%s text=\"%s; traffic takes WireGuard\"",
+			   name, why);
+	else if (!why && k->paths->site_fault)
+		keeper_log("info", "site_usable", "if=%s", name);
+	k->paths->site_fault = why;
 }
 
 /* For the log: who takes tunnels off and puts them on. */
@@ -112,66 +148,10 @@ static const char *fabric_text(const struct keeper *k, uint32_t flags)
 	return flags & DP_HOST_FABRIC_OUT ? "xdp" : "xdp-in";
 }
 
-void keeper_host_adopt(struct keeper *k)
+void keeper_host_apply(struct keeper *k)
 {
-	/* What an earlier run found out holds until we know better. */
-	if (dp_get_host(k->dp, &k->facts.written) < 0)
-		memset(&k->facts.written, 0, sizeof(k->facts.written));
-	k->facts.written.abi = DP_ABI_VERSION;
-	/* Without the flag an older edgefwd has written this, or one that had not done with it. */
-	if (k->facts.written.flags & DP_HOST_YOUNG)
-		k->host->older_ticks = KEEPER_OLDER_RUNS_S;
-	if (dp_old_abi(k->dp) || dp_has_older(k->dp))
-		k->facts.written.flags &= ~DP_HOST_ALL_PORTS;
-	else if (k->host->is_fresh)
-		k->facts.written.flags |= DP_HOST_ALL_PORTS;
-	if (!k->facts.written
-		     .gre_mark) /* what one program marks, another one lets out, whichever is replaced first */
-		k->facts.written.gre_mark = dp_old_gre_mark(k->dp);
-	while (!k->facts.written.gre_mark)
-		if (getrandom(&k->facts.written.gre_mark, sizeof(k->facts.written.gre_mark), 0) < 0)
-			k->facts.written.gre_mark = (uint32_t)uv_hrtime() | 1;
-	(void)dp_set_host(k->dp, &k->facts.written); /* keeper_host_update tells */
-	k->due.update = k->due.routes = k->due.addrs = true;
-}
+	const struct dp_host h = k->want.host;
 
-void keeper_host_update(struct keeper *k)
-{
-	bool is_due = k->due.routes;
-	struct dp_host h = k->facts.written;
-
-	keeper_defaults_read(k);
-	keeper_extra_update(k);
-	k->due.routes = false;
-	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
-
-	keep_mesh_default(k, AF_INET, mesh);
-	keep_mesh_default(k, AF_INET6, mesh);
-	keeper_own_routes(k, is_due);
-	keeper_own_addrs(k);
-	keeper_gw_retarget(k);
-	const struct keeper_if *up = keeper_uplink_main(k);
-
-	h.mesh_ifindex = mesh ? (uint32_t)mesh->ifindex : 0;
-	h.mesh_mtu = mesh ? (uint16_t)(mesh->mtu < UINT16_MAX ? mesh->mtu : UINT16_MAX) : 0;
-	memcpy(h.mesh_addr4, mesh_address(&k->facts, AF_INET).b, 16);
-	memcpy(h.mesh_addr6, mesh_address(&k->facts, AF_INET6).b, 16);
-	h.uplink_ifindex = up ? (uint32_t)up->ifindex : 0;
-	h.uplink_mtu = up ? (uint32_t)up->mtu : 0;
-	memset(h.uplink_mac, 0, sizeof(h.uplink_mac));
-	if (up && up->has_mac)
-		memcpy(h.uplink_mac, up->mac, 6);
-	h.deliver_ifindex4 = h.deliver_ifindex6 = h.uplink_ifindex;
-	h.flags = fabric_flags(k, mesh) | flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
-	h.flags |= k->facts.written.flags & DP_HOST_ALL_PORTS;
-	keeper_uplinks_update(k, &h);
-	for (size_t i = 0; i < k->facts.if_count; i++)
-		if (k->facts.ifs[i].roles & DP_ROLE_PUBLIC)
-			h.flags |= DP_HOST_EDGE;
-	keeper_site_update(k, &h);
-	if (!dp_kernel_of(k->dp)->has_meta)
-		h.flags |= DP_HOST_NO_META;
-	k->due.update = false;
 	if (memcmp(&h, &k->facts.written, sizeof(h)) == 0)
 		return;
 	int rc = dp_set_host(k->dp, &h);

@@ -14,22 +14,16 @@ struct keeper_paths {
 };
 
 /* host.c */
-void keeper_host_adopt(struct keeper *k);
-void keeper_host_update(struct keeper *k); /* routes, uplink, dp_host */
-
-/* site.c */
-void keeper_site_update(struct keeper *k, struct dp_host *h); /* dp_site and DP_HOST_SITE */
+void keeper_defaults_apply(struct keeper *k);
+void keeper_lookups_apply(struct keeper *k);
+void keeper_uplinks_apply(struct keeper *k);
+void keeper_site_apply(struct keeper *k);
+void keeper_host_apply(struct keeper *k);
 
 /* neighbours.c: a fabric's neighbours; without one nothing. Reads the neighbour table each time: for ticks and
  * settled events. */
 int keeper_l2_open(struct keeper *k);
 void keeper_l2_close(struct keeper *k);
 void keeper_l2_update(struct keeper *k);
-
-/* uplinks.c */
-/* For deliveries to host sockets, and for replies that have no route of their own. NULL = none. */
-const struct keeper_if *keeper_uplink_main(struct keeper *k);
-/* Writes dp_uplink, adds to h->flags and lowers h->uplink_mtu. */
-void keeper_uplinks_update(struct keeper *k, struct dp_host *h);
 
 #endif

@@ -41,15 +41,15 @@ void keeper_routes_migrate(struct nl *nl)
 		keeper_log("error", "routes_not_migrated", "text=\"%s\"", strerror(-rc));
 }
 
-int keeper_routes_remove(struct nl *nl)
+int keeper_routes_remove(struct keeper *k)
 {
 	struct snapshot list = {0};
-	int rc = collect(nl, NL_PROTO_ANNOUNCE, &list);
+	int rc = collect(k->nl, NL_PROTO_ANNOUNCE, &list);
 
 	if (rc == 0)
-		rc = collect(nl, NL_PROTO_INTERNAL, &list);
+		rc = collect(k->nl, NL_PROTO_INTERNAL, &list);
 	for (size_t i = 0; i < list.route_count && rc == 0; i++)
-		rc = nl_route_del(nl, &list.route[i]);
+		rc = nl_route_del(k->nl, &list.route[i]);
 	snapshot_done(&list);
-	return rc < 0 ? rc : keeper_own_remove(nl);
+	return rc;
 }

@@ -14,8 +14,6 @@
 
 #include "bpf/abi/dp_hash.h"
 
-#define RULES_MAX 256 /* each costs every packet that the kernel routes a comparison */
-
 static uint8_t family_of(size_t i)
 {
 	return i ? AF_INET6 : AF_INET;
@@ -61,38 +59,25 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 		keeper_own_rules(k);
 }
 
-void keeper_own_routes(struct keeper *k, bool is_due)
+void keeper_own_routes(struct keeper *k)
 {
 	for (size_t i = 0; i < 2; i++) {
 		const struct nl_route *d = keeper_default(&k->facts, family_of(i));
 		struct nl_route now = d ? *d : (struct nl_route){};
 
 		/* The kernel takes routes away with their interface or address: then the defaults are read again, too. */
-		if (!is_due && is_default_same(&now, &k->vip->own_default[i]))
+		if (!k->due.own_routes && is_default_same(&now, &k->vip->own_default[i]))
 			continue;
 		k->vip->own_default[i] = now;
 		k->vip->own_round[i] = d ? ++k->vip->own_rounds : 0;
 	}
 	for (size_t i = 0; i < k->vip->count; i++)
 		keeper_own_follow(k, &k->vip->entry[i]);
-	if (is_due && k->vip->has_own_rules)
+	if (k->due.own_routes && k->vip->has_own_rules)
 		keeper_own_rules(k); /* a bridge may have come or gone */
 }
 
 /* ---- rules */
-
-struct rules {
-	struct nl_rule rule[RULES_MAX];
-	size_t count, over;
-};
-
-static void put_rule(struct rules *to, const struct nl_rule *r)
-{
-	if (to->count < RULES_MAX)
-		to->rule[to->count++] = *r;
-	else
-		to->over++;
-}
 
 static bool has_rule(const struct nl_rule *list, size_t count, const struct nl_rule *r)
 {
@@ -119,48 +104,21 @@ static int set_rules(struct nl *nl, const struct nl_rule *want, size_t count)
 	return rc;
 }
 
-static void want_rules(const struct keeper *k, const char *iif, struct rules *to)
-{
-	for (size_t i = 0; i < k->cfg.vip_prefix_count; i++) {
-		const struct ip_prefix *p = &k->cfg.vip_prefix[i];
-		bool is_v4 = ip_is_v4(&p->addr);
-		struct nl_rule r = {.family = is_v4 ? AF_INET : AF_INET6,
-				    .table = KEEPER_OWN_TABLE,
-				    .dst_bits = (uint8_t)(is_v4 ? p->bits - 96 : p->bits),
-				    .priority = KEEPER_OWN_PRIORITY,
-				    .is_own = true,
-				    .dst = p->addr};
-
-		snprintf(r.iif, sizeof(r.iif), "%s", iif);
-		put_rule(to, &r);
-	}
-}
-
 void keeper_own_rules(struct keeper *k)
 {
-	struct rules want = {};
 	bool has_vip = false;
 
 	for (size_t i = 0; i < k->vip->count && !has_vip; i++)
 		has_vip = k->vip->entry[i].metric;
-	if (has_vip)
-		want_rules(k, "lo", &want);
-	/* A bridge's own ports have its role, and no packet of theirs is routed by them. Where an uplink is a bridge, what comes
-	 * in by it may be anybody's. */
-	for (size_t i = 0; i < k->facts.if_count && has_vip; i++)
-		if (k->facts.ifs[i].roles == DP_ROLE_BRIDGE &&
-		    keeper_roles_of(&k->cfg, k->facts.ifs[i].name))
-			want_rules(k, k->facts.ifs[i].name, &want);
-	for (size_t i = 0; i < k->facts.if_count && has_vip; i++)
-		if (k->facts.ifs[i].is_guest_bridge)
-			want_rules(k, k->facts.ifs[i].name, &want);
-	if (want.over != k->vip->own_over && want.over)
+	size_t over = has_vip ? k->want.rules_over : 0;
+
+	if (over != k->vip->own_over && over)
 		keeper_log("warn", "own_rules_full",
 			   "over=%zu text=\"too many routing rules are needed; containers on some "
 			   "bridges cannot reach VIPs\"",
-			   want.over);
-	k->vip->own_over = want.over;
-	int rc = set_rules(k->nl, want.rule, want.count);
+			   over);
+	k->vip->own_over = over;
+	int rc = set_rules(k->nl, k->want.rule, has_vip ? k->want.rule_count : 0);
 
 	if (rc < 0 && rc != k->vip->own_rules_err)
 		keeper_log("warn", "own_rules_failed", "text=\"%s\"", strerror(-rc));
@@ -181,9 +139,9 @@ void keeper_own_split(struct nl *nl)
 		(void)nl_rule_del(nl, &r); /* else keeper_own_rules() does */
 }
 
-int keeper_own_remove(struct nl *nl)
+int keeper_own_remove(struct keeper *k)
 {
-	return set_rules(nl, NULL, 0);
+	return set_rules(k->nl, NULL, 0);
 }
 
 /* ---- addresses */

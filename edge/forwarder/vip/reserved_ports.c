@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-#include "edge/forwarder/vip/reserved_ports.h"
+/* edge/forwarder/vip/reserved_ports.c - keeps the kernel from giving a service's port on a shared address to the host's own connections.
+ * The answers to such a connection would go to a backend.
+ *
+ * The ports are added to net.ipv4.ip_local_reserved_ports, which covers both families and protocols. A file beside edgefwd's socket
+ * lists the added ports, so that the operator's own reservations are never removed.
+ */
+#include "edge/forwarder/vip/vip.h"
 
 #include <bpf/bpf.h>
 #include <errno.h>
@@ -10,8 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bpf/abi/dp_abi.h"
 #include "edge/base/ephemeral_ports.h"
+#include "edge/base/log.h"
 #include "gossip/os/file.h"
 
 #define RESERVED "/proc/sys/net/ipv4/ip_local_reserved_ports"
@@ -167,20 +173,20 @@ static int apply(struct update *u, const char *path)
 	return rc ? rc : write_added(path, &u->wanted);
 }
 
-int reserved_ports_update(const char *socket_path, const struct dp_fds *fds,
-			  const struct ip_addr *addr, size_t count, struct err *e)
+/* Reserves the ports of the first `count` shared addresses, and releases all others. */
+static int reserve(struct keeper *k, size_t count)
 {
 	char path[PATH_MAX];
 	struct update *u;
 	int rc;
 
-	snprintf(path, sizeof(path), "%s.ports", socket_path);
+	snprintf(path, sizeof(path), "%s.ports", k->cfg.socket_path);
 	if (!count && access(path, F_OK))
 		return 0;
 	u = calloc(1, sizeof(*u));
 	rc = u ? read_range(u) : -ENOMEM;
 	for (size_t i = 0; !rc && i < count; i++)
-		rc = want_address(u, fds, &addr[i]);
+		rc = want_address(u, dp_fds(k->dp), &k->cfg.share[i]);
 	if (!rc)
 		rc = read_list(RESERVED, &u->kernel);
 	if (!rc) {
@@ -188,12 +194,26 @@ int reserved_ports_update(const char *socket_path, const struct dp_fds *fds,
 		rc = apply(u, path);
 	}
 	free(u);
-	if (rc == -EADDRNOTAVAIL)
-		return err_set(e, rc,
-			       "the services' ports are not reserved, because fewer than %d "
-			       "ephemeral ports would be left: widen net.ipv4.ip_local_port_range",
-			       EPHEMERAL_KEPT);
-	return rc ? err_set(e, rc, "cannot update net.ipv4.ip_local_reserved_ports: %s",
-			    strerror(-rc))
-		  : 0;
+	return rc;
+}
+
+void keeper_ports_apply(struct keeper *k)
+{
+	int rc = reserve(k, k->cfg.share_count);
+
+	if (rc == -EADDRNOTAVAIL && rc != k->vip->ports_err)
+		keeper_log("warn", "ports_not_reserved",
+			   "text=\"the services' ports are not reserved, because fewer than %d "
+			   "ephemeral ports would be left: widen net.ipv4.ip_local_port_range\"",
+			   EPHEMERAL_KEPT);
+	else if (rc && rc != k->vip->ports_err)
+		keeper_log("warn", "ports_not_reserved",
+			   "text=\"cannot update net.ipv4.ip_local_reserved_ports: %s\"",
+			   strerror(-rc));
+	k->vip->ports_err = rc;
+}
+
+int keeper_ports_remove(struct keeper *k)
+{
+	return reserve(k, 0);
 }

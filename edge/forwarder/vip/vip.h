@@ -5,9 +5,7 @@
 
 #include "edge/forwarder/host/host.h"
 
-#define KEEPER_VIPS_MAX 16384	   /* announce routes */
-#define KEEPER_OWN_TABLE 237	   /* routing table: VIPs for what this machine sends */
-#define KEEPER_OWN_PRIORITY 32237u /* of its rules: behind an operator's, before the main table */
+#define KEEPER_VIPS_MAX 16384	      /* announce routes */
 #define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
 
 struct keeper_vip {
@@ -24,7 +22,7 @@ struct keeper_vips {
 	size_t count;
 	char gate[KEEPER_TROUBLE_MAX]; /* why no VIP has a route now, "" = each has one */
 	bool is_edged_silent, is_syncing;
-	int ports_err; /* of reserved_ports_update(); logged already */
+	int ports_err; /* logged already */
 	/* own.c: the defaults that VIPs' own routes are copied from, IPv4 and IPv6, and which copy is in force. */
 	struct nl_route own_default[2];
 	uint32_t own_round[2]; /* 0 = there is none */
@@ -37,18 +35,21 @@ struct keeper_vips {
 /* leftover_routes.c */
 /* Gives NL_PROTO_INTERNAL to each route that has NL_PROTO_ANNOUNCE and announces nothing. Failures are logged. */
 void keeper_routes_migrate(struct nl *nl);
-int keeper_routes_remove(struct nl *nl); /* routes of both protocols, and rules */
+int keeper_routes_remove(struct keeper *k); /* routes of both protocols */
 
 /* own.c: this machine as a client of VIPs */
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v); /* after its metric has changed */
-void keeper_own_routes(struct keeper *k,
-		       bool is_due); /* is_due: the default routes were read anew */
+void keeper_own_routes(struct keeper *k);
 void keeper_own_rules(struct keeper *k);
 void keeper_own_addrs(struct keeper *k);
-int keeper_own_remove(struct nl *nl); /* all rules */
+int keeper_own_remove(struct keeper *k); /* all rules */
 /* A machine's first rule has the kernel take its own addresses out of the main table, and for a moment it finds none of them: at the
  * start, rather than with the first VIP. */
 void keeper_own_split(struct nl *nl);
+
+/* reserved_ports.c */
+void keeper_ports_apply(struct keeper *k);
+int keeper_ports_remove(struct keeper *k);
 
 /* vip_routes.c */
 int keeper_vip_adopt(struct keeper *k);

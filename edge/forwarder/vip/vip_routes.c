@@ -116,36 +116,6 @@ static int put(struct keeper *k, const struct ip_addr *addr, bool is_stale)
 
 /* ---- whether to announce at all */
 
-/* This reason is no fault. */
-static const char worker_only[] = "this node is not an edge";
-
-static const char *why_not(struct keeper *k)
-{
-	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
-	const char *blocked = NULL;
-	bool has_public = false;
-
-	for (size_t n = 0; n < k->facts.if_count; n++) {
-		const struct keeper_if *i = &k->facts.ifs[n];
-
-		has_public |= i->has_carrier && (i->roles & i->attached & DP_ROLE_PUBLIC);
-		/* One of several is enough: the network sends clients by each. */
-		if (i->is_up && i->is_blocked && (i->roles & (DP_ROLE_PUBLIC | DP_ROLE_MESH)))
-			blocked = i->trouble;
-	}
-	if (!mesh)
-		return "the mesh device is gone";
-	if (!mesh->is_up)
-		return "the mesh device is down";
-	if (!(mesh->attached & DP_ROLE_MESH))
-		return "the mesh device has no BPF programs attached";
-	if (blocked)
-		return blocked;
-	if (!k->cfg.public_if.count)
-		return worker_only;
-	return has_public ? NULL : "no public interface is up with a carrier and BPF programs";
-}
-
 static bool is_edged_silent(const struct keeper *k)
 {
 	uint64_t now_s = uv_hrtime() / 1000000000u, beat_s = dp_edged_beat(k->dp);
@@ -155,7 +125,7 @@ static bool is_edged_silent(const struct keeper *k)
 
 void keeper_vip_judge(struct keeper *k)
 {
-	const char *why = why_not(k);
+	const char *why = k->want.vip_gate;
 	bool is_silent = is_edged_silent(k);
 
 	if (is_silent != k->vip->is_edged_silent)
@@ -163,7 +133,7 @@ void keeper_vip_judge(struct keeper *k)
 			   "text=\"%s\"",
 			   is_silent ? "edged does not respond; VIP routes get a higher metric"
 				     : "edged responds again; VIPs are announced normally");
-	if (why && why != worker_only && strcmp(why, k->vip->gate) != 0)
+	if (why && k->want.is_gate_fault && strcmp(why, k->vip->gate) != 0)
 		keeper_log("error", "cannot_forward", "text=\"%s: no VIP is announced\"", why);
 	if (!why && k->vip->gate[0])
 		keeper_log("info", "forwards_again", "text=\"VIPs are announced again\"");

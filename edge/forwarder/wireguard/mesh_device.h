@@ -39,8 +39,6 @@ int mesh_device_link(const char *name, struct err *e);
 
 /* ---- mesh_mtu.c: fits the device's MTU to the network below it */
 
-/* WireGuard's default, which fits 1,500 bytes. Jumbo frames rarely reach another site, so the automatic MTU is never larger. */
-#define MESH_MTU_USUAL 1420u
 #define MESH_MTU_MIN 1280u /* below this, the kernel removes IPv6 from an interface */
 #define MESH_MTU_MAX 9000u
 /* Bytes that WireGuard adds to a packet. */

@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <sys/ioctl.h>
 
+#include "edge/forwarder/forwarder.h"
 #include "edge/os/interface_of.h"
 #include "edge/os/netlink.h"
 

@@ -3,21 +3,7 @@
  * them as one packet (docs/design/datapath.md). */
 #include "edge/base/log.h"
 #include "edge/forwarder/wireguard/mesh.h"
-#include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/run.h"
-
-#define TUNNEL_BYTES_MIN 28u /* IPv4 and GRE */
-
-/* An edge cannot fragment a merged packet, or turn it into an ICMP error. Workers mark the replies that exceed their mesh MTU, so every
- * smaller reply must fit this node's uplink. With several uplinks, a route may have a smaller MTU than its interface. */
-static bool may_merge(const struct dp_host *h)
-{
-	uint32_t mesh_mtu = h->mesh_mtu > MESH_MTU_USUAL ? h->mesh_mtu : MESH_MTU_USUAL;
-
-	if (!(h->flags & DP_HOST_EDGE))
-		return true;
-	return !(h->flags & DP_HOST_UPLINKS) && h->uplink_mtu + TUNNEL_BYTES_MIN >= mesh_mtu;
-}
 
 static void set(struct keeper *k, bool is_on)
 {
@@ -48,7 +34,7 @@ void keeper_udp_gro_tick(struct keeper *k)
 {
 	/* The programs of another ABI may not handle merged datagrams. Without an uplink, there is nothing to decide. */
 	if (!dp_old_abi(k->dp) && k->facts.written.uplink_mtu)
-		set(k, may_merge(&k->facts.written));
+		set(k, k->want.udp_gro);
 }
 
 /* The next edgefwd may be an older one, and until then no daemon follows the uplink's MTU. */

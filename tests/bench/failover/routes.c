@@ -227,7 +227,7 @@ static void open_maps(const char *pin_dir)
 	sizes.rows = (uint32_t)(2 * services * rows + rows);
 	if (dp_open(&(struct dp_config){.pin_dir = pin_dir, .sizes = sizes}, &dp, &was_adopted, &e))
 		die(e.text, EIO);
-	dp_fds(dp, &agent->maps->fds);
+	agent->maps->fds = *dp_fds(dp);
 	if (mapw_open(&agent->maps->fds, &agent->maps->mapw, &e))
 		die(e.text, EIO);
 }

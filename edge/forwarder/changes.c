@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/forwarder/changes.c - the table of what edgefwd changes on the machine, and how each change is undone. */
+#include "edge/forwarder/internal.h"
+
+#include <string.h>
+
+static void repair_rules(struct keeper *k)
+{
+	if (k->due.rules)
+		keeper_own_rules(k);
+	k->due.rules = false;
+}
+
+static int leave_groups(struct keeper *k)
+{
+	(void)k;
+	return segment_groups_set(NULL, 0);
+}
+
+/* The rows run in this order. A row that changes a fact calls keeper_want() again. */
+static const struct change {
+	const char *name;
+	enum keeper_occasion from; /* it is applied on this occasion and on the later ones */
+	void (*apply)(struct keeper *k);
+	int (*undo)(struct keeper *k); /* k has only cfg, nl and facts.seen */
+} changes[] = {
+	{"routes", KEEPER_START, keeper_defaults_apply, keeper_routes_remove},
+	{"local VIP routes", KEEPER_START, keeper_own_routes, NULL},	/* undone with all routes */
+	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, NULL}, /* stays until a reboot */
+	{"dp_own", KEEPER_START, keeper_own_addrs, NULL}, /* the maps go with the programs */
+	{"dp_uplink", KEEPER_START, keeper_uplinks_apply, NULL},
+	{"dp_site", KEEPER_START, keeper_site_apply, NULL},
+	{"dp_host", KEEPER_START, keeper_host_apply, NULL},
+	{"UDP GRO", KEEPER_TICK, keeper_udp_gro_tick, NULL}, /* undone when edgefwd stops */
+	{"placeholder neighbours", KEEPER_EVENT, keeper_gw_tick, keeper_gw_remove_placeholders},
+	{"dp_l2", KEEPER_EVENT, keeper_l2_update, NULL},
+	{"announce routes", KEEPER_EVENT, keeper_vip_judge, NULL}, /* undone with all routes */
+	{"proxy neighbours", KEEPER_EVENT, keeper_segment_update, leave_groups},
+	{"routing rules", KEEPER_EVENT, repair_rules, keeper_own_remove},
+	{"reserved ports", KEEPER_TICK, keeper_ports_apply, keeper_ports_remove},
+};
+#define CHANGE_COUNT (sizeof(changes) / sizeof(changes[0]))
+
+void keeper_update(struct keeper *k, enum keeper_occasion occasion)
+{
+	keeper_host_read(k);
+	keeper_want(&k->facts, &k->want);
+	for (size_t i = 0; i < CHANGE_COUNT; i++)
+		if (occasion >= changes[i].from)
+			changes[i].apply(k);
+}
+
+int keeper_detach(const struct keeper_config *cfg, struct err *e)
+{
+	struct keeper k = {.cfg = *cfg};
+	int rc = nl_open(&k.nl, e);
+
+	if (rc == 0 && (rc = SNAPSHOT_READ(k.nl, &k.facts.seen, .links = true)))
+		err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
+	/* Programs first: it fails while an edgefwd runs, and then nothing is touched. */
+	if (rc == 0)
+		rc = dp_detach_all(cfg->pin_dir, &k.facts.seen, e);
+	for (size_t i = 0; i < CHANGE_COUNT && rc == 0; i++)
+		if (changes[i].undo && (rc = changes[i].undo(&k)))
+			err_set(e, rc, "cannot remove the %s: %s", changes[i].name, strerror(-rc));
+	snapshot_done(&k.facts.seen);
+	nl_close(k.nl);
+	return rc;
+}

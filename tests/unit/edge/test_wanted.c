@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The state that edgefwd wants on each kind of machine. */
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+#include <cmocka.h>
+
+#include "edge/forwarder/wanted/wanted.h"
+
+#define EDGE (DP_ROLE_PUBLIC | DP_ROLE_UPLINK)
+#define SITE (DP_ROLE_SITE | DP_ROLE_UPLINK)
+#define ROLES(index, bits) .ifindex = (index), .roles = (bits), .attached = (bits)
+#define LINK(index, bits, bytes)                                                                   \
+	ROLES(index, bits), .mtu = (bytes), .is_up = true, .has_carrier = true
+#define MESH LINK(9, DP_ROLE_MESH, 1420)
+#define PUBLIC(index) LINK(index, EDGE, 1500)
+#define UPLINK(index) LINK(index, DP_ROLE_UPLINK, 1500)
+#define VIA4(index, cost) .family = AF_INET, .oif = (index), .metric = (cost)
+#define VIA6(index, cost) .family = AF_INET6, .oif = (index), .metric = (cost)
+#define OWN_DEFAULT VIA4(9, KEEPER_METRIC_MESH), .protocol = NL_PROTO_INTERNAL
+#define SEVERAL (DP_HOST_EDGE | DP_HOST_UPLINKS)
+#define NO_EDGE "this node is not an edge"
+
+static const struct row {
+	const char *name;
+	struct keeper_if ifs[4];
+	struct nl_route defaults[3];
+	int silent_ifindex, lookups_err;
+	bool is_fabric, has_source_default;
+	const char *want, *gate;
+	uint32_t flags;
+} rows[] = {
+	/* clang-format off */
+	{"an edge", {{MESH}, {PUBLIC(2)}}, {{VIA4(2, 0)}, {VIA6(2, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 gro", .flags = DP_HOST_EDGE},
+	{"a worker without IPv6", {{MESH}, {UPLINK(2)}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 default6 gro", .gate = NO_EDGE},
+	{"a strict worker with only our default", {{MESH}, {UPLINK(2), .is_strict = true}}, {{OWN_DEFAULT}},
+	 .want = "uplink=2 mtu=1500 deliver4=0 default4 default6 gro", .gate = NO_EDGE},
+	{"a real default replaces ours", {{MESH}, {UPLINK(2), .is_strict = true}}, {{OWN_DEFAULT}, {VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 default6 gro", .gate = NO_EDGE},
+	{"a narrow uplink", {{MESH}, {LINK(2, EDGE, 1391)}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1391 deliver4=2 default6", .flags = DP_HOST_EDGE},
+	{"two uplinks", {{MESH}, {LINK(2, EDGE, 1492)}, {PUBLIC(3)}}, {{VIA4(2, 20)}, {VIA4(3, 10)}},
+	 .want = "uplink=3 mtu=1492 deliver4=3 default6 lo4 lo6 map=2 map=3", .flags = SEVERAL},
+	{"a silent gateway", {{MESH}, {PUBLIC(2)}, {PUBLIC(3)}}, {{VIA4(2, 10)}, {VIA4(3, 20)}}, .silent_ifindex = 2,
+	 .want = "uplink=3 mtu=1500 deliver4=3 default6 lo4 lo6 map=2 map=3", .flags = SEVERAL},
+	{"one uplink has no carrier", {{MESH}, {ROLES(2, EDGE), .is_up = true}, {PUBLIC(3)}}, {{VIA4(2, 0)}},
+	 .want = "uplink=3 mtu=1500 deliver4=3 default6 lo4 lo6 map=3", .flags = SEVERAL},
+	{"one of two uplinks is strict", {{MESH}, {PUBLIC(2)}, {PUBLIC(3), .is_strict = true}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=0 default6 lo4 lo6 map=2 map=3", .flags = SEVERAL | DP_HOST_REVERSE_PATH},
+	{"read-only sysctls", {{MESH}, {PUBLIC(2)}, {PUBLIC(3), .is_strict = true}}, {{VIA4(2, 0)}}, .lookups_err = -EROFS,
+	 .want = "uplink=2 mtu=1500 deliver4=2 default6 lo4 lo6 map=2 map=3", .flags = SEVERAL},
+	{"a cloud's second card", {{MESH}, {PUBLIC(2), .is_strict = true}, {UPLINK(3), .is_extra = true}}, {{VIA4(2, 0)}},
+	 .has_source_default = true, .want = "uplink=2 mtu=1500 deliver4=0 default6 lo4 gro map=2 map=3",
+	 .flags = DP_HOST_EDGE | DP_HOST_EXTRA_IFS | DP_HOST_REVERSE_PATH},
+	{"IPv6 prefers another interface", {{MESH}, {PUBLIC(2)}}, {{VIA6(2, 20)}, {VIA6(5, 10)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 default4 lo4 lo6 map=2", .flags = SEVERAL},
+	{"a fabric with XDP", {{MESH, .xdp = DP_XDP_NATIVE}, {PUBLIC(2), .xdp = DP_XDP_NATIVE}}, .is_fabric = true,
+	 .want = "uplink=2 mtu=1500 deliver4=2 gro",
+	 .flags = DP_HOST_EDGE | DP_HOST_FABRIC | DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY},
+	{"a fabric beside a card without XDP", {{MESH, .xdp = DP_XDP_NATIVE}, {PUBLIC(2)}}, .is_fabric = true,
+	 .want = "uplink=2 mtu=1500 deliver4=2 gro", .flags = DP_HOST_EDGE | DP_HOST_FABRIC},
+	{"a site", {{MESH}, {LINK(2, SITE, 1420)}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1420 deliver4=2 default6 gro", .gate = NO_EDGE, .flags = DP_HOST_SITE},
+	{"a narrow site", {{MESH}, {LINK(2, SITE, 1419)}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1419 deliver4=2 default6 gro", .gate = NO_EDGE},
+	{"the mesh device is down", {{ROLES(9, DP_ROLE_MESH)}, {PUBLIC(2)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 gro fault", .gate = "the mesh device is down", .flags = DP_HOST_EDGE},
+	{"a blocked interface", {{MESH}, {PUBLIC(2), .is_blocked = true, .trouble = "a filter"}}, {{VIA4(2, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=2 default6 gro fault", .gate = "a filter", .flags = DP_HOST_EDGE},
+	{"no interface", .want = "uplink=0 mtu=0 deliver4=0 gro fault", .gate = "the mesh device is gone"},
+	/* clang-format on */
+};
+
+static const char patterns[][KEEPER_PATTERN_MAX] = {"pub*", "br*"};
+static struct keeper_wanted w;
+
+static void compute(struct row r)
+{
+	struct keeper_config cfg = {.public_if.text = patterns, .is_fabric = r.is_fabric};
+	struct keeper_facts f = {.cfg = &cfg,
+				 .ifs = r.ifs,
+				 .gw = {{.ifindex = r.silent_ifindex, .is_silent = true}},
+				 .gw_count = 1,
+				 .lookups_err = r.lookups_err,
+				 .has_source_default = r.has_source_default};
+
+	for (; r.ifs[f.if_count].ifindex; f.if_count++) {
+		if (r.ifs[f.if_count].roles & DP_ROLE_PUBLIC)
+			cfg.public_if.count = 1;
+		if (r.ifs[f.if_count].roles & DP_ROLE_SITE)
+			cfg.site_device = "site0";
+	}
+	for (; r.defaults[f.default_count].oif; f.default_count++)
+		f.defaults[f.default_count] = r.defaults[f.default_count];
+	keeper_want(&f, &w);
+	if (strcmp(w.vip_gate ? w.vip_gate : "", r.gate ? r.gate : "") != 0)
+		fail_msg("%s: the gate is '%s'", r.name, w.vip_gate ? w.vip_gate : "");
+}
+
+static void test_want_for_each_kind_of_machine(void **state)
+{
+	(void)state;
+	for (const struct row *r = rows; r < rows + sizeof(rows) / sizeof(rows[0]); r++) {
+		char got[200];
+
+		compute(*r);
+		snprintf(got, sizeof(got), "uplink=%u mtu=%u deliver4=%u%s%s%s%s%s%s",
+			 w.host.uplink_ifindex, w.host.uplink_mtu, w.host.deliver_ifindex4,
+			 w.mesh_default[0] ? " default4" : "", w.mesh_default[1] ? " default6" : "",
+			 w.lo_forwarding[0] ? " lo4" : "", w.lo_forwarding[1] ? " lo6" : "",
+			 w.udp_gro ? " gro" : "", w.is_gate_fault ? " fault" : "");
+		for (size_t i = 0; i < w.entry_count; i++)
+			snprintf(got + strlen(got), sizeof(got) - strlen(got), " map=%u",
+				 w.entry[i].ifindex);
+		if (strcmp(got, r->want) != 0 || w.host.flags != r->flags)
+			fail_msg("%s: got '%s' and flags %#x", r->name, got, w.host.flags);
+	}
+}
+
+static void test_want_when_rules_run_out_then_listed_bridges_come_first(void **state)
+{
+	struct ip_prefix prefix[100] = {};
+	struct keeper_config cfg = {.mesh_device = "edge0",
+				    .bridge = {patterns + 1, 1},
+				    .vip_prefix = prefix,
+				    .vip_prefix_count = 100};
+	struct keeper_if ifs[] = {
+		{ROLES(2, DP_ROLE_BRIDGE), .name = "docker0", .is_guest_bridge = true},
+		{ROLES(3, DP_ROLE_BRIDGE), .name = "veth0"},
+		{ROLES(4, DP_ROLE_BRIDGE), .name = "br0"}};
+
+	(void)state;
+	assert_int_equal(ip_parse_prefix("198.51.100.0/24", &prefix[0]), 0);
+	keeper_want(&(struct keeper_facts){.cfg = &cfg, .ifs = ifs, .if_count = 3}, &w);
+	assert_int_equal(w.rule[0].dst_bits, 24);
+	assert_string_equal(w.rule[0].iif, "lo");
+	assert_string_equal(w.rule[100].iif, "br0");
+	assert_string_equal(w.rule[200].iif, "docker0");
+	assert_int_equal(w.rule_count, KEEPER_RULES_MAX);
+	assert_int_equal(w.rules_over, 300 - KEEPER_RULES_MAX);
+}
+
+static void test_want_when_maps_are_adopted_then_their_mark_stays(void **state)
+{
+	struct keeper_facts f = {
+		.cfg = &(struct keeper_config){},
+		.loader_flags = DP_HOST_YOUNG,
+		.written = {.gre_mark = 7, .flags = DP_HOST_ALL_PORTS | DP_HOST_EDGE}};
+
+	(void)state;
+	keeper_want(&f, &w);
+	assert_int_equal(w.host.gre_mark, 7);
+	assert_int_equal(w.host.flags, DP_HOST_ALL_PORTS | DP_HOST_YOUNG);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_want_for_each_kind_of_machine),
+		cmocka_unit_test(test_want_when_rules_run_out_then_listed_bridges_come_first),
+		cmocka_unit_test(test_want_when_maps_are_adopted_then_their_mark_stays),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
