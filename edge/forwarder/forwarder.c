@@ -281,13 +281,7 @@ static void wg_done_cb(uint64_t peer, const struct fwd_msg *msg, int status, con
 
 static int open_parts(struct keeper *k, struct err *e)
 {
-	struct dp_config dp = {.pin_dir = k->cfg.pin_dir,
-			       .sizes = k->cfg.sizes,
-			       .is_fabric = k->cfg.is_fabric,
-			       .has_site = k->cfg.site_device,
-			       .invite_port = k->cfg.invite_port,
-			       .has_segment = k->cfg.segment && !k->cfg.hook.path,
-			       .kinds = keeper_kinds(&k->cfg)};
+	struct dp_config dp = keeper_loader_config(&k->cfg);
 	char kernel[DP_KERNEL_TEXT_MAX];
 	bool was_adopted = false;
 	int rc = keeper_check(&k->cfg, e);
@@ -430,22 +424,17 @@ int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **
 	return 0;
 }
 
-static void all_closed(struct keeper *k)
-{
-	void (*cb)(void *) = k->loop->close_cb;
-	void *arg = k->loop->close_arg;
-
-	free_parts(k);
-	if (cb)
-		cb(arg);
-}
-
 static void part_closed_cb(void *arg)
 {
 	struct keeper *k = arg;
+	void (*cb)(void *) = k->loop->close_cb;
+	void *cb_arg = k->loop->close_arg;
 
-	if (--k->loop->handles == 0)
-		all_closed(k);
+	if (--k->loop->handles > 0)
+		return;
+	free_parts(k);
+	if (cb)
+		cb(cb_arg);
 }
 
 static void handle_closed_cb(uv_handle_t *h)

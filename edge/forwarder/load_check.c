@@ -29,19 +29,15 @@ static int print_end(enum libbpf_print_level level, const char *fmt, va_list ap)
 int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *kernel,
 		      struct err *e)
 {
-	struct dp_loader d = {.kernel = *kernel,
-			      .is_fabric = cfg->is_fabric,
-			      .has_site = cfg->site_device,
-			      .has_segment = cfg->segment && !cfg->hook.path,
-			      .invite_port = cfg->invite_port,
-			      .young_sets = ENTRIES_MAX};
+	struct dp_loader d = {
+		.kernel = *kernel, .cfg = keeper_loader_config(cfg), .young_sets = ENTRIES_MAX};
 	struct bpf_program *prog;
 	struct bpf_object *obj;
 	struct bpf_map *map;
 	int count = 0, rc;
 
 	libbpf_set_print(print_end);
-	rc = dp_open_programs(&d, keeper_kinds(cfg), "dp_trace", &obj, e);
+	rc = dp_open_programs(&d, d.cfg.kinds, "dp_trace", &obj, e);
 	if (rc < 0)
 		return rc;
 	bpf_object__for_each_map(map, obj)

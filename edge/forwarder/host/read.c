@@ -46,7 +46,7 @@ void keeper_host_adopt(struct keeper *k)
 	struct dp_host *h = &k->facts.written;
 
 	/* What an earlier run found out holds until we know better. */
-	if (dp_get_host(k->dp, h) < 0)
+	if (dp_array_get(k->dp, "dp_host", 0, h) < 0)
 		memset(h, 0, sizeof(*h));
 	h->abi = DP_ABI_VERSION;
 	/* Without the flag an older edgefwd has written this, or one that had not done with it. */
@@ -62,7 +62,7 @@ void keeper_host_adopt(struct keeper *k)
 	while (!h->gre_mark)
 		if (getrandom(&h->gre_mark, sizeof(h->gre_mark), 0) < 0)
 			h->gre_mark = (uint32_t)uv_hrtime() | 1;
-	(void)dp_set_host(k->dp, h); /* keeper_host_apply() reports it */
+	(void)dp_array_set(k->dp, "dp_host", 0, h); /* keeper_host_apply() reports it */
 	k->due.update = k->due.routes = k->due.addrs = true;
 }
 

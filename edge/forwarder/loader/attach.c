@@ -154,7 +154,7 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 	if (!ifindex)
 		return err_set(e, -ENODEV, "interface %s does not exist", ifname);
 	if (((roles & DP_ROLE_MESH) && roles != DP_ROLE_MESH &&
-	     (!d->is_fabric || roles != (DP_ROLE_MESH | DP_ROLE_PUBLIC | DP_ROLE_UPLINK))) ||
+	     (!d->cfg.is_fabric || roles != (DP_ROLE_MESH | DP_ROLE_PUBLIC | DP_ROLE_UPLINK))) ||
 	    ((roles & DP_ROLE_PUBLIC) && (roles & DP_ROLE_BRIDGE)))
 		return err_set(e, -EINVAL,
 			       "%s: conflicting roles in edge.conf; the mesh device can also be "
@@ -206,7 +206,7 @@ bool dp_is_attached(struct dp_loader *d, int ifindex, uint32_t roles, enum dp_xd
 void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 {
 	if (roles & DP_ROLES_XDP)
-		dp_xdp_unlink(d->pin_dir, ifindex);
+		dp_link_remove(d->pin_dir, "xdp", ifindex);
 	for (size_t i = TC_HOOKS; i-- > 0;) {
 		uint32_t id =
 			tc_hooks[i].has & roles ? hook_prog_id(d, ifindex, tc_hooks[i].point) : 0;
@@ -220,7 +220,7 @@ void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 
 void dp_forget(struct dp_loader *d, int ifindex)
 {
-	dp_xdp_unlink(d->pin_dir, ifindex);
+	dp_link_remove(d->pin_dir, "xdp", ifindex);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_INGRESS);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_EGRESS);
 	dp_clsact_forget(d->pin_dir, ifindex);
@@ -263,7 +263,7 @@ int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *
 	for (size_t i = 0; i < host->link_count; i++) {
 		int ifindex = host->link[i].ifindex;
 
-		dp_xdp_unlink(pin_dir, ifindex);
+		dp_link_remove(pin_dir, "xdp", ifindex);
 		for (size_t p = 0; p < 2; p++) {
 			enum bpf_tc_attach_point point = p ? BPF_TC_EGRESS : BPF_TC_INGRESS;
 			uint32_t id = dp_clsact_prog_id(ifindex, point, DP_TC_PRIORITY);

@@ -110,7 +110,7 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 {
 	bool is_mesh = !(roles & DP_ROLE_PUBLIC);
 	bool may_be_generic = !is_mesh && (want == DP_XDP_GENERIC || d->needs_xdp);
-	const char *prog = dp_xdp_prog(roles, d->is_fabric);
+	const char *prog = dp_xdp_prog(roles, d->cfg.is_fabric);
 	char path[DP_PATH_MAX];
 	enum dp_xdp old;
 	int fd = prog ? dp_prog_fd(d, prog) : -ENOENT;
@@ -178,9 +178,4 @@ bool dp_is_xdp_taken(struct dp_loader *d, int ifindex)
 		return true;
 	close(fd);
 	return false;
-}
-
-void dp_xdp_unlink(const char *pin_dir, int ifindex)
-{
-	dp_link_remove(pin_dir, "xdp", ifindex);
 }

@@ -5,7 +5,6 @@
 
 #include <bpf/bpf.h>
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -45,14 +44,8 @@ static void array_unmap(const struct array *a)
 
 static int old_array_map(const struct dp_loader *d, const char *name, struct array *ret_array)
 {
-	char dir[32], path[DP_PATH_MAX];
-	int fd, rc;
+	int fd = dp_pin_open_old(d, name), rc;
 
-	snprintf(dir, sizeof(dir), "v%u/maps", d->old_abi);
-	rc = dp_pin_path(d->pin_dir, dir, name, path);
-	if (rc < 0)
-		return rc;
-	fd = bpf_obj_get(path);
 	if (fd < 0)
 		return fd;
 	rc = array_map(fd, PROT_READ, ret_array);

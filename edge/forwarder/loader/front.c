@@ -142,14 +142,10 @@ void dp_front_drop_all(struct dp_loader *d)
 		dp_front_drop(d, d->fronts->ifindex);
 }
 
-static struct dp_front *get(struct dp_loader *d, int ifindex)
+static struct dp_front *add(struct dp_loader *d, int ifindex)
 {
-	struct dp_front *f = d->fronts;
+	struct dp_front *f;
 
-	while (f && f->ifindex != ifindex)
-		f = f->next;
-	if (f)
-		return f;
 	if (!d->kernel.has_tcx)
 		dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
 	f = calloc(1, sizeof(*f));
@@ -369,7 +365,8 @@ void dp_front_look(struct dp_loader *d, int ifindex, uint32_t roles, bool is_onl
 		dp_front_drop(d, ifindex);
 		return;
 	}
-	f = get(d, ifindex);
+	if (!f)
+		f = add(d, ifindex);
 	look.unwatched = f ? arrange(d, f, our_fd, others) : -ENOMEM;
 	for (size_t s = 0; s < 2; s++) {
 		enum dp_front_takes what = DP_FRONT_TAKES_NONE;

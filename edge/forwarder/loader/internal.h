@@ -26,10 +26,8 @@ struct dp_loader {
 	struct bpf_object *tracer; /* test_run.c; NULL until somebody asks */
 	struct dp_fds fds;
 	struct dp_beat *beat;
-	bool is_fabric, has_site;
-	bool needs_xdp; /* a service has syn_pps */
-	uint16_t invite_port;
-	bool has_segment;
+	struct dp_config cfg;
+	bool needs_xdp;		     /* a service has syn_pps */
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */
 	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
@@ -37,7 +35,6 @@ struct dp_loader {
 	uint32_t node_count;
 	struct dp_front *fronts; /* front.c */
 	uint32_t young_sets;	 /* entries of dp_young */
-	uint32_t clients;	 /* struct dp_sizes */
 	bool has_older;		 /* maps of an edgefwd without dp_young are in use, too */
 };
 
@@ -53,7 +50,6 @@ const char *dp_xdp_prog(uint32_t roles, bool is_fabric);
 int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t roles,
 		  enum dp_xdp want, enum dp_xdp *ret_xdp, struct err *e);
 enum dp_xdp dp_xdp_mode(int ifindex); /* anyone's */
-void dp_xdp_unlink(const char *pin_dir, int ifindex);
 
 /* clsact.c */
 int dp_clsact_make(const char *pin_dir, int ifindex, const char *ifname, struct err *e);
@@ -102,6 +98,7 @@ int dp_pin_lock(const char *pin_dir, struct err *e);
 int dp_pin_mkdir(const char *path, struct err *e);
 /* Whose pins, if not this ABI's, are in pin_dir: 0 = nobody's. */
 unsigned int dp_pin_other_abi(const char *pin_dir);
+int dp_pin_open_old(const struct dp_loader *d, const char *map); /* fd or negative errno */
 void dp_pin_remove_others(const char *pin_dir);
 /* Remove pin_dir and what is in it; stays on bpffs, bounded depth. */
 void dp_pin_remove(const char *pin_dir);

@@ -314,7 +314,6 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	int rc = dp_kernel_probe(&d->kernel, e);
 
 	d->young_sets = configured_size(&cfg->sizes, "dp_young", &size_key);
-	d->clients = cfg->sizes.clients;
 	d->has_older = has_older(d->pin_dir);
 	if (rc == 0)
 		rc = dp_open_programs(d, cfg->kinds, NULL, &d->obj, e);
@@ -338,7 +337,7 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	if (beat == MAP_FAILED)
 		return err_set(e, -errno, "dp_beat: cannot map: %s", strerror(errno));
 	d->beat = beat;
-	rc = dp_get_host(d, &host);
+	rc = dp_array_get(d, "dp_host", 0, &host);
 	if (rc < 0)
 		return err_set(e, rc, "dp_host: cannot read: %s", strerror(-rc));
 	if (host.abi && host.abi != DP_ABI_VERSION)
@@ -389,10 +388,7 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	libbpf_set_print(keep_libbpf_text);
 	snprintf(d->pin_dir, sizeof(d->pin_dir), "%s", pin_dir);
 	d->lock_fd = -1;
-	d->is_fabric = cfg->is_fabric;
-	d->has_site = cfg->has_site;
-	d->invite_port = cfg->invite_port;
-	d->has_segment = cfg->has_segment;
+	d->cfg = *cfg;
 	int rc = check_sizes(&cfg->sizes, e);
 
 	if (rc == 0)
@@ -458,14 +454,9 @@ uint32_t dp_old_gre_mark(const struct dp_loader *d)
 {
 	struct bpf_map_info info = {};
 	uint32_t len = sizeof(info), key = 0, mark = 0;
-	char dir[32], path[DP_PATH_MAX];
+	int fd = d->old_abi ? dp_pin_open_old(d, "dp_host") : -ENOENT;
 	uint8_t *value;
-	int fd;
 
-	snprintf(dir, sizeof(dir), "v%u/maps", d->old_abi);
-	if (!d->old_abi || dp_pin_path(d->pin_dir, dir, "dp_host", path) < 0)
-		return 0;
-	fd = bpf_obj_get(path);
 	if (fd < 0)
 		return 0;
 	if (bpf_obj_get_info_by_fd(fd, &info, &len) == 0 && info.key_size == sizeof(key) &&

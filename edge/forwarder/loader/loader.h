@@ -122,15 +122,14 @@ void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles);
 void dp_forget(struct dp_loader *d, int ifindex);
 /* Is another's XDP program on it? */
 bool dp_is_xdp_taken(struct dp_loader *d, int ifindex);
-int dp_set_host(struct dp_loader *d, const struct dp_host *host);
-int dp_get_host(struct dp_loader *d, struct dp_host *ret_host);
+int dp_map_fd(const struct dp_loader *d, const char *name);
+/* The value must have the map's value type. */
+int dp_array_set(struct dp_loader *d, const char *map, uint32_t index, const void *value);
+int dp_array_get(struct dp_loader *d, const char *map, uint32_t index, void *ret_value);
 /* Nodes as edged has written them, entry 0 unused; they change while one looks. */
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count);
-int dp_set_site(struct dp_loader *d, const struct dp_site *site);
 /* With xdp = auto, only SYN challenges are worth generic XDP, which turns GRO off. True: that need has changed, so attach again. */
 bool dp_follow_syn_policies(struct dp_loader *d);
-int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2);
-int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2);
 struct dp_uplink_entry {
 	uint32_t ifindex;
 	struct dp_uplink value;
@@ -139,9 +138,6 @@ struct dp_uplink_entry {
 int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size_t count);
 /* Every slot of dp_local, until a read fails. */
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg);
-int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own);
-int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own);
-int dp_segment_fd(const struct dp_loader *d); /* bpf/abi/dp_segment_abi.h */
 void dp_beat(struct dp_loader *d, uint64_t now_s);
 /* edged's last one; 0 = none since these maps were made. */
 uint64_t dp_edged_beat(const struct dp_loader *d);

@@ -26,29 +26,24 @@ const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count)
 	return d->nodes;
 }
 
-static int map_fd(const struct dp_loader *d, const char *name)
+int dp_map_fd(const struct dp_loader *d, const char *name)
 {
 	return bpf_object__find_map_fd_by_name(d->obj, name);
 }
 
-int dp_set_site(struct dp_loader *d, const struct dp_site *site)
+int dp_array_set(struct dp_loader *d, const char *map, uint32_t index, const void *value)
 {
-	return bpf_map_update_elem(map_fd(d, "dp_site"), &(uint32_t){0}, site, BPF_ANY);
+	return bpf_map_update_elem(dp_map_fd(d, map), &index, value, BPF_ANY);
 }
 
-int dp_set_l2(struct dp_loader *d, uint32_t node_idx, const struct dp_l2 *l2)
+int dp_array_get(struct dp_loader *d, const char *map, uint32_t index, void *ret_value)
 {
-	return bpf_map_update_elem(map_fd(d, "dp_l2"), &node_idx, l2, BPF_ANY);
-}
-
-int dp_get_l2(struct dp_loader *d, uint32_t node_idx, struct dp_l2 *ret_l2)
-{
-	return bpf_map_lookup_elem(map_fd(d, "dp_l2"), &node_idx, ret_l2);
+	return bpf_map_lookup_elem(dp_map_fd(d, map), &index, ret_value);
 }
 
 int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size_t count)
 {
-	int fd = map_fd(d, "dp_uplink"), rc = 0;
+	int fd = dp_map_fd(d, "dp_uplink"), rc = 0;
 	uint32_t old[DP_UPLINKS_MAX];
 	size_t n = 0;
 
@@ -75,40 +70,11 @@ void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, voi
 	for (int rc = 0, round = 0; rc == 0; round++) {
 		uint32_t count = LOCALS_PER_READ;
 
-		rc = bpf_map_lookup_batch(map_fd(d, "dp_local"), round ? &cursor : NULL, &cursor,
+		rc = bpf_map_lookup_batch(dp_map_fd(d, "dp_local"), round ? &cursor : NULL, &cursor,
 					  slot, local, &count, NULL);
 		for (uint32_t i = 0; i < count && (rc == 0 || rc == -ENOENT); i++)
 			cb(&local[i], arg);
 	}
-}
-
-int dp_set_own(struct dp_loader *d, uint32_t slot, const struct dp_own *own)
-{
-	return bpf_map_update_elem(map_fd(d, "dp_own"), &slot, own, BPF_ANY);
-}
-
-int dp_get_own(struct dp_loader *d, uint32_t slot, struct dp_own *ret_own)
-{
-	return bpf_map_lookup_elem(map_fd(d, "dp_own"), &slot, ret_own);
-}
-
-int dp_set_host(struct dp_loader *d, const struct dp_host *host)
-{
-	uint32_t key = 0;
-
-	return bpf_map_update_elem(d->fds.host, &key, host, BPF_ANY);
-}
-
-int dp_get_host(struct dp_loader *d, struct dp_host *ret_host)
-{
-	uint32_t key = 0;
-
-	return bpf_map_lookup_elem(d->fds.host, &key, ret_host);
-}
-
-int dp_segment_fd(const struct dp_loader *d)
-{
-	return bpf_object__find_map_fd_by_name(d->obj, "dp_segment");
 }
 
 void dp_beat(struct dp_loader *d, uint64_t now_s)

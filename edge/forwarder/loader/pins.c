@@ -297,3 +297,11 @@ void dp_link_remove(const char *pin_dir, const char *kind, int ifindex)
 	}
 	(void)unlink(path);
 }
+
+int dp_pin_open_old(const struct dp_loader *d, const char *map)
+{
+	char dir[32], path[DP_PATH_MAX];
+
+	snprintf(dir, sizeof(dir), "v%u/maps", d->old_abi);
+	return dp_pin_path(d->pin_dir, dir, map, path) ? -ENAMETOOLONG : bpf_obj_get(path);
+}

@@ -42,16 +42,16 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 		return err_set(e, -ENOMEM, "out of memory");
 	memcpy(constants, defaults, bytes);
 	constants->dp_hz = hz;
-	constants->dp_mesh_l2 = d->is_fabric ? 14 : 0;
-	constants->dp_has_site = d->has_site;
-	constants->dp_invite_port = d->invite_port;
-	constants->dp_has_segment = d->has_segment;
+	constants->dp_mesh_l2 = d->cfg.is_fabric ? 14 : 0;
+	constants->dp_has_site = d->cfg.has_site;
+	constants->dp_invite_port = d->cfg.invite_port;
+	constants->dp_has_segment = d->cfg.has_segment;
 	constants->dp_has_meta = d->kernel.has_meta;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_has_older = d->has_older;
 	/* Each possible CPU has a copy of this cache, so it is small on a small server. */
-	if (d->clients && d->clients / 16 < constants->dp_quic_seen_entries)
-		constants->dp_quic_seen_entries = d->clients / 16;
+	if (d->cfg.sizes.clients && d->cfg.sizes.clients / 16 < constants->dp_quic_seen_entries)
+		constants->dp_quic_seen_entries = d->cfg.sizes.clients / 16;
 	rc = bpf_map__set_max_entries(bpf_object__find_map_by_name(obj, "dp_quic_seen"),
 				      constants->dp_quic_seen_entries);
 	if (!rc)
@@ -93,9 +93,9 @@ int dp_open_programs(const struct dp_loader *d, uint32_t kinds, const char *also
 		const char *name = bpf_program__name(prog);
 
 		(void)bpf_program__set_autoload(
-			prog,
-			is_same(also, name) ||
-				is_wanted(name, kinds, d->is_fabric)); /* fails only after load */
+			prog, is_same(also, name) ||
+				      is_wanted(name, kinds,
+						d->cfg.is_fabric)); /* fails only after load */
 	}
 	int rc = set_constants(d, obj, e);
 

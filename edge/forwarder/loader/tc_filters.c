@@ -56,26 +56,20 @@ static int filter_cb(const struct nlmsghdr *nlh, void *arg)
 }
 
 /* Filters of ingress or egress. */
-static int dump(int ifindex, uint32_t direction, struct looking *l)
+static int dump(int ifindex, enum bpf_tc_attach_point point, struct looking *l)
 {
+	uint32_t direction = point == BPF_TC_INGRESS ? TC_H_MIN_INGRESS : TC_H_MIN_EGRESS;
 	struct tcmsg tcm = {.tcm_ifindex = ifindex,
 			    .tcm_parent = TC_H_MAKE(TC_H_CLSACT, direction)};
 
 	return netlink_ask(NULL, NETLINK_REQUEST(RTM_GETTFILTER, NLM_F_DUMP, &tcm), filter_cb, l);
 }
 
-static int look(int ifindex, bool is_ingress, bool is_egress, struct looking *l)
-{
-	int rc = is_ingress ? dump(ifindex, TC_H_MIN_INGRESS, l) : 0;
-
-	return !rc && is_egress ? dump(ifindex, TC_H_MIN_EGRESS, l) : rc;
-}
-
 bool dp_filter_has_any(int ifindex)
 {
 	struct looking l = {};
 
-	return look(ifindex, true, true, &l) < 0 || l.count > 0;
+	return dump(ifindex, BPF_TC_INGRESS, &l) || dump(ifindex, BPF_TC_EGRESS, &l) || l.count > 0;
 }
 
 bool dp_filter_is_ours(int ifindex, enum bpf_tc_attach_point point, uint32_t priority)
@@ -83,7 +77,7 @@ bool dp_filter_is_ours(int ifindex, enum bpf_tc_attach_point point, uint32_t pri
 	char name[DP_FILTER_NAME_MAX] = "";
 	struct looking l = {.name = name, .priority = priority};
 
-	return look(ifindex, point == BPF_TC_INGRESS, point == BPF_TC_EGRESS, &l) == 0 &&
+	return dump(ifindex, point, &l) == 0 &&
 	       (!strncmp(name, "dp_tc_", 6) || !strncmp(name, "dp_front", 8));
 }
 
@@ -92,8 +86,7 @@ size_t dp_filter_before_us(int ifindex, enum bpf_tc_attach_point point,
 {
 	struct looking l = {.first = ret_name};
 
-	return look(ifindex, point == BPF_TC_INGRESS, point == BPF_TC_EGRESS, &l) == 0 ? l.before
-										       : 0;
+	return dump(ifindex, point, &l) == 0 ? l.before : 0;
 }
 
 /* ---- the qdisc's own count */

@@ -8,10 +8,8 @@
 
 int dp_trace(struct dp_loader *d, const uint8_t *frame, size_t bytes, struct dp_trace *ret_trace)
 {
-	int out_fd = bpf_object__find_map_fd_by_name(d->obj, "dp_trace_out");
 	int rc = d->tracer ? 0 : dp_load_alone(d, "dp_trace", &d->tracer);
 	uint8_t after[DP_TRACE_FRAME_MAX];
-	uint32_t zero = 0;
 	LIBBPF_OPTS(bpf_test_run_opts, o, .data_in = frame, .data_size_in = (uint32_t)bytes,
 		    .data_out = after, .data_size_out = sizeof(after), .repeat = 1);
 
@@ -24,5 +22,5 @@ int dp_trace(struct dp_loader *d, const uint8_t *frame, size_t bytes, struct dp_
 		return -errno; /* too short for the kernel: -EINVAL */
 	if (o.retval == XDP_ABORTED)
 		return -EINVAL;
-	return bpf_map_lookup_elem(out_fd, &zero, ret_trace) ? -errno : 0;
+	return dp_array_get(d, "dp_trace_out", 0, ret_trace);
 }

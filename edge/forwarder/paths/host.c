@@ -128,7 +128,7 @@ void keeper_site_apply(struct keeper *k)
 	const char *name = k->cfg.site_device, *why = k->want.site_fault;
 
 	/* This is written even without a site, because an interface may still have the programs of an earlier run. */
-	if (dp_set_site(k->dp, &k->want.site))
+	if (dp_array_set(k->dp, "dp_site", 0, &k->want.site))
 		k->want.host.flags &= ~DP_HOST_SITE;
 	if (why && why != k->paths->site_fault)
 		keeper_log("warn", "site_unusable", "if=%s text=\"%s; traffic takes WireGuard\"",
@@ -154,7 +154,7 @@ void keeper_host_apply(struct keeper *k)
 
 	if (memcmp(&h, &k->facts.written, sizeof(h)) == 0)
 		return;
-	int rc = dp_set_host(k->dp, &h);
+	int rc = dp_array_set(k->dp, "dp_host", 0, &h);
 
 	if (rc < 0) {
 		keeper_log("error", "host_failed", "text=\"%s\"", strerror(-rc));

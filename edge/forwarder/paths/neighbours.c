@@ -20,27 +20,15 @@
 #define USABLE (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE | NUD_PERMANENT | NUD_NOARP)
 
 /* The next hop to a node. */
-struct hop {
+struct keeper_hop {
 	struct ip_addr node, addr; /* addr zero: no way out of the mesh interface */
 	uint64_t looked_ms;
 };
 
-struct keeper_l2 {
-	uint32_t count; /* nodes; 0: no fabric */
-	struct dp_l2 *is;
-	struct hop *hop;
-	struct snapshot seen; /* during an update: the neighbours, sorted by address */
-	uint32_t next;	      /* where the last call ran out of questions */
-	uint32_t known;	      /* logged */
-};
-
 int keeper_l2_open(struct keeper *k)
 {
-	struct keeper_l2 *l = calloc(1, sizeof(*l));
+	struct keeper_l2 *l = &k->paths->l2;
 
-	k->paths->l2 = l;
-	if (!l)
-		return -ENOMEM;
 	if (!k->cfg.is_fabric || !dp_nodes(k->dp, &l->count))
 		return 0;
 	l->is = calloc(l->count, sizeof(*l->is));
@@ -49,18 +37,14 @@ int keeper_l2_open(struct keeper *k)
 		return -ENOMEM;
 	/* Of an earlier run: it holds until the first look. */
 	for (uint32_t i = 0; i < l->count; i++)
-		(void)dp_get_l2(k->dp, i, &l->is[i]); /* fails for no index of the map */
+		(void)dp_array_get(k->dp, "dp_l2", i, &l->is[i]); /* the index is valid */
 	return 0;
 }
 
 void keeper_l2_close(struct keeper *k)
 {
-	if (!k->paths->l2)
-		return;
-	free(k->paths->l2->is);
-	free(k->paths->l2->hop);
-	free(k->paths->l2);
-	k->paths->l2 = NULL;
+	free(k->paths->l2.is);
+	free(k->paths->l2.hop);
 }
 
 static int by_addr(const void *a, const void *b)
@@ -81,14 +65,14 @@ static void put(struct keeper *k, uint32_t idx, const struct dp_l2 *want)
 {
 	int rc;
 
-	if (memcmp(&k->paths->l2->is[idx], want, sizeof(*want)) == 0)
+	if (memcmp(&k->paths->l2.is[idx], want, sizeof(*want)) == 0)
 		return;
-	rc = dp_set_l2(k->dp, idx, want);
+	rc = dp_array_set(k->dp, "dp_l2", idx, want);
 	if (rc < 0)
 		keeper_log("error", "neighbour_failed", "node_idx=%u text=\"%s\"", idx,
 			   strerror(-rc));
 	else
-		k->paths->l2->is[idx] = *want;
+		k->paths->l2.is[idx] = *want;
 }
 
 /* Questions to the kernel that this call may still ask. */
@@ -99,7 +83,7 @@ struct budget {
 static const struct ip_addr *hop_to(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 				    const struct ip_addr *node, struct budget *left)
 {
-	struct hop *h = &k->paths->l2->hop[idx];
+	struct keeper_hop *h = &k->paths->l2.hop[idx];
 	uint64_t now_ms = uv_now(k->uv);
 	bool is_known = ip_equal(&h->node, node);
 	struct nl_route r;
@@ -107,8 +91,8 @@ static const struct ip_addr *hop_to(struct keeper *k, const struct keeper_if *me
 	if ((is_known && now_ms - h->looked_ms < ROUTE_MS) || !left->routes)
 		return is_known ? &h->addr : node;
 	if (--left->routes == 0)
-		k->paths->l2->next = idx + 1;
-	*h = (struct hop){.node = *node, .looked_ms = now_ms};
+		k->paths->l2.next = idx + 1;
+	*h = (struct keeper_hop){.node = *node, .looked_ms = now_ms};
 	if (nl_route_get(k->nl, mesh->ifindex, node, &r) == 0 && r.oif == mesh->ifindex)
 		h->addr = ip_is_zero(&r.gateway) ? *node : r.gateway;
 	return &h->addr;
@@ -129,7 +113,7 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 		return;
 	}
 	hop = hop_to(k, mesh, idx, &addr, left);
-	n = ip_is_zero(hop) ? NULL : find(&k->paths->l2->seen, hop);
+	n = ip_is_zero(hop) ? NULL : find(&k->paths->l2.seen, hop);
 	if (n && n->has_mac && (n->state & USABLE)) {
 		memcpy(want.addr, addr.b, sizeof(want.addr));
 		memcpy(want.dst, n->mac, sizeof(want.dst));
@@ -141,13 +125,13 @@ static void look(struct keeper *k, const struct keeper_if *mesh, uint32_t idx,
 		return;
 	(void)nl_neigh_probe(k->nl, mesh->ifindex, hop); /* if it fails, TC will do */
 	if (--left->probes == 0)
-		k->paths->l2->next = idx + 1;
+		k->paths->l2.next = idx + 1;
 }
 
 void keeper_l2_update(struct keeper *k)
 {
 	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
-	struct keeper_l2 *l = k->paths->l2;
+	struct keeper_l2 *l = &k->paths->l2;
 	struct dp_l2 none = {};
 	uint32_t count, known = 0;
 	struct budget left = {.probes = PROBES_MAX, .routes = ROUTES_MAX};

@@ -5,10 +5,19 @@
 
 #include "edge/forwarder/host/host.h"
 
+struct keeper_l2 {
+	uint32_t count; /* nodes; 0: no fabric */
+	struct dp_l2 *is;
+	struct keeper_hop *hop;
+	struct snapshot seen; /* during an update: the neighbours, sorted by address */
+	uint32_t next;	      /* where the last call ran out of questions */
+	uint32_t known;	      /* logged */
+};
+
 struct keeper_paths {
 	int uplinks_err;	/* logged already */
 	size_t working_uplinks; /* logged already */
-	struct keeper_l2 *l2;
+	struct keeper_l2 l2;
 	const char *site_fault;	 /* why the site interface is not used, or NULL */
 	int mesh_default_err[2]; /* logged already */
 };

@@ -561,7 +561,7 @@ int keeper_segment_open(struct keeper *k, struct err *e)
 	k->segment = s;
 	if (s)
 		*s = (struct keeper_segment){
-			.map_fd = dp_segment_fd(k->dp), .packet_fd = -1, .listen_fd = -1};
+			.map_fd = dp_map_fd(k->dp, "dp_segment"), .packet_fd = -1, .listen_fd = -1};
 	if (!s || adopt(s))
 		return err_set(e, -ENOMEM, "out of memory");
 	if (!k->cfg.segment || k->cfg.hook.path) {

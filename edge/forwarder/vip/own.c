@@ -14,11 +14,6 @@
 
 #include "bpf/abi/dp_hash.h"
 
-static uint8_t family_of(size_t i)
-{
-	return i ? AF_INET6 : AF_INET;
-}
-
 /* ---- routes */
 
 static bool is_default_same(const struct nl_route *a, const struct nl_route *b)
@@ -62,7 +57,7 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 void keeper_own_routes(struct keeper *k)
 {
 	for (size_t i = 0; i < 2; i++) {
-		const struct nl_route *d = keeper_default(&k->facts, family_of(i));
+		const struct nl_route *d = keeper_default(&k->facts, i ? AF_INET6 : AF_INET);
 		struct nl_route now = d ? *d : (struct nl_route){};
 
 		/* The kernel takes routes away with their interface or address: then the defaults are read again, too. */
@@ -175,9 +170,9 @@ void keeper_own_addrs(struct keeper *k)
 		struct dp_own old, now = {};
 
 		memcpy(now.addr, slot[i].b, sizeof(now.addr));
-		rc = dp_get_own(k->dp, i, &old);
+		rc = dp_array_get(k->dp, "dp_own", i, &old);
 		if (rc == 0 && memcmp(old.addr, now.addr, sizeof(old.addr)))
-			rc = dp_set_own(k->dp, i, &now);
+			rc = dp_array_set(k->dp, "dp_own", i, &now);
 	}
 	if (rc < 0 || over)
 		keeper_log("warn", "own_addresses", "over=%zu text=\"%s\"", over,

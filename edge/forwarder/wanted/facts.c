@@ -53,7 +53,8 @@ static bool has_more(const struct keeper_patterns *p, const char *but)
 	return false;
 }
 
-uint32_t keeper_kinds(const struct keeper_config *cfg)
+/* DP_KIND() of all roles that keeper_roles_of() may name, now or when an interface comes. */
+static uint32_t kinds_of(const struct keeper_config *cfg)
 {
 	/* Any host may get an extra interface. */
 	uint32_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device)) | DP_KIND(DP_ROLE_UPLINK);
@@ -64,6 +65,17 @@ uint32_t keeper_kinds(const struct keeper_config *cfg)
 		kinds |= DP_KIND(keeper_roles_of(cfg, cfg->site_device) | DP_ROLE_UPLINK |
 				 DP_ROLE_SITE);
 	return kinds | DP_KIND(DP_ROLE_BRIDGE); /* a container engine may come at any time */
+}
+
+struct dp_config keeper_loader_config(const struct keeper_config *cfg)
+{
+	return (struct dp_config){.pin_dir = cfg->pin_dir,
+				  .sizes = cfg->sizes,
+				  .is_fabric = cfg->is_fabric,
+				  .has_site = cfg->site_device,
+				  .invite_port = cfg->invite_port,
+				  .has_segment = cfg->segment && !cfg->hook.path,
+				  .kinds = kinds_of(cfg)};
 }
 
 struct keeper_if *keeper_if_find(const struct keeper_facts *f, int ifindex)

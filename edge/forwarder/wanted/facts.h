@@ -83,8 +83,7 @@ struct keeper_facts {
 bool keeper_matches(const struct keeper_patterns *p, const char *name);
 bool keeper_is_named(const struct keeper_patterns *p, const char *name);
 uint32_t keeper_roles_of(const struct keeper_config *cfg, const char *name);
-/* DP_KIND() of all roles that keeper_roles_of() may name, now or when an interface comes. */
-uint32_t keeper_kinds(const struct keeper_config *cfg);
+struct dp_config keeper_loader_config(const struct keeper_config *cfg);
 struct keeper_if *keeper_if_find(const struct keeper_facts *f, int ifindex);
 struct keeper_if *keeper_if_mesh(const struct keeper_facts *f);
 const struct keeper_if *keeper_if_site(const struct keeper_facts *f);
