@@ -222,7 +222,7 @@ static const char *how_to_open(const struct doctor *d, const char *proto, unsign
 /* What can't be told from the rules is left to `mesh status`. */
 static void look_at_firewall(struct doctor *d)
 {
-	const char *const list[] = {"nft", "list", "ruleset", NULL};
+	const char *const list[] = {"/bin/sh", "-c", "exec nft list ruleset 2>/dev/null", NULL};
 	const char *text = geteuid() ? NULL : output(d, list);
 	unsigned int port = d->has_conf ? d->conf.wg_endpoint_port : 0;
 	char mend[MEND_MAX];
@@ -270,7 +270,8 @@ static void look_at_routes(struct doctor *d)
 
 static void look_at_bgp(struct doctor *d)
 {
-	const char *const show[] = {"birdc", "-r", "show", "protocols", NULL};
+	const char *const show[] = {"/bin/sh", "-c", "exec birdc -r show protocols 2>/dev/null",
+				    NULL};
 	bool announces = d->has_conf && d->conf.public_count &&
 			 (d->conf.vip_prefix_count || !d->conf.share_count);
 	const char *text = announces ? output(d, show) : NULL;
