@@ -24,7 +24,7 @@ install -D /dev/null "$dir/etc/edge/edge.conf"
 
 edged_starts() { # before|after UNIT...
 	rm -f "$dir/"{loaded,order}
-	on a systemctl start "${@:2}" && soon test -s "$dir/order" && on a systemctl stop --now "${@:2}" && is "$(<"$dir/order")" "$1"
+	on a systemctl start --no-block "${@:2}" && soon test -s "$dir/order" && on a systemctl stop --now "${@:2}" && is "$(<"$dir/order")" "$1"
 }
 ok 'control: edged alone does not wait' edged_starts before edged
 ok 'edged waits until edgefwd is ready' edged_starts after edgefwd edged
