@@ -189,11 +189,12 @@ static uint32_t site_bytes(const struct agent *a)
 	return bytes <= PING_BYTES_MAX ? bytes : 0;
 }
 
-static void on_verdict(struct agent *a, const struct probed *p)
+static void on_verdict(struct agent *a, struct probed *p)
 {
 	bool is_cut = p->record.is_cut;
 	char name[MODEL_NAME_MAX];
 
+	p->lost_due_ms = is_cut ? agent_now_ms(a) + 1000ull * MODEL_RESET_AFTER_S : 0;
 	agent_invalidate(a, AGENT_MEMBERS, AGENT_NOW);
 	agent_log(is_cut ? "warn" : "info", "tunnel", "node=%s state=%s",
 		  agent_node_name(a, &p->id, name), is_cut ? "cut" : "open");
@@ -225,6 +226,12 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 		a->maps->probing.has_told_core = true;
 	if (p->record.is_cut != was_cut)
 		on_verdict(a, p);
+	if (p->lost_due_ms && now_ms >= p->lost_due_ms) {
+		char name[MODEL_NAME_MAX];
+
+		agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, &p->id, name));
+		p->lost_due_ms = 0;
+	}
 	if (p->record.is_lossy != was_lossy)
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&

@@ -77,8 +77,9 @@ struct probed {
 	struct transit tunnel;
 	struct ip_addr addr;
 	struct node_id id;
-	uint32_t secret; /* a reply must return it */
-	uint64_t pass;	 /* the last one that found the node in the view, 0 = none has */
+	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
+	uint32_t secret;      /* a reply must return it */
+	uint64_t pass;	      /* the last one that found the node in the view, 0 = none has */
 	UT_hash_handle hh;
 };
 

@@ -67,6 +67,7 @@ ok "... new connections begin on the edge's own node" lab_wait 'their first line
 ok '... and go on after a silence' go_on meanwhile
 ok "... those that can't go round are ended, not left waiting" lab_wait 'their ends' 40 eval 'is "$(talks near ended)" "$(talks near fra-2)"'
 ok '... the others go round by fra-3' go_on round
+ok '... the log calls the tunnel lost' soon grep -q 'tunnel_lost node=fra-2' "$LAB_DIR/fra-1/edged.log"
 ok 'the tunnel is back' lab_peer fra-1 fra-2
 ok '... and used: the service of fra-2 alone is announced again' lab_wait 'the route' 15 announced $ALONE
 ok '... all questions are answered' answers 12
