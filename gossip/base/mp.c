@@ -102,10 +102,12 @@ int mp_read_uint(struct mp_reader *r, uint64_t max, uint64_t *ret_value)
 	return 0;
 }
 
-static int read_blob(struct mp_reader *r, uint64_t len, size_t max, const uint8_t **ret_data,
+static int read_blob(struct mp_reader *r, enum mp_type type, size_t max, const uint8_t **ret_data,
 		     size_t *ret_len)
 {
-	if (len > left(r) || len > max)
+	uint64_t len;
+
+	if (read_number(r, type, &len) || len > left(r) || len > max)
 		return -EBADMSG;
 	*ret_data = r->p;
 	*ret_len = (size_t)len;
@@ -116,9 +118,8 @@ static int read_blob(struct mp_reader *r, uint64_t len, size_t max, const uint8_
 int mp_read_str(struct mp_reader *r, size_t max, const char **ret_text, size_t *ret_len)
 {
 	const uint8_t *data;
-	uint64_t len;
 
-	if (read_number(r, MP_STR, &len) || read_blob(r, len, max, &data, ret_len))
+	if (read_blob(r, MP_STR, max, &data, ret_len))
 		return -EBADMSG;
 	*ret_text = (const char *)data;
 	return 0;
@@ -126,11 +127,7 @@ int mp_read_str(struct mp_reader *r, size_t max, const char **ret_text, size_t *
 
 int mp_read_bin(struct mp_reader *r, size_t max, const uint8_t **ret_data, size_t *ret_len)
 {
-	uint64_t len;
-
-	if (read_number(r, MP_BIN, &len))
-		return -EBADMSG;
-	return read_blob(r, len, max, ret_data, ret_len);
+	return read_blob(r, MP_BIN, max, ret_data, ret_len);
 }
 
 int mp_read_bytes(struct mp_reader *r, uint8_t *ret_data, size_t len)
