@@ -90,6 +90,8 @@ static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *
 {
 	if (!x->queued_before || x->queued < x->queued_before || p->round.sign[DP_SIGN_REPLY])
 		return false;
+	if (!p->past.replied_ms && p->round.sign[DP_SIGN_CLOSED])
+		return false; /* a one-way service has finished a connection */
 	if (p->past.reads_in_batches && !p->past.answered_ms && !x->is_answer_due)
 		return x->drops || p->fault == FAULT_STALLED;
 	return !x->drops || p->fault == FAULT_STALLED || verdict_port_is_witnessed(p, now_ms);
@@ -113,6 +115,9 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
 	bool is_abandoned = x->drops && !x->flood_drops && !x->queued && is_witnessed;
+	/* A probe is only a SYN, so it cannot show that such a fault is over. */
+	bool is_after_handshake = p->fault == FAULT_MUTE ||
+				  (p->fault == FAULT_BLOCKED && p->trial_ms && p->silence.found);
 
 	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
 		return INFERRED(now_ms - p->past.acked_ms < ACKED_MS ? FAULT_MUTE : FAULT_BLOCKED);
@@ -120,8 +125,7 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
-		return !p->fault || (p->trial_ms && !fault_is_refusal(p->fault)) ? unproven(p)
-										 : NOTHING;
+		return !p->fault || is_after_handshake ? unproven(p) : NOTHING;
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));

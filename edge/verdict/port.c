@@ -15,7 +15,7 @@
 #define WITNESS_MS 6000u /* spans a client's usual timeouts */
 #define STEADY_ANSWERS 5u
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
-#define VOTES_MAX 16
+#define VOTES_MAX 16	  /* so that the sizes of recent requests decide */
 #define HURRY_REQUESTS 5u
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */

@@ -3,7 +3,7 @@
  *
  * Anybody can send requests that deserve no answer, so a silence only starts examinations.
  *
- *   answered --requests, no answer--> silent --1 s--> examined --3 findings--> fault
+ *   answered --requests, no answer--> silent --1 s--> examined ---findings---> fault
  *      ^                                                 |                       |
  *      +-------------- an answer, or an examination that finds nothing ----------+
  *

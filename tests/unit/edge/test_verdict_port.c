@@ -97,6 +97,10 @@ static const struct scene {
 	{"closes after garbage", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | GARBAGE, {FOUND}},
 	{"closes on strangers", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | STRANGER, {FOUND}},
 	{"one-way TCP", FAULT_NONE, FRESH | ACCEPTS | CLOSES | ANSWERS_PROBES, {FOUND}},
+	{"one-way TCP, busy",
+	 FAULT_NONE,
+	 FRESH | ACCEPTS | CLOSES | ANSWERS_PROBES,
+	 {FOUND, QUEUED}},
 	{"an upload", FAULT_NONE, ONE_FLOW | ANSWERS_PROBES | SIBLING, {FOUND}},
 	{"one-way", FAULT_NONE, UDP | FRESH, {ARRIVES, .route = FAULT_NO_ROUTE, .send_errors = 9}},
 	{"one-way in a container",
@@ -284,6 +288,19 @@ static void test_a_collector_that_has_caught_up_stalls_only_when_it_drops(void *
 	}
 }
 
+static void test_a_stored_fault_ends_when_probes_pass(void **state)
+{
+	const struct verdict_finding stored = {.fault = FAULT_BLOCKED, .needs_clients = true};
+	const struct scene open = {.traits = ANSWERS_PROBES, .exam = {FOUND}};
+
+	(void)state;
+	begin(FRESH);
+	verdict_port_convict(&port, stored, now_ms);
+	for (unsigned ms = 0; ms <= VERDICT_ROUND_MS; ms += STEP_MS)
+		step(&open, false);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
 static void test_a_sudden_silence_hurries_the_check_once(void **state)
 {
 	const struct scene silence = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
@@ -309,6 +326,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
 		cmocka_unit_test(test_a_collector_that_has_caught_up_stalls_only_when_it_drops),
+		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
 
