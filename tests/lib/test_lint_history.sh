@@ -5,7 +5,7 @@
 # Idle: linters read no clock
 set -u
 # All lines from 6e16189 to this commit have passed. After enabling another check, run `make lint BASE=6e16189`.
-base=371c564a3e59ab9794702eb9d6c298efd37a5eb0
+base=a02288915e5cdb299b0396313166853738e0b012
 name="lines newer than ${base:0:7} pass the linters"
 
 if ! git rev-parse -q --verify "$base^{commit}" >/dev/null 2>&1; then
