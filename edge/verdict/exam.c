@@ -85,16 +85,15 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 	       (sign[DP_SIGN_REFUSED] && verdict_port_is_witnessed(p, now_ms));
 }
 
-/* A flood can also keep a queue full, so an overflowing one needs a witness. */
+/* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
 static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
 	if (!x->queued_before || x->queued < x->queued_before || p->round.sign[DP_SIGN_REPLY])
 		return false;
 	if (!p->past.replied_ms && p->round.sign[DP_SIGN_CLOSED])
 		return false; /* a one-way service has finished a connection */
-	if (p->past.reads_in_batches && !p->past.answered_ms && !x->is_answer_due)
-		return x->drops || p->fault == FAULT_STALLED;
-	return !x->drops || p->fault == FAULT_STALLED || verdict_port_is_witnessed(p, now_ms);
+	return !x->drops || p->fault == FAULT_STALLED || verdict_port_is_witnessed(p, now_ms) ||
+	       (p->silence.findings && p->silence.found == FAULT_STALLED);
 }
 
 static enum fault stopped_inbound(const struct verdict_port *p, const struct verdict_exam *x)
@@ -231,8 +230,10 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	}
 	if (is_absent(p, x) && !is_expected(p, x))
 		return unproven(p);
+	/* A one-way service may read in batches, and loses nothing until its queue overflows. */
 	if (is_stalled(p, x, now_ms))
-		return MEASURED(FAULT_STALLED);
+		return (struct verdict_finding){.fault = FAULT_STALLED,
+						.is_harmless = !is_two_way && !x->drops};
 	if (route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
 		return MEASURED(route);
 	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);

@@ -262,7 +262,7 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 		found = (struct verdict_finding){0};
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;
-		if (is_convincing(p, found, now_ms))
+		if (!found.is_harmless && is_convincing(p, found, now_ms))
 			verdict_port_convict(p, found, now_ms);
 		s->found = found.fault;
 		return;
@@ -271,7 +271,6 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	if (found.is_undecided &&
 	    (p->fault ? p->trial_ms != 0 : verdict_port_is_witnessed(p, now_ms)))
 		return;
-	p->past.reads_in_batches |= p->fault == FAULT_STALLED;
 	if (p->fault)
 		verdict_port_clear(p);
 	s->requests = s->findings = 0;

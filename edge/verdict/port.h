@@ -32,6 +32,7 @@ struct verdict_finding {
 	enum fault fault;
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
+	bool is_harmless;   /* no client has lost anything yet */
 };
 
 /* Does the kernel list a socket for the port while the port answers? Behind a NAT rule it does not. */
@@ -45,13 +46,12 @@ struct verdict_port {
 
 	struct verdict_past {
 		uint64_t answered_ms;
-		uint64_t acked_ms;     /* its kernel has responded to a segment other than a SYN */
-		uint64_t ignored_ms;   /* a reply has ended a suspect silence */
-		bool reads_in_batches; /* it has caught up after a stall without a reply */
-		uint64_t replied_ms;   /* the application has answered, and not only its kernel */
-		uint32_t answers;      /* observations with an answer, since the last long pause */
-		uint32_t newcomers;    /* served clients that were not known, likewise */
-		uint64_t sizes; /* of requests while it answered: a bit for each, modulo 64 */
+		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
+		uint64_t ignored_ms; /* a reply has ended a suspect silence */
+		uint64_t replied_ms; /* the application has answered, and not only its kernel */
+		uint32_t answers;    /* observations with an answer, since the last long pause */
+		uint32_t newcomers;  /* served clients that were not known, likewise */
+		uint64_t sizes;	     /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint32_t recognized[VERDICT_RECOGNIZED]; /* their hashes, likewise */
 		enum verdict_visibility visibility;

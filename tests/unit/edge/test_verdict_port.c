@@ -270,11 +270,12 @@ static void test_a_client_that_is_ignored_while_others_are_served_is_no_witness(
 	}
 }
 
-static void test_a_collector_that_has_caught_up_stalls_only_when_it_drops(void **state)
+static void test_a_collector_stalls_only_when_it_drops(void **state)
 {
 	static const struct scene phases[] = {
-		{"first stall", FAULT_STALLED, UDP, {ARRIVES, QUEUED}},
+		{"first batch", FAULT_NONE, UDP, {ARRIVES, QUEUED}},
 		{"reads", FAULT_NONE, UDP, {ARRIVES}},
+		{"a flood", FAULT_NONE, UDP, {ARRIVES, QUEUED, .drops = 99}},
 		{"collects", FAULT_NONE, UDP, {ARRIVES, QUEUED}},
 		{"overflows", FAULT_STALLED, UDP, {ARRIVES, QUEUED, .drops = 1}},
 	};
@@ -325,7 +326,7 @@ int main(void)
 			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),
 		cmocka_unit_test(
 			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
-		cmocka_unit_test(test_a_collector_that_has_caught_up_stalls_only_when_it_drops),
+		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
