@@ -125,6 +125,8 @@ static void begin_counting(struct own_backend *o)
 		struct ip_addr client =
 			agent_port_sampled(o, p, &o->seen.served[agent_port_sample_kind(p)]);
 
+		if (ip_is_zero(&client) && p->record.l4_proto == IPPROTO_TCP)
+			client = agent_port_sampled(o, p, &o->seen.accepted);
 		verdict_port_admits(&p->record, &client);
 	}
 }

@@ -15,13 +15,13 @@ lab_in fra-2 nft -f - <<-RULES
 	table inet filter { chain input { type filter hook input priority 0;
 		iif lo accept; ct state invalid drop; ct state established,related accept
 		tcp dport 81 ip saddr $BAD drop
-		tcp dport { 82, 83, 86 } ip saddr != $GOOD drop
+		tcp dport { 82, 83, 86, 87 } ip saddr != $GOOD drop
 		tcp dport 84 tcp flags != syn drop
 		tcp dport 89 tcp flags syn drop
 		tcp dport 9005-9009 drop
 	}; }
 RULES
-for port in 80 81 82 83 86 89; do lab_web fra-2.$port fra-2 $port 0.0.0.0; done
+for port in 80 81 82 83 86 87 89; do lab_web fra-2.$port fra-2 $port 0.0.0.0; done
 for port in 83 86; do lab_web fra-3.$port fra-3 $port 0.0.0.0; done
 # Listeners that accept nothing: one connection fills the queue, and all later SYNs are dropped.
 FULL='import signal, socket, sys
@@ -97,4 +97,17 @@ lab_app knock c python3 -c "$KNOCK" "$BAD" $VIP 86
 is_answered() { [ "$(counter fra-2 probe_answer)" -ge $((answers + 3)) ]; }
 ok "the new backend answers probes with the sibling's client" lab_wait 'three answers' 30 is_answered
 ok 'which never went out' is "$(grep -c 'backend=deployed/.* state=failing' "$LAB_DIR/fra-2/edged.log")" 0
+
+# This client only completes a handshake, as the client of a one-way service does.
+lab_app_kill knock
+for backend in "control/$W2:89" "deployed/$W2:86"; do lab_ctl fra-2 backend rm "$backend" --force >/dev/null; done
+add sink 87
+ok 'an admitted client connects and gets no data' soon lab_in c socat -u /dev/null "TCP:$VIP:87,bind=$GOOD,connect-timeout=1"
+lab_kill fra-2 edged KILL
+lab_start fra-2 edged
+soon lab_ctl fra-2 stats
+answers=$(counter fra-2 probe_answer)
+lab_app knock c python3 -c "$KNOCK" "$BAD" $VIP 87
+was_answered() { [ "$(counter fra-2 probe_answer)" -gt "$answers" ]; }
+ok 'a restarted edged probes with the address of that client' lab_wait 'an answer' 30 was_answered
 tap_end
