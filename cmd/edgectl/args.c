@@ -82,6 +82,8 @@ static int set_value(struct reader *r, const struct ectl_option *o, const char *
 	field = (char *)(o->place == ECTL_IN_OWN ? r->line->options : r->line) + o->offset;
 	switch (o->kind) {
 	case ECTL_SWITCH:
+		/* Nagios would take the exit code of the error below for a critical problem. */
+		r->line->is_nagios |= field == &r->line->is_nagios;
 		if (strcmp(text, "yes") != 0)
 			return err_set(r->e, -EINVAL,
 				       "%s: got '%.40s', but this option takes no value; leave it "

@@ -9,6 +9,8 @@
 #include "cmd/machine.h"
 #include "edge/base/version.h"
 
+#define NAGIOS_ANSWER_S 8 /* check_nrpe gives up after 10 s */
+
 /* JSON escapes only the ASCII control characters, but a terminal also obeys U+0080 to U+009F. */
 static size_t json_flags(void)
 {
@@ -117,7 +119,8 @@ static int run(const struct ectl_line *l)
 	enum ectl_exit status = ECTL_OK;
 	struct ctl_client *client = NULL;
 	struct err e = {0};
-	int rc = l->command->is_local ? 0 : ctl_connect(l->socket, &client, &e);
+	unsigned int answer_s = l->is_nagios ? NAGIOS_ANSWER_S : CTL_ANSWER_S;
+	int rc = l->command->is_local ? 0 : ctl_connect_for(l->socket, answer_s, &client, &e);
 
 	ectl_is_wide = l->is_wide;
 	if (rc)

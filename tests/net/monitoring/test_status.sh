@@ -29,6 +29,7 @@ restart() { lab_kill "$1" edged KILL && lab_start "$1" edged && lab_wait "edged 
 ok 'a VIP that only the other edge announces' serve dns 203.0.113.1
 ok '... is no problem' eval 'lab_ctl fra-1 wait --converged && is_well'
 ok '... for Nagios either' exits 0 --nagios
+ok 'a mistyped option is unknown for Nagios, not critical' exits 3 --nagios=1
 ok 'verify right after a change' eval 'lab_ctl fra-1 service set dns pps=1000 && lab_ctl fra-1 verify'
 ok 'that edge is drained' lab_ctl fra-1 node drain fra-2
 ok '... which is named' names 'vip 203.0.113.1 of service dns is not announced'
