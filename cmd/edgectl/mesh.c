@@ -46,7 +46,8 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 			    "edged'");
 		return false;
 	}
-	if (!run_program(enable, NULL, NULL, 0, e) && !run_program(start, NULL, NULL, 0, e))
+	if (!run_program_within(START_S, enable, NULL, NULL, 0, e) &&
+	    !run_program_within(START_S, start, NULL, NULL, 0, e))
 		return true;
 	mesh_say(l,
 		 "wrote /etc/edge, but could not start the daemons (%s): start edgefwd, then edged",
