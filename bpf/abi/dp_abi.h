@@ -577,7 +577,7 @@ enum dp_ping_form {
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 520);
+DP_ASSERT_SIZE(struct dp_pulse, 576);
 DP_ASSERT_SIZE(struct dp_signal, 40);
 
 #endif

@@ -73,6 +73,7 @@ struct dp_pulse {
 	struct dp_sample served[DP_SAMPLE_KINDS];
 	struct dp_sample accepted;	     /* got a SYN-ACK, as a forged address also does */
 	__u8 signs[DP_RANGES_MAX][DP_SIGNS]; /* in the order of dp_local.range_lo */
+	__u8 pad_line[56];		     /* no two backends share a cache line */
 };
 
 /* dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. */

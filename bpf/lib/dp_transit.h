@@ -120,17 +120,19 @@ __noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 	struct dp_transit *t = dp_transit_get();
 	struct dp_svc *svc = dp_svc_get(svc_idx);
 	struct dp_work *w = dp_work_get();
+	const __u8 *client;
 	__u32 lane;
 
-	if (!t || !w || !svc || svc->pps || svc->source_pps ||
-	    !dp_transit_knows(t->proved, is_reply ? w->pkt.dst : w->pkt.src, 0))
+	if (!t || !w || !svc || svc->pps || svc->source_pps)
+		return 0;
+	client = is_reply ? w->pkt.dst : w->pkt.src;
+	if (!dp_transit_knows(t->proved, client, 0))
 		return 0;
 	lane = DP_HANDSHAKE_LANE(svc_idx, edge_idx);
 	if (t->edge_idx[lane] != edge_idx)
 		t->edge_idx[lane] = (__u16)edge_idx;
 	if (!t->offered[lane])
-		t->offered[lane] =
-			(__u16)(dp_transit_place(is_reply ? w->pkt.dst : w->pkt.src) + 1);
+		t->offered[lane] = (__u16)(dp_transit_place(client) + 1);
 	dp_lanes_mark(&t->handshake[DP_MASK_OF(lane)].tried, DP_BIT_OF(lane));
 	return 0;
 }

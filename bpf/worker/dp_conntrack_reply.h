@@ -106,7 +106,7 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 
 /* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
  * flow's key holds its source address. */
-/* Work: changes affinity, affinity_key, back, fwd, fwd_key, pkt, rev, rev_key. */
+/* Work: reads pkt; changes affinity, affinity_key, back, fwd, fwd_key, rev, rev_key. */
 __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

@@ -143,18 +143,18 @@ __noinline int dp_outcome_begun(void)
 }
 
 /* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
-/* Work: reads back; changes pkt. */
+/* Work: reads back, pkt. */
 __noinline int dp_outcome_answered(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
+	struct dp_sample *sample;
 
 	if (!pulse)
 		return 0;
 	__sync_fetch_and_add(&pulse->outcomes.answered, 1);
-	dp_sample_put(w->pkt.l4_proto == IPPROTO_TCP ? &pulse->accepted
-						     : &pulse->served[DP_SAMPLE_UDP],
-		      w->pkt.dst, w->pkt.sport_be);
+	sample = w->pkt.l4_proto == IPPROTO_TCP ? &pulse->accepted : &pulse->served[DP_SAMPLE_UDP];
+	dp_sample_put(sample, w->pkt.dst, w->pkt.sport_be);
 	return dp_outcome_sign(w->back.slot, w->pkt.l4_proto, w->pkt.sport_be, DP_SIGN_ACCEPTED);
 }
 
