@@ -22,7 +22,7 @@ OUT = os.environ.get("OUT", "build/std")
 RUNS = os.environ.get("RUNS", "5")
 EVENTS = os.environ.get("EVENTS", "5")
 BACKENDS = os.environ.get("BACKENDS", "1000 20000").split()
-IDLE_NODES = os.environ.get("IDLE_NODES", "2 5 10").split()
+IDLE_NODES = os.environ.get("IDLE_NODES", "2 5 10 50").split()
 IDLE_MESHES = ["tutorial", *IDLE_NODES]
 SIM_NODES = os.environ.get("SIM_NODES", "1000")
 
@@ -34,7 +34,9 @@ BLOCK = re.compile(r"(<!-- bench-page: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL
 MONTH_S = 30 * 86400
 
 FAILOVER = f"EVENTS={EVENTS} bash tests/bench/failover"
-# These parts measure time, so each has the machine to itself.
+IDLE = {n: f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_MESHES}
+LARGE_MESHES = [n for n in IDLE_NODES if int(n) > 10]
+# These parts measure time or fill the CPUs, so each has the machine to itself.
 TIMED = {
     "path": f"RUNS={RUNS} LOADS='dns http tcp quic' tests/bench/peers.sh",
     "kill": f"NODES=2 {FAILOVER}/kill.sh",
@@ -44,11 +46,12 @@ TIMED = {
     "layer2": f"POWER_ONLY=1 {FAILOVER}/layer2.sh",
     "backends": f"NODES=3 SIZES='{' '.join(BACKENDS)}' EVENTS=15 "
     "bash tests/bench/failover/backends.sh",
+    **{f"idle-{n}": IDLE[n] for n in LARGE_MESHES},
 }
 # These parts count bytes or use virtual time, so they run together.
 UNTIMED = {
     "simulation": f"{OUT}/tests/bench/region_sim {SIM_NODES} 20 1 0",
-    **{f"idle-{n}": f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_MESHES},
+    **{f"idle-{n}": IDLE[n] for n in IDLE_MESHES if n not in LARGE_MESHES},
 }
 
 # The row's text, the part, and the part's name for the result.
