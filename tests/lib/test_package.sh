@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The contents of the Debian package: the manual, its dependencies, and the restrictions in its units.
-# tests/vm/test_units.sh installs the package and checks the effect of the restrictions.
+# tests/net/upgrades/test_units.sh installs the package and checks the effect of the restrictions.
 set -u
 # shellcheck source=tests/lib/tap.sh
 . tests/lib/tap.sh

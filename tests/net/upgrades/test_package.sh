@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # dpkg upgrades two machines from the package of the last release to the package of this tree, and `edgectl status` shows both
-# versions on the way. These machines have no systemd, so the test restarts the daemons. tests/vm/test_units.sh checks that the
+# versions on the way. These machines have no systemd, so the test restarts the daemons. tests/net/upgrades/test_units.sh checks that the
 # package restarts them under systemd.
 # Long: it builds a release and two packages
 # Limit: 900 s: the first run builds the release

@@ -1,13 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The Debian package and its systemd units, on Debian's own kernel in an emulated machine (vm.sh): installed, upgraded under
-# traffic, rebooted, removed, purged.
-# Long: an emulated kernel
+# The Debian package and its units under real systemd: installed, upgraded under traffic, rebooted, removed, purged.
+# With EMULATED=1, as in `make test-platforms`, the machine runs Debian's own kernel.
+# Long: it builds two packages and boots twice
 #
 #   c ── pub0, node a, wg0 ── node b     a is the machine; b and the client c are namespaces on it. b runs until a has ended,
 #                                        and writes down what it hears of a.
-# Places: 2: the emulated machine has two processors
-# Limit: 1220 s: an emulated machine beside other tests
 set -u
 if [ -z "${VM_BOOT-}" ]; then
 	out=${OUT:-build/std}
@@ -17,7 +15,9 @@ if [ -z "${VM_BOOT-}" ]; then
 	# The next version, with maps of another layout.
 	dpkg-deb -R "$stage/edge.deb" "$stage/next" && install "$out"/lab/next/edged "$out"/lab/next/edgefwd "$stage/next/usr/sbin" &&
 		sed -i 's/^Version: .*/&+next/' "$stage/next/DEBIAN/control" && dpkg-deb -Znone -b "$stage/next" "$stage/next.deb" >/dev/null || exit 1
-	tests/vm/vm.sh --systemd --seconds "${SECONDS_MAX:-1200}" "OUT=$out tests/vm/test_units.sh $stage"
+	machine=(tests/lab/systemd.sh)
+	[ -z "${EMULATED-}" ] || machine=(tests/vm/vm.sh --systemd --seconds "${SECONDS_MAX:-1200}")
+	"${machine[@]}" "OUT=$out tests/net/upgrades/test_units.sh $stage"
 	exit
 fi
 
@@ -104,7 +104,7 @@ prepare() {
 		state_dir = /var/lib/b
 		control = /var/lib/b/sock
 		[mesh]
-		device = wg0
+		device = wgb
 		address = 10.77.1.2
 		cluster = test
 		key_file = /etc/edge/cluster.key
@@ -134,11 +134,11 @@ prepare() {
 		ip -n c link set eth0 up
 		ip -n b link set eth0 up
 		ip -n c route add default via 192.0.2.1
-		ip -n b link add wg0 type wireguard
-		ip netns exec b wg set wg0 private-key /root/b.key listen-port 51820 peer $(wg pubkey </root/a.key) \
+		ip -n b link add wgb type wireguard || ip netns exec b wireguard-go wgb
+		ip netns exec b wg set wgb private-key /root/b.key listen-port 51820 peer $(wg pubkey </root/a.key) \
 			endpoint 10.1.0.1:51820 allowed-ips 10.77.1.1/32
-		ip -n b addr add 10.77.1.2/24 dev wg0
-		ip -n b link set wg0 up
+		ip -n b addr add 10.77.1.2/24 dev wgb
+		ip -n b link set wgb up
 	E
 	unit net 'Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/bash /root/net.sh' 'Before=network.target'
 	# It ends after edged, and so hears the last of it.
@@ -185,7 +185,7 @@ edgefwd_is_confined() {
 		set -ex
 		/etc/edge/checks/filtered
 		if touch /run/outside; then exit 1; fi
-		ip link add wg1 type wireguard
+		if [ -e /sys/module/wireguard ]; then ip link add wg1 type wireguard; else wireguard-go wg1; fi
 		WG_I_PREFER_BUGGY_USERSPACE_TO_POLISHED_KMOD=1 wireguard-go wg2
 		for device in wg1 wg2; do
 			wg genkey | wg set $device private-key /dev/stdin listen-port 0
@@ -196,7 +196,8 @@ edgefwd_is_confined() {
 	E
 	mkdir -p ${drop_in%/*}
 	printf '[Service]\nExecStartPost=-/bin/sh /run/confined.sh\n' >$drop_in
-	modprobe -a tun wireguard && systemctl daemon-reload && systemctl restart edgefwd
+	systemd-detect-virt --container || modprobe -a tun wireguard || return 1
+	systemctl daemon-reload && systemctl restart edgefwd
 	rm $drop_in && systemctl daemon-reload && rm /run/edge/confined && until_true 90 up && until_true 90 answers
 }
 upgrades() { # PACKAGE: 20 questions a second meanwhile
@@ -251,10 +252,14 @@ ok '  and waited for wg-quick, which makes the device' at_once
 ok '  b sees a alive' until_true 90 b_sees alive
 ok '  and the service answers' until_true 90 answers
 
+# Other tests may share this kernel, so only the programs that use this node's maps count.
+own_programs() { bpftool -j prog show | jq --slurpfile maps /root/maps '.[] | select(any(.map_ids[]?; IN($maps[].id))).name'; }
+notes_maps() { find /sys/fs/bpf/edge -type f -exec bpftool -j map show pinned {} \; | jq 'select(.id)' >/root/maps && own_programs | grep dp_; }
+ok 'control: its programs are found in the kernel' notes_maps
 removes() { mark; package -r edge && until_true 10 left; }
 is_off() {
 	local of_ours
-	of_ours=$(bpftool prog show | grep -w 'name dp_[a-z_]*'; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; ip route show table all proto 238; pgrep -l edgefwd)
+	of_ours=$(own_programs; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; ip route show table all proto 238; pgrep -l edgefwd)
 	[ -z "$of_ours" ] || { echo "$of_ours"; return 1; }
 	ls /etc/edge/edge.conf /var/lib/edge/node.key
 }
