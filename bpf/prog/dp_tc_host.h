@@ -28,6 +28,15 @@ int dp_tc_up_in(struct __sk_buff *skb)
 	return TC_ACT_UNSPEC;
 }
 
+/* The same on a VPN or another tunnel. */
+SEC("tc")
+int dp_tc_tun_in(struct __sk_buff *skb)
+{
+	if (dp_skb_is_ip(skb) && DP_NOTE_OF(skb) != DP_NOTE_SEEN)
+		dp_direct(skb, 0);
+	return TC_ACT_UNSPEC;
+}
+
 /* What a container or VM sends: a reply of a flow, the answer to a probe, or neither. */
 static __always_inline enum dp_end dp_from_guest(struct __sk_buff *skb)
 {
@@ -75,6 +84,9 @@ int dp_tc_br_in(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
 
+	/* dp_deliver_reverse() may deliver on a bridge. */
+	if (DP_NOTE_OF(skb) == DP_NOTE_ARRIVAL)
+		(void)dp_arrival_in(skb, DP_ETH_BYTES);
 	if (DP_NOTE_OF(skb) == DP_NOTE_BACK)
 		return dp_leave_tc(skb, DP_HOOK_BR_IN, began_ns,
 				   DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC));

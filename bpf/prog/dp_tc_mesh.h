@@ -230,6 +230,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	struct dp_host *host = dp_host_get();
 	enum dp_step quick, ping;
 	enum dp_reason rc;
+	int is_mesh;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
@@ -241,9 +242,12 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
 	if (rc)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	if (w->pkt.l4_proto == DP_NH_GRE)
+	/* This program also runs on the machine's other tunnels. A test run has the index of lo. */
+	is_mesh =
+		!host || skb->ifindex == host->mesh_ifindex || skb->ifindex == DP_LOOPBACK_IFINDEX;
+	if (is_mesh && w->pkt.l4_proto == DP_NH_GRE)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	ping = dp_ping_out(skb);
+	ping = is_mesh ? dp_ping_out(skb) : DP_GO;
 	return ping == DP_GO ? dp_leaving(skb, dp_mesh_l2, DP_REPLY_MESH) : dp_end_of(ping);
 }
 

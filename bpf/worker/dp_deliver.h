@@ -66,6 +66,9 @@ __noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, __u32 reason)
 	if (dp_put_eth(skb, w->path.l2, 4, 0) ||
 	    bpf_skb_store_bytes(skb, 0, up->mac, sizeof(up->mac), 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	/* A tunnel drops the Ethernet header, which otherwise shows that the client is not a direct one. */
+	if (DP_NOTE_OF(skb) != DP_NOTE_ARRIVAL)
+		skb->tc_index = DP_NOTE_SEEN;
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 

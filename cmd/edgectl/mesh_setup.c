@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "edge/os/interface_of.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
@@ -74,11 +75,17 @@ static void find_uplink(char *ret_name, size_t cap)
 	for (size_t i = 0; i < 2 && !ret_name[0]; i++) {
 		const char *const get[] = {
 			"ip", "-o", "route", "get", ip_text(&ip_anywhere[i], text), NULL};
+		const char *const show[] = {"ip",   i ? "-6" : "-4", "route",
+					    "show", "default",	     NULL};
 		struct ip_addr own;
 		struct err e;
 
 		if (!udp_source_towards(&ip_anywhere[i], &own) &&
 		    !run_program(get, NULL, route, sizeof(route), &e))
+			read_device(route, ret_name, cap);
+		/* A VPN usually leaves the uplink's default route in the main table. */
+		if (ret_name[0] && interface_is_bare_ip(interface_type(ret_name)) &&
+		    !run_program(show, NULL, route, sizeof(route), &e))
 			read_device(route, ret_name, cap);
 	}
 }

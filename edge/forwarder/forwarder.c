@@ -203,8 +203,6 @@ static void tick_cb(uv_timer_t *t)
 		keeper_front_tick(k);
 	k->due.rules |= k->loop->tick_count % VERIFY_TICKS == 1; /* bridges come and go */
 	keeper_update(k, KEEPER_TICK); /* sysctls change without an event */
-	if (k->loop->tick_count % VERIFY_TICKS == 1)
-		keeper_extra_check(k);
 	k->loop->gone_ticks = keeper_if_mesh(&k->facts) ? 0 : k->loop->gone_ticks + 1;
 	if (k->cfg.lost_cb && k->loop->gone_ticks == LOST_TICKS)
 		k->cfg.lost_cb(k->cfg.lost_arg);

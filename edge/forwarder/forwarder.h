@@ -28,6 +28,7 @@
 #define KEEPER_METRIC_VIP 100u
 #define KEEPER_METRIC_STALE 2000u
 #define KEEPER_METRIC_MESH 4000000000u
+#define KEEPER_WIDE_BITS 7 /* VPNs replace the default route with prefixes up to this length */
 /* WireGuard's default, which fits 1,500 bytes. Jumbo frames rarely reach another site, so the automatic MTU is never larger. */
 #define MESH_MTU_USUAL 1420u
 

@@ -37,6 +37,10 @@ static void add_interface(const struct keeper *k, const struct keeper_if *i, str
 	else if (i->fault)
 		problem_add(l, PROBLEM_TC_BLOCKED, PROBLEM_OF(.item = i->name, .has_no_hop = true),
 			    "%s", i->trouble);
+	if (i->is_extra && i->failed && keeper_has_default(&k->facts, i->ifindex))
+		problem_add(l, PROBLEM_REPLIES_BYPASS, NULL,
+			    "replies are routed to %s, where they bypass the load balancer",
+			    i->name);
 	if (keeper_is_uplink(i) && i->needs_carrier && !i->has_carrier)
 		problem_add(l, PROBLEM_UPLINK_DOWN, &s, "the uplink %s has no carrier", i->name);
 }
@@ -53,8 +57,6 @@ static void add_problems(const struct keeper *k, struct problem_list *l)
 			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,
 			"all replies take one uplink, because route lookups cannot be set up: %s",
 			strerror(-k->paths->uplinks_err));
-	if (k->host->bypass[0])
-		problem_add(l, PROBLEM_REPLIES_BYPASS, NULL, "%s", k->host->bypass);
 	if (k->paths->site_fault)
 		problem_add(l, PROBLEM_SITE_UNUSED, PROBLEM_OF(.item = k->cfg.site_device),
 			    "the site interface %s is not used: %s", k->cfg.site_device,

@@ -241,9 +241,8 @@
 	  "The node has several uplinks, but its BPF programs cannot look up routes.", \
 	  "Let edgefwd write to /proc/sys/net, and configure at most 256 uplinks.") \
 	X(REPLIES_BYPASS, "replies_bypass", WARNING, WAY_BACK, "bypass the load balancer", \
-	  "A backend's replies leave with its own address, through an interface that is not Ethernet " \
-	  "or that refuses edgefwd's programs.", \
-	  "Route the backend's address through an Ethernet interface.") \
+	  "A backend's replies leave with its own address, through an interface that refuses edgefwd's programs.", \
+	  "See attach_failed in edgefwd's log.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, EDGE, "the forwarder's maps are not written", \
 	  "The BPF maps are outdated or [full](sizing.md#raise-the-map-sizes).", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \

@@ -50,3 +50,9 @@ uint16_t interface_type(const char *name)
 
 	return interface_ioctl(name, SIOCGIFHWADDR, &r) ? ARPHRD_VOID : r.ifr_hwaddr.sa_family;
 }
+
+bool interface_is_bare_ip(uint16_t type)
+{
+	return type == ARPHRD_NONE || type == ARPHRD_PPP || type == ARPHRD_RAWIP ||
+	       type == ARPHRD_TUNNEL || type == ARPHRD_TUNNEL6 || type == ARPHRD_SIT;
+}

@@ -15,5 +15,7 @@ int interface_of_address(const char *setting, const struct ip_addr *addr, char r
 int interface_ioctl(const char *name, unsigned long request, struct ifreq *r);
 /* ARPHRD_*; ARPHRD_VOID if there is no such interface. */
 uint16_t interface_type(const char *name);
+/* Do packets on an interface of this ARPHRD_* type begin with their IP header? */
+bool interface_is_bare_ip(uint16_t type);
 
 #endif

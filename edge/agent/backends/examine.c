@@ -67,7 +67,7 @@ static bool is_deaf(const struct own_backend *o)
 	return true;
 }
 
-/* The programs see replies only on Ethernet interfaces and on the mesh device. */
+/* The programs see replies on Ethernet interfaces. They also see them on tunnels, unless the mesh is a fabric. */
 static enum fault route_fault(const struct own_backend *o, const struct listener_query *q,
 			      const struct ip_addr *client, bool is_known)
 {
@@ -84,6 +84,9 @@ static enum fault route_fault(const struct own_backend *o, const struct listener
 	    mapw_get_host(o->agent->backends->mapw, &host) || ifindex == host.mesh_ifindex)
 		return FAULT_NONE;
 	kind = interface_type(name);
+	if (interface_is_bare_ip(kind) && if_indextoname(host.mesh_ifindex, name) &&
+	    interface_type(name) != ARPHRD_ETHER)
+		return FAULT_NONE;
 	return kind == ARPHRD_ETHER || kind == ARPHRD_LOOPBACK ? FAULT_NONE : FAULT_BYPASS;
 }
 

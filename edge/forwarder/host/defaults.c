@@ -72,13 +72,14 @@ void keeper_defaults_read(struct keeper *k)
 
 	k->facts.default_count = 0;
 	for (size_t f = 0; f < 2 && rc == 0; f++) {
-		k->host->far_address[f] = find_uncovered(k, f ? AF_INET6 : AF_INET);
-		rc = ask(k, 0, &k->host->far_address[f]);
+		struct ip_addr far = find_uncovered(k, f ? AF_INET6 : AF_INET);
+
+		rc = ask(k, 0, &far);
 		for (size_t n = 0; n < k->facts.if_count && rc == 0; n++) {
 			const struct keeper_if *i = &k->facts.ifs[n];
 
 			if (keeper_is_uplink(i) || (i->is_up && (i->roles & DP_ROLE_MESH)))
-				rc = ask(k, i->ifindex, &k->host->far_address[f]);
+				rc = ask(k, i->ifindex, &far);
 		}
 	}
 	if (rc < 0)

@@ -39,11 +39,9 @@ struct keeper {
 struct keeper_host {
 	int told[KEEPER_TOLD_MAX]; /* matched, and no Ethernet */
 	size_t told_next;
-	int addrs_err;			 /* of the last reading of the addresses */
-	struct ip_addr far_address[2];	 /* IPv4 and IPv6: only a default route leads there */
-	char bypass[KEEPER_TROUBLE_MAX]; /* which replies no program sees, "" = none */
-	uint32_t older_ticks;		 /* since our programs replaced those without dp_young */
-	bool is_fresh;			 /* no maps of an earlier run */
+	int addrs_err;	      /* of the last reading of the addresses */
+	uint32_t older_ticks; /* since our programs replaced those without dp_young */
+	bool is_fresh;	      /* no maps of an earlier run */
 };
 
 /* interfaces.c */
@@ -65,7 +63,6 @@ void keeper_defaults_read(struct keeper *k);
 
 /* extra_interfaces.c */
 void keeper_extra_update(struct keeper *k); /* follows due.addrs and due.routes */
-void keeper_extra_check(struct keeper *k);  /* sets keeper_host.bypass */
 
 /* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. Both return a negative errno on failure. */
 int keeper_sysctl_get(const char *dir, const char *ifname, const char *key);

@@ -56,6 +56,17 @@ static uint32_t roles_of_guest_port(struct keeper *k, const struct nl_link *l)
 	return l->is_veth ? DP_ROLE_BRIDGE : 0;
 }
 
+/* The role of an interface that edge.conf does not name. A tunnel shares the mesh device's egress program, which expects
+ * Ethernet headers on a fabric. */
+static uint32_t extra_role(const struct keeper *k, const struct nl_link *l)
+{
+	if (!l->is_up || !keeper_is_routed(&k->facts, l->ifindex))
+		return 0;
+	if (l->kind == ARPHRD_ETHER)
+		return l->is_arp ? DP_ROLE_UPLINK : 0;
+	return interface_is_bare_ip(l->kind) && !k->cfg.is_fabric ? DP_ROLE_TUNNEL : 0;
+}
+
 static int check_exact(const struct keeper_patterns *p, const char *key, struct err *e)
 {
 	for (size_t i = 0; i < p->count; i++)
@@ -190,9 +201,10 @@ static void forget(struct keeper *k, struct keeper_if *i)
 
 static const char *roles_text(uint32_t roles, char buf[40])
 {
-	snprintf(buf, 40, "%s%s%s%s%s", roles & DP_ROLE_PUBLIC ? ",public" : "",
+	snprintf(buf, 40, "%s%s%s%s%s%s", roles & DP_ROLE_PUBLIC ? ",public" : "",
 		 roles & DP_ROLE_UPLINK ? ",uplink" : "", roles & DP_ROLE_MESH ? ",mesh" : "",
-		 roles & DP_ROLE_BRIDGE ? ",bridge" : "", roles & DP_ROLE_SITE ? ",site" : "");
+		 roles & DP_ROLE_BRIDGE ? ",bridge" : "", roles & DP_ROLE_SITE ? ",site" : "",
+		 roles & DP_ROLE_TUNNEL ? ",tunnel" : "");
 	return buf[0] ? buf + 1 : buf;
 }
 
@@ -212,8 +224,10 @@ static void attach(struct keeper *k, struct keeper_if *i)
 			if (*more)
 				fprintf(stderr, "%s", more);
 		}
+		if (rc != i->failed && i->is_extra && keeper_has_default(&k->facts, i->ifindex))
+			keeper_log("warn", "default_not_uplink", "if=%s", i->name);
 		i->failed = rc;
-		if (!i->is_extra) /* keeper_extra_check() reports it if replies go there */
+		if (!i->is_extra) /* trouble.c reports it if replies go there */
 			i->fault = KEEPER_IF_UNATTACHED;
 		snprintf(i->trouble, sizeof(i->trouble), "%s", e.text);
 		return;
@@ -246,13 +260,12 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	if (!roles)
 		roles = is_unlisted ? DP_ROLE_BRIDGE : roles_of_guest_port(k, l);
 	k->due.scan |= is_unlisted != (i && i->is_guest_bridge); /* for the roles of its ports */
-	bool is_extra = !roles && l->is_up && l->kind == ARPHRD_ETHER && l->is_arp &&
-			keeper_is_routed(&k->facts, l->ifindex);
+	bool is_extra = !roles && extra_role(k, l);
 
 	if (is_unfit(k, l, roles))
 		roles = 0;
 	if (is_extra)
-		roles = DP_ROLE_UPLINK;
+		roles = extra_role(k, l);
 	if (k->cfg.site_device && !strcmp(l->name, k->cfg.site_device) && l->kind == ARPHRD_ETHER) {
 		is_extra |= !(roles & DP_ROLE_UPLINK);
 		roles = (roles & DP_ROLE_PUBLIC) | DP_ROLE_UPLINK | DP_ROLE_SITE;

@@ -15,24 +15,6 @@ static bool is_strict(const struct keeper_if *i)
 	return (all > own ? all : own) == 1;
 }
 
-static void hop_cb(const struct nl_route *r, void *arg)
-{
-	int *ifindex = arg;
-
-	if (r->oif == *ifindex)
-		*ifindex = 0;
-}
-
-/* Do packets from the interface's own address take it to any destination, as on a cloud's second NIC? */
-static bool has_own_default(struct keeper *k, int ifindex)
-{
-	struct ip_addr addr = keeper_address_of(&k->facts, ifindex, AF_INET);
-	struct nl_cbs hops = {.route_cb = hop_cb, .arg = &ifindex};
-
-	return !ip_is_zero(&addr) &&
-	       nl_route_match(k->nl, 0, &addr, &k->host->far_address[0], &hops) == 0 && !ifindex;
-}
-
 /* Where unassured flows are: for our programs, and for those of a start before this one. */
 static uint32_t flow_flags(const struct keeper *k)
 {
@@ -69,20 +51,14 @@ void keeper_host_adopt(struct keeper *k)
 void keeper_host_read(struct keeper *k)
 {
 	struct keeper_facts *f = &k->facts;
-	bool has_strict = false;
 
 	k->due.own_routes = k->due.routes;
 	keeper_defaults_read(k);
 	keeper_extra_update(k);
 	keeper_gw_retarget(k);
 	k->due.routes = k->due.update = false;
-	for (size_t n = 0; n < f->if_count; n++) {
+	for (size_t n = 0; n < f->if_count; n++)
 		f->ifs[n].is_strict = keeper_is_uplink(&f->ifs[n]) && is_strict(&f->ifs[n]);
-		has_strict |= f->ifs[n].is_strict;
-	}
-	f->has_source_default = false;
-	for (size_t n = 0; n < f->if_count && has_strict && !f->has_source_default; n++)
-		f->has_source_default = f->ifs[n].is_extra && has_own_default(k, f->ifs[n].ifindex);
 	f->loader_flags = flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
 	if (!dp_kernel_of(k->dp)->has_meta)
 		f->loader_flags |= DP_HOST_NO_META;

@@ -39,7 +39,7 @@ struct dp_loader {
 };
 
 /* programs.c: with the programs that interfaces of these kinds have, and `also` (NULL: none more). */
-int dp_open_programs(const struct dp_loader *d, uint32_t kinds, const char *also,
+int dp_open_programs(const struct dp_loader *d, uint64_t kinds, const char *also,
 		     struct bpf_object **ret_obj, struct err *e);
 /* loader.c: one more program, over the same maps. */
 int dp_load_alone(const struct dp_loader *d, const char *prog, struct bpf_object **ret_obj);

@@ -44,7 +44,9 @@ enum dp_role {
 	DP_ROLE_MESH = 4,   /* TC ingress and egress, L3; of a fabric: L2, and XDP */
 	DP_ROLE_BRIDGE = 8, /* TC ingress: replies of containers and VMs; egress: who asks them */
 	DP_ROLE_SITE = 16,  /* with UPLINK: XDP, for replies that arrive on a site's Ethernet */
-	DP_ROLES_END = 32,
+	DP_ROLE_TUNNEL =
+		32, /* TC ingress and egress, L3: a VPN or another tunnel beside the mesh */
+	DP_ROLES_END = 64,
 };
 
 /* Asked for: AUTO is native, else generic, else off (TC decides). In force: never AUTO. */
@@ -61,11 +63,11 @@ struct dp_config {
 	bool has_site;
 	uint16_t invite_port; /* bpf/prog/dp_invite.h */
 	bool has_segment;     /* bpf/edge/dp_segment.h */
-	uint32_t
+	uint64_t
 		kinds; /* DP_KIND() of each set of roles that an interface may have: programs for others aren't loaded */
 };
 #define DP_ROLES_XDP (DP_ROLE_PUBLIC | DP_ROLE_MESH | DP_ROLE_SITE)
-#define DP_KIND(roles) (1u << (roles))
+#define DP_KIND(roles) (1ull << (roles))
 
 /* ret_was_adopted: maps of an earlier run are in use, with what they hold. */
 int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_was_adopted,

@@ -66,7 +66,7 @@ static bool is_same(const char *a, const char *b)
 }
 
 /* Can an interface with one of these sets of roles have it? */
-static bool is_wanted(const char *prog, uint32_t kinds, bool is_fabric)
+static bool is_wanted(const char *prog, uint64_t kinds, bool is_fabric)
 {
 	for (uint32_t roles = 1; roles < DP_ROLES_END; roles++)
 		if ((kinds & DP_KIND(roles)) &&
@@ -77,7 +77,7 @@ static bool is_wanted(const char *prog, uint32_t kinds, bool is_fabric)
 	return false;
 }
 
-int dp_open_programs(const struct dp_loader *d, uint32_t kinds, const char *also,
+int dp_open_programs(const struct dp_loader *d, uint64_t kinds, const char *also,
 		     struct bpf_object **ret_obj, struct err *e)
 {
 	LIBBPF_OPTS(bpf_object_open_opts, opts, .object_name = "dp");

@@ -54,13 +54,15 @@ static bool has_more(const struct keeper_patterns *p, const char *but)
 }
 
 /* DP_KIND() of all roles that keeper_roles_of() may name, now or when an interface comes. */
-static uint32_t kinds_of(const struct keeper_config *cfg)
+static uint64_t kinds_of(const struct keeper_config *cfg)
 {
 	/* Any host may get an extra interface. */
-	uint32_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device)) | DP_KIND(DP_ROLE_UPLINK);
+	uint64_t kinds = DP_KIND(keeper_roles_of(cfg, cfg->mesh_device)) | DP_KIND(DP_ROLE_UPLINK);
 
 	if (has_more(&cfg->public_if, cfg->mesh_device))
 		kinds |= DP_KIND(DP_ROLE_PUBLIC | DP_ROLE_UPLINK);
+	if (!cfg->is_fabric)
+		kinds |= DP_KIND(DP_ROLE_TUNNEL);
 	if (cfg->site_device)
 		kinds |= DP_KIND(keeper_roles_of(cfg, cfg->site_device) | DP_ROLE_UPLINK |
 				 DP_ROLE_SITE);

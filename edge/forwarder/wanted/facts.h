@@ -27,7 +27,7 @@ struct keeper_if {
 	bool has_carrier;
 	bool is_strict;	    /* an uplink with strict reverse path filtering, which only IPv4 has */
 	bool needs_carrier; /* it has had one, or edge.conf has its exact name */
-	bool is_extra; /* it has the uplink role only to intercept replies: extra_interfaces.c */
+	bool is_extra;	    /* it has its role only to intercept replies: extra_interfaces.c */
 	bool is_guest_bridge; /* it has the bridge role although edge.conf does not list it */
 	bool is_seen;	      /* by the dump that is going on */
 	uint32_t mtu;
@@ -73,8 +73,6 @@ struct keeper_facts {
 	size_t default_count;
 	struct keeper_gw gw[KEEPER_GATEWAYS_MAX];
 	size_t gw_count;
-	/* An extra interface has a default route for its own address. This is looked up only if an uplink is strict. */
-	bool has_source_default;
 	int lookups_err;	/* forwarding could not be enabled on lo */
 	uint32_t loader_flags;	/* DP_HOST_* flags about the kernel and the flow tables */
 	struct dp_host written; /* as it stands in the map */

@@ -105,7 +105,7 @@ static bool is_default6_elsewhere(const struct keeper_facts *f, const struct dp_
 static struct dp_uplink_entry entry_of(const struct keeper_facts *f, const struct keeper_if *i)
 {
 	const struct nl_route *default6 = default6_of(f, i->ifindex);
-	struct dp_uplink up = {.is_extra = i->is_extra};
+	struct dp_uplink up = {.is_extra = !keeper_is_uplink(i)};
 	size_t silent = 0;
 
 	if (default6)
@@ -118,10 +118,16 @@ static struct dp_uplink_entry entry_of(const struct keeper_facts *f, const struc
 	return (struct dp_uplink_entry){(uint32_t)i->ifindex, up};
 }
 
-static bool is_listed(const struct keeper_if *i, uint32_t flags)
+/* May the route to a client lead to this interface, although it is no uplink? */
+static bool is_other_way(const struct keeper_facts *f, const struct keeper_if *i)
 {
-	if (i->is_extra)
-		return i->has_carrier && (flags & DP_HOST_REVERSE_PATH);
+	return i->is_extra || (i->roles == DP_ROLE_BRIDGE && keeper_is_routed(f, i->ifindex));
+}
+
+static bool is_listed(const struct keeper_facts *f, const struct keeper_if *i, uint32_t flags)
+{
+	if (is_other_way(f, i))
+		return flags & DP_HOST_REVERSE_PATH;
 	return is_working(i) && (flags & NEEDS_LOOKUPS);
 }
 
@@ -130,7 +136,7 @@ void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 	const struct nl_route *default4 = keeper_default(f, AF_INET);
 	const struct keeper_if *up = main_uplink(f);
 	struct dp_host *h = &w->host;
-	bool has_strict = false;
+	bool has_strict = false, has_other_way = false;
 
 	h->uplink_ifindex = up ? (uint32_t)up->ifindex : 0;
 	h->uplink_mtu = up ? up->mtu : 0;
@@ -142,6 +148,7 @@ void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 		w->uplinks += keeper_is_uplink(i);
 		w->working_uplinks += is_working(i);
 		has_strict |= i->is_strict;
+		has_other_way |= is_other_way(f, i);
 		if (i->is_extra)
 			h->flags |= DP_HOST_EXTRA_IFS;
 		if (is_working(i) && i->mtu < h->uplink_mtu)
@@ -150,7 +157,7 @@ void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 	if (w->uplinks > 1 || is_default6_elsewhere(f, h))
 		h->flags |= DP_HOST_UPLINKS;
 	/* The filter would drop some requests on the main uplink, or on the interface that they arrive on. */
-	if (has_strict && (w->uplinks > 1 || f->has_source_default))
+	if (has_strict && (w->uplinks > 1 || has_other_way))
 		h->flags |= DP_HOST_REVERSE_PATH;
 	w->lo_forwarding[0] = h->flags & NEEDS_LOOKUPS;
 	w->lo_forwarding[1] = h->flags & DP_HOST_UPLINKS;
@@ -163,7 +170,7 @@ void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 	h->deliver_ifindex6 = h->uplink_ifindex;
 	/* Extra interfaces may take half of the map. */
 	for (size_t n = 0, extras = 0; n < f->if_count && w->entry_count <= DP_UPLINKS_MAX; n++)
-		if (is_listed(&f->ifs[n], h->flags) &&
-		    (!f->ifs[n].is_extra || extras++ < DP_UPLINKS_MAX / 2))
+		if (is_listed(f, &f->ifs[n], h->flags) &&
+		    (keeper_is_uplink(&f->ifs[n]) || extras++ < DP_UPLINKS_MAX / 2))
 			w->entry[w->entry_count++] = entry_of(f, &f->ifs[n]);
 }

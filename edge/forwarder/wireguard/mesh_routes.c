@@ -9,13 +9,13 @@
 #include "edge/base/array.h"
 #include "edge/base/log.h"
 
-/* Does somebody else's route lead there, out of another interface? A default route says nothing of the mesh. */
+/* Does somebody else's route lead there, out of another interface? A wide route says nothing of the mesh. */
 static bool is_elsewhere(struct keeper *k, const struct keeper_if *mesh, const struct ip_addr *addr)
 {
 	struct nl_route r;
 
-	return nl_route_get(k->nl, 0, addr, &r) == 0 && r.dst_bits > 0 && r.oif != mesh->ifindex &&
-	       !nl_route_is_own(&r);
+	return nl_route_get(k->nl, 0, addr, &r) == 0 && r.dst_bits > KEEPER_WIDE_BITS &&
+	       r.oif != mesh->ifindex && !nl_route_is_own(&r);
 }
 
 static void follow(struct keeper *k, const struct keeper_if *mesh, const struct ip_addr *addr,

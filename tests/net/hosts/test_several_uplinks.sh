@@ -185,7 +185,7 @@ worker ip tuntap add mode tun name vpn0
 lab_app vpn fra-2 socat -u TUN,tun-name=vpn0,iff-up,iff-no-pi OPEN:/dev/null
 lab_addr fra-2 vpn0 10.1.7.2/24
 soon worker ip route replace default dev vpn0 table 9
-ok 'its replies are routed to a tun device: status says so' soon has_problem fra-2 replies_bypass
+ok 'its replies are routed to a tun device: they still come from the VIP' soon on_card $V4.3
 worker ip addr flush dev eth1 scope global
 is_detached() { grep -q 'detached if=eth1' "$LAB_DIR/fra-2/edgefwd.log"; }
 ok 'a NIC without addresses loses the programs' soon is_detached

@@ -29,7 +29,7 @@ static const struct row {
 	struct keeper_if ifs[4];
 	struct nl_route defaults[3];
 	int silent_ifindex, lookups_err;
-	bool is_fabric, has_source_default;
+	bool is_fabric;
 	const char *want, *gate;
 	uint32_t flags;
 } rows[] = {
@@ -55,7 +55,7 @@ static const struct row {
 	{"read-only sysctls", {{MESH}, {PUBLIC(2)}, {PUBLIC(3), .is_strict = true}}, {{VIA4(2, 0)}}, .lookups_err = -EROFS,
 	 .want = "uplink=2 mtu=1500 deliver4=2 default6 lo4 lo6 map=2 map=3", .flags = SEVERAL},
 	{"a cloud's second card", {{MESH}, {PUBLIC(2), .is_strict = true}, {UPLINK(3), .is_extra = true}}, {{VIA4(2, 0)}},
-	 .has_source_default = true, .want = "uplink=2 mtu=1500 deliver4=0 default6 lo4 gro map=2 map=3",
+	 .want = "uplink=2 mtu=1500 deliver4=0 default6 lo4 gro map=2 map=3",
 	 .flags = DP_HOST_EDGE | DP_HOST_EXTRA_IFS | DP_HOST_REVERSE_PATH},
 	{"IPv6 prefers another interface", {{MESH}, {PUBLIC(2)}}, {{VIA6(2, 20)}, {VIA6(5, 10)}},
 	 .want = "uplink=2 mtu=1500 deliver4=2 default4 lo4 lo6 map=2", .flags = SEVERAL},
@@ -86,8 +86,7 @@ static void compute(struct row r)
 				 .ifs = r.ifs,
 				 .gw = {{.ifindex = r.silent_ifindex, .is_silent = true}},
 				 .gw_count = 1,
-				 .lookups_err = r.lookups_err,
-				 .has_source_default = r.has_source_default};
+				 .lookups_err = r.lookups_err};
 
 	for (; r.ifs[f.if_count].ifindex; f.if_count++) {
 		if (r.ifs[f.if_count].roles & DP_ROLE_PUBLIC)
