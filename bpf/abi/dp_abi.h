@@ -57,6 +57,12 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 #define DP_VIP_REMOTE 0x200u
 /* With REMOTE: the address may mean another host here. This machine's own packets are not taken either. */
 #define DP_VIP_AMBIGUOUS 0x400u
+/* The bytes of 192.0.0.8 and of 100:0:0:1::1 (edge/model/share.h). */
+#define DP_PLACEHOLDER4 [10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8
+#define DP_PLACEHOLDER6 [0] = 1, [7] = 1, [15] = 1
+/* SO_PRIORITY of health checks, which must reach a backend on the shared address and not its service. This value needs no
+ * privilege, and the kernel derives it from no TOS. */
+#define DP_CHECK_PRIORITY 5
 #define DP_VIP_SLOTS 16384u
 #define DP_VIP_SLOT_ASK 0xffffffffu
 
@@ -362,10 +368,11 @@ DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_OWN_SLOTS 1024u /* a power of two */
 #define DP_OWN_TRIES 4u
 struct dp_own {
-	__u8 addr[16]; /* zero = none */
-	__u32 ifindex; /* 0 = there was none yet: the uplink */
-	__u8 mac[6];   /* of that interface */
-	__u8 pad[6];
+	__u8 addr[16];	 /* zero = none */
+	__u32 ifindex;	 /* 0 = there was none yet: the uplink */
+	__u8 mac[6];	 /* of that interface */
+	__u8 has_routed; /* dp_routed may have an address with this hash */
+	__u8 pad[5];
 };
 DP_ASSERT_SIZE(struct dp_own, 32);
 

@@ -153,7 +153,8 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt 
 	if (!vip)
 		return DP_IS_PASS;
 	if (is_public && (vip->flags & DP_VIP_SHARED) &&
-	    !dp_share_is_service(ctx, p, vip, by != DP_BY_TC))
+	    ((vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, by != DP_BY_TC) ||
+	     !dp_share_has_service(ctx, p, vip, by != DP_BY_TC)))
 		return DP_IS_PASS;
 	if (parse_rc)
 		return DP_EDGE_DROP(parse_rc);

@@ -54,14 +54,12 @@ __noinline int dp_share_quotes_service(void)
 	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
 }
 
-/* For a packet from a public interface to a shared address. `is_xdp` is a constant in each caller. */
-static __always_inline int dp_share_is_service(void *ctx, const struct dp_pkt *p,
-					       const struct dp_vip *vip, const int is_xdp)
+/* For a packet to a shared address. `is_xdp` is a constant in each caller. */
+static __always_inline int dp_share_has_service(void *ctx, const struct dp_pkt *p,
+						const struct dp_vip *vip, const int is_xdp)
 {
 	struct dp_work *w;
 
-	if ((vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, is_xdp))
-		return 0;
 	if (dp_svc_on_port(vip, p->l4_proto, p->dport_be))
 		return 1;
 	w = p->frag || dp_is_icmp(p) ? dp_work_get() : 0;

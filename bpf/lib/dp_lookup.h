@@ -60,7 +60,7 @@ static __always_inline int dp_leaves_from_vip(const struct __sk_buff *skb, const
 {
 	struct dp_vip *vip = dp_vip_find(p->src);
 
-	if (!vip || !(vip->flags & DP_VIP_SHARED))
+	if (!vip || !(vip->flags & DP_VIP_SHARED) || DP_NOTE_OF(skb) == DP_NOTE_SEEN)
 		return !!vip;
 	return skb->ingress_ifindex && skb->ingress_ifindex != skb->ifindex &&
 	       (dp_is_icmp(p) || dp_svc_on_port(vip, p->l4_proto, p->sport_be));
@@ -71,6 +71,11 @@ static __always_inline int dp_is_shared(const void *addr)
 	struct dp_vip *vip = dp_vip_find(addr);
 
 	return vip && (vip->flags & DP_VIP_SHARED);
+}
+
+static __always_inline int dp_is_own_share(const struct dp_vip *vip)
+{
+	return (vip->flags & (DP_VIP_SHARED | DP_VIP_REMOTE)) == DP_VIP_SHARED;
 }
 
 static __always_inline int dp_is_mesh_addr(const struct dp_host *host, const void *addr)

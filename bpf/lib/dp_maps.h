@@ -108,8 +108,16 @@ struct {
 /* hash of an address -> this machine's own address there. Writers edgefwd, and TC for the interface; reader TC. */
 DP_ARRAY(dp_own, struct dp_own, DP_OWN_SLOTS);
 
-/* A program on this machine that asks a backend on this machine: the client that the backend sees -> the real one. With is_later
- * cport_be and bport_be are the id of a reply in fragments. Writer and reader TC (bpf/worker/dp_own.h). Full: the least recently used goes, and
+/* Address of a client that this edge routes -> where its replies are expected. Writer and reader TC. Full: the oldest is evicted. */
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 4096);
+	__type(key, struct dp_addr_key);
+	__type(value, struct dp_own);
+} dp_routed SEC(".maps");
+
+/* The client that the backend sees -> the real one. With is_later
+ * cport_be and bport_be are the id of a reply in fragments. Writer and reader TC (bpf/worker/dp_alias.h). Full: the least recently used goes, and
  * its connection breaks. */
 struct dp_alias_key {
 	__u8 vip[16];
@@ -117,10 +125,13 @@ struct dp_alias_key {
 	__be16 bport_be;
 	__u8 l4_proto;
 	__u8 is_later;
-	__u8 pad[2];
+	__u8 is_hairpin;
+	__u8 pad;
 };
 struct dp_alias {
 	__u8 addr[16];
+	__u32 ifindex; /* with is_hairpin: where the request came in, and its MAC addresses */
+	__u8 macs[12];
 	__be16 port_be;
 	__u8 pad[2];
 };

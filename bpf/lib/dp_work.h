@@ -16,12 +16,14 @@
 /* Notes for later hooks of ours, the high byte of skb->tc_index: other programs have flags of their own in the low one. A filter that ends
  * the chain wipes them out. Then a client that uses a container's VIP and its own address from one port, at the same time, may get
  * one's answer from the other; nobody else notices. */
-#define DP_NOTE_ARRIVAL 0xeb00u /* an arrival probe (dp_arrival.h) */
-#define DP_NOTE_PIECE 0xec00u	/* a clone that is to become a fragment (dp_split.h) */
-#define DP_NOTE_DIRECT 0xed00u	/* came in and is for no VIP */
-#define DP_NOTE_SEEN 0xee00u	/* to a container: looked at already, or a VIP's */
-#define DP_NOTE_BACK 0xef00u	/* from a container: a direct answer, done with */
-#define DP_NOTE_REPLY 0xea00U	/* a reply whose departure is to be marked (dp_transit.h) */
+#define DP_NOTE_ARRIVAL 0xeb00u	     /* an arrival probe (dp_arrival.h) */
+#define DP_NOTE_PIECE 0xec00u	     /* a clone that is to become a fragment (dp_split.h) */
+#define DP_NOTE_DIRECT 0xed00u	     /* came in and is for no VIP */
+#define DP_NOTE_SEEN 0xee00u	     /* to a container: looked at already, or a VIP's */
+#define DP_NOTE_BACK 0xef00u	     /* from a container: a direct answer, done with */
+#define DP_NOTE_REPLY 0xea00U	     /* a reply whose departure is to be marked (dp_transit.h) */
+#define DP_NOTE_HAIRPIN 0xe600U	     /* a request to this edge's shared address (dp_hairpin.h) */
+#define DP_NOTE_HAIRPIN_BACK 0xe700U /* its reply */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
 
 /* A global function must use its context, else the compiler passes none and the verifier refuses the call. */
@@ -139,6 +141,7 @@ struct dp_work {
 	struct dp_flow_rev rev __attribute__((aligned(8)));
 	struct dp_frag_key frag_key __attribute__((aligned(8)));
 	struct dp_frag frag __attribute__((aligned(8)));
+	struct dp_alias alias __attribute__((aligned(8)));
 	__u8 bytes[128] __attribute__((aligned(8))); /* headers being built or moved */
 };
 

@@ -2,7 +2,7 @@
 /* bpf/prog/dp_own_out.h - programs on this machine as clients of VIPs: the machine is the edge of its own packets.
  *
  * Whose     egress of an uplink or of the mesh device: a packet to a VIP from an address of this machine, a socket's or a
- *           container's after masquerading
+ *           container's after masquerading. On an edge also a routed client's packet, and those of bpf/prog/dp_hairpin.h
  * Judged    by the edge's own code, with its lists, limits and counters; then through the tunnel, or to a backend here
  * Left      what this machine can't serve leaves as it is, to the network's next edge; so does what a node of another region would
  *           get from one that it doesn't know
@@ -20,6 +20,7 @@
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_hairpin.h"
 #include "bpf/worker/dp_deliver.h"
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_own.h"
@@ -27,10 +28,47 @@
 #include "bpf/worker/dp_probe.h"
 #include "bpf/worker/dp_reply.h"
 
-/* Where the answer will be expected. */
-static __always_inline int dp_own_note(struct __sk_buff *skb, const struct dp_work *w,
-				       struct dp_own *own)
+/* Enters the source of a packet that this edge has forwarded from an inner network. The route back must lead to the packet's
+ * interface, so that a forged address diverts nobody's replies. */
+static __always_inline struct dp_own *dp_routed_add(struct __sk_buff *skb, struct dp_work *w,
+						    const struct dp_host *host)
 {
+	struct dp_own empty = {};
+	__u32 from = skb->ingress_ifindex, slot = dp_vip_slot(w->pkt.src) & (DP_OWN_SLOTS - 1);
+	struct dp_own *first = bpf_map_lookup_elem(&dp_own, &slot);
+	long rc;
+
+	if (!first || !(host->flags & DP_HOST_EDGE) || from == skb->ifindex ||
+	    from == host->uplink_ifindex)
+		return 0;
+	dp_fib_ask(&w->route.fib, &w->pkt, w->pkt.dst, w->pkt.dport_be, w->pkt.src, w->pkt.sport_be,
+		   1);
+	w->route.fib.ifindex = from;
+	rc = bpf_fib_lookup(skb, &w->route.fib, sizeof(w->route.fib), 0);
+	if ((rc != BPF_FIB_LKUP_RET_SUCCESS && rc != BPF_FIB_LKUP_RET_NO_NEIGH) ||
+	    w->route.fib.ifindex != from)
+		return 0;
+	dp_mark(&first->has_routed);
+	if (!bpf_map_lookup_elem(&dp_routed, w->pkt.src))
+		bpf_map_update_elem(&dp_routed, w->pkt.src, &empty, BPF_NOEXIST);
+	return bpf_map_lookup_elem(&dp_routed, w->pkt.src);
+}
+
+/* Notes where the answer will be expected. -1: this machine is not the edge for the packet's source. */
+/* Work: reads path, pkt; changes route. */
+__noinline int dp_own_note(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	struct dp_own *own;
+
+	if (!w || !host)
+		return -1;
+	own = dp_own_find(w->pkt.src);
+	if (!own)
+		own = dp_routed_add(skb, w, host);
+	if (!own)
+		return -1;
 	if (w->path.l2 &&
 	    bpf_skb_load_bytes(skb, offsetof(struct ethhdr, h_source), own->mac, sizeof(own->mac)))
 		return -1;
@@ -100,16 +138,15 @@ __noinline int dp_own_has_flow(void)
 }
 
 /* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
-/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
- * rev_key, route, search, tunnel, wrap. */
-__noinline enum dp_step dp_own_out(struct __sk_buff *skb)
+/* Work: changes affinity, affinity_key, alias, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt,
+ * rev, rev_key, route, search, tunnel, wrap. */
+__noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_choice c = {};
 	struct dp_node *node;
-	struct dp_own *own;
 	struct dp_vip *vip;
 	enum dp_step out;
 
@@ -121,9 +158,8 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 	out = dp_probe_answer(skb);
 	if (out != DP_IS_PASS || !self->ready)
 		return out;
-	own = dp_own_find(w->pkt.src);
-	if (!own || (vip->flags & DP_VIP_AMBIGUOUS) || !dp_own_is_plain(w, vip) ||
-	    dp_own_note(skb, w, own))
+	if (!is_hairpin &&
+	    ((vip->flags & DP_VIP_AMBIGUOUS) || !dp_own_is_plain(w, vip) || dp_own_note(skb)))
 		return DP_IS_PASS;
 	out = dp_probe_send(skb);
 	if (out != DP_IS_PASS)
@@ -132,16 +168,18 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 	/* A later fragment that follows no first one of a service. */
 	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;
-	/* Without a usable backend, the network's next edge may do better. */
-	if (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND : dp_owner_is_suspect(&c)) {
-		if (!dp_own_has_flow())
-			return DP_IS_PASS;
+	/* Without a usable backend, the network's next edge may do better. No other edge has this edge's shared address. */
+	if (is_hairpin && dp_is_end(out))
+		out = dp_edge_unserved(skb, &w->pkt, &c, out, DP_BY_TC);
+	else if (!is_hairpin &&
+		 (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND : dp_owner_is_suspect(&c)))
+		out = dp_own_has_flow() ? DP_IS_ORPHAN : DP_IS_PASS;
+	if (out == DP_IS_PASS || dp_is_end(out))
+		return out;
+	if (out == DP_IS_ORPHAN)
 		dp_choose_self(&c);
-	} else if (dp_is_end(out)) {
-		return out;
-	}
-	if (out == DP_IS_PASS)
-		return out;
+	if (is_hairpin && dp_alias_put(skb, 1))
+		return DP_STOP(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	w->choice = c;
 	node = dp_node_get(DP_BE_NODE(c.backend_word));
 	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
@@ -150,6 +188,33 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb)
 		return dp_stop(dp_own_local(skb, w, self));
 	dp_stat_add(c.svc_idx, c.backend_idx, dp_packets(skb), skb->len - w->path.l2);
 	return dp_stop(dp_own_remote(skb, w, host, node));
+}
+
+/* A packet from dp_hairpin_enter(). It never leaves by the uplink. */
+static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct dp_work *w)
+{
+	__u32 is_reply = DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN_BACK;
+	enum dp_step out;
+
+	skb->tc_index = is_reply ? DP_NOTE_SEEN : 0; /* for dp_leaves_from_vip() */
+	if (is_reply) {
+		if (dp_alias_back(skb, 1) != DP_GO ||
+		    bpf_skb_store_bytes(skb, 0, w->alias.macs, sizeof(w->alias.macs), 0) ||
+		    dp_eth_turn(skb))
+			return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
+		return DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_leave(w->alias.ifindex));
+	}
+	w->path = (struct dp_path){.l2 = DP_ETH_BYTES};
+	out = dp_own_out(skb, 1);
+	if (out == DP_IS_PASS)
+		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
+	/* A refusal answers the caller, and "too big" answers its alias. */
+	if (DP_OUT_REASON(out) == DP_R_REJECTED)
+		return DP_OUT(DP_R_REJECTED, dp_hairpin_leave(skb->ingress_ifindex));
+	if (DP_OUT_REASON(out) == DP_R_TOO_BIG_SENT)
+		return dp_hairpin_enter(skb, w, DP_ETH_BYTES, DP_NOTE_HAIRPIN_BACK,
+					DP_R_TOO_BIG_SENT);
+	return dp_end_of(out);
 }
 
 /* The whole of an egress hook, once dp_work.pkt is filled in. */
@@ -161,16 +226,19 @@ static __always_inline enum dp_end dp_leaving(struct __sk_buff *skb, __u32 l2, _
 
 	if (w && hook == DP_REPLY_UPLINK && DP_NOTE_OF(skb) == DP_NOTE_PIECE)
 		return dp_split_piece(skb, &w->pkt);
+	if (dp_has_share && w && hook == DP_REPLY_UPLINK &&
+	    (DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN || DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN_BACK))
+		return dp_hairpin_out(skb, w);
 	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
 		return dp_path_probe_in(skb, l2);
 	out = dp_reply(skb, l2, hook);
 	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
 		return out;
-	own = dp_alias_back(skb);
+	own = dp_alias_back(skb, 0);
 	if (own == DP_GO)
 		return dp_reply(skb, l2, hook);
 	if (own == DP_IS_PASS)
-		own = dp_own_out(skb);
+		own = dp_own_out(skb, 0);
 	return own == DP_IS_PASS ? out : dp_end_of(own);
 }
 

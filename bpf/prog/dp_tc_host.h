@@ -3,6 +3,8 @@
 #ifndef DP_TC_HOST_H
 #define DP_TC_HOST_H
 
+#include <linux/if_packet.h>
+
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_see.h"
@@ -19,10 +21,12 @@
 SEC("tc")
 int dp_tc_up_in(struct __sk_buff *skb)
 {
-	int site = dp_has_site ? dp_site_in(skb) : TC_ACT_UNSPEC;
+	int verdict = dp_has_site ? dp_site_in(skb) : TC_ACT_UNSPEC;
 
-	if (site != TC_ACT_UNSPEC)
-		return site;
+	if (verdict == TC_ACT_UNSPEC && skb->pkt_type == PACKET_HOST)
+		verdict = dp_hairpin_take(skb, DP_ETH_BYTES);
+	if (verdict != TC_ACT_UNSPEC)
+		return verdict;
 	if (dp_skb_is_ip(skb))
 		dp_direct(skb, DP_ETH_BYTES);
 	return TC_ACT_UNSPEC;
@@ -32,21 +36,53 @@ int dp_tc_up_in(struct __sk_buff *skb)
 SEC("tc")
 int dp_tc_tun_in(struct __sk_buff *skb)
 {
-	if (dp_skb_is_ip(skb) && DP_NOTE_OF(skb) != DP_NOTE_SEEN)
+	int verdict;
+
+	if (!dp_skb_is_ip(skb) || DP_NOTE_OF(skb) == DP_NOTE_SEEN)
+		return TC_ACT_UNSPEC;
+	verdict = DP_NOTE_OF(skb) == DP_NOTE_ARRIVAL ? TC_ACT_UNSPEC : dp_hairpin_take(skb, 0);
+	if (verdict == TC_ACT_UNSPEC)
 		dp_direct(skb, 0);
-	return TC_ACT_UNSPEC;
+	return verdict;
 }
 
-/* What a container or VM sends: a reply of a flow, the answer to a probe, or neither. */
+SEC("tc")
+int dp_tc_lo_out(struct __sk_buff *skb)
+{
+	return dp_hairpin_take(skb, DP_ETH_BYTES);
+}
+
+/* A guest on the uplink's bridge reaches the public interface, like any neighbour. */
+static __always_inline int dp_is_for_uplink(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	__u8 mac[6], differs = 0;
+
+	if (!host || bpf_skb_load_bytes(skb, 0, mac, sizeof(mac)))
+		return 0;
+	for (int i = 0; i < 6; i++)
+		differs |= mac[i] ^ host->uplink_mac[i];
+	return !differs;
+}
+
+/* What a container or VM sends: a reply of a flow, the answer to a probe, a request to the shared address, or none of these. */
 static __always_inline enum dp_end dp_from_guest(struct __sk_buff *skb)
 {
 	enum dp_end out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
-	enum dp_step probe;
+	enum dp_step step;
 
 	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
 		return out;
-	probe = dp_probe_answer(skb);
-	return probe == DP_IS_PASS ? out : dp_end_of(probe);
+	step = dp_alias_back(skb, 0);
+	if (step == DP_GO)
+		return dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
+	if (step == DP_IS_PASS)
+		step = dp_probe_answer(skb);
+	if (step != DP_IS_PASS)
+		return dp_end_of(step);
+	return dp_is_for_uplink(skb)
+		       ? out
+		       : DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_take(skb, DP_ETH_BYTES));
 }
 
 static __always_inline enum dp_end dp_eth_out_run(struct __sk_buff *skb, __u32 hook)

@@ -102,7 +102,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->mark = 0;
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : dp_frag_reason(&w->pkt, DP_R_REPLY_OUT);
-	if (dp_own_find(w->pkt.dst))
+	if (dp_caller_find(w->pkt.dst))
 		return dp_own_in(skb, reason);
 	if (dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
@@ -134,8 +134,8 @@ static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
 }
 
 /* We are the worker: a client's packet from an edge. */
-/* Work: changes affinity, affinity_key, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
- * rev_key, route, search, tunnel, wrap. */
+/* Work: changes affinity, affinity_key, alias, bytes, choice, embed, error, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt,
+ * rev, rev_key, route, search, tunnel, wrap. */
 __noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -154,7 +154,7 @@ __noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
 	if (dp_tunnel_strip(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* Another node had it, for a flow of this machine's own was thought to be there. */
-	if (dp_second_marks(w) && dp_own_find(w->pkt.src))
+	if (dp_second_marks(w) && dp_caller_find(w->pkt.src))
 		return dp_own_deliver(skb);
 	return dp_deliver(skb);
 }

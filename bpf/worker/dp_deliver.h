@@ -9,6 +9,7 @@
 #include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_conntrack_create.h"
 #include "bpf/worker/dp_conntrack_in.h"
 #include "bpf/worker/dp_frag_worker.h"
@@ -109,7 +110,7 @@ static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, st
 }
 
 /* Rewrites VIP:port to the backend's (dp_work.hop) and sends the packet there. Offsets in dp_work.pkt are those of now. */
-/* Work: reads embed, hop, path, tunnel; changes nat, pkt, route. */
+/* Work: reads path, tunnel; changes alias, embed, hop, nat, pkt, route. */
 __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -124,6 +125,8 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	if (!dp_local_is_family(l, w->pkt.family))
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
+	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, 0))
+		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
 	out = dp_deliver_rewrite(skb, w, l, host);
 	if (out != DP_GO)
 		return dp_end_of(out);

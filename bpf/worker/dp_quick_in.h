@@ -271,7 +271,7 @@ static __always_inline enum dp_step dp_quick_client(struct __sk_buff *skb,
 	struct dp_transit *t;
 
 	if (!svc_idx || !host->uplink_ifindex || (host->flags & DP_HOST_UPLINKS) ||
-	    !dp_uplink_takes(host, bytes) || !node_idx || dp_own_find(p->dst))
+	    !dp_uplink_takes(host, bytes) || !node_idx || dp_caller_find(p->dst))
 		return DP_GO;
 	dp_mark_heard(*node_idx);
 	t = dp_transit_get();
@@ -305,7 +305,7 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 		return out;
 	dp_transit_heard(dp_transit_get(), to.edge_idx, gre_key, dp_segment_bytes(skb, &p));
 	l = dp_local_get(to.slot);
-	if (!l || !dp_local_is_family(l, family))
+	if (!l || !dp_local_is_family(l, family) || dp_addr_same(p.src, l->addr))
 		return DP_GO;
 	ifindex = dp_quick_ifindex(host, l, family);
 	if (!ifindex || (l->ifindex && dp_container_is_gone(skb, to.slot)))

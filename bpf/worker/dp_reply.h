@@ -113,14 +113,16 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 
 	if (!w || !host)
 		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	is_own = !!dp_own_find(w->pkt.dst);
+	is_own = !!dp_caller_find(w->pkt.dst);
 	is_rerouted = !is_own && dp_reply_route(skb, w, host);
 	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df)
 		return dp_reply_refuse(skb, w);
 	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	if (is_own)
+	if (is_own) {
+		dp_addr_copy(w->pkt.src, w->back.vip);
 		return dp_own_in(skb, reason);
+	}
 	dp_reply_mark(skb, w, is_rerouted);
 	if (!is_rerouted)
 		return DP_OUT(reason, TC_ACT_OK);

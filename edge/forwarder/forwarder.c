@@ -317,6 +317,8 @@ static int open_parts(struct keeper *k, struct err *e)
 		keeper_vip_give_up(k); /* empty maps forward nothing */
 	if (k->cfg.vip_prefix_count) /* other nodes get no rules, which slow down every route lookup */
 		keeper_own_split(k->nl);
+	if (!k->cfg.share_count) /* an earlier run may have shared an address */
+		dp_detach(k->dp, DP_LOOPBACK_IFINDEX, DP_ROLE_LOOPBACK);
 	/* Without a scan the host's facts are unknown, without facts programs have nowhere to send: interfaces
 	 * are found first, but the programs of an earlier run go on with what is in the map. */
 	rc = keeper_if_scan(k);

@@ -294,7 +294,7 @@ static curl_socket_t on_open(void *arg, curlsocktype purpose, struct curl_sockad
 {
 	(void)arg;
 	(void)purpose;
-	return socket(a->family, a->socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, a->protocol);
+	return sock_new(a->family, a->socktype);
 }
 
 static struct curl_slist *append(struct curl_slist *list, const char *text, bool *ret_is_failed)

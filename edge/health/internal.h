@@ -107,5 +107,7 @@ bool check_dns_is_answer(const struct model_check *spec, uint16_t id, const uint
 			 size_t len);
 enum check_verdict check_dns_judge(const struct model_check *spec, uint16_t id,
 				   const uint8_t *reply, size_t len, char ret_why[96]);
+/* A socket for a check, or -1 with errno. */
+int sock_new(int family, int sock_type);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "bpf/abi/dp_abi.h"
 #include "edge/health/internal.h"
 
 int sock_error(const struct sock_probe *s)
@@ -49,6 +50,16 @@ int sock_wait(struct sock_probe *s, int events)
 	return uv_poll_start(&s->poll, events, on_poll);
 }
 
+int sock_new(int family, int sock_type)
+{
+	int fd = socket(family, sock_type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd >= 0)
+		(void)setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &(int){DP_CHECK_PRIORITY},
+				 sizeof(int));
+	return fd;
+}
+
 int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(struct sock_probe *s))
 {
 	struct sockaddr_storage ss;
@@ -56,7 +67,7 @@ int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(str
 	int rc;
 
 	s->ready = ready;
-	s->fd = socket(ss.ss_family, sock_type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	s->fd = sock_new(ss.ss_family, sock_type);
 	if (s->fd < 0)
 		return -errno;
 	rc = connect(s->fd, (struct sockaddr *)&ss, len) && errno != EINPROGRESS ? -errno : 0;

@@ -10,6 +10,7 @@
 
 #include <netinet/in.h>
 
+#include "bpf/abi/dp_abi.h"
 #include "edge/model/model.h"
 
 /* A node that shares an address has at most so many lines of vip_prefix. More might not fit its record. */
@@ -24,8 +25,7 @@
 bool model_share_is_incomplete(const struct model_share *sh);
 
 /* Inline, because edgefwd needs them and must link no decoder of records. */
-static const struct ip_addr model_placeholder[2] = {
-	{.b = {[10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8}}, {.b = {0x01, [7] = 1, [15] = 1}}};
+static const struct ip_addr model_placeholder[2] = {{{DP_PLACEHOLDER4}}, {{DP_PLACEHOLDER6}}};
 
 /* The placeholder of this address's family. */
 static inline const struct ip_addr *model_share_placeholder(const struct ip_addr *addr)

@@ -50,13 +50,20 @@ static void mark_if_used(const struct route_shares *l, const struct model_node *
 		s->is_ambiguous = true;
 }
 
+/* Is the node's endpoint the public side of a one-to-one NAT for this shared address? */
+static bool is_translated(const struct model_node *n, const struct ip_addr *addr)
+{
+	return ip_is_v4(addr) && ip_is_private(addr) && ip_is_v4(&n->wg_addr) &&
+	       !ip_is_private(&n->wg_addr);
+}
+
 int route_shares_find(const struct route_view *view, struct route_shares *ret_shares)
 {
 	struct route_shares l = {0};
 	size_t room = 1;
 
 	for (size_t i = 0; i < view->node_count; i++)
-		room += view->node[i].node.share.addr_count;
+		room += 2 * (size_t)view->node[i].node.share.addr_count;
 	l.share = calloc(room, sizeof(*l.share));
 	if (!l.share)
 		return -ENOMEM;
@@ -74,6 +81,13 @@ int route_shares_find(const struct route_view *view, struct route_shares *ret_sh
 				.is_remote = is_remote,
 				.is_ambiguous = is_remote && ip_is_private(addr) &&
 						!ip_equal(addr, &n->wg_addr)};
+			/* A provider need not return an edge's packets to its public address, so the edge serves them itself. */
+			if (is_translated(n, addr))
+				l.share[l.count++] =
+					(struct route_share){.addr = n->wg_addr,
+							     .host = &n->share,
+							     .is_remote = true,
+							     .is_ambiguous = is_remote};
 		}
 	}
 	merge_equal(&l);

@@ -160,7 +160,8 @@ static bool is_unfit(struct keeper *k, const struct nl_link *l, uint32_t roles)
 {
 	bool wants_ethernet = !(roles & DP_ROLE_MESH) || k->cfg.is_fabric;
 
-	if (!roles || l->is_gone || (l->kind == ARPHRD_ETHER) == wants_ethernet)
+	if (!(roles & ~(uint32_t)DP_ROLE_LOOPBACK) || l->is_gone ||
+	    (l->kind == ARPHRD_ETHER) == wants_ethernet)
 		return false;
 	for (size_t i = 0; i < KEEPER_TOLD_MAX; i++)
 		if (k->host->told[i] == l->ifindex)
@@ -205,7 +206,7 @@ static const char *roles_text(uint32_t roles, char buf[40])
 		 roles & DP_ROLE_UPLINK ? ",uplink" : "", roles & DP_ROLE_MESH ? ",mesh" : "",
 		 roles & DP_ROLE_BRIDGE ? ",bridge" : "", roles & DP_ROLE_SITE ? ",site" : "",
 		 roles & DP_ROLE_TUNNEL ? ",tunnel" : "");
-	return buf[0] ? buf + 1 : buf;
+	return roles == DP_ROLE_LOOPBACK ? "loopback" : buf + !!buf[0];
 }
 
 static void attach(struct keeper *k, struct keeper_if *i)

@@ -25,6 +25,7 @@ static const struct tc_hook {
 	 "dp_tc_one_out"},
 	{DP_ROLE_TUNNEL, DP_ROLE_TUNNEL, BPF_TC_INGRESS, "dp_tc_tun_in"},
 	{DP_ROLE_TUNNEL, DP_ROLE_TUNNEL, BPF_TC_EGRESS, "dp_tc_mesh_out"},
+	{DP_ROLE_LOOPBACK, DP_ROLE_LOOPBACK, BPF_TC_EGRESS, "dp_tc_lo_out"},
 	{DP_ROLE_BRIDGE, DP_ROLE_BRIDGE, BPF_TC_INGRESS, "dp_tc_br_in"},
 	{DP_ROLE_BRIDGE, DP_ROLE_BRIDGE, BPF_TC_EGRESS, "dp_tc_br_out"},
 	{DP_ROLE_UPLINK | DP_ROLE_MESH, DP_ROLE_UPLINK, BPF_TC_EGRESS, "dp_tc_up_out"},

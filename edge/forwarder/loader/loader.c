@@ -316,7 +316,8 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	d->young_sets = configured_size(&cfg->sizes, "dp_young", &size_key);
 	d->has_older = has_older(d->pin_dir);
 	if (rc == 0)
-		rc = dp_open_programs(d, cfg->kinds, NULL, &d->obj, e);
+		rc = dp_open_programs(d, cfg->kinds, cfg->has_share ? "dp_tc_lo_out" : NULL,
+				      &d->obj, e);
 	if (rc == 0)
 		rc = adopt_maps(d, &cfg->sizes, &adopted, e);
 	if (rc < 0)

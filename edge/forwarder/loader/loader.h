@@ -47,6 +47,7 @@ enum dp_role {
 	DP_ROLE_TUNNEL =
 		32, /* TC ingress and egress, L3: a VPN or another tunnel beside the mesh */
 	DP_ROLES_END = 64,
+	DP_ROLE_LOOPBACK = 64, /* TC egress of lo, with has_share; it has no DP_KIND() */
 };
 
 /* Asked for: AUTO is native, else generic, else off (TC decides). In force: never AUTO. */
@@ -60,7 +61,7 @@ struct dp_config {
 	const char *pin_dir;
 	struct dp_sizes sizes;
 	bool is_fabric; /* the mesh device is an Ethernet, not WireGuard */
-	bool has_site;
+	bool has_site, has_share;
 	uint16_t invite_port; /* bpf/prog/dp_invite.h */
 	bool has_segment;     /* bpf/edge/dp_segment.h */
 	uint64_t

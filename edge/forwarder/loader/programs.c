@@ -44,6 +44,7 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_hz = hz;
 	constants->dp_mesh_l2 = d->cfg.is_fabric ? 14 : 0;
 	constants->dp_has_site = d->cfg.has_site;
+	constants->dp_has_share = d->cfg.has_share;
 	constants->dp_invite_port = d->cfg.invite_port;
 	constants->dp_has_segment = d->cfg.has_segment;
 	constants->dp_has_meta = d->kernel.has_meta;

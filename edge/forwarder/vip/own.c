@@ -3,7 +3,7 @@
  * announce routes.
  *
  * An announce route is a blackhole, for this machine's own packets too. So each VIP that has one has another route in a table of
- * ours: a copy of the default route. Rules lead there what this machine sends, and what comes from its containers; our programs
+ * ours: a copy of the default route. Rules lead there what this machine sends, and what comes from its guests and VPN users; our programs
  * take it on its way out. What comes from outside never gets there: the network might send it back, for ever.
  */
 #include "edge/base/log.h"
@@ -19,6 +19,16 @@
 static bool is_default_same(const struct nl_route *a, const struct nl_route *b)
 {
 	return a->oif == b->oif && ip_equal(&a->gateway, &b->gateway) && ip_equal(&a->src, &b->src);
+}
+
+/* This machine's address on the VIP's own subnet, if the route leaves by another interface. Otherwise the route's source. */
+static struct ip_addr source_for(const struct snapshot *seen, const struct nl_route *r,
+				 const struct ip_addr *vip)
+{
+	for (const struct nl_addr *a = seen->addr; a < seen->addr + seen->addr_count; a++)
+		if (a->is_global && ip_in_prefix(vip, &(struct ip_prefix){a->addr, a->bits}))
+			return a->ifindex == r->oif ? r->src : a->addr;
+	return r->src;
 }
 
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
@@ -39,7 +49,7 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 	if (round) {
 		r.oif = k->vip->own_default[!is_v4].oif;
 		r.gateway = k->vip->own_default[!is_v4].gateway;
-		r.src = k->vip->own_default[!is_v4].src;
+		r.src = source_for(&k->facts.seen, &k->vip->own_default[!is_v4], &v->addr);
 	}
 	int rc = round ? nl_route_put(k->nl, &r) : nl_route_del(k->nl, &r);
 
@@ -56,15 +66,19 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 
 void keeper_own_routes(struct keeper *k)
 {
+	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
+	int fallback = mesh && mesh->is_up && !k->cfg.is_fabric ? mesh->ifindex : 0;
+
 	for (size_t i = 0; i < 2; i++) {
 		const struct nl_route *d = keeper_default(&k->facts, i ? AF_INET6 : AF_INET);
-		struct nl_route now = d ? *d : (struct nl_route){};
+		struct nl_route now = d ? *d : (struct nl_route){.oif = fallback};
 
 		/* The kernel takes routes away with their interface or address: then the defaults are read again, too. */
-		if (!k->due.own_routes && is_default_same(&now, &k->vip->own_default[i]))
+		if (!k->due.own_routes && !k->due.addrs &&
+		    is_default_same(&now, &k->vip->own_default[i]))
 			continue;
 		k->vip->own_default[i] = now;
-		k->vip->own_round[i] = d ? ++k->vip->own_rounds : 0;
+		k->vip->own_round[i] = now.oif ? ++k->vip->own_rounds : 0;
 	}
 	for (size_t i = 0; i < k->vip->count; i++)
 		keeper_own_follow(k, &k->vip->entry[i]);

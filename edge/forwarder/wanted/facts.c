@@ -32,7 +32,7 @@ uint32_t keeper_roles_of(const struct keeper_config *cfg, const char *name)
 			       ? DP_ROLE_MESH | DP_ROLE_PUBLIC | DP_ROLE_UPLINK
 			       : DP_ROLE_MESH;
 	if (!strcmp(name, "lo"))
-		return 0;
+		return cfg->share_count ? DP_ROLE_LOOPBACK : 0;
 	/* Replies of local backends leave where clients come in. */
 	if (keeper_matches(&cfg->public_if, name))
 		roles |= DP_ROLE_PUBLIC | DP_ROLE_UPLINK;
@@ -75,6 +75,7 @@ struct dp_config keeper_loader_config(const struct keeper_config *cfg)
 				  .sizes = cfg->sizes,
 				  .is_fabric = cfg->is_fabric,
 				  .has_site = cfg->site_device,
+				  .has_share = cfg->share_count,
 				  .invite_port = cfg->invite_port,
 				  .has_segment = cfg->segment && !cfg->hook.path,
 				  .kinds = kinds_of(cfg)};

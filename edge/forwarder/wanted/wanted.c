@@ -120,6 +120,10 @@ static void want_rules(const struct keeper_facts *f, struct keeper_wanted *w)
 	for (size_t i = 0; i < f->if_count; i++)
 		if (f->ifs[i].is_guest_bridge)
 			add_rules(f, f->ifs[i].name, w);
+	for (size_t i = 0; i < f->if_count; i++)
+		if (f->ifs[i].is_extra && !(f->ifs[i].roles & DP_ROLE_SITE) &&
+		    !keeper_has_default(f, f->ifs[i].ifindex))
+			add_rules(f, f->ifs[i].name, w);
 }
 
 /* sendto() needs a route. On a fabric, the kernel would wait for the client's MAC address instead of sending. */

@@ -59,6 +59,9 @@ ok 'service show lists both addresses' eventually 10 eval "[ \$(on two edgectl s
 ok 'one edge is a client of the other' answers $CLOUD 7000 "one $VPS" vps
 ok 'a worker is a client of its own backend' answers $VPS 7000 one one
 ok 'an edge reaches the service by the placeholder' answers 192.0.0.8 7000 "one $VPS" vps
+ok '... and behind one-to-one NAT by its public address' answers $CLOUD 7000 'one 10.0.0.2' cloud
+ok '... and by its private address' answers 10.0.0.2 7000 'one 10.0.0.2' cloud
+ok "a worker that has the backend's address is served" eventually 10 answers $VPS 7000 "one $VPS" two
 big() { is "$(head -c 4000 /dev/zero | udp_ask client "$1" "$2" | wc -c)" 4000; }
 ok 'a fragmented datagram reaches the backend' eventually 10 big $VPS 7000
 lab_echo host vps 7002

@@ -125,6 +125,11 @@ static void test_find_when_an_address_may_be_another_hosts_then_ambiguous(void *
 					   {ip("10.0.0.2"), &n[2].node.share, true, false},
 					   {ip("10.0.0.3"), &n[3].node.share, true, true},
 					   {ip("10.0.0.4"), NULL, true, true},
+					   {ip("198.51.100.1"), &n[0].node.share, true, true},
+					   {ip("198.51.100.2"), &n[1].node.share, true, false},
+					   {ip("198.51.100.4"), &n[3].node.share, true, true},
+					   {ip("198.51.100.5"), &n[4].node.share, true, true},
+					   {ip("198.51.100.6"), &n[5].node.share, true, true},
 					   {ip("203.0.113.1"), &n[6].node.share, true, false},
 					   {ip("203.0.113.2"), &n[7].node.share, true, true}};
 	struct route_shares got;
@@ -135,7 +140,7 @@ static void test_find_when_an_address_may_be_another_hosts_then_ambiguous(void *
 		route_shares_find(&(struct route_view){.node = n, .node_count = 8, .self = {{2}}},
 				  &got),
 		0);
-	assert_int_equal(got.count, 6);
+	assert_int_equal(got.count, 11);
 	for (size_t i = 0; i < got.count; i++) {
 		assert_true(ip_equal(&got.share[i].addr, &want[i].addr));
 		assert_ptr_equal(got.share[i].host, want[i].host);
