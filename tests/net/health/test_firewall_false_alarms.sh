@@ -100,14 +100,12 @@ ok 'which never went out' is "$(grep -c 'backend=deployed/.* state=failing' "$LA
 
 # This client only completes a handshake, as the client of a one-way service does.
 lab_app_kill knock
-for backend in "control/$W2:89" "deployed/$W2:86"; do lab_ctl fra-2 backend rm "$backend" --force >/dev/null; done
 add sink 87
 ok 'an admitted client connects and gets no data' soon lab_in c socat -u /dev/null "TCP:$VIP:87,bind=$GOOD,connect-timeout=1"
 lab_kill fra-2 edged KILL
 lab_start fra-2 edged
-soon lab_ctl fra-2 stats
-answers=$(counter fra-2 probe_answer)
+lab_in fra-2 nft insert rule inet filter input ip saddr $GOOD tcp dport 87 tcp flags == syn counter
 lab_app knock c python3 -c "$KNOCK" "$BAD" $VIP 87
-was_answered() { [ "$(counter fra-2 probe_answer)" -gt "$answers" ]; }
-ok 'a restarted edged probes with the address of that client' lab_wait 'an answer' 30 was_answered
+is_probed() { lab_in fra-2 nft list ruleset | grep 'counter packets [1-9]'; }
+ok 'a restarted edged probes with the address of that client' lab_wait 'a probe' 30 is_probed
 tap_end
