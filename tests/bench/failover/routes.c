@@ -230,6 +230,7 @@ static void open_maps(const char *pin_dir)
 	agent->maps->fds = *dp_fds(dp);
 	if (mapw_open(&agent->maps->fds, &agent->maps->mapw, &e))
 		die(e.text, EIO);
+	agent->backends->mapw = agent->maps->mapw;
 }
 
 /* ---- events */
