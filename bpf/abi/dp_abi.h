@@ -269,8 +269,9 @@ struct dp_local {
 	__u32 health_id; /* changes whenever the backend fails or recovers; see dp_pulse */
 	/* The backend's first port of each range of the service: those of TCP, then those of UDP, each in ascending order. */
 	__u16 range_lo[DP_RANGES_MAX];
+	__u16 range_hi[DP_RANGES_MAX]; /* their last ports, for edgefwd */
 };
-DP_ASSERT_SIZE(struct dp_local, 72);
+DP_ASSERT_SIZE(struct dp_local, 104);
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))

@@ -106,6 +106,10 @@ __noinline int dp_route_lookup(struct __sk_buff *skb)
 		return 0;
 	fib = &w->route.fib;
 	rc = bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
+	if (rc == BPF_FIB_LKUP_RET_UNSUPP_LWT) {
+		fib->sport = 0; /* a local backend has the same port, and so a detour */
+		rc = bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
+	}
 	if (rc == BPF_FIB_LKUP_RET_FRAG_NEEDED) {
 		/* That answer has no next hop. A length of 0 would mean the packet's own. */
 		mtu = fib->mtu_result;

@@ -15,6 +15,7 @@
 #include "bpf/lib/dp_split.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
+#include "bpf/prog/dp_detour.h"
 #include "bpf/prog/dp_invite.h"
 #include "bpf/prog/dp_mesh_relay.h"
 #include "bpf/prog/dp_own_out.h"
@@ -255,8 +256,10 @@ SEC("tc")
 int dp_tc_mesh_out(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
+	__u32 mark = skb->mark;
+	int action = dp_leave_tc(skb, DP_HOOK_MESH_OUT, began_ns, dp_mesh_out_run(skb));
 
-	return dp_leave_tc(skb, DP_HOOK_MESH_OUT, began_ns, dp_mesh_out_run(skb));
+	return dp_detour_verdict(mark, action);
 }
 
 #endif

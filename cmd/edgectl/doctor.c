@@ -261,10 +261,10 @@ static void look_at_routes(struct doctor *d)
 	if (!udp_source_towards(&ip_anywhere[0], &source))
 		return;
 	find(d, WORTH_A_LOOK,
-	     strict == '1' ? "With rp_filter=1, packets are delivered on the mesh interface. Allow "
-			     "the backends' ports on it in the firewall."
-			   : "No action is needed: edgefwd adds a default route through the mesh "
-			     "interface for replies.",
+	     strict == '1'
+		     ? "With rp_filter=1, packets are delivered on the mesh interface. Allow "
+		       "the backends' ports on it in the firewall."
+		     : "No action is needed: edgefwd routes replies through the mesh interface.",
 	     "no default IPv4 route");
 }
 

@@ -24,8 +24,8 @@ static const struct change {
 	void (*apply)(struct keeper *k);
 	int (*undo)(struct keeper *k); /* k has only cfg, nl and facts.seen */
 } changes[] = {
-	{"routes", KEEPER_START, keeper_defaults_apply, keeper_routes_remove},
-	{"local VIP routes", KEEPER_START, keeper_own_routes, NULL},	/* undone with all routes */
+	{"detours", KEEPER_START, keeper_detours_apply, keeper_detours_remove},
+	{"routes", KEEPER_START, keeper_own_routes, keeper_routes_remove},
 	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, NULL}, /* stays until a reboot */
 	{"dp_own", KEEPER_START, keeper_own_addrs, NULL}, /* the maps go with the programs */
 	{"dp_uplink", KEEPER_START, keeper_uplinks_apply, NULL},

@@ -123,7 +123,8 @@ static int on_route(const struct nlmsghdr *nlh, void *ret_route)
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(struct rtmsg));
 
 	*(struct nl_route *)ret_route = (struct nl_route){.oif = (int)netlink_u32(a.of[RTA_OIF]),
-							  .gateway = netlink_gateway(&a)};
+							  .gateway = netlink_gateway(&a),
+							  .is_special = a.of[RTA_ENCAP]};
 	return MNL_CB_OK;
 }
 
@@ -170,7 +171,9 @@ int listener_reply_route(const struct listener_query *q, const struct ip_addr *c
 	err = q->pid ? container_route(q->pid, client) : host_route(q, client, &r);
 	if (err)
 		return err;
-	if (r.oif && !nl_neigh_get(NULL, r.oif, ip_is_zero(&r.gateway) ? client : &r.gateway, &n) &&
+	/* A detour of edgefwd needs no neighbour. */
+	if (r.oif && !r.is_special &&
+	    !nl_neigh_get(NULL, r.oif, ip_is_zero(&r.gateway) ? client : &r.gateway, &n) &&
 	    (n.state & (NUD_FAILED | NUD_INCOMPLETE)))
 		return -EHOSTUNREACH;
 	*ret_ifindex = (uint32_t)r.oif;

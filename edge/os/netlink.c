@@ -7,6 +7,7 @@
 #include <linux/fib_rules.h>
 #include <linux/filter.h>
 #include <linux/if_arp.h>
+#include <linux/lwtunnel.h>
 #include <linux/neighbour.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,8 @@
 
 #define EVENT_RCVBUF_BYTES (4 << 20) /* a burst of some ten thousand interface events */
 #define DRAIN_READS_MAX 64 /* datagrams per call: other handles of the loop get their turn */
+/* The kernel compares the programs of routes by their names, so the name ends with the id. */
+#define PROG_NAME "edge:"
 #define HOP_IS_DOWN (RTNH_F_DEAD | RTNH_F_LINKDOWN)
 
 /* ---- parsing */
@@ -89,6 +92,15 @@ static void parse_hops(const struct nlattr *multipath, struct nl_route *r, const
 	}
 }
 
+static uint32_t prog_id_of(const struct nlattr *encap)
+{
+	const struct nlattr *xmit = netlink_nested(encap).of[LWT_BPF_XMIT];
+	const char *name = netlink_text(netlink_nested(xmit).of[LWT_BPF_PROG_NAME]);
+	size_t len = strlen(PROG_NAME);
+
+	return strncmp(name, PROG_NAME, len) ? 0 : (uint32_t)strtoul(name + len, NULL, 10);
+}
+
 static int read_route(const struct nlmsghdr *nlh, void *ret_route)
 {
 	const struct rtmsg *rtm = mnl_nlmsg_get_payload(nlh);
@@ -96,7 +108,8 @@ static int read_route(const struct nlmsghdr *nlh, void *ret_route)
 	struct nl_route r = {.family = rtm->rtm_family,
 			     .kind = rtm->rtm_type,
 			     .protocol = rtm->rtm_protocol,
-			     .table = rtm->rtm_table,
+			     .table = a.of[RTA_TABLE] ? netlink_u32(a.of[RTA_TABLE])
+						      : rtm->rtm_table,
 			     .dst_bits = rtm->rtm_dst_len,
 			     .is_down = rtm->rtm_flags & HOP_IS_DOWN,
 			     .is_gone = nlh->nlmsg_type == RTM_DELROUTE};
@@ -108,6 +121,8 @@ static int read_route(const struct nlmsghdr *nlh, void *ret_route)
 	r.gateway = netlink_gateway(&a);
 	r.mtu = netlink_u32(netlink_nested(a.of[RTA_METRICS]).of[RTAX_MTU]);
 	r.is_multipath = a.of[RTA_MULTIPATH];
+	r.is_special = a.of[RTA_METRICS] || a.of[RTA_ENCAP] || rtm->rtm_tos || rtm->rtm_src_len;
+	r.prog_id = prog_id_of(a.of[RTA_ENCAP]);
 	*(struct nl_route *)ret_route = r;
 	return MNL_CB_OK;
 }
@@ -150,25 +165,6 @@ static void parse_neigh(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	cbs->neigh_cb(&n, cbs->arg);
 }
 
-static void parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
-{
-	const struct fib_rule_hdr *h = mnl_nlmsg_get_payload(nlh);
-	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*h));
-	struct nl_rule r = {.family = h->family, .table = h->table, .dst_bits = h->dst_len};
-
-	if (!cbs->rule_cb)
-		return;
-	const struct nlattr *proto = a.of[FRA_PROTOCOL];
-
-	r.is_own = proto && mnl_attr_get_payload_len(proto) == 1 &&
-		   mnl_attr_get_u8(proto) == NL_PROTO_RULE;
-	r.is_gone = nlh->nlmsg_type == RTM_DELRULE;
-	r.priority = netlink_u32(a.of[FRA_PRIORITY]);
-	r.dst = netlink_ip(a.of[FRA_DST], 0);
-	snprintf(r.iif, sizeof(r.iif), "%s", netlink_text(a.of[FRA_IIFNAME]));
-	cbs->rule_cb(&r, cbs->arg);
-}
-
 int nl_parse(const struct nlmsghdr *nlh, void *cbs)
 {
 	static const struct {
@@ -180,7 +176,7 @@ int nl_parse(const struct nlmsghdr *nlh, void *cbs)
 		{RTM_NEWADDR, RTM_DELADDR, sizeof(struct ifaddrmsg), parse_addr},
 		{RTM_NEWROUTE, RTM_DELROUTE, sizeof(struct rtmsg), parse_route},
 		{RTM_NEWNEIGH, RTM_DELNEIGH, sizeof(struct ndmsg), parse_neigh},
-		{RTM_NEWRULE, RTM_DELRULE, sizeof(struct fib_rule_hdr), parse_rule},
+		{RTM_NEWRULE, RTM_DELRULE, sizeof(struct fib_rule_hdr), nl_parse_rule},
 	};
 
 	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++)
@@ -334,14 +330,31 @@ int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link)
 	return rc == 0 && !ret_link->ifindex ? -ENODEV : rc;
 }
 
-int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs)
+struct bounded_dump {
+	const struct nl_cbs *cbs;
+	size_t count;
+};
+
+static int bounded_cb(const struct nlmsghdr *nlh, void *arg)
+{
+	struct bounded_dump *d = arg;
+
+	errno = E2BIG;
+	return ++d->count > NL_ROUTES_MAX ? MNL_CB_ERROR : nl_parse(nlh, (void *)d->cbs);
+}
+
+int nl_dump_own(struct nl *nl, uint32_t table, uint8_t protocol, const struct nl_cbs *cbs)
 {
 	const uint8_t family[] = {AF_INET, AF_INET6};
 
 	for (size_t i = 0; i < 2; i++) {
-		struct rtmsg rtm = {
-			.rtm_family = family[i], .rtm_table = table, .rtm_protocol = protocol};
-		int rc = transact(nl, NETLINK_REQUEST(RTM_GETROUTE, NLM_F_DUMP, &rtm), cbs);
+		struct rtmsg rtm = {.rtm_family = family[i], .rtm_protocol = protocol};
+		struct nlmsghdr *nlh = NETLINK_REQUEST(RTM_GETROUTE, NLM_F_DUMP, &rtm);
+		struct bounded_dump dump = {.cbs = cbs};
+
+		mnl_attr_put_u32(nlh, RTA_TABLE, table == NL_TABLE_ALL ? 0 : table);
+		int rc = protocol ? transact(nl, nlh, cbs)
+				  : netlink_ask(NULL, nlh, bounded_cb, &dump);
 
 		/* No such family, or no table yet: nothing to list. */
 		if (rc < 0 && rc != -ENOENT && rc != -EOPNOTSUPP && rc != -EAFNOSUPPORT)
@@ -387,13 +400,26 @@ static void put_gateway(struct nlmsghdr *nlh, const struct nl_route *r)
 	mnl_attr_put(nlh, RTA_VIA, sizeof(via), &via);
 }
 
+static void put_prog(struct nlmsghdr *nlh, const struct nl_route *r)
+{
+	struct nlattr *encap = mnl_attr_nest_start(nlh, RTA_ENCAP);
+	struct nlattr *xmit = mnl_attr_nest_start(nlh, LWT_BPF_XMIT);
+	char name[sizeof(PROG_NAME "4294967295")];
+
+	snprintf(name, sizeof(name), PROG_NAME "%u", r->prog_id);
+	mnl_attr_put_u32(nlh, LWT_BPF_PROG_FD, (uint32_t)r->prog_fd);
+	mnl_attr_put_strz(nlh, LWT_BPF_PROG_NAME, name);
+	mnl_attr_nest_end(nlh, xmit);
+	mnl_attr_nest_end(nlh, encap);
+	mnl_attr_put_u16(nlh, RTA_ENCAP_TYPE, LWTUNNEL_ENCAP_BPF);
+}
+
 static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl_route *r)
 {
 	bool has_gateway = !ip_is_zero(&r->gateway),
 	     is_link = r->family == AF_INET && r->oif && !has_gateway;
 	struct rtmsg rtm = {.rtm_family = r->family,
 			    .rtm_dst_len = r->dst_bits,
-			    .rtm_table = r->table ? r->table : RT_TABLE_MAIN,
 			    .rtm_protocol = r->protocol,
 			    .rtm_type = r->kind,
 			    .rtm_scope = is_link ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
@@ -409,6 +435,9 @@ static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl
 		netlink_put_ip(nlh, RTA_PREFSRC, &r->src);
 	if (r->oif)
 		mnl_attr_put_u32(nlh, RTA_OIF, (uint32_t)r->oif);
+	if (r->prog_id && kind == RTM_NEWROUTE)
+		put_prog(nlh, r);
+	mnl_attr_put_u32(nlh, RTA_TABLE, r->table ? r->table : RT_TABLE_MAIN);
 	mnl_attr_put_u32(nlh, RTA_PRIORITY, r->metric);
 	return transact(nl, nlh, NULL);
 }
@@ -489,36 +518,6 @@ int nl_route_del(struct nl *nl, const struct nl_route *r)
 	int rc = change_route(nl, RTM_DELROUTE, 0, r);
 
 	return rc == -ESRCH ? 0 : rc;
-}
-
-static int change_rule(struct nl *nl, uint16_t kind, int flags, const struct nl_rule *r)
-{
-	struct fib_rule_hdr h = {.family = r->family,
-				 .dst_len = r->dst_bits,
-				 .table = r->table,
-				 .action = FR_ACT_TO_TBL};
-	struct nlmsghdr *nlh = NETLINK_REQUEST(kind, flags, &h);
-
-	if (r->dst_bits)
-		netlink_put_ip(nlh, FRA_DST, &r->dst);
-	mnl_attr_put_strz(nlh, FRA_IIFNAME, r->iif);
-	mnl_attr_put_u32(nlh, FRA_PRIORITY, r->priority);
-	mnl_attr_put_u8(nlh, FRA_PROTOCOL, NL_PROTO_RULE);
-	return transact(nl, nlh, NULL);
-}
-
-int nl_rule_add(struct nl *nl, const struct nl_rule *r)
-{
-	int rc = change_rule(nl, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL, r);
-
-	return rc == -EEXIST ? 0 : rc;
-}
-
-int nl_rule_del(struct nl *nl, const struct nl_rule *r)
-{
-	int rc = change_rule(nl, RTM_DELRULE, 0, r);
-
-	return rc == -ENOENT ? 0 : rc;
 }
 
 /* ---- neighbours */

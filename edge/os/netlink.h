@@ -52,7 +52,7 @@ struct nl_route {
 	uint8_t family; /* AF_INET, AF_INET6 */
 	uint8_t kind;	/* RTN_UNICAST, RTN_BLACKHOLE, ... */
 	uint8_t protocol;
-	uint8_t table;	  /* 0 = main, where a route is set or removed */
+	uint32_t table;	  /* 0 = main, where a route is set or removed */
 	uint8_t dst_bits; /* of the family's 32 or 128 */
 	bool is_gone;	  /* RTM_DELROUTE */
 	bool is_down;	  /* the next hop is dead, or its interface has no carrier */
@@ -61,19 +61,32 @@ struct nl_route {
 	struct ip_addr src;	/* preferred source, zero = none */
 	uint32_t metric, mtu;	/* mtu: 0 = none */
 	bool is_multipath;
+	bool is_special;  /* it has metrics, an encapsulation, a TOS or a source prefix */
+	uint32_t prog_id; /* of edgefwd's BPF program on the route, 0 = none */
+	int prog_fd;	  /* the same program, where the route is set */
 	int oif;
 };
 /* What comes in by `iif` (lo: what this machine sends) towards `dst` is looked up in `table` first. */
 struct nl_rule {
-	uint8_t family;
-	uint8_t table;
-	uint8_t dst_bits; /* of the family's 32 or 128 */
-	bool is_own;	  /* NL_PROTO_RULE */
-	bool is_gone;	  /* RTM_DELRULE */
-	uint32_t priority;
-	struct ip_addr dst;
+	struct ip_addr dst, src;
 	char iif[IFNAMSIZ];
+	uint32_t table; /* 0: the rule rejects the packet */
+	uint32_t priority;
+	uint16_t sport[2]; /* the first and the last source port, 0 = any */
+	uint8_t family;
+	uint8_t dst_bits, src_bits; /* of the family's 32 or 128 */
+	uint8_t min_bits;	    /* routes with a shorter prefix are ignored */
+	uint8_t l4_proto;
+	bool is_unmarked; /* only packets without a mark are known to match */
+	bool is_portless; /* only lookups without a destination port match */
+	bool is_detour;	  /* NL_PROTO_INTERNAL */
+	bool is_own;	  /* NL_PROTO_RULE */
+	bool is_special;  /* it selects by more than addresses, iif and is_unmarked, or it jumps */
+	bool is_gone;	  /* RTM_DELRULE */
 };
+#define NL_RULE_PORT_MAX 65534u /* the kernel refuses 65535 */
+/* These bytes identify a rule of edgefwd. They have no padding. */
+#define NL_RULE_KEY_BYTES offsetof(struct nl_rule, is_special)
 struct nl_neigh {
 	int ifindex;
 	struct ip_addr addr;
@@ -96,6 +109,7 @@ struct nl_cbs {
 
 /* Passes one message to the callbacks. This is an mnl_cb_t. */
 int nl_parse(const struct nlmsghdr *nlh, void *cbs);
+void nl_parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs);
 
 /* A caller that needs no events may set only `requests`. With a NULL struct nl, each request opens its own socket. */
 struct nl {
@@ -112,8 +126,11 @@ int nl_drain(struct nl *nl, const struct nl_cbs *cbs);
 int nl_dump_links(struct nl *nl, const char *driver, uint32_t master, const struct nl_cbs *cbs);
 int nl_link_get(struct nl *nl, int ifindex, struct nl_link *ret_link);
 int nl_dump_addrs(struct nl *nl, int ifindex, const struct nl_cbs *cbs); /* 0: of all */
-/* All routes of one protocol in one table; the kernel filters. */
-int nl_dump_own(struct nl *nl, uint8_t table, uint8_t protocol, const struct nl_cbs *cbs);
+/* All routes of one protocol in one table; the kernel filters. Protocol 0: of any protocol, and -E2BIG if a family has
+ * more than NL_ROUTES_MAX. */
+#define NL_ROUTES_MAX 1024
+#define NL_TABLE_ALL UINT32_MAX
+int nl_dump_own(struct nl *nl, uint32_t table, uint8_t protocol, const struct nl_cbs *cbs);
 /* Everybody's routing rules, both families. */
 int nl_dump_rules(struct nl *nl, const struct nl_cbs *cbs);
 /* Entries of one interface, both families. */

@@ -11,8 +11,9 @@
 
 struct snapshot_query {
 	bool links, addrs, rules;
-	uint8_t table, protocol; /* of the routes; table 0 = no routes */
-	int neighs_of;		 /* an interface index, 0 = no neighbours */
+	uint32_t table;	  /* 0 = no routes */
+	uint8_t protocol; /* of the routes */
+	int neighs_of;	  /* an interface index, 0 = no neighbours */
 };
 struct snapshot {
 	struct nl_link *link;

@@ -39,6 +39,7 @@ class Fault:
     # In variants with these words, the kernel keeps no trace of the lost reply.
     # The hop "application" is then correct too.
     traceless: str = ""
+    harmless: str = ""  # Variants with these words must go on serving their clients.
     is_node_wide: bool = False
     ports: tuple = (PORT,)  # Clients use all of them, and the fault affects the first.
     declared_ports: tuple = ()
@@ -58,6 +59,11 @@ def fault(name, hops, *steps, **options):
 
 def node_fault(name, hops, *steps, **options):
     fault(name, hops, *steps, is_node_wide=True, **options)
+
+
+def route_fault(name, *steps, **options):
+    """Only a container's routes can lose a reply. Those of a worker cannot."""
+    fault(name, "way_back", *steps, harmless="host", **options)
 
 
 # ---- Steps. A step takes a service, and returns a context in which the damage lasts.
@@ -302,32 +308,31 @@ fault(
     nft(APP, "output", f"oif != lo {REPLY} {{protocol}} sport set {{last_port}}"),
     traceless="udp host",
 )
-fault("route-blackhole", "way_back", added(APP, "ip route add blackhole {clients}"))
-fault("route-dead-gateway", "way_back", dead_gateway(APP, "{net}254"))
-fault("route-on-link", "way_back", added(APP, "ip route add {clients} dev eth0"))
+route_fault("route-blackhole", added(APP, "ip route add blackhole {clients}"))
+route_fault("route-dead-gateway", dead_gateway(APP, "{net}254"))
+route_fault("route-on-link", added(APP, "ip route add {clients} dev eth0"))
 fault(
     "route-no-default",
     "way_back",
     deleted(APP, "{ip} route del default via {net}1"),
     only="container",
 )
-fault(
+route_fault(
     "rule-prohibit",
-    "way_back",
     added(APP, "{ip} rule add from {addr} prohibit"),
     has_own_address=True,
     traceless="udp container",
 )
-fault("vpn-split", "way_back", vpn(APP, "{clients}"))
+route_fault("vpn-split", vpn(APP, "{clients}"))
 INTERNET = "0.0.0.0/1", "128.0.0.0/1", "2000::/3"
 FULL_VPN = vpn(APP, *INTERNET)
 fault("vpn-full", "way_back", FULL_VPN, only="container")
-node_fault("worker-vpn-full", "way_back", FULL_VPN, only="host")
-node_fault(
+route_fault("worker-vpn-full", FULL_VPN, only="host", is_node_wide=True)
+route_fault(
     "worker-vpn-kill-switch",
-    "way_back",
     *(added(WORKER, f"ip route add unreachable {net}") for net in INTERNET),
     only="host",
+    is_node_wide=True,
 )
 
 # ---- The tunnel

@@ -145,6 +145,11 @@ class Trial:
 
     def judge_fault(self, until):
         deadline = self.began + PROMISE_S
+        harmless = self.fault.harmless
+        if harmless and cases.has_words(self.service.variant, harmless):
+            late = self.streams[0].servers(deadline, until)
+            self.expect("victim" in late and None not in late, "replies are lost")
+            return
         hit = self.streams[0].servers(self.began, until)
         self.expect(
             hit and (None in hit or "victim" not in hit),

@@ -150,6 +150,7 @@ void agent_ports_update(struct own_backend *o, struct dp_local *l)
 		if (o->port[i].record.l4_proto == IPPROTO_TCP)
 			l->tcp_ranges++;
 		l->range_lo[i] = o->port[i].record.range.lo;
+		l->range_hi[i] = o->port[i].record.range.hi;
 	}
 }
 

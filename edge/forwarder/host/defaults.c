@@ -45,7 +45,8 @@ static void default_cb(const struct nl_route *r, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (r->dst_bits || r->kind != RTN_UNICAST || k->facts.default_count == KEEPER_DEFAULTS_MAX)
+	if (r->dst_bits || r->kind != RTN_UNICAST || nl_route_is_own(r) ||
+	    k->facts.default_count == KEEPER_DEFAULTS_MAX)
 		return;
 	for (size_t i = 0; i < k->facts.default_count; i++) {
 		const struct nl_route *d = &k->facts.defaults[i];

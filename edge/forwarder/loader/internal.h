@@ -82,8 +82,6 @@ int dp_filter_count(int ifindex, struct dp_qdisc_count *ret_count);
 void dp_front_drop_all(struct dp_loader *d);
 
 /* object.c */
-int dp_prog_fd(const struct dp_loader *d, const char *name);
-uint32_t dp_prog_id(int prog_fd);
 /* attach.c: the program of ours on that hook of an interface with these roles, NULL = none. */
 const char *dp_hook_prog(uint32_t roles, enum bpf_tc_attach_point point);
 

@@ -125,6 +125,8 @@ void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles);
 void dp_forget(struct dp_loader *d, int ifindex);
 /* Is another's XDP program on it? */
 bool dp_is_xdp_taken(struct dp_loader *d, int ifindex);
+int dp_prog_fd(const struct dp_loader *d, const char *name);
+uint32_t dp_prog_id(int prog_fd);
 int dp_map_fd(const struct dp_loader *d, const char *name);
 /* The value must have the map's value type. */
 int dp_array_set(struct dp_loader *d, const char *map, uint32_t index, const void *value);

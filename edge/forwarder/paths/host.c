@@ -1,66 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/paths/host.c - applies the wanted default routes, sysctls and map entries. */
+/* edge/forwarder/paths/host.c - applies the wanted sysctls and map entries. */
 #include "edge/base/log.h"
 #include "edge/forwarder/paths/paths.h"
 
 #include <errno.h>
-#include <linux/rtnetlink.h>
 #include <string.h>
 
 #define ACCEPT_RA_AS_HOST 1
 #define ACCEPT_RA_ALWAYS 2
-
-static void keep_mesh_default(struct keeper *k, uint8_t family)
-{
-	const char *name = family == AF_INET ? "ipv4" : "ipv6";
-	bool is_wanted = k->want.mesh_default[family == AF_INET6];
-	int ifindex = (int)k->want.host.mesh_ifindex;
-	int *logged = &k->paths->mesh_default_err[family == AF_INET6];
-	bool is_there = false;
-
-	for (size_t i = 0; i < k->facts.default_count; i++) {
-		const struct nl_route *r = &k->facts.defaults[i];
-
-		if (r->family != family || !nl_route_is_own(r))
-			continue;
-		if (is_wanted && r->oif == ifindex && r->metric == KEEPER_METRIC_MESH) {
-			is_there = true;
-			continue;
-		}
-		int rc = nl_route_del(k->nl, r);
-
-		if (rc < 0)
-			keeper_log("warn", "mesh_default_removed", "family=%s text=\"%s\"", name,
-				   strerror(-rc));
-		else
-			keeper_log("info", "mesh_default_removed", "family=%s", name);
-	}
-	if (!is_wanted || is_there)
-		return;
-	struct nl_route r = {.family = family,
-			     .kind = RTN_UNICAST,
-			     .protocol = NL_PROTO_INTERNAL,
-			     .oif = ifindex,
-			     .metric = KEEPER_METRIC_MESH};
-	int rc = nl_route_add(k->nl, &r);
-
-	if (rc == 0 && k->facts.default_count < KEEPER_DEFAULTS_MAX)
-		k->facts.defaults[k->facts.default_count++] = r; /* its event comes later */
-	if (rc == 0)
-		keeper_log("info", "mesh_default_added", "family=%s if=%s", name,
-			   k->cfg.mesh_device);
-	else if (rc != *logged && (family == AF_INET || rc != -EOPNOTSUPP)) /* no IPv6 at all */
-		keeper_log("warn", "mesh_default_failed", "family=%s if=%s text=\"%s\"", name,
-			   k->cfg.mesh_device, strerror(-rc));
-	*logged = rc;
-	keeper_want(&k->facts, &k->want);
-}
-
-void keeper_defaults_apply(struct keeper *k)
-{
-	keep_mesh_default(k, AF_INET);
-	keep_mesh_default(k, AF_INET6);
-}
 
 /* When IPv6 forwarding is enabled on any interface, the kernel deletes the routes that it has
  * learned from router advertisements. It spares those of interfaces with accept_ra = 2. */

@@ -18,12 +18,16 @@ struct keeper_paths {
 	int uplinks_err;	/* logged already */
 	size_t working_uplinks; /* logged already */
 	struct keeper_l2 l2;
-	const char *site_fault;	 /* why the site interface is not used, or NULL */
-	int mesh_default_err[2]; /* logged already */
+	const char *site_fault; /* why the site interface is not used, or NULL */
+	int detours_err;	/* logged already */
+	bool mesh_default[2];	/* logged already */
 };
 
+/* detours.c */
+void keeper_detours_apply(struct keeper *k);
+int keeper_detours_remove(struct keeper *k); /* only the rules */
+
 /* host.c */
-void keeper_defaults_apply(struct keeper *k);
 void keeper_lookups_apply(struct keeper *k);
 void keeper_uplinks_apply(struct keeper *k);
 void keeper_site_apply(struct keeper *k);

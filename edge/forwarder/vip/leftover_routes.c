@@ -47,7 +47,8 @@ int keeper_routes_remove(struct keeper *k)
 	int rc = collect(k->nl, NL_PROTO_ANNOUNCE, &list);
 
 	if (rc == 0)
-		rc = collect(k->nl, NL_PROTO_INTERNAL, &list);
+		rc = SNAPSHOT_READ(k->nl, &list, .table = NL_TABLE_ALL,
+				   .protocol = NL_PROTO_INTERNAL);
 	for (size_t i = 0; i < list.route_count && rc == 0; i++)
 		rc = nl_route_del(k->nl, &list.route[i]);
 	snapshot_done(&list);

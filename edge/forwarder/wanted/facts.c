@@ -115,7 +115,7 @@ static int rank_of(const struct keeper_facts *f, const struct nl_route *r)
 {
 	const struct keeper_if *out = keeper_if_find(f, r->oif);
 
-	return !nl_route_is_own(r) * 4 + (out && out->attached) * 2 + !r->is_down;
+	return (out && out->attached) * 2 + !r->is_down;
 }
 
 const struct nl_route *keeper_default(const struct keeper_facts *f, uint8_t family)

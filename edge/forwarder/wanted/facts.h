@@ -7,8 +7,9 @@
 #include "edge/os/snapshot.h"
 
 #define KEEPER_TROUBLE_MAX 224
-#define KEEPER_DEFAULTS_MAX 64 /* default routes looked at */
-#define KEEPER_GATEWAYS_MAX 16 /* watched; a host with more is a router of another kind */
+#define KEEPER_DEFAULTS_MAX 64	  /* default routes looked at */
+#define KEEPER_GATEWAYS_MAX 16	  /* watched; a host with more is a router of another kind */
+#define KEEPER_PORT_RANGES_MAX 16 /* each needs routing rules */
 
 enum keeper_if_fault {
 	KEEPER_IF_WELL,
@@ -63,6 +64,22 @@ struct keeper_ifindexes {
 	size_t count, room;
 };
 
+/* The ports of the backends that are sockets of this host, in one family. */
+struct keeper_ports {
+	uint16_t range[KEEPER_PORT_RANGES_MAX][2];
+	size_t count;
+};
+
+/* The input of keeper_want_detours(). Arrays of two have IPv4 first. */
+struct keeper_routing {
+	/* All rules, and the routes of their tables. A route also is_down if its gateway does not respond. */
+	struct snapshot seen;
+	struct keeper_ports ports[2];
+	struct ip_addr *vip;
+	size_t vip_count, vip_room;
+	uint32_t prog_id; /* of dp_detour */
+};
+
 struct keeper_facts {
 	const struct keeper_config *cfg;
 	struct keeper_if *ifs; /* those that have a role */
@@ -73,6 +90,7 @@ struct keeper_facts {
 	size_t default_count;
 	struct keeper_gw gw[KEEPER_GATEWAYS_MAX];
 	size_t gw_count;
+	bool has_dead_end;	/* a detour replaces an IPv4 route or rule that rejects packets */
 	int lookups_err;	/* forwarding could not be enabled on lo */
 	uint32_t loader_flags;	/* DP_HOST_* flags about the kernel and the flow tables */
 	struct dp_host written; /* as it stands in the map */
@@ -87,7 +105,7 @@ struct keeper_if *keeper_if_mesh(const struct keeper_facts *f);
 const struct keeper_if *keeper_if_site(const struct keeper_facts *f);
 /* Is it configured as an uplink, and up? NULL is not. */
 bool keeper_is_uplink(const struct keeper_if *i);
-/* The best one that is not ours, else ours; NULL = none. */
+/* The best one; NULL = none. */
 const struct nl_route *keeper_default(const struct keeper_facts *f, uint8_t family);
 bool keeper_has_default(const struct keeper_facts *f, int ifindex);
 bool keeper_has_ifindex(const struct keeper_ifindexes *set, int ifindex);

@@ -65,8 +65,7 @@ static const struct keeper_if *main_uplink(const struct keeper_facts *f)
 			c.rank |= RANK_HAS_DEFAULT4;
 		if (!is_silent(f, d))
 			c.rank |= RANK_GATEWAY_RESPONDS;
-		if (!nl_route_is_own(d))
-			consider(f, &best, c);
+		consider(f, &best, c);
 	}
 	for (size_t i = 0; i < f->if_count; i++)
 		consider(f, &best, (struct candidate){&f->ifs[i], 0, (uint32_t)f->ifs[i].ifindex});
@@ -133,10 +132,9 @@ static bool is_listed(const struct keeper_facts *f, const struct keeper_if *i, u
 
 void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 {
-	const struct nl_route *default4 = keeper_default(f, AF_INET);
 	const struct keeper_if *up = main_uplink(f);
 	struct dp_host *h = &w->host;
-	bool has_strict = false, has_other_way = false;
+	bool has_strict = false, has_other_way = f->has_dead_end;
 
 	h->uplink_ifindex = up ? (uint32_t)up->ifindex : 0;
 	h->uplink_mtu = up ? up->mtu : 0;
@@ -163,7 +161,7 @@ void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w)
 	w->lo_forwarding[1] = h->flags & DP_HOST_UPLINKS;
 	if (f->lookups_err)
 		h->flags &= ~DP_HOST_REVERSE_PATH;
-	bool is_expected_on_mesh = up && up->is_strict && default4 && nl_route_is_own(default4);
+	bool is_expected_on_mesh = up && up->is_strict && w->mesh_default[0];
 
 	if (!(h->flags & DP_HOST_REVERSE_PATH) && !is_expected_on_mesh)
 		h->deliver_ifindex4 = h->uplink_ifindex;

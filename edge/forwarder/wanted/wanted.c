@@ -129,9 +129,7 @@ static void want_rules(const struct keeper_facts *f, struct keeper_wanted *w)
 /* sendto() needs a route. On a fabric, the kernel would wait for the client's MAC address instead of sending. */
 static bool needs_mesh_default(const struct keeper_facts *f, uint8_t family)
 {
-	const struct nl_route *best = keeper_default(f, family);
-
-	return !f->cfg->is_fabric && (!best || nl_route_is_own(best));
+	return !f->cfg->is_fabric && !keeper_default(f, family);
 }
 
 void keeper_want(const struct keeper_facts *f, struct keeper_wanted *w)

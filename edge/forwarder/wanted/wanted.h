@@ -18,7 +18,7 @@ struct keeper_wanted {
 	struct dp_uplink_entry entry[DP_UPLINKS_MAX + 1];
 	size_t entry_count, uplinks, working_uplinks;
 	bool lo_forwarding[2]; /* the programs' route lookups need it */
-	bool mesh_default[2];  /* a default route through the mesh device */
+	bool mesh_default[2];  /* the only way to most clients is the mesh device */
 	bool udp_gro;	       /* on the mesh device */
 	const char *vip_gate;  /* why no VIP is announced, or NULL; it may point into the facts */
 	bool is_gate_fault;
@@ -29,5 +29,17 @@ struct keeper_wanted {
 void keeper_want(const struct keeper_facts *f, struct keeper_wanted *w);
 /* The part of keeper_want() that concerns uplinks. */
 void keeper_want_uplinks(const struct keeper_facts *f, struct keeper_wanted *w);
+
+/* detours.c */
+#define KEEPER_DETOUR_TABLE(table) (238000000u + (table))
+/* Adds a range. Without room, the nearest range grows to include it. */
+void keeper_ports_add(struct keeper_ports *p, uint16_t lo, uint16_t hi);
+/* Is it another program's rule that may apply to replies, and whose selectors edgefwd can copy? */
+bool keeper_rule_is_plain(const struct nl_rule *r);
+/* The route with the same table, prefix and metric, or NULL. */
+struct nl_route *keeper_route_find(const struct snapshot *s, const struct nl_route *r);
+/* Appends the wanted rules and routes to `out`. Returns the new keeper_facts.has_dead_end. */
+bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wanted *w,
+			 const struct keeper_routing *in, struct snapshot *out);
 
 #endif

@@ -21,13 +21,14 @@ lab_echo app fra-2 5300
 
 bird_on() { lab_app "bird-$1" "$1" bird -f -c "$LAB_DIR/$1.bird" -s "$LAB_DIR/$1.ctl" -P "$LAB_DIR/$1.birdpid"; }
 hears() { is "$(birdc -r -s "$LAB_DIR/r-fra.ctl" show route | awk '$1 ~ /\// { print $1 }' | LC_ALL=C sort | paste -sd' ')" "$*"; }
-routes() { lab_in fra-1 ip "$1" route show table all proto "$2"; } # -4|-6 PROTOCOL
+routes() { lab_in fra-1 ip "$1" route show table all proto "$2" | sed "/table 238000/d"; } # -4|-6 PROTOCOL: without detours
 all_routes() { routes -4 "$1" && routes -6 "$1"; }
 has_routes() { is "$(all_routes "$1" | wc -l)" "$2"; } # PROTOCOL COUNT
-renumber() { # gives the routes of protocol 238 the number that an older version gave them
+renumber() { # gives the routes of protocol 238 the number that an older version gave them, and adds its default routes
 	local family
 	for family in -4 -6; do
 		routes $family 238 | sed 's/^/route replace /; s/$/ proto 237/' | lab_in fra-1 ip $family -batch -
+		lab_in fra-1 ip $family route add default dev "${LAB_WG_DEV[fra-1]}" metric 4000000000 proto 237
 	done
 }
 
@@ -50,7 +51,7 @@ lab_ctl fra-2 service add s --vip $V4 --vip $V6 --port udp/7 >/dev/null
 lab_ctl fra-2 backend add s "$(lab_addr4 fra-2):5300" >/dev/null
 lab_ctl fra-2 backend add s "[$(lab_addr6 fra-2)]:5300" >/dev/null
 
-ok 'each family has a default, a mesh route and a route in table 237 with protocol 238' soon has_routes 238 6
+ok 'each family has a mesh route and a route in table 237 with protocol 238' soon has_routes 238 4
 ok 'the router hears the VIPs and nothing else' soon hears $V4/32 $V6/128
 before=$(all_routes 238)
 
@@ -68,10 +69,10 @@ is_loaded() { is "$(grep -c ' ready ' "$LAB_DIR/fra-1/edgefwd.log")" 2; }
 lab_wait 'edgefwd on fra-1' 60 is_loaded
 ok 'after the upgrade it hears the VIPs alone, without a reload' soon hears $V4/32 $V6/128
 ok '... the routes are the same ones' is "$(all_routes 238)" "$before"
-none_deleted() { soon marks 203.0.113.2 && ! grep Deleted "$LAB_DIR/app-monitor.log"; }
+none_deleted() { soon marks 203.0.113.2 && ! grep -v "^Deleted default dev [^ ]* proto" "$LAB_DIR/app-monitor.log" | grep Deleted; }
 ok '... and none was missing at any time' none_deleted
 lab_in fra-1 ip route del "$(lab_mesh4 fra-2)" proto 238
-ok 'a deleted mesh route comes back' soon has_routes 238 6
+ok 'a deleted mesh route comes back' soon has_routes 238 4
 
 lab_kill fra-1 edged USR1
 lab_kill fra-1 edgefwd TERM

@@ -78,7 +78,7 @@ hook_prog() { # IF ingress|egress
 }
 has_filter() { contains "$3" hook_prog "$1" "$2"; }
 has_xdp() { contains 'prog/xdp' ip -n "$ns" link show "$1"; }
-default_via() { contains "$2" ip -n "$ns" "$1" route show default; }
+default_via() { contains "$2" ip -n "$ns" "$1" route show default table 238000000; }
 mac() { ip -n "$1" -j link show "$2" | jq -r '.[0].address'; }
 neigh_is() { contains "^192\.0\.2\.1 .*$1" ip -n "$ns" neigh show dev pub0; }
 abi=$(awk '$2 == "DP_ABI_VERSION" { print $3 }' bpf/abi/dp_abi.h)
@@ -183,9 +183,9 @@ if [ $failed -gt 0 ]; then
 	echo "1..$tests"
 	exit 1
 fi
-# For the mesh, for clients and for bridges two each, XDP, and one for extra interfaces: none for a fabric or a trace.
+# For the mesh, for clients and for bridges two each, XDP, and one each for extra interfaces, tunnels and detours: none for a fabric or a trace.
 programs() { find "/proc/$pid/fd" -lname '*bpf-prog' | wc -l; }
-check "only programs are loaded that an interface here can have" contains '^8$' programs
+check "only programs are loaded that an interface here can have" contains '^10$' programs
 vip_room() { bpftool -j map show pinned "$pin/v$abi/maps/dp_vip" | jq .max_entries; }
 check "room for a VIP for each of the default of 4096 services" contains '^4096$' vip_room
 check "public: XDP" has_xdp pub0
@@ -199,9 +199,10 @@ sed "s,^socket = .*,socket = $dir/other.sock," "$conf" >"$dir/second.conf"
 check "a second edgefwd on the same pins is refused" refuses 'another edgefwd is using' in_ns "$fwd" -c "$dir/second.conf"
 check "--detach is refused while edgefwd runs" refuses 'another edgefwd is using' in_ns "$fwd" -c "$conf" --detach
 
-# ---- default routes
+# ---- default routes for replies
+ip -n "$ns" addr add 2001:db8:5::2/64 dev pub0 nodad
 check "no default: one through the mesh, IPv4" default_via -4 'dev mesh0 proto 238 .*metric 4000000000'
-check "no default: one through the mesh, IPv6" default_via -6 'dev mesh0 proto 238 .*metric 4000000000'
+check "no default: one through the mesh, IPv6" lab_wait it 5 default_via -6 'dev mesh0 proto 238 .*metric 4000000000'
 ip -n "$ns" route add default via 192.0.2.1 dev pub0
 check "another default: ours goes" lab_wait it 5 not default_via -4 'proto 238'
 check "  and IPv6's stays" default_via -6 'proto 238'
@@ -409,8 +410,8 @@ ip -n "$ns" link del br8
 ip -n "$ns" link del br9
 ip -n "$ns" link del pub0
 check "public interface gone" lab_wait it 5 logged 'interface_gone if=pub0'
-check "  its default route too: ours is back" lab_wait it 5 default_via -4 'proto 238'
 make_pub
+check "  its default route too: ours is back" lab_wait it 5 default_via -4 'proto 238'
 check "  created again: XDP is back" lab_wait it 5 has_xdp pub0
 check "  and TC" lab_wait it 5 has_filter pub0 ingress dp_tc_pub_in
 check "the VIP is announced" lab_wait it 5 route_is -4 'blackhole 198.51.100.1'

@@ -20,7 +20,6 @@
 #define UPLINK(index) LINK(index, DP_ROLE_UPLINK, 1500)
 #define VIA4(index, cost) .family = AF_INET, .oif = (index), .metric = (cost)
 #define VIA6(index, cost) .family = AF_INET6, .oif = (index), .metric = (cost)
-#define OWN_DEFAULT VIA4(9, KEEPER_METRIC_MESH), .protocol = NL_PROTO_INTERNAL
 #define SEVERAL (DP_HOST_EDGE | DP_HOST_UPLINKS)
 #define NO_EDGE "this node is not an edge"
 
@@ -38,10 +37,12 @@ static const struct row {
 	 .want = "uplink=2 mtu=1500 deliver4=2 gro", .flags = DP_HOST_EDGE},
 	{"a worker without IPv6", {{MESH}, {UPLINK(2)}}, {{VIA4(2, 0)}},
 	 .want = "uplink=2 mtu=1500 deliver4=2 default6 gro", .gate = NO_EDGE},
-	{"a strict worker with only our default", {{MESH}, {UPLINK(2), .is_strict = true}}, {{OWN_DEFAULT}},
+	{"a strict worker without a default", {{MESH}, {UPLINK(2), .is_strict = true}},
 	 .want = "uplink=2 mtu=1500 deliver4=0 default4 default6 gro", .gate = NO_EDGE},
-	{"a real default replaces ours", {{MESH}, {UPLINK(2), .is_strict = true}}, {{OWN_DEFAULT}, {VIA4(2, 0)}},
+	{"a strict worker", {{MESH}, {UPLINK(2), .is_strict = true}}, {{VIA4(2, 0)}},
 	 .want = "uplink=2 mtu=1500 deliver4=2 default6 gro", .gate = NO_EDGE},
+	{"a strict worker with a VPN", {{MESH}, {UPLINK(2), .is_strict = true}, {LINK(3, DP_ROLE_TUNNEL, 1280), .is_extra = true}}, {{VIA4(3, 0)}},
+	 .want = "uplink=2 mtu=1500 deliver4=0 default6 lo4 gro map=2 map=3", .gate = NO_EDGE, .flags = DP_HOST_EXTRA_IFS | DP_HOST_REVERSE_PATH},
 	{"a narrow uplink", {{MESH}, {LINK(2, EDGE, 1391)}}, {{VIA4(2, 0)}},
 	 .want = "uplink=2 mtu=1391 deliver4=2 default6", .flags = DP_HOST_EDGE},
 	{"two uplinks", {{MESH}, {LINK(2, EDGE, 1492)}, {PUBLIC(3)}}, {{VIA4(2, 20)}, {VIA4(3, 10)}},
@@ -121,6 +122,24 @@ static void test_want_for_each_kind_of_machine(void **state)
 	}
 }
 
+static void test_ports_when_ranges_run_out_then_the_nearest_grows(void **state)
+{
+	struct keeper_ports p = {};
+
+	(void)state;
+	keeper_ports_add(&p, 65535, 65535);
+	keeper_ports_add(&p, 65000, 65535);
+	keeper_ports_add(&p, 64999, 64999);
+	assert_int_equal(p.count, 1);
+	assert_memory_equal(p.range[0], ((uint16_t[]){64999, 65534}), 4);
+	for (uint16_t port = 100; p.count < KEEPER_PORT_RANGES_MAX; port += 100)
+		keeper_ports_add(&p, port, port);
+	keeper_ports_add(&p, 180, 185);
+	assert_int_equal(p.count, KEEPER_PORT_RANGES_MAX);
+	assert_memory_equal(p.range[1], ((uint16_t[]){100, 100}), 4);
+	assert_memory_equal(p.range[2], ((uint16_t[]){180, 200}), 4);
+}
+
 static void test_want_when_rules_run_out_then_listed_bridges_come_first(void **state)
 {
 	struct ip_prefix prefix[100] = {};
@@ -160,6 +179,7 @@ static void test_want_when_maps_are_adopted_then_their_mark_stays(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_ports_when_ranges_run_out_then_the_nearest_grows),
 		cmocka_unit_test(test_want_for_each_kind_of_machine),
 		cmocka_unit_test(test_want_when_rules_run_out_then_listed_bridges_come_first),
 		cmocka_unit_test(test_want_when_maps_are_adopted_then_their_mark_stays),
