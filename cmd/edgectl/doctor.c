@@ -24,7 +24,6 @@
 #define BPF_MAGIC 0xcafe4a11
 #define LOAD_S                                                                                     \
 	300 /* the verifier needs a second on a fast machine, and minutes on an emulated one */
-#define MEND_MAX 100
 #define FILES_WANTED 4096
 #define DISK_BYTES_WANTED (64ull << 20)
 
@@ -34,8 +33,7 @@ static const char *const level_text[] = {"ok", "warn", "bad"};
 struct doctor {
 	const char *path;
 	struct conf conf;
-	bool has_conf, has_dnat, is_json;
-	const char *firewall; /* "ufw", "firewalld", "nftables", or NULL: another or none */
+	bool has_conf, is_json;
 	size_t open_ports;
 	char *output; /* of programs, OUTPUT_BYTES */
 	json_t *findings;
@@ -90,6 +88,8 @@ static void look_at_conf(struct doctor *d)
 	else if (!output(d, check))
 		find(d, BAD, "Correct the error that is printed above.",
 		     "edged --check found an error in %s or in its key file", d->path);
+	else if (access(d->conf.key_file, R_OK))
+		find(d, GOOD, NULL, "%s is valid; the cluster key was not checked", d->path);
 	else
 		find(d, GOOD, NULL, "%s and the cluster key are valid", d->path);
 }
@@ -182,72 +182,23 @@ static void look_at_mtu(struct doctor *d)
 		     device.name, mtu, below);
 }
 
-/* What a ruleset does with a UDP port, as far as it can be told. */
-enum wall { OPEN, SHUT, UNKNOWN };
-static enum wall wall_of(const char *ruleset, uint16_t port)
+static const char *how_to_open(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 {
-	bool is_shut = false;
-	char text[16];
-
-	snprintf(text, sizeof(text), "%u", port);
-	for (const char *at = ruleset; (at = strstr(at, "hook input")); at += strlen("hook")) {
-		const char *policy = strstr(at, "policy drop");
-
-		is_shut |= policy && policy < at + strcspn(at, "\n");
-	}
-	if (is_shut)
-		return strstr(ruleset, text) ? UNKNOWN : SHUT;
-	return strstr(ruleset, " drop") || strstr(ruleset, "reject") ? UNKNOWN : OPEN;
+	return firewall_rule(r, buf) ? buf : FIREWALL_ADVICE;
 }
 
-static const char *how_to_open(const struct doctor *d, const char *proto, unsigned int port,
-			       char buf[MEND_MAX])
+/* This is only a warning, because the firewall may admit the other nodes by their addresses. */
+static void look_at_wireguard_port(struct doctor *d)
 {
-	if (!d->firewall)
-		snprintf(buf, MEND_MAX,
-			 "Allow %s port %u in the firewall; see docs/how-to/firewall.md.", proto,
-			 port);
-	else if (!strcmp(d->firewall, "ufw"))
-		snprintf(buf, MEND_MAX, "ufw allow %u/%s", port, proto);
-	else if (!strcmp(d->firewall, "firewalld"))
-		snprintf(buf, MEND_MAX,
-			 "firewall-cmd --add-port=%u/%s --permanent && firewall-cmd --reload", port,
-			 proto);
-	else
-		snprintf(buf, MEND_MAX, "nft add rule inet filter input %s dport %u accept", proto,
-			 port);
-	return buf;
-}
+	struct port_result r = port_test_wireguard(&d->conf);
+	char mend[ECTL_TEXT_MAX];
 
-/* What can't be told from the rules is left to `mesh status`. */
-static void look_at_firewall(struct doctor *d)
-{
-	const char *const list[] = {"/bin/sh", "-c", "exec nft list ruleset 2>/dev/null", NULL};
-	const char *text = geteuid() ? NULL : output(d, list);
-	unsigned int port = d->has_conf ? d->conf.wg_endpoint_port : 0;
-	char mend[MEND_MAX];
-
-	if (text && strstr(text, "hook input"))
-		d->firewall = strstr(text, "ufw-")	  ? "ufw"
-			      : strstr(text, "firewalld") ? "firewalld"
-							  : "nftables";
-	d->has_dnat = text && strcasestr(text, "dnat");
-	if (!text || !port)
-		return;
-	how_to_open(d, "udp", port, mend);
-	switch (wall_of(text, (uint16_t)port)) {
-	case SHUT:
-		find(d, WORTH_A_LOOK, mend,
-		     "the firewall drops incoming packets by default, and no rule allows "
-		     "WireGuard's UDP port %u",
-		     port);
-		break;
-	case OPEN:
-		find(d, GOOD, NULL, "nftables does not block WireGuard's port %u", port);
-		break;
-	case UNKNOWN:
-		break;
-	}
+	if (r.verdict == PORT_BLOCKED)
+		find(d, WORTH_A_LOOK, how_to_open(&r, mend),
+		     "the firewall drops packets from unknown addresses to WireGuard's UDP port %u",
+		     r.port);
+	else if (r.verdict == PORT_OPEN)
+		find(d, GOOD, NULL, "the firewall does not block WireGuard's port %u", r.port);
 }
 
 static void look_at_routes(struct doctor *d)
@@ -355,7 +306,7 @@ static void look_at_limits(struct doctor *d)
 static void report_port(const struct port_result *r, void *arg)
 {
 	struct doctor *d = arg;
-	char mend[MEND_MAX], what[ECTL_TEXT_MAX], text[IP_TEXT_MAX];
+	char mend[ECTL_TEXT_MAX], what[ECTL_TEXT_MAX], text[IP_TEXT_MAX];
 
 	snprintf(what, sizeof(what), "%s port %u of %s%.150s", r->proto[0] == 't' ? "TCP" : "UDP",
 		 r->port, r->backend ? "backend " : "gossip", r->backend ? r->backend : "");
@@ -376,10 +327,10 @@ static void report_port(const struct port_result *r, void *arg)
 		find(d, BAD, "Check the application, routes and firewall of the container or VM.",
 		     "%s does not answer a client's packet", what);
 	else
-		find(d, BAD, how_to_open(d, r->proto, r->port, mend),
+		find(d, BAD, how_to_open(r, mend),
 		     "the firewall or the reverse path filter drops %s packets to %s%s",
 		     r->backend ? "clients'" : "other nodes'", what,
-		     r->backend && d->has_dnat ? ", unless a NAT rule forwards them" : "");
+		     r->backend && firewall_has_dnat() ? ", unless a NAT rule forwards them" : "");
 }
 
 /* The mesh address of another node, in the family of this node's first one. */
@@ -416,6 +367,7 @@ static void look_at_ports(struct doctor *d, const char *socket_path)
 
 	if (geteuid() != 0 || !d->has_conf || !mesh_mtu_of(d->conf.mesh_device))
 		return;
+	look_at_wireguard_port(d);
 	if (ctl_connect(socket_path, &c, &e))
 		return; /* look_at_daemon() reports it */
 	has_peer = find_peer(d, c, &peer);
@@ -489,7 +441,6 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 	look_at_tools(&d);
 	look_at_ipv6(&d);
 	look_at_mtu(&d);
-	look_at_firewall(&d);
 	look_at_ports(&d, l->socket);
 	look_at_routes(&d);
 	look_at_bgp(&d);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cmd/conf.h"
+#include "cmd/edgectl/port_test.h"
 #include "cmd/rpc/wire.h"
 #include "edge/os/run.h"
 
@@ -31,6 +32,7 @@ void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 
 /* ---- init and join */
 
+/* Returns true if the caller should wait for the daemons. Under systemd, that wait also reports a failed start. */
 static bool is_started(const struct ectl_line *l, struct err *e)
 {
 	const struct mesh_node_options *o = l->options;
@@ -52,20 +54,39 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 	mesh_say(l,
 		 "wrote /etc/edge, but could not start the daemons (%s): start edgefwd, then edged",
 		 e->text);
-	return false;
+	return !access("/run/systemd/system", F_OK);
+}
+
+static bool is_forwarding(struct ctl_client *c, struct err *e)
+{
+	msgpack_unpacked status;
+	bool is_up;
+
+	if (ectl_call(c, "status", &(struct ctl_args){0}, &status, e))
+		return false;
+	is_up = ectl_bool(ectl_get(&status.data, "forwarder"), "is_up");
+	msgpack_unpacked_destroy(&status);
+	return is_up;
 }
 
 static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *e)
 {
-	struct ctl_client *c = NULL;
+	bool has_edged = false;
 
-	for (int i = 0; i < START_S * 5 && ctl_connect(l->socket, &c, e); i++)
+	for (int i = 0; i < START_S * 5; i++) {
+		struct ctl_client *c = NULL;
+
+		has_edged = !ctl_connect(l->socket, &c, e);
+		if (has_edged && is_forwarding(c, e))
+			return c;
+		ctl_disconnect(c);
 		usleep(200000);
-	if (!c)
-		(void)err_set(e, -ETIMEDOUT,
-			      "wrote /etc/edge, but edged does not respond: run 'edgectl doctor', "
-			      "and read 'journalctl -u edgefwd -u edged'");
-	return c;
+	}
+	(void)err_set(e, -ETIMEDOUT,
+		      "wrote /etc/edge, but %s does not respond: run 'edgectl doctor', "
+		      "and read 'journalctl -u edgefwd -u edged'",
+		      has_edged ? "edgefwd" : "edged");
+	return NULL;
 }
 
 static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
@@ -85,6 +106,8 @@ static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ect
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
 	rc = c ? mesh_print_invitation(l, c, &invite, e) : CTL_REFUSED;
+	if (c)
+		firewall_check_mesh();
 	ctl_disconnect(c);
 	return rc;
 }
@@ -193,6 +216,8 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 	if (rc || !is_started(l, e))
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
+	if (c)
+		firewall_check_mesh();
 	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
 	ctl_disconnect(c);
 	return rc;

@@ -9,7 +9,7 @@
 #include "cmd/conf.h"
 #include "cmd/rpc/wire.h"
 
-#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 
 /* The line is pasted into a shell, which must not expand a pattern. */
 static void write_word(FILE *f, const char *word)
@@ -44,6 +44,12 @@ static bool write_edge_options(FILE *f, const char *socket)
 	}
 	for (size_t i = 0; i < c.vip_prefix_count; i++)
 		fprintf(f, " --vip-prefix %s", ip_prefix_text(&c.vip_prefix[i], text));
+	if (c.vip_prefix_count && (c.segment[0] || c.is_routed))
+		fprintf(f, " --segment %s", c.is_routed ? "none" : c.segment);
+	if (c.floating_hook[0]) {
+		fputs(" --floating-hook ", f);
+		write_word(f, c.floating_hook);
+	}
 	return c.public_count > 0;
 }
 
@@ -53,7 +59,7 @@ static void explain(const msgpack_object *r, bool is_edge)
 	char span[24];
 
 	fprintf(stderr, "Run this command as root on the new machine, with its region. %s\n",
-		is_edge ? "On a worker, leave out --public and --vip-prefix."
+		is_edge ? "On a worker, leave out the options after the region."
 			: "On an edge, add --share ADDRESS, or --public INTERFACE --vip-prefix "
 			  "PREFIX.");
 	fprintf(stderr,

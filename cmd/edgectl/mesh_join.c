@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The new node's side of cmd/mesh/token.h: a temporary WireGuard interface carries one join request. */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -73,30 +72,9 @@ static void device_remove(void)
 		  DEVICE); /* it goes with the machine at the latest */
 }
 
-/* Without kernel support, ip prints an error and wireguard-go a banner. Neither concerns the operator. */
-static int link_quietly(struct err *e)
-{
-	int saved = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
-	int null = open("/dev/null", O_WRONLY | O_CLOEXEC), rc;
-
-	if (saved >= 0 && null >= 0)
-		dup2(null, STDERR_FILENO);
-	rc = mesh_device_link(DEVICE, e);
-	if (saved >= 0) {
-		dup2(saved, STDERR_FILENO);
-		close(saved);
-	}
-	if (null >= 0)
-		close(null);
-	return rc ? err_set(e, rc,
-			    "cannot create a WireGuard interface: load the kernel module with "
-			    "'modprobe wireguard', or install wireguard-go")
-		  : 0;
-}
-
 int mesh_try_wireguard(struct err *e)
 {
-	int rc = link_quietly(e);
+	int rc = mesh_device_link(DEVICE, e);
 
 	if (rc)
 		return rc;
@@ -114,7 +92,7 @@ static int device_make(const struct mesh_token *t, struct err *e)
 				   "/dev/stdin", "peer",     pub,    "allowed-ips",
 				   inviter,	 "endpoint", to,     "persistent-keepalive",
 				   "5",		 NULL};
-	int rc = link_quietly(e);
+	int rc = mesh_device_link(DEVICE, e);
 
 	mesh_key_text(t->secret, secret);
 	mesh_key_text(t->wg_pub, pub);
@@ -185,27 +163,62 @@ static bool is_interrupted(void)
 		sigismember(&pending, SIGTERM));
 }
 
+static bool has_handshake(void)
+{
+	const char *const show[] = {"wg", "show", DEVICE, "latest-handshakes", NULL};
+	char text[256];
+
+	return !run_quietly(RUN_S_MAX, show, text, sizeof(text)) && text[0] &&
+	       !strstr(text, "\t0\n");
+}
+
+enum join_step { STEP_SEND, STEP_HANDSHAKE, STEP_REQUEST };
+
+static void explain_silence(const struct mesh_token *t, enum join_step step, struct err *e)
+{
+	char to[IP_TEXT_MAX];
+
+	ip_port_text(&t->endpoint, t->endpoint_port, to);
+	if (step == STEP_SEND)
+		(void)err_set(e, -ETIMEDOUT,
+			      "this machine's firewall blocks the join request: allow outgoing UDP "
+			      "to %s, and all output on " DEVICE " and " MESH_DEVICE,
+			      to);
+	else if (step == STEP_HANDSHAKE)
+		(void)err_set(
+			e, -ETIMEDOUT,
+			"no response from %s to the WireGuard handshake: a firewall drops UDP to "
+			"that port, or the token is used up or revoked; run 'edgectl doctor' there",
+			to);
+	else
+		(void)err_set(e, -ETIMEDOUT,
+			      "the tunnel to %s is up, but the join request got no response: a "
+			      "firewall drops port %u in the tunnel, or edged is stopped; run "
+			      "'edgectl doctor' there",
+			      to, t->port);
+}
+
 static int exchange(const struct mesh_token *t, const struct mesh_question *q,
 		    struct mesh_answer *ret_answer, struct err *e)
 {
 	uint32_t patience = HANDSHAKE_TRIES + randombytes_uniform(HANDSHAKE_TRIES);
 	int rc = device_make(t, e), fd = rc ? -1 : open_socket(t, e);
 	uint8_t msg[MESH_DATAGRAM];
-	char text[IP_TEXT_MAX];
+	enum join_step step = STEP_HANDSHAKE;
 	bool has_it = false;
 
 	mesh_question_write(q, msg);
 	for (uint32_t i = 1; fd >= 0 && !has_it && i <= ASK_TRIES && !is_interrupted(); i++) {
 		if (i % patience == 0)
 			shake_hands_again(t);
-		(void)send(fd, msg, sizeof(msg), 0); /* the next try repeats it */
+		if (send(fd, msg, sizeof(msg), 0) < 0 && errno == EPERM)
+			step = STEP_SEND;
 		has_it = is_answered(fd, q, ret_answer);
+		if (!has_it && step == STEP_HANDSHAKE && has_handshake())
+			step = STEP_REQUEST;
 	}
 	if (fd >= 0 && !has_it)
-		(void)err_set(e, -ETIMEDOUT,
-			      "no response from %s: the token is used up or revoked, edged is not "
-			      "running there, or a firewall drops UDP to that port",
-			      ip_port_text(&t->endpoint, t->endpoint_port, text));
+		explain_silence(t, step, e);
 	if (fd >= 0)
 		close(fd);
 	device_remove();

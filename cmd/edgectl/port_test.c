@@ -14,6 +14,9 @@
 #include "edge/health/listener.h"
 #include "edge/maps/trace_packet.h"
 #include "edge/os/inject.h"
+#include "edge/os/interface_of.h"
+#include "edge/os/netlink.h"
+#include "edge/os/udp_connect.h"
 
 #define TRIES 10 /* a blocked port costs a second */
 #define TRY_MS 100
@@ -103,7 +106,7 @@ static void arrivals_read(struct arrivals *a)
 		}
 }
 
-/* ---- gossip */
+/* ---- the mesh */
 
 static int inject(const char *interface, struct trace_flow packet)
 {
@@ -114,58 +117,89 @@ static int inject(const char *interface, struct trace_flow packet)
 	return rc ? rc : inject_frame(interface, frame, bytes);
 }
 
-static int send_gossip_probe(const struct conf *conf, const struct ip_addr *from, bool is_tcp)
+static int send_probe(const struct port_result *r, const struct ip_addr *from, bool is_tcp)
 {
 	struct trace_flow packet = {.l4_proto = is_tcp ? IPPROTO_TCP : IPPROTO_UDP,
 				    .src = *from,
-				    .dst = conf->mesh_addr[0],
+				    .dst = r->addr,
 				    .sport = (uint16_t)(DP_PATH_PROBE_PORT_LO +
 							randombytes_uniform(DP_PATH_PROBE_PORTS)),
-				    .dport = conf->mesh_port,
+				    .dport = r->port,
 				    .mss = is_tcp ? GOSSIP_MSS : 0};
-	int rc = inject(conf->mesh_device, packet);
+	int rc = inject(r->interface, packet);
 
 	packet.tcp_flags = TH_RST;
 	packet.mss = 0;
 	packet.seq++;
-	return rc || !is_tcp ? rc : inject(conf->mesh_device, packet);
+	return rc || !is_tcp ? rc : inject(r->interface, packet);
 }
 
-/* Without a peer the source is this node's own address, so that no reply leaves the machine. IPv4 refuses such a packet. */
-static struct port_result test_gossip(struct arrivals *a, const struct conf *conf,
-				      const struct ip_addr *peer, bool is_tcp)
+static void test_port(struct port_result *r, const struct ip_addr *from)
 {
-	struct port_result r = {
-		.proto = is_tcp ? "tcp" : "udp", .port = conf->mesh_port, .verdict = PORT_UNTESTED};
-	size_t kind = kind_of(is_tcp, &conf->mesh_addr[0]);
+	struct arrivals *a = arrivals_open();
+	bool is_tcp = r->proto[0] == 't';
+	size_t kind = kind_of(is_tcp, &r->addr);
 
-	if (!peer && !(kind & IS_V6))
-		r.why = "this node knows no other node yet";
-	else if (a->fd[kind] < 0)
-		r.why = "no raw socket could be opened";
-	for (int i = 0; !r.why && i < TRIES && !a->has[kind][r.port]; i++) {
-		if (i % SEND_EVERY == 0 &&
-		    send_gossip_probe(conf, peer ? peer : &conf->mesh_addr[0], is_tcp))
-			r.why = "no packet could be delivered on the mesh device";
+	if (a->fd[kind] < 0)
+		r->why = "no raw socket could be opened";
+	for (int i = 0; !r->why && i < TRIES && !a->has[kind][r->port]; i++) {
+		if (i % SEND_EVERY == 0 && send_probe(r, from, is_tcp))
+			r->why = "no packet could be delivered on its interface";
 		(void)poll(NULL, 0, i ? TRY_MS : 0);
 		arrivals_read(a);
 	}
-	if (!r.why)
-		r.verdict = a->has[kind][r.port] ? PORT_OPEN : PORT_BLOCKED;
-	return r;
+	if (!r->why)
+		r->verdict = a->has[kind][r->port] ? PORT_OPEN : PORT_BLOCKED;
+	arrivals_close(a);
 }
 
+static bool find_interface_towards(const struct ip_addr *addr, char ret_name[IFNAMSIZ])
+{
+	struct nl_route route;
+
+	return !nl_route_lookup(addr, 0, &route) && route.kind == RTN_UNICAST &&
+	       if_indextoname((unsigned int)route.oif, ret_name);
+}
+
+/* Without a peer the source is this node's own address. IPv4 and firewalld's reverse path filter refuse such a packet. */
 void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_result_cb cb,
 		      void *arg)
 {
-	struct arrivals *a = arrivals_open();
-
 	for (int is_tcp = 0; is_tcp < 2; is_tcp++) {
-		struct port_result r = test_gossip(a, conf, peer, is_tcp);
+		struct port_result r = {.proto = is_tcp ? "tcp" : "udp",
+					.port = conf->mesh_port,
+					.verdict = PORT_UNTESTED,
+					.addr = conf->mesh_addr[0],
+					.is_gossip = true};
 
+		snprintf(r.interface, sizeof(r.interface), "%.15s", conf->mesh_device);
+		if (!peer && ip_is_v4(&r.addr))
+			r.why = "this node knows no other node yet";
+		test_port(&r, peer ? peer : &r.addr);
+		if (!peer && r.verdict != PORT_OPEN && firewalld_allows(&r))
+			r.verdict = PORT_OPEN;
 		cb(&r, arg);
 	}
-	arrivals_close(a);
+}
+
+struct port_result port_test_wireguard(const struct conf *conf)
+{
+	struct port_result r = {
+		.proto = "udp", .port = conf->wg_endpoint_port, .verdict = PORT_UNTESTED};
+	const struct ip_addr *endpoint = &conf->wg_endpoint;
+	struct ip_addr from = ip_anywhere[!ip_is_zero(endpoint) && !ip_is_v4(endpoint)];
+
+	/* Behind one-to-one NAT, packets arrive for this address. Without a default route it stays zero. */
+	(void)udp_source_towards(&from, &r.addr);
+	/* An endpoint on another network gets its packets from a neighbour. */
+	if (!ip_equal(endpoint, &r.addr) &&
+	    !interface_of_address("endpoint", endpoint, r.interface, NULL)) {
+		from = r.addr = *endpoint;
+		from.b[15] = (uint8_t)(from.b[15] > 1 ? from.b[15] - 1 : 2);
+	}
+	if (r.port && !ip_is_zero(&r.addr) && find_interface_towards(&from, r.interface))
+		test_port(&r, &from);
+	return r;
 }
 
 /* ---- backends */
@@ -257,6 +291,9 @@ int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struc
 		struct port_result r = judge(a, &first.data, &latest.data, i, backend);
 
 		check_listener(ectl_at(&first.data, "probes", i), &r);
+		if (r.verdict == PORT_BLOCKED &&
+		    !find_interface_towards(&ip_anywhere[!ip_is_v4(&r.addr)], r.interface))
+			(void)interface_of_address("backend", &r.addr, r.interface, NULL);
 		cb(&r, arg);
 	}
 	if (!rc)

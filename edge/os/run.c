@@ -14,8 +14,6 @@
 
 #include "edge/base/clock.h"
 
-#define RUN_S_MAX 5 /* wg and ip talk to the kernel: over this they hang */
-
 /* Until the program closes its output: it ends then. */
 static int read_all(int fd, int limit_s, char *out, size_t cap)
 {
@@ -95,13 +93,8 @@ pid_t run_start(const char *path, const char *const *argv, char *const *env, con
 	return rc ? -rc : pid;
 }
 
-int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e)
-{
-	return run_program_within(RUN_S_MAX, argv, input, out, cap, e);
-}
-
-int run_program_within(int limit_s, const char *const *argv, const char *input, char *out,
-		       size_t cap, struct err *e)
+static int run(int limit_s, const char *const *argv, const char *input, int error_fd, char *out,
+	       size_t cap, struct err *e)
 {
 	int end[2], in = input_fd(input), status = 0, rc;
 	pid_t pid;
@@ -112,7 +105,7 @@ int run_program_within(int limit_s, const char *const *argv, const char *input, 
 			close(in);
 		return err_set(e, rc, "cannot run %s: %s", argv[0], strerror(-rc));
 	}
-	pid = run_start(argv[0], argv, NULL, (int[]){in, end[1], STDERR_FILENO});
+	pid = run_start(argv[0], argv, NULL, (int[]){in, end[1], error_fd});
 	close(end[1]);
 	close(in);
 	if (pid < 0) {
@@ -132,4 +125,20 @@ int run_program_within(int limit_s, const char *const *argv, const char *input, 
 			       argv[1] ? argv[1] : "", argv[1] && argv[2] ? argv[2] : "",
 			       WEXITSTATUS(status), WTERMSIG(status));
 	return 0;
+}
+
+int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e)
+{
+	return run_program_within(RUN_S_MAX, argv, input, out, cap, e);
+}
+
+int run_program_within(int limit_s, const char *const *argv, const char *input, char *out,
+		       size_t cap, struct err *e)
+{
+	return run(limit_s, argv, input, STDERR_FILENO, out, cap, e);
+}
+
+int run_quietly(int limit_s, const char *const *argv, char *out, size_t cap)
+{
+	return run(limit_s, argv, NULL, -1, out, cap, NULL);
 }

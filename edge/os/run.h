@@ -12,11 +12,15 @@
 
 #include "gossip/base/err.h"
 
+#define RUN_S_MAX 5 /* wg and ip talk to the kernel: over this they hang */
+
 /* argv ends with NULL. input: what it reads, at most 4,096 bytes, NULL = nothing. out: what it says, with a NUL; NULL: ours too. */
 int run_program(const char *const *argv, const char *input, char *out, size_t cap, struct err *e);
 /* The same with another time limit. */
 int run_program_within(int limit_s, const char *const *argv, const char *input, char *out,
 		       size_t cap, struct err *e);
+/* For a program that may well fail. Its standard error is discarded. */
+int run_quietly(int limit_s, const char *const *argv, char *out, size_t cap);
 #define RUN(e, ...) run_program((const char *const[]){__VA_ARGS__, NULL}, NULL, NULL, 0, e)
 
 /* Starts a program and does not wait: its pid, or a negative errno. fd: its standard input, output and error, -1 = /dev/null.

@@ -21,17 +21,17 @@
 
 int mesh_device_link(const char *name, struct err *e)
 {
-	struct err no_kernel;
+	const char *const kernel[] = {"ip", "link", "add", "dev", name, "type", "wireguard", NULL};
+	const char *const user[] = {"wireguard-go", name, NULL};
 
-	if (if_nametoindex(name) ||
-	    !RUN(&no_kernel, "ip", "link", "add", "dev", name, "type", "wireguard"))
+	/* Without kernel support, ip prints an error and wireguard-go a banner. They matter only if both programs fail. */
+	if (if_nametoindex(name) || !run_quietly(RUN_S_MAX, kernel, NULL, 0) ||
+	    !run_quietly(RUN_S_MAX, user, NULL, 0) || !run_program(kernel, NULL, NULL, 0, e) ||
+	    !run_program(user, NULL, NULL, 0, e))
 		return 0;
-	if (!RUN(e, "wireguard-go", name))
-		return 0;
-	return err_set(
-		e, -EOPNOTSUPP,
-		"%s: the kernel makes no WireGuard device (%.80s), and there is no wireguard-go",
-		name, no_kernel.text);
+	return err_set(e, -EOPNOTSUPP,
+		       "cannot create a WireGuard interface: load the kernel module with "
+		       "'modprobe wireguard', or install wireguard-go");
 }
 
 /* wg gets the key on its standard input, because Ubuntu's AppArmor profile lets it open files only in /etc/wireguard. */

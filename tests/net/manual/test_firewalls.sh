@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Follows docs/how-to/firewall.md with Debian's ufw, firewalld and nftables. Each firewall gets a mesh of three bare machines:
 # an edge, a worker with backends on the host, and a worker with backends in a container.
+# The edge and the first worker run the rules that edgectl prints, and the second worker runs those of the page.
 # Long: it downloads the firewalls, and sets up and joins nine machines
 . tests/net/rented.sh
 
@@ -26,14 +27,18 @@ add_programs() { # MACHINE
 	on "$1" sh -ec 'mount -t overlay -o "lowerdir=$1/usr:/usr" overlay /usr; cp -a "$1/etc/." /etc' sh "$CACHE"
 }
 
-enable_ufw() { on "$1" ufw --force enable; } # MACHINE
+enable_ufw() { # MACHINE
+	[ "$1" != "$edge" ] || on "$1" sed -i s/^IPV6=yes/IPV6=no/ /etc/default/ufw
+	on "$1" ufw --force enable
+}
 
 enable_firewalld() { # MACHINE
 	echo '<busconfig><listen>unix:path=/run/dbus/system_bus_socket</listen><policy context="default">
 		<allow own="*"/><allow send_destination="*"/><allow receive_sender="*"/></policy></busconfig>' >"$LAB_DIR/$1/bus.conf"
 	on "$1" sh -ec 'mkdir /run/dbus; dbus-daemon --config-file=/mnt/bus.conf --fork
 		firewalld --nofork --log-target file --log-file /mnt/firewalld.log &' >"$LAB_DIR/$1/bus.log" 2>&1 </dev/null
-	lab_wait "firewalld on $1" 60 on "$1" firewall-cmd --state
+	lab_wait "firewalld on $1" 60 on "$1" firewall-cmd --state || return
+	[ "$1" = "$boxes" ] || on "$1" firewall-cmd --zone=dmz --add-interface=eth0
 }
 
 enable_nft() { # MACHINE
@@ -47,6 +52,10 @@ enable_nft() { # MACHINE
 			}
 			chain forward { type filter hook forward priority 0; policy drop; }
 		}
+	RULES
+	[ "$1" = "$boxes" ] || on "$1" nft -f - <<-RULES
+		table ip6 second { chain arriving { type filter hook input priority 5; iifname != lo meta l4proto { tcp, udp } ct state new reject; }; }
+		table ip bans { chain input { type filter hook input priority -1; ip saddr 198.51.100.99 drop; }; }
 	RULES
 }
 
@@ -77,7 +86,12 @@ follow_page() { # PROMPT MACHINE: runs the page's commands for this firewall
 	commands=$(grep "^$1# ${firewall/firewalld/firewall-cmd} " "$PAGE" | cut -d' ' -f2-)
 	[ -n "$commands" ] && on "$2" sh -ec "$commands"
 }
-add_node_rules() { follow_page node "$1"; } # MACHINE
+follow_advice() { # MACHINE FILE: runs the distinct commands that edgectl has printed
+	local commands
+	commands=$(grep -E '^ +(sed|ufw|firewall-cmd|nft) ' "$LAB_DIR/$1/$2" | awk '!seen[$0]++')
+	cat "$LAB_DIR/$1/$2"
+	[ -n "$commands" ] && [[ $commands != *bans* ]] && on "$1" sh -ec "$commands"
+}
 
 add_container() {
 	lab_add_space "$boxes-box"
@@ -106,7 +120,8 @@ add_machines() {
 }
 
 join_mesh() { # MACHINE
-	on "$1" edgectl mesh join "$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/$edge/init.log")" --region ams
+	on "$1" edgectl mesh join "$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/$edge/init.log")" --region ams 2>"$LAB_DIR/$1/advice" ||
+		! cat "$LAB_DIR/$1/advice"
 }
 
 add_service() { # MACHINE PORT ADDRESS ADDRESS6
@@ -129,9 +144,11 @@ is_served() { is "$(answers "$@")" 4; } # PORT SPACE
 is_all_passing() { is "$(on "$edge" edgectl --json backend list | jq '[.backends[] | select(.health == "passing")] | length')" 4; }
 
 start_firewalls() { in_parallel "enable_$firewall" "$edge" "$host" "$boxes"; }
-init_mesh() { on "$edge" edgectl mesh init --region ams --share "$vip4" --share "$vip6" >"$LAB_DIR/$edge/init.log"; }
-gossip_is_blocked() { like "$(on "$edge" edgectl doctor)" '*drops other nodes? packets to * port 7946*'; }
-run_node_commands() { in_parallel add_node_rules "$edge" "$host" "$boxes"; }
+init_mesh() { on "$edge" edgectl mesh init --region ams --share "$vip4" --share "$vip6" >"$LAB_DIR/$edge/init.log" 2>"$LAB_DIR/$edge/advice"; }
+gossip_is_blocked() { like "$(on "$edge" edgectl doctor)" '*drops*UDP port 51820*drops other nodes? packets to * port 7946*'; }
+run_node_commands() { follow_advice "$edge" advice && follow_page node "$boxes"; }
+edge_is_open() { is "$(on "$edge" edgectl doctor | grep -cE '^ok .*port (51820|7946)')" 3; }
+join_advises() { is "$(grep firewall "$LAB_DIR/$boxes/advice")" '' && follow_advice "$host" advice; }
 join_workers() { in_parallel join_mesh "$host" "$boxes"; }
 add_services() {
 	add_service "$host" 53 "$net4.2.2" "$net6:2::2" && add_service "$boxes" 54 10.88.0.2 fd88::2 &&
@@ -139,7 +156,9 @@ add_services() {
 }
 container_serves() { lab_wait 'four replies' 30 is_served 54 "$boxes-box"; }
 host_is_blocked() { is "$(answers 53 "$host")" 0; }
-run_worker_commands() { follow_page worker "$host"; }
+run_worker_commands() {
+	! on "$host" edgectl doctor >"$LAB_DIR/$host/doctor" && follow_advice "$host" doctor && follow_page worker "$boxes"
+}
 host_serves() { lab_wait 'four replies' 30 is_served 53 "$host"; }
 is_healthy() { lab_wait 'no problems' 30 no_problems "$edge" "$host" "$boxes"; }
 
@@ -151,7 +170,9 @@ ok 'the firewalls start' each_mesh start_firewalls
 ok 'mesh init' each_mesh init_mesh
 ok 'control: without the rules, doctor finds the gossip port blocked' each_mesh gossip_is_blocked
 ok 'the commands for every node' each_mesh run_node_commands
+ok 'the rules from mesh init open both ports' each_mesh edge_is_open
 ok 'the workers join' each_mesh join_workers
+ok 'mesh join prints rules only where they are missing' each_mesh join_advises
 ok 'all backends pass their checks' each_mesh add_services
 ok 'the container serves without a rule for it or for the VIP' each_mesh container_serves
 ok "control: without the worker's rules, the host serves no client" each_mesh host_is_blocked

@@ -62,7 +62,7 @@ doctor
 ok 'behind a firewall it exits with 1' is $? 1
 ok '... names every port' blocked "TCP 53 box/10.88.1.2:53,TCP 5353 dns/$own:5353,TCP 5353 dns/[$own6]:5353,TCP 7946 gossip,$(
 	)UDP 5353 dns/$own:5353,UDP 5353 dns/[$own6]:5353,UDP 5514 logs/$own:5514,UDP 7946 gossip"
-ok '... and the rule that opens it' says 'nft add rule inet filter input udp dport 5514 accept'
+ok '... and the rule that opens it' says 'nft insert rule inet filter input udp dport 5514 accept'
 
 lab_in ams-1-box nft flush ruleset
 firewall ams-1 'iifname edge0 th dport 7946 accept'

@@ -211,65 +211,6 @@ static void test_events_when_asked_then_lines_with_what_became_of_them(void **st
 	must_print("no events\n");
 }
 
-static void put_script(const char *dir, const char *name, const char *text)
-{
-	char path[128];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	f = fopen(path, "we");
-	assert_non_null(f);
-	assert_true(fputs(text, f) >= 0);
-	assert_int_equal(fclose(f), 0);
-	assert_int_equal(chmod(path, 0755), 0);
-}
-
-static void test_doctor_when_rules_differ_then_says_what_can_be_told(void **state)
-{
-	static const char conf[] =
-		"[node]\nname = a1\nregion = ams\n[mesh]\ndevice = wg0\naddress = 10.0.0.1\n"
-		"cluster = lab\nkey_file = /nowhere\nwireguard = managed\n"
-		"endpoint = 198.51.100.1:4500\nwireguard_pub = "
-		"yCu3WVb5mSvQYGzHJ2rQWRYbzJ3FWzGk4hvZ8Zr0Lh8=\n";
-	static const struct {
-		const char *rules, *want;
-	} row[] = {
-		{"hook input priority filter; policy accept;", "nftables does not block"},
-		{"hook input priority filter; policy drop;\ntcp dport 22 accept",
-		 "nft add rule inet filter input udp dport 4500 accept\n"},
-		{"hook input priority filter; policy drop;\nufw-before-input\n",
-		 "ufw allow 4500/udp\n"},
-		/* A router: what it forwards is another matter. */
-		{"hook input priority filter; policy accept;\nhook forward; policy drop;", NULL},
-		{"hook input priority filter; policy drop;\nudp dport 4500 accept", NULL},
-		{"hook input priority filter; policy accept;\nreject with icmpx", NULL},
-	};
-	char dir[] = "/tmp/edge-doctor-XXXXXX", text[512], line[64], was[4096];
-
-	(void)state;
-	must_start();
-	if (getuid() != 0)
-		skip(); /* it asks nobody else about rules */
-	assert_non_null(mkdtemp(dir));
-	put_script(dir, "conf", conf);
-	snprintf(line, sizeof(line), "doctor %s/conf", dir);
-	snprintf(was, sizeof(was), "%s", getenv("PATH"));
-	snprintf(text, sizeof(text), "%s:/usr/bin:/bin", dir);
-	setenv("PATH", text, 1);
-	for (size_t i = 0; i < COUNT(row); i++) {
-		snprintf(text, sizeof(text), "#!/bin/sh\ncat <<'E'\n%s\nE\n", row[i].rules);
-		put_script(dir, "nft", text);
-		run(line);
-		if (row[i].want)
-			must_print(row[i].want);
-		else if (strstr(out, "nftables rule") || strstr(out, "the firewall"))
-			fail_msg("row %zu: %s", i, out);
-	}
-	setenv("PATH", was, 1);
-	snprintf(text, sizeof(text), "rm -r %s", dir);
-	assert_int_equal(system(text), 0);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -284,7 +225,6 @@ int main(void)
 		LIVE(test_verify_when_maps_differ_then_names_it_and_exit_1),
 		LIVE(test_wait_when_time_is_up_then_names_who_is_missing_and_exit_1),
 		LIVE(test_events_when_asked_then_lines_with_what_became_of_them),
-		LIVE(test_doctor_when_rules_differ_then_says_what_can_be_told),
 	};
 
 	find_program();
