@@ -76,6 +76,7 @@ install: $(PROGS)
 	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
 	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
 	for p in edge.conf edge.services; do echo ".so man5/$$p.5" > $(DESTDIR)$(PREFIX)/share/man/man8/$$p.8; done
+	echo ".so man8/edgectl.8" > $(DESTDIR)$(PREFIX)/share/man/man8/edge.8
 	install -m 644 README.md CHANGELOG.md LICENSE packaging/edge.conf.example $(DESTDIR)$(PREFIX)/share/doc/edge
 	for f in $(DOC_FILES); do install -D -m 644 $$f $(DESTDIR)$(PREFIX)/share/doc/edge/$$f || exit; done
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/share/bash-completion/completions/edgectl

@@ -9,6 +9,7 @@
 
 #include "cmd/files/reader.h"
 #include "cmd/floating_hook.h"
+#include "edge/base/duration.h"
 #include "edge/model/share.h"
 
 enum { KEY_REQUIRED = 1, KEY_REPEAT = 2 };
@@ -58,6 +59,21 @@ static int parse_segment(struct conf *c, const struct key *k, const char *value)
 {
 	c->is_routed = strcmp(value, "none") == 0;
 	return c->is_routed ? 0 : parse_name(c, k, value);
+}
+
+static int parse_site_device(struct conf *c, const struct key *k, const char *value)
+{
+	return strcmp(value, "none") ? parse_text(c, k, value) : 0;
+}
+
+static int parse_seconds(struct conf *c, const struct key *k, const char *value)
+{
+	uint64_t seconds;
+
+	if (duration_parse_s(value, k->max, &seconds) || !seconds)
+		return -EINVAL;
+	*(uint32_t *)field(c, k->at) = (uint32_t)seconds;
+	return 0;
 }
 
 static int parse_path(struct conf *c, const struct key *k, const char *value)
@@ -394,7 +410,7 @@ static const struct key keys[] = {
 	{"mesh", "service_writers", LIST(writer, writer_count), .parse = parse_writers,
 	 .want = "all, or node ids (32 hex digits each) separated by spaces"},
 	{"mesh", "transport", 0, parse_transport, .want = "wireguard or fabric", .def = "wireguard"},
-	{"mesh", "site_device", 0, parse_text, AT(site_device), .max = 16,
+	{"mesh", "site_device", 0, parse_site_device, AT(site_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "wireguard", 0, parse_wireguard, .want = "manual or managed", .def = "manual"},
 	{"mesh", "wireguard_pub", 0, parse_wireguard_pub, .want = "a WireGuard public key in base64"},
@@ -412,7 +428,7 @@ static const struct key keys[] = {
 	{"edge", "floating_hook", 0, parse_path, AT(floating_hook), .want = WANT_PATH},
 	{"edge", "floating_user", 0, parse_text, AT(floating_user), .max = 32, .want = "a user name",
 	 .def = FLOATING_USER},
-	{"edge", "floating_timeout", 0, NUMBER(floating_timeout_s, 1, 3600, "a number of seconds from 1 to 3600"),
+	{"edge", "floating_timeout", 0, parse_seconds, AT(floating_timeout_s), .max = 3600, .want = "a duration from 1s to 1h",
 	 .def = "90"},
 	{"worker", "uplink", LIST(uplink, uplink_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "bridge", LIST(bridge, bridge_count), .parse = parse_pattern, .want = WANT_PATTERN},

@@ -98,6 +98,10 @@ int main(int argc, char **argv)
 		return 2;
 	}
 	warn(d.conf.warning);
+	if (!strcmp(d.conf.segment, "off") || !strcmp(d.conf.segment, "no") ||
+	    !strcmp(d.conf.segment, "false"))
+		warn("[edge] segment is a name, so layer 2 mode is on; 'segment = none' turns it "
+		     "off");
 	if (is_check && check(&d.conf, &e)) {
 		log_startup_error("edged", e.text);
 		return 2;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edgectl - asks edged over its control socket and shows the answer. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,13 +103,17 @@ int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exi
 	return 0;
 }
 
-/* On a copy of another node's disk, edged refuses to start. */
-static void explain_copy(const char *socket_path)
+/* edged starts neither without a configuration nor on a copy of another node's disk. */
+static void explain_absence(const char *socket_path)
 {
 	static struct conf conf;
 	char why[MACHINE_TEXT_MAX];
 	struct err e = {0};
 
+	if (!strcmp(socket_path, ECTL_SOCKET_DEFAULT) && access("/etc/edge/edge.conf", F_OK) &&
+	    errno == ENOENT)
+		ectl_error_line("edgectl: this machine is in no mesh yet: run 'edgectl mesh init' "
+				"or 'edgectl mesh join'");
 	if (!conf_load("/etc/edge/edge.conf", &conf, &e) && !strcmp(conf.control, socket_path) &&
 	    machine_is_copy(&conf, why))
 		ectl_error_line("edgectl: %s", why);
@@ -124,7 +129,7 @@ static int run(const struct ectl_line *l)
 
 	ectl_is_wide = l->is_wide;
 	if (rc)
-		explain_copy(l->socket);
+		explain_absence(l->socket);
 	else
 		rc = (l->command->run ? l->command->run : ectl_ask_once)(l, client, &status, &e);
 	ctl_disconnect(client);

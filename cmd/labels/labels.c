@@ -209,9 +209,13 @@ int labels_read(json_t *object, const struct labels_allowed *allowed, struct lab
 		struct err *e)
 {
 	const char *services = json_string_value(json_object_get(object, SERVICE_LABEL));
+	const char *one_off =
+		json_string_value(json_object_get(object, "com.docker.compose.oneoff"));
 	int rc = 0;
 
 	labels->count = 0;
+	if (one_off && !strcasecmp(one_off, "true")) /* `compose run` copies its service's labels */
+		return -ENOENT;
 	if (services && !services[0]) /* this switches off the labels of an image */
 		return -ENOENT;
 	if (services)

@@ -176,7 +176,8 @@ static int choose_addrs(json_t *item, const char *wanted, struct ip_addr ret_add
 			       "it uses the host's network: add it with edgectl backend add");
 	if (!json_object_size(networks) || json_object_get(networks, "none"))
 		return err_set(e, -EINVAL,
-			       "it has no network of its own: attach it to a bridge network");
+			       "it has no network of its own: label the container whose network it "
+			       "shares, or attach it to a bridge network");
 	if (wanted && !named)
 		return err_set(e, -EINVAL, "label edge.network: got '%.40s', expected one of: %s",
 			       wanted, network_names(networks, names));

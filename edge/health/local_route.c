@@ -75,6 +75,12 @@ static int check_interface(const char *addr, const struct deliver_interface *i,
 	for (size_t n = 0; n < bridge_count; n++)
 		if (fnmatch(bridge[n], i->name, 0) == 0)
 			return 0;
+	if (kind == LINK_OTHER && i->has_default_route)
+		return err_set(e, -EHOSTUNREACH,
+			       "%s is not on this node, but on the network of %s: if this "
+			       "machine's address has changed, use the new one; a macvlan "
+			       "container cannot be a backend",
+			       addr, i->name);
 	return err_set(e, -EHOSTUNREACH,
 		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
 		       "bridge in edge.conf%s",

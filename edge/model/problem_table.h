@@ -23,7 +23,7 @@
 	  "Repair a backend. `edgectl backend show {item}` shows the fault of one.") \
 	X(NO_BACKEND, "no_backend", CRITICAL, EDGE, "has no backend", \
 	  "The service has no backend for this address family.", \
-	  "Run `edgectl backend add {service}` on the node where the application runs.") \
+	  "Run `edgectl backend add {service}` on the application's node, or start its labelled container.") \
 	X(VIP_OUTSIDE_PREFIX, "vip_outside_prefix", CRITICAL, EDGE, "is in no edge's vip_prefix", \
 	  "No edge is configured to announce the VIP.", \
 	  "Add the VIP's prefix to `vip_prefix` on the edges, or choose another VIP.") \
@@ -121,7 +121,7 @@
 	  "If this lasts, check the machine and its network.") \
 	X(NODE_DEGRADED, "node_degraded", WARNING, NONE, "is half dead", \
 	  "The node stalls, or responds much more slowly than its neighbours.", \
-	  "Check the machine's load and hardware. `edgectl node drain {node}` moves traffic away.") \
+	  "Check whether the machine or its network link is overloaded. `edgectl node drain {node}` moves traffic away.") \
 	X(NODE_NOT_FORWARDING, "node_not_forwarding", WARNING, TUNNEL, "its edged answers, its forwarder does not", \
 	  "Probes through the node's forwarder get no reply, so its backends are not used.", \
 	  "On {node}, check `systemctl status edgefwd` and the mesh interface.") \

@@ -49,7 +49,7 @@ ok 'edgefwd has a system call filter and may write to two directories in /run' s
 	ProtectSystem=strict 'SystemCallFilter=@system-service bpf' ReadOnlyPaths=/run 'ReadWritePaths=-/run/edge -/run/wireguard'
 ok 'edgelabels has no capabilities and no network, and runs only if it is configured' sets edgelabels CapabilityBoundingSet= \
 	NoNewPrivileges=yes PrivateNetwork=yes RestrictAddressFamilies=AF_UNIX PartOf=edged.service \
-	'ExecCondition=/usr/sbin/edgelabels --is-enabled -c /etc/edge/edge.conf'
+	'ExecCondition=/bin/sh -c "/usr/sbin/edgelabels --is-enabled -c /etc/edge/edge.conf || exit 6"'
 ok '... with edged' sets edged 'Wants=edgefwd.service edgelabels.service'
 
 writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable for edgefwd

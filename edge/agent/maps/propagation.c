@@ -138,13 +138,13 @@ static void written(struct agent *a, struct report_heard *h)
 	if (h->written_us || !h->heard_us)
 		return;
 	h->written_us = now;
+	if (!a->cfg.self.is_edge)
+		return;
 	if (h->origin == plan_node_num(&a->self)) {
 		t = told_of(h, now);
 		told(a, h->origin, &t);
 		return;
 	}
-	if (!a->cfg.self.is_edge)
-		return;
 	due = agent_now_ms(a) + (is_sampled(a, h) ? 0 : TELL_LATER_MS);
 	if (!p->tell_due_ms || due < p->tell_due_ms)
 		p->tell_due_ms = due;

@@ -73,7 +73,8 @@ int keeper_hook_start(struct keeper *k, struct keeper_hook hook[KEEPER_HOOKS_MAX
 	return 0;
 }
 
-/* The hook may print what a provider sent, so only printable ASCII is kept. */
+/* The hook may print what a provider sent, so only printable ASCII is kept. An indented line or a closing bracket continues
+ * the previous line, as in formatted JSON. */
 static void keep_byte(struct keeper_hook *h, char c)
 {
 	size_t len;
@@ -82,9 +83,11 @@ static void keep_byte(struct keeper_hook *h, char c)
 		h->has_line_ended = true;
 		return;
 	}
-	len = h->has_line_ended ? 0 : strlen(h->line);
+	if (c == '\t')
+		c = ' ';
+	len = h->has_line_ended && !strchr(" }]", c) ? 0 : strlen(h->line);
 	h->has_line_ended = false;
-	if (len + 1 == sizeof(h->line))
+	if (len + 1 == sizeof(h->line) || (c == ' ' && (!len || h->line[len - 1] == ' ')))
 		return;
 	h->line[len] = (char)(c >= ' ' && c <= '~' ? c : '?');
 	h->line[len + 1] = 0;

@@ -116,7 +116,7 @@ use_hook <<-HOOK
 	{ echo "\$*"; id -un; id -Gn; cat $LAB_DIR/cluster.key $LAB_DIR/$A/state/node.key; env; ls /proc/self/fd | xargs; } >$HOOKS/out/seen.new 2>&1
 	mv $HOOKS/out/seen.new $HOOKS/out/seen
 	echo run >>$HOOKS/out/runs
-	echo waiting >/dev/stderr
+	printf 'asking\n{\n    state: waiting\n}\n' >/dev/stderr
 	sleep 600 &
 	wait
 HOOK
@@ -132,7 +132,7 @@ soon is_well
 configure "$A" daemon 2
 lab_kill "$A" edgefwd KILL
 lab_start "$A" edgefwd
-ok 'a hook that hangs is killed, and status says so' soon reports 'floating_hook_failed *killed after 2 s: waiting'
+ok 'a hook that hangs is killed, and status says so' soon reports 'floating_hook_failed *killed after 2 s: { state: waiting}'
 ok 'it is run again' soon has_run 3
 ok 'no two runs overlapped, although both daemons were killed' test ! -e "$HOOKS/out/overlaps"
 chmod o+w "$HOOK"

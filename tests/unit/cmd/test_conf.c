@@ -53,6 +53,20 @@ static int load(const char *text, struct conf *c, struct err *e)
 	return load_bytes(text, strlen(text), c, e);
 }
 
+static void test_load_when_a_value_is_none_or_has_a_unit_then_understood(void **state)
+{
+	struct conf c;
+	struct err e = {0};
+
+	(void)state;
+	if (load(LEAST "site_device = none\n[edge]\nfloating_timeout = 2m\n", &c, &e))
+		fail_msg("%s", e.text);
+	assert_string_equal(c.site_device, "");
+	assert_int_equal(c.floating_timeout_s, 120);
+	assert_int_not_equal(load(LEAST "[edge]\nfloating_timeout = 2h\n", &c, &e), 0);
+	assert_int_not_equal(load(LEAST "[edge]\nfloating_timeout = 0\n", &c, &e), 0);
+}
+
 static void test_load_when_only_required_then_defaults(void **state)
 {
 	char buf[IP_TEXT_MAX];
@@ -488,6 +502,7 @@ int main(void)
 		cmocka_unit_test(test_load_when_plain_inih_accepts_it_then_the_same_meaning),
 		cmocka_unit_test(test_load_when_the_file_is_odd_then_refused),
 		cmocka_unit_test(test_load_when_a_list_is_full_then_refused),
+		cmocka_unit_test(test_load_when_a_value_is_none_or_has_a_unit_then_understood),
 		cmocka_unit_test(test_example_when_read_then_good_and_complete),
 		cmocka_unit_test(test_manual_when_read_then_has_each_key_with_its_default),
 	};

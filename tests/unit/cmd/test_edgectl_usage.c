@@ -262,7 +262,8 @@ static void test_completion_when_line_is_begun_then_offers_what_fits(void **stat
 		{"edgectl backend drain f1/dns/10.0.0.2:5300 --r", "--reason"},
 		{"edgectl backend add dns 10.0.0.2:5300 --check h", "http https"},
 		{"edgectl service add x --policy hash=s", "source"},
-		{"edgectl service add x --vip ", ""},
+		{"edgectl service add x --vip ", "shared shared6"},
+		{"edgectl service add x --port ", ""},
 	};
 
 	(void)state;
