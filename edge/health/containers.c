@@ -11,7 +11,7 @@
 #include "edge/health/local_route.h"
 #include "edge/health/netns.h"
 #include "edge/health/process_watch.h"
-#include "edge/os/netlink.h"
+#include "edge/os/snapshot.h"
 #include "gossip/os/file.h"
 
 #define PAUSE_MIN_MS 64u
@@ -237,11 +237,10 @@ void containers_link_deleted(struct containers *c, uint32_t ifindex)
 	forget(c, v);
 }
 
-static void on_link(const struct nl_link *l, void *arg)
+static void note_link(struct containers *c, const struct nl_link *l)
 {
 	uint32_t ifindex = (uint32_t)l->ifindex;
 	int32_t nsid = l->peer_nsid;
-	struct containers *c = arg;
 	struct veth *v;
 	bool is_new;
 
@@ -268,14 +267,16 @@ static void on_link(const struct nl_link *l, void *arg)
 
 static void list_links(struct containers *c, struct mnl_socket *nl)
 {
-	struct nl_cbs cbs = {.link_cb = on_link, .arg = c};
+	struct snapshot s = {};
 	struct veth *v, *next;
 
 	for (v = c->veths; v; v = v->hh.next)
 		v->is_listed = false;
-	c->is_list_due = false;
-	if (nl_dump_links(&(struct nl){.requests = nl}, "veth", 0, &cbs))
-		c->is_list_due = true;
+	c->is_list_due = SNAPSHOT_READ(&(struct nl){.requests = nl}, &s, .links = true,
+				       .driver = "veth") != 0;
+	for (size_t i = 0; i < s.link_count; i++)
+		note_link(c, &s.link[i]);
+	snapshot_done(&s);
 	for (v = c->veths; v && !c->is_list_due; v = next) {
 		next = v->hh.next;
 		if (!v->is_listed)

@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "edge/health/netns.h"
-#include "edge/os/netlink.h"
+#include "edge/os/snapshot.h"
 
 #define MISSES_CERTAIN 2 /* a link that flaps for less than GUEST_LOOK_MS is missed once at most */
 #define MISSES_SILENT 4	 /* three seconds, the time in which the kernel sends three solicitations */
@@ -30,21 +30,17 @@ static int ask_link(struct look *l, uint32_t ifindex, struct nl_link *ret_link)
 	return err == -ENODEV ? 0 : err;
 }
 
-static void on_any_link(const struct nl_link *link, void *arg)
-{
-	struct look *l = arg;
-
-	l->has_tap |=
-		link->is_guest && !link->is_veth && link->kind == ARPHRD_ETHER && link->has_carrier;
-}
-
 /* Does any VM run on this machine? True if that cannot be found out. */
 static bool has_tap(struct look *l)
 {
-	if (l->is_tap_known)
-		return l->has_tap;
-	if (nl_dump_links(&l->nl, "tun", 0, &(struct nl_cbs){.link_cb = on_any_link, .arg = l}))
+	struct snapshot s = {};
+
+	if (!l->is_tap_known && SNAPSHOT_READ(&l->nl, &s, .links = true, .driver = "tun"))
 		l->has_tap = true;
+	for (size_t i = 0; i < s.link_count; i++)
+		l->has_tap |= s.link[i].is_guest && !s.link[i].is_veth &&
+			      s.link[i].kind == ARPHRD_ETHER && s.link[i].has_carrier;
+	snapshot_done(&s);
 	l->is_tap_known = true;
 	return l->has_tap;
 }

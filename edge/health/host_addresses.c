@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 
 #include "edge/base/array.h"
-#include "edge/os/netlink.h"
+#include "edge/os/snapshot.h"
 
 #define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
 #define UPLINKS_MAX 64	/* pairs of interface and family */
@@ -126,10 +126,9 @@ static unsigned int rank_of(const struct reading *r, const struct uplink *u,
 	return rank;
 }
 
-static void address_cb(const struct nl_addr *a, void *arg)
+static void add_address(struct reading *r, const struct nl_addr *a)
 {
 	bool is_v4 = ip_is_v4(&a->addr);
-	struct reading *r = arg;
 	struct uplink *u = find_uplink(r, a->ifindex, is_v4 ? AF_INET : AF_INET6);
 	unsigned int rank;
 
@@ -200,6 +199,7 @@ static int read_all(struct reading *r)
 {
 	/* The main table has a dump of its own, so that other tables cannot use up its limit. */
 	static const uint8_t tables[] = {RT_TABLE_MAIN, RT_TABLE_UNSPEC};
+	struct snapshot s = {};
 	int rc = 0;
 
 	for (size_t i = 0; i < sizeof(tables) && !rc; i++) {
@@ -207,7 +207,12 @@ static int read_all(struct reading *r)
 		if (!rc)
 			rc = dump_routes(r, AF_INET6, tables[i]);
 	}
-	return rc ? rc : nl_dump_addrs(NULL, 0, &(struct nl_cbs){.addr_cb = address_cb, .arg = r});
+	if (!rc)
+		rc = SNAPSHOT_READ(NULL, &s, .addrs = true);
+	for (size_t i = 0; i < s.addr_count; i++)
+		add_address(r, &s.addr[i]);
+	snapshot_done(&s);
+	return rc;
 }
 
 int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay)

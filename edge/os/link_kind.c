@@ -3,18 +3,12 @@
 
 #include <errno.h>
 
-#include "edge/os/netlink.h"
-
-static void on_port(const struct nl_link *port, void *arg)
-{
-	if (!port->is_guest)
-		*(enum link_kind *)arg = LINK_OPEN_BRIDGE;
-}
+#include "edge/os/snapshot.h"
 
 int link_kind_of(uint32_t ifindex)
 {
 	enum link_kind kind = LINK_OTHER;
-	struct nl_cbs ports = {.link_cb = on_port, .arg = &kind};
+	struct snapshot ports = {};
 	struct nl_link link;
 	int err = nl_link_get(NULL, (int)ifindex, &link);
 
@@ -22,7 +16,11 @@ int link_kind_of(uint32_t ifindex)
 		return LINK_MACVLAN;
 	if (!err && link.is_bridge) {
 		kind = LINK_GUEST_BRIDGE;
-		err = nl_dump_links(NULL, NULL, ifindex, &ports);
+		err = SNAPSHOT_READ(NULL, &ports, .links = true, .master = ifindex);
 	}
+	for (size_t i = 0; i < ports.link_count; i++)
+		if (!ports.link[i].is_guest)
+			kind = LINK_OPEN_BRIDGE;
+	snapshot_done(&ports);
 	return err && err != -ENODEV ? err : (int)kind;
 }

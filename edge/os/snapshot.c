@@ -24,7 +24,7 @@ COLLECTOR(rule)
 int snapshot_read(struct nl *nl, struct snapshot *s, struct snapshot_query q)
 {
 	const struct nl_cbs cbs = {link_cb, addr_cb, route_cb, neigh_cb, rule_cb, s};
-	int rc = q.links ? nl_dump_links(nl, NULL, 0, &cbs) : 0;
+	int rc = q.links ? nl_dump_links(nl, q.driver, q.master, &cbs) : 0;
 
 	if (!rc && q.addrs)
 		rc = nl_dump_addrs(nl, 0, &cbs);

@@ -11,9 +11,11 @@
 
 struct snapshot_query {
 	bool links, addrs, rules;
-	uint32_t table;	  /* 0 = no routes */
-	uint8_t protocol; /* of the routes */
-	int neighs_of;	  /* an interface index, 0 = no neighbours */
+	const char *driver; /* of the links; NULL, or one that is not loaded = any */
+	uint32_t master;    /* of the links, 0 = any */
+	uint32_t table;	    /* 0 = no routes */
+	uint8_t protocol;   /* of the routes */
+	int neighs_of;	    /* an interface index, 0 = no neighbours */
 };
 struct snapshot {
 	struct nl_link *link;
