@@ -6,6 +6,8 @@
 
 #include "bpf/abi/dp_segment_abi.h"
 #include "edge/forwarder/vip/vip.h"
+#include "edge/os/subnets.h"
+#include "gossip/base/hash_table.h"
 
 /* ---- segment.c. Without a segment, opening removes what an earlier run left, and the other functions do nothing. */
 int keeper_segment_open(struct keeper *k, struct err *e);
@@ -56,5 +58,63 @@ int keeper_hook_start(struct keeper *k, struct keeper_hook hook[KEEPER_HOOKS_MAX
 bool keeper_hooks_poll(struct keeper *k,
 		       struct keeper_hook hook[KEEPER_HOOKS_MAX]); /* true: some still run */
 void keeper_hooks_kill(struct keeper_hook hook[KEEPER_HOOKS_MAX]);
+
+/* ---- the state of this folder */
+#define SEGMENT_ANOMALIES_MAX 3 /* probes in a row that make a problem */
+struct segment_vip {
+	struct ip_addr addr;
+	bool is_holder;			/* edged wants this edge to answer */
+	bool fills_in;			/* but only while no other machine answers */
+	bool has_ceded;			/* it fills in, and another machine may be answering */
+	bool is_named;			/* by the edged that is connected */
+	struct dp_segment_vip entry;	/* as last read or written */
+	size_t round;			/* index into announce_gap_ms */
+	uint64_t announce_ms, probe_ms; /* when the next one is due */
+	uint64_t probed_ms;		/* 0 = no probe awaits its result */
+	unsigned int anomalies; /* a holder heard another machine, or a standby heard none */
+	UT_hash_handle hh;
+};
+
+struct keeper_segment {
+	int map_fd, packet_fd;
+	struct segment_vip *vips;
+	struct subnets subnets;
+	uint64_t groups_ms; /* when the groups are next compared */
+	int groups_err;	    /* logged already */
+	struct err trouble; /* code 0 = none */
+	bool is_trouble_told;
+	uint64_t watch_peer; /* of a FWD_HOLD_WATCH that waits, 0 = none */
+	uint32_t watch_seq;
+	uint64_t listen_peer; /* of a FWD_HOLD_LISTEN that waits, 0 = none */
+	uint32_t listen_seq;
+	int listen_fd;
+	bool is_muted; /* no announcement is sent */
+	struct keeper_hook hook[KEEPER_HOOKS_MAX];
+};
+
+/* ---- interfaces.c */
+/* The public interface whose subnet has the VIP (NULL: no VIP), else that of the default route, else any. */
+const struct keeper_if *segment_interface_of(struct keeper *k, const struct ip_addr *vip);
+/* An interface may lose its addresses with its carrier. It keeps its subnets here, or its VIPs would move to another Ethernet. */
+void segment_read_subnets(struct keeper *k);
+/* An interface without carrier that some VIP needs, or NULL. */
+const struct keeper_if *segment_dark_interface(struct keeper *k);
+/* After an outage, the mesh on the same Ethernet works several seconds before the kernel finds the gateway again. */
+bool segment_has_silent_gateway(struct keeper *k);
+/* The kernel sends half of its probes to the placeholder, so it would find a gateway that returns several seconds late. */
+void segment_seek_gateways(struct keeper *k);
+
+/* ---- vips.c: after a change, the caller starts the timer. */
+/* Makes the map's entry what it should be. A VIP that the BPF program has given up stays so until a running edged says otherwise. */
+int segment_vip_update(struct keeper *k, struct segment_vip *v);
+struct segment_vip *segment_vip_find(const struct keeper_segment *s, const struct ip_addr *addr);
+void segment_vip_drop(struct keeper_segment *s, struct segment_vip *v);
+void segment_drop_unnamed(struct keeper_segment *s);
+/* Returns when something is next due. A frame that cannot be sent counts as lost. */
+uint64_t segment_send_due(struct keeper *k, bool is_probing, size_t *budget);
+void segment_announce_all(struct keeper *k);
+int segment_vip_name(struct keeper *k, const struct ip_addr *addr, enum fwd_hold_verb verb,
+		     struct err *e);
+int segment_adopt(struct keeper_segment *s);
 
 #endif
