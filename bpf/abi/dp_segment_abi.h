@@ -37,7 +37,7 @@ DP_ASSERT_SIZE(struct dp_arp, 28);
 #define DP_ARP_ETHERNET 1
 
 enum { DP_ND_SOLICIT = 135, DP_ND_ADVERT = 136 };
-enum { DP_ND_SOURCE_MAC = 1, DP_ND_TARGET_MAC = 2 };
+enum { DP_ND_SOURCE_MAC = 1, DP_ND_TARGET_MAC = 2, DP_ND_NONCE = 14 };
 enum { DP_ND_SOLICITED = 0x40, DP_ND_OVERRIDE = 0x20 };
 #define DP_ND_HOP_LIMIT 255 /* proves that no router has forwarded the packet */
 /* An IPv6 header, a solicitation or an advertisement, and one option with a MAC address. */
@@ -55,7 +55,7 @@ struct dp_nd {
 DP_ASSERT_SIZE(struct dp_nd, 72);
 #define DP_ND_PAYLOAD_BYTES 32u
 
-/* Completes a packet whose addresses, type, flags, target and MAC are set. */
+/* Completes a packet whose addresses, type, flags, target, option and MAC are set. */
 static inline __attribute__((always_inline)) void dp_nd_finish(struct dp_nd *nd)
 {
 	const __u8 *byte = (const __u8 *)nd + __builtin_offsetof(struct dp_nd, src);
@@ -68,7 +68,6 @@ static inline __attribute__((always_inline)) void dp_nd_finish(struct dp_nd *nd)
 	nd->hop_limit = DP_ND_HOP_LIMIT;
 	nd->code = nd->reserved[0] = nd->reserved[1] = nd->reserved[2] = 0;
 	nd->csum = 0;
-	nd->option = nd->type == DP_ND_SOLICIT ? DP_ND_SOURCE_MAC : DP_ND_TARGET_MAC;
 	nd->option_units = 1;
 	for (__u32 i = 0; i < 32 + DP_ND_PAYLOAD_BYTES; i += 2)
 		sum += (__u32)byte[i] << 8 | byte[i + 1];

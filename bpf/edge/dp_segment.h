@@ -9,6 +9,8 @@
 #include "bpf/abi/dp_segment_abi.h"
 #include "bpf/lib/dp_work.h"
 
+#define DP_ND_UNITS_MAX 8 /* of options, 8 bytes each; only SEND (RFC 3971) needs more */
+
 /* 1: the node is in layer 2 mode. Set before loading; otherwise the verifier removes this code. */
 const volatile __u32 dp_has_segment = 0;
 
@@ -59,8 +61,10 @@ static __always_inline int dp_segment_is_unattended(void)
 	       now_s >= beat->edgefwd_s + DP_SEGMENT_SILENT_S;
 }
 
-/* The machine with this MAC says that it has the VIP. If both daemons run, they decide what follows. */
-static __always_inline void dp_segment_claimed(struct dp_segment_vip *v, const __u8 mac[6])
+/* The machine with this MAC says that it has the VIP. If both daemons run, they decide what follows. Otherwise this edge
+ * gives way to an announcement, which every new holder sends. An answer to a probe may come from a proxy. */
+static __always_inline void dp_segment_claimed(struct dp_segment_vip *v, const __u8 mac[6],
+					       int is_announcement)
 {
 	__u8 differs = 0;
 
@@ -70,7 +74,7 @@ static __always_inline void dp_segment_claimed(struct dp_segment_vip *v, const _
 		return;
 	__builtin_memcpy(v->other_mac, mac, 6);
 	v->claims++;
-	if (dp_segment_is_unattended())
+	if (is_announcement && dp_segment_is_unattended())
 		v->is_answering = 0;
 }
 
@@ -101,13 +105,14 @@ static __always_inline enum dp_step dp_segment_arp(struct __sk_buff *skb, struct
 		return DP_GO;
 	v = dp_segment_find4(skb, arp.sender);
 	if (v) {
-		dp_segment_claimed(v, arp.sender_mac);
+		dp_segment_claimed(v, arp.sender_mac, v == dp_segment_find4(skb, arp.target));
 		return DP_GO; /* two holders must not answer each other's announcements */
 	}
 	v = dp_segment_find4(skb, arp.target);
 	if (!v || !v->is_answering || arp.operation_be != bpf_htons(DP_ARP_REQUEST))
 		return DP_GO;
 	arp.operation_be = bpf_htons(DP_ARP_REPLY);
+	__builtin_memcpy(eth->h_source, arp.sender_mac, 6);
 	__builtin_memcpy(vip, arp.target, 4);
 	__builtin_memcpy(arp.target_mac, arp.sender_mac, 6);
 	__builtin_memcpy(arp.target, arp.sender, 4);
@@ -116,7 +121,35 @@ static __always_inline enum dp_step dp_segment_arp(struct __sk_buff *skb, struct
 	return dp_segment_answer(skb, eth, v, &arp, sizeof(arp));
 }
 
-/* The answer goes to the frame's source, so the solicitation's options are not read. */
+/* The checks of RFC 4861, 7.1. With more than DP_ND_UNITS_MAX, the later options and the checksum are not checked.
+ * If an option names the sender's MAC address, that address replaces `mac`. */
+static __always_inline int dp_nd_is_valid(struct __sk_buff *skb, struct dp_nd *nd, __u8 mac[6])
+{
+	__u32 end = ETH_HLEN + offsetof(struct dp_nd, type) + bpf_ntohs(nd->payload_bytes_be);
+	__u32 at = ETH_HLEN + offsetof(struct dp_nd, option), next = at;
+	__u32 sum = bpf_csum_diff(0, 0, (__be32 *)nd->src,
+				  offsetof(struct dp_nd, option) - offsetof(struct dp_nd, src),
+				  nd->payload_bytes_be + bpf_htons(IPPROTO_ICMPV6));
+	int is_dad = dp_addr_is_zero(nd->src), is_multicast = nd->dst[0] == 0xff;
+
+	if (nd->src[0] == 0xff || (is_dad && (!is_multicast || nd->dst[12] != 0xff)) ||
+	    (nd->type == DP_ND_ADVERT && is_multicast && (nd->flags & DP_ND_SOLICITED)))
+		return 0;
+	for (int i = 0; i < DP_ND_UNITS_MAX && at < end; i++, at += 8) {
+		if (bpf_skb_load_bytes(skb, at, &nd->option, 8))
+			return 0;
+		sum = bpf_csum_diff(0, 0, (__be32 *)&nd->option, 8, sum);
+		if (at != next)
+			continue;
+		if (!nd->option_units || (is_dad && nd->option == DP_ND_SOURCE_MAC))
+			return 0;
+		if (nd->option == (nd->type == DP_ND_SOLICIT ? DP_ND_SOURCE_MAC : DP_ND_TARGET_MAC))
+			__builtin_memcpy(mac, nd->mac, 6);
+		next += 8 * nd->option_units;
+	}
+	return at < end || (next == end && sum % 0xffff == 0);
+}
+
 static __always_inline enum dp_step dp_segment_nd(struct __sk_buff *skb, struct ethhdr *eth)
 {
 	struct dp_nd nd __attribute__((aligned(8))) = {};
@@ -127,9 +160,12 @@ static __always_inline enum dp_step dp_segment_nd(struct __sk_buff *skb, struct 
 	    (nd.type != DP_ND_SOLICIT && nd.type != DP_ND_ADVERT) || dp_addr_is_v4(nd.target))
 		return DP_GO;
 	v = dp_segment_find(skb, (struct dp_addr_key *)nd.target);
-	if (v && nd.type == DP_ND_ADVERT)
-		dp_segment_claimed(v, eth->h_source);
-	if (!v || !v->is_answering || nd.type != DP_ND_SOLICIT)
+	if (!v || !dp_nd_is_valid(skb, &nd, eth->h_source))
+		return DP_GO;
+	/* A proxy clears the override flag, so that the holder's answer wins (RFC 4861, 7.2.8). */
+	if (nd.type == DP_ND_ADVERT && (nd.flags & DP_ND_OVERRIDE))
+		dp_segment_claimed(v, eth->h_source, !(nd.flags & DP_ND_SOLICITED));
+	if (!v->is_answering || nd.type != DP_ND_SOLICIT)
 		return DP_GO;
 	nd.type = DP_ND_ADVERT;
 	nd.flags = DP_ND_SOLICITED | DP_ND_OVERRIDE;
@@ -146,6 +182,7 @@ static __always_inline enum dp_step dp_segment_nd(struct __sk_buff *skb, struct 
 	}
 	dp_addr_copy(nd.src, nd.target);
 	__builtin_memcpy(nd.mac, v->mac, 6);
+	nd.option = DP_ND_TARGET_MAC;
 	dp_nd_finish(&nd);
 	return dp_segment_answer(skb, eth, v, &nd, sizeof(nd));
 }

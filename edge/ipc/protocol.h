@@ -48,6 +48,9 @@ enum fwd_hold_verb {
 	/* Answered when the segment's interface receives a frame. Suspends announcements until FWD_HOLD_ANNOUNCE, which also ends the wait. */
 	FWD_HOLD_LISTEN,
 	FWD_HOLD_FILL_IN, /* answer for the VIP only while no other machine does */
+	/* May this edge claim the address? 0 | -EINPROGRESS | -EADDRINUSE | -EXDEV it belongs to an Ethernet that is not public.
+	 * When the answer changes, edgefwd answers FWD_HOLD_WATCH. */
+	FWD_HOLD_PROBE,
 };
 enum fwd_wg_verb { FWD_WG_SET = 1, FWD_WG_DEL };
 
@@ -66,7 +69,8 @@ struct fwd_msg {
 	int32_t status;	     /* REPLY, REFUSED: 0 or negative errno */
 	uint8_t verb;	     /* VIP, WGPEER */
 	uint8_t is_takeover; /* WGPEER: the peer may take addresses from a peer that is in use */
-	uint8_t pad[2];
+	uint8_t reaches_all; /* FWD_HOLD_ANNOUNCE: edged reaches all edges of its segment */
+	uint8_t pad[1];
 	uint8_t addr
 		[16]; /* VIP; WGPEER: its first mesh address, data has the others, 16 bytes each */
 	uint8_t wg_pub[32];   /* WGPEER */

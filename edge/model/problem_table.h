@@ -32,14 +32,14 @@
 	  "Start one of these edges, or run `edgectl node undrain {node}`.") \
 	X(VIP_ON_LINK, "vip_on_link", CRITICAL, EDGE, "", \
 	  "The VIP is on an edge's own subnet, where neighbours ask for it by ARP or neighbour discovery.", \
-	  "Set the same `segment` under `[edge]` on each edge of that Ethernet, and restart both daemons. " \
+	  "Set the same `segment` under `[edge]` on each edge of that Ethernet, list the interface as `public`, and restart both daemons. " \
 	  "If a router sends the VIP to this edge, set `segment = none`.") \
 	X(VIP_NOT_HELD, "vip_not_held", CRITICAL, EDGE, "", \
 	  "No edge of the [segment](../how-to/one-ethernet.md) has taken the VIP.", \
 	  "Solve the other problems of the segment's edges. A floating address has no holder until its hook has succeeded.") \
 	X(VIP_CONFLICT, "vip_conflict", CRITICAL, EDGE, "", \
-	  "Another machine on the Ethernet answers for a VIP that this edge holds.", \
-	  "Remove the address from that machine. If it is an edge, check that it reaches the mesh and has the same `segment`.") \
+	  "Another machine on the Ethernet answers for a VIP.", \
+	  "Remove the address from that machine or its proxy ARP. If it is an edge, check that it reaches the mesh and has the same `segment`.") \
 	X(HOLDER_SILENT, "vip_holder_silent", WARNING, EDGE, "", \
 	  "This edge asked for the VIP on its Ethernet three times, and the holder did not answer.", \
 	  "Check that both edges are on one Ethernet, and that the switch does not filter ARP or neighbour discovery.") \

@@ -14,6 +14,7 @@
 
 #define OURS "020000000001 "
 #define ASKER "020000000002 "
+#define RELAY "020000000003 "
 #define ALL "ffffffffffff "
 #define NO_MAC "000000000000 "
 #define VIP4 "c000020a "
@@ -29,6 +30,10 @@
 #define ARP_ASK ALL ASKER ARP "0001" ASKER HOST4 NO_MAC VIP4
 #define ND_ASK_TO(mac, addr) mac ASKER IP6 HOST6 addr "8700 0000 00000000" VIP6 "0101" ASKER
 #define ND_ASK ND_ASK_TO("3333ff000010", GROUP6)
+#define ND_ASK_FROM(mac, bytes, src, dst)                                                          \
+	"3333ff000010" mac "86dd 60000000" bytes "3a ff" src dst "8700 0000 00000000" VIP6
+#define ND_TELL(dst, flags, mac)                                                                   \
+	NO_MAC ASKER IP6 VIP6 dst "8800 0000" flags "000000" VIP6 "0201" mac
 #define ND_ANSWER ASKER OURS IP6 VIP6 HOST6 "8800 b98d 60000000" VIP6 "0201" OURS
 #define ARP_CLAIM(mac) ALL mac ARP "0001" mac VIP4 NO_MAC VIP4
 #define ND_CLAIM(mac) "333300000001" mac IP6 VIP6 ALL_NODES "8800 0000 20000000" VIP6 "0201" mac
@@ -38,12 +43,27 @@ struct frame {
 	size_t len;
 };
 
+/* Replaces an ICMPv6 checksum of zero by the right one. */
+static void fill_checksum(struct frame *f)
+{
+	uint32_t sum = (uint32_t)f->len - 54 + 58;
+
+	if (f->len < 58 || f->byte[12] != 0x86 || f->byte[56] || f->byte[57])
+		return;
+	for (size_t i = 22; i < f->len; i++)
+		sum += (uint32_t)f->byte[i] << (i % 2 ? 0 : 8);
+	sum = 0xffff - sum % 0xffff;
+	f->byte[56] = (uint8_t)(sum >> 8);
+	f->byte[57] = (uint8_t)sum;
+}
+
 static struct frame frame_of(const char *hex)
 {
 	struct frame f;
 
 	assert_int_equal(
 		sodium_hex2bin(f.byte, sizeof(f.byte), hex, strlen(hex), " ", &f.len, NULL), 0);
+	fill_checksum(&f);
 	return f;
 }
 
@@ -88,6 +108,13 @@ static void test_holder_answers(void **state)
 		{ALL ASKER ARP "0001" ASKER "00000000" NO_MAC VIP4,
 		 ASKER OURS ARP "0002" OURS VIP4 ASKER "00000000"},
 		{ND_ASK, ND_ANSWER},
+		/* The answer goes to the MAC address inside the packet. */
+		{ALL RELAY ARP "0001" ASKER HOST4 NO_MAC VIP4,
+		 ASKER OURS ARP "0002" OURS VIP4 ASKER HOST4},
+		{ND_ASK_FROM(RELAY, "0030", HOST6, GROUP6) "0e02" NO_MAC "0000" NO_MAC "0101" ASKER,
+		 ND_ANSWER},
+		{ND_ASK_FROM(ASKER, "0060", HOST6, GROUP6) "0c09" NO_MAC VIP6 VIP6 VIP6 VIP6,
+		 ND_ANSWER},
 		{ND_ASK_TO(NO_MAC, VIP6), ND_ANSWER},
 		{"3333ff000010" ASKER "86dd 60000000 0018 3a ff" NO_ADDR6 GROUP6
 		 "8700 0000 00000000" VIP6,
@@ -123,6 +150,14 @@ static void test_other_frames_go_to_the_host(void **state)
 		"3333ff000010" ASKER IP6 HOST6 GROUP6 "8700 0000 00000000"
 		"00000000000000000000ffff" VIP4 "0101" ASKER,
 		"3333ff000010" ASKER IP6 HOST6 GROUP6 "8700 0000 00000000 20010db8",
+		/* RFC 4861, 7.1.1 */
+		"3333ff000010" ASKER IP6 HOST6 GROUP6 "8700 0bad 00000000" VIP6 "0101" ASKER,
+		ND_ASK_FROM(ASKER, "0010", HOST6, GROUP6),
+		ND_ASK_FROM(ASKER, "0020", HOST6, GROUP6) "0100" ASKER,
+		ND_ASK_FROM(ASKER, "0020", HOST6, GROUP6) "0102" ASKER,
+		ND_ASK_FROM(ASKER, "0020", NO_ADDR6, GROUP6) "0101" ASKER,
+		ND_ASK_FROM(ASKER, "0018", NO_ADDR6, ALL_NODES),
+		ND_ASK_FROM(ASKER, "0018", ALL_NODES, GROUP6),
 	};
 	struct bf *b = *state;
 
@@ -142,10 +177,18 @@ static void test_claim_when_a_daemon_is_silent_then_the_holder_gives_way(void **
 	static const struct {
 		const char *frame, *vip;
 		uint32_t claims;
-	} rows[] = {{ARP_CLAIM(ASKER), VIP4_TEXT, 1},
-		    {ND_CLAIM(ASKER), VIP6_TEXT, 1},
-		    {ARP_CLAIM(OURS), VIP4_TEXT, 0},
-		    {ND_CLAIM(OURS), VIP6_TEXT, 0}};
+		bool is_announcement;
+	} rows[] = {
+		{ARP_CLAIM(ASKER), VIP4_TEXT, 1, true},
+		{ND_CLAIM(ASKER), VIP6_TEXT, 1, true},
+		{ARP_CLAIM(OURS), VIP4_TEXT, 0, false},
+		{ND_CLAIM(OURS), VIP6_TEXT, 0, false},
+		{NO_MAC ASKER ARP "0002" ASKER VIP4 OURS "00000000", VIP4_TEXT, 1, false},
+		{ND_TELL(HOST6, "60", ASKER), VIP6_TEXT, 1, false},
+		{ND_TELL(HOST6, "40", ASKER), VIP6_TEXT, 0, false},	/* a proxy */
+		{ND_TELL(HOST6, "60", OURS), VIP6_TEXT, 0, false},	/* a switch's cache */
+		{ND_TELL(ALL_NODES, "60", ASKER), VIP6_TEXT, 0, false}, /* invalid */
+	};
 	struct bf *b = *state;
 	struct timespec now;
 	uint32_t zero = 0;
@@ -168,7 +211,7 @@ static void test_claim_when_a_daemon_is_silent_then_the_holder_gives_way(void **
 			assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_segment"), addr, &v), 0);
 			assert_int_equal(v.claims, rows[i].claims);
 			assert_int_equal(v.other_mac[5], 2 * rows[i].claims);
-			assert_int_equal(v.is_answering, !k || !rows[i].claims);
+			assert_int_equal(v.is_answering, !k || !rows[i].is_announcement);
 		}
 	}
 }

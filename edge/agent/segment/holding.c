@@ -17,7 +17,9 @@
 
 static int ask(struct agent *a, enum fwd_hold_verb verb, const struct ip_addr *vip)
 {
-	struct fwd_msg msg = {.kind = FWD_HOLD, .verb = (uint8_t)verb};
+	struct fwd_msg msg = {.kind = FWD_HOLD,
+			      .verb = (uint8_t)verb,
+			      .reaches_all = !a->segment->facts.misses_rival};
 
 	if (vip)
 		memcpy(msg.addr, vip->b, sizeof(msg.addr));
@@ -48,6 +50,16 @@ static void on_reply(struct agent *a, const struct fwd_msg *request, const struc
 		s->has_watched = true;
 		err_set(&s->forwarder, reply->status, "%.*s", (int)sizeof(reply->text),
 			reply->text);
+		for (v = s->vips; v; v = v->hh.next)
+			if (v->told == FWD_HOLD_PROBE)
+				v->told = 0;
+	} else if (request->verb == FWD_HOLD_PROBE) {
+		if (!v)
+			return;
+		err_set(&v->probe, reply->status, "%.*s", (int)sizeof(reply->text), reply->text);
+		/* An edgefwd that cannot probe must not keep the VIP out of service. */
+		v->is_ours |= reply->status != -EINPROGRESS && reply->status != -EADDRINUSE &&
+			      reply->status != -EXDEV;
 	} else if (request->verb == FWD_HOLD_LISTEN) {
 		/* An edgefwd that cannot run the test must not prevent a takeover. */
 		s->is_listening = false;
@@ -186,6 +198,10 @@ static bool layer2_step(struct agent *a, struct held_vip *v, const struct electi
 	struct model_claim claim;
 	char ip[IP_TEXT_MAX];
 
+	v->is_ours |= result->next_term > 1;
+	if (is_wanted && !v->is_ours)
+		return tell(a, v, FWD_HOLD_PROBE);
+	v->probe.code = 0;
 	if (!is_wanted) {
 		if (!tell(a, v, result->holder && !is_holder ? FWD_HOLD_STAND_BY : FWD_HOLD_FORGET))
 			return false;
@@ -307,9 +323,9 @@ static void run_election(struct agent *a)
 		s->is_listed = !ask(a, FWD_HOLD_FORGET_OTHERS, NULL);
 	drop_removed(a);
 	/* After a partition the winner may be the same, while the router remembers the other side's. */
-	if (s->trust == ELECTION_SURE && s->announced != s->members &&
+	if (s->trust == ELECTION_SURE && s->announced != s->members + s->facts.misses_rival &&
 	    !ask(a, FWD_HOLD_ANNOUNCE, NULL))
-		s->announced = s->members;
+		s->announced = s->members + s->facts.misses_rival;
 	free(all.edge);
 }
 

@@ -15,6 +15,8 @@ struct held_vip {
 	uint64_t pass;	     /* the last pass that found the VIP */
 	uint8_t told;	     /* the last enum fwd_hold_verb on this connection, 0 = none */
 	uint64_t claimed_ms; /* when this edge last raised its term */
+	bool is_ours;	     /* an edge has claimed the address, or probes have found it free */
+	struct err probe;    /* the last answer to FWD_HOLD_PROBE */
 	struct hook_state {
 		bool is_running;
 		bool has_succeeded; /* and the claim is still to be published */
@@ -37,7 +39,8 @@ struct segment_state {
 	struct err forwarder; /* edgefwd's last answer to FWD_HOLD_WATCH */
 	uint64_t give_way_ms; /* its hook keeps failing: until then, this edge takes no address */
 	uint64_t missed_ms;   /* since when only other nodes reach some service, or 0 */
-	uint64_t announced;   /* `members` at the last FWD_HOLD_ANNOUNCE; 0 = another one is due */
+	uint64_t
+		announced; /* members + misses_rival at the last FWD_HOLD_ANNOUNCE; 0 = another one is due */
 	struct election_facts facts;
 	struct election_memory memory;
 	enum election_trust trust;

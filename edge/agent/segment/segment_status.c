@@ -142,11 +142,18 @@ static void add_local(const struct agent *a, struct problem_list *l)
 			    s->forwarder.code == -ENETUNREACH
 				    ? "the gateway does not answer"
 				    : "it has no default route for a VIP's family");
-	for (const struct held_vip *v = s->vips; v; v = v->hh.next)
+	for (const struct held_vip *v = s->vips; v; v = v->hh.next) {
+		if (v->probe.code == -EADDRINUSE)
+			problem_add(l, PROBLEM_VIP_CONFLICT, PROBLEM_OF(.vip = v->addr),
+				    "the machine %s", v->probe.text);
+		if (v->probe.code == -EXDEV)
+			problem_add(l, PROBLEM_VIP_ON_LINK, PROBLEM_OF(.vip = v->addr), "%s",
+				    v->probe.text);
 		if (v->hook.failures)
 			problem_add(l, PROBLEM_HOOK_FAILED, PROBLEM_OF(.vip = v->addr),
 				    "floating_hook failed for vip %s: %s", ip_text(&v->addr, ip),
 				    v->hook.text);
+	}
 	for (size_t i = 0; s->subnets.count && i < view->vip_count; i++) {
 		const struct route_vip *vip = &view->vip[i];
 		const struct subnet *net = agent_on_link_unanswered(a, vip);

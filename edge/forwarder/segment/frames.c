@@ -51,8 +51,10 @@ static int send_nd(int fd, const struct ip_addr *vip, const struct dp_segment_vi
 
 int segment_announce(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at)
 {
-	struct dp_nd nd = {
-		.dst = {0xff, 2, [15] = 1}, .type = DP_ND_ADVERT, .flags = DP_ND_OVERRIDE};
+	struct dp_nd nd = {.dst = {0xff, 2, [15] = 1},
+			   .type = DP_ND_ADVERT,
+			   .flags = DP_ND_OVERRIDE,
+			   .option = DP_ND_TARGET_MAC};
 	struct dp_arp arp = arp_request(vip, at);
 	int rc;
 
@@ -68,17 +70,20 @@ int segment_announce(int fd, const struct ip_addr *vip, const struct dp_segment_
 	return rc ? rc : send_frame(fd, at, broadcast, ETHERTYPE_ARP, &arp, sizeof(arp));
 }
 
-int segment_probe(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at)
+int segment_probe(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at, bool is_dad)
 {
 	const uint8_t *mac = at->mac;
 	/* From the link-local address that belongs to the MAC (RFC 4291, appendix A), to the solicited-node group. */
 	struct dp_nd nd = {.src = {0xfe, 0x80, [8] = (uint8_t)(mac[0] ^ 2), mac[1], mac[2], 0xff,
 				   0xfe, mac[3], mac[4], mac[5]},
 			   .dst = {0xff, 2, [11] = 1, 0xff, vip->b[13], vip->b[14], vip->b[15]},
-			   .type = DP_ND_SOLICIT};
+			   .type = DP_ND_SOLICIT,
+			   .option = is_dad ? DP_ND_NONCE : DP_ND_SOURCE_MAC};
 	struct dp_arp arp =
 		arp_request(vip, at); /* without a sender address, it changes no cache */
 
+	if (is_dad)
+		memset(nd.src, 0, sizeof(nd.src));
 	return ip_is_v4(vip) ? send_frame(fd, at, broadcast, ETHERTYPE_ARP, &arp, sizeof(arp))
 			     : send_nd(fd, vip, at, &nd);
 }

@@ -70,6 +70,35 @@ void segment_seek_gateways(struct keeper *k)
 		if (!i || !g->is_placeholder)
 			continue;
 		memcpy(from.mac, i->mac, sizeof(from.mac));
-		(void)segment_probe(k->segment->packet_fd, &g->addr, &from);
+		(void)segment_probe(k->segment->packet_fd, &g->addr, &from, false);
 	}
+}
+
+bool segment_is_gateway(struct keeper *k, const uint8_t mac[6])
+{
+	struct nl_neigh n;
+
+	for (const struct keeper_gw *g = k->facts.gw; g < k->facts.gw + k->facts.gw_count; g++)
+		if (!nl_neigh_get(k->nl, g->ifindex, &g->addr, &n) && !memcmp(n.mac, mac, 6))
+			return true;
+	return false;
+}
+
+bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct nl_link *link)
+{
+	const struct subnet *net = subnets_find(&k->segment->subnets, &v->addr);
+
+	/* A public interface without an address may be on any subnet. */
+	if (!keeper_is_routed(&k->facts, (int)v->entry.ifindex))
+		return false;
+	for (size_t n = 0; n < k->facts.seen.addr_count; n++) {
+		const struct nl_addr *a = &k->facts.seen.addr[n];
+		struct ip_prefix prefix = ip_prefix_of(&a->peer, a->bits);
+
+		if (a->bits < 128 && (!net || a->bits > net->prefix.bits) &&
+		    ip_in_prefix(&v->addr, &prefix) && !nl_link_get(k->nl, a->ifindex, link) &&
+		    link->has_mac && link->is_arp && !keeper_matches(&k->cfg.public_if, link->name))
+			return true;
+	}
+	return false;
 }

@@ -38,11 +38,11 @@ void segment_solicit(struct keeper *k, int fd, const struct keeper_if *i)
 		return;
 	for (size_t n = 0; n < k->facts.gw_count; n++)
 		if (k->facts.gw[n].ifindex == i->ifindex)
-			(void)segment_probe(fd, &k->facts.gw[n].addr, &from);
+			(void)segment_probe(fd, &k->facts.gw[n].addr, &from, false);
 	(void)SNAPSHOT_READ(k->nl, &s, .neighs_of = i->ifindex);
 	for (size_t n = 0, count = 0; n < s.neigh_count; n++)
 		if (ip_is_unicast(&s.neigh[n].addr) && count++ < NEIGHBOURS_MAX)
-			(void)segment_probe(fd, &s.neigh[n].addr, &from);
+			(void)segment_probe(fd, &s.neigh[n].addr, &from, false);
 	snapshot_done(&s);
 	ping_all_nodes(from.ifindex);
 }

@@ -106,17 +106,14 @@ static struct err find_trouble(struct keeper *k)
 	char ip[IP_TEXT_MAX];
 	struct err e = {};
 
-	while (v && v->anomalies < SEGMENT_ANOMALIES_MAX)
+	while (v && (v->is_tentative || v->anomalies < SEGMENT_ANOMALIES_MAX))
 		v = v->hh.next;
 	if (k->vip->gate[0]) {
 		err_set(&e, -ENETDOWN, "%.110s", k->vip->gate);
 	} else if (i) {
 		err_set(&e, -ENOLINK, "%s has no carrier", i->name);
 	} else if (v && v->entry.is_answering) {
-		const uint8_t *mac = v->entry.other_mac;
-
-		err_set(&e, -EADDRINUSE, "%02x:%02x:%02x:%02x:%02x:%02x also answers for vip %s",
-			mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], ip_text(&v->addr, ip));
+		segment_conflict(v, &e);
 	} else if (v && (i = segment_interface_of(k, &v->addr))) {
 		err_set(&e, -EHOSTUNREACH, "the holder of vip %s does not answer on %s",
 			ip_text(&v->addr, ip), i->name);
@@ -185,8 +182,12 @@ static int vip_request(struct keeper *k, const struct fwd_msg *msg, uint64_t pee
 	if (is_floating != (msg->verb == FWD_HOLD_RUN_HOOK))
 		return err_set(e, -EINVAL,
 			       "edged and edgefwd differ about floating_hook; restart both");
-	if (!is_floating)
-		return segment_vip_name(k, &addr, msg->verb, e);
+	if (!is_floating) {
+		rc = segment_vip_name(k, &addr, msg->verb, e);
+		if (!rc)
+			keeper_sock_answer(k->sock, peer, msg->seq, e->code, e->text);
+		return rc ? rc : 1;
+	}
 	rc = keeper_hook_start(k, k->segment->hook, msg, peer, e);
 	if (rc == -EBUSY) /* routine, and not worth a warning in the log */
 		keeper_sock_answer(k->sock, peer, msg->seq, rc, "the hook is running");
@@ -205,6 +206,7 @@ int keeper_segment_request(struct keeper *k, const struct fwd_msg *msg, uint64_t
 	switch (msg->verb) {
 	case FWD_HOLD_ANSWER:
 	case FWD_HOLD_FILL_IN:
+	case FWD_HOLD_PROBE:
 	case FWD_HOLD_STAND_BY:
 	case FWD_HOLD_RUN_HOOK:
 		return vip_request(k, msg, peer, e);
@@ -220,6 +222,7 @@ int keeper_segment_request(struct keeper *k, const struct fwd_msg *msg, uint64_t
 		return start_listener(k, peer, msg->seq, e);
 	case FWD_HOLD_ANNOUNCE:
 		s->is_muted = false;
+		s->reaches_all = msg->reaches_all;
 		segment_announce_all(k);
 		return 0;
 	case FWD_HOLD_WATCH:
@@ -237,7 +240,7 @@ void keeper_segment_peer_gone(struct keeper *k)
 	if (!k->segment)
 		return;
 	k->segment->watch_peer = k->segment->listen_peer = 0;
-	k->segment->is_trouble_told = k->segment->is_muted = false;
+	k->segment->is_trouble_told = k->segment->is_muted = k->segment->reaches_all = false;
 	for (struct segment_vip *v = k->segment->vips; v; v = v->hh.next)
 		v->is_named = false;
 }

@@ -24,8 +24,8 @@ void keeper_segment_close(struct keeper *k);
 /* ---- frames.c: fd is a packet socket. 0 or a negative errno. */
 /* Tells the Ethernet that the VIP is at this interface's MAC. */
 int segment_announce(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at);
-/* Asks who has the VIP. The BPF program counts each answer as a claim. */
-int segment_probe(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at);
+/* Asks who has the VIP. The BPF program counts each answer as a claim. is_dad: IPv6 asks without a source address (RFC 4862). */
+int segment_probe(int fd, const struct ip_addr *vip, const struct dp_segment_vip *at, bool is_dad);
 
 /* ---- listen.c: fd is a packet socket for one test. */
 /* Listens on the interface, and asks other machines for an answer. A failure counts as a lost frame. */
@@ -60,18 +60,22 @@ bool keeper_hooks_poll(struct keeper *k,
 void keeper_hooks_kill(struct keeper_hook hook[KEEPER_HOOKS_MAX]);
 
 /* ---- the state of this folder */
-#define SEGMENT_ANOMALIES_MAX 3 /* probes in a row that make a problem */
+#define SEGMENT_ANOMALIES_MAX                                                                      \
+	3 /* probes in a row that make a problem, or show that an address is free */
 struct segment_vip {
 	struct ip_addr addr;
-	bool is_holder;			/* edged wants this edge to answer */
-	bool fills_in;			/* but only while no other machine answers */
-	bool has_ceded;			/* it fills in, and another machine may be answering */
-	bool is_named;			/* by the edged that is connected */
-	struct dp_segment_vip entry;	/* as last read or written */
-	size_t round;			/* index into announce_gap_ms */
+	bool is_holder;		     /* edged wants this edge to answer */
+	bool fills_in;		     /* but only while no other machine answers */
+	bool has_ceded;		     /* it fills in, and another machine may be answering */
+	bool is_tentative;	     /* edged waits to hear that no other machine has the address */
+	bool is_stranger;	     /* entry.other_mac belongs to no edge of the segment */
+	bool is_named;		     /* by the edged that is connected */
+	struct dp_segment_vip entry; /* as last read or written */
+	size_t round;		     /* index into announce_gap_ms */
 	uint64_t announce_ms, probe_ms; /* when the next one is due */
 	uint64_t probed_ms;		/* 0 = no probe awaits its result */
-	unsigned int anomalies; /* a holder heard another machine, or a standby heard none */
+	unsigned int anomalies; /* a holder heard another machine, or another edge heard none */
+	struct err verdict;	/* the answer to FWD_HOLD_PROBE */
 	UT_hash_handle hh;
 };
 
@@ -88,7 +92,8 @@ struct keeper_segment {
 	uint64_t listen_peer; /* of a FWD_HOLD_LISTEN that waits, 0 = none */
 	uint32_t listen_seq;
 	int listen_fd;
-	bool is_muted; /* no announcement is sent */
+	bool reaches_all; /* edged reaches all edges of the segment */
+	bool is_muted;	  /* no announcement is sent */
 	struct keeper_hook hook[KEEPER_HOOKS_MAX];
 };
 
@@ -103,6 +108,9 @@ const struct keeper_if *segment_dark_interface(struct keeper *k);
 bool segment_has_silent_gateway(struct keeper *k);
 /* The kernel sends half of its probes to the placeholder, so it would find a gateway that returns several seconds late. */
 void segment_seek_gateways(struct keeper *k);
+bool segment_is_gateway(struct keeper *k, const uint8_t mac[6]);
+/* Is the VIP on the subnet of an Ethernet that is not public? *link is then that interface. */
+bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct nl_link *link);
 
 /* ---- vips.c: after a change, the caller starts the timer. */
 /* Makes the map's entry what it should be. A VIP that the BPF program has given up stays so until a running edged says otherwise. */
@@ -113,8 +121,10 @@ void segment_drop_unnamed(struct keeper_segment *s);
 /* Returns when something is next due. A frame that cannot be sent counts as lost. */
 uint64_t segment_send_due(struct keeper *k, bool is_probing, size_t *budget);
 void segment_announce_all(struct keeper *k);
+/* On success, *e is the VIP's verdict. */
 int segment_vip_name(struct keeper *k, const struct ip_addr *addr, enum fwd_hold_verb verb,
 		     struct err *e);
+void segment_conflict(const struct segment_vip *v, struct err *e); /* names the other machine */
 int segment_adopt(struct keeper_segment *s);
 
 #endif

@@ -14,10 +14,12 @@ static const uint32_t announce_gap_ms[] = {100, 900, 2000, 5000, 60000};
 #define ROUND_MAX (sizeof(announce_gap_ms) / sizeof(announce_gap_ms[0]) - 1)
 /* Before a holder contradicts another machine. In a handover, edged releases the VIP sooner. */
 #define DEFEND_MS 1000
+#define DEFEND_AGAIN_MS 10000 /* in a lasting conflict with a stranger (RFC 5227, 2.4) */
 #define PROBE_EVERY_MS 10000
 #define PROBE_AGAIN_MS 1000 /* after a change of holder, or a result that was not expected */
 #define PROBE_WAIT_MS 500
-#define PACE_MS 10 /* between bursts */
+#define TENTATIVE_WAIT_MS 900 /* so that these probes are one tick apart */
+#define PACE_MS 10	      /* between bursts */
 
 static void announce_soon(struct keeper *k, struct segment_vip *v)
 {
@@ -29,6 +31,8 @@ static void announce_soon(struct keeper *k, struct segment_vip *v)
  * So in a lasting conflict, only the higher MAC goes on announcing, unless that edge only fills in. */
 static bool is_outranked(const struct segment_vip *v)
 {
+	if (v->is_stranger)
+		return false;
 	if (v->fills_in)
 		return v->anomalies > 0;
 	return v->anomalies >= SEGMENT_ANOMALIES_MAX &&
@@ -39,24 +43,64 @@ static void judge_probe(struct keeper *k, struct segment_vip *v, bool has_heard)
 {
 	uint64_t now_ms = uv_now(k->uv);
 	bool is_contested = has_heard && v->entry.is_answering;
+	bool is_lasting = v->anomalies >= SEGMENT_ANOMALIES_MAX;
+	uint64_t defend_ms = now_ms + (v->is_stranger && is_lasting ? DEFEND_AGAIN_MS : DEFEND_MS);
+	uint64_t wait_ms = v->is_tentative ? TENTATIVE_WAIT_MS : PROBE_WAIT_MS;
 
-	if (is_contested && v->announce_ms > now_ms + DEFEND_MS)
-		v->announce_ms = now_ms + DEFEND_MS;
-	if (!has_heard && (!v->probed_ms || now_ms < v->probed_ms + PROBE_WAIT_MS))
+	if (has_heard && v->is_holder)
+		v->is_stranger = (k->segment->reaches_all && !v->fills_in) ||
+				 (ip_is_v4(&v->addr) && segment_is_gateway(k, v->entry.other_mac));
+	if (is_contested && v->announce_ms > defend_ms)
+		v->announce_ms = defend_ms;
+	if (!has_heard && (!v->probed_ms || now_ms < v->probed_ms + wait_ms))
 		return;
 	if (is_contested || (!has_heard && !v->entry.is_answering)) {
 		v->anomalies++;
 	} else {
-		if (is_outranked(v))
+		if (is_lasting || is_outranked(v))
 			announce_soon(k, v);
 		v->anomalies = 0;
 	}
 	/* If both holders fill in, the lower MAC cedes first. */
-	v->has_ceded = v->fills_in && has_heard &&
+	v->has_ceded = v->fills_in && has_heard && !v->is_stranger &&
 		       (v->has_ceded || v->anomalies >= SEGMENT_ANOMALIES_MAX ||
 			memcmp(v->entry.other_mac, v->entry.mac, 6) > 0);
 	v->probed_ms = 0;
 	v->probe_ms = now_ms + (v->anomalies || v->fills_in ? PROBE_AGAIN_MS : PROBE_EVERY_MS);
+	if (v->is_tentative)
+		v->probe_ms = now_ms + (has_heard ? PROBE_AGAIN_MS : 0);
+}
+
+void segment_conflict(const struct segment_vip *v, struct err *e)
+{
+	const uint8_t *mac = v->entry.other_mac;
+	char ip[IP_TEXT_MAX];
+
+	err_set(e, -EADDRINUSE, "%02x:%02x:%02x:%02x:%02x:%02x %s answers for vip %s", mac[0],
+		mac[1], mac[2], mac[3], mac[4], mac[5], v->is_tentative ? "already" : "also",
+		ip_text(&v->addr, ip));
+}
+
+static void judge_tentative(struct keeper *k, struct segment_vip *v, const struct keeper_if *i)
+{
+	struct err now = {.code = -EINPROGRESS};
+	char ip[IP_TEXT_MAX];
+	struct nl_link link;
+
+	/* Silence counts only on the VIP's own Ethernet. */
+	if (!i || !i->has_carrier || v->entry.ifindex != (uint32_t)i->ifindex)
+		v->anomalies = 0;
+	if (segment_is_elsewhere(k, v, &link))
+		err_set(&now, -EXDEV,
+			"vip %s is on the subnet of %s, which is not a public interface",
+			ip_text(&v->addr, ip), link.name);
+	else if (v->anomalies >= SEGMENT_ANOMALIES_MAX)
+		now.code = 0;
+	else if (v->entry.claims)
+		segment_conflict(v, &now);
+	k->segment->is_trouble_told &=
+		now.code == v->verdict.code && !strcmp(now.text, v->verdict.text);
+	v->verdict = now;
 }
 
 int segment_vip_update(struct keeper *k, struct segment_vip *v)
@@ -71,6 +115,8 @@ int segment_vip_update(struct keeper *k, struct segment_vip *v)
 
 	if (is_there && v->entry.is_answering == was.is_answering)
 		judge_probe(k, v, v->entry.claims != was.claims);
+	if (v->is_tentative)
+		judge_tentative(k, v, i);
 	want.is_answering = v->is_holder && !v->has_ceded &&
 			    (is_attended || !is_there || v->entry.is_answering);
 	if (i)
@@ -151,7 +197,8 @@ uint64_t segment_send_due(struct keeper *k, bool is_probing, size_t *budget)
 		if (*due_ms <= now_ms && !*budget)
 			return now_ms + PACE_MS;
 		if (*due_ms <= now_ms && is_probing) {
-			(void)segment_probe(k->segment->packet_fd, &v->addr, &v->entry);
+			(void)segment_probe(k->segment->packet_fd, &v->addr, &v->entry,
+					    v->is_tentative && !v->entry.claims);
 			v->probed_ms = now_ms;
 			--*budget;
 			continue;
@@ -181,16 +228,27 @@ int segment_vip_name(struct keeper *k, const struct ip_addr *addr, enum fwd_hold
 	int rc = -ENOSPC;
 
 	if (v || (v = add(k->segment, addr))) {
-		v->is_holder = verb != FWD_HOLD_STAND_BY;
+		bool is_tentative = verb == FWD_HOLD_PROBE && !v->entry.is_answering;
+		bool has_changed = is_tentative != v->is_tentative;
+
+		if (has_changed) {
+			v->anomalies = 0;
+			v->verdict = (struct err){.code = is_tentative ? -EINPROGRESS : 0};
+		}
+		v->is_tentative = is_tentative;
+		v->is_holder = verb != FWD_HOLD_STAND_BY && !is_tentative;
 		v->fills_in = verb == FWD_HOLD_FILL_IN;
 		v->has_ceded = v->fills_in && !v->entry.is_answering;
 		v->is_named = true;
 		rc = segment_vip_update(k, v);
-		if (v->has_ceded)
+		if (v->has_ceded || (has_changed && is_tentative))
 			v->probe_ms = 0;
 		announce_soon(k, v);
 	}
-	return rc ? err_set(e, rc, "dp_segment: %s", strerror(-rc)) : 0;
+	if (rc)
+		return err_set(e, rc, "dp_segment: %s", strerror(-rc));
+	*e = v->verdict;
+	return 0;
 }
 
 int segment_adopt(struct keeper_segment *s)

@@ -1,0 +1,69 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Layer 2 mode claims no address that another machine has, or that belongs to another Ethernet. It keeps a VIP that already works.
+# Long: it waits for several rounds of probes
+. tests/net/net.sh
+. tests/lab/ethernet.sh
+
+NAS=fe:ff:ff:ff:ff:09 # higher than the MAC address of an edge
+SPARE=10.1.200.2 ELSEWHERE=192.168.20.240
+ethernet_up $'segment = lan\nvip_prefix = 192.168.20.240/28'
+lab_add_space nas
+lab_link r-fra nas nas eth0
+lab_in r-fra ip link set nas master br0
+lab_in nas ip link set eth0 address $NAS
+lab_addr nas eth0 $VIP4/16 $VIP6/32
+lab_link fra-1 eth1 fra-2 eth1
+for n in 1 2; do lab_addr fra-$n eth1 192.168.20.$n/24; done
+lab_in nas nft -f - <<-NFT
+	table netdev watch {
+		counter announcements {}
+		counter dad {}
+		chain in { type filter hook ingress device eth0 priority 0;
+			arp saddr ip { $VIP4, $ELSEWHERE } counter name announcements
+			ip6 saddr $VIP6 counter name announcements
+			ip6 saddr :: ip6 daddr ff02::1:ff00:1 icmpv6 type nd-neighbor-solicit counter name dad; }
+	}
+NFT
+counted() { lab_in nas nft -j list counter netdev watch "$1" | jq '.nftables[1].counter.packets'; } # COUNTER
+problems() { for n in fra-1 fra-2; do lab_ctl $n --json status; done | jq -r '.problem_list[]|"\(.id) \(.text)"'; }
+reports() { like "$(problems)" "*$1*"; } # PATTERN
+slowly() { "$@" || { lab_nap 0.5 && false; }; }
+
+# ---- new VIPs
+ethernet_serve >/dev/null
+lab_ctl fra-3 service add other --vip $SPARE --vip $ELSEWHERE --port udp/7000 >/dev/null
+lab_ctl fra-3 backend add other "$(lab_addr4 fra-3):7000" >/dev/null
+ok 'control: a spare address is served' soon ethernet_answers $SPARE
+for vip in $VIP4 $VIP6; do
+	ok "status names the machine that has $vip" soon reports "vip_conflict the machine $NAS already answers for vip $vip"
+done
+ok 'status names the interface that is not public' soon reports "vip_on_link vip $ELSEWHERE is on the subnet of eth1"
+ok 'no edge has announced these addresses' is "$(counted announcements)" 0
+ok 'IPv6 used duplicate address detection' test "$(counted dad)" -gt 0
+lab_ctl fra-3 service rm other --force >/dev/null
+lab_in nas ip addr flush dev eth0 scope global
+ok 'the edges claim the addresses when the machine has gone' soon slowly ethernet_is_well
+
+# ---- a VIP that works
+A=$(ethernet_holder $VIP4) B=$(ethernet_other "$A")
+lab_addr nas eth0 $VIP4/16
+lab_ctl fra-3 node drain "$A" >/dev/null
+ok 'a conflict does not prevent a takeover' soon ethernet_is_at "$B" $VIP4
+ok '... and is reported' soon slowly reports "$NAS also answers for vip $VIP4"
+lab_in r-fra sysctl -qw net.ipv4.neigh.br0.delay_first_probe_time=600
+lab_in r-fra ip neigh replace $VIP4 lladdr $NAS dev br0 nud stale
+ok 'the holder defends the VIP' soon ethernet_is_at "$B" $VIP4
+
+# Linux's proxy ARP ignores probes. With the address on lo, the router answers them as some other routers do.
+lab_in nas ip addr flush dev eth0 scope global
+lab_addr r-fra lo $VIP4/32
+lab_app own "$B" "$OUT/lab/flows" serve 7000 "$B"
+lab_ctl "$B" backend add s "$(lab_addr4 "$B"):7000" >/dev/null
+entry() { bpftool -j map dump pinned "$LAB_DIR/bpf/$B"/flows-v*/dp_segment | jq ".[].formatted | select(.key.addr[0] == 0) | .value.$1"; } # FIELD
+has_heard() { [ "$(entry claims)" -ge "$1" ]; } # ANSWERS
+keeps_answering() { soon slowly has_heard $(($(entry claims) + 3)) && is "$(entry is_answering)" 1; }
+for n in "$A" fra-3; do lab_in r-fra ip link set "$n" down; done
+soon slowly eval "! lab_state $B $A alive && ! lab_state $B fra-3 alive"
+ok "an edge that is alone does not yield to its gateway's answers" keeps_answering
+tap_end
