@@ -337,6 +337,9 @@ int main(int argc, char **argv)
 		watchdog_failed(why);
 		return EXIT_REFUSED;
 	}
+	/* A device with another name may be older than edge, and carry the operator's own tunnels. */
+	cfg.removes_mesh_device =
+		opts.is_detach && conf.wg_key_file[0] && !strcmp(conf.mesh_device, MESH_DEVICE);
 	if (opts.is_detach)
 		rc = keeper_detach(&cfg, &e);
 	else if (opts.is_check)

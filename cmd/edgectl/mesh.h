@@ -8,8 +8,8 @@
 
 #include "cmd/edgectl/edgectl.h"
 #include "cmd/mesh/token.h"
+#include "edge/forwarder/wireguard/mesh_device.h"
 
-#define MESH_DEVICE "edge0"
 #define MESH_WG_PORT 51820
 #define MESH_PORT 7946
 #define MESH_DIR "/etc/edge"

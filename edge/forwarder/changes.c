@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "edge/os/run.h"
+
 static void repair_rules(struct keeper *k)
 {
 	if (k->due.rules)
@@ -17,27 +19,38 @@ static int leave_groups(struct keeper *k)
 	return segment_groups_set(NULL, 0);
 }
 
+static int remove_mesh_device(struct keeper *k)
+{
+	struct err e;
+
+	if (!k->cfg.removes_mesh_device || !if_nametoindex(k->cfg.mesh_device))
+		return 0;
+	return RUN(&e, "ip", "link", "del", "dev", k->cfg.mesh_device);
+}
+
 /* The rows run in this order. A row that changes a fact calls keeper_want() again. */
 static const struct change {
 	const char *name;
-	enum keeper_occasion from; /* it is applied on this occasion and on the later ones */
-	void (*apply)(struct keeper *k);
-	int (*undo)(struct keeper *k); /* k has only cfg, nl and facts.seen */
+	enum keeper_occasion from;	 /* it is applied on this occasion and on the later ones */
+	void (*apply)(struct keeper *k); /* NULL: the change is made where the need arises */
+	int (*undo)(struct keeper *k);	 /* k has only cfg, nl and facts.seen */
 } changes[] = {
 	{"detours", KEEPER_START, keeper_detours_apply, keeper_detours_remove},
-	{"routes", KEEPER_START, keeper_own_routes, keeper_routes_remove},
-	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, NULL}, /* stays until a reboot */
+	{"routes", KEEPER_START, keeper_own_routes, keeper_routes_remove}, /* also the peers' */
+	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, keeper_lookups_remove},
 	{"dp_own", KEEPER_START, keeper_own_addrs, NULL}, /* the maps go with the programs */
 	{"dp_uplink", KEEPER_START, keeper_uplinks_apply, NULL},
 	{"dp_site", KEEPER_START, keeper_site_apply, NULL},
 	{"dp_host", KEEPER_START, keeper_host_apply, NULL},
 	{"UDP GRO", KEEPER_TICK, keeper_udp_gro_tick, NULL}, /* undone when edgefwd stops */
 	{"placeholder neighbours", KEEPER_EVENT, keeper_gw_tick, keeper_gw_remove_placeholders},
+	{"raised mcast_resolicit", .undo = keeper_gw_restore_resolicit},
 	{"dp_l2", KEEPER_EVENT, keeper_l2_update, NULL},
 	{"announce routes", KEEPER_EVENT, keeper_vip_judge, NULL}, /* undone with all routes */
 	{"proxy neighbours", KEEPER_EVENT, keeper_segment_update, leave_groups},
 	{"routing rules", KEEPER_EVENT, repair_rules, keeper_own_remove},
 	{"reserved ports", KEEPER_TICK, keeper_ports_apply, keeper_ports_remove},
+	{"WireGuard device", .undo = remove_mesh_device},
 };
 #define CHANGE_COUNT (sizeof(changes) / sizeof(changes[0]))
 
@@ -46,7 +59,7 @@ void keeper_update(struct keeper *k, enum keeper_occasion occasion)
 	keeper_host_read(k);
 	keeper_want(&k->facts, &k->want);
 	for (size_t i = 0; i < CHANGE_COUNT; i++)
-		if (occasion >= changes[i].from)
+		if (changes[i].apply && occasion >= changes[i].from)
 			changes[i].apply(k);
 }
 

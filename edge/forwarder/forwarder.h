@@ -56,7 +56,8 @@ struct keeper_config {
 	size_t vip_prefix_count;
 	const struct ip_addr *share;
 	size_t share_count;
-	bool owns_mesh_device; /* edgefwd has created it, and may change its settings */
+	bool owns_mesh_device;	  /* edgefwd has created it, and may change its settings */
+	bool removes_mesh_device; /* in keeper_detach() */
 	bool is_wireguard_managed;
 	underlay_read_fn read_underlay; /* required if WireGuard is managed */
 	uint16_t invite_port;		/* the only port that join tokens may reach; 0 = no check */
@@ -84,7 +85,7 @@ int keeper_check_load(const struct keeper_config *cfg, const struct dp_kernel *k
 int keeper_open(uv_loop_t *uv, const struct keeper_config *cfg, struct keeper **ret_keeper,
 		struct err *e);
 void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg);
-/* Remove routes, placeholders, programs and pins. -EBUSY while an edgefwd runs on the same pin_dir. */
+/* Removes the programs and pins, and undoes all changes to the host. -EBUSY while an edgefwd runs on the same pin_dir. */
 int keeper_detach(const struct keeper_config *cfg, struct err *e);
 
 #endif

@@ -14,16 +14,26 @@
 #define RESOLICIT                                                                                  \
 	3 /* broadcasts after unicast probes failed: finds a gateway whose MAC has changed */
 
-/* The kernel forgets a stale entry's failure only if it may ask everyone again. */
-static void set_resolicit(const char *ifname)
-{
-	static const char *const dir[] = {"ipv4/neigh", "ipv6/neigh"};
+static const char *const dir[] = {"ipv4/neigh", "ipv6/neigh"};
 
+/* The kernel forgets a stale entry's failure only if it may ask everyone again. */
+static void set_resolicit(const struct keeper *k, const char *ifname)
+{
 	for (size_t i = 0; i < 2; i++)
-		if (keeper_sysctl_get(dir[i], ifname, "mcast_resolicit") == 0 &&
-		    keeper_sysctl_set(dir[i], ifname, "mcast_resolicit", RESOLICIT) < 0)
+		if (keeper_sysctl_raise(k, dir[i], ifname, "mcast_resolicit", RESOLICIT) < 0)
 			keeper_log("warn", "sysctl_failed",
 				   "path=/proc/sys/net/%s/%s/mcast_resolicit", dir[i], ifname);
+}
+
+int keeper_gw_restore_resolicit(struct keeper *k)
+{
+	int rc = 0;
+
+	for (size_t n = 0; n < k->facts.seen.link_count; n++)
+		for (size_t i = 0; i < 2 && !rc; i++)
+			rc = keeper_sysctl_restore(k, dir[i], k->facts.seen.link[n].name,
+						   "mcast_resolicit", RESOLICIT);
+	return rc;
 }
 
 /* All default routes' gateways on interfaces where our egress program waits. */
@@ -84,7 +94,7 @@ static void place(struct keeper *k, struct keeper_gw *g, const struct keeper_if 
 		g->is_placeholder = false;
 		return;
 	}
-	set_resolicit(out->name);
+	set_resolicit(k, out->name);
 	rc = nl_neigh_set_stale(k->nl, g->ifindex, &g->addr, out->mac);
 	if (!g->is_placeholder || rc < 0)
 		keeper_log("warn", "gateway_silent", "gateway=%s if=%s placeholder=%s",
@@ -117,7 +127,7 @@ static void look(struct keeper *k, struct keeper_gw *g)
 	if (k->cfg.segment && !k->cfg.hook.path && (out->roles & DP_ROLE_PUBLIC) &&
 	    (n.state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY)) &&
 	    n.confirmed_ago_ms >= CONFIRM_MS) {
-		set_resolicit(out->name);
+		set_resolicit(k, out->name);
 		(void)nl_neigh_confirm(k->nl, g->ifindex, &g->addr); /* again on the next tick */
 	}
 	if ((n.state & (NUD_REACHABLE | NUD_STALE | NUD_DELAY | NUD_PROBE)) && !is_ours) {

@@ -64,15 +64,22 @@ void keeper_defaults_read(struct keeper *k);
 /* extra_interfaces.c */
 void keeper_extra_update(struct keeper *k); /* follows due.addrs and due.routes */
 
-/* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. Both return a negative errno on failure. */
+/* sysctl.c: /proc/sys/net/DIR/IFNAME/KEY. All return a negative errno on failure. */
 int keeper_sysctl_get(const char *dir, const char *ifname, const char *key);
 int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int value);
+/* Changes only a setting that is 0. */
+int keeper_sysctl_raise(const struct keeper *k, const char *dir, const char *ifname,
+			const char *key, int value);
+/* Undoes that, unless the operator has since set another value, or this value for all interfaces. */
+int keeper_sysctl_restore(const struct keeper *k, const char *dir, const char *ifname,
+			  const char *key, int value);
 
 /* gateways.c */
 void keeper_gw_retarget(struct keeper *k);
 void keeper_gw_tick(struct keeper *k);
 void keeper_gw_failed(struct keeper *k, const struct nl_neigh *n);
 int keeper_gw_remove_placeholders(struct keeper *k);
+int keeper_gw_restore_resolicit(struct keeper *k);
 
 /* front_watch.c */
 void keeper_front_look(struct keeper *k, struct keeper_if *i);

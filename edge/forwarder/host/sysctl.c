@@ -3,6 +3,10 @@
 #include "edge/forwarder/host/host.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <unistd.h>
+
+#include "gossip/os/file.h"
 
 static FILE *open_setting(const char *dir, const char *ifname, const char *key, const char *mode)
 {
@@ -34,4 +38,38 @@ int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int 
 	bool is_bad = fprintf(f, "%d", value) < 0;
 
 	return fclose(f) != 0 || is_bad ? -errno : 0;
+}
+
+/* An empty file beside edgefwd's socket records each raised setting. Both end with a reboot. */
+static const char *marker(const struct keeper *k, const char *dir, const char *ifname,
+			  const char *key, char path[PATH_MAX])
+{
+	snprintf(path, PATH_MAX, "%s.%.4s-%u-%s", k->cfg.socket_path, dir, if_nametoindex(ifname),
+		 key);
+	return path;
+}
+
+int keeper_sysctl_raise(const struct keeper *k, const char *dir, const char *ifname,
+			const char *key, int value)
+{
+	char path[PATH_MAX];
+
+	if (keeper_sysctl_get(dir, ifname, key) != 0)
+		return 0;
+	/* Forwarding needs the setting even if it cannot be recorded. */
+	(void)file_create(marker(k, dir, ifname, key, path), "", 0,
+			  (struct file_options){.flags = FILE_CACHE});
+	return keeper_sysctl_set(dir, ifname, key, value);
+}
+
+int keeper_sysctl_restore(const struct keeper *k, const char *dir, const char *ifname,
+			  const char *key, int value)
+{
+	char path[PATH_MAX];
+
+	if (unlink(marker(k, dir, ifname, key, path)) ||
+	    keeper_sysctl_get(dir, ifname, key) != value ||
+	    keeper_sysctl_get(dir, "all", key) == value)
+		return 0;
+	return keeper_sysctl_set(dir, ifname, key, 0);
 }

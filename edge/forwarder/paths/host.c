@@ -11,7 +11,7 @@
 
 /* When IPv6 forwarding is enabled on any interface, the kernel deletes the routes that it has
  * learned from router advertisements. It spares those of interfaces with accept_ra = 2. */
-static int enable_lookups6(void)
+static int enable_lookups6(const struct keeper *k)
 {
 	struct snapshot s = {};
 	int rc = SNAPSHOT_READ(NULL, &s, .links = true);
@@ -30,7 +30,7 @@ static int enable_lookups6(void)
 			rc = set_rc;
 	}
 	if (rc == 0)
-		rc = keeper_sysctl_set("ipv6/conf", "lo", "forwarding", 1);
+		rc = keeper_sysctl_raise(k, "ipv6/conf", "lo", "forwarding", 1);
 	for (size_t i = 0; i < raised; i++) /* fails only if the interface has gone */
 		(void)keeper_sysctl_set("ipv6/conf", s.link[i].name, "accept_ra",
 					ACCEPT_RA_AS_HOST);
@@ -44,13 +44,20 @@ void keeper_lookups_apply(struct keeper *k)
 {
 	int rc4 = 0, rc6 = 0, was = k->facts.lookups_err;
 
-	if (k->want.lo_forwarding[0] && keeper_sysctl_get("ipv4/conf", "lo", "forwarding") == 0)
-		rc4 = keeper_sysctl_set("ipv4/conf", "lo", "forwarding", 1);
+	if (k->want.lo_forwarding[0])
+		rc4 = keeper_sysctl_raise(k, "ipv4/conf", "lo", "forwarding", 1);
 	if (k->want.lo_forwarding[1] && keeper_sysctl_get("ipv6/conf", "lo", "forwarding") == 0)
-		rc6 = enable_lookups6();
+		rc6 = enable_lookups6(k);
 	k->facts.lookups_err = rc4 < 0 ? rc4 : rc6;
 	if (k->facts.lookups_err != was)
 		keeper_want(&k->facts, &k->want);
+}
+
+int keeper_lookups_remove(struct keeper *k)
+{
+	int rc = keeper_sysctl_restore(k, "ipv4/conf", "lo", "forwarding", 1);
+
+	return rc ? rc : keeper_sysctl_restore(k, "ipv6/conf", "lo", "forwarding", 1);
 }
 
 void keeper_uplinks_apply(struct keeper *k)

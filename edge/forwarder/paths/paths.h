@@ -29,6 +29,7 @@ int keeper_detours_remove(struct keeper *k); /* only the rules */
 
 /* host.c */
 void keeper_lookups_apply(struct keeper *k);
+int keeper_lookups_remove(struct keeper *k);
 void keeper_uplinks_apply(struct keeper *k);
 void keeper_site_apply(struct keeper *k);
 void keeper_host_apply(struct keeper *k);

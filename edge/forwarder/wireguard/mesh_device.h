@@ -9,6 +9,7 @@
 #include "edge/base/ip.h"
 #include "gossip/base/err.h"
 
+#define MESH_DEVICE "edge0" /* as `mesh init` and `mesh join` name it */
 #define MESH_PEERS_MAX 16
 
 struct mesh_peer { /* one that the others can be heard of through */
