@@ -354,12 +354,13 @@ DP_ASSERT_SIZE(struct dp_host, 72);
 #define DP_HOST_FABRIC_OUT 4u	/* and XDP on the public interfaces puts them on (dp_l2) */
 #define DP_HOST_FABRIC_REPLY 8u /* and XDP on the mesh interface can send out of every uplink */
 #define DP_HOST_EDGE 32u	/* has a public interface */
-#define DP_HOST_NO_META 16u	/* for edged to tell: this kernel lets XDP leave no metadata */
+#define DP_HOST_NO_META 16u	/* the kernel or a driver lets XDP leave no metadata */
 #define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
 #define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
 /* dp_bport has the port of every flow. Flows that were adopted from another ABI have no marks. */
 #define DP_HOST_ALL_PORTS 0x100u
 #define DP_HOST_SITE 0x200u	  /* the site interface is usable */
+#define DP_HOST_BOND 0x1000u	  /* the site or fabric interface is a bond */
 #define DP_HOST_EXTRA_IFS 0x4000u /* dp_tc_up_out also runs on interfaces that are no uplinks */
 /* The upper half of the flags: kernel ticks per second of the flow table's clock (seen_s). */
 #define DP_HOST_HZ_SHIFT 16u

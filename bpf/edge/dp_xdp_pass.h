@@ -8,7 +8,10 @@
 /* Can a verdict stand in front of this packet? A driver without room for one says so by where metadata would begin. */
 static __always_inline int dp_xdp_has_room(struct xdp_md *ctx)
 {
-	return dp_has_meta && (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
+	const struct dp_host *host = dp_has_meta ? dp_host_get() : 0;
+
+	return host && !(host->flags & DP_HOST_NO_META) &&
+	       (void *)(long)ctx->data_meta <= (void *)(long)ctx->data;
 }
 
 /* A packet for the host gets no metadata. WireGuard keeps the metadata's length through decryption, and GRO would then compare the

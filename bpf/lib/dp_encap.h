@@ -192,8 +192,10 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	is_outer4 = dp_addr_is_v4(peer);
 	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
 	rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
-	if (stripped && rc == -DP_EALREADY)
-		rc = dp_make_room_again(skb, overhead, is_outer4, stripped->l4_proto);
+	/* Some cards also mark a client's packet as a tunnel packet, for example on VXLAN's port. */
+	if (DP_RARE(rc == -DP_EALREADY) && (stripped || !skb->gso_size))
+		rc = dp_make_room_again(skb, overhead, is_outer4,
+					stripped ? stripped->l4_proto : 0);
 	if (!rc)
 		rc = is_outer4 ? dp_put_outer4(skb, wrap, host, peer, proto_be, !is_big)
 			       : dp_put_outer6(skb, wrap, host, peer, proto_be);

@@ -4,6 +4,7 @@
 #define DP_XDP_DECAP_H
 
 #include "bpf/edge/dp_xdp_encap.h"
+#include "bpf/edge/dp_xdp_pass.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_uplink.h"
@@ -11,6 +12,20 @@
 
 #define DP_FABRIC_OFF4 (DP_ETH_BYTES + sizeof(struct iphdr) + DP_GRE_BYTES)
 #define DP_FABRIC_OFF6 (DP_ETH_BYTES + sizeof(struct ipv6hdr) + DP_GRE_BYTES)
+
+/* The interface that has received the frame. Under a bond, XDP sees only the member's index. */
+static __always_inline __u32 dp_fabric_ifindex(struct xdp_md *ctx, const struct dp_host *host)
+{
+	__u32 ifindex = ctx->ingress_ifindex;
+
+	barrier_var(ifindex); /* the verifier refuses one load for both the context and a map */
+	if (DP_RARE(host->flags & DP_HOST_BOND)) {
+		const struct dp_site *site = dp_site_get();
+
+		return site ? site->ifindex : host->mesh_ifindex;
+	}
+	return ifindex;
+}
 
 /* Is the outer header one that we would have written, for this machine? Then dp_work.tunnel, but for the sender. */
 static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w,
@@ -71,8 +86,8 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 	node_idx = dp_known_get(from);
 	/* A card may hide a frame's VLAN from XDP. TC sees the VLAN, so it gets all frames that are not clearly from that node. */
 	if (!node_idx ||
-	    (dp_has_site && !dp_site_hear(*node_idx, ctx->ingress_ifindex, (void *)(long)ctx->data,
-					  (void *)(long)ctx->data_end)))
+	    (dp_has_site && !dp_site_hear(*node_idx, dp_fabric_ifindex(ctx, host),
+					  (void *)(long)ctx->data, (void *)(long)ctx->data_end)))
 		return 0;
 	w->tunnel.from_idx = *node_idx;
 	w->tunnel.edge_idx = *node_idx;
@@ -109,7 +124,7 @@ __noinline enum dp_step dp_fabric_in(struct xdp_md *ctx)
 	struct dp_verdict *v;
 	struct ethhdr eth;
 
-	if (!w || !dp_has_meta || bpf_xdp_adjust_meta(ctx, -(int)sizeof(*v)))
+	if (!w || !dp_xdp_has_room(ctx) || bpf_xdp_adjust_meta(ctx, -(int)sizeof(*v)))
 		return DP_GO;
 	v = (void *)(long)ctx->data_meta;
 	if ((void *)(v + 1) > (void *)(long)ctx->data ||
@@ -149,7 +164,7 @@ __noinline enum dp_step dp_fabric_reply(struct xdp_md *ctx)
 	dp_fib_ask(&fib, &w->pkt, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
 		   w->pkt.l3_bytes);
 	if (!(host->flags & DP_HOST_UPLINKS))
-		fib.ifindex = ctx->ingress_ifindex; /* lo does not forward */
+		fib.ifindex = dp_fabric_ifindex(ctx, host); /* lo does not forward */
 	if (bpf_fib_lookup(ctx, &fib, sizeof(fib), 0) != BPF_FIB_LKUP_RET_SUCCESS ||
 	    !dp_fib_is_usable(host, &fib))
 		return DP_GO;

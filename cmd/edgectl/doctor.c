@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* doctor: what this machine is like, as edge needs it. Each look adds findings, and changes no setting. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +17,10 @@
 #include "cmd/edgectl/mesh.h"
 #include "cmd/edgectl/port_test.h"
 #include "cmd/machine.h"
+#include "edge/forwarder/wanted/facts.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
+#include "gossip/os/file.h"
 
 #define CONF_PATH "/etc/edge/edge.conf"
 #define OUTPUT_BYTES (1u << 20)
@@ -123,6 +126,18 @@ static void look_at_kernel(struct doctor *d)
 	     line = strtok_r(NULL, "\n", &at))
 		if (strstr(line, "kernel: ") == line || strstr(line, "programs: ") == line)
 			find(d, GOOD, NULL, "%s", line);
+}
+
+static void look_at_xdp(struct doctor *d)
+{
+	char path[CONF_TEXT_MAX + sizeof(KEEPER_XDP_REPORT)];
+
+	snprintf(path, sizeof(path), "%s" KEEPER_XDP_REPORT, d->conf.fwd_socket);
+	if (!d->has_conf || file_read(path, O_NOFOLLOW, d->output, OUTPUT_BYTES) < 0)
+		return;
+	for (char *at, *line = strtok_r(d->output, "\n", &at); line;
+	     line = strtok_r(NULL, "\n", &at))
+		find(d, GOOD, NULL, "%s", line);
 }
 
 static void look_at_bpffs(struct doctor *d)
@@ -437,6 +452,7 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 			    .findings = ectl_need(json_array())};
 	look_at_conf(&d);
 	look_at_kernel(&d);
+	look_at_xdp(&d);
 	look_at_bpffs(&d);
 	look_at_tools(&d);
 	look_at_ipv6(&d);

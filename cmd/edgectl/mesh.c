@@ -43,6 +43,7 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 		fputs("edgectl: warning: this edge announces no VIP until you set vip_prefix "
 		      "in " MESH_CONF "\n",
 		      stderr);
+	mesh_warn_of_resets("attaching");
 	if (o->is_no_start) {
 		mesh_say(l, "wrote /etc/edge; start the node with 'systemctl enable --now edgefwd "
 			    "edged'");

@@ -79,6 +79,8 @@ int mesh_setup_reach(struct mesh_setup *s, struct err *e);
 int mesh_check_machine(struct err *e); /* what does not depend on the options */
 int mesh_check_node(const struct mesh_setup *s, struct err *e);
 int mesh_check_ipv6(struct err *e);
+/* Names the links that XDP interrupts with the settings in MESH_CONF. action: "attaching" or "detaching". */
+void mesh_warn_of_resets(const char *action);
 
 /* ---- mesh_join.c */
 /* Reads the token from the argument, which it overwrites, or from stdin if the argument is "-". */

@@ -15,9 +15,11 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "cmd/conf.h"
 #include "cmd/floating_hook.h"
 #include "cmd/machine.h"
 #include "edge/forwarder/loader/kernel.h"
+#include "edge/forwarder/wanted/facts.h"
 #include "edge/os/interface_of.h"
 #include "edge/os/snapshot.h"
 #include "edge/os/run.h"
@@ -261,4 +263,37 @@ int mesh_check_node(const struct mesh_setup *s, struct err *e)
 			"this machine has no default route: name the interface that leads to "
 			"other nodes with --uplink INTERFACE");
 	return check_ports(s, e);
+}
+
+void mesh_warn_of_resets(const char *action)
+{
+	struct snapshot s = {};
+	struct conf c;
+	struct err e;
+
+	if (conf_load(MESH_CONF, &c, &e) || SNAPSHOT_READ(NULL, &s, .links = true))
+		return;
+	const struct keeper_config cfg = {.xdp = (enum dp_xdp)c.xdp_mode,
+					  .mesh_device = c.mesh_device,
+					  .is_fabric = c.mesh_fabric,
+					  .site_device = c.site_device[0] ? c.site_device : NULL,
+					  .public_if = {c.public_if, c.public_count},
+					  .vip_prefix_count = c.vip_prefix_count,
+					  .share_count = c.share_count,
+					  .segment = c.segment[0] ? c.segment : NULL};
+
+	for (const struct nl_link *l = s.link; l < s.link + s.link_count; l++) {
+		struct card card = card_read(&s, l);
+		struct keeper_xdp_facts f = {.roles = keeper_roles_of(&cfg, l->name),
+					     .traits = card.traits};
+
+		if (!strcmp(l->name, c.site_device))
+			f.roles |= DP_ROLE_SITE;
+		if (keeper_want_xdp(&cfg, &f).interrupts_link)
+			fprintf(stderr,
+				"edgectl: warning: %s XDP may interrupt all traffic on %s (%s) for "
+				"a few seconds; see xdp in 'man edge.conf'\n",
+				action, l->name, card.driver);
+	}
+	snapshot_done(&s);
 }

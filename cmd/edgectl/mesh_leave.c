@@ -100,6 +100,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 
 	(void)none;
 	(void)ret_exit;
+	mesh_warn_of_resets("detaching");
 	if (geteuid() != 0)
 		(void)err_set(
 			e, -EPERM,

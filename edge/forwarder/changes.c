@@ -35,6 +35,7 @@ static const struct change {
 	void (*apply)(struct keeper *k); /* NULL: the change is made where the need arises */
 	int (*undo)(struct keeper *k);	 /* k has only cfg, nl and facts.seen */
 } changes[] = {
+	{"XDP modes and offloads", KEEPER_START, keeper_if_follow_xdp, keeper_cards_restore},
 	{"detours", KEEPER_START, keeper_detours_apply, keeper_detours_remove},
 	{"routes", KEEPER_START, keeper_own_routes, keeper_routes_remove}, /* also the peers' */
 	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, keeper_lookups_remove},

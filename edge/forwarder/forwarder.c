@@ -30,6 +30,9 @@ static void link_cb(const struct nl_link *l, void *arg)
 	bool was_up = mesh && mesh->is_up;
 
 	keeper_if_event(l, k);
+	/* Any link may be a VLAN or a member of a public interface. The ports of guests come and go often, and can wait for the tick. */
+	k->due.cards = true;
+	k->due.update |= !l->is_guest;
 	keeper_segment_link(k, l->ifindex);
 	mesh = keeper_if_mesh(&k->facts);
 	if (mesh && mesh->is_up && (!was_up || mesh->ifindex != k->mesh->ifindex))
@@ -104,7 +107,7 @@ static void look_again(struct keeper *k)
 	for (int i = 0; (rc == -ENOBUFS || rc > 0) && i < DISCARDS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
 	k->due.scan = k->due.update = k->due.routes = k->due.addrs = true;
-	k->due.rules = true;
+	k->due.rules = k->due.cards = true;
 	keeper_vip_look(k);
 }
 
@@ -187,6 +190,14 @@ static void older_tick(struct keeper *k)
 		dp_forget_older(k->dp);
 }
 
+static void follow_syn_limits(struct keeper *k)
+{
+	bool had = k->host->has_syn_limit;
+
+	k->host->has_syn_limit = dp_has_syn_limit(k->dp);
+	k->due.cards |= k->host->has_syn_limit != had;
+}
+
 static void tick_cb(uv_timer_t *t)
 {
 	struct keeper *k = t->data;
@@ -196,7 +207,7 @@ static void tick_cb(uv_timer_t *t)
 	scan_if_due(k);
 	switch_tick(k);
 	older_tick(k);
-	keeper_if_follow_xdp(k);
+	follow_syn_limits(k);
 	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
 	else
@@ -308,7 +319,7 @@ static int open_parts(struct keeper *k, struct err *e)
 		   was_adopted ? "adopted" : "new");
 	keeper_routes_migrate(k->nl);
 	keeper_host_adopt(k);
-	keeper_if_follow_xdp(k);
+	follow_syn_limits(k);
 	dp_beat(k->dp, uv_hrtime() / 1000000000u);
 	rc = keeper_vip_adopt(k);
 	if (rc < 0)

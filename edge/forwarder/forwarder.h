@@ -25,6 +25,8 @@
 #include "edge/base/underlay.h"
 
 #define KEEPER_PATTERN_MAX 32
+/* After the path of the socket: a file that explains the XDP mode of each interface in one line. */
+#define KEEPER_XDP_REPORT ".xdp"
 #define KEEPER_METRIC_VIP 100u
 #define KEEPER_METRIC_STALE 2000u
 #define KEEPER_METRIC_MESH 4000000000u

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # `make test-platforms`: builds and runs edge on the platforms that CI does not run it on.
 #
-#   tests/platforms/run.sh [debian13 | arm64]
+#   tests/platforms/run.sh [cards | debian13 | arm64]
 set -u
 log=build/platforms.log
 passed=0 failed=0
@@ -23,13 +23,19 @@ step() { # NAME COMMAND...
 	fi
 }
 
+cards() {
+	step 'cards: build' make lab || return
+	step 'cards: e1000, e1000e, vmxnet3, bonds and VLANs' tests/platforms/cards.sh
+}
+
 debian13() {
 	local in=tests/platforms/debian13.sh
 	step 'Debian 13: make deps, make lab and make deb, with warnings as errors' $in 'make deps; make lab deb' || return
 	step 'Debian 13: apt can install the package' $in 'apt-get install --simulate ./build/edge_*.deb'
 	step "Debian 13: make demo, on this machine's kernel" $in 'make demo ARGS=--once'
 	step 'Debian 13: two nodes on its own kernel' $in \
-		"tests/vm/vm.sh --seconds 1800 'uname -srm; LAB_SLOW=8 tests/vm/test_mesh.sh'"
+		"VM_CARDS=virtio-net-pci tests/vm/vm.sh --seconds 1800 'uname -srm; LAB_SLOW=8 tests/vm/test_mesh.sh'"
+	step 'Debian 13: igb, vmxnet3, bonds and VLANs on its own kernel' $in 'tests/platforms/cards.sh igb vmxnet3'
 	step 'Debian 13: mesh init and mesh join on its own kernel, with ipv6.disable=1' $in \
 		"VM_KERNEL_ARGS=ipv6.disable=1 tests/vm/vm.sh --seconds 1800 'LAB_SLOW=8 tests/net/join/test_ipv4_mesh.sh'"
 }
@@ -38,15 +44,15 @@ arm64() {
 	local model=build/arm64/tests/bpf/test_model sandbox=build/arm64/tests/unit/cmd/test_monitor_sandbox
 	step 'arm64: cross-compile, with warnings as errors' \
 		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe} $model $sandbox || return
-	step 'arm64: all BPF programs against the model, the seccomp filter, and two nodes' tests/vm/vm.sh --arch arm64 --seconds 2400 \
+	step 'arm64: all BPF programs against the model, the seccomp filter, and two nodes' env VM_CARDS=virtio-net-pci tests/vm/vm.sh --arch arm64 --seconds 2400 \
 		"uname -srm; SEEDS=5 $model && $sandbox && OUT=build/arm64 LAB_SLOW=16 tests/vm/test_mesh.sh"
 }
 
 case ${1-all} in
-all) debian13; arm64 ;;
-debian13 | arm64) "$1" ;;
+all) cards; debian13; arm64 ;;
+cards | debian13 | arm64) "$1" ;;
 *)
-	echo "test-platforms: got '$1', expected debian13 or arm64" >&2
+	echo "test-platforms: got '$1', expected cards, debian13 or arm64" >&2
 	exit 2
 	;;
 esac

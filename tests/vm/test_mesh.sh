@@ -1,20 +1,22 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Two nodes over the kernel's own WireGuard, on Debian's own kernel in an emulated machine (vm.sh): a service on both, a
-# failover, and all daemons killed under load.
+# failover, and all daemons killed under load. The edge has a virtio card.
 # Places: 2: the emulated machine has two processors
 # Limit: 1220 s: an emulated machine beside other tests
 # Long: an emulated kernel
 if [ -z "${VM_BOOT-}" ]; then
-	exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
+	VM_CARDS=virtio-net-pci exec tests/vm/vm.sh --seconds "${SECONDS_MAX:-1200}" "OUT=${OUT:-build/std} LAB_SLOW=8 tests/vm/test_mesh.sh"
 fi
-. tests/net/net.sh
+# shellcheck source=tests/vm/cards.sh
+. tests/vm/cards.sh
 
 VIP=198.51.100
 lab_up
 lab_region fra
 for n in fra-1 fra-2; do lab_node $n fra; done
 lab_client c fra
+card_plug 1 || lab_die 'no virtio card: set VM_CARDS=virtio-net-pci'
 lab_mesh
 for n in fra-1 fra-2; do
 	lab_dns $n $n 5353 "$(lab_addr4 $n)"
@@ -69,5 +71,9 @@ ok 'both nodes answer' eval 'is "$(who_answers)" "fra-1 fra-2"'
 ok '  over TCP, too' eval 'is "$(who_answers +tcp)" "fra-1 fra-2"'
 ok "the application on the other node sees the client's address" sees_client
 ok 'its DNS server is killed: the other one answers' fails_over
+ok 'the virtio card has native XDP' xdp_is eth0 native
+ok '  and a file crosses it intact, over IPv4 and IPv6' eval 'mirror_add && transfers'
+ok '  its MTU is raised: the machine receives large frames' eval 'card_mtu 9000 && receives 8000'
+ok '  its MTU is lowered: XDP returns' eval 'card_mtu 1500 && soon xdp_is eth0 native && soon sees_client'
 ok 'both daemons of both nodes are killed: no question lost' killed
 tap_end

@@ -19,6 +19,7 @@
 # --seconds   all boots together, 600 unless said. 124: not done by then. 125: the machine did not come up, or fell over.
 # VM_CPUS (2), VM_MB (3072): the machine's size. VM_CACHE (build/vm): the folder for downloads.
 # VM_KERNEL_ARGS: more words for the kernel's command line.
+# VM_CARDS: up to nine of QEMU's network cards. Each has a cable to a virtio card of the same machine; see cards.sh.
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -92,6 +93,20 @@ else
 	emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1)
 	options=console=ttyAMA0
 fi
+
+# Each cable is a bridge in a network namespace that ends with the emulator. TAP devices pass merged packets, as a hypervisor does.
+cable=0 cables=''
+for card in ${VM_CARDS-}; do
+	cable=$((cable + 1)) side=0
+	cables+="ip link add cable$cable up type bridge mcast_snooping 0;"
+	for model in "$card" virtio-net-pci; do
+		side=$((side + 1))
+		tap=tap$cable$side
+		cables+="ip tuntap add $tap mode tap vnet_hdr; ip link set $tap mtu 9000 master cable$cable up;"
+		emulator+=(-netdev "tap,id=$tap,ifname=$tap,script=no,downscript=no" -device "$model,netdev=$tap,mac=52:54:00:00:0$cable:0$side,romfile=")
+	done
+done
+[ -z "$cables" ] || emulator=(unshare -n sh -ec "$cables"' exec "$@"' sh "${emulator[@]}")
 
 boot() { # SECONDS: until the machine is down
 	local disks="file=$run/disk,format=raw,if=virtio,cache=unsafe"

@@ -23,6 +23,7 @@ struct keeper {
 	struct keeper_wanted want;
 	struct {
 		bool scan;		   /* list the links again */
+		bool cards;		   /* choose the XDP modes again */
 		bool update;		   /* do not wait for the tick */
 		bool addrs, routes, rules; /* these have changed in the kernel */
 		bool own_routes; /* the kernel may have dropped the copies of a default route */
@@ -41,18 +42,26 @@ struct keeper_host {
 	size_t told_next;
 	int addrs_err;	      /* of the last reading of the addresses */
 	uint32_t older_ticks; /* since our programs replaced those without dp_young */
+	bool has_syn_limit;   /* a service has syn_pps */
 	bool is_fresh;	      /* no maps of an earlier run */
 };
 
 /* interfaces.c */
 int keeper_if_scan(struct keeper *k); /* dump all links: attach what is new, forget what is gone */
 void keeper_if_event(const struct nl_link *l, struct keeper *k);
-void keeper_if_follow_xdp(struct keeper *k); /* generic XDP comes and goes with syn_pps */
+void keeper_if_follow_xdp(struct keeper *k); /* follows due.cards */
 void keeper_if_verify(struct keeper *k);
 /* Our programs in place of another ABI's, everywhere; false: not on all yet. */
 bool keeper_if_switch(struct keeper *k);
 /* First failure among interfaces that are configured by their exact names. */
 int keeper_if_first_failure(struct keeper *k, struct err *e);
+
+/* cards.c */
+/* Sets i->card and i->choice, and turns off the offloads that the choice names. */
+int keeper_card_prepare(struct keeper *k, struct keeper_if *i, struct err *e);
+const char *keeper_xdp_why(const struct keeper_if *i); /* for an interface with an XDP role */
+void keeper_cards_report(const struct keeper *k);
+int keeper_cards_restore(struct keeper *k);
 
 /* read.c */
 void keeper_host_adopt(struct keeper *k);

@@ -214,8 +214,17 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	static const char *const xdp_text[] = {"auto", "native", "generic", "off"};
 	struct err e = {};
 	char buf[40];
-	int rc = dp_attach(k->dp, i->name, i->roles, k->cfg.xdp, &i->xdp, &e);
+	int rc = keeper_card_prepare(k, i, &e);
+	bool wants_xdp = i->choice.plan.native || i->choice.plan.generic;
 
+	if (i->choice.interrupts_link && !i->failed)
+		keeper_log(
+			"warn", "xdp_resets_link",
+			"if=%s text=\"changing the XDP mode may interrupt the link for seconds\"",
+			i->name);
+	if (rc == 0)
+		rc = dp_attach(k->dp, i->name, i->roles, i->choice.plan, &i->xdp_refusal, &e);
+	i->xdp = i->roles & DP_ROLES_XDP ? dp_xdp_own_mode(k->dp, i->ifindex) : DP_XDP_OFF;
 	if (rc < 0) {
 		/* Gone again before we came: its event is on the way. */
 		if (rc != i->failed && rc != -ENODEV) {
@@ -237,19 +246,32 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	i->is_blocked = false;
 	i->fault = KEEPER_IF_WELL;
 	i->attached = i->roles;
-	i->is_xdp_taken = (i->roles & DP_ROLES_XDP) && k->cfg.xdp == DP_XDP_AUTO &&
-			  i->xdp == DP_XDP_OFF && dp_is_xdp_taken(k->dp, i->ifindex);
+	i->is_xdp_taken = wants_xdp && dp_is_xdp_taken(k->dp, i->ifindex);
+	k->due.cards |= i->choice.cause != KEEPER_XDP_NO_ROLE;
 	k->due.update = true;
 	keeper_log("info", "attached", "if=%s ifindex=%d roles=%s xdp=%s", i->name, i->ifindex,
 		   roles_text(i->roles, buf), xdp_text[i->xdp]);
-	if (k->cfg.xdp == DP_XDP_OFF || i->xdp != DP_XDP_OFF)
-		return;
-	if ((i->roles & (DP_ROLE_PUBLIC | DP_ROLE_SITE)) ||
-	    ((i->roles & DP_ROLE_MESH) && k->cfg.is_fabric))
-		keeper_log("warn", "xdp_unavailable",
-			   "if=%s text=\"%sTC forwards the packets instead of XDP\"", i->name,
-			   i->is_xdp_taken ? "another XDP program is attached; "
-					   : "the driver has no native XDP; ");
+	if (i->xdp == DP_XDP_OFF && (wants_xdp || i->choice.cause > KEEPER_XDP_CONFIGURED))
+		keeper_log(wants_xdp ? "warn" : "info", "xdp_unavailable",
+			   "if=%s text=\"%s; TC forwards the packets instead of XDP\"", i->name,
+			   keeper_xdp_why(i));
+}
+
+/* Attaches again where the choice of XDP has changed. False: the facts could not be read. */
+static bool choose_again(struct keeper *k)
+{
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		struct keeper_if *i = &k->facts.ifs[n];
+		struct dp_xdp_plan was = i->choice.plan;
+
+		if (i->attached != i->roles)
+			continue;
+		if (keeper_card_prepare(k, i, NULL))
+			return false;
+		if (was.native != i->choice.plan.native || was.generic != i->choice.plan.generic)
+			attach(k, i);
+	}
+	return true;
 }
 
 void keeper_if_event(const struct nl_link *l, struct keeper *k)
@@ -305,6 +327,9 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 	i->is_guest_bridge = is_unlisted;
 	i->roles = roles;
 	i->is_seen = true;
+	/* A parent cannot change its XDP mode once a VLAN on it has a program. */
+	if (roles & ~i->attached & DP_ROLE_PUBLIC)
+		(void)choose_again(k);
 	if (!roles)
 		*i = k->facts.ifs[--k->facts.if_count];
 	else if (i->attached != roles)
@@ -341,12 +366,11 @@ int keeper_if_scan(struct keeper *k)
 
 void keeper_if_follow_xdp(struct keeper *k)
 {
-	if (k->cfg.xdp != DP_XDP_AUTO || !dp_follow_syn_policies(k->dp))
+	if (!k->due.cards)
 		return;
-	for (size_t n = 0; n < k->facts.if_count; n++)
-		if ((k->facts.ifs[n].roles & DP_ROLE_PUBLIC) &&
-		    k->facts.ifs[n].xdp != DP_XDP_NATIVE)
-			attach(k, &k->facts.ifs[n]);
+	k->due.cards = !choose_again(k);
+	keeper_cards_report(k);
+	keeper_want(&k->facts, &k->want);
 }
 
 void keeper_if_verify(struct keeper *k)

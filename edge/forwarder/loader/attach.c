@@ -146,11 +146,10 @@ static void drop_filters(int ifindex)
 
 /* ---- the face */
 
-int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_xdp want,
-	      enum dp_xdp *ret_xdp, struct err *e)
+int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, struct dp_xdp_plan plan,
+	      int *ret_refusal, struct err *e)
 {
 	int ifindex = (int)if_nametoindex(ifname);
-	enum dp_xdp xdp = DP_XDP_OFF;
 	struct undo undo = {};
 	int rc = 0;
 
@@ -164,10 +163,8 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 			       "public only with transport = fabric, and a public interface cannot "
 			       "have the bridge role",
 			       ifname);
-	if (d->is_waiting) {
-		*ret_xdp = dp_is_xdp_taken(d, ifindex) ? DP_XDP_OFF : dp_xdp_mode(ifindex);
+	if (d->is_waiting)
 		return 0;
-	}
 	for (size_t i = 0; i < TC_HOOKS; i++)
 		undo.old_prog_fd[i] = -1;
 	if (!d->kernel.has_tcx)
@@ -176,7 +173,7 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 		if (is_for(&tc_hooks[i], roles))
 			rc = hook_attach(d, ifindex, ifname, &tc_hooks[i], &undo, e);
 	if (rc == 0 && (roles & DP_ROLES_XDP))
-		rc = dp_xdp_attach(d, ifindex, ifname, roles, want, &xdp, e);
+		rc = dp_xdp_attach(d, ifindex, ifname, roles, plan, ret_refusal, e);
 	if (rc < 0) {
 		undo_hooks(d, ifindex, &undo);
 		if (!d->kernel.has_tcx)
@@ -185,10 +182,7 @@ int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_x
 		drop_filters(ifindex);
 	}
 	undo_done(&undo);
-	if (rc < 0)
-		return rc;
-	*ret_xdp = xdp;
-	return 0;
+	return rc;
 }
 
 bool dp_is_attached(struct dp_loader *d, int ifindex, uint32_t roles, enum dp_xdp xdp)
@@ -209,7 +203,7 @@ bool dp_is_attached(struct dp_loader *d, int ifindex, uint32_t roles, enum dp_xd
 void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 {
 	if (roles & DP_ROLES_XDP)
-		dp_link_remove(d->pin_dir, "xdp", ifindex);
+		dp_xdp_remove(d->pin_dir, ifindex);
 	for (size_t i = TC_HOOKS; i-- > 0;) {
 		uint32_t id =
 			tc_hooks[i].has & roles ? hook_prog_id(d, ifindex, tc_hooks[i].point) : 0;
@@ -223,7 +217,7 @@ void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles)
 
 void dp_forget(struct dp_loader *d, int ifindex)
 {
-	dp_link_remove(d->pin_dir, "xdp", ifindex);
+	dp_xdp_remove(d->pin_dir, ifindex);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_INGRESS);
 	dp_tcx_unlink(d->pin_dir, ifindex, BPF_TC_EGRESS);
 	dp_clsact_forget(d->pin_dir, ifindex);
@@ -266,7 +260,7 @@ int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *
 	for (size_t i = 0; i < host->link_count; i++) {
 		int ifindex = host->link[i].ifindex;
 
-		dp_link_remove(pin_dir, "xdp", ifindex);
+		dp_xdp_remove(pin_dir, ifindex);
 		for (size_t p = 0; p < 2; p++) {
 			enum bpf_tc_attach_point point = p ? BPF_TC_EGRESS : BPF_TC_INGRESS;
 			uint32_t id = dp_clsact_prog_id(ifindex, point, DP_TC_PRIORITY);

@@ -27,7 +27,6 @@ struct dp_loader {
 	struct dp_fds fds;
 	struct dp_beat *beat;
 	struct dp_config cfg;
-	bool needs_xdp;		     /* a service has syn_pps */
 	unsigned int old_abi;	     /* its pins are there too; 0 = none */
 	bool is_waiting;	     /* and its programs stay where they are for now */
 	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
@@ -46,9 +45,9 @@ int dp_load_alone(const struct dp_loader *d, const char *prog, struct bpf_object
 
 /* attach_xdp.c. The program of an interface with these roles, NULL = none. */
 const char *dp_xdp_prog(uint32_t roles, bool is_fabric);
-/* roles: PUBLIC, or MESH, where only a fabric has XDP, and only natively. */
 int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t roles,
-		  enum dp_xdp want, enum dp_xdp *ret_xdp, struct err *e);
+		  struct dp_xdp_plan plan, int *ret_refusal, struct err *e);
+void dp_xdp_remove(const char *pin_dir, int ifindex);
 enum dp_xdp dp_xdp_mode(int ifindex); /* anyone's */
 
 /* clsact.c */

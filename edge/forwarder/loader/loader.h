@@ -8,7 +8,7 @@
  * Lock     PIN_DIR is locked (flock) from dp_open to dp_close: one keeper per PIN_DIR.
  * Upgrade  pins of another ABI: their programs go on, over their maps, while edged fills ours; then dp_switch()
  * Adopt    existing pins whose ABI and sizes match are used as they are: forwarding never stops. XDP is replaced in
- *          place (bpf_link_update), TC filters by REPLACE with one handle and priority.
+ *          place (through PIN_DIR/links/slots-IFINDEX), TC filters by REPLACE with one handle and priority.
  * Errors   -ENODEV no such interface (named) | -EPROTONOSUPPORT pins of another size | -EBUSY locked, or
  *          another program holds the hook | libbpf's errno
  * Needs    CAP_BPF, CAP_NET_ADMIN, CAP_PERFMON
@@ -50,8 +50,12 @@ enum dp_role {
 	DP_ROLE_LOOPBACK = 64, /* TC egress of lo, with has_share; it has no DP_KIND() */
 };
 
-/* Asked for: AUTO is native, else generic, else off (TC decides). In force: never AUTO. */
+/* The mode in force is never AUTO. */
 enum dp_xdp { DP_XDP_AUTO, DP_XDP_NATIVE, DP_XDP_GENERIC, DP_XDP_OFF };
+struct dp_xdp_plan {
+	bool native, generic; /* the modes to try, in this order; one that is attached is kept */
+	bool is_required;     /* a refusal is an error; otherwise TC does the work */
+};
 
 struct dp_loader;
 struct dp_kernel;
@@ -78,9 +82,10 @@ const struct dp_kernel *dp_kernel_of(const struct dp_loader *d);
 /* Kernel ticks per second as the programs count them; 0 if the kernel does not tell. */
 uint32_t dp_clock_hz(void);
 /* Attach all programs that `roles` ask for; again is harmless. On failure what was there before is there again.
- * MESH goes with no other role, or, on a fabric, with PUBLIC and UPLINK; PUBLIC and BRIDGE want the same hook: else -EINVAL. */
-int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, enum dp_xdp want,
-	      enum dp_xdp *ret_xdp, struct err *e);
+ * MESH goes with no other role, or, on a fabric, with PUBLIC and UPLINK; PUBLIC and BRIDGE want the same hook: else -EINVAL.
+ * If the driver is asked for native XDP, *ret_refusal gets its negative errno, or 0. */
+int dp_attach(struct dp_loader *d, const char *ifname, uint32_t roles, struct dp_xdp_plan plan,
+	      int *ret_refusal, struct err *e);
 /* Are all programs of `roles` still there? False after somebody removed a qdisc or a filter. */
 bool dp_is_attached(struct dp_loader *d, int ifindex, uint32_t roles, enum dp_xdp xdp);
 /* Who stands before our TC programs on an interface, and do packets get past him? If not, ours are put first, where the
@@ -123,6 +128,7 @@ void dp_front_drop(struct dp_loader *d, int ifindex);
 void dp_detach(struct dp_loader *d, int ifindex, uint32_t roles);
 /* The interface went away, and the kernel took the filters with it: forget its pins. */
 void dp_forget(struct dp_loader *d, int ifindex);
+enum dp_xdp dp_xdp_own_mode(const struct dp_loader *d, int ifindex);
 /* Is another's XDP program on it? */
 bool dp_is_xdp_taken(struct dp_loader *d, int ifindex);
 int dp_prog_fd(const struct dp_loader *d, const char *name);
@@ -133,8 +139,7 @@ int dp_array_set(struct dp_loader *d, const char *map, uint32_t index, const voi
 int dp_array_get(struct dp_loader *d, const char *map, uint32_t index, void *ret_value);
 /* Nodes as edged has written them, entry 0 unused; they change while one looks. */
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count);
-/* With xdp = auto, only SYN challenges are worth generic XDP, which turns GRO off. True: that need has changed, so attach again. */
-bool dp_follow_syn_policies(struct dp_loader *d);
+bool dp_has_syn_limit(struct dp_loader *d); /* does a service have syn_pps? */
 struct dp_uplink_entry {
 	uint32_t ifindex;
 	struct dp_uplink value;

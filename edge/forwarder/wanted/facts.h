@@ -3,7 +3,7 @@
 #ifndef EDGE_FORWARDER_WANTED_FACTS_H
 #define EDGE_FORWARDER_WANTED_FACTS_H
 
-#include "edge/forwarder/forwarder.h"
+#include "edge/forwarder/wanted/xdp.h"
 #include "edge/os/snapshot.h"
 
 #define KEEPER_TROUBLE_MAX 224
@@ -34,7 +34,11 @@ struct keeper_if {
 	uint32_t mtu;
 	uint32_t roles;	   /* wanted */
 	uint32_t attached; /* in force */
+	struct card card;  /* only with a role that has XDP */
+	struct keeper_xdp_choice choice;
+	uint32_t stuck_offloads; /* ETH_FLAG_* that could not be turned off, as logged */
 	enum dp_xdp xdp;
+	int xdp_refusal;   /* the errno with which the driver refused native XDP */
 	bool is_xdp_taken; /* another's XDP program was there when we came */
 	int failed;	   /* last attach error that was logged, 0 = none */
 	/* Of others before our TC programs: front_watch.c. */

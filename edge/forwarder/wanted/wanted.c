@@ -16,6 +16,13 @@ static struct ip_addr mesh_address(const struct keeper_facts *f, uint8_t family)
 						: (struct ip_addr){};
 }
 
+/* Can XDP pass frames between the two? Many drivers transmit such frames only while they have a native program themselves. */
+static bool can_exchange(const struct keeper_if *link, const struct keeper_if *mesh)
+{
+	return link == mesh || (link->xdp == DP_XDP_NATIVE &&
+				!((link->card.traits | mesh->card.traits) & CARD_NO_REDIRECT));
+}
+
 /* XDP handles tunnels only where every frame it sees is one packet with a finished checksum: natively. */
 static uint32_t fabric_flags(const struct keeper_facts *f, const struct keeper_if *mesh)
 {
@@ -28,13 +35,14 @@ static uint32_t fabric_flags(const struct keeper_facts *f, const struct keeper_i
 	for (size_t i = 0; i < f->if_count; i++) {
 		const struct keeper_if *link = &f->ifs[i];
 
-		if ((link->roles & DP_ROLE_PUBLIC) && link->xdp != DP_XDP_NATIVE)
+		if (can_exchange(link, mesh))
+			continue;
+		if (link->roles & DP_ROLE_PUBLIC)
 			flags &= ~DP_HOST_FABRIC_OUT;
-		/* A driver sends frames of XDP for sure where it has a program of XDP itself. */
-		if ((link->roles & DP_ROLE_UPLINK) && !link->is_extra && link->xdp != DP_XDP_NATIVE)
+		if ((link->roles & DP_ROLE_UPLINK) && !link->is_extra)
 			flags &= ~DP_HOST_FABRIC_REPLY;
 	}
-	return flags;
+	return flags | (mesh->card.traits & CARD_BOND ? DP_HOST_BOND : 0);
 }
 
 static const char *site_fault(const struct keeper_if *site, uint32_t mesh_mtu)
@@ -140,9 +148,12 @@ void keeper_want(const struct keeper_facts *f, struct keeper_wanted *w)
 	*w = (struct keeper_wanted){.host.abi = f->written.abi,
 				    .host.gre_mark = f->written.gre_mark};
 	h->flags = f->loader_flags | (f->written.flags & DP_HOST_ALL_PORTS) | fabric_flags(f, mesh);
-	for (size_t i = 0; i < f->if_count; i++)
+	for (size_t i = 0; i < f->if_count; i++) {
 		if (f->ifs[i].roles & DP_ROLE_PUBLIC)
 			h->flags |= DP_HOST_EDGE;
+		if (f->ifs[i].xdp == DP_XDP_NATIVE && (f->ifs[i].card.traits & CARD_LOSES_META))
+			h->flags |= DP_HOST_NO_META;
+	}
 	if (mesh) {
 		h->mesh_ifindex = (uint32_t)mesh->ifindex;
 		h->mesh_mtu = (uint16_t)(mesh->mtu < UINT16_MAX ? mesh->mtu : UINT16_MAX);

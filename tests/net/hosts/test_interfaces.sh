@@ -92,6 +92,16 @@ more() { [ "$(count "$1")" -ge "$2" ]; }
 ok 'native XDP' in_mode native 1
 ok 'generic XDP' in_mode generic 2
 ok 'no XDP: TC does all' in_mode off 0
+# Some cards mark what arrives on VXLAN's port as a tunnel packet. A veth device keeps that mark from the sender.
+marked_as_tunnel() { # VIP
+	local failed forwarded
+	failed=$(count encap_failed) forwarded=$(count forwarded)
+	lab_in c ip link add vx0 up arp off type vxlan id 1 remote "$1" dstport 53 && lab_addr c vx0 172.23.0.1/24 &&
+		lab_in c bash -c 'for _ in {1..20}; do echo >/dev/udp/172.23.0.2/9; done' && lab_in c ip link del vx0 &&
+		soon more forwarded $((forwarded + 20)) && is "$(count encap_failed)" "$failed"
+}
+ok '... also with a packet that is marked as a tunnel packet' marked_as_tunnel $V4.1
+ok '... over IPv6' marked_as_tunnel $V6:1
 
 # ---- jumbo frames
 jumbo_refused() {
@@ -135,7 +145,7 @@ untouched() {
 on_vlan() {
 	lab_kill fra-1 edgefwd TERM
 	LAB_PUBLIC[fra-1]=$'eth*\npublic = vlan7'
-	again 'xdp = auto' && is "$(mode vlan7)" 2 || return 1
+	again 'xdp = auto' && is "$(mode vlan7)" 0 || return 1
 	lab_in fra-1 ip route replace 203.0.113.0/24 via 172.22.0.1 && lab_in fra-1 ip -6 route replace 2001:db8:d::/64 via fd22::1 || return 1
 	lab_wait 'the way to d' 15 answers d && traffic d $D4 $D6
 }

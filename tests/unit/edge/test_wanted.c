@@ -163,6 +163,36 @@ static void test_want_when_rules_run_out_then_listed_bridges_come_first(void **s
 	assert_int_equal(w.rules_over, 300 - KEEPER_RULES_MAX);
 }
 
+static void test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work(void **state)
+{
+	const uint32_t sends = DP_HOST_FABRIC_OUT | DP_HOST_FABRIC_REPLY;
+	const struct {
+		uint32_t site_traits, public_traits, interfaces, flags;
+	} cases[] = {
+		{0, 0, 2, sends},
+		{CARD_NO_REDIRECT, 0, 2, 0},
+		{0, CARD_NO_REDIRECT, 2, 0},
+		{CARD_NO_REDIRECT, 0, 1, sends},
+		{0, CARD_LOSES_META, 2, sends | DP_HOST_NO_META},
+		{CARD_BOND, 0, 2, sends | DP_HOST_BOND},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct keeper_if ifs[] = {{LINK(2, SITE | EDGE, 1500), .xdp = DP_XDP_NATIVE},
+					  {PUBLIC(3), .xdp = DP_XDP_NATIVE}};
+		struct keeper_facts f = {.cfg = &(struct keeper_config){.site_device = "site0"},
+					 .ifs = ifs,
+					 .if_count = cases[i].interfaces};
+
+		ifs[0].card.traits = cases[i].site_traits;
+		ifs[1].card.traits = cases[i].public_traits;
+		keeper_want(&f, &w);
+		assert_int_equal(w.host.flags & (sends | DP_HOST_NO_META | DP_HOST_BOND),
+				 cases[i].flags);
+	}
+}
+
 static void test_want_when_maps_are_adopted_then_their_mark_stays(void **state)
 {
 	struct keeper_facts f = {
@@ -182,6 +212,7 @@ int main(void)
 		cmocka_unit_test(test_ports_when_ranges_run_out_then_the_nearest_grows),
 		cmocka_unit_test(test_want_for_each_kind_of_machine),
 		cmocka_unit_test(test_want_when_rules_run_out_then_listed_bridges_come_first),
+		cmocka_unit_test(test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work),
 		cmocka_unit_test(test_want_when_maps_are_adopted_then_their_mark_stays),
 	};
 
