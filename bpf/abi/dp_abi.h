@@ -76,7 +76,7 @@ struct dp_svc {
 	__u64 table; /* DP_TABLE(offset, size class), 0 = no table: drop no_backend */
 	__u32 flags; /* DP_SVC_* */
 	__u32 rows; /* rows of the table in force, for readers of dumps; the program derives it from `table` */
-	__u16 port_lo; /* lowest port of the service: backend port = base + (dport - port_lo) */
+	__u16 port_lo; /* lowest port of the service or part */
 	__u8 hash;     /* enum dp_hash_policy */
 	__u8 family;   /* 4 or 6 */
 	__u32 svc_id;  /* 32-bit hash of the service's name, the same for both families */
@@ -254,24 +254,31 @@ struct dp_ctl {
 DP_ASSERT_SIZE(struct dp_ctl, 40);
 #define DP_CTL_FILTER 1u /* there are prefixes of every service in dp_filter */
 
+struct dp_port_rule {
+	__u16 lo, hi; /* ports of the service */
+	__u16 shift;
+	__u16 l4_proto; /* 0 = unused */
+};
+
 /* ---- dp_local (ARRAY): this worker's backends by token slot. Writer edged. */
 struct dp_local {
 	__u8 addr[16]; /* where the application listens; v4-mapped for IPv4 */
 	__u32 svc_idx; /* dp_svc index this backend serves */
 	__u32 ifindex; /* bridge (or lone veth/tap) it is reached through, 0 = a socket of this host */
-	__u16 port;    /* base port, see dp_svc.port_lo */
-	__u16 use_count;   /* 10 bits: the token's second half */
+	__u16 port_shift; /* backend port - service port, modulo 65536, unless a rule has the port */
+	__u16 use_count;  /* 10 bits: the token's second half */
 	__u32 backend_idx; /* this backend's own index in dp_backend, for counters */
 	__u8 live;	   /* 1 = serves; 0 = slot is free or resting */
 	__u8 range_count;
 	__u8 tcp_ranges;
-	__u8 pad;
+	__u8 has_rules;
 	__u32 health_id; /* changes whenever the backend fails or recovers; see dp_pulse */
-	/* The backend's first port of each range of the service: those of TCP, then those of UDP, each in ascending order. */
+	/* The backend's first port of each range of the service: those of TCP, then those of UDP. */
 	__u16 range_lo[DP_RANGES_MAX];
-	__u16 range_hi[DP_RANGES_MAX]; /* their last ports, for edgefwd */
+	__u16 range_hi[DP_RANGES_MAX]; /* their last ports */
+	struct dp_port_rule rule[DP_RANGES_MAX];
 };
-DP_ASSERT_SIZE(struct dp_local, 104);
+DP_ASSERT_SIZE(struct dp_local, 232);
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))

@@ -209,7 +209,7 @@ static __always_inline void dp_trace_flows(struct dp_trace *t, const struct dp_p
 		return;
 	t->steps |= DP_TRACE_LOCAL;
 	dp_addr_copy(t->local_addr, l->addr);
-	t->local_port = l->port;
+	t->local_port = bpf_ntohs(dp_backend_port(p, l));
 	t->local_idx = l->backend_idx;
 	t->local_ifindex = l->ifindex;
 	t->local_live = l->live;

@@ -32,13 +32,24 @@ static __always_inline void dp_rev_key(const struct dp_pkt *p, const struct dp_l
 		dp_container_share_key(k);
 }
 
-/* The backend's port for this packet: ranges keep their distance from the lowest port. */
+/* Work: none. */
+__noinline __u32 dp_rule_shift(const struct dp_local *l, __u32 l4_proto, __u32 port)
+{
+	if (!l)
+		return 0;
+	for (__u32 i = 0; i < DP_RANGES_MAX; i++)
+		if (l->rule[i].l4_proto == l4_proto && l->rule[i].lo <= port &&
+		    port <= l->rule[i].hi)
+			return l->rule[i].shift;
+	return l->port_shift;
+}
+
 static __always_inline __be16 dp_backend_port(const struct dp_pkt *p, const struct dp_local *l)
 {
-	struct dp_svc *svc = dp_svc_get(l->svc_idx);
-	__u32 base = svc ? svc->port_lo : bpf_ntohs(p->dport_be);
+	__u32 shift = l->has_rules ? dp_rule_shift(l, p->l4_proto, bpf_ntohs(p->dport_be))
+				   : l->port_shift;
 
-	return bpf_htons((__u16)(l->port + bpf_ntohs(p->dport_be) - base));
+	return bpf_htons((__u16)(bpf_ntohs(p->dport_be) + shift));
 }
 
 static __always_inline int dp_rev_is_of(const struct dp_flow_rev *r, const struct dp_pkt *p)

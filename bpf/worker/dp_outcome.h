@@ -27,17 +27,16 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 {
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_local *l = dp_local_get(slot);
-	__u32 range = 0;
+	__u32 range = 0, port = bpf_ntohs((__be16)port_be);
 
 	if (!pulse || !l || sign >= DP_SIGNS)
 		return 0;
-	for (__u32 i = 1; i < DP_RANGES_MAX && i < l->range_count; i++) {
-		if (i < l->tcp_ranges && l4_proto != IPPROTO_TCP)
-			continue;
-		if ((i >= l->tcp_ranges && l4_proto == IPPROTO_TCP) ||
-		    l->range_lo[i] > bpf_ntohs((__be16)port_be))
+	for (__u32 i = 0; i < DP_RANGES_MAX && i < l->range_count; i++) {
+		if ((i < l->tcp_ranges) == (l4_proto == IPPROTO_TCP) && l->range_lo[i] <= port &&
+		    port <= l->range_hi[i]) {
+			range = i;
 			break;
-		range = i;
+		}
 	}
 	pulse->signs[range % DP_RANGES_MAX][sign]++;
 	return 0;

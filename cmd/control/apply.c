@@ -2,7 +2,7 @@
 /* apply, export: declared things (cmd/rpc/items.h), all of them in one request.
  *
  * apply      {text, is_done, digest: of the changes, changes: [{verb: "add" | "set" | "rm", what: "service dns",
- *             lines: ["+ KEY = VALUE", "- KEY = VALUE"]}], faults: [{item: its index (nil = all), text}]}
+ *             lines: ["+ KEY = VALUE", "- KEY = VALUE"], warning: if a port moves}], faults: [{item: its index (nil = all), text}]}
  *             with faults nothing is done
  * export     {items: [[METHOD, params]], from_files: backends of this node that are left out: services.d has them}
  */
@@ -86,6 +86,9 @@ static void put_change(struct apply *x, const struct agent_change_one *c)
 	put_lines(x, c->was, c->is, '-', &lines);
 	put_lines(x, c->is, c->was, '+', &lines);
 	ctl_end(&x->changes, &lines);
+	if (c->warning.code)
+		ctl_key_text(&x->changes, &m, "warning", c->warning.text);
+	x->digest = hash_add(x->digest, c->warning.text, strlen(c->warning.text));
 	ctl_end(&x->changes, &m);
 }
 

@@ -31,17 +31,26 @@ static int service_add(struct agent *agent, const struct ctl_args *a, const stru
 	return rc;
 }
 
+static int edit_service(const void *args, struct model_service *s, struct err *e)
+{
+	return ctl_args_service_set(args, s, e);
+}
+
 static int service_set(struct agent *agent, const struct ctl_args *a, const struct done *d,
 		       struct err *e)
 {
 	const char *policy[MODEL_POLICIES_MAX];
-	int rc = ctl_args_policy(a, e);
+	struct agent_service_edit edit = {a->name, edit_service, a, !strcmp(a->verb, "force")};
+	int rc = ctl_args_service_set(a, NULL, e);
 
 	if (rc)
 		return rc;
 	for (size_t i = 0; i < a->policy.count; i++)
 		policy[i] = a->policy.text[i];
-	agent_service_set(agent, a->name, policy, a->policy.count, d->cb, d->arg);
+	if (a->has & CTL_SERVICE_LISTS)
+		agent_service_edit(agent, &edit, d->cb, d->arg);
+	else
+		agent_service_set(agent, a->name, policy, a->policy.count, d->cb, d->arg);
 	return 0;
 }
 
@@ -97,8 +106,17 @@ static int backend_rm(struct agent *agent, const struct ctl_args *a, const struc
 static int backend_set(struct agent *agent, const struct ctl_args *a, const struct done *d,
 		       struct err *e)
 {
-	(void)e;
-	agent_backend_weight(agent, a->spec, (uint32_t)a->weight, d->cb, d->arg);
+	struct agent_backend_edit edit = {.spec = a->spec,
+					  .weight = (uint16_t)a->weight,
+					  .is_portless = a->service_ports,
+					  .is_forced = !strcmp(a->verb, "force")};
+	struct model_check check;
+
+	if (ctl_args_backend_set(a, &check, e))
+		return -EINVAL;
+	if (a->has & CTL_BIT(check))
+		edit.check = &check;
+	agent_backend_edit(agent, &edit, d->cb, d->arg);
 	return 0;
 }
 

@@ -140,6 +140,8 @@ void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_
 		      struct ctl_block *m);
 /* The index of "[NODE/]SERVICE/ADDR:PORT" in the view, or SIZE_MAX. */
 size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
+/* Appends the port to "[NODE/]SERVICE/ADDR" if exactly one backend fits. */
+void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX]);
 /* "NODE/SERVICE/ADDR:PORT" */
 const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx,
 			     char buf[CTL_SPEC_MAX]);

@@ -30,16 +30,17 @@ static void put_vips(const struct model_service *s, uint8_t family, struct ctl_o
 	ctl_end(o, &list);
 }
 
-static void put_ports(const struct model_service *s, struct ctl_out *o, struct ctl_block *m)
+static void put_ports(const struct model_port *port, size_t count, bool is_map, struct ctl_out *o,
+		      struct ctl_block *m)
 {
 	struct ctl_block list;
 	char text[24];
 
-	ctl_key(o, m, "ports");
+	ctl_key(o, m, is_map ? "port_map" : "ports");
 	ctl_array(o, &list);
-	for (size_t i = 0; i < s->port_count; i++) {
+	for (const struct model_port *p = port; p < port + count; p++) {
 		ctl_item(&list);
-		ctl_text(o, model_port_text(&s->port[i], text));
+		ctl_text(o, is_map ? model_mapping_text(p, text) : model_port_text(p, text));
 	}
 	ctl_end(o, &list);
 }
@@ -180,7 +181,9 @@ void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_ou
 	ctl_map(o, &one);
 	ctl_key_text(o, &one, "name", s->name);
 	put_vips(s, 0, o, &one);
-	put_ports(s, o, &one);
+	put_ports(s->port, s->port_count, false, o, &one);
+	put_ports(s->port, s->port_count, true, o, &one);
+	ctl_put_edges(s, o, &one);
 	ctl_key_text(o, &one, "hash", ctl_hash_text(s->hash));
 	put_policy(s, o, &one);
 	ctl_key_bool(o, &one, "is_shadowed", is_shadowed(l, service_idx));
@@ -285,7 +288,13 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	struct model_health h = {0};
 	struct ctl_block m;
 	char tied_to[17] = "";
+	size_t entry = first_entry(l, b->backend.service);
+	struct model_ports ports = {0};
 
+	/* A summary lacks the mapping of a container's labels. */
+	if (l->use[idx].is_known && !(n->is_summary && b->backend.is_portless))
+		ports = model_backend_ports(&b->backend,
+					    &v->service[l->v.routes->entry[entry].service_idx]);
 	if (!agent_health(l->cfg->agent, idx, &h))
 		h = (struct model_health){0};
 	ctl_map(o, &m);
@@ -295,6 +304,8 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "service", b->backend.service);
 	ctl_key_text(o, &m, "addr", ip_port_text(&b->backend.addr, b->backend.port, addr));
 	put_part(o, &m, "ports", b->backend.ports);
+	put_ports(ports.port, ports.count, true, o, &m);
+	ctl_key_bool(o, &m, "is_portless", b->backend.is_portless);
 	ctl_key_uint(o, &m, "weight", b->backend.weight);
 	ctl_key_uint(o, &m, "share_pct", b->share_pct ? b->share_pct : 100);
 	if (l->quic_id[idx])
@@ -480,7 +491,7 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 	ctl_key_text(o, &m, "service", s->name);
 	ctl_key_text(o, &m, "region", l->v.view->region);
 	put_vips(s, 0, o, &m);
-	put_ports(s, o, &m);
+	put_ports(s->port, s->port_count, false, o, &m);
 	ctl_put_service_outcomes(l, s->name, o, &m);
 	ctl_key(o, &m, "families");
 	ctl_array(o, &list);

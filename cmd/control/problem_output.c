@@ -31,7 +31,7 @@ static bool enters_at(const struct model_service *s, const struct route_node *n,
 		const struct ip_addr *vip = &s->vip[i];
 
 		if (model_is_placeholder(vip))
-			vip = model_share_addr(&n->node.share, vip);
+			vip = model_share_addr(&n->node, s, vip);
 		else if (n->node.vips.is_told && !model_prefixes_have(&n->node.vips, vip))
 			continue;
 		if (vip && (!addr || ip_equal(vip, addr)))

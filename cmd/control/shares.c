@@ -21,7 +21,7 @@ void ctl_put_shared_addresses(const struct route_view *v, const struct model_ser
 	ctl_array(o, &list);
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
 		for (size_t i = 0; i < s->vip_count; i++) {
-			const struct ip_addr *addr = model_share_addr(&n->node.share, &s->vip[i]);
+			const struct ip_addr *addr = model_share_addr(&n->node, s, &s->vip[i]);
 
 			if (!addr)
 				continue;
@@ -33,6 +33,19 @@ void ctl_put_shared_addresses(const struct route_view *v, const struct model_ser
 				ctl_key_text(o, &one, "behind", ip_text(&n->node.wg_addr, text));
 			ctl_end(o, &one);
 		}
+	}
+	ctl_end(o, &list);
+}
+
+void ctl_put_edges(const struct model_service *s, struct ctl_out *o, struct ctl_block *m)
+{
+	struct ctl_block list;
+
+	ctl_key(o, m, "edges");
+	ctl_array(o, &list);
+	for (size_t i = 0; i < s->edge_count; i++) {
+		ctl_item(&list);
+		ctl_text(o, s->edge[i]);
 	}
 	ctl_end(o, &list);
 }
@@ -66,8 +79,14 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 	bool is_shared = false, has_dead = false;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		const struct ip_addr *addr = model_share_addr(&n->node.share, vip);
+		const struct ip_addr *addr = model_share_addr(&n->node, s, vip);
 
+		if (s->edge_count && route_node_ignores_edges(n))
+			problem_add(l, PROBLEM_SHARE_UNSUPPORTED,
+				    PROBLEM_OF(.service = s->name, .node = n->node.name),
+				    "service %s is limited to some edges, but node %s runs an "
+				    "older release that ignores the limit",
+				    s->name, n->node.name);
 		if (!addr)
 			continue;
 		is_shared |= n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
@@ -78,8 +97,9 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 		return;
 	problem_add(l, PROBLEM_NO_SHARED_ADDRESS,
 		    PROBLEM_OF(.service = s->name, .has_no_hop = has_dead),
-		    "service %s has the vip %s, but no running edge shares an IPv%d address",
-		    s->name, model_vip_text(vip, ip), ip_is_v4(vip) ? 4 : 6);
+		    "service %s has the vip %s, but no running edge%s shares an IPv%d address",
+		    s->name, model_vip_text(vip, ip), s->edge_count ? " that it is limited to" : "",
+		    ip_is_v4(vip) ? 4 : 6);
 }
 
 static void find_of_backend(const struct route_view *v, size_t idx, struct problem_list *l)

@@ -114,6 +114,31 @@ size_t ctl_find_backend(const struct ctl_look *l, const char *spec)
 	return SIZE_MAX;
 }
 
+void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX])
+{
+	const char *addr = strrchr(spec, '/');
+	size_t len = strlen(spec), count = 0;
+	struct model_backend b;
+	struct agent_view v;
+
+	if (!addr || model_backend_addr_parse(addr + 1, &b) || !b.is_portless)
+		return;
+	agent_look(agent, &v);
+	for (size_t i = 0; i < v.view->backend_count; i++) {
+		const struct route_backend *one = &v.view->backend[i];
+		char buf[CTL_SPEC_MAX];
+		const char *has = ctl_backend_spec(v.view, i, buf);
+
+		if (addr == strchr(spec, '/') &&
+		    !node_id_cmp(&v.view->node[one->node_idx].id, &v.view->self))
+			has += strcspn(has, "/") + 1;
+		if (!strncmp(has, spec, len) && has[len] == ':' && !count++)
+			b.port = one->backend.port;
+	}
+	if (count == 1)
+		snprintf(spec + len, CTL_SPEC_MAX - len, ":%u", b.port);
+}
+
 int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		     struct err *e)
 {

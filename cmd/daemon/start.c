@@ -83,11 +83,12 @@ static void open_box(struct daemon *d)
 		edged_log("warn", "no_blackbox", "why=\"%s\"", e.text);
 }
 
-/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown. */
+/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown, weight. */
 #define GUARDED_KINDS                                                                              \
 	(1ull << (RECORD_KIND_REMOVAL - 64) | 1ull << (MODEL_KIND_SERVICE - 64) |                  \
 	 1ull << (MODEL_KIND_OVERRIDE - 64) | 1ull << (MODEL_KIND_FILTER - 64) |                   \
-	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64))
+	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64) |                       \
+	 1ull << (MODEL_KIND_WEIGHT - 64))
 
 static void guard(struct daemon *d, struct gossip_config *g)
 {
@@ -140,6 +141,7 @@ static int open_core(struct daemon *d, struct err *e)
 static void copy_shares(const struct conf *c, struct model_node *self)
 {
 	self->knows_shares = true;
+	self->knows_edges = true;
 	for (size_t i = 0; i < c->share_count; i++) {
 		self->share.addr[self->share.addr_count++] = c->share[i];
 		self->share.wg_port = c->mesh_fabric ? 0 : c->wg_endpoint_port;

@@ -34,6 +34,8 @@ static void show_changes(const msgpack_object *r)
 				sign = signs[k].sign;
 		ectl_line("%c %s", sign, ectl_text(c, "what", text));
 		ectl_lines(c, "lines", "    ");
+		if (ectl_text(c, "warning", text)[0])
+			ectl_line("    warning: %s", text);
 	}
 }
 

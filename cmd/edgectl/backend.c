@@ -193,6 +193,22 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 	return CTL_REFUSED;
 }
 
+struct set_options {
+	bool is_portless;
+};
+
+static int check_set(struct ectl_line *l, struct err *e)
+{
+	const struct set_options *o = l->options;
+	struct model_check check;
+
+	if (o->is_portless) {
+		l->args.service_ports = 1;
+		l->args.has |= CTL_BIT(service_ports);
+	}
+	return ctl_args_backend_set(&l->args, &check, e);
+}
+
 void ectl_fill_author(struct ctl_args *a)
 {
 	const char *sudo = getenv("SUDO_USER");
@@ -272,6 +288,9 @@ static void show_one(const msgpack_object *r)
 	ectl_line("use       %s", ectl_text(b, "use", text));
 	ectl_line("flows     %s", ectl_flows(b, text));
 	ectl_line("ports     %s", ectl_text(b, "ports", text)[0] ? text : "all");
+	if (ectl_count(b, "port_map"))
+		ectl_line("mapping   %s%s", ectl_join(b, "port_map", text),
+			  ectl_bool(b, "is_portless") ? " (follows the service's ports)" : "");
 	ectl_line("quic id   %s", quic_id(b, text));
 }
 
@@ -281,7 +300,7 @@ static void show_one(const msgpack_object *r)
 	}
 #define BACKEND_HELP                                                                               \
 	"BACKEND is SERVICE ADDR:PORT or SERVICE/ADDR:PORT for a backend of this node, or "        \
-	"NODE/SERVICE/ADDR:PORT as backend list prints it."
+	"NODE/SERVICE/ADDR:PORT as backend list prints it. The port is optional."
 #define OWN(field) ECTL_OWN(struct add_options, field)
 
 const struct ectl_command ectl_backend_commands[] = {
@@ -289,8 +308,9 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .verb = "add",
 	 .method = "backend.add",
 	 .help = "Add a backend on this node: the address and port of your application.",
-	 .details = BACKEND_HELP "\n\nIf the service has several ports, PORT corresponds to the "
-				 "lowest one, and the others keep their offset from it.",
+	 .details = BACKEND_HELP "\n\nWithout PORT, the backend gets the service's ports as the "
+				 "service maps them. Otherwise PORT corresponds to the service's "
+				 "lowest port, and the others keep their offset from it.",
 	 .example = "edgectl backend add dns 10.0.0.5:5353 --check dns:name=www.example.com\n"
 		    "edgectl backend add web 10.0.0.5:8080 --check http:path=/health,interval=2s",
 	 .positional = {BACKEND},
@@ -354,12 +374,19 @@ const struct ectl_command ectl_backend_commands[] = {
 	{.noun = "backend",
 	 .verb = "set",
 	 .method = "backend.set",
-	 .help = "Change the weight of a backend of this node. Open flows are not moved.",
-	 .details = BACKEND_HELP,
+	 .help = "Change a backend in place. Open flows are not moved.",
+	 .details = BACKEND_HELP "\n\nOnly the weight can be set from another node.",
 	 .example = "edgectl backend set dns 10.0.0.5:5353 --weight 50",
 	 .positional = {BACKEND},
-	 .option = {{"weight", "N", "relative share of new flows, 1 to 1000", ECTL_PARAM(weight),
-		     .is_required = true}},
+	 .option = {{"weight", "N", "relative share of new flows, 1 to 1000", ECTL_PARAM(weight)},
+		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
+		    {"service-ports", NULL,
+		     "follow the service's ports, like a backend that was added without a port",
+		     ECTL_OWN(struct set_options, is_portless)},
+		    ECTL_FORCE},
+	 .options_bytes = sizeof(struct set_options),
+	 .check = check_set,
+	 .run = ectl_move_ports,
 	 .show = ectl_show_text},
 	{.noun = "backend",
 	 .verb = "drain",

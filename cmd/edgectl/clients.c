@@ -50,21 +50,22 @@ static void add_target(struct tally *t, struct target target)
 	t->target[t->target_count++] = target;
 }
 
-/* A backend's port stands for the lowest port of its sub-range, or else of the service. */
-static void add_backend(struct tally *t, const json_t *backend, struct model_port port,
-			uint16_t lowest_port)
+static void add_backend(struct tally *t, const json_t *backend)
 {
-	struct ip_port_range part = {lowest_port, UINT16_MAX};
-	struct target target = {.port = port};
-	uint16_t base;
+	struct target target;
+	const json_t *one;
+	uint16_t ignored;
+	size_t i;
 
-	(void)ip_parse_port_range(ctl_text_of(backend, "ports"), &part); /* most have none */
-	if (ip_parse_addr_port(ctl_text_of(backend, "addr"), &target.addr, &base) ||
-	    port.ports.hi < part.lo || port.ports.lo > part.hi)
+	if (ip_parse_addr_port(ctl_text_of(backend, "addr"), &target.addr, &ignored))
 		return;
-	target.port.ports.lo = (uint16_t)(base + MAX(port.ports.lo, part.lo) - part.lo);
-	target.port.ports.hi = (uint16_t)(base + MIN(port.ports.hi, part.hi) - part.lo);
-	add_target(t, target);
+	json_array_foreach(json_object_get(backend, "port_map"), i, one)
+	{
+		if (ctl_port_parse(json_string_value(one) ?: "", &target.port))
+			continue;
+		target.port.ports = model_port_target(&target.port);
+		add_target(t, target);
+	}
 }
 
 /* `shown` is the result of service.show. */
@@ -72,7 +73,6 @@ static void find_targets(struct tally *t, const json_t *shown)
 {
 	const json_t *service = json_array_get(json_object_get(shown, "services"), 0), *one;
 	struct model_port port[MODEL_PORTS_MAX];
-	uint16_t lowest_port = UINT16_MAX;
 	size_t count = 0, i;
 
 	json_array_foreach(json_object_get(service, "ports"), i, one)
@@ -80,7 +80,6 @@ static void find_targets(struct tally *t, const json_t *shown)
 		if (count == MODEL_PORTS_MAX ||
 		    ctl_port_parse(json_string_value(one) ?: "", &port[count]))
 			continue;
-		lowest_port = MIN(lowest_port, port[count].ports.lo);
 		count++;
 	}
 	for (size_t k = 0; k < count; k++) {
@@ -96,11 +95,11 @@ static void find_targets(struct tally *t, const json_t *shown)
 			if (!ip_parse(ctl_text_of(one, "address"), &target.addr))
 				add_target(t, target);
 		}
-		json_array_foreach(json_object_get(shown, "backends"), i, one)
-		{
-			if (json_is_true(json_object_get(one, "is_local")))
-				add_backend(t, one, port[k], lowest_port);
-		}
+	}
+	json_array_foreach(json_object_get(shown, "backends"), i, one)
+	{
+		if (json_is_true(json_object_get(one, "is_local")))
+			add_backend(t, one);
 	}
 }
 

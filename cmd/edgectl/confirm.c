@@ -136,3 +136,24 @@ int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ec
 		return refuse(e);
 	return ectl_ask_once(l, c, ret_exit, e);
 }
+
+int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		    struct err *e)
+{
+	int rc = ectl_ask_once(l, c, ret_exit, e);
+	struct ectl_line forced = *l;
+
+	if (rc != CTL_REFUSED || e->code != -EXDEV)
+		return rc;
+	ectl_error_line("edgectl: warning: %s", e->text);
+	if (!l->is_forced && !ectl_is_typed(l)) {
+		(void)err_set(e, -EXDEV,
+			      "nothing is changed, because a backend's port would move; --force "
+			      "makes the change");
+		return CTL_REFUSED;
+	}
+	if (!l->is_forced && !ectl_says_yes("Continue?"))
+		return refuse(e);
+	(void)ctl_args_set(&forced.args, CTL_A_verb, "force", "--force", NULL); /* it fits */
+	return ectl_ask_once(&forced, c, ret_exit, e);
+}

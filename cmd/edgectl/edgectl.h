@@ -224,6 +224,9 @@ int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *r
 	      struct err *e);
 int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 			struct err *e);
+/* For a change that may move a backend's port. A person is asked, and a script needs --force. */
+int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		    struct err *e);
 #define ECTL_FORCE                                                                                 \
 	{                                                                                          \
 		"force", NULL, "do not ask for confirmation", ECTL_COMMON(is_forced)               \

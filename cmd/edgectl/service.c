@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/model/share.h"
 
 static const char *regions(const msgpack_object *s, char buf[ECTL_TEXT_MAX])
 {
@@ -55,6 +56,22 @@ static void show_list(const msgpack_object *r)
 		puts("no services");
 }
 
+/* The service's mapping, and that of each backend which has another. */
+static void show_ports(const msgpack_object *r, const msgpack_object *s)
+{
+	char own[ECTL_TEXT_MAX], other[ECTL_TEXT_MAX], spec[ECTL_TEXT_MAX];
+
+	ectl_line("ports     %s",
+		  ectl_join(s, ectl_has(s, "port_map") ? "port_map" : "ports", own));
+	for (size_t i = 0; i < ectl_count(r, "backends"); i++) {
+		const msgpack_object *b = ectl_at(r, "backends", i);
+
+		if (ectl_join(b, "port_map", other)[0] && strcmp(own, other) != 0 &&
+		    (strchr(own, ':') || strchr(other, ':')))
+			ectl_line("          %s on %s", other, ectl_text(b, "spec", spec));
+	}
+}
+
 static void show_one(const msgpack_object *r)
 {
 	const msgpack_object *s = ectl_at(r, "services", 0);
@@ -72,7 +89,9 @@ static void show_one(const msgpack_object *r)
 		ectl_line("          %s on %s", ectl_text(at, "address", text),
 			  ectl_text(at, "node", node));
 	}
-	ectl_line("ports     %s", ectl_join(s, "ports", text));
+	if (ectl_count(s, "edges"))
+		ectl_line("edges     %s", ectl_join(s, "edges", text));
+	show_ports(r, s);
 	ectl_line("policies  %s", ectl_policy(s, text));
 	ectl_line("usable    %llu of %llu, by region: %s",
 		  (unsigned long long)ectl_uint(s, "usable"),
@@ -91,21 +110,18 @@ static void show_one(const msgpack_object *r)
 
 static int check_set(struct ectl_line *l, struct err *e)
 {
-	return ctl_args_policy(&l->args, e);
+	return ctl_args_service_set(&l->args, NULL, e);
 }
 
 static int check_add(struct ectl_line *l, struct err *e)
 {
-	struct ctl_texts *policy = &l->args.policy;
 	struct model_service s;
 
-	if (l->is_forced && policy->count == MODEL_POLICIES_MAX)
-		return err_set(e, -EINVAL, "service add: --force: there are too many policies");
-	if (l->is_forced) {
-		snprintf(policy->text[policy->count++], CTL_TEXT_BYTES, "host_ports=take");
-		l->args.has |= CTL_BIT(policy);
-	}
-	return ctl_args_service(&l->args, &s, e);
+	if (ctl_args_service(&l->args, &s, e))
+		return -EINVAL;
+	if (!l->is_forced || !model_service_is_shared(&s))
+		return 0;
+	return ctl_args_set(&l->args, CTL_A_policy, "host_ports=take", "--policy", e);
 }
 
 /* packaging/edgectl.completion reads the first word of each indented line. */
@@ -129,8 +145,11 @@ const struct ectl_command ectl_service_commands[] = {
 		     "addresses that edges share",
 		     ECTL_PARAM(vips), .is_required = true, .is_repeatable = true},
 		    {"port", "PROTO/PORT",
-		     "udp/53, tcp/80, 80/tcp, or a range such as udp/5000-5999", ECTL_PARAM(ports),
-		     .is_required = true, .is_repeatable = true},
+		     "udp/53, tcp/80, 80/tcp, or a range such as udp/5000-5999; tcp/80:8080 maps "
+		     "port 80 to the backends' port 8080",
+		     ECTL_PARAM(ports), .is_required = true, .is_repeatable = true},
+		    {"edge", "NODE", "use only this edge's shared addresses (default: all)",
+		     ECTL_PARAM(edges), .is_repeatable = true},
 		    {"policy", "KEY=VALUE", "a policy; edgectl service set --help lists them",
 		     ECTL_PARAM(policy), .is_repeatable = true},
 		    {"force", NULL, "take ports of shared addresses even where the host listens",
@@ -140,12 +159,25 @@ const struct ectl_command ectl_service_commands[] = {
 	{.noun = "service",
 	 .verb = "set",
 	 .method = "service.set",
-	 .help = "Change policies of a service. To change its VIPs or ports, use apply.",
+	 .help = "Change the VIPs, ports, edges or policies of a service.",
 	 .details = policy_help,
-	 .example = "edgectl service set dns source_pps=1000 slow_start=30s",
+	 .example = "edgectl service set dns source_pps=1000 slow_start=30s\n"
+		    "edgectl service set web --add-port tcp/443:8443",
 	 .positional = {{"NAME", ECTL_PARAM(name)},
-			{"KEY=VALUE", ECTL_PARAM(policy), .is_repeatable = true}},
+			{"KEY=VALUE", ECTL_PARAM(policy), .is_repeatable = true,
+			 .is_optional = true}},
+	 .option = {{"vip", "ADDRESS", "replace all VIPs", ECTL_PARAM(vips), .is_repeatable = true},
+		    {"port", "PROTO/PORT", "replace all ports", ECTL_PARAM(ports),
+		     .is_repeatable = true},
+		    {"add-port", "PROTO/PORT", "add a port, or change its mapping",
+		     ECTL_PARAM(add_ports), .is_repeatable = true},
+		    {"rm-port", "PROTO/PORT", "remove a port", ECTL_PARAM(rm_ports),
+		     .is_repeatable = true},
+		    {"edge", "NODE", "use only this edge's shared addresses; all lifts the limit",
+		     ECTL_PARAM(edges), .is_repeatable = true},
+		    ECTL_FORCE},
 	 .check = check_set,
+	 .run = ectl_move_ports,
 	 .show = ectl_show_text},
 	{.noun = "service",
 	 .verb = "show",

@@ -162,8 +162,9 @@ static void begin_backend(struct read *r, const char *name, const char *addr)
 	model_check_default(MODEL_CHECK_NONE, &b->check);
 	if (model_name_check(name))
 		wrong(r, "backend", name, WANT_NAME);
-	else if (ip_parse_addr_port(addr, &b->addr, &b->port))
-		wrong(r, "backend", addr, "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6");
+	else if (model_backend_addr_parse(addr, b))
+		wrong(r, "backend", addr,
+		      "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; the port is optional");
 	else if (!ip_is_unicast(&b->addr))
 		wrong(r, "backend", addr, "an address that other hosts can reach");
 	else
@@ -280,8 +281,10 @@ static void each(struct read *r, const struct files_item *it)
 			add_filter(r, it->key, word);
 		else if (it->key[0] == 'v')
 			add_vip(r, word);
-		else
+		else if (it->key[0] == 'p')
 			add_port(r, word);
+		else if (model_service_add_edge(&r->now.service, word))
+			wrong(r, "edge", word, "at most 8 names of nodes");
 	}
 }
 
@@ -301,7 +304,7 @@ static void service_key(struct read *r, const struct files_item *it)
 	const char *name;
 	struct err e = {0};
 
-	if (!strcmp(it->key, "vip") || !strcmp(it->key, "port")) {
+	if (!strcmp(it->key, "vip") || !strcmp(it->key, "port") || !strcmp(it->key, "edge")) {
 		each(r, it);
 		return;
 	}
@@ -314,7 +317,7 @@ static void service_key(struct read *r, const struct files_item *it)
 		return;
 	}
 	wrong(r, "key", it->key,
-	      "vip, port or a policy such as hash or pps (see edgectl service set --help)");
+	      "vip, port, edge or a policy such as hash or pps (see edgectl service set --help)");
 }
 
 static void set_watch(struct read *r, const struct files_item *it, const char *prefix)

@@ -307,6 +307,11 @@ void inventory_event(struct inventory *inv, const struct listed_event *event)
 
 /* ---- polling */
 
+static uint16_t first_port(const struct container_entry *en)
+{
+	return en->port ? en->port : en->port_map.pair[0].to;
+}
+
 /* Returns true if the report changes. */
 static bool look_for_ports(struct known *k, uint64_t now_ms)
 {
@@ -321,7 +326,7 @@ static bool look_for_ports(struct known *k, uint64_t now_ms)
 		missing &= ~k->listening[i];
 		if (!missing || !en->service[0] || (k->listening[i] && k->is_overdue))
 			continue;
-		found = listening_on(k->details.pid, en->port, missing);
+		found = listening_on(k->details.pid, first_port(en), missing);
 		k->listening[i] |= found;
 		is_changed |= found != 0;
 		is_waiting |= found != missing;
@@ -381,8 +386,8 @@ static void set_readiness(const struct known *k, size_t i, struct container_entr
 	    (k->is_overdue && en->check.kind != MODEL_CHECK_NONE))
 		return;
 	en->is_waiting = true;
-	if (en->port)
-		snprintf(port, sizeof(port), "port %u", en->port);
+	if (first_port(en))
+		snprintf(port, sizeof(port), "port %u", first_port(en));
 	if (k->is_overdue)
 		snprintf(en->problem, sizeof(en->problem),
 			 "it does not listen on %s for service %s, or only on a loopback address",

@@ -157,6 +157,26 @@ static int read_check(const char *label, const char *value, struct model_check *
 	return 0;
 }
 
+/* "80:8080,443:8443" */
+static int read_port_map(const char *value, struct model_port_map *map)
+{
+	char copy[MODEL_PORTS_MAX * sizeof("65535:65535,")], *rest = copy;
+
+	if (snprintf(copy, sizeof(copy), "%s", value) >= (int)sizeof(copy))
+		return -EINVAL;
+	for (struct model_port_pair *p = map->pair; rest && p < map->pair + MODEL_PORTS_MAX; p++) {
+		char *to = strsep(&rest, ","), *from = strsep(&to, ":");
+
+		if (!to || ip_parse_port(from + strspn(from, " "), &p->from) ||
+		    ip_parse_port(to, &p->to))
+			return -EINVAL;
+		for (const struct model_port_pair *other = map->pair; other < p; other++)
+			if (other->from == p->from)
+				return -EINVAL;
+	}
+	return rest ? -EINVAL : 0;
+}
+
 static int read_value(enum key key, const char *label, const char *value, struct labels *l,
 		      size_t i, struct err *e)
 {
@@ -165,8 +185,10 @@ static int read_value(enum key key, const char *label, const char *value, struct
 
 	switch (key) {
 	case PORT:
-		if (ip_parse_port(value, &en->port))
-			return refuse(label, value, "one port from 1 to 65535", e);
+		if (ip_parse_port(value, &en->port) && read_port_map(value, &en->port_map))
+			return refuse(label, value,
+				      "one port from 1 to 65535, or pairs such as 80:8080,443:8443",
+				      e);
 		break;
 	case PORTS:
 		if (ip_parse_port_range(value, &en->ports))

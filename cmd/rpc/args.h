@@ -10,7 +10,7 @@
 #include <msgpack.h>
 #include <sys/types.h>
 
-#include "edge/model/model.h"
+#include "edge/model/ports.h"
 
 #define CTL_METHOD_MAX 32
 #define CTL_REASONS_MAX MODEL_PORTS_MAX /* named in one capture */
@@ -34,6 +34,10 @@
 	X(policy, TEXTS, MODEL_POLICIES_MAX)                                                       \
 	X(vips, TEXTS, MODEL_VIPS_MAX)                                                             \
 	X(ports, TEXTS, MODEL_PORTS_MAX)                                                           \
+	X(add_ports, TEXTS, MODEL_PORTS_MAX)                                                       \
+	X(rm_ports, TEXTS, MODEL_PORTS_MAX)                                                        \
+	X(edges, TEXTS, MODEL_EDGES_MAX)                                                           \
+	X(service_ports, NUMBER, 1)                                                                \
 	X(proto, TEXT, 8)                                                                          \
 	X(src, TEXT, 80)                                                                           \
 	X(dst, TEXT, 80)                                                                           \
@@ -77,9 +81,9 @@ struct ctl_args {
 	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
 	char author[MODEL_NAME_MAX], reason[64];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
-	uint64_t weight, every, count, seconds, after, load, prune, any_container;
+	uint64_t weight, every, count, seconds, after, load, prune, any_container, service_ports;
 	struct ctl_value items;
-	struct ctl_texts policy, vips, ports, reasons, kill;
+	struct ctl_texts policy, vips, ports, add_ports, rm_ports, edges, reasons, kill;
 };
 
 struct ctl_signature {
@@ -119,11 +123,16 @@ int ctl_args_watch(struct ctl_args *a, const char *kind, const char *value, cons
 /* What the arguments mean (args_model.c). */
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e);
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e);
-/* Only whether each policy is one by itself: what they are to change is the daemon's. */
-int ctl_args_policy(const struct ctl_args *a, struct err *e);
+/* The parameters of service.set other than policies. */
+#define CTL_SERVICE_LISTS                                                                          \
+	(CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(add_ports) | CTL_BIT(rm_ports) | CTL_BIT(edges))
+/* Applies service.set to *s. If s is NULL, only checks the syntax. */
+int ctl_args_service_set(const struct ctl_args *a, struct model_service *s, struct err *e);
+/* Checks backend.set. Writes *ret_check if a check is given. */
+int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e);
 /* Verb too if there is one; "*" is every service. */
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e);
-/* "udp/53", "tcp/5000-5999" or "80/tcp"; and back, 24 bytes. */
+/* "udp/53", "tcp/5000-5999", "80/tcp", "tcp/80:8080" or "80:8080/tcp". */
 int ctl_port_parse(const char *text, struct model_port *ret_port);
 const char *ctl_hash_text(uint8_t hash);
 

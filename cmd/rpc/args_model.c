@@ -40,18 +40,21 @@ int ctl_port_parse(const char *text, struct model_port *ret_port)
 	size_t first_len = strcspn(text, "/");
 	const char *second = text + first_len + (text[first_len] != 0);
 	struct model_port p = {.l4_proto = find_proto(text, first_len)};
-	const char *range = second;
-	char first[24];
+	size_t len = p.l4_proto ? strlen(second) : first_len;
+	char range[24], *to = range;
 
-	if (!p.l4_proto) {
-		p.l4_proto = find_proto(second, strlen(second));
-		if (!p.l4_proto || first_len >= sizeof(first))
-			return -EINVAL;
-		snprintf(first, sizeof(first), "%.*s", (int)first_len, text);
-		range = first;
-	}
-	if (ip_parse_port_range(range, &p.ports) || p.ports.hi - p.ports.lo >= MODEL_RANGE_MAX)
+	if (len >= sizeof(range))
 		return -EINVAL;
+	snprintf(range, sizeof(range), "%.*s", (int)len, p.l4_proto ? second : text);
+	if (!p.l4_proto)
+		p.l4_proto = find_proto(second, strlen(second));
+	if (!p.l4_proto || ip_parse_port_range(strsep(&to, ":"), &p.ports) ||
+	    p.ports.hi - p.ports.lo >= MODEL_RANGE_MAX)
+		return -EINVAL;
+	if (to && (ip_parse_port(to, &p.to) || p.to + p.ports.hi - p.ports.lo > UINT16_MAX))
+		return -EINVAL;
+	if (p.to == p.ports.lo)
+		p.to = 0;
 	*ret_port = p;
 	return 0;
 }
@@ -67,22 +70,73 @@ static int read_name(const char *method, const char *param, const char *text,
 	return 0;
 }
 
-static int set_policies(const struct ctl_args *a, const char *method, struct model_service *s,
+#define WANT_PORT                                                                                  \
+	"udp/PORT, tcp/PORT, or a range of up to 16384 ports such as udp/5000-5999, or a mapping " \
+	"such as tcp/80:8080"
+
+/* Each list that is given replaces the service's. */
+static int fill_service(const struct ctl_args *a, const char *method, struct model_service *s,
 			struct err *e)
 {
 	struct err why;
 
+	for (size_t i = 0; i < a->vips.count; s->vip_count = ++i)
+		if (model_vip_parse(a->vips.text[i], &s->vip[i]))
+			return bad(e, method, "--vip", a->vips.text[i],
+				   "an IPv4 or IPv6 address, shared or shared6");
+	for (size_t i = 0; i < a->ports.count; s->port_count = ++i)
+		if (ctl_port_parse(a->ports.text[i], &s->port[i]))
+			return bad(e, method, "--port", a->ports.text[i], WANT_PORT);
+	if (a->edges.count)
+		s->edge_count = 0;
+	for (size_t i = 0; i < a->edges.count; i++)
+		if (model_service_add_edge(s, a->edges.text[i]))
+			return bad(e, method, "--edge", a->edges.text[i], "a node's name, or all");
 	for (size_t i = 0; i < a->policy.count; i++)
 		if (model_policy_set(s, a->policy.text[i], &why))
 			return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
 	return 0;
 }
 
-int ctl_args_policy(const struct ctl_args *a, struct err *e)
+/* Adding a port that the service has replaces its mapping. */
+static int edit_port(const char *text, bool is_added, struct model_service *s, struct err *e)
 {
-	struct model_service s = {0};
+	const char *option = is_added ? "--add-port" : "--rm-port";
+	struct model_port p;
+	size_t at = 0;
 
-	return set_policies(a, "service set", &s, e);
+	if (ctl_port_parse(text, &p))
+		return bad(e, "service set", option, text, WANT_PORT);
+	if (!s)
+		return 0;
+	while (at < s->port_count && (s->port[at].l4_proto != p.l4_proto ||
+				      memcmp(&s->port[at].ports, &p.ports, sizeof(p.ports)) != 0))
+		at++;
+	if (at == (is_added ? MODEL_PORTS_MAX : s->port_count))
+		return bad(e, "service set", option, text,
+			   is_added ? "at most 16 ports or ranges"
+				    : "a port or whole range of the service");
+	if (is_added) {
+		s->port_count += at == s->port_count;
+		s->port[at] = p;
+	} else {
+		memmove(&s->port[at], &s->port[at + 1], (--s->port_count - at) * sizeof(p));
+	}
+	return 0;
+}
+
+int ctl_args_service_set(const struct ctl_args *a, struct model_service *s, struct err *e)
+{
+	struct model_service unused = {0};
+	int rc = fill_service(a, "service set", s ? s : &unused, e);
+
+	if (!(a->has & (CTL_SERVICE_LISTS | CTL_BIT(policy))))
+		return err_set(e, -EINVAL, "an option or the argument KEY=VALUE is missing");
+	for (size_t i = 0; i < a->rm_ports.count && !rc; i++)
+		rc = edit_port(a->rm_ports.text[i], false, s, e);
+	for (size_t i = 0; i < a->add_ports.count && !rc; i++)
+		rc = edit_port(a->add_ports.text[i], true, s, e);
+	return rc;
 }
 
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e)
@@ -96,16 +150,7 @@ int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service
 	if (a->vips.count == 0 || a->ports.count == 0)
 		return err_set(e, -EINVAL, "%s: %s: at least one is required", method,
 			       a->vips.count ? "--port" : "--vip");
-	for (size_t i = 0; i < a->vips.count; i++)
-		if (model_vip_parse(a->vips.text[i], &s.vip[s.vip_count++]))
-			return bad(e, method, "--vip", a->vips.text[i],
-				   "an IPv4 or IPv6 address, shared or shared6");
-	for (size_t i = 0; i < a->ports.count; i++)
-		if (ctl_port_parse(a->ports.text[i], &s.port[s.port_count++]))
-			return bad(e, method, "--port", a->ports.text[i],
-				   "udp/PORT, tcp/PORT, or a range of up to 16384 ports such as "
-				   "udp/5000-5999");
-	if (set_policies(a, method, &s, e))
+	if (fill_service(a, method, &s, e))
 		return -EINVAL;
 	if (model_policy_check(&s, &why))
 		return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
@@ -121,9 +166,9 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 
 	if (read_name(method, "service", a->service, b.service, e))
 		return -EINVAL;
-	if (ip_parse_addr_port(a->addr, &b.addr, &b.port))
+	if (model_backend_addr_parse(a->addr, &b))
 		return bad(e, method, "address", a->addr,
-			   "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6");
+			   "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; the port is optional");
 	if (!ip_is_unicast(&b.addr))
 		return bad(e, method, "address", a->addr,
 			   "an address that other hosts can reach, not a loopback, wildcard or "
@@ -148,6 +193,13 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 	b.is_any_container = a->has & CTL_BIT(any_container);
 	*ret_backend = b;
 	return 0;
+}
+
+int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e)
+{
+	if (!(a->has & (CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(service_ports))))
+		return err_set(e, -EINVAL, "--check, --service-ports or --weight is required");
+	return a->has & CTL_BIT(check) ? model_check_parse(a->check, ret_check, e) : 0;
 }
 
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e)

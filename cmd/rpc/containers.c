@@ -9,7 +9,7 @@
 #include "edge/model/fields.h"
 
 #define REPORT_FIELDS 4
-#define ENTRY_FIELDS 16
+#define ENTRY_FIELDS 17
 
 static void pack_text(msgpack_packer *pk, const char *text)
 {
@@ -41,6 +41,7 @@ static void pack_entry(msgpack_packer *pk, const struct container_entry *en)
 	msgpack_pack_bin_with_body(pk, en->addr[0].b, sizeof(en->addr[0].b));
 	msgpack_pack_bin_with_body(pk, en->addr[1].b, sizeof(en->addr[1].b));
 	msgpack_pack_uint16(pk, en->port);
+	model_port_map_pack(pk, &en->port_map);
 	msgpack_pack_uint16(pk, en->weight);
 	msgpack_pack_uint16(pk, en->ports.lo);
 	msgpack_pack_uint16(pk, en->ports.hi);
@@ -95,7 +96,7 @@ static int read_entry(struct mp_reader *r, struct container_entry *en)
 	    mp_read_bool(r, &en->is_waiting) || mp_read_text(r, en->service, sizeof(en->service)) ||
 	    mp_read_bytes(r, en->addr[0].b, sizeof(en->addr[0].b)) ||
 	    mp_read_bytes(r, en->addr[1].b, sizeof(en->addr[1].b)) ||
-	    model_read_u16(r, UINT16_MAX, &en->port) ||
+	    model_read_u16(r, UINT16_MAX, &en->port) || model_port_map_read(r, &en->port_map) ||
 	    model_read_u16(r, MODEL_WEIGHT_MAX, &en->weight) ||
 	    model_read_u16(r, UINT16_MAX, &en->ports.lo) ||
 	    model_read_u16(r, UINT16_MAX, &en->ports.hi) || mp_read_text(r, check, sizeof(check)) ||

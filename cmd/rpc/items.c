@@ -38,6 +38,9 @@ static void of_service(const struct model_declared *d, struct ctl_args *a)
 			put(&a->vips, l.value);
 		} else if (!strcmp(l.key, "port")) {
 			put(&a->ports, l.value);
+		} else if (!strcmp(l.key, "edge")) {
+			put(&a->edges, l.value);
+			a->has |= CTL_BIT(edges);
 		} else {
 			snprintf(text, sizeof(text), "%s=%.60s", l.key, l.value);
 			put(&a->policy, text);
@@ -53,7 +56,8 @@ static void of_backend(const struct model_declared *d, struct ctl_args *a)
 
 	a->has = CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(weight) | CTL_BIT(check);
 	memcpy(a->service, b->service, sizeof(b->service));
-	snprintf(a->addr, sizeof(a->addr), "%s", ip_port_text(&b->addr, b->port, addr));
+	snprintf(a->addr, sizeof(a->addr), "%s",
+		 model_backend_addr_text(&b->addr, b->is_portless ? 0 : b->port, addr));
 	a->weight = b->weight;
 	model_check_text(&b->check, a->check);
 	if (b->ports.lo) {

@@ -138,6 +138,23 @@ void agent_service_rm(struct agent *a, const char *name, agent_cb cb, void *arg)
 /* policy: "pps=1000" ..., model_policy_set(); all of them or none. */
 void agent_service_set(struct agent *a, const char *name, const char *const *policy, size_t count,
 		       agent_cb cb, void *arg);
+/* The next two refuse a change that moves a backend's port with -EXDEV, unless it is forced. */
+struct agent_service_edit {
+	const char *name;
+	int (*edit_cb)(const void *arg, struct model_service *s, struct err *e);
+	const void *arg;
+	bool is_forced;
+};
+void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, agent_cb cb,
+			void *arg);
+struct agent_backend_edit { /* what is zero stays; only the weight can be set from another node */
+	const char *spec;
+	uint16_t weight;
+	const struct model_check *check;
+	bool is_portless, is_forced;
+};
+void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
+			void *arg);
 /* A prefix that is on the list already gets this verb and reason. */
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg);
 void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefix *prefix,
@@ -145,8 +162,6 @@ void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefi
 void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb cb, void *arg);
 /* spec: "SERVICE/ADDR:PORT" of this node, or "NODE/SERVICE/ADDR:PORT" */
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg);
-void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, agent_cb cb,
-			  void *arg);
 struct agent_order {
 	const char *author, *reason; /* may be NULL */
 	uint64_t seconds;	     /* it stands, 0 = until taken back */
@@ -166,6 +181,7 @@ struct agent_change_one {
 	uint8_t *
 		was_value; /* the record of `was`, with its unknown fields: a rollback restores it */
 	size_t was_len;
+	struct err warning; /* -EXDEV: a backend's port moves */
 };
 struct agent_changes {
 	struct agent_change_one
@@ -175,7 +191,8 @@ struct agent_changes {
 	const struct agent_apply *apply;
 };
 struct agent_apply {
-	const struct model_declared *want; /* borrowed until all is over; no name twice */
+	/* Borrowed until all is over; no name twice. Portless backends get their names here. */
+	struct model_declared *want;
 	size_t count;
 	bool is_pruning; /* what is there and not wanted goes: of services, filters and this node's backends */
 	/* By index: the files of services.d that declare them, backends alone. is_pruning is about those of such files then. NULL:

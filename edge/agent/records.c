@@ -39,6 +39,12 @@ static void on_override(struct agent *a, const struct applied *done)
 	agent_backend_order_changed(a, done->key);
 }
 
+static void on_weight(struct agent *a, const struct applied *done)
+{
+	(void)done;
+	a->ops->are_weights_obeyed = false;
+}
+
 static void on_removal(struct agent *a, const struct applied *done)
 {
 	(void)done;
@@ -68,7 +74,7 @@ static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
-	[MODEL_KIND_CLAIM] = on_segment,
+	[MODEL_KIND_CLAIM] = on_segment,     [MODEL_KIND_WEIGHT] = on_weight,
 };
 
 /* A failure without an operator waiting shows in store_get_status(). */

@@ -71,6 +71,33 @@ static int read_container(struct mp_reader *r, void *ret_container)
 	return 0;
 }
 
+void model_port_map_pack(msgpack_packer *pk, const struct model_port_map *m)
+{
+	size_t count = 0;
+
+	while (count < MODEL_PORTS_MAX && m->pair[count].from)
+		count++;
+	msgpack_pack_array(pk, 2 * count);
+	for (size_t i = 0; i < count; i++) {
+		msgpack_pack_uint16(pk, m->pair[i].from);
+		msgpack_pack_uint16(pk, m->pair[i].to);
+	}
+}
+
+int model_port_map_read(struct mp_reader *r, void *map)
+{
+	struct model_port_map *m = map;
+	size_t count;
+
+	if (mp_read_array(r, 2 * (size_t)MODEL_PORTS_MAX, &count) || count % 2)
+		return -EBADMSG;
+	for (struct model_port_pair *p = m->pair; p < m->pair + count / 2; p++)
+		if (model_read_u16(r, UINT16_MAX, &p->from) ||
+		    model_read_u16(r, UINT16_MAX, &p->to) || !p->from || !p->to)
+			return -EBADMSG;
+	return 0;
+}
+
 int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
@@ -80,7 +107,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + (b->container.engine != 0) +
-				 b->is_any_container + 2u * (b->container_id != 0));
+				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
+				 2u * (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -90,6 +118,12 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_uint(&p, "l", b->ports.lo);
 		model_pack_key_uint(&p, "h", b->ports.hi);
 	}
+	if (b->is_portless) {
+		model_pack_text(&p, "m");
+		model_port_map_pack(&p.pk, &b->port_map);
+	}
+	if (b->weight_order)
+		model_pack_key_uint(&p, "wo", b->weight_order);
 	if (b->quic_id)
 		model_pack_key_uint(&p, "q", b->quic_id);
 	if (b->watch[0])
@@ -121,6 +155,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_UINT("t", b.token, TOKEN_MAX, MODEL_REQUIRED),
 		MODEL_UINT("l", b.ports.lo, UINT16_MAX),
 		MODEL_UINT("h", b.ports.hi, UINT16_MAX),
+		MODEL_OTHER("m", b.port_map, model_port_map_read, .seen = &b.is_portless),
+		MODEL_UINT("wo", b.weight_order, UINT32_MAX),
 		MODEL_UINT("q", b.quic_id, UINT32_MAX),
 		MODEL_FREE_TEXT("o", b.watch),
 		MODEL_BOOL("d", b.is_draining),
@@ -270,6 +306,33 @@ int model_countdown_decode(const uint8_t *buf, size_t len, struct model_countdow
 	if (model_decode(buf, len, fields))
 		return -EBADMSG;
 	*ret_countdown = c;
+	return 0;
+}
+
+int model_weight_order_encode(const struct model_weight_order *o, uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	model_pack_begin(&p, buf, cap, 3);
+	model_pack_key_uint(&p, "i", o->id);
+	model_pack_key_uint(&p, "t", o->token);
+	model_pack_key_uint(&p, "w", o->weight);
+	return model_pack_end(&p);
+}
+
+int model_weight_order_decode(const uint8_t *buf, size_t len, struct model_weight_order *ret_order)
+{
+	struct model_weight_order o = {0};
+	const struct model_field fields[] = {
+		MODEL_UINT("i", o.id, UINT32_MAX, MODEL_REQUIRED),
+		MODEL_UINT("t", o.token, TOKEN_MAX, MODEL_REQUIRED),
+		MODEL_UINT("w", o.weight, MODEL_WEIGHT_MAX),
+		{0},
+	};
+
+	if (model_decode(buf, len, fields) || !o.weight)
+		return -EBADMSG;
+	*ret_order = o;
 	return 0;
 }
 

@@ -21,7 +21,8 @@ struct container_entry {
 	uint8_t stop_count;		  /* of the stop signals that it has received; wraps */
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none */
-	uint16_t port;		/* 0 = the lowest port that it serves */
+	uint16_t port;		/* 0 = it is portless */
+	struct model_port_map port_map;
 	uint16_t weight;
 	struct ip_port_range ports;
 	struct model_check check;

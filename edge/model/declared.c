@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/model/declared.h"
 
-#include <netinet/in.h>
 #include <string.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/model/ports.h"
 #include "edge/model/share.h"
 
 const char *model_declared_name(const struct model_declared *d, char buf[MODEL_DECLARED_NAME_MAX])
@@ -17,7 +17,7 @@ const char *model_declared_name(const struct model_declared *d, char buf[MODEL_D
 		break;
 	case MODEL_KIND_BACKEND:
 		snprintf(buf, MODEL_DECLARED_NAME_MAX, "backend %s %s", d->backend.service,
-			 ip_port_text(&d->backend.addr, d->backend.port, ip));
+			 model_backend_addr_text(&d->backend.addr, d->backend.port, ip));
 		break;
 	default:
 		snprintf(buf, MODEL_DECLARED_NAME_MAX, "filter %s %s",
@@ -34,19 +34,17 @@ static bool set(struct model_line *l, const char *key, const char *value)
 	return true;
 }
 
-static bool set_range(struct model_line *l, const char *key, const char *proto,
-		      const struct ip_port_range *r)
+static bool set_range(struct model_line *l, const char *key, const struct ip_port_range *r)
 {
 	snprintf(l->key, sizeof(l->key), "%s", key);
-	snprintf(l->value, sizeof(l->value), r->lo == r->hi ? "%s%u" : "%s%u-%u", proto, r->lo,
-		 r->hi);
+	snprintf(l->value, sizeof(l->value), r->lo == r->hi ? "%u" : "%u-%u", r->lo, r->hi);
 	return true;
 }
 
-/* Addresses, ports, policies. */
+/* Addresses, ports, edges, policies. */
 static bool next_of_service(const struct model_service *s, size_t *cursor, struct model_line *l)
 {
-	size_t first = s->vip_count + s->port_count, at = *cursor;
+	size_t edges = s->vip_count + s->port_count, first = edges + s->edge_count, at = *cursor;
 	struct model_policy_item item;
 	char text[IP_TEXT_MAX];
 
@@ -54,12 +52,13 @@ static bool next_of_service(const struct model_service *s, size_t *cursor, struc
 		++*cursor;
 		return set(l, "vip", model_vip_text(&s->vip[at], text));
 	}
-	if (at < first) {
-		const struct model_port *p = &s->port[at - s->vip_count];
-
+	if (at < edges) {
 		++*cursor;
-		return set_range(l, "port", p->l4_proto == IPPROTO_TCP ? "tcp/" : "udp/",
-				 &p->ports);
+		return set(l, "port", model_mapping_text(&s->port[at - s->vip_count], text));
+	}
+	if (at < first) {
+		++*cursor;
+		return set(l, "edge", s->edge[at - edges]);
 	}
 	at -= first;
 	while (model_policy_next(s, &at, &item)) {
@@ -80,7 +79,7 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 		switch ((*cursor)++) {
 		case 0:
 			if (b->ports.lo)
-				return set_range(l, "ports", "", &b->ports);
+				return set_range(l, "ports", &b->ports);
 			break;
 		case 1:
 			snprintf(text, sizeof(text), "%u", b->weight);
@@ -99,6 +98,10 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 		case 5:
 			if (b->is_any_container)
 				return set(l, "any_container", "yes");
+			break;
+		case 6: /* a file says this by leaving the port out */
+			if (b->is_portless && b->port)
+				return set(l, "service_ports", "yes");
 			break;
 		default:
 			return false;

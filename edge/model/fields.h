@@ -96,6 +96,8 @@ void model_pack_key_uint(struct model_packer *p, const char *key, uint64_t value
 
 int model_node_rules(const struct model_node *n); /* 0 | -EBADMSG */
 int model_backend_rules(const struct model_backend *b);
+void model_port_map_pack(msgpack_packer *pk, const struct model_port_map *m);
+int model_port_map_read(struct mp_reader *r, void *map); /* into a zeroed struct model_port_map */
 
 /* edge/model/prefixes.c */
 int model_prefix_rules(const struct ip_prefix *p);	      /* 0 | -EBADMSG */

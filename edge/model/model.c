@@ -11,6 +11,7 @@
 #define NODE_EDGE 1u
 #define NODE_WORKER 2u
 #define NODE_FORWARDER 4u
+#define NODE_KNOWS_EDGES 32u
 #define NODE_SEGMENT 64u
 #define NODE_KNOWS_SHARES 128u
 
@@ -83,6 +84,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 			    (n->is_edge ? NODE_EDGE : 0) | (n->is_worker ? NODE_WORKER : 0) |
 				    (n->has_forwarder ? NODE_FORWARDER : 0) |
 				    (n->has_segment ? NODE_SEGMENT : 0) |
+				    (n->knows_edges ? NODE_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? NODE_KNOWS_SHARES : 0));
 	model_pack_key_free_text(&p, "v", n->version, sizeof(n->version));
 	if (has_second)
@@ -139,6 +141,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 	n.is_worker = flags & NODE_WORKER;
 	n.has_forwarder = flags & NODE_FORWARDER;
 	n.has_segment = flags & NODE_SEGMENT;
+	n.knows_edges = flags & NODE_KNOWS_EDGES;
 	n.knows_shares = flags & NODE_KNOWS_SHARES;
 	if (model_node_rules(&n))
 		return -EBADMSG;
@@ -171,7 +174,8 @@ static int port_rules(const struct model_service *s, size_t i)
 	if (p->l4_proto != IPPROTO_TCP && p->l4_proto != IPPROTO_UDP)
 		return -EBADMSG;
 	if (p->ports.lo == 0 || p->ports.hi < p->ports.lo ||
-	    p->ports.hi - p->ports.lo >= MODEL_RANGE_MAX)
+	    p->ports.hi - p->ports.lo >= MODEL_RANGE_MAX ||
+	    p->to + p->ports.hi - p->ports.lo > UINT16_MAX)
 		return -EBADMSG;
 	for (size_t j = 0; j < i; j++)
 		if (s->port[j].l4_proto == p->l4_proto && s->port[j].ports.lo <= p->ports.hi &&
@@ -194,28 +198,47 @@ static int service_rules(const struct model_service *s)
 	for (size_t i = 0; i < s->port_count; i++)
 		if (port_rules(s, i))
 			return -EBADMSG;
+	for (size_t i = 0; i < s->edge_count; i++)
+		if (model_name_check(s->edge[i]))
+			return -EBADMSG;
 	return model_policy_rules(&s->policy);
+}
+
+static void pack_port(struct model_packer *p, const struct model_port *port, uint16_t last)
+{
+	msgpack_pack_array(&p->pk, 3);
+	msgpack_pack_uint8(&p->pk, port->l4_proto);
+	msgpack_pack_uint16(&p->pk, port->ports.lo);
+	msgpack_pack_uint16(&p->pk, last);
 }
 
 int model_service_encode(const struct model_service *s, uint8_t *buf, size_t cap)
 {
 	bool has_policy = !model_policy_is_default(&s->policy);
 	struct model_packer p;
+	size_t mapped = 0;
 
 	if (service_rules(s))
 		return -EBADMSG;
-	model_pack_begin(&p, buf, cap, 5u + has_policy);
+	for (size_t i = 0; i < s->port_count; i++)
+		mapped += s->port[i].to != 0;
+	model_pack_begin(&p, buf, cap, 5u + has_policy + (mapped > 0) + (s->edge_count > 0));
 	model_pack_key_text(&p, "n", s->name);
 	model_pack_key_array(&p, "v", s->vip_count);
 	for (size_t i = 0; i < s->vip_count; i++)
 		model_pack_addr(&p, &s->vip[i]);
 	model_pack_key_array(&p, "p", s->port_count);
-	for (size_t i = 0; i < s->port_count; i++) {
-		msgpack_pack_array(&p.pk, 3);
-		msgpack_pack_uint8(&p.pk, s->port[i].l4_proto);
-		msgpack_pack_uint16(&p.pk, s->port[i].ports.lo);
-		msgpack_pack_uint16(&p.pk, s->port[i].ports.hi);
-	}
+	for (size_t i = 0; i < s->port_count; i++)
+		pack_port(&p, &s->port[i], s->port[i].ports.hi);
+	if (mapped)
+		model_pack_key_array(&p, "m", mapped);
+	for (size_t i = 0; i < s->port_count; i++)
+		if (s->port[i].to)
+			pack_port(&p, &s->port[i], s->port[i].to);
+	if (s->edge_count)
+		model_pack_key_array(&p, "e", s->edge_count);
+	for (size_t i = 0; i < s->edge_count; i++)
+		model_pack_text(&p, s->edge[i]);
 	model_pack_key_uint(&p, "h", s->hash);
 	if (has_policy) {
 		model_pack_text(&p, "o");
@@ -256,13 +279,36 @@ static int read_ports(struct mp_reader *r, void *to)
 	return 0;
 }
 
+static int read_edges(struct mp_reader *r, void *to)
+{
+	struct model_service *s = to;
+
+	if (mp_read_array(r, MODEL_EDGES_MAX, &s->edge_count))
+		return -EBADMSG;
+	for (size_t i = 0; i < s->edge_count; i++)
+		if (mp_read_text(r, s->edge[i], sizeof(s->edge[i])))
+			return -EBADMSG;
+	return 0;
+}
+
+/* m has the backend port in the place of ports.hi. An older node keeps the mappings when it changes the ports, so m may fit none. */
+static void map_port(struct model_service *s, const struct model_port *m)
+{
+	for (struct model_port *p = s->port; p < s->port + s->port_count; p++)
+		if (p->l4_proto == m->l4_proto && p->ports.lo == m->ports.lo &&
+		    m->ports.hi + p->ports.hi - p->ports.lo <= UINT16_MAX)
+			p->to = m->ports.hi;
+}
+
 int model_service_decode(const uint8_t *buf, size_t len, struct model_service *ret_service)
 {
-	struct model_service s = {0};
+	struct model_service s = {0}, mapped = {0};
 	const struct model_field fields[] = {
 		MODEL_TEXT("n", s.name, MODEL_REQUIRED),
 		MODEL_OTHER("v", s, read_vips, MODEL_REQUIRED),
 		MODEL_OTHER("p", s, read_ports, MODEL_REQUIRED),
+		MODEL_OTHER("m", mapped, read_ports),
+		MODEL_OTHER("e", s, read_edges),
 		MODEL_UINT("h", s.hash, DP_HASH_PACKET),
 		MODEL_OTHER("o", s.policy, model_policy_read),
 		MODEL_UINT("c", s.created, UINT64_MAX, MODEL_REQUIRED),
@@ -271,6 +317,8 @@ int model_service_decode(const uint8_t *buf, size_t len, struct model_service *r
 
 	if (model_decode(buf, len, fields) || service_rules(&s))
 		return -EBADMSG;
+	for (size_t i = 0; i < mapped.port_count; i++)
+		map_port(&s, &mapped.port[i]);
 	*ret_service = s;
 	return 0;
 }

@@ -31,6 +31,7 @@ enum model_kind {
 	MODEL_KIND_FILTER =
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
 	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
+	MODEL_KIND_WEIGHT = 71,	   /* likewise */
 };
 
 #define MODEL_NAME_MAX 32 /* service, node, region: [a-z0-9]([a-z0-9-]*[a-z0-9])?, with the NUL */
@@ -38,6 +39,7 @@ enum model_kind {
 #define MODEL_VIPS_MAX 8      /* per service */
 #define MODEL_PORTS_MAX 16    /* protocol and port (range) entries per service */
 #define MODEL_RANGE_MAX 16384 /* ports in one range */
+#define MODEL_EDGES_MAX 8     /* to which a shared service can be limited */
 #define MODEL_WEIGHT_MAX 1000
 #define MODEL_WATCH_MAX 128
 
@@ -81,11 +83,18 @@ struct model_node {
 	struct node_id relay; /* of a node without an endpoint (edge/route/relays.h); zero = none */
 	struct model_share share;
 	bool knows_shares; /* its version can deliver packets that came to a shared address */
+	bool knows_edges;  /* its version obeys model_service.edge and weight orders */
 };
 
 struct model_port {
 	uint8_t l4_proto; /* IPPROTO_TCP, IPPROTO_UDP */
 	struct ip_port_range ports;
+	uint16_t to; /* the backend port of ports.lo, 0 = the same port; edge/model/ports.h */
+};
+struct model_port_map { /* for both protocols; the first zero ends the list */
+	struct model_port_pair {
+		uint16_t from, to;
+	} pair[MODEL_PORTS_MAX];
 };
 
 /* What an operator may ask of a service beyond addresses and ports; all zero is how it is by default. */
@@ -105,6 +114,9 @@ struct model_service {
 	size_t vip_count;
 	struct model_port port[MODEL_PORTS_MAX];
 	size_t port_count;
+	/* The nodes whose shared addresses offer the service; none = all. */
+	char edge[MODEL_EDGES_MAX][MODEL_NAME_MAX];
+	size_t edge_count;
 	uint8_t hash; /* enum dp_hash_policy; a policy too, spelled hash= */
 	struct model_policy policy;
 	uint64_t
@@ -205,7 +217,11 @@ struct model_backend {
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr;
 	uint16_t port;
-	uint16_t weight; /* 1..MODEL_WEIGHT_MAX, default 100 */
+	bool is_portless; /* it gets the service's ports, and `port` only names it; 0 = not named yet */
+	struct model_port_map
+		port_map;      /* of a portless container; overrides the service's mapping */
+	uint32_t weight_order; /* the id of the last weight order that it obeyed */
+	uint16_t weight;       /* 1..MODEL_WEIGHT_MAX, default 100 */
 	struct ip_port_range
 		ports; /* the part of the service's ports that it takes; its own port stands for the
 				     * part's lowest. Zero = all that nobody takes a part of */
@@ -275,6 +291,12 @@ struct model_countdown {
 	uint64_t left_ms;
 };
 
+/* Asks a backend's node to change the weight once. */
+struct model_weight_order {
+	uint32_t id, token;
+	uint16_t weight;
+};
+
 struct model_seed {
 	uint8_t key[16];
 };
@@ -309,6 +331,8 @@ int model_override_encode(const struct model_override *o, uint8_t *buf, size_t c
 int model_override_decode(const uint8_t *buf, size_t len, struct model_override *ret_override);
 int model_countdown_encode(const struct model_countdown *c, uint8_t *buf, size_t cap);
 int model_countdown_decode(const uint8_t *buf, size_t len, struct model_countdown *ret_countdown);
+int model_weight_order_encode(const struct model_weight_order *o, uint8_t *buf, size_t cap);
+int model_weight_order_decode(const uint8_t *buf, size_t len, struct model_weight_order *ret_order);
 int model_seed_encode(const struct model_seed *s, uint8_t *buf, size_t cap);
 int model_seed_decode(const uint8_t *buf, size_t len, struct model_seed *ret_seed);
 int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap);

@@ -63,7 +63,7 @@
 	  "The machine does not have the address that it shares.", \
 	  "Correct `share` in edge.conf, and restart edgefwd and edged.") \
 	X(SHARE_UNSUPPORTED, "shared_address_unsupported", CRITICAL, WORKER, "", \
-	  "The backend's node drops packets that came to a shared address.", \
+	  "The node's release lacks shared addresses, or ignores `--edge`.", \
 	  "Upgrade edge on {node}.") \
 	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, EDGE, "", \
 	  "The host keeps a port of its shared address, because it listened there before the service came.", \

@@ -211,6 +211,7 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 	model_pack_key_uint(p, "f",
 			    (n->is_edge ? SUMMARY_EDGE : 0) | (n->is_worker ? SUMMARY_WORKER : 0) |
 				    (n->has_forwarder ? SUMMARY_FORWARDER : 0) |
+				    (n->knows_edges ? SUMMARY_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? SUMMARY_KNOWS_SHARES : 0));
 	if (has_key)
 		model_pack_key_bin(p, "wk", n->wg_pub, sizeof(n->wg_pub));
@@ -237,7 +238,8 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	const struct model_backend *b = c->b->backend;
 	bool is_checked = b->check.kind != MODEL_CHECK_NONE;
 	uint32_t flags = (uint32_t)c->b->health | (is_checked ? SUMMARY_CHECKED : 0) |
-			 (b->is_draining ? SUMMARY_DRAINING : 0);
+			 (b->is_draining ? SUMMARY_DRAINING : 0) |
+			 (b->is_portless ? SUMMARY_PORTLESS : 0);
 
 	msgpack_pack_map(&p->pk, 6u + 2u * (b->ports.lo != 0) + (b->quic_id != 0));
 	model_pack_key_uint(p, "n", m->number[c->node]);

@@ -70,7 +70,7 @@ struct summary_way {
 	struct ip_port_range ports;
 	uint32_t token, quic_id;
 	uint8_t health; /* enum model_health_state */
-	bool is_checked, is_draining;
+	bool is_checked, is_draining, is_portless;
 };
 struct summary_service {
 	char name[MODEL_NAME_MAX];

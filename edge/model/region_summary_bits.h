@@ -8,10 +8,12 @@
 #define SUMMARY_WORKER 2u
 #define SUMMARY_FORWARDER 4u
 #define SUMMARY_KNOWS_SHARES 8u
+#define SUMMARY_KNOWS_EDGES 16u
 
 /* "f" of a way: its health in the lowest two bits */
 #define SUMMARY_HEALTH 3u
 #define SUMMARY_CHECKED 4u
 #define SUMMARY_DRAINING 8u
+#define SUMMARY_PORTLESS 16u
 
 #endif

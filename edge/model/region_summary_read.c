@@ -55,6 +55,7 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 	n->node.is_edge = flags & SUMMARY_EDGE;
 	n->node.is_worker = flags & SUMMARY_WORKER;
 	n->node.has_forwarder = flags & SUMMARY_FORWARDER;
+	n->node.knows_edges = flags & SUMMARY_KNOWS_EDGES;
 	n->node.knows_shares = flags & SUMMARY_KNOWS_SHARES;
 	if (model_node_rules(&n->node))
 		return -EBADMSG;
@@ -89,6 +90,7 @@ void summary_backend(const struct summary *s, const struct summary_service *serv
 {
 	struct model_backend b = {.addr = way->addr,
 				  .port = way->port,
+				  .is_portless = way->is_portless,
 				  .weight = way->weight,
 				  .ports = way->ports,
 				  .token = way->token,
@@ -122,6 +124,7 @@ static int read_way(struct mp_reader *r, struct summary_way *w)
 		return -EBADMSG;
 	w->health = flags & SUMMARY_HEALTH;
 	w->is_checked = flags & SUMMARY_CHECKED;
+	w->is_portless = flags & SUMMARY_PORTLESS;
 	w->is_draining = flags & SUMMARY_DRAINING;
 	return w->health > MODEL_HEALTH_FAILING ? -EBADMSG : 0;
 }

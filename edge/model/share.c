@@ -54,10 +54,33 @@ const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX])
 	return buf;
 }
 
-const struct ip_addr *model_share_addr(const struct model_share *sh, const struct ip_addr *vip)
+bool model_service_uses_edge(const struct model_service *s, const char *node)
 {
+	for (size_t i = 0; i < s->edge_count; i++)
+		if (!strcmp(s->edge[i], node))
+			return true;
+	return !s->edge_count;
+}
+
+int model_service_add_edge(struct model_service *s, const char *node)
+{
+	if (model_name_check(node) || s->edge_count == MODEL_EDGES_MAX)
+		return -EINVAL;
+	if (!strcmp(node, "all"))
+		s->edge_count = 0;
+	else if (!s->edge_count || !model_service_uses_edge(s, node))
+		snprintf(s->edge[s->edge_count++], MODEL_NAME_MAX, "%s", node);
+	return 0;
+}
+
+const struct ip_addr *model_share_addr(const struct model_node *n, const struct model_service *s,
+				       const struct ip_addr *vip)
+{
+	const struct model_share *sh = &n->share;
+
 	for (size_t i = 0; i < sh->addr_count; i++)
-		if (ip_equal(model_share_placeholder(&sh->addr[i]), vip))
+		if (ip_equal(model_share_placeholder(&sh->addr[i]), vip) &&
+		    model_service_uses_edge(s, n->name))
 			return &sh->addr[i];
 	return NULL;
 }

@@ -46,8 +46,12 @@ bool model_service_is_only_shared(const struct model_service *s, uint8_t family)
 int model_vip_parse(const char *text, struct ip_addr *ret_vip);
 const char *model_vip_text(const struct ip_addr *vip, char buf[IP_TEXT_MAX]);
 
-/* The node's shared address that this placeholder stands for, or NULL. */
-const struct ip_addr *model_share_addr(const struct model_share *sh, const struct ip_addr *vip);
+bool model_service_uses_edge(const struct model_service *s, const char *node);
+/* Adds a node to the service's edges; "all" lifts the limit. -EINVAL: a bad name, or too many. */
+int model_service_add_edge(struct model_service *s, const char *node);
+/* The node's shared address that this placeholder of the service stands for, or NULL. */
+const struct ip_addr *model_share_addr(const struct model_node *n, const struct model_service *s,
+				       const struct ip_addr *vip);
 bool model_service_has_port(const struct model_service *s, struct model_host_port port);
 int model_host_port_cmp(const void *a,
 			const void *b); /* for qsort() and bsearch(); ignores flags */

@@ -5,6 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/model/share.h"
+#include "edge/route/shares.h"
+
 /* Services in order of precedence: (created, name). */
 static int precedence(const struct model_service *a, const struct model_service *b)
 {
@@ -36,20 +39,37 @@ static int claim_cmp(const void *pa, const void *pb, void *arg)
 	return (int)a->ports.hi - (int)b->ports.hi;
 }
 
-static size_t gather(const struct route_view *view, struct route_claim *claim)
+/* Appends the service's ports on one address to the n claims, or only counts if claim is NULL. Returns the new count. */
+static size_t add_ports(const struct route_view *view, size_t s, const struct ip_addr *addr,
+			struct route_claim *claim, size_t n)
+{
+	const struct model_service *svc = &view->service[s];
+
+	for (size_t p = 0; claim && p < svc->port_count; p++)
+		claim[n + p] =
+			(struct route_claim){*addr, svc->port[p].l4_proto, svc->port[p].ports, s};
+	return n + svc->port_count;
+}
+
+static size_t gather(const struct route_view *view, const struct route_shares *shares,
+		     struct route_claim *claim)
 {
 	size_t n = 0;
 
 	for (size_t s = 0; s < view->service_count; s++) {
 		const struct model_service *svc = &view->service[s];
 
-		for (size_t v = 0; v < svc->vip_count; v++) {
-			for (size_t p = 0; p < svc->port_count; p++) {
-				if (claim)
-					claim[n] = (struct route_claim){svc->vip[v],
-									svc->port[p].l4_proto,
-									svc->port[p].ports, s};
-				n++;
+		for (const struct ip_addr *vip = svc->vip; vip < svc->vip + svc->vip_count; vip++) {
+			bool is_shared = model_is_placeholder(vip);
+
+			if (is_shared ? !svc->edge_count : !route_share_find(shares, vip))
+				n = add_ports(view, s, vip, claim, n);
+			for (size_t i = 0; is_shared && i < shares->count; i++) {
+				const struct route_share *at = &shares->share[i];
+
+				if (ip_is_v4(&at->addr) == ip_is_v4(vip) &&
+				    (!at->host || model_service_uses_edge(svc, at->host->name)))
+					n = add_ports(view, s, &at->addr, claim, n);
 			}
 		}
 	}
@@ -148,19 +168,23 @@ static void sweep(struct route_claims *c, struct active *a, const struct route_c
 
 int route_claims_compute(const struct route_view *view, struct route_claims *ret_claims)
 {
-	size_t n = gather(view, NULL), end;
+	struct route_shares shares;
+	size_t n, end;
 	struct route_claims c = {0};
 	struct route_claim *in = NULL;
 	struct active a = {.view = view};
 	int rc = -ENOMEM;
 
+	if (route_shares_find(view, &shares))
+		return -ENOMEM;
+	n = gather(view, &shares, NULL);
 	in = calloc(n + 1, sizeof(*in));
 	a.heap = calloc(n + 1, sizeof(*a.heap));
 	c.claim = calloc(2 * n + 1, sizeof(*c.claim));
 	c.shadowed = calloc(view->service_count + 1, sizeof(*c.shadowed));
 	if (!in || !a.heap || !c.claim || !c.shadowed)
 		goto out;
-	gather(view, in);
+	gather(view, &shares, in);
 	qsort_r(in, n, sizeof(*in), claim_cmp, (void *)view);
 	for (size_t i = 0; i < n; i = end) {
 		for (end = i + 1; end < n && same_vip_cmp(&in[i], &in[end]) == 0; end++)
@@ -174,6 +198,7 @@ out:
 	route_claims_done(&c);
 	free(a.heap);
 	free(in);
+	free(shares.share);
 	return rc;
 }
 

@@ -2,6 +2,7 @@
 /* edge/route/port_claims.h - which service each (VIP, protocol, port) belongs to. PURE.
  *
  * Services may claim the same ports after a partition: the one with the lower (created, name) has them everywhere.
+ * A placeholder also claims the shared addresses of the service's edges. A service that names a shared address has no claim there.
  * Cost      O(claims log claims), whatever the width of the ranges
  * Memory    route_claims_compute allocates, route_claims_done frees; zero-initialised is empty
  */

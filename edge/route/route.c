@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/model/ports.h"
 #include "edge/model/share.h"
 #include "edge/route/internal.h"
 
@@ -94,26 +95,6 @@ static int choice_cmp(const void *pa, const void *pb, void *arg)
 
 /* ---- one service in one family */
 
-static uint16_t service_port_hi(const struct model_service *s)
-{
-	uint16_t hi = 0;
-
-	for (size_t i = 0; i < s->port_count; i++)
-		if (s->port[i].ports.hi > hi)
-			hi = s->port[i].ports.hi;
-	return hi;
-}
-
-/* The ports of an entry, as far as the service goes: those above its lowest must fit above a backend's port. */
-static uint32_t port_span(const struct model_service *s, const struct route_entry *e)
-{
-	uint16_t hi = service_port_hi(s);
-
-	if (e->part.lo && e->part.hi < hi)
-		hi = e->part.hi;
-	return hi > e->port_lo ? hi - e->port_lo : 0;
-}
-
 static enum route_why judge(const struct route_view *view, const struct route_entry *e,
 			    const struct route_backend *b)
 {
@@ -122,7 +103,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 
 	if (ip_is_v4(&b->backend.addr) != (e->family == 4))
 		return ROUTE_OTHER_FAMILY;
-	if (b->backend.port + port_span(s, e) > UINT16_MAX)
+	if (model_backend_ports(&b->backend, s).has_overflow)
 		return ROUTE_PORT_OVERFLOW;
 	if (!route_node_is_up(n) && (!e->is_last_resort || route_node_is_gone(n)))
 		return ROUTE_NODE_DOWN;

@@ -69,6 +69,11 @@ static inline bool route_node_is_silent(const struct route_node *n)
 {
 	return !route_node_is_reached(n) && !route_node_is_gone(n);
 }
+/* Its release offers every shared service on every shared address. */
+static inline bool route_node_ignores_edges(const struct route_node *n)
+{
+	return n->node.knows_shares && !n->node.knows_edges && n->state != GOSSIP_LEFT;
+}
 struct route_backend {
 	size_t node_idx; /* into view.node */
 	struct model_backend backend;

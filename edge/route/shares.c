@@ -9,7 +9,7 @@
 
 /* ---- addresses */
 
-static struct route_share *find(const struct route_shares *l, const struct ip_addr *addr)
+struct route_share *route_share_find(const struct route_shares *l, const struct ip_addr *addr)
 {
 	return bsearch(addr, l->share, l->count, sizeof(*l->share), route_vip_cmp);
 }
@@ -44,9 +44,9 @@ static void merge_equal(struct route_shares *l)
 static void mark_if_used(const struct route_shares *l, const struct model_node *user,
 			 const struct ip_addr *addr)
 {
-	struct route_share *s = find(l, addr);
+	struct route_share *s = route_share_find(l, addr);
 
-	if (s && s->is_remote && s->host != &user->share)
+	if (s && s->is_remote && s->host != user)
 		s->is_ambiguous = true;
 }
 
@@ -77,7 +77,7 @@ int route_shares_find(const struct route_view *view, struct route_shares *ret_sh
 			/* This node sends its tunnel's packets to an endpoint, so that address means the same machine here. */
 			l.share[l.count++] = (struct route_share){
 				.addr = *addr,
-				.host = &n->share,
+				.host = n,
 				.is_remote = is_remote,
 				.is_ambiguous = is_remote && ip_is_private(addr) &&
 						!ip_equal(addr, &n->wg_addr)};
@@ -85,7 +85,7 @@ int route_shares_find(const struct route_view *view, struct route_shares *ret_sh
 			if (is_translated(n, addr))
 				l.share[l.count++] =
 					(struct route_share){.addr = n->wg_addr,
-							     .host = &n->share,
+							     .host = n,
 							     .is_remote = true,
 							     .is_ambiguous = is_remote};
 		}
@@ -123,11 +123,10 @@ static void add_parts(struct list *to, const struct route_view *view, const stru
 		      struct route_claim claim)
 {
 	const struct model_service *service = &view->service[claim.service_idx];
-	struct model_port rest = {claim.l4_proto, claim.ports};
+	struct model_port rest = {claim.l4_proto, claim.ports, 0};
 	uint16_t kept;
 
-	claim.vip = s->addr;
-	while (s->host && (kept = model_share_first_kept(s->host, service, &rest))) {
+	while (s && s->host && (kept = model_share_first_kept(&s->host->share, service, &rest))) {
 		claim.ports = (struct ip_port_range){rest.ports.lo, (uint16_t)(kept - 1)};
 		if (kept > rest.ports.lo)
 			add(to, claim);
@@ -142,23 +141,8 @@ static void add_parts(struct list *to, const struct route_view *view, const stru
 static void add_all(struct list *to, const struct route_view *view,
 		    const struct route_shares *shares, const struct route_claims *from)
 {
-	for (const struct route_claim *c = from->claim; c < from->claim + from->claim_count; c++) {
-		if (!find(shares, &c->vip))
-			add(to, *c);
-		for (size_t i = 0; model_is_placeholder(&c->vip) && i < shares->count; i++)
-			if (ip_is_v4(&shares->share[i].addr) == ip_is_v4(&c->vip))
-				add_parts(to, view, &shares->share[i], *c);
-	}
-}
-
-static int claim_cmp(const void *a, const void *b)
-{
-	const struct route_claim *x = a, *y = b;
-	int rc = memcmp(&x->vip, &y->vip, sizeof(x->vip));
-
-	if (rc)
-		return rc;
-	return x->l4_proto != y->l4_proto ? x->l4_proto - y->l4_proto : x->ports.lo - y->ports.lo;
+	for (const struct route_claim *c = from->claim; c < from->claim + from->claim_count; c++)
+		add_parts(to, view, route_share_find(shares, &c->vip), *c);
 }
 
 int route_shares_claim(const struct route_view *view, const struct route_shares *shares,
@@ -173,7 +157,6 @@ int route_shares_claim(const struct route_view *view, const struct route_shares 
 	if (!l.claim)
 		return -ENOMEM;
 	add_all(&l, view, shares, claims);
-	qsort(l.claim, l.count, sizeof(*l.claim), claim_cmp);
 	free(claims->claim);
 	claims->claim = l.claim;
 	claims->claim_count = l.count;

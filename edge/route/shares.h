@@ -11,7 +11,7 @@
 struct route_share {
 	struct ip_addr addr; /* first, for route_vip_cmp() */
 	/* The record whose host ports count. NULL: several other nodes share this address, each behind its own NAT. */
-	const struct model_share *host;
+	const struct model_node *host;
 	bool is_remote; /* view.self does not share it */
 	/* It is remote, and may be the address of another machine in this node's network. */
 	bool is_ambiguous;
@@ -23,8 +23,10 @@ struct route_shares {
 /* Dead nodes count, because they may come back. The caller frees ret_shares->share. 0 | -ENOMEM */
 int route_shares_find(const struct route_view *view, struct route_shares *ret_shares);
 
-/* Repeats the claims of each placeholder on the shared addresses of its family, without the ports that the hosts keep. A service that
- * names a shared address itself loses its claims there. -ENOMEM: the claims are unchanged. */
+struct route_share *route_share_find(const struct route_shares *l,
+				     const struct ip_addr *addr); /* or NULL */
+
+/* Removes the ports that the hosts keep from the claims. -ENOMEM: the claims are unchanged. */
 int route_shares_claim(const struct route_view *view, const struct route_shares *shares,
 		       struct route_claims *claims);
 

@@ -179,8 +179,11 @@ void bench_fill(const struct bench_world *r)
 			    .deliver_ifindex4 = 1,
 			    .deliver_ifindex6 = 1};
 	struct dp_self self = {.seed = {1, 2}, .node_num = SELF, .node_idx = SELF, .ready = 1};
-	struct dp_local local = {
-		.svc_idx = 1, .port = 8080, .use_count = 5, .backend_idx = 1, .live = 1};
+	struct dp_local local = {.svc_idx = 1,
+				 .port_shift = (uint16_t)(8080 - BENCH_PORT),
+				 .use_count = 5,
+				 .backend_idx = 1,
+				 .live = 1};
 	uint32_t zero = 0, one = 1, svc = 1, remote = REMOTE;
 	uint32_t vips = r->vips > r->loaded ? r->vips : r->loaded;
 	uint8_t addr[16];

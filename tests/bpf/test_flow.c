@@ -362,7 +362,7 @@ static void test_replies_when_one_backend_has_many_names_then_they_do_not_mix(vo
 		struct bf_out seen;
 
 		bf_setup(state);
-		l.port = 8080;
+		l.port_shift = 8080 - 6000;
 		bf_set_local(b, BF_SVC_HOSTRANGE4, &l);
 		for (size_t n = 0; n < 3; n++) {
 			struct bf_in in = client(4, protos[i], names[n].slot);

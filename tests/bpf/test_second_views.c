@@ -164,7 +164,7 @@ static void view_service(uint32_t n, uint32_t s)
 		uses[n][s] = (uint16_t)((uses[n][s] + 1) & 1023);
 	bf_addr(app_addr(s, n), local.addr);
 	local.svc_idx = services[s].idx;
-	local.port = (uint16_t)(7000 + s);
+	local.port_shift = (uint16_t)(7000 + s - services[s].port);
 	local.use_count = uses[n][s];
 	local.backend_idx = chance(90) ? backend_of(s, n) : 0;
 	local.live = chance(90);

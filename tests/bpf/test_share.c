@@ -193,7 +193,7 @@ static void test_share_when_the_backend_has_the_same_address_and_port_then_it_an
 		struct dp_local l = bf_local(slot);
 
 		bf_addr(near[v6], l.addr);
-		l.port = 80;
+		l.port_shift = 0;
 		bf_set_local(b, slot, &l);
 		expect(b, BF_MESH_IN,
 		       tunnelled(packet(client[v6], 40000, near[v6], 80, IPPROTO_UDP), slot),

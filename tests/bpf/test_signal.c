@@ -276,7 +276,8 @@ static void test_handshake_when_a_known_client_repeats_its_syn_then_tried_again(
 
 static void test_signs_when_there_are_several_ports_then_each_has_its_own(void **state)
 {
-	static const uint16_t range_lo[] = {7000, 7200, 7201, 7000, 7100, 7300};
+	static const uint16_t range_lo[] = {7201, 7200, 7000, 7300, 7100, 7000};
+	static const uint16_t range_hi[] = {7299, 7200, 7199, 7399, 7299, 7099};
 	const struct way *w = &ways[2];
 	struct dp_local l = bf_local(w->svc);
 	struct bf *b = *state;
@@ -286,6 +287,7 @@ static void test_signs_when_there_are_several_ports_then_each_has_its_own(void *
 	l.tcp_ranges = 3;
 	l.range_count = 6;
 	memcpy(l.range_lo, range_lo, sizeof(range_lo));
+	memcpy(l.range_hi, range_hi, sizeof(range_hi));
 	bf_set_local(b, w->svc, &l);
 	request(b, w, IPPROTO_TCP);
 	request(b, w, IPPROTO_UDP);

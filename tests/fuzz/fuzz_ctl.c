@@ -49,7 +49,7 @@ static void read_one(const uint8_t *buf, size_t len)
 		abort();
 	if (ctl_args_backend(&a, &backend, &e) && !e.text[0])
 		abort();
-	if (ctl_args_policy(&a, &e) && !e.text[0])
+	if (ctl_args_service_set(&a, NULL, &e) && !e.text[0])
 		abort();
 	if (ctl_args_filter(&a, &filter, &e) && !e.text[0])
 		abort();

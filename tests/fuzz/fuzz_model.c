@@ -17,6 +17,7 @@ union noun {
 	struct model_service service;
 	struct model_override override;
 	struct model_countdown countdown;
+	struct model_weight_order weight_order;
 	struct model_seed seed;
 	struct model_filter filter;
 	struct report_msg report;
@@ -41,6 +42,8 @@ static int decode(uint8_t kind, const uint8_t *buf, size_t len, union noun *n)
 		return report_decode(buf, len, &n->report);
 	case 10:
 		return model_countdown_decode(buf, len, &n->countdown);
+	case 11:
+		return model_weight_order_decode(buf, len, &n->weight_order);
 	}
 	return model_seed_decode(buf, len, &n->seed);
 }
@@ -64,6 +67,8 @@ static int encode(uint8_t kind, const union noun *n, uint8_t *buf, size_t cap)
 		return report_encode(&n->report, buf, cap);
 	case 10:
 		return model_countdown_encode(&n->countdown, buf, cap);
+	case 11:
+		return model_weight_order_encode(&n->weight_order, buf, cap);
 	}
 	return model_seed_encode(&n->seed, buf, cap);
 }
@@ -121,7 +126,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size == 0)
 		return 0;
-	kind = data[0] % 11;
+	kind = data[0] % 12;
 	if (kind == 6 || kind == 8) { /* the text form of a check, of a policy */
 		char text[MODEL_CHECK_TEXT_MAX + 1];
 		struct model_service service = {.hash = 0};

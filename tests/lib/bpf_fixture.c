@@ -215,7 +215,7 @@ struct dp_local bf_local(uint32_t slot)
 	const struct svc_row *w = &world[slot];
 	struct dp_local l = {.svc_idx = slot,
 			     .ifindex = w->ifindex,
-			     .port = w->port,
+			     .port_shift = (uint16_t)(w->port - w->lo),
 			     .use_count = BF_USE,
 			     .backend_idx = slot,
 			     .live = 1};

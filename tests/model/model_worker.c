@@ -141,7 +141,10 @@ static uint32_t flow_begin(struct model_step *s, uint32_t token, uint32_t edge_i
 		memcpy(n.local, l->addr, 16);
 	n.cport = s->p.sport;
 	n.vport = s->p.dport;
-	n.bport = (uint16_t)(l->port + n.vport - w->svc[l->svc_idx].port_lo);
+	n.bport = (uint16_t)(n.vport + l->port_shift);
+	for (const struct dp_port_rule *rule = l->rule; rule < l->rule + DP_RANGES_MAX; rule++)
+		if (rule->l4_proto == n.l4_proto && rule->lo <= n.vport && n.vport <= rule->hi)
+			n.bport = (uint16_t)(n.vport + rule->shift);
 	n.use_count = l->use_count;
 	n.edge_idx = edge_idx;
 	n.state = next_state(DP_FLOW_OPEN, &s->p, false);

@@ -161,7 +161,13 @@ static void make_backends(struct model_world *w, uint64_t *seed)
 		set_addr_no(l->addr, is_v4, "10.0.0.", "2001:db8:1::", 5 + world_rnd(seed, 2));
 		l->svc_idx = svc;
 		l->ifindex = chance(seed, 35) ? WORLD_BRIDGE_IF : 0;
-		l->port = (uint16_t)(chance(seed, 60) ? 8080 : 7000 + world_rnd(seed, 5));
+		l->port_shift = (uint16_t)((chance(seed, 60) ? 8080 : 7000 + world_rnd(seed, 5)) -
+					   w->svc[svc].port_lo);
+		l->has_rules = use % 3 == 0;
+		if (l->has_rules)
+			l->rule[use % DP_RANGES_MAX] = (struct dp_port_rule){
+				w->svc[svc].port_lo, (uint16_t)(w->svc[svc].port_lo + use % 5 * 30),
+				(uint16_t)(l->port_shift + 2), use % 2 ? IPPROTO_TCP : IPPROTO_UDP};
 		l->use_count = (uint16_t)use;
 		l->backend_idx = is_up ? i : 0;
 		l->live = chance(seed, 92);
@@ -241,8 +247,9 @@ static const char *change_local(struct model_world *w, uint32_t i, uint64_t *see
 	} else {	     /* another backend has the slot now; edges will hear of it */
 		l->live = 1;
 		l->use_count = (l->use_count + 1) & 0x3ff;
-		l->port = (uint16_t)(7000 + world_rnd(seed, 5));
+		l->port_shift = (uint16_t)(7000 + world_rnd(seed, 5));
 		l->svc_idx = 1 + world_rnd(seed, WORLD_SVCS);
+		l->port_shift -= w->svc[l->svc_idx].port_lo;
 	}
 	*ret = l;
 	return "dp_local";

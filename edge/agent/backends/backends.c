@@ -119,7 +119,6 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	struct dp_local want = {
 		.svc_idx = plan_svc_idx(plan, o->model.service, family, o->model.ports),
 		.ifindex = o->way.ifindex,
-		.port = o->model.port,
 		.use_count = (uint16_t)DP_TOKEN_USE(o->model.token),
 		.backend_idx = plan_backend_idx(plan, &a->self, o->key),
 		.health_id = (uint32_t)o->health.changed_unix_ms,

@@ -44,6 +44,8 @@ struct own_backend {
 	enum model_container_health engine_health;
 	struct own_port *port; /* ports.h; NULL until its slot is first written */
 	size_t port_count;
+	uint16_t check_port;		/* of the running check */
+	bool has_check_moved;		/* the service's ports now ask for another one */
 	bool is_counting;		/* `seen` comes from the present maps */
 	struct dp_pulse seen;		/* at the latest reading */
 	struct model_outcomes outcomes; /* since edged started */

@@ -240,7 +240,7 @@ void agent_check_start(struct own_backend *o)
 {
 	const struct model_backend *b = &o->model;
 	struct check_of of = {.addr = b->addr,
-			      .port = b->port,
+			      .port = model_check_port(b, agent_service_find(o->agent, b->service)),
 			      .state = o->checked.state,
 			      .is_warning = o->checked.is_warning};
 	int err = b->watch[0] ? watch_open(o->agent->uv, b->watch, on_watch, o, &o->watch) : 0;
@@ -251,6 +251,8 @@ void agent_check_start(struct own_backend *o)
 		agent_log("error", "watch_not_started", "backend=%s watch=%s error=\"%s\"", o->key,
 			  b->watch, strerror(-err));
 	}
+	o->check_port = of.port;
+	o->has_check_moved = false;
 	snprintf(of.name, sizeof(of.name), "%s", o->key);
 	err = check_start(o->agent->checks, &of, &b->check, on_check, o, &o->check);
 	if (err) {

@@ -88,9 +88,10 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 			 (is_other_watch && watch_pid(b->watch));
 	uint64_t container_id = is_untied ? 0 : o->model.container_id;
 	uint64_t start_ticks = o->model.container_start_ticks;
-	uint32_t token = o->model.token;
+	uint32_t token = o->model.token, weight_order = o->model.weight_order;
 
 	o->model = *b;
+	o->model.weight_order = weight_order;
 	o->model.token = token;
 	o->model.container_id = container_id;
 	o->model.container_start_ticks = start_ticks;
@@ -139,6 +140,10 @@ void agent_health_tick(struct agent *a)
 	}
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
+		if (o->has_check_moved) {
+			agent_check_stop(o);
+			agent_check_start(o);
+		}
 		if (is_second || o->slow_ms || !o->has_way)
 			agent_health_update(o, uv_hrtime());
 	}

@@ -9,53 +9,6 @@
 
 _Static_assert(MODEL_PORTS_MAX <= DP_RANGES_MAX, "every port of a service has its counters");
 
-static uint8_t check_proto(const struct model_check *c)
-{
-	switch ((enum model_check_kind)c->kind) {
-	case MODEL_CHECK_TCP:
-	case MODEL_CHECK_HTTP:
-	case MODEL_CHECK_HTTPS:
-		return IPPROTO_TCP;
-	case MODEL_CHECK_UDP:
-		return IPPROTO_UDP;
-	case MODEL_CHECK_DNS:
-		return c->is_dns_tcp ? IPPROTO_TCP : IPPROTO_UDP;
-	case MODEL_CHECK_EXEC:
-	case MODEL_CHECK_NONE:
-	case MODEL_CHECK_KINDS:
-		return 0;
-	}
-	return 0;
-}
-
-static int compare_ports(const void *x, const void *y)
-{
-	const struct model_port *a = x, *b = y;
-
-	return a->l4_proto != b->l4_proto ? a->l4_proto - b->l4_proto : a->ports.lo - b->ports.lo;
-}
-
-/* The service's ports as the backend sees them, with TCP first. */
-static size_t list_ports(const struct model_backend *b, const struct model_service *s,
-			 struct model_port ret_port[MODEL_PORTS_MAX])
-{
-	struct ip_port_range part = b->ports;
-	size_t count = 0;
-
-	if (!part.lo)
-		part = (struct ip_port_range){model_service_port_lo(s), UINT16_MAX};
-	for (size_t i = 0; i < s->port_count; i++) {
-		int lo = MAX(s->port[i].ports.lo, part.lo) - part.lo + b->port;
-		int hi = MIN(s->port[i].ports.hi, part.hi) - part.lo + b->port;
-
-		if (lo <= hi)
-			ret_port[count++] = (struct model_port){s->port[i].l4_proto,
-								{(uint16_t)lo, (uint16_t)hi}};
-	}
-	qsort(ret_port, count, sizeof(*ret_port), compare_ports);
-	return count;
-}
-
 struct own_port *agent_port_find(const struct own_backend *o, uint8_t l4_proto, uint16_t port)
 {
 	for (size_t i = 0; i < o->port_count; i++) {
@@ -85,16 +38,16 @@ struct ip_addr agent_port_sampled(const struct own_backend *o, const struct own_
 }
 
 /* Without memory, the backend keeps its previous ports. */
-static void set_ports(struct own_backend *o, const struct model_port *want, size_t count)
+static void set_ports(struct own_backend *o, const struct model_port *want, size_t count,
+		      uint16_t check_port)
 {
 	const struct model_check *check = &o->model.check;
 	struct own_port *port = calloc(MAX(count, 1), sizeof(*port)), *checked;
-	uint16_t check_port = check->port ? check->port : o->model.port;
 
 	if (!port)
 		return;
 	for (size_t i = 0; i < count; i++) {
-		struct ip_port_range range = want[i].ports;
+		struct ip_port_range range = model_port_target(&want[i]);
 		const struct own_port *old = agent_port_find(o, want[i].l4_proto, range.lo);
 
 		if (old && old->record.range.lo == range.lo && old->record.range.hi == range.hi)
@@ -108,7 +61,7 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 	free(o->port);
 	o->port = port;
 	o->port_count = count;
-	checked = agent_port_find(o, check_proto(check), check_port);
+	checked = agent_port_find(o, model_check_proto(check), check_port);
 	if (checked) {
 		checked->is_checked = checked->record.is_required = true;
 		checked->record.port = check_port;
@@ -131,15 +84,46 @@ static void begin_counting(struct own_backend *o)
 	}
 }
 
+/* Packets read dp_local while it is rewritten, so a rule that stays keeps its place. */
+static void set_rules(const struct own_backend *o, const struct model_ports *want,
+		      struct dp_local *l)
+{
+	struct dp_port_rule added[MODEL_PORTS_MAX];
+	size_t count = 0;
+
+	for (const struct model_port *p = want->port; p < want->port + want->count; p++) {
+		struct dp_port_rule rule = {p->ports.lo, p->ports.hi,
+					    (uint16_t)(p->to - p->ports.lo), p->l4_proto};
+		size_t at = 0;
+
+		if (!o->model.is_portless)
+			l->port_shift = rule.shift;
+		if (rule.shift == l->port_shift)
+			continue;
+		l->has_rules = 1;
+		while (at < DP_RANGES_MAX && memcmp(&o->written.rule[at], &rule, sizeof(rule)) != 0)
+			at++;
+		if (at < DP_RANGES_MAX)
+			l->rule[at] = rule;
+		else
+			added[count++] = rule;
+	}
+	for (size_t at = 0; count && at < DP_RANGES_MAX; at++)
+		if (!l->rule[at].l4_proto)
+			l->rule[at] = added[--count];
+}
+
 void agent_ports_update(struct own_backend *o, struct dp_local *l)
 {
-	const union fact_value *v =
-		agent_fact_find(o->agent, NULL, MODEL_KIND_SERVICE, o->model.service);
+	const struct model_service *s = agent_service_find(o->agent, o->model.service);
 	const struct verdict_finding stored = {.fault = o->health.fault, .needs_clients = true};
-	struct model_port want[MODEL_PORTS_MAX];
+	struct model_ports want = s ? model_backend_ports(&o->model, s) : (struct model_ports){0};
+	uint16_t check_port = model_check_port(&o->model, s);
 	bool is_first = !o->port;
 
-	set_ports(o, want, v ? list_ports(&o->model, &v->service, want) : 0);
+	set_ports(o, want.port, want.count, check_port);
+	set_rules(o, &want, l);
+	o->has_check_moved = check_port != o->check_port;
 	if (is_first && fault_is_of_port(stored.fault) && o->health.fault_port_idx < o->port_count)
 		verdict_port_convict(&o->port[o->health.fault_port_idx].record, stored,
 				     agent_now_ms(o->agent));

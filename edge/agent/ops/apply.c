@@ -193,10 +193,9 @@ static int compare(struct after *f, size_t i)
 }
 
 /* An operator's files, services.d and container labels each prune only their own backends. */
-static bool is_prunable(const struct after *f, const struct own_backend *o)
+static bool is_prunable(const struct after *f, const struct model_backend *b)
 {
-	return f->p->is_pruning && !o->model.container.engine &&
-	       o->model.is_from_file == !!f->p->file;
+	return f->p->is_pruning && !b->container.engine && b->is_from_file == !!f->p->file;
 }
 
 static int prune(struct after *f)
@@ -210,7 +209,7 @@ static int prune(struct after *f)
 	TAILQ_FOREACH(o, &f->a->backends->own, link)
 	{
 		was = of_own(o);
-		if (!err && is_prunable(f, o) && !find_wanted(f, &was))
+		if (!err && is_prunable(f, &o->model) && !find_wanted(f, &was))
 			err = add_change(f, AGENT_CHANGE_RM, NULL, &was, SIZE_MAX);
 	}
 	for (const struct fact *x = f->a->view->facts; x && !err && !f->p->file; x = x->hh.next) {
@@ -307,7 +306,7 @@ static int look_ahead(struct after *f)
 	{
 		struct model_declared d = of_own(o);
 
-		if (!find_wanted(f, &d) && !is_prunable(f, o))
+		if (!find_wanted(f, &d) && !is_prunable(f, &o->model))
 			f->backend[f->backend_count++].is = &o->model;
 	}
 	for (size_t i = 0; i < f->p->count; i++) {
@@ -361,9 +360,14 @@ static void check_service(struct after *f, const struct agent_change_one *c)
 	for (size_t i = 0; i < s->vip_count && !err; i++)
 		err = check_vip(f, s, &s->vip[i], &e);
 	/* Those that are wanted are looked at themselves. */
-	for (; b < end && !err && c->was; b++)
+	for (; b < end && !err && c->was; b++) {
+		/* A container's backend goes with the last VIP of its family. */
+		if (b->is->container.engine &&
+		    !model_service_has_family(s, ip_is_v4(&b->is->addr) ? 4 : 6))
+			continue;
 		if (!b->node && agent_backend_fits(b->is, &c->was->service, NULL) == 0)
 			err = agent_backend_fits(b->is, s, &e);
+	}
 	if (err)
 		fault(f, c->want, "%s", e.text);
 }
@@ -476,6 +480,33 @@ static void check_record(struct after *f, const struct agent_change_one *c)
 					      : "is too long for a record");
 }
 
+/* Warns of the first backend whose ports move. A backend that changes too has its own warning. */
+static void find_move(const struct after *f, struct agent_change_one *c)
+{
+	const struct world *w = f->a->world;
+	bool is_service = c->is->kind == MODEL_KIND_SERVICE;
+	const char *name = is_service ? c->is->service.name : c->is->backend.service;
+	struct agent_binding was = {&c->was->backend, agent_service_find(f->a, name)};
+	struct agent_binding is = {&c->is->backend, service_after(f, name)};
+	const struct route_backend *b;
+	struct route_walk walk;
+
+	if (!is_service && was.service && is.service)
+		(void)agent_ports_check(f->a->cfg.self.name, was, is, &c->warning);
+	route_walk_begin(&walk, w->routes, &w->view, name);
+	while (is_service && !c->warning.code && (b = route_walk_next(&walk))) {
+		const struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = b->backend};
+		const struct model_declared *wanted = find_wanted(f, &d);
+		const struct route_node *n = &w->node[b->node_idx];
+
+		if (!node_id_cmp(&n->id, &f->a->self) &&
+		    (wanted ? !is_same(wanted, &d) : is_prunable(f, &b->backend)))
+			continue;
+		was.backend = is.backend = &b->backend;
+		(void)agent_ports_check(n->node.name, was, is, &c->warning);
+	}
+}
+
 static void check(struct after *f)
 {
 	char name[MODEL_NAME_MAX];
@@ -499,17 +530,38 @@ static void check(struct after *f)
 		}
 		if (f->c->fault_count == faults)
 			check_record(f, c);
+		if (!f->c->fault_count && c->was && c->is->kind != MODEL_KIND_FILTER)
+			find_move(f, &f->c->one[i]);
 	}
 	if (f->p->is_pruning && !f->p->file)
 		check_pruned(f);
 	check_room(f);
 }
 
+static void index_wanted(struct after *f, size_t i)
+{
+	struct model_declared *d = &f->p->want[i], service = {.kind = MODEL_KIND_SERVICE};
+	const struct model_declared *wanted;
+
+	if (d->kind == MODEL_KIND_BACKEND) {
+		memcpy(service.service.name, d->backend.service, MODEL_NAME_MAX);
+		wanted = find_wanted(f, &service);
+		agent_backend_name(f->a, &d->backend,
+				   wanted ? &wanted->service
+					  : agent_service_find(f->a, d->backend.service));
+	}
+	f->wanted[i].is = d;
+	model_declared_name(d, f->wanted[i].name);
+	if (find_wanted(f, d))
+		fault(f, i, "is declared twice");
+	else
+		HASH_ADD_STR(f->by_name, name, &f->wanted[i]);
+}
+
 int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 		       struct agent_changes *ret_changes)
 {
 	struct after f = {.a = a, .p = apply, .c = ret_changes};
-	struct wanted *w;
 	int err = 0;
 
 	*ret_changes = (struct agent_changes){.apply = apply};
@@ -517,15 +569,12 @@ int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 	f.wanted = calloc(apply->count + 1, sizeof(*f.wanted));
 	if (!f.wanted)
 		return -ENOMEM;
-	for (size_t i = 0; i < apply->count; i++) {
-		f.wanted[i].is = &apply->want[i];
-		model_declared_name(&apply->want[i], f.wanted[i].name);
-		HASH_FIND_STR(f.by_name, f.wanted[i].name, w);
-		if (w)
-			fault(&f, i, "is declared twice");
-		else
-			HASH_ADD_STR(f.by_name, name, &f.wanted[i]);
-	}
+	for (size_t i = 0; i < apply->count; i++)
+		if (apply->want[i].kind != MODEL_KIND_BACKEND)
+			index_wanted(&f, i);
+	for (size_t i = 0; i < apply->count; i++)
+		if (apply->want[i].kind == MODEL_KIND_BACKEND)
+			index_wanted(&f, i);
 	for (size_t i = 0; i < apply->count && !err; i++)
 		err = compare(&f, i);
 	if (!err)

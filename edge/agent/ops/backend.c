@@ -6,8 +6,6 @@
 
 #include "edge/agent/ops/ops.h"
 
-#define OVERRIDE_TEXT (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
-
 static int refuse_quic_id(const struct model_backend *b, const struct model_backend *has,
 			  const char *node, struct err *e)
 {
@@ -49,25 +47,16 @@ int agent_backend_clash(const struct agent *a, const struct model_backend *b,
 /* Do the ports that it takes exist, and fit above its own? */
 static int check_part(const struct model_service *s, const struct model_backend *b, struct err *e)
 {
-	uint16_t lo = b->ports.lo ? b->ports.lo : model_service_port_lo(s), hi = 0;
-	bool has_port = false;
+	struct model_ports l = model_backend_ports(b, s);
 
-	for (size_t i = 0; i < s->port_count; i++) {
-		has_port |=
-			s->port[i].ports.lo <= b->ports.hi && b->ports.lo <= s->port[i].ports.hi;
-		if (s->port[i].ports.hi > hi)
-			hi = s->port[i].ports.hi;
-	}
-	if (b->ports.lo && !has_port)
+	if (l.has_overflow)
+		return err_set(e, -EINVAL,
+			       "port %u: the ports of service %s would map to ports above 65535; "
+			       "choose a lower port, or leave the port out",
+			       b->port, s->name);
+	if (!l.count)
 		return err_set(e, -EINVAL, "ports %u-%u: service %s has none of them", b->ports.lo,
 			       b->ports.hi, s->name);
-	if (b->ports.lo && b->ports.hi < hi)
-		hi = b->ports.hi;
-	if (b->port + (hi - lo) > 65535)
-		return err_set(e, -EINVAL,
-			       "port %u: the service's ports %u to %u would map to ports above "
-			       "65535; choose a lower port",
-			       b->port, lo, hi);
 	return 0;
 }
 
@@ -100,7 +89,7 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 	if (!s)
 		return err_set(e, -ENOENT, "there is no service %s; add the service first",
 			       b->service);
-	if (!b->port || !b->weight || b->weight > MODEL_WEIGHT_MAX)
+	if ((!b->port && !b->is_portless) || !b->weight || b->weight > MODEL_WEIGHT_MAX)
 		return err_set(e, -EINVAL,
 			       "backend port %u weight %u: expected a port above 0 and a weight of "
 			       "1 to %d",
@@ -116,7 +105,7 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 }
 
 /* A new one, beside those that there are. */
-static int check_new(struct agent *a, const struct model_backend *b, struct err *e)
+static int check_new(struct agent *a, struct model_backend *b, struct err *e)
 {
 	const struct route_backend *has;
 	const union fact_value *v;
@@ -126,6 +115,7 @@ static int check_new(struct agent *a, const struct model_backend *b, struct err 
 
 	agent_ops_refresh(a); /* first: facts may go with it */
 	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
+	agent_backend_name(a, b, v ? &v->service : NULL);
 	if (model_backend_key(b, key))
 		return err_set(e, -EINVAL, "%s: not a valid backend", b->service);
 	if (v && agent_own_find(a, key))
@@ -138,7 +128,7 @@ static int check_new(struct agent *a, const struct model_backend *b, struct err 
 	return err;
 }
 
-static int put_backend(struct own_backend *o, const char *text, agent_cb cb, void *arg)
+int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 	int len = model_backend_encode(&o->model, buf, sizeof(buf));
@@ -176,7 +166,7 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 	struct own_backend *o;
 	struct err e = {0};
 
-	if (check_new(a, b, &e) || watch_complete(copy.watch, &e) ||
+	if (check_new(a, &copy, &e) || watch_complete(copy.watch, &e) ||
 	    agent_backend_begin(a, &copy, &o, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
@@ -185,19 +175,13 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 		 a->cfg.fwd_socket ? "" : "; this node has no forwarder: it gets no packets",
 		 watch_is_there(copy.watch) ? ""
 					    : "; not watched yet: there is no such control group");
+	agent_ports_note((struct agent_binding){&copy, agent_service_find(a, b->service)}, text);
 	if (a->maps->plan && plan_room_backends(a->maps->plan, &a->world->view, 1, &e))
 		snprintf(text, sizeof(text), "backend %.89s added, but it gets no packets: %.110s",
 			 o->key, e.text);
-	if (put_backend(o, text, cb, arg))
+	if (agent_backend_commit(o, text, cb, arg))
 		agent_own_remove(a, o);
 }
-
-/* A backend that an operator named. */
-struct named {
-	struct own_backend *own; /* NULL: another node's */
-	char node[MODEL_NAME_MAX];
-	char key[MODEL_KEY_MAX];
-};
 
 int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MODEL_NAME_MAX],
 		       char ret_key[MODEL_KEY_MAX], struct err *e)
@@ -218,13 +202,13 @@ int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MO
 	return 0;
 }
 
-/* "SERVICE/ADDR:PORT" of this node, or "NODE/SERVICE/ADDR:PORT". -ENOENT: there is none, but *ret_named has its name. */
-static int find_named(struct agent *a, const char *spec, struct named *ret_named, struct err *e)
+int agent_backend_find(struct agent *a, const char *spec, struct agent_named *ret_named,
+		       struct err *e)
 {
 	const struct route_view *view = &a->world->view;
 	const struct route_backend *has;
 	struct route_walk walk;
-	struct named n = {0};
+	struct agent_named n = {0};
 	struct model_backend b = {0};
 
 	if (agent_backend_spec(a, spec, n.node, n.key, e))
@@ -243,7 +227,10 @@ static int find_named(struct agent *a, const char *spec, struct named *ret_named
 	while ((has = route_walk_next(&walk)))
 		if (has->backend.port == b.port && ip_equal(&has->backend.addr, &b.addr) &&
 		    !strcmp(view->node[has->node_idx].node.name, n.node))
-			return 0;
+			break;
+	ret_named->other = has;
+	if (has)
+		return 0;
 	return err_set(e, -ENOENT, "node %s has no backend %s; see edgectl backend list", n.node,
 		       n.key);
 }
@@ -251,12 +238,12 @@ static int find_named(struct agent *a, const char *spec, struct named *ret_named
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 {
 	char text[AGENT_TEXT_MAX];
-	struct named n;
+	struct agent_named n;
 	struct err e = {0};
 	int err;
 
 	agent_ops_refresh(a);
-	if (!find_named(a, spec, &n, &e) && !n.own)
+	if (!agent_backend_find(a, spec, &n, &e) && !n.own)
 		err_set(&e, -EPERM, "backend %s belongs to node %s: remove it there, or drain it",
 			n.key, n.node);
 	else if (!e.code && n.own->model.is_from_file)
@@ -290,30 +277,33 @@ static int del_override(struct agent *a, const char *key)
 	return agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, key) && err != -ENOENT ? err : 0;
 }
 
-static void override_key(const char *node, const char *key, char buf[OVERRIDE_TEXT])
+void agent_order_key(const char *node, const char *key, char buf[AGENT_ORDER_KEY_MAX])
 {
-	snprintf(buf, OVERRIDE_TEXT, "backend/%s/%s", node, key);
+	snprintf(buf, AGENT_ORDER_KEY_MAX, "backend/%s/%s", node, key);
 }
 
 int agent_backend_forget(struct agent *a, const char *key)
 {
-	char override[OVERRIDE_TEXT];
+	char override[AGENT_ORDER_KEY_MAX];
 
-	override_key(a->cfg.self.name, key, override);
+	agent_order_key(a->cfg.self.name, key, override);
 	/* That there is none is no failure. */
 	(void)agent_del(a, MODEL_KIND_HEALTH, key, false);
+	if (agent_fact_find(a, NULL, MODEL_KIND_WEIGHT,
+			    override)) /* if it stays, its token is void */
+		(void)agent_del(a, MODEL_KIND_WEIGHT, override, false);
 	return del_override(a, override);
 }
 
 void agent_backend_order_changed(struct agent *a, const char *override)
 {
 	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
-	char ours[OVERRIDE_TEXT];
+	char ours[AGENT_ORDER_KEY_MAX];
 	struct own_backend *o;
 
 	if (v && !v->override.expires_unix_s)
 		return;
-	override_key(a->cfg.self.name, "", ours);
+	agent_order_key(a->cfg.self.name, "", ours);
 	o = strncmp(override, ours, strlen(ours)) ? NULL
 						  : agent_own_find(a, override + strlen(ours));
 	if (o && o->model.is_draining)
@@ -344,38 +334,6 @@ void agent_backend_orders(struct agent *a)
 	agent_pump(a);
 }
 
-void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, agent_cb cb,
-			  void *arg)
-{
-	char text[AGENT_TEXT_MAX];
-	struct err e = {0};
-	struct named n;
-	uint16_t was;
-
-	agent_ops_refresh(a);
-	if (!weight || weight > MODEL_WEIGHT_MAX)
-		err_set(&e, -EINVAL, "weight: got %u, want 1 to %d", weight, MODEL_WEIGHT_MAX);
-	else if (!find_named(a, spec, &n, &e) && !n.own)
-		err_set(&e, -EPERM, "backend %s belongs to node %s: set its weight there", n.key,
-			n.node);
-	else if (!e.code && n.own->model.container.engine)
-		err_set(&e, -EPERM,
-			"backend %.70s comes from container %s: set its label edge.weight", n.key,
-			n.own->model.container.name);
-	if (e.code) {
-		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
-		return;
-	}
-	was = n.own->model.weight;
-	n.own->model.weight = (uint16_t)weight;
-	snprintf(text, sizeof(text), "backend %s now has weight %u (was %u)%s%s", n.key, weight,
-		 was,
-		 n.own->model.is_from_file ? "; the next reload restores the weight from " : "",
-		 n.own->model.is_from_file ? agent_own_file(n.own) : "");
-	if (put_backend(n.own, text, cb, arg))
-		n.own->model.weight = was;
-}
-
 static void put_override(struct agent *a, const char *key, const struct agent_order *order,
 			 const char *text, agent_cb cb, void *arg)
 {
@@ -395,7 +353,7 @@ static void drain_own(struct own_backend *o, const char *override, const struct 
 	int err, len = agent_drain_begin(a, override, order, buf);
 
 	o->model.is_draining = true;
-	if (put_backend(o, text, cb, arg)) {
+	if (agent_backend_commit(o, text, cb, arg)) {
 		o->model.is_draining = false;
 		return;
 	}
@@ -418,7 +376,7 @@ static void undrain_own(struct own_backend *o, const char *override, const char 
 		return;
 	}
 	o->model.is_draining = false;
-	if (put_backend(o, text, cb, arg))
+	if (agent_backend_commit(o, text, cb, arg))
 		o->model.is_draining = true;
 	agent_pump(a);
 }
@@ -426,15 +384,15 @@ static void undrain_own(struct own_backend *o, const char *override, const char 
 void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 			 const struct agent_order *order, agent_cb cb, void *arg)
 {
-	char override[OVERRIDE_TEXT], text[AGENT_TEXT_MAX];
+	char override[AGENT_ORDER_KEY_MAX], text[AGENT_TEXT_MAX];
 	bool is_timed = is_drained && order->seconds;
 	const union fact_value *before = NULL;
-	struct named n;
+	struct agent_named n;
 	struct err e = {0};
 
 	agent_ops_refresh(a);
-	if (!find_named(a, spec, &n, &e) || e.code == -ENOENT) {
-		override_key(n.node, n.key, override);
+	if (!agent_backend_find(a, spec, &n, &e) || e.code == -ENOENT) {
+		agent_order_key(n.node, n.key, override);
 		before = agent_fact_find(a, NULL, MODEL_KIND_OVERRIDE, override);
 	}
 	/* An order may outlive its backend, or concern one that a summary doesn't name: it can be taken back or renewed. */

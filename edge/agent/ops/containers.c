@@ -34,19 +34,10 @@ static int put_record(const struct own_backend *o)
 				model_backend_encode(&o->model, buf, sizeof(buf)), true);
 }
 
-static const struct model_service *service_of(const struct agent *a,
-					      const struct container_entry *en)
-{
-	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, en->service);
-
-	return v ? &v->service : NULL;
-}
-
 /* One backend for each family in which the container has an address and the service has a VIP. */
 static size_t backends_of(const struct sync *s, const struct container_entry *en,
 			  const struct model_service *service, struct model_backend ret[FAMILIES])
 {
-	uint16_t lowest = en->ports.lo ? en->ports.lo : model_service_port_lo(service);
 	size_t count = 0;
 
 	for (size_t i = 0; i < FAMILIES; i++) {
@@ -56,7 +47,9 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 		    !model_service_has_family(service, ip_is_v4(&en->addr[i]) ? 4 : 6))
 			continue;
 		*b = (struct model_backend){.addr = en->addr[i],
-					    .port = en->port ? en->port : lowest,
+					    .port = en->port,
+					    .is_portless = !en->port,
+					    .port_map = en->port_map,
 					    .weight = en->weight,
 					    .ports = en->ports,
 					    .check = en->check,
@@ -64,6 +57,7 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 		b->container.engine = s->engine->id;
 		memcpy(b->service, en->service, sizeof(b->service));
 		memcpy(b->watch, en->watch, sizeof(en->watch));
+		agent_backend_name(s->a, b, service);
 		count++;
 	}
 	return count;
@@ -101,7 +95,10 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 	if (now->health != MODEL_CONTAINER_STARTING)
 		c->health = now->health;
 	snprintf(c->name, sizeof(c->name), "%s", now->name);
+	/* Earlier releases stored a container without edge.port as a backend with a port. */
+	o->model.is_portless |= !en->port && !strcmp(en->service, o->model.service);
 	if (o->model.is_draining == before.is_draining &&
+	    o->model.is_portless == before.is_portless &&
 	    c->is_stopping == before.container.is_stopping &&
 	    c->engine == before.container.engine && c->health == before.container.health &&
 	    !strcmp(c->name, before.container.name))
@@ -112,6 +109,7 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 		s->refused++;
 		return;
 	}
+	agent_own_unwritten(o, true);
 	if (o->model.is_draining && !before.is_draining)
 		agent_log("info", "container_stopping", "container=\"%s\" backend=%s", c->name,
 			  o->key);
@@ -132,7 +130,7 @@ static int compare_name(const void *name, const void *entry)
 
 static void match_entry(struct sync *s, const struct container_entry *en)
 {
-	const struct model_service *service = service_of(s->a, en);
+	const struct model_service *service = agent_service_find(s->a, en->service);
 	struct model_backend b[FAMILIES];
 	size_t count = service ? backends_of(s, en, service, b) : 0;
 
@@ -266,9 +264,30 @@ static int add_backend(struct agent *a, const struct model_backend *wanted,
 	return 0;
 }
 
+/* The backend serves all the same, because the service may have lost the port while the container ran. */
+static void check_port_map(struct sync *s, const struct model_backend *b,
+			   const struct model_service *service)
+{
+	struct model_ports l = model_backend_ports(b, service);
+	char text[CONTAINER_TEXT_MAX];
+
+	for (size_t i = 0; i < MODEL_PORTS_MAX && b->port_map.pair[i].from; i++) {
+		size_t at = 0;
+
+		while (at < l.count && l.port[at].ports.lo != b->port_map.pair[i].from)
+			at++;
+		if (at < l.count)
+			continue;
+		snprintf(text, sizeof(text),
+			 "label edge.port: no port or range of service %s begins at %u", b->service,
+			 b->port_map.pair[i].from);
+		agent_engine_add_problem(s->engine, b->container.name, text);
+	}
+}
+
 static void add_entry(struct sync *s, const struct container_entry *en)
 {
-	const struct model_service *service = service_of(s->a, en);
+	const struct model_service *service = agent_service_find(s->a, en->service);
 	struct model_backend b[FAMILIES];
 	struct model_service copy;
 	struct err e = {0};
@@ -289,6 +308,8 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		(void)add_backend(s->a, &b[i], &copy, &e); /* e keeps a failure */
 	if (e.code)
 		refuse(s, en, e.text);
+	else
+		check_port_map(s, &b[0], &copy);
 }
 
 /* ---- reports */

@@ -23,6 +23,7 @@ struct ops_state {
 	struct agent_ops pending;	 /* writes that wait for the store */
 	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
 	bool has_order_gone;		 /* of a backend of ours: own_backend.is_order_gone */
+	bool are_weights_obeyed;	 /* no weight order has arrived since they were read */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */
@@ -59,7 +60,37 @@ const struct ip_addr *agent_service_outside(const struct agent *a, const struct 
 /* What the next one's `created` is. */
 uint64_t agent_service_created(const struct agent *a);
 
+/* ---- ports.c */
+/* Gives a portless backend the port of its name: that of the backend which it replaces, or else its lowest. s may be NULL. */
+void agent_backend_name(const struct agent *a, struct model_backend *b,
+			const struct model_service *s);
+struct agent_binding {
+	const struct model_backend *backend;
+	const struct model_service *service;
+};
+/* -EXDEV: the change moves a port of this backend of `node`, or adds a mapping that the backend ignores. */
+int agent_ports_check(const char *node, struct agent_binding was, struct agent_binding is,
+		      struct err *e);
+/* Appends the backend's ports to the text if they may surprise the operator. */
+void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX]);
+
+/* ---- edit.c: applies the weights that other nodes have ordered for this node's backends. */
+void agent_weight_orders(struct agent *a);
+
 /* ---- backend.c */
+#define AGENT_ORDER_KEY_MAX (MODEL_KEY_MAX + MODEL_NAME_MAX + 16)
+void agent_order_key(const char *node, const char *key, char buf[AGENT_ORDER_KEY_MAX]);
+/* A backend that an operator named. */
+struct agent_named {
+	struct own_backend *own;
+	const struct route_backend *other; /* instead, if it is another node's */
+	char node[MODEL_NAME_MAX];
+	char key[MODEL_KEY_MAX];
+};
+/* -ENOENT: there is none, but *ret_named has its name. */
+int agent_backend_find(struct agent *a, const char *spec, struct agent_named *ret_named,
+		       struct err *e);
+int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg);
 /* Has the service a VIP and ports for it? */
 int agent_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e);
 /* By itself, not beside others. service NULL: there is none. */

@@ -13,13 +13,22 @@ static bool ports_overlap(const struct model_port *a, const struct model_port *b
 	       b->ports.lo <= a->ports.hi;
 }
 
+static bool have_common_edge(const struct model_service *a, const struct model_service *b)
+{
+	for (size_t i = 0; i < a->edge_count; i++)
+		if (model_service_uses_edge(b, a->edge[i]))
+			return true;
+	return !a->edge_count;
+}
+
 int agent_service_clash(const struct model_service *s, const struct model_service *other,
 			struct err *e)
 {
 	char ip[IP_TEXT_MAX], port[32];
 
 	for (size_t v = 0; v < s->vip_count; v++) {
-		if (!ip_is_among(&s->vip[v], other->vip, other->vip_count))
+		if (!ip_is_among(&s->vip[v], other->vip, other->vip_count) ||
+		    (model_is_placeholder(&s->vip[v]) && !have_common_edge(s, other)))
 			continue;
 		for (size_t i = 0; i < s->port_count; i++)
 			for (size_t k = 0; k < other->port_count; k++)

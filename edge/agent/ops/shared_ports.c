@@ -14,7 +14,7 @@ static int check_node(const struct model_service *s, const struct model_node *n,
 	bool is_used = false;
 
 	for (size_t i = 0; i < s->vip_count; i++)
-		is_used |= model_share_addr(sh, &s->vip[i]) != NULL;
+		is_used |= model_share_addr(n, s, &s->vip[i]) != NULL;
 	if (!is_used)
 		return 0;
 	if (model_service_has_port(s, (struct model_host_port){IPPROTO_UDP, sh->wg_port}))
@@ -70,13 +70,47 @@ static int check_ephemeral(const struct route_view *v, const struct model_servic
 		       s->name, left, EPHEMERAL_LO, EPHEMERAL_HI, EPHEMERAL_KEPT);
 }
 
+/* A worker tells the edges apart by their shared addresses. */
+static int check_edge(const struct route_view *v, const struct model_service *s, const char *name,
+		      struct err *e)
+{
+	const struct route_node *n, *end = v->node + v->node_count;
+	const struct model_share *sh = NULL;
+
+	for (n = v->node; n < end; n++)
+		if (!strcmp(n->node.name, name) && n->node.share.addr_count)
+			sh = &n->node.share;
+	if (!sh)
+		return err_set(e, -EINVAL, "edge %s: no node of this name shares an address", name);
+	for (n = v->node; n < end; n++) {
+		if (route_node_ignores_edges(n))
+			return err_set(e, -EPROTONOSUPPORT,
+				       "node %s runs an older release, which cannot limit a "
+				       "service to some edges: upgrade it first",
+				       n->node.name);
+		for (size_t i = 0; !model_service_uses_edge(s, n->node.name) && i < sh->addr_count;
+		     i++)
+			if (ip_is_among(&sh->addr[i], n->node.share.addr, n->node.share.addr_count))
+				return err_set(e, -EINVAL,
+					       "edges %s and %s share the same address: name both "
+					       "or neither",
+					       name, n->node.name);
+	}
+	return 0;
+}
+
 int agent_shared_ports_check(const struct agent *a, const struct model_service *s, struct err *e)
 {
 	const struct route_view *v = &a->world->view;
 	int err = 0;
 
 	if (!model_service_is_shared(s))
-		return 0;
+		return s->edge_count ? err_set(e, -EINVAL,
+					       "only a service with the vip shared or shared6 can "
+					       "be limited to some edges")
+				     : 0;
+	for (size_t i = 0; i < s->edge_count && !err; i++)
+		err = check_edge(v, s, s->edge[i], e);
 	for (size_t i = 0; i < v->node_count && !err; i++)
 		err = check_node(s, &v->node[i].node, e);
 	return err ? err : check_ephemeral(v, s, e);

@@ -17,7 +17,8 @@ const char *agent_fact_kind_name(uint8_t kind)
 		[MODEL_KIND_NODE] = "node",	    [MODEL_KIND_BACKEND] = "backend",
 		[MODEL_KIND_HEALTH] = "health",	    [MODEL_KIND_SERVICE] = "service",
 		[MODEL_KIND_OVERRIDE] = "override", [MODEL_KIND_SEED] = "seed",
-		[MODEL_KIND_FILTER] = "filter",	    [MODEL_KIND_COUNTDOWN] = "countdown"};
+		[MODEL_KIND_FILTER] = "filter",	    [MODEL_KIND_COUNTDOWN] = "countdown",
+		[MODEL_KIND_WEIGHT] = "weight"};
 
 	return name[kind];
 }
@@ -43,6 +44,8 @@ static bool decode(const struct fact_id *id, const uint8_t *value, size_t len, u
 		return !model_override_decode(value, len, &u->override);
 	case MODEL_KIND_COUNTDOWN:
 		return !model_countdown_decode(value, len, &u->countdown);
+	case MODEL_KIND_WEIGHT:
+		return !model_weight_order_decode(value, len, &u->weight_order);
 	case MODEL_KIND_SEED:
 		return !strcmp(id->key, "flow") && !model_seed_decode(value, len, &u->seed);
 	case MODEL_KIND_FILTER:
@@ -214,6 +217,13 @@ enum agent_change agent_record_apply(struct agent *a, const struct record *r,
 void agent_facts_free(struct agent *a)
 {
 	HASH_FREE_ALL(a->view->facts, free_fact);
+}
+
+const struct model_service *agent_service_find(const struct agent *a, const char *name)
+{
+	const union fact_value *v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name);
+
+	return v ? &v->service : NULL;
 }
 
 const struct model_seed *agent_seed(const struct agent *a)

@@ -16,7 +16,7 @@ static const struct model_service *service_on(const struct agent *a, struct mode
 		const struct model_service *s = &a->world->service[i];
 
 		for (size_t k = 0; k < s->vip_count; k++)
-			if (model_share_addr(&a->cfg.self.share, &s->vip[k]) &&
+			if (model_share_addr(&a->cfg.self, s, &s->vip[k]) &&
 			    model_service_has_port(s, port))
 				return s;
 	}

@@ -175,7 +175,7 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 
 	*ret_probe = (struct peer_probe){.owner = owner->id,
 					 .token = b->token,
-					 .port = b->check.port ? b->check.port : b->port};
+					 .port = model_check_port(b, v ? &v->service : NULL)};
 	if (ip_equal(&b->addr, &owner->node.mesh_addr))
 		return true;
 	for (size_t i = 0; v && i < v->service.vip_count; i++) {
@@ -199,7 +199,7 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 static void start(struct agent *a, const struct route_node *owner, const struct model_backend *b,
 		  const char *key, peer_probe_cb write_cb)
 {
-	struct check_of of = {.addr = b->addr, .port = b->port, .state = MODEL_HEALTH_UNKNOWN};
+	struct check_of of = {.addr = b->addr, .state = MODEL_HEALTH_UNKNOWN};
 	struct judging *g = a->view->judging;
 	struct peer_probe probe;
 	uint32_t slot = 0;
@@ -221,6 +221,7 @@ static void start(struct agent *a, const struct route_node *owner, const struct 
 	j->is_proven = !probe.vport;
 	snprintf(j->key, sizeof(j->key), "%s", key);
 	record_key(owner, key, j->record);
+	of.port = probe.port;
 	of.is_for_peer = true;
 	of.via_addr = probe.vip;
 	of.via_port = probe.vport;

@@ -46,7 +46,7 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 
 	if (!is_gone && (f->id.kind == MODEL_KIND_OVERRIDE || f->id.kind == MODEL_KIND_COUNTDOWN))
 		agent_drain_changed(a, f);
-	if (f->id.kind == MODEL_KIND_COUNTDOWN)
+	if (f->id.kind == MODEL_KIND_COUNTDOWN || f->id.kind == MODEL_KIND_WEIGHT)
 		return;
 	if (f->id.kind == MODEL_KIND_FILTER)
 		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);

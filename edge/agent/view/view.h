@@ -5,6 +5,7 @@
 
 #include "edge/agent/journal/journal.h"
 #include "edge/agent/view/host_ports.h"
+#include "edge/model/ports.h"
 #include "edge/route/contact.h"
 #include "edge/prober/transit.h"
 
@@ -23,6 +24,7 @@ struct fact {
 		struct model_health health;
 		struct model_override override;
 		struct model_countdown countdown;
+		struct model_weight_order weight_order;
 		struct model_seed seed;
 		struct model_filter filter;
 	} u;
@@ -128,6 +130,8 @@ void agent_facts_free(struct agent *a);
 /* writer NULL for shared kinds. */
 const union fact_value *agent_fact_find(const struct agent *a, const struct node_id *writer,
 					uint8_t kind, const char *key);
+const struct model_service *agent_service_find(const struct agent *a,
+					       const char *name); /* or NULL */
 const struct model_seed *agent_seed(const struct agent *a);
 
 /* ---- rewrite.c: shared records and this node's own. A negative `len` is an encoder's error, and is returned. */

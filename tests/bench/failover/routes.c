@@ -159,7 +159,7 @@ static void make_facts(void)
 		svc.vip[0].b[14] = (uint8_t)(s / 10 >> 8);
 		svc.vip[0].b[15] = (uint8_t)(s / 10);
 		svc.port[0] = (struct model_port){
-			17, {(uint16_t)(1000 + s % 10), (uint16_t)(1000 + s % 10)}};
+			17, {(uint16_t)(1000 + s % 10), (uint16_t)(1000 + s % 10)}, 0};
 		apply(NULL, MODEL_KIND_SERVICE, svc.name, buf,
 		      model_service_encode(&svc, buf, sizeof(buf)));
 		for (size_t i = 0; i < backends; i++) {

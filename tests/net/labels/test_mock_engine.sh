@@ -90,7 +90,17 @@ mock_rm typo denied runs taken far odd part-a part-b
 ok 'the problems go with their containers' soon has_problem fra-2 container_refused ''
 ok '... and the backend from edgectl stays' has_backends fra-2 '' .spec fra-2/echo/10.88.1.4:7
 ok 'backend rm refuses the backend of a container' fails '*comes from container one*' backend rm echo $BOX:7 --force
-ok '... and so does backend set' fails '*label edge.weight*' backend set echo $BOX:7 --weight 7
+ok '... and so does backend set --check' fails '*change its labels*' backend set echo $BOX:7 --check tcp
+ok 'another node sets its weight' lab_ctl fra-1 backend set fra-2/echo/$BOX --weight 7
+ok '... which its node adopts' soon has_backends fra-1 one .weight 7
+lab_ctl fra-2 service add mapped --vip 198.51.100.11 --port udp/80 --port udp/443:9 --port udp/500:7 >/dev/null
+mock_box pairs $BOX "$(pid one)" 'edge.service=mapped edge.port=80:7,443:8,81:7' | mock_put
+ok "a label maps each port, and overrides the service's mapping" soon has_backends fra-1 pairs '.port_map | join(",")' udp/80:7,udp/443:8,udp/500:7
+ok '... and a port that the service lacks is reported' has_problem fra-2 container_refused '*container pairs: *begins at 81*'
+mock_rm pairs
+ok '... until the container goes' soon has_problem fra-2 container_refused ''
+lab_ctl fra-2 service rm mapped >/dev/null
+ok 'the weight has outlasted these reports' has_backends fra-1 one .weight 7
 lab_ctl fra-2 export >"$LAB_DIR/all.edge"
 ok 'export leaves it out' is "$(grep -o '10\.88\.1\.[0-9]*' "$LAB_DIR/all.edge")" 10.88.1.4
 sed s/10.88.1.4/$BOX/ "$LAB_DIR/all.edge" >"$LAB_DIR/same.edge"

@@ -60,6 +60,16 @@ timed_drain_works() { # WRITER VIEWER
 }
 ok "a new node's timed drain begins and ends on the old node" timed_drain_works shares old
 [ "$RELEASE" = d7efd4c ] || ok '... and the reverse' timed_drain_works old shares # d7efd4c cannot time a backend's drain
+ok 'a service maps a port' lab_ctl shares service add mapped --vip $VIP --port udp/8:7000
+ok '... for a portless backend' lab_ctl shares backend add mapped "$SHARED"
+ok '... which the old node uses' soon answers old $VIP 8 shares
+ok "an old node's weight cannot be set from elsewhere" like "$(lab_ctl shares backend set "old/plain/$(lab_addr4 old)" --weight 5 2>&1)" '*older release*'
+if [ "$RELEASE" != d7efd4c ]; then # it serves no shared address, and drops unknown fields
+	ok 'a limit to some edges is refused' like "$(lab_ctl shares service set echo --edge shares 2>&1)" '*node old runs an older release*'
+	is_still_mapped() { like "$(lab_ctl shares service show mapped)" '*udp/8:7000*pps=100000*'; }
+	ok 'the old node changes the mapped service' lab_ctl old service set mapped pps=100000
+	ok '... and keeps its mapping' soon is_still_mapped
+fi
 ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/edged.log")" 0
 
 version_of() { lab_ctl "$1" --json node list | jq -r --arg name "$2" '.nodes[] | select(.name == $name) | .version'; } # VIEWER NODE

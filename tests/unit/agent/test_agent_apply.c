@@ -14,7 +14,7 @@ static void on_fault(size_t i, const char *text, void *arg)
 }
 
 /* How many changes; they are made if there is no fault. */
-static size_t apply(const struct model_declared *want, size_t count, bool is_pruning,
+static size_t apply(struct model_declared *want, size_t count, bool is_pruning,
 		    const char *const *file)
 {
 	struct agent_apply p = {.want = want,

@@ -332,7 +332,7 @@ static void test_watch_when_ports_and_checks_vary_then_the_one_that_says_most(vo
 			     both = service("both", "198.51.100.3", IPPROTO_UDP, 53, 53);
 
 	node_ready(*state);
-	both.port[1] = (struct model_port){IPPROTO_TCP, {53, 53}};
+	both.port[1] = (struct model_port){IPPROTO_TCP, {53, 53}, 0};
 	both.port_count = 2;
 	add_service(&single, 0, "");
 	add_service(&range, 0, "");

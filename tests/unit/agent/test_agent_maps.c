@@ -73,7 +73,7 @@ static void test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry(
 	add_service(&s, 0, "");
 	b = backend("voice", "10.80.0.1", 65000);
 	b.ports = part[0];
-	add_backend(&b, -EINVAL, "5000 to 5999 would map to ports above 65535");
+	add_backend(&b, -EINVAL, "service voice would map to ports above 65535");
 	b.ports = (struct ip_port_range){7000, 7999};
 	add_backend(&b, -EINVAL, "ports 7000-7999: service voice has none of them");
 	b = backend("voice", "10.80.0.1", 20000);
@@ -87,7 +87,7 @@ static void test_backend_add_when_it_takes_a_part_then_its_slot_names_the_entry(
 	agent_look(current->agent, &v);
 	for (size_t i = 0, found = 0; i < DP_LOCAL_MAX; i++) {
 		const struct dp_local *l = &maps->local[i];
-		size_t k = l->port == 30000;
+		size_t k = l->range_lo[0] == 30000;
 
 		found += l->live;
 		if (i + 1 == DP_LOCAL_MAX)
@@ -126,7 +126,7 @@ static void test_backend_when_it_falls_then_word_vip_and_record_follow(void **st
 	local = &maps->local[DP_TOKEN_SLOT(
 		TAILQ_FIRST(&current->agent->backends->own)->model.token)];
 	assert_int_equal(local->live, 1);
-	assert_int_equal(local->port, 8080);
+	assert_int_equal(local->range_lo[0], 8080);
 	assert_int_equal(local->ifindex, 0);
 	assert_int_not_equal(local->svc_idx, 0);
 	assert_int_not_equal(maps->svc[local->svc_idx].table, 0);

@@ -62,7 +62,7 @@ static void on_fault(size_t i, const char *text, void *arg)
 	snprintf(fault, sizeof(fault), "%s", text);
 }
 
-static void apply(const struct model_declared *want, size_t count, bool is_pruning, int status)
+static void apply(struct model_declared *want, size_t count, bool is_pruning, int status)
 {
 	struct agent_apply p = {
 		.want = want, .count = count, .is_pruning = is_pruning, .fault_cb = on_fault};
@@ -171,7 +171,9 @@ static void test_backend_when_changed_then_unknown_fields_and_check_stay(void **
 	add_backend(&d.backend, 0, "");
 	add_pair(MODEL_KIND_BACKEND, BACKEND_KEY, "\302\241c", newer_check);
 	add_pair(MODEL_KIND_BACKEND, BACKEND_KEY, "", UNKNOWN);
-	agent_backend_weight(current->agent, BACKEND_KEY, 7, on_answer, NULL);
+	agent_backend_edit(current->agent,
+			   &(struct agent_backend_edit){.spec = BACKEND_KEY, .weight = 7},
+			   on_answer, NULL);
 	expect(0, "weight 7");
 	assert_int_equal(count_in(MODEL_KIND_BACKEND, BACKEND_KEY, "\241w\7"), 1);
 	d.backend.check.rise = 5;

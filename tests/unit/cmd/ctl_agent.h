@@ -63,11 +63,20 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 	agent_service_rm(a, spec, cb, arg);
 }
 
-void agent_backend_weight(struct agent *a, const char *spec, uint32_t weight, agent_cb cb,
-			  void *arg)
+void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
+			void *arg)
 {
-	fake.got_weight = weight;
-	agent_service_rm(a, spec, cb, arg);
+	fake.got_weight = edit->weight;
+	agent_service_rm(a, edit->spec, cb, arg);
+}
+
+void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, agent_cb cb,
+			void *arg)
+{
+	if (edit->is_forced)
+		agent_service_rm(a, edit->name, cb, arg);
+	else
+		cb(-EXDEV, "a port moves", arg);
 }
 
 void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,

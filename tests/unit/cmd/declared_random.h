@@ -40,7 +40,8 @@ static void random_service(size_t i, struct model_declared *d)
 	for (uint32_t n = 1 + rnd(3), lo = 50; s->port_count < n; lo += 20)
 		s->port[s->port_count++] =
 			(struct model_port){rnd(2) ? IPPROTO_TCP : IPPROTO_UDP,
-					    {(uint16_t)lo, (uint16_t)(lo + rnd(3))}};
+					    {(uint16_t)lo, (uint16_t)(lo + rnd(3))},
+					    0};
 	for (uint32_t n = rnd(4); n; n--)
 		(void)model_policy_set(s, policy[rnd(sizeof(policy) / sizeof(policy[0]))], NULL);
 }

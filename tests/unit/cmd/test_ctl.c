@@ -25,11 +25,13 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 		"\"is_behind\"=>true, "
 		"\"behind_ms\"=>1500, \"lacks_records\"=>12, \"lacks_writers\"=>3, "
 		"\"lacks_shared\"=>2, \"ahead_writers\"=>1");
-	must_have(text, "\"name\"=>\"dns\", \"vips\"=>[\"192.0.2.53\", \"2001:db8::53\"], "
-			"\"ports\"=>[\"udp/53\", \"tcp/53-59\"], \"hash\"=>\"5tuple\", "
-			"\"policy\"=>{\"hash\"=>\"5tuple\"}, "
-			"\"is_shadowed\"=>false, \"unserved\"=>1, "
-			"\"usable\"=>1, \"backends\"=>3");
+	must_have(text,
+		  "\"name\"=>\"dns\", \"vips\"=>[\"192.0.2.53\", \"2001:db8::53\"], "
+		  "\"ports\"=>[\"udp/53\", \"tcp/53-59\"], "
+		  "\"port_map\"=>[\"udp/53\", \"tcp/53-59\"], \"edges\"=>[], \"hash\"=>\"5tuple\", "
+		  "\"policy\"=>{\"hash\"=>\"5tuple\"}, "
+		  "\"is_shadowed\"=>false, \"unserved\"=>1, "
+		  "\"usable\"=>1, \"backends\"=>3");
 	must_have(text,
 		  "\"spec\"=>\"f1/dns/10.0.0.2:5300\", \"node\"=>\"f1\", \"region\"=>\"fra\"");
 	must_have(text,

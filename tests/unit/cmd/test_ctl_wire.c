@@ -273,13 +273,13 @@ static void test_args_service_when_value_is_wrong_then_says_what_was_wanted(void
 		 "or shared6"},
 		{"dns", "192.0.2.1", "sctp/53", NULL,
 		 "service add: --port: got 'sctp/53', expected udp/PORT, tcp/PORT, or a range of "
-		 "up to 16384 ports such as udp/5000-5999"},
+		 "up to 16384 ports such as udp/5000-5999, or a mapping such as tcp/80:8080"},
 		{"dns", "192.0.2.1", "udp/9-8", NULL,
 		 "service add: --port: got 'udp/9-8', expected udp/PORT, tcp/PORT, or a range of "
-		 "up to 16384 ports such as udp/5000-5999"},
+		 "up to 16384 ports such as udp/5000-5999, or a mapping such as tcp/80:8080"},
 		{"dns", "192.0.2.1", "udp/1-16385", NULL,
 		 "service add: --port: got 'udp/1-16385', expected udp/PORT, tcp/PORT, or a range "
-		 "of up to 16384 ports such as udp/5000-5999"},
+		 "of up to 16384 ports such as udp/5000-5999, or a mapping such as tcp/80:8080"},
 		{"dns", "192.0.2.1", "tcp/53", "hash=packet",
 		 "service add: policy hash=packet: the service has a TCP port, and the packets of "
 		 "a connection must reach one backend; use hash=5tuple or hash=source"},
@@ -360,10 +360,9 @@ static void test_args_backend_when_value_is_wrong_then_says_what_was_wanted(void
 	} row[] = {
 		{"10.0.0.1:53", NULL, NULL},
 		{"[2001:db8::1]:53", "tcp:interval=500ms", NULL},
-		{"10.0.0.1", NULL,
-		 "backend add: address: got '10.0.0.1', expected ADDRESS:PORT, or [ADDRESS]:PORT "
-		 "for "
-		 "IPv6"},
+		{"fd00::1:80", NULL,
+		 "backend add: address: got 'fd00::1:80', expected ADDRESS:PORT, or [ADDRESS]:PORT "
+		 "for IPv6; the port is optional"},
 		{"127.0.0.1:53", NULL,
 		 "backend add: address: got '127.0.0.1:53', expected an address that other hosts "
 		 "can "

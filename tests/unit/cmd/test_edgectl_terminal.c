@@ -77,6 +77,7 @@ static const char *const asking[] = {"backend drain dns 10.0.0.1:5300",
 				     "region drain ams",
 				     DENY_ALL,
 				     "service rm dns",
+				     "service set dns --add-port udp/1",
 				     "apply <(printf '[filter]\\ndeny = 192.0.2.7\\n')"};
 
 static void test_question_when_typed_at_a_prompt_then_the_reply_decides(void **state)
@@ -120,7 +121,7 @@ static void test_question_when_a_script_runs_at_a_terminal_then_none(void **stat
 
 	(void)state;
 	must_start();
-	for (size_t i = 0; i + 1 < COUNT(asking); i++) {
+	for (size_t i = 0; i + 2 < COUNT(asking); i++) { /* the last two refuse scripts */
 		for (size_t k = 0; k < COUNT(form); k++) {
 			fake.verbs = 0;
 			snprintf(line, sizeof(line), "%s%s%s", form[k][0], asking[i], form[k][1]);

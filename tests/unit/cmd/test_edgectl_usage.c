@@ -31,7 +31,7 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"-x status", "unknown option '-x'; options begin with --"},
 		{"status --socket", "--socket needs a value: --socket PATH"},
 		{"status --socket=", "--socket must not be empty"},
-		{"backend set dns/10.0.0.1:53", "--weight is required"},
+		{"backend set dns/10.0.0.1:53", "--check, --service-ports or --weight is required"},
 		{"wait", "--converged is required"},
 		{"mesh init", "--region is required"},
 		{"mesh init --region a --region b -h", "--region can be given only once"},
@@ -51,14 +51,14 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "shared6"},
 		{"service add dns --vip 1.2.3.4 --port 53",
 		 "service add: --port: got '53', expected udp/PORT, tcp/PORT, or a range of up to "
-		 "16384 ports such as udp/5000-5999"},
+		 "16384 ports such as udp/5000-5999, or a mapping such as tcp/80:8080"},
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy sticky",
 		 "service add: policy: got 'sticky', expected KEY=VALUE, such as hash=source"},
 		{"service set dns hsah=source",
 		 "service set: unknown policy 'hsah'; did you mean 'hash'?"},
 		{"service add dns --vip 1.2.3.4 --port udp/53 --policy hash=x",
 		 "service add: policy hash: got 'x', want 5tuple, source or packet"},
-		{"service set dns", "the argument KEY=VALUE is missing"},
+		{"service set dns", "an option or the argument KEY=VALUE is missing"},
 		{"service set dns pps=x", "service set: policy pps: got 'x', want 1 to 1000000000 "
 					  "packets per second, or off"},
 		{"service rm dns --wide", "unknown option '--wide'"},
@@ -105,10 +105,9 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "--floating-hook requires --segment NAME"},
 		{"mesh init --region fra --vip-prefix 198.51.100.0/24",
 		 "--vip-prefix requires --public INTERFACE, because only an edge announces VIPs"},
-		{"backend add dns 10.0.0.1 --weight 5",
-		 "backend add: address: got '10.0.0.1', expected ADDRESS:PORT, or [ADDRESS]:PORT "
-		 "for "
-		 "IPv6"},
+		{"backend add dns fd00::1:80 --weight 5",
+		 "backend add: address: got 'fd00::1:80', expected ADDRESS:PORT, or [ADDRESS]:PORT "
+		 "for IPv6; the port is optional"},
 	};
 	char want[512];
 

@@ -319,7 +319,7 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		"[service a]\nport = tcp/80\n"
 		"[service b]\nvip = 192.0.2.1\nport = tcp/80\nhash = packet\n"
 		"[backend web 127.0.0.1:80]\n"
-		"[backend web 10.0.0.1]\n"
+		"[backend web fd00::1:80]\n"
 		"[backend web 10.0.0.1:80]\nweight = 0\ncheck = ping\nunit = a\npid = 5\n"
 		"[filter web]\ndeny = 10.0.0.1/8\nblock = 1\n"
 		"[server]\nport = 1\n"
@@ -329,13 +329,14 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		":2: service: got 'dns_1', want a name of 1 to 31 characters",
 		":4: vip: got '1.2.3', want an IPv4 or IPv6 address, not loopback\n",
 		":5: port: got 'http', want udp/PORT, tcp/PORT or a range",
-		":6: key: got 'colour', want vip, port or a policy such as ",
+		":6: key: got 'colour', want vip, port, edge or a policy such as ",
 		":7: policy pps: got '0', want 1 to 1000000000 packets per second, or off\n",
 		":8: pps: got '5', want this key only once\n",
 		":9: the service has no VIP; ",
 		":11: policy hash=packet: ",
 		":15: backend: got '127.0.0.1:80', want an address that other hosts can reach\n",
-		":16: backend: got '10.0.0.1', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6\n",
+		":16: backend: got 'fd00::1:80', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; "
+		"the port is optional\n",
 		":18: weight: got '0', want a number from 1 to 1000\n",
 		":19: check: got 'ping', want none, tcp, udp, http, https, dns or exec\n",
 		":21: pid: got '5', want only one of watch, pid, pidfile, unit and cgroup\n",

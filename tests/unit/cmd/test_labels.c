@@ -122,6 +122,8 @@ static void test_container_when_labelled_then_entries_or_a_problem(void **state)
 		 "label edge.service: got"},
 		{WEB ",'edge.port':'0'", FRONT, "label edge.port: got '0', expected one port"},
 		{WEB ",'edge.port':'10.0.0.1:80'", FRONT, "label edge.port: got '10.0.0.1:80'"},
+		{WEB ",'edge.port':'80:81,80:82'", FRONT, "label edge.port: got '80:81,80:82'"},
+		{WEB ",'edge.port':'80:81,'", FRONT, "label edge.port: got '80:81,'"},
 		{WEB ",'edge.port':80", FRONT, "label edge.port: expected text"},
 		{WEB ",'edge.ports':'9-5'", FRONT, "label edge.ports: got '9-5'"},
 		{WEB ",'edge.weight':'1001'", FRONT, "label edge.weight: got '1001'"},

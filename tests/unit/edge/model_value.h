@@ -72,7 +72,7 @@ static inline struct model_service a_service(void)
 		.name = "dns",
 		.vip = {addr("192.0.2.53"), addr("2001:db8::53")},
 		.vip_count = 2,
-		.port = {{IPPROTO_UDP, {53, 53}}, {IPPROTO_TCP, {53, 53}}},
+		.port = {{IPPROTO_UDP, {53, 53}, 0}, {IPPROTO_TCP, {53, 53}, 0}},
 		.port_count = 2,
 		.created = 42,
 	};

@@ -15,7 +15,7 @@ static void small_world(struct world *w)
 		w->has_service[i] = false;
 	w->service[0].vip[0] = vip_at(0);
 	w->service[0].vip_count = 1;
-	w->service[0].port[0] = (struct model_port){IPPROTO_UDP, {53, 53}};
+	w->service[0].port[0] = (struct model_port){IPPROTO_UDP, {53, 53}, 0};
 	w->service[0].port_count = 1;
 	for (size_t i = 5; i <= 20; i += 5) {
 		w->has_backend[i] = true;

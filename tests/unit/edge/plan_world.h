@@ -83,8 +83,8 @@ static void random_service(struct world *w, size_t i)
 	s->vip[s->vip_count++] = vip_at(rnd(2));
 	if (rnd(2))
 		s->vip[s->vip_count++] = vip_at(2 + rnd(2));
-	s->port[0] = (struct model_port){IPPROTO_UDP, {base, (uint16_t)(base + rnd(300))}};
-	s->port[1] = (struct model_port){rnd(4) ? IPPROTO_TCP : IPPROTO_UDP, {1000, 1000}};
+	s->port[0] = (struct model_port){IPPROTO_UDP, {base, (uint16_t)(base + rnd(300))}, 0};
+	s->port[1] = (struct model_port){rnd(4) ? IPPROTO_TCP : IPPROTO_UDP, {1000, 1000}, 0};
 }
 
 /* Half of them take all ports. */

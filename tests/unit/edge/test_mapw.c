@@ -425,7 +425,7 @@ static void test_apply_when_vip_map_is_full_then_the_error_is_the_kernels(void *
 
 static void test_local_self_beat_and_host_when_written_then_read_back(void **state)
 {
-	struct dp_local local = {.port = 53, .live = 1, .use_count = 1023}, got_local;
+	struct dp_local local = {.port_shift = 53, .live = 1, .use_count = 1023}, got_local;
 	struct dp_self self = {.seed = {1, 2}, .node_num = 3, .ready = 1}, got_self;
 	struct dp_host host = {.abi = DP_ABI_VERSION, .mesh_mtu = 1420}, got_host;
 	struct dp_beat beat = {0};
@@ -467,8 +467,10 @@ static void tiny_world(struct tiny *w)
 	w->node = (struct route_node){.id = {{1, 2, 3, 4}}, .node = {.has_forwarder = true}};
 	snprintf(w->node.node.region, MODEL_NAME_MAX, "fra");
 	ip_parse("10.9.0.1", &w->node.node.mesh_addr);
-	w->service = (struct model_service){
-		.name = "dns", .vip_count = 1, .port = {{IPPROTO_UDP, {53, 53}}}, .port_count = 1};
+	w->service = (struct model_service){.name = "dns",
+					    .vip_count = 1,
+					    .port = {{IPPROTO_UDP, {53, 53}, 0}},
+					    .port_count = 1};
 	ip_parse("192.0.2.1", &w->service.vip[0]);
 	w->backend = (struct route_backend){
 		.backend = {.service = "dns", .port = 53, .weight = 1, .token = 5},

@@ -103,7 +103,7 @@ static void test_encode_when_at_limits_then_fits_a_record(void **state)
 	}
 	for (uint16_t i = 0; i < MODEL_PORTS_MAX; i++)
 		s.port[i] = (struct model_port){
-			IPPROTO_UDP, {(uint16_t)(30000 + 100 * i), (uint16_t)(30050 + 100 * i)}};
+			IPPROTO_UDP, {(uint16_t)(30000 + 100 * i), (uint16_t)(30050 + 100 * i)}, 0};
 	len = model_service_encode(&s, buf, sizeof(buf));
 	print_message("# largest service value: %d bytes\n", len);
 	assert_true(len > 0);
@@ -168,12 +168,13 @@ static void test_service_encode_when_a_rule_is_broken_then_ebadmsg(void **state)
 	static const char *const bad_name[] = {"",    "-a",  "a-",  "A",
 					       "a_b", "a b", "a/b", "\xc3\xa9"};
 	static const struct model_port bad_port[] = {
-		{0, {53, 53}},
-		{IPPROTO_ICMP, {53, 53}},
-		{IPPROTO_UDP, {0, 53}},
-		{IPPROTO_UDP, {54, 53}},
-		{IPPROTO_UDP, {1, MODEL_RANGE_MAX + 1}},
-		{IPPROTO_TCP, {50, 60}}, /* overlaps tcp/53 */
+		{0, {53, 53}, 0},
+		{IPPROTO_UDP, {53, 54}, 65535},
+		{IPPROTO_ICMP, {53, 53}, 0},
+		{IPPROTO_UDP, {0, 53}, 0},
+		{IPPROTO_UDP, {54, 53}, 0},
+		{IPPROTO_UDP, {1, MODEL_RANGE_MAX + 1}, 0},
+		{IPPROTO_TCP, {50, 60}, 0}, /* overlaps tcp/53 */
 	};
 	struct model_service s;
 	uint8_t buf[RECORD_VALUE_MAX];

@@ -397,7 +397,7 @@ static void test_service_when_largest_with_every_policy_then_it_fits_a_record(vo
 	for (uint8_t i = 1; i <= MODEL_VIPS_MAX; i++)
 		s.vip[s.vip_count++] = (struct ip_addr){{0x20, 0x01, 0x0d, 0xb8, [15] = i}};
 	for (uint16_t port = 1000; port < 1000 + MODEL_PORTS_MAX; port++)
-		s.port[s.port_count++] = (struct model_port){IPPROTO_TCP, {port, port}};
+		s.port[s.port_count++] = (struct model_port){IPPROTO_TCP, {port, port}, 0};
 	assert_int_equal(COUNT(table), MODEL_POLICIES_MAX);
 	for (size_t i = 0; i < COUNT(table); i++)
 		set_longest(&s, i);

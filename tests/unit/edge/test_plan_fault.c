@@ -97,8 +97,8 @@ static void world_init(struct world *w, unsigned int variant)
 		w->service[i] = (struct model_service){
 			.name = {(char)('a' + i)},
 			.vip_count = 2,
-			.port = {{IPPROTO_UDP, {53, (uint16_t)(53 + variant * 300)}},
-				 {IPPROTO_TCP, {53, 53}}},
+			.port = {{IPPROTO_UDP, {53, (uint16_t)(53 + variant * 300)}, 0},
+				 {IPPROTO_TCP, {53, 53}, 0}},
 			.port_count = 2};
 		assert_int_equal(ip_parse("192.0.2.1", &w->service[i].vip[0]), 0);
 		w->service[i].vip[0].b[15] = (uint8_t)(1 + i + variant);

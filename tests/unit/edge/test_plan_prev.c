@@ -42,8 +42,10 @@ static void edge_init(struct edge *g, size_t n, unsigned int shuffle)
 	memset(g, 0, sizeof(*g));
 	g->shuffle = shuffle;
 	g->now_ms = 1000000;
-	g->service = (struct model_service){
-		.name = "dns", .vip_count = 1, .port = {{IPPROTO_UDP, {53, 53}}}, .port_count = 1};
+	g->service = (struct model_service){.name = "dns",
+					    .vip_count = 1,
+					    .port = {{IPPROTO_UDP, {53, 53}, 0}},
+					    .port_count = 1};
 	assert_int_equal(ip_parse("192.0.2.1", &g->service.vip[0]), 0);
 	for (uint8_t i = 0; i < N; i++) {
 		struct route_node *node = &g->node[i];

@@ -64,7 +64,7 @@ static void test_diff_when_ports_have_no_room_then_the_rest_goes_on(void **state
 	two_pages.pages = 2; /* one of them is "none" */
 	assert_int_equal(plan_state_new(&two_pages, &s), 0);
 	diff(&w, s, 0, &l);
-	w.service[0].port[1] = (struct model_port){IPPROTO_UDP, {5000, 5000}};
+	w.service[0].port[1] = (struct model_port){IPPROTO_UDP, {5000, 5000}, 0};
 	w.service[0].port_count = 2;
 	w.backend[5].health = MODEL_HEALTH_FAILING;
 	plan_list_clear(&l);
@@ -162,7 +162,7 @@ static void test_room_when_services_share_a_vip_then_it_is_counted_once(void **s
 
 	(void)state;
 	svc[0].vip[0] = vip_at(0);
-	svc[0].port[0] = (struct model_port){IPPROTO_UDP, {53, 53}};
+	svc[0].port[0] = (struct model_port){IPPROTO_UDP, {53, 53}, 0};
 	svc[1] = svc[2] = svc[0];
 	svc[1].port[0].ports = (struct ip_port_range){54, 60};
 	svc[2].vip[0] = vip_at(1);

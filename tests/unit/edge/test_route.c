@@ -537,7 +537,7 @@ static void test_claims_when_random_then_same_as_painting(void **state)
 				(struct ip_port_range){lo, (uint16_t)(lo + rand_r(&seed) % 20)});
 			svc->created = (uint64_t)(rand_r(&seed) % 3);
 			svc->port[1] = (struct model_port){
-				IPPROTO_TCP, {lo, (uint16_t)(lo + rand_r(&seed) % 3)}};
+				IPPROTO_TCP, {lo, (uint16_t)(lo + rand_r(&seed) % 3)}, 0};
 			svc->port_count = 2;
 		}
 		memset(owner, 0xff, sizeof(owner));

@@ -50,7 +50,7 @@ static void build(struct world *w, uint8_t spill_pct, const size_t usable[TIERS]
 	snprintf(w->service.name, sizeof(w->service.name), "dns");
 	assert_int_equal(ip_parse("192.0.2.53", &w->service.vip[0]), 0);
 	w->service.vip_count = 1;
-	w->service.port[0] = (struct model_port){IPPROTO_UDP, {53, 53}};
+	w->service.port[0] = (struct model_port){IPPROTO_UDP, {53, 53}, 0};
 	w->service.port_count = 1;
 	w->service.policy.spill_pct = spill_pct;
 	w->view = (struct route_view){.node = w->node,

@@ -89,7 +89,7 @@ static void test_claim_when_the_host_has_ports_then_the_service_gets_the_others(
 	expect_ports(&n, service("203.0.113.1", IPPROTO_UDP, 20, 30), "");
 	forced.policy.takes_host_ports = 1;
 	expect_ports(&n, forced, "20-30 ");
-	forced.port[0] = (struct model_port){IPPROTO_UDP, {51000, 52000}};
+	forced.port[0] = (struct model_port){IPPROTO_UDP, {51000, 52000}, 0};
 	expect_ports(&n, forced, "51000-51819 51821-52000 ");
 }
 
@@ -121,17 +121,17 @@ static void test_find_when_an_address_may_be_another_hosts_then_ambiguous(void *
 		edge(3, "10.0.0.2", "10.0.0.2"),     edge(4, "10.0.0.3", "198.51.100.4"),
 		edge(5, "10.0.0.4", "198.51.100.5"), edge(6, "10.0.0.4", "198.51.100.6"),
 		edge(7, "203.0.113.1", "10.0.0.7"),  edge(8, "203.0.113.2", "203.0.113.2")};
-	const struct route_share want[] = {{ip("10.0.0.1"), &n[1].node.share, false, false},
-					   {ip("10.0.0.2"), &n[2].node.share, true, false},
-					   {ip("10.0.0.3"), &n[3].node.share, true, true},
+	const struct route_share want[] = {{ip("10.0.0.1"), &n[1].node, false, false},
+					   {ip("10.0.0.2"), &n[2].node, true, false},
+					   {ip("10.0.0.3"), &n[3].node, true, true},
 					   {ip("10.0.0.4"), NULL, true, true},
-					   {ip("198.51.100.1"), &n[0].node.share, true, true},
-					   {ip("198.51.100.2"), &n[1].node.share, true, false},
-					   {ip("198.51.100.4"), &n[3].node.share, true, true},
-					   {ip("198.51.100.5"), &n[4].node.share, true, true},
-					   {ip("198.51.100.6"), &n[5].node.share, true, true},
-					   {ip("203.0.113.1"), &n[6].node.share, true, false},
-					   {ip("203.0.113.2"), &n[7].node.share, true, true}};
+					   {ip("198.51.100.1"), &n[0].node, true, true},
+					   {ip("198.51.100.2"), &n[1].node, true, false},
+					   {ip("198.51.100.4"), &n[3].node, true, true},
+					   {ip("198.51.100.5"), &n[4].node, true, true},
+					   {ip("198.51.100.6"), &n[5].node, true, true},
+					   {ip("203.0.113.1"), &n[6].node, true, false},
+					   {ip("203.0.113.2"), &n[7].node, true, true}};
 	struct route_shares got;
 
 	(void)state;

@@ -43,7 +43,7 @@ static void build(struct world *w)
 	snprintf(w->service.name, sizeof(w->service.name), "dns");
 	assert_int_equal(ip_parse("192.0.2.53", &w->service.vip[0]), 0);
 	w->service.vip_count = 1;
-	w->service.port[0] = (struct model_port){IPPROTO_UDP, {53, 53}};
+	w->service.port[0] = (struct model_port){IPPROTO_UDP, {53, 53}, 0};
 	w->service.port_count = 1;
 	w->view = (struct route_view){.node = w->node,
 				      .node_count = NODES,

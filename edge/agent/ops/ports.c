@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Names portless backends, and tells operators about ports that do not go where they may expect. */
+#include <errno.h>
+#include <string.h>
+
+#include "edge/agent/ops/ops.h"
+#include "edge/model/share.h"
+
+void agent_backend_name(const struct agent *a, struct model_backend *b,
+			const struct model_service *s)
+{
+	const struct model_port *lowest = NULL;
+	const struct own_backend *o, *taken = NULL;
+	char key[MODEL_KEY_MAX];
+	struct model_ports l;
+
+	if (!b->is_portless || !s)
+		return;
+	l = model_backend_ports(b, s);
+	for (const struct model_port *p = l.port; p < l.port + l.count; p++) {
+		b->port = p->to;
+		o = model_backend_key(b, key) ? NULL : agent_own_find(a, key);
+		if (o && o->model.is_portless)
+			return;
+		if (o)
+			taken = o;
+		if (!lowest || p->ports.lo < lowest->ports.lo)
+			lowest = p;
+	}
+	/* The service may have lost the port of the name. */
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (o->model.is_portless && ip_equal(&o->model.addr, &b->addr) &&
+		    !strcmp(o->model.service, b->service) && o->model.ports.lo == b->ports.lo)
+			taken = o;
+	}
+	if (taken || lowest)
+		b->port = taken ? taken->model.port : lowest->to;
+}
+
+/* The first port that would go elsewhere if the backend obeyed the service's mapping. */
+static struct model_port_move ignored_mapping(struct agent_binding is)
+{
+	struct model_ports has = model_backend_ports(is.backend, is.service), mapped = {0};
+
+	for (size_t i = 0; !is.backend->is_portless && i < is.service->port_count; i++)
+		if (is.service->port[i].to)
+			mapped.port[mapped.count++] = is.service->port[i];
+	return model_ports_compare(&mapped, &has);
+}
+
+static const char *remedy(const struct model_backend *b)
+{
+	if (b->is_portless)
+		return "";
+	if (b->container.engine)
+		return "; map each port in its label edge.port";
+	return b->is_from_file ? "; leave out the port in its file"
+			       : "; see edgectl backend set --service-ports";
+}
+
+int agent_ports_check(const char *node, struct agent_binding was, struct agent_binding is,
+		      struct err *e)
+{
+	struct model_ports before = model_backend_ports(was.backend, was.service);
+	struct model_ports after = model_backend_ports(is.backend, is.service);
+	struct model_port_move m = model_ports_compare(&before, &after);
+	char key[MODEL_KEY_MAX];
+
+	(void)model_backend_key(is.backend, key);
+	if (after.has_overflow && !before.has_overflow)
+		return err_set(
+			e, -EXDEV,
+			"backend %s/%s gets no traffic, because its ports move above 65535%s", node,
+			key, remedy(is.backend));
+	if (!m.port && !ignored_mapping(was).port)
+		m = ignored_mapping(is);
+	if (!m.port)
+		return 0;
+	return err_set(e, -EXDEV, "%s/%u goes to port %u instead of %u on backend %s/%s%s",
+		       model_proto_text(m.l4_proto), m.port, m.after, m.before, node, key,
+		       remedy(is.backend));
+}
+
+void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX])
+{
+	struct model_ports l = model_backend_ports(is.backend, is.service);
+	bool is_ignoring = ignored_mapping(is).port;
+	char port[24];
+
+	for (const struct model_port *p = l.port; !is.backend->is_portless && p < l.port + l.count;
+	     p++) {
+		size_t len = strlen(text);
+
+		if (is_ignoring || (p->to != p->ports.lo && p->to != is.backend->port))
+			snprintf(text + len, AGENT_TEXT_MAX - len, "; %s goes to port %u",
+				 model_port_text(p, port), p->to);
+	}
+}

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/model/ports.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/model/share.h"
+
+uint8_t model_check_proto(const struct model_check *c)
+{
+	switch ((enum model_check_kind)c->kind) {
+	case MODEL_CHECK_TCP:
+	case MODEL_CHECK_HTTP:
+	case MODEL_CHECK_HTTPS:
+		return IPPROTO_TCP;
+	case MODEL_CHECK_UDP:
+		return IPPROTO_UDP;
+	case MODEL_CHECK_DNS:
+		return c->is_dns_tcp ? IPPROTO_TCP : IPPROTO_UDP;
+	case MODEL_CHECK_EXEC:
+	case MODEL_CHECK_NONE:
+	case MODEL_CHECK_KINDS:
+		return 0;
+	}
+	return 0;
+}
+
+static int compare_ports(const void *x, const void *y)
+{
+	const struct model_port *a = x, *b = y;
+
+	return a->l4_proto != b->l4_proto ? a->l4_proto - b->l4_proto : a->ports.lo - b->ports.lo;
+}
+
+/* The backend port for `port`, which is the first that the backend takes of the range p. */
+static int backend_port(const struct model_backend *b, const struct model_service *s,
+			const struct model_port *p, uint16_t port)
+{
+	if (!b->is_portless)
+		return b->port + port - (b->ports.lo ? b->ports.lo : model_service_port_lo(s));
+	for (size_t i = 0; i < MODEL_PORTS_MAX && b->port_map.pair[i].from; i++)
+		if (b->port_map.pair[i].from == port)
+			return b->port_map.pair[i].to;
+	return model_port_target(p).lo + port - p->ports.lo;
+}
+
+struct model_ports model_backend_ports(const struct model_backend *b, const struct model_service *s)
+{
+	struct model_ports l = {0};
+
+	for (const struct model_port *p = s->port; p < s->port + s->port_count; p++) {
+		uint16_t lo = MAX(p->ports.lo, b->ports.lo);
+		uint16_t hi = b->ports.hi ? MIN(p->ports.hi, b->ports.hi) : p->ports.hi;
+		int to = backend_port(b, s, p, lo);
+
+		if (lo > hi)
+			continue;
+		if (to + hi - lo > UINT16_MAX)
+			l.has_overflow = true;
+		else
+			l.port[l.count++] =
+				(struct model_port){p->l4_proto, {lo, hi}, (uint16_t)to};
+	}
+	qsort(l.port, l.count, sizeof(*l.port), compare_ports);
+	return l;
+}
+
+struct ip_port_range model_port_target(const struct model_port *p)
+{
+	uint16_t lo = p->to ? p->to : p->ports.lo;
+
+	return (struct ip_port_range){lo, (uint16_t)(lo + p->ports.hi - p->ports.lo)};
+}
+
+struct model_port_move model_ports_compare(const struct model_ports *before,
+					   const struct model_ports *after)
+{
+	for (const struct model_port *x = before->port; x < before->port + before->count; x++) {
+		for (const struct model_port *y = after->port; y < after->port + after->count;
+		     y++) {
+			uint16_t port = MAX(x->ports.lo, y->ports.lo);
+			struct model_port_move m = {x->l4_proto, port,
+						    (uint16_t)(x->to + port - x->ports.lo),
+						    (uint16_t)(y->to + port - y->ports.lo)};
+
+			if (x->l4_proto == y->l4_proto && port <= MIN(x->ports.hi, y->ports.hi) &&
+			    m.before != m.after)
+				return m;
+		}
+	}
+	return (struct model_port_move){0};
+}
+
+/* The port in the backend's name comes first, so that adding a port does not move the check. */
+uint16_t model_check_port(const struct model_backend *b, const struct model_service *s)
+{
+	uint8_t l4_proto = model_check_proto(&b->check);
+	struct model_ports l;
+	uint16_t first = 0;
+
+	if (b->check.port || !b->is_portless || !s)
+		return b->check.port ? b->check.port : b->port;
+	l = model_backend_ports(b, s);
+	for (const struct model_port *p = l.port; p < l.port + l.count; p++) {
+		if (l4_proto && p->l4_proto != l4_proto)
+			continue;
+		if (p->to <= b->port && b->port <= model_port_target(p).hi)
+			return b->port;
+		if (!first)
+			first = p->to;
+	}
+	return first ? first : b->port;
+}
+
+const char *model_mapping_text(const struct model_port *p, char buf[24])
+{
+	size_t len = strlen(model_port_text(p, buf));
+
+	if (p->to && p->to != p->ports.lo)
+		snprintf(buf + len, 24 - len, ":%u", p->to);
+	return buf;
+}
+
+int model_backend_addr_parse(const char *text, struct model_backend *b)
+{
+	char with_port[IP_TEXT_MAX + 8];
+	uint16_t ignored;
+
+	/* IPv6 needs its brackets here too: 2001:db8::1:80 is more likely a mistake than an address. */
+	snprintf(with_port, sizeof(with_port), "%.*s:1", IP_TEXT_MAX, text);
+	b->port = 0;
+	b->is_portless = !ip_parse_addr_port(with_port, &b->addr, &ignored);
+	return b->is_portless ? 0 : ip_parse_addr_port(text, &b->addr, &b->port);
+}
+
+const char *model_backend_addr_text(const struct ip_addr *addr, uint16_t port,
+				    char buf[IP_TEXT_MAX])
+{
+	ip_port_text(addr, port, buf);
+	if (!port)
+		buf[strlen(buf) - strlen(":0")] = 0;
+	return buf;
+}
