@@ -14,9 +14,9 @@ fi
 LAB_MESH=6
 lab_up
 lab_region fra
-for n in fra-1 fra-2; do
-	lab_node $n fra
-	LAB_EXTRA[$n]=$'[mesh]\nsite_device = site0\n' # WireGuard carries the traffic until site0 exists
+for node in fra-1 fra-2; do
+	lab_node $node fra
+	LAB_EXTRA[$node]=$'[mesh]\nsite_device = site0\n' # WireGuard carries the traffic until site0 exists
 done
 lab_client c fra
 LAB_PUBLIC[fra-1]='eth0*' LAB_PUBLIC[fra-2]=none
@@ -37,13 +37,8 @@ vlan_add() {
 vlan_remove() { lab_in r-fra ip link del v100 && lab_in fra-1 ip link del eth0.100; }
 serves_vlan() { vlan_add && transfers && lab_in c ping -c 1 -w 20 $MIRROR4; }
 passes_challenge() {
-	local clients=() pid
 	lab_ctl fra-1 service set mirror syn_pps=1 && soon xdp_is eth0.100 generic || return 1
-	for _ in $(seq 12); do
-		mirror_answers $MIRROR4 &
-		clients+=($!)
-	done
-	for pid in "${clients[@]}"; do wait "$pid" || return 1; done
+	lab_in c timeout 60 bash -ec "for _ in {1..20}; do exec {fd}<>/dev/tcp/$MIRROR4/9; done" || return 1
 	[ "$(counter fra-1 syn_proved)" -gt 0 ] && lab_ctl fra-1 service set mirror syn_pps=off
 }
 ok 'control: veth has native XDP' xdp_is eth0 native
