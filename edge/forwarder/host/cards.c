@@ -15,14 +15,6 @@ static const struct offload {
 	uint32_t flag;
 } lro = {"lro", ETH_FLAG_LRO}, rxvlan = {"rxvlan", ETH_FLAG_RXVLAN};
 
-static const char *keeper_marker(const struct keeper *k, const char *dir, const char *ifname,
-				 const char *key, char path[PATH_MAX])
-{
-	snprintf(path, PATH_MAX, "%s.%.4s-%u-%s", k->cfg.socket_path, dir, if_nametoindex(ifname),
-		 key);
-	return path;
-}
-
 static void turn_off(struct keeper *k, struct keeper_if *i, const struct snapshot *s,
 		     const struct nl_link *top, const struct offload *o)
 {

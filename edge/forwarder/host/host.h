@@ -3,6 +3,8 @@
 #ifndef EDGE_FORWARDER_HOST_HOST_H
 #define EDGE_FORWARDER_HOST_HOST_H
 
+#include <limits.h>
+
 #include "edge/forwarder/wanted/wanted.h"
 #include "edge/ipc/server.h"
 
@@ -82,6 +84,9 @@ int keeper_sysctl_raise(const struct keeper *k, const char *dir, const char *ifn
 /* Undoes that, unless the operator has since set another value, or this value for all interfaces. */
 int keeper_sysctl_restore(const struct keeper *k, const char *dir, const char *ifname,
 			  const char *key, int value);
+/* The path of the empty file that records a changed setting. */
+const char *keeper_marker(const struct keeper *k, const char *dir, const char *ifname,
+			  const char *key, char path[PATH_MAX]);
 
 /* gateways.c */
 void keeper_gw_retarget(struct keeper *k);

@@ -41,7 +41,7 @@ int keeper_sysctl_set(const char *dir, const char *ifname, const char *key, int 
 }
 
 /* An empty file beside edgefwd's socket records each raised setting. Both end with a reboot. */
-static const char *marker(const struct keeper *k, const char *dir, const char *ifname,
+const char *keeper_marker(const struct keeper *k, const char *dir, const char *ifname,
 			  const char *key, char path[PATH_MAX])
 {
 	snprintf(path, PATH_MAX, "%s.%.4s-%u-%s", k->cfg.socket_path, dir, if_nametoindex(ifname),
@@ -57,7 +57,7 @@ int keeper_sysctl_raise(const struct keeper *k, const char *dir, const char *ifn
 	if (keeper_sysctl_get(dir, ifname, key) != 0)
 		return 0;
 	/* Forwarding needs the setting even if it cannot be recorded. */
-	(void)file_create(marker(k, dir, ifname, key, path), "", 0,
+	(void)file_create(keeper_marker(k, dir, ifname, key, path), "", 0,
 			  (struct file_options){.flags = FILE_CACHE});
 	return keeper_sysctl_set(dir, ifname, key, value);
 }
@@ -67,7 +67,7 @@ int keeper_sysctl_restore(const struct keeper *k, const char *dir, const char *i
 {
 	char path[PATH_MAX];
 
-	if (unlink(marker(k, dir, ifname, key, path)) ||
+	if (unlink(keeper_marker(k, dir, ifname, key, path)) ||
 	    keeper_sysctl_get(dir, ifname, key) != value ||
 	    keeper_sysctl_get(dir, "all", key) == value)
 		return 0;
