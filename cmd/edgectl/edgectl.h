@@ -55,7 +55,8 @@ extern const struct ectl_command ectl_status_commands[], ectl_node_commands[],
 	ectl_filter_commands[], ectl_events_commands[], ectl_plan_commands[],
 	ectl_verify_commands[], ectl_wait_commands[], ectl_quarantine_commands[],
 	ectl_keys_commands[], ectl_mesh_commands[], ectl_doctor_commands[], ectl_apply_commands[],
-	ectl_clients_commands[], ectl_export_commands[]; /* noun NULL ends each */
+	ectl_clients_commands[], ectl_publish_commands[],
+	ectl_export_commands[]; /* noun NULL ends each */
 extern bool ectl_is_wide;
 
 /* ---- commands.c: finding a command */

@@ -12,11 +12,11 @@
 /* At most 23 lines, so that it fits a terminal of 24 together with the prompt. */
 static const char overview[] =
 	"usage: edgectl [--json] [--socket PATH] COMMAND [ARGUMENT...]\n"
-	"\n"
 	"Set up\n"
 	"  mesh init|invite|join|leave|...    Create a mesh; add or remove machines\n"
 	"  keys list|add|use|rm|export        Rotate the cluster key\n"
 	"Configure\n"
+	"  publish                            Publish an application of this machine\n"
 	"  service add|set|show|list|rm       Define VIPs, their ports and policies\n"
 	"  backend add|set|show|list|rm       Register the applications behind a service\n"
 	"  filter add|list|rm                 Deny or allow client addresses\n"

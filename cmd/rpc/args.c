@@ -39,7 +39,8 @@ const struct ctl_signature ctl_signatures[] = {
 	{"service.rm", CTL_BIT(name), CTL_BIT(name)},
 	{"backend.add",
 	 CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(ports) | CTL_BIT(weight) | CTL_BIT(check) |
-		 CTL_BIT(quic_id) | CTL_BIT(watched) | CTL_BIT(any_container),
+		 CTL_BIT(quic_id) | CTL_BIT(watched) | CTL_BIT(any_container) |
+		 CTL_BIT(follow_host),
 	 CTL_BIT(service) | CTL_BIT(addr)},
 	{"apply", CTL_BIT(items) | CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_BIT(author),
 	 CTL_BIT(items)},

@@ -51,6 +51,7 @@
 	X(kill, TEXTS, MODEL_PORTS_MAX)                                                            \
 	X(load, NUMBER, 10000)                                                                     \
 	X(prune, NUMBER, 1)                                                                        \
+	X(follow_host, NUMBER, 1)                                                                  \
 	X(any_container, NUMBER, 1)                                                                \
 	X(items, VALUE, 0)
 
@@ -81,7 +82,8 @@ struct ctl_args {
 	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
 	char author[MODEL_NAME_MAX], reason[64];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
-	uint64_t weight, every, count, seconds, after, load, prune, any_container, service_ports;
+	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
+		service_ports;
 	struct ctl_value items;
 	struct ctl_texts policy, vips, ports, add_ports, rm_ports, edges, reasons, kill;
 };

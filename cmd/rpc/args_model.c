@@ -190,6 +190,7 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 			return err_set(e, -EINVAL, "%s: %.170s", method, why.text);
 		snprintf(b.watch, sizeof(b.watch), "%s", a->watched);
 	}
+	b.follows_host = a->has & CTL_BIT(follow_host);
 	b.is_any_container = a->has & CTL_BIT(any_container);
 	*ret_backend = b;
 	return 0;

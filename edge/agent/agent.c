@@ -184,6 +184,7 @@ static void on_health_timer(uv_timer_t *t)
 	agent_propagation_tick(a);
 	agent_status_tick(a);
 	agent_backend_orders(a);
+	agent_backends_follow_host(a);
 	agent_weight_orders(a);
 	agent_containers_tick(a);
 	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a))

@@ -9,6 +9,7 @@
 
 #include "edge/base/array.h"
 #include "edge/os/snapshot.h"
+#include "edge/os/udp_connect.h"
 
 #define ROUTES_MAX 2048 /* of one dump; a larger table repeats the same few gateways */
 #define UPLINKS_MAX 64	/* pairs of interface and family */
@@ -247,4 +248,22 @@ int host_addresses_read(const struct model_prefixes *vips, struct host_addresses
 	sort_unique(&r.list);
 	*ret_list = r.list;
 	return 0;
+}
+
+bool host_main_address(const struct host_addresses *list, bool is_v4, struct ip_addr *ret_addr)
+{
+	struct ip_addr source = {0};
+	bool is_found = false;
+
+	(void)udp_source_towards(&ip_anywhere[!is_v4], &source); /* zero without a route */
+	for (size_t i = 0; i < list->count; i++) {
+		const struct host_address *h = &list->entry[i];
+
+		if (h->role != HOST_PRIMARY || ip_is_v4(&h->addr) != is_v4 ||
+		    (is_found && !ip_equal(&h->addr, &source)))
+			continue;
+		*ret_addr = h->addr;
+		is_found = true;
+	}
+	return is_found;
 }

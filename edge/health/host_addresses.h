@@ -31,6 +31,8 @@ struct host_addresses { /* sorted by (role, address), each once; comparable as b
 
 /* vips: this node's vip_prefix. The caller frees ret_list->entry. */
 int host_addresses_read(const struct model_prefixes *vips, struct host_addresses *ret_list);
+/* The primary address that the default route uses, or else the first one. Returns false if the family has none. */
+bool host_main_address(const struct host_addresses *list, bool is_v4, struct ip_addr *ret_addr);
 /* An underlay_read_fn. The mesh device need not exist. */
 int host_underlay_read(const char *mesh_device, struct underlay *ret_underlay);
 

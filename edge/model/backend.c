@@ -106,7 +106,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
-				 b->is_from_file + (b->container.engine != 0) +
+				 b->is_from_file + b->follows_host + (b->container.engine != 0) +
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
 				 2u * (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
@@ -130,6 +130,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_free_text(&p, "o", b->watch, sizeof(b->watch));
 	if (b->is_from_file)
 		model_pack_key_bool(&p, "f", true);
+	if (b->follows_host)
+		model_pack_key_bool(&p, "fh", true);
 	if (b->is_any_container)
 		model_pack_key_bool(&p, "ca", true);
 	if (b->container_id) {
@@ -161,6 +163,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_FREE_TEXT("o", b.watch),
 		MODEL_BOOL("d", b.is_draining),
 		MODEL_BOOL("f", b.is_from_file),
+		MODEL_BOOL("fh", b.follows_host),
 		MODEL_BOOL("ca", b.is_any_container),
 		MODEL_UINT("ci", b.container_id, UINT64_MAX),
 		MODEL_UINT("cs", b.container_start_ticks, UINT64_MAX),

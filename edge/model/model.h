@@ -231,6 +231,7 @@ struct model_backend {
 		quic_id; /* server id in connection ids that its operator chose, 0 = edge/route/quic_id.h makes one */
 	bool is_from_file; /* of its node's services.d */
 	struct model_container container;
+	bool follows_host;     /* if its machine loses the address, it moves to the new one */
 	bool is_any_container; /* whichever container has the address serves */
 	uint64_t
 		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */

@@ -22,6 +22,7 @@ TAILQ_HEAD(agent_ops, agent_op);
 struct ops_state {
 	struct agent_ops pending;	 /* writes that wait for the store */
 	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
+	uint64_t follow_after_ms;	 /* agent_backends_follow_host() rests until then */
 	bool has_order_gone;		 /* of a backend of ours: own_backend.is_order_gone */
 	bool are_weights_obeyed;	 /* no weight order has arrived since they were read */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
@@ -114,6 +115,8 @@ int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MO
  * is_draining, which cannot expire. */
 void agent_backend_order_changed(struct agent *a, const char *override);
 void agent_backend_orders(struct agent *a);
+/* Moves the backends with follows_host whose address this machine has lost. Call it at each health tick. */
+void agent_backends_follow_host(struct agent *a);
 
 /* ---- drain.c: writes a timed drain's countdown, and encodes the override for the caller to write. Returns its length. */
 int agent_drain_begin(struct agent *a, const char *key, const struct agent_order *order,

@@ -46,8 +46,8 @@ for i in "${!lines[@]}"; do
 	[[ $command != edgectl* ]] || commands=$((commands + 1))
 	[ -n "$token" ] || token=$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/output")
 done
-ok 'the page has four commands, and two queries that show the address of the client' is "$commands $queries" '4 2'
-ok 'the README shows the same commands' is "$(grep -E '^(vps#|home#|client\$) ' README.md | grep -cxFf $PAGE)" 5
+ok 'the page has three commands, and two queries that show the address of the client' is "$commands $queries" '3 2'
+ok 'the README shows the same commands' is "$(grep -E '^(vps#|home#|client\$) ' README.md | grep -cxFf $PAGE)" 4
 ok 'the SSH session is still open' session_echoes after
 ok 'a new login works' is "$(login $VPS hostname 2>&1)" vps
 ok 'status names no problem' eventually 20 no_problems vps home

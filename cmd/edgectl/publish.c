@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* publish: creates a service and this machine's backend in one step, and prints the addresses for clients. */
+#include <errno.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/edgectl/port_test.h"
+#include "edge/health/host_addresses.h"
+#include "edge/health/listener.h"
+#include "edge/model/ports.h"
+#include "edge/model/share.h"
+#include "edge/os/interface_of.h"
+
+#define SPREAD_S 15 /* until all edges have applied the change */
+
+struct publish_options {
+	const char *address;
+	bool allows_closed;
+};
+
+struct publication {
+	const struct ectl_line *line;
+	struct ctl_client *client;
+	struct ctl_args args;
+	struct model_service
+		service; /* the ports of the command line, and the VIPs that the service will have */
+	bool is_new;
+	struct ip_addr addr[2]; /* of the IPv4 and the IPv6 backend; zero = none */
+	bool is_main[2];
+};
+
+static int check_publish(struct ectl_line *l, struct err *e)
+{
+	const struct publish_options *o = l->options;
+	struct ctl_args a = l->args;
+	struct model_service s;
+	struct model_check check;
+	struct ip_addr addr;
+
+	if (o->address && (ip_parse(o->address, &addr) || !ip_is_unicast(&addr)))
+		return err_set(e, -EINVAL,
+			       "--address: got '%.60s', expected an address other than loopback, "
+			       "without a port",
+			       o->address);
+	for (size_t i = 0; i < a.ports.count; i++)
+		if (ctl_port_parse(a.ports.text[i], &s.port[0]))
+			return err_set(e, -EINVAL,
+				       "PORT: got '%.60s', expected a form like tcp/80, "
+				       "tcp/80:8080 or udp/5000-5999",
+				       a.ports.text[i]);
+	if ((a.has & CTL_BIT(check)) && model_check_parse(a.check, &check, e))
+		return -EINVAL;
+	if (!a.vips.count)
+		(void)ctl_args_set(&a, CTL_A_vips, "shared", "--vip", e); /* the list has room */
+	return ctl_args_service(&a, &s, e);
+}
+
+static int change(const struct publication *p, const char *method, const struct ctl_args *a,
+		  struct err *e)
+{
+	msgpack_unpacked result;
+	int rc = ectl_call(p->client, method, a, &result, e);
+
+	if (!rc)
+		msgpack_unpacked_destroy(&result);
+	return rc;
+}
+
+/* ---- before the first change */
+
+/* A repeated command keeps the address of the first. */
+static int find_own_backends(struct publication *p, const msgpack_object *shown, const char *self,
+			     struct err *e)
+{
+	char text[ECTL_TEXT_MAX];
+	struct ip_addr addr;
+	uint16_t port;
+
+	for (size_t i = 0; i < ectl_count(shown, "backends"); i++) {
+		const msgpack_object *b = ectl_at(shown, "backends", i);
+		size_t f;
+
+		if (strcmp(ectl_text(b, "node", text), self) != 0 ||
+		    ip_parse_addr_port(ectl_text(b, "addr", text), &addr, &port))
+			continue;
+		f = !ip_is_v4(&addr);
+		if (ectl_text(b, "container", text)[0] ||
+		    (!ip_is_zero(&p->addr[f]) && !ip_equal(&p->addr[f], &addr)))
+			continue;
+		if (!ectl_bool(b, "is_portless"))
+			return err_set(e, -EEXIST,
+				       "this node has a backend with a fixed port: first run "
+				       "'edgectl backend set %.100s --service-ports'",
+				       ectl_text(b, "spec", text));
+		p->addr[f] = addr;
+	}
+	return 0;
+}
+
+static int read_service(struct publication *p, struct err *e)
+{
+	char self[ECTL_TEXT_MAX], vips[ECTL_TEXT_MAX] = "shared";
+	msgpack_unpacked r;
+	int rc = ectl_call(p->client, "status", &p->args, &r, e);
+
+	if (rc)
+		return rc;
+	ectl_text(&r.data, "self", self);
+	msgpack_unpacked_destroy(&r);
+	rc = ectl_call(p->client, "service.show", &p->args, &r, e);
+	p->is_new = rc == CTL_REFUSED && e->code == -ENOENT;
+	if (rc && !p->is_new)
+		return rc;
+	if (!p->is_new) {
+		ectl_join(ectl_at(&r.data, "services", 0), "vips", vips);
+		rc = find_own_backends(p, &r.data, self, e);
+		msgpack_unpacked_destroy(&r);
+		if (rc)
+			return CTL_REFUSED;
+		p->args.vips.count = 0;
+	}
+	for (char *at, *vip = p->args.vips.count ? NULL : strtok_r(vips, ", ", &at); vip;
+	     vip = strtok_r(NULL, ", ", &at))
+		if (ctl_args_set(&p->args, CTL_A_vips, vip, "--vip", e))
+			return CTL_REFUSED;
+	return ctl_args_service(&p->args, &p->service, e) ? CTL_REFUSED : 0;
+}
+
+static int check_vips(const struct publication *p, struct err *e)
+{
+	const struct ctl_texts *given = &p->line->args.vips;
+	struct ip_addr vip;
+
+	for (size_t i = 0; i < given->count; i++)
+		if (!model_vip_parse(given->text[i], &vip) &&
+		    !ip_is_among(&vip, p->service.vip, p->service.vip_count))
+			return err_set(e, -EEXIST,
+				       "service %s exists with other VIPs: change them with "
+				       "'edgectl service set', or choose another name",
+				       p->service.name);
+	return 0;
+}
+
+/* Applications open the ports of a range on demand, so only single ports need a socket. ret_elsewhere: as in struct listener. */
+static int check_listeners(const struct publication *p, struct ip_addr addr,
+			   struct ip_addr *ret_elsewhere, struct err *e)
+{
+	char text[IP_TEXT_MAX];
+
+	for (const struct model_port *port = p->service.port;
+	     port < p->service.port + p->service.port_count; port++) {
+		struct listener_query q = {.l4_proto = port->l4_proto,
+					   .addr = addr,
+					   .port = port->to ? port->to : port->ports.lo};
+		const char *proto = q.l4_proto == IPPROTO_TCP ? "TCP" : "UDP";
+		struct listener l;
+
+		if (port->ports.lo != port->ports.hi || listener_inspect(&q, &l) || l.is_found)
+			continue;
+		*ret_elsewhere = l.elsewhere;
+		if (!ip_is_zero(&l.elsewhere))
+			return err_set(e, -ECONNREFUSED,
+				       "the program on %s port %u listens only on %s: make it "
+				       "listen on all addresses",
+				       proto, q.port, ip_text(&l.elsewhere, text));
+		return err_set(e, -ECONNREFUSED,
+			       "nothing listens on %s port %u of %s: start the application first, "
+			       "or add --allow-closed",
+			       proto, q.port, ip_text(&addr, text));
+	}
+	return 0;
+}
+
+/* Chooses the machine's main address, unless the application listens only on another one. */
+static int choose_address(struct publication *p, size_t f, struct err *e)
+{
+	const struct publish_options *o = p->line->options;
+	struct ip_addr *addr = &p->addr[f], elsewhere = {0};
+	struct host_addresses host;
+	char interface[IFNAMSIZ];
+
+	if (ip_is_zero(addr) && !host_addresses_read(NULL, &host)) {
+		p->is_main[f] = host_main_address(&host, !f, addr);
+		free(host.entry);
+	}
+	if (ip_is_zero(addr))
+		return err_set(e, -EADDRNOTAVAIL,
+			       "this machine has no IPv%d address with a gateway: choose an "
+			       "address with --address",
+			       f ? 6 : 4);
+	/* The sockets of a container or VM are not visible here. */
+	if (o->allows_closed || interface_of_address("--address", addr, interface, e) ||
+	    !check_listeners(p, *addr, &elsewhere, e))
+		return 0;
+	if (!p->is_main[f] || !ip_is_unicast(&elsewhere) || ip_is_v4(&elsewhere) != !f)
+		return e->code;
+	*addr = elsewhere;
+	p->is_main[f] = false;
+	return check_listeners(p, *addr, &elsewhere, e);
+}
+
+/* ---- the changes */
+
+static int put_service(const struct publication *p, struct err *e)
+{
+	struct ctl_args a = p->args;
+
+	if (p->line->is_forced && model_service_is_shared(&p->service))
+		(void)ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force",
+				   e); /* it has room */
+	if (p->is_new)
+		return change(p, "service.add", &a, e);
+	a.add_ports = a.ports;
+	a.has = (a.has & CTL_BIT(policy)) | CTL_BIT(name) | CTL_BIT(add_ports);
+	if (p->line->is_forced)
+		(void)ctl_args_set(&a, CTL_A_verb, "force", "--force", e); /* it fits */
+	return change(p, "service.set", &a, e);
+}
+
+static int put_backend(const struct publication *p, size_t f, struct err *e)
+{
+	struct ctl_args a = p->args;
+	int rc;
+
+	a.has = (a.has & CTL_BIT(check)) | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
+		(p->is_main[f] ? CTL_BIT(follow_host) : 0);
+	a.follow_host = 1;
+	memcpy(a.service, a.name, sizeof(a.service));
+	model_backend_addr_text(&p->addr[f], 0, a.addr);
+	snprintf(a.spec, sizeof(a.spec), "%s/%.60s", p->service.name, a.addr);
+	rc = change(p, "backend.add", &a, e);
+	if (rc != CTL_REFUSED || e->code != -EEXIST)
+		return rc;
+	return a.has & CTL_BIT(check) ? change(p, "backend.set", &a, e) : 0;
+}
+
+/* ---- the result */
+
+static int list_addresses(const struct publication *p, json_t *list, struct err *e)
+{
+	char text[ECTL_TEXT_MAX];
+	msgpack_unpacked r;
+	int rc = ectl_call(p->client, "service.show", &p->args, &r, e);
+
+	if (rc)
+		return rc;
+	for (size_t i = 0; i < p->service.vip_count; i++)
+		if (!model_is_placeholder(&p->service.vip[i]))
+			json_array_append_new(list, json_string(ip_text(&p->service.vip[i], text)));
+	for (size_t i = 0; i < ectl_count(&r.data, "shared_addresses"); i++) {
+		const msgpack_object *at = ectl_at(&r.data, "shared_addresses", i);
+
+		json_array_append_new(
+			list, ctl_text_json(ectl_text(
+				      at, ectl_has(at, "behind") ? "behind" : "address", text)));
+	}
+	msgpack_unpacked_destroy(&r);
+	if (json_array_size(list))
+		return 0;
+	(void)err_set(e, -EADDRNOTAVAIL,
+		      "no edge shares its address: choose a VIP with --vip, or set share in an "
+		      "edge's edge.conf");
+	return CTL_REFUSED;
+}
+
+static bool has_spread(const struct publication *p)
+{
+	bool is_converged = false;
+	msgpack_unpacked r;
+	struct err e;
+
+	for (int i = 0; !is_converged && i < SPREAD_S * 10; i++) {
+		usleep(100000);
+		if (ectl_call(p->client, "converged", &p->args, &r, &e))
+			return false;
+		is_converged = ectl_bool(&r.data, "is_converged");
+		msgpack_unpacked_destroy(&r);
+	}
+	return is_converged;
+}
+
+static void warn_of_port(const struct port_result *r, void *arg)
+{
+	const struct publication *p = arg;
+	size_t len = strlen(p->service.name);
+	char rule[ECTL_TEXT_MAX];
+
+	if (strncmp(r->backend, p->service.name, len) != 0 || r->backend[len] != '/' ||
+	    r->verdict == PORT_OPEN || r->verdict == PORT_UNTESTED)
+		return;
+	if (r->verdict == PORT_CLOSED || r->is_guest) {
+		ectl_error_line("edgectl: warning: no program answers on %s/%u of backend %s",
+				r->proto, r->port, r->backend);
+		return;
+	}
+	ectl_error_line("edgectl: warning: the firewall blocks clients on %s/%u. To open the port:",
+			r->proto, r->port);
+	ectl_error_line("  %s", firewall_rule(r, rule) ? rule : FIREWALL_ADVICE);
+}
+
+static void report(struct publication *p, json_t *addresses)
+{
+	char text[24];
+	struct err e;
+
+	if (!has_spread(p))
+		ectl_error_line("edgectl: warning: not all nodes have applied the change yet; see "
+				"'edgectl status'");
+	if (!geteuid() && port_test_backends(p->client, warn_of_port, p, &e))
+		ectl_error_line("edgectl: warning: the firewall was not tested: %s", e.text);
+	if (p->line->is_json) {
+		ectl_print_json(json_pack("{s:s, s:O}", "service", p->service.name, "addresses",
+					  addresses));
+		return;
+	}
+	ectl_line("%s is published at:", p->service.name);
+	for (size_t i = 0; i < json_array_size(addresses); i++)
+		for (size_t k = 0; k < p->service.port_count; k++) {
+			struct model_port port = p->service.port[k];
+
+			port.to = 0;
+			ectl_line("  %s %s", json_string_value(json_array_get(addresses, i)),
+				  model_mapping_text(&port, text));
+		}
+}
+
+static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		       struct err *e)
+{
+	const struct publish_options *o = l->options;
+	struct publication p = {.line = l, .client = c, .args = l->args};
+	struct ip_addr given;
+	struct err ignored;
+	json_t *addresses;
+	bool is_used[2];
+	int rc;
+
+	(void)ret_exit;
+	if (o->address && !ip_parse(o->address, &given))
+		p.addr[!ip_is_v4(&given)] = given;
+	rc = read_service(&p, e);
+	if (rc || check_vips(&p, e))
+		return rc ? rc : CTL_REFUSED;
+	for (size_t f = 0; f < 2; f++) {
+		is_used[f] = o->address ? ip_is_v4(&given) == !f
+					: model_service_has_family(&p.service, f ? 6 : 4);
+		if (is_used[f] && choose_address(&p, f, e))
+			return CTL_REFUSED;
+	}
+	rc = put_service(&p, e);
+	if (rc)
+		return rc;
+	addresses = ectl_need(json_array());
+	rc = list_addresses(&p, addresses, e);
+	for (size_t f = 0; f < 2 && !rc; f++)
+		rc = is_used[f] ? put_backend(&p, f, e) : 0;
+	if (!rc)
+		report(&p, addresses);
+	else if (p.is_new)
+		(void)change(&p, "service.rm", &p.args, &ignored); /* the first error is reported */
+	json_decref(addresses);
+	return rc;
+}
+
+const struct ectl_command ectl_publish_commands[] = {
+	{.noun = "publish",
+	 .help = "Publish an application of this machine, and print the address for its clients.",
+	 .details = "Creates the service NAME and a backend, or adds the ports and this machine to "
+		    "an existing service. "
+		    "The PORT tcp/80:8080 sends clients of port 80 to the application's port 8080.",
+	 .example = "edgectl publish minecraft tcp/25565\n"
+		    "edgectl publish web tcp/80:8080 tcp/443:8443 --check tcp",
+	 .positional = {{"NAME", ECTL_PARAM(name)},
+			{"PORT", ECTL_PARAM(ports), .is_repeatable = true}},
+	 .option = {{"vip", "ADDRESS", "address that clients connect to (default: shared)",
+		     ECTL_PARAM(vips), .is_repeatable = true},
+		    {"address", "ADDRESS",
+		     "fixed address of the application (default: this machine's address, also "
+		     "after it changes)",
+		     ECTL_OWN(struct publish_options, address)},
+		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
+		    {"allow-closed", NULL, "publish even if no program listens yet",
+		     ECTL_OWN(struct publish_options, allows_closed)},
+		    {"force", NULL,
+		     "take ports on which a sharing host listens, and change mappings that are in "
+		     "use",
+		     ECTL_COMMON(is_forced)}},
+	 .options_bytes = sizeof(struct publish_options),
+	 .check = check_publish,
+	 .run = run_publish},
+	{0},
+};

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Moves the backends of `edgectl publish` to the machine's new address. The address is part of a backend's key, so a move
+ * adds one backend and removes the other. */
+#include <string.h>
+
+#include "edge/agent/ops/ops.h"
+#include "edge/base/log.h"
+
+#define RETRY_MS 10000 /* after a failed move */
+
+static void on_step(int status, const char *text, void *arg)
+{
+	(void)arg;
+	if (status)
+		agent_log("warn", "backend_moved", "error=\"%s\"", text);
+}
+
+static void copy_drain(struct agent *a, const struct own_backend *old, const char *key)
+{
+	char order_key[AGENT_ORDER_KEY_MAX];
+	struct model_override was = {0};
+	struct agent_order order = {.author = was.author, .reason = was.reason};
+
+	agent_order_key(a->cfg.self.name, old->key, order_key);
+	if (agent_override_stands(a, order_key)) {
+		const struct fact *f = agent_fact_get(a, NULL, MODEL_KIND_OVERRIDE, order_key);
+
+		was = f->u.override;
+		if (was.expires_unix_s)
+			order.seconds = (uint32_t)(agent_drain_left_ms(a, f) / 1000 + 1);
+	}
+	if (was.is_drained || old->model.is_draining)
+		agent_backend_drain(a, key, true, &order, on_step, NULL);
+}
+
+/* Returns true if the list of backends may have changed. */
+static bool move(struct agent *a, const struct own_backend *old)
+{
+	const struct model_service *s = agent_service_find(a, old->model.service);
+	char from[MODEL_KEY_MAX], to[MODEL_KEY_MAX];
+	struct model_backend b = old->model;
+	struct err e;
+
+	if (!s || !host_main_address(&a->view->host, ip_is_v4(&b.addr), &b.addr) ||
+	    ip_equal(&b.addr, &old->model.addr) || agent_backend_check(a, &b, s, &e))
+		return false;
+	agent_backend_name(a, &b, s);
+	memcpy(from, old->key, sizeof(from));
+	(void)model_backend_key(&b, to); /* it has passed the check */
+	if (!agent_own_find(a, to))
+		agent_backend_add(a, &b, on_step, NULL);
+	old = agent_own_find(a, from);
+	if (old && agent_own_find(a, to)) {
+		agent_log("info", "backend_moved", "from=%s to=%s", from, to);
+		copy_drain(a, old, to);
+		agent_backend_rm(a, from, on_step, NULL);
+	}
+	if (agent_own_find(a, from))
+		a->ops->follow_after_ms = agent_now_ms(a) + RETRY_MS;
+	return true;
+}
+
+void agent_backends_follow_host(struct agent *a)
+{
+	const struct own_backend *o;
+
+	if (agent_now_ms(a) < a->ops->follow_after_ms)
+		return;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (o->model.follows_host && !o->has_way && move(a, o))
+			return; /* the next tick continues */
+	}
+}
