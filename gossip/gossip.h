@@ -26,7 +26,8 @@
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
-#define GOSSIP_DGRAM_MAX 1100 /* plaintext; sealed it stays <= 1200 bytes (gossip/crypto/seal.h) */
+#define GOSSIP_DGRAM_MAX 1100  /* plaintext; sealed it stays <= 1200 bytes (gossip/crypto/seal.h) */
+#define GOSSIP_DGRAM_SENT 1056 /* sealed and inside WireGuard, it fits a path of 1,280 bytes */
 #define GOSSIP_STREAM_MAX 65536 /* plaintext bytes of one stream message */
 #define GOSSIP_BURST_MAX                                                                           \
 	448 /* stream messages to one peer at once: all that a node with 16,383 backends has written */

@@ -9,7 +9,7 @@
  * message finds a well-formed one of an unknown type, and ignores it without counting an error. */
 static const uint8_t head[] = {0x83, 0, 1, 1, 10, 21, 0xc5};
 #define HEAD_BYTES (sizeof(head) + 2)
-_Static_assert(HEAD_BYTES + GOSSIP_DIRECT_MAX <= GOSSIP_DGRAM_MAX, "it must fit a datagram");
+_Static_assert(HEAD_BYTES + GOSSIP_DIRECT_MAX <= GOSSIP_DGRAM_SENT, "it must fit a datagram");
 
 void gossip_loop_send_direct(struct gossip_loop *l, const struct gossip_addr *to,
 			     const uint8_t *payload, size_t len)

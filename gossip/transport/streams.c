@@ -4,11 +4,13 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define LENGTH_BYTES 4
+#define SEGMENT_BYTES 1024
 #define BACKLOG 32
 #define SWEEPS_PER_IDLE 10
 
@@ -211,11 +213,17 @@ static void connect_cb(uv_connect_t *req, int status)
 	write_next(c);
 }
 
+/* A node synchronizes before its paths are measured, so segments must fit the narrowest one. Failure matters only on such a path. */
+static void limit_segments(int fd)
+{
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &(int){SEGMENT_BYTES}, sizeof(int));
+}
+
 static int conn_connect(struct loop_conn *c)
 {
 	struct gossip_addr from = c->l->self;
 	struct sockaddr_storage sa;
-	int r;
+	int r, fd;
 
 	from.port = 0;
 	loop_sockaddr(&from, &sa);
@@ -223,6 +231,8 @@ static int conn_connect(struct loop_conn *c)
 	if (r < 0)
 		return r;
 	(void)uv_tcp_nodelay(&c->tcp, 1); /* slower without, not wrong */
+	if (!uv_fileno((uv_handle_t *)&c->tcp, &fd))
+		limit_segments(fd);
 	loop_sockaddr(&c->peer, &sa);
 	c->connect.data = c;
 	return uv_tcp_connect(&c->connect, &c->tcp, (struct sockaddr *)&sa, connect_cb);
@@ -453,6 +463,7 @@ int loop_stream_socket(const struct gossip_addr *bind_addr, unsigned int device_
 
 	if (fd < 0)
 		return err_set(e, -errno, "gossip: TCP socket: %s", strerror(errno));
+	limit_segments(fd);
 	/* REUSEADDR: connections of a former run in TIME_WAIT */
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
 	    (sa.ss_family == AF_INET6 &&

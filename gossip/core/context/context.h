@@ -31,7 +31,7 @@ struct gossip_core {
 	struct regions *regions; /* NULL: everyone knows everyone */
 
 	/* The message that is being packed. */
-	uint8_t dgram[GOSSIP_DGRAM_MAX];
+	uint8_t dgram[GOSSIP_DGRAM_SENT];
 	uint8_t stream[GOSSIP_STREAM_MAX];
 };
 
