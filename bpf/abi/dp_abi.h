@@ -165,7 +165,8 @@ struct dp_node {
 	__u32 state;	/* enum dp_node_state */
 	__u32 node_num; /* first 4 bytes of the node id */
 	__u8 addr[16];	/* mesh address */
-	__u32 flags;	/* DP_NODE_* */
+	__u16 flags;	/* DP_NODE_* */
+	__u16 mtu; /* the measured path MTU. 0: unknown, and the node may not join parts (dp_parts.h) */
 	/* The programs set these marks for each tunnel packet other than a ping, and edged clears them. In this node's own entry,
 	 * has_heard means that a client's packet arrived for a flow that is not here. */
 	__u8 has_sent;
@@ -173,7 +174,10 @@ struct dp_node {
 	__u16 site_lease_s; /* the site path is used for so long after a sign of life on it */
 };
 DP_ASSERT_SIZE(struct dp_node, 32);
-#define DP_NODE_PLAN_BYTES __builtin_offsetof(struct dp_node, has_sent) /* what edge/plan decides */
+/* What edge/plan decides. The prober decides the rest. */
+#define DP_NODE_PLAN_BYTES __builtin_offsetof(struct dp_node, mtu)
+#define DP_MTU_MIN 1088U /* the smallest path MTU that is searched for */
+#define DP_MTU_STEP 16U	 /* WireGuard pads a packet to a multiple of this */
 enum dp_node_state {
 	DP_NODE_DOWN = 0, /* its flows are lost for certain */
 	DP_NODE_UP = 1,
@@ -578,9 +582,10 @@ struct dp_ping {
 DP_ASSERT_SIZE(struct dp_ping, 20);
 enum dp_ping_form {
 	DP_PING_BARE = 1,   /* plain UDP */
-	DP_PING_OFFER = 2,  /* the reply to BARE of a node that answers the next two forms */
+	DP_PING_OFFER = 2,  /* the reply to BARE of a node that answers the next forms */
 	DP_PING_TUNNEL = 3, /* in GRE, through the mesh device */
 	DP_PING_SITE = 4,   /* in GRE and padded to the mesh MTU, over the site interface */
+	DP_PING_SIZE = 5,   /* like TUNNEL, but padded to measure the path MTU */
 };
 
 /* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the

@@ -115,7 +115,10 @@
 	  "ARP request or neighbour solicitation for a VIP answered")                              \
 	X(PING_SENT, "ping_sent", 0, "data-path ping sent in a tunnel")                            \
 	X(PING_RETURNED, "ping_returned", 0, "data-path ping came back in a tunnel")               \
-	X(PING_STRAY, "ping_stray", 1, "data-path ping that cannot take, or did not take, its path")
+	X(PING_STRAY, "ping_stray", 1,                                                             \
+	  "data-path ping that cannot take, or did not take, its path")                            \
+	X(BAD_CHECKSUM, "bad_checksum", 1, "the TCP or UDP checksum is wrong")                     \
+	X(PART_STORED, "part_stored", 0, "part of a packet above the path MTU")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

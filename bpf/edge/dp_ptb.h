@@ -53,15 +53,16 @@ static __always_inline int dp_is_quic(struct __sk_buff *skb, const struct dp_pkt
 		 h.word_be[1] == bpf_htonl(DP_STUN_COOKIE));
 }
 
-/* Does it fit but for the sequence word? That comes and goes with the rows, and is no reason to tell the client less. */
-static __always_inline __u32 dp_seq_exceeds(const struct dp_work *w, const struct dp_host *host)
-{
-	struct dp_node *node;
+#define DP_QUIC_FIRST_BYTES 1328u /* an IPv6 packet with 1,280 bytes of QUIC */
 
-	if (!w->wrap.seq || dp_mesh_l2)
-		return 0;
-	node = dp_node_get(w->wrap.node_idx);
-	return node && w->wrap.segment_bytes + dp_overhead(host, node->addr, 0) <= host->mesh_mtu;
+/* The MTU that an ICMP error names. A QUIC sender may not go below the size of its first packets, so those are carried in parts. */
+static __always_inline __u32 dp_told_mtu(const struct dp_host *host, __u32 path_mtu, __u32 overhead)
+{
+	__u32 least = DP_QUIC_FIRST_BYTES + overhead;
+
+	if (!dp_mesh_l2 && path_mtu < least)
+		path_mtu = least < host->mesh_mtu ? least : host->mesh_mtu;
+	return path_mtu - overhead;
 }
 
 /* The bare packet at Ethernet doesn't fit into mtu bytes: tell the client. */

@@ -129,7 +129,7 @@ static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
 	if (!node || (node->flags & DP_NODE_SELF) || c.prev_idx || node->state != DP_NODE_UP)
 		return DP_GO;
 	overhead = dp_overhead(host, node->addr, 0);
-	if (!overhead || wrap.segment_bytes + overhead > host->mesh_mtu)
+	if (!overhead || wrap.segment_bytes + overhead > dp_path_mtu(host, node))
 		return DP_GO;
 	if (kind == DP_GO) {
 		struct dp_work *w = dp_keeps_choice ? dp_work_get() : 0;

@@ -9,6 +9,7 @@
 #ifndef DP_ENCAP_H
 #define DP_ENCAP_H
 
+#include "bpf/lib/dp_csum.h"
 #include "bpf/lib/dp_ecn.h"
 #include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
@@ -38,6 +39,27 @@ static __always_inline __u32 dp_overhead(const struct dp_host *host, const void 
 	if (dp_addr_is_zero(peer) || dp_addr_is_zero(host->mesh_addr6))
 		return 0;
 	return sizeof(struct ipv6hdr) + gre;
+}
+
+/* The largest tunnel packet that reaches a node. node may be 0. */
+static __always_inline __u32 dp_path_mtu(const struct dp_host *host, const struct dp_node *node)
+{
+	return node && node->mtu && node->mtu < host->mesh_mtu ? node->mtu : host->mesh_mtu;
+}
+
+/* The same for a packet that this host has routed. Kernel WireGuard pads it up to the MTU of that route, not of the mesh device. */
+static __always_inline __u32 dp_padded_mtu(const struct dp_host *host, const struct dp_node *node)
+{
+	return dp_path_mtu(host, node) & (dp_mesh_l2 ? ~0u : ~(DP_MTU_STEP - 1));
+}
+
+/* Asks the mesh device's hook to make a tunnel packet fit the path. A packet at an ingress hook has no route. */
+static __always_inline void dp_note_size(struct __sk_buff *skb, const struct dp_host *host,
+					 const struct dp_node *node, __u32 bytes)
+{
+	if (!dp_mesh_l2 && DP_RARE(bytes > dp_padded_mtu(host, node)) && node->mtu &&
+	    (skb->ingress_ifindex != skb->ifindex || bytes > dp_path_mtu(host, node)))
+		skb->tc_index = DP_NOTE_OVERSIZED;
 }
 
 /* The largest IP packet that will stand on the wire: this one, or one segment of a super-packet. */
@@ -169,7 +191,8 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 						  const struct dp_host *host,
 						  const struct dp_pkt *stripped)
 {
-	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_ENCAP_L4_GRE;
+	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_ENCAP_L4_GRE |
+		      (dp_mesh_l2 ? 0 : BPF_F_ADJ_ROOM_NO_CSUM_RESET);
 	__u8 peer[16] __attribute__((aligned(8)));
 	__u32 overhead, is_big, is_outer4;
 	__be16 proto_be = (__be16)skb->protocol; /* making room changes it */
@@ -183,15 +206,22 @@ static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const s
 	if (!overhead)
 		return DP_R_NODE_NO_ADDR;
 	is_big = wrap->segment_bytes + overhead > host->mesh_mtu;
-	if (is_big && (!wrap->may_exceed || dp_mesh_l2))
+	if (is_big && dp_mesh_l2)
 		return DP_R_TOO_BIG;
 	if (!wrap->seq || wrap->key != DP_GRE_KEY_PING) {
 		dp_mark(&node->has_sent);
+		dp_note_size(skb, host, node, wrap->segment_bytes + overhead);
 		dp_transit_sent(wrap->node_idx, wrap->key, wrap->segment_bytes);
 	}
 	is_outer4 = dp_addr_is_v4(peer);
 	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
-	rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
+	if (!dp_mesh_l2 && !stripped && wrap->is_separated) {
+		/* No helper can cut a merged packet that the kernel knows to be encapsulated. */
+		rc = dp_make_room_again(skb, overhead, is_outer4, IPPROTO_UDP);
+		skb->tc_index = DP_NOTE_MERGED;
+	} else {
+		rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
+	}
 	/* Some cards also mark a client's packet as a tunnel packet, for example on VXLAN's port. */
 	if (DP_RARE(rc == -DP_EALREADY) && (stripped || !skb->gso_size))
 		rc = dp_make_room_again(skb, overhead, is_outer4,
@@ -211,8 +241,23 @@ static __always_inline int dp_untag(struct __sk_buff *skb)
 	return skb->vlan_present && bpf_skb_vlan_pop(skb);
 }
 
+/* Must the datagrams of this merged packet be separated? Each costs a copy of the whole packet, so IP fragments are preferred unless
+ * the path is narrow. */
+/* Work: reads pkt, wrap. */
+__noinline int dp_is_separated(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_host *host = dp_host_get();
+	struct dp_node *node = w ? dp_node_get(w->wrap.node_idx) : 0;
+
+	return host && node && w->pkt.l4_proto == IPPROTO_UDP &&
+	       dp_path_mtu(host, node) < host->mesh_mtu &&
+	       w->wrap.segment_bytes + dp_overhead(host, node->addr, w->wrap.seq) > node->mtu &&
+	       dp_csum_is_pending(skb, dp_csum_off(w->pkt.l4_off, IPPROTO_UDP));
+}
+
 /* The same as dp_encap_as(), by dp_work.wrap. */
-/* Work: reads wrap. */
+/* Work: reads pkt; changes wrap. */
 __noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -220,6 +265,7 @@ __noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 
 	if (!host || !w || dp_untag(skb))
 		return DP_R_ENCAP_FAILED;
+	w->wrap.is_separated = !dp_mesh_l2 && skb->gso_size && dp_is_separated(skb);
 	return dp_encap_as(skb, &w->wrap, host, 0);
 }
 

@@ -95,7 +95,8 @@ __noinline int dp_send_wrapped(struct __sk_buff *skb)
 
 	if (!w || !host)
 		return TC_ACT_SHOT;
-	return w->pkt.frag ? dp_send_mesh(host) : dp_send_node(skb, &w->wrap, host);
+	return w->pkt.frag || DP_NOTE_OF(skb) == DP_NOTE_MERGED ? dp_send_mesh(host)
+								: dp_send_node(skb, &w->wrap, host);
 }
 
 #endif

@@ -10,6 +10,7 @@
 #ifndef DP_SPLIT_H
 #define DP_SPLIT_H
 
+#include "bpf/lib/dp_csum.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_quote.h"
 #include "bpf/lib/dp_work.h"
@@ -20,7 +21,6 @@
 #define DP_SPLIT_L4_OFF (DP_ETH_BYTES + sizeof(struct iphdr))
 #define DP_SPLIT_PIECES_MAX 64u	 /* 9,000 bytes need 17 at an MTU of 576 */
 #define DP_SPLIT_BYTES_MAX 4088u /* bpf_skb_adjust_room() removes at most 4,095 */
-#define DP_SPLIT_HEAD_BYTES 64u	 /* reaches beyond the start of the transport header */
 
 struct dp_split {
 	struct __sk_buff *skb;
@@ -29,74 +29,6 @@ struct dp_split {
 	__u32 mtu;
 	__u32 is_failed;
 };
-
-struct dp_split_sum {
-	struct __sk_buff *skb;
-	struct dp_work *work;
-	__u64 sum;
-	__u32 end;
-};
-
-/* Is the checksum at this offset left to the NIC? Then bpf_l4_csum_replace() does not change it. */
-static __always_inline int dp_csum_is_pending(struct __sk_buff *skb, __u32 off)
-{
-	__u16 before = 0, after = 0;
-
-	if (bpf_skb_load_bytes(skb, off, &before, sizeof(before)) ||
-	    bpf_l4_csum_replace(skb, off, 0, 1, sizeof(before)) ||
-	    bpf_skb_load_bytes(skb, off, &after, sizeof(after)) ||
-	    bpf_skb_store_bytes(skb, off, &before, sizeof(before), 0))
-		return 1;
-	return before == after;
-}
-
-/* Adds one chunk of the transport segment to the sum. 1 ends bpf_loop(). */
-static long dp_split_sum_step(__u32 round, struct dp_split_sum *s)
-{
-	__u8 *chunk = s->work->bytes;
-	__u32 off = DP_SPLIT_L4_OFF + round * sizeof(s->work->bytes);
-	__u64 last = s->end - off - 1;
-
-	if (off >= s->end)
-		return 1;
-	if (last >= sizeof(s->work->bytes))
-		last = sizeof(s->work->bytes) - 1;
-	asm volatile("%0 &= 0x7f" : "+r"(last));
-	__builtin_memset(s->work->bytes, 0, sizeof(s->work->bytes));
-	if (bpf_skb_load_bytes(s->skb, off, chunk, last + 1))
-		return 1;
-	s->sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)chunk, sizeof(s->work->bytes), 0);
-	return 0;
-}
-
-/* Completes a transport checksum that a container has left to the NIC, which cannot compute it
- * over fragments. The packet has so many bytes. 0, or -1: it may be half done. */
-/* Work: none. */
-__noinline int dp_split_finish_csum(struct __sk_buff *skb, __u32 l4_proto, __u32 bytes)
-{
-	struct dp_split_sum s = {.skb = skb, .work = dp_work_get(), .end = DP_ETH_BYTES + bytes};
-	__u32 off = DP_SPLIT_L4_OFF + (l4_proto == IPPROTO_UDP ? offsetof(struct udphdr, check)
-							       : offsetof(struct tcphdr, check));
-	__u16 check;
-
-	if (!s.work)
-		return -1;
-	if (!dp_csum_is_pending(skb, off))
-		return 0;
-	/* The field holds the sum of the pseudo header. */
-	bpf_loop(0x10000 / sizeof(s.work->bytes), dp_split_sum_step, &s, 0);
-	check = (__u16)~dp_csum_fold(s.sum);
-	if (!check)
-		check = 0xffff;
-	/* The kernel cancels the NIC's task when the transport header is removed. */
-	if (bpf_skb_store_bytes(skb, off, &check, sizeof(check), 0) ||
-	    bpf_skb_load_bytes(skb, DP_ETH_BYTES, s.work->bytes, DP_SPLIT_HEAD_BYTES) ||
-	    bpf_skb_adjust_room(skb, -(__s32)DP_SPLIT_HEAD_BYTES, BPF_ADJ_ROOM_MAC, 0) ||
-	    bpf_skb_adjust_room(skb, DP_SPLIT_HEAD_BYTES, BPF_ADJ_ROOM_MAC, 0) ||
-	    bpf_skb_store_bytes(skb, DP_ETH_BYTES, s.work->bytes, DP_SPLIT_HEAD_BYTES, 0))
-		return -1;
-	return dp_csum_is_pending(skb, off) ? -1 : 0;
-}
 
 static __always_inline int dp_split_put_header(struct __sk_buff *skb, struct iphdr *ip)
 {
@@ -131,21 +63,21 @@ static long dp_split_step(__u32 round, struct dp_split *s)
 
 /* Sends the bare packet at Ethernet out of an uplink, in fragments of at most `mtu` bytes.
  * The caller must not read dp_work afterwards. */
-/* Work: none. */
+/* Work: changes bytes. */
 __noinline enum dp_end dp_split(struct __sk_buff *skb, __u32 ifindex, __u32 mtu)
 {
 	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
 	struct dp_split s = {.skb = skb, .ifindex = ifindex, .mtu = mtu};
 	__u32 frag;
 
-	if (skb->gso_size || mtu < sizeof(s.ip) + DP_SPLIT_HEAD_BYTES ||
+	if (skb->gso_size || mtu < sizeof(s.ip) + DP_CSUM_HEAD_BYTES ||
 	    bpf_skb_load_bytes(skb, DP_ETH_BYTES, &s.ip, sizeof(s.ip)))
 		return dropped;
 	frag = bpf_ntohs(s.ip.frag_off);
 	if (s.ip.version != 4 || s.ip.ihl != 5 || (frag & DP_IP4_DF))
 		return dropped;
 	if (!frag && (s.ip.protocol == IPPROTO_UDP || s.ip.protocol == IPPROTO_TCP) &&
-	    dp_split_finish_csum(skb, s.ip.protocol, bpf_ntohs(s.ip.tot_len)))
+	    dp_csum_finish(skb, DP_ETH_BYTES, DP_SPLIT_L4_OFF, s.ip.protocol))
 		return dropped;
 	bpf_loop(DP_SPLIT_PIECES_MAX, dp_split_step, &s, 0);
 	if (s.is_failed || bpf_ntohs(s.ip.tot_len) > mtu || dp_split_put_header(skb, &s.ip))

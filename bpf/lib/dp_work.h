@@ -24,6 +24,10 @@
 #define DP_NOTE_REPLY 0xea00U	     /* a reply whose departure is to be marked (dp_transit.h) */
 #define DP_NOTE_HAIRPIN 0xe600U	     /* a request to this edge's shared address (dp_hairpin.h) */
 #define DP_NOTE_HAIRPIN_BACK 0xe700U /* its reply */
+
+#define DP_NOTE_OVERSIZED 0xe100u /* a tunnel packet above the path MTU (dp_parts.h) */
+#define DP_NOTE_MERGED 0xe200u	  /* the same with merged datagrams, which must be separated */
+#define DP_NOTE_DATAGRAM 0xe300u  /* its clone, which is to become the datagram at cb[0] */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
 
 /* A global function must use its context, else the compiler passes none and the verifier refuses the call. */
@@ -108,7 +112,7 @@ struct dp_wrap {
 	__u32 seq; /* 0 = no sequence word */
 	__u32 l2;
 	__u32 segment_bytes; /* the largest IP packet that will stand on the wire */
-	__u32 may_exceed;    /* 1: beyond the mesh MTU it is carried all the same */
+	__u32 is_separated;  /* set by dp_encap(), see DP_NOTE_MERGED */
 };
 
 /* The way to a client (dp_uplink.h). */

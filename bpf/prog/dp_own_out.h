@@ -106,7 +106,6 @@ static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct d
 	w->wrap.seq = dp_second_seq(w);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	w->wrap.may_exceed = 1;
 	rc = dp_encap(skb);
 	if (rc == DP_R_TOO_BIG)
 		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));

@@ -155,6 +155,7 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	struct dp_node *peer = w ? dp_node_get(w->tunnel.from_idx) : 0;
 	struct dp_transit_peer *marks = w ? dp_transit_peer(w->tunnel.from_idx) : 0;
+	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE;
 	enum dp_reason rc;
 
 	if (!host || !peer || !marks)
@@ -162,19 +163,21 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 	if (w->tunnel.key == DP_GRE_KEY_PING_BACK) {
 		if (!dp_is_mesh_addr(host, w->pkt.src) || !dp_addr_same(w->pkt.dst, peer->addr))
 			return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
-		if (dp_ping_form(skb, &w->pkt) == DP_PING_TUNNEL)
+		if (form == DP_PING_TUNNEL)
 			marks->tunnel.passed |= ~w->tunnel.seq | DP_LANE_REPORT;
 		if (dp_tunnel_strip(skb) || dp_ping_turn(skb))
 			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PING_RETURNED, TC_ACT_OK);
 	}
-	if (dp_ping_form(skb, &w->pkt) == DP_PING_SITE)
+	/* The peer's path MTU includes this node's mesh MTU. */
+	if (form == DP_PING_SITE || skb->len - w->path.l2 > host->mesh_mtu)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 	rc = dp_ping_reflect(skb, w->path.l2, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
 			     ~marks->heard);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	marks->heard = 0;
+	if (form != DP_PING_SIZE)
+		marks->heard = 0;
 	skb->mark = host->gre_mark;
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
 }
@@ -213,12 +216,13 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, *node_idx;
 	enum dp_reason rc;
 
-	if (!host || !w || (form != DP_PING_TUNNEL && form != DP_PING_SITE) ||
+	if (!host || !w ||
+	    (form != DP_PING_TUNNEL && form != DP_PING_SITE && form != DP_PING_SIZE) ||
 	    !dp_is_mesh_addr(host, w->pkt.src))
 		return DP_GO;
 	node_idx = dp_known_get(w->pkt.dst);
 	if (!node_idx)
-		return form == DP_PING_SITE ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
+		return form != DP_PING_TUNNEL ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
 	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
 				   .key = DP_GRE_KEY_PING,
 				   .seq = DP_GRE_SEQ_UNMERGED,

@@ -19,6 +19,7 @@
 #include "bpf/prog/dp_invite.h"
 #include "bpf/prog/dp_mesh_relay.h"
 #include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_parts.h"
 #include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_xdp_decap.h"
 #include "bpf/worker/dp_deliver.h"
@@ -211,7 +212,8 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 		return dp_ping_answer(skb, form);
 	if (w->pkt.l4_proto != DP_NH_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	return dp_mesh_gre(skb, w);
+	out = dp_mesh_l2 ? DP_GO : dp_parts_join(skb);
+	return out == DP_GO ? dp_mesh_gre(skb, w) : dp_end_of(out);
 }
 
 SEC("tc")
@@ -225,6 +227,58 @@ int dp_tc_mesh_in(struct __sk_buff *skb)
 	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, out);
 }
 
+/* The index of the node that a tunnel packet goes to, or 0. */
+/* Work: none. */
+__noinline __u32 dp_tunnel_to(struct __sk_buff *skb)
+{
+	__u32 addr[4] = {}, *node_idx;
+
+	/* Both IP headers end with the destination. */
+	bpf_skb_load_bytes(skb, dp_outer_bytes(skb) - sizeof(addr), addr, sizeof(addr));
+	if (skb->protocol == bpf_htons(ETH_P_IP))
+		dp_addr_map4(addr, addr[3]);
+	node_idx = dp_known_get(addr);
+	return node_idx ? *node_idx : 0;
+}
+
+/* A packet of these programs enters WireGuard. The peer's kernel takes all its checksums for verified, and would merge a damaged
+ * segment into a packet with a new checksum. So whatever came from another machine is verified here, unless the card or GRO has. */
+/* Work: changes bytes, pkt. */
+__noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
+{
+	const enum dp_end sent = DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
+	__u32 is_big = DP_NOTE_OF(skb) >= DP_NOTE_OVERSIZED && DP_NOTE_OF(skb) <= DP_NOTE_DATAGRAM;
+	__u32 is_verified = !skb->ingress_ifindex || skb->gso_size ||
+			    bpf_csum_level(skb, BPF_CSUM_LEVEL_QUERY) >= 0;
+	__u32 off = dp_outer_bytes(skb);
+	struct dp_host *host;
+	struct dp_node *node;
+	struct dp_work *w;
+	struct dp_gre gre;
+
+	if ((is_verified && !is_big) || bpf_skb_load_bytes(skb, off, &gre, sizeof(gre)) ||
+	    (bpf_ntohs(gre.flags_be) & ~DP_GRE_FLAG_SEQ) != DP_GRE_FLAG_KEY ||
+	    (gre.proto_be != bpf_htons(ETH_P_IP) && gre.proto_be != bpf_htons(ETH_P_IPV6)))
+		return sent;
+	off += DP_GRE_BYTES + (gre.flags_be & bpf_htons(DP_GRE_FLAG_SEQ) ? DP_GRE_SEQ_BYTES : 0);
+	w = dp_work_get();
+	if (!w || dp_parse_skb(skb, off, gre.proto_be))
+		return sent;
+	if (!is_verified && dp_csum_is_wrong(skb, &w->pkt)) {
+		struct dp_transit_peer *marks = dp_transit_peer(dp_tunnel_to(skb));
+
+		if (marks) /* the tunnel has not lost this packet */
+			marks->tunnel.passed |= DP_LANE_OF_TOKEN(bpf_ntohl(gre.key_be)) |
+						DP_LANE_OF_SIZE(w->pkt.l3_bytes);
+		return DP_OUT(DP_R_BAD_CHECKSUM, TC_ACT_SHOT);
+	}
+	host = dp_host_get();
+	node = is_big ? dp_node_get(dp_tunnel_to(skb)) : 0;
+	if (host && node && dp_parts_fit(skb, &w->pkt, host, node))
+		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
+	return sent;
+}
+
 static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -234,7 +288,8 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	int is_mesh;
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
-		return DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);
+		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC)
+				  : dp_tunnel_out(skb);
 	quick = dp_quick_out(skb, DP_REPLY_MESH);
 	if (quick != DP_GO)
 		return dp_end_of(quick);

@@ -71,13 +71,34 @@ static __always_inline enum dp_end dp_pub_local(struct __sk_buff *skb, struct dp
 	return out == DP_GO ? dp_deliver(skb) : dp_end_of(out);
 }
 
+/* The MTU that the client is told instead of having its packet forwarded, or 0. The sequence word comes and goes with the rows, so it
+ * counts only on a fabric. A TCP connection that began on a wider path must not depend on ICMP. */
+static __always_inline __u32 dp_pub_refusal(struct __sk_buff *skb, const struct dp_work *w,
+					    const struct dp_host *host, const struct dp_svc *svc)
+{
+	struct dp_node *node = dp_node_get(w->wrap.node_idx);
+	__u32 overhead = node ? dp_overhead(host, node->addr, dp_mesh_l2 ? w->wrap.seq : 0) : 0;
+	__u32 mtu = dp_told_mtu(host, dp_path_mtu(host, node), overhead);
+	__u32 bytes = w->wrap.segment_bytes;
+
+	if (!overhead || bytes <= mtu)
+		return 0;
+	if (dp_mesh_l2)
+		return mtu;
+	if ((svc->flags & DP_SVC_CARRY) || dp_is_untold(&w->pkt, bytes))
+		return 0;
+	if (w->pkt.l4_proto == IPPROTO_UDP)
+		return dp_is_quic(skb, &w->pkt, svc, w->pkt.dport_be) ? mtu : 0;
+	return bytes + overhead > host->mesh_mtu ? mtu : 0;
+}
+
 static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
 {
 	__u32 frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
 	struct dp_host *host = dp_host_get();
 	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
-	struct dp_node *node;
 	enum dp_reason rc;
+	__u32 mtu;
 
 	if (!host || !svc)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
@@ -91,22 +112,10 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 	w->wrap.seq = dp_second_seq(w);
 	w->wrap.l2 = DP_ETH_BYTES;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	w->wrap.may_exceed = (svc->flags & DP_SVC_CARRY) ||
-			     dp_is_untold(&w->pkt, w->wrap.segment_bytes) ||
-			     dp_seq_exceeds(w, host);
+	mtu = dp_pub_refusal(skb, w, host, svc);
+	if (mtu)
+		return dp_too_big(skb, mtu);
 	rc = dp_encap(skb);
-	if (rc == DP_R_TOO_BIG && !dp_mesh_l2 && w->pkt.l4_proto == IPPROTO_UDP &&
-	    !dp_is_quic(skb, &w->pkt, svc, w->pkt.dport_be)) {
-		w->wrap.may_exceed = 1;
-		rc = dp_encap(skb);
-	}
-	if (rc == DP_R_TOO_BIG) {
-		node = dp_node_get(w->wrap.node_idx);
-		if (!node)
-			return DP_OUT(rc, TC_ACT_SHOT);
-		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr,
-								    dp_mesh_l2 ? w->wrap.seq : 0));
-	}
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	return DP_OUT(dp_frag_reason(&w->pkt, DP_R_FORWARDED), dp_send_wrapped(skb));

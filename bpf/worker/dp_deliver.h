@@ -104,7 +104,10 @@ static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, st
 	if (dp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
-	if (dp_clamp_syn(skb, &w->pkt, overhead ? host->mesh_mtu : host->uplink_mtu, overhead))
+	if (dp_clamp_syn(skb, &w->pkt,
+			 overhead ? dp_padded_mtu(host, dp_node_get(w->tunnel.edge_idx))
+				  : host->uplink_mtu,
+			 overhead))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	return DP_GO;
 }

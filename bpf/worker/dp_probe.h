@@ -74,8 +74,7 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 	w->wrap.seq = DP_PROBE_WORD(bport);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	w->wrap.may_exceed = 1;
-	if (dp_clamp_syn(skb, &w->pkt, host->mesh_mtu, dp_overhead(host, node->addr, 1)))
+	if (dp_clamp_syn(skb, &w->pkt, dp_padded_mtu(host, node), dp_overhead(host, node->addr, 1)))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	rc = dp_encap(skb);
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_mesh(host));

@@ -317,7 +317,8 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_outcome_request(&p, to.slot, to.cport_be, to.bport_be);
 	p.l4_off -= tunnel_bytes;
-	if (dp_clamp_syn(skb, &p, host->mesh_mtu, tunnel_bytes))
+	if ((p.tcp_flags & DP_TCP_SYN) &&
+	    dp_clamp_syn(skb, &p, dp_padded_mtu(host, dp_node_get(to.edge_idx)), tunnel_bytes))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_stat_add(l->svc_idx, l->backend_idx, packets, bytes);
 	if (dp_quick_eth(skb, host, family, !l->ifindex))

@@ -83,7 +83,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
-	struct dp_wrap wrap = {.l2 = l2, .may_exceed = 1};
+	struct dp_wrap wrap = {.l2 = l2};
 	struct dp_flow_rev *r;
 	struct dp_local *l;
 	struct dp_svc *svc;
@@ -120,7 +120,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	wrap.node_idx = r->edge_idx;
 	wrap.segment_bytes = dp_segment_bytes(skb, &p);
 	if (p.l4_proto == IPPROTO_UDP &&
-	    wrap.segment_bytes + dp_overhead(host, edge->addr, 0) > host->mesh_mtu)
+	    wrap.segment_bytes + dp_overhead(host, edge->addr, 0) > dp_padded_mtu(host, edge))
 		return DP_GO; /* it may be QUIC */
 	dp_outcome_reply(&p, r->slot);
 	if (dp_quick_nat_out(skb, &p, r, check, family))

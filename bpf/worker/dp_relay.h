@@ -277,6 +277,7 @@ __noinline enum dp_reason dp_hop_rewrap(struct __sk_buff *skb)
 	if (is_big && dp_mesh_l2)
 		return DP_R_TOO_BIG;
 	dp_mark(&node->has_sent);
+	dp_note_size(skb, host, node, w->wrap.segment_bytes + bytes);
 	had = w->tunnel.inner_off - w->path.l2;
 	if (bytes != had && bpf_skb_adjust_room(skb, (__s32)(bytes - had), BPF_ADJ_ROOM_MAC,
 						BPF_F_ADJ_ROOM_FIXED_GSO))
@@ -312,8 +313,6 @@ __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	w->wrap.may_exceed =
-		1; /* the edge has told the client what fits; the way round may take more */
 	frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
 	if (!w->path.is_mesh && !skb->gso_size && frame_bytes < skb->len &&
 	    bpf_skb_change_tail(skb, frame_bytes, 0))

@@ -42,8 +42,6 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 	w->wrap.seq = is_unmerged ? DP_GRE_SEQ_UNMERGED : 0;
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = segment_bytes;
-	w->wrap.may_exceed =
-		1; /* Linux sets DF on UDP: a too-big would cost each client its first large answer */
 	rc = dp_encap(skb);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
@@ -52,7 +50,7 @@ static __always_inline enum dp_end dp_reply_mesh(struct __sk_buff *skb, struct d
 
 /* Puts the VIP back, except where that has been done (ICMP). */
 static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_work *w,
-					    __u32 mesh_mtu, __u32 overhead)
+					    const struct dp_host *host, __u32 overhead)
 {
 	if (dp_is_icmp(&w->pkt))
 		return 0;
@@ -62,7 +60,9 @@ static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_wor
 	w->nat.is_src = 1;
 	if (dp_nat(skb))
 		return -1;
-	return overhead ? dp_clamp_syn(skb, &w->pkt, mesh_mtu, overhead) : 0;
+	return overhead ? dp_clamp_syn(skb, &w->pkt,
+				       dp_padded_mtu(host, dp_node_get(w->back.edge_idx)), overhead)
+			: 0;
 }
 
 /* Finds the way of a reply that leaves by this machine's uplink, and is not rewritten yet.
@@ -117,7 +117,7 @@ __noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u
 	is_rerouted = !is_own && dp_reply_route(skb, w, host);
 	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df)
 		return dp_reply_refuse(skb, w);
-	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
+	if (dp_reply_rewrite(skb, w, host, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (is_own) {
 		dp_addr_copy(w->pkt.src, w->back.vip);
@@ -224,12 +224,12 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
 	if (dp_reply_is_direct(w, host))
 		return dp_reply_local(skb, overhead, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
-	mtu = host->mesh_mtu - dp_overhead(host, edge->addr, 0);
+	mtu = dp_told_mtu(host, dp_padded_mtu(host, edge), dp_overhead(host, edge->addr, 0));
 	if (dp_reply_is_refused(skb, w, segment_bytes, mtu)) {
 		w->route.exceeded_mtu = mtu;
 		return dp_reply_refuse(skb, w);
 	}
-	if (dp_reply_rewrite(skb, w, host->mesh_mtu, overhead))
+	if (dp_reply_rewrite(skb, w, host, overhead))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_BACK : dp_frag_reason(&w->pkt, DP_R_REPLY_ENCAP);
 	return dp_reply_mesh(skb, w, host, segment_bytes, mtu, reason);

@@ -49,6 +49,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_nil(o, &b, "heard_ms");
 	ctl_key_nil(o, &b, "data_heard_ms");
 	ctl_key_nil(o, &b, "rtt_us");
+	ctl_key_uint(o, &b, "path_mtu", 0);
 	ctl_key_bool(o, &b, "is_self", false);
 	ctl_key_bool(o, &b, "is_in_site", false);
 	ctl_key_bool(o, &b, "is_site_only", false);

@@ -183,12 +183,7 @@ static void look_at_mtu(struct doctor *d)
 	uint32_t mtu = d->has_conf && !d->conf.mesh_fabric ? mesh_mtu_of(device.name) : 0;
 	uint32_t below = mtu ? mesh_mtu_below(&device) : 0;
 
-	if (!below)
-		return;
-	if (mtu + overhead <= below)
-		find(d, GOOD, NULL, "the MTU of %s, %u, fits the network's MTU of %u", device.name,
-		     mtu, below);
-	else
+	if (below && mtu + overhead > below)
 		find(d, WORTH_A_LOOK,
 		     "Lower the mesh device's MTU to 80 below the network's, but not below 1280. "
 		     "See mtu in `man edge.conf`.",
@@ -401,6 +396,33 @@ static void look_at_ports(struct doctor *d, const char *socket_path)
 	ctl_disconnect(c);
 }
 
+static void look_at_paths(struct doctor *d, struct ctl_client *c)
+{
+	const msgpack_object *narrowest = NULL;
+	msgpack_unpacked result;
+	char name[ECTL_TEXT_MAX];
+	struct err e;
+
+	if (ectl_call(c, "node.list", &(struct ctl_args){0}, &result, &e))
+		return;
+	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+		uint64_t mtu = ectl_uint(n, "path_mtu");
+
+		if (mtu && (!narrowest || mtu < ectl_uint(narrowest, "path_mtu")))
+			narrowest = n;
+	}
+	if (narrowest) {
+		unsigned int mtu = (unsigned int)ectl_uint(narrowest, "path_mtu");
+		bool is_lost = d->conf.mesh_fabric && mtu < mesh_mtu_of(d->conf.mesh_device);
+
+		find(d, is_lost ? WORTH_A_LOOK : GOOD, "Give the whole fabric the same MTU.",
+		     "the smallest measured path MTU is %u, to %s", mtu,
+		     ectl_text(narrowest, "name", name));
+	}
+	msgpack_unpacked_destroy(&result);
+}
+
 /* What edged finds, it says itself. */
 static void look_at_daemon(struct doctor *d, const char *socket_path)
 {
@@ -421,6 +443,7 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		ctl_disconnect(c);
 		return;
 	}
+	look_at_paths(d, c);
 	count = ectl_count(&result.data, "problems");
 	for (size_t i = 0; i < count; i++) {
 		char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];

@@ -93,7 +93,7 @@ int mesh_try_wireguard(struct err *e);
 /* ---- mesh_tunnels.c */
 #define MESH_DUMP_BYTES (4u << 20)
 struct mesh_tunnel { /* of `wg show all dump` */
-	char key[MESH_KEY_TEXT], endpoint[IP_TEXT_MAX], allowed[4096];
+	char key[MESH_KEY_TEXT], endpoint[IP_TEXT_MAX], allowed[4096], device[16];
 	unsigned long long handshake_s, rx, tx; /* unix time; 0 = never */
 };
 /* The next one of the dump, which it cuts into lines; false: no more. */

@@ -2,18 +2,14 @@
 /* mesh status: the tunnels, as WireGuard and edged know them. */
 #include "cmd/edgectl/mesh.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "cmd/rpc/wire.h"
+#include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/run.h"
-#include "edge/os/udp_connect.h"
 
 bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 {
@@ -24,9 +20,9 @@ bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 
 		*at = end + (*end != 0);
 		*end = 0;
-		n = sscanf(line, "%*s %44s %*s %63s %4095s %llu %llu %llu", t.key, t.endpoint,
-			   t.allowed, &t.handshake_s, &t.rx, &t.tx);
-		if (n != 6)
+		n = sscanf(line, "%15s %44s %*s %63s %4095s %llu %llu %llu", t.device, t.key,
+			   t.endpoint, t.allowed, &t.handshake_s, &t.rx, &t.tx);
+		if (n != 7)
 			continue; /* the device's own line */
 		*ret = t;
 		return true;
@@ -44,26 +40,12 @@ bool mesh_tunnel_leads(const struct mesh_tunnel *t, const struct ip_addr *addr)
 	return at && (at == t->allowed || at[-1] == ',');
 }
 
-/* What the kernel knows of the way; 0: no way. */
-static int path_mtu(const struct ip_addr *addr)
-{
-	int fd = udp_connect(NULL, addr, MESH_PORT), mtu = 0;
-	bool is_v4 = ip_is_v4(addr);
-	socklen_t len = sizeof(mtu);
-
-	if (fd < 0 || getsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_MTU : IPV6_MTU,
-				 &mtu, &len))
-		mtu = 0;
-	if (fd >= 0)
-		close(fd);
-	return mtu;
-}
-
 /* The node's tunnel beside what edged knows of it; null: none is seen. */
 static void add_tunnel(json_t *node, char *dump)
 {
 	const char *at = json_string_value(json_object_get(node, "addr"));
 	unsigned long long now = (unsigned long long)time(NULL);
+	json_int_t mtu = json_integer_value(json_object_get(node, "path_mtu"));
 	json_t *tunnel = json_null();
 	struct mesh_tunnel x;
 	struct ip_addr addr;
@@ -74,12 +56,12 @@ static void add_tunnel(json_t *node, char *dump)
 	while (json_is_null(tunnel) && mesh_next_tunnel(&dump, &x))
 		if (mesh_tunnel_leads(&x, &addr))
 			tunnel = json_pack(
-				"{s:s, s:o, s:I, s:I, s:i}", "endpoint", x.endpoint, "handshake_ms",
+				"{s:s, s:o, s:I, s:I, s:I}", "endpoint", x.endpoint, "handshake_ms",
 				x.handshake_s
 					? json_integer((json_int_t)(now - x.handshake_s) * 1000)
 					: json_null(),
 				"bytes_in", (json_int_t)x.rx, "bytes_out", (json_int_t)x.tx, "mtu",
-				path_mtu(&addr));
+				mtu ? mtu : mesh_mtu_of(x.device));
 	(void)json_object_set_new(node, "tunnel", tunnel);
 }
 
@@ -197,7 +179,10 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 			ectl_cell(t, "%.1f", (double)ectl_uint(n, "rtt_us") / 1000);
 		else
 			ectl_cell(t, "-");
-		ectl_cell(t, "%d", path_mtu(&addr));
+		if (ectl_uint(n, "path_mtu"))
+			ectl_cell(t, "%u", (unsigned int)ectl_uint(n, "path_mtu"));
+		else
+			ectl_cell(t, "-");
 		ectl_cell(t, "%s", ectl_bool(n, "is_in_site") ? "site" : "mesh");
 	}
 	ectl_table_print(t, "");

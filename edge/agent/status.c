@@ -111,7 +111,7 @@ static void add_site_problems(struct agent *a, struct problem_list *l)
 {
 	char name[MODEL_NAME_MAX];
 
-	if (!a->maps->probing.site_bytes)
+	if (!a->maps->probing.prober.mesh.has_site)
 		return;
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
 		enum prober_site state = p->record.site_state;

@@ -258,6 +258,12 @@ void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s)
 		__atomic_store_n(&m->node[node_idx].site_lease_s, lease_s, __ATOMIC_RELAXED);
 }
 
+void mapw_set_path_mtu(struct mapw *m, uint32_t node_idx, uint16_t mtu)
+{
+	if (node_idx && node_idx < m->sizes.nodes && m->node[node_idx].mtu != mtu)
+		__atomic_store_n(&m->node[node_idx].mtu, mtu, __ATOMIC_RELAXED);
+}
+
 void mapw_quic_changed(struct mapw *m)
 {
 	__atomic_add_fetch(&m->ctl->quic_gen, 1, __ATOMIC_RELEASE);

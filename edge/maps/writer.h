@@ -64,6 +64,7 @@ struct mapw_traffic mapw_take_traffic(struct mapw *m, uint32_t node_idx);
 struct dp_transit *mapw_transit(const struct mapw *m); /* the map itself */
 /* 0 ends the use of the site path. The lease lasts until it is changed or the node leaves the maps. */
 void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s);
+void mapw_set_path_mtu(struct mapw *m, uint32_t node_idx, uint16_t mtu);
 
 /* edge/maps/writer_sets.c: one row of dp_meet. 0 or the kernel's errno. */
 int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx);

@@ -12,6 +12,13 @@
 #define SITE_IDLE_PER_PEER_MS 2000u /* a site ping fills a whole frame */
 #define IDLE_PINGS_MAX 4u	    /* in one tick */
 
+/* Intervals between the checks of a path's MTU. A check costs 3 kB. */
+#define MTU_LARGE_MS 2000u
+#define MTU_TRAFFIC_MS 20000u
+#define MTU_IDLE_MS 600000u
+#define MTU_IDLE_PER_PEER_MS 60000u
+#define SIZE_PINGS_MAX 16u /* in one tick */
+
 #define TRAFFIC_MS 2000u /* a peer counts as busy for so long after a packet */
 /* Received traffic proves only one direction, so it delays the verdict on unanswered pings but does not prevent it. */
 #define HEARD_MS 300u
@@ -87,6 +94,9 @@ void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, stru
 		return;
 	if (form != DP_PING_TUNNEL)
 		p->has_tunnel_form = form == DP_PING_OFFER;
+	p->has_tunnel_answer = form == DP_PING_TUNNEL;
+	if (!p->has_tunnel_form)
+		p->mtu = (struct path_mtu){0};
 	if (path_answer(&p->tunnel, stamp, now_ms))
 		note_life(pr, p, now_ms);
 }
@@ -154,6 +164,28 @@ static void step_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 		ping_site(pr, p, now_ms);
 }
 
+static void step_mtu(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
+		     uint64_t now_ms)
+{
+	struct path_mtu_facts path = {
+		.device_bytes = pr->mesh.device_mtu,
+		.interval_ms = MAX(MTU_IDLE_MS, pr->mesh.peer_count * MTU_IDLE_PER_PEER_MS),
+		.timeout_ms = path_timeout_ms(&p->tunnel)};
+	struct path_mtu_ping ping[2];
+	unsigned int count;
+
+	if (p->tunnel.is_silent)
+		p->mtu.sent_ms = 0; /* the peer may return on another line */
+	if (!facts->is_mapped || !p->has_tunnel_answer || p->tunnel.is_silent ||
+	    path.device_bytes < DP_MTU_MIN || pr->size_pings >= SIZE_PINGS_MAX)
+		return;
+	if (!p->mtu.bytes || is_within(p->traffic_ms, TRAFFIC_MS, now_ms))
+		path.interval_ms = facts->has_large ? MTU_LARGE_MS : MTU_TRAFFIC_MS;
+	count = path_mtu_step(&p->mtu, &path, now_ms, ping);
+	for (unsigned int i = 0; i < count; i++, pr->size_pings++)
+		pr->size_cb(p, ping[i], pr->arg);
+}
+
 /* If no peer answers any ping while gossip works, a firewall on this machine drops the pings. Traffic bypasses that firewall. */
 static bool is_cut(const struct prober *pr, const struct prober_peer *p)
 {
@@ -181,7 +213,7 @@ void prober_begin(struct prober *pr, const struct prober_mesh *mesh)
 {
 	pr->mesh = *mesh;
 	pr->quick_ms = MAX(QUICK_MS, pr->quick_count);
-	pr->quick_count = pr->idle_pings = 0;
+	pr->quick_count = pr->idle_pings = pr->size_pings = 0;
 }
 
 void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
@@ -193,6 +225,7 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 		p->heard_ms = now_ms;
 	p->report.is_busy = pr->mesh.has_choice && is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	step_tunnel(pr, p, facts, now_ms);
+	step_mtu(pr, p, facts, now_ms);
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
 	p->is_cut = is_cut(pr, p);

@@ -9,6 +9,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/prober/path.h"
+#include "edge/prober/path_mtu.h"
 #include "gossip/gossip.h"
 
 enum prober_site {
@@ -21,11 +22,14 @@ enum prober_site {
 /* A record starts as PROBER_PEER_INIT. */
 struct prober_peer {
 	struct path tunnel, site;
-	uint64_t traffic_ms;  /* when client traffic last went in either direction */
-	uint64_t heard_ms;    /* when client traffic last came from the peer */
-	uint64_t life_ms;     /* the last sign of life, 0 = none */
-	bool has_tunnel_form; /* it answers pings that are encapsulated like traffic */
-	bool is_asked;	      /* gossip waits for a sign of life */
+	struct path_mtu
+		mtu; /* of the tunnel. The caller passes the replies to path_mtu_answer(). */
+	uint64_t traffic_ms;	/* when client traffic last went in either direction */
+	uint64_t heard_ms;	/* when client traffic last came from the peer */
+	uint64_t life_ms;	/* the last sign of life, 0 = none */
+	bool has_tunnel_form;	/* it answers pings that are encapsulated like traffic */
+	bool has_tunnel_answer; /* it has done so, which shows that its maps have this node */
+	bool is_asked;		/* gossip waits for a sign of life */
 	bool is_site_lossy;
 
 	/* The results of the last step. */
@@ -43,7 +47,8 @@ struct prober_peer {
 /* What the caller knows about the mesh. */
 struct prober_mesh {
 	uint32_t peer_count;
-	bool has_choice; /* traffic could go to another backend's node or another edge */
+	uint32_t device_mtu; /* 0 = not known */
+	bool has_choice;     /* traffic could go to another backend's node or another edge */
 	bool has_site;
 	bool is_gossip_answered;
 };
@@ -51,6 +56,8 @@ struct prober_mesh {
 /* What the caller knows about one peer. */
 struct prober_facts {
 	bool has_sent, has_heard; /* client traffic since the last step */
+	bool has_large;		  /* some of it may exceed DP_MTU_MIN */
+	bool is_mapped;		  /* the maps have it */
 	bool is_up;		  /* by its membership */
 	bool is_watched;	  /* it is pinged even without traffic */
 	bool is_partner;	  /* VIPs move if it fails, even without traffic */
@@ -60,6 +67,7 @@ struct prober_facts {
 struct prober {
 	void (*send_cb)(struct prober_peer *p, enum dp_ping_form form, struct path_stamp stamp,
 			void *arg);
+	void (*size_cb)(struct prober_peer *p, struct path_mtu_ping ping, void *arg);
 	void (*life_cb)(struct prober_peer *p, void *arg); /* the answer to prober_ask() */
 	void *arg;
 
@@ -67,7 +75,7 @@ struct prober {
 	uint64_t answered_ms; /* the last reply of any peer */
 	uint64_t unsure_ms;   /* when this node last had a reason to doubt its own line */
 	uint32_t quick_ms;    /* the interval of quick pings */
-	uint32_t quick_count, idle_pings; /* in this tick */
+	uint32_t quick_count, idle_pings, size_pings; /* in this tick */
 };
 
 void prober_begin(struct prober *pr, const struct prober_mesh *mesh);

@@ -174,7 +174,7 @@ static void test_each_ping_gets_a_reply(void **state)
 /* The worker marks the datagrams that exceed the mesh MTU, and no others. */
 static void test_worker_marks_large_replies(void **state)
 {
-	const size_t fits = BF_MTU - 28 - 28; /* the tunnel, IPv4 and UDP */
+	const size_t fits = BF_PADDED_MTU - 28 - 28; /* the tunnel, IPv4 and UDP */
 	struct live *l = *state;
 	int fd;
 

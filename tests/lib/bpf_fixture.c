@@ -117,7 +117,7 @@ void bf_set_backend(struct bf *b, uint32_t backend_idx, enum dp_be_state state, 
 	put(b, "dp_backend", &backend_idx, &word);
 }
 
-static void set_node(struct bf *b, uint32_t idx, const char *addr, uint32_t flags,
+static void set_node(struct bf *b, uint32_t idx, const char *addr, uint16_t flags,
 		     enum dp_node_state state)
 {
 	struct dp_node n = {.state = state, .node_num = idx * 1000, .flags = flags};

@@ -12,6 +12,7 @@
 
 #include "tests/lib/bpf_fixture.h"
 
+#define BF_PADDED_MTU 1408U /* the largest multiple of 16 within BF_MTU */
 #define LIVE_UP_MAC "\2\0\0\0\0\x55"
 #define LIVE_GW_MAC "\2\0\0\0\0\x99"
 #define LIVE_CT_MAC "\2\0\0\0\0\x77"

@@ -358,7 +358,7 @@ for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
     node_fault(
         f"tunnel-mtu-{name}",
         "tunnel",
-        nft(ROUTER, "forward", f"{packets} meta length > 1280 drop"),
+        nft(ROUTER, "forward", f"{packets} meta length > 1100 drop"),
         request_bytes=1250,
     )
 

@@ -37,7 +37,6 @@ struct agent_propagation {
 struct agent_probing {
 	struct prober prober;
 	uint64_t pass; /* counts the calls of agent_probing_update() */
-	uint32_t site_bytes;
 	bool has_choice;
 	bool has_warned;    /* that pings seem to be filtered */
 	bool has_told_core; /* since the tick began, so gossip may have something to send */

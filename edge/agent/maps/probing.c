@@ -14,7 +14,10 @@
 
 struct cookie {
 	uint32_t secret;
-	struct path_stamp stamp;
+	union {
+		struct path_stamp stamp;
+		struct path_mtu_ping size;
+	};
 };
 _Static_assert(sizeof(struct cookie) == sizeof(((struct dp_ping *)0)->cookie), "fills the field");
 
@@ -26,22 +29,37 @@ static struct gossip_addr address_of(const struct prober_peer *record)
 	return addr;
 }
 
-static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct path_stamp stamp,
-		    void *arg)
+/* tunnel_bytes: the size of the encapsulated ping, 0 = no padding. */
+static void send_ping(const struct agent *a, const struct prober_peer *record,
+		      enum dp_ping_form form, struct cookie cookie, uint32_t tunnel_bytes)
 {
-	const struct cookie cookie = {((struct probed *)record)->secret, stamp};
+	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40;
+	uint32_t headers = 2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES;
 	const struct gossip_addr to = address_of(record);
-	const struct agent *a = arg;
 	static union {
 		struct dp_ping ping;
 		uint8_t padded[PING_BYTES_MAX];
 	} out;
 
+	cookie.secret = ((const struct probed *)record)->secret;
 	out.ping = (struct dp_ping){.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(form)};
 	memcpy(out.ping.cookie, &cookie, sizeof(cookie));
 	gossip_loop_send_ping(a->loop, &to, out.padded,
-			      form == DP_PING_SITE ? a->maps->probing.site_bytes
-						   : sizeof(out.ping));
+			      tunnel_bytes > headers ? tunnel_bytes - headers : sizeof(out.ping));
+}
+
+static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct path_stamp stamp,
+		    void *arg)
+{
+	const struct agent *a = arg;
+
+	send_ping(a, record, form, (struct cookie){.stamp = stamp},
+		  form == DP_PING_SITE ? a->maps->probing.prober.mesh.device_mtu : 0);
+}
+
+static void size_cb(struct prober_peer *record, struct path_mtu_ping ping, void *arg)
+{
+	send_ping(arg, record, DP_PING_SIZE, (struct cookie){.size = ping}, ping.bytes);
 }
 
 static void life_cb(struct prober_peer *record, void *arg)
@@ -86,8 +104,12 @@ bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uin
 		return false;
 	memcpy(&ping, buf, sizeof(ping));
 	memcpy(&cookie, ping.cookie, sizeof(cookie));
-	if (ping.magic_be == htonl(DP_PING_MAGIC_BE) && ping.kind_be == htonl(1) &&
-	    cookie.secret == p->secret)
+	if (ping.magic_be != htonl(DP_PING_MAGIC_BE) || ping.kind_be != htonl(1) ||
+	    cookie.secret != p->secret)
+		return false;
+	if (ping.form_be == htonl(DP_PING_SIZE))
+		path_mtu_answer(&p->record.mtu, cookie.size);
+	else
 		prober_answer(&a->maps->probing.prober, &p->record, ntohl(ping.form_be),
 			      cookie.stamp, agent_now_ms(a));
 	return a->maps->probing.has_told_core;
@@ -98,6 +120,13 @@ uint64_t agent_data_heard_ms(const struct agent *a, const struct ip_addr *mesh_a
 	const struct probed *p = agent_probed(a, mesh_addr->b);
 
 	return p ? p->record.life_ms : 0;
+}
+
+uint32_t agent_path_mtu(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	const struct probed *p = agent_probed(a, mesh_addr->b);
+
+	return p ? p->record.mtu.bytes : 0;
 }
 
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
@@ -177,18 +206,6 @@ void agent_probing_update(struct agent *a, const struct route_node *partner)
 
 /* ---- each tick */
 
-/* The payload with which an encapsulated ping has the size of the largest tunnel packet. 0: there is no usable site interface. */
-static uint32_t site_bytes(const struct agent *a)
-{
-	uint32_t ip_bytes = ip_is_v4(&a->cfg.self.mesh_addr) ? 20 : 40, bytes;
-	struct dp_host host;
-
-	if (!a->maps->mapw || mapw_get_host(a->maps->mapw, &host) || !(host.flags & DP_HOST_SITE))
-		return 0;
-	bytes = host.mesh_mtu - (2 * ip_bytes + DP_GRE_BYTES + DP_GRE_SEQ_BYTES + UDP_BYTES);
-	return bytes <= PING_BYTES_MAX ? bytes : 0;
-}
-
 static void on_verdict(struct agent *a, struct probed *p)
 {
 	bool is_cut = p->record.is_cut;
@@ -213,14 +230,19 @@ static void step(struct agent *a, struct probed *p, uint64_t now_ms)
 
 	if (idx)
 		traffic = mapw_take_traffic(a->maps->mapw, idx);
+	p->facts.is_mapped = idx;
 	p->facts.has_sent = traffic.has_sent;
 	p->facts.has_heard = traffic.has_heard;
 	prober_step(&a->maps->probing.prober, &p->record, &p->facts, now_ms);
 	if (idx)
 		agent_transit_peer(a, p, idx);
+	/* Until the path has been measured, or the peer proves too old for that, the value of an earlier edged stays. */
+	if (idx &&
+	    (p->record.mtu.bytes || (p->record.tunnel.answers && !p->record.has_tunnel_form)))
+		mapw_set_path_mtu(a->maps->mapw, idx, (uint16_t)p->record.mtu.bytes);
 	/* Until the site path has been judged, the lease that an earlier edged gave stays. */
-	if (idx && (p->record.site_state != PROBER_SITE_NONE || !a->maps->probing.site_bytes ||
-		    p->record.site.misses > 1))
+	if (idx && (p->record.site_state != PROBER_SITE_NONE ||
+		    !a->maps->probing.prober.mesh.has_site || p->record.site.misses > 1))
 		mapw_set_site_lease(a->maps->mapw, idx, p->record.site_lease_s);
 	if (gossip_core_set_path(a->core, now_ms, &p->id, &p->record.report))
 		a->maps->probing.has_told_core = true;
@@ -249,12 +271,16 @@ void agent_probing_tick(struct agent *a)
 	struct agent_probing *s = &a->maps->probing;
 	struct prober_mesh mesh = {.peer_count = HASH_COUNT(a->view->probed),
 				   .has_choice = s->has_choice};
+	struct dp_host host;
 
 	/* In a new mesh, no node can answer before there is a flow seed. */
 	if (!a->loop || (!agent_seed(a) && !agent_awaits_own(a)))
 		return;
-	s->site_bytes = site_bytes(a);
-	mesh.has_site = s->site_bytes > 0;
+	if (a->maps->mapw && !mapw_get_host(a->maps->mapw, &host) &&
+	    host.mesh_mtu <= PING_BYTES_MAX) {
+		mesh.device_mtu = host.mesh_mtu;
+		mesh.has_site = host.flags & DP_HOST_SITE;
+	}
 	mesh.is_gossip_answered =
 		gossip_core_unanswered_ms(a->core, agent_now_ms(a)) < UNANSWERED_MS;
 	prober_begin(&s->prober, &mesh);
@@ -270,7 +296,8 @@ void agent_probing_tick(struct agent *a)
 
 void agent_probing_open(struct agent *a)
 {
-	a->maps->probing.prober = (struct prober){.send_cb = send_cb, .life_cb = life_cb, .arg = a};
+	a->maps->probing.prober = (struct prober){
+		.send_cb = send_cb, .size_cb = size_cb, .life_cb = life_cb, .arg = a};
 }
 
 void agent_probing_close(struct agent *a)

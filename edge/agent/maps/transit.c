@@ -40,6 +40,8 @@ void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx)
 	const struct path *path = &p->record.tunnel;
 	struct transit_facts facts = {.delay_ms = path_timeout_ms(path), .has_sizes = true};
 
+	p->facts.has_large =
+		(marks->tunnel.tried | marks->heard) & DP_LANES_OF_SIZES & ~SMALL_SIZES;
 	/* A lost ping takes the peer's marks with it. */
 	if (path->is_silent || path->misses > PATH_RTTS || path_is_lossy(path, p->record.is_lossy))
 		facts.excused = ALL_LANES;

@@ -151,7 +151,8 @@ void dp_forget_older(const struct dp_loader *d)
 /* What one packet's functions tell each other: worth nothing to the next program, so never pinned or adopted. */
 static bool is_scratch_map(const char *name)
 {
-	return !strcmp(name, "dp_work") || !strcmp(name, "dp_quic_seen");
+	return !strcmp(name, "dp_work") || !strcmp(name, "dp_part_work") ||
+	       !strcmp(name, "dp_quic_seen");
 }
 
 /* Nobody asked for that very size: a pinned one may have another. */

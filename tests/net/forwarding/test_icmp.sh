@@ -115,8 +115,8 @@ ok "traceroute to an UDP service's port" trace "$R4 $V4.3" -U -p 7 $V4.3
 carried() { lab_in c "$OUT/lab/udpmtu" "$1" 7 "$2" may $((500 * ${LAB_SLOW:-1})) >/dev/null; udp c "$1" 7 "$2" may; } # VIP BYTES
 for n in 3:far 4:container; do
 	IFS=: read -r i where <<<"$n"
-	ok "UDP that fits, DF, IPv4, $where" is "$(udp c $V4.$i 7 1364 df)" 'echo 1364'
-	ok "UDP that fits, IPv6, $where" is "$(udp c $V6:$i 7 1344 df)" 'echo 1344'
+	ok "UDP that fits, DF, IPv4, $where" is "$(udp c $V4.$i 7 1352 df)" 'echo 1352'
+	ok "UDP that fits, IPv6, $where" is "$(udp c $V6:$i 7 1332 df)" 'echo 1332'
 	for bytes in 1365 1400 1472; do
 		ok "UDP of $bytes, no DF, IPv4, $where: carried" is "$(carried $V4.$i $bytes)" "echo $bytes"
 		ok "UDP of $bytes, DF, IPv4, $where: told" is "$(udp c $V4.$i 7 $bytes df)" 'mtu 1392'

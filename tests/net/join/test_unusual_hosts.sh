@@ -70,7 +70,9 @@ has_memory fra-2 982000
 # ---- the MTU
 mtu_is() { is "$(lab_in "$1" ip -j link show edge0 | jq '.[0].mtu')" "$2"; } # MACHINE MTU
 ok "the mesh MTU is 80 below the network's" mtu_is fra-2 1380
-ok '... and mesh status shows it' is "$(on fra-2 edgectl --json mesh status | jq '.nodes[].tunnel.mtu // empty')" 1380
+# The path was narrower a moment ago, and traffic has it measured again.
+is_measured() { fetches && is "$(on fra-2 edgectl --json mesh status | jq '.nodes[].tunnel.mtu // empty')" 1380; }
+ok '... and mesh status shows it' soon is_measured
 network_mtu fra-2 9000
 ok 'on a wider network it rises to 1420' soon mtu_is fra-2 1420
 lab_in fra-2 ip route change default via 10.1.2.1 mtu 1400

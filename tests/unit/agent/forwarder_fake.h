@@ -195,6 +195,12 @@ void mapw_set_site_lease(struct mapw *m, uint32_t node_idx, uint16_t lease_s)
 	(void)lease_s;
 }
 
+void mapw_set_path_mtu(struct mapw *m, uint32_t node_idx, uint16_t mtu)
+{
+	(void)m;
+	maps->node[node_idx].mtu = mtu;
+}
+
 bool mapw_is_filled(const struct mapw *m)
 {
 	(void)m;

@@ -346,6 +346,13 @@ bool agent_is_site_only(const struct agent *a, const uint8_t mesh_addr[16])
 	return false;
 }
 
+uint32_t agent_path_mtu(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	(void)a;
+	(void)mesh_addr;
+	return 1360;
+}
+
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr)
 {
 	(void)a;

@@ -18,9 +18,9 @@
 struct line {
 	struct prober_peer peer;
 	struct prober_facts facts;
-	uint32_t rtt_ms, loss_pct, site_loss_pct;
+	uint32_t rtt_ms, loss_pct, site_loss_pct, mtu;
 	bool drops_gre, is_old;
-	unsigned int sent[DP_PING_SITE + 1], lives;
+	unsigned int sent[DP_PING_SIZE + 1], lives;
 };
 
 static struct {
@@ -32,6 +32,7 @@ static struct {
 		struct line *line;
 		uint32_t form;
 		struct path_stamp stamp;
+		struct path_mtu_ping size;
 	} reply[REPLIES_MAX];
 	size_t reply_count;
 	uint64_t now_ms;
@@ -52,7 +53,17 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 	if (form == DP_PING_BARE && !l->is_old)
 		form = DP_PING_OFFER;
 	assert_true(net.reply_count < REPLIES_MAX);
-	net.reply[net.reply_count++] = (struct reply){net.now_ms + l->rtt_ms, l, form, stamp};
+	net.reply[net.reply_count++] = (struct reply){net.now_ms + l->rtt_ms, l, form, stamp, {0}};
+}
+
+static void size_cb(struct prober_peer *p, struct path_mtu_ping ping, void *arg)
+{
+	size_t at = net.reply_count;
+
+	send_cb(p, DP_PING_SIZE, (struct path_stamp){0}, arg);
+	net.reply[at].size = ping;
+	if (ping.bytes > ((struct line *)p)->mtu)
+		net.reply_count = at;
 }
 
 static void life_cb(struct prober_peer *p, void *arg)
@@ -67,7 +78,9 @@ static void tick(void)
 
 	net.now_ms += TICK_MS;
 	for (const struct reply *r = net.reply; r < net.reply + net.reply_count; r++) {
-		if (r->at_ms <= net.now_ms)
+		if (r->at_ms <= net.now_ms && r->form == DP_PING_SIZE)
+			path_mtu_answer(&r->line->peer.mtu, r->size);
+		else if (r->at_ms <= net.now_ms)
 			prober_answer(&net.prober, &r->line->peer, r->form, r->stamp, r->at_ms);
 		else
 			net.reply[kept++] = *r;
@@ -105,7 +118,7 @@ static uint32_t until_site(const struct line *l, enum prober_site state, uint32_
 static struct line *begin(uint32_t peer_count, bool has_traffic)
 {
 	memset(&net, 0, sizeof(net));
-	net.prober = (struct prober){.send_cb = send_cb, .life_cb = life_cb};
+	net.prober = (struct prober){.send_cb = send_cb, .size_cb = size_cb, .life_cb = life_cb};
 	net.mesh = (struct prober_mesh){.peer_count = peer_count, .has_choice = true};
 	for (size_t i = 0; i < peer_count; i++)
 		net.line[i] = (struct line){.peer = PROBER_PEER_INIT,
@@ -351,9 +364,78 @@ static void test_site_when_the_tunnel_is_silent_then_used_even_if_idle_or_lossy(
 	assert_in_range(until_site(l, PROBER_SITE_LOSSY, 10000), 0, 10000);
 }
 
+static struct line *begin_mtu(uint32_t device_mtu, uint32_t mtu, bool has_traffic)
+{
+	struct line *l = begin(1, has_traffic);
+
+	net.mesh.device_mtu = device_mtu;
+	l->facts.is_mapped = true;
+	l->facts.has_large = has_traffic;
+	l->mtu = mtu;
+	run(5000);
+	return l;
+}
+
+static void test_mtu_when_the_path_changes_then_it_follows(void **state)
+{
+	(void)state;
+	for (uint32_t mtu = DP_MTU_MIN; mtu < 8920; mtu += mtu < 1420 ? 7 : 501)
+		for (uint32_t rtt_ms = 0; rtt_ms <= 200; rtt_ms += 200) {
+			uint32_t top = mtu < 1420 ? 1420 : 8920;
+			struct line *l = begin_mtu(top, top, true);
+
+			assert_int_equal(l->peer.mtu.bytes, top);
+			l->rtt_ms = rtt_ms;
+			l->mtu = mtu;
+			run(8000);
+			assert_int_equal(l->peer.mtu.bytes, mtu / 16 * 16);
+			l->mtu = top;
+			run(3000);
+			assert_int_equal(l->peer.mtu.bytes, top);
+		}
+}
+
+static void test_mtu_when_the_line_is_lossy_or_out_then_it_stays(void **state)
+{
+	(void)state;
+	for (uint32_t mtu = 1360; mtu <= 1420; mtu += 60)
+		for (uint32_t loss_pct = 10; loss_pct <= 100; loss_pct += 10) {
+			struct line *l = begin_mtu(1420, mtu, true);
+
+			l->rtt_ms = loss_pct % 30 * 10;
+			for (uint32_t t = 0; t < 3600000; t += TICK_MS, tick()) {
+				l->loss_pct = t % 17000 < 12000 ? loss_pct : 0;
+				assert_int_equal(l->peer.mtu.bytes, mtu);
+			}
+			l->loss_pct = 30;
+			l->mtu = 1216;
+			run(15000);
+			assert_int_equal(l->peer.mtu.bytes, 1216);
+		}
+}
+
+static void test_mtu_when_idle_then_few_pings_and_none_to_an_old_peer(void **state)
+{
+	struct line *l = begin_mtu(1420, 1420, false);
+
+	(void)state;
+	run(3600000);
+	assert_int_equal(l->sent[DP_PING_SIZE], 7);
+	net.mesh.device_mtu = 1380;
+	tick();
+	assert_int_equal(l->peer.mtu.bytes, 1380);
+	l->is_old = true;
+	run(3600000);
+	assert_int_equal(l->peer.mtu.bytes, 0);
+	assert_int_equal(l->sent[DP_PING_SIZE], 8);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_mtu_when_the_path_changes_then_it_follows),
+		cmocka_unit_test(test_mtu_when_the_line_is_lossy_or_out_then_it_stays),
+		cmocka_unit_test(test_mtu_when_idle_then_few_pings_and_none_to_an_old_peer),
 		cmocka_unit_test(test_pace_when_no_decision_depends_on_it_then_slow),
 		cmocka_unit_test(
 			test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return),
