@@ -301,6 +301,23 @@ static void warn_of_port(const struct port_result *r, void *arg)
 	ectl_error_line("  %s", firewall_rule(r, rule) ? rule : FIREWALL_ADVICE);
 }
 
+/* For example, no edge may announce the VIP. */
+static void warn_of_problems(const struct publication *p)
+{
+	char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
+	msgpack_unpacked r;
+	struct err e;
+
+	if (ectl_call(p->client, "status", &p->args, &r, &e))
+		return;
+	for (size_t i = 0; i < ectl_count(&r.data, "problem_list"); i++)
+		if (!strcmp(ectl_join(ectl_at(&r.data, "problem_list", i), "services", text),
+			    p->service.name))
+			ectl_error_line("edgectl: warning: %s. %s",
+					ectl_problem(&r.data, i, text, fix), fix);
+	msgpack_unpacked_destroy(&r);
+}
+
 static void report(struct publication *p, json_t *addresses)
 {
 	char text[24];
@@ -311,6 +328,7 @@ static void report(struct publication *p, json_t *addresses)
 				"'edgectl status'");
 	if (!geteuid() && port_test_backends(p->client, warn_of_port, p, &e))
 		ectl_error_line("edgectl: warning: the firewall was not tested: %s", e.text);
+	warn_of_problems(p);
 	if (p->line->is_json) {
 		ectl_print_json(json_pack("{s:s, s:O}", "service", p->service.name, "addresses",
 					  addresses));
@@ -351,6 +369,8 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 			return CTL_REFUSED;
 	}
 	rc = put_service(&p, e);
+	if (rc && e->code == -EXDEV)
+		ectl_error_line("edgectl: nothing was changed, because this change needs --force:");
 	if (rc)
 		return rc;
 	addresses = ectl_need(json_array());

@@ -64,4 +64,5 @@ ok 'the service is removed' on home edgectl service rm hello
 ok 'the server has its port back' soon is_refused
 ok 'it can be published again' on home edgectl publish hello udp/7000 tcp/7000
 ok '... and answers' soon answers 7000 home
+ok 'publish warns of a VIP that no edge announces' like "$(on home edgectl publish far tcp/7000 --vip 198.51.100.80 2>&1)" '*warning: *outside the vip_prefix*'
 tap_end
