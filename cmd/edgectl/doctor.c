@@ -200,7 +200,7 @@ static const char *how_to_open(const struct port_result *r, char buf[ECTL_TEXT_M
 /* This is only a warning, because the firewall may admit the other nodes by their addresses. */
 static void look_at_wireguard_port(struct doctor *d)
 {
-	struct port_result r = port_test_wireguard(&d->conf);
+	struct port_result r = port_test_wireguard(&d->conf.wg_endpoint, d->conf.wg_endpoint_port);
 	char mend[ECTL_TEXT_MAX];
 
 	if (r.verdict == PORT_BLOCKED)

@@ -186,19 +186,24 @@ static void warn_of_port(const struct port_result *r, void *arg)
 	ectl_error_line("  %s", (char *)arg);
 }
 
-void firewall_check_mesh(void)
+void firewall_check_wireguard(const struct ip_addr *endpoint, uint16_t port)
+{
+	struct port_result r = port_test_wireguard(endpoint, port);
+	char last[ECTL_TEXT_MAX] = "";
+
+	if (r.verdict == PORT_BLOCKED)
+		warn_of_port(&r, last);
+}
+
+void firewall_check_gossip(void)
 {
 	char last[ECTL_TEXT_MAX] = "";
 	static struct conf conf;
-	struct port_result r;
 	struct ip_addr peer;
 	struct err e;
 
 	if (conf_load(MESH_CONF, &conf, &e))
 		return;
-	r = port_test_wireguard(&conf);
-	if (r.verdict == PORT_BLOCKED)
-		warn_of_port(&r, last);
 	memcpy(peer.b, conf.seed[0].ip, sizeof(peer.b));
 	port_test_gossip(&conf, conf.seed_count ? &peer : NULL, warn_of_port, last);
 }

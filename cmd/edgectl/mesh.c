@@ -102,13 +102,15 @@ static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ect
 	(void)ret_exit;
 	rc = mesh_setup_begin(l->options, NULL, &s, e) || mesh_try_wireguard(e) ||
 	     mesh_setup_write(&s, e);
+	if (!rc)
+		firewall_check_wireguard(&s.endpoint, s.endpoint_port);
 	explicit_bzero(&s, sizeof(s));
 	if (rc || !is_started(l, e))
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
 	rc = c ? mesh_print_invitation(l, c, &invite, e) : CTL_REFUSED;
 	if (c)
-		firewall_check_mesh();
+		firewall_check_gossip();
 	ctl_disconnect(c);
 	return rc;
 }
@@ -206,6 +208,8 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 	(void)ret_exit;
 	rc = mesh_take_token(o->token, &t, e) || mesh_setup_begin(o, &t, &s, e);
 	if (!rc) {
+		if (!s.is_behind_nat)
+			firewall_check_wireguard(&s.endpoint, s.endpoint_port);
 		/* A signal must neither leave the tunnel behind nor lose a use of the token. */
 		mesh_hold_signals(&before);
 		rc = mesh_ask(&s, e) || mesh_setup_write(&s, e);
@@ -218,7 +222,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 		return rc ? CTL_REFUSED : 0;
 	c = wait_for_edged(l, e);
 	if (c)
-		firewall_check_mesh();
+		firewall_check_gossip();
 	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
 	ctl_disconnect(c);
 	return rc;

@@ -182,11 +182,9 @@ void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_
 	}
 }
 
-struct port_result port_test_wireguard(const struct conf *conf)
+struct port_result port_test_wireguard(const struct ip_addr *endpoint, uint16_t port)
 {
-	struct port_result r = {
-		.proto = "udp", .port = conf->wg_endpoint_port, .verdict = PORT_UNTESTED};
-	const struct ip_addr *endpoint = &conf->wg_endpoint;
+	struct port_result r = {.proto = "udp", .port = port, .verdict = PORT_UNTESTED};
 	struct ip_addr from = ip_anywhere[!ip_is_zero(endpoint) && !ip_is_v4(endpoint)];
 
 	/* Behind one-to-one NAT, packets arrive for this address. Without a default route it stays zero. */

@@ -32,8 +32,8 @@ typedef void (*port_result_cb)(const struct port_result *r, void *arg);
 /* The packets arrive on the mesh device, from `peer`. NULL: this node knows no other node. */
 void port_test_gossip(const struct conf *conf, const struct ip_addr *peer, port_result_cb cb,
 		      void *arg);
-/* The packets come from a stranger. A node without an endpoint needs no open port, so its verdict is PORT_UNTESTED. */
-struct port_result port_test_wireguard(const struct conf *conf);
+/* The packets come from a stranger. With port 0, the verdict is PORT_UNTESTED. */
+struct port_result port_test_wireguard(const struct ip_addr *endpoint, uint16_t port);
 /* edged delivers the packets to each of its backends as it would a client's. Errors as ectl_call(). */
 int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struct err *e);
 
@@ -43,7 +43,8 @@ const char *firewall_rule(const struct port_result *r, char buf[ECTL_TEXT_MAX]);
 #define FIREWALL_ADVICE "Allow the port in the firewall; see docs/how-to/firewall.md."
 bool firewalld_allows(const struct port_result *r); /* false if firewalld is not running */
 bool firewall_has_dnat(void);
-/* Tests the ports of the running mesh, and prints a warning and a rule for each blocked one. */
-void firewall_check_mesh(void);
+/* These print a warning and a rule if the port is blocked. The test of gossip needs the mesh device. */
+void firewall_check_wireguard(const struct ip_addr *endpoint, uint16_t port);
+void firewall_check_gossip(void);
 
 #endif

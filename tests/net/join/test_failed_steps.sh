@@ -11,8 +11,9 @@ machine admitted internet 10.1.2.2
 machine strict internet 10.1.3.2
 on vps nft 'table inet wall { chain input { type filter hook input priority 0; policy drop; iifname lo accept; ip saddr 10.1.2.2 accept; }; }'
 on strict nft 'table inet wall { chain output { type filter hook output priority 0; policy drop; }; }'
+on strict nft 'add chain inet wall input { type filter hook input priority 0; policy drop; }'
 
-join_mesh() { on vps edgectl mesh invite 2>/dev/null | on "$1" edgectl mesh join - --region ams >"$LAB_DIR/$1/said" 2>&1; } # MACHINE
+join_mesh() { on vps edgectl mesh invite 2>/dev/null | on "$1" edgectl mesh join - --region ams --public eth0 >"$LAB_DIR/$1/said" 2>&1; } # MACHINE
 said() { like "$(<"$LAB_DIR/$1/said")" "*$2*"; } # MACHINE PATTERN
 
 on vps edgectl mesh init --region ams --public eth0 --vip-prefix 203.0.113.240/32 --segment lan >"$LAB_DIR/vps/said" 2>&1
@@ -25,6 +26,7 @@ ok 'the join line has the segment' said vps '--segment lan'
 ok "a closed WireGuard port fails the handshake" said stranger '203.0.113.10:51820 to the WireGuard handshake'
 ok 'a closed gossip port fails the request' said admitted 'is up, but the join request*port 7946'
 ok "the machine's own output rules are named" said strict "this machine's firewall"
+ok '... and so is the rule for its own WireGuard port' said strict 'nft insert rule inet wall input udp dport 51820'
 ok 'the printed rules are valid' on vps sh -ec "$(grep '^  nft ' "$LAB_DIR/vps/said")"
 ok 'control: with those rules, the join succeeds' join_mesh stranger
 tap_end
