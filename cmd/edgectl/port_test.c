@@ -126,8 +126,15 @@ static int send_probe(const struct port_result *r, const struct ip_addr *from, b
 							randombytes_uniform(DP_PATH_PROBE_PORTS)),
 				    .dport = r->port,
 				    .mss = is_tcp ? GOSSIP_MSS : 0};
-	int rc = inject(r->interface, packet);
+	int rc;
 
+	/* WireGuard may not listen yet, and the kernel must send no ICMP error to the invented source. */
+	if (!r->is_gossip) {
+		packet.is_undeliverable = true;
+		packet.data = (const uint8_t *)&r->port;
+		packet.data_bytes = sizeof(r->port);
+	}
+	rc = inject(r->interface, packet);
 	packet.tcp_flags = TH_RST;
 	packet.mss = 0;
 	packet.seq++;

@@ -82,7 +82,7 @@ may cmd/rpc             'cmd/rpc/|edge/(base|model|route|health)/|gossip/base/|b
 may cmd/mesh            'cmd/mesh/|edge/(base|model|agent)/|gossip/|bpf/abi/dp_invite_abi'
 may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
-may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/listener\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
+may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/labels          'cmd/(rpc|labels)/|cmd/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
