@@ -89,6 +89,7 @@ static void order_weight(struct agent *a, const struct agent_named *n,
 void agent_weight_orders(struct agent *a)
 {
 	char key[AGENT_ORDER_KEY_MAX];
+	bool has_written = false;
 	struct own_backend *o;
 
 	if (a->ops->are_weights_obeyed)
@@ -110,8 +111,10 @@ void agent_weight_orders(struct agent *a)
 			o->model = was;
 			a->ops->are_weights_obeyed = false;
 		}
+		has_written = true;
 	}
-	agent_pump(a);
+	if (has_written)
+		agent_pump(a);
 }
 
 static int edit_own(const struct own_backend *o, const struct agent_backend_edit *edit,

@@ -16,7 +16,7 @@ lab_client c fra
 lab_mesh
 lab_container fra-2
 lab_addr fra-2-box eth0 10.88.1.{3,4,5}/24
-labels_conf fra-2 'echo, late many part*' mock
+labels_conf fra-2 'echo, late many mapped part*' mock
 lab_start_all
 mock_start fra-2 44 52
 labels_start fra-2

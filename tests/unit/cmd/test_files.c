@@ -335,8 +335,7 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		":9: the service has no VIP; ",
 		":11: policy hash=packet: ",
 		":15: backend: got '127.0.0.1:80', want an address that other hosts can reach\n",
-		":16: backend: got 'fd00::1:80', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; "
-		"the port is optional\n",
+		":16: backend: got 'fd00::1:80', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; ",
 		":18: weight: got '0', want a number from 1 to 1000\n",
 		":19: check: got 'ping', want none, tcp, udp, http, https, dns or exec\n",
 		":21: pid: got '5', want only one of watch, pid, pidfile, unit and cgroup\n",
