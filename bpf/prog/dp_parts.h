@@ -93,7 +93,8 @@ __noinline int dp_resize(struct __sk_buff *skb, __u32 bytes)
 {
 	for (__u32 i = 0; i <= DP_PARTS_BYTES / DP_ROOM_MAX && skb->len != bytes; i++)
 		bpf_skb_adjust_room(
-			skb, skb->len > bytes + DP_ROOM_MAX ? -DP_ROOM_MAX : bytes - skb->len,
+			skb,
+			(__s32)(skb->len > bytes + DP_ROOM_MAX ? -DP_ROOM_MAX : bytes - skb->len),
 			BPF_ADJ_ROOM_NET, 0);
 	return skb->len != bytes || dp_put_length(skb, 0);
 }
@@ -160,7 +161,7 @@ __noinline enum dp_step dp_parts_join(struct __sk_buff *skb)
 static __always_inline int dp_segments_shrink(struct __sk_buff *skb, __u32 excess)
 {
 	for (int i = 0; i < 2 && excess; i++) {
-		__s32 room = excess < DP_ROOM_MAX ? excess : DP_ROOM_MAX;
+		__s32 room = (__s32)(excess < DP_ROOM_MAX ? excess : DP_ROOM_MAX);
 
 		if (bpf_skb_adjust_room(skb, room, BPF_ADJ_ROOM_NET, 0) ||
 		    bpf_skb_adjust_room(skb, -room, BPF_ADJ_ROOM_NET, BPF_F_ADJ_ROOM_FIXED_GSO))
