@@ -29,7 +29,7 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 	struct dp_local *l = dp_local_get(slot);
 	__u32 range = 0, port = bpf_ntohs((__be16)port_be);
 
-	if (!pulse || !l || sign >= DP_SIGNS)
+	if (!pulse || !l)
 		return 0;
 	for (__u32 i = 0; i < DP_RANGES_MAX && i < l->range_count; i++) {
 		if ((i < l->tcp_ranges) == (l4_proto == IPPROTO_TCP) && l->range_lo[i] <= port &&
@@ -38,7 +38,9 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 			break;
 		}
 	}
-	pulse->signs[range % DP_RANGES_MAX][sign]++;
+	asm volatile("" : "+r"(sign)); /* Linux 6.1 does not bound the copy on the stack */
+	if (sign < DP_SIGNS)
+		pulse->signs[range % DP_RANGES_MAX][sign]++;
 	return 0;
 }
 
