@@ -147,7 +147,7 @@ static void put_ports(uint32_t vip_idx, uint32_t first_svc, uint32_t count)
 	}
 }
 
-static void put_node(uint32_t idx, uint32_t addr, uint32_t flags)
+static void put_node(uint32_t idx, uint32_t addr, uint16_t flags)
 {
 	struct dp_node n = {.state = DP_NODE_UP, .node_num = idx, .flags = flags};
 	struct dp_addr_key key;

@@ -133,7 +133,7 @@ static struct bf *begin_source(void **state, const struct cell *c)
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &idx, &svc), 0);
 	svc.hash = DP_HASH_SOURCE;
 	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_svc"), &idx, &svc, BPF_ANY), 0);
-	other.port = OTHER_PORT;
+	other.port_shift = (uint16_t)(OTHER_PORT - svc.port_lo);
 	other.backend_idx = 0;
 	bf_set_local(b, OTHER_SLOT, &other);
 	return b;
