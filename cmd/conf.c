@@ -162,17 +162,17 @@ static int parse_wireguard_pub(struct conf *c, const struct key *k, const char *
 
 static int parse_endpoint(struct conf *c, const struct key *k, const char *value)
 {
-	struct ip_addr a;
-	uint16_t port;
+	struct endpoint p;
 
 	(void)k;
 	c->is_behind_nat = strcmp(value, "none") == 0;
 	if (c->is_behind_nat)
 		return 0;
-	if (ip_parse_addr_port(value, &a, &port) || ip_is_zero(&a) || ip_is_multicast(&a))
+	if (endpoint_parse(value, 0, &p))
 		return -EINVAL;
-	c->wg_endpoint = a;
-	c->wg_endpoint_port = port;
+	c->wg_endpoint = p.addr;
+	c->wg_endpoint_port = p.port;
+	memcpy(c->wg_endpoint_name, p.name, sizeof(p.name));
 	return 0;
 }
 
@@ -246,6 +246,7 @@ static int parse_seed(struct conf *c, const struct key *k, const char *value)
 static int parse_peer(struct conf *c, const struct key *k, const char *value)
 {
 	char copy[FILES_LINE_MAX + 1], *save = NULL, *word[4] = {0};
+	struct endpoint p = {0};
 	struct mesh_peer item;
 
 	memset(&item, 0, sizeof(item));
@@ -254,10 +255,13 @@ static int parse_peer(struct conf *c, const struct key *k, const char *value)
 	for (size_t i = 0; i < 4; i++)
 		word[i] = strtok_r(i ? NULL : copy, " \t", &save);
 	if (!word[2] || word[3] || read_wg_pub(word[0], strlen(word[0]), item.wg_pub) ||
-	    ip_parse_addr_port(word[1], &item.endpoint, &item.endpoint_port) ||
-	    !ip_is_unicast(&item.endpoint) || ip_parse(word[2], &item.addr) ||
-	    !ip_is_unicast(&item.addr))
+	    (strcmp(word[1], "none") != 0 && endpoint_parse(word[1], 0, &p)) ||
+	    ip_is_loopback(&p.addr) || ip_parse(word[2], &item.addr) || !ip_is_unicast(&item.addr))
 		return -EINVAL;
+	item.endpoint = p.addr;
+	item.endpoint_port = p.port;
+	if (c->peer_count < MESH_PEERS_MAX)
+		c->peer_endpoint[c->peer_count] = p;
 	return append(c, k, MESH_PEERS_MAX, &item, sizeof(item));
 }
 
@@ -414,10 +418,10 @@ static const struct key keys[] = {
 	 .want = "an interface name of at most 15 bytes"},
 	{"mesh", "wireguard", 0, parse_wireguard, .want = "manual or managed", .def = "manual"},
 	{"mesh", "wireguard_pub", 0, parse_wireguard_pub, .want = "a WireGuard public key in base64"},
-	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT "; or none"},
+	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT "; or DNS.NAME:PORT; or none"},
 	{"mesh", "wireguard_key", 0, parse_path, AT(wg_key_file), .want = WANT_PATH},
 	{"mesh", "peer", LIST(peer, peer_count), .parse = parse_peer,
-	 .want = "a public key, its endpoint ADDRESS:PORT and its mesh address, separated by spaces"},
+	 .want = "a public key, its endpoint (HOST:PORT or none) and its mesh address, separated by spaces"},
 	{"mesh", "mtu", 0, NUMBER(mesh_mtu, MESH_MTU_MIN, MESH_MTU_MAX, "a number from 1280 to 9000")},
 	{"edge", "public", LIST(public_if, public_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"edge", "vip_prefix", LIST(vip_prefix, vip_prefix_count), .parse = parse_prefix,
@@ -708,4 +712,9 @@ struct mesh_device conf_mesh_device(const struct conf *c)
 				    .addr_count = c->mesh_addr_count,
 				    .peer = c->peer,
 				    .peer_count = c->peer_count};
+}
+
+bool conf_has_backup_dir(const struct conf *c)
+{
+	return !strcmp(c->wg_key_file, "/etc/edge/wireguard.key");
 }

@@ -51,11 +51,14 @@ struct conf {
 	char site_device[16];
 	struct ip_addr wg_endpoint;
 	uint16_t wg_endpoint_port;
-	bool is_behind_nat; /* endpoint = none */
-	uint32_t mesh_mtu;  /* 0: automatic */
+	char wg_endpoint_name[ENDPOINT_NAME_MAX]; /* if it is set, wg_endpoint is zero */
+	bool is_behind_nat;			  /* endpoint = none */
+	uint32_t mesh_mtu;			  /* 0: automatic */
 	uint8_t wg_pub[32];
 	char wg_key_file[CONF_TEXT_MAX]; /* "": the device is made by somebody else */
 	struct mesh_peer peer[MESH_PEERS_MAX];
+	struct endpoint
+		peer_endpoint[MESH_PEERS_MAX]; /* with the names, which only edged resolves */
 	size_t peer_count;
 	char public_if[CONF_PATTERNS_MAX][32];
 	size_t public_count;
@@ -91,6 +94,10 @@ enum conf_xdp { CONF_XDP_AUTO, CONF_XDP_NATIVE, CONF_XDP_GENERIC, CONF_XDP_OFF }
 int conf_load(const char *path, struct conf *ret_conf, struct err *e);
 /* The result points into c. */
 struct mesh_device conf_mesh_device(const struct conf *c);
+
+/* On a node that `edgectl mesh` has set up, edged keeps a copy of its list of peers here. */
+#define CONF_BACKUP_DIR "/etc/edge/mesh"
+bool conf_has_backup_dir(const struct conf *c);
 
 /* Is this a valid value of [containers] allow? */
 bool conf_allow_is_valid(const char *value);

@@ -134,7 +134,6 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.public_if = {conf->public_if, conf->public_count},
 		.uplink = {conf->uplink, conf->uplink_count},
 		.bridge = {conf->bridge, conf->bridge_count},
-		.share = conf->share,
 		.share_count = conf->share_count,
 		.vip_prefix = conf->vip_prefix,
 		.vip_prefix_count = conf->vip_prefix_count,

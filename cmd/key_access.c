@@ -79,6 +79,9 @@ int key_access_restrict(const struct conf *c, struct err *e)
 		return err_set(e, -ENOENT,
 			       "user %s does not exist: create it, or set [forwarder] user",
 			       c->fwd_user);
+	/* With a read-only /etc, the node runs without the directory. */
+	if (conf_has_backup_dir(c) && (!mkdir(CONF_BACKUP_DIR, 0755) || errno == EEXIST))
+		(void)!lchown(CONF_BACKUP_DIR, user->pw_uid, user->pw_gid);
 	group[0] = user->pw_gid;
 	group[1] = operators ? operators->gr_gid : user->pw_gid;
 	rc = restrict_file(&(struct key_file){c->key_file, user->pw_uid, is_cluster_key}, group, e);

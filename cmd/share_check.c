@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <string.h>
 
+#include "edge/agent/agent.h"
 #include "edge/os/interface_of.h"
 
 static bool is_public(const struct conf *c, const char *name)
@@ -22,6 +23,8 @@ int share_check(const struct conf *c, struct err *e)
 	for (size_t i = 0; i < c->share_count; i++) {
 		int rc = interface_of_address("[edge] share", &c->share[i], name, e);
 
+		if (rc == -EADDRNOTAVAIL && agent_address_is_followed(c->state_dir, &c->share[i]))
+			continue;
 		if (rc)
 			return rc;
 		if (strcmp(name, "lo") != 0 && !is_public(c, name))

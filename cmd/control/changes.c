@@ -159,6 +159,15 @@ static int node_restore(struct agent *agent, const struct ctl_args *a, const str
 	return 0;
 }
 
+static int node_replace(struct agent *agent, const struct ctl_args *a, const struct done *d,
+			struct err *e)
+{
+	(void)a;
+	(void)e;
+	agent_node_replace(agent, d->cb, d->arg);
+	return 0;
+}
+
 static int quarantine_release(struct agent *agent, const struct ctl_args *a, const struct done *d,
 			      struct err *e)
 {
@@ -183,6 +192,7 @@ static const struct verb verbs[] = {
 	{"node.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_NODE},
 	{"node.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_NODE},
 	{"node.rm", .fn = node_rm},
+	{"node.replace", .fn = node_replace},
 	{"node.restore", .fn = node_restore},
 	{"region.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_REGION},
 	{"region.undrain", .fn = drain, .is_drained = false, .scope = AGENT_DRAIN_REGION},

@@ -101,6 +101,8 @@ int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct c
 		    struct err *e);
 int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e);
+int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		      struct err *e);
 int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		 struct err *e);
 int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,

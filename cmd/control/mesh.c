@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* mesh.invite, mesh.tokens, mesh.revoke: who may join. mesh.key: this node's new WireGuard key, for root and edged's own user alone.
  *
- * mesh.invite  {token: for root and edged's own user alone, uses, seconds}
+ * mesh.invite  {token: for root and edged's own user alone, uses, seconds, options: those of `mesh join` that replace `node`}.
+ *              spec is the new machine's endpoint, and addr the address of its name.
  * mesh.tokens  {tokens: [{id, uses: left, left_s}]}
  * mesh.key     {switch_ms: until the device is to have it, tokens: of this node, void by it}. Asked again with the same key it tells
  *              how things stand; with verb "used" the device has it.
@@ -12,6 +13,7 @@
 
 #include "cmd/control/internal.h"
 #include "cmd/mesh/invites.h"
+#include "edge/model/share.h"
 
 #define USES_DEFAULT 1
 #define SECONDS_DEFAULT 3600
@@ -22,11 +24,76 @@ static int no_invites(const struct ctl_look *l, struct err *e)
 			       : err_set(e, -EOPNOTSUPP, "this edged does not support join tokens");
 }
 
+static const struct route_node *find_node(const struct ctl_look *l, const char *name, struct err *e)
+{
+	const struct route_view *v = l->v.view;
+	struct gossip_member m;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (!strcmp(n->node.name, name) &&
+		    !(gossip_core_member_get(l->cfg->core, &n->id, &m) &&
+		      (m.is_removed || m.is_self)))
+			return n;
+	(void)err_set(e, -ENOENT, "there is no other node %s; see edgectl node list", name);
+	return NULL;
+}
+
+static int read_endpoint(const struct ctl_args *a, uint16_t port, struct endpoint *ret,
+			 struct err *e)
+{
+	if (endpoint_parse(a->spec, port ? port : MESH_WG_PORT, ret) ||
+	    (a->addr[0] && ip_parse(a->addr, &ret->addr)) || ip_is_loopback(&ret->addr))
+		return err_set(e, -EINVAL,
+			       "endpoint: got '%.60s', expected another machine's address or DNS "
+			       "name, with an optional :PORT",
+			       a->spec);
+	return 0;
+}
+
+static void put_replace_options(const struct model_node *n, struct ctl_out *o, struct ctl_block *m)
+{
+	char text[256 + MODEL_PREFIXES_MAX * IP_TEXT_MAX], prefix[IP_TEXT_MAX];
+	int len = snprintf(text, sizeof(text), "--region %s --replace %s%s", n->region, n->name,
+			   n->is_edge && !n->share.addr_count ? " --public INTERFACE" : "");
+
+	for (size_t i = 0; i < n->share.addr_count; i++)
+		len += snprintf(text + len, sizeof(text) - (size_t)len, " --share %s",
+				ip_is_v4(&n->share.addr[i]) ? "auto" : "auto6");
+	for (size_t i = 0; i < n->vips.count; i++)
+		if (!model_is_placeholder(&n->vips.prefix[i].addr))
+			len += snprintf(text + len, sizeof(text) - (size_t)len, " --vip-prefix %s",
+					ip_prefix_text(&n->vips.prefix[i], prefix));
+	ctl_key_text(o, m, "options", text);
+}
+
+int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+		      struct err *e)
+{
+	const struct route_node *n = find_node(l, a->node, e);
+	struct endpoint to;
+	struct ctl_block m;
+
+	if (l->uid != 0 && l->uid != geteuid())
+		return err_set(e, -EPERM,
+			       "only root can change an endpoint: run the command with sudo");
+	if (!n || read_endpoint(a, n->node.wg_port, &to, e) ||
+	    agent_endpoint_set(l->cfg->agent, n, &to, e))
+		return e->code;
+	ctl_map(o, &m);
+	ctl_key_text(o, &m, "text",
+		     "edged tries this endpoint while the node does not respond; see 'edgectl mesh "
+		     "status'");
+	ctl_end(o, &m);
+	return 0;
+}
+
 int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
 	uint64_t uses = a->has & CTL_BIT(count) ? a->count : USES_DEFAULT;
 	uint64_t seconds = a->has & CTL_BIT(seconds) ? a->seconds : SECONDS_DEFAULT;
+	const struct route_node *old = a->node[0] ? find_node(l, a->node, e) : NULL;
+	struct endpoint callee = {0};
 	char token[MESH_TOKEN_TEXT];
 	struct ctl_block m;
 
@@ -38,12 +105,25 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 			       (unsigned long long)uses, INVITE_USES_MAX);
 	if (!seconds)
 		return err_set(e, -EINVAL, "--for: got 0, expected at least 1 second");
-	if (no_invites(l, e) || invites_add(l->cfg->invites, (uint32_t)uses, seconds, token, e))
+	if ((a->node[0] && !old) || (a->spec[0] && read_endpoint(a, 0, &callee, e)))
+		return e->code;
+	if (old && route_state_is_up(old->state))
+		return err_set(e, -EBUSY,
+			       "node %s is still running: shut it down, or run 'edgectl mesh leave "
+			       "--yes' there",
+			       a->node);
+	if (uses > 1 && (old || callee.port))
+		return err_set(e, -EINVAL,
+			       "--uses: a token with --replace or --endpoint is for one machine");
+	if (no_invites(l, e) ||
+	    invites_add(l->cfg->invites, (uint32_t)uses, seconds, &callee, token, e))
 		return e->code;
 	ctl_map(o, &m);
 	ctl_key_text(o, &m, "token", token);
 	ctl_key_uint(o, &m, "uses", uses);
 	ctl_key_uint(o, &m, "seconds", seconds);
+	if (old)
+		put_replace_options(&old->node, o, &m);
 	ctl_end(o, &m);
 	explicit_bzero(token, sizeof(token));
 	return 0;

@@ -239,6 +239,7 @@ static const struct look_method {
 	{"mesh.invite", ctl_mesh_invite, LOOK_SECRET},
 	{"mesh.tokens", ctl_mesh_tokens, LOOK_ONLY},
 	{"mesh.revoke", ctl_mesh_revoke, LOOK_WRITES},
+	{"mesh.endpoint", ctl_mesh_endpoint, LOOK_WRITES},
 	{"mesh.key", ctl_mesh_key, LOOK_WRITES},
 };
 

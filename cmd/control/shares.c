@@ -75,7 +75,7 @@ static void find_kept_port(const struct model_service *s, const struct model_nod
 static void find_of_vip(const struct route_view *v, const struct model_service *s,
 			const struct ip_addr *vip, struct problem_list *l)
 {
-	char ip[IP_TEXT_MAX];
+	char ip[IP_TEXT_MAX], down[MODEL_NAME_MAX + 16] = "";
 	bool is_shared = false, has_dead = false;
 
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
@@ -90,6 +90,7 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 		if (!addr)
 			continue;
 		is_shared |= n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
+		snprintf(down, sizeof(down), ": %s is down", n->node.name);
 		has_dead |= n->state == GOSSIP_DEAD; /* perhaps only its tunnel is cut */
 		find_kept_port(s, &n->node, addr, l);
 	}
@@ -97,9 +98,9 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 		return;
 	problem_add(l, PROBLEM_NO_SHARED_ADDRESS,
 		    PROBLEM_OF(.service = s->name, .has_no_hop = has_dead),
-		    "service %s has the vip %s, but no running edge%s shares an IPv%d address",
+		    "service %s has the vip %s, but no running edge%s shares an IPv%d address%s",
 		    s->name, model_vip_text(vip, ip), s->edge_count ? " that it is limited to" : "",
-		    ip_is_v4(vip) ? 4 : 6);
+		    ip_is_v4(vip) ? 4 : 6, down);
 }
 
 static void find_of_backend(const struct route_view *v, size_t idx, struct problem_list *l)

@@ -160,9 +160,12 @@ static void copy_first_peers(const struct conf *c, struct agent_config *a)
 		a->first_peer[i] = (struct agent_guest){.addr = p->addr,
 							.endpoint = p->endpoint,
 							.endpoint_port = p->endpoint_port};
+		a->first_endpoint[i] = c->peer_endpoint[i];
 		memcpy(a->first_peer[i].wg_pub, p->wg_pub, sizeof(p->wg_pub));
 	}
 	a->first_peer_count = c->peer_count;
+	if (conf_has_backup_dir(c) && !access(CONF_BACKUP_DIR, W_OK))
+		a->backup_dir = CONF_BACKUP_DIR;
 }
 
 static int open_agent(struct daemon *d, struct err *e)
@@ -205,6 +208,7 @@ static int open_agent(struct daemon *d, struct err *e)
 	a.self.is_worker = c->uplink_count > 0 || c->bridge_count > 0;
 	if (c->wireguard_managed) {
 		memcpy(a.self.wg_pub, c->wg_pub, sizeof(a.self.wg_pub));
+		memcpy(a.self.wg_name, c->wg_endpoint_name, sizeof(a.self.wg_name));
 		a.self.wg_addr = c->wg_endpoint;
 		a.self.wg_port = c->wg_endpoint_port;
 	}
@@ -267,9 +271,7 @@ static int open_invites(struct daemon *d, struct err *e)
 	struct invites_config v = {.state_dir = c->state_dir,
 				   .cluster = c->cluster,
 				   .addr = c->mesh_addr[0],
-				   .endpoint = c->wg_endpoint,
 				   .port = c->mesh_port,
-				   .endpoint_port = c->wg_endpoint_port,
 				   .is_managed = c->wireguard_managed,
 				   .agent = d->agent,
 				   .core = d->core,

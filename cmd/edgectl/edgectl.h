@@ -26,7 +26,7 @@ enum ectl_exit {
 
 /* ---- commands */
 
-#define ECTL_OPTIONS_MAX 16
+#define ECTL_OPTIONS_MAX 20
 #define ECTL_WORDS_MAX 3
 struct ectl_line;
 struct ectl_command {

@@ -8,6 +8,7 @@
 
 #include "cmd/conf.h"
 #include "cmd/edgectl/port_test.h"
+#include "cmd/mesh/invites.h"
 #include "cmd/rpc/wire.h"
 #include "edge/os/run.h"
 
@@ -93,7 +94,8 @@ static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *
 static int run_init(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 		    struct err *e)
 {
-	struct ctl_args invite = {.has = CTL_BIT(count), .count = FIRST_USES};
+	const struct mesh_node_options *o = l->options;
+	struct ctl_args invite = {.has = CTL_BIT(count), .count = o->uses ? o->uses : FIRST_USES};
 	struct mesh_setup s;
 	struct ctl_client *c;
 	int rc;
@@ -224,15 +226,10 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 	if (c)
 		firewall_check_gossip();
 	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
+	if (!rc && o->replace)
+		rc = mesh_replace(c, o->replace, e);
 	ctl_disconnect(c);
 	return rc;
-}
-
-static int run_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
-		      struct err *e)
-{
-	(void)ret_exit;
-	return mesh_print_invitation(l, c, &l->args, e);
 }
 
 /* ---- the commands */
@@ -313,6 +310,8 @@ static int check_node(struct ectl_line *l, struct err *e)
 	if (check_names(&o->public_if, "--public", e) || check_names(&o->uplink, "--uplink", e) ||
 	    check_names(&o->bridge, "--bridge", e))
 		return e->code;
+	if (o->replace && (o->name || o->is_no_start))
+		return err_set(e, -EINVAL, "--replace cannot be used with --name or --no-start");
 	if (o->mtu && o->mtu < MESH_MTU_MIN)
 		return err_set(e, -EINVAL, "--mtu: got %u, expected %u to %u", (unsigned int)o->mtu,
 			       MESH_MTU_MIN, MESH_MTU_MAX);
@@ -363,7 +362,7 @@ static void show_tokens(const msgpack_object *r)
 	 NODE_LIST(public_if)},                                                                    \
 	{"vip-prefix", "PREFIX", "range of VIPs that this edge may announce",                      \
 	 NODE_LIST(vip_prefix)},                                                                   \
-	{"share", "ADDRESS", "address of this machine for services with the VIP shared; makes this node an edge", \
+	{"share", "ADDRESS", "address of this machine (or auto, auto6) for the VIP shared; makes this node an edge", \
 	 NODE(share), .is_repeatable = true, .max = MODEL_SHARE_ADDRS_MAX},                        \
 	{"segment", "NAME",                                                                        \
 	 "answer ARP for the VIPs, together with the other edges of this name (layer 2 mode)",     \
@@ -378,7 +377,7 @@ static void show_tokens(const msgpack_object *r)
 	 "let labelled containers join these services, such as web,dns or '*'",                    \
 	 NODE_LIST(containers)},                                                                   \
 	{"endpoint", "ADDRESS[:PORT]",                                                             \
-	 "address at which other nodes reach this node's WireGuard (default port: 51820); "        \
+	 "address or DNS name at which other nodes reach this node's WireGuard (default port: 51820); "        \
 	 "none for a node behind NAT",                                                             \
 	 NODE(endpoint)},                                                                          \
 	{"mtu", "BYTES", "MTU of the mesh device (default: 80 below the network's, at most 1420)", \
@@ -394,6 +393,8 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .example = "edgectl mesh init --region ams --public eth0 --vip-prefix 198.51.100.0/24",
 	 .option = {NODE_OPTIONS,
 		    {"cluster", "NAME", "name of the mesh (default: edge)", NODE(cluster)},
+		    {"uses", "N", "number of machines that the token admits (default: 100)",
+		     NODE(uses), .max = INVITE_USES_MAX},
 		    {"ipv4", NULL,
 		     "use IPv4 inside the tunnels, so that kernels without IPv6 can join",
 		     NODE(is_ipv4)}},
@@ -411,7 +412,10 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .example = "edgectl mesh join TOKEN --region fra\n"
 		    "ssh ams-1 edgectl mesh invite | edgectl mesh join - --region fra",
 	 .positional = {{"TOKEN", NODE(token)}},
-	 .option = {NODE_OPTIONS},
+	 .option = {NODE_OPTIONS,
+		    {"replace", "NODE",
+		     "take the name and the backends of a node that is down, and remove it",
+		     NODE(replace)}},
 	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
 	 .run = run_join,
@@ -425,9 +429,23 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .example = "edgectl mesh invite --uses 3 --for 30m",
 	 .option = {{"uses", "N", "number of machines that may join (default: 1)",
 		     ECTL_PARAM(count)},
+		    {"replace", "NODE",
+		     "print the command that replaces this node, which must be down",
+		     ECTL_PARAM(node)},
+		    {"endpoint", "HOST[:PORT]",
+		     "address or DNS name of the new machine, if this node is behind NAT",
+		     ECTL_PARAM(spec)},
 		    {"for", "DURATION", "time until the token expires (default: 1h)",
 		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS}},
-	 .run = run_invite},
+	 .run = mesh_invite},
+	{.noun = "mesh",
+	 .verb = "endpoint",
+	 .method = "mesh.endpoint",
+	 .help = "Reconnect to a node whose address has changed.",
+	 .details = "Once the tunnel works, the node reports its endpoint itself. Requires root.",
+	 .example = "edgectl mesh endpoint vps 203.0.113.77",
+	 .positional = {{"NODE", ECTL_PARAM(node)}, {"HOST[:PORT]", ECTL_PARAM(spec)}},
+	 .show = ectl_show_text},
 	{.noun = "mesh",
 	 .verb = "tokens",
 	 .method = "mesh.tokens",

@@ -10,7 +10,6 @@
 #include "cmd/mesh/token.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
 
-#define MESH_WG_PORT 51820
 #define MESH_PORT 7946
 #define MESH_DIR "/etc/edge"
 #define MESH_CONF MESH_DIR "/edge.conf"
@@ -22,11 +21,12 @@
 struct mesh_node_options {
 	const char *region, *name, *endpoint;
 	const char *segment, *floating_hook;
-	const char *cluster; /* init only */
-	const char *token;   /* join only */
+	const char *cluster;	     /* init only */
+	const char *token, *replace; /* join only */
 	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;
 	uint64_t mtu;
-	bool is_ipv4; /* init only */
+	uint64_t uses; /* init only */
+	bool is_ipv4;  /* init only */
 	bool is_no_start;
 };
 struct mesh_leave_options {
@@ -39,8 +39,14 @@ void mesh_say(const struct ectl_line *l, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 
 /* ---- mesh_invite.c */
+int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		struct err *e);
 int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,
 			  struct err *e);
+
+/* ---- mesh_replace.c */
+/* After the join, takes over the backends of the node that had this name, and removes that node. */
+int mesh_replace(struct ctl_client *c, const char *name, struct err *e);
 
 /* ---- mesh_leave.c */
 int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
@@ -52,6 +58,8 @@ struct mesh_setup { /* of a node that is to be */
 	char uplink[32]; /* where its default route leads; "" = none */
 	struct ip_addr endpoint, addr;
 	uint16_t endpoint_port;
+	char endpoint_name[ENDPOINT_NAME_MAX];
+	char share[MODEL_SHARE_ADDRS_MAX][IP_TEXT_MAX];
 	bool is_behind_nat; /* endpoint = none; `endpoint` then only tells this machine from others that join */
 	char share_if[MODEL_SHARE_ADDRS_MAX][IFNAMSIZ];
 	struct mesh_node_options completed; /* `options` points here */

@@ -33,7 +33,7 @@ static int check_leftovers(struct err *e)
 {
 	static const char *const path[] = {MESH_DIR "/wireguard.key", MESH_DIR "/cluster.key",
 					   MESH_DIR "/edge.conf.new", MESH_STATE_DIR "/edge.db",
-					   MESH_STATE_DIR "/keyring"};
+					   MESH_STATE_DIR "/keyring", CONF_BACKUP_DIR "/peers"};
 
 	if (!access(MESH_CONF, F_OK))
 		return err_set(e, -EEXIST,

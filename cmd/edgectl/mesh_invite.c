@@ -8,6 +8,7 @@
 
 #include "cmd/conf.h"
 #include "cmd/rpc/wire.h"
+#include "edge/os/resolve.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 
@@ -58,10 +59,17 @@ static void explain(const msgpack_object *r, bool is_edge)
 	uint64_t uses = ectl_uint(r, "uses");
 	char span[24];
 
-	fprintf(stderr, "Run this command as root on the new machine, with its region. %s\n",
-		is_edge ? "On a worker, leave out the options after the region."
-			: "On an edge, add --share ADDRESS, or --public INTERFACE --vip-prefix "
-			  "PREFIX.");
+	if (ectl_has(r, "options"))
+		fputs("Run this command as root on the new machine. Add --containers, --bridge and "
+		      "--segment if the old one had them.\n",
+		      stderr);
+	else
+		fprintf(stderr,
+			"Run this command as root on the new machine, with its region. %s\n",
+			is_edge ? "On a worker, leave out the options after the region."
+				: "On an edge, add --share ADDRESS, or --public INTERFACE "
+				  "--vip-prefix "
+				  "PREFIX.");
 	fprintf(stderr,
 		"The token admits %llu machine%s and expires in %s. 'edgectl mesh invite' creates "
 		"another one.\n",
@@ -82,8 +90,9 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 	if (rc)
 		return rc;
 	f = ectl_need(open_memstream(&command, &len));
-	fprintf(f, MESH_JOIN_COMMAND "%s --region REGION", ectl_text(&result.data, "token", token));
-	is_edge = write_edge_options(f, l->socket);
+	fprintf(f, MESH_JOIN_COMMAND "%s ", ectl_text(&result.data, "token", token));
+	fputs(a->node[0] ? ectl_text(&result.data, "options", token) : "--region REGION", f);
+	is_edge = !a->node[0] && write_edge_options(f, l->socket);
 	ectl_need(fclose(f) ? NULL : command);
 	if (l->is_json) {
 		json_t *all = ectl_need(ctl_to_json(&result.data));
@@ -100,4 +109,22 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 	free(command);
 	msgpack_unpacked_destroy(&result);
 	return 0;
+}
+
+int mesh_invite(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
+		struct err *e)
+{
+	struct ctl_args a = l->args;
+	struct ip_addr found[2];
+	struct endpoint p;
+
+	(void)ret_exit;
+	if (!endpoint_parse(a.spec, MESH_WG_PORT, &p) && p.name[0]) {
+		if (resolve_name(p.name, found, e))
+			return CTL_REFUSED;
+		a.has |= CTL_BIT(addr);
+		fprintf(stderr, "This node will call the new machine at %s.\n",
+			ip_text(&found[0], a.addr));
+	}
+	return mesh_print_invitation(l, c, &a, e);
 }

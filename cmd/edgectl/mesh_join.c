@@ -12,6 +12,7 @@
 #include "cmd/edgectl/mesh.h"
 #include "cmd/rpc/wire.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
+#include "edge/os/resolve.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"
@@ -19,6 +20,7 @@
 #define DEVICE "edge-join"
 #define ASK_MS 500
 #define ASK_TRIES 40
+#define CALLED_TRIES 120 /* the inviting node may pause its handshakes for half a minute */
 #define HANDSHAKE_TRIES                                                                            \
 	6 /* a new handshake follows after this many tries, or up to twice as many */
 #define NODE_KEY MESH_STATE_DIR "/node.key"
@@ -44,6 +46,17 @@ static int read_from_stdin(struct mesh_token *ret_token, struct err *e)
 	return rc;
 }
 
+/* The name may have moved since the token was created, and edged will depend on it. */
+static int resolve_inviter(struct mesh_token *t, struct err *e)
+{
+	struct ip_addr found[2] = {t->endpoint};
+	int rc = t->endpoint_name[0] && !t->is_reverse ? resolve_name(t->endpoint_name, found, e)
+						       : 0;
+
+	t->endpoint = found[0];
+	return rc;
+}
+
 int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct err *e)
 {
 	uint64_t now_s = (uint64_t)time(NULL);
@@ -54,7 +67,7 @@ int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct e
 	/* The argument is part of argv, which every user can read in /proc. */
 	memset((char *)(uintptr_t)argument, 'x', strlen(argument));
 	if (rc || ret_token->expires_s >= now_s)
-		return rc;
+		return rc ? rc : resolve_inviter(ret_token, e);
 	return err_set(
 		e, -ETIME,
 		"the token expired %s ago, or this machine's clock is wrong: create a new one "
@@ -86,11 +99,14 @@ int mesh_try_wireguard(struct err *e)
 static int device_make(const struct mesh_token *t, struct err *e)
 {
 	char secret[MESH_KEY_TEXT], pub[MESH_KEY_TEXT], to[IP_TEXT_MAX];
-	char inviter[IP_TEXT_MAX], guest[IP_TEXT_MAX];
+	char inviter[IP_TEXT_MAX], guest[IP_TEXT_MAX], port[8];
 	bool is_v6 = !ip_is_v4(&t->addr);
-	const char *const set[] = {"wg",	 "set",	     DEVICE, "private-key",
-				   "/dev/stdin", "peer",     pub,    "allowed-ips",
-				   inviter,	 "endpoint", to,     "persistent-keepalive",
+	const char *const set[] = {"wg",	 "set",
+				   DEVICE,	 "private-key",
+				   "/dev/stdin", "peer",
+				   pub,		 "allowed-ips",
+				   inviter,	 t->is_reverse ? NULL : "endpoint",
+				   to,		 "persistent-keepalive",
 				   "5",		 NULL};
 	int rc = mesh_device_link(DEVICE, e);
 
@@ -99,6 +115,9 @@ static int device_make(const struct mesh_token *t, struct err *e)
 	ip_port_text(&t->endpoint, t->endpoint_port, to);
 	ip_text(&t->addr, inviter);
 	ip_text(&t->guest, guest);
+	snprintf(port, sizeof(port), "%u", t->endpoint_port);
+	if (!rc && t->is_reverse)
+		rc = RUN(e, "wg", "set", DEVICE, "listen-port", port);
 	if (!rc)
 		rc = run_program(set, secret, NULL, 0, e);
 	if (!rc && is_v6)
@@ -184,6 +203,11 @@ static void explain_silence(const struct mesh_token *t, enum join_step step, str
 			      "this machine's firewall blocks the join request: allow outgoing UDP "
 			      "to %s, and all output on " DEVICE " and " MESH_DEVICE,
 			      to);
+	else if (step == STEP_HANDSHAKE && t->is_reverse)
+		(void)err_set(e, -ETIMEDOUT,
+			      "the inviting node has not reached this machine at %s: check that "
+			      "address, allow incoming UDP to that port, or create a new token",
+			      to);
 	else if (step == STEP_HANDSHAKE)
 		(void)err_set(
 			e, -ETIMEDOUT,
@@ -201,6 +225,7 @@ static void explain_silence(const struct mesh_token *t, enum join_step step, str
 static int exchange(const struct mesh_token *t, const struct mesh_question *q,
 		    struct mesh_answer *ret_answer, struct err *e)
 {
+	uint32_t tries = t->is_reverse ? CALLED_TRIES : ASK_TRIES;
 	uint32_t patience = HANDSHAKE_TRIES + randombytes_uniform(HANDSHAKE_TRIES);
 	int rc = device_make(t, e), fd = rc ? -1 : open_socket(t, e);
 	uint8_t msg[MESH_DATAGRAM];
@@ -208,8 +233,8 @@ static int exchange(const struct mesh_token *t, const struct mesh_question *q,
 	bool has_it = false;
 
 	mesh_question_write(q, msg);
-	for (uint32_t i = 1; fd >= 0 && !has_it && i <= ASK_TRIES && !is_interrupted(); i++) {
-		if (i % patience == 0)
+	for (uint32_t i = 1; fd >= 0 && !has_it && i <= tries && !is_interrupted(); i++) {
+		if (i % patience == 0 && !t->is_reverse)
 			shake_hands_again(t);
 		if (send(fd, msg, sizeof(msg), 0) < 0 && errno == EPERM)
 			step = STEP_SEND;
@@ -264,8 +289,8 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 		return err_set(e, -EEXIST,
 			       "the name %s belongs to a node that is down: choose another with "
 			       "--name, or "
-			       "first run 'edgectl node rm %s' on a node",
-			       s->name, s->name);
+			       "first run 'edgectl node rm %s' on a node%s",
+			       s->name, s->name, s->options->replace ? "" : ", or use --replace");
 	case MESH_NAME_JOINING:
 		return err_set(e, -EEXIST,
 			       "another machine is joining under the name %s: choose another name "
@@ -304,6 +329,7 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 {
 	struct mesh_question q = {.endpoint = s->endpoint,
 				  .endpoint_port = s->endpoint_port,
+				  .is_replacing = s->options->replace,
 				  .is_endpoint_explicit =
 					  s->options->endpoint && !s->is_behind_nat};
 	struct mesh_answer a = {0};

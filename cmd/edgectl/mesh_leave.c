@@ -86,9 +86,9 @@ static int take_off(struct err *e)
 int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
-	static const char *const files[] = {"/etc/edge/edge.conf", "/etc/edge/cluster.key",
-					    "/etc/edge/wireguard.key", "/etc/edge/edge.conf.new",
-					    "/etc/edge/wireguard.key.new"};
+	static const char *const files[] = {
+		"/etc/edge/edge.conf",	   "/etc/edge/cluster.key",	  "/etc/edge/wireguard.key",
+		"/etc/edge/edge.conf.new", "/etc/edge/wireguard.key.new", "/etc/edge/mesh/peers"};
 	const char *const leave[] = {"systemctl", "kill", "-s", "TERM", "edged", NULL};
 	const char *const stop[] = {"systemctl", "disable", "--now", "--no-block",
 				    "edged",	 "edgefwd", NULL};
@@ -131,6 +131,7 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 			(void)err_set(e, -errno, "%s: %s", files[i], strerror(errno));
 			return CTL_REFUSED;
 		}
+	(void)rmdir(CONF_BACKUP_DIR); /* an empty directory does no harm */
 	if (access(conf.state_dir, F_OK) == 0 && set_aside(conf.state_dir, is_copy, aside, e))
 		return CTL_REFUSED;
 	if (is_copy)

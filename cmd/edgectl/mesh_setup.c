@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "edge/os/interface_of.h"
+#include "edge/os/resolve.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
@@ -95,6 +96,38 @@ static bool is_link_local(const struct ip_addr *a)
 	return a->b[0] == 0xfe && (a->b[1] & 0xc0) == 0x80;
 }
 
+static int take_endpoint(struct mesh_setup *s, const char *text, struct err *e)
+{
+	struct ip_addr found[2] = {s->endpoint};
+	struct endpoint p;
+	struct err why;
+
+	if (endpoint_parse(text, MESH_WG_PORT, &p) || ip_is_loopback(&p.addr) ||
+	    is_link_local(&p.addr))
+		return err_set(e, -EINVAL,
+			       "--endpoint: got '%.60s', expected the IP address or DNS name at "
+			       "which other nodes reach this machine, with an optional :PORT",
+			       text);
+	/* /etc/hosts may map the machine's own name to loopback. The detected address then stands in. */
+	if (p.name[0] && resolve_name(p.name, found, &why) == -ENOENT)
+		return err_set(e, why.code, "--endpoint: %.180s", why.text);
+	s->endpoint = p.name[0] ? found[0] : p.addr;
+	s->endpoint_port = p.port;
+	memcpy(s->endpoint_name, p.name, sizeof(p.name));
+	return 0;
+}
+
+static int take_token_endpoint(struct mesh_setup *s, struct err *e)
+{
+	if (s->options->endpoint)
+		return err_set(e, -EINVAL,
+			       "--endpoint: this token already contains the machine's endpoint");
+	s->endpoint = s->token->endpoint;
+	s->endpoint_port = s->token->endpoint_port;
+	memcpy(s->endpoint_name, s->token->endpoint_name, sizeof(s->endpoint_name));
+	return 0;
+}
+
 static int read_endpoint(struct mesh_setup *s, struct err *e)
 {
 	const char *given = s->options->endpoint;
@@ -104,18 +137,14 @@ static int read_endpoint(struct mesh_setup *s, struct err *e)
 			   : !udp_source_towards(&ip_anywhere[0], &s->endpoint) ||
 					 !udp_source_towards(&ip_anywhere[1], &s->endpoint);
 
+	if (t && t->is_reverse)
+		return take_token_endpoint(s, e);
 	s->endpoint_port = MESH_WG_PORT;
 	s->is_behind_nat = given && !strcmp(given, "none");
 	if (s->is_behind_nat)
 		given = NULL;
-	if (given && ((ip_parse_addr_port(given, &s->endpoint, &s->endpoint_port) &&
-		       ip_parse(given, &s->endpoint)) ||
-		      !ip_is_unicast(&s->endpoint) || is_link_local(&s->endpoint)))
-		return err_set(e, -EINVAL,
-			       "--endpoint: got '%.60s', expected the IP address at which other "
-			       "nodes reach "
-			       "this machine, as ADDRESS or ADDRESS:PORT",
-			       given);
+	if (given && take_endpoint(s, given, e))
+		return e->code;
 	if (t && !has_route)
 		return err_set(
 			e, -EHOSTUNREACH,
@@ -191,7 +220,7 @@ static void write_list(FILE *f, const char *key, const struct ectl_texts *list)
 
 static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f)
 {
-	char addr[IP_TEXT_MAX], endpoint[IP_TEXT_MAX], key[MESH_KEY_TEXT];
+	char addr[IP_TEXT_MAX], endpoint[ENDPOINT_TEXT_MAX], key[MESH_KEY_TEXT];
 	const struct mesh_node_options *o = s->options;
 	const struct mesh_token *t = s->token;
 
@@ -203,13 +232,17 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 		s->name, s->region, ip_text(&s->addr, addr), s->cluster, key_file,
 		path[WIREGUARD_KEY]);
 	fprintf(f, "wireguard_pub = %s\nendpoint = %s\n", mesh_key_text(s->pub, key),
-		s->is_behind_nat ? "none" : ip_port_text(&s->endpoint, s->endpoint_port, endpoint));
+		s->is_behind_nat ? "none"
+				 : endpoint_text(s->endpoint_name, &s->endpoint, s->endpoint_port,
+						 endpoint));
 	if (o->mtu)
 		fprintf(f, "mtu = %u\n", (unsigned int)o->mtu);
 	if (t) {
 		fprintf(f, "seed = %s\n", ip_port_text(&t->addr, t->port, addr));
 		fprintf(f, "peer = %s %s %s\n", mesh_key_text(t->wg_pub, key),
-			ip_port_text(&t->endpoint, t->endpoint_port, endpoint),
+			t->is_reverse ? "none"
+				      : endpoint_text(t->endpoint_name, &t->endpoint,
+						      t->endpoint_port, endpoint),
 			ip_text(&t->addr, addr));
 	}
 	if (o->public_if.count) {
@@ -368,6 +401,8 @@ int mesh_setup_begin(const struct mesh_node_options *o, const struct mesh_token 
 	struct ip_addr prefix = {.b = {0xfd}};
 
 	*s = (struct mesh_setup){.options = &s->completed, .completed = *o, .token = token};
+	if (o->replace)
+		s->completed.name = o->replace;
 	if (lock_setup(e) || mesh_check_machine(e) || read_names(s, e) || read_endpoint(s, e) ||
 	    mesh_setup_reach(s, e))
 		return e->code;

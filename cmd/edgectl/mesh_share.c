@@ -6,16 +6,26 @@
 
 #include "cmd/edgectl/mesh.h"
 #include "edge/os/interface_of.h"
+#include "edge/os/udp_connect.h"
+
+/* For `auto` and `auto6`, returns 1 and an address of that family. */
+static int read_share(const char *text, struct ip_addr *ret_addr)
+{
+	bool is_v6 = !strcmp(text, "auto6");
+
+	*ret_addr = ip_anywhere[is_v6];
+	return is_v6 || !strcmp(text, "auto") ? 1 : ip_parse(text, ret_addr);
+}
 
 int mesh_check_share_options(const struct mesh_node_options *o, struct err *e)
 {
 	struct ip_addr addr[MODEL_SHARE_ADDRS_MAX];
 
 	for (size_t i = 0; i < o->share.count; i++) {
-		if (ip_parse(o->share.text[i], &addr[i]) || !ip_is_unicast(&addr[i]))
+		if (read_share(o->share.text[i], &addr[i]) < 0 || !ip_is_unicast(&addr[i]))
 			return err_set(e, -EINVAL,
 				       "--share: got '%.60s', expected an IPv4 or IPv6 address of "
-				       "this machine",
+				       "this machine, auto or auto6",
 				       o->share.text[i]);
 		if (i && ip_is_v4(&addr[i]) == ip_is_v4(&addr[0]))
 			return err_set(
@@ -44,13 +54,19 @@ int mesh_setup_reach(struct mesh_setup *s, struct err *e)
 	for (size_t i = 0; i < o->share.count; i++) {
 		struct ip_addr addr;
 
-		(void)ip_parse(o->share.text[i], &addr); /* mesh_check_share_options() has run */
+		if (read_share(o->share.text[i], &addr) > 0 &&
+		    udp_source_towards(&ip_anywhere[!ip_is_v4(&addr)], &addr))
+			return err_set(
+				e, -EHOSTUNREACH,
+				"--share %s: this machine has no default route of that family",
+				o->share.text[i]);
+		o->share.text[i] = ip_text(&addr, s->share[i]);
 		if (interface_of_address("--share", &addr, s->share_if[i], e))
 			return e->code;
 		if (!has_public && (!i || strcmp(s->share_if[i], s->share_if[0]) != 0))
 			o->public_if.text[o->public_if.count++] = s->share_if[i];
 	}
-	if (o->endpoint || !ip_is_private(&s->endpoint))
+	if (o->endpoint || (s->token && s->token->is_reverse) || !ip_is_private(&s->endpoint))
 		return 0;
 	if (o->share.count)
 		fprintf(stderr,

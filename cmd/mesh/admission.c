@@ -14,10 +14,13 @@ void admission_write(const struct admission *a, FILE *f)
 	char key[MESH_KEY_TEXT], addr[IP_TEXT_MAX], endpoint[IP_TEXT_MAX];
 
 	fputs(HEAD, f);
-	for (size_t i = 0; i < a->token_count; i++)
-		fprintf(f, "invite %s %s %u %llu\n", mesh_key_text(a->token[i].wg_pub, key),
-			ip_text(&a->token[i].addr, addr), a->token[i].left,
-			(unsigned long long)a->token[i].expires_s);
+	for (const struct admission_token *t = a->token; t < a->token + a->token_count; t++) {
+		fprintf(f, "invite %s %s %u %llu", mesh_key_text(t->wg_pub, key),
+			ip_text(&t->addr, addr), t->left, (unsigned long long)t->expires_s);
+		if (t->endpoint_port)
+			fprintf(f, " %s", ip_port_text(&t->endpoint, t->endpoint_port, endpoint));
+		fputc('\n', f);
+	}
 	for (size_t i = 0; i < a->joining_count; i++) {
 		const struct admission_joining *j = &a->joining[i];
 		char sum[2 * sizeof(j->request_sum) + 1];
@@ -34,13 +37,16 @@ static bool read_token(struct admission *a, const char *line)
 {
 	struct admission_token t = {0};
 	unsigned long long expires_s;
-	char key[64], addr[64];
+	char key[64], addr[64], endpoint[64] = "";
 
-	if (sscanf(line, "invite %63s %63s %u %llu", key, addr, &t.left, &expires_s) != 4 ||
+	if (sscanf(line, "invite %63s %63s %u %llu %63s", key, addr, &t.left, &expires_s,
+		   endpoint) < 4 ||
 	    a->token_count == INVITES_MAX || !mesh_key_read(key, t.wg_pub) ||
 	    ip_parse(addr, &t.addr) || !mesh_addr_is_reserved(&t.addr))
 		return false;
 	t.expires_s = expires_s;
+	(void)ip_parse_addr_port(endpoint, &t.endpoint,
+				 &t.endpoint_port); /* most tokens have none */
 	a->token[a->token_count++] = t;
 	return true;
 }
@@ -142,7 +148,7 @@ static enum mesh_refusal conflict_with_node(const struct admission_node *n,
 	/* A machine keeps its node.key when it leaves, and may come back under its name. */
 	if (!sodium_is_zero(q->id.b, sizeof(q->id.b)) && !node_id_cmp(&n->id, &q->id))
 		return n->state == GOSSIP_ALIVE ? MESH_ID_RUNNING : MESH_ADMITTED;
-	if (q->name[0] && !strcmp(n->name, q->name))
+	if (q->name[0] && !strcmp(n->name, q->name) && !(is_down && q->is_replacing))
 		return is_down ? MESH_NAME_OF_DOWN_NODE : MESH_NAME_TAKEN;
 	/* Machines behind different NATs may detect the same private address, and that works. */
 	if (q->is_endpoint_explicit && !is_down && has_endpoint(q, &n->endpoint, n->endpoint_port))

@@ -24,6 +24,8 @@ struct admission_token {
 	struct ip_addr addr;
 	uint32_t left; /* uses */
 	uint64_t expires_s;
+	struct ip_addr endpoint; /* of the new machine, if this node opens the tunnel */
+	uint16_t endpoint_port;
 };
 /* A machine that was admitted and whose node record has not arrived yet. */
 struct admission_joining {

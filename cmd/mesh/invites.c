@@ -128,6 +128,8 @@ static void tell_agent(struct invites *v)
 	for (size_t i = 0; i < a->token_count; i++, n++) {
 		memcpy(g[n].wg_pub, a->token[i].wg_pub, sizeof(g[n].wg_pub));
 		g[n].addr = a->token[i].addr;
+		g[n].endpoint = a->token[i].endpoint;
+		g[n].endpoint_port = a->token[i].endpoint_port;
 	}
 	for (size_t i = 0; i < a->joining_count; i++)
 		g[n++] = a->joining[i].peer;
@@ -187,26 +189,39 @@ static void id_of(const struct admission_token *t, char id[INVITE_ID_TEXT])
 	sodium_bin2hex(id, INVITE_ID_TEXT, t->wg_pub, (INVITE_ID_TEXT - 1) / 2);
 }
 
-int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, char ret_token[MESH_TOKEN_TEXT],
-		struct err *e)
+static void set_endpoint(const struct invites *v, const struct endpoint *callee,
+			 struct mesh_token *t)
+{
+	const struct model_node *self = agent_self(v->cfg.agent);
+
+	t->is_reverse = callee->port;
+	t->endpoint = t->is_reverse ? callee->addr : self->wg_addr;
+	t->endpoint_port = t->is_reverse ? callee->port : self->wg_port;
+	memcpy(t->endpoint_name, t->is_reverse ? callee->name : self->wg_name, ENDPOINT_NAME_MAX);
+}
+
+int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, const struct endpoint *callee,
+		char ret_token[MESH_TOKEN_TEXT], struct err *e)
 {
 	struct admission *a = &v->admission;
-	struct mesh_token t = {.endpoint = v->cfg.endpoint,
-			       .addr = v->cfg.addr,
-			       .endpoint_port = v->cfg.endpoint_port,
-			       .port = v->cfg.port,
-			       .expires_s = now_s() + seconds};
-	struct admission_token x = {.left = uses, .expires_s = t.expires_s};
+	struct mesh_token t = {
+		.addr = v->cfg.addr, .port = v->cfg.port, .expires_s = now_s() + seconds};
+	struct admission_token x = {.left = uses,
+				    .expires_s = t.expires_s,
+				    .endpoint = callee->addr,
+				    .endpoint_port = callee->port};
 	int rc;
 
 	if (!v->cfg.is_managed || !mesh_addr_can_invite(&v->cfg.addr))
 		return err_set(e, -EOPNOTSUPP,
 			       "this mesh was configured by hand and does not support join tokens: "
 			       "configure the new node by hand too");
-	if (!v->cfg.endpoint_port)
+	set_endpoint(v, callee, &t);
+	if (ip_is_zero(&t.endpoint))
 		return err_set(e, -EOPNOTSUPP,
 			       "this node has no endpoint, so a new machine cannot reach it: "
-			       "create the token on another node");
+			       "create the token on another node, or give the new machine's "
+			       "address with --endpoint");
 	if (a->token_count == INVITES_MAX)
 		return err_set(e, -ENOSPC,
 			       "this node already has %d open tokens: list them with 'edgectl mesh "

@@ -19,8 +19,8 @@
 
 struct invites_config {
 	const char *state_dir, *cluster;
-	struct ip_addr addr, endpoint; /* this node's: mesh, WireGuard */
-	uint16_t port, endpoint_port;
+	struct ip_addr addr; /* this node's, in the mesh */
+	uint16_t port;
 	uint8_t wg_pub[MESH_KEY_BYTES];
 	bool is_managed; /* else nobody can be invited */
 	struct agent *agent;
@@ -36,8 +36,9 @@ int invites_recv(struct invites *v, const struct gossip_addr *from, const uint8_
 void invites_close(struct invites *v); /* harmless if there is none; its timer ends with the loop */
 void invites_free(struct invites *v);  /* when that has ended */
 
-int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, char ret_token[MESH_TOKEN_TEXT],
-		struct err *e);
+/* If callee has a port, this node opens the tunnel to that endpoint. */
+int invites_add(struct invites *v, uint32_t uses, uint64_t seconds, const struct endpoint *callee,
+		char ret_token[MESH_TOKEN_TEXT], struct err *e);
 int invites_rm(struct invites *v, const char *id, struct err *e);
 /* This node's WireGuard has another key: tokens that name the old one are void; how many there were. */
 size_t invites_new_key(struct invites *v, const uint8_t wg_pub[MESH_KEY_BYTES]);

@@ -8,12 +8,12 @@
 #include "gossip/crypto/seal.h"
 
 #define PREFIX "edge-"
-#define VERSION 1
+#define VERSION 2
 #define SPACES " \t\r\n" /* ignored, because mail and terminals wrap long lines */
 #define SUM_BYTES 6
 #define SUM_MARK 7 /* in the first byte of the private key */
 #define FIXED_BYTES (1 + 32 + 16 + 16 + 2 + 2 + 32 + 16 + 8)
-#define BYTES_MAX (FIXED_BYTES + MODEL_NAME_MAX)
+#define BYTES_MAX (FIXED_BYTES + 2 + ENDPOINT_NAME_MAX + MODEL_NAME_MAX)
 _Static_assert(sizeof(PREFIX) + sodium_base64_ENCODED_LEN(
 					BYTES_MAX, sodium_base64_VARIANT_URLSAFE_NO_PADDING) <=
 		       MESH_TOKEN_TEXT,
@@ -65,11 +65,16 @@ static void put_name(struct cursor *c, const char *name)
 
 /* ---- the token */
 
+static uint8_t version_of(const struct mesh_token *t)
+{
+	return t->is_reverse || t->endpoint_name[0] ? 2 : 1;
+}
+
 static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 {
 	struct cursor c = {ret_buf};
 
-	put_number(&c, VERSION, 1);
+	put_number(&c, version_of(t), 1);
 	put(&c, t->wg_pub, sizeof(t->wg_pub));
 	put(&c, t->endpoint.b, sizeof(t->endpoint.b));
 	put(&c, t->addr.b, sizeof(t->addr.b));
@@ -79,6 +84,11 @@ static size_t pack(const struct mesh_token *t, uint8_t ret_buf[BYTES_MAX])
 	put(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
 	put(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	put_number(&c, t->expires_s, 8);
+	if (version_of(t) == 2) {
+		put_number(&c, t->is_reverse, 1);
+		put_number(&c, strlen(t->endpoint_name), 1);
+		put(&c, t->endpoint_name, strlen(t->endpoint_name));
+	}
 	put(&c, t->cluster, strlen(t->cluster));
 	return (size_t)(c.p - ret_buf);
 }
@@ -128,7 +138,8 @@ static bool has_right_sum(const struct mesh_token *t)
 /* Releases that wrote no checksum had only IPv6 meshes. */
 static bool is_older(const struct mesh_token *t)
 {
-	return !(t->secret[0] & SUM_MARK) && !ip_is_v4(&t->addr) && !ip_is_v4(&t->guest);
+	return version_of(t) == 1 && !(t->secret[0] & SUM_MARK) && !ip_is_v4(&t->addr) &&
+	       !ip_is_v4(&t->guest);
 }
 
 static bool is_intact(const struct mesh_token *t, size_t cluster_len)
@@ -139,12 +150,26 @@ static bool is_intact(const struct mesh_token *t, size_t cluster_len)
 	       (is_older(t) || has_right_sum(t));
 }
 
+static bool unpack_version_2(struct cursor *c, size_t left, struct mesh_token *t)
+{
+	size_t len;
+
+	if (left < 2 || c->p[0] > 1)
+		return false;
+	t->is_reverse = get_number(c, 1);
+	len = get_number(c, 1);
+	if (len >= ENDPOINT_NAME_MAX || len > left - 2)
+		return false;
+	get(c, t->endpoint_name, len);
+	return strlen(t->endpoint_name) == len && (!len || endpoint_is_name(t->endpoint_name));
+}
+
 static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
 {
 	struct mesh_token *t = ret_token;
 	struct cursor c = {buf + 1};
 
-	if (len <= FIXED_BYTES || buf[0] != VERSION)
+	if (len <= FIXED_BYTES)
 		return false;
 	get(&c, t->wg_pub, sizeof(t->wg_pub));
 	get(&c, t->endpoint.b, sizeof(t->endpoint.b));
@@ -155,8 +180,13 @@ static bool unpack(uint8_t *buf, size_t len, struct mesh_token *ret_token)
 	get(&c, ip_is_v4(&t->addr) ? t->sum4 : t->guest.b, SUM_BYTES);
 	get(&c, t->guest.b + SUM_BYTES, sizeof(t->guest.b) - SUM_BYTES);
 	t->expires_s = get_number(&c, 8);
-	get(&c, t->cluster, len - FIXED_BYTES);
-	return is_intact(t, len - FIXED_BYTES);
+	if (buf[0] == 2 && !unpack_version_2(&c, len - FIXED_BYTES, t))
+		return false;
+	len -= (size_t)(c.p - buf);
+	if (buf[0] != version_of(t) || len >= MODEL_NAME_MAX)
+		return false;
+	get(&c, t->cluster, len);
+	return is_intact(t, len);
 }
 
 /* No message quotes the text, because a damaged token still contains the secret. */
@@ -217,6 +247,7 @@ void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DAT
 	put(&c, q->id.b, sizeof(q->id.b));
 	put(&c, q->nonce, sizeof(q->nonce));
 	put_number(&c, q->is_endpoint_explicit, 1);
+	put_number(&c, q->is_replacing, 1);
 }
 
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret)
@@ -235,6 +266,7 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 	get(&c, ret->id.b, sizeof(ret->id.b));
 	get(&c, ret->nonce, sizeof(ret->nonce));
 	ret->is_endpoint_explicit = get_number(&c, 1) & 1;
+	ret->is_replacing = get_number(&c, 1) & 1;
 	if (!ip_is_unicast(&ret->endpoint) || !ret->endpoint_port)
 		return -EBADMSG;
 	return sodium_is_zero(ret->wg_pub, sizeof(ret->wg_pub)) ? -EBADMSG : 0;

@@ -5,6 +5,7 @@
  * revoked or expired. Through that tunnel the new node sends one clear datagram to the gossip port, and receives its mesh address
  * and the cluster key, or a refusal.
  *
+ * Version   A token with a DNS name or is_reverse has version 2, which older releases refuse. All others have version 1.
  * Checksum  Older releases accept one token layout only, so the checksum occupies bits that they treat as random: the last 48
  *           bits of the token's address. The three lowest bits of the private key, which X25519 ignores, say that it is there.
  *           In a mesh without IPv6 it replaces the first 48 bits of that address, which are zero.
@@ -18,7 +19,8 @@
 #include "gossip/base/err.h"
 #include "gossip/base/record.h"
 
-#define MESH_TOKEN_TEXT 256
+#define MESH_WG_PORT 51820
+#define MESH_TOKEN_TEXT 384
 #define MESH_KEY_BYTES 32
 
 struct mesh_token {
@@ -30,6 +32,8 @@ struct mesh_token {
 	uint8_t sum4[6];    /* the checksum, if the addresses are IPv4 */
 	uint64_t expires_s; /* unix time */
 	char cluster[MODEL_NAME_MAX];
+	char endpoint_name[ENDPOINT_NAME_MAX]; /* "" = none */
+	bool is_reverse; /* the endpoint is the new machine's, and the inviting node opens the tunnel */
 };
 /* Sets the token's address, which contains the checksum. All other fields must be final. */
 void mesh_token_finish(struct mesh_token *t);
@@ -51,6 +55,7 @@ struct mesh_question {
 	struct node_id id;	   /* from an existing node.key; zero = the machine has none */
 	uint8_t nonce[16];	   /* secret, so that only the sender can repeat the request */
 	bool is_endpoint_explicit; /* from --endpoint, and not from the routing table */
+	bool is_replacing;	   /* it may have the name of a node that is down */
 };
 /* The values are part of the protocol. */
 enum mesh_refusal {

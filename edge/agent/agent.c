@@ -156,6 +156,7 @@ static void on_tick(uv_timer_t *t)
 
 	agent_seed_tick(a);
 	agent_recall_tick(a);
+	agent_own_addresses_tick(a);
 	agent_host_ports_tick(a);
 	agent_drains_tick(a);
 	if (agent_is_invalid(a, AGENT_ROUTES))
@@ -232,6 +233,7 @@ static void free_all(struct agent *a)
 	poison_close(a->poison);
 	free(a->link->peers);
 	free(a->link->vip);
+	resolver_reset(&a->view->own.resolver);
 	free(a->view->host.entry);
 	underlay_done(&a->view->underlay);
 	free(a);

@@ -83,8 +83,10 @@ struct agent_config {
 	const char (*public_if)[SUBNETS_PATTERN_MAX];
 	size_t public_count;
 	const char *mesh_device;
-	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX]; /* the `peer` lines */
+	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX];  /* the `peer` lines */
+	struct endpoint first_endpoint[AGENT_FIRST_PEERS_MAX]; /* theirs, with the names */
 	size_t first_peer_count;
+	const char *backup_dir; /* gets a copy of the list of peers; NULL = none */
 	/* Seconds for the search for a record that crashes edged; 0 = the default. */
 	struct agent_trial_limits {
 		unsigned int cpu_s; /* of one child: an endless computation counts as a crash */
@@ -110,9 +112,17 @@ void agent_set_guests(struct agent *a, const struct agent_guest *guest, size_t c
 /* For `edged --check`: -EEXIST if the state directory says that another node holds self's WireGuard key or a mesh address. */
 int agent_peers_check(const char *state_dir, const struct model_node *self, struct err *e);
 
+/* Has this configured address been a primary one, so that edged replaces it when it is gone? */
+bool agent_address_is_followed(const char *state_dir, const struct ip_addr *addr);
+/* Until edged stops, tries this endpoint whenever the node does not respond. */
+int agent_endpoint_set(struct agent *a, const struct route_node *n, const struct endpoint *to,
+		       struct err *e);
+
 /* This node says its new WireGuard key, edge/agent/link/wg_peers.c. The device takes it up when *ret_switch_ms are over; the same
  * again tells how long that is. */
 int agent_key_tell(struct agent *a, const uint8_t wg_pub[32], uint32_t *ret_switch_ms);
+
+const struct model_node *agent_self(const struct agent *a); /* this node's current record */
 
 /* The loop exists only after the agent: hand it over before the first event. */
 void agent_set_loop(struct agent *a, struct gossip_loop *loop);
@@ -294,6 +304,8 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 /* By name or hex id, of one that is dead or has left: nothing it ever wrote counts until it is restored. */
 void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
 		   void *arg);
+/* Takes over the backends of the other node that has this node's name, and removes it. -EAGAIN: records are still arriving. */
+void agent_node_replace(struct agent *a, agent_cb cb, void *arg);
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg);
 
 /* ---- looking: the view is valid until the loop runs on */

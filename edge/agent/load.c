@@ -141,7 +141,7 @@ static void recall_node(struct agent *a, const struct load *l)
 	a->cfg.self.has_forwarder = a->cfg.fwd_socket && is_same && n.has_forwarder;
 	if (route_has_no_endpoint(&a->cfg.self))
 		a->cfg.self.relay = n.relay;
-	agent_host_ports_open(a, is_stored ? &n : NULL);
+	agent_host_ports_open(a, agent_own_addresses_open(a, &n) ? &n : NULL);
 }
 
 int agent_load(struct agent *a, struct err *e)

@@ -198,6 +198,28 @@ static void add_reach_problems(struct agent *a, struct problem_list *l)
 	problem_list_merge(l, &st->reach);
 }
 
+/* A dead node is a problem of its own. */
+static void add_lone_problem(struct agent *a, struct problem_list *l)
+{
+	const struct route_view *v = &a->world->view;
+	const char *left = NULL;
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		if (!node_id_cmp(&n->id, &a->self) || agent_is_removed(a, &n->id))
+			continue;
+		if (n->state != GOSSIP_LEFT)
+			return;
+		left = n->node.name;
+	}
+	if (left)
+		problem_add(l, PROBLEM_NODE_ALONE, PROBLEM_OF(.peer = left),
+			    "this node is alone: %s has shut down or left", left);
+	else if (agent_peers_recalled(a))
+		problem_add(l, PROBLEM_NODE_ALONE, NULL,
+			    "this node is alone: it has lost its database, and no former peer has "
+			    "responded");
+}
+
 static void add_seed_problems(struct agent *a, struct problem_list *l)
 {
 	char text[AGENT_ADDRS_TEXT];
@@ -209,6 +231,8 @@ static void add_seed_problems(struct agent *a, struct problem_list *l)
 			    text);
 	else if (agent_is_unmet(a))
 		problem_add(l, PROBLEM_SEEDS_SILENT, NULL, "no seed has answered yet");
+	else
+		add_lone_problem(a, l);
 }
 
 static void add_strangers(struct agent *a, struct problem_list *l)

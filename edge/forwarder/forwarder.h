@@ -56,7 +56,6 @@ struct keeper_config {
 		bridge; /* each public interface is an uplink too */
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
-	const struct ip_addr *share;
 	size_t share_count;
 	bool owns_mesh_device;	  /* edgefwd has created it, and may change its settings */
 	bool removes_mesh_device; /* in keeper_detach() */

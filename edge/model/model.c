@@ -48,6 +48,8 @@ int model_node_rules(const struct model_node *n)
 	if (!ip_equal(&n->mesh_addr2, &zero) &&
 	    (!ip_is_unicast(&n->mesh_addr2) || ip_is_v4(&n->mesh_addr2) == ip_is_v4(&n->mesh_addr)))
 		return -EBADMSG;
+	if (n->wg_name[0] && !endpoint_is_name(n->wg_name))
+		return -EBADMSG;
 	if (has_addr != (n->wg_port != 0) || (has_addr && !ip_is_unicast(&n->wg_addr)))
 		return -EBADMSG;
 	for (size_t i = 0; i < primary_count(n); i++)
@@ -76,7 +78,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
-				 (primaries > 0) + has_relay + (n->share.addr_count > 0));
+				 (n->wg_name[0] != 0) + (primaries > 0) + has_relay +
+				 (n->share.addr_count > 0));
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -95,6 +98,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		model_pack_key_addr(&p, "wa", &n->wg_addr);
 		model_pack_key_uint(&p, "wp", n->wg_port);
 	}
+	if (n->wg_name[0])
+		model_pack_key_text(&p, "wn", n->wg_name);
 	if (has_relay)
 		model_pack_key_bin(&p, "rl", n->relay.b, sizeof(n->relay.b));
 	if (n->vips.is_told) {
@@ -127,6 +132,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_BYTES("wk", n.wg_pub, .seen = &has_key),
 		MODEL_ADDR("wa", n.wg_addr),
 		MODEL_UINT("wp", n.wg_port, UINT16_MAX),
+		MODEL_TEXT("wn", n.wg_name),
 		MODEL_FREE_TEXT("v", n.version),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
 		MODEL_BYTES("rl", n.relay.b),

@@ -11,7 +11,7 @@
 #ifndef EDGE_MODEL_MODEL_H
 #define EDGE_MODEL_MODEL_H
 
-#include "edge/base/ip.h"
+#include "edge/base/endpoint.h"
 #include "edge/base/version.h"
 #include "edge/model/policy_table.h"
 #include "gossip/base/err.h"
@@ -76,6 +76,7 @@ struct model_node {
 	uint8_t wg_pub[32];	/* zero = operator manages WireGuard by hand */
 	struct ip_addr wg_addr; /* endpoint, zero = none */
 	uint16_t wg_port;
+	char wg_name[ENDPOINT_NAME_MAX]; /* the DNS name of the endpoint, "" = none */
 	char version[EDGE_VERSION_BYTES];
 	struct model_prefixes vips; /* an edge announces VIPs within these */
 	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */

@@ -58,7 +58,7 @@
 	  "If {peer} is gone for good, run `edgectl node rm {peer}`.") \
 	X(NO_SHARED_ADDRESS, "no_shared_address", CRITICAL, EDGE, "", \
 	  "The service uses [shared addresses](../how-to/share-an-address.md), but no running edge has one of this family.", \
-	  "Set `share` under [edge] in edge.conf on an edge, and restart edgefwd and edged there.") \
+	  "Start the edge that shares an address. If there is none, set `share` in an edge's edge.conf, and restart its daemons.") \
 	X(SHARE_MISSING, "shared_address_missing", CRITICAL, EDGE, "", \
 	  "The machine does not have the address that it shares.", \
 	  "Correct `share` in edge.conf, and restart edgefwd and edged.") \
@@ -115,7 +115,8 @@
 	  "Run `systemctl restart edged` on {node}.") \
 	X(NODE_DEAD, "node_dead", CRITICAL, TUNNEL, "packets go elsewhere", \
 	  "Neither edged nor the kernel of the node responds.", \
-	  "Check the machine. If it is gone for good, run `edgectl node rm {node}`.") \
+	  "Check the machine. If its address has changed, give the new one to `edgectl mesh endpoint {node}`. " \
+	  "If it is gone for good, run `edgectl node rm {node}`.") \
 	X(NODE_SUSPECT, "node_suspect", WARNING, TUNNEL, "packets go elsewhere", \
 	  "The node has just stopped responding.", \
 	  "If this lasts, check the machine and its network.") \
@@ -197,6 +198,9 @@
 	X(SEEDS_SILENT, "seeds_silent", WARNING, NONE, "no seed has answered", \
 	  "This node has not reached the mesh.", \
 	  "Check the seed addresses and `wg show`, then the cluster name and key.") \
+	X(NODE_ALONE, "node_alone", WARNING, NONE, "", \
+	  "This node had peers, and none is running.", \
+	  "Start the other nodes, or remove them with `edgectl node rm`.") \
 	X(WRONG_CLUSTER, "wrong_cluster", WARNING, NONE, "with another cluster key or name", \
 	  "This node receives gossip that it cannot decrypt.", \
 	  "If the sender belongs to this mesh, give it the key from `edgectl keys export` and the same cluster name.") \

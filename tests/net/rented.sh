@@ -51,6 +51,12 @@ home() { # NAME PUBLIC-ADDRESS ADDRESS
 	RULES
 }
 
+renumber() { # MACHINE ADDRESS: in the same subnet
+	lab_in "$1" ip -4 address flush dev eth0
+	lab_addr "$1" eth0 "$2/24"
+	lab_in "$1" ip route add default via "${2%.*}.1"
+}
+
 cloud() { # NAME PUBLIC-ADDRESS ADDRESS: one-to-one NAT
 	lab_router "r-$1"
 	attach "r-$1" wan internet "$2"

@@ -91,10 +91,19 @@ int agent_del(struct agent *a, uint8_t kind, const char *key, bool is_urgent)
 
 int agent_put_node(struct agent *a, bool is_urgent)
 {
+	struct model_node self = a->cfg.self;
 	uint8_t buf[RECORD_VALUE_MAX];
 
+	/* With all of its lists full, the record has no room for the endpoint's name. */
+	if (model_node_encode(&self, buf, sizeof(buf)) < 0)
+		self.wg_name[0] = 0;
 	return agent_put(a, MODEL_KIND_NODE, "node", buf,
-			 model_node_encode(&a->cfg.self, buf, sizeof(buf)), is_urgent);
+			 model_node_encode(&self, buf, sizeof(buf)), is_urgent);
+}
+
+const struct model_node *agent_self(const struct agent *a)
+{
+	return &a->cfg.self;
 }
 
 void agent_publish_node(struct agent *a)

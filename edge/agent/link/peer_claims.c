@@ -199,6 +199,7 @@ static bool claim_node(struct agent *a, const struct route_node *n, struct peer_
 	if (h) {
 		h->is_seen = true;
 		delay_new_key(a, h, c);
+		agent_endpoint_claim(h, c);
 	}
 	return true;
 }
@@ -228,6 +229,7 @@ static bool claim_guest(struct agent *a, const struct agent_guest *g, bool is_co
 		return false;
 	h->is_guest = h->is_seen = true;
 	c->held = h->held;
+	agent_endpoint_claim(h, c);
 	return true;
 }
 
@@ -250,6 +252,7 @@ static bool claim_unseen(struct agent *a, struct peer_holder *h, struct peer_cla
 				 .wanted = h->held,
 				 .held = h->held};
 	snprintf(c->name, sizeof(c->name), "(unknown)");
+	agent_endpoint_claim(h, c);
 	h->is_seen = true;
 	if (!f->retry_ms)
 		f->retry_ms = now + RECALL_PEERS_MS;
@@ -289,6 +292,9 @@ static void note_holders(struct agent_peers *f)
 		h = c->kind == PEER_SELF ? NULL : agent_peer_holder(f, &c->id);
 		if (!h)
 			continue;
+		if (c->is_new)
+			h->search.chosen = h->search.recorded =
+				(struct peer_place){c->wanted.endpoint, c->wanted.port};
 		if (h->is_dormant || memcmp(&h->held, &c->granted, sizeof(h->held)) != 0)
 			f->is_stored = false;
 		h->held = c->granted;
@@ -299,6 +305,7 @@ static void note_holders(struct agent_peers *f)
 	{
 		if (h->is_seen)
 			continue;
+		agent_endpoint_rest(&h->search);
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the table goes with its last entry */
 		HASH_DEL(f->holders, h);
 		free(h);

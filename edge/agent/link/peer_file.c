@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* STATE_DIR/peers: who holds which key and address, and which peers the device may have. It is replaced by renaming. Without it, a
  * start loses only the order in which conflicting claims arrived.
+ * A copy lies with the configuration, because a node that is restored from a backup must know the keys of its peers behind NAT.
  *
  * file     [1, [holder, ...], [setting, ...]]
  * holder   [bin: node id, is_guest, is_dormant, setting]
@@ -40,6 +41,8 @@ struct peer_sent *agent_peer_sent(struct agent_peers *f, const struct peer_setti
 
 void agent_peers_forget(struct agent_peers *f)
 {
+	for (struct peer_holder *h = f->holders; h; h = h->hh.next)
+		agent_endpoint_rest(&h->search);
 	HASH_FREE_ALL(f->holders, free);
 	HASH_FREE_ALL(f->sent, free);
 }
@@ -91,6 +94,8 @@ void agent_peers_store(struct agent *a)
 		pack(f, &b);
 	if (b.p && !b.is_full)
 		err = agent_file_replace(a->cfg.state_dir, FWD_PEERS_FILE, b.p, b.len);
+	if (!err && a->cfg.backup_dir)
+		err = agent_file_replace(a->cfg.backup_dir, FWD_PEERS_FILE, b.p, b.len);
 	free(b.p);
 	if (err && err != f->store_err)
 		agent_log("warn", "peers_not_stored", "error=\"%s\"", strerror(-err));
@@ -175,7 +180,9 @@ void agent_peers_load(struct agent *a)
 {
 	int err = a->cfg.state_dir ? load(a->cfg.state_dir, a->link->peers) : -ENOENT;
 
-	a->link->peers->is_stored = !err;
+	if (err == -ENOENT && a->cfg.backup_dir)
+		err = load(a->cfg.backup_dir, a->link->peers);
+	a->link->peers->is_stored = !err && !a->cfg.backup_dir;
 	if (err && err != -ENOENT)
 		agent_log("warn", "peers_not_loaded", "error=\"%s\"", strerror(-err));
 }

@@ -3,6 +3,7 @@
  *
  *   peer_claims.c     turns records, guests and removals into claims for route_peers_decide()
  *   peer_conflicts.c  describes the refused claims for `edgectl status`
+ *   peer_endpoints.c  tries other endpoints for a peer that does not respond
  *   peer_relays.c     on a node without an endpoint, finds the peers that lead to other such nodes
  *   wg_peers.c        asks edgefwd to make the device match the decision
  *   peer_file.c       keeps holders and sent peers in STATE_DIR/peers
@@ -13,6 +14,19 @@
 #include "edge/agent/link/link.h"
 #include "edge/route/peers.h"
 
+struct peer_place {
+	struct ip_addr addr;
+	uint16_t port;
+};
+
+struct peer_search {
+	struct peer_place recorded, chosen;
+	struct endpoint given; /* by `mesh endpoint`; it replaces that of a `peer` line */
+	struct resolver of_given, of_record;
+	uint64_t due_ms; /* of the next turn; 0 = the peer responds */
+	size_t turn, logged;
+};
+
 struct peer_holder { /* what the last decision granted to a node or guest */
 	struct node_id id;
 	struct peer_setting held;
@@ -22,6 +36,7 @@ struct peer_holder { /* what the last decision granted to a node or guest */
 	bool is_seen;
 	uint8_t new_key[PEER_KEY_BYTES];
 	uint64_t move_ms; /* when new_key counts; 0 = there is none */
+	struct peer_search search;
 	UT_hash_handle hh;
 };
 
@@ -62,6 +77,12 @@ int agent_peers_decide(struct agent *a);
 /* Returns the entry, which is added if it is missing; NULL if memory ran out. */
 struct peer_holder *agent_peer_holder(struct agent_peers *f, const struct node_id *id);
 struct peer_setting agent_guest_setting(const struct agent_guest *g);
+
+/* peer_endpoints.c */
+void agent_endpoint_claim(struct peer_holder *h,
+			  struct peer_claim *c); /* puts the chosen endpoint into the claim */
+void agent_endpoint_rest(struct peer_search *s); /* ends the search */
+void agent_endpoints_tick(struct agent *a);
 
 /* peer_relays.c */
 void agent_relay_choose(struct agent *a);

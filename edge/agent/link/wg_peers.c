@@ -259,6 +259,7 @@ void agent_peers_tick(struct agent *a)
 {
 	struct agent_peers *f = a->link->peers;
 
+	agent_endpoints_tick(a);
 	if (agent_is_invalid(a, AGENT_PEERS) || (f->retry_ms && f->retry_ms <= agent_now_ms(a))) {
 		agent_validate(a, AGENT_PEERS);
 		f->retry_ms = 0;

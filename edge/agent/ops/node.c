@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Nodes that are gone for good: their records are voided by one shared record, and count again when it is taken back. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/base/log.h"
 #include "edge/model/removal.h"
 
-/* By name, or by id, which is what is left where two had one name. */
-static int find_member(const struct agent *a, const char *name, struct gossip_member *ret_member,
-		       struct err *e)
+/* By name, or by id, which is what is left where two had one name. Of those, a node in the expected state wins. */
+static int find_member(const struct agent *a, const char *name, bool expects_removed,
+		       struct gossip_member *ret_member, struct err *e)
 {
 	struct gossip_member m;
 	char text[AGENT_ID_TEXT];
@@ -19,6 +21,11 @@ static int find_member(const struct agent *a, const char *name, struct gossip_me
 		agent_id_text(&m.id, text);
 		if (strcmp(text, name) != 0 && strcmp(m.name, name) != 0)
 			continue;
+		if (found && ret_member->is_removed != m.is_removed) {
+			if (m.is_removed != expects_removed)
+				continue;
+			found = 0;
+		}
 		*ret_member = m;
 		found++;
 	}
@@ -91,7 +98,7 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	struct err e = {0};
 	int len;
 
-	if (!find_member(a, name, &m, &e) && m.is_self)
+	if (!find_member(a, name, false, &m, &e) && m.is_self)
 		err_set(&e, -EPERM, "node %s cannot remove itself: run the command on another node",
 			m.name);
 	if (!e.code && !m.is_removed)
@@ -119,7 +126,7 @@ void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *ar
 	struct gossip_member m;
 	struct err e = {0};
 
-	if (find_member(a, name, &m, &e)) {
+	if (find_member(a, name, true, &m, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}
@@ -131,4 +138,80 @@ void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *ar
 	snprintf(text, sizeof(text), "node %s restored; its backends return when it reconnects",
 		 m.name);
 	(void)agent_ops_commit(a, RECORD_KIND_REMOVAL, key, NULL, 0, text, cb, arg);
+}
+
+/* ---- taking another node's place */
+
+static void on_inherited(int status, const char *text, void *arg)
+{
+	(void)arg;
+	if (status)
+		agent_log("warn", "backend_not_inherited", "why=\"%s\"", text);
+}
+
+/* A backend on the old machine's primary address moves to this machine's. */
+static struct model_backend inherit(const struct agent *a, const struct model_node *old,
+				    struct model_backend b)
+{
+	if (!agent_host_has(a, &b.addr) && ip_is_among(&b.addr, old->primary, MODEL_PRIMARIES_MAX))
+		b.addr = agent_primary_like(a, &b.addr);
+	if (!strncmp(b.watch, "pid:", 4))
+		memset(b.watch, 0, sizeof(b.watch));
+	b.is_from_file = false;
+	b.container_id = b.container_start_ticks = 0;
+	return b;
+}
+
+/* *ret_old is NULL if no other node has this node's name. */
+static int find_predecessor(const struct agent *a, const struct route_node **ret_old, struct err *e)
+{
+	struct gossip_member m;
+
+	*ret_old = NULL;
+	for (size_t i = 0; i < gossip_core_member_count(a->core); i++) {
+		gossip_core_member_at(a->core, i, &m);
+		bool is_old = !m.is_self && !m.is_removed && !strcmp(m.name, a->cfg.self.name);
+
+		if (m.is_behind && (is_old || m.state == GOSSIP_ALIVE))
+			return err_set(e, -EAGAIN, "the records of node %s have not arrived",
+				       m.name);
+		if (is_old && may_go(&m, e))
+			return e->code;
+		if (is_old)
+			*ret_old = agent_world_node(a->world, &m.id);
+	}
+	return 0;
+}
+
+void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
+{
+	const struct agent_order order = {.author = "mesh join", .reason = "replaced"};
+	const struct route_node *old;
+	struct model_backend *list;
+	char id[AGENT_ID_TEXT];
+	struct err e = {0};
+	size_t count = 0;
+
+	agent_ops_refresh(a);
+	const struct route_view *v = &a->world->view;
+
+	if (find_predecessor(a, &old, &e) || !old) {
+		agent_ops_refuse(cb, arg, e.code, "%s", e.code ? e.text : "nothing to change");
+		return;
+	}
+	list = calloc(v->backend_count + 1, sizeof(*list));
+	if (!list) {
+		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
+		return;
+	}
+	/* Labelled containers declare their backends again. */
+	for (const struct route_backend *b = v->backend; b < v->backend + v->backend_count; b++)
+		if (&v->node[b->node_idx] == old && !b->backend.container.name[0])
+			list[count++] = inherit(a, &old->node, b->backend);
+	/* The removal comes first, because it frees the QUIC ids. */
+	agent_id_text(&old->id, id);
+	agent_node_rm(a, id, &order, cb, arg);
+	for (size_t i = 0; i < count; i++)
+		agent_backend_add(a, &list[i], on_inherited, NULL);
+	free(list);
 }

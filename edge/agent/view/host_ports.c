@@ -128,7 +128,7 @@ void agent_host_ports_open(struct agent *a, const struct model_node *stored)
 {
 	struct model_share *sh = &a->cfg.self.share;
 
-	if (!stored || memcmp(stored->share.addr, sh->addr, sizeof(sh->addr)) != 0) {
+	if (!stored) {
 		/* There is no world yet, so the host gets all ports on which it listens. */
 		(void)scan(a, true); /* the caller writes the record */
 		return;

@@ -8,6 +8,16 @@
 #include "edge/model/ports.h"
 #include "edge/route/contact.h"
 #include "edge/prober/transit.h"
+#include "edge/os/resolve.h"
+
+#define OWN_ENDPOINT MODEL_SHARE_ADDRS_MAX /* its index, after the shared addresses */
+struct own_addresses {
+	struct ip_addr configured[OWN_ENDPOINT + 1];
+	struct ip_addr followed[OWN_ENDPOINT + 1]; /* zero = it has never been a primary address */
+	bool is_unsaved;
+	uint16_t port; /* of the endpoint */
+	struct resolver resolver;
+};
 
 /* A fact is a decoded record that is in force. */
 struct fact_id {	       /* hash key, compared as bytes: zeroed before it is filled */
@@ -93,6 +103,7 @@ struct view_state {
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */
 	uint64_t gray_ms;		      /* when gray nodes were */
 	struct host_ports_state host_ports;
+	struct own_addresses own;
 	/* cut_off.c */
 	enum route_contact contact;
 	struct route_trust trust;
@@ -246,5 +257,13 @@ void agent_region_order_tick(struct agent *a, uint64_t now_ms);
 /* ---- gray_nodes.c: the weight of nodes that half work, into the world; a tick that looks whether it has changed. */
 void agent_gray(const struct agent *a, struct world *w);
 void agent_gray_tick(struct agent *a, uint64_t now_ms);
+
+/* ---- own_address.c */
+/* Returns true if the shared addresses are those of the stored record, or their successors. */
+bool agent_own_addresses_open(struct agent *a, const struct model_node *stored);
+bool agent_own_addresses_follow(struct agent *a); /* true: this node's record has changed */
+void agent_own_addresses_tick(struct agent *a);
+/* This machine's primary address of the same family, or zero. */
+struct ip_addr agent_primary_like(const struct agent *a, const struct ip_addr *like);
 
 #endif

@@ -119,7 +119,7 @@ int agent_host_read(struct agent *a)
 	if (concerns_vips) {
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	}
-	if (has_other_primaries)
+	if (agent_own_addresses_follow(a) || has_other_primaries)
 		agent_publish_node(a);
 	return 0;
 }

@@ -127,8 +127,9 @@ static int want_address(struct update *u, const struct dp_fds *fds, const struct
 	if (rc)
 		return rc == -ENOENT ? 0 : rc;
 	rc = bpf_map_lookup_elem(fds->vip, &idx, &vip);
-	if (!rc)
-		rc = want_directory(u, fds, vip.dir_tcp);
+	if (rc || !(vip.flags & DP_VIP_SHARED) || (vip.flags & DP_VIP_REMOTE))
+		return rc;
+	rc = want_directory(u, fds, vip.dir_tcp);
 	return rc ? rc : want_directory(u, fds, vip.dir_udp);
 }
 
@@ -185,8 +186,9 @@ static int reserve(struct keeper *k, size_t count)
 		return 0;
 	u = calloc(1, sizeof(*u));
 	rc = u ? read_range(u) : -ENOMEM;
-	for (size_t i = 0; !rc && i < count; i++)
-		rc = want_address(u, dp_fds(k->dp), &k->cfg.share[i]);
+	/* edged may share the successor of a configured address. */
+	for (size_t i = 0; !rc && count && i < k->facts.seen.addr_count; i++)
+		rc = want_address(u, dp_fds(k->dp), &k->facts.seen.addr[i].addr);
 	if (!rc)
 		rc = read_list(RESERVED, &u->kernel);
 	if (!rc) {

@@ -129,9 +129,10 @@ static int add_peer(const struct mesh_device *d, const struct mesh_peer *p, stru
 	host_prefix(&p->addr, addr);
 	rc = is_heard_by_other(d, key, addr)
 		     ? 0
-		     : RUN(e, "wg", "set", d->name, "peer", key, "allowed-ips", addr, "endpoint",
-			   ip_port_text(&p->endpoint, p->endpoint_port, to), "persistent-keepalive",
-			   KEEPER_WG_MARK);
+		     : RUN(e, "wg", "set", d->name, "peer", key, "allowed-ips", addr,
+			   "persistent-keepalive", KEEPER_WG_MARK,
+			   ip_is_zero(&p->endpoint) ? NULL : "endpoint",
+			   ip_port_text(&p->endpoint, p->endpoint_port, to));
 	if (rc)
 		return rc;
 	snprintf(metric, sizeof(metric), "%u", KEEPER_METRIC_MESH);

@@ -49,7 +49,8 @@ uint32_t mesh_mtu_below(const struct mesh_device *d)
 		if (!has_endpoint || ip_is_v4(&d->endpoint) == ip_is_v4(&ip_anywhere[i]))
 			mtu = smaller(mtu, mtu_towards(d, &ip_anywhere[i]));
 	for (size_t i = 0; i < d->peer_count; i++)
-		mtu = smaller(mtu, mtu_towards(d, &d->peer[i].endpoint));
+		if (!ip_is_zero(&d->peer[i].endpoint))
+			mtu = smaller(mtu, mtu_towards(d, &d->peer[i].endpoint));
 	return mtu;
 }
 

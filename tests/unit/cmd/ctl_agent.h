@@ -151,6 +151,27 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	agent_backend_drain(a, name, true, order, cb, arg);
 }
 
+void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
+{
+	agent_node_restore(a, "self", cb, arg);
+}
+
+const struct model_node *agent_self(const struct agent *a)
+{
+	static const struct model_node without_endpoint;
+
+	(void)a;
+	return &without_endpoint;
+}
+
+int agent_endpoint_set(struct agent *a, const struct route_node *n, const struct endpoint *to,
+		       struct err *e)
+{
+	(void)a;
+	(void)to;
+	return err_set(e, -ENOENT, "no tunnel to %s", n->node.name);
+}
+
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg)
 {
 	agent_backend_drain(a, name, false, &(struct agent_order){.author = "", .reason = ""}, cb,

@@ -290,6 +290,69 @@ static void test_joining_when_full_then_busy_until_one_becomes_a_node(void **sta
 	assert_int_equal(admission.token_count + admission.joining_count, 0);
 }
 
+static void test_token_when_it_has_a_name_then_read_only_if_intact(void **state)
+{
+	char text[MESH_TOKEN_TEXT];
+	struct mesh_token t, read;
+
+	(void)state;
+	assert_int_equal(mesh_token_read(OLD_TOKEN, &t, NULL), 0);
+	memset(t.endpoint_name, 'a', ENDPOINT_NAME_MAX - 1);
+	t.endpoint_name[50] = '.';
+	t.is_reverse = true;
+	mesh_token_finish(&t);
+	mesh_token_write(&t, text);
+	assert_int_equal(mesh_token_read(text, &read, NULL), 0);
+	assert_string_equal(read.endpoint_name, t.endpoint_name);
+	assert_true(read.is_reverse);
+	for (size_t i = 0; text[i]; i++) {
+		char was = text[i];
+
+		for (size_t k = 0; k < sizeof(BASE64); k++) { /* the NUL truncates it */
+			text[i] = BASE64[k];
+			assert_int_equal(!mesh_token_read(text, &read, NULL), text[i] == was);
+		}
+		text[i] = was;
+	}
+}
+
+static void test_replace_when_the_node_runs_then_refused(void **state)
+{
+	struct mesh_question q = {.wg_pub = {20}, .name = "up", .is_replacing = true};
+
+	(void)state;
+	assert_int_equal(request(0, q), MESH_NAME_TAKEN);
+	memcpy(q.name, "dead", sizeof("dead"));
+	assert_int_equal(request(0, q), MESH_ADMITTED);
+}
+
+static void test_token_when_reverse_then_its_endpoint_survives_a_restart(void **state)
+{
+	(void)state;
+	admission.token[1].endpoint = (struct ip_addr)ADDR(7);
+	admission.token[1].endpoint_port = 9;
+	restart();
+	assert_int_equal(admission.token[0].endpoint_port, 0);
+	assert_int_equal(admission.token[1].endpoint_port, 9);
+	assert_int_equal(admission.token[1].endpoint.b[15], 7);
+}
+
+static void test_endpoint_when_mistyped_then_not_taken_for_a_name(void **state)
+{
+	static const char *const bad[] = {"",	      "non",	 "192.0.2", "192.0.2.256",
+					  "0.0.0.0",  "a..test", "-a.test", "a b.test",
+					  "a.test:0", "a.test:", "[::1"};
+	struct endpoint p;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(bad); i++)
+		assert_int_not_equal(endpoint_parse(bad[i], 1, &p), 0);
+	assert_int_not_equal(endpoint_parse("a.test", 0, &p), 0);
+	assert_int_equal(endpoint_parse("a.test:7", 1, &p), 0);
+	assert_string_equal(p.name, "a.test");
+	assert_int_equal(p.port, 7);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup(name, setup)
@@ -301,6 +364,10 @@ int main(void)
 		T(test_request_when_its_ipv4_address_is_taken_then_refused),
 		T(test_name_when_another_machine_is_joining_with_it_then_refused),
 		T(test_token_when_used_up_then_only_a_retransmission_gets_the_key),
+		T(test_token_when_it_has_a_name_then_read_only_if_intact),
+		T(test_replace_when_the_node_runs_then_refused),
+		T(test_token_when_reverse_then_its_endpoint_survives_a_restart),
+		T(test_endpoint_when_mistyped_then_not_taken_for_a_name),
 		T(test_joining_when_full_then_busy_until_one_becomes_a_node),
 	};
 

@@ -252,7 +252,7 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		 ":10: service_writers: got 'all', want all, or node ids (32 hex digits each) "
 		 "separated by spaces"},
 		{"endpoint = ams:1\n", ":9: endpoint: got 'ams:1', want ADDRESS:PORT, or "
-				       "[ADDRESS]:PORT for IPv6; or none"},
+				       "[ADDRESS]:PORT for IPv6; or DNS.NAME:PORT; or none"},
 		{"endpoint = none\n[regions]\nmode = summaries\n",
 		 ": [mesh] endpoint = none cannot be used with mode = summaries"},
 		{"[edge]\nshare = 192.0.2.1\nshare = 192.0.2.2\n",

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The last step of `mesh join --replace`. */
+#include "cmd/edgectl/mesh.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define RECORDS_S 60 /* until the mesh's records have arrived */
+
+static size_t count_backends(struct ctl_client *c, const char *name, struct err *e)
+{
+	char node[ECTL_TEXT_MAX];
+	msgpack_unpacked r;
+	size_t count = 0;
+
+	if (ectl_call(c, "backend.list", &(struct ctl_args){0}, &r, e))
+		return 0;
+	for (size_t i = 0; i < ectl_count(&r.data, "backends"); i++)
+		count += !strcmp(ectl_text(ectl_at(&r.data, "backends", i), "node", node), name);
+	msgpack_unpacked_destroy(&r);
+	return count;
+}
+
+int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
+{
+	size_t before, after;
+	msgpack_unpacked r;
+
+	for (int i = 0;; i++) {
+		before = count_backends(c, name, e);
+		int rc = ectl_call(c, "node.replace", &(struct ctl_args){0}, &r, e);
+
+		if (!rc)
+			break;
+		if (i == RECORDS_S || (e->code != -EAGAIN && e->code != -EBUSY)) {
+			fputs("This machine has joined, but the old node is still in the mesh.\n",
+			      stderr);
+			return rc;
+		}
+		sleep(1);
+	}
+	msgpack_unpacked_destroy(&r);
+	after = count_backends(c, name, e);
+	fprintf(stderr, "This machine has replaced %s, and has %zu of its %zu backends.\n", name,
+		after, before);
+	if (after < before)
+		fputs("Labelled containers add theirs when they start. For the others, see "
+		      "'journalctl -u edged -g backend_not_inherited'.\n",
+		      stderr);
+	return 0;
+}
