@@ -146,6 +146,12 @@ void watchdog_ready(struct watchdog *w)
 		notify(w, "READY=1");
 }
 
+void watchdog_stopping(struct watchdog *w)
+{
+	if (w)
+		notify(w, "STOPPING=1");
+}
+
 void watchdog_failed(const char *why)
 {
 	struct watchdog w = {0};
@@ -181,6 +187,6 @@ void watchdog_stop(struct watchdog *w)
 		pthread_mutex_unlock(&w->lock);
 		pthread_join(w->thread, NULL);
 	}
-	notify(w, "STOPPING=1");
+	watchdog_stopping(w);
 	uv_close((uv_handle_t *)&w->timer, on_closed);
 }

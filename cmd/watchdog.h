@@ -23,6 +23,8 @@ int watchdog_start(uv_loop_t *uv, const char *name, uint32_t limit_ms,
 		   struct watchdog **ret_watchdog, struct err *e);
 /* Up: tells systemd. NULL is harmless. */
 void watchdog_ready(struct watchdog *w);
+/* Tells systemd that the daemon will exit, so that it queues a `systemctl start` instead of ignoring it. NULL is harmless. */
+void watchdog_stopping(struct watchdog *w);
 /* Why it can't start, for `systemctl status`: who started us tries again. */
 void watchdog_failed(const char *why);
 /* Ends the thread, closes the timer; the loop must run once more. NULL is harmless. */

@@ -126,6 +126,7 @@ static void on_signal(uv_signal_t *s, int signum)
 		close_all(d);
 		return;
 	}
+	watchdog_stopping(d->dog);
 	gossip_core_leave(d->core, gossip_loop_now_ms(d->loop));
 	gossip_loop_pump(d->loop);
 	uv_timer_start(&d->leave_timer, on_leave_timer, LEAVE_MS, 0);
