@@ -16,6 +16,9 @@ purge)
 		ip link del dev edge0 2>/dev/null || true
 	fi
 	rm -rf /etc/edge /var/lib/edge
+	rmdir /run/wireguard 2>/dev/null || true # other tunnels may use it
+	# A later group with the same number must not inherit the hook's token.
+	if getent group edge-hook >/dev/null; then find /etc -xdev -group edge-hook -exec chgrp -h root {} + || true; fi
 	# userdel refuses a user who still has a process, and says so. The purge must finish anyway.
 	if getent passwd edge >/dev/null; then userdel edge || true; fi
 	if getent passwd edge-hook >/dev/null; then userdel edge-hook || true; fi

@@ -11,10 +11,7 @@ if [ -z "${VM_BOOT-}" ]; then
 	out=${OUT:-build/std}
 	stage=$(mktemp -d "$out/units.XXXXXX")
 	trap 'rm -rf "$stage"' EXIT
-	env -u MAKEFLAGS -u MAKELEVEL make -s deb DEB="$stage/edge.deb" >/dev/null || exit 1
-	# The next version, with maps of another layout.
-	dpkg-deb -R "$stage/edge.deb" "$stage/next" && install "$out"/lab/next/edged "$out"/lab/next/edgefwd "$stage/next/usr/sbin" &&
-		sed -i 's/^Version: .*/&+next/' "$stage/next/DEBIAN/control" && dpkg-deb -Znone -b "$stage/next" "$stage/next.deb" >/dev/null || exit 1
+	tests/lab/make_packages.sh "$stage" || exit 1
 	machine=(tests/lab/systemd.sh)
 	[ -z "${EMULATED-}" ] || machine=(tests/vm/vm.sh --systemd --seconds "${SECONDS_MAX:-1200}")
 	"${machine[@]}" "OUT=$out tests/net/upgrades/test_units.sh $stage"
