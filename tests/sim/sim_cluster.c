@@ -258,7 +258,7 @@ void sim_pump(struct sim *s, size_t i)
 			sim_payload_unref(payload);
 			payload = bad;
 		}
-		if (p.len > (p.via == GOSSIP_STREAM ? GOSSIP_STREAM_MAX : GOSSIP_DGRAM_MAX) ||
+		if (p.len > (p.via == GOSSIP_STREAM ? GOSSIP_STREAM_MAX : GOSSIP_DGRAM_SENT) ||
 		    p.to_count > GOSSIP_FANOUT_MAX)
 			abort();
 		for (size_t k = 0; k < p.to_count; k++) {

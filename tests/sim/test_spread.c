@@ -102,14 +102,12 @@ static void test_put_when_shared_then_everywhere(void **state)
 	spread(20, true, SIM_KIND_SHARED, 600);
 }
 
-/* No anti-entropy repairs a volatile record, so about one seed in 200 leaves a node out. */
-static void test_put_when_volatile_then_everywhere_and_in_no_digest(void **state)
+static bool volatile_record_reaches_all(uint64_t seed)
 {
-	struct sim *s = sim_new(&(struct sim_config){.nodes = 20, .seed = sim_seed(19)});
+	struct sim *s = sim_new(&(struct sim_config){.nodes = 20, .seed = seed});
 	uint8_t before[16], after[16];
 	size_t have = 0;
 
-	(void)state;
 	sim_start_all(s, 200);
 	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
 	sim_run(s, 3000);
@@ -120,8 +118,20 @@ static void test_put_when_volatile_then_everywhere_and_in_no_digest(void **state
 	assert_memory_equal(before, after, 16);
 	for (size_t i = 0; i < 20; i++)
 		have += sim_get(s, i, 3, 130, "load") == 7;
-	assert_int_equal(have, 20);
 	sim_free(s);
+	return have == 20;
+}
+
+/* No anti-entropy repairs a volatile record, so about one run in 100 leaves nodes out. */
+static void test_put_when_volatile_then_everywhere_and_in_no_digest(void **state)
+{
+	uint64_t first = sim_seed(9);
+	size_t missed = 0;
+
+	(void)state;
+	for (uint64_t seed = first; seed < first + 100; seed++)
+		missed += !volatile_record_reaches_all(seed);
+	assert_in_range(missed, 0, 4);
 }
 
 /* 100 changes a second of one record: news, not messages. */
