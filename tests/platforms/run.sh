@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # `make test-platforms`: builds and runs edge on the platforms that CI does not run it on.
 #
-#   tests/platforms/run.sh [cards | debian13 | arm64]
+#   tests/platforms/run.sh [cards | kernel | debian13 | arm64]
 set -u
 log=build/platforms.log
 passed=0 failed=0
@@ -28,6 +28,14 @@ cards() {
 	step 'cards: e1000, e1000e, vmxnet3, bonds and VLANs' tests/platforms/cards.sh
 }
 
+# The emulated machine's wireguard-go is disabled, so that nothing can fall back to it.
+kernel() {
+	step 'kernel: build' make lab || return
+	step 'kernel: shared addresses, NAT, the relay and roaming on kernel WireGuard' env VM_CPUS=1 tests/vm/vm.sh --seconds 1800 \
+		'ln -sf false /usr/bin/wireguard-go && LAB_SLOW=8 tests/net/shared_addresses/test_behind_nat.sh'
+	step 'kernel: the package and its units' env EMULATED=1 tests/net/upgrades/test_units.sh
+}
+
 debian13() {
 	local in=tests/platforms/debian13.sh
 	step 'Debian 13: make deps, make lab and make deb, with warnings as errors' $in 'make deps; make lab deb' || return
@@ -49,10 +57,10 @@ arm64() {
 }
 
 case ${1-all} in
-all) cards; debian13; arm64 ;;
-cards | debian13 | arm64) "$1" ;;
+all) cards; kernel; debian13; arm64 ;;
+cards | kernel | debian13 | arm64) "$1" ;;
 *)
-	echo "test-platforms: got '$1', expected cards, debian13 or arm64" >&2
+	echo "test-platforms: got '$1', expected cards, kernel, debian13 or arm64" >&2
 	exit 2
 	;;
 esac
