@@ -10,7 +10,6 @@
 #include "edge/agent/view/view.h"
 #include "edge/base/log.h"
 #include "edge/os/interface_of.h"
-#include "edge/os/udp_connect.h"
 
 #define FILE_NAME "followed"
 #define RESOLVE_MS 60000
@@ -39,14 +38,9 @@ static bool is_on_public(const struct agent *a, const struct ip_addr *addr)
 
 struct ip_addr agent_primary_like(const struct agent *a, const struct ip_addr *like)
 {
-	const struct ip_addr *primary = a->cfg.self.primary;
-	struct ip_addr found = {0}, source = {0};
+	struct ip_addr found = {0};
 
-	(void)udp_source_towards(&ip_anywhere[!ip_is_v4(like)], &source); /* zero without a route */
-	for (size_t i = 0; i < MODEL_PRIMARIES_MAX && !ip_is_zero(&primary[i]); i++)
-		if (ip_is_v4(&primary[i]) == ip_is_v4(like) &&
-		    (ip_is_zero(&found) || ip_equal(&primary[i], &source)))
-			found = primary[i];
+	(void)host_main_address(&a->view->host, ip_is_v4(like), &found); /* zero if there is none */
 	return found;
 }
 
