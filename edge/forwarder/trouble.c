@@ -45,13 +45,27 @@ static void add_interface(const struct keeper *k, const struct keeper_if *i, str
 		problem_add(l, PROBLEM_UPLINK_DOWN, &s, "the uplink %s has no carrier", i->name);
 }
 
+/* The addresses have moved to a bridge or bond, and edge.conf still names its port. */
+static void add_port(const struct keeper *k, const struct keeper_if *i, struct problem_list *l)
+{
+	const struct keeper_if *master = keeper_if_find(&k->facts, i->master);
+
+	if (keeper_is_uplink(i) && master && !keeper_is_uplink(master) &&
+	    keeper_is_routed(&k->facts, i->master) && !keeper_is_routed(&k->facts, i->ifindex))
+		problem_add(l, PROBLEM_UPLINK_IS_PORT, PROBLEM_OF(.item = master->name),
+			    "the uplink %s is a port of %s, so it cannot resolve next hops",
+			    i->name, master->name);
+}
+
 static void add_problems(const struct keeper *k, struct problem_list *l)
 {
 	if (has_no_public(k))
 		problem_add(l, PROBLEM_NO_PUBLIC_INTERFACE, NULL,
 			    "no public interface is up with a carrier: no VIP is announced");
-	for (size_t n = 0; n < k->facts.if_count; n++)
+	for (size_t n = 0; n < k->facts.if_count; n++) {
 		add_interface(k, &k->facts.ifs[n], l);
+		add_port(k, &k->facts.ifs[n], l);
+	}
 	if (k->paths->uplinks_err)
 		problem_add(
 			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,

@@ -238,6 +238,9 @@
 	X(UPLINK_DOWN, "uplink_down", WARNING, WAY_BACK, "has no carrier", \
 	  "An uplink has lost its link. Replies take the other uplinks.", \
 	  "Check the cable and the switch. If the interface is unused, run `ip link set {item} down`.") \
+	X(UPLINK_IS_PORT, "uplink_is_port", WARNING, WAY_BACK, "", \
+	  "A public interface or uplink has become a port of a bridge or bond.", \
+	  "Name {item} instead of its port in edge.conf. Then restart both daemons.") \
 	X(SITE_UNUSED, "site_unused", WARNING, NONE, "the site interface", \
 	  "The `site_device` is unusable, or its path to a peer is silent or lossy, so traffic takes WireGuard.", \
 	  "Check the link, MTU and GRE filters. If the peer has left the site, restart edged.") \

@@ -315,6 +315,7 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 		k->due.update = k->due.routes = true;
 	snprintf(i->name, sizeof(i->name), "%s", l->name);
 	memcpy(i->mac, l->mac, 6);
+	i->master = l->master;
 	i->has_mac = l->has_mac;
 	i->is_arp = l->is_arp;
 	i->is_up = l->is_up;

@@ -20,6 +20,7 @@ enum keeper_if_fault {
 
 struct keeper_if {
 	int ifindex;
+	int master; /* its bridge or bond, 0 = none */
 	char name[IFNAMSIZ];
 	uint8_t mac[6];
 	bool has_mac;
