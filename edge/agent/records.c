@@ -67,6 +67,16 @@ static void on_segment(struct agent *a, const struct applied *done)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);
 }
 
+static void on_claim(struct agent *a, const struct applied *done)
+{
+	struct ip_addr vip;
+
+	on_segment(a, done);
+	if (a->world && !ip_parse(done->key, &vip) &&
+	    route_vip_of(&a->world->view, &vip).is_unclaimed)
+		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
+}
+
 /* A kind without a handler is only stored and passed on, like the kinds of later versions. */
 static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_NODE] = on_fact,	     [MODEL_KIND_BACKEND] = on_backend,
@@ -74,7 +84,7 @@ static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_OVERRIDE] = on_override, [MODEL_KIND_SEED] = on_fact,
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
-	[MODEL_KIND_CLAIM] = on_segment,     [MODEL_KIND_WEIGHT] = on_weight,
+	[MODEL_KIND_CLAIM] = on_claim,	     [MODEL_KIND_WEIGHT] = on_weight,
 };
 
 /* A failure without an operator waiting shows in store_get_status(). */

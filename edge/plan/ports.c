@@ -377,7 +377,7 @@ int plan_diff_ports(struct plan_work *w)
 	for (size_t i = 0; i < count && !rc; i++) {
 		struct route_vip known = route_vip_of(w->view, &vip[i].vip);
 
-		if (!known.is_listed)
+		if (!known.is_listed || known.is_unclaimed)
 			vip[i].flags |= DP_VIP_UNLISTED;
 		if (known.use == ROUTE_VIP_FREE || (vip[i].flags & DP_VIP_SHARED))
 			rc = diff_vip(w, &vip[i], &at);

@@ -106,6 +106,7 @@ struct route_vip {
 	enum route_vip_use use;
 	size_t node_idx; /* into view.node, for uses that are known from records */
 	bool is_listed;	 /* in the vip_prefix of some edge */
+	bool is_unclaimed; /* only segments list it, and none has claimed it: another host may have it */
 };
 int route_vip_cmp(const void *a, const void *b);    /* for qsort() and bsearch() */
 bool route_vip_is_local(const struct route_vip *v); /* only this node knows the use */

@@ -155,14 +155,36 @@ static bool is_listed(const struct route_view *view, const struct ip_addr *addr)
 	return model_is_placeholder(addr); /* it is no host's address */
 }
 
+static bool is_unclaimed(const struct agent *a, const struct route_view *view,
+			 const struct ip_addr *addr)
+{
+	bool has_segment = false;
+	char key[IP_TEXT_MAX];
+	struct record r;
+
+	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
+		if (!model_prefixes_have(&n->node.vips, addr))
+			continue;
+		if (!n->node.has_segment ||
+		    (gossip_core_get_record(a->core, &n->id, MODEL_KIND_CLAIM, ip_text(addr, key),
+					    &r) &&
+		     !r.is_tombstone))
+			return false;
+		has_segment = true;
+	}
+	return has_segment && !model_is_placeholder(addr);
+}
+
 static void judge(const struct agent *a, const struct route_view *view, const struct vips *l)
 {
 	static const enum route_vip_use use_of[] = {[HOST_PRIMARY] = ROUTE_VIP_LOCAL_PRIMARY,
 						    [HOST_GATEWAY] = ROUTE_VIP_GATEWAY,
 						    [HOST_LOCAL] = ROUTE_VIP_LOCAL};
 
-	for (size_t i = 0; i < l->count; i++)
+	for (size_t i = 0; i < l->count; i++) {
 		l->vip[i].is_listed = is_listed(view, &l->vip[i].addr);
+		l->vip[i].is_unclaimed = is_unclaimed(a, view, &l->vip[i].addr);
+	}
 	/* Dead nodes count too: they could not come back otherwise. */
 	for (size_t i = 0; i < view->node_count; i++) {
 		const struct model_node *n = &view->node[i].node;
