@@ -73,6 +73,7 @@ struct nl_rule {
 	uint32_t table; /* 0: the rule rejects the packet */
 	uint32_t priority;
 	uint16_t sport[2]; /* the first and the last source port, 0 = any */
+	uint16_t dport[2];
 	uint8_t family;
 	uint8_t dst_bits, src_bits; /* of the family's 32 or 128 */
 	uint8_t min_bits;	    /* routes with a shorter prefix are ignored */

@@ -29,6 +29,7 @@ void nl_parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	struct netlink_attrs a = netlink_attrs(nlh, sizeof(*h));
 	struct nl_rule r = {.family = h->family, .dst_bits = h->dst_len, .src_bits = h->src_len};
 	const void *sport = netlink_payload(a.of[FRA_SPORT_RANGE], sizeof(r.sport));
+	const void *dport = netlink_payload(a.of[FRA_DPORT_RANGE], sizeof(r.dport));
 	bool is_inverted = h->flags & FIB_RULE_INVERT, has_mark = netlink_u32(a.of[FRA_FWMARK]);
 
 	if (!cbs->rule_cb)
@@ -43,11 +44,13 @@ void nl_parse_rule(const struct nlmsghdr *nlh, const struct nl_cbs *cbs)
 	r.l4_proto = u8_of(a.of[FRA_IP_PROTO]);
 	r.min_bits = (uint8_t)(netlink_u32(a.of[FRA_SUPPRESS_PREFIXLEN]) + 1); /* -1 = none */
 	r.is_unmarked = a.of[FRA_FWMASK];
-	r.is_portless = is_inverted && a.of[FRA_DPORT_RANGE];
+	r.is_portless = is_inverted && dport;
 	r.is_special = has_other_selector(&a) || h->tos || h->action == FR_ACT_NOP ||
 		       is_inverted != has_mark;
 	if (sport)
 		memcpy(r.sport, sport, sizeof(r.sport));
+	if (dport && !is_inverted)
+		memcpy(r.dport, dport, sizeof(r.dport));
 	snprintf(r.iif, sizeof(r.iif), "%s", netlink_text(a.of[FRA_IIFNAME]));
 	cbs->rule_cb(&r, cbs->arg);
 }
@@ -70,6 +73,8 @@ static int change_rule(struct nl *nl, uint16_t kind, int flags, const struct nl_
 		mnl_attr_put_strz(nlh, FRA_IIFNAME, r->iif);
 	if (r->sport[0])
 		mnl_attr_put(nlh, FRA_SPORT_RANGE, sizeof(r->sport), r->sport);
+	if (r->dport[0])
+		mnl_attr_put(nlh, FRA_DPORT_RANGE, sizeof(r->dport), r->dport);
 	if (r->is_portless)
 		mnl_attr_put(nlh, FRA_DPORT_RANGE, sizeof(any_port), &any_port);
 	mnl_attr_put_u8(nlh, FRA_IP_PROTO, r->l4_proto);

@@ -8,6 +8,7 @@
 
 #include "edge/base/array.h"
 #include "edge/base/log.h"
+#include "edge/forwarder/vip/vip.h"
 
 /* ---- reading */
 
@@ -51,6 +52,24 @@ static bool is_gateway_dead(struct keeper *k, const struct nl_route *r)
 	       (n.state & (NUD_FAILED | NUD_INCOMPLETE));
 }
 
+static void port_cb(uint16_t port, void *arg)
+{
+	keeper_ports_add(arg, port, port);
+}
+
+static int add_vip(const struct dp_fds *fds, const struct ip_addr *addr, struct keeper_routing *in)
+{
+	struct dp_vip vip;
+	bool is_shared = !keeper_vip_read(fds, addr, &vip) && (vip.flags & DP_VIP_SHARED);
+
+	if (!ARRAY_GROW(&in->vip, in->vip_count, &in->vip_room))
+		return -ENOMEM;
+	in->vip[in->vip_count++] = (struct keeper_routed_vip){*addr, is_shared};
+	return is_shared ? keeper_vip_each_port(fds, &vip, port_cb,
+						&in->shared_ports[!ip_is_v4(addr)])
+			 : 0;
+}
+
 static int read_routing(struct keeper *k, struct keeper_routing *in)
 {
 	struct snapshot *s = &in->seen;
@@ -65,13 +84,10 @@ static int read_routing(struct keeper *k, struct keeper_routing *in)
 	for (size_t i = 0; i < s->route_count; i++)
 		if (!ip_is_zero(&s->route[i].gateway))
 			s->route[i].is_down |= is_gateway_dead(k, &s->route[i]);
-	while ((k->want.mesh_default[0] || k->want.mesh_default[1]) &&
+	while (rc == 0 && (k->want.mesh_default[0] || k->want.mesh_default[1]) &&
 	       in->vip_count < NL_ROUTES_MAX &&
-	       bpf_map_get_next_key(vips, in->vip_count ? &vip : NULL, &vip) == 0) {
-		if (!ARRAY_GROW(&in->vip, in->vip_count, &in->vip_room))
-			return -ENOMEM;
-		in->vip[in->vip_count++] = vip;
-	}
+	       bpf_map_get_next_key(vips, in->vip_count ? &vip : NULL, &vip) == 0)
+		rc = add_vip(dp_fds(k->dp), &vip, in);
 	return rc;
 }
 

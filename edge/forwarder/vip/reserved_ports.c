@@ -7,7 +7,6 @@
  */
 #include "edge/forwarder/vip/vip.h"
 
-#include <bpf/bpf.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -93,44 +92,21 @@ static int write_added(const char *path, const struct ports *p)
 
 /* ---- the services' ports */
 
-static int read_page(int fd, uint32_t idx, uint32_t ret_word[DP_PORTS_PER_PAGE])
+static void want_port(uint16_t port, void *arg)
 {
-	uint32_t key[DP_PORTS_PER_PAGE], count = DP_PORTS_PER_PAGE, last;
-	uint32_t before = idx * DP_PORTS_PER_PAGE - 1;
-	int rc = bpf_map_lookup_batch(fd, &before, &last, key, ret_word, &count, NULL);
+	struct update *u = arg;
 
-	/* -ENOENT: the page is the map's last one. */
-	return count == DP_PORTS_PER_PAGE && rc == -ENOENT ? 0 : rc;
-}
-
-static int want_directory(struct update *u, const struct dp_fds *fds, uint32_t idx)
-{
-	uint32_t page[DP_PORTS_PER_PAGE] = {0}, service[DP_PORTS_PER_PAGE] = {0};
-	int rc = idx ? read_page(fds->portdir, idx, page) : 0;
-
-	for (unsigned long port = u->lo; !rc && port <= u->hi; port++) {
-		if (!page[port >> 8])
-			continue;
-		if (port == u->lo || port % DP_PORTS_PER_PAGE == 0)
-			rc = read_page(fds->portpage, page[port >> 8], service);
-		u->wanted.has[port] |= service[port % DP_PORTS_PER_PAGE] != 0;
-	}
-	return rc;
+	u->wanted.has[port] = port >= u->lo && port <= u->hi;
 }
 
 static int want_address(struct update *u, const struct dp_fds *fds, const struct ip_addr *addr)
 {
 	struct dp_vip vip;
-	uint32_t idx;
-	int rc = bpf_map_lookup_elem(fds->vipmap, addr->b, &idx);
+	int rc = keeper_vip_read(fds, addr, &vip);
 
-	if (rc)
-		return rc == -ENOENT ? 0 : rc;
-	rc = bpf_map_lookup_elem(fds->vip, &idx, &vip);
 	if (rc || !(vip.flags & DP_VIP_SHARED) || (vip.flags & DP_VIP_REMOTE))
-		return rc;
-	rc = want_directory(u, fds, vip.dir_tcp);
-	return rc ? rc : want_directory(u, fds, vip.dir_udp);
+		return rc == -ENOENT ? 0 : rc;
+	return keeper_vip_each_port(fds, &vip, want_port, u);
 }
 
 static int read_range(struct update *u)

@@ -47,6 +47,14 @@ int keeper_own_remove(struct keeper *k); /* all rules */
  * start, rather than with the first VIP. */
 void keeper_own_split(struct nl *nl);
 
+/* service_ports.c */
+typedef void (*keeper_port_cb)(uint16_t port, void *arg);
+/* -ENOENT: the address is no VIP. */
+int keeper_vip_read(const struct dp_fds *fds, const struct ip_addr *addr, struct dp_vip *ret_vip);
+/* Calls cb for each TCP port that has a service, and then for each such UDP port. */
+int keeper_vip_each_port(const struct dp_fds *fds, const struct dp_vip *vip, keeper_port_cb cb,
+			 void *arg);
+
 /* reserved_ports.c */
 void keeper_ports_apply(struct keeper *k);
 int keeper_ports_remove(struct keeper *k);

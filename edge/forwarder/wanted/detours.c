@@ -12,6 +12,7 @@
 
 #define MESH_TABLE KEEPER_DETOUR_TABLE(0) /* a default route into the mesh device */
 #define VIP_TABLE KEEPER_DETOUR_TABLE(RT_TABLE_LOCAL)
+#define SHARED_TABLE KEEPER_DETOUR_TABLE(RT_TABLE_COMPAT)
 #define LAST_PRIORITY 4000000000u
 /* wg-quick needs two free priorities above 0 before the first rule. Otherwise its rules swap places. */
 #define FIRST_PRIORITY 3u
@@ -210,13 +211,38 @@ static bool precede_rules(const struct detours *d, const uint8_t mesh_addr[16])
 	return has_dead_end;
 }
 
+/* The other ports of a shared address belong to its host, which the mesh does not lead to. */
+static void add_vips(const struct detours *d, bool is_v4)
+{
+	const struct keeper_ports *shared = &d->in->shared_ports[!is_v4];
+	struct nl_rule rule = {.table = VIP_TABLE, .priority = LAST_PRIORITY};
+	struct nl_route route = d->to_mesh;
+
+	for (size_t i = 0; i < d->in->vip_count; i++) {
+		const struct keeper_routed_vip *vip = &d->in->vip[i];
+
+		if (ip_is_v4(&vip->addr) != is_v4 || (vip->is_shared && !shared->count))
+			continue;
+		route.table = vip->is_shared ? SHARED_TABLE : VIP_TABLE;
+		route.dst = vip->addr;
+		route.dst_bits = is_v4 ? 32 : 128;
+		add_route(d->out, route);
+	}
+	if (route.dst_bits)
+		add_rule(d, rule);
+	rule.table = SHARED_TABLE;
+	for (size_t i = 0; i < shared->count; i++) {
+		memcpy(rule.dport, shared->range[i], sizeof(rule.dport));
+		add_rule(d, rule);
+	}
+}
+
 /* Without a default route, only these packets get one. The host's own connections still fail at once. */
 static void replace_default(const struct detours *d, int uplink_ifindex)
 {
 	struct ip_addr own = keeper_address_of(d->f, uplink_ifindex, d->to_mesh.family);
 	struct nl_rule servers = last, errors = last;
 	bool is_v4 = d->to_mesh.family == AF_INET;
-	struct nl_route vip = d->to_mesh;
 
 	/* A new backend replies before edgefwd has seen its port. */
 	servers.sport[0] = 1;
@@ -227,16 +253,7 @@ static void replace_default(const struct detours *d, int uplink_ifindex)
 	errors.l4_proto = is_v4 ? IPPROTO_ICMP : IPPROTO_ICMPV6;
 	if (d->ports->count)
 		add_rule(d, errors);
-	vip.table = VIP_TABLE;
-	for (size_t i = 0; i < d->in->vip_count; i++) {
-		if (ip_is_v4(&d->in->vip[i]) != is_v4)
-			continue;
-		vip.dst = d->in->vip[i];
-		vip.dst_bits = is_v4 ? 32 : 128;
-		add_route(d->out, vip);
-	}
-	if (vip.dst_bits)
-		add_rule(d, (struct nl_rule){.table = VIP_TABLE, .priority = LAST_PRIORITY});
+	add_vips(d, is_v4);
 }
 
 bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wanted *w,

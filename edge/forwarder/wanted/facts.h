@@ -69,18 +69,24 @@ struct keeper_ifindexes {
 	size_t count, room;
 };
 
-/* The ports of the backends that are sockets of this host, in one family. */
+/* A set of ports. If there are too many ranges, the nearest ones are joined. */
 struct keeper_ports {
 	uint16_t range[KEEPER_PORT_RANGES_MAX][2];
 	size_t count;
+};
+
+struct keeper_routed_vip {
+	struct ip_addr addr;
+	bool is_shared;
 };
 
 /* The input of keeper_want_detours(). Arrays of two have IPv4 first. */
 struct keeper_routing {
 	/* All rules, and the routes of their tables. A route also is_down if its gateway does not respond. */
 	struct snapshot seen;
-	struct keeper_ports ports[2];
-	struct ip_addr *vip;
+	struct keeper_ports ports[2];	     /* of the backends that are sockets of this host */
+	struct keeper_ports shared_ports[2]; /* of the services on shared addresses */
+	struct keeper_routed_vip *vip;
 	size_t vip_count, vip_room;
 	uint32_t prog_id; /* of dp_detour */
 };

@@ -77,6 +77,8 @@ ok 'with --force, a backend listens on the shared address and port' serve vps lo
 ok '... also over IPv6' serve vps local "[$VPS6]:7002"
 ok '... and answers there' eventually 30 answers $VPS6 7002 "host $CLIENT6"
 ok '... and through the other edge' eventually 30 answers $CLOUD 7002 "host $CLIENT"
+ok '... and to a worker without IPv6' eventually 30 answers $VPS6 7002 host one
+ok "... whose connections to the host's ports fail at once" refuses 'Network is unreachable' one socat /dev/null "TCP:[$VPS6]:22,connect-timeout=3"
 ok 'SSH works over IPv6' is "$(login $VPS6 hostname 2>&1)" vps
 
 ok 'an edge that joined later keeps its port from a forced service' has_problem vps 'forced does not get port udp/7003 of 10.0.0.2'
