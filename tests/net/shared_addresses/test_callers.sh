@@ -100,6 +100,11 @@ for a in "${SHARED[@]}"; do
 		ok "a large datagram to $a, $call" is "$(head -c 4000 /dev/zero | udp_ask "${call%:*}" "$a" "${call#*:}" | wc -c)" 4000
 	done
 done
+for a in 192.0.0.8 100:0:0:1::1; do
+	ok "a large datagram from the edge to a container, at $a" is "$(head -c 4000 /dev/zero | udp_ask fra-1 $a 7002 | wc -c)" 4000
+done
+ok 'a socket that is bound to the uplink reaches the placeholder' \
+	is "$(echo x | lab_in fra-1 socat -t 20 - TCP:192.0.0.8:7000,so-bindtodevice=eth0,connect-timeout=5)" x
 ok "a VPN user reaches the host's own port" echoes phone "${SHARED[0]}" 8001
 ok 'so does the host' answers fra-1 "${SHARED[1]}" 8001 "fra-1 ${SHARED[1]}"
 
