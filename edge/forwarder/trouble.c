@@ -57,6 +57,20 @@ static void add_port(const struct keeper *k, const struct keeper_if *i, struct p
 			    i->name, master->name);
 }
 
+/* Layer 2 mode needs no address on an interface. One with a subnet was probably meant for the host. */
+static void add_own_address(const struct keeper *k, const struct nl_addr *a, struct problem_list *l)
+{
+	char text[IP_TEXT_MAX];
+	struct dp_vip vip;
+
+	if (a->bits < 128 && !keeper_vip_read(dp_fds(k->dp), &a->addr, &vip) &&
+	    !(vip.flags & DP_VIP_SHARED))
+		problem_add(
+			l, PROBLEM_VIP_HIDES_HOST, NULL,
+			"vip %s is an address of this machine, whose own ports are closed there",
+			ip_text(&a->addr, text));
+}
+
 static void add_problems(const struct keeper *k, struct problem_list *l)
 {
 	if (has_no_public(k))
@@ -66,6 +80,8 @@ static void add_problems(const struct keeper *k, struct problem_list *l)
 		add_interface(k, &k->facts.ifs[n], l);
 		add_port(k, &k->facts.ifs[n], l);
 	}
+	for (size_t n = 0; k->cfg.segment && !k->cfg.hook.path && n < k->facts.seen.addr_count; n++)
+		add_own_address(k, &k->facts.seen.addr[n], l);
 	if (k->paths->uplinks_err)
 		problem_add(
 			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,

@@ -241,6 +241,9 @@
 	X(UPLINK_IS_PORT, "uplink_is_port", WARNING, WAY_BACK, "", \
 	  "A public interface or uplink has become a port of a bridge or bond.", \
 	  "Name {item} instead of its port in edge.conf. Then restart both daemons.") \
+	X(VIP_HIDES_HOST, "vip_hides_host", WARNING, NONE, "", \
+	  "An edge in layer 2 mode has a VIP on an interface, with a subnet.", \
+	  "Choose another VIP, or remove the address from the interface.") \
 	X(SITE_UNUSED, "site_unused", WARNING, NONE, "the site interface", \
 	  "The `site_device` is unusable, or its path to a peer is silent or lossy, so traffic takes WireGuard.", \
 	  "Check the link, MTU and GRE filters. If the peer has left the site, restart edged.") \

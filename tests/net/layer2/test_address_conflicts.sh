@@ -41,6 +41,15 @@ done
 ok 'status names the interface that is not public' soon reports "vip_on_link vip $ELSEWHERE is on the subnet of eth1"
 ok 'no edge has announced these addresses' is "$(counted announcements)" 0
 ok 'IPv6 used duplicate address detection' test "$(counted dad)" -gt 0
+lab_echo nas nas 2222
+reaches_nas() { like "$(udp_whoami "$1" "$2" 2222)" 'nas *'; } # NODE ADDRESS
+for n in fra-1 fra-3; do
+	for vip in $VIP4 $VIP6; do ok "$n still reaches that machine at $vip" lab_wait 'its answer' 10 reaches_nas $n "$vip"; done
+done
+for n in fra-1 fra-2; do ok "$n answers its own ping to the claimed address" soon lab_in $n ping -c 1 -W 1 $SPARE; done
+lab_addr fra-1 eth0 $SPARE/16
+ok "status names a VIP that hides an edge's own ports" soon slowly reports "vip_hides_host*$SPARE"
+lab_in fra-1 ip address del $SPARE/16 dev eth0
 lab_ctl fra-3 service rm other --force >/dev/null
 lab_in nas ip addr flush dev eth0 scope global
 ok 'the edges claim the addresses when the machine has gone' soon slowly ethernet_is_well
