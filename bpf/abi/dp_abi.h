@@ -57,6 +57,8 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 #define DP_VIP_REMOTE 0x200u
 /* With REMOTE: the address may mean another host here. This machine's own packets are not taken either. */
 #define DP_VIP_AMBIGUOUS 0x400u
+/* The network leads to no other edge for this address: it is a placeholder, or the public side of this edge's NAT. */
+#define DP_VIP_ONLY_HERE 0x800u
 /* The bytes of 192.0.0.8 and of 100:0:0:1::1 (edge/model/share.h). */
 #define DP_PLACEHOLDER4 [10] = 0xff, [11] = 0xff, [12] = 192, [15] = 8
 #define DP_PLACEHOLDER6 [0] = 1, [7] = 1, [15] = 1

@@ -171,7 +171,8 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	if (is_hairpin && dp_is_end(out))
 		out = dp_edge_unserved(skb, &w->pkt, &c, out, DP_BY_TC);
 	else if (!is_hairpin &&
-		 (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND : dp_owner_is_suspect(&c)))
+		 (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND
+				 : dp_owner_is_suspect(&c) && !(vip->flags & DP_VIP_ONLY_HERE)))
 		out = dp_own_has_flow() ? DP_IS_ORPHAN : DP_IS_PASS;
 	if (out == DP_IS_PASS || dp_is_end(out))
 		return out;

@@ -32,6 +32,7 @@ static size_t add_shares(const struct route_shares *shares, struct vip_of *vip, 
 			vip[count++] = (struct vip_of){
 				s->addr, DP_VIP_SHARED | DP_VIP_UNLISTED |
 						 (s->is_remote ? DP_VIP_REMOTE : 0) |
+						 (s->is_own_nat ? DP_VIP_ONLY_HERE : 0) |
 						 (s->is_ambiguous ? DP_VIP_AMBIGUOUS : 0)};
 	return count;
 }
@@ -379,6 +380,8 @@ int plan_diff_ports(struct plan_work *w)
 
 		if (!known.is_listed || known.is_unclaimed)
 			vip[i].flags |= DP_VIP_UNLISTED;
+		if (model_is_placeholder(&vip[i].vip))
+			vip[i].flags |= DP_VIP_ONLY_HERE;
 		if (known.use == ROUTE_VIP_FREE || (vip[i].flags & DP_VIP_SHARED))
 			rc = diff_vip(w, &vip[i], &at);
 		if (rc == -ENOSPC)

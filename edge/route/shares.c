@@ -83,11 +83,11 @@ int route_shares_find(const struct route_view *view, struct route_shares *ret_sh
 						!ip_equal(addr, &n->wg_addr)};
 			/* A provider need not return an edge's packets to its public address, so the edge serves them itself. */
 			if (is_translated(n, addr))
-				l.share[l.count++] =
-					(struct route_share){.addr = n->wg_addr,
-							     .host = n,
-							     .is_remote = true,
-							     .is_ambiguous = is_remote};
+				l.share[l.count++] = (struct route_share){.addr = n->wg_addr,
+									  .host = n,
+									  .is_remote = true,
+									  .is_ambiguous = is_remote,
+									  .is_own_nat = !is_remote};
 		}
 	}
 	merge_equal(&l);

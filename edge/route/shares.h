@@ -15,6 +15,7 @@ struct route_share {
 	bool is_remote; /* view.self does not share it */
 	/* It is remote, and may be the address of another machine in this node's network. */
 	bool is_ambiguous;
+	bool is_own_nat; /* the public side of the NAT before view.self */
 };
 struct route_shares {
 	struct route_share *share; /* by address, each once; `host` points into the view */

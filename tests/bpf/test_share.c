@@ -155,6 +155,14 @@ static void test_share_when_it_is_another_machines_then_only_own_packets_are_tak
 		       DP_R_FORWARDED);
 		expect(b, BF_UP_OUT, packet(own[v6], 40000, far[v6], 51820, IPPROTO_UDP),
 		       DP_R_PASS_NOT_OURS);
+		/* A suspicion leaves the packet to the network only if that leads to another edge. */
+		bf_set_node_state(b, BF_NODE_V4, DP_NODE_SUSPECT);
+		expect(b, BF_UP_OUT, packet(own[v6], 40000, far[v6], 53, IPPROTO_UDP),
+		       DP_R_PASS_NOT_OURS);
+		share(b, far, REMOTE | DP_VIP_ONLY_HERE);
+		expect(b, BF_UP_OUT, packet(own[v6], 40000, far[v6], 53, IPPROTO_UDP),
+		       DP_R_FORWARDED);
+		bf_set_node_state(b, BF_NODE_V4, DP_NODE_UP);
 		share(b, far, REMOTE | DP_VIP_AMBIGUOUS);
 		expect(b, BF_UP_OUT, packet(own[v6], 40000, far[v6], 53, IPPROTO_UDP),
 		       DP_R_PASS_NOT_OURS);
