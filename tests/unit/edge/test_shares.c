@@ -121,17 +121,17 @@ static void test_find_when_an_address_may_be_another_hosts_then_ambiguous(void *
 		edge(3, "10.0.0.2", "10.0.0.2"),     edge(4, "10.0.0.3", "198.51.100.4"),
 		edge(5, "10.0.0.4", "198.51.100.5"), edge(6, "10.0.0.4", "198.51.100.6"),
 		edge(7, "203.0.113.1", "10.0.0.7"),  edge(8, "203.0.113.2", "203.0.113.2")};
-	const struct route_share want[] = {{ip("10.0.0.1"), &n[1].node, false, false},
-					   {ip("10.0.0.2"), &n[2].node, true, false},
-					   {ip("10.0.0.3"), &n[3].node, true, true},
-					   {ip("10.0.0.4"), NULL, true, true},
-					   {ip("198.51.100.1"), &n[0].node, true, true},
-					   {ip("198.51.100.2"), &n[1].node, true, false},
-					   {ip("198.51.100.4"), &n[3].node, true, true},
-					   {ip("198.51.100.5"), &n[4].node, true, true},
-					   {ip("198.51.100.6"), &n[5].node, true, true},
-					   {ip("203.0.113.1"), &n[6].node, true, false},
-					   {ip("203.0.113.2"), &n[7].node, true, true}};
+	const struct route_share want[] = {{ip("10.0.0.1"), &n[1].node, false, false, false},
+					   {ip("10.0.0.2"), &n[2].node, true, false, false},
+					   {ip("10.0.0.3"), &n[3].node, true, true, false},
+					   {ip("10.0.0.4"), NULL, true, true, false},
+					   {ip("198.51.100.1"), &n[0].node, true, true, false},
+					   {ip("198.51.100.2"), &n[1].node, true, false, true},
+					   {ip("198.51.100.4"), &n[3].node, true, true, false},
+					   {ip("198.51.100.5"), &n[4].node, true, true, false},
+					   {ip("198.51.100.6"), &n[5].node, true, true, false},
+					   {ip("203.0.113.1"), &n[6].node, true, false, false},
+					   {ip("203.0.113.2"), &n[7].node, true, true, false}};
 	struct route_shares got;
 
 	(void)state;
@@ -146,6 +146,7 @@ static void test_find_when_an_address_may_be_another_hosts_then_ambiguous(void *
 		assert_ptr_equal(got.share[i].host, want[i].host);
 		assert_int_equal(got.share[i].is_remote, want[i].is_remote);
 		assert_int_equal(got.share[i].is_ambiguous, want[i].is_ambiguous);
+		assert_int_equal(got.share[i].is_own_nat, want[i].is_own_nat);
 	}
 	free(got.share);
 }
