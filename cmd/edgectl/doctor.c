@@ -18,6 +18,7 @@
 #include "cmd/edgectl/port_test.h"
 #include "cmd/machine.h"
 #include "edge/forwarder/wanted/facts.h"
+#include "edge/os/kernel_version.h"
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/os/file.h"
@@ -100,13 +101,12 @@ static void look_at_conf(struct doctor *d)
 static void look_at_kernel(struct doctor *d)
 {
 	const char *const check[] = {"edgefwd", "--check", "-c", d->path, NULL};
-	unsigned int major = 0, minor = 0;
 	struct utsname u;
 	struct err e;
 
-	if (!uname(&u) && sscanf(u.release, "%u.%u", &major, &minor) == 2 &&
-	    (major < 6 || (major == 6 && minor < 1)))
-		find(d, BAD, "Upgrade to Linux 6.1 or newer.", "kernel %s is too old", u.release);
+	if (!uname(&u) && kernel_is_too_old(&u))
+		find(d, BAD, "Upgrade to Linux " KERNEL_OLDEST " or newer.", "kernel %s is too old",
+		     u.release);
 	if (geteuid() != 0) {
 		find(d, WORTH_A_LOOK, "Run `sudo edgectl doctor`.",
 		     "the BPF programs and the firewall were not checked, because that requires "
