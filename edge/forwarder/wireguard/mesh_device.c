@@ -19,6 +19,17 @@
 #define ADDR_MARK 238
 #define HEARD_S 180 /* a tunnel in use shakes hands every two minutes */
 
+/* wireguard-go outlives a restart of edgefwd, so it gets its own unit under systemd. That unit stops after both daemons. */
+static bool start_in_own_unit(const char *name)
+{
+	const char *const run[] = {"systemd-run",  "--scope", "--property=Before=edgefwd.service",
+				   "wireguard-go", name,      NULL};
+	const char *main_pid = getenv("SYSTEMD_EXEC_PID");
+
+	return main_pid && strtol(main_pid, NULL, 10) == getpid() &&
+	       !run_quietly(RUN_S_MAX, run, NULL, 0);
+}
+
 int mesh_device_link(const char *name, struct err *e)
 {
 	const char *const kernel[] = {"ip", "link", "add", "dev", name, "type", "wireguard", NULL};
@@ -26,8 +37,8 @@ int mesh_device_link(const char *name, struct err *e)
 
 	/* Without kernel support, ip prints an error and wireguard-go a banner. They matter only if both programs fail. */
 	if (if_nametoindex(name) || !run_quietly(RUN_S_MAX, kernel, NULL, 0) ||
-	    !run_quietly(RUN_S_MAX, user, NULL, 0) || !run_program(kernel, NULL, NULL, 0, e) ||
-	    !run_program(user, NULL, NULL, 0, e))
+	    start_in_own_unit(name) || !run_quietly(RUN_S_MAX, user, NULL, 0) ||
+	    !run_program(kernel, NULL, NULL, 0, e) || !run_program(user, NULL, NULL, 0, e))
 		return 0;
 	return err_set(e, -EOPNOTSUPP,
 		       "cannot create a WireGuard interface: load the kernel module with "

@@ -105,6 +105,7 @@ upgrades() { package "$1" -i /root/next.deb && soon runs_next "$1"; }
 for name in new home; do ok "$name is upgraded" upgrades $name; done
 ok '... status names no problem' soon no_problems new home
 ok '... and the flows survive' flows_live
+ok '... and systemd found no stray process in a unit' is "$(on home journalctl -q -o cat | grep 'left-over process')" ''
 
 move home eth0 192.168.1.20
 for name in home new; do
