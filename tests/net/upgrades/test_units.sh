@@ -249,6 +249,38 @@ ok '  and waited for wg-quick, which makes the device' at_once
 ok '  b sees a alive' until_true 90 b_sees alive
 ok '  and the service answers' until_true 90 answers
 
+# The provider's API runs at the client. A namespace behind a bridge stands for a container of the mock engine.
+prepare_extras() {
+	ip netns add box
+	ip link add br0 up type bridge
+	ip link add box0 up master br0 type veth peer name eth0 netns box
+	ip addr add 10.88.0.1/24 dev br0
+	ip -n box -batch - <<<$'link set eth0 up\naddr add 10.88.0.2/24 dev eth0\nroute add default via 10.88.0.1'
+	touch /root/broken
+	systemd-run -u box ip netns exec box "$lab/udpecho" 7 box
+	systemd-run -u engine python3 "$PWD/tests/lab/mock_engine.py" /run/docker.sock 44 52
+	systemd-run -u provider ip netns exec c python3 "$PWD/tests/lab/provider.py" /root a=192.0.2.1
+	sed 's|^API=.*|API=http://192.0.2.2|' packaging/floating-hook.example | install -D /dev/stdin /usr/local/libexec/edge-hook
+	echo 'Authorization: Bearer secret' | install -m 640 -g edge-hook /dev/stdin /etc/edge-hook.header
+	sed -i -e '/^\[edge]/a segment = cloud\nfloating_hook = /usr/local/libexec/edge-hook' -e '/^\[worker]/a bridge = br0' \
+		-e '$a [containers]\nallow = box' /etc/edge/edge.conf
+	ip -n c route del default
+	systemctl restart edgefwd edged
+}
+labels_a_container() {
+	local MOCK=/run/docker.sock
+	mock_box box 10.88.0.2 "$(property box MainPID)" edge.service=box | mock_put
+}
+box_answers() { printf whoami | ip netns exec c "$lab/udpask" $VIP 7 1000 | grep '^box '; }
+# shellcheck source=tests/net/labels.sh
+. tests/net/labels.sh
+ok 'control: edgelabels does not run without [containers]' test "$(property edgelabels ActiveState)" = inactive
+ok 'labels and a floating address are configured' prepare_extras
+ok "  the example hook gets the address from inside edgefwd's sandbox" until_true 90 answers
+ok '  a service is added' edgectl service add box --vip $VIP --port udp/7
+ok '  a container is labelled' until_true 30 labels_a_container
+ok '  and edgelabels makes it a backend from inside its sandbox' until_true 90 box_answers
+
 # Other tests may share this kernel, so only the programs that use this node's maps count.
 own_programs() { bpftool -j prog show | jq --slurpfile maps /root/maps '.[] | select(any(.map_ids[]?; IN($maps[].id))).name'; }
 notes_maps() { find /sys/fs/bpf/edge -type f -exec bpftool -j map show pinned {} \; | jq 'select(.id)' >/root/maps && own_programs | grep dp_; }
@@ -262,7 +294,7 @@ is_off() {
 }
 purges() {
 	local of_ours
-	systemctl stop b && rm -r /var/lib/b && package -P edge || return 1
+	systemctl stop b && rm -r /var/lib/b /etc/edge-hook.header && package -P edge || return 1
 	of_ours=$(getent passwd edge; getent group edge; find /etc /run /var/lib -xdev -maxdepth 3 -name '*edge*' -newer /root/net.sh)
 	[ -z "$of_ours" ] || { echo "$of_ours"; return 1; }
 }
