@@ -59,8 +59,8 @@
 	  "return](../how-to/services.md#use-direct-server-return) (DSR).") \
 	X("mtu", is_carried, POLICY_WORDS("too-big", "carry"), "too-big", 0, DP_SVC_CARRY, \
 	  "report or fragment oversized packets", FLOWS, \
-	  "When a packet exceeds the mesh's MTU, `too-big` sends TCP and QUIC clients an ICMP error, and fragments the tunnel packet for " \
-	  "other UDP traffic. `carry` always fragments the tunnel packet.") \
+	  "When a packet is [too large](../design/icmp.md#sizes), `too-big` sends TCP and QUIC clients an ICMP error, and splits the tunnel packet for " \
+	  "other UDP traffic. `carry` always splits the tunnel packet.") \
 	X("reject", is_rejecting, POLICY_SWITCH("on"), "off", 0, 0, \
 	  "refuse, rather than drop, what cannot be served", FAILURES, \
 	  "Refuses clients instead of silently dropping their packets. `reject` applies to unused ports of the service's VIPs, and to the " \
