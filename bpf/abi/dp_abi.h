@@ -71,6 +71,8 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 /* dp_portdir (ARRAY, __u32, mmapable): page index, 0 = no service on these 256 ports. Writer edged.
  * dp_portpage (ARRAY, __u32, mmapable): dp_portpage[page * 256 + (port & 255)] = service index. Writer edged. */
 #define DP_PORTS_PER_PAGE 256u
+/* In a word of dp_portpage: the port is in a backend's outbound block, and the other bits are its dp_backend index. */
+#define DP_PORT_BLOCK (1u << 31)
 
 /* ---- dp_svc (ARRAY, mmapable): one service in one family, or one part of a split port range. Writer edged.
  * `table` is stored and read as one aligned 64-bit word: that store is the flip to a rebuilt table. */

@@ -109,6 +109,9 @@ static int backend_set(struct agent *agent, const struct ctl_args *a, const stru
 	struct agent_backend_edit edit = {.spec = a->spec,
 					  .weight = (uint16_t)a->weight,
 					  .is_portless = a->service_ports,
+					  .watch = a->watched[0] ? a->watched : NULL,
+					  .sets_outbound = a->outbound || a->no_outbound,
+					  .is_outbound = a->outbound,
 					  .is_forced = !strcmp(a->verb, "force")};
 	struct model_check check;
 

@@ -9,6 +9,7 @@
 #include "edge/health/containers.h"
 #include "edge/model/share.h"
 #include "edge/plan/plan.h"
+#include "edge/route/outbound.h"
 #include "edge/route/quic_id.h"
 
 /* ---- services */
@@ -278,6 +279,25 @@ static void put_checked(const struct ctl_look *l, size_t idx, struct ctl_out *o,
 	ctl_end(o, &map);
 }
 
+/* Only a backend's own node knows which addresses it has chosen. */
+static void put_outbound(const struct route_view *v, const struct route_backend *b,
+			 struct ctl_out *o, struct ctl_block *m)
+{
+	char vip[IP_TEXT_MAX];
+
+	ctl_key_bool(o, m, "is_outbound", b->backend.is_outbound);
+	if (!b->backend.is_outbound)
+		return;
+	put_part(o, m, "outbound_ports", b->backend.block);
+	for (uint8_t f = 4; f <= 6 && !node_id_cmp(&v->node[b->node_idx].id, &v->self); f += 2) {
+		struct route_exit x = route_exit_of(v, route_service_named(v, b->backend.service),
+						    &b->backend, f);
+
+		ctl_key_text(o, m, f == 4 ? "outbound_ipv4" : "outbound_ipv6",
+			     x.edge ? ip_text(&x.vip, vip) : "dropped");
+	}
+}
+
 void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 {
 	const struct route_view *v = l->v.view;
@@ -336,6 +356,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "tied_to", tied_to);
 	ctl_key_bool(o, &m, "is_from_file", b->backend.is_from_file);
 	ctl_key_text(o, &m, "container", b->backend.container.name);
+	put_outbound(v, b, o, &m);
 	put_checked(l, idx, o, &m);
 	ctl_put_flows(l, idx, o, &m);
 	ctl_key_bool(o, &m, "is_local", ctl_is_self(l, &n->id));

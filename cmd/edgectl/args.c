@@ -46,6 +46,16 @@ static int read_duration(const struct ectl_option *o, uint64_t max, const char *
 	return 0;
 }
 
+static int check_switch(const char *label, const char *text, struct err *e)
+{
+	if (!strcmp(text, "yes"))
+		return 0;
+	return err_set(
+		e, -EINVAL,
+		"%s: got '%.40s', but this option takes no value; leave it out to turn it off",
+		label, text);
+}
+
 static int set_param(struct reader *r, const struct ectl_option *o, const char *label,
 		     const char *text)
 {
@@ -55,6 +65,9 @@ static int set_param(struct reader *r, const struct ectl_option *o, const char *
 
 	if (o->is_path && (a->has & CTL_ARG_BIT(o->arg)))
 		return ctl_args_append(a, o->arg, text, label, r->e);
+	if (o->kind == ECTL_SWITCH)
+		return check_switch(label, text, r->e) ? -EINVAL
+						       : ctl_args_set(a, o->arg, "1", label, r->e);
 	if (!o->unit)
 		return ctl_args_set(a, o->arg, text, label, r->e);
 	if (read_duration(o, ctl_arg_max(o->arg), label, text, &n, r->e))
@@ -84,11 +97,8 @@ static int set_value(struct reader *r, const struct ectl_option *o, const char *
 	case ECTL_SWITCH:
 		/* Nagios would take the exit code of the error below for a critical problem. */
 		r->line->is_nagios |= field == &r->line->is_nagios;
-		if (strcmp(text, "yes") != 0)
-			return err_set(r->e, -EINVAL,
-				       "%s: got '%.40s', but this option takes no value; leave it "
-				       "out to turn it off",
-				       label, text);
+		if (check_switch(label, text, r->e))
+			return -EINVAL;
 		*(bool *)field = true;
 		break;
 	case ECTL_TEXT:

@@ -128,7 +128,6 @@ static int run_list(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 
 struct add_options {
 	const char *pid, *pidfile, *unit, *cgroup;
-	bool is_any_container;
 };
 
 /* Splits [NODE/]SERVICE/ADDR:PORT into the parameters of backend.add. run_add() checks the node. */
@@ -153,21 +152,25 @@ static int split_spec(struct ctl_args *a, struct err *e)
 	return ctl_args_set(a, CTL_A_addr, addr, "ADDR:PORT", e);
 }
 
-static int check_add(struct ectl_line *l, struct err *e)
+static int set_watch(struct ectl_line *l, struct err *e)
 {
 	const struct add_options *o = l->options;
 	struct ctl_args *a = &l->args;
+
+	if (ctl_args_watch(a, "pid", o->pid, "a process id", e) ||
+	    ctl_args_watch(a, "pidfile", o->pidfile, "an absolute path", e) ||
+	    ctl_args_watch(a, "unit", o->unit, "the name of a systemd unit", e))
+		return -EINVAL;
+	return ctl_args_watch(a, "cgroup", o->cgroup, "an absolute path", e);
+}
+
+static int check_add(struct ectl_line *l, struct err *e)
+{
+	struct ctl_args *a = &l->args;
 	struct model_backend b;
 
-	if (split_spec(a, e) || ctl_args_watch(a, "pid", o->pid, "a process id", e) ||
-	    ctl_args_watch(a, "pidfile", o->pidfile, "an absolute path", e) ||
-	    ctl_args_watch(a, "unit", o->unit, "the name of a systemd unit", e) ||
-	    ctl_args_watch(a, "cgroup", o->cgroup, "an absolute path", e))
+	if (split_spec(a, e) || set_watch(l, e))
 		return -EINVAL;
-	if (o->is_any_container) {
-		a->any_container = 1;
-		a->has |= CTL_BIT(any_container);
-	}
 	return ctl_args_backend(a, &b, e);
 }
 
@@ -193,20 +196,11 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 	return CTL_REFUSED;
 }
 
-struct set_options {
-	bool is_portless;
-};
-
 static int check_set(struct ectl_line *l, struct err *e)
 {
-	const struct set_options *o = l->options;
 	struct model_check check;
 
-	if (o->is_portless) {
-		l->args.service_ports = 1;
-		l->args.has |= CTL_BIT(service_ports);
-	}
-	return ctl_args_backend_set(&l->args, &check, e);
+	return set_watch(l, e) ? -EINVAL : ctl_args_backend_set(&l->args, &check, e);
 }
 
 void ectl_fill_author(struct ctl_args *a)
@@ -291,6 +285,13 @@ static void show_one(const msgpack_object *r)
 	if (ectl_count(b, "port_map"))
 		ectl_line("mapping   %s%s", ectl_join(b, "port_map", text),
 			  ectl_bool(b, "is_portless") ? " (follows the service's ports)" : "");
+	if (ectl_bool(b, "is_outbound"))
+		ectl_line("outbound  ports %s",
+			  ectl_text(b, "outbound_ports", text)[0] ? text : "none");
+	if (ectl_text(b, "outbound_ipv4", text)[0]) {
+		ectl_line("          IPv4: %s", text);
+		ectl_line("          IPv6: %s", ectl_text(b, "outbound_ipv6", text));
+	}
 	ectl_line("quic id   %s", quic_id(b, text));
 }
 
@@ -337,7 +338,10 @@ const struct ectl_command ectl_backend_commands[] = {
 		    {"any-container", NULL,
 		     "use whichever container has the address (default: only the first one that "
 		     "is seen there)",
-		     OWN(is_any_container)}},
+		     ECTL_FLAG(any_container)},
+		    {"outbound", NULL,
+		     "send the unit's or container's own connections from the VIP",
+		     ECTL_FLAG(outbound)}},
 	 .options_bytes = sizeof(struct add_options),
 	 .check = check_add,
 	 .run = run_add,
@@ -382,9 +386,15 @@ const struct ectl_command ectl_backend_commands[] = {
 		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
 		    {"service-ports", NULL,
 		     "follow the service's ports, like a backend that was added without a port",
-		     ECTL_OWN(struct set_options, is_portless)},
+		     ECTL_FLAG(service_ports)},
+		    {"unit", "NAME", "systemd unit, as for backend add", OWN(unit)},
+		    {"cgroup", "PATH", "control group, as for backend add", OWN(cgroup)},
+		    {"outbound", NULL, "send its own connections from the VIP",
+		     ECTL_FLAG(outbound)},
+		    {"no-outbound", NULL, "send them from this machine's address again",
+		     ECTL_FLAG(no_outbound)},
 		    ECTL_FORCE},
-	 .options_bytes = sizeof(struct set_options),
+	 .options_bytes = sizeof(struct add_options),
 	 .check = check_set,
 	 .run = ectl_move_ports,
 	 .show = ectl_show_text},

@@ -59,6 +59,7 @@ struct ectl_option {
 			 struct ectl_texts: ECTL_TEXTS, uint64_t: ECTL_NUMBER)
 /* clang-format on */
 #define ECTL_PARAM(name) .place = ECTL_IN_PARAMS, .arg = CTL_A_##name
+#define ECTL_FLAG(name) ECTL_PARAM(name), .kind = ECTL_SWITCH /* sets the parameter to 1 */
 #define ECTL_OWN(type, field) .place = ECTL_IN_OWN, ECTL_FIELD(type, field)
 #define ECTL_COMMON(field) .place = ECTL_IN_LINE, ECTL_FIELD(struct ectl_line, field)
 

@@ -17,7 +17,7 @@
 #define SPREAD_S 15 /* until all edges have applied the change */
 
 struct publish_options {
-	const char *address;
+	const char *address, *unit;
 	bool allows_closed;
 };
 
@@ -52,6 +52,8 @@ static int check_publish(struct ectl_line *l, struct err *e)
 				       "tcp/80:8080 or udp/5000-5999",
 				       a.ports.text[i]);
 	if ((a.has & CTL_BIT(check)) && model_check_parse(a.check, &check, e))
+		return -EINVAL;
+	if (ctl_args_watch(&l->args, "unit", o->unit, "the name of a systemd unit", e))
 		return -EINVAL;
 	if (!a.vips.count)
 		(void)ctl_args_set(&a, CTL_A_vips, "shared", "--vip", e); /* the list has room */
@@ -223,9 +225,10 @@ static int put_service(const struct publication *p, struct err *e)
 static int put_backend(const struct publication *p, size_t f, struct err *e)
 {
 	struct ctl_args a = p->args;
+	uint64_t settings = a.has & (CTL_BIT(check) | CTL_BIT(watched) | CTL_BIT(outbound));
 	int rc;
 
-	a.has = (a.has & CTL_BIT(check)) | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
+	a.has = settings | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
 		(p->is_main[f] ? CTL_BIT(follow_host) : 0);
 	a.follow_host = 1;
 	memcpy(a.service, a.name, sizeof(a.service));
@@ -234,7 +237,7 @@ static int put_backend(const struct publication *p, size_t f, struct err *e)
 	rc = change(p, "backend.add", &a, e);
 	if (rc != CTL_REFUSED || e->code != -EEXIST)
 		return rc;
-	return a.has & CTL_BIT(check) ? change(p, "backend.set", &a, e) : 0;
+	return settings ? change(p, "backend.set", &a, e) : 0;
 }
 
 /* ---- the result */
@@ -402,6 +405,11 @@ const struct ectl_command ectl_publish_commands[] = {
 		     "after it changes)",
 		     ECTL_OWN(struct publish_options, address)},
 		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
+		    {"unit", "NAME", "systemd unit of the application",
+		     ECTL_OWN(struct publish_options, unit)},
+		    {"outbound", NULL,
+		     "send the unit's or container's own connections from the VIP",
+		     ECTL_FLAG(outbound)},
 		    {"allow-closed", NULL, "publish even if no program listens yet",
 		     ECTL_OWN(struct publish_options, allows_closed)},
 		    {"force", NULL,

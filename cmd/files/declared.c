@@ -332,16 +332,25 @@ static void set_watch(struct read *r, const struct files_item *it, const char *p
 		snprintf(r->now.backend.watch, sizeof(r->now.backend.watch), "%.127s", text);
 }
 
+static bool is_yes(struct read *r, const struct files_item *it)
+{
+	if (strcmp(it->value, "yes") != 0 && strcmp(it->value, "no") != 0)
+		wrong(r, it->key, it->value, "yes or no");
+	return !strcmp(it->value, "yes");
+}
+
 static void backend_key(struct read *r, const struct files_item *it)
 {
-	static const char *const keys[] = {"ports", "weight", "check",	 "quic_id", "any_container",
-					   "watch", "pid",    "pidfile", "unit",    "cgroup"};
+	static const char *const keys[] = {"ports",	    "weight",	"check", "quic_id",
+					   "any_container", "outbound", "watch", "pid",
+					   "pidfile",	    "unit",	"cgroup"};
 	enum {
 		PORTS,
 		WEIGHT,
 		CHECK,
 		QUIC_ID,
 		ANY_CONTAINER,
+		OUTBOUND,
 		WATCH,
 		COUNT = sizeof(keys) / sizeof(keys[0])
 	};
@@ -355,7 +364,8 @@ static void backend_key(struct read *r, const struct files_item *it)
 		i++;
 	if (i == COUNT) {
 		wrong(r, "key", it->key,
-		      "ports, weight, check, quic_id, any_container, watch, pid, pidfile, unit or "
+		      "ports, weight, check, quic_id, any_container, outbound, watch, pid, "
+		      "pidfile, unit or "
 		      "cgroup");
 		return;
 	}
@@ -385,9 +395,10 @@ static void backend_key(struct read *r, const struct files_item *it)
 			wrong(r, it->key, it->value, "eight hex digits (0-9, a-f), not all zero");
 		break;
 	case ANY_CONTAINER:
-		b->is_any_container = !strcmp(it->value, "yes");
-		if (!b->is_any_container && strcmp(it->value, "no") != 0)
-			wrong(r, it->key, it->value, "yes or no");
+		b->is_any_container = is_yes(r, it);
+		break;
+	case OUTBOUND:
+		b->is_outbound = is_yes(r, it);
 		break;
 	default:
 		set_watch(r, it, i == WATCH ? "" : it->key);

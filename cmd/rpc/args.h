@@ -53,6 +53,8 @@
 	X(prune, NUMBER, 1)                                                                        \
 	X(follow_host, NUMBER, 1)                                                                  \
 	X(any_container, NUMBER, 1)                                                                \
+	X(outbound, NUMBER, 1)                                                                     \
+	X(no_outbound, NUMBER, 1)                                                                  \
 	X(items, VALUE, 0)
 
 /* clang-format off */
@@ -83,7 +85,7 @@ struct ctl_args {
 	char author[MODEL_NAME_MAX], reason[64];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
 	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
-		service_ports;
+		service_ports, outbound, no_outbound;
 	struct ctl_value items;
 	struct ctl_texts policy, vips, ports, add_ports, rm_ports, edges, reasons, kill;
 };

@@ -191,6 +191,7 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 		snprintf(b.watch, sizeof(b.watch), "%s", a->watched);
 	}
 	b.follows_host = a->has & CTL_BIT(follow_host);
+	b.is_outbound = a->has & CTL_BIT(outbound);
 	b.is_any_container = a->has & CTL_BIT(any_container);
 	*ret_backend = b;
 	return 0;
@@ -198,8 +199,15 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 
 int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e)
 {
-	if (!(a->has & (CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(service_ports))))
-		return err_set(e, -EINVAL, "--check, --service-ports or --weight is required");
+	if (!(a->has & (CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(service_ports) |
+			CTL_BIT(watched) | CTL_BIT(outbound) | CTL_BIT(no_outbound))))
+		return err_set(
+			e, -EINVAL,
+			"an option such as --check, --service-ports or --weight is required");
+	if (a->outbound && a->no_outbound)
+		return err_set(e, -EINVAL, "only one of --outbound and --no-outbound can be given");
+	if ((a->has & CTL_BIT(watched)) && watch_check(a->watched, e))
+		return -EINVAL;
 	return a->has & CTL_BIT(check) ? model_check_parse(a->check, ret_check, e) : 0;
 }
 

@@ -73,6 +73,10 @@ static void of_backend(const struct model_declared *d, struct ctl_args *a)
 		memcpy(a->watched, b->watch, sizeof(b->watch));
 		a->has |= CTL_BIT(watched);
 	}
+	if (b->is_outbound) {
+		a->outbound = 1;
+		a->has |= CTL_BIT(outbound);
+	}
 	if (b->is_any_container) {
 		a->any_container = 1;
 		a->has |= CTL_BIT(any_container);

@@ -187,6 +187,7 @@ static void on_health_timer(uv_timer_t *t)
 	agent_backend_orders(a);
 	agent_backends_follow_host(a);
 	agent_weight_orders(a);
+	agent_blocks_tick(a);
 	agent_containers_tick(a);
 	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);

@@ -163,6 +163,8 @@ struct agent_backend_edit { /* what is zero stays; only the weight can be set fr
 	uint16_t weight;
 	const struct model_check *check;
 	bool is_portless, is_forced;
+	const char *watch;
+	bool sets_outbound, is_outbound;
 };
 void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
 			void *arg);

@@ -73,7 +73,7 @@ static void on_claim(struct agent *a, const struct applied *done)
 
 	on_segment(a, done);
 	if (a->world && !ip_parse(done->key, &vip) &&
-	    route_vip_of(&a->world->view, &vip).is_unclaimed)
+	    (a->world->has_outbound || route_vip_of(&a->world->view, &vip).is_unclaimed))
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 }
 

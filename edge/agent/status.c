@@ -67,10 +67,13 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	const struct own_backend *o;
 
 	TAILQ_FOREACH(o, &a->backends->own, link)
-	if (!o->has_way)
-		problem_add(l, PROBLEM_BACKEND_UNREACHABLE,
-			    PROBLEM_OF(.service = o->model.service, .item = o->key),
-			    "packets cannot reach backend %s: %s", o->key, o->way_text);
+	{
+		agent_block_problems(o, l);
+		if (!o->has_way)
+			problem_add(l, PROBLEM_BACKEND_UNREACHABLE,
+				    PROBLEM_OF(.service = o->model.service, .item = o->key),
+				    "packets cannot reach backend %s: %s", o->key, o->way_text);
+	}
 }
 
 static void add_shadowed(struct agent *a, struct problem_list *l)

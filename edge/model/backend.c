@@ -34,6 +34,13 @@ int model_backend_key_parse(const char *key, struct model_backend *ret_backend)
 	return 0;
 }
 
+struct ip_port_range model_block(uint32_t number)
+{
+	uint16_t lo = (uint16_t)(number * MODEL_BLOCK_PORTS);
+
+	return (struct ip_port_range){lo, lo ? (uint16_t)(lo + MODEL_BLOCK_PORTS - 1) : 0};
+}
+
 int model_backend_rules(const struct model_backend *b)
 {
 	if (model_name_check(b->service) || !ip_is_unicast(&b->addr) || b->port == 0 ||
@@ -108,7 +115,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + b->follows_host + (b->container.engine != 0) +
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
-				 2u * (b->container_id != 0));
+				 b->is_outbound + 2u * (b->container_id != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -134,6 +141,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_bool(&p, "fh", true);
 	if (b->is_any_container)
 		model_pack_key_bool(&p, "ca", true);
+	if (b->is_outbound)
+		model_pack_key_uint(&p, "ob", b->block.lo / MODEL_BLOCK_PORTS);
 	if (b->container_id) {
 		model_pack_key_uint(&p, "ci", b->container_id);
 		model_pack_key_uint(&p, "cs", b->container_start_ticks);
@@ -149,6 +158,7 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *ret_backend)
 {
 	struct model_backend b = {.weight = WEIGHT_DEFAULT};
+	uint8_t block = 0;
 	const struct model_field fields[] = {
 		MODEL_TEXT("s", b.service, MODEL_REQUIRED),
 		MODEL_ADDR("a", b.addr, MODEL_REQUIRED),
@@ -165,6 +175,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_BOOL("f", b.is_from_file),
 		MODEL_BOOL("fh", b.follows_host),
 		MODEL_BOOL("ca", b.is_any_container),
+		MODEL_UINT("ob", block, MODEL_BLOCKS - 1, .seen = &b.is_outbound),
 		MODEL_UINT("ci", b.container_id, UINT64_MAX),
 		MODEL_UINT("cs", b.container_start_ticks, UINT64_MAX),
 		MODEL_OTHER("ct", b.container, read_container),
@@ -175,6 +186,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 	model_check_default(MODEL_CHECK_NONE, &b.check);
 	if (model_decode(buf, len, fields) || model_backend_rules(&b))
 		return -EBADMSG;
+	b.block = model_block(block);
 	*ret_backend = b;
 	return 0;
 }

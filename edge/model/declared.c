@@ -103,6 +103,10 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 			if (b->is_portless && b->port)
 				return set(l, "service_ports", "yes");
 			break;
+		case 7:
+			if (b->is_outbound)
+				return set(l, "outbound", "yes");
+			break;
 		default:
 			return false;
 		}

@@ -11,6 +11,7 @@
 #define NODE_EDGE 1u
 #define NODE_WORKER 2u
 #define NODE_FORWARDER 4u
+#define NODE_KNOWS_BLOCKS 16u
 #define NODE_KNOWS_EDGES 32u
 #define NODE_SEGMENT 64u
 #define NODE_KNOWS_SHARES 128u
@@ -87,6 +88,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 			    (n->is_edge ? NODE_EDGE : 0) | (n->is_worker ? NODE_WORKER : 0) |
 				    (n->has_forwarder ? NODE_FORWARDER : 0) |
 				    (n->has_segment ? NODE_SEGMENT : 0) |
+				    (n->knows_blocks ? NODE_KNOWS_BLOCKS : 0) |
 				    (n->knows_edges ? NODE_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? NODE_KNOWS_SHARES : 0));
 	model_pack_key_free_text(&p, "v", n->version, sizeof(n->version));
@@ -147,6 +149,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 	n.is_worker = flags & NODE_WORKER;
 	n.has_forwarder = flags & NODE_FORWARDER;
 	n.has_segment = flags & NODE_SEGMENT;
+	n.knows_blocks = flags & NODE_KNOWS_BLOCKS;
 	n.knows_edges = flags & NODE_KNOWS_EDGES;
 	n.knows_shares = flags & NODE_KNOWS_SHARES;
 	if (model_node_rules(&n))

@@ -85,6 +85,7 @@ struct model_node {
 	struct model_share share;
 	bool knows_shares; /* its version can deliver packets that came to a shared address */
 	bool knows_edges;  /* its version obeys model_service.edge and weight orders */
+	bool knows_blocks; /* it forwards replies to model_backend.block; never set by a summary */
 };
 
 struct model_port {
@@ -214,6 +215,10 @@ struct model_container {
 	bool is_stopping; /* it has received its stop signal */
 };
 
+#define MODEL_BLOCK_PORTS 1024u
+#define MODEL_BLOCKS (65536 / MODEL_BLOCK_PORTS)
+struct ip_port_range model_block(uint32_t number); /* block 0 is none, and has the zero range */
+
 struct model_backend {
 	char service[MODEL_NAME_MAX];
 	struct ip_addr addr;
@@ -234,6 +239,8 @@ struct model_backend {
 	struct model_container container;
 	bool follows_host;     /* if its machine loses the address, it moves to the new one */
 	bool is_any_container; /* whichever container has the address serves */
+	bool is_outbound;      /* its own connections leave from the VIP: edge/route/outbound.h */
+	struct ip_port_range block; /* their source ports; zero = none yet */
 	uint64_t
 		container_id; /* the only container that may serve (edge/health/containers.h), 0 = none was seen */
 	uint64_t container_start_ticks; /* of that container when the backend was tied to it */

@@ -99,6 +99,9 @@
 	X(SERVICE_FILE, "service_file_error", WARNING, NONE, "", \
 	  "A file in `services.d` cannot be applied.", \
 	  "Correct the file, then run `systemctl reload edged`.") \
+	X(OUTBOUND_UNAVAILABLE, "outbound_unavailable", WARNING, NONE, "", \
+	  "A backend's [outbound traffic](../how-to/outbound.md), or the replies to it, are dropped.", \
+	  "Start or upgrade the edge, or give the service a VIP with free ports.") \
 	X(CONTAINER_LABEL, "container_refused", WARNING, NONE, "", \
 	  "A labelled container is not a backend, for the reason that the text gives.", \
 	  "Correct the container or its labels. `man edgelabels` describes them.") \

@@ -198,17 +198,24 @@ static size_t entry_of_port(struct parts *p, uint32_t port)
 	return p->whole;
 }
 
-static int put_port(struct plan_work *w, struct pages *p, uint16_t port, size_t entry)
+static int put_port(struct plan_work *w, struct pages *p, uint16_t port, uint32_t word, bool is_up)
 {
 	uint8_t high = (uint8_t)(port >> 8);
 	int rc = p->has_page && high != p->key.high ? put_page(w, p) : 0;
 
 	p->has_page = true;
 	p->key.high = high;
-	p->word[port & 255] = w->svc_idx[entry];
-	p->is_page_used |= w->svc_idx[entry] != 0;
-	p->is_page_up |= w->is_svc_up[entry];
+	p->word[port & 255] = word;
+	p->is_page_used |= word != 0;
+	p->is_page_up |= is_up;
 	return rc;
+}
+
+static uint32_t block_word(const struct plan_work *w, const struct route_backend *owner)
+{
+	uint32_t idx = w->backend_idx[owner - w->view->backend];
+
+	return idx ? DP_PORT_BLOCK | idx : 0;
 }
 
 /* Claims [*at, ..) of this VIP and protocol, page by page; *at moves behind them. */
@@ -229,7 +236,14 @@ static int diff_pages(struct plan_work *w, const uint8_t addr[16], enum plan_dir
 			break;
 		parts = parts_of(w, claim);
 		for (uint32_t port = claim->ports.lo; port <= claim->ports.hi; port++) {
-			rc = put_port(w, p, (uint16_t)port, entry_of_port(&parts, port));
+			size_t entry = entry_of_port(&parts, port);
+
+			if (claim->owner)
+				rc = put_port(w, p, (uint16_t)port, block_word(w, claim->owner),
+					      false);
+			else
+				rc = put_port(w, p, (uint16_t)port, w->svc_idx[entry],
+					      w->is_svc_up[entry]);
 			if (rc)
 				return rc;
 		}

@@ -8,9 +8,18 @@
 #include "edge/model/share.h"
 #include "edge/route/shares.h"
 
-/* Services in order of precedence: (created, name). */
-static int precedence(const struct model_service *a, const struct model_service *b)
+/* Services by (created, name), and then blocks. */
+static int precedence(const struct route_view *view, const struct route_claim *x,
+		      const struct route_claim *y)
 {
+	const struct model_service *a = &view->service[x->service_idx];
+	const struct model_service *b = &view->service[y->service_idx];
+
+	if (x->owner && y->owner)
+		return route_owner_cmp(view, x->owner, &view->node[y->owner->node_idx].id,
+				       y->owner->backend.token);
+	if (x->owner || y->owner)
+		return x->owner ? 1 : -1;
 	if (a->created != b->created)
 		return a->created < b->created ? -1 : 1;
 	return strcmp(a->name, b->name);
@@ -33,47 +42,71 @@ static int claim_cmp(const void *pa, const void *pb, void *arg)
 		return rc;
 	if (a->ports.lo != b->ports.lo)
 		return a->ports.lo < b->ports.lo ? -1 : 1;
-	rc = precedence(&view->service[a->service_idx], &view->service[b->service_idx]);
+	rc = precedence(view, a, b);
 	if (rc)
 		return rc;
 	return (int)a->ports.hi - (int)b->ports.hi;
 }
 
-/* Appends the service's ports on one address to the n claims, or only counts if claim is NULL. Returns the new count. */
-static size_t add_ports(const struct route_view *view, size_t s, const struct ip_addr *addr,
-			struct route_claim *claim, size_t n)
-{
-	const struct model_service *svc = &view->service[s];
+struct gathering {
+	const struct route_view *view;
+	const struct route_shares *shares;
+	struct route_claim *claim; /* NULL: only count */
+	size_t count;
+};
 
-	for (size_t p = 0; claim && p < svc->port_count; p++)
-		claim[n + p] =
-			(struct route_claim){*addr, svc->port[p].l4_proto, svc->port[p].ports, s};
-	return n + svc->port_count;
+/* Appends the owner's block on one address, or without an owner the service's ports. */
+static void add_ports(struct gathering *g, const struct model_service *svc,
+		      const struct route_backend *owner, const struct ip_addr *addr)
+{
+	size_t count = owner ? 2 : svc->port_count;
+
+	for (size_t i = 0; g->claim && i < count; i++) {
+		struct model_port p = svc->port[i];
+
+		if (owner)
+			p = (struct model_port){i ? IPPROTO_UDP : IPPROTO_TCP, owner->backend.block,
+						0};
+		g->claim[g->count + i] = (struct route_claim){
+			*addr, p.l4_proto, p.ports, (size_t)(svc - g->view->service), owner};
+	}
+	g->count += count;
+}
+
+static void add_addresses(struct gathering *g, const struct model_service *svc,
+			  const struct route_backend *owner)
+{
+	for (const struct ip_addr *vip = svc->vip; vip < svc->vip + svc->vip_count; vip++) {
+		bool is_shared = model_is_placeholder(vip);
+
+		if (is_shared ? !svc->edge_count && !owner : !route_share_find(g->shares, vip))
+			add_ports(g, svc, owner, vip);
+		for (size_t i = 0; is_shared && i < g->shares->count; i++) {
+			const struct route_share *at = &g->shares->share[i];
+
+			if (ip_is_v4(&at->addr) == ip_is_v4(vip) &&
+			    (!at->host || model_service_uses_edge(svc, at->host->name)))
+				add_ports(g, svc, owner, &at->addr);
+		}
+	}
 }
 
 static size_t gather(const struct route_view *view, const struct route_shares *shares,
 		     struct route_claim *claim)
 {
-	size_t n = 0;
+	struct gathering g = {view, shares, claim, 0};
 
-	for (size_t s = 0; s < view->service_count; s++) {
-		const struct model_service *svc = &view->service[s];
+	for (size_t i = 0; i < view->service_count; i++)
+		add_addresses(&g, &view->service[i], NULL);
+	for (size_t i = 0; i < view->backend_count; i++) {
+		const struct route_backend *b = &view->backend[i];
+		const struct model_service *svc =
+			b->backend.block.lo ? route_service_named(view, b->backend.service) : NULL;
 
-		for (const struct ip_addr *vip = svc->vip; vip < svc->vip + svc->vip_count; vip++) {
-			bool is_shared = model_is_placeholder(vip);
-
-			if (is_shared ? !svc->edge_count : !route_share_find(shares, vip))
-				n = add_ports(view, s, vip, claim, n);
-			for (size_t i = 0; is_shared && i < shares->count; i++) {
-				const struct route_share *at = &shares->share[i];
-
-				if (ip_is_v4(&at->addr) == ip_is_v4(vip) &&
-				    (!at->host || model_service_uses_edge(svc, at->host->name)))
-					n = add_ports(view, s, &at->addr, claim, n);
-			}
-		}
+		if (svc)
+			add_addresses(&g, svc, b);
 	}
-	return n;
+	return g.count;
 }
 
 /* The claims that cover the port at hand, best on top. */
@@ -85,7 +118,7 @@ struct active {
 
 static bool better(const struct active *a, const struct route_claim *x, const struct route_claim *y)
 {
-	return precedence(&a->view->service[x->service_idx], &a->view->service[y->service_idx]) < 0;
+	return precedence(a->view, x, y) < 0;
 }
 
 static void push(struct active *a, const struct route_claim *c)
@@ -114,6 +147,8 @@ static void pop(struct active *a)
 
 static void shadow(struct route_claims *c, const struct route_claim *loser)
 {
+	if (loser->owner)
+		return;
 	c->shadowed[loser->service_idx] |=
 		ip_is_v4(&loser->vip) ? ROUTE_SHADOWED_V4 : ROUTE_SHADOWED_V6;
 }
@@ -124,12 +159,12 @@ static void add_range(struct route_claims *c, const struct route_claim *winner, 
 	struct route_claim *last = c->claim_count ? &c->claim[c->claim_count - 1] : NULL;
 
 	if (last && last->service_idx == winner->service_idx && same_vip_cmp(last, winner) == 0 &&
-	    last->ports.hi + 1 == lo) {
+	    last->owner == winner->owner && last->ports.hi + 1 == lo) {
 		last->ports.hi = hi;
 		return;
 	}
-	c->claim[c->claim_count++] =
-		(struct route_claim){winner->vip, winner->l4_proto, {lo, hi}, winner->service_idx};
+	c->claim[c->claim_count++] = (struct route_claim){
+		winner->vip, winner->l4_proto, {lo, hi}, winner->service_idx, winner->owner};
 }
 
 /* One (VIP, protocol): sweep over the ports; each step begins or ends a claim, so there are at most 2 n steps. */

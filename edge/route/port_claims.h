@@ -3,6 +3,7 @@
  *
  * Services may claim the same ports after a partition: the one with the lower (created, name) has them everywhere.
  * A placeholder also claims the shared addresses of the service's edges. A service that names a shared address has no claim there.
+ * A backend's outbound block gets the ports that no service has. Of two equal blocks, the lower (node id, token) wins.
  * Cost      O(claims log claims), whatever the width of the ranges
  * Memory    route_claims_compute allocates, route_claims_done frees; zero-initialised is empty
  */
@@ -15,7 +16,8 @@ struct route_claim { /* ports that one service has */
 	struct ip_addr vip;
 	uint8_t l4_proto;
 	struct ip_port_range ports;
-	size_t service_idx; /* into view.service */
+	size_t service_idx;		   /* into view.service */
+	const struct route_backend *owner; /* of an outbound block; NULL = the service itself */
 };
 struct route_claims {
 	struct route_claim *claim; /* disjoint, sorted by (VIP, protocol, port) */

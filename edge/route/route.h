@@ -107,6 +107,7 @@ struct route_vip {
 	size_t node_idx; /* into view.node, for uses that are known from records */
 	bool is_listed;	 /* in the vip_prefix of some edge */
 	bool is_unclaimed; /* only segments list it, and none has claimed it: another host may have it */
+	struct node_id holder; /* in a segment; zero unless this node has outbound backends */
 };
 int route_vip_cmp(const void *a, const void *b);    /* for qsort() and bsearch() */
 bool route_vip_is_local(const struct route_vip *v); /* only this node knows the use */
@@ -130,6 +131,11 @@ struct route_view {
 };
 /* For qsort_r() of size_t indexes into the backends of the view `arg`: by service, node, address and port. */
 int route_backend_cmp(const void *pa, const void *pb, void *arg);
+/* Orders a backend of the view against the one with this node and token. */
+int route_owner_cmp(const struct route_view *view, const struct route_backend *b,
+		    const struct node_id *node, uint32_t token);
+/* NULL if there is none. O(services). */
+const struct model_service *route_service_named(const struct route_view *view, const char *name);
 /* A VIP that the view does not name is free and listed. */
 struct route_vip route_vip_of(const struct route_view *view, const struct ip_addr *addr);
 

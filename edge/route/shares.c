@@ -122,7 +122,9 @@ static void add(struct list *to, struct route_claim claim)
 static void add_parts(struct list *to, const struct route_view *view, const struct route_share *s,
 		      struct route_claim claim)
 {
-	const struct model_service *service = &view->service[claim.service_idx];
+	static const struct model_service plain; /* host_ports=take does not apply to a block */
+	const struct model_service *service =
+		claim.owner ? &plain : &view->service[claim.service_idx];
 	struct model_port rest = {claim.l4_proto, claim.ports, 0};
 	uint16_t kept;
 

@@ -26,3 +26,19 @@ const struct route_backend *route_walk_next(struct route_walk *w)
 			return &w->view->backend[w->entry->choice[w->choice++].backend_idx];
 	return NULL;
 }
+
+int route_owner_cmp(const struct route_view *view, const struct route_backend *b,
+		    const struct node_id *node, uint32_t token)
+{
+	int rc = node_id_cmp(&view->node[b->node_idx].id, node);
+
+	return rc ? rc : (int)b->backend.token - (int)token;
+}
+
+const struct model_service *route_service_named(const struct route_view *view, const char *name)
+{
+	for (size_t i = 0; i < view->service_count; i++)
+		if (!strcmp(view->service[i].name, name))
+			return &view->service[i];
+	return NULL;
+}

@@ -89,8 +89,10 @@ void agent_own_change(struct own_backend *o, const struct model_backend *b)
 	uint64_t container_id = is_untied ? 0 : o->model.container_id;
 	uint64_t start_ticks = o->model.container_start_ticks;
 	uint32_t token = o->model.token, weight_order = o->model.weight_order;
+	struct ip_port_range block = b->is_outbound ? o->model.block : model_block(0);
 
 	o->model = *b;
+	o->model.block = block;
 	o->model.weight_order = weight_order;
 	o->model.token = token;
 	o->model.container_id = container_id;

@@ -159,6 +159,7 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 		for (size_t k = 0; k < s->vip_count; k++) {
 			bool lingers =
 				is_lingering(a, en, &s->vip[k]) ||
+				(!is_served && route_entry_has_block(&a->world->view, en)) ||
 				(waits && !route_has_better_edge(&a->world->view, en, &s->vip[k],
 								 &a->view->trust));
 

@@ -99,6 +99,8 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 		err = check_pool_allows(a->checks, &b->check, e);
 	if (!err)
 		err = deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
+	if (!err)
+		err = agent_block_admit(a, b, s, way.ifindex, e);
 	if (err || !way.ifindex || is_tied_already(a, b))
 		return err;
 	return agent_tie_admit(a, b, way.ifindex, e);
@@ -144,6 +146,7 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 	int err;
 
 	copy.is_draining = false;
+	copy.block = model_block(0);
 	err = agent_token_new(a, &copy.token);
 	if (err)
 		return err_set(e, err,

@@ -62,6 +62,11 @@ void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, 
 	agent_changes_free(&changes);
 }
 
+static bool is_beyond_weight(const struct agent_backend_edit *edit)
+{
+	return edit->check || edit->is_portless || edit->watch || edit->sets_outbound;
+}
+
 static void order_weight(struct agent *a, const struct agent_named *n,
 			 const struct agent_backend_edit *edit, agent_cb cb, void *arg)
 {
@@ -71,7 +76,7 @@ static void order_weight(struct agent *a, const struct agent_named *n,
 	char key[AGENT_ORDER_KEY_MAX], text[AGENT_TEXT_MAX];
 	uint8_t buf[RECORD_VALUE_MAX];
 
-	if (edit->check || edit->is_portless || !owner->node.knows_edges) {
+	if (is_beyond_weight(edit) || !owner->node.knows_edges) {
 		agent_ops_refuse(cb, arg, -EPERM,
 				 "backend %s belongs to node %s%s: make this change there", n->key,
 				 n->node,
@@ -123,7 +128,7 @@ static int edit_own(const struct own_backend *o, const struct agent_backend_edit
 	struct agent *a = o->agent;
 	const struct model_service *s = agent_service_find(a, b->service);
 
-	if (b->container.engine && (edit->check || edit->is_portless))
+	if (b->container.engine && is_beyond_weight(edit))
 		return err_set(e, -EPERM,
 			       "backend %.70s comes from container %s: change its labels", o->key,
 			       b->container.name);
@@ -134,6 +139,14 @@ static int edit_own(const struct own_backend *o, const struct agent_backend_edit
 	if (edit->weight)
 		b->weight = edit->weight;
 	b->is_portless |= edit->is_portless;
+	if (edit->watch)
+		snprintf(b->watch, sizeof(b->watch), "%s", edit->watch);
+	if (edit->sets_outbound)
+		b->is_outbound = edit->is_outbound;
+	if ((edit->watch && watch_complete(b->watch, e)) ||
+	    ((edit->watch || edit->sets_outbound) &&
+	     agent_block_admit(a, b, s, o->way.ifindex || b->container_id, e)))
+		return e->code;
 	if (!s || edit->is_forced)
 		return 0;
 	return agent_ports_check(a->cfg.self.name, (struct agent_binding){&o->model, s},

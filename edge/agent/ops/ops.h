@@ -75,6 +75,13 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 /* Appends the backend's ports to the text if they may surprise the operator. */
 void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX]);
 
+/* ---- blocks.c */
+/* Refuses an outbound backend whose packets cannot be recognised, or whose replies cannot come back. s may be NULL. */
+int agent_block_admit(const struct agent *a, const struct model_backend *b,
+		      const struct model_service *s, bool is_guest, struct err *e);
+void agent_blocks_tick(struct agent *a);
+void agent_block_problems(const struct own_backend *o, struct problem_list *l);
+
 /* ---- edit.c: applies the weights that other nodes have ordered for this node's backends. */
 void agent_weight_orders(struct agent *a);
 

@@ -104,18 +104,6 @@ struct segment_edges agent_segment_named(const struct segment_edges *all, const 
 	return found;
 }
 
-struct model_claim agent_claim_of(const struct agent *a, const struct node_id *id,
-				  const struct ip_addr *vip)
-{
-	struct model_claim claim = {0};
-	char key[IP_TEXT_MAX];
-	struct record r;
-
-	if (gossip_core_get_record(a->core, id, MODEL_KIND_CLAIM, ip_text(vip, key), &r))
-		(void)model_claim_decode(r.value, r.value_len, &claim);
-	return claim;
-}
-
 struct election agent_segment_elect(const struct agent *a, const struct segment_edges *segment,
 				    const struct ip_addr *vip)
 {

@@ -61,8 +61,6 @@ int agent_segment_edges(const struct agent *a, struct segment_edges *ret_edges);
 struct segment_edges agent_segment_named(const struct segment_edges *all, const char *name);
 struct election agent_segment_elect(const struct agent *a, const struct segment_edges *segment,
 				    const struct ip_addr *vip);
-struct model_claim agent_claim_of(const struct agent *a, const struct node_id *id,
-				  const struct ip_addr *vip);
 /* These write this node's records, and log a failure. The caller pumps. A claim with term 0 is deleted. */
 void agent_claim_put(struct agent *a, const struct ip_addr *vip, struct model_claim claim);
 void agent_segment_put(struct agent *a, const struct model_segment *segment);

@@ -6,6 +6,7 @@
 #include "edge/agent/journal/journal.h"
 #include "edge/agent/view/host_ports.h"
 #include "edge/model/ports.h"
+#include "edge/route/outbound.h"
 #include "edge/route/contact.h"
 #include "edge/prober/transit.h"
 #include "edge/os/resolve.h"
@@ -67,6 +68,8 @@ struct world {
 	struct fact **fact; /* likewise; good until AGENT_WORLD is invalid; NULL: it is gone */
 	size_t backend_room;
 	bool has_overrides;
+	bool has_outbound;	   /* this node has an outbound backend */
+	bool needs_blocks;	   /* agent_blocks_tick() has not finished with this world */
 	bool may_have_doubts;	   /* a backend with is_doubted */
 	struct world_moves *moves; /* view/world_moves.c */
 	struct route_plan *routes;
@@ -193,6 +196,11 @@ int agent_host_read(struct agent *a);
 bool agent_host_has(const struct agent *a, const struct ip_addr *addr);
 /* Fills w->view.vip from the world's services and nodes. -ENOMEM */
 int agent_vips_judge(const struct agent *a, struct world *w);
+struct model_claim agent_claim_of(const struct agent *a, const struct node_id *id,
+				  const struct ip_addr *vip);
+/* For a backend of this node. The result points into the current world. */
+struct route_exit agent_outbound_exit(const struct agent *a, const struct model_backend *b,
+				      uint8_t family);
 /* For commands. -EINVAL: the address is in use, and e says how. */
 int agent_vip_check(const struct agent *a, const struct ip_addr *addr, struct err *e);
 #define AGENT_VIP_USE_MAX 96

@@ -175,6 +175,23 @@ static bool is_unclaimed(const struct agent *a, const struct route_view *view,
 	return has_segment && !model_is_placeholder(addr);
 }
 
+static struct node_id holder_of(const struct agent *a, const struct route_view *view,
+				const struct ip_addr *addr)
+{
+	struct node_id holder = {0};
+	uint32_t term = 0;
+
+	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
+		uint32_t its = n->node.has_segment ? agent_claim_of(a, &n->id, addr).term : 0;
+
+		if (its > term) {
+			term = its;
+			holder = n->id;
+		}
+	}
+	return holder;
+}
+
 static void judge(const struct agent *a, const struct route_view *view, const struct vips *l)
 {
 	static const enum route_vip_use use_of[] = {[HOST_PRIMARY] = ROUTE_VIP_LOCAL_PRIMARY,
@@ -220,6 +237,8 @@ int agent_vips_judge(const struct agent *a, struct world *w)
 		if (!l.count || route_vip_cmp(&l.vip[l.count - 1], &l.vip[i]) != 0)
 			l.vip[l.count++] = l.vip[i];
 	judge(a, &w->view, &l);
+	for (size_t i = 0; w->has_outbound && i < l.count; i++)
+		l.vip[i].holder = holder_of(a, &w->view, &l.vip[i].addr);
 	w->view.vip = w->vip = l.vip;
 	w->view.vip_count = l.count;
 	return 0;
@@ -271,4 +290,22 @@ int agent_vip_check(const struct agent *a, const struct ip_addr *addr, struct er
 		return 0;
 	return err_set(e, -EINVAL, "vip %s is %s", ip_text(addr, ip),
 		       agent_vip_use_text(a, &v, use));
+}
+
+struct model_claim agent_claim_of(const struct agent *a, const struct node_id *id,
+				  const struct ip_addr *vip)
+{
+	struct model_claim claim = {0};
+	char key[IP_TEXT_MAX];
+	struct record r;
+
+	if (gossip_core_get_record(a->core, id, MODEL_KIND_CLAIM, ip_text(vip, key), &r))
+		(void)model_claim_decode(r.value, r.value_len, &claim);
+	return claim;
+}
+
+struct route_exit agent_outbound_exit(const struct agent *a, const struct model_backend *b,
+				      uint8_t family)
+{
+	return route_exit_of(&a->world->view, agent_service_find(a, b->service), b, family);
 }

@@ -84,6 +84,8 @@ void agent_place_backend(struct agent *a, struct world *w, struct fact *f,
 
 	*b = (struct route_backend){.node_idx = (size_t)(n - w->node), .backend = f->u.backend};
 	w->fact[w->view.backend_count] = f;
+	if (b->backend.is_outbound && !node_id_cmp(&n->id, &a->self))
+		w->has_outbound = w->needs_blocks = true;
 	agent_fill_health(a, w, w->view.backend_count);
 	b->is_overridden = w->has_overrides &&
 			   (n->is_drained || agent_backend_is_drained(a, &n->node, f->id.key));

@@ -83,7 +83,9 @@ bool agent_moves_note(struct agent *a, struct fact *f, bool is_gone)
 	struct world *w = a->world;
 	struct world_moves *m = w->moves;
 
-	if (a->view->summaries)
+	/* Only a whole plan writes the ports of blocks. */
+	if (a->view->summaries || f->u.backend.is_outbound ||
+	    (f->at && w->backend[f->at - 1].backend.is_outbound))
 		return false;
 	if (is_quic(a, f))
 		agent_invalidate(a, AGENT_QUIC_IDS, AGENT_LAZY);

@@ -27,7 +27,7 @@ static int read_ports(const struct model_share *share, struct host_ports *ret_se
 static void configure(struct agent_config *c)
 {
 	c->read_ports = read_ports;
-	c->self.knows_shares = true;
+	c->self.knows_shares = c->self.knows_blocks = true;
 	if (!is_sharing)
 		return;
 	c->self.share = (struct model_share){.addr_count = 1, .wg_port = 51820};
@@ -53,13 +53,18 @@ static const struct dp_vip *entry_of(const char *text)
 	return NULL;
 }
 
-static bool is_taken(uint8_t l4_proto, uint16_t port)
+static uint32_t word_of(uint8_t l4_proto, uint16_t port)
 {
 	const struct dp_vip *vip = entry_of(SHARED);
 	uint32_t dir = l4_proto == IPPROTO_TCP ? vip->dir_tcp : vip->dir_udp;
 	uint32_t page = dir ? maps->portdir[dir * DP_PORTS_PER_PAGE + port / 256] : 0;
 
-	return page && maps->portpage[page * DP_PORTS_PER_PAGE + port % 256];
+	return page ? maps->portpage[page * DP_PORTS_PER_PAGE + port % 256] : 0;
+}
+
+static bool is_taken(uint8_t l4_proto, uint16_t port)
+{
+	return word_of(l4_proto, port);
 }
 
 /* A record that no check of this node has seen. */
@@ -262,11 +267,51 @@ static void test_scan_when_it_fails_in_part_then_no_port_is_given_up(void **stat
 	node_stop(*state);
 }
 
+static void hear_backend(const struct node_id *id, const struct model_backend *b)
+{
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	hear(id, MODEL_KIND_BACKEND, "mail/10.0.0.9:25", buf,
+	     model_backend_encode(b, buf, sizeof(buf)));
+	pass(0);
+}
+
+static void test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it(void **state)
+{
+	struct model_backend b = backend("mail", "10.0.0.9", 25);
+	struct node_id id;
+	uint32_t word;
+
+	begin(*state);
+	id = add_member(7, "far");
+	host_ports_add(&listening, (struct model_host_port){IPPROTO_TCP, 65001});
+	hear_service("mail", PLACEHOLDER, IPPROTO_TCP, 25, 25, true);
+	hear_service("game", PLACEHOLDER, IPPROTO_UDP, 65000, 65000, false);
+	b.is_draining = true;
+	hear_backend(&id, &b);
+	assert_false(is_taken(IPPROTO_TCP, 65535));
+	b.is_outbound = true;
+	b.block = model_block(MODEL_BLOCKS - 1);
+	hear_backend(&id, &b);
+	word = DP_PORT_BLOCK |
+	       plan_backend_idx(current->agent->maps->plan, &id, "mail/10.0.0.9:25");
+	for (uint16_t port = b.block.lo; port; port++) {
+		assert_int_equal(word_of(IPPROTO_TCP, port), port == 65001 ? 0 : word);
+		assert_int_equal(word_of(IPPROTO_UDP, port) == word, port != 65000);
+	}
+	assert_false(has_problem(PROBLEM_SERVICE_SHADOWED));
+	b.is_outbound = false;
+	hear_backend(&id, &b);
+	assert_false(is_taken(IPPROTO_TCP, 65535));
+	node_stop(*state);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(test_block_when_its_backend_is_unused_then_its_free_ports_lead_to_it),
 		TEST(test_add_when_the_host_needs_the_port_then_refused),
 		TEST(test_record_when_it_names_the_hosts_ports_then_they_stay_the_hosts),
 		TEST(test_restart_when_both_want_a_port_then_its_first_user_keeps_it),
