@@ -546,7 +546,8 @@ static uint32_t *packed_words(const uint32_t *area, size_t n)
 	uint32_t *w = calloc(n ? n : 1, sizeof(*w));
 
 	for (size_t i = 0; w && i < n; i++)
-		w[i] = area[i * WORD_STRIDE];
+		if (area[i * WORD_STRIDE]) /* pages that are never written take no memory */
+			w[i] = area[i * WORD_STRIDE];
 	return w;
 }
 

@@ -337,20 +337,21 @@ static int adopt_svc(struct adopt *a, const struct model_service *svc, uint32_t 
 		ent->value.table = 0; /* a table word that means nothing is written over */
 		return 0;
 	}
-	ent->rows = plan_block_rows(r.count);
-	if (!ent->rows)
+	union plan_row *row = calloc(r.count, sizeof(*row));
+
+	if (!row)
 		return -ENOMEM;
-	memcpy(plan_rows_of(ent->rows), a->image->row + r.offset, r.count * sizeof(struct dp_row));
 	/* Nobody knows since when; remembered once more for as long as if it were new. */
 	for (uint32_t i = 0; i < r.count; i++) {
-		const struct dp_row *row = &plan_rows_of(ent->rows)[i];
-
-		if (row->prev)
-			plan_past_of(ent->rows)[i].prev_s = plan_second(a->now_ms);
-		if (row->prev || row->formers)
-			plan_past_of(ent->rows)[i].changed_s = plan_second(a->now_ms);
+		row[i].row = a->image->row[r.offset + i];
+		if (row[i].row.prev)
+			row[i].past.prev_s = plan_second(a->now_ms);
+		if (row[i].row.prev || row[i].row.formers)
+			row[i].past.changed_s = plan_second(a->now_ms);
 	}
-	return 0;
+	ent->rows = plan_block_pack(row, r.count);
+	free(row);
+	return ent->rows ? 0 : -ENOMEM;
 }
 
 static int svc_ent_cmp(const void *a, const void *b)

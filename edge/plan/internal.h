@@ -17,7 +17,7 @@ struct plan_block {
 	struct plan_block *list_next; /* in the one plan_list that emits it */
 	uint32_t refs;
 	uint32_t count;	 /* of rows or words */
-	uint64_t data[]; /* struct dp_row, and behind them as many struct plan_past; or uint32_t */
+	uint32_t data[]; /* words, a packed table, or the struct dp_row of an operation */
 };
 /* What a row of dp_rows does not say. In plan_second()s; 0 = longer ago than anybody here remembers. */
 struct plan_past {
@@ -25,6 +25,15 @@ struct plan_past {
 	uint32_t prev_s;    /* has its previous owner */
 	uint32_t changed_s; /* last got another owner or previous owner */
 };
+enum { PLAN_OWNER, PLAN_PREV, PLAN_FIELDS = 7 };
+union plan_row {
+	struct {
+		struct dp_row row;
+		struct plan_past past;
+	};
+	uint32_t field[PLAN_FIELDS];
+};
+_Static_assert(sizeof(union plan_row) == PLAN_FIELDS * sizeof(uint32_t), "all fields are packed");
 /* What the rows need to know of a backend that loses them. */
 struct plan_loser {
 	uint32_t bits; /* its node, by dp_former_bits(); 0 = no flow lives on it */
@@ -34,21 +43,35 @@ static inline uint32_t plan_second(uint64_t now_ms)
 {
 	return (uint32_t)(now_ms / 1000) + 1;
 }
-struct plan_block *plan_block_rows(uint32_t count);	       /* NULL: no memory */
-struct plan_block *plan_block_words(const uint32_t word[256]); /* copies */
-struct plan_block *plan_block_ref(struct plan_block *b);       /* NULL-safe */
+struct plan_block *plan_block_new(uint32_t count, size_t bytes); /* NULL: no memory */
+struct plan_block *plan_block_words(const uint32_t word[256]);	 /* copies */
+struct plan_block *plan_block_ref(struct plan_block *b);	 /* NULL-safe */
 void plan_block_unref(struct plan_block *b);
-static inline struct dp_row *plan_rows_of(struct plan_block *b)
+
+/* A field has few distinct values in one table. A packed table lists them, and keeps a short code for each row. */
+struct plan_column {
+	uint32_t values_at, codes_at; /* into plan_block.data, which begins with the columns */
+	uint32_t bits;		      /* of a code: a power of two, or 0 for a single value */
+};
+struct plan_block *plan_block_pack(union plan_row *row, uint32_t count); /* overwrites `row` */
+static inline uint32_t plan_row_field(const struct plan_block *b, size_t field, uint32_t i)
 {
-	return (struct dp_row *)b->data;
+	const struct plan_column *c = (const struct plan_column *)b->data + field;
+	uint32_t at = i * c->bits, code = b->data[c->codes_at + at / 32] >> at % 32;
+
+	return b->data[c->values_at + (code & ((1ull << c->bits) - 1))];
 }
-static inline struct plan_past *plan_past_of(struct plan_block *b)
+static inline union plan_row plan_row_at(const struct plan_block *b, uint32_t i)
 {
-	return (struct plan_past *)(plan_rows_of(b) + b->count);
+	union plan_row r;
+
+	for (size_t k = 0; k < PLAN_FIELDS; k++)
+		r.field[k] = plan_row_field(b, k, i);
+	return r;
 }
 static inline uint32_t *plan_words_of(struct plan_block *b)
 {
-	return (uint32_t *)b->data;
+	return b->data;
 }
 
 int plan_list_add(struct plan_list *l, const struct plan_op *op,
@@ -280,6 +303,5 @@ int plan_rows_rest(struct plan_work *w, uint32_t offset, uint32_t count);
  * reference to the old block. 0 | -ENOMEM */
 int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struct plan_block *old,
 		   uint32_t count, struct plan_block **ret_rows, uint64_t *ret_forget_ms);
-bool plan_has_owner(struct plan_block *rows); /* false: no backend of it has room */
 
 #endif

@@ -7,9 +7,9 @@
 #include "edge/base/array.h"
 #include "edge/plan/internal.h"
 
-static struct plan_block *block_new(uint32_t count, size_t size)
+struct plan_block *plan_block_new(uint32_t count, size_t bytes)
 {
-	struct plan_block *b = calloc(1, sizeof(*b) + count * size);
+	struct plan_block *b = calloc(1, sizeof(*b) + bytes);
 
 	if (b) {
 		b->refs = 1;
@@ -18,14 +18,64 @@ static struct plan_block *block_new(uint32_t count, size_t size)
 	return b;
 }
 
-struct plan_block *plan_block_rows(uint32_t count)
+/* Lists the field's distinct values, replaces each by its index, and returns their number. `slot` is a hash table of 2 * count. */
+static uint32_t encode_field(union plan_row *row, uint32_t count, size_t field, uint32_t *slot,
+			     uint32_t *value)
 {
-	return block_new(count, sizeof(struct dp_row) + sizeof(struct plan_past));
+	size_t slots = 2 * (size_t)count;
+	uint32_t n = 0;
+
+	memset(slot, 0, slots * sizeof(*slot));
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t v = row[i].field[field], hash = v * 0x9e3779b1u;
+		size_t at = (uint64_t)hash * slots >> 32;
+
+		while (slot[at] && value[slot[at] - 1] != v)
+			at = (at + 1) % slots;
+		if (!slot[at]) {
+			value[n] = v;
+			slot[at] = ++n;
+		}
+		row[i].field[field] = slot[at] - 1;
+	}
+	return n;
+}
+
+struct plan_block *plan_block_pack(union plan_row *row, uint32_t count)
+{
+	uint32_t *value = malloc(sizeof(*value) * count * (PLAN_FIELDS + 2));
+	struct plan_column column[PLAN_FIELDS];
+	uint32_t words = sizeof(column) / 4;
+	struct plan_block *b;
+
+	if (!value)
+		return NULL;
+	for (size_t k = 0; k < PLAN_FIELDS; k++) {
+		uint32_t *slot = value + (size_t)PLAN_FIELDS * count;
+		uint32_t n = encode_field(row, count, k, slot, value + k * count), bits = n > 1;
+
+		while (1ull << bits < n)
+			bits *= 2;
+		column[k] = (struct plan_column){words, words + n, bits};
+		words += n + count * bits / 32 + 1;
+	}
+	b = plan_block_new(count, words * sizeof(*value));
+	for (size_t k = 0; b && k < PLAN_FIELDS; k++) {
+		const struct plan_column c = ((struct plan_column *)b->data)[k] = column[k];
+
+		memcpy(b->data + c.values_at, value + k * count,
+		       (c.codes_at - c.values_at) * sizeof(*value));
+		for (uint32_t i = 0, at = 0; c.bits && i < count; i++, at += c.bits)
+			b->data[c.codes_at + at / 32] |= row[i].field[k] << at % 32;
+	}
+	free(value);
+	return b;
 }
 
 struct plan_block *plan_block_words(const uint32_t word[256])
 {
-	struct plan_block *b = block_new(DP_PORTS_PER_PAGE, sizeof(uint32_t));
+	struct plan_block *b =
+		plan_block_new(DP_PORTS_PER_PAGE, DP_PORTS_PER_PAGE * sizeof(uint32_t));
 
 	if (b)
 		memcpy(plan_words_of(b), word, DP_PORTS_PER_PAGE * sizeof(uint32_t));

@@ -14,17 +14,12 @@
 #define SUBST_TRIES 16u
 #define WHILE_CUT UINT32_MAX /* as plan_past.prev_s: its time begins when the tunnel is open */
 
-struct row {
-	struct dp_row row;
-	struct plan_past past;
-};
-
 static struct plan_loser loser_at(const struct plan_work *w, uint32_t backend_idx)
 {
 	return w->loser[backend_idx < w->old->sizes.backends ? backend_idx : 0];
 }
 
-static bool is_remembered(const struct plan_work *w, const struct row *was, uint32_t owner,
+static bool is_remembered(const struct plan_work *w, const union plan_row *was, uint32_t owner,
 			  uint32_t now_s)
 {
 	return was->row.prev && was->row.prev != owner && loser_at(w, was->row.prev).bits &&
@@ -32,11 +27,11 @@ static bool is_remembered(const struct plan_work *w, const struct row *was, uint
 }
 
 /* `was` is of no table (owner 0) when the service has had none. */
-static struct row next_row(const struct plan_work *w, const struct row *was, uint32_t owner)
+static union plan_row next_row(const struct plan_work *w, const union plan_row *was, uint32_t owner)
 {
 	uint32_t now_s = plan_second(w->now_ms);
 	bool is_kept = is_remembered(w, was, owner, now_s);
-	struct row next = {.row = {.owner = owner}, .past = {.since_s = now_s}};
+	union plan_row next = {.row = {.owner = owner}, .past = {.since_s = now_s}};
 	bool is_settled, may_be;
 
 	if (owner == was->row.owner) {
@@ -59,16 +54,16 @@ static struct row next_row(const struct plan_work *w, const struct row *was, uin
 	return next;
 }
 
-static struct row row_at(struct plan_block *old, uint32_t i, uint32_t count)
+static union plan_row row_at(struct plan_block *old, uint32_t i, uint32_t count)
 {
-	struct row none = {.row = {0}};
+	union plan_row none = {.row = {0}};
 	uint32_t at;
 
 	if (!old)
 		return none;
 	/* A flow is in row hash * count >> 32: this part of the hashes was in that row. */
 	at = old->count == count ? i : (uint32_t)((uint64_t)i * old->count / count);
-	return (struct row){plan_rows_of(old)[at], plan_past_of(old)[at]};
+	return plan_row_at(old, at);
 }
 
 static uint32_t scaled_row(const struct route_entry *e, uint32_t i, uint32_t count)
@@ -113,7 +108,7 @@ static unsigned int rank_at(const struct plan_work *w, const struct route_entry 
 /* Flows that begin while the owner is cut off or lossy live on the substitute that dp_pick_row() finds. The row names that one already, so
  * that the owner knows whom to ask from its first packet on. */
 static void remember_substitute(const struct plan_work *w, const struct route_entry *e, uint32_t i,
-				uint32_t count, struct row *next)
+				uint32_t count, union plan_row *next)
 {
 	unsigned int rank = rank_at(w, e, i, count);
 
@@ -153,7 +148,7 @@ static uint32_t formers_s(const struct model_service *s)
 
 /* The backend's node is recorded even if the owner or the previous owner is on that node too. The
  * row forgets either of them when it fails, and this backend's flows must still be found. */
-static void add_former(const struct plan_work *w, uint32_t backend_idx, struct row *next)
+static void add_former(const struct plan_work *w, uint32_t backend_idx, union plan_row *next)
 {
 	struct plan_loser loser = loser_at(w, backend_idx);
 
@@ -166,8 +161,8 @@ static void add_former(const struct plan_work *w, uint32_t backend_idx, struct r
 }
 
 /* Some of the hashes of `next` were in the row `was`. */
-static void inherit(const struct plan_work *w, const struct row *was, uint32_t keep_s,
-		    struct row *next)
+static void inherit(const struct plan_work *w, const union plan_row *was, uint32_t keep_s,
+		    union plan_row *next)
 {
 	uint32_t now_s = plan_second(w->now_ms), changed_s = was->past.changed_s;
 
@@ -190,13 +185,16 @@ static void inherit(const struct plan_work *w, const struct row *was, uint32_t k
 
 /* Row i of `count` covers several rows of a table of another size. */
 static void inherit_all(const struct plan_work *w, struct plan_block *old, uint32_t i,
-			uint32_t count, uint32_t keep_s, struct row *next)
+			uint32_t count, uint32_t keep_s, union plan_row *next)
 {
 	uint32_t from = (uint32_t)((uint64_t)i * old->count / count);
 	uint32_t to = (uint32_t)((((uint64_t)i + 1) * old->count - 1) / count);
 
-	for (uint32_t k = from; k <= to; k++)
-		inherit(w, &(struct row){plan_rows_of(old)[k], plan_past_of(old)[k]}, keep_s, next);
+	for (uint32_t k = from; k <= to; k++) {
+		union plan_row was = plan_row_at(old, k);
+
+		inherit(w, &was, keep_s, next);
+	}
 }
 
 /* A service that had no table may still have flows on its drained backends. */
@@ -231,7 +229,7 @@ static uint32_t missed_formers(const struct plan_work *w, const struct route_ent
 }
 
 /* When the row forgets something next; UINT64_MAX = it has nothing to forget. */
-static uint64_t forget_ms_of(const struct row *r, uint32_t keep_s)
+static uint64_t forget_ms_of(const union plan_row *r, uint32_t keep_s)
 {
 	uint64_t due_s = UINT64_MAX;
 
@@ -244,31 +242,23 @@ static uint64_t forget_ms_of(const struct row *r, uint32_t keep_s)
 	return due_s == UINT64_MAX ? due_s : (due_s - 1) * 1000;
 }
 
-static bool is_same_row(struct plan_block *old, uint32_t i, const struct row *next)
+static bool is_same_row(const union plan_row *was, const union plan_row *next)
 {
-	return next->row.owner == plan_rows_of(old)[i].owner &&
-	       next->row.prev == plan_rows_of(old)[i].prev &&
-	       next->row.formers == plan_rows_of(old)[i].formers &&
-	       next->row.ever == plan_rows_of(old)[i].ever &&
-	       (next->past.prev_s == WHILE_CUT) == (plan_past_of(old)[i].prev_s == WHILE_CUT);
+	return !memcmp(&was->row, &next->row, sizeof(was->row)) &&
+	       (next->past.prev_s == WHILE_CUT) == (was->past.prev_s == WHILE_CUT);
 }
 
 /* The row that an edge would have had before the last changes. */
-static struct row row_before(const struct plan_work *w, const struct route_entry *e, uint32_t i,
-			     uint32_t count)
+static union plan_row row_before(const struct plan_work *w, const struct route_entry *e, uint32_t i,
+				 uint32_t count)
 {
 	const struct route_entry *b = &w->before->entry[e - w->routes->entry];
-	struct row was = {.row = {0}};
+	union plan_row was = {.row = {0}};
 
 	if (b->row_count && b->service_idx == e->service_idx && b->family == e->family &&
 	    b->part.lo == e->part.lo && b->part.hi == e->part.hi)
 		was.row.owner = owner_at(w, b, i, count);
 	return was;
-}
-
-bool plan_has_owner(struct plan_block *rows)
-{
-	return rows->count && plan_rows_of(rows)[0].owner; /* any has if one has */
 }
 
 int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struct plan_block *old,
@@ -278,12 +268,15 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
 	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
 	bool is_any_cut = has_substitutes(w, e);
-	struct plan_block *b = NULL;
+	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
 
+	if (!row)
+		return -ENOMEM;
 	for (uint32_t i = 0; i < count; i++) {
-		struct row was = is_replay ? row_before(w, e, i, count) : row_at(old, i, count);
-		struct row next = next_row(w, &was, owner_at(w, e, i, count));
+		union plan_row has = row_at(old, i, count);
+		union plan_row was = is_replay ? row_before(w, e, i, count) : has;
+		union plan_row next = next_row(w, &was, owner_at(w, e, i, count));
 		uint64_t due_ms;
 
 		if (is_any_cut)
@@ -304,25 +297,13 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 		due_ms = forget_ms_of(&next, keep_s);
 		if (due_ms < forget_ms)
 			forget_ms = due_ms;
-		if (is_same && is_same_row(old, i, &next))
-			continue;
-		if (!b) {
-			b = plan_block_rows(count);
-			if (!b)
-				return -ENOMEM;
-			/* So far it was the same. */
-			for (uint32_t k = 0; k < i; k++) {
-				plan_rows_of(b)[k] = plan_rows_of(old)[k];
-				plan_past_of(b)[k] = plan_past_of(old)[k];
-			}
-			is_same = false;
-		}
-		plan_rows_of(b)[i] = next.row;
-		plan_past_of(b)[i] = next.past;
+		is_same = is_same && is_same_row(&has, &next);
+		row[i] = is_same ? has : next;
 	}
-	*ret_rows = b ? b : plan_block_ref(old);
+	*ret_rows = is_same ? plan_block_ref(old) : plan_block_pack(row, count);
 	*ret_forget_ms = forget_ms;
-	return 0;
+	free(row);
+	return *ret_rows ? 0 : -ENOMEM;
 }
 
 /* ---- digest */
@@ -345,7 +326,7 @@ static uint64_t digest_half(const struct plan_svc_ent *svc, const struct plan_ba
 	h = hash_add(h, &svc->value.family, sizeof(svc->value.family));
 	h = hash_add(h, &svc->part, sizeof(svc->part));
 	for (uint32_t i = 0; i < svc->value.rows; i++) {
-		const struct plan_backend_ent *b = by_idx[plan_rows_of(svc->rows)[i].prev];
+		const struct plan_backend_ent *b = by_idx[plan_row_field(svc->rows, PLAN_PREV, i)];
 
 		h = hash_end(h ^ (b ? plan_name_hash(&b->key, init) : 0));
 	}
@@ -369,7 +350,7 @@ int plan_prev_digest(const struct plan_state *s, const char *service, uint8_t fa
 	for (size_t i = 0; i < s->backend_count; i++)
 		by_idx[s->backend[i].idx] = &s->backend[i];
 	for (uint32_t i = 0; i < svc->value.rows; i++)
-		prev.row_count += plan_rows_of(svc->rows)[i].prev != 0;
+		prev.row_count += plan_row_field(svc->rows, PLAN_PREV, i) != 0;
 	for (size_t half = 0; half < 2; half++) {
 		uint64_t h = digest_half(svc, by_idx, init[half]);
 

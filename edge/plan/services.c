@@ -72,10 +72,18 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 static int say_rows(struct plan_work *w, struct plan_svc_ent *next, uint32_t offset, uint8_t class)
 {
 	struct plan_op op = {.kind = PLAN_ROWS, .idx = offset, .count = next->rows->count};
+	struct plan_block *b = plan_block_new(op.count, op.count * sizeof(struct dp_row));
+	int rc;
 
+	if (!b)
+		return -ENOMEM;
+	for (uint32_t i = 0; i < op.count; i++)
+		((struct dp_row *)b->data)[i] = plan_row_at(next->rows, i).row;
 	next->value.table = DP_TABLE(offset, class);
-	op.arg.rows = plan_rows_of(next->rows);
-	return plan_list_add(&w->stage[STAGE_ROWS], &op, next->rows);
+	op.arg.rows = (struct dp_row *)b->data;
+	rc = plan_list_add(&w->stage[STAGE_ROWS], &op, b);
+	plan_block_unref(b);
+	return rc;
 }
 
 static int make_rows(const struct plan_work *w, const struct route_entry *e,
@@ -136,7 +144,7 @@ static int diff_table(struct plan_work *w, const struct route_entry *e,
 		rc = make_rows(w, e, old, e->row_count, next);
 	if (rc)
 		return rc;
-	if (next->rows && !plan_has_owner(next->rows)) {
+	if (next->rows && !plan_row_field(next->rows, PLAN_OWNER, 0)) {
 		plan_block_unref(
 			next->rows); /* none of its backends has room: plan_short() said so */
 		next->rows = NULL;

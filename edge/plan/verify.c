@@ -127,7 +127,7 @@ static void verify_backends(struct verify *v)
 static void verify_rows(struct verify *v, const struct plan_svc_ent *svc)
 {
 	uint32_t at = DP_TABLE_OFFSET(svc->value.table);
-	const struct dp_row *want = plan_rows_of(svc->rows), *got = v->image->row + at;
+	const struct dp_row *got = v->image->row + at;
 	char memory[80], map[80];
 
 	if ((uint64_t)at + svc->value.rows > v->s->sizes.rows) {
@@ -135,22 +135,24 @@ static void verify_rows(struct verify *v, const struct plan_svc_ent *svc)
 		return;
 	}
 	for (uint32_t i = 0; i < svc->value.rows; i++) {
-		if (want[i].owner != got[i].owner) {
-			backend_text(v, want[i].owner, memory);
+		const struct dp_row want = plan_row_at(svc->rows, i).row;
+
+		if (want.owner != got[i].owner) {
+			backend_text(v, want.owner, memory);
 			backend_text(v, got[i].owner, map);
 			differs(v,
 				"service %s IPv%u, row %u (dp_rows %u): owner %s in memory, %s in "
 				"the map",
 				svc->name, svc->value.family, i, at + i, memory, map);
 		}
-		if (want[i].formers != got[i].formers)
+		if (want.formers != got[i].formers)
 			differs(v,
 				"service %s IPv%u, row %u (dp_rows %u): former owners %08x in "
 				"memory, %08x in the map",
-				svc->name, svc->value.family, i, at + i, want[i].formers,
+				svc->name, svc->value.family, i, at + i, want.formers,
 				got[i].formers);
-		if (want[i].prev != got[i].prev) {
-			backend_text(v, want[i].prev, memory);
+		if (want.prev != got[i].prev) {
+			backend_text(v, want.prev, memory);
 			backend_text(v, got[i].prev, map);
 			differs(v,
 				"service %s IPv%u, row %u (dp_rows %u): previous owner %s in "
@@ -252,7 +254,7 @@ static void verify_routes(struct verify *v, const struct route_view *view,
 		for (uint32_t k = 0; k < e->row_count; k++) {
 			struct plan_backend_key key;
 			const struct plan_backend_ent *b =
-				entry_at(v->s, v->by_idx, plan_rows_of(svc->rows)[k].owner);
+				entry_at(v->s, v->by_idx, plan_row_field(svc->rows, PLAN_OWNER, k));
 
 			plan_backend_key_of(view, e->row[k], &key);
 			wrong += !b || plan_backend_key_cmp(&b->key, &key) != 0;
@@ -350,11 +352,11 @@ void plan_summing_run(struct plan_summing *x)
 {
 	for (size_t i = 0; i < x->count; i++) {
 		struct summing_svc *svc = &x->svc[i];
-		const struct dp_row *row = svc->rows ? plan_rows_of(svc->rows) : NULL;
 		uint64_t owners = svc->name, prevs = svc->name, none = hash_end(0);
 
 		for (uint32_t k = 0; k < svc->row_count; k++) {
-			uint32_t owner = row[k].owner, prev = row[k].prev;
+			uint32_t owner = plan_row_field(svc->rows, PLAN_OWNER, k);
+			uint32_t prev = plan_row_field(svc->rows, PLAN_PREV, k);
 
 			owners =
 				hash_end(owners ^ (owner < x->backends ? x->backend[owner] : none));
