@@ -276,7 +276,7 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 
 		if (!ctl_is_self(l, &v->node[b->node_idx].id))
 			continue;
-		d.backend = b->backend;
+		d.backend = route_backend_model(b);
 		from_files += d.backend.is_from_file;
 		if (!d.backend.is_from_file && !d.backend.container.engine)
 			put_item(o, &list, &d);

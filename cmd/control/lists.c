@@ -290,8 +290,9 @@ static void put_outbound(const struct route_view *v, const struct route_backend 
 		return;
 	put_part(o, m, "outbound_ports", b->backend.block);
 	for (uint8_t f = 4; f <= 6 && !node_id_cmp(&v->node[b->node_idx].id, &v->self); f += 2) {
-		struct route_exit x = route_exit_of(v, route_service_named(v, b->backend.service),
-						    &b->backend, f);
+		struct model_backend model = route_backend_model(b);
+		struct route_exit x =
+			route_exit_of(v, route_service_named(v, b->backend.service), &model, f);
 
 		ctl_key_text(o, m, f == 4 ? "outbound_ipv4" : "outbound_ipv6",
 			     x.edge ? ip_text(&x.vip, vip) : "dropped");
@@ -309,11 +310,12 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	struct ctl_block m;
 	char tied_to[17] = "";
 	size_t entry = first_entry(l, b->backend.service);
+	struct model_backend model = route_backend_model(b);
 	struct model_ports ports = {0};
 
 	/* A summary lacks the mapping of a container's labels. */
 	if (l->use[idx].is_known && !(n->is_summary && b->backend.is_portless))
-		ports = model_backend_ports(&b->backend,
+		ports = model_backend_ports(&model,
 					    &v->service[l->v.routes->entry[entry].service_idx]);
 	if (!agent_health(l->cfg->agent, idx, &h))
 		h = (struct model_health){0};
@@ -333,8 +335,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	else
 		ctl_key_nil(o, &m, "quic_id");
 	ctl_key_bool(o, &m, "is_summary", n->is_summary);
-	ctl_key_text(o, &m, "check",
-		     n->is_summary ? "" : model_check_text(&b->backend.check, check));
+	ctl_key_text(o, &m, "check", n->is_summary ? "" : model_check_text(&model.check, check));
 	ctl_key_text(o, &m, "health",
 		     h.is_warning && b->health == MODEL_HEALTH_PASSING
 			     ? "warning"
@@ -350,12 +351,12 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	else
 		ctl_key_nil(o, &m, "tier");
 	ctl_key_text(o, &m, "cause", cause_text(&h));
-	ctl_key_text(o, &m, "watch", b->backend.watch);
-	if (b->backend.container_id)
-		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, b->backend.container_id);
+	ctl_key_text(o, &m, "watch", model.watch);
+	if (model.container_id)
+		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, model.container_id);
 	ctl_key_text(o, &m, "tied_to", tied_to);
-	ctl_key_bool(o, &m, "is_from_file", b->backend.is_from_file);
-	ctl_key_text(o, &m, "container", b->backend.container.name);
+	ctl_key_bool(o, &m, "is_from_file", model.is_from_file);
+	ctl_key_text(o, &m, "container", model.container.name);
 	put_outbound(v, b, o, &m);
 	put_checked(l, idx, o, &m);
 	ctl_put_flows(l, idx, o, &m);

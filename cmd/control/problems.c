@@ -264,35 +264,38 @@ static void add_backends(const struct ctl_look *l, struct problem_list *p)
 		struct problem_subject of = {.service = b->backend.service,
 					     .node = v->node[b->node_idx].node.name,
 					     .item = spec};
+		struct model_container container;
 		struct model_health h;
 
 		if (!agent_health(l->cfg->agent, l->by_service[i], &h))
 			h = (struct model_health){0};
-		if (h.cause == MODEL_CAUSE_STALE && b->backend.check.kind != MODEL_CHECK_NONE)
+		if (h.cause == MODEL_CAUSE_STALE && b->backend.is_checked)
 			problem_add(p, PROBLEM_BACKEND_UNCHECKED, &of,
 				    "backend %s is not being checked: edged on its node does not "
 				    "respond, "
 				    "and no other node can reach the backend",
 				    ctl_backend_spec(v, l->by_service[i], spec));
+		if (!h.fault && h.cause != MODEL_CAUSE_SILENT && b->health != MODEL_HEALTH_FAILING)
+			continue;
+		container = route_backend_model(b).container;
 		of.hop = fault_info(h.fault)->hop;
 		of.has_no_hop = !of.hop;
 		if (h.cause != MODEL_CAUSE_CHECK || of.hop != PROBLEM_HOP_APPLICATION)
 			of.fix = fault_info(h.fault)->fix;
-		if ((h.fault || h.cause == MODEL_CAUSE_SILENT) && b->health != MODEL_HEALTH_FAILING)
+		if (b->health != MODEL_HEALTH_FAILING)
 			problem_add(p, PROBLEM_BACKEND_SILENT, &of,
 				    "backend %s%s%s is %s but stays in use%s: %s",
 				    ctl_backend_spec(v, l->by_service[i], spec),
-				    b->backend.container.name[0] ? " of container " : "",
-				    b->backend.container.name,
+				    container.name[0] ? " of container " : "", container.name,
 				    fault_is_refusal(h.fault) ? "closed" : "silent",
 				    h.share_pct ? " with a small share" : "", h.why);
-		if (b->health != MODEL_HEALTH_FAILING)
-			continue;
-		problem_add(p, PROBLEM_BACKEND_FAILING, &of, "backend %s%s%s is failing%s%s%s",
-			    ctl_backend_spec(v, l->by_service[i], spec),
-			    b->backend.container.name[0] ? " of container " : "",
-			    b->backend.container.name, since(l->unix_ms, h.changed_unix_ms, text),
-			    h.why[0] ? ": " : "", h.why);
+		else
+			problem_add(p, PROBLEM_BACKEND_FAILING, &of,
+				    "backend %s%s%s is failing%s%s%s",
+				    ctl_backend_spec(v, l->by_service[i], spec),
+				    container.name[0] ? " of container " : "", container.name,
+				    since(l->unix_ms, h.changed_unix_ms, text),
+				    h.why[0] ? ": " : "", h.why);
 	}
 }
 

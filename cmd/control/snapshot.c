@@ -116,9 +116,8 @@ const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx, cha
 	const struct route_backend *b = &v->backend[backend_idx];
 	char key[MODEL_KEY_MAX];
 
-	if (model_backend_key(&b->backend, key))
-		key[0] = 0;
-	snprintf(buf, CTL_SPEC_MAX, "%s/%s", v->node[b->node_idx].node.name, key);
+	snprintf(buf, CTL_SPEC_MAX, "%s/%s", v->node[b->node_idx].node.name,
+		 route_backend_key(b, key));
 	return buf;
 }
 

@@ -171,10 +171,10 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		struct dp_stat s;
 		uint32_t idx;
 
-		if (model_backend_key(&b->backend, key) ||
-		    (only && strcmp(only, b->backend.service)))
+		if (only && strcmp(only, b->backend.service) != 0)
 			continue;
-		idx = plan_backend_idx(l->v.plan, &v->node[b->node_idx].id, key);
+		idx = plan_backend_idx(l->v.plan, &v->node[b->node_idx].id,
+				       route_backend_key(b, key));
 		if (!idx || stats_backend(l->v.fds, idx, &s))
 			continue;
 		ctl_item(&list);

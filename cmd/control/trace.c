@@ -72,10 +72,8 @@ static void find_backends(struct teller *w)
 		want[4 + i] = t->try[i].owner;
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[i];
-		uint32_t idx =
-			model_backend_key(&b->backend, key)
-				? 0
-				: plan_backend_idx(w->l->v.plan, &v->node[b->node_idx].id, key);
+		uint32_t idx = plan_backend_idx(w->l->v.plan, &v->node[b->node_idx].id,
+						route_backend_key(b, key));
 
 		for (size_t k = 0; idx && k < BACKENDS_MAX; k++) {
 			if (want[k] != idx || w->backend_count == BACKENDS_MAX)

@@ -13,11 +13,11 @@ static void on_fact(struct agent *a, const struct applied *done)
 /* A container that has received its stop signal may close its port at any moment. */
 static void on_backend(struct agent *a, const struct applied *done)
 {
-	const union fact_value *v =
-		agent_fact_find(a, &done->record->writer, MODEL_KIND_BACKEND, done->key);
+	const struct fact *f =
+		agent_fact_get(a, &done->record->writer, MODEL_KIND_BACKEND, done->key);
 
 	on_fact(a, done);
-	if (done->change != AGENT_SAME && v && v->backend.container.is_stopping)
+	if (done->change != AGENT_SAME && f && agent_fact_backend(f).container.is_stopping)
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 }
 

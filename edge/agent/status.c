@@ -379,10 +379,9 @@ bool agent_check_look(const struct agent *a, size_t backend_idx, struct check_lo
 	char key[MODEL_KEY_MAX];
 
 	if (backend_idx >= v->backend_count ||
-	    node_id_cmp(&v->node[v->backend[backend_idx].node_idx].id, &a->self) ||
-	    model_backend_key(&v->backend[backend_idx].backend, key))
+	    node_id_cmp(&v->node[v->backend[backend_idx].node_idx].id, &a->self))
 		return false;
-	o = agent_own_find(a, key);
+	o = agent_own_find(a, route_backend_key(&v->backend[backend_idx], key));
 	if (!o || !o->check || o->model.check.kind == MODEL_CHECK_NONE)
 		return false;
 	check_see(o->check, ret_look);
@@ -400,7 +399,7 @@ bool agent_health(struct agent *a, size_t backend_idx, struct model_health *ret_
 
 	/* The writer's wall clock may differ from this node's, so the record's arrival dates the change where it can. */
 	f = f ? agent_fact_get(a, &f->id.writer, MODEL_KIND_HEALTH, f->id.key) : NULL;
-	if (f && f->u.health.changed_unix_ms == ret_health->changed_unix_ms) {
+	if (f && f->changed_unix_ms == ret_health->changed_unix_ms) {
 		uint64_t heard_unix_ms = agent_unix_ms() - (agent_now_ms(a) - f->heard_ms);
 
 		if (f->is_prompt || heard_unix_ms < ret_health->changed_unix_ms)

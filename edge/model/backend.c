@@ -8,6 +8,24 @@
 #define TOKEN_MAX 0xffffffu
 #define WEIGHT_DEFAULT 100
 
+struct model_brief model_brief_of(const struct model_backend *b)
+{
+	struct model_brief brief = {.addr = b->addr,
+				    .port = b->port,
+				    .weight = b->weight,
+				    .ports = b->ports,
+				    .block = b->block,
+				    .is_outbound = b->is_outbound,
+				    .token = b->token,
+				    .quic_id = b->quic_id,
+				    .is_portless = b->is_portless,
+				    .is_draining = b->is_draining,
+				    .is_checked = b->check.kind != MODEL_CHECK_NONE};
+
+	memcpy(brief.service, b->service, sizeof(brief.service));
+	return brief;
+}
+
 int model_backend_key(const struct model_backend *b, char buf[MODEL_KEY_MAX])
 {
 	char addr[IP_TEXT_MAX];
@@ -191,10 +209,9 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 	return 0;
 }
 
-bool model_health_is_good(const struct model_check *c, enum model_health_state state)
+bool model_health_is_good(bool is_checked, enum model_health_state state)
 {
-	return state == MODEL_HEALTH_PASSING ||
-	       (c->kind == MODEL_CHECK_NONE && state == MODEL_HEALTH_UNKNOWN);
+	return state == MODEL_HEALTH_PASSING || (!is_checked && state == MODEL_HEALTH_UNKNOWN);
 }
 
 int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)

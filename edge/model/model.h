@@ -248,6 +248,16 @@ struct model_backend {
 	char watch
 		[MODEL_WATCH_MAX]; /* edge/health/process_watch.h: what it stands on, "" = nothing that is watched */
 };
+/* The fields of a backend that routes need. A node keeps no others decoded for the backends of the mesh. */
+struct model_brief {
+	char service[MODEL_NAME_MAX];
+	struct ip_addr addr;
+	uint16_t port, weight;
+	struct ip_port_range ports, block;
+	uint32_t token, quic_id;
+	bool is_portless, is_draining, is_checked, is_outbound;
+};
+struct model_brief model_brief_of(const struct model_backend *b);
 /* "SERVICE/ADDR:PORT" */
 int model_backend_key(const struct model_backend *b, char buf[MODEL_KEY_MAX]);
 /* The reverse; service, addr and port alone are written. -EINVAL. */
@@ -286,7 +296,7 @@ struct model_health {
 };
 
 /* Usable by its own account: passing, or never checked (kind none) and not said to fail. */
-bool model_health_is_good(const struct model_check *c, enum model_health_state state);
+bool model_health_is_good(bool is_checked, enum model_health_state state);
 
 struct model_override {
 	bool is_drained;

@@ -92,7 +92,8 @@ static int cmp_way(const void *x, const void *y)
 
 static enum rank rank_of(const struct summary_from_backend *b)
 {
-	if (b->backend->is_draining || !model_health_is_good(&b->backend->check, b->health))
+	if (b->backend->is_draining ||
+	    !model_health_is_good(b->backend->check.kind != MODEL_CHECK_NONE, b->health))
 		return RANK_REST;
 	return b->is_drained ? RANK_DRAINED : RANK_USABLE;
 }

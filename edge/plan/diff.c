@@ -324,8 +324,7 @@ int plan_diff_backend(struct plan_work *w, const struct plan_backend_ent *old, s
 {
 	const struct route_backend *b = &w->view->backend[view_idx];
 	uint32_t node_idx = w->node_idx[b->node_idx];
-	bool up = node_idx &&
-		  (w->is_panic[view_idx] || model_health_is_good(&b->backend.check, b->health));
+	bool up = node_idx && (w->is_panic[view_idx] || route_backend_is_good(b));
 	struct plan_backend_ent *next = &w->next.backend[w->next.backend_count];
 	struct plan_op op = {.kind = PLAN_BACKEND};
 	enum plan_stage stage = STAGE_BACKEND;

@@ -16,8 +16,7 @@ struct plan_loser plan_loser_of(const struct route_view *view, const struct rout
 {
 	const struct route_node *n = &view->node[b->node_idx];
 
-	if (n->state == GOSSIP_DEAD || !n->node.has_forwarder ||
-	    !model_health_is_good(&b->backend.check, b->health))
+	if (n->state == GOSSIP_DEAD || !n->node.has_forwarder || !route_backend_is_good(b))
 		return (struct plan_loser){0};
 	return (struct plan_loser){dp_former_bits(plan_node_num(&n->id)), plan_is_near(view, n)};
 }
@@ -57,7 +56,7 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		if (route_gives_up(view, e, n, trust))
 			continue;
 		if ((b->backend.is_draining || b->is_overridden) && !route_node_is_gone(n) &&
-		    model_health_is_good(&b->backend.check, b->health))
+		    route_backend_is_good(b))
 			ret_workers->flags |= DP_WORKERS_DRAINED;
 		add_worker(s, view, n, ret_workers);
 	}
@@ -178,7 +177,7 @@ static uint32_t local_slot(const struct plan_work *w, const struct route_entry *
 
 		if (node_id_cmp(&w->view->node[b->node_idx].id, w->self) != 0 ||
 		    (!is_used && c->why != ROUTE_DRAINING && c->why != ROUTE_OVERRIDDEN) ||
-		    !model_health_is_good(&b->backend.check, b->health))
+		    !route_backend_is_good(b))
 			continue;
 		if (!found || (is_used && !is_found_used) ||
 		    (is_used == is_found_used && slot < found)) {

@@ -139,7 +139,7 @@ static int update_backend(struct update *u, size_t view_idx)
 {
 	const struct route_backend *b = &u->w.view->backend[view_idx];
 	uint32_t node_idx = u->w.node_idx[b->node_idx], idx = u->w.backend_idx[view_idx];
-	bool is_up = u->w.is_panic[view_idx] || model_health_is_good(&b->backend.check, b->health);
+	bool is_up = u->w.is_panic[view_idx] || route_backend_is_good(b);
 	struct plan_op op = {.kind = PLAN_BACKEND, .idx = idx};
 	enum plan_stage stage = STAGE_BACKEND;
 	struct plan_backend_key key;

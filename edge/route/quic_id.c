@@ -57,7 +57,7 @@ static void name_service(const struct route_view *v, const size_t *idx, size_t c
 	struct taken *all = NULL, *t;
 
 	for (size_t i = 0; i < count; i++) {
-		const struct model_backend *b = &v->backend[idx[i]].backend;
+		const struct model_brief *b = &v->backend[idx[i]].backend;
 		uint8_t family = ip_is_v4(&b->addr) ? IN_V4 : IN_V6;
 
 		ret_id[idx[i]] = 0;

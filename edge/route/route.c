@@ -95,6 +95,15 @@ static int choice_cmp(const void *pa, const void *pb, void *arg)
 
 /* ---- one service in one family */
 
+static bool has_overflow(const struct route_backend *b, const struct model_service *s)
+{
+	struct model_backend m = {.port = b->backend.port, .ports = b->backend.ports};
+
+	if (b->backend.is_portless)
+		m = route_backend_model(b);
+	return model_backend_ports(&m, s).has_overflow;
+}
+
 static enum route_why judge(const struct route_view *view, const struct route_entry *e,
 			    const struct route_backend *b)
 {
@@ -103,7 +112,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 
 	if (ip_is_v4(&b->backend.addr) != (e->family == 4))
 		return ROUTE_OTHER_FAMILY;
-	if (model_backend_ports(&b->backend, s).has_overflow)
+	if (has_overflow(b, s))
 		return ROUTE_PORT_OVERFLOW;
 	if (!route_node_is_up(n) && (!e->is_last_resort || route_node_is_gone(n)))
 		return ROUTE_NODE_DOWN;
@@ -116,7 +125,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 		return ROUTE_DRAINING;
 	if (b->is_overridden)
 		return ROUTE_OVERRIDDEN;
-	if (model_health_is_good(&b->backend.check, b->health))
+	if (route_backend_is_good(b))
 		return ROUTE_USED;
 	return b->health == MODEL_HEALTH_UNKNOWN ? ROUTE_UNCHECKED : ROUTE_UNHEALTHY;
 }
@@ -272,7 +281,7 @@ void route_add_parts(struct route_work *w, size_t s, uint8_t family, size_t from
 	uint32_t next = 1; /* lowest port that no part has yet */
 
 	for (size_t i = from; i < to; i++) {
-		const struct model_backend *b = &w->view->backend[w->backend[i]].backend;
+		const struct model_brief *b = &w->view->backend[w->backend[i]].backend;
 
 		if (b->ports.lo && ip_is_v4(&b->addr) == (family == 4))
 			w->part[n++] = (struct route_part){b->ports, w->backend[i]};

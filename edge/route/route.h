@@ -76,12 +76,21 @@ static inline bool route_node_ignores_edges(const struct route_node *n)
 }
 struct route_backend {
 	size_t node_idx; /* into view.node */
-	struct model_backend backend;
+	uint8_t *value;	 /* of its record; NULL if a summary names the backend */
+	struct model_brief backend;
 	enum model_health_state health;
 	bool is_overridden; /* a drain override stands */
 	bool is_gone; /* fails, and not by a check's word: its process or its address is gone */
 	uint8_t share_pct; /* of its weight, while it starts slowly; 0 = all of it */
+	uint16_t value_len;
 };
+/* Decodes the record, which takes about a microsecond. Without a record, the other fields than the brief's are defaults. */
+struct model_backend route_backend_model(const struct route_backend *b);
+const char *route_backend_key(const struct route_backend *b, char buf[MODEL_KEY_MAX]);
+static inline bool route_backend_is_good(const struct route_backend *b)
+{
+	return model_health_is_good(b->backend.is_checked, b->health);
+}
 /* What a region that is known by its summary has of a service in all, named among the backends or not: sums of weights. */
 struct route_capacity {
 	char service[MODEL_NAME_MAX], region[MODEL_NAME_MAX];

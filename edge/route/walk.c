@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The backends of one service, by its entries: those of one family name each of them once. */
+/* Reads the backends of a view. The entries of one family name each backend of their service once. */
 #include <string.h>
 
 #include "edge/base/array.h"
@@ -41,4 +41,34 @@ const struct model_service *route_service_named(const struct route_view *view, c
 		if (!strcmp(view->service[i].name, name))
 			return &view->service[i];
 	return NULL;
+}
+
+struct model_backend route_backend_model(const struct route_backend *b)
+{
+	const struct model_brief *x = &b->backend;
+	struct model_backend m = {.addr = x->addr,
+				  .port = x->port,
+				  .weight = x->weight,
+				  .ports = x->ports,
+				  .block = x->block,
+				  .is_outbound = x->is_outbound,
+				  .token = x->token,
+				  .quic_id = x->quic_id,
+				  .is_portless = x->is_portless,
+				  .is_draining = x->is_draining};
+
+	if (!b->value || model_backend_decode(b->value, b->value_len, &m)) {
+		memcpy(m.service, x->service, sizeof(m.service));
+		model_check_default(x->is_checked ? MODEL_CHECK_TCP : MODEL_CHECK_NONE, &m.check);
+	}
+	return m;
+}
+
+const char *route_backend_key(const struct route_backend *b, char buf[MODEL_KEY_MAX])
+{
+	struct model_backend m = {.addr = b->backend.addr, .port = b->backend.port};
+
+	memcpy(m.service, b->backend.service, sizeof(m.service));
+	(void)model_backend_key(&m, buf); /* every key fits */
+	return buf;
 }

@@ -50,8 +50,7 @@ int route_capacity_cmp(const void *x, const void *y)
 /* Good by what its records say, whatever is known of its node. */
 static bool is_good(const struct route_backend *b)
 {
-	return !b->backend.is_draining && !b->is_overridden &&
-	       model_health_is_good(&b->backend.check, b->health);
+	return !b->backend.is_draining && !b->is_overridden && route_backend_is_good(b);
 }
 
 const struct route_capacity *route_capacity_of(const struct route_view *view,

@@ -27,9 +27,8 @@ static size_t kill_backend(struct whatif *w, const char *spec)
 		struct route_backend *b = &w->backend[i];
 		char key[MODEL_KEY_MAX], full[MODEL_NAME_MAX + MODEL_KEY_MAX + 1];
 
-		if (model_backend_key(&b->backend, key))
-			continue;
-		snprintf(full, sizeof(full), "%s/%s", w->node[b->node_idx].node.name, key);
+		snprintf(full, sizeof(full), "%s/%s", w->node[b->node_idx].node.name,
+			 route_backend_key(b, key));
 		if (strcmp(full, spec) != 0)
 			continue;
 		b->health = MODEL_HEALTH_FAILING;

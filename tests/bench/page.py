@@ -197,6 +197,7 @@ def backends_table(text):
             by_size("CPU time without a command, ms", "rest-{}-here"),
             by_size("CPU time with `backend add` on this node, ms", "add-{}-here"),
             by_size("CPU time with `backend add` on another node, ms", "add-{}-there"),
+            by_size("Added CPU time of a drain on another node, ms", "drain-{}"),
             at_largest("`edged` restarts, until all nodes agree, s", "killed"),
             at_largest("The same after its database is lost, s", "wiped"),
         ],

@@ -18,7 +18,8 @@ static uint8_t use_of(const struct own_backend *o)
 {
 	struct agent *a = o->agent;
 
-	if (!model_health_is_good(&o->model.check, (enum model_health_state)o->health.state) ||
+	if (!model_health_is_good(o->model.check.kind != MODEL_CHECK_NONE,
+				  (enum model_health_state)o->health.state) ||
 	    o->model.is_draining)
 		return MODEL_WAS_UNUSED;
 	/* Asked of each backend every second, and mostly nothing at all is drained. */
@@ -82,8 +83,7 @@ static bool may_have_flows(const struct world *w, size_t idx)
 {
 	const struct route_backend *b = &w->backend[idx];
 
-	return (b->backend.is_draining || b->is_overridden) &&
-	       model_health_is_good(&b->backend.check, b->health);
+	return (b->backend.is_draining || b->is_overridden) && route_backend_is_good(b);
 }
 
 struct route_plan *agent_past_routes(const struct agent *a)

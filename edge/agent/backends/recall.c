@@ -109,9 +109,9 @@ static void drop_outdated(struct agent *a, const struct record *r, const char *k
 /* Its token is free: of two that have one, the outdated one may not be known yet. */
 static bool is_token_free(const struct agent *a, const char *key)
 {
-	const union fact_value *v = agent_fact_find(a, &a->self, MODEL_KIND_BACKEND, key);
+	const struct fact *f = agent_fact_get(a, &a->self, MODEL_KIND_BACKEND, key);
 
-	return v && !agent_own_at(a, DP_TOKEN_SLOT(v->backend.token));
+	return f && !agent_own_at(a, DP_TOKEN_SLOT(agent_fact_backend(f).token));
 }
 
 /* A backend is checked as soon as it is shown with its health: it carries traffic, and the last node may answer after seconds. */

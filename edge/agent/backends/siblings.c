@@ -15,7 +15,8 @@
 static bool is_sibling(const struct own_backend *o, const struct route_backend *b)
 {
 	const struct route_node *n = &o->agent->world->view.node[b->node_idx];
-	const struct model_backend *x = &b->backend, *y = &o->model;
+	const struct model_brief *x = &b->backend;
+	const struct model_backend *y = &o->model;
 
 	if (strcmp(x->service, y->service) != 0 || ip_is_v4(&x->addr) != ip_is_v4(&y->addr) ||
 	    x->ports.lo != y->ports.lo || x->ports.hi != y->ports.hi)
@@ -55,7 +56,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		    n->is_drained || !n->node.has_forwarder || !route_node_is_up(n))
 			continue;
 		s.count++;
-		if (!model_health_is_good(&b->backend.check, h->state)) {
+		if (!model_health_is_good(b->backend.is_checked, h->state)) {
 			s.ejected +=
 				h->cause == MODEL_CAUSE_SIGNAL || h->cause == MODEL_CAUSE_SILENT;
 			continue;

@@ -166,10 +166,10 @@ void agent_ties_tick(struct agent *a)
 	t->is_save_due = false;
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
-		const union fact_value *v =
-			agent_fact_find(a, &a->self, MODEL_KIND_BACKEND, o->key);
+		const struct fact *f = agent_fact_get(a, &a->self, MODEL_KIND_BACKEND, o->key);
 
-		if (v && v->backend.container_id != o->model.container_id && agent_own_save(o))
+		if (f && agent_fact_backend(f).container_id != o->model.container_id &&
+		    agent_own_save(o))
 			t->is_save_due = true;
 	}
 	agent_pump(a);

@@ -67,8 +67,7 @@ static size_t list_backends(const struct agent *a, struct linger_count *c)
 				c->backend[count].node = v->node[b->node_idx].id;
 				c->backend[count].token = b->backend.token;
 				c->of[count].svc_idx = svc_idx;
-				c->of[count].keeps_udp =
-					model_health_is_good(&b->backend.check, b->health);
+				c->of[count].keeps_udp = route_backend_is_good(b);
 			}
 			count++;
 		}

@@ -62,7 +62,7 @@ static int wanted_filters(const struct agent *a, struct mapset *want, bool *ret_
 
 	*ret_has_global = false;
 	for (const struct fact *f = a->view->facts; f && !err; f = f->hh.next) {
-		const struct model_filter *m = &f->u.filter;
+		const struct model_filter *m = &f->u->filter;
 
 		if (f->id.kind != MODEL_KIND_FILTER)
 			continue;
@@ -138,9 +138,10 @@ static int wanted_quic(const struct agent *a, struct mapset *want)
 		char text[MODEL_KEY_MAX];
 		uint32_t idx;
 
-		if (!key.server_id || model_backend_key(&b->backend, text))
+		if (!key.server_id)
 			continue;
-		idx = plan_backend_idx(a->maps->plan, &v->node[b->node_idx].id, text);
+		idx = plan_backend_idx(a->maps->plan, &v->node[b->node_idx].id,
+				       route_backend_key(b, text));
 		key.svc_id = plan_svc_id(b->backend.service);
 		if (idx)
 			err = mapset_add(want, &key, idx);

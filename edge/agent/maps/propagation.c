@@ -21,15 +21,15 @@ static uint64_t now_us(void)
 
 /* ---- events */
 
-static const char *state_of(const struct record *r, const union fact_value *v)
+static const char *state_of(const struct record *r, const struct fact *f)
 {
-	bool is_gone = r->is_tombstone || !v;
+	bool is_gone = r->is_tombstone || !f;
 
 	if (r->kind == MODEL_KIND_OVERRIDE)
-		return !is_gone && v->override.is_drained ? "drained" : "no longer drained";
+		return !is_gone && f->u->override.is_drained ? "drained" : "no longer drained";
 	if (is_gone)
 		return "removed";
-	if (r->kind == MODEL_KIND_BACKEND && v->backend.is_draining)
+	if (r->kind == MODEL_KIND_BACKEND && agent_fact_backend(f).is_draining)
 		return "draining";
 	return "set";
 }
@@ -40,7 +40,7 @@ void agent_propagation_fact(struct agent *a, const struct applied *done)
 
 	agent_say(a, r->kind == MODEL_KIND_OVERRIDE ? "drain" : agent_fact_kind_name(r->kind),
 		  &r->writer, done->key, "%s",
-		  state_of(r, agent_fact_find(a, &r->writer, r->kind, done->key)))
+		  state_of(r, agent_fact_get(a, &r->writer, r->kind, done->key)))
 		->tone =
 		r->kind == MODEL_KIND_NODE && !r->is_tombstone ? REPORT_ROUTINE : REPORT_NEUTRAL;
 }
@@ -51,23 +51,23 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 {
 	const struct record *r = done->record;
 	const char *key = done->key;
-	const union fact_value *v = agent_fact_find(a, &r->writer, MODEL_KIND_HEALTH, key);
+	struct model_health health = agent_health_find(a, &r->writer, key);
 	const struct own_backend *o;
 	struct report_heard *h;
 	struct report_event *e;
 
-	if (!v || !a->loop) /* what the store remembers is no news */
+	if (!a->loop) /* what the store remembers is no news */
 		return;
 	h = &a->maps->propagation.heard[a->maps->propagation.heard_count++ % REPORT_HEARD_MAX];
 	*h = (struct report_heard){.origin = plan_node_num(&r->writer),
 				   .generation = (uint32_t)r->generation,
 				   .seq = r->seq,
 				   .heard_us = done->heard_us};
-	e = agent_say(a, "health", &r->writer, key, "%s: %s", route_health_text(v->health.state),
-		      v->health.why);
-	if (v->health.state == MODEL_HEALTH_FAILING)
+	e = agent_say(a, "health", &r->writer, key, "%s: %s", route_health_text(health.state),
+		      health.why);
+	if (health.state == MODEL_HEALTH_FAILING)
 		e->tone = REPORT_BAD;
-	else if (v->health.state == MODEL_HEALTH_PASSING)
+	else if (health.state == MODEL_HEALTH_PASSING)
 		e->tone = REPORT_GOOD;
 	e->origin = h->origin;
 	e->generation = h->generation;

@@ -36,6 +36,7 @@ struct after {
 	size_t use_count;
 	/* This node's, and those of others that have a claim; by service, those with a claim first. */
 	struct placed *backend;
+	struct model_backend *claimant; /* room for those of other nodes */
 	size_t backend_count, filter_count;
 };
 
@@ -72,9 +73,9 @@ static struct model_declared of_fact(const struct fact *f)
 	memset(&d, 0, sizeof(d));
 	d.kind = f->id.kind;
 	if (d.kind == MODEL_KIND_SERVICE)
-		d.service = f->u.service;
+		d.service = f->u->service;
 	else
-		d.filter = f->u.filter;
+		d.filter = f->u->filter;
 	return d;
 }
 
@@ -287,7 +288,8 @@ static int look_ahead(struct after *f)
 	f->service = calloc(services + f->p->count + 1, sizeof(struct model_service *));
 	f->backend = calloc(f->a->backends->own_count + f->p->count + v->backend_count + 1,
 			    sizeof(*f->backend));
-	if (!f->service || !f->backend)
+	f->claimant = malloc((v->backend_count + 1) * sizeof(*f->claimant));
+	if (!f->service || !f->backend || !f->claimant)
 		return -ENOMEM;
 	for (const struct fact *x = f->a->view->facts; x; x = x->hh.next) {
 		struct model_declared d;
@@ -298,7 +300,7 @@ static int look_ahead(struct after *f)
 		if (find_wanted(f, &d) || (f->p->is_pruning && !f->p->file))
 			continue;
 		if (d.kind == MODEL_KIND_SERVICE)
-			f->service[f->service_count++] = &x->u.service;
+			f->service[f->service_count++] = &x->u->service;
 		else
 			f->filter_count++;
 	}
@@ -319,13 +321,16 @@ static int look_ahead(struct after *f)
 		else
 			f->filter_count++;
 	}
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_node *n = &v->node[v->backend[i].node_idx];
+	for (size_t i = 0, kept = 0; i < v->backend_count; i++) {
+		const struct route_backend *b = &v->backend[i];
+		const struct route_node *n = &v->node[b->node_idx];
 
-		if (agent_backend_has_claim(&v->backend[i].backend) &&
-		    node_id_cmp(&n->id, &f->a->self))
-			f->backend[f->backend_count++] =
-				(struct placed){&v->backend[i].backend, n->node.name};
+		if ((!b->backend.ports.lo && !b->backend.quic_id) ||
+		    !node_id_cmp(&n->id, &f->a->self))
+			continue;
+		f->claimant[kept] = route_backend_model(b);
+		f->backend[f->backend_count++] =
+			(struct placed){&f->claimant[kept++], n->node.name};
 	}
 	qsort(f->service, f->service_count, sizeof(struct model_service *), cmp_service);
 	qsort(f->backend, f->backend_count, sizeof(*f->backend), cmp_placed);
@@ -495,14 +500,15 @@ static void find_move(const struct after *f, struct agent_change_one *c)
 		(void)agent_ports_check(f->a->cfg.self.name, was, is, &c->warning);
 	route_walk_begin(&walk, w->routes, &w->view, name);
 	while (is_service && !c->warning.code && (b = route_walk_next(&walk))) {
-		const struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = b->backend};
+		const struct model_declared d = {.kind = MODEL_KIND_BACKEND,
+						 .backend = route_backend_model(b)};
 		const struct model_declared *wanted = find_wanted(f, &d);
 		const struct route_node *n = &w->node[b->node_idx];
 
 		if (!node_id_cmp(&n->id, &f->a->self) &&
-		    (wanted ? !is_same(wanted, &d) : is_prunable(f, &b->backend)))
+		    (wanted ? !is_same(wanted, &d) : is_prunable(f, &d.backend)))
 			continue;
-		was.backend = is.backend = &b->backend;
+		was.backend = is.backend = &d.backend;
 		(void)agent_ports_check(n->node.name, was, is, &c->warning);
 	}
 }
@@ -588,6 +594,7 @@ int agent_changes_look(struct agent *a, const struct agent_apply *apply,
 	free(f.service);
 	free(f.use);
 	free(f.backend);
+	free(f.claimant);
 	if (err)
 		agent_changes_free(ret_changes);
 	return err;

@@ -44,6 +44,23 @@ int agent_backend_clash(const struct agent *a, const struct model_backend *b,
 	return refuse_quic_id(b, has, node, e);
 }
 
+int agent_backend_clash_in_mesh(const struct agent *a, const struct model_backend *b, struct err *e)
+{
+	const struct route_backend *other;
+	struct route_walk walk;
+
+	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
+	while ((other = route_walk_next(&walk))) {
+		struct model_backend has = route_backend_model(other);
+		int err = agent_backend_clash(a, b, &has, a->world->node[other->node_idx].node.name,
+					      e);
+
+		if (err)
+			return err;
+	}
+	return 0;
+}
+
 /* Do the ports that it takes exist, and fit above its own? */
 static int check_part(const struct model_service *s, const struct model_backend *b, struct err *e)
 {
@@ -109,10 +126,8 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 /* A new one, beside those that there are. */
 static int check_new(struct agent *a, struct model_backend *b, struct err *e)
 {
-	const struct route_backend *has;
 	const union fact_value *v;
 	char key[MODEL_KEY_MAX];
-	struct route_walk walk;
 	int err;
 
 	agent_ops_refresh(a); /* first: facts may go with it */
@@ -123,11 +138,7 @@ static int check_new(struct agent *a, struct model_backend *b, struct err *e)
 	if (v && agent_own_find(a, key))
 		return err_set(e, -EEXIST, "backend %s already exists on this node", key);
 	err = agent_backend_check(a, b, v ? &v->service : NULL, e);
-	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
-	while (!err && (has = route_walk_next(&walk)))
-		err = agent_backend_clash(a, b, &has->backend,
-					  a->world->node[has->node_idx].node.name, e);
-	return err;
+	return err ? err : agent_backend_clash_in_mesh(a, b, e);
 }
 
 int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg)

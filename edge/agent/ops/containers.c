@@ -212,9 +212,7 @@ static bool is_running(const char watch[MODEL_WATCH_MAX])
 /* The world does not have the backends that this report has added so far. */
 static int check_clashes(struct agent *a, const struct model_backend *b, struct err *e)
 {
-	const struct route_backend *other;
 	const struct own_backend *o;
-	struct route_walk walk;
 	int err = 0;
 
 	if (!agent_backend_has_claim(b))
@@ -222,11 +220,7 @@ static int check_clashes(struct agent *a, const struct model_backend *b, struct 
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	if (!err && !strcmp(o->model.service, b->service))
 		err = agent_backend_clash(a, b, &o->model, a->cfg.self.name, e);
-	route_walk_begin(&walk, a->world->routes, &a->world->view, b->service);
-	while (!err && (other = route_walk_next(&walk)))
-		err = agent_backend_clash(a, b, &other->backend,
-					  a->world->node[other->node_idx].node.name, e);
-	return err;
+	return err ? err : agent_backend_clash_in_mesh(a, b, e);
 }
 
 static int add_backend(struct agent *a, const struct model_backend *wanted,

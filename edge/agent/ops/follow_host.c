@@ -25,7 +25,7 @@ static void copy_drain(struct agent *a, const struct own_backend *old, const cha
 	if (agent_override_stands(a, order_key)) {
 		const struct fact *f = agent_fact_get(a, NULL, MODEL_KIND_OVERRIDE, order_key);
 
-		was = f->u.override;
+		was = f->u->override;
 		if (was.expires_unix_s)
 			order.seconds = (uint32_t)(agent_drain_left_ms(a, f) / 1000 + 1);
 	}

@@ -206,8 +206,8 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
 	}
 	/* Labelled containers declare their backends again. */
 	for (const struct route_backend *b = v->backend; b < v->backend + v->backend_count; b++)
-		if (&v->node[b->node_idx] == old && !b->backend.container.name[0])
-			list[count++] = inherit(a, &old->node, b->backend);
+		if (&v->node[b->node_idx] == old && !route_backend_model(b).container.name[0])
+			list[count++] = inherit(a, &old->node, route_backend_model(b));
 	/* The removal comes first, because it frees the QUIC ids. */
 	agent_id_text(&old->id, id);
 	agent_node_rm(a, id, &order, cb, arg);

@@ -109,6 +109,8 @@ bool agent_backend_has_claim(const struct model_backend *b);
 /* -EINVAL, -EEXIST: it is in the way of another backend of its service, on the node of that name. */
 int agent_backend_clash(const struct agent *a, const struct model_backend *b,
 			const struct model_backend *has, const char *node, struct err *e);
+int agent_backend_clash_in_mesh(const struct agent *a, const struct model_backend *b,
+				struct err *e);
 /* A checked one gets its token and its place, and its check begins; its record is still to be written. */
 int agent_backend_begin(struct agent *a, const struct model_backend *b,
 			struct own_backend **ret_own, struct err *e);

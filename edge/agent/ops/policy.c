@@ -12,8 +12,8 @@ size_t agent_filters_count(const struct agent *a, const char *service, uint8_t v
 	size_t n = 0;
 
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
-		n += f->id.kind == MODEL_KIND_FILTER && (!verb || f->u.filter.verb == verb) &&
-		     (!service || !strcmp(f->u.filter.service, service));
+		n += f->id.kind == MODEL_KIND_FILTER && (!verb || f->u->filter.verb == verb) &&
+		     (!service || !strcmp(f->u->filter.service, service));
 	return n;
 }
 
@@ -133,7 +133,7 @@ const struct model_filter *agent_filter_next(const struct agent *a, const void *
 {
 	const struct fact *f = next_of_kind(a, cursor, MODEL_KIND_FILTER);
 
-	return f ? &f->u.filter : NULL;
+	return f ? &f->u->filter : NULL;
 }
 
 const struct model_override *agent_override_next(const struct agent *a, const void **cursor,
@@ -145,5 +145,5 @@ const struct model_override *agent_override_next(const struct agent *a, const vo
 		return NULL;
 	*ret_key = f->id.key;
 	*ret_left_ms = agent_drain_left_ms(a, f);
-	return &f->u.override;
+	return &f->u->override;
 }

@@ -101,6 +101,9 @@ static void child_all(const struct trial *t, size_t k)
 	HASH_ITER(hh, a->view->facts, f, next)
 	if (i++ >= k)
 		HASH_DEL(a->view->facts, f);
+	HASH_ITER(hh, a->view->backend_facts, f, next)
+	if (i++ >= k)
+		HASH_DEL(a->view->backend_facts, f);
 	compute_and_end(a);
 }
 
@@ -158,16 +161,12 @@ static size_t first_deadly(const struct trial *t, bool is_all, size_t n)
 
 static void convict_fact(struct agent *a, size_t k)
 {
-	struct fact *f = a->view->facts;
+	struct fact *f = a->view->facts ? a->view->facts : a->view->backend_facts;
 	struct record r;
-	char key[MODEL_KEY_MAX];
-	bool is_shared;
 
 	while (--k)
-		f = f->hh.next;
-	is_shared = record_scope_of(f->id.kind) == RECORD_SHARED;
-	memcpy(key, f->id.key, sizeof(key));
-	if (!gossip_core_get_record(a->core, is_shared ? NULL : &f->id.writer, f->id.kind, key, &r))
+		f = f->hh.next ? f->hh.next : a->view->backend_facts;
+	if (!gossip_core_get_record(a->core, &f->id.writer, f->id.kind, f->id.key, &r))
 		return;
 	agent_quarantine_log(a, &r, "it crashes edged");
 	r.is_tombstone = true; /* takes the fact away */
@@ -179,7 +178,8 @@ static bool try_all(const struct trial *t)
 {
 	size_t found = 0, n, k;
 
-	for (; found < CONVICTS_MAX && (n = HASH_COUNT(t->agent->view->facts)) > 0; found++) {
+	for (; found < CONVICTS_MAX; found++) {
+		n = HASH_COUNT(t->agent->view->facts) + HASH_COUNT(t->agent->view->backend_facts);
 		k = first_deadly(t, true, n);
 		if (k == 0 || k > n)
 			break;

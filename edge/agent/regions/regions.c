@@ -198,15 +198,17 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 {
 	const struct route_node *n = agent_world_node(w, &r->summary->node[way->node].id);
 	struct route_backend *b = &w->backend[w->view.backend_count];
+	struct model_backend model;
 	char key[MODEL_KEY_MAX];
 
 	if (!n || !n->is_summary || strcmp(n->node.region, r->name) != 0)
 		return;
 	b->node_idx = (size_t)(n - w->node);
-	summary_backend(r->summary, s, way, &b->backend);
+	summary_backend(r->summary, s, way, &model);
+	b->backend = model_brief_of(&model);
 	b->health = (enum model_health_state)way->health;
 	w->health[w->view.backend_count] = (struct model_health){.state = way->health};
-	if (w->has_overrides && !model_backend_key(&b->backend, key))
+	if (w->has_overrides && !model_backend_key(&model, key))
 		b->is_overridden = n->is_drained || agent_backend_is_drained(a, &n->node, key);
 	w->view.backend_count++;
 }
@@ -357,9 +359,9 @@ void agent_regions_again(struct agent *a)
 
 static void fill_node(const struct agent *a, const struct fact *f, struct summary_from *from)
 {
-	if (f->id.kind == MODEL_KIND_NODE && !strcmp(f->u.node.region, a->cfg.self.region))
+	if (f->id.kind == MODEL_KIND_NODE && !strcmp(f->u->node.region, a->cfg.self.region))
 		from->node[from->node_count++] =
-			(struct summary_from_node){f->id.writer, &f->u.node};
+			(struct summary_from_node){f->id.writer, &f->u->node};
 }
 
 /* On record, whether or not it has expired: clocks differ, records don't. */
@@ -380,17 +382,16 @@ static bool has_drain(const struct agent *a, const struct fact *f)
 	return v && v->override.is_drained;
 }
 
-static void fill_backend(const struct agent *a, const struct fact *f, struct summary_from *from)
+static void fill_backend(const struct agent *a, const struct fact *f, struct summary_from *from,
+			 struct model_backend *model)
 {
-	const union fact_value *h;
-
 	if (f->id.kind != MODEL_KIND_BACKEND)
 		return;
-	h = agent_fact_find(a, &f->id.writer, MODEL_KIND_HEALTH, f->id.key);
+	*model = agent_fact_backend(f);
 	from->backend[from->backend_count++] = (struct summary_from_backend){
 		.id = f->id.writer,
-		.backend = &f->u.backend,
-		.health = h ? (enum model_health_state)h->health.state : MODEL_HEALTH_UNKNOWN,
+		.backend = model,
+		.health = agent_health_find(a, &f->id.writer, f->id.key).state,
 		.is_drained = has_drain(a, f)};
 }
 
@@ -429,17 +430,18 @@ static void fill_keys(const struct agent *a, const struct summary_from *from,
 
 static int put_own(struct agent *a)
 {
-	size_t count = HASH_COUNT(a->view->facts) + 1, len = 0;
+	size_t count = HASH_COUNT(a->view->facts) + HASH_COUNT(a->view->backend_facts) + 1, len = 0;
 	struct summary_from from = {.node = calloc(count, sizeof(*from.node)),
 				    .backend = calloc(count, sizeof(*from.backend))};
+	struct model_backend *model = malloc(count * sizeof(*model));
 	uint8_t *value = NULL;
 	int err = -ENOMEM;
 
-	if (from.node && from.backend) {
-		for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
+	if (from.node && from.backend && model) {
+		for (const struct fact *f = a->view->facts; f; f = f->hh.next)
 			fill_node(a, f, &from);
-			fill_backend(a, f, &from);
-		}
+		for (const struct fact *f = a->view->backend_facts; f; f = f->hh.next)
+			fill_backend(a, f, &from, &model[from.backend_count]);
 		fill_keys(a, &from, &from.keys);
 		err = summary_encode(&from, SUMMARY_VALUE_MAX, &value, &len);
 	}
@@ -448,6 +450,7 @@ static int put_own(struct agent *a)
 	free(value);
 	free(from.node);
 	free(from.backend);
+	free(model);
 	return err;
 }
 

@@ -11,7 +11,7 @@
 uint64_t agent_drain_left_ms(const struct agent *a, const struct fact *drain)
 {
 	/* Earlier releases write no countdown, so only the wall clock can time their drains. */
-	uint64_t end_ms = drain->end_ms ? drain->end_ms : drain->u.override.expires_unix_s * 1000;
+	uint64_t end_ms = drain->end_ms ? drain->end_ms : drain->u->override.expires_unix_s * 1000;
 	uint64_t now_ms = drain->end_ms ? agent_now_ms(a) : agent_unix_ms();
 
 	return end_ms > now_ms ? end_ms - now_ms : 0;
@@ -19,7 +19,7 @@ uint64_t agent_drain_left_ms(const struct agent *a, const struct fact *drain)
 
 static bool is_countdown_of(const struct fact *countdown, const struct fact *drain)
 {
-	return countdown && countdown->u.countdown.drain_id == drain->u.override.expires_unix_s;
+	return countdown && countdown->u->countdown.drain_id == drain->u->override.expires_unix_s;
 }
 
 /* A countdown is always somewhat out of date, so the earliest end is the most exact. */
@@ -30,7 +30,7 @@ static void update_expiry(struct agent *a, struct fact *drain, const struct fact
 	if (is_countdown_of(countdown, drain) &&
 	    (!drain->end_ms || countdown->end_ms < drain->end_ms))
 		drain->end_ms = countdown->end_ms;
-	drain->is_expired = drain->u.override.expires_unix_s && !agent_drain_left_ms(a, drain);
+	drain->is_expired = drain->u->override.expires_unix_s && !agent_drain_left_ms(a, drain);
 	if (drain->is_expired != was_expired)
 		agent_invalidate(a, AGENT_WORLD, a->loop ? AGENT_SOON : AGENT_LAZY);
 }
@@ -39,7 +39,7 @@ void agent_drain_changed(struct agent *a, struct fact *f)
 {
 	struct fact *drain = agent_fact_get(a, NULL, MODEL_KIND_OVERRIDE, f->id.key);
 
-	f->end_ms = f == drain ? 0 : agent_now_ms(a) + f->u.countdown.left_ms;
+	f->end_ms = f == drain ? 0 : agent_now_ms(a) + f->u->countdown.left_ms;
 	if (drain)
 		update_expiry(a, drain, agent_fact_get(a, NULL, MODEL_KIND_COUNTDOWN, f->id.key));
 }
@@ -56,7 +56,7 @@ void agent_countdown_put(struct agent *a, const char *key, struct model_countdow
 static void count_down(struct agent *a, struct fact *drain)
 {
 	const struct fact *c = agent_fact_get(a, NULL, MODEL_KIND_COUNTDOWN, drain->id.key);
-	uint64_t left_ms = agent_drain_left_ms(a, drain), told_ms = c ? c->u.countdown.left_ms : 0;
+	uint64_t left_ms = agent_drain_left_ms(a, drain), told_ms = c ? c->u->countdown.left_ms : 0;
 	bool is_due;
 
 	if (is_countdown_of(c, drain))
@@ -66,7 +66,7 @@ static void count_down(struct agent *a, struct fact *drain)
 	if (is_due && drain->end_ms)
 		agent_countdown_put(
 			a, drain->id.key,
-			(struct model_countdown){drain->u.override.expires_unix_s, left_ms});
+			(struct model_countdown){drain->u->override.expires_unix_s, left_ms});
 	update_expiry(a, drain, c);
 }
 
@@ -86,7 +86,7 @@ bool agent_override_stands(struct agent *a, const char *key)
 {
 	const struct fact *f = agent_fact_get(a, NULL, MODEL_KIND_OVERRIDE, key);
 
-	return f && f->u.override.is_drained && !f->is_expired;
+	return f && f->u->override.is_drained && !f->is_expired;
 }
 
 const char *agent_drain_key(enum agent_drain_scope scope, const char *name, char buf[MODEL_KEY_MAX])

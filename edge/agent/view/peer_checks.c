@@ -287,8 +287,11 @@ void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb)
 		size_t alive;
 
 		if (owner->state == GOSSIP_HEADLESS &&
-		    place_of(v, owner, &a->self, &alive) < JUDGES)
-			want(a, owner, &v->backend[i].backend, write_cb);
+		    place_of(v, owner, &a->self, &alive) < JUDGES) {
+			struct model_backend b = route_backend_model(&v->backend[i]);
+
+			want(a, owner, &b, write_cb);
+		}
 	}
 	for (j = TAILQ_FIRST(&g->judged); j; j = next) {
 		next = TAILQ_NEXT(j, link);

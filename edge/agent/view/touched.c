@@ -2,6 +2,7 @@
 /* What has changed since the maps were written last, gathered as events come. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "edge/agent/view/view.h"
 
@@ -40,9 +41,33 @@ void agent_untouch(struct agent *a)
 	agent_moves_told(a->world);
 }
 
+/* A backend that is not in the world yet gets its health and its drain when it is placed. */
+static void touch_backend(struct agent *a, const struct node_id *node, const char *key)
+{
+	const struct fact *f = agent_fact_get(a, node, MODEL_KIND_BACKEND, key);
+
+	if (f && f->at)
+		agent_touch(&a->world->touched_backend, f->at - 1);
+}
+
+/* False: the key is not "backend/NODE/KEY". Several nodes may have one name. */
+static bool touch_drained(struct agent *a, const char *key)
+{
+	char name[MODEL_NAME_MAX];
+	int len = 0;
+
+	if (sscanf(key, "backend/%31[^/]/%n", name, &len) != 1 || !len)
+		return false;
+	a->world->has_overrides = true;
+	for (size_t i = 0; i < a->world->view.node_count; i++)
+		if (!strcmp(a->world->node[i].node.name, name))
+			touch_backend(a, &a->world->node[i].id, key + len);
+	return true;
+}
+
 void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 {
-	struct fact_id backend = f->id;
+	bool is_noted = f->id.kind == MODEL_KIND_HEALTH;
 
 	if (!is_gone && (f->id.kind == MODEL_KIND_OVERRIDE || f->id.kind == MODEL_KIND_COUNTDOWN))
 		agent_drain_changed(a, f);
@@ -50,21 +75,19 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 		return;
 	if (f->id.kind == MODEL_KIND_FILTER)
 		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
-	if (!a->world || (f->id.kind != MODEL_KIND_HEALTH && f->id.kind != MODEL_KIND_BACKEND))
+	if (!a->world)
 		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 	/* Where facts stand in the world says nothing then: they may point into one that was not finished. */
 	if (agent_is_invalid(a, AGENT_WORLD))
 		return;
-	if (f->id.kind == MODEL_KIND_BACKEND) {
-		if (!agent_moves_note(a, f, is_gone))
-			agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
-		return;
-	}
-	backend.kind = MODEL_KIND_BACKEND;
-	HASH_FIND(hh, a->view->facts, &backend, sizeof(backend), f);
-	/* Health that comes before its backend, or before its node: building the world finds it. */
-	if (f && f->at)
-		agent_touch(&a->world->touched_backend, f->at - 1);
+	if (f->id.kind == MODEL_KIND_HEALTH)
+		touch_backend(a, &f->id.writer, f->id.key);
+	else if (f->id.kind == MODEL_KIND_BACKEND)
+		is_noted = agent_moves_note(a, f, is_gone);
+	else if (f->id.kind == MODEL_KIND_OVERRIDE)
+		is_noted = touch_drained(a, f->id.key);
+	if (!is_noted)
+		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 }
 
 /* Its word was written ahead of the world. It may be what it was before anybody compares. */

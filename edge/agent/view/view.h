@@ -10,6 +10,7 @@
 #include "edge/route/contact.h"
 #include "edge/prober/transit.h"
 #include "edge/os/resolve.h"
+#include "gossip/base/ref.h"
 
 #define OWN_ENDPOINT MODEL_SHARE_ADDRS_MAX /* its index, after the shared addresses */
 struct own_addresses {
@@ -20,33 +21,35 @@ struct own_addresses {
 	struct resolver resolver;
 };
 
-/* A fact is a decoded record that is in force. */
-struct fact_id {	       /* hash key, compared as bytes: zeroed before it is filled */
+/* A fact is a readable record that is in force. */
+struct fact_id {	       /* the hash key, up to the end of the text */
 	struct node_id writer; /* zero for shared kinds */
-	char key[MODEL_KEY_MAX];
 	uint8_t kind;
+	char key[];
 };
 struct fact {
-	struct fact_id id;
+	UT_hash_handle hh;
 	union fact_value {
 		struct model_node node;
 		struct model_service service;
-		struct model_backend backend;
-		struct model_health health;
 		struct model_override override;
 		struct model_countdown countdown;
 		struct model_weight_order weight_order;
 		struct model_seed seed;
 		struct model_filter filter;
-	} u;
-	uint8_t *value; /* as it came */
-	size_t value_len;
-	size_t at;	   /* of a backend: 1 + its index in the world, 0 = it is not in there */
-	uint64_t end_ms;   /* of a countdown, or a drain that has had one: by agent_now_ms() */
-	bool is_expired;   /* of a drain */
-	bool is_prompt;	   /* of a health record: its last change arrived as it happened */
+	} * u;		/* only as large as its kind's member; NULL for a backend and its health */
+	uint8_t *value; /* as it came; ref_new(), because the world shares a backend's */
+	union {
+		size_t at; /* of a backend: 1 + its index in the world, 0 = it is not in there */
+		uint64_t
+			end_ms; /* of a countdown, or a drain that has had one: by agent_now_ms() */
+		uint64_t changed_unix_ms; /* of a health record */
+	};
 	uint64_t heard_ms; /* when that change arrived, by agent_now_ms() */
-	UT_hash_handle hh;
+	bool is_prompt;	   /* it arrived as it happened */
+	bool is_expired;   /* of a drain */
+	uint16_t value_len;
+	struct fact_id id;
 };
 
 struct touched { /* indexes, each once */
@@ -99,8 +102,9 @@ struct probed {
 };
 
 struct view_state {
-	struct fact *facts;
-	struct probed *probed;		      /* by mesh address; written by maps/probing.c */
+	struct fact *backend_facts; /* backends and their health, which are decoded when needed */
+	struct fact *facts;	    /* all other kinds */
+	struct probed *probed;	    /* by mesh address; written by maps/probing.c */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */
@@ -140,6 +144,11 @@ enum agent_change agent_record_apply(struct agent *a, const struct record *r,
 struct fact *agent_fact_get(const struct agent *a, const struct node_id *writer, uint8_t kind,
 			    const char *key);
 const char *agent_fact_kind_name(uint8_t kind); /* NULL: records of this kind are no facts */
+struct model_backend agent_fact_backend(const struct fact *f);
+/* All zero if there is no such record. */
+struct model_health agent_health_find(const struct agent *a, const struct node_id *writer,
+				      const char *key);
+struct fact **agent_fact_table(const struct agent *a, uint8_t kind);
 void agent_facts_free(struct agent *a);
 /* writer NULL for shared kinds. */
 const union fact_value *agent_fact_find(const struct agent *a, const struct node_id *writer,
@@ -169,7 +178,7 @@ struct route_node *agent_world_node(const struct world *w, const struct node_id 
 void agent_world_free(struct world *w);
 /* For world_update.c. */
 void agent_fill_node(const struct agent *a, const struct gossip_member *m, struct route_node *n);
-void agent_fill_health(const struct agent *a, struct world *w, size_t backend_idx);
+void agent_fill_backend(struct agent *a, struct world *w, size_t backend_idx);
 size_t agent_service_at(const struct world *w, const char *name); /* SIZE_MAX: there is none */
 /* The next place is that of a backend on this node; there must be room. */
 void agent_place_backend(struct agent *a, struct world *w, struct fact *f,

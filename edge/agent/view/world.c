@@ -19,8 +19,11 @@ static int cmp_service(const void *x, const void *y)
 static int cmp_backend_fact(const void *x, const void *y)
 {
 	const struct fact *a = *(struct fact *const *)x, *b = *(struct fact *const *)y;
-	int c = strcmp(a->u.backend.service, b->u.backend.service);
+	size_t a_len = strcspn(a->id.key, "/"), b_len = strcspn(b->id.key, "/");
+	int c = memcmp(a->id.key, b->id.key, a_len < b_len ? a_len : b_len);
 
+	if (!c)
+		c = (int)a_len - (int)b_len;
 	if (!c)
 		c = node_id_cmp(&a->id.writer, &b->id.writer);
 	return c ? c : strcmp(a->id.key, b->id.key);
@@ -60,19 +63,26 @@ static void mark_drained(struct agent *a, struct world *w)
 		w->node[i].is_drained = agent_node_is_drained(a, &w->node[i].node);
 }
 
-/* By its own account, or by others' if its node is headless. */
-void agent_fill_health(const struct agent *a, struct world *w, size_t backend_idx)
+/* The health is the backend's own account, or that of other nodes if its node is headless. */
+void agent_fill_backend(struct agent *a, struct world *w, size_t backend_idx)
 {
 	struct route_backend *b = &w->backend[backend_idx];
 	const struct fact *f = w->fact[backend_idx];
-	const union fact_value *h = agent_fact_find(a, &f->id.writer, MODEL_KIND_HEALTH, f->id.key);
+	const struct route_node *n = &w->node[b->node_idx];
+	struct model_backend model = agent_fact_backend(f);
+	struct model_health own = agent_health_find(a, &f->id.writer, f->id.key);
 	struct model_health *health = &w->health[backend_idx];
 
-	*health = h ? h->health : (struct model_health){0};
-	agent_peer_checks_apply(a, w->node, w->view.node_count, &w->node[b->node_idx], f->id.key,
-				health);
+	ref_put(b->value);
+	b->value = ref_get(f->value);
+	b->value_len = f->value_len;
+	b->backend = model_brief_of(&model);
+	b->is_overridden = w->has_overrides &&
+			   (n->is_drained || agent_backend_is_drained(a, &n->node, f->id.key));
+	*health = own;
+	agent_peer_checks_apply(a, w->node, w->view.node_count, n, f->id.key, health);
 	b->health = (enum model_health_state)health->state;
-	b->is_gone = h && h->health.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
+	b->is_gone = own.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
 	b->share_pct = health->share_pct;
 	w->may_have_doubts |= health->is_doubted || health->cause == MODEL_CAUSE_SILENT;
 }
@@ -82,13 +92,11 @@ void agent_place_backend(struct agent *a, struct world *w, struct fact *f,
 {
 	struct route_backend *b = &w->backend[w->view.backend_count];
 
-	*b = (struct route_backend){.node_idx = (size_t)(n - w->node), .backend = f->u.backend};
+	*b = (struct route_backend){.node_idx = (size_t)(n - w->node)};
 	w->fact[w->view.backend_count] = f;
+	agent_fill_backend(a, w, w->view.backend_count);
 	if (b->backend.is_outbound && !node_id_cmp(&n->id, &a->self))
 		w->has_outbound = w->needs_blocks = true;
-	agent_fill_health(a, w, w->view.backend_count);
-	b->is_overridden = w->has_overrides &&
-			   (n->is_drained || agent_backend_is_drained(a, &n->node, f->id.key));
 	f->at = ++w->view.backend_count;
 }
 
@@ -119,28 +127,21 @@ static void mark_filters(const struct agent *a, struct world *w)
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		size_t s;
 
-		if (f->id.kind != MODEL_KIND_FILTER || !f->u.filter.service[0])
+		if (f->id.kind != MODEL_KIND_FILTER || !f->u->filter.service[0])
 			continue;
-		s = agent_service_at(w, f->u.filter.service);
+		s = agent_service_at(w, f->u->filter.service);
 		if (s < w->view.service_count)
 			w->has_filter[s] = true;
 	}
 }
 
-static void count_facts(const struct agent *a, size_t *ret_services, size_t *ret_backends,
-			bool *ret_overrides)
+static size_t count_facts(const struct agent *a, uint8_t kind)
 {
-	size_t services = 0, backends = 0;
-	bool overrides = false;
+	size_t count = 0;
 
-	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
-		services += f->id.kind == MODEL_KIND_SERVICE;
-		backends += f->id.kind == MODEL_KIND_BACKEND;
-		overrides |= f->id.kind == MODEL_KIND_OVERRIDE;
-	}
-	*ret_services = services;
-	*ret_backends = backends;
-	*ret_overrides = overrides;
+	for (const struct fact *f = *agent_fact_table(a, kind); f; f = f->hh.next)
+		count += f->id.kind == kind;
+	return count;
 }
 
 int agent_world_build(struct agent *a, struct world **ret_world)
@@ -154,7 +155,9 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 
 	if (!w)
 		return -ENOMEM;
-	count_facts(a, &services, &own, &w->has_overrides);
+	services = count_facts(a, MODEL_KIND_SERVICE);
+	w->has_overrides = count_facts(a, MODEL_KIND_OVERRIDE);
+	own = count_facts(a, MODEL_KIND_BACKEND);
 	own += own / 8 + ROOM_MIN; /* for those that come */
 	backends = own;
 	if (more)
@@ -184,12 +187,12 @@ int agent_world_build(struct agent *a, struct world **ret_world)
 	w->view.node_count = more ? more->add_nodes(a, w->node, members) : members;
 	for (struct route_node *at = w->node; at < w->node + w->view.node_count; at++)
 		agent_note_reach(a, agent_world_node(a->world, &at->id), at);
-	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
+	for (struct fact *f = a->view->facts; f; f = f->hh.next)
 		if (f->id.kind == MODEL_KIND_SERVICE)
-			w->service[w->view.service_count++] = f->u.service;
-		else if (f->id.kind == MODEL_KIND_BACKEND)
+			w->service[w->view.service_count++] = f->u->service;
+	for (struct fact *f = a->view->backend_facts; f; f = f->hh.next)
+		if (f->id.kind == MODEL_KIND_BACKEND)
 			fact[n++] = f;
-	}
 	qsort(w->service, services, sizeof(*w->service), cmp_service);
 	qsort(fact, n, sizeof(struct fact *), cmp_backend_fact);
 	if (w->has_overrides)
@@ -241,8 +244,9 @@ void agent_world_free(struct world *w)
 {
 	if (!w)
 		return;
-	if (w->routes)
-		route_free(w->routes);
+	route_free(w->routes);
+	for (size_t i = 0; i < w->view.backend_count; i++)
+		ref_put(w->backend[i].value);
 	free(w->node);
 	free(w->service);
 	free(w->backend);

@@ -29,22 +29,13 @@ int agent_moves_new(struct world *w)
 
 /* ---- told by facts */
 
-static bool is_quic(const struct agent *a, const struct fact *f)
-{
-	const union fact_value *s =
-		agent_fact_find(a, NULL, MODEL_KIND_SERVICE, f->u.backend.service);
-
-	return s && s->service.policy.is_quic;
-}
-
 static bool has_gone_before(const struct world *w, const struct fact *f)
 {
 	for (size_t i = 0; i < w->moves->gone_count; i++) {
 		const struct route_backend *b = &w->backend[w->moves->gone[i]];
+		char key[MODEL_KEY_MAX];
 
-		if (b->backend.port == f->u.backend.port &&
-		    ip_equal(&b->backend.addr, &f->u.backend.addr) &&
-		    !strcmp(b->backend.service, f->u.backend.service) &&
+		if (!strcmp(route_backend_key(b, key), f->id.key) &&
 		    !node_id_cmp(&w->node[b->node_idx].id, &f->id.writer))
 			return true;
 	}
@@ -82,12 +73,14 @@ bool agent_moves_note(struct agent *a, struct fact *f, bool is_gone)
 {
 	struct world *w = a->world;
 	struct world_moves *m = w->moves;
+	struct model_backend b = agent_fact_backend(f);
+	const struct model_service *s = agent_service_find(a, b.service);
 
 	/* Only a whole plan writes the ports of blocks. */
-	if (a->view->summaries || f->u.backend.is_outbound ||
+	if (a->view->summaries || b.is_outbound ||
 	    (f->at && w->backend[f->at - 1].backend.is_outbound))
 		return false;
-	if (is_quic(a, f))
+	if (s && s->policy.is_quic)
 		agent_invalidate(a, AGENT_QUIC_IDS, AGENT_LAZY);
 	if (is_gone)
 		return note_gone(w, f);
@@ -131,6 +124,7 @@ static void remove_gone(struct world *w)
 
 		plan_backend_key_of(&w->view, i, &m->went[m->went_count++]);
 		touch_service(w, w->backend[i].backend.service);
+		ref_put(w->backend[i].value);
 		m->left[m->left_count++] = i;
 		if (i == last)
 			continue;
@@ -177,7 +171,7 @@ static void add_fresh(struct agent *a, struct world *w)
 			continue; /* its node is not a member yet: the member event builds the world anew */
 		m->come[m->come_count++] = w->view.backend_count;
 		agent_place_backend(a, w, f, n);
-		touch_service(w, f->u.backend.service);
+		touch_service(w, w->backend[f->at - 1].backend.service);
 	}
 	m->fresh_count = 0;
 }

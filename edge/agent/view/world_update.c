@@ -56,8 +56,7 @@ static void look_at_backends(struct agent *a)
 		size_t i = w->touched_backend.idx[k];
 		size_t service;
 
-		w->backend[i].backend = w->fact[i]->u.backend;
-		agent_fill_health(a, w, i);
+		agent_fill_backend(a, w, i);
 		service = agent_service_at(w, w->backend[i].backend.service);
 		if (service < w->view.service_count)
 			agent_touch(&w->touched_service, service);

@@ -23,33 +23,3 @@ void core_fnv(uint64_t *h, const void *bytes, size_t len)
 	for (size_t i = 0; i < len; i++)
 		*h = (*h ^ p[i] ^ 0xcbf29ce484222325ull) * 0x100000001b3ull;
 }
-
-union ref_head {
-	unsigned int count;
-	max_align_t align;
-};
-
-void *ref_new(size_t bytes)
-{
-	union ref_head *h = malloc(sizeof(*h) + bytes);
-
-	if (!h)
-		return NULL;
-	h->count = 1;
-	return h + 1;
-}
-
-void *ref_get(void *p)
-{
-	if (p)
-		((union ref_head *)p - 1)->count++;
-	return p;
-}
-
-void ref_put(void *p)
-{
-	union ref_head *h = p ? (union ref_head *)p - 1 : NULL;
-
-	if (h && --h->count == 0)
-		free(h);
-}

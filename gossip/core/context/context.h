@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "gossip/base/ref.h"
 #include "gossip/gossip.h"
 #include "gossip/core/wire/wire.h"
 
@@ -45,11 +46,5 @@ static inline void core_told(const struct gossip_core *c, const struct gossip_in
 	if (c->cfg.tap.input)
 		c->cfg.tap.input(c->cfg.tap.arg, c, in);
 }
-
-/* Memory with a reference count, which a table shares with events that wait. ref_new() returns the first reference, or NULL.
- * ref_get() and ref_put() accept NULL. */
-void *ref_new(size_t bytes);
-void *ref_get(void *p);
-void ref_put(void *p);
 
 #endif

@@ -105,7 +105,7 @@ static void test_backend_when_it_falls_then_word_vip_and_record_follow(void **st
 {
 	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
 	struct model_backend b = backend("web", "10.80.0.1", 8080);
-	const union fact_value *h;
+	struct model_health h;
 	struct dp_local *local;
 	struct record r;
 	int fd = listen_on("10.80.0.1", 8080);
@@ -134,10 +134,8 @@ static void test_backend_when_it_falls_then_word_vip_and_record_follow(void **st
 	turn_until(is_word_dead);
 	turn_until(is_withdrawn_in_time);
 	assert_int_equal(count_sent(FWD_VIP_STALE), 1);
-	h = agent_fact_find(current->agent, &current->agent->self, MODEL_KIND_HEALTH,
-			    "web/10.80.0.1:8080");
-	assert_non_null(h);
-	assert_int_equal(h->health.state, MODEL_HEALTH_FAILING);
+	h = agent_health_find(current->agent, &current->agent->self, "web/10.80.0.1:8080");
+	assert_int_equal(h.state, MODEL_HEALTH_FAILING);
 	node_stop(*state);
 }
 

@@ -99,6 +99,20 @@ static void say_override(unsigned int member)
 }
 
 /* Who is headless is judged by others. */
+static void say_drain(unsigned int member, unsigned int i, bool is_drained)
+{
+	struct model_override o = {.is_drained = true};
+	struct model_backend b = backend_at(member, i);
+	char key[2 * MODEL_KEY_MAX], backend[MODEL_KEY_MAX];
+	uint8_t buf[RECORD_VALUE_MAX];
+
+	assert_int_equal(model_backend_key(&b, backend), 0);
+	snprintf(key, sizeof(key), "backend/%s/%s",
+		 agent_world_node(current->agent->world, &id[member])->node.name, backend);
+	hear(&id[0], MODEL_KIND_OVERRIDE, key, buf,
+	     is_drained ? model_override_encode(&o, buf, sizeof(buf)) : -1);
+}
+
 static void set_state(unsigned int i, enum gossip_state state)
 {
 	struct member *m = member_get(current->core, &id[i]);
@@ -185,6 +199,7 @@ static void assert_same_world(const struct world *x, const struct world *y)
 		assert_int_equal(a->is_overridden, b->is_overridden);
 		assert_memory_equal(&x->health[i], &y->health[at], sizeof(x->health[i]));
 		assert_ptr_equal(x->fact[i], y->fact[at]);
+		assert_ptr_equal(a->value, b->value);
 	}
 	assert_int_equal(x->routes->entry_count, y->routes->entry_count);
 	for (size_t i = 0; i < x->routes->entry_count; i++)
@@ -207,9 +222,9 @@ static void assert_words(const struct agent *a)
 		char key[MODEL_KEY_MAX];
 		uint32_t idx;
 
-		assert_int_equal(model_backend_key(&b->backend, key), 0);
+		route_backend_key(b, key);
 		idx = plan_backend_idx(a->maps->plan, &v->node[b->node_idx].id, key);
-		if (idx && model_health_is_good(&b->backend.check, b->health))
+		if (idx && route_backend_is_good(b))
 			assert_int_equal(DP_BE_STATE(maps->backend[idx]), DP_BE_UP);
 	}
 }
@@ -268,6 +283,10 @@ static void change(void)
 	case 14:
 		say_verdict(rnd(MEMBERS), member, i);
 		break;
+	case 18:
+	case 19:
+		say_drain(member, i, rnd(2));
+		break;
 	default:
 		say_health(member, i);
 	}
@@ -300,6 +319,20 @@ static void test_compute_when_the_mesh_changes_at_random_then_as_if_built_anew(v
 	node_stop(*state);
 }
 
+static void test_compute_when_a_backend_is_drained_then_the_world_is_not_rebuilt(void **state)
+{
+	node_ready(*state);
+	id[0] = add_member(10, "r1");
+	say_backend(0, 0, false);
+	(void)compute_and_compare();
+	for (int is_drained = 1; is_drained >= 0; is_drained--) {
+		say_drain(0, 0, is_drained);
+		assert_true(compute_and_compare());
+		assert_int_equal(current->agent->world->backend[0].is_overridden, is_drained);
+	}
+	node_stop(*state);
+}
+
 static void test_compute_when_it_took_long_then_the_next_one_waits_as_long(void **state)
 {
 	struct agent *a;
@@ -322,6 +355,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			test_compute_when_the_mesh_changes_at_random_then_as_if_built_anew, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_compute_when_a_backend_is_drained_then_the_world_is_not_rebuilt, setup,
 			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_compute_when_it_took_long_then_the_next_one_waits_as_long, setup,

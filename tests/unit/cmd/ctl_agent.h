@@ -260,7 +260,7 @@ static bool fake_has(const struct model_declared *d)
 	struct model_declared was = {.kind = d->kind};
 
 	if (d->kind == MODEL_KIND_BACKEND)
-		was.backend = fake.backend[2].backend;
+		was.backend = route_backend_model(&fake.backend[2]);
 	else if (d->kind == MODEL_KIND_FILTER)
 		was.filter = fake.filter[0];
 	else

@@ -128,7 +128,7 @@ static void fake_backend(size_t i, size_t node_idx, enum model_health_state heal
 	b->backend.addr.b[15] = (uint8_t)(node_idx + 1);
 	b->backend.port = 5300;
 	b->backend.weight = 100;
-	model_check_default(MODEL_CHECK_TCP, &b->backend.check);
+	b->backend.is_checked = true;
 	clock_gettime(CLOCK_REALTIME, &now);
 	fake.health[i] = (struct model_health){
 		.state = (uint8_t)health, .changed_unix_ms = (uint64_t)now.tv_sec * 1000 - 60000};

@@ -107,7 +107,7 @@ static void random_backend(struct world *w, size_t i)
 	b->backend.weight = (uint16_t)(1 + rnd(5));
 	b->backend.token = (uint32_t)i + 1;
 	b->backend.ports = random_part();
-	model_check_default(MODEL_CHECK_TCP, &b->backend.check);
+	b->backend.is_checked = true;
 }
 
 static void world_init(struct world *w)

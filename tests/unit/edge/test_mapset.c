@@ -267,7 +267,7 @@ static void world(struct world *w)
 	w->node[0].id.b[0] = 1;
 	w->node[1].id.b[0] = 2;
 	for (size_t i = 0; i < BACKENDS; i++) {
-		struct model_backend *b = &w->backend[i].backend;
+		struct model_brief *b = &w->backend[i].backend;
 
 		w->backend[i].node_idx = i % 2;
 		snprintf(b->service, sizeof(b->service), "%s", i == 4 ? "quic" : "h3");

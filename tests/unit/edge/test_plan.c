@@ -70,7 +70,7 @@ static void test_diff_when_backend_dies_then_its_word_comes_first(void **state)
 	small_world(&w);
 	assert_int_equal(plan_state_new(&sizes, &s), 0);
 	diff(&w, s, 0, &l);
-	model_backend_key(&w.backend[5].backend, key);
+	route_backend_key(&w.backend[5], key);
 	idx = plan_backend_idx(s, &w.node[5].id, key);
 	assert_int_not_equal(idx, 0);
 	w.backend[5].health = MODEL_HEALTH_FAILING;
@@ -181,7 +181,7 @@ static void test_down_when_urgent_then_the_diff_does_not_repeat_it(void **state)
 	small_world(&w);
 	assert_int_equal(plan_state_new(&sizes, &s), 0);
 	diff(&w, s, 0, &l);
-	model_backend_key(&w.backend[5].backend, key);
+	route_backend_key(&w.backend[5], key);
 	assert_true(plan_backend_down(s, &w.node[5].id, key, &op));
 	assert_int_equal(op.kind, PLAN_BACKEND);
 	assert_int_equal(op.idx, plan_backend_idx(s, &w.node[5].id, key));
@@ -216,7 +216,7 @@ static void test_diff_when_things_go_then_indexes_rest_before_reuse(void **state
 	small_world(&w);
 	assert_int_equal(plan_state_new(&sizes, &s), 0);
 	diff(&w, s, 0, &l);
-	model_backend_key(&w.backend[5].backend, key);
+	route_backend_key(&w.backend[5], key);
 	idx = plan_backend_idx(s, &w.node[5].id, key);
 	svc_idx = plan_svc_idx(s, "svc-0", 4, (struct ip_port_range){0});
 	w.has_backend[5] = false;

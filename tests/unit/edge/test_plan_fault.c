@@ -91,7 +91,7 @@ static void world_init(struct world *w, unsigned int variant)
 		if (i % 2)
 			w->backend[i].backend.service[0] = 'b';
 		assert_int_equal(ip_parse("10.0.0.1", &w->backend[i].backend.addr), 0);
-		w->backend[i].backend.check.kind = MODEL_CHECK_TCP;
+		w->backend[i].backend.is_checked = true;
 	}
 	for (size_t i = 0; i < 2; i++) {
 		w->service[i] = (struct model_service){

@@ -60,7 +60,7 @@ static void edge_init(struct edge *g, size_t n, unsigned int shuffle)
 			.node_idx = i,
 			.backend = {.service = "dns", .port = 53, .weight = 100, .token = i + 1u},
 			.health = MODEL_HEALTH_PASSING};
-		model_check_default(MODEL_CHECK_TCP, &b->backend.check);
+		b->backend.is_checked = true;
 		assert_int_equal(ip_parse("10.0.0.1", &b->backend.addr), 0);
 		g->has[i] = i < n;
 	}
@@ -74,7 +74,7 @@ static void who_is_who(const struct edge *g, uint32_t who[64])
 	for (uint32_t i = 0; i < N; i++) {
 		char key[MODEL_KEY_MAX];
 
-		model_backend_key(&g->backend[i].backend, key);
+		route_backend_key(&g->backend[i], key);
 		who[plan_backend_idx(g->s, &g->node[g->backend[i].node_idx].id, key)] = 1 + i;
 	}
 	who[0] = 0;
@@ -461,7 +461,7 @@ static void restart(struct edge *g)
 		node[node_idx] = (struct dp_node){.state = DP_NODE_UP,
 						  .node_num = plan_node_num(&g->node[i].id)};
 		memcpy(node[node_idx].addr, g->node[i].node.mesh_addr.b, 16);
-		model_backend_key(&g->backend[i].backend, key);
+		route_backend_key(&g->backend[i], key);
 		idx = plan_backend_idx(g->s, &g->node[i].id, key);
 		if (idx)
 			backend[idx] = DP_BE_WORD(DP_BE_UP, node_idx, g->backend[i].backend.token);

@@ -218,7 +218,7 @@ static void urgent(struct twins *t, size_t backend)
 
 	if (b->health != MODEL_HEALTH_FAILING)
 		return;
-	assert_int_equal(model_backend_key(&b->backend, key), 0);
+	route_backend_key(b, key);
 	if (plan_backend_down(t->whole, &t->o.node[b->node_idx].id, key, &op))
 		apply(&mem_whole, &op);
 	if (plan_backend_down(t->part, &t->o.node[b->node_idx].id, key, &op))

@@ -226,7 +226,7 @@ static void check_final(struct run *r, const struct seen *o, const struct plan_s
 			if (r->is_good[1][b->backend.token - 1])
 				assert_int_equal(DP_BE_STATE(word), DP_BE_UP);
 			if (k == 0) {
-				model_backend_key(&b->backend, key);
+				route_backend_key(b, key);
 				assert_int_equal(plan_backend_idx(s, &o->node[b->node_idx].id, key),
 						 r->m.row[off + k].owner);
 			}

@@ -71,7 +71,7 @@ static struct route_backend *add_backend(struct world *w, size_t node_idx, const
 	b->backend.addr = addr(ip);
 	b->backend.port = port;
 	b->backend.weight = 100;
-	model_check_default(MODEL_CHECK_TCP, &b->backend.check);
+	b->backend.is_checked = true;
 	return b;
 }
 
@@ -148,7 +148,7 @@ static void test_compute_when_backend_has_a_fault_then_why_says_it(void **state)
 		w.node[0].node.has_forwarder = row[i].has_forwarder;
 		b->is_overridden = row[i].is_overridden;
 		b->backend.is_draining = row[i].is_draining;
-		model_check_default(row[i].check, &b->backend.check);
+		b->backend.is_checked = row[i].check != MODEL_CHECK_NONE;
 		b->health = row[i].health;
 		assert_int_equal(route_compute(&w.view, &plan), 0);
 		assert_int_equal(plan->entry_count, 1);

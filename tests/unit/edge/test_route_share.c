@@ -45,7 +45,7 @@ static void build(struct world *w, uint8_t spill_pct, const size_t usable[TIERS]
 		assert_int_equal(ip_parse("10.0.0.1", &b->backend.addr), 0);
 		b->backend.port = 53;
 		b->backend.weight = 100;
-		model_check_default(MODEL_CHECK_TCP, &b->backend.check);
+		b->backend.is_checked = true;
 	}
 	snprintf(w->service.name, sizeof(w->service.name), "dns");
 	assert_int_equal(ip_parse("192.0.2.53", &w->service.vip[0]), 0);
