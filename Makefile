@@ -51,17 +51,17 @@ Q := $(if $(V),,@)
 , := ,
 say = $(if $(V),,@printf '  %-7s %s\n' '$(1)' '$(2)')
 
-LIB_SRC  := $(filter-out cmd/edged.c cmd/edgefwd.c cmd/monitor/main.c cmd/labels/main.c cmd/edgectl/%,$(sort $(wildcard \
+LIB_SRC  := $(filter-out cmd/edged.c cmd/edgefwd.c cmd/monitor/main.c cmd/labels/main.c cmd/proxy/% cmd/edgectl/%,$(sort $(wildcard \
             $(foreach d,gossip store edge cmd,$(d)/*.c $(d)/*/*.c $(d)/*/*/*.c))))
 LIB_OBJ  := $(LIB_SRC:%.c=$(OUT)/%.o)
 CTL_OBJ  := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/edgectl/*.c)))
 BPF_SRC  := $(sort $(wildcard bpf/*.bpf.c))
 BPF_SKEL := $(BPF_SRC:bpf/%.bpf.c=$(OUT)/bpf/%.skel.h)
-PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon edgelabels)
+PROGS    := $(addprefix $(OUT)/,edged edgefwd edgectl edgemon edgelabels edgeproxy)
 
 .PHONY: all deps install deb check-deb clean help FORCE
 
-all: ## build the product: edged, edgefwd, edgemon, edgelabels, edgectl
+all: ## build the product: edged, edgefwd, edgemon, edgelabels, edgeproxy, edgectl
 all: $(PROGS)
 
 deps: ## install what is missing (apt, as root)
@@ -71,7 +71,7 @@ install: ## install into DESTDIR and PREFIX
 install: $(PROGS)
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,sbin bin share/man/man5 share/man/man8 share/doc/edge lib/systemd/system \
 		lib/systemd/system-generators lib/sysusers.d share/bash-completion/completions $(ZSH_DIR))
-	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(OUT)/edgelabels $(DESTDIR)$(PREFIX)/sbin
+	install -m 755 $(OUT)/edged $(OUT)/edgefwd $(OUT)/edgemon $(OUT)/edgelabels $(OUT)/edgeproxy $(DESTDIR)$(PREFIX)/sbin
 	install -m 755 $(OUT)/edgectl $(DESTDIR)$(PREFIX)/bin
 	install -m 644 docs/man/*.5 $(DESTDIR)$(PREFIX)/share/man/man5
 	install -m 644 $(PROGS:$(OUT)/%=docs/man/%.8) $(DESTDIR)$(PREFIX)/share/man/man8
@@ -83,7 +83,7 @@ install: $(PROGS)
 	install -m 644 packaging/edgectl.completion $(DESTDIR)$(PREFIX)/$(ZSH_DIR)/_edgectl
 	install -m 644 packaging/edge.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/edge.conf
 	install -m 755 packaging/edge-generator $(DESTDIR)$(PREFIX)/lib/systemd/system-generators
-	for u in packaging/*.service; do sed 's,@PREFIX@,$(PREFIX),g' $$u > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$(basename $$u); done
+	for u in packaging/*.service packaging/*.socket; do sed 's,@PREFIX@,$(PREFIX),g' $$u > $(DESTDIR)$(PREFIX)/lib/systemd/system/$$(basename $$u); done
 # These keep their paths, so that the links in the manual work.
 DOC_FILES = $(shell find docs ! -type d) packaging/floating-hook.example packaging/prometheus/edge.rules.yml packaging/grafana/edge.json
 # Where Debian's zsh looks.
@@ -154,6 +154,9 @@ $(OUT)/edgemon: $(OUT)/cmd/monitor/main.o $(OUT)/libedge.a
 $(OUT)/edgelabels: ALL_LDFLAGS += -Wl,--as-needed
 $(OUT)/edgelabels: $(OUT)/cmd/labels/main.o $(OUT)/libedge.a
 	$(LINK) -lcurl
+$(OUT)/edgeproxy: ALL_LDFLAGS += -Wl,--as-needed
+$(OUT)/edgeproxy: $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard cmd/proxy/*.c))) $(OUT)/libedge.a
+	$(LINK)
 $(OUT)/edgectl: $(CTL_OBJ) $(OUT)/libedge.a
 	$(LINK)
 

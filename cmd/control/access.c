@@ -33,6 +33,8 @@ int ctl_access_check(const struct peer *p, const char *method, const struct ctl_
 {
 	const char *group = p->ctl->cfg.group;
 
+	if ((a->has & CTL_PROXY) && p->uid != 0)
+		return err_set(e, -EACCES, "only root can add or change a proxied backend");
 	if (!p->is_read_only || only_reads(method, a))
 		return 0;
 	return err_set(e, -EACCES,

@@ -183,8 +183,11 @@ static void look_and_do(struct apply *x, struct agent *agent, const struct agent
 int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct apply *x = calloc(1, sizeof(*x));
-	struct agent_apply p = {
-		.is_pruning = a->prune, .author = a->author, .fault_cb = on_fault, .arg = x};
+	struct agent_apply p = {.is_pruning = a->prune,
+				.may_proxy = a->is_root || a->verb[0],
+				.author = a->author,
+				.fault_cb = on_fault,
+				.arg = x};
 
 	if (!x)
 		return err_set(e, -ENOMEM, "out of memory");

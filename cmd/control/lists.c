@@ -354,6 +354,8 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_text(o, &m, "watch", model.watch);
 	if (model.container_id)
 		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, model.container_id);
+	ctl_key_text(o, &m, "proxy", model.proxy);
+	ctl_key_bool(o, &m, "has_proxy_protocol", model.has_proxy_protocol);
 	ctl_key_text(o, &m, "tied_to", tied_to);
 	ctl_key_bool(o, &m, "is_from_file", model.is_from_file);
 	ctl_key_text(o, &m, "container", model.container.name);

@@ -398,6 +398,7 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	}
 	/* What the client says of itself is a help at most. */
 	ctl_args_author(&a, s, p->uid);
+	a.is_root = p->uid == 0;
 	ctl_complete_spec(p->ctl->cfg.agent, a.spec);
 	if (ctl_is_verb(q.method) || ctl_see_find(q.method) || ctl_wants_flows(q.method, &a)) {
 		ask_agent(p, &q, &a);

@@ -185,6 +185,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .fwd_socket = has_forwarder(c) ? c->fwd_socket : NULL,
 				 .version = edge_version,
 				 .state_dir = c->state_dir,
+				 .control_socket = c->control,
 				 .read_host = host_addresses_read,
 				 .read_ports = host_ports_read,
 				 .read_underlay = host_underlay_read,

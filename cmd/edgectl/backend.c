@@ -262,6 +262,9 @@ static void show_one(const msgpack_object *r)
 	show_checked(b);
 	if (ectl_text(b, "watch", text)[0])
 		ectl_line("watches   %s", text);
+	if (ectl_text(b, "proxy", text)[0])
+		ectl_line("proxy     %s%s", text,
+			  ectl_bool(b, "has_proxy_protocol") ? ", with the PROXY protocol" : "");
 	if (ectl_text(b, "tied_to", text)[0])
 		ectl_line("tied to   container %s", text);
 	if (ectl_text(b, "container", text)[0])
@@ -329,6 +332,11 @@ const struct ectl_command ectl_backend_commands[] = {
 		     "server id in QUIC connection ids, 8 hex digits (default: a hash of the "
 		     "backend)",
 		     ECTL_PARAM(quic_id)},
+		    {"proxy", "ADDR:PORTS",
+		     "relay to these ports of loopback, another host or the other address family",
+		     ECTL_PARAM(proxy)},
+		    {"proxy-protocol", NULL, "with --proxy, send a PROXY v2 header on TCP",
+		     ECTL_FLAG(proxy_protocol)},
 		    {"pid", "N", "fail the backend as soon as this process exits", OWN(pid)},
 		    {"pidfile", "PATH", "the same for the process in this PID file", OWN(pidfile)},
 		    {"unit", "NAME", "the same when this systemd unit has no process left",
@@ -384,6 +392,9 @@ const struct ectl_command ectl_backend_commands[] = {
 	 .positional = {BACKEND},
 	 .option = {{"weight", "N", "relative share of new flows, 1 to 1000", ECTL_PARAM(weight)},
 		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
+		    {"proxy", "ADDR:PORTS", "new target, as for backend add", ECTL_PARAM(proxy)},
+		    {"proxy-protocol", NULL, "with --proxy, send a PROXY v2 header on TCP",
+		     ECTL_FLAG(proxy_protocol)},
 		    {"service-ports", NULL,
 		     "follow the service's ports, like a backend that was added without a port",
 		     ECTL_FLAG(service_ports)},

@@ -330,7 +330,8 @@ static void report_port(const struct port_result *r, void *arg)
 		find(d, BAD, "Start the application, or correct the backend's address and port.",
 		     "nothing listens on %s", what);
 	else if (r->verdict == PORT_CLOSED)
-		find(d, BAD, "Make the application listen on the backend's address.",
+		find(d, BAD,
+		     "Make the application listen on the backend's address, or use --proxy.",
 		     "the application for %s listens only on %s", what,
 		     ip_text(&r->elsewhere, text));
 	else if (r->is_guest)

@@ -90,8 +90,8 @@ int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exi
 		"/etc/edge/edge.conf",	   "/etc/edge/cluster.key",	  "/etc/edge/wireguard.key",
 		"/etc/edge/edge.conf.new", "/etc/edge/wireguard.key.new", "/etc/edge/mesh/peers"};
 	const char *const leave[] = {"systemctl", "kill", "-s", "TERM", "edged", NULL};
-	const char *const stop[] = {"systemctl", "disable", "--now", "--no-block",
-				    "edged",	 "edgefwd", NULL};
+	const char *const stop[] = {"systemctl", "disable",	     "--now", "--no-block", "edged",
+				    "edgefwd",	 "edgeproxy.socket", NULL};
 	const char *const device[] = {"ip", "link", "del", "dev", MESH_DEVICE, NULL};
 	const struct mesh_leave_options *o = l->options;
 	char aside[300] = "", why[MACHINE_TEXT_MAX];

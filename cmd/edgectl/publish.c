@@ -17,7 +17,7 @@
 #define SPREAD_S 15 /* until all edges have applied the change */
 
 struct publish_options {
-	const char *address, *unit;
+	const char *address, *unit, *proxy;
 	bool allows_closed;
 };
 
@@ -30,6 +30,8 @@ struct publication {
 	bool is_new;
 	struct ip_addr addr[2]; /* of the IPv4 and the IPv6 backend; zero = none */
 	bool is_main[2];
+	char proxy[2][ECTL_TEXT_MAX]; /* their targets; "" = not proxied */
+	char self[ECTL_TEXT_MAX];
 };
 
 static int check_publish(struct ectl_line *l, struct err *e)
@@ -43,8 +45,12 @@ static int check_publish(struct ectl_line *l, struct err *e)
 	if (o->address && (ip_parse(o->address, &addr) || !ip_is_unicast(&addr)))
 		return err_set(e, -EINVAL,
 			       "--address: got '%.60s', expected an address other than loopback, "
-			       "without a port",
+			       "without a port; for loopback, use --proxy",
 			       o->address);
+	if (o->proxy ? ip_parse(o->proxy, &addr) != 0 : a.proxy_protocol != 0)
+		return err_set(e, -EINVAL,
+			       "--proxy: expected an address without a port; to map a port, write "
+			       "it like tcp/80:8080");
 	for (size_t i = 0; i < a.ports.count; i++)
 		if (ctl_port_parse(a.ports.text[i], &s.port[0]))
 			return err_set(e, -EINVAL,
@@ -74,9 +80,9 @@ static int change(const struct publication *p, const char *method, const struct 
 /* ---- before the first change */
 
 /* A repeated command keeps the address of the first. */
-static int find_own_backends(struct publication *p, const msgpack_object *shown, const char *self,
-			     struct err *e)
+static int find_own_backends(struct publication *p, const msgpack_object *shown, struct err *e)
 {
+	const struct publish_options *o = p->line->options;
 	char text[ECTL_TEXT_MAX];
 	struct ip_addr addr;
 	uint16_t port;
@@ -85,7 +91,7 @@ static int find_own_backends(struct publication *p, const msgpack_object *shown,
 		const msgpack_object *b = ectl_at(shown, "backends", i);
 		size_t f;
 
-		if (strcmp(ectl_text(b, "node", text), self) != 0 ||
+		if (strcmp(ectl_text(b, "node", text), p->self) != 0 ||
 		    ip_parse_addr_port(ectl_text(b, "addr", text), &addr, &port))
 			continue;
 		f = !ip_is_v4(&addr);
@@ -98,19 +104,25 @@ static int find_own_backends(struct publication *p, const msgpack_object *shown,
 				       "'edgectl backend set %.100s --service-ports'",
 				       ectl_text(b, "spec", text));
 		p->addr[f] = addr;
+		if (ectl_text(b, "proxy", p->proxy[f])[0] &&
+		    (!o->proxy || ectl_bool(b, "has_proxy_protocol") != p->args.proxy_protocol))
+			return err_set(e, -EEXIST,
+				       "this node relays the service to %.80s: repeat its proxy "
+				       "options, or use 'edgectl backend set'",
+				       p->proxy[f]);
 	}
 	return 0;
 }
 
 static int read_service(struct publication *p, struct err *e)
 {
-	char self[ECTL_TEXT_MAX], vips[ECTL_TEXT_MAX] = "shared";
+	char vips[ECTL_TEXT_MAX] = "shared";
 	msgpack_unpacked r;
 	int rc = ectl_call(p->client, "status", &p->args, &r, e);
 
 	if (rc)
 		return rc;
-	ectl_text(&r.data, "self", self);
+	ectl_text(&r.data, "self", p->self);
 	msgpack_unpacked_destroy(&r);
 	rc = ectl_call(p->client, "service.show", &p->args, &r, e);
 	p->is_new = rc == CTL_REFUSED && e->code == -ENOENT;
@@ -118,7 +130,7 @@ static int read_service(struct publication *p, struct err *e)
 		return rc;
 	if (!p->is_new) {
 		ectl_join(ectl_at(&r.data, "services", 0), "vips", vips);
-		rc = find_own_backends(p, &r.data, self, e);
+		rc = find_own_backends(p, &r.data, e);
 		msgpack_unpacked_destroy(&r);
 		if (rc)
 			return CTL_REFUSED;
@@ -166,14 +178,71 @@ static int check_listeners(const struct publication *p, struct ip_addr addr,
 		if (!ip_is_zero(&l.elsewhere))
 			return err_set(e, -ECONNREFUSED,
 				       "the program on %s port %u listens only on %s: make it "
-				       "listen on all addresses",
-				       proto, q.port, ip_text(&l.elsewhere, text));
+				       "listen on all addresses, or add --proxy %s",
+				       proto, q.port, ip_text(&l.elsewhere, text), text);
+		if (!ip_is_v4(&addr) && !ip_parse("127.0.0.1", &q.addr) &&
+		    !listener_inspect(&q, &l) && l.is_found)
+			return err_set(e, -ECONNREFUSED,
+				       "the program on %s port %u listens only on IPv4: make it "
+				       "listen on [::], or add --proxy 127.0.0.1",
+				       proto, q.port);
 		return err_set(e, -ECONNREFUSED,
 			       "nothing listens on %s port %u of %s: start the application first, "
 			       "or add --allow-closed",
 			       proto, q.port, ip_text(&addr, text));
 	}
 	return 0;
+}
+
+/* A machine without IPv6 still has an IPv6 address in the mesh, on which a dual-stack application serves IPv6 clients. */
+static void choose_mesh_address(struct publication *p, struct err *e)
+{
+	struct ctl_args a = {0};
+	char text[ECTL_TEXT_MAX];
+	struct ip_addr addr;
+	msgpack_unpacked r;
+	uint16_t port;
+
+	if (ctl_args_set(&a, CTL_A_name, p->self, "NODE", e) ||
+	    ectl_call(p->client, "node.show", &a, &r, e))
+		return;
+	if (!ip_parse_addr_port(ectl_text(ectl_at(&r.data, "nodes", 0), "addr", text), &addr,
+				&port) &&
+	    !ip_is_v4(&addr))
+		p->addr[1] = addr;
+	msgpack_unpacked_destroy(&r);
+}
+
+/* Adds the command's ports to the target. A family in which a local application can see its clients is not proxied. */
+static int choose_target(struct publication *p, size_t f, struct err *e)
+{
+	const struct publish_options *o = p->line->options;
+	char host[IP_TEXT_MAX], item[24], list[ECTL_TEXT_MAX] = ",";
+	struct ip_addr target, elsewhere;
+	size_t len;
+
+	(void)ip_parse(o->proxy, &target); /* check_publish() has accepted it */
+	if (ip_is_loopback(&target) || !interface_of_address("--proxy", &target, item, e)) {
+		if (!o->allows_closed && check_listeners(p, target, &elsewhere, e))
+			return e->code;
+		if (!p->proxy[f][0] && !p->args.proxy_protocol &&
+		    p->service.port->ports.lo == p->service.port->ports.hi &&
+		    !check_listeners(p, p->addr[f], &elsewhere, e))
+			return 0;
+	}
+	len = strlen(model_backend_addr_text(&target, 0, host));
+	if (!strncmp(p->proxy[f], host, len) && p->proxy[f][len] == ':')
+		snprintf(list, sizeof(list), ",%.128s,", p->proxy[f] + len + 1);
+	for (size_t i = 0; i < p->service.port_count; i++) {
+		struct ip_port_range r = model_port_target(&p->service.port[i]);
+
+		snprintf(item, sizeof(item), r.lo == r.hi ? ",%u," : ",%u-%u,", r.lo, r.hi);
+		if (!strstr(list, item))
+			snprintf(list + strlen(list), sizeof(list) - strlen(list), "%s", item + 1);
+	}
+	list[strlen(list) - 1] = 0;
+	snprintf(p->proxy[f], sizeof(p->proxy[f]), "%s:%.128s", host, list + 1);
+	return model_proxy_set(&(struct model_backend){0}, p->proxy[f], e);
 }
 
 /* Chooses the machine's main address, unless the application listens only on another one. */
@@ -188,11 +257,15 @@ static int choose_address(struct publication *p, size_t f, struct err *e)
 		p->is_main[f] = host_main_address(&host, !f, addr);
 		free(host.entry);
 	}
+	if (ip_is_zero(addr) && f)
+		choose_mesh_address(p, e);
 	if (ip_is_zero(addr))
 		return err_set(e, -EADDRNOTAVAIL,
 			       "this machine has no IPv%d address with a gateway: choose an "
 			       "address with --address",
 			       f ? 6 : 4);
+	if (o->proxy)
+		return choose_target(p, f, e);
 	/* The sockets of a container or VM are not visible here. */
 	if (o->allows_closed || interface_of_address("--address", addr, interface, e) ||
 	    !check_listeners(p, *addr, &elsewhere, e))
@@ -231,13 +304,16 @@ static int put_backend(const struct publication *p, size_t f, struct err *e)
 	a.has = settings | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
 		(p->is_main[f] ? CTL_BIT(follow_host) : 0);
 	a.follow_host = 1;
+	a.has |= p->args.has & CTL_BIT(proxy_protocol);
+	if (p->proxy[f][0] && ctl_args_set(&a, CTL_A_proxy, p->proxy[f], "--proxy", e))
+		return CTL_REFUSED;
 	memcpy(a.service, a.name, sizeof(a.service));
 	model_backend_addr_text(&p->addr[f], 0, a.addr);
 	snprintf(a.spec, sizeof(a.spec), "%s/%.60s", p->service.name, a.addr);
 	rc = change(p, "backend.add", &a, e);
 	if (rc != CTL_REFUSED || e->code != -EEXIST)
 		return rc;
-	return settings ? change(p, "backend.set", &a, e) : 0;
+	return settings || p->proxy[f][0] ? change(p, "backend.set", &a, e) : 0;
 }
 
 /* ---- the result */
@@ -332,6 +408,10 @@ static void report(struct publication *p, json_t *addresses)
 	if (!geteuid() && port_test_backends(p->client, warn_of_port, p, &e))
 		ectl_error_line("edgectl: warning: the firewall was not tested: %s", e.text);
 	warn_of_problems(p);
+	for (size_t f = 0; f < 2; f++)
+		if (p->proxy[f][0])
+			ectl_error_line("edgectl: IPv%d clients are relayed to %s; %s", f ? 6 : 4,
+					p->proxy[f], model_proxy_note(p->args.proxy_protocol));
 	if (p->line->is_json) {
 		ectl_print_json(json_pack("{s:s, s:O}", "service", p->service.name, "addresses",
 					  addresses));
@@ -404,6 +484,12 @@ const struct ectl_command ectl_publish_commands[] = {
 		     "fixed address of the application (default: this machine's address, also "
 		     "after it changes)",
 		     ECTL_OWN(struct publish_options, address)},
+		    {"proxy", "ADDRESS",
+		     "relay to an application on loopback, on another host or of the other address "
+		     "family",
+		     ECTL_OWN(struct publish_options, proxy)},
+		    {"proxy-protocol", NULL, "with --proxy, send a PROXY v2 header on TCP",
+		     ECTL_FLAG(proxy_protocol)},
 		    {"check", "SPEC", "health check, as for backend add", ECTL_PARAM(check)},
 		    {"unit", "NAME", "systemd unit of the application",
 		     ECTL_OWN(struct publish_options, unit)},

@@ -166,7 +166,8 @@ static void begin_backend(struct read *r, const char *name, const char *addr)
 		wrong(r, "backend", addr,
 		      "ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; the port is optional");
 	else if (!ip_is_unicast(&b->addr))
-		wrong(r, "backend", addr, "an address that other hosts can reach");
+		wrong(r, "backend", addr,
+		      "an address that other hosts can reach; give loopback as the key proxy");
 	else
 		memcpy(b->service, name, strlen(name) + 1);
 }
@@ -341,14 +342,17 @@ static bool is_yes(struct read *r, const struct files_item *it)
 
 static void backend_key(struct read *r, const struct files_item *it)
 {
-	static const char *const keys[] = {"ports",	    "weight",	"check", "quic_id",
-					   "any_container", "outbound", "watch", "pid",
-					   "pidfile",	    "unit",	"cgroup"};
+	static const char *const keys[] = {
+		"ports",	  "weight",	   "check",    "quic_id", "proxy",
+		"proxy_protocol", "any_container", "outbound", "watch",	  "pid",
+		"pidfile",	  "unit",	   "cgroup"};
 	enum {
 		PORTS,
 		WEIGHT,
 		CHECK,
 		QUIC_ID,
+		PROXY,
+		PROXY_PROTOCOL,
 		ANY_CONTAINER,
 		OUTBOUND,
 		WATCH,
@@ -364,7 +368,8 @@ static void backend_key(struct read *r, const struct files_item *it)
 		i++;
 	if (i == COUNT) {
 		wrong(r, "key", it->key,
-		      "ports, weight, check, quic_id, any_container, outbound, watch, pid, "
+		      "ports, weight, check, quic_id, proxy, proxy_protocol, any_container, "
+		      "outbound, watch, pid, "
 		      "pidfile, unit or "
 		      "cgroup");
 		return;
@@ -393,6 +398,13 @@ static void backend_key(struct read *r, const struct files_item *it)
 	case QUIC_ID:
 		if (quic_id_parse(it->value, &b->quic_id))
 			wrong(r, it->key, it->value, "eight hex digits (0-9, a-f), not all zero");
+		break;
+	case PROXY:
+		if (model_proxy_set(b, it->value, &e))
+			said(r, e.text);
+		break;
+	case PROXY_PROTOCOL:
+		b->has_proxy_protocol = is_yes(r, it);
 		break;
 	case ANY_CONTAINER:
 		b->is_any_container = is_yes(r, it);

@@ -25,6 +25,8 @@
 	X(spec, TEXT, CTL_SPEC_MAX)                                                                \
 	X(check, TEXT, MODEL_CHECK_TEXT_MAX)                                                       \
 	X(watched, TEXT, MODEL_WATCH_MAX)                                                          \
+	X(proxy, TEXT, MODEL_PROXY_MAX)                                                            \
+	X(proxy_protocol, NUMBER, 1)                                                               \
 	X(quic_id, TEXT, 16)                                                                       \
 	X(verb, TEXT, 16)                                                                          \
 	X(prefix, TEXT, IP_TEXT_MAX)                                                               \
@@ -85,7 +87,9 @@ struct ctl_args {
 	char author[MODEL_NAME_MAX], reason[64];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
 	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
-		service_ports, outbound, no_outbound;
+		service_ports, outbound, no_outbound, proxy_protocol;
+	char proxy[MODEL_PROXY_MAX];
+	bool is_root; /* the caller; the server sets it */
 	struct ctl_value items;
 	struct ctl_texts policy, vips, ports, add_ports, rm_ports, edges, reasons, kill;
 };
@@ -127,6 +131,7 @@ int ctl_args_watch(struct ctl_args *a, const char *kind, const char *value, cons
 /* What the arguments mean (args_model.c). */
 int ctl_args_service(const struct ctl_args *a, struct model_service *ret_service, struct err *e);
 int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend, struct err *e);
+#define CTL_PROXY (CTL_BIT(proxy) | CTL_BIT(proxy_protocol))
 /* The parameters of service.set other than policies. */
 #define CTL_SERVICE_LISTS                                                                          \
 	(CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(add_ports) | CTL_BIT(rm_ports) | CTL_BIT(edges))

@@ -172,7 +172,10 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 	if (!ip_is_unicast(&b.addr))
 		return bad(e, method, "address", a->addr,
 			   "an address that other hosts can reach, not a loopback, wildcard or "
-			   "multicast address");
+			   "multicast address; for loopback, use publish --proxy");
+	if ((a->has & CTL_BIT(proxy)) && model_proxy_set(&b, a->proxy, e))
+		return -EINVAL;
+	b.has_proxy_protocol = a->proxy_protocol;
 	if (a->has & CTL_BIT(weight))
 		b.weight = (uint16_t)a->weight;
 	if ((a->has & CTL_BIT(quic_id)) && quic_id_parse(a->quic_id, &b.quic_id))
@@ -199,7 +202,9 @@ int ctl_args_backend(const struct ctl_args *a, struct model_backend *ret_backend
 
 int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check, struct err *e)
 {
-	if (!(a->has & (CTL_BIT(weight) | CTL_BIT(check) | CTL_BIT(service_ports) |
+	if ((a->has & CTL_PROXY) == CTL_BIT(proxy_protocol))
+		return err_set(e, -EINVAL, "--proxy-protocol needs --proxy");
+	if (!(a->has & (CTL_BIT(weight) | CTL_PROXY | CTL_BIT(check) | CTL_BIT(service_ports) |
 			CTL_BIT(watched) | CTL_BIT(outbound) | CTL_BIT(no_outbound))))
 		return err_set(
 			e, -EINVAL,

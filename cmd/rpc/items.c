@@ -69,6 +69,10 @@ static void of_backend(const struct model_declared *d, struct ctl_args *a)
 		snprintf(a->quic_id, sizeof(a->quic_id), "%08x", b->quic_id);
 		a->has |= CTL_BIT(quic_id);
 	}
+	memcpy(a->proxy, b->proxy, sizeof(b->proxy));
+	a->proxy_protocol = b->has_proxy_protocol;
+	a->has |= (b->proxy[0] ? CTL_BIT(proxy) : 0) |
+		  (a->proxy_protocol ? CTL_BIT(proxy_protocol) : 0);
 	if (b->watch[0]) {
 		memcpy(a->watched, b->watch, sizeof(b->watch));
 		a->has |= CTL_BIT(watched);

@@ -64,6 +64,7 @@ struct agent_config {
 	const struct gossip_addr *seed; /* borrowed; this node's own address may be among them */
 	size_t seed_count;
 	const char *version;
+	const char *control_socket; /* the socket of edgeproxy is beside it; NULL = none */
 	struct check_pool_config checks;
 	bool has_regions;      /* of other regions there are summaries; the core has it too */
 	bool has_containers;   /* edgelabels reports labelled containers */
@@ -165,6 +166,9 @@ struct agent_backend_edit { /* what is zero stays; only the weight can be set fr
 	bool is_portless, is_forced;
 	const char *watch;
 	bool sets_outbound, is_outbound;
+	const char *proxy;
+	bool has_proxy_protocol; /* only with proxy */
+	bool is_root;		 /* the caller */
 };
 void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
 			void *arg);
@@ -215,6 +219,7 @@ struct agent_apply {
 	/* What is wrong with the i-th, or, SIZE_MAX, with all of it. */
 	void (*fault_cb)(size_t i, const char *text, void *arg);
 	void *arg;
+	bool may_proxy; /* root asks, or nothing will change; services.d always may */
 };
 /* -ENOMEM. */
 int agent_changes_look(struct agent *a, const struct agent_apply *apply,

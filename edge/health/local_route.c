@@ -78,15 +78,14 @@ static int check_interface(const char *addr, const struct deliver_interface *i,
 	if (kind == LINK_OTHER && i->has_default_route)
 		return err_set(e, -EHOSTUNREACH,
 			       "%s is not on this node, but on the network of %s: if this "
-			       "machine's address has changed, use the new one; a macvlan "
-			       "container cannot be a backend",
+			       "machine's address has changed, use the new one; for another host "
+			       "or a macvlan container, use publish --proxy",
 			       addr, i->name);
 	return err_set(e, -EHOSTUNREACH,
 		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
-		       "bridge in edge.conf%s",
-		       addr, i->name,
-		       kind == LINK_OTHER ? "; containers on macvlan networks cannot be backends"
-					  : "");
+		       "bridge in edge.conf; for another host or a macvlan container, use publish "
+		       "--proxy instead",
+		       addr, i->name);
 }
 
 static const struct deliver_interface *cached(const struct deliver_cache *cache, uint32_t ifindex)
@@ -115,10 +114,11 @@ static int find_bridge(const struct ip_addr *addr, const struct nl_route *ans,
 		return err_set(e, -EHOSTUNREACH, "%s: its interface (index %u) no longer exists",
 			       text, i.ifindex);
 	if ((i.has_default_route || !ip_equal(addr, next_hop(ans))) && is_upstream(addr, ans))
-		return err_set(e, -EHOSTUNREACH,
-			       "%s is not on this node: its route leads to the default gateway on "
-			       "%s; add the backend on the node that runs it",
-			       text, i.name);
+		return err_set(
+			e, -EHOSTUNREACH,
+			"%s is not on this node: its route leads to the default gateway on "
+			"%s; add the backend on the node that runs it, or use publish --proxy",
+			text, i.name);
 	err = known ? 0 : check_interface(text, &i, bridge, bridge_count, e);
 	if (err)
 		return err;

@@ -133,7 +133,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + b->follows_host + (b->container.engine != 0) +
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
-				 b->is_outbound + 2u * (b->container_id != 0));
+				 b->is_outbound + 2u * (b->container_id != 0) +
+				 2u * (b->proxy[0] != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -153,6 +154,10 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 		model_pack_key_uint(&p, "q", b->quic_id);
 	if (b->watch[0])
 		model_pack_key_free_text(&p, "o", b->watch, sizeof(b->watch));
+	if (b->proxy[0]) {
+		model_pack_key_free_text(&p, "px", b->proxy, sizeof(b->proxy));
+		model_pack_key_bool(&p, "pp", b->has_proxy_protocol);
+	}
 	if (b->is_from_file)
 		model_pack_key_bool(&p, "f", true);
 	if (b->follows_host)
@@ -189,6 +194,8 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_UINT("wo", b.weight_order, UINT32_MAX),
 		MODEL_UINT("q", b.quic_id, UINT32_MAX),
 		MODEL_FREE_TEXT("o", b.watch),
+		MODEL_FREE_TEXT("px", b.proxy),
+		MODEL_BOOL("pp", b.has_proxy_protocol),
 		MODEL_BOOL("d", b.is_draining),
 		MODEL_BOOL("f", b.is_from_file),
 		MODEL_BOOL("fh", b.follows_host),

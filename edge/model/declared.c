@@ -107,6 +107,14 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 			if (b->is_outbound)
 				return set(l, "outbound", "yes");
 			break;
+		case 8:
+			if (b->proxy[0])
+				return set(l, "proxy", b->proxy);
+			break;
+		case 9:
+			if (b->has_proxy_protocol)
+				return set(l, "proxy_protocol", "yes");
+			break;
 		default:
 			return false;
 		}

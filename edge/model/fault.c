@@ -18,7 +18,7 @@ static const struct fault_info table[FAULTS] = {
 	ROW(CLOSED, SIGNAL, APPLICATION, "clients are refused: nothing listens on",
 	    "Start the application on {node}, or correct the backend's port."),
 	ROW(WRONG_ADDRESS, SIGNAL, APPLICATION, "the application listens on another address for",
-	    "Make the application on {node} listen on the backend's address, or on all addresses."),
+	    "Make the application on {node} listen on the backend's address, or use --proxy."),
 	ROW(STALLED, SILENT, APPLICATION, "the application does not read its socket on",
 	    "Resume or restart the application on {node}."),
 	ROW(MUTE, SILENT, APPLICATION, "the application answers no client on",
@@ -33,6 +33,9 @@ static const struct fault_info table[FAULTS] = {
 	    "On {node}, route packets from the backend's address through an Ethernet interface."),
 	ROW(REPLY_LOST, SILENT, WAY_BACK, "its machine or container loses the replies from",
 	    "Check the output rules and the gateway of {node}, or of the container."),
+	ROW(TARGET, SIGNAL, APPLICATION, "the proxy cannot reach its target for",
+	    "Start the target. `edgectl backend show` must list its address and port as the "
+	    "proxy."),
 };
 
 const struct fault_info *fault_info(unsigned fault)

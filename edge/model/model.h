@@ -42,6 +42,7 @@ enum model_kind {
 #define MODEL_EDGES_MAX 8     /* to which a shared service can be limited */
 #define MODEL_WEIGHT_MAX 1000
 #define MODEL_WATCH_MAX 128
+#define MODEL_PROXY_MAX 128
 
 #define MODEL_PREFIXES_MAX 16
 struct model_prefixes { /* what is not used is zero: lists are compared as bytes */
@@ -247,6 +248,9 @@ struct model_backend {
 	struct model_check check;
 	char watch
 		[MODEL_WATCH_MAX]; /* edge/health/process_watch.h: what it stands on, "" = nothing that is watched */
+	char proxy
+		[MODEL_PROXY_MAX]; /* "ADDR:PORT,LO-HI,...", to which edgeproxy relays; "" = none */
+	bool has_proxy_protocol;
 };
 /* The fields of a backend that routes need. A node keeps no others decoded for the backends of the mesh. */
 struct model_brief {

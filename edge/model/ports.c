@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/model/ports.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -42,7 +43,8 @@ static int backend_port(const struct model_backend *b, const struct model_servic
 	for (size_t i = 0; i < MODEL_PORTS_MAX && b->port_map.pair[i].from; i++)
 		if (b->port_map.pair[i].from == port)
 			return b->port_map.pair[i].to;
-	return model_port_target(p).lo + port - p->ports.lo;
+	/* For a proxied backend, the mapping applies to its target. */
+	return b->proxy[0] ? port : model_port_target(p).lo + port - p->ports.lo;
 }
 
 struct model_ports model_backend_ports(const struct model_backend *b, const struct model_service *s)
@@ -71,6 +73,75 @@ struct ip_port_range model_port_target(const struct model_port *p)
 	uint16_t lo = p->to ? p->to : p->ports.lo;
 
 	return (struct ip_port_range){lo, (uint16_t)(lo + p->ports.hi - p->ports.lo)};
+}
+
+/* Returns the number of ranges, or 0 if the text is invalid. */
+static size_t parse_proxy(const char *text, struct ip_addr *ret_addr,
+			  struct ip_port_range ret_range[MODEL_PORTS_MAX])
+{
+	char copy[MODEL_PROXY_MAX], *list;
+	struct model_backend b;
+	size_t count = 0;
+
+	if (snprintf(copy, sizeof(copy), "%s", text) >= (int)sizeof(copy) ||
+	    !(list = strrchr(copy, ':')))
+		return 0;
+	*list++ = 0;
+	if (model_backend_addr_parse(copy, &b) || b.port || ip_is_zero(&b.addr) ||
+	    ip_is_multicast(&b.addr))
+		return 0;
+	while (list)
+		if (count == MODEL_PORTS_MAX ||
+		    ip_parse_port_range(strsep(&list, ","), &ret_range[count++]))
+			return 0;
+	*ret_addr = b.addr;
+	return count;
+}
+
+const char *model_proxy_note(bool has_proxy_protocol)
+{
+	return has_proxy_protocol
+		       ? "the application sees this node's address, and the client's in a PROXY "
+			 "header"
+		       : "the application sees this node's address instead of the client's";
+}
+
+int model_proxy_set(struct model_backend *b, const char *text, struct err *e)
+{
+	struct ip_port_range range[MODEL_PORTS_MAX];
+	struct ip_addr addr;
+
+	if (!parse_proxy(text, &addr, range))
+		return err_set(e, -EINVAL,
+			       "proxy: got '%.60s', expected an address and up to 16 ports, such "
+			       "as 127.0.0.1:8080 or [::1]:80,5000-5099",
+			       text);
+	snprintf(b->proxy, sizeof(b->proxy), "%s", text);
+	return 0;
+}
+
+struct model_target model_proxy_target(const struct model_backend *b, const struct model_service *s)
+{
+	struct model_ports l = model_backend_ports(b, s);
+	struct ip_port_range listed[MODEL_PORTS_MAX];
+	struct model_target t = {0};
+	size_t count = parse_proxy(b->proxy, &t.addr, listed), found = 0;
+
+	for (int pass = 0; pass < 2 && count && !found; pass++) {
+		const struct model_backend far = {
+			.ports = b->ports, .port = listed->lo, .is_portless = !pass};
+		struct model_ports to = model_backend_ports(&far, s);
+
+		for (size_t i = 0; i < to.count && !to.has_overflow && !l.has_overflow; i++) {
+			struct ip_port_range r = model_port_target(&to.port[i]);
+
+			for (size_t k = 0; k < count; k++)
+				if (listed[k].lo <= r.lo && r.hi <= listed[k].hi)
+					t.port[i] = r.lo;
+			found += t.port[i] != 0;
+		}
+	}
+	return t;
 }
 
 struct model_port_move model_ports_compare(const struct model_ports *before,

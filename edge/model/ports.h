@@ -27,6 +27,18 @@ struct model_port_move {
 struct model_port_move model_ports_compare(const struct model_ports *before,
 					   const struct model_ports *after);
 
+/* Any node can change a service's ports, so a proxied backend lists the ports of its target that may be reached. The service's mapping
+ * selects among them. If it selects none, the first one stands for the service's lowest port. */
+struct model_target {
+	struct ip_addr addr;
+	uint16_t port[MODEL_PORTS_MAX]; /* in the order of model_backend_ports(); 0 = not listed */
+};
+struct model_target model_proxy_target(const struct model_backend *b,
+				       const struct model_service *s);
+const char *model_proxy_note(bool has_proxy_protocol); /* for the operator who adds one */
+/* Checks the text, and copies it to b->proxy. -EINVAL. */
+int model_proxy_set(struct model_backend *b, const char *text, struct err *e);
+
 uint8_t model_check_proto(const struct model_check *c); /* 0: it uses no port */
 /* The port of the backend's health check. s is NULL if the service is unknown. */
 uint16_t model_check_port(const struct model_backend *b, const struct model_service *s);

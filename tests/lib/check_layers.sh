@@ -74,7 +74,7 @@ may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/
 below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_segment_abi"
+	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_segment_abi"
 done
 may edge/agent          'edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'
@@ -84,6 +84,7 @@ may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|map
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/labels          'cmd/(rpc|labels)/|cmd/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
+may cmd/proxy           'cmd/proxy/|edge/base/|edge/ipc/proxy\.h'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 OUT=$out tests/lib/check_calls.sh || bad=1

@@ -50,7 +50,9 @@ ok 'edgefwd has a system call filter and may write to two directories in /run' s
 ok 'edgelabels has no capabilities and no network, and runs only if it is configured' sets edgelabels CapabilityBoundingSet= \
 	NoNewPrivileges=yes PrivateNetwork=yes RestrictAddressFamilies=AF_UNIX PartOf=edged.service \
 	'ExecCondition=/bin/sh -c "/usr/sbin/edgelabels --is-enabled -c /etc/edge/edge.conf || exit 6"'
-ok '... with edged' sets edged 'Wants=edgefwd.service edgelabels.service'
+ok '... with edged' sets edged 'Wants=edgefwd.service edgelabels.service edgeproxy.socket'
+ok 'edgeproxy has a user of its own, and can only bind low ports' sets edgeproxy DynamicUser=yes \
+	CapabilityBoundingSet=CAP_NET_BIND_SERVICE 'RestrictAddressFamilies=AF_INET AF_INET6'
 
 writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable for edgefwd
 	rm -rf "$dir/generated"

@@ -38,6 +38,7 @@ struct own_backend {
 	struct check_result checked;   /* the check's latest report */
 	struct watch *watch;
 	bool is_process_gone;
+	int proxy_error;     /* why edgeproxy lacks its ports; -ENOTCONN: it is not running */
 	char watch_text[64]; /* why */
 	/* These two are as the latest verdict saw them. */
 	enum fault absence;
@@ -88,6 +89,8 @@ struct backends_state {
 	uint32_t inspections_left; /* in this tick */
 	/* The programs drop answers to UDP probes, which the host counts as send errors. IPv6 and IPv4. */
 	uint64_t dropped_answers[2];
+	int proxy_fd;			   /* 0: not connected to edgeproxy */
+	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
 	uint64_t recalled_count; /* records since such a start */
@@ -184,6 +187,10 @@ void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *
 void agent_health_no_maps(struct agent *a);
 void agent_traffic_signal(const struct dp_signal *s, void *arg); /* arg: the agent */
 void agent_traffic_tick(struct agent *a);
+
+/* ---- proxy.c */
+void agent_proxy_tick(struct agent *a, bool is_second);
+void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 
 /* ---- siblings.c */
 /* Counts the siblings, and tells each port of the backend what they serve. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Collects the facts about a backend for verdict_health(), and publishes the verdict in the backend's health record. */
+#include <errno.h>
 #include <string.h>
 
 #include "edge/agent/backends/ports.h"
@@ -87,6 +88,8 @@ static void put_why(const struct own_backend *o, const struct verdict_facts *f,
 	}
 	if (h->fault == FAULT_PROCESS_GONE)
 		text = o->watch_text;
+	else if (h->fault == FAULT_NO_WAY && o->proxy_error)
+		text = "edgeproxy is not running, or cannot open its ports";
 	else if (!text || fault_is_of_port(h->fault))
 		text = has_check(o) ? o->checked.why : "not checked";
 	snprintf(h->why, sizeof(h->why), "%s", text);
@@ -159,6 +162,8 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 		return;
 	h.state = (uint8_t)v.state;
 	h.cause = (uint8_t)v.cause;
+	if (o->model.proxy[0] && fault_is_refusal(v.fault))
+		v.fault = FAULT_TARGET;
 	h.fault = (uint8_t)v.fault;
 	h.is_warning = v.state == MODEL_HEALTH_PASSING && o->checked.is_warning;
 	if (has_news || !is_same(&h, &before)) {
@@ -239,10 +244,7 @@ void agent_check_hurry(struct own_backend *o)
 void agent_check_start(struct own_backend *o)
 {
 	const struct model_backend *b = &o->model;
-	struct check_of of = {.addr = b->addr,
-			      .port = model_check_port(b, agent_service_find(o->agent, b->service)),
-			      .state = o->checked.state,
-			      .is_warning = o->checked.is_warning};
+	struct check_of of = agent_check_of(o);
 	int err = b->watch[0] ? watch_open(o->agent->uv, b->watch, on_watch, o, &o->watch) : 0;
 
 	/* Before the check, so that one of kind none is not heard first. */
@@ -297,6 +299,8 @@ void agent_health_restore(struct own_backend *o, const struct model_health *h)
 	/* What was gone when edged stopped remains gone until it is seen. */
 	if (o->health.fault == FAULT_NO_WAY)
 		o->guest.gone = GUEST_NO_ANSWER;
+	if (o->health.fault == FAULT_NO_WAY && o->model.proxy[0])
+		o->proxy_error = -ENOTCONN;
 	o->is_process_gone = o->health.fault == FAULT_PROCESS_GONE && o->model.watch[0];
 	snprintf(o->watch_text, sizeof(o->watch_text), "%s", h->why);
 }

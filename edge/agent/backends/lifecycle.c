@@ -64,6 +64,7 @@ void agent_own_remove(struct agent *a, struct own_backend *o)
 		(void)ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &o->written);
 	}
 	free_token(a, o->model.token);
+	a->backends->is_proxy_due |= o->model.proxy[0] != 0;
 	agent_own_unwritten(o, false);
 	TAILQ_REMOVE(&a->backends->own, o, link);
 	HASH_DEL(a->backends->own_by_key, o);
@@ -82,7 +83,9 @@ static bool is_other_check(const struct model_check *a, const struct model_check
 void agent_own_change(struct own_backend *o, const struct model_backend *b)
 {
 	bool is_other_watch = strcmp(o->model.watch, b->watch) != 0;
-	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check);
+	bool is_other = is_other_watch || is_other_check(&o->model.check, &b->check) ||
+			strcmp(o->model.proxy, b->proxy) != 0 ||
+			o->model.has_proxy_protocol != b->has_proxy_protocol;
 	/* A new process id declares the container anew. */
 	bool is_untied = b->is_any_container != o->model.is_any_container ||
 			 (is_other_watch && watch_pid(b->watch));
@@ -125,6 +128,7 @@ void agent_backends_close(struct agent *a)
 		free(o);
 	}
 	agent_ways_close(a);
+	agent_proxy_close(a);
 }
 
 void agent_health_tick(struct agent *a)
@@ -136,6 +140,8 @@ void agent_health_tick(struct agent *a)
 	agent_ways_look(a);
 	agent_guests_look(a);
 	agent_traffic_tick(a);
+	if (!a->backends->is_recalling)
+		agent_proxy_tick(a, is_second);
 	if (is_second) {
 		agent_ways_retry(a);
 		agent_siblings_find_doubts(a);

@@ -113,6 +113,38 @@ static void set_rules(const struct own_backend *o, const struct model_ports *wan
 			l->rule[at] = added[--count];
 }
 
+struct check_of agent_check_of(const struct own_backend *o)
+{
+	const struct model_backend *b = &o->model;
+	const struct model_service *s = agent_service_find(o->agent, b->service);
+	uint8_t l4_proto = model_check_proto(&b->check);
+	uint16_t port = model_check_port(b, s);
+	struct check_of of = {.addr = b->addr,
+			      .port = port,
+			      .state = o->checked.state,
+			      .is_warning = o->checked.is_warning};
+	struct model_target target;
+	struct model_ports l;
+
+	if (!b->proxy[0] || !s)
+		return of;
+	l = model_backend_ports(b, s);
+	target = model_proxy_target(b, s);
+	of.addr = target.addr;
+	if (b->check.port)
+		return of;
+	of.port = 0; /* the check must not reach a port that is not listed */
+	for (size_t i = 0; i < l.count; i++)
+		if (l.port[i].to == port && (!of.port || l.port[i].l4_proto == l4_proto))
+			of.port = target.port[i];
+	/* edgeproxy adds the header that a request needs. */
+	if (b->has_proxy_protocol && b->check.kind != MODEL_CHECK_TCP) {
+		of.via_addr = b->addr;
+		of.via_port = port;
+	}
+	return of;
+}
+
 void agent_ports_update(struct own_backend *o, struct dp_local *l)
 {
 	const struct model_service *s = agent_service_find(o->agent, o->model.service);
@@ -123,7 +155,8 @@ void agent_ports_update(struct own_backend *o, struct dp_local *l)
 
 	set_ports(o, want.port, want.count, check_port);
 	set_rules(o, &want, l);
-	o->has_check_moved = check_port != o->check_port;
+	o->has_check_moved = agent_check_of(o).port != o->check_port;
+	o->agent->backends->is_proxy_due |= o->model.proxy[0] != 0;
 	if (is_first && fault_is_of_port(stored.fault) && o->health.fault_port_idx < o->port_count)
 		verdict_port_convict(&o->port[o->health.fault_port_idx].record, stored,
 				     agent_now_ms(o->agent));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Where this node's backends are: on the host or behind a bridge. The kernel is asked again when routes or links change,
  * also for the machine's own addresses. */
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -63,7 +64,16 @@ static void find_way(struct own_backend *o, bool is_route_known)
 		err = err_set(&e, -EHOSTUNREACH, "%s is gone from %s: %s",
 			      ip_text(&o->model.addr, text), way.ifname,
 			      guest_fault_text(o->guest.gone));
-	set_way(o, &way, err ? e.text : NULL);
+	if (err || !o->model.proxy[0] || !o->proxy_error) {
+		set_way(o, &way, err ? e.text : NULL);
+		return;
+	}
+	if (o->proxy_error == -ENOTCONN)
+		err_set(&e, 0, "edgeproxy is not running; see systemctl status edgeproxy.socket");
+	else
+		err_set(&e, 0, "edgeproxy cannot open its ports: %s", strerror(-o->proxy_error));
+	set_way(o, &way, e.text);
+	o->kept_until_ms = 0; /* another program may have the port */
 }
 
 void agent_way_find(struct own_backend *o)
@@ -77,7 +87,8 @@ static void find_once(struct own_backend *o, struct own_backend **seen)
 	struct own_backend *same;
 
 	HASH_FIND(by_addr, *seen, &o->model.addr, sizeof(o->model.addr), same);
-	if (same && same->model.container_id == o->model.container_id &&
+	if (same && !same->proxy_error && !o->proxy_error &&
+	    same->model.container_id == o->model.container_id &&
 	    (o->model.container_id || !strcmp(same->model.watch, o->model.watch)) &&
 	    same->model.is_any_container == o->model.is_any_container) {
 		o->guest = same->guest;

@@ -387,6 +387,8 @@ static void check_backend(struct after *f, const struct agent_change_one *c)
 	struct err e = {0};
 	int err = agent_backend_check(f->a, b, service_after(f, b->service), &e);
 
+	if (b->proxy[0] && !f->p->may_proxy && !f->p->file)
+		err = err_set(&e, -EACCES, "only root can add or change a proxied backend");
 	for (; has < end && !err && agent_backend_has_claim(has->is); has++)
 		if (has->is != b)
 			err = agent_backend_clash(f->a, b, has->is,

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "edge/health/listener.h"
+#include "edge/model/share.h"
 
 static int refuse_quic_id(const struct model_backend *b, const struct model_backend *has,
 			  const char *node, struct err *e)
@@ -82,9 +84,11 @@ int agent_backend_fits(const struct model_backend *b, const struct model_service
 	char ip[IP_TEXT_MAX];
 
 	if (!model_service_has_family(s, ip_is_v4(&b->addr) ? 4 : 6))
-		return err_set(e, -EINVAL, "%s is IPv%d, but service %s has no IPv%d VIP",
-			       ip_text(&b->addr, ip), ip_is_v4(&b->addr) ? 4 : 6, b->service,
-			       ip_is_v4(&b->addr) ? 4 : 6);
+		return err_set(
+			e, -EINVAL,
+			"%s is IPv%d, but service %s has no IPv%d VIP; see edgectl publish --proxy",
+			ip_text(&b->addr, ip), ip_is_v4(&b->addr) ? 4 : 6, b->service,
+			ip_is_v4(&b->addr) ? 4 : 6);
 	return check_part(s, b, e);
 }
 
@@ -95,6 +99,47 @@ static bool is_tied_already(const struct agent *a, const struct model_backend *b
 	const struct own_backend *o = model_backend_key(b, key) ? NULL : agent_own_find(a, key);
 
 	return o && o->model.container_id && !strcmp(o->model.watch, b->watch);
+}
+
+static int check_proxy(const struct agent *a, const struct model_backend *b,
+		       const struct model_service *s, struct err *e)
+{
+	struct model_target target = model_proxy_target(b, s);
+	struct model_ports l = model_backend_ports(b, s);
+	char key[MODEL_KEY_MAX], text[24];
+	bool is_new = model_backend_key(b, key) || !agent_own_find(a, key);
+	struct deliver_way way;
+	struct listener has;
+
+	if (!b->proxy[0] || (b->has_proxy_protocol && l.port->l4_proto != IPPROTO_TCP))
+		return err_set(e, -EINVAL,
+			       "the PROXY protocol needs a proxied backend with a TCP port");
+	if (deliver_find(&b->addr, NULL, 0, &way, e) || way.ifindex)
+		return err_set(e, -EINVAL,
+			       "edgeproxy listens on the backend's address, which must be one of "
+			       "this host; give the application's address as the proxy");
+	if (ip_equal(&target.addr, &b->addr) || deliver_is_link_local(&target.addr) ||
+	    ip_is_among(&target.addr, s->vip, s->vip_count))
+		return err_set(e, -EINVAL,
+			       "proxy %s: the target cannot be the backend's address, its VIP or a "
+			       "link-local address",
+			       b->proxy);
+	for (size_t i = 0; i < l.count; i++) {
+		struct listener_query q = {
+			.l4_proto = l.port[i].l4_proto, .addr = b->addr, .port = l.port[i].to};
+
+		if (!target.port[i])
+			return err_set(e, -EINVAL,
+				       "proxy %s: it lists no port for %s of service %s", b->proxy,
+				       model_port_text(&l.port[i], text), s->name);
+		if (is_new && !listener_inspect(&q, &has) && has.is_found)
+			return err_set(
+				e, -EADDRINUSE,
+				"edgeproxy needs port %u, which is in use on this host: choose a "
+				"free one with 'edgectl backend add %.*s:PORT --proxy %s'",
+				q.port, (int)(strrchr(key, ':') - key), key, b->proxy);
+	}
+	return 0;
 }
 
 int agent_backend_check(struct agent *a, const struct model_backend *b,
@@ -114,6 +159,8 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 	err = agent_backend_fits(b, s, e);
 	if (!err)
 		err = check_pool_allows(a->checks, &b->check, e);
+	if (!err && (b->proxy[0] || b->has_proxy_protocol))
+		err = check_proxy(a, b, s, e);
 	if (!err)
 		err = deliver_find(&b->addr, a->cfg.bridge, a->cfg.bridge_count, &way, e);
 	if (!err)

@@ -64,7 +64,8 @@ void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, 
 
 static bool is_beyond_weight(const struct agent_backend_edit *edit)
 {
-	return edit->check || edit->is_portless || edit->watch || edit->sets_outbound;
+	return edit->check || edit->proxy || edit->is_portless || edit->watch ||
+	       edit->sets_outbound;
 }
 
 static void order_weight(struct agent *a, const struct agent_named *n,
@@ -132,6 +133,9 @@ static int edit_own(const struct own_backend *o, const struct agent_backend_edit
 		return err_set(e, -EPERM,
 			       "backend %.70s comes from container %s: change its labels", o->key,
 			       b->container.name);
+	/* A check can name any port of the target. */
+	if (b->proxy[0] && edit->check && !edit->is_root)
+		return err_set(e, -EACCES, "only root can change the check of a proxied backend");
 	if (edit->check && check_pool_allows(a->checks, edit->check, e))
 		return e->code;
 	if (edit->check)
@@ -147,6 +151,11 @@ static int edit_own(const struct own_backend *o, const struct agent_backend_edit
 	    ((edit->watch || edit->sets_outbound) &&
 	     agent_block_admit(a, b, s, o->way.ifindex || b->container_id, e)))
 		return e->code;
+	if (edit->proxy) {
+		b->has_proxy_protocol = edit->has_proxy_protocol;
+		if (model_proxy_set(b, edit->proxy, e) || agent_backend_check(a, b, s, e))
+			return e->code;
+	}
 	if (!s || edit->is_forced)
 		return 0;
 	return agent_ports_check(a->cfg.self.name, (struct agent_binding){&o->model, s},

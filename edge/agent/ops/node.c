@@ -212,6 +212,9 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
 	agent_id_text(&old->id, id);
 	agent_node_rm(a, id, &order, cb, arg);
 	for (size_t i = 0; i < count; i++)
-		agent_backend_add(a, &list[i], on_inherited, NULL);
+		if (list[i].proxy[0])
+			on_inherited(-EPERM, "root must add each proxied backend again", NULL);
+		else
+			agent_backend_add(a, &list[i], on_inherited, NULL);
 	free(list);
 }

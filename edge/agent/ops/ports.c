@@ -43,7 +43,8 @@ static struct model_port_move ignored_mapping(struct agent_binding is)
 {
 	struct model_ports has = model_backend_ports(is.backend, is.service), mapped = {0};
 
-	for (size_t i = 0; !is.backend->is_portless && i < is.service->port_count; i++)
+	for (size_t i = 0;
+	     !is.backend->is_portless && !is.backend->proxy[0] && i < is.service->port_count; i++)
 		if (is.service->port[i].to)
 			mapped.port[mapped.count++] = is.service->port[i];
 	return model_ports_compare(&mapped, &has);
@@ -88,6 +89,11 @@ void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX])
 	bool is_ignoring = ignored_mapping(is).port;
 	char port[24];
 
+	if (is.backend->proxy[0]) {
+		snprintf(text + strlen(text), AGENT_TEXT_MAX - strlen(text), "; %s",
+			 model_proxy_note(is.backend->has_proxy_protocol));
+		return;
+	}
 	for (const struct model_port *p = l.port; !is.backend->is_portless && p < l.port + l.count;
 	     p++) {
 		size_t len = strlen(text);

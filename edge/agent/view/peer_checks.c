@@ -244,7 +244,8 @@ static void want(struct agent *a, const struct route_node *owner, const struct m
 
 	/* Programs are run for own backends only: a record of another's must not choose one, and one asks its own machine. */
 	if (b->check.kind == MODEL_CHECK_NONE || b->check.kind == MODEL_CHECK_EXEC ||
-	    ip_is_zero(&owner->node.mesh_addr) || model_backend_key(b, key))
+	    (b->proxy[0] && b->check.port) || ip_is_zero(&owner->node.mesh_addr) ||
+	    model_backend_key(b, key))
 		return;
 	TAILQ_FOREACH(j, &a->view->judging->judged, link)
 	if (!node_id_cmp(&j->probe.owner, &owner->id) && !strcmp(j->key, key))

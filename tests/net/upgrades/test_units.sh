@@ -164,6 +164,13 @@ device_comes() { systemctl enable --now wg-quick@wg0 && until_true 90 up && unti
 serves() {
 	edgectl service add dns --vip $VIP --port udp/53 && edgectl backend add dns 192.0.2.1:5300 --unit app --check udp && until_true 90 answers
 }
+proxy_rests() { [ "$(property edgeproxy ActiveState) $(stat -c '%U %a' /run/edge/edgeproxy.sock)" = 'inactive edge 600' ]; }
+relays() { printf whoami | ip netns exec c "$lab/udpask" $VIP 54 1000 | grep '^here .*127.0.0.1'; }
+proxies() {
+	edgectl service add relayed --vip $VIP --port udp/54 && install -d /etc/edge/services.d &&
+		printf '[backend relayed 192.0.2.1]\nproxy = 127.0.0.1:5300\n' >/etc/edge/services.d/relayed.conf &&
+		systemctl reload edged && until_true 90 relays
+}
 figures() { curl -sf http://127.0.0.1:7947/metrics | grep -x 'edge_service_usable_backends{service="dns"} 1' && curl -sf http://127.0.0.1:7947/; }
 check_is_filtered() {
 	edgectl service add job --vip 198.51.100.54 --port udp/53 &&
@@ -228,8 +235,14 @@ if [ "$VM_BOOT" = 1 ]; then
 	ok 'diagnostic commands and a reload work under the filter' until_true 60 diagnoses
 	ok 'a member of the read-only group can read but not write' reads_only
 	ok 'edgefwd is filtered, cannot write to /run, and can still create WireGuard devices' edgefwd_is_confined
+	ok 'edgeproxy does not run without a proxied backend' until_true 30 proxy_rests
+	ok '  and serves one from services.d, on a low port' proxies
+	relay=$(property edgeproxy MainPID)
 	ok 'upgrade of the package: the new programs take over, and no question is lost' upgrades "$1/next.deb"
 	ok '  and b did not hear that a leaves' never_left
+	ok '  and edgeproxy was not restarted' test "$(property edgeproxy MainPID)" = "$relay"
+	systemctl kill -s KILL edgeproxy
+	ok 'a killed edgeproxy returns' until_true 30 relays
 	ok 'stop of edged: b hears no leave, and sees it headless' stops
 	ok '  and alive once it is started' starts
 	ok 'SIGTERM: a leaves, and edged stays away' leaves
@@ -248,6 +261,7 @@ at_once() { [ "$(property edgefwd NRestarts) $(property edged NRestarts)" = '0 0
 ok '  and waited for wg-quick, which makes the device' at_once
 ok '  b sees a alive' until_true 90 b_sees alive
 ok '  and the service answers' until_true 90 answers
+ok '  and so does the proxied one' until_true 90 relays
 
 # The provider's API runs at the client. A namespace behind a bridge stands for a container of the mock engine.
 prepare_extras() {
@@ -288,7 +302,7 @@ ok 'control: its programs are found in the kernel' notes_maps
 removes() { mark; package -r edge && until_true 10 left; }
 is_off() {
 	local of_ours
-	of_ours=$(own_programs; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; ip route show table all proto 238; pgrep -l edgefwd)
+	of_ours=$(own_programs; ls -d /sys/fs/bpf/edge /run/edge; ip route show table all proto 237; ip route show table all proto 238; pgrep -l 'edgefwd|edgeproxy')
 	[ -z "$of_ours" ] || { echo "$of_ours"; return 1; }
 	ls /etc/edge/edge.conf /var/lib/edge/node.key
 }

@@ -139,7 +139,8 @@ static void test_apply_when_something_is_wrong_then_nothing_changes(void **state
 	assert_int_equal(apply(&want[3], 1, false, NULL), 1);
 	want[0] = of_service("dns", "2001:db8::1", 53);
 	apply(want, 1, false, NULL);
-	assert_string_equal(faults, "0: 10.80.0.1 is IPv4, but service dns has no IPv4 VIP\n");
+	assert_string_equal(faults, "0: 10.80.0.1 is IPv4, but service dns has no IPv4 VIP; see "
+				    "edgectl publish --proxy\n");
 	/* Nor go under one that stays. */
 	apply(&want[3], 1, true, NULL);
 	assert_string_equal(faults,

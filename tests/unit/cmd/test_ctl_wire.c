@@ -366,7 +366,8 @@ static void test_args_backend_when_value_is_wrong_then_says_what_was_wanted(void
 		{"127.0.0.1:53", NULL,
 		 "backend add: address: got '127.0.0.1:53', expected an address that other hosts "
 		 "can "
-		 "reach, not a loopback, wildcard or multicast address"},
+		 "reach, not a loopback, wildcard or multicast address; for loopback, use publish "
+		 "--proxy"},
 		{"10.0.0.1:53", "ftp",
 		 "backend add: check: got 'ftp', want none, tcp, udp, http, https, dns or exec"},
 	};

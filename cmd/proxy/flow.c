@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* The sockets, ports and flows that TCP and UDP have in common. */
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/proxy/proxy.h"
+
+struct proxy_loop proxy_loop;
+
+int proxy_poll(struct proxy_socket *s, uint32_t events)
+{
+	/* A hangup cannot be masked. EPOLLET reports it only once. */
+	struct epoll_event e = {.events = events ? events : EPOLLET, .data.ptr = s};
+
+	if (e.events != s->events &&
+	    epoll_ctl(proxy_loop.epoll_fd, s->events ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, s->fd, &e))
+		return -errno;
+	s->events = e.events;
+	return 0;
+}
+
+void proxy_close(struct proxy_socket *s)
+{
+	for (int i = 0; i < proxy_loop.event_count; i++)
+		if (proxy_loop.event[i].data.ptr == s)
+			proxy_loop.event[i].data.ptr = NULL;
+	if (s->fd > 0)
+		close(s->fd);
+	*s = (struct proxy_socket){0};
+}
+
+void proxy_option(int fd, int level, int name, int value)
+{
+	(void)setsockopt(fd, level, name, &value, sizeof(value)); /* none of them needs resources */
+}
+
+int proxy_socket_error(int fd)
+{
+	int error = 0;
+
+	return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)}) ? -errno
+											 : -error;
+}
+
+void proxy_port_set(struct proxy_port *p, int error)
+{
+	struct sockaddr_storage self = {.ss_family = AF_UNSPEC};
+	int fd = p->listener.fd, rc = 0;
+
+	if (!error == !p->error) {
+		p->error = error;
+		return;
+	}
+	if (p->route->rule.front.l4_proto == IPPROTO_TCP) {
+		/* Without this option, no other program can take the port meanwhile. */
+		proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, !error);
+		rc = error ? shutdown(fd, SHUT_RD) : listen(fd, SOMAXCONN);
+	} else {
+		/* A socket that is connected to itself matches no client. */
+		if (error)
+			rc = getsockname(fd, (struct sockaddr *)&self, &(socklen_t){sizeof(self)});
+		if (!rc)
+			rc = connect(fd, (struct sockaddr *)&self, sizeof(self));
+	}
+	if (rc || proxy_poll(&p->listener, error ? 0 : EPOLLIN))
+		return; /* the next client or tick tries again */
+	p->error = error;
+	proxy_loop.has_news = true;
+}
+
+void proxy_target_failed(struct proxy_port *p, int error)
+{
+	if (p->route->port_count > 1 ||
+	    (error != -ECONNREFUSED && error != -EHOSTUNREACH && error != -ENETUNREACH &&
+	     error != -ETIMEDOUT && error != -EACCES && error != -EPERM && error != -EINVAL))
+		return;
+	p->since_ms = proxy_loop.now_ms;
+	proxy_port_set(p, error);
+}
+
+struct proxy_flow *proxy_flow_new(struct proxy_port *p,
+				  void (*ready)(struct proxy_socket *s, uint32_t events))
+{
+	struct proxy_route *r = p->route;
+	struct sockaddr_storage to;
+	socklen_t len = ip_to_sockaddr(&r->rule.target,
+				       (uint16_t)(r->rule.target_port + (p - r->port)), &to);
+	struct proxy_flow *f =
+		r->rule.target_port && r->flow_count < r->flows_max ? malloc(sizeof(*f)) : NULL;
+	bool is_tcp = r->rule.front.l4_proto == IPPROTO_TCP;
+	int fd;
+
+	if (!f)
+		return NULL;
+	fd = socket(to.ss_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
+	*f = (struct proxy_flow){.target = {.fd = fd, .ready = ready, .owner = f},
+				 .port = p,
+				 .used_ms = proxy_loop.now_ms};
+	TAILQ_INSERT_TAIL(&r->flows[0], f, link);
+	r->flow_count++;
+	/* Otherwise UDP does not report an unreachable host. */
+	if (!is_tcp && to.ss_family == AF_INET)
+		proxy_option(fd, IPPROTO_IP, IP_RECVERR, 1);
+	else if (!is_tcp)
+		proxy_option(fd, IPPROTO_IPV6, IPV6_RECVERR, 1);
+	if (connect(fd, (struct sockaddr *)&to, len) && errno != EINPROGRESS)
+		proxy_target_failed(p, -errno);
+	else if (!proxy_poll(&f->target, is_tcp ? EPOLLOUT : EPOLLIN))
+		return f;
+	proxy_flow_free(f);
+	return NULL;
+}
+
+void proxy_flow_free(struct proxy_flow *f)
+{
+	if (!f)
+		return;
+	if (f == f->port->probe)
+		f->port->probe = NULL;
+	if (f->hh.tbl)
+		HASH_DEL(f->port->by_peer, f);
+	TAILQ_REMOVE(&f->port->route->flows[f->is_assured], f, link);
+	f->port->route->flow_count--;
+	proxy_close(&f->client);
+	proxy_close(&f->target);
+	free(f);
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* cmd/proxy/proxy.h - the parts of edgeproxy, which relays the flows of proxied backends to their targets. One thread.
+ *
+ * A port mirrors its target. While the target fails, the port stays bound but the kernel refuses its clients, so outcomes, path probes
+ * and other nodes' checks see an ordinary dead application. The ports of a range do not, because applications open them on demand.
+ */
+#ifndef CMD_PROXY_PROXY_H
+#define CMD_PROXY_PROXY_H
+
+#include <netinet/in.h>
+#include <sys/epoll.h>
+#include <sys/queue.h>
+#include <uthash.h>
+
+#include "edge/ipc/proxy.h"
+
+#define PROXY_TICK_MS 100
+
+struct proxy_socket {
+	int fd;		 /* 0: none */
+	uint32_t events; /* 0: it is not polled yet */
+	void (*ready)(struct proxy_socket *s, uint32_t events);
+	void *owner;
+	bool is_blocked,
+		is_finished; /* TCP: its data waits for the other side; its FIN is relayed */
+};
+
+struct proxy_flow {
+	struct proxy_socket client, target; /* only TCP has the first */
+	struct proxy_port *port;
+	struct sockaddr_in6 peer; /* the client, in either family; zero for a probe */
+	uint64_t used_ms;
+	bool is_answered, is_assured; /* UDP: the target has replied; the client has continued */
+	TAILQ_ENTRY(proxy_flow) link;
+	UT_hash_handle hh;
+};
+
+struct proxy_port {
+	struct proxy_socket listener;
+	struct proxy_route *route;
+	struct proxy_flow *by_peer, *probe;
+	int error;	   /* why it refuses clients, or 0 */
+	uint64_t since_ms; /* TCP: of the first unanswered attempt, or 0. UDP: of the last error */
+};
+
+struct proxy_route {
+	struct proxy_rule rule;
+	TAILQ_HEAD(, proxy_flow) flows[2]; /* by is_assured; the least recently used is first */
+	size_t flow_count, flows_max, port_count;
+	bool is_wanted;
+	UT_hash_handle hh;
+	struct proxy_port port[];
+};
+
+extern struct proxy_loop {
+	int epoll_fd, event_count;
+	struct epoll_event event[64];
+	uint64_t now_ms;
+	bool has_news; /* for edged */
+} proxy_loop;
+
+/* ---- flow.c */
+int proxy_poll(struct proxy_socket *s, uint32_t events);
+void proxy_close(struct proxy_socket *s);
+void proxy_option(int fd, int level, int name, int value);
+int proxy_socket_error(int fd);
+/* Makes the port refuse clients, or with 0 accept them. */
+void proxy_port_set(struct proxy_port *p, int error);
+/* The port refuses clients if the error is the target's. */
+void proxy_target_failed(struct proxy_port *p, int error);
+/* Begins to connect to the target. NULL: that failed, or the route is full. */
+struct proxy_flow *proxy_flow_new(struct proxy_port *p,
+				  void (*ready)(struct proxy_socket *s, uint32_t events));
+void proxy_flow_free(struct proxy_flow *f); /* NULL is allowed */
+
+/* ---- tcp.c, udp.c */
+void proxy_tcp_accept(struct proxy_socket *s, uint32_t events);
+void proxy_tcp_probe(struct proxy_port *p);
+void proxy_tcp_tick(struct proxy_port *p);
+void proxy_udp_request(struct proxy_socket *s, uint32_t events);
+void proxy_udp_tick(struct proxy_port *p);
+
+#endif

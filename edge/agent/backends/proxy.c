@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Gives edgeproxy the rules of this node's proxied backends, and passes its results to their health. */
+#include <errno.h>
+#include <netinet/in.h>
+#include <sys/param.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "bpf/abi/dp_flow_timeouts.h"
+#include "edge/agent/backends/ports.h"
+#include "edge/ipc/proxy.h"
+
+static struct proxy_rule rules[PROXY_RULES_MAX]; /* the message that is being sent or read */
+
+static void set_error(struct own_backend *o, int error)
+{
+	if (!o->model.proxy[0] || o->proxy_error == error)
+		return;
+	o->proxy_error = error;
+	agent_way_find(o);
+	agent_health_update(o, uv_hrtime());
+	agent_invalidate(o->agent, AGENT_ROUTES, AGENT_NOW);
+}
+
+/* Returns the new number of rules. */
+static size_t add_rules(struct own_backend *o, const struct model_service *s, size_t count)
+{
+	struct model_ports front = model_backend_ports(&o->model, s);
+	struct model_target target = model_proxy_target(&o->model, s);
+
+	if (count + front.count > PROXY_RULES_MAX) {
+		set_error(o, -EMFILE);
+		return count;
+	}
+	for (size_t i = 0; i < front.count; i++)
+		rules[count++] = (struct proxy_rule){
+			.front = {o->model.token, front.port[i].l4_proto, o->model.addr,
+				  model_port_target(&front.port[i])},
+			.target = target.addr,
+			.target_port = target.port[i],
+			.has_header = o->model.has_proxy_protocol,
+			.udp_idle_s = s->policy.udp_idle_s ? s->policy.udp_idle_s : DP_IDLE_UDP_S};
+	return count;
+}
+
+void agent_proxy_close(struct agent *a)
+{
+	if (a->backends->proxy_fd > 0)
+		close(a->backends->proxy_fd);
+	a->backends->proxy_fd = 0;
+}
+
+static bool send_message(struct agent *a, size_t count)
+{
+	const char *path = a->cfg.control_socket, *slash = strrchr(path, '/');
+	struct sockaddr_un to = {.sun_family = AF_UNIX};
+	int *fd = &a->backends->proxy_fd;
+
+	if (!*fd) {
+		snprintf(to.sun_path, sizeof(to.sun_path), "%.*s" PROXY_SOCKET,
+			 slash ? (int)(slash + 1 - path) : 0, path);
+		*fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+		if (connect(*fd, (struct sockaddr *)&to, sizeof(to)))
+			return false;
+	}
+	/* A slow edgeproxy still has its ports. */
+	return send(*fd, rules, MAX(count * sizeof(rules[0]), 1), MSG_NOSIGNAL) > 0 ||
+	       errno == EAGAIN;
+}
+
+static void on_lost(struct agent *a)
+{
+	struct own_backend *o;
+
+	agent_proxy_close(a);
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	set_error(o, -ENOTCONN);
+}
+
+/* An empty list is sent once, also after a start: edgeproxy may have the rules of an earlier edged. */
+static void send_rules(struct agent *a)
+{
+	const struct model_service *s;
+	struct own_backend *o;
+	size_t count = 0;
+
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	{
+		if (o->model.proxy[0] && (s = agent_service_find(a, o->model.service)))
+			count = add_rules(o, s, count);
+	}
+	if ((count || !a->backends->is_proxy_empty) && !send_message(a, count))
+		on_lost(a);
+	if (!count)
+		agent_proxy_close(a);
+	a->backends->is_proxy_empty = !count;
+	a->backends->is_proxy_due = false;
+}
+
+/* The client that found the target dead was accepted first, so the BPF programs saw no refusal. */
+static void report_refusal(struct own_backend *o, const struct proxy_front *front)
+{
+	const struct dp_signal s = {.time_ns = uv_hrtime(),
+				    .slot = DP_TOKEN_SLOT(front->token),
+				    .use_count = DP_TOKEN_USE(front->token),
+				    .l4_proto = (uint8_t)front->l4_proto,
+				    .port_be = htons(front->ports.lo)};
+
+	if (o->is_counting && !o->health.fault)
+		agent_traffic_signal(&s, o->agent);
+}
+
+/* The rules of one backend are adjacent. */
+static void take_results(struct agent *a, size_t count)
+{
+	int error = 0;
+
+	for (const struct proxy_rule *r = rules; r < rules + count; r++) {
+		struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(r->front.token));
+
+		if (!o || o->model.token != r->front.token)
+			continue;
+		if (r->target_error)
+			report_refusal(o, &r->front);
+		error = MIN(error, r->bind_error);
+		if (r + 1 == rules + count || r[1].front.token != r->front.token) {
+			set_error(o, error);
+			error = 0;
+		}
+	}
+}
+
+void agent_proxy_tick(struct agent *a, bool is_second)
+{
+	struct backends_state *b = a->backends;
+	ssize_t len = 0;
+
+	while (b->proxy_fd && (len = recv(b->proxy_fd, rules, sizeof(rules), 0)) > 0)
+		take_results(a, (size_t)len / sizeof(rules[0]));
+	if (b->proxy_fd && (!len || errno != EAGAIN))
+		on_lost(a);
+	if ((is_second || b->is_proxy_due) && a->cfg.control_socket)
+		send_rules(a);
+}

@@ -1,0 +1,137 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Long: it restarts all daemons, and waits for the timers of a silent target.
+# Proxied backends at a home without IPv6: on loopback, on another host and in the other address family.
+. tests/net/rented.sh
+VPS=203.0.113.10 VPS6=2001:db8:a::10 HOME4=192.168.1.20 BOX=192.168.2.50
+
+ctl() { on home edgectl "$@"; }
+as_group() { on home setpriv --reuid 4242 --regid edge --clear-groups edgectl "$@"; }
+says() { like "$("${@:2}" 2>&1)" "*$1*"; } # TEXT COMMAND...
+get() { lab_in client curl -gsS -m 20 "http://$1"; }
+backend() { ctl --json backend list "$1" | jq -r ".backends[] | $2"; } # SERVICE FILTER
+start_box() { lab_app box box "$OUT/lab/flows" serve 7000 box; }
+tcp_name() { echo | lab_in client socat -t 5 - "TCP:$VPS:$1"; }
+
+internet
+machine vps internet $VPS $VPS6
+home home 198.51.100.7 $HOME4
+lab_add_space box
+attach box eth0 r-home $BOX
+head -c 8000000 /dev/urandom >"$LAB_DIR/file"
+cat >"$LAB_DIR/nginx.conf" <<-E
+	daemon off; master_process off; pid $LAB_DIR/nginx.pid; events {}
+	http {
+		access_log off;
+		server {
+			listen 127.0.0.1:8080; listen 127.0.0.1:8081 proxy_protocol; listen 82; listen [::]:83 ipv6only=off; listen 127.0.0.1:84;
+			location = / { return 200 "from \$remote_addr for \$proxy_protocol_addr."; }
+			location = /ill { return 500; }
+		}
+	}
+E
+lab_app nginx home nginx -e stderr -c "$LAB_DIR/nginx.conf"
+lab_app echo home socat -t 30 'TCP6-LISTEN:7,bind=[::1],fork' 'SYSTEM:sleep 1; cat'
+lab_app spare home "$OUT/lab/flows" serve 7100 spare
+start_box
+token=$(on vps edgectl --json mesh init --region ams --share $VPS --share $VPS6 | jq -er .token) &&
+	ctl mesh join "$token" --region home >/dev/null 2>&1 || lab_die 'no mesh'
+
+# ---- the kinds of targets
+BOTH=(--vip shared --vip shared6)
+ok 'publish advises the option for loopback' says 'add --proxy 127.0.0.1' ctl publish web tcp/80:8080
+ok '... and for an application without IPv6' says 'only on IPv4*--proxy' ctl publish old tcp/82 "${BOTH[@]}"
+ok 'with the option, it says what the application sees' says "sees this node's address" ctl publish web tcp/80:8080 --proxy 127.0.0.1
+ok '... and loopback is served' soon says 'from 127.0.0.1 for .' get $VPS
+ok 'an application without IPv6 is published' ctl publish old tcp/82 "${BOTH[@]}" --proxy 127.0.0.1
+ok '... and serves IPv6 clients' soon says 'from 127.0.0.1' get "[$VPS6]:82"
+ok '... while IPv4 clients keep their address' says "from $CLIENT" get $VPS:82
+ok 'a dual-stack application needs no option' ctl publish dual tcp/83 "${BOTH[@]}"
+ok '... and sees the IPv6 client' soon says "from $CLIENT6" get "[$VPS6]:83"
+ok 'the PROXY protocol is published with a check' ctl publish header tcp/81:8081 "${BOTH[@]}" --proxy 127.0.0.1 --proxy-protocol --check http
+ok '... and nginx learns the IPv4 client' soon says "for $CLIENT." get $VPS:81
+ok '... and the IPv6 client' soon says "for $CLIENT6." get "[$VPS6]:81"
+ok '... and the check passes' soon says 'status 200' backend header .why
+ok 'another host is published' ctl publish box tcp/7001:7000 udp/7001:7000 "${BOTH[@]}" --proxy $BOX
+ok '... and serves TCP' soon says box tcp_name 7001
+for vip in $VPS $VPS6; do ok "... and UDP on $vip" soon says box udp_whoami client "$vip" 7001; done
+ok '... also in a range' ctl publish range udp/6000-6009:6995 --proxy $BOX
+ok '... whose ports keep their offset' soon says box udp_whoami client $VPS 6005
+ok '... but is refused without the option' says 'publish --proxy' ctl backend add box $BOX:7000
+ctl service add echo --vip shared --port tcp/7007 >/dev/null
+printf '[backend echo %s]\nproxy = [::1]:7\n' $HOME4 >"$LAB_DIR/home/echo.conf"
+ok 'group edge cannot apply a file with a target' says 'only root' as_group apply --yes /mnt/echo.conf
+ok 'root can' ctl apply --yes /mnt/echo.conf
+echoes() { is "$(lab_in client socat -t 60 - TCP:$VPS:7007 <"$LAB_DIR/file" | cksum)" "$(cksum <"$LAB_DIR/file")"; }
+soon lab_in client socat -u /dev/null TCP:$VPS:7007
+ok 'a slow IPv6 target gets every byte, and replies after a half-close' echoes
+ctl export >"$LAB_DIR/home/all.conf"
+ok 'an export declares the same backends' says 'nothing to do' ctl apply --yes /mnt/all.conf
+
+# ---- who chooses the target
+ok 'group edge cannot add a target' says 'only root' as_group backend add web $HOME4:90 --proxy 127.0.0.1:84
+ok '... or change one' says 'only root' as_group backend set web $HOME4 --proxy 127.0.0.1:84
+ok '... or aim its check' says 'only root' as_group backend set web $HOME4 --check tcp:port=84
+ok 'control: it can set the weight' as_group backend set web $HOME4 --weight 50
+ok 'a port of another program is refused' says 'in use' ctl backend add web $HOME4:82 --proxy 127.0.0.1:8080
+for bad in 127.0.0.1 ::1:80 0.0.0.0:80 127.0.0.1:0 '127.0.0.1:80,'; do
+	ok "the target $bad is refused" says 'expected an address' ctl backend add web $HOME4:90 --proxy "$bad"
+done
+ok 'another node adds a port' on vps edgectl service set web --add-port tcp/84
+ok '... which the relay holds' soon says 'in use' lab_in home socat -u /dev/null TCP:127.0.0.1:1,bind=$HOME4:84,reuseport
+ok '... without connecting it to loopback' says 'Failed to connect' get $VPS:84
+ok 'control: root allows the port' ctl publish web tcp/84 --proxy 127.0.0.1
+for port in 84 80; do ok "... and port $port is served" soon says 'from 127.0.0.1' get $VPS:$port; done
+
+# ---- health
+ctl backend set web $HOME4 --check http:path=/ill >/dev/null
+ok "a check gets the target's answer" soon says 'status 500' backend web .why
+for proto in tcp udp; do ctl publish $proto $proto/7000 --proxy $BOX >/dev/null 2>&1; done
+ask_both() { echo "$(tcp_name 7000) $(udp_whoami client $VPS 7000)"; }
+ok 'control: the target serves' soon says 'box box' ask_both
+lab_app_kill box
+soon lab_gone "$(<"$LAB_DIR/app-box.pid")"
+ask_both >/dev/null 2>&1
+for proto in tcp udp; do
+	ok "one $proto client reveals a dead target" eventually 10 says "cannot reach its target for $proto/7000" problems vps
+	ctl backend add $proto $HOME4:7100 --weight 1 >/dev/null
+	ok '... and the backend fails' soon says failing backend $proto .health
+done
+ok 'new flows go to the sibling' soon says 'spare spare' ask_both
+start_box
+ok 'a repaired target serves again' soon says 'box box' ask_both
+lab_in box ip route del default
+ok 'a silent target is reported' eventually 15 eval 'tcp_name 7000; says "cannot reach its target" backend tcp .why'
+lab_in box ip route add default via 192.168.2.1
+ok '... and returns' soon says 'box box' ask_both
+
+# ---- connections
+coproc HOLD { lab_in client "$OUT/lab/flows" hold $VPS 7000 5 5; }
+flows_live() {
+	local report
+	echo report >&"${HOLD[1]}" && read -r report <&"${HOLD[0]}"
+	ok "$1" jq -en --argjson r "$report" '$r | debug | .by[] | select(.name == "box") | .tcp > 0 and .udp > 0 and .lost + .moved == 0'
+}
+flows_live 'flows are open'
+on home systemctl stop --now edged edgefwd
+flows_live '... and continue without the daemons'
+on home systemctl start edgefwd edged
+ok 'the backend is drained after their start' soon ctl backend drain tcp $HOME4:7000
+ok '... so new connections go to the sibling' soon says 'spare spare' eval 'echo $(tcp_name 7000; tcp_name 7000)'
+flows_live '... and the old ones continue'
+on home systemctl stop --now edgeproxy
+ok 'a stopped relay is reported' soon says 'edgeproxy is not running' problems home
+lab_app stranger home socat TCP-LISTEN:7007,reuseaddr,fork 'SYSTEM:echo stranger'
+soon says 7007 lab_in home ss -ltn
+on home systemctl start edgeproxy
+ok 'a new relay gets the rules' soon says "for $CLIENT." get $VPS:81
+ok 'a port that another program took is reported' soon says 'cannot open its ports: Address already in use' problems home
+ok '... and that program gets no client' is "$(echo | lab_in client socat - TCP:$VPS:7007,connect-timeout=1 2>/dev/null)" ''
+
+# ---- The records of a replaced node are another node's.
+on home systemctl kill -s TERM edged
+home heir 198.51.101.7 $HOME4
+soon says left on vps edgectl node show home
+ok 'a machine replaces the node' on heir sh -c "$(on vps edgectl --json mesh invite --replace home | jq -r .command)"
+ok '... and inherits only the backends without a target' is "$(on heir edgectl --json backend list | jq -c '[.backends[].proxy] | unique')" '[""]'
+tap_end
