@@ -34,6 +34,8 @@
 #define DP_SUBST_TRIES                                                                             \
 	64u /* rows tried after an owner that can't be used: with nine of ten so, one flow in 900 finds nobody */
 #define DP_FILTER_MAX 65536u /* prefixes in all deny and allow lists together */
+/* The tables that edged writes, which grow on demand. */
+enum dp_table { DP_BACKENDS, DP_NODES, DP_PAGES, DP_ROWS, DP_SERVICES, DP_VIPS, DP_TABLES };
 
 /* ---- VIPs. Writer edged: entry, then dp_vipmap, then slot; in reverse when a VIP goes.
  * dp_vip (ARRAY, mmapable)     VIP index -> its address and port directories
@@ -362,8 +364,9 @@ struct dp_host {
 	__u32 deliver_ifindex6; /*   itself, where reverse path filtering would refuse the uplink */
 	__u32 flags;		/* DP_HOST_* */
 	__u32 uplink_mtu;	/* the smallest of the working uplinks, 0 = not known */
+	__u32 limit[DP_TABLES]; /* the size to which each table may grow */
 };
-DP_ASSERT_SIZE(struct dp_host, 72);
+DP_ASSERT_SIZE(struct dp_host, 96);
 #define DP_HOST_FABRIC 1u	/* the mesh is a trusted Ethernet: XDP takes tunnels off there */
 #define DP_HOST_UPLINKS 2u	/* several uplinks: the programs look up the route to a client */
 #define DP_HOST_FABRIC_OUT 4u	/* and XDP on the public interfaces puts them on (dp_l2) */

@@ -147,6 +147,25 @@ static void put_forwarder(const struct ctl_look *l, struct ctl_out *o, struct ct
 	ctl_end(o, &b);
 }
 
+static void put_tables(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+{
+	struct ctl_block list, b;
+
+	ctl_key(o, m, "tables");
+	ctl_array(o, &list);
+	for (const struct agent_fill *f = l->v.fill; f < l->v.fill + AGENT_FILLS; f++) {
+		if (!f->limit)
+			continue;
+		ctl_item(&list);
+		ctl_map(o, &b);
+		ctl_key_text(o, &b, "name", f->name);
+		ctl_key_uint(o, &b, "used", f->used);
+		ctl_key_uint(o, &b, "limit", f->limit);
+		ctl_end(o, &b);
+	}
+	ctl_end(o, &list);
+}
+
 struct holders {
 	struct ctl_out *o;
 	struct ctl_block list;
@@ -221,6 +240,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	put_store(l, o, &m);
 	put_forwarder(l, o, &m);
 	ctl_put_gossip_counters(l, o, &m);
+	put_tables(l, o, &m);
 	ctl_end(o, &m);
 	return 0;
 }

@@ -22,13 +22,6 @@
 #define CONF_BYTES 8192
 #define NAME_RULE "1 to 31 lower-case letters, digits and hyphens, with no hyphen at either end"
 
-/* docs/reference/sizing.md has the memory that these sizes take. */
-#define SMALL_SERVER_KIB (1536ul << 10)
-#define SMALL_SIZES                                                                                \
-	"\n# Small BPF maps, because this machine has little memory.\n[forwarder]\n"               \
-	"services = 512\nbackends = 2048\nnodes = 512\nrows = 262144\npages = 512\n"               \
-	"flows = 32768\nflows_new = 8192\nclients = 8192\n"
-
 enum { WIREGUARD_KEY, CLUSTER_KEY, NEW_CONF, FILE_COUNT };
 static const char *const path[FILE_COUNT] = {MESH_DIR "/wireguard.key", MESH_DIR "/cluster.key",
 					     MESH_CONF ".new"};
@@ -44,18 +37,6 @@ static void host_name(char ret_name[MODEL_NAME_MAX])
 	for (const char *p = host; *p && *p != '.' && n + 1 < MODEL_NAME_MAX; p++)
 		ret_name[n++] = isalnum((unsigned char)*p) ? (char)tolower((unsigned char)*p) : '-';
 	ret_name[n] = 0;
-}
-
-/* In a system container, /proc/meminfo shows the container's share and sysinfo() does not. */
-static bool is_small_server(void)
-{
-	FILE *f = fopen("/proc/meminfo", "re");
-	unsigned long kib = 0;
-	bool is_small = f && fscanf(f, "MemTotal: %lu", &kib) == 1 && kib < SMALL_SERVER_KIB;
-
-	if (f)
-		fclose(f);
-	return is_small;
 }
 
 /* "192.0.2.1 via 10.0.0.1 dev eth0 src ...": the address may be another interface's, such as lo's. */
@@ -264,8 +245,6 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 	if (o->containers.count)
 		fputs("\n[containers]\n", f);
 	write_list(f, "allow", &o->containers);
-	if (is_small_server())
-		fputs(SMALL_SIZES, f);
 }
 
 /* The daemons read in it, as others than root: whatever the umask is. */

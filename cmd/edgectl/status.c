@@ -193,6 +193,21 @@ static void show_forwarder_version(const msgpack_object *r)
 		ectl_line("this node runs edgefwd %s and edged %s", edgefwd, edged);
 }
 
+static void show_tables(const msgpack_object *r)
+{
+	char line[256] = "", name[ECTL_TEXT_MAX];
+
+	for (size_t i = 0, len = 0; i < ectl_count(r, "tables") && len < sizeof(line); i++) {
+		const msgpack_object *t = ectl_at(r, "tables", i);
+
+		len += (size_t)snprintf(
+			line + len, sizeof(line) - len, " %s=%.0f", ectl_text(t, "name", name),
+			100 * (double)ectl_uint(t, "used") / (double)ectl_uint(t, "limit"));
+	}
+	if (line[0])
+		ectl_line("tables, %% full:%s", line);
+}
+
 static void show_here(const msgpack_object *r)
 {
 	const msgpack_object *f = ectl_get(r, "forwarder"), *s = ectl_get(r, "store"),
@@ -209,6 +224,7 @@ static void show_here(const msgpack_object *r)
 				  ectl_bool(f, "is_ready")
 			  ? ", no XDP metadata (TC classifies packets instead)"
 			  : "");
+	show_tables(r);
 	ectl_line("routes: computed %s in %llu us (worst %llu us)", ectl_ago(f, "routes_ms", age),
 		  (unsigned long long)ectl_uint(f, "compute_us"),
 		  (unsigned long long)ectl_uint(f, "compute_us_max"));

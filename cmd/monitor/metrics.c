@@ -80,6 +80,15 @@ static void put_figures(struct out *o, const json_t *status)
 	}
 }
 
+static void put_tables(struct out *o, const json_t *status, const char *key)
+{
+	const json_t *t;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "tables"), i, t)
+		sample(o, number(t, key), "table", ctl_text_of(t, "name"), NULL);
+}
+
 static void put_refused(struct out *o, const json_t *status)
 {
 	static const struct {
@@ -434,6 +443,10 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	put_reasons(o, stats, false, "edge_handled_packets_total",
 		    "Packets not dropped, by what was done with them.");
 	put_figures(o, status);
+	family(o, "edge_table_entries", GAUGE, "Entries that a table needs.");
+	put_tables(o, status, "used");
+	family(o, "edge_table_limit_entries", GAUGE, "Entries that a table can grow to.");
+	put_tables(o, status, "limit");
 	put_refused(o, status);
 	family(o, "edge_metrics_left_out", GAUGE,
 	       "Nodes, services and backends that have no series of their own because of the "

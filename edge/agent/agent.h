@@ -316,6 +316,11 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg);
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg);
 
 /* ---- looking: the view is valid until the loop runs on */
+#define AGENT_FILLS (DP_TABLES + 3)
+struct agent_fill {
+	const char *name;
+	uint32_t used, limit; /* used includes the entries that found no room; limit 0 = unknown */
+};
 struct agent_view {
 	const struct route_view *view;
 	const struct route_plan *routes; /* NULL before the first computation */
@@ -335,6 +340,7 @@ struct agent_view {
 		compute_us_max; /* view, routes, plan and map writes: the last time, and the worst */
 	const char *self_name;
 	const struct problem_list *problems;
+	struct agent_fill fill[AGENT_FILLS];
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
 /* A VIP that the edges of a segment elect a holder for. */

@@ -323,6 +323,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	add_strangers(a, l);
 	add_site_problems(a, l);
 	agent_transit_problems(a, l);
+	agent_room_problems(a, l);
 	add_backend_problems(a, l);
 }
 
@@ -367,6 +368,7 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	v.compute_us = a->schedule.compute_us;
 	v.compute_us_max = a->schedule.compute_us_max;
 	v.self_name = a->cfg.self.name;
+	agent_room_fill(a, v.fill);
 	find_problems(a);
 	v.problems = &a->shell->status.all;
 	*ret_view = v;

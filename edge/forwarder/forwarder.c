@@ -229,6 +229,8 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 		return keeper_vip_request(k, msg, e);
 	if (msg->kind == FWD_HOLD)
 		return keeper_segment_request(k, msg, peer, e);
+	if (msg->kind == FWD_GROW)
+		return keeper_grow_request(k, msg, peer);
 	if (!k->mesh->wg)
 		return err_set(e, -EPERM,
 			       "WireGuard is not managed on this node ([mesh] wireguard = manual)");
@@ -355,6 +357,8 @@ static int open_parts(struct keeper *k, struct err *e)
 	return keeper_sock_open(k->uv, &sock, &k->sock, e);
 }
 
+static void part_closed_cb(void *arg);
+
 static int start_handles(struct keeper *k)
 {
 	int rc = k->cfg.is_wireguard_managed
@@ -372,6 +376,7 @@ static int start_handles(struct keeper *k)
 	k->loop->nl_poll.data = k->loop->tick.data = k->loop->settle.data = k->segment_timer.data =
 		k;
 	k->loop->handles = 4;
+	k->loop->grow.release_cb = part_closed_cb;
 	rc = uv_poll_start(&k->loop->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
 		rc = uv_timer_start(&k->loop->tick, tick_cb, TICK_MS, TICK_MS);

@@ -7,6 +7,15 @@
 #include "edge/forwarder/segment/segment.h"
 #include "edge/forwarder/wireguard/mesh.h"
 
+struct keeper_growth {
+	enum { GROW_IDLE, GROW_LOADING, GROW_LOADED } state;
+	uv_work_t work; /* counts as a handle, which release_cb gives back */
+	void (*release_cb)(void *keeper);
+	uint64_t peer;
+	uint32_t seq;
+	int status;
+};
+
 /* The event loop, and the memory of the folders' structs. */
 struct keeper_loop {
 	struct keeper keeper;
@@ -14,6 +23,7 @@ struct keeper_loop {
 	struct keeper_mesh mesh;
 	struct keeper_vips vip;
 	struct keeper_paths paths;
+	struct keeper_growth grow;
 	uint32_t filled_ticks; /* beside another ABI: our maps are ready since so many */
 	bool is_switch_stuck;  /* said so */
 	uint32_t gone_ticks;
@@ -31,6 +41,9 @@ struct keeper_loop {
 /* changes.c: reads the facts, computes the wanted state and applies the difference. */
 enum keeper_occasion { KEEPER_START, KEEPER_EVENT, KEEPER_TICK };
 void keeper_update(struct keeper *k, enum keeper_occasion occasion);
+
+/* grow.c: returns 1 if the answer comes later. */
+int keeper_grow_request(struct keeper *k, const struct fwd_msg *msg, uint64_t peer);
 
 /* trouble.c: answers FWD_TROUBLE. */
 void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply);

@@ -200,7 +200,7 @@ static void welcome(struct fwd *f, const struct fwd_msg *msg, const struct dp_fd
 	char why[160];
 
 	snprintf(f->version, sizeof(f->version), "%.*s", EDGE_VERSION_BYTES - 1, msg->text);
-	if (!has_fds || f->is_up || msg->abi != DP_ABI_VERSION) {
+	if (!has_fds || f->is_up != (msg->kind == FWD_MAPS) || msg->abi != DP_ABI_VERSION) {
 		if (has_fds)
 			dp_fds_close(fds);
 		if (msg->abi != DP_ABI_VERSION)
@@ -240,7 +240,7 @@ static void take(struct fwd *f, const struct fwd_msg *msg, const struct dp_fds *
 {
 	char why[160];
 
-	if (msg->kind == FWD_WELCOME) {
+	if (msg->kind == FWD_WELCOME || msg->kind == FWD_MAPS) {
 		welcome(f, msg, fds, has_fds);
 		return;
 	}

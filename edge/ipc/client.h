@@ -27,7 +27,7 @@
 struct fwd;
 struct fwd_config {
 	const char *socket_path;
-	/* The fds now belong to the callee. */
+	/* The fds now belong to the callee. It is called again on the same connection when the maps have grown. */
 	void (*up_cb)(const struct dp_fds *fds, uint32_t abi, void *arg);
 	void (*down_cb)(const char *why, void *arg);
 	void (*reply_cb)(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);

@@ -26,6 +26,13 @@ enum fwd_kind {
 	FWD_TRACE, /* data: an Ethernet frame; its reply has data: struct dp_trace */
 	FWD_TROUBLE, /* verb: the index of a problem, worst first. The reply has `problem`, and any text as data */
 	FWD_HOLD, /* layer 2 mode and floating addresses. An older edgefwd answers -EINVAL */
+	FWD_GROW,
+	FWD_MAPS, /* carries the fds again, before the reply to FWD_GROW_SWITCH */
+};
+enum fwd_grow_verb {
+	FWD_GROW_LOAD =
+		1, /* data: the sizes, by enum dp_table. Answered when the larger maps exist */
+	FWD_GROW_SWITCH, /* edged writes no table until the answer, or until its next connection */
 };
 enum fwd_vip_verb {
 	FWD_VIP_ADD = 1,

@@ -214,7 +214,8 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 		look(p, msg);
 		return;
 	}
-	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER && msg->kind != FWD_HOLD) {
+	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER && msg->kind != FWD_HOLD &&
+	    msg->kind != FWD_GROW) {
 		answer(p, msg->seq, -EINVAL, "unknown request");
 		return;
 	}
@@ -223,7 +224,7 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 	if (rc < 0)
 		keeper_log("warn", "request_refused", "kind=%u verb=%u text=\"%s\"", msg->kind,
 			   msg->verb, e.text);
-	if (rc <= 0)
+	if (rc <= 0 && s->served == p->id)
 		answer(p, msg->seq, rc, e.text);
 }
 
@@ -308,6 +309,16 @@ void keeper_sock_answer(struct keeper_sock *s, uint64_t peer, uint32_t seq, int 
 		if (p->is_used && p->id == peer && !uv_is_closing((uv_handle_t *)&p->poll))
 			answer(p, seq, status, text);
 	}
+}
+
+void keeper_sock_set_fds(struct keeper_sock *s, const struct dp_fds *fds)
+{
+	struct fwd_msg m = make_msg(FWD_MAPS, 0, 0, s->cfg.build);
+
+	s->cfg.fds = *fds;
+	for (struct peer *p = s->peer; p < s->peer + KEEPER_SOCK_PEERS_MAX; p++)
+		if (p->is_used && p->id == s->served && send_msg(p->fd, &m, fds) < 0)
+			drop(p);
 }
 
 /* ---- the listening socket */

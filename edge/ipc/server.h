@@ -42,6 +42,7 @@ int keeper_sock_open(uv_loop_t *uv, const struct keeper_sock_config *cfg,
 /* Nothing happens when the peer is gone. */
 void keeper_sock_answer(struct keeper_sock *s, uint64_t peer, uint32_t seq, int status,
 			const char *text);
+void keeper_sock_set_fds(struct keeper_sock *s, const struct dp_fds *fds); /* sends FWD_MAPS */
 /* The peer that is served: it comes back, and says all again. */
 void keeper_sock_drop(struct keeper_sock *s);
 void keeper_sock_close(struct keeper_sock *s, void (*cb)(void *arg), void *arg);

@@ -215,6 +215,19 @@ void mapw_close(struct mapw *m)
 	free(m);
 }
 
+int mapw_reopen(struct mapw *m, struct err *e)
+{
+	struct mapw *next = NULL, was = *m;
+	int rc = mapw_open(&m->fds, &next, e);
+
+	if (!next)
+		return rc;
+	*m = *next;
+	*next = was;
+	mapw_close(next);
+	return 0;
+}
+
 const struct dp_fds *mapw_fds(const struct mapw *m)
 {
 	return &m->fds;

@@ -34,6 +34,7 @@ struct mapw_ops {
 /* Takes no ownership of fds; maps what is mmapable. */
 int mapw_open(const struct dp_fds *fds, struct mapw **ret_mapw, struct err *e);
 void mapw_close(struct mapw *m);
+int mapw_reopen(struct mapw *m, struct err *e); /* its fds refer to larger maps now */
 struct mapw_ops mapw_real_ops(struct mapw *m);
 
 int mapw_apply(const struct mapw_ops *ops, const struct plan_list *l, struct err *e);

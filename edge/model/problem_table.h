@@ -257,8 +257,14 @@
 	  "A backend's replies leave with its own address, through an interface that refuses edgefwd's programs.", \
 	  "See attach_failed in edgefwd's log.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, EDGE, "the forwarder's maps are not written", \
-	  "The BPF maps are outdated or [full](sizing.md#raise-the-map-sizes).", \
+	  "The BPF maps are outdated or [full](sizing.md#full-tables).", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \
+	X(TABLE_FILLING, "table_filling", WARNING, NONE, "of its limit", \
+	  "A table has reached 80 % of its limit.", \
+	  "Raise the named key under [forwarder], or memory if that key is not set. Restart edgefwd.") \
+	X(TABLE_NOT_GROWN, "table_not_grown", WARNING, NONE, "the tables cannot grow", \
+	  "The kernel has refused larger BPF maps.", \
+	  "Free some memory on the node.") \
 	X(NO_FLOW_SEED, "no_flow_seed", CRITICAL, EDGE, "no flow seed yet", \
 	  "The mesh has not yet created the hash key that edges use to choose backends.", \
 	  "Run `edgectl wait --converged`. If this lasts, check that the seed nodes are reachable.") \

@@ -116,3 +116,25 @@ int model_problem_decode(const uint8_t *buf, size_t len, struct problem_entry *r
 	*ret_entry = e;
 	return 0;
 }
+
+static const char *const limit_key[DP_TABLES] = {"b", "n", "p", "r", "s", "v"};
+
+int model_limits_encode(const uint32_t limit[DP_TABLES], uint8_t *buf, size_t cap)
+{
+	struct model_packer p;
+
+	model_pack_begin(&p, buf, cap, DP_TABLES);
+	for (size_t t = 0; t < DP_TABLES; t++)
+		model_pack_key_uint(&p, limit_key[t], limit[t]);
+	return model_pack_end(&p);
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): model_decode() writes through the fields */
+int model_limits_decode(const uint8_t *buf, size_t len, uint32_t limit[DP_TABLES])
+{
+	struct model_field fields[DP_TABLES + 1] = {0};
+
+	for (size_t t = 0; t < DP_TABLES; t++)
+		fields[t] = (struct model_field)MODEL_UINT(limit_key[t], limit[t], UINT32_MAX);
+	return model_decode(buf, len, fields);
+}

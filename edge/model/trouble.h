@@ -10,6 +10,7 @@
 #ifndef EDGE_MODEL_TROUBLE_H
 #define EDGE_MODEL_TROUBLE_H
 
+#include "bpf/abi/dp_abi.h"
 #include "edge/model/model.h"
 #include "edge/model/problem.h"
 
@@ -32,5 +33,10 @@ int model_problem_encode(const struct problem_entry *e, uint64_t boot_nonce, uin
 			 size_t cap); /* the length */
 int model_problem_decode(const uint8_t *buf, size_t len, struct problem_entry *ret_entry,
 			 uint64_t *ret_boot_nonce);
+
+/* The record "limits" of the same kind: the node's dp_host.limit. */
+#define MODEL_LIMITS_KEY "limits"
+int model_limits_encode(const uint32_t limit[DP_TABLES], uint8_t *buf, size_t cap); /* the length */
+int model_limits_decode(const uint8_t *buf, size_t len, uint32_t limit[DP_TABLES]);
 
 #endif

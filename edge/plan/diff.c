@@ -9,18 +9,22 @@
 #include "edge/plan/internal.h"
 #include "edge/route/relays.h"
 
-int plan_take(struct plan_work *w, enum plan_pool_kind kind, uint32_t *ret_idx)
+static int no_room(struct plan_work *w, enum plan_pool_kind kind)
 {
 	static const char *const what[POOL_COUNT] = {
 		[POOL_NODE] = "nodes", [POOL_BACKEND] = "backends",	[POOL_SVC] = "services",
 		[POOL_PAGE] = "pages", [POOL_DIR] = "port directories", [POOL_VIP] = "VIPs",
 	};
 
-	if (plan_pool_take(&w->next.pool[kind], ret_idx))
-		return err_set(&w->why, -ENOSPC,
-			       "forwarder: %s: all %u are in use or just freed; raise the limit",
-			       what[kind], w->next.pool[kind].cap ? w->next.pool[kind].cap - 1 : 0);
-	return 0;
+	w->next.missed[kind]++;
+	return err_set(&w->why, -ENOSPC,
+		       "forwarder: %s: all %u are in use or just freed; raise the limit",
+		       what[kind], w->next.pool[kind].cap ? w->next.pool[kind].cap - 1 : 0);
+}
+
+int plan_take(struct plan_work *w, enum plan_pool_kind kind, uint32_t *ret_idx)
+{
+	return plan_pool_take(&w->next.pool[kind], ret_idx) ? no_room(w, kind) : 0;
 }
 
 void plan_short(struct plan_work *w, const char *fmt, ...)
@@ -328,18 +332,20 @@ int plan_diff_backend(struct plan_work *w, const struct plan_backend_ent *old, s
 	struct plan_backend_ent *next = &w->next.backend[w->next.backend_count];
 	struct plan_op op = {.kind = PLAN_BACKEND};
 	enum plan_stage stage = STAGE_BACKEND;
+	bool is_left_out = w->is_left_out && w->is_left_out[view_idx];
 
 	*next = (struct plan_backend_ent){
 		.key = *key,
 		.word = DP_BE_WORD(up ? DP_BE_UP : DP_BE_DEAD, node_idx, b->backend.token),
 	};
-	if (old) {
+	if (old && !is_left_out) {
 		next->idx = old->idx;
 		if (!up && DP_BE_STATE(old->word) == DP_BE_UP)
 			stage = STAGE_DOWN;
-	} else if (plan_take(w, POOL_BACKEND, &next->idx)) {
+	} else if (is_left_out ? no_room(w, POOL_BACKEND)
+			       : plan_take(w, POOL_BACKEND, &next->idx)) {
 		plan_short(w, "a backend of service %.31s gets no packets", key->service);
-		return 0;
+		return old ? plan_backend_gone(w, old) : 0;
 	}
 	w->backend_idx[view_idx] = next->idx;
 	w->next.backend_count++;
@@ -494,7 +500,7 @@ int plan_replay(struct plan_state *s, const struct route_view *view,
 	if (!rc)
 		rc = diff_nodes(&w);
 	if (!rc)
-		rc = diff_backends(&w);
+		rc = plan_ration_backends(&w) ?: diff_backends(&w);
 	if (!rc)
 		rc = plan_diff_svcs(&w);
 	if (!rc)
@@ -523,6 +529,7 @@ int plan_replay(struct plan_state *s, const struct route_view *view,
 	free(w.backend_idx);
 	free(w.loser);
 	free(w.is_panic);
+	free(w.is_left_out);
 	free(w.is_svc_up);
 	free(w.svc_idx);
 	free(w.first_entry);

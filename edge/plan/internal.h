@@ -198,6 +198,7 @@ struct plan_state {
 	struct plan_slot_ent *slot;
 	size_t slot_count;
 	struct plan_pool pool[POOL_COUNT];
+	uint32_t missed[POOL_COUNT]; /* indexes that the last plan_diff() did not get */
 	struct plan_ranges rows;
 	struct plan_rest *rest;
 	size_t rest_count, rest_room;
@@ -260,7 +261,9 @@ struct plan_work {
 	struct err *e;
 	struct err why; /* of the last failure to find room */
 	size_t short_count;
-	uint32_t self_idx; /* taken for this node where it is new */
+	bool *is_left_out;		  /* by view.backend; NULL if all have room */
+	int64_t spare_rows, spare_tables; /* kept for the services that have no table */
+	uint32_t self_idx;		  /* taken for this node where it is new */
 	struct plan_list stage[STAGE_COUNT];
 	size_t *node_order; /* view indexes of the nodes that belong in the maps, by id */
 	size_t node_order_count;
@@ -294,7 +297,9 @@ int plan_diff_ports(struct plan_work *w); /* edge/plan/ports.c */
 
 /* edge/plan/policy.c: flags and limits */
 void plan_policy_fill(const struct route_view *view, size_t service_idx, struct dp_svc *svc);
-int plan_diff_svcs(struct plan_work *w); /* edge/plan/services.c */
+int plan_ration_backends(struct plan_work *w); /* edge/plan/room.c: sets is_left_out */
+void plan_keep_rows(struct plan_work *w);      /* sets spare_rows and spare_tables */
+int plan_diff_svcs(struct plan_work *w);       /* edge/plan/services.c */
 /* What is left out after a plan_take() that failed; the first is said in e, the others are counted. */
 __attribute__((format(printf, 2, 3))) void plan_short(struct plan_work *w, const char *fmt, ...);
 int plan_emit(struct plan_work *w, enum plan_stage stage, const struct plan_op *op);

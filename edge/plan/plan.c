@@ -53,21 +53,31 @@ uint32_t plan_svc_id(const char *name)
 	return (uint32_t)h ? (uint32_t)h : 1;
 }
 
-int plan_state_new(const struct plan_sizes *sizes, struct plan_state **ret_state)
+int plan_state_grow(struct plan_state *s, const struct plan_sizes *sizes)
 {
 	const uint32_t cap[POOL_COUNT] = {
 		[POOL_NODE] = sizes->nodes, [POOL_BACKEND] = sizes->backends,
 		[POOL_SVC] = sizes->svcs,   [POOL_PAGE] = sizes->pages,
 		[POOL_DIR] = sizes->dirs,   [POOL_VIP] = sizes->vips,
 	};
-	struct plan_state *s = calloc(1, sizeof(*s));
 
-	if (!s)
+	if (sizes->rows > s->sizes.rows &&
+	    plan_ranges_give(&s->rows, s->sizes.rows, sizes->rows - s->sizes.rows))
 		return -ENOMEM;
 	s->sizes = *sizes;
-	for (size_t i = 0; i < POOL_COUNT; i++)
-		s->pool[i] = (struct plan_pool){.cap = cap[i], .high = 1};
-	if (sizes->rows && plan_ranges_give(&s->rows, 0, sizes->rows)) {
+	s->seen.is_valid = false;
+	for (size_t i = 0; i < POOL_COUNT; i++) {
+		s->pool[i].cap = cap[i];
+		s->pool[i].high = s->pool[i].high ?: 1;
+	}
+	return 0;
+}
+
+int plan_state_new(const struct plan_sizes *sizes, struct plan_state **ret_state)
+{
+	struct plan_state *s = calloc(1, sizeof(*s));
+
+	if (!s || plan_state_grow(s, sizes)) {
 		plan_state_free(s);
 		return -ENOMEM;
 	}

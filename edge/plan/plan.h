@@ -31,6 +31,7 @@
 #define EDGE_PLAN_PLAN_H
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/model/declared.h"
 #include "edge/route/contact.h"
 
 enum plan_op_kind {
@@ -80,11 +81,14 @@ void plan_list_clear(struct plan_list *l); /* frees everything; may be used agai
 struct plan_state; /* indexes, ranges and the mirror */
 int plan_state_new(const struct plan_sizes *sizes, struct plan_state **ret_state);
 void plan_state_free(struct plan_state *s);
+/* The maps are larger now and have the same contents. 0 | -ENOMEM */
+int plan_state_grow(struct plan_state *s, const struct plan_sizes *sizes);
 
 /* Bring the mirror to (view, routes) and append what changes to `l`. Freed ranges and indexes rest until
  * now_ms + PLAN_REST_MS. self: this node's id. 0 | -ENOMEM: nothing was appended, the mirror is
  * unchanged. What finds no room is left out, and e says it beside 0: ports without a page or directory, a VIP, a service;
- * nodes and backends, whose rows go to others; a table without rows is written over the old one or is smaller. */
+ * nodes and backends, whose rows go to others; a table without rows is written over the old one or is smaller.
+ * One backend and a small table for every service come before more of either for any service. */
 #define PLAN_REST_MS 1000
 int plan_diff(struct plan_state *s, const struct route_view *view, const struct route_plan *routes,
 	      const struct node_id *self, uint64_t now_ms, struct plan_list *l, struct err *e);
@@ -167,18 +171,17 @@ void plan_workers(const struct plan_state *s, const struct route_view *view,
 		  const struct route_entry *e, const struct route_trust *trust,
 		  struct dp_workers *ret_workers);
 
-/* -ENOSPC: the maps have no room for this service beside all that they hold; e says of what. Rows are not counted: they depend on
- * its backends. edge/plan/room.c */
-int plan_room(const struct plan_state *s, const struct model_service *svc, struct err *e);
-/* The same of several at once; one that changes takes what it did not have. What others give back is not counted. */
-struct plan_room_want {
-	const struct model_service *is, *was; /* was NULL: it is new */
+/* The entries that each table needs. VIPs and pages are counted by the last plan_diff(), and are 0 if `s` is NULL. */
+void plan_need(const struct plan_state *s, const struct route_view *view,
+	       const struct route_plan *routes, uint32_t ret_need[DP_TABLES]);
+struct plan_change {
+	const struct model_declared
+		*to; /* a service or a backend, which replaces the one of its name */
+	bool is_removed;
 };
-int plan_room_all(const struct plan_state *s, const struct plan_room_want *want, size_t count,
-		  struct err *e);
-/* The same of so many backends beside those of the view. */
-int plan_room_backends(const struct plan_state *s, const struct route_view *view, uint32_t count,
-		       struct err *e);
+/* Updates `need` for these changes. Their backends are on the view's node `node_idx`. 0 | -ENOMEM */
+int plan_need_after(const struct route_view *view, size_t node_idx,
+		    const struct plan_change *change, size_t count, uint32_t need[DP_TABLES]);
 
 /* The previous owners of a service's rows, in terms of (node id, backend key): equal on all edges that saw the same
  * changes. 0 | -ENOENT no such service in the maps | -ENOMEM. */

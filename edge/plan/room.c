@@ -1,162 +1,204 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Would more services, or backends, find room in the maps? */
+/* How much room the tables need, now and after a change, and which backends get it when there is too little. */
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "edge/plan/internal.h"
 
-struct room_kind {
-	enum plan_pool_kind pool;
-	enum plan_rest_kind rest;
-	const char *what, *key; /* of [forwarder] */
-};
-static const struct room_kind kinds[] = {
-	{POOL_SVC, REST_SVC, "services (one per address family)", "services"},
-	{POOL_VIP, REST_VIP, "VIPs", "services"},
-	{POOL_DIR, REST_DIR, "VIPs (one per protocol)", "services"},
-	{POOL_PAGE, REST_PAGE, "groups of 256 ports", "pages"},
-};
-
-/* What rests is free in a second. */
-static uint32_t room_of(const struct plan_state *s, const struct room_kind *k)
+void plan_need(const struct plan_state *s, const struct route_view *view,
+	       const struct route_plan *routes, uint32_t ret_need[DP_TABLES])
 {
-	const struct plan_pool *p = &s->pool[k->pool];
-	uint32_t n = p->cap - p->high + (uint32_t)p->count;
+	uint64_t rows = 0;
 
-	for (size_t i = 0; i < s->rest_count; i++)
-		n += s->rest[i].kind == k->rest;
-	return n;
+	for (size_t i = 0; i < routes->entry_count; i++)
+		rows += routes->entry[i].full_rows;
+	ret_need[DP_ROWS] = (uint32_t)MIN(rows, INT32_MAX);
+	ret_need[DP_SERVICES] = (uint32_t)routes->entry_count;
+	ret_need[DP_BACKENDS] = (uint32_t)view->backend_count;
+	ret_need[DP_NODES] = (uint32_t)view->node_count;
+	ret_need[DP_VIPS] = s ? (uint32_t)s->vip_count + s->missed[POOL_VIP] : 0;
+	ret_need[DP_PAGES] = s ? (uint32_t)s->page_count + s->missed[POOL_PAGE] : 0;
 }
 
-static int check_room(const struct plan_state *s, const struct room_kind *k, uint32_t room,
-		      uint32_t takes, struct err *e)
+static int measure(const struct route_view *view, uint32_t ret_need[DP_TABLES])
 {
-	if (takes <= room)
-		return 0;
-	return err_set(
-		e, -ENOSPC,
-		"no room for %s: %u of %u left, %u needed: raise %s in [forwarder] of all edges",
-		k->what, room, s->pool[k->pool].cap - 1, takes, k->key);
-}
+	struct route_claims claims = {0};
+	struct route_plan *routes = NULL;
+	int rc = route_compute(view, &routes) ?: route_claims_compute(view, &claims);
 
-/* By the view: some of its backends may wait for an index that rests. */
-int plan_room_backends(const struct plan_state *s, const struct route_view *view, uint32_t count,
-		       struct err *e)
-{
-	static const struct room_kind backends = {POOL_BACKEND, REST_BACKEND, "backends",
-						  "backends"};
-	uint32_t all = s->pool[POOL_BACKEND].cap - 1;
+	if (!rc)
+		plan_need(NULL, view, routes, ret_need);
+	for (size_t i = 0; !rc && i < claims.claim_count; i++) {
+		const struct route_claim *c = &claims.claim[i];
+		bool is_same_vip = i && ip_equal(&c[-1].vip, &c->vip);
+		bool shares_page = is_same_vip && c[-1].l4_proto == c->l4_proto &&
+				   c[-1].ports.hi >> 8 == c->ports.lo >> 8;
 
-	return check_room(s, &backends,
-			  view->backend_count < all ? all - (uint32_t)view->backend_count : 0,
-			  count, e);
-}
-
-struct use { /* a VIP, and who wants it */
-	const struct ip_addr *vip;
-	const struct model_service *svc;
-};
-
-static int use_order(const void *a, const void *b)
-{
-	const struct use *x = a, *y = b;
-
-	return memcmp(x->vip, y->vip, sizeof(*x->vip));
-}
-
-/* Of one VIP, for all that want it. */
-static uint32_t new_pages(const struct plan_state *s, const struct use *use, size_t count,
-			  enum plan_dir which, uint8_t proto)
-{
-	const struct ip_addr *vip = use->vip;
-	bool is_in[256] = {false};
-	uint32_t n = 0;
-
-	for (size_t u = 0; u < count; u++) {
-		const struct model_service *svc = use[u].svc;
-
-		for (size_t i = 0; i < svc->port_count; i++) {
-			const struct ip_port_range *r = &svc->port[i].ports;
-
-			for (uint32_t h = r->lo >> 8;
-			     svc->port[i].l4_proto == proto && h <= r->hi >> 8u; h++)
-				is_in[h] = true;
-		}
+		ret_need[DP_VIPS] += !is_same_vip;
+		ret_need[DP_PAGES] += c->ports.hi / 256u - c->ports.lo / 256u + !shares_page;
 	}
-	for (uint32_t h = 0; h < 256; h++) {
-		struct plan_page_key key = {.which = (uint8_t)which, .high = (uint8_t)h};
-
-		memcpy(key.addr, vip->b, sizeof(key.addr));
-		n += is_in[h] && !plan_find_page(s, &key);
-	}
-	return n;
-}
-
-static void add_vip(const struct plan_state *s, const struct use *use, size_t count,
-		    uint32_t takes[POOL_COUNT])
-{
-	static const uint8_t proto[PLAN_DIRS] = {IPPROTO_TCP, IPPROTO_UDP};
-	struct plan_vip_ent *ent = plan_find_vip(s, use->vip->b);
-
-	takes[POOL_VIP] += !ent;
-	for (enum plan_dir d = 0; d < PLAN_DIRS; d++) {
-		uint32_t pages = new_pages(s, use, count, d, proto[d]);
-
-		takes[POOL_PAGE] += pages;
-		takes[POOL_DIR] += pages && !(ent && *plan_dir_of(&ent->value, d));
-	}
-}
-
-static int add_takes(const struct plan_state *s, const struct plan_room_want *want, size_t count,
-		     uint32_t takes[POOL_COUNT])
-{
-	size_t uses = 0, n = 0, to;
-	struct use *use;
-
-	for (size_t i = 0; i < count; i++)
-		uses += want[i].is->vip_count;
-	use = calloc(uses + 1, sizeof(*use));
-	if (!use)
-		return -ENOMEM;
-	for (size_t i = 0; i < count; i++) {
-		const struct model_service *svc = want[i].is;
-
-		for (size_t v = 0; v < svc->vip_count; v++)
-			use[n++] = (struct use){&svc->vip[v], svc};
-		for (uint8_t family = 4; family <= 6; family += 2)
-			takes[POOL_SVC] +=
-				model_service_has_family(svc, family) &&
-				!(want[i].was && model_service_has_family(want[i].was, family));
-	}
-	/* What several share is taken once. */
-	qsort(use, n, sizeof(*use), use_order);
-	for (size_t from = 0; from < n; from = to) {
-		for (to = from + 1; to < n && !use_order(&use[from], &use[to]); to++)
-			;
-		add_vip(s, &use[from], to - from, takes);
-	}
-	free(use);
-	return 0;
-}
-
-int plan_room_all(const struct plan_state *s, const struct plan_room_want *want, size_t count,
-		  struct err *e)
-{
-	uint32_t takes[POOL_COUNT] = {0};
-	int rc = 0;
-
-	if (add_takes(s, want, count, takes))
-		return err_set(e, -ENOMEM, "out of memory");
-	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && !rc; i++)
-		rc = check_room(s, &kinds[i], room_of(s, &kinds[i]), takes[kinds[i].pool], e);
+	route_claims_done(&claims);
+	route_free(routes);
 	return rc;
 }
 
-int plan_room(const struct plan_state *s, const struct model_service *svc, struct err *e)
+/* A service's key has no address. */
+static struct plan_backend_key key_of(const struct plan_change *c)
 {
-	const struct plan_room_want want = {.is = svc};
+	bool is_backend = c->to->kind == MODEL_KIND_BACKEND;
+	struct plan_backend_key key = {0};
 
-	return plan_room_all(s, &want, 1, e);
+	memcpy(key.service, is_backend ? c->to->backend.service : c->to->service.name,
+	       MODEL_NAME_MAX);
+	if (is_backend) {
+		key.addr = c->to->backend.addr;
+		key.port = c->to->backend.port;
+	}
+	return key;
+}
+
+static int name_cmp(const void *name, const void *key)
+{
+	return strcmp(name, ((const struct plan_backend_key *)key)->service);
+}
+
+/* The part of a view that the changes affect. Services share VIPs and pages, so a change of one service affects all. */
+struct extract {
+	struct route_view view;
+	struct model_service *service;
+	struct route_backend *backend;
+	struct plan_backend_key *key; /* of the changes, sorted */
+	size_t count, node_idx;
+	bool has_all_services;
+};
+
+static void extract(struct extract *x, const struct route_view *view, bool omits_changed)
+{
+	size_t omitted = omits_changed ? x->count : 0, size = sizeof(*x->key);
+
+	x->view = *view;
+	x->view.is_sizing = true;
+	x->view.service = x->service;
+	x->view.backend = x->backend;
+	x->view.service_count = x->view.backend_count = 0;
+	for (size_t i = 0; i < view->service_count; i++) {
+		struct plan_backend_key key = {0};
+
+		memcpy(key.service, view->service[i].name, MODEL_NAME_MAX);
+		if ((x->has_all_services ||
+		     bsearch(key.service, x->key, x->count, size, name_cmp)) &&
+		    !bsearch(&key, x->key, omitted, size, plan_backend_ent_cmp))
+			x->service[x->view.service_count++] = view->service[i];
+	}
+	for (size_t i = 0; i < view->backend_count; i++) {
+		const struct route_backend *b = &view->backend[i];
+		struct plan_backend_key key;
+
+		if (!bsearch(b->backend.service, x->key, x->count, size, name_cmp))
+			continue;
+		plan_backend_key_of(view, i, &key);
+		key.node = (struct node_id){0};
+		if (b->node_idx != x->node_idx ||
+		    !bsearch(&key, x->key, omitted, size, plan_backend_ent_cmp))
+			x->backend[x->view.backend_count++] = *b;
+	}
+}
+
+int plan_need_after(const struct route_view *view, size_t node_idx,
+		    const struct plan_change *change, size_t count, uint32_t need[DP_TABLES])
+{
+	struct extract x = {
+		.service = malloc((view->service_count + count + 1) * sizeof(*x.service)),
+		.backend = malloc((view->backend_count + count + 1) * sizeof(*x.backend)),
+		.key = calloc(count + 1, sizeof(*x.key)),
+		.count = count,
+		.node_idx = node_idx};
+	uint32_t before[DP_TABLES], after[DP_TABLES];
+	int rc = -ENOMEM;
+
+	if (!x.service || !x.backend || !x.key)
+		goto out;
+	for (size_t i = 0; i < count; i++) {
+		x.key[i] = key_of(&change[i]);
+		x.has_all_services |= change[i].to->kind == MODEL_KIND_SERVICE;
+	}
+	qsort(x.key, count, sizeof(*x.key), plan_backend_ent_cmp);
+	extract(&x, view, false);
+	rc = measure(&x.view, before);
+	extract(&x, view, true);
+	for (const struct plan_change *c = change; c < change + count; c++) {
+		if (!c->is_removed && c->to->kind == MODEL_KIND_SERVICE)
+			x.service[x.view.service_count++] = c->to->service;
+		else if (!c->is_removed)
+			x.backend[x.view.backend_count++] = (struct route_backend){
+				.node_idx = node_idx, .backend = model_brief_of(&c->to->backend)};
+	}
+	rc = rc ?: measure(&x.view, after);
+	for (size_t t = 0; !rc && t < DP_TABLES; t++)
+		need[t] = MAX(need[t], before[t]) - before[t] + after[t];
+out:
+	free(x.service);
+	free(x.backend);
+	free(x.key);
+	return rc;
+}
+
+/* ---- more backends than room */
+
+/* Entries with a usable backend come first, and then the older services. */
+static int urgency_cmp(const void *pa, const void *pb, void *arg)
+{
+	const struct route_entry *a = *(void *const *)pa, *b = *(void *const *)pb;
+	const struct model_service *s = arg;
+	uint64_t x = a->used_count ? s[a->service_idx].created : UINT64_MAX;
+	uint64_t y = b->used_count ? s[b->service_idx].created : UINT64_MAX;
+
+	return (x > y) - (x < y);
+}
+
+/* Gives the entry one backend in use, or keeps an index for one. Without a free index, its failed backends give up theirs. */
+static void ration_entry(struct plan_work *w, const struct route_entry *e, size_t *room)
+{
+	for (size_t k = 0; k < e->used_count; k++)
+		if (!w->is_left_out[e->used[k]])
+			return;
+	for (size_t k = 0; !*room && e->used_count && k < e->choice_count; k++)
+		if (e->choice[k].why != ROUTE_OTHER_FAMILY &&
+		    !plan_loser_of(w->view, &w->view->backend[e->choice[k].backend_idx]).bits)
+			w->is_left_out[e->choice[k].backend_idx] = true;
+	if (*room && e->used_count)
+		w->is_left_out[e->used[0]] = false;
+	*room -= *room > 0;
+}
+
+int plan_ration_backends(struct plan_work *w)
+{
+	const struct plan_pool *p = &w->next.pool[POOL_BACKEND];
+	size_t room = p->cap - p->high + p->count, count = w->routes->entry_count;
+	struct plan_backend_key key;
+	void **entry;
+
+	if (!p->cap || w->view->backend_count < p->cap)
+		return 0;
+	w->is_left_out = calloc(w->view->backend_count, sizeof(bool));
+	entry = w->is_left_out ? calloc(count + 1, sizeof(*entry)) : NULL;
+	if (!entry)
+		return -ENOMEM;
+	for (size_t i = 0; i < w->view->backend_count; i++) {
+		plan_backend_key_of(w->view, i, &key);
+		w->is_left_out[i] = !plan_find_backend(w->old, &key);
+	}
+	for (size_t i = 0; i < count; i++)
+		entry[i] = &w->routes->entry[i];
+	qsort_r(entry, count, sizeof(*entry), urgency_cmp, (void *)w->view->service);
+	for (size_t i = 0; i < count; i++)
+		ration_entry(w, entry[i], &room);
+	for (size_t i = 0; room && i < w->view->backend_count; i++) {
+		room -= w->is_left_out[i];
+		w->is_left_out[i] = false;
+	}
+	free(entry);
+	return 0;
 }

@@ -81,6 +81,15 @@ static uint32_t owner_at(const struct plan_work *w, const struct route_entry *e,
 		idx = w->backend_idx[e->row[try ? dp_row_subst(at, try, e->row_count) : at]];
 	for (size_t k = 0; !idx && k < e->used_count; k++)
 		idx = w->backend_idx[e->used[k]];
+	/* If no backend in use has room, a drained or distant one keeps the service up. */
+	for (size_t k = 0; !idx && k < e->choice_count; k++) {
+		const struct route_choice *c = &e->choice[(i + k) % e->choice_count];
+
+		if ((c->why == ROUTE_DRAINING || c->why == ROUTE_OVERRIDDEN ||
+		     c->why == ROUTE_FARTHER_TIER) &&
+		    loser_at(w, w->backend_idx[c->backend_idx]).bits)
+			idx = w->backend_idx[c->backend_idx];
+	}
 	return idx;
 }
 

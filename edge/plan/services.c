@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bpf/abi/dp_hash.h"
 #include "edge/plan/internal.h"
@@ -93,6 +94,40 @@ static int make_rows(const struct plan_work *w, const struct route_entry *e,
 	return plan_make_rows(w, e, old ? old->rows : NULL, count, &next->rows, &next->forget_ms);
 }
 
+/* Counts an entry without a table in, or with a sign of -1 out. */
+static void keep_rows(struct plan_work *w, const struct route_entry *e, int64_t sign)
+{
+	w->spare_rows += sign * MIN(e->full_rows, maglev_size(0));
+	w->spare_tables += sign;
+}
+
+void plan_keep_rows(struct plan_work *w)
+{
+	const struct plan_state *old = w->old;
+
+	for (size_t i = 0, j = 0; i < w->routes->entry_count; i++) {
+		const struct route_entry *e = &w->routes->entry[i];
+		int cmp = -1;
+
+		while (j < old->svc_count && (cmp = plan_entry_cmp(w, e, &old->svc[j])) > 0)
+			j++;
+		if (cmp || !old->svc[j].rows)
+			keep_rows(w, e, 1);
+	}
+}
+
+/* A large table leaves a small one for each service that has none. A small table leaves one row for each. */
+static int take_rows(struct plan_work *w, uint32_t count, uint32_t *ret_offset)
+{
+	int64_t left = -(int64_t)count;
+
+	for (size_t i = 0; i < w->next.rows.count; i++)
+		left += w->next.rows.r[i].count;
+	if (count > 1 && left < (count > maglev_size(0) ? w->spare_rows : w->spare_tables))
+		return -ENOSPC;
+	return plan_ranges_take(&w->next.rows, count, ret_offset);
+}
+
 /* No room for the rows that e wants: its owners on as many rows as there are. Where the old ones are, one by one, which
  * serves as well, only not from one packet to the next; else in a smaller table. */
 static int make_do(struct plan_work *w, const struct route_entry *e, const struct plan_svc_ent *old,
@@ -118,9 +153,10 @@ static int make_do(struct plan_work *w, const struct route_entry *e, const struc
 				      (uint8_t)DP_TABLE_CLASS(old->value.table));
 		return rc;
 	}
-	for (uint8_t k = e->size_class; k-- > 0;) {
-		if (maglev_size(k) >= e->row_count ||
-		    plan_ranges_take(&w->next.rows, maglev_size(k), &offset))
+	for (int n = e->size_class; n >= 0; n--) {
+		uint8_t k = (uint8_t)(n ? n - 1 : (int)MAGLEV_CLASS_ALONE);
+
+		if (maglev_size(k) >= e->row_count || take_rows(w, maglev_size(k), &offset))
 			continue;
 		plan_short(w, "service %.31s has %u rows", next->name, maglev_size(k));
 		rc = make_rows(w, e, old, maglev_size(k), next);
@@ -148,9 +184,11 @@ static int diff_table(struct plan_work *w, const struct route_entry *e,
 			next->rows); /* none of its backends has room: plan_short() said so */
 		next->rows = NULL;
 	}
+	if (next->rows && !(old && old->rows))
+		keep_rows(w, e, -1);
 	if (next->rows && old && next->rows == old->rows)
 		next->value.table = old->value.table;
-	else if (next->rows && plan_ranges_take(&w->next.rows, e->row_count, &offset) == 0)
+	else if (next->rows && take_rows(w, e->row_count, &offset) == 0)
 		rc = say_rows(w, next, offset, e->size_class);
 	else if (next->rows)
 		rc = make_do(w, e, old, next);
@@ -267,6 +305,7 @@ int plan_diff_svcs(struct plan_work *w)
 	for (size_t k = 0; k < w->view->backend_count; k++)
 		w->loser[w->backend_idx[k]] = plan_loser_of(w->view, &w->view->backend[k]);
 	w->loser[0] = (struct plan_loser){0};
+	plan_keep_rows(w);
 	while (!rc && (i < w->routes->entry_count || j < old->svc_count)) {
 		const struct route_entry *e = NULL;
 		int cmp = -1;

@@ -247,6 +247,7 @@ static int update_svcs(struct update *u)
 
 	if (old->svc_count != r->entry_count)
 		return -EAGAIN;
+	plan_keep_rows(&u->w);
 	for (size_t i = 0; i < r->entry_count && !rc; i++) {
 		const struct route_entry *e = &r->entry[i];
 		struct plan_svc_ent *svc = &old->svc[i];

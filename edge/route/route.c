@@ -256,11 +256,18 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 
 	w->choice_count += e->choice_count;
 	qsort_r(e->choice, e->choice_count, sizeof(*e->choice), choice_cmp, (void *)view);
+	uint8_t size_class = class_of(w, e);
+
+	for (size_t i = 0; i < e->choice_count && !e->full_rows; i++)
+		if (e->choice[i].why != ROUTE_OTHER_FAMILY)
+			e->full_rows = maglev_size(size_class);
+	if (view->is_sizing)
+		return;
 	e->used_count = route_share(view, e, route_panic(view, e));
 	if (!e->used_count)
 		use_last_resort(view, e);
 	if (e->used_count) {
-		e->size_class = class_of(w, e);
+		e->size_class = size_class;
 		e->row_count = maglev_size(e->size_class);
 	}
 }

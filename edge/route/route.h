@@ -137,6 +137,7 @@ struct route_view {
 	const struct route_vip *vip; /* by address; for the plan, routes do not depend on it */
 	size_t vip_count;
 	uint64_t back_ms; /* of struct route_trust; for the plan */
+	bool is_sizing;	  /* only the entries and their full_rows are computed */
 };
 /* For qsort_r() of size_t indexes into the backends of the view `arg`: by service, node, address and port. */
 int route_backend_cmp(const void *pa, const void *pb, void *arg);
@@ -189,6 +190,7 @@ struct route_entry {
 	uint32_t row_count; /* 0 = no table */
 	uint32_t *row;	    /* view.backend indexes */
 	uint8_t size_class;
+	uint32_t full_rows;  /* row_count whenever a backend is usable; 0 without backends */
 	bool is_last_resort; /* no backend is usable, so any table has only nodes that are down */
 	/* What went into the table, in order: view.backend indexes, hashes of names, weights. */
 	size_t used_count;

@@ -75,3 +75,16 @@ tests:
               summary: b gives no figures
               description: edged is down there, or the way to its monitor. Packets may flow all the same.
       - {eval_time: 15m, alertname: EdgeNotForwarding, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - {series: 'edge_table_entries{instance="a", table="rows"}', values: '79x5 90x5'}
+      - {series: 'edge_table_limit_entries{instance="a", table="rows"}', values: '100x11'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: EdgeTableFilling, exp_alerts: []}
+      - eval_time: 8m
+        alertname: EdgeTableFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, table: rows}
+            exp_annotations:
+              summary: The table of rows on a is 90% full
+              description: docs/reference/sizing.md explains how to raise its limit.

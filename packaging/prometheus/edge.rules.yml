@@ -93,6 +93,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} drops {{ $value | humanize }} packets a second: {{ $labels.reason }}'
           description: 'docs/reference/drop-reasons.md says what each reason means.'
+      - alert: EdgeTableFilling
+        expr: edge_table_entries{table!="flows_new"} / edge_table_limit_entries >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The table of {{ $labels.table }} on {{ $labels.instance }} is {{ $value | humanizePercentage }} full'
+          description: 'docs/reference/sizing.md explains how to raise its limit.'
       - alert: EdgeStoreBroken
         expr: edge_store_broken == 1
         for: 5m

@@ -30,6 +30,7 @@ void agent_compute(struct agent *a)
 	agent_peers_write(a); /* whatever state the maps are in: nodes must reach each other */
 	if (agent_maps_write(a))
 		agent_fwd_announce(a);
+	agent_fwd_grow(a);
 	agent_probing_update(a, agent_segment_partner(a));
 	poison_batch_end(a->poison, true);
 	if (a->link->is_fwd_up || a->maps->mapw)

@@ -79,7 +79,8 @@ int agent_tables_decode(const uint8_t *buf, size_t len, struct agent_tables *ret
 
 static bool is_written(const struct agent *a)
 {
-	if (agent_is_invalid(a, AGENT_ROUTES))
+	if (agent_is_invalid(a, AGENT_ROUTES) || a->maps->room.is_outgrown ||
+	    a->maps->room.step == ROOM_SWITCHING)
 		return false;
 	return !a->cfg.fwd_socket || (a->link->is_fwd_up && a->is_ready && !a->maps->map_text[0]);
 }

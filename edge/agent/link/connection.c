@@ -2,6 +2,7 @@
 /* The connection to edgefwd, and the maps that come with it. */
 #include <bpf/bpf.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "edge/agent/link/link.h"
@@ -28,6 +29,30 @@ static void drop_maps(struct agent *a)
 	agent_maps_drop(a);
 }
 
+static bool is_growing(const struct agent *a)
+{
+	return a->link->is_fwd_up && a->maps->room.step == ROOM_SWITCHING;
+}
+
+/* The larger maps are copies, so the mirror stays valid. They take the numbers of the old descriptors, which others hold. */
+static int take_grown(struct agent *a, const struct dp_fds *fds, const uint32_t id[DP_FD_COUNT])
+{
+	const int *from = (const int *)fds, *to = (const int *)&a->maps->fds;
+	struct plan_sizes s;
+
+	for (size_t i = 0; i < DP_FD_COUNT; i++)
+		if (id[i] != a->link->map_id[i] && dup3(from[i], to[i], O_CLOEXEC) < 0)
+			return -errno;
+	if (!a->maps->plan || mapw_reopen(a->maps->mapw, NULL))
+		return -ENOMEM;
+	mapw_sizes(a->maps->mapw, &s);
+	agent_key_sets_forget(a);
+	agent_flow_dir_no_maps(a);
+	agent_log("info", "maps_grown", "services=%u vips=%u backends=%u nodes=%u rows=%u pages=%u",
+		  s.svcs, s.vips, s.backends, s.nodes, s.rows, s.pages);
+	return plan_state_grow(a->maps->plan, &s);
+}
+
 /* -EPROTONOSUPPORT: maps of another layout. The fds stay the caller's on failure. */
 static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, struct err *e)
 {
@@ -44,6 +69,8 @@ static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, st
 	err = map_ids(fds, id);
 	if (err)
 		return err_set(e, err, "cannot inspect edgefwd's maps: %s", strerror(-err));
+	if (is_growing(a) && !take_grown(a, fds, id))
+		memcpy(a->link->map_id, id, sizeof(id));
 	if (a->maps->mapw && !memcmp(id, a->link->map_id, sizeof(id))) {
 		dp_fds_close(fds);
 		return 0;
@@ -71,6 +98,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 {
 	struct agent *a = arg;
 	struct err e = {0};
+	struct dp_host host;
 	int err;
 
 	if (a->is_closing) {
@@ -78,6 +106,11 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 		return;
 	}
 	err = take_maps(a, fds, abi, &e);
+	if (!err && is_growing(a))
+		return;
+	a->maps->room = (struct agent_room){0};
+	if (!err && !mapw_get_host(a->maps->mapw, &host))
+		memcpy(a->maps->room.limit, host.limit, sizeof(host.limit));
 	a->link->is_fwd_up = true;
 	a->link->connections++;
 	snprintf(a->link->fwd_text, sizeof(a->link->fwd_text), "connected");
@@ -90,6 +123,7 @@ static void on_up(const struct dp_fds *fds, uint32_t abi, void *arg)
 		agent_maps_failed(a, e.text);
 	}
 	agent_readiness_record(a);
+	agent_room_publish(a);
 	agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 }
 

@@ -7,8 +7,9 @@
 #include "edge/agent/link/link.h"
 #include "edge/base/log.h"
 
-#define RETRY_MS 5000 /* between askings for what edgefwd refused */
-#define ASK_MS 2000   /* between askings what is wrong there */
+#define RETRY_MS 5000	    /* between askings for what edgefwd refused */
+#define GROW_RETRY_MS 30000 /* an attempt can take seconds of CPU time */
+#define ASK_MS 2000	    /* between askings what is wrong there */
 /* So many counts in a row may fail before flows that were never counted are given up: about a minute, for a worker's restart. */
 #define UNKNOWN_COUNTS_MAX 20
 
@@ -293,6 +294,36 @@ static void take_problem(struct agent *a, uint8_t index, const struct fwd_msg *r
 	problem_list_merge(&a->link->fwd_problems, l);
 }
 
+/* ---- growth */
+
+void agent_fwd_grow(struct agent *a)
+{
+	struct agent_room *r = &a->maps->room;
+	struct fwd_msg msg = {
+		.kind = FWD_GROW, .verb = FWD_GROW_LOAD, .data_bytes = sizeof(r->want)};
+
+	memcpy(msg.data, r->want, sizeof(r->want));
+	if (r->wants_more && r->step == ROOM_IDLE && agent_now_ms(a) >= r->retry_ms &&
+	    !agent_fwd_ask(a, &msg))
+		r->step = ROOM_LOADING;
+}
+
+static void grow_reply(struct agent *a, uint8_t verb, int status)
+{
+	struct fwd_msg msg = {.kind = FWD_GROW, .verb = FWD_GROW_SWITCH};
+	struct agent_room *r = &a->maps->room;
+
+	if (!status && verb == FWD_GROW_LOAD && !agent_fwd_ask(a, &msg)) {
+		r->step = ROOM_SWITCHING;
+		return;
+	}
+	r->step = ROOM_IDLE;
+	r->wants_more = false;
+	r->err = status;
+	r->retry_ms = status ? agent_now_ms(a) + GROW_RETRY_MS : 0;
+	agent_invalidate(a, AGENT_PLAN, AGENT_NOW);
+}
+
 /* ---- answers */
 
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg)
@@ -309,6 +340,10 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 	}
 	if (request->kind == FWD_HOLD) {
 		a->link->hold_reply_cb(a, request, reply);
+		return;
+	}
+	if (request->kind == FWD_GROW) {
+		grow_reply(a, request->verb, reply->status);
 		return;
 	}
 	if (request->kind == FWD_TROUBLE) {
@@ -349,6 +384,7 @@ void agent_fwd_tick(struct agent *a)
 		return;
 	a->link->forwarder.asked_ms = agent_now_ms(a);
 	(void)agent_fwd_ask(a, &msg); /* a full queue: next time */
+	agent_fwd_grow(a);
 }
 
 void agent_fwd_retry(struct agent *a)

@@ -86,6 +86,7 @@ void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, boo
 /* A new connection: all VIPs are told again. */
 void agent_fwd_forget(struct agent *a);
 void agent_fwd_tick(struct agent *a);
+void agent_fwd_grow(struct agent *a); /* asks for larger maps if they are due */
 /* VIPs again, if edgefwd refused some, or had no room. */
 void agent_fwd_retry(struct agent *a);
 

@@ -132,7 +132,7 @@ static int update_plan(struct agent *a, struct plan_list *l, struct err *e, bool
 	int err = -EAGAIN;
 
 	agent_moves_of(w, &t);
-	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a)) {
+	if (agent_is_invalid(a, AGENT_OWNERS) && agent_is_synced(a) && !a->maps->room.is_outgrown) {
 		before = agent_past_routes(a);
 		err = plan_replay(a->maps->plan, &w->view, w->routes, before, &a->self,
 				  agent_now_ms(a), l, e);
@@ -201,13 +201,22 @@ bool agent_maps_write(struct agent *a)
 		agent_invalidate(a, AGENT_PLAN, AGENT_LAZY);
 		return false;
 	}
+	if (a->maps->room.step == ROOM_SWITCHING)
+		return false;
 	if (!agent_seed(a))
 		return false; /* without a seed nothing may be forwarded; problems say so */
 	if (agent_awaits_own(a)) {
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NEXT_TICK);
 		return false;
 	}
+	agent_room_measure(a);
 	err = write_plan(a, &e);
+	agent_room_measure(a); /* the plan has counted the VIPs and pages */
+	if (!err && a->maps->room.is_outgrown) {
+		if (!mapw_is_filled(a->maps->mapw))
+			return false; /* new maps take traffic only when they are complete */
+		e.text[0] = 0;
+	}
 	if (!err)
 		err = write_self(a, &e);
 	if (err) {
@@ -242,6 +251,8 @@ static struct plan_state *mirror(struct agent *a)
 	uint64_t now = agent_now_ms(a);
 	struct err e;
 
+	if (a->maps->room.step == ROOM_SWITCHING)
+		return NULL;
 	if (!a->maps->mapw || a->maps->plan || !agent_awaits_own(a))
 		return a->maps->mapw ? a->maps->plan : NULL;
 	if (a->maps->found && now < a->maps->found_ms + FOUND_MS)
@@ -302,6 +313,7 @@ void agent_maps_tick(struct agent *a)
 	if (!a->maps->mapw)
 		return;
 	agent_readiness_record(a);
+	agent_room_publish(a);
 	agent_flow_dir_tick(a);
 	mapw_beat(a->maps->mapw, uv_hrtime() / 1000000000);
 	if (a->maps->plan && plan_due_ms(a->maps->plan) <= agent_now_ms(a))

@@ -48,6 +48,20 @@ struct agent_transit {
 	uint64_t requests[DP_OWN_LANES]; /* of each lane's services, when they were last read */
 };
 
+struct agent_room {
+	uint32_t limit[DP_TABLES]; /* dp_host.limit */
+	uint32_t want[DP_TABLES];  /* the sizes to grow to */
+	bool wants_more;
+	bool is_outgrown; /* a table is too small until it has grown */
+	enum {
+		ROOM_IDLE,
+		ROOM_LOADING,
+		ROOM_SWITCHING
+	} step;		   /* no table is written while switching */
+	uint64_t retry_ms; /* after a failure */
+	int err;	   /* of the last attempt */
+};
+
 struct maps_state {
 	struct mapw *mapw; /* NULL = no maps */
 	struct dp_fds fds; /* if there is a mapw */
@@ -61,6 +75,7 @@ struct maps_state {
 	uint64_t map_writes;	       /* ever */
 	bool has_empty_maps;	       /* as this node's card says */
 	bool has_tried_maps;	       /* agent_awaits_maps() is over */
+	struct agent_room room;
 	struct agent_probing probing;
 	struct agent_transit transit;
 	struct agent_key_sets key_sets;
@@ -82,6 +97,18 @@ void agent_maps_tick(struct agent *a);
 /* edged stops. If a new mesh has no flow seed yet, this fills the maps for the worker's role, which needs none: the other nodes
  * will send packets to this node's backends. */
 void agent_maps_hand_over(struct agent *a);
+
+/* ---- room.c */
+void agent_room_measure(struct agent *a); /* sets want, wants_more and is_outgrown */
+void agent_room_publish(struct agent *a);
+void agent_room_fill(const struct agent *a, struct agent_fill ret_fill[AGENT_FILLS]);
+void agent_room_problems(const struct agent *a, struct problem_list *l);
+/* -ENOSPC: the changes need more of a table than some node can hold. Their backends are on the node `owner`. */
+int agent_room_check(const struct agent *a, const struct node_id *owner,
+		     const struct plan_change *change, size_t count, struct err *e);
+int agent_room_for_service(const struct agent *a, const struct model_service *s, struct err *e);
+int agent_room_for_backend(const struct agent *a, const struct node_id *owner,
+			   const struct model_backend *b, struct err *e);
 
 /* ---- readiness.c */
 /* edgefwd has answered: the node's record says so, unless its maps have to stay empty for now. */

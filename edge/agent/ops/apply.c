@@ -400,25 +400,22 @@ static void check_backend(struct after *f, const struct agent_change_one *c)
 
 static void check_room(struct after *f)
 {
-	struct plan_room_want *want = calloc(f->c->count + 1, sizeof(*want));
-	size_t services = 0, backends = 0, removals = 0;
+	struct plan_change *want = calloc(f->c->count + 1, sizeof(*want));
+	size_t count = 0, backends = 0, removals = 0;
 	struct gossip_shared shared;
 	struct err e = {0};
 
 	for (size_t i = 0; want && i < f->c->count; i++) {
 		const struct agent_change_one *c = &f->c->one[i];
 
-		if (c->is && c->is->kind == MODEL_KIND_SERVICE)
-			want[services++] = (struct plan_room_want){
-				&c->is->service, c->was ? &c->was->service : NULL};
+		want[count] = (struct plan_change){c->is ? c->is : c->was, !c->is};
+		count += want[count].to->kind != MODEL_KIND_FILTER;
 		backends += c->is && !c->was && c->is->kind == MODEL_KIND_BACKEND;
 		removals += !c->is && c->was->kind != MODEL_KIND_BACKEND;
 	}
 	if (!want)
 		fault(f, SIZE_MAX, "out of memory");
-	else if (f->a->maps->plan &&
-		 (plan_room_all(f->a->maps->plan, want, services, &e) ||
-		  plan_room_backends(f->a->maps->plan, &f->a->world->view, (uint32_t)backends, &e)))
+	else if (!f->c->fault_count && agent_room_check(f->a, &f->a->self, want, count, &e))
 		fault(f, SIZE_MAX, "%s", e.text);
 	if (!agent_tokens_suffice(f->a, backends))
 		fault(f, SIZE_MAX,

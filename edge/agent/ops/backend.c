@@ -228,6 +228,7 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 	struct err e = {0};
 
 	if (check_new(a, &copy, &e) || watch_complete(copy.watch, &e) ||
+	    agent_room_for_backend(a, &a->self, &copy, &e) ||
 	    agent_backend_begin(a, &copy, &o, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
@@ -237,9 +238,6 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 		 watch_is_there(copy.watch) ? ""
 					    : "; not watched yet: there is no such control group");
 	agent_ports_note((struct agent_binding){&copy, agent_service_find(a, b->service)}, text);
-	if (a->maps->plan && plan_room_backends(a->maps->plan, &a->world->view, 1, &e))
-		snprintf(text, sizeof(text), "backend %.89s added, but it gets no packets: %.110s",
-			 o->key, e.text);
 	if (agent_backend_commit(o, text, cb, arg))
 		agent_own_remove(a, o);
 }

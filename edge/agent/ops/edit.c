@@ -176,6 +176,13 @@ void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, 
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}
+	b = n.own ? n.own->model : route_backend_model(n.other);
+	b.weight = edit->weight ?: b.weight; /* uneven weights need a larger lookup table */
+	if (agent_room_for_backend(a, n.own ? &a->self : &a->world->node[n.other->node_idx].id, &b,
+				   &e)) {
+		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
+		return;
+	}
 	if (!n.own) {
 		order_weight(a, &n, edit, cb, arg);
 		return;

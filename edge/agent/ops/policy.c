@@ -27,7 +27,7 @@ void agent_service_set(struct agent *a, const char *name, const char *const *pol
 	struct err e = {0};
 	int err = 0;
 
-	agent_pump(a); /* a change made just now, whose answer is not out yet, is kept */
+	agent_ops_refresh(a); /* a change made just now, whose answer is not out yet, is kept */
 	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, name);
 	if (!v) {
 		agent_ops_refuse(cb, arg, -ENOENT,
@@ -38,7 +38,7 @@ void agent_service_set(struct agent *a, const char *name, const char *const *pol
 	for (size_t i = 0; i < count && !err; i++)
 		err = model_policy_set(&s, policy[i], &e);
 	if (!err)
-		err = model_policy_check(&s, &e);
+		err = model_policy_check(&s, &e) ?: agent_room_for_service(a, &s, &e);
 	if (err) {
 		agent_ops_refuse(cb, arg, err, "%s", e.text);
 		return;

@@ -144,21 +144,17 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 	struct model_service copy = *s;
 	uint8_t buf[RECORD_VALUE_MAX];
 	char text[AGENT_TEXT_MAX], ip[IP_TEXT_MAX];
-	struct err e = {0}, room = {0};
+	struct err e = {0};
 
 	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
-	if (check_new(a, s, &e)) {
+	if (check_new(a, s, &e) || agent_room_for_service(a, s, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}
 	copy.created = agent_service_created(a);
 	odd = agent_service_outside(a, s);
-	if (a->maps->plan && plan_room(a->maps->plan, s, &room))
-		snprintf(text, sizeof(text),
-			 "service %s added, but not all of it is served here: %.150s", s->name,
-			 room.text);
-	else if (odd)
+	if (odd)
 		snprintf(text, sizeof(text),
 			 "service %s added; vip %s is outside this node's vip_prefix, so this node "
 			 "will not announce it",

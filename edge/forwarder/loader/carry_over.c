@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Copies the lookup tables of an older ABI into the new maps, where edged adopts them as it does after a restart.
- * The rows keep their previous owners, which cannot be computed from the records. */
+ * The rows keep their previous owners, which cannot be computed from the records. Tables grow by a copy too. */
 #include "edge/forwarder/loader/internal.h"
 
 #include <bpf/bpf.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 /* Since this ABI, the values of these four maps have only grown at their ends, and zero is valid in each new field. */
@@ -88,4 +90,91 @@ int dp_carry_over(struct dp_loader *d, struct err *e)
 		array_unmap(&to[i]);
 	}
 	return rc;
+}
+
+/* ---- growth */
+
+int dp_grow_open(struct dp_loader *d, const uint32_t size[DP_TABLES])
+{
+	uint32_t allowed[DP_TABLES];
+	int rc;
+
+	for (size_t t = 0; t < DP_TABLES; t++)
+		allowed[t] = MIN(size[t], d->limit[t]);
+	bpf_object__close(d->grown);
+	d->grown = NULL;
+	rc = dp_open_programs(d, d->cfg.kinds, d->cfg.has_share ? "dp_tc_lo_out" : NULL, &d->grown,
+			      NULL);
+	return rc ? rc : dp_share_maps(d, d->grown, allowed);
+}
+
+int dp_grow_load(struct dp_loader *d)
+{
+	return bpf_object__load(d->grown);
+}
+
+static int copy_mapped(int from_fd, int to_fd)
+{
+	struct array from = {}, to = {};
+	int rc = array_map(from_fd, PROT_READ, &from)
+			 ?: array_map(to_fd, PROT_READ | PROT_WRITE, &to);
+
+	if (from.value && to.value)
+		array_copy(&to, &from);
+	array_unmap(&from);
+	array_unmap(&to);
+	return rc;
+}
+
+static int copy_entries(const struct bpf_map *from, int to_fd)
+{
+	int cpus =
+		bpf_map__type(from) == BPF_MAP_TYPE_PERCPU_ARRAY ? libbpf_num_possible_cpus() : 1;
+	uint32_t count = bpf_map__max_entries(from), cursor;
+	void *key = calloc(count, bpf_map__key_size(from));
+	void *value = calloc(count, (size_t)cpus * roundup(bpf_map__value_size(from), 8ul));
+	int rc = -ENOMEM;
+
+	if (key && value)
+		rc = bpf_map_lookup_batch(bpf_map__fd(from), NULL, &cursor, key, value, &count,
+					  NULL);
+	if (!rc || rc == -ENOENT) /* the end of the map */
+		rc = bpf_map_update_batch(to_fd, key, value, &count, NULL);
+	free(key);
+	free(value);
+	return rc;
+}
+
+/* The first pass copies and pins a map that has grown. The second one only renames the pin, which needs no memory. */
+static int replace_map(struct dp_loader *d, const char *name, int pass)
+{
+	const struct bpf_map *from = bpf_object__find_map_by_name(d->obj, name);
+	const struct bpf_map *to = bpf_object__find_map_by_name(d->grown, name);
+	char path[DP_PATH_MAX], next[DP_PATH_MAX + 8];
+	int rc = dp_pin_path(d->pin_dir, dp_pin_maps_dir(), name, path), fd = bpf_map__fd(to);
+
+	if (rc || bpf_map__max_entries(from) == bpf_map__max_entries(to))
+		return rc;
+	snprintf(next, sizeof(next), "%s-next", path);
+	if (pass)
+		return rename(next, path) ? -errno : 0;
+	(void)unlink(next); /* an interrupted growth may have left it */
+	rc = bpf_map__map_flags(from) & BPF_F_MMAPABLE ? copy_mapped(bpf_map__fd(from), fd)
+						       : copy_entries(from, fd);
+	return rc ? rc : bpf_obj_pin(fd, next);
+}
+
+int dp_grow_switch(struct dp_loader *d)
+{
+	int rc = 0;
+
+	for (int pass = 0; pass < 2; pass++)
+		for (size_t i = 0; !rc && dp_table_map(i); i++)
+			rc = replace_map(d, dp_table_map(i), pass);
+	if (rc)
+		return rc;
+	dp_drop_object(d);
+	d->obj = d->grown;
+	d->grown = NULL;
+	return dp_collect_fds(d, NULL);
 }

@@ -23,6 +23,8 @@ struct dp_loader {
 	int lock_fd;
 	struct dp_kernel kernel;
 	struct bpf_object *obj;
+	struct bpf_object *grown; /* carry_over.c: replaces obj when the maps have been copied */
+	uint32_t limit[DP_TABLES];
 	struct bpf_object *tracer; /* test_run.c; NULL until somebody asks */
 	struct dp_fds fds;
 	struct dp_beat *beat;
@@ -40,6 +42,16 @@ struct dp_loader {
 /* programs.c: with the programs that interfaces of these kinds have, and `also` (NULL: none more). */
 int dp_open_programs(const struct dp_loader *d, uint64_t kinds, const char *also,
 		     struct bpf_object **ret_obj, struct err *e);
+/* sizes.c: sets d->limit and the unset sizes of the flow tables, and returns the sizes to start with. */
+void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_TABLES]);
+uint32_t dp_table_entries(const uint32_t size[DP_TABLES],
+			  const char *map);			     /* 0: it does not grow */
+uint32_t dp_flow_entries(const struct dp_sizes *s, const char *map); /* 0: its size is fixed */
+const char *dp_table_map(size_t i); /* the maps that grow; NULL after the last */
+/* loader.c: makes obj use the current maps, except those that are too small for `size`, which may be NULL. */
+int dp_share_maps(const struct dp_loader *d, struct bpf_object *obj, const uint32_t *size);
+void dp_drop_object(struct dp_loader *d); /* and everything else that uses its tables */
+int dp_collect_fds(struct dp_loader *d, struct err *e);
 /* loader.c: one more program, over the same maps. */
 int dp_load_alone(const struct dp_loader *d, const char *prog, struct bpf_object **ret_obj);
 

@@ -13,8 +13,8 @@
 /* Text of libbpf and the verifier, kept until a failure makes it interesting: libbpf warns about things that are no
  * fault here (a qdisc that exists already). */
 #define LIBBPF_TEXT_MAX 65536
-static char libbpf_buf[LIBBPF_TEXT_MAX];
-static size_t libbpf_len;
+static __thread char libbpf_buf[LIBBPF_TEXT_MAX];
+static __thread size_t libbpf_len;
 
 static int keep_libbpf_text(enum libbpf_print_level level, const char *fmt, va_list ap)
 {
@@ -39,77 +39,6 @@ const char *dp_libbpf_text(void)
 }
 
 #define FILLED_BEAT_S 3 /* edged beats every second */
-
-static uint32_t at_least(uint32_t n, uint32_t least)
-{
-	return n > least ? n : least;
-}
-
-/* Maps whose size is configured; all others keep the size that the object gives them. Each service finds room with a VIP of its
- * own, TCP and UDP on it, and 256 rows. */
-static uint32_t configured_size(const struct dp_sizes *s, const char *map, const char **ret_key)
-{
-	uint32_t svcs = s->svcs ? s->svcs : 4096, vips = at_least(svcs, 1024);
-	const struct {
-		const char *map, *key;
-		uint32_t entries;
-	} size[] = {
-		{"dp_rows", "rows", s->rows ? s->rows : at_least(svcs * 256, 1u << 20)},
-		{"dp_svc", "services", svcs},
-		{"dp_svc_stat", "services", svcs},
-		{"dp_gate", "services", svcs},
-		{"dp_lot", "services", svcs},
-		{"dp_workers", "services", svcs},
-		{"dp_backend", "backends", s->backends ? s->backends : 16384},
-		{"dp_be_stat", "backends", s->backends ? s->backends : 16384},
-		{"dp_node", "nodes", s->nodes ? s->nodes : 4096},
-		{"dp_known", "nodes", s->nodes ? s->nodes : 4096},
-		{"dp_num", "nodes", s->nodes ? s->nodes : 4096},
-		{"dp_l2", "nodes", s->nodes ? s->nodes : 4096},
-		{"dp_quic", "backends", s->backends ? s->backends : 16384},
-		{"dp_portpage", "pages", (s->pages ? s->pages : 2 * vips) * DP_PORTS_PER_PAGE},
-		{"dp_portdir", "services", 2 * vips * DP_PORTS_PER_PAGE},
-		{"dp_vip", "services", vips},
-		{"dp_vipmap", "services", vips},
-		{"dp_fwd", "flows", s->flows ? s->flows : 262144},
-		{"dp_rev", "flows", s->flows ? s->flows : 262144},
-		{"dp_young", "flows_new", DP_YOUNG_SETS(s->flows_new ? s->flows_new : 65536)},
-		{"dp_client", "clients", s->clients ? s->clients : 65536},
-		{"dp_source", "clients", s->clients ? s->clients : 65536},
-		{"dp_proved", "clients", s->clients ? s->clients : 65536},
-	};
-
-	for (size_t i = 0; i < sizeof(size) / sizeof(size[0]); i++)
-		if (!strcmp(size[i].map, map)) {
-			*ret_key = size[i].key;
-			return size[i].entries;
-		}
-	*ret_key = NULL;
-	return 0;
-}
-
-static int check_sizes(const struct dp_sizes *s, struct err *e)
-{
-	const struct {
-		const char *key;
-		uint32_t got, max;
-	} limit[] = {
-		{"rows", s->rows, DP_ROWS_MAX},
-		{"services", s->svcs, DP_SVC_MAX},
-		{"backends", s->backends, DP_BACKEND_MAX},
-		{"nodes", s->nodes, DP_NODE_MAX},
-		{"pages", s->pages, 1u << 16},
-		{"flows", s->flows, 1u << 26},
-		{"flows_new", s->flows_new, 1u << 26},
-		{"clients", s->clients, 1u << 26},
-	};
-
-	for (size_t i = 0; i < sizeof(limit) / sizeof(limit[0]); i++)
-		if (limit[i].got > limit[i].max)
-			return err_set(e, -EINVAL, "[forwarder] %s: got %u, want at most %u",
-				       limit[i].key, limit[i].got, limit[i].max);
-	return 0;
-}
 
 static bool is_flow_map(const char *name)
 {
@@ -155,17 +84,8 @@ static bool is_scratch_map(const char *name)
 	       !strcmp(name, "dp_quic_seen");
 }
 
-/* Nobody asked for that very size: a pinned one may have another. */
-static bool is_size_derived(const struct dp_sizes *s, const char *map)
-{
-	return !strcmp(map, "dp_vip") || !strcmp(map, "dp_vipmap") || !strcmp(map, "dp_portdir") ||
-	       (!s->pages && !strcmp(map, "dp_portpage")) || (!s->rows && !strcmp(map, "dp_rows"));
-}
-
-/* Use the pinned map in place of a new one if it is the same kind of map: 1, 0 = no pin, or an error. size_key: of the configuration,
- * NULL = none. */
-static int adopt_map(struct bpf_map *map, const char *path, const char *size_key, bool is_any_size,
-		     struct err *e)
+/* Use the pinned map in place of a new one if it is the same kind of map: 1, 0 = no pin, or an error. */
+static int adopt_map(struct bpf_map *map, const char *path, bool is_any_size, struct err *e)
 {
 	struct bpf_map_info info = {};
 	uint32_t len = sizeof(info);
@@ -199,10 +119,10 @@ static int adopt_map(struct bpf_map *map, const char *path, const char *size_key
 		if (same[i].got == same[i].want)
 			continue;
 		rc = err_set(e, -EPROTONOSUPPORT,
-			     "%s: pinned map has %s %u, want %u%s%s: restore the old value, or run "
+			     "%s: pinned map has %s %u, want %u: restore the old size in "
+			     "[forwarder], or run "
 			     "`edgefwd --detach` and start again (forwarding stops meanwhile)",
-			     path, same[i].what, same[i].got, same[i].want,
-			     size_key ? " by [forwarder] " : "", size_key ? size_key : "");
+			     path, same[i].what, same[i].got, same[i].want);
 		goto out;
 	}
 	rc = bpf_map__reuse_fd(map, fd);
@@ -222,13 +142,8 @@ static int map_pin_path(const struct dp_loader *d, const struct bpf_map *map,
 			   name, ret_path);
 }
 
-static bool is_any_size(const struct dp_sizes *s, const char *map)
-{
-	return is_size_derived(s, map) || is_older_map(map);
-}
-
-static int adopt_maps(struct dp_loader *d, const struct dp_sizes *sizes, size_t *ret_adopted,
-		      struct err *e)
+static int adopt_maps(struct dp_loader *d, const struct dp_sizes *set,
+		      const uint32_t size[DP_TABLES], size_t *ret_adopted, struct err *e)
 {
 	struct bpf_map *map;
 	size_t adopted = 0;
@@ -236,8 +151,9 @@ static int adopt_maps(struct dp_loader *d, const struct dp_sizes *sizes, size_t 
 	bpf_object__for_each_map(map, d->obj)
 	{
 		char path[DP_PATH_MAX];
-		const char *size_key;
-		uint32_t entries = configured_size(sizes, bpf_map__name(map), &size_key);
+		const char *name = bpf_map__name(map);
+		uint32_t entries =
+			dp_table_entries(size, name) ?: dp_flow_entries(&d->cfg.sizes, name);
 
 		if (bpf_map__is_internal(map) || is_scratch_map(bpf_map__name(map)))
 			continue;
@@ -246,8 +162,9 @@ static int adopt_maps(struct dp_loader *d, const struct dp_sizes *sizes, size_t 
 		int rc = map_pin_path(d, map, path);
 
 		if (rc == 0)
-			rc = adopt_map(map, path, size_key, is_any_size(sizes, bpf_map__name(map)),
-				       e);
+			rc = adopt_map(
+				map, path,
+				(entries && !dp_flow_entries(set, name)) || is_older_map(name), e);
 		if (rc < 0)
 			return rc;
 		adopted += (size_t)rc;
@@ -287,7 +204,7 @@ static int pin_maps(struct dp_loader *d, struct err *e)
 	return rc;
 }
 
-static int collect_fds(struct dp_loader *d, struct err *e)
+int dp_collect_fds(struct dp_loader *d, struct err *e)
 {
 	const struct {
 		const char *name;
@@ -309,25 +226,25 @@ static int collect_fds(struct dp_loader *d, struct err *e)
 static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_adopted,
 		struct err *e)
 {
-	const char *size_key;
+	uint32_t size[DP_TABLES];
 	struct dp_host host;
 	size_t adopted = 0;
 	int rc = dp_kernel_probe(&d->kernel, e);
 
-	d->young_sets = configured_size(&cfg->sizes, "dp_young", &size_key);
+	dp_sizes_choose(d, size);
 	d->has_older = has_older(d->pin_dir);
 	if (rc == 0)
 		rc = dp_open_programs(d, cfg->kinds, cfg->has_share ? "dp_tc_lo_out" : NULL,
 				      &d->obj, e);
 	if (rc == 0)
-		rc = adopt_maps(d, &cfg->sizes, &adopted, e);
+		rc = adopt_maps(d, &cfg->sizes, size, &adopted, e);
 	if (rc < 0)
 		return rc;
 	rc = bpf_object__load(d->obj);
 	if (rc < 0)
 		return err_set(e, rc, "the kernel refuses the BPF programs: %s%s", strerror(-rc),
 			       rc == -EPERM ? " (needs CAP_BPF, CAP_NET_ADMIN, CAP_PERFMON)" : "");
-	rc = collect_fds(d, e);
+	rc = dp_collect_fds(d, e);
 	if (rc == 0)
 		rc = pin_maps(d, e);
 	if (rc < 0)
@@ -351,22 +268,34 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	return 0;
 }
 
+int dp_share_maps(const struct dp_loader *d, struct bpf_object *obj, const uint32_t *size)
+{
+	struct bpf_map *map;
+	int rc = 0;
+
+	bpf_object__for_each_map(map, obj)
+	{
+		const char *name = bpf_map__name(map);
+		const struct bpf_map *old = bpf_object__find_map_by_name(d->obj, name);
+		uint32_t entries = size ? dp_table_entries(size, name) : 0;
+
+		if (rc || bpf_map__is_internal(map) || is_scratch_map(name))
+			continue;
+		rc = entries > bpf_map__max_entries(old) ? bpf_map__set_max_entries(map, entries)
+							 : bpf_map__reuse_fd(map, bpf_map__fd(old));
+	}
+	return rc;
+}
+
 int dp_load_alone(const struct dp_loader *d, const char *prog, struct bpf_object **ret_obj)
 {
 	struct bpf_object *obj;
-	struct bpf_map *map;
 	struct err e;
 	int rc = dp_open_programs(d, 0, prog, &obj, &e);
 
 	if (rc < 0)
 		return rc;
-	bpf_object__for_each_map(map, obj)
-	{
-		const char *name = bpf_map__name(map);
-
-		if (rc == 0 && !bpf_map__is_internal(map) && !is_scratch_map(name))
-			rc = bpf_map__reuse_fd(map, bpf_object__find_map_fd_by_name(d->obj, name));
-	}
+	rc = dp_share_maps(d, obj, NULL);
 	if (rc == 0)
 		rc = bpf_object__load(obj);
 	if (rc < 0) {
@@ -391,10 +320,8 @@ int dp_open(const struct dp_config *cfg, struct dp_loader **ret_dp, bool *ret_wa
 	snprintf(d->pin_dir, sizeof(d->pin_dir), "%s", pin_dir);
 	d->lock_fd = -1;
 	d->cfg = *cfg;
-	int rc = check_sizes(&cfg->sizes, e);
+	int rc = d->lock_fd = dp_pin_lock(pin_dir, e);
 
-	if (rc == 0)
-		rc = d->lock_fd = dp_pin_lock(pin_dir, e);
 	if (rc >= 0) {
 		rc = 0;
 		d->old_abi = dp_pin_other_abi(pin_dir);
@@ -472,17 +399,25 @@ uint32_t dp_old_gre_mark(const struct dp_loader *d)
 	return mark;
 }
 
+void dp_drop_object(struct dp_loader *d)
+{
+	if (d->nodes)
+		munmap((void *)d->nodes, d->node_count * sizeof(*d->nodes));
+	dp_front_drop_all(d);
+	bpf_object__close(d->tracer);
+	bpf_object__close(d->obj);
+	d->nodes = NULL;
+	d->tracer = NULL;
+}
+
 void dp_close(struct dp_loader *d)
 {
 	if (!d)
 		return;
 	if (d->beat)
 		munmap(d->beat, sizeof(*d->beat));
-	if (d->nodes)
-		munmap((void *)d->nodes, d->node_count * sizeof(*d->nodes));
-	dp_front_drop_all(d);
-	bpf_object__close(d->tracer);
-	bpf_object__close(d->obj);
+	dp_drop_object(d);
+	bpf_object__close(d->grown);
 	if (d->lock_fd >= 0)
 		close(d->lock_fd);
 	free(d);

@@ -7,12 +7,12 @@
  *          directory that says that the clsact qdisc there is ours to remove.
  * Lock     PIN_DIR is locked (flock) from dp_open to dp_close: one keeper per PIN_DIR.
  * Upgrade  pins of another ABI: their programs go on, over their maps, while edged fills ours; then dp_switch()
- * Adopt    existing pins whose ABI and sizes match are used as they are: forwarding never stops. XDP is replaced in
+ * Adopt    existing pins whose ABI matches are used as they are: forwarding never stops. XDP is replaced in
  *          place (through PIN_DIR/links/slots-IFINDEX), TC filters by REPLACE with one handle and priority.
- * Errors   -ENODEV no such interface (named) | -EPROTONOSUPPORT pins of another size | -EBUSY locked, or
+ * Errors   -ENODEV no such interface (named) | -EPROTONOSUPPORT pins of another layout | -EBUSY locked, or
  *          another program holds the hook | libbpf's errno
  * Needs    CAP_BPF, CAP_NET_ADMIN, CAP_PERFMON
- * Threads  one; libbpf's messages go to one process-wide buffer (dp_libbpf_text)
+ * Threads  one, except for dp_grow_load(); libbpf's messages go to a buffer of the thread (dp_libbpf_text)
  */
 #ifndef EDGE_FORWARDER_LOADER_LOADER_H
 #define EDGE_FORWARDER_LOADER_LOADER_H
@@ -27,15 +27,8 @@
 #include "edge/ipc/map_fds.h"
 #include "gossip/base/err.h"
 
-struct dp_sizes {	    /* entries at creation; 0 = default */
-	uint32_t rows;	    /* 1 << 20, or 256 a service */
-	uint32_t svcs;	    /* 4096; as many VIPs, at least 1024 */
-	uint32_t backends;  /* 16384 */
-	uint32_t nodes;	    /* 4096 */
-	uint32_t pages;	    /* two for each VIP */
-	uint32_t flows;	    /* 262144 assured */
-	uint32_t flows_new; /* 65536 unassured */
-	uint32_t clients;   /* 65536 */
+struct dp_sizes { /* the keys of [forwarder]; 0 = not set */
+	uint32_t rows, svcs, backends, nodes, pages, flows, flows_new, clients, memory_mib;
 };
 
 enum dp_role {
@@ -116,6 +109,13 @@ bool dp_is_filled(const struct dp_loader *d, uint64_t now_s);
 int dp_carry_over(struct dp_loader *d, struct err *e);
 void dp_switch(struct dp_loader *d);
 void dp_drop_old(struct dp_loader *d);
+const uint32_t *dp_limits(const struct dp_loader *d); /* by enum dp_table */
+/* Growth has three steps. The first opens the programs over larger maps, within the limits. The second loads them, and may run in
+ * another thread. The third copies the old maps, which edged must not write meanwhile; dp_attach() must follow it.
+ * A step that fails changes nothing that is in use. */
+int dp_grow_open(struct dp_loader *d, const uint32_t size[DP_TABLES]);
+int dp_grow_load(struct dp_loader *d);
+int dp_grow_switch(struct dp_loader *d);
 /* Flows that an edgefwd without the map dp_young has begun are in maps of its own, which our programs use as well (bpf/worker/dp_young.h). To be
  * forgotten when none of its entries counts any more. */
 bool dp_has_older(const struct dp_loader *d);

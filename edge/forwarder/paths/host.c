@@ -104,8 +104,9 @@ static const char *fabric_text(const struct keeper *k, uint32_t flags)
 
 void keeper_host_apply(struct keeper *k)
 {
-	const struct dp_host h = k->want.host;
+	struct dp_host h = k->want.host;
 
+	memcpy(h.limit, dp_limits(k->dp), sizeof(h.limit));
 	if (memcmp(&h, &k->facts.written, sizeof(h)) == 0)
 		return;
 	int rc = dp_array_set(k->dp, "dp_host", 0, &h);

@@ -45,6 +45,7 @@ void keeper_l2_close(struct keeper *k)
 {
 	free(k->paths->l2.is);
 	free(k->paths->l2.hop);
+	k->paths->l2 = (struct keeper_l2){};
 }
 
 static int by_addr(const void *a, const void *b)
@@ -136,7 +137,7 @@ void keeper_l2_update(struct keeper *k)
 	uint32_t count, known = 0;
 	struct budget left = {.probes = PROBES_MAX, .routes = ROUTES_MAX};
 
-	if (!l->is)
+	if (!l->is || !l->hop)
 		return;
 	const struct dp_node *nodes = dp_nodes(k->dp, &count);
 

@@ -187,7 +187,7 @@ fi
 programs() { find "/proc/$pid/fd" -lname '*bpf-prog' | wc -l; }
 check "only programs are loaded that an interface here can have" contains '^10$' programs
 vip_room() { bpftool -j map show pinned "$pin/v$abi/maps/dp_vip" | jq .max_entries; }
-check "room for a VIP for each of the default of 4096 services" contains '^4096$' vip_room
+check "a table without a configured size starts small" contains '^256$' vip_room
 check "public: XDP" has_xdp pub0
 check "  TC ingress on pub0" has_filter pub0 ingress dp_tc_pub_in
 check "  TC egress on pub0" has_filter pub0 egress dp_tc_up_out
@@ -364,10 +364,10 @@ ask >/dev/null
 key=$(for ((i = 0; i < 32; i++)); do le 7 1; done | base64)
 check "WireGuard peer: wg gets exactly one address" lab_wait it 5 \
 	grep -qxF "set mesh0 peer $key allowed-ips 10.9.0.2/32 persistent-keepalive 24" "$dir/wg.args"
-sed 's/^rows = .*/rows = 8192/' "$conf" >"$dir/bad.conf"
+sed 's/^rows = .*/clients = 2000/' "$conf" >"$dir/bad.conf"
 check "stops on SIGTERM with 0" stop
 check "  and everything stays attached" has_xdp pub0
-check "other map sizes than the pinned ones are refused" refuses 'dp_rows.*entries 4096, want 8192 by \[forwarder\] rows' in_ns "$fwd" -c "$dir/bad.conf"
+check "another size for a pinned map that cannot grow is refused" refuses 'entries .*, want 2000: restore the old size' in_ns "$fwd" -c "$dir/bad.conf"
 check "  and nothing is taken away" has_filter pub0 ingress dp_tc_pub_in
 
 # ---- where an older edgefwd kept unassured flows

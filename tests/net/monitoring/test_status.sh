@@ -53,11 +53,12 @@ fill() { # COUNT more backends
 	printf "[backend dns $(lab_addr4 fra-1):%d]\n" $(seq "$1") >"$LAB_DIR/more.conf"
 	lab_ctl fra-1 apply --yes "$LAB_DIR/more.conf"
 }
-ok 'backends that the maps have no room for are refused' like "$(fill 15 2>&1)" '*no room for backends: 14 of 15 left, 15 needed*nothing is changed*'
+ok 'backends that the maps have no room for are refused' like "$(fill 15 2>&1)" '*no room for backends on node fra-?: 16 needed, the limit is 15*nothing is changed*'
 ok '... those that fit are not' fill 14
-ok '... one more is added, and the answer says that it gets nothing' like "$(lab_ctl fra-1 backend add dns "$(lab_addr4 fra-1):99")" '*gets no packets: no room for backends*'
-ok "... the other node's maps are named" names "node fra-2 (fra) says: the forwarder's maps are not written in full"
-ok '... until it is removed' eval "lab_ctl fra-1 backend rm dns/$(lab_addr4 fra-1):99 && is_well"
+ok '... one more is refused' like "$(lab_ctl fra-1 backend add dns "$(lab_addr4 fra-1):99" 2>&1)" '*no room for backends*'
+ok "... the other node's table is named" names 'node fra-2 (fra) says: the table of backends needs 15'
+for port in 1 2 3 4; do lab_ctl fra-1 backend rm "dns/$(lab_addr4 fra-1):$port" >/dev/null; done
+ok '... until it is less than 80 % full' is_well
 
 rm "$LAB_DIR"/fra-1/state/edge.db*
 head -c 32M /dev/zero >"$DISK/filler" 2>/dev/null

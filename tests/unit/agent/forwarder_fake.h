@@ -128,6 +128,11 @@ int mapw_open(const struct dp_fds *fds, struct mapw **ret_mapw, struct err *e)
 	return 0;
 }
 
+int mapw_reopen(struct mapw *m, struct err *e)
+{
+	return mapw_open(NULL, &m, e);
+}
+
 static uint64_t the_beat_s;
 
 uint64_t mapw_edgefwd_beat(const struct mapw *m)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Maps without room: who is served all the same, what is said of the others, and what plan_room() says beforehand. */
+/* Maps without room: who is served all the same, what is said of the others, and what plan_need_after() says beforehand. */
 #include "edge/plan/internal.h"
 #include "tests/lib/plan_vip.h"
 #include "tests/unit/edge/plan_small.h"
@@ -97,82 +97,121 @@ static void test_diff_when_ports_have_no_room_then_the_rest_goes_on(void **state
 	plan_state_free(s);
 }
 
-/* What plan_room() says beforehand, plan_diff() finds. */
-static void test_room_when_asked_then_right_about_the_next_diff(void **state)
+static void need_of(const struct world *w, struct seen *o, uint32_t ret_need[DP_TABLES])
 {
-	size_t said[2] = {0};
+	struct plan_list l = {0};
+	struct plan_state *s;
 
-	(void)state;
-	for (unsigned int round = 1; round <= 400; round++) {
-		struct plan_sizes small = sizes;
-		struct plan_list l = {0};
-		struct err e = {0}, room = {0};
-		struct plan_state *s;
-		struct seen o;
-		struct world w;
-		int err;
-
-		seed = round;
-		small.vips = 3 + rnd(4);
-		small.dirs = 5 + rnd(6);
-		small.pages = 8 + rnd(12);
-		small.svcs = 12 + rnd(40);
-		world_init(&w);
-		w.has_service[0] = false;
-		assert_int_equal(plan_state_new(&small, &s), 0);
-		look(&w, &o);
-		assert_int_equal(plan_diff(s, &o.view, o.routes, &w.node[0].id, 0, &l, &e), 0);
-		route_free(o.routes);
-		plan_list_clear(&l);
-		if (!e.text[0]) {
-			/* Parts are its backends' doing. */
-			for (size_t i = 0; i < BACKENDS; i += SERVICES)
-				w.backend[i].backend.ports = (struct ip_port_range){0, 0};
-			err = plan_room(s, &w.service[0], &room);
-			w.has_service[0] = true;
-			look(&w, &o);
-			assert_int_equal(plan_diff(s, &o.view, o.routes, &w.node[0].id, 10, &l, &e),
-					 0);
-			route_free(o.routes);
-			plan_list_clear(&l);
-			assert_int_equal(err, e.text[0] ? -ENOSPC : 0);
-			assert_int_equal(!err, !room.text[0]);
-			said[!err]++;
-		}
-		plan_state_free(s);
-	}
-	print_message("# room for %zu, none for %zu\n", said[1], said[0]);
-	assert_true(said[0] > 20 && said[1] > 20);
+	assert_int_equal(plan_state_new(&sizes, &s), 0);
+	diff(w, s, 0, &l);
+	look(w, o);
+	plan_need(s, &o->view, o->routes, ret_need);
+	route_free(o->routes);
+	plan_list_clear(&l);
+	plan_state_free(s);
 }
 
-/* Two on one VIP take its entries once. */
-static void test_room_when_services_share_a_vip_then_it_is_counted_once(void **state)
+/* A service or a backend is added, changed or removed. */
+static void test_need_when_predicted_then_the_next_diff_agrees(void **state)
 {
-	struct plan_sizes one = {.svcs = 4,
-				 .backends = 4,
-				 .nodes = 4,
-				 .rows = 1000,
-				 .pages = 2,
-				 .dirs = 2,
-				 .vips = 2};
-	struct model_service svc[3] = {{.vip_count = 1, .port_count = 1}};
-	struct plan_room_want want[3];
+	(void)state;
+	for (unsigned int round = 1; round <= 240; round++) {
+		struct model_declared d = {.kind = MODEL_KIND_SERVICE};
+		struct plan_change change = {&d, round % 3 == 0};
+		uint32_t said[DP_TABLES], found[DP_TABLES];
+		size_t node = 0;
+		struct world w;
+		struct seen o;
+		bool *is_there = round % 2 ? &w.has_service[0] : &w.has_backend[0];
+
+		seed = round;
+		world_init(&w);
+		*is_there = round % 3 != 1;
+		need_of(&w, &o, said);
+		*is_there = !change.is_removed;
+		if (round % 2) {
+			random_service(&w, 0);
+			d.service = w.service[0];
+		} else {
+			w.backend[0].backend.weight = 200;
+			d = (struct model_declared){MODEL_KIND_BACKEND,
+						    .backend = route_backend_model(&w.backend[0])};
+		}
+		while (node_id_cmp(&o.node[node].id, &w.node[w.backend[0].node_idx].id))
+			node++;
+		assert_int_equal(plan_need_after(&o.view, node, &change, 1, said), 0);
+		need_of(&w, &o, found);
+		assert_memory_equal(said, found, sizeof(said));
+	}
+}
+
+/* Returns the rows of svc-0 when everything that was freed has rested. */
+static uint32_t settle(const struct world *w, struct plan_state *s)
+{
+	static uint64_t now_ms;
+	struct plan_list l = {0};
+
+	for (int i = 0; i < 3; i++)
+		diff(w, s, now_ms += PLAN_REST_MS, &l);
+	plan_list_clear(&l);
+	return plan_find_svc(s, &(struct plan_svc_key){.name = "svc-0", .family = 4})->value.rows;
+}
+
+/* svc-1 always waits for more rows and backends, while svc-0 replaces its only backend. */
+static void test_diff_when_rows_and_backends_are_full_then_a_deploy_works(void **state)
+{
+	struct plan_sizes small = {40, 4, 40, 1021 + 251, 60, 40, 9};
 	struct plan_state *s;
-	struct err e = {0};
+	struct world w;
 
 	(void)state;
-	svc[0].vip[0] = vip_at(0);
-	svc[0].port[0] = (struct model_port){IPPROTO_UDP, {53, 53}, 0};
-	svc[1] = svc[2] = svc[0];
-	svc[1].port[0].ports = (struct ip_port_range){54, 60};
-	svc[2].vip[0] = vip_at(1);
-	for (size_t i = 0; i < 3; i++)
-		want[i] = (struct plan_room_want){.is = &svc[i]};
-	assert_int_equal(plan_state_new(&one, &s), 0);
-	assert_int_equal(plan_room_all(s, want, 2, &e), 0);
-	assert_int_equal(plan_room_all(s, want, 3, &e), -ENOSPC);
-	assert_non_null(strstr(e.text, "no room for VIPs: 1 of 1 left, 2 needed"));
+	small_world(&w);
+	w.has_backend[10] = w.has_backend[15] = w.has_backend[20] = false;
+	w.service[0].policy.rows = 1021;
+	assert_int_equal(plan_state_new(&small, &s), 0);
+	assert_int_equal(settle(&w, s), 1021);
+	w.service[1] = w.service[0];
+	strcpy(w.service[1].name, "svc-1");
+	w.service[1].vip[0] = vip_at(1);
+	w.service[1].created++;
+	w.has_service[1] = true;
+	for (size_t i = 1; i < BACKENDS; i += SERVICES) {
+		w.has_backend[i] = true;
+		w.backend[i].backend.addr = addr("10.0.0.1");
+		w.backend[i].backend.ports = (struct ip_port_range){0};
+	}
+	assert_int_equal(settle(&w, s), 1021);
+	w.has_backend[10] = w.backend[5].backend.is_draining = true;
+	assert_int_equal(settle(&w, s), 1021);
+	w.backend[5].health = MODEL_HEALTH_FAILING;
+	assert_int_equal(settle(&w, s), 1021);
+	w.has_backend[5] = false;
+	w.backend[10].health = MODEL_HEALTH_FAILING;
+	assert_int_equal(settle(&w, s), 0);
+	w.backend[10].health = MODEL_HEALTH_PASSING;
+	assert_int_equal(settle(&w, s), 1021);
+	assert_int_equal(s->backend_count, 3);
+	assert_int_equal(plan_state_grow(s, &sizes), 0);
+	assert_int_equal(settle(&w, s), 1021);
+	assert_int_equal(s->backend_count, 6);
 	plan_state_free(s);
+}
+
+static void test_pack_when_values_are_few_or_many_then_rows_read_back(void **state)
+{
+	static const uint32_t distinct[PLAN_FIELDS] = {1, 2, 3, 16, 17, 257, 65537};
+	static union plan_row row[65537];
+	struct plan_block *b;
+
+	(void)state;
+	for (uint32_t i = 0; i < 65537; i++)
+		for (size_t k = 0; k < PLAN_FIELDS; k++)
+			row[i].field[k] = ~(i % distinct[k]);
+	b = plan_block_pack(row, 65537);
+	for (uint32_t i = 0; i < 65537; i++)
+		for (size_t k = 0; k < PLAN_FIELDS; k++)
+			assert_int_equal(plan_row_field(b, k, i), ~(i % distinct[k]));
+	plan_block_unref(b);
 }
 
 static void test_diff_when_something_is_full_then_the_rest_is_served(void **state)
@@ -190,7 +229,8 @@ static void test_diff_when_something_is_full_then_the_rest_is_served(void **stat
 		{{40, 1, 40, 60000, 60, 40, 9}, "backends", "gets no packets (and 3 more)", 0},
 		{{1, 120, 40, 60000, 60, 40, 9}, "services", "svc-0 is not served", 0},
 		{{40, 120, 40, 1020, 60, 40, 9}, "rows", "svc-0 has 251", 251},
-		{{40, 120, 40, 250, 60, 40, 9}, "rows", "svc-0 is not served", 0},
+		{{40, 120, 40, 250, 60, 40, 9}, "rows", "svc-0 has 1 ", 1},
+		{{40, 120, 40, 0, 60, 40, 9}, "rows", "svc-0 is not served", 0},
 	};
 	const struct ip_addr vip = vip_at(0);
 	struct plan_list l = {0};
@@ -280,8 +320,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_diff_when_vips_have_no_room_then_the_others_are_served),
 		cmocka_unit_test(test_diff_when_ports_have_no_room_then_the_rest_goes_on),
-		cmocka_unit_test(test_room_when_asked_then_right_about_the_next_diff),
-		cmocka_unit_test(test_room_when_services_share_a_vip_then_it_is_counted_once),
+		cmocka_unit_test(test_need_when_predicted_then_the_next_diff_agrees),
+		cmocka_unit_test(test_diff_when_rows_and_backends_are_full_then_a_deploy_works),
+		cmocka_unit_test(test_pack_when_values_are_few_or_many_then_rows_read_back),
 		cmocka_unit_test(test_diff_when_something_is_full_then_the_rest_is_served),
 		cmocka_unit_test(test_diff_when_rows_are_full_then_written_in_place),
 		cmocka_unit_test(test_adopt_when_sizes_differ_then_einval),

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* How full the tables are, when they should grow, and whether every node has room for a change. */
+#include <errno.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "edge/agent/maps/maps.h"
+#include "edge/model/trouble.h"
+
+#define WARN_PCT 80
+
+static const char *const names[DP_TABLES] = {"backends", "nodes",    "pages",
+					     "rows",	 "services", "vips"};
+
+/* Only dp_rows uses index 0. */
+static uint32_t capacity(size_t table, uint32_t size)
+{
+	return size - (size && table != DP_ROWS);
+}
+
+/* A table is kept at most half full, so it usually grows before the room is needed. */
+void agent_room_measure(struct agent *a)
+{
+	struct agent_room *r = &a->maps->room;
+	uint32_t need[DP_TABLES];
+	struct plan_sizes s;
+
+	mapw_sizes(a->maps->mapw, &s);
+	const uint32_t size[DP_TABLES] = {s.backends, s.nodes, s.pages, s.rows, s.svcs, s.vips};
+
+	plan_need(a->maps->plan, &a->world->view, a->world->routes, need);
+	r->wants_more = r->is_outgrown = false;
+	for (size_t t = 0; t < DP_TABLES; t++) {
+		r->want[t] = size[t];
+		while (r->want[t] < r->limit[t] && r->want[t] / 2 < need[t]) {
+			r->want[t] = MIN(2 * r->want[t], r->limit[t]);
+			r->wants_more = true;
+			r->is_outgrown |= !r->err && need[t] > capacity(t, size[t]);
+		}
+	}
+}
+
+static void limits_of(const struct agent *a, const struct node_id *id,
+		      uint32_t ret_limit[DP_TABLES])
+{
+	struct record r;
+
+	memset(ret_limit, 0, DP_TABLES * sizeof(*ret_limit));
+	if (gossip_core_get_record(a->core, id, MODEL_KIND_TROUBLE, MODEL_LIMITS_KEY, &r))
+		(void)model_limits_decode(r.value, r.value_len, ret_limit); /* they stay unknown */
+}
+
+void agent_room_publish(struct agent *a)
+{
+	const uint32_t *limit = a->maps->room.limit;
+	uint8_t buf[RECORD_VALUE_MAX];
+	uint32_t told[DP_TABLES];
+
+	limits_of(a, &a->self, told);
+	if (memcmp(told, limit, sizeof(told)) &&
+	    !agent_put(a, MODEL_KIND_TROUBLE, MODEL_LIMITS_KEY, buf,
+		       model_limits_encode(limit, buf, sizeof(buf)), true))
+		agent_pump(a);
+}
+
+void agent_room_fill(const struct agent *a, struct agent_fill ret_fill[AGENT_FILLS])
+{
+	const struct agent_key_sets *sets = &a->maps->key_sets;
+	uint32_t need[DP_TABLES];
+
+	plan_need(a->maps->plan, &a->world->view, a->world->routes, need);
+	for (size_t t = 0; t < DP_TABLES; t++)
+		ret_fill[t] =
+			(struct agent_fill){names[t], need[t], capacity(t, a->maps->room.limit[t])};
+	ret_fill[DP_TABLES] = ret_fill[DP_TABLES + 1] = (struct agent_fill){0};
+	ret_fill[DP_TABLES + 2] =
+		(struct agent_fill){"filters", (uint32_t)sets->filters.count, sets->filter_room};
+}
+
+void agent_room_problems(const struct agent *a, struct problem_list *l)
+{
+	struct agent_fill fill[AGENT_FILLS];
+
+	agent_room_fill(a, fill);
+	for (const struct agent_fill *f = fill; f <= fill + DP_TABLES; f++)
+		if (f->limit && 100ull * f->used >= (uint64_t)WARN_PCT * f->limit)
+			problem_add(l, PROBLEM_TABLE_FILLING, PROBLEM_OF(.item = f->name),
+				    "the table of %s needs %u entries of its limit of %u (key: %s)",
+				    f->name, f->used, f->limit,
+				    f == &fill[DP_VIPS] ? "services" : f->name);
+	if (a->maps->room.err && a->maps->room.wants_more)
+		problem_add(l, PROBLEM_TABLE_NOT_GROWN, NULL, "the tables cannot grow: %s",
+			    strerror(-a->maps->room.err));
+}
+
+int agent_room_check(const struct agent *a, const struct node_id *owner,
+		     const struct plan_change *change, size_t count, struct err *e)
+{
+	const struct route_view *v = &a->world->view;
+	const struct route_node *n = agent_world_node(a->world, owner);
+	uint32_t now[DP_TABLES], need[DP_TABLES], limit[DP_TABLES];
+
+	plan_need(a->maps->plan, v, a->world->routes, now);
+	memcpy(need, now, sizeof(need));
+	if (n && plan_need_after(v, (size_t)(n - v->node), change, count, need))
+		return err_set(e, -ENOMEM, "out of memory");
+	for (n = v->node; n < v->node + v->node_count; n++) {
+		limits_of(a, &n->id, limit);
+		for (size_t t = 0;
+		     t < DP_TABLES && !route_node_is_gone(n) && !agent_is_removed(a, &n->id); t++)
+			if (limit[t] && need[t] > MAX(now[t], capacity(t, limit[t])))
+				return err_set(e, -ENOSPC,
+					       "no room for %s on node %s: %u needed, the limit is "
+					       "%u; raise "
+					       "[forwarder] %s there",
+					       names[t], n->node.name, need[t],
+					       capacity(t, limit[t]),
+					       names[t == DP_VIPS ? DP_SERVICES : t]);
+	}
+	return 0;
+}
+
+int agent_room_for_service(const struct agent *a, const struct model_service *s, struct err *e)
+{
+	const struct model_declared d = {.kind = MODEL_KIND_SERVICE, .service = *s};
+
+	return agent_room_check(a, &a->self, &(struct plan_change){.to = &d}, 1, e);
+}
+
+int agent_room_for_backend(const struct agent *a, const struct node_id *owner,
+			   const struct model_backend *b, struct err *e)
+{
+	const struct model_declared d = {.kind = MODEL_KIND_BACKEND, .backend = *b};
+
+	return agent_room_check(a, owner, &(struct plan_change){.to = &d}, 1, e);
+}
