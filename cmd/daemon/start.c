@@ -275,6 +275,7 @@ static int open_invites(struct daemon *d, struct err *e)
 				   .addr = c->mesh_addr[0],
 				   .port = c->mesh_port,
 				   .is_managed = c->wireguard_managed,
+				   .has_summaries = c->has_summaries,
 				   .agent = d->agent,
 				   .core = d->core,
 				   .keyring = keys_ring(d->keys),

@@ -61,6 +61,7 @@ struct mesh_setup { /* of a node that is to be */
 	char endpoint_name[ENDPOINT_NAME_MAX];
 	char share[MODEL_SHARE_ADDRS_MAX][IP_TEXT_MAX];
 	bool is_behind_nat; /* endpoint = none; `endpoint` then only tells this machine from others that join */
+	bool has_summaries;
 	char share_if[MODEL_SHARE_ADDRS_MAX][IFNAMSIZ];
 	struct mesh_node_options completed; /* `options` points here */
 	uint8_t secret[MESH_KEY_BYTES], pub[MESH_KEY_BYTES], cluster_key[MESH_KEY_BYTES];

@@ -312,6 +312,10 @@ static int explain(const struct mesh_setup *s, const struct mesh_answer *a, stru
 		return err_set(e, -EAGAIN,
 			       "the mesh cannot use the WireGuard key that was generated: run the "
 			       "command again");
+	case MESH_NEEDS_ENDPOINT:
+		return err_set(e, -EINVAL,
+			       "this mesh uses summaries, so each node needs an endpoint: forward "
+			       "a UDP port to this machine, and give it with --endpoint");
 	case MESH_BUSY:
 		return err_set(e, -EAGAIN,
 			       "too many machines have joined through that node without starting "
@@ -329,6 +333,7 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 {
 	struct mesh_question q = {.endpoint = s->endpoint,
 				  .endpoint_port = s->endpoint_port,
+				  .is_behind_nat = s->is_behind_nat,
 				  .is_replacing = s->options->replace,
 				  .is_endpoint_explicit =
 					  s->options->endpoint && !s->is_behind_nat};
@@ -346,6 +351,7 @@ int mesh_ask(struct mesh_setup *s, struct err *e)
 		rc = explain(s, &a, e);
 	if (!rc) {
 		s->addr = a.addr;
+		s->has_summaries = a.has_summaries;
 		memcpy(s->cluster_key, a.key, sizeof(s->cluster_key));
 	}
 	explicit_bzero(&a, sizeof(a));

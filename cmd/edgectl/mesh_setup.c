@@ -226,6 +226,8 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 						      t->endpoint_port, endpoint),
 			ip_text(&t->addr, addr));
 	}
+	if (s->has_summaries)
+		fputs("\n[regions]\nmode = summaries\n", f);
 	if (o->public_if.count) {
 		fputs("\n[edge]\n", f);
 		write_list(f, "public", &o->public_if);

@@ -198,6 +198,8 @@ static enum mesh_refusal find_refusal(const struct admission *a, const struct ad
 
 	if (q->cluster[0] && strcmp(q->cluster, m->cluster) != 0)
 		return MESH_OTHER_CLUSTER;
+	if (q->is_behind_nat && m->has_summaries)
+		return MESH_NEEDS_ENDPOINT;
 	if (mesh_addr_is_reserved(&addr) || is_address_taken(a, m, q, &addr))
 		return MESH_KEY_UNFIT;
 	for (size_t i = 0; m->node_at(i, &n, m->arg); i++) {
@@ -233,7 +235,7 @@ bool admission_decide(struct admission *a, const struct admission_mesh *m,
 	memcpy(j.peer.wg_pub, q->wg_pub, MESH_KEY_BYTES);
 	memcpy(j.name, q->name, strlen(q->name));
 	sum_request(t, q, j.request_sum);
-	*ret_answer = (struct mesh_answer){.addr = j.peer.addr};
+	*ret_answer = (struct mesh_answer){.addr = j.peer.addr, .has_summaries = m->has_summaries};
 	memcpy(ret_answer->wg_pub, q->wg_pub, MESH_KEY_BYTES);
 	if (is_retransmission(a, &j))
 		return false;

@@ -58,6 +58,7 @@ struct admission_mesh {
 	/* Returns false past the last node. A node may appear more than once. */
 	bool (*node_at)(size_t i, struct admission_node *ret_node, void *arg);
 	void *arg;
+	bool has_summaries;
 };
 
 /* Drops expired tokens, and joining machines that have timed out or become nodes. Returns true if it dropped any. */

@@ -105,6 +105,7 @@ static struct admission_mesh mesh_now(struct invites *v)
 	v->view = NULL;
 	return (struct admission_mesh){.cluster = v->cfg.cluster,
 				       .addr = v->cfg.addr,
+				       .has_summaries = v->cfg.has_summaries,
 				       .now_s = now_s(),
 				       .node_at = node_at,
 				       .arg = v};

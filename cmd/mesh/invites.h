@@ -23,6 +23,7 @@ struct invites_config {
 	uint16_t port;
 	uint8_t wg_pub[MESH_KEY_BYTES];
 	bool is_managed; /* else nobody can be invited */
+	bool has_summaries;
 	struct agent *agent;
 	struct gossip_core *core;
 	struct keyring *keyring;

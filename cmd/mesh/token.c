@@ -248,6 +248,7 @@ void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DAT
 	put(&c, q->nonce, sizeof(q->nonce));
 	put_number(&c, q->is_endpoint_explicit, 1);
 	put_number(&c, q->is_replacing, 1);
+	put_number(&c, q->is_behind_nat, 1);
 }
 
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret)
@@ -267,6 +268,7 @@ int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret
 	get(&c, ret->nonce, sizeof(ret->nonce));
 	ret->is_endpoint_explicit = get_number(&c, 1) & 1;
 	ret->is_replacing = get_number(&c, 1) & 1;
+	ret->is_behind_nat = get_number(&c, 1) & 1;
 	if (!ip_is_unicast(&ret->endpoint) || !ret->endpoint_port)
 		return -EBADMSG;
 	return sodium_is_zero(ret->wg_pub, sizeof(ret->wg_pub)) ? -EBADMSG : 0;
@@ -284,6 +286,7 @@ void mesh_answer_write(const struct mesh_answer *a, uint8_t ret_msg[MESH_DATAGRA
 	}
 	put(&c, a->addr.b, sizeof(a->addr.b));
 	put(&c, a->key, sizeof(a->key));
+	put_number(&c, a->has_summaries, 1);
 }
 
 int mesh_answer_read(const uint8_t *msg, size_t len, struct mesh_answer *ret)
@@ -302,6 +305,7 @@ int mesh_answer_read(const uint8_t *msg, size_t len, struct mesh_answer *ret)
 	}
 	get(&c, ret->addr.b, sizeof(ret->addr.b));
 	get(&c, ret->key, sizeof(ret->key));
+	ret->has_summaries = get_number(&c, 1) & 1;
 	sodium_memzero(copy, sizeof(copy));
 	return ip_is_unicast(&ret->addr) ? 0 : -EBADMSG;
 }

@@ -56,6 +56,7 @@ struct mesh_question {
 	uint8_t nonce[16];	   /* secret, so that only the sender can repeat the request */
 	bool is_endpoint_explicit; /* from --endpoint, and not from the routing table */
 	bool is_replacing;	   /* it may have the name of a node that is down */
+	bool is_behind_nat;
 };
 /* The values are part of the protocol. */
 enum mesh_refusal {
@@ -69,6 +70,7 @@ enum mesh_refusal {
 	MESH_ID_RUNNING,
 	MESH_KEY_UNFIT, /* the WireGuard key is in use, or yields a reserved address */
 	MESH_BUSY,
+	MESH_NEEDS_ENDPOINT, /* the mesh uses summaries */
 };
 struct mesh_answer {
 	enum mesh_refusal
@@ -77,6 +79,7 @@ struct mesh_answer {
 	uint8_t wg_pub[MESH_KEY_BYTES]; /* as asked */
 	struct ip_addr addr;		/* its mesh address */
 	uint8_t key[MESH_KEY_BYTES];	/* the cluster's present one */
+	bool has_summaries;		/* [regions] mode; older releases send false */
 };
 void mesh_question_write(const struct mesh_question *q, uint8_t ret_msg[MESH_DATAGRAM]);
 int mesh_question_read(const uint8_t *msg, size_t len, struct mesh_question *ret);

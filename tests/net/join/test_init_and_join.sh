@@ -32,5 +32,16 @@ ok "the backend answers through the first node, and sees the client's address" s
 for m in fra-1 nyc-1; do ok "$m reports no problem" soon on $m edgectl status --check; done
 ok 'mesh leave ends the second node' on nyc-1 edgectl mesh leave --yes
 ok 'the first node knows that it has left' soon nodes_are fra-1 'fra-1 alive, nyc-1 left'
+
+# ---- a mesh with summaries
+boot fra-2 fra
+on fra-1 tee -a /etc/edge/edge.conf <<<$'[regions]\nmode = summaries' >/dev/null
+on fra-1 systemctl stop --now edged
+on fra-1 systemctl start edged
+soon invite
+join_fra2() { on fra-2 edgectl mesh join "$(<"$LAB_DIR/token")" --region fra "$@" 2>&1; }
+ok 'a mesh with summaries refuses a node without an endpoint' like "$(join_fra2 --endpoint none)" '*uses summaries*--endpoint*'
+ok '... and admits one with an endpoint, by the same token' join_fra2
+ok '... which gets that mode' on fra-2 grep -x 'mode = summaries' /etc/edge/edge.conf
 LAB_NODES=()
 tap_end
