@@ -10,7 +10,7 @@
 #include "cmd/labels/listing.h"
 
 #define ENGINE_TIMEOUT_MS 10000
-#define ENGINE_REPLY_MAX (64u << 20) /* a listing has about 1 KiB for each container */
+#define ENGINE_REPLY_MAX (16u << 20) /* a listing has about 1 KiB for each container */
 #define ENGINE_EVENT_MAX (1u << 20)
 
 struct engine;

@@ -178,7 +178,8 @@ static int take_container(struct inventory *inv, const struct listed *l, bool is
 	return 0;
 }
 
-/* Podman leaves a container out of its listing from the stop signal on. That container keeps its connections until it exits. */
+/* Podman leaves a container out of its listing from the stop signal on. That container keeps its connections until it exits.
+ * So does a container that may be one of the unreadable elements. */
 static void forget_unlisted(struct inventory *inv, bool is_podman)
 {
 	struct known *k, *next;
@@ -187,8 +188,8 @@ static void forget_unlisted(struct inventory *inv, bool is_podman)
 	{
 		if (k->is_listed)
 			continue;
-		if (is_podman && is_running(k)) {
-			k->is_stopping = true;
+		if ((is_podman || inv->unreadable) && is_running(k)) {
+			k->is_stopping |= !inv->unreadable;
 			continue;
 		}
 		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the table has lost what was freed */
@@ -208,15 +209,14 @@ static int take_listing(struct inventory *inv, json_t *listing, bool is_podman, 
 		return err_set(e, -EBADMSG, "its listing is not a JSON array");
 	for (struct known *k = inv->known; k; k = k->hh.next)
 		k->is_listed = false;
+	inv->unreadable = 0;
 	json_array_foreach(listing, i, item)
 	{
 		int rc = listing_read_container(item, &inv->allowed, &l);
 
-		if (rc == -ENOENT)
-			continue;
+		inv->unreadable += rc == -EBADMSG;
 		if (rc)
-			return err_set(e, rc, "element %zu of its listing has no valid Id or State",
-				       i);
+			continue;
 		entries += l.labels.count;
 		if (entries > CONTAINER_ENTRIES_MAX)
 			return err_set(e, -E2BIG, "its labels ask for more than %d backends",
@@ -224,6 +224,8 @@ static int take_listing(struct inventory *inv, json_t *listing, bool is_podman, 
 		if (take_container(inv, &l, is_podman))
 			return err_set(e, -ENOMEM, "out of memory");
 	}
+	if (inv->unreadable && inv->unreadable == json_array_size(listing))
+		return err_set(e, -EBADMSG, "no element of its listing has a valid Id and State");
 	forget_unlisted(inv, is_podman);
 	return 0;
 }
@@ -442,5 +444,13 @@ int inventory_report(const struct inventory *inv, struct container_report *repor
 	for (const struct known *k = inv->known; k; k = k->hh.next)
 		for (size_t i = 0; i < k->count; i++)
 			report->count += complete_entry(k, i, &report->entry[report->count]);
+	if (inv->unreadable && report->count < CONTAINER_ENTRIES_MAX) {
+		struct container_entry *en = &report->entry[report->count++];
+
+		*en = (struct container_entry){
+			.container.name = "(unknown)",
+			.problem = "the engine lists it without a valid Id or State"};
+		model_check_default(MODEL_CHECK_NONE, &en->check);
+	}
 	return 0;
 }

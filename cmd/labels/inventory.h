@@ -16,6 +16,7 @@
 struct inventory {
 	struct labels_allowed allowed;
 	struct known *known;
+	size_t unreadable;		  /* elements of the last listing */
 	bool needs_listing, needs_report; /* the caller clears these */
 	bool is_incomplete;		  /* the last listing has left a container uninspected */
 	bool is_valid; /* it may be reported, also while a request to the engine runs */

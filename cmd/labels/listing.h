@@ -9,6 +9,9 @@
 #include "cmd/labels/labels.h"
 
 #define LISTING_ID_MAX 65 /* hexadecimal digits and the NUL */
+/* Of one parsed document; a container takes about 8 KiB. A listing, the networks and an event can exist at once, and must fit
+ * MemoryMax in packaging/edgelabels.service. */
+#define LISTING_PARSED_MAX (96u << 20)
 
 /* Returns a new reference, or NULL with e set. Changes the text in place: an escaped NUL becomes another control character, so that
  * one container's label cannot make the whole document unreadable. */

@@ -8,7 +8,8 @@ A test changes it with POST /mock and a JSON object, whose keys are all optional
           inspect_s}
   rm      names of containers to remove
   events  [NAME, ACTION] or [NAME, "kill", SIGNAL, AGE_S = 0], sent after the change
-  fault   how listings fail from now on: "status", "truncated", or "" for not at all
+  fault   how listings fail from now on: "status", "truncated", "long", "dense",
+          "odd" (the first container has no Id), or "" for not at all
 """
 import hashlib
 import http.server
@@ -135,9 +136,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.reply(200 if box else 404, inspected(box) if box else {})
         elif settings["fault"] == "status":
             self.reply(500, {"message": "the mock fails"})
+        elif settings["fault"] == "long":
+            self.reply(200, ["x" * (30 << 20)])
+        elif settings["fault"] == "dense":
+            self.reply(200, [{}] * 10**6)
         else:
             cut = -1 if settings["fault"] == "truncated" else None
-            self.reply(200, [listed(box) for box in list(containers.values())], cut)
+            listing = [listed(box) for box in list(containers.values())]
+            if settings["fault"] == "odd":
+                del listing[0]["Id"]
+            self.reply(200, listing, cut)
 
     def do_POST(self):
         change = json.loads(self.rfile.read(int(self.headers["Content-Length"])))

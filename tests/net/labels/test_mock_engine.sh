@@ -160,13 +160,22 @@ ok 'an inspection that hangs does not keep later containers out' soon has_backen
 ok '... and is a problem of its container' has_problem fra-2 container_refused 'container stuck: *inspect*'
 mock_rm stuck after
 ok '... until that container goes' soon has_backends fra-2 after .addr ''
-for fault in status truncated; do
+for fault in status truncated long dense; do
 	mock <<<"{\"fault\": \"$fault\", \"events\": [[\"one\", \"rename\"]]}"
 	ok "a listing that fails ($fault) is a problem" soon has_problem fra-2 engine_unreachable "*$MOCK cannot be listed*"
 	ok '... and removes nothing' answers $VIP one
 	mock <<<'{"fault": ""}'
 	ok '... and the problem ends with the next good one' soon has_problem fra-2 engine_unreachable ''
 done
+ok 'none of these replies takes 100 MiB' awk '/VmHWM/ { print; exit $2 > 102400 }' "/proc/$(<"$LAB_DIR/fra-2/edgelabels.pid")/status"
+mock <<<'{"fault": "odd"}'
+mock_box after $BOX "$(pid one)" 'edge.service=echo edge.port=8' | mock_put
+ok 'an unreadable element does not keep other containers out' soon has_backends fra-2 after .addr $BOX:8
+ok '... and is a problem' has_problem fra-2 container_refused '*without a valid Id*'
+ok '... and its running container stays' has_backends fra-2 one .is_usable true
+mock <<<'{"fault": ""}'
+mock_rm after
+soon has_backends fra-2 after .addr ''
 lab_app_kill mock
 lab_kill fra-2 edgelabels KILL
 lab_kill fra-2 edged USR1
