@@ -65,28 +65,8 @@ void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out 
 
 static void add(const struct ctl_look *l, size_t backend_idx, struct flows_look *f)
 {
-	if (f->request.backend_count < f->args.count)
+	if (!l->use[backend_idx].is_left_out && f->request.backend_count < f->args.count)
 		f->request.backend[f->request.backend_count++] = flows_key(l->v.view, backend_idx);
-}
-
-/* In the order in which the monitor chooses what it shows: for metrics the backends of this region, and for the page all of them,
- * those that need a look first. */
-static void select_status(const struct ctl_look *l, struct flows_look *f)
-{
-	const struct route_view *v = l->v.view;
-	bool is_region = !strcmp(f->args.verb, "region");
-
-	for (int pass = 0; pass < 2; pass++) {
-		for (size_t i = 0; i < v->backend_count; i++) {
-			uint32_t idx = l->by_service[i];
-			const struct route_backend *b = &v->backend[idx];
-			bool is_well = b->health == MODEL_HEALTH_PASSING && l->use[idx].is_usable;
-			bool is_here = !strcmp(v->node[b->node_idx].node.region, v->region);
-
-			if (is_region ? is_here && !pass : is_well == pass)
-				add(l, idx, f);
-		}
-	}
 }
 
 static void select_list(const struct ctl_look *l, struct flows_look *f)
@@ -99,6 +79,12 @@ static void select_list(const struct ctl_look *l, struct flows_look *f)
 		count = ctl_look_service(l, f->args.name, &first);
 	for (size_t i = first; i < first + count; i++)
 		add(l, l->by_service[i], f);
+}
+
+static void select_status(const struct ctl_look *l, struct flows_look *f)
+{
+	ctl_look_limit(l, &f->args, f->args.count);
+	select_list(l, f);
 }
 
 static void select_one(const struct ctl_look *l, struct flows_look *f)

@@ -28,13 +28,15 @@ struct ctl_use { /* what this region's routes make of a backend: the best over i
 	enum route_why why;
 	uint32_t tier;
 	bool is_known, is_usable;
+	bool has_quic_id; /* ctl_look.quic_id is computed */
+	bool is_left_out; /* by ctl_look_limit() */
 };
 struct ctl_look { /* everything that the looking methods read, gathered once a call */
 	const struct ctl_config *cfg;
 	struct agent_view v;
 	uint64_t now_ms, unix_ms;
 	struct ctl_use *use;			 /* by view backend index */
-	uint32_t *by_service;			 /* view backend indexes in order of service name */
+	size_t *by_service;			 /* view backend indexes in order of service name */
 	const struct route_node **by_id;	 /* nodes of the view in order of id */
 	uint32_t *quic_id;			 /* by view backend index, edge/route/quic_id.h */
 	uid_t uid;				 /* who asks */
@@ -45,6 +47,13 @@ int ctl_look_begin(const struct ctl_config *cfg, struct ctl_look *ret_look); /* 
 void ctl_look_end(struct ctl_look *l);
 /* The backends of a service: l->by_service[*ret_first .. + count). */
 size_t ctl_look_service(const struct ctl_look *l, const char *service, size_t *ret_first);
+/* Leaves out all but `limit` backends (0 = no limit), and prefers those that are not healthy or not usable. With verb "region", it keeps what the
+ * metrics need: the first backends of this region, and the first local ones that have had flows. */
+void ctl_look_limit(const struct ctl_look *l, const struct ctl_args *a, uint64_t limit);
+/* How many of the view's services a result lists. */
+size_t ctl_look_service_limit(const struct ctl_look *l, const struct ctl_args *a);
+/* "passing", "warning", "failing" or "unknown" */
+const char *ctl_look_health(const struct ctl_look *l, size_t backend_idx);
 /* All filters, in an array that the caller frees. NULL: no memory. */
 const struct model_filter **ctl_look_filters(const struct ctl_look *l, size_t *ret_count);
 bool ctl_is_self(const struct ctl_look *l, const struct node_id *id);
@@ -130,7 +139,8 @@ void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o, struct ctl_blo
 void ctl_put_far_node(const struct route_node *n, struct ctl_out *o);
 
 /* Parts that status and the lists share: "services": [...], "backends": [...] into the open map. */
-void ctl_put_services(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o,
+		      struct ctl_block *m);
 /* Puts the nodes with this name, or all for NULL, and returns their number. */
 size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
 		     struct ctl_block *m);

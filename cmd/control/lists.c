@@ -62,7 +62,7 @@ static void put_regions(const struct ctl_look *l, const char *service, struct ct
 	struct ctl_block list, one;
 
 	for (size_t i = first; i < first + count; i++) {
-		uint32_t idx = l->by_service[i];
+		size_t idx = l->by_service[i];
 		const char *region = v->node[v->backend[idx].node_idx].node.region;
 		size_t k = 0;
 
@@ -196,13 +196,14 @@ void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_ou
 	ctl_end(o, &one);
 }
 
-void ctl_put_services(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o,
+		      struct ctl_block *m)
 {
 	struct ctl_block list;
 
 	ctl_key(o, m, "services");
 	ctl_array(o, &list);
-	for (size_t i = 0; i < l->v.view->service_count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		ctl_item(&list);
 		ctl_put_service(l, i, o);
 	}
@@ -217,7 +218,7 @@ int ctl_service_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 	(void)a;
 	(void)e;
 	ctl_map(o, &m);
-	ctl_put_services(l, o, &m);
+	ctl_put_services(l, l->v.view->service_count, o, &m);
 	ctl_end(o, &m);
 	return 0;
 }
@@ -299,13 +300,31 @@ static void put_outbound(const struct route_view *v, const struct route_backend 
 	}
 }
 
+/* An id depends on the other backends of the service, so all of their ids are computed at once. */
+static void put_quic_id(const struct ctl_look *l, size_t idx, struct ctl_out *o,
+			struct ctl_block *m)
+{
+	char id[QUIC_ID_TEXT_MAX];
+	size_t first, count;
+
+	if (!l->use[idx].has_quic_id) {
+		count = ctl_look_service(l, l->v.view->backend[idx].backend.service, &first);
+		o->is_full |= quic_ids_of(l->v.view, l->by_service + first, count, l->quic_id) != 0;
+		for (size_t i = first; i < first + count; i++)
+			l->use[l->by_service[i]].has_quic_id = true;
+	}
+	if (l->quic_id[idx])
+		ctl_key_text(o, m, "quic_id", quic_id_text(l->quic_id[idx], id));
+	else
+		ctl_key_nil(o, m, "quic_id");
+}
+
 void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 {
 	const struct route_view *v = l->v.view;
 	const struct route_backend *b = &v->backend[idx];
 	const struct route_node *n = &v->node[b->node_idx];
 	char spec[CTL_SPEC_MAX], addr[IP_TEXT_MAX], check[MODEL_CHECK_TEXT_MAX];
-	char id[QUIC_ID_TEXT_MAX];
 	struct model_health h = {0};
 	struct ctl_block m;
 	char tied_to[17] = "";
@@ -330,16 +349,10 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	ctl_key_bool(o, &m, "is_portless", b->backend.is_portless);
 	ctl_key_uint(o, &m, "weight", b->backend.weight);
 	ctl_key_uint(o, &m, "share_pct", b->share_pct ? b->share_pct : 100);
-	if (l->quic_id[idx])
-		ctl_key_text(o, &m, "quic_id", quic_id_text(l->quic_id[idx], id));
-	else
-		ctl_key_nil(o, &m, "quic_id");
+	put_quic_id(l, idx, o, &m);
 	ctl_key_bool(o, &m, "is_summary", n->is_summary);
 	ctl_key_text(o, &m, "check", n->is_summary ? "" : model_check_text(&model.check, check));
-	ctl_key_text(o, &m, "health",
-		     h.is_warning && b->health == MODEL_HEALTH_PASSING
-			     ? "warning"
-			     : route_health_text(b->health));
+	ctl_key_text(o, &m, "health", ctl_look_health(l, idx));
 	ctl_key_text(o, &m, "why", h.why);
 	ctl_key_age(o, &m, "changed_ms", l->unix_ms, h.changed_unix_ms);
 	ctl_key_bool(o, &m, "is_draining", b->backend.is_draining);
@@ -378,6 +391,8 @@ void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_
 	ctl_key(o, m, "backends");
 	ctl_array(o, &list);
 	for (size_t i = first; i < first + count; i++) {
+		if (l->use[l->by_service[i]].is_left_out)
+			continue;
 		ctl_item(&list);
 		ctl_put_backend(l, l->by_service[i], o);
 	}

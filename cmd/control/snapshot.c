@@ -7,15 +7,6 @@
 #include "cmd/control/internal.h"
 #include "edge/base/array.h"
 #include "edge/base/clock.h"
-#include "edge/route/quic_id.h"
-
-/* Then by node, address, port. */
-static int cmp_by_service(const void *x, const void *y, void *arg)
-{
-	size_t a = *(const uint32_t *)x, b = *(const uint32_t *)y;
-
-	return route_backend_cmp(&a, &b, arg);
-}
 
 static int cmp_by_id(const void *x, const void *y)
 {
@@ -63,13 +54,14 @@ int ctl_look_begin(const struct ctl_config *cfg, struct ctl_look *ret_look)
 	l.by_service = calloc(v->backend_count + 1, sizeof(*l.by_service));
 	l.by_id = calloc(v->node_count + 1, sizeof(*l.by_id));
 	l.quic_id = calloc(v->backend_count + 1, sizeof(*l.quic_id));
-	if (!l.use || !l.by_service || !l.by_id || !l.quic_id || quic_ids(v, l.quic_id)) {
+	if (!l.use || !l.by_service || !l.by_id || !l.quic_id) {
 		ctl_look_end(&l);
 		return -ENOMEM;
 	}
 	for (size_t i = 0; i < v->backend_count; i++)
-		l.by_service[i] = (uint32_t)i;
-	qsort_r(l.by_service, v->backend_count, sizeof(*l.by_service), cmp_by_service, (void *)v);
+		l.by_service[i] = i;
+	qsort_r(l.by_service, v->backend_count, sizeof(*l.by_service), route_backend_cmp,
+		(void *)v);
 	for (size_t i = 0; i < v->node_count; i++)
 		l.by_id[i] = &v->node[i];
 	qsort(l.by_id, v->node_count, sizeof(*l.by_id), cmp_by_id);
@@ -99,6 +91,67 @@ size_t ctl_look_service(const struct ctl_look *l, const char *service, size_t *r
 			break;
 	*ret_first = lo;
 	return end - lo;
+}
+
+const char *ctl_look_health(const struct ctl_look *l, size_t backend_idx)
+{
+	const struct route_backend *b = &l->v.view->backend[backend_idx];
+	struct model_health h;
+
+	if (b->health == MODEL_HEALTH_PASSING && agent_health(l->cfg->agent, backend_idx, &h) &&
+	    h.is_warning)
+		return "warning";
+	return route_health_text(b->health);
+}
+
+static void keep_region(const struct ctl_look *l, uint64_t limit)
+{
+	const struct route_view *v = l->v.view;
+	size_t in_region = 0, with_flows = 0;
+
+	for (size_t i = 0; i < v->backend_count; i++) {
+		const struct route_backend *b = &v->backend[l->by_service[i]];
+		const struct route_node *n = &v->node[b->node_idx];
+		const struct model_outcomes *own =
+			agent_own_outcomes(l->cfg->agent, &n->id, b->backend.token);
+		bool is_kept = !strcmp(n->node.region, v->region) && in_region++ < limit;
+
+		is_kept |= own && own->flows && with_flows++ < limit;
+		l->use[l->by_service[i]].is_left_out = !is_kept;
+	}
+}
+
+static void keep_worst(const struct ctl_look *l, uint64_t limit)
+{
+	size_t count = l->v.view->backend_count, kept = 0;
+
+	for (size_t i = 0; i < count; i++) {
+		struct ctl_use *u = &l->use[l->by_service[i]];
+
+		u->is_left_out =
+			kept == limit ||
+			(u->is_usable && !strcmp(ctl_look_health(l, l->by_service[i]), "passing"));
+		kept += !u->is_left_out;
+	}
+	for (size_t i = 0; i < count && kept < limit; i++) {
+		kept += l->use[l->by_service[i]].is_left_out;
+		l->use[l->by_service[i]].is_left_out = false;
+	}
+}
+
+void ctl_look_limit(const struct ctl_look *l, const struct ctl_args *a, uint64_t limit)
+{
+	if (limit && !strcmp(a->verb, "region"))
+		keep_region(l, limit);
+	else if (limit)
+		keep_worst(l, limit);
+}
+
+size_t ctl_look_service_limit(const struct ctl_look *l, const struct ctl_args *a)
+{
+	size_t count = l->v.view->service_count;
+
+	return a->limit && a->limit < count && !strcmp(a->verb, "region") ? a->limit : count;
 }
 
 const struct route_node *ctl_look_node(const struct ctl_look *l, const struct node_id *id)

@@ -123,7 +123,7 @@ static void put_parts(const struct ctl_look *l, const char *name, const struct r
 	ctl_end(o, &list);
 }
 
-static void put_services(const struct ctl_look *l, const char *only, bool has_maps,
+static void put_services(const struct ctl_look *l, const char *only, size_t limit, bool has_maps,
 			 struct ctl_out *o, struct ctl_block *m)
 {
 	const struct route_plan *r = l->v.routes;
@@ -140,7 +140,7 @@ static void put_services(const struct ctl_look *l, const char *only, bool has_ma
 		       r->entry[next].service_idx == r->entry[i].service_idx &&
 		       r->entry[next].family == r->entry[i].family)
 			next++;
-		if (only && strcmp(only, name))
+		if (r->entry[i].service_idx >= limit || (only && strcmp(only, name)))
 			continue;
 		if (!sum_entries(l, name, r->entry + i, next - i, &s))
 			continue; /* not in the maps yet */
@@ -171,7 +171,8 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		struct dp_stat s;
 		uint32_t idx;
 
-		if (only && strcmp(only, b->backend.service) != 0)
+		if (l->use[l->by_service[i]].is_left_out ||
+		    (only && strcmp(only, b->backend.service) != 0))
 			continue;
 		idx = plan_backend_idx(l->v.plan, &v->node[b->node_idx].id,
 				       route_backend_key(b, key));
@@ -211,7 +212,8 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	ctl_key_bool(o, &m, "is_forwarding", has_maps);
 	ctl_key_text(o, &m, "text", text);
 	put_reasons(reason, has_maps ? DP_REASON_COUNT : 0, o, &m);
-	put_services(l, only, has_maps, o, &m);
+	ctl_look_limit(l, a, a->limit);
+	put_services(l, only, ctl_look_service_limit(l, a), has_maps, o, &m);
 	put_backends(l, only, has_maps, o, &m);
 	ctl_put_gossip_counters(l, o, &m);
 	ctl_end(o, &m);

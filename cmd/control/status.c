@@ -213,13 +213,42 @@ static void put_self(const struct ctl_look *l, struct ctl_out *o, struct ctl_blo
 	ctl_key_text(o, m, "self", name);
 }
 
+/* Counts all services and backends, including those that a limit leaves out. */
+static void put_totals(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+{
+	static const char *const health[] = {"passing", "warning", "failing", "unknown"};
+	const struct route_view *v = l->v.view;
+	size_t count[2][4] = {0}, in_region = 0;
+	struct ctl_block totals, by_health;
+
+	for (size_t i = 0; i < v->backend_count; i++) {
+		const char *text = ctl_look_health(l, i);
+
+		in_region += !strcmp(v->node[v->backend[i].node_idx].node.region, v->region);
+		for (size_t k = 0; k < 4; k++)
+			count[l->use[i].is_usable][k] += !strcmp(text, health[k]);
+	}
+	ctl_key(o, m, "totals");
+	ctl_map(o, &totals);
+	ctl_key_uint(o, &totals, "services", v->service_count);
+	ctl_key_uint(o, &totals, "backends", v->backend_count);
+	ctl_key_uint(o, &totals, "in_region", in_region);
+	for (int is_usable = 0; is_usable < 2; is_usable++) {
+		ctl_key(o, &totals, is_usable ? "usable" : "unusable");
+		ctl_map(o, &by_health);
+		for (size_t k = 0; k < 4; k++)
+			ctl_key_uint(o, &by_health, health[k], count[is_usable][k]);
+		ctl_end(o, &by_health);
+	}
+	ctl_end(o, &totals);
+}
+
 int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
 	uint8_t digest[16];
 	char text[2 * sizeof(digest) + 1];
 	struct ctl_block m;
 
-	(void)a;
 	(void)e;
 	gossip_core_digest(l->cfg->core, digest);
 	sodium_bin2hex(text, sizeof(text), digest, sizeof(digest));
@@ -233,9 +262,12 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_put_problems(l, o, &m);
 	ctl_put_nodes(l, NULL, o, &m);
 	ctl_put_regions(l, o, &m);
-	ctl_put_services(l, o, &m);
+	ctl_put_services(l, ctl_look_service_limit(l, a), o, &m);
 	put_holders(l, o, &m);
+	ctl_look_limit(l, a, a->limit);
 	ctl_put_backends(l, NULL, o, &m);
+	if (a->limit)
+		put_totals(l, o, &m);
 	ctl_put_drains(l, o, &m);
 	put_store(l, o, &m);
 	put_forwarder(l, o, &m);

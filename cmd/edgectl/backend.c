@@ -183,7 +183,7 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 
 	if (!(l->args.has & CTL_BIT(node)))
 		return ectl_ask_once(l, c, ret_exit, e);
-	rc = ectl_call(c, "status", &l->args, &status, e);
+	rc = ectl_brief_status(c, &status, e);
 	if (rc)
 		return rc;
 	ectl_text(&status.data, "self", self);

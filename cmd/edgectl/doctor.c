@@ -427,13 +427,12 @@ static void look_at_paths(struct doctor *d, struct ctl_client *c)
 /* What edged finds, it says itself. */
 static void look_at_daemon(struct doctor *d, const char *socket_path)
 {
-	const struct ctl_args none = {0};
 	struct ctl_client *c = NULL;
 	msgpack_unpacked result;
 	struct err e = {0};
 	size_t count;
 
-	if (ctl_connect(socket_path, &c, &e) || ectl_call(c, "status", &none, &result, &e)) {
+	if (ctl_connect(socket_path, &c, &e) || ectl_brief_status(c, &result, &e)) {
 		char why[MACHINE_TEXT_MAX];
 
 		find(d, BAD,

@@ -94,9 +94,6 @@ int ectl_parse(int argc, char **argv, struct ectl_line *line, struct err *e);
 void ectl_help(const struct ectl_line *l);
 
 /* ---- main.c */
-/* Calls a method with those of the arguments that it takes. As ctl_call(). */
-int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
-	      msgpack_unpacked *ret_result, struct err *e);
 /* The ordinary command: one call of its method, shown. */
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e);
@@ -146,6 +143,9 @@ void ectl_lines(const msgpack_object *map, const char *key,
 void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* "" for one and "s" for any other count. */
 const char *ectl_plural(uint64_t count);
+
+/* The result of `status`, for a caller that does not need the backends. As ctl_call(). */
+int ectl_brief_status(struct ctl_client *c, msgpack_unpacked *ret_result, struct err *e);
 
 /* Parts of results that several commands show. */
 void ectl_show_nodes(const msgpack_object *r, const char *indent);

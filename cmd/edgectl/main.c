@@ -64,22 +64,6 @@ static int fail(const struct ectl_line *l, int status, const struct err *e)
 	return is_unknown ? ECTL_UNREACHABLE : status;
 }
 
-int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
-	      msgpack_unpacked *ret_result, struct err *e)
-{
-	const struct ctl_signature *s = ctl_signature_find(method);
-	struct ctl_args taken = *a;
-	msgpack_sbuffer params;
-	int rc;
-
-	taken.has &= s ? s->takes : 0;
-	msgpack_sbuffer_init(&params);
-	ctl_args_pack(&taken, &params);
-	rc = ctl_call(c, method, &params, ret_result, e);
-	msgpack_sbuffer_destroy(&params);
-	return rc;
-}
-
 void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum ectl_exit *ret_exit)
 {
 	if (l->is_json)

@@ -64,7 +64,7 @@ static bool is_forwarding(struct ctl_client *c, struct err *e)
 	msgpack_unpacked status;
 	bool is_up;
 
-	if (ectl_call(c, "status", &(struct ctl_args){0}, &status, e))
+	if (ectl_brief_status(c, &status, e))
 		return false;
 	is_up = ectl_bool(ectl_get(&status.data, "forwarder"), "is_up");
 	msgpack_unpacked_destroy(&status);

@@ -118,7 +118,7 @@ static int read_service(struct publication *p, struct err *e)
 {
 	char vips[ECTL_TEXT_MAX] = "shared";
 	msgpack_unpacked r;
-	int rc = ectl_call(p->client, "status", &p->args, &r, e);
+	int rc = ectl_brief_status(p->client, &r, e);
 
 	if (rc)
 		return rc;
@@ -387,7 +387,7 @@ static void warn_of_problems(const struct publication *p)
 	msgpack_unpacked r;
 	struct err e;
 
-	if (ectl_call(p->client, "status", &p->args, &r, &e))
+	if (ectl_brief_status(p->client, &r, &e))
 		return;
 	for (size_t i = 0; i < ectl_count(&r.data, "problem_list"); i++)
 		if (!strcmp(ectl_join(ectl_at(&r.data, "problem_list", i), "services", text),

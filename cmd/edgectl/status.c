@@ -5,6 +5,41 @@
 #include "cmd/edgectl/edgectl.h"
 
 #define STATUS_COLUMNS 100 /* of a line, without --wide */
+#define STATUS_ROWS 150	   /* of all lists; a larger mesh is summarised, except with --wide */
+#define SHORT_ROWS 30	   /* a list of this length is shown even in a summary */
+
+/* The length of a list, including the items that edged has left out. */
+static size_t total(const msgpack_object *r, const char *key)
+{
+	return ectl_uint(ectl_get(r, "totals"), key) ?: ectl_count(r, key);
+}
+
+/* Returns true if the list is to be printed. For a list that is too long, prints the command that shows it. */
+static bool has_room(const msgpack_object *r, const char *key, const char *command)
+{
+	size_t rows = total(r, "nodes") + total(r, "services") + total(r, "backends") +
+		      total(r, "holders") + total(r, "drains");
+
+	if (ectl_is_wide || rows <= STATUS_ROWS || total(r, key) <= SHORT_ROWS)
+		return total(r, key) > 0;
+	printf("%zu %s are not listed: run `edgectl %s`\n\n", total(r, key), key, command);
+	return false;
+}
+
+static void show_health(const msgpack_object *totals)
+{
+	static const char *const heads[] = {"BACKENDS", ">USABLE", ">NOT USABLE", NULL};
+	static const char *const health[] = {"passing", "warning", "failing", "unknown"};
+	struct ectl_table *t = ectl_table_new(heads);
+
+	for (size_t i = 0; i < sizeof(health) / sizeof(health[0]); i++) {
+		ectl_cell(t, "%s", health[i]);
+		ectl_cell(t, "%zu", (size_t)ectl_uint(ectl_get(totals, "usable"), health[i]));
+		ectl_cell(t, "%zu", (size_t)ectl_uint(ectl_get(totals, "unusable"), health[i]));
+	}
+	ectl_table_print(t, "");
+	putchar('\n');
+}
 
 /* A removed node stays in the list, so that it can be restored, but it is not a member of the mesh. */
 static size_t count_nodes(const msgpack_object *r)
@@ -29,7 +64,7 @@ static void show_sums(const msgpack_object *r)
 {
 	static const char *const state[] = {"alive",   "headless", "site-only",
 					    "suspect", "dead",	   "left"};
-	size_t services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
+	size_t services = ectl_count(r, "services"), backends = total(r, "backends");
 	size_t nodes = count_nodes(r), behind = 0, count[6] = {0}, len = 0;
 	char line[256] = "", text[ECTL_TEXT_MAX];
 
@@ -172,7 +207,7 @@ static void show_holders(const msgpack_object *r)
 	char text[ECTL_TEXT_MAX];
 	struct ectl_table *t;
 
-	if (!ectl_count(r, "holders"))
+	if (!has_room(r, "holders", "status --wide"))
 		return;
 	t = ectl_table_new(heads);
 	for (size_t i = 0; i < ectl_count(r, "holders"); i++)
@@ -256,21 +291,26 @@ static void show(const msgpack_object *r)
 	show_sums(r);
 	show_forwarder_version(r);
 	show_problems(r);
-	ectl_show_drains(r, NULL);
+	if (has_room(r, "drains", "status --wide"))
+		ectl_show_drains(r, NULL);
 	putchar('\n');
-	ectl_show_nodes(r, "  ");
-	putchar('\n');
+	if (has_room(r, "nodes", "node list")) {
+		ectl_show_nodes(r, "  ");
+		putchar('\n');
+	}
 	ectl_show_versions(r);
 	show_regions(r);
-	if (ectl_count(r, "services")) {
+	if (has_room(r, "services", "service list")) {
 		ectl_show_services(r, "");
 		putchar('\n');
 	}
 	show_holders(r);
-	if (ectl_count(r, "backends")) {
+	if (has_room(r, "backends", "backend list [SERVICE]")) {
 		ectl_show_backends(r, "");
 		ectl_show_outcomes(r, "name", 0);
 		putchar('\n');
+	} else if (ectl_uint(ectl_get(r, "totals"), "backends")) {
+		show_health(ectl_get(r, "totals"));
 	}
 	show_here(r);
 }
@@ -279,7 +319,7 @@ static void show(const msgpack_object *r)
 static void check_line(const msgpack_object *r, char *buf, size_t cap)
 {
 	size_t count = ectl_count(r, "problems"), nodes = count_nodes(r),
-	       services = ectl_count(r, "services"), backends = ectl_count(r, "backends");
+	       services = ectl_count(r, "services"), backends = total(r, "backends");
 	char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
 
 	if (!count)
@@ -291,6 +331,21 @@ static void check_line(const msgpack_object *r, char *buf, size_t cap)
 			 ectl_problem(r, 0, text, fix));
 }
 
+int ectl_brief_status(struct ctl_client *c, msgpack_unpacked *ret_result, struct err *e)
+{
+	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
+			 ret_result, e);
+}
+
+static int limit_backends(struct ectl_line *l, struct err *e)
+{
+	(void)e;
+	l->args.limit = STATUS_ROWS;
+	if (!l->is_json && !l->is_wide)
+		l->args.has |= CTL_BIT(limit);
+	return 0;
+}
+
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
@@ -300,7 +355,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 
 	if (!l->is_check && !l->is_nagios)
 		return (l->is_wide ? ectl_ask_counted : ectl_ask_once)(l, c, ret_exit, e);
-	rc = ectl_call(c, l->command->method, &l->args, &result, e);
+	rc = ectl_brief_status(c, &result, e);
 	if (rc)
 		return rc;
 	check_line(&result.data, line, sizeof(line));
@@ -333,6 +388,7 @@ const struct ectl_command ectl_status_commands[] = {
 		     ECTL_COMMON(is_check)},
 		    {"nagios", NULL, "like --check, but exit with 2 if a problem is critical",
 		     ECTL_COMMON(is_nagios)}},
+	 .check = limit_backends,
 	 .show = show,
 	 .run = run},
 	{0},

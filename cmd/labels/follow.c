@@ -50,7 +50,7 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
 static int call_edged(const char *control, const struct container_report *report, struct err *e)
 {
 	struct ctl_args args = {.has = CTL_BIT(items)};
-	msgpack_sbuffer items, params;
+	msgpack_sbuffer items;
 	struct ctl_client *client;
 	msgpack_unpacked result;
 	int rc = ctl_connect_for(control, ANSWER_S, &client, e);
@@ -58,11 +58,9 @@ static int call_edged(const char *control, const struct container_report *report
 	if (rc)
 		return rc;
 	msgpack_sbuffer_init(&items);
-	msgpack_sbuffer_init(&params);
 	ctl_containers_pack(report, &items);
 	args.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
-	ctl_args_pack(&args, &params);
-	rc = ctl_call(client, CTL_CONTAINERS_METHOD, &params, &result, e) ? -EIO : 0;
+	rc = ectl_call(client, CTL_CONTAINERS_METHOD, &args, &result, e) ? -EIO : 0;
 	if (!rc) {
 		const msgpack_object *r = &result.data;
 
@@ -71,7 +69,6 @@ static int call_edged(const char *control, const struct container_report *report
 		     r->via.map.ptr[0].val.via.u64;
 		msgpack_unpacked_destroy(&result);
 	}
-	msgpack_sbuffer_destroy(&params);
 	msgpack_sbuffer_destroy(&items);
 	ctl_disconnect(client);
 	return rc;

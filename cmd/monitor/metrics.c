@@ -269,21 +269,18 @@ static void put_services(struct out *o, const json_t *shown, const json_t *stats
 
 /* ---- backends */
 
-static void put_backend_sums(struct out *o, const json_t *status)
+static void put_backend_sums(struct out *o, const json_t *totals)
 {
 	static const char *const health[] = {"passing", "warning", "failing", "unknown"};
-	uint32_t count[4][2] = {0};
-	const json_t *b;
-	size_t i;
 
-	json_array_foreach(json_object_get(status, "backends"), i, b) for (size_t k = 0; k < 4; k++)
-		count[k][is_true(b, "is_usable")] += !strcmp(ctl_text_of(b, "health"), health[k]);
 	family(o, "edge_backends", GAUGE,
 	       "Backends of the whole mesh by health, and whether this node's region may use "
 	       "them.");
 	for (size_t k = 0; k < 4; k++) {
-		sample(o, count[k][0], "health", health[k], "usable", "no", NULL);
-		sample(o, count[k][1], "health", health[k], "usable", "yes", NULL);
+		sample(o, number(json_object_get(totals, "unusable"), health[k]), "health",
+		       health[k], "usable", "no", NULL);
+		sample(o, number(json_object_get(totals, "usable"), health[k]), "health", health[k],
+		       "usable", "yes", NULL);
 	}
 }
 
@@ -355,20 +352,17 @@ static void put_reasons(struct out *o, const json_t *stats, bool is_drop, const 
 /* ---- all */
 
 /* Those shown one by one, under their names: {name: the element}. */
-static json_t *choose(const json_t *list, const char *key, const char *region, size_t max,
-		      size_t *ret_left_out)
+static json_t *choose(const json_t *list, const char *key, const char *region, size_t max)
 {
 	json_t *shown = json_object(), *one;
 	size_t i;
 
-	*ret_left_out = 0;
 	json_array_foreach(list, i, one)
 	{
 		if (region && strcmp(ctl_text_of(one, "region"), region) != 0)
 			continue;
-		if (json_object_size(shown) == max)
-			(*ret_left_out)++;
-		else if (json_object_set(shown, ctl_text_of(one, key), one))
+		if (json_object_size(shown) < max &&
+		    json_object_set(shown, ctl_text_of(one, key), one))
 			break;
 	}
 	if (i < json_array_size(list)) {
@@ -425,8 +419,9 @@ static void put_about(struct out *o, const json_t *status, const struct regions 
 }
 
 static void put_all(struct out *o, const json_t *status, const json_t *stats,
-		    const json_t *services, const json_t *backends, const size_t left_out[2])
+		    const json_t *services, const json_t *backends)
 {
+	const json_t *totals = json_object_get(status, "totals");
 	struct regions g = {0};
 	const json_t *n;
 	size_t i;
@@ -436,7 +431,8 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	put_about(o, status, &g);
 	put_regions(o, status, &g);
 	put_services(o, services, stats);
-	put_backend_sums(o, status);
+	if (totals) /* an older edged sends none */
+		put_backend_sums(o, totals);
 	put_backends(o, backends, stats);
 	metrics_put_outcomes(o, status, services);
 	put_reasons(o, stats, true, "edge_dropped_packets_total", "Packets dropped, by reason.");
@@ -452,23 +448,27 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	       "Nodes, services and backends that have no series of their own because of the "
 	       "limits.");
 	sample(o, (double)g.left_out, "what", "nodes", NULL);
-	sample(o, (double)left_out[0], "what", "services", NULL);
-	sample(o, (double)left_out[1], "what", "backends", NULL);
+	if (!totals)
+		return;
+	sample(o, number(totals, "services") - (double)json_object_size(services), "what",
+	       "services", NULL);
+	sample(o, number(totals, "in_region") - (double)json_object_size(backends), "what",
+	       "backends", NULL);
 }
 
 int metrics_text(const json_t *status, const json_t *stats, char **ret_text, size_t *ret_len)
 {
-	size_t left_out[2] = {0}, len = 0;
-	json_t *services = choose(json_object_get(status, "services"), "name", NULL,
-				  METRICS_SERVICES, &left_out[0]);
+	size_t len = 0;
+	json_t *services =
+		choose(json_object_get(status, "services"), "name", NULL, METRICS_SERVICES);
 	json_t *backends = choose(json_object_get(status, "backends"), "spec",
-				  ctl_text_of(status, "region"), METRICS_BACKENDS, &left_out[1]);
+				  ctl_text_of(status, "region"), METRICS_BACKENDS);
 	char *buf = NULL;
 	struct out o = {.f = services && backends ? open_memstream(&buf, &len) : NULL};
 	bool is_whole = o.f;
 
 	if (o.f) {
-		put_all(&o, status, stats, services, backends, left_out);
+		put_all(&o, status, stats, services, backends);
 		is_whole = !ferror(o.f);
 		is_whole = !fclose(o.f) && is_whole;
 	}

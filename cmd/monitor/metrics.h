@@ -11,8 +11,8 @@
 
 #include <jansson.h>
 
-#define METRICS_SERVICES 256
 #define METRICS_BACKENDS 256
+#define METRICS_SERVICES METRICS_BACKENDS /* edged applies one limit to both */
 #define METRICS_REGIONS 64
 
 /* status, stats: results of these methods; what is missing in them is left out. The text is the caller's to free. -ENOMEM */

@@ -10,37 +10,30 @@
 #include "cmd/rpc/json.h"
 
 /* `status` counts the flows of the backends that are shown. All monitors of a mesh share one walk for so many seconds. */
-#define FLOW_ARGS (CTL_BIT(count) | CTL_BIT(seconds))
+#define FLOW_ARGS (CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(limit))
 #define FLOWS_AGE_S 2
 
 static int ask(struct ctl_client *c, const char *method, const struct ctl_args *a,
 	       json_t **ret_json, struct err *e)
 {
 	msgpack_unpacked result;
-	msgpack_sbuffer params;
-	int rc;
 
-	msgpack_sbuffer_init(&params);
-	ctl_args_pack(a, &params);
-	rc = ctl_call(c, method, &params, &result, e);
-	msgpack_sbuffer_destroy(&params);
-	if (rc)
+	if (ectl_call(c, method, a, &result, e))
 		return e->code ? e->code : -EIO;
 	*ret_json = ctl_to_json(&result.data);
 	msgpack_unpacked_destroy(&result);
 	return *ret_json ? 0 : err_set(e, -ENOMEM, "out of memory");
 }
 
-/* Several questions, one after the other; the first takes `first`. The answers are new references, or NULL. */
+/* Several questions, one after the other. The answers are new references, or NULL. */
 static int ask_all(const struct pages_source *source, const char *const *method, size_t count,
-		   const struct ctl_args *first, json_t **ret_json, struct err *e)
+		   const struct ctl_args *a, json_t **ret_json, struct err *e)
 {
-	const struct ctl_args none = {0};
 	struct ctl_client *c = source->client;
 	int rc = c ? 0 : ctl_connect_for(source->path, PAGES_ANSWER_S, &c, e);
 
 	for (size_t i = 0; i < count && !rc; i++)
-		rc = ask(c, method[i], i ? &none : first, &ret_json[i], e);
+		rc = ask(c, method[i], a, &ret_json[i], e);
 	if (!source->client)
 		ctl_disconnect(c);
 	return rc;
@@ -63,6 +56,7 @@ int pages_metrics(const struct pages_source *source, char **ret_text, size_t *re
 	static const char *const method[] = {"status", "stats"};
 	static const struct ctl_args flows = {.has = FLOW_ARGS | CTL_BIT(verb),
 					      .count = METRICS_BACKENDS,
+					      .limit = METRICS_BACKENDS,
 					      .seconds = FLOWS_AGE_S,
 					      .verb = "region"};
 	json_t *j[2] = {0};
@@ -78,8 +72,10 @@ int pages_metrics(const struct pages_source *source, char **ret_text, size_t *re
 int pages_status(const struct pages_source *source, char **ret_text, size_t *ret_len, struct err *e)
 {
 	static const char *const method[] = {"status", "stats", "reach"};
-	static const struct ctl_args flows = {
-		.has = FLOW_ARGS, .count = VIEW_BACKENDS, .seconds = FLOWS_AGE_S};
+	static const struct ctl_args flows = {.has = FLOW_ARGS,
+					      .count = VIEW_BACKENDS,
+					      .limit = VIEW_BACKENDS,
+					      .seconds = FLOWS_AGE_S};
 	json_t *j[3] = {0}, *view = NULL;
 	int rc = ask_all(source, method, 3, &flows, j, e);
 

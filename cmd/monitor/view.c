@@ -75,6 +75,9 @@ static bool put_list(json_t *view, json_t *more, const json_t *status, const str
 {
 	const json_t *all = json_object_get(status, p->name), *one;
 	json_t *list = json_array();
+	json_int_t total =
+		json_integer_value(json_object_get(json_object_get(status, "totals"), p->name))
+			?: (json_int_t)json_array_size(all);
 	size_t i;
 
 	if (!list || json_object_set_new(view, p->name, list))
@@ -84,10 +87,9 @@ static bool put_list(json_t *view, json_t *more, const json_t *status, const str
 			all, i,
 			one) if (p->is_well(one) == is_well && json_array_size(list) < p->max &&
 				 json_array_append_new(list, pick(one, p->key))) return false;
-	if (json_array_size(all) <= p->max)
+	if (total <= (json_int_t)p->max)
 		return true;
-	return !json_object_set_new(more, p->name,
-				    json_integer((json_int_t)(json_array_size(all) - p->max)));
+	return !json_object_set_new(more, p->name, json_integer(total - (json_int_t)p->max));
 }
 
 /* All that aren't removed, shown or not. */

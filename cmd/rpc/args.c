@@ -27,7 +27,7 @@ _Static_assert(MODEL_VIPS_MAX <= MODEL_POLICIES_MAX && MODEL_PORTS_MAX <= MODEL_
 _Static_assert(CTL_ARG_COUNT <= 64, "one bit each");
 
 const struct ctl_signature ctl_signatures[] = {
-	{"status", CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(verb), 0},
+	{"status", CTL_BIT(count) | CTL_BIT(limit) | CTL_BIT(seconds) | CTL_BIT(verb), 0},
 	{"node.list", 0, 0},
 	{"service.add",
 	 CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(policy) | CTL_BIT(edges),
@@ -75,7 +75,7 @@ const struct ctl_signature ctl_signatures[] = {
 	{"filter.rm", CTL_BIT(prefix) | CTL_BIT(service), CTL_BIT(prefix)},
 	{"route.show", CTL_BIT(service), CTL_BIT(service)},
 	{"plan", CTL_BIT(kill) | CTL_BIT(load), 0},
-	{"stats", CTL_BIT(service), 0},
+	{"stats", CTL_BIT(service) | CTL_BIT(limit) | CTL_BIT(verb), 0},
 	{"history", CTL_BIT(count), CTL_BIT(count)},
 	{"reach", 0, 0},
 	{"events", CTL_BIT(after) | CTL_BIT(count), 0},

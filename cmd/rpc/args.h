@@ -48,6 +48,7 @@
 	X(every, NUMBER, 1000000000)                                                               \
 	X(reasons, TEXTS, CTL_REASONS_MAX)                                                         \
 	X(count, NUMBER, 1000000000)                                                               \
+	X(limit, NUMBER, 1000000000)                                                               \
 	X(seconds, NUMBER, 86400)                                                                  \
 	X(after, NUMBER, 1000000000000)                                                            \
 	X(kill, TEXTS, MODEL_PORTS_MAX)                                                            \
@@ -87,7 +88,7 @@ struct ctl_args {
 	char author[MODEL_NAME_MAX], reason[64];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
 	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
-		service_ports, outbound, no_outbound, proxy_protocol;
+		service_ports, outbound, no_outbound, proxy_protocol, limit;
 	char proxy[MODEL_PROXY_MAX];
 	bool is_root; /* the caller; the server sets it */
 	struct ctl_value items;

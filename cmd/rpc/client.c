@@ -277,3 +277,23 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 	c->used_s = clock_ms(CLOCK_MONOTONIC) / 1000;
 	return rc ? rc : open_answer(c, len, id, ret_result, e);
 }
+
+int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
+	      msgpack_unpacked *ret_result, struct err *e)
+{
+	const struct ctl_signature *s = ctl_signature_find(method);
+	struct ctl_args taken = *a;
+	msgpack_sbuffer params;
+	int rc;
+
+	taken.has &= s ? s->takes : 0;
+	msgpack_sbuffer_init(&params);
+	ctl_args_pack(&taken, &params);
+	rc = ctl_call(c, method, &params, ret_result, e);
+	msgpack_sbuffer_destroy(&params);
+	if (rc != CTL_REFUSED || e->code != -EINVAL || !(taken.has & CTL_BIT(limit)))
+		return rc;
+	/* During an upgrade, edged may be too old for these parameters. */
+	taken.has &= ~(CTL_BIT(limit) | CTL_BIT(verb));
+	return ectl_call(c, method, &taken, ret_result, e);
+}

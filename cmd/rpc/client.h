@@ -5,6 +5,7 @@
 
 #include <msgpack.h>
 
+#include "cmd/rpc/args.h"
 #include "gossip/base/err.h"
 
 #define CTL_ANSWER_S 30 /* no answer for so long: -ETIMEDOUT */
@@ -22,5 +23,8 @@ void ctl_disconnect(struct ctl_client *c);
 #define CTL_REFUSED 1
 int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *params,
 	     msgpack_unpacked *ret_result, struct err *e);
+/* Calls a method with those of the arguments that it takes. As ctl_call(). An older edged ignores `limit`. */
+int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
+	      msgpack_unpacked *ret_result, struct err *e);
 
 #endif

@@ -64,6 +64,19 @@ drain_costs() { # NAME BACKEND
 	wait $! || exit 1
 	took "$1" "$(($(cpu_us fra-2) - rested - (rested - began)))e-3"
 }
+# What a request to the monitor costs edged and edgemon together.
+page_costs() { # PATH
+	local e began monitor
+	monitor=$(pgrep -P "$(<"$LAB_DIR/fra-2/edged.pid")" -x edgemon)
+	both_us() { echo $(($(cpu_us fra-2) + $(cut -d' ' -f1 "/proc/$monitor/schedstat") / 1000)); }
+	for ((e = 0; e < EVENTS && e < 5; e++)); do
+		lab_nap 2 # until cached pages and flow counts have expired
+		began=$(both_us)
+		lab_in fra-2 curl -sSf -o /dev/null "http://127.0.0.1:7947/$1" || { note "$has backends: /$1 fails"; return; }
+		took "$1-$has" "$(($(both_us) - began))e-3"
+	done
+	result backends "$has backends: /$1, CPU of edged and edgemon" ms "$1-$has"
+}
 # RssAnon leaves out the BPF maps.
 memory() { # FILE NAME
 	took "$1" "$(awk '/RssAnon/ { print int($2 / 1024) }' "/proc/$(<"$LAB_DIR/fra-2/edged.pid")/status")"
@@ -102,6 +115,8 @@ for size in $SIZES; do
 	done
 	result backends "$size backends: a backend drain, CPU of another node" ms "drain-$size"
 	memory "memory-$size" 'memory of one edged, without the BPF maps'
+	page_costs metrics
+	page_costs status.json
 done
 restart killed 'edged is killed' :
 : >"$LAB_DIR/fra-2/edgefwd.log"

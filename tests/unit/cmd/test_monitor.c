@@ -42,6 +42,8 @@ static const char status_text[] =
 	"  {\"name\": \"f2\", \"region\": \"fra\", \"state\": \"alive\", \"rtt_us\": 8000},"
 	"  {\"name\": \"f3\", \"region\": \"fra\", \"state\": \"dead\", \"is_removed\": true}],"
 	" \"regions\": [],"
+	" \"totals\": {\"services\": 1, \"backends\": 2, \"in_region\": 1,"
+	"  \"usable\": {\"passing\": 1}, \"unusable\": {\"failing\": 1}},"
 	" \"services\": [{\"name\": \"dns\", \"usable\": 1, \"backends\": 2, \"unserved\": 1}],"
 	" \"backends\": ["
 	"  {\"spec\": \"a1/dns/10.0.0.1:53\", \"node\": \"a1\", \"region\": \"ams\", \"service\": "
@@ -161,6 +163,9 @@ static json_t *make_large(void)
 							i == 2999 ? "failing" : "passing",
 							"is_usable", 1));
 	}
+	json_object_set_new(j, "totals",
+			    parse("{\"services\": 1000, \"in_region\": 3000, \"usable\": "
+				  "{\"passing\": 2999}}"));
 	return j;
 }
 
