@@ -20,7 +20,6 @@ struct apply {
 	struct ctl_ask *ask;
 	struct model_declared *want;
 	struct ctl_out faults, changes; /* lists */
-	struct ctl_block fault_list, change_list;
 	struct agent_changes c;
 	uint64_t digest;
 	bool is_look;
@@ -38,22 +37,17 @@ static void free_apply(struct apply *x)
 static void on_fault(size_t i, const char *text, void *arg)
 {
 	struct apply *x = arg;
-	struct ctl_block m;
 
-	ctl_item(&x->fault_list);
-	ctl_map(&x->faults, &m);
-	if (i == SIZE_MAX)
-		ctl_key_nil(&x->faults, &m, "item");
-	else
-		ctl_key_uint(&x->faults, &m, "item", i);
-	ctl_key_text(&x->faults, &m, "text", text);
-	ctl_end(&x->faults, &m);
+	ctl_map(&x->faults);
+	ctl_key_uint_or_nil(&x->faults, "item", i != SIZE_MAX, i);
+	ctl_key_text(&x->faults, "text", text);
+	ctl_end(&x->faults);
 }
 
 /* ---- what changes */
 
 static void put_lines(struct apply *x, const struct model_declared *d,
-		      const struct model_declared *other, char sign, struct ctl_block *list)
+		      const struct model_declared *other, char sign)
 {
 	char text[sizeof(struct model_line) + 8];
 	struct model_line l;
@@ -64,7 +58,6 @@ static void put_lines(struct apply *x, const struct model_declared *d,
 			continue;
 		snprintf(text, sizeof(text), "%c %s = %s", sign, l.key, l.value);
 		x->digest = hash_add(x->digest, text, strlen(text) + 1);
-		ctl_item(list);
 		ctl_text(&x->changes, text);
 	}
 }
@@ -73,42 +66,38 @@ static void put_change(struct apply *x, const struct agent_change_one *c)
 {
 	static const char *const verb[] = {"add", "set", "rm"};
 	char name[MODEL_DECLARED_NAME_MAX];
-	struct ctl_block m, lines;
 
 	model_declared_name(c->is ? c->is : c->was, name);
 	x->digest = hash_add(x->digest, name, strlen(name) + 1);
-	ctl_item(&x->change_list);
-	ctl_map(&x->changes, &m);
-	ctl_key_text(&x->changes, &m, "verb", verb[c->verb]);
-	ctl_key_text(&x->changes, &m, "what", name);
-	ctl_key(&x->changes, &m, "lines");
-	ctl_array(&x->changes, &lines);
-	put_lines(x, c->was, c->is, '-', &lines);
-	put_lines(x, c->is, c->was, '+', &lines);
-	ctl_end(&x->changes, &lines);
+	ctl_map(&x->changes);
+	ctl_key_text(&x->changes, "verb", verb[c->verb]);
+	ctl_key_text(&x->changes, "what", name);
+	ctl_key_array(&x->changes, "lines");
+	put_lines(x, c->was, c->is, '-');
+	put_lines(x, c->is, c->was, '+');
+	ctl_end(&x->changes);
 	if (c->warning.code)
-		ctl_key_text(&x->changes, &m, "warning", c->warning.text);
+		ctl_key_text(&x->changes, "warning", c->warning.text);
 	x->digest = hash_add(x->digest, c->warning.text, strlen(c->warning.text));
-	ctl_end(&x->changes, &m);
+	ctl_end(&x->changes);
 }
 
 static void answer(struct apply *x, bool is_done, const char *text)
 {
 	struct ctl_out *o = ctl_ask_begin(x->ask);
-	struct ctl_block m;
 	char digest[20];
 
 	if (o) {
 		snprintf(digest, sizeof(digest), "%016llx", (unsigned long long)x->digest);
-		ctl_map(o, &m);
-		ctl_key_text(o, &m, "text", text);
-		ctl_key_bool(o, &m, "is_done", is_done);
-		ctl_key_text(o, &m, "digest", digest);
-		ctl_key(o, &m, "changes");
+		ctl_map(o);
+		ctl_key_text(o, "text", text);
+		ctl_key_bool(o, "is_done", is_done);
+		ctl_key_text(o, "digest", digest);
+		ctl_text(o, "changes");
 		ctl_packed(o, x->changes.sb.data, x->changes.sb.size);
-		ctl_key(o, &m, "faults");
+		ctl_text(o, "faults");
 		ctl_packed(o, x->faults.sb.data, x->faults.sb.size);
-		ctl_end(o, &m);
+		ctl_end(o);
 		o->is_full |= x->changes.is_full || x->faults.is_full;
 	}
 	ctl_ask_end(x->ask);
@@ -161,8 +150,8 @@ static void look_and_do(struct apply *x, struct agent *agent, const struct agent
 	x->digest = HASH_INIT;
 	for (size_t i = 0; i < x->c.count; i++)
 		put_change(x, &x->c.one[i]);
-	ctl_end(&x->changes, &x->change_list);
-	ctl_end(&x->faults, &x->fault_list);
+	ctl_end(&x->changes);
+	ctl_end(&x->faults);
 	snprintf(digest, sizeof(digest), "%016llx", (unsigned long long)x->digest);
 	if (x->c.fault_count)
 		answer(x, false, "refused, nothing is changed");
@@ -204,21 +193,20 @@ int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 	}
 	x->is_look = a->verb[0];
 	p.want = x->want;
-	ctl_array(&x->faults, &x->fault_list);
-	ctl_array(&x->changes, &x->change_list);
+	ctl_array(&x->faults);
+	ctl_array(&x->changes);
 	look_and_do(x, ctl_ask_config(ask)->agent, &p, a->spec);
 	return 0;
 }
 
 /* ---- export */
 
-static void put_item(struct ctl_out *o, struct ctl_block *list, const struct model_declared *d)
+static void put_item(struct ctl_out *o, const struct model_declared *d)
 {
 	msgpack_sbuffer sb;
 
 	msgpack_sbuffer_init(&sb);
 	ctl_declared_pack(d, &sb);
-	ctl_item(list);
 	ctl_packed(o, sb.data, sb.size);
 	msgpack_sbuffer_destroy(&sb);
 }
@@ -235,7 +223,7 @@ static int cmp_filter(const void *a, const void *b)
 	return c ? c : strcmp(model_filter_key(x, one), model_filter_key(y, two));
 }
 
-static int put_filters(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *list)
+static int put_filters(const struct ctl_look *l, struct ctl_out *o)
 {
 	size_t count;
 	const struct model_filter **filter = ctl_look_filters(l, &count);
@@ -249,7 +237,7 @@ static int put_filters(const struct ctl_look *l, struct ctl_out *o, struct ctl_b
 		memset(&d, 0, sizeof(d));
 		d.kind = MODEL_KIND_FILTER;
 		d.filter = *filter[i];
-		put_item(o, list, &d);
+		put_item(o, &d);
 	}
 	free(filter);
 	return 0;
@@ -258,20 +246,18 @@ static int put_filters(const struct ctl_look *l, struct ctl_out *o, struct ctl_b
 int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
 	const struct route_view *v = l->v.view;
-	struct ctl_block m, list;
 	size_t from_files = 0;
 	struct model_declared d;
 	int err;
 
 	(void)a;
 	memset(&d, 0, sizeof(d));
-	ctl_map(o, &m);
-	ctl_key(o, &m, "items");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_array(o, "items");
 	d.kind = MODEL_KIND_SERVICE;
 	for (size_t i = 0; i < v->service_count; i++) {
 		d.service = v->service[i];
-		put_item(o, &list, &d);
+		put_item(o, &d);
 	}
 	d.kind = MODEL_KIND_BACKEND;
 	for (size_t i = 0; i < v->backend_count; i++) {
@@ -282,11 +268,11 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 		d.backend = route_backend_model(b);
 		from_files += d.backend.is_from_file;
 		if (!d.backend.is_from_file && !d.backend.container.engine)
-			put_item(o, &list, &d);
+			put_item(o, &d);
 	}
-	err = put_filters(l, o, &list);
-	ctl_end(o, &list);
-	ctl_key_uint(o, &m, "from_files", from_files);
-	ctl_end(o, &m);
+	err = put_filters(l, o);
+	ctl_end(o);
+	ctl_key_uint(o, "from_files", from_files);
+	ctl_end(o);
 	return err ? err_set(e, err, "out of memory") : 0;
 }

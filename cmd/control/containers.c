@@ -14,7 +14,6 @@ int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct 
 {
 	struct container_report report;
 	size_t refused = 0;
-	struct ctl_block m;
 	struct ctl_out *o;
 	int rc = ctl_containers_read(a->items.bytes, a->items.len, &report, e);
 
@@ -25,9 +24,9 @@ int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct 
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "refused", refused);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_uint(o, "refused", refused);
+	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
 }

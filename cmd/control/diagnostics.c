@@ -22,11 +22,10 @@
 static void text_result(struct ctl_ask *ask, const char *text)
 {
 	struct ctl_out *o = ctl_ask_begin(ask);
-	struct ctl_block m;
 
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "text", text);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "text", text);
+	ctl_end(o);
 	ctl_ask_end(ask);
 }
 
@@ -57,36 +56,30 @@ static int hist_off(const struct ctl_args *a, struct ctl_ask *ask, struct err *e
 	return 0;
 }
 
-static void put_hist(const struct hist *h, struct ctl_out *o, struct ctl_block *list)
+static void put_hist(const struct hist *h, struct ctl_out *o)
 {
-	struct ctl_block one, slots, slot;
-
-	ctl_item(list);
-	ctl_map(o, &one);
-	ctl_key_text(o, &one, "hook", h->name);
-	ctl_key_uint(o, &one, "runs", h->runs);
-	ctl_key_uint(o, &one, "mean_ns", h->runs ? h->sum_ns / h->runs : 0);
-	ctl_key_uint(o, &one, "p50_below_ns", hist_below_ns(h, 50));
-	ctl_key_uint(o, &one, "p99_below_ns", hist_below_ns(h, 99));
-	ctl_key(o, &one, "slots");
-	ctl_array(o, &slots);
+	ctl_map(o);
+	ctl_key_text(o, "hook", h->name);
+	ctl_key_uint(o, "runs", h->runs);
+	ctl_key_uint(o, "mean_ns", h->runs ? h->sum_ns / h->runs : 0);
+	ctl_key_uint(o, "p50_below_ns", hist_below_ns(h, 50));
+	ctl_key_uint(o, "p99_below_ns", hist_below_ns(h, 99));
+	ctl_key_array(o, "slots");
 	for (uint32_t i = 0; i < DP_HIST_SUM; i++) {
 		if (!h->slot[i])
 			continue;
-		ctl_item(&slots);
-		ctl_map(o, &slot);
-		ctl_key_uint(o, &slot, "below_ns", 2ull << i);
-		ctl_key_uint(o, &slot, "runs", h->slot[i]);
-		ctl_end(o, &slot);
+		ctl_map(o);
+		ctl_key_uint(o, "below_ns", 2ull << i);
+		ctl_key_uint(o, "runs", h->slot[i]);
+		ctl_end(o);
 	}
-	ctl_end(o, &slots);
-	ctl_end(o, &one);
+	ctl_end(o);
+	ctl_end(o);
 }
 
 static int hist_show(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct hist h[DP_HOOK_COUNT];
-	struct ctl_block m, list;
 	struct ctl_out *o;
 	uint32_t every;
 	int rc = agent_hist_get(ctl_ask_config(ask)->agent, &every, h, e);
@@ -95,16 +88,15 @@ static int hist_show(const struct ctl_args *a, struct ctl_ask *ask, struct err *
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o, &m);
-	ctl_key_bool(o, &m, "is_on", every > 0);
-	ctl_key_uint(o, &m, "every", every);
-	ctl_key(o, &m, "hooks");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_bool(o, "is_on", every > 0);
+	ctl_key_uint(o, "every", every);
+	ctl_key_array(o, "hooks");
 	for (size_t i = 0; i < DP_HOOK_COUNT; i++)
 		if (h[i].runs)
-			put_hist(&h[i], o, &list);
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+			put_hist(&h[i], o);
+	ctl_end(o);
+	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
 }
@@ -130,7 +122,6 @@ static int reason_bits(const struct ctl_texts *names, uint64_t ret_bits[2], stru
 static int capture_start(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 {
 	struct capture_config c = {.every = a->has & CTL_BIT(every) ? (uint32_t)a->every : 1};
-	struct ctl_block m;
 	struct ctl_out *o;
 	int rc = reason_bits(&a->reasons, c.reasons, e);
 
@@ -139,9 +130,9 @@ static int capture_start(const struct ctl_args *a, struct ctl_ask *ask, struct e
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "every", c.every);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_uint(o, "every", c.every);
+	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
 }
@@ -150,7 +141,7 @@ static void put_frame(const struct capture_frame *f, struct ctl_out *o)
 {
 	const struct dp_captured *rec = &f->rec;
 
-	msgpack_pack_array(&o->pk, 8);
+	msgpack_pack_array(ctl_value(o), 8);
 	msgpack_pack_uint64(&o->pk, f->unix_ns);
 	msgpack_pack_uint8(&o->pk, rec->hook);
 	msgpack_pack_uint32(&o->pk, rec->reason);
@@ -165,14 +156,12 @@ static void put_frame(const struct capture_frame *f, struct ctl_out *o)
 }
 
 /* Names as they are now; an interface that is gone has none. */
-static void put_interfaces(const struct capture_batch *b, struct ctl_out *o, struct ctl_block *m)
+static void put_interfaces(const struct capture_batch *b, struct ctl_out *o)
 {
 	uint32_t seen[INTERFACES_MAX];
-	struct ctl_block list, one;
 	size_t count = 0, k;
 
-	ctl_key(o, m, "interfaces");
-	ctl_array(o, &list);
+	ctl_key_array(o, "interfaces");
 	for (size_t i = 0; i < b->count && count < INTERFACES_MAX; i++) {
 		uint32_t ifindex = b->frame[i].rec.ifindex;
 		char name[IF_NAMESIZE];
@@ -182,19 +171,17 @@ static void put_interfaces(const struct capture_batch *b, struct ctl_out *o, str
 		if (k < count)
 			continue;
 		seen[count++] = ifindex;
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_uint(o, &one, "ifindex", ifindex);
-		ctl_key_text(o, &one, "name", if_indextoname(ifindex, name) ? name : "");
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_uint(o, "ifindex", ifindex);
+		ctl_key_text(o, "name", if_indextoname(ifindex, name) ? name : "");
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 static void on_batch(int status, const struct capture_batch *b, void *arg)
 {
 	struct ctl_ask *ask = arg;
-	struct ctl_block m, list;
 	struct ctl_out *o;
 
 	if (status) {
@@ -203,17 +190,14 @@ static void on_batch(int status, const struct capture_batch *b, void *arg)
 	}
 	o = ctl_ask_begin(ask);
 	if (o) {
-		ctl_map(o, &m);
-		ctl_key_uint(o, &m, "lost", b->lost);
-		put_interfaces(b, o, &m);
-		ctl_key(o, &m, "frames");
-		ctl_array(o, &list);
-		for (size_t i = 0; i < b->count; i++) {
-			ctl_item(&list);
+		ctl_map(o);
+		ctl_key_uint(o, "lost", b->lost);
+		put_interfaces(b, o);
+		ctl_key_array(o, "frames");
+		for (size_t i = 0; i < b->count; i++)
 			put_frame(&b->frame[i], o);
-		}
-		ctl_end(o, &list);
-		ctl_end(o, &m);
+		ctl_end(o);
+		ctl_end(o);
 	}
 	ctl_ask_end(ask);
 }

@@ -10,29 +10,26 @@
 
 static const char *const tone_name[] = {"neutral", "routine", "good", "warn", "bad"};
 
-static void put_reach(const struct ctl_look *l, const struct report_sum *s, struct ctl_out *o,
-		      struct ctl_block *m)
+static void put_reach(const struct ctl_look *l, const struct report_sum *s, struct ctl_out *o)
 {
 	const struct route_view *v = l->v.view;
-	struct ctl_block one;
 
 	if (!s->edges) {
-		ctl_key_nil(o, m, "reach");
+		ctl_key_nil(o, "reach");
 		return;
 	}
-	ctl_key(o, m, "reach");
-	ctl_map(o, &one);
-	ctl_key_uint(o, &one, "edges", s->edges);
-	ctl_key_uint(o, &one, "p50_us", s->p50_us);
-	ctl_key_uint(o, &one, "p99_us", s->p99_us);
-	ctl_key_uint(o, &one, "most_us", s->most_us);
+	ctl_key_map(o, "reach");
+	ctl_key_uint(o, "edges", s->edges);
+	ctl_key_uint(o, "p50_us", s->p50_us);
+	ctl_key_uint(o, "p99_us", s->p99_us);
+	ctl_key_uint(o, "most_us", s->most_us);
 	for (size_t i = 0; i < v->node_count; i++) {
 		if (plan_node_num(&v->node[i].id) != s->slowest)
 			continue;
-		ctl_key_text(o, &one, "slowest", v->node[i].node.name);
+		ctl_key_text(o, "slowest", v->node[i].node.name);
 		break;
 	}
-	ctl_end(o, &one);
+	ctl_end(o);
 }
 
 int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
@@ -40,7 +37,6 @@ int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	const struct reports *r = agent_events(l->cfg->agent);
 	uint64_t cursor = a->has & CTL_BIT(after) ? a->after : 0, skip = 0;
 	const struct report_event *ev;
-	struct ctl_block m, list, one;
 
 	(void)e;
 	if (cursor > r->next_seq)
@@ -48,24 +44,22 @@ int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	if (a->has & CTL_BIT(count) && r->next_seq - cursor > a->count)
 		skip = r->next_seq - a->count;
 	cursor = skip > cursor ? skip : cursor;
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "last", r->next_seq);
-	ctl_key(o, &m, "events");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_uint(o, "last", r->next_seq);
+	ctl_key_array(o, "events");
 	while ((ev = report_event_next(r, &cursor))) {
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_uint(o, &one, "seq", ev->seq);
-		ctl_key_uint(o, &one, "unix_ms", ev->unix_ms);
-		ctl_key_text(o, &one, "kind", ev->kind);
-		ctl_key_text(o, &one, "who", ev->who);
-		ctl_key_text(o, &one, "what", ev->what);
-		ctl_key_text(o, &one, "text", ev->text);
-		ctl_key_text(o, &one, "tone", tone_name[ev->tone]);
-		put_reach(l, &ev->sum, o, &one);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_uint(o, "seq", ev->seq);
+		ctl_key_uint(o, "unix_ms", ev->unix_ms);
+		ctl_key_text(o, "kind", ev->kind);
+		ctl_key_text(o, "who", ev->who);
+		ctl_key_text(o, "what", ev->what);
+		ctl_key_text(o, "text", ev->text);
+		ctl_key_text(o, "tone", tone_name[ev->tone]);
+		put_reach(l, &ev->sum, o);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	return 0;
 }

@@ -21,15 +21,15 @@ struct flows_look {
 	struct agent_flows_request request;
 };
 
-static void put_count(const struct flow_count *c, struct ctl_out *o, struct ctl_block *m)
+static void put_count(const struct flow_count *c, struct ctl_out *o)
 {
 	if (!c || !c->is_known) {
-		ctl_key_nil(o, m, "flows");
+		ctl_key_nil(o, "flows");
 		return;
 	}
-	ctl_key_uint(o, m, "flows", (uint64_t)c->tcp + c->udp);
-	ctl_key_uint(o, m, "tcp_flows", c->tcp);
-	ctl_key_uint(o, m, "udp_flows", c->udp);
+	ctl_key_uint(o, "flows", (uint64_t)c->tcp + c->udp);
+	ctl_key_uint(o, "tcp_flows", c->tcp);
+	ctl_key_uint(o, "udp_flows", c->udp);
 }
 
 /* ---- backends with their counts */
@@ -50,8 +50,7 @@ static struct agent_backend_flows flows_key(const struct route_view *v, size_t b
 					    .token = b->backend.token};
 }
 
-void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o,
-		   struct ctl_block *m)
+void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o)
 {
 	struct agent_backend_flows key = flows_key(l->v.view, backend_idx);
 	const struct agent_backend_flows *found;
@@ -60,7 +59,7 @@ void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out 
 		return;
 	found = bsearch(&key, l->flows->backend, l->flows->backend_count, sizeof(key),
 			by_node_and_token);
-	put_count(found ? &found->count : NULL, o, m);
+	put_count(found ? &found->count : NULL, o);
 }
 
 static void add(const struct ctl_look *l, size_t backend_idx, struct flows_look *f)
@@ -192,24 +191,21 @@ static void on_progress(const struct agent_drain_progress *p, void *arg)
 {
 	struct ctl_ask *ask = arg;
 	struct ctl_out *o = ctl_ask_begin(ask);
-	struct ctl_block m, list, one;
 
 	if (o) {
-		ctl_map(o, &m);
-		ctl_key_bool(o, &m, "is_drained", p->is_drained);
-		put_count(&p->flows, o, &m);
-		ctl_key_text(o, &m, "flows_text", p->flows_text);
-		ctl_key(o, &m, "edges");
-		ctl_array(o, &list);
+		ctl_map(o);
+		ctl_key_bool(o, "is_drained", p->is_drained);
+		put_count(&p->flows, o);
+		ctl_key_text(o, "flows_text", p->flows_text);
+		ctl_key_array(o, "edges");
 		for (size_t i = 0; i < p->edge_count; i++) {
-			ctl_item(&list);
-			ctl_map(o, &one);
-			ctl_key_text(o, &one, "name", p->edge[i].name);
-			ctl_key_text(o, &one, "why", p->edge[i].why);
-			ctl_end(o, &one);
+			ctl_map(o);
+			ctl_key_text(o, "name", p->edge[i].name);
+			ctl_key_text(o, "why", p->edge[i].why);
+			ctl_end(o);
 		}
-		ctl_end(o, &list);
-		ctl_end(o, &m);
+		ctl_end(o);
+		ctl_end(o);
 	}
 	ctl_ask_end(ask);
 }

@@ -118,38 +118,34 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 			struct err *e);
 
 /* problems.c: "problems": [...] into the open map. */
-void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o);
 /* problem_output.c: "problems" and "problem_list", with the affected services. */
-void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p, struct ctl_out *o,
-			  struct ctl_block *m);
+void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p,
+			  struct ctl_out *o);
 
 /* outcomes.c: the key "outcomes" into the open map, and the method `history`. */
-void ctl_put_service_outcomes(const struct ctl_look *l, const char *service, struct ctl_out *o,
-			      struct ctl_block *m);
+void ctl_put_service_outcomes(const struct ctl_look *l, const char *service, struct ctl_out *o);
 void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backend *b,
-			      struct ctl_out *o, struct ctl_block *m);
+			      struct ctl_out *o);
 int ctl_history(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		struct err *e);
 
 /* drains.c */
-void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o);
 
 /* regions.c: "regions": [...] into the open map; nodes that summaries name, as items of the open list. */
-void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o);
 void ctl_put_far_node(const struct route_node *n, struct ctl_out *o);
 
 /* Parts that status and the lists share: "services": [...], "backends": [...] into the open map. */
-void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o,
-		      struct ctl_block *m);
+void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o);
 /* Puts the nodes with this name, or all for NULL, and returns their number. */
-size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
-		     struct ctl_block *m);
+size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o);
 void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_out *o);
 void ctl_put_backend(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o);
 const struct model_service *ctl_find_service(const struct route_view *v, const char *name,
 					     size_t *ret_idx); /* or NULL */
-void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_out *o,
-		      struct ctl_block *m);
+void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_out *o);
 /* The index of "[NODE/]SERVICE/ADDR:PORT" in the view, or SIZE_MAX. */
 size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
 /* Appends the port to "[NODE/]SERVICE/ADDR" if exactly one backend fits. */
@@ -157,7 +153,7 @@ void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX]);
 /* "NODE/SERVICE/ADDR:PORT" */
 const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx,
 			     char buf[CTL_SPEC_MAX]);
-void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o);
 
 /* ---- changes.c. 0: the agent has it and will call cb once (or has done so already); else e says what was wrong with
  * the arguments, and cb is not called. */
@@ -209,8 +205,7 @@ bool ctl_wants_flows(const char *method, const struct ctl_args *a);
 int ctl_flows_look(const char *method, const struct ctl_args *a, struct ctl_ask *ask,
 		   struct err *e);
 /* The counts of a backend into the open map, if the call asked for counts. */
-void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o,
-		   struct ctl_block *m);
+void ctl_put_flows(const struct ctl_look *l, size_t backend_idx, struct ctl_out *o);
 int ctl_drain_progress(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
 
 /* ---- containers.c */

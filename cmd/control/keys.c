@@ -43,13 +43,10 @@ static const char *state_text(enum keyring_state s)
 
 /* Live others that do not hold it, or that seal with it. */
 static void put_names(const struct ctl_look *l, const struct seal_key_id *id, bool is_sealing,
-		      struct ctl_out *o, struct ctl_block *m)
+		      struct ctl_out *o)
 {
-	struct ctl_block list;
-
-	ctl_key(o, m, is_sealing ? "with" : "without");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core) && list.count < NAMES_MAX;
+	ctl_key_array(o, is_sealing ? "with" : "without");
+	for (size_t i = 0; i < gossip_core_member_count(l->cfg->core) && ctl_count(o) < NAMES_MAX;
 	     i++) {
 		struct gossip_member member;
 		struct keyring_told t;
@@ -63,43 +60,36 @@ static void put_names(const struct ctl_look *l, const struct seal_key_id *id, bo
 				   : !is_told || !keyring_holds(&t, id);
 		if (!is_in)
 			continue;
-		ctl_item(&list);
 		ctl_text(o, member.name);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 int ctl_keys_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		  struct err *e)
 {
 	char text[KEYRING_ID_TEXT];
-	struct ctl_block m, list, b;
 	struct keyring_key key;
 
 	(void)a;
 	if (no_ring(l, e))
 		return e->code;
-	ctl_map(o, &m);
-	ctl_key(o, &m, "keys");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_array(o, "keys");
 	for (size_t i = 0; keyring_at(l->cfg->keyring, l->now_ms, i, &key); i++) {
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "id", keyring_id_text(&key.id, text));
-		ctl_key_text(o, &b, "state", state_text(key.state));
-		if (key.state == KEYRING_GOING)
-			ctl_key_uint(o, &b, "left_ms", key.left_ms);
-		else
-			ctl_key_nil(o, &b, "left_ms");
-		ctl_key_uint(o, &b, "live", key.live);
-		ctl_key_uint(o, &b, "holders", key.holders);
-		ctl_key_uint(o, &b, "sealers", key.sealers);
-		put_names(l, &key.id, false, o, &b);
-		put_names(l, &key.id, true, o, &b);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "id", keyring_id_text(&key.id, text));
+		ctl_key_text(o, "state", state_text(key.state));
+		ctl_key_uint_or_nil(o, "left_ms", key.state == KEYRING_GOING, key.left_ms);
+		ctl_key_uint(o, "live", key.live);
+		ctl_key_uint(o, "holders", key.holders);
+		ctl_key_uint(o, "sealers", key.sealers);
+		put_names(l, &key.id, false, o);
+		put_names(l, &key.id, true, o);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	return 0;
 }
 
@@ -108,7 +98,6 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 {
 	char text[KEYRING_FILE_TEXT], id_text[KEYRING_ID_TEXT];
 	struct seal_key_id id;
-	struct ctl_block m;
 
 	(void)a;
 	if (l->uid != 0 && l->uid != geteuid())
@@ -117,22 +106,20 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (no_ring(l, e))
 		return e->code;
 	keyring_present(l->cfg->keyring, &id, text);
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "id", keyring_id_text(&id, id_text));
-	ctl_key_text(o, &m, "key", text);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "id", keyring_id_text(&id, id_text));
+	ctl_key_text(o, "key", text);
+	ctl_end(o);
 	explicit_bzero(text, sizeof(text));
 	return 0;
 }
 
 static int done(const struct ctl_look *l, struct ctl_out *o, const char *text)
 {
-	struct ctl_block m;
-
 	gossip_loop_pump(l->cfg->loop);
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "text", text);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "text", text);
+	ctl_end(o);
 	return 0;
 }
 

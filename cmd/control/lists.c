@@ -14,36 +14,27 @@
 
 /* ---- services */
 
-static void put_vips(const struct model_service *s, uint8_t family, struct ctl_out *o,
-		     struct ctl_block *m)
+static void put_vips(const struct model_service *s, uint8_t family, struct ctl_out *o)
 {
 	char text[IP_TEXT_MAX];
-	struct ctl_block list;
 
-	ctl_key(o, m, "vips");
-	ctl_array(o, &list);
+	ctl_key_array(o, "vips");
 	for (size_t i = 0; i < s->vip_count; i++) {
 		if (family && (family == 4) != ip_is_v4(&s->vip[i]))
 			continue;
-		ctl_item(&list);
 		ctl_text(o, model_vip_text(&s->vip[i], text));
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-static void put_ports(const struct model_port *port, size_t count, bool is_map, struct ctl_out *o,
-		      struct ctl_block *m)
+static void put_ports(const struct model_port *port, size_t count, bool is_map, struct ctl_out *o)
 {
-	struct ctl_block list;
 	char text[24];
 
-	ctl_key(o, m, is_map ? "port_map" : "ports");
-	ctl_array(o, &list);
-	for (const struct model_port *p = port; p < port + count; p++) {
-		ctl_item(&list);
+	ctl_key_array(o, is_map ? "port_map" : "ports");
+	for (const struct model_port *p = port; p < port + count; p++)
 		ctl_text(o, is_map ? model_mapping_text(p, text) : model_port_text(p, text));
-	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 struct region_sum {
@@ -52,14 +43,12 @@ struct region_sum {
 };
 
 /* Per region, in order of appearance; regions beyond the table count in the total alone. */
-static void put_regions(const struct ctl_look *l, const char *service, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_regions(const struct ctl_look *l, const char *service, struct ctl_out *o)
 {
 	const struct route_view *v = l->v.view;
 	struct region_sum sum[ROUTE_REGIONS_MAX];
 	size_t first, count = ctl_look_service(l, service, &first), regions = 0;
 	uint32_t usable = 0;
-	struct ctl_block list, one;
 
 	for (size_t i = first; i < first + count; i++) {
 		size_t idx = l->by_service[i];
@@ -76,19 +65,17 @@ static void put_regions(const struct ctl_look *l, const char *service, struct ct
 		sum[k].backends++;
 		sum[k].usable += l->use[idx].is_usable;
 	}
-	ctl_key_uint(o, m, "usable", usable);
-	ctl_key_uint(o, m, "backends", count);
-	ctl_key(o, m, "regions");
-	ctl_array(o, &list);
+	ctl_key_uint(o, "usable", usable);
+	ctl_key_uint(o, "backends", count);
+	ctl_key_array(o, "regions");
 	for (size_t k = 0; k < regions; k++) {
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "region", sum[k].region);
-		ctl_key_uint(o, &one, "usable", sum[k].usable);
-		ctl_key_uint(o, &one, "backends", sum[k].backends);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "region", sum[k].region);
+		ctl_key_uint(o, "usable", sum[k].usable);
+		ctl_key_uint(o, "backends", sum[k].backends);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 /* The first route entry of a service: they are sorted by name. entry_count if there is none. */
@@ -157,69 +144,58 @@ static uint32_t unserved(const struct ctl_look *l, size_t service_idx)
 }
 
 /* What is as by default is left out, but for the hash. */
-static void put_policy(const struct model_service *s, struct ctl_out *o, struct ctl_block *m)
+static void put_policy(const struct model_service *s, struct ctl_out *o)
 {
 	struct model_policy_item item;
-	struct ctl_block one;
 	size_t cursor = 0;
 
-	ctl_key(o, m, "policy");
-	ctl_map(o, &one);
+	ctl_key_map(o, "policy");
 	while (model_policy_next(s, &cursor, &item)) {
 		if (item.word)
-			ctl_key_text(o, &one, item.name, item.word);
+			ctl_key_text(o, item.name, item.word);
 		else
-			ctl_key_uint(o, &one, item.name, item.number);
+			ctl_key_uint(o, item.name, item.number);
 	}
-	ctl_end(o, &one);
+	ctl_end(o);
 }
 
 void ctl_put_service(const struct ctl_look *l, size_t service_idx, struct ctl_out *o)
 {
 	const struct model_service *s = &l->v.view->service[service_idx];
-	struct ctl_block one;
 
-	ctl_map(o, &one);
-	ctl_key_text(o, &one, "name", s->name);
-	put_vips(s, 0, o, &one);
-	put_ports(s->port, s->port_count, false, o, &one);
-	put_ports(s->port, s->port_count, true, o, &one);
-	ctl_put_edges(s, o, &one);
-	ctl_key_text(o, &one, "hash", ctl_hash_text(s->hash));
-	put_policy(s, o, &one);
-	ctl_key_bool(o, &one, "is_shadowed", is_shadowed(l, service_idx));
-	ctl_key_uint(o, &one, "unserved", unserved(l, service_idx));
-	put_regions(l, s->name, o, &one);
+	ctl_map(o);
+	ctl_key_text(o, "name", s->name);
+	put_vips(s, 0, o);
+	put_ports(s->port, s->port_count, false, o);
+	put_ports(s->port, s->port_count, true, o);
+	ctl_put_edges(s, o);
+	ctl_key_text(o, "hash", ctl_hash_text(s->hash));
+	put_policy(s, o);
+	ctl_key_bool(o, "is_shadowed", is_shadowed(l, service_idx));
+	ctl_key_uint(o, "unserved", unserved(l, service_idx));
+	put_regions(l, s->name, o);
 	if (model_service_is_shared(s))
-		ctl_put_shared_addresses(l->v.view, s, o, &one);
-	ctl_put_service_outcomes(l, s->name, o, &one);
-	ctl_end(o, &one);
+		ctl_put_shared_addresses(l->v.view, s, o);
+	ctl_put_service_outcomes(l, s->name, o);
+	ctl_end(o);
 }
 
-void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o,
-		      struct ctl_block *m)
+void ctl_put_services(const struct ctl_look *l, size_t count, struct ctl_out *o)
 {
-	struct ctl_block list;
-
-	ctl_key(o, m, "services");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < count; i++) {
-		ctl_item(&list);
+	ctl_key_array(o, "services");
+	for (size_t i = 0; i < count; i++)
 		ctl_put_service(l, i, o);
-	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 int ctl_service_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		     struct err *e)
 {
-	struct ctl_block m;
-
 	(void)a;
 	(void)e;
-	ctl_map(o, &m);
-	ctl_put_services(l, l->v.view->service_count, o, &m);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_put_services(l, l->v.view->service_count, o);
+	ctl_end(o);
 	return 0;
 }
 
@@ -230,16 +206,12 @@ static const char *use_text(const struct ctl_use *u)
 	return u->is_known ? route_why_text(u->why) : "its service is unknown on this node";
 }
 
-static void put_part(struct ctl_out *o, struct ctl_block *m, const char *key,
-		     struct ip_port_range part)
+static void put_part(struct ctl_out *o, const char *key, struct ip_port_range part)
 {
 	char text[16];
 
 	snprintf(text, sizeof(text), "%u-%u", part.lo, part.hi);
-	if (part.lo)
-		ctl_key_text(o, m, key, text);
-	else
-		ctl_key_nil(o, m, key);
+	ctl_key_text(o, key, part.lo ? text : NULL);
 }
 
 /* What took it out, or who says so where its node is headless; "" = nothing has, nobody but its node. */
@@ -254,55 +226,51 @@ static const char *cause_text(const struct model_health *h)
 }
 
 /* What this node's own check of it did last. */
-static void put_checked(const struct ctl_look *l, size_t idx, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_checked(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 {
 	static const char *const last[] = {[CHECK_NO_RESULT] = "none",
 					   [CHECK_GOOD] = "good",
 					   [CHECK_WARN] = "warning",
 					   [CHECK_BAD] = "bad"};
 	struct check_look c;
-	struct ctl_block map;
 
 	if (!agent_check_look(l->cfg->agent, idx, &c)) {
-		ctl_key_nil(o, m, "checked");
+		ctl_key_nil(o, "checked");
 		return;
 	}
-	ctl_key(o, m, "checked");
-	ctl_map(o, &map);
-	ctl_key_text(o, &map, "last", last[c.last]);
-	ctl_key_text(o, &map, "output", c.output);
-	ctl_key_age(o, &map, "ended_ms", l->unix_ms, c.unix_ms);
-	ctl_key_uint(o, &map, "took_us", c.took_us);
-	ctl_key_uint(o, &map, "streak", c.streak);
-	ctl_key_bool(o, &map, "is_under_way", c.is_under_way);
-	ctl_key_uint(o, &map, "next_ms", c.next_ms);
-	ctl_end(o, &map);
+	ctl_key_map(o, "checked");
+	ctl_key_text(o, "last", last[c.last]);
+	ctl_key_text(o, "output", c.output);
+	ctl_key_age(o, "ended_ms", l->unix_ms, c.unix_ms);
+	ctl_key_uint(o, "took_us", c.took_us);
+	ctl_key_uint(o, "streak", c.streak);
+	ctl_key_bool(o, "is_under_way", c.is_under_way);
+	ctl_key_uint(o, "next_ms", c.next_ms);
+	ctl_end(o);
 }
 
 /* Only a backend's own node knows which addresses it has chosen. */
 static void put_outbound(const struct route_view *v, const struct route_backend *b,
-			 struct ctl_out *o, struct ctl_block *m)
+			 struct ctl_out *o)
 {
 	char vip[IP_TEXT_MAX];
 
-	ctl_key_bool(o, m, "is_outbound", b->backend.is_outbound);
+	ctl_key_bool(o, "is_outbound", b->backend.is_outbound);
 	if (!b->backend.is_outbound)
 		return;
-	put_part(o, m, "outbound_ports", b->backend.block);
+	put_part(o, "outbound_ports", b->backend.block);
 	for (uint8_t f = 4; f <= 6 && !node_id_cmp(&v->node[b->node_idx].id, &v->self); f += 2) {
 		struct model_backend model = route_backend_model(b);
 		struct route_exit x =
 			route_exit_of(v, route_service_named(v, b->backend.service), &model, f);
 
-		ctl_key_text(o, m, f == 4 ? "outbound_ipv4" : "outbound_ipv6",
+		ctl_key_text(o, f == 4 ? "outbound_ipv4" : "outbound_ipv6",
 			     x.edge ? ip_text(&x.vip, vip) : "dropped");
 	}
 }
 
 /* An id depends on the other backends of the service, so all of their ids are computed at once. */
-static void put_quic_id(const struct ctl_look *l, size_t idx, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_quic_id(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 {
 	char id[QUIC_ID_TEXT_MAX];
 	size_t first, count;
@@ -313,10 +281,7 @@ static void put_quic_id(const struct ctl_look *l, size_t idx, struct ctl_out *o,
 		for (size_t i = first; i < first + count; i++)
 			l->use[l->by_service[i]].has_quic_id = true;
 	}
-	if (l->quic_id[idx])
-		ctl_key_text(o, m, "quic_id", quic_id_text(l->quic_id[idx], id));
-	else
-		ctl_key_nil(o, m, "quic_id");
+	ctl_key_text(o, "quic_id", l->quic_id[idx] ? quic_id_text(l->quic_id[idx], id) : NULL);
 }
 
 void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
@@ -326,7 +291,6 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	const struct route_node *n = &v->node[b->node_idx];
 	char spec[CTL_SPEC_MAX], addr[IP_TEXT_MAX], check[MODEL_CHECK_TEXT_MAX];
 	struct model_health h = {0};
-	struct ctl_block m;
 	char tied_to[17] = "";
 	size_t entry = first_entry(l, b->backend.service);
 	struct model_backend model = route_backend_model(b);
@@ -338,65 +302,58 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 					    &v->service[l->v.routes->entry[entry].service_idx]);
 	if (!agent_health(l->cfg->agent, idx, &h))
 		h = (struct model_health){0};
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "spec", ctl_backend_spec(v, idx, spec));
-	ctl_key_text(o, &m, "node", n->node.name);
-	ctl_key_text(o, &m, "region", n->node.region);
-	ctl_key_text(o, &m, "service", b->backend.service);
-	ctl_key_text(o, &m, "addr", ip_port_text(&b->backend.addr, b->backend.port, addr));
-	put_part(o, &m, "ports", b->backend.ports);
-	put_ports(ports.port, ports.count, true, o, &m);
-	ctl_key_bool(o, &m, "is_portless", b->backend.is_portless);
-	ctl_key_uint(o, &m, "weight", b->backend.weight);
-	ctl_key_uint(o, &m, "share_pct", b->share_pct ? b->share_pct : 100);
-	put_quic_id(l, idx, o, &m);
-	ctl_key_bool(o, &m, "is_summary", n->is_summary);
-	ctl_key_text(o, &m, "check", n->is_summary ? "" : model_check_text(&model.check, check));
-	ctl_key_text(o, &m, "health", ctl_look_health(l, idx));
-	ctl_key_text(o, &m, "why", h.why);
-	ctl_key_age(o, &m, "changed_ms", l->unix_ms, h.changed_unix_ms);
-	ctl_key_bool(o, &m, "is_draining", b->backend.is_draining);
-	ctl_key_bool(o, &m, "is_overridden", b->is_overridden);
-	ctl_key_bool(o, &m, "is_usable", l->use[idx].is_usable);
-	ctl_key_text(o, &m, "use", use_text(&l->use[idx]));
-	if (l->use[idx].is_known)
-		ctl_key_uint(o, &m, "tier", l->use[idx].tier);
-	else
-		ctl_key_nil(o, &m, "tier");
-	ctl_key_text(o, &m, "cause", cause_text(&h));
-	ctl_key_text(o, &m, "watch", model.watch);
+	ctl_map(o);
+	ctl_key_text(o, "spec", ctl_backend_spec(v, idx, spec));
+	ctl_key_text(o, "node", n->node.name);
+	ctl_key_text(o, "region", n->node.region);
+	ctl_key_text(o, "service", b->backend.service);
+	ctl_key_text(o, "addr", ip_port_text(&b->backend.addr, b->backend.port, addr));
+	put_part(o, "ports", b->backend.ports);
+	put_ports(ports.port, ports.count, true, o);
+	ctl_key_bool(o, "is_portless", b->backend.is_portless);
+	ctl_key_uint(o, "weight", b->backend.weight);
+	ctl_key_uint(o, "share_pct", b->share_pct ? b->share_pct : 100);
+	put_quic_id(l, idx, o);
+	ctl_key_bool(o, "is_summary", n->is_summary);
+	ctl_key_text(o, "check", n->is_summary ? "" : model_check_text(&model.check, check));
+	ctl_key_text(o, "health", ctl_look_health(l, idx));
+	ctl_key_text(o, "why", h.why);
+	ctl_key_age(o, "changed_ms", l->unix_ms, h.changed_unix_ms);
+	ctl_key_bool(o, "is_draining", b->backend.is_draining);
+	ctl_key_bool(o, "is_overridden", b->is_overridden);
+	ctl_key_bool(o, "is_usable", l->use[idx].is_usable);
+	ctl_key_text(o, "use", use_text(&l->use[idx]));
+	ctl_key_uint_or_nil(o, "tier", l->use[idx].is_known, l->use[idx].tier);
+	ctl_key_text(o, "cause", cause_text(&h));
+	ctl_key_text(o, "watch", model.watch);
 	if (model.container_id)
 		snprintf(tied_to, sizeof(tied_to), CONTAINER_ID_FORMAT, model.container_id);
-	ctl_key_text(o, &m, "proxy", model.proxy);
-	ctl_key_bool(o, &m, "has_proxy_protocol", model.has_proxy_protocol);
-	ctl_key_text(o, &m, "tied_to", tied_to);
-	ctl_key_bool(o, &m, "is_from_file", model.is_from_file);
-	ctl_key_text(o, &m, "container", model.container.name);
-	put_outbound(v, b, o, &m);
-	put_checked(l, idx, o, &m);
-	ctl_put_flows(l, idx, o, &m);
-	ctl_key_bool(o, &m, "is_local", ctl_is_self(l, &n->id));
-	ctl_put_backend_outcomes(l, b, o, &m);
-	ctl_end(o, &m);
+	ctl_key_text(o, "proxy", model.proxy);
+	ctl_key_bool(o, "has_proxy_protocol", model.has_proxy_protocol);
+	ctl_key_text(o, "tied_to", tied_to);
+	ctl_key_bool(o, "is_from_file", model.is_from_file);
+	ctl_key_text(o, "container", model.container.name);
+	put_outbound(v, b, o);
+	put_checked(l, idx, o);
+	ctl_put_flows(l, idx, o);
+	ctl_key_bool(o, "is_local", ctl_is_self(l, &n->id));
+	ctl_put_backend_outcomes(l, b, o);
+	ctl_end(o);
 }
 
-void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_out *o,
-		      struct ctl_block *m)
+void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_out *o)
 {
 	size_t first = 0, count = l->v.view->backend_count;
-	struct ctl_block list;
 
 	if (service)
 		count = ctl_look_service(l, service, &first);
-	ctl_key(o, m, "backends");
-	ctl_array(o, &list);
+	ctl_key_array(o, "backends");
 	for (size_t i = first; i < first + count; i++) {
 		if (l->use[l->by_service[i]].is_left_out)
 			continue;
-		ctl_item(&list);
 		ctl_put_backend(l, l->by_service[i], o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 const struct model_service *ctl_find_service(const struct route_view *v, const char *name,
@@ -415,17 +372,16 @@ int ctl_backend_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 		     struct err *e)
 {
 	const char *service = a->has & CTL_BIT(service) ? a->service : NULL;
-	struct ctl_block m;
 	size_t idx, first;
 
 	if (service && !ctl_find_service(l->v.view, service, &idx) &&
 	    !ctl_look_service(l, service, &first))
 		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
 			       service);
-	ctl_map(o, &m);
-	ctl_put_backends(l, service, o, &m);
-	ctl_put_drains(l, o, &m);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_put_backends(l, service, o);
+	ctl_put_drains(l, o);
+	ctl_end(o);
 	return 0;
 }
 
@@ -438,34 +394,31 @@ static void put_choice(const struct ctl_look *l, const struct route_choice *ch, 
 	const struct route_backend *b = &v->backend[ch->backend_idx];
 	const struct route_node *n = &v->node[b->node_idx];
 	char spec[CTL_SPEC_MAX], use[ROUTE_USE_TEXT_MAX];
-	struct ctl_block m;
 
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "spec", ctl_backend_spec(v, ch->backend_idx, spec));
-	ctl_key_text(o, &m, "node", n->node.name);
-	ctl_key_text(o, &m, "region", n->node.region);
-	ctl_key_uint(o, &m, "tier", ch->tier);
-	ctl_key_bool(o, &m, "is_used", ch->why == ROUTE_USED);
-	ctl_key_bool(o, &m, "is_panic", ch->is_panic);
-	ctl_key_text(o, &m, "use", route_use_text(v, ch, use));
-	ctl_key_text(o, &m, "health", route_health_text(b->health));
-	ctl_key_bool(o, &m, "is_summary", n->is_summary);
-	ctl_key_uint(o, &m, "weight", b->backend.weight);
-	ctl_key_uint(o, &m, "rows", rows);
-	ctl_put_backend_outcomes(l, b, o, &m);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "spec", ctl_backend_spec(v, ch->backend_idx, spec));
+	ctl_key_text(o, "node", n->node.name);
+	ctl_key_text(o, "region", n->node.region);
+	ctl_key_uint(o, "tier", ch->tier);
+	ctl_key_bool(o, "is_used", ch->why == ROUTE_USED);
+	ctl_key_bool(o, "is_panic", ch->is_panic);
+	ctl_key_text(o, "use", route_use_text(v, ch, use));
+	ctl_key_text(o, "health", route_health_text(b->health));
+	ctl_key_bool(o, "is_summary", n->is_summary);
+	ctl_key_uint(o, "weight", b->backend.weight);
+	ctl_key_uint(o, "rows", rows);
+	ctl_put_backend_outcomes(l, b, o);
+	ctl_end(o);
 }
 
-static void put_hex(struct ctl_out *o, struct ctl_block *m, const char *key,
-		    const uint8_t digest[16])
+static void put_hex(struct ctl_out *o, const char *key, const uint8_t digest[16])
 {
 	char hex[2 * 16 + 1];
 
-	ctl_key_text(o, m, key, sodium_bin2hex(hex, sizeof(hex), digest, 16));
+	ctl_key_text(o, key, sodium_bin2hex(hex, sizeof(hex), digest, 16));
 }
 
-static void put_prev(const struct ctl_look *l, const struct route_entry *en, struct ctl_out *o,
-		     struct ctl_block *m)
+static void put_prev(const struct ctl_look *l, const struct route_entry *en, struct ctl_out *o)
 {
 	struct plan_prev prev = {.row_count = 0};
 	int rc = -ENOENT;
@@ -473,11 +426,11 @@ static void put_prev(const struct ctl_look *l, const struct route_entry *en, str
 	if (l->v.plan)
 		rc = plan_prev_digest(l->v.plan, l->v.view->service[en->service_idx].name,
 				      en->family, en->part, &prev);
-	ctl_key_uint(o, m, "prev_rows", prev.row_count);
+	ctl_key_uint(o, "prev_rows", prev.row_count);
 	if (rc)
-		ctl_key_nil(o, m, "prev_digest");
+		ctl_key_nil(o, "prev_digest");
 	else
-		put_hex(o, m, "prev_digest", prev.digest);
+		put_hex(o, "prev_digest", prev.digest);
 }
 
 static void put_family(const struct ctl_look *l, const struct route_entry *en, uint32_t *rows_of,
@@ -485,29 +438,25 @@ static void put_family(const struct ctl_look *l, const struct route_entry *en, u
 {
 	const struct route_view *v = l->v.view;
 	uint8_t digest[16];
-	struct ctl_block m, list;
 
 	for (size_t i = 0; i < en->choice_count; i++)
 		rows_of[en->choice[i].backend_idx] = 0;
 	for (uint32_t i = 0; i < route_usable_rows(en); i++)
 		rows_of[en->row[i]]++;
 	route_digest(v, en, digest);
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "family", en->family);
-	put_vips(&v->service[en->service_idx], en->family, o, &m);
-	ctl_key_uint(o, &m, "rows", route_usable_rows(en));
-	put_part(o, &m, "part", en->part);
-	ctl_key_bool(o, &m, "is_shadowed", en->is_shadowed);
-	put_hex(o, &m, "digest", digest);
-	put_prev(l, en, o, &m);
-	ctl_key(o, &m, "choices");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < en->choice_count; i++) {
-		ctl_item(&list);
+	ctl_map(o);
+	ctl_key_uint(o, "family", en->family);
+	put_vips(&v->service[en->service_idx], en->family, o);
+	ctl_key_uint(o, "rows", route_usable_rows(en));
+	put_part(o, "part", en->part);
+	ctl_key_bool(o, "is_shadowed", en->is_shadowed);
+	put_hex(o, "digest", digest);
+	put_prev(l, en, o);
+	ctl_key_array(o, "choices");
+	for (size_t i = 0; i < en->choice_count; i++)
 		put_choice(l, &en->choice[i], rows_of[en->choice[i].backend_idx], o);
-	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 }
 
 int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
@@ -515,7 +464,6 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 {
 	const struct route_plan *r = l->v.routes;
 	const struct model_service *s;
-	struct ctl_block m, list;
 	uint32_t *rows_of;
 	size_t idx;
 
@@ -526,24 +474,22 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 	rows_of = calloc(l->v.view->backend_count + 1, sizeof(*rows_of));
 	if (!rows_of)
 		return err_set(e, -ENOMEM, "out of memory");
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "service", s->name);
-	ctl_key_text(o, &m, "region", l->v.view->region);
-	put_vips(s, 0, o, &m);
-	put_ports(s->port, s->port_count, false, o, &m);
-	ctl_put_service_outcomes(l, s->name, o, &m);
-	ctl_key(o, &m, "families");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_text(o, "service", s->name);
+	ctl_key_text(o, "region", l->v.view->region);
+	put_vips(s, 0, o);
+	put_ports(s->port, s->port_count, false, o);
+	ctl_put_service_outcomes(l, s->name, o);
+	ctl_key_array(o, "families");
 	for (size_t i = first_entry(l, s->name);
 	     r && i < r->entry_count && r->entry[i].service_idx == idx; i++) {
 		/* Where all take parts, the rest is nobody's. */
 		if (!r->entry[i].choice_count && i + 1 < r->entry_count && r->entry[i + 1].part.lo)
 			continue;
-		ctl_item(&list);
 		put_family(l, &r->entry[i], rows_of, o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	free(rows_of);
 	return 0;
 }

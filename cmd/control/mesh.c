@@ -50,7 +50,7 @@ static int read_endpoint(const struct ctl_args *a, uint16_t port, struct endpoin
 	return 0;
 }
 
-static void put_replace_options(const struct model_node *n, struct ctl_out *o, struct ctl_block *m)
+static void put_replace_options(const struct model_node *n, struct ctl_out *o)
 {
 	char text[256 + MODEL_PREFIXES_MAX * IP_TEXT_MAX], prefix[IP_TEXT_MAX];
 	int len = snprintf(text, sizeof(text), "--region %s --replace %s%s", n->region, n->name,
@@ -63,7 +63,7 @@ static void put_replace_options(const struct model_node *n, struct ctl_out *o, s
 		if (!model_is_placeholder(&n->vips.prefix[i].addr))
 			len += snprintf(text + len, sizeof(text) - (size_t)len, " --vip-prefix %s",
 					ip_prefix_text(&n->vips.prefix[i], prefix));
-	ctl_key_text(o, m, "options", text);
+	ctl_key_text(o, "options", text);
 }
 
 int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
@@ -71,7 +71,6 @@ int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct
 {
 	const struct route_node *n = find_node(l, a->node, e);
 	struct endpoint to;
-	struct ctl_block m;
 
 	if (l->uid != 0 && l->uid != geteuid())
 		return err_set(e, -EPERM,
@@ -79,11 +78,11 @@ int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct
 	if (!n || read_endpoint(a, n->node.wg_port, &to, e) ||
 	    agent_endpoint_set(l->cfg->agent, n, &to, e))
 		return e->code;
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "text",
+	ctl_map(o);
+	ctl_key_text(o, "text",
 		     "edged tries this endpoint while the node does not respond; see 'edgectl mesh "
 		     "status'");
-	ctl_end(o, &m);
+	ctl_end(o);
 	return 0;
 }
 
@@ -95,7 +94,6 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	const struct route_node *old = a->node[0] ? find_node(l, a->node, e) : NULL;
 	struct endpoint callee = {0};
 	char token[MESH_TOKEN_TEXT];
-	struct ctl_block m;
 
 	if (l->uid != 0 && l->uid != geteuid())
 		return err_set(e, -EPERM,
@@ -118,13 +116,13 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (no_invites(l, e) ||
 	    invites_add(l->cfg->invites, (uint32_t)uses, seconds, &callee, token, e))
 		return e->code;
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "token", token);
-	ctl_key_uint(o, &m, "uses", uses);
-	ctl_key_uint(o, &m, "seconds", seconds);
+	ctl_map(o);
+	ctl_key_text(o, "token", token);
+	ctl_key_uint(o, "uses", uses);
+	ctl_key_uint(o, "seconds", seconds);
 	if (old)
-		put_replace_options(&old->node, o, &m);
-	ctl_end(o, &m);
+		put_replace_options(&old->node, o);
+	ctl_end(o);
 	explicit_bzero(token, sizeof(token));
 	return 0;
 }
@@ -132,40 +130,36 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
-	struct ctl_block m, list, b;
 	struct invite_look look;
 
 	(void)a;
 	if (no_invites(l, e))
 		return e->code;
-	ctl_map(o, &m);
-	ctl_key(o, &m, "tokens");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_array(o, "tokens");
 	for (size_t i = 0; invites_at(l->cfg->invites, i, &look); i++) {
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "id", look.id);
-		ctl_key_uint(o, &b, "uses", look.left);
-		ctl_key_uint(o, &b, "left_s", look.left_s);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "id", look.id);
+		ctl_key_uint(o, "uses", look.left);
+		ctl_key_uint(o, "left_s", look.left_s);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	return 0;
 }
 
 int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		    struct err *e)
 {
-	struct ctl_block m;
 	char text[80];
 
 	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, e))
 		return e->code;
 	snprintf(text, sizeof(text), "token %.40s is revoked", a->name);
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "text", text);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "text", text);
+	ctl_end(o);
 	return 0;
 }
 
@@ -174,7 +168,6 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 {
 	uint8_t pub[MESH_KEY_BYTES];
 	uint32_t switch_ms;
-	struct ctl_block m;
 	size_t tokens = 0;
 	int rc;
 
@@ -195,9 +188,9 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 	rc = agent_key_tell(l->cfg->agent, pub, &switch_ms);
 	if (rc)
 		return err_set(e, rc, "cannot publish the new key: %s", strerror(-rc));
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "switch_ms", switch_ms);
-	ctl_key_uint(o, &m, "tokens", tokens);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_uint(o, "switch_ms", switch_ms);
+	ctl_key_uint(o, "tokens", tokens);
+	ctl_end(o);
 	return 0;
 }

@@ -113,57 +113,43 @@ static const char *describe(const struct problem_entry *e, const struct affected
 
 static void put_entry(const struct ctl_look *l, struct problem_entry e, struct ctl_out *o)
 {
-	struct ctl_block item, list;
 	char text[LINE_BYTES];
 	struct affected a;
 
 	if (!e.node[0])
 		snprintf(e.node, sizeof(e.node), "%s", l->v.self_name);
 	find_affected(l, &e, &a);
-	ctl_map(o, &item);
-	ctl_key_text(o, &item, "id", problem_info(e.id)->id);
-	ctl_key_text(o, &item, "severity", problem_severity_name(e.id));
-	ctl_key_text(o, &item, "text", describe(&e, &a, text));
-	ctl_key_text(o, &item, "fix", problem_fix(&e, text));
-	if (problem_hop_name(e.hop))
-		ctl_key_text(o, &item, "hop", problem_hop_name(e.hop));
-	else
-		ctl_key_nil(o, &item, "hop");
-	ctl_key(o, &item, "services");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < a.count && i < SERVICES_MAX; i++) {
-		ctl_item(&list);
+	ctl_map(o);
+	ctl_key_text(o, "id", problem_info(e.id)->id);
+	ctl_key_text(o, "severity", problem_severity_name(e.id));
+	ctl_key_text(o, "text", describe(&e, &a, text));
+	ctl_key_text(o, "fix", problem_fix(&e, text));
+	ctl_key_text(o, "hop", problem_hop_name(e.hop));
+	ctl_key_array(o, "services");
+	for (size_t i = 0; i < a.count && i < SERVICES_MAX; i++)
 		ctl_text(o, a.name[i]);
-	}
-	ctl_end(o, &list);
-	ctl_end(o, &item);
+	ctl_end(o);
+	ctl_end(o);
 }
 
-void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p, struct ctl_out *o,
-			  struct ctl_block *m)
+void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p, struct ctl_out *o)
 {
 	struct problem_entry more = {.id = PROBLEM_MORE};
 	size_t count = p->count + (p->left_out > 0);
 	char text[PROBLEM_TEXT_MAX], line[LINE_BYTES];
-	struct ctl_block list;
 
 	snprintf(more.text, sizeof(more.text), "and %zu more", p->left_out);
-	ctl_key(o, m, "problems");
-	ctl_array(o, &list);
+	ctl_key_array(o, "problems");
 	for (size_t i = 0; i < count; i++) {
 		const struct problem_entry *e = i < p->count ? &p->entry[i] : &more;
 
 		problem_add_phrase(e->id, e->text, text, sizeof(text));
 		snprintf(line, sizeof(line), "node %s says: %s", e->reporter, text);
-		ctl_item(&list);
 		ctl_text(o, e->reporter[0] ? line : text);
 	}
-	ctl_end(o, &list);
-	ctl_key(o, m, "problem_list");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < count; i++) {
-		ctl_item(&list);
+	ctl_end(o);
+	ctl_key_array(o, "problem_list");
+	for (size_t i = 0; i < count; i++)
 		put_entry(l, i < p->count ? p->entry[i] : more, o);
-	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }

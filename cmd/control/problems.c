@@ -386,7 +386,7 @@ static void inherit_hops(struct problem_list *p)
 	}
 }
 
-void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o)
 {
 	struct problem_list p = {0};
 
@@ -406,6 +406,6 @@ void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 	add_writers(l, &p);
 	add_tombstones(l, &p);
 	inherit_hops(&p);
-	ctl_put_problem_list(l, &p, o, m);
+	ctl_put_problem_list(l, &p, o);
 	problem_list_clear(&p);
 }

@@ -72,12 +72,9 @@ static uint8_t middle(const uint32_t *said, uint32_t count)
 	return i;
 }
 
-static void put_paths(const struct regions *g, struct ctl_out *o, struct ctl_block *m)
+static void put_paths(const struct regions *g, struct ctl_out *o)
 {
-	struct ctl_block list, b;
-
-	ctl_key(o, m, "paths");
-	ctl_array(o, &list);
+	ctl_key_array(o, "paths");
 	for (size_t i = 0; i < g->count * g->count; i++) {
 		const struct bands *s = &g->said[i / g->count][i % g->count];
 		uint32_t ms;
@@ -85,29 +82,22 @@ static void put_paths(const struct regions *g, struct ctl_out *o, struct ctl_blo
 		if (!s->count)
 			continue;
 		ms = reach_rtt_ms(middle(s->rtt, s->count));
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "from", g->name[i / g->count]);
-		ctl_key_text(o, &b, "to", g->name[i % g->count]);
-		if (ms == UINT32_MAX)
-			ctl_key_nil(o, &b, "rtt_below_ms");
-		else
-			ctl_key_uint(o, &b, "rtt_below_ms", ms);
-		ctl_key_text(o, &b, "loss", reach_loss_text(middle(s->loss, s->count)));
-		ctl_key_bool(o, &b, "is_lossy", middle(s->loss, s->count) > 0);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "from", g->name[i / g->count]);
+		ctl_key_text(o, "to", g->name[i % g->count]);
+		ctl_key_uint_or_nil(o, "rtt_below_ms", ms != UINT32_MAX, ms);
+		ctl_key_text(o, "loss", reach_loss_text(middle(s->loss, s->count)));
+		ctl_key_bool(o, "is_lossy", middle(s->loss, s->count) > 0);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-static void put_words(const struct ctl_look *l, const struct reach_look *r, struct ctl_out *o,
-		      struct ctl_block *m)
+static void put_words(const struct ctl_look *l, const struct reach_look *r, struct ctl_out *o)
 {
 	uint64_t left_out = 0;
-	struct ctl_block list, b;
 
-	ctl_key(o, m, "words");
-	ctl_array(o, &list);
+	ctl_key_array(o, "words");
 	for (size_t i = 0; i < r->node_count; i++) {
 		const struct reach_node *n = &r->node[i];
 
@@ -117,28 +107,26 @@ static void put_words(const struct ctl_look *l, const struct reach_look *r, stru
 
 			if (!of)
 				continue;
-			if (list.count == WORDS_SHOWN) {
+			if (ctl_count(o) == WORDS_SHOWN) {
 				left_out++;
 				continue;
 			}
-			ctl_item(&list);
-			ctl_map(o, &b);
-			ctl_key_text(o, &b, "node", n->name);
-			ctl_key_text(o, &b, "of", of->name);
-			ctl_key_text(o, &b, "cause", reach_cause_text(p->cause));
-			ctl_key_uint(o, &b, "for_ms",
+			ctl_map(o);
+			ctl_key_text(o, "node", n->name);
+			ctl_key_text(o, "of", of->name);
+			ctl_key_text(o, "cause", reach_cause_text(p->cause));
+			ctl_key_uint(o, "for_ms",
 				     p->age_s * 1000u + (n->row_ms ? l->now_ms - n->row_ms : 0));
-			ctl_end(o, &b);
+			ctl_end(o);
 		}
 	}
-	ctl_end(o, &list);
-	ctl_key_uint(o, m, "left_out", left_out);
+	ctl_end(o);
+	ctl_key_uint(o, "left_out", left_out);
 }
 
 int ctl_reach(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
 	struct regions g = {.said = calloc(REGIONS_SHOWN, sizeof(*g.said))};
-	struct ctl_block m, list;
 	struct reach_look r;
 
 	(void)a;
@@ -150,17 +138,14 @@ int ctl_reach(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	for (size_t i = 0; i < r.node_count; i++)
 		if (r.node[i].is_up)
 			add_row(&g, &r.node[i]);
-	ctl_map(o, &m);
-	ctl_key(o, &m, "regions");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < g.count; i++) {
-		ctl_item(&list);
+	ctl_map(o);
+	ctl_key_array(o, "regions");
+	for (size_t i = 0; i < g.count; i++)
 		ctl_text(o, g.name[i]);
-	}
-	ctl_end(o, &list);
-	put_paths(&g, o, &m);
-	put_words(l, &r, o, &m);
-	ctl_end(o, &m);
+	ctl_end(o);
+	put_paths(&g, o);
+	put_words(l, &r, o);
+	ctl_end(o);
 	reach_look_end(&r);
 	free(g.said);
 	return 0;

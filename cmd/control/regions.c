@@ -35,43 +35,39 @@ static const char *name_of(const struct ctl_look *l, const struct gossip_region 
 void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 {
 	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
-	struct ctl_block b;
 
 	for (size_t i = 0; i < NODE_ID_BYTES; i++)
 		snprintf(id + 2 * i, 3, "%02x", n->id.b[i]);
-	ctl_map(o, &b);
-	ctl_key_text(o, &b, "name", n->node.name);
-	ctl_key_text(o, &b, "region", n->node.region);
-	ctl_key_text(o, &b, "id", id);
-	ctl_key_text(o, &b, "addr", ip_text(&n->node.mesh_addr, addr));
-	ctl_key_text(o, &b, "state", route_state_text(n->state));
-	ctl_key_nil(o, &b, "since_ms");
-	ctl_key_nil(o, &b, "heard_ms");
-	ctl_key_nil(o, &b, "data_heard_ms");
-	ctl_key_nil(o, &b, "rtt_us");
-	ctl_key_uint(o, &b, "path_mtu", 0);
-	ctl_key_bool(o, &b, "is_self", false);
-	ctl_key_bool(o, &b, "is_in_site", false);
-	ctl_key_bool(o, &b, "is_site_only", false);
-	ctl_key_bool(o, &b, "is_summary", true);
-	ctl_key_bool(o, &b, "is_removed", false);
-	ctl_key_bool(o, &b, "is_edge", n->node.is_edge);
-	ctl_key_bool(o, &b, "is_worker", n->node.is_worker);
-	ctl_key_bool(o, &b, "is_drained", n->is_drained);
-	ctl_key_bool(o, &b, "has_forwarder", n->node.has_forwarder);
-	ctl_key_bool(o, &b, "is_behind", false);
-	ctl_key_text(o, &b, "version", "");
-	ctl_end(o, &b);
+	ctl_map(o);
+	ctl_key_text(o, "name", n->node.name);
+	ctl_key_text(o, "region", n->node.region);
+	ctl_key_text(o, "id", id);
+	ctl_key_text(o, "addr", ip_text(&n->node.mesh_addr, addr));
+	ctl_key_text(o, "state", route_state_text(n->state));
+	ctl_key_nil(o, "since_ms");
+	ctl_key_nil(o, "heard_ms");
+	ctl_key_nil(o, "data_heard_ms");
+	ctl_key_nil(o, "rtt_us");
+	ctl_key_uint(o, "path_mtu", 0);
+	ctl_key_bool(o, "is_self", false);
+	ctl_key_bool(o, "is_in_site", false);
+	ctl_key_bool(o, "is_site_only", false);
+	ctl_key_bool(o, "is_summary", true);
+	ctl_key_bool(o, "is_removed", false);
+	ctl_key_bool(o, "is_edge", n->node.is_edge);
+	ctl_key_bool(o, "is_worker", n->node.is_worker);
+	ctl_key_bool(o, "is_drained", n->is_drained);
+	ctl_key_bool(o, "has_forwarder", n->node.has_forwarder);
+	ctl_key_bool(o, "is_behind", false);
+	ctl_key_text(o, "version", "");
+	ctl_end(o);
 }
 
-static void put_down(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o,
-		     struct ctl_block *m)
+static void put_down(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o)
 {
-	struct ctl_block list;
 	char text[MODEL_NAME_MAX];
 
-	ctl_key(o, m, "down");
-	ctl_array(o, &list);
+	ctl_key_array(o, "down");
 	for (size_t i = 0; i < g->down_count; i++) {
 		const uint8_t *d = g->down[i];
 
@@ -83,36 +79,30 @@ static void put_down(const struct ctl_look *l, const struct gossip_region *g, st
 			    !strcmp(n->node.region, g->name))
 				snprintf(text, sizeof(text), "%s", n->node.name);
 		}
-		ctl_item(&list);
 		ctl_text(o, text);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-static void put_senders(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_senders(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o)
 {
-	struct ctl_block list, b;
 	char addr[IP_TEXT_MAX];
 	struct ip_addr ip;
 
-	ctl_key(o, m, "senders");
-	ctl_array(o, &list);
+	ctl_key_array(o, "senders");
 	for (size_t i = 0; i < g->sender_count; i++) {
 		memcpy(ip.b, g->senders[i].addr.ip, sizeof(ip.b));
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "name", g->senders[i].name);
-		ctl_key_text(o, &b, "addr", ip_port_text(&ip, g->senders[i].addr.port, addr));
-		ctl_key_bool(o, &b, "counts", g->senders[i].counts);
-		ctl_key_age(o, &b, "heard_ms", l->now_ms, g->senders[i].heard_ms);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "name", g->senders[i].name);
+		ctl_key_text(o, "addr", ip_port_text(&ip, g->senders[i].addr.port, addr));
+		ctl_key_bool(o, "counts", g->senders[i].counts);
+		ctl_key_age(o, "heard_ms", l->now_ms, g->senders[i].heard_ms);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-static void put_summary(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_summary(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o)
 {
 	struct agent_region_view v = {0};
 	bool is_known = agent_region_look(l->cfg->agent, g->name, &v);
@@ -122,17 +112,17 @@ static void put_summary(const struct ctl_look *l, const struct gossip_region *g,
 	snprintf(text, sizeof(text), "%llu.%llu.%llu.%02x%02x%02x%02x",
 		 (unsigned long long)g->version.removals, (unsigned long long)g->version.lives,
 		 (unsigned long long)g->version.marks, h[0], h[1], h[2], h[3]);
-	ctl_key_bool(o, m, "has_summary", g->has_value);
-	ctl_key_age(o, m, "summary_ms", l->now_ms, g->has_value ? g->value_ms : 0);
-	ctl_key_uint(o, m, "bytes", g->len);
-	ctl_key_text(o, m, "version", g->has_value ? text : "");
-	ctl_key_bool(o, m, "is_applied",
+	ctl_key_bool(o, "has_summary", g->has_value);
+	ctl_key_age(o, "summary_ms", l->now_ms, g->has_value ? g->value_ms : 0);
+	ctl_key_uint(o, "bytes", g->len);
+	ctl_key_text(o, "version", g->has_value ? text : "");
+	ctl_key_bool(o, "is_applied",
 		     is_known && !memcmp(v.version.hash, h, sizeof(g->version.hash)));
-	ctl_key_text(o, m, "from", name_of(l, g, &g->from, name));
-	ctl_key_uint(o, m, "nodes", v.nodes);
-	ctl_key_uint(o, m, "services", v.services);
-	ctl_key_uint(o, m, "ways", v.ways);
-	ctl_key_uint(o, m, "backends", v.backends);
+	ctl_key_text(o, "from", name_of(l, g, &g->from, name));
+	ctl_key_uint(o, "nodes", v.nodes);
+	ctl_key_uint(o, "services", v.services);
+	ctl_key_uint(o, "ways", v.ways);
+	ctl_key_uint(o, "backends", v.backends);
 }
 
 static const char *state_of(const struct gossip_region *g)
@@ -147,40 +137,32 @@ static const char *state_of(const struct gossip_region *g)
 static void put_region(const struct ctl_look *l, const struct gossip_region *g, struct ctl_out *o)
 {
 	char name[MODEL_NAME_MAX];
-	struct ctl_block b;
 
-	ctl_map(o, &b);
-	ctl_key_text(o, &b, "name", g->name);
-	ctl_key_bool(o, &b, "is_own", g->is_own);
-	ctl_key_text(o, &b, "state", state_of(g));
-	ctl_key_age(o, &b, "since_ms", l->now_ms, g->since_ms);
-	ctl_key_age(o, &b, "heard_ms", l->now_ms, g->heard_ms);
-	if (g->rtt_us)
-		ctl_key_uint(o, &b, "rtt_us", g->rtt_us);
-	else
-		ctl_key_nil(o, &b, "rtt_us");
-	put_summary(l, g, o, &b);
-	ctl_key_uint(o, &b, "live", g->live_count);
-	put_down(l, g, o, &b);
-	ctl_key_bool(o, &b, "is_behind", g->is_behind);
-	ctl_key_age(o, &b, "behind_ms", l->now_ms, g->is_behind ? g->behind_since_ms : 0);
-	ctl_key_text(o, &b, "newest_from",
-		     g->is_behind ? name_of(l, g, &g->newest_from, name) : "");
-	put_senders(l, g, o, &b);
-	ctl_end(o, &b);
+	ctl_map(o);
+	ctl_key_text(o, "name", g->name);
+	ctl_key_bool(o, "is_own", g->is_own);
+	ctl_key_text(o, "state", state_of(g));
+	ctl_key_age(o, "since_ms", l->now_ms, g->since_ms);
+	ctl_key_age(o, "heard_ms", l->now_ms, g->heard_ms);
+	ctl_key_uint_or_nil(o, "rtt_us", g->rtt_us > 0, g->rtt_us);
+	put_summary(l, g, o);
+	ctl_key_uint(o, "live", g->live_count);
+	put_down(l, g, o);
+	ctl_key_bool(o, "is_behind", g->is_behind);
+	ctl_key_age(o, "behind_ms", l->now_ms, g->is_behind ? g->behind_since_ms : 0);
+	ctl_key_text(o, "newest_from", g->is_behind ? name_of(l, g, &g->newest_from, name) : "");
+	put_senders(l, g, o);
+	ctl_end(o);
 }
 
-void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+void ctl_put_regions(const struct ctl_look *l, struct ctl_out *o)
 {
-	struct ctl_block list;
 	struct gossip_region g;
 
-	ctl_key(o, m, "regions");
-	ctl_array(o, &list);
+	ctl_key_array(o, "regions");
 	for (size_t i = 0; i < gossip_core_region_count(l->cfg->core); i++) {
 		gossip_core_region_at(l->cfg->core, i, &g);
-		ctl_item(&list);
 		put_region(l, &g, o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }

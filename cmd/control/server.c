@@ -144,7 +144,6 @@ static void on_agent(int status, const char *text, void *arg)
 {
 	struct ctl_ask *ask = arg;
 	struct ctl_out *o;
-	struct ctl_block m;
 
 	ctl_ask_log(ask, status);
 	if (status) {
@@ -153,9 +152,9 @@ static void on_agent(int status, const char *text, void *arg)
 	}
 	o = ctl_ask_begin(ask);
 	if (o) {
-		ctl_map(o, &m);
-		ctl_key_text(o, &m, "text", text ? text : "");
-		ctl_end(o, &m);
+		ctl_map(o);
+		ctl_key_text(o, "text", text ? text : "");
+		ctl_end(o);
 	}
 	ctl_ask_end(ask);
 }

@@ -12,42 +12,34 @@ static bool is_behind_nat(const struct ip_addr *addr, const struct ip_addr *endp
 }
 
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
-			      struct ctl_out *o, struct ctl_block *m)
+			      struct ctl_out *o)
 {
-	struct ctl_block list, one;
 	char text[IP_TEXT_MAX];
 
-	ctl_key(o, m, "shared_addresses");
-	ctl_array(o, &list);
+	ctl_key_array(o, "shared_addresses");
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
 		for (size_t i = 0; i < s->vip_count; i++) {
 			const struct ip_addr *addr = model_share_addr(&n->node, s, &s->vip[i]);
 
 			if (!addr)
 				continue;
-			ctl_item(&list);
-			ctl_map(o, &one);
-			ctl_key_text(o, &one, "node", n->node.name);
-			ctl_key_text(o, &one, "address", ip_text(addr, text));
+			ctl_map(o);
+			ctl_key_text(o, "node", n->node.name);
+			ctl_key_text(o, "address", ip_text(addr, text));
 			if (is_behind_nat(addr, &n->node.wg_addr))
-				ctl_key_text(o, &one, "behind", ip_text(&n->node.wg_addr, text));
-			ctl_end(o, &one);
+				ctl_key_text(o, "behind", ip_text(&n->node.wg_addr, text));
+			ctl_end(o);
 		}
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-void ctl_put_edges(const struct model_service *s, struct ctl_out *o, struct ctl_block *m)
+void ctl_put_edges(const struct model_service *s, struct ctl_out *o)
 {
-	struct ctl_block list;
-
-	ctl_key(o, m, "edges");
-	ctl_array(o, &list);
-	for (size_t i = 0; i < s->edge_count; i++) {
-		ctl_item(&list);
+	ctl_key_array(o, "edges");
+	for (size_t i = 0; i < s->edge_count; i++)
 		ctl_text(o, s->edge[i]);
-	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 /* Names the first such port of each service and address. */

@@ -7,9 +7,9 @@
 
 /* shared_addresses: [{node, address}], the addresses that the service's placeholders stand for. */
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
-			      struct ctl_out *o, struct ctl_block *m);
+			      struct ctl_out *o);
 
 void ctl_find_share_problems(const struct route_view *v, struct problem_list *l);
-void ctl_put_edges(const struct model_service *s, struct ctl_out *o, struct ctl_block *m);
+void ctl_put_edges(const struct model_service *s, struct ctl_out *o);
 
 #endif

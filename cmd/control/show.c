@@ -19,40 +19,33 @@
 static void put_filter(const struct model_filter *f, struct ctl_out *o)
 {
 	char prefix[IP_TEXT_MAX];
-	struct ctl_block m;
 
-	ctl_map(o, &m);
-	if (f->service[0])
-		ctl_key_text(o, &m, "service", f->service);
-	else
-		ctl_key_nil(o, &m, "service");
-	ctl_key_text(o, &m, "prefix", ip_prefix_text(&f->prefix, prefix));
-	ctl_key_text(o, &m, "verb", f->verb == DP_FILTER_DENY ? "deny" : "allow");
-	ctl_key_text(o, &m, "why", f->why);
-	ctl_key_text(o, &m, "author", f->author);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "service", f->service[0] ? f->service : NULL);
+	ctl_key_text(o, "prefix", ip_prefix_text(&f->prefix, prefix));
+	ctl_key_text(o, "verb", f->verb == DP_FILTER_DENY ? "deny" : "allow");
+	ctl_key_text(o, "why", f->why);
+	ctl_key_text(o, "author", f->author);
+	ctl_end(o);
 }
 
 /* service NULL: all of them; "": those of every service. */
 static int put_filters(const struct ctl_look *l, const char *service, struct ctl_out *o,
-		       struct ctl_block *m, struct err *e)
+		       struct err *e)
 {
 	size_t n;
 	const struct model_filter **list = ctl_look_filters(l, &n);
-	struct ctl_block block;
 
 	if (!list)
 		return err_set(e, -ENOMEM, "out of memory");
 	qsort(list, n, sizeof(struct model_filter *), admission_filter_cmp);
-	ctl_key(o, m, "filters");
-	ctl_array(o, &block);
+	ctl_key_array(o, "filters");
 	for (size_t i = 0; i < n; i++) {
 		if (service && strcmp(list[i]->service, service) != 0)
 			continue;
-		ctl_item(&block);
 		put_filter(list[i], o);
 	}
-	ctl_end(o, &block);
+	ctl_end(o);
 	free(list);
 	return 0;
 }
@@ -61,14 +54,13 @@ int ctl_filter_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 		    struct err *e)
 {
 	const char *service = a->has & CTL_BIT(service) ? a->service : NULL;
-	struct ctl_block m;
 	int rc;
 
 	if (service && !strcmp(service, "*"))
 		service = "";
-	ctl_map(o, &m);
-	rc = put_filters(l, service, o, &m, e);
-	ctl_end(o, &m);
+	ctl_map(o);
+	rc = put_filters(l, service, o, e);
+	ctl_end(o);
 	return rc;
 }
 
@@ -77,23 +69,20 @@ int ctl_filter_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		     struct err *e)
 {
-	struct ctl_block m, list;
 	size_t idx;
 	int rc;
 
 	if (!ctl_find_service(l->v.view, a->name, &idx))
 		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
 			       a->name);
-	ctl_map(o, &m);
-	ctl_key(o, &m, "services");
-	ctl_array(o, &list);
-	ctl_item(&list);
+	ctl_map(o);
+	ctl_key_array(o, "services");
 	ctl_put_service(l, idx, o);
-	ctl_end(o, &list);
-	ctl_put_shared_addresses(l->v.view, &l->v.view->service[idx], o, &m);
-	rc = put_filters(l, a->name, o, &m, e);
-	ctl_put_backends(l, a->name, o, &m);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_put_shared_addresses(l->v.view, &l->v.view->service[idx], o);
+	rc = put_filters(l, a->name, o, e);
+	ctl_put_backends(l, a->name, o);
+	ctl_end(o);
 	return rc;
 }
 
@@ -143,18 +132,15 @@ int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 		     struct err *e)
 {
 	size_t idx = ctl_find_backend(l, a->spec);
-	struct ctl_block m, list;
 
 	if (idx == SIZE_MAX)
 		return err_set(e, -ENOENT, "there is no backend %.100s; see edgectl backend list",
 			       a->spec);
-	ctl_map(o, &m);
-	ctl_key(o, &m, "backends");
-	ctl_array(o, &list);
-	ctl_item(&list);
+	ctl_map(o);
+	ctl_key_array(o, "backends");
 	ctl_put_backend(l, idx, o);
-	ctl_end(o, &list);
-	ctl_put_drains(l, o, &m);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_put_drains(l, o);
+	ctl_end(o);
 	return 0;
 }

@@ -15,60 +15,52 @@
 #include "cmd/control/internal.h"
 #include "edge/plan/plan.h"
 
-void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o)
 {
 	struct gossip_counters c = {0};
 	struct gossip_loop_counters lc = {0};
-	struct ctl_block one;
 
 	gossip_core_counters(l->cfg->core, &c);
 	gossip_loop_counters(l->cfg->loop, &lc);
-	ctl_key(o, m, "gossip");
-	ctl_map(o, &one);
-#define PUT_COUNTER(name, what) ctl_key_uint(o, &one, #name, c.name);
+	ctl_key_map(o, "gossip");
+#define PUT_COUNTER(name, what) ctl_key_uint(o, #name, c.name);
 	GOSSIP_COUNTERS(PUT_COUNTER)
 #undef PUT_COUNTER
-	ctl_end(o, &one);
-	ctl_key(o, m, "loop");
-	ctl_map(o, &one);
-	ctl_key_uint(o, &one, "unsealed", lc.unsealed);
-	ctl_key_uint(o, &one, "other_key", lc.other_key);
-	ctl_key_uint(o, &one, "other_version", lc.other_version);
-	ctl_key_uint(o, &one, "malformed", lc.malformed);
-	ctl_key_uint(o, &one, "clear_refused", lc.clear_refused);
-	ctl_key_uint(o, &one, "replayed", lc.replayed);
-	ctl_key_uint(o, &one, "send_errors", lc.send_errors);
-	ctl_key_uint(o, &one, "stream_drops", lc.stream_drops);
-	ctl_key_uint(o, &one, "lag_ms_max", lc.lag_ms_max);
-	ctl_key_uint(o, &one, "lag_ms", lc.lag_ms);
-	ctl_key_uint(o, &one, "bytes_in_s", lc.bytes_in_s);
-	ctl_key_uint(o, &one, "bytes_out_s", lc.bytes_out_s);
-	ctl_end(o, &one);
+	ctl_end(o);
+	ctl_key_map(o, "loop");
+	ctl_key_uint(o, "unsealed", lc.unsealed);
+	ctl_key_uint(o, "other_key", lc.other_key);
+	ctl_key_uint(o, "other_version", lc.other_version);
+	ctl_key_uint(o, "malformed", lc.malformed);
+	ctl_key_uint(o, "clear_refused", lc.clear_refused);
+	ctl_key_uint(o, "replayed", lc.replayed);
+	ctl_key_uint(o, "send_errors", lc.send_errors);
+	ctl_key_uint(o, "stream_drops", lc.stream_drops);
+	ctl_key_uint(o, "lag_ms_max", lc.lag_ms_max);
+	ctl_key_uint(o, "lag_ms", lc.lag_ms);
+	ctl_key_uint(o, "bytes_in_s", lc.bytes_in_s);
+	ctl_key_uint(o, "bytes_out_s", lc.bytes_out_s);
+	ctl_end(o);
 }
 
-static void put_reasons(const struct stats_reason *r, size_t count, struct ctl_out *o,
-			struct ctl_block *m)
+static void put_reasons(const struct stats_reason *r, size_t count, struct ctl_out *o)
 {
-	struct ctl_block list, one;
-
-	ctl_key(o, m, "reasons");
-	ctl_array(o, &list);
+	ctl_key_array(o, "reasons");
 	for (size_t i = 0; i < count; i++) {
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "name", r[i].name);
-		ctl_key_text(o, &one, "meaning", r[i].meaning);
-		ctl_key_bool(o, &one, "is_drop", r[i].is_drop);
-		ctl_key_uint(o, &one, "packets", r[i].packets);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "name", r[i].name);
+		ctl_key_text(o, "meaning", r[i].meaning);
+		ctl_key_bool(o, "is_drop", r[i].is_drop);
+		ctl_key_uint(o, "packets", r[i].packets);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
-static void put_stat(const struct dp_stat *s, struct ctl_out *o, struct ctl_block *m)
+static void put_stat(const struct dp_stat *s, struct ctl_out *o)
 {
-	ctl_key_uint(o, m, "packets", s->packets);
-	ctl_key_uint(o, m, "bytes", s->bytes);
+	ctl_key_uint(o, "packets", s->packets);
+	ctl_key_uint(o, "bytes", s->bytes);
 }
 
 static bool entry_stat(const struct ctl_look *l, const char *name, const struct route_entry *e,
@@ -99,38 +91,30 @@ static bool sum_entries(const struct ctl_look *l, const char *name, const struct
 
 /* A part's counter ends with its last backend, and with it the sum falls: who needs counters that don't takes these. */
 static void put_parts(const struct ctl_look *l, const char *name, const struct route_entry *e,
-		      size_t count, struct ctl_out *o, struct ctl_block *m)
+		      size_t count, struct ctl_out *o)
 {
-	struct ctl_block list, one;
 	struct dp_stat s;
 	char ports[16];
 
-	ctl_key(o, m, "parts");
-	ctl_array(o, &list);
+	ctl_key_array(o, "parts");
 	for (size_t i = 0; i < count; i++) {
 		if (!entry_stat(l, name, &e[i], &s))
 			continue;
 		snprintf(ports, sizeof(ports), "%u-%u", e[i].part.lo, e[i].part.hi);
-		ctl_item(&list);
-		ctl_map(o, &one);
-		if (e[i].part.lo)
-			ctl_key_text(o, &one, "ports", ports);
-		else
-			ctl_key_nil(o, &one, "ports");
-		put_stat(&s, o, &one);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "ports", e[i].part.lo ? ports : NULL);
+		put_stat(&s, o);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 static void put_services(const struct ctl_look *l, const char *only, size_t limit, bool has_maps,
-			 struct ctl_out *o, struct ctl_block *m)
+			 struct ctl_out *o)
 {
 	const struct route_plan *r = l->v.routes;
-	struct ctl_block list, one;
 
-	ctl_key(o, m, "services");
-	ctl_array(o, &list);
+	ctl_key_array(o, "services");
 	for (size_t i = 0, next; has_maps && r && i < r->entry_count; i = next) {
 		const char *name = l->v.view->service[r->entry[i].service_idx].name;
 		struct dp_stat s;
@@ -144,27 +128,24 @@ static void put_services(const struct ctl_look *l, const char *only, size_t limi
 			continue;
 		if (!sum_entries(l, name, r->entry + i, next - i, &s))
 			continue; /* not in the maps yet */
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "service", name);
-		ctl_key_uint(o, &one, "family", r->entry[i].family);
-		put_stat(&s, o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "service", name);
+		ctl_key_uint(o, "family", r->entry[i].family);
+		put_stat(&s, o);
 		if (next - i > 1)
-			put_parts(l, name, r->entry + i, next - i, o, &one);
-		ctl_put_service_outcomes(l, name, o, &one);
-		ctl_end(o, &one);
+			put_parts(l, name, r->entry + i, next - i, o);
+		ctl_put_service_outcomes(l, name, o);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 static void put_backends(const struct ctl_look *l, const char *only, bool has_maps,
-			 struct ctl_out *o, struct ctl_block *m)
+			 struct ctl_out *o)
 {
 	const struct route_view *v = l->v.view;
-	struct ctl_block list, one;
 
-	ctl_key(o, m, "backends");
-	ctl_array(o, &list);
+	ctl_key_array(o, "backends");
 	for (size_t i = 0; has_maps && i < v->backend_count; i++) {
 		const struct route_backend *b = &v->backend[l->by_service[i]];
 		char key[MODEL_KEY_MAX], spec[CTL_SPEC_MAX];
@@ -178,15 +159,14 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 				       route_backend_key(b, key));
 		if (!idx || stats_backend(l->v.fds, idx, &s))
 			continue;
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "spec", ctl_backend_spec(v, l->by_service[i], spec));
-		ctl_key_uint(o, &one, "replies", s.replies);
-		put_stat(&s, o, &one);
-		ctl_put_backend_outcomes(l, b, o, &one);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "spec", ctl_backend_spec(v, l->by_service[i], spec));
+		ctl_key_uint(o, "replies", s.replies);
+		put_stat(&s, o);
+		ctl_put_backend_outcomes(l, b, o);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
@@ -195,7 +175,6 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	bool has_maps = l->v.fds && l->v.plan;
 	const char *text = has_maps ? "" : l->v.fwd_text ? l->v.fwd_text : "no forwarder";
 	const char *only = a->has & CTL_BIT(service) ? a->service : NULL;
-	struct ctl_block m;
 	int rc = 0;
 
 	if (only && !ctl_find_service(l->v.view, only, &(size_t){0}))
@@ -207,15 +186,15 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 		has_maps = false;
 		text = strerror(-rc);
 	}
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "now_ms", l->now_ms);
-	ctl_key_bool(o, &m, "is_forwarding", has_maps);
-	ctl_key_text(o, &m, "text", text);
-	put_reasons(reason, has_maps ? DP_REASON_COUNT : 0, o, &m);
+	ctl_map(o);
+	ctl_key_uint(o, "now_ms", l->now_ms);
+	ctl_key_bool(o, "is_forwarding", has_maps);
+	ctl_key_text(o, "text", text);
+	put_reasons(reason, has_maps ? DP_REASON_COUNT : 0, o);
 	ctl_look_limit(l, a, a->limit);
-	put_services(l, only, ctl_look_service_limit(l, a), has_maps, o, &m);
-	put_backends(l, only, has_maps, o, &m);
-	ctl_put_gossip_counters(l, o, &m);
-	ctl_end(o, &m);
+	put_services(l, only, ctl_look_service_limit(l, a), has_maps, o);
+	put_backends(l, only, has_maps, o);
+	ctl_put_gossip_counters(l, o);
+	ctl_end(o);
 	return 0;
 }

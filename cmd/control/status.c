@@ -23,66 +23,57 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	const struct route_node *n = ctl_look_node(l, &m->id);
 	char id[2 * NODE_ID_BYTES + 1], addr[IP_TEXT_MAX];
 	struct ip_addr ip;
-	struct ctl_block b;
 
 	sodium_bin2hex(id, sizeof(id), m->id.b, sizeof(m->id.b));
 	memcpy(ip.b, m->addr.ip, sizeof(ip.b));
-	ctl_map(o, &b);
-	ctl_key_text(o, &b, "name", m->name);
-	ctl_key_text(o, &b, "region", m->region);
-	ctl_key_text(o, &b, "id", id);
-	ctl_key_text(o, &b, "addr", ip_port_text(&ip, m->addr.port, addr));
-	ctl_key_text(o, &b, "state", route_state_text(m->state));
-	ctl_key_age(o, &b, "since_ms", l->now_ms, m->since_ms);
+	ctl_map(o);
+	ctl_key_text(o, "name", m->name);
+	ctl_key_text(o, "region", m->region);
+	ctl_key_text(o, "id", id);
+	ctl_key_text(o, "addr", ip_port_text(&ip, m->addr.port, addr));
+	ctl_key_text(o, "state", route_state_text(m->state));
+	ctl_key_age(o, "since_ms", l->now_ms, m->since_ms);
 	if (m->is_self) {
-		ctl_key_uint(o, &b, "heard_ms", 0);
-		ctl_key_nil(o, &b, "data_heard_ms");
+		ctl_key_uint(o, "heard_ms", 0);
+		ctl_key_nil(o, "data_heard_ms");
 	} else {
-		ctl_key_age(o, &b, "heard_ms", l->now_ms, m->heard_ms);
-		ctl_key_age(o, &b, "data_heard_ms", l->now_ms,
-			    agent_data_heard_ms(l->cfg->agent, &ip));
+		ctl_key_age(o, "heard_ms", l->now_ms, m->heard_ms);
+		ctl_key_age(o, "data_heard_ms", l->now_ms, agent_data_heard_ms(l->cfg->agent, &ip));
 	}
-	if (m->rtt_us)
-		ctl_key_uint(o, &b, "rtt_us", m->rtt_us);
-	else
-		ctl_key_nil(o, &b, "rtt_us");
-	ctl_key_uint(o, &b, "path_mtu", agent_path_mtu(l->cfg->agent, &ip));
-	ctl_key_bool(o, &b, "is_self", m->is_self);
-	ctl_key_bool(o, &b, "is_in_site", agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
-	ctl_key_bool(o, &b, "is_site_only", agent_is_site_only(l->cfg->agent, ip.b));
-	ctl_key_bool(o, &b, "is_summary", false);
-	ctl_key_bool(o, &b, "is_removed", m->is_removed);
-	ctl_key_bool(o, &b, "is_edge", n && n->node.is_edge);
-	ctl_key_bool(o, &b, "is_worker", n && n->node.is_worker);
-	ctl_key_bool(o, &b, "is_drained", n && n->is_drained);
-	ctl_key_bool(o, &b, "has_forwarder", m->has_forwarder);
-	ctl_key_bool(o, &b, "is_behind", m->is_behind);
-	ctl_key_age(o, &b, "behind_ms", l->now_ms, m->is_behind ? m->behind_since_ms : 0);
-	ctl_key_uint(o, &b, "lacks_records", m->lacks_records);
-	ctl_key_uint(o, &b, "lacks_writers", m->lacks_writers);
-	ctl_key_uint(o, &b, "lacks_shared", m->lacks_shared);
-	ctl_key_uint(o, &b, "ahead_writers", m->ahead_writers);
-	ctl_key_uint(o, &b, "protocol_lo", m->version.lo);
-	ctl_key_uint(o, &b, "protocol_hi", m->version.hi);
-	ctl_key_uint(o, &b, "generation", m->generation);
-	ctl_key_text(o, &b, "version", n ? n->node.version : "");
-	ctl_end(o, &b);
+	ctl_key_uint_or_nil(o, "rtt_us", m->rtt_us > 0, m->rtt_us);
+	ctl_key_uint(o, "path_mtu", agent_path_mtu(l->cfg->agent, &ip));
+	ctl_key_bool(o, "is_self", m->is_self);
+	ctl_key_bool(o, "is_in_site", agent_site_state(l->cfg->agent, &ip) == PROBER_SITE_USED);
+	ctl_key_bool(o, "is_site_only", agent_is_site_only(l->cfg->agent, ip.b));
+	ctl_key_bool(o, "is_summary", false);
+	ctl_key_bool(o, "is_removed", m->is_removed);
+	ctl_key_bool(o, "is_edge", n && n->node.is_edge);
+	ctl_key_bool(o, "is_worker", n && n->node.is_worker);
+	ctl_key_bool(o, "is_drained", n && n->is_drained);
+	ctl_key_bool(o, "has_forwarder", m->has_forwarder);
+	ctl_key_bool(o, "is_behind", m->is_behind);
+	ctl_key_age(o, "behind_ms", l->now_ms, m->is_behind ? m->behind_since_ms : 0);
+	ctl_key_uint(o, "lacks_records", m->lacks_records);
+	ctl_key_uint(o, "lacks_writers", m->lacks_writers);
+	ctl_key_uint(o, "lacks_shared", m->lacks_shared);
+	ctl_key_uint(o, "ahead_writers", m->ahead_writers);
+	ctl_key_uint(o, "protocol_lo", m->version.lo);
+	ctl_key_uint(o, "protocol_hi", m->version.hi);
+	ctl_key_uint(o, "generation", m->generation);
+	ctl_key_text(o, "version", n ? n->node.version : "");
+	ctl_end(o);
 }
 
-size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o,
-		     struct ctl_block *m)
+size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out *o)
 {
 	size_t count = gossip_core_member_count(l->cfg->core), n = 0;
 	struct gossip_member member;
-	struct ctl_block list;
 
-	ctl_key(o, m, "nodes");
-	ctl_array(o, &list);
+	ctl_key_array(o, "nodes");
 	for (size_t i = 0; i < count; i++) {
 		gossip_core_member_at(l->cfg->core, i, &member);
 		if (name && strcmp(member.name, name) != 0)
 			continue;
-		ctl_item(&list);
 		put_node(l, &member, o);
 		n++;
 	}
@@ -91,115 +82,90 @@ size_t ctl_put_nodes(const struct ctl_look *l, const char *name, struct ctl_out 
 
 		if (!far->is_summary || (name && strcmp(far->node.name, name) != 0))
 			continue;
-		ctl_item(&list);
 		ctl_put_far_node(far, o);
 		n++;
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 	return n;
 }
 
 int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		  struct err *e)
 {
-	struct ctl_block m;
-
 	(void)a;
 	(void)e;
-	ctl_map(o, &m);
-	ctl_put_nodes(l, NULL, o, &m);
-	ctl_put_drains(l, o, &m);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_put_nodes(l, NULL, o);
+	ctl_put_drains(l, o);
+	ctl_end(o);
 	return 0;
 }
 
 /* ---- status */
 
-static void put_store(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_store(const struct ctl_look *l, struct ctl_out *o)
 {
 	struct store_status st = {0};
-	struct ctl_block b;
 
 	store_get_status(l->cfg->store, &st);
-	ctl_key(o, m, "store");
-	ctl_map(o, &b);
-	ctl_key_bool(o, &b, "is_broken", st.is_broken);
-	ctl_key_text(o, &b, "text", st.is_broken ? st.last_text : "");
-	ctl_key_uint(o, &b, "queued", st.queued);
-	ctl_key_uint(o, &b, "commits", st.commits);
-	ctl_end(o, &b);
+	ctl_key_map(o, "store");
+	ctl_key_bool(o, "is_broken", st.is_broken);
+	ctl_key_text(o, "text", st.is_broken ? st.last_text : "");
+	ctl_key_uint(o, "queued", st.queued);
+	ctl_key_uint(o, "commits", st.commits);
+	ctl_end(o);
 }
 
-static void put_forwarder(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_forwarder(const struct ctl_look *l, struct ctl_out *o)
 {
-	struct ctl_block b;
-
-	ctl_key(o, m, "forwarder");
-	ctl_map(o, &b);
-	ctl_key_bool(o, &b, "is_up", l->v.is_fwd_up);
-	ctl_key_text(o, &b, "text", l->v.fwd_text ? l->v.fwd_text : "");
-	ctl_key_bool(o, &b, "has_metadata", l->v.has_meta);
-	ctl_key_bool(o, &b, "is_ready", l->v.is_ready);
-	ctl_key_age(o, &b, "routes_ms", l->now_ms, l->v.routes_at_ms);
-	ctl_key_uint(o, &b, "compute_us", l->v.compute_us);
-	ctl_key_uint(o, &b, "compute_us_max", l->v.compute_us_max);
-	ctl_key_text(o, &b, "version", l->v.fwd_version ? l->v.fwd_version : "");
-	ctl_end(o, &b);
+	ctl_key_map(o, "forwarder");
+	ctl_key_bool(o, "is_up", l->v.is_fwd_up);
+	ctl_key_text(o, "text", l->v.fwd_text ? l->v.fwd_text : "");
+	ctl_key_bool(o, "has_metadata", l->v.has_meta);
+	ctl_key_bool(o, "is_ready", l->v.is_ready);
+	ctl_key_age(o, "routes_ms", l->now_ms, l->v.routes_at_ms);
+	ctl_key_uint(o, "compute_us", l->v.compute_us);
+	ctl_key_uint(o, "compute_us_max", l->v.compute_us_max);
+	ctl_key_text(o, "version", l->v.fwd_version ? l->v.fwd_version : "");
+	ctl_end(o);
 }
 
-static void put_tables(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_tables(const struct ctl_look *l, struct ctl_out *o)
 {
-	struct ctl_block list, b;
-
-	ctl_key(o, m, "tables");
-	ctl_array(o, &list);
+	ctl_key_array(o, "tables");
 	for (const struct agent_fill *f = l->v.fill; f < l->v.fill + AGENT_FILLS; f++) {
 		if (!f->limit)
 			continue;
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "name", f->name);
-		ctl_key_uint(o, &b, "used", f->used);
-		ctl_key_uint(o, &b, "limit", f->limit);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "name", f->name);
+		ctl_key_uint(o, "used", f->used);
+		ctl_key_uint(o, "limit", f->limit);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
-
-struct holders {
-	struct ctl_out *o;
-	struct ctl_block list;
-};
 
 static void put_holder(const struct agent_holder *h, void *arg)
 {
-	struct holders *to = arg;
+	struct ctl_out *o = arg;
 	char ip[IP_TEXT_MAX];
-	struct ctl_block b;
 
-	ctl_item(&to->list);
-	ctl_map(to->o, &b);
-	ctl_key_text(to->o, &b, "vip", ip_text(&h->vip->addr, ip));
-	ctl_key_text(to->o, &b, "segment", h->segment);
-	ctl_key_text(to->o, &b, "mode", h->is_floating ? "floating" : "layer2");
-	if (h->holder)
-		ctl_key_text(to->o, &b, "holder", h->holder);
-	else
-		ctl_key_nil(to->o, &b, "holder");
-	ctl_end(to->o, &b);
+	ctl_map(o);
+	ctl_key_text(o, "vip", ip_text(&h->vip->addr, ip));
+	ctl_key_text(o, "segment", h->segment);
+	ctl_key_text(o, "mode", h->is_floating ? "floating" : "layer2");
+	ctl_key_text(o, "holder", h->holder);
+	ctl_end(o);
 }
 
-static void put_holders(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_holders(const struct ctl_look *l, struct ctl_out *o)
 {
-	struct holders to = {.o = o};
-
-	ctl_key(o, m, "holders");
-	ctl_array(o, &to.list);
-	agent_holders(l->cfg->agent, put_holder, &to);
-	ctl_end(o, &to.list);
+	ctl_key_array(o, "holders");
+	agent_holders(l->cfg->agent, put_holder, o);
+	ctl_end(o);
 }
 
-static void put_self(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_self(const struct ctl_look *l, struct ctl_out *o)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
 	const char *name = "";
@@ -210,16 +176,15 @@ static void put_self(const struct ctl_look *l, struct ctl_out *o, struct ctl_blo
 		if (member.is_self)
 			name = member.name;
 	}
-	ctl_key_text(o, m, "self", name);
+	ctl_key_text(o, "self", name);
 }
 
 /* Counts all services and backends, including those that a limit leaves out. */
-static void put_totals(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static void put_totals(const struct ctl_look *l, struct ctl_out *o)
 {
 	static const char *const health[] = {"passing", "warning", "failing", "unknown"};
 	const struct route_view *v = l->v.view;
 	size_t count[2][4] = {0}, in_region = 0;
-	struct ctl_block totals, by_health;
 
 	for (size_t i = 0; i < v->backend_count; i++) {
 		const char *text = ctl_look_health(l, i);
@@ -228,51 +193,48 @@ static void put_totals(const struct ctl_look *l, struct ctl_out *o, struct ctl_b
 		for (size_t k = 0; k < 4; k++)
 			count[l->use[i].is_usable][k] += !strcmp(text, health[k]);
 	}
-	ctl_key(o, m, "totals");
-	ctl_map(o, &totals);
-	ctl_key_uint(o, &totals, "services", v->service_count);
-	ctl_key_uint(o, &totals, "backends", v->backend_count);
-	ctl_key_uint(o, &totals, "in_region", in_region);
+	ctl_key_map(o, "totals");
+	ctl_key_uint(o, "services", v->service_count);
+	ctl_key_uint(o, "backends", v->backend_count);
+	ctl_key_uint(o, "in_region", in_region);
 	for (int is_usable = 0; is_usable < 2; is_usable++) {
-		ctl_key(o, &totals, is_usable ? "usable" : "unusable");
-		ctl_map(o, &by_health);
+		ctl_key_map(o, is_usable ? "usable" : "unusable");
 		for (size_t k = 0; k < 4; k++)
-			ctl_key_uint(o, &by_health, health[k], count[is_usable][k]);
-		ctl_end(o, &by_health);
+			ctl_key_uint(o, health[k], count[is_usable][k]);
+		ctl_end(o);
 	}
-	ctl_end(o, &totals);
+	ctl_end(o);
 }
 
 int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
 	uint8_t digest[16];
 	char text[2 * sizeof(digest) + 1];
-	struct ctl_block m;
 
 	(void)e;
 	gossip_core_digest(l->cfg->core, digest);
 	sodium_bin2hex(text, sizeof(text), digest, sizeof(digest));
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "cluster", l->cfg->cluster ? l->cfg->cluster : "");
-	put_self(l, o, &m);
-	ctl_key_text(o, &m, "region", l->v.view->region);
-	ctl_key_text(o, &m, "version", l->cfg->version ? l->cfg->version : "");
-	ctl_key_uint(o, &m, "protocol", gossip_core_version(l->cfg->core, NULL));
-	ctl_key_text(o, &m, "digest", text);
-	ctl_put_problems(l, o, &m);
-	ctl_put_nodes(l, NULL, o, &m);
-	ctl_put_regions(l, o, &m);
-	ctl_put_services(l, ctl_look_service_limit(l, a), o, &m);
-	put_holders(l, o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "cluster", l->cfg->cluster ? l->cfg->cluster : "");
+	put_self(l, o);
+	ctl_key_text(o, "region", l->v.view->region);
+	ctl_key_text(o, "version", l->cfg->version ? l->cfg->version : "");
+	ctl_key_uint(o, "protocol", gossip_core_version(l->cfg->core, NULL));
+	ctl_key_text(o, "digest", text);
+	ctl_put_problems(l, o);
+	ctl_put_nodes(l, NULL, o);
+	ctl_put_regions(l, o);
+	ctl_put_services(l, ctl_look_service_limit(l, a), o);
+	put_holders(l, o);
 	ctl_look_limit(l, a, a->limit);
-	ctl_put_backends(l, NULL, o, &m);
+	ctl_put_backends(l, NULL, o);
 	if (a->limit)
-		put_totals(l, o, &m);
-	ctl_put_drains(l, o, &m);
-	put_store(l, o, &m);
-	put_forwarder(l, o, &m);
-	ctl_put_gossip_counters(l, o, &m);
-	put_tables(l, o, &m);
-	ctl_end(o, &m);
+		put_totals(l, o);
+	ctl_put_drains(l, o);
+	put_store(l, o);
+	put_forwarder(l, o);
+	ctl_put_gossip_counters(l, o);
+	put_tables(l, o);
+	ctl_end(o);
 	return 0;
 }

@@ -38,7 +38,6 @@ struct teller {
 	const struct dp_trace *t;
 	const struct model_service *service; /* NULL = unknown, or none */
 	struct ctl_out *o;
-	struct ctl_block *steps;
 	const char *where;
 	char at[MODEL_NAME_MAX + 8];
 	struct {
@@ -113,19 +112,17 @@ static void step(struct teller *w, const char *what, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 static void step(struct teller *w, const char *what, const char *fmt, ...)
 {
-	struct ctl_block one;
 	char text[512];
 	va_list ap;
 
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	ctl_item(w->steps);
-	ctl_map(w->o, &one);
-	ctl_key_text(w->o, &one, "where", w->at);
-	ctl_key_text(w->o, &one, "what", what);
-	ctl_key_text(w->o, &one, "text", text);
-	ctl_end(w->o, &one);
+	ctl_map(w->o);
+	ctl_key_text(w->o, "where", w->at);
+	ctl_key_text(w->o, "what", what);
+	ctl_key_text(w->o, "text", text);
+	ctl_end(w->o);
 }
 
 static void tell_gate(struct teller *w)
@@ -321,107 +318,94 @@ static void tell_worker(struct teller *w)
 
 /* ---- the answer */
 
-static void put_tries(struct teller *w, struct ctl_block *m)
+static void put_tries(struct teller *w)
 {
-	struct ctl_block list, one;
 	char spec[CTL_SPEC_MAX];
 
-	ctl_key(w->o, m, "tries");
-	ctl_array(w->o, &list);
+	ctl_key_array(w->o, "tries");
 	for (uint32_t i = 0; i < w->t->try_count && i < DP_TRACE_TRIES; i++) {
 		const struct dp_trace_try *y = &w->t->try[i];
 
-		ctl_item(&list);
-		ctl_map(w->o, &one);
-		ctl_key_uint(w->o, &one, "row", y->row);
-		ctl_key_text(w->o, &one, "backend", backend_spec(w, y->owner, spec));
-		ctl_key_bool(w->o, &one, "is_up", y->be_state == DP_BE_UP);
-		ctl_key_text(w->o, &one, "node", node_name(w, y->node_idx));
-		ctl_key_bool(w->o, &one, "is_node_up", y->node_state == DP_NODE_UP);
-		ctl_end(w->o, &one);
+		ctl_map(w->o);
+		ctl_key_uint(w->o, "row", y->row);
+		ctl_key_text(w->o, "backend", backend_spec(w, y->owner, spec));
+		ctl_key_bool(w->o, "is_up", y->be_state == DP_BE_UP);
+		ctl_key_text(w->o, "node", node_name(w, y->node_idx));
+		ctl_key_bool(w->o, "is_node_up", y->node_state == DP_NODE_UP);
+		ctl_end(w->o);
 	}
-	ctl_end(w->o, &list);
+	ctl_end(w->o);
 }
 
-static void put_list(struct teller *w, struct ctl_block *m, const char *key, uint32_t verb)
+static void put_list(struct teller *w, const char *key, uint32_t verb)
 {
 	if (verb)
-		ctl_key_text(w->o, m, key, verb == DP_FILTER_DENY ? "deny" : "allow");
+		ctl_key_text(w->o, key, verb == DP_FILTER_DENY ? "deny" : "allow");
 	else
-		ctl_key_nil(w->o, m, key);
+		ctl_key_nil(w->o, key);
 }
 
-static void put_gate(struct teller *w, struct ctl_block *m)
+static void put_gate(struct teller *w)
 {
 	const struct dp_trace *t = w->t;
 	bool is_passing = t->gate_reason == DP_TRACE_PASSES;
-	struct ctl_block one;
 
 	if (!(t->steps & DP_TRACE_GATE)) {
-		ctl_key_nil(w->o, m, "gate");
+		ctl_key_nil(w->o, "gate");
 		return;
 	}
-	ctl_key(w->o, m, "gate");
-	ctl_map(w->o, &one);
-	ctl_key_bool(w->o, &one, "is_passing", is_passing);
-	ctl_key_text(w->o, &one, "reason", is_passing ? "" : reason_name(t->gate_reason));
-	put_list(w, &one, "list_all", t->filter_all);
-	put_list(w, &one, "list_service", t->filter_own);
-	ctl_end(w->o, &one);
+	ctl_key_map(w->o, "gate");
+	ctl_key_bool(w->o, "is_passing", is_passing);
+	ctl_key_text(w->o, "reason", is_passing ? "" : reason_name(t->gate_reason));
+	put_list(w, "list_all", t->filter_all);
+	put_list(w, "list_service", t->filter_own);
+	ctl_end(w->o);
 }
 
-static void put_flow(struct teller *w, struct ctl_block *m)
+static void put_flow(struct teller *w)
 {
 	static const char *const state[] = {"none", "new", "assured"};
 	const struct dp_trace *t = w->t;
 	char spec[CTL_SPEC_MAX];
-	struct ctl_block one;
 
-	ctl_key(w->o, m, "flow");
-	ctl_map(w->o, &one);
-	ctl_key_text(w->o, &one, "state", state[t->flow % 3]);
+	ctl_key_map(w->o, "flow");
+	ctl_key_text(w->o, "state", state[t->flow % 3]);
 	if (t->flow) {
-		ctl_key_bool(w->o, &one, "is_closing", t->flow_state & DP_FLOW_CLOSING);
-		if (t->flow_away_idx)
-			ctl_key_text(w->o, &one, "away_node", node_name(w, t->flow_away_idx));
-		else
-			ctl_key_nil(w->o, &one, "away_node");
-		if (t->steps & DP_TRACE_LOCAL)
-			ctl_key_text(w->o, &one, "backend", backend_spec(w, t->local_idx, spec));
-		else
-			ctl_key_nil(w->o, &one, "backend");
-		ctl_key_text(w->o, &one, "edge_node", node_name(w, t->flow_edge_idx));
-		ctl_key_uint(w->o, &one, "client_port", t->flow_cport);
-		ctl_key_uint(w->o, &one, "idle_s", t->flow_idle_s);
+		ctl_key_bool(w->o, "is_closing", t->flow_state & DP_FLOW_CLOSING);
+		ctl_key_text(w->o, "away_node",
+			     t->flow_away_idx ? node_name(w, t->flow_away_idx) : NULL);
+		ctl_key_text(w->o, "backend",
+			     t->steps & DP_TRACE_LOCAL ? backend_spec(w, t->local_idx, spec)
+						       : NULL);
+		ctl_key_text(w->o, "edge_node", node_name(w, t->flow_edge_idx));
+		ctl_key_uint(w->o, "client_port", t->flow_cport);
+		ctl_key_uint(w->o, "idle_s", t->flow_idle_s);
 	}
-	ctl_end(w->o, &one);
+	ctl_end(w->o);
 }
 
-static void put_choice(struct teller *w, struct ctl_block *m)
+static void put_choice(struct teller *w)
 {
 	const struct dp_trace *t = w->t;
 	char spec[CTL_SPEC_MAX];
 
 	if (t->steps & DP_TRACE_SVC) {
-		ctl_key_text(w->o, m, "service", w->service ? w->service->name : "?");
-		ctl_key_uint(w->o, m, "family", ip_is_v4(&w->flow->dst) ? 4 : 6);
+		ctl_key_text(w->o, "service", w->service ? w->service->name : "?");
+		ctl_key_uint(w->o, "family", ip_is_v4(&w->flow->dst) ? 4 : 6);
 	}
 	if (t->steps & DP_TRACE_TABLE) {
-		ctl_key_uint(w->o, m, "hash", t->hash);
-		ctl_key_uint(w->o, m, "row", t->try[0].row);
-		ctl_key_uint(w->o, m, "rows", t->rows);
+		ctl_key_uint(w->o, "hash", t->hash);
+		ctl_key_uint(w->o, "row", t->try[0].row);
+		ctl_key_uint(w->o, "rows", t->rows);
 	}
 	if (!(t->steps & DP_TRACE_OWNER))
 		return;
-	ctl_key_text(w->o, m, "backend", backend_spec(w, t->backend_idx, spec));
-	ctl_key_text(w->o, m, "owner_node", node_name(w, t->node_idx));
-	ctl_key_bool(w->o, m, "is_here", t->node_flags & DP_NODE_SELF);
-	ctl_key_bool(w->o, m, "is_by_id", t->steps & DP_TRACE_BY_ID);
-	ctl_key_uint(w->o, m, "token", DP_BE_TOKEN(t->backend_word));
-	if (t->prev_idx)
-		ctl_key_text(w->o, m, "previous", backend_spec(w, t->prev_idx, spec));
-	else
-		ctl_key_nil(w->o, m, "previous");
+	ctl_key_text(w->o, "backend", backend_spec(w, t->backend_idx, spec));
+	ctl_key_text(w->o, "owner_node", node_name(w, t->node_idx));
+	ctl_key_bool(w->o, "is_here", t->node_flags & DP_NODE_SELF);
+	ctl_key_bool(w->o, "is_by_id", t->steps & DP_TRACE_BY_ID);
+	ctl_key_uint(w->o, "token", DP_BE_TOKEN(t->backend_word));
+	ctl_key_text(w->o, "previous", t->prev_idx ? backend_spec(w, t->prev_idx, spec) : NULL);
 }
 
 /* How it ends, once this node's own backends are asked too. */
@@ -440,28 +424,25 @@ static void put_answer(struct teller *w)
 {
 	uint32_t reason = final_reason(w->t);
 	char from[IP_TEXT_MAX], to[IP_TEXT_MAX];
-	struct ctl_block m, steps;
 
-	ctl_map(w->o, &m);
-	ctl_key_text(w->o, &m, "proto", w->flow->l4_proto == IPPROTO_TCP ? "tcp" : "udp");
-	ctl_key_text(w->o, &m, "src", ip_port_text(&w->flow->src, w->flow->sport, from));
-	ctl_key_text(w->o, &m, "dst", ip_port_text(&w->flow->dst, w->flow->dport, to));
-	ctl_key_text(w->o, &m, "node", self_name(w));
-	ctl_key_text(w->o, &m, "reason", reason_name(reason));
-	ctl_key_text(w->o, &m, "meaning", reason_meaning(reason));
-	ctl_key_bool(w->o, &m, "is_drop", reason_is_drop(reason));
-	put_choice(w, &m);
-	put_tries(w, &m);
-	put_gate(w, &m);
-	put_flow(w, &m);
-	ctl_key(w->o, &m, "steps");
-	ctl_array(w->o, &steps);
-	w->steps = &steps;
+	ctl_map(w->o);
+	ctl_key_text(w->o, "proto", w->flow->l4_proto == IPPROTO_TCP ? "tcp" : "udp");
+	ctl_key_text(w->o, "src", ip_port_text(&w->flow->src, w->flow->sport, from));
+	ctl_key_text(w->o, "dst", ip_port_text(&w->flow->dst, w->flow->dport, to));
+	ctl_key_text(w->o, "node", self_name(w));
+	ctl_key_text(w->o, "reason", reason_name(reason));
+	ctl_key_text(w->o, "meaning", reason_meaning(reason));
+	ctl_key_bool(w->o, "is_drop", reason_is_drop(reason));
+	put_choice(w);
+	put_tries(w);
+	put_gate(w);
+	put_flow(w);
+	ctl_key_array(w->o, "steps");
 	tell_edge(w);
 	if ((w->t->steps & DP_TRACE_VIP) && (w->t->flow || (w->t->steps & DP_TRACE_OWNER)))
 		tell_worker(w);
-	ctl_end(w->o, &steps);
-	ctl_end(w->o, &m);
+	ctl_end(w->o);
+	ctl_end(w->o);
 }
 
 static void on_trace(int status, const char *text, const struct dp_trace *t, void *arg)

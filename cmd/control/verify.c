@@ -16,26 +16,23 @@
 
 struct sentences {
 	struct ctl_out *o;
-	struct ctl_block list;
 	size_t left_out;
 };
 
-static void begin(struct sentences *s, struct ctl_out *o, struct ctl_block *m, const char *key)
+static void begin(struct sentences *s, struct ctl_out *o, const char *key)
 {
 	*s = (struct sentences){.o = o};
-	ctl_key(o, m, key);
-	ctl_array(o, &s->list);
+	ctl_key_array(o, key);
 }
 
 static void say(const char *text, void *arg)
 {
 	struct sentences *s = arg;
 
-	if (s->list.count == SENTENCES_MAX) {
+	if (ctl_count(s->o) == SENTENCES_MAX) {
 		s->left_out++;
 		return;
 	}
-	ctl_item(&s->list);
 	ctl_text(s->o, text);
 }
 
@@ -52,28 +49,26 @@ __attribute__((format(printf, 2, 3))) static void sayf(struct sentences *s, cons
 
 /* ---- verify */
 
-static size_t put_maps(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static size_t put_maps(const struct ctl_look *l, struct ctl_out *o)
 {
 	struct plan_verified done = {0};
 	struct sentences s;
-	struct ctl_block b;
 	struct err e = {0};
 	int rc;
 
-	begin(&s, o, m, "differences");
+	begin(&s, o, "differences");
 	rc = agent_verify(l->cfg->agent, say, &s, &done, &e);
-	ctl_end(o, &s.list);
-	ctl_key_uint(o, m, "left_out", s.left_out);
-	ctl_key(o, m, "maps");
-	ctl_map(o, &b);
-	ctl_key_bool(o, &b, "is_read", !rc);
-	ctl_key_text(o, &b, "text", rc ? e.text : "");
-	ctl_key_uint(o, &b, "nodes", done.nodes);
-	ctl_key_uint(o, &b, "backends", done.backends);
-	ctl_key_uint(o, &b, "services", done.services);
-	ctl_key_uint(o, &b, "rows", done.rows);
-	ctl_key_uint(o, &b, "vips", done.vips);
-	ctl_end(o, &b);
+	ctl_end(o);
+	ctl_key_uint(o, "left_out", s.left_out);
+	ctl_key_map(o, "maps");
+	ctl_key_bool(o, "is_read", !rc);
+	ctl_key_text(o, "text", rc ? e.text : "");
+	ctl_key_uint(o, "nodes", done.nodes);
+	ctl_key_uint(o, "backends", done.backends);
+	ctl_key_uint(o, "services", done.services);
+	ctl_key_uint(o, "rows", done.rows);
+	ctl_key_uint(o, "vips", done.vips);
+	ctl_end(o);
 	return done.differences;
 }
 
@@ -137,16 +132,14 @@ static bool compare(const struct ctl_look *l, const struct agent_tables *ours,
 	return false;
 }
 
-static bool put_edges(const struct ctl_look *l, struct ctl_out *o, struct ctl_block *m)
+static bool put_edges(const struct ctl_look *l, struct ctl_out *o)
 {
 	size_t count = gossip_core_member_count(l->cfg->core);
 	struct agent_tables ours;
-	struct ctl_block list, b;
 	bool is_same = true;
 
 	agent_tables_self_sums(l->cfg->agent, &ours);
-	ctl_key(o, m, "edges");
-	ctl_array(o, &list);
+	ctl_key_array(o, "edges");
 	for (size_t i = 0; i < count && ours.has_sums; i++) {
 		struct gossip_member member;
 		char text[300];
@@ -158,32 +151,30 @@ static bool put_edges(const struct ctl_look *l, struct ctl_out *o, struct ctl_bl
 			continue;
 		is_it = compare(l, &ours, &member, text, sizeof(text));
 		is_same &= is_it;
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "name", member.name);
-		ctl_key_bool(o, &b, "is_same", is_it);
-		ctl_key_text(o, &b, "text", text);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "name", member.name);
+		ctl_key_bool(o, "is_same", is_it);
+		ctl_key_text(o, "text", text);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 	return is_same;
 }
 
 int ctl_verify(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e)
 {
-	struct ctl_block m;
 	size_t differences;
 	bool is_same;
 
 	(void)a;
 	(void)e;
-	ctl_map(o, &m);
-	differences = put_maps(l, o, &m);
+	ctl_map(o);
+	differences = put_maps(l, o);
 	if (l->ret_is_doubtful)
 		*l->ret_is_doubtful = differences > 0;
-	is_same = put_edges(l, o, &m);
-	ctl_key_bool(o, &m, "is_same", is_same && !differences);
-	ctl_end(o, &m);
+	is_same = put_edges(l, o);
+	ctl_key_bool(o, "is_same", is_same && !differences);
+	ctl_end(o);
 	return 0;
 }
 
@@ -232,16 +223,15 @@ static void add_regions(const struct ctl_look *l, struct sentences *s)
 int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		  struct err *e)
 {
-	size_t count = gossip_core_member_count(l->cfg->core), live = 0;
+	size_t count = gossip_core_member_count(l->cfg->core), live = 0, missing;
 	struct agent_tables ours;
 	struct sentences s;
-	struct ctl_block m;
 
 	(void)a;
 	(void)e;
 	agent_tables_self(l->cfg->agent, &ours);
-	ctl_map(o, &m);
-	begin(&s, o, &m, "missing");
+	ctl_map(o);
+	begin(&s, o, "missing");
 	if (!ours.is_written)
 		say("this node has not written its maps yet", &s);
 	if (l->v.is_unmet)
@@ -255,10 +245,11 @@ int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 			add_missing(l, &ours, &member, &s);
 	}
 	add_regions(l, &s);
-	ctl_end(o, &s.list);
-	ctl_key_bool(o, &m, "is_converged", !s.list.count);
-	ctl_key_uint(o, &m, "nodes", live);
-	ctl_end(o, &m);
+	missing = ctl_count(o);
+	ctl_end(o);
+	ctl_key_bool(o, "is_converged", !missing);
+	ctl_key_uint(o, "nodes", live);
+	ctl_end(o);
 	return 0;
 }
 
@@ -268,13 +259,11 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 			struct err *e)
 {
 	struct agent_quarantined q;
-	struct ctl_block m, list, b;
 
 	(void)a;
 	(void)e;
-	ctl_map(o, &m);
-	ctl_key(o, &m, "records");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_array(o, "records");
 	for (size_t i = 0; agent_quarantine_at(l->cfg->agent, i, &q); i++) {
 		char why[80] = "it can't be read";
 
@@ -282,20 +271,19 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 			snprintf(why, sizeof(why), "it crashed edged: %s", strsignal(q.signal));
 		else if (q.is_death)
 			snprintf(why, sizeof(why), "it crashed edged");
-		ctl_item(&list);
-		ctl_map(o, &b);
-		ctl_key_text(o, &b, "spec", q.spec);
-		ctl_key_text(o, &b, "kind", q.kind);
-		ctl_key_text(o, &b, "key", q.key);
-		ctl_key_text(o, &b, "writer", q.writer);
-		ctl_key_uint(o, &b, "generation", q.generation);
-		ctl_key_uint(o, &b, "seq", q.seq);
-		ctl_key_text(o, &b, "why", why);
-		ctl_key_age(o, &b, "age_ms", l->unix_ms, q.unix_s * 1000);
-		ctl_key_bool(o, &b, "has_former", q.has_former);
-		ctl_end(o, &b);
+		ctl_map(o);
+		ctl_key_text(o, "spec", q.spec);
+		ctl_key_text(o, "kind", q.kind);
+		ctl_key_text(o, "key", q.key);
+		ctl_key_text(o, "writer", q.writer);
+		ctl_key_uint(o, "generation", q.generation);
+		ctl_key_uint(o, "seq", q.seq);
+		ctl_key_text(o, "why", why);
+		ctl_key_age(o, "age_ms", l->unix_ms, q.unix_s * 1000);
+		ctl_key_bool(o, "has_former", q.has_former);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	return 0;
 }

@@ -36,15 +36,13 @@ static uint64_t moved(const struct comparison *c)
 	return (1000 * n + rows / 2) / rows;
 }
 
-static void put_regions(const struct comparison *c, struct ctl_out *o, struct ctl_block *m)
+static void put_regions(const struct comparison *c, struct ctl_out *o)
 {
 	const struct route_view *v = c->l->v.view;
 	const char *seen[ROUTE_REGIONS_MAX + 1];
-	struct ctl_block list, one;
 	size_t count = 0;
 
-	ctl_key(o, m, "regions");
-	ctl_array(o, &list);
+	ctl_key_array(o, "regions");
 	for (size_t i = 0; i < c->was->choice_count; i++) {
 		const char *region = route_node_of(v, &c->was->choice[i])->node.region;
 		uint64_t before, after;
@@ -60,14 +58,13 @@ static void put_regions(const struct comparison *c, struct ctl_out *o, struct ct
 				 c->load_pct);
 		if (!before && !after)
 			continue;
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "region", region);
-		ctl_key_uint(o, &one, "before", before);
-		ctl_key_uint(o, &one, "after", after);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "region", region);
+		ctl_key_uint(o, "before", before);
+		ctl_key_uint(o, "after", after);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 }
 
 struct load {
@@ -82,10 +79,9 @@ static int most_loaded_first(const void *pa, const void *pb)
 	return a->after < b->after ? 1 : a->after > b->after ? -1 : 0;
 }
 
-static int put_backends(const struct comparison *c, struct ctl_out *o, struct ctl_block *m)
+static int put_backends(const struct comparison *c, struct ctl_out *o)
 {
 	struct load *load = calloc(c->was->choice_count + 1, sizeof(*load));
-	struct ctl_block list, one;
 	char spec[CTL_SPEC_MAX];
 	size_t count = 0;
 
@@ -101,39 +97,34 @@ static int put_backends(const struct comparison *c, struct ctl_out *o, struct ct
 			load[count++] = x;
 	}
 	qsort(load, count, sizeof(*load), most_loaded_first);
-	ctl_key(o, m, "backends");
-	ctl_array(o, &list);
+	ctl_key_array(o, "backends");
 	for (size_t i = 0; i < count && i < BACKENDS_MAX; i++) {
-		ctl_item(&list);
-		ctl_map(o, &one);
-		ctl_key_text(o, &one, "spec",
-			     ctl_backend_spec(c->l->v.view, load[i].backend_idx, spec));
-		ctl_key_uint(o, &one, "before", load[i].before);
-		ctl_key_uint(o, &one, "after", load[i].after);
-		ctl_end(o, &one);
+		ctl_map(o);
+		ctl_key_text(o, "spec", ctl_backend_spec(c->l->v.view, load[i].backend_idx, spec));
+		ctl_key_uint(o, "before", load[i].before);
+		ctl_key_uint(o, "after", load[i].after);
+		ctl_end(o);
 	}
-	ctl_end(o, &list);
+	ctl_end(o);
 	free(load);
 	return 0;
 }
 
-static int put_entry(const struct comparison *c, struct ctl_out *o, struct ctl_block *list)
+static int put_entry(const struct comparison *c, struct ctl_out *o)
 {
 	uint64_t share = moved(c);
-	struct ctl_block m;
 	int rc;
 
 	if (!share && c->load_pct == 100)
 		return 0;
-	ctl_item(list);
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "service", c->l->v.view->service[c->was->service_idx].name);
-	ctl_key_uint(o, &m, "family", c->was->family);
-	ctl_key_bool(o, &m, "is_lost", route_usable_rows(c->was) && !route_usable_rows(c->will));
-	ctl_key_uint(o, &m, "moved", share);
-	put_regions(c, o, &m);
-	rc = put_backends(c, o, &m);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_text(o, "service", c->l->v.view->service[c->was->service_idx].name);
+	ctl_key_uint(o, "family", c->was->family);
+	ctl_key_bool(o, "is_lost", route_usable_rows(c->was) && !route_usable_rows(c->will));
+	ctl_key_uint(o, "moved", share);
+	put_regions(c, o);
+	rc = put_backends(c, o);
+	ctl_end(o);
 	return rc;
 }
 
@@ -141,7 +132,6 @@ int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out 
 {
 	struct comparison c = {.l = l, .load_pct = 100 + a->load};
 	const char *kill[WHATIF_KILLS_MAX];
-	struct ctl_block m, list;
 	struct whatif w;
 	int rc;
 
@@ -156,19 +146,18 @@ int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out 
 	if (rc)
 		return rc;
 	c.w = &w;
-	ctl_map(o, &m);
-	ctl_key_text(o, &m, "region", l->v.view->region);
-	ctl_key_uint(o, &m, "load", c.load_pct);
-	ctl_key(o, &m, "services");
-	ctl_array(o, &list);
+	ctl_map(o);
+	ctl_key_text(o, "region", l->v.view->region);
+	ctl_key_uint(o, "load", c.load_pct);
+	ctl_key_array(o, "services");
 	/* Neither services nor what backends are known has changed: both plans have the same entries. */
 	for (size_t i = 0; i < w.routes->entry_count && i < l->v.routes->entry_count && !rc; i++) {
 		c.was = &l->v.routes->entry[i];
 		c.will = &w.routes->entry[i];
-		rc = put_entry(&c, o, &list);
+		rc = put_entry(&c, o);
 	}
-	ctl_end(o, &list);
-	ctl_end(o, &m);
+	ctl_end(o);
+	ctl_end(o);
 	whatif_free(&w);
 	return rc;
 }

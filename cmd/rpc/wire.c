@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -83,8 +84,7 @@ static int write_bounded(void *arg, const char *data, size_t len)
 
 void ctl_out_init(struct ctl_out *o)
 {
-	memset(o, 0, sizeof(*o));
-	msgpack_sbuffer_init(&o->sb);
+	*o = (struct ctl_out){0};
 	msgpack_packer_init(&o->pk, o, write_bounded);
 }
 
@@ -103,103 +103,126 @@ void ctl_out_result(struct ctl_out *o, uint64_t id)
 
 void ctl_out_error(struct ctl_out *o, uint64_t id, int err, const char *text)
 {
-	struct ctl_block m;
-
 	msgpack_sbuffer_clear(&o->sb);
 	o->is_full = false;
+	o->depth = 0;
 	msgpack_pack_array(&o->pk, 4);
 	msgpack_pack_uint64(&o->pk, 1);
 	msgpack_pack_uint64(&o->pk, id);
-	ctl_map(o, &m);
-	ctl_key_uint(o, &m, "code", (uint64_t)(err < 0 ? -err : err));
-	ctl_key_text(o, &m, "text", text);
-	ctl_end(o, &m);
+	ctl_map(o);
+	ctl_key_uint(o, "code", (uint64_t)(err < 0 ? -err : err));
+	ctl_key_text(o, "text", text);
+	ctl_end(o);
 	msgpack_pack_nil(&o->pk);
+}
+
+msgpack_packer *ctl_value(struct ctl_out *o)
+{
+	o->level[o->depth].values++;
+	return &o->pk;
 }
 
 void ctl_packed(struct ctl_out *o, const char *value, size_t bytes)
 {
+	o->level[o->depth].values++;
 	(void)write_bounded(o, value, bytes); /* failure stays in is_full */
 }
 
-static void open_block(struct ctl_out *o, uint8_t head, struct ctl_block *ret_block)
+/* The head has room for a count of 32 bits, which ctl_end() fills in. */
+static void open_level(struct ctl_out *o, bool is_map)
 {
-	const uint8_t bytes[5] = {head};
+	const struct ctl_level level = {.at = o->sb.size, .is_map = is_map};
+	const uint8_t head[5] = {is_map ? 0xdf : 0xdd};
 
-	*ret_block = (struct ctl_block){.at = o->sb.size};
-	(void)write_bounded(o, (const char *)bytes, sizeof(bytes)); /* failure stays in is_full */
+	assert(o->depth < MP_DEPTH_MAX);
+	ctl_packed(o, (const char *)head, sizeof(head));
+	o->level[++o->depth] = level;
 }
 
-void ctl_map(struct ctl_out *o, struct ctl_block *ret_block)
+void ctl_map(struct ctl_out *o)
 {
-	open_block(o, 0xdf, ret_block);
+	open_level(o, true);
 }
 
-void ctl_array(struct ctl_out *o, struct ctl_block *ret_block)
+void ctl_array(struct ctl_out *o)
 {
-	open_block(o, 0xdd, ret_block);
+	open_level(o, false);
 }
 
-void ctl_end(struct ctl_out *o, const struct ctl_block *b)
+uint32_t ctl_count(const struct ctl_out *o)
 {
-	if (o->is_full)
-		return;
-	for (size_t i = 0; i < 4; i++)
-		o->sb.data[b->at + 1 + i] = (char)(b->count >> (24 - 8 * i));
+	const struct ctl_level *level = &o->level[o->depth];
+
+	return level->is_map ? level->values / 2 : level->values;
 }
 
-void ctl_item(struct ctl_block *b)
+void ctl_end(struct ctl_out *o)
 {
-	b->count++;
+	uint32_t count_be = htobe32(ctl_count(o));
+
+	assert(o->depth > 0);
+	if (!o->is_full)
+		memcpy(o->sb.data + o->level[o->depth].at + 1, &count_be, sizeof(count_be));
+	o->depth--;
 }
 
 void ctl_text(struct ctl_out *o, const char *text)
 {
-	size_t len = strlen(text);
-
-	msgpack_pack_str_with_body(&o->pk, text, len);
+	if (text)
+		msgpack_pack_str_with_body(ctl_value(o), text, strlen(text));
+	else
+		msgpack_pack_nil(ctl_value(o));
 }
 
-void ctl_key(struct ctl_out *o, struct ctl_block *b, const char *key)
+void ctl_key_map(struct ctl_out *o, const char *key)
 {
-	b->count++;
 	ctl_text(o, key);
+	ctl_map(o);
 }
 
-void ctl_key_text(struct ctl_out *o, struct ctl_block *b, const char *key, const char *text)
+void ctl_key_array(struct ctl_out *o, const char *key)
 {
-	ctl_key(o, b, key);
+	ctl_text(o, key);
+	ctl_array(o);
+}
+
+void ctl_key_text(struct ctl_out *o, const char *key, const char *text)
+{
+	ctl_text(o, key);
 	ctl_text(o, text);
 }
 
-void ctl_key_uint(struct ctl_out *o, struct ctl_block *b, const char *key, uint64_t value)
+void ctl_key_uint(struct ctl_out *o, const char *key, uint64_t value)
 {
-	ctl_key(o, b, key);
-	msgpack_pack_uint64(&o->pk, value);
+	ctl_text(o, key);
+	msgpack_pack_uint64(ctl_value(o), value);
 }
 
-void ctl_key_bool(struct ctl_out *o, struct ctl_block *b, const char *key, bool value)
+void ctl_key_uint_or_nil(struct ctl_out *o, const char *key, bool is_known, uint64_t value)
 {
-	ctl_key(o, b, key);
+	if (is_known)
+		ctl_key_uint(o, key, value);
+	else
+		ctl_key_nil(o, key);
+}
+
+void ctl_key_bool(struct ctl_out *o, const char *key, bool value)
+{
+	ctl_text(o, key);
 	if (value)
-		msgpack_pack_true(&o->pk);
+		msgpack_pack_true(ctl_value(o));
 	else
-		msgpack_pack_false(&o->pk);
+		msgpack_pack_false(ctl_value(o));
 }
 
-void ctl_key_nil(struct ctl_out *o, struct ctl_block *b, const char *key)
+void ctl_key_nil(struct ctl_out *o, const char *key)
 {
-	ctl_key(o, b, key);
-	msgpack_pack_nil(&o->pk);
+	ctl_key_text(o, key, NULL);
 }
 
-void ctl_key_age(struct ctl_out *o, struct ctl_block *b, const char *key, uint64_t now_ms,
-		 uint64_t then_ms)
+void ctl_key_age(struct ctl_out *o, const char *key, uint64_t now_ms, uint64_t then_ms)
 {
-	if (then_ms)
-		ctl_key_uint(o, b, key, now_ms > then_ms ? now_ms - then_ms : 0);
-	else
-		ctl_key_nil(o, b, key);
+	ctl_key_uint_or_nil(o, key, then_ms, now_ms > then_ms ? now_ms - then_ms : 0);
 }
 
 const char *ctl_span_text(uint64_t ms, char buf[24])

@@ -37,38 +37,42 @@ struct ctl_request {
 /* 0 | -EBADMSG; ret_request->id is set as far as it could be read, else 0. */
 int ctl_request_read(const uint8_t *buf, size_t len, struct ctl_request *ret_request);
 
-/* A reply under way. Maps and arrays are opened, counted while they are filled, and closed. */
+/* A reply under way. Each value goes into the innermost open map or array, which counts its values. */
 struct ctl_out {
 	msgpack_sbuffer sb;
 	msgpack_packer pk;
 	bool is_full; /* over CTL_REPLY_MAX, or out of memory: useless */
-};
-struct ctl_block { /* an open map or array */
-	size_t at;
-	uint32_t count;
+	size_t depth;
+	struct ctl_level {
+		size_t at;
+		uint32_t values; /* a map's keys count too */
+		bool is_map;
+	} level[MP_DEPTH_MAX + 1]; /* level[0] is outside of all maps and arrays */
 };
 void ctl_out_init(struct ctl_out *o);
 void ctl_out_done(struct ctl_out *o);
 /* Begin [1, id, nil, ...; one value must follow. ctl_out_error makes the whole reply, whatever was packed before. */
 void ctl_out_result(struct ctl_out *o, uint64_t id);
 void ctl_out_error(struct ctl_out *o, uint64_t id, int err, const char *text);
-void ctl_map(struct ctl_out *o, struct ctl_block *ret_block);
-void ctl_array(struct ctl_out *o, struct ctl_block *ret_block);
-void ctl_end(struct ctl_out *o, const struct ctl_block *b);
-/* One more element of an array: what follows packs it. */
-void ctl_item(struct ctl_block *b);
-/* One more pair of a map; ctl_key is followed by a value. */
-void ctl_key(struct ctl_out *o, struct ctl_block *b, const char *key);
-void ctl_text(struct ctl_out *o, const char *text);
-void ctl_key_text(struct ctl_out *o, struct ctl_block *b, const char *key, const char *text);
-void ctl_key_uint(struct ctl_out *o, struct ctl_block *b, const char *key, uint64_t value);
-void ctl_key_bool(struct ctl_out *o, struct ctl_block *b, const char *key, bool value);
+void ctl_map(struct ctl_out *o);
+void ctl_array(struct ctl_out *o);
+void ctl_end(struct ctl_out *o);
+uint32_t ctl_count(const struct ctl_out *o); /* elements or pairs so far */
+/* The caller packs exactly one value with the returned packer. */
+msgpack_packer *ctl_value(struct ctl_out *o);
 /* One value that is packed already. */
 void ctl_packed(struct ctl_out *o, const char *value, size_t bytes);
-void ctl_key_nil(struct ctl_out *o, struct ctl_block *b, const char *key);
+void ctl_text(struct ctl_out *o, const char *text); /* a key or a value; NULL packs nil */
+/* One more pair of a map. */
+void ctl_key_map(struct ctl_out *o, const char *key);
+void ctl_key_array(struct ctl_out *o, const char *key);
+void ctl_key_text(struct ctl_out *o, const char *key, const char *text);
+void ctl_key_uint(struct ctl_out *o, const char *key, uint64_t value);
+void ctl_key_uint_or_nil(struct ctl_out *o, const char *key, bool is_known, uint64_t value);
+void ctl_key_bool(struct ctl_out *o, const char *key, bool value);
+void ctl_key_nil(struct ctl_out *o, const char *key);
 /* How long ago `then_ms` was: nil when it is 0 (never). */
-void ctl_key_age(struct ctl_out *o, struct ctl_block *b, const char *key, uint64_t now_ms,
-		 uint64_t then_ms);
+void ctl_key_age(struct ctl_out *o, const char *key, uint64_t now_ms, uint64_t then_ms);
 
 /* "850 ms", "3.2 s", "4 min", "2.5 h", "3 d" */
 const char *ctl_span_text(uint64_t ms, char buf[24]);

@@ -108,7 +108,6 @@ static void test_request_read_when_malformed_then_refused_with_the_id_it_has(voi
 static void test_out_when_over_the_limit_then_full_and_an_error_still_fits(void **state)
 {
 	static char chunk[1 << 20];
-	struct ctl_block list;
 	struct ctl_out o;
 	size_t sent = 0;
 
@@ -116,12 +115,10 @@ static void test_out_when_over_the_limit_then_full_and_an_error_still_fits(void 
 	memset(chunk, 'x', sizeof(chunk) - 1);
 	ctl_out_init(&o);
 	ctl_out_result(&o, 5);
-	ctl_array(&o, &list);
-	for (; !o.is_full && sent < 2 * CTL_REPLY_MAX; sent += sizeof(chunk)) {
-		ctl_item(&list);
+	ctl_array(&o);
+	for (; !o.is_full && sent < 2 * CTL_REPLY_MAX; sent += sizeof(chunk))
 		ctl_text(&o, chunk);
-	}
-	ctl_end(&o, &list);
+	ctl_end(&o);
 	assert_true(o.is_full);
 	assert_true(o.sb.size <= CTL_REPLY_MAX);
 	ctl_out_error(&o, 5, -EMSGSIZE, "too large");
