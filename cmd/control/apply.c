@@ -89,7 +89,6 @@ static void answer(struct apply *x, bool is_done, const char *text)
 
 	if (o) {
 		snprintf(digest, sizeof(digest), "%016llx", (unsigned long long)x->digest);
-		ctl_map(o);
 		ctl_key_text(o, "text", text);
 		ctl_key_bool(o, "is_done", is_done);
 		ctl_key_text(o, "digest", digest);
@@ -97,7 +96,6 @@ static void answer(struct apply *x, bool is_done, const char *text)
 		ctl_packed(o, x->changes.sb.data, x->changes.sb.size);
 		ctl_text(o, "faults");
 		ctl_packed(o, x->faults.sb.data, x->faults.sb.size);
-		ctl_end(o);
 		o->is_full |= x->changes.is_full || x->faults.is_full;
 	}
 	ctl_ask_end(x->ask);
@@ -252,7 +250,6 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 
 	(void)a;
 	memset(&d, 0, sizeof(d));
-	ctl_map(o);
 	ctl_key_array(o, "items");
 	d.kind = MODEL_KIND_SERVICE;
 	for (size_t i = 0; i < v->service_count; i++) {
@@ -273,6 +270,5 @@ int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	err = put_filters(l, o);
 	ctl_end(o);
 	ctl_key_uint(o, "from_files", from_files);
-	ctl_end(o);
 	return err ? err_set(e, err, "out of memory") : 0;
 }

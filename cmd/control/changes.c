@@ -213,11 +213,6 @@ static const struct verb *find(const char *method)
 	return NULL;
 }
 
-bool ctl_is_verb(const char *method)
-{
-	return find(method) != NULL;
-}
-
 int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, agent_cb cb,
 	     void *arg, struct err *e)
 {

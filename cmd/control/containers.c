@@ -24,9 +24,7 @@ int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct 
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o);
 	ctl_key_uint(o, "refused", refused);
-	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
 }

@@ -19,16 +19,6 @@
 #define EVERY_DEFAULT 1000 /* of the histogram: costs an average packet a tenth of a nanosecond */
 #define INTERFACES_MAX 64  /* named in one batch */
 
-static void text_result(struct ctl_ask *ask, const char *text)
-{
-	struct ctl_out *o = ctl_ask_begin(ask);
-
-	ctl_map(o);
-	ctl_key_text(o, "text", text);
-	ctl_end(o);
-	ctl_ask_end(ask);
-}
-
 /* ---- histogram */
 
 static int hist_on(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
@@ -40,7 +30,7 @@ static int hist_on(const struct ctl_args *a, struct ctl_ask *ask, struct err *e)
 	if (rc)
 		return rc;
 	snprintf(text, sizeof(text), "one packet in %u is timed", every);
-	text_result(ask, every == 1 ? "every packet is timed" : text);
+	ctl_ask_text(ask, every == 1 ? "every packet is timed" : text);
 	return 0;
 }
 
@@ -51,8 +41,8 @@ static int hist_off(const struct ctl_args *a, struct ctl_ask *ask, struct err *e
 	(void)a;
 	if (rc)
 		return rc;
-	text_result(ask,
-		    "packet timing is off; the results are kept until it is switched on again");
+	ctl_ask_text(ask,
+		     "packet timing is off; the results are kept until it is switched on again");
 	return 0;
 }
 
@@ -88,14 +78,12 @@ static int hist_show(const struct ctl_args *a, struct ctl_ask *ask, struct err *
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o);
 	ctl_key_bool(o, "is_on", every > 0);
 	ctl_key_uint(o, "every", every);
 	ctl_key_array(o, "hooks");
 	for (size_t i = 0; i < DP_HOOK_COUNT; i++)
 		if (h[i].runs)
 			put_hist(&h[i], o);
-	ctl_end(o);
 	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
@@ -130,9 +118,7 @@ static int capture_start(const struct ctl_args *a, struct ctl_ask *ask, struct e
 	if (rc)
 		return rc;
 	o = ctl_ask_begin(ask);
-	ctl_map(o);
 	ctl_key_uint(o, "every", c.every);
-	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;
 }
@@ -190,13 +176,11 @@ static void on_batch(int status, const struct capture_batch *b, void *arg)
 	}
 	o = ctl_ask_begin(ask);
 	if (o) {
-		ctl_map(o);
 		ctl_key_uint(o, "lost", b->lost);
 		put_interfaces(b, o);
 		ctl_key_array(o, "frames");
 		for (size_t i = 0; i < b->count; i++)
 			put_frame(&b->frame[i], o);
-		ctl_end(o);
 		ctl_end(o);
 	}
 	ctl_ask_end(ask);
@@ -214,7 +198,7 @@ static int capture_stop(const struct ctl_args *a, struct ctl_ask *ask, struct er
 	(void)a;
 	(void)e;
 	agent_capture_stop(ctl_ask_config(ask)->agent, ctl_ask_client(ask));
-	text_result(ask, "capture is off");
+	ctl_ask_text(ask, "capture is off");
 	return 0;
 }
 

@@ -44,7 +44,6 @@ int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	if (a->has & CTL_BIT(count) && r->next_seq - cursor > a->count)
 		skip = r->next_seq - a->count;
 	cursor = skip > cursor ? skip : cursor;
-	ctl_map(o);
 	ctl_key_uint(o, "last", r->next_seq);
 	ctl_key_array(o, "events");
 	while ((ev = report_event_next(r, &cursor))) {
@@ -59,7 +58,6 @@ int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 		put_reach(l, &ev->sum, o);
 		ctl_end(o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	return 0;
 }

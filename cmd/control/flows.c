@@ -97,8 +97,7 @@ static void select_one(const struct ctl_look *l, struct flows_look *f)
 static const struct counted_method {
 	const char *name;
 	void (*select)(const struct ctl_look *l, struct flows_look *f);
-	int (*put)(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		   struct err *e);
+	ctl_look_fn *put;
 	uint32_t timeout_ms;
 } methods[] = {
 	{"status", select_status, ctl_status, STATUS_TIMEOUT_MS},
@@ -193,7 +192,6 @@ static void on_progress(const struct agent_drain_progress *p, void *arg)
 	struct ctl_out *o = ctl_ask_begin(ask);
 
 	if (o) {
-		ctl_map(o);
 		ctl_key_bool(o, "is_drained", p->is_drained);
 		put_count(&p->flows, o);
 		ctl_key_text(o, "flows_text", p->flows_text);
@@ -204,7 +202,6 @@ static void on_progress(const struct agent_drain_progress *p, void *arg)
 			ctl_key_text(o, "why", p->edge[i].why);
 			ctl_end(o);
 		}
-		ctl_end(o);
 		ctl_end(o);
 	}
 	ctl_ask_end(ask);

@@ -23,7 +23,7 @@ int ctl_socket_open(const struct ctl_config *cfg, struct ctl_socket *ret_file, i
 		    struct err *e);
 void ctl_socket_remove(const struct ctl_socket *file);
 
-/* ---- methods: put one map into the reply. 0 | negative errno with e set. */
+/* ---- methods: fill the open map of the result. 0 | negative errno with e set. */
 struct ctl_use { /* what this region's routes make of a backend: the best over its families */
 	enum route_why why;
 	uint32_t tier;
@@ -62,60 +62,39 @@ bool ctl_is_unserved(const struct ctl_look *l, size_t i);
 const struct route_node *ctl_look_node(const struct ctl_look *l,
 				       const struct node_id *id); /* or NULL */
 
-int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-	       struct err *e);
-int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		  struct err *e);
-int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		  struct err *e);
-int ctl_service_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		     struct err *e);
-int ctl_backend_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		     struct err *e);
-int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		     struct err *e);
-int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		     struct err *e);
-int ctl_filter_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		    struct err *e);
-int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		   struct err *e);
-int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e);
-int ctl_reach(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e);
-int ctl_events(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-	       struct err *e);
+typedef int ctl_look_fn(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
+			struct err *e);
+ctl_look_fn ctl_status;
+ctl_look_fn ctl_node_list;
+ctl_look_fn ctl_node_show;
+ctl_look_fn ctl_service_list;
+ctl_look_fn ctl_backend_list;
+ctl_look_fn ctl_service_show;
+ctl_look_fn ctl_backend_show;
+ctl_look_fn ctl_filter_list;
+ctl_look_fn ctl_route_show;
+ctl_look_fn ctl_stats;
+ctl_look_fn ctl_reach;
+ctl_look_fn ctl_events;
 /* whatif.c */
-int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o, struct err *e);
-int ctl_verify(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-	       struct err *e);
-int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		  struct err *e);
+ctl_look_fn ctl_plan;
+ctl_look_fn ctl_verify;
+ctl_look_fn ctl_converged;
 /* keys.c */
 /* Does that node let others write than this one? */
 bool ctl_keys_writers_differ(const struct ctl_look *l, const struct node_id *id);
-int ctl_keys_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		  struct err *e);
-int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		    struct err *e);
-int ctl_keys_add(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		 struct err *e);
-int ctl_keys_use(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		 struct err *e);
-int ctl_keys_rm(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		struct err *e);
+ctl_look_fn ctl_keys_list;
+ctl_look_fn ctl_keys_export;
+ctl_look_fn ctl_keys_add;
+ctl_look_fn ctl_keys_use;
+ctl_look_fn ctl_keys_rm;
 /* mesh.c */
-int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		    struct err *e);
-int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		    struct err *e);
-int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		    struct err *e);
-int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		      struct err *e);
-int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		 struct err *e);
-int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-			struct err *e);
+ctl_look_fn ctl_mesh_invite;
+ctl_look_fn ctl_mesh_tokens;
+ctl_look_fn ctl_mesh_revoke;
+ctl_look_fn ctl_mesh_endpoint;
+ctl_look_fn ctl_mesh_key;
+ctl_look_fn ctl_quarantine_list;
 
 /* problems.c: "problems": [...] into the open map. */
 void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o);
@@ -127,8 +106,7 @@ void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p
 void ctl_put_service_outcomes(const struct ctl_look *l, const char *service, struct ctl_out *o);
 void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backend *b,
 			      struct ctl_out *o);
-int ctl_history(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		struct err *e);
+ctl_look_fn ctl_history;
 
 /* drains.c */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o);
@@ -159,14 +137,14 @@ void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o);
  * the arguments, and cb is not called. */
 int ctl_verb(struct agent *agent, const char *method, const struct ctl_args *a, agent_cb cb,
 	     void *arg, struct err *e);
-bool ctl_is_verb(const char *method);
 
 /* ---- diagnostics.c, trace.c: methods that may be answered later. A question outlives its client; whoever took it ends it
  * once, by ctl_ask_end() or ctl_ask_refuse(). */
 struct ctl_ask;
-/* Where the result goes; NULL: nobody waits any more, end it all the same. */
+/* The open map of the result; NULL: nobody waits any more, end it all the same. */
 struct ctl_out *ctl_ask_begin(struct ctl_ask *ask);
 void ctl_ask_end(struct ctl_ask *ask);
+void ctl_ask_text(struct ctl_ask *ask, const char *text); /* ends it with the result {text} */
 void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text);
 const struct ctl_config *ctl_ask_config(const struct ctl_ask *ask); /* NULL: nobody waits */
 /* An operator has changed something, or could not. */
@@ -213,7 +191,6 @@ int ctl_containers_report(const struct ctl_args *a, struct ctl_ask *ask, struct 
 
 /* ---- apply.c */
 int ctl_apply(const struct ctl_args *a, struct ctl_ask *ask, struct err *e);
-int ctl_export(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-	       struct err *e);
+ctl_look_fn ctl_export;
 
 #endif

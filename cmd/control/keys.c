@@ -74,7 +74,6 @@ int ctl_keys_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	(void)a;
 	if (no_ring(l, e))
 		return e->code;
-	ctl_map(o);
 	ctl_key_array(o, "keys");
 	for (size_t i = 0; keyring_at(l->cfg->keyring, l->now_ms, i, &key); i++) {
 		ctl_map(o);
@@ -88,7 +87,6 @@ int ctl_keys_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 		put_names(l, &key.id, true, o);
 		ctl_end(o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	return 0;
 }
@@ -106,10 +104,8 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (no_ring(l, e))
 		return e->code;
 	keyring_present(l->cfg->keyring, &id, text);
-	ctl_map(o);
 	ctl_key_text(o, "id", keyring_id_text(&id, id_text));
 	ctl_key_text(o, "key", text);
-	ctl_end(o);
 	explicit_bzero(text, sizeof(text));
 	return 0;
 }
@@ -117,9 +113,7 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 static int done(const struct ctl_look *l, struct ctl_out *o, const char *text)
 {
 	gossip_loop_pump(l->cfg->loop);
-	ctl_map(o);
 	ctl_key_text(o, "text", text);
-	ctl_end(o);
 	return 0;
 }
 

@@ -193,9 +193,7 @@ int ctl_service_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 {
 	(void)a;
 	(void)e;
-	ctl_map(o);
 	ctl_put_services(l, l->v.view->service_count, o);
-	ctl_end(o);
 	return 0;
 }
 
@@ -378,10 +376,8 @@ int ctl_backend_list(const struct ctl_look *l, const struct ctl_args *a, struct 
 	    !ctl_look_service(l, service, &first))
 		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
 			       service);
-	ctl_map(o);
 	ctl_put_backends(l, service, o);
 	ctl_put_drains(l, o);
-	ctl_end(o);
 	return 0;
 }
 
@@ -474,7 +470,6 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 	rows_of = calloc(l->v.view->backend_count + 1, sizeof(*rows_of));
 	if (!rows_of)
 		return err_set(e, -ENOMEM, "out of memory");
-	ctl_map(o);
 	ctl_key_text(o, "service", s->name);
 	ctl_key_text(o, "region", l->v.view->region);
 	put_vips(s, 0, o);
@@ -488,7 +483,6 @@ int ctl_route_show(const struct ctl_look *l, const struct ctl_args *a, struct ct
 			continue;
 		put_family(l, &r->entry[i], rows_of, o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	free(rows_of);
 	return 0;

@@ -78,11 +78,9 @@ int ctl_mesh_endpoint(const struct ctl_look *l, const struct ctl_args *a, struct
 	if (!n || read_endpoint(a, n->node.wg_port, &to, e) ||
 	    agent_endpoint_set(l->cfg->agent, n, &to, e))
 		return e->code;
-	ctl_map(o);
 	ctl_key_text(o, "text",
 		     "edged tries this endpoint while the node does not respond; see 'edgectl mesh "
 		     "status'");
-	ctl_end(o);
 	return 0;
 }
 
@@ -116,13 +114,11 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (no_invites(l, e) ||
 	    invites_add(l->cfg->invites, (uint32_t)uses, seconds, &callee, token, e))
 		return e->code;
-	ctl_map(o);
 	ctl_key_text(o, "token", token);
 	ctl_key_uint(o, "uses", uses);
 	ctl_key_uint(o, "seconds", seconds);
 	if (old)
 		put_replace_options(&old->node, o);
-	ctl_end(o);
 	explicit_bzero(token, sizeof(token));
 	return 0;
 }
@@ -135,7 +131,6 @@ int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct c
 	(void)a;
 	if (no_invites(l, e))
 		return e->code;
-	ctl_map(o);
 	ctl_key_array(o, "tokens");
 	for (size_t i = 0; invites_at(l->cfg->invites, i, &look); i++) {
 		ctl_map(o);
@@ -144,7 +139,6 @@ int ctl_mesh_tokens(const struct ctl_look *l, const struct ctl_args *a, struct c
 		ctl_key_uint(o, "left_s", look.left_s);
 		ctl_end(o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	return 0;
 }
@@ -157,9 +151,7 @@ int ctl_mesh_revoke(const struct ctl_look *l, const struct ctl_args *a, struct c
 	if (no_invites(l, e) || invites_rm(l->cfg->invites, a->name, e))
 		return e->code;
 	snprintf(text, sizeof(text), "token %.40s is revoked", a->name);
-	ctl_map(o);
 	ctl_key_text(o, "text", text);
-	ctl_end(o);
 	return 0;
 }
 
@@ -188,9 +180,7 @@ int ctl_mesh_key(const struct ctl_look *l, const struct ctl_args *a, struct ctl_
 	rc = agent_key_tell(l->cfg->agent, pub, &switch_ms);
 	if (rc)
 		return err_set(e, rc, "cannot publish the new key: %s", strerror(-rc));
-	ctl_map(o);
 	ctl_key_uint(o, "switch_ms", switch_ms);
 	ctl_key_uint(o, "tokens", tokens);
-	ctl_end(o);
 	return 0;
 }

@@ -111,7 +111,6 @@ int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 
 	if (reach_look_begin(l->cfg->core, &r))
 		return err_set(e, -ENOMEM, "out of memory");
-	ctl_map(o);
 	if (!ctl_put_nodes(l, a->name, o)) {
 		reach_look_end(&r);
 		return err_set(e, -ENOENT, "there is no node %.63s; see edgectl node list",
@@ -126,7 +125,6 @@ int ctl_node_show(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	put_regions(&r, n, o);
 	ctl_key_uint(o, "stall_pct", n ? n->row.stall_pct : 0);
 	ctl_key_age(o, "row_ms", l->now_ms, n && n->has_row ? n->row_ms : 0);
-	ctl_end(o);
 	reach_look_end(&r);
 	return 0;
 }

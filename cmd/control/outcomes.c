@@ -65,7 +65,6 @@ int ctl_history(const struct ctl_look *l, const struct ctl_args *a, struct ctl_o
 		struct err *e)
 {
 	(void)e;
-	ctl_map(o);
 	for (size_t i = 0; i < l->v.view->service_count && ctl_count(o) < a->count; i++) {
 		const char *name = l->v.view->service[i].name;
 		struct agent_figures minute[AGENT_HISTORY_MINUTES];
@@ -77,6 +76,5 @@ int ctl_history(const struct ctl_look *l, const struct ctl_args *a, struct ctl_o
 			put_figures(minute[k], o);
 		ctl_end(o);
 	}
-	ctl_end(o);
 	return 0;
 }

@@ -33,10 +33,8 @@ int ctl_backend_probe(const struct ctl_args *a, struct ctl_ask *ask, struct err 
 	if (!is_sending && strcmp(a->verb, "look") != 0)
 		return err_set(e, -EINVAL, "verb: got '%s', expected look or no verb", a->verb);
 	o = ctl_ask_begin(ask);
-	ctl_map(o);
 	ctl_key_array(o, "probes");
 	agent_probe_ports(ctl_ask_config(ask)->agent, is_sending, put_probe, o);
-	ctl_end(o);
 	ctl_end(o);
 	ctl_ask_end(ask);
 	return 0;

@@ -138,14 +138,12 @@ int ctl_reach(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	for (size_t i = 0; i < r.node_count; i++)
 		if (r.node[i].is_up)
 			add_row(&g, &r.node[i]);
-	ctl_map(o);
 	ctl_key_array(o, "regions");
 	for (size_t i = 0; i < g.count; i++)
 		ctl_text(o, g.name[i]);
 	ctl_end(o);
 	put_paths(&g, o);
 	put_words(l, &r, o);
-	ctl_end(o);
 	reach_look_end(&r);
 	free(g.said);
 	return 0;

@@ -10,7 +10,7 @@
 
 #define LONG_TRIES 5
 
-/* One request that is answered later. It outlives its client, and the server. */
+/* One request, which may be answered later. It outlives its client, and the server. */
 struct ctl_ask {
 	struct peer *peer; /* NULL: nobody waits for the answer any more */
 	uint64_t id;
@@ -100,6 +100,7 @@ struct ctl_out *ctl_ask_begin(struct ctl_ask *ask)
 		return NULL;
 	begin_reply(p);
 	ctl_out_result(&p->out, ask->id);
+	ctl_map(&p->out);
 	return &p->out;
 }
 
@@ -109,6 +110,8 @@ void ctl_ask_end(struct ctl_ask *ask)
 
 	if (p) {
 		p->ask = NULL;
+		if (p->out.depth) /* an error or the result of a child is complete */
+			ctl_end(&p->out);
 		if (p->out.is_full)
 			ctl_out_error(&p->out, ask->id, -EMSGSIZE,
 				      "the reply is larger than the limit of 64 MiB");
@@ -121,6 +124,13 @@ void ctl_ask_refuse(struct ctl_ask *ask, int err, const char *text)
 {
 	if (ctl_ask_begin(ask))
 		ctl_out_error(&ask->peer->out, ask->id, err, text);
+	ctl_ask_end(ask);
+}
+
+void ctl_ask_text(struct ctl_ask *ask, const char *text)
+{
+	if (ctl_ask_begin(ask))
+		ctl_key_text(&ask->peer->out, "text", text);
 	ctl_ask_end(ask);
 }
 
@@ -143,20 +153,12 @@ void ctl_ask_log(const struct ctl_ask *ask, int status)
 static void on_agent(int status, const char *text, void *arg)
 {
 	struct ctl_ask *ask = arg;
-	struct ctl_out *o;
 
 	ctl_ask_log(ask, status);
-	if (status) {
+	if (status)
 		ctl_ask_refuse(ask, status, text ? text : strerror(-status));
-		return;
-	}
-	o = ctl_ask_begin(ask);
-	if (o) {
-		ctl_map(o);
-		ctl_key_text(o, "text", text ? text : "");
-		ctl_end(o);
-	}
-	ctl_ask_end(ask);
+	else
+		ctl_ask_text(ask, text ? text : "");
 }
 
 static struct ctl_ask *ask_new(struct peer *p, const struct ctl_request *q,
@@ -178,33 +180,9 @@ static struct ctl_ask *ask_new(struct peer *p, const struct ctl_request *q,
 	return ask;
 }
 
-/* To the agent, or to whoever looks at packets: the answer comes when it comes. */
-static void ask_agent(struct peer *p, const struct ctl_request *q, const struct ctl_args *a)
-{
-	struct ctl_ask *ask = ask_new(p, q, a);
-	struct err e = {0};
-	ctl_see_fn see = ctl_see_find(q->method);
-	int rc;
-
-	if (!ask)
-		return;
-	if (see)
-		rc = see(a, ask, &e);
-	else if (ctl_wants_flows(q->method, a))
-		rc = ctl_flows_look(q->method, a, ask, &e);
-	else
-		rc = ctl_verb(p->ctl->cfg.agent, q->method, a, on_agent, ask, &e);
-	if (rc) {
-		p->ask = NULL;
-		free(ask);
-		reply_error(p, q->id, e.code, e.text);
-	}
-}
-
 static const struct look_method {
 	const char *name;
-	int (*fn)(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
-		  struct err *e);
+	ctl_look_fn *fn;
 	enum look_kind {
 		LOOK_ONLY,
 		LOOK_WRITES, /* goes into the log */
@@ -250,13 +228,6 @@ static const struct look_method *find_look(const char *name)
 	return NULL;
 }
 
-static bool is_long(const char *method)
-{
-	const struct look_method *m = find_look(method);
-
-	return m && m->kind == LOOK_LONG;
-}
-
 /* ---- in a process of its own */
 
 struct long_look { /* as the child sees it */
@@ -273,7 +244,11 @@ static int look_long(struct ctl_out *o, bool *ret_is_doubtful, void *arg, struct
 	if (ctl_look_begin(x->cfg, &l))
 		return err_set(e, -ENOMEM, "out of memory");
 	l.ret_is_doubtful = ret_is_doubtful;
-	return x->method->fn(&l, x->args, o, e) ? e->code : 0;
+	ctl_map(o);
+	if (x->method->fn(&l, x->args, o, e))
+		return e->code;
+	ctl_end(o);
+	return 0;
 }
 
 static void on_long(const struct ctl_child_end *end, void *arg);
@@ -291,7 +266,6 @@ static int start_long(struct ctl_ask *ask, const struct ctl_args *a, struct err 
 static void on_long(const struct ctl_child_end *end, void *arg)
 {
 	struct ctl_ask *ask = arg;
-	struct ctl_out *o;
 	struct err e = {0};
 
 	ask->child = NULL;
@@ -311,9 +285,11 @@ static void on_long(const struct ctl_child_end *end, void *arg)
 		ctl_ask_refuse(ask, end->code, end->text);
 		return;
 	}
-	o = ctl_ask_begin(ask);
-	if (o)
-		ctl_packed(o, end->value, end->bytes);
+	if (ask->peer) {
+		begin_reply(ask->peer);
+		ctl_out_result(&ask->peer->out, ask->id);
+		ctl_packed(&ask->peer->out, end->value, end->bytes);
+	}
 	ctl_ask_end(ask);
 }
 
@@ -328,50 +304,51 @@ static bool has_reader_child(const struct ctl *c)
 	return false;
 }
 
-static void ask_long(struct peer *p, const struct ctl_request *q, const struct ctl_args *a)
+static int look(struct ctl_ask *ask, const struct look_method *m, const struct ctl_args *a,
+		struct err *e)
 {
-	struct ctl_ask *ask = ask_new(p, q, a);
-	struct err e = {0};
-
-	if (ask && p->is_read_only && has_reader_child(p->ctl))
-		ctl_ask_refuse(ask, -EBUSY,
-			       "edged is already running plan or verify for another read-only "
-			       "client; try again later");
-	else if (ask && start_long(ask, a, &e))
-		ctl_ask_refuse(ask, e.code, e.text);
-}
-
-static void look(struct peer *p, const struct ctl_request *q, const struct ctl_args *a)
-{
-	const struct look_method *m = find_look(q->method);
-	struct err e = {0};
+	struct ctl_out *o = ctl_ask_begin(ask);
 	struct ctl_look l;
-	char object[CTL_OBJECT_TEXT];
 	int status;
 
-	if (ctl_look_begin(&p->ctl->cfg, &l)) {
-		reply_error(p, q->id, -ENOMEM, "out of memory");
-		return;
-	}
-	l.uid = p->uid;
-	p->is_secret = m->kind == LOOK_SECRET;
-	ctl_out_result(&p->out, q->id);
-	status = m->fn(&l, a, &p->out, &e);
-	if (m->kind != LOOK_ONLY)
-		ctl_log("info", "write", "method=%s object=\"%s\" uid=%u status=%d", q->method,
-			ctl_args_object(a, object), (unsigned int)p->uid, status);
-	if (status)
-		ctl_out_error(&p->out, q->id, e.code, e.text);
-	else if (p->out.is_full)
-		ctl_out_error(&p->out, q->id, -EMSGSIZE,
-			      "the reply is larger than the limit of 64 MiB");
+	if (ctl_look_begin(ctl_ask_config(ask), &l))
+		return err_set(e, -ENOMEM, "out of memory");
+	l.uid = ask->uid;
+	ask->peer->is_secret = m->kind == LOOK_SECRET;
+	status = m->fn(&l, a, o, e);
 	ctl_look_end(&l);
-	reply(p);
+	if (m->kind != LOOK_ONLY)
+		ctl_ask_log(ask, status);
+	if (!status)
+		ctl_ask_end(ask);
+	return status;
+}
+
+/* Returns 0 if the request has been answered, or will be. Otherwise the caller refuses it with e. */
+static int start(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
+{
+	const struct look_method *m = find_look(ask->method);
+	ctl_see_fn see = ctl_see_find(ask->method);
+
+	if (see)
+		return see(a, ask, e);
+	if (ctl_wants_flows(ask->method, a))
+		return ctl_flows_look(ask->method, a, ask, e);
+	if (!m)
+		return ctl_verb(ctl_ask_config(ask)->agent, ask->method, a, on_agent, ask, e);
+	if (m->kind != LOOK_LONG)
+		return look(ask, m, a, e);
+	if (ask->peer->is_read_only && has_reader_child(ask->peer->ctl))
+		return err_set(e, -EBUSY,
+			       "edged is already running plan or verify for another read-only "
+			       "client; try again later");
+	return start_long(ask, a, e);
 }
 
 static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 {
 	const struct ctl_signature *s;
+	struct ctl_ask *ask;
 	struct ctl_request q;
 	struct ctl_args a;
 	struct err e = {0};
@@ -399,13 +376,9 @@ static void dispatch(struct peer *p, const uint8_t *buf, size_t len)
 	ctl_args_author(&a, s, p->uid);
 	a.is_root = p->uid == 0;
 	ctl_complete_spec(p->ctl->cfg.agent, a.spec);
-	if (ctl_is_verb(q.method) || ctl_see_find(q.method) || ctl_wants_flows(q.method, &a)) {
-		ask_agent(p, &q, &a);
-	} else if (is_long(q.method)) {
-		ask_long(p, &q, &a);
-	} else {
-		look(p, &q, &a);
-	}
+	ask = ask_new(p, &q, &a);
+	if (ask && start(ask, &a, &e))
+		ctl_ask_refuse(ask, e.code, e.text);
 }
 
 /* ---- reading */

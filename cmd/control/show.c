@@ -54,14 +54,10 @@ int ctl_filter_list(const struct ctl_look *l, const struct ctl_args *a, struct c
 		    struct err *e)
 {
 	const char *service = a->has & CTL_BIT(service) ? a->service : NULL;
-	int rc;
 
 	if (service && !strcmp(service, "*"))
 		service = "";
-	ctl_map(o);
-	rc = put_filters(l, service, o, e);
-	ctl_end(o);
-	return rc;
+	return put_filters(l, service, o, e);
 }
 
 /* ---- one service, one backend */
@@ -75,14 +71,12 @@ int ctl_service_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	if (!ctl_find_service(l->v.view, a->name, &idx))
 		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
 			       a->name);
-	ctl_map(o);
 	ctl_key_array(o, "services");
 	ctl_put_service(l, idx, o);
 	ctl_end(o);
 	ctl_put_shared_addresses(l->v.view, &l->v.view->service[idx], o);
 	rc = put_filters(l, a->name, o, e);
 	ctl_put_backends(l, a->name, o);
-	ctl_end(o);
 	return rc;
 }
 
@@ -136,11 +130,9 @@ int ctl_backend_show(const struct ctl_look *l, const struct ctl_args *a, struct 
 	if (idx == SIZE_MAX)
 		return err_set(e, -ENOENT, "there is no backend %.100s; see edgectl backend list",
 			       a->spec);
-	ctl_map(o);
 	ctl_key_array(o, "backends");
 	ctl_put_backend(l, idx, o);
 	ctl_end(o);
 	ctl_put_drains(l, o);
-	ctl_end(o);
 	return 0;
 }

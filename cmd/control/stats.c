@@ -186,7 +186,6 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 		has_maps = false;
 		text = strerror(-rc);
 	}
-	ctl_map(o);
 	ctl_key_uint(o, "now_ms", l->now_ms);
 	ctl_key_bool(o, "is_forwarding", has_maps);
 	ctl_key_text(o, "text", text);
@@ -195,6 +194,5 @@ int ctl_stats(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out
 	put_services(l, only, ctl_look_service_limit(l, a), has_maps, o);
 	put_backends(l, only, has_maps, o);
 	ctl_put_gossip_counters(l, o);
-	ctl_end(o);
 	return 0;
 }

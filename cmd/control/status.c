@@ -94,10 +94,8 @@ int ctl_node_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 {
 	(void)a;
 	(void)e;
-	ctl_map(o);
 	ctl_put_nodes(l, NULL, o);
 	ctl_put_drains(l, o);
-	ctl_end(o);
 	return 0;
 }
 
@@ -214,7 +212,6 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	(void)e;
 	gossip_core_digest(l->cfg->core, digest);
 	sodium_bin2hex(text, sizeof(text), digest, sizeof(digest));
-	ctl_map(o);
 	ctl_key_text(o, "cluster", l->cfg->cluster ? l->cfg->cluster : "");
 	put_self(l, o);
 	ctl_key_text(o, "region", l->v.view->region);
@@ -235,6 +232,5 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	put_forwarder(l, o);
 	ctl_put_gossip_counters(l, o);
 	put_tables(l, o);
-	ctl_end(o);
 	return 0;
 }

@@ -425,7 +425,6 @@ static void put_answer(struct teller *w)
 	uint32_t reason = final_reason(w->t);
 	char from[IP_TEXT_MAX], to[IP_TEXT_MAX];
 
-	ctl_map(w->o);
 	ctl_key_text(w->o, "proto", w->flow->l4_proto == IPPROTO_TCP ? "tcp" : "udp");
 	ctl_key_text(w->o, "src", ip_port_text(&w->flow->src, w->flow->sport, from));
 	ctl_key_text(w->o, "dst", ip_port_text(&w->flow->dst, w->flow->dport, to));
@@ -441,7 +440,6 @@ static void put_answer(struct teller *w)
 	tell_edge(w);
 	if ((w->t->steps & DP_TRACE_VIP) && (w->t->flow || (w->t->steps & DP_TRACE_OWNER)))
 		tell_worker(w);
-	ctl_end(w->o);
 	ctl_end(w->o);
 }
 

@@ -168,13 +168,11 @@ int ctl_verify(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 
 	(void)a;
 	(void)e;
-	ctl_map(o);
 	differences = put_maps(l, o);
 	if (l->ret_is_doubtful)
 		*l->ret_is_doubtful = differences > 0;
 	is_same = put_edges(l, o);
 	ctl_key_bool(o, "is_same", is_same && !differences);
-	ctl_end(o);
 	return 0;
 }
 
@@ -230,7 +228,6 @@ int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	(void)a;
 	(void)e;
 	agent_tables_self(l->cfg->agent, &ours);
-	ctl_map(o);
 	begin(&s, o, "missing");
 	if (!ours.is_written)
 		say("this node has not written its maps yet", &s);
@@ -249,7 +246,6 @@ int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	ctl_end(o);
 	ctl_key_bool(o, "is_converged", !missing);
 	ctl_key_uint(o, "nodes", live);
-	ctl_end(o);
 	return 0;
 }
 
@@ -262,7 +258,6 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 
 	(void)a;
 	(void)e;
-	ctl_map(o);
 	ctl_key_array(o, "records");
 	for (size_t i = 0; agent_quarantine_at(l->cfg->agent, i, &q); i++) {
 		char why[80] = "it can't be read";
@@ -283,7 +278,6 @@ int ctl_quarantine_list(const struct ctl_look *l, const struct ctl_args *a, stru
 		ctl_key_bool(o, "has_former", q.has_former);
 		ctl_end(o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	return 0;
 }

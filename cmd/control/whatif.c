@@ -146,7 +146,6 @@ int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out 
 	if (rc)
 		return rc;
 	c.w = &w;
-	ctl_map(o);
 	ctl_key_text(o, "region", l->v.view->region);
 	ctl_key_uint(o, "load", c.load_pct);
 	ctl_key_array(o, "services");
@@ -156,7 +155,6 @@ int ctl_plan(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out 
 		c.will = &w.routes->entry[i];
 		rc = put_entry(&c, o);
 	}
-	ctl_end(o);
 	ctl_end(o);
 	whatif_free(&w);
 	return rc;
