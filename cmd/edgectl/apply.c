@@ -42,16 +42,14 @@ static void show_changes(const msgpack_object *r)
 /* As those of the files themselves: FILE:LINE: what. */
 static void add_faults(const msgpack_object *r, struct declared *d)
 {
-	char text[ECTL_TEXT_MAX];
-
 	for (size_t i = 0; i < ectl_count(r, "faults"); i++) {
 		const msgpack_object *f = ectl_at(r, "faults", i);
 		size_t item = ectl_uint(f, "item");
 
 		if (ectl_has(f, "item") && item < d->count)
-			declared_fault(d, item, ectl_text(f, "text", text));
+			declared_fault(d, item, ectl_str(f, "text"));
 		else
-			ectl_error_line("edgectl: %s", ectl_text(f, "text", text));
+			ectl_error_line("edgectl: %s", ectl_str(f, "text"));
 	}
 }
 
@@ -78,7 +76,7 @@ static int show_faults(const struct declared *d, const char *what, struct err *e
 /* ---- the request */
 
 static int call(const struct ectl_line *l, struct ctl_client *c, const struct declared *d,
-		bool is_look, const char *digest, msgpack_unpacked *ret_result, struct err *e)
+		bool is_look, const char *digest, const msgpack_object **ret_result, struct err *e)
 {
 	const struct apply_options *o = l->options;
 	struct ctl_args a = l->args;
@@ -123,25 +121,24 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 {
 	const struct apply_options *o = l->options;
 	bool is_look = !l->is_forced || o->is_dry, is_refused, is_due;
-	char digest[ECTL_TEXT_MAX] = "", text[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	char digest[ECTL_TEXT_MAX] = "";
+	const msgpack_object *result;
 	int rc = call(l, c, d, is_look, "", &result, e);
 
 	if (rc)
 		return rc;
-	is_refused = ectl_count(&result.data, "faults");
-	is_due = is_look && !o->is_dry && !is_refused && ectl_count(&result.data, "changes");
+	is_refused = ectl_count(result, "faults");
+	is_due = is_look && !o->is_dry && !is_refused && ectl_count(result, "changes");
 	if (l->is_json)
-		ectl_print_json(ctl_to_json(&result.data));
+		ectl_print_json(ctl_to_json(result));
 	else if (!is_refused)
-		show_changes(&result.data);
+		show_changes(result);
 	if (!l->is_json && !is_refused && !is_due)
-		ectl_show_text(&result.data);
+		ectl_show_text(result);
 	fflush(stdout); /* before what is said on stderr about it */
 	if (is_refused)
-		add_faults(&result.data, d);
-	ectl_text(&result.data, "digest", digest);
-	msgpack_unpacked_destroy(&result);
+		add_faults(result, d);
+	ectl_text(result, "digest", digest);
 	if (is_refused)
 		rc = show_faults(d, "the changes were refused", e);
 	else if (is_due && !is_asking(l))
@@ -161,13 +158,12 @@ static int apply(const struct ectl_line *l, struct ctl_client *c, struct declare
 	rc = call(l, c, d, false, digest, &result, e);
 	if (rc)
 		return rc;
-	if (ectl_count(&result.data, "faults")) {
-		add_faults(&result.data, d);
+	if (ectl_count(result, "faults")) {
+		add_faults(result, d);
 		rc = show_faults(d, "the changes were refused", e);
 	} else {
-		ectl_line("%s", ectl_text(&result.data, "text", text));
+		ectl_line("%s", ectl_str(result, "text"));
 	}
-	msgpack_unpacked_destroy(&result);
 	return rc;
 }
 

@@ -11,9 +11,7 @@
 
 static const char *flags(const msgpack_object *b)
 {
-	char cause[ECTL_TEXT_MAX];
-
-	if (!strcmp(ectl_text(b, "cause", cause), "stale"))
+	if (!strcmp(ectl_str(b, "cause"), "stale"))
 		return " (unchecked)";
 	if (ectl_bool(b, "is_overridden"))
 		return " (drained)";
@@ -62,25 +60,24 @@ void ectl_show_backends(const msgpack_object *r, const char *indent)
 		const msgpack_object *b = ectl_at(r, "backends", i);
 
 		ectl_cell(t, "%s", backend_name(b, text));
-		ectl_cell(t, "%s%s", ectl_text(b, "region", text),
+		ectl_cell(t, "%s%s", ectl_str(b, "region"),
 			  ectl_bool(b, "is_summary") ? " (from summary)" : "");
-		ectl_cell(t, "%s%s", ectl_text(b, "health", text), flags(b));
+		ectl_cell(t, "%s%s", ectl_str(b, "health"), flags(b));
 		ectl_cell(t, "%s", ectl_ago(b, "changed_ms", age));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "weight"));
+		ectl_cell(t, "%llu", ectl_uint(b, "weight"));
 		ectl_text(b, "why", why);
 		if (!ectl_is_wide) {
-			bool is_failing =
-				!strcmp(ectl_text(b, "health", text), "failing") && why[0];
+			bool is_failing = !strcmp(ectl_str(b, "health"), "failing") && why[0];
 
-			ectl_cell(t, "%s%s%s", ectl_text(b, "use", text), is_failing ? ": " : "",
+			ectl_cell(t, "%s%s%s", ectl_str(b, "use"), is_failing ? ": " : "",
 				  is_failing ? why : "");
 			continue;
 		}
 		if (ectl_has(b, "flows"))
-			ectl_cell(t, "%llu", (unsigned long long)ectl_uint(b, "flows"));
+			ectl_cell(t, "%llu", ectl_uint(b, "flows"));
 		else
 			ectl_cell(t, "unknown");
-		ectl_cell(t, "%s", ectl_text(b, "use", text));
+		ectl_cell(t, "%s", ectl_str(b, "use"));
 		ectl_cell(t, "%s", quic_id(b, text));
 		ectl_cell(t, "%s", why);
 	}
@@ -178,7 +175,7 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 		   struct err *e)
 {
 	char self[ECTL_TEXT_MAX];
-	msgpack_unpacked status;
+	const msgpack_object *status;
 	int rc;
 
 	if (!(l->args.has & CTL_BIT(node)))
@@ -186,8 +183,7 @@ static int run_add(const struct ectl_line *l, struct ctl_client *c, enum ectl_ex
 	rc = ectl_brief_status(c, &status, e);
 	if (rc)
 		return rc;
-	ectl_text(&status.data, "self", self);
-	msgpack_unpacked_destroy(&status);
+	ectl_text(status, "self", self);
 	if (!strcmp(self, l->args.node))
 		return ectl_ask_once(l, c, ret_exit, e);
 	(void)err_set(e, -EPERM,
@@ -233,15 +229,13 @@ static void show_checked(const msgpack_object *b)
 	if (!c || c->type != MSGPACK_OBJECT_MAP)
 		return;
 	if (!ectl_bool(c, "is_under_way"))
-		snprintf(next, sizeof(next), "in %llu ms",
-			 (unsigned long long)ectl_uint(c, "next_ms"));
+		snprintf(next, sizeof(next), "in %llu ms", ectl_uint(c, "next_ms"));
 	if (ectl_text(c, "output", text)[0])
 		ectl_line("output    %s", text);
 	if (ectl_uint(c, "streak"))
 		ectl_line("checked   %s, took %.1f ms, %s, %llu in a row; next %s",
 			  ectl_ago(c, "ended_ms", age), (double)ectl_uint(c, "took_us") / 1000,
-			  ectl_text(c, "last", text), (unsigned long long)ectl_uint(c, "streak"),
-			  next);
+			  ectl_text(c, "last", text), ectl_uint(c, "streak"), next);
 	else
 		ectl_line("checked   not yet; next %s", next);
 }
@@ -281,7 +275,7 @@ static void show_one(const msgpack_object *r)
 		ectl_line("cause     silent: path probes, which imitate clients, get no reply");
 	else if (text[0])
 		ectl_line("cause     %s", text);
-	ectl_line("weight    %llu%s", (unsigned long long)ectl_uint(b, "weight"), slow(b, text));
+	ectl_line("weight    %llu%s", ectl_uint(b, "weight"), slow(b, text));
 	ectl_line("use       %s", ectl_text(b, "use", text));
 	ectl_line("flows     %s", ectl_flows(b, text));
 	ectl_line("ports     %s", ectl_text(b, "ports", text)[0] ? text : "all");

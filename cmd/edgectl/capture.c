@@ -207,23 +207,13 @@ static int take_batch(struct writer *w, const msgpack_object *batch, struct err 
 	return 0;
 }
 
-static int start(const struct ectl_line *l, struct ctl_client *c, struct err *e)
-{
-	msgpack_unpacked result;
-	int rc = ectl_call(c, "capture.start", &l->args, &result, e);
-
-	if (!rc)
-		msgpack_unpacked_destroy(&result);
-	return rc;
-}
-
 static int take_all(struct writer *w, const struct ectl_line *l, struct ctl_client *c,
 		    struct err *e)
 {
 	const struct capture_options *o = l->options;
 	uint64_t seconds = o->seconds ? o->seconds : SECONDS_DEFAULT;
 	uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + seconds * 1000;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = 0;
 
 	fprintf(stderr, "capturing up to %llu packets for up to %llu s; press Ctrl-C to stop\n",
@@ -233,8 +223,7 @@ static int take_all(struct writer *w, const struct ectl_line *l, struct ctl_clie
 		rc = ectl_call(c, "capture.read", &l->args, &result, e);
 		if (rc)
 			break;
-		rc = take_batch(w, &result.data, e);
-		msgpack_unpacked_destroy(&result);
+		rc = take_batch(w, result, e);
 	}
 	return rc; /* going away ends it at the daemon */
 }
@@ -261,7 +250,7 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	(void)ret_exit;
 	w->most = o->count ? o->count : COUNT_DEFAULT;
 	/* The daemon first: a capture that is refused leaves an older file alone. */
-	rc = start(l, c, e);
+	rc = ectl_call(c, "capture.start", &l->args, NULL, e);
 	if (!rc) {
 		w->f = open_file(o->file);
 		if (!w->f) {

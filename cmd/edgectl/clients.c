@@ -177,16 +177,15 @@ static void take_frame(struct tally *t, const struct ectl_frame *f)
 static int choose_sampling(struct ctl_client *c, struct ctl_args *args, struct err *e)
 {
 	uint64_t packets[2] = {0};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 
 	for (size_t k = 0; k < 2; k++) {
 		int rc = ectl_call(c, "stats", args, &result, e);
 
 		if (rc)
 			return rc;
-		for (size_t i = 0; i < ectl_count(&result.data, "reasons"); i++)
-			packets[k] += ectl_uint(ectl_at(&result.data, "reasons", i), "packets");
-		msgpack_unpacked_destroy(&result);
+		for (size_t i = 0; i < ectl_count(result, "reasons"); i++)
+			packets[k] += ectl_uint(ectl_at(result, "reasons", i), "packets");
 		if (!k)
 			usleep(RATE_MS * 1000);
 	}
@@ -201,7 +200,7 @@ static int sample(struct tally *t, const struct ectl_line *l, struct ctl_client 
 	const struct clients_options *o = l->options;
 	uint64_t begun_ms, took_ms = 0, seen = 0, lost = 0;
 	struct ctl_args args = l->args;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct ectl_frame f;
 	int rc = choose_sampling(c, &args, e);
 
@@ -209,17 +208,15 @@ static int sample(struct tally *t, const struct ectl_line *l, struct ctl_client 
 		rc = ectl_call(c, "capture.start", &args, &result, e);
 	if (rc)
 		return rc;
-	msgpack_unpacked_destroy(&result);
 	begun_ms = clock_ms(CLOCK_MONOTONIC);
 	while (took_ms < 1000 * (o->seconds ?: SECONDS_DEFAULT) && t->sample_count < SAMPLES_MAX) {
 		rc = ectl_call(c, "capture.read", &args, &result, e);
 		if (rc)
 			return rc;
-		for (size_t i = 0; i < ectl_count(&result.data, "frames"); i++, seen++)
-			if (ectl_frame_read(ectl_at(&result.data, "frames", i), &f))
+		for (size_t i = 0; i < ectl_count(result, "frames"); i++, seen++)
+			if (ectl_frame_read(ectl_at(result, "frames", i), &f))
 				take_frame(t, &f);
-		lost = ectl_uint(&result.data, "lost");
-		msgpack_unpacked_destroy(&result);
+		lost = ectl_uint(result, "lost");
 		took_ms = clock_ms(CLOCK_MONOTONIC) - begun_ms;
 	}
 	if (seen)
@@ -332,15 +329,14 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	       struct err *e)
 {
 	struct tally t = {0};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	json_t *shown;
 	int rc = ectl_call(c, "service.show", &l->args, &result, e);
 
 	(void)ret_exit;
 	if (rc)
 		return rc;
-	shown = ectl_need(ctl_to_json(&result.data));
-	msgpack_unpacked_destroy(&result);
+	shown = ectl_need(ctl_to_json(result));
 	find_targets(&t, shown);
 	json_decref(shown);
 	rc = sample(&t, l, c, e);

@@ -27,7 +27,7 @@ static bool what_goes(const struct ectl_line *l, struct ctl_client *c, char text
 	const char *noun = l->command->noun;
 	struct ctl_args show = l->args;
 	char spec[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct err e;
 	int n;
 
@@ -39,8 +39,7 @@ static bool what_goes(const struct ectl_line *l, struct ctl_client *c, char text
 	if (ectl_call(c, "backend.show", &show, &result, &e))
 		return false; /* the change itself says what is wrong */
 	n = snprintf(text, CTL_TEXT_BYTES, "backend:%s",
-		     ectl_text(ectl_at(&result.data, "backends", 0), "spec", spec));
-	msgpack_unpacked_destroy(&result);
+		     ectl_text(ectl_at(result, "backends", 0), "spec", spec));
 	return n > 0 && n < CTL_TEXT_BYTES;
 }
 
@@ -60,21 +59,20 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 {
 	struct ctl_args plan = {.has = CTL_BIT(kill), .kill.count = 1};
 	char name[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	size_t len = 0;
 	struct err e;
 
 	ret[0] = 0;
 	if (!what_goes(l, c, plan.kill.text[0]) || ectl_call(c, "plan", &plan, &result, &e))
 		return;
-	for (size_t i = 0; i < ectl_count(&result.data, "services") && len < cap; i++) {
-		const msgpack_object *s = ectl_at(&result.data, "services", i);
+	for (size_t i = 0; i < ectl_count(result, "services") && len < cap; i++) {
+		const msgpack_object *s = ectl_at(result, "services", i);
 
 		if (ectl_bool(s, "is_lost") && !has_name(ret, ectl_text(s, "service", name)))
 			len += (size_t)snprintf(ret + len, cap - len, "%s%s", len ? ", " : "",
 						name);
 	}
-	msgpack_unpacked_destroy(&result);
 }
 
 int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e)
@@ -119,16 +117,14 @@ int ectl_deny(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *r
 int ectl_remove_service(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 			struct err *e)
 {
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	uint64_t backends = 0;
 	char what[200];
 
 	/* If the service cannot be shown, the removal reports why. */
 	if (!l->is_forced && ectl_is_typed(l) &&
-	    !ectl_call(c, "service.show", &l->args, &result, e)) {
-		backends = ectl_uint(ectl_at(&result.data, "services", 0), "backends");
-		msgpack_unpacked_destroy(&result);
-	}
+	    !ectl_call(c, "service.show", &l->args, &result, e))
+		backends = ectl_uint(ectl_at(result, "services", 0), "backends");
 	snprintf(what, sizeof(what),
 		 "service %s has %llu backend%s; removing it stops its traffic on all nodes",
 		 l->args.name, (unsigned long long)backends, ectl_plural(backends));

@@ -16,40 +16,37 @@ struct container_options {
 static int own_name(struct ctl_client *c, char ret_name[ECTL_TEXT_MAX], struct err *e)
 {
 	const struct ctl_args none = {0};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(c, "node.list", &none, &result, e);
 
 	if (rc)
 		return rc;
 	ret_name[0] = 0;
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++)
-		if (ectl_bool(ectl_at(&result.data, "nodes", i), "is_self"))
-			ectl_text(ectl_at(&result.data, "nodes", i), "name", ret_name);
-	msgpack_unpacked_destroy(&result);
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++)
+		if (ectl_bool(ectl_at(result, "nodes", i), "is_self"))
+			ectl_text(ectl_at(result, "nodes", i), "name", ret_name);
 	return 0;
 }
 
 /* Appends the specs of the container's backends. */
 static int list_backends(struct ctl_client *c, const char *container, json_t *specs, struct err *e)
 {
-	char self[ECTL_TEXT_MAX], text[ECTL_TEXT_MAX];
+	char self[ECTL_TEXT_MAX];
 	const struct ctl_args none = {0};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = own_name(c, self, e);
 
 	if (!rc)
 		rc = ectl_call(c, "backend.list", &none, &result, e);
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < ectl_count(&result.data, "backends"); i++) {
-		const msgpack_object *b = ectl_at(&result.data, "backends", i);
+	for (size_t i = 0; i < ectl_count(result, "backends"); i++) {
+		const msgpack_object *b = ectl_at(result, "backends", i);
 
-		if (container[0] && !strcmp(ectl_text(b, "container", text), container) &&
-		    !strcmp(ectl_text(b, "node", text), self))
-			json_array_append_new(specs,
-					      ectl_need(ctl_text_json(ectl_text(b, "spec", text))));
+		if (container[0] && !strcmp(ectl_str(b, "container"), container) &&
+		    !strcmp(ectl_str(b, "node"), self))
+			json_array_append_new(specs, ectl_need(ctl_text_json(ectl_str(b, "spec"))));
 	}
-	msgpack_unpacked_destroy(&result);
 	if (json_array_size(specs))
 		return 0;
 	(void)err_set(
@@ -84,14 +81,13 @@ static int change_all(const struct ectl_line *l, struct ctl_client *c, const jso
 	}
 	for (size_t i = 0; i < json_array_size(specs) && !rc; i++) {
 		struct ectl_line one = backend_line(l, specs, i);
-		msgpack_unpacked result;
+		const msgpack_object *result;
 
 		rc = ectl_call(c, one.command->method, &one.args, &result, e);
 		if (rc)
 			break;
 		if (!l->is_json)
-			ectl_show_text(&result.data);
-		msgpack_unpacked_destroy(&result);
+			ectl_show_text(result);
 	}
 	return rc;
 }

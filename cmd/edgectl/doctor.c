@@ -348,23 +348,21 @@ static void report_port(const struct port_result *r, void *arg)
 static bool find_peer(const struct doctor *d, struct ctl_client *c, struct ip_addr *ret_addr)
 {
 	const struct ctl_args none = {0};
-	msgpack_unpacked result;
-	char text[ECTL_TEXT_MAX];
+	const msgpack_object *result;
 	bool is_found = false;
 	struct err e;
 	uint16_t port;
 
 	if (ectl_call(c, "node.list", &none, &result, &e))
 		return false;
-	for (size_t i = 0; !is_found && i < ectl_count(&result.data, "nodes"); i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+	for (size_t i = 0; !is_found && i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
 
 		is_found = !ectl_bool(n, "is_self") && !ectl_bool(n, "is_summary") &&
 			   !ectl_bool(n, "is_removed") &&
-			   !ip_parse_addr_port(ectl_text(n, "addr", text), ret_addr, &port) &&
+			   !ip_parse_addr_port(ectl_str(n, "addr"), ret_addr, &port) &&
 			   ip_is_v4(ret_addr) == ip_is_v4(&d->conf.mesh_addr[0]);
 	}
-	msgpack_unpacked_destroy(&result);
 	return is_found;
 }
 
@@ -400,14 +398,13 @@ static void look_at_ports(struct doctor *d, const char *socket_path)
 static void look_at_paths(struct doctor *d, struct ctl_client *c)
 {
 	const msgpack_object *narrowest = NULL;
-	msgpack_unpacked result;
-	char name[ECTL_TEXT_MAX];
+	const msgpack_object *result;
 	struct err e;
 
 	if (ectl_call(c, "node.list", &(struct ctl_args){0}, &result, &e))
 		return;
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
 		uint64_t mtu = ectl_uint(n, "path_mtu");
 
 		if (mtu && (!narrowest || mtu < ectl_uint(narrowest, "path_mtu")))
@@ -419,16 +416,15 @@ static void look_at_paths(struct doctor *d, struct ctl_client *c)
 
 		find(d, is_lost ? WORTH_A_LOOK : GOOD, "Give the whole fabric the same MTU.",
 		     "the smallest measured path MTU is %u, to %s", mtu,
-		     ectl_text(narrowest, "name", name));
+		     ectl_str(narrowest, "name"));
 	}
-	msgpack_unpacked_destroy(&result);
 }
 
 /* What edged finds, it says itself. */
 static void look_at_daemon(struct doctor *d, const char *socket_path)
 {
 	struct ctl_client *c = NULL;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct err e = {0};
 	size_t count;
 
@@ -443,17 +439,17 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		ctl_disconnect(c);
 		return;
 	}
+	ctl_keep_result(c);
 	look_at_paths(d, c);
-	count = ectl_count(&result.data, "problems");
+	count = ectl_count(result, "problems");
 	for (size_t i = 0; i < count; i++) {
 		char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
 
-		ectl_problem(&result.data, i, text, fix);
+		ectl_problem(result, i, text, fix);
 		find(d, WORTH_A_LOOK, fix[0] ? fix : NULL, "%s", text);
 	}
 	if (!count)
 		find(d, GOOD, NULL, "edged is running and reports no problems");
-	msgpack_unpacked_destroy(&result);
 	ctl_disconnect(c);
 }
 

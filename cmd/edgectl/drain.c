@@ -23,7 +23,7 @@ struct wait {
 	bool ignores_flows;
 };
 
-static int ask_progress(const struct wait *w, bool asks_edges, msgpack_unpacked *ret_result,
+static int ask_progress(const struct wait *w, bool asks_edges, const msgpack_object **ret_result,
 			struct err *e)
 {
 	struct ctl_args a = w->target;
@@ -56,7 +56,7 @@ static void print_left(const struct wait *w, bool is_error, const msgpack_object
 	for (size_t i = 0; i < edges && i < EDGES_SHOWN; i++)
 		print("  edge %s may still send new flows: it %s",
 		      ectl_text(ectl_at(r, "edges", i), "name", text),
-		      ectl_text(ectl_at(r, "edges", i), "why", other));
+		      ectl_str(ectl_at(r, "edges", i), "why"));
 	if (edges > EDGES_SHOWN)
 		print("  and %zu more edges", edges - EDGES_SHOWN);
 }
@@ -71,18 +71,19 @@ static void report(struct wait *w, const msgpack_object *r, uint64_t waited_ms)
 
 /* Leaves the last progress in ret_result. Until all edges apply the drain, new flows can still arrive: so only a count that
  * was asked for after that ends the wait. */
-static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err *e)
+static int wait_for_end(struct wait *w, const msgpack_object **ret_result, struct err *e)
 {
 	bool asks_edges = true;
 
 	for (;;) {
-		int rc = ask_progress(w, asks_edges, ret_result, e);
-		const msgpack_object *r = &ret_result->data;
+		const msgpack_object *r;
+		int rc = ask_progress(w, asks_edges, &r, e);
 		uint64_t waited_ms = clock_ms(CLOCK_MONOTONIC) - w->begun_ms;
 		uint64_t left_ms = waited_ms < w->limit_ms ? w->limit_ms - waited_ms : 0;
 
 		if (rc)
 			return rc;
+		*ret_result = r;
 		if (w->ignores_flows && is_applied(r))
 			return 0;
 		if (is_empty(r) ? !asks_edges : !ectl_bool(r, "is_drained") || !left_ms)
@@ -92,7 +93,6 @@ static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err
 		asks_edges = ectl_count(r, "edges");
 		if (!is_empty(r))
 			(void)poll(NULL, 0, (int)(left_ms < POLL_MS ? left_ms : POLL_MS));
-		msgpack_unpacked_destroy(ret_result);
 	}
 }
 
@@ -100,21 +100,19 @@ static int wait_for_end(struct wait *w, msgpack_unpacked *ret_result, struct err
 static int list_region(const struct ectl_line *l, struct ctl_client *c, json_t *names,
 		       struct err *e)
 {
-	char text[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(c, "node.list", &l->args, &result, e);
 
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes") && !rc; i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+	for (size_t i = 0; i < ectl_count(result, "nodes") && !rc; i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
 
 		if (!ectl_bool(n, "is_removed") && !ectl_bool(n, "is_summary") &&
-		    !strcmp(ectl_text(n, "region", text), l->args.name) &&
-		    json_array_append_new(names, ctl_text_json(ectl_text(n, "name", text))))
+		    !strcmp(ectl_str(n, "region"), l->args.name) &&
+		    json_array_append_new(names, ctl_text_json(ectl_str(n, "name"))))
 			rc = err_set(e, -ENOMEM, "out of memory");
 	}
-	msgpack_unpacked_destroy(&result);
 	if (!json_array_size(names) && !rc)
 		rc = err_set(e, -ENOENT,
 			     "--wait: this node does not know the nodes of region %s; check the "
@@ -124,7 +122,7 @@ static int list_region(const struct ectl_line *l, struct ctl_client *c, json_t *
 }
 
 /* A node that has run empty stays empty, so the nodes can be waited for one by one. There is at least one. */
-static int wait_for_region(struct wait *w, const json_t *names, msgpack_unpacked *ret_result,
+static int wait_for_region(struct wait *w, const json_t *names, const msgpack_object **ret_result,
 			   struct err *e)
 {
 	for (size_t i = 0;; i++) {
@@ -133,9 +131,8 @@ static int wait_for_region(struct wait *w, const json_t *names, msgpack_unpacked
 		snprintf(w->target.name, sizeof(w->target.name), "%s",
 			 json_string_value(json_array_get(names, i)));
 		rc = wait_for_end(w, ret_result, e);
-		if (rc || !is_empty(&ret_result->data) || i + 1 == json_array_size(names))
+		if (rc || !is_empty(*ret_result) || i + 1 == json_array_size(names))
 			return rc;
-		msgpack_unpacked_destroy(ret_result);
 	}
 }
 
@@ -184,15 +181,14 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 			 .target = l->args,
 			 .is_region = nodes};
 	char text[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_confirm_take_out(l, c, e);
 
 	if (!rc)
 		rc = ectl_call(c, l->command->method, &l->args, &result, e);
 	if (rc)
 		return rc;
-	ectl_text(&result.data, "text", text);
-	msgpack_unpacked_destroy(&result);
+	ectl_text(result, "text", text);
 	if (!l->is_json)
 		ectl_line("%s", text);
 	(void)fflush(stdout); /* main() checks the stream at the end */
@@ -202,15 +198,14 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 		err_set(e, -ENOSYS, "the drain is in effect, but this edged is too old for --wait");
 	if (rc)
 		return rc;
-	if (!is_empty(&result.data)) {
-		show_failure(&w, &result.data);
+	if (!is_empty(result)) {
+		show_failure(&w, result);
 		*ret_exit = ECTL_REFUSED;
 	} else if (!l->is_json) {
-		show_end(&result.data);
+		show_end(result);
 	}
 	if (l->is_json)
-		print_json(&w, text, &result.data);
-	msgpack_unpacked_destroy(&result);
+		print_json(&w, text, result);
 	return 0;
 }
 
@@ -224,15 +219,14 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 			 .report_ms = REPORT_FIRST_MS,
 			 .target = l->args,
 			 .ignores_flows = wait->ignores_flows};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = wait_for_end(&w, &result, e);
 
 	if (rc)
 		return rc;
-	*ret_is_done = w.ignores_flows ? is_applied(&result.data) : is_empty(&result.data);
+	*ret_is_done = w.ignores_flows ? is_applied(result) : is_empty(result);
 	if (!*ret_is_done)
-		show_failure(&w, &result.data);
-	msgpack_unpacked_destroy(&result);
+		show_failure(&w, result);
 	return 0;
 }
 

@@ -106,12 +106,14 @@ void *ectl_need(void *p);		    /* NULL: says that memory ran out, and ends */
 /* ---- result.c: reading results; a field that is missing or of another type reads as empty, 0, false */
 #define ECTL_TEXT_MAX 512
 const msgpack_object *ectl_get(const msgpack_object *map, const char *key); /* NULL = none */
-const char *ectl_text(const msgpack_object *map, const char *key, char buf[ECTL_TEXT_MAX]);
+const char *ectl_str(const msgpack_object *map, const char *key); /* valid as long as the result */
+const char *ectl_text(const msgpack_object *map, const char *key,
+		      char buf[ECTL_TEXT_MAX]); /* a copy */
 /* Problem i of a status result. Returns text. Both texts are "" past the last problem. */
 const char *ectl_problem(const msgpack_object *status, size_t i, char text[ECTL_TEXT_MAX],
 			 char fix[ECTL_TEXT_MAX]);
 const char *ectl_node_state(const msgpack_object *node, char text[ECTL_TEXT_MAX]);
-uint64_t ectl_uint(const msgpack_object *map, const char *key);
+unsigned long long ectl_uint(const msgpack_object *map, const char *key);
 bool ectl_has(const msgpack_object *map, const char *key); /* there, and not nil */
 bool ectl_bool(const msgpack_object *map, const char *key);
 /* Elements of a list: 0 if it is none. */
@@ -145,7 +147,7 @@ void ectl_error_line(const char *fmt, ...) __attribute__((format(printf, 1, 2)))
 const char *ectl_plural(uint64_t count);
 
 /* The result of `status`, for a caller that does not need the backends. As ctl_call(). */
-int ectl_brief_status(struct ctl_client *c, msgpack_unpacked *ret_result, struct err *e);
+int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e);
 
 /* Parts of results that several commands show. */
 void ectl_show_nodes(const msgpack_object *r, const char *indent);

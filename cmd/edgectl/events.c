@@ -10,16 +10,14 @@
 /* Stands beside the change itself. */
 static bool is_hidden(const msgpack_object *ev)
 {
-	char kind[ECTL_TEXT_MAX];
-
-	return !strcmp(ectl_text(ev, "kind", kind), "reach");
+	return !strcmp(ectl_str(ev, "kind"), "reach");
 }
 
 static void print_event(const msgpack_object *ev, bool is_following)
 {
 	const msgpack_object *reach = ectl_get(ev, "reach");
-	char kind[ECTL_TEXT_MAX], who[ECTL_TEXT_MAX], what[ECTL_TEXT_MAX], text[ECTL_TEXT_MAX],
-		when[32] = "?", tail[ECTL_TEXT_MAX + 128] = "";
+	char kind[ECTL_TEXT_MAX], what[ECTL_TEXT_MAX], when[32] = "?",
+						       tail[ECTL_TEXT_MAX + 128] = "";
 	uint64_t unix_ms = ectl_uint(ev, "unix_ms");
 	time_t s = (time_t)(unix_ms / 1000);
 	struct tm tm;
@@ -30,19 +28,14 @@ static void print_event(const msgpack_object *ev, bool is_following)
 	if (localtime_r(&s, &tm))
 		strftime(when, sizeof(when), "%m-%d %H:%M:%S", &tm);
 	if (strcmp(kind, "reach") != 0 && reach && reach->type == MSGPACK_OBJECT_MAP) {
-		char slowest[ECTL_TEXT_MAX];
-
 		snprintf(tail, sizeof(tail),
 			 "  [reached %llu edges: p50 %.1f ms, p99 %.1f ms, slowest %.31s]",
-			 (unsigned long long)ectl_uint(reach, "edges"),
-			 (double)ectl_uint(reach, "p50_us") / 1000,
-			 (double)ectl_uint(reach, "p99_us") / 1000,
-			 ectl_text(reach, "slowest", slowest));
+			 ectl_uint(reach, "edges"), (double)ectl_uint(reach, "p50_us") / 1000,
+			 (double)ectl_uint(reach, "p99_us") / 1000, ectl_str(reach, "slowest"));
 	}
 	ectl_text(ev, "what", what);
 	ectl_line("%s.%03u  %-8s %-12s %s%s%s%s", when, (unsigned)(unix_ms % 1000), kind,
-		  ectl_text(ev, "who", who), what, what[0] ? " " : "", ectl_text(ev, "text", text),
-		  tail);
+		  ectl_str(ev, "who"), what, what[0] ? " " : "", ectl_str(ev, "text"), tail);
 }
 
 static uint64_t shown_max = UINT64_MAX; /* --count: of lines */
@@ -98,14 +91,13 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 		return ectl_ask_once(&all, c, ret_exit, e);
 	}
 	while (!ferror(stdout)) {
-		msgpack_unpacked result;
+		const msgpack_object *result;
 
 		rc = ectl_call(c, "events", &a, &result, e);
 		if (rc)
 			break;
-		print_new(&result.data, l->is_json);
-		a.after = ectl_uint(&result.data, "last");
-		msgpack_unpacked_destroy(&result);
+		print_new(result, l->is_json);
+		a.after = ectl_uint(result, "last");
 		if (a.after)
 			a.has = (a.has | CTL_BIT(after)) & ~CTL_BIT(count);
 		nanosleep(&pause, NULL);

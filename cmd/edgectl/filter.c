@@ -8,16 +8,15 @@ void ectl_show_filters(const msgpack_object *r, const char *indent)
 	static const char *const heads[] = {"SERVICE", "PREFIX",   "ACTION",
 					    "REASON",  "ADDED BY", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	char text[ECTL_TEXT_MAX];
 
 	for (size_t i = 0; i < ectl_count(r, "filters"); i++) {
 		const msgpack_object *f = ectl_at(r, "filters", i);
 
-		ectl_cell(t, "%s", ectl_has(f, "service") ? ectl_text(f, "service", text) : "*");
-		ectl_cell(t, "%s", ectl_text(f, "prefix", text));
-		ectl_cell(t, "%s", ectl_text(f, "verb", text));
-		ectl_cell(t, "%s", ectl_text(f, "why", text));
-		ectl_cell(t, "%s", ectl_text(f, "author", text));
+		ectl_cell(t, "%s", ectl_has(f, "service") ? ectl_str(f, "service") : "*");
+		ectl_cell(t, "%s", ectl_str(f, "prefix"));
+		ectl_cell(t, "%s", ectl_str(f, "verb"));
+		ectl_cell(t, "%s", ectl_str(f, "why"));
+		ectl_cell(t, "%s", ectl_str(f, "author"));
 	}
 	ectl_table_print(t, indent);
 }

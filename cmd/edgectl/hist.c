@@ -23,11 +23,9 @@ static void show_slots(const msgpack_object *hook)
 
 static void show(const msgpack_object *r)
 {
-	char name[ECTL_TEXT_MAX];
-
 	if (ectl_bool(r, "is_on"))
 		ectl_line("timing is on: each program times one packet in %llu",
-			  (unsigned long long)ectl_uint(r, "every"));
+			  ectl_uint(r, "every"));
 	else
 		ectl_line("timing is off%s", ectl_count(r, "hooks")
 						     ? "; these samples are from the last run"
@@ -37,10 +35,8 @@ static void show(const msgpack_object *r)
 
 		putchar('\n');
 		ectl_line("%s: %llu runs, mean %llu ns, 50 %% below %llu ns, 99 %% below %llu ns",
-			  ectl_text(h, "hook", name), (unsigned long long)ectl_uint(h, "runs"),
-			  (unsigned long long)ectl_uint(h, "mean_ns"),
-			  (unsigned long long)ectl_uint(h, "p50_below_ns"),
-			  (unsigned long long)ectl_uint(h, "p99_below_ns"));
+			  ectl_str(h, "hook"), ectl_uint(h, "runs"), ectl_uint(h, "mean_ns"),
+			  ectl_uint(h, "p50_below_ns"), ectl_uint(h, "p99_below_ns"));
 		show_slots(h);
 	}
 }

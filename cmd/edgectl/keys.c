@@ -33,14 +33,13 @@ static void show_keys(const msgpack_object *r)
 	for (size_t i = 0; i < ectl_count(r, "keys"); i++) {
 		const msgpack_object *k = ectl_at(r, "keys", i);
 
-		ectl_cell(t, "%s", ectl_text(k, "id", text));
+		ectl_cell(t, "%s", ectl_str(k, "id"));
 		if (ectl_has(k, "left_ms"))
 			ectl_cell(t, "removed in %.0f s", (double)ectl_uint(k, "left_ms") / 1000);
 		else
-			ectl_cell(t, "%s", state_text(ectl_text(k, "state", text)));
-		ectl_cell(t, "%llu of %llu", (unsigned long long)ectl_uint(k, "holders"),
-			  (unsigned long long)ectl_uint(k, "live"));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(k, "sealers"));
+			ectl_cell(t, "%s", state_text(ectl_str(k, "state")));
+		ectl_cell(t, "%llu of %llu", ectl_uint(k, "holders"), ectl_uint(k, "live"));
+		ectl_cell(t, "%llu", ectl_uint(k, "sealers"));
 		ectl_cell(t, "%s", ectl_count(k, "without") ? ectl_join(k, "without", text) : "-");
 	}
 	ectl_table_print(t, "");
@@ -69,26 +68,25 @@ static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl
 {
 	const struct export_options *o = l->options;
 	char key[ECTL_TEXT_MAX], id[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(c, "keys.export", &l->args, &result, e);
 
 	(void)ret_exit;
 	if (rc)
 		return rc;
-	ectl_text(&result.data, "key", key);
-	ectl_text(&result.data, "id", id);
+	ectl_text(result, "key", key);
+	ectl_text(result, "id", id);
 	if (o->file)
 		rc = write_key(o->file, key, e);
 	if (!rc && l->is_json)
 		ectl_print_json(
 			o->file ? json_pack("{s:s, s:o}", "id", id, "file", ctl_text_json(o->file))
-				: ctl_to_json(&result.data));
+				: ctl_to_json(result));
 	else if (!rc && o->file)
 		ectl_line("key %s was written to %s", id, o->file);
 	else if (!rc)
 		ectl_line("%s", key);
 	explicit_bzero(key, sizeof(key));
-	msgpack_unpacked_destroy(&result);
 	return rc;
 }
 

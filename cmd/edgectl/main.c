@@ -77,13 +77,12 @@ void ectl_answer(const struct ectl_line *l, const msgpack_object *result, enum e
 int ectl_ask_once(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 		  struct err *e)
 {
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(c, l->command->method, &l->args, &result, e);
 
 	if (rc)
 		return rc;
-	ectl_answer(l, &result.data, ret_exit);
-	msgpack_unpacked_destroy(&result);
+	ectl_answer(l, result, ret_exit);
 	return 0;
 }
 

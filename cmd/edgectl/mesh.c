@@ -61,14 +61,10 @@ static bool is_started(const struct ectl_line *l, struct err *e)
 
 static bool is_forwarding(struct ctl_client *c, struct err *e)
 {
-	msgpack_unpacked status;
-	bool is_up;
+	const msgpack_object *status;
 
-	if (ectl_brief_status(c, &status, e))
-		return false;
-	is_up = ectl_bool(ectl_get(&status.data, "forwarder"), "is_up");
-	msgpack_unpacked_destroy(&status);
-	return is_up;
+	return !ectl_brief_status(c, &status, e) &&
+	       ectl_bool(ectl_get(status, "forwarder"), "is_up");
 }
 
 static struct ctl_client *wait_for_edged(const struct ectl_line *l, struct err *e)
@@ -127,19 +123,19 @@ static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool i
 			 struct joined *j, struct err *e)
 {
 	const struct ctl_args none = {0};
-	char name[ECTL_TEXT_MAX], text[ECTL_TEXT_MAX];
-	msgpack_unpacked result;
+	char name[ECTL_TEXT_MAX];
+	const msgpack_object *result;
 	int rc = ectl_call(c, "node.list", &none, &result, e);
 
 	j->heard = 0;
 	if (rc)
 		return rc;
-	for (size_t k = 0; k < ectl_count(&result.data, "nodes"); k++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", k);
+	for (size_t k = 0; k < ectl_count(result, "nodes"); k++) {
+		const msgpack_object *n = ectl_at(result, "nodes", k);
 
 		if (ectl_bool(n, "is_self"))
 			j->is_removed = ectl_bool(n, "is_removed");
-		if (ectl_bool(n, "is_self") || strcmp(ectl_text(n, "state", text), "alive") != 0)
+		if (ectl_bool(n, "is_self") || strcmp(ectl_str(n, "state"), "alive") != 0)
 			continue;
 		j->is_name_taken |=
 			!strcmp(ectl_text(n, "name", name), j->name) && !ectl_bool(n, "is_removed");
@@ -147,12 +143,11 @@ static int look_at_nodes(const struct ectl_line *l, struct ctl_client *c, bool i
 			continue;
 		if (is_shown && !l->is_json)
 			ectl_line("%s %s (%s)", j->heard ? "       " : "joined:", name,
-				  ectl_text(n, "region", text));
+				  ectl_str(n, "region"));
 		j->heard++;
 	}
 	if (is_shown && l->is_json)
-		ectl_print_json(ctl_to_json(&result.data));
-	msgpack_unpacked_destroy(&result);
+		ectl_print_json(ctl_to_json(result));
 	return 0;
 }
 
@@ -340,13 +335,13 @@ static void show_tokens(const msgpack_object *r)
 {
 	static const char *const heads[] = {"ID", ">USES LEFT", "EXPIRES IN", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	char text[ECTL_TEXT_MAX], span[24];
+	char span[24];
 
 	for (size_t i = 0; i < ectl_count(r, "tokens"); i++) {
 		const msgpack_object *k = ectl_at(r, "tokens", i);
 
-		ectl_cell(t, "%s", ectl_text(k, "id", text));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(k, "uses"));
+		ectl_cell(t, "%s", ectl_str(k, "id"));
+		ectl_cell(t, "%llu", ectl_uint(k, "uses"));
 		ectl_cell(t, "%s", ctl_span_text(ectl_uint(k, "left_s") * 1000, span));
 	}
 	ectl_table_print(t, "");

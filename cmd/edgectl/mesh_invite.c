@@ -81,7 +81,7 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 			  struct err *e)
 {
 	char token[ECTL_TEXT_MAX], *command = NULL;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	size_t len = 0;
 	bool is_edge;
 	FILE *f;
@@ -90,24 +90,23 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 	if (rc)
 		return rc;
 	f = ectl_need(open_memstream(&command, &len));
-	fprintf(f, MESH_JOIN_COMMAND "%s ", ectl_text(&result.data, "token", token));
-	fputs(a->node[0] ? ectl_text(&result.data, "options", token) : "--region REGION", f);
+	fprintf(f, MESH_JOIN_COMMAND "%s ", ectl_text(result, "token", token));
+	fputs(a->node[0] ? ectl_text(result, "options", token) : "--region REGION", f);
 	is_edge = !a->node[0] && write_edge_options(f, l->socket);
 	ectl_need(fclose(f) ? NULL : command);
 	if (l->is_json) {
-		json_t *all = ectl_need(ctl_to_json(&result.data));
+		json_t *all = ectl_need(ctl_to_json(result));
 
 		(void)json_object_set_new(all, "command", ctl_text_json(command));
 		ectl_print_json(all);
 	} else {
 		puts(command);
 		fflush(stdout); /* before the explanation, also in a pipe */
-		explain(&result.data, is_edge);
+		explain(result, is_edge);
 	}
 	explicit_bzero(token, sizeof(token));
 	explicit_bzero(command, len);
 	free(command);
-	msgpack_unpacked_destroy(&result);
 	return 0;
 }
 

@@ -108,16 +108,15 @@ static void forget(const struct rekey *r)
 static int tell(struct rekey *r, const uint8_t pub[MESH_KEY_BYTES], bool is_used, struct err *e)
 {
 	struct ctl_args a = {.has = CTL_BIT(name) | (is_used ? CTL_BIT(verb) : 0), .verb = "used"};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc;
 
 	mesh_key_text(pub, a.name);
 	rc = ectl_call(r->c, "mesh.key", &a, &result, e);
 	if (rc)
 		return rc;
-	r->switch_ms = ectl_uint(&result.data, "switch_ms");
-	r->tokens = ectl_uint(&result.data, "tokens");
-	msgpack_unpacked_destroy(&result);
+	r->switch_ms = ectl_uint(result, "switch_ms");
+	r->tokens = ectl_uint(result, "tokens");
 	return 0;
 }
 
@@ -125,22 +124,19 @@ static int tell(struct rekey *r, const uint8_t pub[MESH_KEY_BYTES], bool is_used
 static int find_witness(struct rekey *r, struct err *e)
 {
 	size_t live = 0;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(r->c, "node.list", &r->line->args, &result, e);
 
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
-		char state[ECTL_TEXT_MAX];
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
 
 		if (ectl_bool(n, "is_self") || ectl_bool(n, "is_removed"))
 			continue;
 		r->others++;
-		live += !ectl_bool(n, "is_summary") &&
-			!strcmp(ectl_text(n, "state", state), "alive");
+		live += !ectl_bool(n, "is_summary") && !strcmp(ectl_str(n, "state"), "alive");
 	}
-	msgpack_unpacked_destroy(&result);
 	if (!r->others || live || r->is_resumed)
 		return 0;
 	(void)err_set(e, -EHOSTUNREACH,
@@ -175,29 +171,28 @@ static int set_key(const struct rekey *r, const char *file, struct err *e)
 static int count_answers(struct rekey *r, unsigned long long since_s, char *dump, struct err *e)
 {
 	const char *const show[] = {"wg", "show", "all", "dump", NULL};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(r->c, "node.list", &r->line->args, &result, e);
 
 	r->live = r->answers = 0;
 	if (rc)
 		return rc;
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
-		char text[ECTL_TEXT_MAX], *at = dump;
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
+		char *at = dump;
 		struct mesh_tunnel t;
 		struct ip_addr addr;
 		uint16_t port;
 
 		if (ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ||
-		    ip_parse_addr_port(ectl_text(n, "addr", text), &addr, &port))
+		    ip_parse_addr_port(ectl_str(n, "addr"), &addr, &port))
 			continue;
-		r->live += !strcmp(ectl_text(n, "state", text), "alive");
+		r->live += !strcmp(ectl_str(n, "state"), "alive");
 		if (run_program(show, NULL, dump, MESH_DUMP_BYTES, e))
 			continue;
 		while (mesh_next_tunnel(&at, &t))
 			r->answers += mesh_tunnel_leads(&t, &addr) && t.handshake_s >= since_s;
 	}
-	msgpack_unpacked_destroy(&result);
 	return 0;
 }
 

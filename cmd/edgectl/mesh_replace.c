@@ -10,22 +10,20 @@
 
 static size_t count_backends(struct ctl_client *c, const char *name, struct err *e)
 {
-	char node[ECTL_TEXT_MAX];
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	size_t count = 0;
 
 	if (ectl_call(c, "backend.list", &(struct ctl_args){0}, &r, e))
 		return 0;
-	for (size_t i = 0; i < ectl_count(&r.data, "backends"); i++)
-		count += !strcmp(ectl_text(ectl_at(&r.data, "backends", i), "node", node), name);
-	msgpack_unpacked_destroy(&r);
+	for (size_t i = 0; i < ectl_count(r, "backends"); i++)
+		count += !strcmp(ectl_str(ectl_at(r, "backends", i), "node"), name);
 	return count;
 }
 
 int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
 {
 	size_t before, after;
-	msgpack_unpacked r;
+	const msgpack_object *r;
 
 	for (int i = 0;; i++) {
 		before = count_backends(c, name, e);
@@ -40,7 +38,6 @@ int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
 		}
 		sleep(1);
 	}
-	msgpack_unpacked_destroy(&r);
 	after = count_backends(c, name, e);
 	fprintf(stderr, "This machine has replaced %s, and has %zu of its %zu backends.\n", name,
 		after, before);

@@ -69,7 +69,7 @@ static int print_json(struct ctl_client *c, const struct ectl_line *l, const msg
 		      const char *dump, char *copy, struct err *e)
 {
 	json_t *all = ectl_need(ctl_to_json(r)), *node;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	size_t i;
 	int rc = ectl_call(c, "reach", &l->args, &result, e);
 
@@ -80,10 +80,9 @@ static int print_json(struct ctl_client *c, const struct ectl_line *l, const msg
 			add_tunnel(node, copy);
 	}
 	if (!rc) {
-		const msgpack_object *words = ectl_get(&result.data, "words");
+		const msgpack_object *words = ectl_get(result, "words");
 
 		(void)json_object_set_new(all, "words", words ? ctl_to_json(words) : json_array());
-		msgpack_unpacked_destroy(&result);
 		ectl_print_json(all);
 	} else {
 		json_decref(all);
@@ -115,22 +114,20 @@ static void show_tunnel(struct ectl_table *t, char *dump, const struct ip_addr *
 /* One-way links and the like, wherever they are: a tunnel of ours may be well all the same. */
 static int show_trouble(struct ctl_client *c, const struct ectl_line *l, struct err *e)
 {
-	char node[ECTL_TEXT_MAX], of[ECTL_TEXT_MAX], cause[ECTL_TEXT_MAX], span[32];
-	msgpack_unpacked result;
+	char span[32];
+	const msgpack_object *result;
 	int rc = ectl_call(c, "reach", &l->args, &result, e);
 
 	if (rc)
 		return rc;
-	if (ectl_count(&result.data, "words"))
+	if (ectl_count(result, "words"))
 		puts("\nconnectivity problems:");
-	for (size_t i = 0; i < ectl_count(&result.data, "words"); i++) {
-		const msgpack_object *w = ectl_at(&result.data, "words", i);
+	for (size_t i = 0; i < ectl_count(result, "words"); i++) {
+		const msgpack_object *w = ectl_at(result, "words", i);
 
-		ectl_line("  %s reports about %s: %s, for %s", ectl_text(w, "node", node),
-			  ectl_text(w, "of", of), ectl_text(w, "cause", cause),
-			  ectl_span(w, "for_ms", span));
+		ectl_line("  %s reports about %s: %s, for %s", ectl_str(w, "node"),
+			  ectl_str(w, "of"), ectl_str(w, "cause"), ectl_span(w, "for_ms", span));
 	}
-	msgpack_unpacked_destroy(&result);
 	return 0;
 }
 
@@ -144,7 +141,7 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 	char *dump = ectl_need(calloc(1, MESH_DUMP_BYTES)),
 	     *copy = ectl_need(calloc(1, MESH_DUMP_BYTES));
 	struct ectl_table *t;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	int rc = ectl_call(c, "node.list", &l->args, &result, e);
 
 	if (rc) {
@@ -158,20 +155,20 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 			e->text);
 	*e = (struct err){0};
 	if (l->is_json) {
-		rc = print_json(c, l, &result.data, dump, copy, e);
+		rc = print_json(c, l, result, dump, copy, e);
 		goto out;
 	}
 	t = ectl_table_new(heads);
-	for (size_t i = 0; i < ectl_count(&result.data, "nodes"); i++) {
-		const msgpack_object *n = ectl_at(&result.data, "nodes", i);
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
 		char text[ECTL_TEXT_MAX];
 		struct ip_addr addr;
 		uint16_t port;
 
 		if (ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ||
-		    ip_parse_addr_port(ectl_text(n, "addr", text), &addr, &port))
+		    ip_parse_addr_port(ectl_str(n, "addr"), &addr, &port))
 			continue;
-		ectl_cell(t, "%s", ectl_text(n, "name", text));
+		ectl_cell(t, "%s", ectl_str(n, "name"));
 		ectl_cell(t, "%s", ectl_node_state(n, text));
 		memcpy(copy, dump, strlen(dump) + 1);
 		show_tunnel(t, copy, &addr);
@@ -193,6 +190,5 @@ out:
 	explicit_bzero(copy, MESH_DUMP_BYTES);
 	free(dump);
 	free(copy);
-	msgpack_unpacked_destroy(&result);
 	return rc;
 }

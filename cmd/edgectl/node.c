@@ -39,14 +39,14 @@ static void put_node(struct ectl_table *t, const struct row *row, bool has_versi
 		ectl_cell(t, "-");
 	ectl_cell(t, "%s%s%s", is_edge ? "edge" : "", is_edge && is_worker ? "+" : "",
 		  is_worker ? "worker" : "");
-	ectl_cell(t, "%s", ectl_text(n, "addr", text));
+	ectl_cell(t, "%s", ectl_str(n, "addr"));
 	if (ectl_bool(n, "is_behind"))
 		ectl_cell(t, "differ for %s", ectl_span(n, "behind_ms", age));
 	else
 		ectl_cell(t, "%s",
 			  ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ? "-" : "in sync");
 	if (has_version)
-		ectl_cell(t, "%s", ectl_text(n, "version", text));
+		ectl_cell(t, "%s", ectl_str(n, "version"));
 }
 
 void ectl_show_nodes(const msgpack_object *r, const char *indent)
@@ -83,20 +83,20 @@ static void show_list(const msgpack_object *r)
 
 static void show_words(const msgpack_object *r, const char *key, const char *before)
 {
-	char node[ECTL_TEXT_MAX], cause[ECTL_TEXT_MAX], age[32];
+	char age[32];
 
 	for (size_t i = 0; i < ectl_count(r, key); i++) {
 		const msgpack_object *w = ectl_at(r, key, i);
 
-		ectl_line("  %s %s: %s, for %s", before, ectl_text(w, "node", node),
-			  ectl_text(w, "cause", cause), ectl_span(w, "for_ms", age));
+		ectl_line("  %s %s: %s, for %s", before, ectl_str(w, "node"), ectl_str(w, "cause"),
+			  ectl_span(w, "for_ms", age));
 	}
 }
 
 static void show_node(const msgpack_object *r)
 {
 	static const char *const heads[] = {"TO REGION", ">ROUND TRIP", "LOSS", NULL};
-	char text[ECTL_TEXT_MAX], age[32];
+	char age[32];
 	struct ectl_table *t;
 
 	ectl_show_nodes(r, "  ");
@@ -111,17 +111,17 @@ static void show_node(const msgpack_object *r)
 	}
 	if (ectl_uint(r, "stall_pct"))
 		ectl_line("its edged was stalled for more than %llu %% of the last 30 s",
-			  (unsigned long long)ectl_uint(r, "stall_pct"));
+			  ectl_uint(r, "stall_pct"));
 	t = ectl_table_new(heads);
 	for (size_t i = 0; i < ectl_count(r, "regions"); i++) {
 		const msgpack_object *g = ectl_at(r, "regions", i);
 
-		ectl_cell(t, "%s", ectl_text(g, "region", text));
+		ectl_cell(t, "%s", ectl_str(g, "region"));
 		if (ectl_has(g, "rtt_below_ms"))
-			ectl_cell(t, "< %llu ms", (unsigned long long)ectl_uint(g, "rtt_below_ms"));
+			ectl_cell(t, "< %llu ms", ectl_uint(g, "rtt_below_ms"));
 		else
 			ectl_cell(t, "far");
-		ectl_cell(t, "%s", ectl_text(g, "loss", text));
+		ectl_cell(t, "%s", ectl_str(g, "loss"));
 	}
 	ectl_table_print(t, "  ");
 	ectl_line("reported %s ago", ectl_span(r, "row_ms", age));

@@ -43,7 +43,7 @@ void ectl_outcomes_add(struct ectl_outcomes *list, const msgpack_object *item, c
 	}
 	json_object_set_new(list->names, name, json_true());
 	ectl_cell(list->table, "%s", name);
-	ectl_cell(list->table, "%llu", (unsigned long long)ectl_uint(outcomes, "flows"));
+	ectl_cell(list->table, "%llu", ectl_uint(outcomes, "flows"));
 	put_share(list->table, outcomes, "answered");
 	put_share(list->table, outcomes, "refused");
 	put_time(list->table, ectl_uint(outcomes, "p50_us"));

@@ -41,10 +41,8 @@ static void show_entry(const msgpack_object *s)
 
 static void show(const msgpack_object *r)
 {
-	char region[ECTL_TEXT_MAX];
-
 	ectl_line("simulation for clients of region %s, at %u %% of the current load",
-		  ectl_text(r, "region", region), (unsigned)ectl_uint(r, "load"));
+		  ectl_str(r, "region"), (unsigned)ectl_uint(r, "load"));
 	for (size_t i = 0; i < ectl_count(r, "services"); i++)
 		show_entry(ectl_at(r, "services", i));
 	if (!ectl_count(r, "services"))

@@ -216,8 +216,7 @@ static struct port_result judge(const struct arrivals *a, const msgpack_object *
 {
 	const msgpack_object *before = ectl_at(first, "probes", i),
 			     *now = ectl_at(latest, "probes", i);
-	char text[ECTL_TEXT_MAX];
-	bool is_tcp = !strcmp(ectl_text(before, "proto", text), "tcp");
+	bool is_tcp = !strcmp(ectl_str(before, "proto"), "tcp");
 	struct port_result r = {.backend = ectl_text(before, "backend", ret_backend),
 				.proto = is_tcp ? "tcp" : "udp",
 				.is_guest = ectl_bool(before, "is_guest"),
@@ -225,9 +224,9 @@ static struct port_result judge(const struct arrivals *a, const msgpack_object *
 	uint8_t arrival;
 
 	/* The text is edged's own. */
-	(void)ip_parse_addr_port(ectl_text(before, "addr", text), &r.addr, &r.port);
+	(void)ip_parse_addr_port(ectl_str(before, "addr"), &r.addr, &r.port);
 	arrival = r.is_guest ? 0 : a->has[kind_of(is_tcp, &r.addr)][r.port];
-	if (!now || strcmp(r.backend, ectl_text(now, "backend", text)) != 0)
+	if (!now || strcmp(r.backend, ectl_str(now, "backend")) != 0)
 		r.why = "the backends changed during the test";
 	else if (r.is_guest && !ectl_bool(now, "is_answer_due"))
 		r.why = "it is behind a bridge, and has no UDP check whose request it must answer";
@@ -277,33 +276,30 @@ int port_test_backends(struct ctl_client *c, port_result_cb cb, void *arg, struc
 {
 	const struct ctl_args send = {0}, look = {.has = CTL_BIT(verb), .verb = "look"};
 	struct arrivals *a = arrivals_open();
-	msgpack_unpacked first, latest;
+	const msgpack_object *first, *latest;
 	char backend[ECTL_TEXT_MAX];
 	int rc = ectl_call(c, "backend.probe", &send, &first, e);
 
 	if (rc)
 		goto out;
+	ctl_keep_result(c);
 	for (int i = 1;
 	     !(rc = ectl_call(c, "backend.probe", i % SEND_EVERY ? &look : &send, &latest, e));
 	     i++) {
 		arrivals_read(a);
-		if (i == TRIES + 2 || !is_any_blocked(a, &first.data, &latest.data))
+		if (i == TRIES + 2 || !is_any_blocked(a, first, latest))
 			break;
-		msgpack_unpacked_destroy(&latest);
 		(void)poll(NULL, 0, TRY_MS);
 	}
-	for (size_t i = 0; !rc && i < ectl_count(&first.data, "probes"); i++) {
-		struct port_result r = judge(a, &first.data, &latest.data, i, backend);
+	for (size_t i = 0; !rc && i < ectl_count(first, "probes"); i++) {
+		struct port_result r = judge(a, first, latest, i, backend);
 
-		check_listener(ectl_at(&first.data, "probes", i), &r);
+		check_listener(ectl_at(first, "probes", i), &r);
 		if (r.verdict == PORT_BLOCKED &&
 		    !find_interface_towards(&ip_anywhere[!ip_is_v4(&r.addr)], r.interface))
 			(void)interface_of_address("backend", &r.addr, r.interface, NULL);
 		cb(&r, arg);
 	}
-	if (!rc)
-		msgpack_unpacked_destroy(&latest);
-	msgpack_unpacked_destroy(&first);
 out:
 	arrivals_close(a);
 	return rc;

@@ -66,24 +66,12 @@ static int check_publish(struct ectl_line *l, struct err *e)
 	return ctl_args_service(&a, &s, e);
 }
 
-static int change(const struct publication *p, const char *method, const struct ctl_args *a,
-		  struct err *e)
-{
-	msgpack_unpacked result;
-	int rc = ectl_call(p->client, method, a, &result, e);
-
-	if (!rc)
-		msgpack_unpacked_destroy(&result);
-	return rc;
-}
-
 /* ---- before the first change */
 
 /* A repeated command keeps the address of the first. */
 static int find_own_backends(struct publication *p, const msgpack_object *shown, struct err *e)
 {
 	const struct publish_options *o = p->line->options;
-	char text[ECTL_TEXT_MAX];
 	struct ip_addr addr;
 	uint16_t port;
 
@@ -91,18 +79,18 @@ static int find_own_backends(struct publication *p, const msgpack_object *shown,
 		const msgpack_object *b = ectl_at(shown, "backends", i);
 		size_t f;
 
-		if (strcmp(ectl_text(b, "node", text), p->self) != 0 ||
-		    ip_parse_addr_port(ectl_text(b, "addr", text), &addr, &port))
+		if (strcmp(ectl_str(b, "node"), p->self) != 0 ||
+		    ip_parse_addr_port(ectl_str(b, "addr"), &addr, &port))
 			continue;
 		f = !ip_is_v4(&addr);
-		if (ectl_text(b, "container", text)[0] ||
+		if (ectl_str(b, "container")[0] ||
 		    (!ip_is_zero(&p->addr[f]) && !ip_equal(&p->addr[f], &addr)))
 			continue;
 		if (!ectl_bool(b, "is_portless"))
 			return err_set(e, -EEXIST,
 				       "this node has a backend with a fixed port: first run "
 				       "'edgectl backend set %.100s --service-ports'",
-				       ectl_text(b, "spec", text));
+				       ectl_str(b, "spec"));
 		p->addr[f] = addr;
 		if (ectl_text(b, "proxy", p->proxy[f])[0] &&
 		    (!o->proxy || ectl_bool(b, "has_proxy_protocol") != p->args.proxy_protocol))
@@ -117,21 +105,19 @@ static int find_own_backends(struct publication *p, const msgpack_object *shown,
 static int read_service(struct publication *p, struct err *e)
 {
 	char vips[ECTL_TEXT_MAX] = "shared";
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	int rc = ectl_brief_status(p->client, &r, e);
 
 	if (rc)
 		return rc;
-	ectl_text(&r.data, "self", p->self);
-	msgpack_unpacked_destroy(&r);
+	ectl_text(r, "self", p->self);
 	rc = ectl_call(p->client, "service.show", &p->args, &r, e);
 	p->is_new = rc == CTL_REFUSED && e->code == -ENOENT;
 	if (rc && !p->is_new)
 		return rc;
 	if (!p->is_new) {
-		ectl_join(ectl_at(&r.data, "services", 0), "vips", vips);
-		rc = find_own_backends(p, &r.data, e);
-		msgpack_unpacked_destroy(&r);
+		ectl_join(ectl_at(r, "services", 0), "vips", vips);
+		rc = find_own_backends(p, r, e);
 		if (rc)
 			return CTL_REFUSED;
 		p->args.vips.count = 0;
@@ -198,19 +184,16 @@ static int check_listeners(const struct publication *p, struct ip_addr addr,
 static void choose_mesh_address(struct publication *p, struct err *e)
 {
 	struct ctl_args a = {0};
-	char text[ECTL_TEXT_MAX];
 	struct ip_addr addr;
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	uint16_t port;
 
 	if (ctl_args_set(&a, CTL_A_name, p->self, "NODE", e) ||
 	    ectl_call(p->client, "node.show", &a, &r, e))
 		return;
-	if (!ip_parse_addr_port(ectl_text(ectl_at(&r.data, "nodes", 0), "addr", text), &addr,
-				&port) &&
+	if (!ip_parse_addr_port(ectl_str(ectl_at(r, "nodes", 0), "addr"), &addr, &port) &&
 	    !ip_is_v4(&addr))
 		p->addr[1] = addr;
-	msgpack_unpacked_destroy(&r);
 }
 
 /* Adds the command's ports to the target. A family in which a local application can see its clients is not proxied. */
@@ -287,12 +270,12 @@ static int put_service(const struct publication *p, struct err *e)
 		(void)ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force",
 				   e); /* it has room */
 	if (p->is_new)
-		return change(p, "service.add", &a, e);
+		return ectl_call(p->client, "service.add", &a, NULL, e);
 	a.add_ports = a.ports;
 	a.has = (a.has & CTL_BIT(policy)) | CTL_BIT(name) | CTL_BIT(add_ports);
 	if (p->line->is_forced)
 		(void)ctl_args_set(&a, CTL_A_verb, "force", "--force", e); /* it fits */
-	return change(p, "service.set", &a, e);
+	return ectl_call(p->client, "service.set", &a, NULL, e);
 }
 
 static int put_backend(const struct publication *p, size_t f, struct err *e)
@@ -310,10 +293,10 @@ static int put_backend(const struct publication *p, size_t f, struct err *e)
 	memcpy(a.service, a.name, sizeof(a.service));
 	model_backend_addr_text(&p->addr[f], 0, a.addr);
 	snprintf(a.spec, sizeof(a.spec), "%s/%.60s", p->service.name, a.addr);
-	rc = change(p, "backend.add", &a, e);
+	rc = ectl_call(p->client, "backend.add", &a, NULL, e);
 	if (rc != CTL_REFUSED || e->code != -EEXIST)
 		return rc;
-	return settings || p->proxy[f][0] ? change(p, "backend.set", &a, e) : 0;
+	return settings || p->proxy[f][0] ? ectl_call(p->client, "backend.set", &a, NULL, e) : 0;
 }
 
 /* ---- the result */
@@ -321,7 +304,7 @@ static int put_backend(const struct publication *p, size_t f, struct err *e)
 static int list_addresses(const struct publication *p, json_t *list, struct err *e)
 {
 	char text[ECTL_TEXT_MAX];
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	int rc = ectl_call(p->client, "service.show", &p->args, &r, e);
 
 	if (rc)
@@ -329,14 +312,13 @@ static int list_addresses(const struct publication *p, json_t *list, struct err 
 	for (size_t i = 0; i < p->service.vip_count; i++)
 		if (!model_is_placeholder(&p->service.vip[i]))
 			json_array_append_new(list, json_string(ip_text(&p->service.vip[i], text)));
-	for (size_t i = 0; i < ectl_count(&r.data, "shared_addresses"); i++) {
-		const msgpack_object *at = ectl_at(&r.data, "shared_addresses", i);
+	for (size_t i = 0; i < ectl_count(r, "shared_addresses"); i++) {
+		const msgpack_object *at = ectl_at(r, "shared_addresses", i);
 
 		json_array_append_new(
-			list, ctl_text_json(ectl_text(
-				      at, ectl_has(at, "behind") ? "behind" : "address", text)));
+			list,
+			ctl_text_json(ectl_str(at, ectl_has(at, "behind") ? "behind" : "address")));
 	}
-	msgpack_unpacked_destroy(&r);
 	if (json_array_size(list))
 		return 0;
 	(void)err_set(e, -EADDRNOTAVAIL,
@@ -348,15 +330,14 @@ static int list_addresses(const struct publication *p, json_t *list, struct err 
 static bool has_spread(const struct publication *p)
 {
 	bool is_converged = false;
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	struct err e;
 
 	for (int i = 0; !is_converged && i < SPREAD_S * 10; i++) {
 		usleep(100000);
 		if (ectl_call(p->client, "converged", &p->args, &r, &e))
 			return false;
-		is_converged = ectl_bool(&r.data, "is_converged");
-		msgpack_unpacked_destroy(&r);
+		is_converged = ectl_bool(r, "is_converged");
 	}
 	return is_converged;
 }
@@ -384,17 +365,16 @@ static void warn_of_port(const struct port_result *r, void *arg)
 static void warn_of_problems(const struct publication *p)
 {
 	char text[ECTL_TEXT_MAX], fix[ECTL_TEXT_MAX];
-	msgpack_unpacked r;
+	const msgpack_object *r;
 	struct err e;
 
 	if (ectl_brief_status(p->client, &r, &e))
 		return;
-	for (size_t i = 0; i < ectl_count(&r.data, "problem_list"); i++)
-		if (!strcmp(ectl_join(ectl_at(&r.data, "problem_list", i), "services", text),
+	for (size_t i = 0; i < ectl_count(r, "problem_list"); i++)
+		if (!strcmp(ectl_join(ectl_at(r, "problem_list", i), "services", text),
 			    p->service.name))
-			ectl_error_line("edgectl: warning: %s. %s",
-					ectl_problem(&r.data, i, text, fix), fix);
-	msgpack_unpacked_destroy(&r);
+			ectl_error_line("edgectl: warning: %s. %s", ectl_problem(r, i, text, fix),
+					fix);
 }
 
 static void report(struct publication *p, json_t *addresses)
@@ -463,7 +443,8 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 	if (!rc)
 		report(&p, addresses);
 	else if (p.is_new)
-		(void)change(&p, "service.rm", &p.args, &ignored); /* the first error is reported */
+		(void)ectl_call(p.client, "service.rm", &p.args, NULL,
+				&ignored); /* the first error is reported */
 	json_decref(addresses);
 	return rc;
 }

@@ -21,25 +21,23 @@ const msgpack_object *ectl_get(const msgpack_object *map, const char *key)
 	return NULL;
 }
 
-static void copy_text(const msgpack_object *o, char *buf, size_t cap)
+static const char *text_of(const msgpack_object *o)
 {
-	size_t len;
+	return o && o->type == MSGPACK_OBJECT_STR && o->via.str.size ? o->via.str.ptr : "";
+}
 
-	buf[0] = 0;
-	if (!o || o->type != MSGPACK_OBJECT_STR)
-		return;
-	len = o->via.str.size < cap ? o->via.str.size : cap - 1;
-	memcpy(buf, o->via.str.ptr, len);
-	buf[len] = 0;
+const char *ectl_str(const msgpack_object *map, const char *key)
+{
+	return text_of(ectl_get(map, key));
 }
 
 const char *ectl_text(const msgpack_object *map, const char *key, char buf[ECTL_TEXT_MAX])
 {
-	copy_text(ectl_get(map, key), buf, ECTL_TEXT_MAX);
+	snprintf(buf, ECTL_TEXT_MAX, "%s", ectl_str(map, key));
 	return buf;
 }
 
-uint64_t ectl_uint(const msgpack_object *map, const char *key)
+unsigned long long ectl_uint(const msgpack_object *map, const char *key)
 {
 	const msgpack_object *o = ectl_get(map, key);
 
@@ -74,25 +72,19 @@ const msgpack_object *ectl_at(const msgpack_object *map, const char *key, size_t
 
 const char *ectl_join(const msgpack_object *map, const char *key, char buf[ECTL_TEXT_MAX])
 {
-	char one[ECTL_TEXT_MAX];
 	size_t len = 0;
 
 	buf[0] = 0;
-	for (size_t i = 0; i < ectl_count(map, key) && len < ECTL_TEXT_MAX; i++) {
-		copy_text(ectl_at(map, key, i), one, sizeof(one));
-		len += (size_t)snprintf(buf + len, ECTL_TEXT_MAX - len, "%s%s", i ? ", " : "", one);
-	}
+	for (size_t i = 0; i < ectl_count(map, key) && len < ECTL_TEXT_MAX; i++)
+		len += (size_t)snprintf(buf + len, ECTL_TEXT_MAX - len, "%s%s", i ? ", " : "",
+					text_of(ectl_at(map, key, i)));
 	return buf;
 }
 
 void ectl_lines(const msgpack_object *map, const char *key, const char *prefix)
 {
-	for (size_t i = 0; i < ectl_count(map, key); i++) {
-		const msgpack_object *o = ectl_at(map, key, i);
-
-		if (o->type == MSGPACK_OBJECT_STR)
-			ectl_line("%s%.*s", prefix, (int)o->via.str.size, o->via.str.ptr);
-	}
+	for (size_t i = 0; i < ectl_count(map, key); i++)
+		ectl_line("%s%s", prefix, text_of(ectl_at(map, key, i)));
 }
 
 const char *ectl_span(const msgpack_object *map, const char *key, char buf[32])
@@ -121,8 +113,7 @@ const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX])
 
 	if (all)
 		snprintf(buf, ECTL_TEXT_MAX, "%llu (%llu TCP, %llu UDP)", all,
-			 (unsigned long long)ectl_uint(map, "tcp_flows"),
-			 (unsigned long long)ectl_uint(map, "udp_flows"));
+			 ectl_uint(map, "tcp_flows"), ectl_uint(map, "udp_flows"));
 	else
 		snprintf(buf, ECTL_TEXT_MAX, "%s", ectl_has(map, "flows") ? "0" : "unknown");
 	return buf;
@@ -133,7 +124,7 @@ bool ectl_is_wide;
 const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX])
 {
 	const msgpack_object *p = ectl_get(service, "policy");
-	char name[64], value[64];
+	char value[64];
 	size_t len = 0;
 
 	buf[0] = 0;
@@ -142,12 +133,11 @@ const char *ectl_policy(const msgpack_object *service, char buf[ECTL_TEXT_MAX])
 	     i++) {
 		const msgpack_object_kv *kv = &p->via.map.ptr[i];
 
-		copy_text(&kv->key, name, sizeof(name));
-		copy_text(&kv->val, value, sizeof(value));
+		snprintf(value, sizeof(value), "%s", text_of(&kv->val));
 		if (kv->val.type == MSGPACK_OBJECT_POSITIVE_INTEGER)
 			snprintf(value, sizeof(value), "%llu", (unsigned long long)kv->val.via.u64);
 		len += (size_t)snprintf(buf + len, ECTL_TEXT_MAX - len, "%s%s=%s", i ? " " : "",
-					name, value);
+					text_of(&kv->key), value);
 	}
 	return buf;
 }

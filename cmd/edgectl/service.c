@@ -7,7 +7,6 @@
 
 static const char *regions(const msgpack_object *s, char buf[ECTL_TEXT_MAX])
 {
-	char name[ECTL_TEXT_MAX];
 	size_t len = 0;
 
 	buf[0] = 0;
@@ -15,9 +14,8 @@ static const char *regions(const msgpack_object *s, char buf[ECTL_TEXT_MAX])
 		const msgpack_object *g = ectl_at(s, "regions", i);
 
 		len += (size_t)snprintf(buf + len, ECTL_TEXT_MAX - len, "%s%.60s %llu/%llu",
-					i ? ", " : "", ectl_text(g, "region", name),
-					(unsigned long long)ectl_uint(g, "usable"),
-					(unsigned long long)ectl_uint(g, "backends"));
+					i ? ", " : "", ectl_str(g, "region"),
+					ectl_uint(g, "usable"), ectl_uint(g, "backends"));
 	}
 	return buf;
 }
@@ -34,13 +32,12 @@ void ectl_show_services(const msgpack_object *r, const char *indent)
 	for (size_t i = 0; i < ectl_count(r, "services"); i++) {
 		const msgpack_object *s = ectl_at(r, "services", i);
 
-		ectl_cell(t, "%s%s", ectl_text(s, "name", text),
+		ectl_cell(t, "%s%s", ectl_str(s, "name"),
 			  ectl_bool(s, "is_shadowed") ? " (shadowed)" : "");
 		ectl_cell(t, "%s", ectl_join(s, "vips", text));
 		ectl_cell(t, "%s", ectl_join(s, "ports", text));
-		ectl_cell(t, "%s", ectl_text(s, "hash", text));
-		ectl_cell(t, "%llu/%llu", (unsigned long long)ectl_uint(s, "usable"),
-			  (unsigned long long)ectl_uint(s, "backends"));
+		ectl_cell(t, "%s", ectl_str(s, "hash"));
+		ectl_cell(t, "%llu/%llu", ectl_uint(s, "usable"), ectl_uint(s, "backends"));
 		ectl_cell(t, "%s", regions(s, text));
 		if (ectl_is_wide)
 			ectl_cell(t, "%s", ectl_policy(s, text));
@@ -59,7 +56,7 @@ static void show_list(const msgpack_object *r)
 /* The service's mapping, and that of each backend which has another. */
 static void show_ports(const msgpack_object *r, const msgpack_object *s)
 {
-	char own[ECTL_TEXT_MAX], other[ECTL_TEXT_MAX], spec[ECTL_TEXT_MAX];
+	char own[ECTL_TEXT_MAX], other[ECTL_TEXT_MAX];
 
 	ectl_line("ports     %s",
 		  ectl_join(s, ectl_has(s, "port_map") ? "port_map" : "ports", own));
@@ -68,7 +65,7 @@ static void show_ports(const msgpack_object *r, const msgpack_object *s)
 
 		if (ectl_join(b, "port_map", other)[0] && strcmp(own, other) != 0 &&
 		    (strchr(own, ':') || strchr(other, ':')))
-			ectl_line("          %s on %s", other, ectl_text(b, "spec", spec));
+			ectl_line("          %s on %s", other, ectl_str(b, "spec"));
 	}
 }
 
@@ -77,25 +74,22 @@ static void show_one(const msgpack_object *r)
 	const msgpack_object *s = ectl_at(r, "services", 0);
 	char text[ECTL_TEXT_MAX];
 
-	ectl_line("service   %s%s", ectl_text(s, "name", text),
+	ectl_line("service   %s%s", ectl_str(s, "name"),
 		  ectl_bool(s, "is_shadowed")
 			  ? " (shadowed: an older service uses the same VIP and port)"
 			  : "");
 	ectl_line("vips      %s", ectl_join(s, "vips", text));
 	for (size_t i = 0; i < ectl_count(r, "shared_addresses"); i++) {
 		const msgpack_object *at = ectl_at(r, "shared_addresses", i);
-		char node[ECTL_TEXT_MAX];
 
-		ectl_line("          %s on %s", ectl_text(at, "address", text),
-			  ectl_text(at, "node", node));
+		ectl_line("          %s on %s", ectl_str(at, "address"), ectl_str(at, "node"));
 	}
 	if (ectl_count(s, "edges"))
 		ectl_line("edges     %s", ectl_join(s, "edges", text));
 	show_ports(r, s);
 	ectl_line("policies  %s", ectl_policy(s, text));
-	ectl_line("usable    %llu of %llu, by region: %s",
-		  (unsigned long long)ectl_uint(s, "usable"),
-		  (unsigned long long)ectl_uint(s, "backends"), regions(s, text));
+	ectl_line("usable    %llu of %llu, by region: %s", ectl_uint(s, "usable"),
+		  ectl_uint(s, "backends"), regions(s, text));
 	if (ectl_count(r, "filters")) {
 		puts("\nfilters");
 		ectl_show_filters(r, "  ");

@@ -22,7 +22,6 @@ static void show_reasons(const msgpack_object *r)
 {
 	static const char *const heads[] = {"REASON", ">PACKETS", "", "MEANING", NULL};
 	struct ectl_table *t = ectl_table_new(heads);
-	char text[ECTL_TEXT_MAX];
 	size_t shown = 0;
 
 	for (size_t i = 0; i < ectl_count(r, "reasons"); i++) {
@@ -31,10 +30,10 @@ static void show_reasons(const msgpack_object *r)
 		if (!ectl_uint(o, "packets"))
 			continue;
 		shown++;
-		ectl_cell(t, "%s", ectl_text(o, "name", text));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(o, "packets"));
+		ectl_cell(t, "%s", ectl_str(o, "name"));
+		ectl_cell(t, "%llu", ectl_uint(o, "packets"));
 		ectl_cell(t, "%s", ectl_bool(o, "is_drop") ? "drop" : "    ");
-		ectl_cell(t, "%s", ectl_text(o, "meaning", text));
+		ectl_cell(t, "%s", ectl_str(o, "meaning"));
 	}
 	ectl_table_print(t, "");
 	if (!shown)
@@ -48,16 +47,15 @@ static void show_traffic(const msgpack_object *r, const char *key)
 	static const char *const backends[] = {"BACKEND", ">PACKETS", ">BYTES", NULL};
 	bool is_services = !strcmp(key, "services");
 	struct ectl_table *t = ectl_table_new(is_services ? services : backends);
-	char text[ECTL_TEXT_MAX];
 
 	for (size_t i = 0; i < ectl_count(r, key); i++) {
 		const msgpack_object *s = ectl_at(r, key, i);
 
-		ectl_cell(t, "%s", ectl_text(s, is_services ? "service" : "spec", text));
+		ectl_cell(t, "%s", ectl_str(s, is_services ? "service" : "spec"));
 		if (is_services)
 			ectl_cell(t, "IPv%u", (unsigned)ectl_uint(s, "family"));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(s, "packets"));
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(s, "bytes"));
+		ectl_cell(t, "%llu", ectl_uint(s, "packets"));
+		ectl_cell(t, "%llu", ectl_uint(s, "bytes"));
 	}
 	ectl_table_print(t, "");
 	putchar('\n');
@@ -89,14 +87,12 @@ static void show_counters(const msgpack_object *r)
 
 static void show(const msgpack_object *r)
 {
-	char text[ECTL_TEXT_MAX];
-
 	if (ectl_bool(r, "is_forwarding")) {
 		show_reasons(r);
 		show_traffic(r, "services");
 		show_traffic(r, "backends");
 	} else {
-		ectl_line("no packet counters: %s", ectl_text(r, "text", text));
+		ectl_line("no packet counters: %s", ectl_str(r, "text"));
 		putchar('\n');
 	}
 	show_counters(r);
@@ -295,23 +291,22 @@ static int watch(const struct ectl_line *l, struct ctl_client *c, bool is_top, s
 	int rc = 0;
 
 	for (uint64_t i = 0; i <= times && !ferror(stdout); i++) {
-		msgpack_unpacked result;
+		const msgpack_object *result;
 
 		if (i)
 			nanosleep(&pause, NULL);
 		rc = ectl_call(c, "stats", &l->args, &result, e);
 		if (rc)
 			break;
-		now = ectl_need(ctl_to_json(&result.data));
+		now = ectl_need(ctl_to_json(result));
 		if (before) {
 			add_rates(now, before);
 			if (l->is_json)
 				ectl_print_json_line(now);
 			else
-				show_watched(&result.data, now, is_top);
+				show_watched(result, now, is_top);
 			fflush(stdout); /* an error stays with the stream: the loop's condition */
 		}
-		msgpack_unpacked_destroy(&result);
 		json_decref(before);
 		before = now;
 	}

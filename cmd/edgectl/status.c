@@ -136,7 +136,6 @@ static const char *list_text(const msgpack_object *r, const char *key, char buf[
 
 static const char *senders(const msgpack_object *g, char buf[ECTL_TEXT_MAX])
 {
-	char name[ECTL_TEXT_MAX];
 	size_t len = 0;
 
 	buf[0] = 0;
@@ -144,7 +143,7 @@ static const char *senders(const msgpack_object *g, char buf[ECTL_TEXT_MAX])
 		const msgpack_object *s = ectl_at(g, "senders", i);
 
 		len += (size_t)snprintf(buf + len, ECTL_TEXT_MAX - len, "%s%.40s%s",
-					len ? ", " : "", ectl_text(s, "name", name),
+					len ? ", " : "", ectl_str(s, "name"),
 					ectl_bool(s, "counts") ? "*" : "");
 	}
 	return buf;
@@ -154,8 +153,8 @@ static void put_region(struct ectl_table *t, const msgpack_object *g)
 {
 	char text[ECTL_TEXT_MAX], age[32];
 
-	ectl_cell(t, "%s", ectl_text(g, "name", text));
-	ectl_cell(t, "%s", ectl_text(g, "state", text));
+	ectl_cell(t, "%s", ectl_str(g, "name"));
+	ectl_cell(t, "%s", ectl_str(g, "state"));
 	ectl_cell(t, "%s", ectl_ago(g, "summary_ms", age));
 	if (ectl_bool(g, "is_behind"))
 		ectl_cell(t, "behind for %s", ectl_span(g, "behind_ms", age));
@@ -168,17 +167,17 @@ static void put_region(struct ectl_table *t, const msgpack_object *g)
 	if (ectl_bool(g, "is_own"))
 		ectl_cell(t, "-");
 	else
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(g, "live"));
+		ectl_cell(t, "%llu", ectl_uint(g, "live"));
 	ectl_cell(t, "%s", list_text(g, "down", text));
 	if (ectl_bool(g, "is_own"))
 		ectl_cell(t, "-");
 	else
-		ectl_cell(t, "%llu", (unsigned long long)ectl_uint(g, "ways"));
+		ectl_cell(t, "%llu", ectl_uint(g, "ways"));
 	if (!ectl_is_wide)
 		return;
-	ectl_cell(t, "%llu", (unsigned long long)ectl_uint(g, "bytes"));
-	ectl_cell(t, "%s", ectl_text(g, "version", text));
-	ectl_cell(t, "%s", ectl_text(g, "from", text));
+	ectl_cell(t, "%llu", ectl_uint(g, "bytes"));
+	ectl_cell(t, "%s", ectl_str(g, "version"));
+	ectl_cell(t, "%s", ectl_str(g, "from"));
 	ectl_cell(t, "%s", senders(g, text));
 }
 
@@ -230,13 +229,13 @@ static void show_forwarder_version(const msgpack_object *r)
 
 static void show_tables(const msgpack_object *r)
 {
-	char line[256] = "", name[ECTL_TEXT_MAX];
+	char line[256] = "";
 
 	for (size_t i = 0, len = 0; i < ectl_count(r, "tables") && len < sizeof(line); i++) {
 		const msgpack_object *t = ectl_at(r, "tables", i);
 
 		len += (size_t)snprintf(
-			line + len, sizeof(line) - len, " %s=%.0f", ectl_text(t, "name", name),
+			line + len, sizeof(line) - len, " %s=%.0f", ectl_str(t, "name"),
 			100 * (double)ectl_uint(t, "used") / (double)ectl_uint(t, "limit"));
 	}
 	if (line[0])
@@ -261,31 +260,23 @@ static void show_here(const msgpack_object *r)
 			  : "");
 	show_tables(r);
 	ectl_line("routes: computed %s in %llu us (worst %llu us)", ectl_ago(f, "routes_ms", age),
-		  (unsigned long long)ectl_uint(f, "compute_us"),
-		  (unsigned long long)ectl_uint(f, "compute_us_max"));
+		  ectl_uint(f, "compute_us"), ectl_uint(f, "compute_us_max"));
 	ectl_text(s, "text", text);
 	ectl_line("store: %s%s%s%llu commits, %llu waiting",
 		  ectl_bool(s, "is_broken") ? "broken, " : "", text, text[0] ? "; " : "",
-		  (unsigned long long)ectl_uint(s, "commits"),
-		  (unsigned long long)ectl_uint(s, "queued"));
+		  ectl_uint(s, "commits"), ectl_uint(s, "queued"));
 	ectl_line("event loop: delay up to %llu ms in the last 10 s (worst %llu ms); gossip: %llu "
 		  "B/s in, "
 		  "%llu B/s out",
-		  (unsigned long long)ectl_uint(l, "lag_ms"),
-		  (unsigned long long)ectl_uint(l, "lag_ms_max"),
-		  (unsigned long long)ectl_uint(l, "bytes_in_s"),
-		  (unsigned long long)ectl_uint(l, "bytes_out_s"));
+		  ectl_uint(l, "lag_ms"), ectl_uint(l, "lag_ms_max"), ectl_uint(l, "bytes_in_s"),
+		  ectl_uint(l, "bytes_out_s"));
 }
 
 static void show(const msgpack_object *r)
 {
-	char cluster[ECTL_TEXT_MAX], self[ECTL_TEXT_MAX], region[ECTL_TEXT_MAX],
-		version[ECTL_TEXT_MAX];
-
 	ectl_line("mesh %s, seen from node %s (%s), edged %s, protocol %llu",
-		  ectl_text(r, "cluster", cluster), ectl_text(r, "self", self),
-		  ectl_text(r, "region", region), ectl_text(r, "version", version),
-		  (unsigned long long)ectl_uint(r, "protocol"));
+		  ectl_str(r, "cluster"), ectl_str(r, "self"), ectl_str(r, "region"),
+		  ectl_str(r, "version"), ectl_uint(r, "protocol"));
 	if (!ectl_is_wide)
 		ectl_table_room = STATUS_COLUMNS;
 	show_sums(r);
@@ -331,7 +322,7 @@ static void check_line(const msgpack_object *r, char *buf, size_t cap)
 			 ectl_problem(r, 0, text, fix));
 }
 
-int ectl_brief_status(struct ctl_client *c, msgpack_unpacked *ret_result, struct err *e)
+int ectl_brief_status(struct ctl_client *c, const msgpack_object **ret_result, struct err *e)
 {
 	return ectl_call(c, "status", &(struct ctl_args){.has = CTL_BIT(limit), .limit = 1},
 			 ret_result, e);
@@ -349,8 +340,8 @@ static int limit_backends(struct ectl_line *l, struct err *e)
 static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,
 	       struct err *e)
 {
-	msgpack_unpacked result;
-	char line[512], severity[ECTL_TEXT_MAX];
+	const msgpack_object *result;
+	char line[512];
 	int rc;
 
 	if (!l->is_check && !l->is_nagios)
@@ -358,13 +349,13 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 	rc = ectl_brief_status(c, &result, e);
 	if (rc)
 		return rc;
-	check_line(&result.data, line, sizeof(line));
-	*ret_exit = ectl_count(&result.data, "problems") ? ECTL_REFUSED : ECTL_OK;
+	check_line(result, line, sizeof(line));
+	*ret_exit = ectl_count(result, "problems") ? ECTL_REFUSED : ECTL_OK;
 	/* An older edged does not sort the list. */
-	for (size_t i = 0; l->is_nagios && i < ectl_count(&result.data, "problem_list"); i++) {
-		const msgpack_object *p = ectl_at(&result.data, "problem_list", i);
+	for (size_t i = 0; l->is_nagios && i < ectl_count(result, "problem_list"); i++) {
+		const msgpack_object *p = ectl_at(result, "problem_list", i);
 
-		if (!strcmp(ectl_text(p, "severity", severity), "critical"))
+		if (!strcmp(ectl_str(p, "severity"), "critical"))
 			*ret_exit = ECTL_CRITICAL;
 	}
 	if (l->is_json)
@@ -372,7 +363,6 @@ static int run(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *
 					  ctl_text_json(line)));
 	else
 		ectl_line("%s", line);
-	msgpack_unpacked_destroy(&result);
 	return 0;
 }
 

@@ -232,7 +232,5 @@ const char *ectl_plural(uint64_t count)
 
 void ectl_show_text(const msgpack_object *r)
 {
-	char text[ECTL_TEXT_MAX];
-
-	ectl_line("%s", ectl_text(r, "text", text));
+	ectl_line("%s", ectl_str(r, "text"));
 }

@@ -6,10 +6,9 @@
 
 static void show(const msgpack_object *r)
 {
-	char a[ECTL_TEXT_MAX], b[ECTL_TEXT_MAX], c[ECTL_TEXT_MAX], where[ECTL_TEXT_MAX] = "";
+	char a[ECTL_TEXT_MAX], where[ECTL_TEXT_MAX] = "";
 
-	ectl_line("%s %s to %s", ectl_text(r, "proto", a), ectl_text(r, "src", b),
-		  ectl_text(r, "dst", c));
+	ectl_line("%s %s to %s", ectl_text(r, "proto", a), ectl_str(r, "src"), ectl_str(r, "dst"));
 	for (size_t i = 0; i < ectl_count(r, "steps"); i++) {
 		const msgpack_object *s = ectl_at(r, "steps", i);
 
@@ -17,10 +16,10 @@ static void show(const msgpack_object *r)
 			snprintf(where, sizeof(where), "%s", a);
 			ectl_line(" %s", where);
 		}
-		ectl_line("  %-10s  %s", ectl_text(s, "what", b), ectl_text(s, "text", c));
+		ectl_line("  %-10s  %s", ectl_str(s, "what"), ectl_str(s, "text"));
 	}
 	ectl_line(" %s: %s (%s)", ectl_bool(r, "is_drop") ? "dropped" : "accepted",
-		  ectl_text(r, "reason", a), ectl_text(r, "meaning", b));
+		  ectl_text(r, "reason", a), ectl_str(r, "meaning"));
 }
 
 static enum ectl_exit judge(const msgpack_object *r)

@@ -17,7 +17,7 @@ static int ask_until(const struct ectl_line *l, struct ctl_client *c,
 		     enum ectl_exit *ret_exit, struct err *e)
 {
 	uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + seconds * 1000;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 
 	for (;;) {
 		uint64_t asked_ms = clock_ms(CLOCK_MONOTONIC), took_ms;
@@ -25,14 +25,12 @@ static int ask_until(const struct ectl_line *l, struct ctl_client *c,
 
 		if (rc)
 			return rc;
-		if (is_final(&result.data) || clock_ms(CLOCK_MONOTONIC) >= end_ms)
+		if (is_final(result) || clock_ms(CLOCK_MONOTONIC) >= end_ms)
 			break;
-		msgpack_unpacked_destroy(&result);
 		took_ms = clock_ms(CLOCK_MONOTONIC) - asked_ms;
 		(void)poll(NULL, 0, (int)(took_ms > WAIT_POLL_MS ? took_ms : WAIT_POLL_MS));
 	}
-	ectl_answer(l, &result.data, ret_exit);
-	msgpack_unpacked_destroy(&result);
+	ectl_answer(l, result, ret_exit);
 	return 0;
 }
 
@@ -61,21 +59,20 @@ static void show_correct(const msgpack_object *maps)
 static void show_verify(const msgpack_object *r)
 {
 	const msgpack_object *maps = ectl_get(r, "maps");
-	char text[ECTL_TEXT_MAX], name[ECTL_TEXT_MAX];
 
 	if (!ectl_bool(maps, "is_read"))
-		ectl_line("maps: not compared: %s", ectl_text(maps, "text", text));
+		ectl_line("maps: not compared: %s", ectl_str(maps, "text"));
 	else if (!ectl_count(r, "differences"))
 		show_correct(maps);
 	else
 		puts("maps: DIFFERENT from what edged computed");
 	ectl_lines(r, "differences", "  ");
 	if (ectl_uint(r, "left_out"))
-		ectl_line("  and %llu more", (unsigned long long)ectl_uint(r, "left_out"));
+		ectl_line("  and %llu more", ectl_uint(r, "left_out"));
 	for (size_t i = 0; i < ectl_count(r, "edges"); i++) {
 		const msgpack_object *n = ectl_at(r, "edges", i);
 
-		ectl_line("%s: %s", ectl_text(n, "name", name), ectl_text(n, "text", text));
+		ectl_line("%s: %s", ectl_str(n, "name"), ectl_str(n, "text"));
 	}
 }
 
@@ -115,7 +112,7 @@ const struct ectl_command ectl_verify_commands[] = {
 static void show_wait(const msgpack_object *r)
 {
 	if (ectl_bool(r, "is_converged"))
-		ectl_line("converged: %llu node%s", (unsigned long long)ectl_uint(r, "nodes"),
+		ectl_line("converged: %llu node%s", ectl_uint(r, "nodes"),
 			  ectl_plural(ectl_uint(r, "nodes")));
 	ectl_lines(r, "missing", "");
 }
@@ -169,7 +166,7 @@ static void show_quarantine(const msgpack_object *r)
 	static const char *const heads[] = {"RECORD", "WRITER",	      "SINCE",
 					    "REASON", "USED INSTEAD", NULL};
 	struct ectl_table *t;
-	char text[ECTL_TEXT_MAX], age[32];
+	char age[32];
 
 	if (!ectl_count(r, "records")) {
 		puts("nothing is in quarantine");
@@ -179,10 +176,10 @@ static void show_quarantine(const msgpack_object *r)
 	for (size_t i = 0; i < ectl_count(r, "records"); i++) {
 		const msgpack_object *q = ectl_at(r, "records", i);
 
-		ectl_cell(t, "%s", ectl_text(q, "spec", text));
-		ectl_cell(t, "%s", ectl_text(q, "writer", text));
+		ectl_cell(t, "%s", ectl_str(q, "spec"));
+		ectl_cell(t, "%s", ectl_str(q, "writer"));
 		ectl_cell(t, "%s", ectl_ago(q, "age_ms", age));
-		ectl_cell(t, "%s", ectl_text(q, "why", text));
+		ectl_cell(t, "%s", ectl_str(q, "why"));
 		ectl_cell(t, "%s", ectl_bool(q, "has_former") ? "previous version" : "nothing");
 	}
 	ectl_table_print(t, "");

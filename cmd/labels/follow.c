@@ -52,7 +52,7 @@ static int call_edged(const char *control, const struct container_report *report
 	struct ctl_args args = {.has = CTL_BIT(items)};
 	msgpack_sbuffer items;
 	struct ctl_client *client;
-	msgpack_unpacked result;
+	const msgpack_object *r;
 	int rc = ctl_connect_for(control, ANSWER_S, &client, e);
 
 	if (rc)
@@ -60,15 +60,12 @@ static int call_edged(const char *control, const struct container_report *report
 	msgpack_sbuffer_init(&items);
 	ctl_containers_pack(report, &items);
 	args.items = (struct ctl_value){(const uint8_t *)items.data, items.size};
-	rc = ectl_call(client, CTL_CONTAINERS_METHOD, &args, &result, e) ? -EIO : 0;
-	if (!rc) {
-		const msgpack_object *r = &result.data;
+	rc = ectl_call(client, CTL_CONTAINERS_METHOD, &args, &r, e) ? -EIO : 0;
+	if (!rc)
 
 		rc = r->type == MSGPACK_OBJECT_MAP && r->via.map.size &&
 		     r->via.map.ptr[0].val.type == MSGPACK_OBJECT_POSITIVE_INTEGER &&
 		     r->via.map.ptr[0].val.via.u64;
-		msgpack_unpacked_destroy(&result);
-	}
 	msgpack_sbuffer_destroy(&items);
 	ctl_disconnect(client);
 	return rc;

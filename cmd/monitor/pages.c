@@ -16,12 +16,11 @@
 static int ask(struct ctl_client *c, const char *method, const struct ctl_args *a,
 	       json_t **ret_json, struct err *e)
 {
-	msgpack_unpacked result;
+	const msgpack_object *result;
 
 	if (ectl_call(c, method, a, &result, e))
 		return e->code ? e->code : -EIO;
-	*ret_json = ctl_to_json(&result.data);
-	msgpack_unpacked_destroy(&result);
+	*ret_json = ctl_to_json(result);
 	return *ret_json ? 0 : err_set(e, -ENOMEM, "out of memory");
 }
 

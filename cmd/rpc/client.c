@@ -21,6 +21,9 @@ struct ctl_client {
 	uint64_t used_s; /* CLOCK_MONOTONIC */
 	uint8_t *buf;
 	size_t len, cap;
+	msgpack_unpacked result[2]; /* the current one, and the one that is kept */
+	size_t current;
+	uint8_t *kept_buf;
 	bool is_adopted, is_reply_late;
 	char path[sizeof(((struct sockaddr_un *)0)->sun_path)];
 };
@@ -119,6 +122,9 @@ void ctl_disconnect(struct ctl_client *c)
 		return;
 	if (c->fd >= 0)
 		close(c->fd);
+	msgpack_unpacked_destroy(&c->result[0]);
+	msgpack_unpacked_destroy(&c->result[1]);
+	free(c->kept_buf);
 	free(c->buf);
 	free(c);
 }
@@ -158,7 +164,7 @@ static int receive(struct ctl_client *c, size_t *ret_len, struct err *e)
 		if (rc < 0)
 			return err_set(e, rc, "edged at %s sent a malformed response (%s)", c->path,
 				       strerror(-rc));
-		if (c->cap - c->len < READ_BYTES) {
+		if (c->cap - c->len <= READ_BYTES) { /* end_strings() needs one more byte */
 			size_t cap = c->cap ? 2 * c->cap : 2 * READ_BYTES;
 			uint8_t *buf = realloc(c->buf, cap);
 
@@ -211,9 +217,24 @@ static int refused(struct mp_reader *r, struct err *e)
 	return CTL_REFUSED;
 }
 
-static int open_answer(struct ctl_client *c, size_t len, uint64_t id, msgpack_unpacked *ret_result,
-		       struct err *e)
+/* The byte after a string is a head that has been unpacked already, or it follows the reply. */
+/* NOLINTNEXTLINE(misc-no-recursion): mp_check() has limited the depth */
+static void end_strings(const msgpack_object *o)
 {
+	if (o->type == MSGPACK_OBJECT_STR && o->via.str.size)
+		((char *)o->via.str.ptr)[o->via.str.size] = 0;
+	for (size_t i = 0; o->type == MSGPACK_OBJECT_ARRAY && i < o->via.array.size; i++)
+		end_strings(&o->via.array.ptr[i]);
+	for (size_t i = 0; o->type == MSGPACK_OBJECT_MAP && i < o->via.map.size; i++) {
+		end_strings(&o->via.map.ptr[i].key);
+		end_strings(&o->via.map.ptr[i].val);
+	}
+}
+
+static int open_answer(struct ctl_client *c, size_t len, uint64_t id,
+		       const msgpack_object **ret_result, struct err *e)
+{
+	msgpack_unpacked *result = &c->result[c->current];
 	struct mp_reader r;
 	uint64_t kind, got;
 	size_t count, off;
@@ -232,19 +253,18 @@ static int open_answer(struct ctl_client *c, size_t len, uint64_t id, msgpack_un
 	if (got != id || mp_read_nil(&r))
 		goto bad;
 	off = (size_t)(r.p - c->buf);
-	msgpack_unpacked_init(ret_result);
-	if (msgpack_unpack_next(ret_result, (const char *)c->buf, len, &off) !=
-	    MSGPACK_UNPACK_SUCCESS) {
-		msgpack_unpacked_destroy(ret_result);
+	if (msgpack_unpack_next(result, (const char *)c->buf, len, &off) != MSGPACK_UNPACK_SUCCESS)
 		goto bad;
-	}
+	end_strings(&result->data);
+	if (ret_result)
+		*ret_result = &result->data;
 	return 0;
 bad:
 	return err_set(e, -EBADMSG, "edged at %s sent a malformed response", c->path);
 }
 
 int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *params,
-	     msgpack_unpacked *ret_result, struct err *e)
+	     const msgpack_object **ret_result, struct err *e)
 {
 	uint64_t id = ++c->next_id;
 	msgpack_sbuffer sb;
@@ -279,7 +299,7 @@ int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *pa
 }
 
 int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
-	      msgpack_unpacked *ret_result, struct err *e)
+	      const msgpack_object **ret_result, struct err *e)
 {
 	const struct ctl_signature *s = ctl_signature_find(method);
 	struct ctl_args taken = *a;
@@ -296,4 +316,13 @@ int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a
 	/* During an upgrade, edged may be too old for these parameters. */
 	taken.has &= ~(CTL_BIT(limit) | CTL_BIT(verb));
 	return ectl_call(c, method, &taken, ret_result, e);
+}
+
+void ctl_keep_result(struct ctl_client *c)
+{
+	free(c->kept_buf);
+	c->kept_buf = c->buf;
+	c->buf = NULL;
+	c->cap = 0;
+	c->current = !c->current;
 }

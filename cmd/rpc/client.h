@@ -18,13 +18,16 @@ int ctl_connect_for(const char *path, unsigned int answer_s, struct ctl_client *
 /* Takes over a connected socket. Such a client cannot reconnect, so after a timeout its next call first waits for the late reply. */
 int ctl_adopt(int fd, unsigned int answer_s, struct ctl_client **ret_client, struct err *e);
 void ctl_disconnect(struct ctl_client *c);
-/* params: a packed map. 0: ret_result is the result, until msgpack_unpacked_destroy(), and its strings until the next call
- * or ctl_disconnect(). CTL_REFUSED: the daemon said no, e has its errno (negative) and sentence. Negative: no talking. */
+/* params: a packed map. 0: ret_result (which may be NULL) is the result, until the next call or ctl_disconnect().
+ * Its non-empty strings end with a NUL. CTL_REFUSED: the daemon said no, e has its errno (negative) and sentence. Negative: no talking. */
 #define CTL_REFUSED 1
 int ctl_call(struct ctl_client *c, const char *method, const msgpack_sbuffer *params,
-	     msgpack_unpacked *ret_result, struct err *e);
+	     const msgpack_object **ret_result, struct err *e);
 /* Calls a method with those of the arguments that it takes. As ctl_call(). An older edged ignores `limit`. */
 int ectl_call(struct ctl_client *c, const char *method, const struct ctl_args *a,
-	      msgpack_unpacked *ret_result, struct err *e);
+	      const msgpack_object **ret_result, struct err *e);
+
+/* Keeps the last result valid during further calls, until this function is called again. */
+void ctl_keep_result(struct ctl_client *c);
 
 #endif

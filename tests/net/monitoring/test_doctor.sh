@@ -90,11 +90,13 @@ lab_in ams-1 nft 'flush ruleset; table ip nat { chain in { type nat hook prerout
 lab_dns loopback ams-1 6000 127.0.0.1
 lab_dns box-loopback ams-1-box 6000 127.0.0.1
 for backend in "$own":600{0,1,2} 10.88.1.2:600{0,1}; do on ams-1 edgectl backend add dns "$backend" >/dev/null; done
+on ams-1 edgectl service add empty --vip $VIP --port udp/9 >/dev/null
 doctor
 count() { is "$(says "$1" | wc -l)" "$2" || ! cat "$LAB_DIR/said"; }
 ok 'doctor names a wrong bind address, on the host and in a container' count '^bad .*:6000 listens only on 127.0.0.1$' 4
 ok '... and a port without an application' count '^bad +nothing listens on .*:6001$' 4
 ok '... but no firewall and no redirected port' count '^bad .* of backend ' 8
+ok 'doctor repeats the problems of status' says 'service empty .IPv4. has no backend'
 for backend in "$own":600{0,1,2} 10.88.1.2:600{0,1}; do on ams-1 edgectl backend rm "dns/$backend" >/dev/null; done
 
 # ---- programs that the verifier refuses

@@ -27,7 +27,8 @@ static inline void must_start(void)
 }
 
 static inline int call(const char *method, const struct ctl_args *args,
-		       msgpack_unpacked *ret_result, struct ctl_client **ret_client, struct err *e)
+		       const msgpack_object **ret_result, struct ctl_client **ret_client,
+		       struct err *e)
 {
 	static const struct ctl_args none;
 	msgpack_sbuffer params;
@@ -47,16 +48,15 @@ static inline const char *ask(const char *method, const struct ctl_args *args)
 {
 	static char text[65536];
 	struct ctl_client *client;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct err e = {0};
 	FILE *f;
 
 	if (call(method, args, &result, &client, &e))
 		fail_msg("%s: %s", method, e.text);
 	f = fmemopen(text, sizeof(text), "w");
-	msgpack_object_print(f, result.data);
+	msgpack_object_print(f, *result);
 	fclose(f);
-	msgpack_unpacked_destroy(&result);
 	ctl_disconnect(client);
 	return text;
 }
@@ -65,7 +65,7 @@ static inline void must_refuse(const char *method, const struct ctl_args *args, 
 			       const char *text)
 {
 	struct ctl_client *client;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct err e = {0};
 
 	assert_int_equal(call(method, args, &result, &client, &e), CTL_REFUSED);

@@ -49,7 +49,7 @@ static int try(struct ctl_client *client, const char *method, const char *verb, 
 {
 	const struct ctl_signature *s = ctl_signature_find(method);
 	struct ctl_args a = {0};
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	msgpack_sbuffer params;
 	int rc;
 
@@ -69,8 +69,6 @@ static int try(struct ctl_client *client, const char *method, const char *verb, 
 	ctl_args_pack(&a, &params);
 	rc = ctl_call(client, method, &params, &result, e);
 	msgpack_sbuffer_destroy(&params);
-	if (!rc)
-		msgpack_unpacked_destroy(&result);
 	return rc ? e->code : 0;
 }
 

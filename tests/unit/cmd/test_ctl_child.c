@@ -162,7 +162,7 @@ static void wait_for_end(int fd)
 {
 	struct ctl_args none = {0};
 	struct ctl_client *client;
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	struct err e = {0};
 	time_t until = time(NULL) + WAIT_MS / 1000;
 

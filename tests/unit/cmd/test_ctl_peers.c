@@ -99,11 +99,9 @@ static void must_serve_soon(void)
 	for (unsigned i = 0; i < WAIT_MS; i++) {
 		struct err e = {0};
 		struct ctl_client *client;
-		msgpack_unpacked result;
+		const msgpack_object *result;
 		int rc = call("node.list", NULL, &result, &client, &e);
 
-		if (!rc)
-			msgpack_unpacked_destroy(&result);
 		ctl_disconnect(client);
 		if (!rc)
 			return;
@@ -278,7 +276,7 @@ static void test_call_when_daemon_answers_nonsense_then_an_error_not_a_crash(voi
 	assert_int_equal(bind(l.fd, (struct sockaddr *)&sun, sizeof(sun)) | listen(l.fd, 4), 0);
 	for (size_t i = 0; i < COUNT(row); i++) {
 		struct ctl_client *client;
-		msgpack_unpacked result;
+		const msgpack_object *result;
 		struct err e = {0};
 		pthread_t t;
 		int rc;
@@ -289,9 +287,7 @@ static void test_call_when_daemon_answers_nonsense_then_an_error_not_a_crash(voi
 		rc = call("status", NULL, &result, &client, &e);
 		if (rc != row[i].want)
 			fail_msg("%s: %d %s", row[i].name, rc, e.text);
-		if (!rc)
-			msgpack_unpacked_destroy(&result);
-		else
+		if (rc)
 			assert_true(e.text[0]);
 		ctl_disconnect(client);
 		pthread_join(t, NULL);

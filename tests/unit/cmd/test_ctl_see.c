@@ -242,7 +242,7 @@ static void test_hist_when_switched_then_shows(void **state)
 static int call_on(struct ctl_client *c, const char *method, const struct ctl_args *a, char *text,
 		   size_t cap)
 {
-	msgpack_unpacked result;
+	const msgpack_object *result;
 	msgpack_sbuffer params;
 	struct err e = {0};
 	FILE *f;
@@ -255,9 +255,8 @@ static int call_on(struct ctl_client *c, const char *method, const struct ctl_ar
 	if (rc)
 		return rc;
 	f = fmemopen(text, cap, "w");
-	msgpack_object_print(f, result.data);
+	msgpack_object_print(f, *result);
 	fclose(f);
-	msgpack_unpacked_destroy(&result);
 	return 0;
 }
 
