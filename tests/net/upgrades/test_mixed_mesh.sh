@@ -47,6 +47,14 @@ ok '... and answers' lab_wait 'an answer' 30 answers c "$SHARED" 7 nat
 ok 'the old node adds a service after that' lab_ctl old service add plain --vip $VIP --port udp/7
 ok '... with its own backend' serve old plain
 ok '... which the sharing edge serves' lab_wait 'an answer' 30 answers c $VIP 7 old
+outbound() { lab_ctl nat backend add "$1" "$(lab_addr4 nat):7001" --check tcp --outbound --unit lab-none 2>&1; } # SERVICE
+is_refused() { like "$(outbound plain)" '*edge old would drop replies*older release*'; }
+has_block() { lab_ctl shares --json backend list | jq -e 'any(.backends[]; .outbound_ports)'; }
+ok 'outbound traffic from a VIP of the old edge is refused' soon is_refused
+ok '... but not from the shared address' outbound echo
+ok '... where the backend gets a block' soon has_block
+ok '... and the old node reads its record' soon lab_ctl old backend show "nat/echo/$(lab_addr4 nat):7001"
+ok '... until it is removed' lab_ctl nat backend rm echo "$(lab_addr4 nat):7001"
 ok 'the old node knows the shared service' lab_wait 'the service' 30 lab_ctl old service show echo
 ok '... and can change it' lab_ctl old service set echo pps=100000
 ok "the old node reaches the host on the shared address" answers old "$SHARED" 7000 shares
