@@ -241,6 +241,7 @@ int inventory_list(struct inventory *inv, struct engine *en, struct err *e)
 	if (!rc && engine_get(en, "/networks", ENGINE_TIMEOUT_MS, &networks, e) == -EIO)
 		rc = -EIO;
 	listing_drop_internal(listing, networks);
+	listing_share_networks(listing);
 	if (!rc)
 		rc = take_listing(inv, listing, is_podman, e);
 	json_decref(networks);

@@ -15,8 +15,9 @@
 #define NETWORK_MAX 256
 #define LABEL_MAX (sizeof(PREFIX) + MODEL_NAME_MAX + 16)
 
-enum key { PORT, PORTS, WEIGHT, CHECK, NETWORK, KEY_COUNT };
-static const char *const key_name[KEY_COUNT] = {"port", "ports", "weight", "check", "network"};
+enum key { PORT, PORTS, WEIGHT, CHECK, NETWORK, OUTBOUND, KEY_COUNT };
+static const char *const key_name[KEY_COUNT] = {"port",	 "ports",   "weight",
+						"check", "network", "outbound"};
 
 static int refuse(const char *label, const char *value, const char *expected, struct err *e)
 {
@@ -98,10 +99,11 @@ static int check_name(const char *label, const struct labels *l, struct err *e)
 	if (s.best)
 		return err_set(e, -EINVAL, "unknown label %.60s; did you mean " PREFIX "%.*s%s?",
 			       label, (int)(key - rest), rest, s.best);
-	return err_set(e, -EINVAL,
-		       "unknown label %.60s; expected service, port, ports, weight, check or "
-		       "network after '" PREFIX "'",
-		       label);
+	return err_set(
+		e, -EINVAL,
+		"unknown label %.60s; expected service, port, ports, weight, check, outbound or "
+		"network after '" PREFIX "'",
+		label);
 }
 
 /* "egde.service", "edge_service" */
@@ -205,6 +207,11 @@ static int read_value(enum key key, const char *label, const char *value, struct
 		if (strlen(value) >= NETWORK_MAX)
 			return refuse(label, value, "the name of a network", e);
 		l->network[i] = value;
+		break;
+	case OUTBOUND:
+		en->is_outbound = !strcmp(value, "yes") || !strcmp(value, "true");
+		if (!en->is_outbound && strcmp(value, "no") != 0 && strcmp(value, "false") != 0)
+			return refuse(label, value, "yes or no", e);
 		break;
 	case KEY_COUNT:
 		break;

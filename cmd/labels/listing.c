@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "cmd/rpc/json.h"
+#include "edge/model/share.h"
 
 #define PID_LIMIT 4194304 /* the kernel's own */
 #define SHORT_ID 12
@@ -64,6 +65,30 @@ static bool read_id(const char *text, char ret_id[LISTING_ID_MAX])
 static json_t *networks_of(const json_t *item)
 {
 	return json_object_get(json_object_get(item, "NetworkSettings"), "Networks");
+}
+
+/* The id of the container whose network this one uses, or NULL. */
+static const char *network_owner(const json_t *item)
+{
+	const char *mode = ctl_text_of(json_object_get(item, "HostConfig"), "NetworkMode");
+
+	return strncmp(mode, "container:", strlen("container:")) ? NULL : strchr(mode, ':') + 1;
+}
+
+void listing_share_networks(json_t *listing)
+{
+	json_t *item, *other;
+	size_t i;
+
+	json_array_foreach(listing, i, item)
+	{
+		const char *id = network_owner(item);
+
+		for (size_t k = 0; id && (other = json_array_get(listing, k)); k++)
+			if (!strcmp(id, ctl_text_of(other, "Id")))
+				json_object_set(item, "NetworkSettings",
+						json_object_get(other, "NetworkSettings"));
+	}
 }
 
 void listing_drop_internal(json_t *listing, json_t *networks)
@@ -183,7 +208,7 @@ static const json_t *find_network(const json_t *item, const json_t *networks, co
 }
 
 /* -EINVAL: the container has no such address | -ENOTUNIQ: it has several */
-static int choose_addrs(json_t *item, const char *wanted, struct ip_addr ret_addr[2], struct err *e)
+static int choose_addrs(json_t *item, const char *wanted, struct container_entry *en, struct err *e)
 {
 	json_t *network, *networks = networks_of(item);
 	const json_t *named = wanted ? find_network(item, networks, wanted) : NULL;
@@ -191,20 +216,26 @@ static int choose_addrs(json_t *item, const char *wanted, struct ip_addr ret_add
 	const char *name;
 	size_t count = 0;
 
-	if (json_object_get(networks, "host"))
+	if ((json_object_get(networks, "host") || network_owner(item)) && !en->port &&
+	    !en->port_map.pair[0].to)
 		return err_set(e, -EINVAL,
-			       "it uses the host's network: add it with edgectl backend add");
+			       "it uses %s network: name its port with the label edge.port",
+			       network_owner(item) ? "another container's" : "the host's");
+	if (json_object_get(networks, "host")) {
+		memcpy(en->addr, model_placeholder, sizeof(en->addr));
+		return 0;
+	}
 	if (!json_object_size(networks) || json_object_get(networks, "none"))
 		return err_set(e, -EINVAL,
-			       "it has no network of its own: label the container whose network it "
-			       "shares, or attach it to a bridge network");
+			       "it has no network: attach it to a bridge network, or start the "
+			       "container whose network it shares");
 	if (wanted && !named)
 		return err_set(e, -EINVAL, "label edge.network: got '%.40s', expected one of: %s",
 			       wanted, network_names(networks, names));
 	json_object_foreach(networks, name, network)
 	{
 		if (!named || network == named)
-			count += read_addrs(network, ret_addr);
+			count += read_addrs(network, en->addr);
 	}
 	if (count > 1)
 		return err_set(e, -ENOTUNIQ,
@@ -241,7 +272,7 @@ int listing_read_container(json_t *item, const struct labels_allowed *allowed,
 		container.health = MODEL_CONTAINER_PAUSED;
 	for (size_t i = 0; i < l->count && !rc; i++) {
 		l->entry[i].container = container;
-		rc = choose_addrs(item, l->network[i], l->entry[i].addr, &e);
+		rc = choose_addrs(item, l->network[i], &l->entry[i], &e);
 	}
 	if (!rc)
 		return 0;

@@ -20,6 +20,9 @@ json_t *listing_parse(char *text, size_t len, struct err *e);
 /* Engines may list a gateway also on an internal network. This deletes those gateways from a listing, by the reply to /networks. */
 void listing_drop_internal(json_t *listing, json_t *networks);
 
+/* Docker lists no networks for a sidecar. This gives it those of the container whose network it shares. */
+void listing_share_networks(json_t *listing);
+
 /* One element of /containers/json. The entries are complete, except for `watch` and `is_waiting`. */
 struct listed {
 	char id[LISTING_ID_MAX];

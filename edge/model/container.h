@@ -20,12 +20,13 @@ struct container_entry {
 	bool is_waiting;		  /* it is not ready: it gets no new backend yet */
 	uint8_t stop_count;		  /* of the stop signals that it has received; wraps */
 	char service[MODEL_NAME_MAX];
-	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none */
+	struct ip_addr addr[2]; /* IPv4 and IPv6; zero = none, model_placeholder = the host's */
 	uint16_t port;		/* 0 = it is portless */
 	struct model_port_map port_map;
 	uint16_t weight;
 	struct ip_port_range ports;
 	struct model_check check;
+	bool is_outbound;
 };
 
 enum container_outcome {

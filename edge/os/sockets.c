@@ -14,6 +14,7 @@ static int read_socket(const struct nlmsghdr *nlh, void *ret_socket)
 	const uint8_t *v6_only = netlink_payload(a.of[INET_DIAG_SKV6ONLY], 1);
 	const uint32_t *memory = netlink_payload(a.of[INET_DIAG_SKMEMINFO],
 						 (SK_MEMINFO_DROPS + 1) * sizeof(*memory));
+	const struct nlattr *group = a.of[INET_DIAG_CGROUP_ID];
 
 	*(struct socket_entry *)ret_socket = (struct socket_entry){
 		.name.local = ip_from_bytes(m->idiag_family, m->id.idiag_src),
@@ -25,6 +26,7 @@ static int read_socket(const struct nlmsghdr *nlh, void *ret_socket)
 		.is_orphan = !m->idiag_inode,
 		.queued = m->idiag_rqueue,
 		.drops = memory ? memory[SK_MEMINFO_DROPS] : 0,
+		.cgroup_id = netlink_payload(group, sizeof(uint64_t)) ? mnl_attr_get_u64(group) : 0,
 		.uid = m->idiag_uid};
 	return MNL_CB_OK;
 }

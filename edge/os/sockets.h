@@ -22,6 +22,7 @@ struct socket_entry {
 	bool is_orphan;	 /* no process has it open */
 	uint32_t queued; /* connections for a TCP listener, and otherwise bytes */
 	uint32_t drops, uid;
+	uint64_t cgroup_id; /* in cgroup v2; 0 = unknown */
 };
 typedef void (*socket_cb)(const struct socket_entry *s, void *arg);
 

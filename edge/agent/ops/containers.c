@@ -7,6 +7,8 @@
 
 #include "edge/agent/ops/ops.h"
 #include "edge/base/log.h"
+#include "edge/health/own_sockets.h"
+#include "edge/model/share.h"
 
 #define FAMILIES 2
 
@@ -34,9 +36,55 @@ static int put_record(const struct own_backend *o)
 				model_backend_encode(&o->model, buf, sizeof(buf)), true);
 }
 
-/* One backend for each family in which the container has an address and the service has a VIP. */
+static struct own_backend *holder_of(const struct agent *a, const struct model_backend *b)
+{
+	char key[MODEL_KEY_MAX];
+
+	return model_backend_key(b, key) ? NULL : agent_own_find(a, key);
+}
+
+/* The labels of a container never change while it runs, so its process identifies them. */
+static bool is_same_process(const struct own_backend *o, const struct model_backend *b)
+{
+	return o->model.container.engine && !strcmp(o->model.watch, b->watch);
+}
+
+/* A container may need its own connections to become ready. It therefore gets its backends at once, which fail until then. */
+static bool is_early(const struct container_entry *en)
+{
+	return en->is_outbound && en->is_waiting && !en->container.is_stopping;
+}
+
+/* Gives a container with the host's network the host's address. Its labels must not publish another program's port. */
+static bool place_on_host(const struct agent *a, const struct container_entry *en,
+			  struct model_backend *b, const struct model_service *service,
+			  struct err *e)
+{
+	const struct model_node *self = &a->cfg.self;
+	bool is_v4 = ip_is_v4(&b->addr), is_new;
+	const struct own_backend *o;
+	struct err why;
+	int err;
+
+	if (!host_main_address(&a->view->host, is_v4, &b->addr))
+		b->addr = ip_is_v4(&self->mesh_addr) == is_v4 ? self->mesh_addr : self->mesh_addr2;
+	if (ip_is_zero(&b->addr))
+		return false;
+	agent_backend_name(a, b, service);
+	o = holder_of(a, b);
+	is_new = !o || !is_same_process(o, b);
+	err = own_sockets_check(b, service, is_new, &why);
+	if (!err || (!is_new && err != -EADDRINUSE) || (is_early(en) && err == -ECONNREFUSED))
+		return true;
+	if (e->code != -EADDRINUSE)
+		*e = why;
+	return false;
+}
+
+/* One backend for each family in which the container has an address and the service has a VIP. e says why one is missing. */
 static size_t backends_of(const struct sync *s, const struct container_entry *en,
-			  const struct model_service *service, struct model_backend ret[FAMILIES])
+			  const struct model_service *service, struct model_backend ret[FAMILIES],
+			  struct err *e)
 {
 	size_t count = 0;
 
@@ -53,27 +101,17 @@ static size_t backends_of(const struct sync *s, const struct container_entry *en
 					    .weight = en->weight,
 					    .ports = en->ports,
 					    .check = en->check,
+					    .is_outbound = en->is_outbound,
 					    .container = en->container};
 		b->container.engine = s->engine->id;
+		if (is_early(en))
+			b->container.health = MODEL_CONTAINER_UNHEALTHY;
 		memcpy(b->service, en->service, sizeof(b->service));
 		memcpy(b->watch, en->watch, sizeof(en->watch));
 		agent_backend_name(s->a, b, service);
-		count++;
+		count += !model_is_placeholder(&b->addr) || place_on_host(s->a, en, b, service, e);
 	}
 	return count;
-}
-
-static struct own_backend *holder_of(const struct agent *a, const struct model_backend *b)
-{
-	char key[MODEL_KEY_MAX];
-
-	return model_backend_key(b, key) ? NULL : agent_own_find(a, key);
-}
-
-/* The labels of a container never change while it runs, so its process identifies them. */
-static bool is_same_process(const struct own_backend *o, const struct model_backend *b)
-{
-	return o->model.container.engine && !strcmp(o->model.watch, b->watch);
 }
 
 /* ---- what stays */
@@ -92,7 +130,7 @@ static void update(struct sync *s, struct own_backend *o, const struct container
 	o->stop_count = en->stop_count;
 	c->is_stopping = now->is_stopping;
 	c->engine = s->engine->id;
-	if (now->health != MODEL_CONTAINER_STARTING)
+	if (now->health != MODEL_CONTAINER_STARTING && !is_early(en))
 		c->health = now->health;
 	snprintf(c->name, sizeof(c->name), "%s", now->name);
 	/* Earlier releases stored a container without edge.port as a backend with a port. */
@@ -132,7 +170,7 @@ static void match_entry(struct sync *s, const struct container_entry *en)
 {
 	const struct model_service *service = agent_service_find(s->a, en->service);
 	struct model_backend b[FAMILIES];
-	size_t count = service ? backends_of(s, en, service, b) : 0;
+	size_t count = service ? backends_of(s, en, service, b, &(struct err){0}) : 0;
 
 	for (size_t i = 0; i < count; i++) {
 		struct own_backend *o = holder_of(s->a, &b[i]);
@@ -293,12 +331,16 @@ static void add_entry(struct sync *s, const struct container_entry *en)
 		return;
 	}
 	copy = *service; /* publishing a health may replace facts */
-	count = backends_of(s, en, &copy, b);
-	if (!count)
+	count = backends_of(s, en, &copy, b, &e);
+	if (e.code == -ECONNREFUSED && en->is_waiting)
+		return;
+	if (e.code == -ECONNREFUSED && count)
+		e.code = 0; /* it listens in one family */
+	if (!count && !e.code)
 		err_set(&e, -EINVAL,
 			"it does not listen on an IPv%d address, and service %s has only such VIPs",
 			model_service_has_family(&copy, 4) ? 4 : 6, en->service);
-	for (size_t i = 0; i < count && !en->is_waiting; i++)
+	for (size_t i = 0; i < count && (!en->is_waiting || is_early(en)); i++)
 		(void)add_backend(s->a, &b[i], &copy, &e); /* e keeps a failure */
 	if (e.code)
 		refuse(s, en, e.text);

@@ -77,8 +77,37 @@ for engine in dk pm; do
 	wait $download
 	ok "$engine: a download outlasts the stop signal" is "$(<"$LAB_DIR/size")" 2000000
 	ok "$engine: the backend goes at the exit" soon has_health $name ''
+
+	joins() { run run --detach --pull=never --name "$1" --network "$2" -l edge.service=web -l edge.port=81 "${@:3}" lab serve "$1" 81 8; }
+	lab_box $engine fra-2 $engine-owner
+	joins $engine-side container:$engine-owner -l edge.outbound=yes
+	ok "$engine: a sidecar serves" soon serves $engine-side
+	ok "$engine: ... and its label gives it a block" soon has_backends fra-1 $engine-side .outbound_ports 64512-65535
+	run kill $engine-side
+	ok "$engine: ... until it exits" soon has_health $engine-side ''
+	joins $engine-host host
+	ok "$engine: a container with the host's network serves" soon serves $engine-host
+	ok "$engine: ... at the host's address" has_backends fra-1 $engine-host .addr "$(lab_addr4 fra-2):81"
+	run kill $engine-host
+	ok "$engine: ... until it exits" soon has_health $engine-host ''
 done
 ok "Docker's stop signal has drained its container" grep -q 'container_stopping container="dk-app"' "$LAB_DIR/fra-2/edged.log"
+
+dk fra-2 run --detach --name early -l edge.service=web -l edge.port=80 -l edge.outbound=yes lab sleep 600 >/dev/null
+ok 'an outbound container has a block before it listens' soon has_backends fra-1 early '.health, .outbound_ports' '64512-65535 failing'
+dk fra-2 exec --detach early serve early
+ok '... and serves afterwards' soon serves early
+dk fra-2 kill early >/dev/null
+
+on_host() { dk fra-2 run --detach --network host -l edge.service=web --name "$@" >/dev/null; } # NAME ARGUMENT...
+is_refused() { has_problem fra-2 container_refused "*container $1: $2*" && has_health "$1" ''; } # NAME TEXT
+on_host checker -l edge.port=83 -l edge.check=tcp:port=82 lab serve checker 83 9
+ok 'control: a check may name a closed port of the host' soon has_health checker failing
+lab_web private fra-2 82 0.0.0.0
+on_host wrong-owner -l edge.port=82 lab sleep 600
+on_host loopback -l edge.port=84 -l edge.check=tcp lab httpd -f -p 127.0.0.1:84
+ok "a label cannot publish the port of a host's program" soon is_refused wrong-owner 'port tcp/82 of the host belongs to another program'
+ok '... or check it, even if that program starts later' soon is_refused checker 'port tcp/82'
 
 dk fra-2 create --name both -l edge.service=web -l edge.port=80 lab serve both >/dev/null
 dk fra-2 network connect dk-front both
@@ -91,6 +120,7 @@ ok '... which chooses one' soon has_backends fra-1 chosen .addr "$(lab_box_ip dk
 ok '... that serves' soon serves chosen
 lab_box dk fra-2 wrong-port -l edge.service=web -l edge.port=81
 ok 'a port on which nothing listens is a problem' soon has_problem fra-2 container_refused '*container wrong-port: it does not listen on port 81*'
+ok "... and so is a port on the host's loopback" soon is_refused loopback "it does not listen on the host's address"
 ok 'the periodic listing has found a container that came without an event' soon has_problem fra-2 container_refused '*container quiet: *'
 ok 'a health check without a result becomes a problem' soon has_problem fra-2 container_refused '*container undecided: *no result*'
 ok 'a node whose edgelabels does not run says so' soon has_problem fra-1 discovery_silent 'edgelabels does not report*'
