@@ -73,7 +73,7 @@ void proxy_target_failed(struct proxy_port *p, int error)
 {
 	if (p->route->port_count > 1 ||
 	    (error != -ECONNREFUSED && error != -EHOSTUNREACH && error != -ENETUNREACH &&
-	     error != -ETIMEDOUT && error != -EACCES && error != -EPERM && error != -EINVAL))
+	     error != -ETIMEDOUT && error != -EACCES && error != -EINVAL))
 		return;
 	p->since_ms = proxy_loop.now_ms;
 	proxy_port_set(p, error);

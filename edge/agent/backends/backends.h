@@ -189,6 +189,9 @@ void agent_traffic_signal(const struct dp_signal *s, void *arg); /* arg: the age
 void agent_traffic_tick(struct agent *a);
 
 /* ---- proxy.c */
+/* -EADDRINUSE: another program has a port that edgeproxy would need for this backend and service. */
+int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b,
+			    const struct model_service *s, struct err *e);
 void agent_proxy_tick(struct agent *a, bool is_second);
 void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 

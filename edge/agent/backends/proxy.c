@@ -12,6 +12,30 @@
 
 static struct proxy_rule rules[PROXY_RULES_MAX]; /* the message that is being sent or read */
 
+int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b,
+			    const struct model_service *s, struct err *e)
+{
+	char key[MODEL_KEY_MAX], addr[IP_TEXT_MAX];
+	const struct own_backend *o = model_backend_key(b, key) ? NULL : agent_own_find(a, key);
+	struct model_ports l = model_backend_ports(b, s);
+	struct listener has;
+
+	for (const struct model_port *p = l.port; p < l.port + l.count; p++) {
+		struct listener_query q = {.l4_proto = p->l4_proto, .addr = b->addr, .port = p->to};
+		bool is_ours = o && o->model.proxy[0] &&
+			       (!o->port || agent_port_find(o, q.l4_proto, q.port));
+
+		if (!is_ours && !listener_inspect(&q, &has) && has.is_found)
+			return err_set(
+				e, -EADDRINUSE,
+				"edgeproxy needs port %u, which is in use on this host: choose a "
+				"free one with 'edgectl backend add %s %s:PORT --proxy %s'",
+				q.port, b->service, model_backend_addr_text(&b->addr, 0, addr),
+				b->proxy);
+	}
+	return 0;
+}
+
 static void set_error(struct own_backend *o, int error)
 {
 	if (!o->model.proxy[0] || o->proxy_error == error)

@@ -372,6 +372,8 @@ static void check_service(struct after *f, const struct agent_change_one *c)
 			continue;
 		if (!b->node && agent_backend_fits(b->is, &c->was->service, NULL) == 0)
 			err = agent_backend_fits(b->is, s, &e);
+		if (!err && !b->node && b->is->proxy[0])
+			err = agent_proxy_check_ports(f->a, b->is, s, &e);
 	}
 	if (err)
 		fault(f, c->want, "%s", e.text);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
-#include "edge/health/listener.h"
 #include "edge/model/share.h"
 
 static int refuse_quic_id(const struct model_backend *b, const struct model_backend *has,
@@ -106,10 +105,8 @@ static int check_proxy(const struct agent *a, const struct model_backend *b,
 {
 	struct model_target target = model_proxy_target(b, s);
 	struct model_ports l = model_backend_ports(b, s);
-	char key[MODEL_KEY_MAX], text[24];
-	bool is_new = model_backend_key(b, key) || !agent_own_find(a, key);
+	char text[24];
 	struct deliver_way way;
-	struct listener has;
 
 	if (!b->proxy[0] || (b->has_proxy_protocol && l.port->l4_proto != IPPROTO_TCP))
 		return err_set(e, -EINVAL,
@@ -124,22 +121,12 @@ static int check_proxy(const struct agent *a, const struct model_backend *b,
 			       "proxy %s: the target cannot be the backend's address, its VIP or a "
 			       "link-local address",
 			       b->proxy);
-	for (size_t i = 0; i < l.count; i++) {
-		struct listener_query q = {
-			.l4_proto = l.port[i].l4_proto, .addr = b->addr, .port = l.port[i].to};
-
+	for (size_t i = 0; i < l.count; i++)
 		if (!target.port[i])
 			return err_set(e, -EINVAL,
 				       "proxy %s: it lists no port for %s of service %s", b->proxy,
 				       model_port_text(&l.port[i], text), s->name);
-		if (is_new && !listener_inspect(&q, &has) && has.is_found)
-			return err_set(
-				e, -EADDRINUSE,
-				"edgeproxy needs port %u, which is in use on this host: choose a "
-				"free one with 'edgectl backend add %.*s:PORT --proxy %s'",
-				q.port, (int)(strrchr(key, ':') - key), key, b->proxy);
-	}
-	return 0;
+	return agent_proxy_check_ports(a, b, s, e);
 }
 
 int agent_backend_check(struct agent *a, const struct model_backend *b,

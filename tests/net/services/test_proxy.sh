@@ -37,6 +37,9 @@ start_box
 token=$(on vps edgectl --json mesh init --region ams --share $VPS --share $VPS6 | jq -er .token) &&
 	ctl mesh join "$token" --region home >/dev/null 2>&1 || lab_die 'no mesh'
 
+lab_add_space alone
+ok 'the relay alone survives floods, resets and bad rules' lab_in alone python3 tests/lab/proxy_limits.py "$OUT/edgeproxy" "$LAB_DIR/proxy.sock"
+
 # ---- the kinds of targets
 BOTH=(--vip shared --vip shared6)
 ok 'publish advises the option for loopback' says 'add --proxy 127.0.0.1' ctl publish web tcp/80:8080
@@ -74,6 +77,7 @@ ok '... or change one' says 'only root' as_group backend set web $HOME4 --proxy 
 ok '... or aim its check' says 'only root' as_group backend set web $HOME4 --check tcp:port=84
 ok 'control: it can set the weight' as_group backend set web $HOME4 --weight 50
 ok 'a port of another program is refused' says 'in use' ctl backend add web $HOME4:82 --proxy 127.0.0.1:8080
+ok '... also as a further port' says 'in use' ctl publish box tcp/82 --proxy $BOX
 for bad in 127.0.0.1 ::1:80 0.0.0.0:80 127.0.0.1:0 '127.0.0.1:80,'; do
 	ok "the target $bad is refused" says 'expected an address' ctl backend add web $HOME4:90 --proxy "$bad"
 done
@@ -106,7 +110,7 @@ lab_in box ip route add default via 192.168.2.1
 ok '... and returns' soon says 'box box' ask_both
 
 # ---- connections
-coproc HOLD { lab_in client "$OUT/lab/flows" hold $VPS 7000 5 5; }
+coproc HOLD { lab_in client "$OUT/lab/flows" hold $VPS 7000 5 5 2>"$LAB_DIR/hold.log"; }
 flows_live() {
 	local report
 	echo report >&"${HOLD[1]}" && read -r report <&"${HOLD[0]}"

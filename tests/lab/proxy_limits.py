@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""proxy_limits.py EDGEPROXY SOCKET: tests the relay on loopback, with few file descriptors."""
+import os
+import socket
+import struct
+import subprocess
+import sys
+import time
+
+TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
+FRONT, TARGET = "127.0.0.2", "127.0.0.1"
+
+
+def rule(proto, port):
+    front, target = (socket.inet_pton(socket.AF_INET6, "::ffff:" + a) for a in (FRONT, TARGET))
+    return struct.pack("II16sHH16sHHI8x", 1, proto, front, port, port, target, port, 0, 300)
+
+
+def client(kind, port):
+    s = socket.socket(type=kind)
+    s.connect_ex((FRONT, port))
+    return s
+
+
+def wait(condition):
+    end = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.02)
+
+
+def is_reset(s):
+    try:
+        s.recv(1)
+    except ConnectionResetError:
+        return True
+    return False
+
+
+def ask(s, server, data=b"x"):
+    """Returns the address that the server sees."""
+    s.send(data)
+    got, sender = server.recvfrom(65535)
+    server.sendto(got, sender)
+    assert s.recv(65535) == data
+    return sender
+
+
+def check(pid):
+    control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    wait(lambda: control.connect_ex(sys.argv[2]) == 0)
+    busy, quiet = (socket.create_server((TARGET, port), backlog=500) for port in (80, 81))
+    udp = socket.socket(type=UDP)
+    udp.bind((TARGET, 53))
+    control.send(rule(6, 80) + rule(6, 81) + rule(17, 53))
+    control.recv(4096)
+    for server in busy, quiet:
+        assert server.accept()[0].recv(1) == b"", "the probe sends nothing"
+    with_three_ports = len(os.listdir(f"/proc/{pid}/fd"))
+
+    talker = client(UDP, 53)
+    seen = ask(talker, udp, b"")
+    assert ask(talker, udp, os.urandom(65507)) == seen
+    for _ in range(300):
+        ask(client(UDP, 53), udp)
+    assert ask(talker, udp) == seen, "a flood ended a conversation"
+
+    flood = [client(TCP, 80) for _ in range(200)]
+    for side in 0, 1:
+        pair = [client(TCP, 81), quiet.accept()[0]]
+        pair[side].send(b"x")
+        assert pair[1 - side].recv(1) == b"x"
+        pair[side].setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        pair[side].close()
+        assert is_reset(pair[1 - side]), "a reset became a FIN"
+    flood[0].send(b"x")
+    assert busy.accept()[0].recv(1) == b"x", "a flood ended a connection"
+
+    for message in rule(6, 80) * 2, rule(99, 0) + b"rest", b"\0":
+        control.send(message)
+    wait(lambda: len(os.listdir(f"/proc/{pid}/fd")) == with_three_ports - 3)
+
+
+socket.setdefaulttimeout(30)
+with subprocess.Popen(["prlimit", "--nofile=100", *sys.argv[1:]]) as relay:
+    try:
+        check(relay.pid)
+    finally:
+        relay.kill()
