@@ -27,6 +27,7 @@ void proxy_close(struct proxy_socket *s)
 			proxy_loop.event[i].data.ptr = NULL;
 	if (s->fd > 0)
 		close(s->fd);
+	free(s->unsent);
 	*s = (struct proxy_socket){0};
 }
 

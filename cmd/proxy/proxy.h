@@ -21,8 +21,9 @@ struct proxy_socket {
 	uint32_t events; /* 0: it is not polled yet */
 	void (*ready)(struct proxy_socket *s, uint32_t events);
 	void *owner;
-	bool is_blocked,
-		is_finished; /* TCP: its data waits for the other side; its FIN is relayed */
+	char *unsent; /* TCP: its data that waits for the other side */
+	size_t unsent_bytes;
+	bool is_finished; /* its FIN has been relayed */
 };
 
 struct proxy_flow {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Relays TCP. A connection has no buffer: data stays in one socket until the other has taken it. */
+/* Relays TCP. A connection has a buffer only while one side is too slow. */
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
@@ -23,29 +23,45 @@ static void reset(struct proxy_flow *f)
 	proxy_flow_free(f);
 }
 
-/* Returns the number of bytes that have moved, or -1 if the connection is broken. */
-static ssize_t move(struct proxy_socket *from, struct proxy_socket *to)
+/* Keeps what the other side cannot take yet. Returns -1 if the connection is broken. */
+static int pass_on(struct proxy_socket *from, struct proxy_socket *to, const char *data, size_t len)
+{
+	ssize_t sent = send(to->fd, data, len, MSG_NOSIGNAL);
+
+	if (sent < 0 && errno != EAGAIN)
+		return -1;
+	from->unsent_bytes = sent < 0 ? len : len - (size_t)sent;
+	if (!from->unsent_bytes) {
+		free(from->unsent);
+		from->unsent = NULL;
+		return 0;
+	}
+	if (!from->unsent && !(from->unsent = malloc(from->unsent_bytes)))
+		return -1;
+	memmove(from->unsent, data + len - from->unsent_bytes, from->unsent_bytes);
+	return 0;
+}
+
+static int move(struct proxy_socket *from, struct proxy_socket *to)
 {
 	static char data[128 * 1024];
-	ssize_t sent, len = recv(from->fd, data, sizeof(data), MSG_PEEK);
+	ssize_t len;
 
+	if (from->unsent)
+		return pass_on(from, to, from->unsent, from->unsent_bytes);
+	len = recv(from->fd, data, sizeof(data), 0);
 	if (len < 0)
 		return errno == EAGAIN ? 0 : -1;
-	if (!len) {
-		from->is_finished = true;
-		return to->is_finished ? 0 : shutdown(to->fd, SHUT_WR);
-	}
-	sent = send(to->fd, data, (size_t)len, MSG_NOSIGNAL);
-	from->is_blocked = sent < len;
-	if (sent < 0)
-		return errno == EAGAIN ? 0 : -1;
-	return recv(from->fd, data, (size_t)sent, MSG_TRUNC);
+	if (len)
+		return pass_on(from, to, data, (size_t)len);
+	from->is_finished = true;
+	return to->is_finished ? 0 : shutdown(to->fd, SHUT_WR);
 }
 
 static int poll_side(struct proxy_socket *s, const struct proxy_socket *other)
 {
-	return proxy_poll(s, (s->is_blocked || s->is_finished ? 0u : EPOLLIN) |
-				     (other->is_blocked ? EPOLLOUT : 0u));
+	return proxy_poll(s, (s->unsent || s->is_finished ? 0u : EPOLLIN) |
+				     (other->unsent ? EPOLLOUT : 0u));
 }
 
 static void on_data(struct proxy_socket *s, uint32_t events)
@@ -53,7 +69,7 @@ static void on_data(struct proxy_socket *s, uint32_t events)
 	struct proxy_flow *f = s->owner;
 	struct proxy_socket *other = s == &f->client ? &f->target : &f->client;
 	bool is_broken = ((events & EPOLLIN) && move(s, other) < 0) || (events & EPOLLERR) ||
-			 ((events & EPOLLOUT) && other->is_blocked && move(other, s) < 0);
+			 ((events & EPOLLOUT) && other->unsent && move(other, s) < 0);
 
 	if (!is_broken && s->is_finished && other->is_finished)
 		proxy_flow_free(f);

@@ -84,7 +84,7 @@ static int check_interface(const char *addr, const struct deliver_interface *i,
 	return err_set(e, -EHOSTUNREACH,
 		       "%s is not on this node: its route uses %s, which is not listed as [worker] "
 		       "bridge in edge.conf; for another host or a macvlan container, use publish "
-		       "--proxy instead",
+		       "--proxy",
 		       addr, i->name);
 }
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """proxy_limits.py EDGEPROXY SOCKET: tests the relay on loopback, with few file descriptors."""
 import os
+import select
 import socket
 import struct
 import subprocess
@@ -75,6 +76,15 @@ def check(pid):
         assert is_reset(pair[1 - side]), "a reset became a FIN"
     flood[0].send(b"x")
     assert busy.accept()[0].recv(1) == b"x", "a flood ended a connection"
+
+    # The reader starts only when all buffers are full.
+    writer, reader = client(TCP, 81), quiet.accept()[0]
+    sent = bytearray()
+    while select.select([], [writer], [], 0.3)[1]:
+        data = os.urandom(100000)
+        sent += data[: writer.send(data)]
+    writer.close()
+    assert reader.makefile("rb").read() == sent
 
     for message in rule(6, 80) * 2, rule(99, 0) + b"rest", b"\0":
         control.send(message)

@@ -149,12 +149,14 @@ static void on_inherited(int status, const char *text, void *arg)
 		agent_log("warn", "backend_not_inherited", "why=\"%s\"", text);
 }
 
-/* A backend on the old machine's primary address moves to this machine's. */
+/* A backend on the old machine's primary or mesh address moves to this machine's. */
 static struct model_backend inherit(const struct agent *a, const struct model_node *old,
 				    struct model_backend b)
 {
 	if (!agent_host_has(a, &b.addr) && ip_is_among(&b.addr, old->primary, MODEL_PRIMARIES_MAX))
 		b.addr = agent_primary_like(a, &b.addr);
+	if (ip_equal(&b.addr, &old->mesh_addr))
+		b.addr = a->cfg.self.mesh_addr;
 	if (!strncmp(b.watch, "pid:", 4))
 		memset(b.watch, 0, sizeof(b.watch));
 	b.is_from_file = false;
@@ -213,7 +215,9 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
 	agent_node_rm(a, id, &order, cb, arg);
 	for (size_t i = 0; i < count; i++)
 		if (list[i].proxy[0])
-			on_inherited(-EPERM, "root must add each proxied backend again", NULL);
+			agent_log("warn", "backend_not_inherited",
+				  "why=\"root must add the proxy %s of service %s again\"",
+				  list[i].proxy, list[i].service);
 		else
 			agent_backend_add(a, &list[i], on_inherited, NULL);
 	free(list);

@@ -77,7 +77,7 @@ ok '... or change one' says 'only root' as_group backend set web $HOME4 --proxy 
 ok '... or aim its check' says 'only root' as_group backend set web $HOME4 --check tcp:port=84
 ok 'control: it can set the weight' as_group backend set web $HOME4 --weight 50
 ok 'a port of another program is refused' says 'in use' ctl backend add web $HOME4:82 --proxy 127.0.0.1:8080
-ok '... also as a further port' says 'in use' ctl publish box tcp/82 --proxy $BOX
+ok '... also as a further port' says 'in use' ctl publish box tcp/7100 --proxy $BOX
 for bad in 127.0.0.1 ::1:80 0.0.0.0:80 127.0.0.1:0 '127.0.0.1:80,'; do
 	ok "the target $bad is refused" says 'expected an address' ctl backend add web $HOME4:90 --proxy "$bad"
 done
@@ -138,4 +138,5 @@ home heir 198.51.101.7 $HOME4
 soon says left on vps edgectl node show home
 ok 'a machine replaces the node' on heir sh -c "$(on vps edgectl --json mesh invite --replace home | jq -r .command)"
 ok '... and inherits only the backends without a target' is "$(on heir edgectl --json backend list | jq -c '[.backends[].proxy] | unique')" '[""]'
+ok '... also the one on the mesh address' says '"addr":"\[' eval 'on heir edgectl --json backend list dual | jq -c .'
 tap_end
