@@ -438,7 +438,7 @@ static void put_family(const struct ctl_look *l, const struct route_entry *en, u
 	for (size_t i = 0; i < en->choice_count; i++)
 		rows_of[en->choice[i].backend_idx] = 0;
 	for (uint32_t i = 0; i < route_usable_rows(en); i++)
-		rows_of[en->row[i]]++;
+		rows_of[route_row(en, i)]++;
 	route_digest(v, en, digest);
 	ctl_map(o);
 	ctl_key_uint(o, "family", en->family);

@@ -32,7 +32,7 @@ static uint64_t moved(const struct comparison *c)
 		return rows ? 1000 : 0;
 	/* Tables of two sizes are laid over each other in parts of their length. */
 	for (uint64_t r = 0; r < rows; r++)
-		n += c->was->row[r] != c->will->row[r * c->will->row_count / rows];
+		n += route_row(c->was, r) != route_row(c->will, r * c->will->row_count / rows);
 	return (1000 * n + rows / 2) / rows;
 }
 

@@ -78,7 +78,7 @@ static uint32_t owner_at(const struct plan_work *w, const struct route_entry *e,
 	uint32_t at = scaled_row(e, i, count), idx = 0;
 
 	for (uint32_t try = 0; !idx && try < SUBST_TRIES; try++)
-		idx = w->backend_idx[e->row[try ? dp_row_subst(at, try, e->row_count) : at]];
+		idx = w->backend_idx[route_row(e, try ? dp_row_subst(at, try, e->row_count) : at)];
 	for (size_t k = 0; !idx && k < e->used_count; k++)
 		idx = w->backend_idx[e->used[k]];
 	/* If no backend in use has room, a drained or distant one keeps the service up. */
@@ -109,7 +109,7 @@ static unsigned int rank_at(const struct plan_work *w, const struct route_entry 
 			    uint32_t count)
 {
 	const struct route_node *n =
-		&w->view->node[w->view->backend[e->row[scaled_row(e, i, count)]].node_idx];
+		&w->view->node[w->view->backend[route_row(e, scaled_row(e, i, count))].node_idx];
 
 	return n->is_cut ? 2 : n->is_lossy;
 }

@@ -256,7 +256,7 @@ static void verify_routes(struct verify *v, const struct route_view *view,
 			const struct plan_backend_ent *b =
 				entry_at(v->s, v->by_idx, plan_row_field(svc->rows, PLAN_OWNER, k));
 
-			plan_backend_key_of(view, e->row[k], &key);
+			plan_backend_key_of(view, route_row(e, k), &key);
 			wrong += !b || plan_backend_key_cmp(&b->key, &key) != 0;
 		}
 		if (wrong)

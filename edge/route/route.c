@@ -367,7 +367,7 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 		       "each part of the piece ends aligned for the next");
 	piece = malloc(sizeof(*piece) + draft->choice_count * sizeof(*e->choice) +
 		       draft->used_count * (sizeof(*e->name) + 3 * sizeof(uint32_t)) +
-		       draft->row_count * sizeof(uint32_t));
+		       draft->row_count * route_row_bytes(draft));
 	if (!piece)
 		return -ENOMEM;
 	piece->refs = 1;
@@ -389,10 +389,16 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 
 int route_fill_rows(struct route_entry *e)
 {
-	int rc = maglev_fill(e->name, e->weight, e->used_count, e->row, e->row_count);
+	uint32_t *row = malloc(e->row_count * sizeof(*row));
+	int rc = row ? maglev_fill(e->name, e->weight, e->used_count, row, e->row_count) : -ENOMEM;
 
-	for (uint32_t r = 0; r < e->row_count && !rc; r++)
-		e->row[r] = e->used[e->row[r]];
+	for (uint32_t r = 0; r < e->row_count && !rc; r++) {
+		if (route_row_bytes(e) == 1)
+			((uint8_t *)e->row)[r] = (uint8_t)row[r];
+		else
+			((uint32_t *)e->row)[r] = row[r];
+	}
+	free(row);
 	return rc;
 }
 
@@ -518,9 +524,9 @@ void route_digest(const struct route_view *view, const struct route_entry *e,
 		h = hash_add(h, &e->part, sizeof(e->part));
 		h = hash_add(h, &e->size_class, sizeof(e->size_class));
 		for (uint32_t i = 0; i < e->row_count; i++) {
-			if (e->row[i] != last)
-				name_hash = backend_hash(view, e->row[i], init[half]);
-			last = e->row[i];
+			if (route_row(e, i) != last)
+				name_hash = backend_hash(view, route_row(e, i), init[half]);
+			last = route_row(e, i);
 			h = hash_end(h ^ hash_end(name_hash));
 		}
 		h = hash_end(h);

@@ -188,7 +188,7 @@ struct route_entry {
 		choice; /* every backend of the service, sorted by (tier, node id, address, port) */
 	size_t choice_count;
 	uint32_t row_count; /* 0 = no table */
-	uint32_t *row;	    /* view.backend indexes */
+	void *row;	    /* indexes into `used`; see route_row() */
 	uint8_t size_class;
 	uint32_t full_rows;  /* row_count whenever a backend is usable; 0 without backends */
 	bool is_last_resort; /* no backend is usable, so any table has only nodes that are down */
@@ -200,6 +200,14 @@ struct route_entry {
 	uint32_t *used_node;	   /* view.node indexes: a walk through these misses no cache */
 	struct route_piece *piece; /* all of this entry's memory; counted */
 };
+static inline size_t route_row_bytes(const struct route_entry *e)
+{
+	return e->used_count <= UINT8_MAX + 1 ? sizeof(uint8_t) : sizeof(uint32_t);
+}
+static inline uint32_t route_row(const struct route_entry *e, size_t i) /* into view.backend */
+{
+	return e->used[route_row_bytes(e) == 1 ? ((uint8_t *)e->row)[i] : ((uint32_t *)e->row)[i]];
+}
 static inline uint32_t route_usable_rows(const struct route_entry *e)
 {
 	return e->is_last_resort ? 0 : e->row_count;

@@ -26,20 +26,10 @@ static int table_order(const void *pa, const void *pb)
 int route_tables_begin(const struct route_plan *old, struct route_tables *ret_tables)
 {
 	struct route_tables t = {0};
-	size_t places = 1;
 
-	for (size_t i = 0; old && i < old->entry_count; i++)
-		for (size_t k = 0; k < old->entry[i].used_count; k++)
-			if (old->entry[i].used[k] >= places)
-				places = (size_t)old->entry[i].used[k] + 1;
-	if (old) {
-		t.table = calloc(old->entry_count + 1, sizeof(*t.table));
-		t.place = calloc(places, sizeof(*t.place));
-		if (!t.table || !t.place) {
-			route_tables_done(&t);
-			return -ENOMEM;
-		}
-	}
+	t.table = calloc(old ? old->entry_count + 1 : 1, sizeof(*t.table));
+	if (!t.table)
+		return -ENOMEM;
 	for (size_t i = 0; old && i < old->entry_count; i++)
 		if (old->entry[i].row_count)
 			t.table[t.count++] =
@@ -53,29 +43,23 @@ int route_tables_begin(const struct route_plan *old, struct route_tables *ret_ta
 void route_tables_done(struct route_tables *t)
 {
 	free(t->table);
-	free(t->place);
 	*t = (struct route_tables){0};
 }
 
-static bool is_same(const struct route_entry *a, const struct route_entry *b)
+bool route_table_copy(const struct route_entry *old, struct route_entry *e)
 {
-	return a->row_count == b->row_count && a->used_count == b->used_count &&
-	       memcmp(a->name, b->name, a->used_count * sizeof(*a->name)) == 0 &&
-	       memcmp(a->weight, b->weight, a->used_count * sizeof(*a->weight)) == 0;
+	if (old->row_count != e->row_count || old->used_count != e->used_count ||
+	    memcmp(old->name, e->name, e->used_count * sizeof(*e->name)) != 0 ||
+	    memcmp(old->weight, e->weight, e->used_count * sizeof(*e->weight)) != 0)
+		return false;
+	memcpy(e->row, old->row, e->row_count * route_row_bytes(e));
+	return true;
 }
 
 bool route_tables_copy(struct route_tables *t, struct route_entry *e)
 {
 	const struct route_table want = {.key = t->count ? key_of(e) : 0}, *hit;
-	const struct route_entry *old;
 
 	hit = t->count ? bsearch(&want, t->table, t->count, sizeof(want), table_order) : NULL;
-	if (!hit || !is_same(hit->entry, e))
-		return false;
-	old = hit->entry;
-	for (size_t k = 0; k < e->used_count; k++)
-		t->place[old->used[k]] = e->used[k];
-	for (uint32_t r = 0; r < e->row_count; r++)
-		e->row[r] = t->place[old->row[r]];
-	return true;
+	return hit && route_table_copy(hit->entry, e);
 }

@@ -17,7 +17,6 @@ struct route_tables {
 		const struct route_entry *entry;
 	} * table; /* by key */
 	size_t count;
-	uint32_t *place; /* by the old view's backend index: place in its table */
 };
 
 int route_tables_begin(const struct route_plan *old,
@@ -25,5 +24,6 @@ int route_tables_begin(const struct route_plan *old,
 void route_tables_done(struct route_tables *t);
 /* Rows of `e`, whose backends, names and weights are set, from a table that is the same. False: there is none. */
 bool route_tables_copy(struct route_tables *t, struct route_entry *e);
+bool route_table_copy(const struct route_entry *old, struct route_entry *e); /* from one entry */
 
 #endif

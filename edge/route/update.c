@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/route/internal.h"
+#include "edge/route/table_cache.h"
 
 /* Entries [from, to) of `old` are those of one service: the most that any service of the list needs. */
 static size_t service_end(const struct route_plan *old, size_t from)
@@ -66,14 +67,6 @@ static size_t gather_backends(const struct route_view *view, const struct route_
 	return n;
 }
 
-static bool has_same_table(const struct route_entry *a, const struct route_entry *b)
-{
-	return a->row_count == b->row_count && a->used_count == b->used_count &&
-	       !memcmp(a->used, b->used, a->used_count * sizeof(*a->used)) &&
-	       !memcmp(a->name, b->name, a->used_count * sizeof(*a->name)) &&
-	       !memcmp(a->weight, b->weight, a->used_count * sizeof(*a->weight));
-}
-
 static int update_entry(const struct route_work *w, const struct route_entry *draft,
 			const struct route_entry *old, struct route_entry *e)
 {
@@ -85,12 +78,7 @@ static int update_entry(const struct route_work *w, const struct route_entry *dr
 	if (rc)
 		return rc;
 	e->is_shadowed = old->is_shadowed;
-	if (!e->used_count)
-		return 0;
-	if (!has_same_table(e, old))
-		return route_fill_rows(e);
-	memcpy(e->row, old->row, e->row_count * sizeof(*e->row));
-	return 0;
+	return !e->used_count || route_table_copy(old, e) ? 0 : route_fill_rows(e);
 }
 
 static int update_service(struct route_work *w, const struct route_plan *old, const struct moved *m,

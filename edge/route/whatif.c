@@ -102,7 +102,8 @@ uint32_t whatif_rows_region(const struct route_view *view, const struct route_en
 	uint32_t n = 0;
 
 	for (uint32_t r = 0; r < route_usable_rows(e); r++)
-		n += strcmp(view->node[view->backend[e->row[r]].node_idx].node.region, region) == 0;
+		n += strcmp(view->node[view->backend[route_row(e, r)].node_idx].node.region,
+			    region) == 0;
 	return n;
 }
 
@@ -111,6 +112,6 @@ uint32_t whatif_rows_backend(const struct route_entry *e, size_t backend_idx)
 	uint32_t n = 0;
 
 	for (uint32_t r = 0; r < route_usable_rows(e); r++)
-		n += e->row[r] == backend_idx;
+		n += route_row(e, r) == backend_idx;
 	return n;
 }

@@ -160,7 +160,7 @@ static void assert_same_entry(const struct route_entry *x, const struct route_en
 	}
 	assert_int_equal(x->row_count, y->row_count);
 	for (size_t i = 0; i < x->row_count; i++)
-		assert_same_backend(x->row[i], y->row[i]);
+		assert_same_backend(route_row(x, i), route_row(y, i));
 }
 
 static size_t backend_like(const struct world *w, const struct route_backend *b)

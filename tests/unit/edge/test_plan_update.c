@@ -186,7 +186,8 @@ static void assert_same_entry(const struct route_entry *a, const struct route_en
 	assert_int_equal(a->used_count, b->used_count);
 	if (!a->used_count)
 		return;
-	assert_memory_equal(a->row, b->row, a->row_count * sizeof(*a->row));
+	for (uint32_t at = 0; at < a->row_count; at++)
+		assert_int_equal(route_row(a, at), route_row(b, at));
 	assert_memory_equal(a->used, b->used, a->used_count * sizeof(*a->used));
 	assert_memory_equal(a->name, b->name, a->used_count * sizeof(*a->name));
 	assert_memory_equal(a->weight, b->weight, a->used_count * sizeof(*a->weight));

@@ -219,7 +219,7 @@ static void check_final(struct run *r, const struct seen *o, const struct plan_s
 		assert_int_equal(r->m.svc[idx].rows, e->row_count);
 		off = DP_TABLE_OFFSET(r->m.svc[idx].table);
 		for (uint32_t k = 0; k < e->row_count; k++) {
-			const struct route_backend *b = &o->backend[e->row[k]];
+			const struct route_backend *b = &o->backend[route_row(e, k)];
 			uint64_t word = r->m.backend[r->m.row[off + k].owner];
 
 			assert_int_equal(DP_BE_TOKEN(word), b->backend.token);
@@ -352,8 +352,9 @@ static void check_taken_over(const struct seen *o, const struct route_plan *old)
 	assert_int_equal(got->entry_count, want->entry_count);
 	for (size_t i = 0; i < want->entry_count; i++) {
 		assert_int_equal(got->entry[i].row_count, want->entry[i].row_count);
-		assert_memory_equal(got->entry[i].row, want->entry[i].row,
-				    want->entry[i].row_count * sizeof(uint32_t));
+		for (uint32_t at = 0; at < want->entry[i].row_count; at++)
+			assert_int_equal(route_row(&got->entry[i], at),
+					 route_row(&want->entry[i], at));
 	}
 	route_free(got);
 }

@@ -240,7 +240,7 @@ static void test_compute_when_tiers_fail_one_by_one_then_next_in_order_serves(vo
 						     : ROUTE_FARTHER_TIER);
 		}
 		for (uint32_t r = 0; r < plan->entry[0].row_count; r++)
-			assert_int_equal(plan->entry[0].row[r], order[dead]);
+			assert_int_equal(route_row(&plan->entry[0], r), order[dead]);
 		assert_int_equal(plan->entry[0].row_count, dead < 5 ? 251 : 0);
 		route_free(plan);
 		if (dead < 5)
@@ -270,7 +270,7 @@ static void test_compute_when_service_has_two_families_then_two_entries(void **s
 	assert_int_equal(why_of(&plan->entry[0], 1), ROUTE_OTHER_FAMILY);
 	assert_int_equal(plan->entry[1].family, 6);
 	assert_int_equal(plan->entry[1].row_count, 1); /* it is alone */
-	assert_int_equal(plan->entry[1].row[0], 1);
+	assert_int_equal(route_row(&plan->entry[1], 0), 1);
 	assert_int_equal(plan->entry[2].service_idx, 0);
 	assert_int_equal(plan->entry[2].family, 6);
 	assert_int_equal(plan->entry[2].choice_count, 0);

@@ -73,7 +73,7 @@ static void rows(const struct world *w, unsigned ret_pct[TIERS])
 	assert_int_equal(route_compute(&w->view, &p), 0);
 	assert_int_equal(p->entry_count, 1);
 	for (uint32_t r = 0; r < p->entry[0].row_count; r++)
-		count[p->entry[0].row[r] / PER_TIER]++;
+		count[route_row(&p->entry[0], r) / PER_TIER]++;
 	for (size_t k = 0; k < TIERS; k++)
 		ret_pct[k] = p->entry[0].row_count
 				     ? (unsigned)((100 * count[k] + p->entry[0].row_count / 2) /
@@ -125,7 +125,7 @@ static unsigned int pct_of(const struct world *w, const struct route_plan *p, si
 	size_t n = 0;
 
 	for (uint32_t i = 0; i < p->entry[0].row_count; i++)
-		n += w->backend[p->entry[0].row[i]].node_idx / PER_TIER == k;
+		n += w->backend[route_row(&p->entry[0], i)].node_idx / PER_TIER == k;
 	return (unsigned int)((100 * n + p->entry[0].row_count / 2) / p->entry[0].row_count);
 }
 
@@ -171,8 +171,8 @@ static void test_share_when_spilling_then_weights_hold_within_a_tier(void **stat
 	w.backend[0].backend.weight = 400;
 	assert_int_equal(route_compute(&w.view, &p), 0);
 	for (uint32_t r = 0; r < p->entry[0].row_count; r++) {
-		heavy += p->entry[0].row[r] == 0;
-		light += p->entry[0].row[r] == 1;
+		heavy += route_row(&p->entry[0], r) == 0;
+		light += route_row(&p->entry[0], r) == 1;
 	}
 	if (heavy < 39 * light / 10 || heavy > 41 * light / 10)
 		fail_msg("weight 400 got %zu rows, 100 got %zu", heavy, light);
@@ -226,7 +226,7 @@ static unsigned ratio(const struct world *w, size_t a, size_t b)
 
 	assert_int_equal(route_compute(&w->view, &p), 0);
 	for (uint32_t r = 0; r < p->entry[0].row_count; r++)
-		count[p->entry[0].row[r]]++;
+		count[route_row(&p->entry[0], r)]++;
 	route_free(p);
 	assert_true(count[b] > 0);
 	return (unsigned)(100 * count[a] / count[b]);
