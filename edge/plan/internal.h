@@ -15,6 +15,10 @@
 
 struct plan_block {
 	struct plan_block *list_next; /* in the one plan_list that emits it */
+	struct plan_table_sums {
+		uint64_t names; /* a hash of the names that went into the sums; 0 = not summed */
+		uint32_t owners, prevs;
+	} sums;
 	uint32_t refs;
 	uint32_t count;	 /* of rows or words */
 	uint32_t data[]; /* words, a packed table, or the struct dp_row of an operation */

@@ -316,6 +316,7 @@ struct plan_summing {
 		uint32_t row_count;
 		unsigned int bucket;
 		uint64_t name;
+		struct plan_table_sums sums;
 	} svc[];
 };
 
@@ -343,35 +344,56 @@ struct plan_summing *plan_summing_new(const struct plan_state *s)
 		to->name = hash_add(h, &svc->part, sizeof(svc->part));
 		to->bucket = plan_sums_bucket(svc->name);
 		to->rows = plan_block_ref(svc->rows);
+		if (svc->rows)
+			to->sums = svc->rows->sums;
 		to->row_count = svc->rows && !svc->is_local ? svc->value.rows : 0;
 	}
 	return x;
 }
 
+static uint64_t add_name(const struct plan_summing *x, uint64_t h, uint32_t idx)
+{
+	return hash_end(h ^ (idx < x->backends ? x->backend[idx] : hash_end(0)));
+}
+
+/* A table never changes, so its sums hold while its indexes name the same backends. */
+static void sum_table(const struct plan_summing *x, struct summing_svc *svc)
+{
+	uint64_t owners = svc->name, prevs = svc->name, names = svc->name;
+
+	for (size_t field = PLAN_OWNER; svc->row_count && field <= PLAN_PREV; field++) {
+		const struct plan_column *c = (const struct plan_column *)svc->rows->data + field;
+
+		for (uint32_t at = c->values_at; at < c->codes_at; at++)
+			names = add_name(x, names, svc->rows->data[at]);
+	}
+	if (svc->sums.names == (names | 1))
+		return;
+	for (uint32_t k = 0; k < svc->row_count; k++) {
+		owners = add_name(x, owners, plan_row_field(svc->rows, PLAN_OWNER, k));
+		prevs = add_name(x, prevs, plan_row_field(svc->rows, PLAN_PREV, k));
+	}
+	svc->sums = (struct plan_table_sums){names | 1, (uint32_t)hash_end(owners),
+					     (uint32_t)hash_end(prevs)};
+}
+
 void plan_summing_run(struct plan_summing *x)
 {
-	for (size_t i = 0; i < x->count; i++) {
-		struct summing_svc *svc = &x->svc[i];
-		uint64_t owners = svc->name, prevs = svc->name, none = hash_end(0);
-
-		for (uint32_t k = 0; k < svc->row_count; k++) {
-			uint32_t owner = plan_row_field(svc->rows, PLAN_OWNER, k);
-			uint32_t prev = plan_row_field(svc->rows, PLAN_PREV, k);
-
-			owners =
-				hash_end(owners ^ (owner < x->backends ? x->backend[owner] : none));
-			prevs = hash_end(prevs ^ (prev < x->backends ? x->backend[prev] : none));
-		}
-		x->sums.owners[svc->bucket] += (uint32_t)hash_end(owners);
-		x->sums.prevs[svc->bucket] += (uint32_t)hash_end(prevs);
+	for (struct summing_svc *svc = x->svc; svc < x->svc + x->count; svc++) {
+		sum_table(x, svc);
+		x->sums.owners[svc->bucket] += svc->sums.owners;
+		x->sums.prevs[svc->bucket] += svc->sums.prevs;
 	}
 }
 
 void plan_summing_free(struct plan_summing *x, struct plan_sums *ret_sums)
 {
 	*ret_sums = x->sums;
-	for (size_t i = 0; i < x->count; i++)
+	for (size_t i = 0; i < x->count; i++) {
+		if (x->svc[i].rows)
+			x->svc[i].rows->sums = x->svc[i].sums;
 		plan_block_unref(x->svc[i].rows);
+	}
 	free(x->backend);
 	free(x);
 }
