@@ -185,6 +185,10 @@ int gossip_core_del(struct gossip_core *c, uint64_t now_ms, uint8_t kind, const 
 /* At start, before join: what the store remembered. Signatures are verified again; own records of this node are
  * restated under the new generation by the caller's gossip_core_put(), not by loading. */
 int gossip_core_load_record(struct gossip_core *c, const struct record *r);
+/* Between these calls, a writer's signed head proves the records that were loaded before it, if their sum matches. The second call
+ * verifies all others, and returns how many it dropped. No record may be read or received in between. */
+void gossip_core_load_begin(struct gossip_core *c);
+size_t gossip_core_load_end(struct gossip_core *c);
 
 /* How far the records of one writer are known. Stored beside them, in the same transaction, so that a restart goes on
  * counting where it was: what was deleted and collected before does not come back from a third node. */

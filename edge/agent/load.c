@@ -14,8 +14,8 @@
 struct own_record {
 	struct own_record *next;
 	struct record r;
-	uint8_t key[RECORD_KEY_MAX], value[RECORD_VALUE_MAX];
 	UT_hash_handle hh; /* health, by key */
+	uint8_t key[RECORD_KEY_MAX], value[];
 };
 struct load {
 	struct agent *agent;
@@ -34,7 +34,7 @@ static int on_stored_record(const struct record *r, void *arg)
 	    !node_id_cmp(&r->writer, &l->agent->self)) {
 		if (r->key_len > RECORD_KEY_MAX || r->value_len > RECORD_VALUE_MAX)
 			return 0;
-		o = calloc(1, sizeof(*o));
+		o = calloc(1, sizeof(*o) + r->value_len);
 		if (!o)
 			return -ENOMEM;
 		o->r = *r;
@@ -153,8 +153,10 @@ int agent_load(struct agent *a, struct err *e)
 
 	l.tail = &l.own;
 	err = store_load_members(a->store, on_stored_member, &l);
+	gossip_core_load_begin(a->core);
 	if (!err)
 		err = store_load_records(a->store, on_stored_record, &l);
+	l.refused += gossip_core_load_end(a->core);
 	if (!err)
 		err = agent_origins_load(a);
 	if (err) {

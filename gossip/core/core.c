@@ -263,6 +263,7 @@ void gossip_core_tick(struct gossip_core *c, uint64_t now_ms)
 	suspect_tick(c);
 	recall_tick(c, gossip_core_region_count(c) > 1);
 	own_tick(c);
+	table_scrub(c);
 	sync_tick(c);
 	tick_tombstones(c);
 	region_tick(c);

@@ -5,7 +5,8 @@
 
 #include "gossip/core/records/record_table.h"
 
-#define UNMET_MAX 3 /* peers may be wrong once or twice */
+#define UNMET_MAX 3	 /* peers may be wrong once or twice */
+#define SCRUB_PER_TICK 4 /* signatures, which take 0.2 ms */
 
 /* ---- a writer's generation becomes whole */
 
@@ -211,6 +212,47 @@ void table_loaded(struct gossip_core *c)
 }
 
 /* ---- over a restart */
+
+/* Drops a damaged record. Its writer's records are then counted anew, so that a peer sends it again. */
+static void verify_loaded(struct gossip_core *c, struct rec *r)
+{
+	struct origin *o = r->origin;
+
+	if (!o || table_is_signed(c, &r->blob->r))
+		return;
+	table_drop(c, r);
+	o->watermark = o->verified = o->top = o->gc = o->gc_told = o->former_watermark = 0;
+	o->is_disputed &= !c->records->is_loading; /* the damage explains the unmet head */
+	TAILQ_FOREACH(r, &o->recs, of_origin)
+	origin_advance(o, &r->blob->r);
+}
+
+void gossip_core_load_begin(struct gossip_core *c)
+{
+	c->records->is_loading = true;
+}
+
+size_t gossip_core_load_end(struct gossip_core *c)
+{
+	struct records *t = c->records;
+	size_t count = t->rec_count;
+
+	for (size_t i = count; i-- > 0;)
+		if (t->recs[i]->origin && !t->recs[i]->origin->is_whole)
+			verify_loaded(c, t->recs[i]);
+	t->is_loading = false;
+	t->unscrubbed = t->rec_count;
+	return count - t->rec_count;
+}
+
+void table_scrub(struct gossip_core *c)
+{
+	struct records *t = c->records;
+
+	for (int n = 0; n < SCRUB_PER_TICK && t->unscrubbed; n++)
+		if (--t->unscrubbed < t->rec_count)
+			verify_loaded(c, t->recs[t->unscrubbed]);
+}
 
 void origin_changed(struct gossip_core *c, struct origin *o)
 {

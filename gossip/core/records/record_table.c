@@ -31,8 +31,8 @@ unsigned int table_bucket_of(uint8_t kind, const uint8_t *key, size_t key_len)
 	return (unsigned int)((h ^ h >> 16 ^ h >> 8) % WIRE_BUCKETS);
 }
 
-static size_t ident_of(uint8_t buf[IDENT_MAX], const struct node_id *writer, uint8_t kind,
-		       const uint8_t *key, size_t key_len)
+static size_t ident_of(uint8_t *buf, const struct node_id *writer, uint8_t kind, const uint8_t *key,
+		       size_t key_len)
 {
 	buf[0] = kind;
 	if (record_scope_of(kind) == RECORD_SHARED)
@@ -270,24 +270,23 @@ size_t table_max(const struct gossip_core *c)
 
 struct rblob *rblob_new(const struct record *r)
 {
-	struct rblob *b = ref_new(sizeof(*b) + r->key_len + r->value_len);
+	struct rblob *b = ref_new(sizeof(*b) + 1 + NODE_ID_BYTES + r->key_len + r->value_len);
+	uint8_t *value;
 
 	if (!b)
 		return NULL;
 	b->r = *r;
 	b->r.is_urgent = false;
-	memcpy(b->bytes, r->key, r->key_len);
+	value = b->bytes + ident_of(b->bytes, &r->writer, r->kind, r->key, r->key_len);
 	if (r->value_len > 0)
-		memcpy(b->bytes + r->key_len, r->value, r->value_len);
-	b->r.key = b->bytes;
-	b->r.value = b->bytes + r->key_len;
+		memcpy(value, r->value, r->value_len);
+	b->r.key = value - r->key_len;
+	b->r.value = value;
 	return b;
 }
 
-static struct rec *rec_new(struct gossip_core *c, const struct record *r)
+static struct rec *rec_new(struct gossip_core *c, struct rblob *b)
 {
-	uint8_t ident[IDENT_MAX];
-	size_t len = ident_of(ident, &r->writer, r->kind, r->key, r->key_len);
 	struct rec *e;
 
 	if (c->records->rec_count >= c->records->rec_cap) {
@@ -299,14 +298,13 @@ static struct rec *rec_new(struct gossip_core *c, const struct record *r)
 		c->records->recs = recs;
 		c->records->rec_cap = cap;
 	}
-	e = calloc(1, sizeof(*e) + len);
+	e = calloc(1, sizeof(*e));
 	if (!e)
 		return NULL;
-	memcpy(e->ident, ident, len);
-	e->idx = c->records->rec_count;
+	e->idx = (uint32_t)c->records->rec_count;
 	c->records->recs[c->records->rec_count++] = e;
-	c->records->removals += r->kind == RECORD_KIND_REMOVAL;
-	HASH_ADD_KEYPTR(hh, c->records->table, e->ident, len, e);
+	c->records->removals += b->r.kind == RECORD_KIND_REMOVAL;
+	HASH_ADD_KEYPTR(hh, c->records->table, b->bytes, (size_t)(b->r.value - b->bytes), e);
 	return e;
 }
 
@@ -322,7 +320,7 @@ int table_put(struct gossip_core *c, const struct record *r, struct rec *e, uint
 		goto fail;
 	if (is_own && !o && !(o = origin_add(c, &r->writer)))
 		goto fail;
-	if (!e && !(e = rec_new(c, r)))
+	if (!e && !(e = rec_new(c, b)))
 		goto fail;
 	if (e->blob) {
 		sums_change(c, e, false);
@@ -342,6 +340,7 @@ int table_put(struct gossip_core *c, const struct record *r, struct rec *e, uint
 	if (o && r->generation > o->generation)
 		origin_raise(o, r->generation);
 	e->blob = b;
+	e->hh.key = b->bytes;
 	e->hash = hash;
 	sums_change(c, e, true);
 	if (o && o == c->records->own && r->is_tombstone)

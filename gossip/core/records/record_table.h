@@ -132,6 +132,8 @@ void origin_advance(struct origin *o, const struct record *r);
 /* What the caller stored of it is not true any more. */
 void origin_changed(struct gossip_core *c, struct origin *o);
 bool origin_next_event(struct gossip_core *c, struct gossip_event *ret_event);
+/* Verifies a few loaded records. A head proves their contents, but not the signatures with which they are passed on. */
+void table_scrub(struct gossip_core *c);
 /* Look whether the head is fulfilled now. */
 void table_settle(struct gossip_core *c, struct origin *o);
 /* A peer's delta brought us up to `to`; it had let tombstones go up to `gc`. */

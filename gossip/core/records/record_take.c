@@ -96,6 +96,14 @@ static bool is_elsewhere(const struct gossip_core *c, const struct record *r)
 	       !member_get(c, &r->writer);
 }
 
+/* Only a stored record that cannot move its writer's generation or head waits for gossip_core_load_end(). */
+static bool is_verified_later(const struct gossip_core *c, const struct origin *o,
+			      const struct record *r, enum table_source source)
+{
+	return source == TABLE_LOADED && c->records->is_loading && o && !o->head &&
+	       r->kind != RECORD_KIND_HEAD && r->generation == o->generation;
+}
+
 /* 1: go on and take it. */
 static int may_come(struct gossip_core *c, const struct record *r, enum table_source source,
 		    struct rec *e)
@@ -128,7 +136,7 @@ static int may_come(struct gossip_core *c, const struct record *r, enum table_so
 				news_known(&c->records->news, &e->news);
 			return 0;
 		}
-		if (!table_is_signed(c, r))
+		if (!is_verified_later(c, o, r, source) && !table_is_signed(c, r))
 			return -EBADMSG;
 	}
 	if (!e && (c->records->rec_count >= table_max(c) || is_origin_full(c, o)))

@@ -8,7 +8,7 @@
 
 #include "gossip/core/membership/member.h"
 
-/* Two for each backend that the maps can hold, and room for shared ones and tombstones. Each takes about 1 kB. */
+/* Two for each backend that the maps can hold, and room for shared ones and tombstones. Each takes about 500 bytes. */
 #define CORE_RECORDS_DEFAULT (1u << 20)
 #define CORE_HEAD_MS 1000 /* a statement of what we have is renewed at most this often */
 /* Of our own, and of shared records; over it all but the newest half of this are collected. */
@@ -39,7 +39,7 @@ void digest_from(const uint8_t b[16], struct digest *ret_digest);
 
 struct rblob {		 /* one version, shared by the table and by events that wait: ref_new() */
 	struct record r; /* key and value point into bytes */
-	uint8_t bytes[];
+	uint8_t bytes[]; /* the identity: kind, writer (zero in shared), key; then the value */
 };
 
 struct origin;
@@ -64,12 +64,11 @@ struct rec { /* the version in force of one identity */
 	struct rblob *blob;
 	struct origin *origin; /* NULL: shared */
 	struct digest hash;
-	size_t idx;	  /* in records.recs */
 	uint64_t arrival; /* shared: order in which we took them */
+	uint32_t idx;	  /* in records.recs */
 	uint32_t touch;	  /* last restatement or comparison that named it */
 	struct news news;
 	TAILQ_ENTRY(rec) of_origin;
-	uint8_t ident[]; /* kind, writer (zero in shared), key */
 };
 TAILQ_HEAD(rec_list, rec);
 
@@ -113,7 +112,9 @@ struct records {
 	struct rec *table;
 	struct rec **recs;
 	size_t rec_count, rec_cap;
-	size_t removals; /* records of that kind */
+	bool is_loading;   /* gossip_core_load_begin() */
+	size_t unscrubbed; /* recs below this index may have a signature that the disk has damaged */
+	size_t removals;   /* records of that kind */
 	struct origin *origins, *own;
 	struct origin_list origins_changed;
 	struct digest root;

@@ -191,6 +191,65 @@ static void test_load_when_stored_then_in_force_and_verified(void **state)
 	fixture_free(f);
 }
 
+enum damage { INTACT, VALUE, SEQUENCE, GENERATION, HEAD_LOST, SIGNATURE, DAMAGES };
+
+/* Loads the records "a", "b" and "c" and their head. The damage concerns "b". */
+static void load_damaged(struct fixture *f, const struct peer *p, enum damage damage)
+{
+	struct digest sum = {{0, 0}}, hash;
+	uint8_t value[27];
+	struct record r;
+
+	gossip_core_load_begin(f->c);
+	for (uint8_t i = 1; i <= 3; i++) {
+		const char key[] = {(char)('a' + i - 1), 0};
+
+		r = record_of(f, p->pub, KIND, key, 100, i, i);
+		hash_of(&r, &hash);
+		digest_add(&sum, &hash);
+		if (i == 2) {
+			f->value[3] ^= damage == VALUE || damage == HEAD_LOST;
+			r.seq += damage == SEQUENCE ? 1000 : 0;
+			r.generation += damage == GENERATION;
+			r.sig[0] ^= damage == SIGNATURE;
+		}
+		assert_int_equal(gossip_core_load_record(f->c, &r),
+				 r.generation == 100 ? 0 : -EBADMSG);
+	}
+	r = head_of(f, p, 100, 4, 0, &sum, value);
+	if (damage != HEAD_LOST)
+		assert_int_equal(gossip_core_load_record(f->c, &r), 0);
+	(void)gossip_core_load_end(f->c);
+}
+
+static void test_load_when_a_record_is_damaged_then_only_it_goes_and_may_return(void **state)
+{
+	struct peer a = peer_new(1);
+
+	(void)state;
+	for (enum damage damage = INTACT; damage < DAMAGES; damage++) {
+		struct fixture *f = fixture_new();
+		struct record r;
+
+		introduce(f, &a, NULL);
+		load_damaged(f, &a, damage);
+		/* The head proves the contents, so no signature was looked at. */
+		assert_int_equal(value_of(f, &a.sender.id, KIND, "b"),
+				 damage == INTACT || damage == SIGNATURE ? 2 : -1);
+		for (int i = 0; i < 3; i++)
+			gossip_core_tick(f->c, f->c->now_ms);
+		drain(f);
+		assert_int_equal(value_of(f, &a.sender.id, KIND, "b"), damage == INTACT ? 2 : -1);
+		assert_int_equal(value_of(f, &a.sender.id, KIND, "c"), 3);
+		assert_in_range(table_origin(f->c, &a.sender.id)->top, 3, 4);
+		assert_false(table_origin(f->c, &a.sender.id)->is_disputed);
+		r = record_of(f, a.pub, KIND, "b", 100, 2, 2);
+		(void)news(f, &a, &r);
+		assert_int_equal(value_of(f, &a.sender.id, KIND, "b"), 2);
+		fixture_free(f);
+	}
+}
+
 /* Counted to 10, with a tombstone that was collected; not whole, so no head can tell after the restart. */
 static void test_load_when_counted_before_then_what_was_deleted_stays_away(void **state)
 {
@@ -430,6 +489,8 @@ int main(void)
 		cmocka_unit_test(test_removal_when_it_stands_then_records_are_void),
 		cmocka_unit_test(test_put_when_asked_then_numbered_and_checked),
 		cmocka_unit_test(test_load_when_stored_then_in_force_and_verified),
+		cmocka_unit_test(
+			test_load_when_a_record_is_damaged_then_only_it_goes_and_may_return),
 		cmocka_unit_test(test_load_when_counted_before_then_what_was_deleted_stays_away),
 		cmocka_unit_test(test_load_origin_when_it_contradicts_itself_then_refused),
 		cmocka_unit_test(test_load_origin_when_counted_too_far_then_the_head_takes_it_back),
