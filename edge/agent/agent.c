@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,6 +8,8 @@
 #include "edge/base/log.h"
 
 #define TICK_MS 1000
+#define TRIM_TICKS                                                                                 \
+	3 /* glibc keeps the free pages inside its heap unless it is asked to return them */
 
 /* ---- events */
 
@@ -175,6 +178,8 @@ static void on_tick(uv_timer_t *t)
 	agent_regions_tick(a);
 	agent_recent_tick(a);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
+	if (a->shell->ticks++ % TRIM_TICKS == 0)
+		malloc_trim(0);
 }
 
 static void on_health_timer(uv_timer_t *t)

@@ -216,6 +216,10 @@ static void on_check(const struct check_result *r, void *arg)
 	if (r->state == MODEL_HEALTH_FAILING && o->is_counting)
 		agent_exam_check_failed(o);
 	o->checked = *r;
+	if (!has_check(o)) { /* kind none reports only once */
+		check_stop(o->check);
+		o->check = NULL;
+	}
 	update(o, uv_hrtime(), r->state == MODEL_HEALTH_FAILING || !r->is_first);
 }
 
