@@ -106,7 +106,8 @@ static void dispatch(struct gossip_core *c, struct member *from, const struct go
 		sync_on_sync(c, from, msg);
 		break;
 	case WIRE_DELTA:
-		sync_on_delta(c, from, msg);
+		if (sync_on_delta(c, from, msg))
+			sync_on_counted(c, from);
 		break;
 	case WIRE_KEYS:
 		shared_on_keys(c, from, msg);

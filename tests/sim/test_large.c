@@ -107,6 +107,22 @@ static void test_gc_when_a_node_slept_through_it_then_it_drops_what_was_deleted(
 	sim_free(s);
 }
 
+static void test_join_when_a_writer_is_full_then_its_records_follow_without_pauses(void **state)
+{
+	struct sim *s = cluster(sim_seed(6), false);
+	int64_t took_ms;
+
+	(void)state;
+	put(s, 2, FULL);
+	must_agree(s);
+	sim_start(s, LATE);
+	took_ms = sim_run_until(s, sim_is_equal, NULL, LIMIT_MS);
+	print_message("agreed after %lld ms\n", (long long)took_ms);
+	assert_in_range(took_ms, 1, 1500);
+	assert_int_equal(held(s, LATE, 2), FULL);
+	sim_free(s);
+}
+
 static bool is_back(struct sim *s, void *arg)
 {
 	(void)arg;
@@ -182,6 +198,8 @@ static void test_join_when_a_writer_died_while_restating_then_it_gets_both_gener
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_join_when_a_writer_is_full_then_its_records_follow_without_pauses),
 		cmocka_unit_test(test_join_when_writers_are_full_and_have_deleted_then_it_gets_all),
 		cmocka_unit_test(
 			test_gc_when_a_node_slept_through_it_then_it_drops_what_was_deleted),

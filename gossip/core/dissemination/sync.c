@@ -220,6 +220,7 @@ static void send_pages(struct gossip_core *c, struct member *to, const struct no
 	struct page p = {.lo = *lo};
 	bool is_first = true;
 
+	to->counted_chunks = 0;
 	if (!origins)
 		return;
 	while (m < c->members->ring_count && node_id_cmp(&c->members->ring[m]->id, lo) < 0)
@@ -382,6 +383,15 @@ void sync_start(struct gossip_core *c, struct member *to)
 	}
 	to->is_sums_sent = false;
 	send_pages(c, to, &lo, &hi, PAGES_FIRST);
+}
+
+void sync_on_counted(struct gossip_core *c, struct member *from)
+{
+	struct node_id lo = {{0}}, hi;
+
+	memset(&hi, 0xff, sizeof(hi));
+	if (++from->counted_chunks == SYNC_CHUNKS_MAX)
+		send_pages(c, from, &lo, &hi, PAGES_REPLY);
 }
 
 void sync_on_sync(struct gossip_core *c, struct member *from, const struct wire_msg *msg)

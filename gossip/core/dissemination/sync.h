@@ -25,6 +25,8 @@ uint64_t sync_word(const struct gossip_core *c);
 bool sync_has_all(const struct gossip_core *c, const struct member *m);
 /* Begin a comparison now. */
 void sync_start(struct gossip_core *c, struct member *to);
+/* A delta message has raised a watermark. After a full answer of these, this node asks for the next one at once. */
+void sync_on_counted(struct gossip_core *c, struct member *from);
 void sync_on_sync(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
 void sync_tick(struct gossip_core *c);
 
@@ -34,7 +36,8 @@ void sync_tick(struct gossip_core *c);
 void sync_answer(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
 /* A message of a comparison with it came; its parts add up. */
 void sync_lag_begin(struct gossip_core *c, struct member *m);
-void sync_on_delta(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
+/* True: a watermark has risen. */
+bool sync_on_delta(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
 
 /* A run of stream messages to one peer. */
 struct sync_run {

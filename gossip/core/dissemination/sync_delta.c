@@ -437,11 +437,19 @@ static void on_delta(struct gossip_core *c, struct member *from, struct wire_del
 		table_end_reset(c, o, d->gc);
 }
 
-void sync_on_delta(struct gossip_core *c, struct member *from, const struct wire_msg *msg)
+bool sync_on_delta(struct gossip_core *c, struct member *from, const struct wire_msg *msg)
 {
 	struct wire_list l = msg->deltas;
 	struct wire_delta d;
+	bool has_risen = false;
 
-	while (wire_next_delta(&l, &d))
+	while (wire_next_delta(&l, &d)) {
+		const struct origin *o = table_origin(c, &d.id);
+		uint64_t was = o && o->generation >= d.generation ? o->watermark : 0;
+
 		on_delta(c, from, &d);
+		o = table_origin(c, &d.id);
+		has_risen |= o && o->generation == d.generation && o->watermark > was;
+	}
+	return has_risen;
 }

@@ -62,9 +62,10 @@ struct member {
 
 	/* dissemination */
 	uint64_t differs_since_ms, members_differ_since_ms, digest_ms, sync_ms;
-	uint64_t burst_ms; /* until then it is busy with the last burst (sync_delta.c) */
-	bool is_sums_sent; /* and not answered yet */
-	uint64_t same;	   /* sync_has_all() */
+	unsigned int counted_chunks; /* its deltas that raised a watermark, since our last page */
+	uint64_t burst_ms;	     /* until then it is busy with the last burst (sync_delta.c) */
+	bool is_sums_sent;	     /* and not answered yet */
+	uint64_t same;		     /* sync_has_all() */
 	struct sync_lag lag;
 	uint32_t mark;		    /* named by the comparison under way */
 	uint8_t told;		    /* how often it was sent our present card */
