@@ -212,16 +212,18 @@ static int choose_addrs(json_t *item, const char *wanted, struct container_entry
 {
 	json_t *network, *networks = networks_of(item);
 	const json_t *named = wanted ? find_network(item, networks, wanted) : NULL;
+	/* Podman 4 lists the host's network in the same way as none. edged finds out, because it looks for the sockets. */
+	bool is_host = json_object_get(networks, "host") ||
+		       (json_is_null(networks) && !en->container.is_stopping);
 	char names[NETWORKS_TEXT];
 	const char *name;
 	size_t count = 0;
 
-	if ((json_object_get(networks, "host") || network_owner(item)) && !en->port &&
-	    !en->port_map.pair[0].to)
+	if ((is_host || network_owner(item)) && !en->port && !en->port_map.pair[0].to)
 		return err_set(e, -EINVAL,
 			       "it uses %s network: name its port with the label edge.port",
 			       network_owner(item) ? "another container's" : "the host's");
-	if (json_object_get(networks, "host")) {
+	if (is_host) {
 		memcpy(en->addr, model_placeholder, sizeof(en->addr));
 		return 0;
 	}
