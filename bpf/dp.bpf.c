@@ -8,5 +8,6 @@
 #include "bpf/prog/dp_tc_public.h"
 #include "bpf/prog/dp_xdp.h"
 #include "bpf/prog/dp_trace.h"
+#include "bpf/prog/dp_sweep.h"
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";

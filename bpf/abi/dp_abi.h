@@ -413,9 +413,9 @@ struct dp_beat {
 };
 DP_ASSERT_SIZE(struct dp_beat, 16);
 
-/* ---- Flow tables of a worker. Assured flows: dp_fwd and dp_rev (LRU_HASH); all others: dp_young. Writer: the TC programs. They have
+/* ---- Flow tables of a worker. Assured flows: dp_fwd and dp_rev (HASH); all others: dp_young. Writer: the TC programs. They have
  * a version of their own and survive ABI bumps. */
-#define DP_FLOW_VERSION 2
+#define DP_FLOW_VERSION 3
 struct dp_flow_fwd_key {
 	__u8 client[16];
 	__u8 vip[16];

@@ -33,7 +33,7 @@ DP_ARRAY(dp_host, struct dp_host, 1);
 /* 0 -> what gossip says about this node. Writer edged; readers XDP and TC. */
 DP_ARRAY(dp_self, struct dp_self, 1);
 
-/* 0 -> heartbeats. Writers and readers: edgefwd and edged; no program looks at it. */
+/* 0 -> heartbeats. Writers and readers: edgefwd and edged. TC reads it when the flow table is full. */
 DP_MMAP_ARRAY(dp_beat, struct dp_beat, 1);
 
 /* VIP index -> address, directories, policy. Writer edged; readers XDP and TC. */
@@ -157,40 +157,30 @@ DP_PERCPU_ARRAY(dp_svc_stat, struct dp_stat, 4096);
 /* backend -> the same. */
 DP_PERCPU_ARRAY(dp_be_stat, struct dp_stat, 16384);
 
-/* Assured flows of this worker, by what the client sent. Writers and readers TC. Full: the least recently used goes; no flood of new
- * flows comes here. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 262144);
-	__type(key, struct dp_flow_fwd_key);
-	__type(value, struct dp_flow_fwd);
-} dp_fwd SEC(".maps");
+#define DP_FLOW_TABLE(name, way, count)                                                            \
+	struct {                                                                                   \
+		__uint(type, BPF_MAP_TYPE_HASH);                                                   \
+		__uint(max_entries, count);                                                        \
+		__uint(map_flags, BPF_F_NO_PREALLOC);                                              \
+		__type(key, struct dp_flow_##way##_key);                                           \
+		__type(value, struct dp_flow_##way);                                               \
+	} name SEC(".maps")
 
-/* The same flows by what the application answers. A lost entry is made again by the client's next packet. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 262144);
-	__type(key, struct dp_flow_rev_key);
-	__type(value, struct dp_flow_rev);
-} dp_rev SEC(".maps");
+/* Assured flows of this worker, by what the client sent and by what the application answers. Writers and readers TC, through
+ * bpf/worker/dp_room.h. Full: new flows are refused. */
+DP_FLOW_TABLE(dp_fwd, fwd, 262144);
+DP_FLOW_TABLE(dp_rev, rev, 262144);
+
+/* Placeholders for the previous tables (enum dp_move), which may be of another type. */
+DP_FLOW_TABLE(dp_fwd_prev, fwd, 1);
+DP_FLOW_TABLE(dp_rev_prev, rev, 1);
 
 /* All other flows, both ways. Writers and readers TC. Full: within a set, an entry that was not looked up lately goes. */
 DP_ARRAY(dp_young, struct dp_young, DP_YOUNG_SETS(65536));
 
 /* Where an older edgefwd kept them (dp_young.h): its own stand in the place of these. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 1);
-	__type(key, struct dp_flow_fwd_key);
-	__type(value, struct dp_flow_fwd);
-} dp_fwd_new SEC(".maps");
-
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 1);
-	__type(key, struct dp_flow_rev_key);
-	__type(value, struct dp_flow_rev);
-} dp_rev_new SEC(".maps");
+DP_FLOW_TABLE(dp_fwd_new, fwd, 1);
+DP_FLOW_TABLE(dp_rev_new, rev, 1);
 
 /* port of this host -> the backend there. Writer and reader TC. */
 DP_ARRAY(dp_bport, __u32, DP_BPORTS);

@@ -67,9 +67,9 @@ static __always_inline int dp_affinity_holds(const struct dp_affinity *a, const 
 /* Stores dp_work.affinity. If that fails, the next second of the flow tries again. */
 static __always_inline void dp_affinity_put(struct dp_work *w, __u32 is_assured)
 {
-	if (!is_assured)
+	if (!is_assured || dp_fwd_store(&w->affinity_key, &w->affinity))
 		(void)dp_young_put(&w->affinity_key, DP_YOUNG_FWD, &w->affinity, 1);
-	else if (!bpf_map_update_elem(&dp_fwd, &w->affinity_key, &w->affinity, BPF_ANY))
+	else
 		dp_young_del(&w->affinity_key, DP_YOUNG_FWD);
 }
 

@@ -49,8 +49,7 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 	w->fwd.edge_idx = w->rev.edge_idx;
 	w->fwd.seen_s = w->rev.seen_s;
 	w->fwd.state = w->rev.state;
-	if (bpf_map_update_elem(&dp_fwd, &w->fwd_key, &w->fwd, BPF_ANY) ||
-	    bpf_map_update_elem(&dp_rev, &w->rev_key, &w->rev, BPF_ANY))
+	if (dp_fwd_store(&w->fwd_key, &w->fwd) || dp_rev_store(&w->rev_key, &w->rev))
 		return -1; /* stays unassured; the next reply tries again */
 	dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
 	dp_young_del(&w->rev_key, DP_YOUNG_REV);
@@ -64,21 +63,20 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 __noinline int dp_flow_retire(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_flow_rev *r = w ? bpf_map_lookup_elem(&dp_rev, &w->rev_key) : 0;
+	struct dp_flow_rev *r = w ? dp_rev_assured(&w->rev_key) : 0;
 	struct dp_flow_fwd *f;
 
 	if (!r || (r->state & DP_FLOW_DIRECT))
 		return 0;
 	w->rev = *r;
 	dp_fwd_key_back(w);
-	f = bpf_map_lookup_elem(&dp_fwd, &w->fwd_key);
+	f = dp_fwd_assured(&w->fwd_key);
 	if (f && dp_fwd_is_of(f, w)) {
 		w->fwd = *f;
 		if (!dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
-			bpf_map_delete_elem(&dp_fwd, &w->fwd_key);
+			dp_fwd_remove(&w->fwd_key);
 	}
-	if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1) &&
-	    !bpf_map_delete_elem(&dp_rev, &w->rev_key))
+	if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1) && dp_rev_remove(&w->rev_key))
 		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_CLOSED);
 	return 0;
 }

@@ -117,8 +117,8 @@ static __noinline int dp_rev_keep(struct dp_work *w, __u32 is_assured, __u32 sta
 	dp_rev_fill(&w->rev, w, l->use_count);
 	w->rev.state = state;
 	dp_bport_note(&w->pkt, l, &w->hop);
-	if (is_assured)
-		return bpf_map_update_elem(&dp_rev, &w->rev_key, &w->rev, BPF_ANY) ? -1 : 0;
+	if (is_assured && !dp_rev_store(&w->rev_key, &w->rev))
+		return 0;
 	return dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1);
 }
 
@@ -161,14 +161,14 @@ static __noinline enum dp_reason dp_rev_claim(struct dp_work *w)
 		w->hop.cport_be = dp_shift_port(w->pkt.sport_be, try % DP_PORT_TRIES);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
 		dp_rev_fill(&w->rev, w, l->use_count);
-		r = bpf_map_lookup_elem(&dp_rev, &w->rev_key);
+		r = dp_rev_assured(&w->rev_key);
 		if (r) {
 			if (!dp_rev_is_of(r, &w->pkt)) {
 				if (dp_rev_stand(r, proto, 1) > over)
 					continue;
 				(void)dp_rev_lose(w, r);
 			}
-			bpf_map_delete_elem(&dp_rev, &w->rev_key);
+			dp_rev_remove(&w->rev_key);
 		}
 		if (!dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 0))
 			return 0;
@@ -233,6 +233,8 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 
 	if (!l)
 		return DP_R_TOKEN_UNKNOWN;
+	if (dp_is_syn(&w->pkt) && dp_room_bars_syn(&w->fwd_key))
+		return DP_R_FLOW_TABLE_FULL;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
 	rc = dp_rev_claim(w);
 	if (rc)

@@ -5,12 +5,12 @@
  *           reverse key get different client ports as the application sees them
  * Assured   in dp_fwd and dp_rev, where no flood comes: a TCP connection whose client has repeated the number of the SYN-ACK,
  *           or whose backend talks; UDP that is more than a question and its answer. All others are in dp_young (dp_young.h).
- *           A connection that has ended goes back there, so that it does not push idle ones out of the tables
+ *           A connection that has ended goes back there, so that it takes no room from open ones
  * Away      a forward entry with away_idx: the flow lives on that node (dp_search.h). With a client port (cport_be) it is an
  *           entry of our own in doubt; else there is no reverse one
  * Loose     flows of a service with hash=packet have no forward entry: each packet goes where its token says
- * Invariant an entry counts while its slot has the same use count and as long as dp_life.h says; nobody cleans up, who meets one
- *           that doesn't count treats it as absent
+ * Invariant an entry counts while its slot has the same use count and as long as dp_life.h says. Any other entry is treated
+ *           as absent until the sweep removes it (bpf/prog/dp_sweep.h)
  */
 #ifndef DP_CONNTRACK_IN_H
 #define DP_CONNTRACK_IN_H
@@ -110,6 +110,8 @@ static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_se
 	if (out != DP_GO)
 		return out;
 	rc = dp_flow_new(w);
+	if (rc == DP_R_FLOW_TABLE_FULL)
+		(void)dp_room_refuse();
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
 	if (w->pkt.l4_proto != IPPROTO_TCP)

@@ -5,6 +5,7 @@
 
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_container.h"
+#include "bpf/worker/dp_room.h"
 #include "bpf/worker/dp_young.h"
 
 /* What the client sends. */
@@ -36,7 +37,7 @@ static __always_inline void dp_rev_key_at(const struct dp_pkt *p, __u32 is_reply
 static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,
 						       __u32 *ret_is_assured)
 {
-	struct dp_flow_fwd *f = bpf_map_lookup_elem(&dp_fwd, key);
+	struct dp_flow_fwd *f = dp_fwd_assured(key);
 
 	*ret_is_assured = !!f;
 	return f ? f : dp_young_find(key, DP_YOUNG_FWD);
@@ -45,7 +46,7 @@ static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_
 static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_key *key,
 						       __u32 *ret_is_assured)
 {
-	struct dp_flow_rev *r = bpf_map_lookup_elem(&dp_rev, key);
+	struct dp_flow_rev *r = dp_rev_assured(key);
 
 	*ret_is_assured = !!r;
 	return r ? r : dp_young_find(key, DP_YOUNG_REV);
@@ -74,13 +75,13 @@ static __always_inline struct dp_flow_note *dp_flow_note_of(struct dp_flow_fwd *
 
 static __always_inline void dp_fwd_drop(const struct dp_flow_fwd_key *key)
 {
-	bpf_map_delete_elem(&dp_fwd, key);
+	dp_fwd_remove(key);
 	dp_young_del(key, DP_YOUNG_FWD);
 }
 
 static __always_inline void dp_rev_drop(const struct dp_flow_rev_key *key)
 {
-	bpf_map_delete_elem(&dp_rev, key);
+	dp_rev_remove(key);
 	dp_young_del(key, DP_YOUNG_REV);
 }
 

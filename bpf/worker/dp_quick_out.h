@@ -41,7 +41,7 @@ static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, 
 
 	dp_rev_key_at(p, 1, hook == DP_REPLY_BRIDGE, &key);
 	*ret_out = DP_GO;
-	r = bpf_map_lookup_elem(&dp_rev, &key);
+	r = dp_rev_assured(&key);
 	if (!r) {
 		/* A datagram may answer a flow that is forgotten. */
 		if (!dp_young_find(&key, DP_YOUNG_REV) &&

@@ -273,7 +273,7 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 		(void)dp_affinity_relay(w->search.node_idx);
 		/* A lost TCP note costs a search. A lost UDP note may move the flow. */
 		if (!is_assured && w->pkt.l4_proto != IPPROTO_TCP &&
-		    !bpf_map_update_elem(&dp_fwd, &w->fwd_key, note, BPF_ANY))
+		    !dp_fwd_store(&w->fwd_key, note))
 			dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
 	}
 	return dp_search_ask(w, w->search.node_idx);

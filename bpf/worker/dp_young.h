@@ -3,7 +3,8 @@
  *
  * Table     an array of sets (struct dp_young), so a new entry costs two cache lines. An LRU hash has to find its oldest entry, unlink it
  *           and link the new one: two thirds of what a new flow cost
- * Full      the hand goes round the ways of the set and takes the first that nobody has written or looked up since it came by last
+ * Full      the hand goes round the ways of the set and takes the first that nobody has written or looked up since it came by last.
+ *           It passes over the ways that dp_young_victims() leaves out
  * Races     who adds or removes holds the set's lock. Who looks up does not: an entry can become another's while it is in use, as in
  *           an LRU hash
  * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
@@ -122,9 +123,36 @@ static __always_inline void *dp_young_find(const void *key, __u32 kind)
 	return s ? s->way[(__u32)place % DP_YOUNG_WAYS].value : 0;
 }
 
-/* The first free way, or whose turn it is. It counts as used, and the hand comes to it last: else a question that waits for its
- * answer would go before those that have had theirs. The set is locked. */
-static __always_inline __u32 dp_young_room(struct dp_young *s)
+/* The ways of a set of reverse entries that may be evicted, as bits: expired flows, else finished ones. The flows that wait for a
+ * reply are protected only while they hold at most half of the set. A flood of them would otherwise leave no room for others. */
+/* Work: none. */
+__noinline __u32 dp_young_victims(__u32 at)
+{
+	const struct dp_young *s = bpf_map_lookup_elem(&dp_young, &at);
+	__u32 expired = 0, finished = 0, finished_count = 0, now_s = dp_now_s();
+
+	if (!s || !s->tag[DP_YOUNG_WAYS - 1])
+		return ~0u; /* a way is free */
+		/* Sign bits replace comparisons, because the verifier would follow every combination of branches. */
+#pragma unroll
+	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++) {
+		const volatile struct dp_flow_rev *r = (const void *)s->way[i].value;
+		__u32 left_s = r->seen_s + DP_IDLE_TCP_NEW_S - now_s;
+		__u32 over = -(r->state & (DP_FLOW_ANSWERED | DP_FLOW_CLOSING));
+
+		asm volatile("" : "+r"(left_s), "+r"(over));
+		expired |= left_s >> 31 << i;
+		finished |= over >> 31 << i;
+		finished_count += over >> 31;
+		asm volatile("" : "+r"(expired), "+r"(finished), "+r"(finished_count));
+	}
+	if (expired)
+		return expired;
+	return finished_count >= DP_YOUNG_WAYS / 2 ? finished : ~0u;
+}
+
+/* The first free way, or whose turn it is. It counts as used, and the hand comes to it last. The set is locked. */
+static __always_inline __u32 dp_young_room(struct dp_young *s, __u32 victims)
 {
 	__u32 at = DP_YOUNG_WAYS, used = s->used, hand = s->hand;
 
@@ -132,7 +160,8 @@ static __always_inline __u32 dp_young_room(struct dp_young *s)
 	for (__u32 i = DP_YOUNG_WAYS; i > 0; i--)
 		at = s->tag[i - 1] ? at : i - 1;
 	if (at == DP_YOUNG_WAYS) {
-		for (__u32 i = 0; i < DP_YOUNG_WAYS && (used & 1u << (hand & (DP_YOUNG_WAYS - 1)));
+		for (__u32 i = 0; i < 2 * DP_YOUNG_WAYS &&
+				  ((used | ~victims) & 1u << (hand & (DP_YOUNG_WAYS - 1)));
 		     i++)
 			used &= ~(1u << (hand++ & (DP_YOUNG_WAYS - 1)));
 		at = hand & (DP_YOUNG_WAYS - 1);
@@ -182,7 +211,7 @@ __noinline __u64 dp_young_hash(struct dp_young_words *key, __u32 kind)
 /* Adds an entry, or replaces it if it may. 0, or -1: it is there. */
 /* Work: none. */
 __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp_young_words *value,
-			      __u32 may_replace)
+			      __u32 may_replace, __u32 victims)
 {
 	__u32 at = place >> 32, tag = (__u32)place, way;
 	struct dp_young *s = bpf_map_lookup_elem(&dp_young, &at);
@@ -195,7 +224,8 @@ __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp
 		bpf_spin_unlock(&s->lock);
 		return -1;
 	}
-	dp_young_write(s, way < DP_YOUNG_WAYS ? way : dp_young_room(s), key, at & 1, tag, value);
+	dp_young_write(s, way < DP_YOUNG_WAYS ? way : dp_young_room(s, victims), key, at & 1, tag,
+		       value);
 	bpf_spin_unlock(&s->lock);
 	return 0;
 }
@@ -203,7 +233,7 @@ __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp
 static __always_inline int dp_young_put(const void *key, __u32 kind, const void *value,
 					__u32 may_replace)
 {
-	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST;
+	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST, place;
 
 	if (dp_older_counts(DP_HOST_YOUNG)) {
 		if (!may_replace && dp_young_seek((void *)key, kind) >= 0)
@@ -215,8 +245,9 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 	}
 	if (!may_replace && dp_older_find(key, kind))
 		return -1;
-	return dp_young_enter((void *)key, dp_young_hash((void *)key, kind), (void *)value,
-			      may_replace);
+	place = dp_young_hash((void *)key, kind);
+	return dp_young_enter((void *)key, place, (void *)value, may_replace,
+			      kind == DP_YOUNG_REV ? dp_young_victims(place >> 32) : ~0u);
 }
 
 /* Work: none. */

@@ -179,15 +179,27 @@ static void switch_tick(struct keeper *k)
 	}
 }
 
-static void older_tick(struct keeper *k)
+static void sweep_cb(uv_timer_t *t)
 {
-	if (!dp_has_older(k->dp) || dp_old_abi(k->dp))
-		return;
+	struct keeper *k = t->data;
+	int rc = dp_sweep_slice(k->dp);
+
+	if (rc > 0)
+		(void)uv_timer_start(t, sweep_cb, 1, 0);
+	else if (rc < 0)
+		keeper_log("warn", "flows_not_swept", "text=\"%s\"", strerror(-rc));
+}
+
+static void flows_tick(struct keeper *k)
+{
+	bool are_hooks_ours = !dp_old_abi(k->dp);
+
 	for (size_t i = 0; i < k->facts.if_count; i++)
-		if (k->facts.ifs[i].failed && !k->facts.ifs[i].is_extra)
-			return; /* its program may still be there */
-	if (++k->host->older_ticks == KEEPER_OLDER_LIFE_S)
+		are_hooks_ours &= !k->facts.ifs[i].failed || k->facts.ifs[i].is_extra;
+	if (are_hooks_ours && dp_has_older(k->dp) && ++k->host->older_ticks == KEEPER_OLDER_LIFE_S)
 		dp_forget_older(k->dp);
+	if (dp_sweep_tick(k->dp, are_hooks_ours))
+		sweep_cb(&k->loop->sweep);
 }
 
 static void follow_syn_limits(struct keeper *k)
@@ -206,7 +218,7 @@ static void tick_cb(uv_timer_t *t)
 	k->loop->tick_count++;
 	scan_if_due(k);
 	switch_tick(k);
-	older_tick(k);
+	flows_tick(k);
 	follow_syn_limits(k);
 	if (k->loop->tick_count % VERIFY_TICKS == 0)
 		keeper_if_verify(k);
@@ -375,7 +387,9 @@ static int start_handles(struct keeper *k)
 	(void)uv_timer_init(k->uv, &k->segment_timer);
 	k->loop->nl_poll.data = k->loop->tick.data = k->loop->settle.data = k->segment_timer.data =
 		k;
-	k->loop->handles = 4;
+	(void)uv_timer_init(k->uv, &k->loop->sweep);
+	k->loop->sweep.data = k;
+	k->loop->handles = 5;
 	k->loop->grow.release_cb = part_closed_cb;
 	rc = uv_poll_start(&k->loop->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
@@ -473,6 +487,7 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 		uv_close((uv_handle_t *)&k->loop->nl_poll, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->loop->tick, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->loop->settle, handle_closed_cb);
+		uv_close((uv_handle_t *)&k->loop->sweep, handle_closed_cb);
 		uv_close((uv_handle_t *)&k->segment_timer, handle_closed_cb);
 	}
 	part_closed_cb(k);

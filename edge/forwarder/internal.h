@@ -31,6 +31,7 @@ struct keeper_loop {
 	uint64_t repaired_ms; /* when announce routes were last restored without waiting */
 	uv_poll_t nl_poll;
 	uv_timer_t tick;
+	uv_timer_t sweep;  /* between the slices of a sweep of the flow tables */
 	uv_timer_t settle; /* soon after an event: host facts, once for a burst */
 	uint64_t tick_count;
 	int handles; /* open */

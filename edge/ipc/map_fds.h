@@ -41,6 +41,7 @@
 	X(meet, "dp_meet") \
 	X(workers, "dp_workers") \
 	X(rev, "dp_rev") \
+	X(room, "dp_room") \
 	X(young, "dp_young") \
 	X(transit, "dp_transit") \
 	X(veth, "dp_veth") \

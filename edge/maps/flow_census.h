@@ -10,6 +10,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/base/ip.h"
+#include "edge/ipc/map_fds.h"
 
 /* For how many seconds of silence a flow counts, unless its service sets udp_idle or tcp_idle. */
 #define CENSUS_UDP_S 30 /* below the data path's 300 s: no deploy should wait so long for DNS */
@@ -38,5 +39,16 @@ struct flow_census {
 uint32_t flow_census_now_s(uint32_t hz);
 /* Fills in the results, which must be zero. 0 or a negative errno. */
 int flow_census_take(struct flow_census *c);
+
+struct flow_fill {
+	uint32_t flows,
+		flows_max; /* assured and not expired; the reserve lets it exceed the maximum */
+	uint32_t flows_new, flows_new_max; /* recent flows that wait for a reply, from a sample */
+	uint64_t refused;		   /* packets whose flow found no room */
+	bool is_refusing;		   /* in the last 30 s */
+	bool is_moving; /* flows are being copied from previous tables, so a census would miss some */
+};
+/* Takes a few system calls, whatever the size of the tables. 0 or a negative errno. */
+int flow_fill_read(const struct dp_fds *fds, struct flow_fill *ret_fill);
 
 #endif

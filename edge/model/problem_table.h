@@ -256,6 +256,9 @@
 	X(REPLIES_BYPASS, "replies_bypass", WARNING, WAY_BACK, "bypass the load balancer", \
 	  "A backend's replies leave with its own address, through an interface that refuses edgefwd's programs.", \
 	  "See attach_failed in edgefwd's log.") \
+	X(FLOW_TABLE_FULL, "flow_table_full", CRITICAL, NONE, "the flow table is full", \
+	  "New flows of the busiest services find [no room](../design/flows.md#full-tables).", \
+	  "Raise flows under [forwarder] and restart edgefwd, or lower udp_idle or tcp_idle.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, EDGE, "the forwarder's maps are not written", \
 	  "The BPF maps are outdated or [full](sizing.md#full-tables).", \
 	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \

@@ -10,6 +10,7 @@
 #include <bpf/bpf.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "bpf/abi/dp_room_abi.h"
 #include "bpf/abi/dp_transit_abi.h"
 
 #define ROWS_CLASS 1u
@@ -191,6 +192,7 @@ void bench_fill(const struct bench_world *r)
 	bench_map4(BENCH_MESH4, h.mesh_addr4);
 	h.flags = r->is_fabric ? DP_HOST_FABRIC | DP_HOST_FABRIC_OUT : 0;
 	bench_put("dp_host", &zero, &h);
+	bench_put("dp_room", &zero, &(struct dp_room){.entries = 262144});
 	bench_put("dp_self", &zero, &self);
 	put_replies_leave();
 	put_node(SELF, BENCH_MESH4, DP_NODE_SELF);

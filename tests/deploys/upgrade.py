@@ -59,6 +59,7 @@ def upgrade_node(node, directory):
     lab.restart(node, "edged", directory)
     pins = lab.DIR / "bpf" / node
     lab.wait_for("the old maps to go", lambda: len(list(pins.glob("v*"))) == 1)
+    lab.wait_for("the flows to move", lambda: not list(pins.glob("flows-v*/*_prev")))
     lab.converge()
 
 

@@ -330,6 +330,9 @@ static void resize(struct dp *skel)
 	skel->rodata->dp_young_sets = BF_YOUNG_SETS;
 	/* Of an older edgefwd; they don't count, by the host's flags. */
 	skel->rodata->dp_has_older = 1;
+	skel->rodata->dp_has_prev = 1;
+	bpf_map__set_max_entries(skel->maps.dp_fwd_prev, 1024);
+	bpf_map__set_max_entries(skel->maps.dp_rev_prev, 1024);
 	bpf_map__set_max_entries(skel->maps.dp_fwd_new, 1024);
 	bpf_map__set_max_entries(skel->maps.dp_rev_new, 1024);
 }
@@ -372,6 +375,7 @@ static void leave_out(const struct bf *b)
 	for (uint32_t prog = BF_XDP; prog <= BF_BR_OUT; prog++)
 		if (!(bf_only & 1u << prog))
 			bpf_program__set_autoload(program(b, prog), false);
+	bpf_program__set_autoload(b->skel->progs.dp_sweep, false);
 }
 
 bool bf_has_site;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "bpf/abi/dp_room_abi.h"
 
 #define KEY_BYTES 40u
 
@@ -172,7 +173,10 @@ size_t bf_flow_count(const struct bf *b, bool is_assured, bool is_reply)
 void bf_flows_clear(const struct bf *b)
 {
 	static const struct dp_young none;
+	const struct dp_room room = {.entries = BF_FLOWS_MAX};
 
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_room"), &(uint32_t){0}, &room, BPF_ANY),
+			 0);
 	for (int is_reply = 0; is_reply < 2; is_reply++)
 		bf_table_clear(map_of(b, is_reply));
 	read_all(b);

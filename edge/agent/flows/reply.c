@@ -90,8 +90,11 @@ static void describe_backends(struct agent *a, struct flow_census *census)
 static void begin_walk(struct agent *a)
 {
 	struct census_work *w;
+	struct flow_fill fill;
 
 	if (a->flows->census.running || agent_now_ms(a) < a->flows->census.next_ms)
+		return;
+	if (!flow_fill_read(&a->maps->fds, &fill) && fill.is_moving)
 		return;
 	w = calloc(1, sizeof(*w));
 	if (!w || mapw_get_host(a->maps->mapw, &w->census.host)) {

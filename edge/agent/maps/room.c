@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "edge/agent/maps/maps.h"
+#include "edge/maps/flow_census.h"
 #include "edge/model/trouble.h"
 
 #define WARN_PCT 80
@@ -63,6 +64,15 @@ void agent_room_publish(struct agent *a)
 		agent_pump(a);
 }
 
+static struct flow_fill flows_of(const struct agent *a)
+{
+	struct flow_fill f = {};
+
+	if (a->maps->mapw)
+		(void)flow_fill_read(&a->maps->fds, &f); /* a limit of 0 means unknown */
+	return f;
+}
+
 void agent_room_fill(const struct agent *a, struct agent_fill ret_fill[AGENT_FILLS])
 {
 	const struct agent_key_sets *sets = &a->maps->key_sets;
@@ -72,7 +82,10 @@ void agent_room_fill(const struct agent *a, struct agent_fill ret_fill[AGENT_FIL
 	for (size_t t = 0; t < DP_TABLES; t++)
 		ret_fill[t] =
 			(struct agent_fill){names[t], need[t], capacity(t, a->maps->room.limit[t])};
-	ret_fill[DP_TABLES] = ret_fill[DP_TABLES + 1] = (struct agent_fill){0};
+	struct flow_fill f = flows_of(a);
+
+	ret_fill[DP_TABLES] = (struct agent_fill){"flows", f.flows, f.flows_max};
+	ret_fill[DP_TABLES + 1] = (struct agent_fill){"flows_new", f.flows_new, f.flows_new_max};
 	ret_fill[DP_TABLES + 2] =
 		(struct agent_fill){"filters", (uint32_t)sets->filters.count, sets->filter_room};
 }
@@ -88,6 +101,10 @@ void agent_room_problems(const struct agent *a, struct problem_list *l)
 				    "the table of %s needs %u entries of its limit of %u (key: %s)",
 				    f->name, f->used, f->limit,
 				    f == &fill[DP_VIPS] ? "services" : f->name);
+	if (flows_of(a).is_refusing)
+		problem_add(l, PROBLEM_FLOW_TABLE_FULL, NULL,
+			    "the flow table is full (key: flows): the busiest services' new "
+			    "connections are refused, and their new UDP flows may change backends");
 	if (a->maps->room.err && a->maps->room.wants_more)
 		problem_add(l, PROBLEM_TABLE_NOT_GROWN, NULL, "the tables cannot grow: %s",
 			    strerror(-a->maps->room.err));

@@ -5,6 +5,7 @@
 
 #include <bpf/libbpf.h>
 
+#include "bpf/abi/dp_room_abi.h"
 #include "edge/forwarder/loader/loader.h"
 #include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/loader/tcx.h"
@@ -17,6 +18,13 @@
 #define DP_TC_HANDLE 0xedu
 #define DP_TC_PRIORITY 237u
 #define DP_TC_COUNTER_PRIORITY (DP_TC_PRIORITY - 1) /* front.c's, right before it */
+
+struct dp_sweep {
+	bool is_running;
+	uint32_t step, bucket; /* enum dp_sweep_step, and the place in that step's table */
+	uint32_t uncopied;
+	int32_t held, rested_s; /* the entries that the last sweep left, and the time since */
+};
 
 struct dp_loader {
 	char pin_dir[DP_PATH_MAX];
@@ -34,10 +42,19 @@ struct dp_loader {
 	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
 	const struct dp_node *nodes; /* mapped read-only */
 	uint32_t node_count;
-	struct dp_front *fronts; /* front.c */
-	uint32_t young_sets;	 /* entries of dp_young */
-	bool has_older;		 /* maps of an edgefwd without dp_young are in use, too */
+	struct dp_front *fronts;    /* front.c */
+	uint32_t young_sets;	    /* entries of dp_young */
+	bool has_older;		    /* maps of an edgefwd without dp_young are in use, too */
+	bool has_prev;		    /* the programs were loaded with previous flow tables */
+	struct dp_room *room;	    /* mapped */
+	struct bpf_object *sweeper; /* NULL until the first sweep */
+	struct dp_sweep sweep;
 };
+
+/* flow_tables.c. Call the first before the maps are adopted, and the second after the load. */
+int dp_flows_prepare(struct dp_loader *d, struct err *e);
+int dp_flows_open(struct dp_loader *d, struct err *e);
+void dp_flows_unpin(const struct dp_loader *d, const char *map);
 
 /* programs.c: with the programs that interfaces of these kinds have, and `also` (NULL: none more). */
 int dp_open_programs(const struct dp_loader *d, uint64_t kinds, const char *also,
@@ -92,7 +109,8 @@ int dp_filter_count(int ifindex, struct dp_qdisc_count *ret_count);
 /* front.c: removes the counters of all interfaces. */
 void dp_front_drop_all(struct dp_loader *d);
 
-/* object.c */
+/* object.c. Unlike bpf_map__reuse_fd(), it keeps the map's name if the kernel has another one, as for previous flow tables. */
+int dp_map_reuse(struct bpf_map *map, int fd);
 /* attach.c: the program of ours on that hook of an interface with these roles, NULL = none. */
 const char *dp_hook_prog(uint32_t roles, enum bpf_tc_attach_point point);
 

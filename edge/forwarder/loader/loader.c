@@ -44,22 +44,19 @@ static bool is_flow_map(const char *name)
 {
 	return !strncmp(name, "dp_fwd", 6) || !strncmp(name, "dp_rev", 6) ||
 	       !strcmp(name, "dp_young") || !strcmp(name, "dp_segment") ||
-	       !strcmp(name, "dp_bport");
+	       !strcmp(name, "dp_bport") || !strcmp(name, "dp_room") || !strcmp(name, "dp_account");
 }
 
-/* Of an edgefwd before dp_young: taken over, never made. */
+/* The flow tables of an earlier edgefwd. They are adopted as they are, and never made. */
 static bool is_older_map(const char *name)
 {
-	return !strcmp(name, "dp_fwd_new") || !strcmp(name, "dp_rev_new");
+	return !strncmp(name, "dp_fwd_", 7) || !strncmp(name, "dp_rev_", 7);
 }
 
-/* Pins of an edgefwd whose programs may still run: this one has not been on all hooks yet. */
-static bool has_older(const char *pin_dir)
+/* flow_tables.c replaces these when their size changes, unless an earlier change is still under way. */
+static bool is_resizable(const char *name)
 {
-	char path[DP_PATH_MAX];
-
-	return dp_pin_path(pin_dir, dp_pin_flows_dir(), "dp_rev_new", path) == 0 &&
-	       access(path, F_OK) == 0;
+	return !strcmp(name, "dp_fwd") || !strcmp(name, "dp_rev");
 }
 
 bool dp_has_older(const struct dp_loader *d)
@@ -69,12 +66,8 @@ bool dp_has_older(const struct dp_loader *d)
 
 void dp_forget_older(const struct dp_loader *d)
 {
-	const char *const map[] = {"dp_rev_new", "dp_fwd_new"}; /* has_older() asks for the first */
-	char path[DP_PATH_MAX];
-
-	for (size_t i = 0; i < 2; i++)
-		if (dp_pin_path(d->pin_dir, dp_pin_flows_dir(), map[i], path) == 0)
-			(void)unlink(path); /* our programs hold the maps */
+	dp_flows_unpin(d, "dp_rev_new"); /* first, because the next start looks for it */
+	dp_flows_unpin(d, "dp_fwd_new");
 }
 
 /* What one packet's functions tell each other: worth nothing to the next program, so never pinned or adopted. */
@@ -116,7 +109,7 @@ static int adopt_map(struct bpf_map *map, const char *path, bool is_any_size, st
 	};
 
 	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
-		if (same[i].got == same[i].want)
+		if (same[i].got == same[i].want || is_older_map(bpf_map__name(map)))
 			continue;
 		rc = err_set(e, -EPROTONOSUPPORT,
 			     "%s: pinned map has %s %u, want %u: restore the old size in "
@@ -125,7 +118,7 @@ static int adopt_map(struct bpf_map *map, const char *path, bool is_any_size, st
 			     path, same[i].what, same[i].got, same[i].want);
 		goto out;
 	}
-	rc = bpf_map__reuse_fd(map, fd);
+	rc = dp_map_reuse(map, fd);
 	rc = rc < 0 ? err_set(e, rc, "%s: cannot reuse the pinned map: %s", path, strerror(-rc))
 		    : 1;
 out:
@@ -164,7 +157,7 @@ static int adopt_maps(struct dp_loader *d, const struct dp_sizes *set,
 		if (rc == 0)
 			rc = adopt_map(
 				map, path,
-				(entries && !dp_flow_entries(set, name)) || is_older_map(name), e);
+				(entries && !dp_flow_entries(set, name)) || is_resizable(name), e);
 		if (rc < 0)
 			return rc;
 		adopted += (size_t)rc;
@@ -232,7 +225,8 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	int rc = dp_kernel_probe(&d->kernel, e);
 
 	dp_sizes_choose(d, size);
-	d->has_older = has_older(d->pin_dir);
+	if (rc == 0)
+		rc = dp_flows_prepare(d, e);
 	if (rc == 0)
 		rc = dp_open_programs(d, cfg->kinds, cfg->has_share ? "dp_tc_lo_out" : NULL,
 				      &d->obj, e);
@@ -247,6 +241,8 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	rc = dp_collect_fds(d, e);
 	if (rc == 0)
 		rc = pin_maps(d, e);
+	if (rc == 0)
+		rc = dp_flows_open(d, e);
 	if (rc < 0)
 		return rc;
 	/* Through a mapping, for edged's word beside ours must not be written back from a copy. */
@@ -282,7 +278,7 @@ int dp_share_maps(const struct dp_loader *d, struct bpf_object *obj, const uint3
 		if (rc || bpf_map__is_internal(map) || is_scratch_map(name))
 			continue;
 		rc = entries > bpf_map__max_entries(old) ? bpf_map__set_max_entries(map, entries)
-							 : bpf_map__reuse_fd(map, bpf_map__fd(old));
+							 : dp_map_reuse(map, bpf_map__fd(old));
 	}
 	return rc;
 }
@@ -404,6 +400,8 @@ void dp_drop_object(struct dp_loader *d)
 	if (d->nodes)
 		munmap((void *)d->nodes, d->node_count * sizeof(*d->nodes));
 	dp_front_drop_all(d);
+	bpf_object__close(d->sweeper);
+	d->sweeper = NULL;
 	bpf_object__close(d->tracer);
 	bpf_object__close(d->obj);
 	d->nodes = NULL;
@@ -416,6 +414,8 @@ void dp_close(struct dp_loader *d)
 		return;
 	if (d->beat)
 		munmap(d->beat, sizeof(*d->beat));
+	if (d->room)
+		munmap(d->room, sizeof(*d->room));
 	dp_drop_object(d);
 	bpf_object__close(d->grown);
 	if (d->lock_fd >= 0)

@@ -120,6 +120,10 @@ int dp_grow_switch(struct dp_loader *d);
  * forgotten when none of its entries counts any more. */
 bool dp_has_older(const struct dp_loader *d);
 void dp_forget_older(const struct dp_loader *d);
+/* Call it every second. True: a sweep of the flow tables begins, so call dp_sweep_slice() while that returns 1. Its last result
+ * is 0 or a negative errno. `are_hooks_ours`: no program of an earlier edgefwd is attached. */
+bool dp_sweep_tick(struct dp_loader *d, bool are_hooks_ours);
+int dp_sweep_slice(struct dp_loader *d);
 /* The mark that programs of the old ABI know; 0 = there are none, or it can't be read. */
 uint32_t dp_old_gre_mark(const struct dp_loader *d);
 /* Removes the counters of dp_front_look(). Call it before dp_detach() and dp_forget(). */

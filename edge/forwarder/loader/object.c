@@ -4,7 +4,10 @@
 
 #include <bpf/bpf.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define LOCALS_PER_READ 512
 
@@ -29,6 +32,21 @@ const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count)
 int dp_map_fd(const struct dp_loader *d, const char *name)
 {
 	return bpf_object__find_map_fd_by_name(d->obj, name);
+}
+
+int dp_map_reuse(struct bpf_map *map, int fd)
+{
+	const char *name = bpf_map__name(map);
+
+	if (!strstr(name, "_prev"))
+		return bpf_map__reuse_fd(map, fd);
+	int named = bpf_map_create(BPF_MAP_TYPE_ARRAY, name, 4, 4, 1, NULL), rc;
+
+	if (named < 0)
+		return named;
+	rc = bpf_map__reuse_fd(map, named);
+	close(named);
+	return !rc && dup3(fd, bpf_map__fd(map), O_CLOEXEC) < 0 ? -errno : rc;
 }
 
 int dp_array_set(struct dp_loader *d, const char *map, uint32_t index, const void *value)

@@ -55,7 +55,7 @@ uint32_t dp_table_entries(const uint32_t size[DP_TABLES], const char *map)
 uint32_t dp_flow_entries(const struct dp_sizes *s, const char *map)
 {
 	if (!strcmp(map, "dp_fwd") || !strcmp(map, "dp_rev"))
-		return s->flows;
+		return DP_ROOM_ENTRIES(s->flows);
 	if (!strcmp(map, "dp_client") || !strcmp(map, "dp_source") || !strcmp(map, "dp_proved"))
 		return s->clients;
 	return strcmp(map, "dp_young") || !s->flows_new ? 0 : DP_YOUNG_SETS(s->flows_new);
@@ -96,7 +96,7 @@ static void choose_flows(struct dp_sizes *s, uint64_t budget)
 		flows /= 2;
 	if (budget < 384u << 20)
 		cache = flows / 16;
-	s->flows = s->flows ?: MIN(flows, 262144);
+	s->flows = s->flows ?: flows * DP_ROOM_SHARE / (DP_ROOM_SHARE + 1);
 	s->flows_new = s->flows_new ?: cache;
 	s->clients = s->clients ?: cache;
 }
@@ -119,7 +119,6 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_TABLES])
 			     MAX(budget / 4 / 16, 256ull * s->svcs)},
 		[DP_PAGES] = {s->pages, 512, PAGES_MAX, MAX(budget / 16 / 2048, 2ull * vips)},
 	};
-	char path[DP_PATH_MAX];
 
 	choose_flows(s, budget);
 	for (size_t t = 0; t < DP_TABLES; t++) {
@@ -132,9 +131,6 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_TABLES])
 
 		ret_size[m->table] = MAX(ret_size[m->table], old);
 	}
-	/* The programs are loaded with the size of this map as a constant. */
-	if (!dp_pin_path(d->pin_dir, dp_pin_flows_dir(), "dp_young", path))
-		d->young_sets = entries_of(bpf_obj_get(path)) ?: dp_flow_entries(s, "dp_young");
 }
 
 const uint32_t *dp_limits(const struct dp_loader *d)

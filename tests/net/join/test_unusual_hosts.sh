@@ -64,7 +64,7 @@ small=$(($(map_bytes fra-1) >> 20)) usual=$(($(map_bytes fra-2) >> 20))
 echo "# the maps take $small MiB with 1 GB and $usual MiB with 4 GB; possible CPUs: $(</sys/devices/system/cpu/possible)"
 ok 'with 1 GB the maps take less than 48 MiB' test "$small" -gt 10 -a "$small" -lt 48
 flows_of() { on "$1" sh -c 'bpftool -j map show pinned /sys/fs/bpf/edge/flows-v*/dp_fwd' | jq .max_entries; }
-ok 'a larger machine has the default sizes' is "$(flows_of fra-2)" 262144
+ok 'a larger machine has the default sizes' is "$(flows_of fra-2)" $((419430 * 5 / 4))
 has_memory fra-2 982000
 
 # ---- the MTU
@@ -87,7 +87,7 @@ soon mtu_is fra-2 1380
 lab_in fra-2 ip link set edge0 mtu 1340
 ok 'edgefwd starts again' crash fra-2 edgefwd
 ok '... and keeps an MTU that was set by hand' mtu_is fra-2 1340
-ok '... and its map sizes, although the machine now has 1 GB' is "$(flows_of fra-2)" 262144
+ok '... and its map sizes, although the machine now has 1 GB' is "$(flows_of fra-2)" $((419430 * 5 / 4))
 sed -i '/^wireguard_key/a mtu = 1400' "$LAB_DIR/fra-2/etc/edge/edge.conf"
 crash fra-2 edgefwd
 ok 'the key mtu sets the MTU' mtu_is fra-2 1400

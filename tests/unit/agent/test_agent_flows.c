@@ -9,6 +9,11 @@
 
 static unsigned int walks;
 
+uint32_t flow_census_now_s(uint32_t hz)
+{
+	return hz; /* keeps the linker from taking the real census */
+}
+
 int flow_census_take(struct flow_census *c)
 {
 	walks++;

@@ -1,0 +1,150 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/prog/dp_sweep.h - removes expired entries from the tables of assured flows, and copies the previous tables.
+ *
+ * A program cannot resume a walk through a hash, so edgefwd lists the keys and runs this program on a few at a time.
+ * The program is attached nowhere, and has a dp_work of its own.
+ */
+#ifndef DP_SWEEP_H
+#define DP_SWEEP_H
+
+#include "bpf/worker/dp_conntrack_assure.h"
+
+/* A kernel that gives up retransmitting sends no reset. It retransmits for longer than this, even after close(). */
+#define DP_UNANSWERED_S 45
+
+/* Did the backend send to a silent client, and then stop for longer than any retransmission timeout? */
+static __always_inline int dp_flow_is_abandoned(const struct dp_flow_fwd *f,
+						const struct dp_flow_rev *r)
+{
+	return (__s32)(r->seen_s - f->seen_s) > DP_UNANSWERED_S &&
+	       dp_ago_s(r->seen_s) > DP_IDLE_TCP_HALF_S;
+}
+
+/* Judges a flow by its reverse entry, which the packets of both directions refresh. */
+static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room)
+{
+	struct dp_flow_rev *r = bpf_map_lookup_elem(&dp_rev, &w->rev_key);
+	__u32 proto = w->rev_key.l4_proto, is_tcp = proto == IPPROTO_TCP, is_live;
+	struct dp_flow_fwd *f;
+
+	if (!r)
+		return;
+	is_live = dp_rev_stand(r, proto, 1) != DP_STAND_NOT;
+	if (is_live && (!is_tcp || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
+		return;
+	w->rev = *r;
+	dp_fwd_key_back(w);
+	f = dp_fwd_assured(&w->fwd_key);
+	if (f && !dp_fwd_is_of(f, w))
+		f = 0;
+	if (is_live && !(f && dp_flow_is_abandoned(f, r)))
+		return;
+	/* An expired flow serves late replies while there is room. TCP stays longer, because dp_client covers only UDP. */
+	if (f && dp_slot_is(dp_local_get(r->slot), r->use_count) && !dp_rev_is_stale(r, proto) &&
+	    room->held <= (__s32)(DP_ROOM_FLOWS(room->entries) / 4 * (is_tcp ? 3 : 2))) {
+		room->expired_so_far++;
+		return;
+	}
+	if (f)
+		dp_fwd_remove(&w->fwd_key);
+	if (dp_rev_remove(&w->rev_key) && is_tcp && !(w->rev.state & DP_FLOW_DIRECT))
+		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_CLOSED);
+}
+
+/* Judges the forward entries that no reverse entry takes with it. */
+static __always_inline int dp_fwd_is_over(const struct dp_flow_fwd_key *key,
+					  const struct dp_flow_fwd *f)
+{
+	const struct dp_affinity *a = (const struct dp_affinity *)f;
+	struct dp_local *l = dp_local_get(f->slot);
+
+	if (!key->l4_proto && a->away_idx)
+		return !dp_affinity_is_due(a);
+	if (dp_flow_is_away(f))
+		return dp_flow_is_idle(f->seen_s, dp_svc_at(key->vip, key->l4_proto, key->vport_be),
+				       key->l4_proto, DP_FLOW_OPEN, 1);
+	if (!dp_slot_is(l, f->use_count))
+		return 1;
+	if (!key->l4_proto)
+		return !dp_affinity_holds(a, dp_svc_get(l->svc_idx));
+	/* Replies do not refresh this entry, so only a very long silence shows that it has no reverse one. */
+	return dp_ago_s(f->seen_s) > DP_IDLE_TCP_S &&
+	       dp_flow_is_idle(f->seen_s, l->svc_idx, key->l4_proto, f->state, 1);
+}
+
+static __always_inline void dp_sweep_fwd(const struct dp_flow_fwd_key *key)
+{
+	struct dp_flow_fwd *f = bpf_map_lookup_elem(&dp_fwd, key);
+	struct dp_account *account = dp_account_of(key);
+
+	if (f && dp_fwd_is_over(key, f))
+		dp_fwd_remove(key);
+	else if (f && account)
+		account->recounted++;
+}
+
+/* 1: copied; 0: there was no need; -1: there is no room. The original stays, so that no concurrent lookup misses both. */
+static __always_inline int dp_sweep_copy(void *to, void *from, const void *key)
+{
+	void *value = bpf_map_lookup_elem(from, key);
+
+	if (!value || bpf_map_lookup_elem(to, key))
+		return 0;
+	return bpf_map_update_elem(to, key, value, BPF_NOEXIST) ? -1 : 1;
+}
+
+/* Handles the key at `offset` of the request. Returns 1 if its entry could not be copied. */
+/* Work: changes affinity, affinity_key, fwd_key, rev, rev_key. */
+__noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
+{
+	struct dp_room *room = dp_room_get();
+	struct dp_work *w = dp_work_get();
+	int copied = 0;
+
+	if (!w || !room || bpf_skb_load_bytes(skb, offset, &w->fwd_key, sizeof(w->fwd_key)) ||
+	    bpf_skb_load_bytes(skb, offset, &w->rev_key, sizeof(w->rev_key)))
+		return 1;
+	if (step == DP_SWEEP_REV)
+		dp_sweep_rev(w, room);
+	else if (step == DP_SWEEP_FWD)
+		dp_sweep_fwd(&w->fwd_key);
+	else if (step == DP_COPY_REV)
+		copied = dp_sweep_copy(&dp_rev, &dp_rev_prev, &w->rev_key);
+	else
+		copied = dp_sweep_copy(&dp_fwd, &dp_fwd_prev, &w->fwd_key);
+	if (copied > 0 && step == DP_COPY_FWD)
+		(void)dp_room_count(&w->fwd_key, 1);
+	return copied < 0;
+}
+
+static long dp_sweep_settle(__u32 at, void *unused)
+{
+	struct dp_account *account = bpf_map_lookup_elem(&dp_account, &at);
+
+	(void)unused;
+	if (account)
+		*account = (struct dp_account){.held = account->recounted};
+	return 0;
+}
+
+SEC("tc")
+int dp_sweep(struct __sk_buff *skb)
+{
+	struct dp_room *room = dp_room_get();
+	__u32 step, count;
+	int failures = 0;
+
+	if (!room || bpf_skb_load_bytes(skb, offsetof(struct dp_sweep_request, step), &step, 4) ||
+	    bpf_skb_load_bytes(skb, offsetof(struct dp_sweep_request, count), &count, 4))
+		return 1;
+	for (__u32 i = 0; i < count && i < DP_SWEEP_KEYS; i++)
+		failures += dp_sweep_key(skb, step, offsetof(struct dp_sweep_request, key[i]));
+	if (step == DP_SWEEP_END) {
+		bpf_loop(DP_ACCOUNTS, dp_sweep_settle, 0, 0);
+		room->expired = room->expired_so_far;
+		room->expired_so_far = 0;
+	}
+	return failures;
+}
+
+#endif

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Decides when the flow tables are swept, and passes their keys to the program dp_sweep. */
+#include "edge/forwarder/loader/internal.h"
+
+#include <bpf/bpf.h>
+#include <errno.h>
+
+#define BATCHES_PER_SLICE 32 /* about 2 ms */
+/* The pause between sweeps is one second for so many entries. An entry costs about 1 us. */
+#define CROWDED_PER_S 16384
+#define ROOMY_PER_S 1024
+
+static bool is_due(const struct dp_loader *d)
+{
+	int32_t flows = (int32_t)DP_ROOM_FLOWS(d->room->entries), held = d->room->held;
+
+	if (held > flows / 2 || d->room->move)
+		return held - d->sweep.held > flows / 8 || d->sweep.rested_s > held / CROWDED_PER_S;
+	/* A node with few flows never loads the program. */
+	return (d->sweeper || held > flows / 64) && d->sweep.rested_s > 10 + held / ROOMY_PER_S;
+}
+
+bool dp_sweep_tick(struct dp_loader *d, bool are_hooks_ours)
+{
+	/* The program judges by dp_local, which is empty until edged has filled the maps of this ABI. */
+	if (d->old_abi || d->sweep.is_running)
+		return false;
+	if (d->room->move == DP_MOVE_SHARED) {
+		/* The copy waits for the next tick, when no program is adding to the previous tables. */
+		d->room->move = are_hooks_ours ? DP_MOVE_COPYING : DP_MOVE_SHARED;
+		return false;
+	}
+	d->sweep.rested_s++;
+	if (!is_due(d))
+		return false;
+	d->sweep = (struct dp_sweep){.is_running = true,
+				     .step = d->room->move ? DP_COPY_FWD : DP_SWEEP_REV};
+	return true;
+}
+
+static int run_batch(struct dp_loader *d)
+{
+	static const char *const map[] = {[DP_COPY_FWD] = "dp_fwd_prev",
+					  [DP_COPY_REV] = "dp_rev_prev",
+					  [DP_SWEEP_REV] = "dp_rev",
+					  [DP_SWEEP_FWD] = "dp_fwd"};
+	struct bpf_program *prog = bpf_object__find_program_by_name(d->sweeper, "dp_sweep");
+	struct dp_sweep *s = &d->sweep;
+	struct dp_sweep_request request = {.step = s->step};
+	struct dp_flow_rev unused[DP_SWEEP_KEYS];
+	LIBBPF_OPTS(bpf_test_run_opts, run, .data_in = &request, .data_size_in = sizeof(request));
+	int rc = -ENOENT; /* comes with the last batch */
+
+	if (s->step != DP_SWEEP_END) {
+		request.count = DP_SWEEP_KEYS;
+		rc = bpf_map_lookup_batch(dp_map_fd(d, map[s->step]), &s->bucket, &s->bucket,
+					  request.key, unused, &request.count, NULL);
+	}
+	if (rc == -ENOENT) {
+		s->step++;
+		s->bucket = 0;
+	} else if (rc) {
+		return rc;
+	}
+	rc = bpf_prog_test_run_opts(bpf_program__fd(prog), &run);
+	s->uncopied += run.retval;
+	return rc;
+}
+
+int dp_sweep_slice(struct dp_loader *d)
+{
+	struct dp_sweep *s = &d->sweep;
+	int rc = d->sweeper ? 0 : dp_load_alone(d, "dp_sweep", &d->sweeper);
+
+	for (int i = 0; i < BATCHES_PER_SLICE && !rc && s->step <= DP_SWEEP_END; i++)
+		rc = run_batch(d);
+	if (!rc && s->step <= DP_SWEEP_END)
+		return 1;
+	s->is_running = false;
+	s->held = d->room->held;
+	if (!rc && d->room->move && !s->uncopied) {
+		dp_pin_remove_others(d->pin_dir);
+		dp_flows_unpin(d, "dp_fwd_prev");
+		dp_flows_unpin(d, "dp_rev_prev");
+		d->room->move = DP_MOVE_NONE;
+	}
+	return rc;
+}

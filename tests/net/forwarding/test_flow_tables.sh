@@ -1,0 +1,84 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Idle TCP connections beside a UDP service that fills the flow tables.
+# With the argument `soak`, a node with the default sizes for 1 GB has 50,000 connections and 5,000 new flows a second for MINUTES.
+. tests/net/net.sh
+VIP=198.51.100.1 LAB_TRANSPORT=fabric
+sizes='flows = 1024\nflows_new = 1024\nclients = 1024'
+[ "${1:-}" != soak ] || sizes='memory = 240'
+lab_up
+lab_region fra
+lab_node fra-1 fra
+lab_client c fra
+lab_in c ip route add local 198.18.0.0/16 dev lo
+lab_in r-fra ip route add 198.18.0.0/16 via "$(lab_client4 fra)"
+lab_conf fra-1
+sed -i "/^flows_new = /d; s/^flows = .*/$sizes/" "$LAB_DIR/fra-1/edge.conf"
+start() { lab_start fra-1 edgefwd && lab_wait_edgefwd fra-1 && lab_start fra-1 edged && soon lab_sees fra-1 1; }
+start || exit 1
+mkfifo "$LAB_DIR/commands" "$LAB_DIR/results"
+exec 5<>"$LAB_DIR/commands" 6<>"$LAB_DIR/results"
+lab_app traffic c sh -c "python3 tests/net/forwarding/flow_tables.py $(lab_space '') $VIP <&5 >&6; yes ended >&6"
+
+ctl() { lab_ctl fra-1 "$@" >/dev/null; }
+backend() { ctl backend "$1" "$2" "$(lab_addr4 fra-1):$3" "${@:4}"; } # VERB SERVICE PORT
+gives() { # RESULT COMMAND...
+	local got
+	echo "${*:2}" >&5 && read -r got <&6 && is "$got" "$1"
+}
+all() { gives "$2" "$@"; } # COMMAND COUNT...
+room() { bpftool -j map dump pinned "$LAB_DIR"/bpf/fra-1/flows-v*/dp_room | jq -ce ".[0].formatted.value | $1"; }
+is_reported() { lab_ctl fra-1 --json status | jq -e 'any(.problem_list[]; .id == "flow_table_full")'; }
+is_routed() { lab_in c ping -c 1 -W 1 $VIP && passing fra-1 4; }
+
+ctl service add chat --vip $VIP --port tcp/7000
+ctl service add game --vip $VIP --port udp/7000
+for port in 7000 7001; do
+	backend add chat $port --check none
+	backend add game $port --check none
+done
+ok 'the services are up' soon is_routed
+
+deploy() { # ROUND
+	backend undrain chat $((7000 + ($1 + 2) % 3)) && backend drain chat $((7000 + $1 % 3)) &&
+		backend add game $((7000 + ($1 + 2) % 3)) --check none && backend remove game $((7000 + $1 % 3))
+}
+soak_round() { all ask_slowly 100 && all udp_flows 20000 2 5000 && gives 100 answer_slowly && all udp_flows 280000 2 5000; }
+if [ "${1:-}" = soak ]; then
+	ok '50,000 connections open' all open_connections 50000
+	backend add chat 7002 --check none
+	backend drain chat 7002
+	for ((round = 0; round < ${MINUTES:-10}; round++)); do
+		ok '300,000 UDP flows and 100 slow answers have the VIP' soak_round
+		echo "# after $SECONDS s: $(room .)"
+		ok 'ten more connections open' all open_connections 10
+		ok 'both services are deployed' deploy $round
+	done
+	ok 'no connection is broken' gives $((50000 + 10 * round)) use_connections
+	tap_end
+fi
+
+ok '100 connections open' all open_connections 100
+ok 'ten new clients ask' all ask_slowly 10
+ok '... 6,000 other queries pass' all udp_flows 6000 1 50000
+ok '... and the slow answers come from the VIP' gives 10 answer_slowly
+ok 'control: 300 UDP flows are served' all udp_flows 300 2 50000
+ok '... and no problem is reported' is "$(is_reported)" false
+ok '2,000 more are served' all udp_flows 2000 2 50000
+ok '... and status reports the full table' soon is_reported
+ok '... in which the other service still finds room' all open_connections 50
+backend add chat 7002 --check none
+ok '... and has lost no connection' gives 150 use_connections
+
+lab_kill fra-1 edged KILL
+lab_kill fra-1 edgefwd KILL
+ok 'without the daemons, new flows are served' all udp_flows 2000 2 50000
+held=$(room .held)
+sed -i 's/^flows = .*/flows = 1600/' "$LAB_DIR/fra-1/edge.conf"
+ok 'the daemons start with a larger table' start
+ok '... which gets every flow' soon room ".entries == 2000 and .move == 0 and .held == $held"
+ok '... and ends the problem' is "$(is_reported)" false
+ctl service set game udp_idle=1
+ok 'expired flows go until the table is half empty' soon room '.held == 800 and .expired == 650'
+ok '... and all connections stay' gives 150 use_connections
+tap_end
