@@ -120,13 +120,21 @@ static void collect(int wait_ms)
 		look(ev[i].data.ptr, ev[i].events);
 }
 
+/* An emulated machine may answer late. TCP gets no more time, because a retransmission would hide a loss. */
+static uint64_t patience_us(void)
+{
+	const char *slow = getenv("LAB_SLOW");
+
+	return PATIENCE_US * (slow && *slow && !is_tcp ? strtoul(slow, NULL, 10) : 1);
+}
+
 /* Those that are over, or lost by now, from *first on. */
 static void pass_over(size_t *first, size_t count)
 {
 	for (; *first < count; ++*first) {
 		struct question *q = &question[*first];
 
-		if (q->fd >= 0 && now_us() - q->sent_us <= PATIENCE_US)
+		if (q->fd >= 0 && now_us() - q->sent_us <= patience_us())
 			return;
 		if (q->fd >= 0)
 			end(q, "silence");
