@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t buf[RECORD_VALUE_MAX];
 	struct problem_entry e, e_again;
 	char fix[PROBLEM_TEXT_MAX];
+	uint32_t limit[DP_TABLES] = {0}, limit_again[DP_TABLES] = {0};
 	uint64_t nonce;
 	int len;
 
@@ -21,6 +22,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		len = model_problem_encode(&e, nonce, buf, sizeof(buf));
 		if (len < 0 || model_problem_decode(buf, (size_t)len, &e_again, &nonce) ||
 		    problem_key(&e) != problem_key(&e_again))
+			abort();
+	}
+	if (!model_limits_decode(data, size, limit)) {
+		len = model_limits_encode(limit, buf, sizeof(buf));
+		if (len < 0 || model_limits_decode(buf, (size_t)len, limit_again) ||
+		    memcmp(limit, limit_again, sizeof(limit)) != 0)
 			abort();
 	}
 	if (model_trouble_decode(data, size, &t))

@@ -189,23 +189,24 @@ for r in "${!was[@]}"; do ok "the worker counts $r" lab_wait "$r" 5 more fra2 "$
 ok 'no reply of a stranger went out' is "$(fra2 reply_out)" "$OUT_BEFORE"
 
 # ---- no room
-wide() { # VERB: six services of 16384 ports; the lab has 256 pages
+wide() { # VERB: four services of 14336 ports; the lab has 256 pages
 	local i
-	for i in 1 2 3 4 5 6; do
+	for i in 1 2 3 4; do
 		case $1 in
-		add) lab_ctl fra-1 service add wide$i --vip 198.51.100.$((200 + i)) --port udp/10000-26383 ;;
+		add) lab_ctl fra-1 service add wide$i --vip 198.51.100.$((200 + i)) --port udp/10000-24335 ;;
 		rm) lab_ctl fra-1 service rm wide$i ;;
 		esac || return 1
 	done
 }
 problem() { lab_ctl fra-1 --json status | jq -r '.problems[]' | grep -q "$1"; }
-full_told() { problem 'pages.*ports of VIP 198.51.100.20[0-9] are not served'; }
+full_told() { problem 'table of pages needs'; }
 full_over() { ! problem pages; }
 drained() { ! answers; }
 drain() { lab_ctl fra-1 backend drain "fra-2/dns/$(lab_addr4 fra-2):5353" && lab_wait 'no answer' 10 drained; }
 undrain() { lab_ctl fra-1 backend undrain "fra-2/dns/$(lab_addr4 fra-2):5353" && lab_wait 'answers' 10 answers; }
-ok 'more ports than there are pages for' wide add
-ok 'status says whose ports are not served' lab_wait 'the problem' 10 full_told
+ok 'services take most of the pages' wide add
+ok 'one more is refused' like "$(lab_ctl fra-1 service add wide5 --vip 198.51.100.205 --port udp/10000-24335 2>&1)" '*no room for pages*'
+ok 'status names the table' lab_wait 'the problem' 10 full_told
 ok 'a drain works meanwhile' drain
 ok 'and so does its end' undrain
 ok 'they are removed' wide rm

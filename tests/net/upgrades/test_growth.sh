@@ -28,7 +28,8 @@ lacks() { # TABLE COMMAND...
 }
 answers() { like "$(udp_whoami c "$1" "$2")" '*fra-2*'; }
 fill() { lab_ctl fra-1 --json status | jq -r --arg t "$1" '.tables[] | select(.name == $t) | "\(.used)/\(.limit)"'; }
-warns() { lab_ctl fra-2 --json status | jq -e '.problem_list | any(.id == "table_filling")'; }
+reports() { lab_ctl fra-2 --json status | jq -e --arg id "$1" '.problem_list | any(.id == $id)'; }
+warns() { reports table_filling; }
 packets() { bpftool -j map lookup pinned "$LAB_DIR"/bpf/fra-1/v*/maps/dp_svc_stat key 1 0 0 0 | jq '[.formatted.values[].value.packets] | add'; }
 
 ok 'a service answers' eval "lab_ctl fra-2 service add echo --vip $VIP --port udp/7000 --port tcp/7000 &&
@@ -62,7 +63,12 @@ PY
 CLIENT=$!
 lab_wait 'the client' 30 test -e "$LAB_DIR/running"
 sed -i '/^\(services\|backends\|rows\) = /d' "$LAB_DIR/fra-1/edge.conf"
+OBSTACLE=$(echo "$LAB_DIR"/bpf/fra-1/v*)/maps/dp_rows-next
+mkdir "$OBSTACLE"
 lab_kill fra-1 edgefwd TERM && lab_start fra-1 edgefwd
+ok 'a growth that fails halfway is reported' soon reports table_not_grown
+rmdir "$OBSTACLE"
+lab_kill fra-1 edged USR1 && lab_start fra-1 edged # it retries at once
 ok 'without its size keys, the edge grows' soon grep maps_grown "$LAB_DIR/fra-1/edged.log"
 ok 'its limit follows the budget' is "$(fill rows)" 3064/4194304
 ok 'the warning ends' soon eval '! warns'
@@ -79,6 +85,8 @@ for n in fra-1 fra-2; do
 	ok "$n: no table was reported as full" eval "! grep maps_not_written $LAB_DIR/$n/edged.log"
 done
 
+printf 'backends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
 lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && lab_start fra-1 edgefwd
-ok 'empty maps grow to the size of the mesh' eval 'settle && soon answers 198.18.2.30 1000'
+ok 'an edge that starts with too few rows and backends is reported' soon reports maps_not_written
+ok 'it serves the oldest service, for which its other tables had to grow' soon answers $VIP 7000
 tap_end

@@ -55,7 +55,8 @@ static const char status_text[] =
 	"   \"addr\": \"10.0.0.2:53\", \"health\": \"failing\", \"is_usable\": false, \"checked\": "
 	"null}],"
 	" \"store\": {\"is_broken\": false, \"commits\": 12, \"queued\": 0},"
-	" \"forwarder\": {\"is_up\": true, \"routes_ms\": null, \"compute_us\": 120},"
+	" \"tables\": [{\"name\": \"rows\", \"used\": 251, \"limit\": 1024}], \"forwarder\": "
+	"{\"is_up\": true, \"routes_ms\": null, \"compute_us\": 120},"
 	" \"loop\": {\"lag_ms\": 3, \"other_key\": 4}, \"gossip\": {\"bytes_in\": "
 	"9007199254740993}}";
 static const char stats_text[] =
