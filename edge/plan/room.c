@@ -19,7 +19,9 @@ void plan_need(const struct plan_state *s, const struct route_view *view,
 	ret_need[DP_BACKENDS] = (uint32_t)view->backend_count;
 	ret_need[DP_NODES] = (uint32_t)view->node_count;
 	ret_need[DP_VIPS] = s ? (uint32_t)s->vip_count + s->missed[POOL_VIP] : 0;
-	ret_need[DP_PAGES] = s ? (uint32_t)s->page_count + s->missed[POOL_PAGE] : 0;
+	/* A VIP without room has not asked for its pages, and needs at least one. */
+	ret_need[DP_PAGES] =
+		s ? (uint32_t)s->page_count + s->missed[POOL_PAGE] + s->missed[POOL_VIP] : 0;
 }
 
 static int measure(const struct route_view *view, uint32_t ret_need[DP_TABLES])

@@ -1,13 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A worker refuses what a small edge has no room for. Without those limits, the tables of both grow under traffic.
+# Long: each growth loads the BPF programs again
 . tests/net/net.sh
-VIP=198.18.9.1 LAB_VIP4=198.18.0.0/16 LAB_TRANSPORT=${LAB_TRANSPORT:-fabric} LAB_SIZES=$'memory = 256\n'
+VIP=198.18.9.1 LAB_VIP4=198.18.0.0/16 LAB_TRANSPORT=fabric LAB_SIZES=$'memory = 256\n'
 lab_up
 lab_region fra
 for n in fra-1 fra-2; do lab_node $n fra; done
 lab_client c fra
-lab_mesh
 LAB_PUBLIC[fra-2]=none
 LAB_EXTRA[fra-1]=$'services = 16\nbackends = 32\nrows = 4096\n'
 WORKER=$(lab_addr4 fra-2)
@@ -58,7 +58,7 @@ while os.path.exists(sys.argv[2]):
     for s in kept + [connect(socket.SOCK_DGRAM)]:
         s.send(b"x")
         assert s.recv(99)
-    time.sleep(0.002)
+    time.sleep(0.005)
 PY
 CLIENT=$!
 lab_wait 'the client' 30 test -e "$LAB_DIR/running"
@@ -89,4 +89,5 @@ printf 'backends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
 lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && lab_start fra-1 edgefwd
 ok 'an edge that starts with too few rows and backends is reported' soon reports maps_not_written
 ok 'it serves the oldest service, for which its other tables had to grow' soon answers $VIP 7000
+echo "# growths: $(cat "$LAB_DIR"/fra-?/edged.log | grep -c maps_grown)"
 tap_end
