@@ -56,7 +56,8 @@ struct own_backend {
 	/* backends/history.c; enum model_health_was, MODEL_WAS_SAME = not known yet */
 	struct own_past {
 		uint8_t now, settled, was;
-		uint64_t since_ms, until_ms;
+		bool is_drained; /* as of view_state.drain_changes */
+		uint64_t since_ms, until_ms, drain_changes;
 	} past;
 	uint8_t stop_count; /* the last container_entry.stop_count; 0 = none since the start */
 	struct agent *agent;

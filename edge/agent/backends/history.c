@@ -14,7 +14,7 @@
 
 /* ---- of an own backend */
 
-static uint8_t use_of(const struct own_backend *o)
+static uint8_t use_of(struct own_backend *o)
 {
 	struct agent *a = o->agent;
 
@@ -22,13 +22,12 @@ static uint8_t use_of(const struct own_backend *o)
 				  (enum model_health_state)o->health.state) ||
 	    o->model.is_draining)
 		return MODEL_WAS_UNUSED;
-	/* Asked of each backend every second, and mostly nothing at all is drained. */
-	if (a->world && !agent_is_invalid(a, AGENT_WORLD) && !a->world->has_overrides)
-		return MODEL_WAS_USED;
-	return agent_backend_is_drained(a, &a->cfg.self, o->key) ||
-			       agent_node_is_drained(a, &a->cfg.self)
-		       ? MODEL_WAS_UNUSED
-		       : MODEL_WAS_USED;
+	/* This runs for each backend every second. */
+	if (o->past.drain_changes != a->view->drain_changes)
+		o->past.is_drained = agent_backend_is_drained(a, &a->cfg.self, o->key) ||
+				     agent_node_is_drained(a, &a->cfg.self);
+	o->past.drain_changes = a->view->drain_changes;
+	return o->past.is_drained ? MODEL_WAS_UNUSED : MODEL_WAS_USED;
 }
 
 void agent_past_is_new(struct own_backend *o)

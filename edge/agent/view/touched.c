@@ -69,6 +69,7 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 {
 	bool is_noted = f->id.kind == MODEL_KIND_HEALTH;
 
+	a->view->drain_changes += f->id.kind == MODEL_KIND_OVERRIDE;
 	if (!is_gone && (f->id.kind == MODEL_KIND_OVERRIDE || f->id.kind == MODEL_KIND_COUNTDOWN))
 		agent_drain_changed(a, f);
 	if (f->id.kind == MODEL_KIND_COUNTDOWN || f->id.kind == MODEL_KIND_WEIGHT)

@@ -20,7 +20,9 @@ static int look_at_members(struct agent *a)
 		if (!n)
 			return -EAGAIN;
 		agent_note_reach(a, n, &is);
-		if (n->state != is.state || n->is_cut != is.is_cut)
+		/* Routes make no difference between an alive and a headless node. */
+		if ((n->state != is.state && !(route_node_is_up(n) && route_node_is_up(&is))) ||
+		    n->is_cut != is.is_cut)
 			agent_touch(&w->touched_node, (size_t)(n - w->node));
 		n->state = is.state;
 		n->is_cut = is.is_cut;
@@ -38,11 +40,17 @@ static int look_at_members(struct agent *a)
 }
 
 /* Others' verdicts, and who is alive to give one, count for the backends of headless nodes. */
-static void look_at_headless(struct world *w)
+static void look_at_headless(struct agent *a, struct world *w)
 {
-	for (size_t i = 0; i < w->view.node_count; i++)
-		if (w->node[i].state == GOSSIP_HEADLESS)
-			agent_touch(&w->touched_node, i);
+	for (size_t i = 0; i < w->view.backend_count; i++) {
+		const struct route_backend *b = &w->backend[i], was = *b;
+		bool was_headless = w->health[i].cause >= MODEL_CAUSE_OTHERS;
+
+		if (was_headless || w->node[b->node_idx].state == GOSSIP_HEADLESS)
+			agent_fill_backend(a, w, i);
+		if (b->health != was.health || b->share_pct != was.share_pct)
+			agent_touch(&w->touched_backend, i);
+	}
 }
 
 static void look_at_backends(struct agent *a)
@@ -83,7 +91,7 @@ int agent_world_update(struct agent *a)
 	if (err)
 		return err;
 	if (agent_is_invalid(a, AGENT_MEMBERS | AGENT_VERDICTS))
-		look_at_headless(w);
+		look_at_headless(a, w);
 	look_at_backends(a);
 	if (w->touched_service.count) {
 		err = route_update(&w->view, w->routes, &moves, w->touched_service.idx,

@@ -333,6 +333,27 @@ static void test_compute_when_a_backend_is_drained_then_the_world_is_not_rebuilt
 	node_stop(*state);
 }
 
+static void test_compute_when_a_node_is_headless_then_its_routes_are_not_recomputed(void **state)
+{
+	const struct route_plan *routes;
+
+	node_ready(*state);
+	id[0] = add_member(10, "r1");
+	for (unsigned int i = 0; i < SERVICES; i++)
+		say_service(i);
+	for (unsigned int i = 0; i < 8; i++)
+		say_backend(0, i, false);
+	(void)compute_and_compare();
+	routes = current->agent->world->routes;
+	set_state(0, GOSSIP_HEADLESS);
+	assert_true(compute_and_compare());
+	assert_ptr_equal(current->agent->world->routes, routes);
+	set_state(0, GOSSIP_DEAD);
+	assert_true(compute_and_compare());
+	assert_ptr_not_equal(current->agent->world->routes, routes);
+	node_stop(*state);
+}
+
 static void test_compute_when_it_took_long_then_the_next_one_waits_as_long(void **state)
 {
 	struct agent *a;
@@ -359,6 +380,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			test_compute_when_a_backend_is_drained_then_the_world_is_not_rebuilt, setup,
 			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_compute_when_a_node_is_headless_then_its_routes_are_not_recomputed,
+			setup, teardown),
 		cmocka_unit_test_setup_teardown(
 			test_compute_when_it_took_long_then_the_next_one_waits_as_long, setup,
 			teardown),
