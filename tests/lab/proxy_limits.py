@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""proxy_limits.py EDGEPROXY SOCKET: tests the relay on loopback, with few file descriptors."""
+"""proxy_limits.py EDGEPROXY SOCKET: tests the relay with few file descriptors."""
 import os
 import select
 import socket
@@ -13,8 +13,12 @@ FRONT, TARGET = "127.0.0.2", "127.0.0.1"
 
 
 def rule(proto, port):
-    front, target = (socket.inet_pton(socket.AF_INET6, "::ffff:" + a) for a in (FRONT, TARGET))
-    return struct.pack("II16sHH16sHHI8x", 1, proto, front, port, port, target, port, 0, 300)
+    front, target = (
+        socket.inet_pton(socket.AF_INET6, "::ffff:" + a) for a in (FRONT, TARGET)
+    )
+    return struct.pack(
+        "II16sHH16sHHI8x", 1, proto, front, port, port, target, port, 0, 300
+    )
 
 
 def client(kind, port):
@@ -50,7 +54,9 @@ def ask(s, server, data=b"x"):
 def check(pid):
     control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     wait(lambda: control.connect_ex(sys.argv[2]) == 0)
-    busy, quiet = (socket.create_server((TARGET, port), backlog=500) for port in (80, 81))
+    busy, quiet = (
+        socket.create_server((TARGET, port), backlog=500) for port in (80, 81)
+    )
     udp = socket.socket(type=UDP)
     udp.bind((TARGET, 53))
     control.send(rule(6, 80) + rule(6, 81) + rule(17, 53))
@@ -71,7 +77,9 @@ def check(pid):
         pair = [client(TCP, 81), quiet.accept()[0]]
         pair[side].send(b"x")
         assert pair[1 - side].recv(1) == b"x"
-        pair[side].setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        pair[side].setsockopt(
+            socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0)
+        )
         pair[side].close()
         assert is_reset(pair[1 - side]), "a reset became a FIN"
     flood[0].send(b"x")
