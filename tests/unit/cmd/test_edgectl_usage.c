@@ -34,9 +34,10 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		{"backend set dns/10.0.0.1:53",
 		 "an option such as --check, --service-ports or --weight is required"},
 		{"backend set dns/10.0.0.1:53 --outbound --no-outbound",
-		 "only one of --outbound and"},
+		 "only one of --outbound and --no-outbound can be given"},
 		{"backend set dns/10.0.0.1:53 --outbound=no",
-		 "--outbound: got 'no', but this option takes no value"},
+		 "--outbound: got 'no', but this option takes no value; leave it out to turn it "
+		 "off"},
 		{"wait", "--converged is required"},
 		{"mesh init", "--region is required"},
 		{"mesh init --region a --region b -h", "--region can be given only once"},
