@@ -3,6 +3,7 @@
 # Every command of edgectl that the pages name is run as it stands there, with this mesh's names for NODE, SERVICE and so on. One that
 # lacks an argument is looked up in its help, with the options that are named. tests/net/manual/test_three_nodes.sh runs the tutorial, and
 # tests/net/join/test_many_machines.sh the commands that make a mesh. tests/net/manual/test_containers.sh and tests/net/manual/test_one_ethernet.sh run their pages.
+# tests/net/services/test_proxy.sh runs the page on proxies.
 . tests/net/net.sh
 
 lab_up
@@ -18,7 +19,7 @@ lab_web box fra-1-box 8080 0.0.0.0
 lab_start_all
 
 BACKEND=fra-1/dns/10.0.0.5:5353
-mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md -not -name one-ethernet.md)
+mapfile -t pages < <(find README.md docs -name '*.md' -not -path 'docs/adr/*' -not -name three-nodes.md -not -name proxy.md -not -name one-ethernet.md)
 named() {
 	grep -ohE '`edgectl [^`]*`' "${pages[@]}" | tr -d '`'
 	awk '/^ *```/ { code = !code; next } code' "${pages[@]}" | sed -nE 's/^ *([a-z]+-1# |\$ )?(edgectl .*)/\2/p'

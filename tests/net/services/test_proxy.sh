@@ -68,6 +68,8 @@ ok 'root can' ctl apply --yes /mnt/echo.conf
 echoes() { is "$(lab_in client socat -t 60 - TCP:$VPS:7007 <"$LAB_DIR/file" | cksum)" "$(cksum <"$LAB_DIR/file")"; }
 soon lab_in client socat -u /dev/null TCP:$VPS:7007
 ok 'a slow IPv6 target gets every byte, and replies after a half-close' echoes
+ok "the manual's commands work" on home sh -ec "$(sed -n "s/192.168.1.50/$BOX/; /^edgectl /p" docs/how-to/proxy.md)"
+ok '... and publish its wiki' soon says 'from 127.0.0.1' get "[$VPS6]:8080"
 ctl export >"$LAB_DIR/home/all.conf"
 ok 'an export declares the same backends' says 'nothing to do' ctl apply --yes /mnt/all.conf
 
