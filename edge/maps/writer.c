@@ -196,7 +196,7 @@ int mapw_open(const struct dp_fds *fds, struct mapw **ret_mapw, struct err *e)
 	return 0;
 }
 
-static void image_free(struct mapw *m)
+void mapw_image_free(struct mapw *m)
 {
 	free(m->image_dir);
 	free(m->image_page);
@@ -211,7 +211,7 @@ void mapw_close(struct mapw *m)
 	for (size_t i = 0; i < AREA_COUNT; i++)
 		if (m->area[i].p)
 			munmap(m->area[i].p, m->area[i].bytes);
-	image_free(m);
+	mapw_image_free(m);
 	free(m);
 }
 
@@ -566,7 +566,7 @@ static uint32_t *packed_words(const uint32_t *area, size_t n)
 
 int mapw_image(struct mapw *m, struct plan_image *ret_image, struct err *e)
 {
-	image_free(m);
+	mapw_image_free(m);
 	m->image_dir = packed_words(m->portdir, (size_t)m->sizes.dirs * DP_PORTS_PER_PAGE);
 	m->image_page = packed_words(m->portpage, (size_t)m->sizes.pages * DP_PORTS_PER_PAGE);
 	m->image_slot = packed_words(m->vipslot, DP_VIP_SLOTS);

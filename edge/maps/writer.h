@@ -48,6 +48,7 @@ int mapw_get_local(const struct mapw *m, uint32_t slot,
 void mapw_sizes(const struct mapw *m, struct plan_sizes *ret_sizes);
 /* What the maps hold now, for plan_adopt(); pointers into the maps, valid until the next call or mapw_close(). */
 int mapw_image(struct mapw *m, struct plan_image *ret_image, struct err *e);
+void mapw_image_free(struct mapw *m); /* the last image is no longer needed */
 
 const struct dp_fds *mapw_fds(const struct mapw *m);
 /* dp_quic has changed: programs must look again. */

@@ -297,6 +297,7 @@ int agent_verify(struct agent *a, plan_differs_cb cb, void *arg, struct plan_ver
 	if (err)
 		return err;
 	err = plan_verify(a->maps->plan, &image, &a->world->view, a->world->routes, &ops, &done);
+	mapw_image_free(a->maps->mapw);
 	if (err)
 		return err_set(e, err, "maps can't be compared: %s", strerror(-err));
 	done.differences += verify_self(&v);

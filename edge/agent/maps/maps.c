@@ -61,6 +61,7 @@ static int read_maps(struct agent *a, struct plan_state **ret_state, struct err 
 	err = plan_state_new(&sizes, &s);
 	if (!err)
 		err = plan_adopt(s, &image, &a->world->view, agent_now_ms(a));
+	mapw_image_free(a->maps->mapw);
 	if (err) {
 		plan_state_free(s);
 		return err_set(e, err, "cannot read the BPF maps: %s", strerror(-err));

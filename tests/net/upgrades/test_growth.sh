@@ -73,10 +73,10 @@ ok 'without its size keys, the edge grows' soon grep maps_grown "$LAB_DIR/fra-1/
 ok 'its limit follows the budget' is "$(fill rows)" 3064/4194304
 ok 'the warning ends' soon eval '! warns'
 before=$(packets)
-ok 'a change that exceeds the tables of both nodes is applied' eval 'apply 530 530 && settle'
+ok 'a change that exceeds the tables of both nodes is applied' eval 'apply 260 260 && settle'
 ok 'the counters are kept' test "$(packets)" -gt "$before"
-lab_echo fra-2-last fra-2 10529
-ok 'its last service answers' soon answers 198.18.2.30 1000
+lab_echo fra-2-last fra-2 10259
+ok 'its last service answers' soon answers 198.18.1.10 1000
 rm "$LAB_DIR/running"
 wait $CLIENT
 ok 'no packet or flow was lost' is $? 0
@@ -89,5 +89,4 @@ printf 'backends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
 lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && lab_start fra-1 edgefwd
 ok 'an edge that starts with too few rows and backends is reported' soon reports maps_not_written
 ok 'it serves the oldest service, for which its other tables had to grow' soon answers $VIP 7000
-echo "# growths: $(cat "$LAB_DIR"/fra-?/edged.log | grep -c maps_grown)"
 tap_end

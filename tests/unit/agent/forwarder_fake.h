@@ -241,6 +241,11 @@ int mapw_image(struct mapw *m, struct plan_image *ret_image, struct err *e)
 	return 0;
 }
 
+void mapw_image_free(struct mapw *m)
+{
+	(void)m;
+}
+
 /* ---- sets: room for 32 each */
 
 static int set_fail; /* -errno of the next write */
