@@ -88,7 +88,7 @@ shown=$!
 if [ "$arch" = amd64 ]; then
 	emulator=(qemu-system-x86_64 -machine q35 -cpu max)
 	# An emulator steps through "rep movs" word by word, and leaves the processor for every look at a clock but the TSC.
-	options='console=ttyS0 clearcpuid=rep_good,erms,fsrm tsc=reliable'
+	options='console=ttyS0 clearcpuid=rep_good,erms,fsrm tsc=reliable no_timer_check'
 else
 	emulator=(qemu-system-aarch64 -machine virt -cpu neoverse-n1)
 	options=console=ttyAMA0
