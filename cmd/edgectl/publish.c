@@ -125,11 +125,11 @@ static int check_vips(const struct publication *p, struct err *e)
 
 /* ---- the changes */
 
-static int put_service(const struct publication *p, struct err *e)
+static int put_service(const struct publication *p, bool takes_ports, struct err *e)
 {
 	struct ctl_args a = p->args;
 
-	if (p->line->is_forced && model_service_is_shared(&p->service))
+	if (takes_ports)
 		(void)ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force",
 				   e); /* it has room */
 	if (p->is_new)
@@ -294,7 +294,10 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 		if (is_used[f] && publish_choose_address(&p, f, e))
 			return CTL_REFUSED;
 	}
-	rc = put_service(&p, e);
+	rc = put_service(&p, false, e);
+	/* The policy also covers ports that are added later, so it is set only if it is needed. */
+	if (rc == CTL_REFUSED && l->is_forced && model_service_is_shared(&p.service))
+		rc = put_service(&p, true, e);
 	if (rc && e->code == -EXDEV)
 		ectl_error_line("edgectl: nothing was changed, because this change needs --force:");
 	if (rc)
