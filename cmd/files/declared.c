@@ -343,9 +343,9 @@ static bool is_yes(struct read *r, const struct files_item *it)
 static void backend_key(struct read *r, const struct files_item *it)
 {
 	static const char *const keys[] = {
-		"ports",	  "weight",	   "check",    "quic_id", "proxy",
-		"proxy_protocol", "any_container", "outbound", "watch",	  "pid",
-		"pidfile",	  "unit",	   "cgroup"};
+		"ports",	 "weight",   "check",	    "quic_id", "proxy", "proxy_protocol",
+		"any_container", "outbound", "follow_host", "watch",   "pid",	"pidfile",
+		"unit",		 "cgroup"};
 	enum {
 		PORTS,
 		WEIGHT,
@@ -355,6 +355,7 @@ static void backend_key(struct read *r, const struct files_item *it)
 		PROXY_PROTOCOL,
 		ANY_CONTAINER,
 		OUTBOUND,
+		FOLLOW_HOST,
 		WATCH,
 		COUNT = sizeof(keys) / sizeof(keys[0])
 	};
@@ -369,9 +370,7 @@ static void backend_key(struct read *r, const struct files_item *it)
 	if (i == COUNT) {
 		wrong(r, "key", it->key,
 		      "ports, weight, check, quic_id, proxy, proxy_protocol, any_container, "
-		      "outbound, watch, pid, "
-		      "pidfile, unit or "
-		      "cgroup");
+		      "outbound, follow_host, watch, pid, pidfile, unit or cgroup");
 		return;
 	}
 	/* What it stands on is one thing, however it is said. */
@@ -408,6 +407,9 @@ static void backend_key(struct read *r, const struct files_item *it)
 		break;
 	case ANY_CONTAINER:
 		b->is_any_container = is_yes(r, it);
+		break;
+	case FOLLOW_HOST:
+		b->follows_host = is_yes(r, it);
 		break;
 	case OUTBOUND:
 		b->is_outbound = is_yes(r, it);

@@ -81,6 +81,8 @@ static void of_backend(const struct model_declared *d, struct ctl_args *a)
 		a->outbound = 1;
 		a->has |= CTL_BIT(outbound);
 	}
+	a->follow_host = b->follows_host;
+	a->has |= b->follows_host ? CTL_BIT(follow_host) : 0;
 	if (b->is_any_container) {
 		a->any_container = 1;
 		a->has |= CTL_BIT(any_container);

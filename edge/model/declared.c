@@ -115,6 +115,10 @@ static bool next_of_backend(const struct model_backend *b, size_t *cursor, struc
 			if (b->has_proxy_protocol)
 				return set(l, "proxy_protocol", "yes");
 			break;
+		case 10:
+			if (b->follows_host)
+				return set(l, "follow_host", "yes");
+			break;
 		default:
 			return false;
 		}

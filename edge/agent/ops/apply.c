@@ -553,6 +553,12 @@ static void index_wanted(struct after *f, size_t i)
 	if (d->kind == MODEL_KIND_BACKEND) {
 		memcpy(service.service.name, d->backend.service, MODEL_NAME_MAX);
 		wanted = find_wanted(f, &service);
+		if (d->backend.follows_host && f->p->file)
+			fault(f, i, "follow_host does not work in services.d: use edgectl apply");
+		/* Without a main address, the check reports the declared one. */
+		if (d->backend.follows_host && !agent_host_has(f->a, &d->backend.addr))
+			(void)host_main_address(&f->a->view->host, ip_is_v4(&d->backend.addr),
+						&d->backend.addr);
 		agent_backend_name(f->a, &d->backend,
 				   wanted ? &wanted->service
 					  : agent_service_find(f->a, d->backend.service));

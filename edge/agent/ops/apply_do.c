@@ -60,7 +60,6 @@ static int put_backend(struct agent *a, const struct agent_changes *c, size_t i,
 	if (one->was) {
 		o = agent_own_find(a, agent_declared_key(&d, key));
 		d.backend.is_draining = o->model.is_draining;
-		d.backend.follows_host = o->model.follows_host && !d.backend.is_from_file;
 		agent_own_change(o, &d.backend);
 	} else if (agent_backend_begin(a, &d.backend, &o, &e)) {
 		doing->left++;

@@ -12,6 +12,7 @@ void agent_backend_name(const struct agent *a, struct model_backend *b,
 	const struct model_port *lowest = NULL;
 	const struct own_backend *o, *taken = NULL;
 	char key[MODEL_KEY_MAX];
+	uint16_t named = b->port;
 	struct model_ports l;
 
 	if (!b->is_portless || !s)
@@ -34,8 +35,11 @@ void agent_backend_name(const struct agent *a, struct model_backend *b,
 		    !strcmp(o->model.service, b->service) && o->model.ports.lo == b->ports.lo)
 			taken = o;
 	}
-	if (taken || lowest)
-		b->port = taken ? taken->model.port : lowest->to;
+	/* A backend that moves to another address keeps its port, which its health check uses. */
+	if (taken)
+		b->port = taken->model.port;
+	else if (lowest)
+		b->port = named ? named : lowest->to;
 }
 
 /* The first port that would go elsewhere if the backend obeyed the service's mapping. */
