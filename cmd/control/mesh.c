@@ -34,7 +34,8 @@ static const struct route_node *find_node(const struct ctl_look *l, const char *
 		    !(gossip_core_member_get(l->cfg->core, &n->id, &m) &&
 		      (m.is_removed || m.is_self)))
 			return n;
-	(void)err_set(e, -ENOENT, "there is no other node %s; see edgectl node list", name);
+	(void)err_set(e, -ENOENT,
+		      "there is no other node %s, or it was removed; see edgectl node list", name);
 	return NULL;
 }
 
@@ -50,9 +51,25 @@ static int read_endpoint(const struct ctl_args *a, uint16_t port, struct endpoin
 	return 0;
 }
 
+/* The text comes from another node and is pasted into a shell, so each value is quoted. Returns false if it is unusable. */
+static bool write_setup(const struct model_node *n, char *to)
+{
+	static const char *const option[] = {" --segment '", " --bridge '", " --containers '"};
+	char copy[MODEL_SETUP_MAX], *rest = memcpy(copy, n->setup, sizeof(copy));
+
+	if (!copy[0] || strpbrk(copy, "'\\"))
+		return false;
+	for (size_t i = 0; i < sizeof(option) / sizeof(option[0]); i++)
+		for (char *values = strsep(&rest, ";"); values && values[0];)
+			to = stpcpy(stpcpy(stpcpy(to, option[i]), strsep(&values, " ")), "'");
+	return true;
+}
+
 static void put_replace_options(const struct model_node *n, struct ctl_out *o)
 {
-	char text[256 + MODEL_PREFIXES_MAX * IP_TEXT_MAX], prefix[IP_TEXT_MAX];
+	char text[256 + MODEL_PREFIXES_MAX * IP_TEXT_MAX +
+		  MODEL_SETUP_MAX * sizeof(" --containers ''")];
+	char prefix[IP_TEXT_MAX];
 	int len = snprintf(text, sizeof(text), "--region %s --replace %s%s", n->region, n->name,
 			   n->is_edge && !n->share.addr_count ? " --public INTERFACE" : "");
 
@@ -63,6 +80,7 @@ static void put_replace_options(const struct model_node *n, struct ctl_out *o)
 		if (!model_is_placeholder(&n->vips.prefix[i].addr))
 			len += snprintf(text + len, sizeof(text) - (size_t)len, " --vip-prefix %s",
 					ip_prefix_text(&n->vips.prefix[i], prefix));
+	ctl_key_bool(o, "has_setup", write_setup(n, text + len));
 	ctl_key_text(o, "options", text);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* backend.probe  {probes: [{backend, addr, proto, is_guest, pid, is_range, is_answer_due, sent, answered}]}: agent_probe_ports(). With the verb
+/* backend.probe  {probes: [{backend, addr, proto, is_guest, pid, is_range, lo, hi, is_answer_due, sent, answered}]}: agent_probe_ports(). With the verb
  * `look`, nothing is sent. */
 #include <errno.h>
 #include <netinet/in.h>
@@ -18,7 +18,9 @@ static void put_probe(const struct agent_port_probe *p, void *arg)
 	ctl_key_text(o, "proto", p->l4_proto == IPPROTO_TCP ? "tcp" : "udp");
 	ctl_key_bool(o, "is_guest", p->is_guest);
 	ctl_key_uint(o, "pid", (uint64_t)p->pid);
-	ctl_key_bool(o, "is_range", p->is_range);
+	ctl_key_bool(o, "is_range", p->range.lo != p->range.hi);
+	ctl_key_uint(o, "lo", p->range.lo);
+	ctl_key_uint(o, "hi", p->range.hi);
 	ctl_key_bool(o, "is_answer_due", p->is_answer_due);
 	ctl_key_uint(o, "sent", p->sent);
 	ctl_key_uint(o, "answered", p->answered);

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cmd/daemon/daemon.h"
+#include "cmd/machine.h"
 #include "cmd/mesh_check.h"
 #include "edge/agent/flows/flows.h"
 #include "edge/base/version.h"
@@ -152,6 +153,22 @@ static void copy_shares(const struct conf *c, struct model_node *self)
 	}
 }
 
+/* A segment is wrong without its floating hook, which a new machine does not have. */
+static void copy_setup(const struct conf *c, struct model_node *self)
+{
+	char text[sizeof(c->segment) + sizeof(c->bridge) + sizeof(c->container_allow) + 2];
+	char *at = stpcpy(text, c->is_routed && c->vip_prefix_count ? "none" : c->segment);
+
+	at = stpcpy(at, ";");
+	for (size_t i = 0; i < c->bridge_count; i++)
+		at = stpcpy(stpcpy(at, i ? " " : ""), c->bridge[i]);
+	at = stpcpy(at, ";");
+	for (size_t i = 0; i < c->container_allow_count; i++)
+		at = stpcpy(stpcpy(at, i ? "," : ""), c->container_allow[i]);
+	if (at - text < MODEL_SETUP_MAX && !c->floating_hook[0])
+		memcpy(self->setup, text, (size_t)(at - text));
+}
+
 static void copy_first_peers(const struct conf *c, struct agent_config *a)
 {
 	_Static_assert(MESH_PEERS_MAX <= AGENT_FIRST_PEERS_MAX, "first_peer is too small");
@@ -172,7 +189,7 @@ static void copy_first_peers(const struct conf *c, struct agent_config *a)
 static int open_agent(struct daemon *d, struct err *e)
 {
 	const struct conf *c = &d->conf;
-	char check_dir[CHECK_DIR_MAX] = "";
+	char check_dir[CHECK_DIR_MAX] = "", path[CONF_TEXT_MAX + 16];
 	struct agent_config a = {.bridge_count = c->bridge_count,
 				 .order_count = c->order_count,
 				 .manage_wireguard = c->wireguard_managed,
@@ -198,6 +215,8 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .conf_problem = d->conf_problem.text,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};
 
+	snprintf(path, sizeof(path), "%s/" MACHINE_FILE, c->state_dir);
+	a.is_restored = d->has_lost_records && access(path, F_OK);
 	snprintf(a.self.name, sizeof(a.self.name), "%s", c->name);
 	snprintf(a.self.region, sizeof(a.self.region), "%s", c->region);
 	snprintf(a.self.version, sizeof(a.self.version), "%s", edge_version);
@@ -210,6 +229,7 @@ static int open_agent(struct daemon *d, struct err *e)
 	a.self.is_worker = c->uplink_count > 0 || c->bridge_count > 0;
 	if (c->wireguard_managed) {
 		memcpy(a.self.wg_pub, c->wg_pub, sizeof(a.self.wg_pub));
+		copy_setup(c, &a.self);
 		memcpy(a.self.wg_name, c->wg_endpoint_name, sizeof(a.self.wg_name));
 		a.self.wg_addr = c->wg_endpoint;
 		a.self.wg_port = c->wg_endpoint_port;

@@ -31,6 +31,18 @@ static bool has_line(const char *path, const char *pattern)
 			    0);
 }
 
+/* The result is valid until the next call. */
+static const char *ports_text(const struct port_result *r, char separator)
+{
+	static char text[sizeof("65535-65535")];
+
+	if (r->range.lo == r->range.hi)
+		snprintf(text, sizeof(text), "%u", r->port);
+	else
+		snprintf(text, sizeof(text), "%u%c%u", r->range.lo, separator, r->range.hi);
+	return text;
+}
+
 static void add_ufw(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 {
 	if (!has_line("/etc/ufw/ufw.conf", "^ENABLED=.?yes"))
@@ -41,7 +53,7 @@ static void add_ufw(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 	if (r->is_gossip)
 		add_command(buf, "ufw allow in on %s to any port %u", r->interface, r->port);
 	else
-		add_command(buf, "ufw allow %u/%s", r->port, r->proto);
+		add_command(buf, "ufw allow %s/%s", ports_text(r, ':'), r->proto);
 }
 
 /* Returns "" if firewalld is not running. The last answer is cached. */
@@ -83,7 +95,7 @@ static void add_firewalld(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 	if (r->is_gossip)
 		snprintf(ports, sizeof(ports), "%u/udp --add-port=%u/tcp", r->port, r->port);
 	else
-		snprintf(ports, sizeof(ports), "%u/%s", r->port, r->proto);
+		snprintf(ports, sizeof(ports), "%s/%s", ports_text(r, '-'), r->proto);
 	add_command(buf, "firewall-cmd --zone=%s --add-port=%s", zone, ports);
 	add_command(buf, "firewall-cmd --permanent --zone=%s --add-port=%s", zone, ports);
 }
@@ -117,16 +129,16 @@ static void add_chain(const struct port_result *r, const struct chain *c, char b
 	if (strcmp(c->family, "inet") != 0 && !strcmp(c->table, "filter") &&
 	    !strcmp(c->name, "INPUT")) {
 		if (!buf[0]) /* otherwise ufw or firewalld manages this chain of iptables */
-			add_command(buf, "%stables -I INPUT -i %s -p %s --dport %u -j ACCEPT",
-				    c->family, r->interface, r->proto, r->port);
+			add_command(buf, "%stables -I INPUT -i %s -p %s --dport %s -j ACCEPT",
+				    c->family, r->interface, r->proto, ports_text(r, ':'));
 	} else if (r->is_gossip) {
 		add_command(buf,
 			    "nft insert rule %s %s %s iifname %s meta l4proto '{ tcp, udp }' th "
 			    "dport %u accept",
 			    c->family, c->table, c->name, r->interface, r->port);
 	} else {
-		add_command(buf, "nft insert rule %s %s %s %s dport %u accept", c->family, c->table,
-			    c->name, r->proto, r->port);
+		add_command(buf, "nft insert rule %s %s %s %s dport %s accept", c->family, c->table,
+			    c->name, r->proto, ports_text(r, '-'));
 	}
 }
 

@@ -59,7 +59,9 @@ static void explain(const msgpack_object *r, bool is_edge)
 	uint64_t uses = ectl_uint(r, "uses");
 	char span[24];
 
-	if (ectl_has(r, "options"))
+	if (ectl_bool(r, "has_setup"))
+		fputs("Run this command as root on the new machine.\n", stderr);
+	else if (ectl_has(r, "options"))
 		fputs("Run this command as root on the new machine. Add --containers, --bridge and "
 		      "--segment if the old one had them.\n",
 		      stderr);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #define RECORDS_S 60 /* until the mesh's records have arrived */
+#define QUIET_S 3    /* until the wait is explained */
 
 static size_t count_backends(struct ctl_client *c, const char *name, struct err *e)
 {
@@ -31,8 +32,14 @@ int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
 
 		if (!rc)
 			break;
+		if (i == QUIET_S)
+			fprintf(stderr,
+				"Waiting, because %s. If a firewall blocks port %d, press Ctrl-C, "
+				"open the port, and run 'edgectl mesh replace'.\n",
+				e->text, MESH_PORT);
 		if (i == RECORDS_S || (e->code != -EAGAIN && e->code != -EBUSY)) {
-			fputs("This machine has joined, but the old node is still in the mesh.\n",
+			fputs("This machine has joined, but the old node is still in the mesh. To "
+			      "try again, run 'edgectl mesh replace'.\n",
 			      stderr);
 			return rc;
 		}

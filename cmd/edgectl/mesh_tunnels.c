@@ -166,7 +166,8 @@ int mesh_status(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit 
 		uint16_t port;
 
 		if (ectl_bool(n, "is_self") || ectl_bool(n, "is_summary") ||
-		    ip_parse_addr_port(ectl_str(n, "addr"), &addr, &port))
+		    ip_parse_addr_port(ectl_str(n, "addr"), &addr, &port) ||
+		    ectl_bool(n, "is_removed"))
 			continue;
 		ectl_cell(t, "%s", ectl_str(n, "name"));
 		ectl_cell(t, "%s", ectl_node_state(n, text));

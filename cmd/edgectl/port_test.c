@@ -223,6 +223,8 @@ static struct port_result judge(const struct arrivals *a, const msgpack_object *
 				.verdict = PORT_UNTESTED};
 	uint8_t arrival;
 
+	r.range = (struct ip_port_range){(uint16_t)ectl_uint(before, "lo"),
+					 (uint16_t)ectl_uint(before, "hi")};
 	/* The text is edged's own. */
 	(void)ip_parse_addr_port(ectl_str(before, "addr"), &r.addr, &r.port);
 	arrival = r.is_guest ? 0 : a->has[kind_of(is_tcp, &r.addr)][r.port];

@@ -18,7 +18,8 @@ struct port_result {
 	const char *backend; /* NULL: a port of the mesh */
 	const char *proto;   /* "tcp" or "udp" */
 	uint16_t port;
-	bool is_guest; /* the backend is behind a bridge */
+	struct ip_port_range range; /* of a backend: the ports that this one stands for */
+	bool is_guest;		    /* the backend is behind a bridge */
 	enum port_verdict verdict;
 	const char *why;	  /* of PORT_UNTESTED */
 	struct ip_addr addr;	  /* the packets' destination */

@@ -69,6 +69,7 @@ struct agent_config {
 	bool has_regions;      /* of other regions there are summaries; the core has it too */
 	bool has_containers;   /* edgelabels reports labelled containers */
 	bool has_lost_records; /* the store is new, the node is not; the core knows it too */
+	bool is_restored;      /* it has also lost the file `machine`, which `mesh leave` keeps */
 	const char *state_dir; /* where the quarantine outlives this process; NULL = it doesn't */
 	/* host_addresses_read(); NULL = the machine has no addresses to protect from VIPs */
 	int (*read_host)(const struct model_prefixes *vips, struct host_addresses *ret_list);
@@ -286,11 +287,11 @@ struct agent_port_probe {
 	struct ip_addr addr;
 	uint8_t l4_proto;
 	uint16_t port;
-	bool is_guest;		 /* the backend is behind a bridge */
-	pid_t pid;		 /* a process in the guest's network namespace, 0 = none is known */
-	bool is_range;		 /* more ports follow, so this one may be unused */
-	bool is_answer_due;	 /* TCP, or UDP with the request of the backend's check */
-	uint32_t sent, answered; /* counters of this backend and protocol, before these probes */
+	bool is_guest; /* the backend is behind a bridge */
+	pid_t pid;     /* a process in the guest's network namespace, 0 = none is known */
+	struct ip_port_range range; /* that has the port; a port of a longer range may be unused */
+	bool is_answer_due;	    /* TCP, or UDP with the request of the backend's check */
+	uint32_t sent, answered;    /* counters of this backend and protocol, before these probes */
 };
 typedef void (*agent_port_probe_cb)(const struct agent_port_probe *p, void *arg);
 

@@ -217,7 +217,7 @@ static void add_lone_problem(struct agent *a, struct problem_list *l)
 	if (left)
 		problem_add(l, PROBLEM_NODE_ALONE, PROBLEM_OF(.peer = left),
 			    "this node is alone: %s has shut down or left", left);
-	else if (agent_peers_recalled(a))
+	else if (agent_peers_are_missed(a))
 		problem_add(l, PROBLEM_NODE_ALONE, NULL,
 			    "this node is alone: it has lost its database, and no former peer has "
 			    "responded");

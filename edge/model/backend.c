@@ -133,8 +133,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 			 7u + (b->quic_id != 0) + 2u * (b->ports.lo != 0) + (b->watch[0] != 0) +
 				 b->is_from_file + b->follows_host + (b->container.engine != 0) +
 				 b->is_any_container + b->is_portless + (b->weight_order != 0) +
-				 b->is_outbound + 2u * (b->container_id != 0) +
-				 2u * (b->proxy[0] != 0));
+				 (b->label_weight != 0) + b->is_outbound +
+				 2u * (b->container_id != 0) + 2u * (b->proxy[0] != 0));
 	model_pack_key_text(&p, "s", b->service);
 	model_pack_key_addr(&p, "a", &b->addr);
 	model_pack_key_uint(&p, "p", b->port);
@@ -160,6 +160,8 @@ int model_backend_encode(const struct model_backend *b, uint8_t *buf, size_t cap
 	}
 	if (b->is_from_file)
 		model_pack_key_bool(&p, "f", true);
+	if (b->label_weight)
+		model_pack_key_uint(&p, "lw", b->label_weight);
 	if (b->follows_host)
 		model_pack_key_bool(&p, "fh", true);
 	if (b->is_any_container)
@@ -198,6 +200,7 @@ int model_backend_decode(const uint8_t *buf, size_t len, struct model_backend *r
 		MODEL_BOOL("pp", b.has_proxy_protocol),
 		MODEL_BOOL("d", b.is_draining),
 		MODEL_BOOL("f", b.is_from_file),
+		MODEL_UINT("lw", b.label_weight, MODEL_WEIGHT_MAX),
 		MODEL_BOOL("fh", b.follows_host),
 		MODEL_BOOL("ca", b.is_any_container),
 		MODEL_UINT("ob", block, MODEL_BLOCKS - 1, .seen = &b.is_outbound),

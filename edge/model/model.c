@@ -79,8 +79,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
-				 (n->wg_name[0] != 0) + (primaries > 0) + has_relay +
-				 (n->share.addr_count > 0));
+				 (n->wg_name[0] != 0) + (n->setup[0] != 0) + (primaries > 0) +
+				 has_relay + (n->share.addr_count > 0));
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -102,6 +102,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	}
 	if (n->wg_name[0])
 		model_pack_key_text(&p, "wn", n->wg_name);
+	if (n->setup[0])
+		model_pack_key_free_text(&p, "su", n->setup, sizeof(n->setup));
 	if (has_relay)
 		model_pack_key_bin(&p, "rl", n->relay.b, sizeof(n->relay.b));
 	if (n->vips.is_told) {
@@ -135,6 +137,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_ADDR("wa", n.wg_addr),
 		MODEL_UINT("wp", n.wg_port, UINT16_MAX),
 		MODEL_TEXT("wn", n.wg_name),
+		MODEL_FREE_TEXT("su", n.setup),
 		MODEL_FREE_TEXT("v", n.version),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
 		MODEL_BYTES("rl", n.relay.b),

@@ -65,6 +65,7 @@ struct model_share { /* edge/model/share.h; unused entries are zero */
 };
 
 #define MODEL_PRIMARIES_MAX 8
+#define MODEL_SETUP_MAX 128
 struct model_node {
 	char name[MODEL_NAME_MAX];
 	char region[MODEL_NAME_MAX];
@@ -79,6 +80,8 @@ struct model_node {
 	uint16_t wg_port;
 	char wg_name[ENDPOINT_NAME_MAX]; /* the DNS name of the endpoint, "" = none */
 	char version[EDGE_VERSION_BYTES];
+	/* "SEGMENT;BRIDGE BRIDGE;SERVICE,SERVICE" from edge.conf, for the machine that replaces it; "" = unknown */
+	char setup[MODEL_SETUP_MAX];
 	struct model_prefixes vips; /* an edge announces VIPs within these */
 	/* The addresses by which the machine is reached outside the mesh; the first zero ends the list. */
 	struct ip_addr primary[MODEL_PRIMARIES_MAX];
@@ -227,6 +230,7 @@ struct model_backend {
 	bool is_portless; /* it gets the service's ports, and `port` only names it; 0 = not named yet */
 	struct model_port_map
 		port_map;      /* of a portless container; overrides the service's mapping */
+	uint16_t label_weight; /* of a container whose weight an operator has set; otherwise 0 */
 	uint32_t weight_order; /* the id of the last weight order that it obeyed */
 	uint16_t weight;       /* 1..MODEL_WEIGHT_MAX, default 100 */
 	struct ip_port_range

@@ -203,7 +203,7 @@
 	  "Check the seed addresses and `wg show`, then the cluster name and key.") \
 	X(NODE_ALONE, "node_alone", WARNING, NONE, "", \
 	  "This node had peers, and none is running.", \
-	  "Start the other nodes, or remove them with `edgectl node rm`.") \
+	  "Start the other nodes, or remove them with `edgectl node rm`. After a restore without /etc/edge/mesh/peers, add `seed` and `peer` lines.") \
 	X(WRONG_CLUSTER, "wrong_cluster", WARNING, NONE, "with another cluster key or name", \
 	  "This node receives gossip that it cannot decrypt.", \
 	  "If the sender belongs to this mesh, give it the key from `edgectl keys export` and the same cluster name.") \
@@ -273,7 +273,7 @@
 	  "Run `edgectl wait --converged`. If this lasts, check that the seed nodes are reachable.") \
 	X(NODE_ISOLATED, "node_isolated", CRITICAL, TUNNEL, "no other node answers this one", \
 	  "No tunnel works in both directions. VIPs without a local backend are left to other edges.", \
-	  "Check `wg show`, and run `edgectl doctor` on {node}.") \
+	  "Check `wg show`, and run `edgectl doctor` on {node}. If its only server was replaced, leave the mesh and join again.") \
 	X(EDGE_STALE, "edge_stale", WARNING, NONE, "this edge hears too few nodes and may be cut off", \
 	  "The edge [may be cut off](../design/failure-handling.md#cut-off), so routers prefer other edges.", \
 	  "Check the edge's connection to the mesh with `edgectl node list`.") \

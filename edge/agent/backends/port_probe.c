@@ -49,7 +49,7 @@ static void probe_backend(struct own_backend *o, bool is_sending, agent_port_pro
 			.addr = o->model.addr,
 			.l4_proto = r->l4_proto,
 			.port = port,
-			.is_range = r->range.lo != r->range.hi,
+			.range = r->range,
 			.pid = containers_pid(o->agent->backends->ties.containers,
 					      o->container.veth_ifindex),
 			.is_guest = o->way.ifindex != 0,

@@ -94,7 +94,9 @@ int agent_put_node(struct agent *a, bool is_urgent)
 	struct model_node self = a->cfg.self;
 	uint8_t buf[RECORD_VALUE_MAX];
 
-	/* With all of its lists full, the record has no room for the endpoint's name. */
+	/* With all of its lists full, the record has no room for the setup or the endpoint's name. */
+	if (model_node_encode(&self, buf, sizeof(buf)) < 0)
+		self.setup[0] = 0;
 	if (model_node_encode(&self, buf, sizeof(buf)) < 0)
 		self.wg_name[0] = 0;
 	return agent_put(a, MODEL_KIND_NODE, "node", buf,

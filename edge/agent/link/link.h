@@ -98,7 +98,7 @@ void agent_peers_tick(struct agent *a);
 void agent_peers_again(
 	struct agent *a); /* a new connection: all are told again, also who has gone meanwhile */
 void agent_peers_close(struct agent *a);
-size_t agent_peers_recalled(const struct agent *a); /* nodes known only from the file */
+bool agent_peers_are_missed(const struct agent *a); /* known only from the file, or lost with it */
 void agent_peers_removals_changed(struct agent *a);
 /* What the removal record of this node should name, so that its machine stays out. */
 struct model_removal agent_peers_removal(const struct agent *a, const struct node_id *id);

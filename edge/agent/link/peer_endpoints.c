@@ -122,11 +122,10 @@ int agent_endpoint_set(struct agent *a, const struct route_node *n, const struct
 	return 0;
 }
 
-size_t agent_peers_recalled(const struct agent *a)
+bool agent_peers_are_missed(const struct agent *a)
 {
-	size_t count = 0;
-
 	for (const struct peer_holder *h = a->link->peers->holders; h; h = h->hh.next)
-		count += h->is_loaded && !h->is_guest && !h->is_dormant;
-	return count;
+		if (h->is_loaded && !h->is_guest && !h->is_dormant)
+			return true;
+	return a->link->peers->is_file_lost && !a->link->peers->met_ms;
 }

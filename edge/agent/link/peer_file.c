@@ -182,6 +182,7 @@ void agent_peers_load(struct agent *a)
 
 	if (err == -ENOENT && a->cfg.backup_dir)
 		err = load(a->cfg.backup_dir, a->link->peers);
+	a->link->peers->is_file_lost = err && a->cfg.is_restored && !a->cfg.has_seeds;
 	a->link->peers->is_stored = !err && !a->cfg.backup_dir;
 	if (err && err != -ENOENT)
 		agent_log("warn", "peers_not_loaded", "error=\"%s\"", strerror(-err));

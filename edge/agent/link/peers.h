@@ -64,6 +64,7 @@ struct agent_peers {
 	size_t removed_count;
 	bool has_removals;
 	uint64_t met_ms;     /* when records of other nodes began to arrive, 0 = not yet */
+	bool is_file_lost;   /* together with the database, and no seed can replace it */
 	bool is_stored;	     /* the file is up to date */
 	int store_err;	     /* logged already */
 	uint64_t retry_ms;   /* when to decide and send again, 0 = no need */

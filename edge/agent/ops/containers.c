@@ -200,6 +200,29 @@ static void match_kept(struct sync *s)
 
 /* ---- what goes */
 
+static struct kept_weight *find_weight(struct ops_state *ops, const struct model_backend *b)
+{
+	for (struct kept_weight *w = ops->kept_weight; w < ops->kept_weight + KEPT_WEIGHTS_MAX; w++)
+		if (!strcmp(w->container, b->container.name) && !strcmp(w->service, b->service) &&
+		    w->is_v4 == ip_is_v4(&b->addr))
+			return w;
+	return NULL;
+}
+
+static void keep_weight(struct ops_state *ops, const struct model_backend *b)
+{
+	struct kept_weight *w = find_weight(ops, b);
+
+	if (!w && !b->label_weight)
+		return;
+	if (!w)
+		w = &ops->kept_weight[ops->kept_weight_count++ % KEPT_WEIGHTS_MAX];
+	*w = (struct kept_weight){
+		.weight = b->weight, .label_weight = b->label_weight, .is_v4 = ip_is_v4(&b->addr)};
+	memcpy(w->container, b->container.name, sizeof(w->container));
+	memcpy(w->service, b->service, sizeof(w->service));
+}
+
 /* The tables lose the backends before their slots are freed, because packets come for as long as a table names them.
  * engine 0 stands for all engines. Returns false if a record could not be deleted. */
 static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_wanted[DP_LOCAL_MAX])
@@ -230,6 +253,7 @@ static bool remove_unwanted(struct agent *a, uint32_t engine, const bool is_want
 		agent_log("info", "container_removed", "container=\"%s\" backend=%s",
 			  o->model.container.name, o->key);
 		memcpy(key, o->key, sizeof(key));
+		keep_weight(a->ops, &o->model);
 		agent_own_remove(a, o);
 		(void)agent_backend_forget(a, key); /* a drain that stays is shown in status */
 	}
@@ -266,6 +290,7 @@ static int add_backend(struct agent *a, const struct model_backend *wanted,
 {
 	struct own_backend *o = holder_of(a, wanted);
 	struct model_backend b = *wanted;
+	const struct kept_weight *kept;
 	uint8_t buf[RECORD_VALUE_MAX];
 	int err;
 
@@ -277,6 +302,9 @@ static int add_backend(struct agent *a, const struct model_backend *wanted,
 			       o->model.container.engine ? o->model.container.name
 			       : o->model.is_from_file	 ? "a file in services.d"
 							 : "edgectl");
+	kept = find_weight(a->ops, &b);
+	if (kept && kept->label_weight == b.weight)
+		agent_weight_set(&b, kept->weight);
 	if (model_backend_encode(&b, buf, sizeof(buf)) == -EMSGSIZE)
 		return err_set(e, -EMSGSIZE, "label edge.check: the check is too long");
 	if (agent_backend_check(a, &b, service, e) || check_clashes(a, &b, e) ||

@@ -92,6 +92,13 @@ static void order_weight(struct agent *a, const struct agent_named *n,
 			       model_weight_order_encode(&order, buf, sizeof(buf)), text, cb, arg);
 }
 
+void agent_weight_set(struct model_backend *b, uint16_t weight)
+{
+	if (b->container.engine && !b->label_weight)
+		b->label_weight = b->weight;
+	b->weight = weight;
+}
+
 void agent_weight_orders(struct agent *a)
 {
 	char key[AGENT_ORDER_KEY_MAX];
@@ -111,7 +118,7 @@ void agent_weight_orders(struct agent *a)
 		if (!v || v->weight_order.token != was.token ||
 		    v->weight_order.id == was.weight_order)
 			continue;
-		o->model.weight = v->weight_order.weight;
+		agent_weight_set(&o->model, v->weight_order.weight);
 		o->model.weight_order = v->weight_order.id;
 		if (agent_own_save(o)) {
 			o->model = was;
@@ -141,7 +148,7 @@ static int edit_own(const struct own_backend *o, const struct agent_backend_edit
 	if (edit->check)
 		b->check = *edit->check;
 	if (edit->weight)
-		b->weight = edit->weight;
+		agent_weight_set(b, edit->weight);
 	b->is_portless |= edit->is_portless;
 	if (edit->watch)
 		snprintf(b->watch, sizeof(b->watch), "%s", edit->watch);
@@ -200,7 +207,7 @@ void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, 
 			 edit->weight ? "weight" : "settings", agent_own_file(n.own));
 	else
 		snprintf(text, sizeof(text), "backend %s %s%s", n.key, what,
-			 b.container.engine ? " until its container restarts" : "");
+			 b.container.engine ? " until its label edge.weight changes" : "");
 	agent_own_change(n.own, &b);
 	if (agent_backend_commit(n.own, text, cb, arg))
 		agent_own_change(n.own, &was);

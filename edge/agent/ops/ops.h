@@ -19,7 +19,16 @@ struct agent_op {	     /* one operator's write: answered when the store has it *
 };
 TAILQ_HEAD(agent_ops, agent_op);
 
+#define KEPT_WEIGHTS_MAX 64
+struct kept_weight { /* that an operator gave a container which has stopped since */
+	char container[MODEL_CONTAINER_NAME_MAX], service[MODEL_NAME_MAX];
+	uint16_t weight, label_weight;
+	bool is_v4;
+};
+
 struct ops_state {
+	struct kept_weight kept_weight[KEPT_WEIGHTS_MAX]; /* a ring */
+	size_t kept_weight_count;
 	struct agent_ops pending;	 /* writes that wait for the store */
 	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
 	uint64_t follow_after_ms;	 /* agent_backends_follow_host() rests until then */
@@ -124,6 +133,7 @@ int agent_backend_spec(const struct agent *a, const char *spec, char ret_node[MO
  * is_draining, which cannot expire. */
 void agent_backend_order_changed(struct agent *a, const char *override);
 void agent_backend_orders(struct agent *a);
+void agent_weight_set(struct model_backend *b, uint16_t weight); /* on an operator's order */
 /* Moves the backends with follows_host whose address this machine has lost. Call it at each health tick. */
 void agent_backends_follow_host(struct agent *a);
 

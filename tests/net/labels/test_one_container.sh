@@ -29,6 +29,12 @@ ok 'a container with labels starts' lab_box dk fra-2 app -l edge.service=web -l 
 ok 'control: it answers at its own address' soon answers_directly app
 ok "it answers through the other node, and sees the client's address" soon serves app
 ok 'it is the only backend' is "$(lab_ctl fra-1 --json backend list | jq -c '[.backends[].container]')" '["app"]'
+ok 'an operator sets its weight' lab_ctl fra-2 backend set "$(backends_of fra-2 app .spec)" --weight 7
 ok 'the container stops' dk fra-2 stop app
 ok 'its backend is removed' soon has_backends fra-1 app .health ''
+ok 'the container starts again' dk fra-2 start app
+ok '... and keeps that weight' soon has_backends fra-1 app .weight 7
+ok 'it is deleted' dk fra-2 rm -f app
+ok '... and created with a weight label' lab_box dk fra-2 app -l edge.service=web -l edge.port=80 -l edge.weight=30
+ok '... which wins' soon has_backends fra-1 app .weight 30
 tap_end

@@ -65,4 +65,25 @@ next_command
 ok 'the new address serves' soon answers 198.18.0.77 home2
 ok 'no problem remains' soon no_problems vps2 home2
 ok 'the page has no further command' is ${#lines[@]} $step
+ok 'mesh status omits the replaced nodes' is "$(on vps2 edgectl mesh status | awk '/^(vps|home) / { print $1, $2 }')" 'home alive'
+
+# A node with further options is replaced by a machine whose firewall blocks gossip over TCP.
+invites() { on vps2 edgectl mesh invite --replace home >"$LAB_DIR/printed"; }
+stop home2
+printf '%s\n' 'bridge = br0' 'bridge = vm*' '[containers]' 'allow = web db*' >>"$LAB_DIR/home2/etc/edge/edge.conf"
+on home2 systemctl start edgefwd edged
+ok 'home gets bridges and containers' soon on home2 edgectl filter add deny 192.0.2.64/26
+ok '... and the server hears from it' soon on vps2 sh -c 'edgectl filter list | grep 192.0.2.64 && edgectl wait --converged'
+on home2 systemctl kill -s TERM edged
+home home3 198.18.2.7 192.168.3.30
+lab_app hello3 home3 "$OUT/lab/flows" serve 7000 home3
+on home3 nft 'table inet filter { chain input { type filter hook input priority 0; tcp dport 7946 drop; }; }'
+ok 'the server invites a replacement' soon invites
+ok '... with those options' grep -F -e "--bridge 'br0' --bridge 'vm*' --containers 'web,db*'" "$LAB_DIR/printed"
+on home3 sh -c "echo \$\$ >/mnt/join.pid; exec $(<"$LAB_DIR/printed")" >"$LAB_DIR/join.log" 2>&1 &
+ok 'the join says why it waits' eventually 90 grep "port 7946.*mesh replace" "$LAB_DIR/join.log"
+kill "$(<"$LAB_DIR/home3/join.pid")"
+on home3 nft flush ruleset
+ok 'with the port open, mesh replace finishes it' soon on home3 edgectl mesh replace
+ok '... and the backend is back' soon answers 198.18.0.77 home3
 tap_end

@@ -65,4 +65,10 @@ stop vps
 on vps sh -c 'rm /var/lib/edge/edge.db* /var/lib/edge/peers'
 start vps
 ok 'a first node that has lost its state reports that it is alone' soon is_alone
+stop vps
+on vps sh -c 'rm /var/lib/edge/edge.db* /var/lib/edge/peers /var/lib/edge/machine /etc/edge/mesh/peers'
+start vps
+ok '... also after a restore without the copy of its peers' soon is_alone
+ok 'control: it starts a new mesh' on vps sh -c 'edgectl mesh leave --yes && edgectl mesh init --region ams --share auto'
+ok '... and misses nobody' soon no_problems vps
 tap_end

@@ -46,14 +46,18 @@ ok 'publish prints the address' is "$(on home edgectl publish hello udp/7000 tcp
 ok "the application answers at once, and sees the client's address" answers 7000 home
 ok 'a second run adds mapped ports' is "$(on home edgectl --json publish hello udp/80:7000 tcp/80:7000 --check tcp | jq -r '.addresses[]')" $VPS
 ok '... which answer' soon answers 80 home
+ok 'a forced run adds a lower port' on home edgectl publish hello udp/79 --allow-closed --force
+ok "... and the server's ports stay protected" refuses 'node vps listens' hello tcp/7001:7000
 ok '... but it changes no VIP' refuses 'other VIPs' hello tcp/7000 --vip 198.51.100.80
 ok "the server's own programs still answer" answers 7001 vps
 ok 'status reports no problem' soon no_problems vps home
 ok 'control: a backend with a fixed address' on home edgectl publish fixed udp/7004 --address $APP --allow-closed
 ok 'the first backend gets a weight' on home edgectl backend set hello $APP --weight 7
 ok '... and a drain' on home edgectl backend drain hello $APP --seconds 1h
+on home edgectl export | sed '/^.backend fixed/,/^$/d' >"$LAB_DIR/home/exported"
 renumber $APP 192.168.1.21
-ok 'only that backend follows a new address, and it keeps both' soon backends_are "home/fixed/$APP:7004 100 false" 'home/hello/192.168.1.21:7000 7 true'
+ok 'only that backend follows a new address, and it keeps both and its port' soon backends_are "home/fixed/$APP:7004 100 false" 'home/hello/192.168.1.21:7000 7 true'
+ok 'the earlier export still describes it' is "$(on home edgectl apply --dry-run /mnt/exported 2>&1)" 'nothing to do'
 ok 'the drain ends' on home edgectl backend undrain hello 192.168.1.21
 ok 'the application answers again' soon answers 7000 home
 on home systemctl stop --now edged
@@ -65,4 +69,8 @@ ok 'the server has its port back' soon is_refused
 ok 'it can be published again' on home edgectl publish hello udp/7000 tcp/7000
 ok '... and answers' soon answers 7000 home
 ok 'publish warns of a VIP that no edge announces' like "$(on home edgectl publish far tcp/7000 --vip 198.51.100.80 2>&1)" '*warning: *outside the vip_prefix*'
+ok "--force takes a port of the server's programs" on home edgectl publish hello tcp/7001:7000 udp/7001:7000 --force
+ok '... which answers' soon answers 7001 home
+on home nft 'table inet filter { chain input { type filter hook input priority 0; udp dport 7000-7009 drop; }; }'
+ok 'the firewall rule covers a whole range' like "$(on home edgectl publish range udp/100-109:7000 2>&1)" '*udp dport 7000-7009 accept*'
 tap_end
