@@ -67,18 +67,23 @@ bool queue_next_packet(struct gossip_core *c, struct gossip_packet *ret_packet)
 	return true;
 }
 
+static bool is_of_record(enum gossip_event_kind kind)
+{
+	return kind == GOSSIP_EV_RECORD || kind == GOSSIP_EV_RECORD_GONE;
+}
+
 struct gossip_event *queue_event(struct gossip_core *c, enum gossip_event_kind kind, void *held)
 {
-	struct queued_event *q = calloc(1, sizeof(*q));
+	struct queued_event *q = calloc(1, sizeof(*q) + (is_of_record(kind) ? 0 : sizeof(*q->e)));
 
 	if (!q) {
 		c->n.queue_drops++;
 		return NULL;
 	}
-	q->e.kind = kind;
+	q->kind = kind;
 	q->held = ref_get(held);
 	TAILQ_INSERT_TAIL(&c->queues->events, q, link);
-	return &q->e;
+	return is_of_record(kind) ? NULL : q->e;
 }
 
 static void event_free(struct queued_event *q)
@@ -98,7 +103,14 @@ bool queue_next_event(struct gossip_core *c, struct gossip_event *ret_event)
 	if (!q)
 		return false;
 	TAILQ_REMOVE(&c->queues->events, q, link);
-	*ret_event = q->e;
+	if (is_of_record(q->kind)) {
+		const struct record *r = q->held;
+
+		*ret_event = (struct gossip_event){.record = *r, .generation = r->generation};
+	} else {
+		*ret_event = *q->e;
+	}
+	ret_event->kind = q->kind;
 	return true;
 }
 

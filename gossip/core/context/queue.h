@@ -19,8 +19,9 @@ TAILQ_HEAD(out_list, out);
 
 struct queued_event {
 	TAILQ_ENTRY(queued_event) link;
-	struct gossip_event e;
-	void *held; /* a reference to what `e` points into, or NULL */
+	enum gossip_event_kind kind;
+	void *held;		 /* a reference to what `e` points into, or NULL */
+	struct gossip_event e[]; /* none for a record, because thousands of those may wait */
 };
 TAILQ_HEAD(event_list, queued_event);
 
@@ -40,7 +41,8 @@ void queue_free_all(struct gossip_core *c);
 void queue_packet(struct gossip_core *c, enum gossip_via via, const struct gossip_addr *to,
 		  size_t to_count, const uint8_t *buf, size_t len);
 void queue_drop_all(struct gossip_core *c); /* packets */
-/* Returns an empty event of this kind for the caller to fill, or NULL. The event takes its own reference to `held`. */
+/* Returns an empty event of this kind for the caller to fill, or NULL. The event takes its own reference to `held`.
+ * The event of a record needs no filling, and `held` must begin with that record. */
 struct gossip_event *queue_event(struct gossip_core *c, enum gossip_event_kind kind, void *held);
 
 /* What these return is valid until they are called again. */

@@ -111,16 +111,6 @@ void table_spread(struct gossip_core *c, struct rec *r, enum news_way way)
 	news_add(&c->records->news, &r->news, way, is_told, c->members->ring_count);
 }
 
-void table_queue_event(struct gossip_core *c, enum gossip_event_kind kind, struct rblob *b)
-{
-	struct gossip_event *e = queue_event(c, kind, b);
-
-	if (!e)
-		return;
-	e->record = b->r;
-	e->generation = b->r.generation;
-}
-
 /* ---- sums */
 
 uint64_t origin_life(const struct gossip_core *c, const struct node_id *id)
@@ -242,7 +232,7 @@ static void unlink_rec(struct gossip_core *c, struct rec *r)
 void table_drop(struct gossip_core *c, struct rec *r)
 {
 	unlink_rec(c, r);
-	table_queue_event(c, GOSSIP_EV_RECORD_GONE, r->blob);
+	(void)queue_event(c, GOSSIP_EV_RECORD_GONE, r->blob);
 	ref_put(r->blob);
 	free(r);
 }

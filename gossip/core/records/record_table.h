@@ -44,7 +44,6 @@ int table_put(struct gossip_core *c, const struct record *r, struct rec *e, uint
 void table_free_all(struct gossip_core *c);
 /* The record is news for other nodes. */
 void table_spread(struct gossip_core *c, struct rec *r, enum news_way way);
-void table_queue_event(struct gossip_core *c, enum gossip_event_kind kind, struct rblob *b);
 /* The card of this node has changed, or the node is a member no more. */
 void table_note_member(struct gossip_core *c, const struct node_id *id);
 /* Counts a wrong signature. */

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "gossip/core/context/queue.h"
 #include "gossip/core/records/record_table.h"
 
 /* One writer may fill an eighth of the table: four times what a node with all tokens in use has. Others need that margin, for they
@@ -165,7 +166,7 @@ int table_offer(struct gossip_core *c, const struct record *r, enum table_source
 		return refuse(c, -ENOSPC);
 	c->n.records_new++;
 	if (source != TABLE_LOADED)
-		table_queue_event(c, GOSSIP_EV_RECORD, e->blob);
+		(void)queue_event(c, GOSSIP_EV_RECORD, e->blob);
 	if (source == TABLE_HEARD)
 		table_spread(c, e, r->is_urgent ? NEWS_RELAY : NEWS_LAZY);
 	if (source == TABLE_SYNCED)

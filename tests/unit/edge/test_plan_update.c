@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Twins: one always computes everything, the other what was touched alone. After every step their routes, their operations and their
  * maps are the same. SEED= in the environment repeats a run. */
+#include "edge/plan/internal.h"
 #include "tests/unit/edge/plan_mem.h"
 
 #define ROUNDS 40
@@ -204,6 +205,10 @@ static void assert_same_sums(struct plan_state *a, struct plan_state *b)
 {
 	struct plan_sums x, y;
 
+	/* Only `b` may use the sums that its tables remember. */
+	for (size_t i = 0; i < a->svc_count; i++)
+		if (a->svc[i].rows)
+			a->svc[i].rows->sums.names = 0;
 	assert_int_equal(plan_sums(a, &x), 0);
 	assert_int_equal(plan_sums(b, &y), 0);
 	assert_memory_equal(&x, &y, sizeof(x));

@@ -593,9 +593,40 @@ static void test_compute_when_services_clash_then_loser_is_shadowed_everywhere(v
 	route_free(plan);
 }
 
+static void test_rows_when_backends_outnumber_a_byte_then_each_has_its_share(void **state)
+{
+	struct route_node node = {.state = GOSSIP_ALIVE, .node.has_forwarder = true};
+	struct model_service s = {.name = "s", .vip_count = 1};
+	struct route_backend b[257];
+	struct route_view v = {
+		.node = &node, .node_count = 1, .service = &s, .service_count = 1, .backend = b};
+
+	(void)state;
+	assert_int_equal(ip_parse("192.0.2.1", &s.vip[0]), 0);
+	for (uint16_t i = 0; i < 257; i++)
+		b[i] = (struct route_backend){
+			.backend = {.service = "s", .addr = s.vip[0], .port = i, .weight = 1}};
+	for (v.backend_count = 256; v.backend_count <= 257; v.backend_count++) {
+		struct route_plan *first, *copied;
+		size_t rows[257] = {0}, share;
+
+		assert_int_equal(route_compute(&v, &first), 0);
+		assert_int_equal(route_compute_from(&v, first, &copied), 0);
+		share = copied->entry->row_count / v.backend_count;
+		assert_true(share >= 100);
+		for (size_t i = 0; i < copied->entry->row_count; i++)
+			rows[route_row(copied->entry, i)]++;
+		for (size_t i = 0; i < v.backend_count; i++)
+			assert_in_range(rows[i], share, share + 1);
+		route_free(first);
+		route_free(copied);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_rows_when_backends_outnumber_a_byte_then_each_has_its_share),
 		cmocka_unit_test(test_compute_when_backend_has_a_fault_then_why_says_it),
 		cmocka_unit_test(test_compute_when_backends_fail_then_size_stays),
 		cmocka_unit_test(test_compute_when_ports_overflow_then_not_used),
