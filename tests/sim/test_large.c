@@ -118,7 +118,7 @@ static void test_join_when_a_writer_is_full_then_its_records_follow_without_paus
 	sim_start(s, LATE);
 	took_ms = sim_run_until(s, sim_is_equal, NULL, LIMIT_MS);
 	print_message("agreed after %lld ms\n", (long long)took_ms);
-	assert_in_range(took_ms, 1, 1500);
+	assert_in_range(took_ms, 1, DIGEST_DIFFERS_MS - 1);
 	assert_int_equal(held(s, LATE, 2), FULL);
 	sim_free(s);
 }
