@@ -56,7 +56,7 @@ static int take_grown(struct agent *a, const struct dp_fds *fds, const uint32_t 
 /* -EPROTONOSUPPORT: maps of another layout. The fds stay the caller's on failure. */
 static int take_maps(struct agent *a, const struct dp_fds *fds, uint32_t abi, struct err *e)
 {
-	uint32_t id[DP_FD_COUNT];
+	uint32_t id[DP_FD_COUNT] = {0};
 	struct mapw *m;
 	struct dp_host host;
 	int err;

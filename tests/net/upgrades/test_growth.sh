@@ -15,7 +15,9 @@ lab_echo fra-2 fra-2 7000
 lab_app tcp fra-2 socat TCP4-LISTEN:7000,fork,reuseaddr PIPE
 lab_start_all
 
-settle() { lab_ctl fra-2 wait --converged --timeout 90; }
+# One step loads the BPF programs up to three times, and each load takes seconds of CPU time.
+after_loads() { lab_wait "$*" 240 "$@"; }
+settle() { lab_ctl fra-2 wait --converged --timeout 240; }
 apply() { # SERVICES BACKENDS
 	awk -v services="$1" -v backends="$2" -v at="$WORKER" 'BEGIN {
 		for (s = 0; s < services; s++) printf "[service s%d]\nvip = 198.18.%d.%d\nport = udp/1000\nrows = 1021\n", s, s / 250, s % 250 + 1
@@ -66,10 +68,10 @@ sed -i '/^\(services\|backends\|rows\) = /d' "$LAB_DIR/fra-1/edge.conf"
 OBSTACLE=$(echo "$LAB_DIR"/bpf/fra-1/v*)/maps/dp_rows-next
 mkdir "$OBSTACLE"
 lab_kill fra-1 edgefwd TERM && lab_start fra-1 edgefwd
-ok 'a growth that fails halfway is reported' soon reports table_not_grown
+ok 'a growth that fails halfway is reported' after_loads reports table_not_grown
 rmdir "$OBSTACLE"
 lab_kill fra-1 edged USR1 && lab_start fra-1 edged # it retries at once
-ok 'without its size keys, the edge grows' soon grep maps_grown "$LAB_DIR/fra-1/edged.log"
+ok 'without its size keys, the edge grows' after_loads grep maps_grown "$LAB_DIR/fra-1/edged.log"
 ok 'its limit follows the budget' is "$(fill rows)" 3064/4194304
 ok 'the warning ends' soon eval '! warns'
 before=$(packets)
@@ -87,6 +89,6 @@ done
 
 printf 'backends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
 lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && lab_start fra-1 edgefwd
-ok 'an edge that starts with too few rows and backends is reported' soon reports maps_not_written
+ok 'an edge that starts with too few rows and backends is reported' after_loads reports maps_not_written
 ok 'it serves the oldest service, for which its other tables had to grow' soon answers $VIP 7000
 tap_end
