@@ -24,7 +24,7 @@ struct key {
 	int (*parse)(struct conf *c, const struct key *k, const char *value);
 	size_t at, count_at;
 	uint32_t min, max; /* of a number; max of a text's bytes, with the NUL */
-	const char *def, *want;
+	const char *def, *want, *on;
 };
 
 static void *field(struct conf *c, size_t at)
@@ -123,22 +123,13 @@ static int parse_xdp(struct conf *c, const struct key *k, const char *value)
 	return -EINVAL;
 }
 
-static int parse_transport(struct conf *c, const struct key *k, const char *value)
+/* The value is the default, or the word that sets the flag. */
+static int parse_switch(struct conf *c, const struct key *k, const char *value)
 {
-	(void)k;
-	if (strcmp(value, "wireguard") && strcmp(value, "fabric"))
-		return -EINVAL;
-	c->mesh_fabric = strcmp(value, "fabric") == 0;
-	return 0;
-}
+	bool *is_on = field(c, k->at);
 
-static int parse_wireguard(struct conf *c, const struct key *k, const char *value)
-{
-	(void)k;
-	if (strcmp(value, "manual") && strcmp(value, "managed"))
-		return -EINVAL;
-	c->wireguard_managed = strcmp(value, "managed") == 0;
-	return 0;
+	*is_on = strcmp(value, k->on) == 0;
+	return *is_on || strcmp(value, k->def) == 0 ? 0 : -EINVAL;
 }
 
 static int read_wg_pub(const char *text, size_t text_len, uint8_t ret_pub[32])
@@ -351,15 +342,6 @@ static int parse_engine(struct conf *c, const struct key *k, const char *value)
 	return append(c, k, CONF_ENGINES_MAX, item, sizeof(item));
 }
 
-static int parse_mode(struct conf *c, const struct key *k, const char *value)
-{
-	(void)k;
-	if (strcmp(value, "flat") != 0 && strcmp(value, "summaries") != 0)
-		return -EINVAL;
-	c->has_summaries = strcmp(value, "summaries") == 0;
-	return 0;
-}
-
 static int parse_writers(struct conf *c, const struct key *k, const char *value)
 {
 	char copy[FILES_LINE_MAX + 1], *save = NULL;
@@ -413,10 +395,10 @@ static const struct key keys[] = {
 	{"mesh", "seed", LIST(seed, seed_count), .parse = parse_seed, .want = WANT_ENDPOINT},
 	{"mesh", "service_writers", LIST(writer, writer_count), .parse = parse_writers,
 	 .want = "all, or node ids (32 hex digits each) separated by spaces"},
-	{"mesh", "transport", 0, parse_transport, .want = "wireguard or fabric", .def = "wireguard"},
+	{"mesh", "transport", 0, parse_switch, AT(mesh_fabric), .on = "fabric", .want = "wireguard or fabric", .def = "wireguard"},
 	{"mesh", "site_device", 0, parse_site_device, AT(site_device), .max = 16,
 	 .want = "an interface name of at most 15 bytes"},
-	{"mesh", "wireguard", 0, parse_wireguard, .want = "manual or managed", .def = "manual"},
+	{"mesh", "wireguard", 0, parse_switch, AT(wireguard_managed), .on = "managed", .want = "manual or managed", .def = "manual"},
 	{"mesh", "wireguard_pub", 0, parse_wireguard_pub, .want = "a WireGuard public key in base64"},
 	{"mesh", "endpoint", 0, parse_endpoint, .want = WANT_ENDPOINT "; or DNS.NAME:PORT; or none"},
 	{"mesh", "wireguard_key", 0, parse_path, AT(wg_key_file), .want = WANT_PATH},
@@ -442,7 +424,7 @@ static const struct key keys[] = {
 	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
 	 .want = "service names separated by spaces or commas, in which * matches any characters"},
 	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
-	{"regions", "mode", 0, parse_mode, .want = "flat or summaries", .def = "flat"},
+	{"regions", "mode", 0, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},
 	{"monitor", "listen", 0, parse_listen, .want = "off, or the ADDRESS:PORT to listen on",
