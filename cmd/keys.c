@@ -119,18 +119,13 @@ struct keyring *keys_ring(struct keys *k)
 	return k->ring;
 }
 
-static void on_closed(uv_handle_t *h)
-{
-	(void)h;
-}
-
 void keys_stop(struct keys *k)
 {
 	if (!k)
 		return;
 	k->loop = NULL;
 	if (!uv_is_closing((uv_handle_t *)&k->timer))
-		uv_close((uv_handle_t *)&k->timer, on_closed);
+		uv_close((uv_handle_t *)&k->timer, NULL);
 }
 
 void keys_free(struct keys *k)

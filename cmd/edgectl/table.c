@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/array.h"
+#include "edge/base/log_format.h"
 
 #define CELL_MAX 1024 /* bytes; longer ones are cut */
 #define CUT "..."
@@ -34,26 +36,21 @@ void *ectl_need(void *p)
 	return p;
 }
 
-/* Bytes of the character at p: 1 for ASCII that prints, 2..4 for well-formed UTF-8 that is no control, else 0. */
-static size_t char_bytes(const unsigned char *p)
+static bool is_control(uint32_t code)
 {
-	size_t n = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
+	return code < 0xa0;
+}
 
-	if (n == 1)
-		return p[0] >= 0x20 && p[0] != 0x7f;
-	if (p[0] < 0xc2 || p[0] > 0xf4 || (p[0] == 0xc2 && p[1] < 0xa0) ||
-	    (p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xf0 && p[1] < 0x90))
-		return 0;
-	for (size_t i = 1; i < n; i++)
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
-	return n;
+/* Bytes of the character at p, or 0 if it is malformed or a control. */
+static size_t char_bytes(const char *p)
+{
+	return log_printable_bytes(p, strnlen(p, 4), is_control);
 }
 
 /* What a terminal would obey becomes '?'. Returns the number of characters. */
 static size_t make_harmless(char *text)
 {
-	unsigned char *p = (unsigned char *)text;
+	char *p = text;
 	size_t width = 0;
 
 	while (*p) {
@@ -86,10 +83,8 @@ struct ectl_table *ectl_table_new(const char *const *heads)
 
 static struct cell *add(struct ectl_table *t)
 {
-	if (t->count == t->cap) {
-		t->cap = t->cap ? 2 * t->cap : 64;
-		t->cell = ectl_need(realloc(t->cell, t->cap * sizeof(*t->cell)));
-	}
+	if (!ARRAY_GROW(&t->cell, t->count, &t->cap))
+		ectl_need(NULL);
 	t->cell[t->count] = (struct cell){0};
 	return &t->cell[t->count++];
 }
@@ -124,7 +119,7 @@ static int bytes_of(const char *text, size_t width)
 	const char *p = text;
 
 	while (width-- && *p)
-		p += char_bytes((const unsigned char *)p);
+		p += char_bytes(p);
 	return (int)(p - text);
 }
 

@@ -3,6 +3,7 @@
 
 #include <curl/curl.h>
 #include <errno.h>
+#include <msgpack.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,19 +14,13 @@
 	20 /* of SUBSCRIBE_STEP_MS; an engine may hold back the headers of its event stream */
 #define SUBSCRIBE_STEP_MS 50
 #define URL_MAX 256
-#define BUFFER_MIN 4096
-
-struct buffer {
-	char *data;
-	size_t len, cap;
-};
 
 struct engine {
 	CURL *request, *events;
 	CURLM *multi;
 	char version[16];
 	bool is_podman;
-	struct buffer reply, line;
+	msgpack_sbuffer reply, line;
 	bool is_line_lost; /* the current line is too long */
 	bool has_news;	   /* bytes of the stream have arrived since engine_wait() returned */
 	bool has_ended;	   /* the stream */
@@ -33,21 +28,9 @@ struct engine {
 	struct engine_listener listener;
 };
 
-static bool append(struct buffer *b, const char *data, size_t len, size_t max)
+static bool append(msgpack_sbuffer *b, const char *data, size_t len, size_t max)
 {
-	size_t cap = b->cap ? b->cap : BUFFER_MIN;
-	char *grown;
-
-	if (len > max - b->len)
-		return false;
-	while (cap < b->len + len)
-		cap *= 2;
-	grown = cap == b->cap ? b->data : realloc(b->data, cap);
-	if (!grown)
-		return false;
-	memcpy(grown + b->len, data, len);
-	*b = (struct buffer){grown, b->len + len, cap};
-	return true;
+	return len <= max - b->size && !msgpack_sbuffer_write(b, data, len);
 }
 
 static size_t on_reply(char *data, size_t size, size_t count, void *arg)
@@ -57,12 +40,12 @@ static size_t on_reply(char *data, size_t size, size_t count, void *arg)
 
 static void end_line(struct engine *en)
 {
-	json_t *json = en->is_line_lost ? NULL : listing_parse(en->line.data, en->line.len, NULL);
+	json_t *json = en->is_line_lost ? NULL : listing_parse(en->line.data, en->line.size, NULL);
 	struct listed_event event = listing_read_event(json);
 
 	en->listener.on_event(json ? &event : NULL, en->listener.arg);
 	json_decref(json);
-	en->line.len = 0;
+	en->line.size = 0;
 	en->is_line_lost = false;
 }
 
@@ -114,7 +97,7 @@ static CURLcode set_path(const struct engine *en, CURL *curl, const char *path)
 
 static int refuse_status(struct engine *en, long status, struct err *e)
 {
-	json_t *json = en->reply.len ? listing_parse(en->reply.data, en->reply.len, NULL) : NULL;
+	json_t *json = en->reply.size ? listing_parse(en->reply.data, en->reply.size, NULL) : NULL;
 	const char *message = json_string_value(json_object_get(json, "message"));
 	int rc = err_set(e, status == 404 ? -ENOENT : -EPROTO, "it answers with status %ld%s%.140s",
 			 status, message ? ": " : "", message ? message : "");
@@ -156,7 +139,7 @@ static int fetch(struct engine *en, const char *path, int timeout_ms, struct err
 	CURLcode rc = set_path(en, en->request, path);
 	long status = 0;
 
-	en->reply.len = 0;
+	en->reply.size = 0;
 	curl_easy_setopt(en->request, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
 	if (!rc)
 		rc = perform(en);
@@ -180,9 +163,9 @@ int engine_get(struct engine *en, const char *path, int timeout_ms, json_t **ret
 
 	if (rc)
 		return rc;
-	if (!en->reply.len)
+	if (!en->reply.size)
 		return err_set(e, -EBADMSG, "its reply is empty");
-	json = listing_parse(en->reply.data, en->reply.len, e);
+	json = listing_parse(en->reply.data, en->reply.size, e);
 	if (!json)
 		return -EBADMSG;
 	*ret_json = json;

@@ -156,10 +156,8 @@ static void hello(struct peer *p, const struct fwd_msg *msg)
 		drop(p);
 		return;
 	}
-	if (s->served && s->served != p->id)
-		for (size_t i = 0; i < KEEPER_SOCK_PEERS_MAX; i++)
-			if (s->peer[i].is_used && s->peer[i].id == s->served)
-				drop(&s->peer[i]);
+	if (s->served != p->id)
+		keeper_sock_drop(s);
 	struct fwd_msg m = make_msg(FWD_WELCOME, msg->seq, 0, s->cfg.build);
 
 	s->served = p->id;

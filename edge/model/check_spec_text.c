@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Health check specifications as text for people. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "edge/base/duration.h"
@@ -68,14 +69,6 @@ static int parse_ms(const char *text, uint32_t *ret_ms)
 	return 0;
 }
 
-static int hex_digit(char c)
-{
-	return c >= '0' && c <= '9'   ? c - '0'
-	       : c >= 'a' && c <= 'f' ? c - 'a' + 10
-	       : c >= 'A' && c <= 'F' ? c - 'A' + 10
-				      : -1;
-}
-
 /* "hex:00ff" or "text:ok" */
 static int parse_payload(const char *text, uint8_t ret_data[64], uint8_t *ret_len)
 {
@@ -89,16 +82,13 @@ static int parse_payload(const char *text, uint8_t ret_data[64], uint8_t *ret_le
 		memcpy(data, text + 5, len);
 	} else if (strncmp(text, "hex:", 4) == 0) {
 		len = strlen(text + 4);
-		if (len % 2 || len > 2 * sizeof(data))
+		if (text[4 + strspn(text + 4, "0123456789abcdefABCDEF")] || len % 2 ||
+		    len > 2 * sizeof(data))
 			return -EINVAL;
 		len /= 2;
-		for (size_t i = 0; i < len; i++) {
-			int hi = hex_digit(text[4 + 2 * i]), lo = hex_digit(text[5 + 2 * i]);
-
-			if (hi < 0 || lo < 0)
-				return -EINVAL;
-			data[i] = (uint8_t)(hi << 4 | lo);
-		}
+		for (size_t i = 0; i < len; i++)
+			data[i] = (uint8_t)strtoul((char[]){text[4 + 2 * i], text[5 + 2 * i], 0},
+						   NULL, 16);
 	} else {
 		return -EINVAL;
 	}

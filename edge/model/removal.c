@@ -6,9 +6,6 @@
 
 #include "edge/model/fields.h"
 
-#define PAIRS_MAX 32
-#define NAME_BYTES_MAX 32
-
 int model_removal_encode(const struct model_removal *removal, const char *author,
 			 const char *reason, uint8_t *buf, size_t cap)
 {
@@ -30,26 +27,13 @@ int model_removal_encode(const struct model_removal *removal, const char *author
 int model_removal_decode(const uint8_t *buf, size_t len, struct model_removal *ret_removal)
 {
 	struct model_removal removal = {0};
-	struct mp_reader r;
-	size_t pairs, name_len;
-	const char *name;
+	const struct model_field fields[] = {
+		MODEL_BYTES("k", removal.wg_pub),
+		MODEL_BYTES("m", removal.mesh_addr.b),
+		{0},
+	};
 
-	mp_reader_init(&r, buf, len);
-	if (mp_read_map(&r, PAIRS_MAX, &pairs))
-		return -EBADMSG;
-	while (pairs--) {
-		int rc = mp_read_str(&r, NAME_BYTES_MAX, &name, &name_len);
-
-		if (!rc && name_len == 1 && *name == 'k')
-			rc = mp_read_bytes(&r, removal.wg_pub, sizeof(removal.wg_pub));
-		else if (!rc && name_len == 1 && *name == 'm')
-			rc = mp_read_bytes(&r, removal.mesh_addr.b, sizeof(removal.mesh_addr.b));
-		else if (!rc)
-			rc = mp_skip(&r);
-		if (rc)
-			return -EBADMSG;
-	}
-	if (!mp_at_end(&r))
+	if (model_decode(buf, len, fields))
 		return -EBADMSG;
 	*ret_removal = removal;
 	return 0;

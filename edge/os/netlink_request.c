@@ -141,13 +141,11 @@ const char *netlink_text(const struct nlattr *attr)
 struct ip_addr netlink_ip(const struct nlattr *attr, size_t skip)
 {
 	size_t len = netlink_payload(attr, skip) ? mnl_attr_get_payload_len(attr) - skip : 0;
-	struct ip_addr addr = {0};
 
-	if (len == 4)
-		addr.b[10] = addr.b[11] = 0xff;
-	if (len == 4 || len == 16)
-		memcpy(addr.b + 16 - len, (const char *)mnl_attr_get_payload(attr) + skip, len);
-	return addr;
+	if (len != 4 && len != 16)
+		return (struct ip_addr){0};
+	return ip_from_bytes(len == 4 ? AF_INET : AF_INET6,
+			     (const char *)mnl_attr_get_payload(attr) + skip);
 }
 
 struct ip_addr netlink_gateway(const struct netlink_attrs *a)

@@ -119,19 +119,9 @@ int quic_ids(const struct route_view *view, uint32_t *ret_id)
 
 int quic_id_parse(const char *text, uint32_t *ret_id)
 {
-	uint32_t id = 0;
+	uint32_t id = (uint32_t)strtoul(text, NULL, 16);
 
-	if (strlen(text) != QUIC_ID_TEXT_MAX - 1)
-		return -EINVAL;
-	for (const char *c = text; *c; c++) {
-		if (*c >= '0' && *c <= '9')
-			id = id << 4 | (uint32_t)(*c - '0');
-		else if (*c >= 'a' && *c <= 'f')
-			id = id << 4 | (uint32_t)(*c - 'a' + 10);
-		else
-			return -EINVAL;
-	}
-	if (!id)
+	if (strlen(text) != QUIC_ID_TEXT_MAX - 1 || text[strspn(text, "0123456789abcdef")] || !id)
 		return -EINVAL;
 	*ret_id = id;
 	return 0;
