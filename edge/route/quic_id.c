@@ -105,18 +105,6 @@ int quic_ids_of(const struct route_view *view, size_t *idx, size_t n, uint32_t *
 	return 0;
 }
 
-int quic_ids(const struct route_view *view, uint32_t *ret_id)
-{
-	size_t *idx = calloc(view->backend_count + 1, sizeof(*idx));
-	int rc;
-
-	for (size_t i = 0; idx && i < view->backend_count; i++)
-		idx[i] = i;
-	rc = idx ? quic_ids_of(view, idx, view->backend_count, ret_id) : -ENOMEM;
-	free(idx);
-	return rc;
-}
-
 int quic_id_parse(const char *text, uint32_t *ret_id)
 {
 	uint32_t id = (uint32_t)strtoul(text, NULL, 16);

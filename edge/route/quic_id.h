@@ -12,9 +12,8 @@
 
 #include "edge/route/route.h"
 
-/* ret_id: one for each of view.backend, 0 = none, its chosen id is another's. 0 | -ENOMEM. */
-int quic_ids(const struct route_view *view, uint32_t *ret_id);
-/* Of these view.backend indexes alone, which name all backends of some services, and are sorted by the call. */
+/* ret_id: one for each of view.backend, 0 = none, its chosen id is another's. 0 | -ENOMEM.
+ * Of these view.backend indexes alone, which name all backends of some services, and are sorted by the call. */
 int quic_ids_of(const struct route_view *view, size_t *idx, size_t count, uint32_t *ret_id);
 
 /* Eight hex digits, as shown and typed: "a1b2c3d4", not all zero. -EINVAL. */

@@ -3,6 +3,7 @@
 #include "edge/plan/internal.h"
 #include "edge/route/quic_id.h"
 #include "tests/unit/agent/agent_fake.h"
+#include "tests/unit/edge/quic_ids.h"
 
 static void set_policy(const char *name, const char *policy, int status, const char *part)
 {

@@ -14,6 +14,7 @@
 
 #include "edge/plan/prefix_list.h"
 #include "edge/route/quic_id.h"
+#include "tests/unit/edge/quic_ids.h"
 
 #define COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
