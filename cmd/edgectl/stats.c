@@ -105,14 +105,13 @@ static json_int_t int_of(const json_t *o, const char *key)
 	return json_integer_value(json_object_get(o, key));
 }
 
-/* The same thing in the other answer: things come and go in between. */
-static const json_t *find_same(const json_t *list, const json_t *like, const char *name)
+/* The same thing in the other answer: things come and go in between. Both have one order, so the search begins at the last match. */
+static const json_t *find_same(const json_t *list, const json_t *like, const char *name, size_t *at)
 {
-	json_t *one;
-	size_t i;
+	for (size_t left = json_array_size(list); left > 0; left--) {
+		const json_t *one = json_array_get(list, *at);
 
-	json_array_foreach(list, i, one)
-	{
+		*at = (*at + 1) % json_array_size(list);
 		if (!strcmp(ctl_text_of(one, name), ctl_text_of(like, name)) &&
 		    int_of(one, "family") == int_of(like, "family"))
 			return one;
@@ -143,10 +142,12 @@ static void add_rates(json_t *now, const json_t *before)
 
 	json_object_set_new(now, "interval_ms", json_integer(ms));
 	for (size_t k = 0; k < sizeof(part) / sizeof(part[0]); k++) {
+		size_t at = 0;
+
 		json_array_foreach(json_object_get(now, part[k].list), i, one)
 		{
-			const json_t *was =
-				find_same(json_object_get(before, part[k].list), one, part[k].name);
+			const json_t *was = find_same(json_object_get(before, part[k].list), one,
+						      part[k].name, &at);
 
 			add_rate(one, was, "packets", "packets_per_s", ms > 0 ? ms : 1);
 			add_rate(one, was, "bytes", "bytes_per_s", ms > 0 ? ms : 1);
