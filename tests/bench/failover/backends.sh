@@ -70,7 +70,7 @@ page_costs() { # PATH
 	monitor=$(pgrep -P "$(<"$LAB_DIR/fra-2/edged.pid")" -x edgemon)
 	both_us() { echo $(($(cpu_us fra-2) + $(cut -d' ' -f1 "/proc/$monitor/schedstat") / 1000)); }
 	for ((e = 0; e < EVENTS && e < 5; e++)); do
-		lab_nap 2 # until cached pages and flow counts have expired
+		lab_nap 10 # until cached pages and flow counts have expired
 		began=$(both_us)
 		lab_in fra-2 curl -sSf -o /dev/null "http://127.0.0.1:7947/$1" || { note "$has backends: /$1 fails"; return; }
 		took "$1-$has" "$(($(both_us) - began))e-3"
