@@ -265,10 +265,10 @@ static void add_backends(const struct ctl_look *l, struct problem_list *p)
 					     .node = v->node[b->node_idx].node.name,
 					     .item = spec};
 		struct model_container container;
-		struct model_health h;
+		struct model_health h = l->v.health[l->by_service[i]];
 
-		if (!agent_health(l->cfg->agent, l->by_service[i], &h))
-			h = (struct model_health){0};
+		if (b->health == MODEL_HEALTH_FAILING)
+			(void)agent_health(l->cfg->agent, l->by_service[i], &h); /* for its time */
 		if (h.cause == MODEL_CAUSE_STALE && b->backend.is_checked)
 			problem_add(p, PROBLEM_BACKEND_UNCHECKED, &of,
 				    "backend %s is not being checked: edged on its node does not "

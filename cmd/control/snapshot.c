@@ -96,10 +96,8 @@ size_t ctl_look_service(const struct ctl_look *l, const char *service, size_t *r
 const char *ctl_look_health(const struct ctl_look *l, size_t backend_idx)
 {
 	const struct route_backend *b = &l->v.view->backend[backend_idx];
-	struct model_health h;
 
-	if (b->health == MODEL_HEALTH_PASSING && agent_health(l->cfg->agent, backend_idx, &h) &&
-	    h.is_warning)
+	if (b->health == MODEL_HEALTH_PASSING && l->v.health[backend_idx].is_warning)
 		return "warning";
 	return route_health_text(b->health);
 }

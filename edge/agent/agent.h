@@ -341,6 +341,7 @@ struct agent_view {
 		compute_us_max; /* view, routes, plan and map writes: the last time, and the worst */
 	const char *self_name;
 	const struct problem_list *problems;
+	const struct model_health *health; /* by backend; only agent_health() corrects the times */
 	struct agent_fill fill[AGENT_FILLS];
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);

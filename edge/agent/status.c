@@ -354,6 +354,7 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 		agent_compute(a);
 	v.view = &a->world->view;
 	v.routes = a->world->routes;
+	v.health = a->world->health;
 	v.plan = a->maps->plan;
 	v.fds = a->maps->mapw ? &a->maps->fds : NULL;
 	v.is_fwd_up = a->link->is_fwd_up;

@@ -322,6 +322,7 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	*ret_view = (struct agent_view){
 		.view = &fake.view,
 		.routes = fake.routes,
+		.health = fake.health,
 		.plan = fake.has_maps ? (const struct plan_state *)&fake : NULL,
 		.fds = fake.has_maps ? &fake.fds : NULL,
 		.is_fwd_up = true,
