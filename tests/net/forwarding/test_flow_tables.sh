@@ -18,7 +18,8 @@ start() { lab_start fra-1 edgefwd && lab_wait_edgefwd fra-1 && lab_start fra-1 e
 start || exit 1
 mkfifo "$LAB_DIR/commands" "$LAB_DIR/results"
 exec 5<>"$LAB_DIR/commands" 6<>"$LAB_DIR/results"
-lab_app traffic c sh -c "python3 tests/net/forwarding/flow_tables.py $(lab_space '') $VIP <&5 >&6; yes ended >&6"
+# The generator needs half a core to keep its rate, so its session gets a larger share.
+lab_app traffic c sh -c "echo -10 >/proc/self/autogroup; python3 tests/net/forwarding/flow_tables.py $(lab_space '') $VIP <&5 >&6; yes ended >&6"
 
 ctl() { lab_ctl fra-1 "$@" >/dev/null; }
 backend() { ctl backend "$1" "$2" "$(lab_addr4 fra-1):$3" "${@:4}"; } # VERB SERVICE PORT
@@ -48,9 +49,9 @@ if [ "${1:-}" = soak ]; then
 	ok '50,000 connections open' all open_connections 50000
 	backend add chat 7002 --check none
 	backend drain chat 7002
-	for ((round = 0; round < ${MINUTES:-10}; round++)); do
+	for ((round = 0, SECONDS = 0; SECONDS < 60 * ${MINUTES:-10}; round++)); do
 		ok '300,000 UDP flows and 100 slow answers have the VIP' soak_round
-		echo "# after $SECONDS s: $(room .)"
+		echo "# after $SECONDS s, $(((round + 1) * 300000 / SECONDS)) flows a second: $(room .)"
 		ok 'ten more connections open' all open_connections 10
 		ok 'both services are deployed' deploy $round
 	done
