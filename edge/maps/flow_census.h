@@ -44,8 +44,7 @@ struct flow_fill {
 	uint32_t flows,
 		flows_max; /* assured and not expired; the reserve lets it exceed the maximum */
 	uint32_t flows_new, flows_new_max; /* recent flows that wait for a reply, from a sample */
-	uint64_t refused;		   /* packets whose flow found no room */
-	bool is_refusing;		   /* in the last 30 s */
+	bool is_refusing;		   /* a flow found no room in the last 30 s */
 	bool is_moving; /* flows are being copied from previous tables, so a census would miss some */
 };
 /* Takes a few system calls, whatever the size of the tables. 0 or a negative errno. */

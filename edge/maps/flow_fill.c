@@ -48,7 +48,6 @@ int flow_fill_read(const struct dp_fds *fds, struct flow_fill *ret_fill)
 	struct flow_fill fill = {
 		.flows = room.held > room.expired ? (uint32_t)(room.held - room.expired) : 0,
 		.flows_max = DP_ROOM_FLOWS(room.entries),
-		.refused = room.refused,
 		.is_refusing = room.refused && (int32_t)(now_s - room.refused_s) <= REFUSING_S,
 		.is_moving = room.move != DP_MOVE_NONE};
 	int rc = sample_young(fds->young, now_s, &fill);

@@ -30,7 +30,7 @@ gives() { # RESULT COMMAND...
 all() { gives "$2" "$@"; } # COMMAND COUNT...
 room() { bpftool -j map dump pinned "$LAB_DIR"/bpf/fra-1/flows-v*/dp_room | jq -ce ".[0].formatted.value | $1"; }
 is_reported() { lab_ctl fra-1 --json status | jq -e 'any(.problem_list[]; .id == "flow_table_full")'; }
-is_routed() { lab_in c ping -c 1 -W 1 $VIP && passing fra-1 4; }
+is_routed() { lab_in c ping -c 1 -W 1 "$VIP" && passing fra-1 4; }
 
 ctl service add chat --vip $VIP --port tcp/7000
 ctl service add game --vip $VIP --port udp/7000
