@@ -171,7 +171,7 @@ static void test_diff_when_rows_and_backends_are_full_then_a_deploy_works(void *
 	assert_int_equal(plan_state_new(&small, &s), 0);
 	assert_int_equal(settle(&w, s), 1021);
 	w.service[1] = w.service[0];
-	strcpy(w.service[1].name, "svc-1");
+	snprintf(w.service[1].name, MODEL_NAME_MAX, "svc-1");
 	w.service[1].vip[0] = vip_at(1);
 	w.service[1].created++;
 	w.has_service[1] = true;
