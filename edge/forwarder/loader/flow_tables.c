@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Replaces flow tables of version 2, or of another size. They are pinned as the previous tables until sweep.c has copied them. */
+/* Replaces flow tables of version 2, or of too small a size. They are pinned as the previous tables until sweep.c has copied them. */
 #include "edge/forwarder/loader/internal.h"
 
 #include <bpf/bpf.h>
@@ -49,7 +49,7 @@ int dp_flows_prepare(struct dp_loader *d, struct err *e)
 	static const char *const replaced[] = {"dp_room", "dp_account", "dp_rev", "dp_fwd"};
 	struct bpf_map_info now = pinned(d, "dp_fwd");
 	uint32_t entries = dp_flow_entries(&d->cfg.sizes, "dp_fwd");
-	const char *from = now.id && now.max_entries != entries ? dp_pin_flows_dir() : "flows-v2";
+	const char *from = now.id && now.max_entries < entries ? dp_pin_flows_dir() : "flows-v2";
 	int rc = 0;
 
 	/* dp_fwd is the last in each step, so the next start completes an interrupted one. */

@@ -53,7 +53,7 @@ static bool is_older_map(const char *name)
 	return !strncmp(name, "dp_fwd_", 7) || !strncmp(name, "dp_rev_", 7);
 }
 
-/* flow_tables.c replaces these when their size changes, unless an earlier change is still under way. */
+/* flow_tables.c replaces these when their size is raised. Otherwise they keep their pinned size. */
 static bool is_resizable(const char *name)
 {
 	return !strcmp(name, "dp_fwd") || !strcmp(name, "dp_rev");

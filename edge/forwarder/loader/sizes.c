@@ -98,7 +98,7 @@ static void choose_flows(struct dp_sizes *s, uint64_t budget)
 		cache = flows / 16;
 	s->flows = s->flows ?: flows * DP_ROOM_SHARE / (DP_ROOM_SHARE + 1);
 	s->flows_new = s->flows_new ?: cache;
-	s->clients = s->clients ?: cache;
+	s->clients = s->clients ?: (cache < 65536 ? cache / 2 : cache); /* it sizes three maps */
 }
 
 void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_TABLES])
