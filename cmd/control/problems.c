@@ -67,15 +67,18 @@ static void add_services(const struct ctl_look *l, struct problem_list *p)
 	for (size_t i = 0; r && i < r->entry_count; i++) {
 		const struct route_entry *en = &r->entry[i];
 		const char *name = l->v.view->service[en->service_idx].name;
+		size_t configured = 0;
 
 		add_failing_clients(l, en, p);
 		if (!ctl_is_unserved(l, i))
 			continue;
+		for (size_t k = 0; k < en->choice_count; k++)
+			configured += en->choice[k].why != ROUTE_OTHER_FAMILY;
 		if (en->choice_count)
 			problem_add(p, PROBLEM_NO_USABLE_BACKEND,
 				    PROBLEM_OF(.service = name, .hop = unserved_hop(en)),
 				    "service %s (IPv%u) has no usable backend (%zu configured)",
-				    name, en->family, en->choice_count);
+				    name, en->family, configured);
 		else
 			problem_add(p, PROBLEM_NO_BACKEND, PROBLEM_OF(.service = name),
 				    "service %s (IPv%u) has no backend", name, en->family);

@@ -10,6 +10,7 @@
 #include "cmd/edgectl/port_test.h"
 #include "cmd/mesh/invites.h"
 #include "cmd/rpc/wire.h"
+#include "edge/os/resolve.h"
 #include "edge/os/run.h"
 
 #define START_S 90     /* until edged answers; systemd gives edgefwd this long to start first */
@@ -380,6 +381,18 @@ static void show_tokens(const msgpack_object *r)
 	{"no-start", NULL, "write /etc/edge, but do not start the daemons", NODE(is_no_start)}
 /* clang-format on */
 
+/* edged repeats the lookup, so a failure is only a warning. */
+static int check_endpoint(struct ectl_line *l, struct err *e)
+{
+	struct ip_addr found[2];
+	struct endpoint p;
+
+	if (!endpoint_parse(l->args.spec, MESH_WG_PORT, &p) && p.name[0] &&
+	    resolve_name(p.name, found, e))
+		ectl_error_line("edgectl: warning: %s", e->text);
+	return 0;
+}
+
 const struct ectl_command ectl_mesh_commands[] = {
 	{.noun = "mesh",
 	 .verb = "init",
@@ -446,6 +459,7 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .details = "Once the tunnel works, the node reports its endpoint itself. Requires root.",
 	 .example = "edgectl mesh endpoint vps 203.0.113.77",
 	 .positional = {{"NODE", ECTL_PARAM(node)}, {"HOST[:PORT]", ECTL_PARAM(spec)}},
+	 .check = check_endpoint,
 	 .show = ectl_show_text},
 	{.noun = "mesh",
 	 .verb = "tokens",

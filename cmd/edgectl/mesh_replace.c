@@ -46,8 +46,9 @@ int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
 		sleep(1);
 	}
 	after = count_backends(c, name, e);
-	fprintf(stderr, "This machine has replaced %s, and has %zu of its %zu backends.\n", name,
-		after, before);
+	fprintf(stderr, "This machine has replaced %s.\n", name);
+	if (before)
+		fprintf(stderr, "It has %zu of that node's %zu backends.\n", after, before);
 	if (after < before)
 		fputs("Labelled containers add theirs when they start. For the others, see "
 		      "'journalctl -u edged -g backend_not_inherited'.\n",

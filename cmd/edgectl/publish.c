@@ -135,7 +135,7 @@ static int put_service(const struct publication *p, bool takes_ports, struct err
 	if (p->is_new)
 		return ectl_call(p->client, "service.add", &a, NULL, e);
 	a.add_ports = a.ports;
-	a.has = (a.has & CTL_BIT(policy)) | CTL_BIT(name) | CTL_BIT(add_ports);
+	a.has = (a.has & (CTL_BIT(policy) | CTL_BIT(edges))) | CTL_BIT(name) | CTL_BIT(add_ports);
 	if (p->line->is_forced)
 		(void)ctl_args_set(&a, CTL_A_verb, "force", "--force", e); /* it fits */
 	return ectl_call(p->client, "service.set", &a, NULL, e);
@@ -327,6 +327,8 @@ const struct ectl_command ectl_publish_commands[] = {
 			{"PORT", ECTL_PARAM(ports), .is_repeatable = true}},
 	 .option = {{"vip", "ADDRESS", "address that clients connect to (default: shared)",
 		     ECTL_PARAM(vips), .is_repeatable = true},
+		    {"edge", "NODE", "use only this edge's shared addresses (default: all)",
+		     ECTL_PARAM(edges), .is_repeatable = true},
 		    {"address", "ADDRESS",
 		     "fixed address of the application (default: this machine's address, also "
 		     "after it changes)",

@@ -35,6 +35,19 @@ static uint8_t find_proto(const char *name, size_t len)
 	return strncasecmp(name, "tcp", len) ? 0 : IPPROTO_TCP;
 }
 
+/* The target of a mapping is its first port, or a range of the same length. */
+static int parse_target(const char *text, struct model_port *p)
+{
+	int span = p->ports.hi - p->ports.lo;
+	struct ip_port_range to;
+
+	if (ip_parse_port_range(text, &to) || to.lo + span > UINT16_MAX ||
+	    (to.hi != to.lo && to.hi != to.lo + span))
+		return -EINVAL;
+	p->to = to.lo;
+	return 0;
+}
+
 int ctl_port_parse(const char *text, struct model_port *ret_port)
 {
 	size_t first_len = strcspn(text, "/");
@@ -51,7 +64,7 @@ int ctl_port_parse(const char *text, struct model_port *ret_port)
 	if (!p.l4_proto || ip_parse_port_range(strsep(&to, ":"), &p.ports) ||
 	    p.ports.hi - p.ports.lo >= MODEL_RANGE_MAX)
 		return -EINVAL;
-	if (to && (ip_parse_port(to, &p.to) || p.to + p.ports.hi - p.ports.lo > UINT16_MAX))
+	if (to && parse_target(to, &p))
 		return -EINVAL;
 	if (p.to == p.ports.lo)
 		p.to = 0;

@@ -43,7 +43,7 @@ ok 'control: nothing moves if the file leaves the port out' is "$(ctl apply "$LA
 
 # ---- a portless backend
 ok 'the backend becomes portless and gets a check' ctl backend set game "$B" --service-ports --check tcp:interval=100ms
-ok 'ports and a VIP are added' ctl service set game --add-port udp/7000 --add-port tcp/80:7005 --add-port udp/80-81:7000 --vip $VIP --vip shared --edge a
+ok 'ports and a VIP are added' ctl service set game --add-port udp/7000 --add-port tcp/80:7005 --add-port udp/80-81:7000-7001 --vip $VIP --vip shared --edge a
 ok 'a mapped port answers on the new VIP' soon tcp_goes "$A" 80 7005
 ok '... and so does a mapped range of the other protocol' udp_goes "$A" 81 7001
 ok '... and an unmapped port' udp_goes $VIP 7000 7000
@@ -71,6 +71,8 @@ ok '... but on the other edge' ctl service add site --vip shared --port tcp/80:7
 ok '... with a portless backend' ctl backend add site "$B"
 ok 'that edge offers the second service' soon tcp_goes "$B" 80 7005
 ok '... and the first edge the first' soon tcp_goes "$A" 80 7000
+ok 'publish takes the limit too' refused b 'edge x: no node' publish site tcp/81 --edge x --allow-closed
+ok 'a range maps only to one of its length' refused b "got 'udp/90-91:7000-7002'" service set site --add-port udp/90-91:7000-7002
 ok 'the limit cannot be lifted' refused b 'belongs to service game' service set site --edge all
 ok 'no problem is reported' soon lab_ctl a status --check
 ok 'a backend that ignores the mapping is told so' shows b 'tcp/80 goes to port 7001' backend add site "$B:7001"

@@ -80,6 +80,7 @@ ok '... which answers' soon answers $FIRST 6000
 ok '... and the flows survive' flows_live
 
 ok "the server's address changes" move vps eth0 $SECOND
+ok '... a misspelt name gets a warning' like "$(on home edgectl mesh endpoint vps vps.invalid 2>&1)" '*warning: *vps.invalid*'
 ok '... and the operator tells home' on home edgectl mesh endpoint vps $SECOND
 serves_at $SECOND vps
 

@@ -52,7 +52,7 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 static void test_status_when_things_are_wrong_then_worst_comes_first(void **state)
 {
 	static const char *const want[] = {
-		"\"problems\"=>[\"service dns (IPv6) has no usable backend (3 configured)\"",
+		"\"problems\"=>[\"service dns (IPv6) has no usable backend (0 configured)\"",
 		"service web (IPv4) has no backend",
 		("node s1 (sin) is dead for 3.2 s: new flows avoid it where they can [packets go "
 		 "elsewhere]"),
@@ -64,7 +64,7 @@ static void test_status_when_things_are_wrong_then_worst_comes_first(void **stat
 		 "newer records from 3 nodes [has other records than this one]"),
 		"2000 deletions are remembered until node s1 (dead for 3.2 s) has seen them",
 		("\"problem_list\"=>[{\"id\"=>\"no_usable_backend\", \"severity\"=>\"critical\", "
-		 "\"text\"=>\"service dns (IPv6) has no usable backend (3 configured) (hop: "),
+		 "\"text\"=>\"service dns (IPv6) has no usable backend (0 configured) (hop: "),
 		"Run `edgectl route show dns`",
 		"new flows avoid it where they can (hop: tunnel; service",
 		"run `edgectl node rm s1`",

@@ -14,7 +14,7 @@ static void test_status_when_asked_then_problems_come_first_and_ages_show(void *
 		"mesh lab, seen from node a1 (ams), edged 0.1.0, protocol 1\n"
 		"4 nodes: 1 alive, 1 headless, 1 suspect, 1 dead; records differ; 2 services; 3 "
 		"backends\n"
-		"\nPROBLEMS\n  ! service dns (IPv6) has no usable backend (3 configured) (hop: ");
+		"\nPROBLEMS\n  ! service dns (IPv6) has no usable backend (0 configured) (hop: ");
 	must_print("service: dns)\n    Run `edgectl route show dns`");
 	must_print("\n ams\n  a1 *  alive     3.2 s  -");
 	must_print("\n fra\n  f1    headless  3.2 s  200 ms ago  1.5 ms  edge+worker  "
@@ -88,7 +88,7 @@ static void test_status_check_when_asked_then_one_line_and_a_code(void **state)
 	must_start();
 	assert_int_equal(run("status --check"), 1);
 	assert_string_equal(err_out, "");
-	must_print("problems: service dns (IPv6) has no usable backend (3 configured) (hop: ");
+	must_print("problems: service dns (IPv6) has no usable backend (0 configured) (hop: ");
 	assert_ptr_equal(strchr(out, '\n'), out + strlen(out) - 1);
 	assert_int_equal(run("status --check --json"), 1);
 	must_print("\"is_well\": false");
