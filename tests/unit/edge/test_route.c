@@ -347,7 +347,7 @@ static void test_compute_when_view_is_empty_then_empty_plan(void **state)
 
 static void shuffle(void *base, size_t n, size_t size, uint32_t *perm, unsigned int *seed)
 {
-	uint8_t *b = base, tmp[1024];
+	uint8_t *b = base, tmp[2048];
 
 	assert_true(size <= sizeof(tmp));
 	for (uint32_t i = 0; i < n; i++)
