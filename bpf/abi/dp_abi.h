@@ -251,6 +251,15 @@ struct dp_filter_key {
 DP_ASSERT_SIZE(struct dp_filter_key, 24);
 enum dp_filter_verb { DP_FILTER_DENY = 1, DP_FILTER_ALLOW = 2 }; /* the value, __u32 */
 
+/* The destinations that outbound senders reach directly. */
+#define DP_LANS_MAX 80u
+struct dp_lans {
+	__u64 count;
+	struct dp_lan {
+		__u64 addr[2], mask[2];
+	} lan[DP_LANS_MAX];
+};
+
 /* ---- dp_ctl (ARRAY[1], mmapable): what is switched at run time. Writer edged; zero = all off. */
 struct dp_ctl {
 	__u32 flags;	       /* DP_CTL_* */
@@ -260,9 +269,11 @@ struct dp_ctl {
 	__u32 quic_gen; /* counts changes of dp_quic: what programs remember of it holds for one number */
 	__u64 capture_reasons_hi; /* reasons 64 and up */
 	__u64 probe_cookie;	  /* SO_COOKIE of the socket that sends path probes, 0 = none */
+	struct dp_lans lans;
 };
-DP_ASSERT_SIZE(struct dp_ctl, 40);
-#define DP_CTL_FILTER 1u /* there are prefixes of every service in dp_filter */
+DP_ASSERT_SIZE(struct dp_ctl, 48 + 32 * DP_LANS_MAX);
+#define DP_CTL_FILTER 1u   /* there are prefixes of every service in dp_filter */
+#define DP_CTL_OUTBOUND 2u /* dp_sender has entries */
 
 struct dp_port_rule {
 	__u16 lo, hi; /* ports of the service */
@@ -553,7 +564,7 @@ enum dp_frag_where {
 	DP_FRAG_EDGE_OUT = 3,	/* worker -> edge */
 };
 struct dp_frag {
-	__u32 row;  /* EDGE_IN: as in dp_verdict */
+	__u32 row;  /* EDGE_IN: as in dp_verdict; WORKER_IN: dp_hop.origin */
 	__u32 kind; /* EDGE_IN: enum dp_verdict_kind */
 	__u32 svc_idx;
 	__u32 slot;	/* WORKER_IN: dp_local slot */

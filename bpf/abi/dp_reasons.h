@@ -118,7 +118,13 @@
 	X(PING_STRAY, "ping_stray", 1,                                                             \
 	  "data-path ping that cannot take, or did not take, its path")                            \
 	X(BAD_CHECKSUM, "bad_checksum", 1, "the TCP or UDP checksum is wrong")                     \
-	X(PART_STORED, "part_stored", 0, "part of a packet above the path MTU")
+	X(PART_STORED, "part_stored", 0, "part of a packet above the path MTU")                    \
+	X(OUTBOUND_NO_EDGE, "outbound_no_edge", 1,                                                 \
+	  "worker: an outbound flow has no usable edge, block or backend")                         \
+	X(OUTBOUND_NO_PORT, "outbound_no_port", 1,                                                 \
+	  "worker: all outbound ports to this destination are in use")                             \
+	X(OUTBOUND_NO_FLOW, "outbound_no_flow", 1,                                                 \
+	  "the packet belongs to no flow of its outbound port")
 
 enum dp_reason {
 #define DP_REASON_ENUM(name, text, drop, meaning) DP_R_##name,

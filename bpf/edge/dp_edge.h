@@ -125,6 +125,21 @@ static __always_inline enum dp_step dp_edge_special(void *ctx, const struct dp_p
 	return out;
 }
 
+/* To a port of an outbound block. Only the worker knows whether the packet is a reply. */
+static __always_inline enum dp_step dp_edge_block(void *ctx, const struct dp_pkt *p,
+						  struct dp_choice *c, const enum dp_caller by)
+{
+	enum dp_step out;
+
+	if (dp_pick_block(c->svc_idx, c) || !dp_edge_show(p, c) ||
+	    (p->tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN)
+		return DP_EDGE_DROP(DP_R_OUTBOUND_NO_FLOW);
+	out = dp_edge_gate(ctx, 0, by);
+	if (out != DP_GO)
+		return out;
+	return p->frag && dp_frag_edge_note() ? DP_EDGE_DROP(DP_R_FRAGMENT) : DP_IS_BACKEND;
+}
+
 static __always_inline int dp_xdp_can_send(void)
 {
 	struct dp_host *host = DP_HAS_ETHERNET ? dp_host_get() : 0;
@@ -171,6 +186,8 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt 
 			return DP_EDGE_DROP(DP_R_NO_SERVICE);
 		return dp_edge_reject(ctx, DP_R_NO_SERVICE, by);
 	}
+	if (DP_RARE(c->svc_idx & DP_PORT_BLOCK))
+		return dp_edge_block(ctx, p, c, by);
 	svc = dp_svc_get(c->svc_idx);
 	ctl = dp_ctl_get();
 	if (!svc || !ctl)

@@ -40,6 +40,8 @@ static __always_inline enum dp_reason dp_frag_edge_in(void)
 	w->choice.row = 0;
 	w->choice.prev_idx = 0;
 	/* Where its first fragment went. */
+	if (!f->svc_idx)
+		return dp_pick_block(f->row, &w->choice);
 	return dp_backend_usable(f->row, &w->choice) || dp_owner_is_suspect(&w->choice)
 		       ? 0
 		       : DP_R_NO_BACKEND;

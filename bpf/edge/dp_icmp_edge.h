@@ -53,6 +53,8 @@ __noinline enum dp_reason dp_icmp_pick(void)
 	if (!vip)
 		return DP_R_ICMP_UNKNOWN;
 	w->choice.svc_idx = dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
+	if (w->choice.svc_idx & DP_PORT_BLOCK)
+		return dp_pick_block(w->choice.svc_idx, &w->choice);
 	svc = w->choice.svc_idx ? dp_svc_get(w->choice.svc_idx) : 0;
 	if (!svc)
 		return DP_R_ICMP_UNKNOWN;
@@ -189,7 +191,7 @@ __noinline enum dp_step dp_icmp_edge_xdp(struct xdp_md *ctx)
 		return DP_IS_PASS;
 	if (!dp_embed_xdp(ctx))
 		reason = dp_icmp_pick();
-	return reason ? DP_STOP(reason, XDP_DROP) : DP_IS_ROW;
+	return reason ? DP_STOP(reason, XDP_DROP) : w->choice.svc_idx ? DP_IS_ROW : DP_IS_BACKEND;
 }
 
 /* Work: reads pkt; changes choice, embed. */
@@ -210,7 +212,7 @@ __noinline enum dp_step dp_icmp_edge_tc(struct __sk_buff *skb)
 }
 
 /* The tunnel is still on. DP_GO: it is about a service of ours and in that VIP's name, send it out. */
-/* Work: reads pkt; changes embed. */
+/* Work: reads pkt, tunnel; changes embed. */
 __noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -220,7 +222,8 @@ __noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb)
 	    !dp_addr_same(w->embed.dst, w->pkt.src))
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
 	vip = dp_vip_find(w->embed.dst);
-	if (!vip || !dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be))
+	if (!vip || !dp_port_admits(dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be),
+				    w->tunnel.from_idx))
 		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return DP_GO;
 }

@@ -2,6 +2,7 @@
 /* bpf/lib/dp_maps.h - map definitions, nothing else. Sizes are defaults: edgefwd resizes before it loads.
  *
  * Layout of keys and values: bpf/abi/dp_abi.h. A map without "full" in its comment is an array: it can't be full.
+ * Linux 6.1 allows a program 64 maps, and dp_tc_mesh_out uses all of them.
  */
 #ifndef DP_MAPS_H
 #define DP_MAPS_H
@@ -227,10 +228,11 @@ DP_ARRAY(dp_hops, struct dp_hops, 1 << DP_HOPS_BITS);
 
 /* enum dp_rate_kind -> answers given in the window under way, per CPU. Writers and readers: who answers. */
 enum dp_rate_kind {
-	DP_RATE_PING = 0,   /* data-path pings */
-	DP_RATE_ECHO = 1,   /* ICMP echo */
-	DP_RATE_ERROR = 2,  /* ICMP errors and resets of our own */
-	DP_RATE_REJECT = 3, /* what XDP lets through to TC to be refused there */
+	DP_RATE_PING = 0,    /* data-path pings */
+	DP_RATE_ECHO = 1,    /* ICMP echo */
+	DP_RATE_ERROR = 2,   /* ICMP errors and resets of our own */
+	DP_RATE_REJECT = 3,  /* what XDP lets through to TC to be refused there */
+	DP_RATE_SAMPLES = 4, /* this entry is a struct dp_see_left */
 	DP_RATE_KINDS
 };
 struct dp_rate {

@@ -26,11 +26,10 @@ struct {
 /* 0 -> packets that found no room in dp_capture. */
 DP_PERCPU_ARRAY(dp_capture_lost, __u64, 1);
 
-/* 0 -> packets of this CPU until one is looked at. Writers all programs. */
+/* Packets of this CPU until one is looked at. Writers all programs. */
 struct dp_see_left {
 	__u32 hist, capture;
 };
-DP_PERCPU_ARRAY(dp_see_left, struct dp_see_left, 1);
 
 /* Is it this packet's turn? */
 static __always_inline int dp_see_turn(__u32 *left, __u32 every)
@@ -47,9 +46,9 @@ static __always_inline int dp_see_turn(__u32 *left, __u32 every)
 
 static __always_inline struct dp_see_left *dp_see_left_get(void)
 {
-	__u32 zero = 0;
+	__u32 kind = DP_RATE_SAMPLES;
 
-	return bpf_map_lookup_elem(&dp_see_left, &zero);
+	return bpf_map_lookup_elem(&dp_rate, &kind);
 }
 
 #define DP_SEE_CAPTURE_ONLY 1ull /* no time was taken */

@@ -9,6 +9,7 @@
 #ifndef DP_WORK_H
 #define DP_WORK_H
 
+#include "bpf/abi/dp_outbound_abi.h"
 #include "bpf/lib/dp_maps.h"
 #include "bpf/lib/dp_parse.h"
 #include "bpf/lib/dp_result.h"
@@ -71,6 +72,7 @@ struct dp_hop {
 	__u32 node_idx;	 /* not here but there; 0 = here */
 	__u32 reason;	 /* counted instead of delivered_*; 0 = that */
 	__u32 is_direct; /* to this machine's own address (dp_direct.h) */
+	__u32 origin;	 /* the address that began an outbound flow, 0 = the client began it */
 };
 
 /* Where a reply goes. */
@@ -123,6 +125,15 @@ struct dp_route {
 	__u32 has_hop;	    /* fib names the next hop */
 };
 
+/* A packet that travels in parts (dp_parts.h). */
+#define DP_PART_BYTES 1024u /* with its headers, it fits DP_MTU_MIN */
+#define DP_PARTS_MAX 9u	    /* enough for a jumbo frame */
+#define DP_PARTS_BYTES (DP_PARTS_MAX * DP_PART_BYTES)
+struct dp_part {
+	__u32 bytes;
+	__u8 data[DP_PARTS_BYTES]; /* dp_parts stores only the first DP_PART_BYTES */
+};
+
 struct dp_work {
 	struct dp_pkt pkt; /* the packet; the inner one once a tunnel has been read */
 	struct dp_pkt
@@ -147,6 +158,8 @@ struct dp_work {
 	struct dp_frag frag __attribute__((aligned(8)));
 	struct dp_alias alias __attribute__((aligned(8)));
 	__u8 bytes[128] __attribute__((aligned(8))); /* headers being built or moved */
+	struct dp_sender_key sender;
+	struct dp_part part;
 };
 
 /* 0 -> the packet under way. Writers and readers: all programs, on their own CPU. */

@@ -11,9 +11,6 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_work.h"
 
-#define DP_PART_BYTES 1024u /* with its headers, it fits DP_MTU_MIN */
-#define DP_PARTS_MAX 9u	    /* enough for a jumbo frame */
-#define DP_PARTS_BYTES (DP_PARTS_MAX * DP_PART_BYTES)
 #define DP_PART_GRE 0x300088b5u /* GRE flags that prevent merging, and an experimental EtherType */
 #define DP_SEGMENTS_MAX 128u
 #define DP_ROOM_MAX 4095u /* of one bpf_skb_adjust_room() */
@@ -25,13 +22,6 @@ struct dp_part_head {
 	__u8 idx, count;
 };
 
-struct dp_part {
-	__u32 bytes;
-	__u8 data[DP_PARTS_BYTES]; /* dp_parts stores only the first DP_PART_BYTES */
-};
-
-DP_PERCPU_ARRAY(dp_part_work, struct dp_part, 1);
-
 /* Parts that wait for the rest of their packet. Full: the least recently used goes, which also clears away incomplete packets. */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
@@ -42,9 +32,9 @@ struct {
 
 static __always_inline struct dp_part *dp_part_work_get(void)
 {
-	__u32 zero = 0;
+	struct dp_work *w = dp_work_get();
 
-	return bpf_map_lookup_elem(&dp_part_work, &zero);
+	return w ? &w->part : 0;
 }
 
 static __always_inline __u32 dp_outer_bytes(const struct __sk_buff *skb)
@@ -100,7 +90,7 @@ __noinline int dp_resize(struct __sk_buff *skb, __u32 bytes)
 }
 
 /* Sends all parts but the last, and turns the packet into the last one. 0, or it has failed. */
-/* Work: none. */
+/* Work: changes part. */
 __noinline int dp_parts_send(struct __sk_buff *skb)
 {
 	__u32 off = dp_outer_bytes(skb), bytes = skb->len - off;
@@ -124,7 +114,7 @@ __noinline int dp_parts_send(struct __sk_buff *skb)
 }
 
 /* dp_work.pkt is GRE to this node. DP_GO: it is no part, or has become the whole packet. Otherwise how the program ends. */
-/* Work: reads pkt. */
+/* Work: reads pkt; changes part. */
 __noinline enum dp_step dp_parts_join(struct __sk_buff *skb)
 {
 	struct dp_part *part = dp_part_work_get();
@@ -173,7 +163,7 @@ static __always_inline int dp_segments_shrink(struct __sk_buff *skb, __u32 exces
 
 /* Reduces a merged UDP packet to one datagram. The original sends a clone through this hook for each datagram but the last, which
  * overwrites dp_work.pkt with the same values. 0, or it has failed. */
-/* Work: reads pkt. */
+/* Work: reads pkt; changes part. */
 __noinline int dp_datagrams_separate(struct __sk_buff *skb, __u32 is_clone)
 {
 	struct dp_part *part = dp_part_work_get();

@@ -80,7 +80,9 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 		return w->pkt.frag ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 				   : dp_icmp_edge_out(skb);
 	w->choice.svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);
-	if (!w->choice.svc_idx)
+	if (!w->choice.svc_idx &&
+	    !dp_port_admits(dp_port_word(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be),
+			    w->tunnel.from_idx))
 		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return w->pkt.frag ? dp_frag_edge_out(skb) : DP_GO;
 }
@@ -243,7 +245,7 @@ __noinline __u32 dp_tunnel_to(struct __sk_buff *skb)
 
 /* A packet of these programs enters WireGuard. The peer's kernel takes all its checksums for verified, and would merge a damaged
  * segment into a packet with a new checksum. So whatever came from another machine is verified here, unless the card or GRO has. */
-/* Work: changes bytes, pkt. */
+/* Work: changes bytes, part, pkt. */
 __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
 {
 	const enum dp_end sent = DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC);

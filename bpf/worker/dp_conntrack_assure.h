@@ -19,6 +19,7 @@ static __always_inline void dp_fwd_key_back(struct dp_work *w)
 	w->fwd_key.cport_be = w->rev.cport_be;
 	w->fwd_key.vport_be = w->rev.vport_be;
 	w->fwd_key.l4_proto = w->rev_key.l4_proto;
+	w->fwd_key.pad[0] = w->rev_key.pad[0]; /* see dp_outbound_flow.h */
 }
 
 /* Is this the forward entry that belongs to the reverse one? The client may have begun anew elsewhere. */

@@ -69,11 +69,7 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 	if (!dp_slot_is(l, r->use_count) || dp_rev_is_stale(r, w->pkt.l4_proto))
 		return DP_BACK_NOT;
 	w->rev = *r;
-	dp_addr_copy(w->back.vip, w->rev.vip);
-	w->back.vport_be = w->rev.vport_be;
-	w->back.cport_be = w->rev.cport_be;
-	w->back.edge_idx = w->rev.edge_idx;
-	w->back.slot = w->rev.slot;
+	dp_back_set(w, &w->rev);
 	/* The last words of a backend that was taken off still reach their client. */
 	if (l->live) {
 		if (was_s != now_s)

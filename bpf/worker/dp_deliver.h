@@ -14,6 +14,7 @@
 #include "bpf/worker/dp_conntrack_in.h"
 #include "bpf/worker/dp_frag_worker.h"
 #include "bpf/worker/dp_icmp_worker.h"
+#include "bpf/worker/dp_outbound_flow.h"
 #include "bpf/worker/dp_relay.h"
 #include "bpf/worker/dp_search.h"
 #include "bpf/worker/dp_outcome.h"
@@ -90,14 +91,12 @@ static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const 
 }
 
 static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, struct dp_work *w,
-						       const struct dp_local *l,
 						       const struct dp_host *host)
 {
 	__u32 overhead = w->path.mss_overhead;
 
 	if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
 		return dp_icmp_worker_nat(skb);
-	dp_addr_copy(w->nat.addr, l->addr);
 	w->nat.sport_be = w->hop.cport_be;
 	w->nat.dport_be = w->hop.bport_be;
 	w->nat.is_src = 0;
@@ -110,6 +109,25 @@ static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, st
 			 overhead))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	return DP_GO;
+}
+
+/* Delivers a reply to an outbound flow, which says nothing about the backend's health. */
+static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, struct dp_work *w,
+						     const struct dp_local *l,
+						     const struct dp_host *host)
+{
+	struct bpf_fib_lookup *fib = &w->route.fib;
+
+	if (!dp_origin_get() || dp_deliver_rewrite(skb, w, host) != DP_GO)
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	if (!l->ifindex)
+		return dp_deliver_host(skb, w, host);
+	/* A container's other address may be on another bridge. A failed lookup leaves the index as it is. */
+	dp_fib_ask(fib, &w->pkt, w->pkt.src, 0, w->nat.addr, 0, 1);
+	fib->ifindex = l->ifindex;
+	if (!dp_addr_same(w->nat.addr, l->addr))
+		bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
+	return dp_deliver_bridge(skb, w, w->hop.slot, fib->ifindex);
 }
 
 /* Rewrites VIP:port to the backend's (dp_work.hop) and sends the packet there. Offsets in dp_work.pkt are those of now. */
@@ -126,11 +144,14 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 	l = dp_local_get(w->hop.slot);
 	if (!l)
 		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
+	if (DP_RARE(w->hop.origin))
+		return dp_deliver_origin(skb, w, l, host);
 	if (!dp_local_is_family(l, w->pkt.family))
 		return DP_OUT(DP_R_FAMILY_MISMATCH, TC_ACT_SHOT);
 	if (dp_addr_same(dp_request_of(w)->src, l->addr) && dp_alias_put(skb, 0))
 		return DP_OUT(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	out = dp_deliver_rewrite(skb, w, l, host);
+	dp_addr_copy(w->nat.addr, l->addr);
+	out = dp_deliver_rewrite(skb, w, host);
 	if (out != DP_GO)
 		return dp_end_of(out);
 	if (w->pkt.frag != DP_FRAG_LATER)
@@ -160,9 +181,13 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 	w->hop.node_idx = 0;
 	w->hop.is_direct = 0;
 	w->hop.reason = 0;
+	w->hop.origin = 0;
 	rc = dp_second_edge(w);
 	if (rc < 0 || (rc && dp_search_told()))
 		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
+	out = dp_has_outbound() ? dp_outbound_in(skb) : DP_IS_PASS;
+	if (out != DP_IS_PASS)
+		return out == DP_GO && w->pkt.frag ? dp_frag_worker_in(skb) : out;
 	if (w->pkt.frag == DP_FRAG_LATER) {
 		out = dp_frag_worker_in(skb);
 	} else if (dp_is_icmp(&w->pkt)) {

@@ -52,6 +52,15 @@ static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_
 	return r ? r : dp_young_find(key, DP_YOUNG_REV);
 }
 
+static __always_inline void dp_back_set(struct dp_work *w, const struct dp_flow_rev *r)
+{
+	dp_addr_copy(w->back.vip, r->vip);
+	w->back.vport_be = r->vport_be;
+	w->back.cport_be = r->cport_be;
+	w->back.edge_idx = r->edge_idx;
+	w->back.slot = r->slot;
+}
+
 /* The flow is thought to be on the node away_idx. The entry is then either this worker's own, in doubt, or a note. */
 static __always_inline int dp_flow_is_away(const struct dp_flow_fwd *f)
 {

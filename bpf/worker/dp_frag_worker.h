@@ -23,6 +23,7 @@ __noinline enum dp_step dp_frag_worker_in(struct __sk_buff *skb)
 	if (w->pkt.frag == DP_FRAG_FIRST) {
 		__builtin_memset(&w->frag, 0, sizeof(w->frag));
 		w->frag.slot = w->hop.slot;
+		w->frag.row = w->hop.origin;
 		w->frag.node_idx = w->hop.node_idx;
 		return dp_frag_put(w, DP_FRAG_WORKER_IN) ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT)
 							 : DP_GO;
@@ -37,12 +38,13 @@ __noinline enum dp_step dp_frag_worker_in(struct __sk_buff *skb)
 	if (!l || !l->live)
 		return DP_STOP(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	w->hop.slot = f->slot;
+	w->hop.origin = f->row;
 	return DP_GO;
 }
 
 /* Backend ->, a first fragment whose way back is in dp_work.back: remember it. Not 0: drop it. */
 /* Work: reads back, pkt; changes frag, frag_key. */
-__noinline int dp_frag_worker_note(void)
+__noinline int dp_frag_worker_note(__u32 is_dropped)
 {
 	struct dp_work *w = dp_work_get();
 
@@ -52,6 +54,7 @@ __noinline int dp_frag_worker_note(void)
 	dp_addr_copy(w->frag.vip, w->back.vip);
 	w->frag.node_idx = w->back.edge_idx;
 	w->frag.slot = w->back.slot;
+	w->frag.drop = is_dropped;
 	return dp_frag_put(w, DP_FRAG_WORKER_OUT) ? 1 : 0;
 }
 

@@ -109,19 +109,14 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 	return DP_GO;
 }
 
-/* Then, bare: rewrites it for the backend of dp_work.hop. DP_GO: deliver it. */
+/* Then, bare: rewrites it for dp_work.nat.addr and the ports of dp_work.hop. DP_GO: deliver it. */
 /* Work: reads embed, hop, pkt; changes nat. */
 __noinline enum dp_step dp_icmp_worker_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_local *l;
 
 	if (!w)
 		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
-	l = dp_local_get(w->hop.slot);
-	if (!l)
-		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
-	dp_addr_copy(w->nat.addr, l->addr);
 	w->nat.sport_be = w->hop.bport_be;
 	w->nat.dport_be = w->hop.cport_be;
 	w->nat.is_src = 0;
@@ -139,6 +134,16 @@ static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u3
 	r = dp_rev_find(&w->rev_key, &ignored);
 	/* An entry of a slot that is another backend's now is none. */
 	return r && dp_slot_is(dp_local_get(r->slot), r->use_count) ? r : 0;
+}
+
+/* Rewrites an error so that it comes from the VIP of dp_work.back. */
+static __always_inline enum dp_step dp_icmp_to_vip(struct __sk_buff *skb, struct dp_work *w)
+{
+	dp_addr_copy(w->nat.addr, w->back.vip);
+	w->nat.sport_be = w->back.cport_be;
+	w->nat.dport_be = w->back.vport_be;
+	w->nat.is_src = 1;
+	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
 }
 
 /* A backend, this machine or a router behind it -> client: rewritten, with dp_work.back filled in (DP_GO: encapsulate it);
@@ -159,17 +164,9 @@ __noinline enum dp_step dp_icmp_worker_out(struct __sk_buff *skb)
 	/* In a VIP's name it has been here before, or is this machine's as an edge. */
 	if (!r || (r->state & DP_FLOW_DIRECT) || dp_leaves_from_vip(skb, &w->pkt))
 		return DP_IS_PASS;
-	dp_addr_copy(w->back.vip, r->vip);
-	w->back.vport_be = r->vport_be;
-	w->back.cport_be = r->cport_be;
-	w->back.edge_idx = r->edge_idx;
-	w->back.slot = r->slot;
+	dp_back_set(w, r);
 	dp_signal_icmp(skb, w->path.hook == DP_REPLY_BRIDGE);
-	dp_addr_copy(w->nat.addr, w->back.vip);
-	w->nat.sport_be = w->back.cport_be;
-	w->nat.dport_be = w->back.vport_be;
-	w->nat.is_src = 1;
-	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+	return dp_icmp_to_vip(skb, w);
 }
 
 #endif

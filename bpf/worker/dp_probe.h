@@ -199,7 +199,8 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	if (dp_tunnel_strip(skb) || dp_probe_nat_source(skb, w, w->hop.cport_be, w->pkt.dport_be))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->path.mss_overhead = 0; /* the peer has clamped the SYN for the tunnel */
-	out = dp_deliver_rewrite(skb, w, l, host);
+	dp_addr_copy(w->nat.addr, l->addr);
+	out = dp_deliver_rewrite(skb, w, host);
 	if (out != DP_GO)
 		return dp_end_of(out);
 	return l->ifindex ? dp_deliver_bridge(skb, w, DP_TOKEN_SLOT(w->tunnel.key), l->ifindex)

@@ -23,18 +23,23 @@ static __always_inline int dp_quick_has_no_flow(const struct dp_host *host, cons
 
 /* How the program ends for a packet without a flow, or DP_GO. To a VIP it may be this machine's own (dp_own_out.h), and a datagram
  * may belong to a probe. */
-static __always_inline enum dp_step dp_quick_no_reply(const struct dp_pkt *p, __u32 hook)
+static __always_inline enum dp_step dp_quick_no_reply(struct __sk_buff *skb, const struct dp_pkt *p,
+						      __u32 hook)
 {
 	if (dp_vip_find(p->dst) ||
 	    (p->l4_proto != IPPROTO_TCP && (p->dport_be == bpf_htons(DP_PING_PORT) ||
 					    DP_IS_PATH_PROBE_PORT(bpf_ntohs(p->dport_be)))))
 		return DP_GO;
+	/* WireGuard's packets stay on the fast path. */
+	if (dp_has_outbound() && (p->l4_proto == IPPROTO_TCP || hook == DP_REPLY_BRIDGE ||
+				  dp_sender_by_socket(skb, IPPROTO_UDP, p->sport_be)))
+		return DP_GO;
 	return dp_stop(dp_reply_pass(hook));
 }
 
 /* The entry of the flow that this packet answers, if it stays as it is. 0, and *ret_out says how the program ends, or DP_GO. */
-static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, __u32 hook,
-							enum dp_step *ret_out)
+static __always_inline struct dp_flow_rev *
+dp_quick_rev(struct __sk_buff *skb, const struct dp_pkt *p, __u32 hook, enum dp_step *ret_out)
 {
 	struct dp_flow_rev_key key __attribute__((aligned(8)));
 	struct dp_flow_rev *r;
@@ -47,7 +52,7 @@ static __always_inline struct dp_flow_rev *dp_quick_rev(const struct dp_pkt *p, 
 		if (!dp_young_find(&key, DP_YOUNG_REV) &&
 		    (p->l4_proto == IPPROTO_TCP ||
 		     (hook != DP_REPLY_BRIDGE && !dp_bport_is(p->l4_proto, p->sport_be))))
-			*ret_out = dp_quick_no_reply(p, hook);
+			*ret_out = dp_quick_no_reply(skb, p, hook);
 		return 0;
 	}
 	if ((r->state & DP_FLOW_DIRECT) || !dp_is_now(r->seen_s) ||
@@ -105,8 +110,8 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	if (!dp_quick_is_plain(&p))
 		return DP_GO;
 	if (dp_quick_has_no_flow(host, &p))
-		return dp_quick_no_reply(&p, hook);
-	r = dp_quick_rev(&p, hook, &out);
+		return dp_quick_no_reply(skb, &p, hook);
+	r = dp_quick_rev(skb, &p, hook, &out);
 	if (!r)
 		return out;
 	l = dp_local_get(r->slot);
@@ -133,7 +138,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 }
 
 /* A hook that replies pass, enum dp_reply_hook: how the program ends, or DP_GO. */
-/* Work: none. */
+/* Work: changes sender. */
 __noinline enum dp_step dp_quick_out(struct __sk_buff *skb, __u32 hook)
 {
 	__u32 l2 = hook == DP_REPLY_MESH ? dp_mesh_l2 : DP_ETH_BYTES;

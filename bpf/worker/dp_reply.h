@@ -19,6 +19,7 @@
 #include "bpf/worker/dp_direct.h"
 #include "bpf/worker/dp_frag_worker.h"
 #include "bpf/worker/dp_icmp_worker.h"
+#include "bpf/worker/dp_outbound.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_path_probe.h"
 #include "bpf/worker/dp_signal.h"
@@ -250,8 +251,8 @@ static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
-/* Work: changes affinity, affinity_key, back, bytes, embed, frag, frag_key, fwd, fwd_key, nat, path, pkt, rev, rev_key, route,
- * wrap. */
+/* Work: changes affinity, affinity_key, alias, back, bytes, embed, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt, rev,
+ * rev_key, route, sender, wrap. */
 __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();
@@ -268,17 +269,22 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))
 		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
 	if (kind == DP_BACK_DIRECT)
-		return dp_direct_back(skb);
-	if (w->pkt.frag == DP_FRAG_LATER)
+		out = DP_IS_PASS; /* a sender may have begun this flow before it was declared */
+	else if (w->pkt.frag == DP_FRAG_LATER)
 		out = dp_frag_worker_out(skb);
 	else if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
 		out = dp_icmp_worker_out(skb);
 	else if (kind == DP_BACK_NOT)
 		out = w->pkt.frag ? dp_frag_worker_other() : DP_IS_PASS;
-	else if (w->pkt.frag && dp_frag_worker_note())
+	else if (w->pkt.frag && dp_frag_worker_note(0))
 		out = dp_stop(DP_OUT(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT));
+	if (out == DP_IS_PASS && dp_has_outbound()) {
+		out = dp_outbound_out(skb, w);
+		if (out != DP_IS_PASS)
+			return out == DP_GO ? dp_reply_send(skb) : dp_end_of(out);
+	}
 	if (out == DP_IS_PASS)
-		return dp_reply_pass(hook);
+		return kind == DP_BACK_DIRECT ? dp_direct_back(skb) : dp_reply_pass(hook);
 	if (w->pkt.tcp_flags & DP_TCP_RST)
 		dp_signal_reset(skb, hook == DP_REPLY_BRIDGE);
 	if (out == DP_GO && kind == DP_BACK_FLOW)

@@ -69,6 +69,7 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		agent_block_problems(o, l);
+		agent_outbound_problems(o, l);
 		if (!o->has_way)
 			problem_add(l, PROBLEM_BACKEND_UNREACHABLE,
 				    PROBLEM_OF(.service = o->model.service, .item = o->key),

@@ -13,6 +13,11 @@ static void repair_rules(struct keeper *k)
 	k->due.rules = false;
 }
 
+static void follow_cgroups(struct keeper *k)
+{
+	k->host->cgroups_err = dp_cgroups_follow(k->dp);
+}
+
 static int leave_groups(struct keeper *k)
 {
 	(void)k;
@@ -43,7 +48,8 @@ static const struct change {
 	{"dp_uplink", KEEPER_START, keeper_uplinks_apply, NULL},
 	{"dp_site", KEEPER_START, keeper_site_apply, NULL},
 	{"dp_host", KEEPER_START, keeper_host_apply, NULL},
-	{"UDP GRO", KEEPER_TICK, keeper_udp_gro_tick, NULL}, /* undone when edgefwd stops */
+	{"cgroup tracepoint", KEEPER_TICK, follow_cgroups, NULL}, /* goes with the pins */
+	{"UDP GRO", KEEPER_TICK, keeper_udp_gro_tick, NULL},	  /* undone when edgefwd stops */
 	{"placeholder neighbours", KEEPER_EVENT, keeper_gw_tick, keeper_gw_remove_placeholders},
 	{"raised mcast_resolicit", .undo = keeper_gw_restore_resolicit},
 	{"dp_l2", KEEPER_EVENT, keeper_l2_update, NULL},

@@ -87,6 +87,11 @@ static void add_problems(const struct keeper *k, struct problem_list *l)
 			l, PROBLEM_UPLINKS_NOT_ROUTED, NULL,
 			"all replies take one uplink, because route lookups cannot be set up: %s",
 			strerror(-k->paths->uplinks_err));
+	if (k->host->cgroups_err)
+		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, NULL,
+			    "restarted units and containers are recognised late, because the "
+			    "cgroup tracepoint cannot be used: %s",
+			    strerror(-k->host->cgroups_err));
 	if (k->paths->site_fault)
 		problem_add(l, PROBLEM_SITE_UNUSED, PROBLEM_OF(.item = k->cfg.site_device),
 			    "the site interface %s is not used: %s", k->cfg.site_device,

@@ -2,8 +2,10 @@
 #include "edge/health/process_unit.h"
 
 #include <dirent.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define NAME_ROOM 260
@@ -80,5 +82,38 @@ bool watch_unit_find(const char *root, const char *unit, char ret_dir[UNIT_DIR_M
 	if (!look(&s, 0))
 		return false;
 	memcpy(ret_dir, s.dir, sizeof(s.dir));
+	return true;
+}
+
+/* The part of the path below a mount of cgroup v2, or the whole path. */
+static const char *below_mount(const char *path)
+{
+	char dir[UNIT_DIR_MAX];
+	struct statfs fs;
+
+	for (const char *at = path; (at = strchr(at + 1, '/'));) {
+		snprintf(dir, sizeof(dir), "%.*s", (int)(at - path), path);
+		if (!statfs(dir, &fs) && fs.f_type == CGROUP2_SUPER_MAGIC)
+			return at;
+	}
+	return path;
+}
+
+bool watch_group_find(const char *spec, char *ret_name, size_t room, char ret_dir[UNIT_DIR_MAX])
+{
+	const char *root =
+		access(CGROUP_ROOT "/unified", F_OK) ? CGROUP_ROOT : CGROUP_ROOT "/unified";
+	const char *arg = spec + strcspn(spec, ":") + 1, *path;
+
+	if (!strncmp(spec, "unit:", 5)) {
+		snprintf(ret_name, room, "%s%s", arg, has_suffix(arg) ? "" : ".service");
+		(void)watch_unit_find(root, arg, ret_dir); /* the unit may be stopped */
+		return true;
+	}
+	if (strncmp(spec, "cgroup:/", 8) != 0)
+		return false;
+	path = below_mount(arg);
+	snprintf(ret_name, room, "%.*s", (int)strlen(path) - ends_with(path, "/"), path);
+	snprintf(ret_dir, UNIT_DIR_MAX, "%s%s", path == arg ? root : "", arg);
 	return true;
 }

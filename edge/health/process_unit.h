@@ -13,12 +13,16 @@
 #define EDGE_HEALTH_PROCESS_UNIT_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
+#define CGROUP_ROOT "/sys/fs/cgroup"
 #define UNIT_DIR_MAX 1024
 #define UNIT_SLICES_MAX 4096
 #define UNIT_DEPTH_MAX 16
 
 /* `unit` is what systemctl takes: without a suffix it is a service. ret_dir: the group's folder. false: there is none now. */
 bool watch_unit_find(const char *root, const char *unit, char ret_dir[UNIT_DIR_MAX]);
+/* For a watch of a unit or a cgroup: the unit's full name or the cgroup's path, and its folder if that is known. False for other watches. */
+bool watch_group_find(const char *spec, char *ret_name, size_t room, char ret_dir[UNIT_DIR_MAX]);
 
 #endif

@@ -13,8 +13,7 @@
 #include "edge/health/process_unit.h"
 #include "gossip/os/file.h"
 
-#define PID_LIMIT 4194304 /* the kernel's own */
-#define CGROUP_ROOT "/sys/fs/cgroup"
+#define PID_LIMIT 4194304   /* the kernel's own */
 #define SEARCH_PAUSE_MAX 32 /* looks between two searches for a unit's group, doubled up to this */
 
 enum kind { PID, PIDFILE, CGROUP, UNIT };

@@ -44,6 +44,8 @@
 	X(room, "dp_room") \
 	X(young, "dp_young") \
 	X(transit, "dp_transit") \
+	X(sender, "dp_sender") \
+	X(cgroup, "dp_cgroup") \
 	X(veth, "dp_veth") \
 	X(multihomed, "dp_multihomed")
 

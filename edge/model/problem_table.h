@@ -102,6 +102,12 @@
 	X(OUTBOUND_UNAVAILABLE, "outbound_unavailable", WARNING, NONE, "", \
 	  "A backend's [outbound traffic](../how-to/outbound.md), or the replies to it, are dropped.", \
 	  "Start or upgrade the edge, or give the service a VIP with free ports.") \
+	X(OUTBOUND_PORTS_EXHAUSTED, "outbound_ports_exhausted", WARNING, NONE, "", \
+	  "In the last minute, an outbound flow found no free port.", \
+	  "Make the application open fewer connections to one destination.") \
+	X(OUTBOUND_MAY_LEAK, "outbound_may_leak", WARNING, NONE, "", \
+	  "Outbound traffic may leave from the machine's own address.", \
+	  "Use a kernel with BTF, and at most 1,000 outbound backends.") \
 	X(CONTAINER_LABEL, "container_refused", WARNING, NONE, "", \
 	  "A labelled container is not a backend, for the reason that the text gives.", \
 	  "Correct the container or its labels. `man edgelabels` describes them.") \

@@ -91,7 +91,7 @@ static void read_left(const struct bf *b, const struct way *w, struct left *l)
 
 /* Is dp_work.pkt, which comes first, still as clear_work() left it? */
 #define PKT_ADDRS 32u
-static uint8_t work[1 << 20];
+static uint8_t work[1 << 24];
 static size_t work_bytes(const struct bf *b)
 {
 	struct bpf_map_info info = {0};

@@ -29,6 +29,7 @@ struct own_backend {
 	struct guest_state guest;      /* if way.ifindex */
 	uint64_t guest_set_ms;	       /* agent_guest_set() */
 	struct container container;    /* that has its address now; it may not be its own */
+	uint64_t exhausted_until_ms;   /* its outbound ports ran out */
 	uint32_t written_veth;	       /* last entry of dp_veth written for its slot */
 	bool is_watch_outside;	       /* it is known to watch no container's process */
 	char way_text[AGENT_TEXT_MAX]; /* why there is no way to it */

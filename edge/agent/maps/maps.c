@@ -23,6 +23,7 @@ void agent_maps_drop(struct agent *a)
 	}
 	a->maps->mapw = NULL;
 	agent_key_sets_forget(a);
+	a->maps->has_no_senders = false;
 	a->is_ready = false;
 	memset(&a->maps->self_written, 0, sizeof(a->maps->self_written));
 }
@@ -189,6 +190,7 @@ static int write_plan(struct agent *a, struct err *e)
 	agent_untouch(a);
 	/* Server ids are of backends, whatever state they are in. */
 	agent_key_sets_quic(a, is_whole);
+	agent_outbound_write(a);
 	return agent_flow_dir_write(a, has_other_nodes, e);
 }
 
@@ -316,6 +318,8 @@ void agent_maps_tick(struct agent *a)
 	agent_readiness_record(a);
 	agent_room_publish(a);
 	agent_flow_dir_tick(a);
+	if (!agent_is_invalid(a, AGENT_WORLD))
+		agent_outbound_write(a);
 	mapw_beat(a->maps->mapw, uv_hrtime() / 1000000000);
 	if (a->maps->plan && plan_due_ms(a->maps->plan) <= agent_now_ms(a))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_SOON);

@@ -76,6 +76,8 @@ struct maps_state {
 	bool has_empty_maps;	       /* as this node's card says */
 	bool has_tried_maps;	       /* agent_awaits_maps() is over */
 	struct agent_room room;
+	bool has_no_senders; /* dp_sender is known to have no backend */
+	int senders_err;
 	struct agent_probing probing;
 	struct agent_transit transit;
 	struct agent_key_sets key_sets;
@@ -133,6 +135,10 @@ void agent_flow_dir_tick(struct agent *a); /* gives up the nodes whose time has 
 void agent_flow_dir_no_maps(struct agent *a);
 /* has_other_nodes: keepers may have changed. */
 int agent_flow_dir_write(struct agent *a, bool has_other_nodes, struct err *e);
+
+/* ---- outbound.c */
+void agent_outbound_write(struct agent *a);
+void agent_outbound_problems(const struct own_backend *o, struct problem_list *l);
 
 /* ---- peer_probes.c: a peer_probe_cb. -ENODEV: no maps | -ENOENT: they lack the owner | the kernel's errno */
 int agent_peer_probe_write(struct agent *a, uint32_t slot, const struct peer_probe *probe);

@@ -42,6 +42,7 @@ struct keeper {
 struct keeper_host {
 	int told[KEEPER_TOLD_MAX]; /* matched, and no Ethernet */
 	size_t told_next;
+	int cgroups_err;
 	int addrs_err;	      /* of the last reading of the addresses */
 	uint32_t older_ticks; /* since our programs replaced those without dp_young */
 	bool has_syn_limit;   /* a service has syn_pps */

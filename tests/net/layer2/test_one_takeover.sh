@@ -4,6 +4,7 @@
 # route or power, the other edge takes the VIP, and open connections go on.
 . tests/net/net.sh
 . tests/lab/ethernet.sh
+. tests/lab/outbound.sh
 
 ethernet_up 'segment = lan'
 ok 'the mesh starts with one service' ethernet_serve
@@ -26,7 +27,18 @@ ok '... and serves the LAN' soon eval "is \"\$(udp_whoami r-fra $VIP4 7000)\" fr
 for edge in "$HOLDER" "$OTHER"; do lab_in "$edge" ip route add default via 10.1.0.1; done
 ok 'the routes return' soon ethernet_is_at "$HOLDER" $VIP4
 
+SERVER=$(lab_client4 fra)
+lab_app peer c $PEER serve
+lab_app remote c "$OUT/lab/flows" serve 9002 c
+in_group unit lab_echo unit fra-3 7
+lab_ctl fra-3 backend set s "$(lab_addr4 fra-3):7000" --cgroup "$(group_dir unit)" --outbound >/dev/null
+ok 'an outbound backend sends from the VIP' soon sends_from unit fra-3 "$SERVER" $VIP4
+flows_open unit fra-3 "$SERVER"
+ok '... and has open connections' connections_live
+
 ethernet_unplug "$HOLDER"
 ok 'the holder loses power, and the other edge serves both VIPs' soon ethernet_is_at "$OTHER" $VIP4 $VIP6
 ok 'no connection broke' is "$(ethernet_broken $VIP4)" 0
+ok '... and no outbound one' connections_live
+ok '... and new outbound flows work' sends_from unit fra-3 "$(lab_client6 fra)" $VIP6
 tap_end

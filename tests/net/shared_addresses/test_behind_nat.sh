@@ -4,6 +4,7 @@
 # address, and cannot reach each other.
 # Long: it sets up and joins four machines
 . tests/net/rented.sh
+. tests/lab/outbound.sh
 LAB_TIMERS=real # nodes that cannot reach each other must not count as failed
 
 VPS=203.0.113.10 VPS6=2001:db8:a::10 CLOUD=198.18.3.10 WORKER=192.168.1.20
@@ -101,6 +102,23 @@ ok 'status names a port that the host keeps' eventually 20 has_problem one "clos
 ok '... and SSH works' is "$(login $VPS hostname 2>&1)" vps
 on vps edgectl service rm closed --force >/dev/null
 ok 'status names no problem on any node' eventually 30 no_problems vps cloud one two
+
+# ---- outbound traffic
+lab_app peer client $PEER serve
+in_group unit true
+send_out() { # MACHINE EDGE BACKEND
+	on "$1" edgectl service add "out-$1" --vip shared --edge "$2" --port "udp/${3#*:}" &&
+		on "$1" edgectl backend add "out-$1" "$3" --cgroup "$(group_dir unit)" --outbound
+}
+ok 'outbound backends are added' eval "send_out one vps $WORKER:7011 && send_out two cloud $WORKER:7012 && send_out vps vps $VPS:7013"
+ok 'a worker sends from a shared address' soon sends_from unit one $CLIENT $VPS 100000 4000
+ok '... also behind one-to-one NAT' soon sends_from unit two $CLIENT $CLOUD 100000 4000
+ok '... and so does the edge itself' sends_from unit vps $CLIENT $VPS
+ok 'control: other programs send from the address of the home' sends_from other one $CLIENT 198.18.1.7
+for name in one two vps; do
+	on $name edgectl backend rm "$(on $name edgectl --json backend list out-$name | jq -r '.backends[0].key')" --force >/dev/null
+	on $name edgectl service rm out-$name --force >/dev/null
+done
 
 # ---- the two workers
 relayed() { on "$1" edgectl --json stats | jq '[.reasons[]|select(.name=="mesh_relayed").packets][0] // 0'; }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
+#include "edge/maps/senders.h"
 #include "edge/agent/shell.h"
 
 /* ---- maps in memory */
@@ -354,6 +355,13 @@ void mapw_set_flag(struct mapw *m, uint32_t flag, bool is_on)
 {
 	(void)m;
 	maps->flags = is_on ? maps->flags | flag : maps->flags & ~flag;
+}
+
+int senders_write(const struct dp_fds *fds, struct sender *want, size_t count)
+{
+	(void)fds;
+	(void)want;
+	return (int)count;
 }
 
 /* Every fd is map number 1: the same maps for ever. */

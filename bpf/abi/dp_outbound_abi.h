@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/abi/dp_outbound_abi.h - the senders whose own traffic leaves from a VIP. See docs/adr/0029-outbound.md. */
+#ifndef DP_OUTBOUND_ABI_H
+#define DP_OUTBOUND_ABI_H
+
+#include "bpf/abi/dp_abi.h"
+
+#define DP_BLOCK_PORTS 1024u
+#define DP_SENDERS_MAX 4096u /* entries of dp_sender */
+#define DP_SENDER_RANKS 8u
+#define DP_CONTAINER_DIGITS 12
+
+/* The name is a cgroup's path, a unit or a container's short id, padded with zeros. A guest may have an address instead. */
+struct dp_sender_key {
+	char name[136];
+	__u8 addr[16];
+	__u8 is_guest;
+	__u8 is_v6;
+	__u8 rank; /* counts the sender's backends. The first one supplies the block */
+	__u8 pad[5];
+} __attribute__((aligned(8)));
+DP_ASSERT_SIZE(struct dp_sender_key, 160);
+
+struct dp_sender {
+	__u8 vip[16];
+	__u32 edge_idx; /* 0 = new flows are dropped */
+	__u16 slot;
+	__u16 block_lo;
+	__u8 is_refused;   /* the service has no VIP of this family */
+	__u8 is_alone;	   /* datagrams from the backend's ports leave from the service's */
+	__u8 is_kept;	   /* the entry outlives its backend, because the container may restart */
+	__u8 is_exhausted; /* TC found no free port. edged clears this mark */
+};
+DP_ASSERT_SIZE(struct dp_sender, 28);
+
+#endif

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* bpf/worker/dp_outbound_flow.h - the flows that a backend begins from its block of ports, and the replies to them.
+ *
+ * Such a flow has a forward and a reverse entry, in which the remote host is the "client". Their keys have pad[0] set, so no other
+ * lookup finds them. The reverse entry holds the state. A flow counts only while both entries name each other.
+ */
+#ifndef DP_OUTBOUND_FLOW_H
+#define DP_OUTBOUND_FLOW_H
+
+#include "bpf/lib/dp_quote.h"
+#include "bpf/worker/dp_conntrack_assure.h"
+
+#define DP_FREE_PORT_TRIES 2u /* after these, the port of a finished flow is taken too */
+
+/* In the place of a forward entry. */
+struct __attribute__((__may_alias__)) dp_flow_origin {
+	__u32 slot;
+	__u16 use_count;
+	__be16 cport_be;
+	__u32 origin; /* the socket's IPv4 address, or the hash of its IPv6 address */
+	__u32 seen_s;
+	__u32 zero;
+	__u32 port; /* the socket's port in the upper half, clear of enum dp_flow_state */
+};
+DP_ASSERT_SIZE(struct dp_flow_origin, sizeof(struct dp_flow_fwd));
+
+static __always_inline int dp_has_outbound(void)
+{
+	struct dp_ctl *ctl = dp_ctl_get();
+
+	return DP_RARE(ctl && (ctl->flags & DP_CTL_OUTBOUND));
+}
+
+/* dp_alias stores the IPv6 address of each hash. After an eviction, replies are lost until the address sends again. */
+static __always_inline struct dp_alias_key dp_origin_key(__u32 origin)
+{
+	return (struct dp_alias_key){.cport_be = origin >> 16, .bport_be = (__u16)origin};
+}
+
+/* Returns the origin of dp_work.rev_key. */
+/* Work: reads pkt, rev_key; changes alias. */
+__noinline __u32 dp_origin_put(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_alias_key key;
+	const dp_word32 *word;
+	__u32 origin = 0;
+
+	if (!w)
+		return 0;
+	word = (const dp_word32 *)w->rev_key.local;
+	if (w->pkt.family == 4)
+		return word[3];
+	for (int i = 0; i < 4; i++)
+		origin = ((origin ^ origin >> 15) + word[i]) * 0x9e3779b1u;
+	key = dp_origin_key(origin);
+	dp_addr_copy(w->alias.addr, w->rev_key.local);
+	if (!bpf_map_lookup_elem(&dp_alias, &key))
+		bpf_map_update_elem(&dp_alias, &key, &w->alias, BPF_ANY);
+	return origin;
+}
+
+/* Puts the address of dp_work.hop.origin into dp_work.nat. Returns 0 if it is unknown. */
+/* Work: reads hop, pkt; changes nat. */
+__noinline int dp_origin_get(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_alias_key key;
+	struct dp_alias *alias;
+
+	if (!w)
+		return 0;
+	key = dp_origin_key(w->hop.origin);
+	alias = w->pkt.family == 6 ? bpf_map_lookup_elem(&dp_alias, &key) : 0;
+	if (alias)
+		dp_addr_copy(w->nat.addr, alias->addr);
+	else
+		dp_addr_map4(w->nat.addr, w->hop.origin);
+	return alias || w->pkt.family == 4;
+}
+
+/* The reverse key of a packet that the backend sends, or of one that it has received. */
+static __always_inline void dp_outbound_key(struct dp_work *w, const struct dp_pkt *p, int is_sent)
+{
+	dp_rev_key_at(p, is_sent, 0, &w->rev_key);
+	dp_addr_copy(w->rev_key.local, is_sent ? p->src : p->dst);
+	w->rev_key.pad[0] = 1;
+}
+
+/* Finds the flow of dp_work.fwd_key, and leaves its reverse key in dp_work. */
+/* Work: reads fwd_key, pkt; changes hop, nat, rev, rev_key. */
+__noinline enum dp_stand dp_outbound_holder(void)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_origin *f;
+	struct dp_flow_rev *r;
+	__u32 is_assured;
+
+	f = w ? (void *)dp_fwd_find(&w->fwd_key, &is_assured) : 0;
+	if (!f)
+		return DP_STAND_NOT;
+	__builtin_memcpy(&w->rev_key, &w->fwd_key, sizeof(w->rev_key));
+	w->rev_key.bport_be = f->port >> 16;
+	w->hop.origin = f->origin;
+	if (!dp_origin_get())
+		return DP_STAND_NOT;
+	dp_addr_copy(w->rev_key.local, w->nat.addr);
+	r = dp_rev_find(&w->rev_key, &is_assured);
+	if (!r || r->vport_be != w->fwd_key.vport_be || !dp_addr_same(r->vip, w->fwd_key.vip))
+		return DP_STAND_NOT;
+	w->rev = *r;
+	return dp_rev_stand(r, w->rev_key.l4_proto, is_assured);
+}
+
+/* Records dp_work.pkt in the flow of dp_work.rev_key, and copies its entry to dp_work.rev. Returns 0 if there is no such flow. */
+/* Work: reads pkt, rev_key; changes alias, fwd, fwd_key, rev. */
+__noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 is_assured, ignored, is_tcp;
+	struct dp_flow_origin *f;
+	struct dp_flow_rev *r;
+
+	r = w ? dp_rev_find(&w->rev_key, &is_assured) : 0;
+	if (!r)
+		return 0;
+	w->rev = *r;
+	dp_fwd_key_back(w);
+	f = (void *)dp_fwd_find(&w->fwd_key, &ignored);
+	if (!f || f->port >> 16 != w->rev_key.bport_be || f->origin != dp_origin_put())
+		return 0;
+	is_tcp = w->pkt.l4_proto == IPPROTO_TCP;
+	if (is_sent && dp_is_syn(&w->pkt))
+		r->state = DP_FLOW_DIRECT;
+	r->state = dp_flow_state_next(r->state, &w->pkt, is_tcp ? is_sent : !is_sent);
+	r->edge_idx = edge_idx;
+	r->seen_s = dp_now_s();
+	if (!is_sent)
+		f->seen_s = r->seen_s;
+	w->rev = *r;
+	/* The backend's first packet after a reply assures the flow. */
+	if (is_assured || !is_sent || !dp_flow_may_prove(&w->pkt, r->state))
+		return 1;
+	w->fwd = *(struct dp_flow_fwd *)f;
+	if (!dp_fwd_store(&w->fwd_key, &w->fwd) && !dp_rev_store(&w->rev_key, &w->rev)) {
+		dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
+		dp_young_del(&w->rev_key, DP_YOUNG_REV);
+	}
+	return 1;
+}
+
+/* Removes the flow of dp_work.rev_key. Its port may belong to another flow already. */
+static __always_inline void dp_outbound_forget(struct dp_work *w)
+{
+	if (dp_outbound_touch(0, 0))
+		dp_fwd_drop(&w->fwd_key);
+	dp_rev_drop(&w->rev_key);
+}
+
+/* Fills dp_work.rev for a new flow that goes the way of dp_work.back. */
+static __always_inline void dp_outbound_fill(struct dp_work *w, const struct dp_local *l,
+					     __u32 state)
+{
+	w->rev = (struct dp_flow_rev){.vport_be = w->back.vport_be,
+				      .cport_be = w->back.cport_be,
+				      .edge_idx = w->back.edge_idx,
+				      .seen_s = dp_now_s(),
+				      .slot = w->back.slot,
+				      .use_count = l->use_count,
+				      .state = state};
+	dp_addr_copy(w->rev.vip, w->back.vip);
+}
+
+static __always_inline int dp_block_has(const struct dp_local *l, const void *vip, __u8 l4_proto,
+					__be16 port_be)
+{
+	return l && dp_port_word(vip, l4_proto, port_be) == (DP_PORT_BLOCK | l->backend_idx);
+}
+
+/* Tries to begin the flow of dp_work.pkt from one port of the block. Returns 1 on success.
+ * A socket tries the same ports for all destinations, as STUN expects. */
+/* Work: reads pkt; changes alias, back, fwd, fwd_key, hop, nat, rev, rev_key. */
+__noinline int dp_outbound_claim(__u32 block_lo, __u32 try)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l = w ? dp_local_get(w->back.slot) : 0;
+	enum dp_stand stand;
+	__u32 first;
+
+	if (!l)
+		return 0;
+	first = bpf_ntohs(w->pkt.sport_be) * 0x9e3779b1u >> 22;
+	w->back.vport_be = bpf_htons(block_lo + (first + try) % DP_BLOCK_PORTS);
+	if (!dp_block_has(l, w->back.vip, w->pkt.l4_proto, w->back.vport_be))
+		return 0;
+	dp_outbound_key(w, &w->pkt, 1);
+	dp_outbound_fill(w, l, 0);
+	dp_fwd_key_back(w);
+	w->hop.origin = 0;
+	stand = dp_outbound_holder();
+	if (stand > (try < DP_FREE_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER))
+		return 0;
+	if (w->rev.state) /* the holder's entry was found */
+		dp_rev_drop(&w->rev_key);
+	if (w->hop.origin)
+		dp_fwd_drop(&w->fwd_key);
+	dp_outbound_key(w, &w->pkt, 1);
+	dp_outbound_fill(w, l, DP_FLOW_DIRECT); /* drains and affinity skip such flows */
+	*(struct dp_flow_origin *)&w->fwd =
+		(struct dp_flow_origin){.slot = w->rev.slot,
+					.use_count = w->rev.use_count,
+					.cport_be = w->rev.cport_be,
+					.origin = dp_origin_put(),
+					.seen_s = w->rev.seen_s,
+					.port = (__u32)w->pkt.sport_be << 16};
+	return !dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1) &&
+	       !dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 0);
+}
+
+/* Work: reads pkt; changes alias, back, fwd, fwd_key, hop, nat, rev, rev_key. */
+__noinline int dp_outbound_search(__u32 block_lo)
+{
+	for (__u32 try = 0; try < DP_FREE_PORT_TRIES + DP_BLOCK_PORTS; try++)
+		if (dp_outbound_claim(block_lo, try))
+			return 1;
+	return 0;
+}
+
+/* A packet or an ICMP error from an edge. DP_IS_PASS: it is for no block; DP_GO with dp_work.hop filled in; or the end. */
+/* Work: reads pkt, tunnel; changes alias, embed, fwd, fwd_key, hop, nat, rev, rev_key. */
+__noinline enum dp_step dp_outbound_in(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	__u32 is_error = w && dp_is_icmp(&w->pkt);
+
+	if (!w || w->pkt.frag == DP_FRAG_LATER ||
+	    (is_error && (w->pkt.frag || dp_embed_tc(skb, 1))))
+		return DP_IS_PASS;
+	dp_fwd_key(is_error ? &w->embed : &w->pkt, &w->fwd_key);
+	if (!(dp_port_word(w->pkt.dst, w->fwd_key.l4_proto, w->fwd_key.vport_be) & DP_PORT_BLOCK))
+		return DP_IS_PASS;
+	w->fwd_key.pad[0] = 1;
+	if (dp_outbound_holder() == DP_STAND_NOT ||
+	    (!is_error && !dp_outbound_touch(0, w->tunnel.edge_idx)))
+		return DP_STOP(DP_R_OUTBOUND_NO_FLOW, TC_ACT_SHOT);
+	w->hop.slot = w->rev.slot;
+	w->hop.cport_be = w->rev_key.cport_be;
+	w->hop.bport_be = w->rev_key.bport_be;
+	return DP_GO;
+}
+
+#endif

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Tells the BPF programs which units and guests send from a VIP, and through which edge. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/maps/maps.h"
+#include "edge/base/array.h"
+#include "edge/health/own_sockets.h"
+#include "edge/maps/senders.h"
+
+#define EXHAUSTED_MS 60000 /* the problem stays for so long after the last refused flow */
+
+_Static_assert(DP_BLOCK_PORTS == MODEL_BLOCK_PORTS, "the programs search a whole block");
+
+struct senders {
+	struct sender *at;
+	size_t count, room;
+	bool is_short;
+};
+
+/* A backend that can send ranks before the sender's other backends. */
+static void add(struct senders *all, struct sender s)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		struct dp_sender other = all->at[i].value;
+
+		if (memcmp(&all->at[i].key, &s.key, sizeof(s.key)) != 0)
+			continue;
+		if (!other.edge_idx && !s.value.is_refused) {
+			all->at[i].value = s.value;
+			s.value = other;
+		}
+		if (++s.key.rank == DP_SENDER_RANKS)
+			return;
+	}
+	if (ARRAY_GROW(&all->at, all->count, &all->room))
+		all->at[all->count++] = s;
+	else
+		all->is_short = true;
+}
+
+static void add_backend(struct senders *all, const struct own_backend *o, bool is_v6)
+{
+	const struct model_backend *b = &o->model;
+	struct agent *a = o->agent;
+	struct route_exit x = agent_outbound_exit(a, b, is_v6 ? 6 : 4);
+	uint64_t id = b->container_id ? b->container_id : o->container.id;
+	struct sender s = {
+		.key = {.is_v6 = is_v6, .is_guest = o->way.ifindex || id},
+		.value = {.edge_idx = x.edge ? plan_node_idx(a->maps->plan, &x.edge->id) : 0,
+			  .slot = DP_TOKEN_SLOT(b->token),
+			  .block_lo = b->block.lo,
+			  .is_refused = x.fault == ROUTE_EXIT_NO_FAMILY,
+			  .is_alone = x.is_alone}};
+
+	memcpy(s.value.vip, x.vip.b, sizeof(s.value.vip));
+	if (!s.key.is_guest &&
+	    watch_group_find(b->watch, s.key.name, sizeof(s.key.name), s.cgroup_dir)) {
+		add(all, s);
+		return;
+	}
+	s.key.is_guest = true;
+	if (id == o->container.id && is_v6 != ip_is_v4(&b->addr)) {
+		struct sender by_address = s;
+
+		memcpy(by_address.key.addr, b->addr.b, sizeof(b->addr.b));
+		add(all, by_address);
+	}
+	if (!id)
+		return;
+	if (id == o->container.id)
+		(void)container_cgroup(
+			containers_pid(a->backends->ties.containers, o->container.veth_ifindex),
+			s.cgroup_dir); /* with cgroup v1, only the address counts */
+	snprintf(s.key.name, sizeof(s.key.name), CONTAINER_ID_FORMAT, id);
+	s.value.is_kept = b->container.engine != 0;
+	add(all, s);
+}
+
+void agent_outbound_write(struct agent *a)
+{
+	struct maps_state *m = a->maps;
+	struct senders all = {0};
+	struct own_backend *o;
+	int rc;
+
+	if (!m->plan || (m->has_no_senders && !a->world->has_outbound))
+		return;
+	TAILQ_FOREACH(o, &a->backends->own, link)
+	for (int is_v6 = 0; is_v6 < 2 && o->model.is_outbound; is_v6++)
+		add_backend(&all, o, is_v6);
+	rc = all.is_short ? -ENOMEM : senders_write(&m->fds, all.at, all.count);
+	mapw_set_flag(m->mapw, DP_CTL_OUTBOUND, rc != 0);
+	m->senders_err = rc < 0 ? rc : 0;
+	m->has_no_senders = !all.count && rc >= 0;
+	for (size_t i = 0; i < all.count; i++)
+		if (all.at[i].was_exhausted)
+			agent_own_at(a, all.at[i].value.slot)->exhausted_until_ms =
+				agent_now_ms(a) + EXHAUSTED_MS;
+	free(all.at);
+}
+
+void agent_outbound_problems(const struct own_backend *o, struct problem_list *l)
+{
+	struct problem_subject s = {.service = o->model.service, .item = o->key};
+
+	if (o->model.is_outbound && o->agent->maps->senders_err)
+		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
+			    "backend %s may send from this machine's address: dp_sender: %s",
+			    o->key, strerror(-o->agent->maps->senders_err));
+	if (agent_now_ms(o->agent) < o->exhausted_until_ms)
+		problem_add(l, PROBLEM_OUTBOUND_PORTS_EXHAUSTED, &s,
+			    "backend %s has used all its outbound ports for one destination",
+			    o->key);
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/maps/senders.h - writes the maps of bpf/abi/dp_outbound_abi.h. */
+#ifndef EDGE_MAPS_SENDERS_H
+#define EDGE_MAPS_SENDERS_H
+
+#include <stdbool.h>
+
+#include "bpf/abi/dp_outbound_abi.h"
+#include "edge/health/process_unit.h"
+#include "edge/ipc/map_fds.h"
+
+struct sender {
+	struct dp_sender_key key;
+	struct dp_sender value;
+	char cgroup_dir[UNIT_DIR_MAX]; /* "" = none */
+	bool was_exhausted;	       /* since the previous write */
+};
+
+/* Makes the maps hold these senders, and sets their was_exhausted. Returns the number of entries, or a negative errno. */
+int senders_write(const struct dp_fds *fds, struct sender *want, size_t count);
+
+#endif

@@ -1,0 +1,114 @@
+#!/usr/bin/python3 -S
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Both ends of outbound traffic.
+
+serve                          answers on port 9000 with the sender's address and port
+tcp|udp HOST [BYTES [PORT]]    sends so many bytes from that port, and prints the answer
+closed HOST                    succeeds if a datagram to port 9001 is refused
+many HOST COUNT                sends from so many UDP sockets to port 9001
+files                          serves one file by TFTP and by active FTP
+"""
+import resource
+import socket
+import sys
+import threading
+
+TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
+
+
+def bound(kind, port=0):
+    s = socket.socket(socket.AF_INET6, kind)
+    if port:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    s.bind(("::", port))
+    return s
+
+
+def connected(kind, host, port, own_port=0):
+    s = bound(kind, own_port)
+    s.settimeout(5)
+    s.connect((host if ":" in host else "::ffff:" + host, port))
+    return s
+
+
+def listen(udp_port, on_datagram, tcp_port, on_connection):
+    udp, tcp = bound(UDP, udp_port), bound(TCP, tcp_port)
+
+    def datagrams():
+        while True:
+            on_datagram(udp, *udp.recvfrom(65535))
+
+    tcp.listen()
+    threading.Thread(target=datagrams).start()
+    while True:
+        threading.Thread(target=on_connection, args=tcp.accept()).start()
+
+
+def answer(data, peer):
+    return f"{peer[0].removeprefix('::ffff:')} {peer[1]}\n".encode() + data
+
+
+def echo_udp(s, data, peer):
+    s.sendto(answer(data, peer), peer)
+
+
+def echo_tcp(s, peer):
+    with s:
+        s.sendall(answer(s.makefile("rb").read(), peer))
+
+
+def tftp(_, request, peer):
+    with connected(UDP, *peer[:2]) as s:
+        s.send(b"\0\3\0\1" + b"\n" * 512)
+        s.recv(4)
+        s.send(b"\0\3\0\2file")
+        s.recv(4)
+
+
+def ftp(s, peer):
+    s.send(b"220 \r\n")
+    for line in s.makefile():
+        if line.startswith("EPRT"):
+            port = int(line.split("|")[3])
+        if line.startswith("RETR"):
+            s.send(b"150 \r\n")
+            with connected(TCP, peer[0], port, 20) as data:
+                data.send(b"file")
+        s.send(b"226 \r\n")
+
+
+def ask(kind, host, size=1, own_port=0):
+    s, data = connected(kind, host, 9000, own_port), b"x" * size
+    s.sendall(data)
+    if kind == TCP:
+        s.shutdown(socket.SHUT_WR)
+    seen, echo = (s.makefile("rb").read() if kind == TCP else s.recv(65535)).split(b"\n")
+    assert echo == data
+    print(seen.decode())
+
+
+def main(verb, host=None, *numbers):
+    if verb == "serve":
+        listen(9000, echo_udp, 9000, echo_tcp)
+    elif verb == "files":
+        listen(69, tftp, 21, ftp)
+    elif verb == "closed":
+        s = connected(UDP, host, 9001)
+        s.send(b"x")
+        try:
+            s.recv(1)
+        except ConnectionRefusedError:
+            return
+        sys.exit("the port is open")
+    elif verb == "many":
+        resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+        for s in [connected(UDP, host, 9001) for _ in range(int(numbers[0]))]:
+            s.send(b"x")
+    else:
+        ask(TCP if verb == "tcp" else UDP, host, *map(int, numbers))
+
+
+try:
+    main(*sys.argv[1:])
+except OSError as e:
+    sys.exit(str(e))
