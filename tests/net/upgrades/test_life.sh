@@ -5,24 +5,10 @@
 # Long: it builds two packages and boots three machines
 # Limit: 600 s: it has eight stages
 . tests/net/rented.sh
-. tests/lab/systemd_machine.sh
+. tests/net/systemd_machines.sh
 FIRST=203.0.113.10 SECOND=203.0.113.77 THIRD=198.18.3.10
 
-machine() { # NAME ROUTER ADDRESS
-	local root=$LAB_DIR/$1/root
-	lab_add_space "$1"
-	attach "$1" eth0 "${@:2}"
-	systemd_make_root "$root" && mkdir -p "$root"/var/lib/dpkg/{info,updates} && cp "$LAB_DIR"/*.deb "$root/root" || exit 1
-	echo "$1" >"$root/etc/hostname"
-	systemd_boot "$root" "$1"
-	disown $!
-	soon has_booted "$1" $! && on "$1" rm -f /usr/sbin/policy-rc.d || exit 1
-}
-has_booted() { pgrep -P "$2" -x systemd >"$LAB_DIR/$1/ready" && on "$1" systemctl is-active multi-user.target; } # MACHINE PARENT
-on() { nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -i -n -p -r -w env -i PATH=/usr/sbin:/usr/bin "${@:2}"; }      # MACHINE COMMAND...
-# The machines' package lists lack the dependencies, which are installed.
-package() { on "$1" dpkg --force-depends "${@:2}"; } # MACHINE ARGUMENT...
-move() {                                             # SPACE INTERFACE ADDRESS
+move() { # SPACE INTERFACE ADDRESS
 	lab_in "$1" ip -4 address flush dev "$2" && lab_addr "$1" "$2" "$3/24" && lab_in "$1" ip route replace default via "${3%.*}.1"
 }
 
