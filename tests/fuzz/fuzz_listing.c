@@ -53,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	json = listing_parse(memcpy(text, data, size), size, NULL);
 	listing_drop_internal(json, json);
+	listing_share_networks(json);
 	json_array_foreach(json, i, item)
 	{
 		if (!listing_read_container(item, &allowed, &listed))

@@ -40,6 +40,17 @@ static void add(struct senders *all, struct sender s)
 		all->is_short = true;
 }
 
+/* A container with the host's network sends like any control group of the host. */
+static void add_host_container(struct senders *all, struct sender s, long pid)
+{
+	char watch[sizeof("cgroup:") + UNIT_DIR_MAX] = "cgroup:";
+
+	s.value.is_kept = true;
+	if (container_cgroup(pid, watch + strlen(watch)) &&
+	    watch_group_find(watch, s.key.name, sizeof(s.key.name), s.cgroup_dir))
+		add(all, s);
+}
+
 static void add_backend(struct senders *all, const struct own_backend *o, bool is_v6)
 {
 	const struct model_backend *b = &o->model;
@@ -60,6 +71,10 @@ static void add_backend(struct senders *all, const struct own_backend *o, bool i
 		add(all, s);
 		return;
 	}
+	if (!s.key.is_guest && b->container.engine) {
+		add_host_container(all, s, watch_pid(b->watch));
+		return;
+	}
 	s.key.is_guest = true;
 	if (id == o->container.id && is_v6 != ip_is_v4(&b->addr)) {
 		struct sender by_address = s;
@@ -69,7 +84,10 @@ static void add_backend(struct senders *all, const struct own_backend *o, bool i
 	}
 	if (!id)
 		return;
-	if (id == o->container.id)
+	if (b->container.engine && container_cgroup(watch_pid(b->watch), s.cgroup_dir))
+		id = container_id_in(
+			s.cgroup_dir); /* a sidecar is tied to the owner of its network */
+	else if (id == o->container.id)
 		(void)container_cgroup(
 			containers_pid(a->backends->ties.containers, o->container.veth_ifindex),
 			s.cgroup_dir); /* with cgroup v1, only the address counts */

@@ -15,9 +15,10 @@ int agent_block_admit(const struct agent *a, const struct model_backend *b,
 
 	if (!b->is_outbound)
 		return 0;
-	if (!is_guest && strncmp(b->watch, "unit:", 5) != 0 && strncmp(b->watch, "cgroup:", 7) != 0)
+	if (!is_guest && !b->container.engine && strncmp(b->watch, "unit:", 5) != 0 &&
+	    strncmp(b->watch, "cgroup:", 7) != 0)
 		return err_set(e, -EINVAL,
-			       "outbound traffic needs a container with its own network, or the "
+			       "outbound traffic needs a container, or the "
 			       "application's systemd unit: name it with --unit");
 	if (!s || (o && o->model.is_outbound))
 		return 0;

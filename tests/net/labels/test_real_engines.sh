@@ -38,6 +38,8 @@ becomes() { # ENGINE NAME HEALTH
 	[ "$1" = dk ] || pm fra-2 healthcheck run "$2"
 	has_health "$2" "$3 $3"
 }
+lab_web far c 80 0.0.0.0
+sends_from_vip() { like "$("$1" fra-2 exec "$2" timeout 3 wget -qO- "http://$(lab_client4 fra)/")" "far $VIP *"; } # ENGINE NAME
 
 for engine in dk pm; do
 	name=$engine-app
@@ -82,12 +84,13 @@ for engine in dk pm; do
 	lab_box $engine fra-2 $engine-owner
 	joins $engine-side container:$engine-owner -l edge.outbound=yes
 	ok "$engine: a sidecar serves" soon serves $engine-side
-	ok "$engine: ... and its label gives it a block" soon has_backends fra-1 $engine-side .outbound_ports 64512-65535
+	ok "$engine: ... and sends from the VIP" soon sends_from_vip $engine $engine-side
 	run kill $engine-side
 	ok "$engine: ... until it exits" soon has_health $engine-side ''
-	joins $engine-host host
+	joins $engine-host host -l edge.outbound=yes
 	ok "$engine: a container with the host's network serves" soon serves $engine-host
 	ok "$engine: ... at the host's address" has_backends fra-1 $engine-host .addr "$(lab_addr4 fra-2):81"
+	ok "$engine: ... and sends from the VIP" soon sends_from_vip $engine $engine-host
 	run kill $engine-host
 	ok "$engine: ... until it exits" soon has_health $engine-host ''
 done
