@@ -158,8 +158,9 @@ static void add_range(struct route_claims *c, const struct route_claim *winner, 
 {
 	struct route_claim *last = c->claim_count ? &c->claim[c->claim_count - 1] : NULL;
 
-	if (last && last->service_idx == winner->service_idx && same_vip_cmp(last, winner) == 0 &&
-	    last->owner == winner->owner && last->ports.hi + 1 == lo) {
+	if (c->claim_count && last->service_idx == winner->service_idx &&
+	    same_vip_cmp(last, winner) == 0 && last->owner == winner->owner &&
+	    last->ports.hi + 1 == lo) {
 		last->ports.hi = hi;
 		return;
 	}
