@@ -6,14 +6,15 @@
 #include <stdbool.h>
 
 #include "bpf/abi/dp_outbound_abi.h"
-#include "edge/health/process_unit.h"
 #include "edge/ipc/map_fds.h"
+
+#define SENDER_DIR_MAX 1024
 
 struct sender {
 	struct dp_sender_key key;
 	struct dp_sender value;
-	char cgroup_dir[UNIT_DIR_MAX]; /* "" = none */
-	bool was_exhausted;	       /* since the previous write */
+	char cgroup_dir[SENDER_DIR_MAX]; /* "" = none */
+	bool was_exhausted;		 /* since the previous write */
 };
 
 /* Makes the maps hold these senders, and sets their was_exhausted. Returns the number of entries, or a negative errno. */

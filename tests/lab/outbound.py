@@ -82,7 +82,8 @@ def ask(kind, host, size=1, own_port=0):
     s.sendall(data)
     if kind == TCP:
         s.shutdown(socket.SHUT_WR)
-    seen, echo = (s.makefile("rb").read() if kind == TCP else s.recv(65535)).split(b"\n")
+    response = s.makefile("rb").read() if kind == TCP else s.recv(65535)
+    seen, echo = response.split(b"\n")
     assert echo == data
     print(seen.decode())
 

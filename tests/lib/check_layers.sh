@@ -35,7 +35,7 @@ may bpf/abi             'bpf/abi/'
 may bpf/lib             'bpf/(abi|lib)/'
 may bpf/edge            'bpf/(abi|lib|edge)/'
 # A worker reads the lookup table when it searches for a flow.
-may bpf/worker          'bpf/(abi|lib|worker)/|bpf/edge/dp_(select_backend|previous_owner)\.h'
+may bpf/worker          'bpf/(abi|lib|worker)/|bpf/edge/dp_(select_backend|previous_owner|ptb)\.h'
 may bpf/prog            'bpf/'
 may gossip/base         'gossip/base/'
 may gossip              'gossip/(gossip\.h|base/)'
@@ -63,7 +63,7 @@ may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|b
 # The root process parses nothing that came from a network.
 outside='edge/(base|os|ipc)/|edge/model/problem\.h|gossip/(base/(err|hash_table)\.h|os/)|bpf/abi/'
 may edge/forwarder      "$outside|edge/forwarder/"
-may edge/forwarder/loader "$outside|edge/forwarder/loader/|bpf/(dp|front)\.skel"
+may edge/forwarder/loader "$outside|edge/forwarder/loader/|bpf/(dp|front|cgroups)\.skel"
 below='forwarder\.h|loader/kernel\.h'
 for room in wanted host wireguard vip segment paths; do
 	below+="|$room/"

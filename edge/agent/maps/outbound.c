@@ -11,6 +11,7 @@
 
 #define EXHAUSTED_MS 60000 /* the problem stays for so long after the last refused flow */
 
+_Static_assert(SENDER_DIR_MAX >= UNIT_DIR_MAX, "any cgroup's folder fits");
 _Static_assert(DP_BLOCK_PORTS == MODEL_BLOCK_PORTS, "the programs search a whole block");
 
 struct senders {

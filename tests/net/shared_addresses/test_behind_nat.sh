@@ -115,10 +115,8 @@ ok 'a worker sends from a shared address' soon sends_from unit one $CLIENT $VPS 
 ok '... also behind one-to-one NAT' soon sends_from unit two $CLIENT $CLOUD 100000 4000
 ok '... and so does the edge itself' sends_from unit vps $CLIENT $VPS
 ok 'control: other programs send from the address of the home' sends_from other one $CLIENT 198.18.1.7
-for name in one two vps; do
-	on $name edgectl backend rm "$(on $name edgectl --json backend list out-$name | jq -r '.backends[0].key')" --force >/dev/null
-	on $name edgectl service rm out-$name --force >/dev/null
-done
+remove_out() { on "$1" edgectl backend rm "out-$1/$2" --force && on "$1" edgectl service rm "out-$1" --force; } # MACHINE BACKEND
+ok 'the outbound backends are removed' eval "remove_out one $WORKER:7011 && remove_out two $WORKER:7012 && remove_out vps $VPS:7013"
 
 # ---- the two workers
 relayed() { on "$1" edgectl --json stats | jq '[.reasons[]|select(.name=="mesh_relayed").packets][0] // 0'; }
