@@ -424,7 +424,8 @@ static const struct key keys[] = {
 	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
 	 .want = "service names separated by spaces or commas, in which * matches any characters"},
 	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
-	{"regions", "mode", 0, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
+	/* The last value counts, because scripts append this key to a file in which `mesh join` has set it. */
+	{"regions", "mode", KEY_REPEAT, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},
 	{"monitor", "listen", 0, parse_listen, .want = "off, or the ADDRESS:PORT to listen on",

@@ -67,6 +67,17 @@ static void test_load_when_a_value_is_none_or_has_a_unit_then_understood(void **
 	assert_int_not_equal(load(LEAST "[edge]\nfloating_timeout = 0\n", &c, &e), 0);
 }
 
+static void test_load_when_the_mode_is_appended_then_the_last_counts(void **state)
+{
+	struct conf c;
+	struct err e = {0};
+
+	(void)state;
+	if (load(LEAST "[regions]\nmode = summaries\n[regions]\nmode = flat\n", &c, &e))
+		fail_msg("%s", e.text);
+	assert_false(c.has_summaries);
+}
+
 static void test_load_when_only_required_then_defaults(void **state)
 {
 	char buf[IP_TEXT_MAX];
@@ -495,6 +506,7 @@ static void test_manual_when_read_then_has_each_key_with_its_default(void **stat
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_load_when_the_mode_is_appended_then_the_last_counts),
 		cmocka_unit_test(test_load_when_only_required_then_defaults),
 		cmocka_unit_test(test_load_when_everything_is_set_then_all_of_it_is_there),
 		cmocka_unit_test(test_load_when_windows_saved_it_then_the_same),

@@ -334,8 +334,8 @@ static void test_declared_when_wrong_then_all_faults_with_their_lines(void **sta
 		":8: pps: got '5', want this key only once\n",
 		":9: the service has no VIP; ",
 		":11: policy hash=packet: ",
-		":15: backend: got '127.0.0.1:80', want an address that other hosts can reach; "
-		"give loopback as the key proxy\n",
+		(":15: backend: got '127.0.0.1:80', want an address that other hosts can reach; "
+		 "give loopback as the key proxy\n"),
 		":16: backend: got 'fd00::1:80', want ADDRESS:PORT, or [ADDRESS]:PORT for IPv6; ",
 		":18: weight: got '0', want a number from 1 to 1000\n",
 		":19: check: got 'ping', want none, tcp, udp, http, https, dns or exec\n",
