@@ -12,7 +12,7 @@
 #include "edge/base/duration.h"
 #include "edge/model/share.h"
 
-enum { KEY_REQUIRED = 1, KEY_REPEAT = 2 };
+enum { KEY_REQUIRED = 1, KEY_REPEAT = 2, KEY_LAST_COUNTS = 4 };
 #define PARSE_TWICE (-EEXIST) /* this value is in the list already */
 #define PARSE_MANY (-E2BIG)   /* the list is full */
 
@@ -424,8 +424,8 @@ static const struct key keys[] = {
 	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
 	 .want = "service names separated by spaces or commas, in which * matches any characters"},
 	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
-	/* The last value counts, because scripts append this key to a file in which `mesh join` has set it. */
-	{"regions", "mode", KEY_REPEAT, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
+	/* Scripts may append this key to a file in which `mesh join` has set it. */
+	{"regions", "mode", KEY_LAST_COUNTS, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},
 	{"monitor", "listen", 0, parse_listen, .want = "off, or the ADDRESS:PORT to listen on",
@@ -522,7 +522,7 @@ static void read_key(struct load *l, const struct files_item *it, size_t i)
 	const char *want = keys[i].want;
 	int rc;
 
-	if (l->seen[i] && !(keys[i].flags & KEY_REPEAT)) {
+	if (l->seen[i] && !(keys[i].flags & (KEY_REPEAT | KEY_LAST_COUNTS))) {
 		fail(l, it->line, it->key, it->value, "this key only once");
 		return;
 	}
