@@ -12,6 +12,7 @@
 #include "edge/base/duration.h"
 #include "edge/model/share.h"
 
+/* KEY_LAST_COUNTS: scripts may append the key to a file in which `mesh join` has set it. */
 enum { KEY_REQUIRED = 1, KEY_REPEAT = 2, KEY_LAST_COUNTS = 4 };
 #define PARSE_TWICE (-EEXIST) /* this value is in the list already */
 #define PARSE_MANY (-E2BIG)   /* the list is full */
@@ -424,7 +425,6 @@ static const struct key keys[] = {
 	{"containers", "allow", LIST(container_allow, container_allow_count), .parse = parse_allow,
 	 .want = "service names separated by spaces or commas, in which * matches any characters"},
 	{"containers", "engine", LIST(container_socket, container_socket_count), .parse = parse_engine, .want = WANT_PATH},
-	/* Scripts may append this key to a file in which `mesh join` has set it. */
 	{"regions", "mode", KEY_LAST_COUNTS, parse_switch, AT(has_summaries), .on = "summaries", .want = "flat or summaries", .def = "flat"},
 	{"regions", "order", LIST(order, order_count), .parse = parse_regions,
 	 .want = "region names separated by spaces, nearest first"},

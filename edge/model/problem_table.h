@@ -267,7 +267,7 @@
 	  "Raise flows under [forwarder] and restart edgefwd, or lower udp_idle or tcp_idle.") \
 	X(MAPS_NOT_WRITTEN, "maps_not_written", CRITICAL, EDGE, "the forwarder's maps are not written", \
 	  "The BPF maps are outdated or [full](sizing.md#full-tables).", \
-	  "Correct the cause in the message. For a full table, raise its size under [forwarder].") \
+	  "Correct the cause in the message. For a full table, raise memory under [forwarder].") \
 	X(TABLE_FILLING, "table_filling", WARNING, NONE, "of its limit", \
 	  "A table has reached 80 % of its limit.", \
 	  "Raise the named key under [forwarder], or memory if that key is not set. Restart edgefwd.") \

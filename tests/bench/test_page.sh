@@ -41,7 +41,7 @@ results s 0.15 0.16 udp | benchmark tests/bench/failover/edge.sh
 results s 0.6 0.7 tunnel | benchmark tests/bench/failover/site.sh
 { results s 0.38 0.45 edge-power && results s 3.4 3.6 keepalived-power; } | benchmark tests/bench/failover/layer2.sh
 {
-	results ms 2.5 3 {rest,add}-{1,2}000-{here,there}
+	results ms 2.5 3 {rest,add}-{1,2}000-{here,there} drain-{1,2}000
 	results MiB 20 20 memory-1000 && results MiB 30 30 memory-2000 && results s 7 7 killed wiped
 } | benchmark tests/bench/failover/backends.sh
 { results bytes/s 4000 5100 wire && results bytes/s 5000 5000 wire-mean; } | benchmark tests/bench/idle.sh

@@ -33,7 +33,7 @@ static struct ip_addr ip(const char *text)
 
 static void begin(const char *address)
 {
-	for (uint8_t i = 0; i < NODES; i++)
+	for (uint8_t i = 0; i < (uint8_t)NODES; i++)
 		node[i] = (struct route_node){
 			.id = {{(uint8_t)(1 + i)}},
 			.state = GOSSIP_ALIVE,
