@@ -88,7 +88,7 @@ struct agent_config {
 	struct agent_guest first_peer[AGENT_FIRST_PEERS_MAX];  /* the `peer` lines */
 	struct endpoint first_endpoint[AGENT_FIRST_PEERS_MAX]; /* theirs, with the names */
 	size_t first_peer_count;
-	const char *backup_dir; /* gets a copy of the list of peers; NULL = none */
+	const char *backup_dir; /* gets the lists of peers and outbound units; NULL = none */
 	/* Seconds for the search for a record that crashes edged; 0 = the default. */
 	struct agent_trial_limits {
 		unsigned int cpu_s; /* of one child: an endless computation counts as a crash */

@@ -77,7 +77,7 @@ struct maps_state {
 	bool has_tried_maps;	       /* agent_awaits_maps() is over */
 	struct agent_room room;
 	bool has_no_senders; /* dp_sender is known to have no backend */
-	int senders_err;
+	int senders_err, units_err;
 	struct agent_probing probing;
 	struct agent_transit transit;
 	struct agent_key_sets key_sets;

@@ -6,9 +6,11 @@
 
 #include "edge/agent/maps/maps.h"
 #include "edge/base/array.h"
+#include "edge/base/log.h"
 #include "edge/health/own_sockets.h"
 #include "edge/maps/senders.h"
 
+#define UNITS_FILE "outbound"
 #define EXHAUSTED_MS 60000 /* the problem stays for so long after the last refused flow */
 
 _Static_assert(SENDER_DIR_MAX >= UNIT_DIR_MAX, "any cgroup's folder fits");
@@ -97,6 +99,34 @@ static void add_backend(struct senders *all, const struct own_backend *o, bool i
 	add(all, s);
 }
 
+/* packaging/edge-generator delays these units at boot. It runs before /var is mounted, so the list is not in state_dir. */
+static int store_units(const char *dir, const struct senders *all)
+{
+	char *list = malloc(all->count * sizeof(all->at->key.name) + 1);
+	uint8_t *old = NULL;
+	ssize_t old_len;
+	size_t len = 0;
+	int err = 0;
+
+	if (!list)
+		return -ENOMEM;
+	for (size_t i = 0; i < all->count; i++) {
+		const struct dp_sender_key *key = &all->at[i].key;
+
+		if (!key->is_guest && !key->is_v6 && !key->rank && !all->at[i].value.is_kept)
+			len += (size_t)snprintf(list + len, sizeof(key->name) + 1, "%s\n",
+						key->name);
+	}
+	old_len = agent_file_read(dir, UNITS_FILE, len, &old);
+	if (old_len == -ENOENT)
+		old_len = 0;
+	if (old_len != (ssize_t)len || (len && memcmp(old, list, len) != 0))
+		err = agent_file_replace(dir, UNITS_FILE, (const void *)list, len);
+	free(old);
+	free(list);
+	return err;
+}
+
 void agent_outbound_write(struct agent *a)
 {
 	struct maps_state *m = a->maps;
@@ -117,6 +147,10 @@ void agent_outbound_write(struct agent *a)
 		if (all.at[i].was_exhausted)
 			agent_own_at(a, all.at[i].value.slot)->exhausted_until_ms =
 				agent_now_ms(a) + EXHAUSTED_MS;
+	rc = a->cfg.backup_dir && !all.is_short ? store_units(a->cfg.backup_dir, &all) : 0;
+	if (rc && rc != m->units_err)
+		agent_log("warn", "outbound_units_not_stored", "error=\"%s\"", strerror(-rc));
+	m->units_err = rc;
 	free(all.at);
 }
 

@@ -1,0 +1,56 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# An outbound unit of real systemd sends nothing from the home's address during a reboot, even if the edge is unreachable.
+# Long: it builds the package and boots three times
+. tests/net/rented.sh
+. tests/net/systemd_machines.sh
+VPS=203.0.113.10 PUBLIC=198.51.100.7
+
+make_mesh() {
+	local token
+	package vps -i /root/edge.deb && package home -i /root/edge.deb &&
+		token=$(on vps edgectl --json mesh init --region ams --share $VPS | jq -er .token) &&
+		on home edgectl mesh join "$token" --region home
+}
+# The network namespace stays, so the filters that kernels without tcx keep there are removed by hand.
+power_off() {
+	local init
+	init=$(<"$LAB_DIR/home/ready")
+	kill -RTMIN+4 "$init" && soon lab_gone "$init" || return
+	printf 'qdisc del dev %s clsact\n' eth0 lo | lab_in home tc -force -batch -
+	lab_in home ip link del edge0
+	soon find "$(lab_cgroup "$LAB_TAG")/home" -depth -type d -delete
+}
+senders() { sed -n 's/.*received packet .* \(.*\):.*/\1/p' "$LAB_DIR/app-far.log" | uniq | xargs; }
+senders_are() { is "$(senders)" "$1"; }
+has_grown() { [ "$(wc -l <"$LAB_DIR/app-far.log")" -gt "$1" ]; }
+is_free() { on home systemctl daemon-reload && ! on home systemctl show -p After game | grep edge; }
+
+internet
+DPKG_DEB_COMPRESSOR_TYPE=none env -u MAKEFLAGS -u MAKELEVEL make -s deb DEB="$LAB_DIR/edge.deb" >/dev/null || lab_die 'no package'
+machine vps internet $VPS
+home home $PUBLIC 192.168.1.20
+lab_app far client socat -d -d -u UDP4-RECV:9 /dev/null
+cat >"$LAB_DIR/home/root/etc/systemd/system/game.service" <<-E
+	[Service]
+	ExecStart=bash -c 'while :; do echo >/dev/udp/$CLIENT/9; sleep 0.1; done'
+	[Install]
+	WantedBy=multi-user.target
+E
+ok 'two machines form a mesh' make_mesh
+on home systemctl -q enable --now game
+ok "control: the unit sends from the home's address" soon senders_are $PUBLIC
+ok 'it becomes outbound' on home edgectl publish game udp/27015 --allow-closed --outbound --unit game
+ok '... and sends from the VIP' soon senders_are "$PUBLIC $VPS"
+ok 'home shuts down' power_off
+lab_in r-home ip route add blackhole $VPS
+systemd_boot "$LAB_DIR/home/root" home
+disown $!
+ok '... and boots without its edge' soon has_booted home $!
+ok '... and starts the unit' on home systemctl is-active game
+lab_in r-home ip route del blackhole $VPS
+ok 'the unit sends when the edge is back' soon has_grown "$(wc -l <"$LAB_DIR/app-far.log")"
+ok '... and nothing has leaked' senders_are "$PUBLIC $VPS"
+ok 'the setting is turned off' on home edgectl backend set game 192.168.1.20 --no-outbound
+ok '... so the unit no longer waits for edge' soon is_free
+tap_end
