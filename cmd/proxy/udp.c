@@ -3,12 +3,12 @@
 #include <errno.h>
 
 #include "cmd/proxy/proxy.h"
+#include "edge/health/listener.h"
 
 #define BATCH 16
-/* A target counts as repaired when probes cause no error for so long. Another host sends one ICMP error a second, and address
- * resolution fails after 3 s. */
-#define REFUSED_MS 1500
-#define UNREACHABLE_MS 4000
+/* After so long, clients test a failed target again. Testing an unreachable one costs them the 3 s of address resolution. */
+#define REFUSED_MS 5000
+#define UNREACHABLE_MS 20000
 
 static struct mmsghdr message[BATCH];
 static struct sockaddr_in6 sender[BATCH];
@@ -51,7 +51,7 @@ static void on_reply(struct proxy_socket *s, uint32_t events)
 	proxy_port_set(f->port, 0);
 	f->is_answered = true;
 	touch(f, f->is_assured);
-	for (int i = 0; i < count && f != f->port->probe; i++) /* a full queue drops the datagram */
+	for (int i = 0; i < count; i++) /* a full queue drops the datagram */
 		(void)sendto(f->port->listener.fd, data[i], message[i].msg_len, 0,
 			     (struct sockaddr *)&f->peer, sizeof(f->peer));
 }
@@ -91,18 +91,19 @@ void proxy_udp_request(struct proxy_socket *s, uint32_t events)
 	}
 }
 
+/* The relay sends no probe, because even an empty datagram can hang an application. */
 void proxy_udp_tick(struct proxy_port *p)
 {
-	uint64_t quiet_ms = p->error == -ECONNREFUSED ? REFUSED_MS : UNREACHABLE_MS;
+	const struct proxy_rule *rule = &p->route->rule;
+	struct listener_query q = {
+		.l4_proto = IPPROTO_UDP, .addr = rule->target, .port = rule->target_port};
+	uint64_t pause_ms = p->error == -ECONNREFUSED ? REFUSED_MS : UNREACHABLE_MS;
+	struct listener l;
 
-	if (ip_is_loopback(&p->route->rule.target))
-		quiet_ms = PROXY_TICK_MS / 2;
-	if (p->probe && p->probe->used_ms > p->since_ms + quiet_ms)
+	if (!p->error || !rule->target_port)
+		return;
+	/* The timer also applies to loopback, where a NAT rule can serve a port without a socket. */
+	if (proxy_loop.now_ms >= p->since_ms + pause_ms ||
+	    (ip_is_loopback(&q.addr) && !listener_inspect(&q, &l) && l.is_found))
 		proxy_port_set(p, 0);
-	if (p->error && !p->probe)
-		p->probe = dial(p);
-	if (p->error && p->probe)
-		forward(p->probe, "", 0);
-	else
-		proxy_flow_free(p->probe);
 }

@@ -72,6 +72,15 @@ def check(pid):
         ask(client(UDP, 53), udp)
     assert ask(talker, udp) == seen, "a flood ended a conversation"
 
+    udp.close()
+    talker.send(b"lost")
+    wait(lambda: any(control.recv(4096)[-4:]))
+    udp = socket.socket(type=UDP)
+    udp.bind((TARGET, 53))
+    assert select.select([control], [], [], 4)[0], "loopback waited for the timer"
+    assert not select.select([udp], [], [], 0)[0], "the relay invented a datagram"
+    ask(talker, udp)
+
     flood = [client(TCP, 80) for _ in range(200)]
     for side in 0, 1:
         pair = [client(TCP, 81), quiet.accept()[0]]

@@ -97,8 +97,8 @@ ask_both() { echo "$(tcp_name 7000) $(udp_whoami client $VPS 7000)"; }
 ok 'control: the target serves' soon says 'box box' ask_both
 lab_app_kill box
 soon lab_gone "$(<"$LAB_DIR/app-box.pid")"
-ask_both >/dev/null 2>&1
 for proto in tcp udp; do
+	echo | lab_in client socat - $proto:$VPS:7000 &>/dev/null
 	ok "one $proto client reveals a dead target" eventually 10 says "cannot reach its target for $proto/7000" problems vps
 	ctl backend add $proto $HOME4:7100 --weight 1 >/dev/null
 	ok '... and the backend fails' soon says failing backend $proto .health
