@@ -100,6 +100,18 @@ static bool is_tied_already(const struct agent *a, const struct model_backend *b
 	return o && o->model.container_id && !strcmp(o->model.watch, b->watch);
 }
 
+static bool is_vip_of(const struct agent *a, const struct model_service *s,
+		      const struct ip_addr *addr)
+{
+	for (size_t i = 0; model_service_is_shared(s) && i < a->world->view.node_count; i++) {
+		const struct model_share *share = &a->world->view.node[i].node.share;
+
+		if (ip_is_among(addr, share->addr, share->addr_count))
+			return true;
+	}
+	return ip_is_among(addr, s->vip, s->vip_count);
+}
+
 static int check_proxy(const struct agent *a, const struct model_backend *b,
 		       const struct model_service *s, struct err *e)
 {
@@ -116,7 +128,7 @@ static int check_proxy(const struct agent *a, const struct model_backend *b,
 			       "edgeproxy listens on the backend's address, which must be one of "
 			       "this host; give the application's address as the proxy");
 	if (ip_equal(&target.addr, &b->addr) || deliver_is_link_local(&target.addr) ||
-	    ip_is_among(&target.addr, s->vip, s->vip_count))
+	    is_vip_of(a, s, &target.addr))
 		return err_set(e, -EINVAL,
 			       "proxy %s: the target cannot be the backend's address, its VIP or a "
 			       "link-local address",
