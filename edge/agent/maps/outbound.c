@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "edge/agent/maps/maps.h"
 #include "edge/base/array.h"
@@ -157,7 +158,14 @@ void agent_outbound_write(struct agent *a)
 void agent_outbound_problems(const struct own_backend *o, struct problem_list *l)
 {
 	struct problem_subject s = {.service = o->model.service, .item = o->key};
+	char name[UNIT_DIR_MAX], dir[UNIT_DIR_MAX] = "";
 
+	/* A unit that has stopped makes its backend fail, but a misspelt one does not. */
+	if (o->model.is_outbound && !o->way.ifindex && o->health.state != MODEL_HEALTH_FAILING &&
+	    watch_group_find(o->model.watch, name, sizeof(name), dir) && access(dir, F_OK))
+		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
+			    "backend %s may send from this machine's address: %s is not running",
+			    o->key, name);
 	if (o->model.is_outbound && o->agent->maps->senders_err)
 		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
 			    "backend %s may send from this machine's address: dp_sender: %s",

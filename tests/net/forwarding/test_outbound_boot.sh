@@ -40,8 +40,10 @@ E
 ok 'two machines form a mesh' make_mesh
 on home systemctl -q enable --now game
 ok "control: the unit sends from the home's address" soon senders_are $PUBLIC
+ok 'a misspelt unit is reported' like "$(on home edgectl publish game udp/27015 --allow-closed --outbound --unit gmae 2>&1)" '*gmae.service is not running*'
 ok 'it becomes outbound' on home edgectl publish game udp/27015 --allow-closed --outbound --unit game
 ok '... and sends from the VIP' soon senders_are "$PUBLIC $VPS"
+ok '... without a warning' is "$(problems home | grep 'may send')" ''
 ok 'home shuts down' power_off
 lab_in r-home ip route add blackhole $VPS
 systemd_boot "$LAB_DIR/home/root" home
