@@ -133,6 +133,10 @@ static int check_proxy(const struct agent *a, const struct model_backend *b,
 			       "proxy %s: the target cannot be the backend's address, its VIP or a "
 			       "link-local address",
 			       b->proxy);
+	if (b->is_outbound && !ip_is_loopback(&target.addr) && !agent_host_has(a, &target.addr))
+		return err_set(e, -EINVAL,
+			       "proxy %s: another host cannot send from the VIP; omit --outbound",
+			       b->proxy);
 	for (size_t i = 0; i < l.count; i++)
 		if (!target.port[i])
 			return err_set(e, -EINVAL,
