@@ -26,10 +26,13 @@ static int check_publish(struct ectl_line *l, struct err *e)
 			       "--address: got '%.60s', expected an address other than loopback, "
 			       "without a port; for loopback, use --proxy",
 			       o->address);
-	if (o->proxy ? ip_parse(o->proxy, &addr) != 0 : a.proxy_protocol != 0)
+	if (a.proxy_protocol && !o->proxy)
+		return err_set(e, -EINVAL, "--proxy-protocol needs --proxy");
+	if (o->proxy && ip_parse(o->proxy, &addr))
 		return err_set(e, -EINVAL,
-			       "--proxy: expected an address without a port; to map a port, write "
-			       "it like tcp/80:8080");
+			       "--proxy: got '%.60s', expected an IP address such as 127.0.0.1; "
+			       "to map a port, write it like tcp/80:8080",
+			       o->proxy);
 	for (size_t i = 0; i < a.ports.count; i++)
 		if (ctl_port_parse(a.ports.text[i], &s.port[0]))
 			return err_set(e, -EINVAL,
