@@ -115,7 +115,7 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_TABLES])
 		[DP_VIPS] = {vips, 256, DP_SVC_MAX, budget / 12 / 4200},
 		[DP_BACKENDS] = {s->backends, 2048, DP_BACKEND_MAX, budget / 32 / (80 + 16 * cpus)},
 		[DP_NODES] = {s->nodes, 512, DP_NODE_MAX, budget / 128 / 180},
-		[DP_ROWS] = {s->rows, 1u << 18, DP_ROWS_MAX,
+		[DP_ROWS] = {s->rows, budget < 256u << 20 ? 1u << 17 : 1u << 18, DP_ROWS_MAX,
 			     MAX(budget / 4 / 16, 256ull * s->svcs)},
 		[DP_PAGES] = {s->pages, 512, PAGES_MAX, MAX(budget / 16 / 2048, 2ull * vips)},
 	};
