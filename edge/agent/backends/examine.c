@@ -45,6 +45,8 @@ static enum verdict_socket inspect(const struct own_backend *o, struct own_port 
 	struct listener_query q;
 
 	*l = (struct listener){0};
+	if (o->model.proxy[0]) /* edgeproxy uses ordinary sockets */
+		p->record.past.visibility = VERDICT_VISIBLE;
 	if (!query_of(o, p, &q) || listener_inspect(&q, l))
 		return VERDICT_SOCKET_UNKNOWN;
 	if (!q.pid)
@@ -320,8 +322,8 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	if (past->visibility == VERDICT_UNTESTED && past->answered_ms == now_ms &&
 	    b->inspections_left) {
 		b->inspections_left--;
-		if (inspect(o, p, &l) != VERDICT_SOCKET_FOUND)
-			past->visibility = VERDICT_HIDDEN;
+		past->visibility = VERDICT_HIDDEN;
+		(void)inspect(o, p, &l); /* it corrects the visibility */
 	}
 	if (p->exam.end_ms)
 		exam_step(o, p, now_ms);

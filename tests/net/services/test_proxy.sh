@@ -99,11 +99,15 @@ ctl backend set web $HOME4 --check http:path=/ill >/dev/null
 ok "a check gets the target's answer" soon says 'status 500' backend web .why
 for proto in tcp udp; do ctl publish $proto $proto/7000 --proxy $BOX >/dev/null 2>&1; done
 ask_both() { echo "$(tcp_name 7000) $(udp_whoami client $VPS 7000)"; }
+# edged learns of the first answer only after the relay has closed its TCP port.
+edged=$(pgrep --ns "$(<"$LAB_DIR/home/ready")" --nslist mnt -x edged)
+kill -STOP "$edged"
 ok 'control: the target serves' soon says 'box box' ask_both
 lab_app_kill box
 soon lab_gone "$(<"$LAB_DIR/app-box.pid")"
 for proto in tcp udp; do
 	echo | lab_in client socat - $proto:$VPS:7000 &>/dev/null
+	kill -CONT "$edged"
 	ok "one $proto client reveals a dead target" eventually 10 says "cannot reach its target for $proto/7000" problems vps
 	ctl backend add $proto $HOME4:7100 --weight 1 >/dev/null
 	ok '... and the backend fails' soon says failing backend $proto .health
