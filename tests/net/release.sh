@@ -5,7 +5,7 @@
 # shellcheck disable=SC2034,SC2154 # variables of the test and of net.sh
 
 # The releases from which the tests upgrade.
-RELEASES=(d7efd4c 510e366)
+RELEASES=(d7efd4c 510e366 6c5eb43)
 # What a release needs beyond the packages of today's packaging/deps.sh.
 declare -A RELEASE_NEEDS=([d7efd4c]=/usr/include/pcre2.h:libpcre2-dev)
 
