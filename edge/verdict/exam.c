@@ -56,6 +56,7 @@ static struct verdict_finding closed(const struct verdict_port *p, const struct 
 
 	return (struct verdict_finding){
 		.fault = x->socket == VERDICT_SOCKET_ELSEWHERE ? FAULT_WRONG_ADDRESS : FAULT_CLOSED,
+		.is_certain = is_absent(p, x),
 		.needs_clients = !x->is_answer_due && !is_seen};
 }
 

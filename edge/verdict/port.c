@@ -224,7 +224,8 @@ void verdict_port_clear(struct verdict_port *p)
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	p->fault = found.fault;
-	p->is_confirmed = !found.needs_clients && p->silence.findings >= FINDINGS;
+	p->is_confirmed =
+		found.is_certain || (!found.needs_clients && p->silence.findings >= FINDINGS);
 	/* Old connections may go on replying after the listener has closed. */
 	p->silence.is_unaccepted |= p->l4_proto == IPPROTO_TCP && fault_is_refusal(found.fault);
 	if (!found.needs_clients) {

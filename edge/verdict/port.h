@@ -32,6 +32,7 @@ struct verdict_finding {
 	enum fault fault;
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
+	bool is_certain;    /* the kernel has no socket for the port */
 	bool is_harmless;   /* no client has lost anything yet */
 };
 
@@ -86,7 +87,7 @@ struct verdict_port {
 	uint64_t examine_ms; /* no examination begins earlier */
 
 	enum fault fault;
-	bool is_confirmed; /* repeatedly, and without relying on clients */
+	bool is_confirmed; /* for certain, or repeatedly and without relying on clients */
 	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;
 };

@@ -358,7 +358,8 @@ void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct 
 	struct verdict_exam facts;
 	struct listener l;
 
-	if (now_ms < p->next_refusal_ms)
+	/* Further refusals must not cancel the examinations that confirm or end the fault. */
+	if (now_ms < p->next_refusal_ms || (p->exam && fault_is_refusal(p->record.fault)))
 		return;
 	facts = socket_facts(o, p, &l);
 	p->next_refusal_ms =

@@ -128,9 +128,11 @@ static void test_tick_when_backends_are_idle_then_only_a_faulty_one_stays_awake(
 
 static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 {
-	static const char *const all[] = {"eject=100"};
+	static const char *const half[] = {"eject=50"}, *const unset[] = {"eject=off"};
 
 	begin(*state, 4, MODEL_CHECK_NONE);
+	agent_service_set(current->agent, "web", half, 1, on_answer, NULL);
+	expect(0, "");
 	signal_now(8001);
 	assert_int_equal(own(8001)->health.state, FAILING);
 	assert_int_equal(own(8001)->health.cause, MODEL_CAUSE_SIGNAL);
@@ -139,7 +141,8 @@ static void test_signal_when_share_is_reached_then_the_rest_stays(void **state)
 	assert_int_equal(own(8002)->health.state, FAILING);
 	signal_now(8003); /* three of four are more than half */
 	assert_int_equal(own(8003)->health.state, PASSING);
-	agent_service_set(current->agent, "web", all, 1, on_answer, NULL);
+	/* The default limit does not apply to closed sockets. */
+	agent_service_set(current->agent, "web", unset, 1, on_answer, NULL);
 	expect(0, "");
 	signal_now(8003);
 	assert_int_equal(own(8003)->health.state, FAILING);

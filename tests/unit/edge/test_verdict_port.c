@@ -232,6 +232,20 @@ static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(voi
 	assert_int_equal(verdict_refusal(&port, &absent, &client).fault, FAULT_NONE);
 }
 
+static void test_a_missing_socket_confirms_the_first_refusal(void **state)
+{
+	const struct verdict_exam absent = {ABSENT}, unknown = {0};
+
+	(void)state;
+	for (unsigned traits = 0; traits <= UDP; traits++) {
+		begin(traits);
+		verdict_port_convict(&port, verdict_refusal(&port, &unknown, &client), now_ms);
+		assert_false(port.is_confirmed);
+		verdict_port_convict(&port, verdict_refusal(&port, &absent, &client), now_ms);
+		assert_true(port.is_confirmed);
+	}
+}
+
 static void
 test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients(void **state)
 {
@@ -326,6 +340,7 @@ int main(void)
 			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),
 		cmocka_unit_test(
 			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
+		cmocka_unit_test(test_a_missing_socket_confirms_the_first_refusal),
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
