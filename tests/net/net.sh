@@ -54,6 +54,12 @@ udp_whoami() { # SPACE ADDRESS PORT
 passing() { # NODE COUNT
 	is "$(lab_ctl "$1" --json backend list | jq '[.backends[]|select(.health=="passing")]|length')" "$2"
 }
+# NODE reports no problem, or none whose entry of `problems` passes the jq CONDITION. Otherwise it prints those problems.
+reports_no_problem() { # NODE [CONDITION]
+	local seen
+	seen=$(lab_ctl "$1" --json status | jq -rn "input.problems[] | select(${2:-true})") || return 1
+	[ -z "$seen" ] || { echo "$1 reports: $seen"; return 1; }
+}
 counter() { # NODE REASON
 	lab_ctl "$1" --json stats | jq -r --arg r "$2" '[.reasons[]|select(.name==$r)|.packets][0] // 0'
 }

@@ -82,7 +82,7 @@ lab_app talk c socat "OPEN:$LAB_DIR/say!!STDOUT" TCP:$V4.7:7
 echoes() { echo "$1" >&"$say" && lab_wait "the echo of '$1'" 30 grep -qx "$1" "$LAB_DIR/app-talk.log"; }
 ok 'a connection is open' echoes open
 has_problem() { lab_ctl fra-1 status | grep "$1"; }
-has_no_problem() { ! has_problem 'site interface'; }
+has_no_problem() { reports_no_problem fra-1 'contains("site interface")'; }
 ok 'control: status reports no site path' has_no_problem
 fault() { # NAME BREAK MEND [PROBLEM]
 	eval "$2"

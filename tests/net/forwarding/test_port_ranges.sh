@@ -34,7 +34,7 @@ all_answer() {
 ok 'each port has its backend, and the backend its own port' lab_wait 'all answers' 10 all_answer
 parts() { lab_ctl fra-1 --json route show game | jq -r '[.families[]|"\(.part) \(.rows)"]|join(", ")'; }
 ok 'three tables of one row each' is "$(parts)" '5000-8999 1, 9000-11999 1, 12000-14999 1'
-no_complaint() { is "$(lab_ctl fra-1 --json status | jq -r '.problems[]|select(contains("service game"))')" ''; }
+no_complaint() { reports_no_problem fra-1 'contains("service game")'; }
 ok 'nothing is left for the whole, and that is no problem' no_complaint
 ok 'a part that overlaps is refused' eval "! add fra-3 50000 11000-12999"
 overlaps() { like "$(add fra-3 50000 11000-11999 2>&1)" '*backend of fra-2 serves 9000-11999*'; }

@@ -56,6 +56,6 @@ alive() { lab_start fra-2 edged && lab_wait 'alive' 20 lab_state fra-1 fra-2 ali
 ok 'its edged is back' alive
 ok '  and so is its own word' lab_wait 'its word' 10 says "$A" passing ''
 ok '  about the other, too' lab_wait 'its word' 10 says "$NARROW" passing ''
-none_left() { ! lab_ctl fra-1 --json status | jq -r '.problems[]' | grep 'checked by nobody'; }
+none_left() { reports_no_problem fra-1 'contains("checked by nobody")'; }
 ok 'no problem is left' none_left
 tap_end

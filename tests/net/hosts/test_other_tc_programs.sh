@@ -26,7 +26,7 @@ ok 'a service' declare_all
 LOG=$LAB_DIR/fra-1/edgefwd.log
 problems() { lab_ctl fra-1 --json status | jq -r '.problems[]'; }
 names() { problems | grep -q "$1"; }
-no_problem() { is "$(problems)" ''; }
+no_problem() { reports_no_problem fra-1; }
 announced() { lab_in fra-1 ip route show proto 237 | grep -q "^blackhole $VIP "; }
 withdrawn() { ! announced; }
 logged() { grep -q "$1" "$LOG"; }

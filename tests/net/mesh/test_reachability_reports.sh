@@ -13,7 +13,7 @@ ok 'four nodes find each other' lab_start_all
 
 problems() { lab_ctl fra-1 --json status | jq -r '.problems[]'; }
 has_problem() { problems | grep -qF "$1"; }
-well() { ! problems | grep -qE 'one-way|half dead|forwarder does not|tunnel is stuck|hears nothing'; }
+well() { reports_no_problem fra-1 'test("one-way|half dead|forwarder does not|tunnel is stuck|hears nothing")'; }
 ok 'nothing is wrong' well
 lab_in fra-3 nft -f - <<NFT
 table inet reach { chain in { type filter hook input priority 0; ip saddr $(lab_mesh4 fra-2) udp dport { 7946, 7947 } drop; }; }

@@ -200,7 +200,7 @@ wide() { # VERB: four services of 14336 ports; the lab has 256 pages
 }
 problem() { lab_ctl fra-1 --json status | jq -r '.problems[]' | grep -q "$1"; }
 full_told() { problem 'table of pages needs'; }
-full_over() { ! problem pages; }
+full_over() { reports_no_problem fra-1 'contains("pages")'; }
 drained() { ! answers; }
 drain() { lab_ctl fra-1 backend drain "fra-2/dns/$(lab_addr4 fra-2):5353" && lab_wait 'no answer' 10 drained; }
 undrain() { lab_ctl fra-1 backend undrain "fra-2/dns/$(lab_addr4 fra-2):5353" && lab_wait 'answers' 10 answers; }

@@ -125,5 +125,5 @@ rm "$OWN/a.conf"
 lab_start fra-2 edged
 no_backend() { is "$(ctl --json backend list later | jq '.backends|length')" 0; }
 ok 'its file went while edged was down: so does it' lab_wait 'it to go' 10 no_backend
-ok 'nothing is wrong' lab_wait 'no problem' 10 eval "lab_ctl fra-1 --json status | jq -e '.problems|map(select(contains(\"later\")|not))==[]'"
+ok 'nothing is wrong' lab_wait 'no problem' 10 reports_no_problem fra-1 'contains("later") | not'
 tap_end

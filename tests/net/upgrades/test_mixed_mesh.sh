@@ -35,7 +35,7 @@ for n in "${LAB_NODES[@]}"; do
 done
 
 problems() { lab_ctl "$1" --json status | jq -rn 'input.problems[]' 2>&1; }
-is_well() { lab_sees "$1" 3 && is "$(problems "$1")" ''; }
+is_well() { lab_sees "$1" 3 && reports_no_problem "$1"; }
 has_problem() { like "$(problems "$1")" "*$2*"; }
 answers() { like "$(udp_whoami "$1" "$2" "$3")" "$4 *"; } # FROM ADDRESS PORT NAME
 serve() { lab_wait "service $2" 30 lab_ctl "$1" service show "$2" && lab_ctl "$1" backend add "$2" "$(lab_addr4 "$1"):7000"; }
