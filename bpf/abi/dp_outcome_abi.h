@@ -43,6 +43,10 @@ struct dp_stopwatch {
 	__u32 start_us;
 };
 #define DP_STOPWATCHES 8u
+#define DP_STOPWATCH_MAX_US 10000000u /* then a flow without a reply loses its stopwatch */
+/* With DP_SVC_LOAD, the first stopwatches are lost sooner, so that long polls cannot occupy them all. */
+#define DP_BRIEF_STOPWATCHES 4u
+#define DP_BRIEF_STOPWATCH_MAX_US 250000u
 #define DP_STAMPS 8u
 /* A bucket holds the reply times up to its bound: 16, 24, 32, 48 us and so on, up to 12.6 s. */
 #define DP_REPLY_BUCKETS 40u

@@ -10,8 +10,7 @@
 
 #include "bpf/lib/dp_work.h"
 
-#define DP_STOPWATCH_MAX_US 10000000u /* then a flow without a reply loses its stopwatch */
-#define DP_STOPWATCH_ARMED 1u	      /* in a tag: the client's first data restarts the stopwatch */
+#define DP_STOPWATCH_ARMED 1u /* in a tag: the client's first data restarts the stopwatch */
 
 /* token slot -> the traffic of its backend. Writers TC; reader edged. */
 DP_MMAP_ARRAY(dp_pulse, struct dp_pulse, DP_LOCAL_MAX);
@@ -95,10 +94,21 @@ static __always_inline __u32 dp_stopwatch_tag(const __u8 *client, __be16 cport_b
 	return (((const dp_word32 *)client)[3] ^ cport_be) << 2 | 2;
 }
 
-/* Bit 9 of cport_be is the port's second lowest. Linux gives connect() only even ports. */
-static __always_inline struct dp_stopwatch *dp_stopwatch_of(struct dp_pulse *pulse, __u32 cport_be)
+/* Bit 9 of cport_be is the port's second lowest. Linux gives connect() only even ports, and NTP clients all use one port. */
+static __always_inline struct dp_stopwatch *dp_stopwatch_of(struct dp_pulse *pulse,
+							    const __u8 *client, __u32 cport_be)
 {
-	return &pulse->stopwatch[(cport_be >> 9) % DP_STOPWATCHES];
+	return &pulse->stopwatch[(client[15] ^ cport_be >> 9) % DP_STOPWATCHES];
+}
+
+static __always_inline __u32 dp_stopwatch_max_us(const struct dp_pulse *pulse,
+						 const struct dp_stopwatch *watch, __u32 slot)
+{
+	struct dp_local *l =
+		watch < &pulse->stopwatch[DP_BRIEF_STOPWATCHES] ? dp_local_get(slot) : 0;
+	struct dp_svc *svc = l ? dp_svc_get(l->svc_idx) : 0;
+
+	return svc && (svc->flags & DP_SVC_LOAD) ? DP_BRIEF_STOPWATCH_MAX_US : DP_STOPWATCH_MAX_US;
 }
 
 /* Work: none. */
@@ -134,8 +144,8 @@ __noinline int dp_outcome_begun(void)
 		return 0;
 	pulse->timed_at = now;
 	now_us = dp_now_us();
-	watch = dp_stopwatch_of(pulse, w->hop.cport_be);
-	if (watch->tag && now_us - watch->start_us < DP_STOPWATCH_MAX_US)
+	watch = dp_stopwatch_of(pulse, w->pkt.src, w->hop.cport_be);
+	if (watch->tag && now_us - watch->start_us < dp_stopwatch_max_us(pulse, watch, w->hop.slot))
 		return 0;
 	watch->start_us = now_us;
 	watch->tag = dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) |
@@ -207,7 +217,7 @@ __noinline int dp_outcome_confirmed(void)
 	if (!pulse)
 		return 0;
 	__sync_fetch_and_add(&pulse->outcomes.confirmed, 1);
-	watch = dp_stopwatch_of(pulse, w->hop.cport_be);
+	watch = dp_stopwatch_of(pulse, w->pkt.src, w->hop.cport_be);
 	if (watch->tag == (dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) | DP_STOPWATCH_ARMED))
 		watch->start_us = dp_now_us();
 	return 0;
@@ -235,7 +245,7 @@ static __always_inline void dp_outcome_request(const struct dp_pkt *p, __u32 slo
 		dp_outcome_sign(slot, p->l4_proto, bport_be,
 				is_syn ? DP_SIGN_OPENED : DP_SIGN_REQUEST);
 	}
-	watch = dp_stopwatch_of(pulse, cport_be);
+	watch = dp_stopwatch_of(pulse, p->src, cport_be);
 	if (DP_RARE(watch->tag == (dp_stopwatch_tag(p->src, cport_be) | DP_STOPWATCH_ARMED)) &&
 	    !is_syn) {
 		watch->tag &= ~DP_STOPWATCH_ARMED;
@@ -263,7 +273,7 @@ static __always_inline void dp_outcome_reply(const struct dp_pkt *p, __u32 slot)
 		dp_sample_put(dp_sample_of(pulse->served, p), p->dst, p->sport_be);
 		dp_outcome_sign(slot, p->l4_proto, p->sport_be, DP_SIGN_REPLY);
 	}
-	watch = dp_stopwatch_of(pulse, p->dport_be);
+	watch = dp_stopwatch_of(pulse, p->dst, p->dport_be);
 	if (DP_RARE((watch->tag & ~DP_STOPWATCH_ARMED) == dp_stopwatch_tag(p->dst, p->dport_be))) {
 		watch->tag = 0;
 		if (has_data)

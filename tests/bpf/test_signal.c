@@ -2,7 +2,9 @@
 /* What a worker's packets tell of its backends: the pulse, refusals in the ring, and what must not be taken for one. */
 #include <netinet/in.h>
 #include <stdio.h>
+#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "bpf/abi/dp_transit_abi.h"
 #include "tests/lib/bpf_fixture.h"
@@ -234,6 +236,41 @@ static void set_load_flag(struct bf *b, uint32_t svc_idx, bool is_on)
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &svc_idx, &svc), 0);
 	svc.flags = is_on ? svc.flags | DP_SVC_LOAD : svc.flags & ~DP_SVC_LOAD;
 	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_svc"), &svc_idx, &svc, 0), 0);
+}
+
+/* Every stopwatch has waited for a second. The clients differ only in their addresses. */
+static void test_stopwatches_when_balanced_by_load_then_long_polls_lose_some(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (unsigned is_on = 0; is_on < 2; is_on++) {
+		unsigned lost = 0;
+
+		set_load_flag(b, ways->svc, is_on);
+		for (unsigned i = 0; i < DP_STOPWATCHES; i++) {
+			struct pkt_spec p = asked(ways, IPPROTO_UDP);
+			struct dp_stopwatch poll = {.tag = 2};
+			struct dp_pulse held = {0};
+			struct timespec now;
+			char client[32];
+
+			clock_gettime(CLOCK_MONOTONIC, &now);
+			poll.start_us = (uint32_t)((now.tv_sec - 1) * 1000000 + now.tv_nsec / 1000);
+			for (unsigned k = 0; k < DP_STOPWATCHES; k++)
+				held.stopwatch[k] = poll;
+			assert_int_equal(
+				bpf_map_update_elem(bf_map(b, "dp_pulse"), &ways->svc, &held, 0),
+				0);
+			snprintf(client, sizeof(client), "203.0.113.%u", 64 + 64 * is_on + i);
+			p.src = client;
+			send_in(b, &p);
+			for (unsigned k = 0; k < DP_STOPWATCHES; k++)
+				lost += pulse(b, ways->svc).stopwatch[k].tag != poll.tag;
+		}
+		assert_int_equal(lost, is_on ? DP_BRIEF_STOPWATCHES : 0);
+	}
+	set_load_flag(b, ways->svc, false);
 }
 
 static void test_requests_when_balanced_by_load_then_only_the_first_counts(void **state)
@@ -562,6 +599,8 @@ int main(void)
 			bf_setup),
 		cmocka_unit_test_setup(
 			test_requests_when_balanced_by_load_then_only_the_first_counts, bf_setup),
+		cmocka_unit_test_setup(
+			test_stopwatches_when_balanced_by_load_then_long_polls_lose_some, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),
