@@ -7,8 +7,13 @@
 #define JITTER_US 10000 /* a scheduler causes smaller delays without any queue */
 #define TOLERANCE 0.85	/* two rates with a higher ratio count as equal */
 #define SPAN_MAX_S 3
-#define FUTILE_SPANS 4	  /* then the backend is slow rather than queued */
-#define IGNORED_MAX 0.75  /* a backend that ignores more stays queued */
+#define FUTILE_SPANS 4 /* then the backend is slow rather than queued */
+#define LONG_QUEUE 50  /* requests; at high rates, they wait for less than JITTER_US */
+#define POLL_MEMORY_S 120
+#define GAP_MIN_S 1.5
+#define GAP_MAX_S 30	  /* then the clients have stopped sending quick requests */
+#define LATE_MIN 7	  /* fewer late replies may be long polls that happen to get longer */
+#define LATE_ALIKE_MIN 3  /* likewise, if they took about the same time */
 #define HEADROOM 1.5	  /* the largest step up, and the assumed capacity over the served rate */
 #define CAREFUL_STEP 1.08 /* near the measured capacity */
 #define STEP_S 5
@@ -47,30 +52,107 @@ static void mean_add(struct verdict_mean *m, double count, double seconds)
 	m->seconds = m->seconds * kept + seconds;
 }
 
-static double timed_count(const struct verdict_load_sample *s)
+static void sample_add(struct verdict_load_sample *sum, const struct verdict_load_sample *s)
+{
+	sum->seconds += s->seconds;
+	sum->requests += s->requests;
+	sum->ignored += s->ignored;
+	sum->served += s->served;
+	model_outcomes_add(&sum->timed, &s->timed);
+}
+
+static double count_before(const struct verdict_load_sample *s, size_t bucket)
 {
 	uint64_t count = 0;
 
-	for (size_t i = 0; i < DP_REPLY_BUCKETS; i++)
+	for (size_t i = 0; i < bucket; i++)
 		count += s->timed.replies[i];
 	return (double)count;
 }
 
-/* Some requests are always slow, but only a queue also delays the fastest. A known queue lasts until most replies are on time. */
-static bool is_late(const struct verdict_load *l, const struct verdict_load_sample *s)
+static double timed_count(const struct verdict_load_sample *s)
 {
-	unsigned pct = l->published.state == MODEL_LOAD_QUEUED ? 50 : 10;
-
-	return model_reply_quantile_us(&s->timed, pct) > 2 * l->usual_us + JITTER_US;
+	return count_before(s, DP_REPLY_BUCKETS);
 }
 
-/* The present value weighs as much as `memory` requests. */
-static void learn_ignored(struct verdict_load *l, const struct verdict_load_sample *s,
-			  double memory)
-{
-	double part = (l->ignored * memory + s->requests - s->served) / (memory + s->requests);
+/* ---- prompt replies, late replies and long polls */
 
-	l->ignored = MAX(0, MIN(part, IGNORED_MAX));
+/* A slower reply is late. The first replies may already have waited, so they cannot excuse a long delay. */
+static double prompt_max_us(const struct verdict_load *l)
+{
+	bool is_known = l->timed_count >= TIMED_MAX || l->published.state >= MODEL_LOAD_MEASURED;
+	double jitter_us = MIN(JITTER_US, 1e6 * LONG_QUEUE / (1 + rate_of(&l->served)));
+
+	return 2 * (is_known ? l->usual_us : MIN(l->usual_us, PROMPT_US)) + jitter_us;
+}
+
+/* The bucket of the fastest replies that mostly took longer than this. */
+static size_t bucket_after(double reply_us)
+{
+	size_t i = 0;
+
+	while (i < DP_REPLY_BUCKETS && TOLERANCE * model_reply_bucket_us(i) <= reply_us)
+		i++;
+	return i;
+}
+
+static double prompt_count(const struct verdict_load *l, const struct verdict_load_sample *s)
+{
+	return count_before(s, bucket_after(prompt_max_us(l)));
+}
+
+/* A queue delays every reply. Replies that take long beside prompt ones are therefore held on purpose, and so are later replies
+ * of the same length. */
+static void remove_long_polls(struct verdict_load *l, struct verdict_load_sample *s)
+{
+	bool has_prompt = prompt_count(l, s);
+
+	for (size_t i = bucket_after(MAX(PROMPT_US, 4 * prompt_max_us(l))); i < DP_REPLY_BUCKETS;
+	     i++) {
+		bool is_poll = l->poll_s[i] > 0;
+
+		if (has_prompt && !l->is_suspected)
+			l->poll_s[i] = s->timed.replies[i] ? POLL_MEMORY_S
+							   : MAX(0, l->poll_s[i] - s->seconds);
+		if (is_poll)
+			s->timed.replies[i] = 0;
+	}
+}
+
+/* The part of the requests that gets a stopwatch for long enough to time a prompt reply, even if no other request is answered. */
+static double timed_part(const struct verdict_load *l, const struct verdict_load_sample *s)
+{
+	double max_us = l->usual_us <= DP_BRIEF_STOPWATCH_MAX_US ? DP_BRIEF_STOPWATCH_MAX_US
+								 : DP_STOPWATCH_MAX_US;
+	double least =
+		DP_BRIEF_STOPWATCHES / (DP_STOPWATCHES + s->requests / s->seconds * max_us / 1e6);
+
+	return MAX(least, timed_count(s) / MAX(1, MAX(s->requests, s->served)));
+}
+
+/* A small part stems from the requests that were in progress while the rate rose. */
+static double ignored_count(const struct verdict_load *l, const struct verdict_load_sample *s,
+			    const struct model_load_context *c)
+{
+	double count = MIN(l->ignored_rate * c->share * s->seconds, s->requests);
+
+	return EVIDENCE * count > s->requests ? count : 0;
+}
+
+/* The requests that would get a reply without a queue. */
+static double due_count(const struct verdict_load_sample *s)
+{
+	return s->requests - s->ignored;
+}
+
+static bool is_falling_behind(const struct verdict_load_sample *s)
+{
+	return s->served < TOLERANCE * due_count(s);
+}
+
+static bool is_behind(const struct verdict_load_sample *s)
+{
+	return is_falling_behind(s) && differs(s->served, due_count(s), 0);
 }
 
 /* ---- without a queue */
@@ -92,7 +174,6 @@ static void learn_reply_time(struct verdict_load *l, const struct verdict_load_s
 	gain = count / l->timed_count;
 	if (!l->usual_us)
 		l->usual_us = l->best_us = l->published.reply_us ? l->published.reply_us : reply_us;
-	l->late_count = is_late(l, s) ? l->late_count + MIN(count, EVIDENCE / 2.0) : 0;
 	l->is_hasty = reply_us * HASTY_FACTOR < MIN(l->best_us, c->median_us);
 	if (l->is_hasty)
 		gain /= 64;
@@ -104,19 +185,80 @@ static void learn_reply_time(struct verdict_load *l, const struct verdict_load_s
 	l->best_us = l->timed_count < 4 * EVIDENCE ? l->usual_us : MIN(l->best_us, l->usual_us);
 }
 
-static void look_for_queue(struct verdict_load *l, const struct verdict_load_sample *s,
-			   const struct model_load_context *c)
+/* A full backend replies at a steady rate. The rate jumps when the first long polls end. */
+static bool has_sped_up(const struct verdict_load *l, const struct verdict_load_sample *s)
 {
-	double due = s->requests * (1 - l->ignored);
-	double in_progress = HEADROOM * rate_of(&l->served) * MIN(l->usual_us, PROMPT_US) / 1e6;
+	return differs(s->served, l->last_rate * s->seconds, 1);
+}
 
-	l->backlog = MAX(0, l->backlog + TOLERANCE * due - s->served);
-	if (!l->usual_us && !c->median_us && !s->served) /* a one-way service never replies */
+/* Adds the sample to the gap in the prompt replies, or begins another gap. In a queue, no reply is much faster than earlier ones. */
+static void follow_gap(struct verdict_load *l, const struct verdict_load_sample *s)
+{
+	double prompt = prompt_count(l, s), part = timed_part(l, s);
+	bool is_faster = timed_count(s) && 2 * model_reply_quantile_us(&s->timed, 1) <
+						   model_reply_quantile_us(&l->gap.timed, 90);
+
+	if (prompt || ((is_faster || l->gap.seconds > GAP_MAX_S) && !is_behind(&l->gap))) {
+		mean_add(&l->prompt, MIN(l->gap.served + s->served, prompt / part),
+			 l->gap.seconds + s->seconds);
+		l->gap = (struct verdict_load_sample){0};
+		l->missed = 0;
+		for (size_t i = bucket_after(prompt_max_us(l)); i < DP_REPLY_BUCKETS; i++)
+			l->gap.timed.replies[i] = s->timed.replies[i];
+	} else if (s->served && !has_sped_up(l, s)) {
+		sample_add(&l->gap, s);
+		l->missed += MIN(part * MIN(rate_of(&l->prompt) * s->seconds, s->served),
+				 EVIDENCE / 2.0);
+	} else {
+		l->gap.requests = l->gap.ignored = l->gap.served = 0;
+		sample_add(&l->gap,
+			   &(struct verdict_load_sample){.seconds = s->seconds, .timed = s->timed});
+	}
+	l->last_rate = s->served / s->seconds;
+}
+
+/* A queue makes all requests wait about equally long. Two late replies suffice if a sibling has been full. */
+static bool has_many_late(const struct verdict_load *l)
+{
+	const struct model_outcomes *timed = &l->gap.timed;
+	bool are_alike =
+		model_reply_quantile_us(timed, 90) < 2 * model_reply_quantile_us(timed, 10);
+	double needed = are_alike ? LATE_ALIKE_MIN : LATE_MIN;
+
+	return timed_count(&l->gap) >= (l->published.state == MODEL_LOAD_NONE ? needed : 2);
+}
+
+/* Long polls and ignored requests come in addition to the prompt replies. In a queue, late replies take their place.
+ * At a known capacity, a short gap suffices. Otherwise two of three signs must agree. */
+static bool is_gap_a_queue(const struct verdict_load *l)
+{
+	bool is_growing = is_behind(&l->gap);
+	bool lacks_prompt =
+		l->missed >= (is_growing && timed_count(&l->gap) ? EVIDENCE / 2 : EVIDENCE);
+
+	if (is_at_capacity(l) && l->gap.served >= 2 * EVIDENCE &&
+	    l->gap.seconds > GAP_MIN_S + l->usual_us / 1e6)
+		return true;
+	return has_many_late(l) + is_growing + lacks_prompt >= 2;
+}
+
+static bool is_late(const struct verdict_load *l)
+{
+	return l->missed && timed_count(&l->gap);
+}
+
+/* Requests that lack a reply while the others are prompt are ignored. Otherwise they may be waiting. */
+static void count_unanswered(struct verdict_load *l, const struct verdict_load_sample *s,
+			     const struct model_load_context *c)
+{
+	double gain = due_count(s) < TOLERANCE * s->served ? 1 - TOLERANCE : 1 - FADING;
+
+	l->backlog = MAX(0, l->backlog + due_count(s) - s->served);
+	if (timed_count(&l->gap) || !prompt_count(l, s) || !c->share)
 		return;
-	if (l->backlog < EVIDENCE) /* what a full queue drops must not become usual */
-		learn_ignored(l, s, 20 * (s->requests + EVIDENCE));
-	l->is_suspected = l->late_count >= EVIDENCE ||
-			  l->backlog > EVIDENCE * (1 + 8 * l->ignored) + in_progress;
+	l->backlog = 0;
+	l->ignored_rate +=
+		gain * ((s->requests - s->served) / s->seconds / c->share - l->ignored_rate);
 }
 
 /* If the backend has really lost capacity, the queue returns and the second measurement stands. */
@@ -196,7 +338,7 @@ static void assume_capacity(struct verdict_load *l, const struct model_load_cont
 	p->state = c->has_measured ? MODEL_LOAD_ASSUMED : MODEL_LOAD_NONE;
 	if (!c->has_measured)
 		p->capacity_fpm = 0;
-	else if (!l->is_hasty && !l->late_count &&
+	else if (!l->is_hasty && !is_late(l) &&
 		 l->served.count > CAREFUL_STEP * expected + 2 * EVIDENCE)
 		p->capacity_fpm = assumed_fpm;
 }
@@ -238,13 +380,12 @@ static void begin_queue(struct verdict_load *l)
 static void end_queue(struct verdict_load *l)
 {
 	l->is_suspected = false;
-	l->late_count = l->futile_spans = l->signs = 0;
-	l->backlog /= 2; /* a timely reply may have been ahead of a burst */
+	l->gap = (struct verdict_load_sample){0};
+	l->missed = l->futile_spans = l->signs = 0;
 	if (l->published.state != MODEL_LOAD_QUEUED)
 		return;
-	l->backlog = 0;
 	l->published.state = MODEL_LOAD_MEASURED;
-	l->published.queue_s = 0;
+	l->backlog = l->published.queue_s = 0;
 	l->published.capacity_fpm = to_fpm(rate_of(&l->capacity));
 	l->wait_s = l->hold_s;
 }
@@ -252,7 +393,7 @@ static void end_queue(struct verdict_load *l)
 /* A backend that is slow without a queue serves just what it gets, so that rate is not its capacity. */
 static bool is_saturated(const struct verdict_load *l, const struct verdict_load_sample *s)
 {
-	double due = s->requests * (1 - l->ignored), full = rate_of(&l->capacity) * s->seconds;
+	double due = due_count(s), full = rate_of(&l->capacity) * s->seconds;
 
 	return differs(s->served, due, 0) || MAX(s->served, due) > TOLERANCE * full ||
 	       (due < TOLERANCE * s->served && HEADROOM * s->served > full);
@@ -267,17 +408,23 @@ static uint8_t queue_s(const struct verdict_load *l, const struct verdict_load_s
 	return (uint8_t)MAX(0, MIN(waited_s, MODEL_QUEUE_MAX_S));
 }
 
+/* A known queue lasts until most replies are prompt. A suspicion ends with any of its signs. */
+static bool is_queue_over(const struct verdict_load *l, const struct verdict_load_sample *s)
+{
+	if (l->published.state == MODEL_LOAD_QUEUED)
+		return 2 * prompt_count(l, s) > timed_count(s);
+	return prompt_count(l, s) || !s->served || has_sped_up(l, s) ||
+	       (!l->published.state && l->missed < EVIDENCE && !is_falling_behind(s));
+}
+
 static void judge_span(struct verdict_load *l, const struct verdict_load_sample *s)
 {
 	struct model_load *p = &l->published;
-	bool is_first = p->state != MODEL_LOAD_QUEUED, is_delayed = is_late(l, s);
-	bool is_growing = s->served < TOLERANCE * s->requests * (1 - l->ignored);
-	bool is_mild = 2 * s->served * (1 + l->usual_us / 1e6) >= s->requests;
-	bool is_draining = s->requests < TOLERANCE * s->served;
+	bool is_first = p->state != MODEL_LOAD_QUEUED, is_growing = is_falling_behind(s);
+	bool is_mild = 2 * s->served * (1 + l->usual_us / 1e6) >= due_count(s);
+	bool is_draining = due_count(s) < TOLERANCE * s->served;
 
-	/* During a long queue, all stopwatches may be in use. */
-	is_delayed |= !is_growing && !timed_count(s) && (s->served || !is_first);
-	if (!is_delayed && !is_growing) {
+	if (is_queue_over(l, s)) {
 		end_queue(l);
 		return;
 	}
@@ -285,20 +432,18 @@ static void judge_span(struct verdict_load *l, const struct verdict_load_sample 
 	if (is_first && is_draining)
 		return;
 	/* A few slow requests, or a rising rate of a slow service, look like a mild queue for a moment. */
-	l->signs += is_growing && s->requests > s->served + EVIDENCE ? 2u : 1u;
+	l->signs += is_growing && due_count(s) > s->served + EVIDENCE ? 2u : 1u;
 	if (p->state < MODEL_LOAD_MEASURED && is_mild && l->signs < SIGNS)
 		return;
 	if (is_first)
 		begin_queue(l);
-	if (is_first || (is_delayed && is_saturated(l, s))) {
+	if (is_first || is_saturated(l, s)) {
 		l->futile_spans = 0;
 		p->queue_s = MAX(p->queue_s, queue_s(l, s));
 		mean_add(&l->capacity, MAX(s->served, 1), s->seconds);
 		if (is_first ||
 		    differs(l->capacity.count, p->capacity_fpm / 60.0 * l->capacity.seconds, 0.1))
 			p->capacity_fpm = to_fpm(rate_of(&l->capacity));
-	} else if (!is_delayed) {
-		learn_ignored(l, s, 3 * s->requests + EVIDENCE);
 	} else if (++l->futile_spans < FUTILE_SPANS) {
 		p->capacity_fpm =
 			(uint32_t)(TOLERANCE * p->capacity_fpm); /* a queue would now drain */
@@ -311,10 +456,7 @@ static void judge_span(struct verdict_load *l, const struct verdict_load_sample 
 
 static void watch_queue(struct verdict_load *l, const struct verdict_load_sample *s)
 {
-	l->span.seconds += s->seconds;
-	l->span.requests += s->requests;
-	l->span.served += s->served;
-	model_outcomes_add(&l->span.timed, &s->timed);
+	sample_add(&l->span, s);
 	if (l->span.requests + l->span.served < 2 * EVIDENCE && l->span.seconds < SPAN_MAX_S)
 		return;
 	if (l->published.state < MODEL_LOAD_MEASURED && l->span.seconds < l->usual_us / 1e6)
@@ -325,17 +467,28 @@ static void watch_queue(struct verdict_load *l, const struct verdict_load_sample
 
 /* ---- every second */
 
+/* Without a queue, a sudden excess of unanswered requests does not raise the demand. */
+static double wanted_count(const struct verdict_load *l, const struct verdict_load_sample *s,
+			   const struct model_load_context *c)
+{
+	if (l->is_suspected || !differs(s->served, due_count(s), 0))
+		return due_count(s);
+	return MIN(due_count(s), MAX(s->served, rate_of(&l->demand) * c->share * s->seconds));
+}
+
 /* While the tables change anyway, a small correction of the demand costs nothing. */
 static void publish_demand(struct verdict_load *l, const struct verdict_load_sample *s,
 			   const struct model_load_context *c, bool is_changing)
 {
 	struct model_load *p = &l->published;
-	double imported = MIN(s->abroad, 2 * c->excess_fpm / 60 * c->share * s->seconds);
+	double wanted = wanted_count(l, s, c);
+	double imported = MIN(s->abroad * wanted / MAX(s->requests, 1),
+			      2 * c->excess_fpm / 60 * c->share * s->seconds);
 	double least = MIN(c->share, MIN(l->share[0], l->share[1]));
 
 	/* Just after a change, the edges may still use another share. */
 	if (least > TOLERANCE * MAX(c->share, MAX(l->share[0], l->share[1])))
-		mean_add(&l->demand, MAX(0, s->requests - imported), c->share * s->seconds);
+		mean_add(&l->demand, MAX(0, wanted - imported), c->share * s->seconds);
 	l->share[1] = l->share[0] ? l->share[0] : c->share;
 	l->share[0] = c->share;
 	if (!c->has_overflow || !p->state)
@@ -345,9 +498,10 @@ static void publish_demand(struct verdict_load *l, const struct verdict_load_sam
 		p->demand_fpm = to_fpm(rate_of(&l->demand));
 }
 
-void verdict_load_step(struct verdict_load *l, const struct verdict_load_sample *s,
+void verdict_load_step(struct verdict_load *l, const struct verdict_load_sample *sample,
 		       const struct model_load_context *c)
 {
+	struct verdict_load_sample without_polls = *sample, *s = &without_polls;
 	struct model_load *p = &l->published;
 	bool was_queued = p->state == MODEL_LOAD_QUEUED;
 
@@ -360,14 +514,20 @@ void verdict_load_step(struct verdict_load *l, const struct verdict_load_sample 
 	mean_add(&l->served, s->served, s->seconds);
 	/* In an overloaded service, first replies that are far slower than a sibling's have waited. */
 	if (c->has_measured && l->timed_count < TIMED_MAX && !l->slowed_us &&
-	    l->usual_us > 4.0 * MAX(2 * PROMPT_US, c->fastest_us))
+	    l->usual_us > 4.0 * MAX(2 * PROMPT_US, c->fastest_us)) {
 		l->usual_us = l->best_us = MAX(PROMPT_US, c->fastest_us);
-	if (timed_count(s) && (!l->is_suspected || !l->usual_us))
+		l->missed = EVIDENCE;
+	}
+	s->ignored = ignored_count(l, s, c);
+	remove_long_polls(l, s);
+	if (timed_count(s) && !l->is_suspected)
 		learn_reply_time(l, s, c);
 	if (l->is_suspected) {
 		watch_queue(l, s);
 	} else {
-		look_for_queue(l, s, c);
+		follow_gap(l, s);
+		l->is_suspected = is_gap_a_queue(l);
+		count_unanswered(l, s, c);
 		if (l->usual_us)
 			publish_speed(l, c);
 	}
@@ -380,8 +540,7 @@ void verdict_load_step(struct verdict_load *l, const struct verdict_load_sample 
 	publish_demand(l, s, c, was_queued != (p->state == MODEL_LOAD_QUEUED));
 	l->swamped_s = c->is_swamped && !l->is_suspected ? l->swamped_s + s->seconds : 0;
 	l->silent_s = s->served ? 0 : l->silent_s + s->seconds;
-	l->busy_s = l->is_suspected || l->late_count || l->backlog > 1 ? STEP_S
-								       : l->busy_s - s->seconds;
+	l->busy_s = l->is_suspected || is_late(l) ? STEP_S : l->busy_s - s->seconds;
 }
 
 bool verdict_load_is_busy(const struct verdict_load *l)

@@ -20,19 +20,30 @@
 #include "edge/verdict/load.h"
 
 enum { REGIONS = 4, SERVERS_MAX = 300, WORKERS_MAX = 32, TICKS_PER_S = 4, HISTORY_TICKS = 16 };
-enum { TIMEOUT_MS = 2000, FUTURE_S = 32 };
+enum { TIMEOUT_MS = 2000, NEVER_S = 62, FUTURE_S = 64 };
 /* SECOND_CHOICE: a backend without an idle worker hands the flow to a sibling, as in 6LB, or else to an idle backend abroad.
  * LEAST_BUSY: each flow goes to the backend with the fewest busy workers. This is HAProxy's leastconn while nothing queues. */
 enum method { WEIGHTS, SECOND_CHOICE, SHARES, METHODS, LEAST_BUSY = METHODS };
 
 #define EXPECT(condition) expect(condition, #condition)
 
+struct stopwatch {
+	double start_s, end_s;
+	uint64_t *count; /* that includes its reply; NULL if there is no reply */
+};
+
+/* Further requests of the first region, which need no worker and are in no result. A length of NEVER_S means no reply. */
+struct polls {
+	double rate, min_s, max_s;
+};
+
 struct server {
 	unsigned region, workers;
 	double service_s;
 	double ignored; /* part of the requests */
 	bool is_headless;
-	double free_s[WORKERS_MAX], stopwatch_s[DP_STOPWATCHES];
+	double free_s[WORKERS_MAX];
+	struct stopwatch stopwatch[DP_STOPWATCHES];
 	unsigned phase, delay_ticks[REGIONS];
 	struct verdict_load load;
 	struct model_load history[HISTORY_TICKS];
@@ -57,6 +68,7 @@ struct result {
 struct world {
 	enum method method;
 	double rate[REGIONS];
+	struct polls polls;
 	double queue_max_s; /* a server drops requests that would wait longer */
 	bool has_long_tail; /* one request in ten takes ten times as long as the others */
 	unsigned tick, count, delay_max_ticks;
@@ -146,26 +158,43 @@ static double *next_worker(struct server *s)
 	return first;
 }
 
+/* Counts and times a reply as bpf/worker/dp_outcome.h does. A stopwatch is lost only when another flow takes it. */
+static void count_reply(struct server *s, double now_s, double took_s)
+{
+	unsigned idx = (unsigned)lrand48() % DP_STOPWATCHES;
+	struct stopwatch *watch = &s->stopwatch[idx];
+	double max_us =
+		idx < DP_BRIEF_STOPWATCHES ? DP_BRIEF_STOPWATCH_MAX_US : DP_STOPWATCH_MAX_US;
+	size_t bucket = 0;
+
+	sample_at(s, now_s + took_s)->served += took_s < NEVER_S;
+	if (now_s < MIN(watch->end_s, watch->start_s + max_us / 1e6))
+		return;
+	if (now_s < watch->end_s && watch->count)
+		--*watch->count;
+	*watch = (struct stopwatch){.start_s = now_s, .end_s = now_s + took_s};
+	if (took_s >= NEVER_S)
+		return;
+	while (bucket < DP_REPLY_BUCKETS - 1 && DP_REPLY_BOUND_US(bucket) < took_s * 1e6)
+		bucket++;
+	watch->count = &sample_at(s, watch->end_s)->timed.replies[bucket];
+	++*watch->count;
+}
+
 /* Returns the reply time. A server also works for clients that have given up. */
 static double serve(const struct world *w, struct server *s, double now_s)
 {
-	double *worker = next_worker(s), *stopwatch = &s->stopwatch_s[lrand48() % DP_STOPWATCHES];
-	double work_s = s->service_s * (0.5 + drand48()), end_s = now_s + 10;
-	size_t bucket = 0;
+	double *worker = next_worker(s);
+	double work_s = s->service_s * (0.5 + drand48()), took_s = NEVER_S;
 
 	if (w->has_long_tail)
 		work_s *= (drand48() < 0.1 ? 10 : 1) / 1.9;
 	if (*worker - now_s < w->queue_max_s && drand48() >= s->ignored) {
-		end_s = *worker = MAX(*worker, now_s) + work_s;
-		while (bucket < DP_REPLY_BUCKETS - 1 &&
-		       DP_REPLY_BOUND_US(bucket) < (end_s - now_s) * 1e6)
-			bucket++;
-		sample_at(s, end_s)->served++;
-		sample_at(s, end_s)->timed.replies[bucket] += *stopwatch <= now_s;
+		*worker = MAX(*worker, now_s) + work_s;
+		took_s = *worker - now_s;
 	}
-	if (*stopwatch <= now_s)
-		*stopwatch = MIN(end_s, now_s + 10);
-	return end_s - now_s;
+	count_reply(s, now_s, took_s);
+	return took_s;
 }
 
 static struct server *pick(struct world *w, unsigned region)
@@ -233,6 +262,25 @@ static void send_flow(struct world *w, unsigned region, double now_s)
 	w->tally.away += s->region != 0;
 	w->tally.first += s == w->server;
 	w->tally.took[MIN(took_ms, TIMEOUT_MS - 1)]++;
+}
+
+static void send_poll(struct world *w, double now_s)
+{
+	struct server *s = pick(w, 0);
+	double held_s = w->polls.min_s + (w->polls.max_s - w->polls.min_s) * drand48();
+
+	sample_at(s, now_s)->requests++;
+	sample_at(s, now_s)->abroad += s->region != 0;
+	count_reply(s, now_s, MAX(held_s, *next_worker(s) - now_s));
+}
+
+static void send_flows(struct world *w, double now_s, double slot_s)
+{
+	for (unsigned r = 0; r < REGIONS; r++)
+		if (w->rate[r] && drand48() < w->rate[r] * slot_s)
+			send_flow(w, r, now_s);
+	if (w->polls.rate && drand48() < w->polls.rate * slot_s)
+		send_poll(w, now_s);
 }
 
 /* ---- control */
@@ -306,7 +354,7 @@ static void run(struct world *w, unsigned seconds)
 	unsigned slots = 16; /* per tick; each has a small chance of a flow in each region */
 
 	for (unsigned r = 0; r < REGIONS; r++)
-		slots = MAX(slots, (unsigned)(8 * w->rate[r] / TICKS_PER_S));
+		slots = MAX(slots, (unsigned)(8 * MAX(w->rate[r], w->polls.rate) / TICKS_PER_S));
 	for (unsigned end = w->tick + seconds * TICKS_PER_S; w->tick < end; w->tick++) {
 		for (unsigned r = 0; r < REGIONS; r++) {
 			if (!w->tick)
@@ -315,10 +363,8 @@ static void run(struct world *w, unsigned seconds)
 			learn_records(w, r);
 		}
 		for (unsigned i = 0; i < slots; i++)
-			for (unsigned r = 0; r < REGIONS; r++)
-				if (w->rate[r] && drand48() * slots * TICKS_PER_S < w->rate[r])
-					send_flow(w, r,
-						  (w->tick + (double)i / slots) / TICKS_PER_S);
+			send_flows(w, (w->tick + (double)i / slots) / TICKS_PER_S,
+				   1.0 / slots / TICKS_PER_S);
 		for (unsigned r = 0; r < REGIONS && w->method == SHARES; r++)
 			route_load_visit(&w->region[r].view, w->region[r].plan->entry, measure, w);
 	}

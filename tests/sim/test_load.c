@@ -150,6 +150,109 @@ static void test_silence_after_ignored_requests_is_no_queue(void **state)
 	EXPECT(w->server[0].load.published.state == MODEL_LOAD_NONE);
 }
 
+static const struct polls poll_lengths[] = {
+	{.min_s = 0.3, .max_s = 0.3}, {.min_s = 1, .max_s = 1},
+	{.min_s = 5, .max_s = 5},     {.min_s = 15, .max_s = 15},
+	{.min_s = 60, .max_s = 60},   {.min_s = 0, .max_s = 3},
+	{.min_s = 0, .max_s = 30},    {.min_s = NEVER_S, .max_s = NEVER_S},
+};
+enum { POLL_LENGTHS = sizeof(poll_lengths) / sizeof(*poll_lengths) };
+
+static void begin_polls(struct world *w, unsigned length_idx, double rate)
+{
+	w->polls = poll_lengths[length_idx];
+	w->polls.rate = rate;
+	print_message("%.0f polls of %.1f to %.1f s beside %.0f requests: ", rate, w->polls.min_s,
+		      w->polls.max_s, w->rate[0]);
+}
+
+/* The polls are there from the start, or begin suddenly. They are 20 to 100 % of the requests. */
+static void test_long_polls_are_no_load(void **state)
+{
+	static const struct {
+		double requests, polls;
+	} rates[] = {{80, 20}, {40, 40}, {2, 6}, {40, 360}, {4, 200}, {0, 40}};
+
+	(void)state;
+	for (size_t r = 0; r < sizeof(rates) / sizeof(*rates); r++) {
+		for (unsigned i = 0; i < 2 * POLL_LENGTHS; i++) {
+			struct world *w = regions(SHARES, 2, rates[r].requests);
+
+			run(w, i % 2 * 20);
+			begin_polls(w, i / 2, rates[r].polls);
+			run_after(w, 0, 180);
+			EXPECT(w->tally.most_away == 0);
+		}
+	}
+}
+
+static void test_long_polls_outlast_the_other_requests(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < POLL_LENGTHS; i++) {
+		struct world *w = regions(SHARES, 2, 40);
+
+		begin_polls(w, i, 40);
+		run(w, 90);
+		w->rate[0] = 0;
+		run_after(w, 0, 120);
+		EXPECT(w->tally.most_away == 0);
+	}
+}
+
+static void test_overload_beside_long_polls(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < POLL_LENGTHS; i++) {
+		struct world *w = regions(SHARES, 2, 80);
+
+		begin_polls(w, i, 80);
+		run(w, 90);
+		w->rate[0] = 240;
+		EXPECT(run_after(w, 20, 200).served_pct >= 99);
+		w->rate[0] = 60;
+		EXPECT(run_after(w, 30, 60).away_pct == 0);
+	}
+}
+
+static void test_ignored_requests_fill_no_measured_region(void **state)
+{
+	struct world *w = regions(SHARES, 2, 240);
+
+	(void)state;
+	run(w, 30);
+	w->rate[0] = 60;
+	run(w, 10);
+	begin_polls(w, POLL_LENGTHS - 1, 400);
+	EXPECT(run_after(w, 0, 60).away_pct == 0);
+}
+
+static void test_overload_that_is_older_than_the_policy(void **state)
+{
+	struct world *w = regions(SHARES, 2, 240);
+
+	(void)state;
+	w->server[0].is_headless = w->server[1].is_headless = true;
+	run(w, 30);
+	w->server[0].is_headless = w->server[1].is_headless = false;
+	EXPECT(run_after(w, 45, 60).served_pct >= 99);
+}
+
+/* A socket's buffer holds 5 ms of the queries of a fast DNS server. */
+static void test_overload_with_a_short_queue(void **state)
+{
+	struct world *w = world_new(SHARES, 80);
+
+	(void)state;
+	for (unsigned r = 0; r < 2; r++)
+		add_servers(w, 1, (struct server){.region = r, .workers = 1, .service_s = 40e-6});
+	w->queue_max_s = 0.005;
+	w->rate[0] = 1000;
+	run(w, 10);
+	w->rate[0] = 36000;
+	EXPECT(run_after(w, 10, 5).served_pct >= 99);
+}
+
 static void test_quick_failures_attract_nothing(void **state)
 {
 	struct world *w = four_equal(SHARES, 200);
@@ -161,8 +264,8 @@ static void test_quick_failures_attract_nothing(void **state)
 	w->rate[0] = 500;
 	EXPECT(run_after(w, 20, 60).first_pct < 36);
 	w->rate[0] = 160;
-	w->server[0].ignored = 1; /* resets */
-	EXPECT(run_after(w, 10, 120).first_pct < 3);
+	w->server[0].ignored = 1; /* resets, which are a matter of health and not of load */
+	EXPECT(run_after(w, 10, 120).first_pct < 27);
 }
 
 static void test_a_headless_or_restarted_node_holds_its_share(void **state)
@@ -329,6 +432,12 @@ int main(void)
 		cmocka_unit_test(test_very_slow_replies_at_a_rising_rate),
 		cmocka_unit_test(test_ignored_requests_become_normal),
 		cmocka_unit_test(test_silence_after_ignored_requests_is_no_queue),
+		cmocka_unit_test(test_long_polls_are_no_load),
+		cmocka_unit_test(test_long_polls_outlast_the_other_requests),
+		cmocka_unit_test(test_overload_beside_long_polls),
+		cmocka_unit_test(test_ignored_requests_fill_no_measured_region),
+		cmocka_unit_test(test_overload_that_is_older_than_the_policy),
+		cmocka_unit_test(test_overload_with_a_short_queue),
 		cmocka_unit_test(test_quick_failures_attract_nothing),
 		cmocka_unit_test(test_a_headless_or_restarted_node_holds_its_share),
 		cmocka_unit_test(test_a_new_backend_gets_its_share),
