@@ -21,11 +21,11 @@
 
 #define SETS_MAX 64
 #define FDS_MAX 16
-#define DONE "done" /* a directory that says that all pins beside it are there */
+#define PIN_PATH_MAX (BF_KEEP_DIR_MAX + 128)
 
-static void path_of(const struct bf_keep *k, const char *name, char ret_path[256])
+static void path_of(const struct bf_keep *k, const char *name, char ret_path[PIN_PATH_MAX])
 {
-	snprintf(ret_path, 256, "%s/%s", k->dir, name);
+	snprintf(ret_path, PIN_PATH_MAX, "%s/%s", k->dir, name);
 }
 
 /* ---- maps as new */
@@ -87,11 +87,11 @@ static void make_empty(const struct bpf_map *map, int fd)
 
 /* ---- sets */
 
-static void adopt(struct bf_keep *k, struct bpf_object *obj)
+void bf_keep_adopt(struct bf_keep *k, struct bpf_object *obj)
 {
 	struct bpf_program *prog;
 	struct bpf_map *map;
-	char path[256];
+	char path[PIN_PATH_MAX];
 
 	bpf_object__for_each_map(map, obj)
 	{
@@ -113,7 +113,7 @@ static void adopt(struct bf_keep *k, struct bpf_object *obj)
 void bf_keep_begin(struct bf_keep *k, struct bpf_object *obj, const char *kind)
 {
 	const char *dir = getenv("BF_KEEP");
-	char path[256];
+	char path[PIN_PATH_MAX];
 
 	*k = (struct bf_keep){.lock_fd = -1};
 	for (int i = 0; dir && k->lock_fd < 0; i++) {
@@ -127,16 +127,16 @@ void bf_keep_begin(struct bf_keep *k, struct bpf_object *obj, const char *kind)
 			k->lock_fd = -1;
 		}
 	}
-	path_of(k, DONE, path);
+	path_of(k, BF_KEEP_DONE, path);
 	if (dir && !access(path, F_OK))
-		adopt(k, obj);
+		bf_keep_adopt(k, obj);
 }
 
 void bf_keep_put(const struct bf_keep *k, struct bpf_object *obj)
 {
 	struct bpf_program *prog;
 	struct bpf_map *map;
-	char path[256];
+	char path[PIN_PATH_MAX];
 
 	if (!k->dir[0] || k->is_adopted)
 		return;
@@ -151,19 +151,20 @@ void bf_keep_put(const struct bf_keep *k, struct bpf_object *obj)
 	{
 		path_of(k, bpf_program__name(prog), path);
 		(void)unlink(path);
-		assert_int_equal(bpf_obj_pin(bpf_program__fd(prog), path), 0);
+		if (bpf_program__autoload(prog))
+			assert_int_equal(bpf_obj_pin(bpf_program__fd(prog), path), 0);
 	}
-	path_of(k, DONE, path);
+	path_of(k, BF_KEEP_DONE, path);
 	assert_int_equal(mkdir(path, 0700), 0);
 }
 
 int bf_keep_fd(const struct bf_keep *k, const struct bpf_program *prog)
 {
 	static struct { /* once opened they stay open until the test program ends */
-		char path[256];
+		char path[PIN_PATH_MAX];
 		int fd;
 	} known[FDS_MAX * SETS_MAX];
-	char path[256];
+	char path[PIN_PATH_MAX];
 	size_t i;
 
 	if (!k->is_adopted)
@@ -174,6 +175,8 @@ int bf_keep_fd(const struct bf_keep *k, const struct bpf_program *prog)
 			return known[i].fd;
 	assert_true(i + 1 < FDS_MAX * SETS_MAX);
 	known[i].fd = bpf_obj_get(path);
+	if (known[i].fd == -ENOENT) /* the program was not loaded */
+		return -ENOENT;
 	assert_true(known[i].fd >= 0);
 	memcpy(known[i].path, path, sizeof(path));
 	return known[i].fd;

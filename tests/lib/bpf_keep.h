@@ -11,14 +11,19 @@
 #include <bpf/libbpf.h>
 #include <stdbool.h>
 
+#define BF_KEEP_DIR_MAX 512
+#define BF_KEEP_DONE "done" /* a directory that says that all pins beside it are there */
+
 struct bf_keep {
-	char dir[128]; /* "": nothing is kept */
+	char dir[BF_KEEP_DIR_MAX]; /* "": nothing is kept */
 	int lock_fd;
 	bool is_adopted; /* the object has the maps, empty as new ones, and its programs are not to be loaded */
 };
 
 /* kind: what an object of the same kind has in common. Before the object is loaded. */
 void bf_keep_begin(struct bf_keep *k, struct bpf_object *obj, const char *kind);
+/* Instead of bf_keep_begin(), for a caller that has chosen the complete set in k->dir. */
+void bf_keep_adopt(struct bf_keep *k, struct bpf_object *obj);
 /* After that: what is new stays for the next one. */
 void bf_keep_put(const struct bf_keep *k, struct bpf_object *obj);
 int bf_keep_fd(const struct bf_keep *k, const struct bpf_program *prog);

@@ -23,11 +23,16 @@ static size_t key_bytes(int fd, bool reads_values)
 
 void bf_table_clear(int fd)
 {
-	uint8_t key[BF_TABLE_BYTES];
+	uint8_t key[BF_TABLE_BYTES], next[BF_TABLE_BYTES];
+	size_t bytes = key_bytes(fd, false);
 
-	(void)key_bytes(fd, false);
-	while (!bpf_map_get_next_key(fd, NULL, key))
-		assert_int_equal(bpf_map_delete_elem(fd, key), 0);
+	/* Asking for the first key each time would search the same empty buckets again. */
+	while (!bpf_map_get_next_key(fd, NULL, next))
+		for (bool has_next = true; has_next;) {
+			memcpy(key, next, bytes);
+			has_next = !bpf_map_get_next_key(fd, key, next);
+			assert_int_equal(bpf_map_delete_elem(fd, key), 0);
+		}
 }
 
 void bf_table_each(int fd, bool (*cb)(void *arg, const void *key, void *value), void *arg)
