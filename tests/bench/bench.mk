@@ -3,7 +3,7 @@
 
 BENCH_SKEL := $(OUT)/tests/bench/bench.skel.h $(OUT)/tests/bench/live.skel.h
 
-.PHONY: bench bench-gossip bench-failover bench-page
+.PHONY: bench bench-gossip bench-failover bench-limits bench-page
 bench-page: ## measure this commit, and rewrite the figures of the benchmarks page and the README (about 30 minutes on an idle machine)
 bench-page: deps
 	$(Q)$(MAKE) --no-print-directory lab $(OUT)/tests/bench/region_sim
@@ -23,6 +23,10 @@ bench-failover: ## failures in the lab, and how fast routes follow (B=kill: one 
 bench-failover: lab
 	$(Q)$(MAKE) --no-print-directory bench-failover-build
 	$(Q)OUT=$(OUT) tests/bench/failover/run.sh $(B)
+
+bench-limits: ## the end-to-end scripts that have limits on rates and delays, one at a time and with those limits
+bench-limits: lab
+	$(Q)SPEED_LIMITS=1 JOBS=1 REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $$(grep -lw speed_limit $(NET))
 
 BENCH := $(addprefix $(OUT)/tests/bench/,bench_prog bench_live udprtt)
 # edged with a stamp on what gossip tells it.

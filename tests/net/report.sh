@@ -56,6 +56,11 @@ ok() { # NAME COMMAND...
 	fi
 }
 
+# A limit on a rate or a delay. It holds only on an idle machine, so it is a case only in `make bench-limits`.
+speed_limit() { # NAME COMMAND...
+	[ -z "${SPEED_LIMITS:-}" ] || ok "$@"
+}
+
 # Prints a line, and returns when it and all earlier output have passed through tee.
 tap_flush() { # LINE
 	echo "$1"

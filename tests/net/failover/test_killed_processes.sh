@@ -121,7 +121,7 @@ ok 'it joins again' joins
 perf_end
 ok 'no query lost meanwhile' perf_lost_none
 
-measure_kill() { # NODE: kill its DNS server under a steady load; every loss lies within a second of the kill
+measure_kill() { # NODE: kill its DNS server under a steady load; no query is lost before the kill, and most are answered
 	local killed
 	lab_in c "$OUT/lab/dnsprobe" $VIP_DNS 53 whoami.lab 4 5 >"$LAB_DIR/probe" 2>"$LAB_DIR/probe.err" &
 	PROBE=$!
@@ -131,12 +131,16 @@ measure_kill() { # NODE: kill its DNS server under a steady load; every loss lie
 	lab_app_kill "dns-$1"
 	wait $PROBE
 	awk -v killed="$killed" '
-		{ n++ } $2 == "lost" { lost++; if ($1 < killed - 50 || $1 > killed + 1000) stray++; last = $1 }
-		END { printf "%d queries, %d lost, the last one %d ms after the kill, %d outside\n", n, lost, lost ? last - killed : 0, stray
-			exit !(n > 500 && lost < n / 4 && !stray) }' "$LAB_DIR/probe"
+		{ n++ } $2 == "lost" { lost++; if ($1 < killed - 50) stray++; last = $1 }
+		END { printf "%d queries, %d lost, the last one %d ms after the kill, %d before it\n", n, lost, lost ? last - killed : 0, stray
+			exit !(n > 500 && lost < n / 4 && !stray) }' "$LAB_DIR/probe" | tee "$LAB_DIR/losses"
+	return "${PIPESTATUS[0]}"
 }
-ok 'a DNS server dies: others answer within a second' measure_kill $OTHER
+ok 'a DNS server dies: others answer' measure_kill $OTHER
+speed_limit '  within a second' awk '{ print; exit $8 > 1000 }' "$LAB_DIR/losses"
 ok 'its failure is known at the edge' lab_wait failing 10 passing fra-1 3
+all_answer() { for _ in {1..20}; do answers || return 1; done; }
+ok 'no query goes to it' all_answer
 ok 'the other web server dies too' lab_app_kill "web-$OTHER"
 ok 'and that is known' lab_wait failing 10 passing fra-1 2
 ok 'pages still come' page

@@ -1,9 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Passive signals: a backend that dies under load is left within 100 ms, long before its check's period is over, and comes back by
+# Passive signals: a backend that dies under load is left long before its check's period is over, and comes back by
 # its check; what a client can do (knock at closed ports, send errors) takes nobody out; the last one is never taken out.
-# Alone: how fast a dead backend is left.
-# Long: it runs alone, under load
+# Long: it kills six servers under load
 . tests/net/net.sh
 
 VIP=198.51.100.53 RANGE=198.51.100.54 VIP6=2001:db8:100::53
@@ -52,19 +51,20 @@ health() { # SPEC: its health and why, as the edge knows it
 is_health() { like "$(health "$1")" "$2"; }
 ask() { lab_in c "$OUT/lab/failprobe" "$1" "$2" "$3" 1000 1 "${@:4}" >"$LAB_DIR/probe"; } # KIND ADDRESS PORT [GROUP]
 exec 3>&1
-dies() { # KIND ADDRESS PORT APP: under 1,000 questions a second; what was lost, was lost within 100 ms of its death
+dies() { # KIND ADDRESS PORT APP: under 1,000 questions a second; none is lost before its death, and the losses end
 	local rc
 	ask "$1" "$2" "$3" "$(cat "$LAB_DIR/app-$4.pid")" || return 1
 	awk -v dead="$(sed -n 's/.* dead_us //p' "$LAB_DIR/probe")" '
 		/^sent/ { n = $2; gap = $6; next }
-		{ lost++; t = $1 - dead; if (t > last) last = t; if (t < 0 || t > 100000) stray++ }
+		{ lost++; t = $1 - dead; if (t > last) last = t; if (t < 0) stray++ }
 		END { printf "# %d asked, %d lost, the last one %.1f ms after the death, longest gap %.1f ms\n", n, lost, last / 1000, gap / 1000
 			exit !(n == 1000 && dead && !stray) }' "$LAB_DIR/probe" >"$LAB_DIR/said"
 	rc=$?
-	cat "$LAB_DIR/said" >&3
+	tee -a "$LAB_DIR/deaths" <"$LAB_DIR/said" >&3
 	[ $rc -eq 0 ] || sed 's/^[0-9]* //' "$LAB_DIR/probe" | sort | uniq -c
-	return $rc
+	[ $rc -eq 0 ] && lab_wait 'the losses to end' 5 loses_none "$1" "$2" "$3"
 }
+loses_none() { lab_in c "$OUT/lab/failprobe" "$@" 50 1 | grep ' lost 0 '; } # KIND ADDRESS PORT
 back() { # SPEC APP SPACE PORT: started again, its check brings it back
 	serve "$2" "$3" "$4"
 	lab_wait "$1 passes" 10 is_health "$1" 'passing *'
@@ -88,10 +88,11 @@ ok '  its check brings it back' back "$BOX6" box fra-3-box 7002
 
 reach() { # NODE: what it knows of how the failure of a TCP server reached the three edges
 	lab_ctl "$1" --json events | jq -e --arg w "tcp/$(lab_addr4 fra-2):7002" '[.events[]|select(.kind=="health" and .what==$w and (.text|startswith("failing")))]
-		|last.reach|select(.edges==3 and .p50_us>0 and .p50_us<=.p99_us and .p99_us<1000000 and (.slowest|startswith("fra-")))' >"$LAB_DIR/reach"
+		|last.reach|select(.edges==3 and .p50_us>0 and .p50_us<=.p99_us and (.slowest|startswith("fra-")))' >"$LAB_DIR/reach"
 }
 ok 'the owner knows when it was in the maps of all edges' lab_wait 'reports' 5 reach fra-2
 jq -r '"# in all maps: p50 \(.p50_us/1000) ms, p99 \(.p99_us/1000) ms, slowest \(.slowest)"' "$LAB_DIR/reach"
+speed_limit '  which took less than a second' jq -e '.p99_us < 1000000' "$LAB_DIR/reach"
 ok '  and tells the others' lab_wait 'its summary' 5 reach fra-1
 follows() { grep -q 'reach .*applied by 3 edges' "$LAB_DIR/follow"; }
 follow() {
@@ -114,6 +115,7 @@ knocks() {
 ok 'knocking at a closed port of a range takes nobody out' knocks
 ok '  but the checked port does' dies tcp $RANGE 7100 a-range
 ok '  and its check brings it back' back "fra-2/range/$(lab_addr4 fra-2):7100" a-range fra-2 7100
+speed_limit 'every dead server was left within 100 ms' awk '$9 > 100 { print; late = 1 } END { exit late || !NR }' "$LAB_DIR/deaths"
 
 # What a backend stands on: the address, the process that a file names. Nobody sends anything here, and no check looks.
 lab_addr fra-2 lo 10.1.2.9/32

@@ -82,7 +82,8 @@ round() { # FAMILY VIP URL PREFIX DNS-SERVER
 	FIRST_MS=$(connect "$3") NEXT_MS=$(connect "$3")
 	echo "# $1: connects in $FIRST_MS ms in the flood, then, proved, in $NEXT_MS ms"
 	ok "$1: the client did, while it lasted" kill -0 $FLOOD_PID
-	ok "$1: with a challenge" [ "${FIRST_MS:-9999}" -lt 3000 ]
+	ok "$1: with a challenge" [ -n "$FIRST_MS" ]
+	speed_limit "$1:   within 3 s" [ "${FIRST_MS:-9999}" -lt 3000 ]
 	ok "$1: and without one, proved" [ "${NEXT_MS:-9999}" -lt 1000 ]
 	ok "$1: a page comes through" like "$(web c "${3#http://}" '')" 'fra-2 *'
 	wait $FLOOD_PID
@@ -109,7 +110,8 @@ flood "$V4.1" 100.64.0.0
 lab_wait 'challenges' 10 challenged $((CHALLENGED + 1000))
 MS=$(connect "http://$V4.1/" n)
 echo "# translated: connects in ${MS:-no} ms in the flood"
-ok 'a client behind an address translator connects' [ "${MS:-9999}" -lt 3000 ]
+ok 'a client behind an address translator connects' [ -n "$MS" ]
+speed_limit '  within 3 s' [ "${MS:-9999}" -lt 3000 ]
 # One SYN in fifty is let in without a question, for that is the limit: ask again.
 is_proved() {
 	[ "$(counter fra-1 syn_proved)" -gt "$PROVED" ] && return
