@@ -27,7 +27,7 @@ has_grown() { [ "$(wc -l <"$LAB_DIR/app-far.log")" -gt "$1" ]; }
 is_free() { on home systemctl daemon-reload && ! on home systemctl show -p After game | grep edge; }
 
 internet
-DPKG_DEB_COMPRESSOR_TYPE=none env -u MAKEFLAGS -u MAKELEVEL make -s deb DEB="$LAB_DIR/edge.deb" >/dev/null || lab_die 'no package'
+tests/lab/make_packages.sh "$LAB_DIR" || lab_die 'no package'
 machine vps internet $VPS
 home home $PUBLIC 192.168.1.20
 lab_app far client socat -d -d -u UDP4-RECV:9 /dev/null

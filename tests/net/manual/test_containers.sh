@@ -24,9 +24,7 @@ dir=$LAB_DIR/ams-1
 on() { lab_host ams-1 sh -c "cd /mnt/shop && $*"; }
 start_docker() { lab_docker ams-1 --host unix:///run/docker.sock; }
 install_package() {
-	env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
-		make -s deb DEB="$OUT/page-$LAB_TAG.deb" && dpkg-deb -x "$OUT/page-$LAB_TAG.deb" "$dir/package" || return
-	rm "$OUT/page-$LAB_TAG.deb"
+	tests/lab/make_packages.sh "$LAB_DIR" && dpkg-deb -x "$LAB_DIR/edge.deb" "$dir/package" || return
 	cp tests/lab/systemctl "$dir/package/usr/bin"
 	lab_host ams-1 sh -ec 'mount --bind "$1" /mnt; mount -t overlay -o lowerdir=/mnt/package/usr:/usr overlay /usr
 		mount -t bpf bpf /sys/fs/bpf; hostname ams-1; rm -rf /etc/edge; getent passwd edge || useradd --system --user-group edge' sh "$dir"

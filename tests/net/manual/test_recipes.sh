@@ -72,7 +72,7 @@ make_mesh() {
 packaging/deps.sh /usr/share/doc/{libnsl2:libnsl2,libicu72:libicu72,libpcre3:libpcre3} cpio:cpio >&2 &&
 	unpack_packages "$PACKAGES" true postfix kamailio fail2ban python3-systemd nginx-common >&2 || lab_die 'the programs cannot be unpacked'
 internet
-DPKG_DEB_COMPRESSOR_TYPE=none env -u MAKEFLAGS -u MAKELEVEL make -s deb DEB="$LAB_DIR/edge.deb" >/dev/null || lab_die 'no package'
+tests/lab/make_packages.sh "$LAB_DIR" || lab_die 'no package'
 machine vps internet $VPS $VPS6
 home home 198.51.100.7 192.168.1.20
 home office 198.18.3.7 192.168.2.20

@@ -35,8 +35,7 @@ installs() { install_newer "$1" "$2" && has_package "$1" "$3"; }                
 restart() { on "$1" systemctl stop --now "$2" && on "$1" systemctl start "$2"; }                        # MACHINE DAEMON
 build_packages() {
 	cp "build/release-$RELEASE/build/edge.deb" "$LAB_DIR/old.deb" &&
-		env -u MAKEFLAGS -u MAKELEVEL DEBFULLNAME=Test DEBEMAIL=test@example.com SOURCE_DATE_EPOCH=1700000000 \
-			make -s deb DEB="$OUT/upgrade-$LAB_TAG.deb" && mv "$OUT/upgrade-$LAB_TAG.deb" "$LAB_DIR/new.deb"
+		tests/lab/make_packages.sh "$LAB_DIR" && mv "$LAB_DIR/edge.deb" "$LAB_DIR/new.deb"
 }
 make_mesh() {
 	local token
