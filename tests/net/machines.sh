@@ -9,10 +9,6 @@ boot() { # MACHINE REGION
 	lab_in "$1" unshare -m -u tests/lab/machine.sh "$LAB_DIR/$1" "$1" >"$LAB_DIR/$1/machine.log" 2>&1 &
 	lab_wait "machine $1" 90 test -s "$LAB_DIR/$1/ready" || exit 1
 }
-# Programs in $LAB_DIR/MACHINE/bin come first.
-on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=/mnt/bin:$(lab_machine_path)" "${@:2}"
-}
 starts_of() { grep -c "$2 ready" "$LAB_DIR/$1/$2.log"; } # MACHINE DAEMON
 has_started() { [ "$(starts_of "$1" "$2")" -gt "$3" ]; } # MACHINE DAEMON STARTS-BEFORE
 crash() { # MACHINE DAEMON: returns when it is ready again

@@ -36,6 +36,11 @@ like() { # GOT PATTERN
 	return 1
 }
 
+# Runs a command on a machine of tests/lab/machine.sh. Programs in $LAB_DIR/MACHINE/bin come first.
+on() { # MACHINE COMMAND...
+	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=/mnt/bin:$(lab_machine_path "$1")" "${@:2}"
+}
+
 dns() { # SPACE SERVER PORT [OPTION...]: the TXT of whoami.lab
 	local space=$1 server=$2 port=$3
 	shift 3

@@ -8,10 +8,6 @@ CLIENT=192.0.2.18
 CLIENT6=2001:db8:c::18
 SSHD_CACHE=$PWD/build/sshd-package
 
-on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$(lab_machine_path "$1")" "${@:2}"
-}
-
 attach() { # SPACE INTERFACE ROUTER ADDRESS [ADDRESS6]: the router has the subnet's first address
 	lab_link "$3" "$1" "$1" "$2"
 	lab_addr "$3" "$1" "${4%.*}.1/24"

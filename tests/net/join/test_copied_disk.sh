@@ -17,11 +17,6 @@ for name in "${LAB_NODES[@]}"; do lab_wait "machine $name" 30 test -s "$LAB_DIR/
 lab_client c ams
 lab_dns ams-2 ams-2 5353 "$(lab_addr4 ams-2)"
 
-on() { # MACHINE COMMAND...
-	local name=$1
-	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
-}
 copy_disk() { cp -a "$LAB_DIR/ams-2/etc/edge" "$LAB_DIR/$1/etc/" && cp -a "$LAB_DIR/ams-2/lib/edge" "$LAB_DIR/$1/lib/"; }
 stop() { on "$1" systemctl stop --now edged edgefwd; }
 answers() { is "$(dns c $VIP 53)" ams-2; }

@@ -22,11 +22,6 @@ lab_client c ams
 for name in "${names[@]}"; do lab_wait "machine $name" 20 test -s "$LAB_DIR/$name/ready"; done
 lab_dns nyc-1 nyc-1 5353 "$(lab_addr4 nyc-1)"
 
-on() { # MACHINE COMMAND...
-	local name=$1
-	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
-}
 # The page's commands that build the mesh and nyc-1's backend, each on the machine that its prompt names.
 token=
 while read -r machine command <&3; do

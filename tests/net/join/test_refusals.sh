@@ -13,9 +13,6 @@ for m in ams-1 fra-1; do
 	lab_in $m unshare -m -u tests/lab/machine.sh "$LAB_DIR/$m" $m >"$LAB_DIR/$m/machine.log" 2>&1 &
 done
 for m in ams-1 fra-1; do lab_wait "machine $m" 90 test -s "$LAB_DIR/$m/ready" || exit 1; done
-on() { # MACHINE COMMAND...
-	nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "${@:2}"
-}
 is_untouched() { ! on "$1" test -e /etc/edge/edge.conf -o -e /etc/edge/cluster.key -o -e /etc/edge/wireguard.key && ! on "$1" ip link show edge-join 2>/dev/null; }
 refused() { # MACHINE TEXT ARGUMENT...
 	on "$1" edgectl mesh "${@:3}" >"$LAB_DIR/said" 2>&1

@@ -14,7 +14,6 @@ for m in fra-1 fra-2 fra-3; do
 done
 for m in fra-1 fra-2 fra-3; do lab_wait "machine $m" 90 test -s "$LAB_DIR/$m/ready" || exit 1; done
 
-on() { nsenter -t "$(<"$LAB_DIR/$1/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "${@:2}"; }
 conf() { echo "$LAB_DIR/$1/etc/edge/edge.conf"; }
 edit() { sed "$2" "$LAB_DIR/$1/good.conf" >"$(conf "$1")"; } # MACHINE SED-SCRIPT
 second() { edit "$1" "/^address = /a address = $2"; }        # MACHINE ADDRESS

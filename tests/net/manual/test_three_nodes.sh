@@ -12,12 +12,6 @@ PAGE=docs/tutorial/three-nodes.md
 TRANSCRIPT=$OUT/log/tutorial.txt
 LAB_TRANSPORT=bare
 
-on() { # MACHINE COMMAND...
-	local name=$1
-	shift
-	nsenter -t "$(<"$LAB_DIR/$name/ready")" -m -u -n -- env "PATH=$(lab_machine_path)" "$@"
-}
-
 # Writes the page's files on a machine. The reader sets BIRD's four values for each machine, and so does this.
 write_files() { # MACHINE
 	local r=${LAB_REGION_IDX[${LAB_NODE_REGION[$1]}]}
