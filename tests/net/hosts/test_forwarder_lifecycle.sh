@@ -66,7 +66,7 @@ start() { # extra environment as VAR=value...
 crash() { kill -9 "$pid" && wait "$pid" 2>/dev/null; pid=; true; }
 stop() { kill -TERM "$pid" && wait "$pid"; local rc=$?; pid=; return $rc; }
 
-map_ids() { for m in "$pin"/v*/maps/* "$pin"/flows-*/*; do bpftool -j map show pinned "$m" | jq .id; done; }
+map_ids() { for m in "$pin"/v*/maps/* "$pin"/flows-*/*; do bpftool -j map show pinned "$m"; done | jq .id; }
 link_id() { bpftool -j link show pinned "$pin/links/xdp-$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')" | jq .id; }
 ids() { map_ids; link_id; }
 # Our program on a hook, whichever way: a link where the kernel has tcx, else a filter.
@@ -342,6 +342,7 @@ ip -n "$peer" addr add 192.0.2.3/24 dev eth0
 in_peer ping -i 0.002 -c 2000 -W 2 192.0.2.2 >"$dir/ping" &
 pinging=$!
 host_before=$(hosts_map)
+beat 0 # the routes become stale after 30 s, which a busy machine may need to get here
 crash
 check "kill -9: XDP stays" has_xdp pub0
 check "kill -9: TC stays" has_filter pub0 ingress dp_tc_pub_in
