@@ -27,6 +27,8 @@ TOOLS    += $(OUT)/lab/clsact/edgefwd
 TOOLS    += $(OUT)/lab/fast/edgefwd
 # edged that speaks other versions of the protocol, lowest and highest, for tests/net/upgrades/test_protocol_versions.sh.
 TOOLS    += $(OUT)/lab/speaks-1-2/edged $(OUT)/lab/speaks-2-3/edged
+# The labs of one run share verified BPF programs through this library. ASan does not allow preloading.
+TOOLS    += $(if $(SAN),,$(OUT)/lab/program_pool.so)
 
 TEST_LIB := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/lib/*.c)))
 MODEL    := $(patsubst %.c,$(OUT)/%.o,$(sort $(wildcard tests/model/*.c)))
@@ -73,10 +75,10 @@ demo: deps
 	$(Q)$(MAKE) --no-print-directory lab
 	$(Q)OUT=$(OUT) tests/lab/demo.sh $(ARGS)
 
-test: ## install what is missing, build, lint, run the quick tests (10 minutes at most on two cores)
+test: ## install what is missing, build, lint, run the quick tests (ALL=1: those of test-long too, in the same run)
 test: deps
 	$(Q)$(MAKE) --no-print-directory lint lab
-	$(Q)$(MAKE) --no-print-directory check-quick REQUIRE=bpf,net
+	$(Q)$(MAKE) --no-print-directory $(if $(ALL),check,check-quick) REQUIRE=bpf,net
 
 test-long: ## all other tests: sanitizers, emulated kernels, long simulations, soaks, slow scenarios, lint of the history
 test-long: deps
@@ -85,9 +87,10 @@ test-long: deps
 test-platforms: ## emulated network cards, Debian 13 with its kernel, and an emulated arm64 machine; not in CI (ONLY=cards, kernel, debian13 or arm64; VM_CACHE=folder for downloads)
 	$(Q)tests/platforms/run.sh $(ONLY)
 
+# The long scripts start first, so that short tests fill the end of the run.
 check: ## the tests of both targets in one run, without make deps and make lint
 check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL) asan-build
-	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(TESTS)
+	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter-out $(ASAN_TESTS),$(LONG)) $(QUICK) $(ASAN_TESTS)
 check-quick: lab $(call programs_of,$(QUICK))
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
 # The emulated machine runs the programs of tests/bpf, and clang-tidy reads the benchmark's skeletons.
@@ -157,7 +160,7 @@ fuzz-run: $(addprefix $(OUT)/fuzz/,$(or $(F),$(FUZZ_OF)))
 	done
 
 .PHONY: asan-build
-asan-build:
+asan-build: $(BPF_SKEL)
 ifeq ($(SAN),)
 	$(Q)$(MAKE) --no-print-directory SAN=address,undefined CFLAGS="-O1 -g1" asan-tests
 endif
@@ -213,6 +216,13 @@ bpf-stats: ## instructions and verifier effort of each program
 bpf-stats: $(BPF_SKEL)
 	$(Q)OUT=$(OUT) tests/bpf/stats.sh
 
+# Sanitizers do not change the BPF programs, which take long to compile.
+ifneq ($(SAN),)
+$(OUT)/bpf/dp.bpf.o: FORCE
+	$(Q)$(MAKE) -s --no-print-directory SAN= OUT=build/std build/std/bpf/dp.bpf.o
+	@mkdir -p $(@D)
+	$(Q)cp -pu build/std/bpf/dp.bpf.o $@
+endif
 $(OUT)/next/bpf/dp.bpf.o: bpf/dp.bpf.c Makefile
 	$(call say,BPF,$< of the next ABI)
 	@mkdir -p $(@D)
@@ -241,6 +251,10 @@ $(OUT)/lab/clsact/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/no_tcx.o $
 	$(LINK) -Wl,--wrap=dp_kernel_probe
 $(OUT)/lab/fast/edgefwd: $(OUT)/cmd/edgefwd.o $(OUT)/tests/variants/fast_clock.o $(OUT)/libedge.a
 	$(LINK) -Wl,--wrap=clock_getres
+$(OUT)/lab/program_pool.so: tests/variants/program_pool.c $(wildcard tests/lib/bpf_keep.[ch] tests/lib/bpf_table.[ch])
+	$(call say,LD,$@)
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(ALL_CFLAGS) -fPIC -shared -o $@ $(filter %.c,$^) -lbpf -lsodium -lcmocka
 POISON_HOOKS := model_service_decode agent_vips_judge route_compute_from plan_diff plan_replay mapw_apply
 $(OUT)/lab/edged-poison: $(OUT)/cmd/edged.o $(OUT)/tests/variants/poison.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
 	$(LINK) $(addprefix -Wl$(,)--wrap=,$(POISON_HOOKS))

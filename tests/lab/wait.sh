@@ -21,7 +21,7 @@ lab_wait() { # WHAT SECONDS COMMAND...
 			return 1
 		fi
 		# Most attempts start two processes, and other tests need the processors too.
-		[ $((++lab_tries)) -ne 10 ] || lab_pause=0.15
+		case $((++lab_tries)) in 4) lab_pause=0.15 ;; 16) lab_pause=0.3 ;; esac
 		lab_nap $lab_pause
 	done
 }

@@ -4,17 +4,17 @@
 # An argument is a path, or KIND=path where KIND is a name for a check that speaks only through its exit code.
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 #
-# JOBS=n tests run at a time (default: one more than there are CPUs, because tests often wait; at most 4), each for at most
+# JOBS=n tests run at a time (default: 5, because tests often wait; 2 on a single CPU), each for at most
 # TEST_TIMEOUT seconds (300). Comment lines in a script change how it runs:
-#   # Alone: why       after all others, with only idle tests beside it
+#   # Alone: why       before all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
-#   # Places: 2: why   it counts as two jobs
+#   # Places: N: why   it counts as N jobs
 #   # Limit: N s: why  it may take N seconds
+#   # Meshes: managed and manual    it runs twice, the second time as manual=path, unless WIREGUARD is set
 set -u
 out=${OUT:-build/std}
 log=$out/log
-jobs=${JOBS:-$(($(nproc) + 1))}
-[ "$jobs" -le 4 ] || jobs=4
+jobs=${JOBS:-$(($(nproc) > 1 ? 5 : 2))}
 mkdir -p "$log"
 passed=0 failed=0 skipped=0
 failures=()
@@ -22,6 +22,7 @@ failures=()
 name_of() { # ARG
 	local name=${1#*=}
 	name=${name#"$out"/tests/} name=${name#build/}
+	[[ $1 != manual=* ]] || name+=,manual
 	echo "${name#tests/}"
 }
 file_of() { echo "$log/$(name_of "$1" | tr '/,' '__').log"; } # ARG
@@ -36,6 +37,7 @@ run_one() { # ARG
 	local kind='' path=${1#*=} file args=() first=() start=${EPOCHREALTIME/[.,]/} rc limit=''
 	case $1 in *=*) kind=${1%%=*} ;; esac
 	file=$(file_of "$1")
+	[ "$kind" != manual ] || export WIREGUARD=manual
 	[ "$kind" = fuzz ] && args=(tests/fuzz/"$(basename "$path")".in)
 	case $path in *.sh) limit=$(sed -n 's/^# Limit: \([0-9]*\) s: .*/\1/p' "$path") ;; esac
 	limit=${limit:-${TEST_TIMEOUT:-300}}
@@ -61,7 +63,7 @@ report() { # ARG
 	rm -f "$file.end"
 	# T selected none of its cases: every plan is empty.
 	if [ -n "${T:-}" ] && [ "$rc" -eq 0 ] && grep -aq '^1\.\.0' "$file" && ! grep -aqE '^(not )?ok [0-9]+' "$file"; then return; fi
-	if [ -n "$kind" ]; then
+	if [ -n "$kind" ] && [ "$kind" != manual ]; then
 		p=0 f=0 s=0
 		[ "$rc" -eq 0 ] && p=1 || f=1
 	else
@@ -108,16 +110,22 @@ end_all() {
 	exit 130
 }
 trap end_all INT TERM
-# Programs that one of tests/bpf has loaded are there for the next: tests/lib/bpf_keep.h.
+# Programs that one of tests/bpf has loaded are there for the next: tests/lib/bpf_keep.h. The labs keep theirs there too.
 for old in "$out"/keep.*; do # of runs that were killed
 	kill -0 "${old##*.}" 2>/dev/null || { umount "$old" && rmdir "$old"; } 2>/dev/null
 done
 export BF_KEEP=$PWD/$out/keep.$$
 mkdir -p "$BF_KEEP"
-trap 'umount "$BF_KEEP" 2>/dev/null; rmdir "$BF_KEEP"' EXIT
+RUN_CACHE=$(mktemp -d) || exit 1 # for what several tests would otherwise each build
+export RUN_CACHE
+trap 'umount "$BF_KEEP" 2>/dev/null; rmdir "$BF_KEEP"; rm -rf "$RUN_CACHE"' EXIT
 mount -t bpf bpf "$BF_KEEP" 2>/dev/null || export -n BF_KEEP # not root: each loads its own, or skips
-alone=() idle=() waiting=()
-for arg in "$@"; do
+tests=() alone=() idle=() waiting=()
+for arg; do
+	tests+=("$arg")
+	if [ -z "${WIREGUARD:-}" ] && [[ $arg != *=* ]] && has_line "$arg" Meshes; then tests+=("manual=$arg"); fi
+done
+for arg in "${tests[@]}"; do
 	rm -f "$(file_of "$arg")" "$(file_of "$arg").end"
 	if is_idle "$arg"; then
 		idle+=("$arg") places[$arg]=0
@@ -134,7 +142,7 @@ start() { # ARG
 	running[$!]=$1
 	taken=$((taken + places[$1]))
 }
-# The first that there is room for. While one that takes two waits and none runs, its places are kept free: else single ones would
+# The first that there is room for. While one that takes several places waits and none runs, its places are kept free: else single ones would
 # always come before it.
 start_next() {
 	local i arg free kept=0
@@ -151,8 +159,9 @@ start_next() {
 	done
 	return 1
 }
+# These come first, while there are still idle tests to use the CPU time that they leave.
 start_alone() {
-	[ ${#alone[@]} -gt 0 ] && [ $((${#waiting[@]} + taken)) -eq 0 ] || return 1
+	[ ${#alone[@]} -gt 0 ] && [ $taken -eq 0 ] || return 1
 	start "${alone[0]}"
 	alone=("${alone[@]:1}")
 }
@@ -167,7 +176,7 @@ start_idle() {
 	idle=("${idle[@]:1}")
 }
 while [ $((${#waiting[@]} + ${#alone[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 ]; do
-	start_next || start_alone || start_idle || reap
+	start_alone || start_next || start_idle || reap
 done
 # Last, so that a log of which only the end is kept names them.
 if [ "$failed" -gt 0 ]; then printf 'failed:\n' && printf '%s\n' "${failures[@]}"; fi

@@ -3,7 +3,7 @@
 # All of tests/bpf on Debian's own kernel, in an emulated machine (vm.sh). That kernel lets XDP leave metadata: where the kernel
 # that runs the other tests doesn't, what hangs on it is shown here. A skip is a failure. All kinds of cases, fewer of each where
 # chance or a flood makes them: SEEDS, WALKS, FLOOD.
-# Places: 2: the emulated machine has two processors
+# Places: 3: the emulated machine has two busy processors
 # Limit: 1220 s: an emulated machine beside other tests
 # Long: an emulated kernel
 export SEEDS=${SEEDS:-5} WALKS=${WALKS:-5} FLOOD=${FLOOD:-20000}
