@@ -4,3 +4,4 @@
 export LAB_TIMERS=real
 # shellcheck source=tests/lab/lab.sh
 . tests/lab/lab.sh
+[ "${WIREGUARD:-}" = managed ] || LAB_WG=manual # a benchmark that measures translation asks for it

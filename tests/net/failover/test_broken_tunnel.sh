@@ -3,6 +3,7 @@
 # One tunnel is broken, and only its two ends know: the edge sends nothing into it. New flows go to another backend, a connection goes
 # round by another node or is ended, and a service that has nobody else is withdrawn there. Mending the tunnel breaks nothing.
 # Long: it waits for the timers of a broken tunnel
+# Meshes: managed and manual
 . tests/net/net.sh
 LAB_TIMERS=real # the test is about the detection of a broken tunnel
 lab_up
@@ -26,7 +27,7 @@ for at in one:2 near:1 near:2 round:2 round:3 pair:2; do lab_ctl "fra-${at#*:}" 
 lab_ctl fra-3 backend add pair "$(lab_addr4 fra-3):7001" --standby >/dev/null
 lab_ctl fra-1 wait --converged >/dev/null
 
-cut() { lab_in fra-1 wg set "${LAB_WG_DEV[fra-1]}" peer "${LAB_WG_PUB[fra-2]}" remove; }
+cut() { lab_cut_tunnel fra-1 fra-2; }
 answers() { # COUNT: of so many questions, each from a new port
 	local n=0 i
 	for ((i = 0; i < $1; i++)); do udp_whoami c $VIP 7000 >/dev/null 2>&1 && n=$((n + 1)); done
@@ -76,7 +77,7 @@ talk passive $PAIR
 ok "... those that can't go round are ended, not left waiting" lab_wait 'their ends' 40 eval 'is "$(talks near ended)" "$(talks near fra-2)"'
 ok '... the others go round by fra-3' go_on round
 ok '... the log calls the tunnel lost' soon grep -q 'tunnel_lost node=fra-2' "$LAB_DIR/fra-1/edged.log"
-ok 'the tunnel is back' lab_peer fra-1 fra-2
+ok 'the tunnel is back' lab_repair_tunnel fra-1 fra-2
 ok '... and used: the service of fra-2 alone is announced again' lab_wait 'the route' 15 announced $ALONE
 ok '... all questions are answered' answers 12
 ok '... connections that began meanwhile go on' go_on meanwhile

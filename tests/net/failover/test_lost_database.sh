@@ -78,7 +78,7 @@ perf_end
 ok 'no query went to its empty maps' none_lost
 
 # It waits for all to show what they have, and one of them can't: that one must get no packets meanwhile.
-deleted_and_cut() { deleted "$1" && : >"$LAB_DIR/$1/edged.log" && lab_in fra-3 wg set "${LAB_WG_DEV[fra-3]}" peer "${LAB_WG_PUB[$1]}" remove; }
+deleted_and_cut() { deleted "$1" && : >"$LAB_DIR/$1/edged.log" && lab_cut_tunnel fra-3 "$1"; }
 goes_round() {
 	lose deleted_and_cut fra-1 && lab_wait 'its verdict' 30 grep 'tunnel node=fra-3 state=cut' "$LAB_DIR/fra-1/edged.log" || return 1
 	for _ in {1..20}; do answers || return 1; done
@@ -90,7 +90,7 @@ dies_meanwhile() {
 }
 ok '... and a backend of its own that dies is found out' dies_meanwhile
 lab_dns fra-1 fra-1 5353 "$(lab_addr4 fra-1)"
-lab_peer fra-3 fra-1
+lab_repair_tunnel fra-3 fra-1
 ok '... and they come when it is mended' lab_wait 'them' 30 is_back fra-1
 
 # The second start has them in its store, from where they can be taken out.

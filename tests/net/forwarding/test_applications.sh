@@ -3,6 +3,7 @@
 # Real programs through a VIP, one node in between: name server, web server, iperf3, DTLS, WireGuard, and what TFTP does,
 # which answers from a port that nobody was asked on. docs/design/datapath.md says why each is as it is.
 # Long: many real programs in turn
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

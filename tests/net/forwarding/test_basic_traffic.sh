@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # What a client sees through a VIP is what it sees straight at the server: DNS, HTTP, UDP, both families; backends on the
 # edge itself, on another node, in a container. tcpdump and tshark judge the wire.
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:
@@ -75,9 +76,9 @@ for n in 5:6000:far:fra-2 5:6099:far:fra-2-high 6:7:container:box 7:7:local:fra-
 done
 
 big() { # URL: sums of the file as got
-	lab_in c curl -gsf -m 100 "$1" | sha256sum | cut -d' ' -f1
+	lab_in c curl -gsf -m 100 "$1" | openssl sha256 -r | cut -d' ' -f1
 }
-SUM=$(sha256sum "$LAB_DIR/big" | cut -d' ' -f1)
+SUM=$(openssl sha256 -r "$LAB_DIR/big" | cut -d' ' -f1)
 ok 'HTTP, 100 MB, straight at the server' is "$(big "http://$W:8080/big")" "$SUM"
 ok 'HTTP, 100 MB, IPv4, far' is "$(big "http://$V4.4/big")" "$SUM"
 ok 'HTTP, 100 MB, IPv6, far' is "$(big "http://[$V6:4]/big")" "$SUM"
@@ -174,6 +175,12 @@ judge() { # FILE TSHARK-FILTER WANTED-COUNT: 0, or + for some
 capture fra-2 "${LAB_WG_DEV[fra-2]}" "$LAB_DIR/worker.pcap" 'ip or ip6'
 capture fra-1 "${LAB_WG_DEV[fra-1]}" "$LAB_DIR/edge.pcap" 'ip or ip6'
 capture c eth0 "$LAB_DIR/client.pcap" 'ip or ip6'
+# Nodes agree to translate only after traffic has begun. In byte 29, 0x80 marks a reply and 0x40 an IPv6 client.
+captured() { tcpdump -nr "$LAB_DIR/$1.pcap" "net ed00::/8 and udp port 53 and ip6[29] & 0xc0 = $2" | grep .; } # FILE FLAGS
+translates() {
+	dns c $V4.2 53 && dns c $V6:2 53 && captured worker 0 && captured worker 0x40 && captured edge 0x80 && captured edge 0xc0
+}
+[ "$LAB_WG" = manual ] || ok 'requests and replies of both families are translated' soon translates
 ok 'traffic for the judge' traffic
 settled() { [ "$(tcpdump -nr "$LAB_DIR/client.pcap" 'ip6 and udp src port 7' 2>/dev/null | wc -l)" -ge 1 ]; }
 ok 'the last reply was captured' lab_wait 'the captures' 10 settled
@@ -183,8 +190,12 @@ while read -r p; do
 done <"$LAB_DIR/captures"
 BAD='ip.checksum.status=="Bad" || tcp.checksum.status=="Bad" || udp.checksum.status=="Bad"'
 for f in worker edge; do
-	ok "$f: GRE with key, version 0, decoded to DNS inside" judge "$LAB_DIR/$f.pcap" 'gre.key && dns' +
-	ok "$f: IPv6 inside" judge "$LAB_DIR/$f.pcap" 'gre.key && ipv6' +
+	if [ "$LAB_WG" = managed ]; then
+		ok "$f: a translated packet is decoded as DNS" judge "$LAB_DIR/$f.pcap" 'ipv6.addr == ed00::/8 && !gre && dns' +
+	else
+		ok "$f: GRE with key, version 0, decoded to DNS inside" judge "$LAB_DIR/$f.pcap" 'gre.key && dns' +
+		ok "$f: IPv6 inside" judge "$LAB_DIR/$f.pcap" 'gre.key && ipv6' +
+	fi
 	ok "$f: no GRE without a key" judge "$LAB_DIR/$f.pcap" 'gre && !gre.key' 0
 	ok "$f: nothing malformed" judge "$LAB_DIR/$f.pcap" '_ws.malformed' 0
 	ok "$f: every checksum is right" judge "$LAB_DIR/$f.pcap" "$BAD" 0

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A client of a VIP asks the backend's machine too, from the same port: by each of its addresses, and when the backend is one no more.
+# Meshes: managed and manual
 . tests/net/net.sh
 lab_up
 lab_region fra

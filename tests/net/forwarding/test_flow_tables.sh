@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Idle TCP connections beside a UDP service that fills the flow tables.
 # With the argument `soak`, a node with the default sizes for 1 GB has 50,000 connections and 5,000 new flows a second for MINUTES.
-# With WIREGUARD=managed, the clients reach that node through a second one, fra-2.
+# In a managed mesh, the clients reach that node through a second one, fra-2.
+# Meshes: managed and manual
 . tests/net/net.sh
 VIP=198.51.100.1
 [ "$LAB_WG" = managed ] || LAB_TRANSPORT=fabric

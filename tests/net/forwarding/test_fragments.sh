@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Datagrams of 4,000 and 60,000 bytes through a VIP, there and back, hence in fragments both ways: to a host socket and a
 # container on another node, and to a backend on the edge itself. Nothing of it leaves the worker but through the mesh.
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -3,6 +3,7 @@
 # ICMP and sizes: ping and traceroute to VIPs, datagrams up to 1,500 bytes, path MTU discovery in both directions, refused
 # ports; backends on the edge, on another node, in a container. tshark judges the checksums.
 # Long: many cases that wait for timeouts
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

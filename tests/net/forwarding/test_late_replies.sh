@@ -3,6 +3,7 @@
 # Protocols that don't answer at once, and clients that ask more than one address of a server: each answer comes from the address that was
 # asked. The worker's programs run on a clock that is fifty times as fast, so minutes take seconds.
 # Long: it waits for flows to expire
+# Meshes: managed and manual
 . tests/net/net.sh
 lab_up
 lab_region fra

@@ -5,6 +5,7 @@
 # Long: a special host setup
 #
 #   fra-1 edge      fra-2 worker with the backends      fra-3 worker without      fra-N-box a container on it
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

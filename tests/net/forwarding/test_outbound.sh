@@ -3,6 +3,7 @@
 # Long: it restarts both daemons, and waits until the edges count as unreachable.
 # A unit and a container send from an anycast VIP. Their flows begin through fra-1, and the replies arrive at nyc-1.
 # The server counts every packet from the worker's or the container's own addresses.
+# Meshes: managed and manual
 . tests/net/net.sh
 . tests/lab/outbound.sh
 

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A container in outbound.slice gets new interfaces while the daemons cannot react. It must not reach the internet past edge.
+# Meshes: managed and manual
 . tests/net/net.sh
 . tests/lab/outbound.sh
 

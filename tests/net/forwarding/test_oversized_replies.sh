@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Replies that are too big: for the edge's uplink, and for a later link whose router tells another edge.
 # Long: the first large reply on each path is lost and waited for
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A range of 10,000 ports split over three backends on two workers: each port leads to its part's backend, shifted to its
 # own ports, and back from the VIP's port; also after edged was killed and after a part has moved.
+# Meshes: managed and manual
 . tests/net/net.sh
 
 VIP=198.51.100.7

@@ -3,6 +3,7 @@
 # Real QUIC connections that move: to another port as behind a NAT, and of their client's own will. With connection ids that
 # name the backend they live on, by the hash they don't. Two nodes with a server each.
 # Long: real QUIC connections that move
+# Meshes: managed and manual
 . tests/net/net.sh
 
 if [ ! -x "$OUT/lab/quicecho" ]; then

@@ -4,6 +4,7 @@
 # One whose script was killed is taken down by the next.
 # Long: it builds and ends several labs
 . tests/net/net.sh
+LAB_FRESH_PROGRAMS=1 # shared programs are meant to outlive a lab
 
 notes=$(mktemp -d)
 small_lab() {

@@ -83,11 +83,8 @@ for u in $V4.3 $V6:3; do
 	ok "requests to $u are translated" soon is_sent_as 'dst net ed00:100:300::/40 and udp dst port 7' "$u"
 	ok '... and their replies' soon is_sent_as 'src net ed00:100:300::/40 and udp src port 7' "$u"
 done
-format_is() { # NODE OTHER gre|translated
-	is "$(lab_ctl "$1" --json node list | jq -r --arg n "$2" '.nodes[]|select(.name==$n)|.format')" "$3"
-}
 shows() { # FORMAT: on both nodes
-	udp_whoami c $V4.3 7 && format_is fra-2 fra-3 "$1" && format_is fra-3 fra-2 "$1" &&
+	udp_whoami c $V4.3 7 && lab_format_is fra-2 fra-3 "$1" && lab_format_is fra-3 fra-2 "$1" &&
 		lab_in fra-3 "$OUT/edgectl" --socket "$LAB_DIR/fra-3/edged.sock" mesh status | grep "^fra-2 .* $1\$"
 }
 ok 'mesh status shows the format' soon shows translated

@@ -3,6 +3,7 @@
 # Looking at the data path while it works: a trace tells what then happens, a capture is a file that other tools read, the
 # histogram counts what was sent, rates are those of the traffic.
 # Long: captures and the programs that read them
+# Meshes: managed and manual
 . tests/net/net.sh
 
 V4=198.51.100 V6=2001:db8:100:
@@ -126,6 +127,14 @@ drops() {
 		"$C4	$V4.1	8	xdp: dropped, no_service (to a VIP, but no service on this protocol and port)"
 }
 ok 'a capture of one reason has those packets, with the verdict' drops
+# How tshark shows a forwarded packet. Nodes translate only while traffic flows, and any single packet may still use GRE.
+TUNNEL4=ip:gre:ip TUNNEL6=ip:gre:ipv6 SOURCES="$(lab_mesh4 fra-1),$C4	"
+if [ "$LAB_WG" = managed ]; then
+	TUNNEL4=ipv6 TUNNEL6=ipv6 SOURCES+='|	ed[0-9a-f:]+:c000:212' # it ends with the client's address
+	lab_app steady4 c "$OUT/lab/failprobe" udp $V4.1 7 20 120
+	lab_app steady6 c "$OUT/lab/failprobe" udp $V6:1 7 20 120
+	ok 'the edge translates' soon lab_format_is fra-1 fra-2 translated
+fi
 wide() {
 	local xdp=left_to_tc
 	has_meta fra-1 >/dev/null && xdp=forward_chosen
@@ -138,22 +147,23 @@ wide() {
 	# what stood on the mesh device has no Ethernet header; both are decoded to the end
 	tshark -r "$LAB_DIR/all.pcapng" -T fields -e frame.interface_description -e frame.protocols -e frame.comment 2>/dev/null >"$LAB_DIR/all.text"
 	grep -q "^xdp of .*, Ethernet	eth:ethertype:ip:udp:.*	xdp: $xdp" "$LAB_DIR/all.text" || { cat "$LAB_DIR/all.text"; return 1; }
-	grep -q '^pub_in of .*, Ethernet	eth:ethertype:ip:gre:ip:udp:.*	pub_in: forwarded' "$LAB_DIR/all.text" || { cat "$LAB_DIR/all.text"; return 1; }
-	grep -q '^mesh_out of .*, IP	raw:ip:gre:ipv6:udp:.*	mesh_out: mesh_out_marked' "$LAB_DIR/all.text" || { cat "$LAB_DIR/all.text"; return 1; }
+	grep -q "^pub_in of .*, Ethernet	eth:ethertype:$TUNNEL4:udp:.*	pub_in: forwarded" "$LAB_DIR/all.text" || { cat "$LAB_DIR/all.text"; return 1; }
+	grep -q "^mesh_out of .*, IP	raw:$TUNNEL6:udp:.*	mesh_out: mesh_out_marked" "$LAB_DIR/all.text" || { cat "$LAB_DIR/all.text"; return 1; }
 	! tshark -r "$LAB_DIR/all.pcapng" -Y '_ws.malformed || eth.type != 0x800 && eth.type != 0x86dd && eth.type != 0x806' 2>/dev/null | grep .
 }
 ok 'a capture of everything: capinfos and tshark read it, each header as it was' wide
+[ "$LAB_WG" = manual ] || { lab_app_kill steady4 && lab_app_kill steady6; }
 piped() { # another program reads while it is written
 	local n
 	(
 		"$OUT/edgectl" --socket "$LAB_DIR/fra-1/edged.sock" capture - --reason forwarded --count 3 --seconds 10 2>"$LAB_DIR/pipe.err" |
-			tshark -r - -T fields -e ip.src -e udp.dstport 2>/dev/null >"$LAB_DIR/pipe.text"
+			tshark -r - -T fields -e ip.src -e ipv6.src -e udp.dstport 2>/dev/null >"$LAB_DIR/pipe.text"
 	) &
 	n=$!
 	lab_wait 'the capture is on' 5 grep -q '^capturing' "$LAB_DIR/pipe.err" || return 1
 	for _ in 1 2 3; do answers $V4.1 || return 1; done
 	wait $n
-	is "$(sort -u "$LAB_DIR/pipe.text")" "$(lab_mesh4 fra-1),$C4	7" && is "$(wc -l <"$LAB_DIR/pipe.text")" 3
+	is "$(grep -vxE "($SOURCES)	7" "$LAB_DIR/pipe.text")" '' && is "$(wc -l <"$LAB_DIR/pipe.text")" 3
 }
 ok 'a capture into a pipe, the tunnel decoded' piped
 gone() { # the client dies: the capture ends with it
