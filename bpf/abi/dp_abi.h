@@ -19,7 +19,7 @@
 #include "bpf/abi/dp_outcome_abi.h"
 
 #if !defined(DP_ABI_VERSION) /* a test builds the programs of the next one */
-#define DP_ABI_VERSION 6
+#define DP_ABI_VERSION 7
 #endif
 
 #define DP_ASSERT_SIZE(type, bytes)                                                                \
@@ -627,7 +627,7 @@ enum dp_ping_form {
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 576);
+DP_ASSERT_SIZE(struct dp_pulse, 832);
 DP_ASSERT_SIZE(struct dp_signal, 40);
 
 #endif

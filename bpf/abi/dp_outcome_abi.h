@@ -25,8 +25,28 @@ enum dp_sign {
 	DP_SIGN_PROBE_SENT,
 	DP_SIGN_PROBE_ANSWERED,
 	DP_SIGN_PROBE_REFUSED,
+	DP_SIGN_GREETED, /* in a timed connection, the application has spoken first */
 	DP_SIGNS
 };
+
+/* What becomes of the new flows of one port or range. CPUs may lose each other's counts, which hardly changes their ratios. */
+enum dp_tally {
+	/* A flow's first datagram, each SYN before the SYN-ACK, and a connection's first request. A SYN-ACK takes its SYN back,
+	 * because the client may be forged. */
+	DP_TALLY_ASKED,
+	DP_TALLY_QUIET,	 /* connections in which the backend has sent nothing since the handshake */
+	DP_TALLY_SERVED, /* the application's first data */
+	DP_TALLY_LATE,	 /* the same, after the flow was silent for a whole second */
+	/* UDP flows and completed handshakes that came through another region's edge, and those that were served promptly. */
+	DP_TALLY_IMPORT_ASKED,
+	DP_TALLY_IMPORT_SERVED,
+	DP_TALLIES
+};
+struct dp_tallies {
+	__u16 count[DP_TALLIES];
+	__u16 asked_client, served_client; /* DP_CLIENT_TAG() of the latest */
+};
+#define DP_CLIENT_TAG(addr) ((__u16)(dp_addr_hash(addr) >> 16) | 1)
 
 /* The latest of a kind of packets between a client and a backend. */
 struct dp_sample {
@@ -68,7 +88,7 @@ struct dp_requests {
 };
 enum dp_request_stage { DP_REQUEST_DONE, DP_REQUEST_AWAITED, DP_REQUEST_TAKEN };
 
-/* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. */
+/* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. Its size is a multiple of a cache line. */
 struct dp_pulse {
 	/* The ticks in which packets were last counted, by a hash of the port. */
 	__u16 request_stamp[DP_STAMPS];
@@ -91,7 +111,7 @@ struct dp_pulse {
 	struct dp_limit_stat limit;
 	__s32 reserved, reserved_before; /* handshakes in reserved_s, and a second earlier */
 	__u32 reserved_s;
-	__u8 pad_line[16]; /* no two backends share a cache line */
+	struct dp_tallies tallies[DP_RANGES_MAX]; /* in the same order as the signs */
 };
 
 /* dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. */

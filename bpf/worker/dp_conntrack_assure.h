@@ -44,8 +44,7 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 	if (f && !dp_fwd_is_of(f, w))
 		return -1;
 	w->rev.proof = DP_REQUEST_DONE;
-	if (w->rev_key.l4_proto == IPPROTO_TCP && !(w->rev.state & DP_FLOW_DIRECT) &&
-	    dp_counts_requests(l))
+	if (w->rev_key.l4_proto == IPPROTO_TCP && !(w->rev.state & DP_FLOW_DIRECT))
 		w->rev.proof = DP_REQUEST_AWAITED;
 	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
 	w->fwd.slot = w->rev.slot;
@@ -140,8 +139,12 @@ static __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 	if (!r || !dp_rev_is_of(r, &w->pkt))
 		return DP_GO;
 	if (dp_is_syn(&w->pkt)) {
-		if (r->proof && !(r->state & DP_FLOW_DIRECT))
+		if (r->state & DP_FLOW_DIRECT)
+			return DP_GO;
+		if (r->proof)
 			dp_transit_offered(l->svc_idx, w->tunnel.edge_idx, 0);
+		else
+			dp_outcome_progress_in(w, DP_PROGRESS_TCP | DP_PROGRESS_ASKED);
 		return DP_GO;
 	}
 	if (w->pkt.l4_proto == IPPROTO_TCP) {

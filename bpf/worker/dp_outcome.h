@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/worker/dp_outcome.h - counts what becomes of the flows of this worker's backends. edge/verdict judges the counts.
  *
- * Flows     every new flow is counted, and so is its first answer
+ * Flows     every new flow is counted, and so are its first request and its first answer
  * Packets   data in either direction is counted once per tick and port, so CPUs rarely write to a shared cache line
  * Times     at most one new flow per tick gets a stopwatch, so few packets read the clock
  */
@@ -20,23 +20,29 @@ static __always_inline struct dp_pulse *dp_pulse_get(__u32 slot)
 	return bpf_map_lookup_elem(&dp_pulse, &slot);
 }
 
-/* Counts an enum dp_sign for the range that has this port of the backend. */
+/* The index of the range that has this port of the backend. */
+static __always_inline __u32 dp_range_of(const struct dp_local *l, __u32 is_tcp, __be16 port_be)
+{
+	__u32 port = bpf_ntohs(port_be);
+
+	for (__u32 i = 0; i < DP_RANGES_MAX && i < l->range_count; i++)
+		if ((i < l->tcp_ranges) == is_tcp && l->range_lo[i] <= port &&
+		    port <= l->range_hi[i])
+			return i;
+	return 0;
+}
+
+/* Counts an enum dp_sign. */
 /* Work: none. */
 __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 sign)
 {
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_local *l = dp_local_get(slot);
-	__u32 range = 0, port = bpf_ntohs((__be16)port_be);
+	__u32 range;
 
 	if (!pulse || !l)
 		return 0;
-	for (__u32 i = 0; i < DP_RANGES_MAX && i < l->range_count; i++) {
-		if ((i < l->tcp_ranges) == (l4_proto == IPPROTO_TCP) && l->range_lo[i] <= port &&
-		    port <= l->range_hi[i]) {
-			range = i;
-			break;
-		}
-	}
+	range = dp_range_of(l, l4_proto == IPPROTO_TCP, (__be16)port_be);
 	asm volatile("" : "+r"(sign)); /* Linux 6.1 does not bound the copy on the stack */
 	if (sign < DP_SIGNS)
 		pulse->signs[range % DP_RANGES_MAX][sign]++;
@@ -126,8 +132,85 @@ __noinline int dp_stopwatch_record(__u32 slot, __u32 start_us)
 
 /* ---- flows */
 
+/* The steps of a new flow. One packet can make several. */
+enum dp_progress {
+	DP_PROGRESS_TCP = 1 << 0, /* the flow's protocol */
+	DP_PROGRESS_ASKED = 1 << 1,
+	DP_PROGRESS_SYN_ACK = 1 << 2,
+	DP_PROGRESS_BEGUN = 1 << 3, /* a first datagram, or a completed handshake */
+	DP_PROGRESS_TAKEN = 1 << 4, /* the backend's first packet after that */
+	DP_PROGRESS_SERVED = 1 << 5,
+	DP_PROGRESS_LATE = 1 << 6,
+};
+
+static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progress, __u32 is_import,
+					     __u16 client)
+{
+	if (progress & DP_PROGRESS_ASKED) {
+		t->count[DP_TALLY_ASKED]++;
+		t->asked_client = client;
+	} else if (progress & DP_PROGRESS_SYN_ACK) {
+		t->count[DP_TALLY_ASKED]--;
+	}
+	if (progress & DP_PROGRESS_BEGUN) {
+		t->count[DP_TALLY_QUIET] += progress & DP_PROGRESS_TCP;
+		t->count[DP_TALLY_IMPORT_ASKED] += is_import;
+	} else if (progress & DP_PROGRESS_TAKEN) {
+		t->count[DP_TALLY_QUIET] -= progress & DP_PROGRESS_TCP;
+	}
+	if (!(progress & DP_PROGRESS_SERVED))
+		return;
+	t->count[DP_TALLY_SERVED]++;
+	t->served_client = client;
+	if (progress & DP_PROGRESS_LATE)
+		t->count[DP_TALLY_LATE]++;
+	else
+		t->count[DP_TALLY_IMPORT_SERVED] += is_import;
+}
+
+/* Counts a set of enum dp_progress. `client` is a DP_CLIENT_TAG(). */
+/* Work: none. */
+__noinline int dp_outcome_progress(__u32 slot, __u32 bport_be, __u32 progress, __u32 client,
+				   __u32 edge_idx)
+{
+	struct dp_node *edge = dp_node_get(edge_idx);
+	__u32 is_import = edge && (edge->flags & DP_NODE_ABROAD), range;
+	struct dp_pulse *pulse = dp_pulse_get(slot);
+	struct dp_local *l = dp_local_get(slot);
+	struct dp_svc *svc;
+
+	if (!pulse || !l)
+		return 0;
+	range = dp_range_of(l, progress & DP_PROGRESS_TCP, (__be16)bport_be);
+	dp_tallies_count(&pulse->tallies[range % DP_RANGES_MAX], progress, is_import,
+			 (__u16)client);
+	svc = dp_svc_get(l->svc_idx);
+	if (!svc || !(svc->flags & DP_SVC_LOAD))
+		return 0;
+	if (progress & DP_PROGRESS_TAKEN) {
+		__sync_fetch_and_add(&pulse->requests.taken, 1);
+		__sync_fetch_and_add(&pulse->requests.abroad, is_import);
+	}
+	if (progress & DP_PROGRESS_SERVED)
+		__sync_fetch_and_add(&pulse->requests.served, 1);
+	return 0;
+}
+
+/* For a client's packet in dp_work.pkt, which goes to dp_work.hop. */
+static __always_inline void dp_outcome_progress_in(const struct dp_work *w, __u32 progress)
+{
+	dp_outcome_progress(w->hop.slot, w->hop.bport_be, progress, DP_CLIENT_TAG(w->pkt.src),
+			    w->tunnel.edge_idx);
+}
+
+/* DP_PROGRESS_LATE or 0, for a flow whose previous packet came so many whole seconds ago. */
+static __always_inline __u32 dp_lateness(__s32 silent_s)
+{
+	return silent_s > 1 ? DP_PROGRESS_LATE : 0;
+}
+
 /* dp_work.pkt has begun a flow on the backend in dp_work.hop. */
-/* Work: reads hop, pkt. */
+/* Work: reads hop, pkt, tunnel. */
 __noinline int dp_outcome_begun(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -140,6 +223,9 @@ __noinline int dp_outcome_begun(void)
 	__sync_fetch_and_add(&pulse->outcomes.flows, 1);
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		dp_outcome_sign(w->hop.slot, IPPROTO_UDP, w->hop.bport_be, DP_SIGN_OPENED);
+	dp_outcome_progress_in(
+		w, DP_PROGRESS_ASKED |
+			   (w->pkt.l4_proto == IPPROTO_TCP ? DP_PROGRESS_TCP : DP_PROGRESS_BEGUN));
 	if (pulse->timed_at == now)
 		return 0;
 	pulse->timed_at = now;
@@ -153,46 +239,27 @@ __noinline int dp_outcome_begun(void)
 	return 0;
 }
 
-static __always_inline int dp_counts_requests(const struct dp_local *l)
+/* Counts a backend's packet that takes its assured connection to another enum dp_request_stage. It is not rewritten yet. */
+static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp_flow_rev *r,
+					       __u32 lateness)
 {
-	struct dp_svc *svc = dp_svc_get(l->svc_idx);
+	__u32 progress = DP_PROGRESS_TCP | lateness, stage = r->proof;
 
-	return svc && (svc->flags & DP_SVC_LOAD);
-}
-
-/* Does this packet of the backend take a flow to another enum dp_request_stage? */
-static __always_inline int dp_request_advances(const struct dp_pkt *p, __u32 stage)
-{
-	return DP_RARE(stage) && (stage == DP_REQUEST_AWAITED || dp_has_data(p));
-}
-
-/* Counts such a packet of the flow in dp_work.back, and returns the next stage. */
-/* Work: reads back, pkt, rev. */
-__noinline int dp_request_count(__u32 stage)
-{
-	struct dp_work *w = dp_work_get();
-	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
-	struct dp_node *edge;
-
-	if (!pulse)
-		return DP_REQUEST_DONE;
-	if (stage == DP_REQUEST_AWAITED) {
-		if ((w->rev.state & DP_FLOW_FIN_IN) && !dp_has_data(&w->pkt))
-			return DP_REQUEST_AWAITED; /* the client may have left without a request */
-		edge = dp_node_get(w->back.edge_idx);
-		__sync_fetch_and_add(&pulse->requests.taken, 1);
-		if (edge && (edge->flags & DP_NODE_ABROAD))
-			__sync_fetch_and_add(&pulse->requests.abroad, 1);
-	}
-	if (!dp_has_data(&w->pkt))
-		return DP_REQUEST_TAKEN;
-	__sync_fetch_and_add(&pulse->requests.served, 1);
-	return DP_REQUEST_DONE;
+	if (!DP_RARE(stage != DP_REQUEST_DONE))
+		return;
+	if (dp_has_data(p))
+		progress |= DP_PROGRESS_SERVED;
+	else if (stage != DP_REQUEST_AWAITED || lateness || (r->state & DP_FLOW_FIN_IN))
+		return; /* it may only end a connection that had no request */
+	if (stage == DP_REQUEST_AWAITED)
+		progress |= DP_PROGRESS_ASKED | DP_PROGRESS_TAKEN;
+	r->proof = progress & DP_PROGRESS_SERVED ? DP_REQUEST_DONE : DP_REQUEST_TAKEN;
+	dp_outcome_progress(r->slot, p->sport_be, progress, DP_CLIENT_TAG(p->dst), r->edge_idx);
 }
 
 /* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
 /* Work: reads back, pkt. */
-__noinline int dp_outcome_answered(void)
+__noinline int dp_outcome_answered(__u32 lateness)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
@@ -201,13 +268,18 @@ __noinline int dp_outcome_answered(void)
 	if (!pulse)
 		return 0;
 	__sync_fetch_and_add(&pulse->outcomes.answered, 1);
+	dp_outcome_progress(w->back.slot, w->pkt.sport_be,
+			    w->pkt.l4_proto == IPPROTO_TCP
+				    ? DP_PROGRESS_TCP | DP_PROGRESS_SYN_ACK
+				    : DP_PROGRESS_TAKEN | DP_PROGRESS_SERVED | lateness,
+			    DP_CLIENT_TAG(w->pkt.dst), w->back.edge_idx);
 	sample = w->pkt.l4_proto == IPPROTO_TCP ? &pulse->accepted : &pulse->served[DP_SAMPLE_UDP];
 	dp_sample_put(sample, w->pkt.dst, w->pkt.sport_be);
 	return dp_outcome_sign(w->back.slot, w->pkt.l4_proto, w->pkt.sport_be, DP_SIGN_ACCEPTED);
 }
 
 /* dp_work.pkt completes a handshake. A server that speaks first is timed from here. */
-/* Work: reads hop, pkt. */
+/* Work: reads hop, pkt, tunnel. */
 __noinline int dp_outcome_confirmed(void)
 {
 	struct dp_work *w = dp_work_get();
@@ -217,6 +289,7 @@ __noinline int dp_outcome_confirmed(void)
 	if (!pulse)
 		return 0;
 	__sync_fetch_and_add(&pulse->outcomes.confirmed, 1);
+	dp_outcome_progress_in(w, DP_PROGRESS_TCP | DP_PROGRESS_BEGUN);
 	watch = dp_stopwatch_of(pulse, w->pkt.src, w->hop.cport_be);
 	if (watch->tag == (dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) | DP_STOPWATCH_ARMED))
 		watch->start_us = dp_now_us();
@@ -275,6 +348,8 @@ static __always_inline void dp_outcome_reply(const struct dp_pkt *p, __u32 slot)
 	}
 	watch = dp_stopwatch_of(pulse, p->dst, p->dport_be);
 	if (DP_RARE((watch->tag & ~DP_STOPWATCH_ARMED) == dp_stopwatch_tag(p->dst, p->dport_be))) {
+		if (has_data && (watch->tag & DP_STOPWATCH_ARMED))
+			dp_outcome_sign(slot, IPPROTO_TCP, p->sport_be, DP_SIGN_GREETED);
 		watch->tag = 0;
 		if (has_data)
 			dp_stopwatch_record(slot, watch->start_us);

@@ -57,7 +57,7 @@ dp_quick_rev(struct __sk_buff *skb, const struct dp_pkt *p, __u32 hook, enum dp_
 		return 0;
 	}
 	if ((r->state & DP_FLOW_DIRECT) || !dp_is_now(r->seen_s) ||
-	    dp_flow_state_next(r->state, p, 1) != r->state || dp_request_advances(p, r->proof) ||
+	    dp_flow_state_next(r->state, p, 1) != r->state ||
 	    (hook != DP_REPLY_BRIDGE && dp_vip_find(p->src)))
 		return 0;
 	return r;
@@ -145,6 +145,7 @@ static __always_inline enum dp_step dp_quick_out_as(struct __sk_buff *skb, __u32
 	    wrap.segment_bytes + dp_overhead(host, edge->addr, 0) > dp_padded_mtu(host, edge))
 		return DP_GO; /* it may be QUIC */
 	if (!(r->state & DP_FLOW_DIRECT)) {
+		dp_request_advance(&p, r, 0);
 		dp_outcome_reply(&p, r->slot);
 		dp_stat_reply(l->backend_idx, dp_packets(skb));
 	}

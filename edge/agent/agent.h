@@ -331,15 +331,13 @@ struct agent_fill {
 /* The fields of a backend's health that stay decoded. agent_health() returns all of them. */
 struct agent_health_brief {
 	uint8_t state, cause, fault, was;
-	bool is_warning, is_doubted;
-	uint16_t serving_ports;
-	struct ip_addr served;
+	bool is_warning;
+	struct model_comparison comparison;
 };
 static inline struct agent_health_brief agent_health_brief_of(const struct model_health *h)
 {
-	return (struct agent_health_brief){h->state,	     h->cause,	    h->fault,
-					   h->was,	     h->is_warning, h->is_doubted,
-					   h->serving_ports, h->served.addr};
+	return (struct agent_health_brief){h->state, h->cause,	    h->fault,
+					   h->was,   h->is_warning, h->comparison};
 }
 
 struct agent_view {

@@ -270,7 +270,6 @@ bool model_health_is_good(bool is_checked, enum model_health_state state)
 
 int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 {
-	bool has_served = !ip_is_zero(&h->served.addr);
 	struct model_packer p;
 
 	if (h->state > MODEL_HEALTH_FAILING || h->cause >= MODEL_CAUSES || h->share_pct > 100 ||
@@ -278,8 +277,8 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		return -EBADMSG;
 	model_pack_begin(&p, buf, cap,
 			 3u + (h->cause != 0) + h->is_warning + h->is_exact + (h->share_pct != 0) +
-				 (h->was != 0) + 2u * has_served + 2u * (h->fault != 0) +
-				 h->is_doubted + (h->serving_ports != 0) +
+				 (h->was != 0) + 2u * (h->fault != 0) +
+				 model_comparison_key_count(&h->comparison) +
 				 model_load_is_set(&h->load));
 	model_pack_key_uint(&p, "s", h->state);
 	model_pack_key_free_text(&p, "w", h->why, sizeof(h->why));
@@ -294,18 +293,11 @@ int model_health_encode(const struct model_health *h, uint8_t *buf, size_t cap)
 		model_pack_key_uint(&p, "p", h->share_pct);
 	if (h->was)
 		model_pack_key_uint(&p, "b", h->was);
-	if (has_served) {
-		model_pack_key_addr(&p, "a", &h->served.addr);
-		model_pack_key_uint(&p, "o", h->served.port_offset);
-	}
 	if (h->fault) {
 		model_pack_key_uint(&p, "f", h->fault);
 		model_pack_key_uint(&p, "i", h->fault_port_idx);
 	}
-	if (h->is_doubted)
-		model_pack_key_bool(&p, "d", true);
-	if (h->serving_ports)
-		model_pack_key_uint(&p, "v", h->serving_ports);
+	model_comparison_pack(&p, &h->comparison);
 	model_load_pack(&p, &h->load);
 	return model_pack_end(&p);
 }
@@ -322,12 +314,9 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 		MODEL_BOOL("e", h.is_exact),
 		MODEL_UINT("p", h.share_pct, 100),
 		MODEL_UINT("b", h.was, UINT8_MAX),
-		MODEL_ADDR("a", h.served.addr),
-		MODEL_UINT("o", h.served.port_offset, UINT16_MAX),
 		MODEL_UINT("f", h.fault, UINT8_MAX),
 		MODEL_UINT("i", h.fault_port_idx, UINT8_MAX),
-		MODEL_BOOL("d", h.is_doubted),
-		MODEL_UINT("v", h.serving_ports, UINT16_MAX),
+		MODEL_COMPARISON_FIELDS(h.comparison),
 		MODEL_OTHER("ld", h.load, model_load_read),
 		{0},
 	};

@@ -36,6 +36,8 @@ static const struct fault_info table[FAULTS] = {
 	ROW(TARGET, SIGNAL, APPLICATION, "the proxy cannot reach its target for",
 	    "Start the target. `edgectl backend show` must list its address and port as the "
 	    "proxy."),
+	ROW(PARTIAL, SILENT, APPLICATION, "the application leaves many clients unanswered on",
+	    "Check the application on {node}, and its limits."),
 };
 
 const struct fault_info *fault_info(unsigned fault)

@@ -13,6 +13,7 @@
 
 #include "edge/base/endpoint.h"
 #include "edge/base/version.h"
+#include "edge/model/comparison.h"
 #include "edge/model/load.h"
 #include "edge/model/policy_table.h"
 #include "gossip/base/err.h"
@@ -304,10 +305,6 @@ enum model_health_cause {
 	MODEL_CAUSE_STALE, /* of a headless node; nobody else can tell: its last word stands */
 };
 enum model_health_was { MODEL_WAS_SAME, MODEL_WAS_USED, MODEL_WAS_UNUSED, MODEL_WAS_COUNT };
-struct model_client { /* a client of a backend; a zero address = none */
-	struct ip_addr addr;
-	uint16_t port_offset; /* of the port that it asked for, from the backend's lowest */
-};
 struct model_health {
 	uint8_t state;	 /* enum model_health_state */
 	uint8_t cause;	 /* enum model_health_cause, of FAILING */
@@ -317,9 +314,7 @@ struct model_health {
 	uint8_t was; /* enum model_health_was: before its last change, for as long as rows remember that */
 	uint8_t fault;		/* enum fault; release 0.1 writes none */
 	uint8_t fault_port_idx; /* among the service's ports, in the order of dp_local.range_lo */
-	bool is_doubted; /* its requests go unanswered, so its siblings fill in the next two */
-	uint16_t serving_ports; /* a bit for each port that answers clients, in that order */
-	struct model_client served;
+	struct model_comparison comparison;
 	struct model_load load;
 	char why[64];		  /* last check output, short */
 	uint64_t changed_unix_ms; /* for people only */

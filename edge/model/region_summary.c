@@ -240,6 +240,7 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 static void pack_way(const struct making *m, struct model_packer *p, const struct candidate *c)
 {
 	const struct model_backend *b = c->b->backend;
+	unsigned comparison_keys = model_comparison_key_count(&c->b->comparison);
 	bool is_checked = b->check.kind != MODEL_CHECK_NONE;
 	uint32_t flags = (uint32_t)c->b->health | (is_checked ? SUMMARY_CHECKED : 0) |
 			 (b->is_draining ? SUMMARY_DRAINING : 0) |
@@ -248,7 +249,7 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	if (b->intake.is_standby)
 		flags |= SUMMARY_STANDBY | SUMMARY_DRAINING | (b->is_draining ? 0 : SUMMARY_READY);
 	msgpack_pack_map(&p->pk, 6u + 2u * (b->ports.lo != 0) + (b->quic_id != 0) +
-					 model_load_is_set(&c->b->load));
+					 model_load_is_set(&c->b->load) + (comparison_keys != 0));
 	model_pack_key_uint(p, "n", m->number[c->node]);
 	model_pack_key_addr(p, "a", &b->addr);
 	model_pack_key_uint(p, "p", b->port);
@@ -262,6 +263,11 @@ static void pack_way(const struct making *m, struct model_packer *p, const struc
 	if (b->quic_id)
 		model_pack_key_uint(p, "q", b->quic_id);
 	model_load_pack(p, &c->b->load);
+	if (comparison_keys) {
+		model_pack_text(p, "c");
+		msgpack_pack_map(&p->pk, comparison_keys);
+		model_comparison_pack(p, &c->b->comparison);
+	}
 }
 
 static void pack_service(const struct making *m, struct model_packer *p, size_t k, size_t from,

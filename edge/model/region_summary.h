@@ -51,6 +51,7 @@ struct summary_from_backend {
 	enum model_health_state health;
 	bool is_drained; /* an operator's drain is on record, whether or not it has expired */
 	struct model_load load;
+	struct model_comparison comparison;
 };
 struct summary_from {
 	struct summary_from_node *node; /* in any order; sorted by the call */
@@ -71,6 +72,7 @@ struct summary_way {
 	struct ip_port_range ports;
 	uint32_t token, quic_id;
 	struct model_load load;
+	struct model_comparison comparison;
 	uint8_t health; /* enum model_health_state */
 	bool is_checked, is_draining, is_portless, is_standby;
 };

@@ -105,6 +105,14 @@ void summary_backend(const struct summary *s, const struct summary_service *serv
 	*ret_backend = b;
 }
 
+static int read_comparison(struct mp_reader *r, void *to)
+{
+	struct model_comparison *c = to;
+	const struct model_field fields[] = {MODEL_COMPARISON_FIELDS(*c), {0}};
+
+	return model_read_fields(r, fields);
+}
+
 static int read_way(struct mp_reader *r, struct summary_way *w)
 {
 	uint8_t flags = 0;
@@ -119,6 +127,7 @@ static int read_way(struct mp_reader *r, struct summary_way *w)
 		MODEL_UINT("h", w->ports.hi, UINT16_MAX),
 		MODEL_UINT("q", w->quic_id, UINT32_MAX),
 		MODEL_OTHER("ld", w->load, model_load_read),
+		MODEL_OTHER("c", w->comparison, read_comparison),
 		{0},
 	};
 

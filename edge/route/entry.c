@@ -9,6 +9,7 @@
 #include "edge/route/internal.h"
 #include "edge/route/panic.h"
 #include "edge/route/weights.h"
+#include "edge/route/yield.h"
 
 /* If more of a table is unreachable, DP_SUBST_TRIES other rows too often hold no substitute. */
 #define CUT_MAX_PCT 85
@@ -217,6 +218,7 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 	e->panic_pct = (uint8_t)route_panic(view, e);
 	route_share(view, e);
 	avoid_cut_nodes(view, e);
+	route_yield(view, e);
 	if (!e->used_count)
 		use_last_resort(view, e);
 	if (e->used_count) {

@@ -84,6 +84,7 @@ struct route_backend {
 	bool is_overridden; /* a drain override stands */
 	bool is_gone; /* fails, and not by a check's word: its process or its address is gone */
 	uint8_t share_pct; /* of its weight, while it starts slowly; 0 = all of it */
+	uint8_t yield_pct; /* edge/route/yield.h */
 	uint16_t value_len;
 	struct model_load load;
 };
@@ -199,6 +200,8 @@ struct route_choice {
 	uint8_t cut_pct[ROUTE_REGION_FACTORS]; /* of its region's flows, passed on for each cause */
 	uint8_t load_pct;		       /* of its weight, 0 = all of it: edge/route/load.h */
 	uint8_t overflow_pct; /* what its tier passes on of the flows that reach it */
+	uint8_t yield_pct;    /* of its flows go to the next candidate */
+	uint32_t kept;	      /* route_yield() sums up its weight here */
 };
 /* One service in one family: the ports that no backend takes a part of, or one part. */
 struct route_entry {

@@ -80,6 +80,9 @@ const char *route_use_text(const struct route_view *view, const struct route_ent
 		if (f.pct[i] != 100)
 			at += snprintf(at, (size_t)(end - at), "%s with %u %% of its weight: %s",
 				       at == first ? "" : ";", f.pct[i], factors[i].cause);
+	if (c->yield_pct)
+		at += snprintf(at, (size_t)(end - at), "; passes on %u %% while in doubt",
+			       c->yield_pct);
 	if (c->why == ROUTE_USED && max_conns)
 		at += snprintf(at, (size_t)(end - at), "; passes flows on while %u are open",
 			       max_conns);

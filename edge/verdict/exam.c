@@ -26,21 +26,6 @@ static bool is_expected(const struct verdict_port *p, const struct verdict_exam 
 						   p->fault || x->is_backend_deaf));
 }
 
-/* Do the port's usual clients keep opening flows in vain, although it has served them, or a sibling does? */
-static bool has_lost_clients(const struct verdict_port *p, const struct verdict_exam *x,
-			     uint64_t now_ms)
-{
-	/* A port that has never replied cannot tell its clients from the scanners that it turns away. */
-	bool is_unlike_sibling =
-		p->sibling.is_serving && (!p->silence.has_closed || p->silence.has_sibling_client);
-
-	return verdict_port_is_witnessed(p, now_ms) && !p->round.sign[DP_SIGN_REPLY] &&
-	       p->round.sign[DP_SIGN_OPENED] &&
-	       (p->l4_proto == IPPROTO_TCP || p->round.usual > 0) &&
-	       now_ms - p->silence.since_ms > x->reply_ms &&
-	       (p->past.replied_ms || is_unlike_sibling || p->fault);
-}
-
 /* The clients have shown no fault. That acquits the port only if they had the occasion. */
 static struct verdict_finding unproven(const struct verdict_port *p)
 {
@@ -89,7 +74,11 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 /* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
 static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
-	if (!x->queued_before || x->queued < x->queued_before || p->round.sign[DP_SIGN_REPLY])
+	/* A listener's queue holds only new connections. */
+	bool has_read = p->l4_proto == IPPROTO_TCP ? p->round.has_served
+						   : p->round.sign[DP_SIGN_REPLY] != 0;
+
+	if (!x->queued_before || x->queued < x->queued_before || has_read)
 		return false;
 	if (!p->past.replied_ms && p->round.sign[DP_SIGN_CLOSED])
 		return false; /* a one-way service has finished a connection */
@@ -115,44 +104,56 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
 	bool is_abandoned = x->drops && !x->flood_drops && !x->queued && is_witnessed;
-	/* A probe is only a SYN, so it cannot show that such a fault is over. */
-	bool is_after_handshake = p->fault == FAULT_MUTE ||
-				  (p->fault == FAULT_BLOCKED && p->trial_ms && p->silence.found);
 
-	if (sign[DP_SIGN_ACCEPTED] && sign[DP_SIGN_REQUEST] && has_lost_clients(p, x, now_ms))
-		return INFERRED(now_ms - p->past.acked_ms < ACKED_MS ? FAULT_MUTE : FAULT_BLOCKED);
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
-		return !p->fault || is_after_handshake ? unproven(p) : NOTHING;
+		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
 	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));
+}
+
+static uint32_t udp_requests(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	/* On the host, every second probe is an arrival probe, which the application does not get. */
+	uint32_t probes = p->round.sign[DP_SIGN_PROBE_SENT] / (x->is_guest ? 1 : 2);
+
+	return p->round.sign[DP_SIGN_REQUEST] + (x->is_answer_due ? probes : 0);
+}
+
+static bool has_send_errors(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return x->send_errors && 2 * x->send_errors >= udp_requests(p, x);
+}
+
+/* Why a UDP port that gets requests has no replies. */
+static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	uint32_t requests = udp_requests(p, x), replies = p->round.sign[DP_SIGN_REPLY];
+
+	if (x->socket != VERDICT_SOCKET_FOUND)
+		return FAULT_SILENT;
+	if (has_send_errors(p, x) ||
+	    (x->is_guest && requests && !replies && 2 * x->udp_sent >= requests))
+		return FAULT_REPLY_LOST;
+	return FAULT_MUTE;
 }
 
 /* The requests reach a UDP socket, or may do so. */
 static struct verdict_finding examine_replies(const struct verdict_port *p,
 					      const struct verdict_exam *x, uint64_t now_ms)
 {
-	/* On the host, every second probe is an arrival probe, which the application does not get. */
-	uint32_t probes = p->round.sign[DP_SIGN_PROBE_SENT] / (x->is_guest ? 1 : 2);
-	uint32_t requests = p->round.sign[DP_SIGN_REQUEST] + (x->is_answer_due ? probes : 0);
-	bool is_lost = x->send_errors && 2 * x->send_errors >= requests;
-	enum fault fault = FAULT_MUTE;
+	enum fault fault = unreplied(p, x);
 
-	if (x->socket != VERDICT_SOCKET_FOUND)
-		fault = FAULT_SILENT;
-	else if (is_lost || (x->is_guest && requests && 2 * x->udp_sent >= requests))
-		fault = FAULT_REPLY_LOST;
 	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
 		return MEASURED(fault);
 	if (x->is_selective || p->round.sign[DP_SIGN_REPLY] ||
 	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
 		return NOTHING;
-	if (is_lost && requests && p->past.answered_ms && verdict_port_is_witnessed(p, now_ms))
-		return INFERRED(fault);
-	if (is_single(p) && has_lost_clients(p, x, now_ms))
+	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&
+	    verdict_port_is_witnessed(p, now_ms))
 		return INFERRED(fault);
 	return unproven(p);
 }
@@ -213,10 +214,11 @@ static enum fault misrouted(const struct verdict_port *p, const struct verdict_e
 	return FAULT_NONE;
 }
 
-struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
-				       uint64_t now_ms)
+static struct verdict_finding measure(const struct verdict_port *p, const struct verdict_exam *x,
+				      uint64_t now_ms)
 {
 	bool is_two_way = x->is_answer_due || p->past.answered_ms || p->sibling.is_serving;
+	bool may_batch = !is_two_way && (!p->past.has_read_promptly || p->past.has_read_in_batches);
 	enum fault route = x->route ? x->route : misrouted(p, x, now_ms);
 
 	if (is_closed(p, x, now_ms)) {
@@ -225,7 +227,7 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 			return NOTHING;
 		if (is_expected(p, x))
 			return closed(p, x);
-		if ((p->silence.was_steady || p->fault) && has_lost_clients(p, x, now_ms))
+		if ((p->silence.was_steady || p->fault) && verdict_is_below_past(p))
 			return INFERRED(FAULT_CLOSED);
 		return unproven(p);
 	}
@@ -234,8 +236,81 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	/* A one-way service may read in batches, and loses nothing until its queue overflows. */
 	if (is_stalled(p, x, now_ms))
 		return (struct verdict_finding){.fault = FAULT_STALLED,
-						.is_harmless = !is_two_way && !x->drops};
+						.is_harmless = may_batch && !x->drops};
 	if (route && is_two_way && !p->round.sign[DP_SIGN_ACCEPTED])
 		return MEASURED(route);
 	return p->l4_proto == IPPROTO_TCP ? examine_tcp(p, x, now_ms) : examine_udp(p, x, now_ms);
+}
+
+/* ---- the share of served flows */
+
+static bool has_proven_shortfall(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	const struct verdict_share *s = &p->share;
+	bool is_check_answered =
+		p->l4_proto == IPPROTO_UDP && p->round.sign[DP_SIGN_PROBE_ANSWERED];
+
+	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
+	if (s->served && (x->is_busy || (!s->is_loss && (s->is_slow || x->queued || x->drops))))
+		return false;
+	return verdict_is_below_siblings(p) ||
+	       (verdict_is_below_past(p) && (s->served || !is_check_answered));
+}
+
+static enum fault partial_cause(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	const uint32_t *sign = p->round.sign;
+	bool has_lost_probe = x->is_selective || (sign[DP_SIGN_PROBE_SENT] &&
+						  !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived);
+
+	if (p->l4_proto == IPPROTO_TCP && x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED])
+		return FAULT_REPLY_LOST;
+	if (p->l4_proto == IPPROTO_TCP)
+		return has_lost_probe && !x->queued ? FAULT_BLOCKED : FAULT_PARTIAL;
+	if (has_send_errors(p, x))
+		return FAULT_REPLY_LOST;
+	if (x->is_guest)
+		return x->filtered ? FAULT_BLOCKED : FAULT_PARTIAL;
+	return has_lost_probe && !(x->is_answer_due && x->has_arrived) ? FAULT_BLOCKED
+								       : FAULT_PARTIAL;
+}
+
+/* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose. */
+static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	if (p->proof.at_ms && p->trial_ms)
+		return p->fault;
+	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
+		return FAULT_NONE;
+	if (p->share.served)
+		return partial_cause(p, x);
+	if (x->is_selective)
+		return FAULT_NONE;
+	if (p->l4_proto == IPPROTO_UDP)
+		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
+	if (p->past.accepted_ms < p->share.since_ms)
+		return FAULT_NONE;
+	return p->past.requested_ms > p->past.acked_ms + ACKED_MS ? FAULT_BLOCKED : FAULT_MUTE;
+}
+
+struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				       uint64_t now_ms)
+{
+	struct verdict_finding found = measure(p, x, now_ms);
+	bool is_shortfall = has_proven_shortfall(p, x);
+	bool is_partial = p->proof.share || (is_shortfall && p->share.served);
+
+	/* Where only some packets are lost, a probe passes or fails by chance. */
+	if (is_partial && !found.is_certain && !fault_is_refusal(p->fault))
+		found = UNDECIDED;
+	/* Probes cannot end a fault that they did not find. */
+	if (!found.fault && !(fault_is_refusal(p->fault) && x->socket == VERDICT_SOCKET_FOUND)) {
+		if (is_shortfall && shortfall_cause(p, x))
+			found = INFERRED(shortfall_cause(p, x));
+		found.is_undecided |= p->proof.at_ms && p->trial_ms;
+	}
+	found.is_shortfall = is_shortfall;
+	found.is_prompt = !found.fault && x->socket == VERDICT_SOCKET_FOUND && !x->queued_before &&
+			  !x->queued && p->round.sign[DP_SIGN_REQUEST];
+	return found;
 }

@@ -2,12 +2,12 @@
 /* edge/verdict/exam.h - finds out where the packets of a silent port stop. PURE.
  *
  * An examination sends probes along the clients' path, and asks the kernel about the application's socket and the route of its replies.
- * Where these facts leave the question open, the port is compared with its own past and with its siblings.
+ * Where these facts show no fault, the share of served flows decides (compare.h), and the facts only name the hop.
  */
 #ifndef EDGE_VERDICT_EXAM_H
 #define EDGE_VERDICT_EXAM_H
 
-#include "edge/verdict/port.h"
+#include "edge/verdict/compare.h"
 
 enum verdict_socket {
 	VERDICT_SOCKET_UNKNOWN, /* as in a VM */
@@ -27,7 +27,7 @@ struct verdict_exam {
 	bool has_arrived; /* a UDP probe has passed the firewall, or the first SYN has left a half-open socket */
 	bool is_selective; /* a later probe has succeeded, but not the first, which has a known client's address */
 
-	uint32_t reply_ms; /* nine of ten of the backend's replies came within this time */
+	bool is_busy;			/* the estimate of its load shows a queue */
 	uint32_t queued_before, queued; /* in the socket */
 	uint64_t drops;			/* by the socket, during the examination */
 	/* Likewise, in the socket's whole network namespace. */

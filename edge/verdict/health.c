@@ -1,10 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/verdict/health.h"
 
+#include <sys/param.h>
+
+#include "edge/verdict/compare.h"
+
+/* An idle candidate needs a few flows a second to be compared, and so does the backend itself. */
+#define CANDIDATE_FLOWS_PER_S 4
+#define YIELD_MIN_PCT 2
+#define YIELD_MAX_PCT 50
+#define TRIAL_FLOWS_PER_S 1
+
 static struct verdict failing(enum fault fault)
 {
-	return (struct verdict){MODEL_HEALTH_FAILING, fault_info(fault)->cause, fault,
-				VERDICT_STAY_NOT};
+	return (struct verdict){
+		.state = MODEL_HEALTH_FAILING, .cause = fault_info(fault)->cause, .fault = fault};
 }
 
 /* Could the siblings have the same fault without knowing it, or could clients have feigned it? */
@@ -15,19 +25,41 @@ static bool needs_comparison(const struct verdict_port *p)
 	return p->trial_ms || (!p->is_required && !p->past.answered_ms);
 }
 
+static bool is_within_limit(const struct verdict_facts *f, uint32_t default_pct)
+{
+	const struct verdict_siblings *s = &f->siblings;
+
+	return (s->ejected + 1) * 100 <= (s->count + 1) * (f->eject_pct ?: default_pct);
+}
+
+static uint8_t yield_pct(const struct verdict_facts *f)
+{
+	float pct = 100 * CANDIDATE_FLOWS_PER_S / MAX(f->flows_per_s, 1);
+
+	if (!f->wants_candidate || !f->siblings.count || !is_within_limit(f, 100))
+		return 0;
+	/* The backend's own rate falls while it yields, so the first value stands. */
+	return (uint8_t)MIN(f->yield_pct ?: MAX(pct, YIELD_MIN_PCT), YIELD_MAX_PCT);
+}
+
+/* A failed trial costs clients their flows, so a busy backend gets a smaller part. */
+static uint8_t trial_pct(const struct verdict_port *p)
+{
+	return (uint8_t)MIN(1 + 100 * TRIAL_FLOWS_PER_S / MAX(p->proof.flows_per_s, 1),
+			    VERDICT_TRIAL_PCT);
+}
+
 static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
 {
 	const struct verdict_siblings *s = &f->siblings;
 	const struct verdict_port *p = f->port;
-	uint32_t limit_pct = p->is_confirmed ? 100 : MODEL_EJECT_PCT;
+	bool is_examined = p->is_confirmed || p->silence.found;
 
-	if (f->eject_pct)
-		limit_pct = f->eject_pct;
 	if (!s->usable && !(f->is_out && s->are_unheard))
 		return VERDICT_STAY_LAST;
-	if (!f->is_out && needs_comparison(p) && !p->sibling.is_serving)
+	if (!f->is_out && needs_comparison(p) && !verdict_has_alternative(p, now_ms))
 		return VERDICT_STAY_ALIKE;
-	if (!f->is_out && (s->ejected + 1) * 100 > (s->count + 1) * limit_pct)
+	if (!f->is_out && !is_within_limit(f, is_examined ? 100 : MODEL_EJECT_PCT))
 		return VERDICT_STAY_LIMIT;
 	return p->trial_ms && now_ms >= p->trial_ms ? VERDICT_STAY_TRIAL : VERDICT_STAY_NOT;
 }
@@ -38,7 +70,7 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 	/* A passing check shows that another process has taken over from the watched one. */
 	bool is_replaced = f->absence == FAULT_PROCESS_GONE && f->has_check &&
 			   checked == MODEL_HEALTH_PASSING && !f->is_check_ambiguous;
-	enum verdict_stay stay;
+	struct verdict v = {.state = MODEL_HEALTH_PASSING, .cause = MODEL_CAUSE_SILENT};
 
 	if (f->absence && !is_replaced)
 		return failing(f->absence);
@@ -53,9 +85,11 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 		return (struct verdict){.state = checked,
 					.fault = f->port ? f->port->fault : FAULT_CHECK};
 	if (checked == MODEL_HEALTH_UNKNOWN || !f->port)
-		return (struct verdict){.state = checked};
-	stay = stay_of(f, now_ms);
-	if (stay == VERDICT_STAY_NOT)
-		return failing(f->port->fault);
-	return (struct verdict){MODEL_HEALTH_PASSING, MODEL_CAUSE_SILENT, f->port->fault, stay};
+		return (struct verdict){.state = checked, .yield_pct = yield_pct(f)};
+	v.fault = f->port->fault;
+	v.stay = stay_of(f, now_ms);
+	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? trial_pct(f->port) : 0;
+	/* A small weight alone would still give it all flows of a tier that has no other backend. */
+	v.yield_pct = v.trial_pct ? 100 - v.trial_pct : yield_pct(f);
+	return v.stay ? v : failing(v.fault);
 }

@@ -9,7 +9,7 @@
 
 #include "edge/verdict/port.h"
 
-#define VERDICT_TRIAL_PCT 10 /* of its weight, for a backend that clients try again */
+#define VERDICT_TRIAL_PCT 10 /* of its weight at most, for a backend that clients try again */
 
 /* The other backends of the same service, family and ports, unless they are drained or their node is down. */
 struct verdict_siblings {
@@ -27,8 +27,11 @@ struct verdict_facts {
 	enum model_health_state checked;
 	bool is_check_queued;	/* the check only waits behind clients that are being served */
 	bool is_check_examined; /* the check's port is, so it is not known yet where packets stop */
+	bool wants_candidate;	/* one of its ports does */
+	float flows_per_s;	/* new ones, on all ports */
+	uint8_t yield_pct;	/* at present */
 	const struct verdict_port *port; /* one with a fault, or NULL */
-	/* The remaining facts are needed only with such a port. */
+	/* The remaining facts are needed only with a port in doubt. */
 	struct verdict_siblings siblings;
 	uint32_t eject_pct; /* the policy, 0 = not set */
 	bool is_out;	    /* at present */
@@ -48,6 +51,8 @@ struct verdict {
 	enum model_health_cause cause;
 	enum fault fault;
 	enum verdict_stay stay;
+	uint8_t trial_pct; /* of its weight, with VERDICT_STAY_TRIAL */
+	uint8_t yield_pct; /* edge/route/yield.h */
 };
 
 struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms);

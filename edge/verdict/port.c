@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "edge/verdict/compare.h"
 #include "gossip/base/hash.h"
 
 #define SUSPECT_MS 1000u   /* of silence, before the first examination */
@@ -20,12 +21,12 @@
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */
 #define FINDINGS_WEAK 5u
-/* Most examinations miss a rare client. Two findings suffice after so many requests and so much time. */
-#define RARE_REQUESTS 4u
-#define RARE_MS 5000u
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
 #define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
+#define REMEMBERED_MS                                                                              \
+	1500u /* of a shortfall join the past, so each false alarm makes the next less likely */
+#define ACCEPTED_MS 300000u /* then a lower share that no sibling beats is the usual one */
 
 /* ---- clients */
 
@@ -76,14 +77,23 @@ static bool is_suspect(const struct verdict_silence *s, uint64_t now_ms)
 	       now_ms >= s->since_ms + SUSPECT_MS;
 }
 
+static uint64_t size_bit(uint16_t bytes)
+{
+	return 1ull << bytes % 64;
+}
+
 static void note_size(struct verdict_port *p, uint16_t bytes)
 {
-	uint64_t bit = 1ull << bytes % 64;
+	uint64_t bit = size_bit(bytes);
 	int vote = !p->past.sizes || (p->past.sizes & bit) ? 1 : -1;
 
 	p->silence.size = bit;
 	p->silence.usual = MAX(-VOTES_MAX, MIN(p->silence.usual + vote, VOTES_MAX));
-	p->round.usual += vote;
+}
+
+static bool is_public(const struct verdict_port *p)
+{
+	return p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
 }
 
 /* A public port has too many clients to recognize them, so any changing addresses stand for them. */
@@ -93,8 +103,7 @@ static bool is_witness(const struct verdict_port *p, const struct ip_addr *clien
 
 	if (verdict_port_knows(p, client) || ip_equal(client, &p->sibling.client))
 		return true;
-	return s->was_steady && p->past.newcomers == CROWD_CLIENTS && !ip_is_zero(&s->asker) &&
-	       !ip_equal(client, &s->asker);
+	return is_public(p) && !ip_is_zero(&s->asker) && !ip_equal(client, &s->asker);
 }
 
 static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -103,12 +112,11 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 
 	if (!s->since_ms) {
 		s->since_ms = now_ms;
-		s->was_steady =
-			p->past.answers == STEADY_ANSWERS && verdict_port_is_serving(p, now_ms);
+		s->was_steady = p->past.answers == STEADY_ANSWERS &&
+				now_ms - p->past.replied_ms < SERVING_MS;
 	}
 	s->asked_ms = now_ms;
-	if (!s->requests++)
-		s->first_ms = now_ms;
+	s->requests++;
 	s->has_new_flows |= t->sign[DP_SIGN_OPENED] != 0;
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
@@ -120,14 +128,11 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
 	}
-	s->has_sibling_client |= ip_equal(&t->asked, &p->sibling.client);
-	s->asker = t->asked;
 }
 
 /* An application may close a connection without a reply, unless it has replied to such requests before. */
 static void note_close(struct verdict_port *p)
 {
-	p->silence.has_closed = true;
 	if (!p->fault && !p->silence.is_unaccepted && p->silence.usual <= 0)
 		verdict_port_clear(p);
 }
@@ -137,20 +142,79 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	if (now_ms - p->past.answered_ms > PAUSE_MS)
 		p->past.answers = p->past.newcomers = 0;
 	p->past.answered_ms = now_ms;
-	p->silence.is_unaccepted &= !t->sign[DP_SIGN_ACCEPTED];
+	if (t->sign[DP_SIGN_ACCEPTED]) {
+		p->past.accepted_ms = now_ms;
+		p->silence.is_unaccepted = false;
+	}
 	if (!t->sign[DP_SIGN_REPLY])
 		return;
 	p->past.sizes |= p->silence.size;
 	p->past.answers += p->past.answers < STEADY_ANSWERS;
 	p->past.replied_ms = now_ms;
-	p->silence.has_replied = true;
 	/* A client that the application ignores while it answers others is no witness, until it is served again. */
 	if (is_suspect(&p->silence, now_ms) && !ip_is_zero(&t->served) &&
-	    !ip_equal(&t->served, &p->silence.witness)) {
+	    !ip_equal(&t->served, &p->silence.witness) && !p->silence.has_replied)
 		forget(p, &p->silence.witness);
-		p->past.ignored_ms = now_ms;
+	p->silence.has_replied = true;
+	if (!p->silence.is_unaccepted && !p->proof.at_ms)
+		verdict_port_clear(p);
+}
+
+/* An application ignores or closes what it cannot parse, and the size is all that is known of a request. */
+static bool is_usual_request(const struct verdict_port *p, const struct verdict_traffic *t)
+{
+	if (p->l4_proto == IPPROTO_TCP &&
+	    (!t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REFUSED] || p->past.greets))
+		return true;
+	if (!p->past.sizes)
+		return p->l4_proto == IPPROTO_UDP || ip_equal(&t->asked, &p->sibling.client);
+	return t->sign[DP_SIGN_REQUEST] && (p->past.sizes & size_bit(t->asked_bytes));
+}
+
+/* A client that says nothing expects no reply, unless the application greets or the kernel ignores requests. */
+static bool are_quiet_flows_waiting(const struct verdict_port *p)
+{
+	return p->past.greets || !p->past.replied_ms || p->past.requested_ms > p->past.acked_ms;
+}
+
+static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	const int16_t *tally = t->tally;
+	struct verdict_flows f = {
+		.counts = {.asked = tally[DP_TALLY_ASKED],
+			   .served = (uint16_t)tally[DP_TALLY_SERVED],
+			   .late = (uint16_t)tally[DP_TALLY_LATE],
+			   .import_asked = (uint16_t)tally[DP_TALLY_IMPORT_ASKED],
+			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
+		.has_witness =
+			!ip_is_zero(&t->asked) && (is_witness(p, &t->asked) ||
+						   (is_public(p) && p->silence.since_ms == now_ms)),
+		.usual = is_usual_request(p, t) ? 1 : -1,
+		.is_halved = verdict_wants_candidate(p, now_ms) && !p->share.is_loss && !p->fault,
+		.clients = t->clients};
+
+	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
+	if (are_quiet_flows_waiting(p))
+		f.counts.asked += tally[DP_TALLY_QUIET];
+	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
+	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms) {
+		f.counts.asked++;
+		f.has_witness |= p->history->waiting_ms >= p->past.replied_ms;
 	}
-	if (!p->silence.is_unaccepted)
+	p->past.has_served_promptly |= f.counts.served > f.counts.late;
+	p->round.has_served |= f.counts.served != 0;
+	verdict_history_add(p->history, &f, now_ms);
+}
+
+static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
+{
+	bool is_accepted = p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
+			   !verdict_has_alternative(p, now_ms);
+
+	if (is_accepted)
+		*p->history = (struct verdict_history){0};
+	if (is_accepted || (p->trial_ms && now_ms > p->trial_ms + TRIAL_SPAN_MS) ||
+	    (p->proof.at_ms && (p->proof.share ? p->share.is_restored : p->share.served > 0)))
 		verdict_port_clear(p);
 }
 
@@ -160,31 +224,58 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->round.sign[i] += t->sign[i];
 	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST])
 		note_requests(p, t, now_ms);
+	if (t->sign[DP_SIGN_REQUEST])
+		p->past.requested_ms = now_ms;
+	if (t->sign[DP_SIGN_REFUSED])
+		p->past.refused_ms = now_ms;
+	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REPLY])
+		p->past.acked_ms = now_ms;
+	note_flows(p, t, now_ms);
+	if (!ip_is_zero(&t->asked))
+		p->silence.asker = t->asked;
 	if (t->sign[DP_SIGN_ACCEPTED] || t->sign[DP_SIGN_REPLY])
 		note_answers(p, t, now_ms);
-	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED])
-		p->past.acked_ms = now_ms;
 	if (t->sign[DP_SIGN_CLOSED] && !t->sign[DP_SIGN_REFUSED])
 		note_close(p);
 	verdict_port_admits(p, &t->served);
 	if (t->served_port && !p->is_required)
 		p->port = t->served_port;
-	if (p->fault ? p->trial_ms && now_ms > p->trial_ms + TRIAL_SPAN_MS
-		     : p->silence.since_ms && now_ms > p->silence.asked_ms + PAUSE_MS)
+	verdict_compare(p, now_ms);
+	if (p->fault)
+		end_fault_if_over(p, now_ms);
+	else if (p->silence.since_ms && now_ms > p->silence.asked_ms + PAUSE_MS)
 		verdict_port_clear(p);
+}
+
+static float recent_share(const struct verdict_port *p, bool is_import, uint64_t now_ms)
+{
+	return p->history ? verdict_history_recent(p->history, is_import, now_ms) : -1;
 }
 
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms)
 {
 	return p->past.replied_ms && now_ms - p->past.replied_ms < SERVING_MS && !p->fault &&
-	       !is_suspect(&p->silence, now_ms) && now_ms - p->past.ignored_ms >= SERVING_MS;
+	       !is_suspect(&p->silence, now_ms) && !p->share.has_fallen;
+}
+
+void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64_t now_ms,
+			   struct model_comparison *c)
+{
+	float share = recent_share(p, false, now_ms);
+	float import_share = recent_share(p, true, now_ms);
+
+	c->serving_ports |= (uint16_t)(verdict_port_is_serving(p, now_ms) << port_idx);
+	c->prompt_ports |= (uint16_t)(p->past.has_served_promptly << port_idx);
+	c->shares = model_served_shares_with(c->shares, port_idx, share);
+	c->import_shares = model_served_shares_with(c->import_shares, port_idx, import_share);
 }
 
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms)
 {
 	const struct verdict_silence *s = &p->silence;
 
-	return p->fault || s->findings ||
+	return p->fault || s->findings || verdict_is_compared(p, now_ms) ||
+	       p->share.shortfall == VERDICT_SHARE_FELL ||
 	       (!p->past.replied_ms && s->has_new_flows && is_suspect(s, now_ms));
 }
 
@@ -202,6 +293,8 @@ bool verdict_port_hurries_check(struct verdict_port *p)
 
 bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)
 {
+	if (verdict_falls_short(p))
+		return true;
 	return now_ms >= p->examine_ms &&
 	       (p->fault || p->silence.findings ||
 		(p->silence.requests && is_suspect(&p->silence, now_ms)));
@@ -213,9 +306,21 @@ void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms)
 	p->examine_ms = now_ms + VERDICT_ROUND_MS;
 }
 
+static void restart_share(struct verdict_port *p, uint64_t since_ms)
+{
+	if (p->history)
+		verdict_history_restart(p->history, since_ms);
+	p->share = (struct verdict_share){0};
+	p->comparison.shortfall_ms = 0;
+}
+
 void verdict_port_clear(struct verdict_port *p)
 {
+	if (p->fault)
+		restart_share(p, 0);
 	p->silence = (struct verdict_silence){0};
+	p->proof = (struct verdict_proof){0};
+	p->comparison.alike_ms = 0;
 	p->fault = FAULT_NONE;
 	p->is_confirmed = false;
 	p->trial_ms = p->trial_wait_ms = 0;
@@ -223,6 +328,16 @@ void verdict_port_clear(struct verdict_port *p)
 
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
+	const struct verdict_share *s = &p->share;
+
+	if (found.is_shortfall && !p->proof.at_ms)
+		p->proof = (struct verdict_proof){now_ms, s->served / s->asked, s->expected,
+						  verdict_history_flows_per_s(p->history, now_ms),
+						  verdict_is_below_past(p)};
+	if (!p->fault)
+		restart_share(p, s->shortfall ? s->since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
+	else if (found.is_shortfall)
+		restart_share(p, 0);
 	p->fault = found.fault;
 	p->is_confirmed =
 		found.is_certain || (!found.needs_clients && p->silence.findings >= FINDINGS);
@@ -237,21 +352,18 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 }
 
 /* Does this finding make or change the fault? Counters of a whole namespace can mislead one examination. */
-static bool is_convincing(const struct verdict_port *p, struct verdict_finding found,
-			  uint64_t now_ms)
+static bool is_convincing(const struct verdict_port *p, struct verdict_finding found)
 {
 	const struct verdict_silence *s = &p->silence;
 	bool is_weak = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]);
 
 	if (found.fault == p->fault || (fault_is_refusal(found.fault) && !found.needs_clients))
 		return true;
-	if (!p->fault && s->findings == FINDINGS_WEAK)
+	if (!p->fault && (found.is_shortfall || s->findings == FINDINGS_WEAK))
 		return true;
 	if (s->findings < 2 || found.fault != s->found)
 		return false;
-	return p->fault || (!is_weak && s->findings >= FINDINGS) ||
-	       (found.needs_clients && s->requests >= RARE_REQUESTS &&
-		now_ms - s->first_ms >= RARE_MS);
+	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
@@ -261,9 +373,11 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 	/* Just after a repair, the probes pass but no client has been answered yet. */
 	if (p->is_confirmed && found.needs_clients && found.fault != p->fault)
 		found = (struct verdict_finding){0};
+	p->past.has_read_promptly |= found.is_prompt;
+	p->past.has_read_in_batches |= found.is_harmless;
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;
-		if (!found.is_harmless && is_convincing(p, found, now_ms))
+		if (!found.is_harmless && is_convincing(p, found))
 			verdict_port_convict(p, found, now_ms);
 		s->found = found.fault;
 		return;

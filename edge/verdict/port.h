@@ -7,6 +7,9 @@
  *      ^                                                 |                       |
  *      +-------------- an answer, or an examination that finds nothing ----------+
  *
+ * A proven shortfall in the share of served flows (compare.h) is a fault too, whatever older flows get.
+ * Only new flows or probes end such a fault.
+ *
  * Units     *_ms are monotonic milliseconds, given by the caller, and 0 means never
  * Memory    a record is ready when it is zero apart from its first group of members
  */
@@ -15,6 +18,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/fault.h"
+#include "edge/verdict/share.h"
 
 #define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
 #define VERDICT_RECOGNIZED 32 /* clients that are recognized */
@@ -25,6 +29,9 @@ struct verdict_traffic {
 	uint8_t sign[DP_SIGNS];
 	struct ip_addr asked, served; /* a sample of the clients; zero = none */
 	uint16_t asked_bytes, served_port;
+	int16_t tally[DP_TALLIES];
+	struct verdict_clients clients;
+	bool has_turned_away; /* a connection limit of the backend has refused a client */
 };
 
 /* The result of one examination. */
@@ -33,6 +40,8 @@ struct verdict_finding {
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */
+	bool is_shortfall;  /* the share of served flows has proved a fault already */
+	bool is_prompt;	    /* the application reads its requests as they come */
 	bool is_harmless;   /* no client has lost anything yet */
 };
 
@@ -44,32 +53,46 @@ struct verdict_port {
 	struct ip_port_range range; /* of the backend */
 	uint16_t port;		    /* the one that is examined */
 	bool is_required;	    /* that is the check's port, or the service's only port */
+	bool is_pinned; /* each client stays with one backend, so siblings get other clients */
+	struct verdict_history *history; /* the caller's; it must be set before an observation */
 
 	struct verdict_past {
 		uint64_t answered_ms;
-		uint64_t acked_ms;   /* its kernel has responded to a segment other than a SYN */
-		uint64_t ignored_ms; /* a reply has ended a suspect silence */
-		uint64_t replied_ms; /* the application has answered, and not only its kernel */
-		uint32_t answers;    /* observations with an answer, since the last long pause */
-		uint32_t newcomers;  /* served clients that were not known, likewise */
-		uint64_t sizes;	     /* of requests while it answered: a bit for each, modulo 64 */
+		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
+		uint64_t requested_ms, refused_ms;
+		uint64_t accepted_ms; /* a new flow has got its first answer */
+		uint64_t replied_ms;  /* the application has answered, and not only its kernel */
+		uint32_t answers;     /* observations with an answer, since the last long pause */
+		uint32_t newcomers;   /* served clients that were not known, likewise */
+		uint64_t sizes;	      /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint32_t recognized[VERDICT_RECOGNIZED]; /* their hashes, likewise */
 		enum verdict_visibility visibility;
+		bool greets; /* the application speaks first */
+		bool has_served_promptly;
+		bool has_read_promptly, has_read_in_batches;
 	} past;
 	struct verdict_sibling {
-		bool is_serving; /* this port, at present */
+		bool is_serving;      /* this port, at present */
+		bool has_failed;      /* a sibling that served promptly has a fault now */
+		uint32_t count;	      /* of usable siblings */
+		uint32_t share_count; /* those that get comparable flows */
+		float share_sum, share_max;
 		struct ip_addr client;
 	} sibling;
+	struct verdict_share share;
+	struct verdict_comparison {
+		uint64_t began_ms, end_ms, next_ms;
+		uint64_t shortfall_ms; /* when there last was one */
+		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
+		uint32_t alike_count; /* their number */
+	} comparison;
 	struct verdict_silence {
 		uint64_t since_ms, asked_ms;
 		uint32_t requests; /* observations with a request, since the last acquittal */
-		uint64_t first_ms; /* of those */
 		uint64_t size;	   /* of the latest request, as a bit of past.sizes */
-		int32_t usual;	   /* as in the round */
+		int32_t usual;	   /* requests of a usual size, less the others */
 		bool has_new_flows;
-		bool has_closed; /* the application has closed a connection */
-		bool has_sibling_client;
 		bool is_unaccepted;	/* a new flow has no answer */
 		bool has_replied;	/* to older flows */
 		bool was_steady;	/* it had answered steadily until then */
@@ -82,7 +105,7 @@ struct verdict_port {
 	} silence;
 	struct verdict_round { /* since the examination began */
 		uint32_t sign[DP_SIGNS];
-		int32_t usual; /* requests of a usual size, less the others */
+		bool has_served; /* a new flow */
 	} round;
 	uint64_t examine_ms; /* no examination begins earlier */
 
@@ -90,6 +113,12 @@ struct verdict_port {
 	bool is_confirmed; /* for certain, or repeatedly and without relying on clients */
 	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;
+	struct verdict_proof { /* of a fault that came with a shortfall */
+		uint64_t at_ms;
+		float share, expected;
+		float flows_per_s;
+		bool is_by_past;
+	} proof;
 };
 
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
@@ -98,6 +127,9 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms);
 bool verdict_port_is_serving(const struct verdict_port *p, uint64_t now_ms);
+/* Adds what a sibling in doubt needs to know about this port to *c. */
+void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64_t now_ms,
+			   struct model_comparison *c);
 /* Is a comparison with the siblings worth the gossip that it costs? */
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms);
 /* True once per silence, when a port that answered steadily has left several requests unanswered. */

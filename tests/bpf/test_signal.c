@@ -304,6 +304,53 @@ static void test_requests_when_balanced_by_load_then_only_the_first_counts(void 
 	}
 }
 
+static void expect_tallies(struct bf *b, const struct way *w, const char *after,
+			   struct dp_tallies want)
+{
+	struct dp_tallies is = pulse(b, w->svc).tallies[0];
+
+	for (size_t i = 0; i <= DP_TALLY_SERVED; i++)
+		if (is.count[i] != want.count[i])
+			fail_msg("%s, after %s: tally %zu is %u, want %u", w->vip, after, i,
+				 is.count[i], want.count[i]);
+}
+#define TALLIES(asked, quiet, served) ((struct dp_tallies){.count = {asked, quiet, served}})
+
+static void test_tallies_when_a_flow_advances_then_each_step_counts_once(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t i = 0; i < 2 * WAYS; i++) {
+		const struct way *w = &ways[i / 2];
+		struct pkt_spec p = asked(w, IPPROTO_TCP);
+		bool greets = i & 1;
+
+		bf_setup(state);
+		forget(b);
+		send_in(b, &p);
+		send_in(b, &p);
+		expect_tallies(b, w, "two SYNs", TALLIES(2, 0, 0));
+		reply(b, w, IPPROTO_TCP, SYN | ACK, 77, 0);
+		send_in(b, &p);
+		expect_tallies(b, w, "a SYN-ACK and a third SYN", TALLIES(1, 0, 0));
+		p.tcp_flags = ACK;
+		p.ack = 78;
+		p.payload = !greets;
+		send_in(b, &p);
+		expect_tallies(b, w, "the handshake", TALLIES(1, 1, 0));
+		for (int k = 0; k < 2; k++)
+			reply(b, w, IPPROTO_TCP, ACK | PSH, 78, 0);
+		expect_tallies(b, w, "two replies", TALLIES(2, 0, 1));
+		assert_int_equal(pulse(b, w->svc).signs[0][DP_SIGN_GREETED], greets);
+		for (int k = 0; k < 2; k++) {
+			request(b, w, IPPROTO_UDP);
+			reply(b, w, IPPROTO_UDP, 0, 0, 0);
+		}
+		expect_tallies(b, w, "a UDP flow", TALLIES(3, 0, 2));
+	}
+}
+
 /* Has a handshake been marked as tried since the last call? */
 static bool take_handshake_try(struct bf *b)
 {
@@ -601,6 +648,8 @@ int main(void)
 			test_requests_when_balanced_by_load_then_only_the_first_counts, bf_setup),
 		cmocka_unit_test_setup(
 			test_stopwatches_when_balanced_by_load_then_long_polls_lose_some, bf_setup),
+		cmocka_unit_test_setup(test_tallies_when_a_flow_advances_then_each_step_counts_once,
+				       bf_setup),
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),

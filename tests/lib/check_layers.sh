@@ -74,7 +74,7 @@ may edge/health         'edge/(base|os|model|health)/|gossip/(base|os)/|bpf/abi/
 below='(agent|containers)\.h'
 for room in base journal view backends maps regions link segment compute ops flows quarantine; do
 	below+="|$room/"
-	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_segment_abi"
+	may "edge/agent/$room" "edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health)/|edge/agent/($below)|gossip/|bpf/abi/dp_flow_timeouts|bpf/abi/dp_hash|bpf/abi/dp_segment_abi"
 done
 may edge/agent          'edge/(base|os|model|route|plan|prober|verdict|ipc|maps|health|agent)/|gossip/|store/|bpf/abi/'
 may cmd/daemon          'cmd/|edge/(base|model|health|agent)/|gossip/'

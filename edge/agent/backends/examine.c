@@ -262,7 +262,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.route = reply_route(o, p);
 	facts.has_arrived = x->has_arrived || l.has_half_open;
 	facts.is_selective = has_passed(p) && x->sent > 1;
-	facts.reply_ms = o->outcomes ? model_reply_quantile_us(&o->outcomes->all, 90) / 1000 : 0;
+	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;
 	facts.drops = l.drops - before->drops;
@@ -300,7 +300,8 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	bool is_refused = p->record.round.sign[DP_SIGN_PROBE_REFUSED];
 	struct port_exam *x = p->exam;
 
-	if (!x->is_urgent && !p->record.fault && p->record.silence.since_ms != x->silence_ms) {
+	if (!x->is_urgent && !p->record.fault && p->record.silence.since_ms != x->silence_ms &&
+	    !verdict_falls_short(&p->record)) {
 		exam_stop(o, p, true);
 	} else if (x->is_urgent && is_refused) {
 		exam_end(o, p, now_ms);

@@ -51,6 +51,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 				  .engine = o->engine_health,
 				  .has_check = has_check(o),
 				  .checked = o->checked.state,
+				  .yield_pct = h->comparison.yield_pct,
 				  .is_out = o->health.state == MODEL_HEALTH_FAILING};
 	const union fact_value *service;
 	bool is_doubted = false;
@@ -63,6 +64,9 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		if (o->port[i].is_target_dead && o->model.proxy[0] && !r->fault)
 			r->fault = FAULT_CLOSED;
 		o->port[i].reported = r->fault;
+		o->port[i].wanted_candidate = verdict_wants_candidate(r, now_ms);
+		f.wants_candidate |= o->port[i].wanted_candidate;
+		f.flows_per_s += r->history ? verdict_history_flows_per_s(r->history, now_ms) : 0;
 		r->sibling = (struct verdict_sibling){0};
 		f.is_check_examined |= o->port[i].is_checked && r->silence.findings;
 		is_doubted |= verdict_port_is_doubted(r, now_ms);
@@ -77,8 +81,8 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		f.eject_pct = service ? service->service.policy.eject_pct : 0;
 		f.siblings = agent_siblings_compare(o);
 	}
-	h->is_doubted = f.siblings.count != 0;
-	agent_siblings_inform(o, h);
+	h->comparison.is_doubted = f.siblings.count != 0;
+	agent_siblings_inform(o, &h->comparison);
 	return f;
 }
 
@@ -139,8 +143,8 @@ static bool is_same(const struct model_health *a, const struct model_health *b)
 {
 	return a->state == b->state && a->cause == b->cause && a->fault == b->fault &&
 	       a->fault_port_idx == b->fault_port_idx && a->is_warning == b->is_warning &&
-	       a->share_pct == b->share_pct && a->was == b->was && a->is_doubted == b->is_doubted &&
-	       a->serving_ports == b->serving_ports && ip_equal(&a->served.addr, &b->served.addr);
+	       a->share_pct == b->share_pct && a->was == b->was &&
+	       model_comparison_equal(&a->comparison, &b->comparison);
 }
 
 static void publish(struct own_backend *o, bool is_urgent)
@@ -174,6 +178,8 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	if (o->model.proxy[0] && fault_is_refusal(v.fault))
 		v.fault = FAULT_TARGET;
 	h.fault = (uint8_t)v.fault;
+	h.comparison.is_faulty = v.cause == MODEL_CAUSE_SIGNAL || v.cause == MODEL_CAUSE_SILENT;
+	h.comparison.yield_pct = v.yield_pct;
 	h.is_warning = v.state == MODEL_HEALTH_PASSING && o->checked.is_warning;
 	if (has_news || !is_same(&h, &before)) {
 		put_why(o, &f, &h);
@@ -182,7 +188,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	o->health = h;
 	o->health.share_pct = agent_slow_share(o, is_flip);
 	if (v.stay == VERDICT_STAY_TRIAL)
-		o->health.share_pct = VERDICT_TRIAL_PCT;
+		o->health.share_pct = v.trial_pct;
 	o->health.was = agent_previous_use(o);
 	if (is_flip) {
 		o->health.changed_unix_ms = agent_unix_ms();
@@ -198,8 +204,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	if (has_news || !is_same(&o->health, &before) ||
 	    memcmp(&h.load, &before.load, sizeof(h.load)) != 0)
 		publish(o, is_flip || h.load.state > before.load.state || h.fault != before.fault ||
-				   h.is_doubted > before.is_doubted ||
-				   h.serving_ports != before.serving_ports);
+				   !model_comparison_equal(&h.comparison, &before.comparison));
 }
 
 void agent_health_update(struct own_backend *o, uint64_t detected_ns)

@@ -67,8 +67,7 @@ static void own_free(struct agent *a, struct own_backend *o)
 	TAILQ_REMOVE(&a->backends->own, o, link);
 	HASH_DEL(a->backends->own_by_key, o);
 	a->backends->own_count--;
-	agent_exams_drop(o);
-	free(o->port);
+	agent_ports_free(o);
 	free(o->seen);
 	free(o->outcomes);
 	free(o->file);
@@ -149,8 +148,8 @@ void agent_backends_close(struct agent *a)
 static bool may_rest(const struct own_backend *o)
 {
 	return o->has_way && !o->slow_ms && !o->model.proxy[0] && !o->model.is_outbound &&
-	       !(o->is_unwritten && o->agent->backends->mapw) && !o->health.is_doubted &&
-	       !o->health.serving_ports && !agent_ports_are_suspect(o) &&
+	       !(o->is_unwritten && o->agent->backends->mapw) &&
+	       !model_comparison_key_count(&o->health.comparison) && !agent_ports_are_suspect(o) &&
 	       !agent_own_is_host_container(o) && !o->model.intake.max_conns;
 }
 

@@ -45,6 +45,14 @@ void agent_exams_drop(struct own_backend *o)
 	}
 }
 
+void agent_ports_free(struct own_backend *o)
+{
+	agent_exams_drop(o);
+	for (size_t i = 0; i < o->port_count; i++)
+		free(o->port[i].record.history);
+	free(o->port);
+}
+
 /* Without memory, the backend keeps its previous ports. */
 static void set_ports(struct own_backend *o, const struct model_port *want, size_t count,
 		      uint16_t check_port)
@@ -61,6 +69,7 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 		if (old && old->record.range.lo == range.lo && old->record.range.hi == range.hi) {
 			port[i] = *old;
 			old->exam = NULL;
+			old->record.history = NULL;
 		} else {
 			port[i].record = (struct verdict_port){
 				.l4_proto = want[i].l4_proto, .range = range, .port = range.lo};
@@ -68,8 +77,7 @@ static void set_ports(struct own_backend *o, const struct model_port *want, size
 		port[i].record.is_required = count == 1 && range.lo == range.hi;
 		port[i].is_checked = false;
 	}
-	agent_exams_drop(o);
-	free(o->port);
+	agent_ports_free(o);
 	o->port = port;
 	o->port_count = count;
 	checked = agent_port_find(o, model_check_proto(check), check_port);
@@ -196,6 +204,8 @@ void agent_ports_update(struct own_backend *o, const struct dp_local *was, struc
 	for (size_t i = 0; i < o->port_count; i++) {
 		if (o->port[i].record.l4_proto == IPPROTO_TCP)
 			l->tcp_ranges++;
+		o->port[i].record.is_pinned =
+			s && (s->hash == DP_HASH_SOURCE || s->policy.is_local);
 		l->range_lo[i] = o->port[i].record.range.lo;
 		l->range_hi[i] = o->port[i].record.range.hi;
 	}
@@ -206,7 +216,8 @@ bool agent_ports_are_suspect(const struct own_backend *o)
 	for (size_t i = 0; i < o->port_count; i++) {
 		const struct verdict_port *r = &o->port[i].record;
 
-		if (r->silence.since_ms || r->fault || r->silence.findings || o->port[i].exam)
+		if (r->silence.since_ms || r->fault || r->silence.findings || r->share.is_pending ||
+		    o->port[i].exam)
 			return true;
 	}
 	return false;

@@ -16,6 +16,7 @@ struct own_port {
 	bool is_checked;	  /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
 	enum fault reported;	  /* the fault that the backend's health has taken into account */
+	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
 	uint16_t exam_sport;	  /* of the latest examination */
 	struct port_exam {
@@ -40,6 +41,7 @@ struct own_port *agent_port_find(const struct own_backend *o, uint8_t l4_proto, 
 bool agent_ports_are_suspect(const struct own_backend *o); /* silent, faulty or under examination */
 void agent_ports_clear(struct own_backend *o);		   /* their silences and faults */
 void agent_exams_drop(struct own_backend *o);		   /* sends nothing */
+void agent_ports_free(struct own_backend *o);
 /* The sample's client, or zero if the sample concerns another port. */
 struct ip_addr agent_port_sampled(const struct own_backend *o, const struct own_port *p,
 				  const struct dp_sample *s);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Compares a backend with its siblings: the other backends of its service, family and part of the ports, on any node.
  *
- * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish which ports they serve,
+ * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish what share of each port's flows they serve,
  * and one of their clients.
  */
 #include <sodium.h>
@@ -40,9 +40,9 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 {
 	struct verdict_siblings s = {.are_unheard = !agent_is_synced(o->agent)};
 	const struct world *w = o->agent->world;
-	uint32_t serving = 0, client_count = 0;
 	const struct route_backend *b;
 	struct ip_addr client = {0};
+	uint32_t client_count = 0;
 	struct route_walk walk;
 
 	if (!w || !w->routes)
@@ -51,22 +51,25 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 	while ((b = route_walk_next(&walk))) {
 		const struct route_node *n = &w->view.node[b->node_idx];
 		struct agent_health_brief h = health_of(o->agent, b);
+		bool is_good = model_health_is_good(b->backend.is_checked, h.state);
+		struct model_comparison *c = &h.comparison;
 
 		if (!is_sibling(o, b) || b->backend.is_draining || b->is_overridden ||
 		    n->is_drained || !n->node.has_forwarder || !route_node_is_up(n))
 			continue;
+		/* Older releases publish only the cause. */
+		c->is_faulty |= h.cause == MODEL_CAUSE_SIGNAL || h.cause == MODEL_CAUSE_SILENT;
 		s.count++;
-		if (!model_health_is_good(b->backend.is_checked, h.state)) {
-			s.ejected += h.cause == MODEL_CAUSE_SIGNAL || h.cause == MODEL_CAUSE_SILENT;
-			continue;
-		}
-		s.usable += h.cause != MODEL_CAUSE_SILENT;
-		serving |= h.serving_ports;
-		if (!ip_is_zero(&h.served) && !randombytes_uniform(++client_count))
-			client = h.served;
+		s.ejected += !is_good && c->is_faulty;
+		s.usable += is_good && !c->is_faulty;
+		if (!ip_is_zero(&c->client) && !randombytes_uniform(++client_count))
+			client = c->client;
+		for (size_t i = 0; (is_good || c->is_faulty) && i < o->port_count; i++)
+			verdict_hear_sibling(&o->port[i].record, i, c,
+					     !strcmp(n->node.region, w->view.region));
 	}
 	for (size_t i = 0; i < o->port_count; i++)
-		o->port[i].record.sibling = (struct verdict_sibling){serving >> i & 1, client};
+		o->port[i].record.sibling.client = client;
 	return s;
 }
 
@@ -80,7 +83,7 @@ void agent_siblings_find_doubts(struct agent *a)
 	if (!w || !w->may_have_doubts)
 		return;
 	for (size_t i = 0; i < w->view.backend_count && count < DOUBTS_MAX; i++)
-		if (w->health[i].is_doubted || w->health[i].cause == MODEL_CAUSE_SILENT)
+		if (w->health[i].comparison.is_doubted || w->health[i].cause == MODEL_CAUSE_SILENT)
 			doubted[count++] = &w->view.backend[i];
 	w->may_have_doubts = count != 0;
 	TAILQ_FOREACH(o, &a->backends->own, link)
@@ -93,21 +96,22 @@ void agent_siblings_find_doubts(struct agent *a)
 	}
 }
 
-void agent_siblings_inform(const struct own_backend *o, struct model_health *h)
+void agent_siblings_inform(const struct own_backend *o, struct model_comparison *c)
 {
 	uint64_t now_ms = agent_now_ms(o->agent);
 
-	h->serving_ports = 0;
 	if (!o->compared_ms || now_ms - o->compared_ms > COMPARED_MS) {
-		h->served = (struct model_client){0};
+		*c = (struct model_comparison){.is_doubted = c->is_doubted};
 		return;
 	}
+	c->serving_ports = c->prompt_ports = 0;
 	for (size_t i = 0; i < o->port_count; i++) {
 		const struct verdict_port *r = &o->port[i].record;
 
-		h->serving_ports |= (uint16_t)(verdict_port_is_serving(r, now_ms) << i);
-		if (ip_is_zero(&h->served.addr) && !ip_is_zero(&r->past.known[0]))
-			h->served = (struct model_client){r->past.known[0],
-							  (uint16_t)(r->port - o->model.port)};
+		verdict_port_describe(r, i, now_ms, c);
+		if (ip_is_zero(&c->client) && !ip_is_zero(&r->past.known[0])) {
+			c->client = r->past.known[0];
+			c->port_offset = (uint16_t)(r->port - o->model.port);
+		}
 	}
 }

@@ -4,11 +4,23 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bpf/abi/dp_hash.h"
 #include "edge/agent/backends/ports.h"
 #include "edge/base/log.h"
 
 #define REFUSING_MS 30000      /* service_full lasts so long after the last refusal */
 #define INSPECTIONS_PER_TICK 4 /* each takes 0.3 ms, or 4 ms for TCP in a container */
+
+static void read_tallies(const struct dp_tallies *before, const struct dp_tallies *now,
+			 struct verdict_traffic *t)
+{
+	for (size_t i = 0; i < DP_TALLIES; i++)
+		t->tally[i] = (int16_t)(now->count[i] - before->count[i]);
+	if (t->sign[DP_SIGN_OPENED])
+		t->clients.asked = now->asked_client;
+	if (t->tally[DP_TALLY_SERVED])
+		t->clients.served = now->served_client;
+}
 
 static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
 			 uint64_t now_ms)
@@ -19,8 +31,13 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 	const struct dp_sample *served = &now->served[kind],
 			       *served_before = &o->seen->served[kind];
 
+	if (!p->record.history && !(p->record.history = calloc(1, sizeof(*p->record.history))))
+		return;
 	for (size_t i = 0; i < DP_SIGNS; i++)
 		t.sign[i] = now->signs[idx][i] - o->seen->signs[idx][i];
+	read_tallies(&o->seen->tallies[idx], &now->tallies[idx], &t);
+	t.has_turned_away = now->limit.refused != o->seen->limit.refused ||
+			    now->limit.client_refused != o->seen->limit.client_refused;
 	if (now->asked[kind].at != o->seen->asked[kind].at)
 		t.asked = agent_port_sampled(o, p, &now->asked[kind]);
 	/* A TCP client counts as served when it gets data, unless the application never sends any. */
@@ -32,6 +49,8 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		t.served = agent_port_sampled(o, p, served);
 	if (!ip_is_zero(&t.served))
 		t.served_port = ntohs(served->port_be);
+	if (!ip_is_zero(&t.served) && t.sign[DP_SIGN_REPLY])
+		t.clients.replied = DP_CLIENT_TAG(served->client);
 	if (kind == DP_SAMPLE_UDP && !o->way.ifindex)
 		o->agent->backends->dropped_answers[ip_is_v4(&o->model.addr)] +=
 			t.sign[DP_SIGN_PROBE_ANSWERED];
@@ -125,7 +144,8 @@ static uint32_t backend_tick(struct own_backend *o, uint64_t now_ms)
 			agent_exam_check_failed(o);
 			check_signal(o->check, true);
 		}
-		is_changed |= p->record.fault != p->reported;
+		is_changed |= p->record.fault != p->reported ||
+			      verdict_wants_candidate(&p->record, now_ms) != p->wanted_candidate;
 		if (verdict_port_hurries_check(&p->record))
 			agent_check_hurry(o);
 	}
@@ -144,7 +164,7 @@ static void wake_busy(struct backends_state *b)
 
 		if (!s->own)
 			continue;
-		hash = pulse->outcomes.confirmed;
+		hash = pulse->outcomes.confirmed + pulse->limit.client_refused;
 		for (size_t at = 0; at < s->sign_bytes; at += sizeof(word)) {
 			memcpy(&word, (const uint8_t *)pulse->signs + at, sizeof(word));
 			hash = (hash ^ hash >> 16) * 0x9e3779b1u + word;

@@ -208,7 +208,10 @@ static void add_way(struct agent *a, struct world *w, const struct agent_region 
 	b->backend = model_brief_of(&model);
 	b->health = (enum model_health_state)way->health;
 	b->load = way->load;
-	w->health[w->view.backend_count] = (struct agent_health_brief){.state = way->health};
+	w->health[w->view.backend_count] =
+		(struct agent_health_brief){.state = way->health, .comparison = way->comparison};
+	b->yield_pct = way->comparison.yield_pct;
+	w->may_have_doubts |= way->comparison.is_doubted;
 	if (w->has_overrides && !model_backend_key(&model, key))
 		b->is_overridden = n->is_drained || agent_backend_is_drained(a, &n->node, key);
 	w->view.backend_count++;
@@ -398,6 +401,7 @@ static void fill_backend(const struct agent *a, const struct fact *f, struct sum
 					      .backend = model,
 					      .health = health.state,
 					      .load = health.load,
+					      .comparison = health.comparison,
 					      .is_drained = has_drain(a, f)};
 }
 

@@ -98,8 +98,9 @@ void agent_fill_backend(struct agent *a, struct world *w, size_t backend_idx)
 	b->health = (enum model_health_state)health.state;
 	b->is_gone = own.cause == MODEL_CAUSE_GONE && b->health == MODEL_HEALTH_FAILING;
 	b->share_pct = health.share_pct;
+	b->yield_pct = health.comparison.yield_pct;
 	b->load = own.load;
-	w->may_have_doubts |= health.is_doubted || health.cause == MODEL_CAUSE_SILENT;
+	w->may_have_doubts |= health.comparison.is_doubted || health.cause == MODEL_CAUSE_SILENT;
 }
 
 void agent_place_backend(struct agent *a, struct world *w, struct fact *f,

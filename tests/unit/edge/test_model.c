@@ -12,10 +12,16 @@ static void test_encode_when_valid_then_decodes_to_the_same(void **state)
 				 .cause = MODEL_CAUSE_SILENT,
 				 .fault = 9,
 				 .fault_port_idx = 2,
-				 .is_doubted = true,
-				 .serving_ports = 0x8001,
 				 .load = {1200, 9000, 50000, MODEL_LOAD_QUEUED, 20, 40, 3},
-				 .served = {.addr = {{0x20, 1, 0xd, 0xb8}}, .port_offset = 7},
+				 .comparison = {.is_doubted = true,
+						.is_faulty = true,
+						.yield_pct = 50,
+						.serving_ports = 0x8001,
+						.prompt_ports = 3,
+						.client = {{0x20, 1, 0xd, 0xb8}},
+						.port_offset = 7,
+						.shares = UINT64_MAX,
+						.import_shares = 0xf1},
 				 .was = MODEL_WAS_USED};
 	struct model_seed seed = {{1, 2, 3}}, seed2;
 	struct model_service s = a_service(), s2;

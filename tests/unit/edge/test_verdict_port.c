@@ -26,6 +26,11 @@ enum trait {
 	NO_PROBES = 1 << 11,
 	CLOSES = 1 << 12,
 	NO_ACKS = 1 << 13,
+	SLOW = 1 << 14, /* its replies have taken 90 s */
+	GREETS = 1 << 15,
+	QUIET = 1 << 16,   /* clients connect and send nothing */
+	CHATTER = 1 << 17, /* old flows get replies */
+	LIMITED = 1 << 18, /* a limit refuses all flows after the first */
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -51,6 +56,13 @@ static const struct scene {
 	{"stopped, TCP", FAULT_STALLED, ACCEPTS | ANSWERS_PROBES, {FOUND, QUEUED}},
 	{"stopped, UDP", FAULT_STALLED, UDP, {ARRIVES, QUEUED, .drops = 3}},
 	{"hangs after accept", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES, {FOUND}},
+	{"stops greeting", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES | GREETS | QUIET, {FOUND}},
+	{"has no descriptor left",
+	 FAULT_STALLED,
+	 ACCEPTS | ANSWERS_PROBES | CHATTER,
+	 {FOUND, QUEUED}},
+	{"answers only old connections", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES | CHATTER, {FOUND}},
+	{"hangs behind a limit", FAULT_MUTE, ACCEPTS | ANSWERS_PROBES | LIMITED, {FOUND}},
 	{"closes without a reply", FAULT_MUTE, ACCEPTS | CLOSES | ANSWERS_PROBES, {FOUND}},
 	{"closes on its sibling's client",
 	 FAULT_MUTE,
@@ -108,22 +120,28 @@ static const struct scene {
 	 UDP | FRESH | NO_PROBES,
 	 {FOUND, .is_guest = true, .udp_received = 1}},
 	{"a graceful shutdown", FAULT_NONE, ONE_FLOW | REFUSES, {ABSENT}},
-	{"a slow application", FAULT_NONE, ACCEPTS | ANSWERS_PROBES, {FOUND, .reply_ms = 90000}},
+	{"a slow application", FAULT_NONE, ACCEPTS | ANSWERS_PROBES | SLOW, {FOUND}},
+	{"idle connections", FAULT_NONE, ACCEPTS | ANSWERS_PROBES | QUIET, {FOUND}},
 	{"probes get lost", FAULT_NONE, NO_PROBES, {FOUND}},
 };
 
 static const struct ip_addr client = {{0x20, 1, 0xd, 0xb8, 1}},
 			    stranger = {{0x20, 1, 0xd, 0xb8, 2}};
 static struct verdict_port port;
+static struct verdict_history history;
 static uint64_t now_ms, exam_end_ms;
 
-static void serve(void)
+static void serve(unsigned traits)
 {
 	struct verdict_traffic t = {
 		.asked = client, .served = client, .asked_bytes = REQUEST_BYTES};
 
 	t.sign[DP_SIGN_OPENED] = t.sign[DP_SIGN_ACCEPTED] = 1;
 	t.sign[DP_SIGN_REQUEST] = t.sign[DP_SIGN_REPLY] = 1;
+	t.sign[DP_SIGN_GREETED] = !!(traits & GREETS);
+	t.tally[DP_TALLY_ASKED] = t.tally[DP_TALLY_SERVED] = 1;
+	t.tally[DP_TALLY_LATE] = !!(traits & SLOW);
+	t.clients = (struct verdict_clients){1, 1, 1};
 	now_ms += STEP_MS;
 	verdict_port_observe(&port, &t, now_ms);
 }
@@ -134,11 +152,13 @@ static void begin(unsigned traits)
 	exam_end_ms = 0;
 	port = (struct verdict_port){.l4_proto = traits & UDP ? IPPROTO_UDP : IPPROTO_TCP,
 				     .range = {80, traits & RANGE ? 90 : 80},
-				     .is_required = !(traits & (RANGE | OPTIONAL))};
+				     .is_required = !(traits & (RANGE | OPTIONAL)),
+				     .history = &history};
+	history = (struct verdict_history){.longest_wait_ms = traits & SLOW ? 90000 : 0};
 	if (traits & SIBLING)
-		port.sibling = (struct verdict_sibling){true, client};
+		port.sibling = (struct verdict_sibling){.is_serving = true, .client = client};
 	for (int i = 0; !(traits & FRESH) && i < 8; i++)
-		serve();
+		serve(traits);
 }
 
 static void step(const struct scene *s, bool has_request)
@@ -147,15 +167,21 @@ static void step(const struct scene *s, bool has_request)
 	bool has_probe = exam_end_ms && !(s->traits & NO_PROBES);
 	struct verdict_exam exam = s->exam;
 
-	if (has_request) {
+	t.has_turned_away = has_request && (s->traits & LIMITED) && history.waiting_ms;
+	if (has_request && !t.has_turned_away) {
+		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
+			!(s->traits & ONE_FLOW);
+		t.clients.asked = s->traits & STRANGER ? 3 : 1;
 		t.asked = s->traits & STRANGER ? stranger : client;
 		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
-		t.sign[DP_SIGN_REQUEST] = !!(s->traits & (UDP | ACCEPTS | ONE_FLOW));
+		t.sign[DP_SIGN_REQUEST] =
+			(s->traits & (UDP | ACCEPTS | ONE_FLOW)) && !(s->traits & QUIET);
 		t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
 		t.sign[DP_SIGN_CLOSED] = !!(s->traits & CLOSES);
-		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & NO_ACKS);
+		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
+	t.sign[DP_SIGN_REPLY] = !!(s->traits & CHATTER);
 	t.sign[DP_SIGN_PROBE_SENT] = has_probe;
 	t.sign[DP_SIGN_PROBE_REFUSED] = has_probe && (s->traits & REFUSES);
 	t.sign[DP_SIGN_PROBE_ANSWERED] = has_probe && (s->traits & ANSWERS_PROBES);
@@ -166,7 +192,7 @@ static void step(const struct scene *s, bool has_request)
 		verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
 		exam_end_ms = 0;
 	}
-	if (verdict_port_wants_exam(&port, now_ms)) {
+	if (!exam_end_ms && verdict_port_wants_exam(&port, now_ms)) {
 		verdict_port_exam_begin(&port, now_ms);
 		exam_end_ms = now_ms + VERDICT_ROUND_MS;
 	}
@@ -181,7 +207,7 @@ static void play(const struct scene *s, unsigned request_ms)
 			fail_msg("%s, a request every %u ms: fault %d after %u ms, want %d",
 				 s->name, request_ms, port.fault, ms, s->want);
 	}
-	serve();
+	serve(0);
 	assert_int_equal(port.fault, FAULT_NONE);
 }
 
@@ -277,7 +303,7 @@ static void test_a_client_that_is_ignored_while_others_are_served_is_no_witness(
 		step(&ignored, true);
 		if (i == 8) {
 			exam_end_ms = 0;
-			serve();
+			serve(0);
 			assert_false(verdict_port_is_serving(&port, now_ms));
 		}
 		assert_int_equal(port.fault, FAULT_NONE);
@@ -301,6 +327,18 @@ static void test_a_collector_stalls_only_when_it_drops(void **state)
 			step(&phases[i], true);
 		assert_int_equal(port.fault, phases[i].want);
 	}
+}
+
+static void test_a_collector_that_has_read_promptly_stalls_without_a_drop(void **state)
+{
+	const struct scene reads = {.traits = UDP, .exam = {ARRIVES}},
+			   stalls = {.traits = UDP, .exam = {ARRIVES, QUEUED}};
+
+	(void)state;
+	begin(UDP | FRESH);
+	for (unsigned ms = 0; ms < 16000; ms += STEP_MS)
+		step(ms < 8000 ? &reads : &stalls, true);
+	assert_int_equal(port.fault, FAULT_STALLED);
 }
 
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
@@ -342,6 +380,7 @@ int main(void)
 			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
 		cmocka_unit_test(test_a_missing_socket_confirms_the_first_refusal),
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
+		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};

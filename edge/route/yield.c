@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/route/yield.h"
+
+#include <sys/param.h>
+
+#include "edge/route/weights.h"
+
+#define SCALE 100000u /* the resulting weights add up to about this */
+#define ROUNDS 8      /* a candidate may yield in turn */
+
+static bool is_candidate(const struct route_choice *c)
+{
+	return route_why_is_usable(c->why) && c->why != ROUTE_CUT && !c->is_panic && !c->yield_pct;
+}
+
+/* Sets yield_pct of the used choices of each tier that yields. False: none does, or no candidate would remain. */
+static bool mark_tiers(const struct route_view *view, struct route_entry *e)
+{
+	struct route_choice *c, *next, *end = e->choice + e->choice_count;
+	bool has_marked = false, has_candidate = false;
+
+	for (struct route_choice *first = e->choice; first < end; first = next) {
+		uint8_t pct = 100;
+
+		for (next = first; next < end && next->tier == first->tier; next++)
+			if (next->weight)
+				pct = MIN(pct, view->backend[next->backend_idx].yield_pct);
+		for (c = first; c < next; c++) {
+			if (c->weight)
+				c->yield_pct = pct;
+			has_marked |= c->weight && pct;
+			has_candidate |= is_candidate(c);
+		}
+	}
+	for (c = e->choice; !has_candidate && c < end; c++)
+		if (c->weight)
+			c->yield_pct = 0;
+	return has_marked && has_candidate;
+}
+
+/* Divides `flows` by the present weights. Returns the part that is yielded. */
+static uint64_t keep(struct route_entry *e, uint64_t flows)
+{
+	uint64_t yielded = 0;
+
+	for (struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		uint64_t part = c->weight ? flows * c->weight / e->weight_sum : 0;
+
+		yielded += part * c->yield_pct / 100;
+		if (c->weight)
+			c->kept += (uint32_t)MAX(part * (100 - c->yield_pct) / 100, 1);
+	}
+	return yielded;
+}
+
+void route_yield(const struct route_view *view, struct route_entry *e)
+{
+	struct route_choice *c, *end = e->choice + e->choice_count;
+	uint32_t first_tier = e->first_tier;
+	uint64_t flows = SCALE;
+	int round;
+
+	for (round = 0; round < ROUNDS && mark_tiers(view, e); round++) {
+		flows = keep(e, flows);
+		for (c = e->choice; c < end; c++) {
+			if (c->yield_pct)
+				c->why = ROUTE_UNHEALTHY;
+			else if (is_candidate(c))
+				c->why = ROUTE_USED;
+		}
+		route_share(view, e);
+	}
+	if (!round)
+		return;
+	(void)keep(e, flows); /* the last candidates yield nothing */
+	e->first_tier = first_tier;
+	e->used_count = e->weight_sum = 0;
+	for (c = e->choice; c < end; c++) {
+		c->weight = c->kept;
+		c->why = c->weight ? ROUTE_USED : c->why;
+		e->used_count += c->weight > 0;
+		e->weight_sum += c->weight;
+	}
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/verdict/compare.h"
+
+#include <sys/param.h>
+
+#define COMPARISON_MS 8000u	/* lets the candidate pass flows on in turn */
+#define SHORTFALL_HOLD_MS 1500u /* so that a shortfall near the threshold does not flicker */
+/* The period of comparisons doubles, so a one-way service or lasting junk causes ever fewer. */
+#define PERIOD_MIN_MS 60000u
+#define PERIOD_MAX_MS (24ul * 3600 * 1000)
+#define COMPARISON_MAX_MS 24000u /* while flows are too rare to have reached every candidate */
+#define RARE_FLOWS_PER_S 2
+/* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
+#define FAULT_PERIOD_MIN_MS 15000u
+#define FAULT_PERIOD_MAX_MS 120000u
+#define SIBLING_MARGIN 1.3f
+#define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove nothing */
+/* The less the port's own past says, the more evidence the siblings must give. */
+#define EVIDENCE_WITH_LOSS 4
+#define EVIDENCE_WITHOUT_LOSS 10
+
+void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
+			  bool is_near)
+{
+	/* Another region has other clients and other junk, so only the flows that it gets from elsewhere are comparable. */
+	bool has_same_flows = is_near || (p->history && verdict_history_is_imported(p->history));
+	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
+	struct verdict_sibling *s = &p->sibling;
+
+	if (c->is_faulty) {
+		s->has_failed |= c->prompt_ports >> port_idx & 1;
+		return;
+	}
+	s->is_serving |= c->serving_ports >> port_idx & 1;
+	s->count++;
+	s->share_count += share >= 0;
+	s->share_sum += MAX(share, 0);
+	s->share_max = MAX(share, s->share_max);
+}
+
+/* The best sibling may be lucky, and the mean may include siblings with the same fault. */
+static float sibling_share(const struct verdict_port *p)
+{
+	const struct verdict_sibling *s = &p->sibling;
+
+	return (s->share_max + s->share_sum / (float)MAX(s->share_count, 1)) / 2;
+}
+
+static bool has_better_sibling(const struct verdict_port *p)
+{
+	const struct verdict_sibling *s = &p->sibling;
+
+	if (sibling_share(p) > SIBLING_MARGIN * p->proof.share)
+		return true;
+	return !p->proof.share && s->is_serving;
+}
+
+static bool has_untried_sibling(const struct verdict_port *p)
+{
+	return p->sibling.count > p->sibling.share_count;
+}
+
+static uint64_t fault_period_ms(const struct verdict_port *p)
+{
+	uint64_t began_ms = p->comparison.began_ms,
+		 age_ms = began_ms - MIN(began_ms, p->proof.at_ms);
+
+	return MIN(MAX(age_ms, FAULT_PERIOD_MIN_MS), FAULT_PERIOD_MAX_MS);
+}
+
+static bool is_comparison_due(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_comparison *c = &p->comparison;
+	const struct verdict_share *s = &p->share;
+
+	if (p->fault)
+		return p->proof.at_ms && now_ms >= c->began_ms + fault_period_ms(p);
+	/* A new fall does not wait for the period of an earlier shortfall. */
+	return now_ms >= c->next_ms ||
+	       (s->shortfall == VERDICT_SHARE_FELL && s->since_ms > c->began_ms &&
+		p->past.replied_ms > c->began_ms &&
+		(s->is_loss || now_ms > c->shortfall_ms + COMPARISON_MS));
+}
+
+static void begin_comparison(struct verdict_comparison *c, uint64_t now_ms)
+{
+	uint64_t period_ms = now_ms < c->next_ms ? 0 : 2 * (c->next_ms - c->began_ms);
+
+	c->began_ms = now_ms;
+	c->end_ms = now_ms + COMPARISON_MS;
+	c->next_ms = now_ms + MIN(MAX(period_ms, PERIOD_MIN_MS), PERIOD_MAX_MS);
+}
+
+/* A port that only its siblings have convicted has to do as well as they do now. */
+static float retry_share(const struct verdict_port *p)
+{
+	if (!p->proof.at_ms)
+		return 1;
+	return p->proof.is_by_past || !p->sibling.share_count ? p->proof.expected
+							      : sibling_share(p);
+}
+
+void verdict_compare(struct verdict_port *p, uint64_t now_ms)
+{
+	struct verdict_comparison *c = &p->comparison;
+
+	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p), now_ms)
+			    : verdict_history_judge(p->history, now_ms);
+	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
+		c->alike_ms = now_ms;
+		c->alike_count = p->sibling.count;
+	}
+	if (!p->share.shortfall)
+		return;
+	if (is_comparison_due(p, now_ms))
+		begin_comparison(c, now_ms);
+	else if (now_ms < c->end_ms && has_untried_sibling(p) &&
+		 verdict_history_flows_per_s(p->history, now_ms) < RARE_FLOWS_PER_S)
+		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
+				c->began_ms + COMPARISON_MAX_MS);
+	c->shortfall_ms = now_ms;
+}
+
+bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_comparison *c = &p->comparison;
+
+	return now_ms < c->end_ms && (p->fault || now_ms < c->shortfall_ms + SHORTFALL_HOLD_MS);
+}
+
+/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
+static bool is_comparable(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	if (!p->is_pinned || p->fault)
+		return true;
+	if (p->sibling.has_failed && s->shortfall == VERDICT_SHARE_LOW)
+		return s->is_witnessed;
+	return s->is_loss && (s->is_witnessed || (!s->has_one_client && !s->served &&
+						  s->evidence >= EVIDENCE_WITHOUT_LOSS));
+}
+
+bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_share *s = &p->share;
+
+	/* Strangers' junk must not move the clients that are being served. */
+	if (s->served && (s->is_slow || !(s->is_loss || s->is_witnessed || p->sibling.has_failed)))
+		return false;
+	return verdict_is_compared(p, now_ms) && is_comparable(p);
+}
+
+bool verdict_is_below_past(const struct verdict_port *p)
+{
+	const struct verdict_sibling *sibling = &p->sibling;
+	const struct verdict_share *s = &p->share;
+
+	if (!s->shortfall || p->fault)
+		return s->shortfall && s->is_witnessed;
+	/* A port without a past borrows that of siblings that cannot be compared. */
+	if (s->shortfall == VERDICT_SHARE_NEVER &&
+	    (sibling->share_count ||
+	     !(sibling->is_serving || (sibling->has_failed && p->is_pinned))))
+		return false;
+	return s->is_lasting && verdict_share_is_proven(s);
+}
+
+bool verdict_is_below_siblings(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+	float evidence;
+
+	if (!s->shortfall || sibling_share(p) < SIBLING_SHARE_MIN || !is_comparable(p))
+		return false;
+	evidence = verdict_share_evidence(s, sibling_share(p));
+	if (p->fault)
+		return evidence > 0;
+	return s->is_lasting &&
+	       evidence >= (s->is_loss ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
+}
+
+bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_comparison *c = &p->comparison;
+	bool were_alike = c->alike_ms && p->sibling.count <= c->alike_count &&
+			  now_ms < c->alike_ms + fault_period_ms(p) + COMPARISON_MS;
+
+	if (has_better_sibling(p))
+		return true;
+	return has_untried_sibling(p) && !were_alike && (p->past.answered_ms || p->proof.at_ms);
+}

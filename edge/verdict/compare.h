@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/verdict/compare.h - decides whether a shortfall in a port's share of served flows is a fault. PURE.
+ *
+ * Either of two comparisons proves it:
+ *   its past       the usual clients send their usual requests, and far fewer are served
+ *   its siblings   they serve a far larger share of the same kind of flows
+ *
+ * If no sibling has such flows, the next candidate gets a few for some seconds. Junk fails there too, and proves nothing.
+ */
+#ifndef EDGE_VERDICT_COMPARE_H
+#define EDGE_VERDICT_COMPARE_H
+
+#include "edge/verdict/port.h"
+
+/* Adds a usable or faulty sibling to p->sibling. A near one is in the same region. */
+void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
+			  bool is_near);
+/* Judges the port's history again, and begins a comparison with the siblings if one is due. */
+void verdict_compare(struct verdict_port *p, uint64_t now_ms);
+bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms);
+/* Should an idle standby or region get a few flows now? */
+bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms);
+
+bool verdict_is_below_past(const struct verdict_port *p);
+bool verdict_is_below_siblings(const struct verdict_port *p);
+static inline bool verdict_falls_short(const struct verdict_port *p)
+{
+	return verdict_is_below_past(p) || verdict_is_below_siblings(p);
+}
+/* Does a sibling do better than the faulty port, or might one that has had no flows? */
+bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms);
+
+#endif

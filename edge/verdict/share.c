@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/verdict/share.h"
+
+#include <math.h>
+#include <string.h>
+#include <sys/param.h>
+
+#define SPAN_MS 500u
+#define SPAN_AGE_MS 30000u /* an older span belongs to the past */
+#define DUE_MS 1000u	   /* a younger span's flows may still be waiting for their replies */
+#define LASTING_MS 2000u   /* between the first and the last span of a shortfall */
+#define LASTING_SPANS 3u
+#define PAUSE_MS 4000u /* without a new flow */
+#define STALE_MS 10000u
+#define WAIT_MAX_MS 60000u /* of a long poll */
+#define RECENT_MS 2500u
+#define BYSTANDER_MS 15000u /* a client that was served so recently may still be content */
+#define PRECEDING_SPANS 6u
+#define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
+
+#define BELOW 0.7f     /* of the expected share; a smaller shortfall is ignored */
+#define FAR_BELOW 0.4f /* likewise, if no sibling confirms it */
+#define RESTORED 0.8f
+#define RESTORED_FLOWS 5
+#define SHARE_MAX 0.97f /* the best port leaves a flow unserved now and then */
+#define SHARE_NEVER 0.94f
+#define SHARE_LOW 0.6f
+/* Late replies are independent of the present requests, so either may come next. */
+#define SHARE_SLOW 0.5f
+#define DOUBT_EVIDENCE 6  /* two flows, at a port that has served all */
+#define PROOF_EVIDENCE 10 /* three */
+#define RETRY_EVIDENCE 2  /* one */
+
+/* ---- counting */
+
+static void add(struct verdict_counts *sum, const struct verdict_counts *c, float factor)
+{
+	sum->asked += factor * c->asked;
+	sum->served += factor * c->served;
+	sum->late += factor * c->late;
+	sum->import_asked += factor * c->import_asked;
+	sum->import_served += factor * c->import_served;
+}
+
+static bool is_witnessed(const struct verdict_span *s)
+{
+	return s->has_witness && s->usual > 0;
+}
+
+static bool is_short(const struct verdict_counts *c)
+{
+	return c->served < BELOW * c->asked;
+}
+
+/* Junk that comes after the last client says nothing about the application. */
+static void retire_span(struct verdict_history *h)
+{
+	const struct verdict_span *s = &h->span[--h->span_count];
+
+	if (!is_witnessed(s) && h->served_ms < s->at_ms)
+		return;
+	add(&h->past, &h->past, PAST_FADE - 1);
+	add(&h->past, &s->counts, 1);
+	h->past_spans = h->past_spans * PAST_FADE + 1;
+}
+
+static void note_times(struct verdict_history *h, const struct verdict_counts *c, uint64_t now_ms)
+{
+	if (c->asked > 0) {
+		if (now_ms - h->asked_ms > PAUSE_MS)
+			h->asking_ms = now_ms;
+		h->asked_ms = now_ms;
+		h->waiting_ms = h->waiting_ms ?: now_ms;
+	}
+	if (c->late && h->waiting_ms)
+		h->longest_wait_ms =
+			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, WAIT_MAX_MS));
+	if (c->served && c->served >= c->asked)
+		h->waiting_ms = 0;
+}
+
+void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
+{
+	struct verdict_span *s = h->span;
+
+	while (h->span_count && now_ms - s[h->span_count - 1].at_ms > SPAN_AGE_MS)
+		retire_span(h);
+	if (f->clients.asked || f->clients.served || f->clients.replied)
+		h->sample[h->next_sample++ % VERDICT_SAMPLES] =
+			(struct verdict_sample){now_ms, f->clients};
+	if (!f->counts.asked && !f->counts.served && !f->counts.import_asked)
+		return;
+	if (!h->span_count || now_ms - s->at_ms >= SPAN_MS) {
+		if (h->span_count == VERDICT_SPANS)
+			retire_span(h);
+		memmove(s + 1, s, h->span_count++ * sizeof(*s));
+		*s = (struct verdict_span){.at_ms = now_ms};
+	}
+	add(&s->counts, &f->counts, 1);
+	if (f->has_witness) {
+		s->has_witness = true;
+		s->usual = (int16_t)(s->usual + f->usual);
+	}
+	s->is_halved |= f->is_halved;
+	note_times(h, &f->counts, now_ms);
+	if (!f->clients.served)
+		return;
+	if (f->clients.served != h->served_client)
+		h->other_served_ms = h->served_ms;
+	h->served_client = f->clients.served;
+	h->served_ms = now_ms;
+}
+
+void verdict_history_restart(struct verdict_history *h, uint64_t since_ms)
+{
+	while (h->span_count && h->span[h->span_count - 1].at_ms < since_ms)
+		retire_span(h);
+	h->span_count = 0;
+}
+
+/* ---- evidence */
+
+/* This is the logarithm of the likelihood ratio of two binomial distributions. */
+float verdict_share_evidence(const struct verdict_share *s, float expected)
+{
+	float share;
+
+	expected = MIN(expected, SHARE_MAX);
+	if (s->served >= BELOW * expected * s->asked)
+		return 0;
+	share = s->served / s->asked;
+	return (s->served ? s->served * logf(share / expected) : 0) +
+	       (s->asked - s->served) * logf((1 - share) / (1 - expected));
+}
+
+bool verdict_share_is_proven(const struct verdict_share *s)
+{
+	return s->is_loss && s->is_witnessed && s->served <= FAR_BELOW * s->expected * s->asked &&
+	       s->evidence >= PROOF_EVIDENCE;
+}
+
+/* The newest spans, and everything before them. */
+struct window {
+	struct verdict_counts counts, before;
+	float waiting; /* flows that are not due yet; `counts` leaves them out */
+	bool is_mixed; /* a flow was served before the last short span */
+	size_t span_count;
+	float spans, spans_before;	       /* as a measure of time with traffic */
+	unsigned short_spans, witnessed_spans; /* of those that are due */
+	uint64_t first_ms, last_short_ms;
+};
+
+static struct window empty_window(const struct verdict_history *h)
+{
+	struct window w = {.before = h->past, .spans_before = h->past_spans + (float)h->span_count};
+
+	for (size_t i = 0; i < h->span_count; i++)
+		add(&w.before, &h->span[i].counts, 1);
+	return w;
+}
+
+static void widen(struct window *w, const struct verdict_span *s, uint64_t now_ms)
+{
+	struct verdict_counts c = s->counts;
+
+	add(&w->before, &c, -1);
+	w->spans_before--;
+	if (now_ms - s->at_ms < DUE_MS)
+		c.asked = MIN(c.asked, c.served);
+	add(&w->counts, &c, 1);
+	w->waiting += s->counts.asked - c.asked;
+	w->is_mixed |= c.served && w->last_short_ms;
+	if (c.asked > 0)
+		w->spans += s->is_halved ? 0.5f : 1;
+	w->first_ms = s->at_ms;
+	w->span_count++;
+	if (!is_short(&c))
+		return;
+	w->short_spans++;
+	w->witnessed_spans += is_witnessed(s);
+	w->last_short_ms = w->last_short_ms ?: s->at_ms;
+}
+
+/* A fall begins where flows were still served. Otherwise any run of junk would look like one. */
+static float preceding_share(const struct verdict_history *h, const struct window *w)
+{
+	struct verdict_counts sum = {0};
+
+	for (size_t i = w->span_count; i < MIN(h->span_count, w->span_count + PRECEDING_SPANS); i++)
+		add(&sum, &h->span[i].counts, 1);
+	return sum.asked > sum.served ? sum.served / sum.asked : 1;
+}
+
+/* Only prompt replies can be expected, unless the application gives hardly any. */
+static float expected_share(const struct verdict_history *h, const struct window *w,
+			    uint64_t now_ms)
+{
+	const struct verdict_counts *c = &w->before;
+	float asked = MAX(c->asked, c->served), prompt = c->served - c->late;
+
+	if (c->served < 0.5f)
+		return 0;
+	/* A short past shows that the port serves, but not how well. */
+	if (10 * prompt >= c->served)
+		return fminf(prompt / (w->counts.served ? asked + 2 : asked),
+			     preceding_share(h, w));
+	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + PAUSE_MS)
+		return 0;
+	return MIN(c->served / asked, SHARE_SLOW);
+}
+
+static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
+{
+	const struct verdict_counts *c = &w->counts;
+	unsigned witnesses = c->served ? (w->short_spans + 1) / 2 : MIN(w->short_spans, 2);
+	struct verdict_share s = {.asked = c->asked,
+				  .served = c->served,
+				  .expected = expected,
+				  .since_ms = w->first_ms,
+				  .is_lasting = w->short_spans >= LASTING_SPANS &&
+						(!c->served || w->is_mixed) &&
+						w->last_short_ms - w->first_ms >= LASTING_MS &&
+						now_ms - w->last_short_ms <= PAUSE_MS,
+				  .is_slow = 2 * c->late > c->served,
+				  .is_witnessed = w->witnessed_spans >= witnesses};
+
+	s.evidence = verdict_share_evidence(&s, expected);
+	return s;
+}
+
+/* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
+static struct verdict_share describe_fall(const struct verdict_history *h, const struct window *w,
+					  uint64_t now_ms)
+{
+	float expected = expected_share(h, w, now_ms);
+	float beside_junk = w->before.served / MAX(w->spans_before, 1) * w->spans / w->counts.asked;
+	struct verdict_share s =
+		describe(w, beside_junk < RESTORED * expected ? beside_junk : expected, now_ms);
+
+	s.is_loss = s.evidence >= DOUBT_EVIDENCE;
+	if (!s.is_loss)
+		s = describe(w, expected, now_ms);
+	if (s.evidence >= DOUBT_EVIDENCE)
+		s.shortfall = VERDICT_SHARE_FELL;
+	return s;
+}
+
+/* ---- one client */
+
+static uint16_t busiest_client(const struct verdict_history *h, uint64_t since_ms)
+{
+	const struct verdict_sample *end = h->sample + VERDICT_SAMPLES;
+	unsigned most = 0;
+	uint16_t client = 0;
+
+	for (const struct verdict_sample *a = h->sample; a < end; a++) {
+		unsigned count = 0;
+
+		for (const struct verdict_sample *b = a; a->clients.asked && b < end; b++)
+			count += b->at_ms >= since_ms && b->clients.asked == a->clients.asked;
+		if (count > most) {
+			most = count;
+			client = a->clients.asked;
+		}
+	}
+	return client;
+}
+
+/* Where one client opens most flows and there are other clients, the flows of those others must show the shortfall too. */
+static void discount_one_client(const struct verdict_history *h, struct verdict_share *s)
+{
+	uint16_t busiest = busiest_client(h, s->since_ms);
+	uint64_t other_served_ms = busiest == h->served_client ? h->other_served_ms : h->served_ms;
+	bool has_bystander = other_served_ms && other_served_ms + BYSTANDER_MS > h->asked_ms;
+	struct verdict_share others = {0};
+	float asked = 0, served = 0;
+
+	for (size_t i = 0; i < VERDICT_SAMPLES; i++) {
+		const struct verdict_clients *c = &h->sample[i].clients;
+
+		if (h->sample[i].at_ms < s->since_ms)
+			continue;
+		asked += c->asked != 0;
+		served += c->served != 0;
+		others.asked += c->asked && c->asked != busiest;
+		others.served += c->served && c->served != busiest;
+		has_bystander |= c->replied && c->replied != busiest;
+	}
+	s->has_one_client = !others.asked;
+	if (others.served && others.served / served * s->served >=
+				     BELOW * s->expected * others.asked / MAX(asked, 1) * s->asked)
+		s->shortfall = VERDICT_SHARE_USUAL;
+	if (!has_bystander || 2 * others.asked >= asked)
+		return;
+	others.served *= s->served / MAX(served, 1) * asked / s->asked;
+	if (verdict_share_evidence(&others, others.served ? s->expected : 1) < DOUBT_EVIDENCE)
+		s->is_loss = s->is_witnessed = false;
+}
+
+/* ---- judging */
+
+static bool is_pending(const struct verdict_history *h, uint64_t now_ms)
+{
+	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < STALE_MS; i++)
+		if (is_short(&h->span[i].counts))
+			return true;
+	return false;
+}
+
+/* Is there evidence that the newest flows are served again? */
+static bool is_restored(const struct window *w, float expected)
+{
+	return w->spans >= 2 && w->counts.served >= RESTORED_FLOWS &&
+	       w->counts.served >= RESTORED * expected * (w->counts.asked + w->waiting);
+}
+
+struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms)
+{
+	struct verdict_share best = {0}, s;
+	struct window w;
+
+	if (!is_pending(h, now_ms))
+		return best;
+	w = empty_window(h);
+	for (size_t i = 0; i < h->span_count; i++) {
+		widen(&w, &h->span[i], now_ms);
+		if (is_restored(&w, 1))
+			break;
+		if (w.short_spans < 2 || !is_short(&w.counts))
+			continue;
+		s = describe_fall(h, &w, now_ms);
+		if (s.is_loss != best.is_loss ? s.is_loss : s.evidence >= best.evidence)
+			best = s;
+	}
+	if (!best.shortfall && w.short_spans >= 2 && !is_restored(&w, 1)) {
+		bool has_served = w.counts.served || h->past.served;
+
+		best = describe(&w, has_served ? SHARE_LOW : SHARE_NEVER, now_ms);
+		best.is_loss = !has_served;
+		if (best.evidence >= DOUBT_EVIDENCE)
+			best.shortfall = has_served ? VERDICT_SHARE_LOW : VERDICT_SHARE_NEVER;
+	}
+	best.has_fallen = best.shortfall == VERDICT_SHARE_FELL;
+	if (best.shortfall)
+		discount_one_client(h, &best);
+	best.is_pending = true;
+	return best;
+}
+
+struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
+					   uint64_t now_ms)
+{
+	struct window w = empty_window(h);
+	struct verdict_share s;
+
+	for (size_t i = 0; i < h->span_count; i++)
+		widen(&w, &h->span[i], now_ms);
+	s = describe(&w, expected, now_ms);
+	s.is_restored = is_restored(&w, expected);
+	if (s.evidence >= RETRY_EVIDENCE)
+		s.shortfall = VERDICT_SHARE_FELL;
+	return s;
+}
+
+/* ---- for siblings */
+
+/* A port in doubt is judged by its worst recent stretch, so its siblings report theirs. */
+float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms)
+{
+	float asked = 0, served = 0, worst = 1;
+
+	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < STALE_MS; i++) {
+		const struct verdict_counts *c = &h->span[i].counts;
+		uint64_t age_ms = now_ms - h->span[i].at_ms;
+
+		if (!asked && age_ms > RECENT_MS)
+			break;
+		asked += is_import ? c->import_asked : c->asked;
+		served += is_import ? c->import_served : c->served - c->late;
+		if (asked > 0 && age_ms >= DUE_MS)
+			worst = MIN(worst, served / asked);
+	}
+	return asked < 2 ? -1 : MIN(worst, MIN(served, asked) / (asked + 1));
+}
+
+bool verdict_history_is_imported(const struct verdict_history *h)
+{
+	struct verdict_counts sum = {0};
+
+	for (size_t i = 0; i < h->span_count; i++)
+		add(&sum, &h->span[i].counts, 1);
+	return 2 * sum.import_asked > sum.asked;
+}
+
+float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms)
+{
+	float asked = 0;
+
+	for (size_t i = 0; i < h->span_count && now_ms - h->span[i].at_ms < RECENT_MS; i++)
+		asked += h->span[i].counts.asked;
+	return MAX(asked, 0) * 1000 / RECENT_MS;
+}

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/verdict/share.h - the share of a port's new flows that its application serves, compared with the port's past. PURE.
+ *
+ * A flow is served when the application sends it data. The history keeps the counts of recent half seconds, called spans.
+ * It looks for the moment at which the share fell, and weighs the flows since then against chance.
+ *
+ * Units     *_ms are monotonic milliseconds, given by the caller; shares are between 0 and 1
+ * Memory    a history is ready when it is zero
+ */
+#ifndef EDGE_VERDICT_SHARE_H
+#define EDGE_VERDICT_SHARE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define VERDICT_SPANS 32   /* after so many spans, a lower share has become the port's past */
+#define VERDICT_SAMPLES 64 /* of clients; they cover 3 s of a busy port */
+
+struct verdict_counts {
+	float asked; /* in one observation it can be negative, see DP_TALLY_ASKED */
+	float served;
+	float late;			   /* of the served flows: after more than a second */
+	float import_asked, import_served; /* through other regions' edges, and served promptly */
+};
+
+/* The new flows of one observation. */
+struct verdict_flows {
+	struct verdict_counts counts;
+	bool has_witness; /* a client that is usually served has asked */
+	int usual;	  /* 1: its request looked like the served ones; -1: it did not */
+	bool is_halved;	  /* the port may have yielded half of its flows */
+	/* Hashes of clients, 0 = none. */
+	struct verdict_clients {
+		uint16_t asked, served; /* of a new flow */
+		uint16_t replied;	/* of any flow */
+	} clients;
+};
+
+struct verdict_history {
+	struct verdict_span {
+		uint64_t at_ms;
+		struct verdict_counts counts;
+		int16_t usual;
+		bool has_witness, is_halved;
+	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
+	size_t span_count;
+	struct verdict_counts past; /* a fading sum of older spans */
+	float past_spans;
+	struct verdict_sample {
+		uint64_t at_ms;
+		struct verdict_clients clients;
+	} sample[VERDICT_SAMPLES];
+	size_t next_sample;
+	uint64_t asking_ms, asked_ms; /* the first flow after a pause, and the latest flow */
+	uint64_t waiting_ms;	      /* the first flow since one was served; 0 = none */
+	uint64_t longest_wait_ms;
+	uint16_t served_client;		     /* the latest */
+	uint64_t served_ms, other_served_ms; /* when it, and any other client, was last served */
+};
+
+enum verdict_shortfall {
+	VERDICT_SHARE_USUAL,
+	VERDICT_SHARE_LOW,   /* most flows are unserved, as in the port's past */
+	VERDICT_SHARE_NEVER, /* the port has never served a flow */
+	VERDICT_SHARE_FELL,
+};
+
+/* What a history shows. Unless the share is usual, the members describe the flows since the shortfall began. */
+struct verdict_share {
+	enum verdict_shortfall shortfall;
+	float asked, served;
+	float expected; /* share, by the past */
+	float evidence; /* against that */
+	uint64_t since_ms;
+	bool is_pending;   /* the result can change without further traffic */
+	bool is_lasting;   /* it is no short pause or single burst, and it is not over */
+	bool is_loss;	   /* fewer flows are served than before, which added junk cannot cause */
+	bool is_slow;	   /* most served flows had to wait */
+	bool is_witnessed; /* the usual clients have sent their usual requests */
+	bool has_one_client;
+	bool has_fallen;  /* also if only one client is unserved, which is no shortfall */
+	bool is_restored; /* of a retry: several flows show the expected share */
+};
+
+void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);
+/* Starts the evidence again after a verdict. The flows since that time do not become part of the past. */
+void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
+struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms);
+/* The same for a port that has a fault. All flows since the restart count, and a few suffice. */
+struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
+					   uint64_t now_ms);
+/* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
+float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
+bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
+float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);
+
+/* The evidence that the share is well below `expected`: chance explains it once in e^result times. 0: it is not below. */
+float verdict_share_evidence(const struct verdict_share *s, float expected);
+/* Is the port's own past enough to call the shortfall a fault? */
+bool verdict_share_is_proven(const struct verdict_share *s);
+
+#endif

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Verdicts and routes together: clients leave a failing backend in every layout, and junk fails no backend.
+ * SEEDS=n runs more seeds, and STORY=1 prints each verdict. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "tests/unit/edge/failover_world.h"
+
+#define COUNT(array) (sizeof(array) / sizeof(*(array)))
+#define BYTES 60
+#define CROWD 9999
+#define CLIENTS(rate, count) .per_s = (rate), .first_client = 1, .clients = (count)
+#define STRANGERS(rate, count) .per_s = (rate), .first_client = CROWD + 1, .clients = (count)
+#define JUNK .bytes = BYTES, .is_ignored = true
+#define REAL(rate, count) .real = {CLIENTS(rate, count), .bytes = BYTES}
+
+static const struct stream none;
+
+struct scene {
+	const char *name;
+	struct stream real, other;
+	double loss;
+	bool is_pinned, is_fresh, has_chatter;
+	bool is_replaced; /* the real clients stop when the others begin */
+};
+
+static long seeds(void)
+{
+	const char *text = getenv("SEEDS");
+
+	return text ? strtol(text, NULL, 10) : 4;
+}
+
+static void begin(const struct scene *s, const char *layout, long seed)
+{
+	world_begin(layout, s->is_pinned, seed);
+	world.has_chatter = s->has_chatter;
+	(void)world_run(s->is_fresh ? 0 : 15, s->real, none);
+}
+
+static void play_fault(const struct scene *s, const char *layout, long seed)
+{
+	struct counts c;
+
+	begin(s, layout, seed);
+	if (s->other.per_s)
+		(void)world_run(30, s->real, s->other);
+	world_set_loss(s->loss);
+	(void)world_run(10, s->real, s->other);
+	/* Each trial of an ejected backend costs a few flows. */
+	c = world_run(20, s->real, s->other);
+	if (10 * c.lost > c.asked)
+		fail_msg("%s in %s, seed %ld: %u of %u flows are lost", s->name, layout, seed,
+			 c.lost, c.asked);
+	world_set_loss(0);
+	(void)world_run(55, s->real, none);
+	for (size_t i = 0; layout[i]; i++)
+		if (world.app[i].verdict.fault || world.app[i].verdict.yield_pct)
+			fail_msg("%s in %s, seed %ld: backend %zu has not returned", s->name,
+				 layout, seed, i);
+}
+
+static void test_clients_leave_failing_backends_within_10_s_in_every_layout(void **state)
+{
+	static const char *const layouts[] = {"Nn", "Ns", "Nf", "NNf", "NNNn", "NSf", "NFg"};
+	static const struct scene scenes[] = {
+		{"one client", REAL(20, 1), .loss = 1},
+		{"a crowd", REAL(20, CROWD), .loss = 1},
+		{"old flows get replies", REAL(20, 5), .loss = 1, .has_chatter = true},
+		{"mute from the start", REAL(20, 3), .loss = 1, .is_fresh = true},
+		{"pinned clients", REAL(40, 30), .loss = 1, .is_pinned = true},
+		{"80 % are lost", REAL(40, 3), .loss = 0.8},
+		{"beside junk", REAL(40, 5), {STRANGERS(10, 20), JUNK}, .loss = 1},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(scenes) * COUNT(layouts); i++)
+		for (long seed = 0; seed < seeds(); seed++)
+			play_fault(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
+}
+
+static void play_calm(const struct scene *s, const char *layout, long seed)
+{
+	struct stream real = s->is_replaced ? none : s->real;
+	struct counts early, late;
+
+	begin(s, layout, seed);
+	early = world_run(20, real, s->other);
+	late = world_run(35, real, s->other);
+	if (early.faults || late.faults || 4 * early.to_spares > early.flows || late.to_spares)
+		fail_msg("%s in %s, seed %ld: %u faults; %u and then %u flows went to spare "
+			 "backends",
+			 s->name, layout, seed, early.faults + late.faults, early.to_spares,
+			 late.to_spares);
+}
+
+static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(void **state)
+{
+	static const char *const layouts[] = {"n", "nn", "ns", "nnf"};
+	static const struct scene scenes[] = {
+		{"the only client adds junk", REAL(20, 1), {CLIENTS(80, 1), JUNK}},
+		{"one of the clients adds junk", REAL(10, 5), {CLIENTS(100, 1), JUNK}},
+		{"one pinned client adds junk",
+		 REAL(10, 20),
+		 {CLIENTS(100, 1), JUNK},
+		 .is_pinned = true},
+		{"a forged flood", REAL(20, CROWD), {STRANGERS(400, CROWD), JUNK}},
+		{"only strangers", REAL(10, 3), {STRANGERS(20, 20), JUNK}, .is_replaced = true},
+		{"long polls begin",
+		 REAL(20, 3),
+		 {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 15000}},
+		{"replies slow down",
+		 REAL(20, 3),
+		 {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 1500},
+		 .is_replaced = true},
+		{"only long polls", .other = {CLIENTS(20, 3), .bytes = BYTES, .delay_ms = 15000}},
+		{"one-way", .other = {CLIENTS(20, 3), JUNK}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(scenes) * COUNT(layouts); i++)
+		for (long seed = 0; seed < seeds(); seed++)
+			play_calm(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
+}
+
+static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
+{
+	const struct scene s = {REAL(20, 3)};
+
+	(void)state;
+	begin(&s, "N", 1);
+	world_set_loss(0.8);
+	assert_int_equal(world_run(10, s.real, none).ejections, 0);
+	assert_int_equal(world.app->verdict.fault, FAULT_PARTIAL);
+	world_set_loss(0);
+	(void)world_run(4, s.real, none);
+	assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+}
+
+static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(void **state)
+{
+	const struct scene s = {REAL(20, 3)};
+	struct counts c;
+
+	(void)state;
+	begin(&s, "NS", 1);
+	world_set_loss(1);
+	(void)world_run(12, s.real, none);
+	world.app[1].loss = 0;
+	(void)world_run(10, s.real, none);
+	c = world_run(10, s.real, none);
+	assert_in_range(c.lost, 0, c.asked / 10);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
+		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
+		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
+		cmocka_unit_test(
+			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
