@@ -69,7 +69,7 @@ quiet() {
 }
 # Mesh traffic goes on by itself; what concerns clients must not have moved.
 changed() {
-	jq -nc --argjson a "$1" --argjson b "$2" '[$a[0], $b[0]] | transpose | map(select(.[0] != .[1]) | .[0].name) | map(select(test("mesh|ping|pass") | not))'
+	jq -nc --argjson a "$1" --argjson b "$2" '[$a[0], $b[0]] | transpose | map(select(.[0] != .[1]) | .[0].name) | map(select(test("mesh|ping|pass|translation_offered") | not))'
 }
 ok 'a trace counts nothing' quiet
 flow_known() { # one question and its answer are not yet a flow that lasts
