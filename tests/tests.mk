@@ -119,6 +119,7 @@ check-feature: lab
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter $(foreach f,$(F),tests/net/$(f)/%),$(NET))
 MINUTES ?= 10
 SOAK_        := tests/net/failover/test_soak.sh
+SOAK_fleet   := python3 -B tests/fleet
 SOAK_deploys := tests/net/deploys/test_soak.sh
 SOAK_layer2  := tests/net/layer2/test_soak.sh
 SOAK_lines   := tests/net/failover/test_bad_lines.sh

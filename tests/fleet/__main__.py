@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""The fleet trial. docs/CONTRIBUTING.md describes it and its settings."""
+
+import collections
+import fnmatch
+import itertools
+import multiprocessing
+import multiprocessing.connection
+import os
+import resource
+import signal
+import sys
+import threading
+import time
+
+import choices
+import plan
+import rounds
+from known import KNOWN
+from mesh import OUT
+from presets import PRESETS
+
+# A command that repeats a case needs these settings too.
+INHERITED = "PROGRAMS LAB_OLD LAB_OLD_OUT LAB_TIMERS CLOCK LIMITS POLICIES".split()
+
+
+def setting(name, default=""):
+    return os.environ.get(name) or default
+
+
+def needs_of(preset):
+    needs = f"{preset.needs} {setting('WITH')}"
+    if setting("WIREGUARD"):
+        needs += f" mesh={setting('WIREGUARD')}"
+    if patterns := setting("T").split():
+        faults, variants = (
+            [
+                v
+                for v in choices.CHOICES[name].needs
+                if any(fnmatch.fnmatch(v, p) for p in patterns)
+            ]
+            for name in ("fault", "variant")
+        )
+        needs += f" fault={'|'.join(faults + choices.GROUPS)}"
+        needs += f" variant={'|'.join({'none', *variants})}"
+    return needs
+
+
+def given_labs(texts):
+    labs = collections.defaultdict(list)
+    for case in map(plan.parse, texts):
+        labs[plan.mask_of(case) & plan.LAYOUT].append(case)
+    return list(labs.values())
+
+
+def generated_labs(planner, preset, count, seconds):
+    """Yield labs until they have `count` cases or, without a count, for `seconds`."""
+    deadline, left = time.monotonic() + seconds, count or sys.maxsize
+    while left > 0:
+        mesh_cases = min(preset.mesh_cases, left // 5 + 1)
+        service_cases = min(preset.service_cases, max(1, left - mesh_cases))
+        cases = planner.lab(service_cases, mesh_cases)[:left]
+        left -= len(cases)
+        yield cases
+        if not count and time.monotonic() > deadline:
+            return
+
+
+def lab_process(cases, preset, pipe):
+    lock = threading.Lock()
+
+    def send(message):
+        with lock:
+            pipe.send(message)
+
+    send(rounds.run_lab(cases, preset, send))
+
+
+class Trial:
+    def __init__(self):
+        self.kind, seed = setting("KIND", "fleet"), int(setting("SEED", 1))
+        self.preset = preset = PRESETS[self.kind]
+        self.numbers = itertools.count(1)
+        self.totals, self.known = collections.Counter(), collections.Counter()
+        self.width = int(setting("LABS", 1))
+        self.planner = None
+        seconds = float(setting("MINUTES", 10)) * 60
+        if preset.cases:
+            preset.fault_s = seconds
+        if setting("CASE"):
+            self.labs, preset.totals = given_labs(setting("CASE").split()), ()
+        elif preset.cases:
+            mesh = ",mesh=manual" if setting("WIREGUARD") == "manual" else ""
+            numbered = enumerate(preset.cases, seed * len(preset.cases))
+            self.labs = given_labs(f"{case}{mesh},draw={i}" for i, case in numbered)
+        else:
+            self.planner = plan.Planner(seed, needs_of(preset))
+            count = int(setting("CASES", 0))
+            self.labs = generated_labs(self.planner, preset, count, seconds)
+
+    def report(self, verdict):
+        title, values, errors, known = verdict
+        lines = [f"{'not ok' if errors else 'ok'} {next(self.numbers)} - {title}"]
+        lines += [line for error in errors for line in error.splitlines()]
+        lines += [f"known fault: {text}" for text in known]
+        if errors and values:
+            names = INHERITED + ["MINUTES"] * bool(self.preset.cases)
+            words = [f"{name}='{setting(name)}'" for name in names if setting(name)]
+            words.append(f"CASE={plan.describe(values)}")
+            lines.append(f"repeat: make soak KIND={self.kind} {' '.join(words)}")
+        print("\n#   ".join(lines))
+        self.totals.update(cases=int(bool(values)), failures=int(bool(errors)))
+        self.known.update(known)
+
+    def run(self):
+        """Run each lab in a process of its own."""
+        labs, running = iter(self.labs), {}
+        while True:
+            for cases in itertools.islice(labs, self.width - len(running)):
+                layout = [f"{n}={cases[0][n]}" for n in choices.of_kind("layout")]
+                print(f"# {time.strftime('%T')}: {len(cases)} cases with", *layout)
+                reader, writer = multiprocessing.Pipe(duplex=False)
+                running[reader] = multiprocessing.Process(
+                    target=lab_process, args=(cases, self.preset, writer), daemon=True
+                )
+                running[reader].start()
+                writer.close()
+            if not running:
+                return
+            for reader in multiprocessing.connection.wait(running):
+                try:
+                    message = reader.recv()
+                except EOFError:
+                    sys.exit("soak: the process of a lab has crashed")
+                if isinstance(message, rounds.Verdict):
+                    self.report(message)
+                else:
+                    self.totals.update(message)
+                    running.pop(reader).join()
+
+    def print_coverage(self):
+        pairs = list(self.planner.coverage.pairs())
+        path = OUT / "log" / "fleet-pairs.txt"
+        path.parent.mkdir(exist_ok=True)
+        valid, covered = collections.Counter(), collections.Counter()
+        with open(path, "w") as file:
+            for *pair, is_covered in pairs:
+                state = "covered" if is_covered else "missing"
+                print(state, *map("=".join, pair), file=file)
+                kinds = " and ".join(choices.CHOICES[name].kind for name, _ in pair)
+                valid[kinds] += 1
+                covered[kinds] += is_covered
+        for kinds in valid:
+            print(f"# {covered[kinds]:8} of {valid[kinds]} pairs of {kinds}")
+        print(f"# {covered.total():8} of {len(pairs)} valid pairs, listed in {path}")
+
+    def summarize(self):
+        for what in self.preset.totals:
+            errors = [] if self.totals[what] else ["there were none"]
+            self.report(rounds.Verdict(f"control: {what}", None, errors, ()))
+        if self.planner:
+            self.print_coverage()
+        for known in KNOWN:
+            print(f"# {self.known[known.text]:8} times the known fault: {known.text}")
+        for what, count in sorted(self.totals.items()):
+            print(f"# {count:8} {what}")
+        print(f"1..{next(self.numbers) - 1}")
+
+
+def main():
+    sys.stdout.reconfigure(line_buffering=True)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # A lab ends with its process.
+    os.umask(0o022)
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    try:
+        trial = Trial()
+    except (KeyError, ValueError) as error:
+        print(
+            f"soak: wrong setting: {error}; see tests/fleet/choices.py", file=sys.stderr
+        )
+        return 2
+    if os.geteuid():
+        print("ok 1 # skip needs root, for network namespaces and BPF")
+        return 0
+    trial.run()
+    trial.summarize()
+    return int(trial.totals["failures"] > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

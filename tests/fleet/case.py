@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""The course of one case: warm up, disturb, repair, recover, and leave."""
+
+import collections
+import contextlib
+import functools
+import math
+import os
+import re
+import time
+
+import choices
+import plan
+from clients import Holder
+from faults import APP, FAULTS, PORT
+from mesh import HOME, WAIT_S, Failure, sleep_until, wait_until
+from mesh_faults import MESH_FAULTS
+from observer import concerns
+from service import Service
+from steps import nft
+
+PER_S = dict(rare=1, steady=6, busy=20)
+WARM_S = 4
+SURVEYED_HOSTS = range(100, 160)
+COUNT_NOISE = nft(
+    APP,
+    "prerouting",
+    "{nft_ip} saddr {noise} th dport {port}-{last_port} counter",
+    table="noise{port}",
+)
+
+
+class Case:
+    def __init__(self, lab, values):
+        self.lab, self.mesh, self.values = lab, lab.mesh, values
+        self.has = functools.cache(functools.partial(plan.matches, values))
+        self.fault = MESH_FAULTS.get(values["variant"]) or FAULTS[values["fault"]]
+        self.service = Service(lab, values, self.fault, self.has)
+        self.damage = contextlib.ExitStack()
+        self.victims = {}  # the fault of each backend
+        self.streams, self.side_streams, self.holders = [], [], []
+        self.surveys, self.table_sizes, self.noise = [], set(), None
+        self.began = time.monotonic()
+        self.errors = []  # the name of a check, and a text
+
+    def concerns(self, problem):
+        return concerns(problem, self.service.name)
+
+    def results(self, since, until=math.inf):
+        return [r for stream in self.streams for r in stream.between(since, until)]
+
+    def is_served(self, since):
+        """Whether the last two seconds of each stream were served, or three flows."""
+        for stream in self.streams:
+            count = max(3, int(2 * stream.per_s))
+            last = stream.between(since)[-count:]
+            if len(last) < count or not all(result.server for result in last):
+                return False
+            if not stream.has_settled(last[-count // 2].sent):
+                return False
+        return True
+
+    def warm_up(self):
+        values, service = self.values, self.service
+        names = [n for n in choices.of_kind("policy") if values[n] != "default"]
+        policies = [f"{name}={values[name]}" for name in names]
+        service.declare(policies + os.environ.get("POLICIES", "").split())
+        service.settle()
+        regions = self.mesh.regions if self.has("origin=everywhere") else [HOME]
+        regions = [region for region in regions if self.mesh.edges(region)]
+        self._await_vip()
+        for region in regions:
+            self._start_streams(region)
+        self._start_holders(regions)
+        began = time.monotonic()
+        time.sleep(WARM_S)
+        if not wait_until(
+            lambda: self.is_served(began)
+            and all(holder.server for holder in self.holders)
+            and not self.lab.observer.problems(self.concerns)
+        ):
+            raise Failure("the service does not work before the fault")
+        self.served = collections.Counter(r.server for r in self.results(began))
+        self._survey()
+
+    def _verb(self):
+        return "log" if self.has("app=one-way") else "ask"
+
+    def _await_vip(self):
+        """A segment needs some seconds to elect a holder."""
+        scout = self.service.stream(PORT, [1], 1, verb=self._verb())
+        wait_until(lambda: any(result.server for result in scout.results))
+        scout.is_running = False
+
+    def _start_streams(self, region):
+        stream = functools.partial(self.service.stream, region=region)
+        hosts = [1] if self.has("clients=one") else range(1, 17)
+        per_s = self.mesh.preset.per_s or PER_S[self.values["rate"]]
+        per_s = per_s if region == HOME else min(per_s, 2)
+        options = dict(verb=self._verb(), size=self.fault.request_bytes)
+        self.streams += [stream(p, hosts, per_s, **options) for p in self.fault.ports]
+        if self.has("app=polls"):
+            self.side_streams.append(stream(PORT, hosts, per_s / 2, verb="poll"))
+        if self.has("vanish=yes"):
+            vanishing = stream(PORT, range(17, 20), 1, vanishes=True, count=3)
+            self.side_streams.append(vanishing)
+
+    def _start_holders(self, regions):
+        """Half of the long connections are busy. Other services have a few idle ones."""
+        service, silences = self.service, []
+        if self.has("app=long"):
+            for i in range(self.mesh.preset.long_flows // 2):
+                silences += [0.7, service.random.uniform(18, 180) if i % 2 else 7200]
+        elif self.has("clients=many app!=one-way hash!=packet"):
+            silences = [7200] * 4
+        for i, silence_s in enumerate(silences):
+            region = service.random.choice(regions)
+            protocol = service.random.choice(service.protocols)
+            host = 1 if self.has("clients=one") else 20 + i % 230
+            source = service.source(host, region)
+            self.holders.append(Holder(service, region, protocol, source, silence_s))
+            service.callback(setattr, self.holders[-1], "is_running", False)
+
+    def _survey(self):
+        """Around a single change, record where the same new connections go."""
+        fixed = "balance=default overflow=default spill=default max-conns!=4"
+        single = f"protocol=tcp scope=one second=none local=default {fixed}"
+        if self.fault.is_change and not self.fault.script and self.has(single):
+            count = len(SURVEYED_HOSTS)
+            stream = self.service.stream(
+                PORT, SURVEYED_HOSTS, 50, count=count, source_port=9000
+            )
+            wait_until(lambda: len(stream.results) == count)
+            self.surveys.append([result.server for result in stream.between(0)])
+            self.table_sizes.add(self.service.table_size())
+
+    def choose_victims(self):
+        """A fault strikes the busiest backends of the busiest region."""
+        backends = sorted(self.service.present(), key=lambda b: -self.served[b.name])
+        if self.fault.script:
+            return
+        if self.fault.group:
+            self.victims = dict.fromkeys(filter(self.fault.hits, backends), self.fault)
+            return
+        backends = [b for b in backends if b.role != "standby"]
+        region = [b for b in backends if b.node.region == backends[0].node.region]
+        count = dict(one=1, most=2, region=len(region))[self.values["scope"]]
+        self.victims = dict.fromkeys(region[:count], self.fault)
+        if self.has("second!=none"):
+            other = next(b for b in backends if b not in self.victims)
+            self.victims[other] = FAULTS[self.values["second"]]
+
+    def expect_harm(self):
+        self.choose_victims()
+        self.calm_until = self.began = time.monotonic()
+        for backend in self.service.present():
+            fault = self.fault if self.fault.hits_all else self.victims.get(backend)
+            if fault and (fault.hops or fault.name == "check-fails"):
+                backend.failing.begin()
+            if fault and fault.ends:
+                backend.ending.begin()
+
+    def disturb(self):
+        for backend, fault in self.victims.items():
+            for step in fault.steps:
+                self.damage.enter_context(step(backend))
+        for stream in self.streams + self.side_streams:
+            stream.is_paused = self.fault.pauses_clients
+        if self.fault.noise:
+            self.noise = self.service.stream(**self.fault.noise)
+            (victim,) = self.victims
+            victim.words["noise"] = f"{self.noise.sources[0]}-{self.noise.sources[-1]}"
+            self.damage.enter_context(COUNT_NOISE(victim))
+        self.began = time.monotonic()
+        if self.fault.script:
+            self.fault.script([self.service], self.began + self.mesh.preset.fault_s)
+        if all(fault.closes for fault in self.victims.values()) and self.victims:
+            self.service.settle(self.victims)
+            for backend in self.victims:
+                backend.closed.begin()
+                self.damage.callback(backend.closed.end)
+
+    def endure(self):
+        sleep_until(self.began + self.mesh.preset.fault_s)
+        self.until = time.monotonic()
+        if not wait_until(lambda: all(s.has_settled(self.until) for s in self.streams)):
+            raise Failure("the clients have stopped")
+        self._survey()
+        if self.noise:
+            self.noise.is_running = False
+            (victim,) = self.victims
+            rules = victim.shell(APP, "nft list table inet noise{port}")
+            self.noise_packets = int(re.search(r"packets (\d+)", rules)[1])
+        for stream in self.side_streams:
+            stream.is_running = False
+
+    def recover(self):
+        self.damage.close()
+        self.repaired = time.monotonic()
+        for stream in self.streams:
+            stream.is_paused = False
+        if not wait_until(lambda: not self._unrecovered()):
+            self.errors += [("recovery", text) for text in self._unrecovered()]
+        for client in self.streams + self.holders:
+            client.is_running = False
+        streams = self.streams + self.side_streams
+        if not wait_until(
+            lambda: all(holder.has_ended for holder in self.holders)
+            and not any(stream.open for stream in streams),
+            2 * WAIT_S,
+        ):
+            raise Failure("the clients have stopped")
+
+    def _unrecovered(self):
+        texts = self.lab.observer.problems(self.concerns)
+        if not self.is_served(self.repaired):
+            texts.append("clients are not served")
+        if self.has("hash!=source rate!=rare max-conns!=4"):
+            used = {result.server for result in self.results(self.repaired)}
+            for backend in self.victims:
+                was_busy = self.served[backend.name] > self.served.total() / 4
+                if was_busy and backend.role != "standby" and backend.name not in used:
+                    texts.append(f"{backend.name} gets no clients")
+        return texts

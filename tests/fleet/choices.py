@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Everything that the seed decides. The first value of a choice is its default.
+
+A value can need values of other choices: "app=tcp|udp place!=proxy".
+"""
+
+import dataclasses
+
+from faults import FAULTS, SECOND_FAULTS
+from mesh_faults import MESH_FAULTS
+
+
+@dataclasses.dataclass
+class Choice:
+    name: str
+    kind: str  # layout, traffic, policy, option, disturbance or variant
+    needs: dict  # for each value
+
+    @property
+    def default(self):
+        return next(iter(self.needs))
+
+
+CHOICES = {}
+
+
+def choice(kind, name, values, needs=None):
+    table = dict.fromkeys(values.split(), "") | (needs or {})
+    CHOICES[name] = Choice(name, kind, table)
+
+
+def policy(name, values, needs=None):
+    choice("policy", name, f"default {values}", needs)
+
+
+def option(name, values, needs=None):
+    choice("option", name, f"default {values}", needs)
+
+
+def of_kind(kind):
+    return [name for name in CHOICES if CHOICES[name].kind == kind]
+
+
+# ---- The layout, which all cases of a lab share
+
+choice("layout", "regions", "2 1 3 4")
+choice("layout", "roles", "both split mixed")
+choice("layout", "announce", "routed layer2 floating")
+choice("layout", "mesh", "managed manual site")
+choice("layout", "gossip", "flat summaries")
+choice("layout", "old", "none first last")  # the node that runs the last release
+choice("layout", "flood", "no yes")  # on a service of its own
+
+# ---- Disturbances
+
+GROUPS = list(dict.fromkeys(fault.group for fault in MESH_FAULTS.values()))
+choice(
+    "disturbance",
+    "fault",
+    "",
+    {name: f"{fault.needs} variant=none" for name, fault in FAULTS.items()}
+    | {group: "scope=one second=none variant!=none" for group in GROUPS},
+)
+# A fault of the mesh takes a round of its own, so pairs are counted for its group.
+choice(
+    "variant",
+    "variant",
+    "none",
+    {name: f"{f.needs} fault={f.group}" for name, f in MESH_FAULTS.items()},
+)
+choice("disturbance", "scope", "one region", {"most": "near=3"})
+choice(
+    "disturbance",
+    "second",
+    "none",
+    {name: f"{FAULTS[name].needs} near=2|3 scope!=region" for name in SECOND_FAULTS},
+)
+
+# ---- Applications and clients
+
+choice("traffic", "protocol", "tcp udp")
+choice(
+    "traffic",
+    "app",
+    "request polls long",
+    {"greeting": "protocol=tcp", "one-way": "protocol=udp"},
+)
+choice("traffic", "family", "4 6")
+choice("traffic", "vip", "own", {"shared": "origin=home"})
+choice("traffic", "place", "host container proxy")
+# The number of backends in the clients' region, and the other regions with one.
+choice("traffic", "near", "2 1 3", {"0": "far!=none"})
+choice("traffic", "far", "all none", {"all": "regions!=1", "last": "regions=3|4"})
+choice("traffic", "origin", "home", {"everywhere": "regions!=1"})
+choice("traffic", "clients", "many one")
+choice("traffic", "rate", "steady rare busy")
+choice("traffic", "vanish", "no", {"yes": "protocol=tcp"})
+
+# ---- Policies. Rate limits are above what the clients send.
+
+policy("hash", "source", {"packet": "protocol=udp app!=long"})
+policy("dial", "fra:50 fra:0")
+policy("pps", "20000")
+policy("source_pps", "10000")
+policy("prefix4", "24")
+policy("prefix6", "48")
+policy("syn_pps", "2000")
+policy("hop_pps", "2000")
+policy("return", "", {"direct": "vip=own"})
+policy("mtu", "carry")
+policy("reject", "on")
+policy("quic", "", {"on": "protocol=udp hash!=packet"})
+policy("closed", "on")
+policy("eject", "100 1")
+policy("spill", "80")
+policy("balance", "load")
+policy("overflow", "50")
+policy("panic", "50")
+policy("slow_start", "4s")
+policy("udp_idle", "7d")
+policy("tcp_idle", "1h")
+policy("local", "prefer")
+policy("udp_suspect", "stay")
+policy("on_failure", "reset")
+policy("reset_after", "30s")
+policy("host_ports", "take")
+policy("moves", "on")
+policy("rows", "251 4099")
+
+# ---- Options of backends. service.OPTIONS turns them into arguments.
+
+option("check", "exec", {"tcp": "protocol=tcp", "request": "app!=greeting"})
+option("weight", "300")
+option("ports", "yes")
+option("quic-id", "yes")
+option("proxy-protocol", "", {"yes": "place=proxy protocol=tcp"})
+option("watch", "pid pidfile unit cgroup")
+option("any-container", "", {"yes": "place=container"})
+option("outbound", "", {"yes": "place=host watch=cgroup vip=own gossip=flat"})
+option("max-conns", "1000", {"4": "near=2|3 hash!=source"})
+option("max-client-conns", "500", {"3": "app=request|greeting rate!=busy"})
+option("standby", "yes")

@@ -1,0 +1,337 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""The disturbances of one service: faults, changes, and calm runs with noise.
+
+The hop of a fault is the place where the clients' packets stop:
+
+  edge         The request reaches the edge, but does not enter the tunnel.
+  tunnel       The request or the reply is lost between the edge and the worker.
+  worker       The request reaches the worker, but not the application's socket.
+  application  Nothing listens, or the application does not read or does not answer.
+  way_back     The reply is lost between the socket and the client, outside the tunnel.
+
+Names in braces are the words of a backend; see service.py. No machine has the number
+254. The table lacks two faults that no node can observe: requests that are lost
+before the edge, and UDP replies that are lost after its last hook.
+"""
+
+import dataclasses
+import signal
+
+import deploys
+from mesh import EDGE, ROUTER
+from steps import added, dead_gateway, deleted, full_queue, joined, killed, link, mode
+from steps import nft, ordered, policy, removed, setting, shell, signals, started, tc
+from steps import vpn
+
+# The namespaces of a backend's application and of its node.
+APP, NODE = "{space}", "{node}"
+PORT = "{protocol}/{port}"
+NEXT_PORT = "{protocol}/{next_port}"
+OTHER_PROTOCOL = "{other_protocol}/{port}"
+REQUEST = "{protocol} dport {port}"
+REPLY = "{protocol} sport {port}"
+VIP_REPLY = "{protocol} sport {vip_port}"
+ALONE = "scope=one second=none"
+# All clients come through EDGE to another node of its region.
+VIA_TUNNEL = "roles=split origin=home near!=0 dial=default"
+
+
+@dataclasses.dataclass(eq=False)
+class Fault:
+    name: str
+    hops: list  # Each of them is a correct answer. Without one, no flow may be lost.
+    steps: tuple
+    needs: str = ""  # See choices.py.
+    # In these cases, the kernel keeps no trace of the lost reply. The hop "application"
+    # is then correct too.
+    traceless: str = ""
+    ends: bool = False  # It may end the victim's connections.
+    is_certain: bool = False  # No client is needed to find out whether it has ended.
+    hits_all: bool = False  # No other backend can help.
+    is_change: bool = False  # An operator moves new flows.
+    closes: bool = False  # The victim works, but must get no new flows.
+    changes_source: bool = False  # It rewrites replies.
+    ports: tuple = (PORT,)  # Clients use all of them, and the fault affects the first.
+    declared_ports: tuple = ()
+    has_own_address: bool = False
+    request_bytes: int = 32
+    noise: dict = None  # The arguments of Service.stream() for additional traffic.
+    pauses_clients: bool = False
+    script: object = None  # A function that disturbs services until a given time.
+    group: str = ""  # Only faults of the mesh have one.
+    hits: object = None  # For those, a function that says which backends are victims.
+
+    def __post_init__(self):
+        if self.hops == ["way_back"]:
+            self.needs += " app!=one-way"
+        if OTHER_PROTOCOL in (*self.ports, *self.declared_ports):
+            self.needs += " hash!=packet app!=one-way proxy-protocol=default"
+
+
+FAULTS = {}
+# One of these can strike another backend at the same time.
+SECOND_FAULTS = "app-killed", "app-mute", "input-drop", "drain"
+
+
+def fault(name, hops, *steps, **options):
+    FAULTS[name] = Fault(name, hops.split(), steps, **options)
+
+
+def app_fault(name, *steps, **options):
+    fault(f"app-{name}", "application", *steps, **options)
+
+
+def route_fault(name, *steps, **options):
+    """Only a container's routes can lose a reply. Those of a worker cannot."""
+    fault(name, "way_back", *steps, needs="place=container origin=home", **options)
+    needs = f"place=host return=default {VIA_TUNNEL} {ALONE}"
+    fault(f"host-{name}", "", *steps, needs=needs, **options)
+
+
+def edge_fault(name, hops, *steps, needs=""):
+    fault(name, hops, *steps, needs=f"{needs} {ALONE}", hits_all=True)
+
+
+fault("none", "", needs=ALONE)
+
+# ---- The application
+
+EXITS = dict(ends=True, is_certain=True)
+app_fault("killed", killed(), **EXITS)
+app_fault("killed-two-protocols", killed(), ports=(PORT, OTHER_PROTOCOL), **EXITS)
+app_fault("quits", mode("quit"), is_certain=True)
+app_fault("stopped", signals(signal.SIGSTOP, signal.SIGCONT))
+app_fault("mute", mode("mute"), needs="app!=one-way")
+app_fault("lossy", mode("lossy"), needs="app!=one-way")
+app_fault("full", mode("full"), needs="protocol=tcp")
+app_fault("hangs-up", mode("hangs up"), needs="protocol=tcp")
+app_fault(
+    "on-loopback",
+    killed(),
+    started(address="{loopback}", name="stranger"),
+    needs="place!=proxy",
+    **EXITS,
+)
+app_fault(
+    "on-other-port", killed(), started(ports=[NEXT_PORT], name="stranger"), **EXITS
+)
+app_fault(
+    "closes-one-port",
+    killed(),
+    started(ports=[NEXT_PORT]),
+    ports=(PORT, NEXT_PORT),
+    **EXITS,
+)
+
+# ---- From the worker to the socket
+
+DROP_INPUT = nft(APP, "input", f"iif != lo {REQUEST} drop")
+fault("input-drop", "worker", DROP_INPUT)
+fault("input-drop-one-port", "worker", DROP_INPUT, ports=(PORT, NEXT_PORT))
+fault("input-drop-one-protocol", "worker", DROP_INPUT, ports=(PORT, OTHER_PROTOCOL))
+fault("input-drop-new", "worker", nft(APP, "input", f"{REQUEST} ct state new drop"))
+fault(
+    "input-admits-only-syn",
+    "worker",
+    nft(APP, "input", f"iif != lo {REQUEST} tcp flags ack drop"),
+    needs="protocol=tcp",
+)
+fault("input-reject", "worker", nft(APP, "input", f"iif != lo {REQUEST} reject"))
+fault(
+    "input-prohibit",
+    "worker",
+    nft(APP, "input", f"{REQUEST} reject with icmpx admin-prohibited"),
+)
+fault(
+    "input-reset",
+    "worker",
+    nft(APP, "input", f"{REQUEST} reject with tcp reset"),
+    ends=True,
+    needs="protocol=tcp",
+)
+fault("prerouting-drop", "worker", nft(APP, "prerouting", f"{REQUEST} drop"))
+fault(
+    "prerouting-stale-dnat",
+    "worker",
+    nft(APP, "prerouting", REQUEST + " dnat {nft_ip} to {net}254", kind="nat"),
+)
+fault(
+    "ingress-drop",
+    "worker",
+    nft(APP, "ingress device eth0", f"{REQUEST} drop", "netdev"),
+)
+fault("ingress-tc", "worker", tc(APP, "eth0", "ingress", "dport {port}"))
+fault(
+    "address-removed",
+    "worker",
+    shell(
+        APP,
+        "ip addr del {addr}/{prefix} dev eth0",
+        "ip addr add {addr}/{prefix} dev eth0 preferred_lft 0;"
+        "{ip} route replace default via {net}1",
+    ),
+    has_own_address=True,
+    ends=True,
+)
+fault(
+    "rp-filter",
+    "worker",
+    setting(APP, "net.ipv4.conf.all.rp_filter", 1, 0),
+    vpn(APP, "{clients}"),
+    needs="family=4 place=container origin=home",
+)
+for name, damage in {
+    "drop": nft(NODE, "output", f"{REQUEST} drop", "bridge"),
+    "port-tc": tc(NODE, "{id}", "egress", "dport {port}"),
+    "port-full-queue": full_queue(NODE, "{id}"),
+    "port-down": link(NODE, "{id}", "down", "up"),
+    "port-removed": link(NODE, "{id}", "nomaster", "master br0"),
+    "stale-neighbour": shell(
+        NODE,
+        "ip neigh replace {addr} dev br0 lladdr 02:00:00:00:00:fe",
+        "ip neigh del {addr} dev br0",
+    ),
+}.items():
+    fault(
+        f"bridge-{name}",
+        "worker",
+        damage,
+        needs="place=container",
+        ends=name in ("port-down", "port-removed"),
+    )
+fault(
+    "container-moved",
+    "worker application",
+    deleted(APP, "{ip} route del default via {net}1"),
+    deleted(APP, "ip addr del {addr}/{prefix} dev eth0"),
+    added(APP, "ip addr add {host_net}{host}/{prefix} dev eth0"),
+    killed(),
+    started(),
+    ends=True,
+    needs="place=container watch!=pid",
+)
+
+# ---- From the socket back to the tunnel
+
+fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
+fault("output-reject", "way_back", nft(APP, "output", f"{REPLY} reject"))
+fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{REPLY} drop"))
+fault(
+    "egress-drop", "way_back", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev")
+)
+fault(
+    "egress-tc",
+    "way_back",
+    tc(APP, "eth0", "egress", "sport {port}"),
+    needs="place=container",
+)
+fault("egress-full-queue", "way_back", full_queue(APP, "eth0"), needs="place=container")
+fault(
+    "output-changes-port",
+    "way_back",
+    nft(APP, "output", f"oif != lo {REPLY} {{protocol}} sport set {{last_port}}"),
+    traceless="protocol=udp place!=container",
+    changes_source=True,
+)
+route_fault("route-blackhole", added(APP, "ip route add blackhole {clients}"))
+route_fault("route-dead-gateway", dead_gateway(APP, "{net}254"))
+route_fault("route-on-link", added(APP, "ip route add {clients} dev eth0"))
+fault(
+    "route-no-default",
+    "way_back",
+    deleted(APP, "{ip} route del default via {net}1"),
+    needs="place=container",
+)
+route_fault(
+    "rule-prohibit",
+    added(APP, "{ip} rule add from {addr} prohibit"),
+    has_own_address=True,
+    traceless="protocol=udp",
+)
+route_fault("vpn-split", vpn(APP, "{clients}"))
+INTERNET = "0.0.0.0/1", "128.0.0.0/1", "2000::/3"
+fault("vpn-full", "way_back", vpn(APP, *INTERNET), needs="place=container")
+
+# ---- The edge, and from there back to the client
+
+VIA_EDGE = f"{VIA_TUNNEL} return=default"
+edge_fault(
+    "edge-closed", "edge", policy("closed=on", "closed=off"), needs="closed=default"
+)
+edge_fault(
+    "edge-egress-tc",
+    "way_back",
+    tc(EDGE, "eth0", "egress", "sport {vip_port}"),
+    needs=f"protocol=tcp {VIA_EDGE}",
+)
+edge_fault(
+    "edge-route-blackhole",
+    "way_back",
+    added(EDGE, "ip route add blackhole {clients}"),
+    needs=VIA_EDGE,
+)
+edge_fault(
+    "edge-dead-gateway", "way_back", dead_gateway(EDGE, "{edge_net}254"), needs=VIA_EDGE
+)
+edge_fault(
+    "provider-drops-replies",
+    "way_back",
+    nft(ROUTER, "forward", f"{VIP_REPLY} drop"),
+    needs="protocol=tcp origin=home",
+)
+fault(
+    "provider-drops-direct-replies",
+    "way_back",
+    nft(ROUTER, "forward", f"iifname {NODE} {VIP_REPLY} drop"),
+    needs=f"protocol=tcp return=direct near!=3 standby=default {VIA_TUNNEL} {ALONE}",
+)
+
+# ---- Changes by an operator. Another backend always has room.
+
+SPARE = "near=2|3 scope!=region max-conns!=4"
+CLOSES = dict(is_change=True, closes=True)
+fault("add", "", joined(), is_change=True)
+fault("weight", "", ordered("set --weight 20", "set --weight 100"), is_change=True)
+fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
+fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
+CHECKED = f"{SPARE} check=request panic=default"
+fault("check-fails", "", mode("sick"), needs=CHECKED, **CLOSES)
+DEPLOYS = dict(needs=f"{CHECKED} {ALONE}", script=deploys.run, is_change=True)
+fault("deploys", "", **DEPLOYS)
+fault("deploys-two-protocols", "", ports=(PORT, OTHER_PROTOCOL), **DEPLOYS)
+
+# ---- Calm runs
+
+
+def calm(name, noise, *steps, needs="", **options):
+    """Add one run in which real clients go on, and one with only the noise."""
+    options.update(noise=noise, needs=f"{needs} {ALONE}")
+    fault(f"calm-{name}", "", *steps, **options)
+    fault(f"calm-only-{name}", "", *steps, pauses_clients=True, **options)
+
+
+CROWD = dict(ports=PORT, hosts=range(100, 250))
+STRANGERS = dict(ports=PORT, hosts=range(1, 9), net="strangers", per_s=20)
+FLOOD = dict(CROWD, net="forged", per_s=200, is_forged=True)
+ANSWERS = f"app!=one-way {ALONE}"
+fault("calm-load", "", noise=dict(CROWD, per_s=100), needs=ANSWERS)
+fault("calm-polls", "", noise=dict(CROWD, per_s=20, verb="poll"), needs=ANSWERS)
+calm(
+    "range-scan",
+    dict(STRANGERS, ports="{protocol}/{next_port}-{last_port}"),
+    declared_ports=["{protocol}/{port}-{last_port}"],
+)
+calm(
+    "protocol-scan",
+    dict(STRANGERS, ports=OTHER_PROTOCOL),
+    declared_ports=[PORT, OTHER_PROTOCOL],
+)
+calm("syn-flood", FLOOD, needs="protocol=tcp closed=default")
+calm("garbage", dict(STRANGERS, verb="garbage"), needs="app!=greeting")
+calm("garbage-flood", FLOOD, needs="protocol=udp closed=default")
+NOT_ALLOWED = (
+    "iif != lo " + REQUEST + " {nft_ip} saddr != {{ {clients}, {net}0/{prefix} }}"
+)
+for verb in "drop", "reject":
+    rule = nft(APP, "input", f"{NOT_ALLOWED} {verb}")
+    calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home")

@@ -1,0 +1,155 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The fleet trial's lab. mesh.py writes one command on each line of stdin, and reads its output up to the line "exit CODE".
+# The lab ends with stdin.
+# shellcheck disable=SC2034,SC2317 # lab.sh reads the variables, and mesh.py calls the functions
+. tests/net/net.sh
+
+# The clients of region R own 100.(64+R).0.0/16 and 2001:db8:(64+R)::/48. Replies to forged sources end at the router.
+add_region() { # NAME
+	local r net4 net6
+	lab_region "$1"
+	lab_client "c-$1" "$1"
+	r=${LAB_REGION_IDX[$1]}
+	net4=100.$((64 + r)).0.0/16 net6=2001:db8:$((64 + r))::/48
+	lab_in "c-$1" ip -b - <<<"route add local $net4 dev lo
+		route add local $net6 dev lo"
+	lab_in "c-$1" sysctl -qw net.ipv4.ip_nonlocal_bind=1 net.ipv6.ip_nonlocal_bind=1
+	lab_in "r-$1" ip -b - <<<"route add $net4 via $(lab_client4 "$1")
+		route add $net6 via $(lab_client6 "$1")
+		route add blackhole 198.19.0.0/16
+		route add blackhole 2001:db8:19::/48"
+	lab_in core ip -b - <<<"route add $net4 via 172.20.$r.2
+		route add $net6 via fd00:ffff:$r::2"
+}
+
+add_node() { # NAME edge|worker|both
+	local r i
+	lab_node "$1" "${1%-*}"
+	r=${LAB_REGION_IDX[${1%-*}]} i=${LAB_NODE_IDX[$1]}
+	ROLE[$1]=$2
+	# The first route lets the tunnels survive a fault of the default route.
+	lab_in "$1" ip -b - <<<"route add 10.0.0.0/13 via 10.$r.$i.1
+		link add br0 up address 02:88:00:00:00:01 type bridge
+		addr add 10.88.$r$i.1/24 dev br0
+		addr add fd88:$r$i::1/64 dev br0"
+	[ "$2" != worker ] || LAB_PUBLIC[$1]=none
+}
+
+configure() { LAB_EXTRA[$1]+="[$2]"$'\n'$(printf '%s\n' "${@:3}")$'\n'; } # NODE SECTION LINE...
+
+# The router finds the VIPs by ARP and neighbour discovery.
+announce_layer2() { # EDGE...
+	local node i
+	lab_in r-fra sysctl -qw net.ipv4.conf.{all,default}.send_redirects=0
+	lab_in r-fra ip link add br0 up address 02:00:00:00:00:01 type bridge
+	for node; do
+		i=${LAB_NODE_IDX[$node]}
+		lab_in r-fra ip addr flush dev "$node"
+		lab_in r-fra ip link set "$node" master br0
+		lab_addr r-fra br0 "10.1.$i.1/24" "fd00:1:$i::1/64"
+		configure "$node" edge 'segment = lan'
+	done
+	lab_in r-fra ip route add "$LAB_VIP4" dev br0 metric 1
+	lab_in r-fra ip route add "$LAB_VIP6" dev br0 metric 1
+}
+
+# The router is the provider. It routes an address to the edge whose hook has asked last.
+announce_floating() { # EDGE...
+	local node
+	mkfifo -m 666 "$LAB_DIR/provider"
+	install /dev/stdin "$PROGRAM_DIR/hook" <<-HOOK
+		#!/bin/sh
+		case \$2 in *:*) via=fd00:1:\${EDGE_NODE#*-}::2 ;; *) via=10.1.\${EDGE_NODE#*-}.2 ;; esac
+		echo "route replace \$2 via \$via" >$LAB_DIR/provider
+	HOOK
+	lab_app provider r-fra sh -c "exec ip -force -b - <>$LAB_DIR/provider"
+	for node; do configure "$node" edge 'segment = cloud' "floating_hook = $PROGRAM_DIR/hook" 'floating_user = daemon'; done
+	lab_in r-fra ip route add blackhole "$LAB_VIP4" metric 1
+	lab_in r-fra ip route add blackhole "$LAB_VIP6" metric 1
+}
+
+announce_routed() { :; }
+
+start_edgefwd() { LAB_FROM=$EDGEFWD_FROM lab_start "$1" edgefwd; } # NODE
+start_edged() { lab_wait_edgefwd "$1" && lab_start "$1" edged && soon lab_ctl "$1" status; } # NODE
+
+start_all() {
+	local node
+	lab_mesh
+	for node in "${LAB_NODES[@]}"; do
+		[ "${ROLE[$node]}" = edge ] || configure "$node" worker "check_dir = $PROGRAM_DIR"
+		lab_conf "$node"
+		[ "${ROLE[$node]}" != edge ] || sed -i '/^uplink =/d; /^bridge =/d' "$LAB_DIR/$node/edge.conf"
+		start_edgefwd "$node"
+		lab_app "proxy-$node" "$node" "$(lab_programs "$node")edgeproxy" "$LAB_DIR/$node/edgeproxy.sock"
+	done
+	for node in "${LAB_NODES[@]}"; do
+		soon chown nobody "$LAB_DIR/$node/edgeproxy.sock" && start_edged "$node" || return 1
+	done
+}
+
+# Programs and maps are gone. A managed node keeps only the peer by which it has joined.
+shut_down() { # NODE
+	local device=${LAB_WG_DEV[$1]} peer
+	lab_kill "$1" edged TERM && lab_kill "$1" edgefwd TERM || return 1
+	lab_in "$1" "$(lab_programs "$1" "$EDGEFWD_FROM")edgefwd" -c "$LAB_DIR/$1/edge.conf" --detach || return 1
+	[ "$LAB_WG" = managed ] && ! grep -q summaries "$LAB_DIR/$1/edge.conf" || return 0
+	for peer in $(lab_in "$1" wg show "$device" peers); do lab_in "$1" wg set "$device" peer "$peer" remove; done
+	lab_peer "$1" fra-1
+}
+
+# To the other nodes, the machine has lost power.
+unplug() { # NODE
+	local switch
+	for switch in $(switches_of "$1"); do
+		lab_in "$switch" nft "table netdev unplugged {
+			chain in { type filter hook ingress device $1 priority -500; policy drop; }
+			chain out { type filter hook egress device $1 priority -500; policy drop; }; }" || return 1
+	done
+}
+plug() { # NODE
+	local switch
+	for switch in $(switches_of "$1"); do lab_in "$switch" nft delete table netdev unplugged || return 1; done
+}
+switches_of() { # NODE
+	echo "r-${1%-*}"
+	[[ ${LAB_EXTRA[$1]} != *site_device* ]] || echo site
+}
+
+toggle_site() {
+	if lab_in site ip link show br0 up | grep -q .; then lab_in site ip link set br0 down; else lab_in site ip link set br0 up; fi
+}
+
+rotate_keys() { # NODE
+	local old new
+	old=$(lab_ctl "$1" --json keys list | jq -r '.keys[]|select(.state=="seals")|.id')
+	lab_ctl "$1" keys add || return 1
+	new=$(lab_ctl "$1" --json keys list | jq -r --arg o "$old" '[.keys[]|select(.id!=$o and .state!="going")|.id][-1]')
+	soon lab_ctl "$1" keys use "$new" && soon lab_ctl "$1" keys rm "$old"
+}
+
+# Prints descriptors, kilobytes, pins and map entries. Flow tables are left out, because they fill up to their size.
+resources() { # NODE DAEMON
+	local pid map
+	pid=$(<"$LAB_DIR/$1/$2.pid")
+	find "/proc/$pid/fd" | wc -l
+	awk '/VmRSS/ { print $2 }' "/proc/$pid/status"
+	find "$LAB_DIR/bpf/$1" | wc -l
+	for map in dp_vipmap dp_known dp_num dp_quic dp_filter dp_vip dp_svc dp_node dp_backend; do
+		bpftool -j map dump pinned "$LAB_DIR/bpf/$1"/v*/maps/$map
+	done | jq -s '[.[][]|select(any(.value[]; . != "0x00"))]|length'
+}
+
+lab_on_failure() { :; } # mesh.py keeps the logs
+declare -A ROLE
+LAB_SIZES=$'rows = 1048576\nservices = 512\nbackends = 2048\npages = 1024\n'
+trap '' PIPE
+lab_up
+trap 'lab_down; find "$EDGE_CGROUP.slice" -depth -type d -delete 2>/dev/null' EXIT
+PROGRAM_DIR=$LAB_DIR/programs/state # /run may forbid executing files
+mkdir -p "$PROGRAM_DIR" && mount -t tmpfs -o mode=755 programs "$PROGRAM_DIR" && cp /bin/true "$PROGRAM_DIR" || exit 1
+while read -r command; do
+	eval "$command" </dev/null 2>&1
+	printf '\nexit %d\n' $?
+done

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Builds the lab of one layout, and runs commands in it."""
+
+import collections
+import itertools
+import json
+import os
+import pathlib
+import subprocess
+import threading
+import time
+
+OUT = pathlib.Path(os.environ.get("OUT", "build/std")).resolve()
+# The product under trial. The lab's tools always come from OUT.
+PROGRAMS = pathlib.Path(os.environ.get("PROGRAMS", OUT)).resolve()
+WAIT_S = 60
+REGIONS = "fra", "nyc", "sin", "syd"
+HOME, EDGE, WORKER, ROUTER = "fra", "fra-1", "fra-2", "r-fra"
+# The nodes of each region, for each value of the choice "roles".
+ROLES = {
+    "both": ("both both", "both", "both", "both"),
+    "split": ("edge worker worker", "both", "worker", "edge"),
+    "mixed": ("both worker", "both worker", "edge", "worker"),
+}
+
+Node = collections.namedtuple("Node", "name region role r i")
+
+
+class Failure(Exception):
+    """A step of the trial could not be done."""
+
+
+def run(*command):
+    words = [str(word) for word in command]
+    done = subprocess.run(words, capture_output=True, text=True)
+    if done.returncode:
+        raise Failure(f"{' '.join(words)}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def wait_until(condition, limit_s=WAIT_S, pause_s=0.3):
+    """Return whether the condition came true in time."""
+    deadline = time.monotonic() + limit_s
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(pause_s)
+    return True
+
+
+def sleep_until(moment):
+    time.sleep(max(0, moment - time.monotonic()))
+
+
+class Mesh:
+    def __init__(self, layout, preset):
+        self.layout, self.preset = layout, preset
+        self.regions = REGIONS[: int(layout["regions"])]
+        self.nodes = [
+            Node(f"{region}-{i}", region, role, r, i)
+            for r, region in enumerate(self.regions, 1)
+            for i, role in enumerate(ROLES[layout["roles"]][r - 1].split(), 1)
+        ]
+        old = {"none": "", "first": EDGE, "last": self.nodes[-1].name}[layout["old"]]
+        self.old = (os.environ.get("LAB_OLD") or old).split()
+        self.timers = os.environ.get("LAB_TIMERS") or preset.timers
+        self.serials = itertools.count()
+        self.ports = itertools.cycle(range(10000, 32000, 10))
+        self.hosts = {node: collections.deque(range(10, 250)) for node in self.nodes}
+        self.numbers = collections.deque(range(1, 250))
+        self._lock = threading.Lock()
+
+    def __enter__(self):
+        settings = dict(
+            OUT=str(PROGRAMS),
+            LAB_OLD=" ".join(self.old),
+            LAB_TIMERS=self.timers,
+            WIREGUARD="manual" if self.layout["mesh"] == "manual" else "managed",
+            EDGEFWD_FROM="lab/fast/" if self.preset.has_fast_clock else "",
+        )
+        self._shell = subprocess.Popen(
+            ["tests/fleet/lab.sh"],
+            env=os.environ | settings,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+        self.tag = self.lab("echo $LAB_TAG")
+        self.dir = pathlib.Path(self.lab("echo $LAB_DIR"))
+        self.cgroup = self.lab("echo $EDGE_CGROUP")
+        return self
+
+    def __exit__(self, *_):
+        self._shell.stdin.close()
+        self._shell.wait()
+
+    def build(self):
+        if self.timers == "real":
+            self.lab("lab_pause_together")
+        for region in self.regions:
+            self.lab(f"add_region {region}")
+        for node in self.nodes:
+            self.lab(f"add_node {node.name} {node.role}")
+            if self.layout["mesh"] == "site" and node.region == HOME:
+                self.lab(f"lab_site_device {node.name}")
+            self.lab(f"configure {node.name} regions 'mode = {self.layout['gossip']}'")
+        self.lab(f"configure {EDGE} edge 'share = 10.1.1.2' 'share = fd00:1:1::2'")
+        edges = " ".join(node.name for node in self.edges(HOME))
+        self.lab(f"announce_{self.layout['announce']} {edges}")
+        self.lab("start_all")
+
+    def edges(self, region):
+        return [n for n in self.nodes if n.region == region and n.role != "worker"]
+
+    def workers(self, region):
+        return [n for n in self.nodes if n.region == region and n.role != "edge"]
+
+    def lab(self, command):
+        """Run a line in the shell of lab.sh, and return its output."""
+        with self._lock:
+            print(command, file=self._shell.stdin, flush=True)
+            output = ""
+            for line in self._shell.stdout:
+                if line == "exit 0\n":
+                    return output.strip()
+                if line.startswith("exit "):
+                    break
+                output += line
+        raise Failure(f"{command}: {output}")
+
+    def namespace(self, space):
+        return f"edge-lab-{self.tag}-{space}"
+
+    def enter(self, space):
+        return "nsenter", f"--net=/run/netns/{self.namespace(space)}"
+
+    def shell(self, space, script):
+        return run(*self.enter(space), "sh", "-ec", script)
+
+    def ctl(self, node, *args):
+        socket = self.dir / node / "edged.sock"
+        return run(PROGRAMS / "edgectl", "--socket", socket, *args)
+
+    def query(self, node, *args):
+        return json.loads(self.ctl(node, "--json", *args))
+
+    def log_lines(self, word):
+        """Return the lines of all edged logs that have the word."""
+        return [
+            f"{path.parent.name}: {line}"
+            for path in self.dir.glob("*/edged.log")
+            for line in path.read_text().splitlines()
+            if word in line
+        ]
+
+    def keep_logs(self):
+        archive = OUT / "log" / f"fleet.{self.tag}.tar.gz"
+        archive.parent.mkdir(exist_ok=True)
+        logs = [path.relative_to(self.dir) for path in self.dir.glob("*/*.log")]
+        subprocess.run(["tar", "-C", self.dir, "-czf", archive, *logs])
+        return archive

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""The faults of tunnels and machines. Each strikes all services of a round at once."""
+
+import series
+from faults import INTERNET, Fault
+from mesh import EDGE, OUT, ROUTER, WORKER
+from steps import added, deleted, full_queue, nft, no_gre, program, shell, vpn
+
+WIREGUARD = "udp dport 51820"
+TO_WORKER = f"ip saddr 10.1.1.2 ip daddr 10.1.2.2 {WIREGUARD}"
+TO_EDGE = f"ip saddr 10.1.2.2 ip daddr 10.1.1.2 {WIREGUARD}"
+ALLOWED_IPS = "wg set {worker_mesh} peer {edge_key} allowed-ips "
+
+MESH_FAULTS = {}
+
+
+def on_worker(backend):
+    return backend.node.name == WORKER
+
+
+def fault(group, name, hops, *steps, hits=on_worker, **options):
+    options.update(group=group, hits=hits)
+    MESH_FAULTS[name] = Fault(name, hops.split(), steps, **options)
+
+
+def tunnel_fault(name, damage, needs="", **options):
+    options.update(needs=f"mesh!=site {needs}", ends=True)
+    fault("tunnel", f"tunnel-{name}", "tunnel", damage, **options)
+
+
+# ---- The tunnel between EDGE and WORKER
+
+tunnel_fault("cut", nft(ROUTER, "forward", f"{TO_WORKER} drop; {TO_EDGE} drop"))
+tunnel_fault("cut-to-worker", nft(WORKER, "input", f"{TO_WORKER} drop"))
+tunnel_fault("cut-to-edge", nft(EDGE, "input", f"{TO_EDGE} reject"))
+tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"))
+tunnel_fault("no-route", added(EDGE, "ip route add unreachable 10.1.2.2"))
+tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"))
+tunnel_fault("gre-to-worker", no_gre(EDGE, "{edge_mesh}"))
+tunnel_fault("gre-to-edge", no_gre(WORKER, "{worker_mesh}"))
+tunnel_fault(
+    "allowed-ips",
+    shell(WORKER, ALLOWED_IPS + "10.77.9.9", ALLOWED_IPS + "10.77.1.1,fd77::1:1"),
+    needs="mesh=manual",
+)
+for name, packets in {"to-worker": TO_WORKER, "to-edge": TO_EDGE}.items():
+    damage = nft(ROUTER, "forward", f"{packets} meta length > 1100 drop")
+    tunnel_fault(f"mtu-{name}", damage, request_bytes=1200)
+
+# ---- Machines
+
+fault("machine", "worker-unplugged", "tunnel", series.unplugged(WORKER), ends=True)
+fault(
+    "machine",
+    "region-unplugged",
+    "tunnel",
+    nft("r-nyc", "forward", "drop"),
+    hits=lambda backend: backend.node.region == "nyc",
+    needs="regions!=1 origin=home",
+    ends=True,
+)
+fault(
+    "machine",
+    "worker-firewall-enabled",
+    "worker",
+    nft(WORKER, "input", f"{WIREGUARD} accept; iif eth0 meta l4proto != icmpv6 drop"),
+    hits=lambda backend: on_worker(backend) and backend.service.has("place!=container"),
+)
+fault("machine", "worker-vpn-full", "", vpn(WORKER, *INTERNET), needs="roles!=both")
+fault(
+    "machine",
+    "worker-vpn-kill-switch",
+    "",
+    *(added(WORKER, f"ip route add unreachable {net}") for net in INTERNET),
+    needs="roles!=both",
+)
+ONLY_EDGE = dict(needs="roles=split origin=home", hits_all=True)
+fault(
+    "machine",
+    "edge-tc-program",
+    "edge",
+    program(EDGE, f"{OUT}/lab/tcprog", "eth0", "ingress", "first", "0"),
+    **ONLY_EDGE,
+)
+fault(
+    "machine",
+    "edge-no-default-route",
+    "way_back",
+    deleted(
+        EDGE, "ip route del default via 10.1.1.1; ip route del ::/0 via fd00:1:1::1"
+    ),
+    **ONLY_EDGE,
+)
+
+fault("series", "series", "", script=series.run)

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Reads `status` on every node, as an operator would."""
+
+import collections
+import threading
+import time
+
+from mesh import Failure, sleep_until, wait_until
+
+PERIOD_S = 1
+
+# `services` maps each service to its healthy backends that are not drained.
+Sample = collections.namedtuple("Sample", "time node problems services")
+
+
+def concerns(problem, name):
+    return name in (problem.get("services") or ()) or name in problem["text"]
+
+
+def describe(samples, is_wanted):
+    """Return a line for each kind of wanted problem, with the nodes that showed it."""
+    nodes, texts = collections.defaultdict(set), {}
+    for sample in samples:
+        for problem in filter(is_wanted, sample.problems):
+            kind = f"{problem['id']}, hop {problem.get('hop')}"
+            nodes[kind].add(sample.node.name)
+            texts.setdefault(kind, problem["text"])
+    return [f"{' '.join(sorted(nodes[k]))}: {k}: {texts[k]}" for k in texts]
+
+
+class Observer:
+    def __init__(self, mesh):
+        self.mesh, self.is_running = mesh, True
+        self.history = []
+        self.latest = {node: Sample(0, node, [], {}) for node in mesh.nodes}
+        for node in mesh.nodes:
+            threading.Thread(target=self._watch, args=[node], daemon=True).start()
+
+    def since(self, moment, until=float("inf")):
+        return [sample for sample in self.history if moment <= sample.time < until]
+
+    def problems(self, is_wanted=bool):
+        return describe(self.latest.values(), is_wanted)
+
+    def await_all(self, what, condition):
+        """Wait until a new sample of every node meets the condition."""
+        began = time.monotonic()
+
+        def behind():
+            samples = self.latest.values()
+            return [s.node.name for s in samples if s.time < began or not condition(s)]
+
+        if not wait_until(lambda: not behind()):
+            raise Failure(f"{' '.join(behind())} never showed {what}")
+
+    def _watch(self, node):
+        while self.is_running:
+            now = time.monotonic()
+            try:
+                self._record(now, node, self.mesh.query(node.name, "status"))
+            except Failure:  # Some faults stop edged. await_all() notices a long gap.
+                pass
+            sleep_until(now + PERIOD_S)
+
+    def _record(self, now, node, status):
+        services = {service["name"]: set() for service in status["services"]}
+        for backend in status["backends"]:
+            if backend["health"] == "passing" and not backend["is_draining"]:
+                services.get(backend["service"], set()).add(backend["spec"])
+        self.latest[node] = Sample(now, node, status["problem_list"], services)
+        self.history.append(self.latest[node]._replace(services=None))

@@ -1,0 +1,263 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Judges a case by what its clients saw and by what the trial did.
+
+Each check yields texts. The product's own opinion is read only to test it.
+"""
+
+import collections
+import math
+
+from clients import POLL_S
+from mesh import EDGE, HOME
+from observer import describe
+
+PROMISE_S = 10
+# A silent fault shows only in lost flows. If clients are rare, the promised time ends
+# NOTICE_S after this many losses for each victim.
+EVIDENCE_FLOWS, NOTICE_S = 4, 5
+# Only clients can show that a silent fault has ended, so the victim may get this part
+# of its share. A correct product exceeds the resulting limit with the chance RISK.
+RETEST_SHARE, RISK = 0.1, 1e-4
+# A flow that was under way when a fault began belongs to that fault.
+UNDER_WAY_S = 0.5
+NOISE_MIN = 20
+
+
+def lost(results):
+    return [result for result in results if not result.server]
+
+
+def summary(results):
+    counts = collections.Counter(r.server or r.error for r in results)
+    return ", ".join(f"{count} {what}" for what, count in counts.most_common())
+
+
+def binomial_limit(count, chance):
+    total = 0
+    for k in range(count):
+        total += math.comb(count, k) * chance**k * (1 - chance) ** (count - k)
+        if total > 1 - RISK:
+            return k
+    return count
+
+
+class Oracle:
+    def __init__(self, case):
+        self.case, self.service, self.has = case, case.service, case.has
+        self.broken = {b: fault for b, fault in case.victims.items() if fault.hops}
+        if case.fault.hits_all:
+            self.broken = dict.fromkeys(self.service.present(), case.fault)
+        closed = [b for b, fault in case.victims.items() if fault.closes]
+        out = [*self.broken, *closed]
+        self.working = [b for b in self.service.present() if b not in out]
+        self.is_harmless = self.working and not self.broken and not self._is_cut()
+        self.is_certain = all(fault.is_certain for fault in self.broken.values())
+        self.is_certain &= self.has("place!=proxy")
+        # The last release keeps the promises only for a lone closed socket.
+        self.is_old = any(b.node.name in case.mesh.old for b in self.broken) and not (
+            self.is_certain and len(out) == 1 and self.has("near=2|3")
+        )
+        self.deadline = self._deadline()
+        self.late = case.results(self.deadline, case.until)
+        self.samples = case.lab.observer.since(case.began)
+
+    def _is_cut(self):
+        """Whether the fault may have struck the edge that holds the VIP."""
+        fault = self.case.fault
+        return fault.group and fault.ends and self.has("roles=both announce!=routed")
+
+    def _deadline(self):
+        case = self.case
+        if self.is_harmless:
+            return case.began + PROMISE_S
+        losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
+        needed = max(1, len(self.broken)) * (1 if self.is_certain else EVIDENCE_FLOWS)
+        if not losses:
+            return case.began + PROMISE_S
+        return max(case.began + PROMISE_S, losses[:needed][-1] + NOTICE_S)
+
+    def _hops(self):
+        hops = {hop for fault in self.broken.values() for hop in fault.hops}
+        for backend, fault in self.case.victims.items():
+            if fault.name == "check-fails":
+                hops.add("application")
+            if fault.hops and fault.traceless and self.has(fault.traceless):
+                hops.add("application")
+        # The kernel counts UDP errors for a whole namespace, which other cases share.
+        is_shared = "udp" in self.service.protocols and self.has("place!=container")
+        if "application" in hops and is_shared and self.case.lab.loses_udp_replies:
+            hops.add("way_back")
+        return hops
+
+    def _can_fail_over(self):
+        """Whether a backend has room, and no policy asks to keep the failing ones."""
+        if self.has("max-conns=4") and any(b.role == "first" for b in self.working):
+            return False
+        return self.working and self.has("eject!=1 panic=default") and not self.is_old
+
+    def failover(self):
+        if self.is_harmless or not self._can_fail_over():
+            return
+        served = self.case.served
+        share = sum(served[b.name] for b in self.broken) / served.total()
+        chance = 0 if self.is_certain else RETEST_SHARE * max(share, 0.5)
+        count = len(lost(self.late))
+        if count > binomial_limit(len(self.late), chance):
+            after_s = self.deadline - self.case.began
+            yield f"new flows after {after_s:.0f} s: {summary(self.late)}"
+        elif self.late:
+            totals = self.case.lab.totals
+            totals["failovers"] += 1
+            totals["flows after a failover"] += len(self.late)
+            totals["flows after a failover that retests lost"] += count
+
+    def report(self):
+        if self.is_harmless or self.is_old or not lost(self.late):
+            return
+        hops, name = self._hops(), self.service.name
+        samples = self.case.lab.observer.since(self.deadline, lost(self.late)[-1].sent)
+        if self.has("gossip=summaries"):  # A report stays in its region.
+            regions = {b.node.region for b in self.broken}
+            regions = {HOME} if self.case.fault.hits_all else regions
+            samples = [s for s in samples if s.node.region in regions]
+        if self.case.fault.name.endswith("unplugged"):
+            samples = [s for s in samples if s.node.name == EDGE]
+
+        def names_it(problem):
+            is_named = name in (problem.get("services") or ())
+            return is_named and (not hops or problem["hop"] in hops)
+
+        silent = {s.node.name for s in samples if not any(map(names_it, s.problems))}
+        if silent:
+            nodes, wanted = " ".join(sorted(silent)), " or ".join(sorted(hops))
+            yield f"clients fail, and status on {nodes} does not name the hop {wanted}"
+
+    def false_reports(self):
+        case, hops = self.case, self._hops()
+        if case.fault.script or self.is_old or not self.working and not hops:
+            return
+        if case.fault.group:
+            hops |= set(case.fault.hops)
+        allowed = hops and hops | {None}
+        yield from describe(
+            self.samples, lambda p: case.concerns(p) and p.get("hop") not in allowed
+        )
+        for backend in self.working:
+            event = f"backend_ejected backend={backend.address}"
+            yield from case.mesh.log_lines(event)[:1]
+
+    def no_loss(self):
+        case, outages = self.case, self.service.outages
+        for stream in case.streams + case.side_streams if self.is_harmless else ():
+            span_s = UNDER_WAY_S + (POLL_S if stream.verb == "poll" else 0)
+            # A flow that is open when its backend is removed ends with it.
+            ends = [p[0] for b in self.service.backends.values() for p in b.ending]
+            losses = [
+                r
+                for r in lost(stream.between(case.calm_until))
+                if not outages.overlap(r.sent, r.sent + span_s)
+                and not any(r.sent - UNDER_WAY_S < t < r.sent + span_s for t in ends)
+            ]
+            if losses:
+                times = " ".join(f"{r.sent - case.began:.1f}" for r in losses[:8])
+                yield f"lost without a cause ({stream.verb}): {summary(losses)}, at {times} s"
+
+    def established_flows(self):
+        for mishap in (m for holder in self.case.holders for m in holder.mishaps):
+            backend, period = self.service.backends[mishap.server], mishap[:2]
+            is_final = mishap.protocol == "tcp" and mishap.what.startswith("broke")
+            causes = [backend.ending]
+            if not is_final or self.has("on_failure=reset"):
+                causes.append(backend.failing)
+            if not is_final and not mishap.what.startswith("moved"):
+                causes.append(self.service.outages)
+                if self._is_cut():
+                    continue
+            if not any(cause.overlap(*period) for cause in causes):
+                at_s = mishap.until - self.case.began
+                flow = f"a {mishap.protocol} flow of {mishap.server}"
+                yield f"{flow} {mishap.what} at {at_s:.1f} s"
+
+    def few_moves(self):
+        if self.case.surveys:
+            before, after = self.case.surveys
+            kept = set(before) - {b.name for b in self.case.victims}
+            kept = set(before) if self.has("fault=add") else kept
+            pairs = [pair for pair in zip(before, after) if set(pair) <= kept]
+            moved = sum(old != new for old, new in pairs)
+            if moved > binomial_limit(len(before), 0.05):
+                yield f"{moved} of {len(before)} flows moved between unchanged backends"
+
+    def closed_backends(self):
+        """A client of hash=source may stay with a drained backend."""
+        for r in self.case.results(self.case.began):
+            backend = self.service.backends.get(r.server)
+            if backend and self.has("hash!=source"):
+                if any(a < r.sent < b - UNDER_WAY_S for a, b in backend.closed):
+                    yield f"{r.server} got a new flow while drained, failing or removed"
+
+    def locality(self):
+        """Without a reason, clients stay with the ordinary backends of their region."""
+        case = self.case
+        is_calm = self.is_harmless and not case.fault.is_change
+        if not is_calm or not self.has("near!=0 dial=default max-conns!=4"):
+            return
+        if case.fault.script and not self.has("near=2|3 spill=default app=long"):
+            return
+        near = [b for b in self.working if b.node.region == HOME]
+        names = {None, *(b.name for b in near if b.role != "standby")}
+        flows = case.results(case.began) if case.fault.script else self.late
+        flows = [r for r in flows if r.region == HOME]
+        # Unanswered flows are a reason to compare with the next candidate for a while.
+        is_answered = self.has("app!=one-way|polls") and not case.noise
+        limit = binomial_limit(len(flows), 0 if is_answered else 0.1)
+        if sum(r.server not in names for r in flows) > limit:
+            yield f"clients left their healthy backends: {summary(flows)}"
+
+    def control(self):
+        case = self.case
+        hit = case.streams[0].between(case.began + UNDER_WAY_S, case.until)
+        if not hit and not case.fault.pauses_clients:
+            yield "no client has run"
+        # Some faults of the mesh are repaired or bypassed by the product.
+        for backend in self.broken if not case.fault.group and not lost(hit) else ():
+            if sum(r.server == backend.name for r in hit) > 2:
+                yield f"the fault has no effect on {backend.name}"
+        if case.noise:
+            if case.noise_packets < NOISE_MIN and self.has("hash!=source max-conns!=4"):
+                yield f"only {case.noise_packets} packets of noise have arrived"
+            (victim,) = case.victims
+            servers = {r.server for r in case.noise.results}
+            if self.has("fault=calm-load|calm-polls"):
+                if not any(servers):
+                    yield "the load is not answered"
+            elif victim.name in servers:
+                yield "the noise is answered"
+
+
+CHECKS = {
+    "promise 17": Oracle.failover,
+    "promise 15": Oracle.report,
+    "promise 12": Oracle.established_flows,
+    "promise 8": Oracle.no_loss,
+    "promise 7": Oracle.few_moves,
+    "promise 14": Oracle.closed_backends,
+    "false report": Oracle.false_reports,
+    "locality": Oracle.locality,
+    "control": Oracle.control,
+}
+
+
+def judge(case):
+    """Return the name of the check and a text for each error."""
+    oracle = Oracle(case)
+    errors = [
+        (name, text)
+        for name, check in CHECKS.items()
+        for text in list(dict.fromkeys(check(oracle)))[:3]
+    ]
+    return errors + [
+        wrong
+        for wrong in sorted(case.service.wrongs)
+        if wrong[0] != "promise 10" or not case.fault.changes_source
+    ]

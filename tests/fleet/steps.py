@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""The steps of faults. A step takes a backend, and returns the context of its damage.
+
+Names in braces are the backend's words; see service.py.
+"""
+
+import contextlib
+
+from service import end
+
+
+def step(function):
+    manager = contextlib.contextmanager(function)
+    return lambda *args, **named: lambda backend: manager(backend, *args, **named)
+
+
+@step
+def shell(backend, space, damage, repair):
+    backend.shell(space, damage)
+    yield
+    backend.shell(space, repair)
+
+
+@step
+def policy(backend, damage, repair):
+    backend.service.ctl("service", "set", backend.service.name, damage, "--force")
+    yield
+    backend.service.ctl("service", "set", backend.service.name, repair)
+
+
+@step
+def program(backend, space, *command):
+    process = backend.spawn(space, *command)
+    yield
+    end(process)
+
+
+@step
+def signals(backend, damage, repair):
+    backend.process.send_signal(damage)
+    yield
+    backend.process.send_signal(repair)
+
+
+@step
+def mode(backend, name):
+    backend.set_mode(name)
+    yield
+    backend.set_mode("well")
+
+
+@step
+def killed(backend):
+    end(backend.process)
+    yield
+    backend.start()
+
+
+@step
+def started(backend, **settings):
+    backend.start(**settings)
+    yield
+    end(backend.process)
+
+
+@step
+def ordered(backend, change, reverse):
+    backend.ctl(*change.split())
+    yield
+    backend.ctl(*reverse.split())
+
+
+@step
+def removed(backend):
+    backend.remove()
+    yield
+    backend.register()
+
+
+@step
+def joined(backend):
+    backend.service.add(backend.node)
+    yield
+
+
+def added(space, command):
+    return shell(space, command, command.replace(" add ", " del "))
+
+
+def deleted(space, command):
+    return shell(space, command, command.replace(" del ", " add "))
+
+
+def nft(space, hook, rule, family="inet", kind="filter", table="{id}"):
+    table = f"{family} {table}"
+    chain = "{{ " + f"type {kind} hook {hook} priority 0; {rule};" + " }}"
+    damage = f"nft 'add table {table}; add chain {table} sabotage {chain}'"
+    return shell(space, damage, f"nft delete table {table}")
+
+
+def tc(space, device, direction, match):
+    """A port mirror that redirects the packets instead of copying them."""
+    where = f"dev {device} {direction} prio {{port}}"
+    damage = f"""ip tuntap add tap{{port}} mode tap
+        ip link set tap{{port}} up
+        tc qdisc replace dev {device} clsact
+        tc filter add {where} protocol {{ethertype}} u32 \
+            match {{nft_ip}} {match} 0xffff \
+            action mirred egress redirect dev tap{{port}}"""
+    return shell(space, damage, f"tc filter del {where}; ip link del tap{{port}}")
+
+
+def full_queue(space, device):
+    return added(space, f"tc qdisc add dev {device} root pfifo limit 0")
+
+
+def no_gre(space, device):
+    """A traffic shaper whose class for GRE has no room. Gossip passes."""
+    match = f"tc filter add dev {device} parent 1: protocol"
+    damage = f"""tc qdisc add dev {device} root handle 1: htb
+        tc class add dev {device} parent 1: classid 1:1 htb rate 1mbit
+        tc qdisc add dev {device} parent 1:1 pfifo limit 0
+        {match} ip prio 1 u32 match ip protocol 47 0xff flowid 1:1
+        {match} ipv6 prio 2 u32 match ip6 protocol 47 0xff flowid 1:1"""
+    return shell(space, damage, f"tc qdisc del dev {device} root")
+
+
+def vpn(space, *networks):
+    """A VPN client whose server discards everything. Its routes end with its device."""
+    routes = "".join(f"ip route add {net} dev vpn{{port}}; " for net in networks)
+    script = (
+        "(until ip link set vpn{port} up 2>/dev/null; do sleep 0.05; done; "
+        + routes
+        + "echo ready) & "
+        + "exec socat -u TUN:172.29.0.{host}/32,tun-name=vpn{port} /dev/null"
+    )
+    return program(space, "sh", "-ec", script)
+
+
+def dead_gateway(space, gateway):
+    """The table has no other route, because IPv6 would fall back to it at times."""
+    route = f"{{ip}} route add default via {gateway} table {{port}}"
+    return added(space, route + "; {ip} rule add to {clients} table {port}")
+
+
+def setting(space, name, damage, repair):
+    return shell(space, f"sysctl -qw {name}={damage}", f"sysctl -qw {name}={repair}")
+
+
+def link(space, device, damage, repair):
+    command = f"ip link set {device}"
+    return shell(space, f"{command} {damage}", f"{command} {repair}")
