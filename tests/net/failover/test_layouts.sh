@@ -1,0 +1,93 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Real servers fail in ways that a TCP check misses. Their clients go to a sibling, a standby or a region that only a summary names.
+# Each case has its own service, and all run at once.
+. tests/net/net.sh
+VIP=198.51.100.1
+declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86)
+lab_up
+lab_region fra
+lab_region nyc
+lab_node fra-1 fra
+lab_node nyc-1 nyc
+lab_client c fra
+lab_mesh
+for node in fra-1 nyc-1; do LAB_EXTRA[$node]=$'[regions]\nmode = summaries\n'; done
+lab_start_all
+
+nginx_on() { # NODE PORT SERVER-LINES [MAIN-LINES]
+	local conf=$LAB_DIR/nginx-$2.conf
+	echo "daemon off; pid $conf.pid; error_log /dev/null; ${4:-} events {} http { access_log off; server { listen $2; $3 } }" >"$conf"
+	lab_app "$2" "$1" nginx -e stderr -c "$conf"
+}
+listens() { lab_in "$1" ss -Htln "sport = :$2" | grep -q .; } # NODE PORT
+backend() { # SERVICE NODE PORT OPTION...
+	soon listens "$2" "$3" && soon lab_ctl "$2" backend add "$1" "$(lab_addr4 "$2"):$3" "${@:4}" || exit 1
+}
+for name in "${!PORT[@]}"; do lab_ctl fra-1 service add "$name" --vip $VIP --port "tcp/${PORT[$name]}" >/dev/null; done
+nginx_on nyc-1 8000 'listen 8001; return 200 spare;'
+nginx_on fra-1 8010 'listen 8011; listen 8012; return 200 spare;'
+nginx_on fra-1 8020 'listen 8021; return 200 victim;'
+nginx_on fra-1 8030 'listen 8031; return 200 victim;'
+nginx_on fra-1 8040 'listen 8041; listen 8042; location / { proxy_pass http://127.0.0.1:8030; }'
+nginx_on fra-1 8050 'return 200 victim;' 'worker_rlimit_nofile 40;'
+echo 'echo victim' >"$LAB_DIR/8060.sh"
+echo 'echo spare' >"$LAB_DIR/8061.sh"
+for port in 8060 8061; do lab_app $port fra-1 socat TCP4-LISTEN:$port,fork,reuseaddr "EXEC:sh $LAB_DIR/$port.sh"; done
+for port in 8020 8021; do backend exits fra-1 $port; done
+backend exits nyc-1 8000
+for port in 8040 8041; do backend hangs fra-1 $port; done
+backend hangs nyc-1 8001
+backend standby fra-1 8042 --check tcp
+backend standby fra-1 8010 --check tcp --standby
+for port in 8050 8011; do backend full fra-1 $port; done
+for port in 8031 8012; do backend limited fra-1 $port --max-client-conns 2; done
+for port in 8060 8061; do backend greeter fra-1 $port --check tcp; done
+soon passing fra-1 14
+
+# Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
+lab_app clients c python3 -uc '
+import asyncio, sys
+async def ask(port):
+    try:
+        async with asyncio.timeout(2):
+            reader, writer = await asyncio.open_connection(sys.argv[1], port)
+            try:
+                if port != sys.argv[2]:
+                    writer.write(b"GET / HTTP/1.0\r\n\r\n")
+                print(port, (await reader.read()).split()[-1].decode())
+            finally:
+                writer.close()
+    except (OSError, IndexError):
+        print(port, "lost")
+async def main():
+    async with asyncio.TaskGroup() as group:
+        for _ in range(8 * 180):
+            for port in sys.argv[3:]:
+                group.create_task(ask(port))
+            await asyncio.sleep(1 / 8)
+asyncio.run(main())' $VIP "${PORT[greeter]}" "${PORT[@]}"
+answers() { sed -n "s/^${PORT[$1]} //p" "$LAB_DIR/app-clients.log"; } # SERVICE
+victim_has_served() { [ "$(answers "$1" | grep -c victim)" -ge 10 ]; } # SERVICE
+spare_serves() { is "$(answers "$1" | tail -n 24 | uniq -c | xargs)" '24 spare'; } # SERVICE
+reports() { like "$(lab_ctl fra-1 --json status | jq -r '.problems[]')" "*backend fra-1/$1/*"; } # SERVICE
+
+for name in "${!PORT[@]}"; do ok "control: the first server of $name answers" soon victim_has_served "$name"; done
+lab_app_kill 8020
+lab_app_kill 8030 STOP
+echo 'read -r line' >"$LAB_DIR/8060.sh"
+lab_app regulars c python3 -c '
+import socket, sys, time
+held = [socket.create_connection((sys.argv[1], sys.argv[2])) for _ in range(120)]
+for s in held * 60:
+    s.send(b"HEAD / HTTP/1.1\r\nHost: app\r\n\r\n")
+    time.sleep(0.02)' $VIP "${PORT[full]}"
+ok "a region's servers exit: the next region serves" soon spare_serves exits
+ok "a region's servers accept connections and hang: the idle region serves" soon spare_serves hangs
+ok 'a primary hangs: its idle standby serves' soon spare_serves standby
+ok 'a server without descriptors answers only its old connections: its sibling serves' soon spare_serves full
+ok "a server hangs and its client's places stay taken: its sibling serves" soon spare_serves limited
+ok 'a server stops greeting: its sibling serves' soon spare_serves greeter
+for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
+lab_app_kill 8030
+tap_end
