@@ -128,27 +128,27 @@ bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
 	return now_ms < c->end_ms && (p->fault || now_ms < c->shortfall_ms + SHORTFALL_HOLD_MS);
 }
 
-/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
 static bool is_comparable(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 
-	if (!p->is_pinned || p->fault)
+	if (p->fault)
 		return true;
-	if (p->sibling.has_failed && s->shortfall == VERDICT_SHARE_LOW)
-		return s->is_witnessed;
-	return s->is_loss && (s->is_witnessed || (!s->has_one_client && !s->served &&
-						  s->evidence >= EVIDENCE_WITHOUT_LOSS));
+	/* While the usual clients are served, the other flows are junk or outside an allow list. */
+	if (s->served && !s->is_loss && !s->is_witnessed)
+		return false;
+	if (!p->is_pinned)
+		return true;
+	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
+	if (s->is_witnessed)
+		return s->is_loss || (p->sibling.has_failed && s->shortfall == VERDICT_SHARE_LOW);
+	return s->is_loss && !s->has_one_client && !s->served &&
+	       s->evidence >= EVIDENCE_WITHOUT_LOSS;
 }
 
 bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 {
-	const struct verdict_share *s = &p->share;
-
-	/* Strangers' junk must not move the clients that are being served. */
-	if (s->served && (s->is_slow || !(s->is_loss || s->is_witnessed || p->sibling.has_failed)))
-		return false;
-	return verdict_is_compared(p, now_ms) && is_comparable(p);
+	return verdict_is_compared(p, now_ms) && is_comparable(p) && !p->share.is_slow;
 }
 
 bool verdict_is_below_past(const struct verdict_port *p)

@@ -101,7 +101,8 @@ static bool is_witness(const struct verdict_port *p, const struct ip_addr *clien
 {
 	const struct verdict_silence *s = &p->silence;
 
-	if (verdict_port_knows(p, client) || ip_equal(client, &p->sibling.client))
+	if (verdict_port_knows(p, client) ||
+	    (!p->past.replied_ms && ip_equal(client, &p->sibling.client)))
 		return true;
 	return is_public(p) && !ip_is_zero(&s->asker) && !ip_equal(client, &s->asker);
 }
@@ -186,10 +187,11 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 			   .late = (uint16_t)tally[DP_TALLY_LATE],
 			   .import_asked = (uint16_t)tally[DP_TALLY_IMPORT_ASKED],
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
+		.has_request = !ip_is_zero(&t->asked),
 		.has_witness =
 			!ip_is_zero(&t->asked) && (is_witness(p, &t->asked) ||
 						   (is_public(p) && p->silence.since_ms == now_ms)),
-		.usual = is_usual_request(p, t) ? 1 : -1,
+		.is_usual = is_usual_request(p, t),
 		.is_halved = verdict_wants_candidate(p, now_ms) && !p->share.is_loss && !p->fault,
 		.clients = t->clients};
 
@@ -199,6 +201,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
 	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms) {
 		f.counts.asked++;
+		f.has_request = true;
 		f.has_witness |= p->history->waiting_ms >= p->past.replied_ms;
 	}
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
@@ -291,13 +294,21 @@ bool verdict_port_hurries_check(struct verdict_port *p)
 
 /* ---- examinations */
 
+/* Probes need no second client, so one unserved flow starts them at a port that serves promptly. */
+static bool is_flow_overdue(const struct verdict_port *p, uint64_t now_ms)
+{
+	return p->past.has_served_promptly && p->silence.has_new_flows && p->share.is_pending &&
+	       now_ms >= p->silence.since_ms + SUSPECT_MS;
+}
+
 bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)
 {
 	if (verdict_falls_short(p))
 		return true;
 	return now_ms >= p->examine_ms &&
 	       (p->fault || p->silence.findings ||
-		(p->silence.requests && is_suspect(&p->silence, now_ms)));
+		(p->silence.requests &&
+		 (is_suspect(&p->silence, now_ms) || is_flow_overdue(p, now_ms))));
 }
 
 void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms)

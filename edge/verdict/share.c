@@ -20,6 +20,7 @@
 
 #define BELOW 0.7f     /* of the expected share; a smaller shortfall is ignored */
 #define FAR_BELOW 0.4f /* likewise, if no sibling confirms it */
+#define PARTIAL_MARGIN 1.4f
 #define RESTORED 0.8f
 #define RESTORED_FLOWS 5
 #define SHARE_MAX 0.97f /* the best port leaves a flow unserved now and then */
@@ -44,7 +45,7 @@ static void add(struct verdict_counts *sum, const struct verdict_counts *c, floa
 
 static bool is_witnessed(const struct verdict_span *s)
 {
-	return s->has_witness && s->usual > 0;
+	return 2 * s->usual > s->witnesses;
 }
 
 static bool is_short(const struct verdict_counts *c)
@@ -97,10 +98,10 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		*s = (struct verdict_span){.at_ms = now_ms};
 	}
 	add(&s->counts, &f->counts, 1);
-	if (f->has_witness) {
-		s->has_witness = true;
-		s->usual = (int16_t)(s->usual + f->usual);
-	}
+	s->requests += f->has_request;
+	s->witnesses += f->has_witness;
+	if (f->has_witness)
+		s->usual += f->is_usual;
 	s->is_halved |= f->is_halved;
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)
@@ -142,8 +143,9 @@ bool verdict_share_is_proven(const struct verdict_share *s)
 /* The newest spans, and everything before them. */
 struct window {
 	struct verdict_counts counts, before;
-	float waiting; /* flows that are not due yet; `counts` leaves them out */
-	bool is_mixed; /* a flow was served before the last short span */
+	float waiting;	 /* flows that are not due yet; `counts` leaves them out */
+	float witnessed; /* an estimate of the usual requests among the flows */
+	bool is_mixed;	 /* a flow was served before the last short span */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
@@ -172,6 +174,7 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->is_mixed |= c.served && w->last_short_ms;
 	if (c.asked > 0)
 		w->spans += s->is_halved ? 0.5f : 1;
+	w->witnessed += c.asked * (float)s->usual / (float)MAX(s->requests, 1);
 	w->first_ms = s->at_ms;
 	w->span_count++;
 	if (!is_short(&c))
@@ -182,11 +185,13 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 }
 
 /* A fall begins where flows were still served. Otherwise any run of junk would look like one. */
-static float preceding_share(const struct verdict_history *h, const struct window *w)
+static float preceding_share(const struct verdict_history *h, size_t first)
 {
 	struct verdict_counts sum = {0};
 
-	for (size_t i = w->span_count; i < MIN(h->span_count, w->span_count + PRECEDING_SPANS); i++)
+	if (first < h->span_count && h->span[first].counts.served)
+		first++; /* the fall may have begun in it */
+	for (size_t i = first; i < MIN(h->span_count, first + PRECEDING_SPANS); i++)
 		add(&sum, &h->span[i].counts, 1);
 	return sum.asked > sum.served ? sum.served / sum.asked : 1;
 }
@@ -203,7 +208,7 @@ static float expected_share(const struct verdict_history *h, const struct window
 	/* A short past shows that the port serves, but not how well. */
 	if (10 * prompt >= c->served)
 		return fminf(prompt / (w->counts.served ? asked + 2 : asked),
-			     preceding_share(h, w));
+			     preceding_share(h, w->span_count));
 	if (w->counts.served || now_ms < h->asking_ms + h->longest_wait_ms + PAUSE_MS)
 		return 0;
 	return MIN(c->served / asked, SHARE_SLOW);
@@ -212,17 +217,17 @@ static float expected_share(const struct verdict_history *h, const struct window
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
-	unsigned witnesses = c->served ? (w->short_spans + 1) / 2 : MIN(w->short_spans, 2);
-	struct verdict_share s = {.asked = c->asked,
-				  .served = c->served,
-				  .expected = expected,
-				  .since_ms = w->first_ms,
-				  .is_lasting = w->short_spans >= LASTING_SPANS &&
-						(!c->served || w->is_mixed) &&
-						w->last_short_ms - w->first_ms >= LASTING_MS &&
-						now_ms - w->last_short_ms <= PAUSE_MS,
-				  .is_slow = 2 * c->late > c->served,
-				  .is_witnessed = w->witnessed_spans >= witnesses};
+	struct verdict_share s = {
+		.asked = c->asked,
+		.served = c->served,
+		.expected = expected,
+		.since_ms = w->first_ms,
+		.is_lasting = w->short_spans >= LASTING_SPANS && (!c->served || w->is_mixed) &&
+			      w->last_short_ms - w->first_ms >= LASTING_MS &&
+			      now_ms - w->last_short_ms <= PAUSE_MS,
+		.is_slow = 2 * c->late > c->served,
+		.is_witnessed = c->served ? 2 * c->served < w->witnessed
+					  : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
@@ -314,6 +319,14 @@ static bool is_restored(const struct window *w, float expected)
 	       w->counts.served >= RESTORED * expected * (w->counts.asked + w->waiting);
 }
 
+/* `wider` begins earlier. The spans in which a port fell silent have served flows too, which must not make the fault a partial one. */
+static bool explains_more(const struct verdict_share *wider, const struct verdict_share *s)
+{
+	if (wider->is_loss != s->is_loss)
+		return wider->is_loss;
+	return wider->evidence >= (wider->served && !s->served ? PARTIAL_MARGIN : 1) * s->evidence;
+}
+
 struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms)
 {
 	struct verdict_share best = {0}, s;
@@ -326,10 +339,11 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 		widen(&w, &h->span[i], now_ms);
 		if (is_restored(&w, 1))
 			break;
-		if (w.short_spans < 2 || !is_short(&w.counts))
+		if (w.short_spans < 2 || !is_short(&h->span[i].counts) ||
+		    (w.counts.served && w.counts.served == h->span[i].counts.served))
 			continue;
 		s = describe_fall(h, &w, now_ms);
-		if (s.is_loss != best.is_loss ? s.is_loss : s.evidence >= best.evidence)
+		if (explains_more(&s, &best))
 			best = s;
 	}
 	if (!best.shortfall && w.short_spans >= 2 && !is_restored(&w, 1)) {

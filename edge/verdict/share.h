@@ -27,8 +27,9 @@ struct verdict_counts {
 /* The new flows of one observation. */
 struct verdict_flows {
 	struct verdict_counts counts;
-	bool has_witness; /* a client that is usually served has asked */
-	int usual;	  /* 1: its request looked like the served ones; -1: it did not */
+	bool has_request; /* a request was sampled */
+	bool has_witness; /* its client is usually served */
+	bool is_usual;	  /* it looked like the served ones */
 	bool is_halved;	  /* the port may have yielded half of its flows */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
@@ -41,8 +42,8 @@ struct verdict_history {
 	struct verdict_span {
 		uint64_t at_ms;
 		struct verdict_counts counts;
-		int16_t usual;
-		bool has_witness, is_halved;
+		uint8_t requests, witnesses, usual; /* samples; each is a part of the one before */
+		bool is_halved;
 	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
 	size_t span_count;
 	struct verdict_counts past; /* a fading sum of older spans */

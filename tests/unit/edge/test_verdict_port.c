@@ -221,6 +221,14 @@ static void test_each_scene_gets_its_fault_within_8_s_and_keeps_it(void **state)
 	}
 }
 
+static void test_one_client_suffices_for_a_fault_that_probes_can_find(void **state)
+{
+	(void)state;
+	play(&(struct scene){"stopped", FAULT_STALLED, ACCEPTS | ANSWERS_PROBES, {FOUND, QUEUED}},
+	     60000);
+	play(&(struct scene){"dropped", FAULT_BLOCKED, UDP, {FOUND}}, 60000);
+}
+
 static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **state)
 {
 	static const unsigned wait_ms[] = {5000, 10000, 20000, 20000};
@@ -372,6 +380,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
+		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
 		cmocka_unit_test(

@@ -50,6 +50,9 @@ static void play_fault(const struct scene *s, const char *layout, long seed)
 		(void)world_run(30, s->real, s->other);
 	world_set_loss(s->loss);
 	(void)world_run(10, s->real, s->other);
+	if (s->loss == 1 && world.app->verdict.fault != FAULT_MUTE)
+		fail_msg("%s in %s, seed %ld: fault %d", s->name, layout, seed,
+			 world.app->verdict.fault);
 	/* Each trial of an ejected backend costs a few flows. */
 	c = world_run(20, s->real, s->other);
 	if (10 * c.lost > c.asked)
