@@ -269,6 +269,9 @@ void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64
 
 	c->serving_ports |= (uint16_t)(verdict_port_is_serving(p, now_ms) << port_idx);
 	c->prompt_ports |= (uint16_t)(p->past.has_served_promptly << port_idx);
+	/* The siblings of a one-way service are always in doubt, and its pauses are not worth a record each. */
+	if (share < 0 && !p->past.replied_ms && p->silence.since_ms)
+		return;
 	c->shares = model_served_shares_with(c->shares, port_idx, share);
 	c->import_shares = model_served_shares_with(c->import_shares, port_idx, import_share);
 }

@@ -39,6 +39,7 @@ static void again(const struct summary *s)
 			from.backend[from.backend_count++] = (struct summary_from_backend){
 				.id = s->node[w->node].id,
 				.backend = &backend[k],
+				.comparison = w->comparison,
 				.health = (enum model_health_state)w->health};
 		}
 	}

@@ -375,6 +375,9 @@ void agent_peer_checks_apply(const struct agent *a, const struct route_node *nod
 
 	if (owner->state != GOSSIP_HEADLESS)
 		return;
+	/* Its node cannot end a comparison that was under way. */
+	if (!health->comparison.is_faulty)
+		health->comparison = (struct model_comparison){0};
 	memset(&id, 0, sizeof(id));
 	record_key(owner, key, id.record);
 	for (size_t i = 0; i < node_count; i++) {

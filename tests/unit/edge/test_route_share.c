@@ -453,6 +453,35 @@ static void test_standby_when_idle_or_failing_then_it_causes_no_spill_or_panic(v
 	expect_tiers(&w, (const unsigned[]){50, 45, 5});
 }
 
+static void test_yield_when_a_whole_tier_is_in_doubt_then_the_next_one_gets_flows(void **state)
+{
+	static const struct {
+		const char *policy;
+		size_t usable[TIERS];
+		uint8_t yield_pct[TIERS]; /* of each tier's first backend */
+		unsigned want[TIERS];
+	} row[] = {
+		{"hash=5tuple", {1, 1, 1}, {20, 0, 0}, {80, 20, 0}},
+		{"hash=5tuple", {2, 1, 1}, {20, 0, 0}, {100, 0, 0}},
+		{"hash=5tuple", {1, 0, 0}, {90, 0, 0}, {100, 0, 0}},
+		{"hash=5tuple", {1, 1, 1}, {0, 50, 0}, {100, 0, 0}},
+		{"hash=5tuple", {1, 1, 1}, {40, 50, 50}, {60, 20, 20}},
+		{"dial=fra:50", {1, 1, 1}, {90, 0, 0}, {5, 95, 0}},
+		{"dial=ams:0", {1, 1, 1}, {20, 0, 0}, {80, 0, 20}},
+	};
+	struct world w;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		build(&w, 0, row[i].usable);
+		assert_int_equal(model_policy_set(&w.service, row[i].policy, NULL), 0);
+		for (size_t k = 0; k < TIERS; k++)
+			w.backend[k * PER_TIER].yield_pct = row[i].yield_pct[k];
+		expect_tiers(&w, row[i].want);
+	}
+	expect_use(&w, 0, "used; passes on 20 % while in doubt");
+}
+
 static void test_fallback_when_most_of_the_table_is_cut_off_then_others_serve(void **state)
 {
 	static const struct {
@@ -493,6 +522,8 @@ static void test_fallback_when_most_of_the_table_is_cut_off_then_others_serve(vo
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_yield_when_a_whole_tier_is_in_doubt_then_the_next_one_gets_flows),
 		cmocka_unit_test(test_fallback_when_most_of_the_table_is_cut_off_then_others_serve),
 		cmocka_unit_test(
 			test_share_when_usable_weight_is_short_then_next_tiers_get_the_rest),

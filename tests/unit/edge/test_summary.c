@@ -144,6 +144,8 @@ static void test_decode_when_it_was_encoded_then_all_facts_are_there(void **stat
 	want->ports = (struct ip_port_range){1000, 2000};
 	want->quic_id = 77;
 	f->load = (struct model_load){.state = MODEL_LOAD_MEASURED, .capacity_fpm = 600};
+	f->comparison =
+		(struct model_comparison){.is_doubted = true, .yield_pct = 20, .import_shares = 15};
 	want->weight = 333;
 	add_backend(r, 0, "web", MODEL_HEALTH_UNKNOWN);
 	r->backend[1].check.kind = MODEL_CHECK_NONE;
@@ -170,6 +172,7 @@ static void test_decode_when_it_was_encoded_then_all_facts_are_there(void **stat
 	assert_int_equal(s->way[0].health, MODEL_HEALTH_PASSING);
 	assert_true(s->way[0].is_checked);
 	assert_memory_equal(&s->way[0].load, &f->load, sizeof(f->load));
+	assert_true(model_comparison_equal(&s->way[0].comparison, &f->comparison));
 	assert_false(s->way[1].is_checked);
 	assert_int_equal(s->service[1].usable, 100);
 	summary_free(s);
