@@ -6,7 +6,6 @@
 # Long: it runs alone, under load
 . tests/net/net.sh
 LAB_TIMERS=real # an upgrade must not make the node suspect
-lab_pause_together
 
 VIP_DNS=198.51.100.53 VIP_WEB=198.51.100.80
 lab_up
@@ -55,7 +54,8 @@ says() { problems "$1" | grep -q "$2"; }
 logged() { grep -q "$2" "$LAB_DIR/$1/edgefwd.log"; }
 forwarder_up() { [ "$(lab_ctl "$1" --json status | jq -r .forwarder.is_up)" = true ]; }
 to() { # NODE DAEMON SIGNAL FROM
-	lab_kill "$1" "$2" "$3" && LAB_FROM=$4 lab_start "$1" "$2"
+	lab_kill "$1" "$2" "$3" && LAB_FROM=$4 lab_start "$1" "$2" || return 1
+	[ "$2" != edgefwd ] || lab_wait_edgefwd "$1"
 }
 beside() { [ -d "$PINS/$1/v$ABI" ] && [ -d "$PINS/$1/v$NEXT" ]; }
 only() { [ -d "$PINS/$1/v$2" ] && [ "$(find "$PINS/$1" -maxdepth 1 -name 'v*' | wc -l)" = 1 ]; }
