@@ -78,9 +78,9 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 			r->seen_s = now_s;
 		w->rev.seen_s = now_s;
 		if (is_assured)
-			dp_request_advance(&w->pkt, r, dp_lateness(now_s - was_s));
+			dp_request_advance(&w->pkt, r, dp_lateness((__s32)(now_s - was_s)));
 		else if (dp_flow_is_first_answer(&w->pkt, r))
-			dp_outcome_answered(dp_lateness(now_s - was_s));
+			dp_outcome_answered(dp_lateness((__s32)(now_s - was_s)));
 		if (dp_is_syn(&w->pkt) && !is_assured)
 			dp_flow_ask_proof(skb, &w->pkt, r);
 		if (dp_is_syn(&w->pkt) && !is_assured && !w->rev.proof && !(was & DP_FLOW_DIRECT))

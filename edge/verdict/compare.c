@@ -16,8 +16,8 @@
 #define SIBLING_MARGIN 1.3f
 #define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove nothing */
 /* The less the port's own past says, the more evidence the siblings must give. */
-#define EVIDENCE_WITH_LOSS 4
-#define EVIDENCE_WITHOUT_LOSS 10
+#define EVIDENCE_WITH_LOSS 4.0f
+#define EVIDENCE_WITHOUT_LOSS 10.0f
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  bool is_near)

@@ -197,7 +197,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 
 	p->past.greets |= t->sign[DP_SIGN_GREETED] && !tally[DP_TALLY_LATE];
 	if (are_quiet_flows_waiting(p))
-		f.counts.asked += tally[DP_TALLY_QUIET];
+		f.counts.asked += (float)tally[DP_TALLY_QUIET];
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
 	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms) {
 		f.counts.asked++;

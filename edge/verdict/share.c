@@ -285,10 +285,10 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 
 		if (h->sample[i].at_ms < s->since_ms)
 			continue;
-		asked += c->asked != 0;
-		served += c->served != 0;
-		others.asked += c->asked && c->asked != busiest;
-		others.served += c->served && c->served != busiest;
+		asked += (float)(c->asked != 0);
+		served += (float)(c->served != 0);
+		others.asked += (float)(c->asked && c->asked != busiest);
+		others.served += (float)(c->served && c->served != busiest);
 		has_bystander |= c->replied && c->replied != busiest;
 	}
 	s->has_one_client = !others.asked;

@@ -103,6 +103,8 @@ struct backends_state {
 	struct mapw *mapw;	 /* borrowed from maps/; NULL = no maps */
 	struct signals *signals; /* NULL = no maps */
 	struct path_prober prober;
+	uint32_t idle_slot;    /* where agent_idle_look() goes on */
+	uint64_t idle_next_ms; /* when its next round may begin */
 	uint32_t health_ticks;
 	uint32_t exam_count;	   /* ports under examination */
 	uint32_t inspections_left; /* in this tick */
@@ -215,6 +217,7 @@ void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *
 void agent_health_no_maps(struct agent *a);
 void agent_traffic_signal(const struct dp_signal *s, void *arg); /* arg: the agent */
 void agent_traffic_tick(struct agent *a);
+void agent_idle_look(struct agent *a); /* every second: at the sockets of ports without clients */
 
 /* ---- load.c */
 void agent_load_tick(struct agent *a); /* every second */

@@ -355,6 +355,26 @@ void agent_exam_check_failed(struct own_backend *o)
 	}
 }
 
+void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms)
+{
+	struct verdict_port *r = &p->record;
+	bool was_closed = p->was_closed;
+	struct verdict_finding found;
+	struct verdict_exam facts = {.is_answer_due = is_answer_due(p)};
+	struct listener l;
+
+	p->was_closed = false;
+	if (p->is_checked || p->exam || r->fault || r->past.visibility == VERDICT_HIDDEN ||
+	    verdict_port_is_serving(r, now_ms))
+		return;
+	facts.socket = inspect(o, p, &l);
+	found = verdict_refusal(r, &facts, &(struct ip_addr){0});
+	p->was_closed = found.is_certain && r->past.visibility == VERDICT_VISIBLE;
+	/* An application that only restarts is back by the second look. */
+	if (was_closed && p->was_closed)
+		verdict_port_convict(r, found, now_ms);
+}
+
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client)
 {
 	uint64_t now_ms = agent_now_ms(o->agent), began_ms = agent_thread_cpu_ms();

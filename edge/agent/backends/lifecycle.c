@@ -184,6 +184,7 @@ void agent_health_tick(struct agent *a)
 		agent_proxy_tick(a, is_second);
 	if (is_second) {
 		agent_ways_find(a, false);
+		agent_idle_look(a);
 		agent_siblings_find_doubts(a);
 		agent_load_tick(a);
 	}

@@ -15,6 +15,7 @@ struct own_port {
 	struct verdict_port record;
 	bool is_checked;	  /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
+	bool was_closed;	  /* at the previous agent_exam_idle() */
 	enum fault reported;	  /* the fault that the backend's health has taken into account */
 	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
@@ -59,6 +60,8 @@ int agent_path_udp_request(const struct own_backend *o, const struct own_port *p
 void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 /* A firewall can also fail a check, so the check's port is examined if it has a socket. */
 void agent_exam_check_failed(struct own_backend *o);
+/* Finds a socket that has closed while the port had no client. */
+void agent_exam_idle(struct own_backend *o, struct own_port *p, uint64_t now_ms);
 void agent_exam_refusal(struct own_backend *o, struct own_port *p, const struct ip_addr *client);
 
 #endif

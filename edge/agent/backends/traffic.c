@@ -10,6 +10,8 @@
 
 #define REFUSING_MS 30000      /* service_full lasts so long after the last refusal */
 #define INSPECTIONS_PER_TICK 4 /* each takes 0.3 ms, or 4 ms for TCP in a container */
+#define IDLE_ROUND_MS 2500u    /* so that two looks at each socket take well under 10 s */
+#define IDLE_CPU_MS 10u	       /* a second; with very many backends, a round takes longer */
 
 static void read_tallies(const struct dp_tallies *before, const struct dp_tallies *now,
 			 struct verdict_traffic *t)
@@ -187,6 +189,31 @@ void agent_traffic_tick(struct agent *a)
 	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
 	exam_count += backend_tick(o, now_ms);
 	a->backends->exam_count = exam_count;
+}
+
+void agent_idle_look(struct agent *a)
+{
+	uint64_t now_ms = agent_now_ms(a), end_ms = agent_thread_cpu_ms() + IDLE_CPU_MS;
+	struct backends_state *b = a->backends;
+
+	if (b->idle_slot >= b->slot_end && now_ms >= b->idle_next_ms) {
+		b->idle_slot = 0;
+		b->idle_next_ms = now_ms + IDLE_ROUND_MS;
+	}
+	while (b->idle_slot < b->slot_end) {
+		struct own_backend *o = b->slot[b->idle_slot++].own;
+
+		/* The application of a drained backend is expected to stop. */
+		if (!o || !o->is_counting || !o->is_live || o->past.now != MODEL_WAS_USED)
+			continue;
+		for (struct own_port *p = o->port; p < o->port + o->port_count; p++) {
+			agent_exam_idle(o, p, now_ms);
+			if (p->record.fault)
+				agent_own_wake(o);
+		}
+		if (agent_thread_cpu_ms() >= end_ms)
+			return;
+	}
 }
 
 void agent_health_maps(struct agent *a, struct mapw *mapw, const struct dp_fds *fds)

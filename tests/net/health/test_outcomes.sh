@@ -37,6 +37,10 @@ ok 'another node names the hop and the cause' soon reports "*application backend
 lab_echo host fra-2 7000
 lab_echo box fra-2-box 7000
 ok 'both return without a client' soon lab_ctl fra-1 status --check
+lab_app_kill echo-host
+ok 'a server that exits while no client asks is found too' soon reports "*application backend fra-2/both/$W2:7000*nothing listens on udp/7000*"
+soon lab_ctl fra-1 wait --converged
+ok 'and its next clients lose nothing' served_by 'box spare'
 
 ok 'control: an application answers on loopback' soon lab_in fra-2 curl -sf http://127.0.0.1:8096/
 ok 'its clients are refused' is_refused 8096

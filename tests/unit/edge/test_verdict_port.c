@@ -140,7 +140,7 @@ static void serve(unsigned traits)
 	t.sign[DP_SIGN_REQUEST] = t.sign[DP_SIGN_REPLY] = 1;
 	t.sign[DP_SIGN_GREETED] = !!(traits & GREETS);
 	t.tally[DP_TALLY_ASKED] = t.tally[DP_TALLY_SERVED] = 1;
-	t.tally[DP_TALLY_LATE] = !!(traits & SLOW);
+	t.tally[DP_TALLY_LATE] = (int16_t) !!(traits & SLOW);
 	t.clients = (struct verdict_clients){1, 1, 1};
 	now_ms += STEP_MS;
 	verdict_port_observe(&port, &t, now_ms);
@@ -170,7 +170,7 @@ static void step(const struct scene *s, bool has_request)
 	t.has_turned_away = has_request && (s->traits & LIMITED) && history.waiting_ms;
 	if (has_request && !t.has_turned_away) {
 		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
-			!(s->traits & ONE_FLOW);
+			(int16_t) !(s->traits & ONE_FLOW);
 		t.clients.asked = s->traits & STRANGER ? 3 : 1;
 		t.asked = s->traits & STRANGER ? stranger : client;
 		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
