@@ -10,7 +10,7 @@
 #define FUTILE_SPANS 4 /* then the backend is slow rather than queued */
 #define LONG_QUEUE 50  /* requests; at high rates, they wait for less than JITTER_US */
 #define POLL_MEMORY_S 120
-#define GAP_MIN_S 1.5
+#define GAP_MIN_S 1.5	  /* without a prompt reply: two samples */
 #define GAP_MAX_S 30	  /* then the clients have stopped sending quick requests */
 #define LATE_MIN 7	  /* fewer late replies may be long polls that happen to get longer */
 #define LATE_ALIKE_MIN 3  /* likewise, if they took about the same time */
@@ -105,7 +105,7 @@ static double prompt_count(const struct verdict_load *l, const struct verdict_lo
  * of the same length. */
 static void remove_long_polls(struct verdict_load *l, struct verdict_load_sample *s)
 {
-	bool has_prompt = prompt_count(l, s);
+	bool has_prompt = prompt_count(l, s) > 0;
 
 	for (size_t i = bucket_after(MAX(PROMPT_US, 4 * prompt_max_us(l))); i < DP_REPLY_BUCKETS;
 	     i++) {
@@ -130,13 +130,13 @@ static double timed_part(const struct verdict_load *l, const struct verdict_load
 	return MAX(least, timed_count(s) / MAX(1, MAX(s->requests, s->served)));
 }
 
-/* A small part stems from the requests that were in progress while the rate rose. */
+/* Less than a tenth may only be the requests that were in progress while the rate rose. */
 static double ignored_count(const struct verdict_load *l, const struct verdict_load_sample *s,
 			    const struct model_load_context *c)
 {
 	double count = MIN(l->ignored_rate * c->share * s->seconds, s->requests);
 
-	return EVIDENCE * count > s->requests ? count : 0;
+	return 10 * count > s->requests ? count : 0;
 }
 
 /* The requests that would get a reply without a queue. */
@@ -145,14 +145,14 @@ static double due_count(const struct verdict_load_sample *s)
 	return s->requests - s->ignored;
 }
 
-static bool is_falling_behind(const struct verdict_load_sample *s)
+static bool is_behind(const struct verdict_load_sample *s)
 {
 	return s->served < TOLERANCE * due_count(s);
 }
 
-static bool is_behind(const struct verdict_load_sample *s)
+static bool is_clearly_behind(const struct verdict_load_sample *s)
 {
-	return is_falling_behind(s) && differs(s->served, due_count(s), 0);
+	return is_behind(s) && differs(s->served, due_count(s), 0);
 }
 
 /* ---- without a queue */
@@ -198,7 +198,7 @@ static void follow_gap(struct verdict_load *l, const struct verdict_load_sample 
 	bool is_faster = timed_count(s) && 2 * model_reply_quantile_us(&s->timed, 1) <
 						   model_reply_quantile_us(&l->gap.timed, 90);
 
-	if (prompt || ((is_faster || l->gap.seconds > GAP_MAX_S) && !is_behind(&l->gap))) {
+	if (prompt || ((is_faster || l->gap.seconds > GAP_MAX_S) && !is_clearly_behind(&l->gap))) {
 		mean_add(&l->prompt, MIN(l->gap.served + s->served, prompt / part),
 			 l->gap.seconds + s->seconds);
 		l->gap = (struct verdict_load_sample){0};
@@ -232,7 +232,7 @@ static bool has_many_late(const struct verdict_load *l)
  * At a known capacity, a short gap suffices. Otherwise two of three signs must agree. */
 static bool is_gap_a_queue(const struct verdict_load *l)
 {
-	bool is_growing = is_behind(&l->gap);
+	bool is_growing = is_clearly_behind(&l->gap);
 	bool lacks_prompt =
 		l->missed >= (is_growing && timed_count(&l->gap) ? EVIDENCE / 2 : EVIDENCE);
 
@@ -414,13 +414,13 @@ static bool is_queue_over(const struct verdict_load *l, const struct verdict_loa
 	if (l->published.state == MODEL_LOAD_QUEUED)
 		return 2 * prompt_count(l, s) > timed_count(s);
 	return prompt_count(l, s) || !s->served || has_sped_up(l, s) ||
-	       (!l->published.state && l->missed < EVIDENCE && !is_falling_behind(s));
+	       (!l->published.state && l->missed < EVIDENCE && !is_behind(s));
 }
 
 static void judge_span(struct verdict_load *l, const struct verdict_load_sample *s)
 {
 	struct model_load *p = &l->published;
-	bool is_first = p->state != MODEL_LOAD_QUEUED, is_growing = is_falling_behind(s);
+	bool is_first = p->state != MODEL_LOAD_QUEUED, is_growing = is_behind(s);
 	bool is_mild = 2 * s->served * (1 + l->usual_us / 1e6) >= due_count(s);
 	bool is_draining = due_count(s) < TOLERANCE * s->served;
 
@@ -540,7 +540,8 @@ void verdict_load_step(struct verdict_load *l, const struct verdict_load_sample 
 	publish_demand(l, s, c, was_queued != (p->state == MODEL_LOAD_QUEUED));
 	l->swamped_s = c->is_swamped && !l->is_suspected ? l->swamped_s + s->seconds : 0;
 	l->silent_s = s->served ? 0 : l->silent_s + s->seconds;
-	l->busy_s = l->is_suspected || is_late(l) ? STEP_S : l->busy_s - s->seconds;
+	l->busy_s = l->is_suspected || is_late(l) || is_behind(&l->gap) ? STEP_S
+									: l->busy_s - s->seconds;
 }
 
 bool verdict_load_is_busy(const struct verdict_load *l)
