@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# The demo: three regions on this machine, real traffic, a backend killed. --once ends by itself; the exit code says
-# whether every point worked.
+# The demo: three regions on this machine, with real traffic and no health checks. A backend is killed, and then all applications
+# of a region exit. --once ends by itself; the exit code says whether every point worked.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 # shellcheck source=tests/lab/lab.sh
 . tests/lab/lab.sh
 
+LAB_WG=managed
 once=0
 for arg in "$@"; do
 	case $arg in
@@ -94,14 +95,14 @@ declare_services() {
 	for n in "${LAB_NODES[@]}"; do
 		lab_wait "services at $n" 10 lab_ctl "$n" route show echo || return 1
 		a4=$(lab_addr4 "$n") a6=$(lab_addr6 "$n")
-		lab_ctl "$n" backend add dns "$a4:5353" --check tcp:interval=200ms,fall=1 >/dev/null || return 1
-		lab_ctl "$n" backend add dns "[$a6]:5353" --check tcp:interval=200ms,fall=1 >/dev/null || return 1
+		lab_ctl "$n" backend add dns "$a4:5353" >/dev/null || return 1
+		lab_ctl "$n" backend add dns "[$a6]:5353" >/dev/null || return 1
 		case $n in
-		*-2) lab_ctl "$n" backend add web "$a4:8080" --check tcp >/dev/null || return 1 ;;
-		*-1) lab_ctl "$n" backend add echo "$a4:5300" --check udp >/dev/null || return 1 ;;
+		*-2) lab_ctl "$n" backend add web "$a4:8080" >/dev/null || return 1 ;;
+		*-1) lab_ctl "$n" backend add echo "$a4:5300" >/dev/null || return 1 ;;
 		esac
 	done
-	lab_ctl fra-2 backend add web 10.88.1.2:8080 --check tcp >/dev/null || return 1
+	lab_ctl fra-2 backend add web 10.88.1.2:8080 >/dev/null || return 1
 }
 
 # Ask every 5 ms who answers, from sockets of their own; one line each: ms since the start, the answer or "lost".
@@ -137,6 +138,21 @@ kill_and_measure() { # CLIENT VICTIM
 		function sum(a,  n, t) { for (n in a) t += a[n]; return t }' "$out" || bad=$((bad + 1))
 }
 
+# The nodes of fra keep running, so its clients still enter the mesh there.
+stop_region() {
+	local app
+	for app in dns-fra-2 web-fra-2 web-fra-2-container echo-fra-1; do lab_app_kill $app TERM; done
+}
+is_abroad() { # COMMAND...: another region than fra answers
+	answer=$("$@") && [[ $answer = @(nyc|sin)-* ]]
+}
+taken_over() { # COMMAND...
+	local began_ms
+	began_ms=$(date +%s%3N)
+	lab_wait 'another region to answer' 10 is_abroad "$@" &&
+		echo "${answer%% *}, $(($(date +%s%3N) - began_ms)) ms after its first attempt"
+}
+
 # Both daemons of an edge and of a worker are gone, queries go on.
 daemons_killed() {
 	local n d
@@ -166,10 +182,11 @@ build_mesh
 start_applications
 lab_start_all
 say "namespaces edge-lab-$LAB_TAG-*: nodes ${LAB_NODES[*]}; clients ${LAB_CLIENTS[*]}; routers and a core between them"
-say "WireGuard mesh between all nodes ($(lab_in fra-1 ip -d link show "${LAB_WG_DEV[fra-1]}" | grep -q wireguard && echo "the kernel's" || echo wireguard-go)); edgefwd and edged on each"
+say "a WireGuard mesh that edge manages ($(lab_in fra-1 ip -d link show "${LAB_WG_DEV[fra-1]}" | grep -q wireguard && echo "the kernel's" || echo wireguard-go)); edgefwd and edged on each"
 say "dns  $VIP_DNS, $VIP_DNS6  udp+tcp/53 -> nsd on port 5353 of every node"
 say "web  $VIP_WEB  tcp/80 -> nginx on port 8080 of every second node, and in a container on fra-2"
 say "echo $VIP_ECHO  udp/7 -> an echo bound to 0.0.0.0:5300 on every first node"
+say 'no backend has a health check'
 declare_services || { lab_logs; exit 1; }
 lab_wait 'all backends healthy' 20 all_passing sin-2 19 || { lab_ctl sin-2 status; lab_logs; exit 1; }
 for r in fra nyc sin; do
@@ -197,6 +214,12 @@ failing_seen() { [ "$(lab_ctl sin-1 --json backend list | jq '[.backends[]|selec
 lab_wait 'the failure is known in sin' 10 failing_seen || bad=$((bad + 1))
 point 'client in fra asks again, answered by' expect_region fra whoami_dns c-fra $VIP_DNS
 
+title 'All applications in fra exit, and the next region takes over'
+stop_region
+point 'client in fra asks nginx, answered by' taken_over whoami_web c-fra
+point 'client in fra asks the DNS server, answered by' taken_over whoami_dns c-fra $VIP_DNS
+point 'client in fra asks the udp echo, answered by' taken_over whoami_echo c-fra
+
 title 'edgectl status, again'
 lab_ctl sin-1 status | show
 
@@ -207,7 +230,7 @@ point 'started again; client in nyc asks, answered by' daemons_back
 title "To try next$([ $once -eq 0 ] || echo ', in a second shell while it is up: make demo, without --once')"
 say "$OUT/edgectl --socket $LAB_DIR/fra-1/edged.sock route show dns"
 say "$OUT/edgectl --socket $LAB_DIR/fra-1/edged.sock stats"
-say "$OUT/edgectl --socket $LAB_DIR/fra-2/edged.sock backend drain fra-2/dns/$(lab_addr4 fra-2):5353 --reason try"
+say "$OUT/edgectl --socket $LAB_DIR/nyc-2/edged.sock backend drain nyc-2/dns/$(lab_addr4 nyc-2):5353 --reason try"
 say "nsenter --net=/run/netns/$(lab_space c-fra) kdig @$VIP_DNS whoami.lab TXT"
 say "nsenter --net=/run/netns/$(lab_space c-nyc) curl http://$VIP_WEB/"
 say "nsenter --net=/run/netns/$(lab_space fra-1) tcpdump -ni ${LAB_WG_DEV[fra-1]}"

@@ -48,6 +48,9 @@ ok "the echo on a wildcard socket saw it too" told 'udp echo, .* 192\.0\.2\.18 '
 ok 'status: everybody alive' told '6 nodes: 6 alive'
 ok 'a backend killed: losses counted' told 'lost: [0-9]+ of [0-9]+ queries'
 ok 'a backend killed: time measured' told '[0-9]+ ms after the kill all queries were answered again'
+for app in nginx 'the DNS server' 'the udp echo'; do
+	ok "a region's applications exit: $app answers elsewhere" told "client in fra asks $app, answered by: (nyc|sin)-., [0-9]+ ms after"
+done
 ok 'status: says what fails' told 'backend fra-1/dns/.* is failing'
 ok 'daemons killed: nothing lost' told ' sent, 0 lost'
 fits() { ! sed -n '/edgectl status/,/gossip:/s/^   | //p' "$story" | grep -v ' ! ' | awk 'length > 100' | grep .; }
@@ -57,6 +60,8 @@ ok 'nothing says FAILED' failures
 
 tag=$(grep -oE 'edge-lab-[0-9a-f]{6}' "$story" | head -n 1)
 tag=${tag#edge-lab-}
+translates() { "$out/edgectl" --socket "/run/edge-lab-$tag/fra-1/edged.sock" --json node list | jq -e 'any(.nodes[]; .format == "translated")'; }
+ok 'the mesh is managed, so it translates packets' translates
 while read -r command; do
 	case $command in *tcpdump*) command="$command -c 1" ;; esac
 	ok "to try: $(echo "$command" | sed -E 's,[^ ]*/,,; s,/run/[^ ]* ?,,; s,(edge-lab-|wg)[0-9a-f]{6},\1TAG,' | cut -c1-60)" bash -c "timeout 20 $command"
