@@ -5,6 +5,8 @@
 set -u
 # shellcheck source=tests/lib/tap.sh
 . tests/lib/tap.sh
+# shellcheck source=tests/net/release.sh
+. tests/net/release.sh
 PAGE=docs/how-to/upgrade.md
 
 source_of() { if [ "$1" = today ]; then cat "$2"; else git show "$1:$2"; fi; } # RELEASE FILE
@@ -43,13 +45,13 @@ finds_service_keys() {
 ok 'the test finds every key of edge.conf' finds_conf_keys
 ok '... and of service files' finds_service_keys
 
-for release in 6e16189 d7efd4c 510e366; do
+for release in 6e16189 "${RELEASES[@]}"; do
 	if ! git rev-parse -q --verify "$release^{commit}" >/dev/null 2>&1; then
 		echo "ok $((++tap_count)) # skip commit $release is not in this history (a tarball, or a shallow clone)"
 		continue
 	fi
-	ok "the page names the keys of edge.conf that $release refuses" page_names_new conf_keys $release
+	ok "the page names the keys of edge.conf that $release refuses" page_names_new conf_keys "$release"
 	# This release reads no service files.
-	[ $release = 6e16189 ] || ok '... and those of service files' page_names_new service_file_keys $release
+	[ "$release" = 6e16189 ] || ok '... and those of service files' page_names_new service_file_keys "$release"
 done
 tap_end

@@ -6,17 +6,31 @@
 
 # The releases from which the tests upgrade.
 RELEASES=(d7efd4c 510e366 6c5eb43)
+RELEASE_DAEMONS=(build/std/edged build/std/edgefwd build/std/edgemon) # edged starts edgemon
 # What a release needs beyond the packages of today's packaging/deps.sh.
 declare -A RELEASE_NEEDS=([d7efd4c]=/usr/include/pcre2.h:libpcre2-dev)
 
 # Unless RELEASE is set, runs the script once for each release and exits. Call it before sourcing net.sh.
+# The labs mostly wait, so they run together. The builds come first, because a compiler would disturb a lab with real timers.
 for_each_release() {
-	local release status=0
+	local release logs status=0
+	local -A pids
 	[ -z "${RELEASE:-}" ] || return 0
+	logs=$(mktemp -d)
 	for release in "${RELEASES[@]}"; do
-		echo "# release $release"
-		RELEASE=$release "$0" || status=1
+		RELEASE=$release release_make "${RELEASE_DAEMONS[@]}" >/dev/null 2>&1 & # the release's own run reports a failure
 	done
+	wait
+	for release in "${RELEASES[@]}"; do
+		RELEASE=$release "$0" >"$logs/$release" 2>&1 &
+		pids[$release]=$!
+	done
+	for release in "${RELEASES[@]}"; do
+		wait "${pids[$release]}" || status=1
+		echo "# release $release"
+		cat "$logs/$release"
+	done
+	rm -r "$logs"
 	exit $status
 }
 
@@ -46,9 +60,6 @@ release_build() { # TARGET...
 
 # Builds the daemons, and sets RELEASE_FROM to the value of LAB_FROM that starts them.
 release_daemons() {
-	local programs=(build/std/edged build/std/edgefwd)
-	# The edged of most releases starts edgemon.
-	if git cat-file -e "$RELEASE:cmd/monitor" 2>/dev/null; then programs+=(build/std/edgemon); fi
-	release_build "${programs[@]}"
+	release_build "${RELEASE_DAEMONS[@]}"
 	RELEASE_FROM=$(realpath --relative-to="$OUT" "build/release-$RELEASE/build/std")/
 }

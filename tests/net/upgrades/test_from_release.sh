@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # An upgrade from each release under traffic, with table changes in the mixed mesh, breaks no connection and loses no query.
 # RELEASE=commit tests one release. CONTROL=release makes the same restarts and changes without leaving the release.
-# Upgraded nodes translate packets while the others use GRE.
+# Upgraded nodes translate packets, while nodes of version 0.1 use GRE.
 # Alone: not one query may be lost.
 # Long: it needs the releases, and waits until d7efd4c remembers owners
 # Limit: 900 s: it builds the releases, unless test_mixed_mesh.sh has done so

@@ -10,6 +10,7 @@ for_each_release
 release_daemons
 [ "$RELEASE" = d7efd4c ] || LAB_TIMERS=real # the failure detectors of the two releases must work together
 
+VERSION=$("$OUT/${RELEASE_FROM}edged" --version | awk 'NR == 1 { print $2 }')
 VIP=198.51.100.7
 LAB_WG=managed
 lab_up
@@ -50,8 +51,8 @@ ok '... which the sharing edge serves' lab_wait 'an answer' 30 answers c $VIP 7 
 outbound() { lab_ctl nat backend add "$1" "$(lab_addr4 nat):7001" --check tcp --outbound --unit lab-none 2>&1; } # SERVICE
 is_refused() { like "$(outbound plain)" '*edge old would drop replies*older release*'; }
 has_block() { lab_ctl shares --json backend list | jq -e 'any(.backends[]; .outbound_ports)'; }
-ok 'outbound traffic from a VIP of the old edge is refused' soon is_refused
-ok '... but not from the shared address' outbound echo
+[ "$VERSION" != 0.1.0 ] || ok 'outbound traffic from a VIP of the old edge is refused' soon is_refused
+ok 'outbound traffic from the shared address is accepted' outbound echo
 ok '... where the backend gets a block' soon has_block
 ok '... and the old node reads its record' soon lab_ctl old backend show "nat/echo/$(lab_addr4 nat):7001"
 ok '... until it is removed' lab_ctl nat backend rm echo "$(lab_addr4 nat):7001"
@@ -71,9 +72,16 @@ ok "a new node's timed drain begins and ends on the old node" timed_drain_works 
 ok 'a service maps a port' lab_ctl shares service add mapped --vip $VIP --port udp/8:7000
 ok '... for a portless backend' lab_ctl shares backend add mapped "$SHARED"
 ok '... which the old node uses' soon answers old $VIP 8 shares
-ok "an old node's weight cannot be set from elsewhere" like "$(lab_ctl shares backend set "old/plain/$(lab_addr4 old)" --weight 5 2>&1)" '*older release*'
+set_weight() { lab_ctl shares backend set "old/plain/$(lab_addr4 old)" --weight 5 2>&1; }
+has_weight() { is "$(lab_ctl old --json backend list plain | jq '.backends[0].weight')" 5; }
+if [ "$VERSION" = 0.1.0 ]; then
+	ok "an old node's weight cannot be set from elsewhere" like "$(set_weight)" '*older release*'
+else
+	ok "an old node's weight is set from elsewhere" set_weight
+	ok '... and the old node applies it' soon has_weight
+fi
 if [ "$RELEASE" != d7efd4c ]; then # it serves no shared address, and drops unknown fields
-	ok 'a limit to some edges is refused' like "$(lab_ctl shares service set echo --edge shares 2>&1)" '*node old runs an older release*'
+	[ "$VERSION" != 0.1.0 ] || ok 'a limit to some edges is refused' like "$(lab_ctl shares service set echo --edge shares 2>&1)" '*node old runs an older release*'
 	is_still_mapped() { like "$(lab_ctl shares service show mapped)" '*udp/8:7000*pps=100000*'; }
 	ok 'the old node changes the mapped service' lab_ctl old service set mapped pps=100000
 	ok '... and keeps its mapping' soon is_still_mapped
@@ -88,7 +96,7 @@ if [ "$RELEASE" != d7efd4c ]; then
 	ok '... and the standby on a new node' pair shares add --standby
 	ok '... which the old node knows' soon lab_ctl old backend show "shares/pair/$SHARED:7000"
 	ok '... and does not use' only_answers old old
-	ok 'status names the old node' soon has_problem shares 'node old runs an older release and cannot enforce standby'
+	[ "$VERSION" != 0.1.0 ] || ok 'status names the old node' soon has_problem shares 'node old runs an older release and cannot enforce standby'
 	ok 'control: as an ordinary backend' pair shares set --no-standby --max-conns 500
 	ok '... it is used by the old node' soon answers old $VIP 9 shares
 	ok 'a dial for a mistyped region is refused' like "$(lab_ctl shares service set pair dial=far:0 2>&1)" '*no node is in region far*'
@@ -103,7 +111,7 @@ ok 'the old node has refused no record' is "$(grep -c quarantine "$LAB_DIR/old/e
 
 version_of() { lab_ctl "$1" --json node list | jq -r --arg name "$2" '.nodes[] | select(.name == $name) | .version'; } # VIEWER NODE
 ok "the old node reads a new node's version" is "$(version_of old shares)" "$(<"$OUT/version")"
-ok "... and a new node reads the old node's version" is "$(version_of shares old)" 0.1.0
+ok "... and a new node reads the old node's version" is "$(version_of shares old)" "$VERSION"
 
 all_answer() { for _ in $(seq 20); do answers c "$SHARED" 7 nat || return 1; done; }
 ok 'the old node adds a backend to the shared service' serve old echo

@@ -7,6 +7,7 @@
 # Limit: 900 s: the first run builds the release
 . tests/net/machines.sh
 . tests/net/release.sh
+. tests/lab/outbound.sh
 
 RELEASE=${RELEASES[-1]}
 release_build deb DEB=build/edge.deb
@@ -64,11 +65,20 @@ lab_echo fra-2 fra-2 5300
 ok 'the two machines become a mesh with a service' make_mesh
 ok '... which answers' lab_wait 'the service' 60 serves
 
+# edged replaces these files unless it reads from them what it would write.
+stored_files() { on fra-2 sh -ec 'for f in /var/lib/edge/followed /etc/edge/mesh/outbound; do test -s $f; stat -c "%i %y" $f; cksum $f; done'; }
+lab_app peer c $PEER serve
+in_group unit lab_echo unit fra-2 5301
+ok 'the backend gets outbound traffic' on fra-2 edgectl backend set echo "$(lab_addr4 fra-2):5300" --cgroup "$(group_dir unit)" --outbound
+ok '... and sends from the VIP' soon sends_from unit fra-2 "$(lab_client4 fra)" $VIP
+ok 'the release has stored its followed address and its outbound unit' soon stored_files
+STORED=$(stored_files)
+
 ok "dpkg upgrades fra-1 to $NEW" installs fra-1 new.deb "$NEW"
 for daemon in edgefwd edged; do ok "... and $daemon restarts" restart fra-1 $daemon; done
 ok 'status on fra-1 lists the nodes of both versions' lab_wait 'both versions' 60 shows fra-1 "$OLD 1 fra-2?$NEW 1 fra-1"
 ok '... also as JSON' lab_wait 'both versions' 60 json_has fra-1 "$NEW $OLD $NEW"
-ok 'status of the old release shows both versions too' lab_wait 'both versions' 60 shows fra-2 "fra-1 alive * $NEW?*fra-2 * $OLD"
+ok 'status of the old release shows both versions too' lab_wait 'both versions' 60 shows fra-2 "$OLD 1 fra-2?$NEW 1 fra-1"
 ok 'the mixed mesh answers and has no problem' lab_wait 'the service' 60 serves
 
 ok "dpkg upgrades fra-2 to $NEW" installs fra-2 new.deb "$NEW"
@@ -82,5 +92,7 @@ for m in fra-1 fra-2; do
 	ok '... and its status shows no other' lab_wait 'one version' 60 agrees $m
 done
 ok 'the upgraded mesh answers and has no problem' lab_wait 'the service' 60 serves
+ok '... keeps both files' is "$(stored_files)" "$STORED"
+ok '... and still sends from the VIP' soon sends_from unit fra-2 "$(lab_client4 fra)" $VIP
 ok 'dpkg takes the old package for a downgrade' installs fra-1 old.deb "$NEW"
 tap_end
