@@ -49,6 +49,9 @@
 	X(SEGMENT_UNUSABLE, "segment_unusable", WARNING, EDGE, "", \
 	  "The edge cannot receive or forward clients' packets, so other edges of its segment take its VIPs.", \
 	  "Repair the interface or gateway, or run `systemctl restart edgefwd edged` on {node}.") \
+	X(VIP_INTERFACE_UNKNOWN, "vip_interface_unknown", WARNING, EDGE, "", \
+	  "The edge has several public interfaces, and none has the VIP's subnet. It answers only on the interface of the default route.", \
+	  "On each edge, give the right interface an address in that subnet, or run `ip route add SUBNET dev INTERFACE`.") \
 	X(SEGMENT_MIXED, "segment_mixed", WARNING, NONE, "", \
 	  "Some edges of a segment move addresses with a hook, and others answer ARP.", \
 	  "Set `floating_hook` on all edges of the segment, or on none.") \

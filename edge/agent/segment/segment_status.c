@@ -121,6 +121,10 @@ static void add_forwarder(const struct agent *a, const struct err *e, struct pro
 		problem_add(l, PROBLEM_VIP_CONFLICT, NULL, "the machine %s", e->text);
 	else if (e->code == -EHOSTUNREACH)
 		problem_add(l, PROBLEM_HOLDER_SILENT, NULL, "%s", e->text);
+	else if (e->code == -EXDEV)
+		problem_add(l, PROBLEM_VIP_ON_LINK, NULL, "%s", e->text);
+	else if (e->code == -ENOTUNIQ)
+		problem_add(l, PROBLEM_VIP_INTERFACE_UNKNOWN, NULL, "%s", e->text);
 	else if (e->code && e->code != -ENETUNREACH) /* a LAN may work without its gateway */
 		problem_add(l, PROBLEM_SEGMENT_UNUSABLE, NULL,
 			    "this edge cannot serve segment %s: %.150s", a->cfg.segment.name,

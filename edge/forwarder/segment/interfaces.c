@@ -2,6 +2,8 @@
 /* Which interface a VIP belongs to, and whether that interface and its gateway work. */
 #include "edge/forwarder/segment/segment.h"
 
+#include <errno.h>
+#include <linux/rtnetlink.h>
 #include <string.h>
 
 const struct keeper_if *segment_interface_of(struct keeper *k, const struct ip_addr *vip)
@@ -18,11 +20,44 @@ const struct keeper_if *segment_interface_of(struct keeper *k, const struct ip_a
 	return NULL;
 }
 
+static bool is_public_ethernet(const struct keeper_if *i)
+{
+	return i && (i->roles & DP_ROLE_PUBLIC) && i->has_mac && i->is_arp;
+}
+
+/* A configured route without a gateway gives a subnet to an interface that has no address in it. */
+static int add_routed_subnets(struct keeper *k, struct subnets *to)
+{
+	struct snapshot s = {};
+	size_t ethernets = 0;
+	int rc;
+
+	for (size_t n = 0; n < k->facts.if_count; n++)
+		ethernets += is_public_ethernet(&k->facts.ifs[n]);
+	if (ethernets < 2)
+		return 0;
+	rc = SNAPSHOT_READ(k->nl, &s, .table = RT_TABLE_MAIN, .protocol = RTPROT_BOOT);
+	if (!rc)
+		rc = SNAPSHOT_READ(k->nl, &s, .table = RT_TABLE_MAIN, .protocol = RTPROT_STATIC);
+	for (size_t n = 0; n < s.route_count && to->count < SUBNETS_MAX; n++) {
+		const struct nl_route *r = &s.route[n];
+		uint8_t bits = (uint8_t)(r->dst_bits + (r->family == AF_INET ? 96 : 0));
+
+		if (r->kind == RTN_UNICAST && r->dst_bits && ip_is_zero(&r->gateway) &&
+		    is_public_ethernet(keeper_if_find(&k->facts, r->oif)))
+			to->entry[to->count++] =
+				(struct subnet){ip_prefix_of(&r->dst, bits), .ifindex = r->oif};
+	}
+	snapshot_done(&s);
+	return rc;
+}
+
 void segment_read_subnets(struct keeper *k)
 {
 	struct subnets *known = &k->segment->subnets, now;
 
-	if (subnets_read(k->cfg.public_if.text, k->cfg.public_if.count, &now))
+	if (subnets_read(k->cfg.public_if.text, k->cfg.public_if.count, &now) ||
+	    add_routed_subnets(k, &now))
 		return; /* the next tick tries again */
 	for (size_t n = 0; n < known->count && now.count < SUBNETS_MAX; n++) {
 		const struct keeper_if *i = keeper_if_find(&k->facts, known->entry[n].ifindex);
@@ -84,8 +119,24 @@ bool segment_is_gateway(struct keeper *k, const uint8_t mac[6])
 	return false;
 }
 
-bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct nl_link *link)
+const struct keeper_if *segment_other_candidate(struct keeper *k, const struct segment_vip *v)
 {
+	if (subnets_find(&k->segment->subnets, &v->addr))
+		return NULL;
+	for (size_t n = 0; n < k->facts.if_count; n++) {
+		const struct keeper_if *i = &k->facts.ifs[n];
+
+		if (is_public_ethernet(i) && i->has_carrier && !i->master &&
+		    (uint32_t)i->ifindex != v->entry.ifindex)
+			return i;
+	}
+	return NULL;
+}
+
+bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct err *e)
+{
+	char ip[IP_TEXT_MAX];
+	struct nl_link link;
 	const struct subnet *net = subnets_find(&k->segment->subnets, &v->addr);
 
 	/* A public interface without an address may be on any subnet. */
@@ -96,9 +147,13 @@ bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct 
 		struct ip_prefix prefix = ip_prefix_of(&a->peer, a->bits);
 
 		if (a->bits < 128 && (!net || a->bits > net->prefix.bits) &&
-		    ip_in_prefix(&v->addr, &prefix) && !nl_link_get(k->nl, a->ifindex, link) &&
-		    link->has_mac && link->is_arp && !keeper_matches(&k->cfg.public_if, link->name))
+		    ip_in_prefix(&v->addr, &prefix) && !nl_link_get(k->nl, a->ifindex, &link) &&
+		    link.has_mac && link.is_arp && !keeper_matches(&k->cfg.public_if, link.name)) {
+			err_set(e, -EXDEV,
+				"vip %s is on the subnet of %s, which is not a public interface",
+				ip_text(&v->addr, ip), link.name);
 			return true;
+		}
 	}
 	return false;
 }

@@ -99,6 +99,27 @@ void keeper_segment_timer(uv_timer_t *t)
 		wake(k, next_ms - now_ms);
 }
 
+/* Finds a VIP that this edge holds, but whose clients may get no answer. The other edges' probes cannot show that. */
+static void find_unheard(struct keeper *k, struct err *e)
+{
+	char ip[IP_TEXT_MAX];
+
+	for (const struct segment_vip *v = k->segment->vips; v && !e->code; v = v->hh.next) {
+		const struct keeper_if *own = segment_interface_of(k, &v->addr), *other;
+
+		if (!v->entry.is_answering || !own || segment_is_elsewhere(k, v, e))
+			continue;
+		other = segment_other_candidate(k, v);
+		if (other)
+			err_set(e, -ENOTUNIQ,
+				"vip %s is on no subnet, and is answered on %s but not on %s",
+				ip_text(&v->addr, ip), own->name, other->name);
+		else if (k->segment->groups_err && !ip_is_v4(&v->addr))
+			err_set(e, -ENOPROTOOPT, "cannot join the multicast group of vip %s: %s",
+				ip_text(&v->addr, ip), strerror(-k->segment->groups_err));
+	}
+}
+
 static struct err find_trouble(struct keeper *k)
 {
 	const struct keeper_if *i = segment_dark_interface(k);
@@ -119,6 +140,8 @@ static struct err find_trouble(struct keeper *k)
 			ip_text(&v->addr, ip), i->name);
 	} else if (segment_has_silent_gateway(k)) {
 		err_set(&e, -ENETUNREACH, "the gateway does not answer");
+	} else {
+		find_unheard(k, &e);
 	}
 	return e;
 }

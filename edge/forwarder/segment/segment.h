@@ -109,8 +109,10 @@ bool segment_has_silent_gateway(struct keeper *k);
 /* The kernel sends half of its probes to the placeholder, so it would find a gateway that returns several seconds late. */
 void segment_seek_gateways(struct keeper *k);
 bool segment_is_gateway(struct keeper *k, const uint8_t mac[6]);
-/* Is the VIP on the subnet of an Ethernet that is not public? *link is then that interface. */
-bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct nl_link *link);
+/* Is the VIP on the subnet of an Ethernet that is not public? *e then says so. */
+bool segment_is_elsewhere(struct keeper *k, const struct segment_vip *v, struct err *e);
+/* If no subnet has the VIP: another public interface on which its clients may be. Otherwise NULL. */
+const struct keeper_if *segment_other_candidate(struct keeper *k, const struct segment_vip *v);
 
 /* ---- vips.c: after a change, the caller starts the timer. */
 /* Makes the map's entry what it should be. A VIP that the BPF program has given up stays so until a running edged says otherwise. */

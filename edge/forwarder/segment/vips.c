@@ -84,20 +84,16 @@ void segment_conflict(const struct segment_vip *v, struct err *e)
 static void judge_tentative(struct keeper *k, struct segment_vip *v, const struct keeper_if *i)
 {
 	struct err now = {.code = -EINPROGRESS};
-	char ip[IP_TEXT_MAX];
-	struct nl_link link;
 
 	/* Silence counts only on the VIP's own Ethernet. */
 	if (!i || !i->has_carrier || v->entry.ifindex != (uint32_t)i->ifindex)
 		v->anomalies = 0;
-	if (segment_is_elsewhere(k, v, &link))
-		err_set(&now, -EXDEV,
-			"vip %s is on the subnet of %s, which is not a public interface",
-			ip_text(&v->addr, ip), link.name);
-	else if (v->anomalies >= SEGMENT_ANOMALIES_MAX)
-		now.code = 0;
-	else if (v->entry.claims)
-		segment_conflict(v, &now);
+	if (!segment_is_elsewhere(k, v, &now)) {
+		if (v->anomalies >= SEGMENT_ANOMALIES_MAX)
+			now.code = 0;
+		else if (v->entry.claims)
+			segment_conflict(v, &now);
+	}
 	k->segment->is_trouble_told &=
 		now.code == v->verdict.code && !strcmp(now.text, v->verdict.text);
 	v->verdict = now;

@@ -7,7 +7,14 @@
 
 NAS=fe:ff:ff:ff:ff:09 # higher than the MAC address of an edge
 SPARE=10.1.200.2 ELSEWHERE=192.168.20.240
-ethernet_up $'segment = lan\nvip_prefix = 192.168.20.240/28'
+ethernet_up $'segment = lan\nvip_prefix = 192.168.20.240/28\npublic = eth2\nvip_prefix = 192.168.30.240/28\nvip_prefix = fd00:30::f0/124'
+lab_add_space camera
+lab_in camera ip link add br0 up type bridge
+lab_addr camera br0 192.168.30.50/24 fd00:30::50/64
+for n in fra-1 fra-2; do
+	lab_link camera $n $n eth2
+	lab_in camera ip link set $n master br0
+done
 lab_add_space nas
 lab_link r-fra nas nas eth0
 lab_in r-fra ip link set nas master br0
@@ -53,6 +60,23 @@ lab_in fra-1 ip address del $SPARE/16 dev eth0
 lab_ctl fra-3 service rm other --force >/dev/null
 lab_in nas ip addr flush dev eth0 scope global
 ok 'the edges claim the addresses when the machine has gone' soon slowly ethernet_is_well
+
+# ---- a public card without an address
+serves_camera() { is "$(udp_whoami camera "$1" 7000)" fra-3; } # VIP
+bare_card() { # VIP SUBNET BACKEND
+	lab_ctl fra-3 service add bare --vip "$1" --port udp/7000 >/dev/null
+	lab_ctl fra-3 backend add bare "$3:7000" >/dev/null
+	ok "status says that $1 is not answered on the card" soon slowly reports "vip_interface_unknown vip $1 * not on eth2"
+	for n in fra-1 fra-2; do lab_in $n ip route add "$2" dev eth2; done
+	ok '... until the card has a route to the subnet' soon serves_camera "$1"
+	ok '... which ends the problem' soon slowly eval '! reports vip_interface_unknown'
+	for n in fra-1 fra-2; do lab_in $n ip route del "$2" dev eth2; done
+	for n in 1 2; do lab_addr fra-$n eth1 "${2/0\//$n/}"; done
+	ok '... and status notices when the subnet moves to a private card' soon slowly reports "vip_on_link vip $1 is on the subnet of eth1"
+	lab_ctl fra-3 service rm bare --force >/dev/null
+}
+bare_card 192.168.30.240 192.168.30.0/24 "$(lab_addr4 fra-3)"
+bare_card fd00:30::f0 fd00:30::0/64 "[$(lab_addr6 fra-3)]"
 
 # ---- a VIP that works
 A=$(ethernet_holder $VIP4) B=$(ethernet_other "$A")
