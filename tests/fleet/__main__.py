@@ -2,11 +2,14 @@
 """The fleet trial. docs/CONTRIBUTING.md describes it and its settings."""
 
 import collections
+import contextlib
+import ctypes
 import fnmatch
 import itertools
 import multiprocessing
 import multiprocessing.connection
 import os
+import pathlib
 import resource
 import signal
 import sys
@@ -20,6 +23,7 @@ from known import KNOWN
 from mesh import OUT
 from presets import PRESETS
 
+PR_SET_PDEATHSIG = 1
 # A command that repeats a case needs these settings too.
 INHERITED = "PROGRAMS LAB_OLD LAB_OLD_OUT LAB_TIMERS CLOCK LIMITS POLICIES".split()
 
@@ -57,9 +61,7 @@ def generated_labs(planner, preset, count, seconds):
     """Yield labs until they have `count` cases or, without a count, for `seconds`."""
     deadline, left = time.monotonic() + seconds, count or sys.maxsize
     while left > 0:
-        mesh_cases = min(preset.mesh_cases, left // 5 + 1)
-        service_cases = min(preset.service_cases, max(1, left - mesh_cases))
-        cases = planner.lab(service_cases, mesh_cases)[:left]
+        cases = planner.lab(preset.service_cases, preset.mesh_cases, left)
         left -= len(cases)
         yield cases
         if not count and time.monotonic() > deadline:
@@ -67,6 +69,13 @@ def generated_labs(planner, preset, count, seconds):
 
 
 def lab_process(cases, preset, pipe):
+    # Clients and applications get the same share of a busy CPU as the lab's daemons.
+    # Outside the caller's session, this process must ask to end with its parent.
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    os.setsid()
+    with contextlib.suppress(OSError):
+        os.nice(-10)
+        pathlib.Path("/proc/self/autogroup").write_text("-15")
     lock = threading.Lock()
 
     def send(message):

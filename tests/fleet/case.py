@@ -20,6 +20,7 @@ from service import Service
 from steps import nft
 
 PER_S = dict(rare=1, steady=6, busy=20)
+CLIENTS = 8
 WARM_S = 4
 SURVEYED_HOSTS = range(100, 160)
 COUNT_NOISE = nft(
@@ -73,14 +74,15 @@ class Case:
             self._start_streams(region)
         self._start_holders(regions)
         began = time.monotonic()
-        time.sleep(WARM_S)
+        time.sleep(max(WARM_S, CLIENTS / self.streams[0].per_s))
         if not wait_until(
             lambda: self.is_served(began)
             and all(holder.server for holder in self.holders)
             and not self.lab.observer.problems(self.concerns)
         ):
             raise Failure("the service does not work before the fault")
-        self.served = collections.Counter(r.server for r in self.results(began))
+        flows = self.streams[0].between(began)
+        self.served = collections.Counter(result.server for result in flows)
         self._survey()
 
     def _verb(self):
@@ -94,7 +96,7 @@ class Case:
 
     def _start_streams(self, region):
         stream = functools.partial(self.service.stream, region=region)
-        hosts = [1] if self.has("clients=one") else range(1, 17)
+        hosts = [1] if self.has("clients=one") else range(1, CLIENTS + 1)
         per_s = self.mesh.preset.per_s or PER_S[self.values["rate"]]
         per_s = per_s if region == HOME else min(per_s, 2)
         options = dict(verb=self._verb(), size=self.fault.request_bytes)
@@ -106,7 +108,7 @@ class Case:
             self.side_streams.append(vanishing)
 
     def _start_holders(self, regions):
-        """Half of the long connections are busy. Other services have a few idle ones."""
+        """Half of the long connections are busy. Other services have idle ones."""
         service, silences = self.service, []
         if self.has("app=long"):
             for i in range(self.mesh.preset.long_flows // 2):
@@ -167,7 +169,9 @@ class Case:
         for stream in self.streams + self.side_streams:
             stream.is_paused = self.fault.pauses_clients
         if self.fault.noise:
-            self.noise = self.service.stream(**self.fault.noise)
+            self.noise = self.service.stream(
+                **dict(verb=self._verb()) | self.fault.noise
+            )
             (victim,) = self.victims
             victim.words["noise"] = f"{self.noise.sources[0]}-{self.noise.sources[-1]}"
             self.damage.enter_context(COUNT_NOISE(victim))

@@ -15,6 +15,7 @@ from mesh import HOME, WAIT_S
 
 TIMEOUT_S = 2.5
 POLL_S = 8  # as in fleetapp.c
+CATCH_UP_S = 0.05  # A longer pause of the clients causes no burst.
 TCP_REPAIR = 19
 _serials = itertools.count()
 
@@ -138,18 +139,21 @@ class Stream:
         return min(self.open.copy(), default=moment) >= moment
 
     def _run(self):
+        due = 0
         for source in itertools.islice(itertools.cycle(self.sources), self.count):
             if not self.is_running:
                 return
             if not self.is_paused:
                 self.service.lab.loop.spawn(self._flow(source))
-            yield pause(1 / self.per_s)
+            due = max(due, time.monotonic() - CATCH_UP_S) + 1 / self.per_s
+            yield None, 0, due
 
     def _flow(self, source):
         sent, server, error = time.monotonic(), None, None
         ends = source, random.choice(self.ports), self.source_port
         with Flow(self.service, self.region, self.protocol, *ends) as flow:
             if self.is_forged:
+                flow.sock.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
                 flow.sock.connect_ex(flow.to)
                 if not flow.is_tcp:
                     flow.sock.send(b"garbage")

@@ -127,10 +127,14 @@ class Oracle:
             is_named = name in (problem.get("services") or ())
             return is_named and (not hops or problem["hop"] in hops)
 
-        silent = {s.node.name for s in samples if not any(map(names_it, s.problems))}
+        silent = [s for s in samples if not any(map(names_it, s.problems))]
         if silent:
-            nodes, wanted = " ".join(sorted(silent)), " or ".join(sorted(hops))
-            yield f"clients fail, and status on {nodes} does not name the hop {wanted}"
+            nodes = " ".join(sorted({s.node.name for s in silent}))
+            first, last = (silent[i].time - self.case.began for i in (0, -1))
+            yield (
+                f"from {first:.1f} to {last:.1f} s, clients fail and status on {nodes}"
+                f" does not name the hop {' or '.join(sorted(hops))}"
+            )
 
     def false_reports(self):
         case, hops = self.case, self._hops()
@@ -160,7 +164,7 @@ class Oracle:
             ]
             if losses:
                 times = " ".join(f"{r.sent - case.began:.1f}" for r in losses[:8])
-                yield f"lost without a cause ({stream.verb}): {summary(losses)}, at {times} s"
+                yield f"{stream.verb} without a cause: {summary(losses)}, at {times} s"
 
     def established_flows(self):
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):

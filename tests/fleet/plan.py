@@ -139,16 +139,13 @@ class Planner:
         self.coverage = Coverage(self.possible)
         self.uses = collections.Counter()
 
-    def lab(self, service_cases, mesh_cases):
+    def lab(self, service_cases, mesh_cases, most):
         """Return the cases of the next lab: faults of services, and one of the mesh."""
         candidates = [self._frame() for _ in range(ROUND_CANDIDATES)]
         frames = max(candidates, key=self._worth)
         self.uses[frames[1] & DOMAIN["variant"]] += 1
-        return [
-            self._case(frame)
-            for frame, count in zip(frames, (service_cases, mesh_cases))
-            for _ in range(count if frame else 0)
-        ]
+        slots = [frames[0]] * service_cases + [frames[1]] * mesh_cases
+        return [self._case(f) for f in self._shuffled(filter(None, slots))[:most]]
 
     def _shuffled(self, items):
         items = list(items)

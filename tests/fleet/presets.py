@@ -26,7 +26,7 @@ DEFAULTS = " ".join(
     for name in of_kind("policy") + of_kind("option")
     if name not in ("check", "return")
 )
-DEPLOYS = "roles=mixed,app=long,origin=everywhere,near=3,udp_idle=7d,fault=deploys"
+DEPLOYS = "roles=mixed,app=long,origin=everywhere,near=3,fault=deploys"
 SERIES = "roles=mixed,mesh=site,app=long,check=request,variant=series"
 
 PRESETS = {
@@ -43,8 +43,8 @@ PRESETS = {
             f"{DEPLOYS},place=container",
             f"{DEPLOYS},family=6,watch=pidfile",
             f"{DEPLOYS},family=6,place=container",
-            f"{DEPLOYS},protocol=udp",
-            f"{DEPLOYS}-two-protocols,hash=source",
+            f"{DEPLOYS},udp_idle=7d",
+            f"{DEPLOYS}-two-protocols,hash=source,udp_idle=7d",
         ),
         long_flows=230,
         has_fast_clock=os.environ.get("CLOCK") != "real",

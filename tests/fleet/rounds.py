@@ -169,7 +169,7 @@ def blames_the_mesh(problem):
 def run_lab(cases, preset, report):
     """Report a verdict for each case and each round. Return the lab's totals."""
     rounds = collections.defaultdict(list)
-    for values in cases:
+    for values in sorted(cases, key=lambda values: values["variant"] != "none"):
         rounds[values["variant"]].append(values)
     with Mesh(cases[0], preset) as mesh:
         try:

@@ -144,7 +144,7 @@ static void reply(const struct peer *to, const char *request)
 		    NI_NUMERICHOST);
 	snprintf(text, sizeof(text), "%s %s %s", name, host, request);
 	if (starts(request, "log"))
-		fputs(text, stderr);
+		dprintf(STDERR_FILENO, "%s", text);
 	else
 		say(to, text);
 }
