@@ -76,6 +76,9 @@ def lab_process(cases, preset, pipe):
     with contextlib.suppress(OSError):
         os.nice(-10)
         pathlib.Path("/proc/self/autogroup").write_text("-15")
+    sys.setswitchinterval(
+        0.0005
+    )  # The clients yield the interpreter at each system call.
     lock = threading.Lock()
 
     def send(message):

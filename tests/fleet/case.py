@@ -155,6 +155,8 @@ class Case:
     def expect_harm(self):
         self.choose_victims()
         self.calm_until = self.began = time.monotonic()
+        if self.fault.outage_s:
+            self.service.outages.append([self.began, self.began + self.fault.outage_s])
         for backend in self.service.present():
             fault = self.fault if self.fault.hits_all else self.victims.get(backend)
             if fault and (fault.hops or fault.name == "check-fails"):
@@ -192,6 +194,7 @@ class Case:
         self._survey()
         if self.noise:
             self.noise.is_running = False
+            wait_until(lambda: not self.noise.open)
             (victim,) = self.victims
             rules = victim.shell(APP, "nft list table inet noise{port}")
             self.noise_packets = int(re.search(r"packets (\d+)", rules)[1])
@@ -203,7 +206,7 @@ class Case:
         self.repaired = time.monotonic()
         for stream in self.streams:
             stream.is_paused = False
-        if not wait_until(lambda: not self._unrecovered()):
+        if not wait_until(lambda: not self._unrecovered(), pause_s=1):
             self.errors += [("recovery", text) for text in self._unrecovered()]
         for client in self.streams + self.holders:
             client.is_running = False

@@ -31,6 +31,7 @@ OTHER_PROTOCOL = "{other_protocol}/{port}"
 REQUEST = "{protocol} dport {port}"
 REPLY = "{protocol} sport {port}"
 VIP_REPLY = "{protocol} sport {vip_port}"
+DETOUR_S = 10  # A worker has this long to bypass its own broken routes.
 ALONE = "scope=one second=none"
 # All clients come through EDGE to another node of its region.
 VIA_TUNNEL = "roles=split origin=home near!=0 dial=default"
@@ -45,6 +46,7 @@ class Fault:
     # In these cases, the kernel keeps no trace of the lost reply. The hop "application"
     # is then correct too.
     traceless: str = ""
+    outage_s: float = 0  # Without a hop, flows may be lost for this long.
     ends: bool = False  # It may end the victim's connections.
     is_certain: bool = False  # No client is needed to find out whether it has ended.
     hits_all: bool = False  # No other backend can help.
@@ -85,7 +87,7 @@ def route_fault(name, *steps, **options):
     """Only a container's routes can lose a reply. Those of a worker cannot."""
     fault(name, "way_back", *steps, needs="place=container origin=home", **options)
     needs = f"place=host return=default {VIA_TUNNEL} {ALONE}"
-    fault(f"host-{name}", "", *steps, needs=needs, **options)
+    fault(f"host-{name}", "", *steps, needs=needs, outage_s=DETOUR_S, **options)
 
 
 def edge_fault(name, hops, *steps, needs=""):
@@ -160,7 +162,9 @@ fault(
     "worker",
     nft(APP, "ingress device eth0", f"{REQUEST} drop", "netdev"),
 )
-fault("ingress-tc", "worker", tc(APP, "eth0", "ingress", "dport {port}"))
+MIRROR = tc(APP, "eth0", "ingress", "dport {port}")
+fault("ingress-tc", "worker", MIRROR, needs="place=container")
+fault("host-ingress-tc", "worker", MIRROR, needs=f"place!=container {VIA_TUNNEL}")
 fault(
     "address-removed",
     "worker",
@@ -332,6 +336,7 @@ calm("garbage-flood", FLOOD, needs="protocol=udp closed=default")
 NOT_ALLOWED = (
     "iif != lo " + REQUEST + " {nft_ip} saddr != {{ {clients}, {net}0/{prefix} }}"
 )
+# Only replies tell a worker which clients its firewall is meant to admit.
 for verb in "drop", "reject":
     rule = nft(APP, "input", f"{NOT_ALLOWED} {verb}")
-    calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home")
+    calm(f"allow-list-{verb}", STRANGERS, rule, needs="origin=home app!=one-way")

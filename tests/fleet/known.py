@@ -3,6 +3,8 @@
 
 import collections
 
+from presets import PLAIN
+
 # A case for which `applies` is true may fail the `checks`.
 Known = collections.namedtuple("Known", "text checks applies")
 
@@ -12,6 +14,11 @@ def having(*alternatives):
 
 
 KNOWN = [
+    Known(
+        "Beyond the plain cases of KIND=sabotage, status may also name a wrong hop.",
+        ["wrong hop"],
+        lambda case: not case.has(PLAIN),
+    ),
     Known("A client that vanishes keeps its place.", ["places"], having("vanish=yes")),
     Known(
         "A change that resizes a lookup table moves most new flows.",

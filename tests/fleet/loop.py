@@ -6,6 +6,7 @@ A ready socket goes before its deadline, so a pause of this thread loses no repl
 """
 
 import collections
+import contextlib
 import ctypes
 import heapq
 import itertools
@@ -48,6 +49,8 @@ class Loop(threading.Thread):
         return socket.socket(family, kind | socket.SOCK_NONBLOCK)
 
     def run(self):
+        with contextlib.suppress(OSError):
+            os.nice(-10)  # On Linux, this affects only the calling thread.
         while self.is_running:
             now = time.monotonic()
             for fd, _ in self._epoll.poll(0, len(self._waits) + 1):

@@ -105,6 +105,8 @@ class Mesh:
                 self.lab(f"lab_site_device {node.name}")
             self.lab(f"configure {node.name} regions 'mode = {self.layout['gossip']}'")
         self.lab(f"configure {EDGE} edge 'share = 10.1.1.2' 'share = fd00:1:1::2'")
+        if self.layout["mesh"] == "manual":
+            self.lab(f"configure {EDGE} mesh 'endpoint = 10.1.1.2:51820'")
         edges = " ".join(node.name for node in self.edges(HOME))
         self.lab(f"announce_{self.layout['announce']} {edges}")
         self.lab("start_all")

@@ -2,7 +2,7 @@
 """The faults of tunnels and machines. Each strikes all services of a round at once."""
 
 import series
-from faults import INTERNET, Fault
+from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, OUT, ROUTER, WORKER
 from steps import added, deleted, full_queue, nft, no_gre, program, shell, vpn
 
@@ -66,13 +66,14 @@ fault(
     nft(WORKER, "input", f"{WIREGUARD} accept; iif eth0 meta l4proto != icmpv6 drop"),
     hits=lambda backend: on_worker(backend) and backend.service.has("place!=container"),
 )
-fault("machine", "worker-vpn-full", "", vpn(WORKER, *INTERNET), needs="roles!=both")
+BYPASSED = dict(needs="roles!=both", outage_s=DETOUR_S)
+fault("machine", "worker-vpn-full", "", vpn(WORKER, *INTERNET), **BYPASSED)
 fault(
     "machine",
     "worker-vpn-kill-switch",
     "",
     *(added(WORKER, f"ip route add unreachable {net}") for net in INTERNET),
-    needs="roles!=both",
+    **BYPASSED,
 )
 ONLY_EDGE = dict(needs="roles=split origin=home", hits_all=True)
 fault(

@@ -7,7 +7,7 @@ import time
 
 from mesh import Failure, sleep_until, wait_until
 
-PERIOD_S = 1
+PERIOD_S = 1.5
 
 # `services` maps each service to its healthy backends that are not drained.
 Sample = collections.namedtuple("Sample", "time node problems services")

@@ -136,16 +136,20 @@ class Oracle:
                 f" does not name the hop {' or '.join(sorted(hops))}"
             )
 
+    def wrong_hops(self):
+        case, hops = self.case, self._hops() | set(self.case.fault.hops)
+        if hops and not self.is_old:
+            yield from describe(
+                self.samples,
+                lambda p: case.concerns(p) and p["hop"] not in {None, *hops},
+            )
+
     def false_reports(self):
-        case, hops = self.case, self._hops()
-        if case.fault.script or self.is_old or not self.working and not hops:
+        case = self.case
+        if case.fault.script:
             return
-        if case.fault.group:
-            hops |= set(case.fault.hops)
-        allowed = hops and hops | {None}
-        yield from describe(
-            self.samples, lambda p: case.concerns(p) and p.get("hop") not in allowed
-        )
+        if self.is_harmless and not self._hops() and not case.fault.hops:
+            yield from describe(self.samples, case.concerns)
         for backend in self.working:
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
@@ -246,6 +250,7 @@ CHECKS = {
     "promise 8": Oracle.no_loss,
     "promise 7": Oracle.few_moves,
     "promise 14": Oracle.closed_backends,
+    "wrong hop": Oracle.wrong_hops,
     "false report": Oracle.false_reports,
     "locality": Oracle.locality,
     "control": Oracle.control,

@@ -26,6 +26,10 @@ DEFAULTS = " ".join(
     for name in of_kind("policy") + of_kind("option")
     if name not in ("check", "return")
 )
+PLAIN = (
+    "app=request place!=proxy clients=many rate=steady vanish=no scope=one second=none"
+    f" {DEFAULTS}"
+)
 DEPLOYS = "roles=mixed,app=long,origin=everywhere,near=3,fault=deploys"
 SERIES = "roles=mixed,mesh=site,app=long,check=request,variant=series"
 
@@ -33,8 +37,7 @@ PRESETS = {
     "fleet": Preset(),
     "sabotage": Preset(
         needs="regions=1 roles=split announce=routed gossip=flat old=none mesh!=site"
-        " app=request place!=proxy clients=many rate=steady vanish=no scope=one"
-        f" second=none fault!=series {DEFAULTS}",
+        f" fault!=series {PLAIN}",
         mesh_cases=8,
     ),
     "deploys": Preset(

@@ -133,7 +133,7 @@ static bool starts(const char *text, const char *word)
 static void say(const struct peer *to, const char *text)
 {
 	if (to->generation == sockets[to->fd].generation)
-		sendto(to->fd, text, strlen(text), 0, (const void *)&to->addr, to->addr_len);
+		(void)sendto(to->fd, text, strlen(text), 0, (const void *)&to->addr, to->addr_len);
 }
 
 static void reply(const struct peer *to, const char *request)
