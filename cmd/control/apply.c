@@ -224,7 +224,7 @@ static int cmp_filter(const void *a, const void *b)
 static int put_filters(const struct ctl_look *l, struct ctl_out *o)
 {
 	size_t count;
-	const struct model_filter **filter = ctl_look_filters(l, &count);
+	const struct model_filter **filter = agent_filters(l->cfg->agent, &count);
 
 	if (!filter)
 		return -ENOMEM;

@@ -54,11 +54,7 @@ void ctl_look_limit(const struct ctl_look *l, const struct ctl_args *a, uint64_t
 size_t ctl_look_service_limit(const struct ctl_look *l, const struct ctl_args *a);
 /* "passing", "warning", "failing" or "unknown" */
 const char *ctl_look_health(const struct ctl_look *l, size_t backend_idx);
-/* All filters, in an array that the caller frees. NULL: no memory. */
-const struct model_filter **ctl_look_filters(const struct ctl_look *l, size_t *ret_count);
 bool ctl_is_self(const struct ctl_look *l, const struct node_id *id);
-/* Does the i-th entry of the routes, a service in a family or a part of its ports, get no answer here? Shadows are the agent's. */
-bool ctl_is_unserved(const struct ctl_look *l, size_t i);
 const struct route_node *ctl_look_node(const struct ctl_look *l,
 				       const struct node_id *id); /* or NULL */
 
@@ -81,8 +77,6 @@ ctl_look_fn ctl_plan;
 ctl_look_fn ctl_verify;
 ctl_look_fn ctl_converged;
 /* keys.c */
-/* Does that node let others write than this one? */
-bool ctl_keys_writers_differ(const struct ctl_look *l, const struct node_id *id);
 ctl_look_fn ctl_keys_list;
 ctl_look_fn ctl_keys_export;
 ctl_look_fn ctl_keys_add;
@@ -96,8 +90,6 @@ ctl_look_fn ctl_mesh_endpoint;
 ctl_look_fn ctl_mesh_key;
 ctl_look_fn ctl_quarantine_list;
 
-/* problems.c: "problems": [...] into the open map. */
-void ctl_put_problems(const struct ctl_look *l, struct ctl_out *o);
 /* problem_output.c: "problems" and "problem_list", with the affected services. */
 void ctl_put_problem_list(const struct ctl_look *l, const struct problem_list *p,
 			  struct ctl_out *o);
@@ -131,9 +123,6 @@ void ctl_put_backends(const struct ctl_look *l, const char *service, struct ctl_
 size_t ctl_find_backend(const struct ctl_look *l, const char *spec);
 /* Appends the port to "[NODE/]SERVICE/ADDR" if exactly one backend fits. */
 void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX]);
-/* "NODE/SERVICE/ADDR:PORT" */
-const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx,
-			     char buf[CTL_SPEC_MAX]);
 void ctl_put_gossip_counters(const struct ctl_look *l, struct ctl_out *o);
 
 /* ---- changes.c. 0: the agent has it and will call cb once (or has done so already); else e says what was wrong with

@@ -10,6 +10,7 @@
 #include "edge/model/share.h"
 #include "edge/plan/plan.h"
 #include "edge/route/outbound.h"
+#include "edge/route/problems.h"
 #include "edge/route/quic_id.h"
 
 /* ---- services */
@@ -102,35 +103,6 @@ static bool is_shadowed(const struct ctl_look *l, size_t service_idx)
 	return false;
 }
 
-/* Do backends take parts of all its ports, so that nothing is left for the whole, the i-th entry? */
-static bool is_shared_out(const struct ctl_look *l, size_t i)
-{
-	const struct route_entry *en = &l->v.routes->entry[i], *end;
-	const struct model_service *s = &l->v.view->service[en->service_idx];
-
-	end = l->v.routes->entry + l->v.routes->entry_count;
-	for (size_t k = 0; k < s->port_count; k++) {
-		uint32_t next = s->port[k].ports.lo; /* lowest port that no part has yet */
-
-		for (const struct route_entry *part = en + 1;
-		     part < end && part->service_idx == en->service_idx &&
-		     part->family == en->family;
-		     part++)
-			if (part->served.lo <= next && next <= part->served.hi)
-				next = part->served.hi + 1u;
-		if (next <= s->port[k].ports.hi)
-			return false;
-	}
-	return true;
-}
-
-bool ctl_is_unserved(const struct ctl_look *l, size_t i)
-{
-	const struct route_entry *en = &l->v.routes->entry[i];
-
-	return !route_usable_rows(en) && !en->is_shadowed && (en->part.lo || !is_shared_out(l, i));
-}
-
 /* Families, and parts of its ports, that get no answer here. */
 static uint32_t unserved(const struct ctl_look *l, size_t service_idx)
 {
@@ -139,7 +111,7 @@ static uint32_t unserved(const struct ctl_look *l, size_t service_idx)
 
 	for (size_t i = first_entry(l, l->v.view->service[service_idx].name);
 	     r && i < r->entry_count && r->entry[i].service_idx == service_idx; i++)
-		n += ctl_is_unserved(l, i);
+		n += route_is_unserved(l->v.view, r, i);
 	return n;
 }
 
@@ -307,7 +279,7 @@ void ctl_put_backend(const struct ctl_look *l, size_t idx, struct ctl_out *o)
 	if (!agent_health(l->cfg->agent, idx, &h))
 		h = (struct model_health){0};
 	ctl_map(o);
-	ctl_key_text(o, "spec", ctl_backend_spec(v, idx, spec));
+	ctl_key_text(o, "spec", route_backend_spec(v, idx, spec));
 	ctl_key_text(o, "node", n->node.name);
 	ctl_key_text(o, "region", n->node.region);
 	ctl_key_text(o, "service", b->backend.service);
@@ -401,7 +373,7 @@ static void put_choice(const struct ctl_look *l, const struct route_entry *en,
 	char spec[CTL_SPEC_MAX], use[ROUTE_USE_TEXT_MAX];
 
 	ctl_map(o);
-	ctl_key_text(o, "spec", ctl_backend_spec(v, ch->backend_idx, spec));
+	ctl_key_text(o, "spec", route_backend_spec(v, ch->backend_idx, spec));
 	ctl_key_text(o, "node", n->node.name);
 	ctl_key_text(o, "region", n->node.region);
 	ctl_key_uint(o, "tier", ch->tier);

@@ -34,7 +34,6 @@ struct ctl_config {
 	struct store *store;
 	struct keyring *keyring;    /* NULL = none */
 	struct invites *invites;    /* cmd/mesh/invites.h; NULL = none */
-	const uint8_t *writers_sum; /* gossip/crypto/writers.h; NULL = unknown */
 	const char *version;
 	const char *cluster; /* shown in status; may be NULL */
 	uint32_t idle_ms;    /* 0 = CTL_IDLE_MS */

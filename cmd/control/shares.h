@@ -9,7 +9,6 @@
 void ctl_put_shared_addresses(const struct route_view *v, const struct model_service *s,
 			      struct ctl_out *o);
 
-void ctl_find_share_problems(const struct route_view *v, struct problem_list *l);
 void ctl_put_edges(const struct model_service *s, struct ctl_out *o);
 
 #endif

@@ -34,7 +34,7 @@ static int put_filters(const struct ctl_look *l, const char *service, struct ctl
 		       struct err *e)
 {
 	size_t n;
-	const struct model_filter **list = ctl_look_filters(l, &n);
+	const struct model_filter **list = agent_filters(l->cfg->agent, &n);
 
 	if (!list)
 		return err_set(e, -ENOMEM, "out of memory");
@@ -89,7 +89,7 @@ size_t ctl_find_backend(const struct ctl_look *l, const char *spec)
 	for (size_t i = 0; i < v->backend_count; i++) {
 		char has[CTL_SPEC_MAX];
 
-		ctl_backend_spec(v, i, has);
+		route_backend_spec(v, i, has);
 		if (!strcmp(has_node ? has : strchr(has, '/') + 1, spec) &&
 		    (has_node || ctl_is_self(l, &v->node[v->backend[i].node_idx].id)))
 			return i;
@@ -110,7 +110,7 @@ void ctl_complete_spec(struct agent *agent, char spec[CTL_SPEC_MAX])
 	for (size_t i = 0; i < v.view->backend_count; i++) {
 		const struct route_backend *one = &v.view->backend[i];
 		char buf[CTL_SPEC_MAX];
-		const char *has = ctl_backend_spec(v.view, i, buf);
+		const char *has = route_backend_spec(v.view, i, buf);
 
 		if (addr == strchr(spec, '/') &&
 		    !node_id_cmp(&v.view->node[one->node_idx].id, &v.view->self))

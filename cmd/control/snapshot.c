@@ -155,32 +155,6 @@ const struct route_node *ctl_look_node(const struct ctl_look *l, const struct no
 	return hit ? *hit : NULL;
 }
 
-const char *ctl_backend_spec(const struct route_view *v, size_t backend_idx, char buf[CTL_SPEC_MAX])
-{
-	const struct route_backend *b = &v->backend[backend_idx];
-	char key[MODEL_KEY_MAX];
-
-	snprintf(buf, CTL_SPEC_MAX, "%s/%s", v->node[b->node_idx].node.name,
-		 route_backend_key(b, key));
-	return buf;
-}
-
-const struct model_filter **ctl_look_filters(const struct ctl_look *l, size_t *ret_count)
-{
-	const struct model_filter **filter;
-	const void *cursor = NULL;
-	size_t count = 0;
-
-	while (agent_filter_next(l->cfg->agent, &cursor))
-		count++;
-	filter = calloc(count + 1, sizeof(struct model_filter *));
-	cursor = NULL;
-	for (size_t i = 0; filter && i < count; i++)
-		filter[i] = agent_filter_next(l->cfg->agent, &cursor);
-	*ret_count = count;
-	return filter;
-}
-
 bool ctl_is_self(const struct ctl_look *l, const struct node_id *id)
 {
 	struct gossip_member m;

@@ -160,7 +160,7 @@ static void put_backends(const struct ctl_look *l, const char *only, bool has_ma
 		if (!idx || stats_backend(l->v.fds, idx, &s))
 			continue;
 		ctl_map(o);
-		ctl_key_text(o, "spec", ctl_backend_spec(v, l->by_service[i], spec));
+		ctl_key_text(o, "spec", route_backend_spec(v, l->by_service[i], spec));
 		ctl_key_uint(o, "replies", s.replies);
 		put_stat(&s, o);
 		ctl_put_backend_outcomes(l, b, o);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* status and node.list. `*_ms` is how long ago, or for how long, in milliseconds; nil = never.
  *
- * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence] (problems.c),
+ * status     {cluster, self: name, region, version, digest: hex of all stored records, problems: [sentence] (problem_output.c),
  *             nodes: [node], regions: [region] (regions.c), services: [service], backends: [backend] (lists.c),
  *             holders: [{vip, segment, mode: "layer2" | "floating", holder: node name, nil = none}],
  *             store: {is_broken, text, queued, commits},
@@ -220,7 +220,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_key_text(o, "version", l->cfg->version ? l->cfg->version : "");
 	ctl_key_uint(o, "protocol", gossip_core_version(l->cfg->core, NULL));
 	ctl_key_text(o, "digest", text);
-	ctl_put_problems(l, o);
+	ctl_put_problem_list(l, agent_problems(l->cfg->agent), o);
 	ctl_put_nodes(l, NULL, o);
 	ctl_put_regions(l, o);
 	ctl_put_services(l, ctl_look_service_limit(l, a), o);

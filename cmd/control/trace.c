@@ -88,7 +88,7 @@ static const char *backend_spec(const struct teller *w, uint32_t idx, char buf[C
 {
 	for (size_t i = 0; idx && i < w->backend_count; i++)
 		if (w->backend[i].idx == idx)
-			return ctl_backend_spec(w->l->v.view, w->backend[i].backend_at, buf);
+			return route_backend_spec(w->l->v.view, w->backend[i].backend_at, buf);
 	snprintf(buf, CTL_SPEC_MAX, idx ? "unknown backend %u" : "nobody", idx);
 	return buf;
 }

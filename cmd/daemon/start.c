@@ -215,6 +215,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .is_routed = c->is_routed,
 				 .segment.is_floating = c->floating_hook[0],
 				 .mesh_device = c->mesh_device,
+				 .writers_sum = d->writers_sum,
 				 .conf_problem = d->conf_problem.text,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};
 
@@ -362,7 +363,6 @@ static int open_network(struct daemon *d, struct err *e)
 				 .core = d->core,
 				 .store = d->store,
 				 .keyring = keys_ring(d->keys),
-				 .writers_sum = d->writers_sum,
 				 .version = edge_version};
 	int err;
 

@@ -12,6 +12,7 @@
 #include "cmd/rpc/wire.h"
 #include "edge/os/resolve.h"
 #include "edge/os/run.h"
+#include "edge/base/duration.h"
 
 #define START_S 90     /* until edged answers; systemd gives edgefwd this long to start first */
 #define HEARD_S 60     /* and until another node is heard */
@@ -343,7 +344,7 @@ static void show_tokens(const msgpack_object *r)
 
 		ectl_cell(t, "%s", ectl_str(k, "id"));
 		ectl_cell(t, "%llu", ectl_uint(k, "uses"));
-		ectl_cell(t, "%s", ctl_span_text(ectl_uint(k, "left_s") * 1000, span));
+		ectl_cell(t, "%s", duration_rounded_text(ectl_uint(k, "left_s") * 1000, span));
 	}
 	ectl_table_print(t, "");
 }

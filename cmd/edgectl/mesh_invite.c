@@ -9,6 +9,7 @@
 #include "cmd/conf.h"
 #include "cmd/rpc/wire.h"
 #include "edge/os/resolve.h"
+#include "edge/base/duration.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 
@@ -76,7 +77,7 @@ static void explain(const msgpack_object *r, bool is_edge)
 		"The token admits %llu machine%s and expires in %s. 'edgectl mesh invite' creates "
 		"another one.\n",
 		(unsigned long long)uses, uses == 1 ? "" : "s",
-		ctl_span_text(ectl_uint(r, "seconds") * 1000, span));
+		duration_rounded_text(ectl_uint(r, "seconds") * 1000, span));
 }
 
 int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const struct ctl_args *a,

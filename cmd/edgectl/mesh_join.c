@@ -16,6 +16,7 @@
 #include "edge/os/run.h"
 #include "edge/os/udp_connect.h"
 #include "gossip/crypto/seal.h"
+#include "edge/base/duration.h"
 
 #define DEVICE "edge-join"
 #define ASK_MS 500
@@ -72,7 +73,7 @@ int mesh_take_token(const char *argument, struct mesh_token *ret_token, struct e
 		e, -ETIME,
 		"the token expired %s ago, or this machine's clock is wrong: create a new one "
 		"with 'edgectl mesh invite' on a node",
-		ctl_span_text((now_s - ret_token->expires_s) * 1000, span));
+		duration_rounded_text((now_s - ret_token->expires_s) * 1000, span));
 }
 
 /* ---- the tunnel */

@@ -10,6 +10,7 @@
 #include "cmd/rpc/wire.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/os/run.h"
+#include "edge/base/duration.h"
 
 bool mesh_next_tunnel(char **at, struct mesh_tunnel *ret)
 {
@@ -101,7 +102,7 @@ static void show_tunnel(struct ectl_table *t, char *dump, const struct ip_addr *
 			continue;
 		ectl_cell(t, "%s", x.endpoint);
 		ectl_cell(t, "%s",
-			  x.handshake_s ? ctl_span_text((now - x.handshake_s) * 1000, span)
+			  x.handshake_s ? duration_rounded_text((now - x.handshake_s) * 1000, span)
 					: "never");
 		ectl_cell(t, "%.1f", (double)x.rx / 1e6);
 		ectl_cell(t, "%.1f", (double)x.tx / 1e6);

@@ -4,6 +4,7 @@
 
 #include "cmd/rpc/wire.h"
 #include "cmd/edgectl/edgectl.h"
+#include "edge/base/duration.h"
 
 const msgpack_object *ectl_get(const msgpack_object *map, const char *key)
 {
@@ -92,7 +93,7 @@ const char *ectl_span(const msgpack_object *map, const char *key, char buf[32])
 	char span[24];
 
 	snprintf(buf, 32, "%s",
-		 ectl_has(map, key) ? ctl_span_text(ectl_uint(map, key), span) : "-");
+		 ectl_has(map, key) ? duration_rounded_text(ectl_uint(map, key), span) : "-");
 	return buf;
 }
 
@@ -101,7 +102,7 @@ const char *ectl_ago(const msgpack_object *map, const char *key, char buf[32])
 	char span[24];
 
 	if (ectl_has(map, key))
-		snprintf(buf, 32, "%s ago", ctl_span_text(ectl_uint(map, key), span));
+		snprintf(buf, 32, "%s ago", duration_rounded_text(ectl_uint(map, key), span));
 	else
 		snprintf(buf, 32, "-");
 	return buf;

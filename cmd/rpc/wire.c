@@ -224,32 +224,3 @@ void ctl_key_age(struct ctl_out *o, const char *key, uint64_t now_ms, uint64_t t
 {
 	ctl_key_uint_or_nil(o, key, then_ms, now_ms > then_ms ? now_ms - then_ms : 0);
 }
-
-const char *ctl_span_text(uint64_t ms, char buf[24])
-{
-	static const struct {
-		uint64_t below_ms, unit_ms;
-		const char *unit;
-	} step[] = {
-		{60 * 1000, 1000, "s"},
-		{3600 * 1000, 60 * 1000, "min"},
-		{2 * 24 * 3600 * 1000, 3600 * 1000, "h"},
-		{UINT64_MAX, 24 * 3600 * 1000, "d"},
-	};
-	size_t i = 0;
-
-	if (ms < 1000) {
-		snprintf(buf, 24, "%u ms", (unsigned)ms);
-		return buf;
-	}
-	while (ms >= step[i].below_ms && i < 3)
-		i++;
-	/* One decimal where it tells something. */
-	if (ms / step[i].unit_ms < 10)
-		snprintf(buf, 24, "%u.%u %s", (unsigned)(ms / step[i].unit_ms),
-			 (unsigned)(ms % step[i].unit_ms * 10 / step[i].unit_ms), step[i].unit);
-	else
-		snprintf(buf, 24, "%llu %s", (unsigned long long)(ms / step[i].unit_ms),
-			 step[i].unit);
-	return buf;
-}

@@ -74,7 +74,4 @@ void ctl_key_nil(struct ctl_out *o, const char *key);
 /* How long ago `then_ms` was: nil when it is 0 (never). */
 void ctl_key_age(struct ctl_out *o, const char *key, uint64_t now_ms, uint64_t then_ms);
 
-/* "850 ms", "3.2 s", "4 min", "2.5 h", "3 d" */
-const char *ctl_span_text(uint64_t ms, char buf[24]);
-
 #endif

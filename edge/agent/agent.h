@@ -97,6 +97,7 @@ struct agent_config {
 			child_s;    /* of one child, by the clock: a slow machine proves nothing */
 		unsigned int all_s; /* of all children; the unit's TimeoutStartSec rests on it */
 	} trial_limits;
+	const uint8_t *writers_sum; /* borrowed; gossip/crypto/writers.h; NULL = unknown */
 	const char *conf_problem; /* borrowed; a sentence for status, NULL or "" = none */
 };
 
@@ -358,12 +359,13 @@ struct agent_view {
 	uint32_t compute_us,
 		compute_us_max; /* view, routes, plan and map writes: the last time, and the worst */
 	const char *self_name;
-	const struct problem_list *problems;
 	const struct agent_health_brief *health; /* by backend */
 	struct agent_fill fill[AGENT_FILLS];
 	uint64_t flows_refused; /* packets whose flow found no room */
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
+/* All current problems, worst first. Call agent_look() first. The list is valid as long as its view. */
+const struct problem_list *agent_problems(struct agent *a);
 /* A VIP that the edges of a segment elect a holder for. */
 struct agent_holder {
 	const struct route_vip *vip;
@@ -394,6 +396,8 @@ struct agent_region_view {
 bool agent_region_look(const struct agent *a, const char *name, struct agent_region_view *ret_view);
 /* What changed lately. */
 const struct reports *agent_events(const struct agent *a);
+/* All filters, in an array that the caller frees. NULL: no memory. */
+const struct model_filter **agent_filters(const struct agent *a, size_t *ret_count);
 /* The filters, one after another, in no order; *cursor starts as NULL. */
 const struct model_filter *agent_filter_next(const struct agent *a, const void **cursor);
 /* Likewise what operators said of nodes, regions and backends; key: "node/NAME" and so on. */

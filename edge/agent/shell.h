@@ -4,13 +4,16 @@
 #define EDGE_AGENT_SHELL_H
 
 #include "edge/agent/flows/internal.h"
+#include "edge/agent/problems/problems.h"
 #include "edge/agent/quarantine/quarantine.h"
 
 struct agent_status {
 	struct problem_list own;	     /* what only this node can see */
 	struct problem_list reach;	     /* connectivity findings, as of reach_ms */
-	struct problem_list all;	     /* what agent_look() shows */
-	uint64_t seen_key[2 * PROBLEMS_MAX]; /* of `own` and `all`, as of problems_ms */
+	struct view_problems of_view;
+	struct problem_list all; /* the result of agent_problems() */
+	struct open_problems open;
+	uint64_t seen_key[PROBLEMS_MAX]; /* of `own`, as of problems_ms */
 	size_t seen_count;
 	uint64_t slot_key[PROBLEMS_MAX]; /* of the published problems; 0 = the slot is free */
 	uint64_t refresh_ms;		 /* when their texts are published again */

@@ -82,21 +82,6 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	}
 }
 
-static void add_shadowed(struct agent *a, struct problem_list *l)
-{
-	const struct route_plan *r = a->world->routes;
-
-	for (size_t i = 0; i < r->entry_count; i++) {
-		const char *name = a->world->view.service[r->entry[i].service_idx].name;
-
-		if (r->entry[i].is_shadowed)
-			problem_add(l, PROBLEM_SERVICE_SHADOWED, PROBLEM_OF(.service = name),
-				    "service %s is shadowed: an older service uses the same VIP "
-				    "and port",
-				    name);
-	}
-}
-
 /* Connected, but its loop stands still: nothing of what edgefwd keeps is kept. */
 static void add_forwarder_problem(struct agent *a, struct problem_list *l)
 {
@@ -333,14 +318,9 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	add_backend_problems(a, l);
 }
 
-static void find_problems(struct agent *a)
+/* These problems are not published, because every node finds them or they concern only this one. */
+static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 {
-	struct problem_list *own = &a->shell->status.own, *l = &a->shell->status.all;
-
-	problem_list_clear(own);
-	problem_list_clear(l);
-	add_own_problems(a, own);
-	problem_list_merge(l, own);
 	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
 		problem_add(l, PROBLEM_IDENTITY_CONFLICT, NULL, "%s", a->shell->conflict_text);
 	add_ignored_vips(a, l, false);
@@ -349,15 +329,62 @@ static void find_problems(struct agent *a)
 	agent_regions_problems(a, false, l);
 	add_seed_problems(a, l);
 	add_reach_problems(a, l);
-	add_shadowed(a, l);
+}
+
+static void update_routes(struct agent *a)
+{
+	if (agent_is_invalid(a, AGENT_ROUTES) && !a->is_closing)
+		agent_compute(a);
+}
+
+/* What is missing in the first second gets no event. */
+static bool has_started(const struct agent *a)
+{
+	return a->loop && !a->is_closing && agent_now_ms(a) >= a->opened_ms + 1000;
+}
+
+static void update_problems(struct agent *a)
+{
+	struct agent_status *st = &a->shell->status;
+	struct problem_list local = {0};
+	struct mesh_facts facts;
+
+	facts = (struct mesh_facts){.agent = a,
+		.core = a->core,
+		.view = &a->world->view,
+		.routes = a->world->routes,
+		.health = a->world->health,
+		.writers_sum = a->cfg.writers_sum,
+		.now_ms = agent_now_ms(a),
+		.unix_ms = agent_unix_ms()};
+	if (agent_is_invalid(a, AGENT_ROUTE_PROBLEMS))
+		problems_of_routes(&facts, &st->of_view);
+	if (agent_is_invalid(a, AGENT_FILTER_PROBLEMS))
+		problems_of_filters(&facts, &st->of_view);
+	agent_validate(a, AGENT_ROUTE_PROBLEMS | AGENT_FILTER_PROBLEMS);
+	problem_list_clear(&st->own);
+	add_own_problems(a, &st->own);
+	problem_list_merge(&local, &st->own);
+	add_unpublished_problems(a, &local);
+	problems_of_mesh(&facts, &st->of_view, &local, &st->all);
+	problem_list_clear(&local);
+	if (has_started(a))
+		problems_announce(a, &st->open, &st->all);
+}
+
+const struct problem_list *agent_problems(struct agent *a)
+{
+	if (a->shell->status.of_view.backends.count) /* their texts contain durations */
+		agent_invalidate(a, AGENT_ROUTE_PROBLEMS, AGENT_LAZY);
+	update_problems(a);
+	return &a->shell->status.all;
 }
 
 void agent_look(struct agent *a, struct agent_view *ret_view)
 {
 	struct agent_view v = {0};
 
-	if (agent_is_invalid(a, AGENT_ROUTES) && !a->is_closing)
-		agent_compute(a);
+	update_routes(a);
 	v.view = &a->world->view;
 	v.routes = a->world->routes;
 	v.health = a->world->health;
@@ -377,8 +404,6 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	v.self_name = a->cfg.self.name;
 	agent_room_fill(a, v.fill);
 	v.flows_refused = a->maps->room.flows.refused;
-	find_problems(a);
-	v.problems = &a->shell->status.all;
 	*ret_view = v;
 }
 
@@ -437,27 +462,17 @@ static bool was_seen(const struct agent_status *st, const struct problem_entry *
 }
 
 /* A problem is published when it is seen for the second time, so that a restart of edgefwd causes no gossip. */
-static void watch_problems(struct agent *a)
+static void publish_problems(struct agent *a)
 {
 	struct agent_status *st = &a->shell->status;
 	struct problem_list lasting = {0};
 
-	find_problems(a);
-	for (size_t i = 0; i < st->all.count; i++)
-		if (!was_seen(st, &st->all.entry[i]))
-			agent_say(a, "problem", &a->self, "", "%s", st->all.entry[i].text)->tone =
-				REPORT_WARN;
-	if (st->seen_count && !st->all.count)
-		agent_say(a, "problem", &a->self, "", "all problems are resolved")->tone =
-			REPORT_GOOD;
 	for (size_t i = 0; i < st->own.count; i++)
 		if (was_seen(st, &st->own.entry[i]))
 			problem_insert(&lasting, &st->own.entry[i]);
 	lasting.left_out += st->own.left_out;
 	st->seen_count = 0;
-	for (size_t i = 0; i < st->all.count; i++)
-		st->seen_key[st->seen_count++] = problem_key(&st->all.entry[i]);
-	for (size_t i = 0; i < st->own.count; i++) /* `all` may have dropped some */
+	for (size_t i = 0; i < st->own.count; i++)
 		st->seen_key[st->seen_count++] = problem_key(&st->own.entry[i]);
 	agent_trouble_tell(a, &lasting);
 	problem_list_clear(&lasting);
@@ -468,6 +483,7 @@ void agent_status_free(struct agent *a)
 	problem_list_clear(&a->shell->status.own);
 	problem_list_clear(&a->shell->status.reach);
 	problem_list_clear(&a->shell->status.all);
+	problems_of_view_clear(&a->shell->status.of_view);
 	problem_list_clear(&a->link->fwd_problems);
 	problem_list_clear(&a->link->fwd_arriving);
 	for (size_t i = 0; i < AGENT_ENGINES_MAX; i++)
@@ -478,13 +494,13 @@ void agent_status_tick(struct agent *a)
 {
 	uint64_t now = agent_now_ms(a);
 
-	/* What the first second lacks is no event. */
-	if (!a->loop || a->is_closing || a->shell->status.problems_ms + 1000 > now ||
-	    a->opened_ms + 1000 > now)
+	if (!has_started(a) || a->shell->status.problems_ms + 1000 > now)
 		return;
 	a->shell->status.problems_ms = now;
 	agent_contact_tick(a);
-	watch_problems(a);
+	update_routes(a);
+	update_problems(a);
+	publish_problems(a);
 	if (a->maps->ops_written)
 		agent_say(a, "maps", &a->self, "",
 			  "%u table updates; the last route computation took %u us",

@@ -69,3 +69,32 @@ const char *duration_text(uint64_t ms, char buf[DURATION_TEXT_MAX])
 	snprintf(buf, DURATION_TEXT_MAX, "%llu%s", (unsigned long long)(ms / u->ms), u->name);
 	return buf;
 }
+
+const char *duration_rounded_text(uint64_t ms, char buf[24])
+{
+	static const struct {
+		uint64_t below_ms, unit_ms;
+		const char *unit;
+	} step[] = {
+		{60 * 1000, 1000, "s"},
+		{3600 * 1000, 60 * 1000, "min"},
+		{2 * 24 * 3600 * 1000, 3600 * 1000, "h"},
+		{UINT64_MAX, 24 * 3600 * 1000, "d"},
+	};
+	size_t i = 0;
+
+	if (ms < 1000) {
+		snprintf(buf, 24, "%u ms", (unsigned)ms);
+		return buf;
+	}
+	while (ms >= step[i].below_ms && i < 3)
+		i++;
+	/* One decimal where it tells something. */
+	if (ms / step[i].unit_ms < 10)
+		snprintf(buf, 24, "%u.%u %s", (unsigned)(ms / step[i].unit_ms),
+			 (unsigned)(ms % step[i].unit_ms * 10 / step[i].unit_ms), step[i].unit);
+	else
+		snprintf(buf, 24, "%llu %s", (unsigned long long)(ms / step[i].unit_ms),
+			 step[i].unit);
+	return buf;
+}

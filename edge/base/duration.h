@@ -14,5 +14,7 @@ int duration_parse_s(const char *text, uint32_t max_s, uint64_t *ret_s);
 #define DURATION_TEXT_MAX 24
 /* Writes the duration in the largest unit that divides it: "90s", "2h". */
 const char *duration_text(uint64_t ms, char buf[DURATION_TEXT_MAX]);
+/* "850 ms", "3.2 s", "4 min", "2.5 h", "3 d" */
+const char *duration_rounded_text(uint64_t ms, char buf[24]);
 
 #endif

@@ -148,6 +148,9 @@ int route_backend_cmp(const void *pa, const void *pb, void *arg);
 /* Orders a backend of the view against the one with this node and token. */
 int route_owner_cmp(const struct route_view *view, const struct route_backend *b,
 		    const struct node_id *node, uint32_t token);
+#define ROUTE_SPEC_MAX (MODEL_NAME_MAX + MODEL_KEY_MAX)
+/* "NODE/SERVICE/ADDR:PORT" */
+const char *route_backend_spec(const struct route_view *v, size_t backend_idx, char buf[ROUTE_SPEC_MAX]);
 /* NULL if there is none. O(services). */
 const struct model_service *route_service_named(const struct route_view *view, const char *name);
 /* A VIP that the view does not name is free and listed. */

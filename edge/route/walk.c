@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Reads the backends of a view. The entries of one family name each backend of their service once. */
+#include <stdio.h>
 #include <string.h>
 
 #include "edge/base/array.h"
@@ -71,5 +72,15 @@ const char *route_backend_key(const struct route_backend *b, char buf[MODEL_KEY_
 
 	memcpy(m.service, b->backend.service, sizeof(m.service));
 	(void)model_backend_key(&m, buf); /* every key fits */
+	return buf;
+}
+
+const char *route_backend_spec(const struct route_view *v, size_t backend_idx, char buf[ROUTE_SPEC_MAX])
+{
+	const struct route_backend *b = &v->backend[backend_idx];
+	char key[MODEL_KEY_MAX];
+
+	snprintf(buf, ROUTE_SPEC_MAX, "%s/%s", v->node[b->node_idx].node.name,
+		 route_backend_key(b, key));
 	return buf;
 }

@@ -3,6 +3,7 @@
  *
  * Each folder keeps its state in a struct of its own header. A folder includes and calls only the folders below it:
  *   *.c          life cycle, gossip events, records by kind, status
+ *   problems/    the problems of the mesh, and their events
  *   quarantine/  finds, lists and releases records that crash edged
  *   flows/       flow counts and the progress of drains
  *   ops/         what operators ask for
@@ -79,6 +80,8 @@ enum agent_result {
 	AGENT_QUIC_IDS = 1 << 6, /* dp_quic */
 	AGENT_OWNERS = 1 << 7,	 /* the maps were empty: previous owners come from health records */
 	AGENT_PEERS = 1 << 8,	 /* the decision on WireGuard peers */
+	AGENT_ROUTE_PROBLEMS = 1 << 9, /* the problems of services and backends */
+	AGENT_FILTER_PROBLEMS = 1 << 10, /* the services that admit no client */
 };
 /* When the next computation runs. All but AGENT_LAZY invalidate AGENT_ROUTES too. */
 enum agent_when {

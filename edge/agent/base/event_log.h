@@ -14,7 +14,7 @@
  *             {"r": [[origin number, generation mod 2^32, seq, writing us, ago us]...],      what this edge wrote
  *              "c": [[generation mod 2^32, seq, edges, p50 us, p99 us, most us, slowest edge's number]...]}   what came of its own changes
  *           at most REPORT_TOLD_MAX and REPORT_SUMS_MAX of them: REPORT_BYTES_MAX bytes
- * Memory    fixed; struct reports is about 400 KiB
+ * Memory    fixed; struct reports is about 550 KiB
  */
 #ifndef EDGE_AGENT_BASE_EVENT_LOG_H
 #define EDGE_AGENT_BASE_EVENT_LOG_H
@@ -28,6 +28,7 @@
 #define REPORT_KIND 129
 #define REPORT_KEY "reach"
 #define REPORT_EVENTS_MAX 1024
+#define REPORT_TEXT_MAX 256
 #define REPORT_CHANGES_MAX 32 /* own changes that are followed */
 #define REPORT_EDGES_MAX 128  /* reports of one change that are kept */
 #define REPORT_TOLD_MAX 8
@@ -48,7 +49,7 @@ struct report_event {
 	const char *kind; /* static text: "member", "health", "service"... */
 	char who[32];	  /* node that said so */
 	char what[128];	  /* what it is about */
-	char text[160];
+	char text[REPORT_TEXT_MAX];
 	enum report_tone tone;
 	/* of health */
 	uint32_t origin, generation;

@@ -27,6 +27,7 @@ void agent_compute(struct agent *a)
 			agent_readiness_card(a);
 		return;
 	}
+	agent_invalidate(a, AGENT_ROUTE_PROBLEMS, AGENT_LAZY);
 	agent_peers_write(a); /* whatever state the maps are in: nodes must reach each other */
 	if (agent_maps_write(a))
 		agent_fwd_announce(a);

@@ -262,7 +262,7 @@ int agent_world_renew(struct agent *a)
 	int err;
 
 	/* Until the new world stands, facts point into it. */
-	agent_invalidate(a, AGENT_WORLD | AGENT_PLAN, AGENT_LAZY);
+	agent_invalidate(a, AGENT_WORLD | AGENT_PLAN | AGENT_FILTER_PROBLEMS, AGENT_LAZY);
 	err = agent_world_build(a, &w);
 	if (err)
 		return err;

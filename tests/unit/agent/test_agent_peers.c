@@ -145,8 +145,8 @@ static bool is_named(const char *part)
 	struct agent_view v;
 
 	agent_look(current->agent, &v);
-	for (size_t i = 0; i < v.problems->count; i++)
-		if (strstr(v.problems->entry[i].text, part))
+	for (size_t i = 0; i < agent_problems(current->agent)->count; i++)
+		if (strstr(agent_problems(current->agent)->entry[i].text, part))
 			return true;
 	return false;
 }

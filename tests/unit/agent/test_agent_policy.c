@@ -234,16 +234,16 @@ static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **
 		add_filter("dns", prefix, DP_FILTER_DENY, 0, "");
 	}
 	v = settle();
-	assert_int_equal(v.problems->count, 0);
+	assert_int_equal(agent_problems(current->agent)->count, 0);
 	assert_int_equal(maps->set[MAPW_FILTER].count, 32);
 	rm_filter("dns", "10.0.0.0/24", 0, "");
 	add_filter("dns", "10.0.32.0/24", DP_FILTER_DENY, 0, "");
 	settle(); /* here, and not by chance: a timer may write after any change */
 	add_filter("dns", "10.0.33.0/24", DP_FILTER_DENY, 0, "");
 	v = settle();
-	assert_int_equal(v.problems->count, 1);
+	assert_int_equal(agent_problems(current->agent)->count, 1);
 	assert_non_null(
-		strstr(v.problems->entry[0].text,
+		strstr(agent_problems(current->agent)->entry[0].text,
 		       "not written in full: filters: 33 are needed, but the map holds only 32"));
 	assert_int_equal(maps->set[MAPW_FILTER].count, 32);
 	/* Other changes go on. */
@@ -252,7 +252,7 @@ static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **
 	assert_int_equal(svc_of("dns")->pps, 9);
 	rm_filter("dns", "10.0.33.0/24", 0, "");
 	v = settle();
-	assert_int_equal(v.problems->count, 0);
+	assert_int_equal(agent_problems(current->agent)->count, 0);
 	assert_int_equal(on_list("dns", "10.0.32.0/24"), DP_FILTER_DENY);
 	assert_int_equal(on_list("dns", "10.0.0.0/24"), -1);
 	node_stop(*state);
@@ -270,11 +270,11 @@ static void test_filter_when_a_write_fails_then_tried_again(void **state)
 	add_filter("dns", "192.0.2.0/24", DP_FILTER_DENY, 0, "");
 	v = settle();
 	assert_int_equal(set_fail, 0);
-	assert_int_equal(v.problems->count, 1);
-	assert_non_null(strstr(v.problems->entry[0].text,
+	assert_int_equal(agent_problems(current->agent)->count, 1);
+	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text,
 			       "filters: the map can't be written: Cannot allocate"));
 	v = settle();
-	assert_int_equal(v.problems->count, 0);
+	assert_int_equal(agent_problems(current->agent)->count, 0);
 	assert_int_equal(on_list("dns", "192.0.2.0/24"), DP_FILTER_DENY);
 	node_stop(*state);
 }

@@ -302,8 +302,8 @@ static void test_summary_when_a_number_is_taken_then_left_out_and_named(void **s
 	agent_look(current->agent, &v);
 	size_t found = 0;
 
-	for (size_t i = 0; i < v.problems->count; i++)
-		found += strstr(v.problems->entry[i].text,
+	for (size_t i = 0; i < agent_problems(current->agent)->count; i++)
+		found += strstr(agent_problems(current->agent)->entry[i].text,
 				"node nyc-1 (nyc) has the number of node a (r1)") != NULL;
 	assert_int_equal(found, 1);
 	node_stop(*state);

@@ -84,8 +84,8 @@ static bool has_problem(enum problem problem)
 	struct agent_view v;
 
 	agent_look(current->agent, &v);
-	for (size_t i = 0; i < v.problems->count; i++)
-		if (v.problems->entry[i].id == problem)
+	for (size_t i = 0; i < agent_problems(current->agent)->count; i++)
+		if (agent_problems(current->agent)->entry[i].id == problem)
 			return true;
 	return false;
 }

@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "edge/agent/containers.h"
+#include "edge/agent/problems/problems.h"
+#include "edge/base/clock.h"
 #include "edge/model/fault.h"
 #include "tests/unit/cmd/ctl_mesh.h"
 
@@ -343,9 +345,6 @@ const size_t *agent_backend_order(struct agent *a)
 
 void agent_look(struct agent *a, struct agent_view *ret_view)
 {
-	static struct problem_entry made_up = {.text = "the made-up problem"};
-	static const struct problem_list problems = {.entry = &made_up, .count = 1};
-
 	(void)a;
 	*ret_view = (struct agent_view){
 		.view = &fake.view,
@@ -363,8 +362,26 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 		.compute_us_max = 300,
 		.flows_refused = 7,
 		.self_name = fake.node[0].node.name,
-		.problems = &problems,
 	};
+}
+
+const struct problem_list *agent_problems(struct agent *a)
+{
+	static struct problem_entry made_up = {.text = "the made-up problem"};
+	static const struct problem_list problems = {.entry = &made_up, .count = 1};
+	static struct view_problems found;
+	static struct problem_list all;
+	const struct mesh_facts facts = {.agent = a,
+		.view = &fake.view,
+		.routes = fake.routes,
+		.health = health_briefs(),
+		.now_ms = FAKE_NOW_MS,
+		.unix_ms = clock_ms(CLOCK_REALTIME)};
+
+	problems_of_routes(&facts, &found);
+	problems_of_filters(&facts, &found);
+	problems_of_mesh(&facts, &found, &problems, &all);
+	return &all;
 }
 
 void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg)

@@ -2,6 +2,7 @@
 /* Messages and parameters of the control socket, without a socket. */
 #include "tests/unit/cmd/ctl_clients.h"
 #include "edge/model/share.h"
+#include "edge/base/duration.h"
 
 static void test_scan_when_fed_byte_by_byte_then_finds_the_same_end(void **state)
 {
@@ -139,7 +140,7 @@ static void test_span_text_when_larger_then_coarser(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(row); i++)
-		assert_string_equal(ctl_span_text(row[i].ms, buf), row[i].want);
+		assert_string_equal(duration_rounded_text(row[i].ms, buf), row[i].want);
 }
 
 /* ---- parameters */
