@@ -587,13 +587,25 @@ struct dp_frag {
 DP_ASSERT_SIZE(struct dp_frag, 48);
 
 /* ---- Counters. dp_reason (PERCPU_ARRAY of __u64 by enum dp_reason); writer: programs, one bump per exit.
- * dp_svc_stat / dp_be_stat (PERCPU_ARRAY of struct dp_stat by service / backend index). */
+ * dp_be_stat (PERCPU_ARRAY of struct dp_stat by backend index). */
 struct dp_stat {
 	__u64 packets;
 	__u64 bytes;
 	__u64 replies; /* of a backend: TCP and UDP packets that it sent here, or that came from it */
 };
 DP_ASSERT_SIZE(struct dp_stat, 24);
+
+/* dp_svc_stat (PERCPU_ARRAY by service index). It begins like struct dp_stat. */
+struct dp_service_stat {
+	__u64 packets;
+	__u64 bytes;
+	__u64 drops; /* a sum of DP_DROPS(); only the difference of two readings can be split */
+};
+DP_ASSERT_SIZE(struct dp_service_stat, 24);
+/* limited: packets that a limit or filter dropped. requests: SYNs and datagrams among those, or without a backend. */
+#define DP_DROPS(limited, requests) ((__u64)(requests) << 32 | (limited))
+#define DP_DROPS_LIMITED(drops) ((__u32)(drops))
+#define DP_DROPS_REQUESTS(drops) ((__u32)((drops) >> 32))
 
 /* ---- Data-path ping (docs/design/wire-format.md). UDP to the mesh address, answered in TC. */
 #define DP_PING_PORT                                                                               \

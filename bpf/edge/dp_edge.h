@@ -48,9 +48,20 @@ static __always_inline void dp_edge_told(struct dp_choice *c)
 
 static __always_inline enum dp_step dp_edge_admit(void *ctx, const enum dp_caller by, __u32 is_dry)
 {
+	struct dp_work *w;
+	enum dp_step out;
+
 	if (by == DP_BY_TRACE)
 		return dp_gate_trace();
-	return by == DP_BY_XDP ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+	out = by == DP_BY_XDP ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+	/* A client that is challenged continues its connection. */
+	if (out == DP_GO || DP_OUT_REASON(out) == DP_R_SYN_CHALLENGED ||
+	    DP_OUT_REASON(out) == DP_R_SYN_PROVED)
+		return out;
+	w = dp_work_get();
+	if (w)
+		dp_count_drop(w->choice.svc_idx, by == DP_BY_TC ? dp_packets(ctx) : 1);
+	return out;
 }
 
 static __always_inline enum dp_step dp_edge_reject(void *ctx, enum dp_reason reason,
@@ -271,6 +282,8 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_
 	svc = dp_svc_get(c->svc_idx);
 	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(p, svc, c->svc_idx))
 		return by != DP_BY_TC ? DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
+	if (by != DP_BY_TRACE)
+		dp_count_drop(c->svc_idx, 0);
 	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
 		return out;
 	return dp_edge_reject(ctx, DP_R_NO_BACKEND, by);
@@ -286,6 +299,8 @@ __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 	struct dp_svc *svc = w ? dp_svc_get(w->choice.svc_idx) : 0;
 	enum dp_end out;
 
+	if (svc)
+		dp_count_drop(w->choice.svc_idx, 0);
 	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	if (!w->path.is_mesh)

@@ -133,13 +133,31 @@ static __always_inline enum dp_reason dp_gate_rates(const struct dp_pkt *p, __u3
 	return 0;
 }
 
+/* An edge keeps no flows, so every datagram may be the first of one. */
+static __always_inline int dp_may_begin_flow(const struct dp_pkt *p)
+{
+	if (p->frag == DP_FRAG_LATER)
+		return 0;
+	return p->l4_proto == IPPROTO_UDP || (p->l4_proto == IPPROTO_TCP && dp_syn_is_syn(p));
+}
+
+/* Counts a dropped packet for its service. `limited` is its number of segments, or 0 if it had no backend. */
+/* Work: reads pkt. */
+__noinline int dp_count_drop(__u32 svc_idx, __u32 limited)
+{
+	struct dp_service_stat *s = bpf_map_lookup_elem(&dp_svc_stat, &svc_idx);
+	struct dp_work *w = dp_work_get();
+
+	if (s && w)
+		s->drops += DP_DROPS(limited, dp_may_begin_flow(&w->pkt));
+	return 0;
+}
+
 /* Is this packet refused when no backend takes it? Only if it begins a flow: a connection that is
  * established may still live on a backend that fails or drains, and must not be reset. */
 static __always_inline int dp_is_refused(const struct dp_pkt *p, const struct dp_svc *svc)
 {
-	if (!(svc->flags & DP_SVC_REJECT) || p->frag == DP_FRAG_LATER)
-		return 0;
-	return p->l4_proto == IPPROTO_UDP || (p->l4_proto == IPPROTO_TCP && dp_syn_is_syn(p));
+	return (svc->flags & DP_SVC_REJECT) && dp_may_begin_flow(p);
 }
 
 /* What the gate would do with the packet in XDP now. It takes nothing from a limit and answers nothing. */

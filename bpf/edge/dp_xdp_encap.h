@@ -101,8 +101,10 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 		return DP_GO;
 	if (is_dry) {
 		rc = dp_is_icmp(&w->pkt) ? 0 : dp_gate_take(w);
-		if (rc)
+		if (rc) {
+			dp_count_drop(w->choice.svc_idx, 1);
 			return DP_STOP(rc, XDP_DROP);
+		}
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
 	}
 	dp_mark(&node->has_sent);

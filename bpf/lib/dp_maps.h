@@ -163,7 +163,7 @@ DP_ARRAY(dp_local, struct dp_local, DP_LOCAL_MAX);
 DP_PERCPU_ARRAY(dp_reason, __u64, DP_HIST_LOST + 1);
 
 /* service -> packets and bytes: chosen here as an edge, or delivered here as a worker. Writers XDP, TC; reader edged. */
-DP_PERCPU_ARRAY(dp_svc_stat, struct dp_stat, 4096);
+DP_PERCPU_ARRAY(dp_svc_stat, struct dp_service_stat, 4096);
 
 /* backend -> the same. */
 DP_PERCPU_ARRAY(dp_be_stat, struct dp_stat, 16384);

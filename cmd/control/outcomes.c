@@ -12,6 +12,7 @@ static void put_figures(struct agent_figures f, struct ctl_out *o)
 	ctl_key_uint(o, "flows", f.flows);
 	ctl_key_uint(o, "answered", f.answered);
 	ctl_key_uint(o, "refused", f.refused);
+	ctl_key_uint(o, "dropped", f.dropped);
 	ctl_key_uint_or_nil(o, "p50_us", f.p50_us > 0, f.p50_us);
 	ctl_key_uint_or_nil(o, "p99_us", f.p99_us > 0, f.p99_us);
 	ctl_end(o);

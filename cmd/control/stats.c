@@ -67,8 +67,12 @@ static bool entry_stat(const struct ctl_look *l, const char *name, const struct 
 		       struct dp_stat *ret_stat)
 {
 	uint32_t idx = plan_svc_idx(l->v.plan, name, e->family, e->part);
+	struct dp_service_stat s;
 
-	return idx && !stats_svc(l->v.fds, idx, ret_stat);
+	if (!idx || stats_svc(l->v.fds, idx, &s))
+		return false;
+	*ret_stat = (struct dp_stat){.packets = s.packets, .bytes = s.bytes};
+	return true;
 }
 
 /* Of a service in one family: the whole and its parts. False: none of them is counted. */

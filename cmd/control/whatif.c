@@ -118,7 +118,8 @@ static int put_backends(const struct comparison *c, struct ctl_out *o)
 	ctl_key_array(o, "backends");
 	for (size_t i = 0; i < count && i < BACKENDS_MAX; i++) {
 		ctl_map(o);
-		ctl_key_text(o, "spec", route_backend_spec(c->l->v.view, load[i].backend_idx, spec));
+		ctl_key_text(o, "spec",
+			     route_backend_spec(c->l->v.view, load[i].backend_idx, spec));
 		ctl_key_uint(o, "before", load[i].before);
 		ctl_key_uint(o, "after", load[i].after);
 		ctl_put_share(&c->w->view, c->will, &c->will->choice[load[i].choice_idx], o);

@@ -201,6 +201,7 @@ static void on_tick(uv_timer_t *t)
 	agent_segment_tick(a);
 	agent_tables_tick(a);
 	agent_regions_tick(a);
+	agent_drops_tick(a);
 	agent_recent_tick(a);
 	agent_traces_fail(a, agent_now_ms(a), "edgefwd did not respond");
 	trim_heap(a->shell);
@@ -379,6 +380,7 @@ void agent_close(struct agent *a, void (*cb)(void *arg), void *arg)
 	agent_ops_cancel(a);
 	agent_surveys_close(a);
 	agent_census_close(a);
+	agent_drops_expire(a);
 	agent_recent_expire(a);
 	agent_tables_close(a);
 	agent_diagnostics_close(a);

@@ -98,7 +98,7 @@ struct agent_config {
 		unsigned int all_s; /* of all children; the unit's TimeoutStartSec rests on it */
 	} trial_limits;
 	const uint8_t *writers_sum; /* borrowed; gossip/crypto/writers.h; NULL = unknown */
-	const char *conf_problem; /* borrowed; a sentence for status, NULL or "" = none */
+	const char *conf_problem;   /* borrowed; a sentence for status, NULL or "" = none */
 };
 
 /* A setting in the store: has_lost_records, until they are back. */

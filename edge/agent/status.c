@@ -314,6 +314,7 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 	add_strangers(a, l);
 	add_site_problems(a, l);
 	agent_transit_problems(a, l);
+	agent_drops_problems(a, l);
 	agent_room_problems(a, l);
 	add_backend_problems(a, l);
 }
@@ -350,13 +351,15 @@ static void update_problems(struct agent *a)
 	struct mesh_facts facts;
 
 	facts = (struct mesh_facts){.agent = a,
-		.core = a->core,
-		.view = &a->world->view,
-		.routes = a->world->routes,
-		.health = a->world->health,
-		.writers_sum = a->cfg.writers_sum,
-		.now_ms = agent_now_ms(a),
-		.unix_ms = agent_unix_ms()};
+				    .health_cb = agent_health,
+				    .trouble_cb = agent_trouble_of,
+				    .core = a->core,
+				    .view = &a->world->view,
+				    .routes = a->world->routes,
+				    .health = a->world->health,
+				    .writers_sum = a->cfg.writers_sum,
+				    .now_ms = agent_now_ms(a),
+				    .unix_ms = agent_unix_ms()};
 	if (agent_is_invalid(a, AGENT_ROUTE_PROBLEMS))
 		problems_of_routes(&facts, &st->of_view);
 	if (agent_is_invalid(a, AGENT_FILTER_PROBLEMS))

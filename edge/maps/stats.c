@@ -24,7 +24,7 @@ int stats_reasons(const struct dp_fds *fds, struct stats_reason ret_reason[DP_RE
 	return rc;
 }
 
-static int sum_stat(int fd, uint32_t idx, struct dp_stat *ret_stat)
+static int sum_stat(int fd, uint32_t idx, void *ret_stat)
 {
 	uint64_t sum[STAT_COUNTERS];
 	int rc = percpu_sum(fd, idx, STAT_COUNTERS, sum);
@@ -34,7 +34,7 @@ static int sum_stat(int fd, uint32_t idx, struct dp_stat *ret_stat)
 	return rc;
 }
 
-int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_stat *ret_stat)
+int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_service_stat *ret_stat)
 {
 	return sum_stat(fds->svc_stat, svc_idx, ret_stat);
 }

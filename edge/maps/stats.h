@@ -21,7 +21,7 @@ struct stats_reason {
 };
 /* Fills DP_REASON_COUNT entries. Reads one map entry per reason. */
 int stats_reasons(const struct dp_fds *fds, struct stats_reason ret_reason[DP_REASON_COUNT]);
-int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_stat *ret_stat);
+int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_service_stat *ret_stat);
 int stats_backend(const struct dp_fds *fds, uint32_t backend_idx, struct dp_stat *ret_stat);
 /* An index is free again: whoever has it next begins at 0. */
 void stats_clear_svc(const struct dp_fds *fds, uint32_t svc_idx);

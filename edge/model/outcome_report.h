@@ -13,7 +13,7 @@
 
 struct outcome_report {
 	char service[MODEL_NAME_MAX];
-	uint32_t token;
+	uint32_t token; /* DP_TOKEN_NONE: the sender is an edge that has dropped these flows */
 	struct model_outcomes added; /* since the previous report; `confirmed` is not sent */
 };
 

@@ -90,6 +90,9 @@
 	X(ALL_CLIENTS_DENIED, "all_clients_denied", CRITICAL, EDGE, "denies everybody", \
 	  "The filters allow no client address of one family.", \
 	  "Check `edgectl filter list`. Allow a prefix, or remove a filter.") \
+	X(CLIENTS_DROPPED, "clients_dropped", CRITICAL, EDGE, "", \
+	  "Since a limit or filter changed, an edge [drops most of the traffic](../how-to/rate-limits-and-filters.md#notice-a-wrong-limit-or-filter) that the service served.", \
+	  "Check `edgectl service show {service}` and `edgectl filter list`. If the change is intended, this problem ends after 10 minutes.") \
 	X(BACKEND_FAILING, "backend_failing", WARNING, APPLICATION, "is failing", \
 	  "The backend's health check fails, or it does not answer clients.", \
 	  "Check the application. `edgectl backend show {item}` has details.") \

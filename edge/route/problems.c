@@ -37,7 +37,8 @@ bool route_is_unserved(const struct route_view *v, const struct route_plan *r, s
 {
 	const struct route_entry *en = &r->entry[i];
 
-	return !route_usable_rows(en) && !en->is_shadowed && (en->part.lo || !is_shared_out(v, r, i));
+	return !route_usable_rows(en) && !en->is_shadowed &&
+	       (en->part.lo || !is_shared_out(v, r, i));
 }
 
 static enum problem_hop unserved_hop(const struct route_entry *en)
@@ -48,21 +49,27 @@ static enum problem_hop unserved_hop(const struct route_entry *en)
 	return PROBLEM_HOP_NONE;
 }
 
-static void add_unserved(const struct route_view *v, const struct route_entry *en, struct problem_list *p)
+static void add_unserved(const struct route_view *v, const struct route_entry *en,
+			 struct problem_list *p)
 {
 	const char *name = v->service[en->service_idx].name;
-	struct problem_subject of = {.service = name, .family = en->family, .hop = unserved_hop(en)};
+	struct problem_subject of = {
+		.service = name, .family = en->family, .hop = unserved_hop(en)};
 	size_t configured = 0;
 
 	for (size_t k = 0; k < en->choice_count; k++)
 		configured += en->choice[k].why != ROUTE_OTHER_FAMILY;
 	if (en->choice_count)
-		problem_add(p, PROBLEM_NO_USABLE_BACKEND, &of, "service %s (IPv%u) has no usable backend (%zu configured)", name, en->family, configured);
+		problem_add(p, PROBLEM_NO_USABLE_BACKEND, &of,
+			    "service %s (IPv%u) has no usable backend (%zu configured)", name,
+			    en->family, configured);
 	else
-		problem_add(p, PROBLEM_NO_BACKEND, &of, "service %s (IPv%u) has no backend", name, en->family);
+		problem_add(p, PROBLEM_NO_BACKEND, &of, "service %s (IPv%u) has no backend", name,
+			    en->family);
 }
 
-static void add_services(const struct route_view *v, const struct route_plan *r, struct problem_list *p)
+static void add_services(const struct route_view *v, const struct route_plan *r,
+			 struct problem_list *p)
 {
 	for (size_t i = 0; i < r->entry_count; i++) {
 		const char *name = v->service[r->entry[i].service_idx].name;
@@ -70,7 +77,10 @@ static void add_services(const struct route_view *v, const struct route_plan *r,
 		if (route_is_unserved(v, r, i))
 			add_unserved(v, &r->entry[i], p);
 		if (r->entry[i].is_shadowed)
-			problem_add(p, PROBLEM_SERVICE_SHADOWED, PROBLEM_OF(.service = name), "service %s is shadowed: an older service uses the same VIP and port", name);
+			problem_add(p, PROBLEM_SERVICE_SHADOWED, PROBLEM_OF(.service = name),
+				    "service %s is shadowed: an older service uses the same VIP "
+				    "and port",
+				    name);
 	}
 }
 
@@ -95,7 +105,8 @@ struct setting_use {
 	const char *setting, *service;
 };
 
-static void note_first_use(struct setting_use *use, const struct model_service *s, const struct route_backend *b, bool is_edge)
+static void note_first_use(struct setting_use *use, const struct model_service *s,
+			   const struct route_backend *b, bool is_edge)
 {
 	if (!use->setting)
 		*use = (struct setting_use){load_setting(s, &b->backend.intake, is_edge), s->name};
@@ -107,7 +118,8 @@ static bool ignores_load(const struct route_node *n)
 }
 
 /* Names each older node once. A worker matters only for its own backends. */
-static void add_unsupported(const struct route_view *v, const struct route_plan *r, struct problem_list *p)
+static void add_unsupported(const struct route_view *v, const struct route_plan *r,
+			    struct problem_list *p)
 {
 	struct setting_use on_edges = {0}, *on_worker = NULL;
 	const struct route_backend *b;
@@ -128,8 +140,11 @@ static void add_unsupported(const struct route_view *v, const struct route_plan 
 		struct setting_use use = n->is_edge ? on_edges : on_worker[i];
 
 		if (use.setting && ignores_load(&v->node[i]))
-			problem_add(p, PROBLEM_SETTING_UNSUPPORTED, PROBLEM_OF(.service = use.service, .node = n->name),
-				    "node %s runs an older release and cannot enforce %s for service %s", n->name, use.setting, use.service);
+			problem_add(p, PROBLEM_SETTING_UNSUPPORTED,
+				    PROBLEM_OF(.service = use.service, .node = n->name),
+				    "node %s runs an older release and cannot enforce %s for "
+				    "service %s",
+				    n->name, use.setting, use.service);
 	}
 	free(on_worker);
 }
@@ -199,7 +214,8 @@ static void add_vips(const struct route_view *v, struct problem_list *p)
 					    ip_text(&s->vip[k], ip), s->name);
 			else if (!is_announcing(n))
 				problem_add(p, PROBLEM_VIP_NOT_ANNOUNCED,
-					    PROBLEM_OF(.service = s->name, .vip = s->vip[k], .node = n->node.name,
+					    PROBLEM_OF(.service = s->name, .vip = s->vip[k],
+						       .node = n->node.name,
 						       .has_no_hop = n->state == GOSSIP_DEAD),
 					    "vip %s of service %s is not announced: every edge "
 					    "that has it "
@@ -259,13 +275,15 @@ static void find_of_vip(const struct route_view *v, const struct model_service *
 	if (is_shared)
 		return;
 	problem_add(l, PROBLEM_NO_SHARED_ADDRESS,
-		    PROBLEM_OF(.service = s->name, .family = ip_is_v4(vip) ? 4 : 6, .has_no_hop = has_dead),
+		    PROBLEM_OF(.service = s->name, .family = ip_is_v4(vip) ? 4 : 6,
+			       .has_no_hop = has_dead),
 		    "service %s has the vip %s, but no running edge%s shares an IPv%d address%s",
 		    s->name, model_vip_text(vip, ip), s->edge_count ? " that it is limited to" : "",
 		    ip_is_v4(vip) ? 4 : 6, down);
 }
 
-static void find_of_backend(const struct route_view *v, const struct route_backend *b, struct problem_list *l)
+static void find_of_backend(const struct route_view *v, const struct route_backend *b,
+			    struct problem_list *l)
 {
 	const struct model_node *n = &v->node[b->node_idx].node;
 	char spec[ROUTE_SPEC_MAX];
@@ -274,11 +292,14 @@ static void find_of_backend(const struct route_view *v, const struct route_backe
 	if (n->knows_shares || !(n->version[0] || v->node[b->node_idx].is_summary))
 		return;
 	route_backend_spec(v, (size_t)(b - v->backend), spec);
-	problem_add(l, PROBLEM_SHARE_UNSUPPORTED, PROBLEM_OF(.service = b->backend.service, .node = n->name, .item = spec),
-		    "backend %s cannot serve shared addresses: its node runs an older release", spec);
+	problem_add(l, PROBLEM_SHARE_UNSUPPORTED,
+		    PROBLEM_OF(.service = b->backend.service, .node = n->name, .item = spec),
+		    "backend %s cannot serve shared addresses: its node runs an older release",
+		    spec);
 }
 
-static void add_shares(const struct route_view *v, const struct route_plan *r, struct problem_list *l)
+static void add_shares(const struct route_view *v, const struct route_plan *r,
+		       struct problem_list *l)
 {
 	const struct route_backend *b;
 	struct route_walk w;
@@ -315,7 +336,8 @@ static void add_admission(const struct route_view *v, const struct admission_lis
 		case ADMISSION_SOME:
 			break;
 		case ADMISSION_NONE:
-			problem_add(p, PROBLEM_ALL_CLIENTS_DENIED, PROBLEM_OF(.service = s->name, .family = family),
+			problem_add(p, PROBLEM_ALL_CLIENTS_DENIED,
+				    PROBLEM_OF(.service = s->name, .family = family),
 				    "service %s rejects all clients: %sthe filters allow no IPv%u "
 				    "address",
 				    s->name, s->policy.is_closed ? "it is closed, and " : "",
@@ -331,7 +353,8 @@ static void add_admission(const struct route_view *v, const struct admission_lis
 	}
 }
 
-void route_filter_problems(const struct route_view *v, const struct model_filter *const *filter, size_t count, struct problem_list *p)
+void route_filter_problems(const struct route_view *v, const struct model_filter *const *filter,
+			   size_t count, struct problem_list *p)
 {
 	for (uint8_t family = 4; family <= 6; family += 2) {
 		struct admission_lists *lists;

@@ -14,6 +14,7 @@ bool route_is_unserved(const struct route_view *v, const struct route_plan *r, s
 /* Adds the problems of services, VIPs, shared addresses and older nodes. */
 void route_problems(const struct route_view *v, const struct route_plan *r, struct problem_list *p);
 /* Adds the services whose filters admit no client. It sorts a copy of the filters. */
-void route_filter_problems(const struct route_view *v, const struct model_filter *const *filter, size_t count, struct problem_list *p);
+void route_filter_problems(const struct route_view *v, const struct model_filter *const *filter,
+			   size_t count, struct problem_list *p);
 
 #endif

@@ -150,7 +150,8 @@ int route_owner_cmp(const struct route_view *view, const struct route_backend *b
 		    const struct node_id *node, uint32_t token);
 #define ROUTE_SPEC_MAX (MODEL_NAME_MAX + MODEL_KEY_MAX)
 /* "NODE/SERVICE/ADDR:PORT" */
-const char *route_backend_spec(const struct route_view *v, size_t backend_idx, char buf[ROUTE_SPEC_MAX]);
+const char *route_backend_spec(const struct route_view *v, size_t backend_idx,
+			       char buf[ROUTE_SPEC_MAX]);
 /* NULL if there is none. O(services). */
 const struct model_service *route_service_named(const struct route_view *view, const char *name);
 /* A VIP that the view does not name is free and listed. */

@@ -75,7 +75,8 @@ const char *route_backend_key(const struct route_backend *b, char buf[MODEL_KEY_
 	return buf;
 }
 
-const char *route_backend_spec(const struct route_view *v, size_t backend_idx, char buf[ROUTE_SPEC_MAX])
+const char *route_backend_spec(const struct route_view *v, size_t backend_idx,
+			       char buf[ROUTE_SPEC_MAX])
 {
 	const struct route_backend *b = &v->backend[backend_idx];
 	char key[MODEL_KEY_MAX];

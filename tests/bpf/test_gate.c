@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "edge/os/percpu.h"
 #include "tests/lib/bpf_fixture.h"
 
 #define METER_SHIFT 24 /* as bpf/edge/dp_meter.h has it: jiffies << 24 */
@@ -446,11 +447,47 @@ static void test_rate_when_super_packet_does_not_say_how_many_then_worked_out(vo
 	super_packets(state, false);
 }
 
+static uint64_t drops_of(struct bf *b, const struct cell *c, uint8_t tcp_flags)
+{
+	struct bf_in in = packet(c, c->src);
+	uint64_t sum[sizeof(struct dp_service_stat) / sizeof(uint64_t)] = {0};
+	size_t words = sizeof(sum) / sizeof(*sum);
+	struct bf_out out;
+
+	in.pkt.tcp_flags = tcp_flags;
+	assert_int_equal(percpu_clear(bf_map(b, "dp_svc_stat"), c->svc_idx, words), 0);
+	bf_run(b, c->prog, &in, &out);
+	assert_int_equal(percpu_sum(bf_map(b, "dp_svc_stat"), c->svc_idx, words, sum), 0);
+	return sum[offsetof(struct dp_service_stat, drops) / sizeof(*sum)];
+}
+
+static void test_drops_when_denied_or_without_backend_then_counted_for_the_service(void **state)
+{
+	enum { SYN = 0x02, ACK = 0x10 };
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (const struct cell *c = cells; c < cells + CELLS; c++) {
+		struct dp_svc open = get_svc(b, c->svc_idx), closed = open, empty = open;
+
+		assert_int_equal(drops_of(b, c, SYN), 0);
+		closed.flags |= DP_SVC_GATE | DP_SVC_CLOSED;
+		put_svc(b, c->svc_idx, &closed);
+		assert_int_equal(drops_of(b, c, SYN), DP_DROPS(1, 1));
+		assert_int_equal(drops_of(b, c, ACK), DP_DROPS(1, c->l4_proto == IPPROTO_UDP));
+		empty.table = 0;
+		put_svc(b, c->svc_idx, &empty);
+		assert_int_equal(drops_of(b, c, SYN), DP_DROPS(0, 1));
+		put_svc(b, c->svc_idx, &open);
+	}
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup(f, setup)
 	const struct CMUnitTest tests[] = {
 		T(test_lists_when_asked_then_longest_prefix_and_denial_wins),
+		T(test_drops_when_denied_or_without_backend_then_counted_for_the_service),
 		T(test_list_when_switched_off_then_not_asked),
 		T(test_service_rate_when_exceeded_then_exactly_so_many),
 		T(test_service_rate_when_many_cpus_then_shared),

@@ -80,7 +80,7 @@ enum agent_result {
 	AGENT_QUIC_IDS = 1 << 6, /* dp_quic */
 	AGENT_OWNERS = 1 << 7,	 /* the maps were empty: previous owners come from health records */
 	AGENT_PEERS = 1 << 8,	 /* the decision on WireGuard peers */
-	AGENT_ROUTE_PROBLEMS = 1 << 9, /* the problems of services and backends */
+	AGENT_ROUTE_PROBLEMS = 1 << 9,	 /* the problems of services and backends */
 	AGENT_FILTER_PROBLEMS = 1 << 10, /* the services that admit no client */
 };
 /* When the next computation runs. All but AGENT_LAZY invalidate AGENT_ROUTES too. */

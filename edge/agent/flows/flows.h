@@ -57,6 +57,7 @@ int agent_drain_progress(struct agent *a, const struct agent_drain_request *requ
 #define AGENT_HISTORY_MINUTES 60
 struct agent_figures {
 	uint64_t flows, answered, refused;
+	uint64_t dropped;	 /* by edges; `flows` includes them */
 	uint32_t p50_us, p99_us; /* of the reply time; 0 = no sample */
 };
 /* The last 40 to 60 s of a backend. With node NULL and token 0, those of the whole service. */

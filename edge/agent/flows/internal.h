@@ -19,12 +19,20 @@ struct agent_surveys {
 
 struct agent_recent {
 	struct recent_series *series;
+	struct dropped_flows *dropped; /* by this edge and not yet reported, oldest first */
+	uint32_t dropped_due;	       /* how many of these belong to the current round */
 	uint64_t expired_slice, round_ms;
 	uint32_t next_slot; /* of the backend to report next; DP_LOCAL_MAX between rounds */
 	uint32_t datagrams; /* sent, less the allowance of each tick since */
 };
 
+struct agent_drops {
+	struct service_drops *services;
+	uint64_t tick; /* counts from when the maps were opened */
+};
+
 struct flows_state {
+	struct agent_drops drops;
 	struct agent_recent recent;
 	struct agent_census census;
 	struct agent_surveys surveys;
@@ -44,6 +52,13 @@ void agent_recent_tick(struct agent *a); /* every second */
 void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint8_t *payload,
 		       size_t len);
 void agent_recent_expire(struct agent *a); /* frees everything if the agent is closing */
+/* This edge has dropped so many new flows. The next round reports them. */
+void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows);
+
+/* ---- drops.c */
+void agent_drops_tick(struct agent *a);	  /* every second */
+void agent_drops_expire(struct agent *a); /* frees everything if the agent is closing */
+void agent_drops_problems(const struct agent *a, struct problem_list *l);
 
 /* ---- linger.c: counts the flows of services without a usable backend, for their VIPs */
 void agent_linger_tick(struct agent *a);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* The recent outcomes of all services and backends of the mesh. Workers send their new outcomes to every node, so a reader never
+/* The recent outcomes of all services and backends of the mesh. Workers and edges send their new outcomes to every node, so a reader never
  * waits for another node, and a service's history outlasts its workers. Only what has traffic costs messages and memory. */
 #include <stdlib.h>
 #include <string.h>
@@ -30,9 +30,18 @@ struct recent_series {
 	} key;
 	bool is_service;
 	uint64_t last_slice; /* the number of the slice of the last report */
-	struct model_outcomes slice[SLICES];
+	struct recent_slice {
+		struct model_outcomes of_workers;
+		uint64_t dropped;
+	} slice[SLICES];
 	UT_hash_handle hh;
 	struct recent_minute minute[]; /* of a service: a ring of AGENT_HISTORY_MINUTES */
+};
+
+struct dropped_flows {
+	char service[MODEL_NAME_MAX];
+	uint64_t flows;
+	UT_hash_handle hh;
 };
 
 static struct recent_key key_of(const char *service, const struct node_id *node, uint32_t token)
@@ -62,11 +71,15 @@ static uint64_t current_slice(const struct agent *a)
 static struct agent_figures figures_since(const struct recent_series *s, uint64_t first_slice)
 {
 	struct model_outcomes sum = {0};
+	uint64_t dropped = 0;
 
-	for (uint64_t i = first_slice; s && i <= s->last_slice; i++)
-		model_outcomes_add(&sum, &s->slice[i % SLICES]);
+	for (uint64_t i = first_slice; s && i <= s->last_slice; i++) {
+		model_outcomes_add(&sum, &s->slice[i % SLICES].of_workers);
+		dropped += s->slice[i % SLICES].dropped;
+	}
 	/* A flow may have begun before the first slice and got its outcome in it. */
-	return (struct agent_figures){.flows = MAX(sum.flows, sum.answered + sum.refused),
+	return (struct agent_figures){.flows = MAX(sum.flows, sum.answered + sum.refused) + dropped,
+				      .dropped = dropped,
 				      .answered = sum.answered,
 				      .refused = sum.refused,
 				      .p50_us = model_reply_quantile_us(&sum, 50),
@@ -127,9 +140,12 @@ static void add(struct agent *a, const struct outcome_report *report, const stru
 		HASH_ADD(hh, a->flows->recent.series, key, sizeof(key), s);
 	}
 	for (uint64_t i = MAX(s->last_slice, now - SLICES) + 1; i <= now; i++)
-		s->slice[i % SLICES] = (struct model_outcomes){0};
+		s->slice[i % SLICES] = (struct recent_slice){0};
 	s->last_slice = now;
-	model_outcomes_add(&s->slice[now % SLICES], &report->added);
+	if (report->token == DP_TOKEN_NONE)
+		s->slice[now % SLICES].dropped += report->added.flows;
+	else
+		model_outcomes_add(&s->slice[now % SLICES].of_workers, &report->added);
 	if (s->is_service)
 		s->minute[minute % AGENT_HISTORY_MINUTES] =
 			(struct recent_minute){minute, figures_since(s, minute * SLICES)};
@@ -148,8 +164,18 @@ void agent_recent_recv(struct agent *a, const struct node_id *sender, const uint
 		if (!agent_fact_find(a, NULL, MODEL_KIND_SERVICE, report.service))
 			continue;
 		add(a, &report, NULL);
-		add(a, &report, sender);
+		if (report.token != DP_TOKEN_NONE)
+			add(a, &report, sender);
 	}
+}
+
+static void forget_oldest_dropped(struct agent_recent *r)
+{
+	struct dropped_flows *d = r->dropped;
+
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the head has no predecessor */
+	HASH_DEL(r->dropped, d);
+	free(d);
 }
 
 void agent_recent_expire(struct agent *a)
@@ -157,6 +183,8 @@ void agent_recent_expire(struct agent *a)
 	struct recent_series *s, *next;
 	uint64_t now = current_slice(a);
 
+	while (a->is_closing && a->flows->recent.dropped)
+		forget_oldest_dropped(&a->flows->recent);
 	a->flows->recent.expired_slice = now;
 	HASH_ITER(hh, a->flows->recent.series, s, next)
 	{
@@ -172,10 +200,44 @@ void agent_recent_expire(struct agent *a)
 
 /* ---- sending */
 
+void agent_recent_dropped(struct agent *a, const char *service, uint32_t flows)
+{
+	struct dropped_flows *d;
+
+	HASH_FIND_STR(a->flows->recent.dropped, service, d);
+	if (!d) {
+		d = calloc(1, sizeof(*d));
+		if (!d)
+			return;
+		snprintf(d->service, sizeof(d->service), "%s", service);
+		HASH_ADD_STR(a->flows->recent.dropped, service, d);
+	}
+	d->flows = MIN(d->flows + flows, UINT32_MAX);
+}
+
+static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIRECT_MAX])
+{
+	size_t used = 0;
+
+	for (; r->dropped_due && r->dropped; r->dropped_due--) {
+		struct outcome_report report = {.token = DP_TOKEN_NONE,
+						.added.flows = r->dropped->flows};
+		int len;
+
+		memcpy(report.service, r->dropped->service, sizeof(report.service));
+		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
+		if (len < 0)
+			break;
+		used += (size_t)len;
+		forget_oldest_dropped(r);
+	}
+	return used;
+}
+
 /* Continues the round until the message is full. Returns the length, which is 0 when the round is over. */
 static size_t fill_message(struct agent *a, uint8_t buf[GOSSIP_DIRECT_MAX])
 {
-	size_t used = 0;
+	size_t used = fill_with_dropped(&a->flows->recent, buf);
 
 	for (uint32_t *slot = &a->flows->recent.next_slot; *slot < DP_LOCAL_MAX; ++*slot) {
 		struct own_backend *o = agent_own_at(a, *slot);
@@ -222,6 +284,7 @@ void agent_recent_tick(struct agent *a)
 		agent_recent_expire(a);
 	if (r->next_slot == DP_LOCAL_MAX && agent_now_ms(a) - r->round_ms >= pause_ms) {
 		r->next_slot = 0;
+		r->dropped_due = HASH_COUNT(r->dropped);
 		r->round_ms = agent_now_ms(a);
 	}
 	r->datagrams -= MIN(r->datagrams, DATAGRAMS_PER_TICK);

@@ -64,7 +64,7 @@ static uint32_t with_requests(struct agent *a, uint32_t mask_idx, uint32_t lanes
 	const struct route_plan *r = a->world->routes;
 	uint64_t *last = &a->maps->transit.requests[(size_t)mask_idx * DP_LANES];
 	uint64_t requests[DP_LANES] = {0};
-	struct dp_stat stat;
+	struct dp_service_stat stat;
 
 	for (size_t i = 0; lanes && i < r->entry_count; i++) {
 		uint32_t idx = svc_idx_of(a, &r->entry[i]);

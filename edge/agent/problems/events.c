@@ -13,16 +13,20 @@ static uint64_t identity_of(struct problem_entry e)
 	e.hop = PROBLEM_HOP_NONE;
 	if (e.id == PROBLEM_CLIENTS_UNSERVED || e.id == PROBLEM_VIP_NOT_ANNOUNCED)
 		e.node[0] = e.item[0] = 0;
-	return hash_add(hash_add(problem_key(&e), &e.family, sizeof(e.family)), e.reporter, strlen(e.reporter));
+	return hash_add(hash_add(problem_key(&e), &e.family, sizeof(e.family)), e.reporter,
+			strlen(e.reporter));
 }
 
 /* A full list leaves out some problems of a listed id, and all of a lower severity. These may continue. */
-static bool has_ended(const struct open_problem *p, const struct problem_list *all, const uint64_t *identity)
+static bool has_ended(const struct open_problem *p, const struct problem_list *all,
+		      const uint64_t *identity)
 {
 	for (size_t i = 0; i < all->count; i++)
 		if (identity[i] == p->identity || (all->left_out && all->entry[i].id == p->id))
 			return false;
-	return !all->left_out || (all->count && problem_info(p->id)->severity >= problem_info(all->entry[all->count - 1].id)->severity);
+	return !all->left_out ||
+	       (all->count && problem_info(p->id)->severity >=
+				      problem_info(all->entry[all->count - 1].id)->severity);
 }
 
 static void announce_end(struct agent *a, const struct open_problem *p)
@@ -30,10 +34,13 @@ static void announce_end(struct agent *a, const struct open_problem *p)
 	char span[24];
 
 	duration_rounded_text(agent_now_ms(a) - p->since_ms, span);
-	agent_say(a, "problem", &a->self, problem_info(p->id)->id, "ended after %s: %s", span, p->text)->tone = REPORT_GOOD;
+	agent_say(a, "problem", &a->self, problem_info(p->id)->id, "ended after %s: %s", span,
+		  p->text)
+		->tone = REPORT_GOOD;
 }
 
-static void announce_if_new(struct agent *a, struct open_problems *open, const struct problem_entry *e, uint64_t identity)
+static void announce_if_new(struct agent *a, struct open_problems *open,
+			    const struct problem_entry *e, uint64_t identity)
 {
 	const struct problem_info *info = problem_info(e->id);
 	struct report_event *event;
@@ -43,7 +50,8 @@ static void announce_if_new(struct agent *a, struct open_problems *open, const s
 		if (open->entry[i].identity == identity)
 			return;
 	if (e->reporter[0])
-		event = agent_say(a, "problem", &a->self, info->id, "node %s reports: %s", e->reporter, e->text);
+		event = agent_say(a, "problem", &a->self, info->id, "node %s reports: %s",
+				  e->reporter, e->text);
 	else
 		event = agent_say(a, "problem", &a->self, info->id, "%s", e->text);
 	event->tone = info->severity == PROBLEM_CRITICAL ? REPORT_BAD : REPORT_WARN;
@@ -69,5 +77,6 @@ void problems_announce(struct agent *a, struct open_problems *open, const struct
 	for (size_t i = 0; i < all->count && open->count < OPEN_PROBLEMS_MAX; i++)
 		announce_if_new(a, open, &all->entry[i], identity[i]);
 	if (former_count && !open->count)
-		agent_say(a, "problem", &a->self, "", "all problems are resolved")->tone = REPORT_GOOD;
+		agent_say(a, "problem", &a->self, "", "all problems are resolved")->tone =
+			REPORT_GOOD;
 }

@@ -43,20 +43,21 @@ static void add_failing_clients(const struct mesh_facts *f, const struct route_e
 		if (c->why != ROUTE_USED)
 			continue;
 		if (f->health[c->backend_idx].cause != MODEL_CAUSE_SILENT ||
-		    !agent_health(f->agent, c->backend_idx, &h))
+		    !f->health_cb(f->agent, c->backend_idx, &h))
 			return;
 		b = &f->view->backend[c->backend_idx];
 		route_backend_spec(f->view, c->backend_idx, spec);
 	}
 	if (b)
 		problem_add(p, PROBLEM_CLIENTS_UNSERVED,
-			    PROBLEM_OF(.service = b->backend.service, .item = spec, .family = en->family,
-				       .hop = fault_info(h.fault)->hop),
+			    PROBLEM_OF(.service = b->backend.service, .item = spec,
+				       .family = en->family, .hop = fault_info(h.fault)->hop),
 			    "service %s (IPv%u) fails its clients: %s", b->backend.service,
 			    en->family, h.why);
 }
 
-static void add_backend(const struct mesh_facts *f, size_t idx, enum problem id, struct problem_list *p)
+static void add_backend(const struct mesh_facts *f, size_t idx, enum problem id,
+			struct problem_list *p)
 {
 	const struct route_backend *b = &f->view->backend[idx];
 	struct model_container container = route_backend_model(b).container;
@@ -68,20 +69,26 @@ static void add_backend(const struct mesh_facts *f, size_t idx, enum problem id,
 	struct model_health h;
 
 	if (id == PROBLEM_BACKEND_UNCHECKED) {
-		problem_add(p, id, &of, "backend %s is not being checked: edged on its node does not respond, and no other node can reach the backend", spec);
+		problem_add(p, id, &of,
+			    "backend %s is not being checked: edged on its node does not respond, "
+			    "and no other node can reach the backend",
+			    spec);
 		return;
 	}
-	(void)agent_health(f->agent, idx, &h); /* the index is valid */
+	(void)f->health_cb(f->agent, idx, &h); /* the index is valid */
 	of.hop = fault_info(h.fault)->hop;
 	of.has_no_hop = !of.hop;
 	if (h.cause != MODEL_CAUSE_CHECK || of.hop != PROBLEM_HOP_APPLICATION)
 		of.fix = fault_info(h.fault)->fix;
 	if (id == PROBLEM_BACKEND_SILENT)
-		problem_add(p, id, &of, "backend %s%s%s is %s but stays in use%s: %s", spec, of_container, container.name,
-			    fault_is_refusal(h.fault) ? "closed" : "silent", h.share_pct ? " with a small share" : "", h.why);
+		problem_add(p, id, &of, "backend %s%s%s is %s but stays in use%s: %s", spec,
+			    of_container, container.name,
+			    fault_is_refusal(h.fault) ? "closed" : "silent",
+			    h.share_pct ? " with a small share" : "", h.why);
 	else
-		problem_add(p, id, &of, "backend %s%s%s is failing%s%s%s", spec, of_container, container.name,
-			    since(f->unix_ms, h.changed_unix_ms, text), h.why[0] ? ": " : "", h.why);
+		problem_add(p, id, &of, "backend %s%s%s is failing%s%s%s", spec, of_container,
+			    container.name, since(f->unix_ms, h.changed_unix_ms, text),
+			    h.why[0] ? ": " : "", h.why);
 }
 
 /* The first backends with one problem, in the order of route_backend_cmp(). The others are only counted, because a text costs microseconds. */
@@ -99,7 +106,8 @@ static void shortlist_insert(struct shortlist *s, const struct route_view *v, si
 	s->count++;
 }
 
-static void add_shortlist(const struct mesh_facts *f, const struct shortlist *s, enum problem id, struct problem_list *p)
+static void add_shortlist(const struct mesh_facts *f, const struct shortlist *s, enum problem id,
+			  struct problem_list *p)
 {
 	size_t listed = MIN(s->count, PROBLEMS_MAX);
 
@@ -165,7 +173,7 @@ static void add_troubles(const struct mesh_facts *f, struct problem_list *p)
 		gossip_core_member_at(f->core, i, &m);
 		if (m.is_self || m.state != GOSSIP_ALIVE)
 			continue;
-		agent_trouble_of(f->agent, &m, &told);
+		f->trouble_cb(f->agent, &m, &told);
 		if (told.left_out && told.count < PROBLEMS_MAX) {
 			problem_add(&told, PROBLEM_OTHER, NULL, "%zu more problem%s", told.left_out,
 				    plural(told.left_out));
@@ -219,7 +227,8 @@ static bool has_other_writers(const struct mesh_facts *f, const struct node_id *
 {
 	struct keyring_told t;
 
-	return f->writers_sum && keyring_told_of(f->core, id, &t) && memcmp(t.writers_sum, f->writers_sum, sizeof(t.writers_sum)) != 0;
+	return f->writers_sum && keyring_told_of(f->core, id, &t) &&
+	       memcmp(t.writers_sum, f->writers_sum, sizeof(t.writers_sum)) != 0;
 }
 
 /* Such nodes never have the same records, once somebody writes whom only one of them lets. */
@@ -308,7 +317,8 @@ void problems_of_view_clear(struct view_problems *found)
 	problem_list_clear(&found->filters);
 }
 
-void problems_of_mesh(const struct mesh_facts *f, const struct view_problems *found, const struct problem_list *local, struct problem_list *all)
+void problems_of_mesh(const struct mesh_facts *f, const struct view_problems *found,
+		      const struct problem_list *local, struct problem_list *all)
 {
 	problem_list_clear(all);
 	problem_list_merge(all, &found->services);

@@ -14,8 +14,12 @@ struct mesh_facts {
 	const struct route_view *view;
 	const struct route_plan *routes;
 	const struct agent_health_brief *health; /* by backend */
-	const uint8_t *writers_sum; /* NULL = unknown */
+	const uint8_t *writers_sum;		 /* NULL = unknown */
 	uint64_t now_ms, unix_ms;
+	/* These decode records, so they are called only where needed. */
+	bool (*health_cb)(struct agent *a, size_t backend_idx, struct model_health *ret_health);
+	void (*trouble_cb)(const struct agent *a, const struct gossip_member *m,
+			   struct problem_list *ret_list);
 };
 
 /* ---- mesh.c */
@@ -29,7 +33,8 @@ void problems_of_routes(const struct mesh_facts *f, struct view_problems *found)
 void problems_of_filters(const struct mesh_facts *f, struct view_problems *found);
 void problems_of_view_clear(struct view_problems *found);
 /* Replaces *all with the problems of the view, of this node and of the other members. O(members). */
-void problems_of_mesh(const struct mesh_facts *f, const struct view_problems *found, const struct problem_list *local, struct problem_list *all);
+void problems_of_mesh(const struct mesh_facts *f, const struct view_problems *found,
+		      const struct problem_list *local, struct problem_list *all);
 
 /* ---- events.c */
 /* A full list hides problems, which stay open. Beyond this number, new problems get no event. */

@@ -74,8 +74,10 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 		agent_drain_changed(a, f);
 	if (f->blob->id.kind == MODEL_KIND_COUNTDOWN || f->blob->id.kind == MODEL_KIND_WEIGHT)
 		return;
-	if (f->blob->id.kind == MODEL_KIND_FILTER)
+	if (f->blob->id.kind == MODEL_KIND_FILTER) {
+		a->view->filter_changes++;
 		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
+	}
 	if (!a->world)
 		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 	/* Where facts stand in the world says nothing then: they may point into one that was not finished. */

@@ -104,7 +104,8 @@ struct probed {
 struct view_state {
 	struct fact *backend_facts; /* backends and their health, which are decoded when needed */
 	struct fact *facts;	    /* all other kinds */
-	struct probed *probed;	    /* by mesh address; written by maps/probing.c */
+	uint64_t filter_changes;
+	struct probed *probed;		      /* by mesh address; written by maps/probing.c */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */

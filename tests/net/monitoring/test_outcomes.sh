@@ -101,7 +101,22 @@ ok 'an edge lists the client of a remote backend' lists fra-1 shop "$ONE and .cl
 ok 'the worker lists it too' lists fra-2 shop "$ONE"
 ok 'an edge lists the IPv6 client of a local backend' prints '^2001:db8:c:1::/64 .* 100.0 % +0 %$' fra-1 clients local --seconds 1s
 ok 'the packets of other services do not count' prints 'sampled no packet' fra-1 clients log --seconds 1s
+
+# ---- what the edge drops, as the worker sees it
+reports_drops() { holds "[.problem_list[] | select(.id == \"clients_dropped\") | .hop, .services[]] == $1" fra-2 status; } # JSON
+lab_ctl fra-2 service set local pps=1 >/dev/null
+ok 'a limit that drops the served traffic is a problem' soon reports_drops '["edge", "local"]'
+ok '... and lowers the answered share' soon holds '.outcomes | .dropped > 0 and .answered < .flows / 10' fra-2 route show local
+ok "control: the backend's share is unchanged" prints '^fra-1/local/.* 100.0 % ' fra-2 route show local
+lab_ctl fra-2 service set local pps=off >/dev/null
+lab_ctl fra-2 filter add deny 198.18.0.0/16 --service log >/dev/null
+lab_app denied-flood c "$OUT/lab/synflood" $VIP 514 198.18.0.0 500 8
+ok 'the SYNs of a filtered flood count as dropped' soon holds '.outcomes.dropped > 2500' fra-2 route show log
+ok 'the problem ends after the repair' soon prints 'clients_dropped ended after .* service local' fra-2 events
+ok 'the flood has caused no problem' lacks "$(lab_ctl fra-1 events)" 'clients_dropped .* service log'
+lab_ctl fra-1 filter rm 198.18.0.0/16 --service log >/dev/null
 lab_ctl fra-1 filter add deny "$CLIENT/32" --service shop >/dev/null
+ok 'a filter that drops the served traffic is a problem' soon reports_drops '["edge", "shop"]'
 ok 'a denied client is listed as dropped' soon lists fra-1 shop "$ONE and .clients[0].dropped_pct == 100"
 lab_ctl fra-1 service set log syn_pps=10 >/dev/null
 lab_app flood c "$OUT/lab/synflood" $VIP 514 198.18.0.0 500 60

@@ -36,7 +36,16 @@ ok '... which is named' names 'vip 203.0.113.1 of service dns is not announced'
 ok '... with its hop, its service and the node in the fix' like "$(first)" 'vip_not_announced edge dns *node undrain fra-2*'
 ok '... --check exits with 1' exits 1
 ok '... and with 2 for Nagios' exits 2 --nagios
+seq=$(lab_ctl fra-1 --json events | jq .last)
+problem_events() { lab_ctl fra-1 --json events | jq -r ".events[] | select(.kind == \"problem\" and .seq > $seq) | .text"; }
+events_say() { like "$(problem_events)" "$1"; } # PATTERN
+lab_ctl fra-1 service add empty --vip 198.51.100.9 --port udp/53 >/dev/null
+ok 'a second problem has an event for its start' soon events_say '*service empty (IPv4) has no backend*'
+lab_ctl fra-1 service rm empty >/dev/null
+ok '... and for its end' soon events_say '*ended after *: service empty (IPv4) has no backend*'
+ok '... which does not resolve all problems' is "$(problem_events | grep 'all problems')" ''
 lab_ctl fra-1 node undrain fra-2 >/dev/null
+ok "... but the first one's end does" soon events_say '*ended after *is not announced*all problems are resolved*'
 ok 'the events show the drain and its end' like "$(lab_ctl fra-1 events)" '*node/fra-2 drained*node/fra-2 no longer drained*'
 ok "a VIP in nobody's prefix" serve odd 203.0.113.128
 ok '... is named' names "vip 203.0.113.128 of service odd is outside the vip_prefix of every edge"

@@ -159,5 +159,5 @@ ok 'and at the second' lab_wait 'the change' 10 all_at 0badcafe "fra-1/echo/$(la
 spread() { [ "$(short 00000001 "fra-1/echo/$(lab_addr4 fra-1):5300")" -lt 10 ] && [ "$(short 00000001 "fra-2/echo/$(lab_addr4 fra-2):5300")" -lt 10 ]; }
 ok 'an id of no backend goes by the hash' lab_wait 'both have some' 5 spread
 ok 'all of it is shown' is "$(policy)" '{"hash":"packet","reject":"on","quic":"on"}'
-ok 'nothing is wrong' reports_no_problem fra-1
+ok 'nothing is wrong' soon reports_no_problem fra-1
 tap_end

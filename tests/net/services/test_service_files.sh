@@ -123,7 +123,9 @@ rm "$OWN/b.conf"
 lab_kill fra-2 edged USR1
 rm "$OWN/a.conf"
 lab_start fra-2 edged
-no_backend() { is "$(ctl --json backend list later | jq '.backends|length')" 0; }
-ok 'its file went while edged was down: so does it' lab_wait 'it to go' 10 no_backend
+no_backend() { is "$(ctl --json backend list later | jq -c .backends)" '[]'; }
+ok 'its file went while edged was down: so does it' soon no_backend
+# The 20,000 filters spread at about 1,000 a second. Until then, status rightly reports records_differ.
+ok 'the other node gets all records' ctl wait --converged --timeout 120
 ok 'nothing is wrong' lab_wait 'no problem' 10 reports_no_problem fra-1 'contains("later") | not'
 tap_end

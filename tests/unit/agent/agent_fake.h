@@ -325,6 +325,13 @@ static inline void hear(const struct node_id *writer, uint8_t kind, const char *
 	agent_event(&ev, current->agent);
 }
 
+/* The problems that only this node can see. */
+static inline const struct problem_list *own_problems(void)
+{
+	(void)agent_problems(current->agent);
+	return &current->agent->shell->status.own;
+}
+
 static bool has_seed(void)
 {
 	return agent_seed(current->agent) != NULL;

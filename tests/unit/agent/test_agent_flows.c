@@ -322,6 +322,25 @@ static void test_recent_when_backends_have_traffic_then_reports_it_once_and_pace
 	node_stop(*state);
 }
 
+static void test_recent_when_edges_drop_flows_then_only_the_service_counts_them(void **state)
+{
+	const struct node_id other = {{7}};
+
+	start_with_backend(*state);
+	tick(1000);
+	report(&other, (struct outcome_report){"web", 1, {.flows = 5, .answered = 5}}, 0);
+	report(&other, (struct outcome_report){"web", DP_TOKEN_NONE, {.flows = 15}}, 0);
+	agent_recent_dropped(current->agent, "web", 50);
+	agent_recent_dropped(current->agent, "web", 30);
+	tick(5000);
+	tick(5000);
+	assert_int_equal(recent().flows, 100);
+	assert_int_equal(recent().dropped, 95);
+	assert_int_equal(agent_recent(current->agent, "web", &other, 1).flows, 5);
+	agent_recent_dropped(current->agent, "web", 1); /* closing frees it */
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -331,6 +350,7 @@ int main(void)
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_recent_when_edges_drop_flows_then_only_the_service_counts_them),
 		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),
 		CASE(test_recent_when_backends_have_traffic_then_reports_it_once_and_paced),
 		CASE(test_drain_when_repeated_then_the_last_expiry_counts),

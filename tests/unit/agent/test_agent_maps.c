@@ -348,27 +348,23 @@ static void test_write_when_a_map_refuses_then_tried_again(void **state)
 	add_service(&s, 0, "");
 	agent_look(current->agent, &v);
 	assert_int_equal(maps->fail, 0);
-	assert_true(agent_problems(current->agent)->count >= 1);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "maps are not written"));
+	assert_true(own_problems()->count >= 1);
+	assert_non_null(strstr(own_problems()->entry[0].text, "maps are not written"));
 	add_backend(&b, 0, "");
 	turn_until(is_word_up);
 	agent_look(current->agent, &v);
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	assert_int_equal(own_problems()->count, 0);
 	node_stop(*state);
 }
 
 static void test_look_when_edgefwd_is_stuck_then_named(void **state)
 {
-	struct agent_view v;
-
 	node_ready(*state);
-	agent_look(current->agent, &v);
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	assert_int_equal(own_problems()->count, 0);
 	the_beat_s = 1; /* a second after the machine started */
-	agent_look(current->agent, &v);
+	assert_int_equal(own_problems()->count, 1);
+	assert_non_null(strstr(own_problems()->entry[0].text, "edgefwd is stuck"));
 	the_beat_s = 0;
-	assert_int_equal(agent_problems(current->agent)->count, 1);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "edgefwd is stuck"));
 	node_stop(*state);
 }
 
@@ -383,7 +379,7 @@ static void test_up_when_abi_differs_then_nothing_is_written(void **state)
 	agent_look(current->agent, &v);
 	assert_false(v.is_ready);
 	assert_int_equal(maps->writes, 0);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "layout"));
+	assert_non_null(strstr(own_problems()->entry[0].text, "layout"));
 	node_stop(*state);
 }
 

@@ -224,7 +224,6 @@ static void test_filter_when_restarted_then_map_is_read_back(void **state)
 static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **state)
 {
 	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
-	struct agent_view v;
 	char prefix[32];
 
 	node_ready(*state);
@@ -233,26 +232,26 @@ static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **
 		snprintf(prefix, sizeof(prefix), "10.0.%d.0/24", i);
 		add_filter("dns", prefix, DP_FILTER_DENY, 0, "");
 	}
-	v = settle();
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	settle();
+	assert_int_equal(own_problems()->count, 0);
 	assert_int_equal(maps->set[MAPW_FILTER].count, 32);
 	rm_filter("dns", "10.0.0.0/24", 0, "");
 	add_filter("dns", "10.0.32.0/24", DP_FILTER_DENY, 0, "");
 	settle(); /* here, and not by chance: a timer may write after any change */
 	add_filter("dns", "10.0.33.0/24", DP_FILTER_DENY, 0, "");
-	v = settle();
-	assert_int_equal(agent_problems(current->agent)->count, 1);
+	settle();
+	assert_int_equal(own_problems()->count, 1);
 	assert_non_null(
-		strstr(agent_problems(current->agent)->entry[0].text,
+		strstr(own_problems()->entry[0].text,
 		       "not written in full: filters: 33 are needed, but the map holds only 32"));
 	assert_int_equal(maps->set[MAPW_FILTER].count, 32);
 	/* Other changes go on. */
 	set_policy("dns", "pps=9", 0, "");
-	v = settle();
+	settle();
 	assert_int_equal(svc_of("dns")->pps, 9);
 	rm_filter("dns", "10.0.33.0/24", 0, "");
-	v = settle();
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	settle();
+	assert_int_equal(own_problems()->count, 0);
 	assert_int_equal(on_list("dns", "10.0.32.0/24"), DP_FILTER_DENY);
 	assert_int_equal(on_list("dns", "10.0.0.0/24"), -1);
 	node_stop(*state);
@@ -261,20 +260,19 @@ static void test_filter_when_too_many_then_shown_and_those_in_force_stay(void **
 static void test_filter_when_a_write_fails_then_tried_again(void **state)
 {
 	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
-	struct agent_view v;
 
 	node_ready(*state);
 	add_service(&s, 0, "");
 	settle();
 	set_fail = -ENOMEM;
 	add_filter("dns", "192.0.2.0/24", DP_FILTER_DENY, 0, "");
-	v = settle();
+	settle();
 	assert_int_equal(set_fail, 0);
-	assert_int_equal(agent_problems(current->agent)->count, 1);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text,
+	assert_int_equal(own_problems()->count, 1);
+	assert_non_null(strstr(own_problems()->entry[0].text,
 			       "filters: the map can't be written: Cannot allocate"));
-	v = settle();
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	settle();
+	assert_int_equal(own_problems()->count, 0);
 	assert_int_equal(on_list("dns", "192.0.2.0/24"), DP_FILTER_DENY);
 	node_stop(*state);
 }

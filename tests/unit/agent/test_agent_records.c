@@ -138,10 +138,10 @@ static void test_record_when_unreadable_then_former_stays_and_is_shown(void **st
 	assert_int_equal(agent_record_apply(current->agent, &ev.record, NULL), AGENT_SAME);
 	agent_look(current->agent, &v);
 	assert_int_equal(v.view->service_count, 1);
-	assert_int_equal(agent_problems(current->agent)->count, 1);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "service record"));
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "web"));
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "previous version"));
+	assert_int_equal(own_problems()->count, 1);
+	assert_non_null(strstr(own_problems()->entry[0].text, "service record"));
+	assert_non_null(strstr(own_problems()->entry[0].text, "web"));
+	assert_non_null(strstr(own_problems()->entry[0].text, "previous version"));
 	for (int i = 0; i < 200; i++) {
 		char key[32];
 
@@ -332,11 +332,11 @@ static void test_problem_when_the_database_was_deleted_then_for_a_minute(void **
 	assert_int_equal(unlink(path), 0);
 	add_service(&s, 0, "added");
 	agent_look(n->agent, &v);
-	assert_int_equal(agent_problems(current->agent)->count, 1);
-	assert_non_null(strstr(agent_problems(current->agent)->entry[0].text, "edge.db was deleted"));
+	assert_int_equal(own_problems()->count, 1);
+	assert_non_null(strstr(own_problems()->entry[0].text, "edge.db was deleted"));
 	now_ms += 61000;
 	agent_look(n->agent, &v);
-	assert_int_equal(agent_problems(current->agent)->count, 0);
+	assert_int_equal(own_problems()->count, 0);
 	node_stop(n);
 }
 

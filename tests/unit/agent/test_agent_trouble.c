@@ -31,14 +31,14 @@ static struct record record_of(const char *key)
 	return r;
 }
 
-static size_t problem_events(void)
+static size_t problem_events(const char *part)
 {
 	const struct report_event *e;
 	uint64_t cursor = 0;
 	size_t count = 0;
 
 	while ((e = report_event_next(current->agent->reports, &cursor)))
-		count += !strcmp(e->kind, "problem");
+		count += !strcmp(e->kind, "problem") && strstr(e->text, part);
 	return count;
 }
 
@@ -65,7 +65,7 @@ static void test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back(void 
 	assert_int_equal(read_told(0), 1);
 	assert_string_equal(told.entry[0].text, "line 1 is wrong?[2J");
 	first = record_of("trouble/0").seq;
-	events = problem_events();
+	events = problem_events("");
 	now_ms += 10000;
 	second_passes();
 	agent_files_trouble(current->agent, "another text");
@@ -75,7 +75,7 @@ static void test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back(void 
 	second_passes();
 	assert_int_equal(read_told(0), 1);
 	assert_string_equal(told.entry[0].text, "another text");
-	assert_int_equal(problem_events(), events);
+	assert_int_equal(problem_events(""), events);
 	agent_files_trouble(current->agent, "");
 	second_passes();
 	assert_int_equal(read_told(0), 0);
@@ -94,7 +94,7 @@ static void test_trouble_when_there_are_many_then_all_are_told_worst_first(void 
 	second_passes();
 	second_passes();
 	first = record_of("trouble/0").seq;
-	events = problem_events();
+	events = problem_events("");
 	edgefwd_replies(0, (struct fwd_problem){"attach_failed", "br0", PROBLEM_HOP_WAY_BACK, 3},
 			"br0");
 	edgefwd_replies(1, (struct fwd_problem){"uplink_down", "eth1", PROBLEM_HOP_EDGE, 3},
@@ -117,7 +117,8 @@ static void test_trouble_when_there_are_many_then_all_are_told_worst_first(void 
 	edgefwd_replies(0, (struct fwd_problem){"uplink_down", "eth3", PROBLEM_HOP_EDGE, 1},
 			"eth3");
 	second_passes();
-	assert_int_equal(problem_events(), events + 4);
+	assert_int_equal(problem_events(""), events + 7);
+	assert_int_equal(problem_events(": eth"), 2); /* the ends */
 	edgefwd_replies(0, (struct fwd_problem){0}, "from an older edgefwd");
 	second_passes();
 	second_passes();
@@ -166,9 +167,59 @@ static void test_trouble_when_of_another_start_then_it_does_not_count(void **sta
 	node_stop(*state);
 }
 
+static void test_events_when_one_of_two_problems_ends_then_not_all_are_resolved(void **state)
+{
+	struct model_service s = service("web", "198.51.100.1", IPPROTO_TCP, 80, 80);
+
+	node_ready(*state);
+	add_service(&s, 0, "");
+	agent_files_trouble(current->agent, "wrong");
+	second_passes();
+	agent_files_trouble(current->agent, "");
+	second_passes();
+	assert_int_equal(problem_events("web (IPv4) has no backend"), 1);
+	assert_int_equal(problem_events("ended after 1.0 s: wrong"), 1);
+	assert_int_equal(problem_events("all problems are resolved"), 0);
+	agent_service_rm(current->agent, "web", on_answer, NULL);
+	expect(0, "");
+	second_passes();
+	second_passes();
+	assert_int_equal(problem_events("ended after 2.0 s: service web (IPv4) has no backend"), 1);
+	assert_int_equal(problem_events("all problems are resolved"), 1);
+	node_stop(*state);
+}
+
+static void test_events_when_a_problem_changes_or_is_hidden_then_it_does_not_end(void **state)
+{
+	struct problem_entry e = {.id = PROBLEM_BACKEND_FAILING, .item = "a", .text = "first"};
+	struct problem_list list = {&e, 1, 0};
+	static struct open_problems open;
+
+	node_ready(*state);
+	problems_announce(current->agent, &open, &list);
+	e.hop = PROBLEM_HOP_WORKER;
+	problems_announce(current->agent, &open, &list);
+	list.left_out = 1;
+	e = (struct problem_entry){.id = PROBLEM_BACKEND_FAILING, .item = "b"};
+	problems_announce(current->agent, &open, &list);
+	e = (struct problem_entry){.id = PROBLEM_NO_BACKEND};
+	problems_announce(current->agent, &open, &list);
+	assert_int_equal(problem_events("first"), 1);
+	list.left_out = 0;
+	problems_announce(current->agent, &open, &list);
+	assert_int_equal(problem_events("ended after 0 ms: first"), 1);
+	node_stop(*state);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			test_events_when_one_of_two_problems_ends_then_not_all_are_resolved, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_events_when_a_problem_changes_or_is_hidden_then_it_does_not_end, setup,
+			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_trouble_when_it_lasts_then_it_is_told_once_and_taken_back, setup,
 			teardown),

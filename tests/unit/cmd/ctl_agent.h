@@ -372,11 +372,13 @@ const struct problem_list *agent_problems(struct agent *a)
 	static struct view_problems found;
 	static struct problem_list all;
 	const struct mesh_facts facts = {.agent = a,
-		.view = &fake.view,
-		.routes = fake.routes,
-		.health = health_briefs(),
-		.now_ms = FAKE_NOW_MS,
-		.unix_ms = clock_ms(CLOCK_REALTIME)};
+					 .health_cb = agent_health,
+					 .trouble_cb = agent_trouble_of,
+					 .view = &fake.view,
+					 .routes = fake.routes,
+					 .health = health_briefs(),
+					 .now_ms = FAKE_NOW_MS,
+					 .unix_ms = clock_ms(CLOCK_REALTIME)};
 
 	problems_of_routes(&facts, &found);
 	problems_of_filters(&facts, &found);

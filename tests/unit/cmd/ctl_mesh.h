@@ -414,16 +414,18 @@ int stats_reasons(const struct dp_fds *fds, struct stats_reason ret_reason[DP_RE
 	return 0;
 }
 
-int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_stat *ret_stat)
+int stats_svc(const struct dp_fds *fds, uint32_t svc_idx, struct dp_service_stat *ret_stat)
 {
 	(void)fds;
-	*ret_stat = (struct dp_stat){.packets = svc_idx, .bytes = svc_idx * 100};
+	*ret_stat = (struct dp_service_stat){.packets = svc_idx, .bytes = svc_idx * 100};
 	return 0;
 }
 
 int stats_backend(const struct dp_fds *fds, uint32_t backend_idx, struct dp_stat *ret_stat)
 {
-	return stats_svc(fds, backend_idx, ret_stat);
+	(void)fds;
+	*ret_stat = (struct dp_stat){.packets = backend_idx, .bytes = backend_idx * 100};
+	return 0;
 }
 
 #endif

@@ -330,6 +330,7 @@ static void test_apply_when_an_index_is_free_then_its_counters_are_zero(void **s
 		.kind = PLAN_BACKEND, .idx = 7, .arg.word = DP_BE_WORD(DP_BE_DEAD, 1, 2)};
 	struct plan_op svc = {.kind = PLAN_SVC, .idx = 7, .arg.svc = {.svc_id = 5}};
 	struct dp_stat counted[1024], got;
+	struct dp_service_stat of_service;
 	uint32_t idx = 7;
 
 	need_maps(t);
@@ -340,8 +341,8 @@ static void test_apply_when_an_index_is_free_then_its_counters_are_zero(void **s
 	assert_int_equal(bpf_map_update_elem(t->fds.be_stat, &idx, counted, BPF_ANY), 0);
 	apply_ok(t, backend);
 	apply_ok(t, svc);
-	assert_int_equal(stats_svc(&t->fds, 7, &got), 0);
-	assert_int_not_equal(got.packets, 0);
+	assert_int_equal(stats_svc(&t->fds, 7, &of_service), 0);
+	assert_int_not_equal(of_service.packets, 0);
 	assert_int_equal(stats_backend(&t->fds, 7, &got), 0);
 	assert_int_not_equal(got.packets, 0);
 
@@ -349,8 +350,8 @@ static void test_apply_when_an_index_is_free_then_its_counters_are_zero(void **s
 	memset(&svc.arg.svc, 0, sizeof(svc.arg.svc));
 	apply_ok(t, backend);
 	apply_ok(t, svc);
-	assert_int_equal(stats_svc(&t->fds, 7, &got), 0);
-	assert_int_equal(got.packets + got.bytes, 0);
+	assert_int_equal(stats_svc(&t->fds, 7, &of_service), 0);
+	assert_int_equal(of_service.packets + of_service.bytes, 0);
 	assert_int_equal(stats_backend(&t->fds, 7, &got), 0);
 	assert_int_equal(got.packets + got.bytes, 0);
 }

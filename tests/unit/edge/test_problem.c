@@ -219,7 +219,7 @@ static void put_problems(FILE *f)
 {
 	fputs("`edgectl status` and the status page list current problems, worst first, and print "
 	      "a fix below "
-	      "each. `edgectl events` shows when a problem of this node began.\n\n"
+	      "each. `edgectl events` shows when each problem began and ended.\n\n"
 	      "In scripts, match the `id` in `problem_list` of `edgectl --json status`. Ids are "
 	      "stable, but texts can change.\n"
 	      "The severity is `critical` if traffic is probably lost or a node is out of service, "

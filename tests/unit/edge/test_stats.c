@@ -81,7 +81,8 @@ static void test_reasons_when_counted_on_all_cpus_then_summed_and_named(void **s
 
 static void test_stat_when_index_is_known_then_summed_else_enoent(void **state)
 {
-	struct dp_stat s = {.packets = 99}, *value;
+	struct dp_service_stat s = {.packets = 99}, *value;
+	struct dp_stat backend = {.packets = 99};
 	int cpus = libbpf_num_possible_cpus();
 	struct dp_fds *f = *state;
 	uint32_t idx = 7;
@@ -90,13 +91,13 @@ static void test_stat_when_index_is_known_then_summed_else_enoent(void **state)
 	value = calloc((size_t)cpus, sizeof(*value));
 	assert_non_null(value);
 	for (int c = 0; c < cpus; c++)
-		value[c] = (struct dp_stat){.packets = 2, .bytes = 100};
+		value[c] = (struct dp_service_stat){.packets = 2, .bytes = 100};
 	assert_int_equal(bpf_map_update_elem(f->svc_stat, &idx, value, BPF_ANY), 0);
 	assert_int_equal(stats_svc(f, 7, &s), 0);
 	assert_int_equal(s.packets, 2 * cpus);
 	assert_int_equal(s.bytes, 100 * cpus);
-	assert_int_equal(stats_backend(f, 7, &s), 0);
-	assert_int_equal(s.packets, 0);
+	assert_int_equal(stats_backend(f, 7, &backend), 0);
+	assert_int_equal(backend.packets, 0);
 	s.packets = 99;
 	assert_int_equal(stats_svc(f, 8, &s), -ENOENT);
 	assert_int_equal(s.packets, 99);
