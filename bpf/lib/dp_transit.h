@@ -121,7 +121,14 @@ __noinline int dp_transit_egress(struct __sk_buff *skb)
 	return 0;
 }
 
-/* dp_work.pkt is a flow's first SYN-ACK, or a SYN that the client repeats after it. A rate limit may admit a SYN and drop its ACK. */
+/* A rate limit may admit a SYN and drop its ACK. Only a tight one can do that to every handshake for seconds. */
+#define DP_TIGHT_LIMIT_PPS 1000
+static __always_inline int dp_may_drop_all_acks(__u32 limit_pps)
+{
+	return limit_pps && limit_pps <= DP_TIGHT_LIMIT_PPS;
+}
+
+/* dp_work.pkt is a flow's first SYN-ACK, or a SYN that the client repeats after it. */
 /* Work: reads pkt. */
 __noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 {
@@ -131,7 +138,8 @@ __noinline int dp_transit_offered(__u32 svc_idx, __u32 edge_idx, __u32 is_reply)
 	const __u8 *client;
 	__u32 lane;
 
-	if (!t || !w || !svc || svc->pps || svc->source_pps)
+	if (!t || !w || !svc || dp_may_drop_all_acks(svc->pps) ||
+	    dp_may_drop_all_acks(svc->source_pps))
 		return 0;
 	client = is_reply ? w->pkt.dst : w->pkt.src;
 	if (!dp_transit_knows(t->proved, client, 0))

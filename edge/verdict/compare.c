@@ -95,7 +95,7 @@ static void begin_comparison(struct verdict_comparison *c, uint64_t now_ms)
 static float retry_share(const struct verdict_port *p)
 {
 	if (!p->proof.at_ms)
-		return 1;
+		return p->past.has_served_promptly || p->fault == FAULT_MUTE ? 1 : 0;
 	return p->proof.is_by_past || !p->sibling.share_count ? p->proof.expected
 							      : sibling_share(p);
 }
@@ -104,7 +104,8 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_comparison *c = &p->comparison;
 
-	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p), now_ms)
+	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p),
+						    p->proof.ignores_late, now_ms)
 			    : verdict_history_judge(p->history, now_ms);
 	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
 		c->alike_ms = now_ms;
@@ -188,5 +189,8 @@ bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)
 
 	if (has_better_sibling(p))
 		return true;
-	return has_untried_sibling(p) && !were_alike && (p->past.answered_ms || p->proof.at_ms);
+	/* The siblings of a one-way service never serve, so it suffices that they have no fault. */
+	if (!p->past.answered_ms && !p->proof.at_ms)
+		return verdict_port_has_worked(p);
+	return has_untried_sibling(p) && !were_alike;
 }

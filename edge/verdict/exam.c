@@ -22,8 +22,9 @@ static bool is_absent(const struct verdict_port *p, const struct verdict_exam *x
 /* Must something listen on the port? An application may ignore a declared port, and may open and close the ports of a range. */
 static bool is_expected(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	return p->is_required || (is_single(p) && (p->past.answered_ms || p->sibling.is_serving ||
-						   p->fault || x->is_backend_deaf));
+	return p->is_required ||
+	       (is_single(p) && (verdict_port_has_worked(p) || p->sibling.is_serving || p->fault ||
+				 x->is_backend_deaf));
 }
 
 /* The clients have shown no fault. That acquits the port only if they had the occasion. */
@@ -251,7 +252,8 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 		p->l4_proto == IPPROTO_UDP && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
-	if (s->served && (x->is_busy || (!s->is_loss && (s->is_slow || x->queued || x->drops))))
+	if ((s->served || s->ignores_late) &&
+	    (x->is_busy || (!s->is_loss && (s->is_slow || x->queued || x->drops))))
 		return false;
 	return verdict_is_below_siblings(p) ||
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered));

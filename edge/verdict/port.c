@@ -344,10 +344,13 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 {
 	const struct verdict_share *s = &p->share;
 
-	if (found.is_shortfall && !p->proof.at_ms)
-		p->proof = (struct verdict_proof){now_ms, s->served / s->asked, s->expected,
+	if (found.is_shortfall && !p->proof.at_ms && (!p->fault || found.needs_clients))
+		p->proof = (struct verdict_proof){now_ms,
+						  s->served / s->asked,
+						  s->expected,
 						  verdict_history_flows_per_s(p->history, now_ms),
-						  verdict_is_below_past(p)};
+						  verdict_is_below_past(p),
+						  s->ignores_late};
 	if (!p->fault)
 		restart_share(p, s->shortfall ? s->since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
 	else if (found.is_shortfall)

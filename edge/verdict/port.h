@@ -117,10 +117,15 @@ struct verdict_port {
 		uint64_t at_ms;
 		float share, expected;
 		float flows_per_s;
-		bool is_by_past;
+		bool is_by_past, ignores_late;
 	} proof;
 };
 
+/* The application has answered, or has read the requests of a one-way service. */
+static inline bool verdict_port_has_worked(const struct verdict_port *p)
+{
+	return p->past.answered_ms || p->past.has_read_promptly;
+}
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
 /* Remembers a client that the backend's firewall admits. */
 void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);

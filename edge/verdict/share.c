@@ -233,6 +233,17 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	return s;
 }
 
+/* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
+static bool has_only_old_polls(const struct window *w)
+{
+	const struct verdict_counts *c = &w->counts, *before = &w->before;
+	float prompt = before->served - before->late;
+
+	return c->late && c->late == c->served && 10 * prompt >= before->served &&
+	       prompt < SHARE_NEVER * before->asked &&
+	       c->late < RESTORED * before->served / MAX(w->spans_before, 1) * w->spans;
+}
+
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
 static struct verdict_share describe_fall(const struct verdict_history *h, const struct window *w,
 					  uint64_t now_ms)
@@ -247,6 +258,19 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 		s = describe(w, expected, now_ms);
 	if (s.evidence >= DOUBT_EVIDENCE)
 		s.shortfall = VERDICT_SHARE_FELL;
+	return s;
+}
+
+static struct verdict_share judge_window(const struct verdict_history *h, struct window w,
+					 uint64_t now_ms)
+{
+	bool ignores_late = has_only_old_polls(&w);
+	struct verdict_share s;
+
+	if (ignores_late)
+		w.counts.served = w.counts.late = 0;
+	s = describe_fall(h, &w, now_ms);
+	s.ignores_late = ignores_late;
 	return s;
 }
 
@@ -292,6 +316,8 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 		has_bystander |= c->replied && c->replied != busiest;
 	}
 	s->has_one_client = !others.asked;
+	if (!s->served)
+		others.served = 0;
 	if (others.served && others.served / served * s->served >=
 				     BELOW * s->expected * others.asked / MAX(asked, 1) * s->asked)
 		s->shortfall = VERDICT_SHARE_USUAL;
@@ -340,9 +366,10 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 		if (is_restored(&w, 1))
 			break;
 		if (w.short_spans < 2 || !is_short(&h->span[i].counts) ||
-		    (w.counts.served && w.counts.served == h->span[i].counts.served))
+		    (w.counts.served > w.counts.late &&
+		     w.counts.served == h->span[i].counts.served))
 			continue;
-		s = describe_fall(h, &w, now_ms);
+		s = judge_window(h, w, now_ms);
 		if (explains_more(&s, &best))
 			best = s;
 	}
@@ -362,13 +389,15 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 }
 
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   uint64_t now_ms)
+					   bool ignores_late, uint64_t now_ms)
 {
 	struct window w = empty_window(h);
 	struct verdict_share s;
 
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
+	if (ignores_late)
+		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
 	s.is_restored = is_restored(&w, expected);
 	if (s.evidence >= RETRY_EVIDENCE)

@@ -80,8 +80,9 @@ struct verdict_share {
 	bool is_slow;	   /* most served flows had to wait */
 	bool is_witnessed; /* the usual clients have sent their usual requests */
 	bool has_one_client;
-	bool has_fallen;  /* also if only one client is unserved, which is no shortfall */
-	bool is_restored; /* of a retry: several flows show the expected share */
+	bool ignores_late; /* the only replies are those to earlier long polls */
+	bool has_fallen;   /* also if only one client is unserved, which is no shortfall */
+	bool is_restored;  /* of a retry: several flows show the expected share */
 };
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);
@@ -90,7 +91,7 @@ void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
 struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms);
 /* The same for a port that has a fault. All flows since the restart count, and a few suffice. */
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   uint64_t now_ms);
+					   bool ignores_late, uint64_t now_ms);
 /* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
 float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */

@@ -349,6 +349,28 @@ static void test_a_collector_that_has_read_promptly_stalls_without_a_drop(void *
 	assert_int_equal(port.fault, FAULT_STALLED);
 }
 
+static void test_a_one_way_port_that_has_worked_fails_over_and_returns(void **state)
+{
+	const struct scene reads = {.traits = UDP | NO_PROBES,
+				    .exam = {FOUND, .is_guest = true, .udp_received = 3}};
+	const struct scene faults[] = {
+		{"blocked", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
+		{"closed", FAULT_CLOSED, UDP | NO_PROBES | REFUSES, {ABSENT, .is_guest = true}}};
+
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		begin(UDP | FRESH | OPTIONAL);
+		verdict_port_admits(&port, &client);
+		for (unsigned ms = 0; ms < 16000; ms += STEP_MS)
+			step(ms < 8000 ? &reads : &faults[i], true);
+		assert_int_equal(port.fault, faults[i].want);
+		assert_true(verdict_has_alternative(&port, now_ms));
+		for (unsigned ms = 0; ms < 2000; ms += STEP_MS)
+			step(&reads, true);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
 {
 	const struct verdict_finding stored = {.fault = FAULT_BLOCKED, .needs_clients = true};
@@ -390,6 +412,7 @@ int main(void)
 		cmocka_unit_test(test_a_missing_socket_confirms_the_first_refusal),
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
+		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};

@@ -76,6 +76,10 @@ static void test_clients_leave_failing_backends_within_10_s_in_every_layout(void
 		{"mute from the start", REAL(20, 3), .loss = 1, .is_fresh = true},
 		{"pinned clients", REAL(40, 30), .loss = 1, .is_pinned = true},
 		{"80 % are lost", REAL(40, 3), .loss = 0.8},
+		{"beside long polls",
+		 REAL(20, 5),
+		 {CLIENTS(10, 5), .bytes = BYTES, .delay_ms = 15000},
+		 .loss = 1},
 		{"beside junk", REAL(40, 5), {STRANGERS(10, 20), JUNK}, .loss = 1},
 	};
 
