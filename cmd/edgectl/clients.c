@@ -3,14 +3,18 @@
 #include <linux/bpf.h>
 #include <linux/if_ether.h>
 #include <netinet/in.h>
+#include <netinet/ip.h>
+#include <netinet/ip6.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "bpf/abi/dp_hash.h"
 #include "bpf/abi/dp_reasons.h"
 #include "bpf/abi/dp_see_abi.h"
+#include "bpf/abi/dp_xlat_abi.h"
 #include "cmd/edgectl/frame.h"
 #include "edge/base/array.h"
 #include "edge/base/clock.h"
@@ -138,6 +142,31 @@ static bool parse(const struct ectl_frame *f, size_t at, struct packet *p)
 	return true;
 }
 
+/* An edge captures a request after translating it for the mesh (bpf/lib/dp_xlat.h). This restores its addresses and size. */
+static void undo_translation(const struct tally *t, struct packet *p)
+{
+	const struct ip_addr src = p->addr[0], dst = p->addr[1];
+	uint32_t bits = (uint32_t)(dst.b[5] << 16 | dst.b[6] << 8 | dst.b[7]);
+
+	if (src.b[0] != DP_XLAT_BYTE || dst.b[0] != DP_XLAT_BYTE || (bits & DP_XLAT_REPLY))
+		return;
+	if (!(bits & DP_XLAT_IPV6)) {
+		p->addr[0] = ip_from_bytes(AF_INET, src.b + 12);
+		p->addr[1] = ip_from_bytes(AF_INET, dst.b + 12);
+		p->bytes -= sizeof(struct ip6_hdr) - sizeof(struct ip);
+		return;
+	}
+	memcpy(p->addr[0].b, src.b + 8, 8);
+	memcpy(p->addr[0].b + 8, dst.b + 8, 8);
+	for (size_t i = 0; i < t->target_count; i++) {
+		uint32_t aligned[4];
+
+		memcpy(aligned, t->target[i].addr.b, sizeof(aligned));
+		if (bits == (DP_XLAT_IPV6 | DP_XLAT_VIP(aligned)))
+			p->addr[1] = t->target[i].addr;
+	}
+}
+
 /* Several programs may see one packet. The packet counts at the program that delivers, forwards or drops it. */
 static bool is_decided(const struct ectl_frame *f)
 {
@@ -156,6 +185,7 @@ static void take_frame(struct tally *t, const struct ectl_frame *f)
 
 	if (!is_decided(f) || !parse(f, f->is_raw_ip ? 0 : ETH_HLEN, &p))
 		return;
+	undo_translation(t, &p);
 	for (size_t i = 0; i < t->target_count; i++) {
 		const struct target *to = &t->target[i];
 

@@ -95,11 +95,17 @@ for _ in range(20000):
 lists() { holds "$3" "$1" clients "$2" --seconds 1s; } # NODE SERVICE EXPRESSION
 stream shop "$SHARED" 7
 stream local $VIP6 9
+lab_echo remote fra-2 5300
+lab_ctl fra-2 service add remote --vip $VIP6 --port udp/10 >/dev/null
+lab_ctl fra-2 backend add remote "[$(lab_addr6 fra-2)]:5300" >/dev/null
+stream remote $VIP6 10
+soon holds '.outcomes.answered > 0' fra-1 route show remote
 soon holds '.outcomes' fra-1 route show local
 ONE="[.clients[].prefix] == [\"$CLIENT/32\"] and (.clients[0] | .packets_per_s < 150 and (.bytes_per_s / .packets_per_s | round) == 100)"
 ok 'an edge lists the client of a remote backend' lists fra-1 shop "$ONE and .clients[0].dropped_pct == 0"
 ok 'the worker lists it too' lists fra-2 shop "$ONE"
 ok 'an edge lists the IPv6 client of a local backend' prints '^2001:db8:c:1::/64 .* 100.0 % +0 %$' fra-1 clients local --seconds 1s
+ok '... and of a remote one' prints '^2001:db8:c:1::/64 .* 100.0 % +0 %$' fra-1 clients remote --seconds 1s
 ok 'the packets of other services do not count' prints 'sampled no packet' fra-1 clients log --seconds 1s
 
 # ---- what the edge drops, as the worker sees it
