@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A VIP on an address that a node depends on is refused, or ignored and named in status; VIPs that are meant keep working.
 # The vip_prefix of fra-2 also covers its own LAN.
+# Meshes: managed and manual
 . tests/net/net.sh
 
 lab_up
@@ -12,6 +13,8 @@ lab_client c fra
 lab_mesh
 W4=$(lab_addr4 fra-2) W6=$(lab_addr6 fra-2) GW4=10.1.2.1 GW6=fd00:1:2::1
 SERVER4=$(lab_client4 fra) SERVER6=$(lab_client6 fra)
+W4_ROLE='the WireGuard endpoint'
+[ "$LAB_WG" = managed ] || W4_ROLE='a primary address' # a manual mesh does not know its endpoints
 LAB_EXTRA[fra-2]=$'[edge]\nvip_prefix = 10.1.2.0/24\nvip_prefix = fd00:1:2::/64\n'
 lab_app login fra-2 socat TCP6-LISTEN:22,ipv6only=0,fork,reuseaddr 'SYSTEM:echo login'
 lab_echo app fra-2 5300
@@ -58,7 +61,7 @@ start fra-1
 ok "a record has fra-2's addresses" lab_ctl fra-1 service add own --vip "$W4" --vip "$W6" --vip "$(lab_mesh6 fra-2)" --port tcp/80
 start fra-2
 for n in fra-1 fra-2; do
-	ok "$n ignores the primary address" soon names $n "vip $W4 of service own is ignored: it is a primary address of node fra-2"
+	ok "$n ignores the primary address" soon names $n "vip $W4 of service own is ignored: it is $W4_ROLE of node fra-2"
 	ok '... that of IPv6' names $n "vip $W6 of service own is ignored: it is a primary address of node fra-2"
 	ok '... and the mesh address' names $n "vip $(lab_mesh6 fra-2) of service own is ignored: it is the mesh address of node fra-2"
 	ok '... and has written its maps' soon is_ready $n
@@ -72,12 +75,12 @@ ok 'fra-2 starts with the record in its store' soon is_ready fra-2
 ok '... and a login works' soon logs_in c "$W4" "$W6"
 ok 'service rm reaches it' remove own
 
-ok "service add refuses another node's address" refuses fra-1 "$W4" 'a primary address of node fra-2'
+ok "service add refuses another node's address" refuses fra-1 "$W4" "$W4_ROLE of node fra-2"
 ok '... of IPv6' refuses fra-1 "$W6" 'a primary address of node fra-2'
 ok '... its second mesh address' refuses fra-1 "$(lab_mesh6 fra-2)" 'the mesh address of node fra-2'
 ok "... and this node's gateway" refuses fra-2 $GW6 'a gateway of node fra-2'
 printf '[service refused]\nvip = %s\nport = tcp/80\n' "$W4" >"$LAB_DIR/refused.conf"
-ok 'apply refuses too' like "$(lab_ctl fra-1 apply "$LAB_DIR/refused.conf" --yes 2>&1)" "*vip $W4 is a primary address of node fra-2*"
+ok 'apply refuses too' like "$(lab_ctl fra-1 apply "$LAB_DIR/refused.conf" --yes 2>&1)" "*vip $W4 is $W4_ROLE of node fra-2*"
 ok 'nothing was added' is "$(lab_ctl fra-1 service list)" 'no services'
 
 ok "fra-1 cannot know fra-2's gateways" add gateway $GW4 $GW6
