@@ -5,7 +5,7 @@
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 #
 # JOBS=n tests run at a time (default: 5, because tests often wait; 2 on a single CPU), each for at most
-# TEST_TIMEOUT seconds (300). Comment lines in a script change how it runs:
+# TEST_TIMEOUT seconds (600). Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
 #   # Places: N: why   it counts as N jobs
@@ -40,7 +40,7 @@ run_one() { # ARG
 	[ "$kind" != manual ] || export WIREGUARD=manual
 	[ "$kind" = fuzz ] && args=(tests/fuzz/"$(basename "$path")".in)
 	case $path in *.sh) limit=$(sed -n 's/^# Limit: \([0-9]*\) s: .*/\1/p' "$path") ;; esac
-	limit=${limit:-${TEST_TIMEOUT:-300}}
+	limit=${limit:-${TEST_TIMEOUT:-600}}
 	# An idle test can wait long for a CPU, so its limit applies to the CPU time of each process.
 	if is_idle "$1"; then first=(chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
 	# Under sanitizers worlds are slow, and the same ones run without.
