@@ -25,11 +25,16 @@ struct service_drops {
 /* A value that changes with the service's limits, and with any filter. */
 static uint64_t rules_of(const struct agent *a, const struct model_policy *p)
 {
-	const uint64_t rule[] = {
-		p->pps,	      p->source_pps,	      p->syn_pps, p->prefix4, p->prefix6,
-		p->is_closed, a->view->filter_changes};
+	const uint32_t limit[] = {p->pps,     p->source_pps, p->syn_pps,
+				  p->prefix4, p->prefix6,    p->is_closed};
+	uint64_t hash = HASH_INIT;
 
-	return hash_add(HASH_INIT, rule, sizeof(rule));
+	for (size_t i = 0; i < sizeof(limit) / sizeof(*limit); i++) {
+		uint32_t value = limit[i];
+
+		hash = hash_add(hash, &value, sizeof(value));
+	}
+	return hash + a->view->filter_changes;
 }
 
 static void take_sample(struct agent *a, struct service_drops *d, uint64_t rules,

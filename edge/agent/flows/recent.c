@@ -220,10 +220,11 @@ static size_t fill_with_dropped(struct agent_recent *r, uint8_t buf[GOSSIP_DIREC
 	size_t used = 0;
 
 	for (; r->dropped_due && r->dropped; r->dropped_due--) {
-		struct outcome_report report = {.token = DP_TOKEN_NONE,
-						.added.flows = r->dropped->flows};
+		struct outcome_report report = {.token = DP_TOKEN_NONE};
 		int len;
 
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): HASH_DEL has moved the head on */
+		report.added.flows = r->dropped->flows;
 		memcpy(report.service, r->dropped->service, sizeof(report.service));
 		len = outcome_report_encode(&report, buf + used, GOSSIP_DIRECT_MAX - used);
 		if (len < 0)
