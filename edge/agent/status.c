@@ -70,7 +70,8 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	{
 		agent_block_problems(o, l);
 		agent_outbound_problems(o, l);
-		if (agent_now_ms(a) < o->refusing_until_ms)
+		/* A higher limit does not help a backend that is full because it hangs. */
+		if (agent_now_ms(a) < o->refusing_until_ms && !o->health.fault)
 			problem_add(l, PROBLEM_SERVICE_FULL,
 				    PROBLEM_OF(.service = o->model.service),
 				    "service %s is full and refuses clients", o->model.service);

@@ -60,6 +60,8 @@ static const char *role_text(const struct route_view *view, const struct route_c
 {
 	if (c->why == ROUTE_FARTHER_TIER && memchr(c->cut_pct, 100, sizeof(c->cut_pct)))
 		return "not used";
+	if (c->why == ROUTE_UNHEALTHY && !view->backend[c->backend_idx].backend.is_checked)
+		return "ejected";
 	if (c->why != ROUTE_USED)
 		return c->weight ? "its node is down; tried as a last resort"
 				 : route_why_text(c->why);

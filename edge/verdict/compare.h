@@ -10,6 +10,8 @@
 #ifndef EDGE_VERDICT_COMPARE_H
 #define EDGE_VERDICT_COMPARE_H
 
+#include <netinet/in.h>
+
 #include "edge/verdict/port.h"
 
 /* Adds a usable or faulty sibling to p->sibling. A near one is in the same region. */
@@ -26,6 +28,12 @@ bool verdict_is_below_siblings(const struct verdict_port *p);
 static inline bool verdict_falls_short(const struct verdict_port *p)
 {
 	return verdict_is_below_past(p) || verdict_is_below_siblings(p);
+}
+/* This proves nothing by itself, but a stalled queue of connections then does. */
+static inline bool verdict_serves_no_connection(const struct verdict_port *p)
+{
+	return p->l4_proto == IPPROTO_TCP && p->share.has_fallen && p->share.is_lasting &&
+	       !p->share.served;
 }
 /* Does a sibling do better than the faulty port, or might one that has had no flows? */
 bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms);

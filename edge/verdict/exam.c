@@ -267,8 +267,14 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 
 	if (p->l4_proto == IPPROTO_TCP && x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED])
 		return FAULT_REPLY_LOST;
+	if (p->l4_proto == IPPROTO_TCP && x->queued)
+		return FAULT_PARTIAL;
+	if (p->l4_proto == IPPROTO_TCP && has_lost_probe)
+		return FAULT_BLOCKED;
+	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
-		return has_lost_probe && !x->queued ? FAULT_BLOCKED : FAULT_PARTIAL;
+		return 2 * sign[DP_SIGN_ACCEPTED] > sign[DP_SIGN_OPENED] ? FAULT_PARTIAL
+									 : FAULT_NONE;
 	if (has_send_errors(p, x))
 		return FAULT_REPLY_LOST;
 	if (x->is_guest)
@@ -283,6 +289,9 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	if (p->proof.at_ms && p->trial_ms)
 		return p->fault;
 	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
+		return FAULT_NONE;
+	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->filtered && !p->share.is_witnessed &&
+	    p->past.replied_ms)
 		return FAULT_NONE;
 	if (p->share.served)
 		return partial_cause(p, x);
@@ -299,7 +308,8 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 				       uint64_t now_ms)
 {
 	struct verdict_finding found = measure(p, x, now_ms);
-	bool is_shortfall = has_proven_shortfall(p, x);
+	bool is_shortfall = has_proven_shortfall(p, x) ||
+			    (found.fault == FAULT_STALLED && verdict_serves_no_connection(p));
 	bool is_partial = p->proof.share || (is_shortfall && p->share.served);
 
 	/* Where only some packets are lost, a probe passes or fails by chance. */
@@ -313,6 +323,6 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	}
 	found.is_shortfall = is_shortfall;
 	found.is_prompt = !found.fault && x->socket == VERDICT_SOCKET_FOUND && !x->queued_before &&
-			  !x->queued && p->round.sign[DP_SIGN_REQUEST];
+			  !x->queued && p->silence.requests;
 	return found;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/verdict/health.h"
 
+#include <math.h>
 #include <sys/param.h>
 
 #include "edge/verdict/compare.h"
@@ -42,11 +43,14 @@ static uint8_t yield_pct(const struct verdict_facts *f)
 	return (uint8_t)MIN(f->yield_pct ?: MAX(pct, YIELD_MIN_PCT), YIELD_MAX_PCT);
 }
 
-/* A failed trial costs clients their flows, so a busy backend gets a smaller part. */
-static uint8_t trial_pct(const struct verdict_port *p)
+/* A failed trial costs clients their flows, so a busy backend gets a smaller part, and so does one of several that have failed. */
+static uint8_t trial_pct(const struct verdict_facts *f)
 {
-	return (uint8_t)MIN(1 + 100 * TRIAL_FLOWS_PER_S / MAX(p->proof.flows_per_s, 1),
-			    VERDICT_TRIAL_PCT);
+	float pct = 1 + 100 * TRIAL_FLOWS_PER_S / fmaxf(f->port->proof.flows_per_s, 1);
+	bool is_one_of_several = f->siblings.usable < f->siblings.count;
+
+	return (uint8_t)MIN((unsigned)pct,
+			    is_one_of_several ? VERDICT_TRIAL_PCT / 2u : VERDICT_TRIAL_PCT);
 }
 
 static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
@@ -88,7 +92,7 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 		return (struct verdict){.state = checked, .yield_pct = yield_pct(f)};
 	v.fault = f->port->fault;
 	v.stay = stay_of(f, now_ms);
-	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? trial_pct(f->port) : 0;
+	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? trial_pct(f) : 0;
 	/* A small weight alone would still give it all flows of a tier that has no other backend. */
 	v.yield_pct = v.trial_pct ? 100 - v.trial_pct : yield_pct(f);
 	return v.stay ? v : failing(v.fault);

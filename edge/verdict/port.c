@@ -209,6 +209,18 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	verdict_history_add(p->history, &f, now_ms);
 }
 
+/* A full or lossy application serves a flow now and then, which must not take the clients back from a working sibling. */
+static bool serves_again(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	if (p->proof.share)
+		return s->is_restored;
+	if (p->sibling.is_serving && p->sibling.share_count)
+		return s->served >= 2 && !s->shortfall;
+	return s->served > 0;
+}
+
 static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 {
 	bool is_accepted = p->proof.share && now_ms > p->proof.at_ms + ACCEPTED_MS &&
@@ -217,7 +229,7 @@ static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 	if (is_accepted)
 		*p->history = (struct verdict_history){0};
 	if (is_accepted || (p->trial_ms && now_ms > p->trial_ms + TRIAL_SPAN_MS) ||
-	    (p->proof.at_ms && (p->proof.share ? p->share.is_restored : p->share.served > 0)))
+	    (p->proof.at_ms && serves_again(p)))
 		verdict_port_clear(p);
 }
 
@@ -309,7 +321,7 @@ bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms)
 	if (verdict_falls_short(p))
 		return true;
 	return now_ms >= p->examine_ms &&
-	       (p->fault || p->silence.findings ||
+	       (p->fault || p->silence.findings || verdict_serves_no_connection(p) ||
 		(p->silence.requests &&
 		 (is_suspect(&p->silence, now_ms) || is_flow_overdue(p, now_ms))));
 }

@@ -30,6 +30,7 @@
 #define SHARE_SLOW 0.5f
 #define DOUBT_EVIDENCE 6  /* two flows, at a port that has served all */
 #define PROOF_EVIDENCE 10 /* three */
+#define OTHERS_EVIDENCE 4 /* more than one */
 #define RETRY_EVIDENCE 2  /* one */
 
 /* ---- counting */
@@ -38,6 +39,7 @@ static void add(struct verdict_counts *sum, const struct verdict_counts *c, floa
 {
 	sum->asked += factor * c->asked;
 	sum->served += factor * c->served;
+	sum->seconds += factor * c->seconds;
 	sum->late += factor * c->late;
 	sum->import_asked += factor * c->import_asked;
 	sum->import_served += factor * c->import_served;
@@ -92,10 +94,12 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 	if (!f->counts.asked && !f->counts.served && !f->counts.import_asked)
 		return;
 	if (!h->span_count || now_ms - s->at_ms >= SPAN_MS) {
+		float seconds = (float)MIN(s->at_ms ? now_ms - s->at_ms : SPAN_MS, PAUSE_MS) / 1000;
+
 		if (h->span_count == VERDICT_SPANS)
 			retire_span(h);
 		memmove(s + 1, s, h->span_count++ * sizeof(*s));
-		*s = (struct verdict_span){.at_ms = now_ms};
+		*s = (struct verdict_span){.at_ms = now_ms, .counts.seconds = seconds};
 	}
 	add(&s->counts, &f->counts, 1);
 	s->requests += f->has_request;
@@ -144,7 +148,8 @@ bool verdict_share_is_proven(const struct verdict_share *s)
 struct window {
 	struct verdict_counts counts, before;
 	float waiting;	 /* flows that are not due yet; `counts` leaves them out */
-	float witnessed; /* an estimate of the usual requests among the flows */
+	float witnessed; /* flows that are known to be usual requests */
+	bool is_ongoing; /* the newest span is short */
 	bool is_mixed;	 /* a flow was served before the last short span */
 	size_t span_count;
 	float spans, spans_before;	       /* as a measure of time with traffic */
@@ -169,14 +174,17 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->spans_before--;
 	if (now_ms - s->at_ms < DUE_MS)
 		c.asked = MIN(c.asked, c.served);
+	if (c.asked <= 0 || s->is_halved)
+		c.seconds = c.asked > 0 ? c.seconds / 2 : 0;
 	add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
 	w->is_mixed |= c.served && w->last_short_ms;
 	if (c.asked > 0)
 		w->spans += s->is_halved ? 0.5f : 1;
-	w->witnessed += c.asked * (float)s->usual / (float)MAX(s->requests, 1);
+	w->witnessed += s->requests && s->usual == s->requests ? c.asked : fminf(s->usual, c.asked);
 	w->first_ms = s->at_ms;
-	w->span_count++;
+	if (!w->span_count++)
+		w->is_ongoing = is_short(&s->counts);
 	if (!is_short(&c))
 		return;
 	w->short_spans++;
@@ -217,20 +225,30 @@ static float expected_share(const struct verdict_history *h, const struct window
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
-	struct verdict_share s = {
-		.asked = c->asked,
-		.served = c->served,
-		.expected = expected,
-		.since_ms = w->first_ms,
-		.is_lasting = w->short_spans >= LASTING_SPANS && (!c->served || w->is_mixed) &&
-			      w->last_short_ms - w->first_ms >= LASTING_MS &&
-			      now_ms - w->last_short_ms <= PAUSE_MS,
-		.is_slow = 2 * c->late > c->served,
-		.is_witnessed = c->served ? 2 * c->served < w->witnessed
-					  : w->witnessed_spans >= MIN(w->short_spans, 2)};
+	struct verdict_share s = {.asked = c->asked,
+				  .served = c->served,
+				  .expected = expected,
+				  .since_ms = w->first_ms,
+				  .is_lasting = w->short_spans >= LASTING_SPANS &&
+						(!c->served || (w->is_mixed && w->is_ongoing)) &&
+						w->last_short_ms - w->first_ms >= LASTING_MS &&
+						now_ms - w->last_short_ms <= PAUSE_MS,
+				  .is_slow = 2 * c->late > c->served,
+				  .is_witnessed =
+					  c->served ? c->served < FAR_BELOW * w->witnessed
+						    : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
+}
+
+/* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
+ * still serves, so that a mute one is found soon even if it has had few clients. */
+static float served_before(const struct window *w)
+{
+	if (w->counts.served)
+		return w->before.served / MAX(w->before.seconds, 1) * w->counts.seconds;
+	return w->before.served / MAX(w->spans_before, 1) * w->spans;
 }
 
 /* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
@@ -240,8 +258,7 @@ static bool has_only_old_polls(const struct window *w)
 	float prompt = before->served - before->late;
 
 	return c->late && c->late == c->served && 10 * prompt >= before->served &&
-	       prompt < SHARE_NEVER * before->asked &&
-	       c->late < RESTORED * before->served / MAX(w->spans_before, 1) * w->spans;
+	       prompt < SHARE_NEVER * before->asked && c->late < RESTORED * served_before(w);
 }
 
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
@@ -249,7 +266,7 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 					  uint64_t now_ms)
 {
 	float expected = expected_share(h, w, now_ms);
-	float beside_junk = w->before.served / MAX(w->spans_before, 1) * w->spans / w->counts.asked;
+	float beside_junk = served_before(w) / w->counts.asked;
 	struct verdict_share s =
 		describe(w, beside_junk < RESTORED * expected ? beside_junk : expected, now_ms);
 
@@ -270,7 +287,7 @@ static struct verdict_share judge_window(const struct verdict_history *h, struct
 	if (ignores_late)
 		w.counts.served = w.counts.late = 0;
 	s = describe_fall(h, &w, now_ms);
-	s.ignores_late = ignores_late;
+	s.ignores_late = ignores_late || (s.served && 10 * w.counts.late > s.served);
 	return s;
 }
 
@@ -324,7 +341,7 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 	if (!has_bystander || 2 * others.asked >= asked)
 		return;
 	others.served *= s->served / MAX(served, 1) * asked / s->asked;
-	if (verdict_share_evidence(&others, others.served ? s->expected : 1) < DOUBT_EVIDENCE)
+	if (verdict_share_evidence(&others, others.served ? s->expected : 1) < OTHERS_EVIDENCE)
 		s->is_loss = s->is_witnessed = false;
 }
 

@@ -20,6 +20,7 @@
 struct verdict_counts {
 	float asked; /* in one observation it can be negative, see DP_TALLY_ASKED */
 	float served;
+	float seconds;			   /* of spans, and of the short pauses before them */
 	float late;			   /* of the served flows: after more than a second */
 	float import_asked, import_served; /* through other regions' edges, and served promptly */
 };
@@ -80,7 +81,7 @@ struct verdict_share {
 	bool is_slow;	   /* most served flows had to wait */
 	bool is_witnessed; /* the usual clients have sent their usual requests */
 	bool has_one_client;
-	bool ignores_late; /* the only replies are those to earlier long polls */
+	bool ignores_late; /* replies to earlier long polls must not end the fault */
 	bool has_fallen;   /* also if only one client is unserved, which is no shortfall */
 	bool is_restored;  /* of a retry: several flows show the expected share */
 };

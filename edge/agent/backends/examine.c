@@ -220,7 +220,8 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
 		add_source(x, &r->silence.witness);
 	/* If only strangers go unserved, their address tells an allow list from a mute application. */
-	if (r->l4_proto == IPPROTO_UDP && !r->share.served && verdict_falls_short(r))
+	if (r->l4_proto == IPPROTO_UDP && !r->share.served &&
+	    r->share.shortfall == VERDICT_SHARE_FELL)
 		add_source(x, &r->silence.asker);
 	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
 		add_source(x, &r->past.known[i]);
@@ -304,7 +305,7 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 	struct port_exam *x = p->exam;
 
 	if (!x->is_urgent && !p->record.fault && p->record.silence.since_ms != x->silence_ms &&
-	    !verdict_falls_short(&p->record)) {
+	    !verdict_falls_short(&p->record) && !verdict_serves_no_connection(&p->record)) {
 		exam_stop(o, p, true);
 	} else if (x->is_urgent && is_refused) {
 		exam_end(o, p, now_ms);
