@@ -65,7 +65,7 @@ restart() { # NODE DAEMON [SIGNAL]: -9, and up again
 	lab_start "$1" "$2"
 	case $2 in
 	edged) lab_wait "edged on $1 answers" 20 lab_ctl "$1" status ;;
-	edgefwd) lab_wait "edgefwd on $1 is connected" 20 forwarder_up "$1" ;;
+	edgefwd) lab_wait_edgefwd "$1" && lab_wait "edgefwd on $1 is connected" 20 forwarder_up "$1" ;;
 	esac
 }
 forwarder_up() { [ "$(lab_ctl "$1" --json status | jq -r .forwarder.is_up)" = true ]; }

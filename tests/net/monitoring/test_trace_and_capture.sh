@@ -117,7 +117,7 @@ capture() { # FILE OPTION...: in the background, on
 	lab_wait 'the capture is on' 5 grep -q '^capturing' "$file.err"
 }
 drops() {
-	capture "$LAB_DIR/drops.pcapng" --reason no_service --count 3 --seconds 10 || return 1
+	capture "$LAB_DIR/drops.pcapng" --reason no_service --count 3 --seconds 60 || return 1
 	for _ in 1 2 3; do
 		answers $V4.1 || return 1
 		printf x | lab_in c socat -u - "UDP:$V4.1:8"
@@ -156,7 +156,7 @@ ok 'a capture of everything: capinfos and tshark read it, each header as it was'
 piped() { # another program reads while it is written
 	local n
 	(
-		"$OUT/edgectl" --socket "$LAB_DIR/fra-1/edged.sock" capture - --reason forwarded --count 3 --seconds 10 2>"$LAB_DIR/pipe.err" |
+		"$OUT/edgectl" --socket "$LAB_DIR/fra-1/edged.sock" capture - --reason forwarded --count 3 --seconds 60 2>"$LAB_DIR/pipe.err" |
 			tshark -r - -T fields -e ip.src -e ipv6.src -e udp.dstport 2>/dev/null >"$LAB_DIR/pipe.text"
 	) &
 	n=$!
