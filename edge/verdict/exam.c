@@ -283,7 +283,7 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 								       : FAULT_PARTIAL;
 }
 
-/* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose. */
+/* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	if (p->proof.at_ms && p->trial_ms)
@@ -296,6 +296,10 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	if (p->share.served)
 		return partial_cause(p, x);
 	if (x->is_selective)
+		return FAULT_NONE;
+	/* A container's counters name the hop only in an examination with requests. */
+	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND &&
+	    !udp_requests(p, x))
 		return FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
