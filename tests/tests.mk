@@ -118,17 +118,18 @@ check-feature: ## the end-to-end tests of one feature, quick and long (F=layer2;
 check-feature: lab
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter $(foreach f,$(F),tests/net/$(f)/%),$(NET))
 MINUTES ?= 10
-SOAK_        := tests/net/failover/test_soak.sh
-SOAK_fleet   := python3 -B tests/fleet
-SOAK_deploys := tests/net/deploys/test_soak.sh
+SOAK_        := KIND=failover python3 -B tests/fleet
+SOAK_failover := $(SOAK_)
+SOAK_fleet   := KIND=fleet python3 -B tests/fleet
+SOAK_deploys := KIND=deploys python3 -B tests/fleet
 SOAK_layer2  := tests/net/layer2/test_soak.sh
 SOAK_lines   := tests/net/failover/test_bad_lines.sh
 SOAK_flows   := tests/net/forwarding/test_flow_tables.sh soak
-SOAK_sabotage := tests/net/health/test_sabotage.sh
+SOAK_sabotage := KIND=sabotage python3 -B tests/fleet
 ifeq ($(SOAK_$(KIND))$(filter soak,$(MAKECMDGOALS)),soak)
-$(error soak: got KIND=$(KIND), want KIND=deploys, KIND=flows, KIND=layer2, KIND=lines, KIND=sabotage or no KIND)
+$(error soak: got KIND=$(KIND), want KIND=deploys, KIND=failover, KIND=fleet, KIND=flows, KIND=layer2, KIND=lines, KIND=sabotage or no KIND)
 endif
-soak: ## traffic during failures, deployments (KIND=deploys), VIP takeovers (KIND=layer2), bad lines (KIND=lines), full flow tables (KIND=flows) or sabotage (KIND=sabotage): MINUTES (10), SEED
+soak: ## traffic during failures, generated layouts and faults (KIND=fleet), deployments (KIND=deploys), VIP takeovers (KIND=layer2), bad lines (KIND=lines), full flow tables (KIND=flows) or sabotage (KIND=sabotage): MINUTES (10), SEED
 soak: lab
 	$(Q)OUT=$(OUT) MINUTES=$(MINUTES) $(if $(SEED),SEED=$(SEED)) $(SOAK_$(KIND))
 .PHONY: soak

@@ -33,8 +33,6 @@ class Flow:
         self.sock.settimeout(Flow.patience_s)
         self.backend = self.pid = None
         self.sequence = 0
-        # Whether its client may have flows at more than one backend.
-        self.is_split = False
         self.opened = self.heard = time.monotonic()
 
     def __repr__(self):
@@ -132,9 +130,8 @@ class UdpFlow(Flow):
         super().__init__(service, socket.SOCK_DGRAM, region, source)
         self.offset = offset
         self.lost = 0
-        # When its last query was first sent, and whether it is known to be assured.
+        # When its last query was first sent.
         self.asked = 0
-        self.is_assured = False
         self.sock.connect(service.destination(region, offset, source))
         self.establish(pause_s)
 

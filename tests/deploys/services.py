@@ -34,7 +34,6 @@ class Service:
         if kind is backends.Nginx:
             ports = [f"tcp/{PORT}-{PORT + 1}"]
         ports = options.get("ports", ports)
-        self.has_tcp = any(port.startswith("tcp/") for port in ports)
         args = [f"--vip={vip}" for vip in self.vips]
         args += [f"--port={port}" for port in ports]
         args += [f"--policy={policy}" for policy in options.get("policies", [])]

@@ -23,6 +23,7 @@ from known import KNOWN
 from mesh import OUT
 from presets import PRESETS
 
+ALL_PAIRS = sys.maxsize
 PR_SET_PDEATHSIG = 1
 # A command that repeats a case needs these settings too.
 INHERITED = "PROGRAMS LAB_OLD LAB_OLD_OUT LAB_TIMERS CLOCK LIMITS POLICIES".split()
@@ -64,6 +65,8 @@ def generated_labs(planner, preset, count, seconds):
         cases = planner.lab(preset.service_cases, preset.mesh_cases, left)
         left -= len(cases)
         yield cases
+        if count == ALL_PAIRS and planner.coverage.is_complete():
+            return
         if not count and time.monotonic() > deadline:
             return
 
@@ -74,8 +77,7 @@ def lab_process(cases, preset, pipe):
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     os.setsid()
     with contextlib.suppress(OSError):
-        os.nice(-10)
-        pathlib.Path("/proc/self/autogroup").write_text("-15")
+        pathlib.Path("/proc/self/autogroup").write_text("-12")
     sys.setswitchinterval(
         0.0005
     )  # The clients yield the interpreter at each system call.
@@ -107,7 +109,9 @@ class Trial:
             self.labs = given_labs(f"{case}{mesh},draw={i}" for i, case in numbered)
         else:
             self.planner = plan.Planner(seed, needs_of(preset))
-            count = int(setting("CASES", 0))
+            count = (
+                ALL_PAIRS if setting("CASES") == "pairs" else int(setting("CASES", 0))
+            )
             self.labs = generated_labs(self.planner, preset, count, seconds)
 
     def report(self, verdict):
@@ -180,7 +184,7 @@ class Trial:
 
 
 def main():
-    sys.stdout.reconfigure(line_buffering=True)
+    sys.stdout.reconfigure(line_buffering=True, write_through=False)
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # A lab ends with its process.
     os.umask(0o022)
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -187,7 +187,7 @@ class Case:
                 self.damage.callback(backend.closed.end)
 
     def endure(self):
-        sleep_until(self.began + self.mesh.preset.fault_s)
+        sleep_until(self.began + self.mesh.preset.fault_s + self.fault.extra_s)
         self.until = time.monotonic()
         if not wait_until(lambda: all(s.has_settled(self.until) for s in self.streams)):
             raise Failure("the clients have stopped")

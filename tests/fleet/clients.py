@@ -14,7 +14,7 @@ from loop import READ, WRITE, pause
 from mesh import HOME, WAIT_S
 
 TIMEOUT_S = 2.5
-POLL_S = 8  # as in fleetapp.c
+POLL_S = 15  # as in fleetapp.c
 CATCH_UP_S = 0.2  # A longer pause of the clients causes no burst.
 TCP_REPAIR = 19
 _serials = itertools.count()

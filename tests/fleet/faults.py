@@ -47,6 +47,7 @@ class Fault:
     # is then correct too.
     traceless: str = ""
     outage_s: float = 0  # Without a hop, flows may be lost for this long.
+    extra_s: float = 0  # It lasts this much longer, because its effect builds up.
     ends: bool = False  # It may end the victim's connections.
     is_certain: bool = False  # No client is needed to find out whether it has ended.
     hits_all: bool = False  # No other backend can help.
@@ -319,7 +320,13 @@ STRANGERS = dict(ports=PORT, hosts=range(1, 9), net="strangers", per_s=20)
 FLOOD = dict(CROWD, net="forged", per_s=200, is_forged=True)
 ANSWERS = f"app!=one-way {ALONE}"
 fault("calm-load", "", noise=dict(CROWD, per_s=100), needs=ANSWERS)
-fault("calm-polls", "", noise=dict(CROWD, per_s=20, verb="poll"), needs=ANSWERS)
+fault(
+    "calm-polls",
+    "",
+    noise=dict(CROWD, per_s=20, verb="poll"),
+    needs=ANSWERS,
+    extra_s=16,
+)
 calm(
     "range-scan",
     dict(STRANGERS, ports="{protocol}/{next_port}-{last_port}"),

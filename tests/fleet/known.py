@@ -2,11 +2,13 @@
 """Faults of the product that are known and not yet fixed. Every run prints them."""
 
 import collections
+import os
+import re
 
 from presets import PLAIN
 
-# A case for which `applies` is true may fail the `checks`.
-Known = collections.namedtuple("Known", "text checks applies")
+# A case for which `applies` is true may have errors that begin with the `pattern`.
+Known = collections.namedtuple("Known", "text pattern applies")
 
 
 def having(*alternatives):
@@ -15,18 +17,36 @@ def having(*alternatives):
 
 KNOWN = [
     Known(
+        "A container's lost UDP replies are sometimes blamed on its application.",
+        "wrong hop: .* hop application|promise 15: .* application instead of way_back",
+        lambda case: case.has("protocol=udp place=container")
+        and case.fault.hops == ["way_back"],
+    ),
+    Known(
+        "A worker whose direct replies are lost is reported, but keeps its clients.",
+        "promise 17",
+        having("fault=provider-drops-direct-replies"),
+    ),
+    Known(
+        "A UDP flow that a full backend has handed over can move.",
+        "promise 12: a udp flow .* moved",
+        lambda case: case.has("max-conns=4") or os.environ.get("LIMITS"),
+    ),
+    Known(
         "Beyond the plain cases of KIND=sabotage, status may also name a wrong hop.",
-        ["wrong hop"],
+        "wrong hop",
         lambda case: not case.has(PLAIN),
     ),
-    Known("A client that vanishes keeps its place.", ["places"], having("vanish=yes")),
+    Known("A client that vanishes keeps its place.", "places", having("vanish=yes")),
     Known(
         "A change that resizes a lookup table moves most new flows.",
-        ["promise 7"],
+        "promise 7",
         lambda case: len(case.table_sizes) > 1,
     ),
 ]
 
 
-def find(case, check):
-    return next((k for k in KNOWN if check in k.checks and k.applies(case)), None)
+def find(case, error):
+    return next(
+        (k for k in KNOWN if re.match(k.pattern, error) and k.applies(case)), None
+    )

@@ -82,7 +82,8 @@ start_all() {
 		lab_conf "$node"
 		[ "${ROLE[$node]}" != edge ] || sed -i '/^uplink =/d; /^bridge =/d' "$LAB_DIR/$node/edge.conf"
 		start_edgefwd "$node"
-		lab_app "proxy-$node" "$node" "$(lab_programs "$node")edgeproxy" "$LAB_DIR/$node/edgeproxy.sock"
+		lab_app "proxy-$node" "$node" sh -c 'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"' sh \
+			"$(lab_programs "$node")edgeproxy" "$LAB_DIR/$node/edgeproxy.sock"
 	done
 	for node in "${LAB_NODES[@]}"; do
 		soon chown nobody "$LAB_DIR/$node/edgeproxy.sock" && start_edged "$node" || return 1

@@ -43,7 +43,8 @@ def _ports(mesh):
 
 def of_lab(lab):
     """Return the errors after all services are removed."""
-    wait_until(lambda: not lab.observer.problems() and not _ports(lab.mesh), pause_s=1)
-    return [("problems", text) for text in lab.observer.problems()] + [
-        ("ports", text) for text in _ports(lab.mesh)[:3]
-    ]
+
+    def find():
+        return lab.observer.problems() + _ports(lab.mesh)[:3]
+
+    return [] if wait_until(lambda: not find(), pause_s=1) else find()

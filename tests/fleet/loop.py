@@ -16,10 +16,22 @@ import socket
 import threading
 import time
 
-TICK_S = 0.005
+TICK_S = 0.01
+LAG_S = 0.1
 CLONE_NEWNET = 0x40000000
 READ, WRITE = select.EPOLLIN, select.EPOLLOUT
 _libc = ctypes.CDLL(None, use_errno=True)
+
+
+def hurry():
+    """Let this thread go before the commands that it starts.
+
+    All threads need that, because the clients wait while any of them runs Python code.
+    """
+    with contextlib.suppress(OSError):
+        policy = os.SCHED_OTHER | os.SCHED_RESET_ON_FORK
+        os.sched_setscheduler(0, policy, os.sched_param(0))
+        os.setpriority(os.PRIO_PROCESS, 0, -20)
 
 
 def pause(seconds):
@@ -32,6 +44,7 @@ class Loop(threading.Thread):
         self.mesh, self.region = mesh, None
         self.is_running = True
         self.longest_pause_s = 0
+        self.lagged = 0  # the last time at which the clients were late
         self._new = collections.deque()
         self._epoll = select.epoll()
         self._ids = itertools.count()
@@ -49,8 +62,7 @@ class Loop(threading.Thread):
         return socket.socket(family, kind | socket.SOCK_NONBLOCK)
 
     def run(self):
-        with contextlib.suppress(OSError):
-            os.nice(-10)  # On Linux, this affects only the calling thread.
+        hurry()
         while self.is_running:
             now = time.monotonic()
             for fd, _ in self._epoll.poll(0, len(self._waits) + 1):
@@ -60,7 +72,10 @@ class Loop(threading.Thread):
             while self._new:
                 self._step(self._new.popleft(), None)
             time.sleep(TICK_S)
-            self.longest_pause_s = max(self.longest_pause_s, time.monotonic() - now)
+            took_s = time.monotonic() - now
+            self.longest_pause_s = max(self.longest_pause_s, took_s)
+            if took_s > LAG_S:
+                self.lagged = now + took_s
 
     def _wake(self, wait, is_ready):
         if wait in self._waits:

@@ -14,6 +14,7 @@ OUT = pathlib.Path(os.environ.get("OUT", "build/std")).resolve()
 # The product under trial. The lab's tools always come from OUT.
 PROGRAMS = pathlib.Path(os.environ.get("PROGRAMS", OUT)).resolve()
 WAIT_S = 60
+ORDERS_AT_ONCE = 8  # The control socket admits 32 clients.
 REGIONS = "fra", "nyc", "sin", "syd"
 HOME, EDGE, WORKER, ROUTER = "fra", "fra-1", "fra-2", "r-fra"
 # The nodes of each region, for each value of the choice "roles".
@@ -69,6 +70,7 @@ class Mesh:
         self.hosts = {node: collections.deque(range(10, 250)) for node in self.nodes}
         self.numbers = collections.deque(range(1, 250))
         self._lock = threading.Lock()
+        self._orders = threading.Semaphore(ORDERS_AT_ONCE)
 
     def __enter__(self):
         settings = dict(
@@ -110,6 +112,13 @@ class Mesh:
         edges = " ".join(node.name for node in self.edges(HOME))
         self.lab(f"announce_{self.layout['announce']} {edges}")
         self.lab("start_all")
+        capture = (
+            f"tcpdump -ni ${{LAB_WG_DEV[{EDGE}]}} -Q out -c 100 tcp and net ed00::/8"
+        )
+        self.lab(f"lab_app format {EDGE} {capture}")
+
+    def has_translated(self):
+        return "100 packets captured" in (self.dir / "app-format.log").read_text()
 
     def edges(self, region):
         return [n for n in self.nodes if n.region == region and n.role != "worker"]
@@ -140,11 +149,15 @@ class Mesh:
         return run(*self.enter(space), "sh", "-ec", script)
 
     def ctl(self, node, *args):
+        with self._orders:
+            return self._edgectl(node, *args)
+
+    def _edgectl(self, node, *args):
         socket = self.dir / node / "edged.sock"
         return run(PROGRAMS / "edgectl", "--socket", socket, *args)
 
     def query(self, node, *args):
-        return json.loads(self.ctl(node, "--json", *args))
+        return json.loads(self._edgectl(node, "--json", *args))
 
     def log_lines(self, word):
         """Return the lines of all edged logs that have the word."""

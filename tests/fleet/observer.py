@@ -5,9 +5,11 @@ import collections
 import threading
 import time
 
+from loop import hurry
 from mesh import Failure, sleep_until, wait_until
 
 PERIOD_S = 1.5
+PROMPT_S = 0.3
 
 # `services` maps each service to its healthy backends that are not drained.
 Sample = collections.namedtuple("Sample", "time node problems services")
@@ -17,14 +19,15 @@ def concerns(problem, name):
     return name in (problem.get("services") or ()) or name in problem["text"]
 
 
-def describe(samples, is_wanted):
+def describe(samples, is_wanted, began=None):
     """Return a line for each kind of wanted problem, with the nodes that showed it."""
     nodes, texts = collections.defaultdict(set), {}
     for sample in samples:
         for problem in filter(is_wanted, sample.problems):
             kind = f"{problem['id']}, hop {problem.get('hop')}"
             nodes[kind].add(sample.node.name)
-            texts.setdefault(kind, problem["text"])
+            when = f"at {sample.time - began:.0f} s: " if began else ""
+            texts.setdefault(kind, when + problem["text"])
     return [f"{' '.join(sorted(nodes[k]))}: {k}: {texts[k]}" for k in texts]
 
 
@@ -38,6 +41,10 @@ class Observer:
 
     def since(self, moment, until=float("inf")):
         return [sample for sample in self.history if moment <= sample.time < until]
+
+    def is_prompt(self):
+        oldest = min(sample.time for sample in self.latest.values())
+        return time.monotonic() < oldest + PERIOD_S + PROMPT_S
 
     def problems(self, is_wanted=bool):
         return describe(self.latest.values(), is_wanted)
@@ -54,6 +61,7 @@ class Observer:
             raise Failure(f"{' '.join(behind())} never showed {what}")
 
     def _watch(self, node):
+        hurry()
         while self.is_running:
             now = time.monotonic()
             try:
@@ -68,4 +76,6 @@ class Observer:
             if backend["health"] == "passing" and not backend["is_draining"]:
                 services.get(backend["service"], set()).add(backend["spec"])
         self.latest[node] = Sample(now, node, status["problem_list"], services)
-        self.history.append(self.latest[node]._replace(services=None))
+        # `latest` has the time of the question, and `history` that of the answer.
+        answered = time.monotonic()
+        self.history.append(Sample(answered, node, status["problem_list"], None))

@@ -33,6 +33,8 @@ def summary(results):
 
 
 def binomial_limit(count, chance):
+    if not chance:
+        return 0
     total = 0
     for k in range(count):
         total += math.comb(count, k) * chance**k * (1 - chance) ** (count - k)
@@ -52,7 +54,10 @@ class Oracle:
         self.working = [b for b in self.service.present() if b not in out]
         self.is_harmless = self.working and not self.broken and not self._is_cut()
         self.is_certain = all(fault.is_certain for fault in self.broken.values())
-        self.is_certain &= self.has("place!=proxy")
+        # A worker cannot always see the UDP sockets of a container.
+        self.is_certain &= self.has("place=host") or (
+            self.has("place=container") and self.service.protocols == ["tcp"]
+        )
         # The last release keeps the promises only for a lone closed socket.
         self.is_old = any(b.node.name in case.mesh.old for b in self.broken) and not (
             self.is_certain and len(out) == 1 and self.has("near=2|3")
@@ -69,7 +74,7 @@ class Oracle:
     def _deadline(self):
         case = self.case
         if self.is_harmless:
-            return case.began + PROMISE_S
+            return case.began + PROMISE_S + case.fault.extra_s / 2
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
         needed = max(1, len(self.broken)) * (1 if self.is_certain else EVIDENCE_FLOWS)
         if not losses:
@@ -130,10 +135,12 @@ class Oracle:
         silent = [s for s in samples if not any(map(names_it, s.problems))]
         if silent:
             nodes = " ".join(sorted({s.node.name for s in silent}))
+            problems = [p for s in silent for p in s.problems if self.case.concerns(p)]
+            named = " ".join(sorted({p["hop"] for p in problems if p["hop"]}))
             first, last = (silent[i].time - self.case.began for i in (0, -1))
             yield (
                 f"from {first:.1f} to {last:.1f} s, clients fail and status on {nodes}"
-                f" does not name the hop {' or '.join(sorted(hops))}"
+                f" names {named or 'no hop'} instead of {' or '.join(sorted(hops))}"
             )
 
     def wrong_hops(self):
@@ -141,7 +148,9 @@ class Oracle:
         if hops and not self.is_old:
             yield from describe(
                 self.samples,
-                lambda p: case.concerns(p) and p["hop"] not in {None, *hops},
+                lambda p: case.concerns(p)
+                and p["hop"] not in {None, *hops}
+                and "waiting for its health check" not in p["text"],
             )
 
     def false_reports(self):

@@ -17,7 +17,7 @@ BOLDNESS = dict(
 )
 # This share of the cases has no policy.
 PLAIN_SHARE = 0.25
-ROUND_CANDIDATES = 40
+ROUND_CANDIDATES = 150
 
 VALUES = [(name, value) for name in CHOICES for value in CHOICES[name].needs]
 BIT = {value: 1 << i for i, value in enumerate(VALUES)}
@@ -120,6 +120,9 @@ class Coverage:
         for bit in bits(mask):
             self.missing[bit] &= ~mask
 
+    def is_complete(self):
+        return not any(self.missing.values())
+
     def gain(self, bit, mask):
         return (self.missing[bit] & mask).bit_count()
 
@@ -176,6 +179,9 @@ class Planner:
         gain = self.coverage.gain
         within = sum(gain(bit, shared) * weight(bit) for bit in bits(shared))
         others = sum(gain(bit, frame) for frame in frames for bit in bits(frame))
+        # So does a fault that a value of the layout has never met.
+        faults = frames[0] & DOMAIN["fault"]
+        within += sum(weight(bit) for bit in bits(shared) if gain(bit, faults))
         return within + others**0.5
 
     def _first(self, possible, order):
@@ -184,7 +190,10 @@ class Planner:
     def _case(self, possible):
         gain = self.coverage.gain
         faults = self._shuffled(bits(possible & DOMAIN["fault"]))
-        if self.random.random() < PLAIN_SHARE:
+        if unused := [bit for bit in faults if not self.uses[bit]]:
+            possible = self._first(possible, unused + faults)
+            self.uses[unused[0]] += 1
+        elif self.random.random() < PLAIN_SHARE:
             return self._plain_case(possible, faults)
         # Begin with the value that lacks most partners, and give it a few of them.
         first = max(

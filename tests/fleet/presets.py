@@ -5,6 +5,7 @@ import dataclasses
 import os
 
 from choices import of_kind
+from series import EVENTS
 
 
 @dataclasses.dataclass
@@ -16,6 +17,7 @@ class Preset:
     fault_s: float = 16
     long_flows: int = 12  # of a service with app=long
     per_s: int = 0  # replaces the choice "rate"
+    events_min: int = 0  # of a series, however short MINUTES is
     timers: str = "long"
     has_fast_clock: bool = False
     totals: tuple = ()  # None of these may be zero at the end.
@@ -54,9 +56,15 @@ PRESETS = {
         totals=(
             "further sizes of lookup tables",
             "flows verified after a long silence",
+            *["labs with translated packets"]
+            * (os.environ.get("WIREGUARD") != "manual"),
+            *["flows that a full backend handed over"] * bool(os.environ.get("LIMITS")),
         ),
     ),
     "failover": Preset(
-        cases=(f"{SERIES},protocol=udp", SERIES), per_s=50, timers="real"
+        cases=(f"{SERIES},protocol=udp", SERIES),
+        per_s=100,
+        events_min=len(EVENTS),
+        timers="real",
     ),
 }

@@ -13,8 +13,8 @@ import plan
 from case import Case
 from clients import Receipts
 from faults import FAULTS, FLOOD
-from loop import Loop
-from mesh import EDGE, WORKER, Failure, Mesh
+from loop import Loop, hurry
+from mesh import EDGE, WORKER, Failure, Mesh, wait_until
 from observer import Observer, describe
 
 # `status` lists at most 100 problems, which limits the cases that run at a time.
@@ -58,7 +58,7 @@ def evidence(case):
     counts = " ".join(f"{len(oracle.lost(each))}/{len(each)}" for each in seconds)
     wall = time.gmtime(time.time() - time.monotonic() + case.began)
     yield f"fault at {time.strftime('%T', wall)}; lost per 2 s, from -2 s: {counts}"
-    yield from describe(case.lab.observer.since(case.began), case.concerns)
+    yield from describe(case.lab.observer.since(case.began), case.concerns, case.began)
 
 
 class Lab:
@@ -70,7 +70,9 @@ class Lab:
         self.loop.spawn(self.receipts.read())
         self.loop.start()
         self.observer = Observer(mesh)
-        self.pool = concurrent.futures.ThreadPoolExecutor(CASES_AT_ONCE)
+        self.pool = concurrent.futures.ThreadPoolExecutor(
+            CASES_AT_ONCE, initializer=hurry
+        )
         self.loses_udp_replies = any(
             values["fault"] in FAULTS
             and "way_back" in FAULTS[values["fault"]].hops
@@ -81,9 +83,14 @@ class Lab:
     def close(self):
         self.loop.is_running = self.observer.is_running = False
 
+    def _has_room(self):
+        return time.monotonic() > self.loop.lagged + 1 and self.observer.is_prompt()
+
     def each(self, function, items, stagger_s=0):
         futures = []
         for item in items:
+            if stagger_s:  # A busy machine runs fewer cases at a time.
+                wait_until(self._has_room, 3, 1)
             futures.append(self.pool.submit(function, item))
             time.sleep(stagger_s)
         for future in futures:
@@ -91,7 +98,7 @@ class Lab:
 
     def conclude(self, case):
         attempt(case, Case.recover, judge)
-        excuses = [known.find(case, check) for check, _ in case.errors]
+        excuses = [known.find(case, ": ".join(error)) for error in case.errors]
         lines = [": ".join(e) for e, excuse in zip(case.errors, excuses) if not excuse]
         lines += [f"  {line}" for line in evidence(case)] if lines else []
         try:
@@ -154,7 +161,7 @@ class Lab:
                 self.each(self.run_case, cases, STAGGER_S)
             else:
                 self.run_mesh_fault(cases)
-        errors = [": ".join(error) for error in leftovers.of_lab(self)]
+        errors = leftovers.of_lab(self)
         if variant == "none":
             errors += describe(self.observer.since(began), blames_the_mesh)
         self.has_failed |= bool(errors)
@@ -178,12 +185,7 @@ def run_lab(cases, preset, report):
                 lab.observer.await_all("a healthy mesh", lambda s: not s.problems)
                 for each in rounds.values():
                     lab.run_round(each)
-                formats = [
-                    n["format"] for n in mesh.query(EDGE, "node", "list")["nodes"]
-                ]
-                lab.totals["peers with translated packets"] += formats.count(
-                    "translated"
-                )
+                lab.totals["labs with translated packets"] += mesh.has_translated()
         except Failure as failure:
             lines = [str(failure), f"logs: {mesh.keep_logs()}"]
             report(Verdict("the lab works", cases[-1], lines, ()))

@@ -129,9 +129,9 @@ def resources(mesh):
 
 def run(services, until):
     mesh, began, baseline = services[0].mesh, time.monotonic(), None
-    for name, node in schedule(mesh, services[0].random):
+    for count, (name, node) in enumerate(schedule(mesh, services[0].random)):
         now = time.monotonic()
-        if now > until:
+        if now > until and count >= mesh.preset.events_min:
             break
         if not baseline and now > began + BASELINE_S:
             baseline = resources(mesh)

@@ -4,6 +4,7 @@
 import contextlib
 import itertools
 import math
+import os
 import pathlib
 import random
 import subprocess
@@ -163,6 +164,7 @@ class Backend:
         self.process = self.spawn(
             "{space}", *command, *(ports or fault.ports), stderr=receipts
         )
+        os.setpriority(os.PRIO_PROCESS, self.process.pid, -10)
         self.words["pid"] = self.process.pid
         self.words["pidfile"].write_text(f"{self.process.pid}\n")
         if has("watch=pid") and self.is_registered:
@@ -229,7 +231,8 @@ class Service(contextlib.ExitStack):
         self.backends = {}
         self.wrongs = set()  # replies that no fault excuses
         self.outages = Periods()  # Any flow may be lost.
-        self.source_ports = itertools.cycle(range(10000, 60000))
+        # These are above the ports of backends, which the rules of faults match.
+        self.source_ports = itertools.cycle(range(33000, 51000))
         self.keeps_clients_together = has("hash=source clients=many")
         self.words = self.of_family(WORDS, n=self.n) | dict(
             service=self.name,

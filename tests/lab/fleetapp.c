@@ -21,7 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define POLL_S 8
+#define POLL_S 15
 #define POLLS_MAX 1024
 #define FDS_MAX 4096
 #define LISTENERS_MAX 4

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# Losses between a client and a worker that test_sabotage.sh lacks: a tunnel that passes only pings or only some packets, an edge that
+# Losses between a client and a worker that the fleet trial lacks: a tunnel that passes only pings or only some packets, an edge that
 # is its own worker, and spoofed sources that no reply can reach.
 # Long: each verdict takes 5 s
 . tests/net/rented.sh

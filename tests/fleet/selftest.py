@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+"""Tests the generator without a lab. edgectl's help shows the product's tables."""
+
+import collections
+import re
+import sys
+
+import plan
+from choices import CHOICES, of_kind
+from mesh import PROGRAMS, run
+from presets import PRESETS
+from service import OPTIONS
+
+
+def in_help(pattern, *command):
+    text = run(PROGRAMS / "edgectl", *command, "--help")
+    return re.findall(pattern, text.split("Options of every command")[0], re.MULTILINE)
+
+
+def generate(seed, count):
+    planner, preset, cases = plan.Planner(seed, ""), PRESETS["fleet"], []
+    while len(cases) < count:
+        cases += planner.lab(preset.service_cases, preset.mesh_cases, count)
+    return cases, planner.coverage
+
+
+def checks():
+    """Yield a title and the items that are wrong."""
+    cases, coverage = generate(1, 2500)
+    policies = dict(in_help(r"^  (\w+)=(\S+)", "service", "set"))
+    yield "each policy has a generator", set(policies) ^ set(of_kind("policy"))
+    yield "each word of a policy is generated", [
+        name
+        for name, form in policies.items()
+        if len({case.get(name) for case in cases}) <= form.count("|")
+    ]
+    options = set(in_help(r"^  (--[\w-]+)", "backend", "add"))
+    yield "each backend option has a generator", options ^ {
+        words.split()[0]
+        for needs, _, words in OPTIONS
+        if any(plan.matches(case, needs) for case in cases)
+    }
+    yield "2,500 cases cover each valid pair", [p for p in coverage.pairs() if not p[2]]
+    yield "the default of each setting is its most frequent value", [
+        name
+        for name in of_kind("policy") + of_kind("option")
+        if collections.Counter(c[name] for c in cases).most_common()[0][0]
+        != CHOICES[name].default
+    ]
+    yield "the description of a case repeats it", [
+        case for case in cases if plan.parse(plan.describe(case)) != case
+    ]
+    yield "the seed decides the cases", [
+        again for again, case in zip(generate(1, 200)[0], cases) if again != case
+    ]
+
+
+def main():
+    results = list(checks())
+    for number, (title, wrong) in enumerate(results, 1):
+        print(f"{'not ok' if wrong else 'ok'} {number} - {title}")
+        for item in list(wrong)[:10]:
+            print(f"# {item}")
+    print(f"1..{len(results)}")
+    return any(wrong for _, wrong in results)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
