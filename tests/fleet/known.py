@@ -17,10 +17,9 @@ def having(*alternatives):
 
 KNOWN = [
     Known(
-        "A container's lost UDP replies are sometimes blamed on its application.",
-        "wrong hop: .* hop application|promise 15: .* application instead of way_back",
-        lambda case: case.has("protocol=udp place=container")
-        and case.fault.hops == ["way_back"],
+        "A firewall that admits only SYNs is sometimes blamed on the application.",
+        "wrong hop: .* hop application|promise 15: .* application instead of worker",
+        having("fault=input-admits-only-syn"),
     ),
     Known(
         "A worker whose direct replies are lost is reported, but keeps its clients.",
