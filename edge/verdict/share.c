@@ -14,7 +14,7 @@
 #define STALE_MS 10000u
 #define WAIT_MAX_MS 60000u /* of a long poll */
 #define RECENT_MS 2500u
-#define BYSTANDER_MS 15000u /* a client that was served so recently may still be content */
+#define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
 #define PRECEDING_SPANS 6u
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
