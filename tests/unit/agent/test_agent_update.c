@@ -197,7 +197,10 @@ static void assert_same_world(const struct world *x, const struct world *y)
 		assert_int_equal(a->is_gone, b->is_gone);
 		assert_int_equal(a->share_pct, b->share_pct);
 		assert_int_equal(a->is_overridden, b->is_overridden);
-		assert_memory_equal(&x->health[i], &y->health[at], sizeof(x->health[i]));
+		assert_memory_equal(&x->health[i], &y->health[at],
+				    offsetof(struct agent_health_brief, is_warning) + sizeof(bool));
+		assert_true(model_comparison_equal(&x->health[i].comparison,
+						   &y->health[at].comparison));
 		assert_ptr_equal(x->fact[i], y->fact[at]);
 		assert_ptr_equal(a->value, b->value);
 	}
