@@ -22,9 +22,12 @@ KNOWN = [
         having("fault=input-admits-only-syn"),
     ),
     Known(
-        "A worker whose direct replies are lost is reported, but keeps its clients.",
+        "A path that loses direct replies or large packets is reported, but is used.",
         "promise 17",
-        having("fault=provider-drops-direct-replies"),
+        having(
+            "fault=provider-drops-direct-replies",
+            "variant=tunnel-mtu-to-worker|tunnel-mtu-to-edge",
+        ),
     ),
     Known(
         "A UDP flow that a full backend has handed over can move.",

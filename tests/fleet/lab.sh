@@ -33,6 +33,8 @@ add_node() { # NAME edge|worker|both
 		link add br0 up address 02:88:00:00:00:01 type bridge
 		addr add 10.88.$r$i.1/24 dev br0
 		addr add fd88:$r$i::1/64 dev br0"
+	# A device drops all packets while it gets this qdisc, so no fault of one service may add it.
+	lab_in "$1" tc qdisc add dev eth0 clsact
 	[ "$2" != worker ] || LAB_PUBLIC[$1]=none
 }
 

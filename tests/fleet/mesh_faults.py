@@ -36,7 +36,11 @@ tunnel_fault("cut-to-edge", nft(EDGE, "input", f"{TO_EDGE} reject"))
 tunnel_fault("port-closed", nft(WORKER, "input", f"{WIREGUARD} drop"))
 tunnel_fault("no-route", added(EDGE, "ip route add unreachable 10.1.2.2"))
 tunnel_fault("full-queue", full_queue(WORKER, "{worker_mesh}"))
-tunnel_fault("gre-to-worker", no_gre(EDGE, "{edge_mesh}"))
+tunnel_fault(
+    "gre-to-worker",
+    no_gre(EDGE, "{edge_mesh}"),
+    hits=lambda backend: backend.node.name != EDGE,
+)
 tunnel_fault("gre-to-edge", no_gre(WORKER, "{worker_mesh}"))
 tunnel_fault(
     "allowed-ips",

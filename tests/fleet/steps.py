@@ -103,7 +103,7 @@ def tc(space, device, direction, match):
     where = f"dev {device} {direction} prio {{port}}"
     damage = f"""ip tuntap add tap{{port}} mode tap
         ip link set tap{{port}} up
-        tc qdisc replace dev {device} clsact
+        tc qdisc show dev {device} | grep -q clsact || tc qdisc add dev {device} clsact
         tc filter add {where} protocol {{ethertype}} u32 \
             match {{nft_ip}} {match} 0xffff \
             action mirred egress redirect dev tap{{port}}"""
