@@ -333,12 +333,6 @@ static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 	add_reach_problems(a, l);
 }
 
-static void update_routes(struct agent *a)
-{
-	if (agent_is_invalid(a, AGENT_ROUTES) && !a->is_closing)
-		agent_compute(a);
-}
-
 /* What is missing in the first second gets no event. */
 static bool has_started(const struct agent *a)
 {
@@ -388,7 +382,8 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 {
 	struct agent_view v = {0};
 
-	update_routes(a);
+	if (agent_is_invalid(a, AGENT_ROUTES) && !a->is_closing)
+		agent_compute(a);
 	v.view = &a->world->view;
 	v.routes = a->world->routes;
 	v.health = a->world->health;
@@ -502,7 +497,6 @@ void agent_status_tick(struct agent *a)
 		return;
 	a->shell->status.problems_ms = now;
 	agent_contact_tick(a);
-	update_routes(a);
 	update_problems(a);
 	publish_problems(a);
 	if (a->maps->ops_written)
