@@ -173,6 +173,7 @@ static void test_events_when_one_of_two_problems_ends_then_not_all_are_resolved(
 
 	node_ready(*state);
 	add_service(&s, 0, "");
+	agent_compute(current->agent);
 	agent_files_trouble(current->agent, "wrong");
 	second_passes();
 	agent_files_trouble(current->agent, "");
@@ -182,6 +183,7 @@ static void test_events_when_one_of_two_problems_ends_then_not_all_are_resolved(
 	assert_int_equal(problem_events("all problems are resolved"), 0);
 	agent_service_rm(current->agent, "web", on_answer, NULL);
 	expect(0, "");
+	agent_compute(current->agent);
 	second_passes();
 	second_passes();
 	assert_int_equal(problem_events("ended after 2.0 s: service web (IPv4) has no backend"), 1);
