@@ -105,7 +105,10 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	struct verdict_comparison *c = &p->comparison;
 
 	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p),
-						    p->proof.ignores_late, now_ms)
+						    p->proof.ignores_late &&
+							    now_ms < p->proof.at_ms +
+									     VERDICT_POLL_MAX_MS,
+						    now_ms)
 			    : verdict_history_judge(p->history, now_ms);
 	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
 		c->alike_ms = now_ms;

@@ -252,7 +252,7 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 		p->l4_proto == IPPROTO_UDP && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
-	if ((s->served || s->ignores_late) &&
+	if ((s->served || (s->ignores_late && p->round.has_served)) &&
 	    (x->is_busy || (!s->is_loss && (s->is_slow || x->queued || x->drops))))
 		return false;
 	return verdict_is_below_siblings(p) ||
@@ -283,6 +283,15 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 								       : FAULT_PARTIAL;
 }
 
+/* Old connections repeat their replies behind a firewall too, so the requests of new ones decide if there are any. */
+static bool are_requests_ignored(const struct verdict_port *p)
+{
+	bool has_new_requests = p->round.sign[DP_SIGN_ACCEPTED] && !p->past.greets;
+
+	return p->past.requested_ms >
+	       (has_new_requests ? p->past.taken_ms : p->past.acked_ms) + ACKED_MS;
+}
+
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
@@ -305,7 +314,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
 	if (p->past.accepted_ms < p->share.since_ms)
 		return FAULT_NONE;
-	return p->past.requested_ms > p->past.acked_ms + ACKED_MS ? FAULT_BLOCKED : FAULT_MUTE;
+	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,

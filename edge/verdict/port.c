@@ -245,6 +245,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.refused_ms = now_ms;
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REPLY])
 		p->past.acked_ms = now_ms;
+	if (t->sign[DP_SIGN_ACKED] || t->tally[DP_TALLY_ASKED] > 0)
+		p->past.taken_ms = now_ms;
 	note_flows(p, t, now_ms);
 	if (!ip_is_zero(&t->asked))
 		p->silence.asker = t->asked;

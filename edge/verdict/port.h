@@ -59,6 +59,7 @@ struct verdict_port {
 	struct verdict_past {
 		uint64_t answered_ms;
 		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
+		uint64_t taken_ms; /* likewise, with a bare ACK or to a first request */
 		uint64_t requested_ms, refused_ms;
 		uint64_t accepted_ms; /* a new flow has got its first answer */
 		uint64_t replied_ms;  /* the application has answered, and not only its kernel */

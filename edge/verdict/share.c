@@ -12,7 +12,6 @@
 #define LASTING_SPANS 3u
 #define PAUSE_MS 4000u /* without a new flow */
 #define STALE_MS 10000u
-#define WAIT_MAX_MS 60000u /* of a long poll */
 #define RECENT_MS 2500u
 #define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
 #define PRECEDING_SPANS 6u
@@ -77,7 +76,7 @@ static void note_times(struct verdict_history *h, const struct verdict_counts *c
 	}
 	if (c->late && h->waiting_ms)
 		h->longest_wait_ms =
-			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, WAIT_MAX_MS));
+			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, VERDICT_POLL_MAX_MS));
 	if (c->served && c->served >= c->asked)
 		h->waiting_ms = 0;
 }
@@ -251,14 +250,19 @@ static float served_before(const struct window *w)
 	return w->before.served / MAX(w->spans_before, 1) * w->spans;
 }
 
+static bool may_have_polls(const struct window *w)
+{
+	float prompt = w->before.served - w->before.late;
+
+	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
+}
+
 /* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
 static bool has_only_old_polls(const struct window *w)
 {
-	const struct verdict_counts *c = &w->counts, *before = &w->before;
-	float prompt = before->served - before->late;
+	const struct verdict_counts *c = &w->counts;
 
-	return c->late && c->late == c->served && 10 * prompt >= before->served &&
-	       prompt < SHARE_NEVER * before->asked && c->late < RESTORED * served_before(w);
+	return may_have_polls(w) && c->late == c->served && c->late < RESTORED * served_before(w);
 }
 
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
@@ -281,13 +285,12 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 static struct verdict_share judge_window(const struct verdict_history *h, struct window w,
 					 uint64_t now_ms)
 {
-	bool ignores_late = has_only_old_polls(&w);
 	struct verdict_share s;
 
-	if (ignores_late)
+	if (has_only_old_polls(&w))
 		w.counts.served = w.counts.late = 0;
 	s = describe_fall(h, &w, now_ms);
-	s.ignores_late = ignores_late || (s.served && 10 * w.counts.late > s.served);
+	s.ignores_late = may_have_polls(&w);
 	return s;
 }
 

@@ -16,6 +16,7 @@
 
 #define VERDICT_SPANS 32   /* after so many spans, a lower share has become the port's past */
 #define VERDICT_SAMPLES 64 /* of clients; they cover 3 s of a busy port */
+#define VERDICT_POLL_MAX_MS 60000u /* the longest poll that is waited for */
 
 struct verdict_counts {
 	float asked; /* in one observation it can be negative, see DP_TALLY_ASKED */

@@ -147,6 +147,21 @@ static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 	assert_int_equal(world.app->verdict.fault, FAULT_NONE);
 }
 
+static void test_replies_to_earlier_long_polls_end_no_fault(void **state)
+{
+	const struct scene s = {REAL(20, 3), {CLIENTS(10, 3), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	world_begin("N", false, 1);
+	(void)world_run(5, s.real, s.other);
+	world_set_loss(1);
+	(void)world_run(7, s.real, s.other);
+	for (int second = 0; second < 15; second++) {
+		assert_int_equal(world.app->verdict.fault, FAULT_MUTE);
+		(void)world_run(1, s.real, s.other);
+	}
+}
+
 static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -167,6 +182,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
+		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
