@@ -33,10 +33,12 @@ struct verdict_load {
 		best_us;    /* the upper quartile of reply times without a queue, and its minimum */
 	double timed_count; /* replies that went into it */
 	double slowed_us;   /* its value when the backend turned out to be slow, or 0 */
-	double ignored_rate; /* of requests that usually get no reply, scaled to the whole region */
+	struct verdict_mean ignored; /* requests that get no reply, scaled to the whole region */
 	double poll_s
 		[DP_REPLY_BUCKETS]; /* time for which replies of each length count as long polls */
 	double backlog; /* requests without a reply, since all replies were last prompt */
+	struct verdict_load_sample lag; /* the samples since the replies fell behind the requests */
+	double lag_age_s;		/* the sum of the ages of their replies */
 	struct verdict_load_sample gap; /* the samples since the last prompt reply */
 	double last_rate;		/* of replies, in the previous sample */
 	double missed;	   /* prompt replies that would usually have been timed in them */

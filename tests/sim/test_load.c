@@ -227,6 +227,53 @@ static void test_ignored_requests_fill_no_measured_region(void **state)
 	EXPECT(run_after(w, 0, 60).away_pct == 0);
 }
 
+/* The ignored requests have ended shortly before, or go on. Then they hold most stopwatches, so the queue is found later. */
+static void test_overload_after_many_ignored_requests(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < 2; i++) {
+		struct world *w = regions(SHARES, 2, 80);
+		struct result r;
+
+		begin_polls(w, POLL_LENGTHS - 1, 400);
+		run(w, 90);
+		w->polls.rate *= i;
+		run(w, 15);
+		w->rate[0] = 240;
+		r = run_after(w, i ? 45 : 20, 40);
+		EXPECT(r.served_pct >= 99 && r.away_pct < 50);
+	}
+}
+
+static void test_ignored_requests_beside_slow_replies(void **state)
+{
+	struct world *w = world_new(SHARES, 80);
+
+	(void)state;
+	for (unsigned r = 0; r < 2; r++)
+		add_servers(w, 2,
+			    (struct server){.region = r, .workers = WORKERS_MAX, .service_s = 0.5});
+	w->rate[0] = 80;
+	run(w, 20);
+	begin_polls(w, POLL_LENGTHS - 1, 400);
+	EXPECT(run_after(w, 0, 90).away_pct == 0);
+}
+
+/* The queue soon holds all stopwatches, so only a few late replies are ever timed. */
+static void test_overload_from_the_start_is_found_soon(void **state)
+{
+	(void)state;
+	for (unsigned rate = 120; rate < 200; rate++) {
+		struct world *w = ten_to_one(SHARES, 1);
+
+		srand48(1000 * seed +
+			rate); /* the first few flows decide, so each run gets others */
+		w->rate[0] = rate;
+		run(w, 12);
+		EXPECT(w->server[1].load.published.state >= MODEL_LOAD_MEASURED);
+	}
+}
+
 static void test_overload_that_is_older_than_the_policy(void **state)
 {
 	struct world *w = regions(SHARES, 2, 240);
@@ -436,6 +483,9 @@ int main(void)
 		cmocka_unit_test(test_long_polls_outlast_the_other_requests),
 		cmocka_unit_test(test_overload_beside_long_polls),
 		cmocka_unit_test(test_ignored_requests_fill_no_measured_region),
+		cmocka_unit_test(test_overload_after_many_ignored_requests),
+		cmocka_unit_test(test_ignored_requests_beside_slow_replies),
+		cmocka_unit_test(test_overload_from_the_start_is_found_soon),
 		cmocka_unit_test(test_overload_that_is_older_than_the_policy),
 		cmocka_unit_test(test_overload_with_a_short_queue),
 		cmocka_unit_test(test_quick_failures_attract_nothing),
