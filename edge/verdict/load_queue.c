@@ -2,7 +2,8 @@
 /* Tells a queue from long polls and ignored requests. load.c measures the capacity while the queue lasts. */
 #include "edge/verdict/load_internal.h"
 
-#define LONG_QUEUE 50 /* requests; at high rates, they wait for less than JITTER_US */
+#define LONG_QUEUE 50	   /* requests; at high rates, they wait for less than JITTER_US */
+#define STEADY_EXCESS 0.06 /* quick requests beside new long polls raise the mean age by less */
 #define POLL_MEMORY_S 120
 #define GAP_MIN_S 1.5	   /* without a prompt reply: two samples */
 #define GAP_MAX_S 30	   /* then the clients have stopped sending quick requests */
@@ -101,14 +102,28 @@ static double missed_count(const struct verdict_load *l, const struct verdict_lo
 	return l->published.state == MODEL_LOAD_NONE ? usual : MAX(usual, timed_count(s));
 }
 
+/* A few timed replies stand for many others, so their own number must show that the rate has risen. */
+static void learn_prompt_rate(struct verdict_load *l, const struct verdict_load_sample *s)
+{
+	double part = timed_part(l, s), seconds = l->gap.seconds + s->seconds;
+	double count = MIN(l->gap.served + s->served, prompt_count(l, s) / part);
+	double expected = rate_of(&l->prompt) * seconds;
+
+	if (count < expected || differs(part * count, part * expected, 0)) {
+		mean_add(&l->prompt, count, seconds);
+		return;
+	}
+	l->prompt.count = FADING * l->prompt.count + count;
+	l->prompt.seconds = FADING * l->prompt.seconds + seconds;
+}
+
 /* Adds the sample to the gap in the prompt replies, or begins another gap. */
 static void follow_gap(struct verdict_load *l, const struct verdict_load_sample *s)
 {
 	double prompt = prompt_count(l, s);
 
 	if (prompt || (l->gap.seconds > GAP_MAX_S && !is_clearly_behind(&l->gap))) {
-		mean_add(&l->prompt, MIN(l->gap.served + s->served, prompt / timed_part(l, s)),
-			 l->gap.seconds + s->seconds);
+		learn_prompt_rate(l, s);
 		l->gap = (struct verdict_load_sample){0};
 		l->missed = 0;
 		for (size_t i = bucket_after(prompt_max_us(l)); i < DP_REPLY_BUCKETS; i++)
@@ -139,7 +154,7 @@ static bool is_rate_steady(const struct verdict_load *l)
 {
 	double excess = l->lag.served ? l->lag_age_s / l->lag.served / l->lag.seconds - 1.0 / 3 : 0;
 
-	return excess > 0 && excess * excess * l->lag.served > 3 * 3 / 18.0;
+	return excess > STEADY_EXCESS && excess * excess * l->lag.served > 3 * 3 / 18.0;
 }
 
 /* Long polls and ignored requests come in addition to the prompt replies. In a queue, late replies take their place.
