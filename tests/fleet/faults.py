@@ -172,7 +172,7 @@ fault(
     shell(
         APP,
         "ip addr del {addr}/{prefix} dev eth0",
-        "ip addr add {addr}/{prefix} dev eth0 preferred_lft 0;"
+        "ip addr add {addr}/{prefix} dev eth0 nodad preferred_lft 0;"
         "{ip} route replace default via {net}1",
     ),
     has_own_address=True,
@@ -209,7 +209,7 @@ fault(
     "worker application",
     deleted(APP, "{ip} route del default via {net}1"),
     deleted(APP, "ip addr del {addr}/{prefix} dev eth0"),
-    added(APP, "ip addr add {host_net}{host}/{prefix} dev eth0"),
+    added(APP, "ip addr add {host_net}{host}/{prefix} dev eth0 nodad"),
     killed(),
     started(),
     ends=True,

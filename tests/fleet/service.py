@@ -131,7 +131,7 @@ class Backend:
         elif service.fault.has_own_address:
             # A deprecated address does not become the source of other programs.
             address = "{addr}/{prefix} dev eth0"
-            self.shell("{node}", f"ip addr add {address} preferred_lft 0")
+            self.shell("{node}", f"ip addr add {address} nodad preferred_lft 0")
             service.callback(self.shell, "{node}", f"ip addr del {address}")
 
     def fill(self, template):
@@ -212,7 +212,7 @@ class Backend:
             echo 0 >ipv4/conf/all/rp_filter
             echo 'link set lo up
                 link set eth0 up
-                addr add {addr}/{prefix} dev eth0
+                addr add {addr}/{prefix} dev eth0 nodad
                 route add default via {net}1' | {ip} -b -""",
         )
 
