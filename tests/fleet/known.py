@@ -39,7 +39,11 @@ KNOWN = [
         "wrong hop",
         lambda case: not case.has(PLAIN),
     ),
-    Known("A client that vanishes keeps its place.", "places", having("vanish=yes")),
+    Known(
+        "A connection keeps its place if its client vanishes or both ends race.",
+        "places",
+        lambda case: "tcp" in case.service.protocols,
+    ),
     Known(
         "A change that resizes a lookup table moves most new flows.",
         "promise 7",
