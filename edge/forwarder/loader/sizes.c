@@ -134,6 +134,9 @@ static uint32_t choose_flows(struct dp_sizes *s, uint64_t budget)
 	while ((uint64_t)flows * FLOW_BYTES > budget * 2 / 5)
 		flows /= 2;
 	s->flows = s->flows ?: flows * DP_ROOM_SHARE / (DP_ROOM_SHARE + 1);
+	/* On the smallest machines, the maps of a fixed size already take much of the memory. */
+	if (!s->memory_mib && budget < 256u << 20)
+		return flows / 32;
 	return budget < 384u << 20 ? flows / 16 : 65536;
 }
 
