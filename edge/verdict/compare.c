@@ -138,8 +138,9 @@ static bool is_comparable(const struct verdict_port *p)
 
 	if (p->fault)
 		return true;
-	/* While the usual clients are served, the other flows are junk or outside an allow list. */
-	if (s->served && !s->is_witnessed && !(s->is_loss && s->evidence >= EVIDENCE_WITHOUT_LOSS))
+	/* Unless the usual clients fail, additional flows are junk or outside an allow list. */
+	if (s->served && !s->is_witnessed &&
+	    (!s->is_loss || s->has_more_flows || s->evidence < EVIDENCE_WITHOUT_LOSS))
 		return false;
 	if (!p->is_pinned)
 		return true;

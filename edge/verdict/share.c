@@ -274,6 +274,7 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	struct verdict_share s =
 		describe(w, beside_junk < RESTORED * expected ? beside_junk : expected, now_ms);
 
+	s.has_more_flows = s.expected < expected;
 	s.is_loss = s.evidence >= DOUBT_EVIDENCE;
 	if (!s.is_loss)
 		s = describe(w, expected, now_ms);

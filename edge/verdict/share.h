@@ -76,11 +76,12 @@ struct verdict_share {
 	float expected; /* share, by the past */
 	float evidence; /* against that */
 	uint64_t since_ms;
-	bool is_pending;   /* the result can change without further traffic */
-	bool is_lasting;   /* it is no short pause or single burst, and it is not over */
-	bool is_loss;	   /* fewer flows are served than before, which added junk cannot cause */
-	bool is_slow;	   /* most served flows had to wait */
-	bool is_witnessed; /* the usual clients have sent their usual requests */
+	bool is_pending;     /* the result can change without further traffic */
+	bool is_lasting;     /* it is no short pause or single burst, and it is not over */
+	bool is_loss;	     /* fewer flows are served than before, which added junk cannot cause */
+	bool is_slow;	     /* most served flows had to wait */
+	bool is_witnessed;   /* the usual clients have sent their usual requests */
+	bool has_more_flows; /* far more are opened than before */
 	bool has_one_client;
 	bool ignores_late; /* replies to earlier long polls must not end the fault */
 	bool has_fallen;   /* also if only one client is unserved, which is no shortfall */

@@ -343,15 +343,23 @@ void agent_exam_tick(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	}
 }
 
-void agent_exam_check_failed(struct own_backend *o)
+/* The socket of a container that has just left its bridge cannot be seen, but may still be there. */
+static bool may_listen(const struct own_backend *o, struct own_port *p)
 {
 	struct listener l;
+	enum verdict_socket socket = inspect(o, p, &l);
 
+	return socket == VERDICT_SOCKET_FOUND ||
+	       (socket == VERDICT_SOCKET_UNKNOWN && p->record.past.visibility == VERDICT_VISIBLE);
+}
+
+void agent_exam_check_failed(struct own_backend *o)
+{
 	for (size_t i = 0; i < o->port_count; i++) {
 		struct own_port *p = &o->port[i];
 
 		if (p->is_checked && !p->record.fault && !p->record.silence.findings &&
-		    inspect(o, p, &l) == VERDICT_SOCKET_FOUND)
+		    may_listen(o, p))
 			p->record.silence.findings = 1;
 	}
 }
