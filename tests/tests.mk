@@ -237,8 +237,8 @@ $(OUT)/long-timers/%.o: %.c Makefile
 	$(call say,CC,$< with long timers)
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(ALL_CFLAGS) -DFAILURE_TIMER_FACTOR=8 -MMD -MP -c $< -o $@
-$(OUT)/lab/long-timers/edged: $(OUT)/cmd/edged.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
-	$(LINK)
+$(OUT)/lab/long-timers/edged: $(OUT)/cmd/edged.o $(OUT)/tests/variants/explain.o $(LONG_TIMERS_OBJ) $(OUT)/libedge.a
+	$(LINK) -Wl,--wrap=verdict_examine
 $(OUT)/lab/long-timers/edgemon: $(OUT)/edgemon
 	@mkdir -p $(@D)
 	$(Q)ln -f $< $@

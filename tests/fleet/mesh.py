@@ -77,6 +77,7 @@ class Mesh:
             OUT=str(PROGRAMS),
             LAB_OLD=" ".join(self.old),
             LAB_TIMERS=self.timers,
+            LAB_EXPLAIN="1",
             WIREGUARD="manual" if self.layout["mesh"] == "manual" else "managed",
             EDGEFWD_FROM="lab/fast/" if self.preset.has_fast_clock else "",
         )

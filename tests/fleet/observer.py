@@ -6,7 +6,7 @@ import threading
 import time
 
 from loop import hurry
-from mesh import Failure, sleep_until, wait_until
+from mesh import WAIT_S, Failure, sleep_until, wait_until
 
 PERIOD_S = 1.5
 PROMPT_S = 0.3
@@ -45,6 +45,11 @@ class Observer:
     def is_prompt(self):
         oldest = min(sample.time for sample in self.latest.values())
         return time.monotonic() < oldest + PERIOD_S + PROMPT_S
+
+    def check_daemons(self):
+        for sample in self.latest.values():
+            if time.monotonic() > sample.time + WAIT_S / 2:
+                raise Failure(f"edged on {sample.node.name} does not answer")
 
     def problems(self, is_wanted=bool):
         return describe(self.latest.values(), is_wanted)

@@ -4,6 +4,7 @@
 import collections
 import concurrent.futures
 import contextlib
+import os
 import time
 
 import known
@@ -20,6 +21,7 @@ from observer import Observer, describe
 # `status` lists at most 100 problems, which limits the cases that run at a time.
 CASES_AT_ONCE = 80
 STAGGER_S = 0.3
+STORY_S = 30
 LONG_SILENCE_S = 18  # 15 minutes on the fast clock, which outlasts a table's history
 
 # `errors` and `known` are lists of lines. `values` is None for a check of the lab.
@@ -59,6 +61,18 @@ def evidence(case):
     wall = time.gmtime(time.time() - time.monotonic() + case.began)
     yield f"fault at {time.strftime('%T', wall)}; lost per 2 s, from -2 s: {counts}"
     yield from describe(case.lab.observer.since(case.began), case.concerns, case.began)
+    if os.environ.get("STORY"):
+        yield from examinations(case)
+
+
+def examinations(case):
+    """See tests/variants/explain.c."""
+    ports = {b.port + i for b in case.service.backends.values() for i in range(10)}
+    for line in case.mesh.log_lines("examined "):
+        node, _, port, time_ms, facts = line.split(" ", 4)
+        at_s = int(time_ms) / 1000 - case.began
+        if int(port) in ports and at_s < STORY_S:
+            yield f"{node}{port} at {at_s:.1f} s: {facts}"
 
 
 class Lab:
@@ -91,6 +105,7 @@ class Lab:
         for item in items:
             if stagger_s:  # A busy machine runs fewer cases at a time.
                 wait_until(self._has_room, 3, 1)
+                self.observer.check_daemons()
             futures.append(self.pool.submit(function, item))
             time.sleep(stagger_s)
         for future in futures:

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Linked with --wrap=verdict_examine, this file makes edged log the facts of each examination if LAB_EXPLAIN is set.
+ * The fleet trial prints these lines for a failed case. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "edge/model/share.h"
+#include "edge/verdict/exam.h"
+
+struct verdict_finding real_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				    uint64_t now_ms) __asm__("__real_verdict_examine");
+struct verdict_finding wrap_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				    uint64_t now_ms) __asm__("__wrap_verdict_examine");
+
+/* Prints the name of a member and its value, unless that is zero. */
+#define PUT(from, member) put(out, #member, (double)(from)->member)
+
+static void put(FILE *out, const char *name, double value)
+{
+	if (value)
+		fprintf(out, " %s=%.3g", name, value);
+}
+
+static void put_exam(FILE *out, const struct verdict_port *p, const struct verdict_exam *x)
+{
+	fputs(" | signs", out);
+	for (size_t i = 0; i < DP_SIGNS; i++)
+		fprintf(out, " %u", p->round.sign[i]);
+	PUT(x, socket);
+	PUT(x, route);
+	PUT(x, has_arrived);
+	PUT(x, is_selective);
+	PUT(x, is_busy);
+	PUT(x, queued);
+	PUT(x, drops);
+	PUT(x, filtered);
+	PUT(x, udp_received);
+	PUT(x, udp_sent);
+	PUT(x, send_errors);
+}
+
+static void put_share(FILE *out, const struct verdict_share *s)
+{
+	fputs(" | share", out);
+	PUT(s, shortfall);
+	PUT(s, asked);
+	PUT(s, served);
+	PUT(s, expected);
+	PUT(s, is_lasting);
+	PUT(s, is_loss);
+	PUT(s, is_witnessed);
+	PUT(s, has_one_client);
+}
+
+struct verdict_finding wrap_examine(const struct verdict_port *p, const struct verdict_exam *x,
+				    uint64_t now_ms)
+{
+	struct verdict_finding found = real_examine(p, x, now_ms);
+	char line[1024] = "";
+	FILE *out = getenv("LAB_EXPLAIN") ? fmemopen(line, sizeof(line) - 1, "w") : NULL;
+
+	if (!out)
+		return found;
+	PUT(p, fault);
+	fputs(" | found", out);
+	PUT(&found, fault);
+	PUT(&found, is_undecided);
+	PUT(&found, needs_clients);
+	PUT(&found, is_shortfall);
+	put_exam(out, p, x);
+	put_share(out, &p->share);
+	fputs(" | siblings", out);
+	PUT(&p->sibling, count);
+	PUT(&p->sibling, share_count);
+	PUT(&p->sibling, share_max);
+	PUT(&p->sibling, is_serving);
+	(void)fclose(out); /* a longer line is cut */
+	fprintf(stderr, "examined %u %lu %s%s\n", p->range.lo, now_ms,
+		model_proto_text(p->l4_proto), line);
+	return found;
+}
