@@ -16,7 +16,7 @@
 /* Events at one port or range of a backend. */
 enum dp_sign {
 	DP_SIGN_OPENED,	  /* a SYN, or a flow's first datagram */
-	DP_SIGN_ACCEPTED, /* a flow's first SYN-ACK or datagram back */
+	DP_SIGN_ACCEPTED, /* a flow's first answer, or a SYN-ACK after the client's ACK */
 	DP_SIGN_REQUEST,  /* a client's data; counted at most once a tick */
 	DP_SIGN_REPLY,	  /* the application's data; likewise */
 	DP_SIGN_CLOSED,	  /* its FIN or reset without data */

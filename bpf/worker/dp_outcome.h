@@ -247,6 +247,10 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 
 	if (!DP_RARE(stage != DP_REQUEST_DONE))
 		return;
+	if (p->tcp_flags & DP_TCP_SYN) {
+		dp_outcome_sign(r->slot, IPPROTO_TCP, p->sport_be, DP_SIGN_ACCEPTED);
+		return;
+	}
 	if (dp_has_data(p))
 		progress |= DP_PROGRESS_SERVED;
 	else if (stage != DP_REQUEST_AWAITED || lateness || (r->state & DP_FLOW_FIN_IN))

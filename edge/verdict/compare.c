@@ -8,13 +8,12 @@
 /* The period of comparisons doubles, so a one-way service or lasting junk causes ever fewer. */
 #define PERIOD_MIN_MS 60000u
 #define PERIOD_MAX_MS (24ul * 3600 * 1000)
-#define COMPARISON_MAX_MS 24000u /* while flows are too rare to have reached every candidate */
-#define RARE_FLOWS_PER_S 2
+#define COMPARISON_MAX_MS 24000u /* while a candidate has had no flows and none serves */
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
 #define SIBLING_MARGIN 1.3f
-#define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove nothing */
+#define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove only a silence */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 4.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
@@ -60,6 +59,24 @@ static bool has_untried_sibling(const struct verdict_port *p)
 	return p->sibling.count > p->sibling.share_count;
 }
 
+static bool is_comparable(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	/* A backend that has taken over from a failed one may have no past of its own. */
+	if (p->fault || (p->sibling.has_failed && !(p->is_pinned && s->has_fallen)))
+		return true;
+	/* Unless the usual clients fail, additional flows are junk or outside an allow list. */
+	if (s->has_fallen && s->served && !s->is_witnessed &&
+	    (!s->is_loss || s->has_more_flows || s->evidence < EVIDENCE_WITHOUT_LOSS))
+		return false;
+	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
+	if (p->is_pinned && !s->is_witnessed)
+		return s->is_loss && !s->has_one_client && !s->served &&
+		       s->evidence >= EVIDENCE_WITHOUT_LOSS;
+	return !p->is_pinned || s->is_loss;
+}
+
 static uint64_t fault_period_ms(const struct verdict_port *p)
 {
 	uint64_t began_ms = p->comparison.began_ms,
@@ -87,6 +104,7 @@ static void begin_comparison(struct verdict_comparison *c, uint64_t now_ms)
 	uint64_t period_ms = now_ms < c->next_ms ? 0 : 2 * (c->next_ms - c->began_ms);
 
 	c->began_ms = now_ms;
+	c->is_yielding = false;
 	c->end_ms = now_ms + COMPARISON_MS;
 	c->next_ms = now_ms + MIN(MAX(period_ms, PERIOD_MIN_MS), PERIOD_MAX_MS);
 }
@@ -105,10 +123,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	struct verdict_comparison *c = &p->comparison;
 
 	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p),
-						    p->proof.ignores_late &&
-							    now_ms < p->proof.at_ms +
-									     VERDICT_POLL_MAX_MS,
-						    now_ms)
+						    p->proof.at_ms ?: now_ms, now_ms)
 			    : verdict_history_judge(p->history, now_ms);
 	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
 		c->alike_ms = now_ms;
@@ -119,10 +134,14 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	if (is_comparison_due(p, now_ms))
 		begin_comparison(c, now_ms);
 	else if (now_ms < c->end_ms && has_untried_sibling(p) &&
-		 verdict_history_flows_per_s(p->history, now_ms) < RARE_FLOWS_PER_S)
+		 p->sibling.share_max < SIBLING_SHARE_MIN)
 		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;
+	c->is_yielding |= is_comparable(p);
+	/* Pinned clients that have gone to the candidate cannot show that the silence lasts. */
+	p->share.is_lasting |= p->is_pinned && c->is_yielding && !p->share.served &&
+			       now_ms >= c->began_ms + SHORTFALL_HOLD_MS;
 }
 
 bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
@@ -132,28 +151,9 @@ bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
 	return now_ms < c->end_ms && (p->fault || now_ms < c->shortfall_ms + SHORTFALL_HOLD_MS);
 }
 
-static bool is_comparable(const struct verdict_port *p)
-{
-	const struct verdict_share *s = &p->share;
-
-	if (p->fault)
-		return true;
-	/* Unless the usual clients fail, additional flows are junk or outside an allow list. */
-	if (s->served && !s->is_witnessed &&
-	    (!s->is_loss || s->has_more_flows || s->evidence < EVIDENCE_WITHOUT_LOSS))
-		return false;
-	if (!p->is_pinned)
-		return true;
-	/* Pinned clients send their junk to one backend alone, which lowers its share but not the number of flows that it serves. */
-	if (s->is_witnessed)
-		return s->is_loss || (p->sibling.has_failed && s->shortfall == VERDICT_SHARE_LOW);
-	return s->is_loss && !s->has_one_client && !s->served &&
-	       s->evidence >= EVIDENCE_WITHOUT_LOSS;
-}
-
 bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 {
-	return verdict_is_compared(p, now_ms) && is_comparable(p) && !p->share.is_slow;
+	return verdict_is_compared(p, now_ms) && p->comparison.is_yielding && !p->share.is_slow;
 }
 
 bool verdict_is_below_past(const struct verdict_port *p)
@@ -174,15 +174,16 @@ bool verdict_is_below_past(const struct verdict_port *p)
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
+	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
 	float evidence;
 
-	if (!s->shortfall || sibling_share(p) < SIBLING_SHARE_MIN || !is_comparable(p))
+	if (!s->shortfall || !is_comparable(p) || (is_diluted && (s->served || p->fault)))
 		return false;
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)
 		return evidence > 0;
 	return s->is_lasting &&
-	       evidence >= (s->is_loss ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
+	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
 }
 
 bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)

@@ -2,6 +2,7 @@
 #include "edge/verdict/exam.h"
 
 #include <netinet/in.h>
+#include <sys/param.h>
 
 #define ACKED_MS 1500u /* a kernel that gets requests has acknowledged one within this time */
 #define NOTHING ((struct verdict_finding){0})
@@ -75,9 +76,11 @@ static bool is_closed(const struct verdict_port *p, const struct verdict_exam *x
 /* A flood can also keep a queue full, so an overflowing one needs a witness, unless it had stalled before. */
 static bool is_stalled(const struct verdict_port *p, const struct verdict_exam *x, uint64_t now_ms)
 {
-	/* A listener's queue holds only new connections. */
-	bool has_read = p->l4_proto == IPPROTO_TCP ? p->round.has_served
-						   : p->round.sign[DP_SIGN_REPLY] != 0;
+	/* Replies to earlier long polls count as served, but the queue then keeps every new connection. */
+	bool has_accepted = p->round.has_served &&
+			    x->queued < x->queued_before + p->round.sign[DP_SIGN_ACCEPTED];
+	bool has_read =
+		p->l4_proto == IPPROTO_TCP ? has_accepted : p->round.sign[DP_SIGN_REPLY] != 0;
 
 	if (!x->queued_before || x->queued < x->queued_before || has_read)
 		return false;
@@ -159,12 +162,12 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 	return unproven(p);
 }
 
-/* A container's counters include its other traffic. For a one-way service, which has no other evidence, that may only hide a fault. */
+/* A container's counters include its other traffic. A one-way service has no other evidence, so only a complete loss counts. */
 static bool has_reached_container(const struct verdict_port *p, const struct verdict_exam *x,
 				  uint32_t sent)
 {
 	if (!x->is_answer_due && !p->past.answered_ms)
-		return x->udp_received != 0;
+		return x->udp_received && x->filtered < MAX(sent, p->round.sign[DP_SIGN_OPENED]);
 	return 2 * x->udp_received > sent && 2 * x->filtered < sent;
 }
 
@@ -209,8 +212,8 @@ static enum fault misrouted(const struct verdict_port *p, const struct verdict_e
 	if (x->rp_drops)
 		return FAULT_BLOCKED;
 	if (p->l4_proto == IPPROTO_UDP && !x->filtered &&
-	    x->udp_sent + x->send_errors >= sign[DP_SIGN_PROBE_SENT] &&
-	    sign[DP_SIGN_PROBE_ANSWERED] < sign[DP_SIGN_PROBE_SENT] / 2)
+	    x->udp_sent + x->send_errors >= sign[DP_SIGN_PROBE_SENT] + sign[DP_SIGN_REQUEST] &&
+	    sign[DP_SIGN_PROBE_ANSWERED] < sign[DP_SIGN_PROBE_SENT])
 		return FAULT_REPLY_LOST;
 	return FAULT_NONE;
 }
@@ -248,12 +251,13 @@ static struct verdict_finding measure(const struct verdict_port *p, const struct
 static bool has_proven_shortfall(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	const struct verdict_share *s = &p->share;
+	bool has_queue = s->is_slow || x->queued || x->drops;
 	bool is_check_answered =
 		p->l4_proto == IPPROTO_UDP && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
-	if ((s->served || (s->ignores_late && p->round.has_served)) &&
-	    (x->is_busy || (!s->is_loss && (s->is_slow || x->queued || x->drops))))
+	if ((s->served || (s->may_have_polls && p->round.has_served)) &&
+	    (s->is_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
 	return verdict_is_below_siblings(p) ||
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered));
@@ -283,23 +287,23 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 								       : FAULT_PARTIAL;
 }
 
-/* Old connections repeat their replies behind a firewall too, so the requests of new ones decide if there are any. */
+/* A kernel that gets only the SYNs repeats its SYN-ACKs, and acknowledges no request. */
 static bool are_requests_ignored(const struct verdict_port *p)
 {
-	bool has_new_requests = p->round.sign[DP_SIGN_ACCEPTED] && !p->past.greets;
-
-	return p->past.requested_ms >
-	       (has_new_requests ? p->past.taken_ms : p->past.acked_ms) + ACKED_MS;
+	return 3 * (float)p->past.repeats >= p->share.asked ||
+	       p->past.requested_ms > p->past.acked_ms + ACKED_MS;
 }
 
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
+	bool is_filtering = x->is_guest ? x->filtered : p->past.refused_ms >= p->share.since_ms;
+
 	if (p->proof.at_ms && p->trial_ms)
 		return p->fault;
 	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
 		return FAULT_NONE;
-	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->filtered && !p->share.is_witnessed &&
+	if (p->l4_proto == IPPROTO_UDP && is_filtering && !p->share.is_witnessed &&
 	    p->past.replied_ms)
 		return FAULT_NONE;
 	if (p->share.served)

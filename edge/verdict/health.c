@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/verdict/health.h"
 
-#include <math.h>
 #include <sys/param.h>
 
 #include "edge/verdict/compare.h"
@@ -10,7 +9,6 @@
 #define CANDIDATE_FLOWS_PER_S 4
 #define YIELD_MIN_PCT 2
 #define YIELD_MAX_PCT 50
-#define TRIAL_FLOWS_PER_S 1
 
 static struct verdict failing(enum fault fault)
 {
@@ -43,16 +41,6 @@ static uint8_t yield_pct(const struct verdict_facts *f)
 	return (uint8_t)MIN(f->yield_pct ?: MAX(pct, YIELD_MIN_PCT), YIELD_MAX_PCT);
 }
 
-/* A failed trial costs clients their flows, so a busy backend gets a smaller part, and so does one of several that have failed. */
-static uint8_t trial_pct(const struct verdict_facts *f)
-{
-	float pct = 1 + 100 * TRIAL_FLOWS_PER_S / fmaxf(f->port->proof.flows_per_s, 1);
-	bool is_one_of_several = f->siblings.usable < f->siblings.count;
-
-	return (uint8_t)MIN((unsigned)pct,
-			    is_one_of_several ? VERDICT_TRIAL_PCT / 2u : VERDICT_TRIAL_PCT);
-}
-
 static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
 {
 	const struct verdict_siblings *s = &f->siblings;
@@ -65,7 +53,7 @@ static enum verdict_stay stay_of(const struct verdict_facts *f, uint64_t now_ms)
 		return VERDICT_STAY_ALIKE;
 	if (!f->is_out && !is_within_limit(f, is_examined ? 100 : MODEL_EJECT_PCT))
 		return VERDICT_STAY_LIMIT;
-	return p->trial_ms && now_ms >= p->trial_ms ? VERDICT_STAY_TRIAL : VERDICT_STAY_NOT;
+	return verdict_port_trial_pct(p, now_ms) ? VERDICT_STAY_TRIAL : VERDICT_STAY_NOT;
 }
 
 struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
@@ -92,7 +80,7 @@ struct verdict verdict_health(const struct verdict_facts *f, uint64_t now_ms)
 		return (struct verdict){.state = checked, .yield_pct = yield_pct(f)};
 	v.fault = f->port->fault;
 	v.stay = stay_of(f, now_ms);
-	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? trial_pct(f) : 0;
+	v.trial_pct = v.stay == VERDICT_STAY_TRIAL ? verdict_port_trial_pct(f->port, now_ms) : 0;
 	/* A small weight alone would still give it all flows of a tier that has no other backend. */
 	v.yield_pct = v.trial_pct ? 100 - v.trial_pct : yield_pct(f);
 	return v.stay ? v : failing(v.fault);

@@ -9,8 +9,6 @@
 
 #include "edge/verdict/port.h"
 
-#define VERDICT_TRIAL_PCT 10 /* of its weight at most, for a backend that clients try again */
-
 /* The other backends of the same service, family and ports, unless they are drained or their node is down. */
 struct verdict_siblings {
 	uint32_t count;

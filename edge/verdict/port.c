@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "bpf/abi/dp_hash.h"
 #include "edge/verdict/compare.h"
-#include "gossip/base/hash.h"
 
 #define SUSPECT_MS 1000u   /* of silence, before the first examination */
 #define ACQUITTED_MS 2000u /* between examinations that find nothing: clients can cause few */
@@ -23,6 +23,7 @@
 #define FINDINGS_WEAK 5u
 #define TRIAL_MIN_MS 5000u   /* the wait doubles with each failed trial */
 #define TRIAL_MAX_MS 20000u  /* bounds how long a repaired backend stays out */
+#define TRIAL_STEP_MS 3000u  /* the share of a trial triples so often */
 #define TRIAL_SPAN_MS 30000u /* a trial in which no client fails for so long ends the fault */
 #define REMEMBERED_MS                                                                              \
 	1500u /* of a shortfall join the past, so each false alarm makes the next less likely */
@@ -30,14 +31,25 @@
 
 /* ---- clients */
 
-bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client)
+uint16_t verdict_client_tag(const struct ip_addr *client)
 {
-	uint32_t hash = hash32(client->b, sizeof(client->b));
+	dp_word32 words[4];
 
-	for (size_t i = 0; i < VERDICT_RECOGNIZED; i++)
-		if (p->past.recognized[i] == hash)
+	memcpy(words, client->b, sizeof(words));
+	return ip_is_zero(client) ? 0 : DP_CLIENT_TAG(words);
+}
+
+static bool is_recognized(const struct verdict_port *p, uint16_t tag)
+{
+	for (size_t i = 0; tag && i < VERDICT_RECOGNIZED; i++)
+		if (p->past.recognized[i] == tag)
 			return true;
 	return false;
+}
+
+bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client)
+{
+	return is_recognized(p, verdict_client_tag(client));
 }
 
 void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
@@ -49,17 +61,17 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
 	memmove(known + 1, known, (VERDICT_CLIENTS - 1) * sizeof(*known));
 	known[0] = *client;
 	memmove(p->past.recognized + 1, p->past.recognized,
-		(VERDICT_RECOGNIZED - 1) * sizeof(uint32_t));
-	p->past.recognized[0] = hash32(client->b, sizeof(client->b));
+		(VERDICT_RECOGNIZED - 1) * sizeof(*p->past.recognized));
+	p->past.recognized[0] = verdict_client_tag(client);
 	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
 }
 
 static void forget(struct verdict_port *p, const struct ip_addr *client)
 {
-	uint32_t hash = hash32(client->b, sizeof(client->b));
+	uint16_t tag = verdict_client_tag(client);
 
 	for (size_t i = 0; i < VERDICT_RECOGNIZED; i++)
-		if (p->past.recognized[i] == hash)
+		if (p->past.recognized[i] == tag)
 			p->past.recognized[i] = 0;
 }
 
@@ -91,20 +103,14 @@ static void note_size(struct verdict_port *p, uint16_t bytes)
 	p->silence.usual = MAX(-VOTES_MAX, MIN(p->silence.usual + vote, VOTES_MAX));
 }
 
-static bool is_public(const struct verdict_port *p)
-{
-	return p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
-}
-
 /* A public port has too many clients to recognize them, so any changing addresses stand for them. */
-static bool is_witness(const struct verdict_port *p, const struct ip_addr *client)
+static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous)
 {
-	const struct verdict_silence *s = &p->silence;
+	bool is_public = p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
 
-	if (verdict_port_knows(p, client) ||
-	    (!p->past.replied_ms && ip_equal(client, &p->sibling.client)))
-		return true;
-	return is_public(p) && !ip_is_zero(&s->asker) && !ip_equal(client, &s->asker);
+	return is_recognized(p, client) ||
+	       (client && client == verdict_client_tag(&p->sibling.client)) ||
+	       (is_public && previous && client != previous);
 }
 
 static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -124,7 +130,7 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 		return;
 	if (t->sign[DP_SIGN_REQUEST])
 		note_size(p, t->asked_bytes);
-	if (is_witness(p, &t->asked) &&
+	if (is_witness(p, verdict_client_tag(&t->asked), verdict_client_tag(&s->asker)) &&
 	    !(t->sign[DP_SIGN_REPLY] && ip_equal(&t->asked, &t->served))) {
 		s->witness = t->asked;
 		s->witness_ms = now_ms;
@@ -136,6 +142,14 @@ static void note_close(struct verdict_port *p)
 {
 	if (!p->fault && !p->silence.is_unaccepted && p->silence.usual <= 0)
 		verdict_port_clear(p);
+}
+
+/* Old connections and long polls get replies while a port takes no new flow. An old UDP flow counts if probes cannot tell. */
+static bool ends_fault(const struct verdict_port *p, const struct verdict_traffic *t)
+{
+	if (t->tally[DP_TALLY_SERVED])
+		return t->tally[DP_TALLY_SERVED] > t->tally[DP_TALLY_LATE];
+	return p->l4_proto == IPPROTO_UDP && p->trial_ms;
 }
 
 static void note_answers(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
@@ -157,15 +171,15 @@ static void note_answers(struct verdict_port *p, const struct verdict_traffic *t
 	    !ip_equal(&t->served, &p->silence.witness) && !p->silence.has_replied)
 		forget(p, &p->silence.witness);
 	p->silence.has_replied = true;
-	if (!p->silence.is_unaccepted && !p->proof.at_ms)
+	if (!p->silence.is_unaccepted && !p->proof.at_ms && (!p->fault || ends_fault(p, t)))
 		verdict_port_clear(p);
 }
 
 /* An application ignores or closes what it cannot parse, and the size is all that is known of a request. */
 static bool is_usual_request(const struct verdict_port *p, const struct verdict_traffic *t)
 {
-	if (p->l4_proto == IPPROTO_TCP &&
-	    (!t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REFUSED] || p->past.greets))
+	if (p->l4_proto == IPPROTO_TCP && (!t->sign[DP_SIGN_CLOSED] || !t->sign[DP_SIGN_REQUEST] ||
+					   t->sign[DP_SIGN_REFUSED] || p->past.greets))
 		return true;
 	if (!p->past.sizes)
 		return p->l4_proto == IPPROTO_UDP || ip_equal(&t->asked, &p->sibling.client);
@@ -187,10 +201,6 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 			   .late = (uint16_t)tally[DP_TALLY_LATE],
 			   .import_asked = (uint16_t)tally[DP_TALLY_IMPORT_ASKED],
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
-		.has_request = !ip_is_zero(&t->asked),
-		.has_witness =
-			!ip_is_zero(&t->asked) && (is_witness(p, &t->asked) ||
-						   (is_public(p) && p->silence.since_ms == now_ms)),
 		.is_usual = is_usual_request(p, t),
 		.is_halved = verdict_wants_candidate(p, now_ms) && !p->share.is_loss && !p->fault,
 		.clients = t->clients};
@@ -199,11 +209,13 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (are_quiet_flows_waiting(p))
 		f.counts.asked += (float)tally[DP_TALLY_QUIET];
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
-	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms) {
-		f.counts.asked++;
-		f.has_request = true;
-		f.has_witness |= p->history->waiting_ms >= p->past.replied_ms;
+	f.counts.asked += t->has_turned_away && p->history->waiting_ms && p->past.replied_ms;
+	/* Only the client of a new flow is a witness here, because older flows go on beside junk. */
+	if (t->clients.asked) {
+		p->past.is_opener_witness = is_witness(p, t->clients.asked, p->past.opener);
+		p->past.opener = t->clients.asked;
 	}
+	f.has_witness = p->past.is_opener_witness;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->round.has_served |= f.counts.served != 0;
 	verdict_history_add(p->history, &f, now_ms);
@@ -245,8 +257,10 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.refused_ms = now_ms;
 	if (t->sign[DP_SIGN_ACKED] || t->sign[DP_SIGN_CLOSED] || t->sign[DP_SIGN_REPLY])
 		p->past.acked_ms = now_ms;
-	if (t->sign[DP_SIGN_ACKED] || t->tally[DP_TALLY_ASKED] > 0)
-		p->past.taken_ms = now_ms;
+	if (t->tally[DP_TALLY_SERVED])
+		p->past.repeats = 0;
+	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
+		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
 	note_flows(p, t, now_ms);
 	if (!ip_is_zero(&t->asked))
 		p->silence.asker = t->asked;
@@ -309,6 +323,23 @@ bool verdict_port_hurries_check(struct verdict_port *p)
 	return true;
 }
 
+/* The share grows until a client comes, however rare or pinned the clients are. It shrinks while that client waits, so that
+ * a failed trial costs about one flow. */
+uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms)
+{
+	unsigned pct = VERDICT_TRIAL_PCT;
+
+	if (!p->trial_ms || now_ms < p->trial_ms)
+		return 0;
+	if (p->history && p->history->waiting_ms &&
+	    p->history->asked_ms >= MAX(p->trial_ms, now_ms - TRIAL_STEP_MS))
+		return 1;
+	for (uint64_t ms = p->trial_ms + TRIAL_STEP_MS; ms <= now_ms && pct < 100;
+	     ms += TRIAL_STEP_MS)
+		pct *= 3;
+	return (uint8_t)MIN(pct, 100);
+}
+
 /* ---- examinations */
 
 /* Probes need no second client, so one unserved flow starts them at a port that serves promptly. */
@@ -359,12 +390,8 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	const struct verdict_share *s = &p->share;
 
 	if (found.is_shortfall && !p->proof.at_ms && (!p->fault || found.needs_clients))
-		p->proof = (struct verdict_proof){now_ms,
-						  s->served / s->asked,
-						  s->expected,
-						  verdict_history_flows_per_s(p->history, now_ms),
-						  verdict_is_below_past(p),
-						  s->ignores_late};
+		p->proof = (struct verdict_proof){now_ms, s->served / s->asked, s->expected,
+						  verdict_is_below_past(p)};
 	if (!p->fault)
 		restart_share(p, s->shortfall ? s->since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
 	else if (found.is_shortfall)
@@ -372,8 +399,6 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 	p->fault = found.fault;
 	p->is_confirmed =
 		found.is_certain || (!found.needs_clients && p->silence.findings >= FINDINGS);
-	/* Old connections may go on replying after the listener has closed. */
-	p->silence.is_unaccepted |= p->l4_proto == IPPROTO_TCP && fault_is_refusal(found.fault);
 	if (!found.needs_clients) {
 		p->trial_ms = 0;
 	} else if (now_ms >= p->trial_ms) {

@@ -22,6 +22,7 @@
 
 #define VERDICT_CLIENTS 4     /* whose addresses are kept for probes */
 #define VERDICT_RECOGNIZED 32 /* clients that are recognized */
+#define VERDICT_TRIAL_PCT 2u  /* of its weight, at the start of a trial */
 #define VERDICT_ROUND_MS 750u /* one examination; shorter than TCP's first retransmission */
 
 /* What happened since the previous observation. */
@@ -59,15 +60,17 @@ struct verdict_port {
 	struct verdict_past {
 		uint64_t answered_ms;
 		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
-		uint64_t taken_ms; /* likewise, with a bare ACK or to a first request */
 		uint64_t requested_ms, refused_ms;
 		uint64_t accepted_ms; /* a new flow has got its first answer */
 		uint64_t replied_ms;  /* the application has answered, and not only its kernel */
 		uint32_t answers;     /* observations with an answer, since the last long pause */
 		uint32_t newcomers;   /* served clients that were not known, likewise */
+		uint32_t repeats;     /* SYN-ACKs without a SYN, since it last served a flow */
 		uint64_t sizes;	      /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
-		uint32_t recognized[VERDICT_RECOGNIZED]; /* their hashes, likewise */
+		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
+		uint16_t opener; /* the tag of the latest new flow's client */
+		bool is_opener_witness;
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */
 		bool has_served_promptly;
@@ -86,6 +89,7 @@ struct verdict_port {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
+		bool is_yielding;  /* it has asked for a candidate */
 		uint32_t alike_count; /* their number */
 	} comparison;
 	struct verdict_silence {
@@ -117,8 +121,7 @@ struct verdict_port {
 	struct verdict_proof { /* of a fault that came with a shortfall */
 		uint64_t at_ms;
 		float share, expected;
-		float flows_per_s;
-		bool is_by_past, ignores_late;
+		bool is_by_past;
 	} proof;
 };
 
@@ -128,6 +131,8 @@ static inline bool verdict_port_has_worked(const struct verdict_port *p)
 	return p->past.answered_ms || p->past.has_read_promptly;
 }
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
+/* The DP_CLIENT_TAG() of an address, or 0 for the zero address. */
+uint16_t verdict_client_tag(const struct ip_addr *client);
 /* Remembers a client that the backend's firewall admits. */
 void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client);
 bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *client);
@@ -140,6 +145,8 @@ void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64
 bool verdict_port_is_doubted(const struct verdict_port *p, uint64_t now_ms);
 /* True once per silence, when a port that answered steadily has left several requests unanswered. */
 bool verdict_port_hurries_check(struct verdict_port *p);
+/* The part of its weight with which clients try a faulty port again. 0: no trial is due. */
+uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms);
 
 bool verdict_port_wants_exam(const struct verdict_port *p, uint64_t now_ms);
 void verdict_port_exam_begin(struct verdict_port *p, uint64_t now_ms);

@@ -14,6 +14,7 @@
 #define STALE_MS 10000u
 #define RECENT_MS 2500u
 #define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
+#define POLL_MAX_MS 60000u /* the longest poll that is waited for */
 #define PRECEDING_SPANS 6u
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
@@ -51,7 +52,7 @@ static bool is_witnessed(const struct verdict_span *s)
 
 static bool is_short(const struct verdict_counts *c)
 {
-	return c->served < BELOW * c->asked;
+	return c->served - c->late < BELOW * c->asked;
 }
 
 /* Junk that comes after the last client says nothing about the application. */
@@ -76,7 +77,7 @@ static void note_times(struct verdict_history *h, const struct verdict_counts *c
 	}
 	if (c->late && h->waiting_ms)
 		h->longest_wait_ms =
-			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, VERDICT_POLL_MAX_MS));
+			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, POLL_MAX_MS));
 	if (c->served && c->served >= c->asked)
 		h->waiting_ms = 0;
 }
@@ -101,10 +102,10 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		*s = (struct verdict_span){.at_ms = now_ms, .counts.seconds = seconds};
 	}
 	add(&s->counts, &f->counts, 1);
-	s->requests += f->has_request;
-	s->witnesses += f->has_witness;
-	if (f->has_witness)
-		s->usual += f->is_usual;
+	if (f->has_witness && f->counts.asked > 0) {
+		s->witnesses += f->counts.asked;
+		s->usual += f->is_usual ? f->counts.asked : 0;
+	}
 	s->is_halved |= f->is_halved;
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)
@@ -180,7 +181,7 @@ static void widen(struct window *w, const struct verdict_span *s, uint64_t now_m
 	w->is_mixed |= c.served && w->last_short_ms;
 	if (c.asked > 0)
 		w->spans += s->is_halved ? 0.5f : 1;
-	w->witnessed += s->requests && s->usual == s->requests ? c.asked : fminf(s->usual, c.asked);
+	w->witnessed += fminf(s->usual, c.asked);
 	w->first_ms = s->at_ms;
 	if (!w->span_count++)
 		w->is_ongoing = is_short(&s->counts);
@@ -261,8 +262,10 @@ static bool may_have_polls(const struct window *w)
 static bool has_only_old_polls(const struct window *w)
 {
 	const struct verdict_counts *c = &w->counts;
+	float halfway = (1 + w->before.late / MAX(w->before.served, 1)) / 2;
 
-	return may_have_polls(w) && c->late == c->served && c->late < RESTORED * served_before(w);
+	return may_have_polls(w) && c->late == c->served &&
+	       c->late < MAX(halfway, RESTORED) * served_before(w);
 }
 
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
@@ -291,7 +294,7 @@ static struct verdict_share judge_window(const struct verdict_history *h, struct
 	if (has_only_old_polls(&w))
 		w.counts.served = w.counts.late = 0;
 	s = describe_fall(h, &w, now_ms);
-	s.ignores_late = may_have_polls(&w);
+	s.may_have_polls = may_have_polls(&w);
 	return s;
 }
 
@@ -384,7 +387,7 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 	w = empty_window(h);
 	for (size_t i = 0; i < h->span_count; i++) {
 		widen(&w, &h->span[i], now_ms);
-		if (is_restored(&w, 1))
+		if (is_restored(&w, 1) && !is_short(&w.counts))
 			break;
 		if (w.short_spans < 2 || !is_short(&h->span[i].counts) ||
 		    (w.counts.served > w.counts.late &&
@@ -410,14 +413,14 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 }
 
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   bool ignores_late, uint64_t now_ms)
+					   uint64_t proved_ms, uint64_t now_ms)
 {
 	struct window w = empty_window(h);
 	struct verdict_share s;
 
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
-	if (ignores_late)
+	if (may_have_polls(&w) && now_ms < proved_ms + POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
 	s.is_restored = is_restored(&w, expected);

@@ -16,7 +16,6 @@
 
 #define VERDICT_SPANS 32   /* after so many spans, a lower share has become the port's past */
 #define VERDICT_SAMPLES 64 /* of clients; they cover 3 s of a busy port */
-#define VERDICT_POLL_MAX_MS 60000u /* the longest poll that is waited for */
 
 struct verdict_counts {
 	float asked; /* in one observation it can be negative, see DP_TALLY_ASKED */
@@ -29,9 +28,8 @@ struct verdict_counts {
 /* The new flows of one observation. */
 struct verdict_flows {
 	struct verdict_counts counts;
-	bool has_request; /* a request was sampled */
-	bool has_witness; /* its client is usually served */
-	bool is_usual;	  /* it looked like the served ones */
+	bool has_witness; /* the client of the latest flow is usually served */
+	bool is_usual;	  /* the latest request looked like the served ones */
 	bool is_halved;	  /* the port may have yielded half of its flows */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
@@ -44,7 +42,7 @@ struct verdict_history {
 	struct verdict_span {
 		uint64_t at_ms;
 		struct verdict_counts counts;
-		uint8_t requests, witnesses, usual; /* samples; each is a part of the one before */
+		float witnesses, usual; /* flows; each is a part of the one before */
 		bool is_halved;
 	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
 	size_t span_count;
@@ -83,18 +81,18 @@ struct verdict_share {
 	bool is_witnessed;   /* the usual clients have sent their usual requests */
 	bool has_more_flows; /* far more are opened than before */
 	bool has_one_client;
-	bool ignores_late; /* replies to earlier long polls must not end the fault */
-	bool has_fallen;   /* also if only one client is unserved, which is no shortfall */
-	bool is_restored;  /* of a retry: several flows show the expected share */
+	bool may_have_polls; /* so late replies may belong to earlier flows */
+	bool has_fallen;     /* also if only one client is unserved, which is no shortfall */
+	bool is_restored;    /* of a retry: several flows show the expected share */
 };
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);
 /* Starts the evidence again after a verdict. The flows since that time do not become part of the past. */
 void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
 struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms);
-/* The same for a port that has a fault. All flows since the restart count, and a few suffice. */
+/* The same for a port that has had a fault since `proved_ms`. All flows since the restart count, and a few suffice. */
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   bool ignores_late, uint64_t now_ms);
+					   uint64_t proved_ms, uint64_t now_ms);
 /* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
 float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */

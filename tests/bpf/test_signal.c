@@ -339,6 +339,9 @@ static void test_tallies_when_a_flow_advances_then_each_step_counts_once(void **
 		p.payload = !greets;
 		send_in(b, &p);
 		expect_tallies(b, w, "the handshake", TALLIES(1, 1, 0));
+		reply(b, w, IPPROTO_TCP, SYN | ACK, 77, 0);
+		expect_tallies(b, w, "a repeated SYN-ACK", TALLIES(1, 1, 0));
+		assert_int_equal(pulse(b, w->svc).signs[0][DP_SIGN_ACCEPTED], 2);
 		for (int k = 0; k < 2; k++)
 			reply(b, w, IPPROTO_TCP, ACK | PSH, 78, 0);
 		expect_tallies(b, w, "two replies", TALLIES(2, 0, 1));

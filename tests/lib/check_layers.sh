@@ -57,7 +57,7 @@ may edge/model          'edge/(base|model)/|gossip/base/|bpf/abi/dp_abi\.h'
 may edge/route          'edge/(base|model|route)/|gossip/(gossip\.h|base/)|bpf/abi/'
 may edge/plan           'edge/(base|model|route|plan)/|gossip/base/|bpf/abi/'
 may edge/prober         'edge/prober/|gossip/(gossip\.h|base/)|bpf/abi/dp_(transit_|xlat_)?abi'
-may edge/verdict        'edge/(base|model|verdict)/|gossip/base/|bpf/abi/dp_abi'
+may edge/verdict        'edge/(base|model|verdict)/|gossip/base/|bpf/abi/dp_abi|bpf/abi/dp_hash'
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.

@@ -303,6 +303,7 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 {
 	bool is_refused = p->record.round.sign[DP_SIGN_PROBE_REFUSED];
 	struct port_exam *x = p->exam;
+	struct listener l;
 
 	if (!x->is_urgent && !p->record.fault && p->record.silence.since_ms != x->silence_ms &&
 	    !verdict_falls_short(&p->record) && !verdict_serves_no_connection(&p->record)) {
@@ -318,6 +319,11 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		for (size_t i = 0; i < x->count; i++)
 			send_probe(o, p, &x->source[i], TH_ACK);
 		x->is_ack_sent = true;
+	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket == VERDICT_SOCKET_FOUND &&
+		   !has_passed(p) && !x->has_looked) {
+		/* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK. */
+		x->has_arrived |= inspect(o, p, &l) == VERDICT_SOCKET_FOUND && l.has_half_open;
+		x->has_looked = true;
 	} else if (now_ms >= x->end_ms) {
 		exam_end(o, p, now_ms);
 	}

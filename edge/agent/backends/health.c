@@ -65,6 +65,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 			r->fault = FAULT_CLOSED;
 		o->port[i].reported = r->fault;
 		o->port[i].wanted_candidate = verdict_wants_candidate(r, now_ms);
+		o->port[i].trial_pct = verdict_port_trial_pct(r, now_ms);
 		f.wants_candidate |= o->port[i].wanted_candidate;
 		f.flows_per_s += r->history ? verdict_history_flows_per_s(r->history, now_ms) : 0;
 		r->sibling = (struct verdict_sibling){0};
@@ -188,7 +189,7 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	o->health = h;
 	o->health.share_pct = agent_slow_share(o, is_flip);
 	if (v.stay == VERDICT_STAY_TRIAL)
-		o->health.share_pct = v.trial_pct;
+		o->health.share_pct = v.trial_pct % 100; /* 0 is the whole weight */
 	o->health.was = agent_previous_use(o);
 	if (is_flip) {
 		o->health.changed_unix_ms = agent_unix_ms();

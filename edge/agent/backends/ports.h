@@ -18,6 +18,7 @@ struct own_port {
 	bool was_closed;	  /* at the previous agent_exam_idle() */
 	enum fault reported;	  /* the fault that the backend's health has taken into account */
 	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */
+	uint8_t trial_pct;	  /* likewise, verdict_port_trial_pct() */
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
 	uint16_t exam_sport;	  /* of the latest examination */
 	struct port_exam {
@@ -26,7 +27,7 @@ struct own_port {
 		struct ip_addr source[PATH_SOURCES_MAX];
 		uint8_t count, sent; /* of the sources */
 		uint32_t seq;
-		bool has_arrived, is_ack_sent;
+		bool has_arrived, is_ack_sent, has_looked;
 		bool is_urgent;		    /* one refused probe ends it */
 		enum verdict_socket socket; /* at its start */
 		struct listener before;

@@ -43,10 +43,13 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 	const struct route_backend *b;
 	struct ip_addr client = {0};
 	uint32_t client_count = 0;
+	bool has_replied = false;
 	struct route_walk walk;
 
 	if (!w || !w->routes)
 		return s;
+	for (size_t i = 0; i < o->port_count; i++)
+		has_replied |= o->port[i].record.past.replied_ms != 0;
 	route_walk_begin(&walk, w->routes, &w->view, o->model.service);
 	while ((b = route_walk_next(&walk))) {
 		const struct route_node *n = &w->view.node[b->node_idx];
@@ -62,7 +65,9 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		s.count++;
 		s.ejected += !is_good && c->is_faulty;
 		s.usable += is_good && !c->is_faulty;
-		if (!ip_is_zero(&c->client) && !randombytes_uniform(++client_count))
+		/* A sibling that has served no flow may know only the senders of junk. */
+		if (!ip_is_zero(&c->client) && (c->prompt_ports || !has_replied) &&
+		    !randombytes_uniform(++client_count))
 			client = c->client;
 		for (size_t i = 0; (is_good || c->is_faulty) && i < o->port_count; i++)
 			verdict_hear_sibling(&o->port[i].record, i, c,

@@ -147,6 +147,7 @@ static uint32_t backend_tick(struct own_backend *o, uint64_t now_ms)
 			check_signal(o->check, true);
 		}
 		is_changed |= p->record.fault != p->reported ||
+			      verdict_port_trial_pct(&p->record, now_ms) != p->trial_pct ||
 			      verdict_wants_candidate(&p->record, now_ms) != p->wanted_candidate;
 		if (verdict_port_hurries_check(&p->record))
 			agent_check_hurry(o);

@@ -39,6 +39,7 @@ struct app {
 	struct model_comparison told;
 	uint64_t exam_end_ms;
 	bool wanted_candidate;
+	uint8_t trial_pct;
 };
 
 static struct world {
@@ -136,7 +137,7 @@ static void open_flow(const struct stream *s)
 	if (lrand48() % ++t->tally[DP_TALLY_ASKED] == 0) { /* it is the tick's last flow */
 		t->asked = client_address(client);
 		t->asked_bytes = (uint16_t)s->bytes;
-		t->clients.asked = client;
+		t->clients.asked = verdict_client_tag(&t->asked);
 	}
 	world.counts.flows++;
 	world.counts.to_spares += a->is_far || world.backend[idx].backend.intake.is_standby;
@@ -160,11 +161,12 @@ static void send_replies(struct app *a)
 	t->tally[DP_TALLY_IMPORT_SERVED] =
 		(int16_t)(a->is_far * (a->due[tick].count - a->due[tick].late));
 	t->sign[DP_SIGN_ACCEPTED] = a->due[tick].count != 0;
-	t->clients.served = a->due[tick].client;
-	t->clients.replied = t->clients.served ?: world.has_chatter && a->port.past.replied_ms;
-	t->sign[DP_SIGN_REPLY] = t->clients.replied != 0;
-	if (t->clients.replied)
-		t->served = client_address(t->clients.replied);
+	t->sign[DP_SIGN_REPLY] =
+		a->due[tick].count || (world.has_chatter && a->port.past.replied_ms);
+	if (t->sign[DP_SIGN_REPLY])
+		t->served = client_address(a->due[tick].client ?: 1);
+	t->clients.replied = verdict_client_tag(&t->served);
+	t->clients.served = a->due[tick].count ? t->clients.replied : 0;
 	memset(&a->due[tick], 0, sizeof(a->due[tick]));
 }
 
@@ -231,6 +233,7 @@ static void publish(size_t idx)
 	world.counts.ejections += v.state == MODEL_HEALTH_FAILING && !f.is_out;
 	a->verdict = v;
 	a->wanted_candidate = f.wants_candidate;
+	a->trial_pct = verdict_port_trial_pct(&a->port, world.now_ms);
 	a->told.is_faulty = v.fault != FAULT_NONE;
 	b->health = v.state;
 	b->yield_pct = v.yield_pct;
@@ -264,6 +267,7 @@ static struct counts world_run(unsigned seconds, struct stream one, struct strea
 			examine(a);
 			if ((tick + 7 * i) % TICKS_PER_S == 0 ||
 			    a->port.fault != a->verdict.fault ||
+			    verdict_port_trial_pct(&a->port, world.now_ms) != a->trial_pct ||
 			    verdict_wants_candidate(&a->port, world.now_ms) != a->wanted_candidate)
 				publish(i);
 		}

@@ -9,6 +9,8 @@
 #include "edge/verdict/exam.h"
 
 #define STEP_MS 250u
+#define BEGIN_MS 100000u
+#define POLL_MS 55000u
 #define REQUEST_BYTES 60
 
 enum trait {
@@ -31,6 +33,9 @@ enum trait {
 	QUIET = 1 << 16,   /* clients connect and send nothing */
 	CHATTER = 1 << 17, /* old flows get replies */
 	LIMITED = 1 << 18, /* a limit refuses all flows after the first */
+	REPEATS = 1 << 19, /* its kernel repeats each SYN-ACK */
+	POLLS = 1 << 20,   /* earlier long polls get their replies */
+	HOLDER = 1 << 21,  /* the client goes on using an old flow */
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -75,6 +80,19 @@ static const struct scene {
 	{"reads and ignores", FAULT_MUTE, UDP, {ARRIVES}},
 	{"ignores what its sibling answers", FAULT_MUTE, UDP | FRESH | SIBLING, {ARRIVES}},
 	{"only SYNs pass", FAULT_BLOCKED, ACCEPTS | ANSWERS_PROBES | NO_ACKS, {FOUND}},
+	{"only SYNs pass to a server that greets",
+	 FAULT_BLOCKED,
+	 ACCEPTS | ANSWERS_PROBES | GREETS | QUIET | REPEATS,
+	 {FOUND}},
+	{"dropped while long polls end", FAULT_BLOCKED, UDP | POLLS, {FOUND}},
+	{"dropped in a container while long polls end",
+	 FAULT_BLOCKED,
+	 UDP | NO_PROBES | POLLS,
+	 {FOUND, .is_guest = true}},
+	{"has no descriptor left while long polls end",
+	 FAULT_STALLED,
+	 ACCEPTS | ANSWERS_PROBES | POLLS,
+	 {FOUND, .queued_before = 9, .queued = 12}},
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
@@ -109,6 +127,8 @@ static const struct scene {
 	{"banned in a container", FAULT_NONE, ANSWERS_PROBES, {SELECTIVE_GUEST, .filtered = 1}},
 	{"SYN flood", FAULT_NONE, 0, {FOUND, .drops = 99, .flood_drops = 99}},
 	{"UDP flood", FAULT_NONE, UDP | STRANGER | SIBLING, {ARRIVES, QUEUED, .drops = 99}},
+	{"junk beside an old flow", FAULT_NONE, UDP | STRANGER | CHATTER | HOLDER, {ARRIVES}},
+	{"junk behind a limit", FAULT_NONE, ACCEPTS | ANSWERS_PROBES | LIMITED | STRANGER, {FOUND}},
 	{"a client's garbage", FAULT_NONE, UDP | GARBAGE | SIBLING, {ARRIVES}},
 	{"closes after garbage", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | GARBAGE, {FOUND}},
 	{"closes on strangers", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | STRANGER, {FOUND}},
@@ -145,14 +165,14 @@ static void serve(unsigned traits)
 	t.sign[DP_SIGN_GREETED] = !!(traits & GREETS);
 	t.tally[DP_TALLY_ASKED] = t.tally[DP_TALLY_SERVED] = 1;
 	t.tally[DP_TALLY_LATE] = (int16_t) !!(traits & SLOW);
-	t.clients = (struct verdict_clients){1, 1, 1};
+	t.clients.asked = t.clients.served = t.clients.replied = verdict_client_tag(&client);
 	now_ms += STEP_MS;
 	verdict_port_observe(&port, &t, now_ms);
 }
 
 static void begin(unsigned traits)
 {
-	now_ms = 100000;
+	now_ms = BEGIN_MS;
 	exam_end_ms = 0;
 	port = (struct verdict_port){.l4_proto = traits & UDP ? IPPROTO_UDP : IPPROTO_TCP,
 				     .range = {80, traits & RANGE ? 90 : 80},
@@ -175,9 +195,9 @@ static void step(const struct scene *s, bool has_request)
 	if (has_request && !t.has_turned_away) {
 		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
 			(int16_t) !(s->traits & ONE_FLOW);
-		t.clients.asked = s->traits & STRANGER ? 3 : 1;
 		t.asked = s->traits & STRANGER ? stranger : client;
 		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
+		t.clients.asked = t.sign[DP_SIGN_OPENED] ? verdict_client_tag(&t.asked) : 0;
 		t.sign[DP_SIGN_REQUEST] =
 			(s->traits & (UDP | ACCEPTS | ONE_FLOW)) && !(s->traits & QUIET);
 		t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
@@ -185,7 +205,15 @@ static void step(const struct scene *s, bool has_request)
 		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
+	if (has_request && (s->traits & REPEATS))
+		t.sign[DP_SIGN_ACCEPTED]++;
 	t.sign[DP_SIGN_REPLY] = !!(s->traits & CHATTER);
+	if (has_request && (s->traits & HOLDER))
+		t.asked = client;
+	if (port.fault && (s->traits & POLLS) && now_ms < BEGIN_MS + POLL_MS) {
+		t.tally[DP_TALLY_SERVED] = t.tally[DP_TALLY_LATE] = t.sign[DP_SIGN_REPLY] = 1;
+		t.sign[DP_SIGN_ACCEPTED] |= !!(s->traits & UDP);
+	}
 	t.sign[DP_SIGN_PROBE_SENT] = has_probe;
 	t.sign[DP_SIGN_PROBE_REFUSED] = has_probe && (s->traits & REFUSES);
 	t.sign[DP_SIGN_PROBE_ANSWERED] = has_probe && (s->traits & ANSWERS_PROBES);
@@ -252,6 +280,25 @@ static void test_trials_come_ever_later_and_an_unused_one_ends_the_fault(void **
 		step(&mute, false);
 	}
 	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits(void **state)
+{
+	static const unsigned pct[] = {2, 6, 18, 54, 100, 100};
+	const struct scene mute = {.traits = UDP, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(mute.traits);
+	for (int k = 0; k < 40 && !port.fault; k++)
+		step(&mute, true);
+	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 0);
+	for (size_t i = 0; i < 6; i++) {
+		while (now_ms < port.trial_ms + 3000 * i)
+			step(&mute, false);
+		assert_int_equal(verdict_port_trial_pct(&port, now_ms), pct[i]);
+	}
+	step(&mute, true);
+	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
 }
 
 static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(void **state)
@@ -359,10 +406,14 @@ static void test_a_one_way_port_that_has_worked_fails_over_and_returns(void **st
 				    .exam = {FOUND, .is_guest = true, .udp_received = 3}};
 	const struct scene faults[] = {
 		{"blocked", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
+		{"blocked beside another port",
+		 FAULT_BLOCKED,
+		 UDP | NO_PROBES,
+		 {FOUND, .is_guest = true, .filtered = 3, .udp_received = 3}},
 		{"closed", FAULT_CLOSED, UDP | NO_PROBES | REFUSES, {ABSENT, .is_guest = true}}};
 
 	(void)state;
-	for (size_t i = 0; i < 2; i++) {
+	for (size_t i = 0; i < sizeof(faults) / sizeof(*faults); i++) {
 		begin(UDP | FRESH | OPTIONAL);
 		verdict_port_admits(&port, &client);
 		for (unsigned ms = 0; ms < 16000; ms += STEP_MS)
@@ -408,6 +459,8 @@ int main(void)
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
+		cmocka_unit_test(
+			test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits),
 		cmocka_unit_test(test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it),
 		cmocka_unit_test(
 			test_only_changing_strangers_are_witnesses_and_only_at_a_port_with_many_clients),

@@ -53,9 +53,9 @@ static void play_fault(const struct scene *s, const char *layout, long seed)
 	if (s->loss == 1 && world.app->verdict.fault != FAULT_MUTE)
 		fail_msg("%s in %s, seed %ld: fault %d", s->name, layout, seed,
 			 world.app->verdict.fault);
-	/* Each trial of an ejected backend costs a few flows. */
+	/* Each trial of an ejected backend costs about one flow. */
 	c = world_run(20, s->real, s->other);
-	if (10 * c.lost > c.asked)
+	if (25 * c.lost > c.asked)
 		fail_msg("%s in %s, seed %ld: %u of %u flows are lost", s->name, layout, seed,
 			 c.lost, c.asked);
 	world_set_loss(0);
@@ -87,6 +87,25 @@ static void test_clients_leave_failing_backends_within_10_s_in_every_layout(void
 	for (size_t i = 0; i < COUNT(scenes) * COUNT(layouts); i++)
 		for (long seed = 0; seed < seeds(); seed++)
 			play_fault(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
+}
+
+static void test_clients_leave_a_backend_that_has_no_past(void **state)
+{
+	static const struct {
+		struct scene scene;
+		const char *layout;
+	} rows[] = {
+		{{"one pinned client", REAL(10, 1), .loss = 1, .is_pinned = true}, "Ns"},
+		{{"one pinned client", REAL(10, 1), .loss = 1, .is_pinned = true}, "NSf"},
+		{{"80 % of a crowd are lost", REAL(30, CROWD), .loss = 0.8}, "NSf"},
+		{{"lossy from the start", REAL(30, CROWD), .loss = 0.8, .is_fresh = true}, "Nn"},
+		{{"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1}, "NSf"},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++)
+		for (long seed = 0; seed < seeds(); seed++)
+			play_fault(&rows[i].scene, rows[i].layout, seed);
 }
 
 static void play_calm(const struct scene *s, const char *layout, long seed)
@@ -181,6 +200,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_clients_leave_failing_backends_within_10_s_in_every_layout),
+		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
