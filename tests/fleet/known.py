@@ -5,8 +5,6 @@ import collections
 import os
 import re
 
-from presets import PLAIN
-
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
 
@@ -16,11 +14,6 @@ def having(*alternatives):
 
 
 KNOWN = [
-    Known(
-        "A firewall that admits only SYNs is sometimes blamed on the application.",
-        "wrong hop: .* hop application|promise 15: .* application instead of worker",
-        having("fault=input-admits-only-syn"),
-    ),
     Known(
         "A path that loses direct replies or large packets is reported, but is used.",
         "promise 17",
@@ -33,11 +26,6 @@ KNOWN = [
         "A UDP flow that a full backend has handed over can move.",
         "promise 12: a udp flow .* moved",
         lambda case: case.has("max-conns=4") or os.environ.get("LIMITS"),
-    ),
-    Known(
-        "Beyond the plain cases of KIND=sabotage, status may also name a wrong hop.",
-        "wrong hop",
-        lambda case: not case.has(PLAIN),
     ),
     Known(
         "A connection keeps its place if its client vanishes or both ends race.",

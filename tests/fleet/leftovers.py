@@ -14,7 +14,8 @@ def _tcp_places(mesh, node):
     """Return the backend's port for each place in the kernel's table."""
     path = next((mesh.dir / "bpf" / node.name).rglob("dp_places"))
     entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
-    keys = [entry["formatted"]["key"] for entry in entries]
+    # An entry that is deleted during the dump has only an error text.
+    keys = [entry["formatted"]["key"] for entry in entries if "formatted" in entry]
     return [
         socket.ntohs(k["bport_be"]) for k in keys if k["l4_proto"] == socket.IPPROTO_TCP
     ]

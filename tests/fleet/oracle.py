@@ -15,9 +15,14 @@ PROMISE_S = 10
 # A silent fault shows only in lost flows. If clients are rare, the promised time ends
 # NOTICE_S after this many losses for each victim.
 EVIDENCE_FLOWS, NOTICE_S = 4, 5
-# Only clients can show that a silent fault has ended, so the victim may get this part
-# of its share. A correct product exceeds the resulting limit with the chance RISK.
-RETEST_SHARE, RISK = 0.1, 1e-4
+# More are needed if the victim serves some flows, or if each could be a long poll.
+WEAK_EVIDENCE_FLOWS = 10
+# Only clients can show that a silent fault has ended. Each retest costs one flow, and
+# this share of the flows while that one waits. A correct product exceeds the resulting
+# limit with the chance RISK.
+RETEST_SHARE, RISK = 0.01, 1e-4
+# An edge of the last release gives a retest all flows of its region, for this long.
+OLD_RETEST_S = 2.5
 # A flow that was under way when a fault began belongs to that fault.
 UNDER_WAY_S = 0.5
 NOISE_MIN = 20
@@ -62,9 +67,22 @@ class Oracle:
         self.is_old = any(b.node.name in case.mesh.old for b in self.broken) and not (
             self.is_certain and len(out) == 1 and self.has("near=2|3")
         )
+        self.misjudged = list(filter(self._may_be_misjudged, self.service.present()))
         self.deadline = self._deadline()
         self.late = case.results(self.deadline, case.until)
         self.samples = case.lab.observer.since(case.began)
+
+    def _may_be_misjudged(self, backend):
+        """Whether a healthy backend may look silent or overloaded."""
+        if backend.node.name in self.case.mesh.old:
+            return self.case.noise or self.has("app=polls|one-way")
+        # Long polls hold all its places, so it serves no new client.
+        return backend.role == "first" and self.has("max-conns=4 app=polls")
+
+    def _is_unexpected(self, problem):
+        is_true = problem["id"] == "service_full" and self.has("max-conns=4")
+        is_excused = any(b.spec in problem["text"] for b in self.misjudged)
+        return self.case.concerns(problem) and not is_true and not is_excused
 
     def _is_cut(self):
         """Whether the fault may have struck the edge that holds the VIP."""
@@ -76,7 +94,9 @@ class Oracle:
         if self.is_harmless:
             return case.began + PROMISE_S + case.fault.extra_s / 2
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
-        needed = max(1, len(self.broken)) * (1 if self.is_certain else EVIDENCE_FLOWS)
+        is_weak = self.has("fault=app-lossy") or self.has("app=polls")
+        each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS
+        needed = max(1, len(self.broken)) * (1 if self.is_certain else each)
         if not losses:
             return case.began + PROMISE_S
         return max(case.began + PROMISE_S, losses[:needed][-1] + NOTICE_S)
@@ -88,9 +108,9 @@ class Oracle:
                 hops.add("application")
             if fault.hops and fault.traceless and self.has(fault.traceless):
                 hops.add("application")
-        # The kernel counts UDP errors for a whole namespace, which other cases share.
+        # The kernel counts send errors for a whole namespace, which other cases share.
         is_shared = "udp" in self.service.protocols and self.has("place!=container")
-        if "application" in hops and is_shared and self.case.lab.loses_udp_replies:
+        if "application" in hops and is_shared and self.case.lab.loses_replies:
             hops.add("way_back")
         return hops
 
@@ -100,14 +120,21 @@ class Oracle:
             return False
         return self.working and self.has("eject!=1 panic=default") and not self.is_old
 
+    def _retest_limit(self):
+        if self.is_certain:
+            return 0
+        flows = 1
+        peers = {b.node.region for b in self.working if b.role != "standby"}
+        has_peer = all(b.node.region in peers for b in self.broken)
+        if EDGE in self.case.mesh.old and not (has_peer and self.has("local=default")):
+            flows = OLD_RETEST_S * sum(stream.per_s for stream in self.case.streams)
+        return flows * len(self.broken) + binomial_limit(len(self.late), RETEST_SHARE)
+
     def failover(self):
         if self.is_harmless or not self._can_fail_over():
             return
-        served = self.case.served
-        share = sum(served[b.name] for b in self.broken) / served.total()
-        chance = 0 if self.is_certain else RETEST_SHARE * max(share, 0.5)
         count = len(lost(self.late))
-        if count > binomial_limit(len(self.late), chance):
+        if count > self._retest_limit():
             after_s = self.deadline - self.case.began
             yield f"new flows after {after_s:.0f} s: {summary(self.late)}"
         elif self.late:
@@ -122,17 +149,22 @@ class Oracle:
         hops, name = self._hops(), self.service.name
         samples = self.case.lab.observer.since(self.deadline, lost(self.late)[-1].sent)
         if self.has("gossip=summaries"):  # A report stays in its region.
-            regions = {b.node.region for b in self.broken}
+            regions = {b.node.region for b in self.broken if self.case.served[b.name]}
             regions = {HOME} if self.case.fault.hits_all else regions
             samples = [s for s in samples if s.node.region in regions]
         if self.case.fault.name.endswith("unplugged"):
             samples = [s for s in samples if s.node.name == EDGE]
 
-        def names_it(problem):
+        def names_it(node, problem):
+            # The last release knows no hop for the faults that were added later.
+            if node.name in self.case.mesh.old and not problem["hop"]:
+                return self.case.concerns(problem)
             is_named = name in (problem.get("services") or ())
             return is_named and (not hops or problem["hop"] in hops)
 
-        silent = [s for s in samples if not any(map(names_it, s.problems))]
+        silent = [
+            s for s in samples if not any(names_it(s.node, p) for p in s.problems)
+        ]
         if silent:
             nodes = " ".join(sorted({s.node.name for s in silent}))
             problems = [p for s in silent for p in s.problems if self.case.concerns(p)]
@@ -145,10 +177,12 @@ class Oracle:
 
     def wrong_hops(self):
         case, hops = self.case, self._hops() | set(self.case.fault.hops)
+        if hops and self._is_cut():
+            hops.add("edge")
         if hops and not self.is_old:
             yield from describe(
-                self.samples,
-                lambda p: case.concerns(p)
+                [s for s in self.samples if s.node.name not in case.mesh.old],
+                lambda p: self._is_unexpected(p)
                 and p["hop"] not in {None, *hops}
                 and "waiting for its health check" not in p["text"],
             )
@@ -158,8 +192,8 @@ class Oracle:
         if case.fault.script:
             return
         if self.is_harmless and not self._hops() and not case.fault.hops:
-            yield from describe(self.samples, case.concerns)
-        for backend in self.working:
+            yield from describe(self.samples, self._is_unexpected)
+        for backend in set(self.working) - set(self.misjudged):
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
 
@@ -219,6 +253,8 @@ class Oracle:
         is_calm = self.is_harmless and not case.fault.is_change
         if not is_calm or not self.has("near!=0 dial=default max-conns!=4"):
             return
+        if self.misjudged and not self.has("balance=default overflow=default"):
+            return
         if case.fault.script and not self.has("near=2|3 spill=default app=long"):
             return
         near = [b for b in self.working if b.node.region == HOME]
@@ -274,8 +310,10 @@ def judge(case):
         for name, check in CHECKS.items()
         for text in list(dict.fromkeys(check(oracle)))[:3]
     ]
+    # The applications outlive the reboots of a series, and then answer earlier polls.
+    keeps_source = not (case.fault.changes_source or case.has("fault=series app=polls"))
     return errors + [
         wrong
         for wrong in sorted(case.service.wrongs)
-        if wrong[0] != "promise 10" or not case.fault.changes_source
+        if wrong[0] != "promise 10" or keeps_source
     ]

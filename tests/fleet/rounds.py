@@ -87,10 +87,10 @@ class Lab:
         self.pool = concurrent.futures.ThreadPoolExecutor(
             CASES_AT_ONCE, initializer=hurry
         )
-        self.loses_udp_replies = any(
+        self.loses_replies = any(
             values["fault"] in FAULTS
             and "way_back" in FAULTS[values["fault"]].hops
-            and plan.matches(values, "protocol=udp place!=container")
+            and plan.matches(values, "place!=container")
             for values in cases
         )
 
