@@ -51,11 +51,13 @@ ASAN_OUT   := build/address,undefined
 # Not those that count how often or how fast, nor one thing after the other: the nemeses take the same ways. make asan has all.
 MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
 ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
+# These idle jobs build what later tests need. They follow $(PLATFORM), whose packages must be installed before other tests use apt.
+BUILDS := $(if $(SAN),,tests/lib/test_sanitizer_build.sh)
 
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
@@ -89,12 +91,12 @@ test-platforms: ## emulated network cards, Debian 13 with its kernel, and an emu
 
 # The long scripts start first, so that short tests fill the end of the run.
 check: ## the tests of both targets in one run, without make deps and make lint
-check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL) asan-build
+check: lab $(call programs_of,$(TESTS)) $(BENCH_SKEL)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(filter-out $(ASAN_TESTS),$(LONG)) $(QUICK) $(ASAN_TESTS)
 check-quick: lab $(call programs_of,$(QUICK))
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(QUICK)
 # The emulated machine runs the programs of tests/bpf, and clang-tidy reads the benchmark's skeletons.
-check-long: lab $(call programs_of,$(LONG)) $(BPFT) $(BENCH_SKEL) asan-build
+check-long: lab $(call programs_of,$(LONG)) $(BPFT) $(BENCH_SKEL)
 	$(Q)REQUIRE=$(REQUIRE) OUT=$(OUT) $(RUN) $(LONG)
 
 check-unit: ## unit tests only (T=name or T='*part*' selects cases, also in check-sim and check-bpf)

@@ -10,6 +10,7 @@
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
 #   # Places: N: why   it counts as N jobs
 #   # Limit: N s: why  it may take N seconds
+#   # Builds: FOLDER: what    the later tests in FOLDER start when it has passed; only one script can have this line
 #   # Meshes: managed and manual    it runs twice, the second time as manual=path, unless WIREGUARD is set
 set -u
 out=${OUT:-build/std}
@@ -98,9 +99,10 @@ report() { # ARG
 declare -A running=() places=() # pid -> argument, argument -> how many it takes
 taken=0
 reap() { # one of them ends
-	local pid
+	local pid failed_before=$failed
 	wait -n -p pid "${!running[@]}"
 	report "${running[$pid]}"
+	if [ "${running[$pid]}" = "$builder" ] && [ "$failed" -eq "$failed_before" ]; then enqueue "${unbuilt[@]}"; fi
 	taken=$((taken - places[${running[$pid]}]))
 	unset "running[$pid]"
 }
@@ -125,17 +127,27 @@ for arg; do
 	tests+=("$arg")
 	if [ -z "${WIREGUARD:-}" ] && [[ $arg != *=* ]] && has_line "$arg" Meshes; then tests+=("manual=$arg"); fi
 done
+enqueue() { # ARG...
+	local arg n
+	for arg; do
+		if is_idle "$arg"; then
+			idle+=("$arg") places[$arg]=0
+		elif has_line "$arg" Alone; then
+			alone+=("$arg") places[$arg]=$jobs
+		else
+			waiting+=("$arg") n=''
+			case ${arg#*=} in *.sh) n=$(sed -n 's/^# Places: \([0-9]*\): .*/\1/p' "${arg#*=}") ;; esac
+			places[$arg]=${n:-1}
+		fi
+	done
+}
+builder='' built_folder='' unbuilt=()
 for arg in "${tests[@]}"; do
 	rm -f "$(file_of "$arg")" "$(file_of "$arg").end"
-	if is_idle "$arg"; then
-		idle+=("$arg") places[$arg]=0
-	elif has_line "$arg" Alone; then
-		alone+=("$arg") places[$arg]=$jobs
-	else
-		waiting+=("$arg") n=''
-		case ${arg#*=} in *.sh) n=$(sed -n 's/^# Places: \([0-9]*\): .*/\1/p' "${arg#*=}") ;; esac
-		places[$arg]=${n:-1}
+	if has_line "$arg" Builds; then
+		builder=$arg built_folder=$(sed -n 's/^# Builds: \([^:]*\): .*/\1/p' "${arg#*=}")
 	fi
+	if [ -n "$builder" ] && [[ $arg = "$built_folder"/* ]]; then unbuilt+=("$arg"); else enqueue "$arg"; fi
 done
 start() { # ARG
 	run_one "$1" &
