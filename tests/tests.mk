@@ -52,7 +52,7 @@ ASAN_OUT   := build/address,undefined
 MEASURES   := $(addprefix $(OUT)/tests/sim/test_,spread false regions membership failure reach join large)
 ASAN_TESTS := $(if $(SAN),,$(patsubst $(OUT)/%,$(ASAN_OUT)/%,$(UNIT) $(filter-out $(MEASURES),$(SIM))))
 # These idle jobs build what later tests need. They follow $(PLATFORM), whose packages must be installed before other tests use apt.
-BUILDS := $(if $(SAN),,tests/lib/test_sanitizer_build.sh)
+BUILDS := tests/lib/test_release_builds.sh $(if $(SAN),,tests/lib/test_sanitizer_build.sh)
 
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.

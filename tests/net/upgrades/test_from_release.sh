@@ -5,7 +5,7 @@
 # Upgraded nodes translate packets, while nodes of version 0.1 use GRE.
 # Alone: not one query may be lost.
 # Long: it needs the releases, and waits until d7efd4c remembers owners
-# Limit: 900 s: it builds the releases, unless test_mixed_mesh.sh has done so
+# Limit: 900 s: it builds the releases, unless tests/lib/test_release_builds.sh has done so
 . tests/net/release.sh
 for_each_release
 . tests/net/deploys.sh
