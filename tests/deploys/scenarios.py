@@ -68,6 +68,60 @@ def graceful_stop(*words):
         lab.wait_for("nginx to exit", lambda: leaving.listener.poll() is not None)
 
 
+def reload_nginx(backend):
+    """Reload nginx while clients connect. Return the flows that they have opened."""
+    flows = open_on(backend, Download, 2)
+    old_workers = {flow.pid for flow in at(backend, flows)}
+    backend.reload()
+
+    def has_new_worker():
+        for kind in Download, Connection:
+            flows.extend(open_flows(kind, backend.service, 2))
+        return {flow.pid for flow in at(backend, flows)} - old_workers
+
+    lab.wait_for(f"a new worker of {backend}", has_new_worker)
+    return flows
+
+
+@scenario
+def long_downloads():
+    """Downloads and proxied connections outlast reloads and changes of the table."""
+    policies = ["balance=load", "overflow=50"]
+    service = Service(["fra-2", "fra-2-box"], Nginx, policies=policies, watch_pid=True)
+    first, second = service.first
+    settle()
+    flows = open_on(first, Download, 8) + open_on(second, Download, 8)
+    flows += open_on(first, Connection, 8) + open_on(second, Connection, 8)
+
+    def continue_after(change):
+        settle()
+        expect_all(f"after {change}", lambda flow: flow.ask(), flows)
+        flows.extend(open_flows(Download, service, 4))
+
+    for backend in first, second:
+        flows += reload_nginx(backend)
+        continue_after(f"the reload of {backend}")
+    third = service.add("fra-3")
+    continue_after("the add")
+    first.set_weight(1000)
+    continue_after("the change of a weight")
+    first.fail_check()
+    continue_after("the failure")
+    first.pass_check()
+    second.set_standby(True)
+    continue_after("the recovery, with a standby")
+    first.drain()
+    first.reload()
+    continue_after("the reload of a drained backend")
+    first.undrain()
+    third.drain()
+    continue_after("the undrain")
+    expect_finished("on the drained backend", at(third, flows))
+    third.remove()
+    settle()
+    expect_finished("after the removal", not_at(third, flows))
+
+
 @scenario
 def parent_exits(*words):
     """Words: with pidfile, edged watches the parent; ipv6."""
