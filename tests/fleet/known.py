@@ -33,6 +33,11 @@ KNOWN = [
         lambda case: "tcp" in case.service.protocols,
     ),
     Known(
+        "An outbound UDP flow keeps its port after its socket has closed.",
+        "outbound udp ports",
+        having("outbound=yes"),
+    ),
+    Known(
         "A change that resizes a lookup table moves most new flows.",
         "promise 7",
         lambda case: len(case.table_sizes) > 1,

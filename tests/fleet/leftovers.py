@@ -1,28 +1,93 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""What must return to zero: places under connection limits, ports and problems."""
+"""What must return to zero: places under connection limits, ports and problems.
 
+An outbound backend first opens and closes a few flows, so that it has ports to free.
+"""
+
+import contextlib
 import json
 import socket
+import subprocess
 
-from mesh import run, wait_until
+import known
+from mesh import HOME, OUT, WAIT_S, Failure, run, wait_until
+from service import bracketed
 
 # A connection that was closed during a fault ends with its next retransmission.
 PLACES_S = 30
+OUTBOUND_FLOWS = 2  # for each backend and protocol
+DP_FLOW_CLOSING = 4  # as in bpf/abi/dp_abi.h
+JOIN_CGROUP = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
+
+
+def _entries(mesh, node, table):
+    path = next((mesh.dir / "bpf" / node.name).rglob(table))
+    entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
+    return [entry["formatted"] for entry in entries]
 
 
 def _tcp_places(mesh, node):
     """Return the backend's port for each place in the kernel's table."""
-    path = next((mesh.dir / "bpf" / node.name).rglob("dp_places"))
-    entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
-    # An entry that is deleted during the dump has only an error text.
-    keys = [entry["formatted"]["key"] for entry in entries if "formatted" in entry]
+    keys = [entry["key"] for entry in _entries(mesh, node, "dp_places")]
     return [
         socket.ntohs(k["bport_be"]) for k in keys if k["l4_proto"] == socket.IPPROTO_TCP
     ]
 
 
+def _outbound_ports(backend):
+    """Count the ports that the backend's outbound flows to the client still hold."""
+    return sum(
+        entry["key"]["pad"][0] == 1  # This marks an outbound flow.
+        and socket.ntohs(entry["key"]["cport_be"]) == backend.port
+        and not entry["value"]["state"] & DP_FLOW_CLOSING
+        for entry in _entries(backend.mesh, backend.node, "dp_rev")
+    )
+
+
+@contextlib.contextmanager
+def _outbound_flow(backend, protocol, client):
+    """Open a flow from the backend's cgroup. Yield the source that the client sees."""
+    target = f"{protocol}:{bracketed(client)}:{backend.port},connect-timeout={WAIT_S}"
+    command = [*backend.mesh.enter(backend.node.name), "sh", "-ec", JOIN_CGROUP]
+    command += [backend.words["cgroup"], "socat", f"-T{WAIT_S}", "-t0", "-", target]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, bufsize=0) as process:
+        # The second request establishes a UDP flow.
+        for _ in range(2):
+            process.stdin.write(b"ask\n")
+            reply = process.stdout.readline().decode()
+            if not reply:
+                raise Failure(
+                    f"{backend.name}: no reply to an outbound {protocol} flow"
+                )
+        yield reply.split()[1]
+
+
+def _check_outbound(case, backend, protocol):
+    # The addresses of the other clients are in the CGNAT range, which counts as a LAN.
+    client = case.mesh.lab(f"lab_client{case.values['family']} {HOME}")
+    application = f"{OUT}/lab/fleetapp", "client", client, "", protocol + "/{port}"
+    backend.spawn(f"c-{HOME}", *application)
+    with contextlib.ExitStack() as flows:
+        for _ in range(OUTBOUND_FLOWS):
+            source = flows.enter_context(_outbound_flow(backend, protocol, client))
+            if source != case.service.vip:
+                yield "promise 10", f"{backend.name} opened a flow from {source}"
+                return
+        if (count := _outbound_ports(backend)) != OUTBOUND_FLOWS:
+            yield "control", f"{OUTBOUND_FLOWS} outbound flows hold {count} ports"
+    check = f"outbound {protocol} ports"
+    limit_s = 0 if known.find(case, check) else PLACES_S
+    if not wait_until(lambda: not _outbound_ports(backend), limit_s, 2):
+        yield check, f"{backend.name} keeps {_outbound_ports(backend)} without a socket"
+
+
 def of_case(case, limit_s=PLACES_S):
     """Yield the errors after all clients have left."""
+    if case.has("outbound=yes"):
+        for backend in case.service.present():
+            for protocol in "tcp", "udp":
+                yield from _check_outbound(case, backend, protocol)
     if case.has("max-conns=default max-client-conns=default"):
         return
     for backend in case.service.present():
