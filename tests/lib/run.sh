@@ -4,8 +4,9 @@
 # An argument is a path, or KIND=path where KIND is a name for a check that speaks only through its exit code.
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 #
-# JOBS=n tests run at a time (default: 5, because tests often wait; 2 on a single CPU), each for at most
-# TEST_TIMEOUT seconds (600). Comment lines in a script change how it runs:
+# JOBS=n tests run at a time, each for at most TEST_TIMEOUT seconds (600). The default is 5, because tests often wait, or 2 on a
+# single CPU. Unless JOBS is set, up to three further tests start while half of the CPU time is unused.
+# Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
 #   # Places: N: why   it counts as N jobs
@@ -16,6 +17,7 @@ set -u
 out=${OUT:-build/std}
 log=$out/log
 jobs=${JOBS:-$(($(nproc) > 1 ? 5 : 2))}
+jobs_max=${JOBS:-$((jobs + 3))}
 mkdir -p "$log"
 passed=0 failed=0 skipped=0
 failures=()
@@ -43,7 +45,8 @@ run_one() { # ARG
 	case $path in *.sh) limit=$(sed -n 's/^# Limit: \([0-9]*\) s: .*/\1/p' "$path") ;; esac
 	limit=${limit:-${TEST_TIMEOUT:-600}}
 	# An idle test can wait long for a CPU, so its limit applies to the CPU time of each process.
-	if is_idle "$1"; then first=(chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
+	# Its nice value lets sample_cpu count its time as unused.
+	if is_idle "$1"; then first=(nice -n 19 chrt --idle 0 prlimit "--cpu=$limit") limit=$((limit * 10)); fi
 	# Under sanitizers worlds are slow, and the same ones run without.
 	case $path in */address,*) export SEEDS=${SEEDS:-4} ;; esac
 	CMOCKA_MESSAGE_OUTPUT=TAP OUT=$out timeout -k 10 "$limit" "${first[@]}" "$path" "${args[@]}" >"$file" 2>&1 </dev/null &
@@ -98,9 +101,27 @@ report() { # ARG
 
 declare -A running=() places=() # pid -> argument, argument -> how many it takes
 taken=0
-reap() { # one of them ends
+timer='' has_spare_cpu=0 last_unused=0 last_used=0
+# Sets has_spare_cpu if at least half of the CPU time since the last call was unused, or was used only by idle tests.
+sample_cpu() {
+	local user nice system idle iowait irq softirq steal unused used
+	read -r _ user nice system idle iowait irq softirq steal _ </proc/stat
+	unused=$((nice + idle)) used=$((user + system + iowait + irq + softirq + steal))
+	has_spare_cpu=$((unused - last_unused >= used - last_used))
+	last_unused=$unused last_used=$used
+}
+reap() { # one of them ends, or the timer for the next sample does
 	local pid failed_before=$failed
-	wait -n -p pid "${!running[@]}"
+	if [ -z "$timer" ] && [ "$jobs_max" -gt "$jobs" ] && [ ${#waiting[@]} -gt 0 ]; then
+		sleep 2 >/dev/null 2>&1 &
+		timer=$!
+	fi
+	wait -n -p pid "${!running[@]}" ${timer:+"$timer"}
+	if [ "$pid" = "$timer" ]; then
+		timer=''
+		sample_cpu
+		return
+	fi
 	report "${running[$pid]}"
 	if [ "${running[$pid]}" = "$builder" ] && [ "$failed" -eq "$failed_before" ]; then enqueue "${unbuilt[@]}"; fi
 	taken=$((taken - places[${running[$pid]}]))
@@ -171,6 +192,17 @@ start_next() {
 	done
 	return 1
 }
+# Each sample that shows spare CPU time starts one further test, but none beside or before a test that takes several places.
+start_extra() {
+	local arg
+	[ "$has_spare_cpu" -eq 1 ] || return 1
+	has_spare_cpu=0
+	[ ${#waiting[@]} -gt 0 ] && [ $taken -lt "$jobs_max" ] || return 1
+	for arg in "${running[@]}" "${alone[@]}" "${waiting[@]}"; do [ "${places[$arg]}" -le 1 ] || return 1; done
+	waiting=("${waiting[@]}") # start_next leaves gaps in the indices
+	start "${waiting[0]}"
+	unset 'waiting[0]'
+}
 # These come first, while there are still idle tests to use the CPU time that they leave.
 start_alone() {
 	[ ${#alone[@]} -gt 0 ] && [ $taken -eq 0 ] || return 1
@@ -187,8 +219,10 @@ start_idle() {
 	start "${idle[0]}"
 	idle=("${idle[@]:1}")
 }
+sample_cpu
+has_spare_cpu=0 # The first sample covers the time since the boot.
 while [ $((${#waiting[@]} + ${#alone[@]} + ${#idle[@]} + ${#running[@]})) -gt 0 ]; do
-	start_alone || start_next || start_idle || reap
+	start_alone || start_next || start_extra || start_idle || reap
 done
 # Last, so that a log of which only the end is kept names them.
 if [ "$failed" -gt 0 ]; then printf 'failed:\n' && printf '%s\n' "${failures[@]}"; fi
