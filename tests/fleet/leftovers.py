@@ -23,7 +23,8 @@ JOIN_CGROUP = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
 def _entries(mesh, node, table):
     path = next((mesh.dir / "bpf" / node.name).rglob(table))
     entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
-    return [entry["formatted"] for entry in entries]
+    # An entry that is deleted during the dump has only an error text.
+    return [entry["formatted"] for entry in entries if "formatted" in entry]
 
 
 def _tcp_places(mesh, node):
