@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* The sockets, ports and flows that TCP and UDP have in common. */
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -47,10 +48,62 @@ int proxy_socket_error(int fd)
 											 : -error;
 }
 
+int proxy_port_bind(const struct proxy_port *p, bool is_reused)
+{
+	const struct proxy_front *front = &p->route->rule.front;
+	uint16_t port = (uint16_t)(front->ports.lo + (p - p->route->port));
+	bool is_tcp = front->l4_proto == IPPROTO_TCP;
+	struct sockaddr_storage at;
+	socklen_t len = ip_to_sockaddr(&front->addr, port, &at);
+	int fd = socket(at.ss_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
+	int err;
+
+	if (fd < 0)
+		return -errno;
+	proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, is_reused);
+	if (is_tcp) {
+		proxy_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+		proxy_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+	} else {
+		proxy_option(fd, SOL_SOCKET, SO_RCVBUF, 1 << 20);
+	}
+	if (!bind(fd, (struct sockaddr *)&at, len) && !(is_tcp && listen(fd, SOMAXCONN)))
+		return fd;
+	err = -errno;
+	close(fd);
+	return err;
+}
+
+/* A socket that is connected to itself matches no client. */
+static int udp_refuse(int fd)
+{
+	struct sockaddr_storage self;
+	socklen_t len = sizeof(self);
+
+	return getsockname(fd, (struct sockaddr *)&self, &len) ||
+	       connect(fd, (struct sockaddr *)&self, len);
+}
+
+/* A disconnected IPv6 socket still matches only its former peer, so a new socket replaces it. Both share the port briefly, so that the
+ * port is never free. */
+static int udp_admit(struct proxy_port *p)
+{
+	int fd;
+
+	proxy_option(p->listener.fd, SOL_SOCKET, SO_REUSEADDR, 1);
+	fd = proxy_port_bind(p, true);
+	proxy_option(fd < 0 ? p->listener.fd : fd, SOL_SOCKET, SO_REUSEADDR, 0);
+	if (fd < 0)
+		return fd;
+	close(p->listener.fd);
+	p->listener.fd = fd;
+	p->listener.events = 0;
+	return 0;
+}
+
 void proxy_port_set(struct proxy_port *p, int error)
 {
-	struct sockaddr_storage self = {.ss_family = AF_UNSPEC};
-	int fd = p->listener.fd, rc = 0;
+	int fd = p->listener.fd, rc;
 
 	if (!error == !p->error) {
 		p->error = error;
@@ -61,11 +114,7 @@ void proxy_port_set(struct proxy_port *p, int error)
 		proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, !error);
 		rc = error ? shutdown(fd, SHUT_RD) : listen(fd, SOMAXCONN);
 	} else {
-		/* A socket that is connected to itself matches no client. */
-		if (error)
-			rc = getsockname(fd, (struct sockaddr *)&self, &(socklen_t){sizeof(self)});
-		if (!rc)
-			rc = connect(fd, (struct sockaddr *)&self, sizeof(self));
+		rc = error ? udp_refuse(fd) : udp_admit(p);
 	}
 	if (rc || proxy_poll(&p->listener, error ? 0 : EPOLLIN))
 		return; /* the next client or tick tries again */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* edgeproxy - relays the flows of proxied backends. It keeps its rules while edged is away, so connections outlive both daemons. */
 #include <errno.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <sys/resource.h>
@@ -47,27 +46,16 @@ static void route_free(struct proxy_route *r)
 
 static int port_open(struct proxy_route *r, size_t idx)
 {
-	const struct proxy_front *front = &r->rule.front;
-	bool is_tcp = front->l4_proto == IPPROTO_TCP;
+	bool is_tcp = r->rule.front.l4_proto == IPPROTO_TCP;
 	struct proxy_port *p = &r->port[idx];
-	struct sockaddr_storage at;
-	socklen_t len = ip_to_sockaddr(&front->addr, (uint16_t)(front->ports.lo + idx), &at);
-	int fd = socket(at.ss_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
+	int fd;
 
-	if (fd < 0)
-		return -errno;
 	p->route = r;
+	fd = proxy_port_bind(p, is_tcp);
+	if (fd < 0)
+		return fd;
 	p->listener = (struct proxy_socket){
 		.fd = fd, .ready = is_tcp ? proxy_tcp_accept : proxy_udp_request, .owner = p};
-	if (is_tcp) {
-		proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-		proxy_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-		proxy_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-	} else {
-		proxy_option(fd, SOL_SOCKET, SO_RCVBUF, 1 << 20);
-	}
-	if (bind(fd, (struct sockaddr *)&at, len) || (is_tcp && listen(fd, SOMAXCONN)))
-		return -errno;
 	return proxy_poll(&p->listener, EPOLLIN);
 }
 

@@ -68,6 +68,8 @@ int proxy_poll(struct proxy_socket *s, uint32_t events);
 void proxy_close(struct proxy_socket *s);
 void proxy_option(int fd, int level, int name, int value);
 int proxy_socket_error(int fd);
+/* Returns a new listening socket for the port, or a negative errno. is_reused sets SO_REUSEADDR. */
+int proxy_port_bind(const struct proxy_port *p, bool is_reused);
 /* Makes the port refuse clients, or with 0 accept them. */
 void proxy_port_set(struct proxy_port *p, int error);
 /* The port refuses clients if the error is the target's. */

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """proxy_limits.py EDGEPROXY SOCKET: tests the relay with few file descriptors."""
+import errno
 import os
 import select
 import socket
@@ -10,11 +11,12 @@ import time
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 FRONT, TARGET = "127.0.0.2", "127.0.0.1"
+FRONT6 = "fd00::2"  # The caller adds it to lo.
 
 
-def rule(proto, port):
+def rule(proto, port, front="::ffff:" + FRONT):
     front, target = (
-        socket.inet_pton(socket.AF_INET6, "::ffff:" + a) for a in (FRONT, TARGET)
+        socket.inet_pton(socket.AF_INET6, a) for a in (front, "::ffff:" + TARGET)
     )
     return struct.pack(
         "II16sHH16sHH16xI8x", 1, proto, front, port, port, target, port, 0, 300
@@ -49,6 +51,25 @@ def ask(s, server, data=b"x"):
     server.sendto(got, sender)
     assert s.recv(65535) == data
     return sender
+
+
+def await_result(control, error):
+    """Waits until the relay reports this errno for the target of the last rule."""
+    wait(lambda: struct.unpack("i", control.recv(4096)[-4:]) == (-error,))
+
+
+def check_ipv6_port_reopens(control):
+    control.send(rule(17, 54, FRONT6))
+    wait(lambda: len(control.recv(4096)) == len(rule(17, 54)))
+    talker = socket.socket(socket.AF_INET6, UDP)
+    talker.bind(("::1", 0))
+    talker.connect((FRONT6, 54))
+    talker.send(b"lost")
+    await_result(control, errno.ECONNREFUSED)
+    with socket.socket(type=UDP) as server:
+        server.bind((TARGET, 54))
+        control.recv(4096)
+        ask(talker, server)
 
 
 def check(pid):
@@ -103,6 +124,7 @@ def check(pid):
     writer.close()
     assert reader.makefile("rb").read() == sent
 
+    check_ipv6_port_reopens(control)
     for message in rule(6, 80) * 2, rule(99, 0) + b"rest", b"\0":
         control.send(message)
     wait(lambda: len(os.listdir(f"/proc/{pid}/fd")) == with_three_ports - 3)

@@ -39,6 +39,7 @@ token=$(on vps edgectl --json mesh init --region ams --share $VPS --share $VPS6 
 	ctl mesh join "$token" --region home >/dev/null 2>&1 || lab_die 'no mesh'
 
 lab_add_space alone
+lab_in alone ip addr add fd00::2/128 dev lo nodad
 ok 'the relay alone survives floods, resets and bad rules' lab_in alone python3 tests/lab/proxy_limits.py "$OUT/edgeproxy" "$LAB_DIR/proxy.sock"
 
 # ---- the kinds of targets
