@@ -119,6 +119,7 @@ void proxy_port_set(struct proxy_port *p, int error)
 	if (rc || proxy_poll(&p->listener, error ? 0 : EPOLLIN))
 		return; /* the next client or tick tries again */
 	p->error = error;
+	p->tried_ms = 0;
 	proxy_loop.has_news = true;
 }
 

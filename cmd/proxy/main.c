@@ -157,14 +157,23 @@ static void on_edged(struct proxy_socket *s, uint32_t events)
 		proxy_close(&edged);
 }
 
+static int target_error(const struct proxy_route *r)
+{
+	bool is_single_udp = r->port_count == 1 && r->rule.front.l4_proto != IPPROTO_TCP;
+
+	if (proxy_loop.now_ms < r->dead_until_ms)
+		return -EHOSTDOWN;
+	if (is_single_udp && !r->served && !r->port->error)
+		return PROXY_TARGET_UNTRIED;
+	return r->port->error;
+}
+
 static void report(void)
 {
 	for (size_t i = 0; i < rule_count; i++) {
 		const struct proxy_route *r = route_find(&rules[i]);
 
-		rules[i].target_error = r ? r->port->error : 0;
-		if (r && proxy_loop.now_ms < r->dead_until_ms)
-			rules[i].target_error = -EHOSTDOWN;
+		rules[i].target_error = r ? target_error(r) : 0;
 	}
 	if (edged.fd && rule_count) /* after a failure, edged asks again */
 		(void)send(edged.fd, rules, rule_count * sizeof(rules[0]), MSG_NOSIGNAL);

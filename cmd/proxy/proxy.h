@@ -42,13 +42,14 @@ struct proxy_port {
 	struct proxy_flow *by_peer, *probe;
 	int error;	   /* why it refuses clients, or 0 */
 	uint64_t since_ms; /* TCP: of the first unanswered attempt, or 0. UDP: of the last error */
+	uint64_t tried_ms; /* UDP: of the first datagram since the port last opened, or 0 */
 };
 
 struct proxy_route {
 	struct proxy_rule rule;
 	TAILQ_HEAD(, proxy_flow) flows[2]; /* by is_assured; the least recently used is first */
 	size_t flow_count, flows_max, port_count;
-	const struct proxy_port *served; /* the port of the target's latest answer */
+	const struct proxy_port *served; /* the port on which the target last worked, or NULL */
 	uint64_t attempts;		 /* new flows to that port since then */
 	uint64_t dead_until_ms;		 /* a range reports a dead target until then */
 	bool is_wanted;

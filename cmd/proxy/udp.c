@@ -9,6 +9,7 @@
 /* After so long, clients test a failed target again. Testing an unreachable one costs them the 3 s of address resolution. */
 #define REFUSED_MS 5000
 #define UNREACHABLE_MS 20000
+#define TAKEN_MS 1000 /* a target that does not refuse a datagram within this time has taken it */
 
 static struct mmsghdr message[BATCH];
 static struct sockaddr_in6 sender[BATCH];
@@ -69,6 +70,8 @@ static struct proxy_flow *dial(struct proxy_port *p)
 static void forward(struct proxy_flow *f, const char *bytes, size_t len)
 {
 	touch(f, f->is_answered);
+	if (!f->port->tried_ms)
+		f->port->tried_ms = proxy_loop.now_ms;
 	if (send(f->target.fd, bytes, len, 0) < 0)
 		proxy_target_failed(f->port, -errno);
 }
@@ -98,8 +101,13 @@ void proxy_udp_tick(struct proxy_port *p)
 	struct listener_query q = {
 		.l4_proto = IPPROTO_UDP, .addr = rule->target, .port = rule->target_port};
 	uint64_t pause_ms = p->error == -ECONNREFUSED ? REFUSED_MS : UNREACHABLE_MS;
+	bool is_taken = !p->error && p->tried_ms && proxy_loop.now_ms >= p->tried_ms + TAKEN_MS;
 	struct listener l;
 
+	if (is_taken && !p->route->served && p->route->port_count == 1) {
+		p->route->served = p;
+		proxy_loop.has_news = true;
+	}
 	if (!p->error || !rule->target_port)
 		return;
 	/* The timer also applies to loopback, where a NAT rule can serve a port without a socket. */

@@ -7,10 +7,14 @@
 #ifndef EDGE_IPC_PROXY_H
 #define EDGE_IPC_PROXY_H
 
+#include <errno.h>
+
 #include "edge/base/ip.h"
 
 #define PROXY_SOCKET "edgeproxy.sock" /* beside the control socket */
 #define PROXY_RULES_MAX 2048	      /* they fit the default buffer of a socket */
+/* The target_error of a single UDP port that accepts clients, although its target has not taken a datagram yet. */
+#define PROXY_TARGET_UNTRIED (-ENODATA)
 
 struct proxy_rule {
 	struct proxy_front {

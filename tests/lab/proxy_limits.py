@@ -72,6 +72,19 @@ def check_ipv6_port_reopens(control):
         ask(talker, server)
 
 
+def check_port_is_untried_until_target_takes_datagram(control):
+    control.send(rule(17, 55))
+    await_result(control, errno.ENODATA)
+    talker = client(UDP, 55)
+    talker.send(b"lost")
+    await_result(control, errno.ECONNREFUSED)
+    with socket.socket(type=UDP) as server:
+        server.bind((TARGET, 55))
+        await_result(control, errno.ENODATA)
+        talker.send(b"one-way")
+        await_result(control, 0)
+
+
 def check(pid):
     control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     wait(lambda: control.connect_ex(sys.argv[2]) == 0)
@@ -125,6 +138,7 @@ def check(pid):
     assert reader.makefile("rb").read() == sent
 
     check_ipv6_port_reopens(control)
+    check_port_is_untried_until_target_takes_datagram(control)
     for message in rule(6, 80) * 2, rule(99, 0) + b"rest", b"\0":
         control.send(message)
     wait(lambda: len(os.listdir(f"/proc/{pid}/fd")) == with_three_ports - 3)

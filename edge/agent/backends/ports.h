@@ -15,6 +15,7 @@ struct own_port {
 	struct verdict_port record;
 	bool is_checked;	  /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
+	bool is_target_untried;	  /* of a proxied UDP port: its target has taken no datagram */
 	bool was_closed;	  /* at the previous agent_exam_idle() */
 	enum fault reported;	  /* the fault that the backend's health has taken into account */
 	bool wanted_candidate;	  /* likewise, verdict_wants_candidate() */

@@ -150,6 +150,29 @@ static void report_range(struct own_backend *o, const struct proxy_rule *r)
 	agent_health_update(o, uv_hrtime());
 }
 
+static void report_port(struct own_backend *o, const struct proxy_rule *r)
+{
+	struct own_port *p = agent_port_find(o, (uint8_t)r->front.l4_proto, r->front.ports.lo);
+
+	if (r->target_error && r->target_error != PROXY_TARGET_UNTRIED)
+		report_refusal(o, &r->front);
+	else if (p)
+		p->is_target_untried = r->target_error;
+}
+
+/* An examination sees the relay's socket, which is open and empty whenever the relay retests a target. That must not make a port
+ * that the application never had count as one that has worked. */
+static void forget_reads_of_relay(struct agent *a)
+{
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
+	{
+		for (size_t i = 0; o->model.proxy[0] && i < o->port_count; i++)
+			o->port[i].record.past.has_read_promptly &= !o->port[i].is_target_untried;
+	}
+}
+
 /* The rules of one backend are adjacent. */
 static void take_results(struct agent *a, size_t count)
 {
@@ -162,8 +185,8 @@ static void take_results(struct agent *a, size_t count)
 			continue;
 		if (r->front.ports.lo != r->front.ports.hi)
 			report_range(o, r);
-		else if (r->target_error)
-			report_refusal(o, &r->front);
+		else
+			report_port(o, r);
 		error = MIN(error, r->bind_error);
 		if (r + 1 == rules + count || r[1].front.token != r->front.token) {
 			set_error(o, error);
@@ -181,6 +204,7 @@ void agent_proxy_tick(struct agent *a, bool is_second)
 		take_results(a, (size_t)len / sizeof(rules[0]));
 	if (b->proxy_fd && (!len || errno != EAGAIN))
 		on_lost(a);
+	forget_reads_of_relay(a);
 	if ((is_second || b->is_proxy_due) && a->world && a->cfg.control_socket)
 		send_rules(a);
 }
