@@ -108,6 +108,7 @@ struct backends_state {
 	uint32_t health_ticks;
 	uint32_t exam_count;	   /* ports under examination */
 	uint32_t inspections_left; /* in this tick */
+	uint32_t proxy_waited_ms;  /* by agent_proxy_open_ports(), in this second */
 	/* The programs drop answers to UDP probes, which the host counts as send errors. IPv6 and IPv4. */
 	uint64_t dropped_answers[2];
 	uint64_t sockets_next_ms;	   /* when agent_host_containers_look() is due */
@@ -229,6 +230,9 @@ bool agent_load_report(struct own_backend *o, struct model_load *load);
 /* -EADDRINUSE: another program has a port that edgeproxy would need for this backend and service. */
 int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b,
 			    const struct model_service *s, struct err *e);
+/* Gives edgeproxy the rules of a new backend, and blocks briefly until it has answered. Call this before the backend is published,
+ * because edges use a backend without a check at once. */
+void agent_proxy_open_ports(struct own_backend *o);
 void agent_proxy_tick(struct agent *a, bool is_second);
 void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 

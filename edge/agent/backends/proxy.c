@@ -2,14 +2,19 @@
 /* Gives edgeproxy the rules of this node's proxied backends, and passes its results to their health. */
 #include <errno.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/param.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "bpf/abi/dp_flow_timeouts.h"
 #include "edge/agent/backends/ports.h"
+#include "edge/base/clock.h"
 #include "edge/ipc/proxy.h"
 #include "edge/route/shares.h"
+
+/* edged waits so long for edgeproxy in one second. An answer takes a millisecond, or some tens if systemd must start the program. */
+#define WAIT_MS 250u
 
 static struct proxy_rule rules[PROXY_RULES_MAX]; /* the message that is being sent or read */
 
@@ -106,8 +111,8 @@ static void on_lost(struct agent *a)
 	set_error(o, -ENOTCONN);
 }
 
-/* An empty list is sent once, also after a start: edgeproxy may have the rules of an earlier edged. */
-static void send_rules(struct agent *a)
+/* Returns the number of rules. */
+static size_t list_rules(struct agent *a)
 {
 	const struct model_service *s;
 	struct own_backend *o;
@@ -118,12 +123,53 @@ static void send_rules(struct agent *a)
 		if (o->model.proxy[0] && (s = agent_service_find(a, o->model.service)))
 			count = add_rules(o, s, count);
 	}
+	return count;
+}
+
+/* An empty list is sent once, also after a start: edgeproxy may have the rules of an earlier edged. */
+static void send_rules(struct agent *a)
+{
+	size_t count = list_rules(a);
+
 	if ((count || !a->backends->is_proxy_empty) && !send_message(a, count))
 		on_lost(a);
 	if (!count)
 		agent_proxy_close(a);
 	a->backends->is_proxy_empty = !count;
 	a->backends->is_proxy_due = false;
+}
+
+/* Discards the results, because the next tick asks for them again. */
+static void await_answer(int fd, uint32_t token, uint64_t until_ms)
+{
+	struct pollfd answer = {.fd = fd, .events = POLLIN};
+	uint64_t now_ms;
+	ssize_t len;
+
+	while ((now_ms = clock_ms(CLOCK_MONOTONIC)) < until_ms &&
+	       poll(&answer, 1, (int)(until_ms - now_ms)) > 0 &&
+	       (len = recv(fd, rules, sizeof(rules), 0)) > 0)
+		for (size_t i = 0; i < (size_t)len / sizeof(rules[0]); i++)
+			if (rules[i].front.token == token)
+				return;
+}
+
+void agent_proxy_open_ports(struct own_backend *o)
+{
+	struct agent *a = o->agent;
+	struct backends_state *b = a->backends;
+	uint64_t began_ms = clock_ms(CLOCK_MONOTONIC);
+
+	if (!o->model.proxy[0] || !a->world || !a->cfg.control_socket || b->is_recalling ||
+	    b->proxy_waited_ms >= WAIT_MS || !agent_service_find(a, o->model.service))
+		return;
+	b->is_proxy_due = true;
+	b->is_proxy_empty = false;
+	if (send_message(a, list_rules(a)))
+		await_answer(b->proxy_fd, o->model.token, began_ms + WAIT_MS - b->proxy_waited_ms);
+	else
+		agent_proxy_close(a); /* the next tick tries again, and reports a failure */
+	b->proxy_waited_ms += (uint32_t)(clock_ms(CLOCK_MONOTONIC) - began_ms);
 }
 
 /* The client that found the target dead was accepted first, so the BPF programs saw no refusal. */
@@ -205,6 +251,8 @@ void agent_proxy_tick(struct agent *a, bool is_second)
 	if (b->proxy_fd && (!len || errno != EAGAIN))
 		on_lost(a);
 	forget_reads_of_relay(a);
+	if (is_second)
+		b->proxy_waited_ms = 0;
 	if ((is_second || b->is_proxy_due) && a->world && a->cfg.control_socket)
 		send_rules(a);
 }

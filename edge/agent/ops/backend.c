@@ -213,6 +213,7 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 	if (err)
 		return err_set(e, err, "backend can't be added: %s", strerror(-err));
 	agent_past_is_new(*ret_own);
+	agent_proxy_open_ports(*ret_own);
 	if (a->maps->plan)
 		agent_local_write(*ret_own, a->maps->plan); /* before any edge knows the token */
 	return 0;

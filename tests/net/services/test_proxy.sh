@@ -81,6 +81,17 @@ ok '... and publish its wiki' soon says 'from 127.0.0.1' get "[$VPS6]:8080"
 ctl export >"$LAB_DIR/home/all.conf"
 ok 'an export declares the same backends' says 'nothing to do' ctl apply --yes /mnt/all.conf
 
+# Edges use a new backend at once.
+ctl service add prompt --vip shared --port udp/86 >/dev/null
+opens_first() { # PORT...
+	local port
+	for port; do
+		on home sh -c "edgectl backend add prompt $HOME4:$port --proxy $BOX:7000 && ss -Huln sport $port | grep ." || return 1
+	done
+}
+ok 'the relay has the port of a new backend when the command returns' opens_first {9100..9109}
+ctl service rm prompt --force >/dev/null
+
 # ---- who chooses the target
 ok 'group edge cannot add a target' says 'only root' as_group backend add web $HOME4:90 --proxy 127.0.0.1:84
 ok '... or change one' says 'only root' as_group backend set web $HOME4 --proxy 127.0.0.1:84
