@@ -209,6 +209,12 @@ static const char *roles_text(uint32_t roles, char buf[40])
 	return roles == DP_ROLE_LOOPBACK ? "loopback" : buf + !!buf[0];
 }
 
+/* The kernel deletes or renames an interface some time before the event arrives. That event brings the facts up to date. */
+static bool is_event_pending(const struct keeper_if *i)
+{
+	return !if_nametoindex(i->name) && errno == ENODEV;
+}
+
 static void attach(struct keeper *k, struct keeper_if *i)
 {
 	static const char *const xdp_text[] = {"auto", "native", "generic", "off"};
@@ -225,9 +231,12 @@ static void attach(struct keeper *k, struct keeper_if *i)
 	if (rc == 0)
 		rc = dp_attach(k->dp, i->name, i->roles, i->choice.plan, &i->xdp_refusal, &e);
 	i->xdp = i->roles & DP_ROLES_XDP ? dp_xdp_own_mode(k->dp, i->ifindex) : DP_XDP_OFF;
+	if (rc < 0 && is_event_pending(i)) {
+		i->failed = rc;
+		return;
+	}
 	if (rc < 0) {
-		/* Gone again before we came: its event is on the way. */
-		if (rc != i->failed && rc != -ENODEV) {
+		if (rc != i->failed) {
 			const char *more = dp_libbpf_text();
 
 			keeper_log("error", "attach_failed", "if=%s text=\"%s\"", i->name, e.text);
@@ -387,6 +396,8 @@ void keeper_if_verify(struct keeper *k)
 				keeper_front_look(k, i);
 			continue;
 		}
+		if (is_event_pending(i))
+			continue;
 		if (is_there && !is_free) {
 			keeper_log("warn", "programs_lost",
 				   "if=%s text=\"another process detached edgefwd's programs; "

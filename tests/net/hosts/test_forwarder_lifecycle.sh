@@ -403,6 +403,17 @@ ip -n "$ns" link add br7 type bridge
 check "a bridge that appears is attached" lab_wait it 5 has_filter br7 ingress dp_tc_br_in
 ip -n "$ns" link del br7
 check "  and forgotten when it goes" lab_wait it 5 logged 'interface_gone if=br7'
+# A stopped edgefwd runs its overdue tick before it reads the event. Every fifth tick verifies the programs.
+for n in {10..15}; do ip -n "$ns" link add "br$n" type bridge; done
+lab_wait it 5 logged 'attached if=br15'
+for n in {10..15}; do
+	kill -STOP "$pid"
+	ip -n "$ns" link del "br$n"
+	sleep 1.1
+	kill -CONT "$pid"
+	lab_wait it 5 logged "interface_gone if=br$n"
+done
+check "  also during a verification, which reports no fault" not logged '(programs_lost|attach_failed) if=br1'
 ip -n "$ns" tuntap add mode tun name br8
 ip -n "$ns" link set br8 mtu 1400
 ip -n "$ns" link add br9 type bridge
