@@ -41,14 +41,15 @@ static int read_table(struct keeper *k, struct snapshot *s, uint32_t table, uint
 	return rc == -E2BIG ? 0 : rc;
 }
 
-static bool is_gateway_dead(struct keeper *k, const struct nl_route *r)
+/* A gateway without a neighbour entry may be dead too. Detoured replies do not renew a failed entry, so the kernel soon deletes it. */
+static bool may_gateway_be_dead(struct keeper *k, const struct nl_route *r)
 {
 	size_t i = keeper_gw_index(&k->facts, r->oif, &r->gateway);
 	struct nl_neigh n;
 
 	if (i < k->facts.gw_count)
 		return k->facts.gw[i].is_placeholder;
-	return nl_neigh_get(k->nl, r->oif, &r->gateway, &n) == 0 &&
+	return nl_neigh_get(k->nl, r->oif, &r->gateway, &n) < 0 || n.state == NUD_NONE ||
 	       (n.state & (NUD_FAILED | NUD_INCOMPLETE));
 }
 
@@ -84,7 +85,7 @@ static int read_routing(struct keeper *k, struct keeper_routing *in)
 			rc = read_table(k, s, s->rule[i].table, 0);
 	for (size_t i = 0; i < s->route_count; i++)
 		if (!ip_is_zero(&s->route[i].gateway))
-			s->route[i].is_down |= is_gateway_dead(k, &s->route[i]);
+			s->route[i].is_down |= may_gateway_be_dead(k, &s->route[i]);
 	while (rc == 0 && (k->want.mesh_default[0] || k->want.mesh_default[1]) &&
 	       in->vip_count < NL_ROUTES_MAX &&
 	       bpf_map_get_next_key(vips, in->vip_count ? &vip : NULL, &vip) == 0)

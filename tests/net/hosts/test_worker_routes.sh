@@ -105,7 +105,13 @@ routes add 'via 10.1.2.99' $NET4
 routes add 'via fd00:1:2::99' $NET6
 ok 'a dead gateway' soon serves_all
 ok "... loses the worker's own traffic" is_cut_off
-routes del '' $NET4 $NET6
+# The kernel deletes failed neighbour entries. The new route shows that edgefwd has looked since.
+for gateway in 10.1.2.99 fd00:1:2::99; do worker ip neigh flush to $gateway; done
+routes 'add blackhole' '' 203.0.113.0/24
+has_detour() { like "$(detours)" "*$1*"; }
+soon has_detour 203.0.113.0/24
+ok '... and no reply is lost when the kernel forgets the gateway' serves_all
+routes del '' $NET4 $NET6 203.0.113.0/24
 
 both route del default
 ok 'no default route' soon serves_all
