@@ -187,11 +187,11 @@ static __always_inline int dp_flow_may_ask(const struct dp_work *w, const struct
 	return workers && workers->node_end && !(dp_second_marks(w) & DP_GRE_F_FINAL);
 }
 
-/* The connection of dp_work.hop has closed, and its client has been silent since `seen_s`. May the
- * packet belong to a later connection with the same ports, on another worker? Not while the backend
- * is sending its last data. */
+/* The connection of dp_work.hop has closed or is not assured, and its client has been silent since `seen_s`. May the packet
+ * belong to a connection with the same ports on another worker? Not while the backend is sending its last data, and not if its
+ * SYN-ACK awaits the packet. */
 /* Work: reads hop, pkt, tunnel; changes rev_key. */
-__noinline int dp_flow_is_superseded(__u32 seen_s)
+__noinline int dp_flow_is_superseded(__u32 seen_s, __u32 state)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
@@ -202,6 +202,8 @@ __noinline int dp_flow_is_superseded(__u32 seen_s)
 		return 0;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
 	r = dp_rev_find(&w->rev_key, &ignored);
+	if (!(state & DP_FLOW_CLOSING) && (!r || r->proof))
+		return 0;
 	return !r || dp_ago_s(r->seen_s) > DP_DOUBT_S;
 }
 
@@ -222,7 +224,8 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;
 	w->hop.bport_be = dp_backend_port(&w->pkt, l);
-	if ((f->state & DP_FLOW_CLOSING) && dp_flow_is_superseded(f->seen_s))
+	if (((f->state & DP_FLOW_CLOSING) || (!is_assured && dp_is_midstream(&w->pkt))) &&
+	    dp_flow_is_superseded(f->seen_s, f->state))
 		return DP_IS_STALE;
 	state = dp_flow_state_next(f->state, &w->pkt, 0);
 	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */

@@ -315,6 +315,28 @@ static void test_search_when_client_acknowledges_another_syn_ack_then_it_is_soug
 	}
 }
 
+/* A firewall dropped the SYN, and another worker has answered the client's next one. */
+static void test_search_when_own_backend_never_answered_syn_then_it_is_sought(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in[3];
+
+		for (uint16_t i = 0; i < 3; i++) {
+			in[i] = from_edge(c, 40000 + i, SYN);
+			expect_here(b, &in[i], DP_R_DELIVERED_HOST, "the first SYN");
+			in[i].pkt.tcp_flags = ACK;
+			in[i].pkt.ack = 1;
+		}
+		reply(b, c, 40000, SYN | ACK);
+		pass_time(b, 10);
+		expect_here(b, &in[0], DP_R_DELIVERED_HOST, "a late ACK of this worker's SYN-ACK");
+		expect_asked(b, c, &in[1], c->prev);
+		expect_back(b, c, &in[2]);
+	}
+}
+
 /* The client has half-closed. Much later the backend sends its last data and its FIN. */
 static void test_search_when_last_data_is_under_way_then_connection_stays_here(void **state)
 {
@@ -561,6 +583,7 @@ int main(void)
 			test_search_when_edge_is_in_another_region_then_it_is_asked_for_formers),
 		cmocka_unit_test(
 			test_search_when_client_acknowledges_another_syn_ack_then_it_is_sought),
+		cmocka_unit_test(test_search_when_own_backend_never_answered_syn_then_it_is_sought),
 		cmocka_unit_test(test_search_when_notes_form_a_cycle_then_the_packet_ends),
 		cmocka_unit_test(test_orphan_when_connection_is_nowhere_then_its_client_is_reset),
 		cmocka_unit_test(test_orphan_when_backend_is_drained_then_datagrams_begin_no_flow),
