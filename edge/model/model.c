@@ -82,7 +82,7 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 	model_pack_begin(&p, buf, cap,
 			 5u + has_key + 2u * has_endpoint + has_second + n->vips.is_told +
 				 (n->wg_name[0] != 0) + (n->setup[0] != 0) + (primaries > 0) +
-				 has_relay + (n->share.addr_count > 0));
+				 has_relay + (n->share.addr_count > 0) + n->knows_refining);
 	model_pack_key_text(&p, "n", n->name);
 	model_pack_key_text(&p, "r", n->region);
 	model_pack_key_addr(&p, "a", &n->mesh_addr);
@@ -95,6 +95,8 @@ int model_node_encode(const struct model_node *n, uint8_t *buf, size_t cap)
 				    (n->knows_edges ? NODE_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? NODE_KNOWS_SHARES : 0));
 	model_pack_key_free_text(&p, "v", n->version, sizeof(n->version));
+	if (n->knows_refining)
+		model_pack_key_bool(&p, "rt", true);
 	if (has_second)
 		model_pack_key_addr(&p, "a2", &n->mesh_addr2);
 	if (has_key)
@@ -142,6 +144,7 @@ int model_node_decode(const uint8_t *buf, size_t len, struct model_node *ret_nod
 		MODEL_TEXT("wn", n.wg_name),
 		MODEL_FREE_TEXT("su", n.setup),
 		MODEL_FREE_TEXT("v", n.version),
+		MODEL_BOOL("rt", n.knows_refining),
 		MODEL_OTHER("vp", n.vips, model_prefixes_read),
 		MODEL_BYTES("rl", n.relay.b),
 		MODEL_OTHER("sh", n.share, model_share_read),

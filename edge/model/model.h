@@ -93,6 +93,7 @@ struct model_node {
 	bool knows_edges;  /* its version obeys model_service.edge and weight orders */
 	bool knows_blocks; /* it forwards replies to model_backend.block; never set by a summary */
 	bool knows_load; /* it obeys struct model_intake and the policies balance, overflow and dial */
+	bool knows_refining; /* it can compute maglev_refine(); never set by a summary */
 };
 
 struct model_port {

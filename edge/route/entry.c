@@ -81,7 +81,7 @@ static enum route_why judge(const struct route_view *view, const struct route_en
 static uint8_t class_of(struct route_work *w, const struct route_entry *e)
 {
 	const struct model_policy *policy = &w->view->service[e->service_idx].policy;
-	/* A dial or an overflow never resizes a table, which would move all new flows. */
+	/* A dial or an overflow never resizes a table, because there may be no room for a larger one. */
 	bool is_shared = policy->spill_pct != 0; /* several tiers may share a table */
 	uint32_t asked = policy->rows;
 	uint8_t class = 0, wanted;
@@ -224,6 +224,8 @@ static void end_entry(struct route_work *w, struct route_entry *e)
 	if (e->used_count) {
 		e->size_class = size_class;
 		e->row_count = maglev_size(e->size_class);
+		/* At a fixed size, plain Maglev moves fewer rows. */
+		e->is_refined = w->can_refine && !view->service[e->service_idx].policy.rows;
 	}
 }
 

@@ -14,6 +14,7 @@ struct route_part { /* a backend that states one; sorted by it */
 
 struct route_work {
 	const struct route_view *view;
+	bool can_refine;	 /* every node of the region can */
 	uint32_t *tier;		 /* by node */
 	size_t *service;	 /* view.service indexes by name */
 	size_t *backend;	 /* view.backend indexes by (service, node id, address, port) */
@@ -30,6 +31,7 @@ struct route_piece {   /* of entries: choices, names, lists, rows */
 	uint64_t data[];
 };
 
+bool route_region_can_refine(const struct route_view *view);
 void route_rank_nodes(struct route_work *w, size_t *sorted);
 int route_part_cmp(const void *pa,
 		   const void *pb); /* struct ip_port_range, or what begins with one */

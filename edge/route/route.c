@@ -165,11 +165,30 @@ int route_make_piece(const struct route_work *w, const struct route_entry *draft
 	return 0;
 }
 
+/* The nodes of a region must compute the same tables. A node's state does not count, because the failure and return of an old
+ * node would replace every table twice. A node without a version has no record yet. */
+bool route_region_can_refine(const struct route_view *view)
+{
+	for (size_t i = 0; i < view->node_count; i++) {
+		const struct model_node *n = &view->node[i].node;
+
+		if (n->version[0] && !n->knows_refining && strcmp(n->region, view->region) == 0)
+			return false;
+	}
+	return true;
+}
+
 int route_fill_rows(struct route_entry *e)
 {
 	uint32_t *row = malloc(e->row_count * sizeof(*row));
-	int rc = row ? maglev_fill(e->name, e->weight, e->used_count, row, e->row_count) : -ENOMEM;
+	int rc;
 
+	if (!row)
+		return -ENOMEM;
+	if (e->is_refined)
+		rc = maglev_refine(e->name, e->weight, e->used_count, row, e->size_class);
+	else
+		rc = maglev_fill(e->name, e->weight, e->used_count, row, e->row_count);
 	for (uint32_t r = 0; r < e->row_count && !rc; r++) {
 		if (route_row_bytes(e) == 1)
 			((uint8_t *)e->row)[r] = (uint8_t)row[r];
@@ -246,7 +265,7 @@ static bool is_view_sound(const struct route_view *view)
 int route_compute_from(const struct route_view *view, const struct route_plan *old,
 		       struct route_plan **ret_plan)
 {
-	struct route_work w = {.view = view};
+	struct route_work w = {.view = view, .can_refine = route_region_can_refine(view)};
 	size_t *sorted = NULL;
 	int rc = -EINVAL;
 

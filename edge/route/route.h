@@ -13,7 +13,8 @@
  *           weight, but stay ROUTE_NODE_DOWN. Such a table is that edge's own
  * Fallback  if most of a table is behind this node's broken tunnels, the usable backends that the node reaches share
  *           the table instead. Such a table is also that edge's own
- * Table     weighted Maglev (Eisenbud et al., NSDI 2016, section 3.4)
+ * Table     weighted Maglev (Eisenbud et al., NSDI 2016, section 3.4). A table whose size can change is refined from the smaller
+ *           sizes, unless a node of the region runs a release that cannot do so
  * Class     by number and weights of all backends of the tier that needs most, used or not: who drains, fails, recovers
  *           or takes over from another tier changes no table's size, only who is added and removed can; and edges with
  *           the same records have the same size whatever they saw before. One row for a backend that is alone.
@@ -222,6 +223,7 @@ struct route_entry {
 	uint32_t row_count; /* 0 = no table */
 	void *row;	    /* indexes into `used`; see route_row() */
 	uint8_t size_class;
+	bool is_refined;     /* the rows come from maglev_refine(), not from maglev_fill() */
 	uint32_t full_rows;  /* row_count whenever a backend is usable; 0 without backends */
 	bool is_last_resort; /* no backend is usable, so any table has only nodes that are down */
 	bool is_fallback;
@@ -311,6 +313,9 @@ void route_digest(const struct route_view *view, const struct route_entry *e,
 /* edge/route/maglev.c. owners: weights w[0..n-1] >= 1 and stable names (64-bit hashes) h; fills row[0..size-1] with indexes
  * below n. size: a prime. 0 | -ENOMEM | -EINVAL (n is 0, a weight is 0). */
 int maglev_fill(const uint64_t *h, const uint32_t *w, size_t n, uint32_t *row, uint32_t size);
+/* Like maglev_fill(), but a flow hash has nearly the same owner in every size class. */
+int maglev_refine(const uint64_t *h, const uint32_t *w, size_t n, uint32_t *row,
+		  uint8_t size_class);
 #define MAGLEV_CLASS_ALONE (DP_SIZE_CLASSES - 1) /* one row, for one backend */
 /* Smallest other class with size >= 100 * n (Maglev: M > 100 N) in which the lightest backend is due 10 rows, the largest
  * if none. */

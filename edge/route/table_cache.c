@@ -49,6 +49,7 @@ void route_tables_done(struct route_tables *t)
 bool route_table_copy(const struct route_entry *old, struct route_entry *e)
 {
 	if (old->row_count != e->row_count || old->used_count != e->used_count ||
+	    old->is_refined != e->is_refined ||
 	    memcmp(old->name, e->name, e->used_count * sizeof(*e->name)) != 0 ||
 	    memcmp(old->weight, e->weight, e->used_count * sizeof(*e->weight)) != 0)
 		return false;

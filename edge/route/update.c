@@ -128,7 +128,7 @@ int route_update(const struct route_view *view, const struct route_plan *old,
 		 const struct route_moves *moves, const size_t *service, size_t count,
 		 struct route_plan **ret_plan)
 {
-	struct route_work w = {.view = view};
+	struct route_work w = {.view = view, .can_refine = route_region_can_refine(view)};
 	struct route_plan *p = route_plan_alloc(old->entry_count);
 	bool *is_named = calloc(view->service_count + 1, sizeof(*is_named));
 	struct moved moved;

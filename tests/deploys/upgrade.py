@@ -3,9 +3,11 @@
 
 The lab runs RELEASE at first. The test makes only such changes as release d7efd4c
 survives: a table of fixed size, and one change while a flow is silent.
+The upgrade of the last node replaces every table of automatic size with a refined one.
 """
 
 import concurrent.futures
+import os
 import pathlib
 import sys
 import time
@@ -64,12 +66,23 @@ def open_both(service, count):
     return sum((flows.open_flows(k, service, count) for k in (Connection, UdpFlow)), [])
 
 
+def common_table(service):
+    """Return the digest of the lookup table, on which all nodes must agree."""
+    routes = [lab.query(node, "route", "show", service.name) for node in lab.NODES]
+    digests = {route["families"][0]["digest"] for route in routes}
+    lab.expect(len(digests) == 1, f"the nodes have different tables: {digests}")
+    return digests.pop()
+
+
 def upgrade(release, directory):
     # A service for each change, so that no silent flow sees two. The exception is
     # `twice`, whose flows are all busy.
-    all_services = [Service(WORKERS, policies=["rows=1021"]) for _ in range(7)]
-    twice, before, reweighted, *mixed = all_services
+    policies = ["rows=1021"] if release == "d7efd4c" else []
+    all_services = [Service(WORKERS, policies=policies) for _ in range(7)]
+    all_services.append(Service(WORKERS))
+    twice, before, reweighted, *mixed, unchanged = all_services
     settle()
+    tables = [common_table(unchanged)]
     time.sleep(OWNER_COUNTS_S.get(release, 0))
     busy = [flow for service in all_services for flow in open_both(service, 15)]
     silent = [flow for service in all_services[1:] for flow in open_both(service, 30)]
@@ -112,6 +125,7 @@ def upgrade(release, directory):
         for node in nodes:
             upgrade_node(node, directory)
             traffic.passed(f"{node} upgraded")
+            tables.append(common_table(unchanged))
 
     try:
         traffic.passed("no change")
@@ -136,6 +150,9 @@ def upgrade(release, directory):
         traffic.is_stopped = True
     traffic.result.result()
     flows.expect_finished("all flows after the upgrade", busy + silent)
+    lab.expect(len(set(tables[:-1])) == 1, "a table changed in the mixed mesh")
+    is_control = os.environ.get("CONTROL") == "release"
+    lab.expect(is_control or tables[-1] != tables[0], "the table was not refined")
     print(f"{len(busy)} busy and {len(silent)} silent flows, {traffic.rounds} rounds")
 
 

@@ -37,11 +37,6 @@ KNOWN = [
         "outbound udp ports",
         having("outbound=yes"),
     ),
-    Known(
-        "A change that resizes a lookup table moves most new flows.",
-        "promise 7",
-        lambda case: len(case.table_sizes) > 1,
-    ),
 ]
 
 

@@ -230,6 +230,11 @@ class Oracle:
                 yield f"{flow} {mishap.what} at {at_s:.1f} s"
 
     def few_moves(self):
+        """A region with a node of the last release cannot refine its lookup tables."""
+        mesh = self.case.mesh
+        has_old = any(n.region == HOME and n.name in mesh.old for n in mesh.nodes)
+        if has_old and len(self.case.table_sizes) > 1:
+            return
         if self.case.surveys:
             before, after = self.case.surveys
             kept = set(before) - {b.name for b in self.case.victims}

@@ -87,6 +87,7 @@ static void test_fill_when_arguments_are_bad_then_einval(void **state)
 	assert_int_equal(maglev_fill(hash, weight, 0, row_a, 251), -EINVAL);
 	weight[1] = 0;
 	assert_int_equal(maglev_fill(hash, weight, 3, row_a, 251), -EINVAL);
+	assert_int_equal(maglev_refine(hash, weight, 3, row_a, 1), -EINVAL);
 	weight[1] = 1;
 	assert_int_equal(maglev_fill(hash, weight, 3, row_a, 0), -EINVAL);
 	assert_int_equal(maglev_fill(hash, weight, 3, row_a, 251), 0);
@@ -249,6 +250,70 @@ static void test_fill_when_a_weight_changes_then_rows_move_in_proportion(void **
 	assert_true(100.0 * moved / size < ideal + 4);
 }
 
+static void test_refine_when_weights_are_random_then_shares_are_exact_in_any_order(void **state)
+{
+	static const uint32_t weight_max[] = {1, 3, 1000, UINT32_MAX};
+	static uint64_t reversed_hash[N_MAX];
+	static uint32_t reversed_weight[N_MAX];
+
+	(void)state;
+	for (uint64_t draw = 1; draw <= 100; draw++) {
+		size_t n = 1 + hash_end(draw) % (draw % 3 ? 12 : N_MAX);
+		uint8_t size_class = (uint8_t)(draw % 5);
+		uint32_t size = maglev_size(size_class);
+		double rows;
+
+		for (size_t i = 0; i < n; i++) {
+			hash[i] = hash_end(draw * N_MAX + i);
+			weight[i] = (uint32_t)(1 + hash_end(hash[i]) % weight_max[draw % 4]);
+			reversed_hash[n - 1 - i] = hash[i];
+			reversed_weight[n - 1 - i] = weight[i];
+		}
+		memset(row_a, 0xff, sizeof(row_a));
+		assert_int_equal(maglev_refine(hash, weight, n, row_a, size_class), 0);
+		(void)imbalance_pct(row_a, size, n, &rows);
+		assert_true(rows < 1);
+		assert_int_equal(
+			maglev_refine(reversed_hash, reversed_weight, n, row_b, size_class), 0);
+		for (uint32_t i = 0; i < size; i++)
+			assert_int_equal(row_a[i], n - 1 - row_b[i]);
+	}
+}
+
+static void test_refine_when_backends_outnumber_rows_then_each_has_one_at_most(void **state)
+{
+	enum { MANY = 100000 };
+	static uint64_t many_hash[MANY];
+	static uint32_t many_weight[MANY], got[MANY];
+
+	(void)state;
+	for (size_t i = 0; i < MANY; i++) {
+		many_hash[i] = hash_end(i + 1);
+		many_weight[i] = 100;
+	}
+	assert_int_equal(maglev_refine(many_hash, many_weight, MANY, row_a, 4), 0);
+	for (uint32_t i = 0; i < maglev_size(4); i++)
+		assert_int_equal(got[row_a[i]]++, 0);
+}
+
+/* Nodes of different releases must compute the same table, so a change of these sums needs a new capability. */
+static void test_refine_when_known_input_then_known_table(void **state)
+{
+	static const uint64_t sum[DP_SIZE_CLASSES] = {
+		0xb4f86bb5bbf296f7, 0xb1a3fd0fad546041, 0xd0132c7bc6578947,
+		0xe48365fe7e35bf56, 0x0ceba4d57fcc5bc1, 0x0d301e6ef1629ad3,
+	};
+
+	(void)state;
+	names(7, 100);
+	weight[2] = 35;
+	for (uint8_t k = 0; k < DP_SIZE_CLASSES; k++) {
+		assert_int_equal(maglev_refine(hash, weight, 7, row_a, k), 0);
+		assert_int_equal(hash_add(HASH_INIT, row_a, maglev_size(k) * sizeof(*row_a)),
+				 sum[k]);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -260,6 +325,11 @@ int main(void)
 		cmocka_unit_test(test_fill_when_order_differs_then_same_owners),
 		cmocka_unit_test(test_fill_when_one_leaves_then_few_other_rows_move),
 		cmocka_unit_test(test_fill_when_a_weight_changes_then_rows_move_in_proportion),
+		cmocka_unit_test(
+			test_refine_when_weights_are_random_then_shares_are_exact_in_any_order),
+		cmocka_unit_test(
+			test_refine_when_backends_outnumber_rows_then_each_has_one_at_most),
+		cmocka_unit_test(test_refine_when_known_input_then_known_table),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

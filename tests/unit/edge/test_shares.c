@@ -164,7 +164,7 @@ static void test_record_when_all_lists_are_full_then_it_fits_and_reads_back(void
 	memset(n.wg_pub, 1, sizeof(n.wg_pub));
 	n.mesh_addr = ip("fd00::1");
 	n.mesh_addr2 = ip("10.0.0.1");
-	n.knows_shares = n.vips.is_told = true;
+	n.knows_shares = n.knows_refining = n.vips.is_told = true;
 	n.share.addr[n.share.addr_count++] = ip("2001:db8::1");
 	for (size_t i = 0; i < MODEL_PRIMARIES_MAX; i++)
 		n.primary[i] = ip("2001:db8::1");
@@ -177,6 +177,7 @@ static void test_record_when_all_lists_are_full_then_it_fits_and_reads_back(void
 	assert_int_equal(model_node_decode(buf, (size_t)len, &back), 0);
 	assert_memory_equal(&back.share, &n.share, sizeof(n.share));
 	assert_true(back.knows_shares);
+	assert_true(back.knows_refining);
 	for (int cut = 0; cut < len; cut++)
 		assert_int_equal(model_node_decode(buf, (size_t)cut, &back), -EBADMSG);
 	n.share.port[1] = n.share.port[0];

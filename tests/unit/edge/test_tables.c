@@ -31,6 +31,7 @@ static void fill_ours(size_t n, size_t gone, uint32_t size, uint32_t *owner)
 	static uint64_t hash[N_MAX];
 	static uint32_t weight[N_MAX], place[N_MAX];
 	size_t kept = 0;
+	uint8_t size_class;
 
 	for (uint32_t i = 0; i < n; i++) {
 		if (i == gone)
@@ -39,7 +40,12 @@ static void fill_ours(size_t n, size_t gone, uint32_t size, uint32_t *owner)
 		weight[kept] = 100;
 		place[kept++] = i;
 	}
-	assert_int_equal(maglev_fill(hash, weight, kept, owner, size), 0);
+	/* Any other size than the automatic one comes from the policy `rows`. */
+	size_class = maglev_class(weight, kept);
+	if (size == maglev_size(size_class))
+		assert_int_equal(maglev_refine(hash, weight, kept, owner, size_class), 0);
+	else
+		assert_int_equal(maglev_fill(hash, weight, kept, owner, size), 0);
 	for (uint32_t r = 0; r < size; r++)
 		owner[r] = place[owner[r]];
 }
