@@ -22,7 +22,7 @@ _serials = itertools.count()
 # A new flow. `server` is the name in the reply, or None with an `error`.
 Result = collections.namedtuple("Result", "sent server error region")
 # What happened to an established flow between two moments.
-Mishap = collections.namedtuple("Mishap", "since until server protocol what")
+Mishap = collections.namedtuple("Mishap", "since until server protocol what opened")
 
 
 class Receipts:
@@ -196,8 +196,8 @@ class Holder:
         self.has_ended = True
 
     def _note(self, since, what):
-        now = time.monotonic()
-        self.mishaps.append(Mishap(since, now, self.server, self.protocol, what))
+        facts = self.server, self.protocol, what, self.opened
+        self.mishaps.append(Mishap(since, time.monotonic(), *facts))
 
     def _hold(self, flow):
         yield from flow.connect()

@@ -23,8 +23,10 @@ JOIN_CGROUP = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
 def _entries(mesh, node, table):
     path = next((mesh.dir / "bpf" / node.name).rglob(table))
     entries = json.loads(run("bpftool", "-j", "map", "dump", "pinned", path))
-    # An entry that is deleted during the dump has only an error text.
-    return [entry["formatted"] for entry in entries if "formatted" in entry]
+    # An entry that is deleted during the dump has only an error text, and the dump
+    # then begins again.
+    by_key = {str(e["key"]): e["formatted"] for e in entries if "formatted" in e}
+    return by_key.values()
 
 
 def _tcp_places(mesh, node):

@@ -217,6 +217,9 @@ class Oracle:
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
             is_final = mishap.protocol == "tcp" and mishap.what.startswith("broke")
+            # A worker of the last release claims a connection whose SYN it has lost.
+            if self.is_old and is_final and mishap.opened > self.case.calm_until:
+                continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):
                 causes.append(backend.failing)
