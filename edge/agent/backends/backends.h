@@ -111,8 +111,13 @@ struct backends_state {
 	uint32_t proxy_waited_ms;  /* by agent_proxy_open_ports(), in this second */
 	/* The programs drop answers to UDP probes, which the host counts as send errors. IPv6 and IPv4. */
 	uint64_t dropped_answers[2];
-	uint64_t sockets_next_ms;	   /* when agent_host_containers_look() is due */
-	int proxy_fd;			   /* 0: not connected to edgeproxy */
+	uint64_t sockets_next_ms; /* when agent_host_containers_look() is due */
+	int proxy_fd;		  /* 0: not connected to edgeproxy */
+	struct proxy_released {
+		uint64_t until_ms;
+		struct ip_addr addr;
+		uint16_t port;
+	} proxy_released;		   /* the proxied backend that was removed last */
 	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
@@ -233,6 +238,7 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 /* Gives edgeproxy the rules of a new backend, and blocks briefly until it has answered. Call this before the backend is published,
  * because edges use a backend without a check at once. */
 void agent_proxy_open_ports(struct own_backend *o);
+void agent_proxy_release(const struct own_backend *o); /* before the backend is removed */
 void agent_proxy_tick(struct agent *a, bool is_second);
 void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 

@@ -15,8 +15,27 @@
 
 /* edged waits so long for edgeproxy in one second. An answer takes a millisecond, or some tens if systemd must start the program. */
 #define WAIT_MS 250u
+#define RELEASE_MS 2000u /* edgeproxy may keep the ports of a removed backend for so long */
 
 static struct proxy_rule rules[PROXY_RULES_MAX]; /* the message that is being sent or read */
+
+void agent_proxy_release(const struct own_backend *o)
+{
+	struct backends_state *b = o->agent->backends;
+
+	if (!o->model.proxy[0])
+		return;
+	b->is_proxy_due = true;
+	b->proxy_released = (struct proxy_released){agent_now_ms(o->agent) + RELEASE_MS,
+						    o->model.addr, o->model.port};
+}
+
+static bool is_released(const struct agent *a, const struct model_backend *b)
+{
+	const struct proxy_released *r = &a->backends->proxy_released;
+
+	return agent_now_ms(a) < r->until_ms && r->port == b->port && ip_equal(&r->addr, &b->addr);
+}
 
 int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b,
 			    const struct model_service *s, struct err *e)
@@ -31,7 +50,7 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 		bool is_ours = o && o->model.proxy[0] &&
 			       (!o->port || agent_port_find(o, q.l4_proto, q.port));
 
-		if (!is_ours && !listener_inspect(&q, &has) && has.is_found)
+		if (!is_ours && !is_released(a, b) && !listener_inspect(&q, &has) && has.is_found)
 			return err_set(
 				e, -EADDRINUSE,
 				"edgeproxy needs port %u, which is in use on this host: choose a "
@@ -206,19 +225,6 @@ static void report_port(struct own_backend *o, const struct proxy_rule *r)
 		p->is_target_untried = r->target_error;
 }
 
-/* An examination sees the relay's socket, which is open and empty whenever the relay retests a target. That must not make a port
- * that the application never had count as one that has worked. */
-static void forget_reads_of_relay(struct agent *a)
-{
-	struct own_backend *o;
-
-	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
-	{
-		for (size_t i = 0; o->model.proxy[0] && i < o->port_count; i++)
-			o->port[i].record.past.has_read_promptly &= !o->port[i].is_target_untried;
-	}
-}
-
 /* The rules of one backend are adjacent. */
 static void take_results(struct agent *a, size_t count)
 {
@@ -250,7 +256,6 @@ void agent_proxy_tick(struct agent *a, bool is_second)
 		take_results(a, (size_t)len / sizeof(rules[0]));
 	if (b->proxy_fd && (!len || errno != EAGAIN))
 		on_lost(a);
-	forget_reads_of_relay(a);
 	if (is_second)
 		b->proxy_waited_ms = 0;
 	if ((is_second || b->is_proxy_due) && a->world && a->cfg.control_socket)

@@ -90,6 +90,13 @@ opens_first() { # PORT...
 	done
 }
 ok 'the relay has the port of a new backend when the command returns' opens_first {9100..9109}
+adds_again() { # PORT...
+	local port
+	for port; do
+		on home sh -c "edgectl backend rm prompt/$HOME4:$port --force && edgectl backend add prompt $HOME4:$port --proxy $BOX:7000" || return 1
+	done
+}
+ok 'a removed backend can be added again at once' adds_again {9100..9109}
 ctl service rm prompt --force >/dev/null
 
 # ---- who chooses the target
