@@ -15,7 +15,7 @@
 #define SIBLING_MARGIN 1.3f
 #define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove only a silence */
 /* The less the port's own past says, the more evidence the siblings must give. */
-#define EVIDENCE_WITH_LOSS 4.0f
+#define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
@@ -159,16 +159,19 @@ bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_sibling *sibling = &p->sibling;
-	const struct verdict_share *s = &p->share;
+	struct verdict_share s = p->share;
 
-	if (!s->shortfall || p->fault)
-		return s->shortfall && s->is_witnessed;
-	/* A port without a past borrows that of siblings that cannot be compared. */
-	if (s->shortfall == VERDICT_SHARE_NEVER &&
-	    (sibling->share_count ||
-	     !(sibling->is_serving || (sibling->has_failed && p->is_pinned))))
-		return false;
-	return s->is_lasting && verdict_share_is_proven(s);
+	if (!s.shortfall || p->fault)
+		return s.shortfall && s.is_witnessed;
+	/* A port without a past borrows that of siblings that cannot be compared. Pinned clients come to it when theirs fails. */
+	if (s.shortfall == VERDICT_SHARE_NEVER) {
+		bool has_inherited = sibling->has_failed && p->is_pinned;
+
+		if (sibling->share_count || !(sibling->is_serving || has_inherited))
+			return false;
+		s.is_witnessed |= has_inherited && !s.has_one_client;
+	}
+	return s.is_lasting && verdict_share_is_proven(&s);
 }
 
 bool verdict_is_below_siblings(const struct verdict_port *p)
