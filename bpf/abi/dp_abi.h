@@ -639,7 +639,7 @@ enum dp_ping_form {
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 832);
+DP_ASSERT_SIZE(struct dp_pulse, 896);
 DP_ASSERT_SIZE(struct dp_signal, 40);
 
 #endif

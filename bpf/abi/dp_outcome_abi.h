@@ -40,6 +40,9 @@ enum dp_tally {
 	/* UDP flows and completed handshakes that came through another region's edge, and those that were served promptly. */
 	DP_TALLY_IMPORT_ASKED,
 	DP_TALLY_IMPORT_SERVED,
+	DP_TALLY_ACCEPTED, /* a connection's first SYN-ACK */
+	/* Either side has closed a connection whose request has no reply. A later reply takes that back. */
+	DP_TALLY_ABANDONED,
 	DP_TALLIES
 };
 struct dp_tallies {
@@ -86,7 +89,12 @@ struct dp_requests {
 	__u32 abroad; /* those of them that came through another region's edge */
 	__u32 served; /* the application has sent data */
 };
-enum dp_request_stage { DP_REQUEST_DONE, DP_REQUEST_AWAITED, DP_REQUEST_TAKEN };
+enum dp_request_stage {
+	DP_REQUEST_DONE,
+	DP_REQUEST_AWAITED,
+	DP_REQUEST_TAKEN,
+	DP_REQUEST_ABANDONED
+};
 
 /* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. Its size is a multiple of a cache line. */
 struct dp_pulse {

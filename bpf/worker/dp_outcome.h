@@ -141,6 +141,8 @@ enum dp_progress {
 	DP_PROGRESS_TAKEN = 1 << 4, /* the backend's first packet after that */
 	DP_PROGRESS_SERVED = 1 << 5,
 	DP_PROGRESS_LATE = 1 << 6,
+	DP_PROGRESS_ABANDONED = 1 << 7,
+	DP_PROGRESS_RESUMED = 1 << 8, /* the reply has come after all, as after a half-close */
 };
 
 static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progress, __u32 is_import,
@@ -152,6 +154,12 @@ static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progres
 	} else if (progress & DP_PROGRESS_SYN_ACK) {
 		t->count[DP_TALLY_ASKED]--;
 	}
+	if (progress & DP_PROGRESS_SYN_ACK)
+		t->count[DP_TALLY_ACCEPTED]++;
+	if (progress & DP_PROGRESS_ABANDONED)
+		t->count[DP_TALLY_ABANDONED]++;
+	if (progress & DP_PROGRESS_RESUMED)
+		t->count[DP_TALLY_ABANDONED]--;
 	if (progress & DP_PROGRESS_BEGUN) {
 		t->count[DP_TALLY_QUIET] += progress & DP_PROGRESS_TCP;
 		t->count[DP_TALLY_IMPORT_ASKED] += is_import;
@@ -251,13 +259,24 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 		dp_outcome_sign(r->slot, IPPROTO_TCP, p->sport_be, DP_SIGN_ACCEPTED);
 		return;
 	}
-	if (dp_has_data(p))
+	if (dp_has_data(p)) {
 		progress |= DP_PROGRESS_SERVED;
-	else if (stage != DP_REQUEST_AWAITED || lateness || (r->state & DP_FLOW_FIN_IN))
+		r->proof = DP_REQUEST_DONE;
+	} else if (stage == DP_REQUEST_AWAITED && (lateness || (r->state & DP_FLOW_FIN_IN))) {
 		return; /* it may only end a connection that had no request */
+	} else if (stage != DP_REQUEST_ABANDONED &&
+		   ((r->state & DP_FLOW_FIN_IN) || (p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST)))) {
+		progress |= DP_PROGRESS_ABANDONED;
+		r->proof = DP_REQUEST_ABANDONED;
+	} else if (stage == DP_REQUEST_AWAITED) {
+		r->proof = DP_REQUEST_TAKEN;
+	} else {
+		return;
+	}
 	if (stage == DP_REQUEST_AWAITED)
 		progress |= DP_PROGRESS_ASKED | DP_PROGRESS_TAKEN;
-	r->proof = progress & DP_PROGRESS_SERVED ? DP_REQUEST_DONE : DP_REQUEST_TAKEN;
+	if (stage == DP_REQUEST_ABANDONED)
+		progress |= DP_PROGRESS_RESUMED;
 	dp_outcome_progress(r->slot, p->sport_be, progress, DP_CLIENT_TAG(p->dst), r->edge_idx);
 }
 

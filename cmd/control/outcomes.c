@@ -56,7 +56,7 @@ void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backe
 		return;
 	ctl_key_map(o, "totals");
 	ctl_key_uint(o, "flows", own->flows);
-	ctl_key_uint(o, "answered", own->answered);
+	ctl_key_uint(o, "answered", own->answered_peak);
 	ctl_key_uint(o, "refused", own->refused);
 	if (has_limit) {
 		struct dp_limit_stat limit = agent_own_limit(l->cfg->agent, b->backend.token);

@@ -12,12 +12,13 @@ int outcome_report_encode(const struct outcome_report *report, uint8_t *buf, siz
 
 	while (buckets && !report->added.replies[buckets - 1])
 		buckets--;
-	model_pack_begin(&p, buf, cap, 6);
+	model_pack_begin(&p, buf, cap, 7);
 	model_pack_key_text(&p, "s", report->service);
 	model_pack_key_uint(&p, "b", report->token);
 	model_pack_key_uint(&p, "f", report->added.flows);
 	model_pack_key_uint(&p, "y", report->added.answered);
 	model_pack_key_uint(&p, "n", report->added.refused);
+	model_pack_key_uint(&p, "u", (uint32_t)report->added.unserved);
 	model_pack_key_array(&p, "h", buckets);
 	for (size_t i = 0; i < buckets; i++)
 		msgpack_pack_uint64(&p.pk, report->added.replies[i]);
@@ -38,18 +39,21 @@ static int read_replies(struct mp_reader *r, void *to)
 int outcome_report_read(struct mp_reader *r, struct outcome_report *ret_report)
 {
 	struct outcome_report report = {0};
+	uint32_t unserved = 0; /* in two's complement */
 	const struct model_field fields[] = {
 		MODEL_TEXT("s", report.service, MODEL_REQUIRED),
 		MODEL_UINT("b", report.token, UINT32_MAX, MODEL_REQUIRED),
 		MODEL_UINT("f", report.added.flows, UINT32_MAX),
 		MODEL_UINT("y", report.added.answered, UINT32_MAX),
 		MODEL_UINT("n", report.added.refused, UINT32_MAX),
+		MODEL_UINT("u", unserved, UINT32_MAX),
 		MODEL_OTHER("h", report.added, read_replies),
 		{0},
 	};
 
 	if (model_read_fields(r, fields))
 		return -EBADMSG;
+	report.added.unserved = (int32_t)unserved;
 	*ret_report = report;
 	return 0;
 }

@@ -354,6 +354,52 @@ static void test_tallies_when_a_flow_advances_then_each_step_counts_once(void **
 	}
 }
 
+static void test_tallies_when_a_request_ends_without_a_reply_then_abandoned(void **state)
+{
+	static const struct {
+		const char *
+			steps; /* the client's request and FIN; the backend's ACK, FIN, RST and data */
+		uint16_t abandoned;
+	} rows[] = {
+		{"qA", 0},    /* a long poll */
+		{"qAfAA", 1}, /* the client gives up */
+		{"qAF", 1},   /* the application closes */
+		{"qR", 1},    /* it closes without reading */
+		{"qAfAD", 0}, /* a half-close */
+		{"qDfAF", 0}, /* a served request */
+		{"fAF", 0},   /* a port scanner */
+	};
+	static const uint8_t flags[] = {
+		['A'] = ACK, ['F'] = FIN | ACK, ['R'] = RST, ['D'] = ACK | PSH};
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t i = 0; i < WAYS * sizeof(rows) / sizeof(*rows); i++) {
+		const struct way *w = &ways[i % WAYS];
+		struct pkt_spec p = asked(w, IPPROTO_TCP);
+
+		bf_setup(state);
+		forget(b);
+		send_in(b, &p);
+		reply(b, w, IPPROTO_TCP, SYN | ACK, 77, 0);
+		p.tcp_flags = ACK;
+		p.ack = 78;
+		send_in(b, &p);
+		for (const char *step = rows[i / WAYS].steps; *step; step++) {
+			p.tcp_flags = *step == 'f' ? FIN | ACK : ACK;
+			p.payload = *step == 'q';
+			if (*step == 'q' || *step == 'f')
+				send_in(b, &p);
+			else
+				reply(b, w, IPPROTO_TCP, flags[(size_t)*step], 78, 0);
+		}
+		assert_int_equal(pulse(b, w->svc).tallies[0].count[DP_TALLY_ACCEPTED], 1);
+		if (pulse(b, w->svc).tallies[0].count[DP_TALLY_ABANDONED] !=
+		    rows[i / WAYS].abandoned)
+			fail_msg("%s: wrong count after %s", w->vip, rows[i / WAYS].steps);
+	}
+}
+
 /* Has a handshake been marked as tried since the last call? */
 static bool take_handshake_try(struct bf *b)
 {
@@ -653,6 +699,8 @@ int main(void)
 			test_stopwatches_when_balanced_by_load_then_long_polls_lose_some, bf_setup),
 		cmocka_unit_test_setup(test_tallies_when_a_flow_advances_then_each_step_counts_once,
 				       bf_setup),
+		cmocka_unit_test_setup(
+			test_tallies_when_a_request_ends_without_a_reply_then_abandoned, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_it_answers_a_syn_then_signal, bf_setup),
 		cmocka_unit_test_setup(test_reset_when_not_of_a_closed_port_then_none, bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_port_unreachable_then_signal, bf_setup),

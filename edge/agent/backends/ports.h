@@ -13,6 +13,7 @@
 
 struct own_port {
 	struct verdict_port record;
+	struct model_unserved unserved;
 	bool is_checked;	  /* record.port is the health check's port */
 	bool is_target_dead;	  /* of a proxied range, whose ports still accept clients */
 	bool is_target_untried;	  /* of a proxied UDP port: its target has taken no datagram */

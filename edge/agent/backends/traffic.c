@@ -63,6 +63,22 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 	verdict_port_observe(&p->record, &t, now_ms);
 }
 
+/* The kernel completes handshakes for an application that hangs. Returns the change in the number of such connections. */
+static int32_t count_unserved(struct own_port *p, const struct dp_tallies *before,
+			      const struct dp_tallies *now, uint64_t now_ms)
+{
+	const struct model_connections c = {
+		.accepted = (uint16_t)(now->count[DP_TALLY_ACCEPTED] -
+				       before->count[DP_TALLY_ACCEPTED]),
+		.served = (uint16_t)(now->count[DP_TALLY_SERVED] - before->count[DP_TALLY_SERVED]),
+		.abandoned = (int16_t)(now->count[DP_TALLY_ABANDONED] -
+				       before->count[DP_TALLY_ABANDONED]),
+		.is_two_way = p->record.past.has_served_promptly,
+		.is_hung = p->record.fault == FAULT_STALLED || p->record.fault == FAULT_MUTE};
+
+	return model_unserved_step(&p->unserved, &c, now_ms);
+}
+
 /* False: the backend is idle. */
 static bool observe(struct own_backend *o, uint64_t now_ms)
 {
@@ -73,20 +89,22 @@ static bool observe(struct own_backend *o, uint64_t now_ms)
 		       memcmp(&live->limit, &seen->limit, sizeof(live->limit)) != 0 ||
 		       memcmp(live->signs, seen->signs, o->port_count * DP_SIGNS) != 0;
 	struct dp_pulse now;
+	int32_t unserved = 0;
 
 	if (!is_busy && !agent_ports_are_suspect(o))
 		return false;
 	if (!o->seen && !(o->seen = calloc(1, sizeof(*o->seen))))
 		return false;
 	now = *live;
-	for (size_t i = 0; i < o->port_count; i++)
+	for (size_t i = 0; i < o->port_count; i++) {
 		observe_port(o, i, &now, now_ms);
-	/* The kernel completes handshakes for an application that hangs. */
-	if (o->port_count == 1 &&
-	    (o->port->record.fault == FAULT_STALLED || o->port->record.fault == FAULT_MUTE))
-		o->seen->outcomes.answered = now.outcomes.answered;
-	if (o->outcomes || (o->outcomes = calloc(1, sizeof(*o->outcomes))))
+		unserved +=
+			count_unserved(&o->port[i], &o->seen->tallies[i], &now.tallies[i], now_ms);
+	}
+	if (o->outcomes || (o->outcomes = calloc(1, sizeof(*o->outcomes)))) {
 		model_outcomes_count(&o->outcomes->all, &o->seen->outcomes, &now.outcomes);
+		model_outcomes_count_unserved(&o->outcomes->all, unserved);
+	}
 	if (now.limit.refused != o->seen->limit.refused)
 		o->refusing_until_ms = now_ms + REFUSING_MS;
 	*o->seen = now;

@@ -80,7 +80,7 @@ static struct agent_figures figures_since(const struct recent_series *s, uint64_
 	/* A flow may have begun before the first slice and got its outcome in it. */
 	return (struct agent_figures){.flows = MAX(sum.flows, sum.answered + sum.refused) + dropped,
 				      .dropped = dropped,
-				      .answered = sum.answered,
+				      .answered = model_outcomes_answered(&sum),
 				      .refused = sum.refused,
 				      .p50_us = model_reply_quantile_us(&sum, 50),
 				      .p99_us = model_reply_quantile_us(&sum, 99)};

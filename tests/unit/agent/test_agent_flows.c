@@ -341,6 +341,22 @@ static void test_recent_when_edges_drop_flows_then_only_the_service_counts_them(
 	node_stop(*state);
 }
 
+static void test_recent_when_connections_prove_unserved_then_the_share_follows(void **state)
+{
+	const struct node_id other = {{7}};
+
+	start_with_backend(*state);
+	report(&other, (struct outcome_report){"web", 1, {.flows = 10, .answered = 10}}, 0);
+	report(&other, (struct outcome_report){"web", 1, {.unserved = 8}}, 0);
+	assert_int_equal(recent().answered, 2);
+	report(&other, (struct outcome_report){"web", 1, {.unserved = -3}}, 0);
+	assert_int_equal(recent().answered, 5);
+	report(&other, (struct outcome_report){"web", 1, {.unserved = 100}}, 0);
+	assert_int_equal(recent().answered, 0);
+	assert_int_equal(recent().flows, 10);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -350,6 +366,7 @@ int main(void)
 		CASE(test_reply_when_a_drain_is_named_then_confirms_it_only_once_written),
 		CASE(test_count_when_replies_are_lost_or_pending_then_asks_again),
 		CASE(test_count_when_a_node_never_replies_then_unknown_and_soon_given_up),
+		CASE(test_recent_when_connections_prove_unserved_then_the_share_follows),
 		CASE(test_recent_when_edges_drop_flows_then_only_the_service_counts_them),
 		CASE(test_recent_when_time_passes_then_lasts_a_minute_and_history_an_hour),
 		CASE(test_recent_when_backends_have_traffic_then_reports_it_once_and_paced),

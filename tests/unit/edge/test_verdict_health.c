@@ -145,12 +145,63 @@ static void test_outcomes_survive_wrapping_and_repeated_refusals(void **state)
 	assert_int_equal(model_reply_quantile_us(&sum, 99), 14336);
 }
 
+static void test_outcomes_count_a_handshake_only_if_no_reply_is_missing(void **state)
+{
+	static const struct {
+		const char *name;
+		uint64_t answered;
+		struct {
+			unsigned int seconds;
+			struct model_connections each;
+		} phase[3];
+	} ports[] = {
+		{"all are served", 100, {{10, {10, 10, 0, true, false}}}},
+		{"a third is lost", 60, {{10, {9, 6, 3, true, false}}}},
+		{"one-way", 100, {{10, {10, 0, 10, false, false}}}},
+		{"long polls or scans", 100, {{10, {10, 1, 0, true, false}}}},
+		{"a half-close", 1, {{1, {1, 0, 1, true, false}}, {1, {0, 1, -1, true, false}}}},
+		{"hung from the start", 0, {{4, {10, 0, 0, false, false}}, {1, {.is_hung = true}}}},
+		{"hung, and the clients give up later",
+		 50,
+		 {{5, {10, 10, 0, true, false}},
+		  {4, {10, 0, 5, true, false}},
+		  {4, {0, 0, 5, true, true}}}},
+		{"ejected, but it serves a few", 10, {{10, {10, 1, 9, true, true}}}},
+		{"one-way, then hung: only the last 20 s count",
+		 800,
+		 {{100, {10, 0, 0, false, false}}, {1, {.is_hung = true}}}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(ports) / sizeof(*ports); i++) {
+		struct model_unserved unserved = {0};
+		struct model_outcomes sum = {0};
+		uint64_t now_ms = 100000;
+
+		for (size_t k = 0; k < 3; k++)
+			for (unsigned int s = 0; s < ports[i].phase[k].seconds;
+			     s++, now_ms += 1000) {
+				const struct model_connections *c = &ports[i].phase[k].each;
+				uint64_t peak = sum.answered_peak;
+
+				sum.answered += c->accepted;
+				model_outcomes_count_unserved(
+					&sum, model_unserved_step(&unserved, c, now_ms));
+				assert_true(sum.answered_peak >= peak);
+			}
+		if (model_outcomes_answered(&sum) != ports[i].answered)
+			fail_msg("%s: %u are answered", ports[i].name,
+				 (unsigned int)model_outcomes_answered(&sum));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_health_follows_from_the_facts),
 		cmocka_unit_test(test_every_fault_has_a_hop_and_a_text_that_fits),
 		cmocka_unit_test(test_outcomes_survive_wrapping_and_repeated_refusals),
+		cmocka_unit_test(test_outcomes_count_a_handshake_only_if_no_reply_is_missing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
