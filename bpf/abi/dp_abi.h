@@ -186,7 +186,7 @@ struct dp_node {
 DP_ASSERT_SIZE(struct dp_node, 32);
 /* What edge/plan decides. The prober decides the rest. */
 #define DP_NODE_PLAN_BYTES __builtin_offsetof(struct dp_node, mtu)
-#define DP_MTU_MIN 1088U /* the smallest path MTU that is searched for */
+#define DP_MTU_MIN 1088U /* the smallest path MTU that carries parts, and so any packet */
 #define DP_MTU_STEP 16U	 /* WireGuard pads a packet to a multiple of this */
 enum dp_node_state {
 	DP_NODE_DOWN = 0, /* its flows are lost for certain */
@@ -199,7 +199,7 @@ enum dp_node_state {
 #define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
 #define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
 #define DP_NODE_NO_ENDPOINT 8u /* it reaches other such nodes through a relay (dp_mesh_relay.h) */
-#define DP_NODE_LOSSY 16u      /* its tunnel loses many packets, so new flows prefer other nodes */
+#define DP_NODE_LOSSY 16u      /* its tunnel is lossy or narrow, so new flows prefer other nodes */
 
 /* ---- dp_known (HASH): mesh address -> node index; GRE from any other source is dropped. Writer edged. */
 struct dp_addr_key {

@@ -160,8 +160,8 @@
 	  "One node receives nothing from another live node.", \
 	  "Compare the endpoints, keys and handshakes in `wg show` on both nodes.") \
 	X(TUNNEL_LOSSY, "tunnel_lossy", WARNING, TUNNEL, "", \
-	  "Over 15 % of the pings were lost. New flows prefer other nodes.", \
-	  "Check the lines of both nodes for loss or overload.") \
+	  "Over 15 % of the pings were lost, or the [path MTU](../design/icmp.md#path-mtu) is below 1,088 bytes. New flows prefer other nodes.", \
+	  "Check the lines of both nodes for loss, overload or a small MTU.") \
 	X(TUNNEL_DROPS, "tunnel_drops", CRITICAL, TUNNEL, "", \
 	  "The peer receives pings, but no large packets or none of one backend.", \
 	  "Check the path MTU and the mesh devices' filters on both nodes.") \

@@ -9,6 +9,7 @@
 /* At any rate of random loss, a control returns before a trial that fits in at most half of the cases. */
 #define CONTROLS 24U
 #define UNANSWERED_MAX 12U
+#define LOWEST_BYTES 128U /* just above the size of a ping without padding */
 
 static uint32_t above(uint32_t bytes, uint32_t step, uint32_t limit)
 {
@@ -33,7 +34,7 @@ unsigned int path_mtu_step(struct path_mtu *m, const struct path_mtu_facts *fact
 	if (m->device_bytes != top)
 		*m = (struct path_mtu){.bytes = MIN(m->bytes, top), .device_bytes = top};
 	if (m->is_checking && is_overdue)
-		search(m, DP_MTU_MIN, known, FIRST_STEP);
+		search(m, LOWEST_BYTES, known, FIRST_STEP);
 	if (m->goal && m->unanswered < UNANSWERED_MAX) {
 		ret_ping[0] = (struct path_mtu_ping){(uint16_t)above(m->low, m->step, m->goal), 0};
 		ret_ping[1] = (struct path_mtu_ping){(uint16_t)m->low, 1};

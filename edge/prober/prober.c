@@ -16,7 +16,7 @@
 
 /* Intervals between the checks of a path's MTU. A check costs 3 kB. */
 #define MTU_LARGE_MS 2000u
-#define MTU_TRAFFIC_MS 20000u
+#define MTU_TRAFFIC_MS 4000u /* large replies may be lost before this node sees them */
 #define MTU_IDLE_MS 600000u
 #define MTU_IDLE_PER_PEER_MS 60000u
 #define SIZE_PINGS_MAX 16u /* in one tick */
@@ -196,6 +196,8 @@ static void step_mtu(struct prober *pr, struct prober_peer *p, const struct prob
 		return;
 	if (!p->mtu.bytes || is_within(p->traffic_ms, TRAFFIC_MS, now_ms))
 		path.interval_ms = facts->has_large ? MTU_LARGE_MS : MTU_TRAFFIC_MS;
+	else if (p->is_narrow) /* it may be idle only because it is avoided */
+		path.interval_ms = MTU_TRAFFIC_MS;
 	count = path_mtu_step(&p->mtu, &path, now_ms, ping);
 	for (unsigned int i = 0; i < count; i++, pr->size_pings++)
 		pr->size_cb(p, ping[i], pr->arg);
@@ -276,6 +278,8 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 	p->is_cut = is_cut(pr, p);
 	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent &&
 		      path_is_lossy(&p->tunnel, p->is_lossy);
+	p->is_narrow =
+		p->site_state != PROBER_SITE_USED && p->mtu.bytes && p->mtu.bytes < DP_MTU_MIN;
 	report(p, now_ms);
 	if (facts->has_heard && !p->tunnel.is_silent)
 		note_life(pr, p, now_ms);

@@ -38,6 +38,7 @@ struct prober_peer {
 	/* The results of the last step. */
 	bool is_cut;
 	bool is_lossy;	      /* traffic takes the tunnel, which loses many packets */
+	bool is_narrow;	      /* traffic takes the tunnel, whose MTU is below DP_MTU_MIN */
 	bool may_lack_prefix; /* pings pass and offers do not: check the peer's allowed IPs now */
 	enum prober_site site_state;
 	uint16_t site_lease_s; /* for struct dp_node */

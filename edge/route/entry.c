@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Drafts the entries of one service in one family: which backends are usable, and how large the table is. */
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -172,23 +173,40 @@ static void use_last_resort(const struct route_view *view, struct route_entry *e
 			c->why = ROUTE_NODE_DOWN;
 }
 
+/* A higher rank is worse. A narrow tunnel still carries small packets. */
+static unsigned int tunnel_rank(const struct route_node *n)
+{
+	return n->is_cut ? 2 : n->is_narrow;
+}
+
+static unsigned int best_tunnel_rank(const struct route_view *view, const struct route_entry *e)
+{
+	unsigned int best = UINT_MAX;
+
+	for (const struct route_choice *c = e->choice; best && c < e->choice + e->choice_count; c++)
+		if (route_why_is_usable(c->why) && !c->is_panic)
+			best = MIN(best, tunnel_rank(route_node_of(view, c)));
+	return best;
+}
+
 /* See "Fallback" in the header. */
 static void avoid_cut_nodes(const struct route_view *view, struct route_entry *e)
 {
 	struct route_choice *c, *end = e->choice + e->choice_count;
-	uint64_t cut_weight = 0, lost_ms = 0;
-	bool has_other = false;
+	uint64_t avoided_weight = 0, cut_weight = 0, lost_ms = 0;
+	unsigned int best = best_tunnel_rank(view, e);
 
 	for (c = e->choice; c < end; c++) {
 		const struct route_node *n = route_node_of(view, c);
 
-		has_other |= !n->is_cut && route_why_is_usable(c->why) && !c->is_panic;
+		if (tunnel_rank(n) > best)
+			avoided_weight += c->weight;
 		if (n->is_cut && c->weight) {
 			cut_weight += c->weight;
 			lost_ms = MAX(lost_ms, n->lost_ms);
 		}
 	}
-	if (!has_other || 100 * cut_weight <= CUT_MAX_PCT * e->weight_sum)
+	if (100 * avoided_weight <= CUT_MAX_PCT * e->weight_sum)
 		return;
 	e->is_fallback = true;
 	e->lost_ms = cut_weight == e->weight_sum ? lost_ms : 0;
@@ -196,7 +214,7 @@ static void avoid_cut_nodes(const struct route_view *view, struct route_entry *e
 		c->is_panic = false;
 		c->overflow_pct = 0;
 		c->why = judge(view, e, &view->backend[c->backend_idx]);
-		if (c->why == ROUTE_USED && route_node_of(view, c)->is_cut)
+		if (c->why == ROUTE_USED && tunnel_rank(route_node_of(view, c)) > best)
 			c->why = ROUTE_CUT;
 	}
 	route_share(view, e);

@@ -62,6 +62,8 @@ static const char *role_text(const struct route_view *view, const struct route_c
 		return "not used";
 	if (c->why == ROUTE_UNHEALTHY && !view->backend[c->backend_idx].backend.is_checked)
 		return "ejected";
+	if (c->why == ROUTE_CUT && !route_node_of(view, c)->is_cut)
+		return "this node's tunnel to it loses large packets";
 	if (c->why != ROUTE_USED)
 		return c->weight ? "its node is down; tried as a last resort"
 				 : route_why_text(c->why);

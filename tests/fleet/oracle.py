@@ -118,6 +118,9 @@ class Oracle:
         """Whether a backend has room, and no policy asks to keep the failing ones."""
         if self.has("max-conns=4") and any(b.role == "first" for b in self.working):
             return False
+        # The last release does not measure the path MTU.
+        if EDGE in self.case.mesh.old and self.case.fault.name.startswith("tunnel-mtu"):
+            return False
         return self.working and self.has("eject!=1 panic=default") and not self.is_old
 
     def _retest_limit(self):

@@ -290,6 +290,7 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	uint32_t idx = a->maps->plan ? plan_node_idx(a->maps->plan, &p->id) : 0;
 	struct mapw_traffic traffic = {0};
 	bool was_cut = p->record.is_cut, was_lossy = p->record.is_lossy;
+	bool was_narrow = p->record.is_narrow;
 
 	if (idx)
 		traffic = mapw_take_traffic(a->maps->mapw, idx);
@@ -325,7 +326,7 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 		agent_log("warn", "tunnel_lost", "node=%s", agent_node_name(a, &p->id, name));
 		p->lost_due_ms = 0;
 	}
-	if (p->record.is_lossy != was_lossy)
+	if (p->record.is_lossy != was_lossy || p->record.is_narrow != was_narrow)
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&
 	    p->record.tunnel.is_silent && !p->record.is_cut &&

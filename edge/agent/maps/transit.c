@@ -127,6 +127,10 @@ static void report_tunnel(const struct agent *a, struct problem_list *l, const s
 	if (p->record.is_lossy && a->cfg.self.is_edge)
 		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
 			    "the tunnel to %s loses many packets", name);
+	else if (p->record.is_narrow && a->cfg.self.is_edge)
+		problem_add(l, PROBLEM_TUNNEL_LOSSY, PROBLEM_OF(.peer = name),
+			    "the tunnel to %s loses packets above %u bytes", name,
+			    p->record.mtu.bytes);
 	/* A service with only large packets also stops the lane of its backend. */
 	if (sizes && (!lanes || !(sizes & SMALL_SIZES)))
 		problem_add(l, PROBLEM_TUNNEL_DROPS, PROBLEM_OF(.peer = name),
@@ -206,6 +210,6 @@ void agent_transit_problems(const struct agent *a, struct problem_list *l)
 	for (size_t i = 0; stopped && i < a->world->routes->entry_count; i++)
 		report_service(a, l, &a->world->routes->entry[i]);
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
-		if (p->record.is_lossy || p->tunnel.stopped)
+		if (p->record.is_lossy || p->record.is_narrow || p->tunnel.stopped)
 			report_tunnel(a, l, p);
 }

@@ -19,7 +19,8 @@ void agent_note_reach(struct agent *a, const struct route_node *was, struct rout
 	const struct probed *p = agent_probed(a, n->node.mesh_addr.b);
 
 	n->is_cut = p && p->record.is_cut && route_node_is_up(n);
-	n->is_lossy = p && p->record.is_lossy;
+	n->is_narrow = p && p->record.is_narrow;
+	n->is_lossy = n->is_narrow || (p && p->record.is_lossy);
 	n->state_ms = was && was->state == n->state ? was->state_ms : agent_now_ms(a);
 	if (!route_node_is_reached(n))
 		n->lost_ms = was && was->lost_ms ? was->lost_ms : agent_now_ms(a);

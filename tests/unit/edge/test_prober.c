@@ -409,6 +409,39 @@ static void test_mtu_when_the_path_changes_then_it_follows(void **state)
 		}
 }
 
+/* Without has_large, the large packets are replies that are lost before this node sees them. */
+static void test_mtu_when_it_shrinks_under_any_traffic_then_known_in_time(void **state)
+{
+	static const uint32_t mtus[] = {1232, DP_MTU_MIN, DP_MTU_MIN - DP_MTU_STEP, 512, 128};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(mtus) / sizeof(*mtus); i++)
+		for (uint32_t phase_ms = 0; phase_ms < 4000; phase_ms += 250) {
+			struct line *l = begin_mtu(1420, 1420, true);
+
+			l->facts.has_large = false;
+			l->rtt_ms = 200;
+			run(phase_ms);
+			l->mtu = mtus[i];
+			run(9000);
+			assert_int_equal(l->peer.mtu.bytes, mtus[i]);
+			assert_int_equal(l->peer.is_narrow, mtus[i] < DP_MTU_MIN);
+		}
+}
+
+static void test_narrow_when_the_avoided_line_is_repaired_then_it_ends(void **state)
+{
+	struct line *l = begin_mtu(1420, 1040, true);
+
+	(void)state;
+	l->facts.has_sent = false;
+	for (uint32_t t = 0; t < 700000; t += TICK_MS, tick())
+		assert_true(l->peer.is_narrow);
+	l->mtu = 1420;
+	run(5000);
+	assert_false(l->peer.is_narrow);
+}
+
 static void test_mtu_when_the_line_is_lossy_or_out_then_it_stays(void **state)
 {
 	(void)state;
@@ -501,6 +534,8 @@ int main(void)
 		cmocka_unit_test(
 			test_offer_then_needs_traffic_and_agrees_only_while_the_peer_is_heard),
 		cmocka_unit_test(test_mtu_when_the_path_changes_then_it_follows),
+		cmocka_unit_test(test_mtu_when_it_shrinks_under_any_traffic_then_known_in_time),
+		cmocka_unit_test(test_narrow_when_the_avoided_line_is_repaired_then_it_ends),
 		cmocka_unit_test(test_mtu_when_the_line_is_lossy_or_out_then_it_stays),
 		cmocka_unit_test(test_mtu_when_idle_then_few_pings_and_none_to_an_old_peer),
 		cmocka_unit_test(test_pace_when_no_decision_depends_on_it_then_slow),

@@ -519,12 +519,34 @@ static void test_fallback_when_most_of_the_table_is_cut_off_then_others_serve(vo
 	}
 }
 
+static void test_fallback_when_a_tunnel_is_narrow_then_only_to_a_better_one(void **state)
+{
+	struct route_plan *p;
+	struct world w;
+
+	(void)state;
+	build(&w, 0, (size_t[TIERS]){1, 10, 0});
+	w.node[0].is_narrow = true;
+	expect_use(&w, 0, "this node's tunnel to it loses large packets");
+	expect_tiers(&w, (unsigned[TIERS]){0, 100, 0});
+	assert_int_equal(route_compute(&w.view, &p), 0);
+	assert_int_equal(route_entry_lost_ms(&w.view, p->entry), 0);
+	route_free(p);
+
+	for (size_t i = 0; i < w.view.node_count; i++)
+		w.node[i].is_narrow = true;
+	expect_tiers(&w, (unsigned[TIERS]){100, 0, 0});
+	w.node[0].is_cut = true;
+	expect_tiers(&w, (unsigned[TIERS]){0, 100, 0});
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(
 			test_yield_when_a_whole_tier_is_in_doubt_then_the_next_one_gets_flows),
 		cmocka_unit_test(test_fallback_when_most_of_the_table_is_cut_off_then_others_serve),
+		cmocka_unit_test(test_fallback_when_a_tunnel_is_narrow_then_only_to_a_better_one),
 		cmocka_unit_test(
 			test_share_when_usable_weight_is_short_then_next_tiers_get_the_rest),
 		cmocka_unit_test(test_share_when_a_summary_names_some_of_many_then_all_count),
