@@ -496,6 +496,10 @@ enum dp_flow_state {
 	DP_FLOW_ANSWERED = 8, /* UDP: the backend has said something */
 	DP_FLOW_DIRECT =
 		16, /* to the machine's own address, which stands in the place of a VIP (dp_direct.h) */
+	/* With return=direct, the ways that the connection's SYN-ACKs have taken (dp_return.h). */
+	DP_FLOW_SENT_DIRECT = 32,
+	DP_FLOW_SENT_BY_EDGE = 64,
+	DP_FLOW_SENT_BOTH = 96,
 };
 
 /* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */

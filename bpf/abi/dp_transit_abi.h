@@ -36,6 +36,17 @@ struct dp_transit_peer {
 	__u64 xlat_until_ticks;
 };
 
+/* The handshake lanes of services with return=direct (bpf/worker/dp_return.h). */
+struct dp_return_marks {
+	__u32 sent_direct; /* a connection's first SYN-ACK went directly to the client */
+	/* A client completed a handshake whose SYN-ACKs all took this way. */
+	__u32 passed_direct, passed_by_edge;
+};
+struct dp_return_ways {
+	__u32 syn_acks_by_edge; /* a connection's first SYN-ACK goes through the edge */
+	__u32 replies_by_edge;	/* all other replies do */
+};
+
 struct dp_transit_drop {
 	__u8 reason; /* enum dp_reason */
 	__u8 is_reply;
@@ -57,6 +68,8 @@ struct dp_transit {
 	struct dp_lanes handshake[DP_MASKS];
 	__u16 edge_idx[DP_OWN_LANES]; /* of the last such SYN-ACK */
 	__u16 offered[DP_OWN_LANES];  /* 1 + the place of the first such client since a handshake */
+	struct dp_return_marks return_marks[DP_MASKS];
+	struct dp_return_ways return_ways[DP_MASKS]; /* Writer edged. */
 	struct dp_transit_peer peer[DP_NODE_MAX];
 	/* Known clients, as hashes of their addresses: a reply to them has left, or they have completed a handshake. */
 	__u32 routed[1U << DP_TRANSIT_CLIENT_BITS];
@@ -65,6 +78,6 @@ struct dp_transit {
 	__u16 node_by_tag
 		[DP_XLAT_SLOTS]; /* the nodes that may send translated packets. Writer edged. */
 };
-DP_ASSERT_SIZE(struct dp_transit, 891648);
+DP_ASSERT_SIZE(struct dp_transit, 892288);
 
 #endif

@@ -10,6 +10,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_limit.h"
 #include "bpf/worker/dp_young.h"
+#include "bpf/worker/dp_return.h"
 
 /* dp_work.fwd_key, from the reverse entry (rev_key, rev). */
 static __always_inline void dp_fwd_key_back(struct dp_work *w)
@@ -154,7 +155,7 @@ static __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 			return DP_GO;
 		if (dp_flow_proof(ack_be, 0) != r->proof)
 			return DP_IS_ORPHAN;
-		dp_transit_responded(w, l->svc_idx, 1);
+		dp_return_confirmed(l->svc_idx, r->state);
 	}
 	out = dp_has_limit(l) ? dp_limit_confirm() : DP_GO;
 	if (out != DP_GO)

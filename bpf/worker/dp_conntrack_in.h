@@ -255,7 +255,9 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 		/* A port's next question, however soon: the two entries are evicted one by one. */
 		return DP_IS_STALE;
 	}
-	if (!is_assured && (w->pkt.tcp_flags & DP_TCP_RST))
+	/* A client that has given up resets the repeated SYN-ACK, which says nothing about the way of the first one. */
+	if (!is_assured && (w->pkt.tcp_flags & DP_TCP_RST) &&
+	    (state & DP_FLOW_SENT_BOTH) != DP_FLOW_SENT_BOTH)
 		dp_transit_responded(w, l->svc_idx, 0);
 	/* Last, for the entry moves. */
 	if (is_assured || !(dp_is_syn(&w->pkt) || dp_flow_may_prove(&w->pkt, state)))

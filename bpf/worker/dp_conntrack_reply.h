@@ -83,8 +83,12 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 			dp_outcome_answered(dp_lateness((__s32)(now_s - was_s)));
 		if (dp_is_syn(&w->pkt) && !is_assured)
 			dp_flow_ask_proof(skb, &w->pkt, r);
-		if (dp_is_syn(&w->pkt) && !is_assured && !w->rev.proof && !(was & DP_FLOW_DIRECT))
-			dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
+		if (dp_is_syn(&w->pkt) && !is_assured && !(was & DP_FLOW_DIRECT)) {
+			if (!w->rev.proof)
+				dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
+			w->back.syn_ack_way = dp_return_choose(l->svc_idx, state);
+			state |= w->back.syn_ack_way;
+		}
 		if (was != state) {
 			r->state = state;
 			w->rev.state = state;

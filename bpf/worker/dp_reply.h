@@ -162,7 +162,7 @@ static __always_inline int dp_reply_is_direct(const struct dp_work *w, const str
 		return 0;
 	l = dp_local_get(w->back.slot);
 	svc = l ? dp_svc_get(l->svc_idx) : 0;
-	return svc && (svc->flags & DP_SVC_DIRECT);
+	return svc && (svc->flags & DP_SVC_DIRECT) && !dp_return_is_by_edge(w, l->svc_idx);
 }
 
 #define DP_EDGE_TRIES 16u /* one of two edges is cut off: one client in 65,536 finds no other */

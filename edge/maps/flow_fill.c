@@ -46,7 +46,8 @@ static int sample_young(int fd, uint32_t now_s, struct flow_fill *fill)
 			struct dp_flow_rev r;
 
 			memcpy(&r, set[at].way[i].value, sizeof(r));
-			waiting += set[at].tag[i] && r.state == DP_FLOW_OPEN &&
+			waiting += set[at].tag[i] &&
+				   (r.state & ~(uint32_t)DP_FLOW_SENT_BOTH) == DP_FLOW_OPEN &&
 				   (int32_t)(now_s - r.seen_s) <= CENSUS_UNASSURED_S;
 		}
 	fill->flows_new.used = count ? (uint32_t)(waiting * info.max_entries / count) : 0;

@@ -174,6 +174,9 @@
 	X(REPLIES_LOST, "replies_lost", CRITICAL, WAY_BACK, "", \
 	  "Known clients complete no TCP handshake.", \
 	  "Check that {peer} and its routers pass packets from the VIP. With `return=direct`, check {node}. If there is only one client, check its firewall.") \
+	X(DIRECT_REPLIES_LOST, "direct_replies_lost", WARNING, WAY_BACK, "", \
+	  "With `return=direct`, clients receive the worker's replies only [through the edge](../design/failure-handling.md#lost-direct-replies).", \
+	  "Check that the network of {node} passes packets from the VIP, or run `edgectl service set {service} return=edge`.") \
 	X(RECORDS_DIFFER, "records_differ", WARNING, NONE, "has other records than this one", \
 	  "Changes have not spread between the two nodes.", \
 	  "Wait a few seconds. If this lasts, check the link with `edgectl node show {node}`.") \

@@ -72,6 +72,89 @@ static void test_drop_when_the_node_is_at_fault_then_its_service_is_marked(void 
 	}
 }
 
+#define SYN 0x02
+#define RST 0x04
+#define ACK 0x10
+#define LANE DP_HANDSHAKE_LANE(BF_SVC_HOST4, BF_NODE_V4)
+
+static void client_sends(struct bf *b, uint16_t port, uint8_t flags)
+{
+	struct bf_in in = packet(&cells[1], BF_NODE_V4, 0, 0);
+	struct bf_out out;
+
+	in.pkt.sport = port;
+	in.pkt.tcp_flags = flags;
+	in.pkt.payload = 0;
+	in.pkt.ack = 78;
+	bf_run(b, BF_MESH_IN, &in, &out);
+}
+
+/* Returns 'd' if the backend's packet goes directly to the client, and 'e' if it goes through the edge. */
+static char way_of_reply(struct bf *b, uint16_t port, uint8_t flags)
+{
+	struct bf_in in = {.pkt = {.src = "10.0.0.5",
+				   .dst = BF_CLIENT4,
+				   .sport = 8080,
+				   .dport = port,
+				   .l4_proto = IPPROTO_TCP,
+				   .tcp_flags = flags,
+				   .seq = 77}};
+	struct bf_out out;
+
+	bf_run(b, BF_UP_OUT, &in, &out);
+	assert_string_equal(out.seen.src, "192.0.2.12");
+	return out.seen.outer_src[0] ? 'e' : 'd';
+}
+
+static void test_return_when_direct_then_handshakes_show_which_way_works(void **state)
+{
+	static const struct {
+		const char *syn_acks; /* their ways */
+		char reply;
+		uint8_t response;
+		struct dp_return_ways ways;
+		struct dp_return_marks marks;
+		struct dp_lanes handshake;
+	} rows[] = {
+		{"d", 'd', ACK, {0, 0}, {1, 1, 0}, {0, 1}},
+		{"ded", 'd', ACK, {0, 0}, {1, 0, 0}, {1, 0}},
+		{"de", 'd', RST, {0, 0}, {1, 0, 0}, {0, 0}},
+		{"de", 'd', SYN, {0, 0}, {1, 0, 0}, {0, 0}},
+		{"e", 'd', ACK, {1, 0}, {0, 0, 1}, {0, 1}},
+		{"e", 'd', RST, {1, 0}, {0, 0, 0}, {0, 1}},
+		{"ede", 'e', ACK, {1, 1}, {0, 0, 0}, {1, 0}},
+		{"d", 'e', ACK, {0, 1}, {1, 1, 0}, {0, 1}},
+	};
+	const uint32_t svc_idx = BF_SVC_HOST4, bit = DP_BIT_OF(LANE), mask = DP_MASK_OF(LANE);
+	struct bf *b = *state;
+	struct dp_svc svc;
+
+	bf_need(b);
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &svc_idx, &svc), 0);
+	svc.flags |= DP_SVC_DIRECT;
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_svc"), &svc_idx, &svc, 0), 0);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+		struct dp_transit *t = fresh_marks(b);
+		uint16_t port = (uint16_t)(41000 + i);
+
+		t->return_ways[mask].syn_acks_by_edge = bit * rows[i].ways.syn_acks_by_edge;
+		t->return_ways[mask].replies_by_edge = bit * rows[i].ways.replies_by_edge;
+		client_sends(b, port, SYN);
+		for (const char *way = rows[i].syn_acks; *way; way++)
+			assert_int_equal(way_of_reply(b, port, SYN | ACK), *way);
+		client_sends(b, port, rows[i].response);
+		assert_int_equal(way_of_reply(b, port, ACK), rows[i].reply);
+		assert_int_equal(t->return_marks[mask].sent_direct,
+				 bit * rows[i].marks.sent_direct);
+		assert_int_equal(t->return_marks[mask].passed_direct,
+				 bit * rows[i].marks.passed_direct);
+		assert_int_equal(t->return_marks[mask].passed_by_edge,
+				 bit * rows[i].marks.passed_by_edge);
+		assert_int_equal(t->handshake[mask].tried, bit * rows[i].handshake.tried);
+		assert_int_equal(t->handshake[mask].passed, bit * rows[i].handshake.passed);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -79,6 +162,8 @@ int main(void)
 			test_ping_when_packets_arrived_then_it_returns_their_lanes_once, setup),
 		cmocka_unit_test_setup(
 			test_drop_when_the_node_is_at_fault_then_its_service_is_marked, setup),
+		cmocka_unit_test_setup(test_return_when_direct_then_handshakes_show_which_way_works,
+				       setup),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

@@ -15,14 +15,6 @@ def having(*alternatives):
 
 KNOWN = [
     Known(
-        "A path that loses direct replies or large packets is reported, but is used.",
-        "promise 17",
-        having(
-            "fault=provider-drops-direct-replies",
-            "variant=tunnel-mtu-to-worker|tunnel-mtu-to-edge",
-        ),
-    ),
-    Known(
         "A UDP flow that a full backend has handed over can move.",
         "promise 12: a udp flow .* moved",
         lambda case: case.has("max-conns=4") or os.environ.get("LIMITS"),

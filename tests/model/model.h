@@ -46,7 +46,8 @@ struct model_flow {
 	uint8_t l4_proto;
 	uint32_t slot, use_count, edge_idx, state;
 	bool is_assured;
-	bool has_syn_ack; /* the backend sent one; no random packet acknowledges it */
+	bool has_syn_ack;	  /* the backend sent one; no random packet acknowledges it */
+	uint32_t tunnel_syn_acks; /* those that it sent while another node was the edge */
 	/* Not here, but there, which is asked for the flow or has it; ports and backend mean nothing then. */
 	uint32_t away_idx, svc_idx;
 	bool is_followed; /* a packet has gone there */
@@ -149,7 +150,8 @@ struct model_step {
 	struct model_answer *a;
 	struct model_pkt p;
 	enum model_hook hook;
-	uint32_t hop_idx; /* MODEL_HOP: to that node */
+	uint32_t hop_idx;	/* MODEL_HOP: to that node */
+	bool is_second_syn_ack; /* it goes through the edge even with return=direct */
 };
 #define MODEL_HOP DP_REASON_COUNT /* no reason: it goes on to another node */
 

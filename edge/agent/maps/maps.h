@@ -5,6 +5,7 @@
 
 #include "edge/agent/backends/backends.h"
 #include "edge/maps/flow_census.h"
+#include "edge/prober/return_path.h"
 
 struct agent_key_sets {
 	struct mapset filters, quic; /* what dp_filter and dp_quic hold, if is_read */
@@ -47,6 +48,7 @@ struct agent_probing {
 struct agent_transit {
 	struct transit uplink[DP_MASKS], program[DP_MASKS], handshake[DP_MASKS];
 	struct transit_facts handshake_facts[DP_MASKS]; /* what the peers add during a tick */
+	struct return_path return_path[DP_MASKS];
 	uint64_t requests[DP_OWN_LANES]; /* of each lane's services, when they were last read */
 };
 

@@ -8,12 +8,12 @@
 
 #define ALL_LANES UINT32_MAX
 #define SMALL_SIZES (DP_LANE_OF_SIZE(1024) - 1)
+#define TAKE_MASK(mask) __atomic_exchange_n(mask, 0, __ATOMIC_RELAXED)
 
 static struct dp_lanes take(struct dp_lanes *marks)
 {
-	return (struct dp_lanes){.tried = __atomic_exchange_n(&marks->tried, 0, __ATOMIC_RELAXED),
-				 .passed =
-					 __atomic_exchange_n(&marks->passed, 0, __ATOMIC_RELAXED)};
+	return (struct dp_lanes){.tried = TAKE_MASK(&marks->tried),
+				 .passed = TAKE_MASK(&marks->passed)};
 }
 
 /* A handshake needs the tunnel to its edge. */
@@ -82,6 +82,22 @@ static uint32_t with_requests(struct agent *a, uint32_t mask_idx, uint32_t lanes
 	return lanes;
 }
 
+static void choose_return_ways(struct agent *a, uint32_t mask_idx)
+{
+	struct dp_transit *map = mapw_transit(a->maps->mapw);
+	struct dp_return_marks *marks = &map->return_marks[mask_idx];
+	struct agent_transit *t = &a->maps->transit;
+	const struct return_path_facts facts = {
+		.marks = {.sent_direct = TAKE_MASK(&marks->sent_direct),
+			  .passed_direct = TAKE_MASK(&marks->passed_direct),
+			  .passed_by_edge = TAKE_MASK(&marks->passed_by_edge)},
+		.stopped = t->handshake[mask_idx].stopped,
+		.replies_by_edge = map->return_ways[mask_idx].replies_by_edge};
+
+	map->return_ways[mask_idx] =
+		return_path_step(&t->return_path[mask_idx], &facts, agent_now_ms(a));
+}
+
 void agent_transit_self(struct agent *a)
 {
 	struct dp_transit *marks = mapw_transit(a->maps->mapw);
@@ -99,6 +115,7 @@ void agent_transit_self(struct agent *a)
 		t->handshake_facts[i].marks = take(&marks->handshake[i]);
 		transit_judge(&t->handshake[i], &t->handshake_facts[i], now_ms);
 		t->handshake_facts[i] = (struct transit_facts){0};
+		choose_return_ways(a, i);
 	}
 }
 
@@ -195,6 +212,14 @@ static void report_service(const struct agent *a, struct problem_list *l,
 				    "IPv%u clients of the edge %s do not acknowledge the replies "
 				    "to their new connections",
 				    e->family, n->node.name);
+		if (edge_idx && v->service[e->service_idx].policy.is_direct &&
+		    (marks->return_ways[DP_MASK_OF(lane)].replies_by_edge & DP_BIT_OF(lane)))
+			problem_add(l, PROBLEM_DIRECT_REPLIES_LOST,
+				    PROBLEM_OF(.family = e->family, .service = service,
+					       .peer = n->node.name),
+				    "direct replies to IPv%u clients are lost, so they go through "
+				    "the edge %s",
+				    e->family, n->node.name);
 	}
 }
 
@@ -206,7 +231,8 @@ void agent_transit_problems(const struct agent *a, struct problem_list *l)
 	if (!a->maps->plan)
 		return;
 	for (uint32_t i = 0; i < DP_MASKS; i++)
-		stopped |= t->uplink[i].stopped | t->program[i].stopped | t->handshake[i].stopped;
+		stopped |= t->uplink[i].stopped | t->program[i].stopped | t->handshake[i].stopped |
+			   t->return_path[i].suspected;
 	for (size_t i = 0; stopped && i < a->world->routes->entry_count; i++)
 		report_service(a, l, &a->world->routes->entry[i]);
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
