@@ -373,7 +373,7 @@ struct agent_holder {
 	const char *holder,
 		*winner; /* the node that has it, and the one that should; NULL = none */
 	bool is_floating;
-	bool has_edge; /* some edge that may take it is not drained, dead or stopped */
+	bool has_edge; /* some edge that may take it is up and not drained */
 };
 typedef void (*agent_holder_cb)(const struct agent_holder *h, void *arg);
 void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg); /* by segment and VIP */
