@@ -274,7 +274,7 @@ static void show_one(const msgpack_object *r)
 		ectl_line("cause     stale: edged is not running on its node, and no other node "
 			  "can check it");
 	else if (!strcmp(text, "silent"))
-		ectl_line("cause     silent: path probes, which imitate clients, get no reply");
+		ectl_line("cause     silent: clients or path probes get no reply");
 	else if (text[0])
 		ectl_line("cause     %s", text);
 	ectl_line("weight    %llu%s", ectl_uint(b, "weight"), slow(b, text));

@@ -92,7 +92,9 @@ static bool is_comparison_due(const struct verdict_port *p, uint64_t now_ms)
 
 	if (p->fault)
 		return p->proof.at_ms && now_ms >= c->began_ms + fault_period_ms(p);
-	/* A new fall does not wait for the period of an earlier shortfall. */
+	/* Neither the flows of a failed sibling nor a new fall wait for the period of an earlier shortfall. */
+	if (p->sibling.has_failed && p->history->asking_ms > c->began_ms)
+		return true;
 	return now_ms >= c->next_ms ||
 	       (s->shortfall == VERDICT_SHARE_FELL && s->since_ms > c->began_ms &&
 		p->past.replied_ms > c->began_ms &&
@@ -180,7 +182,8 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
 	float evidence;
 
-	if (!s->shortfall || !is_comparable(p) || (is_diluted && (s->served || p->fault)))
+	if (!s->shortfall || !is_comparable(p) ||
+	    (is_diluted && (s->served || p->fault || !p->sibling.is_serving)))
 		return false;
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)

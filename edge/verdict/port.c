@@ -107,9 +107,12 @@ static void note_size(struct verdict_port *p, uint16_t bytes)
 static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t previous)
 {
 	bool is_public = p->silence.was_steady && p->past.newcomers == CROWD_CLIENTS;
+	/* A working sibling's client may be outside this port's allow list. */
+	bool takes_sibling_clients = !p->past.replied_ms || p->sibling.has_failed;
 
 	return is_recognized(p, client) ||
-	       (client && client == verdict_client_tag(&p->sibling.client)) ||
+	       (takes_sibling_clients && client &&
+		client == verdict_client_tag(&p->sibling.client)) ||
 	       (is_public && previous && client != previous);
 }
 
@@ -128,6 +131,8 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
 		return;
+	if (!verdict_port_knows(p, &t->asked))
+		p->past.stranger = t->asked;
 	if (t->sign[DP_SIGN_REQUEST])
 		note_size(p, t->asked_bytes);
 	if (is_witness(p, verdict_client_tag(&t->asked), verdict_client_tag(&s->asker)) &&
@@ -209,7 +214,8 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (are_quiet_flows_waiting(p))
 		f.counts.asked += (float)tally[DP_TALLY_QUIET];
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
-	f.counts.asked += t->has_turned_away && p->history->waiting_ms && p->past.replied_ms;
+	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms)
+		f.counts.asked++;
 	/* Only the client of a new flow is a witness here, because older flows go on beside junk. */
 	if (t->clients.asked) {
 		p->past.is_opener_witness = is_witness(p, t->clients.asked, p->past.opener);

@@ -69,7 +69,8 @@ struct verdict_port {
 		uint64_t sizes;	      /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
-		uint16_t opener; /* the tag of the latest new flow's client */
+		struct ip_addr stranger; /* the latest client that was not recognized */
+		uint16_t opener;	 /* the tag of the latest new flow's client */
 		bool is_opener_witness;
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */

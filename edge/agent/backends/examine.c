@@ -217,12 +217,12 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 				.seq = randombytes_random()};
 	x->socket = inspect(o, p, &x->before);
 	verdict_port_exam_begin(r, now_ms);
+	/* If only strangers go unserved, their address tells an allow list from a mute application. */
+	if (r->l4_proto == IPPROTO_UDP && !r->share.served && !r->share.is_witnessed &&
+	    r->share.shortfall == VERDICT_SHARE_FELL)
+		add_source(x, &r->past.stranger);
 	if (r->l4_proto == IPPROTO_UDP || verdict_port_knows(r, &r->silence.witness))
 		add_source(x, &r->silence.witness);
-	/* If only strangers go unserved, their address tells an allow list from a mute application. */
-	if (r->l4_proto == IPPROTO_UDP && !r->share.served &&
-	    r->share.shortfall == VERDICT_SHARE_FELL)
-		add_source(x, &r->silence.asker);
 	for (size_t i = 0; i < VERDICT_CLIENTS; i++)
 		add_source(x, &r->past.known[i]);
 	add_source(x, agent_path_vip(o));

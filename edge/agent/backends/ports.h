@@ -8,8 +8,8 @@
 #include "edge/verdict/exam.h"
 
 #define PATH_PROBE_MSS 1220 /* some firewalls drop a SYN without this option */
-/* A witness, the VIP, the known clients, a sibling's client and the latest client. */
-#define PATH_SOURCES_MAX (VERDICT_CLIENTS + 4)
+/* A stranger, a witness, the known clients, the VIP, a sibling's client and the latest client. */
+#define PATH_SOURCES_MAX (VERDICT_CLIENTS + 5)
 
 struct own_port {
 	struct verdict_port record;

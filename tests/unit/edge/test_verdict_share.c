@@ -196,6 +196,26 @@ static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(v
 	assert_in_range(c.lost, 0, c.asked / 10);
 }
 
+static void test_a_standby_that_still_hangs_delays_no_second_failover(void **state)
+{
+	const struct scene s = {REAL(5, 12)};
+	struct counts c;
+
+	(void)state;
+	for (unsigned calm_s = 25; calm_s <= 45; calm_s += 4) {
+		begin(&s, "NSf", calm_s);
+		world_set_loss(1);
+		(void)world_run(10, s.real, none);
+		world.app[0].loss = 0;
+		(void)world_run(calm_s, s.real, none);
+		world.app[0].loss = 1;
+		(void)world_run(10, s.real, none);
+		c = world_run(10, s.real, none);
+		if (10 * c.lost > c.asked)
+			fail_msg("after %u s: %u of %u flows are lost", calm_s, c.lost, c.asked);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -203,6 +223,7 @@ int main(void)
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
+		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
