@@ -123,6 +123,7 @@ app_fault(
     killed(),
     started(ports=[NEXT_PORT]),
     ports=(PORT, NEXT_PORT),
+    needs="watch!=pid",  # A backend that is added again has never served the port.
     **EXITS,
 )
 
@@ -219,8 +220,10 @@ fault(
 # ---- From the socket back to the tunnel
 
 fault("output-drop", "way_back", nft(APP, "output", f"oif != lo {REPLY} drop"))
-fault("output-reject", "way_back", nft(APP, "output", f"{REPLY} reject"))
-fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{REPLY} drop"))
+# The target of a relay has the same port, on the loopback address.
+OWN_REPLY = "{nft_ip} saddr != {loopback} " + REPLY
+fault("output-reject", "way_back", nft(APP, "output", f"{OWN_REPLY} reject"))
+fault("postrouting-drop", "way_back", nft(APP, "postrouting", f"{OWN_REPLY} drop"))
 fault(
     "egress-drop", "way_back", nft(APP, "egress device eth0", f"{REPLY} drop", "netdev")
 )

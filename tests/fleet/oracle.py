@@ -116,7 +116,9 @@ class Oracle:
 
     def _can_fail_over(self):
         """Whether a backend has room, and no policy asks to keep the failing ones."""
-        if self.has("max-conns=4") and any(b.role == "first" for b in self.working):
+        # A backend whose places are all held gets no flow that could show its fault.
+        is_full = self.has("app=long") or any(b.role == "first" for b in self.working)
+        if self.has("max-conns=4") and is_full:
             return False
         # The last release does not measure the path MTU.
         if EDGE in self.case.mesh.old and self.case.fault.name.startswith("tunnel-mtu"):
@@ -182,9 +184,10 @@ class Oracle:
         case, hops = self.case, self._hops() | set(self.case.fault.hops)
         if hops and self._is_cut():
             hops.add("edge")
+        samples = case.lab.observer.since(case.began, case.repaired)
         if hops and not self.is_old:
             yield from describe(
-                [s for s in self.samples if s.node.name not in case.mesh.old],
+                [s for s in samples if s.node.name not in case.mesh.old],
                 lambda p: self._is_unexpected(p)
                 and p["hop"] not in {None, *hops}
                 and "waiting for its health check" not in p["text"],
