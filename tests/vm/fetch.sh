@@ -26,7 +26,8 @@ mkdir -p "$dir"
 exec 9>"$dir/lock"
 flock 9
 
-apt() { apt-get -o APT::Sandbox::User=root "$@" </dev/null >"$work/apt.log" 2>&1; }
+# The lock is that of packaging/deps.sh, which other tests run at the same time.
+apt() { flock -o /run/lock/edge-deps apt-get -o APT::Sandbox::User=root "$@" </dev/null >"$work/apt.log" 2>&1; }
 unpack() { # DEB: as dpkg would where /lib is /usr/lib
 	dpkg-deb --fsys-tarfile "$1" | tar -x --keep-directory-symlink -C "$work/layer"
 }
