@@ -49,6 +49,8 @@ struct peer {
 static struct {
 	enum kind kind;
 	unsigned generation;
+	size_t len; /* of an incomplete request */
+	char text[2048];
 } sockets[FDS_MAX];
 
 static struct {
@@ -90,6 +92,7 @@ static void end(int fd)
 {
 	sockets[fd].kind = CLOSED;
 	sockets[fd].generation++;
+	sockets[fd].len = 0;
 	close(fd);
 }
 
@@ -211,13 +214,18 @@ static void on_header(int fd)
 static void on_request(int fd)
 {
 	struct peer from = {.fd = fd, .addr_len = sizeof(from.addr)};
-	char text[2048];
-	ssize_t len = recvfrom(fd, text, sizeof(text) - 1, 0, (void *)&from.addr, &from.addr_len);
+	char *text = sockets[fd].text, *rest = text + sockets[fd].len;
+	ssize_t len = recvfrom(fd, rest, sizeof(sockets[fd].text) - 1 - sockets[fd].len, 0,
+			       (void *)&from.addr, &from.addr_len);
+	bool is_tcp = sockets[fd].kind == CONNECTION;
 
-	if (len > 0) {
-		text[len] = 0;
+	if (len > 0 && is_tcp && rest[len - 1] != '\n') {
+		sockets[fd].len += (size_t)len;
+	} else if (len > 0) {
+		rest[len] = 0;
+		sockets[fd].len = 0;
 		serve(&from, text);
-	} else if (sockets[fd].kind == CONNECTION) {
+	} else if (is_tcp) {
 		end(fd);
 	}
 }
