@@ -109,7 +109,7 @@ struct backends_state {
 	uint32_t exam_count;	   /* ports under examination */
 	uint32_t inspections_left; /* in this tick */
 	uint32_t proxy_waited_ms;  /* by agent_proxy_open_ports(), in this second */
-	/* The programs drop answers to UDP probes, which the host counts as send errors. IPv6 and IPv4. */
+	/* Answers to probes that the host has counted as send errors. IPv6 and IPv4. */
 	uint64_t dropped_answers[2];
 	uint64_t sockets_next_ms; /* when agent_host_containers_look() is due */
 	int proxy_fd;		  /* 0: not connected to edgeproxy */

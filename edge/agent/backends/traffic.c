@@ -24,6 +24,19 @@ static void read_tallies(const struct dp_tallies *before, const struct dp_tallie
 		t->clients.served = now->served_client;
 }
 
+/* The programs drop the answers to probes. The host counts a dropped datagram, ICMP error or IPv4 reset as a send error. */
+static uint32_t dropped_answers(const struct own_backend *o, const struct own_port *p,
+				const struct verdict_traffic *t)
+{
+	uint32_t refused = fault_is_refusal(p->record.fault) ? t->sign[DP_SIGN_PROBE_REFUSED] : 0;
+
+	if (o->way.ifindex)
+		return 0;
+	if (p->record.l4_proto == IPPROTO_UDP)
+		return t->sign[DP_SIGN_PROBE_ANSWERED] + refused;
+	return ip_is_v4(&o->model.addr) ? refused : 0;
+}
+
 static void observe_port(struct own_backend *o, size_t idx, const struct dp_pulse *now,
 			 uint64_t now_ms)
 {
@@ -53,9 +66,7 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 		t.served_port = ntohs(served->port_be);
 	if (!ip_is_zero(&t.served) && t.sign[DP_SIGN_REPLY])
 		t.clients.replied = DP_CLIENT_TAG(served->client);
-	if (kind == DP_SAMPLE_UDP && !o->way.ifindex)
-		o->agent->backends->dropped_answers[ip_is_v4(&o->model.addr)] +=
-			t.sign[DP_SIGN_PROBE_ANSWERED];
+	o->agent->backends->dropped_answers[ip_is_v4(&o->model.addr)] += dropped_answers(o, p, &t);
 	if (t.sign[DP_SIGN_REPLY] || t.sign[DP_SIGN_CLOSED])
 		o->unanswered_ms = 0;
 	else if (t.sign[DP_SIGN_REQUEST] && !o->unanswered_ms)
