@@ -41,6 +41,8 @@ lab_app frr fra-1 unshare -m bash -ec '
 		/usr/lib/frr/$daemon --vty_port 0 &
 		until [ -S /run/frr/$daemon.vty ]; do sleep 0.1; done
 	done
+	# Five seconds after a change of its route maps, bgpd renews its subscription to kernel routes, and can miss a deletion meanwhile.
+	vtysh -c configure -c "bgp route-map delay-timer 0"
 	vtysh -f /run/documented.conf
 	echo configured
 	wait' frr "$LAB_DIR/frr.conf"
