@@ -159,7 +159,7 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 		[DP_BACKENDS] = {s->backends, 1024 * scale, DP_BACKEND_MAX,
 				 budget / 32 / (80 + 16 * cpus)},
 		[DP_NODES] = {s->nodes, 512, DP_NODE_MAX, budget / 128 / 180},
-		[DP_ROWS] = {s->rows, scale << 17, DP_ROWS_MAX,
+		[DP_ROWS] = {s->rows, 65536 * scale * scale, DP_ROWS_MAX,
 			     MAX(budget / 4 / 16, 256ull * s->svcs)},
 		[DP_PAGES] = {s->pages, 256 * scale, PAGES_MAX,
 			      MAX(budget / 16 / 2048, 2ull * vips)},
