@@ -312,6 +312,11 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		exam_stop(o, p, true);
 	} else if (x->is_urgent && is_refused) {
 		exam_end(o, p, now_ms);
+	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket == VERDICT_SOCKET_FOUND &&
+		   !has_passed(p) && !x->has_looked) {
+		/* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK. */
+		x->has_arrived |= inspect(o, p, &l) == VERDICT_SOCKET_FOUND && l.has_half_open;
+		x->has_looked = true;
 	} else if (x->sent < x->count && !has_passed(p)) {
 		x->is_urgent = false;
 		send_probe(o, p, &x->source[x->sent++], TH_SYN);
@@ -321,11 +326,6 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		for (size_t i = 0; i < x->count; i++)
 			send_probe(o, p, &x->source[i], TH_ACK);
 		x->is_ack_sent = true;
-	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket == VERDICT_SOCKET_FOUND &&
-		   !has_passed(p) && !x->has_looked) {
-		/* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK. */
-		x->has_arrived |= inspect(o, p, &l) == VERDICT_SOCKET_FOUND && l.has_half_open;
-		x->has_looked = true;
 	} else if (now_ms >= x->end_ms) {
 		exam_end(o, p, now_ms);
 	}
