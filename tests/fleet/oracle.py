@@ -7,7 +7,7 @@ Each check yields texts. The product's own opinion is read only to test it.
 import collections
 import math
 
-from clients import POLL_S
+from clients import POLL_S, TIMEOUT_S
 from mesh import EDGE, HOME
 from observer import describe
 
@@ -254,11 +254,14 @@ class Oracle:
                 yield f"{moved} of {len(before)} flows moved between unchanged backends"
 
     def closed_backends(self):
-        """A client of hash=source may stay with a drained backend."""
+        """A client of hash=source may stay with a drained backend.
+
+        A client repeats its SYN, so a flow can arrive until its timeout.
+        """
         for r in self.case.results(self.case.began):
             backend = self.service.backends.get(r.server)
             if backend and self.has("hash!=source"):
-                if any(a < r.sent < b - UNDER_WAY_S for a, b in backend.closed):
+                if any(a < r.sent < b - TIMEOUT_S for a, b in backend.closed):
                     yield f"{r.server} got a new flow while drained, failing or removed"
 
     def locality(self):
