@@ -161,7 +161,7 @@ class Case:
             fault = self.fault if self.fault.hits_all else self.victims.get(backend)
             if fault and (fault.hops or fault.name == "check-fails"):
                 backend.failing.begin()
-            if fault and fault.ends:
+            if fault and (fault.ends or fault.ends_with and self.has(fault.ends_with)):
                 backend.ending.begin()
 
     def disturb(self):

@@ -49,6 +49,7 @@ class Fault:
     outage_s: float = 0  # Without a hop, flows may be lost for this long.
     extra_s: float = 0  # It lasts this much longer, because its effect builds up.
     ends: bool = False  # It may end the victim's connections.
+    ends_with: str = ""  # Likewise, but only in these cases.
     is_certain: bool = False  # No client is needed to find out whether it has ended.
     hits_all: bool = False  # No other backend can help.
     is_change: bool = False  # An operator moves new flows.
@@ -208,8 +209,12 @@ for name, damage in {
 fault(
     "container-moved",
     "worker application",
-    deleted(APP, "{ip} route del default via {net}1"),
-    deleted(APP, "ip addr del {addr}/{prefix} dev eth0"),
+    # One command line, so that the old address is never without its route for long.
+    shell(
+        APP,
+        "{ip} route del default via {net}1; ip addr del {addr}/{prefix} dev eth0",
+        "ip addr add {addr}/{prefix} dev eth0; {ip} route add default via {net}1",
+    ),
     added(APP, "ip addr add {host_net}{host}/{prefix} dev eth0 nodad"),
     killed(),
     started(),

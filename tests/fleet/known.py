@@ -25,6 +25,11 @@ KNOWN = [
         having("slow_start=4s spill=80 app=long"),
     ),
     Known(
+        "A flood can evict a long poll of a new UDP client, whose reply is then lost.",
+        "promise 10: a reply from",
+        having("flood=yes protocol=udp fault=calm-polls"),
+    ),
+    Known(
         "A connection keeps its place if its client vanishes or both ends race.",
         "places",
         lambda case: "tcp" in case.service.protocols,

@@ -88,6 +88,7 @@ fault(
     "edge-tc-program",
     "edge",
     program(EDGE, f"{OUT}/lab/tcprog", "eth0", "ingress", "first", "0"),
+    ends_with="vip=shared",  # The edge's own kernel then gets the packets.
     **ONLY_EDGE,
 )
 fault(

@@ -84,6 +84,16 @@ class Oracle:
         is_excused = any(b.spec in problem["text"] for b in self.misjudged)
         return self.case.concerns(problem) and not is_true and not is_excused
 
+    def _harms_old_worker(self):
+        """Whether the disturbance is harmless only on workers of this release."""
+        case = self.case
+        if not any(b.node.name in case.mesh.old for b in self.service.present()):
+            return False
+        # Its relay opens a port only after the backend is published.
+        if self.has("place=proxy fault=add"):
+            return True
+        return self.has("return=direct") and case.fault.outage_s > 0
+
     def _is_cut(self):
         """Whether the fault may have struck the edge that holds the VIP."""
         fault = self.case.fault
@@ -195,16 +205,23 @@ class Oracle:
 
     def false_reports(self):
         case = self.case
-        if case.fault.script:
+        if case.fault.script or self._harms_old_worker():
             return
         if self.is_harmless and not self._hops() and not case.fault.hops:
-            yield from describe(self.samples, self._is_unexpected)
+            for sample in self.samples:
+                # The last release reports the interface of a container that has left.
+                known = "attach_failed" if sample.node.name in case.mesh.old else None
+                yield from describe(
+                    [sample], lambda p: p["id"] != known and self._is_unexpected(p)
+                )
         for backend in set(self.working) - set(self.misjudged):
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
 
     def no_loss(self):
         case, outages = self.case, self.service.outages
+        if self._harms_old_worker():
+            return
         for stream in case.streams + case.side_streams if self.is_harmless else ():
             span_s = UNDER_WAY_S + (POLL_S if stream.verb == "poll" else 0)
             # A flow that is open when its backend is removed ends with it.
@@ -223,12 +240,16 @@ class Oracle:
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
             is_final = mishap.protocol == "tcp" and mishap.what.startswith("broke")
-            # A worker of the last release claims a connection whose SYN it has lost.
-            if self.is_old and is_final and mishap.opened > self.case.calm_until:
+            # A worker of the last release claims a flow whose first packet it has lost.
+            is_new = mishap.opened > self.case.calm_until
+            if self.is_old and is_new and mishap.what.startswith("broke"):
                 continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):
                 causes.append(backend.failing)
+            # An edge that is cut off sees all other nodes fail, and obeys the policy.
+            if self._is_cut() and self.has("on_failure=reset"):
+                causes += [victim.failing for victim in self.broken]
             if not is_final and not mishap.what.startswith("moved"):
                 causes.append(self.service.outages)
                 if self._is_cut():
@@ -290,7 +311,8 @@ class Oracle:
         if not hit and not case.fault.pauses_clients:
             yield "no client has run"
         # Some faults of the mesh are repaired or bypassed by the product.
-        for backend in self.broken if not case.fault.group and not lost(hit) else ():
+        has_effect = case.fault.group or lost(case.results(case.calm_until, case.until))
+        for backend in () if has_effect else self.broken:
             if sum(r.server == backend.name for r in hit) > 2:
                 yield f"the fault has no effect on {backend.name}"
         if case.noise:

@@ -11,7 +11,7 @@ import subprocess
 import time
 
 from clients import Stream
-from mesh import EDGE, HOME, OUT, REGIONS, Failure, run
+from mesh import EDGE, HOME, OUT, REGIONS, Failure, run, wait_until
 
 # The names that the commands of faults use, for IPv4 and for IPv6. Each service has a
 # number n, so that a fault of its addresses affects no other service.
@@ -124,7 +124,8 @@ class Backend:
             unit=unit,
             cgroup=f"{parent}/{unit}",
         )
-        self.address = f"{service.name}/{bracketed(self.words['addr'])}:{port}"
+        self.front = f"{bracketed(self.words['addr'])}:{port}"
+        self.address = f"{service.name}/{self.front}"
         self.spec = f"{node.name}/{self.address}"
         if is_container:
             self._add_container()
@@ -169,6 +170,10 @@ class Backend:
         self.words["pidfile"].write_text(f"{self.process.pid}\n")
         if has("watch=pid") and self.is_registered:
             self.remove()
+            # The last release refuses a port that its relay has not closed yet.
+            if self.node.name in self.mesh.old and has("place=proxy"):
+                sockets = f"ss -Hltu src '{self.front}'"
+                wait_until(lambda: not self.shell("{node}", sockets))
             self.register()
 
     def set_mode(self, mode):

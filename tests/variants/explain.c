@@ -31,6 +31,7 @@ static void put_exam(FILE *out, const struct verdict_port *p, const struct verdi
 	PUT(x, has_arrived);
 	PUT(x, is_selective);
 	PUT(x, is_busy);
+	PUT(x, queued_before);
 	PUT(x, queued);
 	PUT(x, drops);
 	PUT(x, filtered);
