@@ -133,6 +133,8 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	}
 	if (!p->share.shortfall)
 		return;
+	if (!p->sibling.is_serving && p->sibling.count)
+		c->idle_ms = now_ms;
 	if (is_comparison_due(p, now_ms))
 		begin_comparison(c, now_ms);
 	else if (now_ms < c->end_ms && has_untried_sibling(p) &&
@@ -188,6 +190,10 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)
 		return evidence > 0;
+	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
+	if (p->is_pinned && !s->is_witnessed && p->sibling.is_serving &&
+	    p->history->asked_ms <= p->comparison.idle_ms)
+		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);
 }

@@ -4,7 +4,8 @@
 #include <netinet/in.h>
 #include <sys/param.h>
 
-#define ACKED_MS 1500u /* a kernel that gets requests has acknowledged one within this time */
+#define ACKED_MS 1500u	     /* a kernel that gets requests has acknowledged one within this time */
+#define DATAGRAM_BYTES 2304u /* at most, as a socket's queue counts an ordinary datagram */
 #define NOTHING ((struct verdict_finding){0})
 #define UNDECIDED ((struct verdict_finding){.is_undecided = true})
 #define MEASURED(what) ((struct verdict_finding){.fault = (what)})
@@ -135,12 +136,12 @@ static bool has_send_errors(const struct verdict_port *p, const struct verdict_e
 /* Why a UDP port that gets requests has no replies. */
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	uint32_t requests = udp_requests(p, x), replies = p->round.sign[DP_SIGN_REPLY];
+	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
 
 	if (x->socket != VERDICT_SOCKET_FOUND)
 		return FAULT_SILENT;
-	if (has_send_errors(p, x) ||
-	    (x->is_guest && requests && !replies && 2 * x->udp_sent >= requests))
+	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
+				      2 * (float)x->udp_sent >= due))
 		return FAULT_REPLY_LOST;
 	return FAULT_MUTE;
 }
@@ -195,7 +196,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 			       : examine_replies(p, x, now_ms);
 	if (x->is_answer_due)
 		return MEASURED(stopped_inbound(p, x));
-	if (verdict_port_is_witnessed(p, now_ms) || ip_is_zero(&p->past.known[0]))
+	if (verdict_port_is_witnessed(p, now_ms) || p->silence.findings ||
+	    ip_is_zero(&p->past.known[0]))
 		return INFERRED(stopped_inbound(p, x));
 	return UNDECIDED;
 }
@@ -205,15 +207,17 @@ static enum fault misrouted(const struct verdict_port *p, const struct verdict_e
 			    uint64_t now_ms)
 {
 	const uint32_t *sign = p->round.sign;
+	uint32_t answered = sign[DP_SIGN_PROBE_ANSWERED];
 
 	if (!x->is_guest || !x->is_selective || sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_REPLY] ||
 	    !(p->fault || verdict_port_is_witnessed(p, now_ms)))
 		return FAULT_NONE;
 	if (x->rp_drops)
 		return FAULT_BLOCKED;
-	if (p->l4_proto == IPPROTO_UDP && !x->filtered &&
-	    x->udp_sent + x->send_errors >= sign[DP_SIGN_PROBE_SENT] + sign[DP_SIGN_REQUEST] &&
-	    sign[DP_SIGN_PROBE_ANSWERED] < sign[DP_SIGN_PROBE_SENT])
+	/* Most of the missing replies suffice, because a request may still be in the queue. */
+	if (p->l4_proto == IPPROTO_UDP && !x->filtered && answered < sign[DP_SIGN_PROBE_SENT] &&
+	    2 * (x->udp_sent + x->send_errors) >
+		    sign[DP_SIGN_PROBE_SENT] + sign[DP_SIGN_REQUEST] + answered)
 		return FAULT_REPLY_LOST;
 	return FAULT_NONE;
 }
@@ -268,8 +272,10 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 	const uint32_t *sign = p->round.sign;
 	bool has_lost_probe = x->is_selective || (sign[DP_SIGN_PROBE_SENT] &&
 						  !sign[DP_SIGN_PROBE_ANSWERED] && !x->has_arrived);
+	bool has_lost_reply = (x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED]) ||
+			      (p->silence.findings && p->silence.found == FAULT_REPLY_LOST);
 
-	if (p->l4_proto == IPPROTO_TCP && x->has_arrived && !sign[DP_SIGN_PROBE_ANSWERED])
+	if (p->l4_proto == IPPROTO_TCP && has_lost_reply)
 		return FAULT_REPLY_LOST;
 	if (p->l4_proto == IPPROTO_TCP && x->queued)
 		return FAULT_PARTIAL;
@@ -321,6 +327,14 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }
 
+/* On a busy machine, even a prompt reader often has one datagram waiting. */
+static bool has_empty_queue(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	uint32_t most = p->l4_proto == IPPROTO_UDP ? DATAGRAM_BYTES : 0;
+
+	return x->socket == VERDICT_SOCKET_FOUND && !x->queued && x->queued_before <= most;
+}
+
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
 				       uint64_t now_ms)
 {
@@ -328,9 +342,10 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	bool is_shortfall = has_proven_shortfall(p, x) ||
 			    (found.fault == FAULT_STALLED && verdict_serves_no_connection(p));
 	bool is_partial = p->proof.share || (is_shortfall && p->share.served);
+	bool is_by_kernel = found.is_certain || (x->route && found.fault == x->route);
 
 	/* Where only some packets are lost, a probe passes or fails by chance. */
-	if (is_partial && !found.is_certain && !fault_is_refusal(p->fault))
+	if (is_partial && !is_by_kernel && !fault_is_refusal(p->fault))
 		found = UNDECIDED;
 	/* Probes cannot end a fault that they did not find. */
 	if (!found.fault && !(fault_is_refusal(p->fault) && x->socket == VERDICT_SOCKET_FOUND)) {
@@ -339,7 +354,6 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 		found.is_undecided |= p->proof.at_ms && p->trial_ms;
 	}
 	found.is_shortfall = is_shortfall;
-	found.is_prompt = !found.fault && x->socket == VERDICT_SOCKET_FOUND && !x->queued_before &&
-			  !x->queued && p->silence.requests;
+	found.is_prompt = !found.fault && p->silence.requests && has_empty_queue(p, x);
 	return found;
 }

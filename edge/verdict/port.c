@@ -255,7 +255,9 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 {
 	for (size_t i = 0; i < DP_SIGNS; i++)
 		p->round.sign[i] += t->sign[i];
-	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST])
+	/* A client whose places are held by stuck connections sends the backend nothing. */
+	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST] ||
+	    (t->has_turned_away && p->past.replied_ms))
 		note_requests(p, t, now_ms);
 	if (t->sign[DP_SIGN_REQUEST])
 		p->past.requested_ms = now_ms;
@@ -428,6 +430,19 @@ static bool is_convincing(const struct verdict_port *p, struct verdict_finding f
 	return p->fault || (!is_weak && s->findings >= FINDINGS);
 }
 
+/* Must the next examination go on where an undecided one has ended? */
+static bool is_still_open(const struct verdict_port *p, uint64_t now_ms)
+{
+	const uint32_t *sign = p->round.sign;
+
+	/* A fault that examinations had measured is over when they no longer find it. */
+	if (p->fault)
+		return p->trial_ms != 0;
+	return verdict_port_is_witnessed(p, now_ms) ||
+	       (p->silence.since_ms && !sign[DP_SIGN_REQUEST] && !sign[DP_SIGN_OPENED] &&
+		!sign[DP_SIGN_PROBE_SENT]);
+}
+
 void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	struct verdict_silence *s = &p->silence;
@@ -444,9 +459,7 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 		s->found = found.fault;
 		return;
 	}
-	/* A fault that examinations had measured is over when they no longer find it. */
-	if (found.is_undecided &&
-	    (p->fault ? p->trial_ms != 0 : verdict_port_is_witnessed(p, now_ms)))
+	if (found.is_undecided && is_still_open(p, now_ms))
 		return;
 	if (p->fault)
 		verdict_port_clear(p);

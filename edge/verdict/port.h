@@ -89,6 +89,7 @@ struct verdict_port {
 	struct verdict_comparison {
 		uint64_t began_ms, end_ms, next_ms;
 		uint64_t shortfall_ms; /* when there last was one */
+		uint64_t idle_ms;      /* when last no sibling was serving */
 		uint64_t alike_ms; /* when all siblings last did no better than the faulty port */
 		bool is_yielding;  /* it has asked for a candidate */
 		uint32_t alike_count; /* their number */

@@ -16,7 +16,9 @@
 #include "edge/base/log.h"
 #include "edge/os/interface_of.h"
 
-#define EXAM_COST_MS 20u     /* with many examinations, each lasts so long times their number */
+#define EXAM_COST_MS 20u /* with many examinations, each lasts so long times their number */
+/* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK, so a later look proves nothing. */
+#define LOOK_MS 500u
 #define REFUSAL_PAUSE_MS 60u /* after a harmless refusal, so that clients cause few inspections */
 #define REFUSAL_SHARE 100u   /* the pause is also so many times as long as the inspection */
 
@@ -40,6 +42,27 @@ static bool query_of(const struct own_backend *o, const struct own_port *p,
 	return true;
 }
 
+/* The relay reads every datagram, so those that a stalled application leaves wait in the target's socket. */
+static void add_target_queue(const struct own_backend *o, const struct own_port *p,
+			     struct listener *l)
+{
+	const struct model_service *s = agent_service_find(o->agent, o->model.service);
+	struct listener_query q = {.l4_proto = IPPROTO_UDP};
+	struct model_target target;
+	struct listener at_target;
+
+	if (!s || !o->model.proxy[0] || p->record.l4_proto != IPPROTO_UDP)
+		return;
+	target = model_proxy_target(&o->model, s);
+	q.addr = target.addr;
+	q.port = (uint16_t)(target.port[p - o->port] + p->record.port - p->record.range.lo);
+	if (!(ip_is_loopback(&q.addr) || agent_host_has(o->agent, &q.addr)) ||
+	    listener_inspect(&q, &at_target))
+		return;
+	l->queued += at_target.queued;
+	l->drops += at_target.drops;
+}
+
 static enum verdict_socket inspect(const struct own_backend *o, struct own_port *p,
 				   struct listener *l)
 {
@@ -55,6 +78,7 @@ static enum verdict_socket inspect(const struct own_backend *o, struct own_port 
 	if (!l->is_found)
 		return ip_is_zero(&l->elsewhere) ? VERDICT_SOCKET_NONE : VERDICT_SOCKET_ELSEWHERE;
 	p->record.past.visibility = VERDICT_VISIBLE;
+	add_target_queue(o, p, l);
 	return VERDICT_SOCKET_FOUND;
 }
 
@@ -210,7 +234,8 @@ static void exam_begin(struct own_backend *o, struct own_port *p, uint64_t now_m
 	p->exam = x;
 	/* New ports each time: a firewall admits what its connection tracking remembers. */
 	p->exam_sport = (uint16_t)(DP_PATH_PROBE_PORT_LO + sport % DP_PATH_PROBE_PORTS);
-	*x = (struct port_exam){.end_ms =
+	*x = (struct port_exam){.began_ms = now_ms,
+				.end_ms =
 					now_ms + MAX(VERDICT_ROUND_MS,
 						     EXAM_COST_MS * o->agent->backends->exam_count),
 				.silence_ms = r->silence.since_ms,
@@ -269,7 +294,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	facts.is_busy = o->load && verdict_load_is_busy(&o->load->estimate);
 	facts.queued_before = before->queued;
 	facts.queued = l.queued;
-	facts.drops = l.drops - before->drops;
+	facts.drops = l.drops - MIN(l.drops, before->drops);
 	if (facts.is_guest && r->l4_proto == IPPROTO_TCP)
 		facts.drops = l.listen_drops - before->listen_drops;
 	facts.filtered = (uint64_t)MAX(0, (int64_t)(l.ip_received - before->ip_received -
@@ -293,7 +318,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 	if (!r->past.answered_ms && has_passed(p) && x->sent > 1 && !x->is_ack_sent)
 		verdict_port_admits(r, &x->source[x->sent - 1]);
 	if (!r->past.answered_ms && facts.is_guest && facts.udp_received &&
-	    ip_is_zero(&r->past.known[0]))
+	    (ip_is_zero(&r->past.known[0]) || (r->round.sign[DP_SIGN_REQUEST] && !facts.filtered)))
 		verdict_port_admits(r, &r->silence.asker);
 	/* The counts of a socket that has come or gone meanwhile mean nothing. */
 	if (facts.socket == x->socket || !found.fault)
@@ -314,9 +339,11 @@ static void exam_step(struct own_backend *o, struct own_port *p, uint64_t now_ms
 		exam_end(o, p, now_ms);
 	} else if (p->record.l4_proto == IPPROTO_TCP && x->socket == VERDICT_SOCKET_FOUND &&
 		   !has_passed(p) && !x->has_looked) {
-		/* The kernel drops a half-open socket after 1 s if it cannot send the SYN-ACK. */
 		x->has_arrived |= inspect(o, p, &l) == VERDICT_SOCKET_FOUND && l.has_half_open;
 		x->has_looked = true;
+		if (p->record.fault == FAULT_REPLY_LOST && !x->has_arrived &&
+		    now_ms > x->began_ms + LOOK_MS)
+			exam_stop(o, p, true);
 	} else if (x->sent < x->count && !has_passed(p)) {
 		x->is_urgent = false;
 		send_probe(o, p, &x->source[x->sent++], TH_SYN);

@@ -24,7 +24,7 @@ struct own_port {
 	uint64_t next_refusal_ms; /* refusals are ignored until then */
 	uint16_t exam_sport;	  /* of the latest examination */
 	struct port_exam {
-		uint64_t end_ms;
+		uint64_t began_ms, end_ms;
 		uint64_t silence_ms; /* the start of the silence that it is about */
 		struct ip_addr source[PATH_SOURCES_MAX];
 		uint8_t count, sent; /* of the sources */

@@ -36,6 +36,7 @@ enum trait {
 	REPEATS = 1 << 19, /* its kernel repeats each SYN-ACK */
 	POLLS = 1 << 20,   /* earlier long polls get their replies */
 	HOLDER = 1 << 21,  /* the client goes on using an old flow */
+	FULL = 1 << 22,	   /* a limit refuses all flows */
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -94,6 +95,7 @@ static const struct scene {
 	 ACCEPTS | ANSWERS_PROBES | POLLS,
 	 {FOUND, .queued_before = 9, .queued = 12}},
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
+	{"dropped behind a full limit", FAULT_BLOCKED, FULL, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
 	{"rp_filter", FAULT_BLOCKED, ANSWERS_PROBES, {SELECTIVE_GUEST, .rp_drops = 1}},
@@ -108,6 +110,10 @@ static const struct scene {
 	 FAULT_BLOCKED,
 	 UDP | NO_PROBES,
 	 {FOUND, .is_guest = true, .filtered = 3, .udp_received = 9}},
+	{"a container's route loses replies while a request is queued",
+	 FAULT_REPLY_LOST,
+	 UDP | ONE_FLOW,
+	 {SELECTIVE_GUEST, .udp_sent = 4}},
 	{"datagrams are dropped", FAULT_REPLY_LOST, UDP | ONE_FLOW, {ARRIVES, .send_errors = 3}},
 
 	{"scan of an unused port", FAULT_NONE, OPTIONAL | FRESH | REFUSES, {ABSENT}},
@@ -129,6 +135,7 @@ static const struct scene {
 	{"UDP flood", FAULT_NONE, UDP | STRANGER | SIBLING, {ARRIVES, QUEUED, .drops = 99}},
 	{"junk beside an old flow", FAULT_NONE, UDP | STRANGER | CHATTER | HOLDER, {ARRIVES}},
 	{"junk behind a limit", FAULT_NONE, ACCEPTS | ANSWERS_PROBES | LIMITED | STRANGER, {FOUND}},
+	{"idle connections fill a limit", FAULT_NONE, ANSWERS_PROBES | FULL, {FOUND}},
 	{"a client's garbage", FAULT_NONE, UDP | GARBAGE | SIBLING, {ARRIVES}},
 	{"closes after garbage", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | GARBAGE, {FOUND}},
 	{"closes on strangers", FAULT_NONE, ACCEPTS | CLOSES | ANSWERS_PROBES | STRANGER, {FOUND}},
@@ -191,7 +198,8 @@ static void step(const struct scene *s, bool has_request)
 	bool has_probe = exam_end_ms && !(s->traits & NO_PROBES);
 	struct verdict_exam exam = s->exam;
 
-	t.has_turned_away = has_request && (s->traits & LIMITED) && history.waiting_ms;
+	t.has_turned_away = has_request &&
+			    ((s->traits & FULL) || ((s->traits & LIMITED) && history.waiting_ms));
 	if (has_request && !t.has_turned_away) {
 		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
 			(int16_t) !(s->traits & ONE_FLOW);
@@ -390,7 +398,7 @@ static void test_a_collector_stalls_only_when_it_drops(void **state)
 
 static void test_a_collector_that_has_read_promptly_stalls_without_a_drop(void **state)
 {
-	const struct scene reads = {.traits = UDP, .exam = {ARRIVES}},
+	const struct scene reads = {.traits = UDP, .exam = {ARRIVES, .queued_before = 832}},
 			   stalls = {.traits = UDP, .exam = {ARRIVES, QUEUED}};
 
 	(void)state;
@@ -424,6 +432,64 @@ static void test_a_one_way_port_that_has_worked_fails_over_and_returns(void **st
 			step(&reads, true);
 		assert_int_equal(port.fault, FAULT_NONE);
 	}
+}
+
+static void test_a_blocked_one_way_container_is_found_although_datagrams_are_rare(void **state)
+{
+	const struct scene blocked = {.traits = UDP | NO_PROBES, .exam = {FOUND, .is_guest = true}};
+	struct scene unknown = blocked;
+
+	(void)state;
+	begin(UDP | FRESH);
+	for (unsigned ms = 0; ms < 13000; ms += STEP_MS)
+		step(&blocked, ms % 2000 == 0);
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+
+	/* The first lost datagram of a known client makes those of the other clients count. */
+	begin(UDP | FRESH);
+	verdict_port_admits(&port, &client);
+	unknown.traits |= STRANGER;
+	for (unsigned ms = 0; ms < 12000; ms += STEP_MS)
+		step(ms ? &unknown : &blocked, ms == 0 || ms == 750 || ms == 5000 || ms >= 7000);
+	assert_int_equal(port.fault, FAULT_BLOCKED);
+}
+
+static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
+{
+	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
+					      .route = FAULT_NO_ROUTE};
+	const struct verdict_exam sends = {FOUND, .is_guest = true, .udp_received = 3,
+					   .udp_sent = 1};
+	const struct verdict_share fallen = {.shortfall = VERDICT_SHARE_FELL,
+					     .asked = 31,
+					     .served = 2,
+					     .expected = 0.6f,
+					     .evidence = 20,
+					     .is_lasting = true,
+					     .is_loss = true,
+					     .is_witnessed = true};
+
+	(void)state;
+	begin(0);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
+
+	/* One examination misses the half-open socket that the earlier ones have seen. */
+	port.silence = (struct verdict_silence){.findings = 2, .found = FAULT_REPLY_LOST};
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(
+		verdict_examine(&port, &(struct verdict_exam){SELECTIVE_GUEST}, now_ms).fault,
+		FAULT_REPLY_LOST);
+
+	/* Long polls get no reply within one examination. */
+	begin(UDP);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_REQUEST] = 3;
+	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_REPLY_LOST);
 }
 
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
@@ -470,6 +536,9 @@ int main(void)
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
+		cmocka_unit_test(
+			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
+		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};

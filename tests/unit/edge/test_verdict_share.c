@@ -152,6 +152,19 @@ static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(voi
 			play_calm(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
 }
 
+static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow(void **state)
+{
+	const struct scene s = {REAL(2, 1), {STRANGERS(20, 8), JUNK}, .is_pinned = true};
+
+	(void)state;
+	for (long seed = 0; seed < 8 * seeds(); seed++) {
+		begin(&s, "nnsf", seed);
+		(void)world_run(5 + (unsigned)seed % 16, none, s.other);
+		if (world_run(10, s.real, none).faults)
+			fail_msg("seed %ld: a backend has a fault", seed);
+	}
+}
+
 static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -224,6 +237,8 @@ int main(void)
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
+		cmocka_unit_test(
+			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
