@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/health/process_watch.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -277,12 +278,15 @@ static void on_ended(uv_poll_t *h, int status, int events)
 /* 0: the file names none, or there is no file; -EACCES and the like: who knows. */
 static long pid_in_file(const char *path)
 {
-	char buf[32];
+	char buf[32], *end;
 	ssize_t n = file_read(path, 0, buf, sizeof(buf));
-	long pid = strtol(buf, NULL, 10);
+	long pid = strtol(buf, &end, 10);
 
 	if (n < 0 && n != -ENOENT && n != -ENOTDIR && n != -EISDIR && n != -EAGAIN)
 		return n;
+	/* The path may name a key file, whose first digits must not appear in a result. */
+	if (*end && !isspace((unsigned char)*end))
+		return 0;
 	return pid >= 1 && pid <= PID_LIMIT ? pid : 0;
 }
 

@@ -224,6 +224,24 @@ static void put_pid(pid_t pid)
 	put("pid", text);
 }
 
+/* Group edge chooses the file and edged reads it, so a result must not show the digits at the start of a key. */
+static void test_pidfile_when_it_is_a_key_then_no_digit_is_shown(void **state)
+{
+	char text[80];
+
+	(void)state;
+	begin_child();
+	snprintf(text, sizeof(text), "%dabcdef0123456789abcdef0123456789\n", bed.child);
+	put("pid", text);
+	start("pidfile:%s/pid", bed.dir);
+	until_calls(1, WATCH_GONE);
+	assert_non_null(strstr(bed.why, "no running process in pid file"));
+	snprintf(text, sizeof(text), "%d\r\nsecond line\n", bed.child);
+	put("pid", text);
+	until_calls(2, WATCH_ALIVE);
+	end_child();
+}
+
 /* A reload without downtime: the new process is named before the old one ends. */
 static void test_pidfile_when_it_names_the_successor_then_nothing_is_told(void **state)
 {
@@ -454,6 +472,7 @@ int main(void)
 		BED(test_pid_when_it_ends_then_told_once),
 		BED(test_pid_when_another_has_its_number_then_ended),
 		BED(test_pidfile_when_processes_come_and_go_then_told_each_time),
+		BED(test_pidfile_when_it_is_a_key_then_no_digit_is_shown),
 		BED(test_pidfile_when_it_names_the_successor_then_nothing_is_told),
 		BED(test_pidfile_when_nobody_collects_it_then_told_once),
 		BED(test_pidfile_when_not_for_us_then_unknown),
