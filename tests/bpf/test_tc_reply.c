@@ -361,6 +361,30 @@ static void test_mesh_out_when_gre_then_only_marked_passes(void **state)
 	}
 }
 
+/* A container's packet has no mark, because the kernel clears the mark when a packet leaves its network namespace. */
+static void test_mesh_out_when_translated_then_only_marked_passes(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (size_t i = 0; i < sizeof(protos); i++) {
+		struct bf_in in = {.pkt = {.src = "ed00:0:100::1",
+					   .dst = "ed00:0:300::1",
+					   .sport = 40000,
+					   .dport = 53,
+					   .l4_proto = protos[i]}};
+		struct bf_out out;
+
+		bf_run(b, BF_MESH_OUT, &in, &out);
+		bf_expect_reason(b, DP_R_GRE_UNMARKED, "no mark");
+		assert_int_equal(out.retval, ACT_SHOT);
+		in.mark = BF_MARK;
+		bf_run(b, BF_MESH_OUT, &in, &out);
+		bf_expect_reason(b, DP_R_MESH_OUT_MARKED, "marked");
+		assert_int_equal(out.retval, ACT_UNSPEC);
+	}
+}
+
 static void unmark(const struct bf *b, const struct way *w, uint8_t proto)
 {
 	uint32_t at = (proto == IPPROTO_TCP ? DP_BPORTS / 2 : 0) + w->bport, none = 0;
@@ -412,6 +436,7 @@ int main(void)
 		T(test_out_when_not_a_reply_then_untouched),
 		T(test_up_out_when_source_is_a_vip_then_not_touched),
 		T(test_mesh_out_when_gre_then_only_marked_passes),
+		T(test_mesh_out_when_translated_then_only_marked_passes),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);
