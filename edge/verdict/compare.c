@@ -207,7 +207,7 @@ bool verdict_has_alternative(const struct verdict_port *p, uint64_t now_ms)
 	if (has_better_sibling(p))
 		return true;
 	/* The siblings of a one-way service never serve, so it suffices that they have no fault. */
-	if (!p->past.answered_ms && !p->proof.at_ms)
+	if (!p->past.answered_ms && !p->proof.at_ms && !p->sibling.has_failed)
 		return verdict_port_has_worked(p);
 	return has_untried_sibling(p) && !were_alike;
 }

@@ -312,13 +312,13 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 	if (p->l4_proto == IPPROTO_UDP && is_filtering && !p->share.is_witnessed &&
 	    p->past.replied_ms)
 		return FAULT_NONE;
-	if (p->share.served)
-		return partial_cause(p, x);
-	if (x->is_selective)
-		return FAULT_NONE;
 	/* A container's counters name the hop only in an examination with requests. */
 	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND &&
 	    !udp_requests(p, x))
+		return FAULT_NONE;
+	if (p->share.served)
+		return partial_cause(p, x);
+	if (x->is_selective)
 		return FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);

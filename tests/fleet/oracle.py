@@ -192,7 +192,8 @@ class Oracle:
 
     def wrong_hops(self):
         case, hops = self.case, self._hops() | set(self.case.fault.hops)
-        if hops and self._is_cut():
+        # A backend with --pid is removed and added again when its application restarts.
+        if hops and (self._is_cut() or (self.has("watch=pid") and case.fault.ends)):
             hops.add("edge")
         samples = case.lab.observer.since(case.began, case.repaired)
         if hops and not self.is_old:
@@ -240,9 +241,8 @@ class Oracle:
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
             backend, period = self.service.backends[mishap.server], mishap[:2]
             is_final = mishap.protocol == "tcp" and mishap.what.startswith("broke")
-            # A worker of the last release claims a flow whose first packet it has lost.
-            is_new = mishap.opened > self.case.calm_until
-            if self.is_old and is_new and mishap.what.startswith("broke"):
+            # A worker of the last release claims a connection whose SYN it has lost.
+            if self.is_old and is_final and mishap.opened > self.case.calm_until:
                 continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):

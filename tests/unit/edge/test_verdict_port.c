@@ -454,6 +454,22 @@ static void test_a_blocked_one_way_container_is_found_although_datagrams_are_rar
 	assert_int_equal(port.fault, FAULT_BLOCKED);
 }
 
+static void
+test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one(void **state)
+{
+	const struct scene blocked = {.traits = UDP | NO_PROBES, .exam = {FOUND, .is_guest = true}};
+
+	(void)state;
+	for (int has_inherited = 0; has_inherited < 2; has_inherited++) {
+		begin(UDP | FRESH);
+		port.sibling = (struct verdict_sibling){.has_failed = has_inherited, .count = 1};
+		for (unsigned ms = 0; ms < 8000; ms += STEP_MS)
+			step(&blocked, true);
+		assert_int_equal(port.fault, FAULT_BLOCKED);
+		assert_int_equal(verdict_has_alternative(&port, now_ms), has_inherited);
+	}
+}
+
 static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
 {
 	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
@@ -490,6 +506,11 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	port.share.served = 0;
 	port.round.sign[DP_SIGN_REQUEST] = 3;
 	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_REPLY_LOST);
+
+	/* Without a request, a container's counters cannot show its allow list. */
+	port.share = fallen;
+	port.round.sign[DP_SIGN_REQUEST] = 0;
+	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
 }
 
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
@@ -538,6 +559,8 @@ int main(void)
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
 		cmocka_unit_test(
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
+		cmocka_unit_test(
+			test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
