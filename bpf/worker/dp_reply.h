@@ -293,6 +293,8 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 		return DP_OUT(DP_R_PROBE_ANSWER, TC_ACT_SHOT);
 	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))
 		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
+	if (kind == DP_BACK_ORPHAN)
+		return DP_OUT(DP_R_REPLY_ORPHANED, TC_ACT_SHOT);
 	if (kind == DP_BACK_DIRECT)
 		out = DP_IS_PASS; /* a sender may have begun this flow before it was declared */
 	else if (w->pkt.frag == DP_FRAG_LATER)

@@ -391,7 +391,7 @@ static void test_replies_when_one_backend_has_many_names_then_they_do_not_mix(vo
 
 /* ---- Replies that are none ---- */
 
-static void test_reply_when_slot_changed_hands_then_not_ours(void **state)
+static void test_reply_when_slot_changed_hands_then_tcp_is_dropped(void **state)
 {
 	struct bf *b = *state;
 
@@ -401,11 +401,13 @@ static void test_reply_when_slot_changed_hands_then_not_ours(void **state)
 		struct bf_in in = client(family, protos[i / 2], svc_of(family)),
 			     out = answer(family, protos[i / 2]);
 		struct dp_local l = bf_local(svc_of(family));
+		bool is_tcp = protos[i / 2] == IPPROTO_TCP;
 
 		begin(b, &in, &out, false);
 		l.use_count++;
 		bf_set_local(b, svc_of(family), &l);
-		run_out(b, &out, DP_R_PASS_NOT_OURS, "another backend's slot");
+		run_out(b, &out, is_tcp ? DP_R_REPLY_ORPHANED : DP_R_PASS_NOT_OURS,
+			"another backend's slot");
 		assert_int_equal(bf_flow_count(b, true, false), 0);
 		/* Taken off, but nobody else's yet: what it was asked before is answered. */
 		l = bf_local(svc_of(family));
@@ -413,6 +415,15 @@ static void test_reply_when_slot_changed_hands_then_not_ours(void **state)
 		bf_set_local(b, svc_of(family), &l);
 		run_out(b, &out, DP_R_REPLY_ENCAP, "last words");
 		assert_int_equal(bf_flow_count(b, true, false), 0);
+		if (!is_tcp)
+			continue;
+		/* The client connects to the machine itself, from the same port. */
+		l.use_count++;
+		bf_set_local(b, svc_of(family), &l);
+		out.pkt.tcp_flags = SYN | ACK;
+		run_out(b, &out, DP_R_PASS_NOT_OURS, "a direct handshake");
+		out.pkt.tcp_flags = ACK;
+		run_out(b, &out, DP_R_PASS_NOT_OURS, "a direct connection");
 	}
 }
 
@@ -577,7 +588,7 @@ int main(void)
 		T(test_tcp_when_it_ends_then_both_entries_know_and_syn_begins_anew),
 		T(test_reply_key_when_other_flow_is_dead_then_no_clash),
 		T(test_replies_when_one_backend_has_many_names_then_they_do_not_mix),
-		T(test_reply_when_slot_changed_hands_then_not_ours),
+		T(test_reply_when_slot_changed_hands_then_tcp_is_dropped),
 		T(test_reply_when_from_vip_then_passes_and_assures_nothing),
 		T(test_mesh_in_when_source_is_vip_then_refused),
 		T(test_flow_when_backend_falls_ill_then_another_here_takes_its_udp),

@@ -593,8 +593,13 @@ static struct model_flow *reply_flow(struct model_step *s)
 	memcpy(heard.local, is_bridge ? s->p.src : nowhere, 16);
 	if (!f && s->p.l4_proto == IPPROTO_UDP)
 		s->a->is_unknown = has_heard(s->w, &heard);
-	if (!f || (!is_bridge && model_vip(s->w, s->p.src)) || !slot_is(s->w, f))
+	if (!f || (!is_bridge && model_vip(s->w, s->p.src)))
 		return NULL;
+	if (!slot_is(s->w, f)) {
+		if (is_syn(&s->p))
+			f->state |= DP_FLOW_DIRECT;
+		return f->l4_proto == IPPROTO_TCP && !(f->state & DP_FLOW_DIRECT) ? f : NULL;
+	}
 	if (s->p.l4_proto == IPPROTO_UDP && !has_heard(s->w, &heard))
 		s->w->heard[s->w->heard_count++] = heard;
 	if (!s->w->local[f->slot].live)
@@ -733,6 +738,10 @@ void model_reply(struct model_step *s, uint32_t mark)
 		if (s->p.frag)
 			s->a->is_unknown = true;
 		reply_pass(s);
+		return;
+	}
+	if (!slot_is(s->w, f)) {
+		model_drop(s, DP_R_REPLY_ORPHANED);
 		return;
 	}
 	if (s->p.frag) {
