@@ -24,6 +24,12 @@ static __always_inline int dp_leave_xdp(struct xdp_md *ctx, __u32 hook, __u64 be
 	return DP_OUT_ACTION(out);
 }
 
+/* tcx has no TC_ACT_STOLEN, and would let such a packet continue. */
+static __always_inline int dp_tc_verdict(int action)
+{
+	return DP_RARE(action == TC_ACT_STOLEN) && dp_has_tcx ? TC_ACT_SHOT : action;
+}
+
 static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 began_ns,
 				       enum dp_end out)
 {
@@ -31,7 +37,7 @@ static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 
 	if (DP_RARE(DP_OUT_ACTION(out) == TC_ACT_SHOT))
 		dp_transit_dropped(DP_OUT_REASON(out));
 	dp_see_tc(skb, hook, began_ns, out);
-	return DP_OUT_ACTION(out);
+	return dp_tc_verdict(DP_OUT_ACTION(out));
 }
 
 static __always_inline void dp_stat_one(void *map, __u32 idx, __u32 packets, __u32 bytes)

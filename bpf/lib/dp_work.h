@@ -260,6 +260,9 @@ static __always_inline int dp_bport_is(__u32 l4_proto, __be16 port_be)
 /* Does the kernel let XDP leave metadata in front of a packet? Set before loading. */
 const volatile __u32 dp_has_meta = 1;
 
+/* Are the TC programs attached by tcx? Set before loading. */
+const volatile __u32 dp_has_tcx = 1;
+
 /* Ticks of the kernel's clock a second; set before loading. */
 const volatile __u32 dp_hz = 250;
 

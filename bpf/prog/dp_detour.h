@@ -4,6 +4,7 @@
 #ifndef DP_DETOUR_H
 #define DP_DETOUR_H
 
+#include "bpf/lib/dp_count.h"
 #include "bpf/worker/dp_reply.h"
 
 /* Would dp_reply() send this reply out of the interface that it is routed to? */
@@ -66,8 +67,9 @@ static __always_inline int dp_detour_verdict(__u32 mark, int action)
 {
 	struct dp_host *host = dp_host_get();
 
-	return host && mark == ~host->gre_mark && action != TC_ACT_REDIRECT ? TC_ACT_STOLEN
-									    : action;
+	if (host && mark == ~host->gre_mark && action != TC_ACT_REDIRECT)
+		return dp_tc_verdict(TC_ACT_STOLEN);
+	return action;
 }
 
 #endif

@@ -33,9 +33,34 @@ add_node() { # NAME edge|worker|both
 		link add br0 up address 02:88:00:00:00:01 type bridge
 		addr add 10.88.$r$i.1/24 dev br0
 		addr add fd88:$r$i::1/64 dev br0"
+	# As on a container host. A packet that the programs fail to consume then leaves by the uplink.
+	lab_in "$1" sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
 	# A device drops all packets while it gets this qdisc, so no fault of one service may add it.
 	lab_in "$1" tc qdisc add dev eth0 clsact
 	[ "$2" != worker ] || LAB_PUBLIC[$1]=none
+}
+
+# The node's router records the sources that belong to the mesh, to translated packets, to containers and to the loopback.
+watch_uplink() { # NODE
+	lab_in "r-${1%-*}" nft "table netdev leaks-$1 {
+		set v4 { type ipv4_addr . ipv4_addr . inet_proto . inet_service; size 16; flags dynamic; }
+		set v6 { type ipv6_addr . ipv6_addr . inet_proto . inet_service; size 16; flags dynamic; }
+		chain in {
+			type filter hook ingress device $1 priority -600;
+			ip saddr { 10.77.0.0/16, 10.88.0.0/16, 127.0.0.0/8 } add @v4 { ip saddr . ip daddr . meta l4proto . th sport }
+			ip6 saddr { fd77::/64, ed00::/8, fd88::/16, ::1 } add @v6 { ip6 saddr . ip6 daddr . meta l4proto . th sport }
+		}
+	}"
+}
+# Prints and forgets the source, destination, protocol and source port of each recorded packet.
+take_leaks() { # NODE
+	lab_in "r-${1%-*}" nft -j list table netdev "leaks-$1" | jq -r '.nftables[].set.elem[]?.concat | join(" ")' &&
+		lab_in "r-${1%-*}" nft "flush set netdev leaks-$1 v4; flush set netdev leaks-$1 v6"
+}
+# The control of that watch.
+sees_a_leak() { # NODE
+	local router=10.${LAB_REGION_IDX[${1%-*}]}.${LAB_NODE_IDX[$1]}.1
+	echo leak | lab_in "$1" socat -u - "UDP4:$router:9,bind=$(lab_mesh4 "$1")" && take_leaks "$1" | grep "$router udp"
 }
 
 configure() { LAB_EXTRA[$1]+="[$2]"$'\n'$(printf '%s\n' "${@:3}")$'\n'; } # NODE SECTION LINE...

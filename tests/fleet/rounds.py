@@ -176,11 +176,11 @@ class Lab:
                 self.each(self.run_case, cases, STAGGER_S)
             else:
                 self.run_mesh_fault(cases)
-        errors = leftovers.of_lab(self)
+        errors = leftovers.of_lab(self) + self.mesh.leaks()
         if variant == "none":
             errors += describe(self.observer.since(began), blames_the_mesh)
         self.has_failed |= bool(errors)
-        title = "no other problem is false, and no problem or port stays"
+        title = "no other problem is false, no problem or port stays, and nothing leaks"
         self.report(Verdict(title, None, errors, ()))
 
 

@@ -6,6 +6,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/bpf.h>
+#include <linux/pkt_cls.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -536,6 +537,10 @@ static void run_one(struct bf *b, enum bf_prog prog, const struct bf_in *in, str
 		o.flags = TEST_COMPLETE;
 	if (bpf_prog_test_run_opts(bf_program_fd(b, prog), &o))
 		fail_msg("test run: %s", strerror(errno));
+	/* tcx takes any other verdict for TC_ACT_UNSPEC, unlike classic TC. */
+	if (!is_xdp && (int)o.retval != TC_ACT_UNSPEC && o.retval != TC_ACT_OK &&
+	    o.retval != TC_ACT_SHOT && o.retval != TC_ACT_REDIRECT)
+		fail_msg("tcx does not know the verdict %d", (int)o.retval);
 	out->retval = o.retval;
 	out->mark = skb_out.mark;
 	out->meta_len = is_xdp ? xdp_out.data : 0;

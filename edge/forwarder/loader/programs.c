@@ -48,6 +48,7 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_invite_port = d->cfg.invite_port;
 	constants->dp_has_segment = d->cfg.has_segment;
 	constants->dp_has_meta = d->kernel.has_meta;
+	constants->dp_has_tcx = d->kernel.has_tcx;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_young_prev_sets = d->young_prev_sets;
 	constants->dp_has_older = d->has_older;
