@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "bpf/abi/dp_owners_abi.h"
+#include "edge/os/memory.h"
 
 #define VIPS_MIN 1024u
 #define PAGES_MAX 65536u
@@ -113,19 +114,6 @@ uint32_t dp_map_entries(const struct bpf_map *map, const uint32_t size[DP_GROWIN
 	return m->entries ? m->entries(size[m->table]) : size[m->table] * m->factor;
 }
 
-/* In a system container, /proc/meminfo shows the container's share and sysinfo() does not. */
-static uint64_t machine_bytes(void)
-{
-	FILE *f = fopen("/proc/meminfo", "re");
-	unsigned long kib;
-
-	if (!f || fscanf(f, "MemTotal: %lu", &kib) != 1)
-		kib = 1ul << 20;
-	if (f)
-		fclose(f);
-	return (uint64_t)kib << 10;
-}
-
 /* Sets s->flows, and returns the size with which flows_new starts. */
 static uint32_t choose_flows(struct dp_sizes *s, uint64_t budget)
 {
@@ -143,7 +131,7 @@ static uint32_t choose_flows(struct dp_sizes *s, uint64_t budget)
 void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 {
 	struct dp_sizes *s = &d->cfg.sizes;
-	uint64_t machine = machine_bytes();
+	uint64_t machine = memory_usable_bytes("");
 	uint64_t budget = MIN((uint64_t)s->memory_mib << 20, machine) ?: machine / 4;
 	uint32_t cache = choose_flows(s, budget);
 	uint64_t cpus = (uint64_t)MAX(libbpf_num_possible_cpus(), 1);
