@@ -23,6 +23,8 @@
 #ifndef CMD_CONF_H
 #define CMD_CONF_H
 
+#include <stdio.h>
+
 #include "edge/forwarder/loader/loader.h"
 #include "edge/forwarder/wireguard/mesh_device.h"
 #include "edge/route/route.h"
@@ -92,6 +94,8 @@ struct conf {
 enum conf_xdp { CONF_XDP_AUTO, CONF_XDP_NATIVE, CONF_XDP_GENERIC, CONF_XDP_OFF };
 
 int conf_load(const char *path, struct conf *ret_conf, struct err *e);
+/* Prints each value that the file gives the key `name`, such as "mesh.device", on a line. Faults in other lines are ignored. */
+int conf_print(const char *path, const char *name, FILE *out, struct err *e);
 /* The result points into c. */
 struct mesh_device conf_mesh_device(const struct conf *c);
 

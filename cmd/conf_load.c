@@ -234,3 +234,36 @@ int conf_load(const char *path, struct conf *ret_conf, struct err *e)
 	free(l);
 	return rc;
 }
+
+struct lookup {
+	const struct key *key;
+	FILE *out;
+};
+
+static void print_item(const struct files_item *it, void *arg)
+{
+	const struct lookup *l = arg;
+
+	if (it->key && !strcmp(it->section, l->key->section) && !strcmp(it->key, l->key->name))
+		fprintf(l->out, "%s\n", it->value);
+}
+
+static void ignore_fault(int line, const char *text, void *arg)
+{
+	(void)line, (void)text, (void)arg;
+}
+
+int conf_print(const char *path, const char *name, FILE *out, struct err *e)
+{
+	struct lookup l = {.out = out};
+	const struct files_sink sink = {
+		.item_cb = print_item, .fault_cb = ignore_fault, .arg = &l, .is_lenient = true};
+	char full_name[64];
+
+	for (l.key = conf_keys; l.key < conf_keys + conf_key_count; l.key++) {
+		snprintf(full_name, sizeof(full_name), "%s.%s", l.key->section, l.key->name);
+		if (!strcmp(full_name, name))
+			return files_read(path, &sink, e);
+	}
+	return err_set(e, -EINVAL, "--get: got '%.60s', expected a key such as mesh.device", name);
+}

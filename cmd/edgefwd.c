@@ -36,6 +36,7 @@ _Static_assert(sizeof(((struct conf *)0)->public_if[0]) == KEEPER_PATTERN_MAX, "
 
 struct options {
 	const char *conf_path;
+	const char *key; /* of --get */
 	bool is_detach, is_check;
 };
 
@@ -51,11 +52,12 @@ struct stopper {
 
 static void usage(FILE *out)
 {
-	fputs("usage: edgefwd [-c FILE] [--detach | --check]\n"
+	fputs("usage: edgefwd [-c FILE] [--detach | --check | --get KEY]\n"
 	      "  -c, --config FILE  configuration file (default: " CONF_PATH ")\n"
 	      "      --detach       remove the programs, filters, routes and pins; traffic stops\n"
 	      "      --check        check the configuration, interfaces and programs; change "
 	      "nothing\n"
+	      "      --get KEY      print the file's values for a key such as mesh.device\n"
 	      "      --version      print the version\n"
 	      "      --help         print this help\n"
 	      "By default, edgefwd loads and attaches the BPF programs and keeps them attached.\n"
@@ -67,9 +69,13 @@ static void usage(FILE *out)
 static int parse_args(int argc, char **argv, struct options *ret_opts)
 {
 	static const struct option longs[] = {
-		{"config", required_argument, NULL, 'c'}, {"detach", no_argument, NULL, 'd'},
-		{"check", no_argument, NULL, 'k'},	  {"version", no_argument, NULL, 'v'},
-		{"help", no_argument, NULL, 'h'},	  {NULL, 0, NULL, 0},
+		{"config", required_argument, NULL, 'c'},
+		{"detach", no_argument, NULL, 'd'},
+		{"check", no_argument, NULL, 'k'},
+		{"version", no_argument, NULL, 'v'},
+		{"help", no_argument, NULL, 'h'},
+		{"get", required_argument, NULL, 'g'},
+		{NULL, 0, NULL, 0},
 	};
 	int c;
 
@@ -81,6 +87,8 @@ static int parse_args(int argc, char **argv, struct options *ret_opts)
 			ret_opts->is_detach = true;
 		} else if (c == 'k') {
 			ret_opts->is_check = true;
+		} else if (c == 'g') {
+			ret_opts->key = optarg;
 		} else if (c == 'v') {
 			printf("edgefwd %s\n", edge_version);
 			return EXIT_OK;
@@ -89,7 +97,7 @@ static int parse_args(int argc, char **argv, struct options *ret_opts)
 			return c == 'h' ? EXIT_OK : EXIT_USAGE;
 		}
 	}
-	if (optind == argc && !(ret_opts->is_check && ret_opts->is_detach))
+	if (optind == argc && ret_opts->is_check + ret_opts->is_detach + !!ret_opts->key <= 1)
 		return -1;
 	if (optind < argc)
 		fprintf(stderr, "edgefwd: unexpected argument '%s'\n", argv[optind]);
@@ -309,6 +317,16 @@ static int start(struct conf *c, struct keeper_config *cfg, struct err *e)
 	return rc ? rc : run(cfg, c->wg_key_file[0] ? &device : NULL, e);
 }
 
+static int print_key(const struct options *opts)
+{
+	struct err e = {};
+
+	if (!conf_print(opts->conf_path, opts->key, stdout, &e))
+		return EXIT_OK;
+	log_startup_error("edgefwd", e.text);
+	return EXIT_USAGE;
+}
+
 int main(int argc, char **argv)
 {
 	static struct conf conf;
@@ -320,6 +338,8 @@ int main(int argc, char **argv)
 
 	if (rc >= 0)
 		return rc;
+	if (opts.key)
+		return print_key(&opts);
 	/* Lines of the log appear whole and at once; a reader that went away doesn't end us. */
 	setvbuf(stderr, NULL, _IOLBF, 0);
 	signal(SIGPIPE, SIG_IGN);

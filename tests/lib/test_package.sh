@@ -58,11 +58,27 @@ writable_for() { # SOCKET [PIN_DIR]: the paths that the generator makes writable
 	rm -rf "$dir/generated"
 	printf '[mesh]\ndevice = wg0\n[Forwarder]\r\nSocket = "%s"\r\npin_dir = %s\n' "$1" "${2:-/sys/fs/bpf/edge}" >"$dir/edge.conf"
 	EDGE_CONF=$dir/edge.conf "$units-generators/edge-generator" "$dir/generated" &&
-		sed -n 's/^ReadWritePaths=-//p' "$dir/generated/edgefwd.service.d/"*
+		sed -n 's/^ReadWritePaths="-\(.*\)"$/\1/p' "$dir/generated/edgefwd.service.d/"*
 }
 ok 'a socket elsewhere in /run adds its directory' test "$(writable_for /run/lb/fwd.sock)" = /run/lb
 ok '... and the default socket adds nothing' test "$(writable_for /run/edge/edgefwd.sock)" = ''
 ok 'a bpffs in /run is writable too' test "$(writable_for /run/edge/edgefwd.sock /run/bpf/edge)" = /run/bpf
+ok 'a blank and a percent sign stay in the path' test "$(writable_for '/run/my 1%/fwd.sock')" = '/run/my 1%%'
+
+generates_alike() { # FILTER...: the units are the same after the filter has converted the file
+	local name
+	printf '[mesh]\ndevice = wg7 # ä\n[Forwarder]\npin-dir = “/run/bpf/edge”\n[containers]\nallow = web\n' >"$dir/plain.conf"
+	"$@" <"$dir/plain.conf" >"$dir/saved.conf"
+	for name in plain saved; do
+		rm -rf "${dir:?}/$name" && EDGE_CONF=$dir/$name.conf "$units-generators/edge-generator" "$dir/$name" || return 1
+	done
+	grep -r wg-quick@wg7.service "$dir/saved" && grep -r '"-/run/bpf"' "$dir/saved" && diff -r "$dir/plain" "$dir/saved"
+}
+ok 'the generator reads a file with CR line ends' generates_alike tr '\n' '\r'
+ok '... in UTF-16' generates_alike iconv -f UTF-8 -t UTF-16
+ok '... and in UTF-32' generates_alike iconv -f UTF-8 -t UTF-32
+refuses_key() { ! "$dir/root/usr/sbin/edgefwd" -c "$dir/plain.conf" --get device 2>"$dir/error" && grep "got 'device', expected" "$dir/error"; }
+ok 'edgefwd --get refuses an unknown key' refuses_key
 
 after_edgefwd() { # CONFIGURATION: the units that the generator orders after edgefwd
 	rm -rf "$dir/generated" && mkdir "$dir/generated"
