@@ -43,17 +43,26 @@ static const char *ports_text(const struct port_result *r, char separator)
 	return text;
 }
 
+/* The rule is prepended, because an earlier rule may deny the port. */
 static void add_ufw(const struct port_result *r, char buf[ECTL_TEXT_MAX])
 {
+	char rule[64], existing[64];
+
 	if (!has_line("/etc/ufw/ufw.conf", "^ENABLED=.?yes"))
 		return;
 	/* With this setting, ufw drops all IPv6 packets. */
 	if (!ip_is_v4(&r->addr) && has_line("/etc/default/ufw", "^IPV6=.?no"))
 		add_command(buf, "sed -i 's/^IPV6=.*/IPV6=yes/' /etc/default/ufw && ufw reload");
 	if (r->is_gossip)
-		add_command(buf, "ufw allow in on %s to any port %u", r->interface, r->port);
+		snprintf(rule, sizeof(rule), "allow in on %s to any port %u", r->interface,
+			 r->port);
 	else
-		add_command(buf, "ufw allow %s/%s", ports_text(r, ':'), r->proto);
+		snprintf(rule, sizeof(rule), "allow %s/%s", ports_text(r, ':'), r->proto);
+	/* ufw prepends no rule that it has already, even with another action. Adding the rule first replaces such a one. */
+	snprintf(existing, sizeof(existing), "^### tuple ### [^ ]+ [^ ]+ %s ", ports_text(r, ':'));
+	if (has_line("/etc/ufw/user.rules", existing))
+		add_command(buf, "ufw %s && ufw delete %s", rule, rule);
+	add_command(buf, "ufw prepend %s", rule);
 }
 
 /* Returns "" if firewalld is not running. The last answer is cached. */

@@ -29,6 +29,9 @@ add_programs() { # MACHINE
 
 enable_ufw() { # MACHINE
 	[ "$1" != "$edge" ] || on "$1" sed -i s/^IPV6=yes/IPV6=no/ /etc/default/ufw
+	# A wider rule denies all ports. The host also has a rule that comes too late, and one that denies just its port.
+	on "$1" ufw deny from any || return
+	[ "$1" != "$host" ] || on "$1" sh -ec 'ufw allow 5353/udp; ufw deny 5353/tcp' || return
 	on "$1" ufw --force enable
 }
 
