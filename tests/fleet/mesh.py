@@ -113,23 +113,23 @@ class Mesh:
         edges = " ".join(node.name for node in self.edges(HOME))
         self.lab(f"announce_{self.layout['announce']} {edges}")
         self.lab("start_all")
-        for node in self.watched():
-            self.lab(f"watch_uplink {node} && soon sees_a_leak {node}")
+        for node in self.nodes:
+            self.lab(f"watch_uplink {node.name} && soon sees_a_leak {node.name}")
         capture = (
             f"tcpdump -ni ${{LAB_WG_DEV[{EDGE}]}} -Q out -c 100 tcp and net ed00::/8"
         )
         self.lab(f"lab_app format {EDGE} {capture}")
 
-    def watched(self):
-        """The last release lets its offers of translation leave by the uplink."""
-        return [node.name for node in self.nodes if node.name not in self.old]
-
     def leaks(self):
-        """Return the packets with a private source that have left since the last call."""
+        """Return the packets with a private source that have left since the last call.
+
+        The last release lets its offers of translation leave by the uplink.
+        """
         return [
-            f"promise 20: {node} sent a packet (from, to, protocol, port): {packet}"
-            for node in self.watched()
-            for packet in self.lab(f"take_leaks {node}").splitlines()
+            f"promise 20: {node.name} sent (from, to, protocol, port): {packet}"
+            for node in self.nodes
+            if node.name not in self.old
+            for packet in self.lab(f"take_leaks {node.name}").splitlines()
         ]
 
     def has_translated(self):

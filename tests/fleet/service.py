@@ -197,6 +197,9 @@ class Backend:
     def remove(self):
         if self.is_registered:
             self.is_registered = False
+            if self.service.has("place=container"):
+                ports = f"{self.port}, {self.port + 1}"
+                self.mesh.lab(f"unpublish {self.node.name} '{ports}'")
             self.ctl("rm", "--force")
 
     def _add_container(self):
