@@ -59,7 +59,8 @@ uint64_t memory_usable_bytes(const char *root)
 	snprintf(path, sizeof(path), "%s/proc/meminfo", root);
 	bytes = read_number(path, "MemTotal:") << 10 ?: 1u << 30;
 	snprintf(path, sizeof(path), "%s/proc/self/cgroup", root);
-	(void)file_read(path, 0, cgroups + 1, sizeof(cgroups) - 1); /* without it, no limit applies */
+	(void)file_read(path, 0, cgroups + 1,
+			sizeof(cgroups) - 1); /* without it, no limit applies */
 	for (size_t i = 0; i < sizeof(limit_files) / sizeof(*limit_files); i++) {
 		uint64_t limit = lowest_limit(root, &limit_files[i], cgroups);
 

@@ -305,7 +305,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 {
 	bool is_filtering = x->is_guest ? x->filtered : p->past.refused_ms >= p->share.since_ms;
 
-	if (p->proof.at_ms && p->trial_ms)
+	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
 	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
 		return FAULT_NONE;

@@ -54,8 +54,8 @@ static void test_the_lowest_limit_above_the_process_counts(void **state)
 		{"another slice", "0::" UNIT "\n", V2 "/system/memory.max", MIB_300, 4096},
 		{"above the machine", "0::" UNIT "\n", V2 UNIT "/memory.max", "9999999999\n", 4096},
 		{"a cgroup namespace", "0::/\n", V2 "/memory.max", MIB_300, 300},
-		{"version 1", "4:memory:" UNIT "\n0::/\n", V1 UNIT "/memory.limit_in_bytes", MIB_300,
-		 300},
+		{"version 1", "4:memory:" UNIT "\n0::/\n", V1 UNIT "/memory.limit_in_bytes",
+		 MIB_300, 300},
 		{"a container with version 1", "4:memory:/docker/0a\n1:cpu:/\n",
 		 V1 "/memory.limit_in_bytes", MIB_300, 300},
 	};

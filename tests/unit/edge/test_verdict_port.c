@@ -470,6 +470,20 @@ test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one(void
 	}
 }
 
+static void test_an_exited_container_stays_closed_while_it_gets_no_request(void **state)
+{
+	const struct scene exited = {.traits = UDP | NO_PROBES | REFUSES,
+				     .exam = {.is_guest = true}};
+
+	(void)state;
+	begin(UDP);
+	verdict_port_convict(&port, verdict_refusal(&port, &exited.exam, &client), now_ms);
+	for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
+		step(&exited, ms == 0);
+		assert_int_equal(port.fault, FAULT_CLOSED);
+	}
+}
+
 static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
 {
 	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
@@ -561,6 +575,7 @@ int main(void)
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
 		cmocka_unit_test(
 			test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one),
+		cmocka_unit_test(test_an_exited_container_stays_closed_while_it_gets_no_request),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
