@@ -232,6 +232,8 @@ static int put_filters(const struct ctl_look *l, struct ctl_out *o)
 	for (size_t i = 0; i < count; i++) {
 		struct model_declared d;
 
+		if (model_filter_is_lease(filter[i]))
+			continue;
 		memset(&d, 0, sizeof(d));
 		d.kind = MODEL_KIND_FILTER;
 		d.filter = *filter[i];

@@ -69,10 +69,15 @@ static int filter_rm(struct agent *agent, const struct ctl_args *a, const struct
 		     struct err *e)
 {
 	struct model_filter f;
+	const struct agent_filter_choice choice = {
+		.service = a->has & (CTL_BIT(service) | CTL_BIT(prefix)) ? f.service : NULL,
+		.prefix = a->has & CTL_BIT(prefix) ? &f.prefix : NULL,
+		.owner = a->has & CTL_BIT(owner) ? a->owner : NULL,
+		.node = a->has & CTL_BIT(node) ? a->node : NULL};
 	int rc = ctl_args_filter(a, &f, e);
 
 	if (!rc)
-		agent_filter_rm(agent, f.service, &f.prefix, d->cb, d->arg);
+		agent_filter_rm(agent, &choice, d->cb, d->arg);
 	return rc;
 }
 
@@ -192,6 +197,7 @@ static const struct verb verbs[] = {
 	{"service.set", .fn = service_set},
 	{"filter.add", .fn = filter_add},
 	{"filter.rm", .fn = filter_rm},
+	{"filter.flush", .fn = filter_rm},
 	{"backend.add", .fn = backend_add},
 	{"backend.rm", .fn = backend_rm},
 	{"backend.set", .fn = backend_set},

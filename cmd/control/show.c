@@ -4,7 +4,7 @@
  * service.show   {services: [the one], shared_addresses: shares.h, filters: [its own], backends: [backend]}    services and backends: lists.c
  * backend.show   {backends: [the one]}; without NODE/ one of this node
  * filter.list    {filters: [filter]}; parameter service: only its own, "*" those of every service
- *   filter       {service (nil = every one), prefix, verb: "deny" | "allow", why, author}   by service, prefix
+ *   filter       {service (nil = every one), prefix, verb: "deny" | "allow", why, author, owner, node, left_ms}   by service, prefix
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -16,9 +16,9 @@
 
 /* ---- filters */
 
-static void put_filter(const struct model_filter *f, struct ctl_out *o)
+static void put_filter(const struct agent *agent, const struct model_filter *f, struct ctl_out *o)
 {
-	char prefix[IP_TEXT_MAX];
+	char prefix[IP_TEXT_MAX], node[MODEL_NAME_MAX];
 
 	ctl_map(o);
 	ctl_key_text(o, "service", f->service[0] ? f->service : NULL);
@@ -26,6 +26,12 @@ static void put_filter(const struct model_filter *f, struct ctl_out *o)
 	ctl_key_text(o, "verb", f->verb == DP_FILTER_DENY ? "deny" : "allow");
 	ctl_key_text(o, "why", f->why);
 	ctl_key_text(o, "author", f->author);
+	ctl_key_text(o, "owner", f->lease.owner[0] ? f->lease.owner : NULL);
+	ctl_key_text(o, "node",
+		     model_filter_is_lease(f) ? agent_node_name(agent, &f->lease.node, node)
+					      : NULL);
+	ctl_key_uint_or_nil(o, "left_ms", f->lease.duration_ms,
+			    agent_lease_left_ms(agent, &f->lease));
 	ctl_end(o);
 }
 
@@ -43,7 +49,7 @@ static int put_filters(const struct ctl_look *l, const char *service, struct ctl
 	for (size_t i = 0; i < n; i++) {
 		if (service && strcmp(list[i]->service, service) != 0)
 			continue;
-		put_filter(list[i], o);
+		put_filter(l->cfg->agent, list[i], o);
 	}
 	ctl_end(o);
 	free(list);

@@ -85,12 +85,14 @@ static void open_box(struct daemon *d)
 		edged_log("warn", "no_blackbox", "why=\"%s\"", e.text);
 }
 
-/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown, weight. */
+/* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown, weight,
+ * shared lease, clock. */
 #define GUARDED_KINDS                                                                              \
 	(1ull << (RECORD_KIND_REMOVAL - 64) | 1ull << (MODEL_KIND_SERVICE - 64) |                  \
 	 1ull << (MODEL_KIND_OVERRIDE - 64) | 1ull << (MODEL_KIND_FILTER - 64) |                   \
 	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64) |                       \
-	 1ull << (MODEL_KIND_WEIGHT - 64))
+	 1ull << (MODEL_KIND_WEIGHT - 64) | 1ull << (MODEL_KIND_SHARED_LEASE - 64) |               \
+	 1ull << (MODEL_KIND_CLOCK - 64))
 
 static void guard(struct daemon *d, struct gossip_config *g)
 {
@@ -216,6 +218,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .is_routed = c->is_routed,
 				 .segment.is_floating = c->floating_hook[0],
 				 .mesh_device = c->mesh_device,
+				 .writers = &d->writers,
 				 .writers_sum = d->writers_sum,
 				 .conf_problem = d->conf_problem.text,
 				 .checks = {.program_dir = check_dir, .ca_file = c->check_ca}};

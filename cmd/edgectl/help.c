@@ -19,7 +19,7 @@ static const char overview[] =
 	"  publish                            Publish an application of this machine\n"
 	"  service add|set|show|list|rm       Define VIPs, their ports and policies\n"
 	"  backend add|set|show|list|rm       Register the applications behind a service\n"
-	"  filter add|list|rm                 Deny or allow client addresses\n"
+	"  filter add|list|rm|flush           Deny or allow client addresses\n"
 	"  apply, export                      Load or save the configuration as a file\n"
 	"Maintain\n"
 	"  backend|node|region drain|undrain  Stop or resume new flows (also: container)\n"

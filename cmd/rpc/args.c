@@ -70,10 +70,13 @@ const struct ctl_signature ctl_signatures[] = {
 	 CTL_BIT(name)},
 	{"region.undrain", CTL_BIT(name) | CTL_BIT(author), CTL_BIT(name)},
 	{"filter.add",
-	 CTL_BIT(verb) | CTL_BIT(prefix) | CTL_BIT(service) | CTL_BIT(author) | CTL_BIT(reason),
+	 CTL_BIT(verb) | CTL_BIT(prefix) | CTL_BIT(service) | CTL_BIT(author) | CTL_BIT(reason) |
+		 CTL_BIT(owner) | CTL_BIT(lifetime),
 	 CTL_BIT(verb) | CTL_BIT(prefix)},
 	{"filter.list", CTL_BIT(service), 0},
-	{"filter.rm", CTL_BIT(prefix) | CTL_BIT(service), CTL_BIT(prefix)},
+	{"filter.rm", CTL_BIT(prefix) | CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node),
+	 CTL_BIT(prefix)},
+	{"filter.flush", CTL_BIT(service) | CTL_BIT(owner) | CTL_BIT(node), CTL_BIT(owner)},
 	{"route.show", CTL_BIT(service), CTL_BIT(service)},
 	{"plan", CTL_BIT(kill) | CTL_BIT(load), 0},
 	{"stats", CTL_BIT(service) | CTL_BIT(limit) | CTL_BIT(verb), 0},
@@ -340,7 +343,7 @@ int ctl_args_read(const uint8_t *params, size_t len, const struct ctl_signature 
 
 const char *ctl_args_object(const struct ctl_args *a, char buf[CTL_OBJECT_TEXT])
 {
-	const char *part[] = {a->spec, a->name, a->service, a->prefix, a->addr};
+	const char *part[] = {a->spec, a->name, a->service, a->prefix, a->addr, a->owner};
 	size_t len = 0;
 
 	buf[0] = 0;

@@ -32,6 +32,8 @@
 	X(prefix, TEXT, IP_TEXT_MAX)                                                               \
 	X(author, TEXT, MODEL_NAME_MAX)                                                            \
 	X(reason, TEXT, 64)                                                                        \
+	X(owner, TEXT, MODEL_OWNER_MAX)                                                            \
+	X(lifetime, NUMBER, MODEL_LEASE_S_MAX)                                                     \
 	X(weight, NUMBER, MODEL_WEIGHT_MAX)                                                        \
 	X(policy, TEXTS, MODEL_POLICIES_MAX)                                                       \
 	X(vips, TEXTS, MODEL_VIPS_MAX)                                                             \
@@ -89,10 +91,11 @@ struct ctl_args {
 	uint64_t has; /* CTL_BIT() of what is given */
 	char name[64], service[64], addr[80], spec[CTL_SPEC_MAX], check[MODEL_CHECK_TEXT_MAX];
 	char watched[MODEL_WATCH_MAX], quic_id[16], verb[16], prefix[IP_TEXT_MAX];
-	char author[MODEL_NAME_MAX], reason[64];
+	char author[MODEL_NAME_MAX], reason[64], owner[MODEL_OWNER_MAX];
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
 	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
-		service_ports, outbound, no_outbound, proxy_protocol, limit, standby, no_standby;
+		service_ports, outbound, no_outbound, proxy_protocol, limit, standby, no_standby,
+		lifetime;
 	char proxy[MODEL_PROXY_MAX], max_conns[24], max_client_conns[24];
 	bool is_root; /* the caller; the server sets it */
 	struct ctl_value items;

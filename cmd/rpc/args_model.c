@@ -250,9 +250,19 @@ int ctl_args_backend_set(const struct ctl_args *a, struct model_check *ret_check
 	return a->has & CTL_BIT(check) ? model_check_parse(a->check, ret_check, e) : 0;
 }
 
+static bool is_owner(const char *text)
+{
+	for (const char *c = text; *c; c++)
+		if (*c <= ' ' || *c > '~')
+			return false;
+	return text[0];
+}
+
 int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, struct err *e)
 {
-	const char *method = a->has & CTL_BIT(verb) ? "filter add" : "filter rm";
+	const char *method = a->has & CTL_BIT(verb)	? "filter add"
+			     : a->has & CTL_BIT(prefix) ? "filter rm"
+							: "filter flush";
 	struct model_filter f = {0};
 	struct ip_addr addr;
 
@@ -264,7 +274,7 @@ int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, s
 	/* An address is a prefix of itself. */
 	if (!ip_parse(a->prefix, &addr))
 		f.prefix = (struct ip_prefix){addr, 128};
-	else if (ip_parse_prefix(a->prefix, &f.prefix))
+	else if ((a->has & CTL_BIT(prefix)) && ip_parse_prefix(a->prefix, &f.prefix))
 		return bad(
 			e, method, "prefix", a->prefix,
 			"an address, or a prefix such as 192.0.2.0/24 or 2001:db8::/32 whose host "
@@ -272,6 +282,13 @@ int ctl_args_filter(const struct ctl_args *a, struct model_filter *ret_filter, s
 	if ((a->has & CTL_BIT(service)) && strcmp(a->service, "*") != 0 &&
 	    read_name(method, "service", a->service, f.service, e))
 		return -EINVAL;
+	if ((a->has & CTL_BIT(owner)) && !is_owner(a->owner))
+		return bad(e, method, "owner", a->owner,
+			   "a name in printable ASCII without spaces");
+	if ((a->has & CTL_BIT(node)) && !(a->has & CTL_BIT(owner)))
+		return err_set(e, -EINVAL, "%s: --node needs --owner", method);
+	memcpy(f.lease.owner, a->owner, sizeof(f.lease.owner));
+	f.lease.duration_ms = a->lifetime * 1000;
 	memcpy(f.why, a->reason,
 	       sizeof(f.why) < sizeof(a->reason) ? sizeof(f.why) : sizeof(a->reason));
 	memcpy(f.author, a->author, sizeof(f.author));

@@ -154,6 +154,9 @@ int ctl_declared_read(struct mp_reader *r, struct model_declared *ret_thing, str
 	rc = ctl_args_read(params, (size_t)(r->p - params), ctl_signature_find(name), &a, e);
 	if (rc)
 		return rc;
+	if (a.has & (CTL_BIT(owner) | CTL_BIT(lifetime)))
+		return err_set(e, -EINVAL,
+			       "apply: items: a filter takes no owner or lifetime here");
 	memset(&d, 0, sizeof(d));
 	d.kind = methods[i].kind;
 	if (d.kind == MODEL_KIND_SERVICE)

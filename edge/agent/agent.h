@@ -97,8 +97,9 @@ struct agent_config {
 			child_s;    /* of one child, by the clock: a slow machine proves nothing */
 		unsigned int all_s; /* of all children; the unit's TimeoutStartSec rests on it */
 	} trial_limits;
-	const uint8_t *writers_sum; /* borrowed; gossip/crypto/writers.h; NULL = unknown */
-	const char *conf_problem;   /* borrowed; a sentence for status, NULL or "" = none */
+	const struct writers *writers; /* borrowed; NULL = every node may write */
+	const uint8_t *writers_sum;    /* borrowed; gossip/crypto/writers.h; NULL = unknown */
+	const char *conf_problem;      /* borrowed; a sentence for status, NULL or "" = none */
 };
 
 /* A setting in the store: has_lost_records, until they are back. */
@@ -179,10 +180,17 @@ struct agent_backend_edit { /* what is zero stays; only the weight can be set fr
 };
 void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
 			void *arg);
-/* A prefix that is on the list already gets this verb and reason. */
+/* Replaces the filter with the same key. Of f->lease, only the owner and the duration are read. */
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg);
-void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefix *prefix,
-		     agent_cb cb, void *arg);
+struct agent_filter_choice {
+	const char *service;		/* "" = the list of every service, NULL = all lists */
+	const struct ip_prefix *prefix; /* NULL = all prefixes */
+	/* NULL = the filters without an owner or, if there is none, all others. */
+	const char *owner;
+	const char *node; /* of the owner; NULL = this node */
+};
+/* Without an owner, service and prefix are required. With one, it is no error if nothing matches. */
+void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg);
 void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb cb, void *arg);
 /* spec: "SERVICE/ADDR:PORT" of this node, or "NODE/SERVICE/ADDR:PORT" */
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg);
@@ -398,9 +406,11 @@ bool agent_region_look(const struct agent *a, const char *name, struct agent_reg
 const struct reports *agent_events(const struct agent *a);
 /* All filters, in an array that the caller frees. NULL: no memory. */
 const struct model_filter **agent_filters(const struct agent *a, size_t *ret_count);
-/* The filters, one after another, in no order; *cursor starts as NULL. */
-const struct model_filter *agent_filter_next(const struct agent *a, const void **cursor);
-/* Likewise what operators said of nodes, regions and backends; key: "node/NAME" and so on. */
+/* UINT64_MAX: it does not expire. */
+uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l);
+const char *agent_node_name(const struct agent *a, const struct node_id *id,
+			    char buf[MODEL_NAME_MAX]);
+/* The drains, one after another, in no order; *cursor starts as NULL; key: "node/NAME" and so on. */
 const struct model_override *agent_override_next(const struct agent *a, const void **cursor,
 						 const char **ret_key, uint64_t *ret_left_ms);
 

@@ -27,13 +27,16 @@ enum model_kind {
 	MODEL_KIND_TROUBLE = 6,	  /* own; keys "trouble" and "trouble/SLOT": edge/model/trouble.h */
 	MODEL_KIND_SEGMENT = 7,	  /* own; key "segment": edge/model/segment.h */
 	MODEL_KIND_CLAIM = 8,	  /* own; key VIP: likewise */
+	MODEL_KIND_LEASE = 9,	  /* own; key "filter/SERVICE/PREFIX/HASH" */
 	MODEL_KIND_SERVICE = 65,  /* shared; key NAME */
 	MODEL_KIND_OVERRIDE = 66, /* shared; key "backend/NODE/SERVICE/ADDR:PORT" */
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */
 	MODEL_KIND_FILTER =
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
-	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
-	MODEL_KIND_WEIGHT = 71,	   /* likewise */
+	MODEL_KIND_COUNTDOWN = 70,    /* shared; key as the override's */
+	MODEL_KIND_WEIGHT = 71,	      /* likewise */
+	MODEL_KIND_SHARED_LEASE = 72, /* shared; key as the lease's */
+	MODEL_KIND_CLOCK = 73,	      /* shared; key: its id in hex */
 };
 
 #define MODEL_NAME_MAX 32 /* service, node, region: [a-z0-9]([a-z0-9-]*[a-z0-9])?, with the NUL */
@@ -346,16 +349,39 @@ struct model_seed {
 	uint8_t key[16];
 };
 
+#define MODEL_OWNER_MAX 64
+#define MODEL_LEASE_S_MAX (3650 * 86400)
+/* The part of a filter that has an owner or a duration (edge/agent/view/leases.c). It is zero in any other filter. */
+struct model_lease {
+	char owner[MODEL_OWNER_MAX];
+	uint64_t duration_ms;	     /* 0 = no limit */
+	uint64_t clock_id, start_ms; /* the duration begins at this time of that clock */
+	struct node_id node;	     /* on which it was added */
+	uint32_t id;		     /* random; each renewal has a new one */
+	bool is_lifted;		     /* this record ends the lease with the same key and id */
+};
+
+/* The time since one run of edged added its first timed lease. */
+struct model_clock {
+	struct node_id node;
+	uint64_t time_ms;
+};
+
 struct model_filter {
 	char service[MODEL_NAME_MAX]; /* "" = every service */
 	struct ip_prefix prefix;
 	uint8_t verb; /* enum dp_filter_verb */
 	char why[64];
 	char author[MODEL_NAME_MAX];
+	struct model_lease lease;
 };
+static inline bool model_filter_is_lease(const struct model_filter *f)
+{
+	return f->lease.owner[0] || f->lease.duration_ms;
+}
 /* In place, as records have it: each byte that belongs to nothing printable becomes '?'. */
 void model_clean_text(char *text, size_t len);
-/* "filter/SERVICE/PREFIX", * for every service. */
+/* "filter/SERVICE/PREFIX", * for every service. A lease adds a hash of its node and owner. */
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
 
 /* Defaults of the kind; timeout_ms is never above interval_ms. */
@@ -382,5 +408,7 @@ int model_seed_encode(const struct model_seed *s, uint8_t *buf, size_t cap);
 int model_seed_decode(const uint8_t *buf, size_t len, struct model_seed *ret_seed);
 int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap);
 int model_filter_decode(const uint8_t *buf, size_t len, struct model_filter *ret_filter);
+int model_clock_encode(const struct model_clock *c, uint8_t *buf, size_t cap);
+int model_clock_decode(const uint8_t *buf, size_t len, struct model_clock *ret_clock);
 
 #endif

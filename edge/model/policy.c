@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Parses, prints and encodes the policies of edge/model/policy_table.h. Also encodes filter records. */
+/* Parses, prints and encodes the policies of edge/model/policy_table.h. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stddef.h>
@@ -267,62 +267,4 @@ const char *model_policy_text(const struct model_service *s, char buf[MODEL_POLI
 					len ? " " : "", item.name, item.word ? item.word : number);
 	}
 	return buf;
-}
-
-/* ---- filters */
-
-const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX])
-{
-	char prefix[IP_TEXT_MAX];
-
-	snprintf(buf, MODEL_KEY_MAX, "filter/%.31s/%s", f->service[0] ? f->service : "*",
-		 ip_prefix_text(&f->prefix, prefix));
-	return buf;
-}
-
-static int filter_rules(const struct model_filter *f)
-{
-	if ((f->service[0] && model_name_check(f->service)) ||
-	    (f->verb != DP_FILTER_DENY && f->verb != DP_FILTER_ALLOW))
-		return -EBADMSG;
-	return model_prefix_rules(&f->prefix);
-}
-
-int model_filter_encode(const struct model_filter *f, uint8_t *buf, size_t cap)
-{
-	struct model_packer p;
-
-	if (filter_rules(f))
-		return -EBADMSG;
-	model_pack_begin(&p, buf, cap, 6);
-	model_pack_key_text(&p, "s", f->service);
-	model_pack_key_addr(&p, "a", &f->prefix.addr);
-	model_pack_key_uint(&p, "l", f->prefix.bits - (ip_is_v4(&f->prefix.addr) ? 96u : 0u));
-	model_pack_key_uint(&p, "v", f->verb);
-	model_pack_key_free_text(&p, "w", f->why, sizeof(f->why));
-	model_pack_key_free_text(&p, "b", f->author, sizeof(f->author));
-	return model_pack_end(&p);
-}
-
-int model_filter_decode(const uint8_t *buf, size_t len, struct model_filter *ret_filter)
-{
-	struct model_filter f = {0};
-	uint8_t bits = 0;
-	const struct model_field fields[] = {
-		MODEL_TEXT("s", f.service),
-		MODEL_ADDR("a", f.prefix.addr, MODEL_REQUIRED),
-		MODEL_UINT("l", bits, 128, MODEL_REQUIRED),
-		MODEL_UINT("v", f.verb, DP_FILTER_ALLOW, MODEL_REQUIRED),
-		MODEL_FREE_TEXT("w", f.why),
-		MODEL_FREE_TEXT("b", f.author),
-		{0},
-	};
-
-	if (model_decode(buf, len, fields) || (ip_is_v4(&f.prefix.addr) && bits > 32))
-		return -EBADMSG;
-	f.prefix.bits = (uint8_t)(bits + (ip_is_v4(&f.prefix.addr) ? 96 : 0));
-	if (filter_rules(&f))
-		return -EBADMSG;
-	*ret_filter = f;
-	return 0;
 }

@@ -40,7 +40,11 @@ int admission_filter_cmp(const void *x, const void *y)
 
 	if (!c)
 		c = memcmp(a->prefix.addr.b, b->prefix.addr.b, sizeof(a->prefix.addr.b));
-	return c ? c : (int)a->prefix.bits - (int)b->prefix.bits;
+	if (!c)
+		c = (int)a->prefix.bits - (int)b->prefix.bits;
+	if (!c)
+		c = (int)a->verb - (int)b->verb; /* deny comes first */
+	return c ? c : strcmp(a->lease.owner, b->lease.owner);
 }
 
 static size_t list_begin(const struct admission_lists *l, const char *list)
@@ -87,6 +91,10 @@ static __uint128_t walk_enter(struct walk *w)
 			break;
 		if (s.lo > w->at)
 			return s.lo - 1;
+		/* Of several filters for one prefix, the first decides. */
+		if (w->next && !strcmp(w->l->filter[w->next - 1]->service, w->list) &&
+		    !memcmp(&w->l->filter[w->next - 1]->prefix, &f->prefix, sizeof(f->prefix)))
+			continue;
 		w->within[w->depth++] = (struct level){s.hi, f->verb == DP_FILTER_ALLOW};
 	}
 	return w->within[w->depth - 1].hi;

@@ -19,19 +19,19 @@ static bool is_guarded(const struct writers *w, const uint8_t *msg, size_t len)
 	return kind >= 64 && kind < 128 && (w->guarded >> (kind - 64) & 1);
 }
 
-static bool is_writer(const struct writers *w, const struct node_id *id)
+bool writers_include(const struct writers *w, const struct node_id *id)
 {
 	for (size_t i = 0; i < w->count; i++)
 		if (node_id_cmp(&w->id[i], id) == 0)
 			return true;
-	return false;
+	return w->count == 0;
 }
 
 static int guard_sign(void *arg, const uint8_t *msg, size_t len, uint8_t sig[NODE_SIG_BYTES])
 {
 	struct writers *w = arg;
 
-	if (is_guarded(w, msg, len) && !is_writer(w, &w->self))
+	if (is_guarded(w, msg, len) && !writers_include(w, &w->self))
 		return -EPERM;
 	return w->inner.sign(w->inner.arg, msg, len, sig);
 }
@@ -43,7 +43,7 @@ static int guard_verify(void *arg, const uint8_t pub[NODE_PUB_BYTES], const uint
 	struct node_id id;
 
 	w->inner.id_of(w->inner.arg, pub, &id);
-	if (is_guarded(w, msg, len) && !is_writer(w, &id))
+	if (is_guarded(w, msg, len) && !writers_include(w, &id))
 		return -EBADMSG;
 	return w->inner.verify(w->inner.arg, pub, msg, len, sig);
 }

@@ -24,6 +24,7 @@ struct writers {
 
 /* Puts itself around *signer; must live as long as that is used. With count 0 it leaves it alone. */
 void writers_guard(struct writers *w, const struct node_id *self, struct gossip_signer *signer);
+bool writers_include(const struct writers *w, const struct node_id *id);
 /* The same on nodes that let the same nodes write, in whatever order they are named; zero for all. */
 void writers_sum(const struct writers *w, uint8_t ret_sum[WRITERS_SUM_BYTES]);
 

@@ -20,6 +20,7 @@ union noun {
 	struct model_weight_order weight_order;
 	struct model_seed seed;
 	struct model_filter filter;
+	struct model_clock clock;
 	struct report_msg report;
 };
 
@@ -44,6 +45,8 @@ static int decode(uint8_t kind, const uint8_t *buf, size_t len, union noun *n)
 		return model_countdown_decode(buf, len, &n->countdown);
 	case 11:
 		return model_weight_order_decode(buf, len, &n->weight_order);
+	case 12:
+		return model_clock_decode(buf, len, &n->clock);
 	}
 	return model_seed_decode(buf, len, &n->seed);
 }
@@ -69,6 +72,8 @@ static int encode(uint8_t kind, const union noun *n, uint8_t *buf, size_t cap)
 		return model_countdown_encode(&n->countdown, buf, cap);
 	case 11:
 		return model_weight_order_encode(&n->weight_order, buf, cap);
+	case 12:
+		return model_clock_encode(&n->clock, buf, cap);
 	}
 	return model_seed_encode(&n->seed, buf, cap);
 }
@@ -127,7 +132,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (size == 0)
 		return 0;
-	kind = data[0] % 12;
+	kind = data[0] % 13;
 	if (kind == 6 || kind == 8) { /* the text form of a check, of a policy */
 		char text[MODEL_CHECK_TEXT_MAX + 1];
 		struct model_service service = {.hash = 0};

@@ -103,8 +103,6 @@ uint64_t agent_now_ms(const struct agent *a);
 uint64_t agent_unix_ms(void);
 #define AGENT_ID_TEXT (2 * NODE_ID_BYTES + 1)
 void agent_id_text(const struct node_id *id, char text[AGENT_ID_TEXT]);
-const char *agent_node_name(const struct agent *a, const struct node_id *id,
-			    char buf[MODEL_NAME_MAX]);
 bool agent_is_removed(const struct agent *a, const struct node_id *id); /* by `node rm` */
 /* The record's key as a string. False: it was too long for a key of edge/model, and is cut off. */
 bool agent_record_key(const struct record *r, char key[MODEL_KEY_MAX]);

@@ -64,7 +64,7 @@ static int wanted_filters(const struct agent *a, struct mapset *want, bool *ret_
 	for (const struct fact *f = a->view->facts; f && !err; f = f->hh.next) {
 		const struct model_filter *m = &f->u->filter;
 
-		if (f->blob->id.kind != MODEL_KIND_FILTER)
+		if (!agent_fact_is_filter(f))
 			continue;
 		*ret_has_global |= !m->service[0];
 		err = filter_add(want, m->service[0] ? plan_svc_id(m->service) : 0, &m->prefix,

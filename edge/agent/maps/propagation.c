@@ -27,7 +27,7 @@ static const char *state_of(const struct record *r, const struct fact *f)
 
 	if (r->kind == MODEL_KIND_OVERRIDE)
 		return !is_gone && f->u->override.is_drained ? "drained" : "no longer drained";
-	if (is_gone)
+	if (is_gone || f->is_expired)
 		return "removed";
 	if (r->kind == MODEL_KIND_BACKEND && agent_fact_backend(f).is_draining)
 		return "draining";

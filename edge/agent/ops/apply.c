@@ -296,6 +296,7 @@ static int look_ahead(struct after *f)
 	for (const struct fact *x = f->a->view->facts; x; x = x->hh.next) {
 		struct model_declared d;
 
+		f->filter_count += agent_fact_is_filter(x) && model_filter_is_lease(&x->u->filter);
 		if (x->blob->id.kind != MODEL_KIND_SERVICE && x->blob->id.kind != MODEL_KIND_FILTER)
 			continue;
 		d = of_fact(x);

@@ -1,21 +1,214 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Collects the filters of all services. */
+/* Lists, adds and removes filters. */
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "edge/agent/agent.h"
+#include "edge/agent/ops/ops.h"
+
+#define WHOSE_MAX (MODEL_NAME_MAX + 16)
+
+size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb)
+{
+	size_t n = 0;
+
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
+		n += agent_fact_is_filter(f) && (!verb || f->u->filter.verb == verb) &&
+		     (!service || !strcmp(f->u->filter.service, service));
+	return n;
+}
 
 const struct model_filter **agent_filters(const struct agent *a, size_t *ret_count)
 {
-	const struct model_filter **filter;
-	const void *cursor = NULL;
+	const struct model_filter **filter =
+		calloc(HASH_COUNT(a->view->facts) + 1, sizeof(struct model_filter *));
+
+	*ret_count = 0;
+	for (const struct fact *f = a->view->facts; filter && f; f = f->hh.next)
+		if (agent_fact_is_filter(f))
+			filter[(*ret_count)++] = &f->u->filter;
+	return filter;
+}
+
+static const char *whose(const char *service, char buf[WHOSE_MAX])
+{
+	snprintf(buf, WHOSE_MAX, service[0] ? "service %.31s" : "every service", service);
+	return buf;
+}
+
+static bool is_in(const struct model_filter *f, const char *service, const struct ip_prefix *prefix)
+{
+	return (!service || !strcmp(f->service, service)) &&
+	       (!prefix || !memcmp(&f->prefix, prefix, sizeof(*prefix)));
+}
+
+/* Leases came with the same release as knows_refining, which a summary does not carry. */
+static const char *edge_without_leases(const struct agent *a)
+{
+	for (size_t i = 0; i < a->world->view.node_count; i++) {
+		const struct route_node *n = &a->world->node[i];
+
+		if (n->node.is_edge && !n->node.knows_refining && !n->is_summary)
+			return n->node.name;
+	}
+	return NULL;
+}
+
+/* Is the prefix denied by a filter that the one with this key does not replace? */
+static bool is_denied_by_other(const struct agent *a, const struct model_filter *m, const char *key)
+{
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (agent_fact_is_filter(f) && f->u->filter.verb == DP_FILTER_DENY &&
+		    is_in(&f->u->filter, m->service, &m->prefix) &&
+		    strcmp(f->blob->id.key, key) != 0)
+			return true;
+	return false;
+}
+
+void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
+{
+	char key[MODEL_KEY_MAX], prefix[IP_TEXT_MAX], text[AGENT_TEXT_MAX], who[WHOSE_MAX];
+	uint8_t buf[RECORD_VALUE_MAX], kind = MODEL_KIND_FILTER;
+	struct model_filter m = *f;
+	const char *old_edge = NULL;
+	const struct fact *was;
+	int err = 0;
+
+	agent_pump(a);
+	if (f->service[0] && !agent_service_find(a, f->service)) {
+		agent_ops_refuse(cb, arg, -ENOENT,
+				 "there is no service %s; see edgectl service list", f->service);
+		return;
+	}
+	if (model_filter_is_lease(f)) {
+		kind = a->cfg.has_regions ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE;
+		old_edge = edge_without_leases(a);
+		err = agent_lease_begin(a, &m.lease);
+	}
+	if (err) {
+		agent_ops_refuse(cb, arg, err, "cannot add the filter: %s",
+				 agent_record_error(err));
+		return;
+	}
+	was = agent_fact_get(a, &a->self, kind, model_filter_key(&m, key));
+	if ((!was || was->is_expired) && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
+		agent_ops_refuse(cb, arg, -ENOSPC,
+				 "the limit of %u filters is reached; remove one first",
+				 DP_FILTER_MAX);
+		return;
+	}
+	snprintf(text, sizeof(text), "%s is %s for %s%s%s%s%s", ip_prefix_text(&f->prefix, prefix),
+		 f->verb == DP_FILTER_DENY ? "denied" : "allowed", whose(f->service, who),
+		 f->lease.duration_ms ? " until the filter expires" : "",
+		 is_denied_by_other(a, f, key) ? "; another filter denies it, and stays in force"
+		 : was && was->u->filter.verb != f->verb ? "; this replaces the opposite filter"
+							 : "",
+		 old_edge ? "; the filter has no effect at an edge of an older release, such as "
+			  : "",
+		 old_edge ? old_edge : "");
+	(void)agent_ops_commit(a, kind, key, buf, model_filter_encode(&m, buf, sizeof(buf)), text,
+			       cb, arg);
+}
+
+static bool is_of_owner(const struct agent *a, const struct model_lease *l,
+			const struct agent_filter_choice *c)
+{
+	char node[MODEL_NAME_MAX];
+
+	if (!c->owner)
+		return !l->owner[0];
+	return !strcmp(l->owner, c->owner) &&
+	       (c->node ? !strcmp(agent_node_name(a, &l->node, node), c->node)
+			: !node_id_cmp(&l->node, &a->self));
+}
+
+/* Lists the chosen facts, and counts the others that match the service and prefix. An ordinary filter comes first, because only
+ * its deletion can be refused for lack of tombstones. */
+static size_t choose(const struct agent *a, const struct agent_filter_choice *c, bool is_any_owner,
+		     const struct fact **chosen, size_t *ret_others)
+{
 	size_t count = 0;
 
-	while (agent_filter_next(a, &cursor))
-		count++;
-	filter = calloc(count + 1, sizeof(struct model_filter *));
-	cursor = NULL;
-	for (size_t i = 0; filter && i < count; i++)
-		filter[i] = agent_filter_next(a, &cursor);
-	*ret_count = count;
-	return filter;
+	*ret_others = 0;
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
+		if (!agent_fact_is_filter(f) || !is_in(&f->u->filter, c->service, c->prefix))
+			continue;
+		if (!is_any_owner && !is_of_owner(a, &f->u->filter.lease, c)) {
+			++*ret_others;
+			continue;
+		}
+		chosen[count++] = f;
+		if (f->blob->id.kind == MODEL_KIND_FILTER) {
+			chosen[count - 1] = chosen[0];
+			chosen[0] = f;
+		}
+	}
+	return count;
+}
+
+/* The store keeps the order of writes, so the answer waits only for the last one. */
+static void remove_all(struct agent *a, const struct fact **chosen, size_t count, const char *text,
+		       agent_cb cb, void *arg)
+{
+	int err = 0;
+
+	for (size_t i = 0; i < count && !err; i++) {
+		const struct record_id *id = &chosen[i]->blob->id;
+		struct model_filter f = chosen[i]->u->filter;
+		bool can_delete =
+			id->kind == MODEL_KIND_FILTER ||
+			(id->kind == MODEL_KIND_LEASE && !node_id_cmp(&id->writer, &a->self));
+		uint8_t buf[RECORD_VALUE_MAX],
+			kind = can_delete ? id->kind : MODEL_KIND_SHARED_LEASE;
+		char key[MODEL_KEY_MAX];
+		int len;
+
+		f.lease.is_lifted = true;
+		len = model_filter_encode(&f, buf, sizeof(buf));
+		model_filter_key(&f, key);
+		if (i + 1 == count)
+			(void)agent_ops_commit(a, kind, key, can_delete ? NULL : buf, len, text, cb,
+					       arg);
+		else
+			err = can_delete ? agent_del(a, kind, key, true)
+					 : agent_put(a, kind, key, buf, len, true);
+	}
+	if (err)
+		agent_ops_refuse(cb, arg, err, "cannot remove the filters: %s",
+				 agent_ops_del_error(err));
+}
+
+void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
+{
+	char ip[IP_TEXT_MAX], text[AGENT_TEXT_MAX], who[WHOSE_MAX];
+	const struct fact **chosen;
+	size_t count, others;
+	const char *note;
+
+	agent_pump(a);
+	chosen = calloc(HASH_COUNT(a->view->facts) + 1, sizeof(struct fact *));
+	if (!chosen) {
+		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
+		return;
+	}
+	count = choose(a, c, false, chosen, &others);
+	if (!count && !c->owner)
+		count = choose(a, c, true, chosen, &others);
+	note = others && c->prefix ? "; the filters of other owners stay (see edgectl filter list)"
+				   : "";
+	if (c->prefix)
+		snprintf(text, sizeof(text), "removed the filter on %s for %s%s",
+			 ip_prefix_text(c->prefix, ip), whose(c->service, who), note);
+	else
+		snprintf(text, sizeof(text), "removed %zu filter%s", count, count == 1 ? "" : "s");
+	if (count)
+		remove_all(a, chosen, count, text, cb, arg);
+	else if (c->owner)
+		agent_ops_refuse(cb, arg, 0,
+				 "nothing to change: owner %s has no such filter on node %s%s",
+				 c->owner, c->node ? c->node : a->cfg.self.name, note);
+	else
+		agent_ops_refuse(cb, arg, -ENOENT, "there is no filter on %s for %s", ip,
+				 whose(c->service, who));
+	free(chosen);
 }

@@ -145,9 +145,10 @@ int agent_drain_begin(struct agent *a, const char *key, const struct agent_order
 int agent_declared_encode(const struct model_declared *d, uint8_t buf[RECORD_VALUE_MAX]);
 const char *agent_declared_key(const struct model_declared *d, char key[MODEL_KEY_MAX]);
 
-/* ---- policy.c: service NULL: on all lists, "": on that of every service; verb 0: either. */
+/* ---- filters.c: service NULL: on all lists, "": on that of every service; verb 0: either. */
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb);
-/* -ENOENT: the region of a new or changed dial has no node. A mistyped name would drain nothing. */
+
+/* ---- policy.c. -ENOENT: the region of a new or changed dial has no node. A mistyped name would drain nothing. */
 int agent_dials_check(const struct agent *a, const struct model_service *s, struct err *e);
 
 #endif

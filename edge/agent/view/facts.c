@@ -23,6 +23,9 @@ static const struct {
 	[MODEL_KIND_OVERRIDE] = {"override", sizeof(struct model_override)},
 	[MODEL_KIND_SEED] = {"seed", sizeof(struct model_seed)},
 	[MODEL_KIND_FILTER] = {"filter", sizeof(struct model_filter)},
+	[MODEL_KIND_LEASE] = {"filter", sizeof(struct model_filter)},
+	[MODEL_KIND_SHARED_LEASE] = {"filter", sizeof(struct model_filter)},
+	[MODEL_KIND_CLOCK] = {"clock", sizeof(struct model_clock)},
 	[MODEL_KIND_COUNTDOWN] = {"countdown", sizeof(struct model_countdown)},
 	[MODEL_KIND_WEIGHT] = {"weight", sizeof(struct model_weight_order)},
 };
@@ -69,8 +72,15 @@ static bool decode(const struct record_id *id, const uint8_t *value, size_t len,
 		return !model_weight_order_decode(value, len, &u->weight_order);
 	case MODEL_KIND_SEED:
 		return !strcmp(id->key, "flow") && !model_seed_decode(value, len, &u->seed);
+	case MODEL_KIND_CLOCK:
+		return !model_clock_decode(value, len, &u->clock);
 	case MODEL_KIND_FILTER:
+	case MODEL_KIND_LEASE:
+	case MODEL_KIND_SHARED_LEASE:
 		return !model_filter_decode(value, len, &u->filter) &&
+		       model_filter_is_lease(&u->filter) == (id->kind != MODEL_KIND_FILTER) &&
+		       (id->kind != MODEL_KIND_LEASE ||
+			!node_id_cmp(&id->writer, &u->filter.lease.node)) &&
 		       !strcmp(id->key, model_filter_key(&u->filter, want));
 	}
 	return false;

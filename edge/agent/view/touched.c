@@ -65,6 +65,12 @@ static bool touch_drained(struct agent *a, const char *key)
 	return true;
 }
 
+void agent_filters_changed(struct agent *a)
+{
+	a->view->filter_changes++;
+	agent_invalidate(a, AGENT_FILTERS | AGENT_WORLD, a->loop ? AGENT_SOON : AGENT_LAZY);
+}
+
 void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 {
 	bool is_noted = f->blob->id.kind == MODEL_KIND_HEALTH;
@@ -72,12 +78,16 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 	if (!is_gone &&
 	    (f->blob->id.kind == MODEL_KIND_OVERRIDE || f->blob->id.kind == MODEL_KIND_COUNTDOWN))
 		agent_drain_changed(a, f);
-	if (f->blob->id.kind == MODEL_KIND_COUNTDOWN || f->blob->id.kind == MODEL_KIND_WEIGHT)
+	if (!is_gone && f->blob->id.kind == MODEL_KIND_CLOCK)
+		agent_clock_changed(a, f);
+	if (f->blob->id.kind == MODEL_KIND_COUNTDOWN || f->blob->id.kind == MODEL_KIND_WEIGHT ||
+	    f->blob->id.kind == MODEL_KIND_CLOCK)
 		return;
-	if (f->blob->id.kind == MODEL_KIND_FILTER) {
-		a->view->filter_changes++;
-		agent_invalidate(a, AGENT_FILTERS, AGENT_LAZY);
-	}
+	if (agent_fact_is_filter(f))
+		agent_filters_changed(a);
+	if (!is_gone &&
+	    (f->blob->id.kind == MODEL_KIND_LEASE || f->blob->id.kind == MODEL_KIND_SHARED_LEASE))
+		agent_lease_changed(a, f);
 	if (!a->world)
 		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 	/* Where facts stand in the world says nothing then: they may point into one that was not finished. */

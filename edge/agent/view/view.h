@@ -30,10 +30,13 @@ struct fact {
 		uint64_t
 			end_ms; /* of a countdown, or a drain that has had one: by agent_now_ms() */
 		uint64_t changed_unix_ms; /* of a health record */
+		uint64_t due_ms;	  /* of a lease: when it is judged again */
+		uint64_t zero_ms; /* of a clock: agent_now_ms() minus its time, modulo 2^64 */
 	};
 	uint64_t heard_ms; /* when that change arrived, by agent_now_ms() */
 	bool is_prompt;	   /* it arrived as it happened */
-	bool is_expired;   /* of a drain */
+	bool is_expired;   /* of a drain or a lease */
+	bool is_behind;	   /* of a clock: its record is to be rewritten */
 	union fact_value {
 		struct model_node node;
 		struct model_service service;
@@ -42,6 +45,7 @@ struct fact {
 		struct model_weight_order weight_order;
 		struct model_seed seed;
 		struct model_filter filter;
+		struct model_clock clock;
 	} u[]; /* only as large as its kind's member; absent for a backend and its health */
 };
 
@@ -105,7 +109,8 @@ struct view_state {
 	struct fact *backend_facts; /* backends and their health, which are decoded when needed */
 	struct fact *facts;	    /* all other kinds */
 	uint64_t filter_changes;
-	struct probed *probed;		      /* by mesh address; written by maps/probing.c */
+	uint64_t clock_id;     /* of the timed leases that this run adds; 0 = none yet */
+	struct probed *probed; /* by mesh address; written by maps/probing.c */
 	const struct world_source *summaries; /* NULL: each node knows all records */
 	struct judging *judging;	      /* peer_checks.c */
 	uint64_t tiers_ms;		      /* when the order of regions was last checked */
@@ -226,6 +231,7 @@ void agent_touched_free(struct touched *t);
 void agent_touch(struct touched *t, size_t idx);
 void agent_untouch(struct agent *a);
 void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone);
+void agent_filters_changed(struct agent *a);
 void agent_node_changed(struct agent *a, const struct node_id *id);
 
 /* ---- overrides.c */
@@ -239,6 +245,14 @@ bool agent_node_is_drained(struct agent *a, const struct model_node *n);
 bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const char *backend_key);
 const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 			    char buf[MODEL_KEY_MAX]);
+
+/* ---- leases.c */
+bool agent_fact_is_filter(const struct fact *f); /* a filter, or a lease that has not ended */
+/* Completes a lease of this node that has its owner and duration. The errors are those of agent_put(). */
+int agent_lease_begin(struct agent *a, struct model_lease *l);
+void agent_lease_changed(struct agent *a, struct fact *f);
+void agent_clock_changed(struct agent *a, struct fact *clock);
+void agent_leases_tick(struct agent *a);
 
 /* ---- cut_off.c */
 struct probed *agent_probed(const struct agent *a, const uint8_t mesh_addr[16]); /* or NULL */

@@ -145,7 +145,7 @@ static void mark_filters(const struct agent *a, struct world *w)
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		size_t s;
 
-		if (f->blob->id.kind != MODEL_KIND_FILTER || !f->u->filter.service[0])
+		if (!agent_fact_is_filter(f) || !f->u->filter.service[0])
 			continue;
 		s = agent_service_at(w, f->u->filter.service);
 		if (s < w->view.service_count)

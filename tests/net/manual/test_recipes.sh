@@ -141,6 +141,49 @@ ok "... and keeps the administrator's filter" soon filters_are "allow 192.0.2.51
 ok 'one unban comes while edged is stopped' on home sh -ec 'fail2ban-client unban 192.0.2.51
 	systemctl stop edged; fail2ban-client unban 192.0.2.5; systemctl restart edged fail2ban'
 ok '... and a restart of fail2ban makes up for it' soon filters_are "allow 192.0.2.51/32 deny $CLIENT6/128"
+
+jail() { printf '%s\n' "[$1]" 'enabled = true' 'filter = postfix' 'backend = systemd' 'action = edge[service=mail]' "${@:2}"; } # NAME SETTING...
+{
+	jail long 'bantime = 1w'
+	jail short 'bantime = 2'
+	jail forever 'bantime = -1'
+	jail growing 'bantime = 2' 'bantime.increment = true' 'bantime.multipliers = 1 3600'
+} >"$HOME_ROOT/etc/fail2ban/jail.d/more.local"
+f2b() { on home fail2ban-client "$@"; }
+bans_are() { # ADDRESS 'JAIL@NODE:HOURS...', as the edge has them
+	is "$(on vps edgectl --json filter list mail | jq -r --arg prefix "$1/32" '.filters[] | select(.prefix == $prefix) |
+		"\(.owner | ltrimstr("fail2ban:"))@\(.node):\(.left_ms | if . then . / 3600000 | round else "never" end)"' | sort | xargs)" "$2"
+}
+ok 'an earlier action has left a filter' on home edgectl filter add deny 192.0.2.6 --service mail --why fail2ban:long@home
+ok 'fail2ban restarts with four more jails' on home systemctl restart fail2ban
+ok '... and removes that filter' soon filters_are "allow 192.0.2.51/32 deny $CLIENT6/128"
+ok 'a jail with growing bans bans an address' f2b set growing banip 192.0.2.7
+ok '... until the first ban ends' soon on home grep '\[growing\] Unban' /var/log/fail2ban.log
+ok '... and bans it again' f2b set growing banip 192.0.2.7
+for name in long short; do ok "the $name jail bans the client" f2b set $name banip $CLIENT; done
+ok 'the short ban ends' soon on home grep '\[short\] Unban' /var/log/fail2ban.log
+ok '... and the long ban stays' soon bans_are $CLIENT long@home:171
+ok "another machine's jail of the same name bans the client" on office edgectl filter add deny $CLIENT --service mail --owner fail2ban:long --for 1h
+ok 'the long jail stops' f2b stop long
+ok "... and flushes only its own machine's ban" soon bans_are $CLIENT long@office:1
+ok '... so the client cannot connect' like "$(send_mail client $VPS root@example.org 2>&1)" 'curl: (28)*'
+
+ok 'the office goes down' on office systemctl stop edged
+printf '%s\n' '[filter mail]' 'deny = 198.18.'{100..115}.{0..255} >"$HOME_ROOT/root/many.conf"
+# The loop ends when a deletion is refused.
+ok 'ordinary filters use up the tombstones' on home bash -c 'cd /root && edgectl export >plain.conf &&
+	edgectl apply --yes plain.conf <(head -n 4033 many.conf) >/dev/null && edgectl apply --yes --prune plain.conf >/dev/null &&
+	for n in {1..65}; do edgectl filter add deny 198.18.99.$n && edgectl filter rm 198.18.99.$n || exit 0; done >/dev/null; exit 1'
+ok 'a permanent ban begins' f2b set forever banip 192.0.2.8
+ok '... and reaches the edge' soon bans_are 192.0.2.8 forever@home:never
+ok 'fail2ban lifts it' f2b set forever unbanip 192.0.2.8
+ok '... and it ends' soon bans_are 192.0.2.8 ''
+ok "the administrator lifts the office's ban" on vps edgectl filter rm $CLIENT --service mail
+ok '... and the client connects again' soon send_mail client $VPS root@example.org
+ok 'the growing ban is prolonged' soon bans_are 192.0.2.7 growing@home:2
+ok 'the office returns' on office systemctl start edged
+ok '... and agrees with the mesh' soon on office edgectl wait --converged
+ok '... without reviving its ban' bans_are $CLIENT ''
 ok 'fail2ban starts after edged' like "$(on home systemctl show -p After fail2ban)" '*edged.service*'
 ok 'the page has no other recipe' is "$(grep -c '^## ' $PAGE)" $followed
 [ $tap_bad -eq 0 ] || on home journalctl -n 150 | sed 's/^/# /'

@@ -33,7 +33,9 @@ static void rm_filter(const char *service, const char *prefix, int status, const
 {
 	struct model_filter f = a_filter(service, prefix, DP_FILTER_DENY);
 
-	agent_filter_rm(current->agent, service, &f.prefix, on_answer, NULL);
+	agent_filter_rm(current->agent,
+			&(struct agent_filter_choice){.service = service, .prefix = &f.prefix},
+			on_answer, NULL);
 	expect(status, part);
 }
 
@@ -161,7 +163,6 @@ static void test_service_add_when_policy_does_not_fit_then_refused(void **state)
 static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void **state)
 {
 	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
-	const void *cursor = NULL;
 	size_t n = 0;
 
 	node_ready(*state);
@@ -180,8 +181,7 @@ static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void 
 	assert_int_equal(on_list("", "2001:db8::/32"), DP_FILTER_DENY);
 	assert_int_equal(maps->flags, DP_CTL_FILTER);
 	assert_int_equal(maps->set[MAPW_FILTER].count, 2);
-	while (agent_filter_next(current->agent, &cursor))
-		n++;
+	free(agent_filters(current->agent, &n));
 	assert_int_equal(n, 2);
 	add_filter("nope", "192.0.2.0/24", DP_FILTER_DENY, -ENOENT, "no service nope");
 	rm_filter("dns", "192.0.3.0/24", -ENOENT, "no filter on 192.0.3.0/24 for service dns");

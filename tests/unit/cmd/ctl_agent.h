@@ -202,24 +202,41 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 	fake_verb(cb, arg);
 }
 
-void agent_filter_rm(struct agent *a, const char *service, const struct ip_prefix *prefix,
-		     agent_cb cb, void *arg)
+void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
 {
 	(void)a;
-	fake.got_filter = (struct model_filter){.prefix = *prefix};
-	snprintf(fake.got_filter.service, sizeof(fake.got_filter.service), "%s", service);
+	memset(&fake.got_filter, 0, sizeof(fake.got_filter));
+	if (c->prefix)
+		fake.got_filter.prefix = *c->prefix;
+	snprintf(fake.got_filter.service, MODEL_NAME_MAX, "%s", c->service ? c->service : "all");
+	snprintf(fake.got_filter.lease.owner, MODEL_OWNER_MAX, "%s", c->owner ? c->owner : "");
 	fake_verb(cb, arg);
 }
 
-const struct model_filter *agent_filter_next(const struct agent *a, const void **cursor)
+uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l)
 {
-	const struct model_filter *f =
-		*cursor ? (const struct model_filter *)*cursor + 1 : fake.filter;
+	(void)a;
+	return l->duration_ms;
+}
+
+const char *agent_node_name(const struct agent *a, const struct node_id *id,
+			    char buf[MODEL_NAME_MAX])
+{
+	(void)a;
+	(void)id;
+	snprintf(buf, MODEL_NAME_MAX, "fra-1");
+	return buf;
+}
+
+const struct model_filter **agent_filters(const struct agent *a, size_t *ret_count)
+{
+	const struct model_filter **f =
+		calloc(fake.filter_count + 1, sizeof(struct model_filter *));
 
 	(void)a;
-	if (f == fake.filter + fake.filter_count)
-		return NULL;
-	*cursor = f;
+	for (size_t i = 0; f && i < fake.filter_count; i++)
+		f[i] = &fake.filter[i];
+	*ret_count = fake.filter_count;
 	return f;
 }
 

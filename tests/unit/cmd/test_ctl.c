@@ -349,7 +349,8 @@ static void test_show_when_asked_then_one_and_what_belongs_to_it(void **state)
 	text = ask("service.show", &a);
 	must_have(text, "\"policy\"=>{\"hash\"=>\"5tuple\", \"source_pps\"=>9}");
 	must_have(text, "\"filters\"=>[{\"service\"=>\"dns\", \"prefix\"=>\"2001:db8::/32\", "
-			"\"verb\"=>\"allow\", \"why\"=>\"so\", \"author\"=>\"\"}]");
+			"\"verb\"=>\"allow\", \"why\"=>\"so\", \"author\"=>\"\", "
+			"\"owner\"=>nil, \"node\"=>nil, \"left_ms\"=>nil}]");
 	must_have(text, "\"quic_id\"=>\"a1b2c3d4\"");
 	assert_null(strstr(text, "\"web\""));
 	a = (struct ctl_args){0};
@@ -372,7 +373,8 @@ static void test_show_when_asked_then_one_and_what_belongs_to_it(void **state)
 
 	text = ask("filter.list", NULL);
 	must_have(text, "{\"filters\"=>[{\"service\"=>nil, \"prefix\"=>\"203.0.113.0/24\"");
-	must_have(text, "\"why\"=>\"so\", \"author\"=>\"\"}, {\"service\"=>\"web\", "
+	must_have(text, "\"why\"=>\"so\", \"author\"=>\"\", \"owner\"=>nil, \"node\"=>nil, "
+			"\"left_ms\"=>nil}, {\"service\"=>\"web\", "
 			"\"prefix\"=>\"192.0.2.0/24\", \"verb\"=>\"deny\"");
 	a = (struct ctl_args){0};
 	set(&a, "filter.list", CTL_A_service, "*");

@@ -41,6 +41,12 @@ static void test_changes_when_asked_then_reach_the_daemon(void **state)
 	assert_int_equal(fake.got_filter.prefix.bits, 120);
 	assert_string_equal(fake.got_filter.why, "scrapers");
 	assert_true(fake.got_filter.author[0]);
+	assert_int_equal(run("filter add deny 192.0.2.7 --for 30d --owner jail"), 0);
+	assert_int_equal(fake.got_filter.lease.duration_ms, UINT64_C(30) * 86400 * 1000);
+	assert_string_equal(fake.got_filter.lease.owner, "jail");
+	assert_int_equal(run("filter flush other"), 0);
+	assert_string_equal(fake.got_filter.lease.owner, "other");
+	assert_string_equal(fake.got_filter.service, "all");
 	assert_int_equal(run("filter rm 2001:db8::/32"), 0);
 	assert_int_equal(fake.got_filter.prefix.bits, 32);
 	assert_int_equal(run("backend drain f1/game/10.0.0.2:6000 --reason disk"), 0);
@@ -87,10 +93,14 @@ static void test_apply_when_files_differ_then_shown_and_made_with_yes(void **sta
 	snprintf(fake.filter[0].why, sizeof(fake.filter[0].why), "too \"many\" # of them");
 	assert_int_equal(ip_parse_prefix("203.0.113.0/24", &fake.filter[0].prefix), 0);
 	fake.filter[0].verb = 1;
-	fake.filter_count = 1;
+	fake.filter[1] = (struct model_filter){.why = "a ban", .lease = {"jail", 7200000}};
+	fake.filter_count = 2;
 	must_start();
-	/* What is exported is what there is. */
+	assert_int_equal(run("filter list"), 0);
+	must_print("jail   fra-1  2.0 h\n");
+	/* What is exported is what there is, except for leases. */
 	assert_int_equal(run("export"), 0);
+	assert_null(strstr(out, "a ban"));
 	must_print("[service dns]\nvip = 192.0.2.53\nvip = 2001:db8::53\nport = udp/53\n"
 		   "port = tcp/53-59\n\n[service web]\n");
 	must_print("[backend dns 10.0.0.1:5300]\nweight = 100\ncheck = tcp\n");

@@ -30,11 +30,11 @@ static struct ip_addr addr_of(uint8_t family, unsigned int n)
 	return a;
 }
 
-/* One prefix is on a list once, as records have it. */
+/* One prefix may be on a list with both verbs, as with two owners. */
 static void add(const char *list, struct ip_prefix prefix, uint8_t verb)
 {
 	for (size_t i = 0; i < count; i++)
-		if (!strcmp(filter[i].service, list) &&
+		if (!strcmp(filter[i].service, list) && filter[i].verb == verb &&
 		    !memcmp(&filter[i].prefix, &prefix, sizeof(prefix)))
 			return;
 	filter[count] = (struct model_filter){.prefix = prefix, .verb = verb};
@@ -60,7 +60,8 @@ static uint8_t verb_of(const char *list, const struct ip_addr *a)
 
 	for (const struct model_filter *f = filter; f < filter + count; f++)
 		if (!strcmp(f->service, list) && ip_in_prefix(a, &f->prefix) &&
-		    (!best || f->prefix.bits > best->prefix.bits))
+		    (!best || f->prefix.bits > best->prefix.bits ||
+		     (f->prefix.bits == best->prefix.bits && f->verb == DP_FILTER_DENY)))
 			best = f;
 	return best ? best->verb : 0;
 }
