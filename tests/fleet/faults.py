@@ -18,6 +18,7 @@ import dataclasses
 import signal
 
 import deploys
+from bans import banned
 from mesh import EDGE, ROUTER
 from steps import added, dead_gateway, deleted, full_queue, joined, killed, link, mode
 from steps import nft, ordered, policy, removed, setting, shell, signals, started, tc
@@ -307,6 +308,8 @@ fault("add", "", joined(), is_change=True)
 fault("weight", "", ordered("set --weight 20", "set --weight 100"), is_change=True)
 fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
 fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
+# An edge of the last release ignores filters with an owner.
+fault("ban", "", banned(), needs=f"old=none {ALONE}")
 CHECKED = f"{SPARE} check=request panic=default"
 fault("check-fails", "", mode("sick"), needs=CHECKED, **CLOSES)
 DEPLOYS = dict(needs=f"{CHECKED} {ALONE}", script=deploys.run, is_change=True)
