@@ -69,6 +69,7 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 /* SO_PRIORITY of health checks, which must reach a backend on the shared address and not its service. This value needs no
  * privilege, and the kernel derives it from no TOS. */
 #define DP_CHECK_PRIORITY 5
+#define DP_CHECK_TTL 251 /* edgeproxy recognises local health checks by this unusual value */
 #define DP_VIP_SLOTS 16384u
 #define DP_VIP_SLOT_ASK 0xffffffffu
 
@@ -293,7 +294,7 @@ struct dp_local {
 	__u16 port_shift; /* backend port - service port, modulo 65536, unless a rule has the port */
 	__u16 use_count;  /* 10 bits: the token's second half */
 	__u32 backend_idx; /* this backend's own index in dp_backend, for counters */
-	__u8 live;	   /* 1 = serves; 0 = slot is free or resting */
+	__u8 live;	   /* 1 or DP_LIVE_PROXIED = serves; 0 = slot is free or resting */
 	__u8 range_count;
 	__u8 tcp_ranges;
 	__u8 has_rules;
@@ -305,6 +306,7 @@ struct dp_local {
 	struct dp_port_rule rule[DP_RANGES_MAX];
 };
 DP_ASSERT_SIZE(struct dp_local, 240);
+#define DP_LIVE_PROXIED 2u /* its packets get dp_self.proxy_tag */
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
 #define DP_TOKEN(slot, use_count) ((((use_count)&0x3ffu) << DP_TOKEN_SLOT_BITS) | ((slot)&0x3fffu))
@@ -394,6 +396,7 @@ DP_ASSERT_SIZE(struct dp_host, 104);
 /* dp_bport has the port of every flow. Flows that were adopted from another ABI have no marks. */
 #define DP_HOST_ALL_PORTS 0x100u
 #define DP_HOST_SITE 0x200u	  /* the site interface is usable */
+#define DP_HOST_TAGS 0x400u	  /* the programs tag packets for edgeproxy */
 #define DP_HOST_BOND 0x1000u	  /* the site or fabric interface is a bond */
 #define DP_HOST_EXTRA_IFS 0x4000u /* dp_tc_up_out also runs on interfaces that are no uplinks */
 #define DP_HOST_UNMERGED 0x8000u  /* a merged datagram from the mesh may not fit its uplink */
@@ -419,7 +422,7 @@ struct dp_self {
 	__u32 node_num;
 	__u32 node_idx; /* this node's own index in dp_node */
 	__u32 ready; /* 1 = seed and tables are in; before that every VIP packet is dropped (not_ready) */
-	__u32 pad;
+	__u32 proxy_tag; /* see bpf/worker/dp_tag.h; 0 = none */
 };
 DP_ASSERT_SIZE(struct dp_self, 32);
 

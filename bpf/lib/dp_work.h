@@ -20,7 +20,7 @@
 #define DP_NOTE_ARRIVAL 0xeb00u	     /* an arrival probe (dp_arrival.h) */
 #define DP_NOTE_PIECE 0xec00u	     /* a clone that is to become a fragment (dp_split.h) */
 #define DP_NOTE_DIRECT 0xed00u	     /* came in and is for no VIP */
-#define DP_NOTE_SEEN 0xee00u	     /* to a container: looked at already, or a VIP's */
+#define DP_NOTE_SEEN 0xee00u	     /* a VIP's, or to a container and looked at already */
 #define DP_NOTE_BACK 0xef00u	     /* from a container: a direct answer, done with */
 #define DP_NOTE_REPLY 0xea00U	     /* a reply whose departure is to be marked (dp_transit.h) */
 #define DP_NOTE_HAIRPIN 0xe600U	     /* a request to this edge's shared address (dp_hairpin.h) */

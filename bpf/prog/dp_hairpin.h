@@ -39,6 +39,7 @@ static __always_inline int dp_hairpin_stays(struct __sk_buff *skb, const struct 
 	if (!sk)
 		return skb->priority == DP_CHECK_PRIORITY;
 	bpf_sk_release(sk);
+	dp_tag_put(skb); /* the socket may be edgeproxy's */
 	return 1;
 }
 

@@ -123,6 +123,7 @@ int dp_tc_br_in(struct __sk_buff *skb)
 	/* dp_deliver_reverse() may deliver on a bridge. */
 	if (DP_NOTE_OF(skb) == DP_NOTE_ARRIVAL)
 		(void)dp_arrival_in(skb, DP_ETH_BYTES);
+	(void)dp_tag_verify(skb);
 	if (DP_NOTE_OF(skb) == DP_NOTE_BACK)
 		return dp_leave_tc(skb, DP_HOOK_BR_IN, began_ns,
 				   DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC));

@@ -18,6 +18,7 @@
 #include "bpf/worker/dp_relay.h"
 #include "bpf/worker/dp_search.h"
 #include "bpf/worker/dp_outcome.h"
+#include "bpf/worker/dp_tag.h"
 
 static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of_worker)
 {
@@ -120,6 +121,7 @@ static __always_inline enum dp_end dp_deliver_origin(struct __sk_buff *skb, stru
 
 	if (!dp_origin_get() || dp_deliver_rewrite(skb, w, host) != DP_GO)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	dp_tag_for(skb, l);
 	if (!l->ifindex)
 		return dp_deliver_host(skb, w, host);
 	/* A container's other address may be on another bridge. A failed lookup leaves the index as it is. */
@@ -158,6 +160,7 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 		dp_outcome_request(&w->pkt, w->hop.slot, w->hop.cport_be, w->hop.bport_be);
 	if (w->path.is_mesh)
 		dp_stat_add(l->svc_idx, l->backend_idx, w->path.packets, skb->len - w->path.l2);
+	dp_tag_for(skb, l);
 	return l->ifindex ? dp_deliver_bridge(skb, w, w->hop.slot, l->ifindex)
 			  : dp_deliver_host(skb, w, host);
 }

@@ -21,6 +21,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 #include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_tag.h"
 #include "bpf/worker/dp_young.h"
 
 /* The flow dp_work.pkt under dp_work.hop.cport_be, as the application sees it. */
@@ -178,6 +179,8 @@ static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 		(void)dp_arrival_in(skb, l2);
 		return;
 	}
+	if (dp_tag_verify(skb))
+		return;
 	skb->tc_index = DP_NOTE_DIRECT;
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_SLOT))

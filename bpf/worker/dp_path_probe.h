@@ -94,6 +94,7 @@ __noinline enum dp_end dp_path_probe_in(struct __sk_buff *skb, __u32 l2)
 	w->path.is_mesh = 1;
 	w->tunnel.edge_idx = self->node_idx;
 	w->hop.reason = DP_R_PROBE_SENT;
+	dp_tag_for(skb, l);
 	dp_arrival_mark(skb, &w->pkt);
 	out = l->ifindex ? dp_deliver_bridge(skb, w, note.slot, l->ifindex)
 			 : dp_deliver_host(skb, w, host);

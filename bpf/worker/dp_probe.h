@@ -203,6 +203,7 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 	out = dp_deliver_rewrite(skb, w, host);
 	if (out != DP_GO)
 		return dp_end_of(out);
+	dp_tag_for(skb, l);
 	return l->ifindex ? dp_deliver_bridge(skb, w, DP_TOKEN_SLOT(w->tunnel.key), l->ifindex)
 			  : dp_deliver_host(skb, w, host);
 }

@@ -18,6 +18,7 @@
 #include "bpf/worker/dp_outbound_flow.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_outcome.h"
+#include "bpf/worker/dp_tag.h"
 
 /* An outer header that we would have written ourselves, for this machine: its bytes with GRE, the sender's address, and the
  * key. 0: another. */
@@ -360,6 +361,7 @@ static __always_inline enum dp_step dp_quick_in_as(struct __sk_buff *skb,
 		skb->tc_index = DP_NOTE_SEEN;
 		return DP_STOP(DP_R_DELIVERED_BRIDGE, bpf_redirect_neigh(ifindex, 0, 0, 0));
 	}
+	dp_tag_for(skb, l);
 	return DP_STOP(DP_R_DELIVERED_HOST, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 

@@ -126,6 +126,8 @@ static void put_forwarder(const struct ctl_look *l, struct ctl_out *o)
 	ctl_key_uint(o, "compute_us", l->v.compute_us);
 	ctl_key_uint(o, "compute_us_max", l->v.compute_us_max);
 	ctl_key_uint(o, "flows_refused", l->v.flows_refused);
+	ctl_key_uint(o, "proxy_refused_files", l->v.proxy_refused_files);
+	ctl_key_uint(o, "proxy_refused_ports", l->v.proxy_refused_ports);
 	ctl_key_text(o, "version", l->v.fwd_version ? l->v.fwd_version : "");
 	ctl_end(o);
 }

@@ -67,7 +67,7 @@ int proxy_port_bind(const struct proxy_port *p, bool is_reused)
 	} else {
 		proxy_option(fd, SOL_SOCKET, SO_RCVBUF, 1 << 20);
 	}
-	if (!bind(fd, (struct sockaddr *)&at, len) && !(is_tcp && listen(fd, SOMAXCONN)))
+	if ((is_tcp || !proxy_guard_attach(p, fd)) && !bind(fd, (struct sockaddr *)&at, len))
 		return fd;
 	err = -errno;
 	close(fd);
@@ -103,6 +103,7 @@ static int udp_admit(struct proxy_port *p)
 
 void proxy_port_set(struct proxy_port *p, int error)
 {
+	uint32_t events = error ? 0 : EPOLLIN;
 	int fd = p->listener.fd, rc;
 
 	if (!error == !p->error) {
@@ -112,11 +113,13 @@ void proxy_port_set(struct proxy_port *p, int error)
 	if (p->route->rule.front.l4_proto == IPPROTO_TCP) {
 		/* Without this option, no other program can take the port meanwhile. */
 		proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, !error);
-		rc = error ? shutdown(fd, SHUT_RD) : listen(fd, SOMAXCONN);
+		proxy_option(p->sink.fd, SOL_SOCKET, SO_REUSEADDR, !error);
+		rc = error ? shutdown(fd, SHUT_RD) || shutdown(p->sink.fd, SHUT_RD)
+			   : proxy_guard_listen(p);
 	} else {
 		rc = error ? udp_refuse(fd) : udp_admit(p);
 	}
-	if (rc || proxy_poll(&p->listener, error ? 0 : EPOLLIN))
+	if (rc || proxy_poll(&p->listener, events) || (p->sink.fd && proxy_poll(&p->sink, events)))
 		return; /* the next client or tick tries again */
 	p->error = error;
 	p->tried_ms = 0;
@@ -131,6 +134,8 @@ void proxy_target_failed(struct proxy_port *p, int error)
 	    error != -ETIMEDOUT && error != -EACCES && error != -EINVAL)
 		return;
 	p->since_ms = r->port_count == 1 ? proxy_loop.now_ms : 0;
+	if (!p->down_ms)
+		p->down_ms = p->since_ms;
 	if (r->port_count == 1)
 		proxy_port_set(p, error);
 	else if (error != -ECONNREFUSED || (p == r->served && r->attempts >= RANGE_ATTEMPTS))
@@ -139,9 +144,24 @@ void proxy_target_failed(struct proxy_port *p, int error)
 
 void proxy_target_answered(struct proxy_port *p)
 {
-	p->since_ms = p->route->attempts = p->route->dead_until_ms = 0;
+	p->since_ms = p->down_ms = p->route->attempts = p->route->dead_until_ms = 0;
 	p->route->served = p;
 	proxy_port_set(p, 0);
+}
+
+void proxy_count_refusal(const struct proxy_port *p, int error)
+{
+	struct proxy_refusals *refused = &proxy_loop.trailer.refused;
+	bool is_files = error == -EMFILE || error == -ENFILE;
+
+	/* A port that refuses clients has only probes. For lack of ports, UDP fails with EAGAIN. */
+	if (p->error || (!is_files && error != -EADDRNOTAVAIL && error != -EAGAIN))
+		return;
+	refused->files += is_files;
+	refused->ports += !is_files;
+	refused->token = p->route->rule.front.token;
+	refused->error = is_files ? -EMFILE : -EADDRNOTAVAIL;
+	proxy_loop.refused_ms = proxy_loop.now_ms;
 }
 
 struct proxy_flow *proxy_flow_new(struct proxy_port *p,
@@ -156,6 +176,8 @@ struct proxy_flow *proxy_flow_new(struct proxy_port *p,
 	bool is_tcp = r->rule.front.l4_proto == IPPROTO_TCP;
 	int fd;
 
+	if (r->flow_count >= r->flows_max)
+		proxy_count_refusal(p, -EMFILE);
 	if (!f)
 		return NULL;
 	fd = socket(to.ss_family, (is_tcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK, 0);
@@ -166,14 +188,16 @@ struct proxy_flow *proxy_flow_new(struct proxy_port *p,
 	r->flow_count++;
 	r->attempts += p == r->served;
 	/* Otherwise UDP does not report an unreachable host. */
-	if (!is_tcp && to.ss_family == AF_INET)
+	if (fd >= 0 && !is_tcp && to.ss_family == AF_INET)
 		proxy_option(fd, IPPROTO_IP, IP_RECVERR, 1);
-	else if (!is_tcp)
+	else if (fd >= 0 && !is_tcp)
 		proxy_option(fd, IPPROTO_IPV6, IPV6_RECVERR, 1);
-	if (connect(fd, (struct sockaddr *)&to, len) && errno != EINPROGRESS)
+	if (fd < 0 || (connect(fd, (struct sockaddr *)&to, len) && errno != EINPROGRESS)) {
+		proxy_count_refusal(p, -errno);
 		proxy_target_failed(p, -errno);
-	else if (!proxy_poll(&f->target, is_tcp ? EPOLLOUT : EPOLLIN))
+	} else if (!proxy_poll(&f->target, is_tcp ? EPOLLOUT : EPOLLIN)) {
 		return f;
+	}
 	proxy_flow_free(f);
 	return NULL;
 }

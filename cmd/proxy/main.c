@@ -15,13 +15,14 @@
 
 #define UDP_FLOWS_MAX 16384 /* each takes one of the host's ephemeral ports */
 #define SPARE_FILES 16
+#define REFUSAL_SHOWN_MS 60000
 
 static const char usage[] = "usage: edgeproxy [SOCKET] | --version | --help\n"
 			    "Relays the flows of proxied backends. Without SOCKET, systemd passes "
 			    "the socket for edged.\n";
 
-static struct proxy_rule rules[PROXY_RULES_MAX];
-static size_t rule_count;
+static struct proxy_rule rules[PROXY_RULES_MAX + 1]; /* with room for the trailer */
+static size_t rule_count, trailer_bytes;
 static struct proxy_route *routes;
 static struct proxy_socket edged;
 static struct rlimit files;
@@ -38,25 +39,37 @@ static void end_flows(struct proxy_route *r, uint64_t idle_ms)
 static void route_free(struct proxy_route *r)
 {
 	end_flows(r, 0);
-	for (size_t i = 0; i < r->port_count; i++)
+	for (size_t i = 0; i < r->port_count; i++) {
 		proxy_close(&r->port[i].listener);
+		proxy_close(&r->port[i].sink);
+	}
 	HASH_DEL(routes, r);
 	free(r);
 }
 
-static int port_open(struct proxy_route *r, size_t idx)
+static int socket_open(struct proxy_port *p, struct proxy_socket *s)
 {
-	bool is_tcp = r->rule.front.l4_proto == IPPROTO_TCP;
-	struct proxy_port *p = &r->port[idx];
-	int fd;
+	bool is_tcp = p->route->rule.front.l4_proto == IPPROTO_TCP;
+	int fd = proxy_port_bind(p, is_tcp);
 
-	p->route = r;
-	fd = proxy_port_bind(p, is_tcp);
 	if (fd < 0)
 		return fd;
-	p->listener = (struct proxy_socket){
+	*s = (struct proxy_socket){
 		.fd = fd, .ready = is_tcp ? proxy_tcp_accept : proxy_udp_request, .owner = p};
-	return proxy_poll(&p->listener, EPOLLIN);
+	return proxy_poll(s, EPOLLIN);
+}
+
+static int port_open(struct proxy_route *r, size_t idx)
+{
+	struct proxy_port *p = &r->port[idx];
+	int err;
+
+	p->route = r;
+	err = socket_open(p, &p->listener);
+	if (err || r->rule.front.l4_proto != IPPROTO_TCP)
+		return err;
+	err = socket_open(p, &p->sink);
+	return err ? err : proxy_guard_listen(p);
 }
 
 static struct proxy_route *route_find(const struct proxy_rule *rule)
@@ -95,6 +108,10 @@ static void route_update(struct proxy_route *r, const struct proxy_rule *rule, s
 	bool is_tcp = rule->front.l4_proto == IPPROTO_TCP;
 
 	r->rule = *rule;
+	if (is_moved) {
+		r->is_seen = false;
+		r->looks = 0;
+	}
 	r->flows_max =
 		MIN(free_files / 2 / rule_count, is_tcp ? SIZE_MAX : UDP_FLOWS_MAX / udp_count);
 	for (size_t i = 0; (is_moved || !rule->target_port) && i < r->port_count; i++)
@@ -105,7 +122,16 @@ static void route_update(struct proxy_route *r, const struct proxy_rule *rule, s
 		proxy_tcp_probe(r->port);
 }
 
-static void apply_rules(void)
+/* A port that refuses clients gets the tag when it opens. */
+static bool route_retag(const struct proxy_route *r)
+{
+	for (const struct proxy_port *p = r->port; p < r->port + r->port_count; p++)
+		if (!p->error && proxy_guard_attach(p, p->sink.fd ? p->sink.fd : p->listener.fd))
+			return false;
+	return true;
+}
+
+static void apply_rules(bool is_retagged)
 {
 	size_t used_files = SPARE_FILES, udp_count = 0;
 	struct proxy_rule *rule, *end = rules + rule_count;
@@ -116,7 +142,7 @@ static void apply_rules(void)
 			r->is_wanted = true;
 	for (r = routes; r; r = next) {
 		next = r->hh.next;
-		if (r->is_wanted)
+		if (r->is_wanted && (!is_retagged || route_retag(r)))
 			r->is_wanted = false;
 		else
 			route_free(r);
@@ -124,7 +150,7 @@ static void apply_rules(void)
 	for (rule = rules; rule < end; rule++)
 		rule->bind_error = route_find(rule) ? 0 : route_add(&rule->front);
 	for (r = routes; r; r = r->hh.next) {
-		used_files += r->port_count;
+		used_files += r->port_count * (r->port->sink.fd ? 2 : 1);
 		udp_count += r->rule.front.l4_proto != IPPROTO_TCP;
 	}
 	for (rule = rules; rule < end; rule++)
@@ -136,6 +162,8 @@ static void apply_rules(void)
 static void on_rules(struct proxy_socket *s, uint32_t events)
 {
 	ssize_t len = recv(s->fd, rules, sizeof(rules), 0);
+	uint32_t old_tag = proxy_loop.trailer.tag;
+	struct proxy_trailer t = {0};
 
 	(void)events;
 	if (len <= 0) {
@@ -143,7 +171,13 @@ static void on_rules(struct proxy_socket *s, uint32_t events)
 		return;
 	}
 	rule_count = (size_t)len / sizeof(rules[0]);
-	apply_rules();
+	trailer_bytes = (size_t)len % sizeof(rules[0]) >= sizeof(t) ? sizeof(t) : 0;
+	memcpy(&t, rules + rule_count, trailer_bytes);
+	if (t.is_early && routes)
+		t.tag = old_tag;
+	t.refused = proxy_loop.trailer.refused;
+	proxy_loop.trailer = t;
+	apply_rules(t.tag != old_tag);
 	proxy_loop.has_news = true;
 }
 
@@ -175,8 +209,12 @@ static void report(void)
 
 		rules[i].target_error = r ? target_error(r) : 0;
 	}
+	if (proxy_loop.now_ms > proxy_loop.refused_ms + REFUSAL_SHOWN_MS)
+		proxy_loop.trailer.refused.token = 0;
+	memcpy(rules + rule_count, &proxy_loop.trailer, trailer_bytes);
 	if (edged.fd && rule_count) /* after a failure, edged asks again */
-		(void)send(edged.fd, rules, rule_count * sizeof(rules[0]), MSG_NOSIGNAL);
+		(void)send(edged.fd, rules, rule_count * sizeof(rules[0]) + trailer_bytes,
+			   MSG_NOSIGNAL);
 	proxy_loop.has_news = false;
 }
 
@@ -245,6 +283,8 @@ int main(int argc, char **argv)
 		log_startup_error("edgeproxy: cannot listen for edged", strerror(errno));
 		return 1;
 	}
+	if (!setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max}))
+		files.rlim_cur = files.rlim_max;
 	/* systemd starts the program again when edged has rules. */
 	do
 		run_once(&proxy_loop);

@@ -37,12 +37,13 @@ struct proxy_flow {
 };
 
 struct proxy_port {
-	struct proxy_socket listener;
+	struct proxy_socket listener, sink; /* only TCP has the second; see guard.c */
 	struct proxy_route *route;
 	struct proxy_flow *by_peer, *probe;
 	int error;	   /* why it refuses clients, or 0 */
 	uint64_t since_ms; /* TCP: of the first unanswered attempt, or 0. UDP: of the last error */
 	uint64_t tried_ms; /* UDP: of the first datagram since the port last opened, or 0 */
+	uint64_t down_ms;  /* UDP: of the first error since the target last worked, or 0 */
 };
 
 struct proxy_route {
@@ -53,6 +54,8 @@ struct proxy_route {
 	uint64_t attempts;		 /* new flows to that port since then */
 	uint64_t dead_until_ms;		 /* a range reports a dead target until then */
 	bool is_wanted;
+	bool is_seen;  /* UDP: the target has had a socket on this host */
+	uint8_t looks; /* for that socket: one at the start, and one when the target has worked */
 	UT_hash_handle hh;
 	struct proxy_port port[];
 };
@@ -61,21 +64,30 @@ extern struct proxy_loop {
 	int epoll_fd, event_count;
 	struct epoll_event event[64];
 	uint64_t now_ms;
-	bool has_news; /* for edged */
+	bool has_news;		      /* for edged */
+	struct proxy_trailer trailer; /* the tag that is in force, and the refusals */
+	uint64_t refused_ms;
 } proxy_loop;
+
+/* ---- guard.c: both functions return 0 or a negative errno. */
+/* fd is the port's UDP socket, or its listening sink. */
+int proxy_guard_attach(const struct proxy_port *p, int fd);
+int proxy_guard_listen(const struct proxy_port *p);
 
 /* ---- flow.c */
 int proxy_poll(struct proxy_socket *s, uint32_t events);
 void proxy_close(struct proxy_socket *s);
 void proxy_option(int fd, int level, int name, int value);
 int proxy_socket_error(int fd);
-/* Returns a new listening socket for the port, or a negative errno. is_reused sets SO_REUSEADDR. */
+/* Returns a new socket that is bound to the port, or a negative errno. is_reused sets SO_REUSEADDR. */
 int proxy_port_bind(const struct proxy_port *p, bool is_reused);
 /* Makes the port refuse clients, or with 0 accept them. */
 void proxy_port_set(struct proxy_port *p, int error);
 /* The port refuses clients if the error is the target's. */
 void proxy_target_failed(struct proxy_port *p, int error);
 void proxy_target_answered(struct proxy_port *p);
+/* Counts the flow if the error is a lack of descriptors or ports. */
+void proxy_count_refusal(const struct proxy_port *p, int error);
 /* Begins to connect to the target. NULL: that failed, or the route is full. */
 struct proxy_flow *proxy_flow_new(struct proxy_port *p,
 				  void (*ready)(struct proxy_socket *s, uint32_t events));

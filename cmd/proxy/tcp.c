@@ -135,7 +135,8 @@ void proxy_tcp_accept(struct proxy_socket *s, uint32_t events)
 	struct sockaddr_in6 peer = {0};
 	int fd =
 		accept4(s->fd, (struct sockaddr *)&peer, &(socklen_t){sizeof(peer)}, SOCK_NONBLOCK);
-	struct proxy_flow *f = fd < 0 ? NULL : dial(s->owner);
+	struct proxy_port *p = s->owner;
+	struct proxy_flow *f = fd < 0 || s == &p->sink ? NULL : dial(p);
 
 	(void)events;
 	if (f) {
@@ -145,7 +146,8 @@ void proxy_tcp_accept(struct proxy_socket *s, uint32_t events)
 		reset_on_close(fd);
 		close(fd);
 	} else if (errno == EMFILE || errno == ENFILE) {
-		proxy_port_set(s->owner, -errno);
+		proxy_count_refusal(p, -errno);
+		proxy_port_set(p, -errno);
 	}
 }
 

@@ -1,15 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Relays UDP. Each client has a socket that is connected to the target. */
 #include <errno.h>
+#include <sys/param.h>
 
 #include "cmd/proxy/proxy.h"
 #include "edge/health/listener.h"
+#include "edge/os/udp_connect.h"
 
 #define BATCH 16
 /* After so long, clients test a failed target again. Testing an unreachable one costs them the 3 s of address resolution. */
-#define REFUSED_MS 5000
+#define RESTART_MS 400	/* at first */
+#define REFUSED_MS 5000 /* at most */
 #define UNREACHABLE_MS 20000
-#define TAKEN_MS 1000 /* a target that does not refuse a datagram within this time has taken it */
+#define SEEN_MS 300000 /* its socket will show its return, unless a NAT rule replaces it */
+#define TAKEN_MS 1000  /* a target that does not refuse a datagram within this time has taken it */
 
 static struct mmsghdr message[BATCH];
 static struct sockaddr_in6 sender[BATCH];
@@ -94,24 +98,51 @@ void proxy_udp_request(struct proxy_socket *s, uint32_t events)
 	}
 }
 
+/* Does the target have a socket on this host? A NAT rule can serve a port without one. */
+static bool find_socket(struct proxy_route *r)
+{
+	struct listener_query q = {
+		.l4_proto = IPPROTO_UDP, .addr = r->rule.target, .port = r->rule.target_port};
+	struct ip_addr source;
+	struct listener l;
+
+	if (!ip_is_loopback(&q.addr) &&
+	    (udp_source_towards(&q.addr, &source) || !ip_equal(&source, &q.addr)))
+		return false;
+	if (listener_inspect(&q, &l) || !l.is_found)
+		return false;
+	r->is_seen = true;
+	return true;
+}
+
+/* How long the port refuses clients before they test the target again. A short outage gets a short pause. */
+static uint64_t pause_ms(const struct proxy_port *p)
+{
+	if (p->error != -ECONNREFUSED)
+		return UNREACHABLE_MS;
+	if (p->route->is_seen)
+		return SEEN_MS;
+	return MIN(MAX(2 * (p->since_ms - p->down_ms), RESTART_MS), REFUSED_MS);
+}
+
 /* The relay sends no probe, because even an empty datagram can hang an application. */
 void proxy_udp_tick(struct proxy_port *p)
 {
-	const struct proxy_rule *rule = &p->route->rule;
-	struct listener_query q = {
-		.l4_proto = IPPROTO_UDP, .addr = rule->target, .port = rule->target_port};
-	uint64_t pause_ms = p->error == -ECONNREFUSED ? REFUSED_MS : UNREACHABLE_MS;
-	bool is_taken = !p->error && p->tried_ms && proxy_loop.now_ms >= p->tried_ms + TAKEN_MS;
-	struct listener l;
+	uint64_t taken_ms = !p->error && p->tried_ms ? proxy_loop.now_ms - p->tried_ms : 0;
+	struct proxy_route *r = p->route;
 
-	if (is_taken && !p->route->served && p->route->port_count == 1) {
-		p->route->served = p;
+	if (r->port_count > 1 || !r->rule.target_port)
+		return;
+	if (taken_ms >= TAKEN_MS && !r->served) {
+		r->served = p;
 		proxy_loop.has_news = true;
 	}
-	if (!p->error || !rule->target_port)
-		return;
-	/* The timer also applies to loopback, where a NAT rule can serve a port without a socket. */
-	if (proxy_loop.now_ms >= p->since_ms + pause_ms ||
-	    (ip_is_loopback(&q.addr) && !listener_inspect(&q, &l) && l.is_found))
+	if (taken_ms >= REFUSED_MS)
+		p->down_ms = 0;
+	if (p->error && (find_socket(r) || proxy_loop.now_ms >= p->since_ms + pause_ms(p))) {
 		proxy_port_set(p, 0);
+	} else if (!r->is_seen && r->looks < (r->served ? 2 : 1)) {
+		r->looks++;
+		(void)find_socket(r);
+	}
 }

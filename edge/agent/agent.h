@@ -369,7 +369,8 @@ struct agent_view {
 	const char *self_name;
 	const struct agent_health_brief *health; /* by backend */
 	struct agent_fill fill[AGENT_FILLS];
-	uint64_t flows_refused; /* packets whose flow found no room */
+	uint64_t flows_refused;				   /* packets whose flow found no room */
+	uint64_t proxy_refused_files, proxy_refused_ports; /* flows for which edgeproxy had none */
 };
 void agent_look(struct agent *a, struct agent_view *ret_view);
 /* All current problems, worst first. Call agent_look() first. The list is valid as long as its view. */

@@ -70,6 +70,7 @@ static void add_backend_problems(struct agent *a, struct problem_list *l)
 	{
 		agent_block_problems(o, l);
 		agent_outbound_problems(o, l);
+		agent_proxy_problems(o, l);
 		/* A higher limit does not help a backend that is full because it hangs. */
 		if (agent_now_ms(a) < o->refusing_until_ms && !o->health.fault)
 			problem_add(l, PROBLEM_SERVICE_FULL,
@@ -403,6 +404,8 @@ void agent_look(struct agent *a, struct agent_view *ret_view)
 	v.self_name = a->cfg.self.name;
 	agent_room_fill(a, v.fill);
 	v.flows_refused = a->maps->room.flows.refused;
+	v.proxy_refused_files = a->backends->proxy_said.refused.files;
+	v.proxy_refused_ports = a->backends->proxy_said.refused.ports;
 	*ret_view = v;
 }
 

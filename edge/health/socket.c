@@ -54,9 +54,12 @@ int sock_new(int family, int sock_type)
 {
 	int fd = socket(family, sock_type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-	if (fd >= 0)
-		(void)setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &(int){DP_CHECK_PRIORITY},
-				 sizeof(int));
+	if (fd < 0)
+		return fd;
+	(void)setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &(int){DP_CHECK_PRIORITY}, sizeof(int));
+	(void)setsockopt(fd, family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6,
+			 family == AF_INET ? IP_TTL : IPV6_UNICAST_HOPS, &(int){DP_CHECK_TTL},
+			 sizeof(int));
 	return fd;
 }
 

@@ -2,7 +2,10 @@
 /* edge/ipc/proxy.h - the messages between edged and edgeproxy, on a SOCK_SEQPACKET socket.
  *
  * edged sends the array of all rules, and repeats it every second. edgeproxy returns the array with its results, and does so again when a
- * target fails. A message of one byte is the empty array. An upgrade does not restart edgeproxy, so the layout must not change.
+ * target fails. An upgrade does not restart edgeproxy, so the layout must not change.
+ *
+ * A trailer follows the array. It is shorter than a rule, so programs that do not know it ignore it. edgeproxy returns a trailer only if
+ * it has received one.
  */
 #ifndef EDGE_IPC_PROXY_H
 #define EDGE_IPC_PROXY_H
@@ -31,5 +34,19 @@ struct proxy_rule {
 	int32_t bind_error, target_error; /* the results: 0 or a negative errno */
 };
 _Static_assert(sizeof(struct proxy_rule) == 76, "the layout is fixed");
+
+struct proxy_trailer {
+	uint32_t
+		tag; /* of the packets that the ports admit. 0: the BPF programs tag none, so the ports admit all */
+	uint8_t check_ttl;
+	uint8_t is_early; /* the maps may not have the tag yet, so a relay that has ports keeps its previous tag */
+	uint8_t pad[2];
+	struct proxy_refusals { /* the results: flows that lacked a resource */
+		uint64_t files, ports;
+		uint32_t token; /* of the last one's backend; 0: there was none for a minute */
+		int32_t error;	/* -EMFILE or -EADDRNOTAVAIL */
+	} refused;
+};
+_Static_assert(sizeof(struct proxy_trailer) == 32, "the layout is fixed");
 
 #endif

@@ -100,6 +100,12 @@
 	  "The backend [fails its clients](../design/failure-handling.md#examinations). " \
 	  "It stays in use for a trial, or because it cannot be replaced.", \
 	  "Run `edgectl doctor` on {node}.") \
+	X(PROXY_EXPOSED, "proxy_exposed", WARNING, NONE, "", \
+	  "A [proxied backend](../how-to/proxy.md#who-can-connect) serves everyone who reaches the node's own address.", \
+	  "Complete the upgrade of {node}: restart edgefwd, and then edgeproxy. Restarting edgeproxy ends its connections.") \
+	X(PROXY_EXHAUSTED, "proxy_exhausted", WARNING, WORKER, "", \
+	  "In the last minute, the relay refused a client for lack of [file descriptors or local ports](../how-to/proxy.md#limits).", \
+	  "On {node}, raise `LimitNOFILE` of edgeproxy.service or widen `net.ipv4.ip_local_port_range`. Or add a backend on another node.") \
 	X(BACKEND_UNREACHABLE, "backend_unreachable", WARNING, WORKER, "can't be delivered to", \
 	  "The node has no route to its backend, or the " \
 	  "[container or VM is gone](../design/failure-handling.md#containers-and-vms-that-disappear).", \

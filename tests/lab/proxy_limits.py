@@ -2,6 +2,8 @@
 """proxy_limits.py EDGEPROXY SOCKET: tests the relay with few file descriptors."""
 import errno
 import os
+import pathlib
+import resource
 import select
 import socket
 import struct
@@ -12,11 +14,13 @@ import time
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 FRONT, TARGET = "127.0.0.2", "127.0.0.1"
 FRONT6 = "fd00::2"  # The caller adds it to lo.
+FAR = "192.0.2.9"  # The caller routes it to lo with another source, like another host.
+CHECK_TTL = 251
 
 
-def rule(proto, port, front="::ffff:" + FRONT):
+def rule(proto, port, front="::ffff:" + FRONT, target=TARGET):
     front, target = (
-        socket.inet_pton(socket.AF_INET6, a) for a in (front, "::ffff:" + TARGET)
+        socket.inet_pton(socket.AF_INET6, a) for a in (front, "::ffff:" + target)
     )
     return struct.pack(
         "II16sHH16sHH16xI8x", 1, proto, front, port, port, target, port, 0, 300
@@ -85,6 +89,65 @@ def check_port_is_untried_until_target_takes_datagram(control):
         await_result(control, 0)
 
 
+def check_far_target_is_retested_soon(control):
+    control.send(rule(17, 56, target=FAR))
+    await_result(control, errno.ENODATA)
+    client(UDP, 56).send(b"lost")
+    await_result(control, errno.ECONNREFUSED)
+    assert select.select([control], [], [], 4)[0], "the first pause is long"
+
+
+def check_seen_target_is_not_retested(control):
+    with socket.socket(type=UDP) as server:
+        server.bind((TARGET, 57))
+        control.send(rule(17, 57))
+        await_result(control, errno.ENODATA)
+        client(UDP, 57).send(b"one-way")
+        await_result(control, 0)
+    client(UDP, 57).send(b"lost")
+    await_result(control, errno.ECONNREFUSED)
+    assert not select.select([control], [], [], 5.5)[0], "the port opened"
+
+
+def exchange(control, rules, tag=0, is_early=0):
+    """Returns the tag in force, the two counts of refusals, their token and error."""
+    while select.select([control], [], [], 0)[0]:
+        control.recv(4096)
+    control.send(rules + struct.pack("IBB26x", tag, CHECK_TTL, is_early))
+    return struct.unpack("I4xQQIi", control.recv(4096)[len(rules) :])
+
+
+def connects(address, ttl):
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with socket.socket(family) as s:
+        s.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, ttl)
+        if family == socket.AF_INET6:
+            s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS, ttl)
+        s.settimeout(0.3)  # on loopback, the handshake ends within the call
+        return s.connect_ex((address, 81)) == 0
+
+
+def check_tag_comes_and_goes(control):
+    rules = rule(6, 81) + rule(6, 81, FRONT6)
+    for tag, is_early, wanted in (7, 1, 0), (7, 0, 7), (8, 1, 7), (0, 0, 0):
+        assert exchange(control, rules, tag, is_early)[0] == wanted
+        for address in FRONT, FRONT6:
+            assert connects(address, CHECK_TTL)
+            assert connects(address, 64) == (not wanted)
+
+
+def check_refusals_are_counted(control):
+    _, files, ports, token, error = exchange(control, rule(17, 53))
+    assert files > 100 and (ports, token, error) == (0, 1, -errno.EMFILE)
+    talker = client(UDP, 53)
+    setting = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range")
+    before = setting.read_text()
+    setting.write_text("{0} {0}".format(talker.getsockname()[1]))
+    talker.send(b"lost")
+    wait(lambda: exchange(control, rule(17, 53))[2:] == (1, 1, -errno.EADDRNOTAVAIL))
+    setting.write_text(before)
+
+
 def check(pid):
     control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     wait(lambda: control.connect_ex(sys.argv[2]) == 0)
@@ -97,7 +160,8 @@ def check(pid):
     control.recv(4096)
     for server in busy, quiet:
         assert server.accept()[0].recv(1) == b"", "the probe sends nothing"
-    with_three_ports = len(os.listdir(f"/proc/{pid}/fd"))
+    with_five_listeners = len(os.listdir(f"/proc/{pid}/fd"))
+    assert resource.prlimit(pid, resource.RLIMIT_NOFILE) == (100, 100)
 
     talker = client(UDP, 53)
     seen = ask(talker, udp, b"")
@@ -137,15 +201,19 @@ def check(pid):
     writer.close()
     assert reader.makefile("rb").read() == sent
 
+    check_refusals_are_counted(control)
+    check_tag_comes_and_goes(control)
     check_ipv6_port_reopens(control)
+    check_far_target_is_retested_soon(control)
+    check_seen_target_is_not_retested(control)
     check_port_is_untried_until_target_takes_datagram(control)
     for message in rule(6, 80) * 2, rule(99, 0) + b"rest", b"\0":
         control.send(message)
-    wait(lambda: len(os.listdir(f"/proc/{pid}/fd")) == with_three_ports - 3)
+    wait(lambda: len(os.listdir(f"/proc/{pid}/fd")) == with_five_listeners - 5)
 
 
 socket.setdefaulttimeout(30)
-with subprocess.Popen(["prlimit", "--nofile=100", *sys.argv[1:]]) as relay:
+with subprocess.Popen(["prlimit", "--nofile=50:100", *sys.argv[1:]]) as relay:
     try:
         check(relay.pid)
     finally:

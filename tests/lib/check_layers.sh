@@ -84,7 +84,7 @@ may cmd/control         'cmd/(control|rpc|mesh)/|edge/(base|model|route|plan|map
 may cmd/files           'cmd/(rpc|files)/|edge/(base|model|route|health)/|gossip/base/|bpf/abi/dp_abi'
 may cmd/edgectl         'cmd/(rpc|edgectl|files|mesh)/|cmd/(conf|floating_hook|machine)\.h|edge/(base|os|ipc|maps)/|gossip/os/|edge/health/(listener|host_addresses)\.h|edge/model/(ports|share)\.h|edge/forwarder/(wireguard/mesh_device|loader/kernel|wanted/facts)\.h|gossip/crypto/seal\.h|bpf/abi/'
 may cmd/labels          'cmd/(rpc|labels)/|cmd/conf\.h|edge/(base|model)/|edge/health/process_watch\.h'
-may cmd/proxy           'cmd/proxy/|edge/base/|edge/health/listener\.h|edge/ipc/proxy\.h'
+may cmd/proxy           'cmd/proxy/|edge/base/|edge/os/udp_connect\.h|edge/health/listener\.h|edge/ipc/proxy\.h'
 may cmd/monitor         'cmd/(rpc|monitor)/|edge/base/|gossip/base/err\.h'
 
 OUT=$out tests/lib/check_calls.sh || bad=1

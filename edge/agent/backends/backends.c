@@ -17,7 +17,7 @@
 
 void agent_backends_open(struct agent *a)
 {
-	uint64_t base;
+	uint64_t base, tag;
 
 	TAILQ_INIT(&a->backends->own);
 	TAILQ_INIT(&a->backends->own_awake);
@@ -29,6 +29,12 @@ void agent_backends_open(struct agent *a)
 	(void)store_set_setting(a->store, "token_use_base", base);
 	for (uint32_t i = 0; i < DP_LOCAL_MAX; i++)
 		a->backends->slot[i].use_count = (uint16_t)base;
+	/* The maps and edgeproxy outlive edged, so a new tag would cost packets until both had it. */
+	if (store_get_setting(a->store, "proxy_tag", &tag, 0) || !tag) {
+		tag = 1 + randombytes_uniform(UINT32_MAX);
+		(void)store_set_setting(a->store, "proxy_tag", tag);
+	}
+	a->backends->proxy_tag = (uint32_t)tag;
 }
 
 int agent_token_new(struct agent *a, uint32_t *ret_token)
@@ -136,6 +142,8 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx &&
 		    !(o->is_process_gone && agent_own_is_host_container(o));
+	if (want.live && o->model.proxy[0])
+		want.live = DP_LIVE_PROXIED;
 	return want;
 }
 

@@ -10,6 +10,7 @@
 #include "edge/health/containers.h"
 #include "edge/health/guest.h"
 #include "edge/health/process_watch.h"
+#include "edge/ipc/proxy.h"
 #include "edge/maps/passive_signals.h"
 #include "edge/maps/path_prober.h"
 #include "edge/maps/writer.h"
@@ -111,8 +112,11 @@ struct backends_state {
 	uint32_t proxy_waited_ms;  /* by agent_proxy_open_ports(), in this second */
 	/* Answers to probes that the host has counted as send errors. IPv6 and IPv4. */
 	uint64_t dropped_answers[2];
-	uint64_t sockets_next_ms; /* when agent_host_containers_look() is due */
-	int proxy_fd;		  /* 0: not connected to edgeproxy */
+	uint64_t sockets_next_ms;	 /* when agent_host_containers_look() is due */
+	int proxy_fd;			 /* 0: not connected to edgeproxy */
+	uint32_t proxy_tag;		 /* of the packets that edgeproxy admits */
+	struct proxy_trailer proxy_said; /* in its latest answer */
+	bool is_proxy_exposed;		 /* by that answer, its ports admit everyone */
 	struct proxy_released {
 		uint64_t until_ms;
 		struct ip_addr addr;
@@ -240,6 +244,7 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 void agent_proxy_open_ports(struct own_backend *o);
 void agent_proxy_release(const struct own_backend *o); /* before the backend is removed */
 void agent_proxy_tick(struct agent *a, bool is_second);
+void agent_proxy_problems(const struct own_backend *o, struct problem_list *l);
 void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */
 
 /* ---- siblings.c */

@@ -10,14 +10,14 @@
 #include "bpf/abi/dp_flow_timeouts.h"
 #include "edge/agent/backends/ports.h"
 #include "edge/base/clock.h"
-#include "edge/ipc/proxy.h"
 #include "edge/route/shares.h"
 
 /* edged waits so long for edgeproxy in one second. An answer takes a millisecond, or some tens if systemd must start the program. */
 #define WAIT_MS 250u
 #define RELEASE_MS 2000u /* edgeproxy may keep the ports of a removed backend for so long */
 
-static struct proxy_rule rules[PROXY_RULES_MAX]; /* the message that is being sent or read */
+/* The message that is being sent or read, with room for its trailer. */
+static struct proxy_rule rules[PROXY_RULES_MAX + 1];
 
 void agent_proxy_release(const struct own_backend *o)
 {
@@ -101,12 +101,31 @@ void agent_proxy_close(struct agent *a)
 	if (a->backends->proxy_fd > 0)
 		close(a->backends->proxy_fd);
 	a->backends->proxy_fd = 0;
+	a->backends->proxy_said.refused.token = 0;
+	a->backends->is_proxy_exposed = false;
+}
+
+/* The programs of an older edgefwd tag no packets. */
+static struct proxy_trailer trailer_of(const struct backends_state *b)
+{
+	struct proxy_trailer t = {.tag = b->proxy_tag, .check_ttl = DP_CHECK_TTL};
+	const struct own_backend *o;
+	struct dp_host host;
+
+	if (!b->mapw || mapw_get_host(b->mapw, &host))
+		t.is_early = true;
+	else if (!(host.flags & DP_HOST_TAGS))
+		t.tag = 0;
+	TAILQ_FOREACH(o, &b->own_awake, awake)
+	t.is_early |= o->model.proxy[0] && !o->port;
+	return t;
 }
 
 static bool send_message(struct agent *a, size_t count)
 {
 	const char *path = a->cfg.control_socket, *slash = strrchr(path, '/');
 	struct sockaddr_un to = {.sun_family = AF_UNIX};
+	struct proxy_trailer trailer = trailer_of(a->backends);
 	int *fd = &a->backends->proxy_fd;
 
 	if (!*fd) {
@@ -116,8 +135,9 @@ static bool send_message(struct agent *a, size_t count)
 		if (connect(*fd, (struct sockaddr *)&to, sizeof(to)))
 			return false;
 	}
+	memcpy(&rules[count], &trailer, sizeof(trailer));
 	/* A slow edgeproxy still has its ports. */
-	return send(*fd, rules, MAX(count * sizeof(rules[0]), 1), MSG_NOSIGNAL) > 0 ||
+	return send(*fd, rules, count * sizeof(rules[0]) + sizeof(trailer), MSG_NOSIGNAL) > 0 ||
 	       errno == EAGAIN;
 }
 
@@ -226,10 +246,16 @@ static void report_port(struct own_backend *o, const struct proxy_rule *r)
 }
 
 /* The rules of one backend are adjacent. */
-static void take_results(struct agent *a, size_t count)
+static void take_results(struct agent *a, size_t len)
 {
+	struct backends_state *b = a->backends;
+	size_t count = len / sizeof(rules[0]);
 	int error = 0;
 
+	b->proxy_said = (struct proxy_trailer){0};
+	if (len % sizeof(rules[0]) >= sizeof(b->proxy_said))
+		memcpy(&b->proxy_said, &rules[count], sizeof(b->proxy_said));
+	b->is_proxy_exposed = !b->proxy_said.tag;
 	for (const struct proxy_rule *r = rules; r < rules + count; r++) {
 		struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(r->front.token));
 
@@ -247,13 +273,30 @@ static void take_results(struct agent *a, size_t count)
 	}
 }
 
+void agent_proxy_problems(const struct own_backend *o, struct problem_list *l)
+{
+	const struct backends_state *b = o->agent->backends;
+	const struct problem_subject s = {.service = o->model.service, .item = o->key};
+
+	if (o->model.proxy[0] && b->is_proxy_exposed)
+		problem_add(l, PROBLEM_PROXY_EXPOSED, &s,
+			    "backend %s also serves clients that bypass its service, because %s is "
+			    "of an older release",
+			    o->key, b->proxy_said.check_ttl ? "edgefwd" : "edgeproxy");
+	if (b->proxy_said.refused.token == o->model.token)
+		problem_add(l, PROBLEM_PROXY_EXHAUSTED, &s,
+			    "edgeproxy refuses clients of backend %s for lack of %s", o->key,
+			    b->proxy_said.refused.error == -EMFILE ? "file descriptors"
+								   : "local ports");
+}
+
 void agent_proxy_tick(struct agent *a, bool is_second)
 {
 	struct backends_state *b = a->backends;
 	ssize_t len = 0;
 
 	while (b->proxy_fd && (len = recv(b->proxy_fd, rules, sizeof(rules), 0)) > 0)
-		take_results(a, (size_t)len / sizeof(rules[0]));
+		take_results(a, (size_t)len);
 	if (b->proxy_fd && (!len || errno != EAGAIN))
 		on_lost(a);
 	if (is_second)

@@ -100,7 +100,8 @@ static int write_self(struct agent *a, struct err *e)
 	struct mapw_ops ops = mapw_real_ops(a->maps->mapw);
 	struct dp_self self = {.node_num = plan_node_num(&a->self),
 			       .node_idx = plan_node_idx(a->maps->plan, &a->self),
-			       .ready = seed != NULL};
+			       .ready = seed != NULL,
+			       .proxy_tag = a->backends->proxy_tag};
 	int err;
 
 	if (seed)

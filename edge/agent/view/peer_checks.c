@@ -167,7 +167,8 @@ static bool has_service_on(const struct route_view *v, const struct ip_addr *vip
 }
 
 /* Finds a VIP of the backend's service and family, and a port of it without a service. A probe that the data path misses
- * then reaches no backend at all. False: there is none. A backend on the mesh address gets vport 0. */
+ * then reaches no backend at all. False: there is none. A backend on the mesh address gets vport 0, unless it is proxied:
+ * edgeproxy admits only what the data path delivers. */
 static bool plan_probe(const struct agent *a, const struct route_node *owner,
 		       const struct model_backend *b, uint32_t slot, struct peer_probe *ret_probe)
 {
@@ -176,7 +177,7 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 	*ret_probe = (struct peer_probe){.owner = owner->id,
 					 .token = b->token,
 					 .port = model_check_port(b, v ? &v->service : NULL)};
-	if (ip_equal(&b->addr, &owner->node.mesh_addr))
+	if (ip_equal(&b->addr, &owner->node.mesh_addr) && !b->proxy[0])
 		return true;
 	for (size_t i = 0; v && i < v->service.vip_count; i++) {
 		const struct ip_addr *vip = &v->service.vip[i];

@@ -40,6 +40,7 @@ token=$(on vps edgectl --json mesh init --region ams --share $VPS --share $VPS6 
 
 lab_add_space alone
 lab_in alone ip addr add fd00::2/128 dev lo nodad
+lab_in alone ip route add local 192.0.2.9 dev lo src 127.0.0.1
 ok 'the relay alone survives floods, resets and bad rules' lab_in alone python3 tests/lab/proxy_limits.py "$OUT/edgeproxy" "$LAB_DIR/proxy.sock"
 
 # ---- the kinds of targets
@@ -157,6 +158,11 @@ lab_in box ip route del default
 ok 'a silent target is reported' eventually 15 eval 'tcp_name 7000; says "cannot reach its target" backend tcp .why'
 lab_in box ip route add default via 192.168.2.1
 ok '... and returns' soon says 'box box' ask_both
+
+ok 'the relay runs out of local ports' lab_in home sysctl -qw 'net.ipv4.ip_local_port_range=40000 40001' net.ipv4.ip_local_reserved_ports=40000-40001
+ok '... which is a problem' eventually 20 eval 'tcp_name 7001; says "backend box/* for lack of local ports" problems vps'
+lab_in home sysctl -qw 'net.ipv4.ip_local_port_range=32768 60999'
+ok '... and a metric' soon says 'edge_proxy_port_refusals_total [1-9]' lab_in home curl -s http://127.0.0.1:7947/metrics
 
 # ---- connections
 coproc HOLD { lab_in client "$OUT/lab/flows" hold $VPS 7000 5 5 2>"$LAB_DIR/hold.log"; }

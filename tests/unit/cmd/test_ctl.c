@@ -42,11 +42,12 @@ static void test_status_when_asked_then_shows_nodes_services_backends(void **sta
 			"\"why\"=>\"kernel\", \"left_ms\"=>nil}]");
 	must_have(text, "\"store\"=>{\"is_broken\"=>false, \"text\"=>\"\", \"queued\"=>1, "
 			"\"commits\"=>12}");
-	must_have(text, "\"forwarder\"=>{\"is_up\"=>true, \"text\"=>\"connected\", "
-			"\"has_metadata\"=>true, \"is_ready\"=>true, "
-			"\"routes_ms\"=>500, \"compute_us\"=>120, \"compute_us_max\"=>300, "
-			"\"flows_refused\"=>7, "
-			"\"version\"=>\"\"}");
+	must_have(text,
+		  "\"forwarder\"=>{\"is_up\"=>true, \"text\"=>\"connected\", "
+		  "\"has_metadata\"=>true, \"is_ready\"=>true, "
+		  "\"routes_ms\"=>500, \"compute_us\"=>120, \"compute_us_max\"=>300, "
+		  "\"flows_refused\"=>7, \"proxy_refused_files\"=>0, \"proxy_refused_ports\"=>0, "
+		  "\"version\"=>\"\"}");
 	must_have(text, "\"dgrams_in\"=>7");
 	must_have(text, "\"unsealed\"=>3");
 }
