@@ -117,11 +117,8 @@ struct backends_state {
 	uint32_t proxy_tag;		 /* of the packets that edgeproxy admits */
 	struct proxy_trailer proxy_said; /* in its latest answer */
 	bool is_proxy_exposed;		 /* by that answer, its ports admit everyone */
-	struct proxy_released {
-		uint64_t until_ms;
-		struct ip_addr addr;
-		uint16_t port;
-	} proxy_released;		   /* the proxied backend that was removed last */
+	size_t proxy_answer_count;	 /* of its rules */
+	uint64_t proxy_answer_ms;
 	bool is_proxy_due, is_proxy_empty; /* the rules may have changed; none were sent last */
 	/* recall.c */
 	bool is_recalling;	 /* own records are lost, other nodes have not shown them yet */
@@ -242,7 +239,6 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 /* Gives edgeproxy the rules of a new backend, and blocks briefly until it has answered. Call this before the backend is published,
  * because edges use a backend without a check at once. */
 void agent_proxy_open_ports(struct own_backend *o);
-void agent_proxy_release(const struct own_backend *o); /* before the backend is removed */
 void agent_proxy_tick(struct agent *a, bool is_second);
 void agent_proxy_problems(const struct own_backend *o, struct problem_list *l);
 void agent_proxy_close(struct agent *a); /* edgeproxy keeps its rules */

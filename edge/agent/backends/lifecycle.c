@@ -87,7 +87,7 @@ void agent_own_remove(struct agent *a, struct own_backend *o)
 		local.live = 0;
 		(void)ops.set_local(ops.arg, slot, &local);
 	}
-	agent_proxy_release(o);
+	a->backends->is_proxy_due |= o->model.proxy[0] != 0;
 	own_free(a, o);
 }
 

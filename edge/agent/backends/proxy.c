@@ -14,27 +14,22 @@
 
 /* edged waits so long for edgeproxy in one second. An answer takes a millisecond, or some tens if systemd must start the program. */
 #define WAIT_MS 250u
-#define RELEASE_MS 2000u /* edgeproxy may keep the ports of a removed backend for so long */
+#define RELEASE_MS 3000u /* after its last answer, edgeproxy may keep a removed backend's ports */
 
-/* The message that is being sent or read, with room for its trailer. */
-static struct proxy_rule rules[PROXY_RULES_MAX + 1];
+/* The latest messages to and from edgeproxy, with room for their trailers. */
+static struct proxy_rule rules[PROXY_RULES_MAX + 1], answer[PROXY_RULES_MAX + 1];
 
-void agent_proxy_release(const struct own_backend *o)
+/* Did edgeproxy still have this port for a removed backend when it last answered? */
+static bool is_released(const struct agent *a, const struct listener_query *q)
 {
-	struct backends_state *b = o->agent->backends;
+	const struct backends_state *b = a->backends;
 
-	if (!o->model.proxy[0])
-		return;
-	b->is_proxy_due = true;
-	b->proxy_released = (struct proxy_released){agent_now_ms(o->agent) + RELEASE_MS,
-						    o->model.addr, o->model.port};
-}
-
-static bool is_released(const struct agent *a, const struct model_backend *b)
-{
-	const struct proxy_released *r = &a->backends->proxy_released;
-
-	return agent_now_ms(a) < r->until_ms && r->port == b->port && ip_equal(&r->addr, &b->addr);
+	for (const struct proxy_rule *r = answer; r < answer + b->proxy_answer_count; r++)
+		if (!r->bind_error && !agent_own_at(a, DP_TOKEN_SLOT(r->front.token)) &&
+		    ip_equal(&r->front.addr, &q->addr) && r->front.l4_proto == q->l4_proto &&
+		    r->front.ports.lo <= q->port && q->port <= r->front.ports.hi)
+			return agent_now_ms(a) < b->proxy_answer_ms + RELEASE_MS;
+	return false;
 }
 
 int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b,
@@ -50,7 +45,7 @@ int agent_proxy_check_ports(const struct agent *a, const struct model_backend *b
 		bool is_ours = o && o->model.proxy[0] &&
 			       (!o->port || agent_port_find(o, q.l4_proto, q.port));
 
-		if (!is_ours && !is_released(a, b) && !listener_inspect(&q, &has) && has.is_found)
+		if (!is_ours && !is_released(a, &q) && !listener_inspect(&q, &has) && has.is_found)
 			return err_set(
 				e, -EADDRINUSE,
 				"edgeproxy needs port %u, which is in use on this host: choose a "
@@ -178,18 +173,33 @@ static void send_rules(struct agent *a)
 	a->backends->is_proxy_due = false;
 }
 
-/* Discards the results, because the next tick asks for them again. */
-static void await_answer(int fd, uint32_t token, uint64_t until_ms)
+/* Returns the result of recv(). */
+static ssize_t read_answer(struct agent *a)
 {
-	struct pollfd answer = {.fd = fd, .events = POLLIN};
+	struct backends_state *b = a->backends;
+	ssize_t len = recv(b->proxy_fd, answer, sizeof(answer), 0);
+
+	if (len <= 0)
+		return len;
+	b->proxy_answer_count = (size_t)len / sizeof(answer[0]);
+	b->proxy_answer_ms = agent_now_ms(a);
+	b->proxy_said = (struct proxy_trailer){0};
+	if ((size_t)len % sizeof(answer[0]) >= sizeof(b->proxy_said))
+		memcpy(&b->proxy_said, &answer[b->proxy_answer_count], sizeof(b->proxy_said));
+	b->is_proxy_exposed = !b->proxy_said.tag;
+	return len;
+}
+
+/* The results reach the backends' health with the next tick, which asks for them again. */
+static void await_answer(struct agent *a, uint32_t token, uint64_t until_ms)
+{
+	struct pollfd relay = {.fd = a->backends->proxy_fd, .events = POLLIN};
 	uint64_t now_ms;
-	ssize_t len;
 
 	while ((now_ms = clock_ms(CLOCK_MONOTONIC)) < until_ms &&
-	       poll(&answer, 1, (int)(until_ms - now_ms)) > 0 &&
-	       (len = recv(fd, rules, sizeof(rules), 0)) > 0)
-		for (size_t i = 0; i < (size_t)len / sizeof(rules[0]); i++)
-			if (rules[i].front.token == token)
+	       poll(&relay, 1, (int)(until_ms - now_ms)) > 0 && read_answer(a) > 0)
+		for (size_t i = 0; i < a->backends->proxy_answer_count; i++)
+			if (answer[i].front.token == token)
 				return;
 }
 
@@ -205,7 +215,7 @@ void agent_proxy_open_ports(struct own_backend *o)
 	b->is_proxy_due = true;
 	b->is_proxy_empty = false;
 	if (send_message(a, list_rules(a)))
-		await_answer(b->proxy_fd, o->model.token, began_ms + WAIT_MS - b->proxy_waited_ms);
+		await_answer(a, o->model.token, began_ms + WAIT_MS - b->proxy_waited_ms);
 	else
 		agent_proxy_close(a); /* the next tick tries again, and reports a failure */
 	b->proxy_waited_ms += (uint32_t)(clock_ms(CLOCK_MONOTONIC) - began_ms);
@@ -246,17 +256,11 @@ static void report_port(struct own_backend *o, const struct proxy_rule *r)
 }
 
 /* The rules of one backend are adjacent. */
-static void take_results(struct agent *a, size_t len)
+static void take_results(struct agent *a, size_t count)
 {
-	struct backends_state *b = a->backends;
-	size_t count = len / sizeof(rules[0]);
 	int error = 0;
 
-	b->proxy_said = (struct proxy_trailer){0};
-	if (len % sizeof(rules[0]) >= sizeof(b->proxy_said))
-		memcpy(&b->proxy_said, &rules[count], sizeof(b->proxy_said));
-	b->is_proxy_exposed = !b->proxy_said.tag;
-	for (const struct proxy_rule *r = rules; r < rules + count; r++) {
+	for (const struct proxy_rule *r = answer; r < answer + count; r++) {
 		struct own_backend *o = agent_own_at(a, DP_TOKEN_SLOT(r->front.token));
 
 		if (!o || o->model.token != r->front.token)
@@ -266,7 +270,7 @@ static void take_results(struct agent *a, size_t len)
 		else
 			report_port(o, r);
 		error = MIN(error, r->bind_error);
-		if (r + 1 == rules + count || r[1].front.token != r->front.token) {
+		if (r + 1 == answer + count || r[1].front.token != r->front.token) {
 			set_error(o, error);
 			error = 0;
 		}
@@ -295,8 +299,8 @@ void agent_proxy_tick(struct agent *a, bool is_second)
 	struct backends_state *b = a->backends;
 	ssize_t len = 0;
 
-	while (b->proxy_fd && (len = recv(b->proxy_fd, rules, sizeof(rules), 0)) > 0)
-		take_results(a, (size_t)len);
+	while (b->proxy_fd && (len = read_answer(a)) > 0)
+		take_results(a, b->proxy_answer_count);
 	if (b->proxy_fd && (!len || errno != EAGAIN))
 		on_lost(a);
 	if (is_second)

@@ -98,6 +98,8 @@ adds_again() { # PORT...
 	done
 }
 ok 'a removed backend can be added again at once' adds_again {9100..9109}
+ok '... also after the removal of another' on home sh -c "$(for port in 9100 9101; do echo "edgectl backend rm prompt/$HOME4:$port --force &&"; done)
+	edgectl backend add prompt $HOME4:9100 --proxy $BOX:7000"
 ctl service rm prompt --force >/dev/null
 
 # ---- who chooses the target
