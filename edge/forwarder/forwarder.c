@@ -169,6 +169,7 @@ static void switch_tick(struct keeper *k)
 	if (keeper_if_switch(k)) {
 		dp_drop_old(k->dp);
 		k->loop->is_switch_stuck = false;
+		k->due.update = true; /* for DP_HOST_TAGS */
 		keeper_log("info", "upgraded", "from_abi=%u abi=%u", old, DP_ABI_VERSION);
 	} else if (!k->loop->is_switch_stuck) {
 		k->loop->is_switch_stuck = true;

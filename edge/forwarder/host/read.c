@@ -59,7 +59,10 @@ void keeper_host_read(struct keeper *k)
 	k->due.routes = k->due.update = false;
 	for (size_t n = 0; n < f->if_count; n++)
 		f->ifs[n].is_strict = keeper_is_uplink(&f->ifs[n]) && is_strict(&f->ifs[n]);
-	f->loader_flags = flow_flags(k) | DP_HOST_TAGS | dp_clock_hz() << DP_HOST_HZ_SHIFT;
+	f->loader_flags = flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
+	/* During an upgrade, the programs of the old ABI still deliver. Those before ABI 7 tag nothing. */
+	if (!dp_old_abi(k->dp) || dp_old_abi(k->dp) >= 7)
+		f->loader_flags |= DP_HOST_TAGS;
 	if (!dp_kernel_of(k->dp)->has_meta)
 		f->loader_flags |= DP_HOST_NO_META;
 }
