@@ -55,7 +55,7 @@ publishes() { # NODE NAME VIPS PORTS TARGET-PORT OPTION...
 	local vips=(--vip shared --vip shared6)
 	[ "$3" = "$SHARED" ] || vips=(--vip "${OWN% *}" --vip "${OWN#* }")
 	lab_in "$1" "$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" publish "$2" {tcp,udp}"/$4:$5" "${vips[@]}" "${@:6}" || return 1
-	expect "$3" "${4%-*}" $([[ $4 != *-* ]] || echo "${4#*-}")
+	expect "$3" "${4%-*}" "${4#*-}" # a range has two ports
 	only_expected_are_new
 }
 adds() { # NAME VIP PORT ADDRESS OPTION...
