@@ -133,18 +133,53 @@ static struct route_exit exit_at(const struct route_view *view, const struct mod
 	return x;
 }
 
+/* ---- the service's port */
+
+static bool is_usable(const struct route_view *view, const struct route_backend *b)
+{
+	const struct route_node *n = &view->node[b->node_idx];
+
+	return route_node_is_up(n) && !n->is_drained && !b->backend.is_draining &&
+	       !b->is_overridden && route_backend_is_good(b);
+}
+
+/* The edges of another region use that region's standby before a backend of this one. */
+static bool stands_by_for_self(const struct route_view *view, const struct route_backend *b)
+{
+	const char *region = view->node[b->node_idx].node.region;
+
+	if (!b->backend.intake.is_standby)
+		return false;
+	for (size_t i = 0; i < view->node_count && strcmp(region, view->region) != 0; i++)
+		if (view->node[i].node.is_edge && !strcmp(view->node[i].node.region, region))
+			return false;
+	return true;
+}
+
+/* A sibling takes the service's port away if it sends from that port too, or if the edges may give it the replies. A worker
+ * finds the flow of a reply among its own backends, but not among those of other nodes. A standby yields even to a failing
+ * backend, because a server often registers its port before it passes its check. */
 static bool is_alone(const struct route_view *view, const struct model_backend *b)
 {
-	for (size_t i = 0; i < view->backend_count; i++) {
-		const struct route_backend *other = &view->backend[i];
+	bool has_idle_sender = false, is_self_usable = true;
 
-		if (!strcmp(other->backend.service, b->service) &&
-		    ip_is_v4(&other->backend.addr) == ip_is_v4(&b->addr) &&
-		    other->backend.ports.lo == b->ports.lo &&
-		    route_owner_cmp(view, other, &view->self, b->token))
+	for (const struct route_backend *o = view->backend; o < view->backend + view->backend_count;
+	     o++) {
+		if (strcmp(o->backend.service, b->service) != 0 ||
+		    ip_is_v4(&o->backend.addr) != ip_is_v4(&b->addr) ||
+		    o->backend.ports.lo != b->ports.lo)
+			continue;
+		if (!route_owner_cmp(view, o, &view->self, b->token))
+			is_self_usable = is_usable(view, o);
+		else if (!b->intake.is_standby && stands_by_for_self(view, o))
+			continue;
+		else if (!is_usable(view, o))
+			has_idle_sender |= o->backend.is_outbound;
+		else if (o->backend.is_outbound ||
+			 node_id_cmp(&view->node[o->node_idx].id, &view->self))
 			return false;
 	}
-	return true;
+	return is_self_usable || !has_idle_sender;
 }
 
 struct route_exit route_exit_of(const struct route_view *view, const struct model_service *s,

@@ -27,7 +27,7 @@ enum route_exit_fault {
 struct route_exit {
 	struct ip_addr vip;
 	const struct route_node *edge; /* NULL: the packets must be dropped */
-	bool is_alone; /* no other backend of this family serves its ports of the service */
+	bool is_alone; /* its datagrams may leave from the service's ports, because no sibling competes */
 	enum route_exit_fault fault;
 	const struct route_node *unaware;
 };

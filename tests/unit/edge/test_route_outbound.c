@@ -189,6 +189,45 @@ static void test_exit_when_a_sibling_has_the_same_ports_then_not_alone(void **st
 	assert_true(exit4().is_alone);
 }
 
+/* Letters: o outbound, s standby, d draining, f failing. */
+static void describe(struct route_backend *b, const char *letters)
+{
+	b->backend.is_outbound = strchr(letters, 'o');
+	b->backend.intake.is_standby = strchr(letters, 's');
+	b->backend.is_draining = strchr(letters, 'd');
+	b->backend.is_checked = true;
+	b->health = strchr(letters, 'f') ? MODEL_HEALTH_FAILING : MODEL_HEALTH_PASSING;
+}
+
+static void test_exit_when_a_sibling_neither_sends_nor_gets_replies_then_alone(void **state)
+{
+	static const struct {
+		const char *own, *sibling;
+		size_t node_idx;
+		bool is_alone;
+	} row[] = {
+		{"o", "", SELF, true},	  {"o", "o", SELF, false},   {"o", "", NEAR, false},
+		{"o", "s", NEAR, true},	  {"o", "os", NEAR, true},   {"of", "os", NEAR, true},
+		{"o", "s", FAR, false},	  {"o", "d", NEAR, true},    {"o", "f", NEAR, true},
+		{"o", "od", NEAR, true},  {"of", "of", NEAR, false}, {"os", "o", NEAR, false},
+		{"os", "of", NEAR, true}, {"os", "os", NEAR, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(row) / sizeof(*row); i++) {
+		begin(VIP);
+		add(SELF, 's', TOP);
+		add(row[i].node_idx, 's', 0);
+		backend[1].backend.token++;
+		describe(&backend[0], row[i].own);
+		describe(&backend[1], row[i].sibling);
+		own.intake = backend[0].backend.intake;
+		if (exit4().is_alone != row[i].is_alone)
+			fail_msg("'%s' beside '%s' on node %zu", row[i].own, row[i].sibling,
+				 row[i].node_idx);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -201,6 +240,8 @@ int main(void)
 		cmocka_unit_test(
 			test_exit_when_an_edge_knows_no_blocks_then_only_its_addresses_fail),
 		cmocka_unit_test(test_exit_when_a_sibling_has_the_same_ports_then_not_alone),
+		cmocka_unit_test(
+			test_exit_when_a_sibling_neither_sends_nor_gets_replies_then_alone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
