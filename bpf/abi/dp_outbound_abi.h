@@ -11,7 +11,6 @@
 #define DP_CONTAINER_DIGITS 12
 #define DP_SENDER_MARK                                                                             \
 	238u /* of a sender's IPv6 sockets on a machine without an IPv6 default route */
-#define DP_OUTBOUND_SLICE "/outbound.slice/" /* in this cgroup, only senders reach the internet */
 #define DP_EXITS_MAX 255u
 #define DP_GUEST_PORTS_MAX 1024u
 
@@ -33,6 +32,17 @@ struct dp_sender_key {
 	__u8 pad[5];
 } __attribute__((aligned(8)));
 DP_ASSERT_SIZE(struct dp_sender_key, 160);
+
+/* A key of dp_cgroup is a cgroup's id, unless it has one of these bits. */
+#define DP_KEY_SOCKET (1ull << 63) /* with the cookie of a socket that a sender has taken over */
+#define DP_KEY_GUARD (1ull << 62)  /* with the id of a cgroup that has dp_guard_slice */
+
+/* The value of a key with DP_KEY_GUARD. edgefwd writes it for edged. */
+struct dp_guard {
+	__u64 since_ms; /* CLOCK_BOOTTIME of the attachment; 0 = unknown */
+	__u8 pad[152];
+};
+DP_ASSERT_SIZE(struct dp_guard, sizeof(struct dp_sender_key));
 
 struct dp_sender {
 	__u8 vip[16];

@@ -18,7 +18,8 @@ struct {
 	__type(value, struct dp_sender);
 } dp_sender SEC(".maps");
 
-/* Cgroup id -> its sender. Writers edged and dp_cgroup_made. Full: the least recently used goes, which clears away removed cgroups. */
+/* A cgroup or a socket -> its sender. Writers edged, edgefwd and the cgroup programs.
+ * Full: the least recently used goes, which clears away removed cgroups and closed sockets. */
 struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, DP_SENDERS_MAX);
@@ -34,6 +35,16 @@ struct {
 	__type(value, struct dp_exits);
 } dp_exits SEC(".maps");
 
+static __always_inline int dp_sender_by_id(__u64 id, struct dp_sender_key *ret_key)
+{
+	struct dp_sender_key *key = bpf_map_lookup_elem(&dp_cgroup, &id);
+
+	if (!key || !bpf_map_lookup_elem(&dp_sender, key))
+		return 0;
+	*ret_key = *key;
+	return 1;
+}
+
 /* Does the packet's socket, or with is_current the running process, belong to a sender? */
 static __always_inline int dp_sender_by_cgroup(struct __sk_buff *skb, struct dp_sender_key *ret_key,
 					       const int is_current)
@@ -41,17 +52,13 @@ static __always_inline int dp_sender_by_cgroup(struct __sk_buff *skb, struct dp_
 	for (int level = 1; level <= DP_CGROUP_LEVELS; level++) {
 		__u64 id = is_current ? bpf_get_current_ancestor_cgroup_id(level)
 				      : bpf_skb_ancestor_cgroup_id(skb, level);
-		struct dp_sender_key *key;
 
 		if (!id)
 			break;
-		key = bpf_map_lookup_elem(&dp_cgroup, &id);
-		if (key && bpf_map_lookup_elem(&dp_sender, key)) {
-			*ret_key = *key;
+		if (dp_sender_by_id(id, ret_key))
 			return 1;
-		}
 	}
-	return 0;
+	return !is_current && dp_sender_by_id(DP_KEY_SOCKET | bpf_get_socket_cookie(skb), ret_key);
 }
 
 /* Is the address in one of the machine's subnets, or a private, CGNAT, link-local or multicast address? */

@@ -13,9 +13,15 @@
 #include <bpf/bpf_endian.h>
 
 #define AF_INET6 10
+#define SOL_SOCKET 1
+#define SO_MARK 36
+#define NAME_BYTES 256
 #define LOOPBACK_IFINDEX 1
 #define NETDEV_ALIGN 32u
 enum { PASS = 1, DROP = 2 }; /* with 0, sendto() would fail with EPERM */
+
+/* The ids of two cgroups: the top of edgefwd's mount, and the cgroup with the programs. Only $EDGE_CGROUP makes them differ. */
+const volatile __u64 mount_id, root_id;
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
@@ -33,9 +39,27 @@ struct cgroup_root {
 	int hierarchy_id;
 } __attribute__((preserve_access_index));
 
+struct cgroup_subsys_state {
+	struct cgroup *cgroup;
+	struct cgroup_subsys_state *parent;
+} __attribute__((preserve_access_index));
+
 struct cgroup {
+	struct cgroup_subsys_state self;
 	struct cgroup_root *root;
 	struct kernfs_node *kn;
+} __attribute__((preserve_access_index));
+
+struct sock_cgroup_data {
+	struct cgroup *cgroup;
+} __attribute__((preserve_access_index));
+
+struct sock {
+	struct sock_cgroup_data sk_cgrp_data;
+} __attribute__((preserve_access_index));
+
+struct bpf_sock_addr_kern {
+	struct sock *sk;
 } __attribute__((preserve_access_index));
 
 struct net_device {
@@ -56,24 +80,76 @@ static __always_inline void enter(__u64 id, const char *name, const __u8 is_gues
 		bpf_map_update_elem(&dp_cgroup, &id, &key, BPF_ANY);
 }
 
+/* Returns the length of the cgroup's name with its slash, or 0 for the kernel's root. */
+static __always_inline long name_bytes(struct cgroup *group)
+{
+	char name[NAME_BYTES];
+	long bytes = bpf_probe_read_kernel_str(name, sizeof(name), BPF_CORE_READ(group, kn, name));
+
+	return bytes > 1 ? bytes : 0;
+}
+
+static __always_inline int is_slice(struct cgroup *group)
+{
+	static const char suffix[] = ".slice";
+	const char *name = BPF_CORE_READ(group, kn, name);
+	__u64 bytes = name_bytes(group);
+	char tail[sizeof(suffix)];
+
+	bpf_probe_read_kernel(tail, sizeof(tail), name + bytes - sizeof(tail));
+	return bytes > sizeof(tail) && !bpf_strncmp(tail, sizeof(tail), suffix);
+}
+
+/* Only slices lie above a unit of this machine. The units of a guest or a user lie below another kind of cgroup. */
+static __always_inline int is_own_unit(struct cgroup *group)
+{
+	for (int i = 0; i < DP_CGROUP_LEVELS && group; i++) {
+		group = BPF_CORE_READ(group, self.parent, cgroup);
+		__u64 id = BPF_CORE_READ(group, kn, id);
+
+		if (id == mount_id || id == root_id)
+			return 1;
+		if (!is_slice(group))
+			break;
+	}
+	return 0;
+}
+
+/* Returns the end of the kernel's path that lies below the mount, or NULL. A cgroup namespace hides the rest from edged. */
+static __always_inline const char *visible_path(struct cgroup *group, const char *path)
+{
+	int is_visible = 0;
+
+	for (int i = 0; i < DP_CGROUP_LEVELS && group; i++) {
+		group = BPF_CORE_READ(group, self.parent, cgroup);
+		if (BPF_CORE_READ(group, kn, id) == mount_id)
+			is_visible = 1;
+		if (is_visible)
+			path += name_bytes(group);
+	}
+	return is_visible ? path : 0;
+}
+
 /* Enters the new cgroup of a restarted unit or container into dp_cgroup, before any process runs in it. */
 SEC("raw_tp/cgroup_mkdir")
 int dp_cgroup_made(struct bpf_raw_tracepoint_args *ctx)
 {
 	struct cgroup *group = (void *)ctx->args[0];
+	const char *path = visible_path(group, (const char *)ctx->args[1]);
 	const char *name = BPF_CORE_READ(group, kn, name);
 	__u64 id = BPF_CORE_READ(group, kn, id);
 	char head[sizeof("docker-")] = {};
 
 	/* Each hierarchy of cgroup v1 has ids of its own. */
-	if (BPF_CORE_READ(group, root, hierarchy_id))
+	if (!path || BPF_CORE_READ(group, root, hierarchy_id))
 		return 0;
-	enter(id, (const char *)ctx->args[1], 0);
+	enter(id, path, 0);
 	/* A user can give any name to a cgroup in a delegated tree. */
 	if ((__u32)bpf_get_current_uid_gid())
 		return 0;
 	bpf_probe_read_kernel_str(head, sizeof(head), name);
-	enter(id, head[0] == '_' ? name + 1 : name, 0); /* systemd escapes some names */
+	if (is_own_unit(group))
+		enter(id, head[0] == '_' ? name + 1 : name, 0); /* systemd escapes some names */
 	/* The engines use ID, docker-ID.scope and libpod-ID.scope. */
 	enter(id, head[sizeof(head) - 2] == '-' ? name + sizeof(head) - 1 : name, 1);
 	return 0;
@@ -137,7 +213,7 @@ int dp_guard_exits(struct __sk_buff *skb)
 	return dp_sender_by_cgroup(skb, &key, 0) && !key.is_guest ? pass_only_lan(skb) : PASS;
 }
 
-/* On DP_OUTBOUND_SLICE: keeps a container off the internet until TC knows its backend and sees its packets. */
+/* On outbound.slice: keeps a container off the internet until TC knows its backend and sees its packets. */
 SEC("cgroup_skb/egress")
 int dp_guard_slice(struct __sk_buff *skb)
 {
@@ -154,22 +230,58 @@ int dp_guard_slice(struct __sk_buff *skb)
 	return s && s->slot && (!key.is_guest || dp_reaches_guest_port(skb)) ? PASS : DROP;
 }
 
-/* On the root cgroup: the mark selects a default route into the mesh, which other programs do not get. */
+/* The mark selects a default route into the mesh, which other programs do not get. */
+static __always_inline int needs_mark(const struct bpf_sock *sk, struct dp_sender_key *key)
+{
+	struct dp_exits *exits = bpf_map_lookup_elem(&dp_exits, &(__u32){0});
+	struct dp_sender *s;
+
+	if (!exits || !exits->lacks_default6 || key->is_guest || sk->mark)
+		return 0;
+	key->is_v6 = 1;
+	s = bpf_map_lookup_elem(&dp_sender, key);
+	return s && !s->is_refused;
+}
+
+/* On the root cgroup. */
 SEC("cgroup/sock_create")
 int dp_socket_made(struct bpf_sock *sk)
 {
-	struct dp_exits *exits = bpf_map_lookup_elem(&dp_exits, &(__u32){0});
 	struct dp_sender_key key;
-	struct dp_sender *s;
 
-	if (sk->family != AF_INET6 || !exits || !exits->lacks_default6 ||
-	    !dp_sender_by_cgroup(0, &key, 1))
-		return PASS;
-	key.is_v6 = 1;
-	s = bpf_map_lookup_elem(&dp_sender, &key);
-	if (s && !s->is_refused && !key.is_guest && !sk->mark)
+	if (sk->family == AF_INET6 && dp_sender_by_cgroup(0, &key, 1) && needs_mark(sk, &key))
 		sk->mark = DP_SENDER_MARK;
 	return PASS;
 }
+
+/* A socket stays in the cgroup that created it, such as that of a socket unit. It becomes the sender's when a process of the
+ * sender names a destination for it. */
+static __always_inline int take_over(struct bpf_sock_addr *ctx)
+{
+	struct sock *sk = BPF_CORE_READ((struct bpf_sock_addr_kern *)ctx, sk);
+	struct dp_sender_key key, known;
+	__u64 id;
+
+	if (BPF_CORE_READ(sk, sk_cgrp_data.cgroup, kn, id) == bpf_get_current_cgroup_id() ||
+	    !dp_sender_by_cgroup(0, &key, 1))
+		return PASS;
+	id = DP_KEY_SOCKET | bpf_get_socket_cookie(ctx);
+	if (!dp_sender_by_id(id, &known))
+		bpf_map_update_elem(&dp_cgroup, &id, &key, BPF_ANY);
+	if (ctx->family == AF_INET6 && needs_mark(ctx->sk, &key))
+		bpf_setsockopt(ctx, SOL_SOCKET, SO_MARK, &(int){DP_SENDER_MARK}, sizeof(int));
+	return PASS;
+}
+
+/* On the root cgroup. Each hook needs a program of its own. */
+#define TAKE_OVER_AT(hook)                                                                         \
+	SEC("cgroup/" #hook) int dp_##hook(struct bpf_sock_addr *ctx)                              \
+	{                                                                                          \
+		return take_over(ctx);                                                             \
+	}
+TAKE_OVER_AT(connect4)
+TAKE_OVER_AT(connect6)
+TAKE_OVER_AT(sendmsg4)
+TAKE_OVER_AT(sendmsg6)
 
 #endif

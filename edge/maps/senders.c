@@ -2,6 +2,7 @@
 #include "edge/maps/senders.h"
 
 #include <bpf/bpf.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -93,4 +94,23 @@ int senders_write(const struct dp_fds *fds, struct sender *want, size_t count)
 		err = put(fds, &want[i]);
 	count += remove_others(fds->sender, want, count);
 	return err ? err : (int)count;
+}
+
+bool senders_find_guard(const struct dp_fds *fds, const char *dir, uint64_t *ret_since_ms)
+{
+	char path[SENDER_DIR_MAX], *slash;
+	struct dp_guard guard;
+	struct stat own, st;
+
+	snprintf(path, sizeof(path), "%s", dir);
+	if (stat(path, &own))
+		return false;
+	for (; (slash = strrchr(path, '/')) && !stat(path, &st) && st.st_dev == own.st_dev;
+	     *slash = 0)
+		if (!bpf_map_lookup_elem(fds->cgroup, &(uint64_t){DP_KEY_GUARD | st.st_ino},
+					 &guard)) {
+			*ret_since_ms = guard.since_ms;
+			return true;
+		}
+	return false;
 }

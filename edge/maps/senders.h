@@ -4,6 +4,7 @@
 #define EDGE_MAPS_SENDERS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "bpf/abi/dp_outbound_abi.h"
 #include "edge/ipc/map_fds.h"
@@ -19,5 +20,7 @@ struct sender {
 
 /* Makes the maps hold these senders, and sets their was_exhausted. Returns the number of entries, or a negative errno. */
 int senders_write(const struct dp_fds *fds, struct sender *want, size_t count);
+/* Is the guard of outbound.slice attached to the cgroup in this folder, or above it? ret_since_ms: see struct dp_guard. */
+bool senders_find_guard(const struct dp_fds *fds, const char *dir, uint64_t *ret_since_ms);
 
 #endif

@@ -4,6 +4,8 @@
 
 serve                          answers on port 9000 with the sender's address and port
 tcp|udp HOST [BYTES [PORT]]    sends so many bytes from that port, and prints the answer
+given HOST CGROUP              opens two sockets, moves to the cgroup, and prints their sources
+steady HOST                    sends to port 9001 every millisecond
 closed HOST                    succeeds if a datagram to port 9001 is refused
 many HOST COUNT                sends from so many UDP sockets to port 9001
 files                          serves one file by TFTP and by active FTP
@@ -12,6 +14,7 @@ import resource
 import socket
 import sys
 import threading
+import time
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 
@@ -88,11 +91,31 @@ def ask(kind, host, size=1, own_port=0):
     print(seen.decode())
 
 
-def main(verb, host=None, *numbers):
+def ask_with_given_sockets(host, cgroup):
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    udp, tcp = socket.socket(family, UDP), socket.socket(family, TCP)
+    with open(cgroup + "/cgroup.procs", "w") as procs:
+        procs.write("0")
+    for s in udp, tcp:
+        s.settimeout(5)
+    tcp.connect((host, 9000))
+    tcp.shutdown(socket.SHUT_WR)
+    udp.sendto(b"x", (host, 9000))
+    print(*(s.recv(100).split()[0].decode() for s in (udp, tcp)))
+
+
+def main(verb, host=None, *arguments):
     if verb == "serve":
         listen(9000, echo_udp, 9000, echo_tcp)
     elif verb == "files":
         listen(69, tftp, 21, ftp)
+    elif verb == "given":
+        ask_with_given_sockets(host, *arguments)
+    elif verb == "steady":
+        s = socket.socket(type=UDP)
+        while True:
+            s.sendto(b"x", (host, 9001))
+            time.sleep(0.001)
     elif verb == "closed":
         s = connected(UDP, host, 9001)
         s.send(b"x")
@@ -103,10 +126,10 @@ def main(verb, host=None, *numbers):
         sys.exit("the port is open")
     elif verb == "many":
         resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
-        for s in [connected(UDP, host, 9001) for _ in range(int(numbers[0]))]:
+        for s in [connected(UDP, host, 9001) for _ in range(int(arguments[0]))]:
             s.send(b"x")
     else:
-        ask(TCP if verb == "tcp" else UDP, host, *map(int, numbers))
+        ask(TCP if verb == "tcp" else UDP, host, *map(int, arguments))
 
 
 try:

@@ -13,6 +13,14 @@ sends_from() { # GROUP SPACE SERVER SOURCE [TCP-BYTES UDP-BYTES]
 	like "$(in_group "$1" lab_in "$2" $PEER udp "$3" "${6:-1}")" "$4 *" &&
 		like "$(in_group "$1" lab_in "$2" $PEER tcp "$3" "${5:-1}")" "$4 *"
 }
+# Prints the ids of the programs that the pinned cgroup links run, one on each line.
+cgroup_programs() { # PIN-FOLDER
+	find "$1"/v*/ -maxdepth 1 -type f -exec bpftool -j link show pinned {} \; | jq .prog_id
+}
+has_replaced() { # PIN-FOLDER OLD-IDS
+	local ids
+	ids=$(cgroup_programs "$1") && [ -n "$2" ] && [ -n "$ids" ] && is "$(grep -xF "$2" <<<"$ids")" ''
+}
 # Keeps ten connections to `flows serve 9002` open.
 flows_open() { # GROUP SPACE SERVER
 	coproc HELD { in_group "$1" lab_in "$2" "$OUT/lab/flows" hold "$3" 9002 0 10 2>"$LAB_DIR/held.log"; }

@@ -55,16 +55,18 @@ static void add_host_container(struct senders *all, struct sender s, long pid)
 		add(all, s);
 }
 
-static bool find_container(const struct own_backend *o, char ret_dir[UNIT_DIR_MAX])
+/* Returns a process of the backend's container, or 0. */
+static long find_container(const struct own_backend *o, char ret_dir[UNIT_DIR_MAX])
 {
 	const struct model_backend *b = &o->model;
+	long pid = watch_pid(b->watch);
 
-	if (b->container.engine && container_cgroup(watch_pid(b->watch), ret_dir))
-		return true;
-	return o->container.id && (!b->container_id || b->container_id == o->container.id) &&
-	       container_cgroup(containers_pid(o->agent->backends->ties.containers,
-					       o->container.veth_ifindex),
-				ret_dir);
+	if (b->container.engine && container_cgroup(pid, ret_dir))
+		return pid;
+	if (!o->container.id || (b->container_id && b->container_id != o->container.id))
+		return 0;
+	pid = containers_pid(o->agent->backends->ties.containers, o->container.veth_ifindex);
+	return container_cgroup(pid, ret_dir) ? pid : 0;
 }
 
 static void add_backend(struct senders *all, const struct own_backend *o, bool is_v6)
@@ -163,29 +165,50 @@ void agent_outbound_write(struct agent *a)
 	free(all.at);
 }
 
+static void add_container_problems(const struct own_backend *o, const struct problem_subject *s,
+				   struct problem_list *l)
+{
+	char dir[UNIT_DIR_MAX];
+	long pid = find_container(o, dir);
+	uint64_t since_ms, tick_ms = 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
+
+	if (!pid)
+		return;
+	if (!senders_find_guard(&o->agent->maps->fds, dir, &since_ms))
+		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, s,
+			    "backend %s may send from this machine's address when it starts: "
+			    "create its container with --cgroup-parent outbound.slice",
+			    o->key);
+	else if (watch_process_start(pid) < since_ms / tick_ms)
+		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, s,
+			    "backend %s may have sent from this machine's address: start "
+			    "outbound.slice before its container",
+			    o->key);
+}
+
 void agent_outbound_problems(const struct own_backend *o, struct problem_list *l)
 {
 	struct problem_subject s = {.service = o->model.service, .item = o->key};
 	char name[UNIT_DIR_MAX], dir[UNIT_DIR_MAX] = "";
+	bool has_maps = o->agent->maps->mapw;
 
+	if (!o->model.is_outbound)
+		return;
 	/* A unit that has stopped makes its backend fail, but a misspelt one does not. */
-	if (o->model.is_outbound && !o->way.ifindex && o->health.state != MODEL_HEALTH_FAILING &&
+	if (!o->way.ifindex && o->health.state != MODEL_HEALTH_FAILING &&
 	    watch_group_find(o->model.watch, name, sizeof(name), dir) && access(dir, F_OK))
 		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
 			    "backend %s may send from this machine's address: %s is not running",
 			    o->key, name);
 	else if (dir[0] && !o->agent->cfg.backup_dir && !strncmp(o->model.watch, "unit:", 5) &&
-		 !strstr(dir, DP_OUTBOUND_SLICE))
+		 has_maps && !senders_find_guard(&o->agent->maps->fds, dir, &(uint64_t){0}))
 		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
 			    "backend %s may send from this machine's address at boot: give its "
 			    "unit Slice=outbound.slice",
 			    o->key);
-	if (o->model.is_outbound && find_container(o, dir) && !strstr(dir, DP_OUTBOUND_SLICE))
-		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
-			    "backend %s may send from this machine's address when it starts: "
-			    "create its container with --cgroup-parent outbound.slice",
-			    o->key);
-	if (o->model.is_outbound && o->agent->maps->senders_err)
+	if (has_maps)
+		add_container_problems(o, &s, l);
+	if (o->agent->maps->senders_err)
 		problem_add(l, PROBLEM_OUTBOUND_MAY_LEAK, &s,
 			    "backend %s may send from this machine's address: dp_sender: %s",
 			    o->key, strerror(-o->agent->maps->senders_err));

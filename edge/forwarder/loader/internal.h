@@ -52,6 +52,7 @@ struct dp_loader {
 	struct dp_room *room;	    /* mapped */
 	struct bpf_object *sweeper; /* NULL until the first sweep */
 	struct dp_sweep sweep;
+	struct cgroups *cgroups; /* cgroups.c; NULL until a program is needed */
 };
 
 /* flow_tables.c. Call the first before the maps are adopted, and the second after the load. */
@@ -91,6 +92,9 @@ int dp_xdp_attach(struct dp_loader *d, int ifindex, const char *ifname, uint32_t
 		  struct dp_xdp_plan plan, int *ret_refusal, struct err *e);
 void dp_xdp_remove(const char *pin_dir, int ifindex);
 enum dp_xdp dp_xdp_mode(int ifindex); /* anyone's */
+
+/* cgroups.c. The pinned programs stay attached. */
+void dp_cgroups_close(struct dp_loader *d);
 
 /* clsact.c */
 int dp_clsact_make(const char *pin_dir, int ifindex, const char *ifname, struct err *e);

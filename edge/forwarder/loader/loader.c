@@ -338,6 +338,8 @@ void dp_switch(struct dp_loader *d)
 
 void dp_drop_old(struct dp_loader *d)
 {
+	(void)dp_cgroups_follow(
+		d); /* before the old programs go; the next call reports a failure */
 	dp_pin_remove_others(d->pin_dir);
 	d->old_abi = 0;
 }
@@ -384,6 +386,7 @@ void dp_close(struct dp_loader *d)
 	if (d->room)
 		munmap(d->room, sizeof(*d->room));
 	dp_drop_object(d);
+	dp_cgroups_close(d);
 	bpf_object__close(d->grown);
 	if (d->lock_fd >= 0)
 		close(d->lock_fd);

@@ -169,7 +169,8 @@ int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *
 const char *dp_libbpf_text(void);
 
 bool dp_has_senders(const struct dp_loader *d);
-/* Attaches the programs of bpf/prog/dp_cgroup.h that are needed and missing. 0 or a negative errno. */
-int dp_cgroups_follow(const struct dp_loader *d);
+/* Attaches the programs of bpf/prog/dp_cgroup.h that are needed, and replaces those of an earlier edgefwd.
+ * 0 or a negative errno. */
+int dp_cgroups_follow(struct dp_loader *d);
 
 #endif

@@ -29,6 +29,9 @@ from_vip() { sends_from "$1" "$2" "${SERVER[$3]}" "${VIP[$3]}"; }               
 from_own() { sends_from "$1" "$2" "${SERVER[$3]}" "${OWN[$3]}"; }                 # GROUP SPACE FAMILY
 in_bulk() { sends_from "$1" "$2" "${SERVER[$3]}" "${VIP[$3]}" 300000 "$UDP_BYTES"; } # GROUP SPACE FAMILY
 unit() { in_group "$UNIT" lab_in w "$@"; }
+# The sockets are created outside the group, as those of a socket unit are.
+given_from() { is "$(in_group app.socket lab_in w $PEER given "${SERVER[$2]}" "$(group_dir "$1")")" "$3 $3"; } # GROUP FAMILY SOURCE
+given_from_vip() { given_from "$UNIT" "$1" "${VIP[$1]}"; }                                                     # FAMILY
 has_problem() { like "$(ctl --json status | jq -c '[.problem_list[].id]')" "*\"$1\"*"; }
 leaks() { lab_in c nft -j list counter inet watch leaks | jq '.nftables[1].counter.packets'; }
 declare_all() {
@@ -37,6 +40,7 @@ declare_all() {
 		ctl service add box --vip "${VIP[0]}" --vip "${VIP[1]}" --port udp/7 &&
 		ctl service add old --vip 198.51.100.2 --port udp/7 &&
 		ctl backend add sip "${OWN[0]}:5070" --unit "$UNIT" --outbound &&
+		soon lab_ctl fra-1 backend add sip "$(lab_addr4 fra-1):5070" --standby &&
 		ctl backend add app "${OWN[0]}" --unit "$UNIT" --outbound &&
 		ctl backend add box 10.88.1.2:7 --outbound &&
 		ctl backend add old "${OWN[0]}:7" --cgroup "$(group_dir old)" --outbound
@@ -47,10 +51,16 @@ in_group old true
 ok 'outbound backends are declared' declare_all
 soon compgen -G "$LAB_DIR/bpf/w/v*/cgroups" >/dev/null
 ok 'other programs are unaffected' both from_own other w
+ok '... also with sockets that they were given' given_from other 0 "${OWN[0]}"
+for tree in lxc.payload.guest/system.slice machine.slice/guest.scope user.slice/user@1000.service/app.slice; do
+	ok "... and so is a unit of the same name in $tree" from_own "$tree/$UNIT" w 0
+done
 lab_in c nft "table inet watch { counter leaks { }; chain in { type filter hook prerouting priority -500;
 	ip saddr { ${OWN[0]}, 10.88.1.2 } counter name leaks; ip6 saddr { ${OWN[1]}, fd88:1::2 } counter name leaks; }; }"
 ok 'the unit sends from the VIP' soon both from_vip "$UNIT" w
 ok '... also from a group below its own' both from_vip "$UNIT/child" w
+ok '... and after a move to another slice' from_vip "a.slice/a-b.slice/$UNIT" w 0
+ok '... and from sockets that it was given' both given_from_vip
 ok 'the container sends from the VIP, also in the family that has no backend' soon both from_vip "$BOX" w-box
 ok 'a guest is also known by its address' from_vip other w-box 0
 ok 'a control group that was there first sends from its VIP' soon sends_from old w "${SERVER[0]}" 198.51.100.2
@@ -84,7 +94,7 @@ keeps_port() { is "$(unit $PEER udp "${SERVER[0]}" 1 5070)" "${VIP[0]} 5060"; }
 downloads() { like "$(lab_in c curl -sSm 5 "$@")" '*file'; }
 ok 'active FTP' soon downloads -P - "ftp://${VIP[0]}/f"
 ok 'TFTP' downloads "tftp://${VIP[0]}/f"
-ok "a datagram from the backend's port leaves from the service's port" soon keeps_port
+ok "a datagram from the backend's port leaves from the service's port, in spite of a standby" soon keeps_port
 for app in files sip; do lab_app_kill $app; done
 
 flows_open old w "${SERVER[0]}"

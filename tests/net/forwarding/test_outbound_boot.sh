@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # An outbound unit of real systemd sends nothing from the home's address during a reboot, even if the edge is unreachable.
+# It sends from its own sockets, and from that of a socket unit with another name.
 # Long: it builds the package and boots three times
 . tests/net/rented.sh
 . tests/net/systemd_machines.sh
@@ -32,9 +33,19 @@ machine vps internet $VPS
 home home $PUBLIC 192.168.1.20
 lab_app far client socat -d -d -u UDP4-RECV:9 /dev/null
 UNITS=$LAB_DIR/home/root/etc/systemd/system
+printf '%s\n' '[Socket]' 'ListenDatagram=0.0.0.0:27015' 'Service=game.service' >"$UNITS/lobby.socket"
+cat >"$LAB_DIR/home/root/root/game.py" <<-E
+	import itertools, socket, time
+	for s in itertools.cycle([socket.socket(fileno=3), None]):
+	    (s or socket.socket(type=socket.SOCK_DGRAM)).sendto(b"x", ("$CLIENT", 9))
+	    time.sleep(0.1)
+E
 cat >"$UNITS/game.service" <<-E
+	[Unit]
+	Requires=lobby.socket
+	After=lobby.socket
 	[Service]
-	ExecStart=bash -c 'while :; do echo >/dev/udp/$CLIENT/9; sleep 0.1; done'
+	ExecStart=python3 /root/game.py
 	[Install]
 	WantedBy=multi-user.target
 E
@@ -44,8 +55,15 @@ ok "control: the unit sends from the home's address" soon senders_are $PUBLIC
 ok 'a misspelt unit is reported' like "$(on home edgectl publish game udp/27015 --allow-closed --outbound --unit gmae 2>&1)" '*gmae.service is not running*'
 ok 'it becomes outbound' on home edgectl publish game udp/27015 --allow-closed --outbound --unit game
 ok '... and sends from the VIP' soon senders_are "$PUBLIC $VPS"
+ok "... also from the socket unit's port" soon grep "received packet .* $VPS:27015" "$LAB_DIR/app-far.log"
 ok '... without a warning' is "$(problems home | grep 'may send')" ''
-sed 's/^ExecStart/Slice=outbound.slice\n&/' "$UNITS/game.service" | on home tee /etc/systemd/system/unknown.service >/dev/null
+cat >"$UNITS/unknown.service" <<-E
+	[Service]
+	Slice=outbound.slice
+	ExecStart=bash -c 'while :; do echo >/dev/udp/$CLIENT/9; sleep 0.1; done'
+	[Install]
+	WantedBy=multi-user.target
+E
 ok 'a unit that is no backend starts in the outbound slice' on home systemctl -q enable --now unknown
 ok 'home shuts down' power_off
 lab_in r-home ip route add blackhole $VPS

@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # A container in outbound.slice gets new interfaces while the daemons cannot react. It must not reach the internet past edge.
+# A restart of edgefwd replaces the cgroup programs, and the slice stays guarded meanwhile.
 # Meshes: managed and manual
 . tests/net/net.sh
 . tests/lab/outbound.sh
@@ -56,4 +57,17 @@ for device in veth bridge; do
 done
 signal_daemons CONT
 ok 'it sends from the VIP when the daemons continue' soon box_sends_from "$BOX" "${VIP[@]}"
+
+PROGRAMS=$(cgroup_programs "$LAB_DIR/bpf/w")
+leaks() { lab_in c nft -j list counter inet watch leaks | jq '.nftables[1].counter.packets'; }
+has_leaks() { [ "$(leaks)" -gt 0 ]; }
+in_group w/outbound.slice/stranger lab_app stranger w $PEER steady "${SERVER[0]}"
+lab_kill w edgefwd TERM
+lab_start w edgefwd && lab_wait_edgefwd w
+ok 'a restart of edgefwd replaces all cgroup programs' soon has_replaced "$LAB_DIR/bpf/w" "$PROGRAMS"
+ok '... and the container still sends from the VIP' soon box_sends_from "$BOX" "${VIP[@]}"
+ok '... and no packet of a stranger has left the slice' is "$(leaks)" 0
+lab_kill w edgefwd TERM
+rm "$LAB_DIR"/bpf/w/v*/slice-*
+ok 'control: without the guard, its packets arrive' soon has_leaks
 tap_end

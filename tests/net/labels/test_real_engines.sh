@@ -49,8 +49,12 @@ starts_unseen() { # ENGINE NAME OPTION...
 	"$1" fra-2 exec "$2" timeout 1 nslookup a.test "$(lab_client4 fra)" >/dev/null
 	kill -CONT "$(<"$LAB_DIR/fra-2/edgelabels.pid")"
 }
-lab_host fra-2 mkdir /sys/fs/cgroup/outbound.slice
-soon compgen -G "$LAB_DIR/bpf/fra-2/v*/slice-*" >/dev/null
+# Docker moves to the cgroup that systemd would give it, because its cgroupfs driver resolves a relative parent from there.
+TREE=$(lab_cgroup "$LAB_TAG")/fra-2 DOCKERD=$(<"$LAB_DIR/fra-2/dockerd.pid")
+declare -A PARENT=([dk]=outbound.slice [pm]=/outbound.slice/pm)
+mkdir -p "$TREE"/{outbound.slice,system.slice/{outbound.slice,docker.service}}
+for pid in "$DOCKERD" $(pgrep -P "$DOCKERD"); do echo "$pid" >"$TREE/system.slice/docker.service/cgroup.procs"; done
+soon compgen -G "$LAB_DIR/bpf/fra-2/v*/slice-$(stat -c %i "$TREE/system.slice/outbound.slice")" >/dev/null
 
 for engine in dk pm; do
 	name=$engine-app
@@ -109,22 +113,28 @@ for engine in dk pm; do
 	run kill $engine-host
 	ok "$engine: ... until it exits" soon has_health $engine-host ''
 
-	starts_unseen $engine $engine-new --cgroup-parent /outbound.slice/$engine
+	starts_unseen $engine $engine-new --cgroup-parent "${PARENT[$engine]}"
 	ok "$engine: a new container in the outbound slice sends from the VIP" soon sends_from_vip $engine $engine-new
 	ok "$engine: ... and nothing before that" senders_are ''
-	ok "$engine: ... without a warning" is "$(lab_ctl fra-2 status | grep cgroup-parent)" ''
+	ok "$engine: ... without a warning" is "$(lab_ctl fra-2 status | grep outbound.slice)" ''
 	run kill $engine-new
 	soon has_health $engine-new ''
 done
 ok "Docker's stop signal has drained its container" grep -q 'container_stopping container="dk-app"' "$LAB_DIR/fra-2/edged.log"
 
-starts_unseen dk early
-ok 'control: outside the slice, the first datagram leaks' soon senders_are "$(lab_addr4 fra-2)"
+starts_unseen dk early --cgroup-parent /other/outbound.slice
+ok 'control: in another cgroup of that name, the first datagram leaks' soon senders_are "$(lab_addr4 fra-2)"
 ok '... and status names the remedy' soon has_problem fra-2 outbound_may_leak '*--cgroup-parent outbound.slice*'
 ok 'an outbound container has a block before it listens' soon has_backends fra-1 early '.health, .outbound_ports' '64512-65535 failing'
 dk fra-2 exec --detach early serve early
 ok '... and serves afterwards' soon serves early
 dk fra-2 kill early >/dev/null
+soon rmdir "$TREE/system.slice/outbound.slice"
+kill -STOP "$(<"$LAB_DIR/fra-2/edgefwd.pid")"
+lab_box dk fra-2 unguarded -l edge.service=web -l edge.port=80 -l edge.outbound=yes --cgroup-parent outbound.slice
+kill -CONT "$(<"$LAB_DIR/fra-2/edgefwd.pid")"
+ok 'a container that is older than the guard of its slice is reported' soon has_problem fra-2 outbound_may_leak '*start outbound.slice before*'
+dk fra-2 kill unguarded >/dev/null
 
 on_host() { dk fra-2 run --detach --network host -l edge.service=web --name "$@" >/dev/null; } # NAME ARGUMENT...
 is_refused() { has_problem fra-2 container_refused "*container $1: $2*" && has_health "$1" ''; } # NAME TEXT

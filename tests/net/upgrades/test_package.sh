@@ -73,6 +73,9 @@ ok 'the backend gets outbound traffic' on fra-2 edgectl backend set echo "$(lab_
 ok '... and sends from the VIP' soon sends_from unit fra-2 "$(lab_client4 fra)" $VIP
 ok 'the release has stored its followed address and its outbound unit' soon stored_files
 STORED=$(stored_files)
+PINS=/proc/$(<"$LAB_DIR/fra-2/ready")/root/sys/fs/bpf/edge
+ok '... and attached its cgroup programs' soon compgen -G "$PINS/v*/cgroups"
+PROGRAMS=$(cgroup_programs "$PINS")
 
 ok "dpkg upgrades fra-1 to $NEW" installs fra-1 new.deb "$NEW"
 for daemon in edgefwd edged; do ok "... and $daemon restarts" restart fra-1 $daemon; done
@@ -94,5 +97,6 @@ done
 ok 'the upgraded mesh answers and has no problem' lab_wait 'the service' 60 serves
 ok '... keeps both files' is "$(stored_files)" "$STORED"
 ok '... and still sends from the VIP' soon sends_from unit fra-2 "$(lab_client4 fra)" $VIP
+ok "... without the release's cgroup programs" soon has_replaced "$PINS" "$PROGRAMS"
 ok 'dpkg takes the old package for a downgrade' installs fra-1 old.deb "$NEW"
 tap_end

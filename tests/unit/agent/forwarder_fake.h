@@ -364,6 +364,14 @@ int senders_write(const struct dp_fds *fds, struct sender *want, size_t count)
 	return (int)count;
 }
 
+bool senders_find_guard(const struct dp_fds *fds, const char *dir, uint64_t *ret_since_ms)
+{
+	(void)fds;
+	(void)dir;
+	*ret_since_ms = 0;
+	return false;
+}
+
 /* Every fd is map number 1: the same maps for ever. */
 int bpf_obj_get_info_by_fd(int fd, void *info, __u32 *len)
 {
