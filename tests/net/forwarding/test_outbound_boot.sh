@@ -22,7 +22,7 @@ power_off() {
 	lab_in home ip link del edge0
 	soon find "$(lab_cgroup "$LAB_TAG")/home" -depth -type d -delete
 }
-senders() { sed -n 's/.*received packet .* \(.*\):.*/\1/p' "$LAB_DIR/app-far.log" | uniq | xargs; }
+senders() { sed -n "${FIRST_LINE:-1}"',$s/.*received packet .* \(.*\):.*/\1/p' "$LAB_DIR/app-far.log" | uniq | xargs; }
 senders_are() { is "$(senders)" "$1"; }
 has_grown() { [ "$(wc -l <"$LAB_DIR/app-far.log")" -gt "$1" ]; }
 is_free() { on home systemctl daemon-reload && ! on home systemctl show -p After game | grep edge; }
@@ -54,8 +54,9 @@ on home systemctl -q enable --now game
 ok "control: the unit sends from the home's address" soon senders_are $PUBLIC
 ok 'a misspelt unit is reported' like "$(on home edgectl publish game udp/27015 --allow-closed --outbound --unit gmae 2>&1)" '*gmae.service is not running*'
 ok 'it becomes outbound' on home edgectl publish game udp/27015 --allow-closed --outbound --unit game
-ok '... and sends from the VIP' soon senders_are "$PUBLIC $VPS"
-ok "... also from the socket unit's port" soon grep "received packet .* $VPS:27015" "$LAB_DIR/app-far.log"
+ok "... and sends from the VIP with the socket unit's socket" soon grep "received packet .* $VPS:27015" "$LAB_DIR/app-far.log"
+FIRST_LINE=$(grep -n -m 1 "$VPS:27015" "$LAB_DIR/app-far.log" | cut -d: -f1)
+ok '... and with its own' soon grep -P "received packet .* $VPS:(?!27015)" "$LAB_DIR/app-far.log"
 ok '... without a warning' is "$(problems home | grep 'may send')" ''
 cat >"$UNITS/unknown.service" <<-E
 	[Service]
@@ -73,7 +74,7 @@ ok '... and boots without its edge' soon has_booted home $!
 ok '... and starts both units' is "$(on home systemctl is-active game unknown | xargs)" 'active active'
 lab_in r-home ip route del blackhole $VPS
 ok 'the unit sends when the edge is back' soon has_grown "$(wc -l <"$LAB_DIR/app-far.log")"
-ok '... and nothing has leaked' senders_are "$PUBLIC $VPS"
+ok '... and nothing has leaked' senders_are $VPS
 on home sh -c 'systemctl stop game unknown outbound.slice edgefwd && rm /sys/fs/bpf/edge/*/cgroups /sys/fs/bpf/edge/*/slice-* &&
 	sed -i s/=180/=1/ /run/systemd/generator/edge-outbound*.service && cp /run/systemd/generator/edge-outbound*.service /run/systemd/system &&
 	systemctl daemon-reload'
