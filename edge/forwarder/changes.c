@@ -17,8 +17,7 @@ static void follow_cgroups(struct keeper *k)
 {
 	int rc = dp_array_set(k->dp, "dp_exits", 0, &k->want.exits);
 
-	/* While an upgrade waits for edged, the maps lack senders, and the slice's program would drop their packets. */
-	k->host->cgroups_err = rc || dp_is_waiting(k->dp) ? rc : dp_cgroups_follow(k->dp);
+	k->host->cgroups_err = rc ?: dp_cgroups_follow(k->dp);
 }
 
 static int leave_groups(struct keeper *k)

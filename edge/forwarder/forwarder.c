@@ -167,6 +167,8 @@ static void switch_tick(struct keeper *k)
 		dp_switch(k->dp);
 	}
 	if (keeper_if_switch(k)) {
+		keeper_update(k,
+			      KEEPER_EVENT); /* attaches the cgroup guards while the old ones run */
 		dp_drop_old(k->dp);
 		k->loop->is_switch_stuck = false;
 		k->due.update = true; /* for DP_HOST_TAGS */

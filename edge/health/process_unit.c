@@ -108,7 +108,8 @@ bool watch_group_find(const char *spec, char *ret_name, size_t room, char ret_di
 
 	if (!strncmp(spec, "unit:", 5)) {
 		snprintf(ret_name, room, "%s%s", arg, has_suffix(arg) ? "" : ".service");
-		(void)watch_unit_find(root, arg, ret_dir); /* the unit may be stopped */
+		if (!watch_unit_find(cgroup_of_node(), arg, ret_dir) && getenv("EDGE_CGROUP"))
+			(void)watch_unit_find(root, arg, ret_dir); /* the unit may be stopped */
 		return true;
 	}
 	if (strncmp(spec, "cgroup:/", 8) != 0)

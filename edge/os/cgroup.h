@@ -3,11 +3,18 @@
 #ifndef EDGE_OS_CGROUP_H
 #define EDGE_OS_CGROUP_H
 
+#include <stdlib.h>
 #include <unistd.h>
 
 static inline const char *cgroup_root(void)
 {
 	return access("/sys/fs/cgroup/unified", F_OK) ? "/sys/fs/cgroup" : "/sys/fs/cgroup/unified";
+}
+
+/* The cgroup to which edgefwd attaches its programs. */
+static inline const char *cgroup_of_node(void)
+{
+	return getenv("EDGE_CGROUP") ?: cgroup_root();
 }
 
 #endif

@@ -5,7 +5,6 @@
 #include <bpf/bpf.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -22,11 +21,13 @@
 static const struct hook {
 	const char *program, *pin;
 	bool is_tracepoint;
-} root_hooks[] = {
-	{"dp_guard_exits", "../exits", false},	{"dp_socket_made", "../sockets", false},
-	{"dp_connect4", "../connect4", false},	{"dp_connect6", "../connect6", false},
-	{"dp_sendmsg4", "../sendmsg4", false},	{"dp_sendmsg6", "../sendmsg6", false},
-	{"dp_cgroup_made", "../cgroups", true}, /* last, because outbound units wait for this pin */
+} exits_hook = {"dp_guard_exits", "../exits", false};
+
+/* These programs drop nothing. Outbound units wait for the last pin. */
+static const struct hook tracking_hooks[] = {
+	{"dp_socket_made", "../sockets", false}, {"dp_connect4", "../connect4", false},
+	{"dp_connect6", "../connect6", false},	 {"dp_sendmsg4", "../sendmsg4", false},
+	{"dp_sendmsg6", "../sendmsg6", false},	 {"dp_cgroup_made", "../cgroups", true},
 };
 
 /* Docker's cgroupfs driver puts the parent outbound.slice beside the cgroup of its own service. */
@@ -141,15 +142,17 @@ bool dp_has_senders(const struct dp_loader *d)
 
 int dp_cgroups_follow(struct dp_loader *d)
 {
-	const char *dir = getenv("EDGE_CGROUP");
-	int root = open(dir ? dir : cgroup_root(), O_RDONLY | O_CLOEXEC), rc = 0;
+	int root = open(cgroup_of_node(), O_RDONLY | O_CLOEXEC), rc = 0;
 	bool has_senders = dp_has_senders(d);
 
 	if (root < 0)
 		return has_senders ? -ENOENT : 0;
-	for (size_t i = 0; i < sizeof(root_hooks) / sizeof(*root_hooks) && rc >= 0; i++)
-		rc = attach(d, root, &root_hooks[i], root, has_senders);
-	for (size_t i = 0; i < sizeof(slices) / sizeof(*slices) && rc >= 0; i++)
+	/* While an upgrade waits for edged, the new maps are incomplete, and a guard would drop the senders' packets. */
+	if (!d->is_waiting)
+		rc = attach(d, root, &exits_hook, root, has_senders);
+	for (size_t i = 0; i < sizeof(tracking_hooks) / sizeof(*tracking_hooks) && rc >= 0; i++)
+		rc = attach(d, root, &tracking_hooks[i], root, has_senders);
+	for (size_t i = 0; i < sizeof(slices) / sizeof(*slices) && rc >= 0 && !d->is_waiting; i++)
 		rc = guard(d, root, slices[i]);
 	close(root);
 	return rc < 0 ? rc : 0;

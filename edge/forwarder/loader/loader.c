@@ -338,8 +338,6 @@ void dp_switch(struct dp_loader *d)
 
 void dp_drop_old(struct dp_loader *d)
 {
-	(void)dp_cgroups_follow(
-		d); /* before the old programs go; the next call reports a failure */
 	dp_pin_remove_others(d->pin_dir);
 	d->old_abi = 0;
 }
