@@ -4,7 +4,7 @@
 
 serve                          answers on port 9000 with the sender's address and port
 tcp|udp HOST [BYTES [PORT]]    sends so many bytes from that port, and prints the answer
-given HOST CGROUP              opens two sockets, moves to the cgroup, and prints their sources
+given HOST CGROUP              opens sockets, joins the cgroup, and prints their sources
 steady HOST                    sends to port 9001 every millisecond
 closed HOST                    succeeds if a datagram to port 9001 is refused
 many HOST COUNT                sends from so many UDP sockets to port 9001
