@@ -88,4 +88,12 @@ after_edgefwd() { # CONFIGURATION: the units that the generator orders after edg
 }
 ok 'with discovery, the engines start after edgefwd' test "$(after_edgefwd $'[containers]\nallow = *')" = 'docker podman-restart'
 ok '... and otherwise they do not wait' test "$(after_edgefwd '[containers]')" = ''
+
+waiting_units() { # SENDER...: the units that wait for edge at boot
+	rm -rf "$dir/generated" && mkdir -p "$dir/generated" "$dir/mesh" && printf '%s\n' "$@" >"$dir/mesh/outbound"
+	EDGE_CONF=$dir/edge.conf "$units-generators/edge-generator" "$dir/generated" &&
+		find "$dir/generated" -name edge-outbound.conf | sed 's,.*/\(.*\)\.d/.*,\1,' | sort | xargs
+}
+ok "outbound units wait, but not those with the name of a guest's unit" \
+	test "$(waiting_units a.service /system.slice/b.service /lxc.payload.guest/system.slice/c.service)" = 'a.service b.service'
 tap_end
