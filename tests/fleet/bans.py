@@ -42,5 +42,7 @@ def banned(backend):
     if any(result.server for result in stream.between(began)):
         raise Failure("promise 20: a banned client was served")
     change(backend.node.name, "rm", client, "--owner", "long")
-    _await("the ban has not ended", lambda: last_flows_are(True, began) and not owners())
+    _await(
+        "the ban has not ended", lambda: last_flows_are(True, began) and not owners()
+    )
     stream.is_running = False
