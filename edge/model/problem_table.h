@@ -125,7 +125,7 @@
 	  "Make the application open fewer connections to one destination.") \
 	X(OUTBOUND_MAY_LEAK, "outbound_may_leak", WARNING, NONE, "", \
 	  "Outbound traffic may leave from the machine's own address.", \
-	  "Check `--unit` or `--cgroup-parent`. Use a kernel with BTF, and at most 1,000 outbound backends.") \
+	  "Check `--unit`, `--cgroup` or `--cgroup-parent`. Use a kernel with BTF, and at most 1,000 outbound backends.") \
 	X(CONTAINER_LABEL, "container_refused", WARNING, NONE, "", \
 	  "A labelled container is not a backend, for the reason that the text gives.", \
 	  "Correct the container or its labels. `man edgelabels` describes them.") \

@@ -59,6 +59,12 @@ void agent_blocks_tick(struct agent *a)
 
 void agent_block_problems(const struct own_backend *o, struct problem_list *l)
 {
+	if (o->model.is_outbound && !agent_service_find(o->agent, o->model.service))
+		problem_add(l, PROBLEM_OUTBOUND_UNAVAILABLE,
+			    PROBLEM_OF(.service = o->model.service, .item = o->key),
+			    "outbound traffic of backend %s fails: its service does not exist; "
+			    "remove the backend, or add the service",
+			    o->key);
 	for (uint8_t family = 4; o->model.is_outbound && family <= 6; family += 2) {
 		struct route_exit x = agent_outbound_exit(o->agent, &o->model, family);
 		struct err e;

@@ -131,6 +131,11 @@ for group in other old; do
 done
 lab_in w ip -6 route add default via fd00:1:2::1
 
+ctl service rm old --force >/dev/null
+ok 'a sender whose service is removed is a problem' soon has_problem outbound_unavailable
+ctl backend rm old "${OWN[0]}:7" --force >/dev/null
+ok '... until the backend is removed' soon eval '! has_problem outbound_unavailable'
+
 unit $PEER many "${SERVER[0]}" 1100
 ok 'running out of ports is a problem' soon has_problem outbound_ports_exhausted
 ok '... for that destination only' from_vip "$UNIT" w 0
