@@ -129,6 +129,8 @@ class Backend:
         self.spec = f"{node.name}/{self.address}"
         if is_container:
             self._add_container()
+            if service.fault.changes_source:  # edge cannot recognise such a reply.
+                self._unpublish(self.words["last_port"])
         elif service.fault.has_own_address:
             # A deprecated address does not become the source of other programs.
             address = "{addr}/{prefix} dev eth0"
@@ -198,9 +200,12 @@ class Backend:
         if self.is_registered:
             self.is_registered = False
             if self.service.has("place=container"):
-                ports = f"{self.port}, {self.port + 1}"
-                self.mesh.lab(f"unpublish {self.node.name} '{ports}'")
+                self._unpublish(self.port, self.port + 1)
             self.ctl("rm", "--force")
+
+    def _unpublish(self, *ports):
+        """Let the container send from its own address and these ports."""
+        self.mesh.lab(f"unpublish {self.node.name} {','.join(map(str, ports))}")
 
     def _add_container(self):
         space = self.mesh.namespace(self.words["id"])
