@@ -100,8 +100,10 @@ fault 'the switch drops GRE' "switch_drops 'meta l4proto gre'" switch_heals 'no 
 fault 'the switch loses one frame in five' "switch_drops 'numgen random mod 5 0'" switch_heals 'loses'
 ok '... and status reports no site path' soon has_no_problem
 lab_in fra-2 nft "table inet mute { chain in { type filter hook input priority 0; udp dport $LAB_WG_PORT drop; }; }"
-ok 'WireGuard is blocked: status names the tunnel' soon has_problem 'tunnel to node fra-2 is silent'
-ok '... and does not blame edged' eval "has_problem 'fra-2  *site-only' && ! has_problem 'fra-2.* headless'"
+names_tunnel() { lab_ctl fra-1 status | tee "$LAB_DIR/status" | grep 'tunnel to node fra-2 is silent'; }
+spares_edged() { cat "$LAB_DIR/status" && grep 'fra-2  *site-only' "$LAB_DIR/status" && ! grep 'fra-2.* headless' "$LAB_DIR/status"; }
+ok 'WireGuard is blocked: status names the tunnel' soon names_tunnel
+ok '... and does not blame edged' spares_edged
 lab_in fra-2 nft delete table inet mute
 for n in 1 2 3; do soon lab_sees fra-$n 3; done
 fault 'one direction fails' 'lab_in site tc qdisc add dev fra-2 root pfifo limit 0' 'lab_in site tc qdisc del dev fra-2 root'
