@@ -191,8 +191,7 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	if (p->fault)
 		return evidence > 0;
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
-	if (p->is_pinned && !s->is_witnessed && p->sibling.is_serving &&
-	    p->history->asked_ms <= p->comparison.idle_ms)
+	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);

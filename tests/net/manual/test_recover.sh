@@ -64,6 +64,7 @@ ok 'home loses the renumbered server' soon reports home2 vps
 next_command
 ok 'the new address serves' soon answers 198.18.0.77 home2
 ok 'no problem remains' soon no_problems vps2 home2
+ok 'only root can read the backup' is "$(stat -c %a "$LAB_DIR"/*/backup.tgz | sort -u)" 600
 ok 'the page has no further command' is ${#lines[@]} $step
 ok 'mesh status omits the replaced nodes' is "$(on vps2 edgectl mesh status | awk '/^(vps|home) / { print $1, $2 }')" 'home alive'
 

@@ -142,12 +142,17 @@ kill -STOP "$edged"
 ok 'control: the target serves' soon says 'box box' ask_both
 lab_app_kill box
 soon lab_gone "$(<"$LAB_DIR/app-box.pid")"
+# The relay soon lets clients test a UDP target again, so the fault lasts only while clients come.
+fails_with_clients() { # PROTOCOL
+	echo | lab_in client socat - "$1:$VPS:7000" &>/dev/null
+	says failing backend "$1" .health
+}
 for proto in tcp udp; do
 	echo | lab_in client socat - $proto:$VPS:7000 &>/dev/null
 	kill -CONT "$edged"
 	ok "one $proto client reveals a dead target" eventually 10 says "cannot reach its target for $proto/7000" problems vps
 	ctl backend add $proto $HOME4:7100 --weight 1 >/dev/null
-	ok '... and the backend fails' soon says failing backend $proto .health
+	ok '... and the backend fails' soon fails_with_clients $proto
 done
 ok "control: a range's unused ports are no fault" is "$(problems home | grep -c p/600)" 0
 ok 'ranges report the dead target' eventually 10 ranges_fail
