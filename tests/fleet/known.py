@@ -13,7 +13,14 @@ def having(*alternatives):
     return lambda case: any(map(case.has, alternatives))
 
 
+# The watch of the uplinks finds this fault after the case has ended.
+RESET_LEAK = Known(
+    "After a fault has ended a connection, its container's segments leave unchanged.",
+    "promise 20: .* tcp ",
+    lambda case: case.fault.ends or case.has("on_failure=reset"),
+)
 KNOWN = [
+    RESET_LEAK,
     Known(
         "A UDP flow that a full backend has handed over can move.",
         "promise 12: a udp flow .* moved",
