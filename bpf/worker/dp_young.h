@@ -158,8 +158,38 @@ static __always_inline void *dp_young_find(const void *key, __u32 kind)
 	return s->way[(__u32)place % DP_YOUNG_WAYS].value;
 }
 
-/* The ways of a set of reverse entries that may be evicted, as bits: expired flows, else finished ones. The flows that wait for a
- * reply are protected only while they hold at most half of the set. A flood of them would otherwise leave no room for others. */
+/* The ways, as bits, of the services that hold at least half of a set with flows that are not `finished`. */
+static __always_inline __u32 dp_young_crowding(const struct dp_young *s, __u32 finished)
+{
+	const __u64 each_byte = 0x0101010101010101, low_bits = 0x7f * each_byte;
+	__u64 services = 0; /* the low byte of each way's service */
+	__u64 waiting = 0;  /* 1 in the byte of each way that is not finished */
+	__u32 ways = 0;
+
+#pragma nounroll
+	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++) {
+		const struct dp_flow_rev *r = (const void *)s->way[i].value;
+		const struct dp_local *l = dp_local_get(r->slot);
+
+		if (!l)
+			return 0;
+		services |= (__u64)(__u8)l->svc_idx << 8 * i;
+		waiting |= (__u64)(~finished >> i & 1) << 8 * i;
+	}
+#pragma nounroll
+	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++) {
+		__u64 difference = services ^ (services >> 8 * i & 0xff) * each_byte;
+		/* The addition carries into the top bit of each byte that is not zero. */
+		__u64 same = ~(((difference & low_bits) + low_bits) | difference) >> 7 & waiting;
+		__u32 count = same * each_byte >> 56;
+
+		ways |= (count + DP_YOUNG_WAYS / 2) / DP_YOUNG_WAYS << i;
+	}
+	return ways & ~finished;
+}
+
+/* The ways of a set of reverse entries that may be evicted, as bits. Expired flows go first. Finished flows, or the waiting flows of
+ * one service, go next if they hold half of the set. A flood therefore evicts its own flows, and leaves room for all others. */
 /* Work: none. */
 __noinline __u32 dp_young_victims(__u32 at)
 {
@@ -183,7 +213,9 @@ __noinline __u32 dp_young_victims(__u32 at)
 	}
 	if (expired)
 		return expired;
-	return finished_count >= DP_YOUNG_WAYS / 2 ? finished : ~0u;
+	if (finished_count >= DP_YOUNG_WAYS / 2)
+		return finished;
+	return dp_young_crowding(s, finished) ?: finished ?: ~0u;
 }
 
 /* The first free way, or whose turn it is. It counts as used, and the hand comes to it last. The set is locked. */

@@ -326,6 +326,19 @@ static void test_young_when_a_set_is_full_then_the_least_valuable_goes(void **st
 				     clock_s(&first));
 }
 
+static void test_young_when_a_service_is_flooded_then_others_keep_their_requests(void **state)
+{
+	enum { REQUESTS = 20, FLOOD = BF_YOUNG_SETS * DP_YOUNG_WAYS };
+
+	begin(state, DP_HASH_5TUPLE);
+	for (uint16_t port = 1; port <= REQUESTS; port++)
+		request(&(struct flow){.port = port}, 0, DP_R_DELIVERED_HOST);
+	for (uint16_t port = 10000; port < 10000 + FLOOD; port++)
+		request(&(struct flow){.port = port, .service = 1}, 0, DP_R_DELIVERED_HOST);
+	for (uint16_t port = 1; port <= REQUESTS; port++)
+		reply(&(struct flow){.port = port}, 0);
+}
+
 /* ---- single cases */
 
 static void test_syn_when_full_and_edgefwd_is_stopped_then_served(void **state)
@@ -413,6 +426,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_assured_when_random_traffic_then_as_the_model),
 		cmocka_unit_test(test_young_when_a_set_is_full_then_the_least_valuable_goes),
+		cmocka_unit_test(
+			test_young_when_a_service_is_flooded_then_others_keep_their_requests),
 		cmocka_unit_test(test_syn_when_full_and_edgefwd_is_stopped_then_served),
 		cmocka_unit_test(test_connection_when_its_client_has_vanished_then_expired),
 		cmocka_unit_test(test_sweep_when_notes_and_affinities_are_over_then_they_go),
