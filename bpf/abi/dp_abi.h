@@ -503,6 +503,8 @@ enum dp_flow_state {
 	DP_FLOW_SENT_DIRECT = 32,
 	DP_FLOW_SENT_BY_EDGE = 64,
 	DP_FLOW_SENT_BOTH = 96,
+	/* With DP_FLOW_CLOSING: the worker has given the connection up, and keeps only its reverse entry. */
+	DP_FLOW_ORPHAN = 128,
 };
 
 /* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */

@@ -48,8 +48,9 @@ static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room
 	}
 	if (f)
 		dp_fwd_remove(&w->fwd_key);
-	if (dp_rev_remove(&w->rev_key) && is_tcp && !(w->rev.state & DP_FLOW_DIRECT))
-		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_CLOSED);
+	if (is_tcp)
+		dp_flow_orphan(r);
+	dp_rev_remove(&w->rev_key);
 }
 
 /* Should the flow dp_work.rev_key have a place? If so, dp_work.rev is its entry. */
@@ -139,7 +140,7 @@ static __always_inline int dp_sweep_copy(void *to, void *from, const void *key)
 }
 
 /* Handles the key at `offset` of the request. Returns 1 if its entry could not be copied. */
-/* Work: changes affinity, affinity_key, count_key, fwd_key, rev, rev_key. */
+/* Work: changes affinity, affinity_key, count_key, fwd, fwd_key, rev, rev_key. */
 __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 {
 	struct dp_room *room = dp_room_get();

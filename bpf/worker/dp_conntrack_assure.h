@@ -86,6 +86,13 @@ __noinline int dp_flow_retire(void)
 	return 0;
 }
 
+/* Gives up the connection dp_work.rev_key, whose reverse entry is r. Its backend's further segments are dropped. */
+static __always_inline void dp_flow_orphan(struct dp_flow_rev *r)
+{
+	r->state |= DP_FLOW_CLOSING | DP_FLOW_ORPHAN;
+	dp_flow_retire();
+}
+
 /* Once a second of the flow dp_work.rev_key, and when its state changes. Its entries may move. */
 /* Work: reads rev_key; changes affinity, affinity_key, count_key, fwd, fwd_key, rev. */
 __noinline int dp_flow_tick(__u32 slot, __u32 state, __u32 is_assured)

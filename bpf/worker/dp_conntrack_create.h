@@ -135,7 +135,7 @@ static __always_inline __be16 dp_shift_port(__be16 cport_be, __u32 try)
 /* Another flow's reverse key (r) is taken: its packets must not go on as if it had one. */
 static __noinline int dp_rev_lose(struct dp_work *w, const struct dp_flow_rev *r)
 {
-	if (!w || !r)
+	if (!w || !r || (r->state & DP_FLOW_ORPHAN))
 		return 0;
 	dp_addr_copy(w->fwd_key.vip, r->vip);
 	w->fwd_key.cport_be = r->cport_be;

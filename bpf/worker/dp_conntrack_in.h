@@ -123,26 +123,30 @@ static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_se
 	return DP_GO;
 }
 
-/* An entry that does not count, or no longer: it goes, and its way back with it. */
-static __noinline void dp_flow_forget(struct dp_work *w, struct dp_flow_fwd *f)
+/* Removes a forward entry that does not count. The backend does not know that, so its packets must remain recognizable. */
+static __noinline void dp_flow_forget(struct dp_work *w, const struct dp_flow_fwd *f)
 {
 	struct dp_local *l = dp_local_get(f->slot);
-	struct dp_flow_rev *r;
-	__u32 is_assured;
+	struct dp_flow_rev *r = 0;
+	__u32 ignored;
 
 	if (!dp_flow_is_away(f) && dp_slot_is(l, f->use_count)) {
 		w->hop.cport_be = f->cport_be;
 		w->hop.bport_be = dp_backend_port(&w->pkt, l);
 		dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-		r = dp_rev_find(&w->rev_key, &is_assured);
-		if (r && dp_rev_is_of(r, &w->pkt)) {
-			dp_rev_drop(&w->rev_key);
-			dp_limit_follow(f->slot, DP_FLOW_CLOSING, 0);
-			if (is_assured && w->pkt.l4_proto == IPPROTO_TCP)
-				(void)dp_affinity_note(f->slot, DP_AFFINITY_CLOSED);
-		}
+		r = dp_rev_find(&w->rev_key, &ignored);
 	}
 	dp_fwd_drop(&w->fwd_key);
+	if (!r || !dp_rev_is_of(r, &w->pkt))
+		return;
+	dp_limit_follow(r->slot, DP_FLOW_CLOSING, 0);
+	if (w->pkt.l4_proto == IPPROTO_TCP) {
+		dp_flow_orphan(r);
+		return;
+	}
+	w->rev = *r;
+	(void)dp_client_note(w, 1);
+	dp_rev_drop(&w->rev_key);
 }
 
 /* The client has said nothing for too long; what the backend said counts as well. */

@@ -58,17 +58,17 @@ enum dp_back_kind {
 	DP_BACK_FLOW = 1, /* dp_work.back is filled in */
 	DP_BACK_DIRECT =
 		2, /* from the machine's own address, which was asked; back.cport_be is the client's port */
-	DP_BACK_ORPHAN = 3, /* of a connection whose backend has lost its slot */
+	DP_BACK_ORPHAN = 3, /* of a connection that the worker has given up */
 };
 
-/* The kernel of a removed backend repeats its last segments for minutes, and they must not leave with its own address.
- * A SYN-ACK begins another connection on the same ports, which did not come through a VIP. */
-static __always_inline __u32 dp_flow_reply_without_slot(const struct dp_pkt *p,
-							struct dp_flow_rev *r)
+/* A backend's kernel repeats the segments of a lost connection for minutes, and they must not leave with its own address.
+ * If the entry `is_outdated`, a SYN-ACK begins another connection on the same ports, which did not come through a VIP. */
+static __always_inline __u32 dp_flow_reply_orphaned(const struct dp_pkt *p, struct dp_flow_rev *r,
+						    int is_outdated)
 {
 	if (p->l4_proto != IPPROTO_TCP)
 		return DP_BACK_NOT;
-	if (dp_is_syn(p))
+	if (dp_is_syn(p) && is_outdated)
 		r->state |= DP_FLOW_DIRECT;
 	return r->state & DP_FLOW_DIRECT ? DP_BACK_NOT : DP_BACK_ORPHAN;
 }
@@ -81,10 +81,10 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 	      was_s = r->seen_s, was = r->state;
 	struct dp_local *l = dp_local_get(r->slot);
 
-	if (dp_rev_is_stale(r, w->pkt.l4_proto))
-		return DP_BACK_NOT;
-	if (!dp_slot_is(l, r->use_count))
-		return dp_flow_reply_without_slot(&w->pkt, r);
+	if (!dp_slot_is(l, r->use_count) || dp_rev_is_stale(r, w->pkt.l4_proto))
+		return dp_flow_reply_orphaned(&w->pkt, r, 1);
+	if (was & DP_FLOW_ORPHAN)
+		return dp_flow_reply_orphaned(&w->pkt, r, 0);
 	w->rev = *r;
 	dp_back_set(w, &w->rev);
 	/* The last words of a backend that was taken off still reach their client. */

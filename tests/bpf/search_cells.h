@@ -88,7 +88,8 @@ static inline void expect_back(struct bf *b, const struct cell *c, const struct 
 	expect_hop(b, BF_MESH_IN, &asked, DP_R_PASSED_BACK, c->prev, FINAL, c->edge, token_of(c));
 }
 
-static inline void reply(struct bf *b, const struct cell *c, uint16_t dport, uint8_t tcp_flags)
+static inline void expect_reply(struct bf *b, const struct cell *c, uint16_t dport,
+				uint8_t tcp_flags, uint32_t reason)
 {
 	struct bf_in in = {.pkt = {.src = c->family == 4 ? "10.0.0.5" : "2001:db8:1::5",
 				   .dst = c->family == 4 ? BF_CLIENT4 : BF_CLIENT6,
@@ -99,7 +100,12 @@ static inline void reply(struct bf *b, const struct cell *c, uint16_t dport, uin
 	struct bf_out out;
 
 	bf_run(b, BF_UP_OUT, &in, &out);
-	bf_expect_reason(b, DP_R_REPLY_ENCAP, "the backend's reply");
+	bf_expect_reason(b, reason, "the backend's reply");
+}
+
+static inline void reply(struct bf *b, const struct cell *c, uint16_t dport, uint8_t tcp_flags)
+{
+	expect_reply(b, c, dport, tcp_flags, DP_R_REPLY_ENCAP);
 }
 
 /* Makes an assured flow on this node's backend, and returns a later packet of its client. */

@@ -180,6 +180,8 @@ static void test_flow_when_idle_then_absent(void **state)
 		int family = i & 1 ? 6 : 4;
 		struct bf_in in = client(family, limits[r].proto, svc_of(family)),
 			     out = answer(family, limits[r].proto);
+		uint32_t too_late =
+			limits[r].proto == IPPROTO_TCP ? DP_R_REPLY_ORPHANED : DP_R_PASS_NOT_OURS;
 		struct entries e;
 
 		for (uint32_t over = 0; over < 2; over++) {
@@ -201,8 +203,7 @@ static void test_flow_when_idle_then_absent(void **state)
 			e.rev.seen_s -=
 				limits[r].back_s ? limits[r].back_s + 4 * over - 2 : 1u << 30;
 			set(b, &in, &e);
-			run_out(b, &out,
-				over && limits[r].back_s ? DP_R_PASS_NOT_OURS : DP_R_REPLY_ENCAP,
+			run_out(b, &out, over && limits[r].back_s ? too_late : DP_R_REPLY_ENCAP,
 				limits[r].name);
 		}
 		/* A client that only listens keeps its flow. */

@@ -13,14 +13,7 @@ def having(*alternatives):
     return lambda case: any(map(case.has, alternatives))
 
 
-# The watch of the uplinks finds this fault after the case has ended.
-RESET_LEAK = Known(
-    "After a fault has ended a connection, its container's segments leave unchanged.",
-    "promise 20: .* tcp ",
-    lambda case: case.fault.ends or case.has("on_failure=reset"),
-)
 KNOWN = [
-    RESET_LEAK,
     Known(
         "A UDP flow that a full backend has handed over can move.",
         "promise 12: a udp flow .* moved",
@@ -30,11 +23,6 @@ KNOWN = [
         "A silent UDP flow that spilled during a slow start can move.",
         "promise 12: a udp flow .* moved",
         having("slow_start=4s spill=80 app=long"),
-    ),
-    Known(
-        "A flood can evict a long poll of a new UDP client, whose reply is then lost.",
-        "promise 10: a reply from",
-        having("flood=yes protocol=udp fault=calm-polls"),
     ),
     Known(
         "A connection keeps its place if its client vanishes or both ends race.",

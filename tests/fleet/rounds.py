@@ -80,7 +80,6 @@ class Lab:
         self.mesh, self.report = mesh, report
         self.totals = collections.Counter()
         self.has_failed = False
-        self.reset_ports = set()  # of the backends to which known.RESET_LEAK applies
         self.loop, self.receipts = Loop(mesh), Receipts()
         self.loop.spawn(self.receipts.read())
         self.loop.start()
@@ -114,8 +113,6 @@ class Lab:
 
     def conclude(self, case):
         attempt(case, Case.recover, judge)
-        if known.RESET_LEAK.applies(case):
-            self.reset_ports |= {str(b.port) for b in case.service.backends.values()}
         excuses = [known.find(case, ": ".join(error)) for error in case.errors]
         lines = [": ".join(e) for e, excuse in zip(case.errors, excuses) if not excuse]
         lines += [f"  {line}" for line in evidence(case)] if lines else []
@@ -179,18 +176,12 @@ class Lab:
                 self.each(self.run_case, cases, STAGGER_S)
             else:
                 self.run_mesh_fault(cases)
-        errors, texts = leftovers.of_lab(self), set()
-        for leak in self.mesh.leaks():
-            protocol, port = leak.split()[-2:]
-            if protocol == "tcp" and port in self.reset_ports:
-                texts.add(known.RESET_LEAK.text)
-            else:
-                errors.append(leak)
+        errors = leftovers.of_lab(self) + self.mesh.leaks()
         if variant == "none":
             errors += describe(self.observer.since(began), blames_the_mesh)
         self.has_failed |= bool(errors)
         title = "no other problem is false, no problem or port stays, and nothing leaks"
-        self.report(Verdict(title, None, errors, texts))
+        self.report(Verdict(title, None, errors, ()))
 
 
 def blames_the_mesh(problem):

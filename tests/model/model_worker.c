@@ -37,15 +37,17 @@ static uint32_t next_state(uint32_t state, const struct model_pkt *p, bool is_re
 	return (state & both) == both ? state | DP_FLOW_CLOSING : state;
 }
 
+static bool is_flow_of(const struct model_flow *f, const struct model_pkt *p)
+{
+	return f->l4_proto == p->l4_proto && f->cport == p->sport && f->vport == p->dport &&
+	       !memcmp(f->client, p->src, 16) && !memcmp(f->vip, p->dst, 16);
+}
+
 static struct model_flow *flow_of(struct model_world *w, const struct model_pkt *p)
 {
-	for (uint32_t i = 0; i < w->flow_count; i++) {
-		struct model_flow *f = &w->flow[i];
-
-		if (f->l4_proto == p->l4_proto && f->cport == p->sport && f->vport == p->dport &&
-		    !memcmp(f->client, p->src, 16) && !memcmp(f->vip, p->dst, 16))
+	for (struct model_flow *f = w->flow; f < w->flow + w->flow_count; f++)
+		if (is_flow_of(f, p) && !(f->state & DP_FLOW_ORPHAN))
 			return f;
-	}
 	return NULL;
 }
 
@@ -84,6 +86,35 @@ static bool is_over(const struct model_flow *f)
 static void flow_forget(struct model_world *w, struct model_flow *f)
 {
 	*f = w->flow[--w->flow_count];
+}
+
+static bool has_heard(struct model_world *w, const struct model_heard *h)
+{
+	for (uint32_t i = 0; i < w->heard_count; i++)
+		if (!memcmp(&w->heard[i], h, sizeof(*h)))
+			return true;
+	return w->heard_count == MODEL_FLOWS;
+}
+
+static void note_heard(struct model_world *w, const struct model_flow *f)
+{
+	struct model_heard heard = {.bport = f->bport};
+
+	memcpy(heard.client, f->client, 16);
+	memcpy(heard.local, f->local, 16);
+	if (!has_heard(w, &heard))
+		w->heard[w->heard_count++] = heard;
+}
+
+/* The client's packets go elsewhere, but the backend may still send. */
+static void flow_give_up(struct model_world *w, struct model_flow *f)
+{
+	if (f->l4_proto == IPPROTO_TCP) {
+		f->state |= DP_FLOW_CLOSING | DP_FLOW_ORPHAN;
+		return;
+	}
+	note_heard(w, f);
+	flow_forget(w, f);
 }
 
 static uint16_t shifted(uint16_t port, uint32_t try)
@@ -151,7 +182,8 @@ static uint32_t flow_begin(struct model_step *s, uint32_t token, uint32_t edge_i
 	for (uint32_t try = 0; try < 2 * PORT_TRIES; try++) {
 		n.app_cport = shifted(n.cport, try % PORT_TRIES);
 		other = flow_by_reply(w, n.client, n.local, n.app_cport, n.bport, n.l4_proto);
-		if (other && slot_serves(w, other) && !(try >= PORT_TRIES && is_over(other)))
+		if (other && !is_flow_of(other, &s->p) && slot_serves(w, other) &&
+		    !(try >= PORT_TRIES && is_over(other)))
 			continue;
 		if (other)
 			flow_forget(w, other); /* in nobody's way any more */
@@ -182,7 +214,7 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 		f->state |= DP_FLOW_CLOSING;
 		if (f->l4_proto == IPPROTO_TCP && slot_is(s->w, f))
 			model_affinity_note(s->w, f, f->is_assured);
-		flow_forget(s->w, f);
+		flow_give_up(s->w, f);
 		f = NULL;
 	}
 	if (!f)
@@ -200,7 +232,7 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	if (f->has_syn_ack && !f->is_assured && !(f->state & DP_FLOW_CLOSING) &&
 	    (s->p.tcp_flags & (TCP_SYN | TCP_ACK)) == TCP_ACK &&
 	    s->w->workers[s->w->local[f->slot].svc_idx].node_end) {
-		flow_forget(s->w, f);
+		flow_give_up(s->w, f);
 		return flow_begin(s, token, edge_idx, ret_flow);
 	}
 	if (f->l4_proto == IPPROTO_UDP && f->state)
@@ -569,14 +601,6 @@ static void reply_pass(struct model_step *s)
 		  TC_ACT_UNSPEC);
 }
 
-static bool has_heard(struct model_world *w, const struct model_heard *h)
-{
-	for (uint32_t i = 0; i < w->heard_count; i++)
-		if (!memcmp(&w->heard[i], h, sizeof(*h)))
-			return true;
-	return w->heard_count == MODEL_FLOWS;
-}
-
 static struct model_flow *reply_flow(struct model_step *s)
 {
 	static const uint8_t nowhere[16];
@@ -600,9 +624,9 @@ static struct model_flow *reply_flow(struct model_step *s)
 			f->state |= DP_FLOW_DIRECT;
 		return f->l4_proto == IPPROTO_TCP && !(f->state & DP_FLOW_DIRECT) ? f : NULL;
 	}
-	if (s->p.l4_proto == IPPROTO_UDP && !has_heard(s->w, &heard))
-		s->w->heard[s->w->heard_count++] = heard;
-	if (!s->w->local[f->slot].live)
+	if (s->p.l4_proto == IPPROTO_UDP)
+		note_heard(s->w, f);
+	if (!s->w->local[f->slot].live || (f->state & DP_FLOW_ORPHAN))
 		return f; /* the last words of a backend that was taken off */
 	if (model_affinity_is_open(s->w, f))
 		s->a->is_unknown = true;
@@ -740,7 +764,7 @@ void model_reply(struct model_step *s, uint32_t mark)
 		reply_pass(s);
 		return;
 	}
-	if (!slot_is(s->w, f)) {
+	if (!slot_is(s->w, f) || (f->state & DP_FLOW_ORPHAN)) {
 		model_drop(s, DP_R_REPLY_ORPHANED);
 		return;
 	}
