@@ -184,7 +184,7 @@ struct proxy_flow *proxy_flow_new(struct proxy_port *p,
 	*f = (struct proxy_flow){.target = {.fd = fd, .ready = ready, .owner = f},
 				 .port = p,
 				 .used_ms = proxy_loop.now_ms};
-	TAILQ_INSERT_TAIL(&r->flows[0], f, link);
+	TAILQ_INSERT_TAIL(&r->flows[PROXY_RANK_PLAIN], f, link);
 	r->flow_count++;
 	r->attempts += p == r->served;
 	/* Otherwise UDP does not report an unreachable host. */
@@ -210,7 +210,8 @@ void proxy_flow_free(struct proxy_flow *f)
 		f->port->probe = NULL;
 	if (f->hh.tbl)
 		HASH_DEL(f->port->by_peer, f);
-	TAILQ_REMOVE(&f->port->route->flows[f->is_assured], f, link);
+	TAILQ_REMOVE(&f->port->route->flows[f->rank], f, link);
+	f->port->route->awaited_count -= f->rank == PROXY_RANK_AWAITED;
 	f->port->route->flow_count--;
 	proxy_close(&f->client);
 	proxy_close(&f->target);

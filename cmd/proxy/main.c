@@ -31,7 +31,7 @@ static void end_flows(struct proxy_route *r, uint64_t idle_ms)
 {
 	struct proxy_flow *f;
 
-	for (size_t i = 0; i < 2; i++)
+	for (size_t i = 0; i < PROXY_RANKS; i++)
 		while ((f = TAILQ_FIRST(&r->flows[i])) && f->used_ms + idle_ms <= proxy_loop.now_ms)
 			proxy_flow_free(f);
 }
@@ -89,8 +89,8 @@ static int route_add(const struct proxy_front *front)
 	if (!r)
 		return -ENOMEM;
 	r->rule.front = *front;
-	TAILQ_INIT(&r->flows[0]);
-	TAILQ_INIT(&r->flows[1]);
+	for (size_t i = 0; i < PROXY_RANKS; i++)
+		TAILQ_INIT(&r->flows[i]);
 	HASH_ADD(hh, routes, rule.front, sizeof(*front), r);
 	while (!err && r->port_count < count)
 		err = port_open(r, r->port_count++);

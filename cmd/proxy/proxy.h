@@ -26,12 +26,22 @@ struct proxy_socket {
 	bool is_finished; /* its FIN has been relayed */
 };
 
+/* A full route ends the UDP flows of a low rank first. All TCP connections have the lowest. */
+enum proxy_rank {
+	PROXY_RANK_PLAIN,
+	PROXY_RANK_AWAITED, /* a client that has been answered before waits for the first reply */
+	PROXY_RANK_CONVERSATION, /* the client has continued after a reply */
+	PROXY_RANKS
+};
+#define PROXY_KNOWN_CLIENTS 1024
+
 struct proxy_flow {
 	struct proxy_socket client, target; /* only TCP has the first */
 	struct proxy_port *port;
 	struct sockaddr_in6 peer; /* the client, in either family; zero for a probe */
 	uint64_t used_ms;
-	bool is_answered, is_assured; /* UDP: the target has replied; the client has continued */
+	bool is_answered; /* UDP: the target has replied */
+	enum proxy_rank rank;
 	TAILQ_ENTRY(proxy_flow) link;
 	UT_hash_handle hh;
 };
@@ -48,7 +58,10 @@ struct proxy_port {
 
 struct proxy_route {
 	struct proxy_rule rule;
-	TAILQ_HEAD(, proxy_flow) flows[2]; /* by is_assured; the least recently used is first */
+	TAILQ_HEAD(, proxy_flow) flows[PROXY_RANKS]; /* the least recently used is first */
+	uint16_t known
+		[PROXY_KNOWN_CLIENTS]; /* UDP: hashes of answered clients; a later one replaces an earlier one */
+	size_t awaited_count;
 	size_t flow_count, flows_max, port_count;
 	const struct proxy_port *served; /* the port on which the target last worked, or NULL */
 	uint64_t attempts;		 /* new flows to that port since then */

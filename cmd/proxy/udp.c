@@ -34,12 +34,37 @@ static int receive(int fd)
 	return recvmmsg(fd, message, BATCH, 0, NULL);
 }
 
-static void touch(struct proxy_flow *f, bool is_assured)
+static void touch(struct proxy_flow *f, enum proxy_rank rank)
 {
-	TAILQ_REMOVE(&f->port->route->flows[f->is_assured], f, link);
-	f->is_assured = is_assured;
+	struct proxy_route *r = f->port->route;
+
+	TAILQ_REMOVE(&r->flows[f->rank], f, link);
+	r->awaited_count -= f->rank == PROXY_RANK_AWAITED;
+	r->awaited_count += rank == PROXY_RANK_AWAITED;
+	f->rank = rank;
 	f->used_ms = proxy_loop.now_ms;
-	TAILQ_INSERT_TAIL(&f->port->route->flows[f->is_assured], f, link);
+	TAILQ_INSERT_TAIL(&r->flows[rank], f, link);
+}
+
+/* Returns the client's place among the known ones, and the value that stands for the client there. */
+static uint16_t *known_place(const struct proxy_flow *f, uint16_t *ret_tag)
+{
+	struct sockaddr_in6 client = f->peer;
+	unsigned hash;
+
+	client.sin6_port = 0;
+	HASH_VALUE(&client, sizeof(client), hash);
+	*ret_tag = (uint16_t)(hash >> 16 | 1);
+	return &f->port->route->known[hash % PROXY_KNOWN_CLIENTS];
+}
+
+static void note_first_reply(struct proxy_flow *f)
+{
+	uint16_t tag, *place = known_place(f, &tag);
+
+	*place = tag;
+	f->is_answered = true;
+	touch(f, PROXY_RANK_PLAIN);
 }
 
 static void on_reply(struct proxy_socket *s, uint32_t events)
@@ -54,26 +79,47 @@ static void on_reply(struct proxy_socket *s, uint32_t events)
 	if (count <= 0)
 		return;
 	proxy_target_answered(f->port);
-	f->is_answered = true;
-	touch(f, f->is_assured);
+	if (f->is_answered)
+		touch(f, f->rank);
+	else
+		note_first_reply(f);
 	for (int i = 0; i < count; i++) /* a full queue drops the datagram */
 		(void)sendto(f->port->listener.fd, data[i], message[i].msg_len, 0,
 			     (struct sockaddr *)&f->peer, sizeof(f->peer));
 }
 
-/* A full route ends its oldest flow, and spares conversations while it has other flows. */
-static struct proxy_flow *dial(struct proxy_port *p)
+/* Awaited flows keep at most half of a full route, so that new clients always find room. */
+static struct proxy_flow *least_valuable(const struct proxy_route *r)
+{
+	size_t rank = 2 * r->awaited_count > r->flows_max ? PROXY_RANK_AWAITED : PROXY_RANK_PLAIN;
+
+	while (TAILQ_EMPTY(&r->flows[rank]))
+		rank++;
+	return TAILQ_FIRST(&r->flows[rank]);
+}
+
+static struct proxy_flow *dial(struct proxy_port *p, const struct sockaddr_in6 *client)
 {
 	struct proxy_route *r = p->route;
+	struct proxy_flow *f;
+	uint16_t tag, *place;
 
 	while (r->flow_count && r->flow_count >= r->flows_max)
-		proxy_flow_free(TAILQ_FIRST(&r->flows[TAILQ_EMPTY(&r->flows[0])]));
-	return proxy_flow_new(p, on_reply);
+		proxy_flow_free(least_valuable(r));
+	f = proxy_flow_new(p, on_reply);
+	if (!f)
+		return NULL;
+	f->peer = *client;
+	HASH_ADD(hh, p->by_peer, peer, sizeof(f->peer), f);
+	place = known_place(f, &tag);
+	if (*place == tag)
+		touch(f, PROXY_RANK_AWAITED);
+	return f;
 }
 
 static void forward(struct proxy_flow *f, const char *bytes, size_t len)
 {
-	touch(f, f->is_answered);
+	touch(f, f->is_answered ? PROXY_RANK_CONVERSATION : f->rank);
 	if (!f->port->tried_ms)
 		f->port->tried_ms = proxy_loop.now_ms;
 	if (send(f->target.fd, bytes, len, 0) < 0)
@@ -89,10 +135,8 @@ void proxy_udp_request(struct proxy_socket *s, uint32_t events)
 	(void)events;
 	for (int i = 0; i < count; i++) {
 		HASH_FIND(hh, p->by_peer, &sender[i], sizeof(sender[i]), f);
-		if (!f && (f = dial(p))) {
-			f->peer = sender[i];
-			HASH_ADD(hh, p->by_peer, peer, sizeof(f->peer), f);
-		}
+		if (!f)
+			f = dial(p, &sender[i]);
 		if (f)
 			forward(f, data[i], message[i].msg_len);
 	}

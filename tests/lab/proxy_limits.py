@@ -148,6 +148,19 @@ def check_refusals_are_counted(control):
     setting.write_text(before)
 
 
+def check_flood_spares_known_client(server):
+    poller = client(UDP, 53)
+    poller.send(b"poll")
+    sender = server.recvfrom(99)[1]
+    for host in range(1, 100):
+        with socket.socket(type=UDP) as stranger:
+            stranger.bind((f"127.0.1.{host}", 0))
+            stranger.sendto(b"junk", (FRONT, 53))
+            server.recv(99)
+    server.sendto(b"late", sender)
+    assert poller.recv(99) == b"late"
+
+
 def check(pid):
     control = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     wait(lambda: control.connect_ex(sys.argv[2]) == 0)
@@ -169,6 +182,7 @@ def check(pid):
     for _ in range(300):
         ask(client(UDP, 53), udp)
     assert ask(talker, udp) == seen, "a flood ended a conversation"
+    check_flood_spares_known_client(udp)
 
     udp.close()
     talker.send(b"lost")
