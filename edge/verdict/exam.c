@@ -137,8 +137,10 @@ static bool has_send_errors(const struct verdict_port *p, const struct verdict_e
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
+	/* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
+	bool is_forwarded = !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
-	if (x->socket != VERDICT_SOCKET_FOUND)
+	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded)
 		return FAULT_SILENT;
 	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
 				      2 * (float)x->udp_sent >= due))
@@ -256,8 +258,8 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 {
 	const struct verdict_share *s = &p->share;
 	bool has_queue = s->is_slow || x->queued || x->drops;
-	bool is_check_answered =
-		p->l4_proto == IPPROTO_UDP && p->round.sign[DP_SIGN_PROBE_ANSWERED];
+	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
+				 p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if ((s->served || (s->may_have_polls && p->round.has_served)) &&

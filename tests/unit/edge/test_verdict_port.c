@@ -100,6 +100,7 @@ static const struct scene {
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
 	{"rp_filter", FAULT_BLOCKED, ANSWERS_PROBES, {SELECTIVE_GUEST, .rp_drops = 1}},
 	{"rejected", FAULT_REJECTED, REFUSES, {FOUND}},
+	{"a NAT rule leads nowhere", FAULT_SILENT, UDP | ANSWERS_PROBES, {FOUND}},
 	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
 	{"no route", FAULT_NO_ROUTE, ANSWERS_PROBES, {FOUND, .route = FAULT_NO_ROUTE, .drops = 3}},
 	{"VPN", FAULT_BYPASS, UDP | NO_PROBES, {FOUND, .route = FAULT_BYPASS}},
