@@ -45,21 +45,21 @@ watch_uplink() { # NODE
 	lab_in "r-${1%-*}" nft "table netdev leaks-$1 {
 		set v4 { type ipv4_addr . ipv4_addr . inet_proto . inet_service; size 16; flags dynamic; }
 		set v6 { type ipv6_addr . ipv6_addr . inet_proto . inet_service; size 16; flags dynamic; }
-		set unpublished { type inet_service; }
+		set unwatched { type inet_proto . inet_service; }
 		chain in {
 			type filter hook ingress device $1 priority -600;
-			ip saddr 10.88.0.0/16 th sport @unpublished accept
-			ip6 saddr fd88::/16 th sport @unpublished accept
+			ip saddr 10.88.0.0/16 meta l4proto . th sport @unwatched accept
+			ip6 saddr fd88::/16 meta l4proto . th sport @unwatched accept
 			ip saddr { 10.77.0.0/16, 10.88.0.0/16, 127.0.0.0/8 } add @v4 { ip saddr . ip daddr . meta l4proto . th sport }
 			ip6 saddr { fd77::/64, ed00::/8, fd88::/16, ::1 } add @v6 { ip6 saddr . ip6 daddr . meta l4proto . th sport }
 		}
 	}"
 }
 # A container that is no backend sends from its own address, because the lab does not masquerade.
-unpublish() { lab_in "r-${1%-*}" nft add element netdev "leaks-$1" unpublished "{ $2 }"; } # NODE PORTS
+unwatch() { lab_in "r-${1%-*}" nft add element netdev "leaks-$1" unwatched "{ $2 }"; } # NODE 'PROTOCOL . PORT, ...'
 # Prints and forgets the source, destination, protocol and source port of each recorded packet.
 take_leaks() { # NODE
-	lab_in "r-${1%-*}" nft -j list table netdev "leaks-$1" | jq -r '.nftables[].set.elem[]? | objects | .concat | join(" ")' &&
+	lab_in "r-${1%-*}" nft -j list table netdev "leaks-$1" | jq -r '.nftables[].set | select(.name != "unwatched") | .elem[]?.concat | join(" ")' &&
 		lab_in "r-${1%-*}" nft "flush set netdev leaks-$1 v4; flush set netdev leaks-$1 v6"
 }
 # The control of that watch.

@@ -2,6 +2,7 @@
 """Builds the lab of one layout, and runs commands in it."""
 
 import collections
+import contextlib
 import itertools
 import json
 import os
@@ -69,6 +70,7 @@ class Mesh:
         self.ports = itertools.cycle(range(10000, 32000, 10))
         self.hosts = {node: collections.deque(range(10, 250)) for node in self.nodes}
         self.numbers = collections.deque(range(1, 250))
+        self._leaks = []
         self._lock = threading.Lock()
         self._orders = threading.Semaphore(ORDERS_AT_ONCE)
 
@@ -125,12 +127,20 @@ class Mesh:
 
         The last release lets its offers of translation leave by the uplink.
         """
-        return [
+        earlier, self._leaks = self._leaks, []
+        return earlier + [
             f"promise 20: {node.name} sent (from, to, protocol, port): {packet}"
             for node in self.nodes
             if node.name not in self.old
             for packet in self.lab(f"take_leaks {node.name}").splitlines()
         ]
+
+    @contextlib.contextmanager
+    def unwatched(self, node):
+        """The lab's reboot removes only the programs. Tunnels and sockets stay."""
+        self._leaks = self.leaks()
+        yield
+        self.lab(f"take_leaks {node}")
 
     def has_translated(self):
         return "100 packets captured" in (self.dir / "app-format.log").read_text()

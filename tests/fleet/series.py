@@ -99,7 +99,12 @@ def strike(services, name, node):
             service.outages.append([now, now + outage_s])
     for each in periods:
         each.begin()
-    if command:
+    if name.startswith("reboot"):
+        with mesh.unwatched(node):
+            mesh.lab(command.format(node=node))
+            for backend in victims:
+                backend.unwatch()
+    elif command:
         mesh.lab(command.format(node=node))
     else:
         for backend in victims:

@@ -130,7 +130,7 @@ class Backend:
         if is_container:
             self._add_container()
             if service.fault.changes_source:  # edge cannot recognise such a reply.
-                self._unpublish(self.words["last_port"])
+                self.unwatch(offsets=[9])
         elif service.fault.has_own_address:
             # A deprecated address does not become the source of other programs.
             address = "{addr}/{prefix} dev eth0"
@@ -199,13 +199,16 @@ class Backend:
     def remove(self):
         if self.is_registered:
             self.is_registered = False
-            if self.service.has("place=container"):
-                self._unpublish(self.port, self.port + 1)
+            self.unwatch("udp")  # A datagram may then answer a direct client.
             self.ctl("rm", "--force")
 
-    def _unpublish(self, *ports):
-        """Let the container send from its own address and these ports."""
-        self.mesh.lab(f"unpublish {self.node.name} {','.join(map(str, ports))}")
+    def unwatch(self, protocols="tcp udp", offsets=(0, 1)):
+        """Let a container send from its own address and these of its ports."""
+        if self.service.has("place=container"):
+            ports = (
+                f"{p} . {self.port + i}" for p in protocols.split() for i in offsets
+            )
+            self.mesh.lab(f"unwatch {self.node.name} '{', '.join(ports)}'")
 
     def _add_container(self):
         space = self.mesh.namespace(self.words["id"])
