@@ -198,7 +198,7 @@ enum dp_node_state {
 };
 #define DP_NODE_SELF 1u	  /* this machine: deliver here, don't encapsulate */
 #define DP_NODE_FAR 2u	  /* known by its region's summary: it knows of us only if we are an edge */
-#define DP_NODE_ABROAD 4u /* in another region, so it has other tables */
+#define DP_NODE_ABROAD 4u /* in another region */
 #define DP_NODE_NO_ENDPOINT 8u /* it reaches other such nodes through a relay (dp_mesh_relay.h) */
 #define DP_NODE_LOSSY 16u      /* its tunnel is lossy or narrow, so new flows prefer other nodes */
 
@@ -304,8 +304,10 @@ struct dp_local {
 	__u16 range_lo[DP_RANGES_MAX];
 	__u16 range_hi[DP_RANGES_MAX]; /* their last ports */
 	struct dp_port_rule rule[DP_RANGES_MAX];
+	__u32 is_on_trial; /* it has a fault, and gets a few flows that test it */
+	__u32 pad;
 };
-DP_ASSERT_SIZE(struct dp_local, 240);
+DP_ASSERT_SIZE(struct dp_local, 248);
 #define DP_LIVE_PROXIED 2u /* its packets get dp_self.proxy_tag */
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u
@@ -473,7 +475,7 @@ struct __attribute__((__may_alias__)) dp_flow_note {
 };
 DP_ASSERT_SIZE(struct dp_flow_note, 24);
 #define DP_NOTE_SKIPPED 0x100u /* the search has passed over a suspect node */
-#define DP_NOTE_EDGE 0x200u    /* the next node to ask is the edge, which is in another region */
+#define DP_NOTE_EDGE 0x200u    /* the next node to ask is the edge */
 #define DP_NOTE_LATE 0x10000u  /* a packet came back from a node that was asked earlier */
 
 /* In the place of a forward entry, under a key with protocol 0: where a client of a service with

@@ -50,13 +50,19 @@ static __always_inline int dp_affinity_is_due(const struct dp_affinity *a)
 	return a->until_s && dp_ago_s(a->until_s) <= 0;
 }
 
+/* A trial must cost a client one flow, and not all that follow it. */
+static __always_inline int dp_slot_binds_clients(const struct dp_local *l)
+{
+	return !l->is_on_trial && !dp_slot_is_dead(l);
+}
+
 /* Does the client have a flow on the entry's backend, and is that backend healthy? A failure
  * voids the entry, because the client may have begun flows elsewhere. */
 static __always_inline int dp_affinity_holds(const struct dp_affinity *a, const struct dp_svc *svc)
 {
 	struct dp_local *l = dp_local_get(a->slot);
 
-	if (a->away_idx || !dp_slot_serves(l, a->use_count) || dp_slot_is_dead(l) ||
+	if (a->away_idx || !dp_slot_serves(l, a->use_count) || !dp_slot_binds_clients(l) ||
 	    dp_slot_has_changed(a->slot, a->seen_s))
 		return 0;
 	return dp_affinity_is_due(a) ||
@@ -102,7 +108,7 @@ __noinline int dp_affinity_note(__u32 slot, __u32 event)
 	struct dp_affinity *a;
 	__u32 is_assured;
 
-	if (!w || dp_slot_is_dead(l))
+	if (!w || !dp_slot_binds_clients(l))
 		return 0;
 	a = dp_affinity_find(w, w->rev_key.client, svc, &is_assured);
 	if (a && dp_affinity_holds(a, svc)) {

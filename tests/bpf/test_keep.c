@@ -196,6 +196,20 @@ static void test_affinity_when_backend_fails_then_new_flows_go_elsewhere(void **
 	}
 }
 
+static void test_affinity_when_backend_is_on_trial_then_it_binds_no_client(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct dp_local l = bf_local(svc_of(c));
+
+		l.is_on_trial = 1;
+		bf_set_local(b, svc_of(c), &l);
+		(void)establish(b, c, 40000);
+		assert_int_equal(taker(b, c, 50000), OTHER_PORT);
+	}
+}
+
 static void test_affinity_when_connections_end_during_a_failure_then_client_is_free(void **state)
 {
 	FOR_TCP(c)
@@ -279,6 +293,7 @@ int main(void)
 		cmocka_unit_test(test_flow_when_syn_is_repeated_then_it_leaves_a_failing_backend),
 		cmocka_unit_test(test_affinity_when_udp_flows_expire_then_client_is_free),
 		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
+		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
 		cmocka_unit_test(test_affinity_when_flow_is_relayed_then_new_ones_follow_it),
 	};

@@ -135,6 +135,7 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 		.use_count = (uint16_t)DP_TOKEN_USE(o->model.token),
 		.backend_idx = plan_backend_idx(plan, &a->self, o->key),
 		.health_id = (uint32_t)o->health.changed_unix_ms,
+		.is_on_trial = o->is_on_trial,
 		.max_conns = o->model.intake.max_conns,
 		.max_client_conns = o->model.intake.max_client_conns,
 	};

@@ -77,6 +77,7 @@ struct own_backend {
 	TAILQ_ENTRY(own_backend) link;
 	/* dp_local may want other words, whatever a new plan says. */
 	bool is_unwritten;
+	bool is_on_trial;
 	bool is_awake; /* agent_own_wake() */
 	TAILQ_ENTRY(own_backend) awake;
 	UT_hash_handle hh;	/* by key */

@@ -188,7 +188,10 @@ static void update(struct own_backend *o, uint64_t detected_ns, bool has_news)
 	}
 	o->health = h;
 	o->health.share_pct = agent_slow_share(o, is_flip);
-	if (v.stay == VERDICT_STAY_TRIAL)
+	if (o->is_on_trial != (v.stay == VERDICT_STAY_TRIAL))
+		agent_own_unwritten(o);
+	o->is_on_trial = v.stay == VERDICT_STAY_TRIAL;
+	if (o->is_on_trial)
 		o->health.share_pct = v.trial_pct % 100; /* 0 is the whole weight */
 	o->health.was = agent_previous_use(o);
 	if (is_flip) {
