@@ -56,14 +56,11 @@ static __always_inline __u32 dp_second_seq(const struct dp_work *w)
 	return owner ? owner->node_num : 0;
 }
 
-/* Edge: the GRE key that goes with dp_work.choice. */
+/* Edge: the GRE key that goes with dp_work.choice. Only the edge knows the former owners for certain. A worker has other tables if it
+ * is in another region or has local=prefer, and a busy one skips the tables that last only briefly. */
 static __always_inline __u32 dp_second_key(const struct dp_work *w)
 {
-	struct dp_node *owner = 0;
-
-	if (w->choice.prev_idx & DP_PREV_MORE)
-		owner = dp_node_get(DP_BE_NODE(w->choice.backend_word));
-	return DP_GRE_KEY(owner && (owner->flags & DP_NODE_ABROAD) ? DP_GRE_F_SEARCH : 0,
+	return DP_GRE_KEY(w->choice.prev_idx & DP_PREV_MORE ? DP_GRE_F_SEARCH : 0,
 			  DP_BE_TOKEN(w->choice.backend_word));
 }
 

@@ -194,7 +194,7 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 		return DP_GO;
 	if (!dp_second_marks(w))
 		named_idx = dp_num_find(w->tunnel.seq);
-	/* An edge of another region replies with the former owners in its own table. */
+	/* The edge replies with the former owners in its own table. */
 	if (named_idx && dp_second_is_search(w) && dp_hop_may_have(w, w->tunnel.edge_idx)) {
 		known_idx = first_idx;
 		first_idx = w->tunnel.edge_idx;

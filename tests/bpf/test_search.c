@@ -146,7 +146,7 @@ static void test_edge_when_row_has_formers_then_only_datagrams_are_marked(void *
 	}
 }
 
-static void test_search_when_edge_is_in_another_region_then_it_is_asked_for_formers(void **state)
+static void test_search_when_row_has_former_owners_then_the_edge_is_asked_for_them(void **state)
 {
 	FOR_UDP(c)
 	{
@@ -154,16 +154,11 @@ static void test_search_when_edge_is_in_another_region_then_it_is_asked_for_form
 		struct bf_in in = from_edge(c, 40000, 0);
 		struct bf_in marked = packet(c, c->edge, DP_GRE_F_SEARCH, NUM(c->prev));
 		struct bf_in back = from_worker(c, &in, c->edge, FINAL);
-		uint32_t idx = BF_NODE_V4;
-		struct dp_node node;
 		struct bf_out out;
 
 		expect_asked(b, c, &marked, c->edge);
 		expect_asked(b, c, &back, c->prev);
 		/* As that edge. */
-		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &idx, &node), 0);
-		node.flags |= DP_NODE_ABROAD;
-		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_node"), &idx, &node, 0), 0);
 		in.pkt.outer_src = NULL;
 		for (uint32_t has_formers = 0; has_formers < 2; has_formers++) {
 			set_formers(b, c, BF_SVC_EXACT4, has_formers ? BITS(BF_NODE_V6) : 0);
@@ -580,7 +575,7 @@ int main(void)
 			test_search_when_last_data_is_under_way_then_connection_stays_here),
 		cmocka_unit_test(test_answer_when_asker_has_an_entry_then_note_hands_nothing_over),
 		cmocka_unit_test(
-			test_search_when_edge_is_in_another_region_then_it_is_asked_for_formers),
+			test_search_when_row_has_former_owners_then_the_edge_is_asked_for_them),
 		cmocka_unit_test(
 			test_search_when_client_acknowledges_another_syn_ack_then_it_is_sought),
 		cmocka_unit_test(test_search_when_own_backend_never_answered_syn_then_it_is_sought),

@@ -20,11 +20,6 @@ KNOWN = [
         lambda case: case.has("max-conns=4") or os.environ.get("LIMITS"),
     ),
     Known(
-        "A silent UDP flow that spilled during a slow start can move.",
-        "promise 12: a udp flow .* moved",
-        having("slow_start=4s spill=80 app=long"),
-    ),
-    Known(
         "A connection keeps its place if its client vanishes or both ends race.",
         "places",
         lambda case: "tcp" in case.service.protocols,

@@ -542,8 +542,9 @@ static void pub_in(struct model_step *s, uint32_t parse_reason)
 	/* Nobody is told by an error about an error, or that IPv6's minimum is too much. */
 	is_told = s->p.is_df && !s->p.frag && !model_is_icmp(&s->p) &&
 		  (s->p.family == 4 || s->p.l3_bytes > 1280);
-	model_encap(s, node, DP_GRE_KEY(0, DP_BE_TOKEN(word)), seq_of(s->w, &c, s->p.l4_proto),
-		    is_told, s->p.frag == MODEL_LATER ? DP_R_FRAG_FOLLOWED : DP_R_FORWARDED);
+	model_encap(s, node, DP_GRE_KEY(c.has_formers ? DP_GRE_F_SEARCH : 0, DP_BE_TOKEN(word)),
+		    seq_of(s->w, &c, s->p.l4_proto), is_told,
+		    s->p.frag == MODEL_LATER ? DP_R_FRAG_FOLLOWED : DP_R_FORWARDED);
 }
 
 void model_run(struct model_world *w, enum model_hook hook, const uint8_t *frame, size_t len,
