@@ -22,6 +22,8 @@ from steps import nft
 PER_S = dict(rare=1, steady=6, busy=20)
 CLIENTS = 8
 WARM_S = 4
+# A new one-way service is compared with its other candidates for up to 24 s.
+COMPARED_S = 30
 SURVEYED_HOSTS = range(100, 160)
 COUNT_NOISE = nft(
     APP,
@@ -74,6 +76,7 @@ class Case:
             self._start_streams(region)
         self._start_holders(regions)
         began = time.monotonic()
+        self.compared_until = began + COMPARED_S * self.has("app=one-way")
         time.sleep(max(WARM_S, CLIENTS / self.streams[0].per_s))
         if not wait_until(
             lambda: self.is_served(began)
@@ -188,6 +191,8 @@ class Case:
 
     def endure(self):
         sleep_until(self.began + self.mesh.preset.fault_s + self.fault.extra_s)
+        if not self.fault.hops and not self.fault.group:
+            sleep_until(self.compared_until + WARM_S)
         self.until = time.monotonic()
         if not wait_until(lambda: all(s.has_settled(self.until) for s in self.streams)):
             raise Failure("the clients have stopped")

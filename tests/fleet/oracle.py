@@ -127,7 +127,8 @@ class Oracle:
     def _can_fail_over(self):
         """Whether a backend has room, and no policy asks to keep the failing ones."""
         # A backend whose places are all held gets no flow that could show its fault.
-        is_full = self.has("app=long") or any(b.role == "first" for b in self.working)
+        is_held = self.has("app=long") or self.has("vanish=yes clients=many")
+        is_full = is_held or any(b.role == "first" for b in self.working)
         if self.has("max-conns=4") and is_full:
             return False
         # The last release does not measure the path MTU.
@@ -298,7 +299,7 @@ class Oracle:
         near = [b for b in self.working if b.node.region == HOME]
         names = {None, *(b.name for b in near if b.role != "standby")}
         flows = case.results(case.began) if case.fault.script else self.late
-        flows = [r for r in flows if r.region == HOME]
+        flows = [r for r in flows if r.region == HOME and r.sent > case.compared_until]
         # Unanswered flows are a reason to compare with the next candidate for a while.
         is_answered = self.has("app!=one-way|polls") and not case.noise
         limit = binomial_limit(len(flows), 0 if is_answered else 0.1)
