@@ -17,7 +17,8 @@ struct model_comparison {
 	uint16_t prompt_ports;	/* likewise, if it has ever served one promptly */
 	uint16_t port_offset;	/* that `client` asked for, from the backend's lowest port */
 	struct ip_addr client;	/* that it has served; zero = none */
-	/* Four bits for each port: the served share of all new flows, and of those from other regions' edges. */
+	/* Four bits for each port: the served share of all new flows, and of those from other regions' edges.
+	 * A port with a new fault has its former share here. */
 	uint64_t shares, import_shares;
 };
 

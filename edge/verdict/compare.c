@@ -13,7 +13,8 @@
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
 #define SIBLING_MARGIN 1.3f
-#define SIBLING_SHARE_MIN 0.5f /* siblings that serve less get junk, and prove only a silence */
+#define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
+#define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
@@ -28,6 +29,7 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 
 	if (c->is_faulty) {
 		s->has_failed |= c->prompt_ports >> port_idx & 1;
+		s->legacy = MAX(s->legacy, model_served_share(c->shares, port_idx));
 		return;
 	}
 	s->is_serving |= c->serving_ports >> port_idx & 1;
@@ -120,13 +122,28 @@ static float retry_share(const struct verdict_port *p)
 							      : sibling_share(p);
 }
 
+static struct verdict_share judge_share(const struct verdict_port *p, uint64_t now_ms)
+{
+	struct verdict_share s;
+
+	if (p->fault)
+		return verdict_history_retry(p->history, retry_share(p), p->proof.at_ms ?: now_ms,
+					     now_ms);
+	s = verdict_history_inherit(p->history, p->sibling.legacy, now_ms);
+	if (s.shortfall)
+		return s;
+	s = verdict_history_judge(p->history, now_ms);
+	/* The failure of a sibling explains additional flows, which would otherwise count as junk. */
+	if (p->sibling.legacy && s.shortfall == VERDICT_SHARE_FELL && s.is_witnessed)
+		s.is_inherited = s.is_loss = true;
+	return s;
+}
+
 void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 {
 	struct verdict_comparison *c = &p->comparison;
 
-	p->share = p->fault ? verdict_history_retry(p->history, retry_share(p),
-						    p->proof.at_ms ?: now_ms, now_ms)
-			    : verdict_history_judge(p->history, now_ms);
+	p->share = judge_share(p, now_ms);
 	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
@@ -143,9 +160,9 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;
 	c->is_yielding |= is_comparable(p);
-	/* Pinned clients that have gone to the candidate cannot show that the silence lasts. */
-	p->share.is_lasting |= p->is_pinned && c->is_yielding && !p->share.served &&
-			       now_ms >= c->began_ms + SHORTFALL_HOLD_MS;
+	/* Pinned clients that have gone to the candidate cannot show that the shortfall lasts. */
+	p->share.is_lasting |=
+		p->is_pinned && c->is_yielding && now_ms >= c->began_ms + SHORTFALL_HOLD_MS;
 }
 
 bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms)
@@ -162,26 +179,23 @@ bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 
 bool verdict_is_below_past(const struct verdict_port *p)
 {
-	const struct verdict_sibling *sibling = &p->sibling;
-	struct verdict_share s = p->share;
+	const struct verdict_share *s = &p->share;
 
-	if (!s.shortfall || p->fault)
-		return s.shortfall && s.is_witnessed;
-	/* A port without a past borrows that of siblings that cannot be compared. Pinned clients come to it when theirs fails. */
-	if (s.shortfall == VERDICT_SHARE_NEVER) {
-		bool has_inherited = sibling->has_failed && p->is_pinned;
-
-		if (sibling->share_count || !(sibling->is_serving || has_inherited))
-			return false;
-		s.is_witnessed |= has_inherited && !s.has_one_client;
-	}
-	return s.is_lasting && verdict_share_is_proven(&s);
+	if (!s->shortfall || p->fault)
+		return s->shortfall && s->is_witnessed;
+	/* A port without a past borrows that of siblings that cannot be compared. */
+	if (s->shortfall == VERDICT_SHARE_NEVER &&
+	    (p->sibling.share_count || !p->sibling.is_serving))
+		return false;
+	return s->is_lasting && verdict_share_is_proven(s);
 }
 
 bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
+	/* A sibling with few flows understates its share. */
+	float clean_share = s->expected * MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
 	float evidence;
 
 	if (!s->shortfall || !is_comparable(p) ||
@@ -190,8 +204,9 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)
 		return evidence > 0;
-	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
-	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
+	/* A port may get only pinned junk. The siblings must therefore have served, and have had no junk, while it went on. */
+	if (p->is_pinned && !s->is_witnessed &&
+	    (p->history->asked_ms <= p->comparison.idle_ms || p->sibling.share_max < clean_share))
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);

@@ -25,8 +25,8 @@ static bool is_absent(const struct verdict_port *p, const struct verdict_exam *x
 static bool is_expected(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	return p->is_required ||
-	       (is_single(p) && (verdict_port_has_worked(p) || p->sibling.is_serving || p->fault ||
-				 x->is_backend_deaf));
+	       (is_single(p) && (verdict_port_has_worked(p) || p->sibling.is_serving ||
+				 p->sibling.has_failed || p->fault || x->is_backend_deaf));
 }
 
 /* The clients have shown no fault. That acquits the port only if they had the occasion. */
@@ -108,7 +108,9 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 	const uint32_t *sign = p->round.sign;
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
-	bool is_abandoned = x->drops && !x->flood_drops && !x->queued && is_witnessed;
+	bool is_abandoned = x->drops && !x->flood_drops && !x->queued &&
+			    (is_witnessed ||
+			     (sign[DP_SIGN_PROBE_SENT] && x->drops >= sign[DP_SIGN_PROBE_SENT]));
 
 	if ((x->has_arrived || is_abandoned) && !sign[DP_SIGN_ACCEPTED] &&
 	    (!sign[DP_SIGN_PROBE_ANSWERED] || (x->is_selective && is_witnessed)))
@@ -263,7 +265,7 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if ((s->served || (s->may_have_polls && p->round.has_served)) &&
-	    (s->is_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
+	    (s->is_loss && !s->is_inherited ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
 	return verdict_is_below_siblings(p) ||
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered));

@@ -303,6 +303,8 @@ void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64
 	float share = recent_share(p, false, now_ms);
 	float import_share = recent_share(p, true, now_ms);
 
+	if (p->fault)
+		share = import_share = now_ms < p->fault_ms + VERDICT_HEIR_MS ? p->legacy : 0;
 	c->serving_ports |= (uint16_t)(verdict_port_is_serving(p, now_ms) << port_idx);
 	c->prompt_ports |= (uint16_t)(p->past.has_served_promptly << port_idx);
 	/* The siblings of a one-way service are always in doubt, and its pauses are not worth a record each. */
@@ -339,7 +341,7 @@ uint8_t verdict_port_trial_pct(const struct verdict_port *p, uint64_t now_ms)
 
 	if (!p->trial_ms || now_ms < p->trial_ms)
 		return 0;
-	if (p->history && p->history->waiting_ms &&
+	if (p->history && p->history->asked_ms > p->history->prompt_ms &&
 	    p->history->asked_ms >= MAX(p->trial_ms, now_ms - TRIAL_STEP_MS))
 		return 1;
 	for (uint64_t ms = p->trial_ms + TRIAL_STEP_MS; ms <= now_ms && pct < 100;
@@ -393,6 +395,18 @@ void verdict_port_clear(struct verdict_port *p)
 	p->trial_ms = p->trial_wait_ms = 0;
 }
 
+static void begin_fault(struct verdict_port *p, uint64_t now_ms)
+{
+	const struct verdict_share s = p->share;
+
+	restart_share(p, s.shortfall ? s.since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
+	p->fault_ms = now_ms;
+	if (s.shortfall == VERDICT_SHARE_FELL)
+		p->legacy = s.expected;
+	else
+		p->legacy = p->history ? verdict_history_usual(p->history) : 0;
+}
+
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
@@ -401,7 +415,7 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 		p->proof = (struct verdict_proof){now_ms, s->served / s->asked, s->expected,
 						  verdict_is_below_past(p)};
 	if (!p->fault)
-		restart_share(p, s->shortfall ? s->since_ms + REMEMBERED_MS : p->silence.since_ms ?: now_ms);
+		begin_fault(p, now_ms);
 	else if (found.is_shortfall)
 		restart_share(p, 0);
 	p->fault = found.fault;

@@ -83,6 +83,7 @@ struct verdict_port {
 		uint32_t count;	      /* of usable siblings */
 		uint32_t share_count; /* those that get comparable flows */
 		float share_sum, share_max;
+		float legacy; /* the former share of a sibling that has just failed; 0 = none */
 		struct ip_addr client;
 	} sibling;
 	struct verdict_share share;
@@ -117,6 +118,8 @@ struct verdict_port {
 	uint64_t examine_ms; /* no examination begins earlier */
 
 	enum fault fault;
+	uint64_t fault_ms; /* when it began */
+	float legacy;	   /* the share that was expected of the port then */
 	bool is_confirmed; /* for certain, or repeatedly and without relying on clients */
 	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;

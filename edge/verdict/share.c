@@ -28,10 +28,11 @@
 #define SHARE_LOW 0.6f
 /* Late replies are independent of the present requests, so either may come next. */
 #define SHARE_SLOW 0.5f
-#define DOUBT_EVIDENCE 6  /* two flows, at a port that has served all */
-#define PROOF_EVIDENCE 10 /* three */
-#define OTHERS_EVIDENCE 4 /* more than one */
-#define RETRY_EVIDENCE 2  /* one */
+#define DOUBT_EVIDENCE 6   /* two flows, at a port that has served all */
+#define PROOF_EVIDENCE 10  /* three */
+#define HEIR_EVIDENCE 7.5f /* siblings often fail together */
+#define OTHERS_EVIDENCE 4  /* more than one */
+#define RETRY_EVIDENCE 2   /* one */
 
 /* ---- counting */
 
@@ -80,6 +81,8 @@ static void note_times(struct verdict_history *h, const struct verdict_counts *c
 			MAX(h->longest_wait_ms, MIN(now_ms - h->waiting_ms, POLL_MAX_MS));
 	if (c->served && c->served >= c->asked)
 		h->waiting_ms = 0;
+	if (c->served > c->late && c->served - c->late >= c->asked)
+		h->prompt_ms = now_ms;
 }
 
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms)
@@ -141,7 +144,7 @@ float verdict_share_evidence(const struct verdict_share *s, float expected)
 bool verdict_share_is_proven(const struct verdict_share *s)
 {
 	return s->is_loss && s->is_witnessed && s->served <= FAR_BELOW * s->expected * s->asked &&
-	       s->evidence >= PROOF_EVIDENCE;
+	       s->evidence >= (s->is_inherited ? HEIR_EVIDENCE : PROOF_EVIDENCE);
 }
 
 /* The newest spans, and everything before them. */
@@ -259,13 +262,11 @@ static bool may_have_polls(const struct window *w)
 }
 
 /* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
-static bool has_only_old_polls(const struct window *w)
+static bool has_old_polls(const struct window *w)
 {
-	const struct verdict_counts *c = &w->counts;
 	float halfway = (1 + w->before.late / MAX(w->before.served, 1)) / 2;
 
-	return may_have_polls(w) && c->late == c->served &&
-	       c->late < MAX(halfway, RESTORED) * served_before(w);
+	return may_have_polls(w) && w->counts.served < MAX(halfway, RESTORED) * served_before(w);
 }
 
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
@@ -291,8 +292,10 @@ static struct verdict_share judge_window(const struct verdict_history *h, struct
 {
 	struct verdict_share s;
 
-	if (has_only_old_polls(&w))
-		w.counts.served = w.counts.late = 0;
+	if (has_old_polls(&w)) {
+		w.counts.served -= w.counts.late;
+		w.counts.late = 0;
+	}
 	s = describe_fall(h, &w, now_ms);
 	s.may_have_polls = may_have_polls(&w);
 	return s;
@@ -412,6 +415,26 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 	return best;
 }
 
+struct verdict_share verdict_history_inherit(const struct verdict_history *h, float expected,
+					     uint64_t now_ms)
+{
+	struct window w = empty_window(h);
+	struct verdict_share s;
+
+	if (!expected || now_ms > h->asking_ms + VERDICT_HEIR_MS)
+		return (struct verdict_share){0};
+	for (size_t i = 0; i < h->span_count && h->span[i].at_ms >= h->asking_ms; i++)
+		widen(&w, &h->span[i], now_ms);
+	s = describe(&w, expected, now_ms);
+	/* The long polls of the sibling's clients may all come at once. */
+	if (s.evidence < DOUBT_EVIDENCE || (s.served && expected < RESTORED))
+		return (struct verdict_share){0};
+	s.shortfall = VERDICT_SHARE_FELL;
+	s.is_inherited = s.is_pending = s.is_loss = s.is_witnessed = true;
+	s.is_lasting = w.short_spans >= LASTING_SPANS && w.is_ongoing;
+	return s;
+}
+
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
 					   uint64_t proved_ms, uint64_t now_ms)
 {
@@ -448,6 +471,11 @@ float verdict_history_recent(const struct verdict_history *h, bool is_import, ui
 			worst = MIN(worst, served / asked);
 	}
 	return asked < 2 ? -1 : MIN(worst, MIN(served, asked) / (asked + 1));
+}
+
+float verdict_history_usual(const struct verdict_history *h)
+{
+	return (h->past.served - h->past.late) / MAX(MAX(h->past.asked, h->past.served), 1);
 }
 
 bool verdict_history_is_imported(const struct verdict_history *h)

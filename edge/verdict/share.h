@@ -14,8 +14,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define VERDICT_SPANS 32   /* after so many spans, a lower share has become the port's past */
-#define VERDICT_SAMPLES 64 /* of clients; they cover 3 s of a busy port */
+#define VERDICT_SPANS 32       /* after so many spans, a lower share has become the port's past */
+#define VERDICT_SAMPLES 64     /* of clients; they cover 3 s of a busy port */
+#define VERDICT_HEIR_MS 12000u /* for so long, the share of a failed port is expected of its heir */
 
 struct verdict_counts {
 	float asked; /* in one observation it can be negative, see DP_TALLY_ASKED */
@@ -55,6 +56,7 @@ struct verdict_history {
 	size_t next_sample;
 	uint64_t asking_ms, asked_ms; /* the first flow after a pause, and the latest flow */
 	uint64_t waiting_ms;	      /* the first flow since one was served; 0 = none */
+	uint64_t prompt_ms;	      /* when one was last served promptly */
 	uint64_t longest_wait_ms;
 	uint16_t served_client;		     /* the latest */
 	uint64_t served_ms, other_served_ms; /* when it, and any other client, was last served */
@@ -81,6 +83,7 @@ struct verdict_share {
 	bool is_witnessed;   /* the usual clients have sent their usual requests */
 	bool has_more_flows; /* far more are opened than before */
 	bool has_one_client;
+	bool is_inherited;   /* the port has the clients of a sibling that has just failed */
 	bool may_have_polls; /* so late replies may belong to earlier flows */
 	bool has_fallen;     /* also if only one client is unserved, which is no shortfall */
 	bool is_restored;    /* of a retry: several flows show the expected share */
@@ -90,11 +93,15 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 /* Starts the evidence again after a verdict. The flows since that time do not become part of the past. */
 void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
 struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms);
+/* The same for a port that was idle until it got the clients of a failed sibling, which served the `expected` share of them. */
+struct verdict_share verdict_history_inherit(const struct verdict_history *h, float expected,
+					     uint64_t now_ms);
 /* The same for a port that has had a fault since `proved_ms`. All flows since the restart count, and a few suffice. */
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
 					   uint64_t proved_ms, uint64_t now_ms);
 /* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
 float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
+float verdict_history_usual(const struct verdict_history *h); /* the prompt share of its past */
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
 float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);
 

@@ -251,6 +251,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o);
 void agent_siblings_find_doubts(struct agent *a);
 /* Fills in what such a sibling needs to know. */
 void agent_siblings_inform(const struct own_backend *o, struct model_comparison *c);
+bool agent_siblings_have_asked(const struct own_backend *o); /* one of them is in doubt */
 
 /* ---- history.c: whether backends served before, for edges that start with empty maps: they rebuild previous owners. */
 uint8_t agent_previous_use(struct own_backend *o);

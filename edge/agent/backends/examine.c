@@ -393,9 +393,12 @@ void agent_exam_check_failed(struct own_backend *o)
 	for (size_t i = 0; i < o->port_count; i++) {
 		struct own_port *p = &o->port[i];
 
-		if (p->is_checked && !p->record.fault && !p->record.silence.findings &&
-		    may_listen(o, p))
-			p->record.silence.findings = 1;
+		if (!p->is_checked || p->record.fault || p->record.silence.findings ||
+		    !may_listen(o, p))
+			continue;
+		p->record.silence.findings = 1;
+		if (p->exam) /* its probes may have passed before the fault began */
+			exam_stop(o, p, true);
 	}
 }
 

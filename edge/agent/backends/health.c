@@ -54,7 +54,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 				  .yield_pct = h->comparison.yield_pct,
 				  .is_out = o->health.state == MODEL_HEALTH_FAILING};
 	const union fact_value *service;
-	bool is_doubted = false;
+	bool is_doubted = false, is_pending = false;
 
 	f.is_check_queued = agent_load_report(o, &h->load);
 	h->fault_port_idx = 0;
@@ -71,19 +71,24 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		r->sibling = (struct verdict_sibling){0};
 		f.is_check_examined |= o->port[i].is_checked && r->silence.findings;
 		is_doubted |= verdict_port_is_doubted(r, now_ms);
+		is_pending |= r->share.is_pending;
 		/* A measured fault says more than one that rests on clients. */
 		if (r->fault && (!f.port || (f.port->trial_ms && !r->trial_ms))) {
 			f.port = r;
 			h->fault_port_idx = (uint8_t)i;
 		}
 	}
-	if (is_doubted) {
+	/* Unserved flows may be those of a failed sibling. */
+	if (is_doubted || (is_pending && agent_siblings_have_asked(o))) {
 		service = agent_fact_find(o->agent, NULL, MODEL_KIND_SERVICE, o->model.service);
 		f.eject_pct = service ? service->service.policy.eject_pct : 0;
 		f.siblings = agent_siblings_compare(o);
 	}
-	h->comparison.is_doubted = f.siblings.count != 0;
-	agent_siblings_inform(o, &h->comparison);
+	h->comparison.is_doubted = is_doubted && f.siblings.count;
+	if (agent_siblings_have_asked(o) || (f.port && f.siblings.count))
+		agent_siblings_inform(o, &h->comparison);
+	else
+		h->comparison = (struct model_comparison){.is_doubted = h->comparison.is_doubted};
 	return f;
 }
 

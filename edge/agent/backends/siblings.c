@@ -2,7 +2,7 @@
 /* Compares a backend with its siblings: the other backends of its service, family and part of the ports, on any node.
  *
  * A backend whose requests go unanswered says so in its health record. For that time only, its siblings publish what share of each port's flows they serve,
- * and one of their clients.
+ * and one of their clients. A backend with a fault does that unasked, for the siblings that take over.
  */
 #include <sodium.h>
 #include <string.h>
@@ -101,14 +101,15 @@ void agent_siblings_find_doubts(struct agent *a)
 	}
 }
 
+bool agent_siblings_have_asked(const struct own_backend *o)
+{
+	return o->compared_ms && agent_now_ms(o->agent) - o->compared_ms <= COMPARED_MS;
+}
+
 void agent_siblings_inform(const struct own_backend *o, struct model_comparison *c)
 {
 	uint64_t now_ms = agent_now_ms(o->agent);
 
-	if (!o->compared_ms || now_ms - o->compared_ms > COMPARED_MS) {
-		*c = (struct model_comparison){.is_doubted = c->is_doubted};
-		return;
-	}
 	c->serving_ports = c->prompt_ports = 0;
 	for (size_t i = 0; i < o->port_count; i++) {
 		const struct verdict_port *r = &o->port[i].record;

@@ -194,11 +194,12 @@ static struct verdict_siblings hear_siblings(size_t idx)
 	a->port.sibling = (struct verdict_sibling){0};
 	a->told = (struct model_comparison){
 		.is_doubted = verdict_port_is_doubted(&a->port, world.now_ms)};
+	for (size_t i = 0; i < world.view.backend_count; i++)
+		is_asked |= i != idx && world.app[i].told.is_doubted;
 	for (size_t i = 0; i < world.view.backend_count; i++) {
 		const struct model_comparison *c = &world.app[i].told;
 
-		is_asked |= i != idx && c->is_doubted;
-		if (i == idx || !a->told.is_doubted)
+		if (i == idx || !(a->told.is_doubted || is_asked))
 			continue;
 		s.count++;
 		s.usable += !c->is_faulty;
@@ -209,7 +210,7 @@ static struct verdict_siblings hear_siblings(size_t idx)
 		if (!ip_is_zero(&c->client))
 			a->port.sibling.client = c->client;
 	}
-	if (is_asked) {
+	if (is_asked || a->port.fault) {
 		verdict_port_describe(&a->port, 0, world.now_ms, &a->told);
 		a->told.client = a->port.past.known[0];
 	}

@@ -106,6 +106,7 @@ static const struct scene {
 	{"VPN", FAULT_BYPASS, UDP | NO_PROBES, {FOUND, .route = FAULT_BYPASS}},
 	{"SYN-ACKs are dropped", FAULT_REPLY_LOST, 0, {ARRIVES, .drops = 1}},
 	{"SYN-ACKs are rejected", FAULT_REPLY_LOST, 0, {FOUND, .drops = 1}},
+	{"a rule prohibits all SYN-ACKs", FAULT_REPLY_LOST, STRANGER, {FOUND, .drops = 3}},
 	{"a split route", FAULT_REPLY_LOST, ANSWERS_PROBES, {ARRIVES, .is_selective = true}},
 	{"one of a container's ports is dropped",
 	 FAULT_BLOCKED,

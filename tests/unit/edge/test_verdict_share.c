@@ -97,6 +97,7 @@ static void test_clients_leave_a_backend_that_has_no_past(void **state)
 	} rows[] = {
 		{{"one pinned client", REAL(10, 1), .loss = 1, .is_pinned = true}, "Ns"},
 		{{"one pinned client", REAL(10, 1), .loss = 1, .is_pinned = true}, "NSf"},
+		{{"one pinned client", REAL(20, 1), .loss = 0.8, .is_pinned = true}, "NNf"},
 		{{"80 % of a crowd are lost", REAL(30, CROWD), .loss = 0.8}, "NSf"},
 		{{"lossy from the start", REAL(30, CROWD), .loss = 0.8, .is_fresh = true}, "Nn"},
 		{{"half is junk", REAL(12, 8), {STRANGERS(12, 20), JUNK}, .loss = 1}, "NSf"},
@@ -132,6 +133,10 @@ static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(voi
 		{"one pinned client adds junk",
 		 REAL(10, 20),
 		 {CLIENTS(100, 1), JUNK},
+		 .is_pinned = true},
+		{"a flood beside one pinned client",
+		 REAL(20, 1),
+		 {STRANGERS(200, 150), JUNK},
 		 .is_pinned = true},
 		{"a forged flood", REAL(20, CROWD), {STRANGERS(400, CROWD), JUNK}},
 		{"only strangers", REAL(10, 3), {STRANGERS(20, 20), JUNK}, .is_replaced = true},
@@ -194,6 +199,20 @@ static void test_replies_to_earlier_long_polls_end_no_fault(void **state)
 	}
 }
 
+static void test_replies_to_earlier_long_polls_hide_no_partial_loss(void **state)
+{
+	const struct scene s = {REAL(20, 3), {CLIENTS(10, 3), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		world_begin("N", false, seed);
+		(void)world_run(30, s.real, s.other);
+		world_set_loss(0.8);
+		(void)world_run(7, s.real, s.other);
+		assert_int_equal(world.app->verdict.fault, FAULT_PARTIAL);
+	}
+}
+
 static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -236,6 +255,7 @@ int main(void)
 		cmocka_unit_test(test_clients_leave_a_backend_that_has_no_past),
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
+		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
