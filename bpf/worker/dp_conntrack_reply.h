@@ -139,6 +139,13 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 		return DP_BACK_NOT;
 	dp_rev_key_at(&w->pkt, 1, is_bridge, &w->rev_key);
 	r = dp_rev_find(&w->rev_key, &is_assured);
+	/* The flow may have begun while its container had only one address. */
+	if (!r && is_bridge && !dp_addr_same(w->rev_key.local, w->pkt.src)) {
+		dp_addr_copy(w->rev_key.local, w->pkt.src);
+		r = dp_rev_find(&w->rev_key, &is_assured);
+		if (!r)
+			dp_container_share_key(&w->rev_key);
+	}
 	if (!r && (w->pkt.l4_proto == IPPROTO_TCP ||
 		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))
 		return DP_BACK_NOT;

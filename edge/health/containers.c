@@ -414,9 +414,10 @@ bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bo
 	return !routes.ifindex;
 }
 
-int containers_each_multihomed(const struct containers *c,
-			       int (*cb)(const struct ip_addr *addr, uint32_t number, void *arg),
-			       void *arg)
+int containers_each_address(const struct containers *c,
+			    int (*cb)(const struct ip_addr *addr, uint32_t number, bool has_several,
+				      void *arg),
+			    void *arg)
 {
 	int rc = 0;
 
@@ -427,8 +428,8 @@ int containers_each_multihomed(const struct containers *c,
 		for (size_t i = 0; i < list->count; i++)
 			count[ip_is_v4(&list->addr[i])]++;
 		for (size_t i = 0; i < list->count && !rc; i++)
-			if (count[ip_is_v4(&list->addr[i])] > 1)
-				rc = cb(&list->addr[i], (uint32_t)v->nsid, arg);
+			rc = cb(&list->addr[i], (uint32_t)v->nsid,
+				count[ip_is_v4(&list->addr[i])] > 1, arg);
 	}
 	return rc;
 }

@@ -74,11 +74,12 @@ enum containers_place containers_place_of(const struct containers *c, pid_t pid,
 bool containers_reach_host(const struct containers *c, uint32_t veth_ifindex, bool is_v4,
 			   char ret_device[IF_NAMESIZE]);
 
-/* Calls cb for each address of a namespace that has several in that family. `number` is the same for all addresses of a namespace.
+/* Calls cb for each address of a namespace. `number` is the same for all of them, and `has_several` concerns the address's family.
  * Stops at the first result that is not 0, and returns it. */
-int containers_each_multihomed(const struct containers *c,
-			       int (*cb)(const struct ip_addr *addr, uint32_t number, void *arg),
-			       void *arg);
+int containers_each_address(const struct containers *c,
+			    int (*cb)(const struct ip_addr *addr, uint32_t number, bool has_several,
+				      void *arg),
+			    void *arg);
 
 /* The id in the text of /proc/PID/cgroup, or 0. */
 uint64_t container_id_in(const char *cgroups);

@@ -72,6 +72,22 @@ void mapset_sort(struct mapset *s)
 	s->count = kept;
 }
 
+bool mapset_has(const struct mapset *s, const void *key, uint32_t value)
+{
+	for (size_t lo = 0, hi = s->count; lo < hi;) {
+		size_t mid = (lo + hi) / 2;
+		int c = memcmp(key, mapset_key(s, mid), s->key_bytes);
+
+		if (!c)
+			return mapset_value(s, mid) == value;
+		if (c < 0)
+			hi = mid;
+		else
+			lo = mid + 1;
+	}
+	return false;
+}
+
 void mapset_clear(struct mapset *s)
 {
 	free(s->rows);

@@ -34,6 +34,7 @@ struct mapset_ops {
 int mapset_add(struct mapset *s, const void *key, uint32_t value); /* 0 | -ENOMEM */
 /* By key; of equal keys the lowest value stays. */
 void mapset_sort(struct mapset *s);
+bool mapset_has(const struct mapset *s, const void *key, uint32_t value); /* s is sorted */
 const void *mapset_key(const struct mapset *s, size_t i);
 uint32_t mapset_value(const struct mapset *s, size_t i);
 void mapset_set(struct mapset *s, size_t i, uint32_t value);

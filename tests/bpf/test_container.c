@@ -114,6 +114,20 @@ static void test_reply_when_from_second_address_then_vip_for_udp_only(void **sta
 	bf_table_clear(bf_map(b, "dp_multihomed"));
 }
 
+static void test_reply_when_container_has_gained_an_address_then_still_vip(void **state)
+{
+	struct bf *b = *state;
+
+	bf_need(b);
+	for (const struct family *f = families; f < families + FAMILIES; f++) {
+		request(b, BF_MESH_IN, f, IPPROTO_UDP, DP_R_DELIVERED_BRIDGE);
+		set_owner(b, f->backend, CONTAINER);
+		set_owner(b, f->second, CONTAINER);
+		reply(b, f, f->backend, CLIENT_PORT, IPPROTO_UDP, DP_R_REPLY_ENCAP);
+	}
+	bf_table_clear(bf_map(b, "dp_multihomed"));
+}
+
 /* One client port asks two VIPs whose backends are two addresses of one container. Both replies come from one address. */
 static void test_reply_when_both_addresses_are_backends_then_each_its_vip(void **state)
 {
@@ -143,6 +157,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(test_request_when_veth_is_gone_then_dropped),
 		T(test_reply_when_from_second_address_then_vip_for_udp_only),
+		T(test_reply_when_container_has_gained_an_address_then_still_vip),
 		T(test_reply_when_both_addresses_are_backends_then_each_its_vip),
 	};
 

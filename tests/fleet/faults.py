@@ -276,7 +276,7 @@ edge_fault(
     "edge-egress-tc",
     "way_back",
     tc(EDGE, "eth0", "egress", "sport {vip_port}"),
-    needs=f"protocol=tcp {VIA_EDGE}",
+    needs=f"protocol=tcp mesh!=site {VIA_EDGE}",  # XDP sends the replies of a site.
 )
 edge_fault(
     "edge-route-blackhole",
@@ -306,6 +306,8 @@ SPARE = "near=2|3 scope!=region max-conns!=4"
 CLOSES = dict(is_change=True, closes=True)
 fault("add", "", joined(), is_change=True)
 fault("weight", "", ordered("set --weight 20", "set --weight 100"), is_change=True)
+SECOND_ADDRESS = added(APP, "ip addr add {spare_net}{host} dev lo")
+fault("container-gains-address", "", SECOND_ADDRESS, needs="place=container")
 fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
 fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
 # An edge of the last release ignores filters with an owner.

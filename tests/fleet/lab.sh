@@ -112,6 +112,7 @@ start_all() {
 	for node in "${LAB_NODES[@]}"; do
 		[ "${ROLE[$node]}" = edge ] || configure "$node" worker "check_dir = $PROGRAM_DIR"
 		lab_conf "$node"
+		sed -i '/^flows_new =/d' "$LAB_DIR/$node/edge.conf" # Other labs have a quarter of the default.
 		[ "${ROLE[$node]}" != edge ] || sed -i '/^uplink =/d; /^bridge =/d' "$LAB_DIR/$node/edge.conf"
 		start_edgefwd "$node"
 		lab_app "proxy-$node" "$node" sh -c 'echo -10 2>/dev/null >/proc/self/autogroup; exec "$@"' sh \

@@ -27,6 +27,7 @@ WORDS = {
     "shared_vip": ("shared", "shared6"),
     "clients": ("100.65.{n}.0/24", "2001:db8:65:{n:x}00::/56"),
     "all_clients": ("100.64.0.0/10", "2001:db8::/32"),
+    "spare_net": ("172.28.0.", "fd28::"),
     "edge_net": ("10.1.1.", "fd00:1:1::"),
 }
 NODE_WORDS = {

@@ -180,9 +180,19 @@ void agent_ties_tick(struct agent *a)
 
 /* ---- dp_multihomed */
 
-static int want_address(const struct ip_addr *addr, uint32_t number, void *arg)
+struct multihomed {
+	const struct mapset *have;
+	struct mapset *want;
+};
+
+/* A container keeps its number when only one address is left, because the keys of its flows contain that number. */
+static int want_address(const struct ip_addr *addr, uint32_t number, bool has_several, void *arg)
 {
-	return mapset_add(arg, addr->b, number);
+	const struct multihomed *m = arg;
+
+	if (!has_several && !mapset_has(m->have, addr->b, number))
+		return 0;
+	return mapset_add(m->want, addr->b, number);
 }
 
 static int write_multihomed(struct agent_ties *t, struct mapw *mapw, struct err *e)
@@ -192,7 +202,9 @@ static int write_multihomed(struct agent_ties *t, struct mapw *mapw, struct err 
 	uint32_t room;
 	int err = mapw_set_read(mapw, MAPW_MULTIHOMED, &have, &room, e);
 
-	if (!err && containers_each_multihomed(t->containers, want_address, &want))
+	mapset_sort(&have);
+	if (!err && containers_each_address(t->containers, want_address,
+					    &(struct multihomed){&have, &want}))
 		err = err_set(e, -ENOMEM, "out of memory");
 	mapset_sort(&want);
 	if (!err)
