@@ -6,7 +6,6 @@
 #include <sys/param.h>
 
 #include "bpf/abi/dp_hash.h"
-#include "edge/model/dial.h"
 #include "edge/plan/internal.h"
 
 bool plan_is_near(const struct route_view *view, const struct route_node *n)
@@ -51,7 +50,7 @@ static void list_siblings(const struct plan_state *s, const struct route_view *v
 		uint16_t idx = (uint16_t)plan_node_idx(s, &n->id);
 
 		if (c->why != ROUTE_USED &&
-		    (c->why != ROUTE_FARTHER_TIER || !model_dial_pct(service, n->node.region)))
+		    (c->why != ROUTE_FARTHER_TIER || c->cut_pct[ROUTE_BY_DIAL] == 100))
 			continue;
 		if (node_id_cmp(&n->id, &view->self) == 0) {
 			if (list->slot_count < DP_SIBLING_SLOTS)

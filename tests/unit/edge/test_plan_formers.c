@@ -284,7 +284,11 @@ static void test_siblings_when_standby_or_dialled_to_zero_then_they_get_no_flow(
 		const char *policy;
 		unsigned near, far;
 	} row[] = {
-		{false, "dial=nyc:1", 1, 1}, {true, "dial=off", 0, 1}, {false, "dial=nyc:0", 1, 0}};
+		{false, "dial=nyc:1", 1, 1},
+		{true, "dial=off", 0, 1},
+		{false, "dial=nyc:0", 1, 0},
+		{false, "dial=fra:0,nyc:0", 1, 1}, /* these dials are ignored */
+	};
 	struct route_backend backend[N];
 	static struct edge g;
 
