@@ -77,6 +77,9 @@ class Case:
         self._start_holders(regions)
         began = time.monotonic()
         self.compared_until = began + COMPARED_S * self.has("app=one-way")
+        if self.has("slow_start=4s spill=80"):  # The first flows go to other regions.
+            time.sleep(WARM_S)
+            began = time.monotonic()
         time.sleep(max(WARM_S, CLIENTS / self.streams[0].per_s))
         if not wait_until(
             lambda: self.is_served(began)

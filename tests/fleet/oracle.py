@@ -166,7 +166,9 @@ class Oracle:
         samples = self.case.lab.observer.since(self.deadline, lost(self.late)[-1].sent)
         if self.has("gossip=summaries"):  # A report stays in its region.
             regions = {b.node.region for b in self.broken if self.case.served[b.name]}
-            regions = {HOME} if self.case.fault.hits_all else regions
+            # Direct replies do not pass the edge, so only their worker can miss them.
+            is_direct = "way_back" in hops and self.has("return=direct")
+            regions = {HOME} if self.case.fault.hits_all and not is_direct else regions
             samples = [s for s in samples if s.node.region in regions]
         if self.case.fault.name.endswith("unplugged"):
             samples = [s for s in samples if s.node.name == EDGE]
