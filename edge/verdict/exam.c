@@ -200,8 +200,9 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 			       : examine_replies(p, x, now_ms);
 	if (x->is_answer_due)
 		return MEASURED(stopped_inbound(p, x));
+	/* A one-way service knows few of its clients, and an allow list in the container would have counted the datagrams. */
 	if (verdict_port_is_witnessed(p, now_ms) || p->silence.findings ||
-	    ip_is_zero(&p->past.known[0]))
+	    ip_is_zero(&p->past.known[0]) || (!p->past.answered_ms && !x->filtered))
 		return INFERRED(stopped_inbound(p, x));
 	return UNDECIDED;
 }
@@ -322,8 +323,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (p->share.served)
 		return partial_cause(p, x);
-	if (x->is_selective)
-		return FAULT_NONE;
+	if (x->is_selective) /* the clients of a failed sibling belong on every allow list */
+		return p->share.is_inherited ? FAULT_BLOCKED : FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
 	if (p->past.accepted_ms < p->share.since_ms)

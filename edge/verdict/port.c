@@ -77,7 +77,8 @@ static void forget(struct verdict_port *p, const struct ip_addr *client)
 
 bool verdict_port_is_witnessed(const struct verdict_port *p, uint64_t now_ms)
 {
-	return p->silence.witness_ms && now_ms - p->silence.witness_ms < WITNESS_MS;
+	return p->share.is_inherited ||
+	       (p->silence.witness_ms && now_ms - p->silence.witness_ms < WITNESS_MS);
 }
 
 /* ---- traffic */

@@ -454,6 +454,15 @@ static void test_a_blocked_one_way_container_is_found_although_datagrams_are_rar
 	for (unsigned ms = 0; ms < 12000; ms += STEP_MS)
 		step(ms ? &unknown : &blocked, ms == 0 || ms == 750 || ms == 5000 || ms >= 7000);
 	assert_int_equal(port.fault, FAULT_BLOCKED);
+
+	/* Without a known client, only the container's own filter counts as an allow list. */
+	for (unknown.exam.filtered = 0; unknown.exam.filtered < 2; unknown.exam.filtered++) {
+		begin(UDP | FRESH);
+		verdict_port_admits(&port, &client);
+		for (unsigned ms = 0; ms < 8000; ms += STEP_MS)
+			step(&unknown, ms % 1000 == 0);
+		assert_int_equal(port.fault, unknown.exam.filtered ? FAULT_NONE : FAULT_BLOCKED);
+	}
 }
 
 static void
@@ -469,6 +478,21 @@ test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one(void
 			step(&blocked, true);
 		assert_int_equal(port.fault, FAULT_BLOCKED);
 		assert_int_equal(verdict_has_alternative(&port, now_ms), has_inherited);
+	}
+}
+
+static void test_an_heir_must_admit_the_clients_of_its_failed_sibling(void **state)
+{
+	const struct scene selective = {.traits = ANSWERS_PROBES, .exam = {SELECTIVE_GUEST}};
+
+	(void)state;
+	for (int is_heir = 0; is_heir < 2; is_heir++) {
+		begin(FRESH);
+		port.sibling =
+			(struct verdict_sibling){.has_failed = is_heir, .legacy = (float)is_heir};
+		for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+			step(&selective, true);
+		assert_int_equal(port.fault, is_heir ? FAULT_BLOCKED : FAULT_NONE);
 	}
 }
 
@@ -577,6 +601,7 @@ int main(void)
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
 		cmocka_unit_test(
 			test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one),
+		cmocka_unit_test(test_an_heir_must_admit_the_clients_of_its_failed_sibling),
 		cmocka_unit_test(test_an_exited_container_stays_closed_while_it_gets_no_request),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
