@@ -35,6 +35,8 @@ add_node() { # NAME edge|worker|both
 		addr add fd88:$r$i::1/64 dev br0"
 	# As on a container host. A packet that the programs fail to consume then leaves by the uplink.
 	lab_in "$1" sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
+	# Without a route, wireguard-go seeks a peer on the link. The waiting packets must not fill its socket, which blocks all peers.
+	lab_in "$1" sysctl -qw net.ipv4.neigh.eth0.unres_qlen_bytes=65536
 	# A device drops all packets while it gets this qdisc, so no fault of one service may add it.
 	lab_in "$1" tc qdisc add dev eth0 clsact
 	[ "$2" != worker ] || LAB_PUBLIC[$1]=none
