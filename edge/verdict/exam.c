@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #define ACKED_MS 1500u	     /* a kernel that gets requests has acknowledged one within this time */
+#define UNREACHABLE_MS 4000u /* the kernel reports an address that it cannot resolve every 3 s */
 #define DATAGRAM_BYTES 2304u /* at most, as a socket's queue counts an ordinary datagram */
 #define NOTHING ((struct verdict_finding){0})
 #define UNDECIDED ((struct verdict_finding){.is_undecided = true})
@@ -135,14 +136,18 @@ static bool has_send_errors(const struct verdict_port *p, const struct verdict_e
 	return x->send_errors && 2 * x->send_errors >= udp_requests(p, x);
 }
 
+/* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
+static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
+}
+
 /* Why a UDP port that gets requests has no replies. */
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
-	/* Only "time exceeded" answers an arrival probe: a NAT rule takes the requests past the socket. */
-	bool is_forwarded = !x->is_answer_due && p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
-	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded)
+	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded(p, x))
 		return FAULT_SILENT;
 	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
 				      2 * (float)x->udp_sent >= due))
@@ -184,8 +189,11 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
 
 	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
-	    (is_found && fault_is_refusal(p->fault)))
+	    (is_found && fault_is_refusal(p->fault)) ||
+	    (x->has_arrived && p->fault == FAULT_SILENT))
 		return NOTHING;
+	if (is_forwarded(p, x) && now_ms < p->past.unreachable_ms + UNREACHABLE_MS)
+		return INFERRED(FAULT_SILENT);
 	if (!x->is_guest && sign[DP_SIGN_PROBE_SENT] && !sign[DP_SIGN_PROBE_ANSWERED] &&
 	    !x->has_arrived)
 		return MEASURED(stopped_inbound(p, x));
@@ -327,7 +335,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return p->share.is_inherited ? FAULT_BLOCKED : FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
-	if (p->past.accepted_ms < p->share.since_ms)
+	if (p->past.accepted_ms < p->share.since_ms ||
+	    (p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED]))
 		return FAULT_NONE;
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;
 }

@@ -434,7 +434,8 @@ void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, 
 static bool is_convincing(const struct verdict_port *p, struct verdict_finding found)
 {
 	const struct verdict_silence *s = &p->silence;
-	bool is_weak = found.fault == FAULT_MUTE || ip_is_zero(&p->past.known[0]);
+	bool is_weak = found.fault == FAULT_MUTE ||
+		       (ip_is_zero(&p->past.known[0]) && !p->past.unreachable_ms);
 
 	if (found.fault == p->fault || (fault_is_refusal(found.fault) && !found.needs_clients))
 		return true;

@@ -61,12 +61,13 @@ struct verdict_port {
 		uint64_t answered_ms;
 		uint64_t acked_ms; /* its kernel has responded to a segment other than a SYN */
 		uint64_t requested_ms, refused_ms;
-		uint64_t accepted_ms; /* a new flow has got its first answer */
-		uint64_t replied_ms;  /* the application has answered, and not only its kernel */
-		uint32_t answers;     /* observations with an answer, since the last long pause */
-		uint32_t newcomers;   /* served clients that were not known, likewise */
-		uint32_t repeats;     /* SYN-ACKs without a SYN, since it last served a flow */
-		uint64_t sizes;	      /* of requests while it answered: a bit for each, modulo 64 */
+		uint64_t unreachable_ms; /* the kernel has found no way for a request */
+		uint64_t accepted_ms;	 /* a new flow has got its first answer */
+		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
+		uint32_t answers;   /* observations with an answer, since the last long pause */
+		uint32_t newcomers; /* served clients that were not known, likewise */
+		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
+		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
 		struct ip_addr stranger; /* the latest client that was not recognized */

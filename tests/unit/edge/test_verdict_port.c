@@ -37,6 +37,7 @@ enum trait {
 	POLLS = 1 << 20,   /* earlier long polls get their replies */
 	HOLDER = 1 << 21,  /* the client goes on using an old flow */
 	FULL = 1 << 22,	   /* a limit refuses all flows */
+	NO_WAY = 1 << 23,  /* the kernel reports an unreachable host */
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -101,6 +102,7 @@ static const struct scene {
 	{"rp_filter", FAULT_BLOCKED, ANSWERS_PROBES, {SELECTIVE_GUEST, .rp_drops = 1}},
 	{"rejected", FAULT_REJECTED, REFUSES, {FOUND}},
 	{"a NAT rule leads nowhere", FAULT_SILENT, UDP | ANSWERS_PROBES, {FOUND}},
+	{"likewise, one-way", FAULT_SILENT, UDP | FRESH | ANSWERS_PROBES | NO_WAY, {FOUND}},
 	{"a VM has moved", FAULT_SILENT, UDP | NO_PROBES, {.is_guest = true}},
 	{"no route", FAULT_NO_ROUTE, ANSWERS_PROBES, {FOUND, .route = FAULT_NO_ROUTE, .drops = 3}},
 	{"VPN", FAULT_BYPASS, UDP | NO_PROBES, {FOUND, .route = FAULT_BYPASS}},
@@ -148,6 +150,7 @@ static const struct scene {
 	 {FOUND, QUEUED}},
 	{"an upload", FAULT_NONE, ONE_FLOW | ANSWERS_PROBES | SIBLING, {FOUND}},
 	{"one-way", FAULT_NONE, UDP | FRESH, {ARRIVES, .route = FAULT_NO_ROUTE, .send_errors = 9}},
+	{"one-way behind a NAT rule", FAULT_NONE, UDP | FRESH | ANSWERS_PROBES, {FOUND}},
 	{"one-way in a container",
 	 FAULT_NONE,
 	 UDP | FRESH | NO_PROBES,
@@ -215,6 +218,8 @@ static void step(const struct scene *s, bool has_request)
 		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
+	if (has_request && (s->traits & NO_WAY))
+		port.past.unreachable_ms = now_ms;
 	if (has_request && (s->traits & REPEATS))
 		t.sign[DP_SIGN_ACCEPTED]++;
 	t.sign[DP_SIGN_REPLY] = !!(s->traits & CHATTER);
@@ -538,6 +543,12 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	assert_int_equal(
 		verdict_examine(&port, &(struct verdict_exam){SELECTIVE_GUEST}, now_ms).fault,
 		FAULT_REPLY_LOST);
+
+	/* Strangers that get no handshake do not show a mute application. */
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_OPENED] = 8;
+	assert_int_equal(verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
+			 FAULT_NONE);
 
 	/* Long polls get no reply within one examination. */
 	begin(UDP);
