@@ -35,7 +35,7 @@ enum model_kind {
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
 	MODEL_KIND_COUNTDOWN = 70,    /* shared; key as the override's */
 	MODEL_KIND_WEIGHT = 71,	      /* likewise */
-	MODEL_KIND_SHARED_LEASE = 72, /* shared; key as the lease's */
+	MODEL_KIND_SHARED_LEASE = 72, /* shared; key "lease/SLOT", or as the lease's */
 	MODEL_KIND_CLOCK = 73,	      /* shared; key: its id in hex */
 };
 
@@ -356,6 +356,7 @@ struct model_lease {
 	char owner[MODEL_OWNER_MAX];
 	uint64_t duration_ms;	     /* 0 = no limit */
 	uint64_t clock_id, start_ms; /* the duration begins at this time of that clock */
+	uint64_t slot;		     /* names a shared record that its node reuses; 0 = none */
 	struct node_id node;	     /* on which it was added */
 	uint32_t id;		     /* random; each renewal has a new one */
 	bool is_lifted;		     /* this record ends the lease with the same key and id */
@@ -383,6 +384,8 @@ static inline bool model_filter_is_lease(const struct model_filter *f)
 void model_clean_text(char *text, size_t len);
 /* "filter/SERVICE/PREFIX", * for every service. A lease adds a hash of its node and owner. */
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
+/* The key of the filter's own record: "lease/SLOT" if it has a slot, and otherwise as above. */
+const char *model_filter_record_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
 
 /* Defaults of the kind; timeout_ms is never above interval_ms. */
 void model_check_default(enum model_check_kind kind, struct model_check *ret_check);

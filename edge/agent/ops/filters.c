@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Lists, adds and removes filters. */
 #include <errno.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,6 +66,29 @@ static bool is_denied_by_other(const struct agent *a, const struct model_filter 
 	return false;
 }
 
+/* The deletion of a shared record waits for absent nodes, so a new lease overwrites an ended one of this node. A renewal keeps its
+ * slot. A node that has just started may hold outdated records, and cannot tell which slots are free. */
+static uint64_t choose_slot(struct agent *a, const struct model_filter *m)
+{
+	uint64_t slot = 0;
+
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
+		const struct model_lease *l = &f->u->filter.lease;
+
+		if (f->blob->id.kind != MODEL_KIND_SHARED_LEASE ||
+		    node_id_cmp(&l->node, &a->self) || node_id_cmp(&f->blob->author->id, &a->self))
+			continue;
+		if (is_in(&f->u->filter, m->service, &m->prefix) &&
+		    !strcmp(l->owner, m->lease.owner))
+			return l->slot;
+		if (f->is_expired && !slot)
+			slot = l->slot;
+	}
+	if (!slot || !agent_is_synced(a))
+		randombytes_buf(&slot, sizeof(slot));
+	return slot;
+}
+
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
 {
 	char key[MODEL_KEY_MAX], prefix[IP_TEXT_MAX], text[AGENT_TEXT_MAX], who[WHOSE_MAX];
@@ -83,6 +107,7 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 	if (model_filter_is_lease(f)) {
 		kind = a->cfg.has_regions ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE;
 		old_edge = edge_without_leases(a);
+		m.lease.slot = a->cfg.has_regions ? choose_slot(a, f) : 0;
 		err = agent_lease_begin(a, &m.lease);
 	}
 	if (err) {
@@ -90,8 +115,10 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 				 agent_record_error(err));
 		return;
 	}
-	was = agent_fact_get(a, &a->self, kind, model_filter_key(&m, key));
-	if ((!was || was->is_expired) && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
+	was = agent_fact_get(a, &a->self, kind, model_filter_record_key(&m, key));
+	if (was && was->is_expired)
+		was = NULL;
+	if (!was && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
 		agent_ops_refuse(cb, arg, -ENOSPC,
 				 "the limit of %u filters is reached; remove one first",
 				 DP_FILTER_MAX);
@@ -165,7 +192,11 @@ static void remove_all(struct agent *a, const struct fact **chosen, size_t count
 
 		f.lease.is_lifted = true;
 		len = model_filter_encode(&f, buf, sizeof(buf));
-		model_filter_key(&f, key);
+		/* Only a lease's node writes to its slot, which may hold another lease by now. */
+		if (node_id_cmp(&f.lease.node, &a->self))
+			model_filter_key(&f, key);
+		else
+			model_filter_record_key(&f, key);
 		if (i + 1 == count)
 			(void)agent_ops_commit(a, kind, key, can_delete ? NULL : buf, len, text, cb,
 					       arg);

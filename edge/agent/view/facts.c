@@ -81,7 +81,9 @@ static bool decode(const struct record_id *id, const uint8_t *value, size_t len,
 		       model_filter_is_lease(&u->filter) == (id->kind != MODEL_KIND_FILTER) &&
 		       (id->kind != MODEL_KIND_LEASE ||
 			!node_id_cmp(&id->writer, &u->filter.lease.node)) &&
-		       !strcmp(id->key, model_filter_key(&u->filter, want));
+		       (!strcmp(id->key, model_filter_key(&u->filter, want)) ||
+			(id->kind == MODEL_KIND_SHARED_LEASE &&
+			 !strcmp(id->key, model_filter_record_key(&u->filter, want))));
 	}
 	return false;
 }

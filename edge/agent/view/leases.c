@@ -98,9 +98,25 @@ uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l)
 
 static bool is_lifted(const struct agent *a, const struct fact *f)
 {
-	const struct fact *s = agent_fact_get(a, NULL, MODEL_KIND_SHARED_LEASE, f->blob->id.key);
+	const struct model_lease *l = &f->u->filter.lease;
+	char buf[MODEL_KEY_MAX];
+	const char *key = l->slot ? model_filter_key(&f->u->filter, buf) : f->blob->id.key;
+	const struct fact *s =
+		l->is_lifted ? f : agent_fact_get(a, NULL, MODEL_KIND_SHARED_LEASE, key);
 
-	return s && s->u->filter.lease.is_lifted && s->u->filter.lease.id == f->u->filter.lease.id;
+	return s && s->u->filter.lease.is_lifted && s->u->filter.lease.id == l->id;
+}
+
+/* The other record that f may lift, or NULL. */
+static struct fact *find_target(const struct agent *a, const struct fact *f)
+{
+	const struct model_lease *l = &f->u->filter.lease;
+	uint8_t kind = l->slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE;
+	char key[MODEL_KEY_MAX];
+	struct fact *target =
+		agent_fact_get(a, &l->node, kind, model_filter_record_key(&f->u->filter, key));
+
+	return target == f ? NULL : target;
 }
 
 static void judge(struct agent *a, struct fact *f)
@@ -134,12 +150,11 @@ static void judge(struct agent *a, struct fact *f)
 
 void agent_lease_changed(struct agent *a, struct fact *f)
 {
-	struct fact *own =
-		agent_fact_get(a, &f->u->filter.lease.node, MODEL_KIND_LEASE, f->blob->id.key);
+	struct fact *target = find_target(a, f);
 
 	judge(a, f);
-	if (own && own != f)
-		judge(a, own);
+	if (target)
+		judge(a, target);
 }
 
 /* A clock's record is always somewhat out of date, so the latest time is the most exact. */
@@ -156,6 +171,15 @@ void agent_clock_changed(struct agent *a, struct fact *clock)
 	for (struct fact *f = a->view->facts; f; f = f->hh.next)
 		if (is_lease(f))
 			judge(a, f);
+}
+
+/* Would the deletion of this record bring a lease back? */
+static bool is_lifting(const struct agent *a, const struct fact *f)
+{
+	const struct fact *target =
+		is_lease(f) && f->u->filter.lease.is_lifted ? find_target(a, f) : NULL;
+
+	return target && target->u->filter.lease.id == f->u->filter.lease.id;
 }
 
 /* Only the node that made a record knows that it is no longer needed, so others delete it only after that node's removal. */
@@ -190,8 +214,10 @@ void agent_leases_tick(struct agent *a)
 		bool is_clock = id->kind == MODEL_KIND_CLOCK;
 
 		if ((is_clock || is_lease(f)) && is_garbage(a, f)) {
-			if (id->kind == MODEL_KIND_LEASE || shared.tombstones++ < TOMBSTONES_MAX)
+			if (id->kind == MODEL_KIND_LEASE)
 				(void)agent_del(a, id->kind, id->key, false);
+			else if (shared.tombstones < TOMBSTONES_MAX && !is_lifting(a, f))
+				shared.tombstones += !agent_del(a, id->kind, id->key, false);
 		} else if (is_clock &&
 			   (f->is_behind || time_of(a, f) > f->u->clock.time_ms + LAG_IDLE_MS)) {
 			f->is_behind = false;

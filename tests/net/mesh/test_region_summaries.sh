@@ -45,6 +45,11 @@ shown() {
 	like "$(lab_ctl fra-1 node show nyc-2)" '*in summary*'
 }
 ok 'what is known by summary is shown so' shown
+lists_bans() { is "$(lab_ctl "$1" --json filter list | jq -r '.filters[].prefix')" "$2"; } # NODE PREFIX
+is_lifted_from_afar() { # PREFIX
+	lab_ctl sin-2 filter add deny "$1" --for 1h && soon lists_bans fra-1 "$1" && lab_ctl fra-1 filter rm "$1" && soon lists_bans sin-2 ''
+}
+for net in 1 2; do ok "ban $net reaches another region, and is lifted there" is_lifted_from_afar 198.18.$net.0/24; done
 
 gone() {
 	lab_app_kill dns-fra-2

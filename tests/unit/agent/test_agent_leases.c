@@ -274,11 +274,59 @@ static void test_apply_when_it_prunes_then_leases_stay(void **state)
 	node_stop(*state);
 }
 
-static void test_lease_when_regions_have_summaries_then_it_is_shared(void **state)
+/* Returns when the node has stopped waiting for the records of others. */
+static void start_with_summaries(struct node *n)
 {
 	has_summaries = true;
-	node_start(*state, false);
+	node_start(n, false);
 	has_summaries = false;
+	(void)filters_after(5);
+}
+
+static struct model_filter only_filter(void)
+{
+	size_t count;
+	const struct model_filter **list = agent_filters(current->agent, &count);
+	struct model_filter f;
+
+	assert_int_equal(count, 1);
+	f = *list[0];
+	free(list);
+	return f;
+}
+
+static void receive_lift(struct model_filter f)
+{
+	f.lease.is_lifted = true;
+	receive_lease(f, f.lease.node, f.lease.id);
+}
+
+static void test_slot_when_reused_then_a_late_lift_ends_no_other_lease(void **state)
+{
+	struct model_filter first;
+
+	start_with_summaries(*state);
+	(void)add_member(2, "r1");
+	add(ban(1, "jail", 0), 0, "denied");
+	first = only_filter();
+	rm(1, "jail", NULL, 0, "removed");
+	add(ban(2, "jail", 0), 0, "denied");
+	add(ban(2, "jail", 0), 0, "denied");
+	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 1);
+	receive_lift(first);
+	receive_lift(only_filter());
+	assert_int_equal(filters_after(0), 0);
+	node_stop(*state);
+	start_with_summaries(*state);
+	for (int i = 0; i < 63; i++)
+		assert_int_equal(filters_after(1), 0);
+	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
+	node_stop(*state);
+}
+
+static void test_lease_when_regions_have_summaries_then_it_is_shared(void **state)
+{
+	start_with_summaries(*state);
 	add(ban(1, "jail", 10), 0, "denied");
 	add(ban(2, "jail", 0), 0, "denied");
 	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 2);
@@ -349,15 +397,11 @@ static int count_row(const struct record *r, void *arg)
 }
 
 /* Of 100 bans in each round, 80 expire, ten are lifted early, and ten permanent ones are flushed. */
-static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void **state)
+static void end_bans_with_a_node_off(uint32_t count)
 {
-	struct gossip_shared shared;
-	size_t rows = 0;
-
-	node_start(*state, false);
 	(void)add_member(2, "r1");
 	signer.sign = sign_nothing; /* signatures would take most of the time */
-	for (uint32_t n = 0; n < 100000; n++) {
+	for (uint32_t n = 0; n < count; n++) {
 		struct model_filter f = n % 10 ? ban(n, "jail", 2) : ban(n, "permanent", 0);
 
 		unanswered += n % 10 == 1 ? 2 : 1;
@@ -375,6 +419,15 @@ static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void 
 		assert_int_equal(filters_after(1), 80);
 		assert_int_equal(filters_after(1), 0);
 	}
+}
+
+static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void **state)
+{
+	struct gossip_shared shared;
+	size_t rows = 0;
+
+	node_start(*state, false);
+	end_bans_with_a_node_off(100000);
 	assert_int_equal(filters_after(2), 0);
 	gossip_core_shared(current->core, &shared);
 	assert_int_equal(shared.tombstones, 0);
@@ -383,6 +436,19 @@ static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void 
 	add(ban(0, "", 0), 0, "denied"); /* the answer waits for the store */
 	assert_int_equal(store_load_records(current->store, count_row, &rows), 0);
 	assert_in_range(rows, 1, CORE_TOMBSTONES_MAX + 8);
+	node_stop(*state);
+}
+
+static void test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up(void **state)
+{
+	struct gossip_shared shared;
+
+	start_with_summaries(*state);
+	end_bans_with_a_node_off(10000);
+	assert_int_equal(filters_after(62), 0);
+	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
+	gossip_core_shared(current->core, &shared);
+	assert_in_range(shared.tombstones, 1, 100);
 	node_stop(*state);
 }
 
@@ -401,6 +467,8 @@ int main(void)
 		CASE(test_lease_when_regions_have_summaries_then_it_is_shared),
 		CASE(test_lease_when_the_limit_is_reached_then_only_renewals_are_accepted),
 		CASE(test_bans_when_100000_end_with_a_node_off_then_nothing_is_left),
+		CASE(test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up),
+		CASE(test_slot_when_reused_then_a_late_lift_ends_no_other_lease),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
