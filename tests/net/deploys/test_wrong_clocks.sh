@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# A timed drain applies and expires although the wall clocks of its writer and of the edge are wrong, and step.
+# A timed drain and a timed filter apply and expire although the wall clocks of their writer and of the edge are wrong, and step.
 # shellcheck source=tests/net/net.sh
 . tests/net/net.sh
 FAKETIME_LIB=/usr/lib/$(gcc -print-multiarch)/faketime/libfaketimeMT.so.1
@@ -52,4 +52,24 @@ ok '... on the edge too' soon eval '! has_time_left'
 lab_kill worker edged KILL
 set_clock edge -9d
 ok "the writer dies and the edge's clock steps back: the drain expires" soon is_used
+
+ban() { lab_ctl worker filter add deny "$(lab_client4 fra)" --for "$1"; } # DURATION
+ban_is_long() { lab_ctl "$1" --json filter list | jq -e '.filters[0].left_ms | . > 600000 and . <= 900000'; } # NODE
+is_banned() {
+	local before
+	ban_is_long worker && ban_is_long edge && before=$(counter edge denied) &&
+		! lab_in c "$OUT/lab/udpask" $VIP 7 100 <<<whoami && [ "$(counter edge denied)" -gt "$before" ]
+}
+restart_with_clock worker +9d
+ok 'a writer whose clock is ahead bans the client' eval 'ban 15m && soon is_banned'
+set_clock worker -9d && set_clock edge +9d
+ok 'the clocks step in opposite directions: the ban remains' is_banned
+restart_with_clock worker +20d && restart_with_clock edge +30d
+ok '... also after both nodes restart with later clocks' is_banned
+ok 'the ban is shortened' eval 'ban 3s && soon eval "! ban_is_long edge"'
+lab_kill worker edged KILL
+set_clock edge -20d
+ok "the writer dies and the edge's clock steps back: the ban expires" soon is_used
+restart_with_clock worker -30d
+ok '... and the returning writer does not revive it' is "$(lab_ctl edge --json filter list | jq -c .filters)" '[]'
 tap_end
