@@ -16,6 +16,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_nat.h"
+#include "bpf/lib/dp_transit.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_alias.h"
 #include "bpf/worker/dp_conntrack_create.h"
@@ -110,7 +111,8 @@ __noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 		return DP_IS_PASS;
 	p = dp_probe_find(w->pkt.dst, w->pkt.dport_be);
 	vip = p ? dp_vip_find(w->pkt.dst) : 0;
-	if (!p || !vip || dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be))
+	/* The port may lie in an outbound block, which expects no packet from a node. */
+	if (!p || !vip || dp_svc_at(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be))
 		return DP_IS_PASS;
 	w->wrap.node_idx = p->node_idx;
 	return dp_stop(dp_probe_tunnel(skb, w, p->token, bpf_ntohs(p->bport_be), DP_R_FORWARDED));

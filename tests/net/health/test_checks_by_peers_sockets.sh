@@ -31,6 +31,7 @@ lab_start_all
 declare -A BACKEND=([host]=udp/$HOST:7001 [box]=udp/$BOX:7001 [wild4]=tcp/$HOST:7002 [bound6]="tcp/[$HOST6]:7002"
 	[box6]="tcp/[$BOX6]:7002" [http]=web/$HOST:7003)
 add() { lab_ctl fra-2 backend add "${BACKEND[$1]%%/*}" "${BACKEND[$1]#*/}" --check "$2"; } # NAME CHECK
+has_block() { lab_ctl fra-1 --json backend list | jq -e 'any(.backends[]; .outbound_ports == "64512-65535")'; }
 declare_all() {
 	local udp=udp:interval=300ms,send=text:whoami
 	lab_ctl fra-2 service add udp --vip $VIP --port udp/7001 &&
@@ -38,6 +39,8 @@ declare_all() {
 		lab_ctl fra-2 service add web --vip $VIP --port tcp/7003 --policy closed=on --policy return=direct &&
 		add host $udp && add box $udp && add http http:interval=500ms,port=7010 || return 1
 	for b in wild4 bound6 box6; do add $b tcp:interval=300ms || return 1; done
+	# The first outbound block of a VIP has the ports that the peers' probes use.
+	lab_ctl fra-2 backend set tcp "$HOST:7002" --outbound --unit lab-none && soon has_block || return 1
 	lab_wait 'six healthy backends' 20 passing fra-1 6 && lab_wait 'its maps' 20 lab_uses_all fra-2
 }
 has() { # 'HEALTH CAUSE' NAME...: as the edge knows them
