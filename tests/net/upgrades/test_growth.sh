@@ -67,7 +67,17 @@ lab_wait 'the client' 30 test -e "$LAB_DIR/running"
 sed -i '/^\(services\|backends\|rows\) = /d' "$LAB_DIR/fra-1/edge.conf"
 OBSTACLE=$(echo "$LAB_DIR"/bpf/fra-1/v*)/maps/dp_rows-next
 mkdir "$OBSTACLE"
-lab_kill fra-1 edgefwd TERM && lab_start fra-1 edgefwd
+lab_kill fra-1 edgefwd TERM
+# Where the machine has the memory controller, a cgroup's limit of 1 GiB gives the same budget as the setting.
+LIMIT=/sys/fs/cgroup/memory$(sed -n 's/.*:memory://p' /proc/self/cgroup)/edge-lab-$LAB_TAG/memory.limit_in_bytes
+grep -q :memory: /proc/self/cgroup || LIMIT=$(lab_cgroup "$LAB_TAG")/memory.max
+(
+	if mkdir -p "${LIMIT%/*}" && [ -e "$LIMIT" ] && echo 1G >"$LIMIT" && echo $BASHPID >"${LIMIT%/*}/cgroup.procs"; then
+		sed -i '/^memory = /d' "$LAB_DIR/fra-1/edge.conf"
+		echo "# the budget comes from $LIMIT"
+	fi
+	lab_start fra-1 edgefwd
+)
 ok 'a growth that fails halfway is reported' after_loads reports table_not_grown
 rmdir "$OBSTACLE"
 lab_kill fra-1 edged USR1 && lab_start fra-1 edged # it retries at once
@@ -87,8 +97,10 @@ for n in fra-1 fra-2; do
 	ok "$n: no table was reported as full" eval "! grep maps_not_written $LAB_DIR/$n/edged.log"
 done
 
-printf 'backends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
+sed -i '/^memory = /d' "$LAB_DIR/fra-1/edge.conf"
+printf 'memory = 256\nbackends = 32\nrows = 4096\n' >>"$LAB_DIR/fra-1/edge.conf"
 lab_kill fra-1 edgefwd TERM && lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach && lab_start fra-1 edgefwd
+[[ $LIMIT = *.max ]] || rmdir "${LIMIT%/*}" # the lab removes only its cgroup of version 2
 ok 'an edge that starts with too few rows and backends is reported' after_loads reports maps_not_written
 ok 'it serves the oldest service, for which its other tables had to grow' soon answers $VIP 7000
 tap_end
