@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Long: it scans the lab after each way of publishing, and stops the daemons.
 # Publishing opens only the service's own addresses and ports. The scans come from the internet, a neighbour, a container and both
-# nodes. They cover all addresses of the nodes, and every port that has a socket or a service anywhere in the lab.
+# nodes. They cover all addresses of the nodes, and every port that has a socket or a service anywhere in the lab. A last scan
+# from the internet tries all 65,535 ports of the nodes' public addresses and of the outbound VIP.
 . tests/net/net.sh
 . tests/lab/outbound.sh
 
@@ -91,6 +92,11 @@ lab_kill w edged KILL
 lab_kill w edgefwd KILL
 ok "... and passes another node's check while its daemons are stopped" lab_wait 'a verdict' 30 passes_for_others
 ok 'without the daemons, the same ports are open' only_expected_are_new
+lab_in c nft 'table inet sweep { set ports { type inet_service; flags dynamic; }; chain in { type filter hook input priority 0;
+	tcp flags syn,ack / syn,ack add @ports { tcp sport }; meta l4proto udp add @ports { udp sport }; }; }'
+swept() { lab_in c nft -j list set inet sweep ports | jq '.nftables[1].set.elem[]'; }
+ok 'all ports are tried' lab_in c python3 tests/net/services/sweep.py 198.51.100.2 "${SHARED% *}" "${SHARED#* }" "$W" "$(lab_addr6 w)"
+ok "... and only the services and the host's own programs answer" is "$(swept | grep -vxE '8[136]|9[01]' | sort | xargs)" '7000 7001'
 ok 'the programs are detached' lab_in w "$OUT/edgefwd" -c "$LAB_DIR/w/edge.conf" --detach
 ok "... and the relay's ports stay shut" is "$(scan 0.5 | grep -vxFf "$LAB_DIR/before" | grep -v ' 8[56]$')" ''
 tap_end
