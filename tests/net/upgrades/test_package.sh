@@ -76,6 +76,9 @@ STORED=$(stored_files)
 PINS=/proc/$(<"$LAB_DIR/fra-2/ready")/root/sys/fs/bpf/edge
 ok '... and attached its cgroup programs' soon compgen -G "$PINS/v*/cgroups"
 PROGRAMS=$(cgroup_programs "$PINS")
+relays() { like "$(udp_whoami c "$1" 9)" 'fra-2 *'; } # ADDRESS
+ok 'the release relays a service' on fra-2 sh -ec "edgectl service add relayed --vip $VIP --port udp/9
+	edgectl backend add relayed $(lab_addr4 fra-2):9 --proxy 127.0.0.1:5300"
 
 ok "dpkg upgrades fra-1 to $NEW" installs fra-1 new.deb "$NEW"
 for daemon in edgefwd edged; do ok "... and $daemon restarts" restart fra-1 $daemon; done
@@ -90,6 +93,14 @@ ok 'status on fra-2 shows that edgefwd is old' lab_wait 'the versions' 60 shows 
 answers() { like "$(udp_whoami c $VIP 7)" 'fra-2 *'; }
 ok '... while its backend still answers' soon answers
 ok '... until edgefwd restarts too' restart fra-2 edgefwd
+lab_wait 'the new programs' 120 grep -q ' upgraded ' "$LAB_DIR/fra-2/edgefwd.log"
+is_exposed() { on fra-2 edgectl --json status | jq -e 'any(.problem_list[]; .id == "proxy_exposed")'; }
+ok 'the old relay still serves the VIP' soon relays $VIP
+ok "... and the node's address" soon relays "$(lab_addr4 fra-2)"
+ok '... which status reports' soon is_exposed
+on fra-2 sh -c 'systemctl stop --now edgeproxy && flock -w 60 /run/lock/edgeproxy true && systemctl start edgeproxy'
+ok 'a restart of the relay ends the problem' soon eval "relays $VIP && ! is_exposed"
+ok '... and the exposure' eval "! relays $(lab_addr4 fra-2)"
 for m in fra-1 fra-2; do
 	ok "$m knows only the new version" lab_wait 'one version' 60 json_has $m "$NEW $NEW $NEW"
 	ok '... and its status shows no other' lab_wait 'one version' 60 agrees $m
