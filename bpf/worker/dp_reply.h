@@ -153,7 +153,8 @@ static __always_inline int dp_reply_is_refused(struct __sk_buff *skb, const stru
 
 /* Does the service want this reply to leave from the VIP here (return=direct)? What the host itself has routed into the mesh
  * has no other way out. */
-static __always_inline int dp_reply_is_direct(const struct dp_work *w, const struct dp_host *host)
+static __always_inline int dp_reply_is_direct(struct __sk_buff *skb, const struct dp_work *w,
+					      const struct dp_host *host)
 {
 	struct dp_local *l;
 	struct dp_svc *svc;
@@ -162,7 +163,8 @@ static __always_inline int dp_reply_is_direct(const struct dp_work *w, const str
 		return 0;
 	l = dp_local_get(w->back.slot);
 	svc = l ? dp_svc_get(l->svc_idx) : 0;
-	return svc && (svc->flags & DP_SVC_DIRECT) && !dp_return_is_by_edge(w, l->svc_idx);
+	return svc && (svc->flags & DP_SVC_DIRECT) && !dp_return_is_by_edge(w, l->svc_idx) &&
+	       (w->path.hook != DP_REPLY_BRIDGE || !dp_return_misses_uplink(skb));
 }
 
 #define DP_EDGE_TRIES 16u /* one of two edges is cut off: one client in 65,536 finds no other */
@@ -221,7 +223,7 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 				      dp_is_icmp(&w->pkt)
 					      ? DP_R_ICMP_OUT
 					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
-	if (dp_reply_is_direct(w, host))
+	if (dp_reply_is_direct(skb, w, host))
 		return dp_reply_local(skb, overhead, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
 	mtu = dp_told_mtu(host, dp_padded_mtu(host, edge), dp_overhead(host, edge->addr, 0));
 	if (dp_reply_is_refused(skb, w, segment_bytes, mtu)) {

@@ -8,6 +8,7 @@
 #define DP_RETURN_H
 
 #include "bpf/lib/dp_transit.h"
+#include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_conntrack_create.h"
 
 /* The way of the SYN-ACK in dp_work.pkt, for dp_work.back.syn_ack_way. `state` is that of its flow. */
@@ -41,6 +42,25 @@ static __always_inline int dp_return_is_by_edge(const struct dp_work *w, __u32 s
 	if (dp_is_syn(&w->pkt) && w->back.syn_ack_way)
 		return w->back.syn_ack_way == DP_FLOW_SENT_BY_EDGE;
 	return t && (t->return_ways[DP_MASK_OF(lane)].replies_by_edge & DP_BIT_OF(lane));
+}
+
+/* A guest's reply has not been routed yet. Do this machine's routes refuse it, or lead it to no uplink, as a VPN's do? */
+/* Work: reads back, pkt; changes route. */
+__noinline int dp_return_misses_uplink(struct __sk_buff *skb)
+{
+	struct dp_host *host = dp_host_get();
+	struct dp_work *w = dp_work_get();
+	long rc;
+
+	if (!w || !host)
+		return 0;
+	dp_fib_ask(&w->route.fib, &w->pkt, w->back.vip, 0, w->pkt.dst, 0, 1);
+	if (!(host->flags & DP_HOST_UPLINKS))
+		w->route.fib.ifindex = skb->ingress_ifindex; /* lo does not forward */
+	rc = bpf_fib_lookup(skb, &w->route.fib, sizeof(w->route.fib), 0);
+	if (rc == BPF_FIB_LKUP_RET_SUCCESS || rc == BPF_FIB_LKUP_RET_NO_NEIGH)
+		return !dp_fib_is_usable(host, &w->route.fib);
+	return rc >= BPF_FIB_LKUP_RET_BLACKHOLE && rc <= BPF_FIB_LKUP_RET_NOT_FWDED;
 }
 
 /* dp_work.pkt completes a handshake. `state` is that of its flow. */
