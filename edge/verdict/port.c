@@ -52,6 +52,16 @@ bool verdict_port_knows(const struct verdict_port *p, const struct ip_addr *clie
 	return is_recognized(p, verdict_client_tag(client));
 }
 
+static void recognize(struct verdict_port *p, uint16_t tag)
+{
+	if (!tag || is_recognized(p, tag))
+		return;
+	memmove(p->past.recognized + 1, p->past.recognized,
+		(VERDICT_RECOGNIZED - 1) * sizeof(*p->past.recognized));
+	p->past.recognized[0] = tag;
+	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
+}
+
 void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
 {
 	struct ip_addr *known = p->past.known;
@@ -60,10 +70,7 @@ void verdict_port_admits(struct verdict_port *p, const struct ip_addr *client)
 		return;
 	memmove(known + 1, known, (VERDICT_CLIENTS - 1) * sizeof(*known));
 	known[0] = *client;
-	memmove(p->past.recognized + 1, p->past.recognized,
-		(VERDICT_RECOGNIZED - 1) * sizeof(*p->past.recognized));
-	p->past.recognized[0] = verdict_client_tag(client);
-	p->past.newcomers += p->past.newcomers < CROWD_CLIENTS;
+	recognize(p, verdict_client_tag(client));
 }
 
 static void forget(struct verdict_port *p, const struct ip_addr *client)
@@ -278,6 +285,8 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 	if (t->sign[DP_SIGN_CLOSED] && !t->sign[DP_SIGN_REFUSED])
 		note_close(p);
 	verdict_port_admits(p, &t->served);
+	/* Of flows that come together, the address is the first one's and the tags are the last one's. */
+	recognize(p, t->clients.served);
 	if (t->served_port && !p->is_required)
 		p->port = t->served_port;
 	verdict_compare(p, now_ms);

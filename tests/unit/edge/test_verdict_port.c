@@ -384,6 +384,18 @@ static void test_a_client_that_is_ignored_while_others_are_served_is_no_witness(
 	}
 }
 
+static void test_both_sampled_clients_of_a_burst_become_known(void **state)
+{
+	const struct verdict_traffic burst = {.served = client,
+					      .clients.served = verdict_client_tag(&stranger)};
+
+	(void)state;
+	begin(UDP | FRESH);
+	verdict_port_observe(&port, &burst, now_ms);
+	assert_true(verdict_port_knows(&port, &client));
+	assert_true(verdict_port_knows(&port, &stranger));
+}
+
 static void test_a_collector_stalls_only_when_it_drops(void **state)
 {
 	static const struct scene phases[] = {
@@ -605,6 +617,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_client_that_is_ignored_while_others_are_served_is_no_witness),
 		cmocka_unit_test(test_a_missing_socket_confirms_the_first_refusal),
+		cmocka_unit_test(test_both_sampled_clients_of_a_burst_become_known),
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
