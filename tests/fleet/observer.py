@@ -2,6 +2,7 @@
 """Reads `status` on every node, as an operator would."""
 
 import collections
+import re
 import threading
 import time
 
@@ -75,6 +76,12 @@ class Observer:
                 pass
             sleep_until(now + PERIOD_S)
 
+    def _is_old_mistake(self, node, problem):
+        """The last release reports the interface of a container that has left."""
+        relayed = re.match(r"node (\S+) .* reports", problem["text"])
+        reporter = relayed[1] if relayed else node.name
+        return problem["id"] == "attach_failed" and reporter in self.mesh.old
+
     def _record(self, now, node, status):
         services = {service["name"]: set() for service in status["services"]}
         for backend in status["backends"]:
@@ -83,4 +90,5 @@ class Observer:
         self.latest[node] = Sample(now, node, status["problem_list"], services)
         # `latest` has the time of the question, and `history` that of the answer.
         answered = time.monotonic()
-        self.history.append(Sample(answered, node, status["problem_list"], None))
+        kept = [p for p in status["problem_list"] if not self._is_old_mistake(node, p)]
+        self.history.append(Sample(answered, node, kept, None))

@@ -212,12 +212,7 @@ class Oracle:
         if case.fault.script or self._harms_old_worker():
             return
         if self.is_harmless and not self._hops() and not case.fault.hops:
-            for sample in self.samples:
-                # The last release reports the interface of a container that has left.
-                known = "attach_failed" if sample.node.name in case.mesh.old else None
-                yield from describe(
-                    [sample], lambda p: p["id"] != known and self._is_unexpected(p)
-                )
+            yield from describe(self.samples, self._is_unexpected)
         for backend in set(self.working) - set(self.misjudged):
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
