@@ -5,7 +5,7 @@
 # REQUIRE=bpf,net: a skip in tests/bpf or tests/net is a failure. T=pattern runs only the cases that match.
 #
 # JOBS=n tests run at a time, each for at most TEST_TIMEOUT seconds (600). The default is 5, because tests often wait, or 2 on a
-# single CPU. Unless JOBS is set, up to three further tests start while half of the CPU time is unused.
+# single CPU. Unless JOBS is set, up to five further tests start while a third of the CPU time is unused.
 # Comment lines in a script change how it runs:
 #   # Alone: why       before all others, with only idle tests beside it
 #   # Idle: why        it reads no clock, so it runs beside the others at idle priority; so do the simulator's tests
@@ -17,7 +17,7 @@ set -u
 out=${OUT:-build/std}
 log=$out/log
 jobs=${JOBS:-$(($(nproc) > 1 ? 5 : 2))}
-jobs_max=${JOBS:-$((jobs + 3))}
+jobs_max=${JOBS:-$((jobs + 5))}
 mkdir -p "$log"
 passed=0 failed=0 skipped=0
 failures=()
@@ -102,12 +102,12 @@ report() { # ARG
 declare -A running=() places=() # pid -> argument, argument -> how many it takes
 taken=0
 timer='' has_spare_cpu=0 last_unused=0 last_used=0
-# Sets has_spare_cpu if at least half of the CPU time since the last call was unused, or was used only by idle tests.
+# Sets has_spare_cpu if at least a third of the CPU time since the last call was unused, or was used only by idle tests.
 sample_cpu() {
 	local user nice system idle iowait irq softirq steal unused used
 	read -r _ user nice system idle iowait irq softirq steal _ </proc/stat
 	unused=$((nice + idle)) used=$((user + system + iowait + irq + softirq + steal))
-	has_spare_cpu=$((unused - last_unused >= used - last_used))
+	has_spare_cpu=$((2 * (unused - last_unused) >= used - last_used))
 	last_unused=$unused last_used=$used
 }
 reap() { # one of them ends, or the timer for the next sample does
