@@ -7,6 +7,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "gossip/os/file.h"
+
 /* memory.high is included, because the kernel throttles a cgroup above it and cannot reclaim a map. */
 static const struct limit_file {
 	const char *marker; /* precedes the cgroup's path in /proc/self/cgroup */
@@ -17,24 +19,13 @@ static const struct limit_file {
 	{":memory:", "/sys/fs/cgroup/memory", "memory.limit_in_bytes"},
 };
 
-/* The text is empty if the file cannot be read. */
-static void read_text(const char *path, char *text, size_t cap)
-{
-	FILE *f = fopen(path, "re");
-
-	text[f ? fread(text, 1, cap - 1, f) : 0] = 0;
-	if (f)
-		(void)fclose(f); /* it was only read */
-}
-
 /* Returns the number that follows `prefix` at the start of the file, or 0. */
 static uint64_t read_number(const char *path, const char *prefix)
 {
 	size_t len = strlen(prefix);
 	char text[64];
 
-	read_text(path, text, sizeof(text));
-	if (strncmp(text, prefix, len) != 0)
+	if (file_read(path, 0, text, sizeof(text)) < 0 || strncmp(text, prefix, len) != 0)
 		return 0;
 	return strtoull(text + len, NULL, 10);
 }
@@ -68,7 +59,7 @@ uint64_t memory_usable_bytes(const char *root)
 	snprintf(path, sizeof(path), "%s/proc/meminfo", root);
 	bytes = read_number(path, "MemTotal:") << 10 ?: 1u << 30;
 	snprintf(path, sizeof(path), "%s/proc/self/cgroup", root);
-	read_text(path, cgroups + 1, sizeof(cgroups) - 1);
+	(void)file_read(path, 0, cgroups + 1, sizeof(cgroups) - 1); /* no file, no limit */
 	for (size_t i = 0; i < sizeof(limit_files) / sizeof(*limit_files); i++) {
 		uint64_t limit = lowest_limit(root, &limit_files[i], cgroups);
 
