@@ -54,7 +54,8 @@ struct own_backend {
 	enum model_container_health engine_health;
 	struct own_port *port; /* ports.h; NULL until its slot is first written */
 	size_t port_count;
-	uint16_t check_port;   /* of the running check */
+	struct ip_addr check_addr; /* of the running check */
+	uint16_t check_port;
 	bool has_check_moved;  /* the service's ports now ask for another one */
 	bool is_counting;      /* `seen` comes from the present maps */
 	struct dp_pulse *seen; /* agent_own_seen(); NULL until its slot has had traffic */

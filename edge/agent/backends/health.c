@@ -317,6 +317,7 @@ void agent_check_start(struct own_backend *o)
 			  b->watch, strerror(-err));
 	}
 	of.is_busy_cb = is_full;
+	o->check_addr = of.addr;
 	o->check_port = of.port;
 	o->has_check_moved = false;
 	snprintf(of.name, sizeof(of.name), "%s", o->key);

@@ -187,11 +187,12 @@ void agent_ports_update(struct own_backend *o, const struct dp_local *was, struc
 	const struct verdict_finding stored = {.fault = o->health.fault, .needs_clients = true};
 	struct model_ports want = s ? model_backend_ports(&o->model, s) : (struct model_ports){0};
 	uint16_t check_port = model_check_port(&o->model, s);
+	struct check_of of = agent_check_of(o);
 	bool is_first = !o->port;
 
 	set_ports(o, want.port, want.count, check_port);
 	set_rules(o, &want, was, l);
-	o->has_check_moved = agent_check_of(o).port != o->check_port;
+	o->has_check_moved = of.port != o->check_port || !ip_equal(&of.addr, &o->check_addr);
 	o->agent->backends->is_proxy_due |= o->model.proxy[0] != 0;
 	if (is_first && fault_is_of_port(stored.fault) && o->health.fault_port_idx < o->port_count)
 		verdict_port_convict(&o->port[o->health.fault_port_idx].record, stored,
