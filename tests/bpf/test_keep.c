@@ -196,6 +196,20 @@ static void test_affinity_when_backend_fails_then_new_flows_go_elsewhere(void **
 	}
 }
 
+static void test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_suspects(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin_source(state, c);
+		struct bf_in in = from_edge(c, 40000, SYN);
+
+		in.pkt.gre_seq = NUM(c->edge);
+		bf_set_node_state(b, c->edge, DP_NODE_SUSPECT);
+		set_workers(b, c, c->edge, 0, DP_WORKERS_TRUST_EDGE);
+		expect_asked(b, c, &in, c->edge);
+	}
+}
+
 static void test_affinity_when_backend_is_on_trial_then_it_binds_no_client(void **state)
 {
 	FOR_CELLS(c)
@@ -293,6 +307,8 @@ int main(void)
 		cmocka_unit_test(test_flow_when_syn_is_repeated_then_it_leaves_a_failing_backend),
 		cmocka_unit_test(test_affinity_when_udp_flows_expire_then_client_is_free),
 		cmocka_unit_test(test_affinity_when_backend_fails_then_new_flows_go_elsewhere),
+		cmocka_unit_test(
+			test_affinity_when_worker_returns_then_it_asks_the_edge_that_it_suspects),
 		cmocka_unit_test(test_affinity_when_backend_is_on_trial_then_it_binds_no_client),
 		cmocka_unit_test(test_affinity_when_another_worker_asks_then_known_client_is_taken),
 		cmocka_unit_test(test_affinity_when_flow_is_relayed_then_new_ones_follow_it),

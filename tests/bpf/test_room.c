@@ -328,14 +328,14 @@ static void test_young_when_a_set_is_full_then_the_least_valuable_goes(void **st
 
 static void test_young_when_a_service_is_flooded_then_others_keep_their_requests(void **state)
 {
-	enum { REQUESTS = 20, FLOOD = BF_YOUNG_SETS * DP_YOUNG_WAYS };
+	const uint16_t requests = 20, flood_end = 10000 + BF_YOUNG_SETS * DP_YOUNG_WAYS;
 
 	begin(state, DP_HASH_5TUPLE);
-	for (uint16_t port = 1; port <= REQUESTS; port++)
+	for (uint16_t port = 1; port <= requests; port++)
 		request(&(struct flow){.port = port}, 0, DP_R_DELIVERED_HOST);
-	for (uint16_t port = 10000; port < 10000 + FLOOD; port++)
+	for (uint16_t port = 10000; port < flood_end; port++)
 		request(&(struct flow){.port = port, .service = 1}, 0, DP_R_DELIVERED_HOST);
-	for (uint16_t port = 1; port <= REQUESTS; port++)
+	for (uint16_t port = 1; port <= requests; port++)
 		reply(&(struct flow){.port = port}, 0);
 }
 
