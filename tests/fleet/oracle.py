@@ -198,6 +198,9 @@ class Oracle:
         # A backend with --pid is removed and added again when its application restarts.
         if hops and (self._is_cut() or (self.has("watch=pid") and case.fault.ends)):
             hops.add("edge")
+        # An edge that reaches no worker gives up the VIPs that it holds.
+        if self.has("variant=tunnel-gre-to-worker announce!=routed"):
+            hops.add("edge")
         samples = case.lab.observer.since(case.began, case.repaired)
         if hops and not self.is_old:
             yield from describe(
@@ -241,6 +244,9 @@ class Oracle:
             is_final = mishap.protocol == "tcp" and mishap.what.startswith("broke")
             # A worker of the last release claims a connection whose SYN it has lost.
             if self.is_old and is_final and mishap.opened > self.case.calm_until:
+                continue
+            # After an outage, it also takes a client from an edge that it suspects.
+            if self.is_old and self.case.fault.group and "split" in mishap.what:
                 continue
             causes = [backend.ending]
             if not is_final or self.has("on_failure=reset"):

@@ -1,0 +1,11 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# Cases of the fleet trial in which a container's packets could miss their flow or their way back.
+# Long: each fault lasts 16 s
+lab=regions=1,roles=mixed,place=container
+vpn=$lab,variant=worker-vpn-kill-switch,protocol=udp,return=direct
+export CASE="$lab,fault=app-stopped,on_failure=reset,rate=busy
+	$lab,fault=remove,app=long
+	$lab,fault=container-gains-address,protocol=udp,app=polls
+	$vpn,family=4 $vpn,family=6"
+KIND=fleet exec python3 -B tests/fleet
