@@ -261,8 +261,12 @@ static void end_fault_if_over(struct verdict_port *p, uint64_t now_ms)
 
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
-	for (size_t i = 0; i < DP_SIGNS; i++)
-		p->round.sign[i] += t->sign[i];
+	for (size_t i = 0; i < DP_SIGNS; i++) {
+		/* A kernel repeats its SYN-ACKs although no packet reaches it, so only first ones count. */
+		bool is_syn_ack = i == DP_SIGN_ACCEPTED && p->l4_proto == IPPROTO_TCP;
+
+		p->round.sign[i] += is_syn_ack ? (uint16_t)t->tally[DP_TALLY_ACCEPTED] : t->sign[i];
+	}
 	/* A client whose places are held by stuck connections sends the backend nothing. */
 	if (t->sign[DP_SIGN_OPENED] || t->sign[DP_SIGN_REQUEST] ||
 	    (t->has_turned_away && p->past.replied_ms))

@@ -96,6 +96,7 @@ static const struct scene {
 	 ACCEPTS | ANSWERS_PROBES | POLLS,
 	 {FOUND, .queued_before = 9, .queued = 12}},
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
+	{"dropped in the middle of handshakes", FAULT_BLOCKED, REPEATS, {FOUND}},
 	{"dropped behind a full limit", FAULT_BLOCKED, FULL, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
@@ -213,7 +214,7 @@ static void step(const struct scene *s, bool has_request)
 		t.clients.asked = t.sign[DP_SIGN_OPENED] ? verdict_client_tag(&t.asked) : 0;
 		t.sign[DP_SIGN_REQUEST] =
 			(s->traits & (UDP | ACCEPTS | ONE_FLOW)) && !(s->traits & QUIET);
-		t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
+		t.tally[DP_TALLY_ACCEPTED] = t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
 		t.sign[DP_SIGN_CLOSED] = !!(s->traits & CLOSES);
 		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
