@@ -24,10 +24,10 @@ cat >"$LAB_DIR/nginx.conf" <<-E
 	http {
 		access_log off;
 		server {
-			listen 127.0.0.1:8080; listen 127.0.0.1:8081 proxy_protocol; listen 82; listen [::]:83 ipv6only=off; listen 127.0.0.1:84; listen 127.0.0.1:87;
+			listen 127.0.0.1:8080; listen 127.0.0.1:8081 proxy_protocol; listen 82; listen [::]:83 ipv6only=off; listen 127.0.0.1:84;
 			location = / { return 200 "from \$remote_addr for \$proxy_protocol_addr."; }
 			location = /to { return 200 "\$proxy_protocol_server_addr \$proxy_protocol_server_port."; }
-			location = /ill { if (-f $LAB_DIR/healed) { return 200; } return 500; }
+			location = /ill { return 500; }
 		}
 	}
 E
@@ -172,8 +172,8 @@ lab_in home sysctl -qw 'net.ipv4.ip_local_port_range=32768 60999'
 ok '... and a metric' soon says 'edge_proxy_port_refusals_total [1-9]' lab_in home curl -s http://127.0.0.1:7947/metrics
 
 # ---- connections
-ctl service add same --vip shared --port tcp/87 >/dev/null
-ctl backend add same $HOME4:87 --proxy 127.0.0.1:87 --check http:path=/ill >/dev/null
+ctl service add same --vip shared --port udp/87 >/dev/null
+ctl backend add same $HOME4:87 --proxy 127.0.0.1:87 --check udp:send=text:ping >/dev/null
 coproc HOLD { lab_in client "$OUT/lab/flows" hold $VPS 7000 5 5 2>"$LAB_DIR/hold.log"; }
 flows_live() {
 	local report
@@ -184,8 +184,8 @@ flows_live 'flows are open'
 on home systemctl stop --now edged edgefwd
 flows_live '... and continue without the daemons'
 on home systemctl start edgefwd edged
-touch "$LAB_DIR/healed"
-ok 'a check still reaches its target after their start' soon says 'status 200' backend same .why
+lab_app late home socat UDP-RECVFROM:87,bind=127.0.0.1,fork PIPE
+ok 'a check still reaches its target after their start' soon says '4 bytes' backend same .why
 ok 'the backend is drained after their start' soon ctl backend drain tcp $HOME4:7000
 ok '... so new connections go to the sibling' soon says 'spare spare' eval 'echo $(tcp_name 7000; tcp_name 7000)'
 flows_live '... and the old ones continue'
