@@ -133,9 +133,7 @@ static struct verdict_share judge_share(const struct verdict_port *p, uint64_t n
 	if (s.shortfall)
 		return s;
 	s = verdict_history_judge(p->history, now_ms);
-	/* The failure of a sibling explains additional flows, which would otherwise count as junk. */
-	if (p->sibling.legacy && s.shortfall == VERDICT_SHARE_FELL && s.is_witnessed)
-		s.is_inherited = s.is_loss = true;
+	s.is_inherited = p->sibling.legacy && s.has_fallen && s.is_loss && s.is_witnessed;
 	return s;
 }
 

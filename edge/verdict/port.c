@@ -18,6 +18,8 @@
 #define CROWD_CLIENTS 64u /* a port with so many new clients is public: anybody is a witness */
 #define VOTES_MAX 16	  /* so that the sizes of recent requests decide */
 #define HURRY_REQUESTS 5u
+#define EXACT_REQUESTS 4 /* in one observation, on a kernel with 100 ticks a second */
+#define SESSION_SAMPLES 32
 #define FINDINGS 3u /* in a row make a fault */
 /* For a mute application, and while a sibling may name an admitted client. */
 #define FINDINGS_WEAK 5u
@@ -124,6 +126,14 @@ static bool is_witness(const struct verdict_port *p, uint16_t client, uint16_t p
 	       (is_public && previous && client != previous);
 }
 
+/* Requests are counted once in each tick of the kernel, so a busy port cannot tell that it has no sessions. */
+static void note_sessions(struct verdict_port *p, const struct verdict_traffic *t)
+{
+	bool has_sessions = t->sign[DP_SIGN_REQUEST] > MIN(t->sign[DP_SIGN_OPENED], EXACT_REQUESTS);
+
+	p->past.session_share += ((float)has_sessions - p->past.session_share) / SESSION_SAMPLES;
+}
+
 static void note_requests(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	struct verdict_silence *s = &p->silence;
@@ -135,6 +145,8 @@ static void note_requests(struct verdict_port *p, const struct verdict_traffic *
 	}
 	s->asked_ms = now_ms;
 	s->requests++;
+	if (p->l4_proto == IPPROTO_UDP)
+		note_sessions(p, t);
 	s->has_new_flows |= t->sign[DP_SIGN_OPENED] != 0;
 	s->is_unaccepted |= t->sign[DP_SIGN_OPENED] != 0;
 	if (ip_is_zero(&t->asked))
@@ -419,6 +431,8 @@ static void begin_fault(struct verdict_port *p, uint64_t now_ms)
 		p->legacy = s.expected;
 	else
 		p->legacy = p->history ? verdict_history_usual(p->history) : 0;
+	/* Its UDP sessions will reach the heir as new flows, which deserve no answer there. */
+	p->legacy *= 1 - p->past.session_share;
 }
 
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)

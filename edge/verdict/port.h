@@ -73,6 +73,7 @@ struct verdict_port {
 		struct ip_addr stranger; /* the latest client that was not recognized */
 		uint16_t opener;	 /* the tag of the latest new flow's client */
 		bool is_opener_witness;
+		float session_share; /* of recent observations had requests of older UDP flows */
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */
 		bool has_served_promptly;

@@ -50,7 +50,8 @@ static struct world {
 	struct route_view view;
 	struct route_plan *plan;
 	uint64_t now_ms;
-	bool has_chatter; /* old flows get replies, whatever new ones get */
+	bool has_sessions; /* the victims' old flows send requests */
+	bool has_chatter;  /* old flows get replies, whatever new ones get */
 	struct counts {
 		unsigned asked, lost; /* of the flows that deserve a reply */
 		unsigned flows, to_spares;
@@ -262,6 +263,8 @@ static struct counts world_run(unsigned seconds, struct stream one, struct strea
 		for (size_t i = 0; i < world.view.backend_count; i++) {
 			struct app *a = &world.app[i];
 
+			if (world.has_sessions && a->is_victim)
+				a->traffic.sign[DP_SIGN_REQUEST]++;
 			send_replies(a);
 			verdict_port_observe(&a->port, &a->traffic, world.now_ms);
 			a->traffic = (struct verdict_traffic){0};

@@ -213,6 +213,26 @@ static void test_replies_to_earlier_long_polls_hide_no_partial_loss(void **state
 	}
 }
 
+/* The UDP sessions of a failed backend arrive as new flows, and its heir cannot answer them. */
+static void test_the_sessions_of_a_failed_backend_do_not_fail_its_heir(void **state)
+{
+	static const char *const layouts[] = {"Nsf", "Nnf"};
+	const struct stream real = {CLIENTS(20, 8), .bytes = BYTES},
+			    moved = {CLIENTS(100, 8), JUNK};
+
+	(void)state;
+	for (long i = 0; i < 2 * seeds(); i++) {
+		world_begin(layouts[i % 2], false, i);
+		world.has_sessions = true;
+		(void)world_run(20, real, none);
+		world_set_loss(1);
+		for (int second = 1; !world_run(1, real, none).ejections; second++)
+			assert_true(second < 10);
+		if (world_run(5, real, moved).faults)
+			fail_msg("%s, seed %ld: the heir has a fault", layouts[i % 2], i);
+	}
+}
+
 static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -256,6 +276,7 @@ int main(void)
 		cmocka_unit_test(test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
+		cmocka_unit_test(test_the_sessions_of_a_failed_backend_do_not_fail_its_heir),
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
