@@ -15,6 +15,7 @@
 #define SIBLING_MARGIN 1.3f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
+#define SHARE_TYPICAL 0.9f	 /* stands for the past of a port that has none */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
@@ -192,8 +193,10 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
 	bool is_diluted = sibling_share(p) < SIBLING_SHARE_MIN;
+	bool may_be_junk = (p->is_pinned && !s->is_witnessed) || (s->served && !s->is_loss);
 	/* A sibling with few flows understates its share. */
-	float clean_share = s->expected * MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
+	float clean_share = (s->has_fallen ? s->expected : SHARE_TYPICAL) *
+			    MIN(SIBLING_SHARE_CLEAN, s->asked / (s->asked + 4));
 	float evidence;
 
 	if (!s->shortfall || !is_comparable(p) ||
@@ -202,9 +205,10 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	evidence = verdict_share_evidence(s, sibling_share(p));
 	if (p->fault)
 		return evidence > 0;
-	/* A port may get only pinned junk. The siblings must therefore have served, and have had no junk, while it went on. */
-	if (p->is_pinned && !s->is_witnessed &&
-	    (p->history->asked_ms <= p->comparison.idle_ms || p->sibling.share_max < clean_share))
+	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
+	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
+		return false;
+	if (may_be_junk && p->sibling.share_max < clean_share)
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);

@@ -282,7 +282,9 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	s.is_loss = s.evidence >= DOUBT_EVIDENCE;
 	if (!s.is_loss)
 		s = describe(w, expected, now_ms);
-	if (s.evidence >= DOUBT_EVIDENCE)
+	/* A share that was low already stays low, so that the siblings can judge it. */
+	if (s.evidence >= DOUBT_EVIDENCE &&
+	    (expected >= BELOW * SHARE_LOW || !s.served || s.is_witnessed))
 		s.shortfall = VERDICT_SHARE_FELL;
 	return s;
 }

@@ -208,7 +208,7 @@ static void test_replies_to_earlier_long_polls_hide_no_partial_loss(void **state
 		world_begin("N", false, seed);
 		(void)world_run(30, s.real, s.other);
 		world_set_loss(0.8);
-		(void)world_run(7, s.real, s.other);
+		(void)world_run(10, s.real, s.other);
 		assert_int_equal(world.app->verdict.fault, FAULT_PARTIAL);
 	}
 }
