@@ -108,8 +108,10 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 {
 	const uint32_t *sign = p->round.sign;
 	bool is_witnessed = p->fault || verdict_port_is_witnessed(p, now_ms);
+	bool has_backlog =
+		x->queued && x->queued_before; /* a health check waits there only briefly */
 	/* The kernel drops a half-open socket whose SYN-ACK is rejected, or has no route or next hop. */
-	bool is_abandoned = x->drops && !x->flood_drops && !x->queued &&
+	bool is_abandoned = x->drops && !x->flood_drops && !has_backlog &&
 			    (is_witnessed ||
 			     (sign[DP_SIGN_PROBE_SENT] && x->drops >= sign[DP_SIGN_PROBE_SENT]));
 
@@ -118,7 +120,7 @@ static struct verdict_finding examine_tcp(const struct verdict_port *p,
 		return MEASURED(FAULT_REPLY_LOST);
 	if (sign[DP_SIGN_ACCEPTED] || sign[DP_SIGN_PROBE_ANSWERED])
 		return p->fault && p->fault != FAULT_MUTE ? NOTHING : unproven(p);
-	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || x->queued)
+	if (!sign[DP_SIGN_PROBE_SENT] || x->drops || has_backlog)
 		return NOTHING;
 	return MEASURED(stopped_inbound(p, x));
 }

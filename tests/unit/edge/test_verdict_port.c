@@ -97,6 +97,7 @@ static const struct scene {
 	 {FOUND, .queued_before = 9, .queued = 12}},
 	{"dropped, TCP", FAULT_BLOCKED, 0, {FOUND}},
 	{"dropped in the middle of handshakes", FAULT_BLOCKED, REPEATS, {FOUND}},
+	{"dropped while a local check connects", FAULT_BLOCKED, 0, {FOUND, .queued = 1}},
 	{"dropped behind a full limit", FAULT_BLOCKED, FULL, {FOUND}},
 	{"dropped from the start, UDP", FAULT_BLOCKED, UDP | FRESH, {FOUND}},
 	{"dropped in a container", FAULT_BLOCKED, UDP | NO_PROBES, {FOUND, .is_guest = true}},
