@@ -29,6 +29,10 @@ def knock(space, proto, address, port):
         pass
     except OSError:
         return
+    # A socket whose source port is the scanned port can answer itself.
+    if s.getsockname()[1] == int(port):
+        s.close()
+        return knock(space, proto, address, port)
     event = selectors.EVENT_WRITE if proto == "tcp" else selectors.EVENT_READ
     waiting.register(s, event, f"{space} {proto} {address} {port}")
 

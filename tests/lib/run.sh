@@ -91,7 +91,7 @@ report() { # ARG
 		"$name" "$p" "$f" "$s" "$secs" "$cpu"
 	if [ "$f" -gt 0 ]; then
 		failures+=("$name: $file")
-		mapfile -t -O ${#failures[@]} failures < <(grep -aE -A 2 '^not ok' "$file" | head -n 24 | cut -c1-160 | sed 's/^/  /')
+		mapfile -t -O ${#failures[@]} failures < <(grep -aE -A 6 '^not ok' "$file" | grep -av '^ok ' | head -n 24 | cut -c1-160 | sed 's/^/  /')
 		grep -anE -A 6 '^not ok|ERROR|error:' "$file" | head -n 60
 		echo "  ... last lines (exit $rc):"
 		tail -n 25 "$file" | sed 's/^/  | /'
