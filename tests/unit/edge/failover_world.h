@@ -249,9 +249,9 @@ static void publish(size_t idx)
 }
 
 /* Returns the counts of this time alone. */
-static struct counts world_run(unsigned seconds, struct stream one, struct stream other)
+static struct counts world_run(unsigned seconds, struct stream first, struct stream second)
 {
-	const struct stream streams[] = {one, other};
+	const struct stream streams[] = {first, second};
 
 	world.counts = (struct counts){0};
 	for (unsigned tick = 0; tick < seconds * TICKS_PER_S; tick++) {
