@@ -95,6 +95,8 @@ def check_far_target_is_retested_soon(control):
     client(UDP, 56).send(b"lost")
     await_result(control, errno.ECONNREFUSED)
     assert select.select([control], [], [], 4)[0], "the first pause is long"
+    # The next check would take this report for the answer to its own rule.
+    await_result(control, errno.ENODATA)
 
 
 def check_seen_target_is_not_retested(control):
