@@ -3,6 +3,7 @@
 #include <stddef.h>
 
 #include "bpf/prog/dp_one.h"
+#include "bpf/prog/dp_stages.h"
 #include "bpf/prog/dp_tc_host.h"
 #include "bpf/prog/dp_tc_mesh.h"
 #include "bpf/prog/dp_tc_public.h"
@@ -11,3 +12,33 @@
 #include "bpf/prog/dp_sweep.h"
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";
+
+SEC("tc")
+int dp_on_request(struct __sk_buff *skb)
+{
+	return dp_stage_run(skb, DP_STAGE_REQUEST);
+}
+
+SEC("tc")
+int dp_on_reply(struct __sk_buff *skb)
+{
+	return dp_stage_run(skb, DP_STAGE_REPLY);
+}
+
+SEC("tc")
+int dp_on_caller(struct __sk_buff *skb)
+{
+	return dp_stage_run(skb, DP_STAGE_CALLER);
+}
+
+SEC("tc")
+int dp_on_probe(struct __sk_buff *skb)
+{
+	return dp_stage_run(skb, DP_STAGE_PROBE);
+}
+
+SEC("tc")
+int dp_on_direct(struct __sk_buff *skb)
+{
+	return dp_direct_stage(skb);
+}

@@ -57,7 +57,7 @@ BUILDS := tests/lib/test_release_builds.sh $(if $(SAN),,tests/lib/test_sanitizer
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/bpf/test_budgets.py tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))

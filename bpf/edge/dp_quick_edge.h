@@ -254,7 +254,8 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 }
 
 /* XDP on a public interface: how the program ends, or DP_GO. */
-static __always_inline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
+/* Work: changes bytes, choice, pkt. */
+__noinline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
 {
 	struct dp_host *host = dp_host_get();
 	const __be16 *proto_be = (void *)(long)ctx->data + offsetof(struct ethhdr, h_proto);

@@ -30,9 +30,27 @@ static __always_inline int dp_tc_verdict(int action)
 	return DP_RARE(action == TC_ACT_STOLEN) && dp_has_tcx ? TC_ACT_SHOT : action;
 }
 
+/* Returns only if the stage is missing, because its pin was removed while edgefwd was stopped. The host's own packets then pass. */
+static __always_inline enum dp_end dp_stage_enter(struct __sk_buff *skb, __u32 hook, __u64 began_ns,
+						  enum dp_stage stage)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (w) {
+		w->visit = (struct dp_visit){began_ns, hook, stage};
+		/* With a constant index the kernel would patch the caller's code, which can race with unloading on Linux 6.1. */
+		bpf_tail_call(skb, &dp_stages, *(volatile __u32 *)&w->visit.stage);
+	}
+	return stage == DP_STAGE_REQUEST ? DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT)
+					 : DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+}
+
+/* Only a program's entry function may call this, because of the tail call. */
 static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 began_ns,
 				       enum dp_end out)
 {
+	if (DP_OUT_ACTION(out) == DP_ACT_STAGE)
+		out = dp_stage_enter(skb, hook, began_ns, DP_OUT_REASON(out) - DP_REASON_SLOTS);
 	dp_count(DP_OUT_REASON(out));
 	if (DP_RARE(DP_OUT_ACTION(out) == TC_ACT_SHOT))
 		dp_transit_dropped(DP_OUT_REASON(out));

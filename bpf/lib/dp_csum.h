@@ -109,4 +109,19 @@ static __always_inline int dp_csum_is_wrong(struct __sk_buff *skb, struct dp_pkt
 	return dp_csum_fold(sum) != 0xffff;
 }
 
+/* Ones' complement sum of a header's words that change. */
+static __always_inline __u64 dp_sum16(const void *addr, __u32 is_old)
+{
+	const dp_word32 *a = addr;
+	const __u32 x = is_old ? ~0u : 0;
+
+	return (__u64)(a[0] ^ x) + (a[1] ^ x) + (a[2] ^ x) + (a[3] ^ x);
+}
+
+static __always_inline __u32 dp_sum_fold32(__u64 sum)
+{
+	sum = (sum & 0xffffffff) + (sum >> 32);
+	return (__u32)(sum + (sum >> 32));
+}
+
 #endif

@@ -250,15 +250,12 @@ static __always_inline int dp_untag(struct __sk_buff *skb)
 
 /* Must the datagrams of this merged packet be separated? Each costs a copy of the whole packet, so IP fragments are preferred unless
  * the path is narrow. */
-/* Work: reads pkt, wrap. */
-__noinline int dp_is_separated(struct __sk_buff *skb)
+static __always_inline int dp_is_separated(struct __sk_buff *skb, const struct dp_work *w,
+					   const struct dp_host *host)
 {
-	struct dp_work *w = dp_work_get();
-	struct dp_host *host = dp_host_get();
-	struct dp_node *node = w ? dp_node_get(w->wrap.node_idx) : 0;
+	struct dp_node *node = dp_node_get(w->wrap.node_idx);
 
-	return host && node && w->pkt.l4_proto == IPPROTO_UDP &&
-	       dp_path_mtu(host, node) < host->mesh_mtu &&
+	return node && w->pkt.l4_proto == IPPROTO_UDP && dp_path_mtu(host, node) < host->mesh_mtu &&
 	       w->wrap.segment_bytes + dp_overhead(host, node->addr, w->wrap.seq) > node->mtu &&
 	       dp_csum_is_pending(skb, dp_csum_off(w->pkt.l4_off, IPPROTO_UDP));
 }
@@ -272,7 +269,7 @@ __noinline enum dp_reason dp_encap(struct __sk_buff *skb)
 
 	if (!host || !w || dp_untag(skb))
 		return DP_R_ENCAP_FAILED;
-	w->wrap.is_separated = !dp_mesh_l2 && skb->gso_size && dp_is_separated(skb);
+	w->wrap.is_separated = !dp_mesh_l2 && skb->gso_size && dp_is_separated(skb, w, host);
 	return dp_encap_as(skb, &w->wrap, host, 0);
 }
 
@@ -298,8 +295,8 @@ static __always_inline int dp_send_mesh(const struct dp_host *host)
 
 /* Takes `strip` bytes of outer and GRE header off behind l2. IPv6 out of IPv4, and the reverse, go through
  * bpf_skb_change_proto, which makes the outer header one of the inner family: 6.1 has no flag for it. */
-static __always_inline int dp_decap_inline(struct __sk_buff *skb, __u32 strip, __u32 outer_family,
-					   __u32 inner_family)
+/* Work: none. */
+__noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
 {
 	const __u32 grow = sizeof(struct ipv6hdr) - sizeof(struct iphdr);
 
@@ -317,12 +314,6 @@ static __always_inline int dp_decap_inline(struct __sk_buff *skb, __u32 strip, _
 						  BPF_F_ADJ_ROOM_FIXED_GSO | DP_ADJ_ROOM_DECAP_GRE))
 		return 0;
 	return bpf_skb_adjust_room(skb, -(__s32)strip, BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO);
-}
-
-/* Work: none. */
-__noinline int dp_decap(struct __sk_buff *skb, __u32 strip, __u32 outer_family, __u32 inner_family)
-{
-	return dp_decap_inline(skb, strip, outer_family, inner_family);
 }
 
 /* Strips the tunnel and makes the offsets in dp_work.pkt (and .embed) those of the bare packet. */

@@ -2,7 +2,6 @@
 /* bpf/lib/dp_maps.h - map definitions, nothing else. Sizes are defaults: edgefwd resizes before it loads.
  *
  * Layout of keys and values: bpf/abi/dp_abi.h. A map without "full" in its comment is an array: it can't be full.
- * Linux 6.1 allows a program 64 maps, and dp_tc_mesh_out uses all of them.
  */
 #ifndef DP_MAPS_H
 #define DP_MAPS_H
@@ -15,6 +14,7 @@
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_reasons.h"
 #include "bpf/abi/dp_see_abi.h"
+#include "bpf/abi/dp_stage_abi.h"
 
 /* Arrays have a 32-bit index as their key. User space maps a DP_MMAP_ARRAY into its memory. */
 #define DP_ARRAY_OF(map_type, flags, name, value_type, count)                                      \
@@ -28,6 +28,9 @@
 #define DP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, 0, __VA_ARGS__)
 #define DP_MMAP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, __VA_ARGS__)
 #define DP_PERCPU_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_PERCPU_ARRAY, 0, __VA_ARGS__)
+
+/* enum dp_stage -> its program. Writer edgefwd. Each load has its own, because the stages share dp_work with their hooks. */
+DP_ARRAY_OF(BPF_MAP_TYPE_PROG_ARRAY, 0, dp_stages, __u32, DP_STAGES);
 
 /* 0 -> facts about this host. Writer edgefwd; readers all programs. */
 DP_ARRAY(dp_host, struct dp_host, 1);

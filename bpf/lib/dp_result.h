@@ -17,6 +17,9 @@ enum dp_end { DP_END_MAX = 0x7fffffff };
 #define DP_OUT(reason, action) ((enum dp_end)((reason) << 8 | ((__u32)(action)&0xffu)))
 #define DP_OUT_REASON(out) ((__u32)(out) >> 8)
 #define DP_OUT_ACTION(out) ((int)(__s8)((out)&0xff))
+/* The program ends, and the packet continues in an enum dp_stage. */
+#define DP_ACT_STAGE 0x40
+#define DP_NEXT(stage) DP_OUT(DP_REASON_SLOTS + (stage), DP_ACT_STAGE)
 
 /* A value that is not negative holds an enum dp_end. */
 enum dp_step {
@@ -25,7 +28,6 @@ enum dp_step {
 	DP_IS_ROW = -3,	    /* the owner of choice.row gets the packet */
 	DP_IS_BACKEND = -4, /* a backend gets the packet, whatever the rows say */
 	DP_IS_HOP = -5,	    /* the packet goes to the node in dp_work.wrap */
-	DP_IS_FIRST = -6,   /* the packet may begin a flow (dp_quick_in.h) */
 	DP_IS_ORPHAN = -7,  /* the service has no usable backend, but one may have the flow */
 	DP_IS_STALE = -8,   /* what the flow's entry says does not hold */
 	DP_IS_FULL = -9,    /* a connection limit refuses the flow */

@@ -143,6 +143,13 @@ struct dp_part {
 	__u8 data[DP_PARTS_BYTES]; /* dp_parts stores only the first DP_PART_BYTES */
 };
 
+/* What a hook tells the stage that continues its work. */
+struct dp_visit {
+	__u64 began_ns; /* from dp_see_begin() */
+	__u32 hook;	/* DP_HOOK_* */
+	__u32 stage;
+};
+
 struct dp_work {
 	struct dp_pkt pkt; /* the packet; the inner one once a tunnel has been read */
 	struct dp_pkt
@@ -170,6 +177,7 @@ struct dp_work {
 	struct dp_sender_key sender;
 	struct dp_offer offer;
 	struct dp_flow_rev_key count_key __attribute__((aligned(8)));
+	struct dp_visit visit;
 	struct dp_part part;
 };
 

@@ -12,7 +12,7 @@
 
 #include "bpf/abi/dp_xlat_abi.h"
 #include "bpf/lib/dp_encap.h"
-#include "bpf/lib/dp_quick.h"
+#include "bpf/lib/dp_csum.h"
 #include "bpf/lib/dp_site.h"
 
 #define DP_XLAT_GROWTH 20u			     /* bytes that an IPv4 packet gains */

@@ -13,6 +13,13 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_own.h"
 
+/* Has dp_hairpin_enter() sent the packet to this enum dp_reply_hook? */
+static __always_inline int dp_is_hairpin(const struct __sk_buff *skb, __u32 hook)
+{
+	return dp_has_share && hook == DP_REPLY_UPLINK &&
+	       (DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN || DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN_BACK);
+}
+
 /* Sends a frame to a caller on this interface, 0 = a local program. On lo, the kernel accepts a local source address only from a
  * packet that has a route, which bpf_redirect_neigh() attaches. */
 static __always_inline int dp_hairpin_leave(__u32 ifindex)

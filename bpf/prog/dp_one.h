@@ -2,7 +2,7 @@
 /* bpf/prog/dp_one.h - a machine with one interface: public, uplink, and the mesh of a fabric at once.
  *
  * What is for the mesh address, and tunnels, goes the mesh's way; all else is a client's. Each half is the program that
- * a machine with two interfaces has, in a function of its own.
+ * a machine with two interfaces has.
  */
 #ifndef DP_ONE_H
 #define DP_ONE_H
@@ -11,7 +11,7 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
-#include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_egress.h"
 #include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_tc_mesh.h"
 #include "bpf/prog/dp_tc_public.h"
@@ -37,18 +37,10 @@ int dp_xdp_one(struct xdp_md *ctx)
 	return dp_leave_xdp(ctx, DP_HOOK_XDP, began_ns, dp_xdp_one_run(ctx));
 }
 
-/* Work: changes affinity, affinity_key, alias, back, bytes, choice, count_key, embed, error, frag, frag_key, fwd, fwd_key, hop,
- * nat, offer, part, path, pkt, rev, rev_key, route, search, tunnel, wrap. */
+/* Work: changes bytes, choice, embed, frag, frag_key, hop, nat, part, path, pkt, route, tunnel, wrap. */
 __noinline enum dp_end dp_one_mesh_in(struct __sk_buff *skb)
 {
 	return dp_mesh_in_run(skb);
-}
-
-/* Work: changes affinity, affinity_key, alias, back, bytes, choice, count_key, embed, error, frag, frag_key, fwd, fwd_key, hop,
- * nat, offer, path, pkt, rev, rev_key, route, search, tunnel, wrap. */
-__noinline enum dp_end dp_one_pub_in(struct __sk_buff *skb)
-{
-	return dp_pub_in_run(skb);
 }
 
 SEC("tc")
@@ -58,8 +50,8 @@ int dp_tc_one_in(struct __sk_buff *skb)
 	enum dp_end out = dp_one_mesh_in(skb);
 
 	if (DP_OUT_REASON(out) == DP_R_MESH_PASS)
-		out = dp_one_pub_in(skb);
-	return dp_leave_tc(skb, DP_HOOK_PUB_IN, began_ns, out);
+		out = dp_pub_in_run(skb);
+	return dp_leave_ingress(skb, DP_HOOK_PUB_IN, began_ns, out);
 }
 
 /* GRE from the mesh address that we did not make is somebody's who was masqueraded to it; other GRE is the host's own. */
@@ -76,7 +68,7 @@ static __always_inline enum dp_end dp_one_out_run(struct __sk_buff *skb)
 	if (w->pkt.l4_proto == DP_NH_GRE && dp_is_mesh_addr(host, w->pkt.src))
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
 	ping = dp_ping_out(skb);
-	return ping == DP_GO ? dp_leaving(skb, DP_ETH_BYTES, DP_REPLY_UPLINK) : dp_end_of(ping);
+	return ping == DP_GO ? dp_egress(skb, w, DP_ETH_BYTES, DP_REPLY_UPLINK) : dp_end_of(ping);
 }
 
 SEC("tc")

@@ -77,24 +77,6 @@ __noinline int dp_own_note(struct __sk_buff *skb)
 	return 0;
 }
 
-/* To a backend on this machine, or to where the flow is. */
-static __always_inline enum dp_step dp_own_local(struct __sk_buff *skb, struct dp_work *w,
-						 const struct dp_self *self)
-{
-	enum dp_step out;
-
-	__builtin_memset(&w->tunnel, 0, sizeof(w->tunnel));
-	w->tunnel.edge_idx = self->node_idx;
-	w->tunnel.from_idx = self->node_idx;
-	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
-	w->tunnel.seq = dp_second_seq(w);
-	w->path.packets = dp_packets(skb);
-	out = dp_deliver_where(skb, w);
-	if (out == DP_IS_ORPHAN)
-		return DP_STOP(DP_R_NO_BACKEND, TC_ACT_SHOT);
-	return out == DP_GO ? dp_stop(dp_own_deliver(skb)) : out;
-}
-
 /* To another node. What exceeds the mesh is carried: who sends here need not lose his first large packet. */
 static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct dp_work *w,
 						 const struct dp_host *host,
@@ -135,9 +117,8 @@ __noinline int dp_own_has_flow(void)
 	return !!dp_fwd_find(&w->fwd_key, &ignored);
 }
 
-/* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, DP_IS_FULL, or how the program ends. */
-/* Work: changes affinity, affinity_key, alias, bytes, choice, count_key, embed, error, frag, frag_key, fwd, fwd_key, hop, nat,
- * offer, path, pkt, rev, rev_key, route, search, tunnel, wrap. */
+/* What leaves and is no reply (dp_work.pkt): DP_IS_PASS, or how the program ends. */
+/* Work: reads path; changes alias, bytes, choice, embed, frag, frag_key, fwd_key, hop, nat, pkt, route, tunnel, wrap. */
 __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 {
 	struct dp_host *host = dp_host_get();
@@ -184,7 +165,7 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;
 	if (node->flags & DP_NODE_SELF)
-		return dp_own_local(skb, w, self);
+		return dp_stop(dp_serve_here(w, self));
 	dp_stat_add(c.svc_idx, c.backend_idx, dp_packets(skb), skb->len - w->path.l2);
 	return dp_stop(dp_own_remote(skb, w, host, node));
 }
@@ -203,10 +184,7 @@ static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct 
 			return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_leave(w->alias.ifindex));
 	}
-	w->path = (struct dp_path){.l2 = DP_ETH_BYTES};
 	out = dp_own_out(skb, 1);
-	if (out == DP_IS_FULL)
-		return dp_refuse(skb);
 	if (out == DP_IS_PASS)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	/* A refusal answers the caller, and "too big" answers its alias. */
@@ -216,33 +194,6 @@ static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct 
 		return dp_hairpin_enter(skb, w, DP_ETH_BYTES, DP_NOTE_HAIRPIN_BACK,
 					DP_R_TOO_BIG_SENT);
 	return dp_end_of(out);
-}
-
-/* The whole of an egress hook, once dp_work.pkt is filled in. */
-static __always_inline enum dp_end dp_leaving(struct __sk_buff *skb, __u32 l2, __u32 hook)
-{
-	struct dp_work *w = dp_work_get();
-	enum dp_end out;
-	enum dp_step own;
-
-	if (w && hook == DP_REPLY_UPLINK && DP_NOTE_OF(skb) == DP_NOTE_PIECE)
-		return dp_split_piece(skb, &w->pkt);
-	if (dp_has_share && w && hook == DP_REPLY_UPLINK &&
-	    (DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN || DP_NOTE_OF(skb) == DP_NOTE_HAIRPIN_BACK))
-		return dp_hairpin_out(skb, w);
-	if (w && dp_path_probe_is_wrapped(skb, &w->pkt))
-		return dp_path_probe_in(skb, l2);
-	out = dp_reply(skb, l2, hook);
-	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
-		return out;
-	own = dp_alias_back(skb, 0);
-	if (own == DP_GO)
-		return dp_reply(skb, l2, hook);
-	if (own == DP_IS_PASS)
-		own = dp_own_out(skb, 0);
-	if (own == DP_IS_FULL)
-		return dp_refuse(skb);
-	return own == DP_IS_PASS ? out : dp_end_of(own);
 }
 
 #endif

@@ -9,13 +9,10 @@
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_see.h"
 #include "bpf/lib/dp_work.h"
-#include "bpf/prog/dp_own_out.h"
+#include "bpf/prog/dp_egress.h"
 #include "bpf/prog/dp_tc_site.h"
 #include "bpf/worker/dp_direct.h"
 #include "bpf/worker/dp_guest.h"
-#include "bpf/worker/dp_probe.h"
-#include "bpf/worker/dp_quick_out.h"
-#include "bpf/worker/dp_reply.h"
 
 /* Not through dp_leave_tc(): all that this machine gets comes by here, its tunnels too, and none of it is a VIP's. */
 SEC("tc")
@@ -52,48 +49,13 @@ int dp_tc_lo_out(struct __sk_buff *skb)
 	return dp_hairpin_take(skb, DP_ETH_BYTES);
 }
 
-/* A guest on the uplink's bridge reaches the public interface, like any neighbour. */
-static __always_inline int dp_is_for_uplink(struct __sk_buff *skb)
-{
-	struct dp_host *host = dp_host_get();
-	__u8 mac[6], differs = 0;
-
-	if (!host || bpf_skb_load_bytes(skb, 0, mac, sizeof(mac)))
-		return 0;
-	for (int i = 0; i < 6; i++)
-		differs |= mac[i] ^ host->uplink_mac[i];
-	return !differs;
-}
-
-/* What a container or VM sends: a reply of a flow, the answer to a probe, a request to the shared address, or none of these. */
-static __always_inline enum dp_end dp_from_guest(struct __sk_buff *skb)
-{
-	enum dp_end out = dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
-	enum dp_step step;
-
-	if (DP_OUT_ACTION(out) != TC_ACT_UNSPEC)
-		return out;
-	step = dp_alias_back(skb, 0);
-	if (step == DP_GO)
-		return dp_reply(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
-	if (step == DP_IS_PASS)
-		step = dp_probe_answer(skb);
-	if (step != DP_IS_PASS)
-		return dp_end_of(step);
-	return dp_is_for_uplink(skb)
-		       ? out
-		       : DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_take(skb, DP_ETH_BYTES));
-}
-
 static __always_inline enum dp_end dp_eth_out_run(struct __sk_buff *skb, __u32 hook)
 {
-	enum dp_step out = dp_quick_out(skb, hook);
+	struct dp_work *w = dp_work_get();
 
-	if (out != DP_GO)
-		return dp_end_of(out);
-	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	return hook == DP_REPLY_BRIDGE ? dp_from_guest(skb) : dp_leaving(skb, DP_ETH_BYTES, hook);
+	return dp_egress(skb, w, DP_ETH_BYTES, hook);
 }
 
 SEC("tc")

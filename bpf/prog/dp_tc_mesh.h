@@ -16,9 +16,9 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_detour.h"
+#include "bpf/prog/dp_egress.h"
 #include "bpf/prog/dp_invite.h"
 #include "bpf/prog/dp_mesh_relay.h"
-#include "bpf/prog/dp_own_out.h"
 #include "bpf/prog/dp_parts.h"
 #include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_xdp_decap.h"
@@ -27,8 +27,6 @@
 #include "bpf/worker/dp_direct.h"
 #include "bpf/worker/dp_own.h"
 #include "bpf/worker/dp_probe.h"
-#include "bpf/worker/dp_quick_in.h"
-#include "bpf/worker/dp_quick_out.h"
 #include "bpf/worker/dp_relay.h"
 
 /* Reads the tunnel of dp_work.pkt into dp_work.tunnel. 0 or the reason to drop. */
@@ -139,31 +137,10 @@ static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
 }
 
 /* We are the worker: a client's packet from an edge. */
-/* Work: changes affinity, affinity_key, alias, back, bytes, choice, count_key, embed, error, frag, frag_key, fwd, fwd_key, hop,
- * nat, offer, path, pkt, rev, rev_key, route, search, tunnel, wrap. */
-__noinline enum dp_end dp_mesh_to_backend(struct __sk_buff *skb)
+static __always_inline enum dp_end dp_mesh_to_backend(struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-	enum dp_step out;
-
-	if (!w)
-		return DP_OUT(DP_R_TOKEN_UNKNOWN, TC_ACT_SHOT);
 	w->path.mss_overhead = dp_tunnel_bytes(&w->tunnel);
-	w->path.packets = dp_packets(skb);
-	out = dp_deliver_where(skb, w);
-	dp_mark_stray(w);
-	if (out == DP_IS_FULL)
-		return dp_refuse(skb);
-	if (out == DP_IS_ORPHAN)
-		return dp_edge_orphan_end(skb);
-	if (out != DP_GO)
-		return dp_end_of(out);
-	if (dp_tunnel_strip(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	/* Another node had it, for a flow of this machine's own was thought to be there. */
-	if (dp_second_marks(w) && dp_caller_find(w->pkt.src))
-		return dp_own_deliver(skb);
-	return dp_deliver(skb);
+	return DP_NEXT(DP_STAGE_REQUEST);
 }
 
 /* The inner packet takes the place of the outer one in dp_work.pkt. */
@@ -174,7 +151,7 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 
 	if (!rc)
 		rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
-	if (!rc && dp_ecn_mark(skb, dp_mesh_l2, w->tunnel.inner_off))
+	if (!rc && !is_restored && dp_ecn_mark(skb, dp_mesh_l2, w->tunnel.inner_off))
 		rc = DP_R_ENCAP_FAILED;
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
@@ -189,7 +166,7 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 		return dp_probe_in(skb, w);
 	if (DP_GRE_KEY_FLAGS(w->tunnel.key) & DP_GRE_F_REPLY)
 		return dp_mesh_to_client(skb);
-	return dp_mesh_to_backend(skb);
+	return dp_mesh_to_backend(w);
 }
 
 static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
@@ -199,11 +176,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	enum dp_step out = skb->protocol == bpf_htons(ETH_P_IPV6) ? dp_xlat_in(skb) : DP_IS_PASS;
 	__u32 form, is_restored = out == DP_GO;
 
-	if (!dp_is_end(out))
-		out = dp_quick_in(skb, 0, is_restored);
-	if (out == DP_IS_FIRST)
-		out = dp_quick_begin(skb) ? dp_quick_in(skb, 1, is_restored) : DP_GO;
-	if (out != DP_GO)
+	if (dp_is_end(out))
 		return dp_end_of(out);
 	if (!host || !w)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
@@ -216,7 +189,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	if (dp_fabric_took(skb, w, host))
-		return dp_mesh_to_backend(skb);
+		return dp_mesh_to_backend(w);
 	if (!dp_is_mesh_addr(host, w->pkt.dst))
 		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC) : dp_mesh_relay(skb);
 	form = dp_ping_form(skb, &w->pkt);
@@ -232,11 +205,8 @@ SEC("tc")
 int dp_tc_mesh_in(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
-	enum dp_end out = dp_mesh_in_run(skb);
 
-	if (DP_OUT_REASON(out) == DP_R_MESH_PASS && dp_skb_is_ip(skb))
-		dp_direct(skb, dp_mesh_l2);
-	return dp_leave_tc(skb, DP_HOOK_MESH_IN, began_ns, out);
+	return dp_leave_ingress(skb, DP_HOOK_MESH_IN, began_ns, dp_mesh_in_run(skb));
 }
 
 /* The index of the node that a tunnel packet goes to, or 0. */
@@ -315,7 +285,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	enum dp_step quick, ping;
+	enum dp_step ping;
 	enum dp_reason rc;
 	int is_mesh;
 
@@ -324,9 +294,6 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 				  : dp_tunnel_out(skb);
 	if (dp_xlat_token(skb) >= 0)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
-	quick = dp_quick_out(skb, DP_REPLY_MESH);
-	if (quick != DP_GO)
-		return dp_end_of(quick);
 	if (!w || !dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
@@ -338,7 +305,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 	if (is_mesh && w->pkt.l4_proto == DP_NH_GRE)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
 	ping = is_mesh ? dp_ping_out(skb) : DP_GO;
-	return ping == DP_GO ? dp_leaving(skb, dp_mesh_l2, DP_REPLY_MESH) : dp_end_of(ping);
+	return ping == DP_GO ? dp_egress(skb, w, dp_mesh_l2, DP_REPLY_MESH) : dp_end_of(ping);
 }
 
 SEC("tc")

@@ -51,28 +51,12 @@ static __always_inline enum dp_step dp_verdict_get(struct __sk_buff *skb, struct
 	return (void *)(v + 1) > (void *)(long)skb->data ? DP_GO : dp_verdict_take(v, c);
 }
 
-static __always_inline enum dp_end dp_pub_local(struct __sk_buff *skb, struct dp_work *w)
+static __always_inline enum dp_end dp_pub_local(struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
-	enum dp_step out;
 
-	if (!self)
-		return DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT);
-	__builtin_memset(&w->tunnel, 0, sizeof(w->tunnel));
-	w->tunnel.edge_idx = self->node_idx;
-	w->tunnel.from_idx = self->node_idx;
-	w->tunnel.key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word));
-	w->tunnel.seq = dp_second_seq(w);
-	w->path.l2 = DP_ETH_BYTES;
-	w->path.is_mesh = 0;
-	w->path.mss_overhead = 0;
-	out = dp_deliver_where(skb, w);
-	dp_mark_stray(w);
-	if (out == DP_IS_FULL)
-		return dp_refuse(skb);
-	if (out == DP_IS_ORPHAN)
-		return dp_edge_orphan_end(skb);
-	return out == DP_GO ? dp_deliver(skb) : dp_end_of(out);
+	w->path = (struct dp_path){.l2 = DP_ETH_BYTES};
+	return self ? dp_serve_here(w, self) : DP_OUT(DP_R_NOT_READY, TC_ACT_SHOT);
 }
 
 /* The MTU that the client is told instead of having its packet forwarded, or 0. The sequence word comes and goes with the rows, so it
@@ -135,28 +119,21 @@ static __always_inline int dp_is_for_no_vip(struct __sk_buff *skb)
 	return known && !*known;
 }
 
-/* `out` and *c: what the verdict says. */
-static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct dp_work *w,
-						  enum dp_step out, struct dp_choice *c)
+/* A packet that the fast path has left. `out` and *c are what XDP's verdict says. */
+/* Work: changes bytes, choice, embed, frag, frag_key, path, pkt, tunnel, wrap. */
+__noinline enum dp_end dp_pub_full(struct __sk_buff *skb, enum dp_step out, struct dp_choice *c)
 {
+	struct dp_work *w = dp_work_get();
 	struct dp_node *node;
-	enum dp_step quick;
 	enum dp_reason rc;
 
-	quick = out == DP_GO && dp_is_for_no_vip(skb) ? DP_IS_PASS : dp_quick_pub(skb, c, out);
-	if (quick == DP_IS_PASS) {
-		dp_direct(skb, DP_ETH_BYTES);
+	if (!w || !c)
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	}
-	if (quick != DP_GO)
-		return dp_end_of(quick);
 	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
 		out = dp_edge(skb, &w->pkt, rc, c, DP_BY_TC, 0);
-		if (out == DP_IS_PASS) {
-			dp_direct(skb, DP_ETH_BYTES);
+		if (out == DP_IS_PASS)
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-		}
 		if (dp_is_end(out))
 			out = dp_edge_unserved(skb, &w->pkt, c, out, DP_BY_TC);
 		if (dp_is_end(out))
@@ -173,20 +150,30 @@ static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, struct 
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
-	return node->flags & DP_NODE_SELF ? dp_pub_local(skb, w) : dp_pub_remote(skb, w);
+	return node->flags & DP_NODE_SELF ? dp_pub_local(w) : dp_pub_remote(skb, w);
+}
+
+static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step told,
+						  struct dp_choice *c)
+{
+	enum dp_step quick =
+		told == DP_GO && dp_is_for_no_vip(skb) ? DP_IS_PASS : dp_quick_pub(skb, c, told);
+
+	if (quick == DP_IS_PASS)
+		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	return quick == DP_GO ? dp_pub_full(skb, told, c) : dp_end_of(quick);
 }
 
 static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 {
-	struct dp_work *w = dp_work_get();
 	struct dp_choice c = {};
 	enum dp_step neighbour = dp_has_segment ? dp_segment_in(skb) : DP_GO;
 
 	if (neighbour != DP_GO)
 		return dp_end_of(neighbour);
-	if (!w || !dp_skb_is_ip(skb))
+	if (!dp_skb_is_ip(skb))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	return dp_pub_in_told(skb, w, dp_verdict_get(skb, &c), &c);
+	return dp_pub_in_told(skb, dp_verdict_get(skb, &c), &c);
 }
 
 SEC("tc")
@@ -198,7 +185,7 @@ int dp_tc_pub_in(struct __sk_buff *skb)
 	if (site != TC_ACT_UNSPEC)
 		return site;
 	began_ns = dp_see_begin();
-	return dp_leave_tc(skb, DP_HOOK_PUB_IN, began_ns, dp_pub_in_run(skb));
+	return dp_leave_ingress(skb, DP_HOOK_PUB_IN, began_ns, dp_pub_in_run(skb));
 }
 
 #endif

@@ -72,7 +72,7 @@ static __always_inline void dp_rev_fill(struct dp_flow_rev *r, const struct dp_w
 	r->state = dp_flow_state_next(w->hop.is_direct ? DP_FLOW_DIRECT : DP_FLOW_OPEN, &w->pkt, 0);
 }
 
-/* Records that this port has a backend, for dp_direct.h, dp_guest.h and dp_quick_out.h. Every reverse entry needs its port's mark. */
+/* Records that this port has a backend, for dp_direct.h, dp_guest.h and dp_port_may_reply(). Every reverse entry needs its port's mark. */
 static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct dp_local *l,
 					  const struct dp_hop *hop)
 {

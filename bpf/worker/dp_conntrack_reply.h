@@ -124,6 +124,14 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 	return w->rev.state & DP_FLOW_DIRECT ? DP_BACK_DIRECT : DP_BACK_FLOW;
 }
 
+/* Can a flow have the packet's source port? The answer spares the host's own traffic, and WireGuard's, two lookups. */
+static __always_inline int dp_port_may_reply(const struct dp_pkt *p)
+{
+	struct dp_host *host = dp_host_get();
+
+	return !host || !(host->flags & DP_HOST_ALL_PORTS) || dp_bport_is(p->l4_proto, p->sport_be);
+}
+
 /* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
  * flow's key holds its source address. */
 /* Work: reads pkt; changes affinity, affinity_key, back, count_key, fwd, fwd_key, rev, rev_key. */
@@ -137,6 +145,9 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 	if (!w || (w->pkt.l4_proto == IPPROTO_TCP &&
 		   (w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN))
 		return DP_BACK_NOT;
+	/* An edge that is also a worker sees the replies of other workers, which have their VIP already. */
+	if (!dp_port_may_reply(&w->pkt) || (!is_bridge && dp_leaves_from_vip(skb, &w->pkt)))
+		return DP_BACK_NOT;
 	dp_rev_key_at(&w->pkt, 1, is_bridge, &w->rev_key);
 	r = dp_rev_find(&w->rev_key, &is_assured);
 	/* The flow may have begun while its container had only one address. */
@@ -148,9 +159,6 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 	}
 	if (!r && (w->pkt.l4_proto == IPPROTO_TCP ||
 		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))
-		return DP_BACK_NOT;
-	/* A client's reply from the VIP itself, on its way out of an edge that is a worker too, is no host socket's. */
-	if (!is_bridge && dp_leaves_from_vip(skb, &w->pkt))
 		return DP_BACK_NOT;
 	return r ? (int)dp_flow_reply(skb, w, r, is_assured) : dp_client_back(w);
 }

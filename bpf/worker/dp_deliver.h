@@ -165,6 +165,16 @@ __noinline enum dp_end dp_deliver(struct __sk_buff *skb)
 			  : dp_deliver_host(skb, w, host);
 }
 
+/* This node has chosen one of its own backends (dp_work.choice). The packet continues like one from another edge. */
+static __always_inline enum dp_end dp_serve_here(struct dp_work *w, const struct dp_self *self)
+{
+	w->tunnel = (struct dp_tunnel){.from_idx = self->node_idx,
+				       .edge_idx = self->node_idx,
+				       .key = DP_GRE_KEY(0, DP_BE_TOKEN(w->choice.backend_word)),
+				       .seq = dp_second_seq(w)};
+	return DP_NEXT(DP_STAGE_REQUEST);
+}
+
 /* After dp_deliver_where(), for a packet that has come from outside: marks this node if the packet's flow is sought elsewhere. */
 static __always_inline void dp_mark_stray(const struct dp_work *w)
 {

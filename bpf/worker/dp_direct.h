@@ -110,39 +110,31 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	}
 }
 
-/* Is dp_work.pkt a client's, to this machine? From a VIP comes what dp_own.h has put here. Global: the verifier walks it once. */
-/* Work: reads pkt. */
-__noinline int dp_direct_is_here(__u32 slot)
+/* Does a client send dp_work.pkt to this machine's backend with that entry of dp_bport? If so, hop.slot names the backend.
+ * A packet from a VIP is a local caller's (dp_own.h). */
+/* Work: reads pkt; changes hop. */
+__noinline int dp_host_is_asked(__u32 mark)
 {
-	struct dp_local *l = dp_local_get(slot);
 	struct dp_work *w = dp_work_get();
+	struct dp_local *l;
 
-	return l && w && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)) &&
+	if (!w)
+		return 0;
+	w->hop.slot = (mark & DP_BPORT_SLOT) - 1;
+	l = dp_local_get(w->hop.slot);
+	return l && !l->ifindex && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)) &&
 	       !dp_vip_find(w->pkt.src);
 }
 
-static __always_inline void dp_direct_look(struct __sk_buff *skb, struct dp_work *w, __u32 *mark)
-{
-	struct dp_self *self = dp_self_get();
-	struct dp_local *l;
-
-	w->hop.slot = (*mark & DP_BPORT_SLOT) - 1;
-	l = dp_local_get(w->hop.slot);
-	if (self && l && !l->ifindex && w->pkt.frag != DP_FRAG_LATER &&
-	    dp_direct_is_here(w->hop.slot))
-		dp_direct_note(skb, w, self, l, mark);
-}
-
-/* A packet behind l2 bytes that is not for a VIP, on its way into this machine. */
-/* Work: changes fwd, fwd_key, hop, nat, pkt, rev, rev_key, tunnel. */
-__noinline int dp_direct_in(struct __sk_buff *skb, __u32 l2, __u32 at)
+/* Ends the program, which lets the packet pass. `hook` is the one that will see the replies. */
+static __always_inline void dp_direct_enter(struct __sk_buff *skb, __u32 l2,
+					    enum dp_reply_hook hook)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at);
 
-	if (w && mark && *mark && !dp_parse_skb(skb, l2, skb->protocol) && dp_is_tcp_udp(&w->pkt))
-		dp_direct_look(skb, w, mark);
-	return 0;
+	if (w)
+		w->path = (struct dp_path){.l2 = l2, .hook = hook};
+	(void)dp_stage_enter(skb, 0, 0, DP_STAGE_DIRECT);
 }
 
 /* The destination port as an index of dp_bport, 0 = none. Without options and extension headers: what has them is left alone. */
@@ -170,7 +162,8 @@ static __always_inline __u32 dp_direct_port(struct __sk_buff *skb, const __u32 l
 								  : 0;
 }
 
-/* The same for all packets; most end here. A guest's hook, later on the packet's way, can tell by tc_index that it is no VIP's. */
+/* The last step of an ingress program for a packet that passes, because it may end in a tail call.
+ * A guest's hook, later on the packet's way, can tell by tc_index that it is no VIP's. */
 static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 {
 	__u32 at = dp_direct_port(skb, l2), *mark;
@@ -184,7 +177,19 @@ static __always_inline void dp_direct(struct __sk_buff *skb, const __u32 l2)
 	skb->tc_index = DP_NOTE_DIRECT;
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_SLOT))
-		(void)dp_direct_in(skb, l2, at);
+		dp_direct_enter(skb, l2, DP_REPLY_UPLINK);
+}
+
+/* dp_leave_tc() for an ingress program, which then tracks the packets that it has passed to the host. */
+static __always_inline int dp_leave_ingress(struct __sk_buff *skb, __u32 hook, __u64 began_ns,
+					    enum dp_end out)
+{
+	const __u32 passed = hook == DP_HOOK_MESH_IN ? DP_R_MESH_PASS : DP_R_PASS_NOT_OURS;
+	int action = dp_leave_tc(skb, hook, began_ns, out);
+
+	if (out == DP_OUT(passed, TC_ACT_UNSPEC) && dp_skb_is_ip(skb))
+		dp_direct(skb, hook == DP_HOOK_MESH_IN ? dp_mesh_l2 : DP_ETH_BYTES);
+	return action;
 }
 
 /* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */

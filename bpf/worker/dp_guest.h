@@ -47,26 +47,17 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 	return !!c;
 }
 
-/* A packet on its way to a guest, on a port where one has a backend. */
-/* Work: changes fwd, fwd_key, hop, nat, pkt, rev, rev_key, tunnel. */
-__noinline int dp_guest_look(struct __sk_buff *skb, __u32 at)
+/* dp_host_is_asked() for a packet on its way to a guest. */
+/* Work: reads pkt; changes hop, rev_key. */
+__noinline int dp_guest_is_asked(struct __sk_buff *skb, __u32 mark)
 {
-	__u32 *mark = bpf_map_lookup_elem(&dp_bport, &at),
-	      is_told = DP_NOTE_OF(skb) == DP_NOTE_DIRECT;
-	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l;
 
-	if (!w || !self || !mark || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
-	    !dp_is_tcp_udp(&w->pkt) || w->pkt.frag == DP_FRAG_LATER ||
-	    !dp_guest_is_direct(w, *mark, is_told))
+	if (!w || !dp_guest_is_direct(w, mark, DP_NOTE_OF(skb) == DP_NOTE_DIRECT))
 		return 0;
 	l = dp_local_get(w->hop.slot);
-	if (!l || !l->ifindex || !dp_container_is_target(&w->pkt, l))
-		return 0;
-	dp_direct_note(skb, w, self, l, mark);
-	skb->tc_index = DP_NOTE_SEEN;
-	return 0;
+	return l && l->ifindex && dp_container_is_target(&w->pkt, l);
 }
 
 static __always_inline void dp_guest(struct __sk_buff *skb)
@@ -75,7 +66,7 @@ static __always_inline void dp_guest(struct __sk_buff *skb)
 
 	mark = at ? bpf_map_lookup_elem(&dp_bport, &at) : 0;
 	if (mark && (*mark & DP_BPORT_GUEST))
-		(void)dp_guest_look(skb, at);
+		dp_direct_enter(skb, DP_ETH_BYTES, DP_REPLY_BRIDGE);
 }
 
 #endif

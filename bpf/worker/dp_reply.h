@@ -103,16 +103,12 @@ static __always_inline void dp_reply_mark(struct __sk_buff *skb, const struct dp
 
 /* Straight to the client, out of an uplink of this machine: the flow came in on its own public interface, or its service
  * wants replies so. `overhead`: the tunnel that the client's packets come through, 0 = none. */
-/* Work: reads back, path; changes bytes, nat, pkt, route. */
-__noinline enum dp_end dp_reply_local(struct __sk_buff *skb, __u32 overhead, __u32 reason)
+static __always_inline enum dp_end dp_reply_local(struct __sk_buff *skb, struct dp_work *w,
+						  const struct dp_host *host, __u32 overhead,
+						  __u32 reason)
 {
-	struct dp_host *host = dp_host_get();
-	struct dp_work *w = dp_work_get();
-	int is_own, is_rerouted;
+	int is_own = !!dp_caller_find(w->pkt.dst), is_rerouted;
 
-	if (!w || !host)
-		return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
-	is_own = !!dp_caller_find(w->pkt.dst);
 	is_rerouted = !is_own && dp_reply_route(skb, w, host);
 	if (is_rerouted && w->route.exceeded_mtu && w->pkt.is_df)
 		return dp_reply_refuse(skb, w);
@@ -218,13 +214,11 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 		overhead = dp_overhead(host, edge->addr,
 				       1); /* clients' packets may bear a sequence word */
 	}
-	if (is_local)
-		return dp_reply_local(skb, 0,
-				      dp_is_icmp(&w->pkt)
-					      ? DP_R_ICMP_OUT
-					      : dp_frag_reason(&w->pkt, DP_R_REPLY_LOCAL));
-	if (dp_reply_is_direct(skb, w, host))
-		return dp_reply_local(skb, overhead, dp_frag_reason(&w->pkt, DP_R_REPLY_DIRECT));
+	if (is_local || dp_reply_is_direct(skb, w, host)) {
+		reason = dp_frag_reason(&w->pkt, is_local ? DP_R_REPLY_LOCAL : DP_R_REPLY_DIRECT);
+		return dp_reply_local(skb, w, host, overhead,
+				      dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : reason);
+	}
 	mtu = dp_told_mtu(host, dp_padded_mtu(host, edge), dp_overhead(host, edge->addr, 0));
 	if (dp_reply_is_refused(skb, w, segment_bytes, mtu)) {
 		w->route.exceeded_mtu = mtu;
@@ -278,9 +272,9 @@ static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
-/* Work: changes affinity, affinity_key, alias, back, bytes, count_key, embed, frag, frag_key, fwd, fwd_key, hop, nat, path, pkt,
- * rev, rev_key, route, sender, wrap. */
-__noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
+/* Work: reads path; changes affinity, affinity_key, alias, back, bytes, count_key, embed, frag, frag_key, fwd, fwd_key, hop,
+ * nat, pkt, rev, rev_key, route, sender, wrap. */
+__noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 kind = DP_BACK_NOT;
@@ -288,9 +282,6 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 l2, __u32 hook)
 
 	if (!w)
 		return dp_reply_pass(hook);
-	w->path.l2 = l2;
-	w->path.hook = hook;
-	w->path.is_mesh = 0;
 	if (dp_path_probe_may_answer(&w->pkt) && dp_path_probe_back(skb, hook == DP_REPLY_BRIDGE))
 		return DP_OUT(DP_R_PROBE_ANSWER, TC_ACT_SHOT);
 	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))

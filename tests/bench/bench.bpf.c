@@ -9,6 +9,7 @@
 
 #include "bpf/prog/dp_xdp.h"
 
+#include "bpf/prog/dp_stages.h"
 #include "bpf/prog/dp_tc_host.h"
 #include "bpf/prog/dp_tc_mesh.h"
 #include "bpf/prog/dp_tc_public.h"
@@ -217,64 +218,81 @@ int bench_feed(struct __sk_buff *skb)
 	return TC_ACT_OK;
 }
 
-static __always_inline int note(__u64 began, int out)
+/* The job keeps the time, because the program may end in a stage. */
+static __always_inline void begin(void)
 {
-	__u64 ns = bpf_ktime_get_ns() - began;
+	struct bench_job *j = job();
+
+	if (j)
+		j->sink = bpf_ktime_get_ns();
+}
+
+static __always_inline int note(int out)
+{
+	__u64 now = bpf_ktime_get_ns();
 	struct bench_job *j = job();
 
 	if (j) {
-		j->ns += ns;
+		j->ns += now - j->sink;
 		j->runs++;
 		j->action = (__u32)out;
 	}
 	return TC_ACT_SHOT;
 }
 
+#define STAGE(name, body)                                                                          \
+	SEC("tc") int name(struct __sk_buff *skb)                                                  \
+	{                                                                                          \
+		return note(body);                                                                 \
+	}
+STAGE(dp_on_request, dp_stage_run(skb, DP_STAGE_REQUEST))
+STAGE(dp_on_reply, dp_stage_run(skb, DP_STAGE_REPLY))
+/* No row reaches these stages. */
+STAGE(dp_on_caller, TC_ACT_SHOT)
+STAGE(dp_on_probe, TC_ACT_SHOT)
+STAGE(dp_on_direct, TC_ACT_SHOT)
+
 SEC("tc")
 int bench_tc_null(struct __sk_buff *skb)
 {
-	return note(bpf_ktime_get_ns(), TC_ACT_OK);
+	begin();
+	return note(TC_ACT_OK);
 }
 
 SEC("tc")
 int bench_tc_mesh_in(struct __sk_buff *skb)
 {
-	__u64 began = bpf_ktime_get_ns();
-
-	return note(began, dp_leave_tc(skb, DP_HOOK_MESH_IN, dp_see_begin(), dp_mesh_in_run(skb)));
+	begin();
+	return note(dp_leave_tc(skb, DP_HOOK_MESH_IN, dp_see_begin(), dp_mesh_in_run(skb)));
 }
 
 SEC("tc")
 int bench_tc_pub_in(struct __sk_buff *skb)
 {
-	__u64 began = bpf_ktime_get_ns();
-
-	return note(began, dp_leave_tc(skb, DP_HOOK_PUB_IN, dp_see_begin(), dp_pub_in_run(skb)));
+	begin();
+	return note(dp_leave_tc(skb, DP_HOOK_PUB_IN, dp_see_begin(), dp_pub_in_run(skb)));
 }
 
 /* The same where XDP has chosen: its verdict comes from the job, for a test run's packet can't have one. */
 SEC("tc")
 int bench_tc_pub_told(struct __sk_buff *skb)
 {
-	__u64 began = bpf_ktime_get_ns();
-	struct dp_work *w = dp_work_get();
 	struct dp_choice c = {};
 	struct bench_job *j = job();
 
-	if (!j || !w || !dp_skb_is_ip(skb))
+	begin();
+	if (!j || !dp_skb_is_ip(skb))
 		return TC_ACT_SHOT;
-	return note(began,
-		    dp_leave_tc(skb, DP_HOOK_PUB_IN, dp_see_begin(),
-				dp_pub_in_told(skb, w, dp_verdict_take(&j->verdict, &c), &c)));
+	return note(dp_leave_tc(skb, DP_HOOK_PUB_IN, dp_see_begin(),
+				dp_pub_in_told(skb, dp_verdict_take(&j->verdict, &c), &c)));
 }
 
 SEC("tc")
 int bench_tc_up_out(struct __sk_buff *skb)
 {
-	__u64 began = bpf_ktime_get_ns();
-
-	return note(began, dp_leave_tc(skb, DP_HOOK_UP_OUT, dp_see_begin(),
-				       dp_eth_out_run(skb, DP_REPLY_UPLINK)));
+	begin();
+	return note(dp_leave_tc(skb, DP_HOOK_UP_OUT, dp_see_begin(),
+				dp_eth_out_run(skb, DP_REPLY_UPLINK)));
 }
 
 /* ---- the peer (bench_peer.h): from the device by which a packet comes to the one by which it leaves */

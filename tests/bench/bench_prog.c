@@ -31,6 +31,7 @@
 
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_reasons.h"
+#include "edge/forwarder/loader/stages.h"
 #include "tests/bench/bench.h"
 #include "tests/bench/bench_peer.h"
 #include "tests/bench/world.h"
@@ -491,7 +492,7 @@ static struct bench *load(const struct row *r, uint32_t stage)
 	s->rodata->bench_stage = stage;
 	s->rodata->dp_has_meta = bench_kernel()->has_meta;
 	bench_sizes();
-	if (bench__load(s))
+	if (bench__load(s) || dp_stages_connect(s->obj))
 		bench_die("load");
 	return s;
 }

@@ -22,6 +22,7 @@
 #pragma GCC diagnostic pop
 #include "bpf/abi/dp_hash.h"
 #include "edge/forwarder/loader/kernel.h"
+#include "edge/forwarder/loader/stages.h"
 
 /* BPF_F_TEST_SKB_CHECKSUM_COMPLETE of Linux 6.17: EBADMSG if skb->csum is wrong behind the program. */
 #define TEST_COMPLETE (1u << 2)
@@ -430,6 +431,8 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 			bf_keep_begin(&b->keep, b->skel->obj, kind);
 		b->load_rc = dp__load(b->skel);
 	}
+	if (!b->load_rc && !b->keep.is_adopted)
+		b->load_rc = dp_stages_connect(b->skel->obj);
 	if (!b->load_rc)
 		bf_keep_put(&b->keep, b->skel->obj);
 	*ret_bf = b;

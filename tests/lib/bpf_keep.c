@@ -77,6 +77,8 @@ static void make_empty(const struct bpf_map *map, int fd)
 	case BPF_MAP_TYPE_PERCPU_ARRAY:
 		empty_array(fd, bpf_map__max_entries(map), all_cpus);
 		break;
+	case BPF_MAP_TYPE_PROG_ARRAY: /* the stages stay with their hooks */
+		break;
 	case BPF_MAP_TYPE_RINGBUF:
 		empty_ring(fd);
 		break;

@@ -148,7 +148,7 @@ static int replace_map(struct dp_loader *d, const char *name, int pass)
 
 int dp_grow_switch(struct dp_loader *d)
 {
-	int rc = 0;
+	int rc = dp_stages_install(d, d->grown);
 
 	for (int pass = 0; pass < 2; pass++)
 		for (size_t i = 0; !rc && dp_table_map(i); i++)

@@ -8,6 +8,7 @@
 #include "bpf/abi/dp_room_abi.h"
 #include "edge/forwarder/loader/loader.h"
 #include "edge/forwarder/loader/kernel.h"
+#include "edge/forwarder/loader/stages.h"
 #include "edge/forwarder/loader/tcx.h"
 
 #define DP_PATH_MAX 256	 /* PIN_DIR (sun_path size) + directories + map name */
@@ -49,6 +50,7 @@ struct dp_loader {
 	uint32_t young_prev_sets;   /* entries of the array that it has replaced; 0 = none */
 	bool has_older;		    /* maps of an edgefwd without dp_young are in use, too */
 	bool has_prev;		    /* the programs were loaded with previous flow tables */
+	bool has_old_stages;	    /* those of earlier loads may still be pinned */
 	struct dp_room *room;	    /* mapped */
 	struct bpf_object *sweeper; /* NULL until the first sweep */
 	struct dp_sweep sweep;
@@ -61,6 +63,9 @@ int dp_flows_open(struct dp_loader *d, struct err *e);
 /* Pins the larger dp_young of d->grown, which is at `next`, and keeps the current one as the previous array. */
 int dp_flows_replace_young(struct dp_loader *d, const char *next);
 void dp_flows_unpin(const struct dp_loader *d, const char *map);
+
+/* stages.c: connects and pins the stages of a loaded object, before any of its hooks is attached. */
+int dp_stages_install(struct dp_loader *d, const struct bpf_object *obj);
 
 /* programs.c: with the programs that interfaces of these kinds have, and `also` (NULL: none more). */
 int dp_open_programs(const struct dp_loader *d, uint64_t kinds, const char *also,

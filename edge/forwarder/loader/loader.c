@@ -227,6 +227,9 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 			       "%s: the maps have ABI %u, but this edgefwd needs ABI %u; run "
 			       "`edgefwd --detach` and start again (forwarding stops meanwhile)",
 			       d->pin_dir, host.abi, DP_ABI_VERSION);
+	rc = dp_stages_install(d, d->obj);
+	if (rc < 0)
+		return err_set(e, rc, "dp_stages: cannot fill or pin: %s", strerror(-rc));
 	*ret_was_adopted = adopted > 0;
 	return 0;
 }

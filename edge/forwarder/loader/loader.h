@@ -108,6 +108,7 @@ bool dp_is_filled(const struct dp_loader *d, uint64_t now_s);
 /* Copies the older ABI's lookup tables, once, unless an edged has written ours. Call it before an edged gets the maps. On failure nothing is copied. */
 int dp_carry_over(struct dp_loader *d, struct err *e);
 void dp_switch(struct dp_loader *d);
+void dp_stages_drop_old(struct dp_loader *d); /* only when all hooks have the current programs */
 void dp_drop_old(struct dp_loader *d);
 const uint32_t *dp_limits(const struct dp_loader *d); /* by enum dp_table */
 /* Growth has three steps. The first opens the programs over larger maps, within the limits. The second loads them, and may run in

@@ -72,6 +72,8 @@ static bool is_same(const char *a, const char *b)
 /* Can an interface with one of these sets of roles have it? */
 static bool is_wanted(const char *prog, uint64_t kinds, bool is_fabric)
 {
+	if (dp_is_stage(prog))
+		return kinds != 0;
 	if (is_same(prog, "dp_detour"))
 		return kinds && !is_fabric;
 	for (uint32_t roles = 1; roles < DP_ROLES_END; roles++)
