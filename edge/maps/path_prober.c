@@ -134,7 +134,7 @@ int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct
 	probe.is_undeliverable = true;
 	before = arrived_bytes(p);
 	err = send_wrapped(p, m, via, token, &probe);
-	if (err || arrived_bytes(p) > before)
+	if (err || !packet->sport || arrived_bytes(p) > before)
 		return err;
 	/* The kernel silently drops an assigned packet that it should forward. An unassigned one causes the ICMP error. */
 	probe.sport = packet->sport;

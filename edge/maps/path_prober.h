@@ -24,7 +24,8 @@ struct path_prober { /* zero: closed */
 int path_prober_send(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 		     uint32_t token, const struct trace_flow *packet);
 /* The same for an arrival probe (bpf/worker/dp_arrival.h) to a UDP socket of this host. The packet's data are ignored.
- * If a NAT rule forwards the port, nothing arrives, and the kernel answers with an ICMP time-exceeded error.
+ * If a NAT rule forwards the port, nothing arrives. The kernel then answers with an ICMP time-exceeded error, unless the
+ * source port is 0.
  * Limit: a TPROXY rule, or source NAT in the input chain, takes an IPv4 probe away from edged's socket. */
 int path_prober_send_arrival(struct path_prober *p, struct mapw *m, const struct ip_addr *via,
 			     uint32_t token, const struct trace_flow *packet);

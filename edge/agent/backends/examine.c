@@ -199,8 +199,11 @@ static void send_probe(struct own_backend *o, const struct own_port *p,
 	if (!vip)
 		return;
 	via = agent_path_carrier(o->agent, vip);
-	if (is_answer_due(p))
+	if (is_answer_due(p)) {
 		(void)path_prober_send(&b->prober, b->mapw, via, o->model.token, &packet);
+		packet.sport =
+			0; /* an ICMP error about the arrival probe would count as the answer */
+	}
 	if (packet.l4_proto == IPPROTO_UDP && !o->way.ifindex && x->socket == VERDICT_SOCKET_FOUND)
 		(void)path_prober_send_arrival(&b->prober, b->mapw, via, o->model.token, &packet);
 }
