@@ -137,7 +137,7 @@ struct dp_row {
 	__u32 owner;   /* backend index */
 	__u32 prev;    /* previous owner's backend index, 0 = none */
 	__u32 formers; /* nodes of its other former owners: dp_former_bits() of each, 0 = none */
-	__u32 ever; /* likewise all its earlier owners in this region: the owner may relay to them */
+	__u32 ever; /* likewise the nodes that the owner may relay to: earlier owners, and siblings of a full one */
 };
 DP_ASSERT_SIZE(struct dp_row, 16);
 
@@ -305,7 +305,8 @@ struct dp_local {
 	__u16 range_hi[DP_RANGES_MAX]; /* their last ports */
 	struct dp_port_rule rule[DP_RANGES_MAX];
 	__u32 is_on_trial; /* it has a fault, and gets a few flows that test it */
-	__u32 pad;
+	__u16 netns;	   /* 1 + the id of a guest's network namespace, 0 = unknown */
+	__u16 twin; /* 1 + the slot of the same application's other family, if both have max_conns */
 };
 DP_ASSERT_SIZE(struct dp_local, 248);
 #define DP_LIVE_PROXIED 2u /* its packets get dp_self.proxy_tag */
@@ -458,7 +459,7 @@ struct dp_flow_fwd {
 	/* dp_node index of the node that has this flow, 0 = it is here. Without cport_be the entry is
 	 * a struct dp_flow_note. With cport_be it is this worker's own entry, in doubt. */
 	__u32 away_idx;
-	__u32 state; /* enum dp_flow_state */
+	__u32 state; /* a copy of the reverse entry's, which counts only after that entry is evicted */
 };
 DP_ASSERT_SIZE(struct dp_flow_fwd, 24);
 
@@ -507,6 +508,10 @@ enum dp_flow_state {
 	DP_FLOW_SENT_BOTH = 96,
 	/* With DP_FLOW_CLOSING: the worker has given the connection up, and keeps only its reverse entry. */
 	DP_FLOW_ORPHAN = 128,
+	/* The flow has probably ended, so it is not open. Its packets are still translated, and the client's next one reopens it. */
+	DP_FLOW_LAPSED = 256,
+	DP_FLOW_HAD_SOCKET =
+		512, /* a lookup has found its socket, so a later miss means that it is gone */
 };
 
 /* dp_bport (ARRAY): TCP's 65,536 ports behind UDP's -> 1 + slot of a backend that listens there, 0 = none. Writer TC. */
@@ -536,7 +541,7 @@ struct dp_flow_rev {
 	__u16 use_count; /* of that slot when the flow began */
 	/* TCP, unassured: what the client has to repeat of the SYN-ACK, 0 = none was seen. Assured: enum dp_request_stage. */
 	__u16 proof;
-	__u32 state; /* enum dp_flow_state */
+	__u32 state; /* enum dp_flow_state; only bpf/worker/dp_state.h changes it */
 };
 DP_ASSERT_SIZE(struct dp_flow_rev, 40);
 
@@ -557,7 +562,7 @@ struct dp_young {
 	__u32 tag[DP_YOUNG_WAYS];  /* of the key's hash, 0 = free */
 	__u8 used;		   /* bit per way: written or looked up since the hand came by */
 	__u8 hand;		   /* the way that is looked at next when all are taken */
-	__u8 pad[2];
+	__u16 left_s;		   /* when an entry was last removed */
 	struct dp_young_way way[DP_YOUNG_WAYS];
 };
 DP_ASSERT_SIZE(struct dp_young, 680);

@@ -135,15 +135,12 @@ DP_HASH_INLINE __u64 dp_flow_hash(const __u64 seed[2], __u8 policy, __u8 family,
 	return dp_sip_final(&sip);
 }
 
-/* The set of dp_young in which a key lies, and its tag there. `secret` is this machine's own: who doesn't know it can't aim at
- * another's set. */
-DP_HASH_INLINE __u32 dp_young_place(__u32 secret, const void *key, __u32 kind, __u32 sets,
-				    __u32 *ret_tag)
+/* The hash of a key of dp_young. `secret` is this machine's own, so a stranger cannot aim at another flow's set. */
+DP_HASH_INLINE __u64 dp_young_digest(__u32 secret, const void *key)
 {
 	const __u64 seed[2] = {secret * 0x9e3779b97f4a7c15ull, secret ^ 0xc2b2ae3d27d4eb4full};
 	const dp_alias64 *k = key;
 	struct dp_sip sip;
-	__u64 hash;
 
 	dp_sip_init(&sip, seed);
 	dp_sip_word(&sip, k[0]);
@@ -151,7 +148,12 @@ DP_HASH_INLINE __u32 dp_young_place(__u32 secret, const void *key, __u32 kind, _
 	dp_sip_word(&sip, k[2]);
 	dp_sip_word(&sip, k[3]);
 	dp_sip_word(&sip, k[4]);
-	hash = dp_sip_final(&sip);
+	return dp_sip_final(&sip);
+}
+
+/* The set in which the key with this hash lies, and its tag there. */
+DP_HASH_INLINE __u32 dp_young_place(__u64 hash, __u32 kind, __u32 sets, __u32 *ret_tag)
+{
 	*ret_tag = (__u32)hash | 1;
 	return (__u32)((hash >> 32) * (sets / 2) >> 32) * 2 + kind;
 }

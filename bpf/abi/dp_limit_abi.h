@@ -44,6 +44,5 @@ struct dp_place {
 		__s32 count;	  /* negative while the sweep deletes the entry */
 	};
 };
-#define DP_PLACE_UDP_S 30 /* a silent UDP flow keeps its place so long, unless udp_idle is set */
 
 #endif

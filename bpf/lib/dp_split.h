@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/lib/dp_split.h - fragments an IPv4 reply that exceeds the uplink's MTU, as a router does (RFC 791).
+/* bpf/lib/dp_split.h - fragments an IPv4 packet that exceeds the MTU of an uplink or bridge, as a router does (RFC 791).
  *
  * Method    no helper copies a part of a packet. The program writes the first fragment's header and
- *           sends a clone to the uplink, whose egress program cuts the clone to that length. The
+ *           sends a clone to the interface, whose egress program cuts the clone to that length. The
  *           original then loses the bytes that were sent
  * Nesting   the egress program runs during bpf_clone_redirect() and overwrites dp_work
  * Refused   DF, IP options, and GSO packets
@@ -61,7 +61,7 @@ static long dp_split_step(__u32 round, struct dp_split *s)
 	return s->is_failed ? 1 : 0;
 }
 
-/* Sends the bare packet at Ethernet out of an uplink, in fragments of at most `mtu` bytes.
+/* Sends the bare packet at Ethernet out of an interface, in fragments of at most `mtu` bytes.
  * The caller must not read dp_work afterwards. */
 /* Work: changes bytes. */
 __noinline enum dp_end dp_split(struct __sk_buff *skb, __u32 ifindex, __u32 mtu)
@@ -85,11 +85,14 @@ __noinline enum dp_end dp_split(struct __sk_buff *skb, __u32 ifindex, __u32 mtu)
 	return DP_OUT(DP_R_REPLY_SPLIT, bpf_redirect_neigh(ifindex, 0, 0, 0));
 }
 
-/* Egress of the uplink: *p is a clone from dp_split(). It passes this hook again with its next hop. */
-static __always_inline enum dp_end dp_split_piece(struct __sk_buff *skb, const struct dp_pkt *p)
+/* Egress of that interface: the packet is a clone from dp_split(). It passes this hook again with its next hop. */
+static __always_inline enum dp_end dp_split_piece(struct __sk_buff *skb)
 {
+	struct iphdr ip;
+
 	skb->tc_index = 0;
-	if (bpf_skb_change_tail(skb, DP_ETH_BYTES + p->l3_bytes, 0))
+	if (bpf_skb_load_bytes(skb, DP_ETH_BYTES, &ip, sizeof(ip)) ||
+	    bpf_skb_change_tail(skb, DP_ETH_BYTES + bpf_ntohs(ip.tot_len), 0))
 		return DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
 	return DP_OUT(DP_R_REPLY_SPLIT, bpf_redirect_neigh(skb->ifindex, 0, 0, 0));
 }

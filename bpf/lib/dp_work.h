@@ -77,10 +77,11 @@ struct dp_hop {
 	__u32 slot;
 	__be16 cport_be; /* client's port as the application sees it */
 	__be16 bport_be;
-	__u32 node_idx;	 /* not here but there; 0 = here */
-	__u32 reason;	 /* counted instead of delivered_*; 0 = that */
-	__u32 is_direct; /* to this machine's own address (dp_direct.h) */
-	__u32 origin;	 /* the address that began an outbound flow, 0 = the client began it */
+	__u32 node_idx;	   /* not here but there; 0 = here */
+	__u32 reason;	   /* counted instead of delivered_*; 0 = that */
+	__u32 is_direct;   /* to this machine's own address (dp_direct.h) */
+	__u32 is_restored; /* the reverse entry had been evicted, with its record of the SYN-ACK */
+	__u32 origin;	   /* the address that began an outbound flow, 0 = the client began it */
 };
 
 /* Where a reply goes. */
@@ -150,6 +151,13 @@ struct dp_visit {
 	__u32 stage;
 };
 
+/* The key of dp_young that this CPU has hashed last. Unlike the rest of dp_work, it stays valid from one packet to the next. */
+struct dp_hashed {
+	__u64 key[5];
+	__u64 secret;
+	__u64 hash;
+};
+
 struct dp_work {
 	struct dp_pkt pkt; /* the packet; the inner one once a tunnel has been read */
 	struct dp_pkt
@@ -178,6 +186,7 @@ struct dp_work {
 	struct dp_offer offer;
 	struct dp_flow_rev_key count_key __attribute__((aligned(8)));
 	struct dp_visit visit;
+	struct dp_hashed hashed[2]; /* by enum dp_young_kind */
 	struct dp_part part;
 };
 

@@ -22,7 +22,7 @@ static __always_inline enum dp_end dp_egress(struct __sk_buff *skb, struct dp_wo
 					     const enum dp_reply_hook hook)
 {
 	if (hook == DP_REPLY_UPLINK && DP_NOTE_OF(skb) == DP_NOTE_PIECE)
-		return dp_split_piece(skb, &w->pkt);
+		return dp_split_piece(skb);
 	w->path = (struct dp_path){.l2 = l2, .hook = hook};
 	if (dp_is_hairpin(skb, hook))
 		return DP_NEXT(DP_STAGE_CALLER);

@@ -12,6 +12,7 @@
 #include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_own.h"
+#include "bpf/worker/dp_socket.h"
 
 /* Has dp_hairpin_enter() sent the packet to this enum dp_reply_hook? */
 static __always_inline int dp_is_hairpin(const struct __sk_buff *skb, __u32 hook)
@@ -31,16 +32,10 @@ static __always_inline int dp_hairpin_leave(__u32 ifindex)
 /* A local program keeps reaching a socket that listens on the service's port. A health check must also see that none does. */
 static __always_inline int dp_hairpin_stays(struct __sk_buff *skb, const struct dp_pkt *p)
 {
-	struct bpf_sock_tuple t __attribute__((aligned(8))) = {
-		.ipv6 = {.sport = p->sport_be, .dport = p->dport_be}};
-	__u32 bytes = p->family == 4 ? sizeof(t.ipv4) : sizeof(t.ipv6);
+	struct bpf_sock_tuple t __attribute__((aligned(8)));
+	__u32 bytes = dp_socket_name(&t, p->src, p->sport_be, p->dst, p->dport_be);
 	struct bpf_sock *sk;
 
-	dp_addr_copy(t.ipv6.saddr, p->src);
-	dp_addr_copy(t.ipv6.daddr, p->dst);
-	if (p->family == 4)
-		t.ipv4 = (typeof(t.ipv4)){t.ipv6.saddr[3], t.ipv6.daddr[3], p->sport_be,
-					  p->dport_be};
 	sk = p->l4_proto == IPPROTO_TCP ? bpf_skc_lookup_tcp(skb, &t, bytes, BPF_F_CURRENT_NETNS, 0)
 					: bpf_sk_lookup_udp(skb, &t, bytes, BPF_F_CURRENT_NETNS, 0);
 	if (!sk)

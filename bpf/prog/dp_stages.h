@@ -14,6 +14,29 @@
 #include "bpf/prog/dp_own_out.h"
 #include "bpf/worker/dp_guest.h"
 
+/* Sends the packet to the backend in dp_work.hop. Like a router, it fragments or refuses a packet above a guest's MTU. */
+static __always_inline enum dp_end dp_request_deliver(struct __sk_buff *skb, struct dp_work *w,
+						      __u32 is_caller)
+{
+	__u32 bytes = w->pkt.l3_bytes;
+	__u32 mtu = bytes > DP_GUEST_MTU_MIN ? dp_guest_exceeded_mtu(skb, w->hop.slot, bytes) : 0;
+	enum dp_end out;
+
+	if (mtu && w->pkt.is_df)
+		return dp_refuse(skb, mtu);
+	if (w->path.is_mesh && dp_tunnel_strip(skb))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
+	/* A caller's packet can also come back from a search. */
+	if (is_caller || (dp_second_marks(w) && dp_caller_find(w->pkt.src)))
+		out = dp_own_deliver(skb);
+	else
+		out = dp_deliver(skb);
+	if (mtu && DP_OUT_ACTION(out) == TC_ACT_REDIRECT &&
+	    DP_OUT_ACTION(dp_split(skb, w->route.ifindex, mtu)) == TC_ACT_SHOT)
+		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
+	return out;
+}
+
 /* dp_work.tunnel and dp_work.path say where the packet came from. */
 static __always_inline enum dp_end dp_request_stage(struct __sk_buff *skb, struct dp_work *w)
 {
@@ -25,17 +48,10 @@ static __always_inline enum dp_end dp_request_stage(struct __sk_buff *skb, struc
 	if (!is_caller)
 		dp_mark_stray(w);
 	if (found == DP_IS_FULL)
-		return dp_refuse(skb);
+		return dp_refuse(skb, 0);
 	if (found == DP_IS_ORPHAN)
 		return is_caller ? DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT) : dp_edge_orphan_end(skb);
-	if (found != DP_GO)
-		return dp_end_of(found);
-	if (w->path.is_mesh && dp_tunnel_strip(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	/* A caller's packet can also come back from a search. */
-	if (is_caller || (dp_second_marks(w) && dp_caller_find(w->pkt.src)))
-		return dp_own_deliver(skb);
-	return dp_deliver(skb);
+	return found == DP_GO ? dp_request_deliver(skb, w, is_caller) : dp_end_of(found);
 }
 
 /* A guest on the uplink's bridge reaches the public interface, like any neighbour. */

@@ -8,38 +8,63 @@
 #define DP_SWEEP_H
 
 #include "bpf/worker/dp_conntrack_assure.h"
+#include "bpf/worker/dp_socket.h"
 
-/* A kernel that gives up retransmitting sends no reset. It retransmits for longer than this, even after close(). */
-#define DP_UNANSWERED_S 45
+#define DP_UNANSWERED_S                                                                            \
+	2 /* a client acknowledges data sooner, and a backend delays no ACK for longer */
+#define DP_RETRANSMIT_MAX_S 130 /* Linux repeats a segment after 120 s at the latest */
 #define DP_COUNT_DELETED (-(1 << 30))
 
-/* Did the backend send to a silent client, and then stop for longer than any retransmission timeout? */
-static __always_inline int dp_flow_is_abandoned(const struct dp_flow_fwd *f,
-						const struct dp_flow_rev *r)
+/* Did the backend send to a silent client, and then stop? A kernel that gives up retransmitting sends no reset. */
+static __always_inline int dp_flow_is_abandoned(struct dp_work *w, const struct dp_flow_rev *r)
 {
-	return (__s32)(r->seen_s - f->seen_s) > DP_UNANSWERED_S &&
-	       dp_ago_s(r->seen_s) > DP_IDLE_TCP_HALF_S;
+	struct dp_flow_fwd *f;
+
+	if (w->rev_key.l4_proto != IPPROTO_TCP || dp_ago_s(r->seen_s) <= DP_RETRANSMIT_MAX_S)
+		return 0;
+	w->rev = *r;
+	dp_fwd_key_back(w);
+	f = dp_fwd_assured(&w->fwd_key);
+	return f && dp_fwd_is_of(f, w) && (__s32)(r->seen_s - f->seen_s) > DP_UNANSWERED_S;
+}
+
+/* Lets the flow dp_work.rev_key lapse if it has ended without a packet that says so. */
+/* Work: reads rev_key; changes fwd_key, rev. */
+__noinline int dp_sweep_correct(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_flow_rev *r = w ? dp_rev_assured(&w->rev_key) : 0;
+	__u32 found;
+
+	/* The clients of a UDP backend share its socket. */
+	if (!r || (r->state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED)) ||
+	    (!w->rev_key.pad[0] && w->rev_key.l4_proto != IPPROTO_TCP))
+		return 0;
+	if ((r->state & DP_FLOW_HAD_SOCKET) && dp_ago_s(r->seen_s) <= 1)
+		return 0;
+	found = dp_socket_state(skb, &w->rev_key, r);
+	if (!found && dp_flow_is_abandoned(w, r))
+		found = DP_FLOW_LAPSED;
+	return found & ~r->state ? dp_state_change(r, found, 0) : 0;
 }
 
 /* Judges a flow by its reverse entry, which the packets of both directions refresh. */
 static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room)
 {
 	struct dp_flow_rev *r = bpf_map_lookup_elem(&dp_rev, &w->rev_key);
-	__u32 proto = w->rev_key.l4_proto, is_tcp = proto == IPPROTO_TCP, is_live;
+	__u32 proto = w->rev_key.l4_proto, is_tcp = proto == IPPROTO_TCP;
 	struct dp_flow_fwd *f;
 
 	if (!r)
 		return;
-	is_live = dp_rev_stand(r, proto, 1) != DP_STAND_NOT;
-	if (is_live && (!is_tcp || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
+	if (dp_rev_stand(r, proto, 1) != DP_STAND_NOT &&
+	    (!(r->state & DP_FLOW_LAPSED) || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
 		return;
 	w->rev = *r;
 	dp_fwd_key_back(w);
 	f = dp_fwd_assured(&w->fwd_key);
 	if (f && !dp_fwd_is_of(f, w))
 		f = 0;
-	if (is_live && !(f && dp_flow_is_abandoned(f, r)))
-		return;
 	/* An expired flow serves late replies while there is room. TCP stays longer, because dp_client covers only UDP. */
 	if (f && dp_slot_is(dp_local_get(r->slot), r->use_count) && !dp_rev_is_stale(r, proto) &&
 	    room->held <= (__s32)(DP_ROOM_FLOWS(room->entries) / 4 * (is_tcp ? 3 : 2))) {
@@ -53,30 +78,20 @@ static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room
 	dp_rev_remove(&w->rev_key);
 }
 
-/* Should the flow dp_work.rev_key have a place? If so, dp_work.rev is its entry. */
-/* Work: reads rev_key; changes fwd_key, rev. */
-__noinline int dp_sweep_is_counted(void)
+/* Gives the flow dp_work.rev_key the place that it should have. It may be older than its limit. Returns 0 if it should have none. */
+/* Work: reads rev_key; changes count_key. */
+__noinline int dp_sweep_count(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_flow_fwd *f;
 	struct dp_flow_rev *r;
-	struct dp_local *l;
-	struct dp_svc *svc;
 	__u32 ignored;
 
-	/* The first lookup can miss an entry that is becoming assured. */
-	r = w ? dp_rev_find(&w->rev_key, &ignored) ?: dp_rev_assured(&w->rev_key) : 0;
-	l = r ? dp_local_get(r->slot) : 0;
-	if (!r || !dp_has_limit(l) || !dp_limit_covers(&w->rev_key, r->state) ||
-	    dp_rev_stand(r, w->rev_key.l4_proto, 1) == DP_STAND_NOT)
+	r = w ? dp_rev_find(&w->rev_key, &ignored) : 0;
+	if (!r || !dp_has_limit(dp_local_get(r->slot)) || !dp_limit_covers(&w->rev_key, r->state) ||
+	    !dp_rev_is_open(r, w->rev_key.l4_proto, 1))
 		return 0;
-	w->rev = *r;
-	svc = dp_svc_get(l->svc_idx);
-	if (w->rev_key.l4_proto != IPPROTO_TCP)
-		return (svc && svc->udp_idle_s) || dp_ago_s(r->seen_s) <= DP_PLACE_UDP_S;
-	dp_fwd_key_back(w);
-	f = dp_fwd_assured(&w->fwd_key);
-	return !f || !dp_flow_is_abandoned(f, r);
+	dp_limit_take(r->slot, 1);
+	return 1;
 }
 
 /* Judges the entry of dp_places under dp_work.rev_key. */
@@ -87,10 +102,11 @@ static __always_inline void dp_sweep_place(struct dp_work *w)
 	if (!p)
 		return;
 	if (w->rev_key.l4_proto) {
-		if (!dp_sweep_is_counted() || p->token != DP_TOKEN(w->rev.slot, w->rev.use_count))
+		if (!dp_sweep_count())
 			dp_limit_release(w);
 	} else if (!w->rev_key.cport_be && dp_has_limit(dp_local_get(DP_TOKEN_SLOT(p->token))) &&
-		   dp_slot_serves(dp_local_get(DP_TOKEN_SLOT(p->token)), DP_TOKEN_USE(p->token))) {
+		   dp_slot_serves(dp_local_get(DP_TOKEN_SLOT(p->token)), DP_TOKEN_USE(p->token)) &&
+		   dp_limit_token(DP_TOKEN_SLOT(p->token)) == p->token) {
 		dp_limit_count(p->token, 0, 0); /* refreshes the copy in dp_pulse */
 	} else if (!__sync_val_compare_and_swap(&p->count, 0, DP_COUNT_DELETED)) {
 		bpf_map_delete_elem(&dp_places, &w->rev_key);
@@ -150,9 +166,10 @@ __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 	if (!w || !room || bpf_skb_load_bytes(skb, offset, &w->fwd_key, sizeof(w->fwd_key)) ||
 	    bpf_skb_load_bytes(skb, offset, &w->rev_key, sizeof(w->rev_key)))
 		return 1;
-	/* The flow may be older than its backend's limit. */
-	if (step == DP_SWEEP_REV && dp_sweep_is_counted())
-		dp_limit_take(w->rev.slot, 1);
+	if (step == DP_SWEEP_REV || step == DP_SWEEP_PLACES)
+		dp_sweep_correct(skb);
+	if (step == DP_SWEEP_REV)
+		dp_sweep_count();
 	if (step == DP_SWEEP_PLACES)
 		dp_sweep_place(w);
 	else if (step == DP_SWEEP_REV)
@@ -165,6 +182,8 @@ __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 		copied = dp_sweep_copy(&dp_fwd, &dp_fwd_prev, &w->fwd_key);
 	if (copied > 0 && step == DP_COPY_FWD)
 		(void)dp_room_count(&w->fwd_key, 1);
+	else if (copied > 0)
+		dp_state_catch_up(&w->rev_key, bpf_map_lookup_elem(&dp_rev_prev, &w->rev_key));
 	return copied < 0;
 }
 
@@ -173,7 +192,7 @@ static long dp_sweep_copy_young(__u32 i, const __u32 *first)
 	__u32 at = (*first + i) / DP_YOUNG_WAYS, way = (*first + i) % DP_YOUNG_WAYS;
 	struct dp_young *s = dp_young_at(dp_young_sets + at);
 
-	if (s && s->tag[way] && dp_young_seek((void *)s->way[way].key, at & 1) < 0)
+	if (s && s->tag[way] && dp_young_seek(s->way[way].key, at & 1) < 0)
 		(void)dp_young_put(s->way[way].key, at & 1, s->way[way].value, 1);
 	return 0;
 }

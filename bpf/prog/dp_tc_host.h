@@ -72,6 +72,8 @@ int dp_tc_up_out(struct __sk_buff *skb)
 SEC("tc")
 int dp_tc_br_out(struct __sk_buff *skb)
 {
+	if (DP_NOTE_OF(skb) == DP_NOTE_PIECE)
+		return DP_OUT_ACTION(dp_split_piece(skb));
 	if (dp_skb_is_ip(skb))
 		dp_guest(skb);
 	return TC_ACT_UNSPEC;

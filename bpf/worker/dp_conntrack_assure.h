@@ -31,6 +31,20 @@ static __always_inline int dp_fwd_is_of(const struct dp_flow_fwd *f, const struc
 	       f->cport_be == w->rev_key.cport_be;
 }
 
+/* Stores dp_work.fwd and dp_work.rev as assured entries, in place of the unassured ones. Returns -1 if there is no room. */
+/* Work: reads fwd, fwd_key, rev, rev_key. */
+__noinline int dp_flow_promote(void)
+{
+	struct dp_work *w = dp_work_get();
+
+	if (!w || dp_fwd_store(&w->fwd_key, &w->fwd) || dp_rev_store(&w->rev_key, &w->rev))
+		return -1;
+	dp_state_catch_up(&w->rev_key, dp_young_find(&w->rev_key, DP_YOUNG_REV));
+	dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
+	dp_young_del(&w->rev_key, DP_YOUNG_REV);
+	return 0;
+}
+
 /* Moves the flow (rev_key, rev) to the tables that no flood can flush. */
 static __noinline int dp_flow_assure(struct dp_work *w)
 {
@@ -54,10 +68,8 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 	w->fwd.edge_idx = w->rev.edge_idx;
 	w->fwd.seen_s = w->rev.seen_s;
 	w->fwd.state = w->rev.state;
-	if (dp_fwd_store(&w->fwd_key, &w->fwd) || dp_rev_store(&w->rev_key, &w->rev))
+	if (dp_flow_promote())
 		return -1; /* stays unassured; the next reply tries again */
-	dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
-	dp_young_del(&w->rev_key, DP_YOUNG_REV);
 	if (!(w->rev.state & DP_FLOW_DIRECT))
 		(void)dp_affinity_note(w->rev.slot, DP_AFFINITY_OPENED);
 	return 0;
@@ -78,6 +90,7 @@ __noinline int dp_flow_retire(void)
 	f = dp_fwd_assured(&w->fwd_key);
 	if (f && dp_fwd_is_of(f, w)) {
 		w->fwd = *f;
+		w->fwd.state = w->rev.state;
 		if (!dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1))
 			dp_fwd_remove(&w->fwd_key);
 	}
@@ -89,7 +102,7 @@ __noinline int dp_flow_retire(void)
 /* Gives up the connection dp_work.rev_key, whose reverse entry is r. Its backend's further segments are dropped. */
 static __always_inline void dp_flow_orphan(struct dp_flow_rev *r)
 {
-	r->state |= DP_FLOW_CLOSING | DP_FLOW_ORPHAN;
+	dp_state_change(r, DP_FLOW_CLOSING | DP_FLOW_ORPHAN, 0);
 	dp_flow_retire();
 }
 
@@ -129,7 +142,8 @@ static __always_inline int dp_flow_may_prove(const struct dp_pkt *p, __u32 state
 
 /* The client's packet of an unassured flow (dp_work.hop): assure it, if it has heard the backend. A repeated SYN shows that it has not.
  * DP_IS_ORPHAN: the client acknowledges a SYN-ACK other than this backend's. Otherwise the result is as of dp_limit_confirm(). */
-static __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
+/* Work: reads hop, pkt, tunnel; changes affinity, affinity_key, count_key, fwd, fwd_key, rev, rev_key. */
+__noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_flow_rev *r;
@@ -164,7 +178,7 @@ static __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 			return DP_IS_ORPHAN;
 		dp_return_confirmed(l->svc_idx, r->state);
 	}
-	out = dp_has_limit(l) ? dp_limit_confirm() : DP_GO;
+	out = dp_has_limit(l) ? dp_limit_confirm(skb) : DP_GO;
 	if (out != DP_GO)
 		return out;
 	if (w->pkt.l4_proto == IPPROTO_TCP && !(r->state & DP_FLOW_DIRECT))

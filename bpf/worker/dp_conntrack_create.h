@@ -8,6 +8,7 @@
 #include "bpf/worker/dp_client.h"
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
+#include "bpf/worker/dp_state.h"
 #include "bpf/worker/dp_young.h"
 
 #define DP_PORT_TRIES 5u /* the client's own port, and four others */
@@ -92,34 +93,53 @@ static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct d
 		*mark = value;
 }
 
-/* The way back of a flow that we know (dp_work.hop): refreshed, or made again if it was evicted.
- * 0, or -1: another flow has taken the reverse key meanwhile. */
-static __noinline int dp_rev_keep(struct dp_work *w, __u32 is_assured, __u32 state)
+/* The reverse entry of the flow in dp_work.hop was evicted. Makes it again from the forward entry. */
+/* Work: reads hop, pkt, rev_key, tunnel; changes rev. */
+__noinline int dp_rev_restore(__u32 state, __u32 seen_s, __u32 is_assured)
 {
-	struct dp_local *l = dp_local_get(w->hop.slot);
-	struct dp_flow_rev *r;
-	__u32 ignored;
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
 
 	if (!l)
 		return -1;
-	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
-	if (r) {
-		if (!dp_rev_is_of(r, &w->pkt))
-			return -1;
-		r->edge_idx = w->tunnel.edge_idx;
-		r->seen_s = dp_now_s();
-		r->slot = w->hop.slot;
-		r->use_count = l->use_count;
-		r->state = state;
-		return 0;
-	}
 	dp_rev_fill(&w->rev, w, l->use_count);
 	w->rev.state = state;
+	w->rev.seen_s = seen_s;
 	dp_bport_note(&w->pkt, l, &w->hop);
 	if (is_assured && !dp_rev_store(&w->rev_key, &w->rev))
 		return 0;
-	return dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 1);
+	return dp_young_put(&w->rev_key, DP_YOUNG_REV, &w->rev, 0);
+}
+
+/* Returns the reverse entry of a known flow (dp_work.hop), or 0 if another flow has taken its key. */
+static __always_inline struct dp_flow_rev *dp_rev_of(struct dp_work *w, const struct dp_local *l,
+						     const struct dp_flow_fwd *f, __u32 is_assured)
+{
+	struct dp_flow_rev *r;
+	__u32 ignored;
+
+	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
+	r = dp_rev_find(&w->rev_key, &ignored);
+	w->hop.is_restored = !r;
+	if (!r) {
+		dp_rev_restore(f->state, f->seen_s, is_assured);
+		r = dp_rev_find(&w->rev_key, &ignored);
+	}
+	return r && dp_rev_is_of(r, &w->pkt) ? r : 0;
+}
+
+/* Records the client's packet in both entries, and returns the flow's new state. */
+static __always_inline __u32 dp_flow_hear(const struct dp_work *w, struct dp_flow_fwd *f,
+					  struct dp_flow_rev *r)
+{
+	__u32 was = dp_state_of(r), next = was & ~(DP_FLOW_ORPHAN | DP_FLOW_DIRECT);
+
+	next = dp_flow_state_next(next | (f->state & DP_FLOW_DIRECT), &w->pkt, 0);
+	r->edge_idx = f->edge_idx = w->tunnel.edge_idx;
+	r->seen_s = f->seen_s = dp_now_s();
+	r->slot = f->slot;
+	r->use_count = f->use_count;
+	return f->state = dp_state_advance(&w->rev_key, r, was, next);
 }
 
 /* The client port that the application sees at this attempt. */

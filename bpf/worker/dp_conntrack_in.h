@@ -99,7 +99,8 @@ __noinline enum dp_step dp_flow_place(__u32 is_searched)
 }
 
 /* `is_searched`: the other workers have been asked for the flow. */
-static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_searched)
+static __always_inline enum dp_step dp_flow_begin(struct __sk_buff *skb, struct dp_work *w,
+						  __u32 is_searched)
 {
 	enum dp_step out;
 	enum dp_reason rc;
@@ -108,8 +109,9 @@ static __always_inline enum dp_step dp_flow_begin(struct dp_work *w, __u32 is_se
 	if (dp_is_from_vip(&w->pkt))
 		return DP_STOP(DP_R_SOURCE_IS_VIP, TC_ACT_SHOT);
 	out = dp_is_handover(w) ? DP_GO : dp_flow_place(is_searched);
-	if (out == DP_GO && (dp_is_handover(w) || (dp_has_limit(dp_local_get(w->hop.slot)) &&
-						   !dp_is_midstream(&w->pkt))))
+	if (out == DP_GO &&
+	    (dp_is_handover(w) || (dp_has_limit(dp_local_get(w->hop.slot)) &&
+				   !dp_is_midstream(&w->pkt) && !dp_limit_spares(skb))))
 		out = dp_handover();
 	if (out != DP_GO)
 		return out;
@@ -149,24 +151,6 @@ static __noinline void dp_flow_forget(struct dp_work *w, const struct dp_flow_fw
 	dp_rev_drop(&w->rev_key);
 }
 
-/* The client has said nothing for too long; what the backend said counts as well. */
-static __noinline int dp_flow_is_silent(struct dp_work *w, const struct dp_flow_fwd *f,
-					__u32 is_assured)
-{
-	struct dp_local *l = dp_local_get(f->slot);
-	struct dp_flow_rev *r;
-	__u32 is_rev_assured;
-
-	if (!l)
-		return 1;
-	if (!dp_flow_is_idle(f->seen_s, l->svc_idx, w->pkt.l4_proto, f->state, is_assured))
-		return 0;
-	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &is_rev_assured);
-	return !r || !dp_rev_is_of(r, &w->pkt) ||
-	       dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_rev_assured);
-}
-
 /* In a row that has changed, a UDP flow that was silent here may live on another worker under the
  * same ports: it went there while this node was suspect or cut off, or is a new one. Then the entry says that
  * it is away, until the packet comes back: DP_IS_HOP, DP_GO: it serves; or the end. */
@@ -191,85 +175,109 @@ static __always_inline int dp_flow_may_ask(const struct dp_work *w, const struct
 	return workers && workers->node_end && !(dp_second_marks(w) & DP_GRE_F_FINAL);
 }
 
-/* The connection of dp_work.hop has closed or is not assured, and its client has been silent since `seen_s`. May the packet
- * belong to a connection with the same ports on another worker? Not while the backend is sending its last data, and not if its
- * SYN-ACK awaits the packet. */
-/* Work: reads hop, pkt, tunnel; changes rev_key. */
-__noinline int dp_flow_is_superseded(__u32 seen_s, __u32 state)
+/* Does the packet change nothing in its assured flow? Most packets do not, and need no reverse entry. */
+static __always_inline int dp_flow_is_current(const struct dp_work *w, const struct dp_flow_fwd *f)
 {
-	struct dp_work *w = dp_work_get();
-	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
-	struct dp_flow_rev *r;
-	__u32 ignored;
-
-	if (!l || dp_ago_s(seen_s) <= DP_DOUBT_S || !dp_flow_may_ask(w, l))
-		return 0;
-	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	r = dp_rev_find(&w->rev_key, &ignored);
-	if (!(state & DP_FLOW_CLOSING) && (!r || r->proof))
-		return 0;
-	return !r || dp_ago_s(r->seen_s) > DP_DOUBT_S;
+	return f->seen_s == dp_now_s() && f->edge_idx == w->tunnel.edge_idx &&
+	       !(w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_FIN | DP_TCP_RST)) &&
+	       !(f->state & DP_FLOW_LAPSED) && !dp_second_marks(w);
 }
 
-/* An entry of this worker's own: DP_GO with dp_work.hop filled in, DP_IS_HOP, DP_IS_FULL, or DP_IS_STALE: it doesn't count; or the end. */
-static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
-						 struct dp_flow_fwd *f, __u32 is_assured)
+/* May the packet belong to a connection with the same ports on another worker? The connection here must be closed or unassured,
+ * and silent. It must not be waiting for the answer to its SYN-ACK. */
+static __always_inline int dp_flow_is_superseded(const struct dp_work *w, const struct dp_local *l,
+						 const struct dp_flow_rev *r, __u32 is_assured)
 {
-	__u32 now_s = dp_now_s(), state;
-	struct dp_local *l = dp_local_get(f->slot);
+	if (!(r->state & DP_FLOW_CLOSING) && (is_assured || r->proof || w->hop.is_restored))
+		return 0;
+	return dp_ago_s(r->seen_s) > DP_DOUBT_S && dp_flow_may_ask(w, l);
+}
+
+/* Has the flow ended, so that dp_work.pkt belongs to another one? */
+/* Work: reads hop, pkt, tunnel. */
+__noinline int dp_flow_is_over(const struct dp_flow_fwd *f, const struct dp_flow_rev *r,
+			       __u32 is_assured)
+{
+	struct dp_local *l = f ? dp_local_get(f->slot) : 0;
+	struct dp_work *w = dp_work_get();
+
+	if (!w || !l || !r)
+		return 1;
+	if (dp_flow_is_idle(f->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_assured) &&
+	    dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_assured))
+		return 1;
+	if (w->pkt.l4_proto != IPPROTO_TCP)
+		return dp_slot_has_changed(f->slot, f->seen_s);
+	/* The client uses its port again, or repeats a SYN that a failed backend has not answered. */
+	if (dp_is_syn(&w->pkt))
+		return (r->state & DP_FLOW_ENDS) || (!is_assured && dp_slot_is_dead(l));
+	return dp_ago_s(f->seen_s) > DP_DOUBT_S && dp_flow_is_superseded(w, l, r, is_assured);
+}
+
+/* A UDP flow that was silent may have moved, or lost its place. The result is as of dp_flow_here(). */
+static __always_inline enum dp_step dp_flow_resume(struct __sk_buff *skb, struct dp_work *w,
+						   const struct dp_local *l, struct dp_flow_fwd *f,
+						   __u32 is_assured)
+{
+	__s32 silent_s = dp_ago_s(f->seen_s);
+	enum dp_step out = DP_GO;
+
+	if (w->tunnel.seq && !dp_second_marks(w) && silent_s > DP_DOUBT_S) {
+		w->choice.svc_idx = l->svc_idx;
+		out = dp_flow_doubt(w, f);
+	}
+	if (out == DP_GO && dp_has_limit(l) && is_assured && silent_s > DP_OPEN_UDP_S)
+		out = dp_limit_confirm(skb);
+	return out;
+}
+
+/* Updates the flow in dp_work.hop, whose forward entry is f. The result is as of dp_flow_here(). */
+/* Work: reads pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, rev, rev_key, search, tunnel, wrap. */
+__noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd *f,
+				       __u32 is_assured)
+{
+	struct dp_local *l = f ? dp_local_get(f->slot) : 0;
+	struct dp_work *w = dp_work_get();
+	__u32 is_current, state;
+	struct dp_flow_rev *r;
 	enum dp_step out;
 
-	if (!dp_slot_serves(l, f->use_count))
+	r = w && l ? dp_rev_of(w, l, f, is_assured) : 0;
+	if (!r || dp_flow_is_over(f, r, is_assured))
 		return DP_IS_STALE;
-	if ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt))
-		return DP_IS_STALE; /* the client's port is used again */
-	if (!is_assured && dp_is_syn(&w->pkt) && dp_slot_is_dead(l))
-		return DP_IS_STALE; /* a repeated SYN is a new connection still */
-	w->hop.slot = f->slot;
-	w->hop.cport_be = f->cport_be;
-	w->hop.bport_be = dp_backend_port(&w->pkt, l);
-	if (((f->state & DP_FLOW_CLOSING) || (!is_assured && dp_is_midstream(&w->pkt))) &&
-	    dp_flow_is_superseded(f->seen_s, f->state))
-		return DP_IS_STALE;
-	state = dp_flow_state_next(f->state, &w->pkt, 0);
-	/* Most packets that change nothing don't come here, but through dp_quick_in.h. */
-	if (f->edge_idx != w->tunnel.edge_idx || f->seen_s != now_s || f->state != state ||
-	    dp_second_marks(w)) {
-		if (dp_slot_sheds(l, w->pkt.l4_proto) || dp_flow_is_silent(w, f, is_assured))
-			return DP_IS_STALE;
-		if (w->pkt.l4_proto != IPPROTO_TCP && dp_slot_has_changed(f->slot, f->seen_s))
-			return DP_IS_STALE;
-		if (w->pkt.l4_proto != IPPROTO_TCP && w->tunnel.seq && !dp_second_marks(w) &&
-		    (__s32)(now_s - f->seen_s) > DP_DOUBT_S) {
-			w->choice.svc_idx = l->svc_idx;
-			out = dp_flow_doubt(w, f);
-			if (out != DP_GO)
-				return out;
-		}
-		if (dp_has_limit(l) && w->pkt.l4_proto != IPPROTO_TCP && is_assured &&
-		    (__s32)(now_s - f->seen_s) > DP_PLACE_UDP_S && dp_limit_confirm() != DP_GO)
-			return DP_IS_STALE;
-		f->edge_idx = w->tunnel.edge_idx;
-		f->seen_s = now_s;
-		f->state = state;
-		if (dp_rev_keep(w, is_assured, state))
-			return DP_IS_STALE;
+	out = w->pkt.l4_proto == IPPROTO_TCP ? DP_GO : dp_flow_resume(skb, w, l, f, is_assured);
+	if (out != DP_GO)
+		return out;
+	is_current = dp_flow_is_current(w, f);
+	state = dp_flow_hear(w, f, r);
+	if (!is_current)
 		(void)dp_flow_tick(w->hop.slot, state, is_assured);
-	} else if (!is_assured && (state & DP_FLOW_ANSWERED) && dp_rev_keep(w, 0, state)) {
-		/* A port's next question, however soon: the two entries are evicted one by one. */
-		return DP_IS_STALE;
-	}
+	if (is_assured)
+		return DP_GO;
 	/* A client that has given up resets the repeated SYN-ACK, which says nothing about the way of the first one. */
-	if (!is_assured && (w->pkt.tcp_flags & DP_TCP_RST) &&
-	    (state & DP_FLOW_SENT_BOTH) != DP_FLOW_SENT_BOTH)
+	if ((w->pkt.tcp_flags & DP_TCP_RST) && (state & DP_FLOW_SENT_BOTH) != DP_FLOW_SENT_BOTH)
 		dp_transit_responded(w, l->svc_idx, 0);
-	/* Last, for the entry moves. */
-	if (is_assured || !(dp_is_syn(&w->pkt) || dp_flow_may_prove(&w->pkt, state)))
+	if (!dp_is_syn(&w->pkt) && !dp_flow_may_prove(&w->pkt, state))
 		return DP_GO;
 	out = dp_flow_prove(skb);
 	if (out == DP_IS_ORPHAN) /* another worker may have answered a repeated SYN */
 		return dp_flow_may_ask(w, l) ? DP_IS_STALE : DP_GO;
 	return out;
+}
+
+/* The flow has an entry of this worker's own. Returns DP_GO with dp_work.hop filled in, DP_IS_HOP, DP_IS_FULL, DP_IS_STALE if the
+ * entry does not count, or the end. */
+static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
+						 struct dp_flow_fwd *f, __u32 is_assured)
+{
+	struct dp_local *l = dp_local_get(f->slot);
+
+	if (!dp_slot_serves(l, f->use_count) || dp_slot_sheds(l, w->pkt.l4_proto))
+		return DP_IS_STALE;
+	w->hop.slot = f->slot;
+	w->hop.cport_be = f->cport_be;
+	w->hop.bport_be = dp_backend_port(&w->pkt, l);
+	return is_assured && dp_flow_is_current(w, f) ? DP_GO : dp_flow_update(skb, f, is_assured);
 }
 
 /* Does the node that an entry names still have the flow, as far as is known here? */
@@ -379,7 +387,7 @@ __noinline enum dp_step dp_flow_in(struct __sk_buff *skb)
 		return out;
 	if (f)
 		dp_flow_forget(w, f);
-	return dp_flow_begin(w, is_searched);
+	return dp_flow_begin(skb, w, is_searched);
 }
 
 #endif

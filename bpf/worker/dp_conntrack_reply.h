@@ -12,7 +12,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 
-/* What the backend's packet has changed, for the forward entry of (rev_key, rev). */
+/* Copies the state of the connection (rev_key, rev) to its forward entry. */
 static __noinline void dp_flow_tell(struct dp_work *w)
 {
 	struct dp_flow_fwd *f;
@@ -69,59 +69,76 @@ static __always_inline __u32 dp_flow_reply_orphaned(const struct dp_pkt *p, stru
 	if (p->l4_proto != IPPROTO_TCP)
 		return DP_BACK_NOT;
 	if (dp_is_syn(p) && is_outdated)
-		r->state |= DP_FLOW_DIRECT;
+		dp_state_change(r, DP_FLOW_DIRECT, 0);
 	return r->state & DP_FLOW_DIRECT ? DP_BACK_NOT : DP_BACK_ORPHAN;
 }
 
-/* A reply's entry r (dp_work.rev_key): keeps it fresh. enum dp_back_kind. */
+/* Counts the first answer of an unassured flow, and chooses the way of a SYN-ACK. Returns that way. */
+static __always_inline __u32 dp_flow_answer(struct __sk_buff *skb, struct dp_work *w,
+					    const struct dp_local *l, struct dp_flow_rev *r,
+					    __u32 lateness)
+{
+	if (dp_flow_is_first_answer(&w->pkt, r))
+		dp_outcome_answered(lateness);
+	if (!dp_is_syn(&w->pkt))
+		return 0;
+	if (!(r->state & DP_FLOW_DIRECT)) {
+		if (!r->proof)
+			dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
+		w->back.syn_ack_way = dp_return_choose(l->svc_idx, r->state);
+	}
+	dp_flow_ask_proof(skb, &w->pkt, r);
+	return w->back.syn_ack_way;
+}
+
+/* Records the backend's packet in the flow dp_work.rev_key, whose entry is r. The entry may move. */
+static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_work *w,
+					    const struct dp_local *l, struct dp_flow_rev *r,
+					    __u32 is_assured)
+{
+	__u32 was = dp_state_of(r), state = dp_flow_state_next(was, &w->pkt, 1), now_s = dp_now_s();
+	__s32 silent_s = (__s32)(now_s - r->seen_s);
+
+	if (is_assured)
+		dp_request_advance(&w->pkt, r, dp_lateness(silent_s));
+	else
+		state |= dp_flow_answer(skb, w, l, r, dp_lateness(silent_s));
+	if (is_assured && !silent_s && state == was)
+		return;
+	r->seen_s = now_s;
+	w->rev = *r;
+	w->rev.state = state = dp_state_advance(&w->rev_key, r, was, state);
+	if (state != was && w->pkt.l4_proto == IPPROTO_TCP)
+		dp_flow_tell(w);
+	else if (state != was && !(state & DP_FLOW_DIRECT))
+		(void)dp_client_note(w, 1);
+	if (silent_s || (state != was && w->pkt.l4_proto == IPPROTO_TCP))
+		(void)dp_flow_tick(w->rev.slot, state, is_assured);
+	if (is_assured || (state & DP_FLOW_CLOSING) || !dp_flow_goes_on(&w->pkt, l, was, silent_s))
+		return;
+	/* A direct connection under its client's own port needs no entry to be answered right. */
+	if ((w->pkt.l4_proto != IPPROTO_TCP || !(state & DP_FLOW_DIRECT) ||
+	     w->rev.cport_be != w->rev_key.cport_be) &&
+	    !dp_flow_assure(w))
+		dp_limit_follow(w->rev.slot, state, 1);
+}
+
+/* The packet matches the reverse entry r. Returns an enum dp_back_kind. */
 static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work *w,
 					   struct dp_flow_rev *r, __u32 is_assured)
 {
-	__u32 now_s = dp_now_s(), state = dp_flow_state_next(r->state, &w->pkt, 1),
-	      was_s = r->seen_s, was = r->state;
+	__u32 kind = r->state & DP_FLOW_DIRECT ? DP_BACK_DIRECT : DP_BACK_FLOW;
 	struct dp_local *l = dp_local_get(r->slot);
 
 	if (!dp_slot_is(l, r->use_count) || dp_rev_is_stale(r, w->pkt.l4_proto))
 		return dp_flow_reply_orphaned(&w->pkt, r, 1);
-	if (was & DP_FLOW_ORPHAN)
+	if (r->state & DP_FLOW_ORPHAN)
 		return dp_flow_reply_orphaned(&w->pkt, r, 0);
-	w->rev = *r;
-	dp_back_set(w, &w->rev);
-	/* The last words of a backend that was taken off still reach their client. */
-	if (l->live) {
-		if (was_s != now_s)
-			r->seen_s = now_s;
-		w->rev.seen_s = now_s;
-		if (is_assured)
-			dp_request_advance(&w->pkt, r, dp_lateness((__s32)(now_s - was_s)));
-		else if (dp_flow_is_first_answer(&w->pkt, r))
-			dp_outcome_answered(dp_lateness((__s32)(now_s - was_s)));
-		if (dp_is_syn(&w->pkt) && !is_assured)
-			dp_flow_ask_proof(skb, &w->pkt, r);
-		if (dp_is_syn(&w->pkt) && !is_assured && !(was & DP_FLOW_DIRECT)) {
-			if (!w->rev.proof)
-				dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
-			w->back.syn_ack_way = dp_return_choose(l->svc_idx, state);
-			state |= w->back.syn_ack_way;
-		}
-		if (was != state) {
-			r->state = state;
-			w->rev.state = state;
-			dp_flow_tell(w);
-			if (w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
-				(void)dp_client_note(w, 1);
-		}
-		if (was_s != now_s || was != state)
-			(void)dp_flow_tick(w->rev.slot, state, is_assured);
-		/* A direct connection under its client's own port needs no entry to be answered right. */
-		if (!is_assured && !(state & DP_FLOW_CLOSING) &&
-		    dp_flow_goes_on(&w->pkt, l, was, was_s != now_s) &&
-		    (w->pkt.l4_proto != IPPROTO_TCP || !(state & DP_FLOW_DIRECT) ||
-		     w->rev.cport_be != w->rev_key.cport_be) &&
-		    !dp_flow_assure(w))
-			dp_limit_follow(w->rev.slot, state, 1);
-	}
-	return w->rev.state & DP_FLOW_DIRECT ? DP_BACK_DIRECT : DP_BACK_FLOW;
+	dp_back_set(w, r);
+	/* The last packets of a removed backend still reach their client. */
+	if (l->live)
+		dp_reply_update(skb, w, l, r, is_assured);
+	return kind;
 }
 
 /* Can a flow have the packet's source port? The answer spares the host's own traffic, and WireGuard's, two lookups. */

@@ -32,6 +32,27 @@ __noinline int dp_container_is_gone(struct __sk_buff *skb, __u32 slot)
 	return ifindex && *ifindex && (int)bpf_check_mtu(skb, *ifindex, &bytes, 0, 0) < 0;
 }
 
+#define DP_GUEST_MTU_MIN 576u /* smaller packets are not checked */
+
+/* Returns the MTU of the guest's bridge or veth device if a packet of so many bytes exceeds it, and otherwise 0. The kernel would drop such a
+ * packet silently, unless it is merged. */
+/* Work: none. */
+__noinline __u32 dp_guest_exceeded_mtu(struct __sk_buff *skb, __u32 slot, __u32 bytes)
+{
+	__u32 *veth = bpf_map_lookup_elem(&dp_veth, &slot), mtu = bytes, port_mtu = bytes;
+	struct dp_local *l = dp_local_get(slot);
+
+	if (!l || !l->ifindex || !veth || skb->gso_size)
+		return 0;
+	/* The helper replaces its third argument by the MTU. */
+	bpf_check_mtu(skb, l->ifindex, &mtu, 0, 0);
+	if (*veth)
+		bpf_check_mtu(skb, *veth, &port_mtu, 0, 0);
+	if (port_mtu < mtu)
+		mtu = port_mtu;
+	return mtu < bytes ? mtu : 0;
+}
+
 /* Replaces the address in a guest's UDP reply key by its container's number, behind a multicast prefix that no source has. */
 static __always_inline void dp_container_share_key(struct dp_flow_rev_key *k)
 {

@@ -29,7 +29,7 @@ static __always_inline __u32 dp_deliver_reason(const struct dp_work *w, __u32 of
 	return dp_frag_reason(&w->pkt, w->path.is_mesh ? of_worker : DP_R_LOCAL_DELIVERED);
 }
 
-static __always_inline enum dp_end dp_deliver_bridge(struct __sk_buff *skb, const struct dp_work *w,
+static __always_inline enum dp_end dp_deliver_bridge(struct __sk_buff *skb, struct dp_work *w,
 						     __u32 slot, __u32 ifindex)
 {
 	__u32 reason = dp_deliver_reason(w, DP_R_DELIVERED_BRIDGE);
@@ -40,6 +40,7 @@ static __always_inline enum dp_end dp_deliver_bridge(struct __sk_buff *skb, cons
 	if (w->path.is_mesh && dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->tc_index = DP_NOTE_SEEN;
+	w->route.ifindex = ifindex;
 	return DP_OUT(reason, bpf_redirect_neigh(ifindex, 0, 0, 0));
 }
 

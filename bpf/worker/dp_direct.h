@@ -38,14 +38,18 @@ static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_wo
 static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd *f,
 					  __u32 is_assured)
 {
-	if (!dp_slot_is(dp_local_get(f->slot), f->use_count) ||
-	    ((f->state & DP_FLOW_ENDING) && dp_is_syn(&w->pkt)))
+	struct dp_local *l = dp_local_get(f->slot);
+	struct dp_flow_rev *r;
+
+	if (!dp_slot_is(l, f->use_count))
 		return 0;
 	w->hop.slot = f->slot; /* another service of this port may have been noted since */
 	w->hop.cport_be = f->cport_be;
-	f->seen_s = dp_now_s();
-	f->state = dp_flow_state_next(f->state, &w->pkt, 0);
-	return !dp_rev_keep(w, is_assured, f->state);
+	r = dp_rev_of(w, l, f, is_assured);
+	if (!r || ((r->state & DP_FLOW_ENDS) && dp_is_syn(&w->pkt)))
+		return 0;
+	dp_flow_hear(w, f, r);
+	return 1;
 }
 
 /* A first packet. Not 0: it has another client port from now on. */
@@ -104,7 +108,8 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	if (r && (dp_rev_is_of(r, &w->pkt) || dp_direct_is_shared(r, &w->pkt)) &&
 	    dp_slot_is(dp_local_get(r->slot), r->use_count)) {
 		r->seen_s = dp_now_s();
-		r->state = (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT;
+		dp_state_advance(&w->rev_key, r, r->state,
+				 (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT);
 	} else if (dp_direct_begin(w, l, mark)) {
 		(void)dp_direct_rewrite(skb, w);
 	}

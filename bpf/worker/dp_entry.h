@@ -34,22 +34,39 @@ static __always_inline void dp_rev_key_at(const struct dp_pkt *p, __u32 is_reply
 		dp_container_share_key(k);
 }
 
+static __always_inline void *dp_entry_assured(const void *key, const enum dp_young_kind kind)
+{
+	return kind == DP_YOUNG_FWD ? (void *)dp_fwd_assured(key) : dp_rev_assured(key);
+}
+
+/* An entry that moves is added to its new table before it leaves the old one, so this lookup never misses it. */
+static __always_inline void *dp_entry_find(const void *key, const enum dp_young_kind kind,
+					   __u32 *ret_is_assured)
+{
+	void *entry = dp_entry_assured(key, kind);
+	int may_have_left;
+
+	*ret_is_assured = !!entry;
+	if (entry)
+		return entry;
+	entry = dp_young_lookup(key, kind, &may_have_left);
+	if (entry || !may_have_left)
+		return entry;
+	entry = dp_entry_assured(key, kind);
+	*ret_is_assured = !!entry;
+	return entry;
+}
+
 static __always_inline struct dp_flow_fwd *dp_fwd_find(const struct dp_flow_fwd_key *key,
 						       __u32 *ret_is_assured)
 {
-	struct dp_flow_fwd *f = dp_fwd_assured(key);
-
-	*ret_is_assured = !!f;
-	return f ? f : dp_young_find(key, DP_YOUNG_FWD);
+	return dp_entry_find(key, DP_YOUNG_FWD, ret_is_assured);
 }
 
 static __always_inline struct dp_flow_rev *dp_rev_find(const struct dp_flow_rev_key *key,
 						       __u32 *ret_is_assured)
 {
-	struct dp_flow_rev *r = dp_rev_assured(key);
-
-	*ret_is_assured = !!r;
-	return r ? r : dp_young_find(key, DP_YOUNG_REV);
+	return dp_entry_find(key, DP_YOUNG_REV, ret_is_assured);
 }
 
 static __always_inline void dp_back_set(struct dp_work *w, const struct dp_flow_rev *r)

@@ -10,6 +10,7 @@
 #ifndef DP_LIFE_H
 #define DP_LIFE_H
 
+#include "bpf/abi/dp_flow_open.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_outcome.h"
 
@@ -119,7 +120,7 @@ static __always_inline enum dp_stand dp_rev_stand(const struct dp_flow_rev *r, _
 	}
 	if (dp_flow_is_idle(r->seen_s, l->svc_idx, l4_proto, r->state, is_assured))
 		return DP_STAND_NOT;
-	return r->state & DP_FLOW_CLOSING ? DP_STAND_OVER : DP_STAND_USED;
+	return r->state & (DP_FLOW_CLOSING | DP_FLOW_LAPSED) ? DP_STAND_OVER : DP_STAND_USED;
 }
 
 /* Is nothing said in this flow's name any more? */
@@ -130,21 +131,15 @@ static __always_inline int dp_rev_is_stale(const struct dp_flow_rev *r, __u32 l4
 	return (r->state & DP_FLOW_CLOSING) && dp_ago_s(r->seen_s) > DP_IDLE_TCP_CLOSING_S;
 }
 
-/* What becomes of a flow's state by this packet. A client's reset may be anyone's: when the backend talks on, it did not
- * believe it. */
-static __always_inline __u32 dp_flow_state_next(__u32 state, const struct dp_pkt *p, __u32 is_reply)
+static __always_inline int dp_rev_is_open(const struct dp_flow_rev *r, __u32 l4_proto,
+					  __u32 is_assured)
 {
-	const __u32 both = DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT;
+	const struct dp_local *l = dp_local_get(r->slot);
+	const struct dp_svc *svc = dp_slot_serves(l, r->use_count) ? dp_svc_get(l->svc_idx) : 0;
+	int is_tcp = l4_proto == IPPROTO_TCP;
 
-	if (p->l4_proto != IPPROTO_TCP)
-		return is_reply ? state | DP_FLOW_ANSWERED : state;
-	if (p->tcp_flags & DP_TCP_RST)
-		return state | DP_FLOW_CLOSING;
-	if (p->tcp_flags & DP_TCP_FIN)
-		state |= is_reply ? DP_FLOW_FIN_OUT : DP_FLOW_FIN_IN;
-	else if (is_reply)
-		state &= ~(__u32)DP_FLOW_CLOSING;
-	return (state & both) == both ? state | DP_FLOW_CLOSING : state;
+	return svc && dp_flow_is_open(is_tcp, r->state, is_assured, dp_ago_s(r->seen_s),
+				      is_tcp ? svc->tcp_idle_s : svc->udp_idle_s);
 }
 
 #endif

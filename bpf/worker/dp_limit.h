@@ -7,6 +7,7 @@
 #ifndef DP_LIMIT_H
 #define DP_LIMIT_H
 
+#include "bpf/edge/dp_ptb.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_conntrack_create.h"
 #include "bpf/worker/dp_outcome.h"
@@ -27,6 +28,33 @@ static __always_inline int dp_has_limit(const struct dp_local *l)
 	return DP_RARE(l && (l->max_conns | l->max_client_conns));
 }
 
+/* The two families of one application share the places of the lower slot. */
+static __always_inline __u32 dp_limit_token(__u32 slot)
+{
+	struct dp_local *l = dp_local_get(slot), *twin;
+
+	if (!l)
+		return 0;
+	twin = l->twin && l->twin <= slot ? dp_local_get(l->twin - 1) : 0;
+	if (twin && twin->live && twin->twin == slot + 1)
+		return DP_TOKEN(l->twin - 1, twin->use_count);
+	return DP_TOKEN(slot, l->use_count);
+}
+
+/* Shows edged the count of the backends that have this token. */
+static __always_inline void dp_limit_publish(__u32 token, __u32 count)
+{
+	struct dp_pulse *pulse = dp_pulse_get(DP_TOKEN_SLOT(token));
+	struct dp_local *l = dp_local_get(DP_TOKEN_SLOT(token));
+
+	if (pulse)
+		pulse->limit.open = count;
+	pulse = l && l->twin && dp_limit_token(l->twin - 1) == token ? dp_pulse_get(l->twin - 1)
+								     : 0;
+	if (pulse)
+		pulse->limit.open = count;
+}
+
 /* Adds `change` to the count of a backend, or of the client of dp_work.rev_key on that backend.
  * Returns the new count. After an addition, a result below 1 means that nothing was counted. */
 /* Work: reads rev_key; changes count_key. */
@@ -34,7 +62,6 @@ __noinline int dp_limit_count(__u32 token, __u32 is_client, int change)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_place *c, fresh = {.token = token};
-	struct dp_pulse *pulse;
 	int count;
 
 	if (!w)
@@ -55,9 +82,8 @@ __noinline int dp_limit_count(__u32 token, __u32 is_client, int change)
 	if (!c)
 		return 0;
 	count = __sync_fetch_and_add(&c->count, change) + change;
-	pulse = is_client || count < 0 ? 0 : dp_pulse_get(DP_TOKEN_SLOT(token));
-	if (pulse)
-		pulse->limit.open = count;
+	if (!is_client && count >= 0)
+		dp_limit_publish(token, count);
 	return count;
 }
 
@@ -76,6 +102,24 @@ static __always_inline void dp_limit_release(const struct dp_work *w)
 		dp_limit_count(place.token, 1, -1);
 }
 
+/* A limit counts the open flows that the application has not closed. Outbound flows have a mark in their key. */
+static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __u32 state)
+{
+	return !(state & (DP_FLOW_FIN_OUT | DP_FLOW_CLOSING | DP_FLOW_LAPSED | DP_FLOW_DIRECT)) &&
+	       !key->pad[0];
+}
+
+/* The flow has just got its place. Another CPU may have ended the flow before that, and found no place to return. */
+static __always_inline enum dp_limit_answer dp_limit_verify(const struct dp_work *w)
+{
+	__u32 ignored;
+
+	if (!dp_limit_covers(&w->rev_key,
+			     dp_state_change(dp_rev_find(&w->rev_key, &ignored), 0, 0)))
+		dp_limit_release(w);
+	return DP_HAS_ROOM;
+}
+
 /* Gives the flow dp_work.rev_key a place. A flow that `is_open` already gets one even above the limits. */
 /* Work: reads rev_key; changes count_key. */
 __noinline enum dp_limit_answer dp_limit_take(__u32 slot, __u32 is_open)
@@ -88,7 +132,7 @@ __noinline enum dp_limit_answer dp_limit_take(__u32 slot, __u32 is_open)
 
 	if (!w || !l)
 		return DP_HAS_ROOM;
-	place.token = DP_TOKEN(slot, l->use_count);
+	place.token = dp_limit_token(slot);
 	old = bpf_map_lookup_elem(&dp_places, &w->rev_key);
 	if (old && old->token == place.token && (old->has_client || !l->max_client_conns))
 		return DP_HAS_ROOM;
@@ -103,18 +147,12 @@ __noinline enum dp_limit_answer dp_limit_take(__u32 slot, __u32 is_open)
 		if (!is_open && l->max_conns && (__u32)count > l->max_conns)
 			answer = DP_BACKEND_FULL;
 		else if (!bpf_map_update_elem(&dp_places, &w->rev_key, &place, BPF_NOEXIST))
-			return DP_HAS_ROOM;
+			return dp_limit_verify(w);
 		dp_limit_count(place.token, 0, -1);
 	}
 	if (place.has_client)
 		dp_limit_count(place.token, 1, -1);
 	return answer;
-}
-
-/* After only the client's FIN, the application still has the connection. Outbound flows have a mark in their key. */
-static __always_inline int dp_limit_covers(const struct dp_flow_rev_key *key, __u32 state)
-{
-	return !(state & (DP_FLOW_FIN_OUT | DP_FLOW_CLOSING | DP_FLOW_DIRECT)) && !key->pad[0];
 }
 
 /* Makes the place of the flow dp_work.rev_key agree with the flow's state. */
@@ -135,7 +173,7 @@ __noinline int dp_limit_follow(__u32 slot, __u32 state, __u32 is_assured)
 /* Work: none. */
 __noinline int dp_limit_reserve(__u32 slot, int change)
 {
-	struct dp_pulse *p = dp_pulse_get(slot);
+	struct dp_pulse *p = dp_pulse_get(DP_TOKEN_SLOT(dp_limit_token(slot)));
 	__u32 now_s = dp_now_s(), was_s;
 
 	if (!p)
@@ -163,7 +201,7 @@ __noinline enum dp_limit_answer dp_limit_ask(__u32 slot, __u32 is_insistent)
 
 	if (!w || !dp_local_is_of(l, w->choice.svc_idx))
 		return DP_BACKEND_FULL;
-	token = DP_TOKEN(slot, l->use_count);
+	token = dp_limit_token(slot);
 	dp_addr_copy(w->rev_key.client, w->pkt.src);
 	if (l->max_client_conns && dp_limit_count(token, 1, 0) >= (int)l->max_client_conns)
 		return DP_CLIENT_FULL;
@@ -190,10 +228,30 @@ static __always_inline enum dp_step dp_limit_refuse(__u32 slot, enum dp_limit_an
 	return DP_IS_FULL;
 }
 
+#define DP_QUIC_SHORT_MIN_BYTES 21u /* RFC 9000, 10.3 */
+
+/* Does dp_work.pkt continue a QUIC connection? A packet with a short header cannot begin one. Its client may have a new address
+ * or port, and only the backend in hop.slot can serve it, so no limit refuses it. */
+/* Work: reads hop, pkt. */
+__noinline int dp_limit_spares(struct __sk_buff *skb)
+{
+	struct dp_work *w = dp_work_get();
+	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
+	struct dp_svc *svc = l ? dp_svc_get(l->svc_idx) : 0;
+	__u8 head[DP_QUIC_SHORT_MIN_BYTES];
+
+	if (!svc || w->pkt.l4_proto != IPPROTO_UDP ||
+	    bpf_skb_load_bytes(skb, w->pkt.l4_off + sizeof(struct udphdr), head, sizeof(head)) ||
+	    (head[0] & DP_QUIC_LONG_HEADER))
+		return 0;
+	return (svc->flags & DP_SVC_QUIC) ||
+	       (w->pkt.dport_be == bpf_htons(443) && (head[0] & DP_QUIC_FIXED_BIT));
+}
+
 /* dp_work.pkt confirms or resumes the flow in dp_work.hop. DP_GO: the flow has a place; DP_IS_FULL: the connection is refused;
  * DP_IS_STALE: the UDP flow begins again, so that a sibling can take it. */
 /* Work: reads hop, pkt; changes count_key, rev_key. */
-__noinline enum dp_step dp_limit_confirm(void)
+__noinline enum dp_step dp_limit_confirm(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->hop.slot) : 0;
@@ -202,7 +260,7 @@ __noinline enum dp_step dp_limit_confirm(void)
 	if (!l)
 		return DP_GO;
 	dp_rev_key(&w->pkt, l, &w->hop, &w->rev_key);
-	answer = dp_limit_take(w->hop.slot, 0);
+	answer = dp_limit_take(w->hop.slot, dp_limit_spares(skb));
 	if (w->pkt.l4_proto != IPPROTO_TCP)
 		return answer ? DP_IS_STALE : DP_GO;
 	dp_limit_reserve(w->hop.slot, -1);

@@ -128,12 +128,13 @@ static __always_inline enum dp_reason dp_outbound_begin(struct __sk_buff *skb, s
 	for (__u32 i = 0; i < DP_SENDER_RANKS && !kept && w->pkt.l4_proto == IPPROTO_UDP; i++)
 		kept = dp_outbound_keeps_port(i);
 	if (kept > 0) {
+		dp_rev_drop(&w->rev_key);
 		(void)dp_flow_assure(w); /* without room, the first reply begins the flow */
 		return 0;
 	}
 	if (!dp_sender_way(w, s))
 		return DP_R_OUTBOUND_NO_EDGE;
-	if (dp_outbound_search(s->block_lo, dp_syn_clock(skb)))
+	if (dp_outbound_search(skb, s->block_lo, dp_syn_clock(skb)))
 		return 0;
 	s->is_exhausted = 1;
 	return DP_R_OUTBOUND_NO_PORT;

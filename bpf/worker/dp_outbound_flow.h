@@ -9,6 +9,7 @@
 
 #include "bpf/lib/dp_quote.h"
 #include "bpf/worker/dp_conntrack_assure.h"
+#include "bpf/worker/dp_socket.h"
 
 #define DP_FREE_PORT_TRIES 2u /* after these, the port of a finished flow is taken too */
 #define DP_CLOCK_TRIES 16u    /* after these, even if the server may refuse the first SYN */
@@ -126,7 +127,7 @@ __noinline enum dp_stand dp_outbound_holder(void)
 __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 is_assured, ignored, is_tcp;
+	__u32 is_assured, ignored, is_tcp, was, next;
 	struct dp_flow_origin *f;
 	struct dp_flow_rev *r;
 
@@ -139,9 +140,11 @@ __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 	if (!f || f->port >> 16 != w->rev_key.bport_be || f->origin != dp_origin_put())
 		return 0;
 	is_tcp = w->pkt.l4_proto == IPPROTO_TCP;
+	next = was = dp_state_of(r);
 	if (is_sent && dp_is_syn(&w->pkt))
-		r->state = DP_FLOW_DIRECT;
-	r->state = dp_flow_state_next(r->state, &w->pkt, is_tcp ? is_sent : !is_sent);
+		next &= ~DP_FLOW_ENDS;
+	next = dp_flow_state_next(next, &w->pkt, is_tcp ? is_sent : !is_sent);
+	dp_state_advance(&w->rev_key, r, was, next);
 	r->edge_idx = edge_idx;
 	r->seen_s = dp_now_s();
 	if (!is_sent)
@@ -151,10 +154,7 @@ __noinline int dp_outbound_touch(__u32 is_sent, __u32 edge_idx)
 	if (is_assured || !is_sent || !dp_flow_may_prove(&w->pkt, r->state))
 		return 1;
 	w->fwd = *(struct dp_flow_fwd *)f;
-	if (!dp_fwd_store(&w->fwd_key, &w->fwd) && !dp_rev_store(&w->rev_key, &w->rev)) {
-		dp_young_del(&w->fwd_key, DP_YOUNG_FWD);
-		dp_young_del(&w->rev_key, DP_YOUNG_REV);
-	}
+	(void)dp_flow_promote(); /* the next packet tries again */
 	return 1;
 }
 
@@ -206,10 +206,18 @@ __noinline __u32 dp_syn_clock(struct __sk_buff *skb)
 	return bpf_ntohl(syn.tcp.seq) >> 16;
 }
 
+/* May a new flow take the port of the flow (rev_key, rev), which has not closed? The socket decides, where it can be seen. */
+static __always_inline int dp_outbound_yields(struct __sk_buff *skb, const struct dp_work *w)
+{
+	__u32 found = dp_socket_state(skb, &w->rev_key, &w->rev);
+
+	return found ? found == DP_FLOW_LAPSED : !dp_rev_is_open(&w->rev, w->rev_key.l4_proto, 1);
+}
+
 /* Tries to begin the flow of dp_work.pkt from one port of the block. Returns 1 on success.
  * A socket tries the same ports for all destinations, as STUN expects. */
 /* Work: reads pkt; changes alias, back, fwd, fwd_key, hop, nat, rev, rev_key. */
-__noinline int dp_outbound_claim(__u32 block_lo, __u32 try, __u32 clock)
+__noinline int dp_outbound_claim(struct __sk_buff *skb, __u32 block_lo, __u32 try, __u32 clock)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_local *l = w ? dp_local_get(w->back.slot) : 0;
@@ -227,6 +235,8 @@ __noinline int dp_outbound_claim(__u32 block_lo, __u32 try, __u32 clock)
 	dp_fwd_key_back(w);
 	w->hop.origin = 0;
 	stand = dp_outbound_holder();
+	if (stand == DP_STAND_USED && try >= DP_CLOCK_TRIES && dp_outbound_yields(skb, w))
+		stand = DP_STAND_OVER;
 	if (stand > (try < DP_FREE_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER))
 		return 0;
 	if (stand == DP_STAND_OVER && try < DP_CLOCK_TRIES && (__s16)(clock - w->rev.proof) < 0)
@@ -237,6 +247,7 @@ __noinline int dp_outbound_claim(__u32 block_lo, __u32 try, __u32 clock)
 		dp_fwd_drop(&w->fwd_key);
 	dp_outbound_key(&w->rev_key, &w->pkt, 1);
 	dp_outbound_fill(w, l, DP_FLOW_DIRECT); /* drains and affinity skip such flows */
+	w->rev.state |= dp_socket_state(skb, &w->rev_key, &w->rev);
 	w->rev.proof = clock;
 	*(struct dp_flow_origin *)&w->fwd =
 		(struct dp_flow_origin){.slot = w->rev.slot,
@@ -250,10 +261,10 @@ __noinline int dp_outbound_claim(__u32 block_lo, __u32 try, __u32 clock)
 }
 
 /* Work: reads pkt; changes alias, back, fwd, fwd_key, hop, nat, rev, rev_key. */
-__noinline int dp_outbound_search(__u32 block_lo, __u32 clock)
+__noinline int dp_outbound_search(struct __sk_buff *skb, __u32 block_lo, __u32 clock)
 {
 	for (__u32 try = 0; try < DP_CLOCK_TRIES + DP_BLOCK_PORTS; try++)
-		if (dp_outbound_claim(block_lo, try, clock))
+		if (dp_outbound_claim(skb, block_lo, try, clock))
 			return 1;
 	return 0;
 }

@@ -230,31 +230,36 @@ __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 	return dp_reply_mesh(skb, w, host, segment_bytes, mtu, reason);
 }
 
-/* Turns a packet over a connection limit into a reset or an ICMP error, which travels like a reply but counts for no backend.
+/* Turns a packet over a connection limit, or over a guest's MTU, into a reset or an ICMP error. That travels like a reply, but
+ * counts for no backend.
  * A reset is never larger than its cause, so it needs no rate limit. */
 /* Work: reads tunnel; changes back, bytes, embed, path, pkt, route, wrap. */
-__noinline enum dp_end dp_refuse(struct __sk_buff *skb)
+__noinline enum dp_end dp_refuse(struct __sk_buff *skb, __u32 exceeded_mtu)
 {
+	enum dp_end dropped = DP_OUT(exceeded_mtu ? DP_R_TOO_BIG : DP_R_OVER_LIMIT, TC_ACT_SHOT);
+	__u32 reason = exceeded_mtu ? DP_R_TOO_BIG_SENT : DP_R_OVER_LIMIT;
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 
 	if (!w || !host || !dp_answerable(&w->pkt) ||
 	    (w->pkt.l4_proto != IPPROTO_TCP && !dp_rate_take(DP_RATE_FULL, DP_RATE_ECHO_MAX)) ||
 	    dp_tunnel_strip(skb) || dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
-		return DP_OUT(DP_R_OVER_LIMIT, TC_ACT_SHOT);
+		return dropped;
 	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
 	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
 	w->path.l2 = DP_ETH_BYTES;
 	w->back = (struct dp_back){.edge_idx = w->tunnel.edge_idx};
-	if (dp_refusal_make(skb, &w->pkt) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
-		return DP_OUT(DP_R_OVER_LIMIT, TC_ACT_SHOT);
+	w->route.exceeded_mtu = exceeded_mtu;
+	if ((exceeded_mtu ? dp_reply_error_make(skb) : dp_refusal_make(skb, &w->pkt)) ||
+	    dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol))
+		return dropped;
 	if (dp_node_other(w->back.edge_idx))
-		return dp_reply_mesh(skb, w, host, w->pkt.l3_bytes, DP_MTU_MIN, DP_R_OVER_LIMIT);
+		return dp_reply_mesh(skb, w, host, w->pkt.l3_bytes, DP_MTU_MIN, reason);
 	if (dp_caller_find(w->pkt.dst))
-		return dp_own_in(skb, DP_R_OVER_LIMIT);
+		return dp_own_in(skb, reason);
 	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
 		      w->pkt.l3_bytes);
-	return DP_OUT(DP_R_OVER_LIMIT, dp_route_send(w));
+	return DP_OUT(reason, dp_route_send(w));
 }
 
 static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const struct dp_work *w)

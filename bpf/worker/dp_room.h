@@ -145,12 +145,15 @@ static __always_inline int dp_fwd_store(const struct dp_flow_fwd_key *key, const
 	return bpf_map_lookup_elem(&dp_fwd, key) ? 0 : dp_room_refuse(); /* another CPU was first */
 }
 
+/* An entry that another CPU has added stays, because its state may be newer. */
 static __always_inline int dp_rev_store(const struct dp_flow_rev_key *key,
 					const struct dp_flow_rev *value)
 {
-	if (dp_move_now() == DP_MOVE_SHARED)
-		return bpf_map_update_elem(&dp_rev_prev, key, value, BPF_ANY) ? -1 : 0;
-	return bpf_map_update_elem(&dp_rev, key, value, BPF_ANY) ? dp_room_refuse() : 0;
+	long rc = dp_move_now() == DP_MOVE_SHARED
+			  ? bpf_map_update_elem(&dp_rev_prev, key, value, BPF_NOEXIST)
+			  : bpf_map_update_elem(&dp_rev, key, value, BPF_NOEXIST);
+
+	return !rc || dp_rev_assured(key) ? 0 : dp_room_refuse();
 }
 
 static __always_inline void dp_fwd_remove(const struct dp_flow_fwd_key *key)

@@ -9,8 +9,7 @@
  *           an LRU hash
  * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
  *           there, where both find them; for five days they are read
- * Growth    the previous array takes the place of dp_fwd_new, because Linux 6.1 allows no further map. Its sets are numbered after
- *           those of dp_young
+ * Growth    the previous array takes the place of dp_fwd_new. Its sets are numbered after those of dp_young
  */
 #ifndef DP_YOUNG_H
 #define DP_YOUNG_H
@@ -57,19 +56,32 @@ struct dp_young_words {
 	__u64 word[5];
 };
 
-static __always_inline struct dp_young *dp_young_set(const struct dp_young_words *key, __u32 kind,
-						     __u32 *ret_at, __u32 *ret_tag)
+static __always_inline int dp_young_key_is(const struct dp_young_words *key, const __u64 *other)
+{
+	return !((other[0] ^ key->word[0]) | (other[1] ^ key->word[1]) | (other[2] ^ key->word[2]) |
+		 (other[3] ^ key->word[3]) | (other[4] ^ key->word[4]));
+}
+
+/* Returns a key's place: its set in the upper half, and its tag in the lower. A packet hashes each of its keys only once. */
+/* Work: none. */
+__noinline __u64 dp_young_hash(const struct dp_young_words *key, __u32 kind)
 {
 	struct dp_host *host = dp_host_get();
+	struct dp_work *work = dp_work_get();
+	struct dp_hashed *last;
+	__u32 at, tag;
 
-	if (!host)
+	if (!key || !host || !work)
 		return 0;
-	*ret_at =
-		dp_young_place(host->gre_mark, key, kind & DP_YOUNG_REV,
-			       kind & DP_YOUNG_PREV ? dp_young_prev_sets : dp_young_sets, ret_tag);
-	if (kind & DP_YOUNG_PREV)
-		*ret_at += dp_young_sets;
-	return dp_young_at(*ret_at);
+	last = &work->hashed[kind & DP_YOUNG_REV];
+	if (last->secret != host->gre_mark || !dp_young_key_is(key, last->key)) {
+		*(struct dp_young_words *)last->key = *key;
+		last->secret = host->gre_mark;
+		last->hash = dp_young_digest(host->gre_mark, key);
+	}
+	at = dp_young_place(last->hash, kind & DP_YOUNG_REV,
+			    kind & DP_YOUNG_PREV ? dp_young_prev_sets : dp_young_sets, &tag);
+	return (__u64)(kind & DP_YOUNG_PREV ? at + dp_young_sets : at) << 32 | tag;
 }
 
 /* Orders the memory accesses before it against those after it, as other CPUs see them. x86 keeps loads in order and stores in order.
@@ -89,7 +101,6 @@ static __always_inline void dp_young_barrier(void)
 static __always_inline __u32 dp_young_way(const struct dp_young *s,
 					  const struct dp_young_words *key, __u32 tag)
 {
-	const struct dp_young_way *way;
 	__u32 at = DP_YOUNG_WAYS;
 
 #pragma unroll
@@ -100,37 +111,39 @@ static __always_inline __u32 dp_young_way(const struct dp_young *s,
 	dp_young_barrier(); /* the key and the value are at least as new as the tag */
 	asm volatile("" : "+r"(at));
 	at &= DP_YOUNG_WAYS - 1;
-	way = &s->way[at];
-	return (way->key[0] ^ key->word[0]) | (way->key[1] ^ key->word[1]) |
-			       (way->key[2] ^ key->word[2]) | (way->key[3] ^ key->word[3]) |
-			       (way->key[4] ^ key->word[4])
-		       ? DP_YOUNG_WAYS
-		       : at;
+	return dp_young_key_is(key, s->way[at].key) ? at : DP_YOUNG_WAYS;
 }
 
-/* Set and way of a key, negative: it has none. */
-/* Work: none. */
-__noinline int dp_young_seek(struct dp_young_words *key, __u32 kind)
-{
-	struct dp_young *s;
-	__u32 at, tag, way;
+/* DP_YOUNG_JUST_LEFT: an entry has just left the key's set, so the flow may have become assured during the lookup. */
+enum { DP_YOUNG_ABSENT = -1, DP_YOUNG_JUST_LEFT = -2 };
 
-	if (!key)
-		return -1;
-	s = dp_young_set(key, kind, &at, &tag);
-	if (!s)
-		return -1;
-	way = dp_young_way(s, key, tag);
-	if (way >= DP_YOUNG_WAYS)
-		return -1;
+/* Returns the set and way of a key, or one of the above. */
+/* Work: none. */
+__noinline int dp_young_look(const struct dp_young_words *key, __u64 place)
+{
+	__u32 at = place >> 32, way;
+	struct dp_young *s = dp_young_at(at);
+
+	if (!key || !s)
+		return DP_YOUNG_ABSENT;
+	way = dp_young_way(s, key, (__u32)place);
+	if (way >= DP_YOUNG_WAYS) {
+		dp_young_barrier();
+		return (__u16)(dp_now_s() - s->left_s) <= 1 ? DP_YOUNG_JUST_LEFT : DP_YOUNG_ABSENT;
+	}
 	if (!(s->used & 1u << way))
 		s->used |= 1u << way;
 	return (int)(at * DP_YOUNG_WAYS + way);
 }
 
+static __always_inline int dp_young_seek(const void *key, __u32 kind)
+{
+	return dp_young_look(key, dp_young_hash(key, kind));
+}
+
 static __always_inline int dp_young_seek_prev(const void *key, __u32 kind)
 {
-	return dp_young_move() ? dp_young_seek((void *)key, kind | DP_YOUNG_PREV) : -1;
+	return dp_young_move() ? dp_young_seek(key, kind | DP_YOUNG_PREV) : -1;
 }
 
 static __always_inline void *dp_older_find(const void *key, __u32 kind)
@@ -141,14 +154,17 @@ static __always_inline void *dp_older_find(const void *key, __u32 kind)
 				    : bpf_map_lookup_elem(&dp_rev_new, key);
 }
 
-/* The entry of this key, or NULL. */
-static __always_inline void *dp_young_find(const void *key, __u32 kind)
+/* Returns the entry of this key, or NULL. *ret_may_have_left says whether the assured flows are worth another lookup. */
+static __always_inline void *dp_young_lookup(const void *key, __u32 kind, int *ret_may_have_left)
 {
-	int place = dp_young_seek((void *)key, kind);
+	int place = dp_young_seek(key, kind);
 	struct dp_young *s;
 
-	if (place < 0)
-		place = dp_young_seek_prev(key, kind);
+	*ret_may_have_left = place == DP_YOUNG_JUST_LEFT;
+	if (place < 0 && dp_young_move()) {
+		*ret_may_have_left = 1;
+		place = dp_young_seek(key, kind | DP_YOUNG_PREV);
+	}
 	if (place < 0)
 		return dp_older_find(key, kind);
 	s = dp_young_at((__u32)place / DP_YOUNG_WAYS);
@@ -156,6 +172,13 @@ static __always_inline void *dp_young_find(const void *key, __u32 kind)
 		return 0;
 	asm volatile("" : "+r"(s)); /* the verifier wants the check before the addition */
 	return s->way[(__u32)place % DP_YOUNG_WAYS].value;
+}
+
+static __always_inline void *dp_young_find(const void *key, __u32 kind)
+{
+	int ignored;
+
+	return dp_young_lookup(key, kind, &ignored);
 }
 
 /* The ways, as bits, of the services that hold at least half of a set with flows that are not `finished`. */
@@ -246,7 +269,9 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 
 	at &= DP_YOUNG_WAYS - 1;
 	way = &s->way[at];
-	*(volatile __u32 *)&s->tag[at] = 0;
+	/* An entry that keeps its key stays visible. */
+	if (s->tag[at] != tag)
+		*(volatile __u32 *)&s->tag[at] = 0;
 	dp_young_barrier();
 	way->key[0] = key->word[0];
 	way->key[1] = key->word[1];
@@ -262,19 +287,6 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 	}
 	dp_young_barrier();
 	*(volatile __u32 *)&s->tag[at] = tag;
-}
-
-/* Set and tag of a key, in one word: at << 32 | tag. By itself, for all stacks together are limited. */
-/* Work: none. */
-__noinline __u64 dp_young_hash(struct dp_young_words *key, __u32 kind)
-{
-	__u32 at = 0, tag = 0;
-
-	if (dp_young_move() == DP_MOVE_SHARED)
-		kind |= DP_YOUNG_PREV;
-	if (!key || !dp_young_set(key, kind, &at, &tag))
-		return 0;
-	return (__u64)at << 32 | tag;
 }
 
 /* Adds an entry, or replaces it if it may. 0, or -1: it is there. */
@@ -305,7 +317,7 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST, place;
 
 	if (dp_older_counts(DP_HOST_YOUNG)) {
-		if (!may_replace && dp_young_seek((void *)key, kind) >= 0)
+		if (!may_replace && dp_young_seek(key, kind) >= 0)
 			return -1;
 		return (kind == DP_YOUNG_FWD ? bpf_map_update_elem(&dp_fwd_new, key, value, flags)
 					     : bpf_map_update_elem(&dp_rev_new, key, value, flags))
@@ -314,26 +326,26 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 	}
 	if (!may_replace && (dp_older_find(key, kind) || dp_young_seek_prev(key, kind) >= 0))
 		return -1;
-	place = dp_young_hash((void *)key, kind);
+	place = dp_young_hash(key, dp_young_move() == DP_MOVE_SHARED ? kind | DP_YOUNG_PREV : kind);
 	return dp_young_enter((void *)key, place, (void *)value, may_replace,
 			      kind == DP_YOUNG_REV ? dp_young_victims(place >> 32) : ~0u);
 }
 
 /* Work: none. */
-__noinline int dp_young_leave(struct dp_young_words *key, __u32 kind)
+__noinline int dp_young_leave(const struct dp_young_words *key, __u64 place)
 {
-	struct dp_young *s;
-	__u32 at, tag, way;
+	struct dp_young *s = dp_young_at(place >> 32);
+	__u32 now_s = dp_now_s(), way;
 
-	if (!key)
-		return -1;
-	s = dp_young_set(key, kind, &at, &tag);
-	if (!s)
+	if (!key || !s)
 		return -1;
 	bpf_spin_lock(&s->lock);
-	way = dp_young_way(s, key, tag);
-	if (way < DP_YOUNG_WAYS)
+	way = dp_young_way(s, key, (__u32)place);
+	if (way < DP_YOUNG_WAYS) {
+		s->left_s = now_s;
+		dp_young_barrier();
 		s->tag[way & (DP_YOUNG_WAYS - 1)] = 0;
+	}
 	bpf_spin_unlock(&s->lock);
 	return 0;
 }
@@ -347,8 +359,8 @@ static __always_inline void dp_young_del(const void *key, __u32 kind)
 			bpf_map_delete_elem(&dp_rev_new, key);
 	}
 	if (dp_young_move())
-		(void)dp_young_leave((void *)key, kind | DP_YOUNG_PREV);
-	(void)dp_young_leave((void *)key, kind);
+		(void)dp_young_leave(key, dp_young_hash(key, kind | DP_YOUNG_PREV));
+	(void)dp_young_leave(key, dp_young_hash(key, kind));
 }
 
 #endif

@@ -351,8 +351,12 @@ struct container containers_find(const struct containers *c, const struct ip_add
 	struct container best = {0};
 
 	for (const struct veth *v = c->veths; v; v = v->hh.next) {
-		struct container found = {v->process.container_id, v->process.start_ticks,
-					  v->ifindex, v->is_up, v->has_exited};
+		struct container found = {v->process.container_id,
+					  v->process.start_ticks,
+					  v->ifindex,
+					  v->is_up,
+					  v->has_exited,
+					  v->nsid};
 
 		if ((v->master_ifindex != ifindex && v->ifindex != ifindex) ||
 		    !ip_is_among(addr, v->addresses.addr, v->addresses.count))

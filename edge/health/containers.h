@@ -31,6 +31,7 @@ struct container {
 	uint32_t veth_ifindex; /* this machine's end */
 	bool is_up;	       /* the link has carrier */
 	bool has_exited;       /* its oldest process has, and the link is still there */
+	int32_t nsid;	       /* this machine's id for the namespace */
 };
 
 struct containers;

@@ -40,24 +40,6 @@ uint32_t flow_census_now_s(uint32_t hz)
 	return (uint32_t)((uint64_t)times(&unused) * unit_ns / (uint64_t)tick.tv_nsec / hz);
 }
 
-static uint32_t udp_limit_s(const struct census_backend *b, uint32_t state, bool is_assured)
-{
-	/* A one-way flow, such as syslog, never becomes assured. */
-	uint32_t limit_s =
-		!is_assured && (state & DP_FLOW_ANSWERED) ? CENSUS_UNASSURED_S : CENSUS_UDP_S;
-
-	return b->udp_idle_s && (is_assured || b->udp_idle_s < limit_s) ? b->udp_idle_s : limit_s;
-}
-
-static uint32_t tcp_limit_s(const struct census_backend *b, uint32_t state, bool is_assured)
-{
-	if (!is_assured)
-		return CENSUS_UNASSURED_S;
-	if (state & DP_FLOW_ENDING)
-		return DP_IDLE_TCP_HALF_S;
-	return b->tcp_idle_s ? b->tcp_idle_s : DP_IDLE_TCP_S;
-}
-
 static enum socket_state probe(struct walk *w, struct census_backend *b,
 			       const struct dp_flow_rev_key *k)
 {
@@ -84,8 +66,6 @@ static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const str
 	struct census_backend *b = &w->census->backend[r->slot];
 	enum socket_state state = SOCKET_UNKNOWN;
 
-	if ((r->state & DP_FLOW_CLOSING) || silent_s > tcp_limit_s(b, r->state, is_assured))
-		return;
 	if (is_assured && (silent_s >= PROBE_AFTER_S || !b->has_sockets))
 		state = probe(w, b, k);
 	if (state == SOCKET_FINISHED)
@@ -97,18 +77,21 @@ static void count_tcp(struct walk *w, const struct dp_flow_rev_key *k, const str
 static void count_entry(struct walk *w, const struct dp_flow_rev_key *k,
 			const struct dp_flow_rev *r, bool is_assured)
 {
-	int64_t silent_s = (int32_t)(w->now_s - r->seen_s); /* negative if heard during the walk */
+	bool is_tcp = k->l4_proto == IPPROTO_TCP;
+	int32_t silent_s = (int32_t)(w->now_s - r->seen_s); /* negative if heard during the walk */
 	struct census_backend *b;
 
 	if (r->slot >= DP_LOCAL_MAX || (r->state & DP_FLOW_DIRECT))
 		return;
 	b = &w->census->backend[r->slot];
-	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count)
+	if (!b->token || DP_TOKEN_USE(b->token) != r->use_count ||
+	    !dp_flow_is_open(is_tcp, r->state, is_assured, silent_s,
+			     is_tcp ? b->tcp_idle_s : b->udp_idle_s))
 		return;
-	if (k->l4_proto == IPPROTO_TCP)
+	if (is_tcp)
 		count_tcp(w, k, r, silent_s, is_assured);
 	else if (k->l4_proto == IPPROTO_UDP)
-		b->udp += silent_s <= udp_limit_s(b, r->state, is_assured);
+		b->udp++;
 }
 
 static void count_set(struct walk *w, const struct dp_young *set)

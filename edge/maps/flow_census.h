@@ -8,13 +8,9 @@
 #ifndef EDGE_MAPS_FLOW_CENSUS_H
 #define EDGE_MAPS_FLOW_CENSUS_H
 
-#include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_flow_open.h"
 #include "edge/base/ip.h"
 #include "edge/ipc/map_fds.h"
-
-/* For how many seconds of silence a flow counts, unless its service sets udp_idle or tcp_idle. */
-#define CENSUS_UDP_S 30 /* below the data path's 300 s: no deploy should wait so long for DNS */
-#define CENSUS_UNASSURED_S 5 /* a TCP handshake, or one UDP request with its reply */
 
 struct census_backend {
 	/* Set by the caller. */

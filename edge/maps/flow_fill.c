@@ -48,7 +48,7 @@ static int sample_young(int fd, uint32_t now_s, struct flow_fill *fill)
 			memcpy(&r, set[at].way[i].value, sizeof(r));
 			waiting += set[at].tag[i] &&
 				   (r.state & ~(uint32_t)DP_FLOW_SENT_BOTH) == DP_FLOW_OPEN &&
-				   (int32_t)(now_s - r.seen_s) <= CENSUS_UNASSURED_S;
+				   (int32_t)(now_s - r.seen_s) <= DP_OPEN_UNASSURED_S;
 		}
 	fill->flows_new.used = count ? (uint32_t)(waiting * info.max_entries / count) : 0;
 	fill->flows_new.size = DP_YOUNG_FLOWS(info.max_entries);

@@ -112,7 +112,7 @@
 	X("udp_suspect", is_udp_stay, POLICY_WORDS("move", "stay"), "move", 0, DP_SVC_UDP_STAY, \
 	  "UDP flows of a suspect node move or stay", FAILURES, \
 	  "While a worker is suspected to be down, `move` sends its UDP flows to other backends, and `stay` leaves them on it, like TCP " \
-	  "connections.") \
+	  "connections. With `stay`, its share of the new UDP flows also waits, until `reset_after` has passed.") \
 	X("on_failure", is_reset_on_failure, POLICY_WORDS("keep", "reset"), "keep", IPPROTO_TCP, DP_SVC_FAIL_RESET, \
 	  "keep or reset a failing backend's TCP connections", FAILURES, \
 	  "Whether the established TCP connections of a backend stay open or are reset when its health check fails. A failing backend " \

@@ -74,6 +74,9 @@
 	X(SETTING_UNSUPPORTED, "setting_unsupported", WARNING, NONE, "", \
 	  "The node's release ignores a [load setting](../how-to/balance-load.md) that is in use.", \
 	  "Upgrade edge on {node}.") \
+	X(LIMIT_UNENFORCED, "limit_not_enforced", WARNING, NONE, "", \
+	  "A backend has a connection limit, but a service with `hash=packet` has no connections.", \
+	  "Remove the limit, or choose another policy for `hash`.") \
 	X(HOST_PORT_KEPT, "host_port_kept", CRITICAL, EDGE, "", \
 	  "The host keeps a port of its shared address, because it listened there before the service came.", \
 	  "Move the program, and set the policy `host_ports=take`. If it is set already, set `host_ports=keep` for 5 s first. " \

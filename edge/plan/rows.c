@@ -237,6 +237,20 @@ static uint32_t missed_formers(const struct plan_work *w, const struct route_ent
 	return formers;
 }
 
+/* A full backend hands new flows over to any sibling, and only its own worker knows where they went. */
+static uint32_t handover_targets(const struct plan_work *w, const struct route_entry *e)
+{
+	bool has_limit = false;
+	uint32_t targets = 0;
+
+	for (const struct route_choice *c = e->choice; c < e->choice + e->choice_count; c++) {
+		has_limit |= w->view->backend[c->backend_idx].backend.intake.max_conns != 0;
+		if (c->why == ROUTE_USED || c->why == ROUTE_FARTHER_TIER)
+			targets |= loser_at(w, w->backend_idx[c->backend_idx]).bits;
+	}
+	return has_limit ? targets : 0;
+}
+
 /* When the row forgets something next; UINT64_MAX = it has nothing to forget. */
 static uint64_t forget_ms_of(const union plan_row *r, uint32_t keep_s)
 {
@@ -276,6 +290,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 	bool is_same = old && old->count == count, is_replay = w->before != NULL;
 	uint32_t keep_s = formers_s(&w->view->service[e->service_idx]);
 	uint32_t drained = old ? 0 : drained_formers(w, e), missed = missed_formers(w, e);
+	uint32_t targets = handover_targets(w, e);
 	bool is_any_cut = has_substitutes(w, e);
 	union plan_row *row = malloc(count * sizeof(*row));
 	uint64_t forget_ms = UINT64_MAX;
@@ -303,6 +318,7 @@ int plan_make_rows(const struct plan_work *w, const struct route_entry *e, struc
 			next.row.formers |= drained | missed;
 			next.past.changed_s = plan_second(w->now_ms);
 		}
+		next.row.ever |= targets;
 		due_ms = forget_ms_of(&next, keep_s);
 		if (due_ms < forget_ms)
 			forget_ms = due_ms;

@@ -68,9 +68,28 @@ static void add_unserved(const struct route_view *v, const struct route_entry *e
 			    en->family);
 }
 
+static void add_unenforced(const struct route_view *v, const struct route_plan *r,
+			   const struct model_service *s, struct problem_list *p)
+{
+	const struct route_backend *b;
+	struct route_walk w;
+
+	for (route_walk_begin(&w, r, v, s->name); (b = route_walk_next(&w));)
+		if (b->backend.intake.max_conns || b->backend.intake.max_client_conns)
+			break;
+	if (b)
+		problem_add(p, PROBLEM_LIMIT_UNENFORCED, PROBLEM_OF(.service = s->name),
+			    "service %s has hash=packet, so the connection limits of its backends "
+			    "have no effect",
+			    s->name);
+}
+
 static void add_services(const struct route_view *v, const struct route_plan *r,
 			 struct problem_list *p)
 {
+	for (size_t i = 0; i < v->service_count; i++)
+		if (v->service[i].hash == DP_HASH_PACKET)
+			add_unenforced(v, r, &v->service[i], p);
 	for (size_t i = 0; i < r->entry_count; i++) {
 		const char *name = v->service[r->entry[i].service_idx].name;
 

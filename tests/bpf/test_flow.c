@@ -261,10 +261,14 @@ static const struct {
 	{"both, the last word",
 	 {{'s', FIN}, {'c', FIN}, {'s', ACK}, {'c', ACK}},
 	 DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT | DP_FLOW_CLOSING},
-	{"client resets", {{'c', RST}}, DP_FLOW_CLOSING},
-	{"backend resets", {{'s', RST}}, DP_FLOW_CLOSING},
-	{"backend resets, client talks on", {{'s', RST}, {'c', ACK}}, DP_FLOW_CLOSING},
-	{"someone resets, backend does not believe it", {{'c', RST}, {'s', ACK}}, DP_FLOW_OPEN},
+	{"client resets", {{'c', RST}}, DP_FLOW_CLOSING | DP_FLOW_LAPSED},
+	{"backend resets", {{'s', RST}}, DP_FLOW_CLOSING | DP_FLOW_LAPSED},
+	{"backend resets, client talks on",
+	 {{'s', RST}, {'c', ACK}},
+	 DP_FLOW_CLOSING | DP_FLOW_LAPSED},
+	{"a reset crosses a reply", {{'c', RST}, {'s', ACK}}, DP_FLOW_LAPSED},
+	{"a reset overtakes an ACK", {{'c', RST}, {'c', ACK}, {'s', ACK}}, DP_FLOW_LAPSED},
+	{"someone resets, both talk on", {{'c', RST}, {'s', ACK}, {'c', ACK}}, DP_FLOW_OPEN},
 };
 
 static void test_tcp_when_it_ends_then_both_entries_know_and_syn_begins_anew(void **state)

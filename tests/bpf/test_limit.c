@@ -2,6 +2,7 @@
 /* Connection limits and the hand-over of new flows. SEED selects the random run. */
 #include <stdlib.h>
 
+#include "bpf/abi/dp_flow_open.h"
 #include "tests/bpf/search_cells.h"
 #include "tests/bpf/sweep_steps.h"
 #include "tests/lib/bpf_table.h"
@@ -213,11 +214,70 @@ static void test_udp_when_silent_then_its_place_returns(void **state)
 		open_flow(c, 3000);
 		for (int i = 0; i < 2; i++) {
 			client_sends(c, 3001, 0, false);
-			pass_time(b, DP_PLACE_UDP_S * 2 / 3);
+			pass_time(b, DP_OPEN_UDP_S * 2 / 3);
 			sweep();
 		}
 		open_flow(c, 3001);
 		client_sends(c, 3000, 0, false);
+	}
+}
+
+static void test_reset_when_a_reply_crosses_it_then_only_the_client_regains_the_place(void **state)
+{
+	FOR_TCP(c)
+	{
+		start(state, c, 1, 0);
+		open_flow(c, 3000);
+		client_sends(c, 3000, RST, true);
+		reply(b, c, 3000, ACK);
+		sweep();
+		assert_int_equal(places(c), 0);
+		client_sends(c, 3000, ACK, true);
+		assert_int_equal(places(c), 1);
+	}
+}
+
+/* These flows have no socket that the sweep could see, like those of a VM. */
+static void test_backend_when_it_gives_up_retransmitting_then_its_place_returns(void **state)
+{
+	FOR_TCP(c)
+	{
+		start(state, c, 2, 0);
+		open_flow(c, 3000);
+		open_flow(c, 3001);
+		pass_time(b, 20);
+		reply(b, c, 3000, ACK);
+		pass_time(b, 100);
+		sweep();
+		assert_int_equal(places(c), 2);
+		pass_time(b, 40);
+		sweep();
+		assert_int_equal(places(c), 1);
+		reply(b, c, 3000, ACK);
+		client_sends(c, 3000, ACK, true);
+		assert_int_equal(places(c), 2);
+	}
+}
+
+static void test_quic_when_its_client_migrates_then_no_limit_refuses_it(void **state)
+{
+	static const uint8_t initial[200] = {0xc0}, short_header[200] = {0x40};
+
+	FOR_UDP(c)
+	{
+		struct bf_in in = from_edge(c, 3001, 0);
+
+		start(state, c, 1, 1);
+		open_flow(c, 3000);
+		in.pkt.data = short_header;
+		expect_refused(c, &in);
+		set_svc_flags(b, svc_of(c), DP_SVC_QUIC);
+		in.pkt.data = initial;
+		expect_refused(c, &in);
+		in.pkt.data = short_header;
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "the new path");
+		reply(b, c, 3001, 0);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "its second packet");
 	}
 }
 
@@ -288,6 +348,11 @@ int main(void)
 		cmocka_unit_test(test_offer_when_drained_reserved_or_full_then_declined),
 		cmocka_unit_test(test_client_when_at_its_limit_then_only_its_prefix_is_refused),
 		cmocka_unit_test(test_udp_when_silent_then_its_place_returns),
+		cmocka_unit_test(
+			test_reset_when_a_reply_crosses_it_then_only_the_client_regains_the_place),
+		cmocka_unit_test(
+			test_backend_when_it_gives_up_retransmitting_then_its_place_returns),
+		cmocka_unit_test(test_quic_when_its_client_migrates_then_no_limit_refuses_it),
 		cmocka_unit_test(test_places_when_random_events_then_as_the_model),
 	};
 

@@ -80,6 +80,20 @@ static void test_first_reply_when_its_udp_flow_has_moved_then_from_the_vip(void 
 	}
 }
 
+static void test_busy_udp_flow_when_its_backend_fails_then_its_next_packet_moves(void **state)
+{
+	FOR_UDP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = establish(b, c, PORT);
+
+		assert_int_equal(bf_flow_count(b, true, false), 1);
+		bf_set_backend(b, svc_of(c), DP_BE_DEAD, BF_SELF);
+		expect_here(b, &in, DP_R_DELIVERED_HOST, "the first packet of a new flow");
+		assert_int_equal(bf_flow_count(b, true, false), 0);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -87,6 +101,8 @@ int main(void)
 		cmocka_unit_test(test_syn_ack_when_its_client_has_gone_elsewhere_then_dropped),
 		cmocka_unit_test(test_segment_when_its_connection_was_swept_then_dropped),
 		cmocka_unit_test(test_first_reply_when_its_udp_flow_has_moved_then_from_the_vip),
+		cmocka_unit_test(
+			test_busy_udp_flow_when_its_backend_fails_then_its_next_packet_moves),
 	};
 
 	return cmocka_run_group_tests(tests, bf_group_setup, bf_group_teardown);

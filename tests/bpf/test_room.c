@@ -273,7 +273,8 @@ static void check_young_eviction(const struct flow *f, uint32_t now_s)
 {
 	enum { EXPIRED, FINISHED, WAITING };
 	struct dp_flow_rev_key key __attribute__((aligned(8))) = rev_key(f);
-	uint32_t tag, at = dp_young_place(BF_MARK, &key, DP_YOUNG_REV, BF_YOUNG_SETS, &tag);
+	uint32_t tag, at = dp_young_place(dp_young_digest(BF_MARK, &key), DP_YOUNG_REV,
+					  BF_YOUNG_SETS, &tag);
 	struct dp_young set = {.used = (uint8_t)pick(256), .hand = (uint8_t)pick(256)};
 	unsigned int rank[DP_YOUNG_WAYS], count[3] = {}, replaced = 0;
 

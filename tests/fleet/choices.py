@@ -137,6 +137,10 @@ option("proxy-protocol", "", {"yes": "place=proxy protocol=tcp"})
 option("watch", "pid pidfile unit cgroup")
 option("any-container", "", {"yes": "place=container"})
 option("outbound", "", {"yes": "place=host watch=cgroup vip=own gossip=flat"})
-option("max-conns", "1000", {"4": "near=2|3 hash!=source"})
-option("max-client-conns", "500", {"3": "app=request|greeting rate!=busy"})
+option("max-conns", "", {"1000": "hash!=packet", "4": "near=2|3 hash!=source|packet"})
+option(
+    "max-client-conns",
+    "",
+    {"500": "hash!=packet", "3": "app=request|greeting rate!=busy hash!=packet"},
+)
 option("standby", "yes")

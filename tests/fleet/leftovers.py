@@ -9,14 +9,13 @@ import json
 import socket
 import subprocess
 
-import known
 from mesh import HOME, OUT, WAIT_S, Failure, run, wait_until
 from service import bracketed
 
 # A connection that was closed during a fault ends with its next retransmission.
 PLACES_S = 30
 OUTBOUND_FLOWS = 2  # for each backend and protocol
-DP_FLOW_CLOSING = 4  # as in bpf/abi/dp_abi.h
+ENDED = 4 | 256  # DP_FLOW_CLOSING and DP_FLOW_LAPSED of bpf/abi/dp_abi.h
 JOIN_CGROUP = 'echo $$ >"$0/cgroup.procs"; exec "$@"'
 
 
@@ -42,7 +41,7 @@ def _outbound_ports(backend):
     return sum(
         entry["key"]["pad"][0] == 1  # This marks an outbound flow.
         and socket.ntohs(entry["key"]["cport_be"]) == backend.port
-        and not entry["value"]["state"] & DP_FLOW_CLOSING
+        and not entry["value"]["state"] & ENDED
         for entry in _entries(backend.mesh, backend.node, "dp_rev")
     )
 
@@ -80,12 +79,11 @@ def _check_outbound(case, backend, protocol):
         if (count := _outbound_ports(backend)) != OUTBOUND_FLOWS:
             yield "control", f"{OUTBOUND_FLOWS} outbound flows hold {count} ports"
     check = f"outbound {protocol} ports"
-    limit_s = 0 if known.find(case, check) else PLACES_S
-    if not wait_until(lambda: not _outbound_ports(backend), limit_s, 2):
+    if not wait_until(lambda: not _outbound_ports(backend), PLACES_S, 2):
         yield check, f"{backend.name} keeps {_outbound_ports(backend)} without a socket"
 
 
-def of_case(case, limit_s=PLACES_S):
+def of_case(case):
     """Yield the errors after all clients have left."""
     if case.has("outbound=yes"):
         for backend in case.service.present():
@@ -98,7 +96,7 @@ def of_case(case, limit_s=PLACES_S):
         def count():
             return _tcp_places(case.mesh, backend.node).count(backend.port)
 
-        if not wait_until(lambda: not count(), limit_s, 2):
+        if not wait_until(lambda: not count(), PLACES_S, 2):
             yield "places", f"{backend.name} keeps {count()} places without a client"
             return
 

@@ -103,6 +103,9 @@ class Oracle:
         case = self.case
         if self.is_harmless:
             return case.began + PROMISE_S + case.fault.extra_s / 2
+        # This policy keeps UDP traffic on a silent node until reset_after has passed.
+        if self.has("udp_suspect=stay protocol=udp") and case.fault.group:
+            return case.began + PROMISE_S + (30 if self.has("reset_after=30s") else 3)
         losses = sorted(r.sent for r in lost(case.results(case.calm_until)))
         is_weak = self.has("fault=app-lossy") or self.has("app=polls")
         each = WEAK_EVIDENCE_FLOWS if is_weak else EVIDENCE_FLOWS

@@ -40,8 +40,7 @@ def attempt(case, *phases):
 
 def judge(case):
     case.errors += oracle.judge(case)
-    limit_s = 0 if known.find(case, "places") else leftovers.PLACES_S
-    case.errors += leftovers.of_case(case, limit_s)
+    case.errors += leftovers.of_case(case)
     totals = case.lab.totals
     totals["new flows"] += len(case.results(0))
     totals["established flows"] += len(case.holders)

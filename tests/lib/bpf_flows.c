@@ -34,7 +34,8 @@ static uint32_t find(const struct bf *b, bool is_reply, const void *key, uint32_
 	struct dp_host host;
 
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_host"), &zero, &host), 0);
-	*ret_at = dp_young_place(host.gre_mark, key, kind_of(is_reply), BF_YOUNG_SETS, ret_tag);
+	*ret_at = dp_young_place(dp_young_digest(host.gre_mark, key), kind_of(is_reply),
+				 BF_YOUNG_SETS, ret_tag);
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_young"), ret_at, s), 0);
 	while (way < DP_YOUNG_WAYS &&
 	       (!s->tag[way] || memcmp(s->way[way].key, key, KEY_BYTES) != 0))

@@ -13,7 +13,7 @@
 #define TCP_RST 0x04u
 #define TCP_ACK 0x10u
 #define PORT_TRIES 5u
-#define ENDING (DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT | DP_FLOW_CLOSING)
+#define ENDING (DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT | DP_FLOW_CLOSING | DP_FLOW_LAPSED)
 
 /* ---- Flows ---- */
 
@@ -29,7 +29,9 @@ static uint32_t next_state(uint32_t state, const struct model_pkt *p, bool is_re
 	if (p->l4_proto != IPPROTO_TCP)
 		return is_reply ? DP_FLOW_ANSWERED : state;
 	if (p->tcp_flags & TCP_RST)
-		return state | DP_FLOW_CLOSING;
+		return state | DP_FLOW_CLOSING | DP_FLOW_LAPSED;
+	if (!is_reply && !(state & DP_FLOW_CLOSING))
+		state &= ~(uint32_t)DP_FLOW_LAPSED;
 	if (p->tcp_flags & TCP_FIN)
 		state |= is_reply ? DP_FLOW_FIN_OUT : DP_FLOW_FIN_IN;
 	else if (is_reply)
@@ -223,7 +225,8 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	if (model_affinity_is_open(s->w, f) ||
 	    ((f->state & DP_FLOW_CLOSING) && s->w->workers[s->w->local[f->slot].svc_idx].node_end))
 		s->a->is_unknown = true;
-	is_changed = f->edge_idx != edge_idx || f->state != next_state(f->state, &s->p, false);
+	is_changed = (s->p.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) || f->edge_idx != edge_idx ||
+		     f->state != next_state(f->state, &s->p, false);
 	f->edge_idx = edge_idx;
 	f->state = next_state(f->state, &s->p, false);
 	if (is_changed)
@@ -638,7 +641,8 @@ static struct model_flow *reply_flow(struct model_step *s)
 	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & TCP_SYN) &&
 	    !(f->state & DP_FLOW_CLOSING))
 		f->is_assured = true;
-	if (f->state != was.state || f->is_assured != was.is_assured)
+	if ((f->l4_proto == IPPROTO_TCP && f->state != was.state) ||
+	    f->is_assured != was.is_assured)
 		model_affinity_note(s->w, f, was.is_assured);
 	return f;
 }

@@ -125,8 +125,44 @@ const char *agent_own_file(const struct own_backend *o)
 	return o->file ? o->file : "a file in services.d";
 }
 
+/* A VM has no veth device, so its port on the bridge identifies it. */
+static uint32_t guest_link(const struct own_backend *o)
+{
+	return o->container.veth_ifindex ?: o->guest.port_ifindex;
+}
+
+static bool are_twins(const struct own_backend *a, const struct own_backend *b)
+{
+	const struct model_backend *x = &a->model, *y = &b->model;
+
+	return ip_is_v4(&x->addr) != ip_is_v4(&y->addr) && y->intake.max_conns &&
+	       x->port == y->port && x->ports.lo == y->ports.lo &&
+	       !strcmp(x->service, y->service) && a->way.ifindex == b->way.ifindex &&
+	       (!a->way.ifindex || (guest_link(a) && guest_link(a) == guest_link(b)));
+}
+
+/* Returns the backend that is the same application in the other family, if both have a limit. */
+static struct own_backend *twin_of(const struct own_backend *o)
+{
+	const struct world *w = o->agent->world;
+	const struct route_backend *b;
+	struct route_walk walk;
+
+	if (!o->model.intake.max_conns || !w || !w->routes)
+		return NULL;
+	route_walk_begin(&walk, w->routes, &w->view, o->model.service);
+	while ((b = route_walk_next(&walk))) {
+		struct own_backend *other = agent_own_at(o->agent, DP_TOKEN_SLOT(b->backend.token));
+
+		if (other && are_twins(o, other))
+			return other;
+	}
+	return NULL;
+}
+
 static struct dp_local local_of(struct own_backend *o, const struct plan_state *plan)
 {
+	const struct own_backend *twin = twin_of(o);
 	const struct agent *a = o->agent;
 	uint8_t family = ip_is_v4(&o->model.addr) ? 4 : 6;
 	struct dp_local want = {
@@ -138,8 +174,11 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 		.is_on_trial = o->is_on_trial,
 		.max_conns = o->model.intake.max_conns,
 		.max_client_conns = o->model.intake.max_client_conns,
+		.twin = twin ? (uint16_t)(1 + DP_TOKEN_SLOT(twin->model.token)) : 0,
 	};
 
+	if (o->container.veth_ifindex && o->container.nsid < UINT16_MAX)
+		want.netns = (uint16_t)(o->container.nsid + 1);
 	memcpy(want.addr, o->model.addr.b, sizeof(want.addr));
 	want.live = (o->has_way || o->kept_until_ms) && want.svc_idx &&
 		    !(o->is_process_gone && agent_own_is_host_container(o));
@@ -149,7 +188,7 @@ static struct dp_local local_of(struct own_backend *o, const struct plan_state *
 }
 
 /* Where it differs. */
-void agent_local_write(struct own_backend *o, const struct plan_state *plan)
+static void write_slot(struct own_backend *o, const struct plan_state *plan)
 {
 	struct mapw_ops ops = mapw_real_ops(o->agent->backends->mapw);
 	struct dp_local want = local_of(o, plan), was = {0};
@@ -173,6 +212,15 @@ void agent_local_write(struct own_backend *o, const struct plan_state *plan)
 	o->is_unwritten = err || !want.backend_idx; /* its place in the maps may still come */
 	if (o->is_unwritten || o->has_check_moved || o->health.fault)
 		agent_own_wake(o);
+}
+
+void agent_local_write(struct own_backend *o, const struct plan_state *plan)
+{
+	struct own_backend *twin = twin_of(o);
+
+	write_slot(o, plan);
+	if (twin)
+		write_slot(twin, plan);
 }
 
 /* Before edges can know of it. */

@@ -16,8 +16,9 @@ static bool is_due(const struct dp_loader *d)
 
 	if (held > flows / 2 || d->room->move)
 		return held - d->sweep.held > flows / 8 || d->sweep.rested_s > held / CROWDED_PER_S;
-	/* A node with few flows never loads the program. */
-	return (d->sweeper || held > flows / 64) && d->sweep.rested_s > 10 + held / ROOMY_PER_S;
+	/* A node with few flows never loads the program, unless it has outbound ports to return. */
+	return d->sweep.rested_s > 10 + held / ROOMY_PER_S &&
+	       (d->sweeper || held > flows / 64 || (held && dp_has_senders(d)));
 }
 
 bool dp_sweep_tick(struct dp_loader *d, bool are_hooks_ours)

@@ -11,9 +11,11 @@ import time
 
 SPACE, *BACKENDS = sys.argv[1:]
 TIMEOUT_S = 20
+TCP_REPAIR = 19
 selector = selectors.DefaultSelector()
 accepted = {backend: [] for backend in BACKENDS}
 clients, results = [], []
+servers = {}  # the backend of each UDP client
 
 
 def enter(name):
@@ -36,6 +38,12 @@ def echo(sock, backend):
         accepted[backend].remove(sock)
         selector.unregister(sock)
         sock.close()
+
+
+def echo_datagram(sock, backend):
+    data, client = sock.recvfrom(1)
+    servers[client] = backend
+    sock.sendto(data, client)
 
 
 def hear(client):
@@ -100,7 +108,26 @@ def held():
     return " ".join(str(len(sockets)) for sockets in accepted.values())
 
 
+def vanish():
+    """End all connections without a packet, as a kernel does after a timeout."""
+    for sockets in clients, *accepted.values():
+        while sockets:
+            with sockets.pop() as sock:
+                if sockets is not clients:
+                    selector.unregister(sock)
+                sock.setsockopt(socket.IPPROTO_TCP, TCP_REPAIR, 1)
+    return 0
+
+
+def moved(backend):
+    """Count the UDP flows whose server has changed, apart from this backend's."""
+    before = {client: name for client, name in servers.items() if name != backend}
+    use()
+    return sum(servers[client] != name for client, name in before.items())
+
+
 def close():
+    servers.clear()
     while clients:
         clients.pop().close()
     serve_until(lambda: not any(accepted.values()))
@@ -115,7 +142,7 @@ for name in BACKENDS:
     watch(socket.create_server(("::", int(port)), **options), accept, name)
     udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     udp.bind(("::", int(port)))
-    watch(udp, lambda s: s.sendto(*s.recvfrom(1)))
+    watch(udp, echo_datagram, name)
 for line in sys.stdin:
     command, *words = line.split()
     try:

@@ -11,6 +11,7 @@ lab_region nyc
 for node in fra-1 fra-2 nyc-1; do lab_node $node ${node%-*}; done
 lab_client c fra
 lab_container fra-2
+lab_app init fra-2-box sleep 900 # edged finds a container by its processes
 lab_in r-fra ip route add blackhole 198.18.0.0/16
 for node in fra-2 nyc-1; do lab_peer fra-1 $node && lab_peer $node fra-1; done
 lab_start_all
@@ -28,14 +29,14 @@ has_places() { is "$(for n in "${LAB_NODES[@]}"; do map "$n" dp_places 'map(sele
 has_siblings() { # COUNT
 	for n in fra-1 fra-2; do is "$(map "$n" dp_workers 'map(.value.siblings | .node_count + .slot_count) | add')" "$1" || return; done
 }
-is_reported() { lab_ctl nyc-1 --json status | jq -e 'any(.problem_list[]; .id == "service_full")'; }
+is_reported() { lab_ctl nyc-1 --json status | jq -e --arg id "$1" 'any(.problem_list[]; .id == $id)'; }
 is_up() { for n in "${LAB_NODES[@]}"; do passing "$n" "$1" && lab_uses_all "$n" || return; done; }
 
 lab_ctl fra-1 service add web --vip $VIP --port tcp/7000 --port udp/7000 >/dev/null
 for b in "${backends[@]}"; do soon backend add "$b" --check none; done
 ok 'the service is up' soon is_up 4
 ok 'control: without limits, 1,000 clients are served' gives 1000 connect 1000 $VIP
-ok '... and no problem is reported' is "$(is_reported)" false
+ok '... and no problem is reported' is "$(is_reported service_full)" false
 limits=(50 100 200 250)
 for i in 3 2 1 0; do backend set "${backends[i]}" --max-conns "${limits[i]}"; done
 ok 'new limits count the idle connections' soon has_places 1000
@@ -49,7 +50,7 @@ echo "# $(tail -n 1 "$LAB_DIR/times")"
 ok '... and each backend is at its limit' gives "${limits[*]} 0" held
 ok '... UDP clients are refused too' gives 0 talk 20 $VIP
 ok "... and so are a node's own clients" gives 0 connect 20 $VIP fra-2
-ok '... status names the problem on every node' soon is_reported
+ok '... status names the problem on every node' soon is_reported service_full
 ok '... and the backends stay healthy' is_up 4
 lab_kill fra-2 edged KILL
 lab_kill fra-2 edgefwd KILL
@@ -92,7 +93,14 @@ ok 'a container takes the flows of its full sibling' gives 25 connect 30 $VIP
 ok '... and the backend of another port takes none' gives '5 0 0 0 20' held
 gives 0 close
 ok '... and the places return' gives 25 connect 30 $VIP
-gives 0 close
+# 512 is DP_FLOW_HAD_SOCKET.
+has_sockets() { is "$(map "$1" dp_rev 'map(select(.value.state == 512)) | length')" "$2"; } # NODE COUNT
+ok 'the sweep finds the sockets of the host' soon has_sockets fra-1 5
+ok '... and of the container' soon has_sockets fra-2 20
+gives 0 vanish
+ok 'sockets that vanish return their places' soon has_places 0
+has_no_flows() { is "$(lab_ctl fra-1 --json backend list part | jq '[.backends[].flows] | add')" 0; }
+ok '... and no longer count as open' soon has_no_flows
 
 VIP=198.51.100.3
 lab_ctl fra-2 service add sticky --vip $VIP --port tcp/7000 --policy hash=source >/dev/null
@@ -101,4 +109,30 @@ soon is_up 10
 ok 'with hash=source, a client is served' gives 1 connect 1 $VIP
 ok '... up to the limit of its own backend' gives 9 connect 30 $VIP
 ok '... and another client gets the other backend' gives 10 connect 30 $VIP fra-1
+gives 0 close
+
+VIP=198.51.100.4 VIP6=2001:db8:100::4
+lab_ctl fra-2 service add dual --vip $VIP --vip $VIP6 --port tcp/7000 >/dev/null
+for addr in "$(lab_addr4 fra-2)" "[$(lab_addr6 fra-2)]" 10.88.1.2 '[fd88:1::2]'; do
+	lab_ctl fra-2 backend add dual "$addr:7000" --check none --max-conns 10 >/dev/null
+done
+soon is_up 14
+ok 'two applications serve 12 IPv6 clients' gives 12 connect 12 $VIP6
+ok '... and IPv4 clients get only the remaining places' gives 8 connect 20 $VIP
+ok '... so each application is at its limit' gives '0 10 0 0 10' held
+gives 0 close
+
+VIP=198.51.100.5
+lab_ctl fra-2 service add game --vip $VIP --port udp/7000 >/dev/null
+lab_ctl fra-2 backend add game "$(lab_addr4 fra-2):7000" --check none --max-conns 1 >/dev/null
+soon lab_ctl fra-1 backend add game "$(lab_addr4 fra-1):7000" --check none --max-conns 1 >/dev/null
+soon lab_ctl nyc-1 backend add game "$(lab_addr4 nyc-1):7000" --check none >/dev/null
+soon is_up 17
+ok 'a full region hands its players over' gives 40 talk 40 $VIP
+lab_ctl fra-1 backend set game "$(lab_addr4 fra-1):7000" --max-conns 100 >/dev/null
+lab_ctl fra-2 backend rm game "$(lab_addr4 fra-2):7000" >/dev/null
+soon is_up 16
+ok '... and they stay when the backend that relayed them goes' gives 0 moved fra-2:7000
+lab_ctl fra-1 service set game hash=packet >/dev/null
+ok 'status reports a limit that hash=packet disables' soon is_reported limit_not_enforced
 tap_end
