@@ -170,8 +170,10 @@ class Oracle:
         if self.has("gossip=summaries"):  # A report stays in its region.
             regions = {b.node.region for b in self.broken if self.case.served[b.name]}
             # Direct replies do not pass the edge, so only their worker can miss them.
-            is_direct = "way_back" in hops and self.has("return=direct")
-            regions = {HOME} if self.case.fault.hits_all and not is_direct else regions
+            is_workers = "way_back" in hops and self.has("return=direct")
+            # Only a worker sees that clients do not acknowledge its replies.
+            is_workers |= self.has("fault=provider-drops-replies")
+            regions = {HOME} if self.case.fault.hits_all and not is_workers else regions
             samples = [s for s in samples if s.node.region in regions]
         if self.case.fault.name.endswith("unplugged"):
             samples = [s for s in samples if s.node.name == EDGE]

@@ -71,6 +71,10 @@ def schedule(mesh, random):
             if name == "site-toggled" and mesh.layout["mesh"] != "site":
                 continue
             node = random.choice(names)
+            # With summaries, only the nodes of its region can refill a database.
+            is_alone = sum(n.region == node.split("-")[0] for n in mesh.nodes) == 1
+            if "database" in name and is_alone and mesh.layout["gossip"] != "flat":
+                node = WORKER
             # EDGE is the clients' only way in.
             is_needed = node == EDGE and name.startswith(("cut", "reboot"))
             is_path = EVENTS[name].harm == "pause"
