@@ -271,12 +271,13 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 {
 	const struct verdict_share *s = &p->share;
 	bool has_queue = s->is_slow || x->queued || x->drops;
+	bool is_own_loss = (s->is_loss && !s->is_inherited) || p->proof.share;
 	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
 				 p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
 	if ((s->served || (s->may_have_polls && p->round.has_served)) &&
-	    (s->is_loss && !s->is_inherited ? x->is_busy && has_queue : x->is_busy || has_queue))
+	    (is_own_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
 	return verdict_is_below_siblings(p) ||
 	       (verdict_is_below_past(p) && (s->served || !is_check_answered));
@@ -298,8 +299,8 @@ static enum fault partial_cause(const struct verdict_port *p, const struct verdi
 		return FAULT_BLOCKED;
 	/* If a known client's probe passes while other SYNs do not, the firewall has an allow list. */
 	if (p->l4_proto == IPPROTO_TCP)
-		return 2 * sign[DP_SIGN_ACCEPTED] > sign[DP_SIGN_OPENED] ? FAULT_PARTIAL
-									 : FAULT_NONE;
+		return 5 * sign[DP_SIGN_ACCEPTED] > 4 * sign[DP_SIGN_OPENED] ? FAULT_PARTIAL
+									     : FAULT_NONE;
 	if (has_send_errors(p, x))
 		return FAULT_REPLY_LOST;
 	if (x->is_guest)

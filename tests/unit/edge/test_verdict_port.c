@@ -578,6 +578,50 @@ static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **sta
 	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
 }
 
+static void begin_shortfall(unsigned traits)
+{
+	begin(traits);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
+					    .asked = 30,
+					    .served = 3,
+					    .expected = 0.7f,
+					    .evidence = 20,
+					    .is_lasting = true,
+					    .is_loss = true,
+					    .is_witnessed = true};
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+}
+
+static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(0);
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 15;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	port.round.sign[DP_SIGN_ACCEPTED] = 8;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
+static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
+{
+	struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.fault = FAULT_PARTIAL;
+	port.trial_ms = now_ms;
+	port.proof = (struct verdict_proof){now_ms, 0.1f, 0.7f, true};
+	port.share.is_loss = false;
+	port.share.is_slow = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	exam.is_busy = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
 {
 	const struct verdict_finding stored = {.fault = FAULT_BLOCKED, .needs_clients = true};
@@ -630,6 +674,9 @@ int main(void)
 		cmocka_unit_test(test_an_heir_must_admit_the_clients_of_its_failed_sibling),
 		cmocka_unit_test(test_an_exited_container_stays_closed_while_it_gets_no_request),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
+		cmocka_unit_test(
+			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
+		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};
