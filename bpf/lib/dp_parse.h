@@ -66,7 +66,7 @@ struct dp_pkt {
 	__u8 is_df; /* may not be fragmented on the way: DF of IPv4, every IPv6 packet */
 	__u8 frag_head4; /* fragment: 32-bit words of its own headers, in front of its part of the datagram */
 	__u16 frag_at; /* fragment: byte of the datagram it begins at */
-};
+} __attribute__((aligned(8)));
 
 /* data + off, for an offset below 512. The verifier forgets the bounds of a 32-bit value that the compiler keeps on the stack, and
  * the compiler would remove a mask that is written in C. */

@@ -162,6 +162,17 @@ static __always_inline __u64 dp_xlat_from6(const struct ipv6hdr *ip, const void 
 	return dp_xlat_sum(&ip->saddr, 1);
 }
 
+#define DP_XLAT_HEADROOM 148 /* for the longer IP header, and for all that WireGuard adds */
+
+/* A backend's datagram has little room in front. One copy here spares one for the IPv6 header and another in WireGuard. */
+static __always_inline int dp_xlat_make_headroom(struct __sk_buff *skb)
+{
+	const __u64 flags = BPF_F_ADJ_ROOM_NO_CSUM_RESET;
+
+	return !bpf_skb_adjust_room(skb, DP_XLAT_HEADROOM, BPF_ADJ_ROOM_MAC, flags) &&
+	       bpf_skb_adjust_room(skb, -DP_XLAT_HEADROOM, BPF_ADJ_ROOM_MAC, flags);
+}
+
 /* Translates the IP packet at l2, given the heads of its new addresses. 1: done. 0: it needs GRE, and is unchanged. -1: failed. */
 /* Work: none. */
 __noinline int dp_xlat(struct __sk_buff *skb, __u32 l2, __be64 src_be, __be64 dst_be)
@@ -177,6 +188,9 @@ __noinline int dp_xlat(struct __sk_buff *skb, __u32 l2, __be64 src_be, __be64 ds
 						       : dp_xlat_from6(at, end, bytes, &h);
 	if (!old_sum)
 		return 0;
+	if ((dp_xlat_bits(h.dst.head_be) & (DP_XLAT_REPLY | DP_XLAT_IPV6)) == DP_XLAT_REPLY &&
+	    h.l4_proto == IPPROTO_UDP && l2 && !skb->gso_size && dp_xlat_make_headroom(skb))
+		return -1;
 	if (dp_xlat_put(skb, l2, &h, old_sum))
 		return -1;
 	/* The change of family cleared the flow's hash. WireGuard would compute it again for each segment. */

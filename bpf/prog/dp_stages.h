@@ -45,7 +45,7 @@ static __always_inline enum dp_end dp_request_stage(struct __sk_buff *skb, struc
 
 	w->path.packets = dp_packets(skb);
 	found = dp_deliver_where(skb, w);
-	if (!is_caller)
+	if (w->hop.node_idx && !is_caller)
 		dp_mark_stray(w);
 	if (found == DP_IS_FULL)
 		return dp_refuse(skb, 0);

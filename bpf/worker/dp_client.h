@@ -63,25 +63,22 @@ static __always_inline struct dp_client *dp_client_find(struct dp_work *w)
 	return c;
 }
 
-/* The client of (rev_key, rev) asks; is_new: it has an answer, so it is worth an entry of its own. */
-static __noinline int dp_client_note(struct dp_work *w, __u32 is_new)
+/* Records that the client of the flow (rev_key, rev) has sent from its port. Only a client that `is_answered` gets a new entry. */
+/* Work: reads rev; changes bytes, rev_key. */
+__noinline int dp_client_note(__u32 is_answered)
 {
-	__be16 port_be = w->rev_key.cport_be;
+	struct dp_work *w = dp_work_get();
+	struct dp_client *known = w ? dp_client_find(w) : 0, *c;
+	__be16 port_be;
+	__u32 word;
 	__u64 bit;
-	__u32 word = dp_client_word(port_be, &bit);
-	struct dp_client *c = dp_client_find(w), fresh;
 
-	if (!c && !is_new)
+	if (!w || (!known && !is_answered))
 		return 0;
-	if (!c) {
-		__builtin_memset(&fresh, 0, sizeof(fresh));
-		w->rev_key.cport_be = 0;
-		(void)bpf_map_update_elem(&dp_client, &w->rev_key, &fresh, BPF_NOEXIST);
-		c = bpf_map_lookup_elem(&dp_client, &w->rev_key);
-		w->rev_key.cport_be = port_be;
-		if (!c)
-			return 0; /* full and busy: then its next answer */
-	}
+	_Static_assert(sizeof(*c) <= sizeof(w->bytes), "a new entry is built there");
+	c = known ?: __builtin_memset(w->bytes, 0, sizeof(*c));
+	port_be = w->rev_key.cport_be;
+	word = dp_client_word(port_be, &bit);
 	dp_addr_copy(c->vip, w->rev.vip);
 	c->vport_be = w->rev.vport_be;
 	c->use_count = w->rev.use_count;
@@ -89,6 +86,12 @@ static __noinline int dp_client_note(struct dp_work *w, __u32 is_new)
 	c->edge_idx = w->rev.edge_idx;
 	c->seen_s = dp_now_s();
 	*dp_client_at(c, word) |= bit;
+	if (known)
+		return 0;
+	/* After a failure, the client's next answer tries again. */
+	w->rev_key.cport_be = 0;
+	(void)bpf_map_update_elem(&dp_client, &w->rev_key, c, BPF_NOEXIST);
+	w->rev_key.cport_be = port_be;
 	return 0;
 }
 

@@ -263,7 +263,7 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 	if (w->pkt.l4_proto != IPPROTO_TCP || dp_is_syn(&w->pkt))
 		dp_outcome_begun();
 	if (w->pkt.l4_proto != IPPROTO_TCP) {
-		(void)dp_client_note(w, 0);
+		(void)dp_client_note(0);
 		(void)dp_slot_has_changed(w->hop.slot, 0);
 	}
 	if (dp_svc_is_loose(l->svc_idx))

@@ -111,7 +111,7 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 	if (state != was && w->pkt.l4_proto == IPPROTO_TCP)
 		dp_flow_tell(w);
 	else if (state != was && !(state & DP_FLOW_DIRECT))
-		(void)dp_client_note(w, 1);
+		(void)dp_client_note(1);
 	if (silent_s || (state != was && w->pkt.l4_proto == IPPROTO_TCP))
 		(void)dp_flow_tick(w->rev.slot, state, is_assured);
 	if (is_assured || (state & DP_FLOW_CLOSING) || !dp_flow_goes_on(&w->pkt, l, was, silent_s))
@@ -151,7 +151,7 @@ static __always_inline int dp_port_may_reply(const struct dp_pkt *p)
 
 /* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
  * flow's key holds its source address. */
-/* Work: reads pkt; changes affinity, affinity_key, back, count_key, fwd, fwd_key, rev, rev_key. */
+/* Work: reads pkt; changes affinity, affinity_key, back, bytes, count_key, fwd, fwd_key, rev, rev_key. */
 __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

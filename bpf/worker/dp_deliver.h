@@ -176,12 +176,12 @@ static __always_inline enum dp_end dp_serve_here(struct dp_work *w, const struct
 	return DP_NEXT(DP_STAGE_REQUEST);
 }
 
-/* After dp_deliver_where(), for a packet that has come from outside: marks this node if the packet's flow is sought elsewhere. */
+/* Marks this node when a client's packet from outside belongs to a flow that is sought elsewhere. */
 static __always_inline void dp_mark_stray(const struct dp_work *w)
 {
 	struct dp_self *self = dp_self_get();
 
-	if (self && w->hop.node_idx && !dp_second_marks(w))
+	if (self && !dp_second_marks(w))
 		dp_mark_heard(self->node_idx);
 }
 

@@ -56,10 +56,9 @@ static __always_inline int dp_second_is_search(const struct dp_work *w)
 /* Did the packet enter at this node while its service had no usable backend, or only suspect ones? */
 static __always_inline int dp_is_orphan(const struct dp_work *w)
 {
-	struct dp_self *self = dp_self_get();
+	struct dp_self *self = DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN_NONE ? dp_self_get() : 0;
 
-	return DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN_NONE && self &&
-	       w->tunnel.edge_idx == self->node_idx;
+	return self && w->tunnel.edge_idx == self->node_idx;
 }
 
 /* The edge of a packet that another worker sent. 0; -1: it is unknown, so no reply would find its way; 1: the word names no
