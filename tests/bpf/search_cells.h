@@ -88,15 +88,20 @@ static inline void expect_back(struct bf *b, const struct cell *c, const struct 
 	expect_hop(b, BF_MESH_IN, &asked, DP_R_PASSED_BACK, c->prev, FINAL, c->edge, token_of(c));
 }
 
+static inline struct bf_in from_backend(const struct cell *c, uint16_t dport, uint8_t tcp_flags)
+{
+	return (struct bf_in){.pkt = {.src = c->family == 4 ? "10.0.0.5" : "2001:db8:1::5",
+				      .dst = c->family == 4 ? BF_CLIENT4 : BF_CLIENT6,
+				      .sport = 8080,
+				      .dport = dport,
+				      .l4_proto = c->proto,
+				      .tcp_flags = tcp_flags}};
+}
+
 static inline void expect_reply(struct bf *b, const struct cell *c, uint16_t dport,
 				uint8_t tcp_flags, uint32_t reason)
 {
-	struct bf_in in = {.pkt = {.src = c->family == 4 ? "10.0.0.5" : "2001:db8:1::5",
-				   .dst = c->family == 4 ? BF_CLIENT4 : BF_CLIENT6,
-				   .sport = 8080,
-				   .dport = dport,
-				   .l4_proto = c->proto,
-				   .tcp_flags = tcp_flags}};
+	struct bf_in in = from_backend(c, dport, tcp_flags);
 	struct bf_out out;
 
 	bf_run(b, BF_UP_OUT, &in, &out);

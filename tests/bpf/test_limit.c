@@ -226,10 +226,15 @@ static void test_reset_when_a_reply_crosses_it_then_only_the_client_regains_the_
 {
 	FOR_TCP(c)
 	{
+		struct bf_in data = from_backend(c, 3000, ACK);
+		struct bf_out out;
+
+		data.pkt.payload = 1;
 		start(state, c, 1, 0);
 		open_flow(c, 3000);
 		client_sends(c, 3000, RST, true);
-		reply(b, c, 3000, ACK);
+		bf_run(b, BF_UP_OUT, &data, &out);
+		bf_expect_reason(b, DP_R_REPLY_ENCAP, name_of(c));
 		sweep();
 		assert_int_equal(places(c), 0);
 		client_sends(c, 3000, ACK, true);

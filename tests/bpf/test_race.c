@@ -98,16 +98,10 @@ static struct side *prepare(bool is_reply, uint8_t flags)
 	s->verdict = ACT_REDIRECT;
 	s->wrong_verdicts = 0;
 	for (uint16_t i = 0; i < FLOWS; i++) {
-		struct pkt_spec p = from_edge(c, FIRST_PORT + i, flags).pkt;
+		struct pkt_spec p =
+			(is_reply ? from_backend : from_edge)(c, FIRST_PORT + i, flags).pkt;
 
-		if (is_reply)
-			p = (struct pkt_spec){.src = "10.0.0.5",
-					      .dst = p.src,
-					      .sport = 8080,
-					      .dport = p.sport,
-					      .l4_proto = IPPROTO_TCP,
-					      .tcp_flags = flags,
-					      .payload = flags == ACK};
+		p.payload = flags == ACK;
 		p.ack = 1;
 		s->bytes = (uint32_t)pkt_build(&p, frame);
 		memcpy(s->frame[i], frame, s->bytes);
