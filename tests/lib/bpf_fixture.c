@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_flows.h"
+#include "tests/lib/bpf_frozen.h"
 #include "tests/lib/bpf_left.h"
 
 #include <arpa/inet.h>
@@ -67,7 +68,7 @@ void bf_addr(const char *text, uint8_t addr[16])
 
 int bf_map(const struct bf *b, const char *name)
 {
-	int fd = bpf_object__find_map_fd_by_name(b->skel->obj, name);
+	int fd = bpf_object__find_map_fd_by_name(b->frozen ? b->frozen : b->skel->obj, name);
 
 	if (fd < 0)
 		fail_msg("no map %s", name);
@@ -394,13 +395,13 @@ static void leave_out(const struct bf *b)
 
 bool bf_has_site;
 
-int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
+/* Opens and configures the programs, and does not load them. */
+static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 {
 	struct bf *b = calloc(1, sizeof(*b));
 	const char *require = getenv("REQUIRE");
 	struct dp_kernel kernel = {};
 	struct err e;
-	char kind[32];
 
 	if (!b)
 		return -ENOMEM;
@@ -422,6 +423,38 @@ int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
 	b->has_meta = kernel.has_meta && !getenv("NO_META");
 	b->skel->rodata->dp_keeps_choice = 1;
 	b->skel->rodata->dp_has_meta = b->has_meta;
+	*ret_bf = b;
+	return 0;
+}
+
+int bf_open_frozen(const char *path, struct bf **ret_bf)
+{
+	struct bf *b;
+	int rc = prepare(14, &b);
+
+	if (rc)
+		return rc;
+	if (bf_only)
+		leave_out(b);
+	if (!b->load_rc)
+		b->frozen = bf_frozen_load(path, b->skel->obj);
+	*ret_bf = b;
+	return b->load_rc == -EPERM ? 0 : b->load_rc;
+}
+
+const struct btf *bf_btf(const struct bf *b)
+{
+	return bpf_object__btf(b->frozen ? b->frozen : b->skel->obj);
+}
+
+int bf_open(uint32_t mesh_l2, struct bf **ret_bf)
+{
+	struct bf *b;
+	int rc = prepare(mesh_l2, &b);
+	char kind[32];
+
+	if (rc)
+		return rc;
 	if (!b->load_rc) {
 		snprintf(kind, sizeof(kind), "%u%s-%u", mesh_l2, b->has_meta ? "-meta" : "",
 			 bf_faster);
@@ -443,6 +476,7 @@ void bf_close(struct bf *b)
 {
 	if (!b)
 		return;
+	bpf_object__close(b->frozen);
 	dp__destroy(b->skel);
 	bf_keep_end(&b->keep);
 	free(b);
@@ -514,6 +548,9 @@ void bf_need(const struct bf *b)
 
 int bf_program_fd(const struct bf *b, enum bf_prog prog)
 {
+	if (b->frozen)
+		return bpf_program__fd(bpf_object__find_program_by_name(
+			b->frozen, bpf_program__name(program(b, prog))));
 	return bf_keep_fd(&b->keep, program(b, prog));
 }
 

@@ -80,7 +80,8 @@ enum bf_svc {
 
 struct dp;
 struct bf {
-	struct dp *skel; /* build/.../dp.skel.h */
+	struct dp *skel;	   /* build/.../dp.skel.h */
+	struct bpf_object *frozen; /* from bf_open_frozen(); it is loaded instead of skel */
 	struct bf_keep keep;
 	int load_rc;	   /* negative: this kernel doesn't let us; tests skip */
 	bool has_meta;	   /* XDP can leave a verdict; else TC decides about what goes on */
@@ -115,6 +116,9 @@ extern bool bf_has_site; /* load the programs of a site. Set before bf_open(), w
 /* mesh_l2: link header on the mesh device, 0 or 14. Not allowed to load is 0 with load_rc set. In the environment: NO_META=1
  * loads the programs as for a kernel without metadata, REQUIRE=meta fails on such a kernel. */
 int bf_open(uint32_t mesh_l2, struct bf **ret_bf);
+/* The same for an object file of any release, with stopped clocks (bpf_frozen.h). */
+int bf_open_frozen(const char *path, struct bf **ret_bf);
+const struct btf *bf_btf(const struct bf *b);
 void bf_close(struct bf *b);
 bool bf_can_complete(const struct bf *b); /* does this kernel know of is_complete? */
 int bf_group_setup(void **state);	  /* loads once; *state = struct bf */
