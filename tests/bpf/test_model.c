@@ -15,6 +15,7 @@ static struct model_world world, before;
 static struct rig rig;
 static struct model_answer want;
 static uint64_t seen[MODEL_HOOKS][DP_REASON_COUNT], translated[MODEL_HOOKS], unknown;
+static uint64_t outbound[DP_REASON_COUNT];
 
 /* ---- The comparison ---- */
 
@@ -123,6 +124,7 @@ static void one_world(const struct bf *b, uint64_t seed)
 			model_run(&world, in.hook, in.frame, in.len, in.mark, &want);
 		}
 		translated[in.hook] += want.is_translated;
+		outbound[want.reason] += want.is_outbound;
 		seen[in.hook][want.reason]++;
 		what = difference(in.hook, &got);
 		if (!what)
@@ -133,6 +135,20 @@ static void one_world(const struct bf *b, uint64_t seed)
 		}
 		explain(seed, i, in.hook, what, in.frame, in.len, &got);
 		fail();
+	}
+}
+
+static void check_outbound_coverage(uint64_t worlds)
+{
+	static const uint32_t reasons[] = {
+		DP_R_REPLY_ENCAP,      DP_R_REPLY_LOCAL,      DP_R_DELIVERED_BRIDGE,
+		DP_R_LOCAL_DELIVERED,  DP_R_ICMP_BACK,	      DP_R_ICMP_DELIVERED,
+		DP_R_OUTBOUND_NO_EDGE, DP_R_OUTBOUND_NO_PORT, DP_R_OUTBOUND_NO_FLOW};
+
+	for (size_t i = 0; i < sizeof(reasons) / sizeof(*reasons); i++) {
+		print_message("# outbound %-18s %llu\n", rig_reason_name(reasons[i]),
+			      (unsigned long long)outbound[reasons[i]]);
+		assert_true(outbound[reasons[i]] || worlds < WORLDS);
 	}
 }
 
@@ -158,6 +174,7 @@ static void test_programs_when_compared_with_the_model_then_same(void **state)
 			      (unsigned long long)translated[hook]);
 		assert_true(translated[hook] || worlds < WORLDS);
 	}
+	check_outbound_coverage(worlds);
 	print_message("# left out: %llu\n", (unsigned long long)unknown);
 }
 

@@ -6,6 +6,7 @@
 #include <linux/bpf.h>
 #include <linux/pkt_cls.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 
 #include "bpf/abi/dp_hash.h"
@@ -46,8 +47,8 @@ const struct dp_vip *model_vip(const struct model_world *w, const uint8_t *addr)
 	return NULL;
 }
 
-uint32_t model_svc_on(const struct model_world *w, const struct dp_vip *vip, uint8_t l4_proto,
-		      uint32_t port)
+uint32_t model_port_word(const struct model_world *w, const struct dp_vip *vip, uint8_t l4_proto,
+			 uint32_t port)
 {
 	uint32_t dir = l4_proto == IPPROTO_TCP	 ? vip->dir_tcp
 		       : l4_proto == IPPROTO_UDP ? vip->dir_udp
@@ -55,6 +56,14 @@ uint32_t model_svc_on(const struct model_world *w, const struct dp_vip *vip, uin
 	uint32_t page = dir ? w->portdir[dir * 256 + port / 256] : 0;
 
 	return page ? w->portpage[page * 256 + port % 256] : 0;
+}
+
+uint32_t model_svc_on(const struct model_world *w, const struct dp_vip *vip, uint8_t l4_proto,
+		      uint32_t port)
+{
+	uint32_t word = model_port_word(w, vip, l4_proto, port);
+
+	return word & DP_PORT_BLOCK ? 0 : word;
 }
 
 static bool backend_is_usable(const struct model_world *w, uint32_t backend_idx)
@@ -298,6 +307,9 @@ static bool icmp(struct model_step *s, struct model_choice *c)
 		model_drop(s, DP_R_ICMP_UNKNOWN);
 		return false;
 	}
+	c->backend_idx = model_block_at(s->w, q.dst, q.l4_proto, q.dport);
+	if (c->backend_idx)
+		return true;
 	vip = model_vip(s->w, q.dst);
 	c->svc_idx = vip ? model_svc_on(s->w, vip, q.l4_proto, q.dport) : 0;
 	if (!c->svc_idx) {
@@ -324,7 +336,7 @@ static bool later_fragment(struct model_step *s, struct model_choice *c)
 	if (!reason) {
 		c->svc_idx = f->svc_idx;
 		c->backend_idx = f->backend_idx;
-		if (!backend_is_usable(s->w, c->backend_idx) &&
+		if (c->svc_idx && !backend_is_usable(s->w, c->backend_idx) &&
 		    !backend_is_suspect(s->w, c->backend_idx))
 			reason = DP_R_NO_BACKEND;
 		else if (is_denied(s->w, &s->w->svc[c->svc_idx], s->p.src))
@@ -333,6 +345,20 @@ static bool later_fragment(struct model_step *s, struct model_choice *c)
 	if (reason)
 		model_drop(s, reason);
 	return !reason;
+}
+
+/* A block's backend gets the packet whatever its health, but nobody can connect to a block. */
+static bool to_block(struct model_step *s, const struct model_choice *c)
+{
+	bool is_connect = (s->p.tcp_flags & (TH_SYN | TH_ACK)) == TH_SYN;
+
+	if (is_connect || is_denied(s->w, &s->w->svc[0], s->p.src)) {
+		model_drop(s, is_connect ? DP_R_OUTBOUND_NO_FLOW : DP_R_DENIED);
+		return false;
+	}
+	if (s->p.frag)
+		model_frag_put(s, DP_FRAG_EDGE_IN)->backend_idx = c->backend_idx;
+	return true;
 }
 
 /* True: *c says who gets it; false: it has ended. */
@@ -370,6 +396,9 @@ static bool edge(struct model_step *s, uint32_t parse_reason, struct model_choic
 		model_drop(s, DP_R_PROTO_UNSUPPORTED);
 		return false;
 	}
+	c->backend_idx = model_block_at(s->w, p->dst, p->l4_proto, p->dport);
+	if (c->backend_idx)
+		return to_block(s, c);
 	c->svc_idx = model_svc_on(s->w, vip, p->l4_proto, p->dport);
 	if (!c->svc_idx && (vip->flags & DP_VIP_REJECT)) {
 		s->a->is_unknown = true;
@@ -434,7 +463,7 @@ void model_encap(struct model_step *s, uint32_t node_idx, uint32_t key, uint32_t
 	}
 	if (s->p.l3_bytes + more > s->w->host.mesh_mtu) {
 		/* Over Ethernet nothing is carried that doesn't fit. */
-		s->a->is_unknown = seq || (is_told && is_answerable(&s->p) && !(f[0] & 1));
+		s->a->is_unknown |= seq || (is_told && is_answerable(&s->p) && !(f[0] & 1));
 		/* A QUIC server is told, too: tests/bpf/test_mtu.c. */
 		s->a->is_unknown |= s->p.l4_proto == IPPROTO_UDP && s->p.is_df && !s->p.frag &&
 				    model_get16(f + s->p.l4) == 443;
@@ -483,6 +512,7 @@ void model_encap(struct model_step *s, uint32_t node_idx, uint32_t key, uint32_t
 static void xdp(struct model_step *s, uint32_t parse_reason)
 {
 	struct model_choice c = {};
+	bool has_no_row;
 
 	if (!edge(s, parse_reason, &c))
 		return;
@@ -491,9 +521,10 @@ static void xdp(struct model_step *s, uint32_t parse_reason)
 		return;
 	}
 	s->a->svc_idx = c.svc_idx;
-	s->a->verdict = s->p.frag == MODEL_LATER ? DP_VERDICT_BACKEND : DP_VERDICT_FORWARD;
-	s->a->verdict_row = s->p.frag == MODEL_LATER ? c.backend_idx : c.row;
-	model_end(s, s->p.frag == MODEL_LATER ? DP_R_FRAG_FOLLOWED : DP_R_FORWARD_CHOSEN, XDP_PASS);
+	has_no_row = s->p.frag == MODEL_LATER || !c.svc_idx;
+	s->a->verdict = has_no_row ? DP_VERDICT_BACKEND : DP_VERDICT_FORWARD;
+	s->a->verdict_row = has_no_row ? c.backend_idx : c.row;
+	model_end(s, has_no_row && s->p.frag ? DP_R_FRAG_FOLLOWED : DP_R_FORWARD_CHOSEN, XDP_PASS);
 }
 
 /* Where a flow of this service may be, if its node is suspect: a connection always, else where the service says so. */
@@ -585,4 +616,5 @@ void model_run(struct model_world *w, enum model_hook hook, const uint8_t *frame
 	} else {
 		model_reply(&s, mark);
 	}
+	ret_answer->pkt = s.p;
 }

@@ -5,6 +5,7 @@
  * World     the contents of the maps, and what the tables of flows and fragments hold; model_run() keeps those up
  * Mesh      an Ethernet, as in tests/lib/bpf_fixture.h, without fabric
  * Not here  rates, SYN floods, connection ids, what other workers passed on, errors of our own: is_unknown says so
+ * Outbound  guests that are senders by their address. Refusals, their fragments and datagrams from a service's port are unknown
  * Limits    no backend has one; tests/bpf/test_limit.c has their model
  * Time      stands still: nothing is idle, no window passes
  */
@@ -16,6 +17,7 @@
 #include <stdint.h>
 
 #include "bpf/abi/dp_abi.h"
+#include "bpf/abi/dp_outbound_abi.h"
 #include "bpf/abi/dp_reasons.h"
 
 #define MODEL_FRAME_MAX 4096
@@ -29,6 +31,7 @@
 #define MODEL_FILTERS 32
 #define MODEL_FLOWS 1024
 #define MODEL_FRAGS 1024
+#define MODEL_BLOCKS 4
 
 enum model_hook {
 	MODEL_XDP,
@@ -53,6 +56,18 @@ struct model_flow {
 	bool is_followed; /* a packet has gone there */
 };
 
+/* A flow that a guest has begun. The remote host is its client, and `local` and `bport` are the guest's socket. */
+struct model_outbound {
+	struct model_flow flow;
+	uint16_t clock; /* the upper half of its SYN's timestamp or sequence number */
+};
+
+/* A block of outbound ports. If its backend is a guest of this node, `key` names the sender. Otherwise `key` is zero. */
+struct model_block {
+	struct dp_sender_key key;
+	struct dp_sender sender;
+};
+
 /* hash=source: the backend that has flows of a client. */
 struct model_affinity {
 	uint8_t client[16];
@@ -64,6 +79,8 @@ struct model_frag {
 	struct dp_frag_key key;
 	uint32_t backend_idx, svc_idx, slot, node_idx, first_bytes, count;
 	uint8_t vip[16];
+	uint8_t local[16]; /* the guest, if the datagram is for an outbound flow */
+	bool is_outbound;
 };
 
 /* How far translation with a node has come: its packets are accepted; it takes TCP; it takes UDP too. */
@@ -92,6 +109,10 @@ struct model_world {
 	uint32_t filter_count;
 	struct model_flow flow[MODEL_FLOWS];
 	uint32_t flow_count;
+	struct model_block block[MODEL_BLOCKS];
+	uint32_t block_count;
+	struct model_outbound outbound[MODEL_FLOWS];
+	uint32_t outbound_count;
 	/* Who has had an answer by UDP: what is said to them later may be an answer, too, though the flow is forgotten. */
 	struct model_heard {
 		uint8_t client[16], local[16];
@@ -106,9 +127,24 @@ struct model_world {
 	uint32_t frag_count;
 };
 
+enum { MODEL_WHOLE, MODEL_FIRST, MODEL_LATER };
+
+struct model_pkt {
+	uint8_t src[16], dst[16];
+	uint16_t sport, dport;
+	size_t l3, l4, l3_bytes;
+	uint32_t frag_id; /* as it stands in memory */
+	size_t frag_at, frag_head;
+	uint8_t family, l4_proto, frag, tcp_flags, icmp_type, icmp_code;
+	size_t l4_bytes;
+	bool has_addrs, is_df;
+};
+
 struct model_answer {
+	struct model_pkt pkt; /* the input, or the packet in its tunnel */
 	bool is_unknown, is_translated, has_random_id;
-	int action; /* XDP_*, or TC_ACT_* */
+	bool is_outbound; /* it belongs to an outbound flow */
+	int action;	  /* XDP_*, or TC_ACT_* */
 	uint32_t reason;
 	/* XDP, where it passes: the verdict for TC */
 	uint32_t verdict, verdict_row, svc_idx;
@@ -124,19 +160,6 @@ void model_run(struct model_world *w, enum model_hook hook, const uint8_t *frame
 	       uint32_t mark, struct model_answer *ret_answer);
 
 /* ---- between the two halves of the model: model.c the edge, model_worker.c the rest, model_parse.c ---- */
-
-enum { MODEL_WHOLE, MODEL_FIRST, MODEL_LATER };
-
-struct model_pkt {
-	uint8_t src[16], dst[16];
-	uint16_t sport, dport;
-	size_t l3, l4, l3_bytes;
-	uint32_t frag_id; /* as it stands in memory */
-	size_t frag_at, frag_head;
-	uint8_t family, l4_proto, frag, tcp_flags, icmp_type, icmp_code;
-	size_t l4_bytes;
-	bool has_addrs, is_df;
-};
 
 struct model_choice {
 	uint32_t row, svc_idx, backend_idx;
@@ -223,6 +246,24 @@ struct model_affinity *model_affinity_of(struct model_world *w, const uint8_t *c
 bool model_affinity_is_open(struct model_world *w, const struct model_flow *f);
 /* Notes a flow that has begun or changed. `was_assured`: before this packet. */
 void model_affinity_note(struct model_world *w, struct model_flow *f, bool was_assured);
+
+/* model_outbound.c. Returns the backend whose block has this port, or 0. */
+uint32_t model_block_at(const struct model_world *w, const uint8_t *addr, uint8_t l4_proto,
+			uint16_t port);
+/* The offset in its block at which a socket begins to search for a port. */
+uint32_t model_block_offset(uint16_t socket_port);
+/* The flow of a packet from the remote host to the VIP, or NULL. */
+struct model_flow *model_outbound_to_vip(struct model_world *w, const struct model_pkt *p);
+/* The same after the packet was rewritten for the guest. */
+struct model_flow *model_outbound_to_guest(struct model_world *w, const struct model_pkt *p);
+/* Records a packet to a block in its flow. Returns 0, or the reason to drop it. */
+uint32_t model_outbound_in(struct model_step *s, uint32_t edge_idx, struct model_flow **ret_flow);
+/* The same for an outgoing packet that is no reply. *ret_flow is NULL if the packet is not outbound. */
+uint32_t model_outbound_out(struct model_step *s, struct model_flow **ret_flow);
+uint32_t model_port_word(const struct model_world *w, const struct dp_vip *vip, uint8_t l4_proto,
+			 uint32_t port);
+uint32_t model_next_state(uint32_t state, const struct model_pkt *p, bool is_reply);
+bool model_slot_serves(const struct model_world *w, const struct model_flow *f);
 
 /* model_search.c */
 bool model_is_midstream(const struct model_pkt *p);

@@ -22,7 +22,7 @@ static bool is_syn(const struct model_pkt *p)
 	return p->l4_proto == IPPROTO_TCP && (p->tcp_flags & TCP_SYN);
 }
 
-static uint32_t next_state(uint32_t state, const struct model_pkt *p, bool is_reply)
+uint32_t model_next_state(uint32_t state, const struct model_pkt *p, bool is_reply)
 {
 	const uint32_t both = DP_FLOW_FIN_IN | DP_FLOW_FIN_OUT;
 
@@ -59,7 +59,7 @@ static bool slot_is(const struct model_world *w, const struct model_flow *f)
 	return w->local[f->slot].use_count == f->use_count;
 }
 
-static bool slot_serves(const struct model_world *w, const struct model_flow *f)
+bool model_slot_serves(const struct model_world *w, const struct model_flow *f)
 {
 	return slot_is(w, f) && w->local[f->slot].live;
 }
@@ -180,11 +180,11 @@ static uint32_t flow_begin(struct model_step *s, uint32_t token, uint32_t edge_i
 			n.bport = (uint16_t)(n.vport + rule->shift);
 	n.use_count = l->use_count;
 	n.edge_idx = edge_idx;
-	n.state = next_state(DP_FLOW_OPEN, &s->p, false);
+	n.state = model_next_state(DP_FLOW_OPEN, &s->p, false);
 	for (uint32_t try = 0; try < 2 * PORT_TRIES; try++) {
 		n.app_cport = shifted(n.cport, try % PORT_TRIES);
 		other = flow_by_reply(w, n.client, n.local, n.app_cport, n.bport, n.l4_proto);
-		if (other && !is_flow_of(other, &s->p) && slot_serves(w, other) &&
+		if (other && !is_flow_of(other, &s->p) && model_slot_serves(w, other) &&
 		    !(try >= PORT_TRIES && is_over(other)))
 			continue;
 		if (other)
@@ -212,7 +212,7 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 		f = NULL;
 	}
 	/* Its backend is gone, or the client's port is used again. */
-	if (f && (!slot_serves(s->w, f) || ((f->state & ENDING) && is_syn(&s->p)))) {
+	if (f && (!model_slot_serves(s->w, f) || ((f->state & ENDING) && is_syn(&s->p)))) {
 		f->state |= DP_FLOW_CLOSING;
 		if (f->l4_proto == IPPROTO_TCP && slot_is(s->w, f))
 			model_affinity_note(s->w, f, f->is_assured);
@@ -226,9 +226,9 @@ static uint32_t flow_in(struct model_step *s, uint32_t token, uint32_t edge_idx,
 	    ((f->state & DP_FLOW_CLOSING) && s->w->workers[s->w->local[f->slot].svc_idx].node_end))
 		s->a->is_unknown = true;
 	is_changed = (s->p.tcp_flags & (TCP_SYN | TCP_FIN | TCP_RST)) || f->edge_idx != edge_idx ||
-		     f->state != next_state(f->state, &s->p, false);
+		     f->state != model_next_state(f->state, &s->p, false);
 	f->edge_idx = edge_idx;
-	f->state = next_state(f->state, &s->p, false);
+	f->state = model_next_state(f->state, &s->p, false);
 	if (is_changed)
 		model_affinity_note(s->w, f, f->is_assured);
 	/* The client acknowledges the SYN-ACK of another worker. */
@@ -286,9 +286,16 @@ static void hand_over(struct model_step *s, const struct dp_local *l, bool is_me
 	}
 }
 
-/* The slot that this packet goes to, and what its ports become; 0 or the reason. */
+/* p is the packet itself, or the one that it quotes. */
+static bool is_for_block(const struct model_step *s, const struct model_pkt *p)
+{
+	return (s->w->ctl.flags & DP_CTL_OUTBOUND) &&
+	       model_block_at(s->w, s->p.dst, p->l4_proto, p->dport);
+}
+
+/* Copies the packet's flow. Of a later fragment, only `slot` and `local` are known. Returns 0 or the reason. */
 static uint32_t find_backend(struct model_step *s, uint32_t token, uint32_t edge_idx,
-			     uint32_t *slot, uint16_t *cport, uint16_t *bport)
+			     struct model_flow *ret_flow)
 {
 	struct model_frag *frag = NULL;
 	struct model_flow *f = NULL;
@@ -298,17 +305,23 @@ static uint32_t find_backend(struct model_step *s, uint32_t token, uint32_t edge
 		reason = model_frag_follow(s, DP_FRAG_WORKER_IN, &frag);
 		if (reason)
 			return reason;
-		*slot = frag->slot;
+		ret_flow->slot = frag->slot;
+		memcpy(ret_flow->local, frag->local, 16);
+		s->a->is_outbound = frag->is_outbound;
 		return s->w->local[frag->slot].live ? 0 : DP_R_TOKEN_UNKNOWN;
 	}
-	reason = flow_in(s, token, edge_idx, &f);
+	s->a->is_outbound = is_for_block(s, &s->p);
+	reason = s->a->is_outbound ? model_outbound_in(s, edge_idx, &f)
+				   : flow_in(s, token, edge_idx, &f);
 	if (reason)
 		return reason;
-	*slot = f->slot;
-	*cport = f->app_cport;
-	*bport = f->bport;
-	if (s->p.frag == MODEL_FIRST)
-		model_frag_put(s, DP_FRAG_WORKER_IN)->slot = f->slot;
+	*ret_flow = *f;
+	if (s->p.frag == MODEL_FIRST) {
+		frag = model_frag_put(s, DP_FRAG_WORKER_IN);
+		frag->slot = f->slot;
+		frag->is_outbound = s->a->is_outbound;
+		memcpy(frag->local, f->local, 16);
+	}
 	return 0;
 }
 
@@ -344,11 +357,16 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 		model_drop(s, DP_R_FRAGMENT);
 		return;
 	}
-	if (!model_quoted(s, true, &q) || memcmp(q.dst, s->p.dst, 16)) {
+	if (!model_quoted(s, true, &q)) {
 		model_drop(s, DP_R_ICMP_UNKNOWN);
 		return;
 	}
-	f = flow_of(s->w, &q);
+	s->a->is_outbound = is_for_block(s, &q);
+	if (!s->a->is_outbound && memcmp(q.dst, s->p.dst, 16) != 0) {
+		model_drop(s, DP_R_ICMP_UNKNOWN);
+		return;
+	}
+	f = s->a->is_outbound ? model_outbound_to_vip(s->w, &q) : flow_of(s->w, &q);
 	vip = model_vip(s->w, q.dst);
 	/* It follows a note, or starts a search. */
 	s->a->is_unknown =
@@ -356,8 +374,8 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 		  : vip && (q.l4_proto == IPPROTO_TCP || is_too_big(s)) &&
 				s->w->workers[model_svc_on(s->w, vip, q.l4_proto, q.dport)]
 					.node_end;
-	if (!f || !slot_serves(s->w, f)) {
-		model_drop(s, DP_R_ICMP_NO_FLOW);
+	if (!f || !model_slot_serves(s->w, f)) {
+		model_drop(s, s->a->is_outbound ? DP_R_OUTBOUND_NO_FLOW : DP_R_ICMP_NO_FLOW);
 		return;
 	}
 	l = &s->w->local[f->slot];
@@ -366,7 +384,8 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 		q.l3 -= inner - ETH;
 		q.l4 -= inner - ETH;
 	}
-	model_put_quoted(s, &q, false, l->addr, f->bport, f->app_cport);
+	model_put_quoted(s, &q, false, s->a->is_outbound ? f->local : l->addr, f->bport,
+			 f->app_cport);
 	hand_over(s, l, is_mesh);
 	s->a->reason = DP_R_ICMP_DELIVERED;
 }
@@ -374,15 +393,15 @@ static void deliver_error(struct model_step *s, size_t inner, bool is_mesh)
 void model_deliver(struct model_step *s, uint32_t token, uint32_t edge_idx, size_t inner,
 		   size_t tunnel_bytes)
 {
-	uint16_t cport = 0, bport = 0;
+	struct model_flow f = {};
 	const struct dp_local *l;
-	uint32_t slot, reason;
+	uint32_t reason;
 
 	if (model_is_icmp(&s->p) && s->p.frag != MODEL_LATER) {
 		deliver_error(s, inner, tunnel_bytes);
 		return;
 	}
-	reason = find_backend(s, token, edge_idx, &slot, &cport, &bport);
+	reason = find_backend(s, token, edge_idx, &f);
 	if (reason == MODEL_HOP) {
 		if (tunnel_bytes)
 			strip(s, inner);
@@ -394,16 +413,16 @@ void model_deliver(struct model_step *s, uint32_t token, uint32_t edge_idx, size
 		model_drop(s, reason);
 		return;
 	}
-	l = &s->w->local[slot];
+	l = &s->w->local[f.slot];
 	if (tunnel_bytes)
 		strip(s, inner);
 	if (model_is_mapped4(l->addr) != (s->p.family == 4)) {
 		model_drop(s, DP_R_FAMILY_MISMATCH);
 		return;
 	}
-	model_put_addr(s, false, l->addr);
-	model_put_port(s, s->p.l4, cport);
-	model_put_port(s, s->p.l4 + 2, bport);
+	model_put_addr(s, false, s->a->is_outbound ? f.local : l->addr);
+	model_put_port(s, s->p.l4, f.app_cport);
+	model_put_port(s, s->p.l4 + 2, f.bport);
 	if (tunnel_bytes)
 		model_clamp_mss(s, tunnel_bytes);
 	model_note_sums(s);
@@ -468,10 +487,20 @@ static void answer_ping(struct model_step *s)
 	model_end(s, DP_R_PING_ANSWERED, TC_ACT_REDIRECT);
 }
 
-/* A worker's error in a VIP's name: 0 if it is about a service of that VIP. */
-static uint32_t error_out(struct model_step *s)
+/* Any node may send from a service's port, but only its owner from a block. */
+static bool may_send(const struct model_world *w, uint32_t node_idx, const uint8_t *addr,
+		     uint8_t l4_proto, uint16_t port)
 {
-	const struct dp_vip *vip;
+	const struct dp_vip *vip = model_vip(w, addr);
+	uint32_t backend_idx = model_block_at(w, addr, l4_proto, port);
+
+	return backend_idx ? DP_BE_NODE(w->backend[backend_idx]) == node_idx
+			   : vip && model_svc_on(w, vip, l4_proto, port);
+}
+
+/* A worker's error in a VIP's name: 0 if it is about a service of that VIP. */
+static uint32_t error_out(struct model_step *s, uint32_t from_idx)
+{
 	struct model_pkt q;
 
 	if (s->p.frag)
@@ -479,13 +508,11 @@ static uint32_t error_out(struct model_step *s)
 	if (!model_quoted(s, false, &q) || memcmp(q.src, s->p.dst, 16) ||
 	    memcmp(q.dst, s->p.src, 16))
 		return DP_R_ICMP_UNKNOWN;
-	vip = model_vip(s->w, q.dst);
-	return vip && model_svc_on(s->w, vip, q.l4_proto, q.dport) ? 0 : DP_R_REPLY_NOT_SERVICE;
+	return may_send(s->w, from_idx, q.dst, q.l4_proto, q.dport) ? 0 : DP_R_REPLY_NOT_SERVICE;
 }
 
 static void to_client(struct model_step *s, uint32_t from_idx, size_t inner)
 {
-	const struct dp_vip *vip;
 	struct model_frag *f = NULL;
 	uint32_t reason = 0;
 
@@ -494,10 +521,9 @@ static void to_client(struct model_step *s, uint32_t from_idx, size_t inner)
 		if (!reason && f->node_idx != from_idx)
 			reason = DP_R_REPLY_FRAGMENT;
 	} else if (model_is_icmp(&s->p)) {
-		reason = error_out(s);
+		reason = error_out(s, from_idx);
 	} else {
-		vip = model_vip(s->w, s->p.src);
-		if (!vip || !model_svc_on(s->w, vip, s->p.l4_proto, s->p.sport))
+		if (!may_send(s->w, from_idx, s->p.src, s->p.l4_proto, s->p.sport))
 			reason = DP_R_REPLY_NOT_SERVICE;
 		else if (s->p.frag)
 			model_frag_put(s, DP_FRAG_EDGE_OUT)->node_idx = from_idx;
@@ -637,7 +663,7 @@ static struct model_flow *reply_flow(struct model_step *s)
 	if (is_syn(&s->p) && !f->is_assured && f->edge_idx != s->w->self.node_idx)
 		s->is_second_syn_ack = ++f->tunnel_syn_acks == 2;
 	f->has_syn_ack |= is_syn(&s->p);
-	f->state = next_state(f->state, &s->p, true);
+	f->state = model_next_state(f->state, &s->p, true);
 	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & TCP_SYN) &&
 	    !(f->state & DP_FLOW_CLOSING))
 		f->is_assured = true;
@@ -709,6 +735,21 @@ static void reply_send(struct model_step *s, const uint8_t *vip, uint16_t vport,
 		  is_later ? DP_R_FRAG_FOLLOWED : DP_R_REPLY_ENCAP);
 }
 
+/* A packet that is no reply passes, unless it is outbound. */
+static void send_other(struct model_step *s)
+{
+	struct model_flow *f;
+	uint32_t reason = model_outbound_out(s, &f);
+
+	s->a->is_outbound = reason || f;
+	if (reason)
+		model_drop(s, reason);
+	else if (f)
+		reply_send(s, f->vip, f->vport, f->cport, edge_for(s, f->edge_idx), f->slot);
+	else
+		reply_pass(s);
+}
+
 /* A backend's, this machine's or a router's error about a client's packet. */
 static void error_back(struct model_step *s)
 {
@@ -716,15 +757,20 @@ static void error_back(struct model_step *s)
 	struct model_flow *f = NULL;
 	struct model_pkt q;
 
-	if (!model_quoted(s, false, &q) || memcmp(q.src, s->p.dst, 16)) {
-		reply_pass(s);
+	if (!model_quoted(s, false, &q)) {
+		send_other(s);
 		return;
 	}
 	if (s->hook != MODEL_BR_IN)
 		f = flow_by_reply(s->w, q.src, nowhere, q.sport, q.dport, q.l4_proto);
 	if (!f || !slot_is(s->w, f))
 		f = flow_by_reply(s->w, q.src, q.dst, q.sport, q.dport, q.l4_proto);
-	if (!f || model_vip(s->w, s->p.src) || !slot_is(s->w, f)) {
+	if (!f || model_vip(s->w, s->p.src) || !slot_is(s->w, f) ||
+	    memcmp(q.src, s->p.dst, 16) != 0) {
+		f = model_outbound_to_guest(s->w, &q);
+		s->a->is_outbound = f;
+	}
+	if (!f) {
 		reply_pass(s);
 		return;
 	}
@@ -765,7 +811,7 @@ void model_reply(struct model_step *s, uint32_t mark)
 	if (!f) {
 		if (s->p.frag)
 			s->a->is_unknown = true;
-		reply_pass(s);
+		send_other(s);
 		return;
 	}
 	if (!slot_is(s->w, f) || (f->state & DP_FLOW_ORPHAN)) {

@@ -127,6 +127,11 @@ void rig_put_world(const struct rig *r, struct model_world *w)
 	bf_table_clear(bf_map(b, "dp_workers"));
 	bf_table_clear(bf_map(b, "dp_frag"));
 	bf_table_clear(bf_map(b, "dp_frag_out"));
+	bf_table_clear(bf_map(b, "dp_alias"));
+	bf_table_clear(bf_map(b, "dp_sender"));
+	for (uint32_t i = 0; i < w->block_count; i++)
+		if (w->block[i].key.is_guest)
+			put(b, "dp_sender", &w->block[i].key, &w->block[i].sender);
 	put(b, "dp_host", &zero, &w->host);
 	put(b, "dp_self", &zero, &w->self);
 	put(b, "dp_ctl", &zero, &w->ctl);
@@ -253,7 +258,8 @@ void rig_next(const struct rig *rigs, size_t count, struct model_world *w, uint6
 		for (size_t i = 0; i < count; i++)
 			put(rigs[i].bf, map, &idx, value);
 	}
-	ret_input->hook = pick_hook(seed);
+	/* Senders need many frames to use up their ports. */
+	ret_input->hook = w->block_count && !world_rnd(seed, 8) ? MODEL_BR_IN : pick_hook(seed);
 	ret_input->len = world_frame(w, ret_input->hook, seed, ret_input->frame);
 	ret_input->mark = ret_input->hook == MODEL_MESH_OUT && !world_rnd(seed, 4) ? BF_MARK : 0;
 }

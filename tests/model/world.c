@@ -11,6 +11,8 @@
 
 #define CLIENTS 6u
 #define ROWS 251u
+#define BLOCK_LO 10240u
+#define BLOCK_PORTS 3u /* the rest of each block is a gap, so that its ports run out */
 
 uint32_t world_rnd(uint64_t *seed, uint32_t below)
 {
@@ -120,10 +122,9 @@ static void make_ports(struct model_world *w, uint32_t svc, uint32_t vip, uint32
 	}
 }
 
-static void make_svcs(struct model_world *w, uint64_t *seed)
+static void make_svcs(struct model_world *w, uint32_t *pages, uint64_t *seed)
 {
 	static const uint16_t ports[] = {53, 80, 443, 5000, 250};
-	uint32_t pages = 1;
 
 	for (uint32_t i = 1; i <= WORLD_SVCS; i++) {
 		struct dp_svc *s = &w->svc[i];
@@ -144,7 +145,7 @@ static void make_svcs(struct model_world *w, uint64_t *seed)
 		s->flags |= i % 4 == 1 ? DP_SVC_REJECT : 0;
 		make_ports(w, i, vip, s->port_lo,
 			   s->port_lo + (chance(seed, 50) ? 0 : world_rnd(seed, 300)),
-			   1 + world_rnd(seed, 3), &pages);
+			   1 + world_rnd(seed, 3), pages);
 	}
 }
 
@@ -216,10 +217,47 @@ static void make_filters(struct model_world *w, uint64_t *seed)
 	}
 }
 
+/* The first sender has its backend's address, and each other sender has a further address of its guest. */
+static void make_sender(struct model_world *w, struct model_block *b, uint64_t *seed)
+{
+	b->key.is_guest = 1;
+	b->key.is_v6 = !model_is_mapped4(b->sender.vip);
+	memcpy(b->key.addr, w->local[b->sender.slot].addr, 16);
+	if (w->ctl.flags & DP_CTL_OUTBOUND)
+		b->key.addr[15] = (uint8_t)(100 + b->sender.slot);
+	w->ctl.flags |= DP_CTL_OUTBOUND;
+	b->sender.edge_idx = chance(seed, 25) ? 1 : world_rnd(seed, 9);
+	b->sender.is_alone = chance(seed, 30);
+	b->sender.is_refused = chance(seed, 5);
+}
+
+static void make_blocks(struct model_world *w, uint32_t *pages, uint64_t *seed)
+{
+	for (uint32_t i = 1; i <= WORLD_BACKENDS && w->block_count < MODEL_BLOCKS; i++) {
+		const struct dp_local *l = &w->local[i];
+		struct model_block *b = &w->block[w->block_count];
+		bool is_guest = l->ifindex && l->backend_idx;
+		bool is_v4 = is_guest ? model_is_mapped4(l->addr) : chance(seed, 50);
+		uint32_t vip = 2 * world_rnd(seed, 4) + (is_v4 ? 1 : 2);
+		uint32_t lo = BLOCK_LO + w->block_count * DP_BLOCK_PORTS;
+
+		if (!is_guest && (DP_BE_NODE(w->backend[i]) <= 1 || chance(seed, 88)))
+			continue;
+		w->block_count++;
+		b->sender.slot = (uint16_t)i;
+		b->sender.block_lo = (uint16_t)lo;
+		memcpy(b->sender.vip, w->vip[vip].addr, 16);
+		make_ports(w, DP_PORT_BLOCK | i, vip, lo, lo + BLOCK_PORTS - 1, 3, pages);
+		if (is_guest)
+			make_sender(w, b, seed);
+	}
+}
+
 void world_make(struct model_world *w, const struct dp_host *host, const struct dp_self *self,
 		uint64_t *seed)
 {
 	static const uint16_t mtus[] = {1420, 1420, 1280, 576};
+	uint32_t pages = 1;
 
 	memset(w, 0, sizeof(*w));
 	w->host = *host;
@@ -235,9 +273,11 @@ void world_make(struct model_world *w, const struct dp_host *host, const struct 
 	make_meet(w, seed);
 	make_workers(w, seed);
 	make_vips(w, seed);
-	make_svcs(w, seed);
+	make_svcs(w, &pages, seed);
 	make_backends(w, seed);
 	make_filters(w, seed);
+	if (chance(seed, 50))
+		make_blocks(w, &pages, seed);
 }
 
 static const char *change_local(struct model_world *w, uint32_t i, uint64_t *seed, const void **ret)
@@ -360,6 +400,47 @@ static void vary(struct draft *d, uint64_t *seed)
 	s->is_vlan = odd == 8 && chance(seed, 20);
 }
 
+/* Most sockets begin their search at or just before the block's ports, because the first tries have their own rules. */
+static uint16_t socket_port(uint64_t *seed)
+{
+	uint16_t port = (uint16_t)(33000 + 2000 * world_rnd(seed, 12));
+
+	if (chance(seed, 20))
+		return chance(seed, 30) ? 8080 : port;
+	while ((model_block_offset(port) + 2) % DP_BLOCK_PORTS > BLOCK_PORTS)
+		port++;
+	return port;
+}
+
+/* From a remote host to a block, or to the guest behind it. Most flows have the same remote host, so they compete for ports. */
+static void draft_outbound(struct draft *d, const struct model_world *w, bool is_to_guest,
+			   uint64_t *seed)
+{
+	const struct model_block *b = &w->block[world_rnd(seed, w->block_count)];
+	struct model_flow f = {.cport = 25};
+
+	f.l4_proto = chance(seed, 50) ? IPPROTO_TCP : IPPROTO_UDP;
+	f.vport = (uint16_t)(b->sender.block_lo + world_rnd(seed, BLOCK_PORTS + 1));
+	f.bport = socket_port(seed);
+	memcpy(f.vip, b->sender.vip, 16);
+	memcpy(f.local, b->key.is_guest ? b->key.addr : f.vip, 16);
+	if (chance(seed, 85))
+		set_addr_no(f.client, model_is_mapped4(f.vip), "198.51.100.", "2001:db8:c::", 7);
+	else if (chance(seed, 50))
+		set_addr_no(f.client, model_is_mapped4(f.vip), "192.168.0.", "fd00::", 7);
+	else
+		client_addr(f.client, model_is_mapped4(f.vip), seed);
+	if (w->outbound_count && chance(seed, is_to_guest ? 40 : 60))
+		f = w->outbound[world_rnd(seed, w->outbound_count)].flow;
+	memset(d, 0, sizeof(*d));
+	vary(d, seed);
+	d->spec.src = text_of(f.client, d->src);
+	d->spec.dst = text_of(is_to_guest ? f.local : f.vip, d->dst);
+	d->spec.sport = f.cport;
+	d->spec.dport = is_to_guest ? f.bport : f.vport;
+	d->spec.l4_proto = f.l4_proto;
+}
+
 /* From a client to a VIP. Returns the service that it is meant for. */
 static uint32_t draft_in(struct draft *d, const struct model_world *w, uint64_t *seed)
 {
@@ -367,6 +448,10 @@ static uint32_t draft_in(struct draft *d, const struct model_world *w, uint64_t 
 	uint32_t vip = t.vip;
 	uint8_t src[16], dst[16];
 
+	if (w->block_count && chance(seed, 15)) {
+		draft_outbound(d, w, false, seed);
+		return 0;
+	}
 	memset(d, 0, sizeof(*d));
 	client_addr(src, vip & 1, seed);
 	memcpy(dst, w->vip[vip].addr, 16);
@@ -541,6 +626,22 @@ static void draft_reply(struct draft *d, const struct model_world *w, bool is_br
 		    q.src, seed);
 }
 
+/* A sender's own packet, or its error about a reply. An uplink gets only TCP, whose segments need no known sender. */
+static void draft_sent(struct draft *d, const struct model_world *w, bool is_bridge, uint64_t *seed)
+{
+	struct draft q;
+
+	if (chance(seed, 8)) {
+		draft_outbound(&q, w, true, seed);
+		draft_quote(d, &q, q.dst, q.src, seed);
+		return;
+	}
+	draft_outbound(d, w, true, seed);
+	turn(d);
+	if (!is_bridge)
+		d->spec.l4_proto = IPPROTO_TCP;
+}
+
 /* One node asks another whether its data path lives. */
 static void draft_ping(struct draft *d, uint64_t *seed)
 {
@@ -601,6 +702,9 @@ size_t world_frame(const struct model_world *w, enum model_hook hook, uint64_t *
 		draft_ping(&d, seed);
 	else if (hook == MODEL_MESH_IN || (hook == MODEL_MESH_OUT && chance(seed, 10)))
 		draft_tunnel(&d, w, seed);
+	else if (w->block_count && (hook == MODEL_BR_IN || hook == MODEL_UP_OUT) &&
+		 chance(seed, hook == MODEL_BR_IN ? 70 : 3))
+		draft_sent(&d, w, hook == MODEL_BR_IN, seed);
 	else if (hook == MODEL_UP_OUT || hook == MODEL_BR_IN || hook == MODEL_MESH_OUT)
 		draft_reply(&d, w, hook == MODEL_BR_IN, seed);
 	else if (chance(seed, 8))
