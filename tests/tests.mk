@@ -57,12 +57,12 @@ BUILDS := tests/lib/test_release_builds.sh $(if $(SAN),,tests/lib/test_sanitizer
 # Every test, as an argument of $(RUN). A test is long if it needs the sanitizer build, or if its source has a comment line
 # "Long: why". All others are quick, so each test is in exactly one of `make test` and `make test-long`.
 TESTS  := $(foreach c,layers headers lint,check-$(c)=tests/lib/check_$(c).sh) \
-          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/bpf/test_budgets.py tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
+          tests/lib/test_lint_history.sh tests/lib/test_build_flags.sh tests/lib/test_case_filter.sh tests/lib/test_package.sh tests/bench/test_page.sh tests/bench/test_routes.sh tests/bpf/test_budgets.py tests/bpf/test_release.sh tests/lib/test_version.sh tests/lib/test_problem_reporters.sh tests/lib/test_downgrade_keys.sh $(VM) $(PLATFORM) $(BUILDS) $(NET) $(SIM) $(BPFT) $(UNIT) $(addprefix fuzz=,$(FUZZ)) $(ASAN_TESTS)
 LONG_RE := ^(\#|/\*| \*) Long: .
 MARKED := $(patsubst %.c,$(OUT)/%,$(shell grep -rlE --include='test_*' '$(LONG_RE)' tests))
 LONG   := $(filter $(MARKED) $(ASAN_TESTS),$(TESTS))
 QUICK  := $(filter-out $(LONG),$(TESTS))
-programs_of = $(filter $(OUT)/%,$(subst =, ,$(1)))
+programs_of = $(filter $(OUT)/%,$(subst =, ,$(1:tests/bpf/test_release.sh=$(OUT)/tests/bpf/compare_release)))
 
 .PHONY: lab demo test test-long test-platforms test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-feature check-vm check-layers check-headers \
         fuzz fuzz-replay asan lint format bpf-stats model sim sim-false sim-regions sim-region-nemesis
@@ -193,6 +193,11 @@ model: ## programs against the reference model: SEEDS worlds, a thousand frames 
 model: $(OUT)/tests/bpf/test_model
 	$(Q)SEEDS=$(SEEDS) SEED=$(or $(SEED),$$(date +%s)) $(OUT)/tests/bpf/test_model
 
+.PHONY: compare-release
+compare-release: ## programs against those of release 6c5eb43, on the model's worlds (SEEDS and SEED as for model)
+compare-release: $(OUT)/tests/bpf/compare_release
+	$(Q)SEEDS=$(SEEDS) SEED=$(or $(SEED),$$(date +%s)) OUT=$(OUT) tests/bpf/test_release.sh
+
 # From FIRST on (1); the nemesis goes on after a failure and names every seed that failed.
 sim: ## the long simulation: SEEDS seeds from FIRST on, nemesis and anti-entropy
 sim: $(OUT)/tests/sim/test_nemesis $(OUT)/tests/sim/test_records
@@ -294,7 +299,7 @@ $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(
 	$(LINK) $(CMOCKA)
 $(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA)
-$(OUT)/tests/bpf/test_model: $(MODEL)
+$(OUT)/tests/bpf/test_model $(OUT)/tests/bpf/compare_release: $(MODEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)

@@ -107,6 +107,7 @@ struct bpf_object *bf_frozen_load(const char *path, struct bpf_object *settings)
 	obj = bpf_object__open_mem(image, bytes, NULL);
 	assert_non_null(obj);
 	configure(obj, settings);
+	bpf_map__set_map_flags(bpf_object__find_map_by_name(obj, "dp_bport"), BPF_F_MMAPABLE);
 	assert_int_equal(bpf_object__load(obj), 0);
 	if (bpf_object__find_map_by_name(obj, "dp_stages"))
 		assert_int_equal(dp_stages_connect(obj), 0);

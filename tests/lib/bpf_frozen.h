@@ -7,7 +7,7 @@
 #include <bpf/libbpf.h>
 
 /* Takes the map sizes, the constants and the choice of programs from `settings`, by name. A failure ends the test.
- * The caller closes the result. */
+ * dp_bport can be mapped, so that a test can clear it quickly. The caller closes the result. */
 struct bpf_object *bf_frozen_load(const char *path, struct bpf_object *settings);
 
 #endif
