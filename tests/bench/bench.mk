@@ -2,6 +2,7 @@
 # The benchmarks. tests/tests.mk includes this file.
 
 BENCH_SKEL := $(OUT)/tests/bench/bench.skel.h $(OUT)/tests/bench/live.skel.h
+BENCH_QUERIES := $(OUT)/tests/bench/query_cost $(OUT)/tests/bench/card.bpf.o
 
 .PHONY: bench bench-gossip bench-failover bench-limits bench-page
 bench-page: ## measure this commit, and rewrite the figures of the benchmarks page and the README (about 30 minutes on an idle machine)
@@ -49,7 +50,9 @@ BENCH_GOSSIP := $(addprefix $(OUT)/tests/bench/,edged gossip_bench gossip_sim)
 .PHONY: bench-gossip-build
 bench-gossip-build: $(BENCH_GOSSIP)
 .PHONY: bench-build
-bench-build: $(BENCH)
+bench-build: $(BENCH) $(BENCH_QUERIES)
+$(OUT)/tests/bench/query_cost: $(OUT)/tests/bench/query_cost.o
+	$(LINK)
 $(OUT)/tests/bench/bench_prog.o $(OUT)/tests/bench/bench_live.o: | $(BENCH_SKEL)
 $(OUT)/tests/bench/bench_prog: $(OUT)/tests/bench/bench_peer.o
 $(BENCH): $(OUT)/tests/bench/%: $(OUT)/tests/bench/%.o $(OUT)/tests/bench/world.o $(OUT)/libedge.a
