@@ -20,16 +20,18 @@ char LICENSE[] SEC("license") = "Dual BSD/GPL";
 
 struct {
 	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
+	__uint(max_entries, BENCH_CPU_JOB(BENCH_CPUS_MAX));
 	__type(key, __u32);
 	__type(value, struct bench_job);
 } bench_job SEC(".maps");
 
+const volatile __u32 bench_has_cpu_jobs = 0; /* set before loading */
+
 static __always_inline struct bench_job *job(void)
 {
-	__u32 zero = 0;
+	__u32 key = bench_has_cpu_jobs ? BENCH_CPU_JOB(bpf_get_smp_processor_id()) : 0;
 
-	return bpf_map_lookup_elem(&bench_job, &zero);
+	return bpf_map_lookup_elem(&bench_job, &key);
 }
 
 /* The next flow: spreads over addresses and ports so that neighbours in time are strangers. */

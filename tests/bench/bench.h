@@ -10,6 +10,10 @@
 #define BENCH_TEMPLATE_GRE 70u	/* Ethernet, IPv4, GRE with key, IPv4, UDP */
 #define BENCH_TEMPLATE_BARE 42u /* Ethernet, IPv4, UDP */
 
+/* An unused entry lies between the jobs of two CPUs, so that they share no cache line. */
+#define BENCH_CPUS_MAX 1024u
+#define BENCH_CPU_JOB(cpu) (2 * (cpu))
+
 struct bench_job {
 	__u64 ns; /* TC: time inside the program */
 	__u64 runs;

@@ -54,6 +54,6 @@ bench-build: $(BENCH) $(BENCH_QUERIES)
 $(OUT)/tests/bench/query_cost: $(OUT)/tests/bench/query_cost.o
 	$(LINK)
 $(OUT)/tests/bench/bench_prog.o $(OUT)/tests/bench/bench_live.o: | $(BENCH_SKEL)
-$(OUT)/tests/bench/bench_prog: $(OUT)/tests/bench/bench_peer.o
+$(OUT)/tests/bench/bench_prog: $(OUT)/tests/bench/bench_peer.o $(OUT)/tests/bench/bench_cpus.o
 $(BENCH): $(OUT)/tests/bench/%: $(OUT)/tests/bench/%.o $(OUT)/tests/bench/world.o $(OUT)/libedge.a
 	$(LINK)

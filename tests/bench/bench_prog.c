@@ -33,6 +33,7 @@
 #include "bpf/abi/dp_reasons.h"
 #include "edge/forwarder/loader/stages.h"
 #include "tests/bench/bench.h"
+#include "tests/bench/bench_cpus.h"
 #include "tests/bench/bench_peer.h"
 #include "tests/bench/world.h"
 
@@ -60,6 +61,7 @@ struct row {
 	bool is_new;	   /* TC: every packet a new flow */
 	bool is_back;	   /* TC: a reply on its way out to a client */
 	bool is_alone;	   /* TC: a system call between packets, so caches are cold */
+	bool is_parallel;  /* TC: each CPU has its own job */
 	uint16_t port;	   /* 0: BENCH_PORT */
 	uint32_t vips;	   /* that traffic is for, in turn; 0: one */
 	uint32_t loaded;   /* VIPs that are there besides those */
@@ -314,13 +316,6 @@ static double run(const char *prog, const uint8_t *frame, size_t len, uint32_t p
 	return (double)o.duration;
 }
 
-static int by_value(const void *a, const void *b)
-{
-	double x = *(const double *)a, y = *(const double *)b;
-
-	return (x > y) - (x < y);
-}
-
 static void get_job(struct bench_job *j)
 {
 	uint32_t zero = 0;
@@ -470,7 +465,7 @@ static void measure(const struct row *given)
 	bench_put("bench_job", &zero, &j);
 	for (int i = 0; i < RUNS; i++)
 		ns[i] = r->prog ? once_tc(r, &j, frame, len) : once_xdp(frame, len);
-	qsort(ns, RUNS, sizeof(*ns), by_value);
+	bench_sort(ns, RUNS);
 	printf("| %-32s | %6.1f | %6.1f |\n", r->name, ns[0], ns[RUNS / 2]);
 	fflush(stdout);
 }
@@ -490,6 +485,7 @@ static struct bench *load(const struct row *r, uint32_t stage)
 	s->rodata->dp_mesh_l2 = r->is_fabric && !r->is_site ? 14 : 0;
 	s->rodata->dp_has_site = r->is_site;
 	s->rodata->bench_stage = stage;
+	s->rodata->bench_has_cpu_jobs = r->is_parallel;
 	s->rodata->dp_has_meta = bench_kernel()->has_meta;
 	bench_sizes();
 	if (bench__load(s) || dp_stages_connect(s->obj))
@@ -526,7 +522,7 @@ static void measure_stages(void)
 		for (int i = 0; i < RUNS; i++)
 			ns[i] = run("bench_stages", frame, len, repeat, &rv) -
 				run("bench_null", frame, len, repeat, &rv);
-		qsort(ns, RUNS, sizeof(*ns), by_value);
+		bench_sort(ns, RUNS);
 		printf("| %-32s | %6.1f | %6.1f |\n", step[stage], ns[RUNS / 2] - last,
 		       ns[RUNS / 2]);
 		last = ns[RUNS / 2];
@@ -550,6 +546,38 @@ static void measure_peer(void)
 	bench__destroy(s);
 }
 
+/* Returns the exit status. While one thread is preempted, the other can replace flows that still wait for their replies. */
+static int measure_cpus(void)
+{
+	const struct row r = {.family = 4, .l4_proto = IPPROTO_UDP, .is_parallel = true};
+	struct bench *s = load(&r, 0);
+	struct bench_flow flow = {
+		.feed_fd = prog_fd("bench_feed"),
+		.request.job = {.ifindex = mesh_ifindex},
+		.reply.job = {.ifindex = LOOPBACK, .is_reply = 1},
+	};
+	unsigned long long sent, delivered, answered;
+
+	bench_fill(&(struct bench_world){
+		.family = 4, .vips = 1, .per_vip = 1, .backends = 1, .is_worker = true});
+	flow.request.bytes = (uint32_t)tunnelled(&r, flow.request.frame);
+	flow.reply.bytes = (uint32_t)reply(&r, flow.reply.frame);
+	put_template(&flow.request.job, flow.request.frame, BENCH_TEMPLATE_GRE);
+	put_template(&flow.reply.job, flow.reply.frame, BENCH_TEMPLATE_BARE);
+	attach("bench_tc_mesh_in", mesh_ifindex);
+	attach("bench_tc_up_out", LOOPBACK);
+	sent = bench_cpus(&flow, repeat);
+	delivered = reason_total(DP_R_DELIVERED_HOST);
+	answered = reason_total(DP_R_REPLY_ENCAP);
+	bench__destroy(s);
+	printf("Of %llu flows, %llu were delivered and %llu answered.\n", sent, delivered,
+	       answered);
+	if (delivered == sent && answered >= sent - sent / 1000)
+		return 0;
+	fprintf(stderr, "bench: expected all flows to be delivered, and 99.9 %% to be answered\n");
+	return 1;
+}
+
 static void set_repeat(const char *text)
 {
 	char *end;
@@ -565,7 +593,7 @@ static void set_repeat(const char *text)
 int main(int argc, char **argv)
 {
 	if (argc > 2) {
-		fprintf(stderr, "usage: %s [ROW | steps | kernel]\n", argv[0]);
+		fprintf(stderr, "usage: %s [ROW | steps | cpus | kernel]\n", argv[0]);
 		return 2;
 	}
 	if (getenv("REPEAT"))
@@ -579,6 +607,8 @@ int main(int argc, char **argv)
 		return 0;
 	}
 	enter_space();
+	if (argc > 1 && !strcmp(argv[1], "cpus"))
+		return measure_cpus();
 	printf("| %-32s | %6s | %6s |\n|---|---|---|\n", "ns per packet, net", "best", "median");
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		struct bench *s;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# All benchmarks, or the parts named: prog, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load. Each prints its own results.
+# All benchmarks, or the parts named: prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load. Each prints its own results.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 OUT=${OUT:-build/std}
@@ -11,6 +11,7 @@ tests/bench/machine.sh
 for part in $parts; do
 	case $part in
 	prog) "$OUT/tests/bench/bench_prog" ;;
+	cpus) "$OUT/tests/bench/bench_prog" cpus ;;
 	live) tests/bench/live.sh ;;
 	peers) for kind in ${WIREGUARD:-own debian13 emulated}; do WIREGUARD=$kind tests/bench/peers.sh; done ;;
 	queries) tests/bench/queries.sh ;;
@@ -22,7 +23,7 @@ for part in $parts; do
 	containers) tests/bench/containers.sh ;;
 	labels) tests/bench/labels.sh ;;
 	*)
-		echo "bench: part: got $part, want prog, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load" >&2
+		echo "bench: part: got $part, want prog, cpus, live, mesh, containers, labels, peers, queries, idle, proxy, outbound, load" >&2
 		exit 2
 		;;
 	esac

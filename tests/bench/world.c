@@ -26,6 +26,18 @@ void bench_die(const char *what)
 	exit(1);
 }
 
+static int by_value(const void *a, const void *b)
+{
+	double x = *(const double *)a, y = *(const double *)b;
+
+	return (x > y) - (x < y);
+}
+
+void bench_sort(double *values, size_t count)
+{
+	qsort(values, count, sizeof(*values), by_value);
+}
+
 const struct dp_kernel *bench_kernel(void)
 {
 	static struct dp_kernel kernel;

@@ -41,6 +41,7 @@ static inline uint32_t bench_vip(uint32_t vips)
 /* What the running kernel allows, found out at the first call: dp_has_meta is set by it, before loading. */
 const struct dp_kernel *bench_kernel(void);
 void bench_die(const char *what);
+void bench_sort(double *values, size_t count);
 int bench_map_fd(const char *name);
 void bench_put(const char *map, const void *key, const void *value);
 void bench_map4(uint32_t addr, uint8_t out[16]);
