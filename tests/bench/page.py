@@ -6,6 +6,7 @@ A block lies between the lines "<!-- bench-page: NAME -->" and "<!-- end -->".
 The output of each finished part is kept under $OUT/bench-page, so a second run for
 the same commit, machine and settings repeats only the parts that failed.
 `make bench-page` builds the programs and starts this script in the root of the tree.
+With the argument "queries", the script runs only that part and rewrites its blocks.
 """
 
 import concurrent.futures
@@ -28,9 +29,9 @@ SIM_NODES = os.environ.get("SIM_NODES", "1000")
 
 PAGES = {
     "docs/reference/benchmarks.md": (
-        "run emulated debian13 path failover backends idle simulation"
+        "run queries emulated path failover backends idle simulation"
     ),
-    "README.md": "headlines",
+    "README.md": "new_flows headlines",
 }
 BLOCK = re.compile(r"(<!-- bench-page: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 MONTH_S = 30 * 86400
@@ -40,8 +41,8 @@ IDLE = {n: f"NODES={n} RUNS={RUNS} tests/bench/idle.sh" for n in IDLE_MESHES}
 LARGE_MESHES = [n for n in IDLE_NODES if int(n) > 10]
 # These parts measure time or fill the CPUs, so each has the machine to itself.
 TIMED = {
-    "path": f"RUNS={RUNS} LOADS='dns http tcp quic' tests/bench/peers.sh",
-    "debian13": f"RUNS={RUNS} WIREGUARD=debian13 tests/bench/peers.sh",
+    "path": f"RUNS={RUNS} PATHS='site direct' LOADS='dns http tcp quic' "
+    "tests/bench/peers.sh",
     "kill": f"NODES=2 {FAILOVER}/kill.sh",
     "cut": f"{FAILOVER}/cut.sh",
     "edge": f"{FAILOVER}/edge.sh",
@@ -53,6 +54,7 @@ TIMED = {
 }
 # These parts count bytes or use virtual time, so they run together.
 UNTIMED = {
+    "queries": "tests/bench/queries.sh",
     "emulated": "RUNS=3 WIREGUARD=emulated tests/bench/peers.sh",
     "simulation": f"{OUT}/tests/bench/region_sim {SIM_NODES} 20 1 0",
     **{f"idle-{n}": IDLE[n] for n in IDLE_MESHES if n not in LARGE_MESHES},
@@ -123,13 +125,13 @@ def run_part(name, command, commit, machine):
     return part.stdout
 
 
-def run_parts(commit, machine):
+def run_parts(names, commit, machine):
     def run(name):
         return name, run_part(name, {**TIMED, **UNTIMED}[name], commit, machine)
 
-    outputs = dict(map(run, TIMED))
+    outputs = dict(map(run, (name for name in names if name in TIMED)))
     with concurrent.futures.ThreadPoolExecutor(len(UNTIMED)) as pool:
-        outputs.update(pool.map(run, UNTIMED))
+        outputs.update(pool.map(run, (name for name in names if name in UNTIMED)))
     failed = ", ".join(name for name, text in outputs.items() if text is None)
     if failed:
         sys.exit(f"bench-page: no page was changed, because parts failed: {failed}")
@@ -169,7 +171,7 @@ def path_table(text):
     return table(
         [
             re.search(r"^WireGuard: (.*)", text, re.MULTILINE)[1],
-            "DNS queries",
+            "DNS queries on 100 sockets",
             "New HTTP connections",
             "TCP download",
             "QUIC download",
@@ -223,12 +225,25 @@ def simulation_table(text):
     )
 
 
+def query_blocks(text, commit):
+    kernel = re.search(r"^Kernel: (.*)", text, re.MULTILINE)[1]
+    _, *rows = rows_of(text, "Backend on the host").items()
+    return {
+        "queries": f"These two tables are from commit {commit}, measured on "
+        f"{datetime.date.today()} under {kernel}.\n\n{text[text.index('|'):].strip()}",
+        "new_flows": table(
+            ["Balancer", "Front machine", "Worker", "Relative work"],
+            [[name, *cells[:3]] for name, cells in rows],
+        ),
+    }
+
+
 def headlines(outputs, machine):
     ratios = rows_of(outputs["emulated"], "relative")
     work = table(
-        ["Balancer", "DNS queries", "New HTTP connections", "TCP bytes", "QUIC bytes"],
+        ["Balancer", "New HTTP connections", "TCP bytes", "QUIC bytes"],
         [
-            [path, *(cell.split()[0] for cell in ratios[path])]
+            [path, *(cell.split()[0] for cell in ratios[path][1:])]
             for path in ("edge without XDP", "nftables DNAT", "nginx stream")
         ],
     )
@@ -238,8 +253,7 @@ def headlines(outputs, machine):
 
     month_gb = idle_row(outputs, "tutorial")[-1]
     return f"""\
-The table shows work per instruction over kernel WireGuard, where the tunnel without \
-a balancer is 1. Only edge keeps the client's address.
+Other traffic gives this relative work, with the client included:
 
 {work}
 
@@ -253,9 +267,10 @@ edge loses power. keepalived's defaults take {outage("layer2", "keepalived-power
 
 def make_blocks(outputs, commit, machine):
     return {
-        "run": f"Commit {commit}, measured on {datetime.date.today()} on {machine}. "
+        "run": "Unless a section names another commit or command, its figures are from "
+        f"commit {commit}, measured on {datetime.date.today()} on {machine}. "
         f"Rounds: {RUNS}. Failures of each kind: {EVENTS}.",
-        **{p: path_table(outputs[p]) for p in ("emulated", "debian13", "path")},
+        **{p: path_table(outputs[p]) for p in ("emulated", "path")},
         "failover": failover_table(outputs),
         "backends": backends_table(outputs["backends"]),
         "idle": table(
@@ -268,6 +283,9 @@ def make_blocks(outputs, commit, machine):
 
 
 def main():
+    only = sys.argv[1:]
+    if only not in ([], ["queries"]):
+        sys.exit(f"bench-page: got '{' '.join(only)}', expected queries or nothing")
     commit = clean_commit()
     pages = {path: pathlib.Path(path).read_text() for path in PAGES}
     for path, text in pages.items():
@@ -278,10 +296,17 @@ def main():
     machine = "{} cores of {} under Linux {}".format(
         *re.match(r"machine: (\d+) x (.*), kernel (.*), commit", described).groups()
     )
-    blocks = make_blocks(run_parts(commit, machine), commit, machine)
+    outputs = run_parts(only or [*TIMED, *UNTIMED], commit, machine)
+    blocks = query_blocks(outputs["queries"], commit)
+    if not only:
+        blocks.update(make_blocks(outputs, commit, machine))
+
+    def rewrite(old):
+        start, name, end = old.groups()
+        return f"{start}\n{blocks[name]}\n\n{end}" if name in blocks else old[0]
+
     for path, text in pages.items():
-        text = BLOCK.sub(lambda old: f"{old[1]}\n{blocks[old[2]]}\n\n{old[3]}", text)
-        pathlib.Path(path).write_text(text)
+        pathlib.Path(path).write_text(BLOCK.sub(rewrite, text))
         say(f"wrote {path}")
 
 

@@ -7,7 +7,7 @@ set -u
 PAGE=docs/reference/benchmarks.md
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-cp --parents README.md $PAGE .gitignore tests/bench/{page.py,peers_table.py,machine.sh} "$dir"
+cp --parents README.md $PAGE .gitignore tests/bench/{page.py,peers_table.py,queries_table.py,machine.sh} "$dir"
 cd "$dir" || exit 1
 export OUT=build/std RUNS=3 EVENTS=2 BACKENDS='1000 2000' IDLE_NODES=2 SIM_NODES=1000
 mkdir -p tests/bench/failover $OUT/tests/bench
@@ -35,6 +35,13 @@ results() { # UNIT MEDIAN WORST FILE...
 		done
 	done | tests/bench/peers_table.py
 } | benchmark tests/bench/peers.sh
+costs() { # INSTRUCTIONS: those of edge's worker for a new flow
+	echo 'kernel 6.1'
+	printf 'cost %s 40000 40000\n' {routed,ipvs,nftables,remote-port,remote-edge}\ {new,lasting} {tc,nginx}\ lasting 'nginx-once new'
+	printf 'cost %s\n' "tc new 40000 $1" 'empty-xdp '{new,lasting}' 43000 40000' 'xdp '{new,lasting}' 45000 58000' \
+		'local-port '{new,lasting}' 30000 0' 'local-edge '{new,lasting}' 20000 0'
+}
+costs 60000 | tests/bench/queries_table.py | benchmark tests/bench/queries.sh
 results ms 5.21 12.4 udp-last tcp-last | benchmark tests/bench/failover/kill.sh
 results s 0.31 0.42 udp-all | benchmark tests/bench/failover/cut.sh
 results s 0.15 0.16 udp | benchmark tests/bench/failover/edge.sh
@@ -57,7 +64,7 @@ benchmark $OUT/tests/bench/region_sim <<'SAMPLE'
 SAMPLE
 
 commit() { git add -A && git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -qm test; }
-generate() { : >build/ran && tests/bench/page.py; }
+generate() { : >build/ran && tests/bench/page.py "$@"; }
 refuses() { # MESSAGE: and changes no file
 	local before output
 	before=$(git diff)
@@ -82,7 +89,10 @@ rm build/fail
 ok 'the next run succeeds' generate
 ok 'it repeats only the failed part' ran $'cut.sh\n'
 
-ok 'the page names the commit' has $PAGE "Commit $(git rev-parse --short HEAD), measured on 2"
+first=$(git rev-parse --short HEAD)
+ok 'the page names the commit' has $PAGE "its figures are from commit $first, measured on 2"
+ok 'the cost of an empty XDP program is subtracted' has $PAGE '| edge with XDP | 42.0 | 58.0 | 0.80 |'
+ok 'a container is compared with a published port' has $PAGE '| One machine: edge | 20.0 |  | 1.50 |'
 ok 'a ratio has its spread' has $PAGE '| nginx stream | 1.25 (0.75 to 1.75) |'
 ok 'the baseline has its absolute figure' has $PAGE '| WireGuard without a balancer | 1 (2,000 queries) |'
 ok 'milliseconds are kept' has $PAGE '| A UDP backend is killed | 5.2 | 12 |'
@@ -96,6 +106,14 @@ ok 'the README has the same ratio' has README.md '| nginx stream | 1.25 |'
 ok 'the README has the same outages' has README.md "0.4 s after its edge loses power. keepalived's defaults take 3.4 s."
 ok "the page's prose is unchanged" keeps_prose $PAGE
 ok "the README's prose is unchanged" keeps_prose README.md
+
+costs 120000 | tests/bench/queries_table.py | benchmark tests/bench/queries.sh
+commit
+ok 'the queries can be measured alone' generate queries
+ok 'no other part runs' ran $'queries.sh\n'
+ok 'the README has the cost of a new flow' has README.md '| edge without XDP | 40.0 | 120.0 | 0.50 |'
+ok 'the new tables name their commit' has $PAGE "tables are from commit $(git rev-parse --short HEAD),"
+ok 'the other figures keep their commit' has $PAGE "its figures are from commit $first,"
 
 commit
 echo cut.sh >build/fail
