@@ -3,7 +3,7 @@
 # Counts each machine's instructions per DNS query, for new and for lasting flows, on Debian's kernel in QEMU.
 # The script extends the lab of peers.sh, and query_cost.c does the counting. ROUNDS sets the number of batches for each figure.
 set -u -o pipefail
-: "${ROUNDS:=31}" "${OUT:=build/std}"
+: "${ROUNDS:=61}" "${OUT:=build/std}"
 if [ -z "${VM_BOOT-}" ]; then
 	packaging/deps.sh ipvsadm:ipvsadm gtlsserver:ngtcp2-server >&2 || exit 1
 	VM_ICOUNT=1 tests/vm/vm.sh --seconds 3000 "LAB_SLOW=20 OUT=${OUT@Q} ROUNDS=${ROUNDS@Q} ${0@Q}" | tests/bench/queries_table.py

@@ -234,6 +234,27 @@ static void warm_up(void)
 	}
 }
 
+/* The order is random, so that a machine's periodic work does not always fall on the same path. */
+static void run_round(long round)
+{
+	uint32_t order[PATHS_MAX] = {0}, count = (uint32_t)(paths_end - paths);
+
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t other = arc4random_uniform(i + 1);
+
+		order[i] = order[other];
+		order[other] = i;
+	}
+	for (uint32_t i = 0; i < count; i++) {
+		struct path *p = &paths[order[i]];
+
+		exchange(p, BATCH, round);
+		if (p->answered != BATCH)
+			errx(1, "%s, %s flows, round %ld: got %u answers, expected %d", p->name,
+			     p->flows, round, p->answered, BATCH);
+	}
+}
+
 static bool parse_machine(const char *line)
 {
 	char interface[16], mac[18], address[16];
@@ -321,12 +342,7 @@ int main(int argc, char **argv)
 	set_kernel_forwarding(false);
 	warm_up();
 	for (long round = 0; round < rounds; round++)
-		for (struct path *p = paths; p < paths_end; p++) {
-			exchange(p, BATCH, round);
-			if (p->answered != BATCH)
-				errx(1, "%s, %s flows, round %ld: got %u answers, expected %d",
-				     p->name, p->flows, round, p->answered, BATCH);
-		}
+		run_round(round);
 	set_kernel_forwarding(true);
 	for (struct path *p = paths; p < paths_end; p++)
 		printf("%s %s %ld %ld\n", p->name, p->flows,
