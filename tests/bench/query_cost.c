@@ -219,7 +219,7 @@ static void exchange(struct path *path, unsigned queries, long round)
 
 		if (!is_gossip)
 			path->instructions[m == path->front ? FRONT : WORKER][round] +=
-				instructions / queries;
+				instructions;
 		collect(path);
 	}
 }
@@ -346,7 +346,7 @@ int main(int argc, char **argv)
 	set_kernel_forwarding(true);
 	for (struct path *p = paths; p < paths_end; p++)
 		printf("%s %s %ld %ld\n", p->name, p->flows,
-		       lower_quartile(p->instructions[FRONT], rounds),
-		       lower_quartile(p->instructions[WORKER], rounds));
+		       lower_quartile(p->instructions[FRONT], rounds) / BATCH,
+		       lower_quartile(p->instructions[WORKER], rounds) / BATCH);
 	return 0;
 }

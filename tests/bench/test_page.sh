@@ -64,6 +64,7 @@ benchmark $OUT/tests/bench/region_sim <<'SAMPLE'
 SAMPLE
 
 commit() { git add -A && git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -qm test; }
+# shellcheck disable=SC2120 # ok passes the arguments
 generate() { : >build/ran && tests/bench/page.py "$@"; }
 refuses() { # MESSAGE: and changes no file
 	local before output
