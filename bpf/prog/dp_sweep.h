@@ -10,8 +10,10 @@
 #include "bpf/worker/dp_conntrack_assure.h"
 #include "bpf/worker/dp_socket.h"
 
-#define DP_UNANSWERED_S                                                                            \
-	2 /* a client acknowledges data sooner, and a backend delays no ACK for longer */
+/* A client acknowledges data within this time, and a backend delays no ACK for longer. */
+#define DP_UNANSWERED_S 2
+/* With default settings, a kernel retransmits for longer than this, even after close(). */
+#define DP_GIVE_UP_MIN_S 45
 #define DP_RETRANSMIT_MAX_S 130 /* Linux repeats a segment after 120 s at the latest */
 #define DP_COUNT_DELETED (-(1 << 30))
 
@@ -45,26 +47,40 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 	found = dp_socket_state(skb, &w->rev_key, r);
 	if (!found && dp_flow_is_abandoned(w, r))
 		found = DP_FLOW_LAPSED;
-	return found & ~r->state ? dp_state_change(r, found, 0) : 0;
+	if (found & ~r->state)
+		dp_state_change(r, found, 0);
+	return 0;
+}
+
+/* Could a lapsed connection be only idle? The backend's last segment may have been a window update, which gets no answer. */
+static __always_inline int dp_lapse_is_uncertain(const struct dp_flow_fwd *f,
+						 const struct dp_flow_rev *r)
+{
+	__s32 unanswered_s = (__s32)(r->seen_s - f->seen_s);
+
+	return !(r->state & DP_FLOW_HAD_SOCKET) && unanswered_s > DP_UNANSWERED_S &&
+	       unanswered_s <= DP_GIVE_UP_MIN_S;
 }
 
 /* Judges a flow by its reverse entry, which the packets of both directions refresh. */
 static __always_inline void dp_sweep_rev(struct dp_work *w, struct dp_room *room)
 {
 	struct dp_flow_rev *r = bpf_map_lookup_elem(&dp_rev, &w->rev_key);
-	__u32 proto = w->rev_key.l4_proto, is_tcp = proto == IPPROTO_TCP;
+	__u32 proto = w->rev_key.l4_proto, is_tcp = proto == IPPROTO_TCP, is_live;
 	struct dp_flow_fwd *f;
 
 	if (!r)
 		return;
-	if (dp_rev_stand(r, proto, 1) != DP_STAND_NOT &&
-	    (!(r->state & DP_FLOW_LAPSED) || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
+	is_live = dp_rev_stand(r, proto, 1) != DP_STAND_NOT;
+	if (is_live && (!(r->state & DP_FLOW_LAPSED) || dp_ago_s(r->seen_s) <= DP_IDLE_TCP_HALF_S))
 		return;
 	w->rev = *r;
 	dp_fwd_key_back(w);
 	f = dp_fwd_assured(&w->fwd_key);
 	if (f && !dp_fwd_is_of(f, w))
 		f = 0;
+	if (is_live && is_tcp && f && dp_lapse_is_uncertain(f, r))
+		return;
 	/* An expired flow serves late replies while there is room. TCP stays longer, because dp_client covers only UDP. */
 	if (f && dp_slot_is(dp_local_get(r->slot), r->use_count) && !dp_rev_is_stale(r, proto) &&
 	    room->held <= (__s32)(DP_ROOM_FLOWS(room->entries) / 4 * (is_tcp ? 3 : 2))) {

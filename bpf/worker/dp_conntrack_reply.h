@@ -12,7 +12,7 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 
-/* Copies the state of the connection (rev_key, rev) to its forward entry. */
+/* Copies the state of the flow (rev_key, rev) to its forward entry, from which an evicted reverse entry is restored. */
 static __noinline void dp_flow_tell(struct dp_work *w)
 {
 	struct dp_flow_fwd *f;
@@ -108,9 +108,9 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 	r->seen_s = now_s;
 	w->rev = *r;
 	w->rev.state = state = dp_state_advance(&w->rev_key, r, was, state);
-	if (state != was && w->pkt.l4_proto == IPPROTO_TCP)
+	if (state != was)
 		dp_flow_tell(w);
-	else if (state != was && !(state & DP_FLOW_DIRECT))
+	if (state != was && w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
 		(void)dp_client_note(1);
 	if (silent_s || (state != was && w->pkt.l4_proto == IPPROTO_TCP))
 		(void)dp_flow_tick(w->rev.slot, state, is_assured);

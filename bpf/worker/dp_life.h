@@ -138,7 +138,7 @@ static __always_inline int dp_rev_is_open(const struct dp_flow_rev *r, __u32 l4_
 	const struct dp_svc *svc = dp_slot_serves(l, r->use_count) ? dp_svc_get(l->svc_idx) : 0;
 	int is_tcp = l4_proto == IPPROTO_TCP;
 
-	return svc && dp_flow_is_open(is_tcp, r->state, is_assured, dp_ago_s(r->seen_s),
+	return svc && dp_flow_is_open(is_tcp, r->state, is_assured != 0, dp_ago_s(r->seen_s),
 				      is_tcp ? svc->tcp_idle_s : svc->udp_idle_s);
 }
 

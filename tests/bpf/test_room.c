@@ -377,6 +377,32 @@ static void test_connection_when_its_client_has_vanished_then_expired(void **sta
 	assert_int_equal(room().expired, 1);
 }
 
+static void test_connection_when_a_window_update_is_unanswered_then_kept(void **state)
+{
+	const struct flow f = {.port = 10000, .is_tcp = true};
+
+	begin(state, DP_HASH_5TUPLE);
+	establish(&f);
+	leap(5);
+	reply(&f, ACK);
+	leap(LEAP_S);
+	sweep();
+	assert_int_equal(room().expired, 0);
+}
+
+static void test_udp_when_its_reverse_entry_was_evicted_then_still_assured(void **state)
+{
+	const struct flow f = {.port = 10000};
+	struct dp_flow_rev_key key = rev_key(&f);
+
+	begin(state, DP_HASH_5TUPLE);
+	request(&f, 0, DP_R_DELIVERED_HOST);
+	reply(&f, 0);
+	assert_int_equal(bf_flow_del(b, false, true, &key), 0);
+	request(&f, 0, DP_R_DELIVERED_HOST);
+	assert_true(is_held(&f));
+}
+
 static void test_sweep_when_notes_and_affinities_are_over_then_they_go(void **state)
 {
 	const struct flow f = {.port = 10000, .is_tcp = true};
@@ -431,6 +457,8 @@ int main(void)
 			test_young_when_a_service_is_flooded_then_others_keep_their_requests),
 		cmocka_unit_test(test_syn_when_full_and_edgefwd_is_stopped_then_served),
 		cmocka_unit_test(test_connection_when_its_client_has_vanished_then_expired),
+		cmocka_unit_test(test_connection_when_a_window_update_is_unanswered_then_kept),
+		cmocka_unit_test(test_udp_when_its_reverse_entry_was_evicted_then_still_assured),
 		cmocka_unit_test(test_sweep_when_notes_and_affinities_are_over_then_they_go),
 		cmocka_unit_test(
 			test_move_when_tables_are_replaced_then_flows_serve_in_every_phase),
