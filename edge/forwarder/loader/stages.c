@@ -52,8 +52,11 @@ static int pin_path(const struct dp_loader *d, const struct bpf_object *obj,
 int dp_stages_install(struct dp_loader *d, const struct bpf_object *obj)
 {
 	char path[DP_PATH_MAX];
-	int rc = dp_stages_connect(obj) ?: pin_path(d, obj, path);
+	int rc;
 
+	if (!d->cfg.kinds)
+		return 0; /* only the maps were loaded */
+	rc = dp_stages_connect(obj) ?: pin_path(d, obj, path);
 	d->has_old_stages = true;
 	rc = rc ?: bpf_obj_pin(array_fd(obj), path);
 	return rc == -EEXIST ? 0 : rc;
