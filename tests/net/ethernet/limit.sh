@@ -5,7 +5,7 @@
 has_limited() { lab_ctl fra-1 --json backend list "$1" | jq -e '[.backends[].health] == ["passing", "passing"]'; }
 
 # refuses_over_limit NODE N: adds a service on the VIPs that end in N. In each family, one client is served, and further TCP and UDP
-# clients get an error.
+# clients get an error. The families share the limit, so they take turns.
 refuses_over_limit() {
 	local name=limited$2 vips=("198.51.100.$2" "2001:db8:100::$2") address vip
 	lab_ctl "$1" service add "$name" --vip "${vips[0]}" --vip "${vips[1]}" --port tcp/7000 --port udp/7000 || return 1
@@ -14,6 +14,6 @@ refuses_over_limit() {
 	done
 	is "$({
 		soon has_limited "$name" >&2
-		for vip in "${vips[@]}"; do printf '%s\n' "connect 5 $vip" "talk 2 $vip"; done
-	} | python3 tests/net/services/limits.py "$(lab_space '')" "$1:$((7000 + $2))" | paste -s -d ' ')" '1 0 1 0'
+		for vip in "${vips[@]}"; do printf '%s\n' "connect 5 $vip" "talk 2 $vip" close; done
+	} | python3 tests/net/services/limits.py "$(lab_space '')" "$1:$((7000 + $2))" | paste -s -d ' ')" '1 0 0 1 0 0'
 }

@@ -66,7 +66,8 @@ start() { # extra environment as VAR=value...
 crash() { kill -9 "$pid" && wait "$pid" 2>/dev/null; pid=; true; }
 stop() { kill -TERM "$pid" && wait "$pid"; local rc=$?; pid=; return $rc; }
 
-map_ids() { for m in "$pin"/v*/maps/* "$pin"/flows-*/*; do bpftool -j map show pinned "$m"; done | jq .id; }
+# Each load has its own array of stages.
+map_ids() { for m in "$pin"/v*/maps/* "$pin"/flows-*/*; do [[ $m = */dp_stages-* ]] || bpftool -j map show pinned "$m"; done | jq .id; }
 link_id() { bpftool -j link show pinned "$pin/links/xdp-$(ip -n "$ns" -j link show pub0 | jq '.[0].ifindex')" | jq .id; }
 ids() { map_ids; link_id; }
 # Our program on a hook, whichever way: a link where the kernel has tcx, else a filter.
@@ -184,8 +185,9 @@ if [ $failed -gt 0 ]; then
 	exit 1
 fi
 # For the mesh, for clients and for bridges two each, XDP, and one each for extra interfaces, tunnels and detours: none for a fabric or a trace.
+# The five stages come in addition.
 programs() { find "/proc/$pid/fd" -lname '*bpf-prog' | wc -l; }
-check "only programs are loaded that an interface here can have" contains '^10$' programs
+check "only programs are loaded that an interface here can have" contains '^15$' programs
 vip_room() { bpftool -j map show pinned "$pin/v$abi/maps/dp_vip" | jq .max_entries; }
 check "a table without a configured size starts small" contains '^256$' vip_room
 check "public: XDP" has_xdp pub0
@@ -359,6 +361,8 @@ check "  map ids and the XDP link's id are the same" test "$before" = "$(ids)" -
 check "  and the host's facts" test "$host_before" = "$(hosts_map)" -a -n "$host_before"
 wait $pinging
 check "  meanwhile not one packet is lost" contains ' 2000 received' cat "$dir/ping"
+has_one_stage_array() { [ "$(find "$pin" -name 'dp_stages-*' | wc -l)" = 1 ]; }
+check "  the stages of the previous load are removed" lab_wait it 15 has_one_stage_array
 check "  one program each, not two" test "$(hook_prog pub0 ingress 2>/dev/null | grep -c dp_tc_pub_in)" = 1
 { msg 1 0 $none; msg 5 1 00000000000000000000ffff0a090002 7; } >"$dir/msgs"
 ask >/dev/null
@@ -383,7 +387,7 @@ host=$pin/v$abi/maps/dp_host
 bpftool map update pinned "$host" key 0 0 0 0 value hex $(bpftool -j map dump pinned "$host" | jq -r '.[0].value[64] = "0x00" | .[0].value[] | ltrimstr("0x")')
 reads() { # MAP: do the programs?
 	bpftool -j prog show | jq -e --argjson id "$(bpftool -j map show pinned "$flows/$1" | jq .id)" \
-		'any(.[]; .name == "dp_tc_mesh_in" and (.map_ids | index($id)))'
+		'any(.[]; .name == "dp_on_request" and (.map_ids | index($id)))'
 }
 check "starts beside the tables of an older edgefwd" start
 check "  whose flows are looked for" reads dp_fwd_new
