@@ -11,6 +11,7 @@ import subprocess
 
 from mesh import HOME, OUT, WAIT_S, Failure, run, wait_until
 from service import bracketed
+from faults import APP
 
 # A connection that was closed during a fault ends with its next retransmission.
 PLACES_S = 30
@@ -34,6 +35,14 @@ def _tcp_places(mesh, node):
     return [
         socket.ntohs(k["bport_be"]) for k in keys if k["l4_proto"] == socket.IPPROTO_TCP
     ]
+
+
+def _unnoticed(case, backend):
+    """Count the connections of vanished clients that the application still has."""
+    if not case.has("vanish=yes"):
+        return 0
+    script = "ss -Htn state established 'sport = :{port}'"
+    return len(backend.shell(APP, script).splitlines())
 
 
 def _outbound_ports(backend):
@@ -78,6 +87,8 @@ def _check_outbound(case, backend, protocol):
                 return
         if (count := _outbound_ports(backend)) != OUTBOUND_FLOWS:
             yield "control", f"{OUTBOUND_FLOWS} outbound flows hold {count} ports"
+    if protocol == "udp" and backend.node.name in case.mesh.old:
+        return  # The last release keeps the port until the flow expires.
     check = f"outbound {protocol} ports"
     if not wait_until(lambda: not _outbound_ports(backend), PLACES_S, 2):
         yield check, f"{backend.name} keeps {_outbound_ports(backend)} without a socket"
@@ -94,10 +105,11 @@ def of_case(case):
     for backend in case.service.present():
 
         def count():
-            return _tcp_places(case.mesh, backend.node).count(backend.port)
+            places = _tcp_places(case.mesh, backend.node).count(backend.port)
+            return max(0, places - _unnoticed(case, backend))
 
         if not wait_until(lambda: not count(), PLACES_S, 2):
-            yield "places", f"{backend.name} keeps {count()} places without a client"
+            yield "places", f"{backend.name} keeps {count()} places without a socket"
             return
 
 
