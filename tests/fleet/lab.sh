@@ -177,6 +177,15 @@ resources() { # NODE DAEMON
 	done | jq -s '[.[][]|select(any(.value[]; . != "0x00"))]|length'
 }
 
+# The counters show whether a program, a socket or a device has dropped a packet.
+save_counters() { # NODE
+	{
+		lab_ctl "$1" stats
+		lab_in "$1" nstat -as
+		lab_in "$1" ip -s link
+	} >"$LAB_DIR/$1/counters.log" 2>&1 || true
+}
+
 lab_on_failure() { :; } # mesh.py keeps the logs
 declare -A ROLE
 LAB_SIZES=$'rows = 1048576\nservices = 512\nbackends = 2048\npages = 1024\n'

@@ -196,6 +196,8 @@ class Mesh:
     def keep_logs(self):
         archive = OUT / "log" / f"fleet.{self.tag}.tar.gz"
         archive.parent.mkdir(exist_ok=True)
+        for node in self.nodes:
+            self.lab(f"save_counters {node.name}")
         logs = [path.relative_to(self.dir) for path in self.dir.glob("*/*.log")]
         subprocess.run(["tar", "-C", self.dir, "-czf", archive, *logs])
         return archive
