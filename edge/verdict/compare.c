@@ -12,19 +12,22 @@
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
-#define SIBLING_MARGIN 1.3f
+#define SIBLING_MARGIN 1.15f
 #define SIBLING_SHARE_MIN 0.5f	 /* siblings that serve less get junk, and prove only a silence */
 #define SIBLING_SHARE_CLEAN 0.9f /* of the expected share; siblings that serve less may get junk */
-#define SHARE_TYPICAL 0.9f	 /* stands for the past of a port that has none */
+#define STANDBY_BELOW                                                                              \
+	0.6f /* of the expected share; a port that serves more is better than a maintenance page */
+#define SHARE_TYPICAL 0.9f /* stands for the past of a port that has none */
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
-			  bool is_near)
+			  struct verdict_relation relation)
 {
 	/* Another region has other clients and other junk, so only the flows that it gets from elsewhere are comparable. */
-	bool has_same_flows = is_near || (p->history && verdict_history_is_imported(p->history));
+	bool has_same_flows =
+		relation.is_near || (p->history && verdict_history_is_imported(p->history));
 	float share = model_served_share(has_same_flows ? c->shares : c->import_shares, port_idx);
 	struct verdict_sibling *s = &p->sibling;
 
@@ -38,6 +41,9 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	s->share_count += share >= 0;
 	s->share_sum += MAX(share, 0);
 	s->share_max = MAX(share, s->share_max);
+	s->has_standby |= relation.is_standby;
+	if (!relation.is_standby)
+		s->peer_share_max = MAX(share, s->peer_share_max);
 }
 
 /* The best sibling may be lucky, and the mean may include siblings with the same fault. */
@@ -78,6 +84,19 @@ static bool is_comparable(const struct verdict_port *p)
 		return s->is_loss && !s->has_one_client && !s->served &&
 		       s->evidence >= EVIDENCE_WITHOUT_LOSS;
 	return !p->is_pinned || s->is_loss;
+}
+
+/* Otherwise the unserved flows may be junk or long polls, and a standby proves nothing by answering them. */
+static bool has_lost_clients(const struct verdict_port *p)
+{
+	const struct verdict_share *s = &p->share;
+
+	if (p->fault || p->sibling.has_failed)
+		return true;
+	if (s->shortfall == VERDICT_SHARE_LOW)
+		return s->is_witnessed && !p->past.was_diluted && !p->history->longest_wait_ms;
+	return s->is_loss && s->served < STANDBY_BELOW * s->expected * s->asked &&
+	       (!s->has_more_flows || s->evidence >= EVIDENCE_WITHOUT_LOSS);
 }
 
 static uint64_t fault_period_ms(const struct verdict_port *p)
@@ -128,8 +147,7 @@ static struct verdict_share judge_share(const struct verdict_port *p, uint64_t n
 	struct verdict_share s;
 
 	if (p->fault)
-		return verdict_history_retry(p->history, retry_share(p), p->proof.at_ms ?: now_ms,
-					     now_ms);
+		return verdict_history_retry(p->history, retry_share(p), &p->proof, now_ms);
 	s = verdict_history_inherit(p->history, p->sibling.legacy, now_ms);
 	if (s.shortfall)
 		return s;
@@ -143,6 +161,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 	struct verdict_comparison *c = &p->comparison;
 
 	p->share = judge_share(p, now_ms);
+	p->past.was_diluted |= p->share.has_fallen && !p->share.is_loss;
 	if (p->fault && !has_untried_sibling(p) && !has_better_sibling(p)) {
 		c->alike_ms = now_ms;
 		c->alike_count = p->sibling.count;
@@ -158,7 +177,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;
-	c->is_yielding |= is_comparable(p);
+	c->is_yielding |= is_comparable(p) && (has_lost_clients(p) || !p->sibling.has_standby);
 	/* Pinned clients that have gone to the candidate cannot show that the shortfall lasts. */
 	p->share.is_lasting |=
 		p->is_pinned && c->is_yielding && now_ms >= c->began_ms + SHORTFALL_HOLD_MS;
@@ -208,7 +227,8 @@ bool verdict_is_below_siblings(const struct verdict_port *p)
 	/* Pinned junk reaches no sibling, so it must have gone on while the siblings served. */
 	if (p->is_pinned && !s->is_witnessed && p->history->asked_ms <= p->comparison.idle_ms)
 		return false;
-	if (may_be_junk && p->sibling.share_max < clean_share)
+	if ((has_lost_clients(p) ? p->sibling.share_max : p->sibling.peer_share_max) <=
+	    (may_be_junk ? clean_share : 0))
 		return false;
 	return s->is_lasting &&
 	       evidence >= (s->is_loss && !is_diluted ? EVIDENCE_WITH_LOSS : EVIDENCE_WITHOUT_LOSS);

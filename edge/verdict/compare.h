@@ -14,9 +14,14 @@
 
 #include "edge/verdict/port.h"
 
-/* Adds a usable or faulty sibling to p->sibling. A near one is in the same region. */
+struct verdict_relation {
+	bool is_near;	 /* in the same region */
+	bool is_standby; /* it may be another application, such as a page that answers everything */
+};
+
+/* Adds a usable or faulty sibling to p->sibling. */
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
-			  bool is_near);
+			  struct verdict_relation relation);
 /* Judges the port's history again, and begins a comparison with the siblings if one is due. */
 void verdict_compare(struct verdict_port *p, uint64_t now_ms);
 bool verdict_is_compared(const struct verdict_port *p, uint64_t now_ms);

@@ -438,10 +438,16 @@ static void begin_fault(struct verdict_port *p, uint64_t now_ms)
 void verdict_port_convict(struct verdict_port *p, struct verdict_finding found, uint64_t now_ms)
 {
 	const struct verdict_share *s = &p->share;
+	bool may_be_slow =
+		!s->may_have_polls && (found.fault == FAULT_MUTE || found.fault == FAULT_PARTIAL);
 
 	if (found.is_shortfall && !p->proof.at_ms && (!p->fault || found.needs_clients))
-		p->proof = (struct verdict_proof){now_ms, s->served / s->asked, s->expected,
-						  verdict_is_below_past(p)};
+		p->proof =
+			(struct verdict_proof){.at_ms = now_ms,
+					       .share = s->served / s->asked,
+					       .expected = s->expected,
+					       .is_by_past = verdict_is_below_past(p),
+					       .waiting = may_be_slow ? s->asked - s->served : 0};
 	if (!p->fault)
 		begin_fault(p, now_ms);
 	else if (found.is_shortfall)

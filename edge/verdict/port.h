@@ -77,14 +77,17 @@ struct verdict_port {
 		enum verdict_visibility visibility;
 		bool greets; /* the application speaks first */
 		bool has_served_promptly;
+		bool was_diluted; /* added flows have lowered its share */
 		bool has_read_promptly, has_read_in_batches;
 	} past;
 	struct verdict_sibling {
 		bool is_serving;      /* this port, at present */
 		bool has_failed;      /* a sibling that served promptly has a fault now */
+		bool has_standby;     /* among the usable ones */
 		uint32_t count;	      /* of usable siblings */
 		uint32_t share_count; /* those that get comparable flows */
 		float share_sum, share_max;
+		float peer_share_max; /* of those that are no standby */
 		float legacy; /* the former share of a sibling that has just failed; 0 = none */
 		struct ip_addr client;
 	} sibling;
@@ -125,11 +128,7 @@ struct verdict_port {
 	bool is_confirmed; /* for certain, or repeatedly and without relying on clients */
 	uint64_t trial_ms; /* when clients are to try it again; 0 = examinations suffice */
 	uint32_t trial_wait_ms;
-	struct verdict_proof { /* of a fault that came with a shortfall */
-		uint64_t at_ms;
-		float share, expected;
-		bool is_by_past;
-	} proof;
+	struct verdict_proof proof;
 };
 
 /* The application has answered, or has read the requests of a one-way service. */

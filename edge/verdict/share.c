@@ -18,13 +18,15 @@
 #define PRECEDING_SPANS 6u
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
-#define BELOW 0.7f     /* of the expected share; a smaller shortfall is ignored */
-#define FAR_BELOW 0.4f /* likewise, if no sibling confirms it */
+#define CLEAN_BELOW 0.85f /* of the expected share; a smaller shortfall is ignored */
+#define BELOW 0.7f	  /* likewise, if junk or long polls make the share vary */
+#define FAR_BELOW 0.4f	  /* likewise, if no sibling confirms it */
 #define PARTIAL_MARGIN 1.4f
 #define RESTORED 0.8f
 #define RESTORED_FLOWS 5
 #define SHARE_MAX 0.97f /* the best port leaves a flow unserved now and then */
 #define SHARE_NEVER 0.94f
+#define SHARE_CLEAN 0.9f
 #define SHARE_LOW 0.6f
 /* Late replies are independent of the present requests, so either may come next. */
 #define SHARE_SLOW 0.5f
@@ -53,7 +55,7 @@ static bool is_witnessed(const struct verdict_span *s)
 
 static bool is_short(const struct verdict_counts *c)
 {
-	return c->served - c->late < BELOW * c->asked;
+	return c->served - c->late < CLEAN_BELOW * c->asked;
 }
 
 /* Junk that comes after the last client says nothing about the application. */
@@ -128,17 +130,26 @@ void verdict_history_restart(struct verdict_history *h, uint64_t since_ms)
 
 /* ---- evidence */
 
+static float tolerated_share(float expected)
+{
+	return (expected >= SHARE_CLEAN ? CLEAN_BELOW : BELOW) * expected;
+}
+
 /* This is the logarithm of the likelihood ratio of two binomial distributions. */
+static float divergence(float served, float asked, float expected)
+{
+	float lost = asked - served;
+
+	return (served > 0 ? served * logf(served / asked / expected) : 0) +
+	       (lost > 0 ? lost * logf(lost / asked / (1 - expected)) : 0);
+}
+
 float verdict_share_evidence(const struct verdict_share *s, float expected)
 {
-	float share;
-
 	expected = MIN(expected, SHARE_MAX);
-	if (s->served >= BELOW * expected * s->asked)
-		return 0;
-	share = s->served / s->asked;
-	return (s->served ? s->served * logf(share / expected) : 0) +
-	       (s->asked - s->served) * logf((1 - share) / (1 - expected));
+	return s->served < tolerated_share(expected) * s->asked
+		       ? divergence(s->served, s->asked, expected)
+		       : 0;
 }
 
 bool verdict_share_is_proven(const struct verdict_share *s)
@@ -225,6 +236,13 @@ static float expected_share(const struct verdict_history *h, const struct window
 	return MIN(c->served / asked, SHARE_SLOW);
 }
 
+static bool may_have_polls(const struct window *w)
+{
+	float prompt = w->before.served - w->before.late;
+
+	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
+}
+
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
@@ -236,9 +254,10 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 						(!c->served || (w->is_mixed && w->is_ongoing)) &&
 						w->last_short_ms - w->first_ms >= LASTING_MS &&
 						now_ms - w->last_short_ms <= PAUSE_MS,
+				  .may_have_polls = may_have_polls(w),
 				  .is_slow = 2 * c->late > c->served,
 				  .is_witnessed =
-					  c->served ? c->served < FAR_BELOW * w->witnessed
+					  c->served ? c->served < CLEAN_BELOW * w->witnessed
 						    : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
@@ -254,19 +273,21 @@ static float served_before(const struct window *w)
 	return w->before.served / MAX(w->spans_before, 1) * w->spans;
 }
 
-static bool may_have_polls(const struct window *w)
-{
-	float prompt = w->before.served - w->before.late;
-
-	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
-}
-
 /* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
 static bool has_old_polls(const struct window *w)
 {
 	float halfway = (1 + w->before.late / MAX(w->before.served, 1)) / 2;
 
 	return may_have_polls(w) && w->counts.served < MAX(halfway, RESTORED) * served_before(w);
+}
+
+/* A shorter window would take the first slow replies of a slowed application for earlier long polls. */
+static bool reaches_prompt_reply(const struct verdict_history *h, const struct window *w)
+{
+	const struct verdict_span *before = h->span + w->span_count;
+
+	return w->counts.served > w->counts.late ||
+	       (w->span_count < h->span_count && before->counts.served > before->counts.late);
 }
 
 /* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
@@ -292,15 +313,11 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 static struct verdict_share judge_window(const struct verdict_history *h, struct window w,
 					 uint64_t now_ms)
 {
-	struct verdict_share s;
-
-	if (has_old_polls(&w)) {
+	if (has_old_polls(&w) && reaches_prompt_reply(h, &w)) {
 		w.counts.served -= w.counts.late;
 		w.counts.late = 0;
 	}
-	s = describe_fall(h, &w, now_ms);
-	s.may_have_polls = may_have_polls(&w);
-	return s;
+	return describe_fall(h, &w, now_ms);
 }
 
 /* ---- one client */
@@ -347,8 +364,9 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 	s->has_one_client = !others.asked;
 	if (!s->served)
 		others.served = 0;
-	if (others.served && others.served / served * s->served >=
-				     BELOW * s->expected * others.asked / MAX(asked, 1) * s->asked)
+	if (others.served && others.served / served * s->served >= tolerated_share(s->expected) *
+									   others.asked /
+									   MAX(asked, 1) * s->asked)
 		s->shortfall = VERDICT_SHARE_USUAL;
 	if (!has_bystander || 2 * others.asked >= asked)
 		return;
@@ -438,17 +456,25 @@ struct verdict_share verdict_history_inherit(const struct verdict_history *h, fl
 }
 
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   uint64_t proved_ms, uint64_t now_ms)
+					   const struct verdict_proof *proof, uint64_t now_ms)
 {
 	struct window w = empty_window(h);
 	struct verdict_share s;
+	bool was_prompt = h->prompt_ms && proof->expected > SHARE_SLOW;
 
 	for (size_t i = 0; i < h->span_count; i++)
 		widen(&w, &h->span[i], now_ms);
-	if (may_have_polls(&w) && now_ms < proved_ms + POLL_MAX_MS)
+	if (proof->waiting && 2 * w.counts.late >= proof->waiting)
+		w.spans =
+			(float)w.span_count; /* the late replies count although no new flow comes */
+	else if ((was_prompt || may_have_polls(&w)) &&
+		 now_ms < (proof->at_ms ?: now_ms) + POLL_MAX_MS)
 		w.counts.served -= w.counts.late;
 	s = describe(&w, expected, now_ms);
-	s.is_restored = is_restored(&w, expected);
+	/* The more flows the faulty port served, the longer its lucky runs are. */
+	s.is_restored = is_restored(&w, expected) &&
+			(!proof->share || divergence(s.served, MAX(s.served, s.asked),
+						     proof->share) >= PROOF_EVIDENCE);
 	if (s.evidence >= RETRY_EVIDENCE)
 		s.shortfall = VERDICT_SHARE_FELL;
 	return s;

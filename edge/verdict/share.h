@@ -89,6 +89,14 @@ struct verdict_share {
 	bool is_restored;    /* of a retry: several flows show the expected share */
 };
 
+/* The shortfall that came with a fault. */
+struct verdict_proof {
+	uint64_t at_ms; /* 0 = the fault had none */
+	float share, expected;
+	bool is_by_past;
+	float waiting; /* unserved flows whose late replies would show that the port was only slow */
+};
+
 void verdict_history_add(struct verdict_history *h, const struct verdict_flows *f, uint64_t now_ms);
 /* Starts the evidence again after a verdict. The flows since that time do not become part of the past. */
 void verdict_history_restart(struct verdict_history *h, uint64_t since_ms);
@@ -96,9 +104,9 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 /* The same for a port that was idle until it got the clients of a failed sibling, which served the `expected` share of them. */
 struct verdict_share verdict_history_inherit(const struct verdict_history *h, float expected,
 					     uint64_t now_ms);
-/* The same for a port that has had a fault since `proved_ms`. All flows since the restart count, and a few suffice. */
+/* The same for a port that has a fault. All flows since the restart count, and a few suffice. */
 struct verdict_share verdict_history_retry(const struct verdict_history *h, float expected,
-					   uint64_t proved_ms, uint64_t now_ms);
+					   const struct verdict_proof *proof, uint64_t now_ms);
 /* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
 float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
 float verdict_history_usual(const struct verdict_history *h); /* the prompt share of its past */

@@ -56,6 +56,9 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		struct agent_health_brief h = health_of(o->agent, b);
 		bool is_good = model_health_is_good(b->backend.is_checked, h.state);
 		struct model_comparison *c = &h.comparison;
+		struct verdict_relation relation = {.is_near =
+							    !strcmp(n->node.region, w->view.region),
+						    .is_standby = b->backend.intake.is_standby};
 
 		if (!is_sibling(o, b) || b->backend.is_draining || b->is_overridden ||
 		    n->is_drained || !n->node.has_forwarder || !route_node_is_up(n))
@@ -70,8 +73,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		    !randombytes_uniform(++client_count))
 			client = c->client;
 		for (size_t i = 0; (is_good || c->is_faulty) && i < o->port_count; i++)
-			verdict_hear_sibling(&o->port[i].record, i, c,
-					     !strcmp(n->node.region, w->view.region));
+			verdict_hear_sibling(&o->port[i].record, i, c, relation);
 	}
 	for (size_t i = 0; i < o->port_count; i++)
 		o->port[i].record.sibling.client = client;

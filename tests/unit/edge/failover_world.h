@@ -28,6 +28,7 @@ struct stream {
 
 struct app {
 	bool is_victim, is_far;
+	bool is_page; /* a maintenance page answers every flow at once */
 	double loss;
 	struct verdict_port port;
 	struct verdict_history history;
@@ -65,7 +66,8 @@ static void world_route(void)
 	assert_int_equal(route_compute(&world.view, &world.plan), 0);
 }
 
-/* A letter for each backend: n is near, s is a near standby, f is in the next region and g in the last. Victims are capitals. */
+/* A letter for each backend: n is near, s is a near standby, m is such a standby with a maintenance page,
+ * f is in the next region and g in the last. Victims are capitals. */
 static void world_begin(const char *layout, bool is_pinned, long seed)
 {
 	route_free(world.plan);
@@ -88,6 +90,7 @@ static void world_begin(const char *layout, bool is_pinned, long seed)
 		struct app *a = &world.app[i];
 
 		a->is_victim = kind != layout[i];
+		a->is_page = kind == 'm';
 		a->is_far = kind == 'f' || kind == 'g';
 		a->port = (struct verdict_port){.l4_proto = IPPROTO_UDP,
 						.range = {53, 53},
@@ -99,13 +102,13 @@ static void world_begin(const char *layout, bool is_pinned, long seed)
 						    .state = GOSSIP_ALIVE};
 		if (a->is_far)
 			world.node[i].node.region[0] = kind;
-		world.backend[i] =
-			(struct route_backend){.node_idx = i,
-					       .backend = {.service = "app",
-							   .addr = world.service.vip[0],
-							   .port = 53,
-							   .weight = 100,
-							   .intake.is_standby = kind == 's'}};
+		world.backend[i] = (struct route_backend){
+			.node_idx = i,
+			.backend = {.service = "app",
+				    .addr = world.service.vip[0],
+				    .port = 53,
+				    .weight = 100,
+				    .intake.is_standby = kind == 's' || a->is_page}};
 	}
 	world_route();
 }
@@ -126,9 +129,10 @@ static void open_flow(const struct stream *s)
 	const struct route_entry *e = world.plan->entry;
 	uint16_t client = (uint16_t)(s->first_client + (unsigned)lrand48() % s->clients);
 	size_t hash = world.app->port.is_pinned ? 97u * client : (size_t)lrand48();
-	size_t idx = route_row(e, hash % e->row_count),
-	       tick = (world.now_ms + s->delay_ms) / TICK_MS % DELAY_TICKS_MAX;
+	size_t idx = route_row(e, hash % e->row_count);
 	struct app *a = &world.app[idx];
+	uint64_t reply_ms = world.now_ms + (a->is_page ? 0 : s->delay_ms);
+	size_t tick = reply_ms / TICK_MS % DELAY_TICKS_MAX;
 	struct verdict_traffic *t = &a->traffic;
 	bool is_lost = drand48() < a->loss;
 
@@ -144,9 +148,9 @@ static void open_flow(const struct stream *s)
 	world.counts.to_spares += a->is_far || world.backend[idx].backend.intake.is_standby;
 	world.counts.asked += !s->is_ignored;
 	world.counts.lost += !s->is_ignored && is_lost;
-	if (s->is_ignored || is_lost)
+	if ((s->is_ignored && !a->is_page) || is_lost)
 		return;
-	if ((world.now_ms + s->delay_ms) / 1000 - world.now_ms / 1000 > 1)
+	if (reply_ms / 1000 - world.now_ms / 1000 > 1)
 		a->due[tick].late++;
 	if (lrand48() % ++a->due[tick].count == 0)
 		a->due[tick].client = client;
@@ -199,15 +203,16 @@ static struct verdict_siblings hear_siblings(size_t idx)
 		is_asked |= i != idx && world.app[i].told.is_doubted;
 	for (size_t i = 0; i < world.view.backend_count; i++) {
 		const struct model_comparison *c = &world.app[i].told;
+		struct verdict_relation relation = {
+			.is_near = !strcmp(world.node[i].node.region, world.node[idx].node.region),
+			.is_standby = world.backend[i].backend.intake.is_standby};
 
 		if (i == idx || !(a->told.is_doubted || is_asked))
 			continue;
 		s.count++;
 		s.usable += !c->is_faulty;
 		s.ejected += world.backend[i].health == MODEL_HEALTH_FAILING;
-		verdict_hear_sibling(
-			&a->port, 0, c,
-			!strcmp(world.node[i].node.region, world.node[idx].node.region));
+		verdict_hear_sibling(&a->port, 0, c, relation);
 		if (!ip_is_zero(&c->client))
 			a->port.sibling.client = c->client;
 	}

@@ -614,7 +614,8 @@ static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 	begin_shortfall(UDP);
 	port.fault = FAULT_PARTIAL;
 	port.trial_ms = now_ms;
-	port.proof = (struct verdict_proof){now_ms, 0.1f, 0.7f, true};
+	port.proof = (struct verdict_proof){
+		.at_ms = now_ms, .share = 0.1f, .expected = 0.7f, .is_by_past = true};
 	port.share.is_loss = false;
 	port.share.is_slow = true;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);

@@ -157,6 +157,54 @@ static void test_unanswered_flows_fail_no_backend_and_move_few_flows_briefly(voi
 			play_calm(&scenes[i / COUNT(layouts)], layouts[i % COUNT(layouts)], seed);
 }
 
+static void test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients(void **state)
+{
+	static const struct scene scenes[] = {
+		{"strangers add junk", REAL(20, 8), {STRANGERS(80, 8), JUNK}},
+		{"the clients add junk", REAL(20, 8), {CLIENTS(80, 8), JUNK}},
+		{"long polls begin",
+		 REAL(20, 8),
+		 {CLIENTS(60, 8), .bytes = BYTES, .delay_ms = 15000}},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < 2 * COUNT(scenes); i++)
+		for (long seed = 0; seed < seeds(); seed++)
+			play_calm(&scenes[i / 2], i % 2 ? "nm" : "nnm", seed);
+}
+
+static void test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out(void **state)
+{
+	static const char *const layouts[] = {"Nn", "Ns", "Nnnf"};
+	const struct scene s = {REAL(40, 8)};
+
+	(void)state;
+	for (long i = 0; i < 3 * seeds(); i++) {
+		begin(&s, layouts[i % 3], i);
+		world_set_loss(0.5);
+		(void)world_run(10, s.real, none);
+		for (int second = 10; second < 120; second++) {
+			if (!world.app->verdict.fault)
+				fail_msg("%s, seed %ld: no fault at %d s", layouts[i % 3], i,
+					 second);
+			(void)world_run(1, s.real, none);
+		}
+	}
+}
+
+static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state)
+{
+	const struct scene s = {REAL(10, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 3000}};
+	struct counts c;
+
+	(void)state;
+	for (long seed = 0; seed < seeds(); seed++) {
+		begin(&s, "ns", seed);
+		c = world_run(80, none, s.other);
+		assert_in_range(c.to_spares, 0, c.flows / 10);
+	}
+}
+
 static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow(void **state)
 {
 	const struct scene s = {REAL(2, 1), {STRANGERS(20, 8), JUNK}, .is_pinned = true};
@@ -280,6 +328,11 @@ int main(void)
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
+		cmocka_unit_test(
+			test_a_maintenance_page_does_not_replace_a_primary_that_serves_its_clients),
+		cmocka_unit_test(
+			test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out),
+		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
