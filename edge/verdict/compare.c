@@ -198,12 +198,12 @@ bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
+	/* A port without a past or a witness relies on siblings that serve, but cannot be compared. */
+	bool has_example = p->sibling.is_serving && !p->sibling.share_count;
 
 	if (!s->shortfall || p->fault)
-		return s->shortfall && s->is_witnessed;
-	/* A port without a past borrows that of siblings that cannot be compared. */
-	if (s->shortfall == VERDICT_SHARE_NEVER &&
-	    (p->sibling.share_count || !p->sibling.is_serving))
+		return s->shortfall && (s->is_witnessed || has_example);
+	if (s->shortfall == VERDICT_SHARE_NEVER && !has_example)
 		return false;
 	return s->is_lasting && verdict_share_is_proven(s);
 }

@@ -318,6 +318,24 @@ static void test_a_trial_grows_until_a_client_comes_and_shrinks_while_it_waits(v
 	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 1);
 }
 
+/* A sibling of an older release says that it serves, but not which share. */
+static void test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share(void **state)
+{
+	const struct scene mute = {.traits = UDP | SIBLING, .exam = {ARRIVES}};
+	const struct scene retest = {.traits = UDP | STRANGER, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(mute.traits);
+	for (int k = 0; k < 40 && !port.fault; k++)
+		step(&mute, true);
+	while (now_ms < port.trial_ms)
+		step(&mute, false);
+	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+		step(&retest, true);
+	assert_int_equal(port.fault, FAULT_MUTE);
+	assert_int_equal(verdict_port_trial_pct(&port, now_ms), 0);
+}
+
 static void test_a_refusal_counts_at_once_unless_a_firewall_may_have_sent_it(void **state)
 {
 	const struct verdict_exam absent = {ABSENT}, found = {FOUND}, unknown = {0};
@@ -654,6 +672,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
+		cmocka_unit_test(
+			test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share),
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(
