@@ -316,17 +316,23 @@ static bool are_requests_ignored(const struct verdict_port *p)
 	       p->past.requested_ms > p->past.acked_ms + ACKED_MS;
 }
 
+/* Has a firewall turned away some of the unserved flows? */
+static bool is_filtering(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	if (p->l4_proto == IPPROTO_TCP)
+		return p->past.unaccepted_ms > p->share.since_ms && !x->is_selective &&
+		       !x->queued && !p->silence.findings;
+	return x->is_guest ? x->filtered : p->past.refused_ms >= p->share.since_ms;
+}
+
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
 static enum fault shortfall_cause(const struct verdict_port *p, const struct verdict_exam *x)
 {
-	bool is_filtering = x->is_guest ? x->filtered : p->past.refused_ms >= p->share.since_ms;
-
 	if (p->trial_ms && (p->proof.at_ms || (p->l4_proto == IPPROTO_UDP && !udp_requests(p, x))))
 		return p->fault;
 	if (is_absent(p, x) || (!is_single(p) && p->past.refused_ms >= p->share.since_ms))
 		return FAULT_NONE;
-	if (p->l4_proto == IPPROTO_UDP && is_filtering && !p->share.is_witnessed &&
-	    p->past.replied_ms)
+	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;
 	/* A container's counters name the hop only in an examination with requests. */
 	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND &&

@@ -63,6 +63,7 @@ struct verdict_port {
 		uint64_t requested_ms, refused_ms;
 		uint64_t unreachable_ms; /* the kernel has found no way for a request */
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
+		uint64_t unaccepted_ms;	 /* no new flow of an examination has got one */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */

@@ -246,6 +246,8 @@ static bool may_have_polls(const struct window *w)
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
+	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
+	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
 	struct verdict_share s = {.asked = c->asked,
 				  .served = c->served,
 				  .expected = expected,
@@ -257,7 +259,7 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 				  .may_have_polls = may_have_polls(w),
 				  .is_slow = 2 * c->late > c->served,
 				  .is_witnessed =
-					  c->served ? c->served < CLEAN_BELOW * w->witnessed
+					  c->served ? c->served < witnessed_max * w->witnessed
 						    : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);

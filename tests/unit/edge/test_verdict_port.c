@@ -624,6 +624,22 @@ static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(v
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
 }
 
+static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
+{
+	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(SIBLING);
+	port.sibling.count = port.sibling.share_count = 1;
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.9f;
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+		step(&dropped, true);
+	assert_true(verdict_falls_short(&port));
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.past.accepted_ms = now_ms;
+	assert_int_equal(verdict_examine(&port, &dropped.exam, now_ms).fault, FAULT_NONE);
+}
+
 static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 {
 	struct verdict_exam exam = {ARRIVES};
@@ -674,6 +690,8 @@ int main(void)
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
 		cmocka_unit_test(
 			test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share),
+		cmocka_unit_test(
+			test_the_first_admitted_client_is_not_blamed_for_dropped_strangers),
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(

@@ -205,6 +205,21 @@ static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state
 	}
 }
 
+static void test_earlier_long_polls_do_not_witness_the_junk_that_follows(void **state)
+{
+	const struct stream real = {CLIENTS(6, 8), .bytes = BYTES},
+			    polls = {CLIENTS(3, 8), .bytes = BYTES, .delay_ms = 15000},
+			    junk = {STRANGERS(20, 8), JUNK};
+
+	(void)state;
+	for (long seed = 0; seed < 8 * seeds(); seed++) {
+		world_begin("n", false, seed);
+		(void)world_run(8, real, polls);
+		if (world_run(5, none, junk).faults)
+			fail_msg("seed %ld: the backend has a fault", seed);
+	}
+}
+
 static void test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow(void **state)
 {
 	const struct scene s = {REAL(2, 1), {STRANGERS(20, 8), JUNK}, .is_pinned = true};
@@ -333,6 +348,7 @@ int main(void)
 		cmocka_unit_test(
 			test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out),
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
+		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
 		cmocka_unit_test(
 			test_a_repaired_standby_takes_over_from_a_primary_that_still_fails),
