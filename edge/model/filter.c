@@ -24,12 +24,15 @@ const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MA
 	return buf;
 }
 
+const char *model_slot_key(uint64_t slot, char buf[MODEL_KEY_MAX])
+{
+	snprintf(buf, MODEL_KEY_MAX, "lease/%016" PRIx64, slot);
+	return buf;
+}
+
 const char *model_filter_record_key(const struct model_filter *f, char buf[MODEL_KEY_MAX])
 {
-	if (!f->lease.slot)
-		return model_filter_key(f, buf);
-	snprintf(buf, MODEL_KEY_MAX, "lease/%016" PRIx64, f->lease.slot);
-	return buf;
+	return f->lease.slot ? model_slot_key(f->lease.slot, buf) : model_filter_key(f, buf);
 }
 
 static int filter_rules(const struct model_filter *f)

@@ -35,7 +35,7 @@ enum model_kind {
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
 	MODEL_KIND_COUNTDOWN = 70,    /* shared; key as the override's */
 	MODEL_KIND_WEIGHT = 71,	      /* likewise */
-	MODEL_KIND_SHARED_LEASE = 72, /* shared; key "lease/SLOT", or as the lease's */
+	MODEL_KIND_SHARED_LEASE = 72, /* shared; key "lease/SLOT" */
 	MODEL_KIND_CLOCK = 73,	      /* shared; key: its id in hex */
 };
 
@@ -359,10 +359,10 @@ struct model_lease {
 	uint64_t slot;		     /* names a shared record that its node reuses; 0 = none */
 	struct node_id node;	     /* on which it was added */
 	uint32_t id;		     /* random; each renewal has a new one */
-	bool is_lifted;		     /* this record ends the lease with the same key and id */
+	bool is_lifted;		     /* this record ends the lease that its other fields describe */
 };
 
-/* The time since one run of edged added its first timed lease. */
+/* Times the leases that one run of edged adds. */
 struct model_clock {
 	struct node_id node;
 	uint64_t time_ms;
@@ -384,6 +384,7 @@ static inline bool model_filter_is_lease(const struct model_filter *f)
 void model_clean_text(char *text, size_t len);
 /* "filter/SERVICE/PREFIX", * for every service. A lease adds a hash of its node and owner. */
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
+const char *model_slot_key(uint64_t slot, char buf[MODEL_KEY_MAX]);
 /* The key of the filter's own record: "lease/SLOT" if it has a slot, and otherwise as above. */
 const char *model_filter_record_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Lists, adds and removes filters. */
 #include <errno.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
+#include "gossip/base/hash.h"
 
 #define WHOSE_MAX (MODEL_NAME_MAX + 16)
 
@@ -66,27 +66,71 @@ static bool is_denied_by_other(const struct agent *a, const struct model_filter 
 	return false;
 }
 
-/* The deletion of a shared record waits for absent nodes, so a new lease overwrites an ended one of this node. A renewal keeps its
- * slot. A node that has just started may hold outdated records, and cannot tell which slots are free. */
-static uint64_t choose_slot(struct agent *a, const struct model_filter *m)
+/* A node that has just started may hold outdated records, and cannot tell which slots are free. */
+static bool uses_slots(struct agent *a)
 {
-	uint64_t slot = 0;
+	return a->cfg.has_regions && agent_is_synced(a);
+}
 
-	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
-		const struct model_lease *l = &f->u->filter.lease;
+/* Chooses the record for a new lease or lift, and returns its kind. The deletion of a shared record waits for absent nodes, so the
+ * lowest free slot is taken, which overwrites an ended record or its tombstone. `cursor` starts at 0, and skips the slots whose
+ * writes are not yet facts. */
+static uint8_t place(struct agent *a, struct model_filter *m, uint64_t *cursor,
+		     char key[MODEL_KEY_MAX])
+{
+	uint64_t base = hash_add(HASH_INIT, &a->self, sizeof(a->self));
+	const struct fact *f;
 
-		if (f->blob->id.kind != MODEL_KIND_SHARED_LEASE ||
-		    node_id_cmp(&l->node, &a->self) || node_id_cmp(&f->blob->author->id, &a->self))
-			continue;
-		if (is_in(&f->u->filter, m->service, &m->prefix) &&
-		    !strcmp(l->owner, m->lease.owner))
-			return l->slot;
-		if (f->is_expired && !slot)
-			slot = l->slot;
+	if (!uses_slots(a)) {
+		model_filter_record_key(m, key);
+		return MODEL_KIND_LEASE;
 	}
-	if (!slot || !agent_is_synced(a))
-		randombytes_buf(&slot, sizeof(slot));
-	return slot;
+	/* After the loss of its database, the node may not know all its slots yet. */
+	if (gossip_core_is_recalling(a->core))
+		base = hash_add(base, &a->opened_ms, sizeof(a->opened_ms));
+	do
+		f = agent_fact_get(a, NULL, MODEL_KIND_SHARED_LEASE,
+				   model_slot_key(base + ++*cursor, key));
+	while (f && agent_lease_is_needed(a, f));
+	if (!m->lease.is_lifted)
+		m->lease.slot = base + *cursor;
+	return MODEL_KIND_SHARED_LEASE;
+}
+
+/* After an error, the next tick tries again. */
+void agent_filters_tick(struct agent *a)
+{
+	uint64_t cursor = 0;
+
+	if (!uses_slots(a))
+		return;
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
+		const struct record_id *id = &f->blob->id;
+		uint8_t buf[RECORD_VALUE_MAX];
+		char key[MODEL_KEY_MAX];
+		struct model_filter m;
+
+		if (id->kind != MODEL_KIND_LEASE || node_id_cmp(&id->writer, &a->self) ||
+		    !agent_lease_is_needed(a, f))
+			continue;
+		m = f->u->filter;
+		if (place(a, &m, &cursor, key) == MODEL_KIND_SHARED_LEASE &&
+		    !agent_put(a, MODEL_KIND_SHARED_LEASE, key, buf,
+			       model_filter_encode(&m, buf, sizeof(buf)), true))
+			(void)agent_del(a, id->kind, id->key, true);
+	}
+	agent_pump(a);
+}
+
+/* The filter in force that `m` replaces, or NULL. */
+static const struct fact *find_replaced(const struct agent *a, const struct model_filter *m)
+{
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (agent_fact_is_filter(f) && is_in(&f->u->filter, m->service, &m->prefix) &&
+		    !node_id_cmp(&f->u->filter.lease.node, &m->lease.node) &&
+		    !strcmp(f->u->filter.lease.owner, m->lease.owner))
+			return f;
+	return NULL;
 }
 
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
@@ -105,9 +149,7 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 		return;
 	}
 	if (model_filter_is_lease(f)) {
-		kind = a->cfg.has_regions ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE;
 		old_edge = edge_without_leases(a);
-		m.lease.slot = a->cfg.has_regions ? choose_slot(a, f) : 0;
 		err = agent_lease_begin(a, &m.lease);
 	}
 	if (err) {
@@ -115,9 +157,11 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 				 agent_record_error(err));
 		return;
 	}
-	was = agent_fact_get(a, &a->self, kind, model_filter_record_key(&m, key));
-	if (was && was->is_expired)
-		was = NULL;
+	was = find_replaced(a, &m);
+	m.lease.slot = was ? was->u->filter.lease.slot : 0;
+	model_filter_record_key(&m, key);
+	if (model_filter_is_lease(f))
+		kind = was ? was->blob->id.kind : place(a, &m, &(uint64_t){0}, key);
 	if (!was && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
 		agent_ops_refuse(cb, arg, -ENOSPC,
 				 "the limit of %u filters is reached; remove one first",
@@ -177,26 +221,23 @@ static size_t choose(const struct agent *a, const struct agent_filter_choice *c,
 static void remove_all(struct agent *a, const struct fact **chosen, size_t count, const char *text,
 		       agent_cb cb, void *arg)
 {
-	int err = 0;
+	int err = agent_may_lease(a, &a->self) ? 0 : -EPERM;
+	uint64_t cursor = 0;
 
 	for (size_t i = 0; i < count && !err; i++) {
 		const struct record_id *id = &chosen[i]->blob->id;
 		struct model_filter f = chosen[i]->u->filter;
-		bool can_delete =
-			id->kind == MODEL_KIND_FILTER ||
-			(id->kind == MODEL_KIND_LEASE && !node_id_cmp(&id->writer, &a->self));
-		uint8_t buf[RECORD_VALUE_MAX],
-			kind = can_delete ? id->kind : MODEL_KIND_SHARED_LEASE;
+		bool is_foreign = model_filter_is_lease(&f) && node_id_cmp(&f.lease.node, &a->self);
+		bool can_delete = !is_foreign && id->kind != MODEL_KIND_SHARED_LEASE;
+		uint8_t buf[RECORD_VALUE_MAX], kind = id->kind;
 		char key[MODEL_KEY_MAX];
 		int len;
 
 		f.lease.is_lifted = true;
 		len = model_filter_encode(&f, buf, sizeof(buf));
-		/* Only a lease's node writes to its slot, which may hold another lease by now. */
-		if (node_id_cmp(&f.lease.node, &a->self))
-			model_filter_key(&f, key);
-		else
-			model_filter_record_key(&f, key);
+		snprintf(key, sizeof(key), "%s", id->key);
+		if (is_foreign)
+			kind = place(a, &f, &cursor, key);
 		if (i + 1 == count)
 			(void)agent_ops_commit(a, kind, key, can_delete ? NULL : buf, len, text, cb,
 					       arg);

@@ -46,6 +46,20 @@ struct fact **agent_fact_table(const struct agent *a, uint8_t kind)
 	return kinds[kind].bytes ? &a->view->facts : &a->view->backend_facts;
 }
 
+static bool is_filter_key(const struct record_id *id, const struct model_filter *f)
+{
+	char want[MODEL_KEY_MAX];
+
+	if (id->kind == MODEL_KIND_FILTER)
+		return !strcmp(id->key, model_filter_key(f, want));
+	if (f->lease.is_lifted) /* its value names the lease */
+		return true;
+	return !strcmp(id->key, model_filter_record_key(f, want)) &&
+	       (id->kind == MODEL_KIND_LEASE
+			? !f->lease.slot && !node_id_cmp(&id->writer, &f->lease.node)
+			: f->lease.slot != 0);
+}
+
 /* False: the value cannot be read, or the key does not fit it. */
 static bool decode(const struct record_id *id, const uint8_t *value, size_t len, union decoded *d)
 {
@@ -79,11 +93,7 @@ static bool decode(const struct record_id *id, const uint8_t *value, size_t len,
 	case MODEL_KIND_SHARED_LEASE:
 		return !model_filter_decode(value, len, &u->filter) &&
 		       model_filter_is_lease(&u->filter) == (id->kind != MODEL_KIND_FILTER) &&
-		       (id->kind != MODEL_KIND_LEASE ||
-			!node_id_cmp(&id->writer, &u->filter.lease.node)) &&
-		       (!strcmp(id->key, model_filter_key(&u->filter, want)) ||
-			(id->kind == MODEL_KIND_SHARED_LEASE &&
-			 !strcmp(id->key, model_filter_record_key(&u->filter, want))));
+		       is_filter_key(id, &u->filter);
 	}
 	return false;
 }

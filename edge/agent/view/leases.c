@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Decides which leases are in force, and deletes the others. A lease is a filter with an owner or a duration.
  *
- * A lease is a per-node record, so its deletion waits for no other node. It is a shared record only where a per-node record cannot
- * serve: in a mesh with summaries, and to lift another node's lease. docs/design/wire-format.md describes the clocks.
- * heard_ms is the time at which a lease ended, or at which a lease last used a clock. */
+ * A lease is a per-node record, so its deletion waits for no other node. So is a lift, which ends another node's lease. In a mesh
+ * with summaries, both are shared records in their writer's slots. docs/design/wire-format.md describes slots and clocks.
+ * heard_ms is the time at which a lease ended, a lift arrived, or a lease last used a clock. */
 #include <errno.h>
 #include <inttypes.h>
 #include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "edge/agent/view/view.h"
@@ -18,7 +20,10 @@
 #define LAG_OTHERS 3	   /* other nodes than the last writer wait so many times as long */
 #define LAG_IDLE_MS 600000 /* without leases: the nodes must not drift apart */
 #define KEEP_MS 60000	   /* an unused shared record stays until it has surely spread */
-#define TOMBSTONES_MAX 256 /* above this count, only operators delete shared records */
+#define KEEP_LIFT_MS 2000  /* a node that has lost its database may get a lift before its lease */
+#define RUN_MS (UINT64_C(1) << 40) /* 34 years: each run has such a span of a clock to itself */
+#define RUNS_MAX (1u << 19)	   /* of one clock, so that its record can hold the time */
+#define TOMBSTONES_MAX 256	   /* above this count, only operators delete shared records */
 
 static bool is_lease(const struct fact *f)
 {
@@ -58,9 +63,36 @@ static int put_clock(struct agent *a, const char *key, struct model_clock c)
 			 true);
 }
 
+static bool is_clock_used(const struct agent *a, uint64_t id)
+{
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (is_lease(f) && !f->is_expired && f->u->filter.lease.clock_id == id)
+			return true;
+	return false;
+}
+
+/* Deleting a clock would leave a tombstone, so a run takes over an unused one. Other nodes kept counting while this node was down,
+ * so the clock jumps beyond any time that they can have reached. Returns the clock, or NULL if it is new. */
+static struct fact *choose_clock(struct agent *a)
+{
+	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
+		if (f->blob->id.kind != MODEL_KIND_CLOCK ||
+		    node_id_cmp(&f->u->clock.node, &a->self))
+			continue;
+		a->view->clock_id = strtoull(f->blob->id.key, NULL, 16);
+		if (f != find_clock(a, a->view->clock_id) || time_of(a, f) / RUN_MS >= RUNS_MAX ||
+		    is_clock_used(a, a->view->clock_id))
+			continue;
+		f->zero_ms -= RUN_MS;
+		return f;
+	}
+	randombytes_buf(&a->view->clock_id, sizeof(a->view->clock_id));
+	return NULL;
+}
+
 /* ---- leases */
 
-static bool may_lease(const struct agent *a, const struct node_id *id)
+bool agent_may_lease(const struct agent *a, const struct node_id *id)
 {
 	return (!a->cfg.writers || writers_include(a->cfg.writers, id)) && !agent_is_removed(a, id);
 }
@@ -71,13 +103,13 @@ int agent_lease_begin(struct agent *a, struct model_lease *l)
 	char key[MODEL_KEY_MAX];
 
 	l->node = a->self;
-	l->id = randombytes_random();
-	if (!may_lease(a, &a->self))
+	l->id = 1 + randombytes_uniform(UINT32_MAX);
+	if (!agent_may_lease(a, &a->self))
 		return -EPERM;
 	if (!l->duration_ms)
 		return 0;
 	if (!clock)
-		randombytes_buf(&a->view->clock_id, sizeof(a->view->clock_id));
+		clock = choose_clock(a);
 	l->clock_id = a->view->clock_id;
 	l->start_ms = clock ? time_of(a, clock) : 0;
 	if (clock && l->start_ms < clock->u->clock.time_ms + LAG_MIN_MS)
@@ -96,34 +128,45 @@ uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l)
 	return clock ? MIN(end_ms - MIN(end_ms, time_of(a, clock)), l->duration_ms) : 0;
 }
 
-static bool is_lifted(const struct agent *a, const struct fact *f)
+static bool lifts(const struct model_filter *lift, const struct fact *f)
 {
-	const struct model_lease *l = &f->u->filter.lease;
-	char buf[MODEL_KEY_MAX];
-	const char *key = l->slot ? model_filter_key(&f->u->filter, buf) : f->blob->id.key;
-	const struct fact *s =
-		l->is_lifted ? f : agent_fact_get(a, NULL, MODEL_KIND_SHARED_LEASE, key);
-
-	return s && s->u->filter.lease.is_lifted && s->u->filter.lease.id == l->id;
+	return f && is_lease(f) && f->u->filter.lease.id == lift->lease.id &&
+	       !f->u->filter.lease.is_lifted &&
+	       !node_id_cmp(&f->u->filter.lease.node, &lift->lease.node) &&
+	       !memcmp(&f->u->filter.prefix, &lift->prefix, sizeof(lift->prefix));
 }
 
-/* The other record that f may lift, or NULL. */
+/* The lease that f lifts, or NULL. */
 static struct fact *find_target(const struct agent *a, const struct fact *f)
 {
-	const struct model_lease *l = &f->u->filter.lease;
-	uint8_t kind = l->slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE;
+	const struct model_filter *lift = &f->u->filter;
 	char key[MODEL_KEY_MAX];
-	struct fact *target =
-		agent_fact_get(a, &l->node, kind, model_filter_record_key(&f->u->filter, key));
+	struct fact *target;
 
-	return target == f ? NULL : target;
+	/* Gossip checks the writers of shared records. */
+	if (!lift->lease.is_lifted ||
+	    (f->blob->id.kind == MODEL_KIND_LEASE && !agent_may_lease(a, &f->blob->id.writer)))
+		return NULL;
+	target = agent_fact_get(a, &lift->lease.node,
+				lift->lease.slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE,
+				model_filter_record_key(lift, key));
+	if (!target && !lift->lease.slot && a->cfg.has_regions) /* it may have moved to a slot */
+		for (target = a->view->facts; target && !lifts(lift, target);)
+			target = target->hh.next;
+	return lifts(lift, target) ? target : NULL;
+}
+
+bool agent_lease_is_needed(const struct agent *a, const struct fact *f)
+{
+	return !f->is_expired || find_target(a, f);
 }
 
 static void judge(struct agent *a, struct fact *f)
 {
 	const struct model_lease *l = &f->u->filter.lease;
 	struct fact *clock = find_clock(a, l->clock_id);
-	bool is_void = is_lifted(a, f) || !may_lease(a, &l->node);
+	bool is_void =
+		l->is_lifted || (l->id && f->lifted_id == l->id) || !agent_may_lease(a, &l->node);
 	uint64_t now_ms = agent_now_ms(a), left_ms = is_void ? 0 : agent_lease_left_ms(a, l);
 	uint64_t lag_ms = MIN(LAG_MIN_MS + left_ms / LAG_STEPS, LAG_MAX_MS);
 
@@ -136,6 +179,9 @@ static void judge(struct agent *a, struct fact *f)
 	if (!clock || is_void)
 		return;
 	clock->heard_ms = now_ms;
+	/* Another node's write may have replaced the record of the clock's jump. */
+	if (time_of(a, clock) < l->start_ms)
+		clock->zero_ms = now_ms - l->start_ms;
 	/* A node that starts has only the record, which must therefore show each lease's end. */
 	if (clock->u->clock.time_ms >= l->start_ms + l->duration_ms)
 		return;
@@ -148,13 +194,33 @@ static void judge(struct agent *a, struct fact *f)
 		f->due_ms = now_ms + LAG_MIN_MS;
 }
 
-void agent_lease_changed(struct agent *a, struct fact *f)
+static void apply_lift(struct agent *a, const struct fact *f)
 {
 	struct fact *target = find_target(a, f);
 
+	if (!target)
+		return;
+	target->lifted_id = f->u->filter.lease.id;
+	judge(a, target);
+}
+
+void agent_lease_changed(struct agent *a, struct fact *f)
+{
 	judge(a, f);
-	if (target)
-		judge(a, target);
+	apply_lift(a, f);
+}
+
+void agent_leases_judge(struct agent *a)
+{
+	uint64_t now_ms = agent_now_ms(a);
+
+	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
+		if (!is_lease(f))
+			continue;
+		if (now_ms >= f->due_ms)
+			judge(a, f);
+		apply_lift(a, f);
+	}
 }
 
 /* A clock's record is always somewhat out of date, so the latest time is the most exact. */
@@ -173,41 +239,30 @@ void agent_clock_changed(struct agent *a, struct fact *clock)
 			judge(a, f);
 }
 
-/* Would the deletion of this record bring a lease back? */
-static bool is_lifting(const struct agent *a, const struct fact *f)
-{
-	const struct fact *target =
-		is_lease(f) && f->u->filter.lease.is_lifted ? find_target(a, f) : NULL;
-
-	return target && target->u->filter.lease.id == f->u->filter.lease.id;
-}
-
 /* Only the node that made a record knows that it is no longer needed, so others delete it only after that node's removal. */
 static bool is_garbage(const struct agent *a, const struct fact *f)
 {
-	uint8_t kind = f->blob->id.kind;
-	const struct node_id *node =
-		kind == MODEL_KIND_CLOCK ? &f->u->clock.node : &f->u->filter.lease.node;
+	const struct node_id *writer = &f->blob->author->id;
+	uint64_t keep_ms = KEEP_MS;
 
-	if (kind == MODEL_KIND_CLOCK ? f == find_clock(a, a->view->clock_id) : !f->is_expired)
-		return false;
 	if (gossip_core_is_recalling(a->core))
 		return false;
-	if (kind == MODEL_KIND_LEASE)
-		return !node_id_cmp(node, &a->self);
-	return agent_now_ms(a) > f->heard_ms + KEEP_MS &&
-	       (!node_id_cmp(node, &a->self) || agent_is_removed(a, node));
+	if (f->blob->id.kind == MODEL_KIND_CLOCK)
+		return agent_now_ms(a) >= f->heard_ms + keep_ms &&
+		       agent_is_removed(a, &f->u->clock.node);
+	if (f->blob->id.kind == MODEL_KIND_LEASE)
+		keep_ms = f->u->filter.lease.is_lifted ? KEEP_LIFT_MS : 0;
+	return f->is_expired && agent_now_ms(a) >= f->heard_ms + keep_ms &&
+	       (!node_id_cmp(writer, &a->self) || agent_is_removed(a, writer)) &&
+	       !find_target(a, f);
 }
 
 /* Errors are ignored. A later tick repeats a deletion, and a node that is not in service_writers only counts for itself. */
 void agent_leases_tick(struct agent *a)
 {
-	uint64_t now_ms = agent_now_ms(a);
 	struct gossip_shared shared;
 
-	for (struct fact *f = a->view->facts; f; f = f->hh.next)
-		if (is_lease(f) && now_ms >= f->due_ms)
-			judge(a, f);
+	agent_leases_judge(a);
 	gossip_core_shared(a->core, &shared);
 	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
 		const struct record_id *id = &f->blob->id;
@@ -216,7 +271,7 @@ void agent_leases_tick(struct agent *a)
 		if ((is_clock || is_lease(f)) && is_garbage(a, f)) {
 			if (id->kind == MODEL_KIND_LEASE)
 				(void)agent_del(a, id->kind, id->key, false);
-			else if (shared.tombstones < TOMBSTONES_MAX && !is_lifting(a, f))
+			else if (shared.tombstones < TOMBSTONES_MAX)
 				shared.tombstones += !agent_del(a, id->kind, id->key, false);
 		} else if (is_clock &&
 			   (f->is_behind || time_of(a, f) > f->u->clock.time_ms + LAG_IDLE_MS)) {

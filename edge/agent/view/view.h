@@ -33,10 +33,11 @@ struct fact {
 		uint64_t due_ms;	  /* of a lease: when it is judged again */
 		uint64_t zero_ms; /* of a clock: agent_now_ms() minus its time, modulo 2^64 */
 	};
-	uint64_t heard_ms; /* when that change arrived, by agent_now_ms() */
-	bool is_prompt;	   /* it arrived as it happened */
-	bool is_expired;   /* of a drain or a lease */
-	bool is_behind;	   /* of a clock: its record is to be rewritten */
+	uint64_t heard_ms;  /* when that change arrived, by agent_now_ms() */
+	bool is_prompt;	    /* it arrived as it happened */
+	bool is_expired;    /* of a drain or a lease */
+	bool is_behind;	    /* of a clock: its record is to be rewritten */
+	uint32_t lifted_id; /* of a lease: the id that a lift has named, 0 = none */
 	union fact_value {
 		struct model_node node;
 		struct model_service service;
@@ -250,6 +251,11 @@ const char *agent_drain_key(enum agent_drain_scope scope, const char *name,
 bool agent_fact_is_filter(const struct fact *f); /* a filter, or a lease that has not ended */
 /* Completes a lease of this node that has its owner and duration. The errors are those of agent_put(). */
 int agent_lease_begin(struct agent *a, struct model_lease *l);
+bool agent_may_lease(const struct agent *a, const struct node_id *id); /* or lift */
+/* Is this a lease in force, or a lift whose lease is still on record? */
+bool agent_lease_is_needed(const struct agent *a, const struct fact *f);
+/* Ends the leases that have expired, or that arrived after their lifts. Writes no record. */
+void agent_leases_judge(struct agent *a);
 void agent_lease_changed(struct agent *a, struct fact *f);
 void agent_clock_changed(struct agent *a, struct fact *clock);
 void agent_leases_tick(struct agent *a);

@@ -51,6 +51,7 @@ static size_t filters_after(unsigned int seconds)
 	for (unsigned int i = 0; i < seconds; i++) {
 		now_ms += 1000;
 		agent_leases_tick(current->agent);
+		agent_filters_tick(current->agent);
 		gossip_core_tick(current->core, now_ms);
 		pump();
 	}
@@ -105,8 +106,12 @@ static void receive_lease(struct model_filter f, struct node_id node, uint32_t i
 	f.lease.node = node;
 	f.lease.id = id;
 	f.lease.clock_id = f.lease.duration_ms ? 7 : 0;
-	receive(f.lease.is_lifted ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE,
-		model_filter_key(&f, key), buf, model_filter_encode(&f, buf, sizeof(buf)));
+	if (f.lease.is_lifted && f.lease.slot)
+		snprintf(key, sizeof(key), "lease/%016x", id); /* a slot of n2 */
+	else
+		model_filter_record_key(&f, key);
+	receive(f.lease.slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE, key, buf,
+		model_filter_encode(&f, buf, sizeof(buf)));
 }
 
 static void receive_clock(struct node_id node, uint64_t time_s)
@@ -161,7 +166,7 @@ static void test_lease_when_the_only_node_reboots_then_it_resumes_and_stays_expi
 	reboot_node(*state);
 	assert_int_equal(filters_after(0), 1);
 	assert_int_equal(filters_after(62), 1);
-	assert_int_equal(records_of(MODEL_KIND_CLOCK), 0);
+	assert_int_equal(records_of(MODEL_KIND_CLOCK), 1);
 	node_stop(*state);
 }
 
@@ -218,8 +223,8 @@ static void test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_for
 	receive_lease(lifted, current->agent->self, lifted.lease.id);
 	assert_int_equal(filters_after(0), 1);
 	assert_int_equal(filters_after(62), 1);
-	assert_int_equal(records_of(MODEL_KIND_LEASE), 2); /* those of n2 */
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 1);
+	assert_int_equal(records_of(MODEL_KIND_LEASE), 3); /* those of n2 */
+	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
 	node_stop(*state);
 }
 
@@ -320,7 +325,7 @@ static void test_slot_when_reused_then_a_late_lift_ends_no_other_lease(void **st
 	start_with_summaries(*state);
 	for (int i = 0; i < 63; i++)
 		assert_int_equal(filters_after(1), 0);
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
+	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 2); /* the lifts of n2 */
 	node_stop(*state);
 }
 
@@ -452,6 +457,123 @@ static void test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up
 	node_stop(*state);
 }
 
+static size_t shared_tombstones(void)
+{
+	struct gossip_shared shared;
+
+	gossip_core_shared(current->core, &shared);
+	return shared.tombstones;
+}
+
+static void test_lifts_when_their_leases_are_deleted_then_nothing_is_left(void **state)
+{
+	struct node_id n2;
+
+	node_start(*state, false);
+	n2 = add_member(2, "r1");
+	for (uint32_t n = 1; n <= 300; n++)
+		receive_lease(ban(n, "jail", 0), n2, n);
+	agent_filter_rm(current->agent,
+			&(struct agent_filter_choice){.owner = "jail", .node = "n2"}, on_answer,
+			NULL);
+	expect(0, "removed 300 filters");
+	assert_int_equal(filters_after(0), 0);
+	for (uint32_t n = 1; n <= 300; n++) {
+		struct model_filter f = ban(n, "jail", 0);
+		char key[MODEL_KEY_MAX];
+
+		f.lease.node = n2;
+		receive(MODEL_KIND_LEASE, model_filter_key(&f, key), NULL, 0);
+	}
+	assert_int_equal(filters_after(3), 0);
+	assert_int_equal(records_of(MODEL_KIND_LEASE) + records_of(MODEL_KIND_SHARED_LEASE), 0);
+	assert_int_equal(shared_tombstones(), 0);
+	node_stop(*state);
+}
+
+static void test_lift_when_its_node_is_no_service_writer_then_refused_and_ignored(void **state)
+{
+	struct node_id n2;
+
+	node_start(*state, false);
+	n2 = add_member(2, "r1");
+	add(ban(1, "jail", 0), 0, "denied");
+	writers = (struct writers){.id = {current->agent->self}, .count = 1};
+	receive_lift(only_filter());
+	assert_int_equal(filters_after(1), 1);
+	writers.id[0] = n2;
+	receive_lease(ban(2, "jail", 0), n2, 1);
+	rm(2, "jail", "n2", -EPERM, "not in service_writers");
+	writers.count = 0;
+	node_stop(*state);
+}
+
+/* Each run bans at once after its start, and lifts a ban of n2. */
+static void test_slots_when_the_node_restarts_often_then_records_do_not_pile_up(void **state)
+{
+	for (uint32_t run = 1; run <= 8; run++) {
+		struct model_filter other = ban(100 + run, "jail", 0);
+
+		has_summaries = true;
+		node_start(*state, false);
+		has_summaries = false;
+		other.lease.slot = 7;
+		receive_lease(other, add_member(2, "r1"), run);
+		add(ban(run, "jail", 10), 0, "denied");
+		rm(100 + run, "jail", "n2", 0, "removed");
+		assert_int_equal(filters_after(9), 1);
+		assert_int_equal(records_of(MODEL_KIND_LEASE), 0);
+		assert_int_equal(filters_after(1), 0);
+		assert_int_equal(filters_after(run % 2 * 130), 0);
+		assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE) + shared_tombstones(), 3);
+		assert_int_equal(records_of(MODEL_KIND_CLOCK), 1);
+		node_stop(*state);
+	}
+}
+
+static void test_lease_when_it_moves_to_a_slot_then_an_earlier_lift_ends_it(void **state)
+{
+	struct model_filter before;
+
+	node_start(*state, false);
+	add(ban(1, "jail", 0), 0, "denied");
+	before = only_filter();
+	node_stop(*state);
+	start_with_summaries(*state);
+	(void)add_member(2, "r1");
+	assert_int_not_equal(only_filter().lease.slot, 0);
+	receive_lift(before);
+	assert_int_equal(filters_after(0), 0);
+	node_stop(*state);
+}
+
+static void test_clock_when_a_lease_still_uses_it_then_the_next_run_takes_another(void **state)
+{
+	node_start(*state, false);
+	add(ban(1, "jail", 100), 0, "denied");
+	reboot_node(*state);
+	add(ban(2, "jail", 10), 0, "denied");
+	assert_int_equal(filters_after(9), 2);
+	assert_int_equal(filters_after(90), 1);
+	assert_int_equal(filters_after(1), 0);
+	node_stop(*state);
+}
+
+static void test_clock_when_its_jump_is_lost_then_the_lease_ends_in_time(void **state)
+{
+	struct model_filter f = ban(1, "jail", 10);
+	struct node_id n2;
+
+	node_start(*state, false);
+	n2 = add_member(2, "r1");
+	receive_clock(n2, 100);
+	f.lease.start_ms = UINT64_C(1) << 40;
+	receive_lease(f, n2, 1);
+	assert_int_equal(filters_after(9), 1);
+	assert_int_equal(filters_after(1), 0);
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -469,6 +591,12 @@ int main(void)
 		CASE(test_bans_when_100000_end_with_a_node_off_then_nothing_is_left),
 		CASE(test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up),
 		CASE(test_slot_when_reused_then_a_late_lift_ends_no_other_lease),
+		CASE(test_lifts_when_their_leases_are_deleted_then_nothing_is_left),
+		CASE(test_lift_when_its_node_is_no_service_writer_then_refused_and_ignored),
+		CASE(test_slots_when_the_node_restarts_often_then_records_do_not_pile_up),
+		CASE(test_lease_when_it_moves_to_a_slot_then_an_earlier_lift_ends_it),
+		CASE(test_clock_when_a_lease_still_uses_it_then_the_next_run_takes_another),
+		CASE(test_clock_when_its_jump_is_lost_then_the_lease_ends_in_time),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
