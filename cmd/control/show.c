@@ -3,7 +3,7 @@
  *
  * service.show   {services: [the one], shared_addresses: shares.h, filters: [its own], backends: [backend]}    services and backends: lists.c
  * backend.show   {backends: [the one]}; without NODE/ one of this node
- * filter.list    {filters: [filter]}; parameter service: only its own, "*" those of every service
+ * filter.list    {filters: [filter], global_filters}; parameter service: only its own, "*" those of every service
  *   filter       {service (nil = every one), prefix, verb: "deny" | "allow", why, author, owner, node, left_ms}   by service, prefix
  */
 #include <errno.h>
@@ -39,7 +39,7 @@ static void put_filter(const struct agent *agent, const struct model_filter *f, 
 static int put_filters(const struct ctl_look *l, const char *service, struct ctl_out *o,
 		       struct err *e)
 {
-	size_t n;
+	size_t n, global = 0;
 	const struct model_filter **list = agent_filters(l->cfg->agent, &n);
 
 	if (!list)
@@ -47,11 +47,13 @@ static int put_filters(const struct ctl_look *l, const char *service, struct ctl
 	qsort(list, n, sizeof(struct model_filter *), admission_filter_cmp);
 	ctl_key_array(o, "filters");
 	for (size_t i = 0; i < n; i++) {
-		if (service && strcmp(list[i]->service, service) != 0)
-			continue;
-		put_filter(l->cfg->agent, list[i], o);
+		if (!service || !strcmp(list[i]->service, service))
+			put_filter(l->cfg->agent, list[i], o);
+		else
+			global += !list[i]->service[0];
 	}
 	ctl_end(o);
+	ctl_key_uint(o, "global_filters", global);
 	free(list);
 	return 0;
 }

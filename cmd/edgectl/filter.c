@@ -27,10 +27,15 @@ void ectl_show_filters(const msgpack_object *r, const char *indent)
 
 static void show_list(const msgpack_object *r)
 {
+	unsigned long long global = ectl_uint(r, "global_filters");
+
 	if (ectl_count(r, "filters"))
 		ectl_show_filters(r, "");
 	else
-		puts("no filters");
+		puts(global ? "the service has no filters of its own" : "no filters");
+	if (global)
+		printf("also in force: %llu filter%s for every service; see edgectl filter list\n",
+		       global, ectl_plural(global));
 }
 
 static int check(struct ectl_line *l, struct err *e)

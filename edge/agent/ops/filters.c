@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Lists, adds and removes filters. */
 #include <errno.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
 #include "gossip/base/hash.h"
 
+#define TEXT_MAX (2 * AGENT_TEXT_MAX)
 #define WHOSE_MAX (MODEL_NAME_MAX + 16)
 
 size_t agent_filters_count(const struct agent *a, const char *service, uint8_t verb)
@@ -55,16 +57,140 @@ static const char *edge_without_leases(const struct agent *a)
 	return NULL;
 }
 
-/* Is the prefix denied by a filter that the one with this key does not replace? */
-static bool is_denied_by_other(const struct agent *a, const struct model_filter *m, const char *key)
+/* ---- what is in force for one prefix after a change, by the rules of bpf/edge/dp_gate.h */
+
+struct effect {
+	const char *service;
+	const struct ip_prefix *prefix;
+	const struct model_filter *own,
+		*common; /* the deciding filters of that list, and of the list for every service */
+	/* By verb: a filter that applies to only a part of the prefix, or to only one of the services. */
+	const struct model_filter *partial[DP_FILTER_ALLOW + 1];
+};
+
+static bool covers(const struct ip_prefix *outer, const struct ip_prefix *inner)
 {
-	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
-		if (agent_fact_is_filter(f) && f->u->filter.verb == DP_FILTER_DENY &&
-		    is_in(&f->u->filter, m->service, &m->prefix) &&
-		    strcmp(f->blob->id.key, key) != 0)
-			return true;
-	return false;
+	return outer->bits <= inner->bits && ip_in_prefix(&inner->addr, outer);
 }
+
+static bool denies(const struct model_filter *f)
+{
+	return f && f->verb == DP_FILTER_DENY;
+}
+
+static void effect_add(struct effect *e, const struct model_filter *f)
+{
+	bool is_own = !strcmp(f->service, e->service);
+	const struct model_filter **best = is_own ? &e->own : &e->common;
+
+	if (!is_own && f->service[0] && e->service[0])
+		return;
+	if (covers(&f->prefix, e->prefix) && (is_own || !f->service[0])) {
+		if (!*best || f->prefix.bits + denies(f) > (*best)->prefix.bits)
+			*best = f;
+	} else if ((is_own || denies(f)) &&
+		   (covers(e->prefix, &f->prefix) || covers(&f->prefix, e->prefix))) {
+		e->partial[f->verb] = f;
+	}
+}
+
+/* Adds the filters in force, except those that the change removes. */
+static void effect_add_rest(const struct agent *a, struct effect *e, const struct fact *const *gone,
+			    size_t gone_count)
+{
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
+		bool stays = agent_fact_is_filter(f);
+
+		for (size_t i = 0; stays && i < gone_count; i++)
+			stays = f != gone[i];
+		if (stays)
+			effect_add(e, &f->u->filter);
+	}
+}
+
+static const struct model_filter *denier(const struct effect *e)
+{
+	return denies(e->common) ? e->common : denies(e->own) ? e->own : NULL;
+}
+
+__attribute__((format(printf, 2, 3))) static void say(char text[TEXT_MAX], const char *fmt, ...)
+{
+	size_t len = strlen(text);
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text + len, TEXT_MAX - len, fmt, ap);
+	va_end(ap);
+}
+
+/* Names a filter, unless it is NULL, with all that `filter rm` needs. */
+static void say_filter(const struct agent *a, char text[TEXT_MAX], const char *lead,
+		       const struct model_filter *f)
+{
+	char ip[IP_TEXT_MAX], who[WHOSE_MAX], node[MODEL_NAME_MAX];
+
+	if (!f)
+		return;
+	say(text, "%s the %sfilter on %s for %s", lead, f->lease.duration_ms ? "timed " : "",
+	    ip_prefix_text(&f->prefix, ip), whose(f->service, who));
+	if (f->lease.owner[0])
+		say(text, " (owner %s on node %s)", f->lease.owner,
+		    agent_node_name(a, &f->lease.node, node));
+}
+
+static void say_added(const struct agent *a, const struct model_filter *f, const struct fact *was,
+		      char text[TEXT_MAX])
+{
+	const struct model_service *s = agent_service_find(a, f->service);
+	struct effect rest = {.service = f->service, .prefix = &f->prefix}, all;
+	bool is_closed = s && s->policy.is_closed, is_denied_anyway;
+	char ip[IP_TEXT_MAX], who[WHOSE_MAX];
+
+	effect_add_rest(a, &rest, &was, 1);
+	is_denied_anyway = denier(&rest) || (is_closed && !rest.own);
+	all = rest;
+	effect_add(&all, f);
+	ip_prefix_text(&f->prefix, ip);
+	if (!denies(f) && denier(&all)) {
+		say(text, "added the filter, but %s", ip);
+		say_filter(a, text, " stays denied by", denier(&all));
+		return;
+	}
+	say(text, "%s is %s for %s", ip, denies(f) ? "denied" : "allowed", whose(f->service, who));
+	if (!denies(f) && !s)
+		say(text, " without closed=on");
+	if (f->lease.duration_ms && denies(f) != is_denied_anyway)
+		say(text, " until the filter expires");
+	if (was && was->u->filter.verb != f->verb)
+		say(text, "; this replaces the opposite filter");
+	if (!denies(all.common))
+		say_filter(a, text, "; for an exception, see",
+			   all.partial[denies(f) ? DP_FILTER_ALLOW : DP_FILTER_DENY]);
+	if (denies(f))
+		say_filter(a, text, "; it is also denied by", denier(&rest));
+	else if (!is_closed && !is_denied_anyway)
+		say(text, "; other sources are admitted too, because only a service's own filters "
+			  "with closed=on make an allow list");
+}
+
+static void say_remaining(const struct agent *a, const struct effect *e, char text[TEXT_MAX])
+{
+	const struct model_service *s = agent_service_find(a, e->service);
+
+	if (denier(e)) {
+		say_filter(a, text, "; the prefix is denied by", denier(e));
+	} else if (s && s->policy.is_closed && !e->own) {
+		say(text, "; the prefix is denied by closed=on");
+	} else {
+		say_filter(a, text, "; the prefix is allowed by", e->own);
+		say_filter(a, text, "; this leaves a ban in force:", e->partial[DP_FILTER_DENY]);
+		return;
+	}
+	if (!denies(e->common))
+		say_filter(a, text, "; for an exception, see", e->partial[DP_FILTER_ALLOW]);
+}
+
+/* ---- changes */
 
 /* A node that has just started may hold outdated records, and cannot tell which slots are free. */
 static bool uses_slots(struct agent *a)
@@ -135,7 +261,7 @@ static const struct fact *find_replaced(const struct agent *a, const struct mode
 
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
 {
-	char key[MODEL_KEY_MAX], prefix[IP_TEXT_MAX], text[AGENT_TEXT_MAX], who[WHOSE_MAX];
+	char key[MODEL_KEY_MAX], text[TEXT_MAX] = "";
 	uint8_t buf[RECORD_VALUE_MAX], kind = MODEL_KIND_FILTER;
 	struct model_filter m = *f;
 	const char *old_edge = NULL;
@@ -168,15 +294,10 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 				 DP_FILTER_MAX);
 		return;
 	}
-	snprintf(text, sizeof(text), "%s is %s for %s%s%s%s%s", ip_prefix_text(&f->prefix, prefix),
-		 f->verb == DP_FILTER_DENY ? "denied" : "allowed", whose(f->service, who),
-		 f->lease.duration_ms ? " until the filter expires" : "",
-		 is_denied_by_other(a, f, key) ? "; another filter denies it, and stays in force"
-		 : was && was->u->filter.verb != f->verb ? "; this replaces the opposite filter"
-							 : "",
-		 old_edge ? "; the filter has no effect at an edge of an older release, such as "
-			  : "",
-		 old_edge ? old_edge : "");
+	say_added(a, f, was, text);
+	if (old_edge)
+		say(text, "; the filter has no effect at an edge of an older release, such as %s",
+		    old_edge);
 	(void)agent_ops_commit(a, kind, key, buf, model_filter_encode(&m, buf, sizeof(buf)), text,
 			       cb, arg);
 }
@@ -193,21 +314,17 @@ static bool is_of_owner(const struct agent *a, const struct model_lease *l,
 			: !node_id_cmp(&l->node, &a->self));
 }
 
-/* Lists the chosen facts, and counts the others that match the service and prefix. An ordinary filter comes first, because only
- * its deletion can be refused for lack of tombstones. */
+/* Lists the chosen facts. An ordinary filter comes first, because only its deletion can be refused for lack of tombstones. */
 static size_t choose(const struct agent *a, const struct agent_filter_choice *c, bool is_any_owner,
-		     const struct fact **chosen, size_t *ret_others)
+		     const struct fact **chosen)
 {
 	size_t count = 0;
 
-	*ret_others = 0;
 	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
 		if (!agent_fact_is_filter(f) || !is_in(&f->u->filter, c->service, c->prefix))
 			continue;
-		if (!is_any_owner && !is_of_owner(a, &f->u->filter.lease, c)) {
-			++*ret_others;
+		if (!is_any_owner && !is_of_owner(a, &f->u->filter.lease, c))
 			continue;
-		}
 		chosen[count++] = f;
 		if (f->blob->id.kind == MODEL_KIND_FILTER) {
 			chosen[count - 1] = chosen[0];
@@ -252,10 +369,10 @@ static void remove_all(struct agent *a, const struct fact **chosen, size_t count
 
 void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
 {
-	char ip[IP_TEXT_MAX], text[AGENT_TEXT_MAX], who[WHOSE_MAX];
+	char ip[IP_TEXT_MAX], text[TEXT_MAX] = "", who[WHOSE_MAX];
 	const struct fact **chosen;
-	size_t count, others;
-	const char *note;
+	struct effect e = {.service = c->service, .prefix = c->prefix};
+	size_t count;
 
 	agent_pump(a);
 	chosen = calloc(HASH_COUNT(a->view->facts) + 1, sizeof(struct fact *));
@@ -263,24 +380,28 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent
 		agent_ops_refuse(cb, arg, -ENOMEM, "out of memory");
 		return;
 	}
-	count = choose(a, c, false, chosen, &others);
+	count = choose(a, c, false, chosen);
 	if (!count && !c->owner)
-		count = choose(a, c, true, chosen, &others);
-	note = others && c->prefix ? "; the filters of other owners stay (see edgectl filter list)"
-				   : "";
-	if (c->prefix)
-		snprintf(text, sizeof(text), "removed the filter on %s for %s%s",
-			 ip_prefix_text(c->prefix, ip), whose(c->service, who), note);
+		count = choose(a, c, true, chosen);
+	if (!count && c->owner)
+		say(text, "nothing to change: owner %s has no such filter on node %s", c->owner,
+		    c->node ? c->node : a->cfg.self.name);
+	else if (!count)
+		say(text, "there is no filter");
+	else if (count == 1 && c->prefix)
+		say(text, "removed the filter");
 	else
-		snprintf(text, sizeof(text), "removed %zu filter%s", count, count == 1 ? "" : "s");
+		say(text, "removed %zu filter%s", count, count == 1 ? "" : "s");
+	if (c->prefix) {
+		if (count || !c->owner)
+			say(text, " on %s for %s", ip_prefix_text(c->prefix, ip),
+			    whose(c->service, who));
+		effect_add_rest(a, &e, chosen, count);
+		say_remaining(a, &e, text);
+	}
 	if (count)
 		remove_all(a, chosen, count, text, cb, arg);
-	else if (c->owner)
-		agent_ops_refuse(cb, arg, 0,
-				 "nothing to change: owner %s has no such filter on node %s%s",
-				 c->owner, c->node ? c->node : a->cfg.self.name, note);
 	else
-		agent_ops_refuse(cb, arg, -ENOENT, "there is no filter on %s for %s", ip,
-				 whose(c->service, who));
+		cb(c->owner ? 0 : -ENOENT, text, arg);
 	free(chosen);
 }

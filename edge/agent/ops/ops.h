@@ -11,7 +11,7 @@ struct agent_op {	     /* one operator's write: answered when the store has it *
 	struct agent *agent; /* NULL: answered and cancelled, only to be freed */
 	agent_cb cb;
 	void *arg;
-	char text[AGENT_TEXT_MAX]; /* warning, or what was done */
+	char text[2 * AGENT_TEXT_MAX]; /* warning, or what was done */
 	char key[MODEL_KEY_MAX];
 	uint8_t kind;
 	bool is_unstored; /* waits for the event that brings its record */

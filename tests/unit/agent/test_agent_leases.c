@@ -130,13 +130,13 @@ test_prefix_when_several_owners_deny_it_then_it_is_denied_until_the_last_ends(vo
 	allow.verb = DP_FILTER_ALLOW;
 	node_ready(*state);
 	add(ban(1, "long", HOUR_S), 0, "is denied for every service until the filter expires");
-	add(ban(1, "short", 3), 0, "another filter denies it");
+	add(ban(1, "short", 3), 0, "for every service; it is also denied by the timed filter");
 	add(ban(1, "lifted", 0), 0, "denied");
-	add(allow, 0, "another filter denies it");
+	add(allow, 0, "but 10.0.0.1/32 stays denied");
 	assert_int_equal(filters_after(2), 4);
 	assert_int_equal(filters_after(1), 3);
 	rm(1, "short", NULL, 0, "nothing to change: owner short has no such filter on node a");
-	rm(1, "lifted", NULL, 0, "the filters of other owners stay");
+	rm(1, "lifted", NULL, 0, "(owner long on node a)");
 	assert_int_equal(verb_in_maps(), DP_FILTER_DENY);
 	assert_int_equal(filters_after(HOUR_S - 4), 2);
 	assert_int_equal(filters_after(1), 1);
@@ -144,9 +144,9 @@ test_prefix_when_several_owners_deny_it_then_it_is_denied_until_the_last_ends(vo
 
 	add(ban(1, "one", 0), 0, "denied");
 	add(ban(1, "two", 0), 0, "denied");
-	rm(1, NULL, NULL, 0, "the filters of other owners stay");
+	rm(1, NULL, NULL, 0, "the prefix is denied by");
 	assert_int_equal(filters_after(0), 2);
-	rm(1, NULL, NULL, 0, "removed");
+	rm(1, NULL, NULL, 0, "removed 2 filters on 10.0.0.1/32");
 	assert_int_equal(verb_in_maps(), 0);
 	rm(1, NULL, NULL, -ENOENT, "there is no filter on 10.0.0.1/32");
 	node_stop(*state);
@@ -203,8 +203,8 @@ static void test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_for
 	node_start(*state, false);
 	n2 = add_member(2, "r1");
 	receive_lease(ban(1, "jail", 0), n2, 1);
-	add(ban(1, "jail", 0), 0, "another filter denies it");
-	rm(1, "jail", NULL, 0, "the filters of other owners stay");
+	add(ban(1, "jail", 0), 0, "(owner jail on node n2)");
+	rm(1, "jail", NULL, 0, "(owner jail on node n2)");
 	rm(1, "jail", "n2", 0, "removed");
 	assert_int_equal(filters_after(HOUR_S), 0);
 	reboot_node(*state);

@@ -160,6 +160,44 @@ static void test_service_add_when_policy_does_not_fit_then_refused(void **state)
 	node_stop(*state);
 }
 
+static void test_filter_when_others_overlap_then_the_answer_says_what_is_in_force(void **state)
+{
+	enum { RM, DENY = DP_FILTER_DENY, ALLOW = DP_FILTER_ALLOW };
+	static const struct {
+		uint8_t verb;
+		const char *service, *prefix, *answer;
+	} steps[] = {
+		{ALLOW, "dns", "10.1.1.0/24", "other sources are admitted too"},
+		{DENY, "dns", "10.1.0.0/16", "exception, see the filter on 10.1.1.0/24"},
+		{RM, "dns", "10.1.1.0/24",
+		 "is denied by the filter on 10.1.0.0/16 for service dns"},
+		{DENY, "dns", "10.1.2.0/24", "also denied by the filter on 10.1.0.0/16"},
+		{RM, "dns", "10.1.0.0/16", "in force: the filter on 10.1.2.0/24"},
+		{DENY, "", "10.0.0.0/8", "10.0.0.0/8 is denied for every service"},
+		{ALLOW, "vpn", "10.2.0.0/16", "stays denied by the filter on 10.0.0.0/8 for every"},
+		{ALLOW, "", "10.2.0.0/15", "is allowed for every service without closed=on"},
+		{ALLOW, "vpn", "10.2.2.0/24", "10.2.2.0/24 is allowed for service vpn"},
+		{RM, "vpn", "10.2.2.0/24", "is allowed by the filter on 10.2.0.0/16"},
+		{RM, "vpn", "10.2.0.0/16", "is denied by closed=on"},
+		{RM, "", "10.0.0.0/8", "in force: the filter on 10.1.2.0/24 for service dns"},
+	};
+	struct model_service dns = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
+	struct model_service vpn = service("vpn", "198.51.100.1", IPPROTO_UDP, 54, 54);
+
+	node_ready(*state);
+	vpn.policy.is_closed = true;
+	add_service(&dns, 0, "");
+	add_service(&vpn, 0, "");
+	for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++)
+		if (steps[i].verb == RM)
+			rm_filter(steps[i].service, steps[i].prefix, 0, steps[i].answer);
+		else
+			add_filter(steps[i].service, steps[i].prefix, steps[i].verb, 0,
+				   steps[i].answer);
+	rm_filter("dns", "10.1.2.3/32", -ENOENT, "is denied by the filter on 10.1.2.0/24");
+	node_stop(*state);
+}
+
 static void test_filter_when_added_and_removed_then_lists_and_flags_follow(void **state)
 {
 	struct model_service s = service("dns", "198.51.100.1", IPPROTO_UDP, 53, 53);
@@ -338,6 +376,7 @@ int main(void)
 		CASE(test_service_set_when_changed_then_in_the_maps_at_once),
 		CASE(test_service_set_when_two_at_once_then_both_stand),
 		CASE(test_service_add_when_policy_does_not_fit_then_refused),
+		CASE(test_filter_when_others_overlap_then_the_answer_says_what_is_in_force),
 		CASE(test_filter_when_added_and_removed_then_lists_and_flags_follow),
 		CASE(test_filter_when_restarted_then_map_is_read_back),
 		CASE(test_filter_when_too_many_then_shown_and_those_in_force_stay),
