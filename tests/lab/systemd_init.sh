@@ -6,7 +6,7 @@ set -e
 mount --bind "$1" "$1"
 mount --bind -o ro . "$1/tree"
 cd "$1"
-mount -t overlay overlay usr -o "lowerdir=/usr,upperdir=$1-upper,workdir=$1-work"
+mount -t overlay overlay usr -o "lowerdir=/usr${SYSTEMD_LAYER:+:$SYSTEMD_LAYER},upperdir=$1-upper,workdir=$1-work"
 mount -t proc proc proc
 mount --bind proc/sys proc/sys
 mount --bind proc/sys/net proc/sys/net

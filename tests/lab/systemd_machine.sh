@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # Machines of the lab that run real systemd. Each has this machine's /usr, a minimal /etc, and this folder as /tree.
-# Its changes stay in its root folder and beside it.
+# Its changes stay in its root folder and beside it. The exported variable SYSTEMD_LAYER names a folder of further files for /usr.
 
 # These units would change settings of the whole kernel, or need a terminal.
 SYSTEMD_MASKED=(systemd-{binfmt,modules-load,pstore,logind,sysctl}.service systemd-journald-audit.socket {getty,timers}.target

@@ -53,6 +53,11 @@ lab_engine_image() {
 	tar -C "$dir" -cf "$dir.tar" . && rm -r "$dir"
 }
 
+lab_engine_prepare() {
+	mkdir -p "$LAB_ENGINE_CACHE" && (flock 9 && lab_engine_unpack && lab_engine_image) 9>"$LAB_ENGINE_CACHE/lock" ||
+		lab_die "could not unpack ${LAB_ENGINE_PACKAGES[*]} and make the image"
+}
+
 # Runs in the node's new mount namespace.
 lab_engine_mounts() { # LAB_DIR PACKAGES
 	local lab=$1 packages=$2 dir
@@ -84,9 +89,8 @@ lab_engine_node() { # NODE
 	local node=$1 dir=$LAB_DIR/$1 group
 	[ ! -s "$dir/host.pid" ] || return 0
 	group=$(lab_cgroup "$LAB_TAG") || lab_die 'container engines need a mounted cgroup2 file system'
-	mkdir -p "$LAB_ENGINE_CACHE" "$group/$node" || lab_die "$group/$node: can't be made"
-	(flock 9 && lab_engine_unpack && lab_engine_image) 9>"$LAB_ENGINE_CACHE/lock" ||
-		lab_die "could not unpack ${LAB_ENGINE_PACKAGES[*]} and make the image"
+	mkdir -p "$group/$node" || lab_die "$group/$node: can't be made"
+	lab_engine_prepare
 	(
 		echo $BASHPID >"$group/$node/cgroup.procs" || exit
 		# shellcheck disable=SC2016 # the inner shell expands them

@@ -47,6 +47,7 @@ ok 'it is answered again' lab_wait 'the change' 10 answers $V4 fra-2
 ok 'all off the list' eval "ctl filter rm '${C4%.*}.0/24' --service echo && ctl filter rm $C4 --service echo"
 ok 'a network is denied for every service' ctl filter add deny "${C6%:*}:/64"
 ok 'IPv6 is answered no more' lab_wait 'the change' 10 silent $V6
+ok "a service's list mentions that filter" like "$(ctl filter list echo)" '*no filters of its own*1 filter for every service*'
 ok 'IPv4 is' answers $V4 fra-2
 
 # edged dies: what is denied stays denied; what changed meanwhile is caught up with.
