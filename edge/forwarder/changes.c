@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "edge/base/log.h"
 #include "edge/os/run.h"
 
 static void repair_rules(struct keeper *k)
@@ -72,6 +73,30 @@ void keeper_update(struct keeper *k, enum keeper_occasion occasion)
 			changes[i].apply(k);
 }
 
+/* The order keeps private sources off the uplinks. Translated packets must stop before the mesh device loses its program, because
+ * the kernel would route them. Requests must stop before the programs that rewrite their replies go. */
+static int remove_programs(struct keeper *k, struct err *e)
+{
+	const struct snapshot *seen = &k->facts.seen;
+	struct dp_removal removal;
+	struct err why;
+	int rc = dp_removal_begin(&removal, k->cfg.pin_dir, e);
+
+	if (rc)
+		return rc;
+	(void)remove_mesh_device(k); /* its row tries again, and reports a failure */
+	if (k->cfg.is_wireguard_managed && if_nametoindex(k->cfg.mesh_device) &&
+	    keeper_wg_remove_xlat(k->cfg.mesh_device, &why))
+		keeper_log("warn", "prefixes_kept", "text=\"%s\"", why.text);
+	for (size_t i = 0; i < seen->link_count; i++)
+		if (keeper_roles_of(&k->cfg, seen->link[i].name) &
+			    (DP_ROLE_PUBLIC | DP_ROLE_MESH) ||
+		    (k->cfg.site_device && !strcmp(seen->link[i].name, k->cfg.site_device)))
+			dp_removal_ingress(&removal, seen->link[i].ifindex);
+	dp_removal_finish(&removal, seen);
+	return 0;
+}
+
 int keeper_detach(const struct keeper_config *cfg, struct err *e)
 {
 	struct keeper k = {.cfg = *cfg};
@@ -81,7 +106,7 @@ int keeper_detach(const struct keeper_config *cfg, struct err *e)
 		err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
 	/* Programs first: it fails while an edgefwd runs, and then nothing is touched. */
 	if (rc == 0)
-		rc = dp_detach_all(cfg->pin_dir, &k.facts.seen, e);
+		rc = remove_programs(&k, e);
 	for (size_t i = 0; i < CHANGE_COUNT && rc == 0; i++)
 		if (changes[i].undo && (rc = changes[i].undo(&k)))
 			err_set(e, rc, "cannot remove the %s: %s", changes[i].name, strerror(-rc));

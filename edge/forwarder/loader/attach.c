@@ -246,35 +246,42 @@ static bool belongs_to(uint32_t prog_id, const uint32_t *map_id, size_t map_coun
 	return false;
 }
 
-int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *e)
+int dp_removal_begin(struct dp_removal *r, const char *pin_dir, struct err *e)
 {
-	uint32_t map_id[DP_PINNED_MAX];
 	bool is_there = access(pin_dir, F_OK) == 0;
-	int lock_fd = is_there ? dp_pin_lock(pin_dir, e) : -1;
 
 	libbpf_set_print(NULL);
-	if (is_there && lock_fd < 0)
-		return lock_fd;
-	size_t map_count = dp_pin_map_ids(pin_dir, map_id, DP_PINNED_MAX);
+	*r = (struct dp_removal){pin_dir, is_there ? dp_pin_lock(pin_dir, e) : -1};
+	return is_there && r->lock_fd < 0 ? r->lock_fd : 0;
+}
 
+static void remove_hook(const char *pin_dir, int ifindex, enum bpf_tc_attach_point point)
+{
+	uint32_t map_id[DP_PINNED_MAX], id = dp_clsact_prog_id(ifindex, point, DP_TC_PRIORITY);
+
+	dp_tcx_unlink(pin_dir, ifindex, point);
+	if (id && dp_filter_is_ours(ifindex, point, DP_TC_PRIORITY) &&
+	    belongs_to(id, map_id, dp_pin_map_ids(pin_dir, map_id, DP_PINNED_MAX)))
+		dp_clsact_take_off(ifindex, point, DP_TC_PRIORITY);
+}
+
+void dp_removal_ingress(const struct dp_removal *r, int ifindex)
+{
+	dp_xdp_remove(r->pin_dir, ifindex);
+	remove_hook(r->pin_dir, ifindex, BPF_TC_INGRESS);
+}
+
+void dp_removal_finish(const struct dp_removal *r, const struct snapshot *host)
+{
 	for (size_t i = 0; i < host->link_count; i++) {
 		int ifindex = host->link[i].ifindex;
 
-		dp_xdp_remove(pin_dir, ifindex);
-		for (size_t p = 0; p < 2; p++) {
-			enum bpf_tc_attach_point point = p ? BPF_TC_EGRESS : BPF_TC_INGRESS;
-			uint32_t id = dp_clsact_prog_id(ifindex, point, DP_TC_PRIORITY);
-
-			dp_tcx_unlink(pin_dir, ifindex, point);
-			if (id && dp_filter_is_ours(ifindex, point, DP_TC_PRIORITY) &&
-			    belongs_to(id, map_id, map_count))
-				dp_clsact_take_off(ifindex, point, DP_TC_PRIORITY);
-		}
+		dp_removal_ingress(r, ifindex);
+		remove_hook(r->pin_dir, ifindex, BPF_TC_EGRESS);
 		dp_filters_sweep(ifindex, DP_TC_COUNTER_PRIORITY);
-		dp_clsact_drop(pin_dir, ifindex);
+		dp_clsact_drop(r->pin_dir, ifindex);
 	}
-	dp_pin_remove(pin_dir);
-	if (lock_fd >= 0)
-		close(lock_fd);
-	return 0;
+	dp_pin_remove(r->pin_dir);
+	if (r->lock_fd >= 0)
+		close(r->lock_fd);
 }

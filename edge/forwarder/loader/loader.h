@@ -162,9 +162,17 @@ uint64_t dp_edged_beat(const struct dp_loader *d);
 int dp_trace(struct dp_loader *d, const uint8_t *frame, size_t bytes, struct dp_trace *ret_trace);
 const struct dp_fds *dp_fds(const struct dp_loader *d);
 void dp_close(struct dp_loader *d); /* leaves everything attached and pinned */
-/* edgefwd --detach: remove our filters from the interfaces in `host`, all links and pins of pin_dir.
- * Nothing there is no error. -EBUSY while an edgefwd runs on it. */
-int dp_detach_all(const char *pin_dir, const struct snapshot *host, struct err *e);
+
+/* The steps of edgefwd --detach. Nothing there is no error. */
+struct dp_removal {
+	const char *pin_dir;
+	int lock_fd;
+};
+/* Locks pin_dir. -EBUSY while an edgefwd runs on it. */
+int dp_removal_begin(struct dp_removal *r, const char *pin_dir, struct err *e);
+void dp_removal_ingress(const struct dp_removal *r, int ifindex);
+/* Removes our programs from the interfaces in `host`, and all pins. Releases the lock. */
+void dp_removal_finish(const struct dp_removal *r, const struct snapshot *host);
 
 /* The last warnings of libbpf and the kernel's verifier, "" if none; forgotten when read. */
 const char *dp_libbpf_text(void);

@@ -351,6 +351,46 @@ int keeper_wg_args(const struct keeper_wg_facts *facts, const struct fwd_msg *ms
 
 /* ---- running it */
 
+static bool is_xlat_prefix(const char *text, size_t len)
+{
+	_Static_assert(DP_XLAT_BYTE == 0xed && DP_XLAT_PREFIX_BITS == 40, "as in the text below");
+	return len >= strlen("ed00::/40") && !memcmp(text, "ed", 2) && strcspn(text, ":") == 4 &&
+	       !memcmp(text + len - 3, "/40", 3);
+}
+
+static int remove_xlat(const char *device, const struct shown *peer, struct err *e)
+{
+	struct keeper_wg_args a = {0};
+	size_t len;
+
+	for (const char *p = peer->allowed, *end = p + peer->allowed_len; p < end; p += len + 1) {
+		len = strcspn(p, ",\t\n");
+		if (!is_xlat_prefix(p, len) && add_allowed(&a, p, len))
+			return err_set(e, -E2BIG, "a peer has too many allowed IPs");
+	}
+	if (is_text(peer->allowed, peer->allowed_len, a.allowed))
+		return 0;
+	snprintf(a.key, sizeof(a.key), "%.*s", (int)peer->key_len, peer->key);
+	return RUN(e, "wg", "set", device, "peer", a.key, "allowed-ips", a.allowed);
+}
+
+int keeper_wg_remove_xlat(const char *device, struct err *e)
+{
+	const char *const show[] = {"wg", "show", device, "dump", NULL};
+	char *shown = calloc(1, SHOWN_BYTES_MAX);
+	struct shown peer;
+	int rc;
+
+	if (!shown)
+		return err_set(e, -ENOMEM, "out of memory");
+	rc = run_program(show, NULL, shown, SHOWN_BYTES_MAX, e);
+	for (const char *at = rc ? "" : shown; next_shown(&at, &peer);)
+		rc = remove_xlat(device, &peer, e) ?: rc;
+	sodium_memzero(shown, SHOWN_BYTES_MAX); /* the device's private key is in it */
+	free(shown);
+	return rc;
+}
+
 static int read_facts(const struct keeper_wg *w, struct keeper_wg_facts *f, struct err *e)
 {
 	int rc = -EINTR;

@@ -42,6 +42,9 @@ size_t keeper_wg_addrs(const struct fwd_msg *msg, struct ip_addr ret_addr[KEEPER
 /* The prefix of the translated packets of the node that has this first mesh address. Returns buf. */
 const char *keeper_wg_xlat_prefix(const struct ip_addr *addr, char buf[IP_TEXT_MAX]);
 
+/* Takes those prefixes from all peers of the device. Blocks. */
+int keeper_wg_remove_xlat(const char *device, struct err *e);
+
 struct keeper_wg_facts {
 	const char *device;
 	const char *shown; /* the output of `wg show DEVICE dump` */

@@ -33,7 +33,13 @@ for change in 'edge0:' 'dev edge0 proto 238' 'blackhole' 'lookup 237' '100::f0' 
 	ok "control: the host has '$change'" soon has_changed "$change"
 done
 on fra-1 systemctl disable --now edged edgefwd
+lab_app events fra-1 ip monitor link route rule
+removals() { grep -oE '^Deleted (32237|prohibit|[0-9]+: edge0)' "$LAB_DIR/app-events.log"; }
+is_monitored() { lab_in fra-1 sh -c 'ip route add prohibit 10.9.9.9 && ip route del 10.9.9.9' && removals; }
+mesh_goes_first() { like "$(removals)" '*edge0*32237*'; }
+soon is_monitored
 ok 'edgefwd --detach succeeds' on fra-1 edgefwd --detach
+ok '... and begins with the mesh device' soon mesh_goes_first
 ok 'the host is as it was' changes
 
 on fra-1 ip link add edge0 type bridge

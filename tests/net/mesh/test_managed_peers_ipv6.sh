@@ -103,4 +103,14 @@ lab_kill fra-3 edged USR1
 lab_in fra-3 wg set "$WG" peer "$other" remove
 lab_start fra-3 edged
 ok 'a restart of edged restores the prefix' soon shows translated
+
+# ---- detaching: the kernel would route a translated packet out of the uplink
+lab_in fra-3 nft 'table ip6 watch { chain in { type filter hook prerouting priority -500; ip6 saddr ed00::/8 counter; }; }'
+lab_app stream c bash -c "for _ in {1..3000}; do echo >/dev/udp/$V4.3/7; sleep 0.01; done"
+lab_kill fra-3 edged USR1
+lab_kill fra-3 edgefwd TERM
+ok 'a worker detaches under traffic' lab_in fra-3 "$OUT/edgefwd" -c "$LAB_DIR/fra-3/edge.conf" --detach
+ok '... its peers lose their prefixes' is "$(lab_in fra-3 wg show "$WG" allowed-ips | grep ed00:)" ''
+ok '... and keep their mesh addresses' soon lab_in fra-3 ping -c 1 -W 1 "$(lab_mesh6 fra-2)"
+ok '... and no translated packet reaches its routing' like "$(lab_in fra-3 nft list table ip6 watch)" '*packets 0 *'
 tap_end
