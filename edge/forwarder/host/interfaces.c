@@ -56,6 +56,13 @@ static uint32_t roles_of_guest_port(struct keeper *k, const struct nl_link *l)
 	return l->is_veth ? DP_ROLE_BRIDGE : 0;
 }
 
+/* Such a port keeps its programs. Its guest still replies, and the host routes the frames that bear the port's MAC address. */
+static bool has_left_bridge(const struct keeper_if *i, const struct nl_link *l)
+{
+	return i && i->roles == DP_ROLE_BRIDGE && l->is_guest && !l->master &&
+	       !strcmp(i->name, l->name);
+}
+
 /* The role of an interface that edge.conf does not name. A tunnel shares the mesh device's egress program, which expects
  * Ethernet headers on a fabric. */
 static uint32_t extra_role(const struct keeper *k, const struct nl_link *l)
@@ -298,6 +305,8 @@ void keeper_if_event(const struct nl_link *l, struct keeper *k)
 		roles = 0;
 	if (is_extra)
 		roles = extra_role(k, l);
+	if (!roles && has_left_bridge(i, l))
+		roles = DP_ROLE_BRIDGE;
 	if (k->cfg.site_device && !strcmp(l->name, k->cfg.site_device) && l->kind == ARPHRD_ETHER) {
 		is_extra |= !(roles & DP_ROLE_UPLINK);
 		roles = (roles & DP_ROLE_PUBLIC) | DP_ROLE_UPLINK | DP_ROLE_SITE;

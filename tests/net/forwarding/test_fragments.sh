@@ -111,15 +111,19 @@ dry() {
 }
 ok 'nothing left the worker with an address of its own' dry
 
-# The container's port has the bridge's hook as long as it is a port.
-port_hook() { [ "$(hook_prog fra-2 box0 ingress)" = dp_tc_br_in ]; }
-port_leaves() {
-	port_hook || return 1
-	lab_in fra-2 ip link set box0 nomaster
-	lab_wait 'the hook gone' 5 port_is_bare
-	lab_in fra-2 ip link set box0 master br0
-	lab_wait 'the hook back' 5 port_hook && lab_wait 'an answer' 5 answers 2
+# A port outside its bridge routes the frames that bear its own MAC address, which a bridge often shares.
+has_hook() { [ "$(hook_prog fra-2 "$1" ingress)" = dp_tc_br_in ]; } # PORT
+is_bare() { ! has_hook "$1"; }
+leave_bridge() {
+	lab_in fra-2 ip link set box0 nomaster &&
+		lab_in fra-2 ip link add later master br0 type veth && soon has_hook later && # edgefwd handles events in order
+		lab_in fra-2 ip link del later
 }
-port_is_bare() { ! port_hook; }
-ok 'a port that leaves its bridge loses its program, and gets it back' port_leaves
+ok "the container's port leaves its bridge" leave_bridge
+ok '... and keeps its program' has_hook box0
+lab_in fra-2 sh -c 'ip link set box0 down && ip link set box0 name other0'
+ok '... until it is renamed' soon is_bare other0
+lab_in fra-2 ip link set other0 master br0 up
+ok 'back in the bridge, it has the program' soon has_hook other0
+ok '... and the container answers' soon answers 2
 tap_end
