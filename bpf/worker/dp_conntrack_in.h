@@ -147,7 +147,9 @@ static __noinline void dp_flow_forget(struct dp_work *w, const struct dp_flow_fw
 		return;
 	}
 	w->rev = *r;
-	(void)dp_client_note(1);
+	if (!(r->state & DP_FLOW_CLAIMED) ||
+	    !l->live) /* or its next datagram claims the flow again */
+		(void)dp_client_note(1);
 	dp_rev_drop(&w->rev_key);
 }
 
@@ -207,7 +209,7 @@ __noinline int dp_flow_is_over(const struct dp_flow_fwd *f, const struct dp_flow
 	    dp_flow_is_idle(r->seen_s, l->svc_idx, w->pkt.l4_proto, r->state, is_assured))
 		return 1;
 	if (w->pkt.l4_proto != IPPROTO_TCP)
-		return dp_slot_has_changed(f->slot, f->seen_s);
+		return dp_slot_has_changed(f->slot, f->seen_s) && !(r->state & DP_FLOW_CLAIMED);
 	/* The client uses its port again, or repeats a SYN that a failed backend has not answered. */
 	if (dp_is_syn(&w->pkt))
 		return (r->state & DP_FLOW_ENDS) || (!is_assured && dp_slot_is_dead(l));
@@ -222,7 +224,8 @@ static __always_inline enum dp_step dp_flow_resume(struct __sk_buff *skb, struct
 	__s32 silent_s = dp_ago_s(f->seen_s);
 	enum dp_step out = DP_GO;
 
-	if (w->tunnel.seq && !dp_second_marks(w) && silent_s > DP_DOUBT_S) {
+	if (w->tunnel.seq && !dp_second_marks(w) && silent_s > DP_DOUBT_S &&
+	    !(f->state & DP_FLOW_CLAIMED)) {
 		w->choice.svc_idx = l->svc_idx;
 		out = dp_flow_doubt(w, f);
 	}
@@ -265,6 +268,13 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 	return out;
 }
 
+/* A failing backend keeps its claim while the edge still chooses it. */
+static __always_inline int dp_flow_keeps_claim(const struct dp_work *w, const struct dp_flow_fwd *f)
+{
+	return (f->state & DP_FLOW_CLAIMED) && !dp_second_marks(w) &&
+	       DP_GRE_KEY_TOKEN(w->tunnel.key) == DP_TOKEN(f->slot, f->use_count);
+}
+
 /* The flow has an entry of this worker's own. Returns DP_GO with dp_work.hop filled in, DP_IS_HOP, DP_IS_FULL, DP_IS_STALE if the
  * entry does not count, or the end. */
 static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct dp_work *w,
@@ -272,7 +282,8 @@ static __always_inline enum dp_step dp_flow_here(struct __sk_buff *skb, struct d
 {
 	struct dp_local *l = dp_local_get(f->slot);
 
-	if (!dp_slot_serves(l, f->use_count) || dp_slot_sheds(l, w->pkt.l4_proto))
+	if (!dp_slot_serves(l, f->use_count) ||
+	    (dp_slot_sheds(l, w->pkt.l4_proto) && !dp_flow_keeps_claim(w, f)))
 		return DP_IS_STALE;
 	w->hop.slot = f->slot;
 	w->hop.cport_be = f->cport_be;

@@ -76,11 +76,13 @@ static __always_inline struct dp_local *dp_sender_way(struct dp_work *w, const s
 }
 
 /* Does the datagram come from the port to which this shift maps a port of the service? It then begins an ordinary flow. */
-/* Work: reads pkt; changes back, hop, rev, rev_key. */
+/* Work: reads pkt; changes back, fwd_key, hop, rev, rev_key. */
 __noinline int dp_outbound_as_service(const struct dp_local *l, __u32 shift)
 {
 	struct dp_work *w = dp_work_get();
 	__u16 port = w ? bpf_ntohs(w->pkt.sport_be) - shift : 0;
+	struct dp_flow_fwd *f;
+	__u32 ignored;
 
 	if (!w || !l || dp_svc_at(w->back.vip, IPPROTO_UDP, bpf_htons(port)) != l->svc_idx ||
 	    dp_rule_shift(l, IPPROTO_UDP, port) != shift)
@@ -91,12 +93,17 @@ __noinline int dp_outbound_as_service(const struct dp_local *l, __u32 shift)
 	w->hop.bport_be = w->pkt.sport_be;
 	dp_bport_note(&w->pkt, l, &w->hop);
 	dp_rev_key_at(&w->pkt, 1, !!l->ifindex, &w->rev_key);
-	dp_outbound_fill(w, l, DP_FLOW_ANSWERED);
+	dp_outbound_fill(w, l, DP_FLOW_ANSWERED | DP_FLOW_CLAIMED);
+	/* A note would lead the replies to the worker that had the port before. */
+	dp_fwd_key_back(w);
+	f = dp_fwd_find(&w->fwd_key, &ignored);
+	if (f && dp_flow_is_away(f))
+		dp_fwd_drop(&w->fwd_key);
 	return 1;
 }
 
 /* Returns 1 if the datagram keeps a port of the sender's backend of this rank, and -1 if there is no such backend. */
-/* Work: reads pkt; changes back, hop, rev, rev_key, sender. */
+/* Work: reads pkt; changes back, fwd_key, hop, rev, rev_key, sender. */
 __noinline int dp_outbound_keeps_port(__u32 rank)
 {
 	struct dp_work *w = dp_work_get();

@@ -2,11 +2,13 @@
 /* Outbound flows of a guest, and their block of ports on the worker and on an edge. Each case runs for both families and protocols. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sched.h>
 #include <string.h>
 
 #include "bpf/abi/dp_room_abi.h"
 #include "edge/maps/senders.h"
 #include "tests/lib/bpf_fixture.h"
+#include "tests/lib/bpf_flows.h"
 #include "tests/lib/bpf_icmp.h"
 
 #define BLOCK_LO 10240
@@ -325,6 +327,108 @@ static void test_service_port_when_backend_is_alone_then_kept_for_udp(void **sta
 	}
 }
 
+static bool age_cb(void *arg, const void *key, void *value)
+{
+	(void)arg;
+	(void)key;
+	((struct dp_flow_fwd *)value)->seen_s -= 5;
+	return true;
+}
+
+/* A datagram for the service's port after a pause. The edge names node 3, the standby, as the row's previous owner. */
+static void expect_late_reply(struct bf *b, const struct cell *c, uint32_t reason)
+{
+	struct pkt_spec p = reply(c, c->vip, 80);
+
+	p.gre_key = DP_GRE_KEY(0, DP_TOKEN(c->slot, BF_USE));
+	p.gre_seq = 1000 * BF_NODE_V6;
+	bf_flow_each(b, true, false, age_cb, NULL);
+	run(b, BF_MESH_IN, p, reason);
+}
+
+static void set_health(struct bf *b, const struct cell *c, enum dp_be_state health)
+{
+	struct dp_local l = bf_local(c->slot);
+
+	l.health_id = 1 + health;
+	bf_set_local(b, c->slot, &l);
+	bf_set_backend(b, c->slot, health, BF_SELF);
+}
+
+static void test_service_port_when_a_standby_has_used_it_then_the_sender_gets_replies(void **state)
+{
+	struct bf *b = *state;
+
+	for (const struct cell *c = cells; c < cells + CELLS; c += 2) {
+		struct pkt_spec search = reply(c, c->vip, 80);
+
+		declare(b, c, BF_NODE_V4, true);
+		expect_late_reply(b, c, DP_R_PASSED_ON);
+		assert_int_equal(begin(b, c, 8080), 80);
+		expect_late_reply(b, c, DP_R_DELIVERED_BRIDGE);
+		/* The backend fails while the edge has no other. */
+		set_health(b, c, DP_BE_DEAD);
+		expect_late_reply(b, c, DP_R_DELIVERED_BRIDGE);
+		set_health(b, c, DP_BE_UP);
+		expect_late_reply(b, c, DP_R_DELIVERED_BRIDGE);
+		/* It fails again, and another worker takes the flow until the backend sends. */
+		set_health(b, c, DP_BE_DEAD);
+		search.gre_key = DP_GRE_KEY(DP_GRE_F_SECOND, DP_TOKEN(c->slot, BF_USE));
+		search.gre_seq = 1000 * BF_NODE_V6;
+		run(b, BF_MESH_IN, search, DP_R_PASSED_BACK);
+		set_health(b, c, DP_BE_UP);
+		expect_late_reply(b, c, DP_R_PASSED_ON);
+		assert_int_equal(begin(b, c, 8080), 80);
+		expect_late_reply(b, c, DP_R_DELIVERED_BRIDGE);
+		put(b, "dp_pulse", c->slot, &(struct dp_pulse){0});
+	}
+}
+
+static void test_service_port_when_the_client_began_then_a_standby_keeps_the_flow(void **state)
+{
+	struct bf *b = *state;
+	const struct cell *c = cells;
+
+	declare(b, c, BF_NODE_V4, true);
+	for (int i = 0; i < 2; i++) {
+		run(b, BF_PUB_IN, reply(c, c->vip, 80), DP_R_LOCAL_DELIVERED);
+		run(b, BF_BR_IN, sent(c, c->guest, 8080), DP_R_REPLY_LOCAL);
+	}
+	expect_late_reply(b, c, DP_R_PASSED_ON);
+	run(b, BF_BR_IN, sent(c, c->guest, 8080), DP_R_REPLY_LOCAL);
+	expect_late_reply(b, c, DP_R_PASSED_ON);
+}
+
+/* The way of a SYN-ACK stays in the scratch memory of its CPU. */
+static void test_syn_when_a_syn_ack_went_by_the_edge_then_still_direct(void **state)
+{
+	struct bf *b = *state;
+	const struct cell *c = &cells[1];
+	struct pkt_spec syn = reply(c, c->vip, 80), syn_ack = sent(c, c->guest, 8080);
+	cpu_set_t all, one = {0};
+	struct dp_svc svc;
+
+	declare(b, c, BF_NODE_V4, false);
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_svc"), &c->slot, &svc), 0);
+	svc.flags |= DP_SVC_DIRECT;
+	put(b, "dp_svc", c->slot, &svc);
+	CPU_SET((size_t)sched_getcpu(), &one);
+	assert_int_equal(sched_getaffinity(0, sizeof(all), &all), 0);
+	assert_int_equal(sched_setaffinity(0, sizeof(one), &one), 0);
+	syn.gre_key = DP_GRE_KEY(0, DP_TOKEN(c->slot, BF_USE));
+	syn.tcp_flags = TH_SYN;
+	syn_ack.tcp_flags = TH_SYN | TH_ACK;
+	/* The first outbound SYN begins a flow, and the second finds it. */
+	for (int i = 0; i < 2; i++) {
+		syn_ack.dport = ++syn.sport;
+		run(b, BF_MESH_IN, syn, DP_R_DELIVERED_BRIDGE);
+		run(b, BF_BR_IN, syn_ack, DP_R_REPLY_DIRECT);
+		run(b, BF_BR_IN, syn_ack, DP_R_REPLY_ENCAP);
+		run(b, BF_BR_IN, sent(c, c->guest, OWN_PORT), DP_R_REPLY_DIRECT);
+	}
+	assert_int_equal(sched_setaffinity(0, sizeof(all), &all), 0);
+}
+
 static void test_error_when_about_a_flow_then_translated(void **state)
 {
 	struct bf *b = *state;
@@ -386,6 +490,20 @@ static void test_write_when_backend_is_gone_then_only_a_kept_sender_is_dropped(v
 }
 
 /* Other test programs may use the same loaded maps. */
+static int setup(void **state)
+{
+	static const uint64_t unspent[2];
+	int rc = bf_group_setup(state);
+	struct bf *b = *state;
+
+	if (rc || b->load_rc)
+		return rc;
+	for (uint32_t at = 0; !bpf_map_update_elem(bf_map(b, "dp_hops"), &at, unspent, BPF_ANY);)
+		at++;
+	memset(bf_transit(b)->return_ways, 0, sizeof(bf_transit(b)->return_ways));
+	return 0;
+}
+
 static int teardown(void **state)
 {
 	struct bf *b = *state;
@@ -408,10 +526,13 @@ int main(void)
 		T(test_sender_when_no_edge_then_nothing_leaves),
 		T(test_destination_when_private_then_left_alone),
 		T(test_service_port_when_backend_is_alone_then_kept_for_udp),
+		T(test_service_port_when_a_standby_has_used_it_then_the_sender_gets_replies),
+		T(test_service_port_when_the_client_began_then_a_standby_keeps_the_flow),
+		T(test_syn_when_a_syn_ack_went_by_the_edge_then_still_direct),
 		T(test_error_when_about_a_flow_then_translated),
 		T(test_datagram_when_flow_was_direct_then_from_vip),
 		T(test_write_when_backend_is_gone_then_only_a_kept_sender_is_dropped),
 	};
 
-	return cmocka_run_group_tests(tests, bf_group_setup, teardown);
+	return cmocka_run_group_tests(tests, setup, teardown);
 }
