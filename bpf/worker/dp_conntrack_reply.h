@@ -174,6 +174,8 @@ __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 		if (!r)
 			dp_container_share_key(&w->rev_key);
 	}
+	if (!r && dp_is_syn(&w->pkt) && dp_evicted_slot(1, is_bridge) >= 0)
+		return DP_BACK_ORPHAN;
 	if (!r && (w->pkt.l4_proto == IPPROTO_TCP ||
 		   (!is_bridge && !dp_bport_is(w->pkt.l4_proto, w->pkt.sport_be))))
 		return DP_BACK_NOT;

@@ -115,6 +115,15 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 	}
 }
 
+/* Is dp_work.pkt a SYN whose answer would be dropped without a flow (dp_evicted.h)? If so, hop.slot names the backend. */
+static __always_inline int dp_direct_is_flooded(struct dp_work *w, __u32 is_guest)
+{
+	int slot = dp_is_syn(&w->pkt) ? dp_evicted_slot(0, is_guest) : -1;
+
+	w->hop.slot = slot;
+	return slot >= 0;
+}
+
 /* Does a client send dp_work.pkt to this machine's backend with that entry of dp_bport? If so, hop.slot names the backend.
  * A packet from a VIP is a local caller's (dp_own.h). */
 /* Work: reads pkt; changes hop. */
@@ -127,8 +136,9 @@ __noinline int dp_host_is_asked(__u32 mark)
 		return 0;
 	w->hop.slot = (mark & DP_BPORT_SLOT) - 1;
 	l = dp_local_get(w->hop.slot);
-	return l && !l->ifindex && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)) &&
-	       !dp_vip_find(w->pkt.src);
+	if (l && !l->ifindex && (dp_addr_same(w->pkt.dst, l->addr) || dp_own_find(w->pkt.dst)))
+		return !dp_vip_find(w->pkt.src);
+	return dp_direct_is_flooded(w, 0);
 }
 
 /* Ends the program, which lets the packet pass. `hook` is the one that will see the replies. */

@@ -41,7 +41,9 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 	l = dp_local_get(w->hop.slot);
 	if (l && dp_container_is_target(&w->pkt, l))
 		return 1;
-	c = w->pkt.l4_proto == IPPROTO_TCP ? 0 : dp_client_find(w);
+	if (w->pkt.l4_proto == IPPROTO_TCP)
+		return dp_direct_is_flooded(w, 1);
+	c = dp_client_find(w);
 	if (c)
 		w->hop.slot = c->slot;
 	return !!c;

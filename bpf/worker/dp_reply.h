@@ -276,6 +276,14 @@ static __always_inline enum dp_end dp_reply_counted(struct __sk_buff *skb, const
 	return out;
 }
 
+/* Drops a packet together with its later fragments. */
+static __always_inline enum dp_end dp_reply_drop(const struct dp_work *w, __u32 reason)
+{
+	if (w->pkt.frag)
+		(void)dp_frag_worker_note(1);
+	return DP_OUT(reason, TC_ACT_SHOT);
+}
+
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
 /* Work: reads path; changes affinity, affinity_key, alias, back, bytes, count_key, embed, frag, frag_key, fwd, fwd_key, hop,
  * nat, pkt, rev, rev_key, route, sender, wrap. */
@@ -288,11 +296,11 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 	if (!w)
 		return dp_reply_pass(hook);
 	if (dp_path_probe_may_answer(&w->pkt) && dp_path_probe_back(skb, hook == DP_REPLY_BRIDGE))
-		return DP_OUT(DP_R_PROBE_ANSWER, TC_ACT_SHOT);
+		return dp_reply_drop(w, DP_R_PROBE_ANSWER);
 	if (w->pkt.frag != DP_FRAG_LATER && dp_is_tcp_udp(&w->pkt))
 		kind = dp_flow_back(skb, hook == DP_REPLY_BRIDGE);
 	if (kind == DP_BACK_ORPHAN)
-		return DP_OUT(DP_R_REPLY_ORPHANED, TC_ACT_SHOT);
+		return dp_reply_drop(w, DP_R_REPLY_ORPHANED);
 	if (kind == DP_BACK_DIRECT)
 		out = DP_IS_PASS; /* a sender may have begun this flow before it was declared */
 	else if (w->pkt.frag == DP_FRAG_LATER)

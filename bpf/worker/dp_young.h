@@ -15,6 +15,7 @@
 #define DP_YOUNG_H
 
 #include "bpf/lib/dp_work.h"
+#include "bpf/worker/dp_evicted.h"
 #include "bpf/worker/dp_room.h"
 
 #define DP_YOUNG_PREV 2u /* added to enum dp_young_kind, it selects the previous array */
@@ -289,13 +290,26 @@ static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 	*(volatile __u32 *)&s->tag[at] = tag;
 }
 
-/* Adds an entry, or replaces it if it may. 0, or -1: it is there. */
+/* If this reverse entry is the waiting handshake of a VIP's client, returns 1 + its slot in the upper half, and its backend's port. */
+static __always_inline int dp_young_listener(const struct dp_young_way *way)
+{
+	const struct dp_flow_rev_key *key = (const void *)way->key;
+	const struct dp_flow_rev *r = (const void *)way->value;
+
+	if (key->l4_proto != IPPROTO_TCP || (r->state & DP_FLOW_DIRECT) ||
+	    (r->state & (DP_FLOW_CLOSING | DP_FLOW_ORPHAN)) == DP_FLOW_CLOSING)
+		return 0;
+	return (int)((r->slot + 1) << 16 | key->bport_be);
+}
+
+/* Adds an entry, or replaces it if it may. Returns 0, -1 if it is there, or dp_young_listener() of the entry that it has evicted. */
 /* Work: none. */
 __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp_young_words *value,
 			      __u32 may_replace, __u32 victims)
 {
-	__u32 at = place >> 32, tag = (__u32)place, way;
+	__u32 at = place >> 32, tag = (__u32)place, way, seen_s = 0;
 	struct dp_young *s = dp_young_at(at);
+	int listener = 0;
 
 	if (!key || !value || !tag || !s)
 		return -1;
@@ -305,16 +319,25 @@ __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp
 		bpf_spin_unlock(&s->lock);
 		return -1;
 	}
-	dp_young_write(s, way < DP_YOUNG_WAYS ? way : dp_young_room(s, victims), key, at & 1, tag,
-		       value);
+	if (way >= DP_YOUNG_WAYS) {
+		way = dp_young_room(s, victims);
+		asm volatile("" : "+r"(way));
+		way &= DP_YOUNG_WAYS - 1;
+		if ((at & DP_YOUNG_REV) && s->tag[way]) {
+			listener = dp_young_listener(&s->way[way]);
+			seen_s = ((const struct dp_flow_rev *)s->way[way].value)->seen_s;
+		}
+	}
+	dp_young_write(s, way, key, at & 1, tag, value);
 	bpf_spin_unlock(&s->lock);
-	return 0;
+	return listener && dp_ago_s(seen_s) <= DP_IDLE_TCP_NEW_S ? listener : 0;
 }
 
 static __always_inline int dp_young_put(const void *key, __u32 kind, const void *value,
 					__u32 may_replace)
 {
 	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST, place;
+	int rc;
 
 	if (dp_older_counts(DP_HOST_YOUNG)) {
 		if (!may_replace && dp_young_seek(key, kind) >= 0)
@@ -327,8 +350,10 @@ static __always_inline int dp_young_put(const void *key, __u32 kind, const void 
 	if (!may_replace && (dp_older_find(key, kind) || dp_young_seek_prev(key, kind) >= 0))
 		return -1;
 	place = dp_young_hash(key, dp_young_move() == DP_MOVE_SHARED ? kind | DP_YOUNG_PREV : kind);
-	return dp_young_enter((void *)key, place, (void *)value, may_replace,
-			      kind == DP_YOUNG_REV ? dp_young_victims(place >> 32) : ~0u);
+	rc = dp_young_enter((void *)key, place, (void *)value, may_replace,
+			    kind == DP_YOUNG_REV ? dp_young_victims(place >> 32) : ~0u);
+	return kind == DP_YOUNG_REV && DP_RARE(rc > 0) ? dp_evicted_note((rc >> 16) - 1, (__u16)rc)
+						       : rc;
 }
 
 /* Work: none. */

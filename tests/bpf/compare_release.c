@@ -205,6 +205,17 @@ static bool copy_client_cb(void *arg, const void *key, void *value)
 	return false;
 }
 
+/* The later fragments of a dropped segment are dropped too. */
+static bool copy_dropped_cb(void *arg, const void *key, void *value)
+{
+	int fd = bf_map(rigs[RELEASE].bf, "dp_frag_out");
+
+	(void)arg;
+	if (((const struct dp_frag *)value)->drop)
+		assert_int_equal(bpf_map_update_elem(fd, key, value, BPF_ANY), 0);
+	return false;
+}
+
 /* The release notes the edge of an outbound flow only once a second, so its entry is made a second older. */
 static void age_outbound_flow(void)
 {
@@ -296,8 +307,10 @@ static void one_world(uint64_t seed)
 		before_frame(&s);
 		if (!rig_run(&rigs[TODAY], &s.in, &s.today))
 			continue;
-		if (count_if(is_removed_backend(&s), REMOVED_BACKEND))
+		if (count_if(is_removed_backend(&s), REMOVED_BACKEND)) {
+			bf_table_each(bf_map(rigs[TODAY].bf, "dp_frag_out"), copy_dropped_cb, NULL);
 			continue;
+		}
 		assert_true(rig_run(&rigs[RELEASE], &s.in, &s.release));
 		after_frame(&s);
 		compared++;

@@ -80,7 +80,7 @@ struct model_frag {
 	uint32_t backend_idx, svc_idx, slot, node_idx, first_bytes, count;
 	uint8_t vip[16];
 	uint8_t local[16]; /* the guest, if the datagram is for an outbound flow */
-	bool is_outbound;
+	bool is_outbound, is_dropped;
 };
 
 /* How far translation with a node has come: its packets are accepted; it takes TCP; it takes UDP too. */

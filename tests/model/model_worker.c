@@ -799,6 +799,8 @@ void model_reply(struct model_step *s, uint32_t mark)
 			reply_pass(s);
 		else if (reason)
 			model_drop(s, reason);
+		else if (frag->is_dropped)
+			model_drop(s, DP_R_REPLY_FRAGMENT);
 		else
 			reply_send(s, frag->vip, 0, 0, edge_for(s, frag->node_idx), frag->slot);
 		return;
@@ -815,6 +817,8 @@ void model_reply(struct model_step *s, uint32_t mark)
 		return;
 	}
 	if (!slot_is(s->w, f) || (f->state & DP_FLOW_ORPHAN)) {
+		if (s->p.frag)
+			model_frag_put(s, DP_FRAG_WORKER_OUT)->is_dropped = true;
 		model_drop(s, DP_R_REPLY_ORPHANED);
 		return;
 	}
