@@ -69,7 +69,7 @@ DP_ASSERT_SIZE(struct dp_vip, 32);
 /* SO_PRIORITY of health checks, which must reach a backend on the shared address and not its service. This value needs no
  * privilege, and the kernel derives it from no TOS. */
 #define DP_CHECK_PRIORITY 5
-#define DP_CHECK_TTL 251 /* edgeproxy recognises local health checks by this unusual value */
+#define DP_PROXY_PRIORITY 3 /* another such value, which marks the ports of edgeproxy */
 #define DP_VIP_SLOTS 16384u
 #define DP_VIP_SLOT_ASK 0xffffffffu
 

@@ -29,20 +29,23 @@ static __always_inline int dp_hairpin_leave(__u32 ifindex)
 			     : bpf_redirect_neigh(DP_LOOPBACK_IFINDEX, 0, 0, 0));
 }
 
-/* A local program keeps reaching a socket that listens on the service's port. A health check must also see that none does. */
+/* A local program keeps reaching a socket that listens on the service's port. A health check must also see that none does.
+ * A port of edgeproxy is reached only through its service. */
 static __always_inline int dp_hairpin_stays(struct __sk_buff *skb, const struct dp_pkt *p)
 {
 	struct bpf_sock_tuple t __attribute__((aligned(8)));
 	__u32 bytes = dp_socket_name(&t, p->src, p->sport_be, p->dst, p->dport_be);
-	struct bpf_sock *sk;
+	struct bpf_sock *sk, *full;
+	int is_proxy;
 
 	sk = p->l4_proto == IPPROTO_TCP ? bpf_skc_lookup_tcp(skb, &t, bytes, BPF_F_CURRENT_NETNS, 0)
 					: bpf_sk_lookup_udp(skb, &t, bytes, BPF_F_CURRENT_NETNS, 0);
 	if (!sk)
 		return skb->priority == DP_CHECK_PRIORITY;
+	full = bpf_sk_fullsock(sk);
+	is_proxy = full && full->priority == DP_PROXY_PRIORITY;
 	bpf_sk_release(sk);
-	dp_tag_put(skb); /* the socket may be edgeproxy's */
-	return 1;
+	return !is_proxy;
 }
 
 /* The verdict for a packet behind l2 bytes. TC_ACT_UNSPEC: it is for no service on this edge's shared address. */

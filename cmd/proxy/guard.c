@@ -1,33 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Makes the kernel keep strangers away from the relay's ports. A port admits only packets that the BPF programs have tagged
- * (bpf/worker/dp_tag.h), and edged's TCP checks. Those arrive on loopback with a TTL of their own.
+ * (bpf/worker/dp_tag.h). edged's health checks go straight to the target.
  *
  * A UDP port has a socket filter. Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket, so a TCP port has a second
  * listener, the sink. The same program then selects one of the two listeners.
  */
 #include <errno.h>
 #include <linux/filter.h>
-#include <net/if_arp.h>
 #include <netinet/ip.h>
-#include <netinet/ip6.h>
 
 #include "cmd/proxy/proxy.h"
-
-#define LOAD(size, at) BPF_STMT(BPF_LD | BPF_ABS | (size), (uint32_t)(at))
-#define SKIP(value, if_equal, if_other) BPF_JUMP(BPF_JMP | BPF_JEQ, value, if_equal, if_other)
 
 int proxy_guard_attach(const struct proxy_port *p, int fd)
 {
 	const struct proxy_trailer *t = &proxy_loop.trailer;
 	bool is_tcp = p->route->rule.front.l4_proto == IPPROTO_TCP;
-	int ttl_at = ip_is_v4(&p->route->rule.front.addr) ? offsetof(struct ip, ip_ttl)
-							  : offsetof(struct ip6_hdr, ip6_hlim);
 	/* The result is the index of a TCP listener, or the number of bytes that a datagram keeps. */
 	struct sock_filter code[] = {
-		LOAD(BPF_W, SKF_AD_OFF + SKF_AD_RXHASH),    SKIP(t->tag, 4, is_tcp ? 0 : 5),
-		LOAD(BPF_W, SKF_AD_OFF + SKF_AD_HATYPE),    SKIP(ARPHRD_LOOPBACK, 0, 3),
-		LOAD(BPF_B, SKF_NET_OFF + ttl_at),	    SKIP(t->check_ttl, 0, 1),
-		BPF_STMT(BPF_RET, is_tcp ? 1 : UINT32_MAX), BPF_STMT(BPF_RET, 0),
+		BPF_STMT(BPF_LD | BPF_ABS | BPF_W, (uint32_t)(SKF_AD_OFF + SKF_AD_RXHASH)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ, t->tag, 0, 1),
+		BPF_STMT(BPF_RET, is_tcp ? 1 : UINT32_MAX),
+		BPF_STMT(BPF_RET, 0),
 	};
 	struct sock_fprog program = {sizeof(code) / sizeof(code[0]), code};
 

@@ -29,7 +29,7 @@ struct proxy_socket {
 /* A full route ends the UDP flows of a low rank first. All TCP connections have the lowest. */
 enum proxy_rank {
 	PROXY_RANK_PLAIN,
-	PROXY_RANK_AWAITED, /* a client that has been answered before waits for the first reply */
+	PROXY_RANK_AWAITED,	 /* a known or early client waits for the first reply */
 	PROXY_RANK_CONVERSATION, /* the client has continued after a reply */
 	PROXY_RANKS
 };

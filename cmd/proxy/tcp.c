@@ -140,6 +140,7 @@ void proxy_tcp_accept(struct proxy_socket *s, uint32_t events)
 
 	(void)events;
 	if (f) {
+		proxy_option(fd, SOL_SOCKET, SO_PRIORITY, 0); /* instead of the listener's mark */
 		f->peer = peer;
 		f->client = (struct proxy_socket){.fd = fd, .ready = on_data, .owner = f};
 	} else if (fd >= 0) {

@@ -8,6 +8,7 @@
 #include "edge/os/udp_connect.h"
 
 #define BATCH 16
+#define EARLY_SHARE 8 /* a flood's first flows can keep one in so many places of a route */
 /* After so long, clients test a failed target again. Testing an unreachable one costs them the 3 s of address resolution. */
 #define RESTART_MS 400	/* at first */
 #define REFUSED_MS 5000 /* at most */
@@ -112,7 +113,8 @@ static struct proxy_flow *dial(struct proxy_port *p, const struct sockaddr_in6 *
 	f->peer = *client;
 	HASH_ADD(hh, p->by_peer, peer, sizeof(f->peer), f);
 	place = known_place(f, &tag);
-	if (*place == tag)
+	/* Unknown clients get the rank while few flows wait, so a flood cannot end a request that came before it. */
+	if (*place == tag || r->awaited_count * EARLY_SHARE < r->flows_max)
 		touch(f, PROXY_RANK_AWAITED);
 	return f;
 }

@@ -60,6 +60,7 @@ struct check_of {
 	/* If via_port is not 0, sockets connect here instead; requests still name addr and port. */
 	struct ip_addr via_addr;
 	uint16_t via_port;
+	bool has_proxy_protocol;  /* only for checks over TCP: they begin with a PROXY header */
 	char name[MODEL_KEY_MAX]; /* the backend's key */
 	enum model_health_state
 		state; /* what the store remembered; kept until results say otherwise */

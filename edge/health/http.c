@@ -2,6 +2,7 @@
 /* An HTTP check makes a connection of its own, asks once, follows nothing, and reads no more than it needs. libcurl's multi
  * interface on the loop: it says which sockets to watch and when to call it. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -35,7 +36,8 @@ struct http_sock { /* one that libcurl has open */
 };
 
 struct http_probe {
-	struct check_probe base;
+	struct sock_probe
+		sock; /* it is opened only to send a PROXY v2 header, which libcurl cannot do */
 	CURL *easy;
 	struct curl_slist *headers, *connect_to;
 	bool is_added, is_enough; /* in the multi handle; the rest need not be read */
@@ -51,7 +53,7 @@ struct http_probe {
 
 static void judge(struct http_probe *h, CURLcode rc)
 {
-	struct check_probe *p = &h->base;
+	struct check_probe *p = &h->sock.base;
 	const struct model_check *spec = p->spec;
 	long status = 0, error = 0;
 
@@ -104,7 +106,8 @@ static void reap(struct check_http_multi *m)
 		judge(h, msg->data.result);
 	}
 	while ((lost = TAILQ_FIRST(&m->unwatched)))
-		check_probe_done(&lost->base, CHECK_NO_RESULT, "cannot poll the check's socket: %s",
+		check_probe_done(&lost->sock.base, CHECK_NO_RESULT,
+				 "cannot poll the check's socket: %s",
 				 uv_strerror(lost->unwatched));
 }
 
@@ -282,7 +285,7 @@ static size_t on_header(char *data, size_t one, size_t len, void *arg)
 
 	(void)one;
 	if (len > name_len && !strncasecmp(data, WEIGHT_HEADER, name_len))
-		check_read_weight(&h->base, data + name_len, len - name_len);
+		check_read_weight(&h->sock.base, data + name_len, len - name_len);
 	h->headers_bytes += len;
 	h->is_headers_huge = h->headers_bytes > HEADERS_MAX;
 	/* The empty line, of an answer that isn't preliminary: a body may come much later, or never, and nobody wants it. */
@@ -296,9 +299,19 @@ static size_t on_header(char *data, size_t one, size_t len, void *arg)
 /* Programs that checks run must not inherit it. */
 static curl_socket_t on_open(void *arg, curlsocktype purpose, struct curl_sockaddr *a)
 {
-	(void)arg;
+	const struct sock_probe *s = arg;
+
 	(void)purpose;
-	return sock_new(a->family, a->socktype);
+	return s->is_polled ? fcntl(s->fd, F_DUPFD_CLOEXEC, 0) : sock_new(a->family, a->socktype);
+}
+
+static int on_opened(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	const struct sock_probe *s = arg;
+
+	(void)fd;
+	(void)purpose;
+	return s->is_polled ? CURL_SOCKOPT_ALREADY_CONNECTED : CURL_SOCKOPT_OK;
 }
 
 static struct curl_slist *append(struct curl_slist *list, const char *text, bool *ret_is_failed)
@@ -314,24 +327,24 @@ static struct curl_slist *append(struct curl_slist *list, const char *text, bool
  * Host header is a matter of its own. */
 static int set_target(struct http_probe *h)
 {
-	const struct model_check *spec = h->base.spec;
+	const struct model_check *spec = h->sock.base.spec;
 	bool is_tls = spec->kind == MODEL_CHECK_HTTPS, is_failed = false;
 	char addr[IP_TEXT_MAX], text[400], name[MODEL_CHECK_HOST_MAX + 2];
 	const char *host = spec->host[0] ? spec->host : NULL;
 
-	ip_text(&h->base.addr, addr);
+	ip_text(&h->sock.base.addr, addr);
 	if (spec->sni[0])
 		snprintf(name, sizeof(name), "%s", spec->sni);
 	else if (host && host[0] != '[')
 		snprintf(name, sizeof(name), "%.*s", (int)strcspn(host, ":"), host);
 	else
-		snprintf(name, sizeof(name), ip_is_v4(&h->base.addr) ? "%s" : "[%s]", addr);
-	snprintf(text, sizeof(text), "%s://%s:%u%s", is_tls ? "https" : "http", name, h->base.port,
-		 spec->target);
+		snprintf(name, sizeof(name), ip_is_v4(&h->sock.base.addr) ? "%s" : "[%s]", addr);
+	snprintf(text, sizeof(text), "%s://%s:%u%s", is_tls ? "https" : "http", name,
+		 h->sock.base.port, spec->target);
 	if (lib->easy_setopt(h->easy, CURLOPT_URL, text))
 		return -ENOMEM;
 	snprintf(text, sizeof(text), "::%s",
-		 ip_port_text(&h->base.via_addr, h->base.via_port, addr));
+		 ip_port_text(&h->sock.base.via_addr, h->sock.base.via_port, addr));
 	h->connect_to = append(NULL, text, &is_failed);
 	if (host) {
 		snprintf(text, sizeof(text), "Host: %s", host);
@@ -339,7 +352,7 @@ static int set_target(struct http_probe *h)
 		char at[IP_TEXT_MAX];
 
 		snprintf(text, sizeof(text), "Host: %s",
-			 ip_port_text(&h->base.addr, h->base.port, at));
+			 ip_port_text(&h->sock.base.addr, h->sock.base.port, at));
 	}
 	h->headers = append(NULL, text, &is_failed);
 	h->headers = append(h->headers, "Accept: */*", &is_failed);
@@ -350,8 +363,8 @@ static int set_target(struct http_probe *h)
 
 static void set_rest(struct http_probe *h)
 {
-	const struct model_check *spec = h->base.spec;
-	const char *ca_file = h->base.pool->ca_file;
+	const struct model_check *spec = h->sock.base.spec;
+	const char *ca_file = h->sock.base.pool->ca_file;
 	CURL *e = h->easy;
 
 	lib->easy_setopt(e, CURLOPT_PRIVATE, h);
@@ -372,6 +385,9 @@ static void set_rest(struct http_probe *h)
 	lib->easy_setopt(e, CURLOPT_HEADERFUNCTION, on_header);
 	lib->easy_setopt(e, CURLOPT_HEADERDATA, h);
 	lib->easy_setopt(e, CURLOPT_OPENSOCKETFUNCTION, on_open);
+	lib->easy_setopt(e, CURLOPT_OPENSOCKETDATA, &h->sock);
+	lib->easy_setopt(e, CURLOPT_SOCKOPTFUNCTION, on_opened);
+	lib->easy_setopt(e, CURLOPT_SOCKOPTDATA, &h->sock);
 	lib->easy_setopt(e, CURLOPT_SSL_VERIFYPEER, spec->is_insecure ? 0L : 1L);
 	lib->easy_setopt(e, CURLOPT_SSL_VERIFYHOST, spec->is_insecure ? 0L : 2L);
 	if (ca_file[0])
@@ -379,6 +395,19 @@ static void set_rest(struct http_probe *h)
 	/* libcurl keeps the parsed list from one probe to the next only where it has no directory of them as well. */
 	lib->easy_setopt(e, CURLOPT_CAPATH, NULL);
 	lib->easy_setopt(e, CURLOPT_CA_CACHE_TIMEOUT, CA_KEPT_S);
+}
+
+static int start_transfer(struct http_probe *h)
+{
+	h->is_added = !lib->multi_add_handle(h->sock.base.pool->http->curl, h->easy);
+	return h->is_added ? 0 : -ENOMEM;
+}
+
+static void on_proxy_header_sent(struct sock_probe *s)
+{
+	uv_poll_stop(&s->poll);
+	if (start_transfer((struct http_probe *)s))
+		sock_failed(s, -ENOMEM);
 }
 
 static int begin(struct check_probe *p)
@@ -397,10 +426,9 @@ static int begin(struct check_probe *p)
 	if (rc)
 		return rc;
 	set_rest(h);
-	if (lib->multi_add_handle(p->pool->http->curl, h->easy))
-		return -ENOMEM;
-	h->is_added = true;
-	return 0;
+	if (p->needs_proxy_header)
+		return sock_open(&h->sock, SOCK_STREAM, UV_WRITABLE, on_proxy_header_sent);
+	return start_transfer(h);
 }
 
 static void drop(struct check_probe *p)
@@ -417,8 +445,7 @@ static void drop(struct check_probe *p)
 		lib->slist_free_all(h->connect_to);
 	}
 	free(h->body);
-	check_pool_release(p->pool, false);
-	free(h);
+	sock_drop(p);
 }
 
 const struct check_kind check_http = {

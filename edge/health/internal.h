@@ -25,6 +25,7 @@ struct check_probe {
 	uint16_t port;
 	struct ip_addr via_addr; /* where sockets connect to */
 	uint16_t via_port;
+	bool needs_proxy_header; /* until it is sent */
 	uint64_t begun_ns;
 	uint8_t weight_pct;
 	bool is_timeout;

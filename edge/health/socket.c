@@ -24,6 +24,15 @@ void sock_failed(struct sock_probe *s, int err)
 			 uv_strerror(err));
 }
 
+/* Version 2 of the PROXY protocol has the command LOCAL for health checks. An empty socket buffer takes the header whole. */
+static int send_proxy_header(struct sock_probe *s)
+{
+	static const char header[16] = "\r\n\r\n\0\r\nQUIT\n\x20";
+
+	s->base.needs_proxy_header = false;
+	return send(s->fd, header, sizeof(header), MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
 static void on_poll(uv_poll_t *h, int status, int events)
 {
 	struct sock_probe *s = h->data;
@@ -33,7 +42,11 @@ static void on_poll(uv_poll_t *h, int status, int events)
 	if (!s->base.check)
 		return;
 	if (status == 0) {
-		s->ready(s);
+		err = s->base.needs_proxy_header ? send_proxy_header(s) : 0;
+		if (err)
+			sock_failed(s, err);
+		else
+			s->ready(s);
 		return;
 	}
 	/* libuv calls any error of a socket EBADF, and stops looking; the socket knows what it was. */
@@ -57,9 +70,6 @@ int sock_new(int family, int sock_type)
 	if (fd < 0)
 		return fd;
 	(void)setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &(int){DP_CHECK_PRIORITY}, sizeof(int));
-	(void)setsockopt(fd, family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6,
-			 family == AF_INET ? IP_TTL : IPV6_UNICAST_HOPS, &(int){DP_CHECK_TTL},
-			 sizeof(int));
 	return fd;
 }
 

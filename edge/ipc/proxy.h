@@ -38,7 +38,7 @@ _Static_assert(sizeof(struct proxy_rule) == 76, "the layout is fixed");
 struct proxy_trailer {
 	uint32_t
 		tag; /* of the packets that the ports admit. 0: the BPF programs tag none, so the ports admit all */
-	uint8_t check_ttl;
+	uint8_t is_present;
 	uint8_t is_early; /* the maps may not have the tag yet, so a relay that has ports keeps its previous tag */
 	uint8_t pad[2];
 	struct proxy_refusals { /* the results: flows that lacked a resource */

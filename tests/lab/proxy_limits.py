@@ -15,7 +15,6 @@ TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 FRONT, TARGET = "127.0.0.2", "127.0.0.1"
 FRONT6 = "fd00::2"  # The caller adds it to lo.
 FAR = "192.0.2.9"  # The caller routes it to lo with another source, like another host.
-CHECK_TTL = 251
 
 
 def rule(proto, port, front="::ffff:" + FRONT, target=TARGET):
@@ -115,7 +114,7 @@ def exchange(control, rules, tag=0, is_early=0):
     """Returns the tag in force, the two counts of refusals, their token and error."""
     while select.select([control], [], [], 0)[0]:
         control.recv(4096)
-    control.send(rules + struct.pack("IBB26x", tag, CHECK_TTL, is_early))
+    control.send(rules + struct.pack("IBB26x", tag, 1, is_early))
     return struct.unpack("I4xQQIi", control.recv(4096)[len(rules) :])
 
 
@@ -134,8 +133,8 @@ def check_tag_comes_and_goes(control):
     for tag, is_early, wanted in (7, 1, 0), (7, 0, 7), (8, 1, 7), (0, 0, 0):
         assert exchange(control, rules, tag, is_early)[0] == wanted
         for address in FRONT, FRONT6:
-            assert connects(address, CHECK_TTL)
-            assert connects(address, 64) == (not wanted)
+            for ttl in 1, 64:
+                assert connects(address, ttl) == (not wanted)
 
 
 def check_refusals_are_counted(control):
@@ -150,7 +149,7 @@ def check_refusals_are_counted(control):
     setting.write_text(before)
 
 
-def check_flood_spares_known_client(server):
+def check_flood_spares_poll(server):
     poller = client(UDP, 53)
     poller.send(b"poll")
     sender = server.recvfrom(99)[1]
@@ -178,13 +177,14 @@ def check(pid):
     with_five_listeners = len(os.listdir(f"/proc/{pid}/fd"))
     assert resource.prlimit(pid, resource.RLIMIT_NOFILE) == (100, 100)
 
+    check_flood_spares_poll(udp)  # of the first client
     talker = client(UDP, 53)
     seen = ask(talker, udp, b"")
     assert ask(talker, udp, os.urandom(65507)) == seen
     for _ in range(300):
         ask(client(UDP, 53), udp)
     assert ask(talker, udp) == seen, "a flood ended a conversation"
-    check_flood_spares_known_client(udp)
+    check_flood_spares_poll(udp)  # of a known client, during the flood
 
     udp.close()
     talker.send(b"lost")

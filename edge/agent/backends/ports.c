@@ -158,7 +158,6 @@ struct check_of agent_check_of(const struct own_backend *o)
 			      .is_warning = o->checked.is_warning};
 	struct model_target target;
 	struct model_ports l;
-	bool is_single = false;
 
 	if (!b->proxy[0] || !s)
 		return of;
@@ -169,15 +168,9 @@ struct check_of agent_check_of(const struct own_backend *o)
 		return of;
 	of.port = 0; /* the check must not reach a port that is not listed */
 	for (size_t i = 0; i < l.count; i++)
-		if (l.port[i].to == port && (!of.port || l.port[i].l4_proto == l4_proto)) {
+		if (l.port[i].to == port && (!of.port || l.port[i].l4_proto == l4_proto))
 			of.port = target.port[i];
-			is_single = l.port[i].ports.lo == l.port[i].ports.hi;
-		}
-	/* edgeproxy adds the header that the target expects. Only the ports of a range accept clients for a dead target. */
-	if (b->has_proxy_protocol && (b->check.kind != MODEL_CHECK_TCP || is_single)) {
-		of.via_addr = b->addr;
-		of.via_port = port;
-	}
+	of.has_proxy_protocol = b->has_proxy_protocol && l4_proto == IPPROTO_TCP;
 	return of;
 }
 

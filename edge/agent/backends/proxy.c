@@ -103,7 +103,7 @@ void agent_proxy_close(struct agent *a)
 /* The programs of an older edgefwd tag no packets. */
 static struct proxy_trailer trailer_of(const struct backends_state *b)
 {
-	struct proxy_trailer t = {.tag = b->proxy_tag, .check_ttl = DP_CHECK_TTL};
+	struct proxy_trailer t = {.tag = b->proxy_tag, .is_present = true};
 	const struct own_backend *o;
 	struct dp_host host;
 
@@ -130,6 +130,9 @@ static bool send_message(struct agent *a, size_t count)
 		if (connect(*fd, (struct sockaddr *)&to, sizeof(to)))
 			return false;
 	}
+	for (const struct proxy_rule *r = rules; r < rules + count; r++)
+		agent_host_ports_note_relay(a, &r->front.addr, (uint8_t)r->front.l4_proto,
+					    r->front.ports);
 	memcpy(&rules[count], &trailer, sizeof(trailer));
 	/* A slow edgeproxy still has its ports. */
 	return send(*fd, rules, count * sizeof(rules[0]) + sizeof(trailer), MSG_NOSIGNAL) > 0 ||
@@ -286,7 +289,7 @@ void agent_proxy_problems(const struct own_backend *o, struct problem_list *l)
 		problem_add(l, PROBLEM_PROXY_EXPOSED, &s,
 			    "backend %s also serves clients that bypass its service, because %s is "
 			    "of an older release",
-			    o->key, b->proxy_said.check_ttl ? "edgefwd" : "edgeproxy");
+			    o->key, b->proxy_said.is_present ? "edgefwd" : "edgeproxy");
 	if (b->proxy_said.refused.token == o->model.token)
 		problem_add(l, PROBLEM_PROXY_EXHAUSTED, &s,
 			    "edgeproxy refuses clients of backend %s for lack of %s", o->key,

@@ -92,7 +92,8 @@ static void keep_new(struct agent *a, const struct host_ports *now, struct model
 		if (!s)
 			keep(to, (struct model_host_port){
 					 p.l4_proto | (a->world ? 0 : MODEL_PORT_FIRM), p.port});
-		if (s && !s->policy.takes_host_ports && !st->hidden_by[0]) {
+		if (s && !s->policy.takes_host_ports && !st->hidden_by[0] &&
+		    !host_ports_have(&st->relayed[0], p) && !host_ports_have(&st->relayed[1], p)) {
 			st->hidden = p;
 			memcpy(st->hidden_by, s->name, sizeof(st->hidden_by));
 		}
@@ -116,8 +117,11 @@ static bool scan(struct agent *a, bool is_periodic)
 	keep_former(a, &now, &next);
 	keep_new(a, &now, &next);
 	qsort(next.port, next.port_count, sizeof(*next.port), model_host_port_cmp);
-	if (is_periodic)
+	if (is_periodic) {
 		st->listening = now;
+		st->relayed[1] = st->relayed[0];
+		st->relayed[0] = (struct host_ports){0};
+	}
 	if (!memcmp(next.port, sh->port, sizeof(next.port)))
 		return false;
 	*sh = next;
@@ -141,6 +145,19 @@ void agent_host_ports_scan(struct agent *a)
 {
 	if (scan(a, false))
 		agent_publish_node(a);
+}
+
+void agent_host_ports_note_relay(struct agent *a, const struct ip_addr *addr, uint8_t l4_proto,
+				 struct ip_port_range ports)
+{
+	struct host_ports_state *st = &a->view->host_ports;
+
+	if (!ip_is_among(addr, a->cfg.self.share.addr, a->cfg.self.share.addr_count))
+		return;
+	for (uint32_t port = ports.lo; port <= ports.hi; port++)
+		host_ports_add(&st->relayed[0], (struct model_host_port){l4_proto, (uint16_t)port});
+	if (host_ports_have(&st->relayed[0], st->hidden)) /* after a start, a scan may come first */
+		st->hidden_by[0] = 0;
 }
 
 void agent_host_ports_tick(struct agent *a)

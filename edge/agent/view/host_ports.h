@@ -17,6 +17,8 @@
 
 struct host_ports_state {
 	struct host_ports listening; /* at the last periodic scan */
+	struct host_ports
+		relayed[2]; /* edgeproxy's ports since that scan, and in the period before it */
 	uint64_t scanned_ms;
 	int err;		       /* of the last scan */
 	struct model_host_port hidden; /* a program listens there, but a service gets the packets */
@@ -27,6 +29,9 @@ struct host_ports_state {
 void agent_host_ports_open(struct agent *a, const struct model_node *stored);
 /* Call it before the world learns of new services. */
 void agent_host_ports_scan(struct agent *a);
+/* edgeproxy's sockets are no hidden programs. Call this before it opens them, and then every second. */
+void agent_host_ports_note_relay(struct agent *a, const struct ip_addr *addr, uint8_t l4_proto,
+				 struct ip_port_range ports);
 void agent_host_ports_tick(struct agent *a);
 
 #endif

@@ -79,13 +79,21 @@ ok '... or its range of a shared address' publishes w range "$SHARED" 90-91 8080
 ok '... also on the edge itself' publishes e near "$OWN" 85 8080 --proxy 127.0.0.1
 ok "... and on the edge's own shared address" publishes e near2 "$SHARED" 86 8080 --proxy 127.0.0.1
 ok 'a neighbour that sends the highest TTL gets no data' gets r-fra "$W:84,ttl=255" '' 1
-ok "a container that imitates a health check gets nothing" gets w-box "$W:84,ttl=251" '' 1
+for space in w-box w; do ok "$space imitates a health check and gets nothing" gets $space "$W:84,ttl=251,priority=5" '' 1; done
 ok 'a fragmented datagram is relayed' is "$(head -c 4000 /dev/zero | udp_ask c "${OWN% *}" 84)" private
 
 ok 'a service admits only one client' eval "lab_ctl w filter add allow $(lab_client4 fra) --service relayed && lab_ctl w service set relayed closed=on"
 sed -i -E "/ 84\$/ { /^c ... ${OWN% *} /! d }" "$LAB_DIR/expected"
 soon gets r-fra "${OWN% *}:84" '' 1 && soon gets w "${OWN% *}:84" '' 1
 ok '... and nobody else reaches its application at any address' only_expected_are_new
+
+ok "the relay's socket is not reported as a hidden program" is "$(lab_ctl e --json status | grep -c host_port_hidden)" 0
+ok "a service on the edge's own address admits only the edge's IPv4 address" \
+	eval "lab_ctl e filter add allow ${SHARED% *} --service near2 && lab_ctl e service set near2 closed=on"
+sed -i -E "/ 86\$/ { /^e ... ${SHARED% *} /! d }" "$LAB_DIR/expected"
+ok '... and denies its IPv6 address, even with the priority of a check' soon gets e "[${SHARED#* }]:86,priority=5" '' 1
+soon gets c "${SHARED% *}:86" '' 1
+ok "... so the filters hold for the edge's programs too" only_expected_are_new
 
 ok 'a checked backend is relayed on the mesh address' adds mesh "${OWN% *}" 87 "$(lab_mesh4 w):87" --proxy 127.0.0.1:8080 --check tcp:interval=200ms
 lab_kill w edged KILL
