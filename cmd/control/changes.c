@@ -108,28 +108,52 @@ static int backend_rm(struct agent *agent, const struct ctl_args *a, const struc
 	return 0;
 }
 
+static struct agent_backend_edit backend_edit_of(const struct ctl_args *a,
+						 const struct model_check *check)
+{
+	return (struct agent_backend_edit){.spec = a->spec,
+					   .weight = (uint16_t)a->weight,
+					   .check = a->has & CTL_BIT(check) ? check : NULL,
+					   .is_portless = a->service_ports,
+					   .watch = a->watched[0] ? a->watched : NULL,
+					   .sets_outbound = a->outbound || a->no_outbound,
+					   .is_outbound = a->outbound,
+					   .intake_cb =
+						   a->has & CTL_INTAKE ? ctl_args_intake : NULL,
+					   .intake_arg = a,
+					   .proxy = a->has & CTL_BIT(proxy) ? a->proxy : NULL,
+					   .has_proxy_protocol = a->proxy_protocol,
+					   .is_root = a->is_root,
+					   .is_forced = !strcmp(a->verb, "force")};
+}
+
 static int backend_set(struct agent *agent, const struct ctl_args *a, const struct done *d,
 		       struct err *e)
 {
-	struct agent_backend_edit edit = {.spec = a->spec,
-					  .weight = (uint16_t)a->weight,
-					  .is_portless = a->service_ports,
-					  .watch = a->watched[0] ? a->watched : NULL,
-					  .sets_outbound = a->outbound || a->no_outbound,
-					  .is_outbound = a->outbound,
-					  .intake_cb = a->has & CTL_INTAKE ? ctl_args_intake : NULL,
-					  .intake_arg = a,
-					  .proxy = a->has & CTL_BIT(proxy) ? a->proxy : NULL,
-					  .has_proxy_protocol = a->proxy_protocol,
-					  .is_root = a->is_root,
-					  .is_forced = !strcmp(a->verb, "force")};
-	struct model_check check;
+	struct model_check check = {0};
+	struct agent_backend_edit edit = backend_edit_of(a, &check);
 
 	if (ctl_args_backend_set(a, &check, e))
 		return -EINVAL;
-	if (a->has & CTL_BIT(check))
-		edit.check = &check;
 	agent_backend_edit(agent, &edit, d->cb, d->arg);
+	return 0;
+}
+
+static int publish_check(struct agent *agent, const struct ctl_args *a, const struct done *d,
+			 struct err *e)
+{
+	struct ctl_args added = *a; /* as service.set and backend.add take them */
+	struct agent_publication p = {
+		.service_edit = {a->name, edit_service, &added, !strcmp(a->verb, "force")}};
+
+	added.add_ports = a->ports;
+	added.ports.count = added.vips.count = 0;
+	memcpy(added.service, a->name, sizeof(added.service));
+	p.backend_edit = backend_edit_of(a, &p.backend.check);
+	if (ctl_args_service(a, &p.service, e) || ctl_args_backend(&added, &p.backend, e) ||
+	    agent_publication_check(agent, &p, e))
+		return e->code;
+	d->cb(0, "the service and the backend would be accepted", d->arg);
 	return 0;
 }
 
@@ -201,6 +225,7 @@ static const struct verb verbs[] = {
 	{"backend.add", .fn = backend_add},
 	{"backend.rm", .fn = backend_rm},
 	{"backend.set", .fn = backend_set},
+	{"publish.check", .fn = publish_check},
 	{"backend.drain", .fn = backend_drain, .is_drained = true},
 	{"backend.undrain", .fn = backend_drain, .is_drained = false},
 	{"node.drain", .fn = drain, .is_drained = true, .scope = AGENT_DRAIN_NODE},

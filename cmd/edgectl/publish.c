@@ -86,6 +86,18 @@ static int find_own_backends(struct publication *p, const msgpack_object *shown,
 	return 0;
 }
 
+static void list_all_ports(struct publication *p, const msgpack_object *service)
+{
+	struct ctl_args a = {.has = CTL_BIT(add_ports), .add_ports = p->args.ports};
+	char ports[ECTL_TEXT_MAX];
+	struct err ignored; /* edged reports a list that is too long */
+
+	ectl_join(service, "port_map", ports);
+	for (char *at, *port = strtok_r(ports, ", ", &at); port; port = strtok_r(NULL, ", ", &at))
+		(void)ctl_args_set(&a, CTL_A_ports, port, "PORT", &ignored);
+	(void)ctl_args_service_set(&a, &p->whole, &ignored);
+}
+
 static int read_service(struct publication *p, struct err *e)
 {
 	char vips[ECTL_TEXT_MAX] = "shared";
@@ -101,6 +113,7 @@ static int read_service(struct publication *p, struct err *e)
 		return rc;
 	if (!p->is_new) {
 		ectl_join(ectl_at(r, "services", 0), "vips", vips);
+		list_all_ports(p, ectl_at(r, "services", 0));
 		rc = find_own_backends(p, r, e);
 		if (rc)
 			return CTL_REFUSED;
@@ -128,6 +141,22 @@ static int check_vips(const struct publication *p, struct err *e)
 	return 0;
 }
 
+static int check_backend(const struct publication *p, size_t f, struct err *e)
+{
+	struct ctl_args a = p->args;
+	int rc;
+
+	a.has |= CTL_BIT(addr);
+	model_backend_addr_text(&p->addr[f], 0, a.addr);
+	if (p->proxy[f][0] && ctl_args_set(&a, CTL_A_proxy, p->proxy[f], "--proxy", e))
+		return CTL_REFUSED;
+	rc = ectl_call(p->client, "publish.check", &a, NULL, e);
+	if (rc == CTL_REFUSED && p->line->is_forced && model_service_is_shared(&p->service) &&
+	    !ctl_args_set(&a, CTL_A_policy, "host_ports=take", "--force", e))
+		rc = ectl_call(p->client, "publish.check", &a, NULL, e);
+	return rc == CTL_REFUSED && e->code == -ENOSYS ? 0 : rc; /* an older edged cannot check */
+}
+
 /* ---- the changes */
 
 static int put_service(const struct publication *p, bool takes_ports, struct err *e)
@@ -140,9 +169,8 @@ static int put_service(const struct publication *p, bool takes_ports, struct err
 	if (p->is_new)
 		return ectl_call(p->client, "service.add", &a, NULL, e);
 	a.add_ports = a.ports;
-	a.has = (a.has & (CTL_BIT(policy) | CTL_BIT(edges))) | CTL_BIT(name) | CTL_BIT(add_ports);
-	if (p->line->is_forced)
-		(void)ctl_args_set(&a, CTL_A_verb, "force", "--force", e); /* it fits */
+	a.has = (a.has & (CTL_BIT(policy) | CTL_BIT(edges) | CTL_BIT(verb))) | CTL_BIT(name) |
+		CTL_BIT(add_ports);
 	return ectl_call(p->client, "service.set", &a, NULL, e);
 }
 
@@ -156,7 +184,7 @@ static int put_backend(const struct publication *p, size_t f, struct err *e)
 	a.has = settings | CTL_BIT(service) | CTL_BIT(addr) | CTL_BIT(spec) |
 		(p->is_main[f] ? CTL_BIT(follow_host) : 0);
 	a.follow_host = 1;
-	a.has |= p->args.has & CTL_BIT(proxy_protocol);
+	a.has |= p->args.has & (CTL_BIT(proxy_protocol) | CTL_BIT(verb));
 	if (p->proxy[f][0] && ctl_args_set(&a, CTL_A_proxy, p->proxy[f], "--proxy", e))
 		return CTL_REFUSED;
 	memcpy(a.service, a.name, sizeof(a.service));
@@ -300,10 +328,16 @@ static int run_publish(const struct ectl_line *l, struct ctl_client *c, enum ect
 		if (is_used[f] && publish_choose_address(&p, f, e))
 			return CTL_REFUSED;
 	}
-	rc = put_service(&p, false, e);
-	/* The policy also covers ports that are added later, so it is set only if it is needed. */
-	if (rc == CTL_REFUSED && l->is_forced && model_service_is_shared(&p.service))
-		rc = put_service(&p, true, e);
+	if (l->is_forced)
+		(void)ctl_args_set(&p.args, CTL_A_verb, "force", "--force", e); /* it fits */
+	for (size_t f = 0; f < 2 && !rc; f++)
+		rc = is_used[f] ? check_backend(&p, f, e) : 0;
+	if (!rc) {
+		rc = put_service(&p, false, e);
+		/* The policy also covers ports that are added later, so it is set only if it is needed. */
+		if (rc == CTL_REFUSED && l->is_forced && model_service_is_shared(&p.service))
+			rc = put_service(&p, true, e);
+	}
 	if (rc && e->code == -EXDEV)
 		ectl_error_line("edgectl: nothing was changed, because this change needs --force:");
 	if (rc)

@@ -16,6 +16,7 @@ struct publication {
 	struct ctl_args args;
 	struct model_service
 		service; /* the ports of the command line, and the VIPs that the service will have */
+	struct model_service whole; /* only its ports: all that the service will have */
 	bool is_new;
 	struct ip_addr addr[2]; /* of the IPv4 and the IPv6 backend; zero = none */
 	bool is_main[2];

@@ -60,7 +60,45 @@ static void choose_mesh_address(struct publication *p, struct err *e)
 		p->addr[1] = addr;
 }
 
-/* Adds the command's ports to the target. A family in which a local application can see its clients is not proxied. */
+/* Does the target's program also serve this address? Another program may have the same ports there. */
+static bool is_served_directly(const struct publication *p, struct ip_addr addr,
+			       struct ip_addr target)
+{
+	for (const struct model_port *port = p->service.port;
+	     port < p->service.port + p->service.port_count; port++) {
+		struct listener_query q = {.l4_proto = port->l4_proto,
+					   .addr = addr,
+					   .port = model_port_target(port).lo};
+		struct listener direct, wanted;
+
+		if (port->ports.lo != port->ports.hi)
+			continue;
+		if (listener_inspect(&q, &direct) || !direct.is_found)
+			return false;
+		q.addr = target;
+		if (listener_inspect(&q, &wanted) || !wanted.is_found || wanted.uid != direct.uid ||
+		    wanted.cgroup_id != direct.cgroup_id ||
+		    (!ip_equal(&addr, &target) && (wanted.is_specific || direct.is_specific)))
+			return false;
+	}
+	return p->service.port->ports.lo == p->service.port->ports.hi;
+}
+
+static bool is_mapped_to(const struct model_service *s, const char *ports)
+{
+	struct ip_port_range listed;
+
+	for (size_t i = 0; i < s->port_count && !ip_parse_port_range(ports, &listed); i++) {
+		struct ip_port_range r = model_port_target(&s->port[i]);
+
+		if (listed.lo <= r.lo && r.hi <= listed.hi)
+			return true;
+	}
+	return false;
+}
+
+/* Adds the command's ports to the target, and removes unused ones. A family in which a local application can see its clients is not
+ * proxied. */
 static int choose_target(struct publication *p, size_t f, struct err *e)
 {
 	const struct publish_options *o = p->line->options;
@@ -73,13 +111,15 @@ static int choose_target(struct publication *p, size_t f, struct err *e)
 		if (!o->allows_closed && check_listeners(p, target, &elsewhere, e))
 			return e->code;
 		if (!p->proxy[f][0] && !p->args.proxy_protocol &&
-		    p->service.port->ports.lo == p->service.port->ports.hi &&
-		    !check_listeners(p, p->addr[f], &elsewhere, e))
+		    is_served_directly(p, p->addr[f], target))
 			return 0;
 	}
 	len = strlen(model_backend_addr_text(&target, 0, host));
 	if (!strncmp(p->proxy[f], host, len) && p->proxy[f][len] == ':')
-		snprintf(list, sizeof(list), ",%.128s,", p->proxy[f] + len + 1);
+		for (char *rest = p->proxy[f] + len + 1, *old; (old = strsep(&rest, ","));)
+			if (is_mapped_to(&p->whole, old))
+				snprintf(list + strlen(list), sizeof(list) - strlen(list), "%.11s,",
+					 old);
 	for (size_t i = 0; i < p->service.port_count; i++) {
 		struct ip_port_range r = model_port_target(&p->service.port[i]);
 

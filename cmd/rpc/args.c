@@ -42,6 +42,11 @@ const struct ctl_signature ctl_signatures[] = {
 		 CTL_BIT(quic_id) | CTL_BIT(watched) | CTL_BIT(any_container) |
 		 CTL_BIT(follow_host) | CTL_PROXY | CTL_BIT(outbound) | CTL_INTAKE,
 	 CTL_BIT(service) | CTL_BIT(addr)},
+	{"publish.check",
+	 CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(policy) | CTL_BIT(edges) |
+		 CTL_BIT(verb) | CTL_BIT(addr) | CTL_BIT(check) | CTL_BIT(watched) | CTL_PROXY |
+		 CTL_BIT(outbound) | CTL_INTAKE,
+	 CTL_BIT(name) | CTL_BIT(vips) | CTL_BIT(ports) | CTL_BIT(addr)},
 	{"apply", CTL_BIT(items) | CTL_BIT(prune) | CTL_BIT(verb) | CTL_BIT(spec) | CTL_BIT(author),
 	 CTL_BIT(items)},
 	{"export", 0, 0},

@@ -180,6 +180,14 @@ struct agent_backend_edit { /* what is zero stays; only the weight can be set fr
 };
 void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, agent_cb cb,
 			void *arg);
+struct agent_publication { /* each of the two is added if it is new, and otherwise edited */
+	struct model_service service;
+	struct agent_service_edit service_edit;
+	struct model_backend backend;
+	struct agent_backend_edit backend_edit;
+};
+/* Returns the error that either change would get, and makes neither. */
+int agent_publication_check(struct agent *a, const struct agent_publication *p, struct err *e);
 /* Replaces the filter with the same key. Of f->lease, only the owner and the duration are read. */
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg);
 struct agent_filter_choice {

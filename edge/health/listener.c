@@ -11,7 +11,6 @@
 struct search {
 	const struct listener_query *query;
 	struct listener result;
-	uint32_t uid; /* of the socket that was found */
 };
 
 static void on_socket(const struct socket_entry *s, void *arg)
@@ -31,7 +30,9 @@ static void on_socket(const struct socket_entry *s, void *arg)
 		l->elsewhere = (struct ip_addr){0};
 		l->queued += s->queued;
 		l->drops += s->drops;
-		search->uid = s->uid;
+		l->is_specific |= ip_equal(&s->name.local, &q->addr);
+		l->uid = s->uid;
+		l->cgroup_id = s->cgroup_id;
 	} else if (!l->is_found && !ip_is_zero(&s->name.local) &&
 		   (ip_is_zero(&l->elsewhere) || ip_is_v4(&s->name.local) == ip_is_v4(&q->addr))) {
 		l->elsewhere = s->name.local;
@@ -144,7 +145,7 @@ static int host_route(const struct listener_query *q, const struct ip_addr *clie
 	netlink_put_ip(nlh, RTA_SRC, &q->addr);
 	mnl_attr_put_u8(nlh, RTA_IP_PROTO, q->l4_proto);
 	mnl_attr_put_u16(nlh, RTA_SPORT, htons(q->port));
-	mnl_attr_put_u32(nlh, RTA_UID, s.uid);
+	mnl_attr_put_u32(nlh, RTA_UID, s.result.uid);
 	err = netlink_ask(NULL, nlh, on_route, ret_route);
 	/* These are the errors of the route types unreachable, blackhole and prohibit. */
 	return err == -EHOSTUNREACH || err == -EINVAL || err == -EACCES ? -ENETUNREACH : err;

@@ -28,6 +28,9 @@ struct listener {
 	uint32_t queued;	  /* TCP: connections that wait for accept(2). UDP: bytes */
 	uint32_t drops;		  /* 0 if unknown */
 	bool has_half_open;	  /* a SYN_RECV socket for the probe exists */
+	bool is_specific;   /* a found socket is bound to the address, and not to a wildcard */
+	uint32_t uid;	    /* of a found socket */
+	uint64_t cgroup_id; /* of the same socket; 0 if unknown */
 	/* Counters of the whole namespace. Only the last three include the other family. */
 	uint64_t ip_received, ip_delivered, udp_received, udp_sent, send_errors;
 	uint64_t listen_drops, flood_drops, rp_drops;

@@ -144,6 +144,21 @@ struct model_target model_proxy_target(const struct model_backend *b, const stru
 	return t;
 }
 
+struct model_ports model_proxy_ports(const struct model_backend *b, const struct model_service *s,
+				     struct ip_addr *ret_target)
+{
+	struct model_ports all = model_backend_ports(b, s), relayed = {0};
+	struct model_target t = model_proxy_target(b, s);
+
+	for (size_t i = 0; i < all.count; i++) {
+		all.port[i].to = t.port[i];
+		if (t.port[i])
+			relayed.port[relayed.count++] = all.port[i];
+	}
+	*ret_target = t.addr;
+	return relayed;
+}
+
 struct model_port_move model_ports_compare(const struct model_ports *before,
 					   const struct model_ports *after)
 {

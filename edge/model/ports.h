@@ -35,6 +35,9 @@ struct model_target {
 };
 struct model_target model_proxy_target(const struct model_backend *b,
 				       const struct model_service *s);
+/* The service's ports that the backend relays, each with the target's port. The list is empty if the backend is not proxied. */
+struct model_ports model_proxy_ports(const struct model_backend *b, const struct model_service *s,
+				     struct ip_addr *ret_target);
 const char *model_proxy_note(bool has_proxy_protocol); /* for the operator who adds one */
 /* Checks the text, and copies it to b->proxy. -EINVAL. */
 int model_proxy_set(struct model_backend *b, const char *text, struct err *e);

@@ -168,22 +168,28 @@ int agent_backend_check(struct agent *a, const struct model_backend *b,
 	return agent_tie_admit(a, b, way.ifindex, e);
 }
 
-/* A new one, beside those that there are. */
-static int check_new(struct agent *a, struct model_backend *b, struct err *e)
+static int refuse_full(const struct agent *a, int err, struct err *e)
 {
-	const union fact_value *v;
-	char key[MODEL_KEY_MAX];
-	int err;
+	return err_set(e, err,
+		       "this node has no room for another backend: it has %u, and those "
+		       "removed in the last ten minutes also count",
+		       (unsigned)a->backends->own_count);
+}
 
-	agent_ops_refresh(a); /* first: facts may go with it */
-	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
-	agent_backend_name(a, b, v ? &v->service : NULL);
+int agent_backend_check_new(struct agent *a, struct model_backend *b, const struct model_service *s,
+			    struct err *e)
+{
+	char key[MODEL_KEY_MAX];
+
+	agent_backend_name(a, b, s);
 	if (model_backend_key(b, key))
 		return err_set(e, -EINVAL, "%s: not a valid backend", b->service);
-	if (v && agent_own_find(a, key))
+	if (s && agent_own_find(a, key))
 		return err_set(e, -EEXIST, "backend %s already exists on this node", key);
-	err = agent_backend_check(a, b, v ? &v->service : NULL, e);
-	return err ? err : agent_backend_clash_in_mesh(a, b, e);
+	if (agent_backend_check(a, b, s, e) || agent_backend_clash_in_mesh(a, b, e) ||
+	    watch_complete(b->watch, e))
+		return e->code;
+	return agent_tokens_suffice(a, 1) ? 0 : refuse_full(a, -ENOSPC, e);
 }
 
 int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg)
@@ -205,10 +211,7 @@ int agent_backend_begin(struct agent *a, const struct model_backend *b,
 	copy.block = model_block(0);
 	err = agent_token_new(a, &copy.token);
 	if (err)
-		return err_set(e, err,
-			       "this node has no room for another backend: it has %u, and those "
-			       "removed in the last ten minutes also count",
-			       (unsigned)a->backends->own_count);
+		return refuse_full(a, err, e);
 	err = agent_own_add(a, &copy, &unknown, ret_own);
 	if (err)
 		return err_set(e, err, "backend can't be added: %s", strerror(-err));
@@ -225,8 +228,11 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 	char text[AGENT_TEXT_MAX];
 	struct own_backend *o;
 	struct err e = {0};
+	const union fact_value *v;
 
-	if (check_new(a, &copy, &e) || watch_complete(copy.watch, &e) ||
+	agent_ops_refresh(a); /* first: facts may go with it */
+	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
+	if (agent_backend_check_new(a, &copy, v ? &v->service : NULL, &e) ||
 	    agent_room_for_backend(a, &a->self, &copy, &e) ||
 	    agent_backend_begin(a, &copy, &o, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);

@@ -27,39 +27,48 @@ static void describe(const struct model_declared *d, char text[AGENT_TEXT_MAX])
 				l.value);
 }
 
+int agent_service_try_edit(struct agent *a, const struct agent_service_edit *edit,
+			   struct model_declared *d, struct err *e)
+{
+	struct agent_apply apply = {.want = d, .count = 1, .fault_cb = on_fault, .arg = e};
+	const struct model_service *s = agent_service_find(a, edit->name);
+	struct agent_changes changes = {0};
+	bool is_changed;
+
+	if (!s)
+		return err_set(e, -ENOENT, "there is no service %s; see edgectl service list",
+			       edit->name);
+	e->code = 0;
+	d->service = *s;
+	if (!edit->edit_cb(edit->arg, &d->service, e) && agent_changes_look(a, &apply, &changes))
+		err_set(e, -ENOMEM, "out of memory");
+	is_changed = changes.count;
+	if (!e->code && is_changed && !edit->is_forced)
+		*e = changes.one->warning;
+	agent_changes_free(&changes);
+	return e->code ? e->code : is_changed;
+}
+
 void agent_service_edit(struct agent *a, const struct agent_service_edit *edit, agent_cb cb,
 			void *arg)
 {
 	struct model_declared d = {.kind = MODEL_KIND_SERVICE};
-	struct err e = {0};
-	struct agent_apply apply = {.want = &d, .count = 1, .fault_cb = on_fault, .arg = &e};
-	struct agent_changes changes = {0};
-	const struct model_service *s;
 	uint8_t buf[RECORD_VALUE_MAX];
 	char text[AGENT_TEXT_MAX];
+	struct err e = {0};
+	int rc;
 
 	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
-	s = agent_service_find(a, edit->name);
-	if (!s) {
-		agent_ops_refuse(cb, arg, -ENOENT,
-				 "there is no service %s; see edgectl service list", edit->name);
-		return;
-	}
-	d.service = *s;
-	if (!edit->edit_cb(edit->arg, &d.service, &e) && agent_changes_look(a, &apply, &changes))
-		err_set(&e, -ENOMEM, "out of memory");
-	if (!e.code && changes.count && !edit->is_forced)
-		e = changes.one->warning;
+	rc = agent_service_try_edit(a, edit, &d, &e);
 	describe(&d, text);
-	if (e.code)
+	if (rc < 0)
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
-	else if (!changes.count)
+	else if (!rc)
 		agent_ops_refuse(cb, arg, 0, "service %s: nothing to change", edit->name);
 	else
 		(void)agent_ops_commit(a, d.kind, edit->name, buf, agent_declared_encode(&d, buf),
 				       text, cb, arg);
-	agent_changes_free(&changes);
 }
 
 static bool is_beyond_weight(const struct agent_backend_edit *edit)
@@ -130,12 +139,12 @@ void agent_weight_orders(struct agent *a)
 		agent_pump(a);
 }
 
-static int edit_own(const struct own_backend *o, const struct agent_backend_edit *edit,
-		    struct model_backend *b, struct err *e)
+int agent_backend_try_edit(const struct own_backend *o, const struct agent_backend_edit *edit,
+			   const struct model_service *s, struct model_backend *b, struct err *e)
 {
 	struct agent *a = o->agent;
-	const struct model_service *s = agent_service_find(a, b->service);
 
+	*b = o->model;
 	if (b->container.engine && is_beyond_weight(edit))
 		return err_set(e, -EPERM,
 			       "backend %.70s comes from container %s: change its labels", o->key,
@@ -196,8 +205,8 @@ void agent_backend_edit(struct agent *a, const struct agent_backend_edit *edit, 
 		order_weight(a, &n, edit, cb, arg);
 		return;
 	}
-	was = b = n.own->model;
-	if (edit_own(n.own, edit, &b, &e)) {
+	was = n.own->model;
+	if (agent_backend_try_edit(n.own, edit, agent_service_find(a, was.service), &b, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}

@@ -62,6 +62,8 @@ void agent_ops_refresh(struct agent *a);
 /* shared_ports.c; part of the next one */
 int agent_shared_ports_check(const struct agent *a, const struct model_service *s, struct err *e);
 int agent_service_check(const struct agent *a, const struct model_service *s, struct err *e);
+/* A new one, beside all that there are. */
+int agent_service_check_new(const struct agent *a, const struct model_service *s, struct err *e);
 /* -EEXIST: both have a VIP with one port. */
 int agent_service_clash(const struct model_service *s, const struct model_service *other,
 			struct err *e);
@@ -95,7 +97,13 @@ void agent_blocks_tick(struct agent *a);
 void agent_filters_tick(struct agent *a);
 void agent_block_problems(const struct own_backend *o, struct problem_list *l);
 
-/* ---- edit.c: applies the weights that other nodes have ordered for this node's backends. */
+/* ---- edit.c */
+/* These two compute and check the result of an edit, and change nothing. The first returns 1 if the service would differ. */
+int agent_service_try_edit(struct agent *a, const struct agent_service_edit *edit,
+			   struct model_declared *d, struct err *e);
+int agent_backend_try_edit(const struct own_backend *o, const struct agent_backend_edit *edit,
+			   const struct model_service *s, struct model_backend *b, struct err *e);
+/* Applies the weights that other nodes have ordered for this node's backends. */
 void agent_weight_orders(struct agent *a);
 
 /* ---- backend.c */
@@ -112,6 +120,9 @@ struct agent_named {
 int agent_backend_find(struct agent *a, const char *spec, struct agent_named *ret_named,
 		       struct err *e);
 int agent_backend_commit(struct own_backend *o, const char *text, agent_cb cb, void *arg);
+/* Checks a new one beside those that there are, and completes its name and watch. s may be NULL. */
+int agent_backend_check_new(struct agent *a, struct model_backend *b, const struct model_service *s,
+			    struct err *e);
 /* Has the service a VIP and ports for it? */
 int agent_backend_fits(const struct model_backend *b, const struct model_service *s, struct err *e);
 /* By itself, not beside others. service NULL: there is none. */

@@ -64,6 +64,16 @@ static const char *remedy(const struct model_backend *b)
 			       : "; see edgectl backend set --service-ports";
 }
 
+/* The first port that a change of the service moves within an unchanged list of a relay's target ports. */
+static struct model_port_move moved_target(struct agent_binding was, struct agent_binding is)
+{
+	struct ip_addr addr;
+	struct model_ports before = model_proxy_ports(was.backend, was.service, &addr);
+	struct model_ports after = model_proxy_ports(is.backend, is.service, &addr);
+
+	return model_ports_compare(&before, &after);
+}
+
 int agent_ports_check(const char *node, struct agent_binding was, struct agent_binding is,
 		      struct err *e)
 {
@@ -78,6 +88,8 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 			e, -EXDEV,
 			"backend %s/%s gets no traffic, because its ports move above 65535%s", node,
 			key, remedy(is.backend));
+	if (!m.port && is.backend->proxy[0] && !strcmp(was.backend->proxy, is.backend->proxy))
+		m = moved_target(was, is);
 	if (!m.port && !ignored_mapping(was).port)
 		m = ignored_mapping(is);
 	if (!m.port)

@@ -104,8 +104,7 @@ int agent_service_check(const struct agent *a, const struct model_service *s, st
 	return err ? err : model_policy_check(s, e);
 }
 
-/* A new one, beside all that there are. */
-static int check_new(const struct agent *a, const struct model_service *s, struct err *e)
+int agent_service_check_new(const struct agent *a, const struct model_service *s, struct err *e)
 {
 	const struct route_view *view = &a->world->view;
 	int err = agent_service_check(a, s, e);
@@ -148,7 +147,7 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 
 	agent_host_ports_scan(a);
 	agent_ops_refresh(a);
-	if (check_new(a, s, &e) || agent_dials_check(a, s, &e) ||
+	if (agent_service_check_new(a, s, &e) || agent_dials_check(a, s, &e) ||
 	    agent_room_for_service(a, s, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;

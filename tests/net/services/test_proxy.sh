@@ -19,12 +19,14 @@ home home 198.51.100.7 $HOME4
 lab_add_space box
 attach box eth0 r-home $BOX
 head -c 8000000 /dev/urandom >"$LAB_DIR/file"
+openssl req -x509 -newkey ed25519 -nodes -subj /CN=lab -keyout - >"$LAB_DIR/tls.pem" 2>/dev/null
 cat >"$LAB_DIR/nginx.conf" <<-E
 	daemon off; master_process off; pid $LAB_DIR/nginx.pid; events {}
 	http {
 		access_log off;
 		server {
 			listen 127.0.0.1:8080; listen 127.0.0.1:8081 proxy_protocol; listen 82; listen [::]:83 ipv6only=off; listen 127.0.0.1:84;
+			listen 127.0.0.1:8444 ssl proxy_protocol; ssl_certificate $LAB_DIR/tls.pem; ssl_certificate_key $LAB_DIR/tls.pem;
 			location = / { return 200 "from \$remote_addr for \$proxy_protocol_addr."; }
 			location = /to { return 200 "\$proxy_protocol_server_addr \$proxy_protocol_server_port."; }
 			location = /ill { return 500; }
@@ -62,6 +64,8 @@ ok '... and the header names the VIP' says "$VPS6 81." get "[$VPS6]:81/to"
 ctl service add moved --vip shared --port tcp/85 >/dev/null
 ctl backend add moved $HOME4:9085 --proxy 127.0.0.1:8081 --proxy-protocol >/dev/null
 ok "... and the service's port instead of the backend's" eventually 20 says "$VPS 85." get $VPS:85/to
+ctl backend set moved $HOME4:9085 --proxy 127.0.0.1:8444 --proxy-protocol --check https:insecure=on >/dev/null
+ok 'an HTTPS check sends the header before its handshake' soon says 'output *status 200' ctl backend show moved $HOME4:9085
 lab_app headers home socat -u TCP-LISTEN:8086,bind=127.0.0.1,fork -
 ctl backend set moved $HOME4:9085 --proxy 127.0.0.1:8086 --proxy-protocol --check tcp >/dev/null
 ok 'another host is published' ctl publish box tcp/7001:7000 udp/7001:7000 "${BOTH[@]}" --proxy $BOX
@@ -79,6 +83,14 @@ soon lab_in client socat -u /dev/null TCP:$VPS:7007
 ok 'a slow IPv6 target gets every byte, and replies after a half-close' echoes
 ok "the manual's commands work" on home sh -ec "$(sed -n "s/192.168.1.50/$BOX/; /^edgectl /p" docs/how-to/proxy.md)"
 ok '... and publish its wiki' soon says 'from 127.0.0.1' get "[$VPS6]:8080"
+lab_app camera box socat TCP-LISTEN:80,fork,reuseaddr 'SYSTEM:echo camera'
+sees() { is "$(lab_in "$1" socat -u TCP:$VPS:8081,connect-timeout=1 - 2>/dev/null)" "$2"; } # SPACE TEXT
+ok '... and its camera' soon sees client camera
+ok '... which is closed to other clients' sees r-home ''
+ctl service set camera closed=off >/dev/null
+ok 'control: they reach an open camera' soon sees r-home camera
+on home sh -c "$(sed -n "s/192.168.1.50/$BOX/; /camera/s/^home# //p" docs/how-to/recipes.md)" &>/dev/null
+ok 'the recipe closes a camera that is published already' soon sees r-home ''
 ctl export >"$LAB_DIR/home/all.conf"
 ok 'an export declares the same backends' says 'nothing to do' ctl apply --yes /mnt/all.conf
 
@@ -122,6 +134,32 @@ ok '... which the relay holds' soon says 'in use' lab_in home socat -u /dev/null
 ok '... without connecting it to loopback' says 'Failed to connect' get $VPS:84
 ok 'control: root allows the port' ctl publish web tcp/84 --proxy 127.0.0.1
 for port in 84 80; do ok "... and port $port is served" soon says 'from 127.0.0.1' get $VPS:$port; done
+
+# ---- A publish opens only what it names, and a refused one changes nothing.
+refuses() { # TEXT COMMAND...
+	local before
+	before=$(ctl export)
+	says "$@" && is "$(ctl export)" "$before"
+}
+ctl service add two --vip shared --port tcp/70:8080 --port tcp/71:84 >/dev/null
+ctl backend add two $HOME4 --proxy 127.0.0.1:8080,84 >/dev/null
+soon says home/two/ on vps edgectl backend list
+ok 'a refused backend leaves the ports alone' refuses 'name it with --unit' ctl publish dual tcp/69:83 --outbound
+ok '... also for group edge' refuses 'only root' as_group publish two tcp/72:84 --proxy 127.0.0.1
+ok 'a new target does not take over the other ports' refuses "tcp/70 to $BOX:8080" ctl publish two tcp/73:8080 tcp/74:84 --proxy $BOX
+ok 'another node does not move a port within the list' refuses 'port 84 instead of 8080' on vps edgectl publish two tcp/70:84 --allow-closed
+ok 'a port moves to another program only with --force' refuses 'needs --force*port 82 instead of 84' ctl publish two tcp/71:82 --proxy 127.0.0.1
+ok '... which takes the old port off the list' says 'relayed to 127.0.0.1:8080,82;' ctl publish two tcp/71:82 --proxy 127.0.0.1 --force
+ctl service set two --add-port tcp/75:84 >/dev/null
+ok 'a UDP port does not open a TCP port' refuses 'tcp/75 to 127.0.0.1:84' ctl publish two udp/75:84 --proxy 127.0.0.1 --allow-closed
+ctl service rm two --force >/dev/null
+ok "a removed service's target does not return" refuses 'still relays' ctl publish two tcp/76:82
+ctl backend rm two $HOME4 --force >/dev/null
+lab_app neighbour home socat TCP-LISTEN:8080,bind=192.168.1.21,ip-freebind,fork 'SYSTEM:echo neighbour'
+lab_in home ip address add 192.168.1.21/24 dev eth0
+soon says 192.168.1.21:8080 lab_in home ss -ltn
+ok "a program with the target's port on the node's address is not published" says 'relayed to 127.0.0.1:8080' \
+	ctl publish beside tcp/77:8080 --address 192.168.1.21 --proxy 127.0.0.1
 
 # ---- health
 has_headers() { [ "$(grep -ac QUIT "$LAB_DIR/app-headers.log")" -ge 3 ]; }

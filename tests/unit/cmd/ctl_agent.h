@@ -60,6 +60,14 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 	fake_verb(cb, arg);
 }
 
+int agent_publication_check(struct agent *a, const struct agent_publication *p, struct err *e)
+{
+	(void)a;
+	(void)e;
+	fake.got_backend = p->backend;
+	return 0;
+}
+
 void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 {
 	agent_service_rm(a, spec, cb, arg);
