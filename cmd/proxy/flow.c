@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "bpf/abi/dp_abi.h"
 #include "cmd/proxy/proxy.h"
 
 #define RANGE_ATTEMPTS 3    /* a port scan or the end of a call causes fewer */
@@ -62,7 +61,7 @@ int proxy_port_bind(const struct proxy_port *p, bool is_reused)
 	if (fd < 0)
 		return -errno;
 	proxy_option(fd, SOL_SOCKET, SO_REUSEADDR, is_reused);
-	proxy_option(fd, SOL_SOCKET, SO_PRIORITY, DP_PROXY_PRIORITY);
+	proxy_option(fd, SOL_SOCKET, SO_PRIORITY, PROXY_PRIORITY);
 	if (is_tcp) {
 		proxy_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
 		proxy_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);

@@ -16,6 +16,7 @@
 
 #define PROXY_SOCKET "edgeproxy.sock" /* beside the control socket */
 #define PROXY_RULES_MAX 2048	      /* they fit the default buffer of a socket */
+#define PROXY_PRIORITY 3	      /* SO_PRIORITY of the ports */
 /* The target_error of a single UDP port that accepts clients, although its target has not taken a datagram yet. */
 #define PROXY_TARGET_UNTRIED (-ENODATA)
 

@@ -16,6 +16,8 @@
 #define WAIT_MS 250u
 #define RELEASE_MS 3000u /* after its last answer, edgeproxy may keep a removed backend's ports */
 
+_Static_assert(PROXY_PRIORITY == DP_PROXY_PRIORITY, "the BPF programs recognise the ports");
+
 /* The latest messages to and from edgeproxy, with room for their trailers. */
 static struct proxy_rule rules[PROXY_RULES_MAX + 1], answer[PROXY_RULES_MAX + 1];
 

@@ -10,7 +10,8 @@ static int check_address(const struct route_view *v, const struct model_service 
 {
 	for (const struct ip_addr *vip = s->vip; vip < s->vip + s->vip_count; vip++)
 		for (size_t i = 0; i < v->node_count; i++)
-			if (!model_is_placeholder(vip) || model_share_addr(&v->node[i].node, s, vip))
+			if (!model_is_placeholder(vip) ||
+			    model_share_addr(&v->node[i].node, s, vip))
 				return 0;
 	return err_set(e, -EADDRNOTAVAIL,
 		       "no edge shares its address: choose a VIP with --vip, or set share in an "
@@ -25,14 +26,16 @@ static int check_leftovers(const struct agent *a, const struct model_backend *b,
 	TAILQ_FOREACH(o, &a->backends->own, link)
 	{
 		const struct model_backend *has = &o->model;
-		bool is_replaced = b->proxy[0] && ip_equal(&has->addr, &b->addr) && has->port == b->port;
+		bool is_replaced =
+			b->proxy[0] && ip_equal(&has->addr, &b->addr) && has->port == b->port;
 
 		if (has->proxy[0] && !is_replaced && !strcmp(has->service, b->service) &&
 		    ip_is_v4(&has->addr) == ip_is_v4(&b->addr))
-			return err_set(e, -EEXIST,
-				       "this node still relays a removed service to %.50s: first run "
-				       "'edgectl backend rm %s'",
-				       has->proxy, o->key);
+			return err_set(
+				e, -EEXIST,
+				"this node still relays a removed service to %.50s: first run "
+				"'edgectl backend rm %s'",
+				has->proxy, o->key);
 	}
 	return 0;
 }
@@ -62,10 +65,11 @@ static int check_targets(const struct agent_publication *p, struct agent_binding
 
 		if (!find_port(p->service.port, p->service.port_count, x) &&
 		    !(old && old->to == x->to && ip_equal(&old_addr, &addr)))
-			return err_set(e, -EEXIST,
-				       "this would also relay the service's port %s to %s: name that "
-				       "port too, or choose another service name",
-				       model_port_text(x, port), ip_port_text(&addr, x->to, target));
+			return err_set(
+				e, -EEXIST,
+				"this would also relay the service's port %s to %s: name that "
+				"port too, or choose another service name",
+				model_port_text(x, port), ip_port_text(&addr, x->to, target));
 	}
 	m = model_ports_compare(&before, &after);
 	if (!m.port || p->backend_edit.is_forced)
