@@ -23,7 +23,13 @@ for n in fra-1 fra-2; do
 	lab_dns $n $n 5353 "$(lab_addr4 $n)"
 	lab_echo $n $n 5300
 done
+# The daemons start below a cgroup v2 with a memory limit, as in a slice with MemoryMax. The budget then limits the rows.
+SLICE=/sys/fs/cgroup/limited.slice
+LAB_SIZES=${LAB_SIZES/rows = 262144/}
+echo +memory >/sys/fs/cgroup/cgroup.subtree_control && mkdir -p $SLICE/daemons && echo 1G >$SLICE/memory.max &&
+	echo $$ >$SLICE/daemons/cgroup.procs || lab_die 'no memory controller'
 lab_start_all
+echo $$ >/sys/fs/cgroup/cgroup.procs
 
 is_kernels() { lab_in fra-1 ip -d link show "${LAB_WG_DEV[fra-1]}" | grep -w wireguard && ! pgrep wireguard-go; }
 declare_all() {
@@ -66,6 +72,8 @@ accepts_site() { # the largest programs: one interface is public, uplink and sit
 }
 ok 'the verifier accepts the programs of a site' accepts_site
 ok 'two services' declare_all
+rows_limit_is() { is "$(lab_ctl fra-2 --json status | jq '.tables[] | select(.name == "rows").limit')" "$1"; }
+ok "the memory budget is a quarter of the cgroup's limit" soon rows_limit_is 4194304
 has_metrics() { lab_in fra-1 curl -sf http://127.0.0.1:7947/metrics | grep -c '^edge_'; }
 ok 'edgemon answers from behind its system call filter' lab_wait 'the metrics' 10 has_metrics
 ok 'both nodes answer' eval 'is "$(who_answers)" "fra-1 fra-2"'
