@@ -121,6 +121,17 @@ static uint16_t invite_port(const struct conf *conf)
 	return conf->mesh_port;
 }
 
+/* The private range from which `mesh init` and `mesh join` take addresses. */
+static struct ip_prefix mesh_range(const struct conf *conf)
+{
+	const struct ip_addr *own = &conf->mesh_addr[0];
+	bool is_private = ip_is_v4(own) ? mesh_addr_can_invite(own) : own->b[0] == 0xfd;
+
+	if (!conf->wireguard_managed || !conf->wg_key_file[0] || !is_private)
+		return (struct ip_prefix){0};
+	return ip_prefix_of(own, ip_is_v4(own) ? 96 + 16 : 64);
+}
+
 static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, struct err *e)
 {
 	const struct passwd *user = getpwnam(conf->fwd_user);
@@ -139,6 +150,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.is_fabric = conf->mesh_fabric,
 		.site_device = conf->site_device[0] ? conf->site_device : NULL,
 		.mesh_addr_count = conf->mesh_addr_count,
+		.mesh_range = mesh_range(conf),
 		.public_if = {conf->public_if, conf->public_count},
 		.uplink = {conf->uplink, conf->uplink_count},
 		.bridge = {conf->bridge, conf->bridge_count},
@@ -206,10 +218,14 @@ static void follow_mtu(struct stopper *st)
 static void device_tick_cb(uv_timer_t *t)
 {
 	struct stopper *st = t->data;
+	struct err e;
 
 	follow_mtu(st);
-	if (!mesh_device_lacks_ipv6(st->device))
+	if (!mesh_device_lacks_ipv6(st->device)) {
+		if (mesh_device_restore_addresses(st->device, &e))
+			keeper_log("error", "host_failed", "text=\"%s\"", e.text);
 		return;
+	}
 	(void)err_set(&st->lost, -EAFNOSUPPORT,
 		      "IPv6 was switched off on %s; edgefwd switches it on at its next start",
 		      st->device->name);

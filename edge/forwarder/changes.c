@@ -46,6 +46,7 @@ static const struct change {
 	{"XDP modes and offloads", KEEPER_START, keeper_if_follow_xdp, keeper_cards_restore},
 	{"detours", KEEPER_START, keeper_detours_apply, keeper_detours_remove},
 	{"routes", KEEPER_START, keeper_own_routes, keeper_routes_remove}, /* also the peers' */
+	{"mesh range", KEEPER_START, keeper_mesh_close_range, NULL}, /* undone with all routes */
 	{"forwarding on lo", KEEPER_START, keeper_lookups_apply, keeper_lookups_remove},
 	{"dp_own", KEEPER_START, keeper_own_addrs, NULL}, /* the maps go with the programs */
 	{"dp_uplink", KEEPER_START, keeper_uplinks_apply, NULL},

@@ -52,6 +52,7 @@ struct keeper_config {
 	struct ip_addr
 		mesh_addr[2]; /* at most one of each family; none: the device's first global ones */
 	size_t mesh_addr_count;
+	struct ip_prefix mesh_range; /* has only mesh addresses; 0 bits = none is known */
 	struct keeper_patterns public_if, uplink,
 		bridge; /* each public interface is an uplink too */
 	const struct ip_prefix *vip_prefix;

@@ -11,6 +11,7 @@ struct keeper_mesh {
 	struct ip_addr *to;   /* the destinations of the peers' routes */
 	size_t to_count, to_room;
 	int ifindex; /* of the device that has the peers, 0 = not seen yet */
+	int range_err;
 	struct keeper_merging {
 		int ifindex;
 		bool is_on;  /* as last asked for */
@@ -27,5 +28,6 @@ void keeper_udp_gro_close(struct keeper *k);
 void keeper_mesh_route(struct keeper *k, const struct fwd_msg *msg);
 void keeper_mesh_gone(struct keeper *k, const struct nl_route *r); /* one of ours, by whomever */
 void keeper_mesh_up(struct keeper *k, int ifindex); /* the device has come, or is up again */
+void keeper_mesh_close_range(struct keeper *k);	    /* adds the unreachable route of mesh_range */
 
 #endif

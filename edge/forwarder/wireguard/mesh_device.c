@@ -182,13 +182,44 @@ static int set_mtu(const struct mesh_device *d, struct err *e)
 		  : 0;
 }
 
+static int add_address(const struct mesh_device *d, const struct ip_addr *addr, struct err *e)
+{
+	char mark[8], prefix[IP_TEXT_MAX + 4];
+
+	snprintf(mark, sizeof(mark), "%d", ADDR_MARK);
+	return RUN(e, "ip", "address", "replace", host_prefix(addr, prefix), "dev", d->name,
+		   "metric", mark);
+}
+
+static void strike_out_cb(const struct nl_addr *a, void *arg)
+{
+	struct mesh_device *missing = arg;
+
+	for (size_t i = 0; i < missing->addr_count; i++)
+		if (ip_equal(&missing->addr[i], &a->addr))
+			missing->addr[i] = missing->addr[--missing->addr_count];
+}
+
+int mesh_device_restore_addresses(const struct mesh_device *d, struct err *e)
+{
+	struct mesh_device missing = *d;
+	struct nl_cbs cbs = {.addr_cb = strike_out_cb, .arg = &missing};
+	int ifindex = (int)if_nametoindex(d->name), rc = 0;
+
+	if (!ifindex || nl_dump_addrs(NULL, ifindex, &cbs) || !missing.addr_count ||
+	    mesh_mtu_of(d->name) < MESH_MTU_MIN)
+		return 0;
+	for (size_t i = 0; i < missing.addr_count && !rc; i++)
+		rc = add_address(d, &missing.addr[i], e);
+	return rc;
+}
+
 int mesh_device_make(const struct mesh_device *d, struct err *e)
 {
-	char port[8], mark[8], addr[IP_TEXT_MAX + 4];
+	char port[8];
 	int rc = mesh_device_link(d->name, e);
 
 	snprintf(port, sizeof(port), "%u", d->port);
-	snprintf(mark, sizeof(mark), "%d", ADDR_MARK);
 	if (!rc)
 		rc = mesh_device_set_key(d->name, d->key_file, e);
 	if (!rc && d->port)
@@ -198,8 +229,7 @@ int mesh_device_make(const struct mesh_device *d, struct err *e)
 	if (!rc && mesh_device_lacks_ipv6(d))
 		rc = mesh_device_allow_ipv6(d->name, e);
 	for (size_t i = 0; i < d->addr_count && !rc; i++)
-		rc = RUN(e, "ip", "address", "replace", host_prefix(&d->addr[i], addr), "dev",
-			 d->name, "metric", mark);
+		rc = add_address(d, &d->addr[i], e);
 	if (!rc)
 		rc = remove_former_addresses(d, e);
 	if (!rc)

@@ -29,6 +29,8 @@ struct mesh_device {
 	size_t peer_count;
 };
 int mesh_device_make(const struct mesh_device *d, struct err *e);
+/* Adds the addresses that an existing device has lost. The kernel removes IPv6 addresses from a device that goes down. */
+int mesh_device_restore_addresses(const struct mesh_device *d, struct err *e);
 /* Has a sysctl switched IPv6 off on a device that needs it? The kernel has then removed its address and routes. */
 bool mesh_device_lacks_ipv6(const struct mesh_device *d);
 /* Switches IPv6 on for this interface alone. */

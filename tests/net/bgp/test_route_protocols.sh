@@ -27,7 +27,7 @@ has_routes() { is "$(all_routes "$1" | wc -l)" "$2"; } # PROTOCOL COUNT
 renumber() { # gives the routes of protocol 238 the number that an older version gave them, and adds its default routes
 	local family
 	for family in -4 -6; do
-		routes $family 238 | sed 's/^/route replace /; s/$/ proto 237/' | lab_in fra-1 ip $family -batch -
+		routes $family 238 | sed '/^unreachable/d; s/^/route replace /; s/$/ proto 237/' | lab_in fra-1 ip $family -batch -
 		lab_in fra-1 ip $family route add default dev "${LAB_WG_DEV[fra-1]}" metric 4000000000 proto 237
 	done
 }
@@ -51,7 +51,7 @@ lab_ctl fra-2 service add s --vip $V4 --vip $V6 --port udp/7 >/dev/null
 lab_ctl fra-2 backend add s "$(lab_addr4 fra-2):5300" >/dev/null
 lab_ctl fra-2 backend add s "[$(lab_addr6 fra-2)]:5300" >/dev/null
 
-ok 'each family has a mesh route and a route in table 237 with protocol 238' soon has_routes 238 4
+ok 'each family has a mesh route, an unreachable route behind it and a route in table 237 with protocol 238' soon has_routes 238 6
 ok 'the router hears the VIPs and nothing else' soon hears $V4/32 $V6/128
 before=$(all_routes 238)
 
@@ -72,7 +72,7 @@ ok '... the routes are the same ones' is "$(all_routes 238)" "$before"
 none_deleted() { soon marks 203.0.113.2 && ! grep -v "^Deleted default dev [^ ]* proto" "$LAB_DIR/app-monitor.log" | grep Deleted; }
 ok '... and none was missing at any time' none_deleted
 lab_in fra-1 ip route del "$(lab_mesh4 fra-2)" proto 238
-ok 'a deleted mesh route comes back' soon has_routes 238 4
+ok 'a deleted mesh route comes back' soon has_routes 238 6
 
 lab_kill fra-1 edged USR1
 lab_kill fra-1 edgefwd TERM

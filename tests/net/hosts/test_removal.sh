@@ -29,7 +29,7 @@ start() {
 }
 lab_echo fra-1 fra-1 7000
 ok 'an edge with two uplinks starts in layer 2 mode' start
-for change in 'edge0:' 'dev edge0 proto 238' 'blackhole' 'lookup 237' '100::f0' ipv{4,6}'.conf.lo.forwarding = 1' 'eth0.mcast_resolicit = 3'; do
+for change in 'edge0:' 'dev edge0 proto 238' 'blackhole' 'unreachable fd' 'lookup 237' '100::f0' ipv{4,6}'.conf.lo.forwarding = 1' 'eth0.mcast_resolicit = 3'; do
 	ok "control: the host has '$change'" soon has_changed "$change"
 done
 on fra-1 systemctl disable --now edged edgefwd
