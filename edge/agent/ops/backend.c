@@ -227,9 +227,13 @@ void agent_backend_add(struct agent *a, const struct model_backend *b, agent_cb 
 	struct model_backend copy = *b;
 	char text[AGENT_TEXT_MAX];
 	struct own_backend *o;
+	struct ip_addr main_addr;
 	struct err e = {0};
 	const union fact_value *v;
 
+	/* No application depends on the address that the relay listens on. */
+	if (b->proxy[0] && host_main_address(&a->view->host, ip_is_v4(&b->addr), &main_addr))
+		copy.follows_host |= ip_equal(&b->addr, &main_addr);
 	agent_ops_refresh(a); /* first: facts may go with it */
 	v = agent_fact_find(a, NULL, MODEL_KIND_SERVICE, b->service);
 	if (agent_backend_check_new(a, &copy, v ? &v->service : NULL, &e) ||

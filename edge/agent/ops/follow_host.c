@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Moves the backends of `edgectl publish` to the machine's new address. The address is part of a backend's key, so a move
+/* Moves the backends with follows_host, and the relay's targets on this machine, to the machine's new address. The address is part of a backend's key, so a move
  * adds one backend and removes the other. */
 #include <string.h>
 
@@ -33,6 +33,37 @@ static void copy_drain(struct agent *a, const struct own_backend *old, const cha
 		agent_backend_drain(a, key, true, &order, on_step, NULL);
 }
 
+/* The lost address may go to another machine, which must not get the relay's clients. */
+static void move_targets(struct agent *a, const struct ip_addr *from, const struct ip_addr *to)
+{
+	char was[IP_TEXT_MAX], now[IP_TEXT_MAX];
+	size_t len = strlen(model_backend_addr_text(from, 0, was));
+	struct own_backend *o;
+
+	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
+	{
+		struct model_backend b = o->model;
+
+		if (strncmp(b.proxy, was, len) != 0 || b.proxy[len] != ':' || b.is_from_file ||
+		    ip_equal(&b.addr, to) || agent_host_has(a, from) ||
+		    snprintf(b.proxy, sizeof(b.proxy), "%s%s", model_backend_addr_text(to, 0, now),
+			     o->model.proxy + len) >= (int)sizeof(b.proxy))
+			continue;
+		agent_log("info", "backend_moved", "backend=%s proxy=%s", o->key, b.proxy);
+		agent_own_change(o, &b);
+		on_step(agent_own_save(o), "the new target cannot be stored", NULL);
+	}
+}
+
+static void follow_main_address(struct agent *a, bool is_v6)
+{
+	struct ip_addr *addr = &a->ops->main_addr[is_v6], was = *addr;
+
+	if (a->view->host.has_default[is_v6] && !agent_host_has(a, &was) &&
+	    host_main_address(&a->view->host, !is_v6, addr))
+		move_targets(a, &was, addr);
+}
+
 /* Returns true if the list of backends may have changed. */
 static bool move(struct agent *a, const struct own_backend *old)
 {
@@ -44,6 +75,7 @@ static bool move(struct agent *a, const struct own_backend *old)
 	if (!s || !host_main_address(&a->view->host, ip_is_v4(&b.addr), &b.addr) ||
 	    ip_equal(&b.addr, &old->model.addr) || agent_backend_check(a, &b, s, &e))
 		return false;
+	move_targets(a, &old->model.addr, &b.addr); /* for a change while edged was stopped */
 	agent_backend_name(a, &b, s);
 	memcpy(from, old->key, sizeof(from));
 	(void)model_backend_key(&b, to); /* it has passed the check */
@@ -64,6 +96,8 @@ void agent_backends_follow_host(struct agent *a)
 {
 	const struct own_backend *o;
 
+	follow_main_address(a, false);
+	follow_main_address(a, true);
 	if (agent_now_ms(a) < a->ops->follow_after_ms)
 		return;
 	TAILQ_FOREACH(o, &a->backends->own_awake, awake)

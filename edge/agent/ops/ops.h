@@ -29,11 +29,12 @@ struct kept_weight { /* that an operator gave a container which has stopped sinc
 struct ops_state {
 	struct kept_weight kept_weight[KEPT_WEIGHTS_MAX]; /* a ring */
 	size_t kept_weight_count;
-	struct agent_ops pending;	 /* writes that wait for the store */
-	size_t unstored_count;		 /* of these, is_unstored: mostly none, or the last */
-	uint64_t follow_after_ms;	 /* agent_backends_follow_host() rests until then */
-	bool has_order_gone;		 /* of a backend of ours: own_backend.is_order_gone */
-	bool are_weights_obeyed;	 /* no weight order has arrived since they were read */
+	struct agent_ops pending;    /* writes that wait for the store */
+	size_t unstored_count;	     /* of these, is_unstored: mostly none, or the last */
+	struct ip_addr main_addr[2]; /* of this machine, for IPv4 and IPv6; kept until it is lost */
+	uint64_t follow_after_ms;    /* agent_backends_follow_host() rests until then */
+	bool has_order_gone;	     /* of a backend of ours: own_backend.is_order_gone */
+	bool are_weights_obeyed;     /* no weight order has arrived since they were read */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */
