@@ -50,8 +50,7 @@ static void on_member(struct agent *a, const struct gossip_event *ev)
 		/* A failure shows in store_get_status(), once; the commit's callback has nothing to add. */
 		(void)store_write_member(a->store, &sm, NULL, NULL);
 		agent_tables_newcomer(a, m);
-		if (m->state == GOSSIP_ALIVE)
-			agent_peer_checks_newcomer(a);
+		agent_peer_checks_member(a, m);
 	}
 	/* Who left still serves: its word follows the tables that do without it. */
 	if (is_down && m->state != GOSSIP_LEFT)
@@ -214,6 +213,8 @@ static void on_health_timer(uv_timer_t *t)
 	struct agent *a = t->data;
 
 	agent_probing_tick(a, a->link->is_fwd_up);
+	if (agent_peer_checks_are_due(a))
+		agent_peer_checks_tick(a, agent_peer_probe_write);
 	agent_propagation_tick(a);
 	agent_status_tick(a);
 	agent_backend_orders(a);

@@ -295,6 +295,7 @@ static void begin_probe(struct check *c)
 		p->via_addr = c->of.via_port ? c->of.via_addr : p->addr;
 		p->via_port = c->of.via_port ? c->of.via_port : p->port;
 		p->needs_proxy_header = c->of.has_proxy_protocol;
+		p->is_half_open = c->of.is_half_open;
 		p->begun_ns = uv_hrtime();
 		rc = k->begin(p);
 	}

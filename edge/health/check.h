@@ -66,6 +66,7 @@ struct check_of {
 		state; /* what the store remembered; kept until results say otherwise */
 	bool is_warning;
 	bool is_for_peer; /* another node's backend: it never fails because this node cannot probe */
+	bool is_half_open; /* a TCP check resets its connection before the application sees it */
 	bool (*is_busy_cb)(
 		void *arg); /* while it returns true, a timeout is ignored; may be NULL */
 };

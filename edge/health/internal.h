@@ -28,7 +28,7 @@ struct check_probe {
 	bool needs_proxy_header; /* until it is sent */
 	uint64_t begun_ns;
 	uint8_t weight_pct;
-	bool is_timeout;
+	bool is_timeout, is_half_open;
 	char note[64]; /* what came instead of an answer, for when none comes; may be empty */
 };
 

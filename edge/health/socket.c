@@ -2,6 +2,7 @@
 /* Probes that are one socket under uv_poll; freed by the poll's close callback. */
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -73,6 +74,15 @@ int sock_new(int family, int sock_type)
 	return fd;
 }
 
+/* The kernel holds the handshake's last ACK back for 200 ms, and close() sends a reset in its place. */
+static void keep_half_open(int fd)
+{
+	const struct linger reset = {.l_onoff = 1};
+
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){1}, sizeof(int));
+	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof(reset));
+}
+
 int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(struct sock_probe *s))
 {
 	struct sockaddr_storage ss;
@@ -83,6 +93,8 @@ int sock_open(struct sock_probe *s, int sock_type, int events, void (*ready)(str
 	s->fd = sock_new(ss.ss_family, sock_type);
 	if (s->fd < 0)
 		return -errno;
+	if (s->base.is_half_open)
+		keep_half_open(s->fd);
 	rc = connect(s->fd, (struct sockaddr *)&ss, len) && errno != EINPROGRESS ? -errno : 0;
 	if (!rc)
 		rc = uv_poll_init(s->base.pool->uv, &s->poll, s->fd);

@@ -7,8 +7,11 @@
  * a failure counts only on the mesh address, after a probe has passed, or when another node reports a failure too.
  * Their verdicts are volatile records (kind REPORT_KIND, key "check/NODE/SERVICE/ADDR:PORT", a health value); they end
  * with the node's silence, or with theirs. A backend fails by them when those who have a verdict, two if there are two
- * to ask, all say so. Where nobody can tell, the last known health stands and is shown with its age. */
+ * to ask, all say so. Where nobody can tell, the last known health stands and is shown with its age.
+ *
+ * A backend without a check gets an implied one, which only reports that its TCP port has closed. */
 #include <errno.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +31,7 @@ struct judged { /* a check that we run for another node */
 	char record[RECORD_KEY_MAX + 1];
 	struct check *check;
 	bool is_proven; /* a probe has passed, or none is needed for failures to count */
-	bool is_said, is_wanted;
+	bool is_said, is_wanted, is_implied;
 	bool is_due;		  /* to be said again: somebody has come who didn't hear it */
 	struct model_health last; /* unknown: none yet */
 	TAILQ_ENTRY(judged) link;
@@ -49,6 +52,7 @@ struct judging {
 	bool is_taken[PEER_PROBE_SLOTS];
 	bool is_clear[PEER_PROBE_SLOTS]; /* the data path is known to have no probe in this slot */
 	struct verdict *verdicts;
+	bool has_new_headless;
 };
 
 /* ---- who */
@@ -129,16 +133,29 @@ static void on_check(const struct check_result *r, void *arg)
 	j->last = (struct model_health){.state = (uint8_t)r->state, .is_exact = true};
 	memcpy(j->last.why, r->why, sizeof(j->last.why));
 	j->is_proven |= r->state == MODEL_HEALTH_PASSING;
-	if (j->is_proven)
+	if (j->is_implied && r->state == MODEL_HEALTH_PASSING) {
+		/* An open port does not overrule a fault that the backend's node has found. */
+		j->last.state = MODEL_HEALTH_UNKNOWN;
+		j->is_due = false;
+		unsay(j);
+		agent_pump(j->agent);
+	} else if (j->is_proven) {
 		say(j);
+	}
 }
 
-void agent_peer_checks_newcomer(struct agent *a)
+void agent_peer_checks_member(struct agent *a, const struct gossip_member *m)
 {
 	struct judged *j;
 
+	a->view->judging->has_new_headless |= m->state == GOSSIP_HEADLESS;
 	TAILQ_FOREACH(j, &a->view->judging->judged, link)
-	j->is_due |= j->is_said;
+	j->is_due |= j->is_said && m->state == GOSSIP_ALIVE;
+}
+
+bool agent_peer_checks_are_due(const struct agent *a)
+{
+	return a->view->judging->has_new_headless && !agent_is_invalid(a, AGENT_MEMBERS);
 }
 
 static void stop(struct agent *a, struct judged *j)
@@ -166,6 +183,17 @@ static bool has_service_on(const struct route_view *v, const struct ip_addr *vip
 	return false;
 }
 
+/* The port of the implied check, or 0. Applications open the ports of a range on demand. */
+static uint16_t implied_port(const struct model_backend *b, const struct model_service *s)
+{
+	struct model_ports l = model_backend_ports(b, s);
+
+	for (const struct model_port *p = l.port; p < l.port + l.count; p++)
+		if (p->l4_proto == IPPROTO_TCP && p->ports.lo == p->ports.hi)
+			return p->to;
+	return 0;
+}
+
 /* Finds a VIP of the backend's service and family, and a port of it without a service. A probe that the data path misses
  * then reaches no backend at all. False: there is none. A backend on the mesh address gets vport 0, unless it is proxied:
  * edgeproxy admits only what the data path delivers. */
@@ -177,9 +205,11 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 	*ret_probe = (struct peer_probe){.owner = owner->id,
 					 .token = b->token,
 					 .port = model_check_port(b, v ? &v->service : NULL)};
-	if (ip_equal(&b->addr, &owner->node.mesh_addr) && !b->proxy[0])
+	if (b->check.kind == MODEL_CHECK_NONE)
+		ret_probe->port = v ? implied_port(b, &v->service) : 0;
+	else if (ip_equal(&b->addr, &owner->node.mesh_addr) && !b->proxy[0])
 		return true;
-	for (size_t i = 0; v && i < v->service.vip_count; i++) {
+	for (size_t i = 0; v && ret_probe->port && i < v->service.vip_count; i++) {
 		const struct ip_addr *vip = &v->service.vip[i];
 
 		/* A packet to one of this machine's addresses passes no hook. */
@@ -197,9 +227,20 @@ static bool plan_probe(const struct agent *a, const struct route_node *owner,
 	return false;
 }
 
+static bool ignore_timeout_cb(void *arg)
+{
+	(void)arg;
+	return true;
+}
+
 static void start(struct agent *a, const struct route_node *owner, const struct model_backend *b,
 		  const char *key, peer_probe_cb write_cb)
 {
+	static const struct model_check implied = {.kind = MODEL_CHECK_TCP,
+						   .interval_ms = 1000,
+						   .timeout_ms = 900,
+						   .rise = 2,
+						   .fall = 3};
 	struct check_of of = {.addr = b->addr, .state = MODEL_HEALTH_UNKNOWN};
 	struct judging *g = a->view->judging;
 	struct peer_probe probe;
@@ -224,10 +265,15 @@ static void start(struct agent *a, const struct route_node *owner, const struct 
 	record_key(owner, key, j->record);
 	of.port = probe.port;
 	of.is_for_peer = true;
+	of.is_half_open = j->is_implied = b->check.kind == MODEL_CHECK_NONE;
+	/* The host's firewall may limit the probes. A container that has exited sends no reset. */
+	if (j->is_implied && !b->container_id)
+		of.is_busy_cb = ignore_timeout_cb;
 	of.via_addr = probe.vip;
 	of.via_port = probe.vport;
 	snprintf(of.name, sizeof(of.name), "%s", key);
-	if (check_start(a->checks, &of, &b->check, on_check, j, &j->check)) {
+	if (check_start(a->checks, &of, j->is_implied ? &implied : &b->check, on_check, j,
+			&j->check)) {
 		free(j);
 		return;
 	}
@@ -244,9 +290,8 @@ static void want(struct agent *a, const struct route_node *owner, const struct m
 	struct judged *j;
 
 	/* Programs are run for own backends only: a record of another's must not choose one, and one asks its own machine. */
-	if (b->check.kind == MODEL_CHECK_NONE || b->check.kind == MODEL_CHECK_EXEC ||
-	    (b->proxy[0] && b->check.port) || ip_is_zero(&owner->node.mesh_addr) ||
-	    model_backend_key(b, key))
+	if (b->check.kind == MODEL_CHECK_EXEC || (b->proxy[0] && b->check.port) ||
+	    ip_is_zero(&owner->node.mesh_addr) || model_backend_key(b, key))
 		return;
 	TAILQ_FOREACH(j, &a->view->judging->judged, link)
 	if (!node_id_cmp(&j->probe.owner, &owner->id) && !strcmp(j->key, key))
@@ -276,25 +321,47 @@ static bool has_failing_verdict(const struct judging *g, const struct judged *j)
 	return false;
 }
 
-void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb)
+static bool has_sibling(const struct agent *a, const struct route_backend *b)
+{
+	const struct route_backend *other;
+	struct route_walk walk;
+
+	route_walk_begin(&walk, a->world->routes, &a->world->view, b->backend.service);
+	while ((other = route_walk_next(&walk)))
+		if (other != b && ip_is_v4(&other->backend.addr) == ip_is_v4(&b->backend.addr))
+			return true;
+	return false;
+}
+
+static void want_all(struct agent *a, bool is_checked, peer_probe_cb write_cb)
 {
 	const struct route_view *v = &a->world->view;
+
+	for (size_t i = 0; i < v->backend_count; i++) {
+		const struct route_backend *b = &v->backend[i];
+		const struct route_node *owner = &v->node[b->node_idx];
+		size_t alive;
+
+		if (owner->state == GOSSIP_HEADLESS && b->backend.is_checked == is_checked &&
+		    (is_checked || has_sibling(a, b)) &&
+		    place_of(v, owner, &a->self, &alive) < JUDGES) {
+			struct model_backend model = route_backend_model(b);
+
+			want(a, owner, &model, write_cb);
+		}
+	}
+}
+
+void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb)
+{
 	struct judging *g = a->view->judging;
 	struct judged *j, *next;
 
+	g->has_new_headless &= agent_is_invalid(a, AGENT_MEMBERS);
 	TAILQ_FOREACH(j, &g->judged, link)
 	j->is_wanted = false;
-	for (size_t i = 0; i < v->backend_count; i++) {
-		const struct route_node *owner = &v->node[v->backend[i].node_idx];
-		size_t alive;
-
-		if (owner->state == GOSSIP_HEADLESS &&
-		    place_of(v, owner, &a->self, &alive) < JUDGES) {
-			struct model_backend b = route_backend_model(&v->backend[i]);
-
-			want(a, owner, &b, write_cb);
-		}
-	}
+	want_all(a, true, write_cb); /* first, in case the slots run out */
+	want_all(a, false, write_cb);
 	for (j = TAILQ_FIRST(&g->judged); j; j = next) {
 		next = TAILQ_NEXT(j, link);
 		if (!j->is_wanted)

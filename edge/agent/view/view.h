@@ -280,7 +280,10 @@ struct peer_probe {
 /* Puts a probe into the data path; NULL frees the slot. 0 or a negative errno. */
 typedef int (*peer_probe_cb)(struct agent *a, uint32_t slot, const struct peer_probe *probe);
 void agent_peer_checks_tick(struct agent *a, peer_probe_cb write_cb);
-void agent_peer_checks_newcomer(struct agent *a); /* verdicts are not kept: they are said again */
+/* Another node's state has changed. Verdicts are not stored, so they are repeated for a live node. */
+void agent_peer_checks_member(struct agent *a, const struct gossip_member *m);
+/* Should the tick run early? An application that exits before its first probe goes unnoticed. */
+bool agent_peer_checks_are_due(const struct agent *a);
 /* A record of kind REPORT_KIND came or went: true if a verdict changed by it. */
 bool agent_peer_checks_record(struct agent *a, const struct record *r);
 /* What is thought of a backend (key) of this node, where health is its own word: others' verdicts, if it is headless. */
