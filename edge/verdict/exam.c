@@ -189,6 +189,9 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	const uint32_t *sign = p->round.sign;
 	uint32_t sent = sign[DP_SIGN_REQUEST] + sign[DP_SIGN_PROBE_SENT];
 	bool is_found = x->socket == VERDICT_SOCKET_FOUND;
+	/* While old flows get replies, only the client of a new flow is a witness. */
+	bool is_witnessed = verdict_port_is_witnessed(p, now_ms) &&
+			    (!sign[DP_SIGN_REPLY] || p->past.is_opener_witness);
 
 	if ((x->is_answer_due && sign[DP_SIGN_PROBE_ANSWERED]) ||
 	    (is_found && fault_is_refusal(p->fault)) ||
@@ -211,8 +214,8 @@ static struct verdict_finding examine_udp(const struct verdict_port *p,
 	if (x->is_answer_due)
 		return MEASURED(stopped_inbound(p, x));
 	/* A one-way service knows few of its clients, and an allow list in the container would have counted the datagrams. */
-	if (verdict_port_is_witnessed(p, now_ms) || p->silence.findings ||
-	    ip_is_zero(&p->past.known[0]) || (!p->past.answered_ms && !x->filtered))
+	if (is_witnessed || p->silence.findings || ip_is_zero(&p->past.known[0]) ||
+	    (!p->past.answered_ms && !x->filtered))
 		return INFERRED(stopped_inbound(p, x));
 	return UNDECIDED;
 }
