@@ -93,6 +93,9 @@ static bool read_counters(const struct listener_query *q, struct listener *l)
 		{is_v4 ? "IpOutNoRoutes" : "Ip6OutNoRoutes", &l->send_errors},
 		{is_v4 ? "IpInReceives" : "Ip6InReceives", &l->ip_received},
 		{is_v4 ? "IpInDelivers" : "Ip6InDelivers", &l->ip_delivered},
+		/* Reassembly takes the fragments, and yields one more packet to deliver. */
+		{is_v4 ? "IpReasmReqds" : "Ip6ReasmReqds", &l->ip_delivered},
+		{is_v4 ? "IpReasmOKs" : "Ip6ReasmOKs", &l->ip_received},
 		/* A bridge floods the multicasts of neighbours, which no socket wants. */
 		{is_v4 ? "IpExtInMcastPkts" : "Ip6InMcastPkts", &l->ip_delivered},
 		{"TcpExtIPReversePathFilter", &l->rp_drops},

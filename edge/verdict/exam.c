@@ -275,11 +275,12 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 	const struct verdict_share *s = &p->share;
 	bool has_queue = s->is_slow || x->queued || x->drops;
 	bool is_own_loss = (s->is_loss && !s->is_inherited) || p->proof.share;
+	bool retests_firewall = p->fault == FAULT_BLOCKED && p->trial_ms;
 	bool is_check_answered = p->l4_proto == IPPROTO_UDP && x->is_answer_due &&
 				 p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
-	if ((s->served || (s->may_have_polls && p->round.has_served)) &&
+	if (!retests_firewall && (s->served || (s->may_have_polls && p->round.has_served)) &&
 	    (is_own_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
 	return verdict_is_below_siblings(p) ||

@@ -92,11 +92,11 @@ void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX]);
 int agent_block_admit(const struct agent *a, const struct model_backend *b,
 		      const struct model_service *s, bool is_guest, struct err *e);
 void agent_blocks_tick(struct agent *a);
+void agent_block_problems(const struct own_backend *o, struct problem_list *l);
 
 /* ---- filters.c */
 /* In a mesh with summaries, moves this node's per-node leases and lifts to slots, which reach other regions. */
 void agent_filters_tick(struct agent *a);
-void agent_block_problems(const struct own_backend *o, struct problem_list *l);
 
 /* ---- edit.c */
 /* These two compute and check the result of an edit, and change nothing. The first returns 1 if the service would differ. */

@@ -127,6 +127,31 @@ static void test_inspect_when_bound_then_found_or_elsewhere(void **state)
 	}
 }
 
+static void test_inspect_when_datagram_is_fragmented_then_nothing_counts_as_filtered(void **state)
+{
+	static const char datagram[4000];
+
+	(void)state;
+	for (int i = 0; i < 2; i++) {
+		struct listener_query q = query(true, IPPROTO_UDP, own[i]);
+		int server = open_bound(IPPROTO_UDP, q.addr, PORT), client;
+		struct listener before, after;
+
+		assert_int_equal(system("ip link set lo mtu 1500"), 0);
+		client = open_client(&q);
+		before = inspect(&q);
+		assert_int_equal(write(client, datagram, sizeof(datagram)), sizeof(datagram));
+		assert_int_equal(poll(&(struct pollfd){server, POLLIN, 0}, 1, 5000), 1);
+		after = inspect(&q);
+		assert_true(after.ip_received - before.ip_received >= 3);
+		/* The interfaces' own multicasts can count as delivered twice. */
+		assert_true(after.ip_received - before.ip_received <=
+			    after.ip_delivered - before.ip_delivered);
+		close(client);
+		close(server);
+	}
+}
+
 static void test_inspect_when_handshake_proceeds_then_half_open_and_queued(void **state)
 {
 	(void)state;
@@ -243,6 +268,8 @@ static void test_reply_route_when_routes_change_then_follows(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(
+			test_inspect_when_datagram_is_fragmented_then_nothing_counts_as_filtered),
 		cmocka_unit_test(test_inspect_when_bound_then_found_or_elsewhere),
 		cmocka_unit_test(test_inspect_when_handshake_proceeds_then_half_open_and_queued),
 		cmocka_unit_test(test_inspect_when_datagrams_overflow_then_counted),

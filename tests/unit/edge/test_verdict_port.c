@@ -659,6 +659,8 @@ static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
 	exam.is_busy = true;
 	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	port.fault = FAULT_BLOCKED; /* load does not explain that */
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
 }
 
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
