@@ -163,6 +163,10 @@ ok '... and bans it again' f2b set growing banip 192.0.2.7
 for name in long short; do ok "the $name jail bans the client" f2b set $name banip $CLIENT; done
 ok 'the short ban ends' soon on home grep '\[short\] Unban' /var/log/fail2ban.log
 ok '... and the long ban stays' soon bans_are $CLIENT long@home:171
+ok 'the filter ends before the ban does' on home edgectl filter rm $CLIENT --service mail --owner fail2ban:long
+# fail2ban ignores the offences in the first 3 s of a ban.
+offends() { f2b set long banip $CLIENT && on home edgectl filter list mail | grep "$CLIENT/.*fail2ban:long"; }
+ok '... and a further offence renews it' soon offends
 ok "another machine's jail of the same name bans the client" on office edgectl filter add deny $CLIENT --service mail --owner fail2ban:long --for 1h
 ok 'the long jail stops' f2b stop long
 ok "... and flushes only its own machine's ban" soon bans_are $CLIENT long@office:1
