@@ -58,7 +58,7 @@ static bool has_name(const char *list, const char *name)
 static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret, size_t cap)
 {
 	struct ctl_args plan = {.has = CTL_BIT(kill), .kill.count = 1};
-	char name[ECTL_TEXT_MAX];
+	char service[ECTL_TEXT_MAX], name[ECTL_TEXT_MAX];
 	const msgpack_object *result;
 	size_t len = 0;
 	struct err e;
@@ -69,7 +69,9 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 	for (size_t i = 0; i < ectl_count(result, "services") && len < cap; i++) {
 		const msgpack_object *s = ectl_at(result, "services", i);
 
-		if (ectl_bool(s, "is_lost") && !has_name(ret, ectl_text(s, "service", name)))
+		snprintf(name, sizeof(name), "%.64s (IPv%u)", ectl_text(s, "service", service),
+			 (unsigned)ectl_uint(s, "family"));
+		if (ectl_bool(s, "is_lost") && !has_name(ret, name))
 			len += (size_t)snprintf(ret + len, cap - len, "%s%s", len ? ", " : "",
 						name);
 	}

@@ -85,7 +85,7 @@ ok '... with success' is "$(cat "$LAB_DIR/wait.exit") $(jq -c '[.is_done, .flows
 
 lab_app sender c bash -c "exec 3>/dev/udp/$VIP/514; while echo line >&3; do sleep 0.2; done"
 ok 'a one-way UDP flow counts' lab_wait 'it' 10 flows fra-1 "$LOG" 1
-ok 'node drain waits for it' ends 1 '*open flows: 1 (0 TCP, 1 UDP)*' fra-1 node drain fra-2 --force --wait=300ms
+ok 'node drain warns, and waits for it' ends 1 '*left for log (IPv4)*open flows: 1 (0 TCP, 1 UDP)*' fra-1 node drain fra-2 --wait=300ms
 lab_app_kill sender
 ok '... until it has been silent for udp_idle' ends 0 '*no flow is left' fra-1 node drain fra-2 --force --wait=20s
 lab_ctl fra-1 node undrain fra-2 >/dev/null
