@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Moves the backends with follows_host, and the relay's targets on this machine, to the machine's new address. The address is part of a backend's key, so a move
- * adds one backend and removes the other. */
+/* Moves the backends with follows_host, and the relay's targets on this machine, to the machine's new address.
+ * The address is part of a backend's key, so a move adds one backend and removes the other. */
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
