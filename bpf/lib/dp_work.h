@@ -91,7 +91,7 @@ struct dp_back {
 	__be16 cport_be;
 	__u32 edge_idx;
 	__u32 slot;
-	__u32 syn_ack_way; /* DP_FLOW_SENT_DIRECT or DP_FLOW_SENT_BY_EDGE; 0 = as any other reply */
+	__u32 way; /* DP_FLOW_SENT_DIRECT or DP_FLOW_SENT_BY_EDGE; 0 = as any other reply */
 };
 
 enum dp_reply_hook {

@@ -117,6 +117,7 @@ static __noinline int dp_client_back(struct dp_work *w)
 	    !dp_slot_is(dp_local_get(c->slot), c->use_count))
 		return 0;
 	dp_addr_copy(w->back.vip, c->vip);
+	w->back.way = 0;
 	w->back.vport_be = c->vport_be;
 	w->back.cport_be = w->rev_key.cport_be;
 	w->back.edge_idx = c->edge_idx;

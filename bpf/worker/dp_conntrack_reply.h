@@ -85,10 +85,10 @@ static __always_inline __u32 dp_flow_answer(struct __sk_buff *skb, struct dp_wor
 	if (!(r->state & DP_FLOW_DIRECT)) {
 		if (!r->proof)
 			dp_transit_offered(l->svc_idx, w->back.edge_idx, 1);
-		w->back.syn_ack_way = dp_return_choose(l->svc_idx, r->state);
+		w->back.way = dp_return_choose(l->svc_idx, r->state);
 	}
 	dp_flow_ask_proof(skb, &w->pkt, r);
-	return w->back.syn_ack_way;
+	return w->back.way;
 }
 
 /* Records the backend's packet in the flow dp_work.rev_key, whose entry is r. The entry may move. */
@@ -135,6 +135,8 @@ static __always_inline __u32 dp_flow_reply(struct __sk_buff *skb, struct dp_work
 	if (r->state & DP_FLOW_ORPHAN)
 		return dp_flow_reply_orphaned(&w->pkt, r, 0);
 	dp_back_set(w, r);
+	if (is_assured && (r->state & DP_FLOW_SENT_BOTH) == DP_FLOW_SENT_BOTH)
+		w->back.way = DP_FLOW_SENT_BY_EDGE;
 	/* The last packets of a removed backend still reach their client. */
 	if (l->live)
 		dp_reply_update(skb, w, l, r, is_assured);

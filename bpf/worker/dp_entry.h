@@ -76,7 +76,7 @@ static __always_inline void dp_back_set(struct dp_work *w, const struct dp_flow_
 	w->back.cport_be = r->cport_be;
 	w->back.edge_idx = r->edge_idx;
 	w->back.slot = r->slot;
-	w->back.syn_ack_way = 0;
+	w->back.way = 0;
 }
 
 /* The flow is thought to be on the node away_idx. The entry is then either this worker's own, in doubt, or a note. */

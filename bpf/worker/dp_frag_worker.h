@@ -92,6 +92,7 @@ __noinline enum dp_step dp_frag_worker_out(struct __sk_buff *skb)
 	if (f->drop)
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
 	dp_addr_copy(w->back.vip, f->vip);
+	w->back.way = 0;
 	w->back.vport_be = 0;
 	w->back.cport_be = 0;
 	w->back.edge_idx = f->node_idx;

@@ -71,7 +71,7 @@ static __always_inline struct dp_local *dp_sender_way(struct dp_work *w, const s
 	w->back.cport_be = w->pkt.dport_be;
 	w->back.edge_idx = s->edge_idx;
 	w->back.slot = s->slot;
-	w->back.syn_ack_way = 0;
+	w->back.way = 0;
 	return l && l->live && s->edge_idx ? l : 0;
 }
 

@@ -2,6 +2,7 @@
 /* bpf/worker/dp_return.h - chooses whether a reply of a service with return=direct goes directly to the client or through the edge.
  *
  * A repeated SYN-ACK takes the way that the first one did not take, so a handshake shows which way works.
+ * A connection that needed both ways stays with the edge.
  * edged reads the results and chooses the way of all other replies (edge/prober/return_path.h).
  */
 #ifndef DP_RETURN_H
@@ -11,7 +12,7 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/worker/dp_conntrack_create.h"
 
-/* The way of the SYN-ACK in dp_work.pkt, for dp_work.back.syn_ack_way. `state` is that of its flow. */
+/* The way of the SYN-ACK in dp_work.pkt, for dp_work.back.way. `state` is that of its flow. */
 /* Work: reads back. */
 __noinline __u32 dp_return_choose(__u32 svc_idx, __u32 state)
 {
@@ -39,8 +40,8 @@ static __always_inline int dp_return_is_by_edge(const struct dp_work *w, __u32 s
 	__u32 lane = DP_HANDSHAKE_LANE(svc_idx, w->back.edge_idx);
 	struct dp_transit *t = dp_transit_get();
 
-	if (dp_is_syn(&w->pkt) && w->back.syn_ack_way)
-		return w->back.syn_ack_way == DP_FLOW_SENT_BY_EDGE;
+	if (w->back.way)
+		return w->back.way == DP_FLOW_SENT_BY_EDGE;
 	return t && (t->return_ways[DP_MASK_OF(lane)].replies_by_edge & DP_BIT_OF(lane));
 }
 

@@ -117,7 +117,7 @@ static void test_return_when_direct_then_handshakes_show_which_way_works(void **
 		struct dp_lanes handshake;
 	} rows[] = {
 		{"d", 'd', ACK, {0, 0}, {1, 1, 0}, {0, 1}},
-		{"ded", 'd', ACK, {0, 0}, {1, 0, 0}, {1, 0}},
+		{"ded", 'e', ACK, {0, 0}, {1, 0, 0}, {1, 0}},
 		{"de", 'd', RST, {0, 0}, {1, 0, 0}, {0, 0}},
 		{"de", 'd', SYN, {0, 0}, {1, 0, 0}, {0, 0}},
 		{"e", 'd', ACK, {1, 0}, {0, 0, 1}, {0, 1}},

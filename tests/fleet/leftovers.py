@@ -45,6 +45,16 @@ def _unnoticed(case, backend):
     return len(backend.shell(APP, script).splitlines())
 
 
+def _flows(backend):
+    """Describe the backend's established flows and its sockets."""
+    flows = [
+        f"port {socket.ntohs(e['key']['cport_be'])} in state {e['value']['state']:#x}"
+        for e in _entries(backend.mesh, backend.node, "dp_rev")
+        if socket.ntohs(e["key"]["bport_be"]) == backend.port
+    ]
+    return ", ".join(flows) + "\n" + backend.shell(APP, "ss -Htnoi 'sport = :{port}'")
+
+
 def _outbound_ports(backend):
     """Count the ports that the backend's outbound flows to the client still hold."""
     return sum(
@@ -109,7 +119,7 @@ def of_case(case):
             return max(0, places - _unnoticed(case, backend))
 
         if not wait_until(lambda: not count(), PLACES_S, 2):
-            yield "places", f"{backend.name} keeps {count()} places without a socket"
+            yield "places", f"{backend.name} keeps {count()} places: {_flows(backend)}"
             return
 
 

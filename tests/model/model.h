@@ -173,8 +173,8 @@ struct model_step {
 	struct model_answer *a;
 	struct model_pkt p;
 	enum model_hook hook;
-	uint32_t hop_idx;	/* MODEL_HOP: to that node */
-	bool is_second_syn_ack; /* it goes through the edge even with return=direct */
+	uint32_t hop_idx; /* MODEL_HOP: to that node */
+	bool is_by_edge;  /* the reply takes that way even with return=direct */
 };
 #define MODEL_HOP DP_REASON_COUNT /* no reason: it goes on to another node */
 

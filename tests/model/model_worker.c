@@ -661,7 +661,8 @@ static struct model_flow *reply_flow(struct model_step *s)
 		s->a->is_unknown = true;
 	was = *f;
 	if (is_syn(&s->p) && !f->is_assured && f->edge_idx != s->w->self.node_idx)
-		s->is_second_syn_ack = ++f->tunnel_syn_acks == 2;
+		s->is_by_edge = ++f->tunnel_syn_acks == 2;
+	s->is_by_edge |= f->is_assured && f->tunnel_syn_acks >= 2;
 	f->has_syn_ack |= is_syn(&s->p);
 	f->state = model_next_state(f->state, &s->p, true);
 	if (f->l4_proto == IPPROTO_TCP && !(s->p.tcp_flags & TCP_SYN) &&
@@ -715,7 +716,7 @@ static void reply_send(struct model_step *s, const uint8_t *vip, uint16_t vport,
 	static const uint8_t none[16];
 	const struct dp_node *edge = &s->w->node[edge_idx];
 	bool is_local = edge_idx == s->w->self.node_idx, is_later = s->p.frag == MODEL_LATER;
-	bool is_direct = s->hook != MODEL_MESH_OUT && !s->is_second_syn_ack &&
+	bool is_direct = s->hook != MODEL_MESH_OUT && !s->is_by_edge &&
 			 (s->w->svc[s->w->local[slot].svc_idx].flags & DP_SVC_DIRECT);
 
 	if (!is_local && !memcmp(edge->addr, none, 16)) {
