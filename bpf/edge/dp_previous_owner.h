@@ -22,6 +22,12 @@ static __always_inline int dp_node_may_have(const struct dp_work *w, const struc
 	return state < DP_NODE_SUSPECT ? state == DP_NODE_UP : dp_flow_stays(w);
 }
 
+/* A search would send the first datagram of every new flow through the lossy tunnel. */
+static __always_inline int dp_node_is_avoided(const struct dp_work *w, const struct dp_node *node)
+{
+	return (node->flags & DP_NODE_LOSSY) && !dp_flow_stays(w);
+}
+
 /* The number of the previous owner's node, 0 = it is not worth asking. A backend that is dead has
  * lost its UDP flows, and a search finds its connections. One on the owner's own node is found in
  * the same flow table. */
@@ -37,9 +43,7 @@ static __always_inline __u32 dp_second_prev(const struct dp_work *w, __u32 prev_
 	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(w->choice.backend_word))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(word));
-	/* The first datagram of every new flow would visit the lossy node. */
-	if (node && (node->flags & DP_NODE_LOSSY) && !dp_flow_stays(w) &&
-	    !dp_owner_is_lossy(&w->choice))
+	if (node && dp_node_is_avoided(w, node) && !dp_owner_is_lossy(&w->choice))
 		return 0;
 	return node && dp_node_may_have(w, node) ? node->node_num : 0;
 }

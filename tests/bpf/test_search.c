@@ -130,6 +130,27 @@ static void test_search_when_packet_may_begin_a_flow_then_only_formers_are_asked
 	}
 }
 
+static void test_search_when_former_owner_is_lossy_then_only_connections_go_there(void **state)
+{
+	FOR_CELLS(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, ACK);
+		uint32_t node_idx = c->prev;
+		struct dp_node node;
+
+		assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_node"), &node_idx, &node), 0);
+		node.flags |= DP_NODE_LOSSY;
+		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_node"), &node_idx, &node, 0), 0);
+		set_formers(b, c, svc_of(c), BITS(c->prev));
+		in.pkt.gre_seq = NUM(BF_SELF);
+		if (c->proto == IPPROTO_TCP)
+			expect_asked(b, c, &in, c->prev);
+		else
+			expect_here(b, &in, DP_R_DELIVERED_HOST, name_of(c));
+	}
+}
+
 static void test_edge_when_row_has_formers_then_only_datagrams_are_marked(void **state)
 {
 	FOR_CELLS(c)
@@ -563,6 +584,8 @@ int main(void)
 		cmocka_unit_test(test_search_when_budget_is_spent_then_no_connection_is_adopted),
 		cmocka_unit_test(
 			test_search_when_packet_may_begin_a_flow_then_only_formers_are_asked),
+		cmocka_unit_test(
+			test_search_when_former_owner_is_lossy_then_only_connections_go_there),
 		cmocka_unit_test(test_edge_when_row_has_formers_then_only_datagrams_are_marked),
 		cmocka_unit_test(test_search_when_candidate_names_others_then_they_are_asked),
 		cmocka_unit_test(test_search_when_noted_flow_has_moved_then_newer_owners_are_asked),
