@@ -234,6 +234,10 @@ class Case:
             used = {result.server for result in self.results(self.repaired)}
             for backend in self.victims:
                 was_busy = self.served[backend.name] > self.served.total() / 4
+                # Another region is busy only while a node at home is slow.
+                is_spilled = self.has("spill=80 near!=0 dial=default")
+                if is_spilled and backend.node.region != HOME:
+                    continue
                 if was_busy and backend.role != "standby" and backend.name not in used:
                     texts.append(f"{backend.name} gets no clients")
         return texts

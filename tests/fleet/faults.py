@@ -308,6 +308,15 @@ fault("add", "", joined(), is_change=True)
 fault("weight", "", ordered("set --weight 20", "set --weight 100"), is_change=True)
 SECOND_ADDRESS = added(APP, "ip addr add {spare_net}{host} dev lo")
 fault("container-gains-address", "", SECOND_ADDRESS, needs="place=container")
+fault(
+    "container-small-mtu",
+    "",
+    link(NODE, "{id}", "mtu 1280", "mtu 1500"),
+    link(APP, "eth0", "mtu 1280", "mtu 1500"),
+    request_bytes=1300,
+    outage_s=DETOUR_S,  # The clients learn the path MTU from their first datagrams.
+    needs=f"place=container old=none vip=own rate!=rare origin=home {ALONE}",
+)
 fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
 fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)
 # An edge of the last release ignores filters with an owner.

@@ -30,7 +30,8 @@ add_node() { # NAME edge|worker|both
 	ROLE[$1]=$2
 	# The first route lets the tunnels survive a fault of the default route.
 	lab_in "$1" ip -b - <<<"route add 10.0.0.0/13 via 10.$r.$i.1
-		link add br0 up address 02:88:00:00:00:01 type bridge
+		link add br0 up address 02:88:00:00:00:01 mtu 1400 type bridge
+		link set br0 mtu 1500 # A changed MTU no longer follows the smallest port.
 		addr add 10.88.$r$i.1/24 dev br0
 		addr add fd88:$r$i::1/64 dev br0"
 	# As on a container host. A packet that the programs fail to consume then leaves by the uplink.
