@@ -162,10 +162,12 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 					      const struct verdict_exam *x, uint64_t now_ms)
 {
 	enum fault fault = unreplied(p, x);
+	/* A prompt reply would have ended the fault already. */
+	bool has_late_poll = p->trial_ms && p->round.has_served;
 
 	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
 		return MEASURED(fault);
-	if (x->is_selective || p->round.sign[DP_SIGN_REPLY] ||
+	if (x->is_selective || (p->round.sign[DP_SIGN_REPLY] && !has_late_poll) ||
 	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
 		return NOTHING;
 	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&
@@ -320,13 +322,30 @@ static bool are_requests_ignored(const struct verdict_port *p)
 	       p->past.requested_ms > p->past.acked_ms + ACKED_MS;
 }
 
+static bool has_own_counters(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	return p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND;
+}
+
+/* A container's counters name the hop only in an examination with new flows, so an earlier one of this shortfall can stand in. */
+static enum fault container_stop(const struct verdict_port *p, const struct verdict_exam *x)
+{
+	if (!p->round.sign[DP_SIGN_OPENED])
+		return p->past.stop_ms > p->share.since_ms ? p->past.stop : FAULT_NONE;
+	if (x->filtered)
+		return FAULT_BLOCKED;
+	return x->udp_received ? unreplied(p, x) : FAULT_NONE;
+}
+
 /* Has a firewall turned away some of the unserved flows? */
 static bool is_filtering(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	if (p->l4_proto == IPPROTO_TCP)
 		return p->past.unaccepted_ms > p->share.since_ms && !x->is_selective &&
 		       !x->queued && !p->silence.findings;
-	return x->is_guest ? x->filtered : p->past.refused_ms >= p->share.since_ms;
+	if (x->is_guest)
+		return x->filtered || container_stop(p, x) == FAULT_BLOCKED;
+	return p->past.refused_ms >= p->share.since_ms;
 }
 
 /* Names the fault of a proven shortfall that the probes do not explain. FAULT_NONE: the clients are turned away on purpose, or it is too early to tell. */
@@ -338,10 +357,8 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return FAULT_NONE;
 	if (is_filtering(p, x) && !p->share.is_witnessed && p->past.replied_ms)
 		return FAULT_NONE;
-	/* A container's counters name the hop only in an examination with requests. */
-	if (p->l4_proto == IPPROTO_UDP && x->is_guest && x->socket == VERDICT_SOCKET_FOUND &&
-	    !udp_requests(p, x))
-		return FAULT_NONE;
+	if (has_own_counters(p, x) && !udp_requests(p, x))
+		return p->share.served ? FAULT_NONE : container_stop(p, x);
 	if (p->share.served)
 		return partial_cause(p, x);
 	if (x->is_selective) /* the clients of a failed sibling belong on every allow list */
@@ -380,6 +397,8 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 			found = INFERRED(shortfall_cause(p, x));
 		found.is_undecided |= p->proof.at_ms && p->trial_ms;
 	}
+	if (has_own_counters(p, x) && p->round.sign[DP_SIGN_OPENED])
+		found.stop = container_stop(p, x);
 	found.is_shortfall = is_shortfall;
 	found.is_prompt = !found.fault && p->silence.requests && has_empty_queue(p, x);
 	return found;

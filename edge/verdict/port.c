@@ -501,6 +501,10 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 		found = (struct verdict_finding){0};
 	if (p->round.sign[DP_SIGN_OPENED] > 1 && !p->round.sign[DP_SIGN_ACCEPTED])
 		p->past.unaccepted_ms = now_ms;
+	if (found.stop) {
+		p->past.stop = found.stop;
+		p->past.stop_ms = now_ms;
+	}
 	p->past.has_read_promptly |= found.is_prompt;
 	p->past.has_read_in_batches |= found.is_harmless;
 	if (found.fault) {

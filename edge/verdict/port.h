@@ -38,6 +38,7 @@ struct verdict_traffic {
 /* The result of one examination. */
 struct verdict_finding {
 	enum fault fault;
+	enum fault stop;    /* where a container's counters show that its new UDP flows stopped */
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */
@@ -65,6 +66,8 @@ struct verdict_port {
 		uint64_t accepted_ms;	 /* a new flow has got its first answer */
 		uint64_t unaccepted_ms;	 /* no new flow of an examination has got one */
 		uint64_t replied_ms;	 /* the application has answered, and not only its kernel */
+		uint64_t stop_ms;
+		enum fault stop;    /* of the latest finding that had one */
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */

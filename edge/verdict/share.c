@@ -267,11 +267,13 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 }
 
 /* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
- * still serves, so that a mute one is found soon even if it has had few clients. */
+ * still serves, so that a mute one is found soon even if it has had few clients. A brief past may be one burst, so it predicts at most
+ * twice its own flows. */
 static float served_before(const struct window *w)
 {
 	if (w->counts.served)
-		return w->before.served / MAX(w->before.seconds, 1) * w->counts.seconds;
+		return w->before.served / fmaxf(MAX(w->before.seconds, 1), w->counts.seconds / 2) *
+		       w->counts.seconds;
 	return w->before.served / MAX(w->spans_before, 1) * w->spans;
 }
 

@@ -1,56 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Plays traffic and examinations to a port's record, in virtual time. Faults are found in time, and clients cannot feign them. */
-#include <netinet/in.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <cmocka.h>
+#include "tests/unit/edge/port_player.h"
 
-#include "edge/verdict/exam.h"
-
-#define STEP_MS 250u
-#define BEGIN_MS 100000u
-#define POLL_MS 55000u
-#define REQUEST_BYTES 60
-
-enum trait {
-	UDP = 1 << 0,
-	RANGE = 1 << 1,
-	OPTIONAL = 1 << 2, /* one of several ports */
-	FRESH = 1 << 3,	   /* it has never answered */
-	SIBLING = 1 << 4,  /* a sibling serves the client */
-	STRANGER = 1 << 5, /* the unanswered requests come from another address */
-	GARBAGE = 1 << 6,  /* they have another size */
-	ONE_FLOW = 1 << 7,
-	ACCEPTS = 1 << 8,
-	REFUSES = 1 << 9,
-	ANSWERS_PROBES = 1 << 10,
-	NO_PROBES = 1 << 11,
-	CLOSES = 1 << 12,
-	NO_ACKS = 1 << 13,
-	SLOW = 1 << 14, /* its replies have taken 90 s */
-	GREETS = 1 << 15,
-	QUIET = 1 << 16,   /* clients connect and send nothing */
-	CHATTER = 1 << 17, /* old flows get replies */
-	LIMITED = 1 << 18, /* a limit refuses all flows after the first */
-	REPEATS = 1 << 19, /* its kernel repeats each SYN-ACK */
-	POLLS = 1 << 20,   /* earlier long polls get their replies */
-	HOLDER = 1 << 21,  /* the client goes on using an old flow */
-	FULL = 1 << 22,	   /* a limit refuses all flows */
-	NO_WAY = 1 << 23,  /* the kernel reports an unreachable host */
-};
-#define FOUND .socket = VERDICT_SOCKET_FOUND
-#define ABSENT .socket = VERDICT_SOCKET_NONE
-#define ARRIVES FOUND, .has_arrived = true
-#define SELECTIVE_GUEST FOUND, .is_guest = true, .is_selective = true
-#define QUEUED .queued_before = 9, .queued = 9
-
-static const struct scene {
-	const char *name;
-	enum fault want;
-	unsigned traits;
-	struct verdict_exam exam;
-} scenes[] = {
+static const struct scene scenes[] = {
 	{"exited", FAULT_CLOSED, REFUSES, {ABSENT}},
 	{"exited, in a VM", FAULT_CLOSED, UDP | REFUSES | NO_PROBES, {.is_guest = true}},
 	{"exited, with a range", FAULT_CLOSED, RANGE | REFUSES, {ABSENT}},
@@ -166,90 +118,6 @@ static const struct scene {
 	{"idle connections", FAULT_NONE, ACCEPTS | ANSWERS_PROBES | QUIET, {FOUND}},
 	{"probes get lost", FAULT_NONE, NO_PROBES, {FOUND}},
 };
-
-static const struct ip_addr client = {{0x20, 1, 0xd, 0xb8, 1}},
-			    stranger = {{0x20, 1, 0xd, 0xb8, 2}};
-static struct verdict_port port;
-static struct verdict_history history;
-static uint64_t now_ms, exam_end_ms;
-
-static void serve(unsigned traits)
-{
-	struct verdict_traffic t = {
-		.asked = client, .served = client, .asked_bytes = REQUEST_BYTES};
-
-	t.sign[DP_SIGN_OPENED] = t.sign[DP_SIGN_ACCEPTED] = 1;
-	t.sign[DP_SIGN_REQUEST] = t.sign[DP_SIGN_REPLY] = 1;
-	t.sign[DP_SIGN_GREETED] = !!(traits & GREETS);
-	t.tally[DP_TALLY_ASKED] = t.tally[DP_TALLY_SERVED] = 1;
-	t.tally[DP_TALLY_LATE] = (int16_t) !!(traits & SLOW);
-	t.clients.asked = t.clients.served = t.clients.replied = verdict_client_tag(&client);
-	now_ms += STEP_MS;
-	verdict_port_observe(&port, &t, now_ms);
-}
-
-static void begin(unsigned traits)
-{
-	now_ms = BEGIN_MS;
-	exam_end_ms = 0;
-	port = (struct verdict_port){.l4_proto = traits & UDP ? IPPROTO_UDP : IPPROTO_TCP,
-				     .range = {80, traits & RANGE ? 90 : 80},
-				     .is_required = !(traits & (RANGE | OPTIONAL)),
-				     .history = &history};
-	history = (struct verdict_history){.longest_wait_ms = traits & SLOW ? 90000 : 0};
-	if (traits & SIBLING)
-		port.sibling = (struct verdict_sibling){.is_serving = true, .client = client};
-	for (int i = 0; !(traits & FRESH) && i < 8; i++)
-		serve(traits);
-}
-
-static void step(const struct scene *s, bool has_request)
-{
-	struct verdict_traffic t = {.asked_bytes = REQUEST_BYTES + !!(s->traits & GARBAGE)};
-	bool has_probe = exam_end_ms && !(s->traits & NO_PROBES);
-	struct verdict_exam exam = s->exam;
-
-	t.has_turned_away = has_request &&
-			    ((s->traits & FULL) || ((s->traits & LIMITED) && history.waiting_ms));
-	if (has_request && !t.has_turned_away) {
-		t.tally[s->traits & (QUIET | NO_ACKS) ? DP_TALLY_QUIET : DP_TALLY_ASKED] =
-			(int16_t) !(s->traits & ONE_FLOW);
-		t.asked = s->traits & STRANGER ? stranger : client;
-		t.sign[DP_SIGN_OPENED] = !(s->traits & ONE_FLOW);
-		t.clients.asked = t.sign[DP_SIGN_OPENED] ? verdict_client_tag(&t.asked) : 0;
-		t.sign[DP_SIGN_REQUEST] =
-			(s->traits & (UDP | ACCEPTS | ONE_FLOW)) && !(s->traits & QUIET);
-		t.tally[DP_TALLY_ACCEPTED] = t.sign[DP_SIGN_ACCEPTED] = !!(s->traits & ACCEPTS);
-		t.sign[DP_SIGN_CLOSED] = !!(s->traits & CLOSES);
-		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
-		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
-	}
-	if (has_request && (s->traits & NO_WAY))
-		port.past.unreachable_ms = now_ms;
-	if (has_request && (s->traits & REPEATS))
-		t.sign[DP_SIGN_ACCEPTED]++;
-	t.sign[DP_SIGN_REPLY] = !!(s->traits & CHATTER);
-	if (has_request && (s->traits & HOLDER))
-		t.asked = client;
-	if (port.fault && (s->traits & POLLS) && now_ms < BEGIN_MS + POLL_MS) {
-		t.tally[DP_TALLY_SERVED] = t.tally[DP_TALLY_LATE] = t.sign[DP_SIGN_REPLY] = 1;
-		t.sign[DP_SIGN_ACCEPTED] |= !!(s->traits & UDP);
-	}
-	t.sign[DP_SIGN_PROBE_SENT] = has_probe;
-	t.sign[DP_SIGN_PROBE_REFUSED] = has_probe && (s->traits & REFUSES);
-	t.sign[DP_SIGN_PROBE_ANSWERED] = has_probe && (s->traits & ANSWERS_PROBES);
-	now_ms += STEP_MS;
-	verdict_port_observe(&port, &t, now_ms);
-	exam.is_answer_due = !(s->traits & UDP);
-	if (exam_end_ms == now_ms) {
-		verdict_port_exam_end(&port, verdict_examine(&port, &exam, now_ms), now_ms);
-		exam_end_ms = 0;
-	}
-	if (!exam_end_ms && verdict_port_wants_exam(&port, now_ms)) {
-		verdict_port_exam_begin(&port, now_ms);
-		exam_end_ms = now_ms + VERDICT_ROUND_MS;
-	}
-}
 
 static void play(const struct scene *s, unsigned request_ms)
 {
@@ -551,118 +419,6 @@ static void test_an_exited_container_stays_closed_while_it_gets_no_request(void 
 	}
 }
 
-static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
-{
-	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
-					      .route = FAULT_NO_ROUTE};
-	const struct verdict_exam sends = {FOUND, .is_guest = true, .udp_received = 3,
-					   .udp_sent = 1};
-	const struct verdict_share fallen = {.shortfall = VERDICT_SHARE_FELL,
-					     .asked = 31,
-					     .served = 2,
-					     .expected = 0.6f,
-					     .evidence = 20,
-					     .is_lasting = true,
-					     .is_loss = true,
-					     .is_witnessed = true};
-
-	(void)state;
-	begin(0);
-	verdict_port_exam_begin(&port, now_ms);
-	port.share = fallen;
-	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
-	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
-
-	/* One examination misses the half-open socket that the earlier ones have seen. */
-	port.silence = (struct verdict_silence){.findings = 2, .found = FAULT_REPLY_LOST};
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	assert_int_equal(
-		verdict_examine(&port, &(struct verdict_exam){SELECTIVE_GUEST}, now_ms).fault,
-		FAULT_REPLY_LOST);
-
-	/* Strangers that get no handshake do not show a mute application. */
-	port.share.served = 0;
-	port.round.sign[DP_SIGN_OPENED] = 8;
-	assert_int_equal(verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
-			 FAULT_NONE);
-
-	/* Long polls get no reply within one examination. */
-	begin(UDP);
-	verdict_port_exam_begin(&port, now_ms);
-	port.share = fallen;
-	port.share.served = 0;
-	port.round.sign[DP_SIGN_REQUEST] = 3;
-	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_REPLY_LOST);
-
-	/* Without a request, a container's counters cannot show its allow list. */
-	port.share = fallen;
-	port.round.sign[DP_SIGN_REQUEST] = 0;
-	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
-}
-
-static void begin_shortfall(unsigned traits)
-{
-	begin(traits);
-	verdict_port_exam_begin(&port, now_ms);
-	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
-					    .asked = 30,
-					    .served = 3,
-					    .expected = 0.7f,
-					    .evidence = 20,
-					    .is_lasting = true,
-					    .is_loss = true,
-					    .is_witnessed = true};
-	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
-}
-
-static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
-{
-	const struct verdict_exam exam = {ARRIVES};
-
-	(void)state;
-	begin_shortfall(0);
-	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 15;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-	port.round.sign[DP_SIGN_ACCEPTED] = 8;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-}
-
-static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
-{
-	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
-
-	(void)state;
-	begin(SIBLING);
-	port.sibling.count = port.sibling.share_count = 1;
-	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.9f;
-	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
-		step(&dropped, true);
-	assert_true(verdict_falls_short(&port));
-	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
-	port.past.accepted_ms = now_ms;
-	assert_int_equal(verdict_examine(&port, &dropped.exam, now_ms).fault, FAULT_NONE);
-}
-
-static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
-{
-	struct verdict_exam exam = {ARRIVES};
-
-	(void)state;
-	begin_shortfall(UDP);
-	port.fault = FAULT_PARTIAL;
-	port.trial_ms = now_ms;
-	port.proof = (struct verdict_proof){
-		.at_ms = now_ms, .share = 0.1f, .expected = 0.7f, .is_by_past = true};
-	port.share.is_loss = false;
-	port.share.is_slow = true;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
-	exam.is_busy = true;
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
-	port.fault = FAULT_BLOCKED; /* load does not explain that */
-	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
-}
-
 static void test_a_stored_fault_ends_when_probes_pass(void **state)
 {
 	const struct verdict_finding stored = {.fault = FAULT_BLOCKED, .needs_clients = true};
@@ -696,8 +452,6 @@ int main(void)
 		cmocka_unit_test(test_each_scene_gets_its_fault_within_8_s_and_keeps_it),
 		cmocka_unit_test(
 			test_new_clients_fail_a_trial_beside_a_serving_sibling_without_a_share),
-		cmocka_unit_test(
-			test_the_first_admitted_client_is_not_blamed_for_dropped_strangers),
 		cmocka_unit_test(test_one_client_suffices_for_a_fault_that_probes_can_find),
 		cmocka_unit_test(test_trials_come_ever_later_and_an_unused_one_ends_the_fault),
 		cmocka_unit_test(
@@ -718,10 +472,6 @@ int main(void)
 			test_a_blocked_port_that_has_inherited_the_clients_gives_way_to_an_idle_one),
 		cmocka_unit_test(test_an_heir_must_admit_the_clients_of_its_failed_sibling),
 		cmocka_unit_test(test_an_exited_container_stays_closed_while_it_gets_no_request),
-		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
-		cmocka_unit_test(
-			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
-		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
 		cmocka_unit_test(test_a_stored_fault_ends_when_probes_pass),
 		cmocka_unit_test(test_a_sudden_silence_hurries_the_check_once),
 	};

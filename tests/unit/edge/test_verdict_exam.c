@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Single examinations of a port whose share of served flows has fallen: is it a fault, and at which hop? */
+#include "tests/unit/edge/port_player.h"
+
+static void add_busy_sibling(void)
+{
+	port.sibling.count = port.sibling.share_count = 1;
+	port.sibling.share_sum = port.sibling.share_max = port.sibling.peer_share_max = 0.9f;
+}
+
+static void test_a_partial_shortfall_does_not_hide_where_replies_stop(void **state)
+{
+	const struct verdict_exam no_route = {FOUND, .is_answer_due = true,
+					      .route = FAULT_NO_ROUTE};
+	const struct verdict_exam sends = {FOUND, .is_guest = true, .udp_received = 3,
+					   .udp_sent = 1};
+	const struct verdict_share fallen = {.shortfall = VERDICT_SHARE_FELL,
+					     .asked = 31,
+					     .served = 2,
+					     .expected = 0.6f,
+					     .evidence = 20,
+					     .is_lasting = true,
+					     .is_loss = true,
+					     .is_witnessed = true};
+
+	(void)state;
+	begin(0);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+	assert_int_equal(verdict_examine(&port, &no_route, now_ms).fault, FAULT_NO_ROUTE);
+
+	/* One examination misses the half-open socket that the earlier ones have seen. */
+	port.silence = (struct verdict_silence){.findings = 2, .found = FAULT_REPLY_LOST};
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	assert_int_equal(
+		verdict_examine(&port, &(struct verdict_exam){SELECTIVE_GUEST}, now_ms).fault,
+		FAULT_REPLY_LOST);
+
+	/* Strangers that get no handshake do not show a mute application. */
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_OPENED] = 8;
+	assert_int_equal(verdict_examine(&port, &(struct verdict_exam){ARRIVES}, now_ms).fault,
+			 FAULT_NONE);
+
+	/* Long polls get no reply within one examination. */
+	begin(UDP);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = fallen;
+	port.share.served = 0;
+	port.round.sign[DP_SIGN_REQUEST] = 3;
+	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_REPLY_LOST);
+
+	/* Without a request, a container's counters cannot show its allow list. */
+	port.share = fallen;
+	port.round.sign[DP_SIGN_REQUEST] = 0;
+	assert_int_equal(verdict_examine(&port, &sends, now_ms).fault, FAULT_NONE);
+}
+
+static void begin_shortfall(unsigned traits)
+{
+	begin(traits);
+	verdict_port_exam_begin(&port, now_ms);
+	port.share = (struct verdict_share){.shortfall = VERDICT_SHARE_FELL,
+					    .asked = 30,
+					    .served = 3,
+					    .expected = 0.7f,
+					    .evidence = 20,
+					    .is_lasting = true,
+					    .is_loss = true,
+					    .is_witnessed = true};
+	port.round.sign[DP_SIGN_PROBE_SENT] = 1;
+}
+
+static void test_an_allow_list_that_admits_half_is_no_fault_of_the_application(void **state)
+{
+	const struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(0);
+	port.round.sign[DP_SIGN_PROBE_ANSWERED] = 1;
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 15;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	port.round.sign[DP_SIGN_ACCEPTED] = 8;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+}
+
+static void test_the_first_admitted_client_is_not_blamed_for_dropped_strangers(void **state)
+{
+	const struct scene dropped = {.traits = STRANGER | ANSWERS_PROBES, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(SIBLING);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+		step(&dropped, true);
+	assert_true(verdict_falls_short(&port));
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_ACCEPTED] = 1;
+	port.past.accepted_ms = now_ms;
+	assert_int_equal(verdict_examine(&port, &dropped.exam, now_ms).fault, FAULT_NONE);
+}
+
+static void test_late_polls_do_not_prolong_a_failed_trial(void **state)
+{
+	struct verdict_exam exam = {ARRIVES};
+
+	(void)state;
+	begin_shortfall(UDP);
+	port.fault = FAULT_PARTIAL;
+	port.trial_ms = now_ms;
+	port.proof = (struct verdict_proof){
+		.at_ms = now_ms, .share = 0.1f, .expected = 0.7f, .is_by_past = true};
+	port.share.is_loss = false;
+	port.share.is_slow = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_PARTIAL);
+	exam.is_busy = true;
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_NONE);
+	port.fault = FAULT_BLOCKED; /* load does not explain that */
+	assert_int_equal(verdict_examine(&port, &exam, now_ms).fault, FAULT_BLOCKED);
+}
+
+static void test_a_late_poll_does_not_show_that_replies_pass_again(void **state)
+{
+	const struct verdict_finding lost = {.fault = FAULT_REPLY_LOST, .needs_clients = true};
+	const struct scene polls = {.traits = UDP | POLLS, .exam = {ARRIVES}};
+
+	(void)state;
+	begin(UDP);
+	verdict_port_convict(&port, lost, now_ms);
+	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+		step(&polls, false);
+	assert_int_equal(port.fault, FAULT_REPLY_LOST);
+	serve(0);
+	assert_int_equal(port.fault, FAULT_NONE);
+}
+
+static void test_a_container_is_not_blamed_when_its_filtered_strangers_leave(void **state)
+{
+	const struct scene filtered = {.traits = UDP | NO_PROBES | STRANGER | CHATTER,
+				       .exam = {FOUND, .is_guest = true, .filtered = 3}};
+	const struct verdict_exam old_flows = {FOUND, .is_guest = true, .udp_received = 2};
+
+	(void)state;
+	begin(UDP | SIBLING);
+	add_busy_sibling();
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+		step(&filtered, true);
+	assert_true(verdict_falls_short(&port));
+	assert_int_equal(port.fault, FAULT_NONE);
+	verdict_port_exam_begin(&port, now_ms);
+	port.round.sign[DP_SIGN_REQUEST] = port.round.sign[DP_SIGN_REPLY] = 2;
+	assert_int_equal(verdict_examine(&port, &old_flows, now_ms).fault, FAULT_NONE);
+}
+
+static void test_an_earlier_examination_names_the_hop_of_a_container_without_requests(void **state)
+{
+	const struct scene lost = {
+		.traits = UDP | NO_PROBES | STRANGER,
+		.exam = {FOUND, .is_guest = true, .udp_received = 3, .udp_sent = 3}};
+	const struct verdict_exam idle = {FOUND, .is_guest = true};
+
+	(void)state;
+	begin(UDP);
+	for (unsigned ms = 0; ms < 5000; ms += STEP_MS)
+		step(&lost, true);
+	assert_int_equal(port.fault, FAULT_NONE);
+	add_busy_sibling();
+	verdict_port_exam_begin(&port, now_ms);
+	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_REPLY_LOST);
+}
+
+static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
+{
+	(void)state;
+	begin(UDP | FRESH);
+	for (unsigned i = 0; i < 16; i++, now_ms += 1000) {
+		struct verdict_flows f = {.counts = {.served = i ? 1 : 6}};
+
+		f.counts.asked = i ? 200 : 6;
+		verdict_history_add(&history, &f, now_ms);
+	}
+	assert_false(verdict_history_judge(&history, now_ms).is_loss);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
+		cmocka_unit_test(
+			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
+		cmocka_unit_test(
+			test_the_first_admitted_client_is_not_blamed_for_dropped_strangers),
+		cmocka_unit_test(test_late_polls_do_not_prolong_a_failed_trial),
+		cmocka_unit_test(test_a_late_poll_does_not_show_that_replies_pass_again),
+		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
+		cmocka_unit_test(
+			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
+		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
