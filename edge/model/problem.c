@@ -103,6 +103,11 @@ void problem_add(struct problem_list *l, enum problem id, const struct problem_s
 	va_start(ap, fmt);
 	vsnprintf(e.text, sizeof(e.text), fmt, ap);
 	va_end(ap);
+	/* Several backends can report the same problem of their service. */
+	for (size_t i = 0; i < l->count; i++)
+		if (!strcmp(l->entry[i].text, e.text) &&
+		    problem_key(&l->entry[i]) == problem_key(&e))
+			return;
 	problem_insert(l, &e);
 }
 

@@ -174,6 +174,18 @@ static void test_list_when_full_then_the_most_frequent_warning_is_dropped(void *
 	problem_list_clear(&l);
 }
 
+static void test_list_when_a_problem_is_repeated_then_it_appears_once(void **state)
+{
+	struct problem_list l = {0};
+
+	(void)state;
+	problem_add(&l, PROBLEM_SERVICE_FULL, PROBLEM_OF(.service = "web"), "full");
+	problem_add(&l, PROBLEM_SERVICE_FULL, PROBLEM_OF(.service = "dns"), "full");
+	problem_add(&l, PROBLEM_SERVICE_FULL, PROBLEM_OF(.service = "web"), "full");
+	assert_int_equal(l.count, 2);
+	problem_list_clear(&l);
+}
+
 static void test_fix_when_shown_then_it_has_names_and_no_placeholder(void **state)
 {
 	static const char *const placeholder[] = {"{", "}", "SERVICE", "NODE", "NAME", "ADDRESS"};
@@ -276,6 +288,7 @@ int main(void)
 		cmocka_unit_test(test_id_when_missing_or_unknown_then_the_text_still_arrives),
 		cmocka_unit_test(test_entry_when_every_subject_is_longest_then_it_arrives),
 		cmocka_unit_test(test_list_when_full_then_the_most_frequent_warning_is_dropped),
+		cmocka_unit_test(test_list_when_a_problem_is_repeated_then_it_appears_once),
 		cmocka_unit_test(test_fix_when_shown_then_it_has_names_and_no_placeholder),
 		cmocka_unit_test(test_page_when_generated_then_it_equals_the_manual),
 		cmocka_unit_test(test_phrases_when_generated_then_they_equal_the_manual),
