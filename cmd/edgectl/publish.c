@@ -274,6 +274,24 @@ static void warn_of_problems(const struct publication *p)
 					fix);
 }
 
+/* Other nodes may have kept the backends of a removed service with this name. */
+static void warn_of_old_relays(const struct publication *p)
+{
+	const msgpack_object *r;
+	struct err e;
+
+	if (!p->is_new || ectl_call(p->client, "service.show", &p->args, &r, &e))
+		return;
+	for (size_t i = 0; i < ectl_count(r, "backends"); i++) {
+		const msgpack_object *b = ectl_at(r, "backends", i);
+
+		if (ectl_str(b, "proxy")[0] && strcmp(ectl_str(b, "node"), p->self) != 0)
+			ectl_error_line(
+				"edgectl: warning: the earlier backend %s relays clients to %s",
+				ectl_str(b, "spec"), ectl_str(b, "proxy"));
+	}
+}
+
 static void report(struct publication *p, json_t *addresses)
 {
 	char text[24];
@@ -285,6 +303,7 @@ static void report(struct publication *p, json_t *addresses)
 	if (!geteuid() && port_test_backends(p->client, warn_of_port, p, &e))
 		ectl_error_line("edgectl: warning: the firewall was not tested: %s", e.text);
 	warn_of_problems(p);
+	warn_of_old_relays(p);
 	for (size_t f = 0; f < 2; f++)
 		if (p->proxy[f][0])
 			ectl_error_line("edgectl: IPv%d clients are relayed to %s; %s", f ? 6 : 4,

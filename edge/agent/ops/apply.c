@@ -517,6 +517,18 @@ static void find_move(const struct after *f, struct agent_change_one *c)
 	}
 }
 
+/* These are no faults, because the same files may remove or change the relay. */
+static void find_relay(struct after *f, struct agent_change_one *c)
+{
+	const struct model_backend *b = &c->is->backend;
+
+	if (c->is->kind == MODEL_KIND_SERVICE)
+		(void)agent_old_relays_check(f->a, &c->is->service, &c->warning);
+	else if (c->is->kind == MODEL_KIND_BACKEND)
+		(void)agent_relay_port_check(
+			f->a, (struct agent_binding){b, service_after(f, b->service)}, &c->warning);
+}
+
 static void check(struct after *f)
 {
 	char name[MODEL_NAME_MAX];
@@ -542,6 +554,8 @@ static void check(struct after *f)
 			check_record(f, c);
 		if (!f->c->fault_count && c->was && c->is->kind != MODEL_KIND_FILTER)
 			find_move(f, &f->c->one[i]);
+		if (!f->c->fault_count && !c->was)
+			find_relay(f, &f->c->one[i]);
 		/* This is no fault, because a file may be applied before all regions have joined. */
 		if (c->is->kind == MODEL_KIND_SERVICE && !c->warning.code)
 			(void)agent_dials_check(f->a, &c->is->service, &f->c->one[i].warning);

@@ -187,6 +187,7 @@ int agent_backend_check_new(struct agent *a, struct model_backend *b, const stru
 	if (s && agent_own_find(a, key))
 		return err_set(e, -EEXIST, "backend %s already exists on this node", key);
 	if (agent_backend_check(a, b, s, e) || agent_backend_clash_in_mesh(a, b, e) ||
+	    agent_relay_port_check(a, (struct agent_binding){b, s}, e) ||
 	    watch_complete(b->watch, e))
 		return e->code;
 	return agent_tokens_suffice(a, 1) ? 0 : refuse_full(a, -ENOSPC, e);

@@ -84,6 +84,10 @@ struct agent_binding {
 /* -EXDEV: the change moves a port of this backend of `node`, or adds a mapping that the backend ignores. */
 int agent_ports_check(const char *node, struct agent_binding was, struct agent_binding is,
 		      struct err *e);
+/* -EADDRINUSE if a single port of a direct backend belongs to another service's relay, which would drop its clients. */
+int agent_relay_port_check(const struct agent *a, struct agent_binding is, struct err *e);
+/* Backends outlive their service. -EEXIST, with a warning, if this new service would publish the target of one on any node. */
+int agent_old_relays_check(const struct agent *a, const struct model_service *s, struct err *e);
 /* Appends the backend's ports to the text if they may surprise the operator. */
 void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX]);
 

@@ -99,6 +99,64 @@ int agent_ports_check(const char *node, struct agent_binding was, struct agent_b
 		       remedy(is.backend));
 }
 
+static bool receives_on(const struct model_ports *l, uint8_t l4_proto, uint16_t port)
+{
+	for (const struct model_port *p = l->port; p < l->port + l->count; p++)
+		if (p->l4_proto == l4_proto && p->to <= port && port <= model_port_target(p).hi)
+			return true;
+	return false;
+}
+
+int agent_relay_port_check(const struct agent *a, struct agent_binding is, struct err *e)
+{
+	struct model_ports wanted = model_backend_ports(is.backend, is.service), taken;
+	const struct model_service *other;
+	const struct own_backend *o;
+
+	if (is.backend->proxy[0])
+		return 0;
+	TAILQ_FOREACH(o, &a->backends->own_awake, awake)
+	{
+		if (!o->model.proxy[0] || !ip_equal(&o->model.addr, &is.backend->addr))
+			continue;
+		other = agent_service_find(a, o->model.service);
+		if (!other || !strcmp(other->name, is.service->name))
+			continue;
+		taken = model_backend_ports(&o->model, other);
+		/* An application may leave some ports of a range unused. */
+		for (const struct model_port *p = wanted.port; p < wanted.port + wanted.count; p++)
+			if (p->ports.lo == p->ports.hi && receives_on(&taken, p->l4_proto, p->to))
+				return err_set(e, -EADDRINUSE,
+					       "%s/%u belongs to the relay of backend %s, which "
+					       "serves no other service: use --proxy",
+					       model_proto_text(p->l4_proto), p->to, o->key);
+	}
+	return 0;
+}
+
+int agent_old_relays_check(const struct agent *a, const struct model_service *s, struct err *e)
+{
+	const struct route_view *v = &a->world->view;
+	const struct route_backend *first = NULL;
+	char key[MODEL_KEY_MAX], more[48] = "";
+	size_t count = 0;
+
+	for (const struct route_backend *b = v->backend; b < v->backend + v->backend_count; b++) {
+		if (strcmp(b->backend.service, s->name) != 0 || !route_backend_model(b).proxy[0] ||
+		    !model_service_has_family(s, ip_is_v4(&b->backend.addr) ? 4 : 6))
+			continue;
+		if (!count++)
+			first = b;
+	}
+	if (!first)
+		return 0;
+	if (count > 1)
+		snprintf(more, sizeof(more), " (one of %zu)", count);
+	return err_set(e, -EEXIST, "the earlier backend %s/%s%s relays its clients to %s",
+		       v->node[first->node_idx].node.name, route_backend_key(first, key), more,
+		       route_backend_model(first).proxy);
+}
+
 void agent_ports_note(struct agent_binding is, char text[AGENT_TEXT_MAX])
 {
 	struct model_ports l = model_backend_ports(is.backend, is.service);

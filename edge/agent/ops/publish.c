@@ -101,6 +101,8 @@ int agent_publication_check(struct agent *a, const struct agent_publication *p, 
 	if (o ? agent_backend_try_edit(o, &p->backend_edit, s, b, e)
 	      : agent_backend_check_new(a, b, s, e))
 		return e->code;
+	if (o && agent_relay_port_check(a, (struct agent_binding){b, &p->service}, e))
+		return e->code;
 	if (check_targets(p, (struct agent_binding){o ? &o->model : NULL, was},
 			  (struct agent_binding){b, s}, e))
 		return e->code;

@@ -154,13 +154,14 @@ void agent_service_add(struct agent *a, const struct model_service *s, agent_cb 
 	}
 	copy.created = agent_service_created(a);
 	odd = agent_service_outside(a, s);
+	snprintf(text, sizeof(text), "service %s added", s->name);
+	if (agent_old_relays_check(a, s, &e))
+		snprintf(text, sizeof(text), "service %s added; warning: %.180s", s->name, e.text);
 	if (odd)
-		snprintf(text, sizeof(text),
-			 "service %s added; vip %s is outside this node's vip_prefix, so this node "
+		snprintf(text + strlen(text), sizeof(text) - strlen(text),
+			 "; vip %s is outside this node's vip_prefix, so this node "
 			 "will not announce it",
-			 s->name, ip_text(odd, ip));
-	else
-		snprintf(text, sizeof(text), "service %s added", s->name);
+			 ip_text(odd, ip));
 	(void)agent_ops_commit(a, MODEL_KIND_SERVICE, s->name, buf,
 			       model_service_encode(&copy, buf, sizeof(buf)), text, cb, arg);
 }

@@ -152,8 +152,22 @@ ok 'a port moves to another program only with --force' refuses 'needs --force*po
 ok '... which takes the old port off the list' says 'relayed to 127.0.0.1:8080,82;' ctl publish two tcp/71:82 --proxy 127.0.0.1 --force
 ctl service set two --add-port tcp/75:84 >/dev/null
 ok 'a UDP port does not open a TCP port' refuses 'tcp/75 to 127.0.0.1:84' ctl publish two udp/75:84 --proxy 127.0.0.1 --allow-closed
+ok "another service's relay is not published" refuses 'tcp/8080 belongs to the relay of backend wiki/' ctl publish other tcp/78:8080
+ok '... or added as a further port' refuses 'belongs to the relay' ctl publish dual tcp/78:8080
+ok '... or as a backend' refuses 'belongs to the relay' ctl backend add dual $HOME4:8080
+printf '[backend dual %s:8080]\n' $HOME4 >"$LAB_DIR/home/taken.conf"
+ok '... and a file gets a warning' says 'belongs to the relay' ctl apply --dry-run /mnt/taken.conf
 ctl service rm two --force >/dev/null
 ok "a removed service's target does not return" refuses 'still relays' ctl publish two tcp/76:82
+REVIVED="warning:*backend home/two/* 127.0.0.1:8080,82"
+printf '[service two]\nvip = shared\nport = tcp/70\n' >"$LAB_DIR/home/two.conf"
+ok '... and apply warns of it' says "$REVIVED" ctl apply --dry-run /mnt/two.conf
+soon says 'no service' on vps edgectl service show two
+soon says 127.0.0.1:8080,82 on vps edgectl --json backend list
+ok '... as does service add on any node' says "$REVIVED" on vps edgectl service add two --vip shared --port tcp/70
+on vps edgectl service rm two --force >/dev/null
+ok '... and publish on another node' says "$REVIVED" on vps edgectl publish two tcp/70 --allow-closed
+on vps sh -c "edgectl backend rm two $VPS --force; edgectl service rm two --force" &>/dev/null
 ctl backend rm two $HOME4 --force >/dev/null
 lab_app neighbour home socat TCP-LISTEN:8080,bind=192.168.1.21,ip-freebind,fork 'SYSTEM:echo neighbour'
 lab_in home ip address add 192.168.1.21/24 dev eth0
