@@ -195,16 +195,17 @@ ok 'control: the target serves' soon says 'box box' ask_both
 lab_app_kill box
 soon lab_gone "$(<"$LAB_DIR/app-box.pid")"
 # The relay soon lets clients test a UDP target again, so the fault lasts only while clients come.
-fails_with_clients() { # PROTOCOL
+with_client() { # PROTOCOL COMMAND...
 	echo | lab_in client socat - "$1:$VPS:7000" &>/dev/null
-	says failing backend "$1" .health
+	"${@:2}"
 }
 for proto in tcp udp; do
 	echo | lab_in client socat - $proto:$VPS:7000 &>/dev/null
 	kill -CONT "$edged"
-	ok "one $proto client reveals a dead target" eventually 10 says "cannot reach its target for $proto/7000" problems vps
+	ok "one $proto client reveals a dead target" eventually 10 grep -q "backend=$proto/.*cannot reach its target for $proto/7000" "$LAB_DIR/home/edged.log"
+	ok '... which the edge reports' eventually 10 with_client $proto says "cannot reach its target for $proto/7000" problems vps
 	ctl backend add $proto $HOME4:7100 --weight 1 >/dev/null
-	ok '... and the backend fails' soon fails_with_clients $proto
+	ok '... and the backend fails' soon with_client $proto says failing backend $proto .health
 done
 ok "control: a range's unused ports are no fault" is "$(problems home | grep -c p/600)" 0
 ok 'ranges report the dead target' eventually 10 ranges_fail
