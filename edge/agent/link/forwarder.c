@@ -148,6 +148,8 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 		const struct route_entry *en = &r->entry[i];
 		const struct model_service *s = &a->world->view.service[en->service_idx];
 		bool waits = is_waiting(a, en), is_served = en->row_count && !waits;
+		/* No edge of another site can take over a VIP of this Ethernet. */
+		bool is_needed = en->is_fallback && a->cfg.segment.name[0];
 		bool is_cut =
 			!is_served && (route_usable_rows(en) || a->view->contact == ROUTE_ALONE);
 
@@ -159,7 +161,7 @@ static struct agent_vip *wanted_vips(struct agent *a, size_t *ret_count)
 				(struct service_linger){LINGER_UNCOUNTED, 0};
 		for (size_t k = 0; k < s->vip_count; k++) {
 			bool lingers =
-				is_lingering(a, en, &s->vip[k]) ||
+				is_needed || is_lingering(a, en, &s->vip[k]) ||
 				(!is_served && route_entry_has_block(&a->world->view, en)) ||
 				(waits && !route_has_better_edge(&a->world->view, en, &s->vip[k],
 								 &a->view->trust));
