@@ -59,6 +59,7 @@ class Fault:
     ports: tuple = (PORT,)  # Clients use all of them, and the fault affects the first.
     declared_ports: tuple = ()
     has_own_address: bool = False
+    has_container_id: bool = False  # Its control group has the name that Docker gives.
     request_bytes: int = 32
     noise: dict = None  # The arguments of Service.stream() for additional traffic.
     pauses_clients: bool = False
@@ -315,7 +316,9 @@ fault(
     link(APP, "eth0", "mtu 1280", "mtu 1500"),
     request_bytes=1300,
     outage_s=DETOUR_S,  # The clients learn the path MTU from their first datagrams.
-    needs=f"place=container old=none vip=own rate!=rare origin=home {ALONE}",
+    has_container_id=True,
+    needs="place=container watch=cgroup any-container=default old=none vip=own"
+    f" rate!=rare origin=home {ALONE}",
 )
 fault("drain", "", ordered("drain", "undrain"), needs=SPARE, **CLOSES)
 fault("remove", "", removed(), needs=SPARE, ends=True, **CLOSES)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""Faults of the product that are known and not yet fixed. Every run prints them."""
+"""Known faults of the product or of its last release. Every run prints them."""
 
 import collections
 import re
@@ -7,7 +7,18 @@ import re
 # A case for which `applies` is true may have errors that begin with the `pattern`.
 Known = collections.namedtuple("Known", "text pattern applies")
 
-KNOWN = []
+
+def has_old_worker(case):
+    return any(b.node.name in case.mesh.old for b in case.service.backends.values())
+
+
+KNOWN = [
+    Known(
+        "on a worker of the last release, a flood evicts UDP flows that await a reply",
+        "promise 8: poll without a cause|promise 10: a reply from",
+        lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
+    ),
+]
 
 
 def find(case, error):

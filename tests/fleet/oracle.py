@@ -63,6 +63,9 @@ class Oracle:
         self.is_certain &= self.has("place=host") or (
             self.has("place=container") and self.service.protocols == ["tcp"]
         )
+        # The backend is added again, so its worker has never seen the right socket.
+        if self.has("watch=pid protocol=udp fault=app-on-other-port|app-on-loopback"):
+            self.is_certain = False
         # The last release keeps the promises only for a lone closed socket.
         self.is_old = any(b.node.name in case.mesh.old for b in self.broken) and not (
             self.is_certain and len(out) == 1 and self.has("near=2|3")
@@ -321,6 +324,11 @@ class Oracle:
             yield "no client has run"
         # Some faults of the mesh are repaired or bypassed by the product.
         has_effect = case.fault.group or lost(case.results(case.calm_until, case.until))
+        has_effect = has_effect or any(
+            p["id"] == "direct_replies_lost" and case.concerns(p)
+            for sample in self.samples
+            for p in sample.problems
+        )
         for backend in () if has_effect else self.broken:
             if sum(r.server == backend.name for r in hit) > 2:
                 yield f"the fault has no effect on {backend.name}"

@@ -108,6 +108,8 @@ class Backend:
         words = service.words | service.of_family(NODE_WORDS, **node._asdict())
         net = words["container_net" if is_container else "host_net"]
         unit = f"lab-{mesh.tag}-{port}.service"
+        if service.fault.has_container_id:
+            unit = f"docker-{f'{port:04x}' * 16}.scope"
         parent = mesh.cgroup + (".slice" if service.has("watch=unit") else "")
         self.words = words | dict(
             id=f"b{port}",

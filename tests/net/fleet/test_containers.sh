@@ -8,6 +8,7 @@ vpn=$lab,variant=worker-vpn-kill-switch,protocol=udp,return=direct
 export CASE="$lab,fault=app-stopped,on_failure=reset,rate=busy
 	$lab,fault=remove,app=long
 	$lab,fault=container-gains-address,protocol=udp,app=polls
+	$lab,fault=container-small-mtu,protocol=udp,watch=cgroup
 	${lab%,*},fault=prerouting-stale-dnat,protocol=udp,app=one-way,check=request
 	$vpn,family=4 $vpn,family=6"
 KIND=fleet exec python3 -B tests/fleet
