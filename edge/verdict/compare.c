@@ -9,6 +9,7 @@
 #define PERIOD_MIN_MS 60000u
 #define PERIOD_MAX_MS (24ul * 3600 * 1000)
 #define COMPARISON_MAX_MS 24000u /* while a candidate has had no flows and none serves */
+#define FUTILE_FLOWS 50
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
@@ -66,6 +67,13 @@ static bool has_better_sibling(const struct verdict_port *p)
 static bool has_untried_sibling(const struct verdict_port *p)
 {
 	return p->sibling.count > p->sibling.share_count;
+}
+
+/* If none of many flows has reached a candidate, their clients stay with this backend, and only other clients would move. */
+static bool awaits_candidate(const struct verdict_port *p)
+{
+	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
+	       (p->sibling.share_count || p->share.asked < FUTILE_FLOWS);
 }
 
 static bool is_comparable(const struct verdict_port *p)
@@ -172,8 +180,7 @@ void verdict_compare(struct verdict_port *p, uint64_t now_ms)
 		c->idle_ms = now_ms;
 	if (is_comparison_due(p, now_ms))
 		begin_comparison(c, now_ms);
-	else if (now_ms < c->end_ms && has_untried_sibling(p) &&
-		 p->sibling.share_max < SIBLING_SHARE_MIN)
+	else if (now_ms < c->end_ms && awaits_candidate(p))
 		c->end_ms = MIN(MAX(c->end_ms, now_ms + COMPARISON_MS / 2),
 				c->began_ms + COMPARISON_MAX_MS);
 	c->shortfall_ms = now_ms;

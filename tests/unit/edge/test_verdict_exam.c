@@ -182,6 +182,21 @@ static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **stat
 	assert_false(verdict_history_judge(&history, now_ms).is_loss);
 }
 
+static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate(void **state)
+{
+	const struct scene scan = {.traits = UDP | STRANGER | REFUSES, .exam = {ABSENT}};
+
+	(void)state;
+	begin(UDP | FRESH | OPTIONAL);
+	port.sibling.count = 1;
+	for (unsigned ms = 0; ms < 20000; ms += STEP_MS) {
+		step(&scan, true);
+		if (ms == 12000)
+			assert_true(verdict_wants_candidate(&port, now_ms));
+	}
+	assert_false(verdict_wants_candidate(&port, now_ms));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -196,6 +211,8 @@ int main(void)
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
+		cmocka_unit_test(
+			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
