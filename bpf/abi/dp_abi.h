@@ -36,8 +36,8 @@
 #define DP_FILTER_MAX 65536u /* prefixes in all deny and allow lists together */
 /* The tables that edged writes, which grow on demand. */
 enum dp_table { DP_BACKENDS, DP_NODES, DP_PAGES, DP_ROWS, DP_SERVICES, DP_VIPS, DP_TABLES };
-/* The tables that the programs write, which grow with the traffic. */
-enum { DP_FLOWS_NEW = DP_TABLES, DP_CLIENTS, DP_GROWING };
+/* The tables that the programs write, which grow with the traffic or, for DP_PULSES, with the token slots in use. */
+enum { DP_FLOWS_NEW = DP_TABLES, DP_CLIENTS, DP_SOURCES, DP_PULSES, DP_GROWING };
 
 /* ---- VIPs. Writer edged: entry, then dp_vipmap, then slot; in reverse when a VIP goes.
  * dp_vip (ARRAY, mmapable)     VIP index -> its address and port directories
@@ -387,7 +387,7 @@ struct dp_host {
 	__u32 uplink_mtu;	/* the smallest of the working uplinks, 0 = not known */
 	__u32 limit[DP_GROWING]; /* the size to which each table may grow */
 };
-DP_ASSERT_SIZE(struct dp_host, 104);
+DP_ASSERT_SIZE(struct dp_host, 112);
 #define DP_HOST_FABRIC 1u	/* the mesh is a trusted Ethernet: XDP takes tunnels off there */
 #define DP_HOST_UPLINKS 2u	/* several uplinks: the programs look up the route to a client */
 #define DP_HOST_FABRIC_OUT 4u	/* and XDP on the public interfaces puts them on (dp_l2) */

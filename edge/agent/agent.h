@@ -340,7 +340,7 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg);
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg);
 
 /* ---- looking: the view is valid until the loop runs on */
-#define AGENT_FILLS (DP_GROWING + 5)
+#define AGENT_FILLS (DP_TABLES + 7)
 struct agent_fill {
 	const char *name;
 	uint32_t used, limit; /* used includes the entries that found no room; limit 0 = unknown */

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 #include "edge/maps/passive_signals.h"
 
+#include <bpf/bpf.h>
 #include <bpf/libbpf.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
-#define PULSE_BYTES (DP_LOCAL_MAX * sizeof(struct dp_pulse))
-
 struct signals {
 	struct ring_buffer *ring;
 	const struct dp_pulse *pulse;
+	uint32_t slot_count;
 	uv_poll_t poll;
 	signal_cb cb;
 	void *arg;
@@ -47,9 +47,16 @@ static void on_ready(uv_poll_t *h, int status, int events)
 	(void)ring_buffer__consume(s->ring); /* on_record() alone fails, when the batch is full */
 }
 
+uint32_t signals_slot_count(const struct signals *s)
+{
+	return s->slot_count;
+}
+
 const struct dp_pulse *signals_pulse(const struct signals *s, uint32_t slot)
 {
-	return &s->pulse[slot % DP_LOCAL_MAX];
+	static const struct dp_pulse idle;
+
+	return slot < s->slot_count ? &s->pulse[slot] : &idle;
 }
 
 /* ---- open and close */
@@ -57,7 +64,7 @@ const struct dp_pulse *signals_pulse(const struct signals *s, uint32_t slot)
 static void free_all(struct signals *s)
 {
 	if (s->pulse)
-		munmap((void *)s->pulse, PULSE_BYTES);
+		munmap((void *)s->pulse, s->slot_count * sizeof(*s->pulse));
 	ring_buffer__free(s->ring);
 	free(s);
 }
@@ -85,18 +92,23 @@ int signals_open(uv_loop_t *uv, const struct dp_fds *fds, signal_cb cb, void *ar
 		 struct signals **ret_signals, struct err *e)
 {
 	struct signals *s = calloc(1, sizeof(*s));
-	void *pulse;
+	struct bpf_map_info info = {};
+	uint32_t len = sizeof(info);
+	void *pulse = MAP_FAILED;
 	int rc = 0;
 
 	if (!s)
 		return err_set(e, -ENOMEM, "out of memory");
-	pulse = mmap(NULL, PULSE_BYTES, PROT_READ, MAP_SHARED, fds->pulse, 0);
+	if (!bpf_obj_get_info_by_fd(fds->pulse, &info, &len))
+		pulse = mmap(NULL, info.max_entries * sizeof(*s->pulse), PROT_READ, MAP_SHARED,
+			     fds->pulse, 0);
 	if (pulse == MAP_FAILED) {
 		rc = err_set(e, -errno, "dp_pulse: %s", strerror(errno));
 		free(s);
 		return rc;
 	}
 	s->pulse = pulse;
+	s->slot_count = info.max_entries;
 	s->ring = ring_buffer__new(fds->signal, on_record, s, NULL);
 	if (!s->ring)
 		rc = -errno;

@@ -100,6 +100,8 @@ static void begin_counting(struct own_backend *o)
 	const struct dp_pulse *live =
 		signals_pulse(o->agent->backends->signals, DP_TOKEN_SLOT(o->model.token));
 
+	if (DP_TOKEN_SLOT(o->model.token) >= signals_slot_count(o->agent->backends->signals))
+		return; /* its probes would seem lost until dp_pulse has grown */
 	if (memcmp(live, agent_own_seen(o), sizeof(*live)) != 0) {
 		if (!o->seen && !(o->seen = malloc(sizeof(*o->seen))))
 			return;

@@ -38,6 +38,7 @@ static bool is_growing(const struct agent *a)
 static int take_grown(struct agent *a, const struct dp_fds *fds, const uint32_t id[DP_FD_COUNT])
 {
 	const int *from = (const int *)fds, *to = (const int *)&a->maps->fds;
+	const size_t pulse = offsetof(struct dp_fds, pulse) / sizeof(int);
 	struct plan_sizes s;
 
 	for (size_t i = 0; i < DP_FD_COUNT; i++)
@@ -48,12 +49,18 @@ static int take_grown(struct agent *a, const struct dp_fds *fds, const uint32_t 
 	mapw_sizes(a->maps->mapw, &s);
 	agent_key_sets_forget(a);
 	agent_flow_dir_no_maps(a);
+	/* The copy lacks the latest counts, so differences need a new start. */
+	if (id[pulse] != a->link->map_id[pulse]) {
+		agent_health_no_maps(a);
+		agent_health_maps(a, a->maps->mapw, &a->maps->fds);
+	}
 	agent_room_sample(a);
-	agent_log(
-		"info", "maps_grown",
-		"services=%u vips=%u backends=%u nodes=%u rows=%u pages=%u flows_new=%u clients=%u",
-		s.svcs, s.vips, s.backends, s.nodes, s.rows, s.pages,
-		a->maps->room.flows.flows_new.size, a->maps->room.clients.size);
+	agent_log("info", "maps_grown",
+		  "services=%u vips=%u backends=%u nodes=%u rows=%u pages=%u flows_new=%u "
+		  "clients=%u sources=%u",
+		  s.svcs, s.vips, s.backends, s.nodes, s.rows, s.pages,
+		  a->maps->room.flows.flows_new.size, a->maps->room.clients.size,
+		  a->maps->room.sources.size);
 	return plan_state_grow(a->maps->plan, &s);
 }
 

@@ -56,7 +56,7 @@ struct agent_room {
 	uint32_t limit[DP_GROWING]; /* dp_host.limit */
 	uint32_t want[DP_GROWING];  /* the sizes to grow to */
 	struct flow_fill flows;	    /* this and the next line are from agent_room_sample() */
-	struct map_fill places, clients, local_clients, fragments;
+	struct map_fill places, clients, sources, local_clients, fragments;
 	bool wants_more;
 	bool is_outgrown; /* a table is too small until it has grown */
 	enum {

@@ -33,6 +33,7 @@ static void want_for_traffic(struct agent_room *r)
 {
 	want(r, DP_FLOWS_NEW, r->flows.is_young_moving ? (struct map_fill){} : r->flows.flows_new);
 	want(r, DP_CLIENTS, r->clients);
+	want(r, DP_SOURCES, r->sources);
 }
 
 static struct map_fill fuller(struct map_fill f, int fd)
@@ -49,7 +50,8 @@ void agent_room_sample(struct agent *a)
 
 	(void)flow_fill_read(fds, &r->flows); /* a limit of 0 means unknown */
 	r->places = map_fill_sample(fds->places);
-	r->clients = fuller(fuller(map_fill_sample(fds->client), fds->source), fds->proved);
+	r->clients = map_fill_sample(fds->client);
+	r->sources = fuller(map_fill_sample(fds->source), fds->proved);
 	r->local_clients = fuller(map_fill_sample(fds->alias), fds->routed);
 	r->fragments = fuller(map_fill_sample(fds->frag), fds->frag_out);
 	want_for_traffic(r);
@@ -70,6 +72,10 @@ void agent_room_measure(struct agent *a)
 		want(r, t, (struct map_fill){need[t], size[t]});
 		r->is_outgrown |= !r->err && r->want[t] > size[t] && need[t] > capacity(t, size[t]);
 	}
+	if (a->backends->signals)
+		want(r, DP_PULSES,
+		     (struct map_fill){a->backends->slot_end,
+				       signals_slot_count(a->backends->signals)});
 	want_for_traffic(r);
 }
 
@@ -105,7 +111,7 @@ void agent_room_fill(const struct agent *a, struct agent_fill ret_fill[AGENT_FIL
 		{"flows_new", r->flows.flows_new.used, r->limit[DP_FLOWS_NEW]},
 		{"places", r->places.used, r->places.size},
 		{"filters", (uint32_t)sets->filters.count, sets->filter_room},
-		{"clients", r->clients.used, r->limit[DP_CLIENTS]},
+		{"clients", MAX(r->clients.used, r->sources.used), r->limit[DP_CLIENTS]},
 		{"local_clients", r->local_clients.used, r->local_clients.size},
 		{"fragments", r->fragments.used, r->fragments.size}};
 	uint32_t need[DP_TABLES];

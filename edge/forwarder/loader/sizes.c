@@ -15,6 +15,8 @@
 #define FLOWS_AUTO_MAX (1u << 19)
 /* A spoofed flood makes flows_new and clients grow, so more than this needs their keys. */
 #define CACHE_AUTO_MAX (1u << 19)
+/* Each CPU takes 128 free entries of an LRU hash at once. A much smaller map could evict entries and never look half full. */
+#define LRU_MIN_PER_CPU 1024u
 
 /* Values of `table` for the maps that do not grow. */
 enum { FLOWS = DP_GROWING, FIXED };
@@ -66,9 +68,10 @@ static const struct table_map {
 	{"dp_owners", DP_ROWS, .factor = 1, .entries = owner_entries},
 	{"dp_rows", DP_ROWS, .factor = 1},
 	{"dp_portpage", DP_PAGES, .factor = DP_PORTS_PER_PAGE},
-	{"dp_source", DP_CLIENTS, .factor = 1},
-	{"dp_proved", DP_CLIENTS, .factor = 1},
+	{"dp_source", DP_SOURCES, .factor = 1},
+	{"dp_proved", DP_SOURCES, .factor = 1},
 	{"dp_client", DP_CLIENTS, .factor = 1},
+	{"dp_pulse", DP_PULSES, .factor = 1},
 	{"dp_young", DP_FLOWS_NEW, .entries = young_entries, .traits = DP_MAP_FLOWS},
 	{"dp_fwd", FLOWS, .entries = flow_entries, .traits = DP_MAP_FLOWS},
 	{"dp_rev", FLOWS, .entries = flow_entries, .traits = DP_MAP_FLOWS},
@@ -129,6 +132,14 @@ static uint32_t choose_flows(struct dp_sizes *s, uint64_t budget)
 	return budget < 384u << 20 ? flows / 16 : 65536;
 }
 
+static bool is_edge(const struct dp_config *cfg)
+{
+	for (uint32_t roles = 1; roles < DP_ROLES_END; roles++)
+		if ((roles & DP_ROLE_PUBLIC) && (cfg->kinds & DP_KIND(roles)))
+			return true;
+	return false;
+}
+
 void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 {
 	struct dp_sizes *s = &d->cfg.sizes;
@@ -136,6 +147,9 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 	uint64_t budget = MIN((uint64_t)s->memory_mib << 20, machine) ?: machine / 4;
 	uint32_t cache = choose_flows(s, budget);
 	uint64_t cpus = (uint64_t)MAX(libbpf_num_possible_cpus(), 1);
+	uint32_t clients = cache < 65536 ? cache / 2 : cache;
+	uint32_t lru_min = (uint32_t)MIN(LRU_MIN_PER_CPU * cpus, clients);
+	uint64_t affordable_clients = MAX(budget / 20 / 384, cache);
 	uint32_t vips = s->svcs ? MAX(s->svcs, VIPS_MIN) : 0;
 	uint32_t scale =
 		budget < 256u << 20 ? 1 : 2; /* a small machine starts with smaller tables */
@@ -154,8 +168,12 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 			      MAX(budget / 16 / 2048, 2ull * vips)},
 		[DP_FLOWS_NEW] = {s->flows_new, cache, CACHE_AUTO_MAX,
 				  MAX(budget / 20 / 340, cache)},
-		[DP_CLIENTS] = {s->clients, cache < 65536 ? cache / 2 : cache, CACHE_AUTO_MAX,
-				MAX(budget / 20 / 384, cache)},
+		[DP_CLIENTS] = {s->clients, MIN(clients, MAX(lru_min, 16384)), CACHE_AUTO_MAX,
+				affordable_clients},
+		/* An edge must withstand a flood before any growth. Other nodes limit only their local callers. */
+		[DP_SOURCES] = {s->clients, is_edge(&d->cfg) ? clients : lru_min, CACHE_AUTO_MAX,
+				affordable_clients},
+		[DP_PULSES] = {0, 1024 * scale, DP_LOCAL_MAX, DP_LOCAL_MAX},
 	};
 
 	for (size_t t = 0; t < DP_GROWING; t++) {
@@ -164,7 +182,7 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 	}
 	d->limit[DP_FLOWS_NEW] = DP_YOUNG_FLOWS(DP_YOUNG_SETS(d->limit[DP_FLOWS_NEW]));
 	d->young_sets = DP_YOUNG_SETS(ret_size[DP_FLOWS_NEW]);
-	s->clients = ret_size[DP_CLIENTS];
+	s->clients = s->clients ?: clients;
 	/* The tables of an older ABI must fit into the new maps. */
 	for (const struct table_map *m = maps; m->table < DP_TABLES && d->old_abi; m++) {
 		uint32_t old = dp_map_inspect(dp_pin_open_old(d, m->name)).max_entries / m->factor;

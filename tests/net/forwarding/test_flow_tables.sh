@@ -113,7 +113,7 @@ ok 'waiting queries begin a growth' lab_wait growth 240 eval 'all crowd_asks 200
 ok '... and are answered' gives 2000 answer_crowd
 ok 'ten new clients ask' all ask_slowly 10
 ok 'further ones keep coming' gives running flows_until_next_command
-ok '... and the tables of new flows and clients grow' lab_wait growth 240 has_grown 'flows_new=2048 clients=2000'
+ok '... and the tables of new flows and clients grow' lab_wait growth 240 has_grown 'flows_new=2048 clients=2000 sources=1024'
 ok '... without losing a reply' gives 'all answered' stop
 ok '... or a flow that was waiting' gives 10 answer_slowly
 ok 'the larger flow table gets every flow' soon room ".entries == 2000 and .move == 0 and .held == $held"

@@ -18,9 +18,10 @@ lab_start_all
 # One step loads the BPF programs up to three times, and each load takes seconds of CPU time.
 after_loads() { lab_wait "$*" 240 "$@"; }
 settle() { lab_ctl fra-2 wait --converged --timeout 240; }
-apply() { # SERVICES BACKENDS
-	awk -v services="$1" -v backends="$2" -v at="$WORKER" 'BEGIN {
+apply() { # SERVICES BACKENDS [CROWD]: the backends of the crowd come first, and take the low token slots
+	awk -v services="$1" -v backends="$2" -v crowd="${3:-0}" -v at="$WORKER" 'BEGIN {
 		for (s = 0; s < services; s++) printf "[service s%d]\nvip = 198.18.%d.%d\nport = udp/1000\nrows = 1021\n", s, s / 250, s % 250 + 1
+		for (k = 0; k < crowd; k++) printf "[backend s%d %s:%d]\n", k % 2, at, 20000 + k
 		for (k = 0; k < backends; k++) printf "[backend s%d %s:%d]\n", k % services, at, 10000 + k }' >"$LAB_DIR/all.conf"
 	lab_ctl fra-2 apply --yes "$LAB_DIR/all.conf"
 }
@@ -32,6 +33,7 @@ answers() { like "$(udp_whoami c "$1" "$2")" '*fra-2*'; }
 fill() { lab_ctl fra-1 --json status | jq -r --arg t "$1" '.tables[] | select(.name == $t) | "\(.used)/\(.limit)"'; }
 reports() { lab_ctl fra-2 --json status | jq -e --arg id "$1" '.problem_list | any(.id == $id)'; }
 warns() { reports table_filling; }
+answered() { lab_ctl fra-2 --json route show "$1" | jq -e '.outcomes.answered > 0'; } # SERVICE
 packets() { bpftool -j map lookup pinned "$LAB_DIR"/bpf/fra-1/v*/maps/dp_svc_stat key 1 0 0 0 | jq '[.formatted.values[].value.packets] | add'; }
 
 ok 'a service answers' eval "lab_ctl fra-2 service add echo --vip $VIP --port udp/7000 --port tcp/7000 &&
@@ -85,10 +87,11 @@ ok 'without its size keys, the edge grows' after_loads grep maps_grown "$LAB_DIR
 ok 'its limit follows the budget' is "$(fill rows)" 3064/4194304
 ok 'the warning ends' soon eval '! warns'
 before=$(packets)
-ok 'a change that exceeds the tables of both nodes is applied' eval 'apply 260 260 && settle'
+ok 'a change that exceeds the tables of both nodes is applied' eval 'apply 260 260 2048 && settle'
 ok 'the counters are kept' test "$(packets)" -gt "$before"
 lab_echo fra-2-last fra-2 10259
 ok 'its last service answers' soon answers 198.18.1.10 1000
+ok '... and its backend, beyond the first size of dp_pulse, is observed' after_loads eval 'answers 198.18.1.10 1000 && answered s259'
 rm "$LAB_DIR/running"
 wait $CLIENT
 ok 'no packet or flow was lost' is $? 0
