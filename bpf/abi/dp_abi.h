@@ -286,7 +286,7 @@ struct dp_port_rule {
 	__u16 l4_proto; /* 0 = unused */
 };
 
-/* ---- dp_local (ARRAY): this worker's backends by token slot. Writer edged. */
+/* ---- dp_local (ARRAY, mmapable): this worker's backends by token slot. Writer edged. */
 struct dp_local {
 	__u8 addr[16]; /* where the application listens; v4-mapped for IPv4 */
 	__u32 svc_idx; /* dp_svc index this backend serves */

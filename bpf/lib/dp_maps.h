@@ -159,8 +159,8 @@ struct {
 /* 0 -> switches. Writer edged; readers all programs. */
 DP_MMAP_ARRAY(dp_ctl, struct dp_ctl, 1);
 
-/* token slot -> a backend of this worker. Writer edged; readers TC. */
-DP_ARRAY(dp_local, struct dp_local, DP_LOCAL_MAX);
+/* token slot -> a backend of this worker. Writer edged; readers TC and edgefwd. */
+DP_MMAP_ARRAY(dp_local, struct dp_local, DP_LOCAL_MAX);
 
 /* enum dp_reason -> packets, followed by the histograms. Writer every program, one per exit; readers edged, edgectl. */
 DP_PERCPU_ARRAY(dp_reason, __u64, DP_HIST_LOST + 1);

@@ -40,10 +40,11 @@ struct dp_loader {
 	struct dp_fds fds;
 	struct dp_beat *beat;
 	struct dp_config cfg;
-	unsigned int old_abi;	     /* its pins are there too; 0 = none */
-	bool is_waiting;	     /* and its programs stay where they are for now */
-	bool is_carried_over;	     /* carry_over.c has tried to copy its tables */
-	const struct dp_node *nodes; /* mapped read-only */
+	unsigned int old_abi;	       /* its pins are there too; 0 = none */
+	bool is_waiting;	       /* and its programs stay where they are for now */
+	bool is_carried_over;	       /* carry_over.c has tried to copy its tables */
+	const struct dp_node *nodes;   /* mapped read-only */
+	const struct dp_local *locals; /* likewise */
 	uint32_t node_count;
 	struct dp_front *fronts;    /* front.c */
 	uint32_t young_sets;	    /* entries of dp_young */

@@ -39,6 +39,7 @@ const char *dp_libbpf_text(void)
 }
 
 #define FILLED_BEAT_S 3 /* edged beats every second */
+#define LOCALS_BYTES (DP_LOCAL_MAX * sizeof(struct dp_local))
 
 bool dp_has_older(const struct dp_loader *d)
 {
@@ -219,6 +220,11 @@ static int load(struct dp_loader *d, const struct dp_config *cfg, bool *ret_was_
 	if (beat == MAP_FAILED)
 		return err_set(e, -errno, "dp_beat: cannot map: %s", strerror(errno));
 	d->beat = beat;
+	const void *locals = mmap(NULL, LOCALS_BYTES, PROT_READ, MAP_SHARED, d->fds.local, 0);
+
+	if (locals == MAP_FAILED)
+		return err_set(e, -errno, "dp_local: cannot map: %s", strerror(errno));
+	d->locals = locals;
 	rc = dp_array_get(d, "dp_host", 0, &host);
 	if (rc < 0)
 		return err_set(e, rc, "dp_host: cannot read: %s", strerror(-rc));
@@ -384,6 +390,8 @@ void dp_close(struct dp_loader *d)
 		return;
 	if (d->beat)
 		munmap(d->beat, sizeof(*d->beat));
+	if (d->locals)
+		munmap((void *)d->locals, LOCALS_BYTES);
 	if (d->room)
 		munmap(d->room, sizeof(*d->room));
 	dp_drop_object(d);

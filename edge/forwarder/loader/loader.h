@@ -151,7 +151,7 @@ struct dp_uplink_entry {
 };
 /* Deletes all other entries. */
 int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size_t count);
-/* Every slot of dp_local, until a read fails. */
+/* Visits the live slots of dp_local. edged may be writing them. */
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg);
 void dp_beat(struct dp_loader *d, uint64_t now_s);
 /* edged's last one; 0 = none since these maps were made. */

@@ -9,8 +9,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define LOCALS_PER_READ 512
-
 const struct dp_node *dp_nodes(struct dp_loader *d, uint32_t *ret_count)
 {
 	const struct bpf_map *map = bpf_object__find_map_by_name(d->obj, "dp_node");
@@ -82,17 +80,9 @@ int dp_set_uplinks(struct dp_loader *d, const struct dp_uplink_entry *want, size
 
 void dp_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg)
 {
-	struct dp_local local[LOCALS_PER_READ];
-	uint32_t slot[LOCALS_PER_READ], cursor;
-
-	for (int rc = 0, round = 0; rc == 0; round++) {
-		uint32_t count = LOCALS_PER_READ;
-
-		rc = bpf_map_lookup_batch(dp_map_fd(d, "dp_local"), round ? &cursor : NULL, &cursor,
-					  slot, local, &count, NULL);
-		for (uint32_t i = 0; i < count && (rc == 0 || rc == -ENOENT); i++)
-			cb(&local[i], arg);
-	}
+	for (uint32_t slot = 0; slot < DP_LOCAL_MAX; slot++)
+		if (d->locals[slot].live)
+			cb(&d->locals[slot], arg);
 }
 
 void dp_beat(struct dp_loader *d, uint64_t now_s)
