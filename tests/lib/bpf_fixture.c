@@ -391,6 +391,10 @@ static void leave_out(const struct bf *b)
 		if (!(bf_only & 1u << prog))
 			bpf_program__set_autoload(program(b, prog), false);
 	bpf_program__set_autoload(b->skel->progs.dp_sweep, false);
+	bpf_program__set_autoload(b->skel->progs.dp_trace, false);
+	bpf_program__set_autoload(b->skel->progs.dp_detour, false);
+	bpf_program__set_autoload(b->skel->progs.dp_tc_tun_in, false);
+	bpf_program__set_autoload(b->skel->progs.dp_tc_lo_out, false);
 }
 
 bool bf_has_site;
