@@ -244,7 +244,10 @@ class Oracle:
             ]
             if losses:
                 times = " ".join(f"{r.sent - case.began:.1f}" for r in losses[:8])
-                yield f"{stream.verb} without a cause: {summary(losses)}, at {times} s"
+                yield (
+                    f"{stream.verb} without a cause: {summary(losses)}, at {times} s"
+                    f" ({stream.protocol} from {stream.region})"
+                )
 
     def established_flows(self):
         for mishap in (m for holder in self.case.holders for m in holder.mishaps):
