@@ -38,8 +38,11 @@ def _tcp_places(mesh, node):
 
 
 def _unnoticed(case, backend):
-    """Count the connections of vanished clients that the application still has."""
-    if not case.has("vanish=yes"):
+    """Count the connections of vanished clients that the application still has.
+
+    During a fault, a repeated SYN can reach two backends, and one can reset the client.
+    """
+    if not case.has("vanish=yes") and not any(f.hops for f in case.victims.values()):
         return 0
     script = "ss -Htn state established 'sport = :{port}'"
     return len(backend.shell(APP, script).splitlines())
