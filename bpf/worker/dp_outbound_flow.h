@@ -235,6 +235,10 @@ __noinline int dp_outbound_claim(struct __sk_buff *skb, __u32 block_lo, __u32 tr
 	dp_fwd_key_back(w);
 	w->hop.origin = 0;
 	stand = dp_outbound_holder();
+	/* A socket that has had one answer may wait for more. */
+	if (stand == DP_STAND_OVER && try >= DP_FREE_PORT_TRIES && w->pkt.l4_proto == IPPROTO_UDP &&
+	    dp_socket_state(skb, &w->rev_key, &w->rev) == DP_FLOW_HAD_SOCKET)
+		return 0;
 	if (stand == DP_STAND_USED && try >= DP_CLOCK_TRIES && dp_outbound_yields(skb, w))
 		stand = DP_STAND_OVER;
 	if (stand > (try < DP_FREE_PORT_TRIES ? DP_STAND_NOT : DP_STAND_OVER))

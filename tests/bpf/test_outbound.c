@@ -7,6 +7,7 @@
 
 #include "bpf/abi/dp_room_abi.h"
 #include "edge/maps/senders.h"
+#include "tests/bpf/guest_sockets.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_flows.h"
 #include "tests/lib/bpf_icmp.h"
@@ -179,6 +180,29 @@ static void test_ports_when_all_are_used_then_only_a_finished_flow_yields(void *
 		run(b, BF_MESH_IN, last, DP_R_DELIVERED_BRIDGE);
 		assert_int_equal(begin(b, c, OWN_PORT), last.dport);
 		assert_int_equal(run(b, BF_MESH_IN, last, DP_R_DELIVERED_BRIDGE)->dport, OWN_PORT);
+	}
+}
+
+static void test_port_when_answered_then_kept_until_its_socket_closes(void **state)
+{
+	struct bf *b = *state;
+
+	for (const struct cell *c = cells; c < cells + CELLS; c += 2) {
+		uint16_t port[BLOCK_PORTS];
+		int fd[BLOCK_PORTS];
+
+		declare(b, c, BF_NODE_V4, false);
+		guest_enter(b, c->slot);
+		for (uint16_t i = 0; i < BLOCK_PORTS; i++) {
+			fd[i] = guest_socket(SOCK_DGRAM, c->guest, OWN_PORT + i);
+			port[i] = begin(b, c, OWN_PORT + i);
+			run(b, BF_MESH_IN, reply(c, c->vip, port[i]), DP_R_DELIVERED_BRIDGE);
+		}
+		run(b, BF_BR_IN, sent(c, c->guest, OWN_PORT - 1), DP_R_OUTBOUND_NO_PORT);
+		for (uint16_t i = 0; i < BLOCK_PORTS; i++) {
+			close(fd[i]);
+			assert_int_equal(begin(b, c, OWN_PORT + BLOCK_PORTS + i), port[i]);
+		}
 	}
 }
 
@@ -532,6 +556,7 @@ int main(void)
 		T(test_error_when_about_a_flow_then_translated),
 		T(test_datagram_when_flow_was_direct_then_from_vip),
 		T(test_write_when_backend_is_gone_then_only_a_kept_sender_is_dropped),
+		T(test_port_when_answered_then_kept_until_its_socket_closes),
 	};
 
 	return cmocka_run_group_tests(tests, setup, teardown);
