@@ -9,16 +9,32 @@
 /* The pause between sweeps is one second for so many entries. An entry costs about 1 us. */
 #define CROWDED_PER_S 16384
 #define ROOMY_PER_S 1024
+#define GUEST_SEARCH_S 10 /* a search reads all of dp_local */
 
-static bool is_due(const struct dp_loader *d)
+static void guest_cb(const struct dp_local *l, void *has_guests)
+{
+	*(bool *)has_guests |= l->live && l->ifindex;
+}
+
+/* Only the sweep sees that a connection of a container or VM has ended without a packet. */
+static bool has_guests(struct dp_loader *d)
+{
+	bool is_found = false;
+
+	if (d->sweep.rested_s % GUEST_SEARCH_S == 0)
+		dp_each_local(d, guest_cb, &is_found);
+	return is_found;
+}
+
+static bool is_due(struct dp_loader *d)
 {
 	int32_t flows = (int32_t)DP_ROOM_FLOWS(d->room->entries), held = d->room->held;
 
 	if (held > flows / 2 || d->room->move)
 		return held - d->sweep.held > flows / 8 || d->sweep.rested_s > held / CROWDED_PER_S;
-	/* A node with few flows never loads the program, unless it has outbound ports to return. */
+	/* A node with few flows never loads the program, unless it has outbound ports or guests. */
 	return d->sweep.rested_s > 10 + held / ROOMY_PER_S &&
-	       (d->sweeper || held > flows / 64 || (held && dp_has_senders(d)));
+	       (d->sweeper || held > flows / 64 || (held && (dp_has_senders(d) || has_guests(d))));
 }
 
 bool dp_sweep_tick(struct dp_loader *d, bool are_hooks_ours)
