@@ -30,36 +30,8 @@ static __always_inline int dp_flow_is_abandoned(struct dp_work *w, const struct 
 	return f && dp_fwd_is_of(f, w) && (__s32)(r->seen_s - f->seen_s) > DP_UNANSWERED_S;
 }
 
-/* Judges a miss by the other connections to the container's port. Takes a result of dp_socket_state(), and returns state bits.
- * dp_alias has an entry for each port that has shown a socket. There, is_closed means that the port also has hidden sockets. */
-static __always_inline __u32 dp_sweep_infer(struct dp_work *w, const struct dp_flow_rev *r,
-					    __u32 found)
-{
-	struct dp_alias_key key
-		__attribute__((aligned(8))) = {.bport_be = w->rev_key.bport_be, .pad = 1};
-	struct dp_local *l = dp_local_get(r->slot);
-	struct dp_alias *port;
-
-	if (!l || !l->ifindex || (r->state & DP_FLOW_DIRECT))
-		return found;
-	key.cport_be = l->netns;
-	dp_addr_copy(key.vip, w->rev_key.local);
-	port = bpf_map_lookup_elem(&dp_alias, &key);
-	if (!port && found == DP_FLOW_HAD_SOCKET) {
-		w->alias.is_closed = 0;
-		bpf_map_update_elem(&dp_alias, &key, &w->alias, BPF_NOEXIST);
-	}
-	if (found != DP_FLOW_MISSED)
-		return found;
-	if (!port || dp_ago_s(r->seen_s) <= DP_UNANSWERED_S)
-		return 0;
-	if (r->state & DP_FLOW_MISSED) /* the client has reopened it, and got no reset */
-		port->is_closed = 1;
-	return port->is_closed ? 0 : DP_FLOW_MISSED | DP_FLOW_LAPSED;
-}
-
 /* Lets the flow dp_work.rev_key lapse if it has ended without a packet that says so. */
-/* Work: reads rev_key; changes alias, fwd_key, rev. */
+/* Work: reads rev_key; changes fwd_key, rev. */
 __noinline int dp_sweep_correct(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -72,7 +44,7 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 		return 0;
 	if ((r->state & DP_FLOW_HAD_SOCKET) && dp_ago_s(r->seen_s) <= 1)
 		return 0;
-	found = dp_sweep_infer(w, r, dp_socket_state(skb, &w->rev_key, r));
+	found = dp_socket_state(skb, &w->rev_key, r);
 	if (!found && dp_flow_is_abandoned(w, r))
 		found = DP_FLOW_LAPSED;
 	if (found & ~r->state)
@@ -80,15 +52,13 @@ __noinline int dp_sweep_correct(struct __sk_buff *skb)
 	return 0;
 }
 
-/* Could a lapsed connection be only idle? NAT may hide its socket, and the backend's last segment may have been a window update,
- * which gets no answer. */
+/* Could a lapsed connection be only idle? The backend's last segment may have been a window update, which gets no answer. */
 static __always_inline int dp_lapse_is_uncertain(const struct dp_flow_fwd *f,
 						 const struct dp_flow_rev *r)
 {
 	__s32 unanswered_s = (__s32)(r->seen_s - f->seen_s);
 
-	return !(r->state & DP_FLOW_HAD_SOCKET) &&
-	       (unanswered_s > DP_UNANSWERED_S || (r->state & DP_FLOW_MISSED)) &&
+	return !(r->state & DP_FLOW_HAD_SOCKET) && unanswered_s > DP_UNANSWERED_S &&
 	       unanswered_s <= DP_GIVE_UP_MIN_S;
 }
 
@@ -202,7 +172,7 @@ static __always_inline int dp_sweep_copy(void *to, void *from, const void *key)
 }
 
 /* Handles the key at `offset` of the request. Returns 1 if its entry could not be copied. */
-/* Work: changes affinity, affinity_key, alias, count_key, fwd, fwd_key, rev, rev_key. */
+/* Work: changes affinity, affinity_key, count_key, fwd, fwd_key, rev, rev_key. */
 __noinline int dp_sweep_key(struct __sk_buff *skb, __u32 step, __u32 offset)
 {
 	struct dp_room *room = dp_room_get();

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/worker/dp_socket.h - compares a flow with the kernel's sockets, on the host or in a container.
  *
- * A lookup misses the socket of a VM, of an application behind NAT, and one that is bound to a device. A miss is therefore certain only
+ * A lookup misses the socket of a VM, of an application behind NAT, and one that is bound to a device. A miss therefore counts only
  * after an earlier lookup has found the socket.
  */
 #ifndef DP_SOCKET_H
 #define DP_SOCKET_H
 
 #include "bpf/worker/dp_state.h"
-
-/* A bit of a flow's state, above those of enum dp_flow_state: the sweep has let it lapse without ever finding its socket. */
-#define DP_FLOW_MISSED 0x8000u
 
 /* Names the socket that would get a packet from `remote` to `local`. Returns the size of the tuple. */
 static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void *remote,
@@ -28,8 +25,7 @@ static __always_inline __u32 dp_socket_name(struct bpf_sock_tuple *t, const void
 	return sizeof(t->ipv4);
 }
 
-/* Returns DP_FLOW_HAD_SOCKET if the flow has a socket, DP_FLOW_LAPSED if the socket is gone, or 0 if that cannot be told.
- * DP_FLOW_MISSED replaces 0 for a VIP's connection to a container whose listener is bound to no device. */
+/* Returns DP_FLOW_HAD_SOCKET if the flow has a socket, DP_FLOW_LAPSED if the socket is gone, or 0 if that cannot be told. */
 /* Work: none. */
 __noinline __u32 dp_socket_state(struct __sk_buff *skb, const struct dp_flow_rev_key *key,
 				 const struct dp_flow_rev *r)
@@ -53,8 +49,6 @@ __noinline __u32 dp_socket_state(struct __sk_buff *skb, const struct dp_flow_rev
 		return state;
 	if (sk->state != BPF_TCP_LISTEN)
 		state = sk->bound_dev_if ? 0 : DP_FLOW_HAD_SOCKET;
-	else if (!state && !sk->bound_dev_if && l->ifindex && !(r->state & DP_FLOW_DIRECT))
-		state = DP_FLOW_MISSED;
 	bpf_sk_release(sk);
 	return state;
 }
