@@ -144,9 +144,10 @@ static __always_inline void dp_route_find(struct __sk_buff *skb, struct dp_work 
 
 /* The interface on which a reverse path filter expects the IPv4 packet at this offset: the one that
  * its reply would take. 0 = unknown. */
-/* Work: changes route. */
+/* Work: reads path; changes route. */
 __noinline __u32 dp_route_reverse(struct __sk_buff *skb, __u32 l3_off)
 {
+	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
 	struct bpf_fib_lookup *fib;
 	__be32 addr[2];
@@ -163,6 +164,13 @@ __noinline __u32 dp_route_reverse(struct __sk_buff *skb, __u32 l3_off)
 	fib->ipv4_src = addr[1];
 	fib->ipv4_dst = addr[0];
 	rc = bpf_fib_lookup(skb, fib, sizeof(*fib), 0);
+	/* The client is an announced VIP, whose route has a guard. A local caller's packet was leaving by that route. */
+	if (rc == BPF_FIB_LKUP_RET_UNSUPP_LWT && host) {
+		__u32 here = *(volatile __u32 *)&skb->ifindex;
+
+		return w->path.is_mesh && skb->ingress_ifindex == here ? host->uplink_ifindex
+								       : here;
+	}
 	return rc == BPF_FIB_LKUP_RET_SUCCESS || rc == BPF_FIB_LKUP_RET_NO_NEIGH ? fib->ifindex : 0;
 }
 

@@ -7,13 +7,6 @@
 #include "edge/base/log.h"
 #include "edge/os/run.h"
 
-static void repair_rules(struct keeper *k)
-{
-	if (k->due.rules)
-		keeper_own_rules(k);
-	k->due.rules = false;
-}
-
 static void follow_cgroups(struct keeper *k)
 {
 	int rc = dp_array_set(k->dp, "dp_exits", 0, &k->want.exits);
@@ -59,7 +52,7 @@ static const struct change {
 	{"dp_l2", KEEPER_EVENT, keeper_l2_update, NULL},
 	{"announce routes", KEEPER_EVENT, keeper_vip_judge, NULL}, /* undone with all routes */
 	{"proxy neighbours", KEEPER_EVENT, keeper_segment_update, leave_groups},
-	{"routing rules", KEEPER_EVENT, repair_rules, keeper_own_remove},
+	{"routing table of version 0.1", .undo = keeper_old_table_remove},
 	{"reserved ports", KEEPER_TICK, keeper_ports_apply, keeper_ports_remove},
 	{"WireGuard device", .undo = remove_mesh_device},
 };

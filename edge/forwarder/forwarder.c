@@ -67,10 +67,8 @@ static void rule_cb(const struct nl_rule *r, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (!r->is_own)
-		k->due.routes = true;
-	else if (r->is_gone)
-		k->due.rules = k->due.update = true;
+	(void)r;
+	k->due.routes = true;
 }
 
 /* A BGP daemon withdraws a VIP while its route is missing, so this does not wait for the settle timer.
@@ -91,6 +89,7 @@ static void neigh_cb(const struct nl_neigh *n, void *arg)
 	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 
 	keeper_gw_failed(k, n);
+	keeper_lost_replies_read(k);
 	if (mesh && n->ifindex == mesh->ifindex)
 		k->due.update = true; /* soon, once for all that failed */
 }
@@ -107,7 +106,7 @@ static void look_again(struct keeper *k)
 	for (int i = 0; (rc == -ENOBUFS || rc > 0) && i < DISCARDS_MAX; i++)
 		rc = nl_drain(k->nl, &nobody);
 	k->due.scan = k->due.update = k->due.routes = k->due.addrs = true;
-	k->due.rules = k->due.cards = true;
+	k->due.cards = true;
 	keeper_vip_look(k);
 }
 
@@ -231,7 +230,6 @@ static void tick_cb(uv_timer_t *t)
 		keeper_if_verify(k);
 	else
 		keeper_front_tick(k);
-	k->due.rules |= k->loop->tick_count % VERIFY_TICKS == 1; /* bridges come and go */
 	keeper_update(k, KEEPER_TICK); /* sysctls change without an event */
 	k->loop->gone_ticks = keeper_if_mesh(&k->facts) ? 0 : k->loop->gone_ticks + 1;
 	if (k->cfg.lost_cb && k->loop->gone_ticks == LOST_TICKS)
@@ -347,8 +345,7 @@ static int open_parts(struct keeper *k, struct err *e)
 		return err_set(e, rc, "cannot read routes: %s", strerror(-rc));
 	if (k->host->is_fresh)
 		keeper_vip_give_up(k); /* empty maps forward nothing */
-	if (k->cfg.vip_prefix_count) /* other nodes get no rules, which slow down every route lookup */
-		keeper_own_split(k->nl);
+	keeper_lost_replies_open(k);
 	if (!k->cfg.share_count) /* an earlier run may have shared an address */
 		dp_detach(k->dp, DP_LOOPBACK_IFINDEX, DP_ROLE_LOOPBACK);
 	/* Without a scan the host's facts are unknown, without facts programs have nowhere to send: interfaces
@@ -357,6 +354,9 @@ static int open_parts(struct keeper *k, struct err *e)
 	if (rc < 0)
 		return err_set(e, rc, "cannot list interfaces: %s", strerror(-rc));
 	keeper_update(k, KEEPER_START);
+	rc = keeper_old_table_remove(k); /* the local table has its routes by now */
+	if (rc < 0)
+		keeper_log("error", "routes_not_migrated", "text=\"%s\"", strerror(-rc));
 	rc = keeper_if_first_failure(k, e);
 	if (rc == 0)
 		rc = keeper_segment_open(k, e);
@@ -409,6 +409,8 @@ static int start_handles(struct keeper *k)
 static void free_parts(struct keeper *k)
 {
 	keeper_l2_close(k);
+	keeper_lost_replies_close(k);
+	keeper_own_close(k);
 	keeper_segment_close(k);
 	dp_close(k->dp);
 	nl_close(k->nl);

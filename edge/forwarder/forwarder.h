@@ -5,7 +5,7 @@
  *             took them off (looked at every 5 s)
  * Routes      protocol 237: `blackhole VIP` metric 100, or 2000 when stale, as edged says, inside vip_prefix only.
  *             Protocol 238: all others, such as the detours for replies (docs/adr/0028)
- * Own         each VIP with a blackhole has a copy of the default route in a table of ours, for what this machine sends and its
+ * Own         each VIP with a blackhole has a copy of the default route in the local table, for what this machine sends and its
  *             containers; dp_own has this machine's addresses
  * Uplinks     with several, dp_uplink gets those that work, and forwarding is enabled on lo for the programs' route lookups
  * Fabric      dp_l2 gets the mesh interface's neighbours that are nodes; XDP carries the mesh where all XDP is native

@@ -19,7 +19,7 @@
 /* Protocol numbers. BGP daemons export every route that has the first, so only announce routes may have it. */
 #define NL_PROTO_ANNOUNCE 237
 #define NL_PROTO_INTERNAL 238 /* all other routes of edgefwd */
-#define NL_PROTO_RULE 237     /* its routing rules */
+#define NL_PROTO_RULE 237     /* the rules of version 0.1 for local clients */
 
 struct nl_link {
 	int ifindex;

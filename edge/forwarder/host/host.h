@@ -24,11 +24,11 @@ struct keeper {
 	struct keeper_facts facts;
 	struct keeper_wanted want;
 	struct {
-		bool scan;		   /* list the links again */
-		bool cards;		   /* choose the XDP modes again */
-		bool update;		   /* do not wait for the tick */
-		bool addrs, routes, rules; /* these have changed in the kernel */
-		bool own_routes; /* the kernel may have dropped the copies of a default route */
+		bool scan;	    /* list the links again */
+		bool cards;	    /* choose the XDP modes again */
+		bool update;	    /* do not wait for the tick */
+		bool addrs, routes; /* these have changed in the kernel */
+		bool own_routes;    /* the kernel may have dropped the copies of a default route */
 	} due;
 	struct keeper_host *host;
 	struct keeper_mesh *mesh;

@@ -71,12 +71,24 @@ static int add_vip(const struct dp_fds *fds, const struct ip_addr *addr, struct 
 			 : 0;
 }
 
+/* Is it one of the rules that the kernel starts with? */
+static bool is_builtin(const struct nl_rule *r)
+{
+	return (r->priority == 0 && r->table == RT_TABLE_LOCAL) ||
+	       (r->priority == 32766 && r->table == RT_TABLE_MAIN) ||
+	       (r->priority == 32767 && r->table == RT_TABLE_DEFAULT);
+}
+
 static int read_routing(struct keeper *k, struct keeper_routing *in)
 {
 	struct snapshot *s = &in->seen;
 	int rc = SNAPSHOT_READ(k->nl, s, .rules = true), vips = dp_map_fd(k->dp, "dp_vipmap");
 	struct ip_addr vip;
 
+	keeper_lost_replies_read(k);
+	for (size_t i = 0; i < s->rule_count; i++)
+		k->paths->uses_rules[s->rule[i].family == AF_INET6] |= !is_builtin(&s->rule[i]);
+	memcpy(in->uses_rules, k->paths->uses_rules, sizeof(in->uses_rules));
 	in->has_senders = dp_has_senders(k->dp);
 	dp_each_local(k->dp, backend_cb, in);
 	for (size_t i = 0; i < s->rule_count && rc == 0; i++)

@@ -21,7 +21,14 @@ struct keeper_paths {
 	const char *site_fault; /* why the site interface is not used, or NULL */
 	int detours_err;	/* logged already */
 	bool mesh_default[2];	/* logged already */
+	bool uses_rules[2];	/* see struct keeper_routing; it is never cleared */
+	int icmp_fd[2];		/* of lost_replies.c */
 };
+
+/* lost_replies.c */
+void keeper_lost_replies_open(struct keeper *k);
+void keeper_lost_replies_read(struct keeper *k); /* a loss sets uses_rules and due.update */
+void keeper_lost_replies_close(struct keeper *k);
 
 /* detours.c */
 void keeper_detours_apply(struct keeper *k);

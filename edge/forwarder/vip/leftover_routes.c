@@ -6,19 +6,14 @@
 #include <linux/rtnetlink.h>
 #include <string.h>
 
-static int collect(struct nl *nl, uint8_t protocol, struct snapshot *list)
-{
-	int rc = SNAPSHOT_READ(nl, list, .table = RT_TABLE_MAIN, .protocol = protocol);
-
-	return rc ? rc : SNAPSHOT_READ(nl, list, .table = KEEPER_OWN_TABLE, .protocol = protocol);
-}
+#define OLD_TABLE 237
 
 /* Older versions gave all their routes NL_PROTO_ANNOUNCE. The kernel replaces a route in one step, so no packet is lost. */
 void keeper_routes_migrate(struct nl *nl)
 {
 	struct snapshot list = {0};
 	size_t migrated = 0;
-	int rc = collect(nl, NL_PROTO_ANNOUNCE, &list);
+	int rc = SNAPSHOT_READ(nl, &list, .table = RT_TABLE_MAIN, .protocol = NL_PROTO_ANNOUNCE);
 
 	for (size_t i = 0; i < list.route_count; i++) {
 		struct nl_route *r = &list.route[i];
@@ -41,16 +36,35 @@ void keeper_routes_migrate(struct nl *nl)
 		keeper_log("error", "routes_not_migrated", "text=\"%s\"", strerror(-rc));
 }
 
-int keeper_routes_remove(struct keeper *k)
+/* Removes the announce protocol's routes from one table, and the internal ones from another. */
+static int remove_routes(struct keeper *k, uint32_t announce_table, uint32_t internal_table)
 {
 	struct snapshot list = {0};
-	int rc = collect(k->nl, NL_PROTO_ANNOUNCE, &list);
+	int rc =
+		SNAPSHOT_READ(k->nl, &list, .table = announce_table, .protocol = NL_PROTO_ANNOUNCE);
 
 	if (rc == 0)
-		rc = SNAPSHOT_READ(k->nl, &list, .table = NL_TABLE_ALL,
+		rc = SNAPSHOT_READ(k->nl, &list, .table = internal_table,
 				   .protocol = NL_PROTO_INTERNAL);
 	for (size_t i = 0; i < list.route_count && rc == 0; i++)
 		rc = nl_route_del(k->nl, &list.route[i]);
 	snapshot_done(&list);
 	return rc;
+}
+
+int keeper_routes_remove(struct keeper *k)
+{
+	return remove_routes(k, RT_TABLE_MAIN, NL_TABLE_ALL);
+}
+
+int keeper_old_table_remove(struct keeper *k)
+{
+	struct snapshot s = {};
+	int rc = SNAPSHOT_READ(k->nl, &s, .rules = true);
+
+	for (size_t i = 0; i < s.rule_count && rc == 0; i++)
+		if (s.rule[i].is_own)
+			rc = nl_rule_del(k->nl, &s.rule[i]);
+	snapshot_done(&s);
+	return rc ?: remove_routes(k, OLD_TABLE, OLD_TABLE);
 }

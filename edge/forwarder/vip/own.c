@@ -2,17 +2,76 @@
 /* edge/forwarder/vip/own.c - this machine as a client of VIPs: its addresses for the programs, and on an edge a way around the
  * announce routes.
  *
- * An announce route is a blackhole, for this machine's own packets too. So each VIP that has one has another route in a table of
- * ours: a copy of the default route. Rules lead there what this machine sends, and what comes from its guests and VPN users; our programs
- * take it on its way out. What comes from outside never gets there: the network might send it back, for ever.
+ * An announce route is a blackhole, for this machine's own packets too. So each VIP that has one also has a copy of the default route
+ * in the local table, which the kernel consults first without a routing rule. Our programs take the packet on its way out. A guard
+ * on that route drops packets from outside, because the network might send them back. See docs/adr/0019-own-packets.md.
  */
 #include "edge/base/log.h"
 #include "edge/forwarder/vip/vip.h"
 
+#include <bpf/bpf.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "bpf/abi/dp_hash.h"
+
+/* ---- the guard */
+
+/* Loads a program that passes only this machine's packets and those from inner interfaces. Returns its descriptor or a negative errno. */
+static int load_guard(const struct keeper_wanted *w)
+{
+	struct bpf_insn code[KEEPER_INNER_MAX + 5] = {
+		{BPF_LDX | BPF_MEM | BPF_W, BPF_REG_1, BPF_REG_1,
+		 .off = offsetof(struct __sk_buff, ingress_ifindex)},
+		{BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, .imm = BPF_OK}};
+	size_t count = 2;
+
+	/* Each match jumps to the exit. The machine's own packets have the index 0. */
+	for (size_t i = 0; i <= w->inner_count; i++)
+		code[count++] = (struct bpf_insn){BPF_JMP | BPF_JEQ | BPF_K, BPF_REG_1,
+						  .off = (int16_t)(w->inner_count - i + 1),
+						  .imm = i ? w->inner[i - 1] : 0};
+	code[count++] = (struct bpf_insn){BPF_ALU64 | BPF_MOV | BPF_K, BPF_REG_0, .imm = BPF_DROP};
+	code[count++] = (struct bpf_insn){.code = BPF_JMP | BPF_EXIT};
+	return bpf_prog_load(BPF_PROG_TYPE_LWT_XMIT, "edge_vip_guard", "Dual BSD/GPL", code, count,
+			     NULL);
+}
+
+/* An FNV hash of the inner interfaces names the guard, so that a restart changes no route. Never 0. */
+static uint32_t guard_id(const struct keeper_wanted *w)
+{
+	uint32_t hash = 2166136261u;
+
+	for (size_t i = 0; i < w->inner_count; i++)
+		hash = (hash ^ (uint32_t)w->inner[i]) * 16777619u;
+	return hash ?: 1;
+}
+
+void keeper_own_close(struct keeper *k)
+{
+	if (k->vip->guard_id)
+		close(k->vip->guard_fd);
+	k->vip->guard_id = 0;
+}
+
+static int put_guarded(struct keeper *k, struct nl_route *r)
+{
+	if (!k->vip->guard_id) {
+		k->vip->guard_fd = load_guard(&k->want);
+		if (k->vip->guard_fd < 0)
+			return k->vip->guard_fd;
+		k->vip->guard_id = guard_id(&k->want);
+		if (k->want.inner_over)
+			keeper_log("warn", "own_rules_full",
+				   "over=%zu text=\"this node has too many interfaces; containers "
+				   "on some bridges cannot reach VIPs\"",
+				   k->want.inner_over);
+	}
+	r->prog_id = k->vip->guard_id;
+	r->prog_fd = k->vip->guard_fd;
+	return nl_route_put(k->nl, r);
+}
 
 /* ---- routes */
 
@@ -38,7 +97,7 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 	struct nl_route r = {.family = is_v4 ? AF_INET : AF_INET6,
 			     .kind = RTN_UNICAST,
 			     .protocol = NL_PROTO_INTERNAL,
-			     .table = KEEPER_OWN_TABLE,
+			     .table = RT_TABLE_LOCAL,
 			     .dst = v->addr,
 			     .dst_bits = is_v4 ? 32 : 128,
 			     .metric = KEEPER_METRIC_VIP};
@@ -51,17 +110,14 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 		r.gateway = k->vip->own_default[!is_v4].gateway;
 		r.src = source_for(&k->facts.seen, &k->vip->own_default[!is_v4], &v->addr);
 	}
-	int rc = round ? nl_route_put(k->nl, &r) : nl_route_del(k->nl, &r);
+	int rc = round ? put_guarded(k, &r) : nl_route_del(k->nl, &r);
 
 	if (rc < 0 && rc != k->vip->own_err)
 		keeper_log("warn", "own_route_failed", "vip=%s text=\"%s\"",
 			   ip_text(&v->addr, text), strerror(-rc));
 	k->vip->own_err = rc;
-	if (rc < 0)
-		return;
-	v->own_round = round;
-	if (round && !k->vip->has_own_rules)
-		keeper_own_rules(k);
+	if (rc == 0)
+		v->own_round = round;
 }
 
 void keeper_own_routes(struct keeper *k)
@@ -69,6 +125,10 @@ void keeper_own_routes(struct keeper *k)
 	const struct keeper_if *mesh = keeper_if_mesh(&k->facts);
 	int fallback = mesh && mesh->is_up && !k->cfg.is_fabric ? mesh->ifindex : 0;
 
+	if (k->vip->guard_id && k->vip->guard_id != guard_id(&k->want)) {
+		keeper_own_close(k);
+		k->due.own_routes = true;
+	}
 	for (size_t i = 0; i < 2; i++) {
 		const struct nl_route *d = keeper_default(&k->facts, i ? AF_INET6 : AF_INET);
 		struct nl_route now = d ? *d : (struct nl_route){.oif = fallback};
@@ -82,75 +142,6 @@ void keeper_own_routes(struct keeper *k)
 	}
 	for (size_t i = 0; i < k->vip->count; i++)
 		keeper_own_follow(k, &k->vip->entry[i]);
-	if (k->due.own_routes && k->vip->has_own_rules)
-		keeper_own_rules(k); /* a bridge may have come or gone */
-}
-
-/* ---- rules */
-
-static bool has_rule(const struct nl_rule *list, size_t count, const struct nl_rule *r)
-{
-	for (size_t i = 0; i < count; i++)
-		if (list[i].is_own && list[i].family == r->family && list[i].table == r->table &&
-		    list[i].dst_bits == r->dst_bits && list[i].priority == r->priority &&
-		    ip_equal(&list[i].dst, &r->dst) && !strcmp(list[i].iif, r->iif))
-			return true;
-	return false;
-}
-
-static int set_rules(struct nl *nl, const struct nl_rule *want, size_t count)
-{
-	struct snapshot s = {};
-	int rc = SNAPSHOT_READ(nl, &s, .rules = true);
-
-	for (size_t i = 0; rc == 0 && i < s.rule_count; i++)
-		if (s.rule[i].is_own && !has_rule(want, count, &s.rule[i]))
-			rc = nl_rule_del(nl, &s.rule[i]);
-	for (size_t i = 0; rc == 0 && i < count; i++)
-		if (!has_rule(s.rule, s.rule_count, &want[i]))
-			rc = nl_rule_add(nl, &want[i]);
-	snapshot_done(&s);
-	return rc;
-}
-
-void keeper_own_rules(struct keeper *k)
-{
-	bool has_vip = false;
-
-	for (size_t i = 0; i < k->vip->count && !has_vip; i++)
-		has_vip = k->vip->entry[i].metric;
-	size_t over = has_vip ? k->want.rules_over : 0;
-
-	if (over != k->vip->own_over && over)
-		keeper_log("warn", "own_rules_full",
-			   "over=%zu text=\"too many routing rules are needed; containers on some "
-			   "bridges cannot reach VIPs\"",
-			   over);
-	k->vip->own_over = over;
-	int rc = set_rules(k->nl, k->want.rule, has_vip ? k->want.rule_count : 0);
-
-	if (rc < 0 && rc != k->vip->own_rules_err)
-		keeper_log("warn", "own_rules_failed", "text=\"%s\"", strerror(-rc));
-	k->vip->own_rules_err = rc;
-	k->vip->has_own_rules = has_vip && rc == 0;
-}
-
-void keeper_own_split(struct nl *nl)
-{
-	const struct nl_rule r = {.family = AF_INET,
-				  .table = KEEPER_OWN_TABLE,
-				  .dst_bits = 32,
-				  .priority = KEEPER_OWN_PRIORITY,
-				  .dst = {.b = {[10] = 0xff, [11] = 0xff}},
-				  .iif = "lo"};
-
-	if (nl_rule_add(nl, &r) == 0)
-		(void)nl_rule_del(nl, &r); /* else keeper_own_rules() does */
-}
-
-int keeper_own_remove(struct keeper *k)
-{
-	return set_rules(k->nl, NULL, 0);
 }
 
 /* ---- addresses */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* edge/forwarder/vip/vip.h - the routes, rules and reserved ports of VIPs. */
+/* edge/forwarder/vip/vip.h - the routes and reserved ports of VIPs. */
 #ifndef EDGE_FORWARDER_VIP_VIP_H
 #define EDGE_FORWARDER_VIP_VIP_H
 
@@ -14,7 +14,7 @@ struct keeper_vip {
 	bool is_named;	    /* since SYNC_BEGIN */
 	bool is_found;	    /* by keeper_vip_look() */
 	uint32_t metric;    /* of its route, 0 = it has none */
-	uint32_t own_round; /* of its route in KEEPER_OWN_TABLE, 0 = it has none */
+	uint32_t own_round; /* of its route in the local table, 0 = it has none */
 };
 
 struct keeper_vips {
@@ -27,25 +27,23 @@ struct keeper_vips {
 	struct nl_route own_default[2];
 	uint32_t own_round[2]; /* 0 = there is none */
 	uint32_t own_rounds;
-	int own_err, own_rules_err; /* logged already */
-	size_t own_over;
-	bool has_own_rules;
+	int own_err;	   /* logged already */
+	uint32_t guard_id; /* of the program on those routes, 0 = none is loaded */
+	int guard_fd;
 };
 
 /* leftover_routes.c */
 /* Gives NL_PROTO_INTERNAL to each route that has NL_PROTO_ANNOUNCE and announces nothing. Failures are logged. */
 void keeper_routes_migrate(struct nl *nl);
 int keeper_routes_remove(struct keeper *k); /* routes of both protocols */
+/* Removes the table in which version 0.1 kept the routes of own.c, and its rules. */
+int keeper_old_table_remove(struct keeper *k);
 
 /* own.c: this machine as a client of VIPs */
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v); /* after its metric has changed */
 void keeper_own_routes(struct keeper *k);
-void keeper_own_rules(struct keeper *k);
 void keeper_own_addrs(struct keeper *k);
-int keeper_own_remove(struct keeper *k); /* all rules */
-/* A machine's first rule has the kernel take its own addresses out of the main table, and for a moment it finds none of them: at the
- * start, rather than with the first VIP. */
-void keeper_own_split(struct nl *nl);
+void keeper_own_close(struct keeper *k);
 
 /* service_ports.c */
 typedef void (*keeper_port_cb)(uint16_t port, void *arg);

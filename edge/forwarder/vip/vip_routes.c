@@ -151,7 +151,7 @@ bool keeper_vip_gone(struct keeper *k, const struct nl_route *r)
 
 	if (!v)
 		return false;
-	if (r->table == KEEPER_OWN_TABLE)
+	if (r->table == RT_TABLE_LOCAL)
 		v->own_round = KEEPER_OWN_UNKNOWN;
 	else if (r->kind == RTN_BLACKHOLE && r->metric == v->metric)
 		v->metric = 0;

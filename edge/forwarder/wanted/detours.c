@@ -259,6 +259,16 @@ static void replace_default(const struct detours *d, int uplink_ifindex)
 	add_vips(d, is_v4);
 }
 
+/* A family's first rule slows all its route lookups until the next boot, so rules wait until they are needed. */
+static bool needs_rules(const struct keeper_wanted *w, const struct keeper_routing *in, bool is_v6)
+{
+	for (size_t i = 0; i < in->seen.route_count; i++)
+		if ((in->seen.route[i].family == AF_INET6) == is_v6 &&
+		    is_dead_end(&in->seen.route[i]))
+			return true;
+	return in->uses_rules[is_v6] || w->mesh_default[is_v6];
+}
+
 bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wanted *w,
 			 const struct keeper_routing *in, struct snapshot *out)
 {
@@ -274,6 +284,8 @@ bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wante
 						 .metric = KEEPER_METRIC_MESH};
 		const struct detours d = {f, in, &in->ports[i], to_mesh, out};
 
+		if (!needs_rules(w, in, i))
+			continue;
 		has_dead_end[i] = precede_rules(&d, i ? w->host.mesh_addr6 : w->host.mesh_addr4);
 		add_port_rules(&d, last);
 		if (d.ports->count && (w->mesh_default[i] || has_dead_end[i]))

@@ -97,41 +97,28 @@ static const char *vip_gate(const struct keeper_facts *f)
 	return has_public ? NULL : "no public interface is up with a carrier and BPF programs";
 }
 
-static void add_rules(const struct keeper_facts *f, const char *iif, struct keeper_wanted *w)
+static void add_inner(const struct keeper_if *i, struct keeper_wanted *w)
 {
-	for (size_t i = 0; i < f->cfg->vip_prefix_count; i++) {
-		const struct ip_prefix *p = &f->cfg->vip_prefix[i];
-		bool is_v4 = ip_is_v4(&p->addr);
-		struct nl_rule r = {.family = is_v4 ? AF_INET : AF_INET6,
-				    .table = KEEPER_OWN_TABLE,
-				    .dst_bits = (uint8_t)(is_v4 ? p->bits - 96 : p->bits),
-				    .priority = KEEPER_OWN_PRIORITY,
-				    .is_own = true,
-				    .dst = p->addr};
-
-		snprintf(r.iif, sizeof(r.iif), "%s", iif);
-		if (w->rule_count < KEEPER_RULES_MAX)
-			w->rule[w->rule_count++] = r;
-		else
-			w->rules_over++;
-	}
+	if (w->inner_count < KEEPER_INNER_MAX)
+		w->inner[w->inner_count++] = i->ifindex;
+	else
+		w->inner_over++;
 }
 
-static void want_rules(const struct keeper_facts *f, struct keeper_wanted *w)
+static void want_inner(const struct keeper_facts *f, struct keeper_wanted *w)
 {
-	add_rules(f, "lo", w);
 	/* A bridge's own ports have its role, and no packet of theirs is routed by them. Where an uplink is a bridge, what comes
 	 * in by it may be anybody's. */
 	for (size_t i = 0; i < f->if_count; i++)
 		if (f->ifs[i].roles == DP_ROLE_BRIDGE && keeper_roles_of(f->cfg, f->ifs[i].name))
-			add_rules(f, f->ifs[i].name, w);
+			add_inner(&f->ifs[i], w);
 	for (size_t i = 0; i < f->if_count; i++)
 		if (f->ifs[i].is_guest_bridge)
-			add_rules(f, f->ifs[i].name, w);
+			add_inner(&f->ifs[i], w);
 	for (size_t i = 0; i < f->if_count; i++)
 		if (f->ifs[i].is_extra && !(f->ifs[i].roles & DP_ROLE_SITE) &&
 		    !keeper_has_default(f, f->ifs[i].ifindex))
-			add_rules(f, f->ifs[i].name, w);
+			add_inner(&f->ifs[i], w);
 }
 
 /* sendto() needs a route. On a fabric, the kernel would wait for the client's MAC address instead of sending. */
@@ -180,7 +167,7 @@ void keeper_want(const struct keeper_facts *f, struct keeper_wanted *w)
 	h->flags |= w->udp_gro ? 0 : DP_HOST_UNMERGED;
 	w->vip_gate = vip_gate(f);
 	w->is_gate_fault = w->vip_gate && w->vip_gate != worker_only;
-	want_rules(f, w);
+	want_inner(f, w);
 	w->exits.lacks_default6 = w->mesh_default[1];
 	list_attached(f, DP_ROLE_UPLINK | DP_ROLE_MESH | DP_ROLE_TUNNEL, w->exits.ifindex,
 		      DP_EXITS_MAX);

@@ -6,9 +6,7 @@
 #include "bpf/abi/dp_outbound_abi.h"
 #include "edge/forwarder/wanted/facts.h"
 
-#define KEEPER_OWN_TABLE 237	   /* routing table: VIPs for what this machine sends */
-#define KEEPER_OWN_PRIORITY 32237u /* of its rules: behind an operator's, before the main table */
-#define KEEPER_RULES_MAX 256	   /* each costs every packet that the kernel routes a comparison */
+#define KEEPER_INNER_MAX 1024
 
 /* Arrays of two have IPv4 first. */
 struct keeper_wanted {
@@ -24,8 +22,9 @@ struct keeper_wanted {
 	bool udp_gro;	       /* on the mesh device */
 	const char *vip_gate;  /* why no VIP is announced, or NULL; it may point into the facts */
 	bool is_gate_fault;
-	struct nl_rule rule[KEEPER_RULES_MAX]; /* in force while a VIP is announced */
-	size_t rule_count, rules_over;
+	int inner
+		[KEEPER_INNER_MAX]; /* the interfaces whose packets may be routed to an announced VIP */
+	size_t inner_count, inner_over;
 };
 
 void keeper_want(const struct keeper_facts *f, struct keeper_wanted *w);

@@ -24,10 +24,12 @@ hears() { is "$(birdc -r -s "$LAB_DIR/r-fra.ctl" show route | awk '$1 ~ /\// { p
 routes() { lab_in fra-1 ip "$1" route show table all proto "$2" | sed "/table 238000/d"; } # -4|-6 PROTOCOL: without detours
 all_routes() { routes -4 "$1" && routes -6 "$1"; }
 has_routes() { is "$(all_routes "$1" | wc -l)" "$2"; } # PROTOCOL COUNT
-renumber() { # gives the routes of protocol 238 the number that an older version gave them, and adds its default routes
+renumber() { # gives the routes of protocol 238 the number and table of an older version, and adds its rules and default routes
 	local family
 	for family in -4 -6; do
-		routes $family 238 | sed '/^unreachable/d; s/^/route replace /; s/$/ proto 237/' | lab_in fra-1 ip $family -batch -
+		routes $family 238 | sed '/^unreachable/d; s/encap bpf xmit [^ ]*//; s/table local/table 237/; s/^/route replace /; s/$/ proto 237/' | lab_in fra-1 ip $family -batch -
+		lab_in fra-1 ip $family route flush table local proto 238
+		lab_in fra-1 ip $family rule add iif lo table 237 priority 32237 protocol 237
 		lab_in fra-1 ip $family route add default dev "${LAB_WG_DEV[fra-1]}" metric 4000000000 proto 237
 	done
 }
@@ -51,7 +53,7 @@ lab_ctl fra-2 service add s --vip $V4 --vip $V6 --port udp/7 >/dev/null
 lab_ctl fra-2 backend add s "$(lab_addr4 fra-2):5300" >/dev/null
 lab_ctl fra-2 backend add s "[$(lab_addr6 fra-2)]:5300" >/dev/null
 
-ok 'each family has a mesh route, an unreachable route behind it and a route in table 237 with protocol 238' soon has_routes 238 6
+ok 'each family has a mesh route, an unreachable route behind it and a route in the local table with protocol 238' soon has_routes 238 6
 ok 'the router hears the VIPs and nothing else' soon hears $V4/32 $V6/128
 before=$(all_routes 238)
 
@@ -69,8 +71,11 @@ is_loaded() { is "$(grep -c ' ready ' "$LAB_DIR/fra-1/edgefwd.log")" 2; }
 lab_wait 'edgefwd on fra-1' 60 is_loaded
 ok 'after the upgrade it hears the VIPs alone, without a reload' soon hears $V4/32 $V6/128
 ok '... the routes are the same ones' is "$(all_routes 238)" "$before"
-none_deleted() { soon marks 203.0.113.2 && ! grep -v "^Deleted default dev [^ ]* proto" "$LAB_DIR/app-monitor.log" | grep Deleted; }
+none_deleted() { soon marks 203.0.113.2 && ! grep -vE "^Deleted (default dev [^ ]* proto|.* table 237 )" "$LAB_DIR/app-monitor.log" | grep Deleted; }
 ok '... and none was missing at any time' none_deleted
+old_table() { for family in -4 -6; do lab_in fra-1 ip $family rule && lab_in fra-1 ip $family route show table all; done | grep -E '(table|lookup) 237 '; }
+ok '... table 237 goes after the local table has its routes' like "$(grep -oE 'table (local proto 238|237)' "$LAB_DIR/app-monitor.log" | uniq | paste -sd,)" 'table local proto 238,table 237*'
+ok '... and nothing is left of it' is "$(old_table)" ''
 lab_in fra-1 ip route del "$(lab_mesh4 fra-2)" proto 238
 ok 'a deleted mesh route comes back' soon has_routes 238 6
 
@@ -84,5 +89,5 @@ ok '... which exports only blackhole routes in any case' soon hears $V4/32 $V6/1
 
 lab_in fra-1 ip route replace default dev "${LAB_WG_DEV[fra-1]}" metric 4000000000 proto 238
 ok 'detach succeeds' lab_in fra-1 "$OUT/edgefwd" -c "$LAB_DIR/fra-1/edge.conf" --detach
-ok '... and removes the routes of both protocols' is "$(all_routes 237)$(all_routes 238)" ''
+ok '... and removes the routes of both protocols' is "$(all_routes 237)$(all_routes 238)$(old_table)" ''
 tap_end

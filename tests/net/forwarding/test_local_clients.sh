@@ -35,6 +35,7 @@ for s in 1 2 3; do
 	lab_web "${WHERE[s]}" "${WHERE[s]}" 8080 "${AT4[s]}" "[${AT6[s]}]"
 	lab_echo "${WHERE[s]}" "${WHERE[s]}" 5300
 done
+for n in fra-1 fra-2 fra-3; do lab_app rules-$n $n ip monitor rule; done
 lab_start_all
 
 service() { # N
@@ -86,6 +87,10 @@ for n in fra-2 fra-2-box; do from $n 1 'its own node'; done
 for n in fra-1 fra-1-box; do from $n 2 'its own node'; done
 for n in fra-2 fra-2-box; do from $n 3 'a container on its own node'; done
 
+# A single rule would slow the host's route lookups for good, even if it were deleted at once.
+had_no_rule() { is "$(cat "$LAB_DIR/app-rules-$1.log")" ''; }
+for n in fra-1 fra-2 fra-3; do ok "$n has never had a routing rule" had_no_rule $n; done
+
 # An address that came later, on lo, which the default route prefers as the source.
 sees() { like "$(web "$1" "$2" /)" "$3 *"; }
 source_of_default() {
@@ -102,16 +107,43 @@ no_default() {
 ok 'fra-3 loses its default routes' no_default
 ok 'fra-3 asks another node, IPv4' served fra-3 $V4.1 fra-2 "$(lab_mesh4 fra-3)"
 ok 'fra-3 asks another node, IPv6' served fra-3 $V6:1 fra-2 "$(lab_mesh6 fra-3)"
+ok '... and has rules now' soon grep -q 'proto 238' "$LAB_DIR/app-rules-fra-3.log"
 
-# Only what the edge itself sends, and what its containers send, gets around the announce route.
-way() { lab_in fra-1 ip route get "$@" 2>&1; }
-outside() { like "$(way $V4.1 from "$(lab_client4 fra)" iif eth0)" '*Invalid argument*' && like "$(way $V4.1)" "$V4.1 via 10.1.1.1 dev eth0 table 237 *"; }
-ok 'a packet from outside still meets the blackhole' outside
+# Only what the edge itself sends, and what its containers send, gets around the announce route. DNAT gets a packet past the programs.
+lab_in fra-1 nft -f - <<-N
+	table inet outside {
+		chain pre {
+			type nat hook prerouting priority -100
+			udp dport 7007 dnat ip to $V4.1:7
+			udp dport 7007 dnat ip6 to [$V6:1]:7
+		}
+		chain post { type nat hook postrouting priority 0; ct status dnat masquerade; }
+	}
+N
+only_from_inside() { # ADDRESS
+	soon udp_whoami fra-1-box "$1" 7007 && ! printf whoami | lab_in c "$OUT/lab/udpask" "$1" 7007 300
+}
+ok 'a packet from outside is not routed to a VIP, IPv4' only_from_inside "$(lab_addr4 fra-1)"
+ok 'a packet from outside is not routed to a VIP, IPv6' only_from_inside "$(lab_addr6 fra-1)"
+
+# fra-2's bridge gets the subnet of a client. Only a lost reply can show that.
+lab_in fra-2 sysctl -qw net.ipv{4,6}.neigh.br0.retrans_time_ms=100
+is_unreachable() { like "$(lab_in fra-2 bash -c ": >/dev/tcp/$1/80" 2>&1)" '*No route to host*'; }
+ok "fra-2's own connection finds no neighbour" is_unreachable 10.88.1.99
+lab_addr fra-2 br0 2001:db8:c:1::ffff/64
+ok 'a client in a local subnet is served, IPv6' soon web c "[$V6:1]" /
+ok '... while IPv4 still has no rule' is "$(lab_in fra-2 ip -4 rule | wc -l)" 3
+lab_addr fra-2 br0 192.0.2.30/28
+ok 'a client in a local subnet is served, IPv4' soon udp_whoami c $V4.1 7
+lab_in fra-1 ip rule add to 192.0.2.16/28 prohibit
+ok "another program's rule brings edge's rules" soon grep -q 'to 192.0.2.16/28 .*proto 238' "$LAB_DIR/app-rules-fra-1.log"
+ok '... and the edge still reaches its VIPs' soon web fra-1 $V4.2 /
+
 left() { { lab_in fra-1 ip rule; lab_in fra-1 ip -6 rule; lab_in fra-1 ip route show table all; lab_in fra-1 ip -6 route show table all; } | grep -E "$1"; }
 gone() { ! left "$1"; }
 withdrawn() {
 	lab_ctl fra-1 service rm web2 >/dev/null && lab_ctl fra-1 service rm echo2 >/dev/null && lab_wait 'its routes to go' 10 gone '(100.2|100::2) ' &&
-		left "$V4.1 .*table 237" >/dev/null
+		left "$V4.1 .*table local" >/dev/null
 }
 ok 'a VIP that goes takes its routes with it' withdrawn
 detached() {

@@ -295,10 +295,10 @@ check "SYNC withdraws what was not named" not route_is -6 'blackhole 2001:db8:10
 check "  and keeps what was" route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
 
 # ---- who manages the network takes off what it doesn't know; events are lost where there are too many
-own_is() { contains '198.51.100.1 via' ip -n "$ns" route show table 237; }
+own_is() { contains '198.51.100.1 .* via' ip -n "$ns" route show table local; }
 check "the machine's own way to the VIP" lab_wait it 5 own_is
 ip -n "$ns" route del blackhole 198.51.100.1 proto 237 metric 100
-ip -n "$ns" route flush table 237
+ip -n "$ns" route flush table local proto 238
 check "an announced VIP's route that somebody deletes is back" lab_wait it 5 route_is -4 'blackhole 198.51.100.1 proto 237 metric 100'
 check "  and the machine's own way" lab_wait it 5 own_is
 kill -STOP "$pid"

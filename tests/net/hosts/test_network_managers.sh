@@ -22,10 +22,11 @@ service() {
 		lab_ctl fra-1 backend add s "$(lab_addr4 fra-1):5300" && lab_ctl fra-1 backend add s "[$(lab_addr6 fra-1)]:5300"
 }
 has_route() { host ip "$1" route show table "$2" | grep -qE "$V4|$V6"; } # FAMILY TABLE
-has_rule() { host ip "$1" rule show | grep -q 'lookup 237'; }
-is_complete() { has_route -4 main && has_route -6 main && has_route -4 237 && has_route -6 237 && has_rule -4 && has_rule -6; }
+has_rule() { host ip "$1" rule show | grep -q '^32765:.*proto 238'; }
+is_complete() { has_route -4 main && has_route -6 main && has_route -4 local && has_route -6 local && has_rule -4 && has_rule -6; }
 served() { like "$(udp_whoami "$1" $V4 7) $(udp_whoami "$1" $V6 7)" 'e * e *'; }
 ok 'a service' service
+for prefix in 203.0.113.0/24 2001:db8:bad::/48; do host ip route add blackhole $prefix; done # these need rules
 ok 'its routes and rules' lab_wait 'them' 20 is_complete
 
 # edgefwd also looks once a second. If only that timer restored things, 12 rounds would take at least 11 s.
@@ -43,8 +44,8 @@ returns_at_once() { # DELETION CHECK...
 }
 for family in -4 -6; do
 	ok "a deleted announce route returns at once, $family" returns_at_once "$family route flush proto 237" has_route $family main
-	ok "  and the machine's own route" returns_at_once "$family route flush table 237" has_route $family 237
-	ok '  and the rule' returns_at_once "$family rule del priority 32237" has_rule $family
+	ok "  and the machine's own route" returns_at_once "$family route flush table local proto 238" has_route $family local
+	ok '  and the rule' returns_at_once "$family rule del priority 32765" has_rule $family
 done
 
 # ---- systemd-networkd, in a mount namespace of its own, with one interface to configure

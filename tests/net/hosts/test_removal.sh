@@ -10,6 +10,7 @@ LAB_NODES=()
 lab_link r-fra second fra-1 eth1
 lab_addr fra-1 eth1 10.9.0.2/24
 on fra-1 sysctl -qw net.ipv6.neigh.eth0.mcast_resolicit=3 # the operator's own, although edge would set the same
+lab_in fra-1 ip route add prohibit 2001:db8:bad::/48 # so that edge adds rules
 
 host_state() {
 	lab_in fra-1 sh -c 'ip -d address; tc qdisc; ethtool -k eth0; ethtool -k eth1; ethtool -k lo
@@ -29,14 +30,14 @@ start() {
 }
 lab_echo fra-1 fra-1 7000
 ok 'an edge with two uplinks starts in layer 2 mode' start
-for change in 'edge0:' 'dev edge0 proto 238' 'blackhole' 'unreachable fd' 'lookup 237' '100::f0' ipv{4,6}'.conf.lo.forwarding = 1' 'eth0.mcast_resolicit = 3'; do
+for change in 'edge0:' 'dev edge0 proto 238' 'blackhole' 'unreachable fd' 'table local proto 238' 'lookup 238000' '100::f0' ipv{4,6}'.conf.lo.forwarding = 1' 'eth0.mcast_resolicit = 3'; do
 	ok "control: the host has '$change'" soon has_changed "$change"
 done
 on fra-1 systemctl disable --now edged edgefwd
 lab_app events fra-1 ip monitor link route rule
-removals() { grep -oE '^Deleted (32237|prohibit|[0-9]+: edge0)' "$LAB_DIR/app-events.log"; }
+removals() { grep -oE '^Deleted (32765|prohibit 10|[0-9]+: edge0)' "$LAB_DIR/app-events.log"; }
 is_monitored() { lab_in fra-1 sh -c 'ip route add prohibit 10.9.9.9 && ip route del 10.9.9.9' && removals; }
-mesh_goes_first() { like "$(removals)" '*edge0*32237*'; }
+mesh_goes_first() { like "$(removals)" '*edge0*32765*'; }
 soon is_monitored
 ok 'edgefwd --detach succeeds' on fra-1 edgefwd --detach
 ok '... and begins with the mesh device' soon mesh_goes_first

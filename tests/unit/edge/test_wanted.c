@@ -141,27 +141,65 @@ static void test_ports_when_ranges_run_out_then_the_nearest_grows(void **state)
 	assert_memory_equal(p.range[2], ((uint16_t[]){180, 200}), 4);
 }
 
-static void test_want_when_rules_run_out_then_listed_bridges_come_first(void **state)
+static void test_want_when_inner_interfaces_abound_then_listed_bridges_come_first(void **state)
 {
-	struct ip_prefix prefix[100] = {};
-	struct keeper_config cfg = {.mesh_device = "edge0",
-				    .bridge = {patterns + 1, 1},
-				    .vip_prefix = prefix,
-				    .vip_prefix_count = 100};
-	struct keeper_if ifs[] = {
+	struct keeper_config cfg = {.mesh_device = "edge0", .bridge = {patterns + 1, 1}};
+	static struct keeper_if ifs[KEEPER_INNER_MAX + 3] = {
 		{ROLES(2, DP_ROLE_BRIDGE), .name = "docker0", .is_guest_bridge = true},
 		{ROLES(3, DP_ROLE_BRIDGE), .name = "veth0"},
-		{ROLES(4, DP_ROLE_BRIDGE), .name = "br0"}};
+		{ROLES(4, DP_ROLE_BRIDGE), .name = "br0"},
+		{PUBLIC(5)}};
 
 	(void)state;
-	assert_int_equal(ip_parse_prefix("198.51.100.0/24", &prefix[0]), 0);
-	keeper_want(&(struct keeper_facts){.cfg = &cfg, .ifs = ifs, .if_count = 3}, &w);
-	assert_int_equal(w.rule[0].dst_bits, 24);
-	assert_string_equal(w.rule[0].iif, "lo");
-	assert_string_equal(w.rule[100].iif, "br0");
-	assert_string_equal(w.rule[200].iif, "docker0");
-	assert_int_equal(w.rule_count, KEEPER_RULES_MAX);
-	assert_int_equal(w.rules_over, 300 - KEEPER_RULES_MAX);
+	for (int i = 4; i < KEEPER_INNER_MAX + 3; i++)
+		ifs[i] = (struct keeper_if){.ifindex = i + 2, .is_extra = true};
+	keeper_want(
+		&(struct keeper_facts){.cfg = &cfg, .ifs = ifs, .if_count = KEEPER_INNER_MAX + 3},
+		&w);
+	assert_memory_equal(w.inner, ((int[]){4, 2, 6}), 3 * sizeof(int));
+	assert_int_equal(w.inner_count, KEEPER_INNER_MAX);
+	assert_int_equal(w.inner_over, 1);
+}
+
+static void test_detours_when_a_family_is_ordinary_then_it_gets_no_rule(void **state)
+{
+	const struct {
+		uint8_t kind, protocol;
+		bool uses_rules, lacks_default, gets_rules;
+	} cases[] = {
+		{.kind = RTN_UNICAST},
+		{.kind = RTN_BLACKHOLE, .protocol = NL_PROTO_ANNOUNCE},
+		{.kind = RTN_UNREACHABLE, .protocol = NL_PROTO_INTERNAL},
+		{.kind = RTN_BLACKHOLE, .gets_rules = true},
+		{.kind = RTN_UNICAST, .uses_rules = true, .gets_rules = true},
+		{.kind = RTN_UNICAST, .lacks_default = true, .gets_rules = true},
+	};
+	struct keeper_if ifs[] = {{MESH}, {UPLINK(2), .is_arp = true}};
+	struct keeper_facts f = {.cfg = &(struct keeper_config){}, .ifs = ifs, .if_count = 2};
+
+	(void)state;
+	for (size_t n = 0; n < 2 * sizeof(cases) / sizeof(cases[0]); n++) {
+		size_t i = n / 2, is_v6 = n % 2;
+		uint8_t family = is_v6 ? AF_INET6 : AF_INET;
+		struct nl_rule rule = {.family = family, .table = RT_TABLE_MAIN, .priority = 32766};
+		struct nl_route route = {family, cases[i].kind, cases[i].protocol, RT_TABLE_MAIN,
+					 .oif = 2};
+		struct keeper_routing in = {
+			.seen = {
+				.rule = &rule, .rule_count = 1, .route = &route, .route_count = 1}};
+		struct snapshot out = {};
+
+		w = (struct keeper_wanted){};
+		w.mesh_default[is_v6] = cases[i].lacks_default;
+		in.uses_rules[is_v6] = cases[i].uses_rules;
+		keeper_ports_add(&in.ports[0], 53, 53);
+		keeper_ports_add(&in.ports[1], 53, 53);
+		keeper_want_detours(&f, &w, &in, &out);
+		assert_int_equal(out.rule_count > 0, cases[i].gets_rules);
+		for (size_t r = 0; r < out.rule_count; r++)
+			assert_int_equal(out.rule[r].family, family);
+		snapshot_done(&out);
+	}
 }
 
 static void test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work(void **state)
@@ -212,7 +250,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_ports_when_ranges_run_out_then_the_nearest_grows),
 		cmocka_unit_test(test_want_for_each_kind_of_machine),
-		cmocka_unit_test(test_want_when_rules_run_out_then_listed_bridges_come_first),
+		cmocka_unit_test(
+			test_want_when_inner_interfaces_abound_then_listed_bridges_come_first),
+		cmocka_unit_test(test_detours_when_a_family_is_ordinary_then_it_gets_no_rule),
 		cmocka_unit_test(test_want_when_a_driver_lacks_a_feature_then_tc_does_that_work),
 		cmocka_unit_test(test_want_when_maps_are_adopted_then_their_mark_stays),
 	};
