@@ -21,134 +21,68 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
-enum dp_caller { DP_BY_TC, DP_BY_XDP, DP_BY_TRACE };
-
-#define DP_EDGE_DROP(reason) DP_STOP(reason, by == DP_BY_TC ? TC_ACT_SHOT : (int)XDP_DROP)
-
-/* The features that need the context see the packet in dp_work. */
-static __always_inline int dp_edge_show(const struct dp_pkt *p, const struct dp_choice *c)
-{
-	struct dp_work *w = dp_work_get();
-
-	if (!w)
-		return 0;
-	if (p != &w->pkt)
-		w->pkt = *p;
-	w->choice = *c;
-	return 1;
-}
-
-static __always_inline void dp_edge_told(struct dp_choice *c)
-{
-	struct dp_work *w = dp_work_get();
-
-	if (w)
-		*c = w->choice;
-}
-
-static __always_inline enum dp_step dp_edge_admit(void *ctx, const enum dp_caller by, __u32 is_dry)
-{
-	struct dp_work *w;
-	enum dp_step out;
-
-	if (by == DP_BY_TRACE)
-		return dp_gate_trace();
-	out = by == DP_BY_XDP ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
-	/* A client that is challenged continues its connection. */
-	if (out == DP_GO || DP_OUT_REASON(out) == DP_R_SYN_CHALLENGED ||
-	    DP_OUT_REASON(out) == DP_R_SYN_PROVED)
-		return out;
-	w = dp_work_get();
-	if (w)
-		dp_count_drop(w->choice.svc_idx, by == DP_BY_TC ? dp_packets(ctx) : 1);
-	return out;
-}
-
 static __always_inline enum dp_step dp_edge_reject(void *ctx, enum dp_reason reason,
 						   const enum dp_caller by)
 {
 	if (by == DP_BY_TRACE)
-		return DP_EDGE_DROP(DP_R_REJECTED);
-	return dp_stop(by == DP_BY_XDP ? dp_reject_xdp(ctx) : dp_reject_tc(ctx, reason));
+		return DP_DROP(by, DP_R_REJECTED);
+	return dp_stop(by == DP_BY_XDP ? dp_reject_xdp() : dp_reject_tc(ctx, reason));
 }
 
 /* Limits and lists, where the service has some: DP_GO, or the outcome. */
-static __always_inline enum dp_step dp_edge_gate(void *ctx, __u32 svc_idx, const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_gate(void *ctx, const struct dp_work *w,
+						 const struct dp_svc *svc, const enum dp_caller by,
+						 __u32 is_dry)
 {
-	struct dp_svc *svc = dp_svc_get(svc_idx);
 	struct dp_ctl *ctl = dp_ctl_get();
+	enum dp_step out;
 
 	if (!svc || !ctl)
-		return DP_EDGE_DROP(DP_R_NO_SERVICE);
+		return DP_DROP(by, DP_R_NO_SERVICE);
 	if (!(svc->flags & DP_SVC_GATE) && !(ctl->flags & DP_CTL_FILTER))
 		return DP_GO;
-	return dp_edge_admit(ctx, by, 0);
-}
-
-/* A later fragment, or one that has no ports at all. */
-static __always_inline enum dp_step dp_edge_frag(void *ctx, const enum dp_caller by)
-{
-	enum dp_step out = by != DP_BY_TC ? dp_frag_edge_in_xdp(ctx) : dp_frag_edge_in_tc(ctx),
-		     gate;
-	struct dp_work *w = dp_work_get();
-
-	if (dp_is_end(out) || !w)
-		return out;
-	gate = dp_edge_gate(ctx, w->choice.svc_idx, by);
-	return gate == DP_GO ? out : gate;
+	if (by == DP_BY_TRACE)
+		return dp_gate_check(ctx, by, 1);
+	out = by == DP_BY_XDP ? dp_gate_xdp(ctx, is_dry) : dp_gate_tc(ctx);
+	/* A client that is challenged continues its connection. */
+	if (out != DP_GO && DP_OUT_REASON(out) != DP_R_SYN_CHALLENGED &&
+	    DP_OUT_REASON(out) != DP_R_SYN_PROVED)
+		dp_count_drop(w->choice.svc_idx, by == DP_BY_TC ? dp_packets(ctx) : 1);
+	return out;
 }
 
 /* To a VIP, but not a packet with ports: ICMP, a later fragment, another protocol. */
-static __always_inline enum dp_step dp_edge_odd(void *ctx, const struct dp_pkt *p,
-						struct dp_choice *c, const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_odd(void *ctx, struct dp_work *w,
+						const enum dp_caller by)
 {
+	enum dp_reason reason;
 	enum dp_step out;
 
-	if (by == DP_BY_TRACE)
-		return DP_EDGE_DROP(DP_R_PROTO_UNSUPPORTED);
-	if (!dp_edge_show(p, c))
-		return DP_EDGE_DROP(DP_R_BAD_PACKET);
-	if (p->frag)
-		out = dp_edge_frag(ctx, by);
-	else if (dp_is_icmp(p))
-		out = by != DP_BY_TC ? dp_icmp_edge_xdp(ctx) : dp_icmp_edge_tc(ctx);
-	else
-		return DP_EDGE_DROP(DP_R_PROTO_UNSUPPORTED);
-	dp_edge_told(c);
-	return out;
-}
-
-/* Limits, lists, connection ids: DP_GO, or the outcome. */
-static __always_inline enum dp_step dp_edge_special(void *ctx, const struct dp_pkt *p,
-						    __u32 svc_flags, __u32 has_gate,
-						    struct dp_choice *c, const enum dp_caller by,
-						    __u32 is_dry)
-{
-	enum dp_step out = DP_GO;
-
-	if (!dp_edge_show(p, c))
-		return DP_EDGE_DROP(DP_R_BAD_PACKET);
-	if (has_gate)
-		out = dp_edge_admit(ctx, by, is_dry);
-	if (out == DP_GO && (svc_flags & DP_SVC_QUIC) && !p->frag)
-		out = by != DP_BY_TC ? dp_quic_xdp(ctx) : dp_quic_tc(ctx);
-	dp_edge_told(c);
-	return out;
+	if (by == DP_BY_TRACE || (!w->pkt.frag && !dp_is_icmp(&w->pkt)))
+		return DP_DROP(by, DP_R_PROTO_UNSUPPORTED);
+	if (!w->pkt.frag)
+		return dp_icmp_edge(ctx, w, by);
+	reason = dp_frag_edge_in();
+	if (reason)
+		return DP_DROP(by, reason);
+	out = dp_edge_gate(ctx, w, dp_svc_get(w->choice.svc_idx), by, 0);
+	return out == DP_GO ? DP_IS_BACKEND : out;
 }
 
 /* To a port of an outbound block. Only the worker knows whether the packet is a reply. */
-static __always_inline enum dp_step dp_edge_block(void *ctx, const struct dp_pkt *p,
-						  struct dp_choice *c, const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_block(void *ctx, struct dp_work *w,
+						  const enum dp_caller by)
 {
+	const struct dp_pkt *p = &w->pkt;
 	enum dp_step out;
 
-	if (dp_pick_block(c->svc_idx, c) || !dp_edge_show(p, c) ||
+	if (dp_pick_block(w->choice.svc_idx, &w->choice) ||
 	    (p->tcp_flags & (DP_TCP_SYN | DP_TCP_ACK)) == DP_TCP_SYN)
-		return DP_EDGE_DROP(DP_R_OUTBOUND_NO_FLOW);
-	out = dp_edge_gate(ctx, 0, by);
+		return DP_DROP(by, DP_R_OUTBOUND_NO_FLOW);
+	out = dp_edge_gate(ctx, w, dp_svc_get(0), by, 0);
 	if (out != DP_GO)
 		return out;
-	return p->frag && dp_frag_edge_note() ? DP_EDGE_DROP(DP_R_FRAGMENT) : DP_IS_BACKEND;
+	return p->frag && dp_frag_edge_note() ? DP_DROP(by, DP_R_FRAGMENT) : DP_IS_BACKEND;
 }
 
 static __always_inline int dp_xdp_can_send(void)
@@ -158,21 +92,20 @@ static __always_inline int dp_xdp_can_send(void)
 	return host && (host->flags & DP_HOST_FABRIC_OUT);
 }
 
-/* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with *c filled in, or how the program ends. parse_rc is what the parser said:
+/* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with dp_work.choice filled in, or how the program ends. parse_rc is what the parser said:
  * a malformed packet is dropped only if it is for a VIP. is_public: the packet is not this machine's own. */
-static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt *p,
-						 enum dp_reason parse_rc, struct dp_choice *c,
-						 const enum dp_caller by, __u32 is_dry,
-						 const int is_public)
+static __always_inline enum dp_step dp_edge_from(void *ctx, struct dp_work *w,
+						 enum dp_reason parse_rc, const enum dp_caller by,
+						 __u32 is_dry, const int is_public)
 {
+	const struct dp_pkt *p = &w->pkt;
 	struct dp_self *self;
-	struct dp_ctl *ctl;
 	struct dp_vip *vip;
 	struct dp_svc *svc;
-	__u32 has_gate, is_left;
 	enum dp_reason reason;
 	enum dp_step out;
 
+	w->choice = (struct dp_choice){};
 	if (!p->has_addrs)
 		return DP_IS_PASS;
 	vip = dp_vip_find(p->dst);
@@ -183,54 +116,47 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, const struct dp_pkt 
 	     !dp_share_has_service(ctx, p, vip, by != DP_BY_TC)))
 		return DP_IS_PASS;
 	if (parse_rc)
-		return DP_EDGE_DROP(parse_rc);
+		return DP_DROP(by, parse_rc);
 	self = dp_self_get();
 	if (!self || !self->ready)
-		return DP_EDGE_DROP(DP_R_NOT_READY);
+		return DP_DROP(by, DP_R_NOT_READY);
 	if (is_dry && p->frag)
 		return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
 	if (!dp_is_tcp_udp(p) || p->frag == DP_FRAG_LATER)
-		return dp_edge_odd(ctx, p, c, by);
-	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
-	if (!c->svc_idx) {
-		if (!(vip->flags & DP_VIP_REJECT) || !dp_edge_show(p, c))
-			return DP_EDGE_DROP(DP_R_NO_SERVICE);
+		return dp_edge_odd(ctx, w, by);
+	w->choice.svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
+	if (!w->choice.svc_idx) {
+		if (!(vip->flags & DP_VIP_REJECT))
+			return DP_DROP(by, DP_R_NO_SERVICE);
 		return dp_edge_reject(ctx, DP_R_NO_SERVICE, by);
 	}
-	if (DP_RARE(c->svc_idx & DP_PORT_BLOCK))
-		return dp_edge_block(ctx, p, c, by);
-	svc = dp_svc_get(c->svc_idx);
-	ctl = dp_ctl_get();
-	if (!svc || !ctl)
-		return DP_EDGE_DROP(DP_R_NO_SERVICE);
-	has_gate = (svc->flags & DP_SVC_GATE) || (ctl->flags & DP_CTL_FILTER);
+	if (DP_RARE(w->choice.svc_idx & DP_PORT_BLOCK))
+		return dp_edge_block(ctx, w, by);
+	svc = dp_svc_get(w->choice.svc_idx);
+	out = dp_edge_gate(ctx, w, svc, by, is_dry);
+	if (!svc || out != DP_GO)
+		return out;
 	/* TC will choose. XDP needs a choice only to send the packet itself, or to drop it for a service without backends. */
-	is_left = by == DP_BY_XDP && is_dry && svc->table && !(svc->flags & DP_SVC_REJECT) &&
-		  !dp_xdp_can_send();
-	if (has_gate || (!is_left && (svc->flags & DP_SVC_QUIC))) {
-		out = dp_edge_special(ctx, p, is_left ? 0 : svc->flags, has_gate, c, by, is_dry);
-		if (out != DP_GO)
-			return out;
-	}
-	if (is_left)
+	if (by == DP_BY_XDP && is_dry && svc->table && !(svc->flags & DP_SVC_REJECT) &&
+	    !dp_xdp_can_send())
 		return DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS);
-	reason = dp_pick(p, svc, self, c);
+	if ((svc->flags & DP_SVC_QUIC) &&
+	    (by == DP_BY_TC ? dp_quic_tc(ctx) : dp_quic_xdp(ctx)) == DP_IS_BACKEND)
+		return DP_IS_BACKEND;
+	reason = dp_pick(p, svc, self, &w->choice);
 	if (reason)
-		return DP_EDGE_DROP(reason);
-	if (p->frag == DP_FRAG_FIRST) {
-		/* What follows it has no ports. */
-		if (!dp_edge_show(p, c) || dp_frag_edge_note())
-			return DP_EDGE_DROP(DP_R_FRAGMENT);
-	}
+		return DP_DROP(by, reason);
+	/* What follows a first fragment has no ports. */
+	if (p->frag == DP_FRAG_FIRST && dp_frag_edge_note())
+		return DP_DROP(by, DP_R_FRAGMENT);
 	return DP_IS_ROW;
 }
 
 /* The same for a packet from a public interface. */
-static __always_inline enum dp_step dp_edge(void *ctx, const struct dp_pkt *p,
-					    enum dp_reason parse_rc, struct dp_choice *c,
+static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum dp_reason parse_rc,
 					    const enum dp_caller by, __u32 is_dry)
 {
-	return dp_edge_from(ctx, p, parse_rc, c, by, is_dry, 1);
+	return dp_edge_from(ctx, w, parse_rc, by, is_dry, 1);
 }
 
 /* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */
@@ -271,20 +197,19 @@ static __always_inline void dp_choose_self(struct dp_choice *c)
 /* For a packet from a public interface: `out` of dp_edge(), unless that found no usable backend.
  * Then the packet may be refused, or TC looks for its flow: DP_IS_ORPHAN.
  * This machine's own packets do not come here, because the network's next edge may serve them. */
-static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_pkt *p,
-						     const struct dp_choice *c, enum dp_step out,
-						     const enum dp_caller by)
+static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_work *w,
+						     enum dp_step out, const enum dp_caller by)
 {
 	struct dp_svc *svc;
 
 	if (DP_OUT_REASON(out) != DP_R_NO_BACKEND)
 		return out;
-	svc = dp_svc_get(c->svc_idx);
-	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(p, svc, c->svc_idx))
+	svc = dp_svc_get(w->choice.svc_idx);
+	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx))
 		return by != DP_BY_TC ? DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
 	if (by != DP_BY_TRACE)
-		dp_count_drop(c->svc_idx, 0);
-	if (!svc || !dp_is_refused(p, svc) || !dp_edge_show(p, c))
+		dp_count_drop(w->choice.svc_idx, 0);
+	if (!svc || !dp_is_refused(&w->pkt, svc))
 		return out;
 	return dp_edge_reject(ctx, DP_R_NO_BACKEND, by);
 }

@@ -23,8 +23,9 @@ __noinline int dp_frag_edge_note(void)
 	return dp_frag_put(w, DP_FRAG_EDGE_IN) ? 1 : 0;
 }
 
-/* 0 with dp_work.choice filled in, or the reason to drop it. */
-static __always_inline enum dp_reason dp_frag_edge_in(void)
+/* Client -> edge, a later fragment: 0 with dp_work.choice filled in, or the reason to drop it. */
+/* Work: changes choice, frag_key, pkt. */
+__noinline enum dp_reason dp_frag_edge_in(void)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
@@ -47,31 +48,11 @@ static __always_inline enum dp_reason dp_frag_edge_in(void)
 		       : DP_R_NO_BACKEND;
 }
 
-/* Client -> edge, a later fragment in dp_work.pkt: DP_IS_BACKEND with dp_work.choice filled in, or the end. */
-/* Work: changes choice, frag_key, pkt. */
-__noinline enum dp_step dp_frag_edge_in_xdp(struct xdp_md *ctx)
-{
-	DP_USES(ctx);
-	enum dp_reason reason = dp_frag_edge_in();
-
-	return reason ? DP_STOP(reason, XDP_DROP) : DP_IS_BACKEND;
-}
-
-/* Work: changes choice, frag_key, pkt. */
-__noinline enum dp_step dp_frag_edge_in_tc(struct __sk_buff *skb)
-{
-	DP_USES(skb);
-	enum dp_reason reason = dp_frag_edge_in();
-
-	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_IS_BACKEND;
-}
-
 /* Worker -> edge -> client, a fragment in dp_work.pkt; a first one is of a service of ours. DP_GO: send it out. Two workers
  * may use one id towards one client at once; the later datagram then takes the place of the earlier one. */
 /* Work: reads tunnel; changes frag, frag_key, pkt. */
-__noinline enum dp_step dp_frag_edge_out(struct __sk_buff *skb)
+__noinline enum dp_step dp_frag_edge_out(void)
 {
-	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
 	enum dp_reason reason;

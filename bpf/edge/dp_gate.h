@@ -160,8 +160,8 @@ static __always_inline int dp_is_refused(const struct dp_pkt *p, const struct dp
 	return (svc->flags & DP_SVC_REJECT) && dp_may_begin_flow(p);
 }
 
-/* What the gate would do with the packet in XDP now. It takes nothing from a limit and answers nothing. */
-static __always_inline enum dp_step dp_gate_trace(void)
+/* With is_dry, nothing is taken from the rates: TC will ask again, or this is a trace. A trace answers nothing. */
+static __always_inline enum dp_step dp_gate_check(void *ctx, const enum dp_caller by, __u32 is_dry)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 svc_idx = w ? w->choice.svc_idx : 0;
@@ -172,45 +172,34 @@ static __always_inline enum dp_step dp_gate_trace(void)
 	if (!w || !svc || !g)
 		return DP_GO;
 	if (dp_gate_is_denied(&w->pkt, svc))
-		return DP_STOP(DP_R_DENIED, XDP_DROP);
-	if (!(svc->flags & DP_SVC_GATE))
-		return DP_GO;
-	if (w->pkt.l4_proto == IPPROTO_TCP && dp_syn_is_asked(&w->pkt, g, svc, 1))
-		return DP_STOP(DP_R_SYN_CHALLENGED, XDP_DROP);
-	reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, 1);
-	return reason ? DP_STOP(reason, XDP_DROP) : DP_GO;
-}
-
-/* is_dry: TC will ask again, so nothing is taken from the rates here. */
-/* Work: reads choice, pkt. */
-__noinline enum dp_step dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
-{
-	DP_USES(ctx);
-	struct dp_work *w = dp_work_get();
-	struct dp_gate *g;
-	struct dp_svc *svc;
-	__u32 svc_idx;
-	enum dp_reason reason;
-	enum dp_step out;
-
-	if (!w)
-		return DP_GO;
-	svc_idx = w->choice.svc_idx;
-	svc = dp_svc_get(svc_idx);
-	g = bpf_map_lookup_elem(&dp_gate, &svc_idx);
-	if (!svc || !g)
-		return DP_GO;
-	if (dp_gate_is_denied(&w->pkt, svc))
-		return DP_STOP(DP_R_DENIED, XDP_DROP);
+		return DP_DROP(by, DP_R_DENIED);
 	if (!(svc->flags & DP_SVC_GATE))
 		return DP_GO;
 	if (svc->syn_pps && w->pkt.l4_proto == IPPROTO_TCP) {
-		out = dp_syn_xdp(ctx);
+		enum dp_step out = by == DP_BY_XDP ? dp_syn_xdp(ctx) : DP_GO;
+
 		if (out != DP_GO)
 			return out;
+		if (by == DP_BY_TC && dp_syn_tc(&w->pkt, g, svc))
+			return DP_DROP(by, DP_R_SYN_LIMITED);
+		if (by == DP_BY_TRACE && dp_syn_is_asked(&w->pkt, g, svc, 1))
+			return DP_DROP(by, DP_R_SYN_CHALLENGED);
 	}
-	reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, is_dry);
-	return reason ? DP_STOP(reason, XDP_DROP) : DP_GO;
+	reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, by == DP_BY_TC ? dp_packets(ctx) : 1,
+			       is_dry);
+	return reason ? DP_DROP(by, reason) : DP_GO;
+}
+
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_gate_xdp(struct xdp_md *ctx, __u32 is_dry)
+{
+	return dp_gate_check(ctx, DP_BY_XDP, is_dry);
+}
+
+/* Work: reads choice, pkt. */
+__noinline enum dp_step dp_gate_tc(struct __sk_buff *skb)
+{
+	return dp_gate_check(skb, DP_BY_TC, 0);
 }
 
 /* What dp_gate_xdp() was only asked is taken after all: 0, or the reason. */
@@ -223,34 +212,6 @@ static __always_inline enum dp_reason dp_gate_take(struct dp_work *w)
 	if (!svc || !g || !(svc->flags & DP_SVC_GATE))
 		return 0;
 	return dp_gate_rates(&w->pkt, svc_idx, svc, g, 1, 0);
-}
-
-/* Work: reads choice, pkt. */
-__noinline enum dp_step dp_gate_tc(struct __sk_buff *skb)
-{
-	DP_USES(skb);
-	struct dp_work *w = dp_work_get();
-	struct dp_gate *g;
-	struct dp_svc *svc;
-	__u32 svc_idx;
-	enum dp_reason reason = 0;
-
-	if (!w)
-		return DP_GO;
-	svc_idx = w->choice.svc_idx;
-	svc = dp_svc_get(svc_idx);
-	g = bpf_map_lookup_elem(&dp_gate, &svc_idx);
-	if (!svc || !g)
-		return DP_GO;
-	if (dp_gate_is_denied(&w->pkt, svc))
-		return DP_STOP(DP_R_DENIED, TC_ACT_SHOT);
-	if (!(svc->flags & DP_SVC_GATE))
-		return DP_GO;
-	if (w->pkt.l4_proto == IPPROTO_TCP)
-		reason = dp_syn_tc(&w->pkt, g, svc);
-	if (!reason)
-		reason = dp_gate_rates(&w->pkt, svc_idx, svc, g, dp_packets(skb), 0);
-	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_GO;
 }
 
 #endif

@@ -61,14 +61,6 @@ __noinline enum dp_reason dp_icmp_pick(void)
 	return dp_pick(&w->embed, svc, self, &w->choice);
 }
 
-/* Can this echo be turned into its answer where it stands? No options, no extension headers. */
-static __always_inline int dp_echo_is_plain(const struct dp_pkt *p)
-{
-	return p->l4_off - p->l3_off ==
-		       (p->family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr)) &&
-	       dp_answerable(p);
-}
-
 /* The type's word and the checksum behind it, turned from a question into its answer. */
 static __always_inline void dp_echo_turn(__u16 icmp[2], __u32 family)
 {
@@ -79,55 +71,7 @@ static __always_inline void dp_echo_turn(__u16 icmp[2], __u32 family)
 }
 
 /* Swapping the addresses leaves the checksums as they are; the type changes, and the TTL. */
-static __always_inline int dp_echo_rewrite_xdp(void *l3, void *end, const struct dp_pkt *p)
-{
-	__u16 *icmp;
-
-	if (p->family == 4) {
-		struct iphdr *ip = l3;
-		__u16 *ttl = (void *)&ip->ttl, old;
-
-		icmp = (void *)(ip + 1);
-		if ((void *)(icmp + 2) > end)
-			return -1;
-		ip->saddr = ((const dp_word32 *)p->dst)[3];
-		ip->daddr = ((const dp_word32 *)p->src)[3];
-		old = *ttl;
-		ip->ttl = DP_ANSWER_TTL;
-		ip->check = dp_csum_apply(ip->check, dp_csum_word(old, *ttl));
-	} else {
-		struct ipv6hdr *ip = l3;
-
-		icmp = (void *)(ip + 1);
-		if ((void *)(icmp + 2) > end)
-			return -1;
-		dp_addr_copy(&ip->saddr, p->dst);
-		dp_addr_copy(&ip->daddr, p->src);
-		ip->hop_limit = DP_ANSWER_TTL;
-	}
-	dp_echo_turn(icmp, p->family);
-	return 0;
-}
-
-static __always_inline enum dp_end dp_echo_xdp(struct xdp_md *ctx, const struct dp_pkt *p)
-{
-	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
-	struct ethhdr *eth = data;
-	__u8 mac[6];
-
-	if (!dp_echo_is_plain(p) || (void *)(eth + 1) > end || (eth->h_dest[0] & 1))
-		return DP_OUT(DP_R_ICMP_UNKNOWN, XDP_DROP);
-	if (!dp_rate_take(DP_RATE_ECHO, DP_RATE_ECHO_MAX))
-		return DP_OUT(DP_R_ICMP_LIMITED, XDP_DROP);
-	if (dp_echo_rewrite_xdp(eth + 1, end, p))
-		return DP_OUT(DP_R_BAD_PACKET, XDP_DROP);
-	__builtin_memcpy(mac, eth->h_dest, sizeof(mac));
-	__builtin_memcpy(eth->h_dest, eth->h_source, sizeof(mac));
-	__builtin_memcpy(eth->h_source, mac, sizeof(mac));
-	return DP_OUT(DP_R_ECHO_ANSWERED, XDP_TX);
-}
-
-static __always_inline int dp_echo_rewrite_tc(struct __sk_buff *skb, const struct dp_pkt *p)
+static __always_inline int dp_echo_rewrite(void *ctx, const enum dp_caller by, struct dp_pkt *p)
 {
 	__u16 icmp[2], ttl[2];
 	__be32 addr[2];
@@ -135,80 +79,64 @@ static __always_inline int dp_echo_rewrite_tc(struct __sk_buff *skb, const struc
 
 	if (p->family == 4) {
 		/* TTL and protocol, then the header's checksum. */
-		if (bpf_skb_load_bytes(skb, p->l3_off + offsetof(struct iphdr, ttl), ttl,
-				       sizeof(ttl)))
+		if (dp_load_by(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), ttl, sizeof(ttl)))
 			return -1;
 		addr[0] = ttl[0];
 		*(__u8 *)ttl = DP_ANSWER_TTL;
 		ttl[1] = dp_csum_apply(ttl[1], dp_csum_word((__u16)addr[0], ttl[0]));
 		addr[0] = ((const dp_word32 *)p->dst)[3];
 		addr[1] = ((const dp_word32 *)p->src)[3];
-		if (dp_store(skb, p->l3_off + offsetof(struct iphdr, ttl), ttl, sizeof(ttl)) ||
-		    dp_store(skb, p->l3_off + offsetof(struct iphdr, saddr), addr, sizeof(addr)))
+		if (dp_store_by(ctx, by, p->l3_off + offsetof(struct iphdr, ttl), ttl,
+				sizeof(ttl)) ||
+		    dp_store_by(ctx, by, p->l3_off + offsetof(struct iphdr, saddr), addr,
+				sizeof(addr)))
 			return -1;
-	} else if (dp_store(skb, p->l3_off + offsetof(struct ipv6hdr, hop_limit), &hops, 1) ||
-		   dp_store(skb, p->l3_off + offsetof(struct ipv6hdr, saddr), p->dst, 16) ||
-		   dp_store(skb, p->l3_off + offsetof(struct ipv6hdr, daddr), p->src, 16)) {
+	} else if (dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, hop_limit), &hops,
+			       1) ||
+		   dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, saddr), p->dst, 16) ||
+		   dp_store_by(ctx, by, p->l3_off + offsetof(struct ipv6hdr, daddr), p->src, 16)) {
 		return -1;
 	}
-	if (bpf_skb_load_bytes(skb, p->l4_off, icmp, sizeof(icmp)))
+	if (dp_load_by(ctx, by, p->l4_off, icmp, sizeof(icmp)))
 		return -1;
 	dp_echo_turn(icmp, p->family);
-	return dp_store(skb, p->l4_off, icmp, sizeof(icmp));
+	return dp_store_by(ctx, by, p->l4_off, icmp, sizeof(icmp));
 }
 
 /* Sent to our link address, or to everybody's? */
-static __always_inline int dp_eth_is_group(struct __sk_buff *skb)
+static __always_inline int dp_eth_is_group(void *ctx, const enum dp_caller by)
 {
 	__u8 first;
 
-	return bpf_skb_load_bytes(skb, 0, &first, 1) || (first & 1);
+	return dp_load_by(ctx, by, 0, &first, 1) || (first & 1);
 }
 
-static __always_inline enum dp_end dp_echo_tc(struct __sk_buff *skb, const struct dp_pkt *p)
+static __always_inline enum dp_step dp_echo(void *ctx, const enum dp_caller by, struct dp_pkt *p)
 {
-	if (!dp_echo_is_plain(p) || dp_eth_is_group(skb))
-		return DP_OUT(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
+	if (dp_has_options(p) || !dp_answerable(p) || dp_eth_is_group(ctx, by))
+		return DP_DROP(by, DP_R_ICMP_UNKNOWN);
 	if (!dp_rate_take(DP_RATE_ECHO, DP_RATE_ECHO_MAX))
-		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);
-	if (dp_echo_rewrite_tc(skb, p) || dp_eth_turn(skb))
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	return DP_OUT(DP_R_ECHO_ANSWERED, dp_send_back(skb));
+		return DP_DROP(by, DP_R_ICMP_LIMITED);
+	if (dp_echo_rewrite(ctx, by, p) || dp_eth_turn(ctx, by))
+		return DP_DROP(by, DP_R_ENCAP_FAILED);
+	return DP_STOP(DP_R_ECHO_ANSWERED, by == DP_BY_TC ? dp_send_back(ctx) : XDP_TX);
 }
 
-/* Client's side -> edge, to a VIP: DP_IS_ROW with dp_work.choice filled in, DP_IS_PASS, or the end. */
-/* Work: reads pkt; changes choice, embed. */
-__noinline enum dp_step dp_icmp_edge_xdp(struct xdp_md *ctx)
+/* Client's side -> edge, to a VIP: DP_IS_ROW or DP_IS_BACKEND with dp_work.choice filled in, DP_IS_PASS, or the end. */
+static __always_inline enum dp_step dp_icmp_edge(void *ctx, struct dp_work *w,
+						 const enum dp_caller by)
 {
-	struct dp_work *w = dp_work_get();
 	enum dp_reason reason = DP_R_ICMP_UNKNOWN;
 
-	if (!w)
-		return DP_STOP(DP_R_ICMP_UNKNOWN, XDP_DROP);
 	if (dp_icmp_is_echo(&w->pkt))
-		return dp_stop(dp_echo_xdp(ctx, &w->pkt));
+		return dp_echo(ctx, by, &w->pkt);
 	if (dp_icmp_is_neighbour(&w->pkt))
 		return DP_IS_PASS;
-	if (!dp_embed_xdp(ctx))
+	if (!(by == DP_BY_TC ? dp_embed_tc(ctx, 1) : dp_embed_xdp(ctx)))
 		reason = dp_icmp_pick();
-	return reason ? DP_STOP(reason, XDP_DROP) : w->choice.svc_idx ? DP_IS_ROW : DP_IS_BACKEND;
-}
-
-/* Work: reads pkt; changes choice, embed. */
-__noinline enum dp_step dp_icmp_edge_tc(struct __sk_buff *skb)
-{
-	struct dp_work *w = dp_work_get();
-	enum dp_reason reason = DP_R_ICMP_UNKNOWN;
-
-	if (!w)
-		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
-	if (dp_icmp_is_echo(&w->pkt))
-		return dp_stop(dp_echo_tc(skb, &w->pkt));
-	if (dp_icmp_is_neighbour(&w->pkt))
-		return DP_IS_PASS;
-	if (!dp_embed_tc(skb, 1))
-		reason = dp_icmp_pick();
-	return reason ? DP_STOP(reason, TC_ACT_SHOT) : DP_IS_ROW;
+	if (reason)
+		return DP_DROP(by, reason);
+	return w->choice.svc_idx ? DP_IS_ROW : DP_IS_BACKEND;
 }
 
 /* The tunnel is still on. DP_GO: it is about a service of ours and in that VIP's name, send it out. */

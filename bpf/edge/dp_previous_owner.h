@@ -3,6 +3,7 @@
 #ifndef DP_PREVIOUS_OWNER_H
 #define DP_PREVIOUS_OWNER_H
 
+#include "bpf/lib/dp_encap.h"
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_work.h"
 
@@ -66,6 +67,16 @@ static __always_inline __u32 dp_second_key(const struct dp_work *w)
 {
 	return DP_GRE_KEY(w->choice.prev_idx & DP_PREV_MORE ? DP_GRE_F_SEARCH : 0,
 			  DP_BE_TOKEN(w->choice.backend_word));
+}
+
+/* Edge: fills dp_work.wrap for dp_work.choice. */
+static __always_inline void dp_wrap_choice(const struct __sk_buff *skb, struct dp_work *w, __u32 l2)
+{
+	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
+	w->wrap.key = dp_second_key(w);
+	w->wrap.seq = dp_second_seq(w);
+	w->wrap.l2 = l2;
+	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
 }
 
 #endif

@@ -70,19 +70,13 @@ static __always_inline __u32 dp_told_mtu(const struct dp_host *host, __u32 path_
 __noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
 {
 	struct dp_work *w = dp_work_get();
-	int rc;
 
 	if (!w || dp_is_untold(&w->pkt, w->wrap.segment_bytes) || !dp_answerable(&w->pkt) ||
-	    dp_eth_is_group(skb))
+	    dp_eth_is_group(skb, DP_BY_TC))
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	if (!dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);
-	if (w->pkt.family == 4)
-		rc = dp_error_make(skb, DP_ICMP4_UNREACH << 8 | DP_ICMP4_TOO_BIG, mtu & 0xffff);
-	else
-		rc = dp_error_make(skb, DP_ICMP6_TOO_BIG << 8,
-				   mtu < DP_IP6_MTU_MIN ? DP_IP6_MTU_MIN : mtu);
-	if (rc)
+	if (dp_too_big_make(skb, w->pkt.family, mtu))
 		return DP_OUT(DP_R_TOO_BIG, TC_ACT_SHOT);
 	return DP_OUT(DP_R_TOO_BIG_SENT, dp_send_back(skb));
 }
@@ -90,7 +84,7 @@ __noinline enum dp_end dp_too_big(struct __sk_buff *skb, __u32 mtu)
 /* ---- A reply that is too big for the uplink ---- */
 
 /* The reply came through the mesh, and the error goes to its worker. */
-/* Work: reads pkt, route, tunnel; changes bytes, wrap. */
+/* Work: reads path, pkt, route, tunnel; changes bytes, wrap. */
 __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 {
 	const enum dp_end dropped = DP_OUT(DP_R_REPLY_TOO_BIG, TC_ACT_SHOT);
@@ -104,21 +98,12 @@ __noinline enum dp_end dp_reply_too_big(struct __sk_buff *skb)
 	w->wrap.seq = 0;
 	w->wrap.l2 = DP_ETH_BYTES;
 	w->wrap.segment_bytes = skb->len - DP_ETH_BYTES;
-	if (dp_encap(skb))
+	if (dp_encap(skb, DP_BARE))
 		return dropped;
 	return DP_OUT(DP_R_REPLY_TOO_BIG, dp_send_wrapped(skb));
 }
 
 /* ---- No service ---- */
-
-struct dp_reset4 {
-	struct iphdr ip;
-	struct tcphdr tcp;
-};
-struct dp_reset6 {
-	struct ipv6hdr ip;
-	struct tcphdr tcp;
-};
 
 /* The reset that answers `old`, which was followed by `payload` bytes (RFC 9293, 3.10.7.1). */
 static __always_inline void dp_reset_fill(struct tcphdr *tcp, const struct tcphdr *old,
@@ -137,89 +122,40 @@ static __always_inline void dp_reset_fill(struct tcphdr *tcp, const struct tcphd
 	tcp->ack_seq = bpf_htonl(bpf_ntohl(old->seq) + payload + old->syn + old->fin);
 }
 
-/* The checksum, or with one still to do what it begins with: the pseudo header's sum. `addrs`: of the addresses. */
-static __always_inline __u16 dp_reset_check(const struct tcphdr *tcp, __u64 addrs, __u32 is_partial)
-{
-	__u64 sum = addrs + bpf_htons(sizeof(*tcp)) + bpf_htons(IPPROTO_TCP);
-
-	if (is_partial)
-		return dp_csum_fold(sum);
-	sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)tcp, sizeof(*tcp), 0);
-	return (__u16)~dp_csum_fold(sum);
-}
-
-static __always_inline int dp_reset_put4(struct __sk_buff *skb, const struct dp_pkt *p,
-					 const struct tcphdr *old, __u32 payload, __u32 is_partial)
-{
-	struct dp_reset4 h = {};
-	__u64 addrs;
-
-	h.ip.version = 4;
-	h.ip.ihl = 5;
-	h.ip.tot_len = bpf_htons(sizeof(h));
-	h.ip.frag_off = bpf_htons(0x4000);
-	h.ip.ttl = DP_ANSWER_TTL;
-	h.ip.protocol = IPPROTO_TCP;
-	h.ip.saddr = ((const dp_word32 *)p->dst)[3];
-	h.ip.daddr = ((const dp_word32 *)p->src)[3];
-	h.ip.check = dp_ip4_csum(&h.ip);
-	dp_reset_fill(&h.tcp, old, payload);
-	addrs = (__u32)bpf_csum_diff(0, 0, (__be32 *)&h.ip.saddr, 8, 0);
-	h.tcp.check = dp_reset_check(&h.tcp, addrs, is_partial);
-	return dp_store(skb, DP_ETH_BYTES, &h, sizeof(h));
-}
-
-static __always_inline int dp_reset_put6(struct __sk_buff *skb, const struct dp_pkt *p,
-					 const struct tcphdr *old, __u32 payload, __u32 is_partial)
-{
-	struct dp_reset6 h = {};
-	__u64 addrs;
-
-	h.ip.version = 6;
-	h.ip.payload_len = bpf_htons(sizeof(h.tcp));
-	h.ip.nexthdr = IPPROTO_TCP;
-	h.ip.hop_limit = DP_ANSWER_TTL;
-	dp_addr_copy(&h.ip.saddr, p->dst);
-	dp_addr_copy(&h.ip.daddr, p->src);
-	dp_reset_fill(&h.tcp, old, payload);
-	addrs = (__u32)bpf_csum_diff(0, 0, (__be32 *)&h.ip.saddr, 32, 0);
-	h.tcp.check = dp_reset_check(&h.tcp, addrs, is_partial);
-	return dp_store(skb, DP_ETH_BYTES, &h, sizeof(h));
-}
-
 /* Makes the segment the reset that answers it. 0, or negative: it can't be answered, and may be half done. */
-/* Work: reads pkt. */
+/* Work: reads pkt; changes bytes. */
 __noinline int dp_reset_make(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	__u32 head, payload;
-	struct tcphdr old;
-	int is_partial, rc;
+	struct tcphdr old, reset;
+	int is_partial;
+	__u64 sum;
 
 	if (!w || w->pkt.frag || (w->pkt.tcp_flags & DP_TCP_RST))
 		return -1;
 	head = w->pkt.l4_off - w->pkt.l3_off;
-	if (head != (w->pkt.family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr)) ||
-	    w->pkt.l3_bytes < head + w->pkt.l4_bytes ||
+	if (dp_has_options(&w->pkt) || w->pkt.l3_bytes < head + w->pkt.l4_bytes ||
 	    bpf_skb_load_bytes(skb, w->pkt.l4_off, &old, sizeof(old)))
 		return -1;
 	payload = w->pkt.l3_bytes - head - w->pkt.l4_bytes;
 	is_partial = dp_trim(skb, &w->pkt, w->pkt.l4_off + sizeof(old));
 	if (is_partial < 0)
 		return -1;
-	if (w->pkt.family == 4)
-		rc = dp_reset_put4(skb, &w->pkt, &old, payload, is_partial);
-	else
-		rc = dp_reset_put6(skb, &w->pkt, &old, payload, is_partial);
-	return rc || dp_eth_turn(skb) ? -1 : 0;
+	dp_reset_fill(&reset, &old, payload);
+	/* A checksum that is still to be done begins as the pseudo header's sum. */
+	sum = dp_pseudo_sum(&w->pkt, IPPROTO_TCP, sizeof(reset));
+	reset.check = is_partial ? dp_csum_fold(sum) : dp_tcp_check(&reset, sum);
+	if (dp_store(skb, w->pkt.l4_off, &reset, sizeof(reset)))
+		return -1;
+	return -dp_answer_put(skb, w, IPPROTO_TCP, sizeof(reset));
 }
 
 /* To a VIP with DP_VIP_REJECT, on a port without a service; or to a service with DP_SVC_REJECT.
  * XDP lets as many through as one CPU may answer. */
 /* Work: none. */
-__noinline enum dp_end dp_reject_xdp(struct xdp_md *ctx)
+__noinline enum dp_end dp_reject_xdp(void)
 {
-	DP_USES(ctx);
 	if (!dp_rate_take(DP_RATE_REJECT, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, XDP_DROP);
 	return DP_OUT(DP_R_XDP_PASS, XDP_PASS);
@@ -240,7 +176,7 @@ __noinline enum dp_end dp_reject_tc(struct __sk_buff *skb, __u32 reason)
 {
 	struct dp_work *w = dp_work_get();
 
-	if (!w || !dp_answerable(&w->pkt) || dp_eth_is_group(skb))
+	if (!w || !dp_answerable(&w->pkt) || dp_eth_is_group(skb, DP_BY_TC))
 		return DP_OUT(reason, TC_ACT_SHOT);
 	if (!dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return DP_OUT(DP_R_ICMP_LIMITED, TC_ACT_SHOT);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/edge/dp_quick_edge.h - a client's ordinary packet on a public interface, into the mesh: by TC, or by XDP on a fabric. */
+/* bpf/edge/dp_quick_edge.h - XDP's fast path on a fabric or inside a site. It keeps an ordinary packet in registers. */
 #ifndef DP_QUICK_EDGE_H
 #define DP_QUICK_EDGE_H
 
@@ -13,33 +13,29 @@
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_encap.h"
 #include "bpf/lib/dp_lookup.h"
-#include "bpf/lib/dp_quick.h"
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
-#include "bpf/lib/dp_xlat.h"
 
-/* 1: the fast path leaves its choice in dp_work, as the full path does. edgefwd leaves it 0, so the verifier removes that code. */
-const volatile __u32 dp_keeps_choice = 0;
+/* Is this an ordinary packet: TCP or UDP, without IP options or extension headers? If so, fills *p. */
+static __always_inline int dp_quick_parse(struct xdp_md *ctx, const __u32 family, struct dp_pkt *p)
+{
+	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
+
+	return dp_parse_plain(data, end, family, p) &&
+	       !DP_RARE(!dp_is_tcp_udp(p) || dp_parse_l4(data, end, p));
+}
 
 /* The backend that the packet's connection id names, or 0. The packet is parsed again, because a copy of the caller's struct dp_pkt
  * would keep all of its fields in memory for every packet. */
-static __always_inline __u32 dp_quick_quic(void *ctx, const __u32 family, __u32 svc_idx,
-					   const enum dp_caller by)
+static __always_inline __u32 dp_quick_quic(struct xdp_md *ctx, const __u32 family, __u32 svc_idx)
 {
 	struct dp_work *w = dp_work_get();
-	struct xdp_md *xdp = ctx;
 
-	if (!w ||
-	    !(by == DP_BY_TC ? dp_quick_parse(ctx, DP_ETH_BYTES, family, &w->pkt)
-			     : dp_quick_read((void *)(long)xdp->data, (void *)(long)xdp->data_end,
-					     DP_ETH_BYTES, 0, family, &w->pkt)))
+	if (!w || !dp_quick_parse(ctx, family, &w->pkt))
 		return 0;
-	w->pkt.frag = DP_FRAG_NONE;
 	w->choice.svc_idx = svc_idx;
-	return (by == DP_BY_TC ? dp_quic_tc(ctx) : dp_quic_xdp(ctx)) == DP_IS_BACKEND
-		       ? w->choice.backend_idx
-		       : 0;
+	return dp_quic_xdp(ctx) == DP_IS_BACKEND ? w->choice.backend_idx : 0;
 }
 
 /* Writer edged; reader XDP. */
@@ -55,8 +51,7 @@ static __always_inline __u32 dp_plain_owner(__u32 row)
 
 /* The owner of the flow's row, if that backend is up and the row remembers no other. Otherwise 0. */
 static __always_inline __u32 dp_quick_owner(const struct dp_pkt *p, const struct dp_svc *svc,
-					    const struct dp_self *self, struct dp_choice *c,
-					    const enum dp_caller by)
+					    const struct dp_self *self, struct dp_choice *c)
 {
 	__u32 hash = dp_packet_hash(p, svc, self), rows, row, owner;
 	__u64 table = *(volatile __u64 *)&svc->table;
@@ -66,7 +61,7 @@ static __always_inline __u32 dp_quick_owner(const struct dp_pkt *p, const struct
 	if (DP_RARE(!(table & DP_TABLE_VALID) || !rows))
 		return 0;
 	c->row = row = DP_TABLE_OFFSET(table) + dp_row_pick(hash, rows);
-	owner = by == DP_BY_XDP ? dp_plain_owner(row) : 0;
+	owner = dp_plain_owner(row);
 	if (!DP_RARE(!owner))
 		return owner;
 	r = bpf_map_lookup_elem(&dp_rows, &row);
@@ -78,9 +73,8 @@ static __always_inline __u32 dp_quick_owner(const struct dp_pkt *p, const struct
 }
 
 /* DP_IS_ROW or DP_IS_BACKEND with *c and *ret_node filled in, DP_IS_PASS: for no VIP; or DP_GO. Takes nothing from any limit. */
-static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_pkt *p,
-						    struct dp_choice *c, const enum dp_caller by,
-						    struct dp_node **ret_node)
+static __always_inline enum dp_step dp_quick_choose(struct xdp_md *ctx, const struct dp_pkt *p,
+						    struct dp_choice *c, struct dp_node **ret_node)
 {
 	struct dp_vip *vip = dp_vip_find(p->dst);
 	struct dp_self *self;
@@ -92,8 +86,8 @@ static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_p
 	if (DP_RARE(!vip))
 		return DP_IS_PASS;
 	c->svc_idx = dp_svc_on_port(vip, p->l4_proto, p->dport_be);
-	if (DP_RARE(vip->flags & DP_VIP_SHARED) && (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) ||
-						    dp_share_is_delivered(ctx, by != DP_BY_TC))) {
+	if (DP_RARE(vip->flags & DP_VIP_SHARED) &&
+	    (!c->svc_idx || (vip->flags & DP_VIP_REMOTE) || dp_share_is_delivered(ctx, 1))) {
 		c->svc_idx = 0;
 		return DP_IS_PASS;
 	}
@@ -108,119 +102,36 @@ static __always_inline enum dp_step dp_quick_choose(void *ctx, const struct dp_p
 	if (DP_RARE(c->svc_idx & DP_PORT_BLOCK)) {
 		*ret_node = dp_backend_node(c->svc_idx & ~DP_PORT_BLOCK, c);
 		c->svc_idx = 0;
-		return *ret_node && dp_quick_is_plain(p) ? DP_IS_BACKEND : DP_GO;
+		return *ret_node && !(p->tcp_flags & (DP_TCP_SYN | DP_TCP_RST)) ? DP_IS_BACKEND
+										: DP_GO;
 	}
 	svc = dp_svc_get(c->svc_idx);
 	/* hash=packet draws lots: who goes on to the full path would draw again. */
 	if (DP_RARE(!svc || (svc->flags & DP_SVC_GATE) || svc->hash == DP_HASH_PACKET))
 		return DP_GO;
 	if (DP_RARE(svc->flags & DP_SVC_QUIC))
-		backend_idx = dp_quick_quic(ctx, p->family, c->svc_idx, by);
+		backend_idx = dp_quick_quic(ctx, p->family, c->svc_idx);
 	kind = backend_idx ? DP_IS_BACKEND : DP_IS_ROW;
 	if (!backend_idx)
-		backend_idx = dp_quick_owner(p, svc, self, c, by);
+		backend_idx = dp_quick_owner(p, svc, self, c);
 	*ret_node = dp_backend_node(backend_idx, c);
 	return DP_RARE(!*ret_node || ((*ret_node)->flags & DP_NODE_LOSSY)) ? DP_GO : kind;
 }
 
-/* `told` and `kind`: what XDP's verdict says, dp_verdict_take(). */
-static __always_inline enum dp_step dp_quick_pub_as(struct __sk_buff *skb,
-						    const struct dp_choice *told, enum dp_step kind,
-						    const __u32 family)
-{
-	struct dp_wrap wrap = {.l2 = DP_ETH_BYTES};
-	struct dp_host *host = dp_host_get();
-	struct dp_choice c = kind == DP_GO ? (struct dp_choice){} : *told;
-	struct dp_node *node;
-	__u32 overhead, frame_bytes, packets = dp_packets(skb), bytes = skb->len - DP_ETH_BYTES;
-	struct dp_pkt p = {};
-	enum dp_reason rc;
-	enum dp_step out;
-
-	if (!host || !dp_quick_parse(skb, DP_ETH_BYTES, family, &p) || dp_syn_is_narrow(host, &p))
-		return DP_GO;
-	if (kind == DP_GO) {
-		enum dp_step chosen = dp_quick_choose(skb, &p, &c, DP_BY_TC, &node);
-
-		if (chosen == DP_IS_PASS || chosen == DP_GO)
-			return chosen;
-	} else {
-		node = dp_node_get(DP_BE_NODE(c.backend_word));
-	}
-	wrap.node_idx = DP_BE_NODE(c.backend_word);
-	wrap.key = DP_GRE_KEY(0, DP_BE_TOKEN(c.backend_word));
-	wrap.segment_bytes = dp_segment_bytes(skb, &p);
-	if (!node || (node->flags & DP_NODE_SELF) || c.prev_idx || node->state != DP_NODE_UP)
-		return DP_GO;
-	overhead = dp_overhead(host, node->addr, 0);
-	if (!overhead || wrap.segment_bytes + overhead > dp_path_mtu(host, node))
-		return DP_GO;
-	if (kind == DP_GO) {
-		struct dp_work *w = dp_keeps_choice ? dp_work_get() : 0;
-
-		dp_stat_add(c.svc_idx, c.backend_idx, packets, bytes);
-		if (w)
-			w->choice = c;
-	}
-	/* Short frames are padded by the link; the padding is no part of the packet. */
-	frame_bytes = p.l3_off + p.l3_bytes;
-	if (!skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0))
-		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	out = dp_xlat_send_as(skb, &wrap, host, node, p.l4_proto, DP_R_FORWARDED);
-	if (out != DP_GO)
-		return out;
-	rc = dp_encap_as(skb, &wrap, host, 0);
-	if (rc)
-		return DP_STOP(rc, TC_ACT_SHOT);
-	return DP_STOP(DP_R_FORWARDED, dp_send_node(skb, &wrap, host));
-}
-
-/* Ingress of a public interface: how the program ends, DP_IS_PASS: for no VIP; or DP_GO. */
-/* Work: changes bytes, choice, pkt. */
-__noinline enum dp_step dp_quick_pub(struct __sk_buff *skb, const struct dp_choice *told,
-				     enum dp_step kind)
-{
-	if (!told || skb->vlan_present)
-		return DP_GO;
-	if (skb->protocol == bpf_htons(ETH_P_IP))
-		return dp_quick_pub_as(skb, told, kind, 4);
-	if (skb->protocol == bpf_htons(ETH_P_IPV6))
-		return dp_quick_pub_as(skb, told, kind, 6);
-	return DP_GO;
-}
-
-/* ---- The same in XDP, on a fabric or inside a site ---- */
-
-/* Encapsulates the packet and sends it to l2. outer_family is a constant, so each family has straight code. */
+/* Encapsulates the packet and sends it to l2. */
 static __always_inline enum dp_step dp_quick_send(struct xdp_md *ctx, const struct dp_host *host,
 						  const struct dp_pkt *p, const struct dp_choice *c,
 						  const struct dp_l2 *l2, const __u32 outer_family)
 {
-	const __u32 is_outer4 = outer_family == 4;
-	const __u32 overhead =
-		(is_outer4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr)) + DP_GRE_BYTES;
-	__u32 padding = dp_frame_bytes(ctx) - DP_ETH_BYTES - p->l3_bytes;
-
-	if (DP_RARE(is_outer4 ? !((const dp_word32 *)host->mesh_addr4)[3]
-			      : !dp_overhead(host, l2->addr, 0)))
+	if (DP_RARE(outer_family == 4 ? !((const dp_word32 *)host->mesh_addr4)[3]
+				      : !dp_overhead(host, l2->addr, 0)))
 		return DP_GO;
-	if (DP_RARE(p->l3_bytes + overhead > host->mesh_mtu))
-		return DP_GO;
-	/* Short frames are padded by the link; the padding is no part of the packet. */
-	if (DP_RARE(padding) && bpf_xdp_adjust_tail(ctx, -(int)padding))
-		return DP_GO;
-	if (DP_RARE(bpf_xdp_adjust_head(ctx, -(int)overhead)))
+	if (dp_fabric_make_room(ctx, host, p, dp_ip_bytes(outer_family) + DP_GRE_BYTES))
 		return DP_GO;
 	dp_stat_add(c->svc_idx, c->backend_idx, 1, p->l3_bytes);
 	dp_transit_sent(DP_BE_NODE(c->backend_word), DP_BE_TOKEN(c->backend_word), p->l3_bytes);
-	if (DP_RARE(dp_fabric_put(ctx, host, l2, is_outer4,
-				  p->family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6),
-				  p->l3_bytes + overhead,
-				  DP_GRE_KEY(0, DP_BE_TOKEN(c->backend_word)), 0)))
-		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
-	if (l2->ifindex == ctx->ingress_ifindex)
-		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
-	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
+	return dp_fabric_send(ctx, host, l2, outer_family, p,
+			      DP_GRE_KEY(0, DP_BE_TOKEN(c->backend_word)), 0);
 }
 
 static __always_inline enum dp_step
@@ -232,11 +143,10 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 	struct dp_l2 *l2;
 	enum dp_step out;
 
-	if (DP_RARE(!dp_quick_read((void *)(long)ctx->data, (void *)(long)ctx->data_end,
-				   DP_ETH_BYTES, 0, family, &p) ||
+	if (DP_RARE(!dp_quick_parse(ctx, family, &p) ||
 		    !dp_parse_is_whole(&p, dp_frame_bytes(ctx)) || dp_syn_is_narrow(host, &p)))
 		return DP_GO;
-	out = dp_quick_choose(ctx, &p, &c, DP_BY_XDP, &node);
+	out = dp_quick_choose(ctx, &p, &c, &node);
 	if (DP_RARE(out == DP_GO))
 		return out;
 	if (DP_RARE(out == DP_IS_PASS))
@@ -254,7 +164,7 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 }
 
 /* XDP on a public interface: how the program ends, or DP_GO. */
-/* Work: changes bytes, choice, pkt. */
+/* Work: changes choice, pkt. */
 __noinline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
 {
 	struct dp_host *host = dp_host_get();

@@ -54,22 +54,16 @@ __noinline int dp_share_quotes_service(void)
 	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
 }
 
-/* For a packet to a shared address. `is_xdp` is a constant in each caller. */
+/* For dp_work.pkt, which goes to a shared address. `is_xdp` is a constant in each caller. */
 static __always_inline int dp_share_has_service(void *ctx, const struct dp_pkt *p,
 						const struct dp_vip *vip, const int is_xdp)
 {
-	struct dp_work *w;
-
 	if (dp_svc_on_port(vip, p->l4_proto, p->dport_be))
 		return 1;
-	w = p->frag || dp_is_icmp(p) ? dp_work_get() : 0;
-	if (!w)
-		return 0;
-	if (p != &w->pkt)
-		w->pkt = *p;
 	if (p->frag)
 		return dp_share_follows();
-	return !(is_xdp ? dp_embed_xdp(ctx) : dp_embed_tc(ctx, 1)) && dp_share_quotes_service();
+	return dp_is_icmp(p) && !(is_xdp ? dp_embed_xdp(ctx) : dp_embed_tc(ctx, 1)) &&
+	       dp_share_quotes_service();
 }
 
 #endif

@@ -13,7 +13,7 @@
 #define DP_SYN_H
 
 #include "bpf/edge/dp_meter.h"
-#include "bpf/lib/dp_encap.h"
+#include "bpf/lib/dp_error.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_SYN_HOLD_S 10
@@ -22,9 +22,6 @@
 #define DP_SYN_MINUTE_SHIFT 6	   /* a cookie is good for one to two times 64 seconds */
 #define DP_SYN_TAG 0x736b6f6f63ull /* keeps cookies apart from the flow hashes of the same key */
 #define DP_SYN_FRAME_BYTES 60u	   /* the least that Ethernet carries */
-
-#define DP_SYN_L4_OFF4 (sizeof(struct ethhdr) + sizeof(struct iphdr))
-#define DP_SYN_L4_OFF6 (sizeof(struct ethhdr) + sizeof(struct ipv6hdr))
 
 /* What a client that has dp_work.pkt's addresses and ports must send back. The upper half is good for a sequence number. */
 static __noinline __u64 dp_syn_cookie(struct dp_work *w, __u32 minute)
@@ -47,11 +44,8 @@ static __noinline __u64 dp_syn_cookie(struct dp_work *w, __u32 minute)
 
 static __always_inline int dp_syn_is_proved(const struct dp_pkt *p)
 {
-	struct dp_addr_key key __attribute__((aligned(8)));
-	__u64 *until;
+	__u64 *until = bpf_map_lookup_elem(&dp_proved, p->src);
 
-	dp_addr_copy(key.addr, p->src);
-	until = bpf_map_lookup_elem(&dp_proved, &key);
 	return until && *until > bpf_jiffies64();
 }
 
@@ -69,22 +63,6 @@ static __always_inline int dp_syn_is_flood(struct dp_gate *g, __u32 syn_pps, __u
 	if (!is_dry && until < now + (DP_SYN_HOLD_S - 1) * dp_meter_second())
 		*(volatile __u64 *)&g->syn_until = now + DP_SYN_HOLD_S * dp_meter_second();
 	return 1;
-}
-
-static __always_inline __u32 dp_syn_add(__u32 sum, const void *bytes, __u32 halves)
-{
-	const __u16 *half = bytes;
-
-	for (__u32 i = 0; i < halves; i++)
-		sum += half[i];
-	return sum;
-}
-
-static __always_inline __u16 dp_syn_fold(__u32 sum)
-{
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (__u16)~sum;
 }
 
 static __always_inline void dp_syn_swap_eth(struct ethhdr *eth)
@@ -118,53 +96,18 @@ static __always_inline int dp_syn_is_right(const struct tcphdr *tcp, __u64 cooki
 	return (__be32)cookie == bpf_htonl(bpf_ntohl(tcp->seq) + 1);
 }
 
-static __always_inline int dp_syn_answer4(struct xdp_md *ctx, __u64 cookie)
+static __always_inline int dp_syn_rewrite(struct xdp_md *ctx, const struct dp_pkt *p,
+					  const __u32 family, __u64 cookie)
 {
 	struct ethhdr *eth = (void *)(long)ctx->data;
-	struct iphdr *ip = (void *)(eth + 1);
-	struct tcphdr *tcp = (void *)(ip + 1);
-	__be32 addr_be;
-	__u32 sum;
+	struct tcphdr *tcp = (void *)(eth + 1) + dp_ip_bytes(family);
 
 	if ((void *)(tcp + 1) > (void *)(long)ctx->data_end || dp_syn_is_right(tcp, cookie))
 		return -1;
 	dp_syn_swap_eth(eth);
-	addr_be = ip->saddr;
-	ip->saddr = ip->daddr;
-	ip->daddr = addr_be;
-	ip->tos = 0;
-	ip->tot_len = bpf_htons(sizeof(*ip) + sizeof(*tcp));
-	ip->id = 0;
-	ip->frag_off = bpf_htons(0x4000);
-	ip->ttl = DP_OUTER_TTL;
-	ip->check = 0;
-	ip->check = dp_syn_fold(dp_syn_add(0, ip, sizeof(*ip) / 2));
+	dp_answer_fill(eth + 1, p, family, IPPROTO_TCP, sizeof(*tcp));
 	dp_syn_fill_tcp(tcp, cookie);
-	sum = dp_syn_add(bpf_htons(IPPROTO_TCP) + bpf_htons(sizeof(*tcp)), &ip->saddr, 4);
-	tcp->check = dp_syn_fold(dp_syn_add(sum, tcp, sizeof(*tcp) / 2));
-	return 0;
-}
-
-static __always_inline int dp_syn_answer6(struct xdp_md *ctx, __u64 cookie)
-{
-	struct ethhdr *eth = (void *)(long)ctx->data;
-	struct ipv6hdr *ip = (void *)(eth + 1);
-	struct tcphdr *tcp = (void *)(ip + 1);
-	__u8 addr[16] __attribute__((aligned(8)));
-	__u32 sum;
-
-	if ((void *)(tcp + 1) > (void *)(long)ctx->data_end || dp_syn_is_right(tcp, cookie))
-		return -1;
-	dp_syn_swap_eth(eth);
-	dp_addr_copy(addr, &ip->saddr);
-	dp_addr_copy(&ip->saddr, &ip->daddr);
-	dp_addr_copy(&ip->daddr, addr);
-	*(dp_word32 *)ip = bpf_htonl(0x60000000u);
-	ip->payload_len = bpf_htons(sizeof(*tcp));
-	ip->hop_limit = DP_OUTER_TTL;
-	dp_syn_fill_tcp(tcp, cookie);
-	sum = dp_syn_add(bpf_htons(IPPROTO_TCP) + bpf_htons(sizeof(*tcp)), &ip->saddr, 16);
-	tcp->check = dp_syn_fold(dp_syn_add(sum, tcp, sizeof(*tcp) / 2));
+	tcp->check = dp_tcp_check(tcp, dp_pseudo_sum(p, IPPROTO_TCP, sizeof(*tcp)));
 	return 0;
 }
 
@@ -172,24 +115,13 @@ static __always_inline int dp_syn_answer6(struct xdp_md *ctx, __u64 cookie)
 static __always_inline int dp_syn_answer(struct xdp_md *ctx, struct dp_work *w)
 {
 	__u64 cookie = dp_syn_cookie(w, dp_now_s() >> DP_SYN_MINUTE_SHIFT);
-	__u32 bytes = ctx->data_end - ctx->data, want;
-	int rc;
+	__u32 bytes = ctx->data_end - ctx->data, want = w->pkt.l4_off + sizeof(struct tcphdr);
 
-	if (w->pkt.frag || w->pkt.l3_off != sizeof(struct ethhdr))
+	if (w->pkt.frag || dp_has_options(&w->pkt))
 		return -1;
-	if (w->pkt.family == 4) {
-		if (w->pkt.l4_off != DP_SYN_L4_OFF4)
-			return -1;
-		want = DP_SYN_L4_OFF4 + sizeof(struct tcphdr);
-		rc = dp_syn_answer4(ctx, cookie);
-	} else {
-		if (w->pkt.l4_off != DP_SYN_L4_OFF6)
-			return -1;
-		want = DP_SYN_L4_OFF6 + sizeof(struct tcphdr);
-		rc = dp_syn_answer6(ctx, cookie);
-	}
-	if (rc)
-		return rc;
+	if (w->pkt.family == 4 ? dp_syn_rewrite(ctx, &w->pkt, 4, cookie)
+			       : dp_syn_rewrite(ctx, &w->pkt, 6, cookie))
+		return -1;
 	if (want < DP_SYN_FRAME_BYTES)
 		want = DP_SYN_FRAME_BYTES;
 	if (bytes <= want)
@@ -200,7 +132,6 @@ static __always_inline int dp_syn_answer(struct xdp_md *ctx, struct dp_work *w)
 /* A reset: is it the proof? */
 static __always_inline enum dp_step dp_syn_reset(struct xdp_md *ctx, struct dp_work *w)
 {
-	struct dp_addr_key key __attribute__((aligned(8)));
 	__u32 minute = dp_now_s() >> DP_SYN_MINUTE_SHIFT;
 	__u64 until;
 	__be32 seq_be;
@@ -212,8 +143,7 @@ static __always_inline enum dp_step dp_syn_reset(struct xdp_md *ctx, struct dp_w
 	    seq_be != (__be32)dp_syn_cookie(w, minute - 1))
 		return DP_GO;
 	until = bpf_jiffies64() + DP_SYN_PROVED_S * (dp_hz ? dp_hz : 250);
-	dp_addr_copy(key.addr, w->pkt.src);
-	(void)bpf_map_update_elem(&dp_proved, &key, &until, BPF_ANY);
+	(void)bpf_map_update_elem(&dp_proved, w->pkt.src, &until, BPF_ANY);
 	return DP_STOP(DP_R_SYN_PROVED, XDP_DROP);
 }
 
@@ -237,7 +167,6 @@ static __always_inline int dp_syn_is_asked(const struct dp_pkt *p, struct dp_gat
 /* Work: reads choice, pkt. */
 __noinline enum dp_step dp_syn_xdp(struct xdp_md *ctx)
 {
-	DP_USES(ctx);
 	struct dp_work *w = dp_work_get();
 	struct dp_gate *g;
 	struct dp_svc *svc;

@@ -27,45 +27,40 @@ static __always_inline __u32 dp_frame_bytes(struct xdp_md *ctx)
 	return bytes;
 }
 
-/* Ethernet, outer and GRE header into the room in front of the packet. -1: no room, as it cannot be. */
-static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_host *host,
-					 const struct dp_l2 *l2, __u32 is_outer4, __be16 proto_be,
-					 __u32 total, __u32 key, __u32 seq)
+/* Removes the link's padding behind *p, and makes room for the tunnel's headers. Returns 0 on success. */
+static __always_inline int dp_fabric_make_room(struct xdp_md *ctx, const struct dp_host *host,
+					       const struct dp_pkt *p, __u32 overhead)
 {
+	__u32 padding = dp_frame_bytes(ctx) - DP_ETH_BYTES - p->l3_bytes;
+
+	return DP_RARE(p->l3_bytes + overhead > host->mesh_mtu) ||
+	       (DP_RARE(padding) && bpf_xdp_adjust_tail(ctx, -(int)padding)) ||
+	       DP_RARE(bpf_xdp_adjust_head(ctx, -(int)overhead));
+}
+
+/* Writes the headers into that room, and sends the frame to l2. The outer family is a constant, so each has straight code. */
+static __always_inline enum dp_step dp_fabric_send(struct xdp_md *ctx, const struct dp_host *host,
+						   const struct dp_l2 *l2, const __u32 family,
+						   const struct dp_pkt *p, __u32 key, __u32 seq)
+{
+	struct dp_outer o = {.peer = l2->addr, .key = key, .seq = seq, .is_df = 1};
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
+	struct dp_gre *gre = data + DP_ETH_BYTES + dp_ip_bytes(family);
 	const dp_word32 *macs = (const dp_word32 *)l2->dst;
-	__be16 *outer_proto_be = data + offsetof(struct ethhdr, h_proto);
-	__u32 ecn;
 
 	/* Without a sequence word its place is the inner packet's first bytes, and they are there. */
-	if (is_outer4) {
-		struct dp_outer4 *to = data + DP_ETH_BYTES;
-
-		if (DP_RARE((void *)(to + 1) + 2 > end))
-			return -1;
-		ecn = dp_ecn_in(seq ? (void *)(to + 1) : &to->seq_be,
-				proto_be == bpf_htons(ETH_P_IP));
-		dp_fill_outer4(to, total, host->mesh_addr4, l2->addr, 1, ecn);
-		dp_fill_gre(&to->gre, proto_be, key, seq);
-		if (seq)
-			to->seq_be = bpf_htonl(seq);
-		*outer_proto_be = bpf_htons(ETH_P_IP);
-	} else {
-		struct dp_outer6 *to = data + DP_ETH_BYTES;
-
-		if (DP_RARE((void *)(to + 1) + 2 > end))
-			return -1;
-		ecn = dp_ecn_in(seq ? (void *)(to + 1) : &to->seq_be,
-				proto_be == bpf_htons(ETH_P_IP));
-		dp_fill_outer6(to, total, host->mesh_addr6, l2->addr, ecn);
-		dp_fill_gre(&to->gre, proto_be, key, seq);
-		if (seq)
-			to->seq_be = bpf_htonl(seq);
-		*outer_proto_be = bpf_htons(ETH_P_IPV6);
-	}
+	if (DP_RARE((void *)(gre + 1) + 2 > end))
+		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
+	o.total = dp_ip_bytes(family) + (seq ? sizeof(*gre) : DP_GRE_BYTES) + p->l3_bytes;
+	o.ecn = dp_ecn_in(seq ? (void *)(gre + 1) : &gre->seq_be, p->family == 4);
+	o.inner_proto_be = dp_eth_proto(p->family);
+	dp_fill_outer(data + DP_ETH_BYTES, family, host, &o);
+	*(__be16 *)(data + offsetof(struct ethhdr, h_proto)) = dp_eth_proto(family);
 	for (__u32 i = 0; i < 2 * ETH_ALEN / sizeof(*macs); i++)
 		((dp_word32 *)data)[i] = macs[i];
-	return 0;
+	if (l2->ifindex == ctx->ingress_ifindex)
+		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
+	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
 }
 
 /* Edge: encapsulate dp_work.pkt towards dp_work.choice and send. DP_GO: leave it to TC. is_dry: the packet has not been taken
@@ -73,7 +68,7 @@ static __always_inline int dp_fabric_put(struct xdp_md *ctx, const struct dp_hos
 /* Work: reads choice, pkt. */
 __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 {
-	__u32 frame_bytes = dp_frame_bytes(ctx), seq, overhead, total;
+	__u32 seq, overhead;
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
 	struct dp_node *node;
@@ -90,14 +85,7 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 		return DP_GO;
 	seq = dp_second_seq(w);
 	overhead = dp_overhead(host, l2->addr, seq);
-	total = w->pkt.l3_bytes + overhead;
-	if (!overhead || total > host->mesh_mtu || w->pkt.l3_off != DP_ETH_BYTES)
-		return DP_GO;
-	/* Short frames are padded by the link; the padding is no part of the packet. */
-	if (frame_bytes > DP_ETH_BYTES + w->pkt.l3_bytes &&
-	    bpf_xdp_adjust_tail(ctx, (int)(DP_ETH_BYTES + w->pkt.l3_bytes) - (int)frame_bytes))
-		return DP_GO;
-	if (bpf_xdp_adjust_head(ctx, -(int)overhead))
+	if (!overhead || dp_fabric_make_room(ctx, host, &w->pkt, overhead))
 		return DP_GO;
 	if (is_dry) {
 		rc = dp_is_icmp(&w->pkt) ? 0 : dp_gate_take(w);
@@ -110,13 +98,9 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 	dp_mark(&node->has_sent);
 	dp_transit_sent(DP_BE_NODE(w->choice.backend_word), DP_BE_TOKEN(w->choice.backend_word),
 			w->pkt.l3_bytes);
-	if (dp_fabric_put(ctx, host, l2, dp_addr_is_v4(l2->addr),
-			  w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6), total,
-			  dp_second_key(w), seq))
-		return DP_STOP(DP_R_ENCAP_FAILED, XDP_DROP);
-	if (l2->ifindex == ctx->ingress_ifindex)
-		return DP_STOP(DP_R_FABRIC_OUT, XDP_TX);
-	return DP_STOP(DP_R_FABRIC_OUT, bpf_redirect(l2->ifindex, 0));
+	if (dp_addr_is_v4(l2->addr))
+		return dp_fabric_send(ctx, host, l2, 4, &w->pkt, dp_second_key(w), seq);
+	return dp_fabric_send(ctx, host, l2, 6, &w->pkt, dp_second_key(w), seq);
 }
 
 #endif

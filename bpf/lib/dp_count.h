@@ -20,7 +20,8 @@ static __always_inline int dp_leave_xdp(struct xdp_md *ctx, __u32 hook, __u64 be
 					enum dp_end out)
 {
 	dp_count(DP_OUT_REASON(out));
-	dp_see_xdp(ctx, hook, began_ns, out);
+	if (DP_RARE(began_ns))
+		dp_see_xdp(ctx, hook, began_ns, out);
 	return DP_OUT_ACTION(out);
 }
 
@@ -54,7 +55,8 @@ static __always_inline int dp_leave_tc(struct __sk_buff *skb, __u32 hook, __u64 
 	dp_count(DP_OUT_REASON(out));
 	if (DP_RARE(DP_OUT_ACTION(out) == TC_ACT_SHOT))
 		dp_transit_dropped(DP_OUT_REASON(out));
-	dp_see_tc(skb, hook, began_ns, out);
+	if (DP_RARE(began_ns))
+		dp_see_tc(skb, hook, began_ns, out);
 	return dp_tc_verdict(DP_OUT_ACTION(out));
 }
 

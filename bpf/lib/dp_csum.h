@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* bpf/lib/dp_csum.h - computes the checksum of a whole TCP or UDP segment, to verify it or to complete it. */
+/* bpf/lib/dp_csum.h - checksum arithmetic, and the verification and completion of a whole TCP or UDP segment. */
 #ifndef DP_CSUM_H
 #define DP_CSUM_H
 
-#include "bpf/lib/dp_quote.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_CSUM_HEAD_BYTES 128u /* reaches beyond the start of the transport header */
@@ -14,6 +13,69 @@ struct dp_csum_loop {
 	__u64 sum;
 	__u32 off, end;
 };
+
+static __always_inline __u16 dp_csum_fold(__u64 sum)
+{
+	sum = (sum & 0xffffffff) + (sum >> 32);
+	sum = (sum & 0xffff) + (sum >> 16);
+	sum = (sum & 0xffff) + (sum >> 16);
+	sum = (sum & 0xffff) + (sum >> 16);
+	return (__u16)sum;
+}
+
+/* The checksum after what it covers has changed by `diff` (new minus old, not folded). */
+static __always_inline __u16 dp_csum_apply(__u16 check, __u64 diff)
+{
+	return (__u16)~dp_csum_fold((__u16)~check + diff);
+}
+
+/* One 16-bit word became another. */
+static __always_inline __u64 dp_csum_word(__u16 from, __u16 to)
+{
+	return (__u64)(__u16)~from + to;
+}
+
+static __always_inline int dp_store(struct __sk_buff *skb, __u32 off, const void *from, __u32 bytes)
+{
+	return (int)bpf_skb_store_bytes(skb, off, from, bytes, BPF_F_RECOMPUTE_CSUM);
+}
+
+/* Ones' complement sum of a header's words that change. */
+static __always_inline __u64 dp_sum16(const void *addr, __u32 is_old)
+{
+	const dp_word32 *a = addr;
+	const __u32 x = is_old ? ~0u : 0;
+
+	return (__u64)(a[0] ^ x) + (a[1] ^ x) + (a[2] ^ x) + (a[3] ^ x);
+}
+
+static __always_inline __u32 dp_sum_fold32(__u64 sum)
+{
+	sum = (sum & 0xffffffff) + (sum >> 32);
+	return (__u32)(sum + (sum >> 32));
+}
+
+/* One address became another. Both are aligned to 4 bytes. */
+static __always_inline __u32 dp_csum_addr(const void *from, const void *to, __u32 family)
+{
+	const dp_word32 *old = from, *now = to;
+
+	return dp_sum_fold32(family == 4 ? (__u64)~old[3] + now[3]
+					 : dp_sum16(old, 1) + dp_sum16(now, 0));
+}
+
+/* The sum of a pseudo header with the addresses of *p. The prefix of a v4-mapped address adds nothing to it. */
+static __always_inline __u64 dp_pseudo_sum(const struct dp_pkt *p, __u32 l4_proto, __u32 l4_bytes)
+{
+	return dp_sum16(p->src, 0) + dp_sum16(p->dst, 0) + bpf_htons(l4_proto) +
+	       bpf_htons(l4_bytes);
+}
+
+/* The checksum of a TCP header without options or data, whose checksum field is zero. */
+static __always_inline __u16 dp_tcp_check(const struct tcphdr *tcp, __u64 pseudo_sum)
+{
+	return (__u16)~dp_csum_fold(pseudo_sum + dp_sum16(tcp, 0) + tcp->urg_ptr);
+}
 
 static __always_inline __u32 dp_csum_off(__u32 l4_off, __u32 l4_proto)
 {
@@ -103,25 +165,8 @@ static __always_inline int dp_csum_is_wrong(struct __sk_buff *skb, struct dp_pkt
 	if (p->l4_proto == IPPROTO_UDP && (bpf_skb_load_bytes(skb, p->l4_off, &udp, sizeof(udp)) ||
 					   !udp.check || udp.len != bytes_be))
 		return 0;
-	/* The prefix of a v4-mapped address adds nothing to the sum. */
-	sum = (__u32)bpf_csum_diff(0, 0, (__be32 *)p->src, sizeof(p->src) + sizeof(p->dst), 0);
-	sum += bytes_be + bpf_htons(p->l4_proto) + dp_csum_of(skb, p->l4_off, end);
+	sum = dp_pseudo_sum(p, p->l4_proto, end - p->l4_off) + dp_csum_of(skb, p->l4_off, end);
 	return dp_csum_fold(sum) != 0xffff;
-}
-
-/* Ones' complement sum of a header's words that change. */
-static __always_inline __u64 dp_sum16(const void *addr, __u32 is_old)
-{
-	const dp_word32 *a = addr;
-	const __u32 x = is_old ? ~0u : 0;
-
-	return (__u64)(a[0] ^ x) + (a[1] ^ x) + (a[2] ^ x) + (a[3] ^ x);
-}
-
-static __always_inline __u32 dp_sum_fold32(__u64 sum)
-{
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	return (__u32)(sum + (sum >> 32));
 }
 
 #endif

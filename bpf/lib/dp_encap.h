@@ -27,6 +27,7 @@ struct dp_gre {
 	__be16 flags_be;
 	__be16 proto_be;
 	__be32 key_be;
+	__be32 seq_be; /* only with DP_GRE_FLAG_SEQ */
 };
 
 /* Outer and GRE header towards `peer`, 0 = we have no mesh address of its family. */
@@ -92,28 +93,16 @@ static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)
 	return dp_ip4_fold((__u64)word[0] + word[1] + word[2] + word[3] + word[4]);
 }
 
-/* The headers of one encapsulation, as they will stand. */
-struct dp_outer4 {
-	struct iphdr ip;
-	struct dp_gre gre;
-	__be32 seq_be;
-};
-struct dp_outer6 {
-	struct ipv6hdr ip;
-	struct dp_gre gre;
-	__be32 seq_be;
-};
-
-/* total: bytes of the whole outer packet; a super-packet's may exceed the field, each of its segments gets its own. */
-static __always_inline void dp_fill_outer4(struct dp_outer4 *h, __u32 total, const void *from,
-					   const void *to, __u32 is_df, __u32 ecn)
+/* total: bytes of the whole packet; a super-packet's may exceed the field, each of its segments gets its own. */
+static __always_inline void dp_fill_ip4(void *ip, __u32 total, const void *from, const void *to,
+					__u32 l4_proto, __u32 tos, __u32 is_df)
 {
 	/* Whole words, summed up in registers: reading back what was stored in smaller parts stalls the processor. */
-	__be32 first = bpf_htonl(0x45000000u | ecn << 16 | (total > 0xffff ? 0xffff : total));
+	__be32 first = bpf_htonl(0x45000000u | tos << 16 | (total > 0xffff ? 0xffff : total));
 	__be32 flags = is_df ? bpf_htonl(0x4000u) : 0,
-	       third = bpf_htonl(DP_OUTER_TTL << 24 | DP_NH_GRE << 16);
+	       third = bpf_htonl(DP_OUTER_TTL << 24 | l4_proto << 16);
 	__be32 src = ((const dp_word32 *)from)[3], dst = ((const dp_word32 *)to)[3];
-	dp_word32 *word = (dp_word32 *)&h->ip;
+	dp_word32 *word = (dp_word32 *)ip;
 
 	word[0] = first;
 	word[1] = flags;
@@ -122,56 +111,65 @@ static __always_inline void dp_fill_outer4(struct dp_outer4 *h, __u32 total, con
 	word[4] = dst;
 }
 
-static __always_inline void dp_fill_outer6(struct dp_outer6 *h, __u32 total, const void *from,
-					   const void *to, __u32 ecn)
+static __always_inline void dp_fill_ip6(struct ipv6hdr *ip, __u32 total, const void *from,
+					const void *to, __u32 l4_proto, __u32 tos)
 {
-	__u32 payload = total - sizeof(h->ip);
-	dp_word32 *word = (dp_word32 *)&h->ip;
+	__u32 payload = total - sizeof(*ip);
+	dp_word32 *word = (dp_word32 *)ip;
 
-	word[0] = bpf_htonl(0x60000000u | ecn << 20);
-	word[1] = bpf_htonl((payload > 0xffff ? 0xffff : payload) << 16 | DP_NH_GRE << 8 |
+	word[0] = bpf_htonl(0x60000000u | tos << 20);
+	word[1] = bpf_htonl((payload > 0xffff ? 0xffff : payload) << 16 | l4_proto << 8 |
 			    DP_OUTER_TTL);
-	dp_addr_copy(&h->ip.saddr, from);
-	dp_addr_copy(&h->ip.daddr, to);
+	dp_addr_copy(&ip->saddr, from);
+	dp_addr_copy(&ip->daddr, to);
 }
 
-static __always_inline void dp_fill_gre(struct dp_gre *g, __be16 proto_be, __u32 key, __u32 seq)
+/* The contents of the outer IP header and the GRE header. */
+struct dp_outer {
+	const void *peer;
+	__u32 total; /* bytes of the outer packet */
+	__u32 key, seq, ecn, is_df;
+	__be16 inner_proto_be;
+};
+
+static __always_inline void dp_fill_outer(void *ip, const __u32 family, const struct dp_host *host,
+					  const struct dp_outer *o)
 {
-	g->flags_be = bpf_htons(DP_GRE_FLAG_KEY | (seq ? DP_GRE_FLAG_SEQ : 0));
-	g->proto_be = proto_be;
-	g->key_be = bpf_htonl(key);
+	struct dp_gre *gre = ip + dp_ip_bytes(family);
+
+	if (family == 4)
+		dp_fill_ip4(ip, o->total, host->mesh_addr4, o->peer, DP_NH_GRE, o->ecn, o->is_df);
+	else
+		dp_fill_ip6(ip, o->total, host->mesh_addr6, o->peer, DP_NH_GRE, o->ecn);
+	gre->flags_be = bpf_htons(DP_GRE_FLAG_KEY | (o->seq ? DP_GRE_FLAG_SEQ : 0));
+	gre->proto_be = o->inner_proto_be;
+	gre->key_be = bpf_htonl(o->key);
+	if (o->seq)
+		gre->seq_be = bpf_htonl(o->seq);
 }
 
-static __always_inline int dp_put_outer4(struct __sk_buff *skb, const struct dp_wrap *wrap,
-					 const struct dp_host *host, const __u8 *peer,
-					 __be16 proto_be, __u32 is_df)
+/* Fills *t from the GRE header that stands at `off`. Returns 0 if the header is not of this format. */
+static __always_inline int dp_gre_read(const struct dp_gre *gre, __u32 off, struct dp_tunnel *t)
 {
-	struct dp_outer4 h = {};
-	__u32 l2 = wrap->l2;
+	int has_seq = gre->flags_be == bpf_htons(DP_GRE_FLAG_KEY | DP_GRE_FLAG_SEQ);
 
-	dp_fill_outer4(&h, skb->len - l2, host->mesh_addr4, peer, is_df,
-		       dp_ecn_at(skb, l2 + sizeof(h) - (wrap->seq ? 0 : DP_GRE_SEQ_BYTES)));
-	dp_fill_gre(&h.gre, proto_be, wrap->key, wrap->seq);
-	h.seq_be = bpf_htonl(wrap->seq);
-	if (wrap->seq)
-		return bpf_skb_store_bytes(skb, l2, &h, sizeof(h), BPF_F_RECOMPUTE_CSUM);
-	return bpf_skb_store_bytes(skb, l2, &h, sizeof(h) - DP_GRE_SEQ_BYTES, BPF_F_RECOMPUTE_CSUM);
+	t->key = bpf_ntohl(gre->key_be);
+	t->seq = has_seq ? bpf_ntohl(gre->seq_be) : 0;
+	t->inner_off = off + DP_GRE_BYTES + (has_seq ? DP_GRE_SEQ_BYTES : 0);
+	t->inner_proto_be = gre->proto_be;
+	return (has_seq || gre->flags_be == bpf_htons(DP_GRE_FLAG_KEY)) &&
+	       DP_GRE_KEY_VERSION(t->key) == DP_GRE_VERSION &&
+	       (gre->proto_be == bpf_htons(ETH_P_IP) || gre->proto_be == bpf_htons(ETH_P_IPV6));
 }
 
-static __always_inline int dp_put_outer6(struct __sk_buff *skb, const struct dp_wrap *wrap,
-					 const struct dp_host *host, const __u8 *peer,
-					 __be16 proto_be)
+static __always_inline int dp_gre_load(struct __sk_buff *skb, __u32 off, struct dp_tunnel *t)
 {
-	struct dp_outer6 h = {};
-	__u32 l2 = wrap->l2;
+	struct dp_gre gre = {};
 
-	dp_fill_outer6(&h, skb->len - l2, host->mesh_addr6, peer,
-		       dp_ecn_at(skb, l2 + sizeof(h) - (wrap->seq ? 0 : DP_GRE_SEQ_BYTES)));
-	dp_fill_gre(&h.gre, proto_be, wrap->key, wrap->seq);
-	h.seq_be = bpf_htonl(wrap->seq);
-	if (wrap->seq)
-		return bpf_skb_store_bytes(skb, l2, &h, sizeof(h), BPF_F_RECOMPUTE_CSUM);
-	return bpf_skb_store_bytes(skb, l2, &h, sizeof(h) - DP_GRE_SEQ_BYTES, BPF_F_RECOMPUTE_CSUM);
+	return !bpf_skb_load_bytes(skb, off, &gre, DP_GRE_BYTES) &&
+	       !((gre.flags_be & bpf_htons(DP_GRE_FLAG_SEQ)) &&
+		 bpf_skb_load_bytes(skb, off, &gre, sizeof(gre))) &&
+	       dp_gre_read(&gre, off, t);
 }
 
 /* Makes room in a packet that GRO has merged with its tunnel on. The kernel still takes it for a tunnel packet after dp_decap(), and
@@ -191,58 +189,7 @@ static __always_inline int dp_make_room_again(struct __sk_buff *skb, __u32 overh
 	       bpf_skb_change_proto(skb, outer_be, 0);
 }
 
-/* Puts GRE around the IP packet that begins at wrap->l2, as *wrap says, and sets the mark that lets it out of the mesh device.
- * 0, or the reason to drop; after TOO_BIG the packet is as it was, else it may be changed.
- * stripped: the packet, if dp_tunnel_strip() has taken it out of a tunnel, otherwise 0. */
-static __always_inline enum dp_reason dp_encap_as(struct __sk_buff *skb, const struct dp_wrap *wrap,
-						  const struct dp_host *host,
-						  const struct dp_pkt *stripped)
-{
-	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO | BPF_F_ADJ_ROOM_ENCAP_L4_GRE |
-		      (dp_mesh_l2 ? 0 : BPF_F_ADJ_ROOM_NO_CSUM_RESET);
-	__u8 peer[16] __attribute__((aligned(8)));
-	__u32 overhead, is_big, is_outer4;
-	__be16 proto_be = (__be16)skb->protocol; /* making room changes it */
-	struct dp_node *node = dp_node_get(wrap->node_idx);
-	int rc;
-
-	if (!node)
-		return DP_R_NODE_NO_ADDR;
-	dp_addr_copy(peer, node->addr);
-	overhead = dp_overhead(host, peer, wrap->seq);
-	if (!overhead)
-		return DP_R_NODE_NO_ADDR;
-	is_big = wrap->segment_bytes + overhead > host->mesh_mtu;
-	if (is_big && dp_mesh_l2)
-		return DP_R_TOO_BIG;
-	if (!wrap->seq || wrap->key != DP_GRE_KEY_PING) {
-		dp_mark(&node->has_sent);
-		dp_note_size(skb, host, node, wrap->segment_bytes + overhead);
-		dp_transit_sent(wrap->node_idx, wrap->key, wrap->segment_bytes);
-	}
-	is_outer4 = dp_addr_is_v4(peer);
-	flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
-	if (!dp_mesh_l2 && !stripped && wrap->is_separated) {
-		/* No helper can cut a merged packet that the kernel knows to be encapsulated. */
-		rc = dp_make_room_again(skb, overhead, is_outer4, IPPROTO_UDP);
-		skb->tc_index = DP_NOTE_MERGED;
-	} else {
-		rc = (int)bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
-	}
-	/* Some cards also mark a client's packet as a tunnel packet, for example on VXLAN's port. */
-	if (DP_RARE(rc == -DP_EALREADY) && (stripped || !skb->gso_size))
-		rc = dp_make_room_again(skb, overhead, is_outer4,
-					stripped ? stripped->l4_proto : 0);
-	if (!rc)
-		rc = is_outer4 ? dp_put_outer4(skb, wrap, host, peer, proto_be, !is_big)
-			       : dp_put_outer6(skb, wrap, host, peer, proto_be);
-	if (rc)
-		return DP_R_ENCAP_FAILED;
-	skb->mark = host->gre_mark;
-	return 0;
-}
-
-/* A priority tag is valid on one link only. The fast path leaves tagged frames alone. */
+/* A priority tag is valid on one link only. */
 static __always_inline int dp_untag(struct __sk_buff *skb)
 {
 	return skb->vlan_present && bpf_skb_vlan_pop(skb);
@@ -251,36 +198,98 @@ static __always_inline int dp_untag(struct __sk_buff *skb)
 /* Must the datagrams of this merged packet be separated? Each costs a copy of the whole packet, so IP fragments are preferred unless
  * the path is narrow. */
 static __always_inline int dp_is_separated(struct __sk_buff *skb, const struct dp_work *w,
-					   const struct dp_host *host)
+					   const struct dp_host *host, const struct dp_node *node,
+					   __u32 overhead)
 {
-	struct dp_node *node = dp_node_get(w->wrap.node_idx);
-
-	return node && w->pkt.l4_proto == IPPROTO_UDP && dp_path_mtu(host, node) < host->mesh_mtu &&
-	       w->wrap.segment_bytes + dp_overhead(host, node->addr, w->wrap.seq) > node->mtu &&
+	return !dp_mesh_l2 && skb->gso_size && w->pkt.l4_proto == IPPROTO_UDP &&
+	       dp_path_mtu(host, node) < host->mesh_mtu &&
+	       w->wrap.segment_bytes + overhead > node->mtu &&
 	       dp_csum_is_pending(skb, dp_csum_off(w->pkt.l4_off, IPPROTO_UDP));
 }
 
-/* The same as dp_encap_as(), by dp_work.wrap. */
-/* Work: reads pkt; changes wrap. */
-__noinline enum dp_reason dp_encap(struct __sk_buff *skb)
-{
-	struct dp_work *w = dp_work_get();
-	struct dp_host *host = dp_host_get();
+/* The state of a packet that is about to be encapsulated. */
+enum dp_wrapping {
+	DP_BARE,
+	DP_STRIPPED, /* dp_tunnel_strip() has taken it out of a tunnel */
+	DP_WRAPPED, /* it is in a tunnel of the same family. Overwriting that works for all merged packets */
+};
 
-	if (!host || !w || dp_untag(skb))
-		return DP_R_ENCAP_FAILED;
-	w->wrap.is_separated = !dp_mesh_l2 && skb->gso_size && dp_is_separated(skb, w, host);
-	return dp_encap_as(skb, &w->wrap, host, 0);
+/* Makes room for `overhead` bytes of headers towards the node. Returns 0 on success. */
+static __always_inline long dp_make_room(struct __sk_buff *skb, const struct dp_work *w,
+					 const struct dp_host *host, const struct dp_node *node,
+					 __u32 overhead, enum dp_wrapping was)
+{
+	__u64 flags = BPF_F_ADJ_ROOM_FIXED_GSO;
+	__u32 is_outer4 = dp_addr_is_v4(node->addr);
+	long rc;
+
+	if (was == DP_WRAPPED) {
+		__s32 growth = (__s32)(overhead - (w->tunnel.inner_off - w->path.l2));
+
+		return growth && bpf_skb_adjust_room(skb, growth, BPF_ADJ_ROOM_MAC, flags);
+	}
+	if (was == DP_BARE && dp_is_separated(skb, w, host, node, overhead)) {
+		/* No helper can cut a merged packet that the kernel knows to be encapsulated. */
+		skb->tc_index = DP_NOTE_MERGED;
+	} else {
+		flags |= BPF_F_ADJ_ROOM_ENCAP_L4_GRE |
+			 (dp_mesh_l2 ? 0 : BPF_F_ADJ_ROOM_NO_CSUM_RESET);
+		flags |= is_outer4 ? BPF_F_ADJ_ROOM_ENCAP_L3_IPV4 : BPF_F_ADJ_ROOM_ENCAP_L3_IPV6;
+		rc = bpf_skb_adjust_room(skb, (__s32)overhead, BPF_ADJ_ROOM_MAC, flags);
+		/* Some cards also mark a client's packet as a tunnel packet, for example on VXLAN's port. */
+		if ((int)rc != -DP_EALREADY || (was == DP_BARE && skb->gso_size))
+			return rc;
+	}
+	return dp_make_room_again(skb, overhead, is_outer4, w->pkt.l4_proto);
 }
 
-/* The same for a packet that has come out of a tunnel. */
-/* Work: reads pkt, wrap. */
-__noinline enum dp_reason dp_encap_again(struct __sk_buff *skb)
+/* Puts GRE around the IP packet as dp_work.wrap says, and sets the mark that lets it out of the mesh device.
+ * Returns 0, or the reason to drop. After TOO_BIG the packet is unchanged. */
+/* Work: reads path, pkt, tunnel, wrap; changes bytes. */
+__noinline enum dp_reason dp_encap(struct __sk_buff *skb, enum dp_wrapping was)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
+	struct dp_node *node;
+	struct dp_outer o;
+	__u32 overhead;
 
-	return host && w ? dp_encap_as(skb, &w->wrap, host, &w->pkt) : DP_R_ENCAP_FAILED;
+	if (!host || !w || (was == DP_BARE && dp_untag(skb)))
+		return DP_R_ENCAP_FAILED;
+	node = dp_node_get(w->wrap.node_idx);
+	overhead = node ? dp_overhead(host, node->addr, w->wrap.seq) : 0;
+	if (!overhead)
+		return DP_R_NODE_NO_ADDR;
+	o.is_df = w->wrap.segment_bytes + overhead <= host->mesh_mtu;
+	if (!o.is_df && dp_mesh_l2)
+		return DP_R_TOO_BIG;
+	if (!w->wrap.seq || w->wrap.key != DP_GRE_KEY_PING) {
+		dp_mark(&node->has_sent);
+		dp_note_size(skb, host, node, w->wrap.segment_bytes + overhead);
+		if (was != DP_WRAPPED)
+			dp_transit_sent(w->wrap.node_idx, w->wrap.key, w->wrap.segment_bytes);
+	}
+	if (dp_make_room(skb, w, host, node, overhead, was))
+		return DP_R_ENCAP_FAILED;
+	o.peer = node->addr;
+	o.total = skb->len - w->wrap.l2;
+	o.key = w->wrap.key;
+	o.seq = w->wrap.seq;
+	o.ecn = dp_ecn_at(skb, w->wrap.l2 + overhead);
+	o.inner_proto_be = dp_eth_proto(w->pkt.family);
+	dp_fill_outer(w->bytes, dp_addr_is_v4(node->addr) ? 4 : 6, host, &o);
+	skb->mark = host->gre_mark;
+	return dp_store(skb, w->wrap.l2, w->bytes, dp_within(overhead, sizeof(w->bytes)))
+		       ? DP_R_ENCAP_FAILED
+		       : 0;
+}
+
+/* Removes the padding that a link has added to a short frame. Returns 0 on success. */
+static __always_inline int dp_unpad(struct __sk_buff *skb, const struct dp_pkt *p)
+{
+	__u32 frame_bytes = p->l3_off + p->l3_bytes;
+
+	return !skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0);
 }
 
 /* Verdict that sends an encapsulated packet out of the mesh device. */
@@ -345,7 +354,7 @@ __noinline int dp_put_eth(struct __sk_buff *skb, __u32 l2, __u32 family, __u32 i
 	struct dp_host *host = dp_host_get();
 	struct ethhdr eth = {};
 
-	eth.h_proto = family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6);
+	eth.h_proto = dp_eth_proto(family);
 	if (is_uplink && host)
 		__builtin_memcpy(eth.h_dest, host->uplink_mac, sizeof(eth.h_dest));
 	if (!l2 && bpf_skb_change_head(skb, DP_ETH_BYTES, 0))

@@ -18,13 +18,12 @@
 #define DP_ANSWER_TTL 64
 
 /* The link header, back to who sent it. */
-static __always_inline int dp_eth_turn(struct __sk_buff *skb)
+static __always_inline int dp_eth_turn(void *ctx, const enum dp_caller by)
 {
 	__u8 mac[12];
 
-	if (bpf_skb_load_bytes(skb, 0, mac + 6, 6) || bpf_skb_load_bytes(skb, 6, mac, 6))
-		return -1;
-	return (int)bpf_skb_store_bytes(skb, 0, mac, sizeof(mac), 0);
+	return dp_load_by(ctx, by, 0, mac + 6, 6) || dp_load_by(ctx, by, 6, mac, 6) ||
+	       dp_store_by(ctx, by, 0, mac, sizeof(mac));
 }
 
 /* An answer goes back by the interface of its question: out of it, or, to what this machine sends itself, into it. */
@@ -40,15 +39,8 @@ static __always_inline int dp_send_back(const struct __sk_buff *skb)
 #define DP_IP6_MTU_MIN 1280u	/* RFC 8200: nobody may ask for less */
 #define DP_TOS_ERROR 0xc0	/* RFC 1812, 4.3.2.5: internetwork control */
 
-struct dp_error4 {
-	struct iphdr ip;
-	__u8 type, code;
-	__u16 check;
-	__be32 rest_be;
-};
-struct dp_error6 {
-	struct ipv6hdr ip;
-	__u8 type, code;
+struct dp_error_head {
+	__be16 type_code_be;
 	__u16 check;
 	__be32 rest_be;
 };
@@ -114,65 +106,32 @@ static __always_inline __u32 dp_quote_cut(struct __sk_buff *skb, struct dp_work 
 		*ret_sum = (__u32)sum;
 		return bytes;
 	}
-	check_off = exts + (w->pkt.l4_proto == IPPROTO_UDP ? offsetof(struct udphdr, check)
-							   : offsetof(struct tcphdr, check));
+	check_off = dp_csum_off(exts, w->pkt.l4_proto);
 	sum = exts ? bpf_csum_diff(0, 0, (__be32 *)w->bytes, exts, 0) : 0;
 	*ret_sum = (__u64)(__u32)sum + (__u16) ~*(__u16 *)(w->bytes + check_off);
 	return bytes;
 }
 
-static __always_inline int dp_error_put4(struct __sk_buff *skb, const struct dp_pkt *p,
-					 __u32 type_code, __u32 rest, __u32 bytes, __u64 sum)
+/* Fills in the IP header of an answer to *p, whose upper layer has so many bytes. */
+static __always_inline void dp_answer_fill(void *ip, const struct dp_pkt *p, __u32 family,
+					   __u32 l4_proto, __u32 l4_bytes)
 {
-	struct dp_error4 h = {};
+	__u32 total = dp_ip_bytes(family) + l4_bytes;
 
-	h.ip.version = 4;
-	h.ip.ihl = 5;
-	h.ip.tos = DP_TOS_ERROR;
-	h.ip.tot_len = bpf_htons(sizeof(h) + p->l4_off - p->l3_off + bytes);
-	h.ip.frag_off = bpf_htons(0x4000);
-	h.ip.ttl = DP_ANSWER_TTL;
-	h.ip.protocol = IPPROTO_ICMP;
-	h.ip.saddr = ((const dp_word32 *)p->dst)[3];
-	h.ip.daddr = ((const dp_word32 *)p->src)[3];
-	h.ip.check = dp_ip4_csum(&h.ip);
-	h.type = type_code >> 8;
-	h.code = (__u8)type_code;
-	h.rest_be = bpf_htonl(rest);
-	/* The quoted IP header adds nothing: its own checksum sees to that. */
-	sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)&h.type, DP_ICMP_BYTES, 0);
-	h.check = (__u16)~dp_csum_fold(sum);
-	if (bpf_skb_adjust_room(skb, sizeof(h), BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO))
-		return -1;
-	return dp_store(skb, DP_ETH_BYTES, &h, sizeof(h));
+	if (family == 4)
+		dp_fill_ip4(ip, total, p->dst, p->src, l4_proto,
+			    l4_proto == IPPROTO_ICMP ? DP_TOS_ERROR : 0, 1);
+	else
+		dp_fill_ip6(ip, total, p->dst, p->src, l4_proto, 0);
 }
 
-static __always_inline int dp_error_put6(struct __sk_buff *skb, const struct dp_pkt *p,
-					 __u32 type_code, __u32 rest, __u32 bytes, __u64 sum)
+/* Gives the frame that header, and addresses it to its sender. Returns 0 on success. */
+static __always_inline int dp_answer_put(struct __sk_buff *skb, struct dp_work *w, __u32 l4_proto,
+					 __u32 l4_bytes)
 {
-	__u32 payload = DP_ICMP_BYTES + sizeof(struct ipv6hdr) + bytes;
-	struct dp_error6 h = {};
-
-	/* What is quoted of the fixed header, then what goes in front of it. */
-	if (bpf_skb_load_bytes(skb, p->l3_off, &h.ip, sizeof(h.ip)))
-		return -1;
-	sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)&h.ip, sizeof(h.ip), 0);
-	__builtin_memset(&h.ip, 0, sizeof(h.ip));
-	h.ip.version = 6;
-	h.ip.payload_len = bpf_htons(payload);
-	h.ip.nexthdr = IPPROTO_ICMPV6;
-	h.ip.hop_limit = DP_ANSWER_TTL;
-	dp_addr_copy(&h.ip.saddr, p->dst);
-	dp_addr_copy(&h.ip.daddr, p->src);
-	h.type = type_code >> 8;
-	h.code = (__u8)type_code;
-	h.rest_be = bpf_htonl(rest);
-	sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)&h.ip.saddr, 32 + DP_ICMP_BYTES, 0);
-	sum += bpf_htons(payload) + bpf_htons(IPPROTO_ICMPV6);
-	h.check = (__u16)~dp_csum_fold(sum);
-	if (bpf_skb_adjust_room(skb, sizeof(h), BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO))
-		return -1;
-	return dp_store(skb, DP_ETH_BYTES, &h, sizeof(h));
+	dp_answer_fill(w->bytes, &w->pkt, w->pkt.family, l4_proto, l4_bytes);
+	return dp_store(skb, DP_ETH_BYTES, w->bytes, dp_ip_bytes(w->pkt.family)) ||
+	       dp_eth_turn(skb, DP_BY_TC);
 }
 
 /* Makes the packet an ICMP error about itself, type_code being type * 256 +
@@ -181,20 +140,38 @@ static __always_inline int dp_error_put6(struct __sk_buff *skb, const struct dp_
 __noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
 {
 	struct dp_work *w = dp_work_get();
+	struct dp_error_head h = {bpf_htons(type_code), 0, bpf_htonl(rest)};
+	__u32 bytes, ip_bytes;
 	__u64 sum = 0;
-	__u32 bytes;
-	int rc;
 
 	if (!w)
 		return -1;
 	bytes = dp_quote_cut(skb, w, &sum);
 	if (!bytes)
 		return -1;
-	if (w->pkt.family == 4)
-		rc = dp_error_put4(skb, &w->pkt, type_code, rest, bytes, sum);
-	else
-		rc = dp_error_put6(skb, &w->pkt, type_code, rest, bytes, sum);
-	return rc || dp_eth_turn(skb) ? -1 : 0;
+	bytes += sizeof(h) + dp_fixed_header(&w->pkt);
+	/* A quoted IPv4 header adds nothing to the sum, because of its own checksum. */
+	if (w->pkt.family == 6) {
+		if (bpf_skb_load_bytes(skb, w->pkt.l3_off, w->bytes, sizeof(struct ipv6hdr)))
+			return -1;
+		sum += (__u32)bpf_csum_diff(0, 0, (__be32 *)w->bytes, sizeof(struct ipv6hdr), 0);
+		sum += dp_pseudo_sum(&w->pkt, IPPROTO_ICMPV6, bytes);
+	}
+	h.check = (__u16)~dp_csum_fold(sum + h.type_code_be + h.rest_be);
+	ip_bytes = dp_ip_bytes(w->pkt.family);
+	if (bpf_skb_adjust_room(skb, ip_bytes + sizeof(h), BPF_ADJ_ROOM_MAC,
+				BPF_F_ADJ_ROOM_FIXED_GSO) ||
+	    dp_store(skb, DP_ETH_BYTES + ip_bytes, &h, sizeof(h)))
+		return -1;
+	return -dp_answer_put(skb, w, w->pkt.family == 4 ? IPPROTO_ICMP : IPPROTO_ICMPV6, bytes);
+}
+
+static __always_inline int dp_too_big_make(struct __sk_buff *skb, __u32 family, __u32 mtu)
+{
+	if (family == 4)
+		return dp_error_make(skb, DP_ICMP4_UNREACH << 8 | DP_ICMP4_TOO_BIG, mtu & 0xffff);
+	return dp_error_make(skb, DP_ICMP6_TOO_BIG << 8,
+			     mtu < DP_IP6_MTU_MIN ? DP_IP6_MTU_MIN : mtu);
 }
 
 /* Makes the reply, bare at Ethernet, the error of a router that cannot fragment it: 0, or -1 if it
@@ -203,16 +180,11 @@ __noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
 __noinline int dp_reply_error_make(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	__u32 mtu;
 
 	if (!w || w->pkt.frag == DP_FRAG_LATER || dp_is_icmp(&w->pkt) ||
 	    !dp_rate_take(DP_RATE_ERROR, DP_RATE_ERROR_MAX))
 		return -1;
-	mtu = w->route.exceeded_mtu;
-	if (w->pkt.family == 4)
-		return dp_error_make(skb, DP_ICMP4_UNREACH << 8 | DP_ICMP4_TOO_BIG, mtu & 0xffff);
-	return dp_error_make(skb, DP_ICMP6_TOO_BIG << 8,
-			     mtu < DP_IP6_MTU_MIN ? DP_IP6_MTU_MIN : mtu);
+	return dp_too_big_make(skb, w->pkt.family, w->route.exceeded_mtu);
 }
 
 #endif

@@ -8,94 +8,67 @@
 #ifndef DP_NAT_H
 #define DP_NAT_H
 
+#include "bpf/lib/dp_csum.h"
 #include "bpf/lib/dp_work.h"
 
-static __always_inline int dp_nat_addr(struct __sk_buff *skb, const struct dp_pkt *p,
-				       const struct dp_nat *n, __u32 csum_off, __u64 csum_flags)
+enum dp_side { DP_DESTINATION, DP_SOURCE };
+
+/* Describes a rewrite for dp_nat() or dp_icmp_nat(). */
+static __always_inline void dp_nat_set(struct dp_work *w, enum dp_side side, const void *addr,
+				       __be16 sport_be, __be16 dport_be)
 {
-	const __u8 *old = n->is_src ? p->src : p->dst;
-	__s64 diff;
-	__u32 off;
-
-	if (p->family == 4) {
-		__be32 from = ((const dp_word32 *)old)[3], to = ((const dp_word32 *)n->addr)[3];
-
-		off = p->l3_off +
-		      (n->is_src ? offsetof(struct iphdr, saddr) : offsetof(struct iphdr, daddr));
-		if (bpf_l4_csum_replace(skb, csum_off, from, to,
-					csum_flags | BPF_F_PSEUDO_HDR | sizeof(to)) ||
-		    bpf_l3_csum_replace(skb, p->l3_off + offsetof(struct iphdr, check), from, to,
-					sizeof(to)))
-			return -1;
-		return bpf_skb_store_bytes(skb, off, &to, sizeof(to), 0);
-	}
-	off = p->l3_off +
-	      (n->is_src ? offsetof(struct ipv6hdr, saddr) : offsetof(struct ipv6hdr, daddr));
-	diff = bpf_csum_diff((__be32 *)old, 16, (__be32 *)n->addr, 16, 0);
-	if (diff < 0 ||
-	    bpf_l4_csum_replace(skb, csum_off, 0, (__u64)diff, csum_flags | BPF_F_PSEUDO_HDR))
-		return -1;
-	return bpf_skb_store_bytes(skb, off, n->addr, 16, BPF_F_RECOMPUTE_CSUM);
+	dp_addr_copy(w->nat.addr, addr);
+	w->nat.sport_be = sport_be;
+	w->nat.dport_be = dport_be;
+	w->nat.is_src = side == DP_SOURCE;
 }
 
-/* No transport header here, and no checksum of one. */
-static __always_inline int dp_nat_addr_only(struct __sk_buff *skb, const struct dp_pkt *p,
-					    const struct dp_nat *n)
+static __always_inline __u32 dp_addr_off(const struct dp_pkt *p, __u32 is_src)
 {
-	const __u8 *old = n->is_src ? p->src : p->dst;
-	__u32 off;
-
-	if (p->family == 4) {
-		__be32 from = ((const dp_word32 *)old)[3], to = ((const dp_word32 *)n->addr)[3];
-
-		off = p->l3_off +
-		      (n->is_src ? offsetof(struct iphdr, saddr) : offsetof(struct iphdr, daddr));
-		if (bpf_l3_csum_replace(skb, p->l3_off + offsetof(struct iphdr, check), from, to,
-					sizeof(to)))
-			return -1;
-		return bpf_skb_store_bytes(skb, off, &to, sizeof(to), 0);
-	}
-	off = p->l3_off +
-	      (n->is_src ? offsetof(struct ipv6hdr, saddr) : offsetof(struct ipv6hdr, daddr));
-	return bpf_skb_store_bytes(skb, off, n->addr, 16, BPF_F_RECOMPUTE_CSUM);
+	if (p->family == 4)
+		return p->l3_off + offsetof(struct iphdr, daddr) - (is_src ? 4 : 0);
+	return p->l3_off + offsetof(struct ipv6hdr, daddr) - (is_src ? 16 : 0);
 }
 
-static __always_inline int dp_nat_port(struct __sk_buff *skb, __u32 off, __be16 from, __be16 to,
-				       __u32 csum_off, __u64 csum_flags)
+/* Here and below, `diff` is what the new address adds to a checksum. */
+static __always_inline int dp_nat_l3(struct __sk_buff *skb, const struct dp_pkt *p,
+				     const struct dp_nat *n, __u32 diff)
 {
-	if (from == to)
-		return 0;
-	if (bpf_l4_csum_replace(skb, csum_off, from, to, csum_flags | sizeof(to)))
+	if (p->family == 6)
+		return dp_store(skb, dp_addr_off(p, n->is_src), n->addr, 16);
+	return bpf_skb_store_bytes(skb, dp_addr_off(p, n->is_src), n->addr + 12, 4, 0) ||
+	       bpf_l3_csum_replace(skb, p->l3_off + offsetof(struct iphdr, check), 0, diff, 0);
+}
+
+static __always_inline int dp_nat_l4(struct __sk_buff *skb, const struct dp_pkt *p,
+				     const struct dp_nat *n, __u32 diff)
+{
+	const dp_word32 *old_ports = (const void *)&p->sport_be,
+			*ports = (const void *)&n->sport_be;
+	__u64 flags = p->l4_proto == IPPROTO_UDP ? BPF_F_MARK_MANGLED_0 : 0;
+	__u32 csum_off = dp_csum_off(p->l4_off, p->l4_proto);
+
+	if (bpf_l4_csum_replace(skb, csum_off, 0, diff, flags | BPF_F_PSEUDO_HDR))
 		return -1;
-	return bpf_skb_store_bytes(skb, off, &to, sizeof(to), 0);
+	return *ports != *old_ports &&
+	       (bpf_l4_csum_replace(skb, csum_off, *old_ports, *ports, flags | sizeof(*ports)) ||
+		bpf_skb_store_bytes(skb, p->l4_off, ports, sizeof(*ports), 0));
 }
 
 /* Rewrites dp_work.pkt as dp_work.nat says; of a later fragment, the address alone. 0, or negative and the packet may be
  * half rewritten: drop it. Offsets in dp_work.pkt are those of now. */
-/* Work: changes nat, pkt. */
+/* Work: reads nat, pkt. */
 __noinline int dp_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	const struct dp_nat *n;
-	const struct dp_pkt *p;
-	__u32 is_udp, csum_off;
-	__u64 csum_flags;
+	__u32 diff;
 
 	if (!w)
 		return -1;
-	p = &w->pkt;
-	n = &w->nat;
-	if (p->frag == DP_FRAG_LATER)
-		return dp_nat_addr_only(skb, p, n);
-	is_udp = p->l4_proto == IPPROTO_UDP;
-	csum_off = p->l4_off +
-		   (is_udp ? offsetof(struct udphdr, check) : offsetof(struct tcphdr, check));
-	csum_flags = is_udp ? BPF_F_MARK_MANGLED_0 : 0;
-	if (dp_nat_addr(skb, p, n, csum_off, csum_flags))
+	diff = dp_csum_addr(w->nat.is_src ? w->pkt.src : w->pkt.dst, w->nat.addr, w->pkt.family);
+	if (w->pkt.frag != DP_FRAG_LATER && dp_nat_l4(skb, &w->pkt, &w->nat, diff))
 		return -1;
-	if (dp_nat_port(skb, p->l4_off, p->sport_be, n->sport_be, csum_off, csum_flags))
-		return -1;
-	return dp_nat_port(skb, p->l4_off + 2, p->dport_be, n->dport_be, csum_off, csum_flags);
+	return dp_nat_l3(skb, &w->pkt, &w->nat, diff) ? -1 : 0;
 }
 
 #define DP_TCP_OPT_MSS 2
@@ -149,8 +122,7 @@ __noinline int dp_clamp_mss(struct __sk_buff *skb, __u32 l4_off, __u32 l4_bytes,
 static __always_inline int dp_clamp_syn(struct __sk_buff *skb, const struct dp_pkt *p,
 					__u32 mesh_mtu, __u32 overhead)
 {
-	__u32 headers = (p->family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr)) +
-			sizeof(struct tcphdr);
+	__u32 headers = dp_ip_bytes(p->family) + sizeof(struct tcphdr);
 
 	if (p->l4_proto != IPPROTO_TCP || !(p->tcp_flags & DP_TCP_SYN) ||
 	    mesh_mtu <= overhead + headers)

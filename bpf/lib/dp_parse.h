@@ -22,6 +22,7 @@
 
 #include "bpf/abi/dp_hash.h"
 #include "bpf/abi/dp_reasons.h"
+#include "bpf/lib/dp_result.h"
 
 #define DP_EXT_MAX 6 /* IPv6 extension headers; a host's own stack never sends more than four */
 #define DP_OFF_MAX                                                                                 \
@@ -77,6 +78,15 @@ static __always_inline void *dp_packet_at(void *data, __u32 off)
 	return data + off;
 }
 
+/* The nearest value from 1 to max, in a form whose bounds the verifier sees. */
+static __always_inline __u64 dp_within(__u64 value, const __u64 max)
+{
+	asm volatile("if %0 >= 1 goto +1; %0 = 1; if %0 <= %1 goto +1; %0 = %1"
+		     : "+r"(value)
+		     : "i"(max));
+	return value;
+}
+
 static __always_inline void dp_addr_copy(void *to, const void *from)
 {
 	dp_word32 *t = to;
@@ -126,11 +136,27 @@ static __always_inline int dp_eth_is_ours(const struct ethhdr *eth)
 		 eth->h_source[4] | eth->h_source[5]);
 }
 
+/* The size of an IP header without options or extension headers. */
+static __always_inline __u32 dp_ip_bytes(__u32 family)
+{
+	return family == 4 ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
+}
+
+static __always_inline __be16 dp_eth_proto(__u32 family)
+{
+	return family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6);
+}
+
+static __always_inline int dp_has_options(const struct dp_pkt *p)
+{
+	return p->l4_off != p->l3_off + dp_ip_bytes(p->family);
+}
+
 static __always_inline enum dp_reason dp_parse_ip4(void *data, void *end, __u32 l3_off,
 						   struct dp_pkt *p)
 {
 	struct iphdr *ip = data + l3_off;
-	__u32 frag, header_bytes;
+	__u32 header_bytes = sizeof(*ip);
 
 	if ((void *)(ip + 1) > end)
 		return DP_R_BAD_PACKET;
@@ -138,28 +164,32 @@ static __always_inline enum dp_reason dp_parse_ip4(void *data, void *end, __u32 
 	dp_addr_map4(p->src, ip->saddr);
 	dp_addr_map4(p->dst, ip->daddr);
 	p->has_addrs = 1;
-	header_bytes = ip->ihl * 4u;
-	if (ip->version != 4 || header_bytes < sizeof(*ip))
-		return DP_R_BAD_PACKET;
-	frag = bpf_ntohs(ip->frag_off);
-	if (frag & 0x3fff) {
+	if (DP_RARE(*(__u8 *)ip != 0x45)) {
+		header_bytes = ip->ihl * 4u;
+		if (ip->version != 4 || header_bytes <= sizeof(*ip))
+			return DP_R_BAD_PACKET;
+	}
+	if (DP_RARE(ip->frag_off & bpf_htons(0x3fff))) {
+		__u32 frag = bpf_ntohs(ip->frag_off);
+
 		p->frag = frag & 0x1fff ? DP_FRAG_LATER : DP_FRAG_FIRST;
 		p->frag_id = ip->id;
 		p->frag_at = (__u16)((frag & 0x1fff) * 8);
 		p->frag_head4 = ip->ihl;
 	}
-	p->is_df = !!(frag & 0x4000);
+	p->is_df = !!(ip->frag_off & bpf_htons(0x4000));
 	p->l3_bytes = bpf_ntohs(ip->tot_len);
 	p->l4_proto = ip->protocol;
 	p->l4_off = l3_off + header_bytes;
 	return 0;
 }
 
-/* Walks the extension headers from `next` at `off` to the upper layer. */
-static __always_inline enum dp_reason dp_parse_ext6(void *data, void *end, __u32 l3_off, __u8 next,
+/* Walks the extension headers from the fixed header to the upper layer. */
+static __always_inline enum dp_reason dp_parse_ext6(void *data, void *end, __u32 l3_off,
 						    struct dp_pkt *p)
 {
 	__u32 off = l3_off + sizeof(struct ipv6hdr);
+	__u8 next = p->l4_proto;
 
 	/* Unrolled: before Linux 6.7 the verifier refuses a loop that the compiler lets fall back into its head. */
 #pragma clang loop unroll(full)
@@ -219,7 +249,38 @@ static __always_inline enum dp_reason dp_parse_ip6(void *data, void *end, __u32 
 		return DP_R_BAD_PACKET;
 	p->l3_bytes = bpf_ntohs(ip->payload_len) ? bpf_ntohs(ip->payload_len) + sizeof(*ip) : 0;
 	p->is_df = 1;
-	return dp_parse_ext6(data, end, l3_off, ip->nexthdr, p);
+	p->l4_proto = ip->nexthdr;
+	p->l4_off = l3_off + sizeof(*ip);
+	return 0;
+}
+
+/* Zeroes *p, and fills it from the headers in front of the upper layer. */
+static __always_inline enum dp_reason dp_parse_l3(void *data, void *end, __u32 l3_off, int is_v4,
+						  struct dp_pkt *p)
+{
+	__builtin_memset(p, 0, sizeof(*p));
+	p->l3_off = l3_off;
+	if (l3_off > DP_OFF_MAX)
+		return DP_R_BAD_PACKET;
+	/* The same once more, where the compiler can't lose it: the verifier forgets a check of what was on the stack. */
+	asm volatile("%0 &= 0x1ff" : "+r"(l3_off));
+	if (is_v4)
+		return dp_parse_ip4(data, end, l3_off, p);
+	return dp_parse_ip6(data, end, l3_off, p) ?: dp_parse_ext6(data, end, l3_off, p);
+}
+
+/* The same for XDP's fast paths, which need constant offsets. Returns 0 unless an IP header without options follows the Ethernet
+ * header. An IPv6 extension header appears as the protocol. */
+static __always_inline int dp_parse_plain(void *data, void *end, const __u32 family,
+					  struct dp_pkt *p)
+{
+	enum dp_reason rc;
+
+	p->l3_off = ETH_HLEN;
+	p->frag = p->tcp_flags = 0;
+	rc = family == 4 ? dp_parse_ip4(data, end, ETH_HLEN, p)
+			 : dp_parse_ip6(data, end, ETH_HLEN, p);
+	return !DP_RARE(rc || p->frag || dp_has_options(p));
 }
 
 /* ICMP of the packet's own family; the other one's is just a protocol that nobody serves. */
@@ -270,17 +331,8 @@ static __always_inline enum dp_reason dp_parse_l4(void *data, void *end, struct 
 static __always_inline enum dp_reason dp_parse(void *data, void *end, __u32 l3_off,
 					       __be16 eth_proto_be, struct dp_pkt *p)
 {
-	enum dp_reason rc;
-
-	__builtin_memset(p, 0, sizeof(*p));
-	p->l3_off = l3_off;
-	if (l3_off > DP_OFF_MAX)
-		return DP_R_BAD_PACKET;
-	/* The same once more, where the compiler can't lose it: the verifier forgets a check of what was on the stack. */
-	asm volatile("%0 &= 0x1ff" : "+r"(l3_off));
-	rc = eth_proto_be == bpf_htons(ETH_P_IP) ? dp_parse_ip4(data, end, l3_off, p)
-						 : dp_parse_ip6(data, end, l3_off, p);
-	return rc ? rc : dp_parse_l4(data, end, p);
+	return dp_parse_l3(data, end, l3_off, eth_proto_be == bpf_htons(ETH_P_IP), p)
+		       ?: dp_parse_l4(data, end, p);
 }
 
 /* Is all of the packet, by its own header, within `frame_bytes`, and its headers within it? */

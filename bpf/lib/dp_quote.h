@@ -7,6 +7,7 @@
 #ifndef DP_QUOTE_H
 #define DP_QUOTE_H
 
+#include "bpf/lib/dp_nat.h"
 #include "bpf/lib/dp_work.h"
 
 #define DP_ICMP_BYTES 8u
@@ -37,54 +38,15 @@ static __always_inline int dp_icmp_is_error(const struct dp_pkt *p)
 	return p->icmp_type >= DP_ICMP6_UNREACH && p->icmp_type <= DP_ICMP6_PARAM;
 }
 
-static __always_inline __u16 dp_csum_fold(__u64 sum)
-{
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (__u16)sum;
-}
-
-/* The checksum after what it covers has changed by `diff` (new minus old, not folded). */
-static __always_inline __u16 dp_csum_apply(__u16 check, __u64 diff)
-{
-	return (__u16)~dp_csum_fold((__u16)~check + diff);
-}
-
-/* One 16-bit word became another. */
-static __always_inline __u64 dp_csum_word(__u16 from, __u16 to)
-{
-	return (__u64)(__u16)~from + to;
-}
-
-/* One address became another; the family says how much of it stands in a packet. Both 4-aligned. */
-static __always_inline __u64 dp_csum_addr(const __u8 *from, const __u8 *to, __u32 family)
-{
-	if (family == 4)
-		return (__u32)bpf_csum_diff((__be32 *)(from + 12), 4, (__be32 *)(to + 12), 4, 0);
-	return (__u32)bpf_csum_diff((__be32 *)from, 16, (__be32 *)to, 16, 0);
-}
-
-static __always_inline int dp_store(struct __sk_buff *skb, __u32 off, const void *from, __u32 bytes)
-{
-	return (int)bpf_skb_store_bytes(skb, off, from, bytes, BPF_F_RECOMPUTE_CSUM);
-}
-
 /* Reads it into *e, as it stands: headers up to the ports, more need not be there. 0, or nothing to go by. */
 static __always_inline int dp_embed_parse(void *data, void *end, const struct dp_pkt *p,
 					  struct dp_pkt *e)
 {
 	__u32 off = p->l4_off + DP_ICMP_BYTES;
 	__be16 *ports;
-	enum dp_reason rc;
 
-	__builtin_memset(e, 0, sizeof(*e));
-	e->l3_off = off;
-	if (off > DP_OFF_MAX)
-		return -1;
-	rc = p->family == 4 ? dp_parse_ip4(data, end, off, e) : dp_parse_ip6(data, end, off, e);
-	if (rc || !dp_is_tcp_udp(e) || e->frag == DP_FRAG_LATER)
+	if (dp_parse_l3(data, end, off, p->family == 4, e) || !dp_is_tcp_udp(e) ||
+	    e->frag == DP_FRAG_LATER)
 		return -1;
 	off = e->l4_off;
 	/* What lies behind the packet, as the link's padding, it doesn't quote. */
@@ -165,6 +127,17 @@ static __always_inline int dp_embed_check(struct __sk_buff *skb, __u32 off, __u6
 	return dp_store(skb, off, &now, sizeof(now));
 }
 
+/* Replaces an address of the error or of its quote, which changes sums by `diff`. *ret_icmp is as for dp_embed_check(). */
+static __always_inline int dp_icmp_put_addr(struct __sk_buff *skb, const struct dp_pkt *p,
+					    __u32 is_src, const __u8 *addr, __u64 diff,
+					    __u64 *ret_icmp)
+{
+	if (p->family == 6)
+		return dp_store(skb, dp_addr_off(p, is_src), addr, 16);
+	return dp_store(skb, dp_addr_off(p, is_src), addr + 12, 4) ||
+	       dp_embed_check(skb, p->l3_off + offsetof(struct iphdr, check), diff, 0, ret_icmp);
+}
+
 /* The quoted packet: its address on our side, its ports, its checksums. dp_work.nat has ports in the order in which they
  * stand there. *ret_icmp grows by what that changes. */
 static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_work *w,
@@ -176,19 +149,8 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 	__u64 addr_diff = dp_csum_addr(e->dst, n->addr, e->family), diff;
 	__be16 ports[2];
 
-	if (e->family == 4) {
-		off = e->l3_off +
-		      (n->is_src ? offsetof(struct iphdr, daddr) : offsetof(struct iphdr, saddr));
-		if (dp_store(skb, off, n->addr + 12, 4) ||
-		    dp_embed_check(skb, e->l3_off + offsetof(struct iphdr, check), addr_diff, 0,
-				   ret_icmp))
-			return -1;
-	} else {
-		off = e->l3_off + (n->is_src ? offsetof(struct ipv6hdr, daddr)
-					     : offsetof(struct ipv6hdr, saddr));
-		if (dp_store(skb, off, n->addr, 16))
-			return -1;
-	}
+	if (dp_icmp_put_addr(skb, e, !n->is_src, n->addr, addr_diff, ret_icmp))
+		return -1;
 	diff = n->is_src ? dp_csum_word(e->sport_be, n->sport_be) +
 				   dp_csum_word(e->dport_be, n->dport_be)
 			 : dp_csum_word(e->dport_be, n->sport_be) +
@@ -199,8 +161,7 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 	ports[1] = n->dport_be;
 	if (dp_store(skb, e->l4_off, ports, sizeof(ports)))
 		return -1;
-	off = e->l4_off +
-	      (is_udp ? offsetof(struct udphdr, check) : offsetof(struct tcphdr, check));
+	off = dp_csum_off(e->l4_off, e->l4_proto);
 	return dp_embed_has(w, off) ? dp_embed_check(skb, off, diff, is_udp, ret_icmp) : 0;
 }
 
@@ -210,32 +171,17 @@ static __always_inline int dp_embed_nat(struct __sk_buff *skb, const struct dp_w
 __noinline int dp_icmp_nat(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	__u64 icmp = 0, addr_diff;
-	const __u8 *old;
-	__u32 off;
+	__u64 icmp = 0, ignored = 0, addr_diff;
 
 	if (!w || dp_embed_nat(skb, w, &icmp))
 		return -1;
-	old = w->nat.is_src ? w->pkt.src : w->pkt.dst;
-	addr_diff = dp_csum_addr(old, w->nat.addr, w->pkt.family);
-	if (w->pkt.family == 4) {
-		__u64 ignored = 0;
-
-		off = w->pkt.l3_off + (w->nat.is_src ? offsetof(struct iphdr, saddr)
-						     : offsetof(struct iphdr, daddr));
-		if (dp_store(skb, off, w->nat.addr + 12, 4) ||
-		    dp_embed_check(skb, w->pkt.l3_off + offsetof(struct iphdr, check), addr_diff, 0,
-				   &ignored))
-			return -1;
-	} else {
-		off = w->pkt.l3_off + (w->nat.is_src ? offsetof(struct ipv6hdr, saddr)
-						     : offsetof(struct ipv6hdr, daddr));
-		if (dp_store(skb, off, w->nat.addr, 16))
-			return -1;
+	addr_diff =
+		dp_csum_addr(w->nat.is_src ? w->pkt.src : w->pkt.dst, w->nat.addr, w->pkt.family);
+	if (dp_icmp_put_addr(skb, &w->pkt, w->nat.is_src, w->nat.addr, addr_diff, &ignored))
+		return -1;
+	if (w->pkt.family == 6)
 		icmp += addr_diff; /* of the pseudo header */
-	}
-	addr_diff = 0;
-	return dp_embed_check(skb, w->pkt.l4_off + 2, icmp, 0, &addr_diff);
+	return dp_embed_check(skb, w->pkt.l4_off + 2, icmp, 0, &ignored);
 }
 
 #endif

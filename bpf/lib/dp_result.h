@@ -35,6 +35,10 @@ enum dp_step {
 };
 #define DP_STOP(reason, action) ((enum dp_step)DP_OUT(reason, action))
 
+/* The kind of program that runs code which XDP and TC share. The trace is an XDP program. */
+enum dp_caller { DP_BY_TC, DP_BY_XDP, DP_BY_TRACE };
+#define DP_DROP(by, reason) DP_STOP(reason, (by) == DP_BY_TC ? TC_ACT_SHOT : (int)XDP_DROP)
+
 /* For the fast paths: the compiler keeps the usual case in registers and in one straight line. */
 #define DP_RARE(condition) __builtin_expect(!!(condition), 0)
 

@@ -111,88 +111,49 @@ static __always_inline int dp_see_wants(__u32 reason)
 	return dp_see_turn(&left->capture, ctl->capture_every);
 }
 
-/* A record with all but the data in it, or 0: no room. */
-static __always_inline struct dp_captured *dp_see_record(__u32 hook, int out, __u32 ifindex,
-							 __u32 frame_bytes)
+/* Records the program's time and captures its packet, if this packet is sampled. */
+static __always_inline int dp_see_end(void *ctx, const enum dp_caller by, __u32 hook,
+				      __u64 began_ns, int out)
 {
-	struct dp_captured *rec = bpf_ringbuf_reserve(&dp_capture, sizeof(*rec), 0);
+	struct __sk_buff *skb = ctx;
+	struct xdp_md *xdp = ctx;
+	struct dp_captured *rec;
+	__u32 last;
 
+	if (began_ns != DP_SEE_CAPTURE_ONLY)
+		dp_see_time(began_ns, hook);
+	if (!dp_see_wants(DP_OUT_REASON(out)))
+		return 0;
+	rec = bpf_ringbuf_reserve(&dp_capture, sizeof(*rec), 0);
 	if (!rec) {
 		dp_hist_bump(DP_HIST_LOST, 1);
 		return 0;
 	}
 	rec->time_ns = bpf_ktime_get_ns();
-	rec->ifindex = ifindex;
-	rec->frame_bytes = frame_bytes;
+	rec->ifindex = by == DP_BY_TC ? skb->ifindex : xdp->ingress_ifindex;
+	rec->frame_bytes = by == DP_BY_TC ? skb->len : xdp->data_end - xdp->data;
 	rec->hook = (__u8)hook;
 	rec->action = (__u8)DP_OUT_ACTION(out);
 	rec->reason = DP_OUT_REASON(out);
-	return rec;
-}
-
-/* The compiler forgets what it knows of x, so that it keeps the check that the verifier asks for. */
-#define DP_KEEP(x) __asm__ volatile("" : "+r"(x))
-
-/* Work: none. */
-__noinline int dp_capture_xdp(struct xdp_md *ctx, __u32 hook, int out)
-{
-	__u32 frame_bytes = (__u32)(ctx->data_end - ctx->data);
-	__u32 bytes = frame_bytes < DP_CAPTURE_BYTES ? frame_bytes : DP_CAPTURE_BYTES;
-	struct dp_captured *rec;
-	__u32 last;
-
-	if (!dp_see_wants(DP_OUT_REASON(out)))
-		return 0;
-	rec = dp_see_record(hook, out, ctx->ingress_ifindex, frame_bytes);
-	if (!rec)
-		return 0;
-	last = bytes - 1;
-	DP_KEEP(last);
-	if (last >= DP_CAPTURE_BYTES || bpf_xdp_load_bytes(ctx, 0, rec->data, last + 1))
-		bytes = 0;
-	rec->bytes = (__u16)bytes;
+	rec->bytes = rec->frame_bytes < DP_CAPTURE_BYTES ? rec->frame_bytes : DP_CAPTURE_BYTES;
+	last = rec->bytes - 1;
+	barrier_var(last); /* keeps the check that the verifier needs */
+	if (last >= DP_CAPTURE_BYTES || dp_load_by(ctx, by, 0, rec->data, last + 1))
+		rec->bytes = 0;
 	bpf_ringbuf_submit(rec, 0);
 	return 0;
 }
 
 /* Work: none. */
-__noinline int dp_capture_tc(struct __sk_buff *skb, __u32 hook, int out)
+__noinline int dp_see_xdp(struct xdp_md *ctx, __u32 hook, __u64 began_ns, int out)
 {
-	__u32 frame_bytes = skb->len;
-	__u32 bytes = frame_bytes < DP_CAPTURE_BYTES ? frame_bytes : DP_CAPTURE_BYTES;
-	struct dp_captured *rec;
-	__u32 last;
-
-	if (!dp_see_wants(DP_OUT_REASON(out)))
-		return 0;
-	rec = dp_see_record(hook, out, skb->ifindex, frame_bytes);
-	if (!rec)
-		return 0;
-	last = bytes - 1;
-	DP_KEEP(last);
-	if (last >= DP_CAPTURE_BYTES || bpf_skb_load_bytes(skb, 0, rec->data, last + 1))
-		bytes = 0;
-	rec->bytes = (__u16)bytes;
-	bpf_ringbuf_submit(rec, 0);
-	return 0;
+	return dp_see_end(ctx, DP_BY_XDP, hook, began_ns, out);
 }
 
-static __always_inline void dp_see_xdp(struct xdp_md *ctx, __u32 hook, __u64 began_ns, int out)
+/* Work: none. */
+__noinline int dp_see_tc(struct __sk_buff *skb, __u32 hook, __u64 began_ns, int out)
 {
-	if (!began_ns)
-		return;
-	if (began_ns != DP_SEE_CAPTURE_ONLY)
-		dp_see_time(began_ns, hook);
-	dp_capture_xdp(ctx, hook, out);
-}
-
-static __always_inline void dp_see_tc(struct __sk_buff *skb, __u32 hook, __u64 began_ns, int out)
-{
-	if (!began_ns)
-		return;
-	if (began_ns != DP_SEE_CAPTURE_ONLY)
-		dp_see_time(began_ns, hook);
-	dp_capture_tc(skb, hook, out);
+	return dp_see_end(skb, DP_BY_TC, hook, began_ns, out);
 }
 
 #endif

@@ -75,28 +75,22 @@ static __always_inline int dp_send_frame(struct __sk_buff *skb, __u32 l3_off, co
 	return (int)bpf_redirect(ifindex, 0);
 }
 
-/* The verdict that sends a packet that dp_encap_as() has encapsulated by *wrap. Only WireGuard carries what exceeds the mesh MTU. */
-static __always_inline int dp_send_node(struct __sk_buff *skb, const struct dp_wrap *wrap,
-					const struct dp_host *host)
-{
-	struct dp_l2 *l2 = dp_has_site ? dp_l2_to(wrap->node_idx) : 0;
-
-	if (!l2 || wrap->segment_bytes + dp_overhead(host, l2->addr, wrap->seq) > host->mesh_mtu)
-		return dp_send_mesh(host);
-	return dp_send_frame(skb, wrap->l2, l2->dst, l2->ifindex);
-}
-
-/* The same by dp_work.wrap. Fragments take WireGuard: a small last one must not overtake the large first one. */
+/* The verdict that sends a packet after dp_encap(). Only WireGuard carries what exceeds the mesh MTU. It also carries fragments,
+ * because a small last one must not overtake the large first one. */
 /* Work: reads pkt, wrap. */
 __noinline int dp_send_wrapped(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
+	struct dp_l2 *l2;
 
 	if (!w || !host)
 		return TC_ACT_SHOT;
-	return w->pkt.frag || DP_NOTE_OF(skb) == DP_NOTE_MERGED ? dp_send_mesh(host)
-								: dp_send_node(skb, &w->wrap, host);
+	l2 = dp_has_site ? dp_l2_to(w->wrap.node_idx) : 0;
+	if (!l2 || w->pkt.frag || DP_NOTE_OF(skb) == DP_NOTE_MERGED ||
+	    w->wrap.segment_bytes + dp_overhead(host, l2->addr, w->wrap.seq) > host->mesh_mtu)
+		return dp_send_mesh(host);
+	return dp_send_frame(skb, w->wrap.l2, l2->dst, l2->ifindex);
 }
 
 #endif

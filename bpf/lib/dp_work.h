@@ -31,9 +31,6 @@
 #define DP_NOTE_DATAGRAM 0xe300u  /* its clone, which is to become the datagram at cb[0] */
 #define DP_NOTE_OF(skb) ((skb)->tc_index & 0xff00u)
 
-/* A global function must use its context, else the compiler passes none and the verifier refuses the call. */
-#define DP_USES(ctx) asm volatile("" : : "r"(ctx))
-
 /* Which backend gets a packet. */
 struct dp_choice {
 	__u64 backend_word;
@@ -124,7 +121,6 @@ struct dp_wrap {
 	__u32 seq; /* 0 = no sequence word */
 	__u32 l2;
 	__u32 segment_bytes; /* the largest IP packet that will stand on the wire */
-	__u32 is_separated;  /* set by dp_encap(), see DP_NOTE_MERGED */
 };
 
 /* The way to a client (dp_uplink.h). */
@@ -287,6 +283,23 @@ const volatile __u32 dp_hz = 250;
 static __always_inline __u32 dp_now_s(void)
 {
 	return (__u32)(bpf_jiffies64() / (dp_hz ? dp_hz : 250));
+}
+
+/* Reads from the packet of an XDP or TC program. Returns 0 on success. */
+static __always_inline long dp_load_by(void *ctx, const enum dp_caller by, __u32 off, void *to,
+				       __u32 bytes)
+{
+	return by == DP_BY_TC ? bpf_skb_load_bytes(ctx, off, to, bytes)
+			      : bpf_xdp_load_bytes(ctx, off, to, bytes);
+}
+
+/* Writes to it. skb->csum does not cover the Ethernet header. */
+static __always_inline long dp_store_by(void *ctx, const enum dp_caller by, __u32 off, void *from,
+					__u32 bytes)
+{
+	if (by != DP_BY_TC)
+		return bpf_xdp_store_bytes(ctx, off, from, bytes);
+	return bpf_skb_store_bytes(ctx, off, from, bytes, off ? BPF_F_RECOMPUTE_CSUM : 0);
 }
 
 /* How many packets of the wire it stands for. A virtual card hands over super-packets without saying that. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/lib/dp_xlat.h - sends a packet into the mesh without a tunnel header, so that WireGuard can segment and merge it.
  *
- * One IPv6 header replaces the packet's IP header (bpf/abi/dp_xlat_abi.h). The fast and the full paths both translate, because
+ * One IPv6 header replaces the packet's IP header (bpf/abi/dp_xlat_abi.h). Every packet that qualifies is translated, because
  * the receiver merges each format separately, and would reorder a flow that alternates. The size limits are those of GRE, so a
  * flow can change its format at any packet.
  */
@@ -228,7 +228,7 @@ dp_xlat_send_as(struct __sk_buff *skb, const struct dp_wrap *wrap, const struct 
 }
 
 /* Sends a request or reply as dp_work.wrap says, in either format. After TOO_BIG, the packet is unchanged. */
-/* Work: reads pkt; changes wrap. */
+/* Work: reads path, pkt, tunnel, wrap; changes bytes. */
 __noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, __u32 reason)
 {
 	struct dp_host *host = dp_host_get();
@@ -241,7 +241,7 @@ __noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, __u32 reason)
 		out = dp_xlat_send_as(skb, &w->wrap, host, node, w->pkt.l4_proto, reason);
 	if (out != DP_GO)
 		return dp_end_of(out);
-	rc = dp_encap(skb);
+	rc = dp_encap(skb, DP_BARE);
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_wrapped(skb));
 }
 

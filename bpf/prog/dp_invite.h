@@ -20,73 +20,34 @@ struct dp_invite_udp {
 	__u8 seal_version, kind;
 };
 
-struct dp_invite_head4 {
-	struct iphdr ip;
+/* Does the packet come from a token's address? The parser provides the addresses even of a packet that it rejects. */
+static __always_inline int dp_is_from_token(const struct dp_pkt *p, const struct dp_host *host)
+{
+	int has_form;
+
+	if (!dp_invite_port || !p->has_addrs)
+		return 0;
+	if (p->family == 4)
+		has_form = DP_INVITE_IS_MESH4(host->mesh_addr4 + 12) &&
+			   DP_INVITE_IS_ADDR4(p->src + 12);
+	else
+		has_form = DP_INVITE_IS_ADDR(p->src) &&
+			   dp_word64(p->src) == dp_word64(host->mesh_addr6);
+	/* An older release, or a mesh that was configured by hand, may have given such an address to a node. */
+	return has_form && !dp_known_get(p->src);
+}
+
+static __always_inline int dp_is_join_request(struct __sk_buff *skb, const struct dp_pkt *p,
+					      const struct dp_host *host)
+{
 	struct dp_invite_udp udp;
-};
 
-struct dp_invite_head6 {
-	__u8 version_class[4];
-	__be16 payload_bytes_be;
-	__u8 next_header, hop_limit;
-	__u8 src[16], dst[16];
-	struct dp_invite_udp udp;
-};
-
-static __always_inline int dp_invite_is_request(const struct dp_invite_udp *udp)
-{
-	return udp->dport_be == bpf_htons(dp_invite_port) &&
-	       udp->udp_bytes_be == bpf_htons(8 + DP_INVITE_BYTES) &&
-	       udp->kind == DP_INVITE_REQUEST;
-}
-
-static __always_inline int dp_invite_is_stray4(struct __sk_buff *skb, const struct dp_host *host)
-{
-	struct dp_invite_head4 h __attribute__((aligned(8))) = {};
-	__u8 src[16] __attribute__((aligned(8)));
-
-	if (!DP_INVITE_IS_MESH4(host->mesh_addr4 + 12) ||
-	    bpf_skb_load_bytes(skb, dp_mesh_l2, &h, sizeof(h.ip)) ||
-	    !DP_INVITE_IS_ADDR4((__u8 *)&h.ip.saddr))
+	if (p->l4_proto != IPPROTO_UDP || p->frag || dp_has_options(p) ||
+	    !dp_addr_same(p->dst, p->family == 4 ? host->mesh_addr4 : host->mesh_addr6) ||
+	    bpf_skb_load_bytes(skb, p->l4_off, &udp, sizeof(udp)))
 		return 0;
-	/* A mesh that was configured by hand may have given such an address to a node. */
-	dp_addr_map4(src, h.ip.saddr);
-	if (dp_known_get(src))
-		return 0;
-	return bpf_skb_load_bytes(skb, dp_mesh_l2, &h,
-				  offsetof(struct dp_invite_head4, udp) + sizeof(h.udp)) ||
-	       h.ip.ihl != 5 || (h.ip.frag_off & bpf_htons(0x3fff)) ||
-	       h.ip.protocol != IPPROTO_UDP ||
-	       h.ip.daddr != ((const dp_word32 *)host->mesh_addr4)[3] ||
-	       !dp_invite_is_request(&h.udp);
-}
-
-static __always_inline int dp_invite_is_stray6(struct __sk_buff *skb, const struct dp_host *host)
-{
-	struct dp_invite_head6 h __attribute__((aligned(8))) = {};
-
-	if (bpf_skb_load_bytes(skb, dp_mesh_l2, &h, offsetof(struct dp_invite_head6, udp)) ||
-	    !DP_INVITE_IS_ADDR(h.src) || *(__u64 *)h.src != *(__u64 *)host->mesh_addr6)
-		return 0;
-	/* An older release may have given such an address to a node. */
-	if (dp_known_get(h.src))
-		return 0;
-	return bpf_skb_load_bytes(skb, dp_mesh_l2, &h, sizeof(h)) || h.next_header != IPPROTO_UDP ||
-	       !dp_addr_same(h.dst, host->mesh_addr6) || !dp_invite_is_request(&h.udp);
-}
-
-/* Returns 1 if the packet comes from a token's address and is no join request. It does not use dp_parse(), because the host
- * receives the packets that the parser rejects. */
-/* Work: none. */
-__noinline int dp_invite_is_stray(struct __sk_buff *skb)
-{
-	struct dp_host *host = dp_host_get();
-
-	if (!host)
-		return 0;
-	if (skb->protocol == bpf_htons(ETH_P_IP))
-		return dp_invite_is_stray4(skb, host);
-	return skb->protocol == bpf_htons(ETH_P_IPV6) && dp_invite_is_stray6(skb, host);
+	return udp.dport_be == bpf_htons(dp_invite_port) &&
+	       udp.udp_bytes_be == bpf_htons(8 + DP_INVITE_BYTES) && udp.kind == DP_INVITE_REQUEST;
 }
 
 #endif

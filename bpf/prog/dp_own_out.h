@@ -84,11 +84,7 @@ static __always_inline enum dp_end dp_own_remote(struct __sk_buff *skb, struct d
 {
 	enum dp_end out;
 
-	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
-	w->wrap.key = dp_second_key(w);
-	w->wrap.seq = dp_second_seq(w);
-	w->wrap.l2 = w->path.l2;
-	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	dp_wrap_choice(skb, w, w->path.l2);
 	out = dp_tunnel_send(skb, dp_frag_reason(&w->pkt, DP_R_FORWARDED));
 	if (DP_OUT_REASON(out) == DP_R_TOO_BIG)
 		return dp_too_big(skb, host->mesh_mtu - dp_overhead(host, node->addr, w->wrap.seq));
@@ -124,7 +120,6 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	struct dp_host *host = dp_host_get();
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
-	struct dp_choice c = {};
 	struct dp_node *node;
 	struct dp_vip *vip;
 	enum dp_step out;
@@ -143,30 +138,30 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	out = dp_probe_send(skb);
 	if (out != DP_IS_PASS)
 		return out;
-	out = dp_edge_from(skb, &w->pkt, 0, &c, DP_BY_TC, 0, 0);
+	out = dp_edge_from(skb, w, 0, DP_BY_TC, 0, 0);
 	/* A later fragment that follows no first one of a service. */
 	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;
 	/* Without a usable backend, the network's next edge may do better. No other edge has this edge's shared address. */
 	if (is_hairpin && dp_is_end(out))
-		out = dp_edge_unserved(skb, &w->pkt, &c, out, DP_BY_TC);
-	else if (!is_hairpin &&
-		 (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND
-				 : dp_owner_is_suspect(&c) && !(vip->flags & DP_VIP_ONLY_HERE)))
+		out = dp_edge_unserved(skb, w, out, DP_BY_TC);
+	else if (!is_hairpin && (dp_is_end(out) ? DP_OUT_REASON(out) == DP_R_NO_BACKEND
+						: dp_owner_is_suspect(&w->choice) &&
+							  !(vip->flags & DP_VIP_ONLY_HERE)))
 		out = dp_own_has_flow() ? DP_IS_ORPHAN : DP_IS_PASS;
 	if (out == DP_IS_PASS || dp_is_end(out))
 		return out;
 	if (out == DP_IS_ORPHAN)
-		dp_choose_self(&c);
+		dp_choose_self(&w->choice);
 	if (is_hairpin && dp_alias_put(skb, 1))
 		return DP_STOP(DP_R_FLOW_PORT_CLASH, TC_ACT_SHOT);
-	w->choice = c;
-	node = dp_node_get(DP_BE_NODE(c.backend_word));
+	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node || ((node->flags & DP_NODE_FAR) && !(host->flags & DP_HOST_EDGE)))
 		return DP_IS_PASS;
 	if (node->flags & DP_NODE_SELF)
 		return dp_stop(dp_serve_here(w, self));
-	dp_stat_add(c.svc_idx, c.backend_idx, dp_packets(skb), skb->len - w->path.l2);
+	dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, dp_packets(skb),
+		    skb->len - w->path.l2);
 	return dp_stop(dp_own_remote(skb, w, host, node));
 }
 
@@ -180,7 +175,7 @@ static __always_inline enum dp_end dp_hairpin_out(struct __sk_buff *skb, struct 
 	if (is_reply) {
 		if (dp_alias_back(skb, 1) != DP_GO ||
 		    bpf_skb_store_bytes(skb, 0, w->alias.macs, sizeof(w->alias.macs), 0) ||
-		    dp_eth_turn(skb))
+		    dp_eth_turn(skb, DP_BY_TC))
 			return DP_OUT(DP_R_REDIRECT_FAILED, TC_ACT_SHOT);
 		return DP_OUT(DP_R_PASS_NOT_OURS, dp_hairpin_leave(w->alias.ifindex));
 	}

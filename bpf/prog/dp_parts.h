@@ -42,15 +42,6 @@ static __always_inline __u32 dp_outer_bytes(const struct __sk_buff *skb)
 	return skb->protocol == bpf_htons(ETH_P_IP) ? sizeof(struct iphdr) : sizeof(struct ipv6hdr);
 }
 
-/* The nearest value from 1 to max, in a form whose bounds the verifier sees. */
-static __always_inline __u64 dp_within(__u64 value, const __u64 max)
-{
-	asm volatile("if %0 >= 1 goto +1; %0 = 1; if %0 <= %1 goto +1; %0 = %1"
-		     : "+r"(value)
-		     : "i"(max));
-	return value;
-}
-
 /* Makes the IP header at `off` state that its packet ends where the frame does. 0, or it has failed. */
 /* Work: none. */
 __noinline int dp_put_length(struct __sk_buff *skb, __u32 off)

@@ -203,13 +203,13 @@ static __always_inline enum dp_step dp_ping_out_site(struct __sk_buff *skb, stru
 		__builtin_memset(macs, 0xff, ETH_ALEN);
 	}
 	l2->ping_port_be = w->pkt.sport_be;
-	rc = dp_encap(skb);
+	rc = dp_encap(skb, DP_BARE);
 	return rc ? DP_STOP(rc, TC_ACT_SHOT)
 		  : DP_STOP(DP_R_PING_SENT, dp_send_frame(skb, dp_mesh_l2, macs, site->ifindex));
 }
 
 /* dp_work.pkt leaves by the mesh device. DP_GO: it is no ping that needs a tunnel. Otherwise how the program ends. */
-/* Work: reads pkt; changes wrap. */
+/* Work: reads path, pkt, tunnel; changes bytes, wrap. */
 __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -232,7 +232,7 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 				   .segment_bytes = w->pkt.l3_bytes};
 	if (form == DP_PING_SITE)
 		return dp_ping_out_site(skb, w);
-	rc = dp_encap(skb);
+	rc = dp_encap(skb, DP_BARE);
 	return rc ? DP_STOP(rc, TC_ACT_SHOT) : DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));
 }
 

@@ -34,38 +34,15 @@
 __noinline enum dp_reason dp_tunnel_read(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_tunnel *t;
-	__u32 *node_idx;
-	struct dp_gre gre;
-	__be32 seq_be = 0;
-	__u16 flags;
+	__u32 *node_idx = w ? dp_known_get(w->pkt.src) : 0;
 
-	if (!w)
-		return DP_R_GRE_BAD;
-	t = &w->tunnel;
-	node_idx = dp_known_get(w->pkt.src);
 	if (!node_idx)
 		return DP_R_GRE_UNKNOWN_PEER;
-	if (w->pkt.frag || bpf_skb_load_bytes(skb, w->pkt.l4_off, &gre, sizeof(gre)))
+	if (w->pkt.frag || !dp_gre_load(skb, w->pkt.l4_off, &w->tunnel))
 		return DP_R_GRE_BAD;
-	flags = bpf_ntohs(gre.flags_be);
-	t->key = bpf_ntohl(gre.key_be);
-	if ((flags & ~DP_GRE_FLAG_SEQ) != DP_GRE_FLAG_KEY ||
-	    DP_GRE_KEY_VERSION(t->key) != DP_GRE_VERSION)
-		return DP_R_GRE_BAD;
-	if (gre.proto_be != bpf_htons(ETH_P_IP) && gre.proto_be != bpf_htons(ETH_P_IPV6))
-		return DP_R_GRE_BAD;
-	t->inner_off = w->pkt.l4_off + DP_GRE_BYTES;
-	if (flags & DP_GRE_FLAG_SEQ) {
-		if (bpf_skb_load_bytes(skb, t->inner_off, &seq_be, sizeof(seq_be)))
-			return DP_R_GRE_BAD;
-		t->inner_off += DP_GRE_SEQ_BYTES;
-	}
-	t->seq = bpf_ntohl(seq_be);
-	t->from_idx = *node_idx;
-	t->edge_idx = *node_idx;
-	t->outer_family = w->pkt.family;
-	t->inner_proto_be = gre.proto_be;
+	w->tunnel.from_idx = *node_idx;
+	w->tunnel.edge_idx = *node_idx;
+	w->tunnel.outer_family = w->pkt.family;
 	return 0;
 }
 
@@ -74,7 +51,7 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 {
 	w->choice.svc_idx = 0;
 	if (w->pkt.frag == DP_FRAG_LATER)
-		return dp_frag_edge_out(skb);
+		return dp_frag_edge_out();
 	if (dp_is_icmp(&w->pkt))
 		return w->pkt.frag ? DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT)
 				   : dp_icmp_edge_out(skb);
@@ -83,7 +60,7 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 	    !dp_port_admits(dp_port_word(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be),
 			    w->tunnel.from_idx))
 		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
-	return w->pkt.frag ? dp_frag_edge_out(skb) : DP_GO;
+	return w->pkt.frag ? dp_frag_edge_out() : DP_GO;
 }
 
 /* We are the edge: a worker's reply, out to the client. */
@@ -133,7 +110,7 @@ static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
 		node = dp_node_get(t->from_idx);
 		family = node && dp_addr_is_v4(node->addr) ? 4 : 6;
 	}
-	return DP_GRE_BYTES + (family == 6 ? sizeof(struct ipv6hdr) : sizeof(struct iphdr));
+	return DP_GRE_BYTES + dp_ip_bytes(family);
 }
 
 /* We are the worker: a client's packet from an edge. */
@@ -175,6 +152,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	struct dp_host *host = dp_host_get();
 	enum dp_step out = skb->protocol == bpf_htons(ETH_P_IPV6) ? dp_xlat_in(skb) : DP_IS_PASS;
 	__u32 form, is_restored = out == DP_GO;
+	enum dp_reason rc;
 
 	if (dp_is_end(out))
 		return dp_end_of(out);
@@ -184,9 +162,12 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 	w->path.is_mesh = 1;
 	if (is_restored)
 		return dp_mesh_inner(skb, w, 1);
-	if (dp_invite_port && dp_invite_is_stray(skb))
+	if (!dp_skb_is_ip(skb))
+		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
+	rc = dp_parse_skb(skb, dp_mesh_l2, skb->protocol);
+	if (dp_is_from_token(&w->pkt, host) && (rc || !dp_is_join_request(skb, &w->pkt, host)))
 		return DP_OUT(DP_R_JOIN_ONLY, TC_ACT_SHOT);
-	if (!dp_skb_is_ip(skb) || dp_parse_skb(skb, dp_mesh_l2, skb->protocol))
+	if (rc)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	if (dp_fabric_took(skb, w, host))
 		return dp_mesh_to_backend(w);
@@ -228,19 +209,15 @@ __noinline __u32 dp_tunnel_to(struct __sk_buff *skb)
 /* Parses a translated packet, or the packet inside GRE, into dp_work.pkt. Returns its token, or -1. */
 static __always_inline int dp_tunnel_parse(struct __sk_buff *skb)
 {
-	__u32 off = dp_outer_bytes(skb);
 	int token = dp_xlat_token(skb);
-	struct dp_gre gre;
+	struct dp_tunnel t;
 
 	if (token >= 0)
 		return dp_parse_skb(skb, 0, skb->protocol) ? -1 : token;
-	if (bpf_skb_load_bytes(skb, off, &gre, sizeof(gre)) ||
-	    (bpf_ntohs(gre.flags_be) & ~DP_GRE_FLAG_SEQ) != DP_GRE_FLAG_KEY ||
-	    (gre.proto_be != bpf_htons(ETH_P_IP) && gre.proto_be != bpf_htons(ETH_P_IPV6)))
+	if (!dp_gre_load(skb, dp_outer_bytes(skb), &t) ||
+	    dp_parse_skb(skb, t.inner_off, t.inner_proto_be))
 		return -1;
-	off += DP_GRE_BYTES + (gre.flags_be & bpf_htons(DP_GRE_FLAG_SEQ) ? DP_GRE_SEQ_BYTES : 0);
-	return dp_parse_skb(skb, off, gre.proto_be) ? -1
-						    : (int)DP_GRE_KEY_TOKEN(bpf_ntohl(gre.key_be));
+	return (int)DP_GRE_KEY_TOKEN(t.key);
 }
 
 /* A packet of these programs enters WireGuard. The peer's kernel takes all its checksums for verified, and would merge a damaged

@@ -6,7 +6,6 @@
 #include "bpf/edge/dp_edge.h"
 #include "bpf/edge/dp_previous_owner.h"
 #include "bpf/edge/dp_ptb.h"
-#include "bpf/edge/dp_quick_edge.h"
 #include "bpf/edge/dp_segment.h"
 #include "bpf/edge/dp_select_backend.h"
 #include "bpf/lib/dp_count.h"
@@ -82,23 +81,15 @@ static __always_inline __u32 dp_pub_refusal(struct __sk_buff *skb, const struct 
 
 static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct dp_work *w)
 {
-	__u32 frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
 	struct dp_host *host = dp_host_get();
 	struct dp_svc *svc = dp_svc_get(w->choice.svc_idx);
 	__u32 mtu;
 
-	if (!host || !svc)
-		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	/* Short frames are padded by the link; the padding is no part of the packet. */
-	if (!skb->gso_size && frame_bytes < skb->len && bpf_skb_change_tail(skb, frame_bytes, 0))
+	if (!host || !svc || dp_unpad(skb, &w->pkt))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (dp_syn_is_narrow(host, &w->pkt) && dp_clamp_syn(skb, &w->pkt, host->uplink_mtu, 0))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	w->wrap.node_idx = DP_BE_NODE(w->choice.backend_word);
-	w->wrap.key = dp_second_key(w);
-	w->wrap.seq = dp_second_seq(w);
-	w->wrap.l2 = DP_ETH_BYTES;
-	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
+	dp_wrap_choice(skb, w, DP_ETH_BYTES);
 	mtu = dp_pub_refusal(skb, w, host, svc);
 	if (mtu)
 		return dp_too_big(skb, mtu);
@@ -119,49 +110,40 @@ static __always_inline int dp_is_for_no_vip(struct __sk_buff *skb)
 	return known && !*known;
 }
 
-/* A packet that the fast path has left. `out` and *c are what XDP's verdict says. */
+/* Forwards or serves a packet that may be for a VIP. `out` and *told are what XDP's verdict says. */
 /* Work: changes bytes, choice, embed, frag, frag_key, path, pkt, tunnel, wrap. */
-__noinline enum dp_end dp_pub_full(struct __sk_buff *skb, enum dp_step out, struct dp_choice *c)
+__noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
+				      const struct dp_choice *told)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_node *node;
 	enum dp_reason rc;
 
-	if (!w || !c)
+	if (!w || !told)
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
+	w->choice = *told;
 	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
-		out = dp_edge(skb, &w->pkt, rc, c, DP_BY_TC, 0);
+		out = dp_edge(skb, w, rc, DP_BY_TC, 0);
 		if (out == DP_IS_PASS)
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		if (dp_is_end(out))
-			out = dp_edge_unserved(skb, &w->pkt, c, out, DP_BY_TC);
+			out = dp_edge_unserved(skb, w, out, DP_BY_TC);
 		if (dp_is_end(out))
 			return dp_end_of(out);
 		if (out == DP_IS_ORPHAN)
-			dp_choose_self(c);
-		dp_stat_add(c->svc_idx, c->backend_idx, dp_packets(skb), skb->len - DP_ETH_BYTES);
+			dp_choose_self(&w->choice);
+		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, dp_packets(skb),
+			    skb->len - DP_ETH_BYTES);
 	} else if (rc) {
 		return DP_OUT(rc, TC_ACT_SHOT);
 	}
-	w->choice = *c;
-	if (out == DP_IS_ROW && dp_owner_is_suspect(c) && dp_edge_searches_first())
+	if (out == DP_IS_ROW && dp_owner_is_suspect(&w->choice) && dp_edge_searches_first())
 		dp_choose_self(&w->choice);
 	node = dp_node_get(DP_BE_NODE(w->choice.backend_word));
 	if (!node)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	return node->flags & DP_NODE_SELF ? dp_pub_local(w) : dp_pub_remote(skb, w);
-}
-
-static __always_inline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step told,
-						  struct dp_choice *c)
-{
-	enum dp_step quick =
-		told == DP_GO && dp_is_for_no_vip(skb) ? DP_IS_PASS : dp_quick_pub(skb, c, told);
-
-	if (quick == DP_IS_PASS)
-		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	return quick == DP_GO ? dp_pub_full(skb, told, c) : dp_end_of(quick);
 }
 
 static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
@@ -171,7 +153,7 @@ static __always_inline enum dp_end dp_pub_in_run(struct __sk_buff *skb)
 
 	if (neighbour != DP_GO)
 		return dp_end_of(neighbour);
-	if (!dp_skb_is_ip(skb))
+	if (!dp_skb_is_ip(skb) || dp_is_for_no_vip(skb))
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 	return dp_pub_in_told(skb, dp_verdict_get(skb, &c), &c);
 }

@@ -63,37 +63,12 @@ __noinline enum dp_step dp_site_ping(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	enum dp_reason rc;
 
-	if (!w || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) || dp_tunnel_read(skb))
+	if (!w || dp_tunnel_read(skb))
 		return DP_IS_PASS;
 	rc = dp_parse_skb(skb, w->tunnel.inner_off, w->tunnel.inner_proto_be);
 	if (rc)
 		return DP_STOP(rc, TC_ACT_SHOT);
 	return dp_is_tunnel_ping(skb, w) ? dp_site_ping_in(skb, w) : DP_IS_PASS;
-}
-
-/* The GRE flags of a tunnel packet to this node's mesh address, with its sender in `from`. 0: it is another packet. */
-static __always_inline __u32 dp_site_gre_flags(struct __sk_buff *skb, const struct dp_host *host,
-					       void *from)
-{
-	union {
-		struct dp_outer4 v4;
-		struct dp_outer6 v6;
-	} h __attribute__((aligned(8)));
-
-	if (!dp_skb_is_ip(skb) ||
-	    bpf_skb_load_bytes(skb, DP_ETH_BYTES, &h, offsetof(struct dp_outer6, seq_be)))
-		return 0;
-	if (skb->protocol == bpf_htons(ETH_P_IP)) {
-		if (h.v4.ip.protocol != DP_NH_GRE || h.v4.ip.ihl != 5 ||
-		    h.v4.ip.daddr != ((const dp_word32 *)host->mesh_addr4)[3])
-			return 0;
-		dp_addr_map4(from, h.v4.ip.saddr);
-		return bpf_ntohs(h.v4.gre.flags_be);
-	}
-	if (h.v6.ip.nexthdr != DP_NH_GRE || !dp_addr_same(&h.v6.ip.daddr, host->mesh_addr6))
-		return 0;
-	dp_addr_copy(from, &h.v6.ip.saddr);
-	return bpf_ntohs(h.v6.gre.flags_be);
 }
 
 /* Ingress of any Ethernet interface. TC_ACT_UNSPEC: the packet is not a site's. */
@@ -102,25 +77,28 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_site *site = dp_site_get();
-	__u8 from[16] __attribute__((aligned(8)));
-	__u32 flags, *node_idx;
+	struct dp_work *w = dp_work_get();
+	__u32 *node_idx = 0;
 	enum dp_step step;
 
 	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > DP_PACKET_BROADCAST)
 		return TC_ACT_UNSPEC;
-	flags = dp_site_gre_flags(skb, host, from);
-	step = flags & DP_GRE_FLAG_SEQ ? dp_site_ping(skb) : DP_IS_PASS;
+	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
+	    w->pkt.l4_proto != DP_NH_GRE || !dp_is_mesh_addr(host, w->pkt.dst) ||
+	    !dp_gre_load(skb, w->pkt.l4_off, &w->tunnel))
+		return TC_ACT_UNSPEC;
+	/* Native XDP has renewed the lease already, unless the packet has a sequence word. */
+	if (w->tunnel.seq || !(host->flags & DP_HOST_FABRIC))
+		node_idx = dp_known_get(w->pkt.src);
+	step = w->tunnel.seq ? dp_site_ping(skb) : DP_IS_PASS;
 	if (step == DP_GO)
 		return (int)bpf_redirect(host->mesh_ifindex, BPF_F_INGRESS);
 	if (step != DP_IS_PASS) {
 		dp_count(DP_OUT_REASON(dp_end_of(step)));
 		return DP_OUT_ACTION(dp_end_of(step));
 	}
-	if (!flags || skb->pkt_type != DP_PACKET_HOST)
+	if (skb->pkt_type != DP_PACKET_HOST)
 		return TC_ACT_UNSPEC;
-	/* Native XDP has renewed the lease already, unless the packet has a sequence word. */
-	node_idx = (flags & DP_GRE_FLAG_SEQ) || !(host->flags & DP_HOST_FABRIC) ? dp_known_get(from)
-										: 0;
 	if (node_idx)
 		dp_site_hear(*node_idx, site->ifindex, (void *)(long)skb->data,
 			     (void *)(long)skb->data_end);

@@ -144,34 +144,38 @@ __noinline int dp_trace_service(const struct dp_pkt *p, __u32 svc_idx, enum dp_r
 
 /* Global, as are the functions above: together they have more paths than the verifier of Linux 6.1 walks. */
 /* Work: changes bytes, choice, embed, frag, frag_key, pkt. */
-__noinline enum dp_step dp_trace_decide(struct xdp_md *ctx, const struct dp_pkt *p,
-					struct dp_choice *c)
+__noinline enum dp_step dp_trace_decide(struct xdp_md *ctx)
 {
-	return p && c ? dp_edge(ctx, p, 0, c, DP_BY_TRACE, 1) : DP_STOP(DP_R_BAD_PACKET, XDP_DROP);
+	struct dp_work *w = dp_work_get();
+
+	return w ? dp_edge(ctx, w, 0, DP_BY_TRACE, 1) : DP_STOP(DP_R_BAD_PACKET, XDP_DROP);
 }
 
 /* Returns the reason under which an edge would count the packet. */
 static __always_inline __u32 dp_trace_edge(struct xdp_md *ctx, struct dp_trace *t,
-					   const struct dp_pkt *p)
+					   struct dp_work *w)
 {
-	struct dp_work *w = dp_work_get();
-	struct dp_choice c = {};
-	enum dp_step out = dp_trace_decide(ctx, p, &c);
+	enum dp_step out = dp_trace_decide(ctx);
+	const struct dp_choice c = w->choice;
+	const struct dp_pkt *p = &w->pkt;
 	enum dp_reason reason = dp_is_end(out) ? DP_OUT_REASON(out) : 0;
 
 	if (out == DP_IS_PASS)
 		return DP_R_PASS_NOT_OURS;
 	t->svc_idx = c.svc_idx;
-	if (!w || !dp_trace_service(p, c.svc_idx, reason))
+	if (!dp_trace_service(p, c.svc_idx, reason))
 		return reason;
+	/* The connection id may name a backend that was not chosen. */
+	w->choice.backend_idx = 0;
 	if (t->svc_flags & DP_SVC_QUIC)
-		t->quic_idx = w->choice.backend_idx;
+		dp_quic_xdp(ctx);
+	t->quic_idx = w->choice.backend_idx;
 	if (out == DP_IS_BACKEND)
 		t->steps |= DP_TRACE_BY_ID;
 	else
 		dp_trace_table(p, c.svc_idx, c.row);
 	if (reason)
-		return DP_OUT_REASON(dp_edge_unserved(ctx, p, &c, out, DP_BY_TRACE));
+		return DP_OUT_REASON(dp_edge_unserved(ctx, w, out, DP_BY_TRACE));
 	dp_trace_chosen(t, &c);
 	return dp_trace_way(t);
 }
@@ -223,15 +227,15 @@ int dp_trace(struct xdp_md *ctx)
 	struct ethhdr *eth = data;
 	struct dp_trace *t = dp_trace_get();
 	struct dp_vip *vip;
-	struct dp_pkt p;
+	struct dp_work *w = dp_work_get();
 	enum dp_reason rc;
 
-	if (!t || !self || (void *)(eth + 1) > end)
+	if (!t || !w || !self || (void *)(eth + 1) > end)
 		return XDP_ABORTED;
 	__builtin_memset(t, 0, sizeof(*t));
 	t->reason = DP_R_PASS_NOT_OURS;
 	t->self_idx = self->node_idx;
-	rc = dp_parse(data, end, sizeof(*eth), eth->h_proto, &p);
+	rc = dp_parse(data, end, sizeof(*eth), eth->h_proto, &w->pkt);
 	if (rc) {
 		t->reason = rc;
 		return XDP_DROP;
@@ -239,15 +243,15 @@ int dp_trace(struct xdp_md *ctx)
 	t->steps = DP_TRACE_PARSED;
 	if (self->ready)
 		t->steps |= DP_TRACE_READY;
-	vip = dp_vip_find(p.dst);
+	vip = dp_vip_find(w->pkt.dst);
 	if (vip) {
 		t->steps |= DP_TRACE_VIP;
 		t->vip_flags = vip->flags;
-		t->reason = dp_trace_edge(ctx, t, &p);
+		t->reason = dp_trace_edge(ctx, t, w);
 	}
-	if (dp_is_from_vip(&p))
+	if (dp_is_from_vip(&w->pkt))
 		t->steps |= DP_TRACE_FROM_VIP;
-	dp_trace_flows(t, &p);
+	dp_trace_flows(t, &w->pkt);
 	return XDP_PASS;
 }
 

@@ -25,7 +25,6 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
 	struct ethhdr *eth = data;
-	struct dp_choice c = {};
 	struct dp_work *w = dp_work_get();
 	__u32 is_dry = !dp_xdp_has_room(ctx);
 	enum dp_reason rc;
@@ -37,14 +36,14 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 	if (dp_segment_is_for_tc(data, end))
 		return DP_XDP_TO_HOST;
 	rc = dp_parse_xdp(ctx, &w->pkt);
-	out = dp_edge(ctx, &w->pkt, rc, &c, DP_BY_XDP, is_dry);
+	out = dp_edge(ctx, w, rc, DP_BY_XDP, is_dry);
 	if (dp_is_end(out))
-		return dp_end_of(dp_edge_unserved(ctx, &w->pkt, &c, out, DP_BY_XDP));
+		return dp_end_of(dp_edge_unserved(ctx, w, out, DP_BY_XDP));
 	if (out == DP_IS_PASS)
 		return DP_XDP_TO_HOST;
 	if (!is_dry)
-		dp_stat_add(c.svc_idx, c.backend_idx, 1, w->pkt.l3_bytes);
-	if (DP_HAS_ETHERNET && dp_edge_show(&w->pkt, &c)) {
+		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);
+	if (DP_HAS_ETHERNET) {
 		enum dp_step sent = dp_fabric_out(ctx, is_dry);
 
 		if (sent != DP_GO)
@@ -53,10 +52,10 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 	if (is_dry)
 		return DP_OUT(DP_R_LEFT_TO_TC, XDP_PASS);
 	if (out == DP_IS_BACKEND && w->pkt.frag) {
-		(void)dp_xdp_pass(ctx, out, &c);
+		(void)dp_xdp_pass(ctx, out, &w->choice);
 		return DP_OUT(DP_R_FRAG_FOLLOWED, XDP_PASS);
 	}
-	return dp_xdp_pass(ctx, out, &c);
+	return dp_xdp_pass(ctx, out, &w->choice);
 }
 
 static __always_inline enum dp_end dp_xdp_run(struct xdp_md *ctx)

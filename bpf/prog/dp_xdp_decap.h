@@ -10,9 +10,6 @@
 #include "bpf/lib/dp_uplink.h"
 #include "bpf/lib/dp_work.h"
 
-#define DP_FABRIC_OFF4 (DP_ETH_BYTES + sizeof(struct iphdr) + DP_GRE_BYTES)
-#define DP_FABRIC_OFF6 (DP_ETH_BYTES + sizeof(struct ipv6hdr) + DP_GRE_BYTES)
-
 /* The interface that has received the frame. Under a bond, XDP sees only the member's index. */
 static __always_inline __u32 dp_fabric_ifindex(struct xdp_md *ctx, const struct dp_host *host)
 {
@@ -29,49 +26,23 @@ static __always_inline __u32 dp_fabric_ifindex(struct xdp_md *ctx, const struct 
 
 /* Is the outer header one that we would have written, for this machine? Then dp_work.tunnel, but for the sender. */
 static __always_inline int dp_fabric_outer(struct xdp_md *ctx, struct dp_work *w,
-					   const struct dp_host *host, void *from)
+					   const struct dp_host *host, const __u32 family,
+					   void *from)
 {
 	void *data = (void *)(long)ctx->data, *end = (void *)(long)ctx->data_end;
-	__u8 to[16] __attribute__((aligned(8)));
+	const struct dp_gre *at = data + DP_ETH_BYTES + dp_ip_bytes(family);
 	struct ethhdr *eth = data;
-	struct dp_gre *gre;
+	struct dp_pkt outer;
 
-	if ((void *)(eth + 1) > end)
+	if ((void *)(at + 1) > end || eth->h_proto != dp_eth_proto(family) ||
+	    !dp_parse_plain(data, end, family, &outer) || outer.l4_proto != DP_NH_GRE ||
+	    dp_ecn_in(eth + 1, family == 4) == DP_ECN_CE ||
+	    !dp_addr_same(outer.dst, family == 4 ? host->mesh_addr4 : host->mesh_addr6))
 		return 0;
-	if (eth->h_proto == bpf_htons(ETH_P_IP)) {
-		struct dp_outer4 *o = data + sizeof(*eth);
-
-		if ((void *)(o + 1) > end || o->ip.version != 4 || o->ip.ihl != 5 ||
-		    o->ip.protocol != DP_NH_GRE || dp_ecn_of(o) == DP_ECN_CE ||
-		    (o->ip.frag_off & bpf_htons(0x3fff)))
-			return 0;
-		dp_addr_map4(from, o->ip.saddr);
-		dp_addr_map4(to, o->ip.daddr);
-		if (!dp_addr_same(to, host->mesh_addr4))
-			return 0;
-		gre = &o->gre;
-		w->tunnel.outer_family = 4;
-		w->tunnel.inner_off = DP_FABRIC_OFF4;
-	} else if (eth->h_proto == bpf_htons(ETH_P_IPV6)) {
-		struct dp_outer6 *o = data + sizeof(*eth);
-
-		if ((void *)(o + 1) > end || o->ip.version != 6 || o->ip.nexthdr != DP_NH_GRE ||
-		    dp_ecn_of(o) == DP_ECN_CE)
-			return 0;
-		dp_addr_copy(from, &o->ip.saddr);
-		if (!dp_addr_same(&o->ip.daddr, host->mesh_addr6))
-			return 0;
-		gre = &o->gre;
-		w->tunnel.outer_family = 6;
-		w->tunnel.inner_off = DP_FABRIC_OFF6;
-	} else {
-		return 0;
-	}
-	w->tunnel.key = bpf_ntohl(gre->key_be);
-	w->tunnel.inner_proto_be = gre->proto_be;
-	return gre->flags_be == bpf_htons(DP_GRE_FLAG_KEY) &&
-	       DP_GRE_KEY_VERSION(w->tunnel.key) == DP_GRE_VERSION &&
-	       (gre->proto_be == bpf_htons(ETH_P_IP) || gre->proto_be == bpf_htons(ETH_P_IPV6));
+	dp_addr_copy(from, outer.src);
+	w->tunnel.outer_family = family;
+	return at->flags_be == bpf_htons(DP_GRE_FLAG_KEY) &&
+	       dp_gre_read(at, outer.l4_off, &w->tunnel);
 }
 
 /* 1 with dp_work.tunnel and dp_work.pkt (the inner packet) filled in; 0: nothing for us, TC decides. */
@@ -81,7 +52,7 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 	__u32 frame_bytes = dp_frame_bytes(ctx), *node_idx;
 	__u8 from[16] __attribute__((aligned(8)));
 
-	if (!dp_fabric_outer(ctx, w, host, from))
+	if (!dp_fabric_outer(ctx, w, host, 4, from) && !dp_fabric_outer(ctx, w, host, 6, from))
 		return 0;
 	node_idx = dp_known_get(from);
 	/* A card may hide a frame's VLAN from XDP. TC sees the VLAN, so it gets all frames that are not clearly from that node. */
@@ -91,7 +62,6 @@ static __always_inline int dp_fabric_read(struct xdp_md *ctx, struct dp_work *w,
 		return 0;
 	w->tunnel.from_idx = *node_idx;
 	w->tunnel.edge_idx = *node_idx;
-	w->tunnel.seq = 0;
 	if (dp_parse((void *)(long)ctx->data, (void *)(long)ctx->data_end, w->tunnel.inner_off,
 		     (__be16)w->tunnel.inner_proto_be, &w->pkt))
 		return 0;

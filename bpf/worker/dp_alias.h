@@ -185,10 +185,7 @@ static __always_inline enum dp_step dp_alias_error(struct __sk_buff *skb, struct
 		return DP_IS_PASS;
 	w->alias = *to;
 	dp_embed_turn(&w->embed);
-	dp_addr_copy(w->nat.addr, to->addr);
-	w->nat.sport_be = to->port_be;
-	w->nat.dport_be = w->embed.sport_be;
-	w->nat.is_src = 0;
+	dp_nat_set(w, DP_DESTINATION, to->addr, to->port_be, w->embed.sport_be);
 	if (dp_icmp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);
@@ -215,10 +212,7 @@ __noinline enum dp_step dp_alias_back(struct __sk_buff *skb, __u32 is_hairpin)
 	w->alias = *to;
 	if (w->pkt.frag == DP_FRAG_FIRST && dp_alias_note(w, is_hairpin))
 		return DP_STOP(DP_R_REPLY_FRAGMENT, TC_ACT_SHOT);
-	dp_addr_copy(w->nat.addr, to->addr);
-	w->nat.sport_be = w->pkt.sport_be;
-	w->nat.dport_be = to->port_be;
-	w->nat.is_src = 0;
+	dp_nat_set(w, DP_DESTINATION, to->addr, w->pkt.sport_be, to->port_be);
 	if (dp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_addr_copy(w->pkt.dst, w->nat.addr);

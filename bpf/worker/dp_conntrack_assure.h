@@ -61,13 +61,7 @@ static __noinline int dp_flow_assure(struct dp_work *w)
 	w->rev.proof = DP_REQUEST_DONE;
 	if (w->rev_key.l4_proto == IPPROTO_TCP && !(w->rev.state & DP_FLOW_DIRECT))
 		w->rev.proof = DP_REQUEST_AWAITED;
-	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
-	w->fwd.slot = w->rev.slot;
-	w->fwd.use_count = w->rev.use_count;
-	w->fwd.cport_be = w->rev_key.cport_be;
-	w->fwd.edge_idx = w->rev.edge_idx;
-	w->fwd.seen_s = w->rev.seen_s;
-	w->fwd.state = w->rev.state;
+	dp_fwd_fill(w);
 	if (dp_flow_promote())
 		return -1; /* stays unassured; the next reply tries again */
 	if (!(w->rev.state & DP_FLOW_DIRECT))

@@ -73,6 +73,17 @@ static __always_inline void dp_rev_fill(struct dp_flow_rev *r, const struct dp_w
 	r->state = dp_flow_state_next(w->hop.is_direct ? DP_FLOW_DIRECT : DP_FLOW_OPEN, &w->pkt, 0);
 }
 
+/* Fills dp_work.fwd from the reverse entry (rev_key, rev). */
+static __always_inline void dp_fwd_fill(struct dp_work *w)
+{
+	w->fwd = (struct dp_flow_fwd){.slot = w->rev.slot,
+				      .use_count = w->rev.use_count,
+				      .cport_be = w->rev_key.cport_be,
+				      .edge_idx = w->rev.edge_idx,
+				      .seen_s = w->rev.seen_s,
+				      .state = w->rev.state};
+}
+
 /* Records that this port has a backend, for dp_direct.h, dp_guest.h and dp_port_may_reply(). Every reverse entry needs its port's mark. */
 static __always_inline void dp_bport_note(const struct dp_pkt *p, const struct dp_local *l,
 					  const struct dp_hop *hop)
@@ -268,13 +279,7 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 	}
 	if (dp_svc_is_loose(l->svc_idx))
 		return 0;
-	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
-	w->fwd.slot = w->hop.slot;
-	w->fwd.use_count = l->use_count;
-	w->fwd.cport_be = w->hop.cport_be;
-	w->fwd.edge_idx = w->tunnel.edge_idx;
-	w->fwd.seen_s = dp_now_s();
-	w->fwd.state = dp_flow_state_next(DP_FLOW_OPEN, &w->pkt, 0);
+	dp_fwd_fill(w);
 	return dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1) ? DP_R_FLOW_TABLE_FULL : 0;
 }
 

@@ -97,11 +97,11 @@ static __always_inline enum dp_step dp_deliver_rewrite(struct __sk_buff *skb, st
 {
 	__u32 overhead = w->path.mss_overhead;
 
-	if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
-		return dp_icmp_worker_nat(skb);
-	w->nat.sport_be = w->hop.cport_be;
-	w->nat.dport_be = w->hop.bport_be;
-	w->nat.is_src = 0;
+	if (dp_is_icmp(&w->pkt) && !w->pkt.frag) { /* it quotes a reply */
+		dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.bport_be, w->hop.cport_be);
+		return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
+	}
+	dp_nat_set(w, DP_DESTINATION, w->nat.addr, w->hop.cport_be, w->hop.bport_be);
 	if (dp_nat(skb))
 		return DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* Without a tunnel they leave by the uplink, which may take less than a container's own interface. */
@@ -201,15 +201,15 @@ static __always_inline enum dp_step dp_deliver_where(struct __sk_buff *skb, stru
 		return DP_STOP(DP_R_REPLY_NO_EDGE, TC_ACT_SHOT);
 	out = dp_has_outbound() ? dp_outbound_in(skb) : DP_IS_PASS;
 	if (out != DP_IS_PASS)
-		return out == DP_GO && w->pkt.frag ? dp_frag_worker_in(skb) : out;
+		return out == DP_GO && w->pkt.frag ? dp_frag_worker_in() : out;
 	if (w->pkt.frag == DP_FRAG_LATER) {
-		out = dp_frag_worker_in(skb);
+		out = dp_frag_worker_in();
 	} else if (dp_is_icmp(&w->pkt)) {
 		out = w->pkt.frag ? DP_STOP(DP_R_FRAGMENT, TC_ACT_SHOT) : dp_icmp_worker_in(skb);
 	} else {
 		out = dp_flow_in(skb);
 		if ((out == DP_GO || out == DP_IS_HOP) && w->pkt.frag) {
-			enum dp_step noted = dp_frag_worker_in(skb);
+			enum dp_step noted = dp_frag_worker_in();
 
 			out = noted == DP_GO ? out : noted;
 		}

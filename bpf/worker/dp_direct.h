@@ -27,10 +27,7 @@
 /* The flow dp_work.pkt under dp_work.hop.cport_be, as the application sees it. */
 static __always_inline int dp_direct_rewrite(struct __sk_buff *skb, struct dp_work *w)
 {
-	dp_addr_copy(w->nat.addr, w->pkt.dst);
-	w->nat.sport_be = w->hop.cport_be;
-	w->nat.dport_be = w->pkt.dport_be;
-	w->nat.is_src = 0;
+	dp_nat_set(w, DP_DESTINATION, w->pkt.dst, w->hop.cport_be, w->pkt.dport_be);
 	return dp_nat(skb);
 }
 
@@ -53,20 +50,14 @@ static __always_inline int dp_direct_keep(struct dp_work *w, struct dp_flow_fwd 
 }
 
 /* A first packet. Not 0: it has another client port from now on. */
-static __always_inline int dp_direct_begin(struct dp_work *w, const struct dp_local *l, __u32 *mark)
+static __always_inline int dp_direct_begin(struct dp_work *w, __u32 *mark)
 {
 	if (dp_rev_claim(w))
 		return 0; /* all are in use: the answer may go astray, as without this */
 	dp_client_unnote(w);
 	if (w->hop.cport_be == w->pkt.sport_be)
 		return 0;
-	__builtin_memset(&w->fwd, 0, sizeof(w->fwd));
-	w->fwd.slot = w->hop.slot;
-	w->fwd.use_count = l->use_count;
-	w->fwd.cport_be = w->hop.cport_be;
-	w->fwd.edge_idx = w->tunnel.edge_idx;
-	w->fwd.seen_s = dp_now_s();
-	w->fwd.state = w->rev.state;
+	dp_fwd_fill(w);
 	*mark |= DP_BPORT_SHIFTED;
 	return !dp_young_put(&w->fwd_key, DP_YOUNG_FWD, &w->fwd, 1);
 }
@@ -110,7 +101,7 @@ static __always_inline void dp_direct_note(struct __sk_buff *skb, struct dp_work
 		r->seen_s = dp_now_s();
 		dp_state_advance(&w->rev_key, r, r->state,
 				 (r->state & DP_FLOW_ANSWERED) | DP_FLOW_DIRECT);
-	} else if (dp_direct_begin(w, l, mark)) {
+	} else if (dp_direct_begin(w, mark)) {
 		(void)dp_direct_rewrite(skb, w);
 	}
 }
@@ -208,17 +199,14 @@ static __always_inline int dp_leave_ingress(struct __sk_buff *skb, __u32 hook, _
 }
 
 /* An answer from the machine's own address (dp_work.back): its client's own port again. How the program ends. */
-/* Work: reads back; changes nat, pkt. */
+/* Work: reads back, pkt; changes nat. */
 __noinline enum dp_end dp_direct_back(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 
 	if (!w || w->back.cport_be == w->pkt.dport_be)
 		return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
-	dp_addr_copy(w->nat.addr, w->pkt.src);
-	w->nat.sport_be = w->pkt.sport_be;
-	w->nat.dport_be = w->back.cport_be;
-	w->nat.is_src = 1;
+	dp_nat_set(w, DP_SOURCE, w->pkt.src, w->pkt.sport_be, w->back.cport_be);
 	if (dp_nat(skb))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	skb->tc_index = DP_NOTE_BACK; /* behind a guest's port comes the bridge */

@@ -10,9 +10,8 @@
 /* Edge -> worker, a fragment in dp_work.pkt, first or later; before the tunnel comes off. DP_GO: dp_work.hop is filled in.
  * A first one has been through the flow table when this is called (dp_work.hop). */
 /* Work: reads tunnel; changes frag, frag_key, hop, pkt, wrap. */
-__noinline enum dp_step dp_frag_worker_in(struct __sk_buff *skb)
+__noinline enum dp_step dp_frag_worker_in(void)
 {
-	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
 	struct dp_local *l;
@@ -75,9 +74,8 @@ __noinline enum dp_step dp_frag_worker_other(void)
 /* Backend ->, a later fragment in dp_work.pkt: DP_GO with dp_work.back filled in; DP_IS_PASS: not of a reply that we know;
  * or the end. */
 /* Work: changes back, frag_key, pkt. */
-__noinline enum dp_step dp_frag_worker_out(struct __sk_buff *skb)
+__noinline enum dp_step dp_frag_worker_out(void)
 {
-	DP_USES(skb);
 	struct dp_work *w = dp_work_get();
 	struct dp_frag *f = 0;
 	enum dp_reason reason;

@@ -109,20 +109,6 @@ __noinline enum dp_step dp_icmp_worker_in(struct __sk_buff *skb)
 	return DP_GO;
 }
 
-/* Then, bare: rewrites it for dp_work.nat.addr and the ports of dp_work.hop. DP_GO: deliver it. */
-/* Work: reads embed, hop, pkt; changes nat. */
-__noinline enum dp_step dp_icmp_worker_nat(struct __sk_buff *skb)
-{
-	struct dp_work *w = dp_work_get();
-
-	if (!w)
-		return DP_STOP(DP_R_ICMP_NO_FLOW, TC_ACT_SHOT);
-	w->nat.sport_be = w->hop.bport_be;
-	w->nat.dport_be = w->hop.cport_be;
-	w->nat.is_src = 0;
-	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
-}
-
 /* The way back of the flow that dp_work.embed was of, as delivered to the backend. `is_local`: its key holds the backend's
  * address. */
 static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u32 is_local)
@@ -139,10 +125,7 @@ static __always_inline struct dp_flow_rev *dp_embed_back(struct dp_work *w, __u3
 /* Rewrites an error so that it comes from the VIP of dp_work.back. */
 static __always_inline enum dp_step dp_icmp_to_vip(struct __sk_buff *skb, struct dp_work *w)
 {
-	dp_addr_copy(w->nat.addr, w->back.vip);
-	w->nat.sport_be = w->back.cport_be;
-	w->nat.dport_be = w->back.vport_be;
-	w->nat.is_src = 1;
+	dp_nat_set(w, DP_SOURCE, w->back.vip, w->back.cport_be, w->back.vport_be);
 	return dp_icmp_nat(skb) ? DP_STOP(DP_R_ENCAP_FAILED, TC_ACT_SHOT) : DP_GO;
 }
 

@@ -78,7 +78,7 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
 	if (dp_clamp_syn(skb, &w->pkt, dp_padded_mtu(host, node), dp_overhead(host, node->addr, 1)))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	rc = dp_encap(skb);
+	rc = dp_encap(skb, DP_BARE);
 	return rc ? DP_OUT(rc, TC_ACT_SHOT) : DP_OUT(reason, dp_send_mesh(host));
 }
 
@@ -86,9 +86,7 @@ static __always_inline enum dp_end dp_probe_tunnel(struct __sk_buff *skb, struct
 static __always_inline int dp_probe_nat_source(struct __sk_buff *skb, struct dp_work *w,
 					       __be16 sport_be, __be16 dport_be)
 {
-	w->nat.sport_be = sport_be;
-	w->nat.dport_be = dport_be;
-	w->nat.is_src = 1;
+	dp_nat_set(w, DP_SOURCE, w->nat.addr, sport_be, dport_be);
 	if (dp_nat(skb))
 		return -1;
 	dp_addr_copy(w->pkt.src, w->nat.addr);
@@ -100,7 +98,7 @@ static __always_inline int dp_probe_nat_source(struct __sk_buff *skb, struct dp_
 /* ---- On the peer ---- */
 
 /* dp_work.pkt goes from this machine to a VIP. DP_IS_PASS if it is no probe, else how the program ends. */
-/* Work: reads path, pkt; changes wrap. */
+/* Work: reads path, pkt, tunnel; changes bytes, wrap. */
 __noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -211,7 +209,7 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 }
 
 /* dp_work.pkt leaves a socket or a container of this machine. DP_IS_PASS if it answers no probe, else how the program ends. */
-/* Work: reads path; changes nat, pkt, wrap. */
+/* Work: reads path, tunnel; changes bytes, nat, pkt, wrap. */
 __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 {
 	struct dp_alias_key key __attribute__((aligned(8))) = {};

@@ -254,46 +254,6 @@ static __always_inline enum dp_step dp_second_frag(struct dp_work *w, __u32 node
 			 node_idx == w->tunnel.from_idx ? DP_R_PASSED_BACK : DP_R_PASSED_ON);
 }
 
-/* Out of a tunnel into one of the same family: the headers are written over, the word put between them. Unlike dp_encap_again(),
- * this works for all merged packets. 0 or the reason. */
-/* Work: reads path, tunnel, wrap. */
-__noinline enum dp_reason dp_hop_rewrap(struct __sk_buff *skb)
-{
-	__u8 peer[16] __attribute__((aligned(8)));
-	struct dp_work *w = dp_work_get();
-	struct dp_host *host = dp_host_get();
-	__u32 bytes, had, is_big;
-	struct dp_node *node;
-	int rc;
-
-	if (!w || !host)
-		return DP_R_ENCAP_FAILED;
-	node = dp_node_get(w->wrap.node_idx);
-	if (!node)
-		return DP_R_NODE_NO_ADDR;
-	dp_addr_copy(peer, node->addr);
-	bytes = dp_overhead(host, peer, w->wrap.seq);
-	if (!bytes)
-		return DP_R_NODE_NO_ADDR;
-	is_big = w->wrap.segment_bytes + bytes > host->mesh_mtu;
-	if (is_big && dp_mesh_l2)
-		return DP_R_TOO_BIG;
-	dp_mark(&node->has_sent);
-	dp_note_size(skb, host, node, w->wrap.segment_bytes + bytes);
-	had = w->tunnel.inner_off - w->path.l2;
-	if (bytes != had && bpf_skb_adjust_room(skb, (__s32)(bytes - had), BPF_ADJ_ROOM_MAC,
-						BPF_F_ADJ_ROOM_FIXED_GSO))
-		return DP_R_ENCAP_FAILED;
-	if (dp_addr_is_v4(peer))
-		rc = dp_put_outer4(skb, &w->wrap, host, peer, w->tunnel.inner_proto_be, !is_big);
-	else
-		rc = dp_put_outer6(skb, &w->wrap, host, peer, w->tunnel.inner_proto_be);
-	if (rc)
-		return DP_R_ENCAP_FAILED;
-	skb->mark = host->gre_mark;
-	return 0;
-}
-
 /* Is the next tunnel of the last one's family? */
 static __always_inline int dp_hop_is_alike(const struct dp_work *w)
 {
@@ -303,28 +263,25 @@ static __always_inline int dp_hop_is_alike(const struct dp_work *w)
 }
 
 /* The hop itself: out of one tunnel (or from the public interface) into the next. How the program ends. */
-/* Work: reads hop, path, tunnel; changes embed, pkt, wrap. */
+/* Work: reads hop, path, tunnel; changes bytes, embed, pkt, wrap. */
 __noinline enum dp_end dp_second_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_host *host = dp_host_get();
-	__u32 frame_bytes;
 	enum dp_reason rc;
 
 	if (!w || !host)
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	w->wrap.l2 = w->path.l2;
 	w->wrap.segment_bytes = dp_segment_bytes(skb, &w->pkt);
-	frame_bytes = w->pkt.l3_off + w->pkt.l3_bytes;
-	if (!w->path.is_mesh && !skb->gso_size && frame_bytes < skb->len &&
-	    bpf_skb_change_tail(skb, frame_bytes, 0))
+	if (!w->path.is_mesh && dp_unpad(skb, &w->pkt))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	if (dp_hop_is_alike(w))
-		rc = dp_hop_rewrap(skb);
+		rc = dp_encap(skb, DP_WRAPPED);
 	else if (dp_tunnel_strip(skb))
 		rc = DP_R_ENCAP_FAILED;
 	else
-		rc = w->tunnel.outer_family ? dp_encap_again(skb) : dp_encap(skb);
+		rc = dp_encap(skb, w->tunnel.outer_family ? DP_STRIPPED : DP_BARE);
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
 	return DP_OUT(w->hop.reason, dp_send_wrapped(skb));

@@ -53,10 +53,7 @@ static __always_inline int dp_reply_rewrite(struct __sk_buff *skb, struct dp_wor
 {
 	if (dp_is_icmp(&w->pkt))
 		return 0;
-	dp_addr_copy(w->nat.addr, w->back.vip);
-	w->nat.sport_be = w->back.vport_be;
-	w->nat.dport_be = w->back.cport_be;
-	w->nat.is_src = 1;
+	dp_nat_set(w, DP_SOURCE, w->back.vip, w->back.vport_be, w->back.cport_be);
 	if (dp_nat(skb))
 		return -1;
 	return overhead ? dp_clamp_syn(skb, &w->pkt,
@@ -192,7 +189,7 @@ static __always_inline struct dp_node *dp_reply_edge(struct dp_work *w, const st
 }
 
 /* The way is known (dp_work.back): rewrite and send. */
-/* Work: reads path; changes back, bytes, nat, pkt, route, wrap. */
+/* Work: reads path, tunnel; changes back, bytes, nat, pkt, route, wrap. */
 __noinline enum dp_end dp_reply_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -285,8 +282,8 @@ static __always_inline enum dp_end dp_reply_drop(const struct dp_work *w, __u32 
 }
 
 /* The whole of a reply hook, once dp_work.pkt is filled in. */
-/* Work: reads path; changes affinity, affinity_key, alias, back, bytes, count_key, embed, frag, frag_key, fwd, fwd_key, hop,
- * nat, pkt, rev, rev_key, route, sender, wrap. */
+/* Work: reads path, tunnel; changes affinity, affinity_key, alias, back, bytes, count_key, embed, frag, frag_key, fwd, fwd_key,
+ * hop, nat, pkt, rev, rev_key, route, sender, wrap. */
 __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 {
 	struct dp_work *w = dp_work_get();
@@ -304,7 +301,7 @@ __noinline enum dp_end dp_reply(struct __sk_buff *skb, __u32 hook)
 	if (kind == DP_BACK_DIRECT)
 		out = DP_IS_PASS; /* a sender may have begun this flow before it was declared */
 	else if (w->pkt.frag == DP_FRAG_LATER)
-		out = dp_frag_worker_out(skb);
+		out = dp_frag_worker_out();
 	else if (dp_is_icmp(&w->pkt) && !w->pkt.frag)
 		out = dp_icmp_worker_out(skb);
 	else if (kind == DP_BACK_NOT)

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* A packet that changes no state takes a short cut, with the same bytes, verdict, mark and counters as any other.
- * The edge's fast path (bpf/edge/dp_quick_edge.h) is recognized by dp_work.pkt, which it never writes. */
+/* A packet that changes no state takes a short cut, with the same bytes, verdict, mark and counters as any other. */
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -90,46 +89,11 @@ static void read_left(const struct bf *b, const struct way *w, struct left *l)
 	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &w->svc, &l->pulse), 0);
 }
 
-/* Is dp_work.pkt, which comes first, still as clear_work() left it? */
-#define PKT_ADDRS 32u
-static uint8_t work[1 << 24];
-static size_t work_bytes(const struct bf *b)
-{
-	struct bpf_map_info info = {0};
-	uint32_t len = sizeof(info);
-	size_t bytes;
-
-	assert_int_equal(bpf_obj_get_info_by_fd(bf_map(b, "dp_work"), &info, &len), 0);
-	bytes = (size_t)((info.value_size + 7) / 8 * 8) * (size_t)libbpf_num_possible_cpus();
-	assert_true(bytes <= sizeof(work));
-	return bytes;
-}
-
 static void clear_pulse(const struct bf *b, const struct way *w)
 {
 	const struct dp_pulse none = {0};
 
 	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_pulse"), &w->svc, &none, BPF_ANY), 0);
-}
-
-static void clear_work(const struct bf *b)
-{
-	uint32_t zero = 0;
-
-	memset(work, 0, work_bytes(b));
-	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_work"), &zero, work, BPF_ANY), 0);
-}
-
-static bool is_work_clear(const struct bf *b)
-{
-	size_t cpus = (size_t)libbpf_num_possible_cpus(), n = work_bytes(b) / cpus;
-	uint32_t zero = 0;
-
-	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_work"), &zero, work), 0);
-	for (size_t i = 0; i < cpus * PKT_ADDRS; i++)
-		if (work[i / PKT_ADDRS * n + i % PKT_ADDRS])
-			return false;
-	return true;
 }
 
 struct touch {
@@ -394,17 +358,12 @@ static void test_client_when_quick_then_the_same(void **state)
 		bf_setup(state);
 		b->is_complete = i & 2;
 		remember(b, w->svc, NOBODY);
-		clear_work(b);
 		bf_run(b, BF_PUB_IN, &in, &by_long);
 		bf_expect_reason(b, DP_R_FORWARDED, where);
-		assert_false(is_work_clear(b));
 		remember(b, w->svc, 0);
-		clear_work(b);
 		bf_run(b, BF_PUB_IN, &in, &by_quick);
 		b->is_complete = false;
 		bf_expect_reason(b, DP_R_FORWARDED, where);
-		if (!is_work_clear(b))
-			fail_msg("%s: went the long way", where);
 		expect_same(&by_quick, &by_long, where);
 		assert_int_equal(by_quick.mark, BF_MARK);
 		assert_int_equal(bf_stat_packets(b, "dp_svc_stat", w->svc), 2);

@@ -425,7 +425,6 @@ static int prepare(uint32_t mesh_l2, struct bf **ret_bf)
 	if (require && strstr(require, "meta") && !kernel.has_meta)
 		fail_msg("REQUIRE=%s, but this kernel lets XDP leave no metadata", require);
 	b->has_meta = kernel.has_meta && !getenv("NO_META");
-	b->skel->rodata->dp_keeps_choice = 1;
 	b->skel->rodata->dp_has_meta = b->has_meta;
 	*ret_bf = b;
 	return 0;

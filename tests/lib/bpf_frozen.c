@@ -82,6 +82,10 @@ static void configure(struct bpf_object *obj, struct bpf_object *settings)
 
 		bpf_program__set_autoload(prog, !like || bpf_program__autoload(like));
 	}
+	/* The release's fast path leaves its choice in dp_work only on request. */
+	for (uint32_t k = 0; constant_at(obj, k, &to); k++)
+		if (!strcmp(to.name, "dp_keeps_choice"))
+			*to.value = 1;
 	for (uint32_t i = 0; constant_at(settings, i, &from); i++)
 		for (uint32_t k = 0; constant_at(obj, k, &to); k++)
 			if (!strcmp(from.name, to.name)) {
