@@ -81,6 +81,7 @@ static __always_inline __u32 dp_svc_at(const void *addr, __u8 l4_proto, __be16 p
 static __always_inline void dp_transit_redirect(struct dp_transit *t, struct __sk_buff *skb,
 						__u32 svc_idx, const void *client)
 {
+	skb->tc_index = DP_NOTE_FINISHED;
 	if (!DP_RARE(t && !(t->uplink[DP_MASK_OF(svc_idx)].passed & DP_BIT_OF(svc_idx))))
 		return;
 	skb->tc_index = DP_NOTE_REPLY;
@@ -113,7 +114,6 @@ __noinline int dp_transit_egress(struct __sk_buff *skb)
 	struct dp_work *w = dp_work_get();
 	__u32 svc_idx;
 
-	skb->tc_index = 0;
 	if (!w || dp_parse_skb(skb, ETH_HLEN, skb->protocol))
 		return 0;
 	svc_idx = dp_svc_at(w->pkt.src, w->pkt.l4_proto, w->pkt.sport_be);

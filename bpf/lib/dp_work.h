@@ -23,6 +23,7 @@
 #define DP_NOTE_SEEN 0xee00u	     /* a VIP's, or to a container and looked at already */
 #define DP_NOTE_BACK 0xef00u	     /* from a container: a direct answer, done with */
 #define DP_NOTE_REPLY 0xea00U	     /* a reply whose departure is to be marked (dp_transit.h) */
+#define DP_NOTE_FINISHED 0xe900U     /* any other reply that is on its way to an uplink */
 #define DP_NOTE_HAIRPIN 0xe600U	     /* a request to this edge's shared address (dp_hairpin.h) */
 #define DP_NOTE_HAIRPIN_BACK 0xe700U /* its reply */
 
@@ -147,7 +148,8 @@ struct dp_visit {
 	__u32 stage;
 };
 
-/* The key of dp_young that this CPU has hashed last. Unlike the rest of dp_work, it stays valid from one packet to the next. */
+/* A key of dp_young that this CPU has hashed lately. Unlike the rest of dp_work, it stays valid from one packet to the next. */
+#define DP_HASHED_BITS 7 /* twice the requests of one receive poll */
 struct dp_hashed {
 	__u64 key[5];
 	__u64 secret;
@@ -182,7 +184,7 @@ struct dp_work {
 	struct dp_offer offer;
 	struct dp_flow_rev_key count_key __attribute__((aligned(8)));
 	struct dp_visit visit;
-	struct dp_hashed hashed[2]; /* by enum dp_young_kind */
+	struct dp_hashed hashed[2][1 << DP_HASHED_BITS]; /* by enum dp_young_kind */
 	struct dp_part part;
 };
 

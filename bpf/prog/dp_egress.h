@@ -3,14 +3,37 @@
 #ifndef DP_EGRESS_H
 #define DP_EGRESS_H
 
+#include "bpf/worker/dp_probe.h"
 #include "bpf/prog/dp_hairpin.h"
 #include "bpf/worker/dp_reply.h"
+
+/* On an uplink: has dp_transit_redirect() sent this reply, so that it needs no stage? Removes its note. */
+static __always_inline int dp_reply_departs(struct __sk_buff *skb)
+{
+	if (DP_RARE(DP_NOTE_OF(skb) == DP_NOTE_REPLY))
+		dp_transit_egress(skb);
+	else if (DP_NOTE_OF(skb) != DP_NOTE_FINISHED)
+		return 0;
+	skb->tc_index = 0;
+	return 1;
+}
+
+/* WireGuard's datagrams to an edge's shared address are for that host, and not for the VIP. */
+static __always_inline int dp_is_for_vip(const struct dp_pkt *p)
+{
+	struct dp_vip *vip = dp_vip_find(p->dst);
+
+	if (!vip || !(vip->flags & DP_VIP_SHARED) || p->l4_proto != IPPROTO_UDP)
+		return !!vip;
+	return dp_svc_on_port(vip, p->l4_proto, p->dport_be) ||
+	       dp_probe_find(p->dst, p->dport_be) || dp_prober_of(p);
+}
 
 /* Do the headers alone show that the packet is neither a reply, nor for a VIP, nor outbound? */
 static __always_inline int dp_is_unrelated(struct __sk_buff *skb, const struct dp_pkt *p,
 					   __u32 hook)
 {
-	if (!dp_is_tcp_udp(p) || p->frag || dp_port_may_reply(p) || dp_vip_find(p->dst) ||
+	if (!dp_is_tcp_udp(p) || p->frag || dp_port_may_reply(p) || dp_is_for_vip(p) ||
 	    dp_path_probe_may_answer(p))
 		return 0;
 	return !dp_has_outbound() || (p->l4_proto == IPPROTO_UDP && hook != DP_REPLY_BRIDGE &&

@@ -76,8 +76,8 @@ int dp_tc_one_out(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
 
-	if (DP_RARE(DP_NOTE_OF(skb) == DP_NOTE_REPLY))
-		dp_transit_egress(skb);
+	if (dp_reply_departs(skb))
+		return dp_leave_tc(skb, DP_HOOK_UP_OUT, began_ns, dp_reply_pass(DP_REPLY_UPLINK));
 	return dp_leave_tc(skb, DP_HOOK_UP_OUT, began_ns, dp_one_out_run(skb));
 }
 

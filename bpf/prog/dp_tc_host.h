@@ -20,7 +20,8 @@ int dp_tc_up_in(struct __sk_buff *skb)
 {
 	int verdict = dp_has_site ? dp_site_in(skb) : TC_ACT_UNSPEC;
 
-	if (verdict == TC_ACT_UNSPEC && skb->pkt_type == PACKET_HOST)
+	if (dp_has_share && verdict == TC_ACT_UNSPEC && skb->pkt_type == PACKET_HOST &&
+	    !dp_share_is_delivered(skb, 0))
 		verdict = dp_hairpin_take(skb, DP_ETH_BYTES);
 	if (verdict != TC_ACT_UNSPEC)
 		return verdict;
@@ -63,8 +64,8 @@ int dp_tc_up_out(struct __sk_buff *skb)
 {
 	__u64 began_ns = dp_see_begin();
 
-	if (DP_RARE(DP_NOTE_OF(skb) == DP_NOTE_REPLY))
-		dp_transit_egress(skb);
+	if (dp_reply_departs(skb))
+		return dp_leave_tc(skb, DP_HOOK_UP_OUT, began_ns, dp_reply_pass(DP_REPLY_UPLINK));
 	return dp_leave_tc(skb, DP_HOOK_UP_OUT, began_ns, dp_eth_out_run(skb, DP_REPLY_UPLINK));
 }
 

@@ -12,14 +12,16 @@
 #include "bpf/worker/dp_entry.h"
 #include "bpf/worker/dp_life.h"
 
-/* Copies the state of the flow (rev_key, rev) to its forward entry, from which an evicted reverse entry is restored. */
-static __noinline void dp_flow_tell(struct dp_work *w)
+/* Copies the state of the flow (rev_key, rev) to its forward entry, from which an evicted reverse entry is restored.
+ * A query is a UDP flow that is not assured. */
+static __noinline void dp_flow_tell(struct dp_work *w, __u32 is_query)
 {
 	struct dp_flow_fwd *f;
 	__u32 ignored;
 
 	dp_fwd_key_back(w);
-	f = dp_fwd_find(&w->fwd_key, &ignored);
+	f = is_query ? dp_young_find(&w->fwd_key, DP_YOUNG_FWD)
+		     : dp_fwd_find(&w->fwd_key, &ignored);
 	if (f && dp_fwd_is_of(f, w))
 		f->state = w->rev.state;
 }
@@ -109,7 +111,7 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 	w->rev = *r;
 	w->rev.state = state = dp_state_advance(&w->rev_key, r, was, state);
 	if (state != was)
-		dp_flow_tell(w);
+		dp_flow_tell(w, !is_assured && w->pkt.l4_proto == IPPROTO_UDP);
 	if (state != was && w->pkt.l4_proto != IPPROTO_TCP && !(state & DP_FLOW_DIRECT))
 		(void)dp_client_note(1);
 	if (silent_s || (state != was && w->pkt.l4_proto == IPPROTO_TCP))

@@ -208,21 +208,26 @@ __noinline enum dp_end dp_probe_deliver(struct __sk_buff *skb)
 			  : dp_deliver_host(skb, w, host);
 }
 
+/* The peer whose probe this packet answers, or 0. */
+static __always_inline struct dp_prober *dp_prober_of(const struct dp_pkt *p)
+{
+	struct dp_alias_key key __attribute__((aligned(8))) = {
+		.cport_be = p->dport_be, .bport_be = p->sport_be, .l4_proto = p->l4_proto};
+
+	dp_addr_copy(key.vip, p->dst);
+	return bpf_map_lookup_elem(&dp_prober, &key);
+}
+
 /* dp_work.pkt leaves a socket or a container of this machine. DP_IS_PASS if it answers no probe, else how the program ends. */
 /* Work: reads path, tunnel; changes bytes, nat, pkt, wrap. */
 __noinline enum dp_step dp_probe_answer(struct __sk_buff *skb)
 {
-	struct dp_alias_key key __attribute__((aligned(8))) = {};
 	struct dp_work *w = dp_work_get();
 	struct dp_prober *to;
 
 	if (!w || !dp_probe_can_carry(&w->pkt) || !dp_vip_find(w->pkt.dst))
 		return DP_IS_PASS;
-	dp_addr_copy(key.vip, w->pkt.dst);
-	key.cport_be = w->pkt.dport_be;
-	key.bport_be = w->pkt.sport_be;
-	key.l4_proto = w->pkt.l4_proto;
-	to = bpf_map_lookup_elem(&dp_prober, &key);
+	to = dp_prober_of(&w->pkt);
 	if (!to)
 		return DP_IS_PASS;
 	dp_addr_copy(w->nat.addr, w->pkt.dst);

@@ -49,7 +49,8 @@ static __always_inline int dp_young_key_is(const struct dp_young_words *key, con
 		 (other[3] ^ key->word[3]) | (other[4] ^ key->word[4]));
 }
 
-/* Returns a key's place: its set in the upper half, and its tag in the lower. A packet hashes each of its keys only once. */
+/* Returns a key's place: its set in the upper half, and its tag in the lower. A prompt reply on the same CPU finds
+ * the hashes of its request. A collision in that cache costs only time, so its index needs no secret. */
 /* Work: none. */
 __noinline __u64 dp_young_hash(const struct dp_young_words *key, __u32 kind)
 {
@@ -60,7 +61,8 @@ __noinline __u64 dp_young_hash(const struct dp_young_words *key, __u32 kind)
 
 	if (!key || !host || !work)
 		return 0;
-	last = &work->hashed[kind & DP_YOUNG_REV];
+	at = (key->word[1] ^ key->word[4]) * 0x9e3779b97f4a7c15ull >> (64 - DP_HASHED_BITS);
+	last = &work->hashed[kind & DP_YOUNG_REV][at];
 	if (last->secret != host->gre_mark || !dp_young_key_is(key, last->key)) {
 		*(struct dp_young_words *)last->key = *key;
 		last->secret = host->gre_mark;
