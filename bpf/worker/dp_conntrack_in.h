@@ -366,8 +366,8 @@ __noinline enum dp_step dp_flow_away(void)
 
 /* A client's packet (dp_work.pkt), its token and the edge it came by in dp_work.tunnel. DP_GO: dp_work.hop is filled in;
  * DP_IS_HOP: dp_work.wrap says where it goes; DP_IS_ORPHAN or DP_IS_FULL: no backend takes it; else how the program ends. */
-/* Work: reads pkt; changes affinity, affinity_key, bytes, choice, count_key, fwd, fwd_key, hop, offer, rev, rev_key, search,
- * tunnel, wrap. */
+/* Work: reads pkt; changes affinity, affinity_key, choice, count_key, fwd, fwd_key, hop, offer, rev, rev_key, search, tunnel,
+ * wrap. */
 __noinline enum dp_step dp_flow_in(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();

@@ -155,7 +155,7 @@ static __always_inline int dp_port_may_reply(const struct dp_pkt *p)
 
 /* An outgoing packet (dp_work.pkt): is it a reply of a flow? enum dp_back_kind. `is_bridge`: it came in through a bridge, so the
  * flow's key holds its source address. */
-/* Work: reads pkt; changes affinity, affinity_key, back, bytes, count_key, fwd, fwd_key, rev, rev_key. */
+/* Work: reads pkt; changes affinity, affinity_key, back, count_key, fwd, fwd_key, rev, rev_key. */
 __noinline int dp_flow_back(struct __sk_buff *skb, __u32 is_bridge)
 {
 	struct dp_work *w = dp_work_get();

@@ -20,7 +20,6 @@ static __always_inline void dp_evicted_key(struct dp_flow_rev_key *key, const vo
 /* Work: none. */
 __noinline int dp_evicted_note(__u32 slot, __u32 port_be)
 {
-	static const struct dp_client empty;
 	struct dp_flow_rev_key key __attribute__((aligned(8)));
 	struct dp_local *l = dp_local_get(slot);
 	__u32 now_s = dp_now_s();
@@ -29,9 +28,7 @@ __noinline int dp_evicted_note(__u32 slot, __u32 port_be)
 	if (!l)
 		return 0;
 	dp_evicted_key(&key, l->addr, port_be);
-	c = bpf_map_lookup_elem(&dp_client, &key);
-	if (!c && !bpf_map_update_elem(&dp_client, &key, &empty, BPF_NOEXIST))
-		c = bpf_map_lookup_elem(&dp_client, &key);
+	c = dp_client_find(&key, 1);
 	if (c && c->seen_s != now_s) {
 		c->slot = slot;
 		c->use_count = l->use_count;
@@ -54,7 +51,7 @@ __noinline int dp_evicted_slot(__u32 is_reply, __u32 is_guest)
 		return -1;
 	dp_evicted_key(&key, is_reply ? w->pkt.src : w->pkt.dst,
 		       is_reply ? w->pkt.sport_be : w->pkt.dport_be);
-	c = bpf_map_lookup_elem(&dp_client, &key);
+	c = dp_client_find(&key, 0);
 	if (!c || dp_ago_s(c->seen_s) > DP_IDLE_TCP_CLOSING_S)
 		return -1;
 	l = dp_local_get(c->slot);

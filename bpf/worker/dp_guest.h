@@ -43,7 +43,7 @@ static __always_inline int dp_guest_is_direct(struct dp_work *w, __u32 mark, __u
 		return 1;
 	if (w->pkt.l4_proto == IPPROTO_TCP)
 		return dp_direct_is_flooded(w, 1);
-	c = dp_client_find(w);
+	c = dp_client_find(&w->rev_key, 0);
 	if (c)
 		w->hop.slot = c->slot;
 	return !!c;

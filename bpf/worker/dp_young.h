@@ -12,6 +12,7 @@
 #ifndef DP_YOUNG_H
 #define DP_YOUNG_H
 
+#include "bpf/worker/dp_ways.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/worker/dp_evicted.h"
 #include "bpf/worker/dp_room.h"
@@ -38,17 +39,6 @@ static __always_inline struct dp_young *dp_young_at(__u32 at)
 	return bpf_map_lookup_elem(&dp_fwd_new, &at);
 }
 
-/* Functions that are verified by themselves take memory of a size that they know: either kind of key, either kind of entry. */
-struct dp_young_words {
-	__u64 word[5];
-};
-
-static __always_inline int dp_young_key_is(const struct dp_young_words *key, const __u64 *other)
-{
-	return !((other[0] ^ key->word[0]) | (other[1] ^ key->word[1]) | (other[2] ^ key->word[2]) |
-		 (other[3] ^ key->word[3]) | (other[4] ^ key->word[4]));
-}
-
 /* Returns a key's place: its set in the upper half, and its tag in the lower. A prompt reply on the same CPU finds
  * the hashes of its request. A collision in that cache costs only time, so its index needs no secret. */
 /* Work: none. */
@@ -73,34 +63,13 @@ __noinline __u64 dp_young_hash(const struct dp_young_words *key, __u32 kind)
 	return (__u64)(kind & DP_YOUNG_PREV ? at + dp_young_sets : at) << 32 | tag;
 }
 
-/* Orders the memory accesses before it against those after it, as other CPUs see them. x86 keeps loads in order and stores in order.
- * BPF has no barrier instruction, but an atomic exchange is fully ordered on every architecture. */
-static __always_inline void dp_young_barrier(void)
-{
-#ifdef __TARGET_ARCH_x86
-	asm volatile("" : : : "memory");
-#else
-	volatile __u32 word = 0;
-
-	(void)__sync_lock_test_and_set(&word, 0);
-#endif
-}
-
 /* The way with this key, or DP_YOUNG_WAYS. */
 static __always_inline __u32 dp_young_way(const struct dp_young *s,
 					  const struct dp_young_words *key, __u32 tag)
 {
-	__u32 at = DP_YOUNG_WAYS;
+	__u32 at = dp_ways_find(s->tag, tag);
 
-#pragma unroll
-	for (__u32 i = 0; i < DP_YOUNG_WAYS; i++)
-		at = *(volatile const __u32 *)&s->tag[i] == tag ? i : at;
-	if (at == DP_YOUNG_WAYS)
-		return at;
-	dp_young_barrier(); /* the key and the value are at least as new as the tag */
-	asm volatile("" : "+r"(at));
-	at &= DP_YOUNG_WAYS - 1;
-	return dp_young_key_is(key, s->way[at].key) ? at : DP_YOUNG_WAYS;
+	return at < DP_YOUNG_WAYS && dp_young_key_is(key, s->way[at].key) ? at : DP_YOUNG_WAYS;
 }
 
 /* DP_YOUNG_JUST_LEFT: an entry has just left the key's set, so the flow may have become assured during the lookup. */
@@ -222,26 +191,6 @@ __noinline __u32 dp_young_victims(__u32 at)
 	return dp_young_crowding(s, finished) ?: finished ?: ~0u;
 }
 
-/* The first free way, or whose turn it is. It counts as used, and the hand comes to it last. The set is locked. */
-static __always_inline __u32 dp_young_room(struct dp_young *s, __u32 victims)
-{
-	__u32 at = DP_YOUNG_WAYS, used = s->used, hand = s->hand;
-
-#pragma unroll
-	for (__u32 i = DP_YOUNG_WAYS; i > 0; i--)
-		at = s->tag[i - 1] ? at : i - 1;
-	if (at == DP_YOUNG_WAYS) {
-		for (__u32 i = 0; i < 2 * DP_YOUNG_WAYS &&
-				  ((used | ~victims) & 1u << (hand & (DP_YOUNG_WAYS - 1)));
-		     i++)
-			used &= ~(1u << (hand++ & (DP_YOUNG_WAYS - 1)));
-		at = hand & (DP_YOUNG_WAYS - 1);
-	}
-	s->used = (__u8)(used | 1u << at);
-	s->hand = (__u8)(at + 1);
-	return at;
-}
-
 static __always_inline void dp_young_write(struct dp_young *s, __u32 at,
 					   const struct dp_young_words *key, __u32 kind, __u32 tag,
 					   const struct dp_young_words *value)
@@ -300,9 +249,7 @@ __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp
 		return -1;
 	}
 	if (way >= DP_YOUNG_WAYS) {
-		way = dp_young_room(s, victims);
-		asm volatile("" : "+r"(way));
-		way &= DP_YOUNG_WAYS - 1;
+		way = dp_ways_take(s->tag, &s->used, &s->hand, victims);
 		if ((at & DP_YOUNG_REV) && s->tag[way]) {
 			listener = dp_young_listener(&s->way[way]);
 			seen_s = ((const struct dp_flow_rev *)s->way[way].value)->seen_s;

@@ -41,6 +41,7 @@ struct map_fill {
 };
 /* Estimates the entries of a hash map from a sample. Returns zeros if the map cannot be read. */
 struct map_fill map_fill_sample(int fd);
+struct map_fill map_fill_clients(int fd); /* the same for dp_client */
 
 struct flow_fill {
 	uint32_t flows,

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "bpf/abi/dp_client_abi.h"
 #include "bpf/abi/dp_room_abi.h"
 
 #define REFUSING_S 30
@@ -29,6 +30,26 @@ struct map_fill map_fill_sample(int fd)
 		return (struct map_fill){};
 	return (struct map_fill){MIN(count * (buckets / SAMPLE_BUCKETS), info.max_entries),
 				 info.max_entries};
+}
+
+struct map_fill map_fill_clients(int fd)
+{
+	struct bpf_map_info info = {};
+	struct dp_client_set set[SAMPLE_BUCKETS / DP_YOUNG_WAYS];
+	uint32_t index[SAMPLE_BUCKETS / DP_YOUNG_WAYS], count = SAMPLE_BUCKETS / DP_YOUNG_WAYS;
+	uint32_t len = sizeof(info), cursor;
+	uint64_t used = 0;
+
+	if (bpf_obj_get_info_by_fd(fd, &info, &len) || info.value_size != sizeof(*set) ||
+	    (bpf_map_lookup_batch(fd, NULL, &cursor, index, set, &count, NULL) &&
+	     errno != ENOENT) ||
+	    !count)
+		return (struct map_fill){};
+	for (uint32_t at = 0; at < count; at++)
+		for (uint32_t i = 0; i < DP_YOUNG_WAYS; i++)
+			used += set[at].tag[i] != 0;
+	return (struct map_fill){(uint32_t)(used * info.max_entries / count),
+				 info.max_entries * DP_YOUNG_WAYS};
 }
 
 static int sample_young(int fd, uint32_t now_s, struct flow_fill *fill)

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "bpf/abi/dp_client_abi.h"
 #include "tests/lib/bpf_flows.h"
 #include "tests/model/rig.h"
 
@@ -193,16 +194,18 @@ static bool forget_orphan_cb(void *arg, const void *key, void *value)
 	return false;
 }
 
-static bool copy_client_cb(void *arg, const void *key, void *value)
+static void copy_client(void)
 {
-	const struct dp_flow_rev_key *k = key;
+	int from = bf_map(rigs[TODAY].bf, "dp_client"), to = bf_map(rigs[RELEASE].bf, "dp_client");
+	struct dp_client_set s;
 
-	(void)arg;
-	if (!memcmp(k->client, modelled.pkt.src, sizeof(k->client)))
-		assert_int_equal(bpf_map_update_elem(bf_map(rigs[RELEASE].bf, "dp_client"), key,
-						     value, BPF_ANY),
-				 0);
-	return false;
+	for (uint32_t at = 0; !bpf_map_lookup_elem(from, &at, &s); at++)
+		for (uint32_t i = 0; i < DP_YOUNG_WAYS; i++)
+			if (s.tag[i] &&
+			    !memcmp(s.way[i].key, modelled.pkt.src, sizeof(modelled.pkt.src)))
+				assert_int_equal(bpf_map_update_elem(to, s.way[i].key,
+								     &s.way[i].client, BPF_ANY),
+						 0);
 }
 
 /* The later fragments of a dropped segment are dropped too. */
@@ -256,7 +259,7 @@ static void after_frame(const struct step *s)
 	if (s->had_connection)
 		bf_flow_each(rigs[TODAY].bf, false, true, forget_orphan_cb, NULL);
 	if (count_if(s->gives_up_udp, KNOWN_CLIENT))
-		bf_table_each(bf_map(rigs[TODAY].bf, "dp_client"), copy_client_cb, NULL);
+		copy_client();
 }
 
 /* ---- The comparison ---- */

@@ -342,6 +342,8 @@ static void resize(struct dp *skel)
 	bpf_map__set_max_entries(skel->maps.dp_rev, BF_FLOWS_MAX);
 	bpf_map__set_max_entries(skel->maps.dp_young, BF_YOUNG_SETS);
 	bpf_map__set_max_entries(skel->maps.dp_frag, BF_FRAGS_MAX);
+	bpf_map__set_max_entries(skel->maps.dp_client, BF_CLIENT_SETS);
+	skel->rodata->dp_client_sets = BF_CLIENT_SETS;
 	skel->rodata->dp_young_sets = BF_YOUNG_SETS;
 	skel->rodata->dp_has_prev = 1;
 	bpf_map__set_max_entries(skel->maps.dp_fwd_prev, 1024);

@@ -35,7 +35,8 @@
 #define BF_MARK 0xed6e0001u
 #define BF_INVITE_PORT 7946
 #define BF_MTU 1420u
-#define BF_USE 5u	    /* use count of every slot */
+#define BF_USE 5u /* use count of every slot */
+#define BF_CLIENT_SETS 128u
 #define BF_FRAGS_MAX 1024u  /* datagrams in fragments: few, so that a flood of them is short */
 #define BF_NODE_STATE_OLD 3 /* maps of ABI 5 may hold it; it means DP_NODE_SUSPECT */
 #define BF_CLIENT4 "198.51.100.7"

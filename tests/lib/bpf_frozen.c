@@ -73,7 +73,7 @@ static void configure(struct bpf_object *obj, struct bpf_object *settings)
 	while ((map = bpf_object__next_map(obj, map))) {
 		struct bpf_map *like = bpf_object__find_map_by_name(settings, bpf_map__name(map));
 
-		if (like)
+		if (like && bpf_map__type(like) == bpf_map__type(map))
 			bpf_map__set_max_entries(map, bpf_map__max_entries(like));
 	}
 	while ((prog = bpf_object__next_program(obj, prog))) {

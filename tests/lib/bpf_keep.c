@@ -30,19 +30,6 @@ static void path_of(const struct bf_keep *k, const char *name, char ret_path[PIN
 
 /* ---- maps as new */
 
-static void empty_array(int fd, uint32_t entries, size_t value_bytes)
-{
-	uint32_t *keys = malloc(entries * sizeof(*keys)), count = entries;
-	void *zero = calloc(entries, value_bytes);
-
-	assert_true(keys && zero);
-	for (uint32_t i = 0; i < entries; i++)
-		keys[i] = i;
-	assert_int_equal(bpf_map_update_batch(fd, keys, zero, &count, NULL), 0);
-	free(keys);
-	free(zero);
-}
-
 static int forget_cb(void *arg, void *data, size_t bytes)
 {
 	(void)arg;
@@ -72,10 +59,10 @@ static void make_empty(const struct bpf_map *map, int fd)
 		bf_table_clear(fd);
 		break;
 	case BPF_MAP_TYPE_ARRAY:
-		empty_array(fd, bpf_map__max_entries(map), value);
+		bf_array_clear(fd, bpf_map__max_entries(map), value);
 		break;
 	case BPF_MAP_TYPE_PERCPU_ARRAY:
-		empty_array(fd, bpf_map__max_entries(map), all_cpus);
+		bf_array_clear(fd, bpf_map__max_entries(map), all_cpus);
 		break;
 	case BPF_MAP_TYPE_PROG_ARRAY: /* the stages stay with their hooks */
 		break;

@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -21,10 +22,31 @@ static size_t key_bytes(int fd, bool reads_values)
 	return info.key_size;
 }
 
+void bf_array_clear(int fd, uint32_t entries, size_t value_bytes)
+{
+	uint32_t *keys = malloc(entries * sizeof(*keys)), count = entries;
+	void *zero = calloc(entries, value_bytes);
+
+	assert_true(keys && zero);
+	for (uint32_t i = 0; i < entries; i++)
+		keys[i] = i;
+	assert_int_equal(bpf_map_update_batch(fd, keys, zero, &count, NULL), 0);
+	free(keys);
+	free(zero);
+}
+
 void bf_table_clear(int fd)
 {
 	uint8_t key[BF_TABLE_BYTES], next[BF_TABLE_BYTES];
+	struct bpf_map_info info = {0};
+	uint32_t len = sizeof(info);
 	size_t bytes = key_bytes(fd, false);
+
+	assert_int_equal(bpf_obj_get_info_by_fd(fd, &info, &len), 0);
+	if (info.type == BPF_MAP_TYPE_ARRAY) {
+		bf_array_clear(fd, info.max_entries, info.value_size);
+		return;
+	}
 
 	/* Asking for the first key each time would search the same empty buckets again. */
 	while (!bpf_map_get_next_key(fd, NULL, next))

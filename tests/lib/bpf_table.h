@@ -5,11 +5,13 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define BF_TABLE_BYTES 256 /* the most that a key or a value may have */
 
 size_t bf_table_count(int fd);
 void bf_table_clear(int fd);
+void bf_array_clear(int fd, uint32_t entries, size_t value_bytes);
 /* Calls cb with each entry; what it has changed is written back if it returns true. */
 void bf_table_each(int fd, bool (*cb)(void *arg, const void *key, void *value), void *arg);
 

@@ -50,7 +50,7 @@ void agent_room_sample(struct agent *a)
 
 	(void)flow_fill_read(fds, &r->flows); /* a limit of 0 means unknown */
 	r->places = map_fill_sample(fds->places);
-	r->clients = map_fill_sample(fds->client);
+	r->clients = map_fill_clients(fds->client);
 	r->sources = fuller(map_fill_sample(fds->source), fds->proved);
 	r->local_clients = fuller(map_fill_sample(fds->alias), fds->routed);
 	r->fragments = fuller(map_fill_sample(fds->frag), fds->frag_out);

@@ -11,6 +11,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "bpf/abi/dp_client_abi.h"
+#include "edge/forwarder/loader/clients.h"
+
 /* Since this ABI, the values of these four maps have only grown at their ends, and zero is valid in each new field. */
 #define CARRY_ABI_MIN 4
 
@@ -86,6 +89,7 @@ int dp_grow_open(struct dp_loader *d, const uint32_t size[DP_GROWING])
 
 	for (size_t t = 0; t < DP_GROWING; t++)
 		allowed[t] = MIN(size[t], d->limit[t]);
+	next.client_sets = MAX(d->client_sets, DP_CLIENT_SETS(allowed[DP_CLIENTS]));
 	next.young_sets = MAX(d->young_sets, DP_YOUNG_SETS(allowed[DP_FLOWS_NEW]));
 	if (next.young_sets > d->young_sets)
 		next.young_prev_sets = d->young_sets;
@@ -141,8 +145,12 @@ static int replace_map(struct dp_loader *d, const char *name, int pass)
 		return pass ? dp_flows_replace_young(d, next) : bpf_obj_pin(fd, next);
 	if (pass)
 		return rename(next, path) ? -errno : 0;
-	rc = bpf_map__map_flags(from) & BPF_F_MMAPABLE ? copy_mapped(bpf_map__fd(from), fd)
-						       : copy_entries(from, fd);
+	if (!strcmp(name, "dp_client"))
+		rc = dp_clients_copy(bpf_map__fd(from), fd, bpf_map__max_entries(to));
+	else if (bpf_map__map_flags(from) & BPF_F_MMAPABLE)
+		rc = copy_mapped(bpf_map__fd(from), fd);
+	else
+		rc = copy_entries(from, fd);
 	return rc ? rc : bpf_obj_pin(fd, next);
 }
 
@@ -157,6 +165,7 @@ int dp_grow_switch(struct dp_loader *d)
 		return rc;
 	dp_drop_object(d);
 	d->obj = d->grown;
+	d->client_sets = bpf_map__max_entries(bpf_object__find_map_by_name(d->obj, "dp_client"));
 	d->grown = NULL;
 	return dp_collect_fds(d, NULL);
 }

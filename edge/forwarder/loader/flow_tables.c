@@ -28,12 +28,17 @@ void dp_flows_unpin(const struct dp_loader *d, const char *map)
 }
 
 /* Returns zeros if there is no such pin. */
-static struct bpf_map_info pinned(const struct dp_loader *d, const char *map)
+static struct bpf_map_info pinned_in(const struct dp_loader *d, const char *dir, const char *map)
 {
 	char path[DP_PATH_MAX];
-	int fd = dp_pin_path(d->pin_dir, dp_pin_flows_dir(), map, path) ? -1 : bpf_obj_get(path);
+	int fd = dp_pin_path(d->pin_dir, dir, map, path) ? -1 : bpf_obj_get(path);
 
 	return dp_map_inspect(fd);
+}
+
+static struct bpf_map_info pinned(const struct dp_loader *d, const char *map)
+{
+	return pinned_in(d, dp_pin_flows_dir(), map);
 }
 
 int dp_flows_prepare(struct dp_loader *d, struct err *e)
@@ -65,6 +70,7 @@ int dp_flows_prepare(struct dp_loader *d, struct err *e)
 		dp_flows_unpin(d, replaced[i]);
 	/* The programs are loaded with these as constants. */
 	d->has_prev = prev_id != 0;
+	d->client_sets = pinned_in(d, dp_pin_maps_dir(), "dp_client").max_entries ?: d->client_sets;
 	d->young_sets = pinned(d, "dp_young").max_entries ?: d->young_sets;
 	if (pinned(d, "dp_fwd_new").type == BPF_MAP_TYPE_ARRAY)
 		d->young_prev_sets = pinned(d, "dp_fwd_new").max_entries;

@@ -47,6 +47,7 @@ struct dp_loader {
 	const struct dp_local *locals; /* likewise */
 	uint32_t node_count;
 	struct dp_front *fronts;    /* front.c */
+	uint32_t client_sets;	    /* entries of dp_client */
 	uint32_t young_sets;	    /* entries of dp_young */
 	uint32_t young_prev_sets;   /* entries of the array that it has replaced; 0 = none */
 	bool has_prev;		    /* the programs were loaded with previous flow tables */

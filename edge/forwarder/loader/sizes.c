@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "bpf/abi/dp_client_abi.h"
 #include "bpf/abi/dp_owners_abi.h"
 #include "edge/os/memory.h"
 
@@ -24,6 +25,11 @@ enum { FLOWS = DP_GROWING, FIXED };
 static uint32_t owner_entries(uint32_t rows)
 {
 	return DP_OWNERS_ENTRIES(rows);
+}
+
+static uint32_t client_entries(uint32_t clients)
+{
+	return DP_CLIENT_SETS(clients);
 }
 
 static uint32_t young_entries(uint32_t flows)
@@ -70,7 +76,7 @@ static const struct table_map {
 	{"dp_portpage", DP_PAGES, .factor = DP_PORTS_PER_PAGE},
 	{"dp_source", DP_SOURCES, .factor = 1},
 	{"dp_proved", DP_SOURCES, .factor = 1},
-	{"dp_client", DP_CLIENTS, .factor = 1},
+	{"dp_client", DP_CLIENTS, .entries = client_entries},
 	{"dp_pulse", DP_PULSES, .factor = 1},
 	{"dp_young", DP_FLOWS_NEW, .entries = young_entries, .traits = DP_MAP_FLOWS},
 	{"dp_fwd", FLOWS, .entries = flow_entries, .traits = DP_MAP_FLOWS},
@@ -179,6 +185,7 @@ void dp_sizes_choose(struct dp_loader *d, uint32_t ret_size[DP_GROWING])
 		d->limit[t] = rule[t].set ?: (uint32_t)MIN(rule[t].affordable, rule[t].max);
 		ret_size[t] = rule[t].set ?: MIN(rule[t].start, d->limit[t]);
 	}
+	d->client_sets = DP_CLIENT_SETS(ret_size[DP_CLIENTS]);
 	d->limit[DP_FLOWS_NEW] = DP_YOUNG_FLOWS(DP_YOUNG_SETS(d->limit[DP_FLOWS_NEW]));
 	d->young_sets = DP_YOUNG_SETS(ret_size[DP_FLOWS_NEW]);
 	s->clients = s->clients ?: clients;
