@@ -656,6 +656,7 @@ enum dp_ping_form {
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
 DP_ASSERT_SIZE(struct dp_pulse, 896);
+DP_ASSERT_SIZE(struct dp_cpu_pulse, 128 + sizeof(struct dp_pulse));
 DP_ASSERT_SIZE(struct dp_signal, 40);
 
 #endif

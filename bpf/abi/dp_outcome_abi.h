@@ -47,7 +47,7 @@ enum dp_tally {
 };
 struct dp_tallies {
 	__u16 count[DP_TALLIES];
-	__u16 asked_client, served_client; /* DP_CLIENT_TAG() of the latest */
+	__u16 asked_client, served_client; /* DP_CLIENT_TAG() of the latest, to within a tick */
 };
 #define DP_CLIENT_TAG(addr) ((__u16)(dp_addr_hash(addr) >> 16) | 1)
 
@@ -108,7 +108,7 @@ struct dp_pulse {
 	__u32 health_id; /* dp_local.health_id as the programs saw it last, 0 = they never did */
 	__u32 health_s;	 /* when they saw it change, on the clock of flow entries; 0 = never */
 	__u32 timed_at;	 /* the tick in which a new flow was last offered a stopwatch */
-	__u32 pad;
+	__u32 cpus;	 /* DP_CPU_BIT() of each CPU that may have further counts in dp_cpu_pulse */
 	struct dp_stopwatch stopwatch[DP_STOPWATCHES];
 	struct dp_outcomes outcomes;
 	struct dp_sample asked[DP_SAMPLE_KINDS];
@@ -120,6 +120,20 @@ struct dp_pulse {
 	__s32 reserved, reserved_before; /* handshakes in reserved_s, and a second earlier */
 	__u32 reserved_s;
 	struct dp_tallies tallies[DP_RANGES_MAX]; /* in the same order as the signs */
+};
+
+/* dp_cpu_pulse (ARRAY, mmapable): one CPU's share of a backend's outcomes, signs, requests and tallies. Readers add the shares to
+ * dp_pulse. A backend whose entry is taken by another counts in dp_pulse itself. */
+#define DP_CPU_PULSES 64u /* entries of each CPU */
+#define DP_CPU_PULSE_AT(cpu, slot) ((cpu)*DP_CPU_PULSES + (slot) % DP_CPU_PULSES)
+#define DP_CPU_BIT(cpu) (1u << (cpu) % 32)
+struct dp_cpu_pulse {
+	__u32 slot; /* 0 while the entry is cleared for another backend, because this one is not live */
+	__u32 clearings;
+	__u32 pad[14];
+	/* The ticks in which this CPU last named a client in dp_pulse.tallies. */
+	__u16 asked_stamp[DP_RANGES_MAX], served_stamp[DP_RANGES_MAX];
+	struct dp_pulse counts;
 };
 
 /* dp_signal (RINGBUF of struct dp_signal): a backend of this worker refused a client's packet. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* bpf/worker/dp_outcome.h - counts what becomes of the flows of this worker's backends. edge/verdict judges the counts.
  *
- * Flows     every new flow is counted, and so are its first request and its first answer
+ * Flows     every new flow is counted, and so are its first request and its first answer. Each CPU has its own counts
  * Packets   data in either direction is counted once per tick and port, so CPUs rarely write to a shared cache line
  * Times     at most one new flow per tick gets a stopwatch, so few packets read the clock
  */
@@ -14,18 +14,43 @@
 
 /* token slot -> the traffic of its backend. Writers TC; reader edged. */
 DP_MMAP_ARRAY(dp_pulse, struct dp_pulse, DP_LOCAL_MAX);
+DP_MMAP_ARRAY(dp_cpu_pulse, struct dp_cpu_pulse, 8 * DP_CPU_PULSES); /* resized for all CPUs */
 
 static __always_inline struct dp_pulse *dp_pulse_get(__u32 slot)
 {
 	return bpf_map_lookup_elem(&dp_pulse, &slot);
 }
 
+/* This CPU's counts of the backend, or 0 if another backend has their place. */
+static __always_inline struct dp_cpu_pulse *dp_cpu_pulse_get(struct dp_pulse *pulse, __u32 slot)
+{
+	__u32 cpu = bpf_get_smp_processor_id(), at = DP_CPU_PULSE_AT(cpu, slot);
+	struct dp_cpu_pulse *own = bpf_map_lookup_elem(&dp_cpu_pulse, &at);
+	struct dp_local *holder;
+
+	if (!own || !DP_RARE(own->slot != slot || !(pulse->cpus & DP_CPU_BIT(cpu))))
+		return own;
+	holder = dp_local_get(own->slot);
+	if (own->slot != slot && holder && holder->live)
+		return 0;
+	/* The atomic operations order these steps for a reader. */
+	(void)__sync_lock_test_and_set(&own->slot, 0);
+	own->clearings++;
+	__builtin_memset(own->asked_stamp, 0, sizeof(own->asked_stamp));
+	__builtin_memset(own->served_stamp, 0, sizeof(own->served_stamp));
+	__builtin_memset(&own->counts, 0, sizeof(own->counts));
+	(void)__sync_lock_test_and_set(&own->slot, slot);
+	__sync_fetch_and_or(&pulse->cpus, DP_CPU_BIT(cpu));
+	return own;
+}
+
 /* The index of the range that has this port of the backend. */
-static __always_inline __u32 dp_range_of(const struct dp_local *l, __u32 is_tcp, __be16 port_be)
+/* Work: none. */
+__noinline __u32 dp_range_of(const struct dp_local *l, __u32 is_tcp, __u32 port_be)
 {
 	__u32 port = bpf_ntohs(port_be);
 
-	for (__u32 i = 0; i < DP_RANGES_MAX && i < l->range_count; i++)
+	for (__u32 i = 0; l && i < DP_RANGES_MAX && i < l->range_count; i++)
 		if ((i < l->tcp_ranges) == is_tcp && l->range_lo[i] <= port &&
 		    port <= l->range_hi[i])
 			return i;
@@ -38,10 +63,14 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 {
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_local *l = dp_local_get(slot);
+	struct dp_cpu_pulse *own;
 	__u32 range;
 
 	if (!pulse || !l)
 		return 0;
+	own = dp_cpu_pulse_get(pulse, slot);
+	if (own)
+		pulse = &own->counts;
 	range = dp_range_of(l, l4_proto == IPPROTO_TCP, (__be16)port_be);
 	asm volatile("" : "+r"(sign)); /* Linux 6.1 does not bound the copy on the stack */
 	if (sign < DP_SIGNS)
@@ -49,17 +78,23 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 	return 0;
 }
 
-/* Is this the port's first packet in this tick? The hash changes with each tick, so a busy port cannot hide another for long. */
-static __always_inline int dp_stamp_is_new(__u16 *stamps, __u32 now, __u32 l4_proto, __be16 port_be)
+/* Returns 0 if the stamp is of this tick already. */
+static __always_inline int dp_stamp_renew(__u16 *stamp, __u32 now)
 {
-	__u32 hash = (port_be | l4_proto << 16) * now * 0x9e3779b1u;
-	__u16 *stamp = &stamps[(hash >> 29) % DP_STAMPS];
 	__u16 tick = (__u16)(now | 0x8000); /* differs from an unused stamp */
 
 	if (*stamp == tick)
 		return 0;
 	*stamp = tick;
 	return 1;
+}
+
+/* Is this the port's first packet in this tick? The hash changes with each tick, so a busy port cannot hide another for long. */
+static __always_inline int dp_stamp_is_new(__u16 *stamps, __u32 now, __u32 l4_proto, __be16 port_be)
+{
+	__u32 hash = (port_be | l4_proto << 16) * now * 0x9e3779b1u;
+
+	return dp_stamp_renew(&stamps[(hash >> 29) % DP_STAMPS], now);
 }
 
 static __always_inline struct dp_sample *dp_sample_of(struct dp_sample *samples,
@@ -142,18 +177,17 @@ enum dp_progress {
 	DP_PROGRESS_SERVED = 1 << 5,
 	DP_PROGRESS_LATE = 1 << 6,
 	DP_PROGRESS_ABANDONED = 1 << 7,
-	DP_PROGRESS_RESUMED = 1 << 8, /* the reply has come after all, as after a half-close */
+	DP_PROGRESS_RESUMED = 1 << 8,	/* the reply has come after all, as after a half-close */
+	DP_PROGRESS_NEW = 1 << 9,	/* the first packet of the client */
+	DP_PROGRESS_ANSWERED = 1 << 10, /* and of the backend */
 };
 
-static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progress, __u32 is_import,
-					     __u16 client)
+static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progress, __u32 is_import)
 {
-	if (progress & DP_PROGRESS_ASKED) {
+	if (progress & DP_PROGRESS_ASKED)
 		t->count[DP_TALLY_ASKED]++;
-		t->asked_client = client;
-	} else if (progress & DP_PROGRESS_SYN_ACK) {
+	else if (progress & DP_PROGRESS_SYN_ACK)
 		t->count[DP_TALLY_ASKED]--;
-	}
 	if (progress & DP_PROGRESS_SYN_ACK)
 		t->count[DP_TALLY_ACCEPTED]++;
 	if (progress & DP_PROGRESS_ABANDONED)
@@ -169,11 +203,31 @@ static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progres
 	if (!(progress & DP_PROGRESS_SERVED))
 		return;
 	t->count[DP_TALLY_SERVED]++;
-	t->served_client = client;
 	if (progress & DP_PROGRESS_LATE)
 		t->count[DP_TALLY_LATE]++;
 	else
 		t->count[DP_TALLY_IMPORT_SERVED] += is_import;
+}
+
+static __always_inline void dp_flows_count(struct dp_outcomes *o, __u8 *signs, __u32 progress)
+{
+	if (progress & DP_PROGRESS_NEW) {
+		__sync_fetch_and_add(&o->flows, 1);
+		signs[DP_SIGN_OPENED] +=
+			!(progress & DP_PROGRESS_TCP); /* each SYN has its own sign */
+	} else if (progress & DP_PROGRESS_ANSWERED) {
+		__sync_fetch_and_add(&o->answered, 1);
+		signs[DP_SIGN_ACCEPTED]++;
+	} else if (progress & DP_PROGRESS_BEGUN) {
+		__sync_fetch_and_add(&o->confirmed, 1);
+	}
+}
+
+/* All CPUs share *latest, so one that has a stamp changes it at most once a tick. */
+static __always_inline void dp_client_name(__u16 *latest, __u16 *stamp, __u16 client)
+{
+	if (*latest != client && (!stamp || dp_stamp_renew(stamp, (__u32)bpf_jiffies64())))
+		*latest = client;
 }
 
 /* Counts a set of enum dp_progress. `client` is a DP_CLIENT_TAG(). */
@@ -185,13 +239,23 @@ __noinline int dp_outcome_progress(__u32 slot, __u32 bport_be, __u32 progress, _
 	__u32 is_import = edge && (edge->flags & DP_NODE_ABROAD), range;
 	struct dp_pulse *pulse = dp_pulse_get(slot);
 	struct dp_local *l = dp_local_get(slot);
+	struct dp_cpu_pulse *own;
 	struct dp_svc *svc;
 
 	if (!pulse || !l)
 		return 0;
-	range = dp_range_of(l, progress & DP_PROGRESS_TCP, (__be16)bport_be);
-	dp_tallies_count(&pulse->tallies[range % DP_RANGES_MAX], progress, is_import,
-			 (__u16)client);
+	range = dp_range_of(l, progress & DP_PROGRESS_TCP, (__be16)bport_be) % DP_RANGES_MAX;
+	own = dp_cpu_pulse_get(pulse, slot);
+	if (progress & DP_PROGRESS_ASKED)
+		dp_client_name(&pulse->tallies[range].asked_client,
+			       own ? &own->asked_stamp[range] : 0, client);
+	if (progress & DP_PROGRESS_SERVED)
+		dp_client_name(&pulse->tallies[range].served_client,
+			       own ? &own->served_stamp[range] : 0, client);
+	if (own)
+		pulse = &own->counts;
+	dp_tallies_count(&pulse->tallies[range], progress, is_import);
+	dp_flows_count(&pulse->outcomes, pulse->signs[range], progress);
 	svc = dp_svc_get(l->svc_idx);
 	if (!svc || !(svc->flags & DP_SVC_LOAD))
 		return 0;
@@ -228,11 +292,8 @@ __noinline int dp_outcome_begun(void)
 
 	if (!pulse)
 		return 0;
-	__sync_fetch_and_add(&pulse->outcomes.flows, 1);
-	if (w->pkt.l4_proto != IPPROTO_TCP)
-		dp_outcome_sign(w->hop.slot, IPPROTO_UDP, w->hop.bport_be, DP_SIGN_OPENED);
 	dp_outcome_progress_in(
-		w, DP_PROGRESS_ASKED |
+		w, DP_PROGRESS_NEW | DP_PROGRESS_ASKED |
 			   (w->pkt.l4_proto == IPPROTO_TCP ? DP_PROGRESS_TCP : DP_PROGRESS_BEGUN));
 	if (pulse->timed_at == now)
 		return 0;
@@ -286,19 +347,18 @@ __noinline int dp_outcome_answered(__u32 lateness)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
+	__u32 progress = DP_PROGRESS_TAKEN | DP_PROGRESS_SERVED | lateness;
 	struct dp_sample *sample;
 
 	if (!pulse)
 		return 0;
-	__sync_fetch_and_add(&pulse->outcomes.answered, 1);
-	dp_outcome_progress(w->back.slot, w->pkt.sport_be,
-			    w->pkt.l4_proto == IPPROTO_TCP
-				    ? DP_PROGRESS_TCP | DP_PROGRESS_SYN_ACK
-				    : DP_PROGRESS_TAKEN | DP_PROGRESS_SERVED | lateness,
+	if (w->pkt.l4_proto == IPPROTO_TCP)
+		progress = DP_PROGRESS_TCP | DP_PROGRESS_SYN_ACK;
+	dp_outcome_progress(w->back.slot, w->pkt.sport_be, DP_PROGRESS_ANSWERED | progress,
 			    DP_CLIENT_TAG(w->pkt.dst), w->back.edge_idx);
 	sample = w->pkt.l4_proto == IPPROTO_TCP ? &pulse->accepted : &pulse->served[DP_SAMPLE_UDP];
 	dp_sample_put(sample, w->pkt.dst, w->pkt.sport_be);
-	return dp_outcome_sign(w->back.slot, w->pkt.l4_proto, w->pkt.sport_be, DP_SIGN_ACCEPTED);
+	return 0;
 }
 
 /* dp_work.pkt completes a handshake. A server that speaks first is timed from here. */
@@ -311,7 +371,6 @@ __noinline int dp_outcome_confirmed(void)
 
 	if (!pulse)
 		return 0;
-	__sync_fetch_and_add(&pulse->outcomes.confirmed, 1);
 	dp_outcome_progress_in(w, DP_PROGRESS_TCP | DP_PROGRESS_BEGUN);
 	watch = dp_stopwatch_of(pulse, w->pkt.src, w->hop.cport_be);
 	if (watch->tag == (dp_stopwatch_tag(w->pkt.src, w->hop.cport_be) | DP_STOPWATCH_ARMED))

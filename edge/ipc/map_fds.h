@@ -35,6 +35,7 @@
 	X(be_stat, "dp_be_stat") \
 	X(capture, "dp_capture") \
 	X(pulse, "dp_pulse") \
+	X(cpu_pulse, "dp_cpu_pulse") \
 	X(signal, "dp_signal") \
 	X(probe, "dp_probe") \
 	X(meet, "dp_meet") \

@@ -8,11 +8,15 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "edge/maps/cpu_pulses.h"
+
 struct signals {
 	struct ring_buffer *ring;
 	const struct dp_pulse *pulse;
 	uint32_t slot_count;
 	uv_poll_t poll;
+	struct cpu_pulses cpus;
+	struct dp_pulse sum; /* the last result of signals_pulse() */
 	signal_cb cb;
 	void *arg;
 	size_t taken;
@@ -52,11 +56,17 @@ uint32_t signals_slot_count(const struct signals *s)
 	return s->slot_count;
 }
 
-const struct dp_pulse *signals_pulse(const struct signals *s, uint32_t slot)
+const struct dp_pulse *signals_pulse(struct signals *s, uint32_t slot)
 {
 	static const struct dp_pulse idle;
 
-	return slot < s->slot_count ? &s->pulse[slot] : &idle;
+	if (slot >= s->slot_count)
+		return &idle;
+	if (!s->pulse[slot].cpus)
+		return &s->pulse[slot];
+	s->sum = s->pulse[slot];
+	cpu_pulses_add(&s->cpus, slot, &s->sum);
+	return &s->sum;
 }
 
 /* ---- open and close */
@@ -66,6 +76,7 @@ static void free_all(struct signals *s)
 	if (s->pulse)
 		munmap((void *)s->pulse, s->slot_count * sizeof(*s->pulse));
 	ring_buffer__free(s->ring);
+	cpu_pulses_close(&s->cpus);
 	free(s);
 }
 
@@ -109,6 +120,11 @@ int signals_open(uv_loop_t *uv, const struct dp_fds *fds, signal_cb cb, void *ar
 	}
 	s->pulse = pulse;
 	s->slot_count = info.max_entries;
+	rc = cpu_pulses_open(fds->cpu_pulse, &s->cpus);
+	if (rc) {
+		free_all(s);
+		return err_set(e, rc, "dp_cpu_pulse: %s", strerror(-rc));
+	}
 	s->ring = ring_buffer__new(fds->signal, on_record, s, NULL);
 	if (!s->ring)
 		rc = -errno;

@@ -24,8 +24,8 @@ struct signals;
 int signals_open(uv_loop_t *uv, const struct dp_fds *fds, signal_cb cb, void *arg,
 		 struct signals **ret_signals, struct err *e);
 uint32_t signals_slot_count(const struct signals *s); /* the size of dp_pulse, which grows */
-/* The programs keep writing to it. A slot beyond the map has no traffic. */
-const struct dp_pulse *signals_pulse(const struct signals *s, uint32_t slot);
+/* Valid until the next call, and the programs may keep writing to it. A slot beyond the map has no traffic. */
+const struct dp_pulse *signals_pulse(struct signals *s, uint32_t slot);
 void signals_close(struct signals *s, void (*cb)(void *arg), void *arg);
 
 #endif

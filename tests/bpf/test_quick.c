@@ -86,7 +86,7 @@ static void read_left(const struct bf *b, const struct way *w, struct left *l)
 		l->reason[i] = bf_reason(b, i);
 	l->svc = bf_stat_packets(b, "dp_svc_stat", w->svc);
 	l->backend = bf_stat_packets(b, "dp_be_stat", w->svc);
-	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &w->svc, &l->pulse), 0);
+	l->pulse = bf_pulse(b, w->svc);
 }
 
 static void clear_pulse(const struct bf *b, const struct way *w)

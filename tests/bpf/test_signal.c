@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* What a worker's packets tell of its backends: the pulse, refusals in the ring, and what must not be taken for one. */
 #include <netinet/in.h>
-#include <stdio.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "bpf/abi/dp_transit_abi.h"
+#include "edge/maps/cpu_pulses.h"
 #include "tests/lib/bpf_fixture.h"
 #include "tests/lib/bpf_icmp.h"
 
@@ -57,14 +58,6 @@ static size_t signals(struct bf *b)
 	assert_true(ring_buffer__consume(ring) >= 0);
 	ring_buffer__free(ring);
 	return got_count;
-}
-
-static struct dp_pulse pulse(struct bf *b, uint32_t slot)
-{
-	struct dp_pulse p;
-
-	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &slot, &p), 0);
-	return p;
 }
 
 /* Nothing has been asked, and the ring is empty. */
@@ -170,7 +163,7 @@ static void expect_one(struct bf *b, const struct way *w, uint8_t kind, uint8_t 
 	assert_int_equal(got[0].l4_proto, proto);
 	assert_int_equal(ntohs(got[0].port_be), w->bport);
 	assert_true(got[0].time_ns > 0);
-	assert_true(pulse(b, w->svc).outcomes.refused > got[0].held);
+	assert_true(bf_pulse(b, w->svc).outcomes.refused > got[0].held);
 }
 
 /* ---- pulse */
@@ -189,10 +182,10 @@ static void test_outcomes_when_packets_repeat_then_a_flow_counts_once(void **sta
 		forget(b);
 		request(b, w, proto);
 		request(b, w, proto);
-		assert_int_equal(pulse(b, w->svc).outcomes.answered, 0);
+		assert_int_equal(bf_pulse(b, w->svc).outcomes.answered, 0);
 		reply(b, w, proto, SYN | ACK, 77, 0);
 		reply(b, w, proto, SYN | ACK, 77, 0);
-		p = pulse(b, w->svc);
+		p = bf_pulse(b, w->svc);
 		assert_int_equal(p.outcomes.flows, 1);
 		assert_int_equal(p.outcomes.answered, 1);
 		assert_int_equal(p.signs[0][DP_SIGN_ACCEPTED], 1);
@@ -217,16 +210,16 @@ static void test_outcomes_when_the_handshake_completes_then_confirmed(void **sta
 	p.tcp_flags = ACK;
 	p.ack = 78;
 	send_in(b, &p);
-	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 0);
+	assert_int_equal(bf_pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 0);
 	p.payload = 1;
 	send_in(b, &p);
-	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 1);
-	assert_int_equal(pulse(b, ways->svc).outcomes.confirmed, 1);
+	assert_int_equal(bf_pulse(b, ways->svc).signs[0][DP_SIGN_REQUEST], 1);
+	assert_int_equal(bf_pulse(b, ways->svc).outcomes.confirmed, 1);
 	/* A close without data serves no client. */
 	reply(b, ways, IPPROTO_TCP, FIN | ACK, 78, 0);
-	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_CLOSED], 1);
-	assert_int_equal(pulse(b, ways->svc).signs[0][DP_SIGN_REPLY], 0);
-	assert_int_equal(pulse(b, ways->svc).served[DP_SAMPLE_TCP].at, 0);
+	assert_int_equal(bf_pulse(b, ways->svc).signs[0][DP_SIGN_CLOSED], 1);
+	assert_int_equal(bf_pulse(b, ways->svc).signs[0][DP_SIGN_REPLY], 0);
+	assert_int_equal(bf_pulse(b, ways->svc).served[DP_SAMPLE_TCP].at, 0);
 }
 
 static void set_load_flag(struct bf *b, uint32_t svc_idx, bool is_on)
@@ -266,7 +259,7 @@ static void test_stopwatches_when_balanced_by_load_then_long_polls_lose_some(voi
 			p.src = client;
 			send_in(b, &p);
 			for (unsigned k = 0; k < DP_STOPWATCHES; k++)
-				lost += pulse(b, ways->svc).stopwatch[k].tag != poll.tag;
+				lost += bf_pulse(b, ways->svc).stopwatch[k].tag != poll.tag;
 		}
 		assert_int_equal(lost, is_on ? DP_BRIEF_STOPWATCHES : 0);
 	}
@@ -292,22 +285,22 @@ static void test_requests_when_balanced_by_load_then_only_the_first_counts(void 
 			p.tcp_flags = ACK;
 			p.ack = 78;
 			send_in(b, &p);
-			assert_int_equal(pulse(b, w->svc).requests.taken, 0);
+			assert_int_equal(bf_pulse(b, w->svc).requests.taken, 0);
 			reply(b, w, proto, ACK, 78, 0);
-			assert_int_equal(pulse(b, w->svc).requests.taken, is_on);
+			assert_int_equal(bf_pulse(b, w->svc).requests.taken, is_on);
 		}
-		assert_int_equal(pulse(b, w->svc).requests.served, 0);
+		assert_int_equal(bf_pulse(b, w->svc).requests.served, 0);
 		reply(b, w, proto, ACK | PSH, 78, 0);
 		reply(b, w, proto, ACK | PSH, 79, 0);
-		assert_int_equal(pulse(b, w->svc).requests.taken, is_on);
-		assert_int_equal(pulse(b, w->svc).requests.served, is_on);
+		assert_int_equal(bf_pulse(b, w->svc).requests.taken, is_on);
+		assert_int_equal(bf_pulse(b, w->svc).requests.served, is_on);
 	}
 }
 
 static void expect_tallies(struct bf *b, const struct way *w, const char *after,
 			   struct dp_tallies want)
 {
-	struct dp_tallies is = pulse(b, w->svc).tallies[0];
+	struct dp_tallies is = bf_pulse(b, w->svc).tallies[0];
 
 	for (size_t i = 0; i <= DP_TALLY_SERVED; i++)
 		if (is.count[i] != want.count[i])
@@ -341,11 +334,11 @@ static void test_tallies_when_a_flow_advances_then_each_step_counts_once(void **
 		expect_tallies(b, w, "the handshake", TALLIES(1, 1, 0));
 		reply(b, w, IPPROTO_TCP, SYN | ACK, 77, 0);
 		expect_tallies(b, w, "a repeated SYN-ACK", TALLIES(1, 1, 0));
-		assert_int_equal(pulse(b, w->svc).signs[0][DP_SIGN_ACCEPTED], 2);
+		assert_int_equal(bf_pulse(b, w->svc).signs[0][DP_SIGN_ACCEPTED], 2);
 		for (int k = 0; k < 2; k++)
 			reply(b, w, IPPROTO_TCP, ACK | PSH, 78, 0);
 		expect_tallies(b, w, "two replies", TALLIES(2, 0, 1));
-		assert_int_equal(pulse(b, w->svc).signs[0][DP_SIGN_GREETED], greets);
+		assert_int_equal(bf_pulse(b, w->svc).signs[0][DP_SIGN_GREETED], greets);
 		for (int k = 0; k < 2; k++) {
 			request(b, w, IPPROTO_UDP);
 			reply(b, w, IPPROTO_UDP, 0, 0, 0);
@@ -393,8 +386,8 @@ static void test_tallies_when_a_request_ends_without_a_reply_then_abandoned(void
 			else
 				reply(b, w, IPPROTO_TCP, flags[(size_t)*step], 78, 0);
 		}
-		assert_int_equal(pulse(b, w->svc).tallies[0].count[DP_TALLY_ACCEPTED], 1);
-		if (pulse(b, w->svc).tallies[0].count[DP_TALLY_ABANDONED] !=
+		assert_int_equal(bf_pulse(b, w->svc).tallies[0].count[DP_TALLY_ACCEPTED], 1);
+		if (bf_pulse(b, w->svc).tallies[0].count[DP_TALLY_ABANDONED] !=
 		    rows[i / WAYS].abandoned)
 			fail_msg("%s: wrong count after %s", w->vip, rows[i / WAYS].steps);
 	}
@@ -467,7 +460,7 @@ static void test_signs_when_there_are_several_ports_then_each_has_its_own(void *
 	request(b, w, IPPROTO_TCP);
 	request(b, w, IPPROTO_UDP);
 	for (size_t i = 0; i < DP_RANGES_MAX; i++)
-		assert_int_equal(pulse(b, w->svc).signs[i][DP_SIGN_OPENED], i == 1 || i == 4);
+		assert_int_equal(bf_pulse(b, w->svc).signs[i][DP_SIGN_OPENED], i == 1 || i == 4);
 }
 
 /* ---- resets */
@@ -616,6 +609,70 @@ static void test_icmp_when_from_the_client_then_none(void **state)
 	}
 }
 
+/* ---- the counts of each CPU */
+
+/* Begins a UDP flow on each of two CPUs, if there are two. Returns the number of flows. */
+static uint32_t request_on_cpus(struct bf *b, const struct way *w)
+{
+	static uint16_t port = 50000;
+	struct pkt_spec p = asked(w, IPPROTO_UDP);
+	cpu_set_t allowed, one;
+	uint32_t count = 0;
+
+	assert_int_equal(sched_getaffinity(0, sizeof(allowed), &allowed), 0);
+	for (size_t cpu = 0; cpu < CPU_SETSIZE && count < 2; cpu++) {
+		if (!CPU_ISSET(cpu, &allowed))
+			continue;
+		CPU_ZERO(&one);
+		CPU_SET(cpu, &one);
+		assert_int_equal(sched_setaffinity(0, sizeof(one), &one), 0);
+		p.sport = port++;
+		send_in(b, &p);
+		count++;
+	}
+	assert_int_equal(sched_setaffinity(0, sizeof(allowed), &allowed), 0);
+	return count;
+}
+
+static void expect_flows(struct bf *b, struct cpu_pulses *cpus, uint32_t slot, uint32_t all,
+			 uint32_t shared)
+{
+	struct dp_pulse p;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &slot, &p), 0);
+	assert_int_equal(p.outcomes.flows, shared);
+	cpu_pulses_add(cpus, slot, &p);
+	assert_int_equal(p.outcomes.flows, all);
+	assert_int_equal(p.signs[0][DP_SIGN_OPENED], all);
+	assert_int_equal(p.tallies[0].count[DP_TALLY_ASKED], all);
+}
+
+static void test_counts_when_two_backends_want_one_entry_then_both_are_exact(void **state)
+{
+	struct bf *b = *state;
+	struct way other = ways[0];
+	struct dp_local l = bf_local(other.svc);
+	struct cpu_pulses cpus;
+	uint32_t n;
+
+	bf_need(b);
+	forget(b);
+	assert_int_equal(cpu_pulses_open(bf_map(b, "dp_cpu_pulse"), &cpus), 0);
+	other.svc += DP_CPU_PULSES;
+	bf_set_local(b, other.svc, &l);
+	n = request_on_cpus(b, ways);
+	request_on_cpus(b, &other);
+	expect_flows(b, &cpus, ways->svc, n, 0);
+	expect_flows(b, &cpus, other.svc, n, n);
+	l.live = 0;
+	bf_set_local(b, ways->svc, &l);
+	request_on_cpus(b, &other);
+	expect_flows(b, &cpus, other.svc, 2 * n, n);
+	expect_flows(b, &cpus, ways->svc, n, 0);
+	cpu_pulses_close(&cpus);
+	bf_set_local(b, other.svc, &l);
+}
+
 /* ---- limits */
 
 static void test_signals_when_many_then_one_and_a_count(void **state)
@@ -629,7 +686,7 @@ static void test_signals_when_many_then_one_and_a_count(void **state)
 	request(b, w, IPPROTO_UDP);
 	for (int i = 0; i < 5; i++)
 		port_unreachable(b, w, IPPROTO_UDP);
-	p = pulse(b, w->svc);
+	p = bf_pulse(b, w->svc);
 	/* On a machine that stood still between two of them there may be more. */
 	assert_int_equal(signals(b) + p.held, 5);
 	assert_true(got_count >= 1 && got_count < 5);
@@ -652,12 +709,12 @@ static void test_signals_when_the_ring_is_full_then_counted(void **state)
 	forget(b);
 	request(b, w, IPPROTO_UDP);
 	for (unsigned i = 0; i < DP_SIGNAL_RING / sizeof(struct dp_signal) && !p.lost; i++) {
-		p = pulse(b, w->svc);
+		p = bf_pulse(b, w->svc);
 		p.due_ns = 0;
 		assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_pulse"), &w->svc, &p, 0), 0);
 		port_unreachable(b, w, IPPROTO_UDP);
 	}
-	assert_true(pulse(b, w->svc).lost >= 1);
+	assert_true(bf_pulse(b, w->svc).lost >= 1);
 	assert_true(signals(b) > 1000); /* and empties it */
 }
 
@@ -708,6 +765,8 @@ int main(void)
 		cmocka_unit_test_setup(test_icmp_when_anybody_could_have_made_it_then_none,
 				       bf_setup),
 		cmocka_unit_test_setup(test_icmp_when_from_the_client_then_none, bf_setup),
+		cmocka_unit_test_setup(
+			test_counts_when_two_backends_want_one_entry_then_both_are_exact, bf_setup),
 		cmocka_unit_test_setup(test_signals_when_many_then_one_and_a_count, bf_setup),
 		cmocka_unit_test_setup(test_signals_when_the_ring_is_full_then_counted, bf_setup),
 		cmocka_unit_test_setup(test_signals_when_the_slot_rests_then_none, bf_setup),

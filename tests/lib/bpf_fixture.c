@@ -24,6 +24,7 @@
 #include "bpf/abi/dp_hash.h"
 #include "edge/forwarder/loader/kernel.h"
 #include "edge/forwarder/loader/stages.h"
+#include "edge/maps/cpu_pulses.h"
 
 /* BPF_F_TEST_SKB_CHECKSUM_COMPLETE of Linux 6.17: EBADMSG if skb->csum is wrong behind the program. */
 #define TEST_COMPLETE (1u << 2)
@@ -343,6 +344,8 @@ static void resize(struct dp *skel)
 	bpf_map__set_max_entries(skel->maps.dp_young, BF_YOUNG_SETS);
 	bpf_map__set_max_entries(skel->maps.dp_frag, BF_FRAGS_MAX);
 	bpf_map__set_max_entries(skel->maps.dp_client, BF_CLIENT_SETS);
+	bpf_map__set_max_entries(skel->maps.dp_cpu_pulse,
+				 DP_CPU_PULSES * (uint32_t)libbpf_num_possible_cpus());
 	skel->rodata->dp_client_sets = BF_CLIENT_SETS;
 	skel->rodata->dp_young_sets = BF_YOUNG_SETS;
 	skel->rodata->dp_has_prev = 1;
@@ -537,6 +540,18 @@ int bf_setup(void **state)
 	zero_percpu(b, "dp_svc_stat", 64, sizeof(struct dp_stat));
 	zero_percpu(b, "dp_be_stat", 64, sizeof(struct dp_stat));
 	return 0;
+}
+
+struct dp_pulse bf_pulse(const struct bf *b, uint32_t slot)
+{
+	struct cpu_pulses cpus;
+	struct dp_pulse p;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_pulse"), &slot, &p), 0);
+	assert_int_equal(cpu_pulses_open(bf_map(b, "dp_cpu_pulse"), &cpus), 0);
+	cpu_pulses_add(&cpus, slot, &p);
+	cpu_pulses_close(&cpus);
+	return p;
 }
 
 void bf_need(const struct bf *b)

@@ -160,5 +160,6 @@ void bf_set_self(struct bf *b, const struct dp_self *s);
 struct dp_local bf_local(uint32_t slot);
 void bf_set_local(struct bf *b, uint32_t slot, const struct dp_local *l);
 uint64_t bf_stat_packets(const struct bf *b, const char *map, uint32_t idx);
+struct dp_pulse bf_pulse(const struct bf *b, uint32_t slot); /* with the counts of all CPUs */
 
 #endif

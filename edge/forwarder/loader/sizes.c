@@ -20,7 +20,7 @@
 #define LRU_MIN_PER_CPU 1024u
 
 /* Values of `table` for the maps that do not grow. */
-enum { FLOWS = DP_GROWING, FIXED };
+enum { FLOWS = DP_GROWING, CPUS, FIXED };
 
 static uint32_t owner_entries(uint32_t rows)
 {
@@ -82,6 +82,7 @@ static const struct table_map {
 	{"dp_fwd", FLOWS, .entries = flow_entries, .traits = DP_MAP_FLOWS},
 	{"dp_rev", FLOWS, .entries = flow_entries, .traits = DP_MAP_FLOWS},
 	{"dp_places", FLOWS, .entries = place_entries, .traits = DP_MAP_FLOWS},
+	{"dp_cpu_pulse", CPUS, .factor = DP_CPU_PULSES},
 	{"dp_segment", FIXED, .traits = DP_MAP_FLOWS},
 	{"dp_bport", FIXED, .traits = DP_MAP_FLOWS},
 	{"dp_room", FIXED, .traits = DP_MAP_FLOWS},
@@ -118,6 +119,8 @@ uint32_t dp_map_entries(const struct bpf_map *map, const uint32_t size[DP_GROWIN
 {
 	const struct table_map *m = find(map);
 
+	if (m->table == CPUS)
+		return m->factor * (uint32_t)MAX(libbpf_num_possible_cpus(), 1);
 	if (m->table >= DP_GROWING)
 		return m->table == FLOWS && flows ? m->entries(flows) : 0;
 	return m->entries ? m->entries(size[m->table]) : size[m->table] * m->factor;
