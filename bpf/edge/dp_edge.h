@@ -94,9 +94,9 @@ static __always_inline int dp_xdp_can_send(void)
 
 /* DP_IS_PASS, DP_IS_ROW or DP_IS_BACKEND with dp_work.choice filled in, or how the program ends. parse_rc is what the parser said:
  * a malformed packet is dropped only if it is for a VIP. is_public: the packet is not this machine's own. */
-static __always_inline enum dp_step dp_edge_from(void *ctx, struct dp_work *w,
-						 enum dp_reason parse_rc, const enum dp_caller by,
-						 __u32 is_dry, const int is_public)
+static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum dp_reason parse_rc,
+					    const enum dp_caller by, __u32 is_dry,
+					    const int is_public)
 {
 	const struct dp_pkt *p = &w->pkt;
 	struct dp_self *self;
@@ -150,13 +150,6 @@ static __always_inline enum dp_step dp_edge_from(void *ctx, struct dp_work *w,
 	if (p->frag == DP_FRAG_FIRST && dp_frag_edge_note())
 		return DP_DROP(by, DP_R_FRAGMENT);
 	return DP_IS_ROW;
-}
-
-/* The same for a packet from a public interface. */
-static __always_inline enum dp_step dp_edge(void *ctx, struct dp_work *w, enum dp_reason parse_rc,
-					    const enum dp_caller by, __u32 is_dry)
-{
-	return dp_edge_from(ctx, w, parse_rc, by, is_dry, 1);
 }
 
 /* May this packet, or the one that this ICMP error quotes, belong to a flow on a backend that fails or drains? */
@@ -216,7 +209,7 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_
 
 /* No worker has the flow of an orphan that entered here. Its client gets a reset if the packet is
  * in mid-stream, and a refusal if the service has reject=on. How the program ends. */
-/* Work: reads choice, path, tunnel; changes bytes, embed, pkt, route. */
+/* Work: reads choice, tunnel; changes bytes, embed, path, pkt, route. */
 __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -230,10 +223,8 @@ __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	if (!w->path.is_mesh)
 		return dp_reject_tc(skb, DP_R_NO_BACKEND);
-	if (dp_tunnel_strip(skb) || dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+	if (dp_tunnel_strip(skb) || dp_enframe(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
-	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
 	out = dp_reject_tc(skb, DP_R_NO_BACKEND);
 	if (DP_OUT_REASON(out) != DP_R_REJECTED)
 		return out;

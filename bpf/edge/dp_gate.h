@@ -62,7 +62,7 @@ static __always_inline int dp_gate_service(__u32 svc_idx, struct dp_gate *g, __u
 	if (left < packets) {
 		if (more > DP_LOT_MAX)
 			more = DP_LOT_MAX;
-		if (!dp_meter_take(&g->due, now, dp_meter_cost(pps) * (packets + more), is_dry))
+		if (!dp_meter_take(&g->due, now, dp_meter_cost(pps) * (packets + more), 0, is_dry))
 			return 0;
 		lot->taken = is_dry ? lot->taken : now;
 		left += packets + more;
@@ -118,7 +118,7 @@ static __always_inline int dp_gate_source(const struct dp_pkt *p, __u32 svc_idx,
 		if (!due)
 			return 1;
 	}
-	return dp_meter_take(due, now, dp_meter_cost(svc->source_pps) * packets, is_dry);
+	return dp_meter_take(due, now, dp_meter_cost(svc->source_pps) * packets, 0, is_dry);
 }
 
 /* The rates of a packet that stands for so many: 0, or the reason. */
@@ -176,7 +176,7 @@ static __always_inline enum dp_step dp_gate_check(void *ctx, const enum dp_calle
 	if (!(svc->flags & DP_SVC_GATE))
 		return DP_GO;
 	if (svc->syn_pps && w->pkt.l4_proto == IPPROTO_TCP) {
-		enum dp_step out = by == DP_BY_XDP ? dp_syn_xdp(ctx) : DP_GO;
+		enum dp_step out = by == DP_BY_XDP ? dp_syn_xdp(ctx, w, g, svc) : DP_GO;
 
 		if (out != DP_GO)
 			return out;

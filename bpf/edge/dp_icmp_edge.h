@@ -44,15 +44,11 @@ __noinline enum dp_reason dp_icmp_pick(void)
 {
 	struct dp_self *self = dp_self_get();
 	struct dp_work *w = dp_work_get();
-	struct dp_vip *vip;
 	struct dp_svc *svc;
 
 	if (!w || !self || !dp_addr_same(w->embed.dst, w->pkt.dst))
 		return DP_R_ICMP_UNKNOWN;
-	vip = dp_vip_find(w->embed.dst);
-	if (!vip)
-		return DP_R_ICMP_UNKNOWN;
-	w->choice.svc_idx = dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
+	w->choice.svc_idx = dp_port_word(w->embed.dst, w->embed.l4_proto, w->embed.dport_be);
 	if (w->choice.svc_idx & DP_PORT_BLOCK)
 		return dp_pick_block(w->choice.svc_idx, &w->choice);
 	svc = w->choice.svc_idx ? dp_svc_get(w->choice.svc_idx) : 0;
@@ -144,14 +140,12 @@ static __always_inline enum dp_step dp_icmp_edge(void *ctx, struct dp_work *w,
 __noinline enum dp_step dp_icmp_edge_out(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_vip *vip;
 
 	if (!w || dp_embed_tc(skb, 0) || !dp_addr_same(w->embed.src, w->pkt.dst) ||
 	    !dp_addr_same(w->embed.dst, w->pkt.src))
 		return DP_STOP(DP_R_ICMP_UNKNOWN, TC_ACT_SHOT);
-	vip = dp_vip_find(w->embed.dst);
-	if (!vip || !dp_port_admits(dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be),
-				    w->tunnel.from_idx))
+	if (!dp_port_admits(dp_port_word(w->embed.dst, w->embed.l4_proto, w->embed.dport_be),
+			    w->tunnel.from_idx))
 		return DP_STOP(DP_R_REPLY_NOT_SERVICE, TC_ACT_SHOT);
 	return DP_GO;
 }

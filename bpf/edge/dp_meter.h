@@ -30,8 +30,8 @@ static __always_inline __u64 dp_meter_cost(__u32 per_s)
 
 /* Takes `cost` if there is room for it: 1, else 0. The word may be a second ahead, and `spare` more. What costs more than a
  * second is paid with all of one. is_dry: only asks. */
-static __always_inline int dp_meter_take_spare(__u64 *due, __u64 now, __u64 cost, __u64 spare,
-					       __u32 is_dry)
+static __always_inline int dp_meter_take(__u64 *due, __u64 now, __u64 cost, __u64 spare,
+					 __u32 is_dry)
 {
 	__u64 second = dp_meter_second(), full = now + second + spare;
 	__u64 was = *(volatile __u64 *)due;
@@ -48,11 +48,6 @@ static __always_inline int dp_meter_take_spare(__u64 *due, __u64 now, __u64 cost
 		return 1;
 	__sync_fetch_and_add(due, -cost); /* other CPUs took the rest meanwhile */
 	return 0;
-}
-
-static __always_inline int dp_meter_take(__u64 *due, __u64 now, __u64 cost, __u32 is_dry)
-{
-	return dp_meter_take_spare(due, now, cost, 0, is_dry);
 }
 
 #endif

@@ -48,10 +48,9 @@ __noinline int dp_share_follows(void)
 __noinline int dp_share_quotes_service(void)
 {
 	struct dp_work *w = dp_work_get();
-	struct dp_vip *vip = w ? dp_vip_find(w->pkt.dst) : 0;
 
-	return w && vip && dp_addr_same(w->embed.dst, w->pkt.dst) &&
-	       dp_svc_on_port(vip, w->embed.l4_proto, w->embed.dport_be);
+	return w && dp_addr_same(w->embed.dst, w->pkt.dst) &&
+	       dp_port_word(w->pkt.dst, w->embed.l4_proto, w->embed.dport_be);
 }
 
 /* For dp_work.pkt, which goes to a shared address. `is_xdp` is a constant in each caller. */

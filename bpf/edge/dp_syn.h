@@ -57,7 +57,7 @@ static __always_inline int dp_syn_is_flood(struct dp_gate *g, __u32 syn_pps, __u
 
 	if (is_on)
 		cost *= 2; /* to half of the rate */
-	if (dp_meter_take(&g->syn_due, now, cost, is_dry))
+	if (dp_meter_take(&g->syn_due, now, cost, 0, is_dry))
 		return is_on;
 	/* Every CPU comes here with every SYN of a flood: write once a second. */
 	if (!is_dry && until < now + (DP_SYN_HOLD_S - 1) * dp_meter_second())
@@ -164,22 +164,12 @@ static __always_inline int dp_syn_is_asked(const struct dp_pkt *p, struct dp_gat
 }
 
 /* A TCP packet of a service with syn_pps, which is in dp_work. DP_GO: let in; else how the program ends. */
-/* Work: reads choice, pkt. */
-__noinline enum dp_step dp_syn_xdp(struct xdp_md *ctx)
+static __always_inline enum dp_step dp_syn_xdp(struct xdp_md *ctx, struct dp_work *w,
+					       struct dp_gate *g, const struct dp_svc *svc)
 {
-	struct dp_work *w = dp_work_get();
-	struct dp_gate *g;
-	struct dp_svc *svc;
-	__u32 svc_idx;
-
-	if (!w)
-		return DP_GO;
 	if ((w->pkt.tcp_flags & (DP_TCP_SYN | DP_TCP_RST)) == DP_TCP_RST)
 		return dp_syn_reset(ctx, w);
-	svc_idx = w->choice.svc_idx;
-	svc = dp_svc_get(svc_idx);
-	g = bpf_map_lookup_elem(&dp_gate, &svc_idx);
-	if (!svc || !g || !dp_syn_is_asked(&w->pkt, g, svc, 0))
+	if (!dp_syn_is_asked(&w->pkt, g, svc, 0))
 		return DP_GO;
 	if (dp_syn_answer(ctx, w))
 		return DP_STOP(DP_R_SYN_LIMITED, XDP_DROP);
@@ -201,7 +191,7 @@ static __always_inline enum dp_reason dp_syn_tc(const struct dp_pkt *p, struct d
 	if (is_flood && dp_syn_is_proved(p))
 		return 0;
 	if (!(is_flood && p->frag) &&
-	    dp_meter_take_spare(&g->syn_tc_due, now, dp_meter_cost(svc->syn_pps), spare, 0))
+	    dp_meter_take(&g->syn_tc_due, now, dp_meter_cost(svc->syn_pps), spare, 0))
 		return 0;
 	return !is_flood && dp_syn_is_proved(p) ? 0 : DP_R_SYN_LIMITED;
 }

@@ -9,10 +9,7 @@
 
 static __always_inline void dp_count(__u32 reason)
 {
-	__u64 *n = bpf_map_lookup_elem(&dp_reason, &reason);
-
-	if (n)
-		*n += 1;
+	dp_counter_add(reason, 1);
 }
 
 /* Every program returns through one of these, once. began_ns is what dp_see_begin() said. */

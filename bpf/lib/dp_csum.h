@@ -16,11 +16,10 @@ struct dp_csum_loop {
 
 static __always_inline __u16 dp_csum_fold(__u64 sum)
 {
-	sum = (sum & 0xffffffff) + (sum >> 32);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	sum = (sum & 0xffff) + (sum >> 16);
-	return (__u16)sum;
+	/* Adding a value to its own rotation leaves the folded sum, with the carry, in the upper half. */
+	__u32 word = (sum + dp_rotl(sum, 32)) >> 32;
+
+	return (word + (word << 16 | word >> 16)) >> 16;
 }
 
 /* The checksum after what it covers has changed by `diff` (new minus old, not folded). */

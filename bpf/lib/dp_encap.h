@@ -78,19 +78,11 @@ static __always_inline __u32 dp_segment_bytes(const struct __sk_buff *skb, const
 	return p->l3_bytes;
 }
 
-static __always_inline __u16 dp_ip4_fold(__u64 sum)
-{
-	/* Adding a value to its own rotation leaves the folded sum, with the carry, in the upper half. */
-	__u32 word = (sum + dp_rotl(sum, 32)) >> 32;
-
-	return (__u16) ~((word + (word << 16 | word >> 16)) >> 16);
-}
-
 static __always_inline __u16 dp_ip4_csum(const struct iphdr *ip)
 {
 	const dp_word32 *word = (const dp_word32 *)ip;
 
-	return dp_ip4_fold((__u64)word[0] + word[1] + word[2] + word[3] + word[4]);
+	return (__u16)~dp_csum_fold((__u64)word[0] + word[1] + word[2] + word[3] + word[4]);
 }
 
 /* total: bytes of the whole packet; a super-packet's may exceed the field, each of its segments gets its own. */
@@ -106,7 +98,8 @@ static __always_inline void dp_fill_ip4(void *ip, __u32 total, const void *from,
 
 	word[0] = first;
 	word[1] = flags;
-	word[2] = third | (__u32)dp_ip4_fold((__u64)first + flags + third + src + dst) << 16;
+	word[2] = third | (__u32)(__u16)~dp_csum_fold((__u64)first + flags + third + src + dst)
+				  << 16;
 	word[3] = src;
 	word[4] = dst;
 }
@@ -346,20 +339,27 @@ __noinline int dp_tunnel_strip(struct __sk_buff *skb)
 	return 0;
 }
 
-/* Gives the packet at l2 an Ethernet header (a new one if l2 is 0); the destination is zero: the kernel fills it in, or
- * with is_uplink it is the uplink's own. */
-/* Work: none. */
-__noinline int dp_put_eth(struct __sk_buff *skb, __u32 l2, __u32 family, __u32 is_uplink)
+/* Gives the packet at l2 an Ethernet header (a new one if l2 is 0); the destination is zero: the kernel fills it in,
+ * unless `to` names it. */
+static __always_inline int dp_put_eth(struct __sk_buff *skb, __u32 l2, __u32 family, const __u8 *to)
 {
-	struct dp_host *host = dp_host_get();
-	struct ethhdr eth = {};
+	struct ethhdr eth __attribute__((aligned(8))) = {.h_proto = dp_eth_proto(family)};
 
-	eth.h_proto = dp_eth_proto(family);
-	if (is_uplink && host)
-		__builtin_memcpy(eth.h_dest, host->uplink_mac, sizeof(eth.h_dest));
-	if (!l2 && bpf_skb_change_head(skb, DP_ETH_BYTES, 0))
-		return -1;
-	return bpf_skb_store_bytes(skb, 0, &eth, sizeof(eth), 0);
+	if (to)
+		__builtin_memcpy(eth.h_dest, to, sizeof(eth.h_dest));
+	return (!l2 && bpf_skb_change_head(skb, DP_ETH_BYTES, 0)) ||
+	       bpf_skb_store_bytes(skb, 0, &eth, sizeof(eth), 0);
+}
+
+/* The same for dp_work.pkt, whose offsets follow. Returns 0 on success. */
+static __always_inline int dp_enframe(struct __sk_buff *skb, struct dp_work *w)
+{
+	__u32 l2 = w->path.l2;
+
+	w->pkt.l3_off += DP_ETH_BYTES - l2;
+	w->pkt.l4_off += DP_ETH_BYTES - l2;
+	w->path.l2 = DP_ETH_BYTES;
+	return dp_put_eth(skb, l2, w->pkt.family, 0);
 }
 
 #endif

@@ -45,6 +45,21 @@ static __always_inline __u32 dp_svc_on_port(const struct dp_vip *vip, __u8 l4_pr
 	return svc_idx ? *svc_idx : 0;
 }
 
+static __always_inline __u32 dp_port_word(const void *addr, __u8 l4_proto, __be16 port_be)
+{
+	struct dp_vip *vip = dp_vip_find(addr);
+
+	return vip ? dp_svc_on_port(vip, l4_proto, port_be) : 0;
+}
+
+/* A port of an outbound block has no service. */
+static __always_inline __u32 dp_svc_at(const void *addr, __u8 l4_proto, __be16 port_be)
+{
+	__u32 word = dp_port_word(addr, l4_proto, port_be);
+
+	return word & DP_PORT_BLOCK ? 0 : word;
+}
+
 /* May that node send from the port with this word? A block belongs to one node. */
 static __always_inline int dp_port_admits(__u32 word, __u32 node_idx)
 {
@@ -94,10 +109,7 @@ static __always_inline int dp_is_mesh_addr(const struct dp_host *host, const voi
 
 static __always_inline __u32 *dp_known_get(const void *addr)
 {
-	struct dp_addr_key from __attribute__((aligned(8)));
-
-	dp_addr_copy(from.addr, addr);
-	return bpf_map_lookup_elem(&dp_known, &from);
+	return bpf_map_lookup_elem(&dp_known, addr);
 }
 
 #endif

@@ -74,7 +74,7 @@ static __always_inline __u32 dp_log2(__u64 x)
 	return n;
 }
 
-static __always_inline void dp_hist_bump(__u32 idx, __u64 by)
+static __always_inline void dp_counter_add(__u32 idx, __u64 by)
 {
 	__u64 *n = bpf_map_lookup_elem(&dp_reason, &idx);
 
@@ -88,10 +88,10 @@ __noinline int dp_see_time(__u64 began_ns, __u32 hook)
 	__u64 took_ns = bpf_ktime_get_ns() - began_ns;
 	__u32 slot = dp_log2(took_ns);
 
-	dp_hist_bump(DP_HIST_FIRST + hook * DP_HIST_SLOTS +
-			     (slot < DP_HIST_SUM ? slot : DP_HIST_SUM - 1),
-		     1);
-	dp_hist_bump(DP_HIST_FIRST + hook * DP_HIST_SLOTS + DP_HIST_SUM, took_ns);
+	dp_counter_add(DP_HIST_FIRST + hook * DP_HIST_SLOTS +
+			       (slot < DP_HIST_SUM ? slot : DP_HIST_SUM - 1),
+		       1);
+	dp_counter_add(DP_HIST_FIRST + hook * DP_HIST_SLOTS + DP_HIST_SUM, took_ns);
 	return 0;
 }
 
@@ -126,7 +126,7 @@ static __always_inline int dp_see_end(void *ctx, const enum dp_caller by, __u32 
 		return 0;
 	rec = bpf_ringbuf_reserve(&dp_capture, sizeof(*rec), 0);
 	if (!rec) {
-		dp_hist_bump(DP_HIST_LOST, 1);
+		dp_counter_add(DP_HIST_LOST, 1);
 		return 0;
 	}
 	rec->time_ns = bpf_ktime_get_ns();

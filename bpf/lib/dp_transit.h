@@ -62,21 +62,6 @@ static __always_inline int dp_transit_knows(__u32 *table, const void *client, co
 	return *known == hash;
 }
 
-static __always_inline __u32 dp_port_word(const void *addr, __u8 l4_proto, __be16 port_be)
-{
-	struct dp_vip *vip = dp_vip_find(addr);
-
-	return vip ? dp_svc_on_port(vip, l4_proto, port_be) : 0;
-}
-
-/* A port of an outbound block has no service. */
-static __always_inline __u32 dp_svc_at(const void *addr, __u8 l4_proto, __be16 port_be)
-{
-	__u32 word = dp_port_word(addr, l4_proto, port_be);
-
-	return word & DP_PORT_BLOCK ? 0 : word;
-}
-
 /* A reply is redirected to an uplink. The uplink's hook looks at replies only until one has left in this tick. */
 static __always_inline void dp_transit_redirect(struct dp_transit *t, struct __sk_buff *skb,
 						__u32 svc_idx, const void *client)

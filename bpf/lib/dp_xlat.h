@@ -200,9 +200,9 @@ __noinline int dp_xlat(struct __sk_buff *skb, __u32 l2, __be64 src_be, __be64 ds
 }
 
 /* Sends the packet that *wrap describes, if it can go without GRE. How the program ends, or DP_GO: the packet is unchanged. */
-static __always_inline enum dp_step
-dp_xlat_send_as(struct __sk_buff *skb, const struct dp_wrap *wrap, const struct dp_host *host,
-		struct dp_node *node, __u32 l4_proto, __u32 reason)
+static __always_inline enum dp_step dp_xlat_send(struct __sk_buff *skb, const struct dp_wrap *wrap,
+						 const struct dp_host *host, struct dp_node *node,
+						 __u32 l4_proto, __u32 reason)
 {
 	struct dp_transit_peer *peer = dp_transit_peer(wrap->node_idx);
 	__u32 flags = DP_GRE_KEY_FLAGS(wrap->key), bytes;
@@ -238,7 +238,7 @@ __noinline enum dp_end dp_tunnel_send(struct __sk_buff *skb, __u32 reason)
 	enum dp_reason rc;
 
 	if (host && node)
-		out = dp_xlat_send_as(skb, &w->wrap, host, node, w->pkt.l4_proto, reason);
+		out = dp_xlat_send(skb, &w->wrap, host, node, w->pkt.l4_proto, reason);
 	if (out != DP_GO)
 		return dp_end_of(out);
 	rc = dp_encap(skb, DP_BARE);

@@ -138,7 +138,7 @@ __noinline enum dp_step dp_own_out(struct __sk_buff *skb, __u32 is_hairpin)
 	out = dp_probe_send(skb);
 	if (out != DP_IS_PASS)
 		return out;
-	out = dp_edge_from(skb, w, 0, DP_BY_TC, 0, 0);
+	out = dp_edge(skb, w, 0, DP_BY_TC, 0, 0);
 	/* A later fragment that follows no first one of a service. */
 	if (dp_is_end(out) && w->pkt.frag == DP_FRAG_LATER && (vip->flags & DP_VIP_UNLISTED))
 		return DP_IS_PASS;

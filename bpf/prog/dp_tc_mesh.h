@@ -64,7 +64,7 @@ static __always_inline enum dp_step dp_mesh_reply_check(struct __sk_buff *skb, s
 }
 
 /* We are the edge: a worker's reply, out to the client. */
-/* Work: reads path, tunnel; changes bytes, choice, embed, frag, frag_key, pkt, route, wrap. */
+/* Work: reads tunnel; changes bytes, choice, embed, frag, frag_key, path, pkt, route, wrap. */
 __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -84,7 +84,7 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	reason = dp_is_icmp(&w->pkt) ? DP_R_ICMP_OUT : dp_frag_reason(&w->pkt, DP_R_REPLY_OUT);
 	if (dp_caller_find(w->pkt.dst))
 		return dp_own_in(skb, reason);
-	if (dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+	if (dp_enframe(skb, w))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	dp_route_find(skb, w, host, w->pkt.src, w->pkt.sport_be, w->pkt.dst, w->pkt.dport_be,
 		      dp_segment_bytes(skb, &w->pkt));
@@ -95,28 +95,17 @@ __noinline enum dp_end dp_mesh_to_client(struct __sk_buff *skb)
 	}
 	if (!w->pkt.is_df)
 		return dp_split(skb, w->route.ifindex, w->route.exceeded_mtu);
-	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
-	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
 	return dp_reply_too_big(skb);
-}
-
-/* The tunnel that replies will go through: as the packet's own, or, if that is off already, as its sender's address. */
-static __always_inline __u32 dp_tunnel_bytes(const struct dp_tunnel *t)
-{
-	__u32 family = t->outer_family;
-	struct dp_node *node;
-
-	if (!family) {
-		node = dp_node_get(t->from_idx);
-		family = node && dp_addr_is_v4(node->addr) ? 4 : 6;
-	}
-	return DP_GRE_BYTES + dp_ip_bytes(family);
 }
 
 /* We are the worker: a client's packet from an edge. */
 static __always_inline enum dp_end dp_mesh_to_backend(struct dp_work *w)
 {
-	w->path.mss_overhead = dp_tunnel_bytes(&w->tunnel);
+	struct dp_node *from = dp_node_get(w->tunnel.from_idx);
+	__u32 family = w->tunnel.outer_family ?: from && dp_addr_is_v4(from->addr) ? 4 : 6;
+
+	/* Replies will take a tunnel like the packet's own or, if that is off already, one to its sender's address. */
+	w->path.mss_overhead = dp_ip_bytes(family) + DP_GRE_BYTES;
 	return DP_NEXT(DP_STAGE_REQUEST);
 }
 

@@ -124,7 +124,7 @@ __noinline enum dp_end dp_pub_in_told(struct __sk_buff *skb, enum dp_step out,
 	w->choice = *told;
 	rc = dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol);
 	if (out == DP_GO) {
-		out = dp_edge(skb, w, rc, DP_BY_TC, 0);
+		out = dp_edge(skb, w, rc, DP_BY_TC, 0, 1);
 		if (out == DP_IS_PASS)
 			return DP_OUT(DP_R_PASS_NOT_OURS, TC_ACT_UNSPEC);
 		if (dp_is_end(out))

@@ -4,15 +4,14 @@
 #ifndef DP_TC_SITE_H
 #define DP_TC_SITE_H
 
+#include <linux/if_packet.h>
+
 #include "bpf/lib/dp_count.h"
 #include "bpf/lib/dp_lookup.h"
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/prog/dp_ping.h"
 #include "bpf/prog/dp_tc_mesh.h"
-
-#define DP_PACKET_HOST 0
-#define DP_PACKET_BROADCAST 1
 
 /* dp_work.pkt is a tunnelled ping. DP_GO: it is this node's own and has proved the path. Otherwise how the program ends.
  * A broadcast proves nothing, so a ping that left as one travels again, to the MAC address that returned it. */
@@ -33,7 +32,7 @@ static __always_inline enum dp_step dp_site_ping_in(struct __sk_buff *skb, struc
 	__builtin_memcpy(macs + ETH_ALEN, site->mac, ETH_ALEN);
 	seq = DP_GRE_SEQ_SITE(self->node_num, peer->node_num);
 	if (w->tunnel.seq != (seq | DP_GRE_SEQ_BROADCAST) &&
-	    (w->tunnel.seq != seq || skb->pkt_type != DP_PACKET_HOST))
+	    (w->tunnel.seq != seq || skb->pkt_type != PACKET_HOST))
 		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
 	if (w->tunnel.key == DP_GRE_KEY_PING) {
 		rc = dp_ping_reflect(skb, DP_ETH_BYTES, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
@@ -81,7 +80,7 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 	__u32 *node_idx = 0;
 	enum dp_step step;
 
-	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > DP_PACKET_BROADCAST)
+	if (!host || !site || skb->ifindex != site->ifindex || skb->pkt_type > PACKET_BROADCAST)
 		return TC_ACT_UNSPEC;
 	if (!w || !dp_skb_is_ip(skb) || dp_parse_skb(skb, DP_ETH_BYTES, skb->protocol) ||
 	    w->pkt.l4_proto != DP_NH_GRE || !dp_is_mesh_addr(host, w->pkt.dst) ||
@@ -97,7 +96,7 @@ __noinline int dp_site_in(struct __sk_buff *skb)
 		dp_count(DP_OUT_REASON(dp_end_of(step)));
 		return DP_OUT_ACTION(dp_end_of(step));
 	}
-	if (skb->pkt_type != DP_PACKET_HOST)
+	if (skb->pkt_type != PACKET_HOST)
 		return TC_ACT_UNSPEC;
 	if (node_idx)
 		dp_site_hear(*node_idx, site->ifindex, (void *)(long)skb->data,

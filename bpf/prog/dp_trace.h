@@ -148,7 +148,7 @@ __noinline enum dp_step dp_trace_decide(struct xdp_md *ctx)
 {
 	struct dp_work *w = dp_work_get();
 
-	return w ? dp_edge(ctx, w, 0, DP_BY_TRACE, 1) : DP_STOP(DP_R_BAD_PACKET, XDP_DROP);
+	return w ? dp_edge(ctx, w, 0, DP_BY_TRACE, 1, 1) : DP_STOP(DP_R_BAD_PACKET, XDP_DROP);
 }
 
 /* Returns the reason under which an edge would count the packet. */

@@ -36,7 +36,7 @@ __noinline enum dp_end dp_xdp_full(struct xdp_md *ctx)
 	if (dp_segment_is_for_tc(data, end))
 		return DP_XDP_TO_HOST;
 	rc = dp_parse_xdp(ctx, &w->pkt);
-	out = dp_edge(ctx, w, rc, DP_BY_XDP, is_dry);
+	out = dp_edge(ctx, w, rc, DP_BY_XDP, is_dry, 1);
 	if (dp_is_end(out))
 		return dp_end_of(dp_edge_unserved(ctx, w, out, DP_BY_XDP));
 	if (out == DP_IS_PASS)

@@ -94,20 +94,11 @@ __noinline enum dp_step dp_fabric_in(struct xdp_md *ctx)
 	struct dp_verdict *v;
 	struct ethhdr eth;
 
-	if (!w || !dp_xdp_has_room(ctx) || bpf_xdp_adjust_meta(ctx, -(int)sizeof(*v)))
+	v = w && dp_xdp_has_room(ctx) ? dp_verdict_put(ctx, DP_VERDICT_TUNNEL) : 0;
+	if (!v || (void *)(long)ctx->data + sizeof(eth) > (void *)(long)ctx->data_end)
 		return DP_GO;
-	v = (void *)(long)ctx->data_meta;
-	if ((void *)(v + 1) > (void *)(long)ctx->data ||
-	    (void *)(long)ctx->data + sizeof(eth) > (void *)(long)ctx->data_end)
-		return DP_GO;
-	v->magic = DP_VERDICT_MAGIC;
-	v->version = DP_VERDICT_VERSION;
-	v->verdict = DP_VERDICT_TUNNEL;
-	v->row = 0;
-	v->svc_idx = 0;
 	v->key = w->tunnel.key;
 	v->from_idx = w->tunnel.from_idx;
-	v->seq = 0;
 	__builtin_memcpy(&eth, (void *)(long)ctx->data, sizeof(eth));
 	eth.h_proto = (__be16)w->tunnel.inner_proto_be;
 	if (dp_fabric_strip(ctx, w, &eth))

@@ -285,9 +285,7 @@ static __always_inline enum dp_reason dp_flow_new(struct dp_work *w)
 
 static __always_inline void dp_flow_service(struct dp_work *w)
 {
-	struct dp_vip *vip = dp_vip_find(w->pkt.dst);
-
-	w->choice.svc_idx = vip ? dp_svc_on_port(vip, w->pkt.l4_proto, w->pkt.dport_be) : 0;
+	w->choice.svc_idx = dp_port_word(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be);
 }
 
 #endif

@@ -67,8 +67,7 @@ __noinline enum dp_end dp_deliver_reverse(struct __sk_buff *skb, __u32 reason)
 	up = bpf_map_lookup_elem(&dp_uplink, &ifindex);
 	if (!up || (ifindex == skb->ifindex && !w->path.is_mesh))
 		return DP_OUT(reason, TC_ACT_OK);
-	if (dp_put_eth(skb, w->path.l2, 4, 0) ||
-	    bpf_skb_store_bytes(skb, 0, up->mac, sizeof(up->mac), 0))
+	if (dp_put_eth(skb, w->path.l2, 4, up->mac))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	/* A tunnel drops the Ethernet header, which otherwise shows that the client is not a direct one. */
 	if (DP_NOTE_OF(skb) != DP_NOTE_ARRIVAL)
@@ -87,7 +86,7 @@ static __always_inline enum dp_end dp_deliver_host(struct __sk_buff *skb, const 
 	if (!w->path.is_mesh || !ifindex || ifindex == host->mesh_ifindex || dp_client_is_mesh(w))
 		return DP_OUT(reason, TC_ACT_OK);
 	/* As if it had come in on the uplink: reverse path filters and firewalls expect clients there. */
-	if (dp_put_eth(skb, w->path.l2, w->pkt.family, 1))
+	if (dp_put_eth(skb, w->path.l2, w->pkt.family, host->uplink_mac))
 		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }

@@ -46,15 +46,9 @@ static __always_inline enum dp_end dp_own_enter(struct __sk_buff *skb, const str
 						const struct dp_host *host, __u32 ifindex,
 						const __u8 *mac, __u32 reason)
 {
-	struct ethhdr eth = {};
-
-	if (ifindex != host->mesh_ifindex || dp_mesh_l2) {
-		eth.h_proto = w->pkt.family == 4 ? bpf_htons(ETH_P_IP) : bpf_htons(ETH_P_IPV6);
-		__builtin_memcpy(eth.h_dest, mac, sizeof(eth.h_dest));
-		if ((!w->path.l2 && bpf_skb_change_head(skb, DP_ETH_BYTES, 0)) ||
-		    bpf_skb_store_bytes(skb, 0, &eth, sizeof(eth), 0))
-			return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
-	}
+	if ((ifindex != host->mesh_ifindex || dp_mesh_l2) &&
+	    dp_put_eth(skb, w->path.l2, w->pkt.family, mac))
+		return DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT);
 	return DP_OUT(reason, bpf_redirect(ifindex, BPF_F_INGRESS));
 }
 

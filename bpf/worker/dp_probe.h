@@ -103,14 +103,12 @@ __noinline enum dp_step dp_probe_send(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_probe *p;
-	struct dp_vip *vip;
 
 	if (!w || !dp_probe_can_carry(&w->pkt))
 		return DP_IS_PASS;
 	p = dp_probe_find(w->pkt.dst, w->pkt.dport_be);
-	vip = p ? dp_vip_find(w->pkt.dst) : 0;
 	/* The port may lie in an outbound block, which expects no packet from a node. */
-	if (!p || !vip || dp_svc_at(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be))
+	if (!p || dp_svc_at(w->pkt.dst, w->pkt.l4_proto, w->pkt.dport_be))
 		return DP_IS_PASS;
 	w->wrap.node_idx = p->node_idx;
 	return dp_stop(dp_probe_tunnel(skb, w, p->token, bpf_ntohs(p->bport_be), DP_R_FORWARDED));

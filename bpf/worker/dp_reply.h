@@ -240,11 +240,8 @@ __noinline enum dp_end dp_refuse(struct __sk_buff *skb, __u32 exceeded_mtu)
 
 	if (!w || !host || !dp_answerable(&w->pkt) ||
 	    (w->pkt.l4_proto != IPPROTO_TCP && !dp_rate_take(DP_RATE_FULL, DP_RATE_ECHO_MAX)) ||
-	    dp_tunnel_strip(skb) || dp_put_eth(skb, w->path.l2, w->pkt.family, 0))
+	    dp_tunnel_strip(skb) || dp_enframe(skb, w))
 		return dropped;
-	w->pkt.l3_off += DP_ETH_BYTES - w->path.l2;
-	w->pkt.l4_off += DP_ETH_BYTES - w->path.l2;
-	w->path.l2 = DP_ETH_BYTES;
 	w->back = (struct dp_back){.edge_idx = w->tunnel.edge_idx};
 	w->route.exceeded_mtu = exceeded_mtu;
 	if ((exceeded_mtu ? dp_reply_error_make(skb) : dp_refusal_make(skb, &w->pkt)) ||

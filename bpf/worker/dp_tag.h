@@ -9,9 +9,9 @@
 #include "bpf/lib/dp_work.h"
 
 /* Helpers that change a packet's size or family clear the hash, so call this after them. */
-static __always_inline void dp_tag_put(struct __sk_buff *skb)
+static __always_inline void dp_tag_for(struct __sk_buff *skb, const struct dp_local *l)
 {
-	struct dp_self *self = dp_self_get();
+	struct dp_self *self = DP_RARE(l->live == DP_LIVE_PROXIED) ? dp_self_get() : 0;
 
 	if (!self || !self->proxy_tag)
 		return;
@@ -19,13 +19,7 @@ static __always_inline void dp_tag_put(struct __sk_buff *skb)
 	skb->tc_index = DP_NOTE_SEEN;
 }
 
-static __always_inline void dp_tag_for(struct __sk_buff *skb, const struct dp_local *l)
-{
-	if (DP_RARE(l->live == DP_LIVE_PROXIED))
-		dp_tag_put(skb);
-}
-
-/* For ingress hooks. Returns whether dp_tag_put() has tagged the packet. A stranger's packet can have the same hash by chance, and
+/* For ingress hooks. Returns whether dp_tag_for() has tagged the packet. A stranger's packet can have the same hash by chance, and
  * then gets another. */
 static __always_inline int dp_tag_verify(struct __sk_buff *skb)
 {
