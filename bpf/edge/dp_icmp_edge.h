@@ -96,7 +96,7 @@ static __always_inline int dp_echo_rewrite(void *ctx, const enum dp_caller by, s
 	if (dp_load_by(ctx, by, p->l4_off, icmp, sizeof(icmp)))
 		return -1;
 	dp_echo_turn(icmp, p->family);
-	return dp_store_by(ctx, by, p->l4_off, icmp, sizeof(icmp));
+	return (int)dp_store_by(ctx, by, p->l4_off, icmp, sizeof(icmp));
 }
 
 /* Sent to our link address, or to everybody's? */

@@ -159,7 +159,7 @@ __noinline int dp_error_make(struct __sk_buff *skb, __u32 type_code, __u32 rest)
 	}
 	h.check = (__u16)~dp_csum_fold(sum + h.type_code_be + h.rest_be);
 	ip_bytes = dp_ip_bytes(w->pkt.family);
-	if (bpf_skb_adjust_room(skb, ip_bytes + sizeof(h), BPF_ADJ_ROOM_MAC,
+	if (bpf_skb_adjust_room(skb, (__s32)(ip_bytes + sizeof(h)), BPF_ADJ_ROOM_MAC,
 				BPF_F_ADJ_ROOM_FIXED_GSO) ||
 	    dp_store(skb, DP_ETH_BYTES + ip_bytes, &h, sizeof(h)))
 		return -1;
