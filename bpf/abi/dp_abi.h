@@ -307,8 +307,10 @@ struct dp_local {
 	__u32 is_on_trial; /* it has a fault, and gets a few flows that test it */
 	__u16 netns;	   /* 1 + the id of a guest's network namespace, 0 = unknown */
 	__u16 twin; /* 1 + the slot of the same application's other family, if both have max_conns */
+	__u32 veth; /* the host's end of its container's veth pair, 0 = it is tied to no container */
+	__u32 pad;
 };
-DP_ASSERT_SIZE(struct dp_local, 248);
+DP_ASSERT_SIZE(struct dp_local, 256);
 #define DP_LIVE_PROXIED 2u /* its packets get dp_self.proxy_tag */
 #define DP_TOKEN_SLOT_BITS 14u
 #define DP_TOKEN_USE_BITS 10u

@@ -11,9 +11,6 @@
 
 #include "bpf/lib/dp_work.h"
 
-/* Token slot -> index of the host's end of the container's veth pair, 0 = the backend is not tied to a container. */
-DP_ARRAY(dp_veth, __u32, DP_LOCAL_MAX);
-
 /* Address of a container that has several in that family -> a number for the container. Full: edged's write fails and it says so. */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
@@ -26,10 +23,11 @@ struct {
 /* Work: none. */
 __noinline int dp_container_is_gone(struct __sk_buff *skb, __u32 slot)
 {
-	__u32 *ifindex = bpf_map_lookup_elem(&dp_veth, &slot), bytes = 0;
+	struct dp_local *l = dp_local_get(slot);
+	__u32 bytes = 0;
 
 	/* This helper is the cheapest way to look an interface up. It returns a negative value only if there is none. */
-	return ifindex && *ifindex && (int)bpf_check_mtu(skb, *ifindex, &bytes, 0, 0) < 0;
+	return l && l->veth && (int)bpf_check_mtu(skb, l->veth, &bytes, 0, 0) < 0;
 }
 
 #define DP_GUEST_MTU_MIN 576u /* smaller packets are not checked */
@@ -39,15 +37,15 @@ __noinline int dp_container_is_gone(struct __sk_buff *skb, __u32 slot)
 /* Work: none. */
 __noinline __u32 dp_guest_exceeded_mtu(struct __sk_buff *skb, __u32 slot, __u32 bytes)
 {
-	__u32 *veth = bpf_map_lookup_elem(&dp_veth, &slot), mtu = bytes, port_mtu = bytes;
+	__u32 mtu = bytes, port_mtu = bytes;
 	struct dp_local *l = dp_local_get(slot);
 
-	if (!l || !l->ifindex || !veth || skb->gso_size)
+	if (!l || !l->ifindex || skb->gso_size)
 		return 0;
 	/* The helper replaces its third argument by the MTU. */
 	bpf_check_mtu(skb, l->ifindex, &mtu, 0, 0);
-	if (*veth)
-		bpf_check_mtu(skb, *veth, &port_mtu, 0, 0);
+	if (l->veth)
+		bpf_check_mtu(skb, l->veth, &port_mtu, 0, 0);
 	if (port_mtu < mtu)
 		mtu = port_mtu;
 	return mtu < bytes ? mtu : 0;

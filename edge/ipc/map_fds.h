@@ -54,7 +54,6 @@
 	X(transit, "dp_transit") \
 	X(sender, "dp_sender") \
 	X(cgroup, "dp_cgroup") \
-	X(veth, "dp_veth") \
 	X(multihomed, "dp_multihomed")
 
 struct dp_fds {

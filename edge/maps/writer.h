@@ -70,8 +70,6 @@ void mapw_set_path_mtu(struct mapw *m, uint32_t node_idx, uint16_t mtu);
 
 /* edge/maps/writer_sets.c: one row of dp_meet. 0 or the kernel's errno. */
 int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx);
-/* One entry of dp_veth. 0 or the kernel's errno. */
-int mapw_set_veth(struct mapw *m, uint32_t slot, uint32_t ifindex);
 /* One entry of dp_probe. 0 or the kernel's errno. */
 int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe);
 /* Replaces the entry of dp_workers for one service. 0 or -errno. */

@@ -22,11 +22,6 @@ int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx)
 	return put(mapw_fds(m)->meet, &row, node_idx);
 }
 
-int mapw_set_veth(struct mapw *m, uint32_t slot, uint32_t ifindex)
-{
-	return put(mapw_fds(m)->veth, &slot, ifindex);
-}
-
 int mapw_set_probe(struct mapw *m, uint32_t slot, const struct dp_probe *probe)
 {
 	return bpf_map_update_elem(mapw_fds(m)->probe, &slot, probe, BPF_ANY) ? -errno : 0;

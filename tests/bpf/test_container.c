@@ -23,7 +23,11 @@ static const struct family {
 
 static void set_veth(struct bf *b, uint32_t slot, uint32_t ifindex)
 {
-	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_veth"), &slot, &ifindex, BPF_ANY), 0);
+	struct dp_local l;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(b, "dp_local"), &slot, &l), 0);
+	l.veth = ifindex;
+	assert_int_equal(bpf_map_update_elem(bf_map(b, "dp_local"), &slot, &l, BPF_ANY), 0);
 }
 
 static void set_owner(struct bf *b, const char *text, uint32_t container)

@@ -196,12 +196,7 @@ static void write_slot(struct own_backend *o, const struct plan_state *plan)
 	int err = mapw_get_local(o->agent->backends->mapw, DP_TOKEN_SLOT(o->model.token), &was);
 
 	agent_ports_update(o, &was, &want);
-	/* Before the slot is live, and never a stranger's device. */
-	if (!err && want.live && (!o->is_live || veth != o->written_veth)) {
-		err = mapw_set_veth(o->agent->backends->mapw, DP_TOKEN_SLOT(o->model.token), veth);
-		if (!err)
-			o->written_veth = veth;
-	}
+	want.veth = want.live ? veth : was.veth; /* never a stranger's device */
 	if (!err && memcmp(&want, &was, sizeof(want)) != 0)
 		err = ops.set_local(ops.arg, DP_TOKEN_SLOT(o->model.token), &want);
 	if (err)

@@ -38,7 +38,6 @@ struct own_backend {
 	uint64_t guest_set_ms;	     /* agent_guest_set() */
 	struct container container;  /* that has its address now; it may not be its own */
 	uint64_t exhausted_until_ms; /* its outbound ports ran out */
-	uint32_t written_veth;	     /* last entry of dp_veth written for its slot */
 	bool is_live;		     /* as last written to its slot of dp_local */
 	bool is_watch_outside;	     /* it is known to watch no container's process */
 	char *way_text;		     /* why there is no way to it; may be NULL */

@@ -37,7 +37,6 @@ struct fake_maps {
 	struct dp_vip vip[512];
 	uint32_t vipslot[DP_VIP_SLOTS];
 	struct dp_local local[DP_LOCAL_MAX];
-	uint32_t veth[DP_LOCAL_MAX];
 	struct dp_self self;
 	uint32_t meet[DP_MEET_ROWS];
 	struct dp_probe probe[DP_PROBE_SLOTS];
@@ -321,13 +320,6 @@ int mapw_set_meet(struct mapw *m, uint32_t row, uint32_t node_idx)
 {
 	(void)m;
 	maps->meet[row] = node_idx;
-	return 0;
-}
-
-int mapw_set_veth(struct mapw *m, uint32_t slot, uint32_t ifindex)
-{
-	(void)m;
-	maps->veth[slot] = ifindex;
 	return 0;
 }
 
