@@ -396,6 +396,8 @@ DP_ASSERT_SIZE(struct dp_host, 112);
 #define DP_HOST_FABRIC_REPLY 8u /* and XDP on the mesh interface can send out of every uplink */
 #define DP_HOST_EDGE 32u	/* has a public interface */
 #define DP_HOST_NO_META 16u	/* the kernel or a driver lets XDP leave no metadata */
+#define DP_HOST_YOUNG 64u      /* no older edgefwd's program runs: new flows go to dp_young alone */
+#define DP_HOST_NOT_OLDER 128u /* and nobody asks for what those had */
 /* dp_bport has the port of every flow. Flows that were adopted from another ABI have no marks. */
 #define DP_HOST_ALL_PORTS 0x100u
 #define DP_HOST_SITE 0x200u	  /* the site interface is usable */

@@ -192,8 +192,9 @@ DP_FLOW_TABLE(dp_rev_prev, rev, 1);
 /* All other flows, both ways. Writers and readers TC. Full: within a set, an entry that was not looked up lately goes. */
 DP_ARRAY(dp_young, struct dp_young, DP_YOUNG_SETS(65536));
 
-/* A placeholder for dp_young before its last growth. */
+/* Where an older edgefwd kept them (dp_young.h): its own stand in the place of these. */
 DP_FLOW_TABLE(dp_fwd_new, fwd, 1);
+DP_FLOW_TABLE(dp_rev_new, rev, 1);
 
 /* port of this host -> the backend there. Writer and reader TC. */
 DP_ARRAY(dp_bport, __u32, DP_BPORTS);

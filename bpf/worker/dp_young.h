@@ -7,7 +7,9 @@
  *           It passes over the ways that dp_young_victims() leaves out
  * Races     who adds or removes holds the set's lock. Who looks up does not: an entry can become another's while it is in use, as in
  *           an LRU hash
- * Growth    the previous array is dp_fwd_new. Its sets are numbered after those of dp_young
+ * Older     an edgefwd without this table kept them in dp_fwd_new and dp_rev_new. While its programs run beside ours, new entries go
+ *           there, where both find them; for five days they are read
+ * Growth    the previous array takes the place of dp_fwd_new. Its sets are numbered after those of dp_young
  */
 #ifndef DP_YOUNG_H
 #define DP_YOUNG_H
@@ -19,8 +21,9 @@
 
 #define DP_YOUNG_PREV 2u /* added to enum dp_young_kind, it selects the previous array */
 
-/* Set before loading: entries of the map. */
+/* Set before loading: entries of the map; are there tables of an older edgefwd? */
 const volatile __u32 dp_young_sets = DP_YOUNG_SETS(65536);
+const volatile __u32 dp_has_older = 0;
 const volatile __u32 dp_young_prev_sets = 0; /* 0 = there is no previous array */
 
 static __always_inline enum dp_move dp_young_move(void)
@@ -37,6 +40,17 @@ static __always_inline struct dp_young *dp_young_at(__u32 at)
 		return bpf_map_lookup_elem(&dp_young, &at);
 	at -= dp_young_sets;
 	return bpf_map_lookup_elem(&dp_fwd_new, &at);
+}
+
+/* Are they still to be used? `over`: DP_HOST_YOUNG or DP_HOST_NOT_OLDER. */
+static __always_inline int dp_older_counts(__u32 over)
+{
+	struct dp_host *host;
+
+	if (!dp_has_older)
+		return 0;
+	host = dp_host_get();
+	return host && !(*(volatile __u32 *)&host->flags & over);
 }
 
 /* Returns a key's place: its set in the upper half, and its tag in the lower. A prompt reply on the same CPU finds
@@ -104,6 +118,14 @@ static __always_inline int dp_young_seek_prev(const void *key, __u32 kind)
 	return dp_young_move() ? dp_young_seek(key, kind | DP_YOUNG_PREV) : -1;
 }
 
+static __always_inline void *dp_older_find(const void *key, __u32 kind)
+{
+	if (!dp_older_counts(DP_HOST_NOT_OLDER))
+		return 0;
+	return kind == DP_YOUNG_FWD ? bpf_map_lookup_elem(&dp_fwd_new, key)
+				    : bpf_map_lookup_elem(&dp_rev_new, key);
+}
+
 /* Returns the entry of this key, or NULL. *ret_may_have_left says whether the assured flows are worth another lookup. */
 static __always_inline void *dp_young_lookup(const void *key, __u32 kind, int *ret_may_have_left)
 {
@@ -116,7 +138,7 @@ static __always_inline void *dp_young_lookup(const void *key, __u32 kind, int *r
 		place = dp_young_seek(key, kind | DP_YOUNG_PREV);
 	}
 	if (place < 0)
-		return 0;
+		return dp_older_find(key, kind);
 	s = dp_young_at((__u32)place / DP_YOUNG_WAYS);
 	if (!s)
 		return 0;
@@ -263,10 +285,18 @@ __noinline int dp_young_enter(struct dp_young_words *key, __u64 place, struct dp
 static __always_inline int dp_young_put(const void *key, __u32 kind, const void *value,
 					__u32 may_replace)
 {
-	__u64 place;
+	__u64 flags = may_replace ? BPF_ANY : BPF_NOEXIST, place;
 	int rc;
 
-	if (!may_replace && dp_young_seek_prev(key, kind) >= 0)
+	if (dp_older_counts(DP_HOST_YOUNG)) {
+		if (!may_replace && dp_young_seek(key, kind) >= 0)
+			return -1;
+		return (kind == DP_YOUNG_FWD ? bpf_map_update_elem(&dp_fwd_new, key, value, flags)
+					     : bpf_map_update_elem(&dp_rev_new, key, value, flags))
+			       ? -1
+			       : 0;
+	}
+	if (!may_replace && (dp_older_find(key, kind) || dp_young_seek_prev(key, kind) >= 0))
 		return -1;
 	place = dp_young_hash(key, dp_young_move() == DP_MOVE_SHARED ? kind | DP_YOUNG_PREV : kind);
 	rc = dp_young_enter((void *)key, place, (void *)value, may_replace,
@@ -296,6 +326,12 @@ __noinline int dp_young_leave(const struct dp_young_words *key, __u64 place)
 
 static __always_inline void dp_young_del(const void *key, __u32 kind)
 {
+	if (dp_older_counts(DP_HOST_NOT_OLDER)) {
+		if (kind == DP_YOUNG_FWD)
+			bpf_map_delete_elem(&dp_fwd_new, key);
+		else
+			bpf_map_delete_elem(&dp_rev_new, key);
+	}
 	if (dp_young_move())
 		(void)dp_young_leave(key, dp_young_hash(key, kind | DP_YOUNG_PREV));
 	(void)dp_young_leave(key, dp_young_hash(key, kind));

@@ -200,6 +200,8 @@ static void flows_tick(struct keeper *k)
 		are_hooks_ours &= !k->facts.ifs[i].failed || k->facts.ifs[i].is_extra;
 		has_failed |= k->facts.ifs[i].failed != 0;
 	}
+	if (are_hooks_ours && dp_has_older(k->dp) && ++k->host->older_ticks == KEEPER_OLDER_LIFE_S)
+		dp_forget_older(k->dp);
 	if (are_hooks_ours && !has_failed)
 		dp_stages_drop_old(k->dp);
 	if (dp_sweep_tick(k->dp, are_hooks_ours))

@@ -181,7 +181,7 @@ struct dp_host bf_host(void)
 		.mesh_mtu = BF_MTU,
 		.deliver_ifindex4 = BF_UPLINK_IF,
 		.deliver_ifindex6 = BF_UPLINK_IF,
-		.flags = DP_HOST_ALL_PORTS,
+		.flags = DP_HOST_YOUNG | DP_HOST_NOT_OLDER | DP_HOST_ALL_PORTS,
 	};
 
 	bf_addr("10.99.0.1", h.mesh_addr4);
@@ -348,9 +348,13 @@ static void resize(struct dp *skel)
 				 DP_CPU_PULSES * (uint32_t)libbpf_num_possible_cpus());
 	skel->rodata->dp_client_sets = BF_CLIENT_SETS;
 	skel->rodata->dp_young_sets = BF_YOUNG_SETS;
+	/* Of an older edgefwd; they don't count, by the host's flags. */
+	skel->rodata->dp_has_older = 1;
 	skel->rodata->dp_has_prev = 1;
 	bpf_map__set_max_entries(skel->maps.dp_fwd_prev, 1024);
 	bpf_map__set_max_entries(skel->maps.dp_rev_prev, 1024);
+	bpf_map__set_max_entries(skel->maps.dp_fwd_new, 1024);
+	bpf_map__set_max_entries(skel->maps.dp_rev_new, 1024);
 }
 
 uint32_t bf_faster = 1, bf_only;

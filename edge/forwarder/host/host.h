@@ -9,6 +9,10 @@
 #include "edge/ipc/server.h"
 
 #define KEEPER_TOLD_MAX 64 /* unfit interfaces that are logged only once */
+/* Seconds until none of its programs runs, and until none of its entries counts: it noted connections that live elsewhere there, too
+ * (DP_IDLE_TCP_S). */
+#define KEEPER_OLDER_RUNS_S 10
+#define KEEPER_OLDER_LIFE_S 432000
 
 /* The state that all folders share. Each folder's own struct is visible only to that folder and to those above it. */
 struct keeper {
@@ -39,9 +43,10 @@ struct keeper_host {
 	int told[KEEPER_TOLD_MAX]; /* matched, and no Ethernet */
 	size_t told_next;
 	int cgroups_err;
-	int addrs_err;	    /* of the last reading of the addresses */
-	bool has_syn_limit; /* a service has syn_pps */
-	bool is_fresh;	    /* no maps of an earlier run */
+	int addrs_err;	      /* of the last reading of the addresses */
+	uint32_t older_ticks; /* since our programs replaced those without dp_young */
+	bool has_syn_limit;   /* a service has syn_pps */
+	bool is_fresh;	      /* no maps of an earlier run */
 };
 
 /* interfaces.c */

@@ -15,6 +15,14 @@ static bool is_strict(const struct keeper_if *i)
 	return (all > own ? all : own) == 1;
 }
 
+/* Where unassured flows are: for our programs, and for those of a start before this one. */
+static uint32_t flow_flags(const struct keeper *k)
+{
+	if (dp_has_older(k->dp) && k->host->older_ticks < KEEPER_OLDER_RUNS_S)
+		return 0;
+	return DP_HOST_YOUNG | (k->host->older_ticks < KEEPER_OLDER_LIFE_S ? 0 : DP_HOST_NOT_OLDER);
+}
+
 void keeper_host_adopt(struct keeper *k)
 {
 	struct dp_host *h = &k->facts.written;
@@ -23,7 +31,10 @@ void keeper_host_adopt(struct keeper *k)
 	if (dp_array_get(k->dp, "dp_host", 0, h) < 0)
 		memset(h, 0, sizeof(*h));
 	h->abi = DP_ABI_VERSION;
-	if (dp_old_abi(k->dp))
+	/* Without the flag an older edgefwd has written this, or one that had not done with it. */
+	if (h->flags & DP_HOST_YOUNG)
+		k->host->older_ticks = KEEPER_OLDER_RUNS_S;
+	if (dp_old_abi(k->dp) || dp_has_older(k->dp))
 		h->flags &= ~DP_HOST_ALL_PORTS;
 	else if (k->host->is_fresh)
 		h->flags |= DP_HOST_ALL_PORTS;
@@ -48,7 +59,7 @@ void keeper_host_read(struct keeper *k)
 	k->due.routes = k->due.update = false;
 	for (size_t n = 0; n < f->if_count; n++)
 		f->ifs[n].is_strict = keeper_is_uplink(&f->ifs[n]) && is_strict(&f->ifs[n]);
-	f->loader_flags = dp_clock_hz() << DP_HOST_HZ_SHIFT;
+	f->loader_flags = flow_flags(k) | dp_clock_hz() << DP_HOST_HZ_SHIFT;
 	/* During an upgrade, the programs of the old ABI still deliver. Those before ABI 7 tag nothing. */
 	if (!dp_old_abi(k->dp) || dp_old_abi(k->dp) >= 7)
 		f->loader_flags |= DP_HOST_TAGS;

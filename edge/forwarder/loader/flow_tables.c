@@ -43,7 +43,8 @@ static struct bpf_map_info pinned(const struct dp_loader *d, const char *map)
 
 int dp_flows_prepare(struct dp_loader *d, struct err *e)
 {
-	static const char *const unchanged[] = {"dp_young", "dp_segment", "dp_bport"};
+	static const char *const unchanged[] = {"dp_young", "dp_segment", "dp_bport", "dp_fwd_new",
+						"dp_rev_new"};
 	static const char *const replaced[] = {"dp_room", "dp_account", "dp_places", "dp_rev",
 					       "dp_fwd"};
 	struct bpf_map_info now = pinned(d, "dp_fwd");
@@ -71,9 +72,12 @@ int dp_flows_prepare(struct dp_loader *d, struct err *e)
 	/* The programs are loaded with these as constants. */
 	d->has_prev = prev_id != 0;
 	d->client_sets = pinned_in(d, dp_pin_maps_dir(), "dp_client").max_entries ?: d->client_sets;
+	d->has_older = pinned(d, "dp_rev_new").id != 0;
 	d->young_sets = pinned(d, "dp_young").max_entries ?: d->young_sets;
 	if (pinned(d, "dp_fwd_new").type == BPF_MAP_TYPE_ARRAY)
 		d->young_prev_sets = pinned(d, "dp_fwd_new").max_entries;
+	if (d->has_older) /* growth needs the place of dp_fwd_new */
+		d->limit[DP_FLOWS_NEW] = DP_YOUNG_FLOWS(d->young_sets);
 	return 0;
 }
 

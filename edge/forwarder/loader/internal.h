@@ -50,6 +50,7 @@ struct dp_loader {
 	uint32_t client_sets;	    /* entries of dp_client */
 	uint32_t young_sets;	    /* entries of dp_young */
 	uint32_t young_prev_sets;   /* entries of the array that it has replaced; 0 = none */
+	bool has_older;		    /* maps of an edgefwd without dp_young are in use, too */
 	bool has_prev;		    /* the programs were loaded with previous flow tables */
 	bool has_old_stages;	    /* those of earlier loads may still be pinned */
 	struct dp_room *room;	    /* mapped */

@@ -41,6 +41,17 @@ const char *dp_libbpf_text(void)
 #define FILLED_BEAT_S 3 /* edged beats every second */
 #define LOCALS_BYTES (DP_LOCAL_MAX * sizeof(struct dp_local))
 
+bool dp_has_older(const struct dp_loader *d)
+{
+	return d->has_older;
+}
+
+void dp_forget_older(const struct dp_loader *d)
+{
+	dp_flows_unpin(d, "dp_rev_new"); /* first, because the next start looks for it */
+	dp_flows_unpin(d, "dp_fwd_new");
+}
+
 /* Use the pinned map in place of a new one if it is the same kind of map: 1, 0 = no pin, or an error. */
 static int adopt_map(struct bpf_map *map, const char *path, bool is_any_size, struct err *e)
 {

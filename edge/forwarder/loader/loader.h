@@ -117,6 +117,10 @@ const uint32_t *dp_limits(const struct dp_loader *d); /* by enum dp_table */
 int dp_grow_open(struct dp_loader *d, const uint32_t size[DP_GROWING]);
 int dp_grow_load(struct dp_loader *d);
 int dp_grow_switch(struct dp_loader *d);
+/* Flows that an edgefwd without the map dp_young has begun are in maps of its own, which our programs use as well (bpf/worker/dp_young.h). To be
+ * forgotten when none of its entries counts any more. */
+bool dp_has_older(const struct dp_loader *d);
+void dp_forget_older(const struct dp_loader *d);
 /* Call it every second. True: a sweep of the flow tables begins, so call dp_sweep_slice() while that returns 1. Its last result
  * is 0 or a negative errno. `are_hooks_ours`: no program of an earlier edgefwd is attached. */
 bool dp_sweep_tick(struct dp_loader *d, bool are_hooks_ours);

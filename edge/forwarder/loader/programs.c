@@ -52,6 +52,7 @@ static int set_constants(const struct dp_loader *d, struct bpf_object *obj, stru
 	constants->dp_client_sets = d->client_sets;
 	constants->dp_young_sets = d->young_sets;
 	constants->dp_young_prev_sets = d->young_prev_sets;
+	constants->dp_has_older = d->has_older;
 	constants->dp_has_prev = d->has_prev;
 	/* Each possible CPU has a copy of this cache, so it is small on a small server. */
 	if (d->cfg.sizes.clients && d->cfg.sizes.clients / 16 < constants->dp_quic_seen_entries)

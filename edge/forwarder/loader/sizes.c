@@ -90,6 +90,7 @@ static const struct table_map {
 	{"dp_fwd_prev", FIXED, .traits = DP_MAP_FLOWS | DP_MAP_OLDER | DP_MAP_RENAMED},
 	{"dp_rev_prev", FIXED, .traits = DP_MAP_FLOWS | DP_MAP_OLDER | DP_MAP_RENAMED},
 	{"dp_fwd_new", FIXED, .traits = DP_MAP_FLOWS | DP_MAP_OLDER | DP_MAP_RENAMED},
+	{"dp_rev_new", FIXED, .traits = DP_MAP_FLOWS | DP_MAP_OLDER},
 	{"dp_stages", FIXED, .traits = DP_MAP_SCRATCH},
 	{"dp_work", FIXED, .traits = DP_MAP_SCRATCH},
 	{"dp_quic_seen", FIXED, .traits = DP_MAP_SCRATCH},

@@ -377,6 +377,30 @@ check "a pinned map of another layout is refused" refuses 'dp_frag: pinned map h
 rm "$foreign"
 check "  and nothing is taken away" has_filter pub0 ingress dp_tc_pub_in
 
+# ---- where an older edgefwd kept unassured flows
+flows=$(echo "$pin"/flows-v*)
+bpftool map create "$flows/dp_fwd_new" type lru_hash key 40 value 24 entries 512 name dp_fwd_new
+bpftool map create "$flows/dp_rev_new" type lru_hash key 40 value 40 entries 512 name dp_rev_new
+# It knew nothing of the flag that says otherwise: byte 64 and on of dp_host.
+host=$pin/v$abi/maps/dp_host
+# shellcheck disable=SC2046 # a word for each byte
+bpftool map update pinned "$host" key 0 0 0 0 value hex $(bpftool -j map dump pinned "$host" | jq -r '.[0].value[64] = "0x00" | .[0].value[] | ltrimstr("0x")')
+reads() { # MAP: do the programs?
+	bpftool -j prog show | jq -e --argjson id "$(bpftool -j map show pinned "$flows/$1" | jq .id)" \
+		'any(.[]; .name == "dp_on_request" and (.map_ids | index($id)))'
+}
+check "starts beside the tables of an older edgefwd" start
+check "  whose flows are looked for" reads dp_fwd_new
+check "  and their ways back" reads dp_rev_new
+to_young() { [ $(($(hosts_map | jq .flags) & 64)) = "$1" ]; }
+check "  and begin there while its programs may run" to_young 0
+check "  but not for long" lab_wait it 15 to_young 64
+stop
+check "starts again" start
+check "  and they don't begin there again" to_young 64
+stop
+rm "$flows/dp_fwd_new" "$flows/dp_rev_new"
+
 # ---- interfaces come and go
 start >/dev/null
 ip -n "$ns" link add br7 type bridge

@@ -236,13 +236,13 @@ static void test_want_when_maps_are_adopted_then_their_mark_stays(void **state)
 {
 	struct keeper_facts f = {
 		.cfg = &(struct keeper_config){},
-		.loader_flags = DP_HOST_NO_META,
+		.loader_flags = DP_HOST_YOUNG,
 		.written = {.gre_mark = 7, .flags = DP_HOST_ALL_PORTS | DP_HOST_EDGE}};
 
 	(void)state;
 	keeper_want(&f, &w);
 	assert_int_equal(w.host.gre_mark, 7);
-	assert_int_equal(w.host.flags, DP_HOST_ALL_PORTS | DP_HOST_NO_META);
+	assert_int_equal(w.host.flags, DP_HOST_ALL_PORTS | DP_HOST_YOUNG);
 }
 
 int main(void)
