@@ -59,6 +59,9 @@ static int put_guarded(struct keeper *k, struct nl_route *r)
 {
 	if (!k->vip->guard_id) {
 		k->vip->guard_fd = load_guard(&k->want);
+		if (k->vip->guard_fd < 0 && k->vip->guard_fd != k->vip->own_err)
+			keeper_log("warn", "own_rules_failed", "text=\"%s\"",
+				   strerror(-k->vip->guard_fd));
 		if (k->vip->guard_fd < 0)
 			return k->vip->guard_fd;
 		k->vip->guard_id = guard_id(&k->want);
