@@ -16,8 +16,11 @@ static inline void guest_enter(struct bf *b, uint32_t slot)
 	struct dp_local l = bf_local(slot);
 
 	assert_int_equal(unshare(CLONE_NEWNET), 0);
-	assert_int_equal(system("unshare -m sh -ec 'mount -t tmpfs none /run; ip netns attach own $$; ip netns set own 0; "
-				"ip link set lo up; for v in 4 6; do ip -$v route add local default dev lo; done'"), 0);
+	assert_int_equal(system("unshare -m sh -ec 'mount -t tmpfs none /run; ip netns attach own "
+				"$$; ip netns set own 0; "
+				"ip link set lo up; for v in 4 6; do ip -$v route add local "
+				"default dev lo; done'"),
+			 0);
 	l.netns = 1;
 	bf_set_local(b, slot, &l);
 }

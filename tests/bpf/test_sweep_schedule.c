@@ -9,7 +9,8 @@
 
 static struct dp_local backend;
 
-void fake_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg), void *arg)
+void fake_each_local(struct dp_loader *d, void (*cb)(const struct dp_local *l, void *arg),
+		     void *arg)
 {
 	(void)d;
 	cb(&backend, arg);
