@@ -124,7 +124,8 @@ static __always_inline struct dp_client *dp_client_find(struct dp_flow_rev_key *
 	s = at < 0 ? 0 : dp_client_set_of(tag);
 	if (!s)
 		return 0;
-	barrier_var(s); /* the verifier wants the check before the addition */
+	barrier_var(s);	 /* the verifier wants the check before the addition */
+	barrier_var(at); /* the compiler knows its range, but the verifier does not */
 	return &s->way[(__u32)at % DP_YOUNG_WAYS].client;
 }
 

@@ -72,6 +72,7 @@ __noinline int dp_outcome_sign(__u32 slot, __u32 l4_proto, __u32 port_be, __u32 
 	if (own)
 		pulse = &own->counts;
 	range = dp_range_of(l, l4_proto == IPPROTO_TCP, (__be16)port_be);
+	barrier_var(range); /* the compiler knows its bounds, but the verifier does not */
 	asm volatile("" : "+r"(sign)); /* Linux 6.1 does not bound the copy on the stack */
 	if (sign < DP_SIGNS)
 		pulse->signs[range % DP_RANGES_MAX][sign]++;
@@ -244,7 +245,9 @@ __noinline int dp_outcome_progress(__u32 slot, __u32 bport_be, __u32 progress, _
 
 	if (!pulse || !l)
 		return 0;
-	range = dp_range_of(l, progress & DP_PROGRESS_TCP, (__be16)bport_be) % DP_RANGES_MAX;
+	range = dp_range_of(l, progress & DP_PROGRESS_TCP, (__be16)bport_be);
+	barrier_var(range);
+	range %= DP_RANGES_MAX;
 	own = dp_cpu_pulse_get(pulse, slot);
 	if (progress & DP_PROGRESS_ASKED)
 		dp_client_name(&pulse->tallies[range].asked_client,
