@@ -145,6 +145,8 @@ them() { # 0: matches nothing, 4294967295: all
 them 0
 ok 'another filter comes before ours and lets packets pass: that is told once' \
 	lab_wait 'its line' 10 logged 'front if=eth0 hook=ingress who="TC filter bpf.*, priority 1"'
+# fra-1 answered no ping while it had no programs, and fra-2 takes some seconds to withdraw that report.
+ok '... the problems of the restart end' soon no_problem
 ok '... clients are served' undisturbed
 lab_in fra-1 tc filter del dev eth0 ingress prio 1
 ask_on &
