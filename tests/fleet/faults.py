@@ -312,8 +312,9 @@ fault("container-gains-address", "", SECOND_ADDRESS, needs="place=container")
 fault(
     "container-small-mtu",
     "",
-    link(NODE, "{id}", "mtu 1280", "mtu 1500"),
+    # The repair begins with the port, which would otherwise drop the larger replies.
     link(APP, "eth0", "mtu 1280", "mtu 1500"),
+    link(NODE, "{id}", "mtu 1280", "mtu 1500"),
     request_bytes=1300,
     outage_s=DETOUR_S,  # The clients learn the path MTU from their first datagrams.
     has_container_id=True,
