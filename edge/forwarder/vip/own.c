@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "bpf/abi/dp_hash.h"
+#include "gossip/base/hash.h"
 
 /* ---- the guard */
 
@@ -38,14 +39,10 @@ static int load_guard(const struct keeper_wanted *w)
 			     NULL);
 }
 
-/* An FNV hash of the inner interfaces names the guard, so that a restart changes no route. Never 0. */
+/* A hash of the inner interfaces names the guard, so that a restart changes no route. Never 0. */
 static uint32_t guard_id(const struct keeper_wanted *w)
 {
-	uint32_t hash = 2166136261u;
-
-	for (size_t i = 0; i < w->inner_count; i++)
-		hash = (hash ^ (uint32_t)w->inner[i]) * 16777619u;
-	return hash ?: 1;
+	return hash32(w->inner, w->inner_count * sizeof(*w->inner)) ?: 1;
 }
 
 void keeper_own_close(struct keeper *k)
