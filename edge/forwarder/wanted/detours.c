@@ -259,14 +259,24 @@ static void replace_default(const struct detours *d, int uplink_ifindex)
 	add_vips(d, is_v4);
 }
 
-/* A family's first rule slows all its route lookups until the next boot, so rules wait until they are needed. */
-static bool needs_rules(const struct keeper_wanted *w, const struct keeper_routing *in, bool is_v6)
+/* Has an administrator put a range of addresses on a link? Many providers need such a route for the gateway alone. */
+static bool is_added_subnet(const struct detours *d, const struct nl_route *r)
 {
-	for (size_t i = 0; i < in->seen.route_count; i++)
-		if ((in->seen.route[i].family == AF_INET6) == is_v6 &&
-		    is_dead_end(&in->seen.route[i]))
+	return (r->protocol == RTPROT_BOOT || r->protocol == RTPROT_STATIC) &&
+	       r->dst_bits < (r->family == AF_INET ? 32 : 128) && ip_is_zero(&r->gateway) &&
+	       may_wait(d, r);
+}
+
+/* A family's first rule slows all its route lookups until the next boot, so rules wait until they are needed. */
+static bool needs_rules(const struct detours *d, const struct keeper_wanted *w, bool is_v6)
+{
+	for (size_t i = 0; i < d->in->seen.route_count; i++) {
+		const struct nl_route *r = &d->in->seen.route[i];
+
+		if (r->family == d->to_mesh.family && (is_dead_end(r) || is_added_subnet(d, r)))
 			return true;
-	return in->uses_rules[is_v6] || w->mesh_default[is_v6];
+	}
+	return d->in->uses_rules[is_v6] || w->mesh_default[is_v6];
 }
 
 bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wanted *w,
@@ -284,7 +294,7 @@ bool keeper_want_detours(const struct keeper_facts *f, const struct keeper_wante
 						 .metric = KEEPER_METRIC_MESH};
 		const struct detours d = {f, in, &in->ports[i], to_mesh, out};
 
-		if (!needs_rules(w, in, i))
+		if (!needs_rules(&d, w, i))
 			continue;
 		has_dead_end[i] = precede_rules(&d, i ? w->host.mesh_addr6 : w->host.mesh_addr4);
 		add_port_rules(&d, last);

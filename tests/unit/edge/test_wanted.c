@@ -165,9 +165,12 @@ static void test_detours_when_a_family_is_ordinary_then_it_gets_no_rule(void **s
 {
 	const struct {
 		uint8_t kind, protocol;
-		bool uses_rules, lacks_default, gets_rules;
+		bool is_one_address, uses_rules, lacks_default, gets_rules;
 	} cases[] = {
-		{.kind = RTN_UNICAST},
+		{.kind = RTN_UNICAST, .protocol = RTPROT_KERNEL},
+		{.kind = RTN_UNICAST, .protocol = RTPROT_BOOT, .is_one_address = true},
+		{.kind = RTN_UNICAST, .protocol = RTPROT_BOOT, .gets_rules = true},
+		{.kind = RTN_UNICAST, .protocol = RTPROT_STATIC, .gets_rules = true},
 		{.kind = RTN_BLACKHOLE, .protocol = NL_PROTO_ANNOUNCE},
 		{.kind = RTN_UNREACHABLE, .protocol = NL_PROTO_INTERNAL},
 		{.kind = RTN_BLACKHOLE, .gets_rules = true},
@@ -189,6 +192,8 @@ static void test_detours_when_a_family_is_ordinary_then_it_gets_no_rule(void **s
 				.rule = &rule, .rule_count = 1, .route = &route, .route_count = 1}};
 		struct snapshot out = {};
 
+		if (cases[i].is_one_address)
+			route.dst_bits = is_v6 ? 128 : 32;
 		w = (struct keeper_wanted){};
 		w.mesh_default[is_v6] = cases[i].lacks_default;
 		in.uses_rules[is_v6] = cases[i].uses_rules;
