@@ -122,6 +122,8 @@ start_all() {
 			"$(lab_programs "$node")edgeproxy" "$LAB_DIR/$node/edgeproxy.sock"
 	done
 	for node in "${LAB_NODES[@]}"; do
+		# The default queue of wireguard-go's device overflows if the machine's host pauses its CPU for a second.
+		lab_in "$node" ip link set "${LAB_WG_DEV[$node]}" txqueuelen 20000
 		soon chown nobody "$LAB_DIR/$node/edgeproxy.sock" && start_edged "$node" || return 1
 	done
 }

@@ -142,6 +142,13 @@ class Mesh:
         yield
         self.lab(f"take_leaks {node}")
 
+    def device_drops(self):
+        """Yield the packets that each device of a router or node has failed to send."""
+        for space in [f"r-{r}" for r in self.regions] + [n.name for n in self.nodes]:
+            for link in json.loads(self.shell(space, "ip -j -s link")):
+                if count := link["stats64"]["tx"]["dropped"]:
+                    yield f"{space}/{link['ifname']}={count}"
+
     def has_translated(self):
         return "100 packets captured" in (self.dir / "app-format.log").read_text()
 

@@ -50,15 +50,17 @@ def judge(case):
 
 
 def evidence(case):
-    for backend in list(case.service.backends.values())[:8]:
-        fault = case.victims.get(backend)
-        yield f"backend {backend.spec} ({backend.role}) {fault.name if fault else ''}"
     seconds = [
         case.results(case.began + s, case.began + s + 2) for s in range(-2, 24, 2)
     ]
     counts = " ".join(f"{len(oracle.lost(each))}/{len(each)}" for each in seconds)
     wall = time.gmtime(time.time() - time.monotonic() + case.began)
     yield f"fault at {time.strftime('%T', wall)}; lost per 2 s, from -2 s: {counts}"
+    yield f"the clients' longest pause: {case.lab.loop.longest_pause_s:.2f} s"
+    yield f"dropped by devices: {' '.join(case.mesh.device_drops()) or 'nothing'}"
+    for backend in list(case.service.backends.values())[:8]:
+        fault = case.victims.get(backend)
+        yield f"backend {backend.spec} ({backend.role}) {fault.name if fault else ''}"
     yield from describe(case.lab.observer.since(case.began), case.concerns, case.began)
     if os.environ.get("STORY"):
         yield from examinations(case)
