@@ -17,9 +17,10 @@
 struct verdict_relation {
 	bool is_near;	 /* in the same region */
 	bool is_standby; /* it may be another application, such as a page that answers everything */
+	bool is_unused;	 /* failing or drained */
 };
 
-/* Adds a usable or faulty sibling to p->sibling. */
+/* Adds a sibling to p->sibling. */
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation);
 /* Judges the port's history again, and begins a comparison with the siblings if one is due. */

@@ -14,6 +14,7 @@ struct verdict_siblings {
 	uint32_t count;
 	uint32_t usable;  /* healthy, and without a fault */
 	uint32_t ejected; /* for a fault of a port */
+	bool has_drained; /* which the numbers leave out */
 	bool are_unheard; /* edged has just started */
 };
 

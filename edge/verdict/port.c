@@ -331,6 +331,8 @@ void verdict_port_describe(const struct verdict_port *p, size_t port_idx, uint64
 
 	if (p->fault)
 		share = import_share = now_ms < p->fault_ms + VERDICT_HEIR_MS ? p->legacy : 0;
+	else if (p->is_unused && p->history)
+		share = verdict_history_legacy(p->history, now_ms) * (1 - p->past.session_share);
 	c->serving_ports |= (uint16_t)(verdict_port_is_serving(p, now_ms) << port_idx);
 	c->prompt_ports |= (uint16_t)(p->past.has_served_promptly << port_idx);
 	/* The siblings of a one-way service are always in doubt, and its pauses are not worth a record each. */

@@ -56,6 +56,7 @@ struct verdict_port {
 	uint16_t port;		    /* the one that is examined */
 	bool is_required;	    /* that is the check's port, or the service's only port */
 	bool is_pinned; /* each client stays with one backend, so siblings get other clients */
+	bool is_unused; /* its backend is failing or drained */
 	struct verdict_history *history; /* the caller's; it must be set before an observation */
 
 	struct verdict_past {

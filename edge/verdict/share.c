@@ -510,6 +510,14 @@ float verdict_history_usual(const struct verdict_history *h)
 	return (h->past.served - h->past.late) / MAX(MAX(h->past.asked, h->past.served), 1);
 }
 
+float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms)
+{
+	struct verdict_history before = *h;
+
+	verdict_history_restart(&before, h->prompt_ms + 1);
+	return now_ms < h->prompt_ms + VERDICT_HEIR_MS ? verdict_history_usual(&before) : 0;
+}
+
 bool verdict_history_is_imported(const struct verdict_history *h)
 {
 	struct verdict_counts sum = {0};

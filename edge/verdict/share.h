@@ -110,6 +110,8 @@ struct verdict_share verdict_history_retry(const struct verdict_history *h, floa
 /* A cautious estimate of the share of recent flows, or imported flows, that were served promptly. Negative: too few flows. */
 float verdict_history_recent(const struct verdict_history *h, bool is_import, uint64_t now_ms);
 float verdict_history_usual(const struct verdict_history *h); /* the prompt share of its past */
+/* That share up to the last prompt reply, or 0 if the reply is older than VERDICT_HEIR_MS. */
+float verdict_history_legacy(const struct verdict_history *h, uint64_t now_ms);
 bool verdict_history_is_imported(const struct verdict_history *h); /* most recent flows are */
 float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_ms);
 

@@ -68,6 +68,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		o->port[i].trial_pct = verdict_port_trial_pct(r, now_ms);
 		f.wants_candidate |= o->port[i].wanted_candidate;
 		f.flows_per_s += r->history ? verdict_history_flows_per_s(r->history, now_ms) : 0;
+		r->is_unused = o->past.now != MODEL_WAS_USED;
 		r->sibling = (struct verdict_sibling){0};
 		f.is_check_examined |= o->port[i].is_checked && r->silence.findings;
 		is_doubted |= verdict_port_is_doubted(r, now_ms);
@@ -84,7 +85,7 @@ static struct verdict_facts facts_of(struct own_backend *o, struct model_health 
 		f.eject_pct = service ? service->service.policy.eject_pct : 0;
 		f.siblings = agent_siblings_compare(o);
 	}
-	h->comparison.is_doubted = is_doubted && f.siblings.count;
+	h->comparison.is_doubted = is_doubted && (f.siblings.count || f.siblings.has_drained);
 	if (agent_siblings_have_asked(o) || (f.port && f.siblings.count))
 		agent_siblings_inform(o, &h->comparison);
 	else

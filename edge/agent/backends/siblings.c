@@ -36,6 +36,16 @@ static struct agent_health_brief health_of(const struct agent *a, const struct r
 	return own ? agent_health_brief_of(&own->health) : w->health[b - w->view.backend];
 }
 
+/* Pinned clients stay with a drained backend, so its share says nothing about the flows of its siblings. */
+static void hear_drained(struct own_backend *o, uint64_t shares)
+{
+	const struct model_comparison c = {.shares = shares};
+
+	for (size_t i = 0; i < o->port_count && !o->port[i].record.is_pinned; i++)
+		verdict_hear_sibling(&o->port[i].record, i, &c,
+				     (struct verdict_relation){.is_unused = true});
+}
+
 struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 {
 	struct verdict_siblings s = {.are_unheard = !agent_is_synced(o->agent)};
@@ -58,11 +68,16 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		struct model_comparison *c = &h.comparison;
 		struct verdict_relation relation = {.is_near =
 							    !strcmp(n->node.region, w->view.region),
-						    .is_standby = b->backend.intake.is_standby};
+						    .is_standby = b->backend.intake.is_standby,
+						    .is_unused = !is_good};
 
-		if (!is_sibling(o, b) || b->backend.is_draining || b->is_overridden ||
-		    n->is_drained || !n->node.has_forwarder || !route_node_is_up(n))
+		if (!is_sibling(o, b) || !n->node.has_forwarder || !route_node_is_up(n))
 			continue;
+		if (b->backend.is_draining || b->is_overridden || n->is_drained) {
+			s.has_drained = true;
+			hear_drained(o, c->shares);
+			continue;
+		}
 		/* Older releases publish only the cause. */
 		c->is_faulty |= h.cause == MODEL_CAUSE_SIGNAL || h.cause == MODEL_CAUSE_SILENT;
 		s.count++;
@@ -72,7 +87,7 @@ struct verdict_siblings agent_siblings_compare(struct own_backend *o)
 		if (!ip_is_zero(&c->client) && (c->prompt_ports || !has_replied) &&
 		    !randombytes_uniform(++client_count))
 			client = c->client;
-		for (size_t i = 0; (is_good || c->is_faulty) && i < o->port_count; i++)
+		for (size_t i = 0; i < o->port_count; i++)
 			verdict_hear_sibling(&o->port[i].record, i, c, relation);
 	}
 	for (size_t i = 0; i < o->port_count; i++)

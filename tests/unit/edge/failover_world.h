@@ -205,12 +205,13 @@ static struct verdict_siblings hear_siblings(size_t idx)
 		const struct model_comparison *c = &world.app[i].told;
 		struct verdict_relation relation = {
 			.is_near = !strcmp(world.node[i].node.region, world.node[idx].node.region),
-			.is_standby = world.backend[i].backend.intake.is_standby};
+			.is_standby = world.backend[i].backend.intake.is_standby,
+			.is_unused = world.app[i].port.is_unused};
 
 		if (i == idx || !(a->told.is_doubted || is_asked))
 			continue;
 		s.count++;
-		s.usable += !c->is_faulty;
+		s.usable += !c->is_faulty && !relation.is_unused;
 		s.ejected += world.backend[i].health == MODEL_HEALTH_FAILING;
 		verdict_hear_sibling(&a->port, 0, c, relation);
 		if (!ip_is_zero(&c->client))
@@ -228,6 +229,7 @@ static void publish(size_t idx)
 	struct app *a = &world.app[idx];
 	struct route_backend *b = &world.backend[idx];
 	struct verdict_facts f = {
+		.absence = a->port.is_unused ? FAULT_NO_WAY : FAULT_NONE,
 		.port = a->port.fault ? &a->port : NULL,
 		.siblings = hear_siblings(idx),
 		.wants_candidate = verdict_wants_candidate(&a->port, world.now_ms),
@@ -241,7 +243,7 @@ static void publish(size_t idx)
 	a->verdict = v;
 	a->wanted_candidate = f.wants_candidate;
 	a->trial_pct = verdict_port_trial_pct(&a->port, world.now_ms);
-	a->told.is_faulty = v.fault != FAULT_NONE;
+	a->told.is_faulty = fault_is_of_port(v.fault);
 	b->health = v.state;
 	b->yield_pct = v.yield_pct;
 	b->share_pct = v.trial_pct;

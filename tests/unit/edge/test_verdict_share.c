@@ -296,6 +296,25 @@ static void test_the_sessions_of_a_failed_backend_do_not_fail_its_heir(void **st
 	}
 }
 
+static void test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs(void **state)
+{
+	static const char *const layouts[] = {"nS", "nSf", "ns", "nsf"};
+	const struct scene s = {REAL(6, 1), {CLIENTS(3, 1), .bytes = BYTES, .delay_ms = 15000}};
+
+	(void)state;
+	for (long i = 0; i < 8 * seeds(); i++) {
+		const struct app *heir = &world.app[1];
+
+		world_begin(layouts[i % 4], true, i);
+		(void)world_run(15, s.real, heir->is_victim ? none : s.other);
+		world_set_loss(1);
+		world.app[0].port.is_unused = true;
+		(void)world_run(8, s.real, heir->is_victim ? none : s.other);
+		if (heir->verdict.fault != (heir->is_victim ? FAULT_MUTE : FAULT_NONE))
+			fail_msg("%s, seed %ld: fault %d", layouts[i % 4], i, heir->verdict.fault);
+	}
+}
+
 static void test_a_repaired_standby_takes_over_from_a_primary_that_still_fails(void **state)
 {
 	const struct scene s = {REAL(20, 3)};
@@ -340,6 +359,7 @@ int main(void)
 		cmocka_unit_test(test_replies_to_earlier_long_polls_end_no_fault),
 		cmocka_unit_test(test_replies_to_earlier_long_polls_hide_no_partial_loss),
 		cmocka_unit_test(test_the_sessions_of_a_failed_backend_do_not_fail_its_heir),
+		cmocka_unit_test(test_the_heir_of_a_vanished_backend_has_a_fault_only_if_it_hangs),
 		cmocka_unit_test(test_a_standby_that_still_hangs_delays_no_second_failover),
 		cmocka_unit_test(
 			test_junk_that_has_ended_is_not_compared_with_the_clients_that_follow),
