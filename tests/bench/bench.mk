@@ -5,7 +5,7 @@ BENCH_SKEL := $(OUT)/tests/bench/bench.skel.h $(OUT)/tests/bench/live.skel.h
 BENCH_QUERIES := $(OUT)/tests/bench/query_cost $(OUT)/tests/bench/card.bpf.o
 
 .PHONY: bench bench-gossip bench-failover bench-limits bench-page
-bench-page: ## measure this commit, and rewrite the figures of the benchmarks page and the README (about 30 minutes on an idle machine; B=queries: only the cost of a DNS query)
+bench-page: ## measure this commit, and rewrite the figures of the benchmarks page and the README (about 30 minutes on an idle machine; B=queries or emulated: only that part)
 bench-page: deps
 	$(Q)$(MAKE) --no-print-directory lab $(BENCH_QUERIES) $(if $(B),,$(OUT)/tests/bench/region_sim)
 	$(Q)OUT=$(OUT) tests/bench/page.py $(B)

@@ -6,7 +6,7 @@ A block lies between the lines "<!-- bench-page: NAME -->" and "<!-- end -->".
 The output of each finished part is kept under $OUT/bench-page, so a second run for
 the same commit, machine and settings repeats only the parts that failed.
 `make bench-page` builds the programs and starts this script in the root of the tree.
-With the argument "queries", the script runs only that part and rewrites its blocks.
+With the arguments "queries" or "emulated", the script measures only those parts.
 """
 
 import concurrent.futures
@@ -31,7 +31,7 @@ PAGES = {
     "docs/reference/benchmarks.md": (
         "run queries emulated path failover backends idle simulation"
     ),
-    "README.md": "new_flows headlines",
+    "README.md": "new_flows other_traffic headlines",
 }
 BLOCK = re.compile(r"(<!-- bench-page: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 MONTH_S = 30 * 86400
@@ -238,8 +238,8 @@ def query_blocks(text, commit):
     }
 
 
-def headlines(outputs, machine):
-    ratios = rows_of(outputs["emulated"], "relative")
+def emulated_blocks(text, commit):
+    ratios = rows_of(text, "relative")
     work = table(
         ["Balancer", "New HTTP connections", "TCP bytes", "QUIC bytes"],
         [
@@ -247,16 +247,19 @@ def headlines(outputs, machine):
             for path in ("edge without XDP", "nftables DNAT", "nginx stream")
         ],
     )
+    return {
+        "emulated": f"This table is from commit {commit}, measured on "
+        f"{datetime.date.today()}.\n\n{path_table(text)}",
+        "other_traffic": work,
+    }
 
+
+def headlines(outputs, machine):
     def outage(part, key):
         return f"{result(outputs[part], key)[0] / 1000:.1f} s"
 
     month_gb = idle_row(outputs, "tutorial")[-1]
     return f"""\
-Other traffic gives this relative work, with the client included:
-
-{work}
-
 These medians were measured on {machine}:
 
 - On one Ethernet, a VIP is answered again {outage("layer2", "edge-power")} after its \
@@ -270,7 +273,7 @@ def make_blocks(outputs, commit, machine):
         "run": "Unless a section names another commit or command, its figures are from "
         f"commit {commit}, measured on {datetime.date.today()} on {machine}. "
         f"Rounds: {RUNS}. Failures of each kind: {EVENTS}.",
-        **{p: path_table(outputs[p]) for p in ("emulated", "path")},
+        "path": path_table(outputs["path"]),
         "failover": failover_table(outputs),
         "backends": backends_table(outputs["backends"]),
         "idle": table(
@@ -284,8 +287,9 @@ def make_blocks(outputs, commit, machine):
 
 def main():
     only = sys.argv[1:]
-    if only not in ([], ["queries"]):
-        sys.exit(f"bench-page: got '{' '.join(only)}', expected queries or nothing")
+    separate = {"queries": query_blocks, "emulated": emulated_blocks}
+    for name in set(only) - set(separate):
+        sys.exit(f"bench-page: got '{name}', expected queries, emulated or nothing")
     commit = clean_commit()
     pages = {path: pathlib.Path(path).read_text() for path in PAGES}
     for path, text in pages.items():
@@ -297,9 +301,9 @@ def main():
         *re.match(r"machine: (\d+) x (.*), kernel (.*), commit", described).groups()
     )
     outputs = run_parts(only or [*TIMED, *UNTIMED], commit, machine)
-    blocks = query_blocks(outputs["queries"], commit)
-    if not only:
-        blocks.update(make_blocks(outputs, commit, machine))
+    blocks = {} if only else make_blocks(outputs, commit, machine)
+    for name in only or separate:
+        blocks.update(separate[name](outputs[name], commit))
 
     def rewrite(old):
         start, name, end = old.groups()

@@ -117,6 +117,11 @@ ok 'the new tables name their commit' has $PAGE "tables are from commit $(git re
 ok 'the other figures keep their commit' has $PAGE "its figures are from commit $first,"
 
 commit
+ok 'the emulated path can be measured alone' generate emulated
+ok 'only that part runs' ran $'peers.sh\n'
+ok 'its table names its commit' has $PAGE "table is from commit $(git rev-parse --short HEAD),"
+
+commit
 echo cut.sh >build/fail
 ok "another commit does not use this commit's results" refuses 'parts failed: cut'
 sed -i '/bench-page: idle/d' $PAGE && commit
