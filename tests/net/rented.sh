@@ -75,12 +75,12 @@ unpack_packages() ( # FOLDER FINISH PACKAGE...
 	for deb in ./*.deb; do dpkg-deb -x "$deb" . || exit; done
 	"$2" && touch unpacked
 )
-unpack_sshd() { unpack_packages "$SSHD_CACHE" true openssh-server libwrap0 libnsl2; }
+unpack_sshd() { packaging/deps.sh ssh:openssh-client && unpack_packages "$SSHD_CACHE" true openssh-server libwrap0 libnsl2; }
 
 # sshd on port 22 of a machine. It admits the lab's user and the lab's key alone.
 start_sshd() { # MACHINE
 	local dir=$LAB_DIR/$1 libs
-	packaging/deps.sh ssh:openssh-client >&2 && unpack_sshd >&2 || lab_die 'openssh-server: cannot be unpacked'
+	unpack_sshd >&2 || lab_die 'openssh-server: cannot be unpacked'
 	ssh-keygen -q -t ed25519 -N '' -f "$dir/host_key"
 	[ -e "$LAB_DIR/user_key" ] || ssh-keygen -q -t ed25519 -N '' -f "$LAB_DIR/user_key"
 	install -m 644 "$LAB_DIR/user_key.pub" "$dir/authorized_keys"

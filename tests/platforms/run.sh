@@ -31,6 +31,8 @@ cards() {
 # The emulated machine's wireguard-go is disabled, so that nothing can fall back to it.
 kernel() {
 	step 'kernel: build' make lab || return
+	step 'kernel: download sshd, because the emulated machine has no network' \
+		bash -c '. tests/net/rented.sh && unpack_sshd' || return
 	step 'kernel: shared addresses, NAT, the relay and roaming on kernel WireGuard' env VM_CPUS=1 tests/vm/vm.sh --seconds 1800 \
 		'ln -sf false /usr/bin/wireguard-go && LAB_SLOW=8 tests/net/shared_addresses/test_behind_nat.sh'
 	step 'kernel: the package and its units' env EMULATED=1 tests/net/upgrades/test_units.sh
