@@ -146,7 +146,9 @@ class Mesh:
         """Yield the packets that each device of a router or node has failed to send."""
         for space in [f"r-{r}" for r in self.regions] + [n.name for n in self.nodes]:
             for link in json.loads(self.shell(space, "ip -j -s link")):
-                if count := link["stats64"]["tx"]["dropped"]:
+                count = link["stats64"]["tx"]["dropped"]
+                # A bridge and its ports drop a few packets while they come up.
+                if count and not link["ifname"].startswith("b"):
                     yield f"{space}/{link['ifname']}={count}"
 
     def has_translated(self):

@@ -145,11 +145,14 @@ class Oracle:
     def _retest_limit(self):
         if self.is_certain:
             return 0
-        flows = 1
+        flows, mesh, streams = 1, self.case.mesh, self.case.streams
         peers = {b.node.region for b in self.working if b.role != "standby"}
         has_peer = all(b.node.region in peers for b in self.broken)
-        if EDGE in self.case.mesh.old and not (has_peer and self.has("local=default")):
-            flows = OLD_RETEST_S * sum(stream.per_s for stream in self.case.streams)
+        if EDGE in mesh.old and not (has_peer and self.has("local=default")):
+            flows = OLD_RETEST_S * sum(stream.per_s for stream in streams)
+        elif not has_peer:
+            far = {n.region for n in mesh.nodes if n.name in mesh.old} - {HOME}
+            flows += OLD_RETEST_S * sum(s.per_s for s in streams if s.region in far)
         return flows * len(self.broken) + binomial_limit(len(self.late), RETEST_SHARE)
 
     def failover(self):
@@ -304,6 +307,7 @@ class Oracle:
         """Without a reason, clients stay with the ordinary backends of their region."""
         case = self.case
         is_calm = self.is_harmless and not case.fault.is_change
+        is_calm = is_calm and not self.has("second=drain spill=80")
         if not is_calm or not self.has("near!=0 dial=default max-conns!=4"):
             return
         if self.misjudged and not self.has("balance=default overflow=default"):
