@@ -164,10 +164,12 @@ static struct verdict_finding examine_replies(const struct verdict_port *p,
 	enum fault fault = unreplied(p, x);
 	/* A prompt reply would have ended the fault already. */
 	bool has_late_poll = p->trial_ms && p->round.has_served;
+	/* The kernel limits "time exceeded" for each source, which looks like an allow list. */
+	bool has_allow_list = x->is_selective && !(p->fault && is_forwarded(p, x));
 
 	if (x->is_answer_due && p->round.sign[DP_SIGN_PROBE_SENT] && !x->drops)
 		return MEASURED(fault);
-	if (x->is_selective || (p->round.sign[DP_SIGN_REPLY] && !has_late_poll) ||
+	if (has_allow_list || (p->round.sign[DP_SIGN_REPLY] && !has_late_poll) ||
 	    (!is_single(p) && p->round.sign[DP_SIGN_REFUSED]))
 		return NOTHING;
 	if (has_send_errors(p, x) && udp_requests(p, x) && p->past.answered_ms &&

@@ -197,9 +197,26 @@ static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate
 	assert_false(verdict_wants_candidate(&port, now_ms));
 }
 
+static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void **state)
+{
+	const struct scene stale = {.traits = UDP | ANSWERS_PROBES | NO_WAY, .exam = {FOUND}},
+			   limited = {.traits = UDP | ANSWERS_PROBES,
+				      .exam = {FOUND, .is_selective = true}};
+
+	(void)state;
+	begin(UDP | FRESH);
+	for (unsigned ms = 0; ms < 6000; ms += STEP_MS)
+		step(&stale, true);
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS) {
+		assert_int_equal(port.fault, FAULT_SILENT);
+		step(&limited, false);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
 			test_an_allow_list_that_admits_half_is_no_fault_of_the_application),
