@@ -86,13 +86,13 @@ static void open_box(struct daemon *d)
 }
 
 /* Kinds of shared records that not everybody may write: removal, service, override, filter, key ring, countdown, weight,
- * shared lease, clock. */
+ * lease, clock, sweep. */
 #define GUARDED_KINDS                                                                              \
 	(1ull << (RECORD_KIND_REMOVAL - 64) | 1ull << (MODEL_KIND_SERVICE - 64) |                  \
 	 1ull << (MODEL_KIND_OVERRIDE - 64) | 1ull << (MODEL_KIND_FILTER - 64) |                   \
 	 1ull << (KEYRING_KIND - 64) | 1ull << (MODEL_KIND_COUNTDOWN - 64) |                       \
-	 1ull << (MODEL_KIND_WEIGHT - 64) | 1ull << (MODEL_KIND_SHARED_LEASE - 64) |               \
-	 1ull << (MODEL_KIND_CLOCK - 64))
+	 1ull << (MODEL_KIND_WEIGHT - 64) | 1ull << (MODEL_KIND_LEASE - 64) |                      \
+	 1ull << (MODEL_KIND_CLOCK - 64) | 1ull << (RECORD_KIND_SWEEP - 64))
 
 static void guard(struct daemon *d, struct gossip_config *g)
 {

@@ -187,7 +187,7 @@ static void on_tick(uv_timer_t *t)
 	agent_host_ports_tick(a);
 	agent_drains_tick(a);
 	agent_leases_tick(a);
-	agent_filters_tick(a);
+	agent_slots_tick(a);
 	if (agent_is_invalid(a, AGENT_ROUTES))
 		agent_invalidate(a, AGENT_ROUTES, AGENT_NOW);
 	if (agent_cut_off_update(a, &a->world->view))

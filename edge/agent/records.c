@@ -85,7 +85,7 @@ static const agent_record_handler handlers[UINT8_MAX + 1] = {
 	[MODEL_KIND_FILTER] = on_fact,	     [RECORD_KIND_REMOVAL] = on_removal,
 	[REPORT_KIND] = on_report,	     [MODEL_KIND_SEGMENT] = on_segment,
 	[MODEL_KIND_CLAIM] = on_claim,	     [MODEL_KIND_WEIGHT] = on_weight,
-	[MODEL_KIND_LEASE] = on_fact,	     [MODEL_KIND_SHARED_LEASE] = on_fact,
+	[MODEL_KIND_LEASE] = on_fact,
 };
 
 /* A failure without an operator waiting shows in store_get_status(). */

@@ -1,38 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* Keys and values of filters, of leases and of their clocks. */
 #include <errno.h>
-#include <inttypes.h>
-#include <string.h>
+#include <stdio.h>
 
 #include "bpf/abi/dp_abi.h"
 #include "edge/model/fields.h"
-#include "gossip/base/hash.h"
+#include "gossip/base/sweep.h"
 
 #define TIME_MAX_MS (UINT64_C(1) << 60) /* sums of times cannot overflow */
 
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX])
 {
-	const struct model_lease *l = &f->lease;
-	char prefix[IP_TEXT_MAX], holder[20] = "";
+	char prefix[IP_TEXT_MAX];
 
 	if (model_filter_is_lease(f))
-		snprintf(holder, sizeof(holder), "/%016" PRIx64,
-			 hash_add(hash_add(HASH_INIT, &l->node, sizeof(l->node)), l->owner,
-				  strlen(l->owner)));
-	snprintf(buf, MODEL_KEY_MAX, "filter/%.31s/%s%s", f->service[0] ? f->service : "*",
-		 ip_prefix_text(&f->prefix, prefix), holder);
+		return sweep_slot_key(&f->lease.node, f->lease.slot, buf);
+	snprintf(buf, MODEL_KEY_MAX, "filter/%.31s/%s", f->service[0] ? f->service : "*",
+		 ip_prefix_text(&f->prefix, prefix));
 	return buf;
-}
-
-const char *model_slot_key(uint64_t slot, char buf[MODEL_KEY_MAX])
-{
-	snprintf(buf, MODEL_KEY_MAX, "lease/%016" PRIx64, slot);
-	return buf;
-}
-
-const char *model_filter_record_key(const struct model_filter *f, char buf[MODEL_KEY_MAX])
-{
-	return f->lease.slot ? model_slot_key(f->lease.slot, buf) : model_filter_key(f, buf);
 }
 
 static int filter_rules(const struct model_filter *f)

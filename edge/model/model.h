@@ -27,16 +27,15 @@ enum model_kind {
 	MODEL_KIND_TROUBLE = 6,	  /* own; keys "trouble" and "trouble/SLOT": edge/model/trouble.h */
 	MODEL_KIND_SEGMENT = 7,	  /* own; key "segment": edge/model/segment.h */
 	MODEL_KIND_CLAIM = 8,	  /* own; key VIP: likewise */
-	MODEL_KIND_LEASE = 9,	  /* own; key "filter/SERVICE/PREFIX/HASH" */
 	MODEL_KIND_SERVICE = 65,  /* shared; key NAME */
 	MODEL_KIND_OVERRIDE = 66, /* shared; key "backend/NODE/SERVICE/ADDR:PORT" */
 	MODEL_KIND_SEED = 67,	  /* shared; key "flow": the data path's hash seed, made once */
 	MODEL_KIND_FILTER =
 		68, /* shared; key "filter/SERVICE/PREFIX", SERVICE * for every service */
-	MODEL_KIND_COUNTDOWN = 70,    /* shared; key as the override's */
-	MODEL_KIND_WEIGHT = 71,	      /* likewise */
-	MODEL_KIND_SHARED_LEASE = 72, /* shared; key "lease/SLOT" */
-	MODEL_KIND_CLOCK = 73,	      /* shared; key: its id in hex */
+	MODEL_KIND_COUNTDOWN = 70, /* shared; key as the override's */
+	MODEL_KIND_WEIGHT = 71,	   /* likewise */
+	MODEL_KIND_CLOCK = 73,	   /* shared; key: its id in hex */
+	MODEL_KIND_LEASE = RECORD_KIND_SLOT,
 };
 
 #define MODEL_NAME_MAX 32 /* service, node, region: [a-z0-9]([a-z0-9-]*[a-z0-9])?, with the NUL */
@@ -356,10 +355,10 @@ struct model_lease {
 	char owner[MODEL_OWNER_MAX];
 	uint64_t duration_ms;	     /* 0 = no limit */
 	uint64_t clock_id, start_ms; /* the duration begins at this time of that clock */
-	uint64_t slot;		     /* names a shared record that its node reuses; 0 = none */
+	uint64_t slot;		     /* its record: gossip/base/sweep.h */
 	struct node_id node;	     /* on which it was added */
 	uint32_t id;		     /* random; each renewal has a new one */
-	bool is_lifted;		     /* this record ends the lease that its other fields describe */
+	bool is_lifted;		     /* a command has removed it */
 };
 
 /* Times the leases that one run of edged adds. */
@@ -382,11 +381,8 @@ static inline bool model_filter_is_lease(const struct model_filter *f)
 }
 /* In place, as records have it: each byte that belongs to nothing printable becomes '?'. */
 void model_clean_text(char *text, size_t len);
-/* "filter/SERVICE/PREFIX", * for every service. A lease adds a hash of its node and owner. */
+/* "filter/SERVICE/PREFIX", * for every service. A lease has the key of its slot. */
 const char *model_filter_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
-const char *model_slot_key(uint64_t slot, char buf[MODEL_KEY_MAX]);
-/* The key of the filter's own record: "lease/SLOT" if it has a slot, and otherwise as above. */
-const char *model_filter_record_key(const struct model_filter *f, char buf[MODEL_KEY_MAX]);
 
 /* Defaults of the kind; timeout_ms is never above interval_ms. */
 void model_check_default(enum model_check_kind kind, struct model_check *ret_check);

@@ -311,7 +311,9 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 	const struct model_prefixes *last = NULL;
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, 3u + f->keys.is_one);
+	model_pack_begin(&p, buf, cap, 3u + f->keys.is_one + f->knows_sweeps);
+	if (f->knows_sweeps)
+		model_pack_key_bool(&p, "w", true);
 	pack_keys(&p, &f->keys);
 	model_pack_key_array(&p, "n", nodes);
 	for (size_t i = 0; i < f->node_count; i++)

@@ -59,6 +59,7 @@ struct summary_from {
 	struct summary_from_backend *backend;
 	size_t backend_count;
 	struct summary_keys keys;
+	bool knows_sweeps; /* all nodes of the region do */
 };
 /* ret_value: from malloc(), at most cap bytes. */
 int summary_encode(struct summary_from *from, size_t cap, uint8_t **ret_value, size_t *ret_len);
@@ -94,6 +95,7 @@ struct summary {
 	struct summary_way *way; /* of one service after another, by (node, address, port) */
 	size_t way_count;
 	struct summary_keys keys;
+	bool knows_sweeps;
 };
 int summary_decode(const uint8_t *value, size_t len, struct summary **ret_summary);
 void summary_free(struct summary *s);

@@ -254,6 +254,7 @@ static int read_all(const uint8_t *value, size_t len, struct summary *s)
 		MODEL_OTHER("s", reading, read_services, MODEL_REQUIRED),
 		MODEL_OTHER("k", s->keys, read_keys),
 		MODEL_BYTES("e", s->keys.seals, .seen = &s->keys.is_one),
+		MODEL_BOOL("w", s->knows_sweeps),
 		{0},
 	};
 

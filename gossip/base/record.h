@@ -43,6 +43,9 @@ enum record_scope { RECORD_OWN, RECORD_SHARED, RECORD_VOLATILE, RECORD_REFUSED }
 #define RECORD_KIND_REMOVAL                                                                        \
 	64 /* shared; key = hex node id; voids all records of that node while it stands */
 
+#define RECORD_KIND_SLOT 125  /* shared, with a value of the application: gossip/base/sweep.h */
+#define RECORD_KIND_SWEEP 126 /* shared; key = hex node id; deletes slots of that node */
+
 #define RECORD_KIND_FLOOR                                                                          \
 	127 /* shared; key = hex id of its writer; written by gossip alone: tombstones of shared records
 				  with a counter up to this are gone: {"to": n} */

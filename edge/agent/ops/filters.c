@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "edge/agent/ops/ops.h"
-#include "gossip/base/hash.h"
 
 #define TEXT_MAX (2 * AGENT_TEXT_MAX)
 #define WHOSE_MAX (MODEL_NAME_MAX + 16)
@@ -192,62 +191,6 @@ static void say_remaining(const struct agent *a, const struct effect *e, char te
 
 /* ---- changes */
 
-/* A node that has just started may hold outdated records, and cannot tell which slots are free. */
-static bool uses_slots(struct agent *a)
-{
-	return a->cfg.has_regions && agent_is_synced(a);
-}
-
-/* Chooses the record for a new lease or lift, and returns its kind. The deletion of a shared record waits for absent nodes, so the
- * lowest free slot is taken, which overwrites an ended record or its tombstone. `cursor` starts at 0, and skips the slots whose
- * writes are not yet facts. */
-static uint8_t place(struct agent *a, struct model_filter *m, uint64_t *cursor,
-		     char key[MODEL_KEY_MAX])
-{
-	uint64_t base = hash_add(HASH_INIT, &a->self, sizeof(a->self));
-	const struct fact *f;
-
-	if (!uses_slots(a)) {
-		model_filter_record_key(m, key);
-		return MODEL_KIND_LEASE;
-	}
-	/* After the loss of its database, the node may not know all its slots yet. */
-	if (gossip_core_is_recalling(a->core))
-		base = hash_add(base, &a->opened_ms, sizeof(a->opened_ms));
-	do
-		f = agent_fact_get(a, NULL, MODEL_KIND_SHARED_LEASE,
-				   model_slot_key(base + ++*cursor, key));
-	while (f && agent_lease_is_needed(a, f));
-	if (!m->lease.is_lifted)
-		m->lease.slot = base + *cursor;
-	return MODEL_KIND_SHARED_LEASE;
-}
-
-/* After an error, the next tick tries again. */
-void agent_filters_tick(struct agent *a)
-{
-	uint64_t cursor = 0;
-
-	if (!uses_slots(a))
-		return;
-	for (const struct fact *f = a->view->facts; f; f = f->hh.next) {
-		const struct record_id *id = &f->blob->id;
-		uint8_t buf[RECORD_VALUE_MAX];
-		char key[MODEL_KEY_MAX];
-		struct model_filter m;
-
-		if (id->kind != MODEL_KIND_LEASE || node_id_cmp(&id->writer, &a->self) ||
-		    !agent_lease_is_needed(a, f))
-			continue;
-		m = f->u->filter;
-		if (place(a, &m, &cursor, key) == MODEL_KIND_SHARED_LEASE &&
-		    !agent_put(a, MODEL_KIND_SHARED_LEASE, key, buf,
-			       model_filter_encode(&m, buf, sizeof(buf)), true))
-			(void)agent_del(a, id->kind, id->key, true);
-	}
-	agent_pump(a);
-}
-
 /* The filter in force that `m` replaces, or NULL. */
 static const struct fact *find_replaced(const struct agent *a, const struct model_filter *m)
 {
@@ -262,7 +205,8 @@ static const struct fact *find_replaced(const struct agent *a, const struct mode
 void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb, void *arg)
 {
 	char key[MODEL_KEY_MAX], text[TEXT_MAX] = "";
-	uint8_t buf[RECORD_VALUE_MAX], kind = MODEL_KIND_FILTER;
+	uint8_t buf[RECORD_VALUE_MAX],
+		kind = model_filter_is_lease(f) ? MODEL_KIND_LEASE : MODEL_KIND_FILTER;
 	struct model_filter m = *f;
 	const char *old_edge = NULL;
 	const struct fact *was;
@@ -284,10 +228,9 @@ void agent_filter_add(struct agent *a, const struct model_filter *f, agent_cb cb
 		return;
 	}
 	was = find_replaced(a, &m);
-	m.lease.slot = was ? was->u->filter.lease.slot : 0;
-	model_filter_record_key(&m, key);
 	if (model_filter_is_lease(f))
-		kind = was ? was->blob->id.kind : place(a, &m, &(uint64_t){0}, key);
+		m.lease.slot = was ? was->u->filter.lease.slot : agent_slot_choose(a);
+	model_filter_key(&m, key);
 	if (!was && agent_filters_count(a, NULL, 0) >= DP_FILTER_MAX) {
 		agent_ops_refuse(cb, arg, -ENOSPC,
 				 "the limit of %u filters is reached; remove one first",
@@ -339,13 +282,11 @@ static void remove_all(struct agent *a, const struct fact **chosen, size_t count
 		       agent_cb cb, void *arg)
 {
 	int err = agent_may_lease(a, &a->self) ? 0 : -EPERM;
-	uint64_t cursor = 0;
 
 	for (size_t i = 0; i < count && !err; i++) {
 		const struct record_id *id = &chosen[i]->blob->id;
 		struct model_filter f = chosen[i]->u->filter;
-		bool is_foreign = model_filter_is_lease(&f) && node_id_cmp(&f.lease.node, &a->self);
-		bool can_delete = !is_foreign && id->kind != MODEL_KIND_SHARED_LEASE;
+		bool can_delete = id->kind == MODEL_KIND_FILTER;
 		uint8_t buf[RECORD_VALUE_MAX], kind = id->kind;
 		char key[MODEL_KEY_MAX];
 		int len;
@@ -353,8 +294,6 @@ static void remove_all(struct agent *a, const struct fact **chosen, size_t count
 		f.lease.is_lifted = true;
 		len = model_filter_encode(&f, buf, sizeof(buf));
 		snprintf(key, sizeof(key), "%s", id->key);
-		if (is_foreign)
-			kind = place(a, &f, &cursor, key);
 		if (i + 1 == count)
 			(void)agent_ops_commit(a, kind, key, can_delete ? NULL : buf, len, text, cb,
 					       arg);

@@ -34,6 +34,7 @@ struct ops_state {
 	struct ip_addr main_addr[2]; /* of this machine, for IPv4 and IPv6; kept until it is lost */
 	uint64_t follow_after_ms;    /* agent_backends_follow_host() rests until then */
 	bool has_order_gone;	     /* of a backend of ours: own_backend.is_order_gone */
+	uint64_t sweep_ms;	     /* when the next sweep is due; 0 before the first tick */
 	bool are_weights_obeyed;     /* no weight order has arrived since they were read */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	struct agent_engine engine[AGENT_ENGINES_MAX];
@@ -98,9 +99,9 @@ int agent_block_admit(const struct agent *a, const struct model_backend *b,
 void agent_blocks_tick(struct agent *a);
 void agent_block_problems(const struct own_backend *o, struct problem_list *l);
 
-/* ---- filters.c */
-/* In a mesh with summaries, moves this node's per-node leases and lifts to slots, which reach other regions. */
-void agent_filters_tick(struct agent *a);
+/* ---- slots.c */
+uint64_t agent_slot_choose(struct agent *a); /* for a new lease of this node */
+void agent_slots_tick(struct agent *a);
 
 /* ---- edit.c */
 /* These two compute and check the result of an edit, and change nothing. The first returns 1 if the service would differ. */

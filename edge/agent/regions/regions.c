@@ -455,6 +455,7 @@ static int put_own(struct agent *a)
 		for (const struct fact *f = a->view->backend_facts; f; f = f->hh.next)
 			fill_backend(a, f, &from, &model[from.backend_count]);
 		fill_keys(a, &from, &from.keys);
+		from.knows_sweeps = agent_members_know_sweeps(a);
 		err = summary_encode(&from, SUMMARY_VALUE_MAX, &value, &len);
 	}
 	if (!err)

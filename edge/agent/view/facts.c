@@ -24,7 +24,7 @@ static const struct {
 	[MODEL_KIND_SEED] = {"seed", sizeof(struct model_seed)},
 	[MODEL_KIND_FILTER] = {"filter", sizeof(struct model_filter)},
 	[MODEL_KIND_LEASE] = {"filter", sizeof(struct model_filter)},
-	[MODEL_KIND_SHARED_LEASE] = {"filter", sizeof(struct model_filter)},
+	[RECORD_KIND_SWEEP] = {"sweep", sizeof(struct sweep)},
 	[MODEL_KIND_CLOCK] = {"clock", sizeof(struct model_clock)},
 	[MODEL_KIND_COUNTDOWN] = {"countdown", sizeof(struct model_countdown)},
 	[MODEL_KIND_WEIGHT] = {"weight", sizeof(struct model_weight_order)},
@@ -44,20 +44,6 @@ const char *agent_fact_kind_name(uint8_t kind)
 struct fact **agent_fact_table(const struct agent *a, uint8_t kind)
 {
 	return kinds[kind].bytes ? &a->view->facts : &a->view->backend_facts;
-}
-
-static bool is_filter_key(const struct record_id *id, const struct model_filter *f)
-{
-	char want[MODEL_KEY_MAX];
-
-	if (id->kind == MODEL_KIND_FILTER)
-		return !strcmp(id->key, model_filter_key(f, want));
-	if (f->lease.is_lifted) /* its value names the lease */
-		return true;
-	return !strcmp(id->key, model_filter_record_key(f, want)) &&
-	       (id->kind == MODEL_KIND_LEASE
-			? !f->lease.slot && !node_id_cmp(&id->writer, &f->lease.node)
-			: f->lease.slot != 0);
 }
 
 /* False: the value cannot be read, or the key does not fit it. */
@@ -90,10 +76,12 @@ static bool decode(const struct record_id *id, const uint8_t *value, size_t len,
 		return !model_clock_decode(value, len, &u->clock);
 	case MODEL_KIND_FILTER:
 	case MODEL_KIND_LEASE:
-	case MODEL_KIND_SHARED_LEASE:
 		return !model_filter_decode(value, len, &u->filter) &&
 		       model_filter_is_lease(&u->filter) == (id->kind != MODEL_KIND_FILTER) &&
-		       is_filter_key(id, &u->filter);
+		       !strcmp(id->key, model_filter_key(&u->filter, want));
+	case RECORD_KIND_SWEEP:
+		return !sweep_decode(value, len, &u->sweep) &&
+		       !strcmp(id->key, sweep_key(&u->sweep.node, want));
 	}
 	return false;
 }

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Decides which leases are in force, and deletes the others. A lease is a filter with an owner or a duration.
+/* Decides which leases are in force. A lease is a filter with an owner or a duration.
  *
- * A lease is a per-node record, so its deletion waits for no other node. So is a lift, which ends another node's lease. In a mesh
- * with summaries, both are shared records in their writer's slots. docs/design/wire-format.md describes slots and clocks.
- * heard_ms is the time at which a lease ended, a lift arrived, or a lease last used a clock. */
+ * docs/design/wire-format.md describes leases and their clocks. A clock's heard_ms is the time at which a lease last used it. */
 #include <errno.h>
 #include <inttypes.h>
 #include <sodium.h>
@@ -14,20 +12,18 @@
 #include "edge/agent/view/view.h"
 #include "gossip/crypto/writers.h"
 
-#define LAG_MIN_MS 1000	   /* a clock's record may lag by this time, */
-#define LAG_STEPS 64	   /* plus this fraction of a lease's remaining time, */
-#define LAG_MAX_MS 30000   /* up to this time. Each lease is judged as often. */
-#define LAG_OTHERS 3	   /* other nodes than the last writer wait so many times as long */
-#define LAG_IDLE_MS 600000 /* without leases: the nodes must not drift apart */
-#define KEEP_MS 60000	   /* an unused shared record stays until it has surely spread */
-#define KEEP_LIFT_MS 2000  /* a node that has lost its database may get a lift before its lease */
+#define LAG_MIN_MS 1000		   /* a clock's record may lag by this time, */
+#define LAG_STEPS 64		   /* plus this fraction of a lease's remaining time, */
+#define LAG_MAX_MS 30000	   /* up to this time. Each lease is judged as often. */
+#define LAG_OTHERS 3		   /* other nodes than the last writer wait so many times as long */
+#define LAG_IDLE_MS 600000	   /* without leases: the nodes must not drift apart */
+#define KEEP_MS 60000		   /* a removed node's clock stays for so long */
 #define RUN_MS (UINT64_C(1) << 40) /* 34 years: each run has such a span of a clock to itself */
 #define RUNS_MAX (1u << 19)	   /* of one clock, so that its record can hold the time */
-#define TOMBSTONES_MAX 256	   /* above this count, only operators delete shared records */
 
 static bool is_lease(const struct fact *f)
 {
-	return f->blob->id.kind == MODEL_KIND_LEASE || f->blob->id.kind == MODEL_KIND_SHARED_LEASE;
+	return f->blob->id.kind == MODEL_KIND_LEASE;
 }
 
 bool agent_fact_is_filter(const struct fact *f)
@@ -128,52 +124,38 @@ uint64_t agent_lease_left_ms(const struct agent *a, const struct model_lease *l)
 	return clock ? MIN(end_ms - MIN(end_ms, time_of(a, clock)), l->duration_ms) : 0;
 }
 
-static bool lifts(const struct model_filter *lift, const struct fact *f)
+const struct sweep *agent_sweep_of(const struct agent *a, const struct node_id *node)
 {
-	return f && is_lease(f) && f->u->filter.lease.id == lift->lease.id &&
-	       !f->u->filter.lease.is_lifted &&
-	       !node_id_cmp(&f->u->filter.lease.node, &lift->lease.node) &&
-	       !memcmp(&f->u->filter.prefix, &lift->prefix, sizeof(lift->prefix));
-}
-
-/* The lease that f lifts, or NULL. */
-static struct fact *find_target(const struct agent *a, const struct fact *f)
-{
-	const struct model_filter *lift = &f->u->filter;
+	static const struct sweep none;
 	char key[MODEL_KEY_MAX];
-	struct fact *target;
+	const union fact_value *v =
+		agent_fact_find(a, NULL, RECORD_KIND_SWEEP, sweep_key(node, key));
 
-	/* Gossip checks the writers of shared records. */
-	if (!lift->lease.is_lifted ||
-	    (f->blob->id.kind == MODEL_KIND_LEASE && !agent_may_lease(a, &f->blob->id.writer)))
-		return NULL;
-	target = agent_fact_get(a, &lift->lease.node,
-				lift->lease.slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE,
-				model_filter_record_key(lift, key));
-	if (!target && !lift->lease.slot && a->cfg.has_regions) /* it may have moved to a slot */
-		for (target = a->view->facts; target && !lifts(lift, target);)
-			target = target->hh.next;
-	return lifts(lift, target) ? target : NULL;
+	return v ? &v->sweep : &none;
 }
 
-bool agent_lease_is_needed(const struct agent *a, const struct fact *f)
+/* Sweeps came with the same release as knows_refining. */
+bool agent_members_know_sweeps(const struct agent *a)
 {
-	return !f->is_expired || find_target(a, f);
+	for (const struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (f->blob->id.kind == MODEL_KIND_NODE && !f->u->node.knows_refining)
+			return false;
+	return true;
 }
 
-static void judge(struct agent *a, struct fact *f)
+void agent_lease_judge(struct agent *a, struct fact *f)
 {
 	const struct model_lease *l = &f->u->filter.lease;
 	struct fact *clock = find_clock(a, l->clock_id);
-	bool is_void =
-		l->is_lifted || (l->id && f->lifted_id == l->id) || !agent_may_lease(a, &l->node);
+	bool is_void = l->is_lifted ||
+		       sweep_overlaps(agent_sweep_of(a, &l->node), l->slot, l->slot) ||
+		       !agent_may_lease(a, &l->node);
 	uint64_t now_ms = agent_now_ms(a), left_ms = is_void ? 0 : agent_lease_left_ms(a, l);
 	uint64_t lag_ms = MIN(LAG_MIN_MS + left_ms / LAG_STEPS, LAG_MAX_MS);
 
 	f->due_ms = now_ms + (left_ms ? MIN(left_ms, lag_ms) : LAG_MAX_MS);
 	if (f->is_expired != !left_ms) {
 		f->is_expired = !left_ms;
-		f->heard_ms = now_ms;
 		agent_filters_changed(a);
 	}
 	if (!clock || is_void)
@@ -194,33 +176,11 @@ static void judge(struct agent *a, struct fact *f)
 		f->due_ms = now_ms + LAG_MIN_MS;
 }
 
-static void apply_lift(struct agent *a, const struct fact *f)
-{
-	struct fact *target = find_target(a, f);
-
-	if (!target)
-		return;
-	target->lifted_id = f->u->filter.lease.id;
-	judge(a, target);
-}
-
-void agent_lease_changed(struct agent *a, struct fact *f)
-{
-	judge(a, f);
-	apply_lift(a, f);
-}
-
 void agent_leases_judge(struct agent *a)
 {
-	uint64_t now_ms = agent_now_ms(a);
-
-	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
-		if (!is_lease(f))
-			continue;
-		if (now_ms >= f->due_ms)
-			judge(a, f);
-		apply_lift(a, f);
-	}
+	for (struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (is_lease(f))
+			agent_lease_judge(a, f);
 }
 
 /* A clock's record is always somewhat out of date, so the latest time is the most exact. */
@@ -232,49 +192,26 @@ void agent_clock_changed(struct agent *a, struct fact *clock)
 	clock->heard_ms = agent_now_ms(a);
 	if (is_new || told_ms > own_ms)
 		clock->zero_ms = clock->heard_ms - told_ms;
-	if (!is_new && told_ms < own_ms + LAG_MIN_MS && own_ms < told_ms + LAG_MIN_MS)
-		return;
-	for (struct fact *f = a->view->facts; f; f = f->hh.next)
-		if (is_lease(f))
-			judge(a, f);
-}
-
-/* Only the node that made a record knows that it is no longer needed, so others delete it only after that node's removal. */
-static bool is_garbage(const struct agent *a, const struct fact *f)
-{
-	const struct node_id *writer = &f->blob->author->id;
-	uint64_t keep_ms = KEEP_MS;
-
-	if (gossip_core_is_recalling(a->core))
-		return false;
-	if (f->blob->id.kind == MODEL_KIND_CLOCK)
-		return agent_now_ms(a) >= f->heard_ms + keep_ms &&
-		       agent_is_removed(a, &f->u->clock.node);
-	if (f->blob->id.kind == MODEL_KIND_LEASE)
-		keep_ms = f->u->filter.lease.is_lifted ? KEEP_LIFT_MS : 0;
-	return f->is_expired && agent_now_ms(a) >= f->heard_ms + keep_ms &&
-	       (!node_id_cmp(writer, &a->self) || agent_is_removed(a, writer)) &&
-	       !find_target(a, f);
+	if (is_new || told_ms >= own_ms + LAG_MIN_MS || own_ms >= told_ms + LAG_MIN_MS)
+		agent_leases_judge(a);
 }
 
 /* Errors are ignored. A later tick repeats a deletion, and a node that is not in service_writers only counts for itself. */
 void agent_leases_tick(struct agent *a)
 {
-	struct gossip_shared shared;
+	uint64_t now_ms = agent_now_ms(a);
 
-	agent_leases_judge(a);
-	gossip_core_shared(a->core, &shared);
+	for (struct fact *f = a->view->facts; f; f = f->hh.next)
+		if (is_lease(f) && now_ms >= f->due_ms)
+			agent_lease_judge(a, f);
 	for (struct fact *f = a->view->facts; f; f = f->hh.next) {
 		const struct record_id *id = &f->blob->id;
-		bool is_clock = id->kind == MODEL_KIND_CLOCK;
 
-		if ((is_clock || is_lease(f)) && is_garbage(a, f)) {
-			if (id->kind == MODEL_KIND_LEASE)
-				(void)agent_del(a, id->kind, id->key, false);
-			else if (shared.tombstones < TOMBSTONES_MAX)
-				shared.tombstones += !agent_del(a, id->kind, id->key, false);
-		} else if (is_clock &&
-			   (f->is_behind || time_of(a, f) > f->u->clock.time_ms + LAG_IDLE_MS)) {
+		if (id->kind != MODEL_KIND_CLOCK)
+			continue;
+		if (now_ms >= f->heard_ms + KEEP_MS && agent_is_removed(a, &f->u->clock.node)) {
+			(void)agent_del(a, id->kind, id->key, false);
+		} else if (f->is_behind || time_of(a, f) > f->u->clock.time_ms + LAG_IDLE_MS) {
 			f->is_behind = false;
 			(void)put_clock(a, id->key,
 					(struct model_clock){f->u->clock.node, time_of(a, f)});

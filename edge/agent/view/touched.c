@@ -80,14 +80,15 @@ void agent_fact_changed(struct agent *a, struct fact *f, bool is_gone)
 		agent_drain_changed(a, f);
 	if (!is_gone && f->blob->id.kind == MODEL_KIND_CLOCK)
 		agent_clock_changed(a, f);
+	if (!is_gone && f->blob->id.kind == RECORD_KIND_SWEEP && f->u->sweep.is_paused)
+		agent_leases_judge(a);
 	if (f->blob->id.kind == MODEL_KIND_COUNTDOWN || f->blob->id.kind == MODEL_KIND_WEIGHT ||
-	    f->blob->id.kind == MODEL_KIND_CLOCK)
+	    f->blob->id.kind == MODEL_KIND_CLOCK || f->blob->id.kind == RECORD_KIND_SWEEP)
 		return;
 	if (agent_fact_is_filter(f))
 		agent_filters_changed(a);
-	if (!is_gone &&
-	    (f->blob->id.kind == MODEL_KIND_LEASE || f->blob->id.kind == MODEL_KIND_SHARED_LEASE))
-		agent_lease_changed(a, f);
+	if (!is_gone && f->blob->id.kind == MODEL_KIND_LEASE)
+		agent_lease_judge(a, f);
 	if (!a->world)
 		agent_invalidate(a, AGENT_WORLD, AGENT_LAZY);
 	/* Where facts stand in the world says nothing then: they may point into one that was not finished. */

@@ -11,6 +11,7 @@
 #include "edge/prober/transit.h"
 #include "edge/os/resolve.h"
 #include "gossip/base/rblob.h"
+#include "gossip/base/sweep.h"
 
 #define OWN_ENDPOINT MODEL_SHARE_ADDRS_MAX /* its index, after the shared addresses */
 struct own_addresses {
@@ -33,11 +34,10 @@ struct fact {
 		uint64_t due_ms;	  /* of a lease: when it is judged again */
 		uint64_t zero_ms; /* of a clock: agent_now_ms() minus its time, modulo 2^64 */
 	};
-	uint64_t heard_ms;  /* when that change arrived, by agent_now_ms() */
-	bool is_prompt;	    /* it arrived as it happened */
-	bool is_expired;    /* of a drain or a lease */
-	bool is_behind;	    /* of a clock: its record is to be rewritten */
-	uint32_t lifted_id; /* of a lease: the id that a lift has named, 0 = none */
+	uint64_t heard_ms; /* when that change arrived, by agent_now_ms() */
+	bool is_prompt;	   /* it arrived as it happened */
+	bool is_expired;   /* of a drain or a lease */
+	bool is_behind;	   /* of a clock: its record is to be rewritten */
 	union fact_value {
 		struct model_node node;
 		struct model_service service;
@@ -47,6 +47,7 @@ struct fact {
 		struct model_seed seed;
 		struct model_filter filter;
 		struct model_clock clock;
+		struct sweep sweep;
 	} u[]; /* only as large as its kind's member; absent for a backend and its health */
 };
 
@@ -252,11 +253,12 @@ bool agent_fact_is_filter(const struct fact *f); /* a filter, or a lease that ha
 /* Completes a lease of this node that has its owner and duration. The errors are those of agent_put(). */
 int agent_lease_begin(struct agent *a, struct model_lease *l);
 bool agent_may_lease(const struct agent *a, const struct node_id *id); /* or lift */
-/* Is this a lease in force, or a lift whose lease is still on record? */
-bool agent_lease_is_needed(const struct agent *a, const struct fact *f);
-/* Ends the leases that have expired, or that arrived after their lifts. Writes no record. */
+/* The node's sweep, which is empty if there is no record. */
+const struct sweep *agent_sweep_of(const struct agent *a, const struct node_id *node);
+bool agent_members_know_sweeps(const struct agent *a);
+/* These decide whether one lease, or each, is in force. They write no record. */
+void agent_lease_judge(struct agent *a, struct fact *f);
 void agent_leases_judge(struct agent *a);
-void agent_lease_changed(struct agent *a, struct fact *f);
 void agent_clock_changed(struct agent *a, struct fact *clock);
 void agent_leases_tick(struct agent *a);
 

@@ -84,14 +84,15 @@ static int write_next(struct gossip_core *c, struct record *r, enum news_way way
 	r->writer = c->self->id;
 	memcpy(r->pub, c->cfg.pub, sizeof(r->pub));
 	r->generation = scope == RECORD_SHARED ? 0 : c->records->own->generation;
-	r->seq = *counter + 1;
+	r->seq = slots_counter(c, r, *counter + 1);
 	err = sign(c, r);
 	if (err)
 		return err;
 	err = table_offer(c, r, TABLE_LOCAL, 0);
 	if (err < 0)
 		return err;
-	*counter = r->seq;
+	if (r->seq > *counter)
+		*counter = r->seq;
 	e = table_find(c, &r->writer, r->kind, r->key, r->key_len);
 	if (e)
 		table_spread(c, e, way);

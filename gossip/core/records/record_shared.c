@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/base/sweep.h"
 #include "gossip/core/records/record_table.h"
 
 #define FLOOR_EVERY_MS 1000
@@ -175,6 +176,10 @@ bool shared_is_sane(const struct record *r)
 bool shared_is_collected(const struct gossip_core *c, const struct record *r, const struct rec *e,
 			 enum table_source source)
 {
+	uint64_t slot;
+
+	if (sweep_slot_of(r, &slot))
+		return slots_is_swept(c, r);
 	if (e || record_scope_of(r->kind) != RECORD_SHARED || r->seq > c->records->floor)
 		return false;
 	/* News that lay about while we, or who sent it, stood still. Who lacks a living one up to the floor has just come, and
@@ -249,6 +254,8 @@ void shared_note(struct gossip_core *c, struct rec *e, enum table_source source)
 			take_floor(c, &f);
 	} else if (is_below(c, e)) {
 		strand(c); /* it has deleted what we held, and others won't take it */
+	} else if (r->kind == RECORD_KIND_SWEEP) {
+		slots_sweep(c, r);
 	}
 }
 

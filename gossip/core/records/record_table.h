@@ -83,7 +83,7 @@ static inline unsigned int rec_bucket(const struct rec *r)
 void shared_mark_member(struct gossip_core *c, const struct record *removal, bool is_removed);
 /* A shared record came into force; `e` may go. */
 void shared_note(struct gossip_core *c, struct rec *e, enum table_source source);
-/* A tombstone that was collected, and nothing that it could delete. */
+/* A tombstone that was collected, and nothing that it could delete; or a slot that was swept. */
 bool shared_is_collected(const struct gossip_core *c, const struct record *r, const struct rec *e,
 			 enum table_source source);
 /* Kind and key fit each other. */
@@ -116,6 +116,15 @@ struct floor {
 };
 /* false: it is none, or would be no lower than the counter that it came with. */
 bool floor_decode(const struct record *r, struct floor *ret_floor);
+
+/* record_slots.c */
+
+/* `r` must be a slot. */
+bool slots_is_swept(const struct gossip_core *c, const struct record *r);
+/* Drops the slots that the sweep `r` deletes. */
+void slots_sweep(struct gossip_core *c, const struct record *r);
+/* The counter with which this node writes `r`. It is `next`, except for a slot or a sweep. */
+uint64_t slots_counter(const struct gossip_core *c, const struct record *r, uint64_t next);
 
 /* record_origin.c */
 

@@ -36,7 +36,7 @@ struct node {
 	struct agent *agent;
 	uint64_t generation;
 	struct agent_trial_limits trial_limits;
-	bool has_lost_records; /* at its next start */
+	bool has_lost_records, has_regions; /* at its next start */
 };
 static struct node *current; /* whose loop gossip_loop_* are */
 static uint64_t now_ms;
@@ -153,8 +153,9 @@ static void node_start(struct node *n, bool has_forwarder)
 	assert_int_equal(node_key_open(path, &n->key, &e), 0);
 	assert_int_equal(store_open(n->dir, &n->uv, &n->store, &was_reset, &e), 0);
 #ifdef FAKE_REGIONS
-	g.has_regions = true;
+	n->has_regions = true;
 #endif
+	g.has_regions = c.has_regions = n->has_regions;
 	node_key_pub(n->key, g.pub);
 	g.signer = signer = node_key_signer(n->key);
 	g.signer.sign = sign;
@@ -167,9 +168,6 @@ static void node_start(struct node *n, bool has_forwarder)
 	snprintf(c.self.name, sizeof(c.self.name), "a");
 	snprintf(c.self.region, sizeof(c.self.region), "r1");
 	memcpy(c.self.mesh_addr.b, g.addr.ip, 16);
-#ifdef FAKE_REGIONS
-	c.has_regions = true;
-#endif
 #ifdef FAKE_STATE_DIR
 	c.state_dir = n->dir;
 #endif

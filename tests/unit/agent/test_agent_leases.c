@@ -4,19 +4,18 @@
 #include "gossip/crypto/writers.h"
 
 static struct writers writers;
-static bool has_summaries;
 
 static void configure(struct agent_config *c)
 {
 	c->writers = &writers;
 	c->self.knows_refining = true;
-	c->has_regions = has_summaries;
 }
 
 #define FAKE_CONFIGURE configure
 #include "tests/unit/agent/agent_fake.h"
 
 #define HOUR_S 3600
+#define SWEPT_S 31
 #define CLOCK_KEY "0000000000000007"
 
 /* The filter on the address 10.0.0.0 + n. */
@@ -51,7 +50,7 @@ static size_t filters_after(unsigned int seconds)
 	for (unsigned int i = 0; i < seconds; i++) {
 		now_ms += 1000;
 		agent_leases_tick(current->agent);
-		agent_filters_tick(current->agent);
+		agent_slots_tick(current->agent);
 		gossip_core_tick(current->core, now_ms);
 		pump();
 	}
@@ -83,6 +82,7 @@ static void reboot_node(struct node *n)
 	node_stop(n);
 	now_ms = 5000;
 	node_start(n, false);
+	assert_int_equal(gossip_core_join(n->core, now_ms, NULL, 0), 0);
 }
 
 /* Node n2 writes a record. It is a member that never answers. */
@@ -98,19 +98,15 @@ static void receive(uint8_t kind, const char *key, const uint8_t *value, int len
 	node_key_free(by);
 }
 
-static void receive_lease(struct model_filter f, struct node_id node, uint32_t id)
+static void receive_lease(struct model_filter f, struct node_id node, uint64_t slot)
 {
 	uint8_t buf[RECORD_VALUE_MAX];
 	char key[MODEL_KEY_MAX];
 
 	f.lease.node = node;
-	f.lease.id = id;
+	f.lease.slot = slot;
 	f.lease.clock_id = f.lease.duration_ms ? 7 : 0;
-	if (f.lease.is_lifted && f.lease.slot)
-		snprintf(key, sizeof(key), "lease/%016x", id); /* a slot of n2 */
-	else
-		model_filter_record_key(&f, key);
-	receive(f.lease.slot ? MODEL_KIND_SHARED_LEASE : MODEL_KIND_LEASE, key, buf,
+	receive(MODEL_KIND_LEASE, model_filter_key(&f, key), buf,
 		model_filter_encode(&f, buf, sizeof(buf)));
 }
 
@@ -193,41 +189,6 @@ test_lease_when_its_node_is_dead_then_it_expires_and_no_old_record_revives_it(vo
 	node_stop(*state);
 }
 
-static void test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_force(void **state)
-{
-	struct model_filter lifted = ban(2, "jail", 0);
-	const struct model_filter **list;
-	struct node_id n2;
-	size_t count;
-
-	node_start(*state, false);
-	n2 = add_member(2, "r1");
-	receive_lease(ban(1, "jail", 0), n2, 1);
-	add(ban(1, "jail", 0), 0, "(owner jail on node n2)");
-	rm(1, "jail", NULL, 0, "(owner jail on node n2)");
-	rm(1, "jail", "n2", 0, "removed");
-	assert_int_equal(filters_after(HOUR_S), 0);
-	reboot_node(*state);
-	receive_lease(ban(1, "jail", 0), n2, 1);
-	assert_int_equal(filters_after(0), 0);
-	receive_lease(ban(1, "jail", 0), n2, 2);
-	assert_int_equal(filters_after(0), 1);
-	receive_lease(ban(3, "forged", 0), current->agent->self, 1);
-	assert_int_equal(filters_after(0), 1);
-
-	add(lifted, 0, "denied");
-	list = agent_filters(current->agent, &count);
-	lifted = *list[count - 1];
-	free(list);
-	lifted.lease.is_lifted = true;
-	receive_lease(lifted, current->agent->self, lifted.lease.id);
-	assert_int_equal(filters_after(0), 1);
-	assert_int_equal(filters_after(62), 1);
-	assert_int_equal(records_of(MODEL_KIND_LEASE), 3); /* those of n2 */
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
-	node_stop(*state);
-}
-
 static void test_lease_when_its_node_is_no_service_writer_then_refused_and_ignored(void **state)
 {
 	struct node_id n2;
@@ -237,6 +198,7 @@ static void test_lease_when_its_node_is_no_service_writer_then_refused_and_ignor
 	add(ban(1, "jail", 0), 0, "denied");
 	writers = (struct writers){.id = {{{9}}}, .count = 1};
 	receive_lease(ban(2, "jail", 0), n2, 1);
+	rm(1, "jail", NULL, -EPERM, "not in service_writers");
 	add(ban(3, "jail", 0), -EPERM, "not in service_writers");
 	reboot_node(*state);
 	assert_int_equal(filters_after(1), 0);
@@ -247,15 +209,21 @@ static void test_lease_when_its_node_is_no_service_writer_then_refused_and_ignor
 	node_stop(*state);
 }
 
-static void test_lease_when_an_edge_is_older_then_the_answer_names_it(void **state)
+static void receive_node(bool is_old)
 {
-	struct model_node old = {.name = "n2", .region = "r1", .is_edge = true};
+	struct model_node n = {
+		.name = "n2", .region = "r1", .is_edge = true, .knows_refining = !is_old};
 	uint8_t buf[RECORD_VALUE_MAX];
 
+	assert_int_equal(ip_parse("10.80.0.2", &n.mesh_addr), 0);
+	receive(MODEL_KIND_NODE, "node", buf, model_node_encode(&n, buf, sizeof(buf)));
+}
+
+static void test_lease_when_an_edge_is_older_then_the_answer_names_it(void **state)
+{
 	node_start(*state, false);
 	(void)add_member(2, "r1");
-	assert_int_equal(ip_parse("10.80.0.2", &old.mesh_addr), 0);
-	receive(MODEL_KIND_NODE, "node", buf, model_node_encode(&old, buf, sizeof(buf)));
+	receive_node(true);
 	agent_ops_refresh(current->agent);
 	add(ban(1, "jail", 0), 0, "no effect at an edge of an older release, such as n2");
 	node_stop(*state);
@@ -279,15 +247,6 @@ static void test_apply_when_it_prunes_then_leases_stay(void **state)
 	node_stop(*state);
 }
 
-/* Returns when the node has stopped waiting for the records of others. */
-static void start_with_summaries(struct node *n)
-{
-	has_summaries = true;
-	node_start(n, false);
-	has_summaries = false;
-	(void)filters_after(5);
-}
-
 static struct model_filter only_filter(void)
 {
 	size_t count;
@@ -298,49 +257,6 @@ static struct model_filter only_filter(void)
 	f = *list[0];
 	free(list);
 	return f;
-}
-
-static void receive_lift(struct model_filter f)
-{
-	f.lease.is_lifted = true;
-	receive_lease(f, f.lease.node, f.lease.id);
-}
-
-static void test_slot_when_reused_then_a_late_lift_ends_no_other_lease(void **state)
-{
-	struct model_filter first;
-
-	start_with_summaries(*state);
-	(void)add_member(2, "r1");
-	add(ban(1, "jail", 0), 0, "denied");
-	first = only_filter();
-	rm(1, "jail", NULL, 0, "removed");
-	add(ban(2, "jail", 0), 0, "denied");
-	add(ban(2, "jail", 0), 0, "denied");
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 1);
-	receive_lift(first);
-	receive_lift(only_filter());
-	assert_int_equal(filters_after(0), 0);
-	node_stop(*state);
-	start_with_summaries(*state);
-	for (int i = 0; i < 63; i++)
-		assert_int_equal(filters_after(1), 0);
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 2); /* the lifts of n2 */
-	node_stop(*state);
-}
-
-static void test_lease_when_regions_have_summaries_then_it_is_shared(void **state)
-{
-	start_with_summaries(*state);
-	add(ban(1, "jail", 10), 0, "denied");
-	add(ban(2, "jail", 0), 0, "denied");
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 2);
-	assert_int_equal(filters_after(10), 1);
-	rm(2, "jail", NULL, 0, "removed");
-	assert_int_equal(filters_after(0), 0);
-	assert_int_equal(filters_after(62), 0);
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
-	node_stop(*state);
 }
 
 static void test_lease_when_the_limit_is_reached_then_only_renewals_are_accepted(void **state)
@@ -359,6 +275,7 @@ static void test_lease_when_the_limit_is_reached_then_only_renewals_are_accepted
 				   .value = buf};
 
 		f.lease.node = other;
+		f.lease.slot = n;
 		r.key_len = strlen(model_filter_key(&f, key));
 		r.value_len = (size_t)model_filter_encode(&f, buf, sizeof(buf));
 		(void)agent_record_apply(current->agent, &r, NULL);
@@ -426,37 +343,6 @@ static void end_bans_with_a_node_off(uint32_t count)
 	}
 }
 
-static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void **state)
-{
-	struct gossip_shared shared;
-	size_t rows = 0;
-
-	node_start(*state, false);
-	end_bans_with_a_node_off(100000);
-	assert_int_equal(filters_after(2), 0);
-	gossip_core_shared(current->core, &shared);
-	assert_int_equal(shared.tombstones, 0);
-	assert_int_equal(records_of(MODEL_KIND_LEASE), 0);
-	assert_in_range(current->core->records->rec_count, 1, CORE_TOMBSTONES_MAX + 8);
-	add(ban(0, "", 0), 0, "denied"); /* the answer waits for the store */
-	assert_int_equal(store_load_records(current->store, count_row, &rows), 0);
-	assert_in_range(rows, 1, CORE_TOMBSTONES_MAX + 8);
-	node_stop(*state);
-}
-
-static void test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up(void **state)
-{
-	struct gossip_shared shared;
-
-	start_with_summaries(*state);
-	end_bans_with_a_node_off(10000);
-	assert_int_equal(filters_after(62), 0);
-	assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE), 0);
-	gossip_core_shared(current->core, &shared);
-	assert_in_range(shared.tombstones, 1, 100);
-	node_stop(*state);
-}
-
 static size_t shared_tombstones(void)
 {
 	struct gossip_shared shared;
@@ -465,86 +351,185 @@ static size_t shared_tombstones(void)
 	return shared.tombstones;
 }
 
-static void test_lifts_when_their_leases_are_deleted_then_nothing_is_left(void **state)
+static size_t slots_after_sweep(size_t filters)
 {
-	struct node_id n2;
-
-	node_start(*state, false);
-	n2 = add_member(2, "r1");
-	for (uint32_t n = 1; n <= 300; n++)
-		receive_lease(ban(n, "jail", 0), n2, n);
-	agent_filter_rm(current->agent,
-			&(struct agent_filter_choice){.owner = "jail", .node = "n2"}, on_answer,
-			NULL);
-	expect(0, "removed 300 filters");
-	assert_int_equal(filters_after(0), 0);
-	for (uint32_t n = 1; n <= 300; n++) {
-		struct model_filter f = ban(n, "jail", 0);
-		char key[MODEL_KEY_MAX];
-
-		f.lease.node = n2;
-		receive(MODEL_KIND_LEASE, model_filter_key(&f, key), NULL, 0);
-	}
-	assert_int_equal(filters_after(3), 0);
-	assert_int_equal(records_of(MODEL_KIND_LEASE) + records_of(MODEL_KIND_SHARED_LEASE), 0);
+	assert_int_equal(filters_after(SWEPT_S), filters);
 	assert_int_equal(shared_tombstones(), 0);
+	return records_of(MODEL_KIND_LEASE);
+}
+
+static void flush(const char *owner, const char *node)
+{
+	agent_filter_rm(current->agent, &(struct agent_filter_choice){.owner = owner, .node = node},
+			on_answer, NULL);
+	expect(0, "removed");
+}
+
+static void test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(void **state)
+{
+	size_t rows = 0;
+
+	node_start(*state, false);
+	end_bans_with_a_node_off(100000);
+	assert_int_equal(slots_after_sweep(0), 0);
+	assert_int_equal(records_of(MODEL_KIND_CLOCK) + records_of(RECORD_KIND_SWEEP), 2);
+	assert_in_range(current->core->records->rec_count, 1, 8);
+	add(ban(0, "", 0), 0, "denied"); /* the answer waits for the store */
+	assert_int_equal(store_load_records(current->store, count_row, &rows), 0);
+	assert_in_range(rows, 1, 8);
 	node_stop(*state);
 }
 
-static void test_lift_when_its_node_is_no_service_writer_then_refused_and_ignored(void **state)
+static void test_bans_when_regions_have_summaries_then_nothing_is_left_either(void **state)
+{
+	((struct node *)*state)->has_regions = true;
+	test_bans_when_100000_end_with_a_node_off_then_nothing_is_left(state);
+}
+
+static void test_lease_when_the_mode_changes_while_its_node_is_down_then_it_stays(void **state)
 {
 	struct node_id n2;
 
 	node_start(*state, false);
-	n2 = add_member(2, "r1");
-	add(ban(1, "jail", 0), 0, "denied");
-	writers = (struct writers){.id = {current->agent->self}, .count = 1};
-	receive_lift(only_filter());
-	assert_int_equal(filters_after(1), 1);
-	writers.id[0] = n2;
-	receive_lease(ban(2, "jail", 0), n2, 1);
-	rm(2, "jail", "n2", -EPERM, "not in service_writers");
-	writers.count = 0;
+	n2 = add_member(2, "r2");
+	receive_clock(n2, 0);
+	receive_lease(ban(1, "jail", HOUR_S), n2, 1);
+	for (int i = 0; i < 2; i++) {
+		current->has_regions = !current->has_regions;
+		reboot_node(*state);
+		assert_int_equal(filters_after(0), 1);
+		assert_int_equal(slots_after_sweep(1), 1);
+	}
 	node_stop(*state);
 }
 
-/* Each run bans at once after its start, and lifts a ban of n2. */
+static void test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_force(void **state)
+{
+	struct model_filter own;
+	struct node_id n2;
+
+	node_start(*state, false);
+	n2 = add_member(2, "r1");
+	receive_lease(ban(1, "jail", 0), n2, 1);
+	add(ban(1, "jail", 0), 0, "(owner jail on node n2)");
+	rm(1, "jail", NULL, 0, "(owner jail on node n2)");
+	rm(1, "jail", "n2", 0, "removed");
+	reboot_node(*state);
+	assert_int_equal(slots_after_sweep(0), 1);
+
+	add(ban(2, "jail", 0), 0, "denied");
+	own = only_filter();
+	own.lease.is_lifted = true;
+	receive_lease(own, own.lease.node, own.lease.slot);
+	assert_int_equal(filters_after(0), 0);
+	receive_lease(ban(1, "jail", 0), n2, 1);
+	assert_int_equal(slots_after_sweep(1), 1);
+	node_stop(*state);
+}
+
+static void test_node_when_removed_then_its_leases_go_and_those_it_lifted_stay_ended(void **state)
+{
+	struct model_filter f = ban(1, "jail", 0);
+	char key[AGENT_ID_TEXT];
+	struct node_id n2, n3;
+
+	node_start(*state, false);
+	n3 = add_member(3, "r1");
+	n2 = add_member(2, "r1");
+	receive_lease(ban(2, "jail", 0), n2, 1);
+	receive_lease(f, n3, 1);
+	f.lease.is_lifted = true;
+	receive_lease(f, n3, 1);
+	agent_id_text(&n2, key);
+	assert_int_equal(
+		agent_put(current->agent, RECORD_KIND_REMOVAL, key, (uint8_t[]){0x80}, 1, true), 0);
+	pump();
+	reboot_node(*state);
+	assert_int_equal(slots_after_sweep(0), 1);
+	node_stop(*state);
+}
+
+static void test_sweep_when_leases_remain_between_ended_ones_then_they_stay(void **state)
+{
+	const uint32_t kept = SWEEP_RANGES_MAX + 2, gap = 16;
+
+	node_start(*state, false);
+	for (uint32_t n = 1; n <= kept * (gap + 1); n++) {
+		struct model_filter f = ban(n, n % (gap + 1) ? "short" : "long", 0);
+
+		unanswered++;
+		agent_filter_add(current->agent, &f, on_done, NULL);
+	}
+	turn_until(are_all_answered);
+	flush("short", NULL);
+	assert_int_equal(slots_after_sweep(kept), kept + 2 * gap);
+	add(ban(0, "long", 0), 0, "denied");
+	reboot_node(*state);
+	assert_int_equal(slots_after_sweep(kept + 1), kept + 2 * gap);
+	flush("long", NULL);
+	assert_int_equal(slots_after_sweep(0), 0);
+	node_stop(*state);
+}
+
+static void test_sweep_when_a_node_is_downgraded_then_paused_and_nothing_revives(void **state)
+{
+	struct model_filter swept;
+
+	node_start(*state, false);
+	(void)add_member(2, "r1");
+	add(ban(1, "jail", 0), 0, "denied");
+	swept = only_filter();
+	flush("jail", NULL);
+	assert_int_equal(slots_after_sweep(0), 0);
+	receive_node(true);
+	assert_int_equal(slots_after_sweep(0), 0);
+	receive_lease(swept, swept.lease.node, swept.lease.slot);
+	reboot_node(*state);
+	assert_int_equal(filters_after(0), 0);
+	for (uint32_t n = 2; n < 5; n++) {
+		add(ban(n, "jail", 2), 0, "denied");
+		assert_int_equal(filters_after(1), 1);
+		assert_int_equal(slots_after_sweep(0), 2);
+	}
+	receive_node(false);
+	assert_int_equal(slots_after_sweep(0), 0);
+	node_stop(*state);
+}
+
+static void test_sweep_when_another_region_has_an_older_node_then_it_waits(void **state)
+{
+	((struct node *)*state)->has_regions = true;
+	node_start(*state, false);
+	add(ban(1, "jail", 1), 0, "denied");
+	for (unsigned int is_new = 0; is_new < 2; is_new++) {
+		struct gossip_summary s = {.region = "r2", .version.lives = 1 + is_new};
+		uint8_t hash[16], *value;
+
+		assert_int_equal(summary_encode(&(struct summary_from){.knows_sweeps = is_new}, 100,
+						&value, &s.len),
+				 0);
+		signer.hash(NULL, value, s.len, hash);
+		memcpy(s.version.hash, hash, sizeof(s.version.hash));
+		s.value = value;
+		assert_int_equal(gossip_core_load_summary(current->core, &s), 0);
+		free(value);
+		assert_int_equal(slots_after_sweep(0), !is_new);
+	}
+	node_stop(*state);
+}
+
 static void test_slots_when_the_node_restarts_often_then_records_do_not_pile_up(void **state)
 {
 	for (uint32_t run = 1; run <= 8; run++) {
-		struct model_filter other = ban(100 + run, "jail", 0);
-
-		has_summaries = true;
 		node_start(*state, false);
-		has_summaries = false;
-		other.lease.slot = 7;
-		receive_lease(other, add_member(2, "r1"), run);
 		add(ban(run, "jail", 10), 0, "denied");
-		rm(100 + run, "jail", "n2", 0, "removed");
 		assert_int_equal(filters_after(9), 1);
-		assert_int_equal(records_of(MODEL_KIND_LEASE), 0);
 		assert_int_equal(filters_after(1), 0);
-		assert_int_equal(filters_after(run % 2 * 130), 0);
-		assert_int_equal(records_of(MODEL_KIND_SHARED_LEASE) + shared_tombstones(), 3);
+		if (run % 2)
+			assert_int_equal(slots_after_sweep(0), 0);
 		assert_int_equal(records_of(MODEL_KIND_CLOCK), 1);
 		node_stop(*state);
 	}
-}
-
-static void test_lease_when_it_moves_to_a_slot_then_an_earlier_lift_ends_it(void **state)
-{
-	struct model_filter before;
-
-	node_start(*state, false);
-	add(ban(1, "jail", 0), 0, "denied");
-	before = only_filter();
-	node_stop(*state);
-	start_with_summaries(*state);
-	(void)add_member(2, "r1");
-	assert_int_not_equal(only_filter().lease.slot, 0);
-	receive_lift(before);
-	assert_int_equal(filters_after(0), 0);
-	node_stop(*state);
 }
 
 static void test_clock_when_a_lease_still_uses_it_then_the_next_run_takes_another(void **state)
@@ -582,19 +567,19 @@ int main(void)
 		CASE(test_prefix_when_several_owners_deny_it_then_it_is_denied_until_the_last_ends),
 		CASE(test_lease_when_the_only_node_reboots_then_it_resumes_and_stays_expired),
 		CASE(test_lease_when_its_node_is_dead_then_it_expires_and_no_old_record_revives_it),
-		CASE(test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_force),
 		CASE(test_lease_when_its_node_is_no_service_writer_then_refused_and_ignored),
 		CASE(test_lease_when_an_edge_is_older_then_the_answer_names_it),
 		CASE(test_apply_when_it_prunes_then_leases_stay),
-		CASE(test_lease_when_regions_have_summaries_then_it_is_shared),
 		CASE(test_lease_when_the_limit_is_reached_then_only_renewals_are_accepted),
 		CASE(test_bans_when_100000_end_with_a_node_off_then_nothing_is_left),
-		CASE(test_bans_when_regions_have_summaries_then_ended_ones_do_not_pile_up),
-		CASE(test_slot_when_reused_then_a_late_lift_ends_no_other_lease),
-		CASE(test_lifts_when_their_leases_are_deleted_then_nothing_is_left),
-		CASE(test_lift_when_its_node_is_no_service_writer_then_refused_and_ignored),
+		CASE(test_bans_when_regions_have_summaries_then_nothing_is_left_either),
+		CASE(test_lease_when_the_mode_changes_while_its_node_is_down_then_it_stays),
+		CASE(test_lease_when_lifted_on_another_node_then_only_a_new_one_is_in_force),
+		CASE(test_node_when_removed_then_its_leases_go_and_those_it_lifted_stay_ended),
+		CASE(test_sweep_when_leases_remain_between_ended_ones_then_they_stay),
+		CASE(test_sweep_when_a_node_is_downgraded_then_paused_and_nothing_revives),
+		CASE(test_sweep_when_another_region_has_an_older_node_then_it_waits),
 		CASE(test_slots_when_the_node_restarts_often_then_records_do_not_pile_up),
-		CASE(test_lease_when_it_moves_to_a_slot_then_an_earlier_lift_ends_it),
 		CASE(test_clock_when_a_lease_still_uses_it_then_the_next_run_takes_another),
 		CASE(test_clock_when_its_jump_is_lost_then_the_lease_ends_in_time),
 	};
