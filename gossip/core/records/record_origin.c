@@ -217,6 +217,7 @@ void table_loaded(struct gossip_core *c)
 		else if (o->head && !has_older(o))
 			o->is_closed = true;
 	}
+	c->records->is_loaded = true;
 }
 
 /* ---- over a restart */

@@ -106,6 +106,7 @@ struct records {
 	struct rec **recs;
 	size_t rec_count, rec_cap;
 	bool is_loading;   /* gossip_core_load_begin() */
+	bool is_loaded;	   /* table_loaded() */
 	size_t unscrubbed; /* recs below this index may have a signature that the disk has damaged */
 	size_t removals;   /* records of that kind */
 	struct origin *origins, *own;

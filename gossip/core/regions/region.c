@@ -113,6 +113,9 @@ void region_drained(struct gossip_core *c)
 	{
 		if (o->stored_count == 0 || o->is_removed)
 			continue;
+		/* table_loaded() will drop this writer of another region, and the version must not fall. */
+		if (!c->records->is_loaded && !member_get(c, &o->id))
+			continue;
 		v.lives += o->generation;
 		v.marks += o->watermark;
 	}

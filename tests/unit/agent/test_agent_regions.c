@@ -407,6 +407,25 @@ static void test_own_when_records_are_there_then_a_summary_of_them_is_put(void *
 	node_stop(*state);
 }
 
+/* The first start with summaries holds the records of other regions until it joins. */
+static void test_own_when_put_before_the_join_then_later_ones_replace_it(void **state)
+{
+	struct node_key *far;
+
+	node_start(*state, false);
+	assert_int_equal(node_key_from_seed((uint8_t[SEAL_KEY_BYTES]){60}, &far), 0);
+	offer(far, (struct record){.kind = 50, .generation = 5, .seq = 1}, "k", (uint8_t[]){0x80},
+	      1);
+	node_key_free(far);
+	assert_int_equal(gossip_core_put_summary(current->core, now_ms, (uint8_t[]){1}, 1), 0);
+	assert_int_equal(gossip_core_join(current->core, now_ms, NULL, 0), 0);
+	pump();
+	assert_int_equal(gossip_core_put_summary(current->core, now_ms, (uint8_t[]){1, 2}, 2), 0);
+	gossip_core_region_at(current->core, 0, &own);
+	assert_int_equal(own.len, 2);
+	node_stop(*state);
+}
+
 static bool is_gone(const char *region)
 {
 	agent_regions_tick(current->agent);
@@ -448,6 +467,7 @@ int main(void)
 		CASE(test_summary_when_it_cant_be_read_then_held_and_the_former_stays),
 		CASE(test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait),
 		CASE(test_own_when_records_are_there_then_a_summary_of_them_is_put),
+		CASE(test_own_when_put_before_the_join_then_later_ones_replace_it),
 	};
 
 	return cmocka_run_group_tests_name("agent_regions", tests, setup_net, NULL);
