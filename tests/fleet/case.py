@@ -7,16 +7,18 @@ import functools
 import math
 import os
 import re
+import shlex
 import time
 
 import choices
 import plan
 from clients import Holder
 from faults import APP, FAULTS, PORT
-from mesh import HOME, WAIT_S, Failure, sleep_until, wait_until
+from mesh import EDGE, HOME, ROUTER, WAIT_S, Failure, sleep_until, wait_until
 from mesh_faults import MESH_FAULTS
 from observer import concerns
-from service import Service
+from oracle import summary
+from service import Service, bracketed
 from steps import nft
 
 PER_S = dict(rare=1, steady=6, busy=20)
@@ -86,10 +88,22 @@ class Case:
             and all(holder.server for holder in self.holders)
             and not self.lab.observer.problems(self.concerns)
         ):
-            raise Failure("the service does not work before the fault")
+            path = "\n".join(self._path())
+            raise Failure(f"the service does not work before the fault: {path}")
         flows = self.streams[0].between(began)
         self.served = collections.Counter(result.server for result in flows)
         self._survey()
+
+    def _path(self):
+        """Describe what the clients got, and where their packets are sent."""
+        service = self.service
+        ends = (
+            f"{bracketed(a)}:{service.port}" for a in (service.source(1), service.vip)
+        )
+        trace = shlex.join(["trace", self.values["protocol"], *ends])
+        yield summary(self.results(0))
+        yield self.mesh.lab(f"lab_in {ROUTER} ip route get {service.vip} || true")
+        yield self.mesh.lab(f"lab_ctl {EDGE} {trace} || true")
 
     def _verb(self):
         return "log" if self.has("app=one-way") else "ask"

@@ -208,5 +208,6 @@ class Mesh:
         for node in self.nodes:
             self.lab(f"save_counters {node.name}")
         logs = [path.relative_to(self.dir) for path in self.dir.glob("*/*.log")]
+        logs += [path.name for path in self.dir.glob("app-*.log")]
         subprocess.run(["tar", "-C", self.dir, "-czf", archive, *logs])
         return archive
