@@ -82,7 +82,7 @@ static void compare(struct drops_record *r, const struct drops_sample *s, uint64
 	if (2 * s->passed_pps >= r->served_pps) {
 		if (!is_confirmed || !is_losing(r, now_ms))
 			r->losses = 0;
-	} else if (new_drops_pps > 0 && new_drops_pps >= s->passed_pps &&
+	} else if (new_drops_pps > s->passed_pps &&
 		   new_drops_pps <= RETRY_TIMES * before->peak_pps) {
 		r->losses = is_confirmed || is_losing(r, now_ms) ? r->losses + 1 : 1;
 		r->loss_ms = now_ms;

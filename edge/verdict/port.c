@@ -219,6 +219,7 @@ static bool are_quiet_flows_waiting(const struct verdict_port *p)
 
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
+	bool had_witness = p->past.is_opener_witness;
 	const int16_t *tally = t->tally;
 	struct verdict_flows f = {
 		.counts = {.asked = tally[DP_TALLY_ASKED],
@@ -241,7 +242,9 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 		p->past.is_opener_witness = is_witness(p, t->clients.asked, p->past.opener);
 		p->past.opener = t->clients.asked;
 	}
-	f.has_witness = p->past.is_opener_witness;
+	/* Only the last flow's client is known. After a stranger, it does not stand for the flows in between. */
+	if (p->past.is_opener_witness && f.counts.asked > 0)
+		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
 	p->round.has_served |= f.counts.served != 0;
 	verdict_history_add(p->history, &f, now_ms);

@@ -107,10 +107,8 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 		*s = (struct verdict_span){.at_ms = now_ms, .counts.seconds = seconds};
 	}
 	add(&s->counts, &f->counts, 1);
-	if (f->has_witness && f->counts.asked > 0) {
-		s->witnesses += f->counts.asked;
-		s->usual += f->is_usual ? f->counts.asked : 0;
-	}
+	s->witnesses += f->witnesses;
+	s->usual += f->is_usual ? f->witnesses : 0;
 	s->is_halved |= f->is_halved;
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)

@@ -29,9 +29,9 @@ struct verdict_counts {
 /* The new flows of one observation. */
 struct verdict_flows {
 	struct verdict_counts counts;
-	bool has_witness; /* the client of the latest flow is usually served */
-	bool is_usual;	  /* the latest request looked like the served ones */
-	bool is_halved;	  /* the port may have yielded half of its flows */
+	float witnesses; /* flows from clients that are usually served */
+	bool is_usual;	 /* the latest request looked like the served ones */
+	bool is_halved;	 /* the port may have yielded half of its flows */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
 		uint16_t asked, served; /* of a new flow */

@@ -213,9 +213,29 @@ static void test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule(void *
 	}
 }
 
+static void test_a_known_client_amid_a_flood_witnesses_only_its_own_flow(void **state)
+{
+	(void)state;
+	begin(UDP);
+	for (uint16_t i = 1; i <= 20; i++) {
+		bool is_known = i % 8 == 0;
+		struct verdict_traffic t = {.asked = stranger, .asked_bytes = REQUEST_BYTES};
+
+		t.sign[DP_SIGN_OPENED] = t.sign[DP_SIGN_REQUEST] = 50;
+		t.tally[DP_TALLY_ASKED] = 50;
+		t.tally[DP_TALLY_SERVED] = t.sign[DP_SIGN_REPLY] = is_known;
+		t.clients.asked = is_known ? verdict_client_tag(&client) : i;
+		now_ms += STEP_MS;
+		verdict_port_observe(&port, &t, now_ms);
+	}
+	assert_true(port.share.has_fallen);
+	assert_false(port.share.is_witnessed);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),
 		cmocka_unit_test(
