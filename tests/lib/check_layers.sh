@@ -61,7 +61,7 @@ may edge/verdict        'edge/(base|model|verdict)/|gossip/base/|bpf/abi/dp_abi|
 may edge/ipc            'edge/(base|ipc)/|gossip/base/err\.h|bpf/abi/'
 may edge/maps           'edge/(base|os|model|plan|ipc|maps)/|gossip/(base|os)/|bpf/abi/'
 # The root process parses nothing that came from a network.
-outside='edge/(base|os|ipc)/|edge/model/problem\.h|gossip/(base/(err|hash_table)\.h|os/)|bpf/abi/'
+outside='edge/(base|os|ipc)/|edge/model/problem\.h|gossip/(base/(err|hash|hash_table)\.h|os/)|bpf/abi/'
 may edge/forwarder      "$outside|edge/forwarder/"
 may edge/forwarder/loader "$outside|edge/forwarder/loader/|bpf/(dp|front|cgroups)\.skel"
 below='forwarder\.h|loader/kernel\.h'
