@@ -47,7 +47,7 @@ static __always_inline enum dp_step dp_edge_gate(void *ctx, const struct dp_work
 	/* A client that is challenged continues its connection. */
 	if (out != DP_GO && DP_OUT_REASON(out) != DP_R_SYN_CHALLENGED &&
 	    DP_OUT_REASON(out) != DP_R_SYN_PROVED)
-		dp_count_drop(w->choice.svc_idx, by == DP_BY_TC ? dp_packets(ctx) : 1);
+		dp_count_drop(w, by == DP_BY_TC ? dp_packets(ctx) : 1);
 	return out;
 }
 
@@ -201,7 +201,7 @@ static __always_inline enum dp_step dp_edge_unserved(void *ctx, const struct dp_
 	if (svc && by != DP_BY_TRACE && dp_edge_is_orphan(&w->pkt, svc, w->choice.svc_idx))
 		return by != DP_BY_TC ? DP_STOP(DP_R_LEFT_TO_TC, XDP_PASS) : DP_IS_ORPHAN;
 	if (by != DP_BY_TRACE)
-		dp_count_drop(w->choice.svc_idx, 0);
+		dp_count_drop(w, 0);
 	if (!svc || !dp_is_refused(&w->pkt, svc))
 		return out;
 	return dp_edge_reject(ctx, DP_R_NO_BACKEND, by);
@@ -218,7 +218,7 @@ __noinline enum dp_end dp_edge_orphan_end(struct __sk_buff *skb)
 	enum dp_end out;
 
 	if (svc)
-		dp_count_drop(w->choice.svc_idx, 0);
+		dp_count_drop(w, 0);
 	if (!host || !svc || !(dp_is_midstream(&w->pkt) || dp_is_refused(&w->pkt, svc)))
 		return DP_OUT(DP_R_NO_BACKEND, TC_ACT_SHOT);
 	if (!w->path.is_mesh)

@@ -142,15 +142,12 @@ static __always_inline int dp_may_begin_flow(const struct dp_pkt *p)
 }
 
 /* Counts a dropped packet for its service. `limited` is its number of segments, or 0 if it had no backend. */
-/* Work: reads pkt. */
-__noinline int dp_count_drop(__u32 svc_idx, __u32 limited)
+static __always_inline void dp_count_drop(const struct dp_work *w, __u32 limited)
 {
-	struct dp_service_stat *s = bpf_map_lookup_elem(&dp_svc_stat, &svc_idx);
-	struct dp_work *w = dp_work_get();
+	struct dp_service_stat *s = bpf_map_lookup_elem(&dp_svc_stat, &w->choice.svc_idx);
 
-	if (s && w)
+	if (s)
 		s->drops += DP_DROPS(limited, dp_may_begin_flow(&w->pkt));
-	return 0;
 }
 
 /* Is this packet refused when no backend takes it? Only if it begins a flow: a connection that is

@@ -34,13 +34,9 @@ static __always_inline int dp_node_is_avoided(const struct dp_work *w, const str
  * the same flow table. */
 static __always_inline __u32 dp_second_prev(const struct dp_work *w, __u32 prev_idx)
 {
+	__u64 word = prev_idx ? dp_backend_word(prev_idx) : 0;
 	struct dp_node *node;
-	__u64 *at, word;
 
-	at = prev_idx ? bpf_map_lookup_elem(&dp_backend, &prev_idx) : 0;
-	if (!at)
-		return 0;
-	word = *(volatile __u64 *)at;
 	if (DP_BE_STATE(word) != DP_BE_UP || DP_BE_NODE(word) == DP_BE_NODE(w->choice.backend_word))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(word));

@@ -64,7 +64,7 @@ static __always_inline __u32 dp_quick_owner(const struct dp_pkt *p, const struct
 	owner = dp_plain_owner(row);
 	if (!DP_RARE(!owner))
 		return owner;
-	r = bpf_map_lookup_elem(&dp_rows, &row);
+	r = dp_row_get(row);
 	if (DP_RARE(!r || *(volatile __u32 *)&r->prev))
 		return 0;
 	if (DP_RARE(r->formers) && dp_is_ambiguous(p, svc))
@@ -163,9 +163,8 @@ dp_quick_fabric_as(struct xdp_md *ctx, const struct dp_host *host, const __u32 f
 				       : dp_quick_send(ctx, host, &p, &c, l2, 6);
 }
 
-/* XDP on a public interface: how the program ends, or DP_GO. */
-/* Work: changes choice, pkt. */
-__noinline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
+/* XDP on a public interface: how the program ends, or DP_GO. It is inlined, because the kernel's return thunks make a call expensive. */
+static __always_inline enum dp_step dp_quick_fabric(struct xdp_md *ctx)
 {
 	struct dp_host *host = dp_host_get();
 	const __be16 *proto_be = (void *)(long)ctx->data + offsetof(struct ethhdr, h_proto);

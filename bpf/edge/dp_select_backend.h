@@ -13,15 +13,11 @@
 static __always_inline struct dp_node *dp_backend_node(__u32 backend_idx, struct dp_choice *c)
 {
 	struct dp_node *node;
-	__u64 *word;
 
 	c->backend_idx = backend_idx;
 	if (DP_RARE(!backend_idx))
 		return 0;
-	word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
-	if (DP_RARE(!word))
-		return 0;
-	c->backend_word = *(volatile __u64 *)word;
+	c->backend_word = dp_backend_word(backend_idx);
 	if (DP_RARE(DP_BE_STATE(c->backend_word) != DP_BE_UP))
 		return 0;
 	node = dp_node_get(DP_BE_NODE(c->backend_word));
@@ -36,7 +32,7 @@ static __always_inline int dp_backend_usable(__u32 backend_idx, struct dp_choice
 /* The same for the owner of a row. */
 static __always_inline struct dp_node *dp_row_node(__u32 row, struct dp_choice *c)
 {
-	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
+	struct dp_row *r = dp_row_get(row);
 
 	if (!r)
 		return 0;
@@ -87,7 +83,7 @@ __noinline __u32 dp_subst_find(__u32 offset, __u32 first, __u32 rows)
 /* May the row's owner have relayed flows to earlier owners? */
 static __always_inline int dp_row_has_past(__u32 row)
 {
-	struct dp_row *r = bpf_map_lookup_elem(&dp_rows, &row);
+	struct dp_row *r = dp_row_get(row);
 
 	return r && (r->prev | r->formers | r->ever);
 }

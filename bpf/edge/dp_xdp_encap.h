@@ -90,7 +90,7 @@ __noinline enum dp_step dp_fabric_out(struct xdp_md *ctx, __u32 is_dry)
 	if (is_dry) {
 		rc = dp_is_icmp(&w->pkt) ? 0 : dp_gate_take(w);
 		if (rc) {
-			dp_count_drop(w->choice.svc_idx, 1);
+			dp_count_drop(w, 1);
 			return DP_STOP(rc, XDP_DROP);
 		}
 		dp_stat_add(w->choice.svc_idx, w->choice.backend_idx, 1, w->pkt.l3_bytes);

@@ -5,16 +5,28 @@
 
 #include "bpf/lib/dp_work.h"
 
+static __always_inline struct dp_vip *dp_vip_get(__u32 vip_idx)
+{
+	return bpf_map_lookup_elem(&dp_vip, &vip_idx);
+}
+
+/* Returns the index of the slot's only VIP, 0 if it has none, or DP_VIP_SLOT_ASK. */
+static __always_inline __u32 dp_vip_in_slot(__u32 slot)
+{
+	__u32 *vip_idx = bpf_map_lookup_elem(&dp_vipslot, &slot);
+
+	return vip_idx ? *vip_idx : 0;
+}
+
 /* 0: this address is no VIP. A hash lookup for every packet would cost more than all the rest of
  * the choice: 64 ns of 101. */
 static __always_inline struct dp_vip *dp_vip_find(const void *addr)
 {
-	__u32 slot = dp_vip_slot(addr), idx, *known = bpf_map_lookup_elem(&dp_vipslot, &slot);
+	__u32 idx = dp_vip_in_slot(dp_vip_slot(addr)), *known;
 	struct dp_vip *vip;
 
-	if (!known || !*known)
+	if (!idx)
 		return 0;
-	idx = *known;
 	if (DP_RARE(idx == DP_VIP_SLOT_ASK)) {
 		struct dp_addr_key key __attribute__((aligned(8)));
 
@@ -24,7 +36,7 @@ static __always_inline struct dp_vip *dp_vip_find(const void *addr)
 			return 0;
 		idx = *known;
 	}
-	vip = bpf_map_lookup_elem(&dp_vip, &idx);
+	vip = dp_vip_get(idx);
 	return vip && dp_addr_same(vip->addr, addr) ? vip : 0;
 }
 

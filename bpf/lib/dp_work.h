@@ -224,6 +224,19 @@ static __always_inline struct dp_svc *dp_svc_get(__u32 svc_idx)
 	return bpf_map_lookup_elem(&dp_svc, &svc_idx);
 }
 
+/* Reads a backend's word once. 0: there is no such backend. */
+static __always_inline __u64 dp_backend_word(__u32 backend_idx)
+{
+	volatile __u64 *word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
+
+	return word ? *word : 0;
+}
+
+static __always_inline struct dp_row *dp_row_get(__u32 row)
+{
+	return bpf_map_lookup_elem(&dp_rows, &row);
+}
+
 static __always_inline struct dp_node *dp_node_get(__u32 node_idx)
 {
 	return node_idx ? bpf_map_lookup_elem(&dp_node, &node_idx) : 0;

@@ -140,7 +140,6 @@ static __always_inline __u64 dp_xlat_from6(const struct ipv6hdr *ip, const void 
 {
 	const struct udphdr *udp = (const void *)(ip + 1);
 	const void *client = &ip->saddr, *vip = &ip->daddr;
-	__u32 slot, *vip_idx;
 	struct dp_vip *known;
 
 	if ((const void *)(udp + 1) > end || bpf_ntohs(ip->payload_len) + sizeof(*ip) != bytes ||
@@ -150,9 +149,7 @@ static __always_inline __u64 dp_xlat_from6(const struct ipv6hdr *ip, const void 
 		client = &ip->daddr;
 		vip = &ip->saddr;
 	}
-	slot = dp_vip_slot(vip);
-	vip_idx = bpf_map_lookup_elem(&dp_vipslot, &slot);
-	known = vip_idx ? bpf_map_lookup_elem(&dp_vip, vip_idx) : 0;
+	known = dp_vip_get(dp_vip_in_slot(dp_vip_slot(vip)));
 	if (!known || !dp_addr_same(known->addr, vip))
 		return 0;
 	*(dp_alias64 *)h = dp_word64(ip);

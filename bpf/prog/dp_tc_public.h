@@ -100,14 +100,12 @@ static __always_inline enum dp_end dp_pub_remote(struct __sk_buff *skb, struct d
 static __always_inline int dp_is_for_no_vip(struct __sk_buff *skb)
 {
 	struct iphdr *ip = (void *)(long)skb->data + DP_ETH_BYTES;
-	__u32 dst[4], slot, *known;
+	__u32 dst[4];
 
 	if (skb->protocol != bpf_htons(ETH_P_IP) || (void *)(ip + 1) > (void *)(long)skb->data_end)
 		return 0;
 	dp_addr_map4(dst, ip->daddr);
-	slot = dp_vip_slot(dst);
-	known = bpf_map_lookup_elem(&dp_vipslot, &slot);
-	return known && !*known;
+	return !dp_vip_in_slot(dp_vip_slot(dst));
 }
 
 /* Forwards or serves a packet that may be for a VIP. `out` and *told are what XDP's verdict says. */

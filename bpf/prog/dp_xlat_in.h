@@ -14,7 +14,7 @@ struct dp_xlat_search {
 static long dp_xlat_search_step(__u32 round, struct dp_xlat_search *s)
 {
 	__u32 vip_idx = round + 1;
-	struct dp_vip *vip = bpf_map_lookup_elem(&dp_vip, &vip_idx);
+	struct dp_vip *vip = dp_vip_get(vip_idx);
 
 	s->vip_idx = vip_idx;
 	return !vip || DP_XLAT_VIP(vip->addr) == s->hash;
@@ -25,8 +25,7 @@ static long dp_xlat_search_step(__u32 round, struct dp_xlat_search *s)
 __noinline __u32 dp_xlat_vip_idx(__u32 hash)
 {
 	__u32 slot = hash / ((1u << DP_XLAT_VIP_BITS) / DP_VIP_SLOTS);
-	__u32 *known = bpf_map_lookup_elem(&dp_vipslot, &slot);
-	struct dp_xlat_search s = {.hash = hash, .vip_idx = known ? *known : 0};
+	struct dp_xlat_search s = {.hash = hash, .vip_idx = dp_vip_in_slot(slot)};
 
 	if (DP_RARE(s.vip_idx == DP_VIP_SLOT_ASK))
 		bpf_loop(1u << DP_XLAT_VIP_BITS, dp_xlat_search_step, &s, 0);
@@ -38,7 +37,7 @@ static __always_inline enum dp_reason dp_xlat_to6(struct __sk_buff *skb, struct 
 						  __u32 flags)
 {
 	__u32 hash = flags % (1u << DP_XLAT_VIP_BITS), vip_idx = dp_xlat_vip_idx(hash);
-	struct dp_vip *vip = vip_idx ? bpf_map_lookup_elem(&dp_vip, &vip_idx) : 0;
+	struct dp_vip *vip = vip_idx ? dp_vip_get(vip_idx) : 0;
 	__be32 client[] = {h->src.carried_be[0], h->src.carried_be[1], h->dst.carried_be[0],
 			   h->dst.carried_be[1]};
 	__u64 old_sum = dp_xlat_sum(&h->src, 1);

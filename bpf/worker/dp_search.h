@@ -106,9 +106,7 @@ static __always_inline __u32 dp_search_node_bits(__u32 node_idx, __u32 except_id
 
 static __always_inline __u32 dp_search_backend_bits(__u32 backend_idx, __u32 except_idx)
 {
-	__u64 *word = bpf_map_lookup_elem(&dp_backend, &backend_idx);
-
-	return word ? dp_search_node_bits(DP_BE_NODE(*(volatile __u64 *)word), except_idx) : 0;
+	return dp_search_node_bits(DP_BE_NODE(dp_backend_word(backend_idx)), except_idx);
 }
 
 /* The nodes that own or owned the packet's row in this node's table. The present owner is among
@@ -133,7 +131,7 @@ __noinline __u32 dp_search_formers(__u32 except_idx)
 		return 0;
 	at = dp_packet_hash(&w->pkt, svc, self);
 	at = DP_TABLE_OFFSET(table) + dp_row_pick(at, dp_class_rows(DP_TABLE_CLASS(table)));
-	row = bpf_map_lookup_elem(&dp_rows, &at);
+	row = dp_row_get(at);
 	if (!row)
 		return 0;
 	return row->formers | (dp_backend_usable(row->owner, &owner) ? 0 : row->ever) |
