@@ -15,13 +15,7 @@
 const volatile __u32 dp_has_segment = 0;
 
 /* VIP -> whether and where this edge answers for it. Writers edgefwd and TC. Full: edgefwd refuses the VIP. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, DP_SEGMENT_VIPS_MAX);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_addr_key);
-	__type(value, struct dp_segment_vip);
-} dp_segment SEC(".maps");
+DP_SPARSE_MAP(dp_segment, struct dp_addr_key, struct dp_segment_vip, DP_SEGMENT_VIPS_MAX);
 
 /* A neighbour confirms its cache entry with a solicitation to the VIP itself. XDP must leave that packet to TC. */
 static __always_inline int dp_segment_is_for_tc(void *data, void *end)

@@ -6,31 +6,14 @@
 #ifndef DP_MAPS_H
 #define DP_MAPS_H
 
-#include <linux/bpf.h>
-#include <linux/types.h>
-
-#include <bpf/bpf_helpers.h>
-
 #include "bpf/abi/dp_abi.h"
 #include "bpf/abi/dp_reasons.h"
 #include "bpf/abi/dp_see_abi.h"
 #include "bpf/abi/dp_stage_abi.h"
-
-/* Arrays have a 32-bit index as their key. User space maps a DP_MMAP_ARRAY into its memory. */
-#define DP_ARRAY_OF(map_type, flags, name, value_type, count)                                      \
-	struct {                                                                                   \
-		__uint(type, map_type);                                                            \
-		__uint(max_entries, count);                                                        \
-		__uint(map_flags, flags);                                                          \
-		__type(key, __u32);                                                                \
-		__type(value, value_type);                                                         \
-	} name SEC(".maps")
-#define DP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, 0, __VA_ARGS__)
-#define DP_MMAP_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_ARRAY, BPF_F_MMAPABLE, __VA_ARGS__)
-#define DP_PERCPU_ARRAY(...) DP_ARRAY_OF(BPF_MAP_TYPE_PERCPU_ARRAY, 0, __VA_ARGS__)
+#include "bpf/lib/dp_map_types.h"
 
 /* enum dp_stage -> its program. Writer edgefwd. Each load has its own, because the stages share dp_work with their hooks. */
-DP_ARRAY_OF(BPF_MAP_TYPE_PROG_ARRAY, 0, dp_stages, __u32, DP_STAGES);
+DP_MAP(BPF_MAP_TYPE_PROG_ARRAY, 0, dp_stages, __u32, __u32, DP_STAGES);
 
 /* 0 -> facts about this host. Writer edgefwd; readers all programs. */
 DP_ARRAY(dp_host, struct dp_host, 1);
@@ -46,12 +29,7 @@ DP_MMAP_ARRAY(dp_vip, struct dp_vip, 4096);
 
 /* address -> VIP index. Writer edged; readers XDP and TC, only where dp_vipslot sends them. Full: edged's write fails and it
  * says so. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct dp_addr_key);
-	__type(value, __u32);
-} dp_vipmap SEC(".maps");
+DP_HASH_MAP(dp_vipmap, struct dp_addr_key, __u32, 4096);
 
 /* dp_vip_slot(address) -> VIP index, none, or ask. Writer edged; readers XDP and TC. */
 DP_MMAP_ARRAY(dp_vipslot, __u32, DP_VIP_SLOTS);
@@ -75,51 +53,25 @@ DP_MMAP_ARRAY(dp_backend, __u64, 16384);
 DP_MMAP_ARRAY(dp_node, struct dp_node, 4096);
 
 /* mesh address -> node: who may send us GRE. Writer edged; reader dp_tc_mesh_in. Full: edged's write fails. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct dp_addr_key);
-	__type(value, __u32);
-} dp_known SEC(".maps");
+DP_HASH_MAP(dp_known, struct dp_addr_key, __u32, 4096);
 
 /* node number -> node index. Writer edged; readers TC, for second chances. Full: edged's write fails. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 4096);
-	__type(key, __u32);
-	__type(value, __u32);
-} dp_num SEC(".maps");
+DP_HASH_MAP(dp_num, __u32, __u32, 4096);
 
 /* node -> its neighbour on a mesh over Ethernet. Writer edgefwd; reader XDP. */
 DP_ARRAY(dp_l2, struct dp_l2, 4096);
 
 /* server id of a connection id -> backend. Writer edged; readers XDP and TC. Full: edged's write fails. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 16384);
-	__type(key, struct dp_quic_key);
-	__type(value, __u32);
-} dp_quic SEC(".maps");
+DP_HASH_MAP(dp_quic, struct dp_quic_key, __u32, 16384);
 
 /* source prefix -> deny or allow. Writer edged; readers XDP and TC. Full: edged's write fails. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LPM_TRIE);
-	__uint(max_entries, 65536);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_filter_key);
-	__type(value, __u32);
-} dp_filter SEC(".maps");
+DP_MAP(BPF_MAP_TYPE_LPM_TRIE, BPF_F_NO_PREALLOC, dp_filter, struct dp_filter_key, __u32, 65536);
 
 /* hash of an address -> this machine's own address there. Writers edgefwd, and TC for the interface; reader TC. */
 DP_ARRAY(dp_own, struct dp_own, DP_OWN_SLOTS);
 
 /* Address of a client that this edge routes -> where its replies are expected. Writer and reader TC. Full: the oldest is evicted. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct dp_addr_key);
-	__type(value, struct dp_own);
-} dp_routed SEC(".maps");
+DP_LRU_MAP(dp_routed, struct dp_addr_key, struct dp_own, 4096);
 
 /* The client that the backend sees -> the real one. With is_later
  * cport_be and bport_be are the id of a reply in fragments. Writer and reader TC (bpf/worker/dp_alias.h). Full: the least recently used goes, and
@@ -141,20 +93,10 @@ struct dp_alias {
 	__u8 is_closed; /* the client has sent a FIN or a reset */
 	__u8 pad;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 16384);
-	__type(key, struct dp_alias_key);
-	__type(value, struct dp_alias);
-} dp_alias SEC(".maps");
+DP_LRU_MAP(dp_alias, struct dp_alias_key, struct dp_alias, 16384);
 
 /* A copy for established TCP connections, which datagrams and short connections therefore cannot evict. Full: like dp_alias. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 8192);
-	__type(key, struct dp_alias_key);
-	__type(value, struct dp_alias);
-} dp_alias_open SEC(".maps");
+DP_LRU_MAP(dp_alias_open, struct dp_alias_key, struct dp_alias, 8192);
 
 /* 0 -> switches. Writer edged; readers all programs. */
 DP_MMAP_ARRAY(dp_ctl, struct dp_ctl, 1);
@@ -172,13 +114,7 @@ DP_PERCPU_ARRAY(dp_svc_stat, struct dp_service_stat, 4096);
 DP_PERCPU_ARRAY(dp_be_stat, struct dp_stat, 16384);
 
 #define DP_FLOW_TABLE(name, way, count)                                                            \
-	struct {                                                                                   \
-		__uint(type, BPF_MAP_TYPE_HASH);                                                   \
-		__uint(max_entries, count);                                                        \
-		__uint(map_flags, BPF_F_NO_PREALLOC);                                              \
-		__type(key, struct dp_flow_##way##_key);                                           \
-		__type(value, struct dp_flow_##way);                                               \
-	} name SEC(".maps")
+	DP_SPARSE_MAP(name, struct dp_flow_##way##_key, struct dp_flow_##way, count)
 
 /* Assured flows of this worker, by what the client sent and by what the application answers. Writers and readers TC, through
  * bpf/worker/dp_room.h. Full: new flows are refused. */
@@ -204,31 +140,15 @@ DP_ARRAY(dp_meet, __u32, DP_MEET_ROWS);
 
 /* service -> the nodes that may have its flows. Writer edged; readers XDP and TC. It has room for
  * every service index. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 4096);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, __u32);
-	__type(value, struct dp_workers);
-} dp_workers SEC(".maps");
+DP_SPARSE_MAP(dp_workers, __u32, struct dp_workers, 4096);
 
 /* fragmented datagram -> what was decided for its first fragment. Writers and readers XDP and TC, on fragments only.
  * Full: the least recently used goes. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 16384);
-	__type(key, struct dp_frag_key);
-	__type(value, struct dp_frag);
-} dp_frag SEC(".maps");
+DP_LRU_MAP(dp_frag, struct dp_frag_key, struct dp_frag, 16384);
 
 /* The same for replies on their way out of a worker: no flood from outside must make it forget one, for what follows would
  * leave under the worker's own address. Writer and reader TC. Full: the least recently used goes. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct dp_frag_key);
-	__type(value, struct dp_frag);
-} dp_frag_out SEC(".maps");
+DP_LRU_MAP(dp_frag_out, struct dp_frag_key, struct dp_frag, 4096);
 
 /* Hops to other nodes in the window under way, by a hash of service and node; those that share an entry share its
  * budget. Writers and readers TC, when they hop. */
@@ -280,20 +200,10 @@ struct dp_source_key {
 	__u32 svc_idx;
 	__u32 pad;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 65536);
-	__type(key, struct dp_source_key);
-	__type(value, __u64);
-} dp_source SEC(".maps");
+DP_LRU_MAP(dp_source, struct dp_source_key, __u64, 65536);
 
 /* source that proved its address in a SYN flood -> until when that is good, jiffies. Writer XDP; readers XDP and TC. Full: the
  * least recently used goes, and must prove itself again. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 65536);
-	__type(key, struct dp_addr_key);
-	__type(value, __u64);
-} dp_proved SEC(".maps");
+DP_LRU_MAP(dp_proved, struct dp_addr_key, __u64, 65536);
 
 #endif

@@ -4,36 +4,19 @@
 #define DP_SENDER_MAPS_H
 
 #include "bpf/abi/dp_outbound_abi.h"
-
-#include <bpf/bpf_helpers.h>
+#include "bpf/lib/dp_map_types.h"
 
 #define DP_CGROUP_LEVELS 10
 
 /* Writer edged. Full: edged's write fails and it says so. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, DP_SENDERS_MAX);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_sender_key);
-	__type(value, struct dp_sender);
-} dp_sender SEC(".maps");
+DP_SPARSE_MAP(dp_sender, struct dp_sender_key, struct dp_sender, DP_SENDERS_MAX);
 
 /* A cgroup or a socket -> its sender. Writers edged, edgefwd and the cgroup programs.
  * Full: the least recently used goes, which clears away removed cgroups and closed sockets. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, DP_SENDERS_MAX);
-	__type(key, __u64);
-	__type(value, struct dp_sender_key);
-} dp_cgroup SEC(".maps");
+DP_LRU_MAP(dp_cgroup, __u64, struct dp_sender_key, DP_SENDERS_MAX);
 
 /* Writer edgefwd. */
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_exits);
-} dp_exits SEC(".maps");
+DP_ARRAY(dp_exits, struct dp_exits, 1);
 
 static __always_inline int dp_sender_by_id(__u64 id, struct dp_sender_key *ret_key)
 {

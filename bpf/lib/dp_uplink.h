@@ -16,12 +16,7 @@
 #define DP_AF_INET6 10
 
 /* Writer edgefwd; readers XDP and TC. Full: further uplinks carry no replies. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, DP_UPLINKS_MAX);
-	__type(key, __u32);
-	__type(value, struct dp_uplink);
-} dp_uplink SEC(".maps");
+DP_HASH_MAP(dp_uplink, __u32, struct dp_uplink, DP_UPLINKS_MAX);
 
 /* Does a packet of so many bytes fit every uplink? */
 static __always_inline int dp_uplink_takes(const struct dp_host *host, __u32 bytes)

@@ -23,12 +23,7 @@ enum { PASS = 1, DROP = 2 }; /* with 0, sendto() would fail with EPERM */
 /* The ids of two cgroups: the top of edgefwd's mount, and the cgroup with the programs. Only $EDGE_CGROUP makes them differ. */
 const volatile __u64 mount_id, root_id;
 
-struct {
-	__uint(type, BPF_MAP_TYPE_ARRAY);
-	__uint(max_entries, 1);
-	__type(key, __u32);
-	__type(value, struct dp_ctl);
-} dp_ctl SEC(".maps");
+DP_ARRAY(dp_ctl, struct dp_ctl, 1);
 
 struct kernfs_node {
 	const char *name;

@@ -12,13 +12,7 @@
 #include "bpf/lib/dp_work.h"
 
 /* Address of a container that has several in that family -> a number for the container. Full: edged's write fails and it says so. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, DP_LOCAL_MAX);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_addr_key);
-	__type(value, __u32);
-} dp_multihomed SEC(".maps");
+DP_SPARSE_MAP(dp_multihomed, struct dp_addr_key, __u32, DP_LOCAL_MAX);
 
 /* Work: none. */
 __noinline int dp_container_is_gone(struct __sk_buff *skb, __u32 slot)

@@ -13,13 +13,7 @@
 #include "bpf/worker/dp_outcome.h"
 
 /* Writers and readers TC. Full: further flows are not counted. */
-struct {
-	__uint(type, BPF_MAP_TYPE_HASH);
-	__uint(max_entries, 65536);
-	__uint(map_flags, BPF_F_NO_PREALLOC);
-	__type(key, struct dp_flow_rev_key);
-	__type(value, struct dp_place);
-} dp_places SEC(".maps");
+DP_SPARSE_MAP(dp_places, struct dp_flow_rev_key, struct dp_place, 65536);
 
 enum dp_limit_answer { DP_HAS_ROOM, DP_ALL_RESERVED, DP_BACKEND_FULL, DP_CLIENT_FULL };
 

@@ -29,12 +29,7 @@ struct dp_path_probe_note {
 };
 
 /* The key of a probe's answer -> its backend. Writer and reader TC. Full: the oldest is evicted. */
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 8192);
-	__type(key, struct dp_flow_rev_key);
-	__type(value, struct dp_path_probe_note);
-} dp_path_probe SEC(".maps");
+DP_LRU_MAP(dp_path_probe, struct dp_flow_rev_key, struct dp_path_probe_note, 8192);
 
 /* Does a VIP's client own dp_work.rev_key? */
 static __always_inline int dp_path_probe_is_flow(struct dp_work *w)

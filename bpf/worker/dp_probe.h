@@ -35,12 +35,7 @@ struct dp_prober {
 	__u32 node_idx;
 	__u32 token;
 };
-struct {
-	__uint(type, BPF_MAP_TYPE_LRU_HASH);
-	__uint(max_entries, 4096);
-	__type(key, struct dp_alias_key);
-	__type(value, struct dp_prober);
-} dp_prober SEC(".maps");
+DP_LRU_MAP(dp_prober, struct dp_alias_key, struct dp_prober, 4096);
 
 static __always_inline int dp_probe_can_carry(const struct dp_pkt *p)
 {
