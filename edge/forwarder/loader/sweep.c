@@ -13,7 +13,7 @@
 
 static void guest_cb(const struct dp_local *l, void *has_guests)
 {
-	*(bool *)has_guests |= l->live && l->ifindex;
+	*(bool *)has_guests |= l->ifindex != 0;
 }
 
 /* Only the sweep sees that a connection of a container or VM has ended without a packet. */
