@@ -300,6 +300,8 @@ $(OUT)/tests/sim/%: $(OUT)/tests/sim/%.o $(SIM_LIB) $(TEST_LIB) $(GOSSIP_LIB) $(
 $(OUT)/tests/bpf/%: $(OUT)/tests/bpf/%.o $(TEST_LIB) $(OUT)/libedge.a
 	$(LINK) $(CMOCKA)
 $(OUT)/tests/bpf/test_model $(OUT)/tests/bpf/compare_release: $(MODEL)
+# sweep_steps.h includes a skeleton.
+$(BPFT:=.o): | $(BPF_SKEL)
 # A fuzz target and the replay main; `make fuzz` links the same object to libFuzzer.
 $(OUT)/tests/fuzz/%: $(OUT)/tests/fuzz/%.o $(OUT)/tests/fuzz/replay_main.o $(GOSSIP_LIB) $(OUT)/libedge.a
 	$(LINK)
