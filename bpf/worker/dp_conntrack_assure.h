@@ -11,6 +11,7 @@
 #include "bpf/worker/dp_limit.h"
 #include "bpf/worker/dp_young.h"
 #include "bpf/worker/dp_return.h"
+#include "bpf/worker/dp_socket.h"
 
 /* dp_work.fwd_key, from the reverse entry (rev_key, rev). */
 static __always_inline void dp_fwd_key_back(struct dp_work *w)
@@ -175,9 +176,11 @@ __noinline enum dp_step dp_flow_prove(struct __sk_buff *skb)
 	out = dp_has_limit(l) ? dp_limit_confirm(skb) : DP_GO;
 	if (out != DP_GO)
 		return out;
-	if (w->pkt.l4_proto == IPPROTO_TCP && !(r->state & DP_FLOW_DIRECT))
-		dp_outcome_confirmed();
 	w->rev = *r;
+	if (w->pkt.l4_proto == IPPROTO_TCP && !(r->state & DP_FLOW_DIRECT)) {
+		dp_outcome_confirmed();
+		w->rev.state |= dp_socket_first_look(skb, w, l, r);
+	}
 	(void)dp_flow_assure(w); /* after a failure, the next packet tries again */
 	return DP_GO;
 }

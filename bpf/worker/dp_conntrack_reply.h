@@ -101,6 +101,9 @@ static __always_inline void dp_reply_update(struct __sk_buff *skb, struct dp_wor
 	__u32 was = dp_state_of(r), state = dp_flow_state_next(was, &w->pkt, 1), now_s = dp_now_s();
 	__s32 silent_s = (__s32)(now_s - r->seen_s);
 
+	/* After a SYN cookie, the end of the handshake had no socket to find. */
+	if (dp_is_midstream(&w->pkt) && (!is_assured || r->proof == DP_REQUEST_AWAITED))
+		state |= dp_socket_first_look(skb, w, l, r);
 	if (is_assured)
 		dp_request_advance(&w->pkt, r, dp_lateness(silent_s));
 	else

@@ -95,7 +95,7 @@ gives 0 close
 ok '... and the places return' gives 25 connect 30 $VIP
 # 512 is DP_FLOW_HAD_SOCKET.
 has_sockets() { is "$(map "$1" dp_rev 'map(select(.value.state == 512)) | length')" "$2"; } # NODE COUNT
-ok 'the sweep finds the sockets of the host' soon has_sockets fra-1 5
+ok 'the worker finds the sockets of the host' soon has_sockets fra-1 5
 ok '... and of the container' soon has_sockets fra-2 20
 gives 0 vanish
 ok 'sockets that vanish return their places' soon has_places 0
