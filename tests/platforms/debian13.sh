@@ -31,6 +31,7 @@ fi
 cp -L /etc/resolv.conf /etc/hosts "$root/etc/"
 
 # A checkout touches only the files that differ, so the next build is incremental.
+git update-index -q --refresh # In a copied tree, "stash create" would otherwise fail without a message.
 commit=$(git -c user.name=test -c user.email=test@example.invalid stash create)
 git init -q "$copy"
 git -C "$copy" fetch -q --depth 2 "file://$PWD" "${commit:-$(git rev-parse HEAD)}"
