@@ -53,7 +53,7 @@ debian13() {
 arm64() {
 	local model=build/arm64/tests/bpf/test_model sandbox=build/arm64/tests/unit/cmd/test_monitor_sandbox
 	step 'arm64: cross-compile, with warnings as errors' \
-		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe} $model $sandbox || return
+		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe,long-timers/edged} $model $sandbox || return
 	step 'arm64: all BPF programs against the model, the seccomp filter, and two nodes' env VM_CARDS=virtio-net-pci tests/vm/vm.sh --arch arm64 --seconds 2400 \
 		"uname -srm; SEEDS=5 $model && $sandbox && OUT=build/arm64 LAB_SLOW=16 tests/vm/test_mesh.sh"
 }
