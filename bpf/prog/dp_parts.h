@@ -27,7 +27,7 @@ struct {
 	__uint(type, BPF_MAP_TYPE_LRU_HASH);
 	__uint(max_entries, 1024);
 	__uint(key_size, sizeof(struct dp_part_head));
-	__uint(value_size, offsetof(struct dp_part, data) + DP_PART_BYTES);
+	__uint(value_size, __builtin_offsetof(struct dp_part, data) + DP_PART_BYTES);
 } dp_parts SEC(".maps");
 
 static __always_inline struct dp_part *dp_part_work_get(void)
