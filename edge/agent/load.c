@@ -37,6 +37,17 @@ static const struct record *find_own(const struct load *l, uint8_t kind, const v
 	return r && !(*r)->is_tombstone ? *r : NULL;
 }
 
+/* Any writer advances the clocks of other nodes' leases. Those leases must outlast its removal from service_writers,
+ * so the agent keeps counting until another writer signs the clock. */
+static void load_record(struct load *l, const struct record *r)
+{
+	if (!gossip_core_load_record(l->agent->core, r))
+		return;
+	l->refused++;
+	if (r->kind == MODEL_KIND_CLOCK && !agent_may_lease(l->agent, &r->writer))
+		(void)agent_record_apply(l->agent, r, NULL);
+}
+
 static int on_stored_record(const struct record *r, void *arg)
 {
 	struct load *l = arg;
@@ -46,7 +57,7 @@ static int on_stored_record(const struct record *r, void *arg)
 	/* While some are lost, what is here may be older than what others have: all of it is stated anew later. */
 	if (l->agent->cfg.has_lost_records || record_scope_of(r->kind) != RECORD_OWN ||
 	    node_id_cmp(&r->writer, &l->agent->self)) {
-		l->refused += gossip_core_load_record(l->agent->core, r) != 0;
+		load_record(l, r);
 		return 0;
 	}
 	if (!array_grow(&l->own, sizeof(struct record *), l->own_count, &l->own_room))

@@ -47,8 +47,9 @@ static void on_weight(struct agent *a, const struct applied *done)
 
 static void on_removal(struct agent *a, const struct applied *done)
 {
-	(void)done;
 	agent_peers_removals_changed(a);
+	agent_leases_judge(a);
+	a->ops->has_removed_node |= !node_id_cmp(&done->record->writer, &a->self);
 }
 
 /* A verdict on a headless node's backend, or a report of propagation times. */

@@ -306,6 +306,12 @@ static void remove_all(struct agent *a, const struct fact **chosen, size_t count
 				 agent_ops_del_error(err));
 }
 
+/* A service arrives together with its filters. */
+static bool may_lack_filters(const struct agent *a, const char *service)
+{
+	return gossip_core_is_recalling(a->core) && !(service && agent_service_find(a, service));
+}
+
 void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent_cb cb, void *arg)
 {
 	char ip[IP_TEXT_MAX], text[TEXT_MAX] = "", who[WHOSE_MAX];
@@ -340,6 +346,11 @@ void agent_filter_rm(struct agent *a, const struct agent_filter_choice *c, agent
 	}
 	if (count)
 		remove_all(a, chosen, count, text, cb, arg);
+	else if (may_lack_filters(a, c->service))
+		cb(-EAGAIN,
+		   "this node has lost its database and has not received its filters from the "
+		   "other nodes yet; try again later",
+		   arg);
 	else
 		cb(c->owner ? 0 : -ENOENT, text, arg);
 	free(chosen);

@@ -35,7 +35,8 @@ struct ops_state {
 	uint64_t follow_after_ms;    /* agent_backends_follow_host() rests until then */
 	bool has_order_gone;	     /* of a backend of ours: own_backend.is_order_gone */
 	uint64_t sweep_ms;	     /* when the next sweep is due; 0 before the first tick */
-	bool are_weights_obeyed;     /* no weight order has arrived since they were read */
+	bool has_removed_node; /* whose slots are swept at once, so that `node restore` revives no lease */
+	bool are_weights_obeyed;	 /* no weight order has arrived since they were read */
 	char files_text[AGENT_TEXT_MAX]; /* what is wrong with files that declare backends */
 	struct agent_engine engine[AGENT_ENGINES_MAX];
 	bool has_no_containers; /* discovery is off, and its backends are removed */

@@ -89,7 +89,8 @@ static struct sweep extend(const struct sweep *old, const struct slot *slot, siz
 static void sweep_node(struct agent *a, const struct slot *slot, size_t count, bool is_paused)
 {
 	const struct sweep *old = agent_sweep_of(a, &slot->node);
-	struct sweep s = is_paused ? *old : extend(old, slot, count);
+	bool will_reuse = is_paused && !node_id_cmp(&slot->node, &a->self);
+	struct sweep s = will_reuse ? *old : extend(old, slot, count);
 	uint8_t buf[RECORD_VALUE_MAX];
 	char key[MODEL_KEY_MAX];
 
@@ -109,7 +110,7 @@ static int cmp_slot(const void *x, const void *y)
 }
 
 /* Only its node knows that a slot is not being reused, so others sweep it only after that node's removal. */
-static void sweep_all(struct agent *a)
+static void sweep_all(struct agent *a, bool includes_own)
 {
 	struct slot *slot = calloc(HASH_COUNT(a->view->facts) + 1, sizeof(*slot));
 	bool is_paused = !all_know_sweeps(a);
@@ -128,7 +129,8 @@ static void sweep_all(struct agent *a)
 	for (size_t i = 0, end = 0; i < count; i = end) {
 		while (end < count && !node_id_cmp(&slot[end].node, &slot[i].node))
 			end++;
-		if (!node_id_cmp(&slot[i].node, &a->self) || agent_is_removed(a, &slot[i].node))
+		if (node_id_cmp(&slot[i].node, &a->self) ? agent_is_removed(a, &slot[i].node)
+							 : includes_own)
 			sweep_node(a, slot + i, end - i, is_paused);
 	}
 	free(slot);
@@ -137,10 +139,17 @@ static void sweep_all(struct agent *a)
 
 void agent_slots_tick(struct agent *a)
 {
+	/* Before the first tick, a removal comes from the store and may be outdated. */
+	bool has_removed_node = a->ops->has_removed_node;
+
+	a->ops->has_removed_node = false;
 	if (a->ops->sweep_ms && !gossip_core_is_recalling(a->core)) {
-		if (agent_now_ms(a) < a->ops->sweep_ms)
+		bool is_due = agent_now_ms(a) >= a->ops->sweep_ms;
+
+		if (is_due || has_removed_node)
+			sweep_all(a, is_due);
+		if (!is_due)
 			return;
-		sweep_all(a);
 	}
 	a->ops->sweep_ms = agent_now_ms(a) + SWEEP_MS;
 }

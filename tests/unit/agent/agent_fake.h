@@ -22,12 +22,14 @@
 #include "gossip/core/core.h"
 #include "edge/agent/shell.h"
 #include "gossip/crypto/seal.h"
+#include "gossip/crypto/writers.h"
 #include "tests/unit/agent/forwarder_fake.h"
 #include "tests/unit/lib/fake_clock.h"
 
 /* ---- one node */
 
 struct node {
+	struct writers *writers;
 	char dir[64];
 	uv_loop_t uv;
 	struct node_key *key;
@@ -159,6 +161,8 @@ static void node_start(struct node *n, bool has_forwarder)
 	node_key_pub(n->key, g.pub);
 	g.signer = signer = node_key_signer(n->key);
 	g.signer.sign = sign;
+	if (n->writers) /* this node is their first */
+		writers_guard(n->writers, &n->writers->id[0], &g.signer);
 	g.generation = ++n->generation;
 	c.trial_limits = n->trial_limits;
 	g.has_lost_records = c.has_lost_records = n->has_lost_records;

@@ -559,6 +559,61 @@ static void test_clock_when_its_jump_is_lost_then_the_lease_ends_in_time(void **
 	node_stop(*state);
 }
 
+static void test_node_when_removed_and_soon_restored_then_its_leases_end_for_good(void **state)
+{
+	char key[AGENT_ID_TEXT];
+	struct node_id n3;
+
+	node_start(*state, false);
+	(void)add_member(2, "r1");
+	receive_node(true);
+	n3 = add_member(3, "r1");
+	receive_lease(ban(1, "jail", 0), n3, 1);
+	assert_int_equal(filters_after(1), 1);
+	agent_id_text(&n3, key);
+	assert_int_equal(
+		agent_put(current->agent, RECORD_KIND_REMOVAL, key, (uint8_t[]){0x80}, 1, true), 0);
+	pump();
+	assert_int_equal(filters_after(0), 0);
+	assert_int_equal(filters_after(1), 0);
+	assert_int_equal(agent_del(current->agent, RECORD_KIND_REMOVAL, key, true), 0);
+	assert_int_equal(filters_after(SWEPT_S), 0);
+	node_stop(*state);
+}
+
+static void test_clock_when_its_last_writer_loses_its_right_then_leases_end_in_time(void **state)
+{
+	struct node_id n3;
+
+	node_start(*state, false);
+	(void)add_member(2, "r1");
+	n3 = add_member(3, "r1");
+	receive_clock(n3, 100);
+	receive_lease(ban(1, "jail", 90), n3, 1);
+	receive_lease(ban(2, "jail", 200), n3, 2);
+	/* Only the clock is guarded, because n2 has also signed the leases for n3. */
+	writers = (struct writers){.id = {current->agent->self, n3},
+				   .count = 2,
+				   .guarded = UINT64_C(1) << (MODEL_KIND_CLOCK - 64)};
+	current->writers = &writers;
+	reboot_node(*state);
+	assert_int_equal(records_of(MODEL_KIND_CLOCK), 0);
+	assert_int_equal(filters_after(0), 1);
+	assert_int_equal(filters_after(99), 1);
+	assert_int_equal(records_of(MODEL_KIND_CLOCK), 1);
+	assert_int_equal(filters_after(1), 0);
+	node_stop(*state);
+	writers.count = 0;
+}
+
+static void test_unban_when_the_database_is_lost_then_it_does_not_report_success(void **state)
+{
+	((struct node *)*state)->has_lost_records = true;
+	node_start(*state, false);
+	rm(1, "jail", NULL, -EAGAIN, "has not received its filters");
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -582,6 +637,9 @@ int main(void)
 		CASE(test_slots_when_the_node_restarts_often_then_records_do_not_pile_up),
 		CASE(test_clock_when_a_lease_still_uses_it_then_the_next_run_takes_another),
 		CASE(test_clock_when_its_jump_is_lost_then_the_lease_ends_in_time),
+		CASE(test_node_when_removed_and_soon_restored_then_its_leases_end_for_good),
+		CASE(test_unban_when_the_database_is_lost_then_it_does_not_report_success),
+		CASE(test_clock_when_its_last_writer_loses_its_right_then_leases_end_in_time),
 	};
 
 	return cmocka_run_group_tests(tests, setup_net, NULL);
