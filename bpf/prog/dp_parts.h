@@ -34,7 +34,10 @@ static __always_inline struct dp_part *dp_part_work_get(void)
 {
 	struct dp_work *w = dp_work_get();
 
-	return w ? &w->part : 0;
+	if (!w)
+		return 0;
+	barrier_var(w); /* the verifier wants the check before the addition */
+	return &w->part;
 }
 
 static __always_inline __u32 dp_outer_bytes(const struct __sk_buff *skb)

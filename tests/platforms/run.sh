@@ -43,6 +43,8 @@ debian13() {
 	step 'Debian 13: make deps, make lab and make deb, with warnings as errors' $in 'make deps; make lab deb' || return
 	step 'Debian 13: apt can install the package' $in 'apt-get install --simulate ./build/edge_*.deb'
 	step "Debian 13: make demo, on this machine's kernel" $in 'make demo ARGS=--once'
+	step 'Debian 13: its own kernel loads all BPF programs' $in \
+		'tests/bpf/stats.sh && tests/vm/vm.sh --seconds 900 build/std/tests/bpf/stats' || return
 	step 'Debian 13: two nodes on its own kernel' $in \
 		"VM_CARDS=virtio-net-pci tests/vm/vm.sh --seconds 1800 'uname -srm; LAB_SLOW=8 tests/vm/test_mesh.sh'"
 	step 'Debian 13: igb, vmxnet3, bonds and VLANs on its own kernel' $in 'tests/platforms/cards.sh igb vmxnet3'
@@ -53,7 +55,7 @@ debian13() {
 arm64() {
 	local model=build/arm64/tests/bpf/test_model sandbox=build/arm64/tests/unit/cmd/test_monitor_sandbox
 	step 'arm64: cross-compile, with warnings as errors' \
-		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe,long-timers/edged} $model $sandbox || return
+		tests/platforms/make_arm64.sh all build/arm64/lab/{udpask,udpecho,failprobe,long-timers/edged,long-timers/edgemon} $model $sandbox || return
 	step 'arm64: all BPF programs against the model, the seccomp filter, and two nodes' env VM_CARDS=virtio-net-pci tests/vm/vm.sh --arch arm64 --seconds 2400 \
 		"uname -srm; SEEDS=5 $model && $sandbox && OUT=build/arm64 LAB_SLOW=16 tests/vm/test_mesh.sh"
 }
