@@ -24,6 +24,17 @@ static void print_program(const struct bpf_program *p)
 	       info.verified_insns);
 }
 
+/* The verifier skips the code of a feature that is off. */
+static void enable_features(struct dp *skel, const struct dp_kernel *kernel)
+{
+	skel->rodata->dp_has_meta = kernel->has_meta;
+	skel->rodata->dp_has_segment = 1;
+	skel->rodata->dp_has_site = 1;
+	skel->rodata->dp_has_prev = 1;
+	skel->rodata->dp_has_older = 1;
+	skel->rodata->dp_invite_port = 1;
+}
+
 int main(void)
 {
 	char text[DP_KERNEL_TEXT_MAX];
@@ -39,7 +50,7 @@ int main(void)
 	}
 	skel = dp__open();
 	if (skel)
-		skel->rodata->dp_has_meta = kernel.has_meta;
+		enable_features(skel, &kernel);
 	if (!skel || dp__load(skel)) {
 		fprintf(stderr, "the forwarder's programs can't be loaded\n");
 		dp__destroy(skel);
