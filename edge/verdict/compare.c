@@ -22,6 +22,7 @@
 /* The less the port's own past says, the more evidence the siblings must give. */
 #define EVIDENCE_WITH_LOSS 6.0f
 #define EVIDENCE_WITHOUT_LOSS 10.0f
+#define EVIDENCE_OF_MANY 20.0f /* after such a fall, one sibling that serves all flows suffices */
 
 void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct model_comparison *c,
 			  struct verdict_relation relation)
@@ -53,6 +54,9 @@ static float sibling_share(const struct verdict_port *p)
 {
 	const struct verdict_sibling *s = &p->sibling;
 
+	if (p->share.is_loss && p->share.is_witnessed && p->share.evidence >= EVIDENCE_OF_MANY &&
+	    s->peer_share_max >= SIBLING_SHARE_CLEAN)
+		return 1;
 	return (s->share_max + s->share_sum / (float)MAX(s->share_count, 1)) / 2;
 }
 
@@ -68,13 +72,6 @@ static bool has_better_sibling(const struct verdict_port *p)
 static bool has_untried_sibling(const struct verdict_port *p)
 {
 	return p->sibling.count > p->sibling.share_count;
-}
-
-/* If none of many flows has reached a candidate, their clients stay with this backend, and only other clients would move. */
-static bool awaits_candidate(const struct verdict_port *p)
-{
-	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
-	       (p->sibling.share_count || p->share.asked < FUTILE_FLOWS);
 }
 
 static bool is_comparable(const struct verdict_port *p)
@@ -106,6 +103,14 @@ static bool has_lost_clients(const struct verdict_port *p)
 		return s->is_witnessed && !p->past.was_diluted && !p->history->longest_wait_ms;
 	return s->is_loss && s->served < STANDBY_BELOW * s->expected * s->asked &&
 	       (!s->has_more_flows || s->evidence >= EVIDENCE_WITHOUT_LOSS);
+}
+
+/* If none of many flows has reached a candidate, their clients stay with this backend, and only other clients would move.
+ * Added junk is no reason to wait for a second candidate. */
+static bool awaits_candidate(const struct verdict_port *p)
+{
+	return has_untried_sibling(p) && p->sibling.share_max < SIBLING_SHARE_MIN &&
+	       (p->sibling.share_count ? has_lost_clients(p) : p->share.asked < FUTILE_FLOWS);
 }
 
 static uint64_t fault_period_ms(const struct verdict_port *p)
@@ -212,6 +217,8 @@ bool verdict_is_below_past(const struct verdict_port *p)
 	if (!s->shortfall || p->fault)
 		return s->shortfall && (s->is_witnessed || has_example);
 	if (s->shortfall == VERDICT_SHARE_NEVER && !has_example)
+		return false;
+	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
 	return s->is_lasting && verdict_share_is_proven(s);
 }

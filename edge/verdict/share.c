@@ -15,6 +15,7 @@
 #define RECENT_MS 2500u
 #define BYSTANDER_MS 8000u /* another client that was served delays a fault for so long */
 #define POLL_MAX_MS 60000u /* the longest poll that is waited for */
+#define YIELDED_FLOWS 4	   /* in one span; twice the usual number */
 #define PRECEDING_SPANS 6u
 #define PAST_FADE (1 - 1.0f / VERDICT_SPANS)
 
@@ -28,6 +29,7 @@
 #define SHARE_NEVER 0.94f
 #define SHARE_CLEAN 0.9f
 #define SHARE_LOW 0.6f
+#define OTHERS_SHARE_MAX 0.7f /* of the flows; above it, no client stands out */
 /* Late replies are independent of the present requests, so either may come next. */
 #define SHARE_SLOW 0.5f
 #define DOUBT_EVIDENCE 6   /* two flows, at a port that has served all */
@@ -109,7 +111,7 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 	add(&s->counts, &f->counts, 1);
 	s->witnesses += f->witnesses;
 	s->usual += f->is_usual ? f->witnesses : 0;
-	s->is_halved |= f->is_halved;
+	s->is_yielding |= f->is_yielding;
 	note_times(h, &f->counts, now_ms);
 	if (!f->clients.served)
 		return;
@@ -178,21 +180,27 @@ static struct window empty_window(const struct verdict_history *h)
 	return w;
 }
 
+/* The part of its flows that the port has not yielded to a candidate. */
+static float kept_share(const struct verdict_span *s)
+{
+	return s->is_yielding ? MAX(1 - YIELDED_FLOWS / s->counts.asked, 0.5f) : 1;
+}
+
 static void widen(struct window *w, const struct verdict_span *s, uint64_t now_ms)
 {
 	struct verdict_counts c = s->counts;
+	float kept;
 
 	add(&w->before, &c, -1);
 	w->spans_before--;
 	if (now_ms - s->at_ms < DUE_MS)
 		c.asked = MIN(c.asked, c.served);
-	if (c.asked <= 0 || s->is_halved)
-		c.seconds = c.asked > 0 ? c.seconds / 2 : 0;
+	kept = c.asked > 0 ? kept_share(s) : 0;
+	c.seconds *= kept;
 	add(&w->counts, &c, 1);
 	w->waiting += s->counts.asked - c.asked;
 	w->is_mixed |= c.served && w->last_short_ms;
-	if (c.asked > 0)
-		w->spans += s->is_halved ? 0.5f : 1;
+	w->spans += kept;
 	w->witnessed += fminf(s->usual, c.asked);
 	w->first_ms = s->at_ms;
 	if (!w->span_count++)
@@ -246,19 +254,22 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 	const struct verdict_counts *c = &w->counts;
 	/* Long polls are usual requests too, so a port that has them must serve far fewer. */
 	float witnessed_max = expected >= SHARE_CLEAN ? tolerated_share(expected) : FAR_BELOW;
-	struct verdict_share s = {.asked = c->asked,
-				  .served = c->served,
-				  .expected = expected,
-				  .since_ms = w->first_ms,
-				  .is_lasting = w->short_spans >= LASTING_SPANS &&
-						(!c->served || (w->is_mixed && w->is_ongoing)) &&
-						w->last_short_ms - w->first_ms >= LASTING_MS &&
-						now_ms - w->last_short_ms <= PAUSE_MS,
-				  .may_have_polls = may_have_polls(w),
-				  .is_slow = 2 * c->late > c->served,
-				  .is_witnessed =
-					  c->served ? c->served < witnessed_max * w->witnessed
-						    : w->witnessed_spans >= MIN(w->short_spans, 2)};
+	struct verdict_share s = {
+		.asked = c->asked,
+		.served = c->served,
+		.expected = expected,
+		.since_ms = w->first_ms,
+		.is_lasting = w->short_spans >= LASTING_SPANS &&
+			      (!c->served || (w->is_mixed && w->is_ongoing)) &&
+			      w->last_short_ms - w->first_ms >= LASTING_MS &&
+			      now_ms - w->last_short_ms <= PAUSE_MS,
+		.has_brief_past =
+			w->before
+				.served<RESTORED_FLOWS, .may_have_polls = may_have_polls(w),
+					.is_slow = 2 * c->late>
+					c->served,
+		.is_witnessed = c->served ? c->served < witnessed_max * w->witnessed
+					  : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
@@ -350,7 +361,7 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 	uint64_t other_served_ms = busiest == h->served_client ? h->other_served_ms : h->served_ms;
 	bool has_bystander = other_served_ms && other_served_ms + BYSTANDER_MS > h->asked_ms;
 	struct verdict_share others = {0};
-	float asked = 0, served = 0;
+	float asked = 0, served = 0, scale;
 
 	for (size_t i = 0; i < VERDICT_SAMPLES; i++) {
 		const struct verdict_clients *c = &h->sample[i].clients;
@@ -364,15 +375,14 @@ static void discount_one_client(const struct verdict_history *h, struct verdict_
 		has_bystander |= c->replied && c->replied != busiest;
 	}
 	s->has_one_client = !others.asked;
-	if (!s->served)
-		others.served = 0;
-	if (others.served && others.served / served * s->served >= tolerated_share(s->expected) *
-									   others.asked /
-									   MAX(asked, 1) * s->asked)
+	/* The samples of served flows are scaled to those of all flows. */
+	scale = s->served / MAX(served, 1) * asked / s->asked;
+	others.served *= scale;
+	if (others.served && others.served >= tolerated_share(s->expected) * others.asked &&
+	    others.asked < OTHERS_SHARE_MAX * asked)
 		s->shortfall = VERDICT_SHARE_USUAL;
 	if (!has_bystander || 2 * others.asked >= asked)
 		return;
-	others.served *= s->served / MAX(served, 1) * asked / s->asked;
 	if (verdict_share_evidence(&others, others.served ? s->expected : 1) < OTHERS_EVIDENCE)
 		s->is_loss = s->is_witnessed = false;
 }

@@ -29,9 +29,9 @@ struct verdict_counts {
 /* The new flows of one observation. */
 struct verdict_flows {
 	struct verdict_counts counts;
-	float witnesses; /* flows from clients that are usually served */
-	bool is_usual;	 /* the latest request looked like the served ones */
-	bool is_halved;	 /* the port may have yielded half of its flows */
+	float witnesses;  /* flows from clients that are usually served */
+	bool is_usual;	  /* the latest request looked like the served ones */
+	bool is_yielding; /* the port may have yielded some of its flows */
 	/* Hashes of clients, 0 = none. */
 	struct verdict_clients {
 		uint16_t asked, served; /* of a new flow */
@@ -44,7 +44,7 @@ struct verdict_history {
 		uint64_t at_ms;
 		struct verdict_counts counts;
 		float witnesses, usual; /* flows; each is a part of the one before */
-		bool is_halved;
+		bool is_yielding;
 	} span[VERDICT_SPANS]; /* newest first; a time without flows has none */
 	size_t span_count;
 	struct verdict_counts past; /* a fading sum of older spans */
@@ -83,6 +83,7 @@ struct verdict_share {
 	bool is_witnessed;   /* the usual clients have sent their usual requests */
 	bool has_more_flows; /* far more are opened than before */
 	bool has_one_client;
+	bool has_brief_past; /* too few flows were served to show whether it has long polls */
 	bool is_inherited;   /* the port has the clients of a sibling that has just failed */
 	bool may_have_polls; /* so late replies may belong to earlier flows */
 	bool has_fallen;     /* also if only one client is unserved, which is no shortfall */
