@@ -279,6 +279,7 @@ struct dp_ctl {
 DP_ASSERT_SIZE(struct dp_ctl, 48 + 32 * DP_LANS_MAX);
 #define DP_CTL_FILTER 1u   /* there are prefixes of every service in dp_filter */
 #define DP_CTL_OUTBOUND 2u /* dp_sender has entries */
+#define DP_CTL_BYPASS 4u   /* traffic to some peer goes through a third node */
 
 struct dp_port_rule {
 	__u16 lo, hi; /* ports of the service */
@@ -647,6 +648,7 @@ enum dp_ping_form {
 	DP_PING_SIZE = 5,   /* like TUNNEL, but padded to measure the path MTU */
 	DP_PING_XLAT = 6,   /* becomes an offer of dp_xlat_abi.h, which has no reply */
 	DP_PING_XLAT_AGREED = 7,
+	DP_PING_BYPASS = 8, /* like TUNNEL, through the node whose index (__u32) follows the ping */
 };
 
 /* ---- Path probes (bpf/worker/dp_path_probe.h). edged sends a datagram to DP_PING_PORT of a VIP. It holds the

@@ -110,7 +110,8 @@
 	  "edge: fragment of a reply that exceeds the MTU of the uplink")                          \
 	X(SITE_IN, "site_in", 0,                                                                   \
 	  "tunnel packet from the site's Ethernet, passed to the mesh device")                     \
-	X(MESH_RELAYED, "mesh_relayed", 0, "forwarded between two nodes that have no endpoint")    \
+	X(MESH_RELAYED, "mesh_relayed", 0,                                                         \
+	  "forwarded between two nodes that have no working tunnel")                               \
 	X(NEIGHBOUR_ANSWERED, "neighbour_answered", 0,                                             \
 	  "ARP request or neighbour solicitation for a VIP answered")                              \
 	X(PING_SENT, "ping_sent", 0, "data-path ping sent in a tunnel")                            \

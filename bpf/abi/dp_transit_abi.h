@@ -32,9 +32,13 @@ struct dp_transit_peer {
 	__u32 heard;		/* received from the peer since its last ping */
 	/* From the peer's offers (dp_xlat_abi.h). edged clears has_offered. */
 	__u8 has_offered, is_tcp_only;
-	__u16 pad;
+	__u16 bypass; /* Writer edged. */
 	__u64 xlat_until_ticks;
 };
+/* The node through which traffic goes to the peer, or 0 (bpf/prog/dp_bypass.h). */
+#define DP_BYPASS_RELAY(bypass) ((bypass) % DP_NODE_MAX)
+#define DP_BYPASS_ADMITTED 0x8000U /* the peer's traffic may come through a third node */
+_Static_assert(DP_NODE_MAX <= DP_BYPASS_ADMITTED, "the flag is no part of an index");
 
 /* The handshake lanes of services with return=direct (bpf/worker/dp_return.h). */
 struct dp_return_marks {

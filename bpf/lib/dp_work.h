@@ -105,6 +105,8 @@ struct dp_path {
 	__u32 mss_overhead; /* tunnel that replies will go through, 0 = none */
 	__u32 hook;	    /* enum dp_reply_hook, on the way out */
 	__u32 packets;	    /* that it stands for; making room forgets it */
+	__u32 relay_idx;    /* of a packet from the mesh device; 0 = it came directly */
+	__u32 pad;
 };
 
 /* What dp_nat() writes. */

@@ -206,7 +206,8 @@ static __always_inline enum dp_step dp_xlat_send(struct __sk_buff *skb, const st
 	int rc;
 
 	if (!peer || bpf_jiffies64() >= peer->xlat_until_ticks || wrap->seq ||
-	    (flags & ~DP_GRE_F_REPLY) || (peer->is_tcp_only && l4_proto != IPPROTO_TCP) ||
+	    DP_BYPASS_RELAY(peer->bypass) || (flags & ~DP_GRE_F_REPLY) ||
+	    (peer->is_tcp_only && l4_proto != IPPROTO_TCP) ||
 	    (dp_has_site && dp_l2_of(wrap->node_idx, node)))
 		return DP_GO;
 	bytes = wrap->segment_bytes + dp_overhead(host, node->addr, 0);

@@ -12,6 +12,7 @@
 #include "bpf/lib/dp_site.h"
 #include "bpf/lib/dp_work.h"
 #include "bpf/lib/dp_xlat.h"
+#include "bpf/prog/dp_bypass.h"
 
 #define DP_MERGED_MAX 64u /* datagrams that the kernel's GRO merges into one packet */
 #define DP_PING_NONE (~0u)
@@ -149,7 +150,7 @@ static __always_inline int dp_is_tunnel_ping(struct __sk_buff *skb, const struct
 }
 
 /* Sends such a ping back, or hands this node's own ping to edged as a reply. */
-/* Work: reads path, tunnel; changes embed, pkt. */
+/* Work: reads path, tunnel; changes bytes, embed, pkt. */
 __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
@@ -175,9 +176,12 @@ __noinline enum dp_end dp_ping_in(struct __sk_buff *skb)
 		return DP_OUT(DP_R_PING_STRAY, TC_ACT_SHOT);
 	rc = dp_ping_reflect(skb, w->path.l2, w->tunnel.inner_off, DP_GRE_KEY_PING_BACK,
 			     ~marks->heard);
+	if (!rc && w->path.relay_idx &&
+	    dp_bypass_out(skb, w->tunnel.from_idx, w->path.relay_idx, 1))
+		rc = DP_R_ENCAP_FAILED;
 	if (rc)
 		return DP_OUT(rc, TC_ACT_SHOT);
-	if (form != DP_PING_SIZE)
+	if (form != DP_PING_SIZE && form != DP_PING_BYPASS)
 		marks->heard = 0;
 	skb->mark = host->gre_mark;
 	return DP_OUT(DP_R_PING_ANSWERED, dp_send_mesh(host));
@@ -214,16 +218,16 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 {
 	struct dp_host *host = dp_host_get();
 	struct dp_work *w = dp_work_get();
-	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, *node_idx;
+	__u32 form = w ? dp_ping_form(skb, &w->pkt) : DP_PING_NONE, *node_idx, relay_idx;
 	enum dp_reason rc;
 
-	if (!host || !w || form < DP_PING_TUNNEL || form > DP_PING_XLAT_AGREED ||
+	if (!host || !w || form < DP_PING_TUNNEL || form > DP_PING_BYPASS ||
 	    !dp_is_mesh_addr(host, w->pkt.src))
 		return DP_GO;
 	node_idx = dp_known_get(w->pkt.dst);
 	if (!node_idx)
 		return form != DP_PING_TUNNEL ? DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT) : DP_GO;
-	if (form >= DP_PING_XLAT)
+	if (form == DP_PING_XLAT || form == DP_PING_XLAT_AGREED)
 		return dp_xlat_offer(skb, *node_idx, form == DP_PING_XLAT_AGREED);
 	w->wrap = (struct dp_wrap){.node_idx = *node_idx,
 				   .key = DP_GRE_KEY_PING,
@@ -232,7 +236,14 @@ __noinline enum dp_step dp_ping_out(struct __sk_buff *skb)
 				   .segment_bytes = w->pkt.l3_bytes};
 	if (form == DP_PING_SITE)
 		return dp_ping_out_site(skb, w);
+	relay_idx = form == DP_PING_SIZE ? dp_bypass_relay(*node_idx) : 0;
+	if (form == DP_PING_BYPASS &&
+	    bpf_skb_load_bytes(skb, w->pkt.l4_off + sizeof(struct udphdr) + sizeof(struct dp_ping),
+			       &relay_idx, sizeof(relay_idx)))
+		return DP_STOP(DP_R_PING_STRAY, TC_ACT_SHOT);
 	rc = dp_encap(skb, DP_BARE);
+	if (!rc && relay_idx && dp_bypass_out(skb, *node_idx, relay_idx, 1))
+		rc = DP_R_PING_STRAY;
 	return rc ? DP_STOP(rc, TC_ACT_SHOT) : DP_STOP(DP_R_PING_SENT, dp_send_mesh(host));
 }
 

@@ -125,6 +125,8 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb);
+	if (w->path.relay_idx && !dp_bypass_admits(w->tunnel.from_idx))
+		return DP_OUT(DP_R_GRE_UNKNOWN_PEER, TC_ACT_SHOT);
 	dp_mark_heard(w->tunnel.from_idx);
 	dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
 			 dp_segment_bytes(skb, &w->pkt));
@@ -149,6 +151,7 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
 	w->path.l2 = dp_mesh_l2;
 	w->path.is_mesh = 1;
+	w->path.relay_idx = 0;
 	if (is_restored)
 		return dp_mesh_inner(skb, w, 1);
 	if (!dp_skb_is_ip(skb))
@@ -167,7 +170,9 @@ static __always_inline enum dp_end dp_mesh_in_run(struct __sk_buff *skb)
 		return dp_ping_answer(skb, form);
 	if (w->pkt.l4_proto != DP_NH_GRE)
 		return DP_OUT(DP_R_MESH_PASS, TC_ACT_UNSPEC);
-	out = dp_mesh_l2 ? DP_GO : dp_parts_join(skb);
+	out = dp_mesh_l2 ? DP_GO : dp_bypass_in(skb);
+	if (out == DP_GO && !dp_mesh_l2)
+		out = dp_parts_join(skb);
 	return out == DP_GO ? dp_mesh_inner(skb, w, 0) : dp_end_of(out);
 }
 
@@ -247,6 +252,22 @@ __noinline enum dp_end dp_tunnel_out(struct __sk_buff *skb)
 	return sent;
 }
 
+/* The last step of a marked packet, so that its parts and clones take the relay too. */
+static __always_inline enum dp_end dp_tunnel_leave(struct __sk_buff *skb)
+{
+	enum dp_end end = dp_tunnel_out(skb);
+	struct dp_ctl *ctl = dp_ctl_get();
+	__u32 node_idx, relay_idx;
+
+	if (!ctl || !(ctl->flags & DP_CTL_BYPASS) || dp_xlat_token(skb) >= 0)
+		return end;
+	node_idx = dp_tunnel_to(skb);
+	relay_idx = dp_bypass_relay(node_idx);
+	return relay_idx && dp_bypass_out(skb, node_idx, relay_idx, 0)
+		       ? DP_OUT(DP_R_ENCAP_FAILED, TC_ACT_SHOT)
+		       : end;
+}
+
 static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 {
 	struct dp_work *w = dp_work_get();
@@ -257,7 +278,7 @@ static __always_inline enum dp_end dp_mesh_out_run(struct __sk_buff *skb)
 
 	if (host && host->gre_mark && skb->mark == host->gre_mark)
 		return dp_mesh_l2 ? DP_OUT(DP_R_MESH_OUT_MARKED, TC_ACT_UNSPEC)
-				  : dp_tunnel_out(skb);
+				  : dp_tunnel_leave(skb);
 	if (dp_xlat_token(skb) >= 0)
 		return DP_OUT(DP_R_GRE_UNMARKED, TC_ACT_SHOT);
 	if (!w || !dp_skb_is_ip(skb))

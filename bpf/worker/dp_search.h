@@ -219,13 +219,14 @@ __noinline enum dp_step dp_search_begin(__u32 first_idx)
 	return dp_search_ask(w, w->search.node_idx);
 }
 
-/* The node in the note does not have the flow. DP_IS_HOP; DP_GO: no candidate is left; or the end. */
-static __always_inline enum dp_step dp_search_advance(struct dp_work *w, struct dp_flow_note *note)
+/* Asks the next candidate other than `except_idx`. DP_IS_HOP; DP_GO: no candidate is left; or the end. */
+static __always_inline enum dp_step dp_search_advance(struct dp_work *w, struct dp_flow_note *note,
+						      __u32 except_idx)
 {
 	w->search.formers = note->formers;
 	w->search.cursor = note->cursor;
 	w->search.has_skipped = !!(note->state & DP_NOTE_SKIPPED);
-	w->search.except_idx = note->away_idx;
+	w->search.except_idx = except_idx;
 	if ((note->state & DP_NOTE_EDGE) && dp_hop_may_have(w, note->edge_idx))
 		w->search.node_idx = note->edge_idx;
 	else if (!dp_search_next())
@@ -245,6 +246,15 @@ static __always_inline void dp_search_renew(const struct dp_work *w, struct dp_f
 		note->state |= DP_NOTE_EDGE;
 }
 
+/* A node that is not reached can neither serve the connection nor send it back. It is asked again after all others. */
+static __always_inline int dp_search_is_stuck(const struct dp_work *w,
+					      const struct dp_flow_note *note)
+{
+	return dp_is_midstream(&w->pkt) && !dp_hop_is_open(note->away_idx) &&
+	       note->cursor <= DP_PASS_SKIPPED * DP_WORKER_BITS &&
+	       note->away_idx != w->tunnel.from_idx;
+}
+
 /* Sends a packet of a noted flow on. DP_IS_HOP; DP_GO: no worker has the flow; or the end. */
 static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct dp_flow_note *note,
 						     __u32 is_assured)
@@ -258,7 +268,11 @@ static __always_inline enum dp_step dp_search_follow(struct dp_work *w, struct d
 		dp_search_renew(w, note);
 	if (!dp_hop_may_have(w, note->away_idx) ||
 	    (dp_second_marks(w) && w->tunnel.from_idx == note->away_idx))
-		return dp_search_advance(w, note);
+		return dp_search_advance(w, note, note->away_idx);
+	if (is_later && dp_search_is_stuck(w, note)) {
+		note->state = DP_NOTE_SKIPPED;
+		return dp_search_advance(w, note, 0);
+	}
 	if (dp_second_marks(w)) {
 		if (note->state / DP_NOTE_LATE >= DP_SEARCH_LATE_MAX)
 			return DP_STOP(DP_R_SEARCH_LIMITED, TC_ACT_SHOT);

@@ -370,6 +370,7 @@ static void put_choice(const struct ctl_look *l, const struct route_entry *en,
 	const struct route_view *v = l->v.view;
 	const struct route_backend *b = &v->backend[ch->backend_idx];
 	const struct route_node *n = &v->node[b->node_idx];
+	const char *relay = agent_bypass_relay(l->cfg->agent, &n->node.mesh_addr);
 	char spec[CTL_SPEC_MAX], use[ROUTE_USE_TEXT_MAX];
 
 	ctl_map(o);
@@ -379,7 +380,12 @@ static void put_choice(const struct ctl_look *l, const struct route_entry *en,
 	ctl_key_uint(o, "tier", ch->tier);
 	ctl_key_bool(o, "is_used", ch->why == ROUTE_USED);
 	ctl_key_bool(o, "is_panic", ch->is_panic);
-	ctl_key_text(o, "use", route_use_text(v, en, ch, use));
+	route_use_text(v, en, ch, use);
+	if (*relay)
+		snprintf(use + strlen(use), sizeof(use) - strlen(use), "; reached through %s",
+			 relay);
+	ctl_key_text(o, "use", use);
+	ctl_key_text(o, "relay", relay);
 	ctl_put_share(v, en, ch, o);
 	ctl_key_text(o, "health", route_health_text(b->health));
 	ctl_key_bool(o, "is_summary", n->is_summary);

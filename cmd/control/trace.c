@@ -211,7 +211,7 @@ static bool tell_id(struct teller *w)
 static void tell_way(struct teller *w)
 {
 	const struct dp_trace *t = w->t;
-	const char *node = node_name(w, t->node_idx);
+	const char *node = node_name(w, t->node_idx), *relay;
 	struct ip_addr addr;
 	char ip[IP_TEXT_MAX];
 
@@ -228,6 +228,9 @@ static void tell_way(struct teller *w)
 			     ? "encapsulated and sent in XDP"
 			     : "encapsulated in TC and sent on the mesh interface",
 		     t->mesh_mtu);
+	relay = agent_bypass_relay(w->l->cfg->agent, &addr);
+	if (*relay)
+		step(w, "way", "that tunnel has failed, so the packet goes through %s", relay);
 }
 
 static void tell_edge(struct teller *w)

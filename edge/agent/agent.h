@@ -143,6 +143,8 @@ uint64_t agent_data_heard_ms(const struct agent *a,
 enum prober_site agent_site_state(const struct agent *a, const struct ip_addr *mesh_addr);
 /* "translated" or "gre", as negotiated during the latest traffic with that node. "" before any traffic. */
 const char *agent_tunnel_format(const struct agent *a, const struct ip_addr *mesh_addr);
+/* The name of the node through which traffic goes around a broken tunnel, or "". */
+const char *agent_bypass_relay(const struct agent *a, const struct ip_addr *mesh_addr);
 uint32_t agent_path_mtu(const struct agent *a, const struct ip_addr *mesh_addr); /* 0 = unknown */
 /* Does the peer answer on the site path, but not through the tunnel? */
 bool agent_is_site_only(const struct agent *a, const uint8_t mesh_addr[16]);

@@ -68,6 +68,11 @@ static void ping_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 		pr->send_cb(p, DP_PING_SITE, stamp, pr->arg);
 }
 
+static void ping_bypass(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
+{
+	pr->send_cb(p, DP_PING_BYPASS, path_send(&p->bypass.path, now_ms), pr->arg);
+}
+
 static bool is_due(struct prober *pr, const struct path *path, uint32_t interval_ms,
 		   uint64_t now_ms)
 {
@@ -84,6 +89,16 @@ void prober_ask(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 		ping_tunnel(pr, p, now_ms);
 	if (p->site_state == PROBER_SITE_USED && !is_within(p->site.sent_ms, GAP_MS, now_ms))
 		ping_site(pr, p, now_ms);
+	if (p->bypass.is_used && !is_within(p->bypass.path.sent_ms, GAP_MS, now_ms))
+		ping_bypass(pr, p, now_ms);
+}
+
+void prober_bypass_answer(struct prober *pr, struct prober_peer *p, uint32_t relay_idx,
+			  struct path_stamp stamp, uint64_t now_ms)
+{
+	pr->answered_ms = now_ms;
+	if (bypass_answer(&p->bypass, relay_idx, stamp, now_ms))
+		note_life(pr, p, now_ms);
 }
 
 void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, struct path_stamp stamp,
@@ -139,7 +154,8 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	struct path *path = &p->tunnel;
 
 	path_judge(path, is_within(p->heard_ms, HEARD_MS, now_ms) ? grace_ms : 0, now_ms);
-	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent && !p->is_lossy)
+	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent && !p->is_lossy &&
+	    !p->bypass.is_used)
 		return;
 	/* The verdict needs an answer from another peer, so all of them are pinged. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))
@@ -147,7 +163,7 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	pr->quick_count += is_quick;
 	if (is_quick || is_within(pr->unsure_ms, QUICK_MS, now_ms) || is_loss_in_doubt(p, now_ms))
 		interval_ms = pr->quick_ms;
-	else if (has_traffic || (path->is_silent && facts->is_up))
+	else if (has_traffic || p->bypass.is_used || (path->is_silent && facts->is_up))
 		interval_ms = RETRY_MS;
 	if (is_due(pr, path, interval_ms, now_ms))
 		ping_tunnel(pr, p, now_ms);
@@ -179,19 +195,36 @@ static void step_site(struct prober *pr, struct prober_peer *p, uint64_t now_ms)
 		ping_site(pr, p, now_ms);
 }
 
+static void step_bypass(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
+			uint64_t now_ms)
+{
+	struct bypass *b = &p->bypass;
+	bool was_used = b->is_used, is_busy = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
+	uint32_t interval_ms = is_busy && b->relay_idx ? pr->quick_ms : RETRY_MS;
+
+	bypass_step(b, &p->tunnel, facts->may_bypass && p->site_state != PROBER_SITE_USED, now_ms);
+	if (b->is_used != was_used)
+		p->mtu.sent_ms = 0;
+	if (!b->relay_idx && !p->tunnel.is_silent)
+		interval_ms = GAP_MS;
+	if (b->is_wanted && is_due(pr, &b->path, interval_ms, now_ms))
+		ping_bypass(pr, p, now_ms);
+}
+
 static void step_mtu(struct prober *pr, struct prober_peer *p, const struct prober_facts *facts,
 		     uint64_t now_ms)
 {
+	const struct path *way = p->bypass.is_used ? &p->bypass.path : &p->tunnel;
 	struct path_mtu_facts path = {
 		.device_bytes = pr->mesh.device_mtu,
 		.interval_ms = MAX(MTU_IDLE_MS, pr->mesh.peer_count * MTU_IDLE_PER_PEER_MS),
-		.timeout_ms = path_timeout_ms(&p->tunnel)};
+		.timeout_ms = path_timeout_ms(way)};
 	struct path_mtu_ping ping[2];
 	unsigned int count;
 
-	if (p->tunnel.is_silent)
+	if (way->is_silent)
 		p->mtu.sent_ms = 0; /* the peer may return on another line */
-	if (!facts->is_mapped || !p->has_tunnel_answer || p->tunnel.is_silent ||
+	if (!facts->is_mapped || !(p->has_tunnel_answer || p->bypass.is_used) || way->is_silent ||
 	    path.device_bytes < DP_MTU_MIN || pr->size_pings >= SIZE_PINGS_MAX)
 		return;
 	if (!p->mtu.bytes || is_within(p->traffic_ms, TRAFFIC_MS, now_ms))
@@ -214,7 +247,7 @@ static void step_offer(struct prober *pr, struct prober_peer *p, const struct pr
 		p->offer_heard_ms = now_ms;
 		p->offer_misses = 0;
 	}
-	if (!facts->may_translate || p->site_state == PROBER_SITE_USED ||
+	if (!facts->may_translate || p->bypass.is_used || p->site_state == PROBER_SITE_USED ||
 	    !is_within(p->traffic_ms, TRAFFIC_MS, now_ms))
 		return;
 	is_agreed = is_within(p->offer_heard_ms, DP_XLAT_LEASE_MS, now_ms);
@@ -236,7 +269,7 @@ static void step_offer(struct prober *pr, struct prober_peer *p, const struct pr
 /* If no peer answers any ping while gossip works, a firewall on this machine drops the pings. Traffic bypasses that firewall. */
 static bool is_cut(const struct prober *pr, const struct prober_peer *p)
 {
-	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED)
+	if (!p->tunnel.is_silent || p->site_state == PROBER_SITE_USED || p->bypass.is_used)
 		return false;
 	return p->is_cut || !pr->mesh.is_gossip_answered ||
 	       (!p->tunnel.answers && is_own_line_proven(pr, &p->tunnel));
@@ -271,13 +304,14 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 		p->heard_ms = now_ms;
 	p->report.is_busy = pr->mesh.has_choice && is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	step_tunnel(pr, p, facts, now_ms);
+	step_bypass(pr, p, facts, now_ms);
 	step_mtu(pr, p, facts, now_ms);
 	step_offer(pr, p, facts, now_ms);
 	if (pr->mesh.has_site || p->site_state != PROBER_SITE_NONE)
 		step_site(pr, p, now_ms);
 	p->is_cut = is_cut(pr, p);
 	p->is_lossy = p->site_state != PROBER_SITE_USED && !p->tunnel.is_silent &&
-		      path_is_lossy(&p->tunnel, p->is_lossy);
+		      !p->bypass.is_used && path_is_lossy(&p->tunnel, p->is_lossy);
 	p->is_narrow =
 		p->site_state != PROBER_SITE_USED && p->mtu.bytes && p->mtu.bytes < DP_MTU_MIN;
 	report(p, now_ms);

@@ -8,6 +8,7 @@
 #define EDGE_PROBER_PROBER_H
 
 #include "bpf/abi/dp_abi.h"
+#include "edge/prober/bypass.h"
 #include "edge/prober/path.h"
 #include "edge/prober/path_mtu.h"
 #include "gossip/gossip.h"
@@ -22,6 +23,7 @@ enum prober_site {
 /* A record starts as PROBER_PEER_INIT. */
 struct prober_peer {
 	struct path tunnel, site;
+	struct bypass bypass;
 	struct path_mtu
 		mtu; /* of the tunnel. The caller passes the replies to path_mtu_answer(). */
 	uint64_t traffic_ms; /* when client traffic last went in either direction */
@@ -64,6 +66,7 @@ struct prober_facts {
 	bool has_large;		  /* some of it may exceed DP_MTU_MIN */
 	bool is_mapped;		  /* the maps have it */
 	bool is_up;		  /* by its membership */
+	bool may_bypass;	  /* its edged is alive */
 	bool is_watched;	  /* it is pinged even without traffic */
 	bool is_partner;	  /* VIPs move if it fails, even without traffic */
 	bool may_translate;	  /* this node accepts its translated packets */
@@ -91,6 +94,9 @@ void prober_step(struct prober *pr, struct prober_peer *p, const struct prober_f
 /* form: as it came from the network. */
 void prober_answer(struct prober *pr, struct prober_peer *p, uint32_t form, struct path_stamp stamp,
 		   uint64_t now_ms);
+/* A ping of the form DP_PING_BYPASS has returned through this relay. */
+void prober_bypass_answer(struct prober *pr, struct prober_peer *p, uint32_t relay_idx,
+			  struct path_stamp stamp, uint64_t now_ms);
 /* Pings the peer now. Its next sign of life calls life_cb once. */
 void prober_ask(struct prober *pr, struct prober_peer *p, uint64_t now_ms);
 

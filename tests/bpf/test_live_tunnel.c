@@ -247,6 +247,50 @@ static void test_translated_when_for_another_node_then_relayed_only_without_endp
 	assert_string_equal(seen.dst, "ed00:0:300::");
 }
 
+/* ---- A bypass. The fixture plays all three nodes: take_part() returns each packet as if its receiver had sent it. */
+
+static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
+{
+	enum { RELAY = BF_NODE_NO_ADDR, RELAY_HOST = 9 };
+	struct dp_transit_peer *peer = admit_peers(state);
+	struct dp_ctl ctl;
+	uint32_t zero = 0;
+
+	assert_int_equal(bpf_map_lookup_elem(bf_map(live.b, "dp_ctl"), &zero, &ctl), 0);
+	ctl.flags |= DP_CTL_BYPASS;
+	assert_int_equal(bpf_map_update_elem(bf_map(live.b, "dp_ctl"), &zero, &ctl, 0), 0);
+	set_path_mtu(PATH_MTU);
+	for (int n = 0; n < 2 * CASES; n++) {
+		uint32_t edge_idx = n & OUTER6 ? BF_NODE_V6 : BF_NODE_V4;
+		size_t count = n < CASES ? 1 : 2, source_end = n & OUTER6 ? 23 : 15;
+		struct pkt_seen seen;
+		struct pkt_spec p = open_flow(n, &seen);
+		struct part part[2];
+
+		bf_set_node(live.b, RELAY, n & OUTER6 ? "fd99::9" : "10.99.0.9", 0, DP_NODE_UP);
+		peer[edge_idx].bypass = RELAY;
+		p.payload = count == 1 ? 100 : 1300;
+		live_send_frame(live.ct, &p, LIVE_UP_MAC);
+		for (size_t i = 0; i < count; i++) {
+			take_part(&part[i]);
+			assert_int_equal(part[i].bytes[source_end], RELAY_HOST);
+		}
+		for (size_t i = 0; i < count; i++) {
+			give_part(&part[i]);
+			take_part(&part[i]);
+			assert_int_equal(part[i].bytes[source_end], edge_idx);
+		}
+		for (size_t i = 0; i < 2 * count; i++) {
+			peer[RELAY].bypass = i < count ? 0 : DP_BYPASS_ADMITTED;
+			give_part(&part[i % count]);
+		}
+		live_recv_frame(live.up, &seen, "the relayed reply");
+		assert_int_equal(seen.payload, p.payload);
+		assert_int_equal(bf_reason(live.b, DP_R_GRE_UNKNOWN_PEER), n + 1);
+		assert_int_equal(bf_reason(live.b, DP_R_REPLY_OUT), n + 1);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -261,6 +305,8 @@ int main(void)
 		cmocka_unit_test_setup(
 			test_translated_when_for_another_node_then_relayed_only_without_endpoints,
 			live_setup),
+		cmocka_unit_test_setup(test_bypass_then_one_hop_and_only_from_a_doubted_peer,
+				       live_setup),
 	};
 
 	return cmocka_run_group_tests(tests, live_group_setup, live_group_teardown);

@@ -56,6 +56,25 @@ static void test_search_when_worker_is_suspect_then_it_is_asked_last(void **stat
 	}
 }
 
+static void test_search_when_the_asked_worker_is_lost_then_the_others_are_asked(void **state)
+{
+	FOR_TCP(c)
+	{
+		struct bf *b = begin(state, c);
+		struct bf_in in = from_edge(c, 40000, ACK);
+		struct bf_in back = from_worker(c, &in, c->edge, FINAL);
+
+		expect_asked(b, c, &in, c->prev);
+		bf_set_node_state(b, c->prev, DP_NODE_SUSPECT);
+		pass_time(b, 1);
+		expect_asked(b, c, &in, c->edge);
+		/* The lost worker may have the connection, so it is not reset here. */
+		expect_asked(b, c, &back, c->prev);
+		pass_time(b, 1);
+		expect_asked(b, c, &in, c->prev);
+	}
+}
+
 /* An edge may notice a repaired tunnel before this worker does. */
 static void test_search_when_a_given_up_edge_names_itself_then_it_is_asked(void **state)
 {
@@ -578,6 +597,8 @@ int main(void)
 		cmocka_unit_test(
 			test_search_when_connection_is_unknown_then_near_and_far_are_asked),
 		cmocka_unit_test(test_search_when_row_has_former_owner_then_it_is_asked_first),
+		cmocka_unit_test(
+			test_search_when_the_asked_worker_is_lost_then_the_others_are_asked),
 		cmocka_unit_test(test_search_when_worker_is_suspect_then_it_is_asked_last),
 		cmocka_unit_test(test_search_when_a_given_up_edge_names_itself_then_it_is_asked),
 		cmocka_unit_test(test_search_when_note_is_old_then_it_starts_over),

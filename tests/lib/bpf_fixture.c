@@ -133,8 +133,8 @@ void bf_set_backend(struct bf *b, uint32_t backend_idx, enum dp_be_state state, 
 	put(b, "dp_backend", &backend_idx, &word);
 }
 
-static void set_node(struct bf *b, uint32_t idx, const char *addr, uint16_t flags,
-		     enum dp_node_state state)
+void bf_set_node(struct bf *b, uint32_t idx, const char *addr, uint16_t flags,
+		 enum dp_node_state state)
 {
 	struct dp_node n = {.state = state, .node_num = idx * 1000, .flags = flags};
 	struct dp_addr_key key;
@@ -300,10 +300,10 @@ static void fill(struct bf *b)
 	memset(&ports, 0, sizeof(ports));
 	bf_set_host(b, &h);
 	bf_set_self(b, &s);
-	set_node(b, BF_SELF, "10.99.0.1", DP_NODE_SELF, DP_NODE_UP);
-	set_node(b, BF_NODE_V4, "10.99.0.2", 0, DP_NODE_UP);
-	set_node(b, BF_NODE_V6, "fd99::3", 0, DP_NODE_UP);
-	set_node(b, BF_NODE_NO_ADDR, NULL, 0, DP_NODE_UP);
+	bf_set_node(b, BF_SELF, "10.99.0.1", DP_NODE_SELF, DP_NODE_UP);
+	bf_set_node(b, BF_NODE_V4, "10.99.0.2", 0, DP_NODE_UP);
+	bf_set_node(b, BF_NODE_V6, "fd99::3", 0, DP_NODE_UP);
+	bf_set_node(b, BF_NODE_NO_ADDR, NULL, 0, DP_NODE_UP);
 	for (uint32_t i = 1; i < BF_SVC_END; i++) {
 		const struct svc_row *w = &world[i];
 		struct dp_svc svc = {

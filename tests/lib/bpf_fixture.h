@@ -147,6 +147,8 @@ void bf_sums(const struct bf *b, const char *map, size_t value_bytes, uint32_t c
 	     uint64_t *ret_sum);
 void bf_addr(const char *text, uint8_t addr[16]);
 void bf_set_backend(struct bf *b, uint32_t backend_idx, enum dp_be_state state, uint32_t node_idx);
+void bf_set_node(struct bf *b, uint32_t idx, const char *addr, uint16_t flags,
+		 enum dp_node_state state);
 void bf_set_node_state(struct bf *b, uint32_t node_idx, enum dp_node_state state);
 enum { BF_SENT = 1, BF_HEARD = 2 };
 unsigned int bf_take_marks(struct bf *b, uint32_t node_idx); /* reads and clears them */

@@ -98,10 +98,11 @@ bool model_search_follow(struct model_step *s, struct model_flow *f, uint32_t ed
 {
 	if (!model_is_midstream(&s->p))
 		return false;
-	/* The search goes on past a node that is gone. A relay's note of the client depends on time. */
+	/* The search goes on past a node that is gone. Leaving a suspect node, and a relay's note of the client, depend on time. */
 	s->a->is_unknown = s->p.frag != MODEL_WHOLE ||
 			   !may_be_there(s->w, f->svc_idx, f->away_idx) ||
-			   (f->is_followed && s->w->svc[f->svc_idx].hash == DP_HASH_SOURCE);
+			   (f->is_followed && (s->w->svc[f->svc_idx].hash == DP_HASH_SOURCE ||
+					       s->w->node[f->away_idx].state != DP_NODE_UP));
 	f->is_followed = true;
 	f->edge_idx = edge_idx;
 	s->hop_idx = f->away_idx;

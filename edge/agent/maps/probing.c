@@ -23,12 +23,45 @@ struct cookie {
 };
 _Static_assert(sizeof(struct cookie) == sizeof(((struct dp_ping *)0)->cookie), "fills the field");
 
+struct bypass_ping {
+	struct dp_ping ping;
+	uint32_t relay_idx;
+};
+
 static struct gossip_addr address_of(const struct prober_peer *record)
 {
 	struct gossip_addr addr = {.port = DP_PING_PORT};
 
 	memcpy(addr.ip, ((const struct probed *)record)->addr.b, sizeof(addr.ip));
 	return addr;
+}
+
+static struct dp_ping ping_of(const struct prober_peer *record, enum dp_ping_form form,
+			      struct cookie cookie)
+{
+	struct dp_ping ping = {.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(form)};
+
+	cookie.secret = ((const struct probed *)record)->secret;
+	memcpy(ping.cookie, &cookie, sizeof(cookie));
+	return ping;
+}
+
+static void send_bypass_pings(const struct agent *a, const struct prober_peer *record,
+			      struct path_stamp stamp)
+{
+	struct bypass_ping out = {
+		.ping = ping_of(record, DP_PING_BYPASS, (struct cookie){.stamp = stamp})};
+	uint32_t relay_idx[1 + AGENT_RELAY_KINDS] = {record->bypass.relay_idx};
+	const struct gossip_addr to = address_of(record);
+	size_t count = relay_idx[0] != 0;
+
+	if (bypass_is_searching(&record->bypass, agent_now_ms(a)))
+		count += agent_bypass_candidates(a, (const struct probed *)record,
+						 relay_idx + count);
+	for (size_t i = 0; i < count; i++) {
+		out.relay_idx = relay_idx[i];
+		gossip_loop_send_ping(a->loop, &to, (const uint8_t *)&out, sizeof(out));
+	}
 }
 
 /* tunnel_bytes: the size of the encapsulated ping, 0 = no padding. */
@@ -43,9 +76,7 @@ static void send_ping(const struct agent *a, const struct prober_peer *record,
 		uint8_t padded[PING_BYTES_MAX];
 	} out;
 
-	cookie.secret = ((const struct probed *)record)->secret;
-	out.ping = (struct dp_ping){.magic_be = htonl(DP_PING_MAGIC_BE), .form_be = htonl(form)};
-	memcpy(out.ping.cookie, &cookie, sizeof(cookie));
+	out.ping = ping_of(record, form, cookie);
 	gossip_loop_send_ping(a->loop, &to, out.padded,
 			      tunnel_bytes > headers ? tunnel_bytes - headers : sizeof(out.ping));
 }
@@ -55,8 +86,11 @@ static void send_cb(struct prober_peer *record, enum dp_ping_form form, struct p
 {
 	const struct agent *a = arg;
 
-	send_ping(a, record, form, (struct cookie){.stamp = stamp},
-		  form == DP_PING_SITE ? a->maps->probing.prober.mesh.device_mtu : 0);
+	if (form == DP_PING_BYPASS)
+		send_bypass_pings(a, record, stamp);
+	else
+		send_ping(a, record, form, (struct cookie){.stamp = stamp},
+			  form == DP_PING_SITE ? a->maps->probing.prober.mesh.device_mtu : 0);
 }
 
 static void size_cb(struct prober_peer *record, struct path_mtu_ping ping, void *arg)
@@ -101,6 +135,7 @@ bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uin
 	struct probed *p = agent_probed(a, from->ip);
 	struct cookie cookie;
 	struct dp_ping ping;
+	uint32_t relay_idx = 0;
 
 	if (!p || len < sizeof(ping) || from->port != DP_PING_PORT)
 		return false;
@@ -109,7 +144,12 @@ bool agent_ping_reply(struct agent *a, const struct gossip_addr *from, const uin
 	if (ping.magic_be != htonl(DP_PING_MAGIC_BE) || ping.kind_be != htonl(1) ||
 	    cookie.secret != p->secret)
 		return false;
-	if (ping.form_be == htonl(DP_PING_SIZE))
+	if (ping.form_be == htonl(DP_PING_BYPASS) && len >= sizeof(struct bypass_ping))
+		memcpy(&relay_idx, buf + sizeof(ping), sizeof(relay_idx));
+	if (relay_idx && relay_idx < DP_NODE_MAX)
+		prober_bypass_answer(&a->maps->probing.prober, &p->record, relay_idx, cookie.stamp,
+				     agent_now_ms(a));
+	else if (ping.form_be == htonl(DP_PING_SIZE))
 		path_mtu_answer(&p->record.mtu, cookie.size);
 	else
 		prober_answer(&a->maps->probing.prober, &p->record, ntohl(ping.form_be),
@@ -240,6 +280,9 @@ void agent_probing_update(struct agent *a, const struct route_node *partner)
 			continue;
 		p->pass = s->pass;
 		p->id = n->id;
+		p->is_edge = n->node.is_edge;
+		memcpy(p->region, n->node.region, sizeof(p->region));
+		p->facts.may_bypass = n->state == GOSSIP_ALIVE;
 		p->facts.is_up = route_node_is_up(n);
 		/* A region that has only our summary knows our edges, but not all of our workers. */
 		p->facts.is_watched = !n->is_summary || a->cfg.self.is_edge;
@@ -294,6 +337,9 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 
 	if (idx)
 		traffic = mapw_take_traffic(a->maps->mapw, idx);
+	p->node_idx = idx;
+	if (idx && !p->facts.is_mapped)
+		agent_bypass_adopt(a, p);
 	p->facts.is_mapped = idx;
 	p->facts.has_sent = traffic.has_sent;
 	p->facts.has_heard = traffic.has_heard;
@@ -301,13 +347,16 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	p->facts.may_translate = idx && admit_translated(a, p, idx) && is_fwd_up;
 	prober_step(&a->maps->probing.prober, &p->record, &p->facts, now_ms);
 	p->is_translated = p->facts.may_translate && p->record.has_agreed &&
+			   !p->record.bypass.is_used &&
 			   mapw_transit(a->maps->mapw)->peer[idx].xlat_until_ticks;
 	if (p->record.may_lack_prefix) {
 		p->is_prefix_due = true;
 		agent_invalidate(a, AGENT_PEERS, AGENT_LAZY);
 	}
-	if (idx)
+	if (idx) {
 		agent_transit_peer(a, p, idx);
+		agent_bypass_write(a, p);
+	}
 	/* Until the path has been measured, or the peer proves too old for that, the value of an earlier edged stays. */
 	if (idx &&
 	    (p->record.mtu.bytes || (p->record.tunnel.answers && !p->record.has_tunnel_form)))
@@ -329,7 +378,7 @@ static void step(struct agent *a, struct probed *p, bool is_fwd_up, uint64_t now
 	if (p->record.is_lossy != was_lossy || p->record.is_narrow != was_narrow)
 		agent_invalidate(a, AGENT_WORLD, AGENT_SOON);
 	if (p->record.tunnel.misses >= FILTERED_MISSES && !a->maps->probing.has_warned &&
-	    p->record.tunnel.is_silent && !p->record.is_cut &&
+	    p->record.tunnel.is_silent && !p->record.is_cut && !p->record.bypass.is_used &&
 	    p->record.site_state != PROBER_SITE_USED) {
 		agent_log("warn", "tunnels_unwatched",
 			  "why=\"gossip works, but no node answers pings to UDP port %u\"",
@@ -343,6 +392,7 @@ void agent_probing_tick(struct agent *a, bool is_fwd_up)
 	struct agent_probing *s = &a->maps->probing;
 	struct prober_mesh mesh = {.peer_count = HASH_COUNT(a->view->probed),
 				   .has_choice = s->has_choice};
+	bool has_bypass = false;
 	struct dp_host host;
 
 	/* In a new mesh, no node can answer before there is a flow seed. */
@@ -357,11 +407,15 @@ void agent_probing_tick(struct agent *a, bool is_fwd_up)
 		gossip_core_unanswered_ms(a->core, agent_now_ms(a)) < UNANSWERED_MS;
 	prober_begin(&s->prober, &mesh);
 	s->has_told_core = false;
-	for (struct probed *p = a->view->probed; p; p = p->hh.next)
+	for (struct probed *p = a->view->probed; p; p = p->hh.next) {
 		if (p->pass)
 			step(a, p, is_fwd_up, agent_now_ms(a));
-	if (a->maps->plan)
+		has_bypass |= p->record.bypass.is_used;
+	}
+	if (a->maps->plan) {
 		agent_transit_self(a);
+		mapw_set_flag(a->maps->mapw, DP_CTL_BYPASS, has_bypass);
+	}
 	if (s->has_told_core)
 		agent_pump(a);
 }

@@ -43,7 +43,8 @@ void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx)
 	p->facts.has_large =
 		(marks->tunnel.tried | marks->heard) & DP_LANES_OF_SIZES & ~SMALL_SIZES;
 	/* A lost ping takes the peer's marks with it. */
-	if (path->is_silent || path->misses > PATH_RTTS || path_is_lossy(path, p->record.is_lossy))
+	if (path->is_silent || p->record.bypass.is_used || path->misses > PATH_RTTS ||
+	    path_is_lossy(path, p->record.is_lossy))
 		facts.excused = ALL_LANES;
 	if (marks->tunnel.passed & DP_LANE_REPORT)
 		facts.marks = take(&marks->tunnel);

@@ -101,6 +101,10 @@ struct probed {
 	struct transit tunnel;
 	struct ip_addr addr;
 	struct node_id id;
+	uint32_t node_idx; /* in the maps, 0 = none */
+	uint32_t named_relay_idx;
+	char region[MODEL_NAME_MAX], relay_name[MODEL_NAME_MAX];
+	bool is_edge;
 	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
 	uint32_t secret;      /* a reply must return it */
 	uint64_t pass;	      /* the last one that found the node in the view, 0 = none has */

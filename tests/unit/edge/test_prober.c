@@ -19,8 +19,9 @@ struct line {
 	struct prober_peer peer;
 	struct prober_facts facts;
 	uint32_t rtt_ms, loss_pct, site_loss_pct, mtu;
+	uint32_t relay_idx; /* the only node that reaches both ends, or 0 */
 	bool drops_gre, is_old;
-	unsigned int sent[DP_PING_XLAT_AGREED + 1], lives;
+	unsigned int sent[DP_PING_BYPASS + 1], lives;
 };
 
 static struct {
@@ -47,6 +48,12 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 
 	(void)arg;
 	l->sent[form]++;
+	if (form == DP_PING_BYPASS) {
+		bool is_tried = p->bypass.relay_idx == l->relay_idx ||
+				bypass_is_searching(&p->bypass, net.now_ms);
+
+		loss_pct = l->relay_idx && is_tried ? 0 : 100;
+	}
 	if ((uint32_t)rand_r(&net.seed) % 100 < loss_pct ||
 	    (form == DP_PING_TUNNEL && (l->drops_gre || l->is_old)))
 		return;
@@ -80,6 +87,9 @@ static void tick(void)
 	for (const struct reply *r = net.reply; r < net.reply + net.reply_count; r++) {
 		if (r->at_ms <= net.now_ms && r->form == DP_PING_SIZE)
 			path_mtu_answer(&r->line->peer.mtu, r->size);
+		else if (r->at_ms <= net.now_ms && r->form == DP_PING_BYPASS)
+			prober_bypass_answer(&net.prober, &r->line->peer, r->line->relay_idx,
+					     r->stamp, r->at_ms);
 		else if (r->at_ms <= net.now_ms)
 			prober_answer(&net.prober, &r->line->peer, r->form, r->stamp, r->at_ms);
 		else
@@ -168,6 +178,53 @@ static void test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return
 		assert_in_range(until_cut(l, false, 1000), 100, 300);
 		run(1000 + round * TICK_MS);
 	}
+}
+
+static void test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached(void **state)
+{
+	(void)state;
+	for (uint32_t rtt_ms = 0; rtt_ms <= 300; rtt_ms += 75) {
+		struct line *l = begin(2, true);
+
+		l->facts.may_bypass = true;
+		l->relay_idx = 7;
+		l->rtt_ms = rtt_ms;
+		run(3000);
+		l->sent[DP_PING_BYPASS] = 0;
+		run(30000);
+		assert_int_equal(l->sent[DP_PING_BYPASS], 0);
+		/* A tunnel that flaps does not get the traffic back. */
+		for (int flap = 0; flap < 5; flap++) {
+			l->loss_pct = 100;
+			assert_int_equal(until_cut(l, true, 1500), NEVER);
+			l->loss_pct = 0;
+			run(BYPASS_STABLE_MS - 1000);
+			assert_true(l->peer.bypass.is_used && l->peer.bypass.is_admitted);
+		}
+		run(2500);
+		assert_false(l->peer.bypass.is_used);
+		run(60000);
+		assert_false(l->peer.bypass.is_admitted);
+	}
+}
+
+static void test_bypass_when_its_relay_fails_then_another_or_cut(void **state)
+{
+	struct line *l = begin(2, true);
+
+	(void)state;
+	l->relay_idx = 7;
+	l->loss_pct = 100;
+	run(3000);
+	assert_true(l->peer.is_cut); /* the peer's edged is not alive */
+	l->facts.may_bypass = true;
+	assert_in_range(until_cut(l, false, 3000), 0, 600);
+	run(1000);
+	l->relay_idx = 8;
+	assert_int_equal(until_cut(l, true, 3000), NEVER);
+	assert_int_equal(l->peer.bypass.relay_idx, 8);
+	l->relay_idx = 0;
+	assert_in_range(until_cut(l, true, 3000), 0, 900);
 }
 
 static void test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon(void **state)
@@ -541,6 +598,8 @@ int main(void)
 		cmocka_unit_test(test_pace_when_no_decision_depends_on_it_then_slow),
 		cmocka_unit_test(
 			test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return),
+		cmocka_unit_test(test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached),
+		cmocka_unit_test(test_bypass_when_its_relay_fails_then_another_or_cut),
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_an_idle_peer_answers_at_any_moment_then_soon),
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* Offers the prober nodes that may relay traffic around a broken tunnel, and puts its choice into the maps and the log. */
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "edge/agent/maps/maps.h"
+#include "edge/base/log.h"
+
+static bool can_relay(const struct agent *a, const struct probed *relay, const struct probed *to)
+{
+	const struct path *tunnel = &relay->record.tunnel;
+
+	return relay != to && relay->node_idx && tunnel->answers && !tunnel->is_silent &&
+	       !path_is_late(tunnel, agent_now_ms(a)) && !relay->record.bypass.is_used &&
+	       ip_is_v4(&relay->addr) == ip_is_v4(&to->addr);
+}
+
+size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
+			       uint32_t ret_node_idx[AGENT_RELAY_KINDS])
+{
+	uint32_t seen[AGENT_RELAY_KINDS] = {0}, chosen[AGENT_RELAY_KINDS] = {0};
+	unsigned int seed = randombytes_random();
+	size_t count = 0;
+
+	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
+		enum agent_relay_kind kind = AGENT_RELAY_ELSEWHERE;
+
+		if (!strcmp(p->region, a->cfg.self.region))
+			kind = AGENT_RELAY_HERE;
+		else if (!strcmp(p->region, to->region))
+			kind = AGENT_RELAY_THERE;
+		else if (p->is_edge)
+			kind = AGENT_RELAY_EDGE_ELSEWHERE;
+		if (can_relay(a, p, to) && (uint32_t)rand_r(&seed) % ++seen[kind] == 0)
+			chosen[kind] = p->node_idx;
+	}
+	for (size_t kind = 0; kind < AGENT_RELAY_KINDS; kind++)
+		if (chosen[kind])
+			ret_node_idx[count++] = chosen[kind];
+	return count;
+}
+
+static uint16_t *entry_of(const struct agent *a, const struct probed *p)
+{
+	return &mapw_transit(a->maps->mapw)->peer[p->node_idx].bypass;
+}
+
+void agent_bypass_adopt(const struct agent *a, struct probed *p)
+{
+	p->record.bypass.relay_idx = DP_BYPASS_RELAY(*entry_of(a, p));
+	p->record.bypass.is_used = p->record.bypass.relay_idx;
+}
+
+static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)
+{
+	char name[MODEL_NAME_MAX];
+
+	p->relay_name[0] = 0;
+	for (const struct probed *relay = a->view->probed; relay_idx && relay;
+	     relay = relay->hh.next)
+		if (relay->node_idx == relay_idx)
+			snprintf(p->relay_name, sizeof(p->relay_name), "%s",
+				 agent_node_name(a, &relay->id, name));
+	if (relay_idx && !p->relay_name[0])
+		return;
+	p->named_relay_idx = relay_idx;
+	if (p->record.is_cut)
+		return;
+	agent_log(relay_idx ? "warn" : "info", "bypass", "node=%s relay=%s",
+		  agent_node_name(a, &p->id, name), relay_idx ? p->relay_name : "none");
+	agent_say(a, "tunnel", &a->self, name, "is reached %s%s",
+		  relay_idx ? "through " : "directly again", p->relay_name)
+		->tone = relay_idx ? REPORT_BAD : REPORT_GOOD;
+}
+
+void agent_bypass_write(struct agent *a, struct probed *p)
+{
+	const struct bypass *b = &p->record.bypass;
+	uint32_t relay_idx = b->is_used ? b->relay_idx : 0;
+	uint16_t entry = (uint16_t)(relay_idx | (b->is_admitted ? DP_BYPASS_ADMITTED : 0));
+
+	if (*entry_of(a, p) != entry)
+		*entry_of(a, p) = entry;
+	if (relay_idx != p->named_relay_idx)
+		name_relay(a, p, relay_idx);
+}
+
+const char *agent_bypass_relay(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	const struct probed *p = agent_probed(a, mesh_addr->b);
+
+	return p ? p->relay_name : "";
+}

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+#include "edge/prober/bypass.h"
+
+#define FAILING_MISSES 3u
+#define BROKEN_MISSES 8u
+#define FAILING_MS 100u /* beyond the timeout; the next answers make up for a single lost ping */
+#define ADMITTED_MS (6 * (uint64_t)BYPASS_STABLE_MS) /* the peer may return later than this node */
+
+static bool is_failing(const struct path *path, uint64_t now_ms)
+{
+	return path->is_silent || (path->misses >= FAILING_MISSES &&
+				   now_ms >= path->asked_ms + path_timeout_ms(path) + FAILING_MS);
+}
+
+void bypass_step(struct bypass *b, const struct path *tunnel, bool may_begin, uint64_t now_ms)
+{
+	bool fails = is_failing(tunnel, now_ms);
+	/* An answer through the relay shows that neither end has paused, so no further wait is needed. */
+	bool is_broken =
+		tunnel->is_silent || (fails && tunnel->misses >= BROKEN_MISSES + path_lost(tunnel));
+
+	/* A relay that an earlier edged has left in the maps stays until the tunnel has been measured. */
+	if (fails || (b->is_used && !tunnel->answers))
+		b->failing_ms = now_ms;
+	path_judge(&b->path, 0, now_ms);
+	if (b->path.is_silent)
+		b->relay_idx = 0;
+	b->is_used = b->relay_idx &&
+		     (is_broken || (b->is_used && now_ms < b->failing_ms + BYPASS_STABLE_MS));
+	b->is_wanted = b->is_used || (fails && may_begin);
+	b->is_admitted = b->failing_ms && now_ms < b->failing_ms + ADMITTED_MS;
+	if (b->is_wanted)
+		return;
+	b->relay_idx = 0;
+	b->path = (struct path){.seq = b->path.seq, .answered_seq = b->path.seq};
+}
+
+bool bypass_is_searching(const struct bypass *b, uint64_t now_ms)
+{
+	return !b->relay_idx || is_failing(&b->path, now_ms);
+}
+
+bool bypass_answer(struct bypass *b, uint32_t relay_idx, struct path_stamp stamp, uint64_t now_ms)
+{
+	if (!path_answer(&b->path, stamp, now_ms))
+		return false;
+	/* A search passes many nodes that do not reach the peer. Those pings are no losses of the new relay. */
+	if (relay_idx != b->relay_idx)
+		b->path.losses = 0;
+	b->relay_idx = relay_idx;
+	b->path.is_silent = false;
+	return true;
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
+/* edge/prober/bypass.h - decides when traffic to a peer goes through a third node, the relay. Pure.
+ *
+ * While the tunnel is late, pings go to the peer through other nodes. The first node through which one returns is the relay.
+ * It is therefore known when the tunnel counts as broken, and no flow has to move. Each direction has its own relay.
+ * Times are monotonic milliseconds. A zeroed struct has no relay.
+ */
+#ifndef EDGE_PROBER_BYPASS_H
+#define EDGE_PROBER_BYPASS_H
+
+#include "edge/prober/path.h"
+
+#define BYPASS_STABLE_MS 10000u /* traffic returns to a tunnel that has worked for so long */
+
+struct bypass {
+	struct path path;    /* through the relay */
+	uint64_t failing_ms; /* when the tunnel was last failing */
+	uint32_t relay_idx;  /* in the maps; 0 = none works */
+	bool is_used;
+	bool is_wanted;	  /* it needs pings */
+	bool is_admitted; /* the peer may have a reason to use a relay */
+};
+
+/* may_begin: the peer's edged runs, and can find a way back. */
+void bypass_step(struct bypass *b, const struct path *tunnel, bool may_begin, uint64_t now_ms);
+/* Should the next ping also try other relays? */
+bool bypass_is_searching(const struct bypass *b, uint64_t now_ms);
+/* Returns false if the answer is not needed, or a quicker relay has brought it already. */
+bool bypass_answer(struct bypass *b, uint32_t relay_idx, struct path_stamp stamp, uint64_t now_ms);
+
+#endif

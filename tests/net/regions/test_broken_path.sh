@@ -1,0 +1,89 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
+# The path between ams and nyc fails, while both reach fra. Flows inside a region notice nothing, and the others go through fra.
+# GOSSIP=summaries selects that mode.
+# Long: traffic returns only to a path that has been stable
+. tests/net/net.sh
+. tests/lab/paths.sh
+NEAR=198.51.100.1 FAR=198.51.100.2 BULK=198.51.100.3 BULK6=2001:db8:100::3
+lab_up
+for region in ams nyc fra; do lab_region $region; done
+lab_client c ams
+for node in ams-1 ams-2 nyc-1 fra-1 fra-2; do
+	lab_node $node ${node%-*}
+	LAB_EXTRA[$node]=$'[regions]\nmode = '${GOSSIP:-flat}$'\n'
+done
+lab_distances
+lab_mesh
+lab_start_all
+lab_ctl ams-1 service add near --vip $NEAR --port udp/7000 --port tcp/7000 >/dev/null
+lab_ctl ams-1 service add far --vip $FAR --port udp/7000 --port tcp/7000 >/dev/null
+lab_ctl ams-1 service add bulk --vip $BULK --vip $BULK6 --port tcp/7001 --port udp/7001 >/dev/null
+for node in ams-1 ams-2 nyc-1; do
+	lab_app "flows-$node" $node "$OUT/lab/flows" serve 7000 $node
+	soon lab_ctl $node backend add near "$(lab_addr4 $node):7000"
+done
+lab_app echo-tcp nyc-1 socat -t 60 TCP6-LISTEN:7001,fork,reuseaddr EXEC:cat
+lab_app echo-udp nyc-1 socat UDP6-RECVFROM:7001,fork PIPE
+soon lab_ctl nyc-1 backend add far "$(lab_addr4 nyc-1):7000"
+for address in "$(lab_addr4 nyc-1)" "[$(lab_addr6 nyc-1)]"; do soon lab_ctl nyc-1 backend add bulk "$address:7001"; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 6; done
+
+answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
+hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
+	mkfifo "$LAB_DIR/$1.in"
+	lab_app "$1" c sh -c "exec $OUT/lab/flows hold $2 7000 $3 $4 <>$LAB_DIR/$1.in >>$LAB_DIR/$1.out"
+}
+go_on() { # NAME: all 60 flows are answered, and none was lost or moved
+	: >"$LAB_DIR/$1.out"
+	echo report >"$LAB_DIR/$1.in"
+	soon grep -q '}$' "$LAB_DIR/$1.out" &&
+		is "$(jq -r '"\(.flows) open, \([.by[] | .lost + .moved] | add) harmed"' "$LAB_DIR/$1.out")" '60 open, 0 harmed'
+}
+all_go_on() { go_on near && go_on far; }
+relay() { lab_ctl "$1" --json route show "$2" | jq -r --arg to "$3" 'first(.. | objects | select(.node == $to) | .relay // empty)'; } # NODE SERVICE WORKER
+goes_through() { like "$(relay ams-1 far nyc-1)" "$1" && like "$(relay nyc-1 near ams-1)" "$1"; }                                     # PATTERN
+echoes() { # BYTES WAIT-SECONDS SOCAT-ADDRESS
+	head -c "$1" /dev/urandom >"$LAB_DIR/sent"
+	lab_in c socat -t "$2" - "$3" <"$LAB_DIR/sent" | cmp - "$LAB_DIR/sent"
+}
+weigh() { lab_ctl "$1" backend set near "$(lab_addr4 "$1"):7000" --weight "$2"; } # NODE WEIGHT
+suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
+
+ok 'the clients of ams are served in nyc' soon answers
+hold near $NEAR 20 40
+hold far $FAR 0 60
+ok 'flows work before the cut' all_go_on
+before=$(suspicions)
+
+lab_separate ams nyc
+ok 'control: ams-1 cannot reach nyc-1' eval "! lab_in ams-1 socat -u /dev/null TCP:$(lab_addr4 nyc-1):7000,connect-timeout=1"
+ok 'weights change during the cut' weigh ams-2 10
+ok 'both ends use a node in fra' soon goes_through 'fra-?'
+ok 'new flows are served' soon answers
+ok 'route show names the relay' like "$(lab_ctl ams-1 route show far)" '*reached through fra-?*'
+ok 'trace names it' like "$(lab_ctl ams-1 trace tcp 192.0.2.1:1 $FAR:7000)" '*goes through fra-?*'
+ok 'weights change again' eval 'weigh ams-2 1000 && weigh nyc-1 10'
+for vip in $BULK "[$BULK6]"; do
+	ok "bulk data to $vip returns intact" echoes 300000 60 "TCP:$vip:7001"
+	ok '... and so does a datagram above the MTU' soon echoes 3000 1 "UDP:$vip:7001"
+done
+ok 'all flows go on' all_go_on
+ok 'no node is suspected' is "$(suspicions)" "$before"
+
+lab_kill ams-1 edged KILL
+ok 'the way works without edged' go_on far
+lab_start ams-1 edged
+ok '... and after its restart' eval 'soon goes_through "fra-?" && all_go_on'
+
+first=$(relay ams-1 far nyc-1)
+lab_in r-fra ip link set "$first" down
+ok 'the other node in fra replaces a failed relay' soon goes_through "fra-$((3 - ${first#fra-}))"
+ok '... and all flows go on' all_go_on
+
+lab_reconnect
+ok 'traffic returns to the repaired path' soon goes_through ''
+lab_cut_path nyc ams
+ok 'a one-way cut is bypassed too' soon goes_through 'fra-?'
+ok '... and all flows go on' all_go_on
+tap_end
