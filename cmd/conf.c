@@ -394,6 +394,7 @@ const struct key conf_keys[] = {
 	{"edge", "public", LIST(public_if, public_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"edge", "vip_prefix", LIST(vip_prefix, vip_prefix_count), .parse = parse_prefix,
 	 .want = "ADDRESS/LENGTH without host bits"},
+	{"edge", "announce", 0, parse_switch, AT(announces_prefix), .on = "prefix", .want = "vips or prefix", .def = "vips"},
 	{"edge", "share", LIST(share, share_count), .parse = parse_share,
 	 .want = "an IPv4 or IPv6 address of this machine (at most one per family)"},
 	{"edge", "segment", 0, parse_segment, AT(segment), .want = "none, or " WANT_NAME},

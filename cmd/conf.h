@@ -10,7 +10,7 @@
  *              endpoint (ADDR:PORT | none) and wireguard_pub (base64): this node's, for managed; wireguard_key (its private key's file: edgefwd makes
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
  *              service_writers * (all, or node ids, blanks between)
- * [edge]       public * (interface pattern), vip_prefix *, share * (address), segment (name | none), floating_hook (path),
+ * [edge]       public * (interface pattern), vip_prefix *, announce (vips | prefix), share * (address), segment (name | none), floating_hook (path),
  *              floating_user (edge-hook), floating_timeout (90)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
@@ -66,6 +66,7 @@ struct conf {
 	size_t public_count;
 	struct ip_prefix vip_prefix[CONF_PATTERNS_MAX];
 	size_t vip_prefix_count;
+	bool announces_prefix;
 	char segment[MODEL_NAME_MAX]; /* "": not set, or none */
 	bool is_routed;		      /* segment = none */
 	char floating_hook[CONF_TEXT_MAX], floating_user[32];

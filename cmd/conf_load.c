@@ -183,6 +183,11 @@ static int check_whole(struct load *l)
 	if (c->segment[0] && !c->vip_prefix_count)
 		return err_set(l->e, -EINVAL, "%s: [edge] segment requires the key vip_prefix",
 			       l->path);
+	if (c->announces_prefix && (c->segment[0] || !c->vip_prefix_count))
+		return err_set(l->e, -EINVAL,
+			       "%s: [edge] announce = prefix requires vip_prefix, and cannot be "
+			       "used with a segment",
+			       l->path);
 	if (c->floating_hook[0] && !c->segment[0])
 		return err_set(l->e, -EINVAL, "%s: [edge] floating_hook requires segment = NAME",
 			       l->path);

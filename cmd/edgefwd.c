@@ -157,6 +157,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.share_count = conf->share_count,
 		.vip_prefix = conf->vip_prefix,
 		.vip_prefix_count = conf->vip_prefix_count,
+		.announces_prefix = conf->announces_prefix,
 		.is_wireguard_managed = conf->wireguard_managed,
 		.read_underlay = host_underlay_read,
 		.invite_port = invite_port(conf),

@@ -173,7 +173,10 @@ static int drain(struct agent *agent, const struct ctl_args *a, const struct don
 	struct agent_order order = {
 		.author = a->author, .reason = a->reason, .seconds = a->seconds};
 
-	(void)e;
+	if (a->edge_only && a->backends_only)
+		return err_set(e, -EINVAL, "--edge-only cannot be used with --backends-only");
+	if (a->edge_only || a->backends_only)
+		order.part = a->edge_only ? MODEL_DRAIN_EDGE : MODEL_DRAIN_BACKENDS;
 	agent_drain(agent, d->verb->scope, a->name, d->verb->is_drained, &order, d->cb, d->arg);
 	return 0;
 }

@@ -17,11 +17,13 @@ void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o)
 		char what[CTL_SPEC_MAX + 16];
 		size_t noun = strcspn(key, "/");
 
-		if (!v->is_drained || !key[noun] || (v->expires_unix_s && !left_ms))
+		if (!(v->is_drained || v->part) || !key[noun] || (v->expires_unix_s && !left_ms))
 			continue;
 		snprintf(what, sizeof(what), "%.*s %s", (int)noun, key, key + noun + 1);
 		ctl_map(o);
 		ctl_key_text(o, "what", what);
+		if (v->is_drained != model_override_drains_edge(v))
+			ctl_key_text(o, "drained_part", v->is_drained ? "backends" : "edge");
 		ctl_key_text(o, "by", v->author);
 		ctl_key_text(o, "why", v->reason);
 		ctl_key_uint_or_nil(o, "left_ms", v->expires_unix_s, left_ms);

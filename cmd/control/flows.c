@@ -211,6 +211,7 @@ int ctl_drain_progress(const struct ctl_args *a, struct ctl_ask *ask, struct err
 {
 	struct agent_drain_request request = {.spec = a->has & CTL_BIT(spec) ? a->spec : NULL,
 					      .node = a->name,
+					      .is_edge_only = a->edge_only,
 					      .asks_edges = a->verb[0]};
 
 	if (!request.spec == !(a->has & CTL_BIT(name)))

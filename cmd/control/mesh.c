@@ -54,7 +54,8 @@ static int read_endpoint(const struct ctl_args *a, uint16_t port, struct endpoin
 /* The text comes from another node and is pasted into a shell, so each value is quoted. Returns false if it is unusable. */
 static bool write_setup(const struct model_node *n, char *to)
 {
-	static const char *const option[] = {" --segment '", " --bridge '", " --containers '"};
+	static const char *const option[] = {" --segment '", " --bridge '", " --containers '",
+					     " --announce '"};
 	char copy[MODEL_SETUP_MAX], *rest = memcpy(copy, n->setup, sizeof(copy));
 
 	if (!copy[0] || strpbrk(copy, "'\\"))

@@ -161,7 +161,8 @@ static void copy_shares(const struct conf *c, struct model_node *self)
 /* A segment is wrong without its floating hook, which a new machine does not have. */
 static void copy_setup(const struct conf *c, struct model_node *self)
 {
-	char text[sizeof(c->segment) + sizeof(c->bridge) + sizeof(c->container_allow) + 2];
+	char text[sizeof(c->segment) + sizeof(c->bridge) + sizeof(c->container_allow) +
+		  sizeof(";;;prefix")];
 	char *at = stpcpy(text, c->is_routed && c->vip_prefix_count ? "none" : c->segment);
 
 	at = stpcpy(at, ";");
@@ -170,6 +171,7 @@ static void copy_setup(const struct conf *c, struct model_node *self)
 	at = stpcpy(at, ";");
 	for (size_t i = 0; i < c->container_allow_count; i++)
 		at = stpcpy(stpcpy(at, i ? "," : ""), c->container_allow[i]);
+	at = stpcpy(at, c->announces_prefix ? ";prefix" : "");
 	if (at - text < MODEL_SETUP_MAX && !c->floating_hook[0])
 		memcpy(self->setup, text, (size_t)(at - text));
 }
@@ -216,6 +218,7 @@ static int open_agent(struct daemon *d, struct err *e)
 				 .public_if = c->public_if,
 				 .public_count = c->public_count,
 				 .is_routed = c->is_routed,
+				 .announces_prefix = c->announces_prefix,
 				 .segment.is_floating = c->floating_hook[0],
 				 .mesh_device = c->mesh_device,
 				 .writers = &d->writers,

@@ -81,7 +81,7 @@ int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struc
 {
 	char lost[256], what[400];
 
-	if (!l->is_forced) {
+	if (!l->is_forced && !l->args.edge_only) {
 		find_lost(l, c, lost, sizeof(lost));
 		snprintf(what, sizeof(what),
 			 "no usable backend will be left for %s, so all new flows will be dropped",

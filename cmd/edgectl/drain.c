@@ -28,7 +28,7 @@ static int ask_progress(const struct wait *w, bool asks_edges, const msgpack_obj
 {
 	struct ctl_args a = w->target;
 
-	a.has &= CTL_BIT(spec) | CTL_BIT(name);
+	a.has &= CTL_BIT(edge_only) | CTL_BIT(spec) | CTL_BIT(name);
 	a.has |= asks_edges ? CTL_BIT(verb) : 0;
 	snprintf(a.verb, sizeof(a.verb), "edges");
 	return ectl_call(w->client, "drain.progress", &a, ret_result, e);
@@ -201,6 +201,8 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 	if (!is_empty(result)) {
 		show_failure(&w, result);
 		*ret_exit = ECTL_REFUSED;
+	} else if (!l->is_json && l->args.edge_only) {
+		puts("drained: the announcements have changed, and the backends stay in use");
 	} else if (!l->is_json) {
 		show_end(result);
 	}

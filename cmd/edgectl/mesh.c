@@ -288,6 +288,14 @@ static int check_segment(const struct mesh_node_options *o, struct err *e)
 			o->segment);
 	if (o->segment && !o->vip_prefix.count)
 		return err_set(e, -EINVAL, "--segment requires --vip-prefix PREFIX");
+	if (o->announce && strcmp(o->announce, "vips") != 0 && strcmp(o->announce, "prefix") != 0)
+		return err_set(e, -EINVAL, "--announce: got '%.60s', expected vips or prefix",
+			       o->announce);
+	if (o->announce &&
+	    (!o->vip_prefix.count || (o->segment && strcmp(o->segment, "none") != 0)))
+		return err_set(
+			e, -EINVAL,
+			"--announce requires --vip-prefix, and cannot be used with a segment");
 	if (hook && (!o->segment || !strcmp(o->segment, "none")))
 		return err_set(e, -EINVAL, "--floating-hook requires --segment NAME");
 	if (hook &&
@@ -359,6 +367,8 @@ static void show_tokens(const msgpack_object *r)
 	 NODE_LIST(public_if)},                                                                    \
 	{"vip-prefix", "PREFIX", "range of VIPs that this edge may announce",                      \
 	 NODE_LIST(vip_prefix)},                                                                   \
+	{"announce", "vips|prefix", "announce only VIPs (default), or also each whole --vip-prefix", \
+	 NODE(announce)},                                                                          \
 	{"share", "ADDRESS", "address of this machine (or auto, auto6) for the VIP shared; makes this node an edge", \
 	 NODE(share), .is_repeatable = true, .max = MODEL_SHARE_ADDRS_MAX},                        \
 	{"segment", "NAME",                                                                        \

@@ -20,7 +20,7 @@
 /* The options of `mesh init` and `mesh join`. A text that was not given is NULL. */
 struct mesh_node_options {
 	const char *region, *name, *endpoint;
-	const char *segment, *floating_hook;
+	const char *announce, *segment, *floating_hook;
 	const char *cluster;	     /* init only */
 	const char *token, *replace; /* join only */
 	struct ectl_texts public_if, vip_prefix, share, uplink, bridge, containers;

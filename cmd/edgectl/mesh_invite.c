@@ -46,6 +46,8 @@ static bool write_edge_options(FILE *f, const char *socket)
 	}
 	for (size_t i = 0; i < c.vip_prefix_count; i++)
 		fprintf(f, " --vip-prefix %s", ip_prefix_text(&c.vip_prefix[i], text));
+	if (c.announces_prefix)
+		fputs(" --announce prefix", f);
 	if (c.vip_prefix_count && (c.segment[0] || c.is_routed))
 		fprintf(f, " --segment %s", c.is_routed ? "none" : c.segment);
 	if (c.floating_hook[0]) {

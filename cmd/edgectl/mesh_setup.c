@@ -232,6 +232,8 @@ static void write_conf(const struct mesh_setup *s, const char *key_file, FILE *f
 		fputs("\n[edge]\n", f);
 		write_list(f, "public", &o->public_if);
 		write_list(f, "vip_prefix", &o->vip_prefix);
+		if (o->announce)
+			fprintf(f, "announce = %s\n", o->announce);
 		if (o->segment)
 			fprintf(f, "segment = %s\n", o->segment);
 		if (o->floating_hook)

@@ -25,8 +25,9 @@ static void put_node(struct ectl_table *t, const struct row *row, bool has_versi
 	bool is_edge = ectl_bool(n, "is_edge"), is_worker = ectl_bool(n, "is_worker");
 
 	ectl_cell(t, "%s%s", row->name, ectl_bool(n, "is_self") ? " *" : "");
-	ectl_cell(t, "%s%s%s", ectl_node_state(n, text),
+	ectl_cell(t, "%s%s%s%s%s", ectl_node_state(n, text),
 		  ectl_bool(n, "is_drained") ? ", drained" : "",
+		  ectl_has(n, "drained_part") ? " " : "", ectl_str(n, "drained_part"),
 		  ectl_bool(n, "is_removed") ? ", removed" : "");
 	ectl_cell(t, "%s", ectl_span(n, "since_ms", age));
 	ectl_cell(t, "%s",
@@ -127,6 +128,12 @@ static void show_node(const msgpack_object *r)
 	ectl_line("reported %s ago", ectl_span(r, "row_ms", age));
 }
 
+/* clang-format off */
+#define PART_OPTIONS \
+	{"edge-only", NULL, "move clients to other edges, and keep using the backends", ECTL_FLAG(edge_only)}, \
+	{"backends-only", NULL, "drain the backends, and keep announcing", ECTL_FLAG(backends_only)}
+/* clang-format on */
+
 const struct ectl_command ectl_node_commands[] = {
 	{.noun = "node",
 	 .verb = "list",
@@ -149,7 +156,7 @@ const struct ectl_command ectl_node_commands[] = {
 		    "that still arrive.",
 	 .example = "edgectl node drain fra-1 --reason reboot --wait=10m",
 	 .positional = {{"NODE", ECTL_PARAM(name)}},
-	 .option = {ECTL_DRAIN_OPTIONS},
+	 .option = {PART_OPTIONS, ECTL_DRAIN_OPTIONS},
 	 .options_bytes = sizeof(struct ectl_drain_options),
 	 .check = ectl_check_author,
 	 .run = ectl_drain,
@@ -190,11 +197,11 @@ const struct ectl_command ectl_region_commands[] = {
 	 .verb = "drain",
 	 .method = "region.drain",
 	 .help = "Stop sending new flows to a region's backends. Open flows continue.",
-	 .details = "The region's edges stop announcing VIPs. They forward the packets that still "
-		    "arrive.",
+	 .details = "The region's edges send routers to other regions. They forward the packets "
+		    "that still arrive.",
 	 .example = "edgectl region drain fra --reason maintenance --seconds 2h",
 	 .positional = {{"REGION", ECTL_PARAM(name)}},
-	 .option = {ECTL_DRAIN_OPTIONS},
+	 .option = {PART_OPTIONS, ECTL_DRAIN_OPTIONS},
 	 .options_bytes = sizeof(struct ectl_drain_options),
 	 .check = ectl_check_author,
 	 .run = ectl_drain,

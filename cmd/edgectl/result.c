@@ -161,7 +161,8 @@ void ectl_show_drains(const msgpack_object *r, const char *only)
 			continue;
 		ectl_text(d, "by", by);
 		ectl_text(d, "why", why);
-		ectl_line("drained: %s%s%s, %s%s%s%s", what, by[0] ? " by " : "", by,
+		ectl_line("drained: %s%s%s%s%s, %s%s%s%s", ectl_str(d, "drained_part"),
+			  ectl_has(d, "drained_part") ? " of " : "", what, by[0] ? " by " : "", by,
 			  ectl_has(d, "left_ms") ? "expires in " : "until it is undrained",
 			  ectl_has(d, "left_ms") ? ectl_span(d, "left_ms", left) : "",
 			  why[0] ? ": " : "", why);

@@ -62,6 +62,8 @@
 	X(no_outbound, NUMBER, 1)                                                                  \
 	X(standby, NUMBER, 1)                                                                      \
 	X(no_standby, NUMBER, 1)                                                                   \
+	X(edge_only, NUMBER, 1)                                                                    \
+	X(backends_only, NUMBER, 1)                                                                \
 	X(max_conns, TEXT, 24)                                                                     \
 	X(max_client_conns, TEXT, 24)                                                              \
 	X(items, VALUE, 0)
@@ -95,7 +97,7 @@ struct ctl_args {
 	char proto[8], src[80], dst[80], cid[41], node[MODEL_NAME_MAX];
 	uint64_t weight, every, count, seconds, after, load, prune, follow_host, any_container,
 		service_ports, outbound, no_outbound, proxy_protocol, limit, standby, no_standby,
-		lifetime;
+		edge_only, backends_only, lifetime;
 	char proxy[MODEL_PROXY_MAX], max_conns[24], max_client_conns[24];
 	bool is_root; /* the caller; the server sets it */
 	struct ctl_value items;

@@ -267,6 +267,7 @@ static void free_all(struct agent *a)
 	poison_close(a->poison);
 	free(a->link->peers);
 	free(a->link->vip);
+	free(a->link->candidate);
 	resolver_reset(&a->view->own.resolver);
 	free(a->view->host.entry);
 	underlay_done(&a->view->underlay);

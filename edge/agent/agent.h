@@ -80,6 +80,7 @@ struct agent_config {
 	underlay_read_fn read_underlay;
 	struct model_segment segment; /* the name, "" = none, and is_floating */
 	bool is_routed;		      /* segment = none */
+	bool announces_prefix;
 	/* subnets_read() and its arguments, borrowed; NULL = the public interfaces have no subnets */
 	int (*read_subnets)(const char (*pattern)[SUBNETS_PATTERN_MAX], size_t pattern_count,
 			    struct subnets *ret_subnets);
@@ -207,6 +208,7 @@ void agent_backend_rm(struct agent *a, const char *spec, agent_cb cb, void *arg)
 struct agent_order {
 	const char *author, *reason; /* may be NULL */
 	uint64_t seconds;	     /* it stands, 0 = until taken back */
+	enum model_drain_part part;
 };
 void agent_backend_drain(struct agent *a, const char *spec, bool is_drained,
 			 const struct agent_order *order, agent_cb cb, void *arg);
@@ -330,7 +332,7 @@ int agent_capture_start(struct agent *a, const void *owner, const struct capture
 int agent_capture_read(struct agent *a, const void *owner, capture_cb cb, void *arg, struct err *e);
 void agent_capture_stop(struct agent *a, const void *owner); /* harmless if it has none */
 
-/* A drain of all backends of a node or a region; an edge of it withdraws its VIPs and forwards what still comes. */
+/* Drains the backends of a node or region, its edges, or both. A drained edge forwards what still arrives. */
 enum agent_drain_scope { AGENT_DRAIN_NODE, AGENT_DRAIN_REGION };
 void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name, bool is_drained,
 		 const struct agent_order *order, agent_cb cb, void *arg);

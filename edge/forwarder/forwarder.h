@@ -3,7 +3,7 @@
  *
  * Interfaces  what matches a pattern gets its programs when it appears, again when it comes back, again when somebody
  *             took them off (looked at every 5 s)
- * Routes      protocol 237: `blackhole VIP` metric 100, or 2000 when stale, as edged says, inside vip_prefix only.
+ * Routes      protocol 237: `blackhole VIP` or `blackhole PREFIX`, metric 100, or 2000 when stale, as edged says, inside vip_prefix only.
  *             Protocol 238: all others, such as the detours for replies (docs/adr/0028)
  * Own         each VIP with a blackhole has a copy of the default route in the local table, for what this machine sends and its
  *             containers; dp_own has this machine's addresses
@@ -57,6 +57,7 @@ struct keeper_config {
 		bridge; /* each public interface is an uplink too */
 	const struct ip_prefix *vip_prefix;
 	size_t vip_prefix_count;
+	bool announces_prefix;
 	size_t share_count;
 	bool owns_mesh_device;	  /* edgefwd has created it, and may change its settings */
 	bool removes_mesh_device; /* in keeper_detach() */

@@ -77,7 +77,7 @@ struct fwd_msg {
 	uint8_t verb;	     /* VIP, WGPEER */
 	uint8_t is_takeover; /* WGPEER: the peer may take addresses from a peer that is in use */
 	uint8_t reaches_all; /* FWD_HOLD_ANNOUNCE: edged reaches all edges of its segment */
-	uint8_t pad[1];
+	uint8_t host_bits;   /* VIP: 0, or the route is for a whole vip_prefix */
 	uint8_t addr
 		[16]; /* VIP; WGPEER: its first mesh address, data has the others, 16 bytes each */
 	uint8_t wg_pub[32];   /* WGPEER */

@@ -333,12 +333,19 @@ int model_health_decode(const uint8_t *buf, size_t len, struct model_health *ret
 	return 0;
 }
 
+bool model_override_drains_edge(const struct model_override *o)
+{
+	return o->is_drained ? o->part != MODEL_DRAIN_BACKENDS : o->part == MODEL_DRAIN_EDGE;
+}
+
 int model_override_encode(const struct model_override *o, uint8_t *buf, size_t cap)
 {
 	struct model_packer p;
 
-	model_pack_begin(&p, buf, cap, 4);
+	model_pack_begin(&p, buf, cap, o->part ? 5 : 4);
 	model_pack_key_bool(&p, "d", o->is_drained);
+	if (o->part)
+		model_pack_key_uint(&p, "p", o->part);
 	model_pack_key_free_text(&p, "a", o->author, sizeof(o->author));
 	model_pack_key_free_text(&p, "r", o->reason, sizeof(o->reason));
 	model_pack_key_uint(&p, "x", o->expires_unix_s);
@@ -350,6 +357,7 @@ int model_override_decode(const uint8_t *buf, size_t len, struct model_override 
 	struct model_override o = {0};
 	const struct model_field fields[] = {
 		MODEL_BOOL("d", o.is_drained, MODEL_REQUIRED),
+		MODEL_UINT("p", o.part, UINT8_MAX),
 		MODEL_FREE_TEXT("a", o.author),
 		MODEL_FREE_TEXT("r", o.reason),
 		MODEL_UINT("x", o.expires_unix_s, UINT64_MAX),

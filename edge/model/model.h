@@ -326,12 +326,18 @@ struct model_health {
 /* Usable by its own account: passing, or never checked (kind none) and not said to fail. */
 bool model_health_is_good(bool is_checked, enum model_health_state state);
 
+/* What the drain of a node or region covers. The numbers are on the wire. */
+enum model_drain_part { MODEL_DRAIN_ALL, MODEL_DRAIN_EDGE, MODEL_DRAIN_BACKENDS };
+
 struct model_override {
-	bool is_drained;
+	bool is_drained; /* the backends are; false with MODEL_DRAIN_EDGE */
+	uint8_t part;	 /* enum model_drain_part */
 	char author[MODEL_NAME_MAX];
 	char reason[64];
 	uint64_t expires_unix_s; /* 0 = never; by the writer's clock */
 };
+
+bool model_override_drains_edge(const struct model_override *o);
 
 struct model_countdown {
 	uint64_t drain_id; /* the expires_unix_s of its drain */

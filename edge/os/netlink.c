@@ -425,6 +425,9 @@ static int change_route(struct nl *nl, uint16_t kind, int flags, const struct nl
 			    .rtm_scope = is_link ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE,
 			    /* The gateway was found there by another route. */
 			    .rtm_flags = has_gateway ? RTNH_F_ONLINK : 0};
+
+	if (kind == RTM_DELROUTE)
+		rtm.rtm_scope = RT_SCOPE_NOWHERE; /* matches any */
 	struct nlmsghdr *nlh = NETLINK_REQUEST(kind, flags, &rtm);
 
 	if (r->dst_bits)

@@ -18,7 +18,8 @@ static bool is_half(const struct route_count *c)
 
 struct route_census route_census_of(const struct route_view *view, uint64_t now_ms)
 {
-	struct route_census census = {.inside = {.known = 1, .reached = 1}};
+	struct route_census census = {.inside = {.known = 1, .reached = 1},
+				      .edges = {.known = 1, .reached = 1}};
 	size_t gone = 0;
 
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
@@ -29,6 +30,9 @@ struct route_census route_census_of(const struct route_view *view, uint64_t now_
 			continue;
 		c->known++;
 		c->reached += route_node_is_reached(n);
+		census.has_other_edge |= n->node.is_edge;
+		census.edges.known += is_inside && n->node.is_edge;
+		census.edges.reached += is_inside && n->node.is_edge && route_node_is_reached(n);
 		gone += is_inside && n->state == GOSSIP_DEAD && now_ms >= n->lost_ms + GONE_MS;
 	}
 	/* The other regions confirm that the silence is not this node's own fault. */
@@ -45,6 +49,16 @@ enum route_contact route_contact_of(const struct route_census *census)
 	if (in->reached + out->reached == 1)
 		return in->known + out->known == 1 ? ROUTE_IN_TOUCH : ROUTE_ALONE;
 	return is_half(is_tie && out->known ? out : in) ? ROUTE_IN_TOUCH : ROUTE_CUT_OFF;
+}
+
+bool route_is_stale(const struct route_census *census)
+{
+	enum route_contact contact = route_contact_of(census);
+
+	if (contact == ROUTE_ALONE)
+		return census->has_other_edge;
+	return contact == ROUTE_CUT_OFF && !is_half(&census->outside) &&
+	       2 * census->edges.reached <= census->edges.known;
 }
 
 uint64_t route_entry_lost_ms(const struct route_view *view, const struct route_entry *e)
@@ -133,7 +147,7 @@ bool route_has_better_edge(const struct route_view *view, const struct route_ent
 			is_up_elsewhere &=
 				t->updated_ms >= route_node_of(view, c)->state_ms + VERDICT_MS;
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
-		if (!n->node.is_edge || n->is_drained || route_node_is_gone(n) ||
+		if (!n->node.is_edge || n->is_edge_drained || route_node_is_gone(n) ||
 		    !node_id_cmp(&n->id, &view->self) ||
 		    (n->node.vips.is_told && !model_prefixes_have(&n->node.vips, vip)))
 			continue;

@@ -18,11 +18,15 @@ enum route_contact {
 struct route_census {
 	struct route_count {
 		size_t known, reached;
-	} inside, outside; /* of this node's region */
+	} inside, outside;	  /* of this node's region */
+	struct route_count edges; /* this node, and the other edges of its region */
+	bool has_other_edge;	  /* in any region */
 };
 
 struct route_census route_census_of(const struct route_view *view, uint64_t now_ms);
 enum route_contact route_contact_of(const struct route_census *census);
+/* Should routers prefer other edges, because this one may be missing changes? */
+bool route_is_stale(const struct route_census *census);
 
 /* Since when no node of the entry's table has been reached. 0: one is reached, or there is no table.
  * A fallback does not count, because an edge that reaches the region's own choice serves clients better. */

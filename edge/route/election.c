@@ -35,7 +35,7 @@ static bool is_candidate(const struct ip_addr *vip, const struct election_edge *
 {
 	bool can_take = e->node->state == GOSSIP_ALIVE && !e->segment.is_paused;
 
-	return is_up(e) && !e->node->is_drained && (can_take || is_holder) &&
+	return is_up(e) && !e->node->is_edge_drained && (can_take || is_holder) &&
 	       model_prefixes_have(&e->node->node.vips, vip);
 }
 

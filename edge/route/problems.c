@@ -172,7 +172,7 @@ static void add_unsupported(const struct route_view *v, const struct route_plan 
 
 static bool is_announcing(const struct route_node *n)
 {
-	return !n->is_drained && n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
+	return !n->is_edge_drained && n->state != GOSSIP_DEAD && n->state != GOSSIP_LEFT;
 }
 
 /* Edges that announce come first; equal lists stand together. */

@@ -43,12 +43,13 @@ struct route_node {
 	struct node_id id; /* first, for node_id_first_cmp() */
 	struct model_node node;
 	enum gossip_state state;
-	bool is_drained;   /* with all its backends; announces nothing */
-	uint8_t share_pct; /* of its backends' weights, 0 = all of them */
-	bool is_cut;	   /* this node can't reach it, whoever else can: see "Fallback" above */
-	bool is_lossy;	   /* likewise, its tunnel from this node loses many packets */
-	bool is_narrow;	   /* that tunnel loses all large packets, which implies is_lossy */
-	bool is_summary;   /* all that is known of it is what its region's summary says */
+	bool is_drained;      /* all its backends are */
+	bool is_edge_drained; /* it attracts no clients, but forwards what arrives */
+	uint8_t share_pct;    /* of its backends' weights, 0 = all of them */
+	bool is_cut;	      /* this node can't reach it, whoever else can: see "Fallback" above */
+	bool is_lossy;	      /* likewise, its tunnel from this node loses many packets */
+	bool is_narrow;	      /* that tunnel loses all large packets, which implies is_lossy */
+	bool is_summary;      /* all that is known of it is what its region's summary says */
 	uint64_t lost_ms;  /* monotonic time at which it stopped being reached; 0 = it is reached */
 	uint64_t state_ms; /* monotonic time at which `state` last changed */
 };

@@ -6,6 +6,7 @@
 #
 #   core AS 64400 ── r-R AS 64500 + R ── node I of region R: AS 65000 + 100 R + I
 LAB_VIP_ROUTES=bgp
+LAB_BGP_FAST='hold time 9; bfd on;' # empty: sessions survive the stalls of a busy machine
 
 # One end of a session that carries both families. IMPORT none: who announces VIPs must not learn them from others, or the
 # others' word is preferred to its own kernel's. No graceful restart: it would keep the routes of the dead. Why each timer is as it
@@ -15,8 +16,8 @@ lab_bgp_peer() { # NAME LOCAL-AS PEER-AS LOCAL4 PEER4 LOCAL6 IMPORT EXPORT
 		protocol bgp ${1//-/_} {
 			local $4 as $2;
 			neighbor $5 as $3;
-			hold time 9; connect delay time 1; connect retry time 1; error wait time 1, 2;
-			bfd on; graceful restart off;
+			connect delay time 1; connect retry time 1; error wait time 1, 2;
+			$LAB_BGP_FAST graceful restart off;
 			ipv4 { import $7; export $8; next hop self; };
 			ipv6 { import $7; export $8; next hop address $6; };
 		}
@@ -58,6 +59,14 @@ lab_birdc() { # SPACE COMMAND...
 	local space=$1
 	shift
 	birdc -r -s "$LAB_DIR/bird/$space.ctl" "$@"
+}
+# From now on, these routers accept only /24 and /48.
+lab_bgp_accept_prefixes() { # SPACE...
+	local space
+	for space; do
+		sed -i 's/ipv4 { import all/ipv4 { import where net.len = 24/; s/ipv6 { import all/ipv6 { import where net.len = 48/' "$LAB_DIR/bird/$space.conf"
+		soon birdc -s "$LAB_DIR/bird/$space.ctl" configure
+	done
 }
 # How many BFD sessions are up at a space.
 lab_bfd_up() { lab_birdc "$1" show bfd sessions | awk '$3 == "Up" { n++ } END { print n + 0 }'; }

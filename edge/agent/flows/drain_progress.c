@@ -11,7 +11,7 @@
 struct progress {
 	struct agent *agent;
 	char drain[FLOW_QUERY_DRAIN_MAX], node[MODEL_NAME_MAX];
-	bool asks_edges;
+	bool asks_edges, is_edge_only;
 	agent_drain_cb cb;
 	void *arg;
 	struct agent_drain_edge *edge; /* room for one for each query */
@@ -33,6 +33,8 @@ static bool is_drained_node(const struct progress *p, const struct route_node *n
 
 static bool is_asked_edge(const struct progress *p, const struct route_node *n)
 {
+	if (p->is_edge_only && !is_drained_node(p, n))
+		return false;
 	return p->asks_edges && n->node.is_edge && n->node.has_forwarder && !is_gone(p->agent, n);
 }
 
@@ -129,7 +131,9 @@ static int name_drain(const struct agent *a, const struct agent_drain_request *r
 
 	if (!request->spec) {
 		snprintf(p->node, sizeof(p->node), "%s", request->node);
-		agent_drain_key(AGENT_DRAIN_NODE, p->node, p->drain);
+		p->is_edge_only = request->is_edge_only;
+		snprintf(p->drain, sizeof(p->drain), "%s/%s", p->is_edge_only ? "edge" : "node",
+			 p->node);
 		return 0;
 	}
 	if (agent_backend_spec(a, request->spec, p->node, key, e))

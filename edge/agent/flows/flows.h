@@ -46,6 +46,7 @@ struct agent_drain_request {
 	const char *spec; /* of a backend, [NODE/]SERVICE/ADDR:PORT; NULL: a node */
 	const char *node;
 	bool asks_edges;
+	bool is_edge_only; /* only the node's announcements matter */
 };
 /* `progress` is valid during the call. */
 typedef void (*agent_drain_cb)(const struct agent_drain_progress *progress, void *arg);

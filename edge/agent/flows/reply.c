@@ -149,6 +149,12 @@ static const char *split_drain(const char *drain, char ret_node[MODEL_NAME_MAX])
 	return *end ? end + 1 : NULL;
 }
 
+/* "edge/NODE" asks about the node's announcements, and covers no backend. */
+static bool is_about_edge(const char *drain)
+{
+	return !strncmp(drain, "edge/", strlen("edge/"));
+}
+
 bool agent_drain_is_in_view(struct agent *a, const char *drain)
 {
 	const struct route_view *v = &a->world->view;
@@ -160,7 +166,8 @@ bool agent_drain_is_in_view(struct agent *a, const char *drain)
 
 	for (size_t i = 0; !key && i < v->node_count; i++)
 		if (!strcmp(v->node[i].node.name, node))
-			return v->node[i].is_drained;
+			return is_about_edge(drain) ? v->node[i].is_edge_drained
+						    : v->node[i].is_drained;
 	if (key && !model_backend_key_parse(key, &want)) {
 		route_walk_begin(&walk, a->world->routes, v, want.service);
 		while ((b = route_walk_next(&walk)))
@@ -187,7 +194,7 @@ static bool count_drained(struct agent *a, const struct flow_message *query, str
 
 	/* A node that has lost its store learns from the others which backends it has. */
 	*sum = (struct flow_count){.is_known = !agent_awaits_own(a)};
-	if (strcmp(node, a->cfg.self.name) != 0)
+	if (strcmp(node, a->cfg.self.name) != 0 || is_about_edge(query->drain))
 		return true;
 	if (key) {
 		o = agent_own_find(a, key);
@@ -209,7 +216,8 @@ void agent_flows_reply(struct agent *a, const struct flow_message *query,
 
 	if (query->drain[0]) {
 		r.count_count = 1;
-		r.has_drain = are_maps_current(a) && agent_drain_is_in_view(a, query->drain);
+		r.has_drain = are_maps_current(a) && !a->link->forwarder.is_leaving &&
+			      agent_drain_is_in_view(a, query->drain);
 		r.is_pending = !count_drained(a, query, &r.count[0]);
 	}
 	for (size_t i = 0; !query->drain[0] && i < query->token_count && !r.is_pending; i++) {

@@ -23,6 +23,7 @@ struct agent_forwarder {
 	bool has_counted; /* a count has ended since the maps were first written */
 	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
 	bool is_vip_synced; /* it was sent completely */
+	bool is_leaving;    /* this edge is drained, and has yet to withdraw a prefix */
 	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
 	uint64_t retry_ms;  /* 0 = nothing to send again */
 	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
@@ -62,6 +63,8 @@ struct link_state {
 	bool has_meta;			  /* XDP programs can leave metadata for TC programs */
 	struct agent_vip *vip;		  /* announced, sorted */
 	size_t vip_count;
+	struct agent_vip *candidate; /* all that this edge could announce, sorted */
+	size_t candidate_count;
 	struct agent_forwarder forwarder;
 	struct agent_diagnostics diagnostics;
 	struct agent_peers *peers;

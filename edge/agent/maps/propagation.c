@@ -26,7 +26,9 @@ static const char *state_of(const struct record *r, const struct fact *f)
 	bool is_gone = r->is_tombstone || !f;
 
 	if (r->kind == MODEL_KIND_OVERRIDE)
-		return !is_gone && f->u->override.is_drained ? "drained" : "no longer drained";
+		return !is_gone && (f->u->override.is_drained || f->u->override.part)
+			       ? "drained"
+			       : "no longer drained";
 	if (is_gone || f->is_expired)
 		return "removed";
 	if (r->kind == MODEL_KIND_BACKEND && agent_fact_backend(f).is_draining)

@@ -305,7 +305,7 @@ static uint64_t members_hash(const struct agent *a)
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
 		if (route_node_is_up(n) ||
 		    (n->state == GOSSIP_SUSPECT && a->cfg.segment.is_floating))
-			h = hash_add(hash_add(h, n->id.b, sizeof(n->id.b)), &n->is_drained, 1);
+			h = hash_add(hash_add(h, n->id.b, sizeof(n->id.b)), &n->is_edge_drained, 1);
 	return h;
 }
 

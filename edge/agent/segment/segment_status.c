@@ -19,7 +19,7 @@ static void show_vip(const struct agent *a, const struct segment_edges *segment,
 			continue;
 		is_within = true;
 		h.is_floating |= e->segment.is_floating;
-		h.has_edge |= !e->node->is_drained && route_node_is_up(e->node);
+		h.has_edge |= !e->node->is_edge_drained && route_node_is_up(e->node);
 	}
 	if (!is_within)
 		return;

@@ -50,9 +50,9 @@ bool agent_cut_off_update(struct agent *a, struct route_view *view)
 	route_trust_update(&s->trust, &census, now_ms);
 	view->back_ms = s->trust.back_ms;
 	s->contact = route_contact_of(&census);
-	if (was == ROUTE_IN_TOUCH)
+	if (was == ROUTE_IN_TOUCH || !route_is_stale(&census))
 		s->in_touch_ms = now_ms;
-	s->is_stale = s->contact != ROUTE_IN_TOUCH && now_ms >= s->in_touch_ms + STALE_MS;
+	s->is_stale = now_ms >= s->in_touch_ms + STALE_MS;
 	if ((s->contact == ROUTE_ALONE) != (was == ROUTE_ALONE))
 		log_alone(a, s->contact == ROUTE_ALONE);
 	if (s->is_stale != was_stale)

@@ -107,6 +107,15 @@ bool agent_node_is_drained(struct agent *a, const struct model_node *n)
 	       agent_override_stands(a, agent_drain_key(AGENT_DRAIN_REGION, n->region, key));
 }
 
+bool agent_edge_is_drained(struct agent *a, enum agent_drain_scope scope, const char *name)
+{
+	char key[MODEL_KEY_MAX];
+	const struct fact *f =
+		agent_fact_get(a, NULL, MODEL_KIND_OVERRIDE, agent_drain_key(scope, name, key));
+
+	return f && model_override_drains_edge(&f->u->override) && !f->is_expired;
+}
+
 bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const char *backend_key)
 {
 	char key[MODEL_KEY_MAX + MODEL_NAME_MAX + 16];

@@ -247,6 +247,7 @@ void agent_countdown_put(struct agent *a, const char *key, struct model_countdow
 uint64_t agent_drain_left_ms(const struct agent *a, const struct fact *drain);
 bool agent_override_stands(struct agent *a, const char *key);
 bool agent_node_is_drained(struct agent *a, const struct model_node *n);
+bool agent_edge_is_drained(struct agent *a, enum agent_drain_scope scope, const char *name);
 /* By an operator's word on this backend alone; its node may be drained besides. */
 bool agent_backend_is_drained(struct agent *a, const struct model_node *n, const char *backend_key);
 const char *agent_drain_key(enum agent_drain_scope scope, const char *name,

@@ -60,8 +60,13 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 
 static void mark_drained(struct agent *a, struct world *w)
 {
-	for (size_t i = 0; i < w->view.node_count; i++)
-		w->node[i].is_drained = agent_node_is_drained(a, &w->node[i].node);
+	for (size_t i = 0; i < w->view.node_count; i++) {
+		struct route_node *n = &w->node[i];
+
+		n->is_drained = agent_node_is_drained(a, &n->node);
+		n->is_edge_drained = agent_edge_is_drained(a, AGENT_DRAIN_NODE, n->node.name) ||
+				     agent_edge_is_drained(a, AGENT_DRAIN_REGION, n->node.region);
+	}
 }
 
 static void hold_value(struct world *w, size_t backend_idx, struct rblob *blob)

@@ -28,7 +28,6 @@ static int look_at_members(struct agent *a)
 		n->is_cut = is.is_cut;
 		n->lost_ms = is.lost_ms;
 		n->state_ms = is.state_ms;
-		is.is_drained = n->is_drained;
 		/* What its record says has not changed, or it would be built anew; what membership says may have. */
 		if (memcmp(&n->node.mesh_addr, &is.node.mesh_addr, sizeof(is.node.mesh_addr)) ||
 		    strcmp(n->node.name, is.node.name) != 0 ||

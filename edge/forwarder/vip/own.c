@@ -5,6 +5,9 @@
  * An announce route is a blackhole, for this machine's own packets too. So each VIP that has one also has a copy of the default route
  * in the local table, which the kernel consults first without a routing rule. Our programs take the packet on its way out. A guard
  * on that route drops packets from outside, because the network might send them back. See docs/adr/0019-own-packets.md.
+ *
+ * A whole prefix may contain other hosts, whose more specific routes must stay in force. Its way around the blackhole is therefore in
+ * the main table: a route for each half of the prefix, copied from the route that the blackhole hides.
  */
 #include "edge/base/log.h"
 #include "edge/forwarder/vip/vip.h"
@@ -16,6 +19,8 @@
 
 #include "bpf/abi/dp_hash.h"
 #include "gossip/base/hash.h"
+
+#define METRIC_HALF (KEEPER_METRIC_MESH - 1) /* any other route of the same length wins */
 
 /* ---- the guard */
 
@@ -90,6 +95,73 @@ static struct ip_addr source_for(const struct snapshot *seen, const struct nl_ro
 	return r->src;
 }
 
+struct hidden {
+	struct nl_route half;  /* the lower one, without a next hop */
+	struct nl_route route; /* the best foreign route that covers the prefix */
+	unsigned int halves;   /* that the kernel has */
+};
+
+static bool covers(const struct nl_route *r, unsigned int bits, const struct nl_route *other)
+{
+	struct ip_prefix p =
+		ip_prefix_of(&r->dst, (uint8_t)(bits + (r->family == AF_INET ? 96 : 0)));
+
+	return r->family == other->family && ip_in_prefix(&other->dst, &p);
+}
+
+static void hidden_cb(const struct nl_route *r, void *arg)
+{
+	struct hidden *h = arg;
+
+	if (nl_route_is_own(r))
+		h->halves += r->metric == h->half.metric && r->dst_bits == h->half.dst_bits &&
+			     covers(r, r->dst_bits - 1u, &h->half);
+	else if (r->dst_bits > h->route.dst_bits && r->dst_bits < h->half.dst_bits &&
+		 covers(r, r->dst_bits, &h->half))
+		h->route = *r;
+}
+
+/* No event tells of other programs' routes, so this reads them at every tick. */
+static int follow_prefix(struct keeper *k, struct keeper_vip *v, struct nl_route r, uint32_t round)
+{
+	unsigned int bit = 128u - v->host_bits;
+	int rc = 0;
+
+	r.table = RT_TABLE_MAIN;
+	r.dst_bits = (uint8_t)(r.dst_bits - v->host_bits + 1);
+	r.metric = METRIC_HALF;
+	struct hidden h = {.half = r, .route = k->vip->own_default[r.family == AF_INET6]};
+	struct nl_cbs cbs = {.route_cb = hidden_cb, .arg = &h};
+
+	h.route.dst_bits = 0;
+	if (nl_dump_own(k->nl, RT_TABLE_MAIN, 0, &cbs) < 0) {
+		/* A full BGP table is too large for that: read only the subnets, and only after a change. */
+		if (v->own_round == round)
+			return 0;
+		(void)nl_dump_own(k->nl, RT_TABLE_MAIN, RTPROT_KERNEL,
+				  &cbs); /* or the default stays */
+	}
+	if (v->metric && (!h.route.dst_bits || h.route.kind == RTN_UNICAST)) {
+		r.oif = h.route.oif;
+		r.gateway = h.route.gateway;
+		r.src = h.route.src;
+	}
+	uint32_t hop = hash32(&r.gateway, sizeof(r.gateway)) + (uint32_t)r.oif;
+	/* Packets for a subnet cannot loop, and this machine may be their router. */
+	bool is_subnet = h.route.dst_bits && ip_is_zero(&r.gateway);
+
+	if (v->own_round == round && v->own_hop == hop && h.halves == (r.oif ? 2 : 0))
+		return 0;
+	for (int i = 0; i < 2 && !rc; i++) {
+		rc = !r.oif	 ? nl_route_del(k->nl, &r)
+		     : is_subnet ? nl_route_put(k->nl, &r)
+				 : put_guarded(k, &r);
+		r.dst.b[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
+	}
+	v->own_hop = rc ? 0 : hop;
+	return rc;
+}
+
 void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 {
 	bool is_v4 = ip_is_v4(&v->addr);
@@ -102,20 +174,25 @@ void keeper_own_follow(struct keeper *k, struct keeper_vip *v)
 			     .dst_bits = is_v4 ? 32 : 128,
 			     .metric = KEEPER_METRIC_VIP};
 	char text[IP_TEXT_MAX];
+	int rc;
 
-	if (v->own_round == round)
+	if (v->host_bits) {
+		rc = follow_prefix(k, v, r, round);
+	} else if (v->own_round == round) {
 		return;
-	if (round) {
+	} else if (round) {
 		r.oif = k->vip->own_default[!is_v4].oif;
 		r.gateway = k->vip->own_default[!is_v4].gateway;
 		r.src = source_for(&k->facts.seen, &k->vip->own_default[!is_v4], &v->addr);
+		rc = put_guarded(k, &r);
+	} else {
+		rc = nl_route_del(k->nl, &r);
 	}
-	int rc = round ? put_guarded(k, &r) : nl_route_del(k->nl, &r);
-
 	if (rc < 0 && rc != k->vip->own_err)
 		keeper_log("warn", "own_route_failed", "vip=%s text=\"%s\"",
 			   ip_text(&v->addr, text), strerror(-rc));
-	k->vip->own_err = rc;
+	if (rc < 0 || v->own_round != round)
+		k->vip->own_err = rc;
 	if (rc == 0)
 		v->own_round = round;
 }

@@ -10,11 +10,13 @@
 
 struct keeper_vip {
 	struct ip_addr addr;
+	uint8_t host_bits;  /* 0, or it is a whole prefix */
 	bool is_stale;	    /* edged said so */
 	bool is_named;	    /* since SYNC_BEGIN */
 	bool is_found;	    /* by keeper_vip_look() */
 	uint32_t metric;    /* of its route, 0 = it has none */
-	uint32_t own_round; /* of its route in the local table, 0 = it has none */
+	uint32_t own_round; /* of its routes in own.c, 0 = it has none */
+	uint32_t own_hop;   /* of a prefix: a hash of their next hop */
 };
 
 struct keeper_vips {

@@ -10,22 +10,35 @@
 
 #define EDGED_SILENT_S 30 /* it restarts in one; longer, and what it last said may be wrong */
 
-static struct nl_route vip_route(const struct ip_addr *vip, uint32_t metric)
+static struct nl_route vip_route(const struct keeper_vip *v, uint32_t metric)
 {
-	bool is_v4 = ip_is_v4(vip);
+	bool is_v4 = ip_is_v4(&v->addr);
 
 	return (struct nl_route){.family = is_v4 ? AF_INET : AF_INET6,
 				 .kind = RTN_BLACKHOLE,
 				 .protocol = NL_PROTO_ANNOUNCE,
-				 .dst = *vip,
-				 .dst_bits = is_v4 ? 32 : 128,
+				 .dst = v->addr,
+				 .dst_bits = (uint8_t)((is_v4 ? 32 : 128) - v->host_bits),
 				 .metric = metric};
 }
 
-static struct keeper_vip *find(struct keeper *k, const struct ip_addr *addr)
+static uint8_t host_bits_of(const struct nl_route *r)
+{
+	return (uint8_t)((r->family == AF_INET ? 32 : 128) - r->dst_bits);
+}
+
+static const char *text_of(const struct keeper_vip *v, char text[IP_TEXT_MAX])
+{
+	struct ip_prefix p = {v->addr, (uint8_t)(128 - v->host_bits)};
+
+	return v->host_bits ? ip_prefix_text(&p, text) : ip_text(&v->addr, text);
+}
+
+static struct keeper_vip *find(struct keeper *k, const struct ip_addr *addr, uint8_t host_bits)
 {
 	for (size_t i = 0; i < k->vip->count; i++)
-		if (ip_equal(&k->vip->entry[i].addr, addr))
+		if (ip_equal(&k->vip->entry[i].addr, addr) &&
+		    k->vip->entry[i].host_bits == host_bits)
 			return &k->vip->entry[i];
 	return NULL;
 }
@@ -38,11 +51,26 @@ bool keeper_vip_is_allowed(const struct keeper *k, const struct ip_addr *addr)
 	return false;
 }
 
-static int del_route(struct keeper *k, const struct ip_addr *addr, uint32_t metric)
+static int check_prefix(const struct keeper *k, const struct ip_addr *addr, uint8_t host_bits,
+			struct err *e)
 {
-	struct nl_route r = vip_route(addr, metric);
+	if (host_bits > (ip_is_v4(addr) ? 32 - 8 : 128 - 16))
+		return err_set(e, -EPERM,
+			       "a vip_prefix shorter than /8, or /16 for IPv6, is not announced");
+	for (size_t i = 0; k->cfg.announces_prefix && i < k->cfg.vip_prefix_count; i++)
+		if (ip_equal(addr, &k->cfg.vip_prefix[i].addr) &&
+		    k->cfg.vip_prefix[i].bits + host_bits == 128)
+			return 0;
+	return err_set(
+		e, -EPERM,
+		"edgefwd was started without this vip_prefix or announce = prefix; restart it");
+}
 
-	return metric ? nl_route_del(k->nl, &r) : 0;
+static int del_route(struct keeper *k, const struct keeper_vip *v)
+{
+	struct nl_route r = vip_route(v, v->metric);
+
+	return v->metric ? nl_route_del(k->nl, &r) : 0;
 }
 
 static uint32_t wanted_metric(const struct keeper *k, const struct keeper_vip *v)
@@ -56,7 +84,7 @@ static uint32_t wanted_metric(const struct keeper *k, const struct keeper_vip *v
 static int apply(struct keeper *k, struct keeper_vip *v)
 {
 	uint32_t metric = wanted_metric(k, v);
-	struct nl_route now = vip_route(&v->addr, metric);
+	struct nl_route now = vip_route(v, metric);
 	char text[IP_TEXT_MAX];
 	int rc = 0;
 
@@ -65,7 +93,7 @@ static int apply(struct keeper *k, struct keeper_vip *v)
 	if (metric)
 		rc = nl_route_add(k->nl, &now);
 	if (rc == 0)
-		rc = del_route(k, &v->addr, v->metric);
+		rc = del_route(k, v);
 	if (rc < 0)
 		return rc;
 	v->metric = metric;
@@ -74,18 +102,18 @@ static int apply(struct keeper *k, struct keeper_vip *v)
 		   !metric			   ? "vip_withdrawn"
 		   : metric == KEEPER_METRIC_STALE ? "vip_stale"
 						   : "vip_announced",
-		   "vip=%s metric=%u", ip_text(&v->addr, text), metric);
+		   "vip=%s metric=%u", text_of(v, text), metric);
 	return 0;
 }
 
 static int del(struct keeper *k, struct keeper_vip *v)
 {
 	char text[IP_TEXT_MAX];
-	int rc = del_route(k, &v->addr, v->metric);
+	int rc = del_route(k, v);
 
 	if (v->metric || rc < 0)
 		keeper_log(rc < 0 ? "error" : "info", "vip_withdrawn", "vip=%s status=%d",
-			   ip_text(&v->addr, text), rc);
+			   text_of(v, text), rc);
 	if (rc < 0)
 		return rc;
 	v->metric = 0;
@@ -94,16 +122,16 @@ static int del(struct keeper *k, struct keeper_vip *v)
 	return 0;
 }
 
-static int put(struct keeper *k, const struct ip_addr *addr, bool is_stale)
+static int put(struct keeper *k, const struct ip_addr *addr, uint8_t host_bits, bool is_stale)
 {
-	struct keeper_vip *v = find(k, addr);
+	struct keeper_vip *v = find(k, addr, host_bits);
 	bool is_new = !v;
 
 	if (is_new && k->vip->count == KEEPER_VIPS_MAX)
 		return -ENOBUFS;
 	if (is_new) {
 		v = &k->vip->entry[k->vip->count++];
-		*v = (struct keeper_vip){.addr = *addr};
+		*v = (struct keeper_vip){.addr = *addr, .host_bits = host_bits};
 	}
 	v->is_stale = is_stale;
 	v->is_named = true;
@@ -147,7 +175,7 @@ void keeper_vip_judge(struct keeper *k)
 /* Who manages the machine's network may take off what it doesn't know. */
 bool keeper_vip_gone(struct keeper *k, const struct nl_route *r)
 {
-	struct keeper_vip *v = find(k, &r->dst);
+	struct keeper_vip *v = find(k, &r->dst, host_bits_of(r));
 
 	if (!v)
 		return false;
@@ -160,7 +188,8 @@ bool keeper_vip_gone(struct keeper *k, const struct nl_route *r)
 
 static void found_cb(const struct nl_route *r, void *arg)
 {
-	struct keeper_vip *v = r->kind == RTN_BLACKHOLE ? find(arg, &r->dst) : NULL;
+	struct keeper_vip *v =
+		r->kind == RTN_BLACKHOLE ? find(arg, &r->dst, host_bits_of(r)) : NULL;
 
 	if (v && r->metric == v->metric)
 		v->is_found = true;
@@ -192,9 +221,11 @@ static void adopt_cb(const struct nl_route *r, void *arg)
 {
 	struct keeper *k = arg;
 
-	if (r->kind == RTN_BLACKHOLE && k->vip->count < KEEPER_VIPS_MAX && !find(k, &r->dst))
+	if (r->kind == RTN_BLACKHOLE && k->vip->count < KEEPER_VIPS_MAX &&
+	    !find(k, &r->dst, host_bits_of(r)))
 		k->vip->entry[k->vip->count++] =
 			(struct keeper_vip){.addr = r->dst,
+					    .host_bits = host_bits_of(r),
 					    .is_stale = r->metric == KEEPER_METRIC_STALE,
 					    .metric = r->metric,
 					    .own_round = KEEPER_OWN_UNKNOWN};
@@ -222,10 +253,12 @@ int keeper_vip_request(struct keeper *k, const struct fwd_msg *msg, struct err *
 		if (!keeper_vip_is_allowed(k, &addr))
 			return err_set(e, -EPERM, "%s is outside every vip_prefix in edge.conf",
 				       ip_text(&addr, text));
-		rc = put(k, &addr, msg->verb == FWD_VIP_STALE);
+		if (msg->host_bits && check_prefix(k, &addr, msg->host_bits, e))
+			return e->code;
+		rc = put(k, &addr, msg->host_bits, msg->verb == FWD_VIP_STALE);
 		break;
 	case FWD_VIP_DEL:
-		v = find(k, &addr);
+		v = find(k, &addr, msg->host_bits);
 		rc = v ? del(k, v) : 0;
 		break;
 	case FWD_VIP_SYNC_BEGIN:

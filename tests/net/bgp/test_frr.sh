@@ -1,16 +1,17 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-# FRR with the configuration of docs/how-to/bgp.md announces the VIPs and nothing else. The router runs BIRD.
+# FRR with the configuration of docs/how-to/bgp.md announces the VIPs, their prefixes and nothing else. The router runs BIRD.
 # Long: it installs FRR
 . tests/net/net.sh
 packaging/deps.sh /usr/lib/frr/bgpd:frr || exit 1
 
-LAB_WG=managed LAB_VIP_ROUTES=bgp
+LAB_WG=managed LAB_VIP_ROUTES=bgp LAB_VIP6=2001:db8:100::/48
 V4=198.51.100.53 V6=2001:db8:100::53
 lab_up
 lab_region fra
 lab_node fra-1 fra
 lab_node fra-2 fra
+LAB_EXTRA[fra-1]=$'[edge]\nannounce = prefix\n'
 lab_mesh
 lab_echo app fra-2 5300
 lab_in fra-1 ip route add 203.0.113.9/32 via 10.1.1.1
@@ -53,32 +54,34 @@ router() { birdc -r -s "$LAB_DIR/router.ctl" "$@"; }
 hears() {
 	is "$(router show route protocol edge all | awk '$1 ~ /\// { prefix = $1 } $1 == "BGP.as_path:" { print prefix "*" NF - 1 }' | LC_ALL=C sort | xargs)" "$*"
 }
+hears_all() { hears "$LAB_VIP4*$1" "$V4/32*$1" "$LAB_VIP6*$1" "$V6/128*$1"; } # LENGTH-OF-AS-PATH
 configured() { cat "$LAB_DIR/app-frr.log" && grep -qx configured "$LAB_DIR/app-frr.log"; }
 add_backends() { lab_ctl fra-2 backend add s "$(lab_addr4 fra-2):5300" && lab_ctl fra-2 backend add s "[$(lab_addr6 fra-2)]:5300"; }
 ok 'FRR accepts the configuration' soon configured
 lab_ctl fra-2 service add s --vip $V4 --vip $V6 --port udp/7 >/dev/null
 add_backends >/dev/null
-ok 'the router hears the VIPs and no other kernel route' soon hears "$V4/32*1" "$V6/128*1"
+ok 'the router hears the VIPs, the prefixes and no other kernel route' soon hears_all 1
 ok "... with the edge's IPv6 address as the next hop" like "$(router show route protocol edge all)" '*BGP.next_hop: fd00:1:1::2*'
 bfd_is_up() { router show bfd sessions | grep -w Up; }
 ok 'BFD is up' soon bfd_is_up
 ok "the edge takes none of the router's routes" is "$(lab_in fra-1 ip route show proto bgp)" ''
 
-lab_ctl fra-1 node drain fra-1 >/dev/null
+lab_ctl fra-1 node drain fra-1 --edge-only --wait=60s >/dev/null
+ok 'the wait for a drain lasts until the withdrawal' grep "address=$LAB_VIP4 verb=withdraw" "$LAB_DIR/fra-1/edged.log"
 ok 'a drained edge withdraws the VIPs' soon hears
 lab_ctl fra-1 node undrain fra-1 >/dev/null
-ok '... and announces them again' soon hears "$V4/32*1" "$V6/128*1"
+ok '... and announces them again' soon hears_all 1
 
 # edgefwd needs 30 s without edged for this change, so the test makes it in the same way: the new route first.
 change_metric() { # FROM TO
 	local vip
-	for vip in $V4 $V6; do
+	for vip in $V4 $V6 "$LAB_VIP4" "$LAB_VIP6"; do
 		lab_in fra-1 ip route add blackhole "$vip" proto 237 metric "$2" && lab_in fra-1 ip route del blackhole "$vip" proto 237 metric "$1"
 	done
 }
 lab_kill fra-1 edgefwd TERM
 change_metric 100 2000
-ok 'a route of last resort has a longer path' soon hears "$V4/32*4" "$V6/128*4"
+ok 'a route of last resort has a longer path' soon hears_all 4
 change_metric 2000 100
-ok '... until it is a normal one again' soon hears "$V4/32*1" "$V6/128*1"
+ok '... until it is a normal one again' soon hears_all 1
 tap_end

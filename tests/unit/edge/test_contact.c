@@ -94,6 +94,36 @@ static void test_contact_follows_the_nodes_that_are_reached(void **state)
 	}
 }
 
+static void test_edge_is_stale_only_if_others_may_know_more(void **state)
+{
+	static const struct {
+		const char *name, *inside, *outside;
+		size_t edges; /* so many of the first nodes */
+		bool is_stale;
+	} rows[] = {
+		{"workers vanish", "ADDDD", "", 2, false},
+		{"the only edge loses all workers", "DD", "", 1, false},
+		{"edges vanish, and other regions answer", "DD", "AA", 5, false},
+		{"a region's only node loses a large region", "", "ADDD", 5, false},
+		{"a region loses all others", "A", "DDD", 5, false},
+		{"the edge reaches no node", "", "DD", 3, true},
+		{"the smaller side of a region", "DDDA", "", 2, true},
+		{"the smaller side of the mesh", "DD", "ADD", 6, true},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		struct route_census census;
+
+		begin(rows[i].inside, rows[i].outside);
+		for (size_t k = 0; k < rows[i].edges; k++)
+			nodes[k].node.is_edge = true;
+		census = route_census_of(&view, LOST_MS);
+		if (route_is_stale(&census) != rows[i].is_stale)
+			fail_msg("%s", rows[i].name);
+	}
+}
+
 static void test_entry_is_lost_since_its_last_node_was(void **state)
 {
 	uint32_t used_node[] = {1, 2, 3};
@@ -275,6 +305,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_contact_follows_the_nodes_that_are_reached),
+		cmocka_unit_test(test_edge_is_stale_only_if_others_may_know_more),
 		cmocka_unit_test(test_entry_is_lost_since_its_last_node_was),
 		cmocka_unit_test(test_node_is_given_up_only_for_another_backend_and_in_time),
 		cmocka_unit_test(test_last_resort_has_the_nodes_that_were_lost_last),

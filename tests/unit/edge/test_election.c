@@ -50,7 +50,7 @@ static struct ip_addr ordered_vip(void)
 		reset(false);
 		if (winner(n) != 0)
 			continue;
-		node[0].is_drained = true;
+		node[0].is_edge_drained = true;
 		if (winner(n) == 1)
 			return vip_of(n);
 	}
@@ -83,7 +83,7 @@ static void describe(int i, const char *letters)
 	edge[i].segment.rank = strchr(letters, 'b')   ? MODEL_RANK_BROKEN
 			       : strchr(letters, 'c') ? MODEL_RANK_CUT
 						      : MODEL_RANK_READY;
-	node[i].is_drained = strchr(letters, 'd');
+	node[i].is_edge_drained = strchr(letters, 'd');
 	node[i].node.has_forwarder = !strchr(letters, 'e');
 	node[i].node.vips.count = !strchr(letters, 'v');
 }
