@@ -36,7 +36,8 @@ while read -r machine command <&3; do
 		ok "$machine: $command" eval 'run || { cat "$LAB_DIR/said"; false; }'
 	fi
 	case $command in *'mesh init'*) token=$(sed -n 's/^edgectl mesh join \([^ ]*\) .*/\1/p' "$LAB_DIR/said") ;; esac
-done 3< <(grep -E '^[a-z]+-1# edgectl (mesh|doctor|status|service add|backend add dns 10\.3\.)' docs/tutorial/three-nodes.md)
+done 3< <(grep -E '^[a-z]+-[12]# edgectl (mesh|doctor|status|service add|backend add dns 10\.2\.)' docs/tutorial/three-nodes.md |
+	sed '/^ams-2/ { s/ams-2/fra-1/; s/region ams/region fra/; }; s/10\.2\./10.3./; s/ --vip 2001[^ ]*//') # this lab has more regions, and an IPv4 service
 answers() { like "$(dns c $VIP 53)" nyc-1; }
 ok 'a question to the anycast address is answered' lab_wait 'an answer' 20 answers
 
