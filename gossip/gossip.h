@@ -314,6 +314,7 @@ struct gossip_region {
 	size_t live_count;
 	uint8_t down[GOSSIP_DOWN_MAX][4]; /* node numbers: the first bytes of ids */
 	size_t down_count;
+	uint64_t cut_from; /* bit i: it reaches region i only through a third region */
 	/* Somebody has a newer version, since then. */
 	bool is_behind;
 	struct gossip_version newest;

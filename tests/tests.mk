@@ -65,7 +65,7 @@ QUICK  := $(filter-out $(LONG),$(TESTS))
 programs_of = $(filter $(OUT)/%,$(subst =, ,$(1:tests/bpf/test_release.sh=$(OUT)/tests/bpf/compare_release)))
 
 .PHONY: lab demo test test-long test-platforms test-vm check check-quick check-long check-unit check-sim check-bpf check-net check-feature check-vm check-layers check-headers \
-        fuzz fuzz-replay asan lint format bpf-stats model sim sim-false sim-regions sim-region-nemesis
+        fuzz fuzz-replay asan lint format bpf-stats model sim sim-cuts sim-false sim-regions sim-region-nemesis
 
 lab: ## build the product, the lab's tools and the test variants of the daemons
 # The time of this file tells tests/lab/lab.sh whether the variants are as new as the product.
@@ -203,6 +203,10 @@ sim: ## the long simulation: SEEDS seeds from FIRST on, nemesis and anti-entropy
 sim: $(OUT)/tests/sim/test_nemesis $(OUT)/tests/sim/test_records
 	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_nemesis
 	$(Q)SEEDS=$(SEEDS) FIRST=$(or $(FIRST),1) $(OUT)/tests/sim/test_records
+
+sim-cuts: ## partial, one-way and flapping cuts between regions, with and without summaries: NODES (1000), CUT_S (600), SEED (1)
+sim-cuts: $(OUT)/tests/sim/test_cuts
+	$(Q)T='test_cut_*' NODES=$(or $(NODES),1000) CUT_S=$(or $(CUT_S),600) SEED=$(or $(SEED),1) $<
 
 sim-region-nemesis: ## the same mayhem between regions that know summaries of each other: SEEDS seeds from FIRST on
 sim-region-nemesis: $(OUT)/tests/sim/test_region_nemesis

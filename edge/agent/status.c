@@ -147,6 +147,8 @@ static enum problem reach_problem(const struct reach_finding *f)
 		return PROBLEM_LINK_DOWN;
 	case REACH_FOUND_UNHEARD:
 		return PROBLEM_LINK_SILENT;
+	case REACH_FOUND_CUT:
+		return PROBLEM_REGION_PATH_DOWN;
 	}
 	return PROBLEM_OTHER;
 }
@@ -164,7 +166,10 @@ static void add_findings(struct agent *a, struct problem_list *l)
 
 		if (f->b != REACH_NOBODY)
 			s.peer = r.node[f->b].name;
-		problem_add(l, reach_problem(f), &s, "%s", reach_finding_text(&r, f, text));
+		if (f->kind == REACH_FOUND_CUT)
+			agent_region_cut_problem(l, r.node[f->a].region, r.node[f->b].region);
+		else
+			problem_add(l, reach_problem(f), &s, "%s", reach_finding_text(&r, f, text));
 	}
 	reach_look_end(&r);
 }

@@ -199,6 +199,9 @@
 	X(REGION_DEAD, "region_dead", CRITICAL, TUNNEL, "nobody there answers, its ways in are not used", \
 	  "No node of the region responds. Services use backends in other regions.", \
 	  "Check the region's network.") \
+	X(REGION_PATH_DOWN, "region_path_down", WARNING, TUNNEL, "", \
+	  "The [path between two regions](../design/gossip.md#cuts-between-regions) fails in one direction or both, while a third region reaches both.", \
+	  "Check the routes and firewalls between the two sites in both directions, and `wg show` on a node of each.") \
 	X(SUMMARY_MISSING, "summary_missing", WARNING, NONE, "has sent no summary", \
 	  "The region's backends are unknown on this node.", \
 	  "Run `edgectl status` on a node of that region.") \

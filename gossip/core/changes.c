@@ -58,7 +58,8 @@ void core_on_record(struct gossip_core *c, const struct record *r, enum table_so
 		return;
 	e = table_find(c, &r->writer, r->kind, r->key, r->key_len);
 	/* First, because a node passes nothing on once its own removal has taken effect. */
-	if (c->regions && source != TABLE_LOADED && !is_foreign)
+	if (c->regions && source != TABLE_LOADED &&
+	    (!is_foreign || c->now_ms < c->dissem->relay_until_ms))
 		region_pass_on(c, RBLOB_RECORD(e->blob));
 	shared_note(c, e, source);
 }

@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: '{{ $value }} nodes of region {{ $labels.region }} are dead or headless'
           description: 'edgectl status names them. One that is gone for good: edgectl node rm.'
+      - alert: EdgeRegionPathDown
+        expr: max(edge_problem{id="region_path_down"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Two regions reach each other only through a third'
+          description: 'Run edgectl status to see which regions.'
       - alert: EdgeCriticalProblem
         expr: max by (id, hop) (edge_problem{severity="critical"}) > 0
         for: 2m

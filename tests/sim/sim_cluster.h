@@ -32,6 +32,8 @@ struct sim_config {
 	size_t records_max;
 	/* Delays from a table of regions, node i in region i % SIM_REGIONS; latency_* don't count then. */
 	bool has_regions;
+	const uint16_t *
+		triangle_ms; /* instead of the table: round trips 0-1, 0-2 and 1-2 of three regions */
 	/* Summaries between so many regions, node i in i % regions; a summary of at least so many bytes. 0: everyone knows
 	 * everyone. */
 	size_t regions, summary_bytes;

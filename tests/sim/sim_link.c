@@ -60,6 +60,9 @@ uint64_t sim_link_delay(struct sim *s, size_t src, size_t dst)
 	}
 	tenths = one_way_tenths(s->node[src].region % SIM_REGIONS,
 				s->node[dst].region % SIM_REGIONS);
+	if (s->cfg.triangle_ms && s->node[src].region != s->node[dst].region)
+		tenths = UINT64_C(5) *
+			 s->cfg.triangle_ms[s->node[src].region + s->node[dst].region - 1];
 	/* More regions than the table has: those that share a place lie near each other. */
 	if (s->node[src].region != s->node[dst].region && tenths < NEAR_TENTHS)
 		tenths = NEAR_TENTHS;

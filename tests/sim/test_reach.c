@@ -34,8 +34,8 @@ static size_t findings_at(struct sim *s, size_t observer)
 
 static void print_findings(struct sim *s, size_t observer)
 {
-	static const char *const text[] = {"twin",    "gray",	"data",	  "paths",
-					   "one way", "tunnel", "unheard"};
+	static const char *const text[] = {"twin",    "gray",	"data",	   "paths",
+					   "one way", "tunnel", "unheard", "cut"};
 	size_t n = findings_at(s, observer);
 
 	for (size_t i = 0; i < n; i++)

@@ -44,6 +44,8 @@ bool agent_regions_find(const struct agent *a, const char *name, struct gossip_m
 /* ---- regions_status.c */
 /* is_local: those that only this node can see, else those that its whole region finds. */
 void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l);
+/* The names of the two regions are in alphabetical order. */
+void agent_region_cut_problem(struct problem_list *l, const char *one, const char *other);
 
 /* ---- regions_store.c */
 void agent_regions_load(struct agent *a);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "edge/agent/regions/regions.h"
+#include "gossip/core/connectivity/reach_text.h"
 
 #define BEHIND_MS 5000 /* a summary takes a moment */
 
@@ -105,9 +106,18 @@ static void add_clashes(const struct agent *a, struct problem_list *l)
 	}
 }
 
+void agent_region_cut_problem(struct problem_list *l, const char *one, const char *other)
+{
+	char pair[2 * GOSSIP_NAME_MAX];
+
+	snprintf(pair, sizeof(pair), "%s/%s", one, other);
+	problem_add(l, PROBLEM_REGION_PATH_DOWN, PROBLEM_OF(.item = pair), REACH_CUT_FORMAT, one,
+		    other);
+}
+
 void agent_regions_problems(const struct agent *a, bool is_local, struct problem_list *l)
 {
-	struct gossip_region g;
+	struct gossip_region g, other;
 
 	if (is_local) {
 		add_mismatches(a, l);
@@ -118,6 +128,11 @@ void agent_regions_problems(const struct agent *a, bool is_local, struct problem
 		gossip_core_region_at(a->core, i, &g);
 		if (!g.is_own)
 			add_region(a, &g, l);
+		for (size_t k = 0; g.cut_from >> k; k++) {
+			gossip_core_region_at(a->core, k, &other);
+			if ((g.cut_from >> k & 1) && strcmp(g.name, other.name) < 0)
+				agent_region_cut_problem(l, g.name, other.name);
+		}
 	}
 	if (a->regions && a->regions->clash_text[0])
 		problem_add(l, PROBLEM_NUMBER_COLLISION, NULL, "%s", a->regions->clash_text);

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "gossip/core/records/record_table.h"
 
@@ -29,6 +30,8 @@
 #define STALL_KEEP 31	      /* of 32 parts a second */
 #define STALL_WINDOW_MS 32000 /* what was lost of it then is the share */
 #define STALL_ONE_MAX_MS 2500 /* one long sleep is not half a life */
+#define CUT_MEMBERS 4	      /* so many unreachable members, and no reachable one, make a cut */
+#define CUT_SETTLE_MS 7000    /* by then, most nodes have reported a cut */
 #define ROWS_A_TICK 32
 #define PUT_EVERY_MS 3000
 #define BANDS_EVERY_MS 30000 /* at first, then twice as long each time */
@@ -37,14 +40,7 @@
 
 /* ---- paths */
 
-void reach_on_answer(struct gossip_core *c, struct member *m)
-{
-	(void)c;
-	m->reach.fails = 0;
-	m->reach.bad_ms = 0;
-}
-
-static struct reach_view *find_view(struct gossip_core *c, const struct member *m)
+static struct reach_view *find_view(const struct gossip_core *c, const struct member *m)
 {
 	for (size_t i = 0; i < c->reach->view_count; i++)
 		if (strcmp(c->reach->view[i].name, m->card.region) == 0)
@@ -77,8 +73,49 @@ bool reach_is_clean(struct gossip_core *c, const struct member *m)
 	return v && v->sent >= CLEAN_SAMPLES && v->lost * 100 < v->sent * CLEAN_PCT;
 }
 
+bool reach_is_cut(struct gossip_core *c, const struct member *m)
+{
+	const struct reach_view *v = find_view(c, m);
+
+	return v && c->now_ms < v->cut_until_ms;
+}
+
+bool reach_is_bridge(struct gossip_core *c, const struct member *helper, const struct member *m)
+{
+	const struct reach_view *v = find_view(c, m);
+
+	return v && v->detours && node_id_cmp(&v->bridge, &helper->id) == 0;
+}
+
+void reach_on_help(struct gossip_core *c, const struct member *helper, const struct member *m)
+{
+	if (!member_same_region(helper, m) && !member_same_region(helper, c->self))
+		view_of(c, m)->bridge = helper->id;
+}
+
+void reach_on_answer(struct gossip_core *c, struct member *m)
+{
+	struct reach_view *v = find_view(c, m);
+
+	m->reach.bad_ms = m->reach.fails = 0;
+	if (!v)
+		return;
+	/* What failed during a cut says nothing about single links. */
+	for (size_t i = 0; v->detours && c->now_ms < v->cut_until_ms && i < c->members->ring_count;
+	     i++) {
+		struct member *x = c->members->ring[i];
+
+		if (member_same_region(x, m))
+			x->reach.bad_ms = x->reach.data_bad_ms = x->reach.fails = 0;
+	}
+	v->answered_ms = c->now_ms;
+	v->detours = 0;
+}
+
 void reach_on_detour(struct gossip_core *c, struct member *m)
 {
+	m->reach.detour_ms = c->now_ms;
+	view_of(c, m)->detours += !member_same_region(m, c->self);
 	if (m->reach.fails < FAILS_MIN)
 		m->reach.fails++;
 	if (m->reach.fails >= (reach_is_clean(c, m) ? FAILS_MIN_CLEAN : FAILS_MIN) &&
@@ -236,10 +273,43 @@ static void look_at_member(struct gossip_core *c, struct member *m, bool is_unwe
 	}
 }
 
-/* It has trouble with us: so have we with it, perhaps, and it hears us when we look. */
-static bool is_of_path(uint8_t cause)
+/* A member of this region has answered only a helper. Probes of further members show whether the whole region is cut off. */
+static void look_for_cut(struct gossip_core *c, struct reach_view *v, struct reach_doubted *doubted)
 {
-	return cause == REACH_UNHEARD || cause == REACH_DEAF || cause == REACH_DATA;
+	size_t missed = 0, room = c->now_ms < v->cut_until_ms ? 1 : CUT_MEMBERS;
+	size_t count = c->members->ring_count, start = core_random_below(c, count);
+	bool is_sure = v->detours >= (c->now_ms < v->cut_until_ms ? FAILS_MIN_CLEAN : FAILS_MIN);
+
+	v->alive = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct member *m = c->members->ring[(start + i) % count];
+
+		if (m->state != GOSSIP_ALIVE || strcmp(m->card.region, v->name) != 0)
+			continue;
+		if (!v->alive++ || node_id_cmp(&m->id, &v->first) < 0)
+			v->first = m->id;
+		missed += m->reach.detour_ms > v->answered_ms;
+		is_sure |= v->detours > 1 && m->path.is_silent;
+		if (v->alive <= room && doubted->count < REACH_DOUBTED_MAX)
+			doubted->m[doubted->count++] = m;
+	}
+	if (!v->alive) {
+		v->cut_until_ms = v->detours = 0;
+	} else if (is_sure && missed >= MIN(v->alive, CUT_MEMBERS)) {
+		if (c->now_ms >= v->cut_until_ms)
+			v->cut_since_ms = c->now_ms;
+		v->cut_until_ms = c->now_ms + REACH_CUT_HOLD_MS;
+	}
+}
+
+/* It has trouble with us: so have we with it, perhaps, and it hears us when we look. */
+static bool names_us(const struct gossip_core *c, const struct reach_peer *p)
+{
+	for (size_t i = 0; p->cause == REACH_REGION && i < c->members->ring_count; i++)
+		if (memcmp(p->number, c->members->ring[i]->id.b, sizeof(p->number)) == 0)
+			return member_same_region(c->members->ring[i], c->self);
+	return (p->cause == REACH_UNHEARD || p->cause == REACH_DEAF || p->cause == REACH_DATA) &&
+	       memcmp(p->number, c->self->id.b, sizeof(p->number)) == 0;
 }
 
 static const struct rblob *row_of(const struct gossip_core *c, const struct member *m)
@@ -263,9 +333,7 @@ static void read_row(struct gossip_core *c, struct member *m)
 	if (reach_decode(rblob_value(r), r->value_len, &row))
 		return;
 	for (size_t i = 0; i < row.peer_count; i++)
-		if (is_of_path(row.peer[i].cause) &&
-		    memcmp(row.peer[i].number, c->self->id.b, sizeof(row.peer[i].number)) == 0)
-			m->reach.names_us = true;
+		m->reach.names_us |= names_us(c, &row.peer[i]);
 }
 
 /* ---- saying */
@@ -273,6 +341,8 @@ static void read_row(struct gossip_core *c, struct member *m)
 static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uint64_t *ret_since)
 {
 	const struct reach_path *p = &m->reach;
+	const struct reach_view *v = p->bad_ms || p->data_bad_ms ? find_view(c, m) : NULL;
+	uint64_t bad_ms = p->data_bad_ms ?: p->bad_ms;
 
 	if (m->is_self || m->state >= GOSSIP_DEAD)
 		return 0;
@@ -284,6 +354,10 @@ static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uin
 		*ret_since = p->gray_ms;
 		return REACH_GRAY;
 	}
+	/* The links to a silent region are listed late, in case only this node has lost it, and only if they are few. */
+	if (v && v->detours && v->answered_ms < bad_ms &&
+	    (v->alive > CUT_MEMBERS || c->now_ms < bad_ms + CUT_SETTLE_MS))
+		return 0;
 	if (p->bad_ms && m->state != GOSSIP_SUSPECT) {
 		*ret_since = p->bad_ms;
 		return c->now_ms < m->heard_ms + HEARD_FRESH_MS ? REACH_DEAF : REACH_UNHEARD;
@@ -297,23 +371,31 @@ static uint8_t cause_of(const struct gossip_core *c, const struct member *m, uin
 	return 0;
 }
 
+static void add_peer(struct reach_row *row, const struct node_id *id, uint8_t cause,
+		     uint64_t age_ms)
+{
+	struct reach_peer p = {.cause = cause,
+			       .age_s = (uint16_t)MIN(age_ms / 1000, REACH_AGE_MAX_S)};
+
+	memcpy(p.number, id->b, sizeof(p.number));
+	if (row->peer_count < REACH_PEERS_MAX)
+		row->peer[row->peer_count++] = p;
+}
+
 static void make_row(struct gossip_core *c, struct reach_row *row)
 {
 	struct reach_state *s = c->reach;
-	uint64_t since = 0, age_s;
+	uint64_t since = 0;
 
 	memset(row, 0, sizeof(*row));
-	for (size_t i = 0; i < c->members->ring_count && row->peer_count < REACH_PEERS_MAX; i++) {
-		const struct member *m = c->members->ring[i];
-		struct reach_peer *p = &row->peer[row->peer_count];
+	for (const struct reach_view *v = s->view; v < s->view + s->view_count; v++)
+		if (c->now_ms < v->cut_until_ms)
+			add_peer(row, &v->first, REACH_REGION, c->now_ms - v->cut_since_ms);
+	for (size_t i = 0; i < c->members->ring_count; i++) {
+		uint8_t cause = cause_of(c, c->members->ring[i], &since);
 
-		p->cause = cause_of(c, m, &since);
-		if (!p->cause)
-			continue;
-		age_s = (c->now_ms - since) / 1000;
-		p->age_s = (uint16_t)(age_s < REACH_AGE_MAX_S ? age_s : REACH_AGE_MAX_S);
-		memcpy(p->number, m->id.b, sizeof(p->number));
-		row->peer_count++;
+		if (cause)
+			add_peer(row, &c->members->ring[i]->id, cause, c->now_ms - since);
 	}
 	for (size_t i = 0; i < s->view_count; i++)
 		if (s->view[i].band.rtt < REACH_RTT_BANDS)
@@ -338,7 +420,7 @@ static void say(struct gossip_core *c)
 	struct reach_state *s = c->reach;
 	uint8_t buf[REACH_ROW_BYTES_MAX];
 	struct reach_row row;
-	bool is_trouble, is_bands;
+	bool is_trouble, is_bands, is_urgent;
 	int len;
 
 	make_row(c, &row);
@@ -349,9 +431,13 @@ static void say(struct gossip_core *c)
 		   (!s->bands_put_ms || c->now_ms >= s->bands_put_ms + s->bands_wait_ms);
 	if (!is_trouble && !is_bands)
 		return;
+	/* Cuts come first in a row. In a large mesh, so many urgent rows would delay other news. */
+	is_urgent =
+		(row.peer[0].cause == REACH_REGION) != (s->said.peer[0].cause == REACH_REGION) &&
+		!member_is_mesh_large(c);
 	len = reach_encode(&row, buf, sizeof(buf));
 	if (len < 0 || own_write(c, REACH_KIND, (const uint8_t *)REACH_KEY, sizeof(REACH_KEY) - 1,
-				 buf, (size_t)len, false, false) < 0)
+				 buf, (size_t)len, false, is_urgent) < 0)
 		return;
 	if (is_bands && !is_trouble) {
 		s->bands_put_ms = c->now_ms;
@@ -374,6 +460,12 @@ bool reach_look_at_members(struct gossip_core *c, bool is_unwell, struct reach_d
 	ret_doubted->count = 0;
 	s->tick_ms = c->now_ms;
 	s->stall_ms = s->stall_ms * STALL_KEEP / (STALL_KEEP + 1);
+	for (size_t i = 0; i < s->view_count; i++) {
+		struct reach_view *v = &s->view[(s->next_view + i) % s->view_count];
+
+		if (v->detours || c->now_ms < v->cut_until_ms)
+			look_for_cut(c, v, ret_doubted);
+	}
 	for (size_t i = 0; i < ROWS_A_TICK && i < c->members->ring_count; i++) {
 		struct member *m = c->members->ring[s->next++ % c->members->ring_count];
 
@@ -384,7 +476,8 @@ bool reach_look_at_members(struct gossip_core *c, bool is_unwell, struct reach_d
 		/* In doubt, here or there: look again, so that it is not left to chance when. */
 		if ((m->reach.fails || m->reach.data_bad_ms || m->reach.names_us ||
 		     m->reach.slow_looks) &&
-		    m->state == GOSSIP_ALIVE && ret_doubted->count < REACH_DOUBTED_MAX)
+		    m->state == GOSSIP_ALIVE && !reach_is_cut(c, m) &&
+		    ret_doubted->count < REACH_DOUBTED_MAX)
 			ret_doubted->m[ret_doubted->count++] = m;
 	}
 	return true;

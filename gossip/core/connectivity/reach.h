@@ -19,15 +19,18 @@
 #define REACH_REGIONS_MAX 24 /* regions in a row */
 #define REACH_ROW_BYTES_MAX 400
 #define REACH_AGE_MAX_S 65535
+#define REACH_CUT_HOLD_MS                                                                          \
+	10000 /* a cut stays reported so long, so that a flapping path is one problem */
 
 /* ---- rows */
 
 enum reach_cause {
 	REACH_UNHEARD = 1, /* others reach it; it doesn't answer us, and we hear nothing of it */
-	REACH_DEAF = 2, /* we hear it, but it answers nothing of ours: our packets don't arrive */
-	REACH_DATA = 3, /* it answers gossip, its kernel does not answer data-path pings */
-	REACH_GRAY = 4, /* it goes and comes, or is far slower than its neighbours */
-	REACH_TWIN = 5, /* two claim its id, number or name */
+	REACH_DEAF = 2,	  /* we hear it, but it answers nothing of ours: our packets don't arrive */
+	REACH_DATA = 3,	  /* it answers gossip, its kernel does not answer data-path pings */
+	REACH_GRAY = 4,	  /* it goes and comes, or is far slower than its neighbours */
+	REACH_TWIN = 5,	  /* two claim its id, number or name */
+	REACH_REGION = 6, /* its whole region answers only through helpers */
 };
 
 struct reach_peer {
@@ -84,6 +87,7 @@ enum reach_finding_kind {
 	REACH_FOUND_ONE_WAY, /* packets of a don't get to b; those of b do get to a */
 	REACH_FOUND_TUNNEL,  /* nothing gets through between a and b, or no data of a's gets to b */
 	REACH_FOUND_UNHEARD, /* a hears nothing of b, and b has not said what it hears of a */
+	REACH_FOUND_CUT,     /* the regions of a and b reach each other only through a third */
 };
 #define REACH_NOBODY SIZE_MAX
 struct reach_finding {
@@ -120,6 +124,12 @@ struct reach_state { /* of the core */
 		size_t measured;     /* members it is the median of */
 		uint8_t rtt_looks, loss_looks;
 		uint64_t seen_ms;
+		uint64_t answered_ms; /* the last direct answer of any member */
+		uint32_t detours;     /* probes since then that only helpers answered */
+		uint64_t cut_since_ms, cut_until_ms;
+		size_t alive;	       /* members, when the region was last in doubt */
+		struct node_id first;  /* of them, which stands for the region in the row */
+		struct node_id bridge; /* the helper in a third region that last reached it */
 	} view[REACH_REGIONS_MAX];
 	size_t view_count;
 	uint64_t tick_ms, put_ms, bands_put_ms, bands_wait_ms, begun_ms;
@@ -133,6 +143,10 @@ void reach_on_answer(struct gossip_core *c, struct member *m); /* ours, from its
 /* Are so few lost on the way there that some in a row mean something? */
 bool reach_is_clean(struct gossip_core *c, const struct member *m);
 void reach_on_detour(struct gossip_core *c, struct member *m); /* only others' were answered */
+void reach_on_help(struct gossip_core *c, const struct member *helper, const struct member *m);
+/* Was this helper the last to reach the region of `m` for this node? */
+bool reach_is_bridge(struct gossip_core *c, const struct member *helper, const struct member *m);
+bool reach_is_cut(struct gossip_core *c, const struct member *m); /* from its whole region */
 void reach_on_sample(struct gossip_core *c, const struct member *m, bool is_lost);
 void reach_on_return(struct gossip_core *c, struct member *m); /* it was headless or suspect */
 void reach_on_frozen(struct gossip_core *c, uint64_t gap_ms);

@@ -21,7 +21,7 @@ struct finder {
 	size_t count, up;
 	struct tally *tally;
 	struct reach_finding *ret;
-	size_t found, max;
+	size_t found, max, cuts; /* the cuts are the first findings */
 };
 
 static void found(struct finder *f, struct reach_finding x)
@@ -66,7 +66,8 @@ static const struct reach_peer *says(const struct finder *f, size_t a, size_t b)
 	if (!speaks(n) || is_stalled(n))
 		return NULL;
 	for (size_t i = 0; i < n->row.peer_count; i++)
-		if (memcmp(n->row.peer[i].number, f->node[b].id.b, 4) == 0)
+		if (n->row.peer[i].cause != REACH_REGION &&
+		    memcmp(n->row.peer[i].number, f->node[b].id.b, 4) == 0)
 			return &n->row.peer[i];
 	return NULL;
 }
@@ -83,6 +84,52 @@ static bool is_path(uint8_t cause)
 	return cause == REACH_UNHEARD || cause == REACH_DEAF;
 }
 
+static bool same_region(const struct finder *f, size_t a, size_t b)
+{
+	return b != REACH_NOBODY && strcmp(f->node[a].region, f->node[b].region) == 0;
+}
+
+static bool is_across_cut(const struct finder *f, size_t a, size_t b)
+{
+	for (const struct reach_finding *x = f->ret; x < f->ret + f->cuts; x++)
+		if ((same_region(f, a, x->a) && same_region(f, b, x->b)) ||
+		    (same_region(f, a, x->b) && same_region(f, b, x->a)))
+			return true;
+	return false;
+}
+
+/* Do most nodes of a's region say that they have lost b's region? */
+static void find_cut(struct finder *f, size_t a, size_t b)
+{
+	struct reach_finding r = {.kind = REACH_FOUND_CUT, .a = a, .b = b};
+	size_t here = 0, there = 0;
+
+	if (b == REACH_NOBODY || same_region(f, a, b) || is_across_cut(f, a, b))
+		return;
+	for (size_t i = 0; i < f->count; i++) {
+		const struct reach_row *row = &f->node[i].row;
+
+		there += f->node[i].is_up && same_region(f, i, b);
+		if (!f->node[i].is_up || !same_region(f, i, a))
+			continue;
+		here++;
+		for (size_t k = 0; f->node[i].has_row && k < row->peer_count; k++)
+			if (row->peer[k].cause == REACH_REGION &&
+			    same_region(f, b, by_number(f, row->peer[k].number)))
+				count(&r.witnesses, &r.age_s, row->peer[k].age_s);
+		if (r.witnesses && i < a)
+			return; /* counted at that node */
+	}
+	if (strcmp(f->node[a].region, f->node[b].region) > 0) {
+		r.a = b;
+		r.b = a;
+	}
+	if (there && r.witnesses > here / 2 && f->cuts < f->max) {
+		found(f, r);
+		f->cuts++;
+	}
+}
+
 static void tally_row(struct finder *f, size_t a)
 {
 	const struct reach_row *row = &f->node[a].row;
@@ -92,7 +139,7 @@ static void tally_row(struct finder *f, size_t a)
 		size_t b = by_number(f, p->number);
 		struct tally *t;
 
-		if (b == REACH_NOBODY || b == a || !f->node[b].is_up)
+		if (b == REACH_NOBODY || b == a || !f->node[b].is_up || is_across_cut(f, a, b))
 			continue;
 		t = &f->tally[b];
 		if (p->cause == REACH_GRAY)
@@ -197,7 +244,8 @@ static void find_pairs(struct finder *f, size_t a)
 		size_t b = by_number(f, n->row.peer[i].number);
 		const struct reach_peer *q;
 
-		if (b == REACH_NOBODY || b == a || !f->node[b].is_up || is_gray(f, b))
+		if (b == REACH_NOBODY || b == a || !f->node[b].is_up || is_gray(f, b) ||
+		    is_across_cut(f, a, b))
 			continue;
 		if (n->row.peer[i].cause == REACH_DATA && f->tally[b].data < DATA_WITNESSES)
 			found(f, (struct reach_finding){REACH_FOUND_TUNNEL, a, b, 1,
@@ -240,6 +288,10 @@ size_t reach_find(const struct reach_node *nodes, size_t node_count,
 		return 0;
 	for (size_t i = 0; i < node_count; i++)
 		f.up += nodes[i].is_up;
+	for (size_t i = 0; i < node_count; i++)
+		for (size_t k = 0; speaks(&nodes[i]) && k < nodes[i].row.peer_count; k++)
+			if (nodes[i].row.peer[k].cause == REACH_REGION)
+				find_cut(&f, i, by_number(&f, nodes[i].row.peer[k].number));
 	for (size_t i = 0; i < node_count; i++)
 		if (speaks(&nodes[i]) && !is_stalled(&nodes[i]))
 			tally_row(&f, i);

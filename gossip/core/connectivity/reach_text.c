@@ -46,6 +46,8 @@ const char *reach_cause_text(uint8_t cause)
 		return "half dead";
 	case REACH_TWIN:
 		return "claimed twice";
+	case REACH_REGION:
+		return "region not reached";
 	}
 	return "a cause that this version does not know";
 }
@@ -68,6 +70,9 @@ const char *reach_finding_text(const struct reach_look *l, const struct reach_fi
 	for (size_t i = 0; i < l->node_count; i++)
 		others |= i != f->a && i != f->b && l->node[i].is_up;
 	switch (f->kind) {
+	case REACH_FOUND_CUT:
+		snprintf(buf, REACH_TEXT_MAX, REACH_CUT_FORMAT, a->region, l->node[f->b].region);
+		break;
 	case REACH_FOUND_TWIN:
 		if (f->b != REACH_NOBODY)
 			snprintf(buf, REACH_TEXT_MAX, "two nodes are called %s", a->name);

@@ -12,6 +12,7 @@
 
 #define REACH_FOUND_MAX 64
 #define REACH_TEXT_MAX 240
+#define REACH_CUT_FORMAT "region %s cannot reach %s, although another region reaches both"
 
 struct reach_look {
 	struct reach_node *node;

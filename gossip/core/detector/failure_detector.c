@@ -15,6 +15,7 @@
 /* Who calls it headless heard nothing of it for a whole burst: what we heard before that, and half a round trip, says nothing. */
 #define CONTROL_FRESH_MS 200
 #define SCAN_MS 200
+#define CONTACT_MS 100	    /* a member heard so lately was alive during the voters' bursts */
 #define NEAR 2		    /* so many places on the ring know each other's tunnels warm */
 #define NEAR_QUIET_MS 20000 /* after so long without a word they are probed */
 #define NEAR_AGAIN_MS 1000  /* and so often while that lasts */
@@ -54,7 +55,8 @@ static bool is_isolated(const struct gossip_core *c)
 void suspect_clear(struct member *m)
 {
 	m->vote_count = 0;
-	m->my_vote = false;
+	m->verify_ms = 0;
+	m->my_vote = m->is_vote_wide = false;
 	m->my_vote_sends = 0;
 }
 
@@ -85,6 +87,25 @@ static uint64_t suspicion_ms(const struct gossip_core *c, const struct member *m
 	return min * (2 + c->detector->health) / 2;
 }
 
+/* Votes never override direct contact. If this node has contact with the member, or only one other region misses it, the votes
+ * count only after this node's own probes have failed. An ack clears them. */
+static bool is_verifying(struct gossip_core *c, struct member *m)
+{
+	bool has_contact = m->path.is_busy || c->now_ms < m->heard_ms + CONTACT_MS;
+
+	if (m->my_vote ||
+	    (m->is_vote_wide && (!has_contact || m->path.is_late || m->path.is_silent)))
+		return false;
+	if (m->data_heard_ms >= m->verify_ms) {
+		m->verify_ms = c->now_ms;
+		dissem_warn(c, m);
+	}
+	if (c->now_ms > m->verify_ms + 2 * (SCAN_MS + member_rtt_ms(c, m)))
+		return false;
+	probe_again(c, m);
+	return true;
+}
+
 static void evaluate(struct gossip_core *c, struct member *m)
 {
 	if (m->vote_count == 0 || m->vote_count < votes_needed(c, m))
@@ -98,6 +119,8 @@ static void evaluate(struct gossip_core *c, struct member *m)
 	if (m->card.has_forwarder && m->data_heard_ms &&
 	    c->now_ms < m->data_heard_ms + DATA_FRESH_MS)
 		return;
+	if (is_verifying(c, m))
+		return;
 	member_set_state(c, m, GOSSIP_SUSPECT);
 	m->suspect_until_ms = c->now_ms + suspicion_ms(c, m);
 	c->detector->scan_next_ms = min_u64(c->detector->scan_next_ms, m->suspect_until_ms);
@@ -106,15 +129,19 @@ static void evaluate(struct gossip_core *c, struct member *m)
 	probe_once(c, m);
 }
 
-static void add_vote(struct gossip_core *c, struct member *m, const struct node_id *voter)
+static void add_vote(struct gossip_core *c, struct member *m, const struct member *voter)
 {
+	const struct member *first = m->vote_count ? member_get(c, &m->voter[0]) : NULL;
+
+	m->is_vote_wide |= member_same_region(voter, m) || member_same_region(voter, c->self) ||
+			   (first && !member_same_region(voter, first));
 	m->vote_ms = c->now_ms;
 	c->detector->scan_next_ms = min_u64(c->detector->scan_next_ms, c->now_ms + SCAN_MS);
 	for (unsigned int i = 0; i < m->vote_count; i++)
-		if (node_id_cmp(&m->voter[i], voter) == 0)
+		if (node_id_cmp(&m->voter[i], &voter->id) == 0)
 			return;
 	if (m->vote_count < VOTES_MAX)
-		m->voter[m->vote_count++] = *voter;
+		m->voter[m->vote_count++] = voter->id;
 }
 
 void suspect_cast_vote(struct gossip_core *c, struct member *m)
@@ -122,7 +149,7 @@ void suspect_cast_vote(struct gossip_core *c, struct member *m)
 	if (m->state == GOSSIP_DEAD || m->state == GOSSIP_LEFT ||
 	    (m->vote_count >= VOTES_MAX && !m->my_vote))
 		return;
-	add_vote(c, m, &c->self->id);
+	add_vote(c, m, c->self);
 	m->my_vote = true;
 	m->my_vote_sends = VOTE_SENDS - 1;
 	m->my_vote_next_ms = c->now_ms + VOTE_AGAIN_MS;
@@ -206,6 +233,8 @@ void suspect_on_vote(struct gossip_core *c, struct member *from, const struct wi
 	}
 	if (m->state == GOSSIP_DEAD || m->state == GOSSIP_LEFT)
 		return;
+	if (v->state == GOSSIP_DEAD && m->state == GOSSIP_ALIVE && !member_same_region(from, m))
+		dissem_warn(c, m);
 	/* Nodes that return from a partition believe the others dead. The prober knows better, or will after a ping. */
 	if (v->state == GOSSIP_DEAD && !m->my_vote && m->path.timeout_ms && !m->path.is_late &&
 	    !m->path.is_silent) {
@@ -213,7 +242,7 @@ void suspect_on_vote(struct gossip_core *c, struct member *from, const struct wi
 			probe_start(c, m);
 		return;
 	}
-	add_vote(c, m, &from->id);
+	add_vote(c, m, from);
 	if (!m->my_vote && m->vote_count < VOTES_MAX && m->state != GOSSIP_SUSPECT) {
 		if (has_evidence(c, m))
 			suspect_cast_vote(c, m);

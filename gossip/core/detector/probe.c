@@ -18,6 +18,7 @@
 #define ACK_MAX_MS 1000
 #define BURST_STEP_MS (UINT64_C(30) * FAILURE_TIMER_FACTOR)
 #define BURST_ROUNDS 5	 /* at 0, 30, ... 120 ms */
+#define DETOUR_ROUND 3	 /* the requests up to this round have time for a detour */
 #define BURST_WAIT_MS 30 /* after the last round */
 #define ASKED_LIFE_MS 300
 #define RETRY_LIFE_MS 2000
@@ -52,9 +53,10 @@ static struct probe *find_role(struct gossip_core *c, const struct member *m, en
 static struct probe *probe_new(struct gossip_core *c, enum probe_role role, struct member *m,
 			       const struct gossip_addr *addr, uint64_t life_ms)
 {
+	size_t max = role == PROBE_ASKED ? PROBES_MAX : PROBES_OWN_MAX;
 	struct probe *p = NULL;
 
-	for (size_t i = 0; i < PROBES_MAX && !(p && p->role == PROBE_FREE); i++)
+	for (size_t i = 0; i < max && !(p && p->role == PROBE_FREE); i++)
 		if (c->detector->probe[i].role == PROBE_FREE ||
 		    (!p && c->detector->probe[i].role == PROBE_LATE))
 			p = &c->detector->probe[i];
@@ -144,15 +146,75 @@ static uint64_t ack_wait_ms(const struct gossip_core *c, const struct member *m)
 
 /* ---- our own */
 
-/* Its neighbours on the ring talk to it all the time, so their tunnels to it are not cold; and one by chance. */
+/* Lower is better. The costs are in milliseconds, and distances are rounded to spread the work. */
+static uint64_t helper_cost(struct gossip_core *c, const struct probe *p, enum probe_helper kind,
+			    const struct member *x)
+{
+	const struct member *best = p->helper[HELPER_THIRD_BEST];
+	uint64_t cost = probe_is_path_known(c, x) ? 0 : ACK_MAX_MS;
+
+	if (x->path.is_late || x->path.is_silent || x->reach.fails || x->vote_count)
+		cost += HANDSHAKE_MS;
+	if (kind != HELPER_THIRD_BEST)
+		return cost + (best && member_same_region(x, best) ? 2 * ACK_MAX_MS : 0);
+	if (!reach_is_bridge(c, x, p->m))
+		cost += 1 + (x->rtt_us ? roundup(x->rtt_us / 1000, ACK_SLACK_MS) : GUESS_MAX_MS);
+	return cost;
+}
+
+static void choose_by_region(struct gossip_core *c, struct probe *p, enum probe_helper kind)
+{
+	size_t count = c->members->ring_count, start = core_random_below(c, count);
+	uint64_t lowest = UINT64_MAX, cost;
+
+	for (size_t i = 0; i < count && lowest; i++) {
+		struct member *x = c->members->ring[(start + i) % count];
+
+		if (x->state != GOSSIP_ALIVE || x == p->m || member_same_region(x, c->self) ||
+		    member_same_region(x, p->m) != (kind == HELPER_RANDOM))
+			continue;
+		cost = helper_cost(c, p, kind, x);
+		if (cost < lowest && x != p->helper[HELPER_THIRD_BEST]) {
+			lowest = cost;
+			p->helper[kind] = x;
+		}
+	}
+}
+
 static void choose_helpers(struct gossip_core *c, struct probe *p)
 {
-	p->helper[0] = member_neighbour(c, p->m, false, c->self);
-	p->helper[1] = member_neighbour(c, p->m, true, c->self);
-	p->helper[2] = member_random_alive(c, p->m, p->helper[0]);
-	for (unsigned int i = 1; i < PROBE_HELPERS; i++)
-		if (p->helper[i] == p->m || p->helper[i] == p->helper[i - 1])
-			p->helper[i] = NULL;
+	struct member **h = p->helper;
+
+	h[HELPER_BEFORE] = member_neighbour(c, p->m, true, c->self);
+	h[HELPER_AFTER] = member_neighbour(c, p->m, false, c->self);
+	h[HELPER_RANDOM] = member_random_alive(c, p->m, h[HELPER_AFTER]);
+	if (!member_same_region(p->m, c->self)) {
+		choose_by_region(c, p, HELPER_RANDOM);
+		choose_by_region(c, p, HELPER_THIRD_BEST);
+		choose_by_region(c, p, HELPER_THIRD_RANDOM);
+	}
+	for (unsigned int i = 0; i < PROBE_HELPERS; i++)
+		for (unsigned int k = 0; k < i; k++)
+			if (h[k] == h[i])
+				h[k] = NULL;
+}
+
+/* The way through a third region may take longer than the burst. The verdict waits for it, unless another node of the target's
+ * region answers, which rules out a cut. */
+static void await_detour(struct gossip_core *c, struct probe *p)
+{
+	const struct member *mate = p->helper[HELPER_RANDOM];
+	struct wire_out o;
+
+	p->detour_ms = c->now_ms + BURST_WAIT_MS + member_rtt_ms(c, p->m) +
+		       2 * member_rtt_ms(c, p->helper[HELPER_THIRD_BEST]);
+	if (reach_is_cut(c, p->m))
+		p->detour_ms += (BURST_ROUNDS - DETOUR_ROUND) * BURST_STEP_MS;
+	if (!mate || !member_same_region(mate, p->m))
+		return;
+	version_begin(c, &o, c->dgram, sizeof(c->dgram), WIRE_PROBE);
+	wire_put_cookie(&o, p->cookie);
+	dissem_send(c, &o, &mate->card.addr, 1);
 }
 
 /* Its machine lives, so there is no hurry: where much is lost on the way a second burst tells whether its daemon does. */
@@ -173,13 +235,19 @@ static void burst_round(struct gossip_core *c, struct probe *p)
 	send_probe(c, p);
 	send_data_ping(c, p);
 	for (unsigned int i = 0; i < PROBE_HELPERS; i++) {
-		if (!p->helper[i])
+		/* Beside the best helper, the others take turns. */
+		if (!p->helper[i] || (p->helper[HELPER_THIRD_BEST] && i != HELPER_THIRD_BEST &&
+				      i % 2 == p->stage % 2))
 			continue;
 		version_begin(c, &o, c->dgram, sizeof(c->dgram), WIRE_ASK);
 		wire_put_cookie(&o, p->cookie);
 		wire_put_target(&o, &p->m->id);
+		if (i == HELPER_THIRD_BEST && (p->m->path.is_silent || reach_is_cut(c, p->m)))
+			wire_put_flags(&o, WIRE_F_DETOUR);
 		dissem_send(c, &o, &p->helper[i]->card.addr, 1);
 	}
+	if (p->stage == DETOUR_ROUND && p->helper[HELPER_THIRD_BEST])
+		await_detour(c, p);
 	p->next_ms = c->now_ms + BURST_STEP_MS;
 	if (p->stage >= burst_rounds(c, p))
 		p->next_ms = c->now_ms + MAX(BURST_WAIT_MS + member_rtt_ms(c, p->m) * 3 / 2,
@@ -274,7 +342,7 @@ static bool is_delayed(const struct gossip_core *c, const struct member *m)
 
 static void verdict(struct gossip_core *c, struct probe *p)
 {
-	struct member *m = p->m;
+	struct member *m = p->m, *mate = p->helper[HELPER_RANDOM];
 	bool is_data_alive = p->is_data_acked, is_known = probe_is_path_known(c, m);
 
 	p->role = PROBE_LATE;
@@ -289,6 +357,10 @@ static void verdict(struct gossip_core *c, struct probe *p)
 		return;
 	if (!is_data_alive) {
 		suspect_cast_vote(c, m);
+		/* A second node there was silent too, so the whole region may have failed. */
+		if (p->detour_ms && mate && mate->state == GOSSIP_ALIVE && !mate->my_vote &&
+		    member_same_region(mate, m))
+			probe_burst(c, mate);
 	} else if (m->state != GOSSIP_HEADLESS) {
 		suspect_clear(m);
 		member_set_state(c, m, GOSSIP_HEADLESS);
@@ -311,6 +383,8 @@ static void probe_due(struct gossip_core *c, struct probe *p)
 		p->role = PROBE_FREE;
 	else if (p->stage < burst_rounds(c, p))
 		burst_round(c, p);
+	else if (c->now_ms < p->detour_ms)
+		p->next_ms = p->detour_ms;
 	else
 		verdict(c, p);
 }
@@ -417,6 +491,7 @@ void probe_join(struct gossip_core *c)
 {
 	for (size_t i = 0; i < c->members->seed_count; i++)
 		probe_stranger(c, PROBE_JOIN, &c->members->seed[i]);
+	c->members->version.knocks++;
 }
 
 void probe_unmet_seeds(struct gossip_core *c)
@@ -424,6 +499,7 @@ void probe_unmet_seeds(struct gossip_core *c)
 	for (size_t i = 0; i < c->members->seed_count; i++)
 		if (!member_by_addr(c, &c->members->seed[i]))
 			probe_stranger(c, PROBE_JOIN, &c->members->seed[i]);
+	c->members->version.knocks++;
 }
 
 bool suspect_is_awaited(const struct gossip_core *c, uint64_t cookie)
@@ -483,8 +559,11 @@ static void data_life(struct gossip_core *c, struct probe *p)
 	}
 }
 
-static void on_helper_ack(struct gossip_core *c, struct probe *p, const struct wire_msg *msg)
+static void on_helper_ack(struct gossip_core *c, struct probe *p, const struct member *from,
+			  const struct wire_msg *msg)
 {
+	if (!p->is_helped)
+		reach_on_help(c, from, p->m);
 	if (p->role != PROBE_OWN)
 		return;
 	if (msg->flags & WIRE_F_DATA) {
@@ -509,12 +588,16 @@ enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 	c->detector->unanswered_ms = 0;
 	if (msg->flags & WIRE_F_HELPER) {
 		if (p->m && from != p->m)
-			on_helper_ack(c, p, msg);
+			on_helper_ack(c, p, from, msg);
 		return PROBE_FREE;
 	}
 	role = p->role;
+	if (from == p->helper[HELPER_RANDOM])
+		p->detour_ms = 0;
 	if (p->m && p->m != from)
 		return PROBE_FREE;
+	if (p->m && p->m->verify_ms && p->m->state == GOSSIP_ALIVE)
+		suspect_clear(p->m);
 	if ((msg->flags & WIRE_F_SAME) && p->said == sync_word(c))
 		sync_on_same(c, from);
 	if (role == PROBE_ASKED)
@@ -531,7 +614,8 @@ enum probe_role suspect_on_ack(struct gossip_core *c, struct member *from,
 	} else if (p->m && (role == PROBE_LATE || !p->m->rtt_us)) {
 		measure(c, p, GUESS_MAX_MS * 1000);
 	}
-	p->role = PROBE_FREE;
+	if (!p->acks_owed || !--p->acks_owed)
+		p->role = PROBE_FREE;
 	return role;
 }
 
@@ -556,6 +640,8 @@ void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossi
 		(path->is_late && !m->path.is_late) || (path->is_silent && !m->path.is_silent);
 
 	m->path = *path;
+	if (is_worse && m->verify_ms)
+		c->detector->scan_next_ms = c->now_ms;
 	if (is_worse && m->state <= GOSSIP_HEADLESS)
 		probe_burst(c, m);
 }
@@ -567,6 +653,8 @@ void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wir
 
 	if (!m || m->is_self || m == from || !msg->has_cookie)
 		return;
+	if (msg->flags & WIRE_F_DETOUR)
+		c->dissem->relay_until_ms = from->relay_until_ms = c->now_ms + DISSEM_RELAY_MS;
 	for (size_t i = 0; i < c->detector->probe_top && !p; i++)
 		if (c->detector->probe[i].role == PROBE_ASKED && c->detector->probe[i].m == m &&
 		    c->detector->probe[i].requester_cookie == msg->cookie &&
@@ -580,6 +668,9 @@ void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wir
 		p->requester = from;
 		p->requester_cookie = msg->cookie;
 	}
+	/* This node may be the only way between two regions, so one lost ack must not decide. */
+	p->acks_owed += !member_same_region(from, m) && !member_same_region(c->self, m) &&
+			!member_same_region(c->self, from);
 	send_probe(c, p);
 	send_data_ping(c, p);
 	if (!m->asked_ms || c->now_ms >= m->asked_ms + ASKED_FRESH_MS)

@@ -20,8 +20,17 @@
 #define JOIN_WAIT_MAX_MS 5000
 #define SEEDS_AGAIN_MS 10000
 
-#define PROBES_MAX 128
-#define PROBE_HELPERS 3
+#define PROBES_MAX 512 /* a helper between two regions works for all their nodes */
+#define PROBES_OWN_MAX 128
+
+enum probe_helper {
+	HELPER_BEFORE, /* the target's neighbours on the ring, whose tunnels to it are in use */
+	HELPER_AFTER,
+	HELPER_THIRD_RANDOM, /* in neither this node's region nor the target's */
+	HELPER_RANDOM,	     /* if the target is in another region, preferably there */
+	HELPER_THIRD_BEST,
+	PROBE_HELPERS
+};
 
 enum probe_role {
 	PROBE_FREE,
@@ -40,11 +49,14 @@ struct probe {
 	uint64_t cookie;
 	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
 	uint64_t sent_ms, next_ms;
+	uint64_t
+		detour_ms; /* when an answer through a third region is overdue; 0: do not wait for it */
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
 	bool is_sent, is_data_acked, is_pinged, is_helped;
 	struct member *helper[PROBE_HELPERS];
 	struct member *requester; /* asked */
 	uint64_t requester_cookie;
+	unsigned int acks_owed;
 };
 
 struct detector {

@@ -38,17 +38,29 @@ bool dissem_vote_on(const struct member *m, struct wire_vote *ret_vote)
 	return m->state == GOSSIP_HEADLESS || m->state == GOSSIP_SUSPECT || m->state == GOSSIP_DEAD;
 }
 
-void dissem_vote(struct gossip_core *c, const struct member *m, enum gossip_state state)
+static void send_vote(struct gossip_core *c, struct wire_vote v, const struct gossip_addr *to,
+		      size_t to_count)
 {
-	struct gossip_addr to[GOSSIP_FANOUT_MAX];
-	struct wire_vote v = vote_on(m, state);
 	struct wire_out o;
 
 	version_begin(c, &o, c->dgram, sizeof(c->dgram), WIRE_NEWS);
 	wire_list_begin(&o, WIRE_K_VOTES);
 	(void)wire_add_vote(&o, &v); /* an empty datagram has room */
 	wire_list_end(&o);
-	dissem_send(c, &o, to, member_live_addrs(c, m, to, CORE_FANOUT));
+	dissem_send(c, &o, to, to_count);
+}
+
+void dissem_vote(struct gossip_core *c, const struct member *m, enum gossip_state state)
+{
+	struct gossip_addr to[GOSSIP_FANOUT_MAX];
+
+	send_vote(c, vote_on(m, state), to, member_live_addrs(c, m, to, CORE_FANOUT));
+}
+
+/* Any other vote would also lengthen the member's own timeouts. */
+void dissem_warn(struct gossip_core *c, const struct member *m)
+{
+	send_vote(c, vote_on(m, GOSSIP_HEADLESS), &m->card.addr, 1);
 }
 
 /* ---- filling a packet */
@@ -259,7 +271,7 @@ static bool pack_urgent_members(struct gossip_core *c, struct wire_out *o, bool 
 	return n > 0;
 }
 
-static size_t choose_relays(struct gossip_core *c, struct gossip_addr to[RELAYS_MANY])
+static size_t choose_relays(struct gossip_core *c, struct gossip_addr to[CORE_FANOUT])
 {
 	size_t want = member_is_mesh_large(c) ? RELAYS_MANY : RELAYS, n = 0;
 	struct member *m, *last = NULL;
@@ -268,6 +280,9 @@ static size_t choose_relays(struct gossip_core *c, struct gossip_addr to[RELAYS_
 		to[n++] = m->card.addr;
 		last = m;
 	}
+	for (size_t i = 0; c->now_ms < c->dissem->relay_until_ms && i < c->members->ring_count; i++)
+		if (c->now_ms < c->members->ring[i]->relay_until_ms && n < CORE_FANOUT)
+			to[n++] = c->members->ring[i]->card.addr;
 	return n;
 }
 

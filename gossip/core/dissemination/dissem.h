@@ -13,11 +13,15 @@
 #define CORE_URGENT_BYTES_S 4000000
 #define CORE_URGENT_BURST_BYTES 1000000
 
+#define DISSEM_RELAY_MS 5000 /* how long WIRE_F_DETOUR lasts */
+
 struct dissem {
 	int64_t urgent_bytes; /* may still be spent; below 0: overdrawn by one packet */
 	uint64_t urgent_ms;   /* when it was filled last */
 	size_t death_next;    /* in the ring: whose death is told again next */
 	uint64_t sync_next_ms;
+	uint64_t
+		relay_until_ms; /* until then, some node needs this one to pass on news across a cut */
 	uint64_t regions_digest; /* part of our digest; the regions layer keeps it current */
 };
 
@@ -31,6 +35,8 @@ uint64_t dissem_deadline(const struct gossip_core *c);
 bool dissem_vote_on(const struct member *m, struct wire_vote *ret_vote);
 /* Our opinion of one member, now, to everyone and to itself. */
 void dissem_vote(struct gossip_core *c, const struct member *m, enum gossip_state state);
+/* Makes a member refute votes that may not reach it. */
+void dissem_warn(struct gossip_core *c, const struct member *m);
 /* Finish and queue a datagram. */
 void dissem_send(struct gossip_core *c, struct wire_out *o, const struct gossip_addr *to,
 		 size_t to_count);

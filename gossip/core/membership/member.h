@@ -28,6 +28,7 @@ struct sync_lag {
 struct reach_path {	      /* of a member */
 	uint64_t bad_ms;      /* since when ours don't get an answer though others' do; 0 = well */
 	uint64_t data_bad_ms; /* since when the prober has found its data path silent */
+	uint64_t detour_ms;   /* when it last answered only a helper */
 	uint64_t flap_ms, gray_ms;
 	uint64_t row_ms, row_told; /* when its row came; sequence of ours that it was sent */
 	uint64_t row_seq, generation;
@@ -65,6 +66,7 @@ struct member {
 	unsigned int counted_chunks; /* its deltas that raised a watermark, since our last page */
 	uint64_t burst_ms;	     /* until then it is busy with the last burst (sync_delta.c) */
 	bool is_sums_sent;	     /* and not answered yet */
+	uint64_t relay_until_ms;     /* it is cut off from a region, and gets all urgent news */
 	uint64_t same;		     /* sync_has_all() */
 	struct sync_lag lag;
 	uint32_t mark;		    /* named by the comparison under way */
@@ -82,6 +84,8 @@ struct member {
 	struct node_id voter[VOTES_MAX];
 	unsigned int vote_count;
 	bool my_vote;
+	bool is_vote_wide;  /* a cut between two regions does not explain the votes */
+	uint64_t verify_ms; /* since when this node checks the votes by its own probes, or 0 */
 	unsigned int my_vote_sends;
 	uint64_t my_vote_next_ms;
 	uint64_t vote_ms; /* of the last vote */
@@ -115,6 +119,7 @@ struct membership {
 		/* live members by what they speak */
 		uint32_t lo[WIRE_VERSION_MAX + 1], hi[WIRE_VERSION_MAX + 1];
 		uint8_t spoken;
+		uint8_t knocks; /* rounds of probes to the seeds */
 		/* While a message is being taken, else 0: its version, and ours for another region. */
 		uint8_t asked, foreign;
 	} version;
@@ -129,6 +134,11 @@ bool member_is_at(const struct member *m, const struct gossip_addr *addr);
 
 /* With region summaries: nodes of this region are not members. */
 bool member_is_foreign(const struct gossip_core *c, const char *region);
+
+static inline bool member_same_region(const struct member *a, const struct member *b)
+{
+	return strcmp(a->card.region, b->card.region) == 0;
+}
 
 enum card_result {
 	CARD_IGNORED, /* old, forged or refused */

@@ -101,9 +101,10 @@ void version_knock(struct gossip_core *c, struct wire_out *o, const struct membe
 	const struct version_range *own = &c->cfg.version;
 	uint8_t v = own->lo;
 
-	/* By chance: in turn, two seeds would hear one version each, always the same. */
+	/* All seeds hear the next version in each round. */
 	if (own->hi > own->lo)
-		v = (uint8_t)(own->lo + core_random_below(c, own->hi - own->lo + 1u));
+		v = (uint8_t)(own->lo + (m ? core_random(c) : c->members->version.knocks) %
+						(own->hi - own->lo + 1u));
 	if (m && m->state <= GOSSIP_SUSPECT && m->card.version.lo)
 		v = c->members->version.spoken;
 	else if (c->members->version.asked)

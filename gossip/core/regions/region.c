@@ -283,6 +283,7 @@ void gossip_core_region_at(const struct gossip_core *c, size_t i, struct gossip_
 	ret_region->is_dead = r->is_dead;
 	ret_region->since_ms = r->since_ms;
 	ret_region->heard_ms = r->heard_ms;
+	ret_region->cut_from = region_cuts(c, r);
 	export_senders(r, ret_region);
 	if (r->value) {
 		ret_region->has_value = true;

@@ -6,6 +6,7 @@
  * region_contacts.c   other regions' lowest nodes: cards, whose word counts, what is dead
  * region_messages.c   messages between regions, and what they bring
  * region_values.c     values in chunks, asked for and passed on; lists compared within a region
+ * region_detour.c     news of a region that only a third region reaches
  * region_receipts.c   which shared records all members of another region hold
  * region_schedule.c   when what is due; shared records on their way to other regions
  *
@@ -25,6 +26,7 @@
 #define REGION_KEY_STATE "state"
 #define REGION_KEY_VIEW "view"
 #define REGION_SLOTS 4
+#define REGION_CUTS_MAX 8 /* more would not fit into a poll */
 #define REGION_SPEAKERS GOSSIP_SENDERS_MAX
 
 /* ---- words (region_state.c) */
@@ -35,6 +37,9 @@ struct region_word { /* key "state" */
 	struct node_id lowest[REGION_SPEAKERS];
 	size_t lowest_count;
 	uint64_t live;
+	uint32_t cut_be
+		[REGION_CUTS_MAX]; /* hashes of the regions that it reaches only through a third */
+	size_t cut_count;
 };
 int region_word_encode(const struct region_word *w, uint8_t *buf, size_t cap);
 int region_word_decode(const uint8_t *buf, size_t len, struct region_word *ret_word);
@@ -101,6 +106,11 @@ struct region {
 	uint8_t wanted[4];     /* number of whose state should, by the views */
 	uint64_t told_hash;    /* of what the caller was told */
 	uint64_t inside_hash;  /* of what we told our region */
+	/* region_detour.c */
+	uint64_t answered_ms; /* it last answered this node's poll */
+	uint64_t detour_ask_ms, vouched_ms, cut_until_ms;
+	struct gossip_addr bridge;    /* the delegate of a third region that last vouched for it */
+	struct node_id bridge_counts; /* whose state counts there */
 	/* somebody has more */
 	struct gossip_version newest;
 	struct gossip_addr newest_at;
@@ -214,8 +224,19 @@ void region_on_wants(struct gossip_core *c, const struct wire_msg *msg,
 void region_ask(struct gossip_core *c, struct region *r);
 /* Tell all of our region whose word counts there, and what it is. */
 void region_tell_inside(struct gossip_core *c, struct region *r);
+/* Adds the card and the state of a speaker. */
+void region_put_word(struct wire_out *o, const struct region_slot *s);
 void region_on_digest(struct gossip_core *c, struct member *from, uint64_t digest);
 void region_on_list(struct gossip_core *c, struct member *from, const struct wire_msg *msg);
+
+/* region_detour.c */
+/* It does not answer this node, but a third region has just said that it lives. */
+bool region_is_detoured(const struct gossip_core *c, const struct region *r);
+void region_ask_around(struct gossip_core *c, struct region *r);
+void region_on_detour(struct gossip_core *c, const struct region_slot *from,
+		      const struct wire_msg *msg);
+/* gossip_region.cut_from */
+uint64_t region_cuts(const struct gossip_core *c, const struct region *r);
 
 /* region_receipts.c */
 /* Into a message for `s`, which may be NULL. */

@@ -222,7 +222,11 @@ static void on_region(struct gossip_core *c, struct region *r, struct region_slo
 		s->cookie = 0;
 		s->told_cards = s->sent_cards;
 	}
-	take_entries(c, id, addr, msg);
+	if (s && is_reply && msg->has_cookie)
+		r->answered_ms = c->now_ms;
+	/* A sender that does not hear this node cannot be asked for its summary. */
+	if (!s || !region_is_detoured(c, r))
+		take_entries(c, id, addr, msg);
 	if (s && msg->has_digest) {
 		region_on_receipt(c, s, msg);
 		compare_shared(c, s, msg);
@@ -310,13 +314,15 @@ void region_on_foreign(struct gossip_core *c, struct region *r, const struct nod
 		       const struct gossip_addr *from, const struct wire_msg *msg)
 {
 	struct region_slot *s = region_slot_of(c, id, &r);
+	struct region *of = msg->has_summary ? region_find(c, msg->summary.region) : NULL;
 
 	c->members->version.foreign = region_version(c);
-	if (msg->type == WIRE_REGION)
+	if (msg->type == WIRE_REGION && (msg->flags & WIRE_F_DETOUR))
+		region_on_detour(c, s, msg);
+	else if (msg->type == WIRE_REGION)
 		on_region(c, r, s, id, from, msg);
-	else if (s && msg->type == WIRE_SUMMARY && msg->has_summary &&
-		 strcmp(r->name, msg->summary.region) == 0)
-		region_on_chunk(c, r, id, &msg->summary);
+	else if (s && msg->type == WIRE_SUMMARY && of && (of == r || region_is_detoured(c, of)))
+		region_on_chunk(c, of, id, &msg->summary);
 	else if (s && msg->type == WIRE_SYNC && msg->buckets)
 		shared_on_buckets(c, s->m, msg->buckets);
 	else if (s && msg->type == WIRE_KEYS)

@@ -37,9 +37,13 @@ static void say_state(struct gossip_core *c)
 			if (c->members->ring[i]->state == (enum gossip_state)state &&
 			    w.down_count < GOSSIP_DOWN_MAX)
 				memcpy(w.down[w.down_count++], c->members->ring[i]->id.b, 4);
+	for (size_t i = 1; i < c->regions->count && w.cut_count < REGION_CUTS_MAX; i++)
+		if (c->now_ms < c->regions->r[i]->cut_until_ms)
+			w.cut_be[w.cut_count++] = htonl(c->regions->r[i]->hash);
 	len = region_word_encode(&w, buf, sizeof(buf));
-	if (len > 0 && own_write(c, REGION_KIND, (const uint8_t *)REGION_KEY_STATE,
-				 strlen(REGION_KEY_STATE), buf, (size_t)len, false, false) > 0)
+	if (len > 0 &&
+	    own_write(c, REGION_KIND, (const uint8_t *)REGION_KEY_STATE, strlen(REGION_KEY_STATE),
+		      buf, (size_t)len, false, w.cut_count > 0) > 0)
 		c->regions->is_hurried = c->regions->is_dirty = true;
 }
 
@@ -75,8 +79,10 @@ static void make_view(const struct gossip_core *c, struct region_view *v)
 		struct region_view_of *x = &v->of[v->count++];
 
 		x->region = r->hash;
-		x->is_dead = region_is_silent(c, r);
-		if (low)
+		x->is_dead = region_is_silent(c, r) && !region_is_detoured(c, r);
+		if (region_is_detoured(c, r))
+			memcpy(x->speaker, r->bridge_counts.b, sizeof(x->speaker));
+		else if (low)
 			memcpy(x->speaker, low->m->id.b, sizeof(x->speaker));
 	}
 }
@@ -138,6 +144,7 @@ static void ask_all(struct gossip_core *c)
 				reach_on_sample(c, s->m, true);
 			region_hello(c, r, s);
 		}
+		region_ask_around(c, r);
 	}
 	c->regions->is_hurried = false;
 }

@@ -16,7 +16,11 @@ int region_word_encode(const struct region_word *w, uint8_t *buf, size_t cap)
 	msgpack_packer pk;
 
 	msgpack_packer_init(&pk, &b, mp_buf_write);
-	msgpack_pack_map(&pk, 3);
+	msgpack_pack_map(&pk, w->cut_count ? 4 : 3);
+	if (w->cut_count) {
+		msgpack_pack_str_with_body(&pk, "c", 1);
+		msgpack_pack_bin_with_body(&pk, w->cut_be, w->cut_count * sizeof(w->cut_be[0]));
+	}
 	msgpack_pack_str_with_body(&pk, "d", 1);
 	msgpack_pack_bin_with_body(&pk, w->down, w->down_count * sizeof(w->down[0]));
 	msgpack_pack_str_with_body(&pk, "l", 1);
@@ -50,6 +54,11 @@ int region_word_decode(const uint8_t *buf, size_t len, struct region_word *ret_w
 				return -EBADMSG;
 			w.lowest_count = n / NODE_ID_BYTES;
 			memcpy(w.lowest, data, n);
+		} else if (is_key(key, n, 'c')) {
+			if (mp_read_bin(&m, sizeof(w.cut_be), &data, &n) || n % sizeof(w.cut_be[0]))
+				return -EBADMSG;
+			w.cut_count = n / sizeof(w.cut_be[0]);
+			memcpy(w.cut_be, data, n);
 		} else if (is_key(key, n, 'n')) {
 			if (mp_read_uint(&m, GOSSIP_MEMBERS_MAX, &w.live))
 				return -EBADMSG;

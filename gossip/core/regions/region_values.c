@@ -204,6 +204,16 @@ void region_on_wants(struct gossip_core *c, const struct wire_msg *msg,
 	}
 }
 
+void region_put_word(struct wire_out *o, const struct region_slot *s)
+{
+	wire_list_begin(o, WIRE_K_CARDS);
+	(void)wire_add_card(o, &s->m->card); /* an empty datagram has room for it and the record */
+	wire_list_end(o);
+	wire_list_begin(o, WIRE_K_RECORDS);
+	(void)wire_add_record(o, RBLOB_RECORD(s->state));
+	wire_list_end(o);
+}
+
 void region_tell_inside(struct gossip_core *c, struct region *r)
 {
 	const struct region_slot *s = region_counting(r);
@@ -212,12 +222,7 @@ void region_tell_inside(struct gossip_core *c, struct region *r)
 	size_t n;
 
 	region_open_message(c, &o, WIRE_REGION);
-	wire_list_begin(&o, WIRE_K_CARDS);
-	(void)wire_add_card(&o, &s->m->card); /* an empty datagram has room for it and the record */
-	wire_list_end(&o);
-	wire_list_begin(&o, WIRE_K_RECORDS);
-	(void)wire_add_record(&o, RBLOB_RECORD(s->state));
-	wire_list_end(&o);
+	region_put_word(&o, s);
 	n = member_live_addrs(c, NULL, to, CORE_FANOUT);
 	if (n > 0)
 		region_send(c, &o, to, n);

@@ -68,6 +68,7 @@ enum wire_flag {
 	WIRE_F_WANT = 64,    /* region: send me the values of the regions listed */
 	WIRE_F_LIST = 128,   /* summary: these are all regions that I know */
 	WIRE_F_SAME = 256,   /* ack: my digest is that of your probe */
+	WIRE_F_DETOUR = 512, /* ask, region: I do not reach that region, so pass on its news */
 };
 
 /* A member's own signed statement of who and where it is. */
