@@ -67,6 +67,13 @@ static int parse_path(struct conf *c, const struct key *k, const char *value)
 	return value[0] == '/' ? copy_text(field(c, k->at), CONF_TEXT_MAX, value) : -EINVAL;
 }
 
+static int parse_bgp_socket(struct conf *c, const struct key *k, const char *value)
+{
+	c->bgp_socket[0] = 0;
+	c->ignores_bgp = !strcmp(value, "none");
+	return c->ignores_bgp || !strcmp(value, "auto") ? 0 : parse_path(c, k, value);
+}
+
 static int read_number(const char *value, uint32_t min, uint32_t max, uint32_t *ret)
 {
 	unsigned long long n;
@@ -403,6 +410,7 @@ const struct key conf_keys[] = {
 	 .def = FLOATING_USER},
 	{"edge", "floating_timeout", 0, parse_seconds, AT(floating_timeout_s), .max = 3600, .want = "a duration from 1s to 1h",
 	 .def = "90"},
+	{"edge", "bgp_socket", 0, parse_bgp_socket, AT(bgp_socket), .want = "auto, none, or " WANT_PATH, .def = "auto"},
 	{"worker", "uplink", LIST(uplink, uplink_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "bridge", LIST(bridge, bridge_count), .parse = parse_pattern, .want = WANT_PATTERN},
 	{"worker", "check_dir", 0, parse_path, AT(check_dir), .want = WANT_PATH},

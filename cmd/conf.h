@@ -11,7 +11,7 @@
  *              the device), peer * (KEY ADDR:PORT MESH-ADDRESS: set on it), mtu;
  *              service_writers * (all, or node ids, blanks between)
  * [edge]       public * (interface pattern), vip_prefix *, announce (vips | prefix), share * (address), segment (name | none), floating_hook (path),
- *              floating_user (edge-hook), floating_timeout (90)
+ *              floating_user (edge-hook), floating_timeout (90), bgp_socket (auto)
  * [worker]     uplink * (interface pattern), bridge * (interface pattern), check_dir, check_ca (of checks; none),
  *              services_dir (/etc/edge/services.d)
  * [containers] allow * (service names or patterns, blanks or commas between), engine * (a socket)
@@ -71,6 +71,8 @@ struct conf {
 	bool is_routed;		      /* segment = none */
 	char floating_hook[CONF_TEXT_MAX], floating_user[32];
 	uint32_t floating_timeout_s;
+	char bgp_socket[CONF_TEXT_MAX]; /* "" = auto or none */
+	bool ignores_bgp;		/* bgp_socket = none */
 	struct ip_addr share[MODEL_SHARE_ADDRS_MAX];
 	size_t share_count;
 	char uplink[CONF_PATTERNS_MAX][32];

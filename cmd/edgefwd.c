@@ -162,6 +162,7 @@ static int to_keeper(const struct conf *conf, struct keeper_config *ret_cfg, str
 		.read_underlay = host_underlay_read,
 		.invite_port = invite_port(conf),
 		.segment = conf->segment[0] ? conf->segment : NULL,
+		.bgp_socket = conf->ignores_bgp ? NULL : conf->bgp_socket,
 		.build = edge_version,
 	};
 	memcpy(ret_cfg->mesh_addr, conf->mesh_addr, sizeof(ret_cfg->mesh_addr));

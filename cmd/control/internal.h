@@ -54,6 +54,7 @@ void ctl_look_limit(const struct ctl_look *l, const struct ctl_args *a, uint64_t
 size_t ctl_look_service_limit(const struct ctl_look *l, const struct ctl_args *a);
 /* "passing", "warning", "failing" or "unknown" */
 const char *ctl_look_health(const struct ctl_look *l, size_t backend_idx);
+void ctl_put_bgp(const struct ctl_look *l, size_t limit, struct ctl_out *o); /* of VIPs; 0 = all */
 bool ctl_is_self(const struct ctl_look *l, const struct node_id *id);
 const struct route_node *ctl_look_node(const struct ctl_look *l,
 				       const struct node_id *id); /* or NULL */

@@ -229,6 +229,7 @@ int ctl_status(const struct ctl_look *l, const struct ctl_args *a, struct ctl_ou
 	ctl_put_regions(l, o);
 	ctl_put_services(l, ctl_look_service_limit(l, a), o);
 	put_holders(l, o);
+	ctl_put_bgp(l, a->limit, o);
 	ctl_look_limit(l, a, a->limit);
 	ctl_put_backends(l, NULL, o);
 	if (a->limit)

@@ -230,6 +230,10 @@ static int open_agent(struct daemon *d, struct err *e)
 	a.is_restored = d->has_lost_records && access(path, F_OK);
 	snprintf(a.self.name, sizeof(a.self.name), "%s", c->name);
 	snprintf(a.self.region, sizeof(a.self.region), "%s", c->region);
+	if (c->public_count && c->vip_prefix_count && !c->ignores_bgp)
+		a.bgp = c->bgp_socket[0] ? AGENT_BGP_NAMED
+			: c->segment[0]	 ? AGENT_BGP_NONE
+					 : AGENT_BGP_AUTO;
 	snprintf(a.self.version, sizeof(a.self.version), "%s", edge_version);
 	a.self.mesh_addr = c->mesh_addr[0];
 	if (c->mesh_addr_count > 1)

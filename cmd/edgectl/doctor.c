@@ -229,42 +229,25 @@ static void look_at_routes(struct doctor *d)
 	     "no default IPv4 route");
 }
 
-static void look_at_bgp(struct doctor *d)
+static void look_at_bgp(struct doctor *d, const msgpack_object *status)
 {
-	const char *const show[] = {"/bin/sh", "-c", "exec birdc -r show protocols 2>/dev/null",
-				    NULL};
-	bool announces = d->has_conf && d->conf.public_count &&
-			 (d->conf.vip_prefix_count || !d->conf.share_count);
-	const char *text = announces ? output(d, show) : NULL;
-	char line[256], name[64], proto[64], table[64], state[64], since[64], info[64];
-	size_t up = 0;
+	for (size_t i = 0; i < ectl_count(status, "bgp"); i++) {
+		const msgpack_object *b = ectl_at(status, "bgp", i);
 
-	if (!announces)
-		return;
-	if (!text && (d->conf.segment[0] || d->conf.is_routed))
-		return;
-	if (!text) {
-		find(d, WORTH_A_LOOK,
-		     "Set up BIRD (see docs/how-to/bgp.md), unless the VIPs are routed to this "
-		     "edge in another way.",
-		     "this edge has VIPs to announce, but BIRD is not running");
-		return;
-	}
-	for (size_t len; *text; text += len + (text[len] == '\n')) {
-		len = strcspn(text, "\n");
-		snprintf(line, sizeof(line), "%.*s", (int)len, text);
-		if (sscanf(line, "%63s %63s %63s %63s %63s %63s", name, proto, table, state, since,
-			   info) < 5 ||
-		    strcmp(proto, "BGP") != 0)
+		if (strcmp(ectl_str(b, "node"), d->conf.name) != 0 || !ectl_count(b, "sessions"))
 			continue;
-		if (strstr(line, "Established"))
-			up++;
-		else
-			find(d, BAD, "Run `birdc show protocols all NAME` to see the cause.",
-			     "the BGP session %s is not up: %s", name, state);
+		find(d, ectl_uint(b, "down") || !ectl_uint(b, "up") ? BAD : GOOD,
+		     "Run `birdc show protocols all` or `vtysh -c 'show bgp neighbors'` to see the "
+		     "cause.",
+		     "BGP sessions: %llu up, %llu down", ectl_uint(b, "up"), ectl_uint(b, "down"));
+		return;
 	}
-	if (up)
-		find(d, GOOD, NULL, "%zu BGP session%s up", up, up == 1 ? " is" : "s are");
+	if (d->has_conf && d->conf.vip_prefix_count && !d->conf.segment[0] && !d->conf.is_routed &&
+	    !d->conf.ignores_bgp)
+		find(d, WORTH_A_LOOK,
+		     "Set up BIRD or FRR (see docs/how-to/bgp.md), unless the VIPs are routed to "
+		     "this edge in another way.",
+		     "this edge has VIPs to announce, but no BGP session was found");
 }
 
 static void look_at_clock(struct doctor *d)
@@ -440,6 +423,7 @@ static void look_at_daemon(struct doctor *d, const char *socket_path)
 		return;
 	}
 	ctl_keep_result(c);
+	look_at_bgp(d, result);
 	look_at_paths(d, c);
 	count = ectl_count(result, "problems");
 	for (size_t i = 0; i < count; i++) {
@@ -478,7 +462,6 @@ static int run_doctor(const struct ectl_line *l, struct ctl_client *none, enum e
 	look_at_mtu(&d);
 	look_at_ports(&d, l->socket);
 	look_at_routes(&d);
-	look_at_bgp(&d);
 	look_at_clock(&d);
 	look_at_disk(&d);
 	look_at_limits(&d);

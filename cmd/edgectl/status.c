@@ -217,6 +217,62 @@ static void show_holders(const msgpack_object *r)
 	putchar('\n');
 }
 
+/* A cell with the names of a list's items in one state. The row also has their number. */
+static void put_names(struct ectl_table *t, const msgpack_object *row, const char *list,
+		      const char *key, const char *state)
+{
+	size_t len = 0, left = ectl_uint(row, state), room = ectl_is_wide ? ECTL_TEXT_MAX - 64 : 16;
+	char text[ECTL_TEXT_MAX] = "-";
+
+	for (size_t i = 0; i < ectl_count(row, list) && len < room; i++)
+		if (!strcmp(ectl_str(ectl_at(row, list, i), "state"), state)) {
+			len += (size_t)snprintf(text + len, sizeof(text) - len, "%s%.32s",
+						len ? " " : "",
+						ectl_str(ectl_at(row, list, i), key));
+			left--;
+		}
+	if (left)
+		snprintf(text + len, sizeof(text) - len, " +%zu", left);
+	ectl_cell(t, "%s", text);
+}
+
+static void show_bgp(const msgpack_object *r)
+{
+	static const char *const edges[] = {"EDGE", "BGP", "SESSIONS UP", "DOWN", NULL};
+	static const char *const vips[] = {"VIP", "ANNOUNCED BY", "MISSING", "UNKNOWN", NULL};
+	struct ectl_table *t;
+
+	if (!ectl_count(r, "bgp"))
+		return;
+	if (!ectl_is_wide &&
+	    ectl_count(r, "bgp") + ectl_count(r, "announcements") > 2 * SHORT_ROWS) {
+		puts("BGP announcements are not listed: run `edgectl status --wide`\n");
+		return;
+	}
+	t = ectl_table_new(edges);
+	for (size_t i = 0; i < ectl_count(r, "bgp"); i++) {
+		const msgpack_object *row = ectl_at(r, "bgp", i);
+
+		ectl_cell(t, "%s", ectl_str(row, "node"));
+		ectl_cell(t, "%s", ectl_str(row, "daemon"));
+		put_names(t, row, "sessions", "name", "up");
+		put_names(t, row, "sessions", "name", "down");
+	}
+	ectl_table_print(t, "");
+	putchar('\n');
+	t = ectl_table_new(vips);
+	for (size_t i = 0; i < ectl_count(r, "announcements"); i++) {
+		const msgpack_object *row = ectl_at(r, "announcements", i);
+
+		ectl_cell(t, "%s", ectl_str(row, "vip"));
+		put_names(t, row, "edges", "node", "announced");
+		put_names(t, row, "edges", "node", "missing");
+		put_names(t, row, "edges", "node", "unknown");
+	}
+	ectl_table_print(t, "");
+	putchar('\n');
+}
+
 static void show_forwarder_version(const msgpack_object *r)
 {
 	char edged[ECTL_TEXT_MAX], edgefwd[ECTL_TEXT_MAX];
@@ -302,6 +358,7 @@ static void show(const msgpack_object *r)
 		putchar('\n');
 	}
 	show_holders(r);
+	show_bgp(r);
 	if (has_room(r, "backends", "backend list [SERVICE]")) {
 		ectl_show_backends(r, "");
 		ectl_show_outcomes(r, "name", 0);

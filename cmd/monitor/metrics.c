@@ -211,6 +211,42 @@ static void put_regions(struct out *o, const json_t *status, const struct region
 	}
 }
 
+static void put_bgp(struct out *o, const json_t *status)
+{
+	static const char *const session[] = {"up", "down", "idle", NULL};
+	static const char *const result[] = {"announced", "missing", "withdrawn", "unknown", NULL};
+	const json_t *edges = json_object_get(status, "bgp"), *row, *edge;
+	const json_t *vips = json_object_get(status, "announcements");
+	size_t i, k;
+
+	if (!json_array_size(edges))
+		return;
+	family(o, "edge_bgp_sessions", GAUGE, "BGP sessions of this edge, by state.");
+	json_array_foreach(edges, i, row)
+	{
+		for (k = 0;
+		     session[k] && !strcmp(ctl_text_of(row, "node"), ctl_text_of(status, "self"));
+		     k++)
+			sample(o, number(row, session[k]), "state", session[k], NULL);
+	}
+	family(o, "edge_vip_edges", GAUGE, "Edges by the state of their BGP route for a VIP.");
+	json_array_foreach(vips, i, row)
+	{
+		for (k = 0; result[k]; k++)
+			sample(o, number(row, result[k]), "vip", ctl_text_of(row, "vip"), "state",
+			       result[k], NULL);
+	}
+	family(o, "edge_vip_announced", GAUGE, "Whether an edge exports a route for a VIP.");
+	json_array_foreach(vips, i, row) json_array_foreach(json_object_get(row, "edges"), k, edge)
+	{
+		const char *state = ctl_text_of(edge, "state");
+
+		if (!strcmp(state, "announced") || !strcmp(state, "missing"))
+			sample(o, !strcmp(state, "announced"), "vip", ctl_text_of(row, "vip"),
+			       "node", ctl_text_of(edge, "node"), NULL);
+	}
+}
+
 /* ---- services */
 
 static void put_service(struct out *o, const json_t *shown, const char *name, const char *help,
@@ -436,6 +472,7 @@ static void put_all(struct out *o, const json_t *status, const json_t *stats,
 	add_round_trips(&g, status);
 	put_about(o, status, &g);
 	put_regions(o, status, &g);
+	put_bgp(o, status);
 	put_services(o, services, stats);
 	if (totals) /* an older edged sends none */
 		put_backend_sums(o, totals);

@@ -196,6 +196,7 @@ static void on_tick(uv_timer_t *t)
 	agent_region_order_tick(a, agent_now_ms(a));
 	agent_gray_tick(a, agent_now_ms(a));
 	agent_fwd_tick(a);
+	agent_bgp_tick(a);
 	agent_peers_tick(a);
 	agent_maps_tick(a);
 	agent_fwd_retry(a);
@@ -265,6 +266,7 @@ static void free_all(struct agent *a)
 	agent_status_free(a);
 	agent_world_free(a->world);
 	poison_close(a->poison);
+	free(a->link->bgp.vip);
 	free(a->link->peers);
 	free(a->link->vip);
 	free(a->link->candidate);

@@ -37,6 +37,7 @@
 #include "edge/model/segment.h"
 #include "edge/os/subnets.h"
 #include "edge/model/trouble.h"
+#include "edge/route/announcers.h"
 #include "gossip/transport/loop.h"
 #include "store/store.h"
 
@@ -81,6 +82,7 @@ struct agent_config {
 	struct model_segment segment; /* the name, "" = none, and is_floating */
 	bool is_routed;		      /* segment = none */
 	bool announces_prefix;
+	enum { AGENT_BGP_NONE, AGENT_BGP_AUTO, AGENT_BGP_NAMED } bgp; /* its socket */
 	/* subnets_read() and its arguments, borrowed; NULL = the public interfaces have no subnets */
 	int (*read_subnets)(const char (*pattern)[SUBNETS_PATTERN_MAX], size_t pattern_count,
 			    struct subnets *ret_subnets);
@@ -398,6 +400,8 @@ struct agent_holder {
 };
 typedef void (*agent_holder_cb)(const struct agent_holder *h, void *arg);
 void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg); /* by segment and VIP */
+/* The view's edges by name, or none if no edge reports on BGP. The caller frees `edge`. */
+struct route_announcers agent_announcers(const struct agent *a);
 /* The problems that a member reports of itself. The caller clears the list. */
 void agent_trouble_of(const struct agent *a, const struct gossip_member *m,
 		      struct problem_list *ret_list);

@@ -329,6 +329,10 @@ static void add_own_problems(struct agent *a, struct problem_list *l)
 /* These problems are not published, because every node finds them or they concern only this one. */
 static void add_unpublished_problems(struct agent *a, struct problem_list *l)
 {
+	struct route_announcers edges = agent_announcers(a);
+
+	route_announcers_problems(&edges, &a->world->view, l);
+	free(edges.edge);
 	if (a->shell->conflict_text[0] && agent_now_ms(a) - a->shell->conflict_ms < 60000)
 		problem_add(l, PROBLEM_IDENTITY_CONFLICT, NULL, "%s", a->shell->conflict_text);
 	add_ignored_vips(a, l, false);

@@ -246,6 +246,8 @@ static int request_cb(const struct fwd_msg *msg, uint64_t peer, struct err *e, v
 		return keeper_vip_request(k, msg, e);
 	if (msg->kind == FWD_HOLD)
 		return keeper_segment_request(k, msg, peer, e);
+	if (msg->kind == FWD_BGP)
+		return keeper_bgp_request(k, msg, peer, e);
 	if (msg->kind == FWD_GROW)
 		return keeper_grow_request(k, msg, peer);
 	if (!k->mesh->wg)
@@ -397,7 +399,7 @@ static int start_handles(struct keeper *k)
 	(void)uv_timer_init(k->uv, &k->loop->sweep);
 	k->loop->sweep.data = k;
 	k->loop->handles = 5;
-	k->loop->grow.release_cb = part_closed_cb;
+	k->loop->grow.release_cb = k->loop->bgp.release_cb = part_closed_cb;
 	rc = uv_poll_start(&k->loop->nl_poll, UV_READABLE, netlink_cb);
 	if (rc == 0)
 		rc = uv_timer_start(&k->loop->tick, tick_cb, TICK_MS, TICK_MS);
@@ -489,6 +491,7 @@ void keeper_close(struct keeper *k, void (*cb)(void *arg), void *arg)
 	k->loop->close_arg = arg;
 	/* Two parts beside the handles, and one for this call, so that nothing is freed under our feet. */
 	k->loop->handles += 3;
+	k->loop->bgp.query.is_cancelled = true;
 	keeper_udp_gro_close(k);
 	keeper_sock_close(k->sock, part_closed_cb, k);
 	keeper_wg_close(k->mesh->wg, part_closed_cb, k);

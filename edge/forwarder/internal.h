@@ -6,6 +6,7 @@
 #include "edge/forwarder/paths/paths.h"
 #include "edge/forwarder/segment/segment.h"
 #include "edge/forwarder/wireguard/mesh.h"
+#include "edge/os/bgp_query.h"
 
 struct keeper_growth {
 	enum { GROW_IDLE, GROW_LOADING, GROW_LOADED } state;
@@ -16,6 +17,14 @@ struct keeper_growth {
 	int status;
 };
 
+struct keeper_bgp {
+	uv_work_t work; /* likewise */
+	void (*release_cb)(void *keeper);
+	uint64_t peer; /* 0 = no query is running */
+	uint32_t seq;
+	struct bgp_query query;
+};
+
 /* The event loop, and the memory of the folders' structs. */
 struct keeper_loop {
 	struct keeper keeper;
@@ -24,6 +33,7 @@ struct keeper_loop {
 	struct keeper_vips vip;
 	struct keeper_paths paths;
 	struct keeper_growth grow;
+	struct keeper_bgp bgp;
 	uint32_t filled_ticks; /* beside another ABI: our maps are ready since so many */
 	bool is_switch_stuck;  /* said so */
 	uint32_t gone_ticks;
@@ -45,6 +55,9 @@ void keeper_update(struct keeper *k, enum keeper_occasion occasion);
 
 /* grow.c: returns 1 if the answer comes later. */
 int keeper_grow_request(struct keeper *k, const struct fwd_msg *msg, uint64_t peer);
+
+/* bgp.c: likewise. */
+int keeper_bgp_request(struct keeper *k, const struct fwd_msg *msg, uint64_t peer, struct err *e);
 
 /* trouble.c: answers FWD_TROUBLE. */
 void keeper_problem(const struct keeper *k, size_t index, struct fwd_msg *reply);

@@ -28,6 +28,7 @@ enum fwd_kind {
 	FWD_HOLD, /* layer 2 mode and floating addresses. An older edgefwd answers -EINVAL */
 	FWD_GROW,
 	FWD_MAPS, /* carries the fds again, before the reply to FWD_GROW_SWITCH */
+	FWD_BGP, /* data: some struct ip_prefix. The reply has a struct bgp_answer, or no data if it is unknown */
 };
 enum fwd_grow_verb {
 	FWD_GROW_LOAD =

@@ -213,7 +213,7 @@ static void request(struct peer *p, const struct fwd_msg *msg)
 		return;
 	}
 	if (msg->kind != FWD_VIP && msg->kind != FWD_WGPEER && msg->kind != FWD_HOLD &&
-	    msg->kind != FWD_GROW) {
+	    msg->kind != FWD_GROW && msg->kind != FWD_BGP) {
 		answer(p, msg->seq, -EINVAL, "unknown request");
 		return;
 	}
@@ -307,6 +307,18 @@ void keeper_sock_answer(struct keeper_sock *s, uint64_t peer, uint32_t seq, int 
 		if (p->is_used && p->id == peer && !uv_is_closing((uv_handle_t *)&p->poll))
 			answer(p, seq, status, text);
 	}
+}
+
+void keeper_sock_answer_data(struct keeper_sock *s, uint64_t peer, uint32_t seq, const void *data,
+			     uint16_t bytes)
+{
+	struct fwd_msg m = make_msg(FWD_REPLY, seq, 0, "");
+
+	memcpy(m.data, data, bytes);
+	m.data_bytes = bytes;
+	for (struct peer *p = s->peer; p < s->peer + KEEPER_SOCK_PEERS_MAX; p++)
+		if (p->is_used && p->id == peer && send_msg(p->fd, &m, NULL) < 0)
+			drop(p);
 }
 
 void keeper_sock_set_fds(struct keeper_sock *s, const struct dp_fds *fds)

@@ -42,6 +42,8 @@ int keeper_sock_open(uv_loop_t *uv, const struct keeper_sock_config *cfg,
 /* Nothing happens when the peer is gone. */
 void keeper_sock_answer(struct keeper_sock *s, uint64_t peer, uint32_t seq, int status,
 			const char *text);
+void keeper_sock_answer_data(struct keeper_sock *s, uint64_t peer, uint32_t seq, const void *data,
+			     uint16_t bytes);
 void keeper_sock_set_fds(struct keeper_sock *s, const struct dp_fds *fds); /* sends FWD_MAPS */
 /* The peer that is served: it comes back, and says all again. */
 void keeper_sock_drop(struct keeper_sock *s);

@@ -31,8 +31,14 @@
 	  "No edge is configured to announce the VIP.", \
 	  "Add the VIP's prefix to `vip_prefix` on the edges, or choose another VIP.") \
 	X(VIP_NOT_ANNOUNCED, "vip_not_announced", CRITICAL, EDGE, "is announced by nobody", \
-	  "Every edge that could announce the VIP is out of service.", \
+	  "Every edge that could announce the VIP is out of service, or [does not export it](../how-to/bgp.md#see-which-edges-announce-a-vip).", \
 	  "Start one of these edges, or run `edgectl node undrain {node}`.") \
+	X(BGP_NOT_ANNOUNCING, "bgp_not_announcing", WARNING, EDGE, "", \
+	  "The edge can serve a VIP, but its BGP daemon exports no route for it.", \
+	  "Check BIRD or FRR on {node}, with its sessions and filters. If the edge does not use BGP, set `bgp_socket = none`.") \
+	X(BGP_SESSION_DOWN, "bgp_session_down", WARNING, NONE, "", \
+	  "An enabled BGP session of an edge is not established.", \
+	  "On {node}, run `birdc show protocols all` or `vtysh -c 'show bgp neighbors'` to see the cause.") \
 	X(VIP_ON_LINK, "vip_on_link", CRITICAL, EDGE, "", \
 	  "The VIP is on an edge's own subnet, where neighbours ask for it by ARP or neighbour discovery.", \
 	  "Set the same `segment` under `[edge]` on each edge of that Ethernet, list the interface as `public`, and restart both daemons. " \

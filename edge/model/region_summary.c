@@ -24,7 +24,7 @@ struct candidate {
 /* How much of all is said; each step says less. */
 struct measure {
 	size_t ways, services; /* at most: of a service; that have ways */
-	bool with_workers, with_unusable, with_edges;
+	bool with_bgp, with_workers, with_unusable, with_edges;
 };
 
 struct making {
@@ -199,14 +199,14 @@ static size_t number_nodes(struct making *m)
 }
 
 /* last: the list that was said last; edges mostly have the same one, and it may take 350 bytes. */
-static void pack_node(struct model_packer *p, const struct summary_from_node *from,
+static void pack_node(struct model_packer *p, const struct summary_from_node *from, bool with_bgp,
 		      const struct model_prefixes **last)
 {
 	static const uint8_t zero[32];
 	const struct model_node *n = from->node;
 	bool has_key = memcmp(n->wg_pub, zero, sizeof(zero)) != 0, has_endpoint = n->wg_port != 0;
 
-	msgpack_pack_map(&p->pk, 4u + has_key + 2u * has_endpoint + n->vips.is_told +
+	msgpack_pack_map(&p->pk, 4u + with_bgp + has_key + 2u * has_endpoint + n->vips.is_told +
 					 (n->share.addr_count > 0));
 	model_pack_key_bin(p, "i", from->id.b, sizeof(from->id.b));
 	model_pack_key_text(p, "n", n->name);
@@ -217,6 +217,8 @@ static void pack_node(struct model_packer *p, const struct summary_from_node *fr
 				    (n->knows_load ? SUMMARY_KNOWS_LOAD : 0) |
 				    (n->knows_edges ? SUMMARY_KNOWS_EDGES : 0) |
 				    (n->knows_shares ? SUMMARY_KNOWS_SHARES : 0));
+	if (with_bgp)
+		model_pack_key_bin(p, "bg", from->bgp, from->bgp_bytes);
 	if (has_key)
 		model_pack_key_bin(p, "wk", n->wg_pub, sizeof(n->wg_pub));
 	if (has_endpoint) {
@@ -318,7 +320,7 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 	model_pack_key_array(&p, "n", nodes);
 	for (size_t i = 0; i < f->node_count; i++)
 		if (m->number[i] != UINT32_MAX)
-			pack_node(&p, &f->node[i], &last);
+			pack_node(&p, &f->node[i], m->measure.with_bgp && f->node[i].bgp, &last);
 	model_pack_key_array(&p, "s", services);
 	for (size_t i = 0, k = 0; k < services && !p.buf.is_full; i = to, k++) {
 		to = service_end(m, i);
@@ -331,7 +333,9 @@ static int pack(struct making *m, size_t cap, uint8_t *buf, size_t *ret_len)
 /* One step less; false: there is none. */
 static bool say_less(struct measure *m)
 {
-	if (m->with_workers)
+	if (m->with_bgp)
+		m->with_bgp = false;
+	else if (m->with_workers)
 		m->with_workers = false;
 	else if (m->with_unusable)
 		m->with_unusable = false;
@@ -352,6 +356,7 @@ int summary_encode(struct summary_from *from, size_t cap, uint8_t **ret_value, s
 			   .measure = {.ways = SUMMARY_WAYS_MAX,
 				       .services = SUMMARY_SERVICES_MAX,
 				       .with_workers = from->node_count <= SUMMARY_NODES_MAX,
+				       .with_bgp = true,
 				       .with_unusable = true,
 				       .with_edges = true}};
 	uint8_t *buf = malloc(cap + 1), *less;

@@ -9,7 +9,7 @@
  * Ways in    at most SUMMARY_WAYS_MAX of a service: usable ones, standbys, those that an operator drained, then the rest; within
  *            these one of each family and part of the ports before a second of any, and by a hash of the backend's name, so
  *            that one that fails makes room for one other and moves no third
- * Left out   when the value would be longer than `cap`: first workers without a chosen way, then ways that are not usable,
+ * Left out   when the value would be longer than `cap`: first BGP records, then workers without a chosen way, then ways that are not usable,
  *            then more and more of each service's (16, 8, 4, 2, 1), then the ways of services from the end of the alphabet,
  *            then edges that are no way in
  * Capacity   of all ordinary backends of a service, chosen or not: sums of weights
@@ -44,6 +44,8 @@ struct summary_keys {
 struct summary_from_node {
 	struct node_id id; /* first, for node_id_first_cmp() */
 	const struct model_node *node;
+	const uint8_t *bgp; /* the value of its BGP record, or NULL */
+	size_t bgp_bytes;
 };
 struct summary_from_backend {
 	struct node_id id; /* its node's; left out if that is not among the nodes */
@@ -86,6 +88,8 @@ struct summary_service {
 struct summary_node {
 	struct node_id id;
 	struct model_node node; /* region "": the caller knows whose summary it is */
+	uint8_t *bgp;
+	size_t bgp_bytes;
 };
 struct summary {
 	struct summary_node *node; /* by id */

@@ -27,6 +27,19 @@ static int read_vips(struct mp_reader *r, void *to)
 						     : model_prefixes_read(r, last);
 }
 
+static int read_bgp(struct mp_reader *r, void *to)
+{
+	struct summary_node *n = to;
+	const uint8_t *value;
+
+	if (mp_read_bin(r, RECORD_VALUE_MAX, &value, &n->bgp_bytes))
+		return -EBADMSG;
+	n->bgp = malloc(n->bgp_bytes + 1);
+	if (n->bgp) /* otherwise its announcements are unknown */
+		memcpy(n->bgp, value, n->bgp_bytes);
+	return 0;
+}
+
 static int read_node(struct mp_reader *r, struct model_prefixes *last, struct summary_node *n)
 {
 	static const char any_region[] = "any";
@@ -41,6 +54,7 @@ static int read_node(struct mp_reader *r, struct model_prefixes *last, struct su
 		MODEL_ADDR("wa", n->node.wg_addr),
 		MODEL_UINT("wp", n->node.wg_port, UINT16_MAX),
 		MODEL_OTHER("sh", n->node.share, model_share_read),
+		MODEL_OTHER("bg", *n, read_bgp),
 		MODEL_OTHER("vp", *last, read_vips, .seen = &has_vips),
 		{0},
 	};
@@ -76,10 +90,9 @@ static int read_nodes(struct mp_reader *r, void *to)
 	for (size_t i = 0; i < count; i++) {
 		if (!ARRAY_GROW(&s->node, s->node_count, &reading->node_room))
 			return -ENOMEM;
-		if (read_node(r, &last, &s->node[i]) ||
+		if (read_node(r, &last, &s->node[s->node_count++]) ||
 		    (i && node_id_cmp(&s->node[i - 1].id, &s->node[i].id) >= 0))
 			return -EBADMSG;
-		s->node_count++;
 	}
 	return 0;
 }
@@ -283,6 +296,8 @@ void summary_free(struct summary *s)
 {
 	if (!s)
 		return;
+	for (size_t i = 0; i < s->node_count; i++)
+		free(s->node[i].bgp);
 	free(s->node);
 	free(s->service);
 	free(s->way);

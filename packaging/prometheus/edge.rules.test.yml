@@ -90,3 +90,22 @@ tests:
             exp_annotations:
               summary: The table of rows on a is 90% full
               description: docs/reference/sizing.md explains how to raise its limit.
+  - interval: 1m
+    input_series:
+      - {series: 'edge_vip_edges{vip="lost", state="announced"}', values: '0x5'}
+      - {series: 'edge_vip_edges{vip="lost", state="missing"}', values: '1x5'}
+      - {series: 'edge_vip_edges{vip="static", state="announced"}', values: '0x5'}
+      - {series: 'edge_vip_edges{vip="static", state="unknown"}', values: '1x5'}
+      - {series: 'edge_vip_announced{vip="lost", node="a"}', values: '0x5'}
+      - {series: 'edge_vip_announced{vip="well", node="b"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: EdgeVipNotAnnounced
+        exp_alerts:
+          - exp_labels: {severity: critical, vip: lost}
+            exp_annotations: {summary: No edge announces lost, description: edgectl status shows the cause.}
+      - eval_time: 4m
+        alertname: EdgeNotAnnouncing
+        exp_alerts:
+          - exp_labels: {severity: warning, node: a}
+            exp_annotations: {summary: Edge a does not announce 1 of its VIPs, description: 'Check its BGP daemon, sessions and filters.'}

@@ -72,6 +72,20 @@ groups:
         annotations:
           summary: 'Two regions reach each other only through a third'
           description: 'Run edgectl status to see which regions.'
+      - alert: EdgeVipNotAnnounced
+        expr: max by (vip) (edge_vip_edges{state=~"announced|unknown"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: 'No edge announces {{ $labels.vip }}'
+          description: 'edgectl status shows the cause.'
+      - alert: EdgeNotAnnouncing
+        expr: count by (node) (max by (node, vip) (edge_vip_announced) == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Edge {{ $labels.node }} does not announce {{ $value }} of its VIPs'
+          description: 'Check its BGP daemon, sessions and filters.'
       - alert: EdgeCriticalProblem
         expr: max by (id, hop) (edge_problem{severity="critical"}) > 0
         for: 2m

@@ -23,7 +23,8 @@ static void again(const struct summary *s)
 	for (size_t i = 0; i < s->node_count; i++) {
 		node[i] = s->node[i].node;
 		memcpy(node[i].region, "any", 4);
-		from.node[i] = (struct summary_from_node){s->node[i].id, &node[i]};
+		from.node[i] = (struct summary_from_node){s->node[i].id, &node[i], s->node[i].bgp,
+							  s->node[i].bgp_bytes};
 	}
 	for (size_t i = 0; i < s->service_count; i++) {
 		const struct summary_service *v = &s->service[i];

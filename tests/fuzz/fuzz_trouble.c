@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "edge/model/bgp.h"
 #include "edge/model/trouble.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -16,7 +17,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint32_t limit[DP_TABLES] = {0}, limit_again[DP_TABLES] = {0};
 	uint64_t nonce;
 	int len;
+	struct model_bgp bgp;
 
+	if (!model_bgp_decode(data, size, &bgp) &&
+	    (model_bgp_encode(&bgp, buf, sizeof(buf)) < 0 ||
+	     model_bgp_result(&bgp, &(struct model_bgp_run){0}, &ip_anywhere[1]) > 128))
+		abort();
 	if (!model_problem_decode(data, size, &e, &nonce)) {
 		problem_fix(&e, fix);
 		len = model_problem_encode(&e, nonce, buf, sizeof(buf));

@@ -104,9 +104,14 @@ static bool awaits_first_count(const struct agent *a)
 	return false;
 }
 
+bool agent_fwd_has_route(const struct agent *a, struct ip_prefix to)
+{
+	return find_vip(a->link->vip, a->link->vip_count, to);
+}
+
 bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip)
 {
-	return find_vip(a->link->vip, a->link->vip_count, (struct ip_prefix){*vip, 128});
+	return agent_fwd_has_route(a, (struct ip_prefix){*vip, 128});
 }
 
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
@@ -436,6 +441,10 @@ void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply,
 	}
 	if (request->kind == FWD_HOLD) {
 		a->link->hold_reply_cb(a, request, reply);
+		return;
+	}
+	if (request->kind == FWD_BGP) {
+		agent_bgp_reply(a, reply);
 		return;
 	}
 	if (request->kind == FWD_GROW) {

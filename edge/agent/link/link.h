@@ -29,6 +29,16 @@ struct agent_forwarder {
 	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
 };
 
+struct agent_bgp {
+	struct bgp_daemon daemon;
+	bool is_used;	     /* as in struct model_bgp */
+	struct bgp_vip *vip; /* those in this edge's prefixes, sorted */
+	size_t count, next;  /* the round has reached vip[next] */
+	uint32_t ticks;
+	uint32_t asking;  /* the connection that has an unanswered request, or 0 */
+	uint64_t down_ms; /* since when a session is down, or 0 */
+};
+
 #define AGENT_TRACES_MAX 8 /* under way at a time */
 struct pending_trace {
 	agent_trace_cb cb; /* NULL: this entry is free */
@@ -68,6 +78,7 @@ struct link_state {
 	struct agent_forwarder forwarder;
 	struct agent_diagnostics diagnostics;
 	struct agent_peers *peers;
+	struct agent_bgp bgp;
 };
 
 /* ---- connection.c */
@@ -77,6 +88,7 @@ void agent_link_close(struct agent *a);
 /* ---- forwarder.c */
 void agent_fwd_announce(struct agent *a);
 bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip);
+bool agent_fwd_has_route(const struct agent *a, struct ip_prefix to);
 int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
 void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 /* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
@@ -107,6 +119,10 @@ void agent_peers_removals_changed(struct agent *a);
 struct model_removal agent_peers_removal(const struct agent *a, const struct node_id *id);
 /* Adds the refused claims. is_local: those that conflict with this node's own networks, else the others. */
 void agent_peer_conflicts(const struct agent *a, bool is_local, struct problem_list *l);
+
+/* ---- bgp.c */
+void agent_bgp_tick(struct agent *a);
+void agent_bgp_reply(struct agent *a, const struct fwd_msg *reply);
 
 /* ---- diagnostics.c */
 void agent_diagnostics_maps(struct agent *a); /* there are new maps */

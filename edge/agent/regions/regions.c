@@ -365,9 +365,15 @@ void agent_regions_again(struct agent *a)
 
 static void fill_node(const struct agent *a, const struct fact *f, struct summary_from *from)
 {
-	if (f->blob->id.kind == MODEL_KIND_NODE && !strcmp(f->u->node.region, a->cfg.self.region))
-		from->node[from->node_count++] =
-			(struct summary_from_node){f->blob->id.writer, &f->u->node};
+	struct record r;
+
+	if (f->blob->id.kind != MODEL_KIND_NODE ||
+	    strcmp(f->u->node.region, a->cfg.self.region) != 0)
+		return;
+	if (!agent_bgp_record(a, &f->blob->id.writer, &f->u->node, &r, &(struct model_bgp){0}))
+		r = (struct record){0};
+	from->node[from->node_count++] =
+		(struct summary_from_node){f->blob->id.writer, &f->u->node, r.value, r.value_len};
 }
 
 /* On record, whether or not it has expired: clocks differ, records don't. */

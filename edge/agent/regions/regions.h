@@ -47,6 +47,11 @@ void agent_regions_problems(const struct agent *a, bool is_local, struct problem
 /* The names of the two regions are in alphabetical order. */
 void agent_region_cut_problem(struct problem_list *l, const char *one, const char *other);
 
+/* ---- bgp_records.c: a member's BGP record, if its current version wrote it. */
+bool agent_bgp_record(const struct agent *a, const struct node_id *id,
+		      const struct model_node *node, struct record *ret_record,
+		      struct model_bgp *ret_bgp);
+
 /* ---- regions_store.c */
 void agent_regions_load(struct agent *a);
 /* Tells the core which regions are gone, and stores the summaries that are due. */

@@ -47,6 +47,7 @@ lab_app frr fra-1 unshare -m bash -ec '
 	vtysh -f /run/documented.conf
 	echo configured
 	wait' frr "$LAB_DIR/frr.conf"
+LAB_EXTRA[fra-1]+=$'[edge]\n'"bgp_socket = /proc/$(<"$LAB_DIR/app-frr.pid")/root/run/frr/bgpd.vty"$'\n'
 lab_start_all
 
 router() { birdc -r -s "$LAB_DIR/router.ctl" "$@"; }
@@ -65,6 +66,12 @@ ok "... with the edge's IPv6 address as the next hop" like "$(router show route 
 bfd_is_up() { router show bfd sessions | grep -w Up; }
 ok 'BFD is up' soon bfd_is_up
 ok "the edge takes none of the router's routes" is "$(lab_in fra-1 ip route show proto bgp)" ''
+shows() { is "$(lab_ctl fra-2 --json status | jq -r '[(.bgp[] | .daemon, .sessions[][]), (.announcements[].edges[0] | .route // .state)] | join(" ")')" "$*"; }
+ok "another node's status shows the session and the routes" soon shows frr 10.1.1.1 up "$LAB_VIP4" "$LAB_VIP6"
+frr() { nsenter -m -t "$(<"$LAB_DIR/app-frr.pid")" vtysh -c configure -c 'router bgp 65001' -c 'address-family ipv6' -c "$1"; }
+frr 'neighbor 10.1.1.1 route-map nothing out'
+ok '... and a route that a filter drops' soon shows frr 10.1.1.1 up "$LAB_VIP4" missing
+frr 'neighbor 10.1.1.1 route-map out6 out'
 
 lab_ctl fra-1 node drain fra-1 --edge-only --wait=60s >/dev/null
 ok 'the wait for a drain lasts until the withdrawal' grep "address=$LAB_VIP4 verb=withdraw" "$LAB_DIR/fra-1/edged.log"

@@ -208,6 +208,18 @@ edgefwd_is_confined() {
 	systemctl daemon-reload && systemctl restart edgefwd
 	rm $drop_in && systemctl daemon-reload && rm /run/edge/confined && until_true 90 up && until_true 90 answers
 }
+# The router's BIRD has one of the usual sockets too, but in another network namespace. Only that BIRD starts at boot.
+start_birds() {
+	local session='protocol device {} protocol bgp up { connect delay time 1; connect retry time 1; ipv4 { import all; export all; };'
+	mkdir -p /etc/bird
+	printf 'BIRD_RUN_USER=bird\nBIRD_RUN_GROUP=bird\n' >/etc/bird/envvars
+	echo "$session local as 1; neighbor 192.0.2.2 as 2; } protocol kernel { learn; ipv4 { import where krt_source = 237; }; }" >/etc/bird/bird.conf
+	echo "$session local as 2; neighbor 192.0.2.1 as 1; }" >/root/router.conf
+	unit router 'ExecStart=ip netns exec c bird -f -c /root/router.conf -s /run/bird.ctl' 'After=net.service'
+	systemctl enable --now router && systemctl start bird
+}
+bgp_is() { edgectl --json status | jq -r '"\(.bgp[0].daemon) \(.announcements[0].edges[0].state)"' | grep -x "$*"; }
+bird_refuses_edged() { birdc show status && setpriv --reuid edge --regid edge --init-groups birdc show status 2>&1 | grep 'Permission denied'; }
 upgrades() { # PACKAGE: 20 questions a second meanwhile
 	local asking upgraded
 	mark
@@ -234,6 +246,7 @@ if [ "$VM_BOOT" = 1 ]; then
 	ok '  without their WireGuard device as well, and say so' lacks_device
 	ok '  and run once it is there' device_comes
 	ok 'a service with a backend here' serves
+	ok 'BIRD starts from its own unit' start_birds
 	ok 'its figures and the status page, out of its sandbox' until_true 90 figures
 	ok 'an exec check runs, under the system call filter' check_is_filtered
 	ok 'diagnostic commands and a reload work under the filter' until_true 60 diagnoses
@@ -242,6 +255,8 @@ if [ "$VM_BOOT" = 1 ]; then
 	ok 'a table grows inside both sandboxes' grows
 	ok 'edgeproxy does not run without a proxied backend' until_true 30 proxy_rests
 	ok '  and serves one from services.d, on a low port' proxies
+	ok 'edgefwd finds and reads BIRD from inside its sandbox' until_true 90 bgp_is bird announced
+	ok "  and user edge cannot open BIRD's socket" bird_refuses_edged
 	relay=$(property edgeproxy MainPID)
 	ok 'upgrade of the package: the new programs take over, and no question is lost' upgrades "$1/next.deb"
 	ok '  and b did not hear that a leaves' never_left
@@ -267,6 +282,7 @@ ok '  and waited for wg-quick, which makes the device' at_once
 ok '  b sees a alive' until_true 90 b_sees alive
 ok '  and the service answers' until_true 90 answers
 ok '  and so does the proxied one' until_true 90 relays
+ok '  status reports that BIRD has not started' until_true 90 bgp_is stopped missing
 
 # The provider's API runs at the client. A namespace behind a bridge stands for a container of the mock engine.
 prepare_extras() {

@@ -74,7 +74,7 @@ static uint8_t *value_of(const char *region, const struct far *f, struct gossip_
 		b[i].weight = 100;
 		b[i].token = (uint32_t)i + 7;
 		model_check_default(MODEL_CHECK_TCP, &b[i].check);
-		node[from.node_count++] = (struct summary_from_node){f->id[i], &m[i]};
+		node[from.node_count++] = (struct summary_from_node){f->id[i], &m[i], NULL, 0};
 		backend[from.backend_count++] = (struct summary_from_backend){
 			.id = f->id[i], .backend = &b[i], .health = f->health[i]};
 	}

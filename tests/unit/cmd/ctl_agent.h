@@ -411,6 +411,12 @@ const struct problem_list *agent_problems(struct agent *a)
 	return &all;
 }
 
+struct route_announcers agent_announcers(const struct agent *a)
+{
+	(void)a;
+	return (struct route_announcers){0};
+}
+
 void agent_holders(const struct agent *a, agent_holder_cb cb, void *arg)
 {
 	(void)a;
@@ -446,6 +452,13 @@ uint32_t agent_path_mtu(const struct agent *a, const struct ip_addr *mesh_addr)
 	(void)a;
 	(void)mesh_addr;
 	return 1360;
+}
+
+const char *agent_bypass_relay(const struct agent *a, const struct ip_addr *mesh_addr)
+{
+	(void)a;
+	(void)mesh_addr;
+	return "";
 }
 
 const char *agent_tunnel_format(const struct agent *a, const struct ip_addr *mesh_addr)

@@ -61,7 +61,7 @@ static void add_node(struct region *r, bool is_edge)
 	memset(n->wg_pub, (int)(i % 250) + 1, sizeof(n->wg_pub));
 	n->wg_addr = addr_of(1, i + 1);
 	n->wg_port = 51820;
-	r->from_node[i] = (struct summary_from_node){id_of(i), n};
+	r->from_node[i] = (struct summary_from_node){id_of(i), n, NULL, 0};
 }
 
 static struct summary_from_backend *add_backend(struct region *r, size_t node, const char *service,
