@@ -186,7 +186,8 @@ static int node_rm(struct agent *agent, const struct ctl_args *a, const struct d
 {
 	struct agent_order order = {.author = a->author, .reason = a->reason};
 
-	(void)e;
+	if (strcmp(a->verb, "force") != 0)
+		return agent_node_rm_checked(agent, a->name, &order, d->cb, d->arg, e);
 	agent_node_rm(agent, a->name, &order, d->cb, d->arg);
 	return 0;
 }
@@ -202,9 +203,8 @@ static int node_restore(struct agent *agent, const struct ctl_args *a, const str
 static int node_replace(struct agent *agent, const struct ctl_args *a, const struct done *d,
 			struct err *e)
 {
-	(void)a;
 	(void)e;
-	agent_node_replace(agent, d->cb, d->arg);
+	agent_node_replace(agent, !strcmp(a->verb, "force"), d->cb, d->arg);
 	return 0;
 }
 

@@ -3,7 +3,7 @@
  *
  * status, service.show, backend.list and backend.show with `count` add {flows (nil = unknown), tcp_flows, udp_flows} to each backend. They count
  * at most `count` backends, and accept counts that are `seconds` old.
- * drain.progress  {is_drained, flows, tcp_flows, udp_flows, flows_text, edges: [{name, why}]}
+ * drain.progress  {is_drained, flows, tcp_flows, udp_flows, flows_text, edges: [{name, why}], unheard: [name]}
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -195,6 +195,8 @@ static void on_progress(const struct agent_drain_progress *p, void *arg)
 		ctl_key_bool(o, "is_drained", p->is_drained);
 		put_count(&p->flows, o);
 		ctl_key_text(o, "flows_text", p->flows_text);
+		if (p->view)
+			ctl_put_unheard(p->view, o);
 		ctl_key_array(o, "edges");
 		for (size_t i = 0; i < p->edge_count; i++) {
 			ctl_map(o);

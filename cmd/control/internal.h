@@ -77,6 +77,7 @@ ctl_look_fn ctl_events;
 ctl_look_fn ctl_plan;
 ctl_look_fn ctl_verify;
 ctl_look_fn ctl_converged;
+void ctl_put_unheard(const struct route_view *v, struct ctl_out *o);
 /* keys.c */
 ctl_look_fn ctl_keys_list;
 ctl_look_fn ctl_keys_export;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cmd/control/internal.h"
+#include "edge/route/majority.h"
 #include "cmd/mesh/invites.h"
 #include "edge/model/share.h"
 
@@ -66,12 +67,13 @@ static bool write_setup(const struct model_node *n, char *to)
 	return true;
 }
 
-static void put_replace_options(const struct model_node *n, struct ctl_out *o)
+static void put_replace_options(const struct model_node *n, bool is_forced, struct ctl_out *o)
 {
 	char text[256 + MODEL_PREFIXES_MAX * IP_TEXT_MAX +
 		  MODEL_SETUP_MAX * sizeof(" --containers ''")];
 	char prefix[IP_TEXT_MAX];
-	int len = snprintf(text, sizeof(text), "--region %s --replace %s%s", n->region, n->name,
+	int len = snprintf(text, sizeof(text), "--region %s --replace %s%s%s", n->region, n->name,
+			   is_forced ? " --force" : "",
 			   n->is_edge && !n->share.addr_count ? " --public INTERFACE" : "");
 
 	for (size_t i = 0; i < n->share.addr_count; i++)
@@ -109,6 +111,7 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	uint64_t uses = a->has & CTL_BIT(count) ? a->count : USES_DEFAULT;
 	uint64_t seconds = a->has & CTL_BIT(seconds) ? a->seconds : SECONDS_DEFAULT;
 	const struct route_node *old = a->node[0] ? find_node(l, a->node, e) : NULL;
+	bool is_forced = !strcmp(a->verb, "force");
 	struct endpoint callee = {0};
 	char token[MESH_TOKEN_TEXT];
 
@@ -127,6 +130,8 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 			       "node %s is still running: shut it down, or run 'edgectl mesh leave "
 			       "--yes' there",
 			       a->node);
+	if (old && !is_forced && route_may_remove(l->v.view, &old->id, false, e))
+		return e->code;
 	if (uses > 1 && (old || callee.port))
 		return err_set(e, -EINVAL,
 			       "--uses: a token with --replace or --endpoint is for one machine");
@@ -137,7 +142,7 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 	ctl_key_uint(o, "uses", uses);
 	ctl_key_uint(o, "seconds", seconds);
 	if (old)
-		put_replace_options(&old->node, o);
+		put_replace_options(&old->node, is_forced, o);
 	explicit_bzero(token, sizeof(token));
 	return 0;
 }

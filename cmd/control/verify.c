@@ -3,7 +3,7 @@
  *
  * verify           {is_same, maps: {is_read, text: why not, nodes, backends, services, rows, vips: looked at},
  *                   differences: [sentence], left_out, edges: [{name, is_same, text: sentence}]}   of this region
- * converged        {is_converged, missing: [sentence], nodes: that agree}     of other regions: their summaries
+ * converged        {is_converged, missing: [sentence], nodes: that agree, unheard: [name]} of other regions: their summaries
  * quarantine.list  {records: [{spec, kind, key, writer, generation, seq, why, age_ms, has_former}]}
  */
 #include <stdarg.h>
@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "cmd/control/internal.h"
+#include "edge/route/majority.h"
 
 #define SENTENCES_MAX 100
 
@@ -218,10 +219,20 @@ static void add_regions(const struct ctl_look *l, struct sentences *s)
 	}
 }
 
+void ctl_put_unheard(const struct route_view *v, struct ctl_out *o)
+{
+	ctl_key_array(o, "unheard");
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++)
+		if (route_node_is_unheard(n))
+			ctl_text(o, n->node.name);
+	ctl_end(o);
+}
+
 int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl_out *o,
 		  struct err *e)
 {
 	size_t count = gossip_core_member_count(l->cfg->core), live = 0, missing;
+	struct route_count heard = route_heard_of(l->v.view);
 	struct agent_tables ours;
 	struct sentences s;
 
@@ -233,6 +244,9 @@ int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 		say("this node has not written its maps yet", &s);
 	if (l->v.is_unmet)
 		say("no seed has answered yet", &s);
+	if (route_is_minority(heard))
+		sayf(&s, "this node hears only %zu of %zu nodes, so it may be cut off",
+		     heard.reached, heard.known);
 	for (size_t i = 0; i < count; i++) {
 		struct gossip_member member;
 
@@ -246,6 +260,7 @@ int ctl_converged(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 	ctl_end(o);
 	ctl_key_bool(o, "is_converged", !missing);
 	ctl_key_uint(o, "nodes", live);
+	ctl_put_unheard(l->v.view, o);
 	return 0;
 }
 

@@ -155,3 +155,14 @@ int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 	(void)ctl_args_set(&forced.args, CTL_A_verb, "force", "--force", NULL); /* it fits */
 	return ectl_ask_once(&forced, c, ret_exit, e);
 }
+
+int ectl_pass_force(struct ectl_line *l, struct err *e)
+{
+	return l->is_forced ? ctl_args_set(&l->args, CTL_A_verb, "force", "--force", e) : 0;
+}
+
+int ectl_check_removal(struct ectl_line *l, struct err *e)
+{
+	ectl_fill_author(&l->args);
+	return ectl_pass_force(l, e);
+}

@@ -13,6 +13,7 @@
 #define REPORT_FIRST_MS 2000
 #define REPORT_MS 30000
 #define EDGES_SHOWN 10
+#define OTHERS_MS 3000 /* for naming further silent nodes after a timeout */
 
 struct wait {
 	const struct ectl_line *line;
@@ -20,6 +21,7 @@ struct wait {
 	uint64_t begun_ms, limit_ms, report_ms;
 	struct ctl_args target; /* the backend or node that is being waited for */
 	bool is_region;		/* the target is then each of the region's nodes in turn */
+	size_t node_idx;	/* of the target, among them */
 	bool ignores_flows;
 };
 
@@ -130,6 +132,7 @@ static int wait_for_region(struct wait *w, const json_t *names, const msgpack_ob
 
 		snprintf(w->target.name, sizeof(w->target.name), "%s",
 			 json_string_value(json_array_get(names, i)));
+		w->node_idx = i;
 		rc = wait_for_end(w, ret_result, e);
 		if (rc || !is_empty(*ret_result) || i + 1 == json_array_size(names))
 			return rc;
@@ -142,7 +145,8 @@ static void show_end(const msgpack_object *r)
 
 	if (ectl_text(r, "flows_text", text)[0])
 		ectl_line("%s", text);
-	puts("drained: all edges apply the drain, and no flow is left");
+	ectl_line("drained: all %sedges apply the drain, and no flow is left",
+		  ectl_count(r, "unheard") ? "other " : "");
 }
 
 static void show_failure(const struct wait *w, const msgpack_object *r)
@@ -157,6 +161,21 @@ static void show_failure(const struct wait *w, const msgpack_object *r)
 	ectl_error_line("edgectl: timed out (--wait=%s); the drain stays in effect",
 			duration_text(w->limit_ms, limit));
 	print_left(w, true, r);
+}
+
+/* The wait has not asked the nodes that follow the one at which it failed. */
+static void show_other_unknown(struct wait *w, const json_t *names)
+{
+	uint64_t end_ms = clock_ms(CLOCK_MONOTONIC) + OTHERS_MS;
+	const msgpack_object *r;
+	struct err e;
+
+	while (++w->node_idx < json_array_size(names) && clock_ms(CLOCK_MONOTONIC) < end_ms) {
+		snprintf(w->target.name, sizeof(w->target.name), "%s",
+			 json_string_value(json_array_get(names, w->node_idx)));
+		if (!ask_progress(w, false, &r, &e) && !ectl_has(r, "flows"))
+			print_left(w, true, r);
+	}
 }
 
 /* One object: the answer to the drain, is_done, and the progress. */
@@ -198,6 +217,7 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 		err_set(e, -ENOSYS, "the drain is in effect, but this edged is too old for --wait");
 	if (rc)
 		return rc;
+	ectl_warn_unheard(result);
 	if (!is_empty(result)) {
 		show_failure(&w, result);
 		*ret_exit = ECTL_REFUSED;
@@ -208,6 +228,8 @@ static int drain_and_wait(const struct ectl_line *l, struct ctl_client *c, const
 	}
 	if (l->is_json)
 		print_json(&w, text, result);
+	if (nodes && !ectl_has(result, "flows"))
+		show_other_unknown(&w, nodes);
 	return 0;
 }
 
@@ -226,6 +248,7 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 
 	if (rc)
 		return rc;
+	ectl_warn_unheard(result);
 	*ret_is_done = w.ignores_flows ? is_applied(result) : is_empty(result);
 	if (!*ret_is_done)
 		show_failure(&w, result);

@@ -213,6 +213,7 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 /* clang-format on */
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
+void ectl_warn_unheard(const msgpack_object *r); /* at the end of a wait */
 
 /* ---- terminal.c */
 /* Did a person type this command at a shell prompt? Always false with --json. */
@@ -238,6 +239,14 @@ int ectl_move_ports(const struct ectl_line *l, struct ctl_client *c, enum ectl_e
 	{                                                                                          \
 		"force", NULL, "do not ask for confirmation", ECTL_COMMON(is_forced)               \
 	}
+#define ECTL_FORCE_REMOVAL                                                                         \
+	{                                                                                          \
+		"force", NULL, "remove or replace a node even if this node may be cut off",        \
+			ECTL_COMMON(is_forced)                                                     \
+	}
+/* check() of commands whose --force is for edged. The second also fills in the author. */
+int ectl_pass_force(struct ectl_line *l, struct err *e);
+int ectl_check_removal(struct ectl_line *l, struct err *e);
 void ectl_show_text(const msgpack_object *r); /* {text} of a change */
 
 #endif

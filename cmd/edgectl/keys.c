@@ -90,12 +90,6 @@ static int run_export(const struct ectl_line *l, struct ctl_client *c, enum ectl
 	return rc;
 }
 
-/* edged decides whether the nodes are ready, so it has to know about --force. */
-static int pass_force(struct ectl_line *l, struct err *e)
-{
-	return l->is_forced ? ctl_args_set(&l->args, CTL_A_verb, "force", "--force", e) : 0;
-}
-
 #define FORCE                                                                                      \
 	{                                                                                          \
 		"force", NULL, "proceed even if some live nodes are not ready",                    \
@@ -134,7 +128,7 @@ const struct ectl_command ectl_keys_commands[] = {
 	 .example = "edgectl keys use ID",
 	 .positional = {{"ID", ECTL_PARAM(name)}},
 	 .option = {FORCE},
-	 .check = pass_force,
+	 .check = ectl_pass_force,
 	 .show = ectl_show_text},
 	{.noun = "keys",
 	 .verb = "rm",
@@ -144,7 +138,7 @@ const struct ectl_command ectl_keys_commands[] = {
 	 .example = "edgectl keys rm ID",
 	 .positional = {{"ID", ECTL_PARAM(name)}},
 	 .option = {FORCE},
-	 .check = pass_force,
+	 .check = ectl_pass_force,
 	 .show = ectl_show_text},
 	{0},
 };

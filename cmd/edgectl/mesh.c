@@ -224,7 +224,7 @@ static int run_join(const struct ectl_line *l, struct ctl_client *none, enum ect
 		firewall_check_gossip();
 	rc = c ? report_join(l, c, &j, e) : CTL_REFUSED;
 	if (!rc && o->replace)
-		rc = mesh_replace(c, o->replace, e);
+		rc = mesh_replace(c, o->replace, l->is_forced, e);
 	ctl_disconnect(c);
 	return rc;
 }
@@ -434,7 +434,8 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .option = {NODE_OPTIONS,
 		    {"replace", "NODE",
 		     "take the name and the backends of a node that is down, and remove it",
-		     NODE(replace)}},
+		     NODE(replace)},
+		    ECTL_FORCE_REMOVAL},
 	 .options_bytes = sizeof(struct mesh_node_options),
 	 .check = check_node,
 	 .run = run_join,
@@ -455,13 +456,17 @@ const struct ectl_command ectl_mesh_commands[] = {
 		     "address or DNS name of the new machine, if this node is behind NAT",
 		     ECTL_PARAM(spec)},
 		    {"for", "DURATION", "time until the token expires (default: 1h)",
-		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS}},
+		     ECTL_PARAM(seconds), .unit = ECTL_SECONDS},
+		    ECTL_FORCE_REMOVAL},
+	 .check = ectl_pass_force,
 	 .run = mesh_invite},
 	{.noun = "mesh",
 	 .verb = "replace",
 	 .method = "node.replace",
 	 .help = "Finish a mesh join --replace that was interrupted.",
 	 .example = "edgectl mesh replace",
+	 .option = {ECTL_FORCE_REMOVAL},
+	 .check = ectl_pass_force,
 	 .show = ectl_show_text},
 	{.noun = "mesh",
 	 .verb = "endpoint",
@@ -516,8 +521,9 @@ const struct ectl_command ectl_mesh_commands[] = {
 	 .example = "edgectl mesh remove fra-2 --reason decommissioned",
 	 .positional = {{"NODE", ECTL_PARAM(name)}},
 	 .option = {{"reason", "TEXT", "a note that is stored with the removal",
-		     ECTL_PARAM(reason)}},
-	 .check = ectl_check_author,
+		     ECTL_PARAM(reason)},
+		    ECTL_FORCE_REMOVAL},
+	 .check = ectl_check_removal,
 	 .show = ectl_show_text},
 	{0},
 };

@@ -46,7 +46,7 @@ int mesh_print_invitation(const struct ectl_line *l, struct ctl_client *c, const
 
 /* ---- mesh_replace.c */
 /* After the join, takes over the backends of the node that had this name, and removes that node. */
-int mesh_replace(struct ctl_client *c, const char *name, struct err *e);
+int mesh_replace(struct ctl_client *c, const char *name, bool is_forced, struct err *e);
 
 /* ---- mesh_leave.c */
 int mesh_leave(const struct ectl_line *l, struct ctl_client *none, enum ectl_exit *ret_exit,

@@ -21,14 +21,15 @@ static size_t count_backends(struct ctl_client *c, const char *name, struct err 
 	return count;
 }
 
-int mesh_replace(struct ctl_client *c, const char *name, struct err *e)
+int mesh_replace(struct ctl_client *c, const char *name, bool is_forced, struct err *e)
 {
+	const struct ctl_args a = {.has = is_forced ? CTL_BIT(verb) : 0, .verb = "force"};
 	size_t before, after;
 	const msgpack_object *r;
 
 	for (int i = 0;; i++) {
 		before = count_backends(c, name, e);
-		int rc = ectl_call(c, "node.replace", &(struct ctl_args){0}, &r, e);
+		int rc = ectl_call(c, "node.replace", &a, &r, e);
 
 		if (!rc)
 			break;

@@ -236,6 +236,7 @@ static bool has_spread(const struct publication *p)
 			return false;
 		is_converged = ectl_bool(r, "is_converged");
 	}
+	ectl_warn_unheard(r);
 	return is_converged;
 }
 

@@ -168,3 +168,13 @@ void ectl_show_drains(const msgpack_object *r, const char *only)
 			  why[0] ? ": " : "", why);
 	}
 }
+
+void ectl_warn_unheard(const msgpack_object *r)
+{
+	size_t count = ectl_count(r, "unheard");
+	char names[ECTL_TEXT_MAX];
+
+	if (count)
+		ectl_error_line("edgectl: warning: the state of %zu unheard node%s is unknown: %s",
+				count, ectl_plural(count), ectl_join(r, "unheard", names));
+}

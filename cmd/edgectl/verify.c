@@ -115,6 +115,7 @@ static void show_wait(const msgpack_object *r)
 		ectl_line("converged: %llu node%s", ectl_uint(r, "nodes"),
 			  ectl_plural(ectl_uint(r, "nodes")));
 	ectl_lines(r, "missing", "");
+	ectl_warn_unheard(r);
 }
 
 static bool is_converged(const msgpack_object *r)
@@ -145,7 +146,8 @@ const struct ectl_command ectl_wait_commands[] = {
 	{.noun = "wait",
 	 .method = "converged",
 	 .help = "Wait until all live nodes have received and applied all changes.",
-	 .details = "On timeout, prints what is missing and exits with 1.",
+	 .details = "This node must hear at least half of the mesh. "
+		    "On timeout, prints what is missing and exits with 1.",
 	 .example = "edgectl wait --converged --timeout 2m",
 	 .option = {{"converged", NULL, "the condition to wait for (required)",
 		     ECTL_OWN(struct wait_options, is_converged), .is_required = true},

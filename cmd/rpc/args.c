@@ -69,8 +69,9 @@ const struct ctl_signature ctl_signatures[] = {
 	 CTL_BIT(name) | CTL_BIT(edge_only) | CTL_BIT(backends_only) | CTL_BIT(seconds) |
 		 CTL_BIT(author) | CTL_BIT(reason),
 	 CTL_BIT(name)},
-	{"node.rm", CTL_BIT(name) | CTL_BIT(author) | CTL_BIT(reason), CTL_BIT(name)},
-	{"node.replace", 0, 0},
+	{"node.rm", CTL_BIT(verb) | CTL_BIT(name) | CTL_BIT(author) | CTL_BIT(reason),
+	 CTL_BIT(name)},
+	{"node.replace", CTL_BIT(verb), 0},
 	{"node.restore", CTL_BIT(name), CTL_BIT(name)},
 	{"node.undrain", CTL_BIT(name) | CTL_BIT(author), CTL_BIT(name)},
 	{"region.drain",
@@ -102,7 +103,9 @@ const struct ctl_signature ctl_signatures[] = {
 	{"keys.rm", CTL_BIT(name) | CTL_BIT(verb), CTL_BIT(name)},
 	{"quarantine.release", CTL_BIT(spec), CTL_BIT(spec)},
 	{"mesh.invite",
-	 CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(node) | CTL_BIT(spec) | CTL_BIT(addr), 0},
+	 CTL_BIT(count) | CTL_BIT(seconds) | CTL_BIT(node) | CTL_BIT(spec) | CTL_BIT(addr) |
+		 CTL_BIT(verb),
+	 0},
 	{"mesh.endpoint", CTL_BIT(node) | CTL_BIT(spec), CTL_BIT(node) | CTL_BIT(spec)},
 	{"mesh.tokens", 0, 0},
 	{"mesh.revoke", CTL_BIT(name), CTL_BIT(name)},

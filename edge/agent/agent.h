@@ -342,7 +342,7 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 void agent_node_rm(struct agent *a, const char *name, const struct agent_order *order, agent_cb cb,
 		   void *arg);
 /* Takes over the backends of the other node that has this node's name, and removes it. -EAGAIN: records are still arriving. */
-void agent_node_replace(struct agent *a, agent_cb cb, void *arg);
+void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg);
 void agent_node_restore(struct agent *a, const char *name, agent_cb cb, void *arg);
 
 /* ---- looking: the view is valid until the loop runs on */

@@ -50,6 +50,7 @@ struct route_node {
 	bool is_lossy;	      /* likewise, its tunnel from this node loses many packets */
 	bool is_narrow;	      /* that tunnel loses all large packets, which implies is_lossy */
 	bool is_summary;      /* all that is known of it is what its region's summary says */
+	bool is_removed;      /* by `node rm` */
 	uint64_t lost_ms;  /* monotonic time at which it stopped being reached; 0 = it is reached */
 	uint64_t state_ms; /* monotonic time at which `state` last changed */
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "edge/agent/flows/internal.h"
+#include "edge/route/majority.h"
 
 #define TIMEOUT_MS 10000 /* enough for a walk through the largest flow table */
 
@@ -12,6 +13,7 @@ struct progress {
 	struct agent *agent;
 	char drain[FLOW_QUERY_DRAIN_MAX], node[MODEL_NAME_MAX];
 	bool asks_edges, is_edge_only;
+	struct route_count heard;
 	agent_drain_cb cb;
 	void *arg;
 	struct agent_drain_edge *edge; /* room for one for each query */
@@ -20,10 +22,10 @@ struct progress {
 };
 
 /* To a node that is cut off itself, all others look dead. */
-static bool is_gone(const struct agent *a, const struct route_node *n)
+static bool is_gone(const struct progress *p, const struct route_node *n)
 {
 	return n->state == GOSSIP_LEFT ||
-	       (n->state == GOSSIP_DEAD && a->view->contact == ROUTE_IN_TOUCH);
+	       (n->state == GOSSIP_DEAD && p->heard.reached > 1 && !route_is_minority(p->heard));
 }
 
 static bool is_drained_node(const struct progress *p, const struct route_node *n)
@@ -35,7 +37,7 @@ static bool is_asked_edge(const struct progress *p, const struct route_node *n)
 {
 	if (p->is_edge_only && !is_drained_node(p, n))
 		return false;
-	return p->asks_edges && n->node.is_edge && n->node.has_forwarder && !is_gone(p->agent, n);
+	return p->asks_edges && n->node.is_edge && n->node.has_forwarder && !is_gone(p, n);
 }
 
 static const char *why_no_reply(const struct route_node *n)
@@ -43,7 +45,7 @@ static const char *why_no_reply(const struct route_node *n)
 	if (n->state == GOSSIP_HEADLESS)
 		return "is headless";
 	if (n->state == GOSSIP_DEAD)
-		return "is dead, or this node is cut off";
+		return "is dead, or cut off from this node";
 	return n->state == GOSSIP_SUSPECT ? "is suspect"
 					  : "does not reply (older version, or not reachable)";
 }
@@ -68,13 +70,13 @@ static const char *why_edge_lags(const struct agent *a, const struct route_node 
 }
 
 /* Adds the flows of a drained node. Returns why they were not counted, or NULL. */
-static const char *add_flows(const struct agent *a, const struct route_node *n,
-			     const struct survey_query *q, struct flow_count *sum)
+static const char *add_flows(const struct route_node *n, const struct survey_query *q,
+			     struct flow_count *sum)
 {
 	const struct flow_count *c = &q->message.count[0];
 
-	if (is_gone(a, n))
-		return n->state == GOSSIP_LEFT ? "has left" : "is dead";
+	if (!route_node_counts(n))
+		return n->is_removed ? "was removed" : "has left";
 	if (!q->has_reply || q->message.count_count != 1 || !c->is_known) {
 		sum->is_known = false;
 		return q->has_reply ? "cannot read its flow table" : why_no_reply(n);
@@ -92,7 +94,8 @@ static void on_survey(void *arg)
 	struct agent_drain_progress out = {.is_drained = agent_drain_is_in_view(a, p->drain),
 					   .flows.is_known = true,
 					   .flows_text = text,
-					   .edge = p->edge};
+					   .edge = p->edge,
+					   .view = &a->world->view};
 	const char *why_uncounted = NULL;
 	bool is_node_known = false;
 
@@ -107,8 +110,8 @@ static void on_survey(void *arg)
 		}
 		/* A machine that was replaced shares its name with its successor. */
 		if (n && is_drained_node(p, n)) {
-			why = add_flows(a, n, q, &out.flows);
-			if (!is_node_known || !is_gone(a, n))
+			why = add_flows(n, q, &out.flows);
+			if (!is_node_known || (route_node_counts(n) && (why || out.flows.is_known)))
 				why_uncounted = why;
 			is_node_known = true;
 		}
@@ -160,6 +163,7 @@ int agent_drain_progress(struct agent *a, const struct agent_drain_request *requ
 		return -EINVAL;
 	agent_ops_refresh(a);
 	v = &a->world->view;
+	head.heard = route_heard_of(v);
 	for (size_t i = 0; i < v->node_count; i++)
 		cfg.query_count += is_asked(&head, &v->node[i]);
 	head.edge = calloc(cfg.query_count + 1, sizeof(*head.edge));

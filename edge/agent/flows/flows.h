@@ -41,6 +41,7 @@ struct agent_drain_progress {
 		const char *why; /* "is headless" */
 	} * edge;		 /* that may still send new flows */
 	size_t edge_count;
+	const struct route_view *view;
 };
 struct agent_drain_request {
 	const char *spec; /* of a backend, [NODE/]SERVICE/ADDR:PORT; NULL: a node */
@@ -53,6 +54,11 @@ typedef void (*agent_drain_cb)(const struct agent_drain_progress *progress, void
 /* -EINVAL, -ENOMEM: cb is not called. */
 int agent_drain_progress(struct agent *a, const struct agent_drain_request *request,
 			 agent_drain_cb cb, void *arg, struct err *e);
+
+/* agent_node_rm(), unless this node may be cut off or another node still hears that node. The order needs an author and a
+ * reason. cb may run inside the call, and does not run if the call fails. */
+int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
+			  agent_cb cb, void *arg, struct err *e);
 
 /* ---- recent.c: the outcomes that workers have reported */
 #define AGENT_HISTORY_MINUTES 60

@@ -40,6 +40,7 @@ struct flows_state {
 };
 
 /* ---- reply.c: this node's side of a query */
+#define HEARD_PREFIX "heard/" /* with a node id, in place of a drain: is that node up? */
 void agent_census_close(struct agent *a);
 /* Replies at once. If the last walk through the flow table is too old, it starts one and the reply is "pending". */
 void agent_flows_reply(struct agent *a, const struct flow_message *query,

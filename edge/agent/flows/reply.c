@@ -208,13 +208,27 @@ static bool count_drained(struct agent *a, const struct flow_message *query, str
 	return true;
 }
 
+static bool hears(const struct route_view *v, const char *id)
+{
+	char text[AGENT_ID_TEXT];
+
+	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
+		agent_id_text(&n->id, text);
+		if (!strcmp(text, id))
+			return route_node_is_reached(n);
+	}
+	return false;
+}
+
 void agent_flows_reply(struct agent *a, const struct flow_message *query,
 		       struct flow_message *ret_reply)
 {
 	struct flow_message r = {
 		.id = query->id, .is_reply = true, .count_count = query->token_count};
 
-	if (query->drain[0]) {
+	if (!strncmp(query->drain, HEARD_PREFIX, strlen(HEARD_PREFIX))) {
+		r.has_drain = hears(&a->world->view, query->drain + strlen(HEARD_PREFIX));
+	} else if (query->drain[0]) {
 		r.count_count = 1;
 		r.has_drain = are_maps_current(a) && !a->link->forwarder.is_leaving &&
 			      agent_drain_is_in_view(a, query->drain);

@@ -7,6 +7,7 @@
 #include "edge/agent/ops/ops.h"
 #include "edge/base/log.h"
 #include "edge/model/removal.h"
+#include "edge/route/majority.h"
 
 /* By name, or by id, which is what is left where two had one name. Of those, a node in the expected state wins. */
 static int find_member(const struct agent *a, const char *name, bool expects_removed,
@@ -64,6 +65,20 @@ static int may_go(const struct gossip_member *m, struct err *e)
 	return 0;
 }
 
+int agent_find_removable(const struct agent *a, const char *name, struct gossip_member *m,
+			 struct err *e)
+{
+	int err = find_member(a, name, false, m, e);
+
+	if (err)
+		return err;
+	if (m->is_self)
+		return err_set(e, -EPERM,
+			       "node %s cannot remove itself: run the command on another node",
+			       m->name);
+	return m->is_removed ? 0 : may_go(m, e);
+}
+
 /* Orders go by names: the next machine of that name has nothing to do with them. */
 static void forget_orders(struct agent *a, const struct gossip_member *gone, const void *arg)
 {
@@ -100,12 +115,7 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	struct err e = {0};
 	int len;
 
-	if (!find_member(a, name, false, &m, &e) && m.is_self)
-		err_set(&e, -EPERM, "node %s cannot remove itself: run the command on another node",
-			m.name);
-	if (!e.code && !m.is_removed)
-		(void)may_go(&m, &e); /* e tells */
-	if (e.code) {
+	if (agent_find_removable(a, name, &m, &e)) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.text);
 		return;
 	}
@@ -187,7 +197,7 @@ static int find_predecessor(const struct agent *a, const struct route_node **ret
 	return 0;
 }
 
-void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
+void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
 {
 	const struct agent_order order = {.author = "mesh join", .reason = "replaced"};
 	const struct route_node *old;
@@ -199,7 +209,8 @@ void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
 	agent_ops_refresh(a);
 	const struct route_view *v = &a->world->view;
 
-	if (find_predecessor(a, &old, &e) || !old) {
+	if (find_predecessor(a, &old, &e) || !old ||
+	    (!is_forced && route_may_remove(v, &old->id, true, &e))) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.code ? e.text : "nothing to change");
 		return;
 	}

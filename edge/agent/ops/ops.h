@@ -173,4 +173,8 @@ size_t agent_filters_count(const struct agent *a, const char *service, uint8_t v
 /* ---- policy.c. -ENOENT: the region of a new or changed dial has no node. A mistyped name would drain nothing. */
 int agent_dials_check(const struct agent *a, const struct model_service *s, struct err *e);
 
+/* ---- node.c: finds another node that is down or already removed, by its name or id */
+int agent_find_removable(const struct agent *a, const char *name, struct gossip_member *m,
+			 struct err *e);
+
 #endif

@@ -42,7 +42,7 @@ void agent_fill_node(const struct agent *a, const struct gossip_member *m, struc
 {
 	const union fact_value *v = agent_fact_find(a, &m->id, MODEL_KIND_NODE, "node");
 
-	*n = (struct route_node){.id = m->id, .state = m->state};
+	*n = (struct route_node){.id = m->id, .state = m->state, .is_removed = m->is_removed};
 	if (v) {
 		n->node = v->node;
 		if (m->is_self) /* the newest record may not be applied yet */

@@ -78,6 +78,7 @@ ok '... also on the node that had copied it' lab_wait 'the route' 60 routes fra-
 stop_both fra-1
 on fra-1 ip link set edge0 down
 lab_wait 'fra-1 to be dead' 60 state_is fra-2 fra-1 dead
+soon state_is fra-3 fra-1 dead
 ok 'the node that the others joined through is removed' on fra-2 edgectl mesh remove fra-1
 ok '... and its peer goes' lab_wait 'the peer to go' 60 not allowed fra-2 fra-1
 stop_both fra-2

@@ -152,7 +152,7 @@ ok 'the key of the cluster is changed across regions' key
 
 away_for_good() {
 	for n in nyc-1 nyc-2; do lab_in r-nyc ip link set $n down; done
-	lab_wait 'the region to be dead' 20 region_is dead
+	lab_wait 'the region to be dead' 20 region_is dead && soon lab_state sin-1 nyc-1 dead && soon lab_state sin-2 nyc-1 dead
 }
 ok 'a region is taken down' away_for_good
 no_complaint() { is "$(status sin-1 | jq -r '.problems[] | select(contains("nyc"))')" ''; }

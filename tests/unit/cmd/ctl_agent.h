@@ -167,8 +167,17 @@ void agent_node_rm(struct agent *a, const char *name, const struct agent_order *
 	agent_backend_drain(a, name, true, order, cb, arg);
 }
 
-void agent_node_replace(struct agent *a, agent_cb cb, void *arg)
+int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
+			  agent_cb cb, void *arg, struct err *e)
 {
+	(void)e;
+	agent_node_rm(a, name, order, cb, arg);
+	return 0;
+}
+
+void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
+{
+	(void)is_forced;
 	agent_node_restore(a, "self", cb, arg);
 }
 
