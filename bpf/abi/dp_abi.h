@@ -661,7 +661,7 @@ enum dp_ping_form {
 /* ---- dp_pulse and dp_signal: see dp_outcome_abi.h. */
 DP_ASSERT_SIZE(struct dp_sample, 24);
 DP_ASSERT_SIZE(struct dp_outcomes, 96);
-DP_ASSERT_SIZE(struct dp_pulse, 896);
+DP_ASSERT_SIZE(struct dp_pulse, 960);
 DP_ASSERT_SIZE(struct dp_cpu_pulse, 128 + sizeof(struct dp_pulse));
 DP_ASSERT_SIZE(struct dp_signal, 40);
 

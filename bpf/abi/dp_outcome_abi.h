@@ -43,6 +43,9 @@ enum dp_tally {
 	DP_TALLY_ACCEPTED, /* a connection's first SYN-ACK */
 	/* Either side has closed a connection whose request has no reply. A later reply takes that back. */
 	DP_TALLY_ABANDONED,
+	/* Of those, the application has reset it at once, or keeps it open although its client has waited and left. */
+	DP_TALLY_FAILED,
+	DP_TALLY_MISSED, /* the application's first data came after the client had left */
 	DP_TALLIES
 };
 struct dp_tallies {
@@ -93,7 +96,9 @@ enum dp_request_stage {
 	DP_REQUEST_DONE,
 	DP_REQUEST_AWAITED,
 	DP_REQUEST_TAKEN,
-	DP_REQUEST_ABANDONED
+	DP_REQUEST_ABANDONED,
+	DP_REQUEST_LEFT,  /* the client has waited, and then sent its FIN */
+	DP_REQUEST_MISSED /* the reply came after that, and is not acknowledged */
 };
 
 /* dp_pulse (ARRAY, mmapable): token slot -> the traffic of its backend. Its size is a multiple of a cache line. */

@@ -252,6 +252,8 @@ __noinline enum dp_step dp_flow_update(struct __sk_buff *skb, struct dp_flow_fwd
 	if (out != DP_GO)
 		return out;
 	is_current = dp_flow_is_current(w, f);
+	if (is_assured || (r->state & DP_FLOW_CLOSING)) /* otherwise r->proof is no stage */
+		dp_request_follow(w, r);
 	state = dp_flow_hear(w, f, r);
 	if (!is_current)
 		(void)dp_flow_tick(w->hop.slot, state, is_assured);

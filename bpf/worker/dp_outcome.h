@@ -181,6 +181,10 @@ enum dp_progress {
 	DP_PROGRESS_RESUMED = 1 << 8,	/* the reply has come after all, as after a half-close */
 	DP_PROGRESS_NEW = 1 << 9,	/* the first packet of the client */
 	DP_PROGRESS_ANSWERED = 1 << 10, /* and of the backend */
+	DP_PROGRESS_FAILED = 1 << 11,
+	DP_PROGRESS_RELEASED = 1 << 12, /* the application has closed after its client */
+	DP_PROGRESS_MISSED = 1 << 13,
+	DP_PROGRESS_REPLIED = 1 << 14, /* the application's first data, whether served or missed */
 };
 
 static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progress, __u32 is_import)
@@ -195,6 +199,9 @@ static __always_inline void dp_tallies_count(struct dp_tallies *t, __u32 progres
 		t->count[DP_TALLY_ABANDONED]++;
 	if (progress & DP_PROGRESS_RESUMED)
 		t->count[DP_TALLY_ABANDONED]--;
+	t->count[DP_TALLY_FAILED] +=
+		!!(progress & DP_PROGRESS_FAILED) - !!(progress & DP_PROGRESS_RELEASED);
+	t->count[DP_TALLY_MISSED] += !!(progress & DP_PROGRESS_MISSED);
 	if (progress & DP_PROGRESS_BEGUN) {
 		t->count[DP_TALLY_QUIET] += progress & DP_PROGRESS_TCP;
 		t->count[DP_TALLY_IMPORT_ASKED] += is_import;
@@ -266,7 +273,7 @@ __noinline int dp_outcome_progress(__u32 slot, __u32 bport_be, __u32 progress, _
 		__sync_fetch_and_add(&pulse->requests.taken, 1);
 		__sync_fetch_and_add(&pulse->requests.abroad, is_import);
 	}
-	if (progress & DP_PROGRESS_SERVED)
+	if (progress & DP_PROGRESS_REPLIED)
 		__sync_fetch_and_add(&pulse->requests.served, 1);
 	return 0;
 }
@@ -317,20 +324,29 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 {
 	__u32 progress = DP_PROGRESS_TCP | lateness, stage = r->proof;
 
-	if (!DP_RARE(stage != DP_REQUEST_DONE))
+	if (!DP_RARE(stage != DP_REQUEST_DONE) || stage == DP_REQUEST_MISSED)
 		return;
 	if (p->tcp_flags & DP_TCP_SYN) {
 		dp_outcome_sign(r->slot, IPPROTO_TCP, p->sport_be, DP_SIGN_ACCEPTED);
 		return;
 	}
-	if (dp_has_data(p)) {
-		progress |= DP_PROGRESS_SERVED;
+	if (stage == DP_REQUEST_LEFT && dp_has_data(p)) {
+		progress |= DP_PROGRESS_REPLIED | DP_PROGRESS_MISSED;
+		r->proof = DP_REQUEST_MISSED;
+	} else if (stage == DP_REQUEST_LEFT) {
+		if (!(p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST)))
+			return;
+		progress |= DP_PROGRESS_RELEASED;
+	} else if (dp_has_data(p)) {
+		progress |= DP_PROGRESS_REPLIED | DP_PROGRESS_SERVED;
 		r->proof = DP_REQUEST_DONE;
 	} else if (stage == DP_REQUEST_AWAITED && (lateness || (r->state & DP_FLOW_FIN_IN))) {
 		return; /* it may only end a connection that had no request */
 	} else if (stage != DP_REQUEST_ABANDONED &&
 		   ((r->state & DP_FLOW_FIN_IN) || (p->tcp_flags & (DP_TCP_FIN | DP_TCP_RST)))) {
 		progress |= DP_PROGRESS_ABANDONED;
+		if ((p->tcp_flags & DP_TCP_RST) && !(r->state & DP_FLOW_FIN_IN) && !lateness)
+			progress |= DP_PROGRESS_FAILED;
 		r->proof = DP_REQUEST_ABANDONED;
 	} else if (stage == DP_REQUEST_AWAITED) {
 		r->proof = DP_REQUEST_TAKEN;
@@ -344,13 +360,31 @@ static __always_inline void dp_request_advance(const struct dp_pkt *p, struct dp
 	dp_outcome_progress(r->slot, p->sport_be, progress, DP_CLIENT_TAG(p->dst), r->edge_idx);
 }
 
+/* The same for a client's packet, before the entry records it. A client that has only half-closed acknowledges the reply,
+ * and one that has left resets it. */
+static __always_inline void dp_request_follow(const struct dp_work *w, struct dp_flow_rev *r)
+{
+	__u32 flags = w->pkt.tcp_flags & (DP_TCP_FIN | DP_TCP_RST), progress;
+
+	if (r->proof == DP_REQUEST_TAKEN && flags == DP_TCP_FIN && r->seen_s != dp_now_s()) {
+		progress = DP_PROGRESS_ABANDONED | DP_PROGRESS_FAILED;
+		r->proof = DP_REQUEST_LEFT;
+	} else if (r->proof == DP_REQUEST_MISSED && !flags && (r->state & DP_FLOW_FIN_IN)) {
+		progress = DP_PROGRESS_RESUMED | DP_PROGRESS_SERVED | DP_PROGRESS_LATE;
+		r->proof = DP_REQUEST_DONE;
+	} else {
+		return;
+	}
+	dp_outcome_progress_in(w, DP_PROGRESS_TCP | progress);
+}
+
 /* dp_work.pkt is the first answer of the flow in dp_work.back, and is not rewritten yet. */
 /* Work: reads back, pkt. */
 __noinline int dp_outcome_answered(__u32 lateness)
 {
 	struct dp_work *w = dp_work_get();
 	struct dp_pulse *pulse = w ? dp_pulse_get(w->back.slot) : 0;
-	__u32 progress = DP_PROGRESS_TAKEN | DP_PROGRESS_SERVED | lateness;
+	__u32 progress = DP_PROGRESS_TAKEN | DP_PROGRESS_REPLIED | DP_PROGRESS_SERVED | lateness;
 	struct dp_sample *sample;
 
 	if (!pulse)

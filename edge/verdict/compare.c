@@ -10,6 +10,7 @@
 #define PERIOD_MAX_MS (24ul * 3600 * 1000)
 #define COMPARISON_MAX_MS 24000u /* while a candidate has had no flows and none serves */
 #define FUTILE_FLOWS 50
+#define FAILED_FLOWS 4u
 /* With a fault, the period is the fault's age. It bounds how long a repaired candidate stays unused. */
 #define FAULT_PERIOD_MIN_MS 15000u
 #define FAULT_PERIOD_MAX_MS 120000u
@@ -40,6 +41,7 @@ void verdict_hear_sibling(struct verdict_port *p, size_t port_idx, const struct 
 	if (c->is_faulty || relation.is_unused)
 		return;
 	s->is_serving |= c->serving_ports >> port_idx & 1;
+	s->has_served |= c->prompt_ports >> port_idx & 1;
 	s->count++;
 	s->share_count += share >= 0;
 	s->share_sum += MAX(share, 0);
@@ -208,6 +210,13 @@ bool verdict_wants_candidate(const struct verdict_port *p, uint64_t now_ms)
 	return verdict_is_compared(p, now_ms) && p->comparison.is_yielding && !p->share.is_slow;
 }
 
+/* Where no backend has ever replied, only the way in which connections end tells a fault from a one-way service. */
+static bool fails_every_flow(const struct verdict_port *p)
+{
+	return p->past.failures >= FAILED_FLOWS && p->is_required && !p->sibling.has_served &&
+	       !has_untried_sibling(p);
+}
+
 bool verdict_is_below_past(const struct verdict_port *p)
 {
 	const struct verdict_share *s = &p->share;
@@ -215,12 +224,12 @@ bool verdict_is_below_past(const struct verdict_port *p)
 	bool has_example = p->sibling.is_serving && !p->sibling.share_count;
 
 	if (!s->shortfall || p->fault)
-		return s->shortfall && (s->is_witnessed || has_example);
+		return s->shortfall && (s->is_witnessed || has_example || fails_every_flow(p));
 	if (s->shortfall == VERDICT_SHARE_NEVER && !has_example)
-		return false;
+		return s->is_lasting && fails_every_flow(p);
 	if (s->has_brief_past && !s->is_inherited && p->sibling.is_serving && !has_example)
 		return false;
-	return s->is_lasting && verdict_share_is_proven(s);
+	return s->is_lasting && verdict_share_is_proven(s, !p->sibling.count);
 }
 
 bool verdict_is_below_siblings(const struct verdict_port *p)

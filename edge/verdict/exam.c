@@ -154,6 +154,10 @@ static enum fault unreplied(const struct verdict_port *p, const struct verdict_e
 	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
 				      2 * (float)x->udp_sent >= due))
 		return FAULT_REPLY_LOST;
+	/* A single request may be a long poll, so it does not overrule an earlier examination. */
+	if (due < 2 && p->share.shortfall && p->past.stop_ms > p->share.since_ms &&
+	    p->past.stop == FAULT_REPLY_LOST)
+		return FAULT_REPLY_LOST;
 	return FAULT_MUTE;
 }
 
@@ -284,6 +288,8 @@ static bool has_proven_shortfall(const struct verdict_port *p, const struct verd
 				 p->round.sign[DP_SIGN_PROBE_ANSWERED];
 
 	/* Ejecting a backend that serves as many clients as it can would overload its siblings in turn. */
+	if (s->keeps_pace && !p->fault && (x->is_busy || x->queued))
+		return false;
 	if (!retests_firewall && (s->served || (s->may_have_polls && p->round.has_served)) &&
 	    (is_own_loss ? x->is_busy && has_queue : x->is_busy || has_queue))
 		return false;
@@ -367,7 +373,7 @@ static enum fault shortfall_cause(const struct verdict_port *p, const struct ver
 		return p->share.is_inherited ? FAULT_BLOCKED : FAULT_NONE;
 	if (p->l4_proto == IPPROTO_UDP)
 		return p->silence.findings && p->silence.found ? p->silence.found : unreplied(p, x);
-	if (p->past.accepted_ms < p->share.since_ms ||
+	if (MAX(p->past.accepted_ms, p->past.stuck_ms) < p->share.since_ms ||
 	    (p->round.sign[DP_SIGN_OPENED] && !p->round.sign[DP_SIGN_ACCEPTED]))
 		return FAULT_NONE;
 	return are_requests_ignored(p) ? FAULT_BLOCKED : FAULT_MUTE;

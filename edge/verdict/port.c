@@ -217,6 +217,19 @@ static bool are_quiet_flows_waiting(const struct verdict_port *p)
 	return p->past.greets || !p->past.replied_ms || p->past.requested_ms > p->past.acked_ms;
 }
 
+static void note_failures(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
+{
+	int failed = t->tally[DP_TALLY_FAILED];
+
+	if (t->tally[DP_TALLY_SERVED] || failed < 0 ||
+	    t->sign[DP_SIGN_CLOSED] > failed + t->tally[DP_TALLY_MISSED])
+		p->past.failures = 0;
+	else
+		p->past.failures += (uint32_t)failed;
+	if (p->past.failures && (t->has_turned_away || t->was_full))
+		p->past.stuck_ms = now_ms;
+}
+
 static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms)
 {
 	bool had_witness = p->past.is_opener_witness;
@@ -225,6 +238,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 		.counts = {.asked = tally[DP_TALLY_ASKED],
 			   .served = (uint16_t)tally[DP_TALLY_SERVED],
 			   .late = (uint16_t)tally[DP_TALLY_LATE],
+			   .missed = (uint16_t)tally[DP_TALLY_MISSED],
 			   .import_asked = (uint16_t)tally[DP_TALLY_IMPORT_ASKED],
 			   .import_served = (uint16_t)tally[DP_TALLY_IMPORT_SERVED]},
 		.is_usual = is_usual_request(p, t),
@@ -235,7 +249,8 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (are_quiet_flows_waiting(p))
 		f.counts.asked += (float)tally[DP_TALLY_QUIET];
 	/* While unserved flows hold the places, a client that a limit refuses is unserved too. */
-	if (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms)
+	if (p->past.stuck_ms == now_ms ||
+	    (t->has_turned_away && p->history->waiting_ms && p->past.replied_ms))
 		f.counts.asked++;
 	/* Only the client of a new flow is a witness here, because older flows go on beside junk. */
 	if (t->clients.asked) {
@@ -246,7 +261,7 @@ static void note_flows(struct verdict_port *p, const struct verdict_traffic *t, 
 	if (p->past.is_opener_witness && f.counts.asked > 0)
 		f.witnesses = had_witness ? f.counts.asked : 1;
 	p->past.has_served_promptly |= f.counts.served > f.counts.late;
-	p->round.has_served |= f.counts.served != 0;
+	p->round.has_served |= f.counts.served || f.counts.missed;
 	verdict_history_add(p->history, &f, now_ms);
 }
 
@@ -296,6 +311,7 @@ void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *
 		p->past.repeats = 0;
 	else if (t->sign[DP_SIGN_ACCEPTED] > t->sign[DP_SIGN_OPENED])
 		p->past.repeats += t->sign[DP_SIGN_ACCEPTED] - t->sign[DP_SIGN_OPENED];
+	note_failures(p, t, now_ms);
 	note_flows(p, t, now_ms);
 	if (!ip_is_zero(&t->asked))
 		p->silence.asker = t->asked;

@@ -33,6 +33,7 @@ struct verdict_traffic {
 	int16_t tally[DP_TALLIES];
 	struct verdict_clients clients;
 	bool has_turned_away; /* a connection limit of the backend has refused a client */
+	bool was_full;	      /* for a new flow, which a sibling may have taken */
 };
 
 /* The result of one examination. */
@@ -72,6 +73,8 @@ struct verdict_port {
 		uint32_t answers;   /* observations with an answer, since the last long pause */
 		uint32_t newcomers; /* served clients that were not known, likewise */
 		uint32_t repeats;   /* SYN-ACKs without a SYN, since it last served a flow */
+		uint32_t failures;  /* DP_TALLY_FAILED, since it last served or finished a flow */
+		uint64_t stuck_ms;  /* a limit has kept a flow away after such a failure */
 		uint64_t sizes;	    /* of requests while it answered: a bit for each, modulo 64 */
 		struct ip_addr known[VERDICT_CLIENTS];	 /* admitted clients, newest first */
 		uint16_t recognized[VERDICT_RECOGNIZED]; /* their tags, likewise */
@@ -89,6 +92,7 @@ struct verdict_port {
 		bool is_serving;      /* this port, at present */
 		bool has_failed;      /* a sibling that served promptly has a fault now */
 		bool has_standby;     /* among the usable ones */
+		bool has_served;      /* one of those has ever served promptly */
 		uint32_t count;	      /* of usable siblings */
 		uint32_t share_count; /* those that get comparable flows */
 		float share_sum, share_max;

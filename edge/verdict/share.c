@@ -34,6 +34,7 @@
 #define SHARE_SLOW 0.5f
 #define DOUBT_EVIDENCE 6   /* two flows, at a port that has served all */
 #define PROOF_EVIDENCE 10  /* three */
+#define CLEAR_EVIDENCE 40  /* for a share between FAR_BELOW and BELOW */
 #define HEIR_EVIDENCE 7.5f /* siblings often fail together */
 #define OTHERS_EVIDENCE 4  /* more than one */
 #define RETRY_EVIDENCE 2   /* one */
@@ -46,6 +47,7 @@ static void add(struct verdict_counts *sum, const struct verdict_counts *c, floa
 	sum->served += factor * c->served;
 	sum->seconds += factor * c->seconds;
 	sum->late += factor * c->late;
+	sum->missed += factor * c->missed;
 	sum->import_asked += factor * c->import_asked;
 	sum->import_served += factor * c->import_served;
 }
@@ -98,7 +100,7 @@ void verdict_history_add(struct verdict_history *h, const struct verdict_flows *
 	if (f->clients.asked || f->clients.served || f->clients.replied)
 		h->sample[h->next_sample++ % VERDICT_SAMPLES] =
 			(struct verdict_sample){now_ms, f->clients};
-	if (!f->counts.asked && !f->counts.served && !f->counts.import_asked)
+	if (!f->counts.asked && !f->counts.served && !f->counts.missed && !f->counts.import_asked)
 		return;
 	if (!h->span_count || now_ms - s->at_ms >= SPAN_MS) {
 		float seconds = (float)MIN(s->at_ms ? now_ms - s->at_ms : SPAN_MS, PAUSE_MS) / 1000;
@@ -152,9 +154,11 @@ float verdict_share_evidence(const struct verdict_share *s, float expected)
 		       : 0;
 }
 
-bool verdict_share_is_proven(const struct verdict_share *s)
+bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone)
 {
-	return s->is_loss && s->is_witnessed && s->served <= FAR_BELOW * s->expected * s->asked &&
+	return s->is_loss && s->is_witnessed &&
+	       (s->served <= FAR_BELOW * s->expected * s->asked ||
+		(is_alone && s->is_clear_loss)) &&
 	       s->evidence >= (s->is_inherited ? HEIR_EVIDENCE : PROOF_EVIDENCE);
 }
 
@@ -249,6 +253,17 @@ static bool may_have_polls(const struct window *w)
 	return 10 * prompt >= w->before.served && prompt < SHARE_NEVER * w->before.asked;
 }
 
+/* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
+ * still serves, so that a mute one is found soon even if it has had few clients. A brief past may be one burst, so it predicts at most
+ * twice its own flows. */
+static float served_before(const struct window *w)
+{
+	if (w->counts.served)
+		return w->before.served / fmaxf(MAX(w->before.seconds, 1), w->counts.seconds / 2) *
+		       w->counts.seconds;
+	return w->before.served / MAX(w->spans_before, 1) * w->spans;
+}
+
 static struct verdict_share describe(const struct window *w, float expected, uint64_t now_ms)
 {
 	const struct verdict_counts *c = &w->counts;
@@ -263,27 +278,15 @@ static struct verdict_share describe(const struct window *w, float expected, uin
 			      (!c->served || (w->is_mixed && w->is_ongoing)) &&
 			      w->last_short_ms - w->first_ms >= LASTING_MS &&
 			      now_ms - w->last_short_ms <= PAUSE_MS,
-		.has_brief_past =
-			w->before
-				.served<RESTORED_FLOWS, .may_have_polls = may_have_polls(w),
-					.is_slow = 2 * c->late>
-					c->served,
+		.is_slow = 2 * c->late > c->served,
+		.keeps_pace = c->missed && c->served + c->missed >= BELOW * served_before(w),
+		.may_have_polls = may_have_polls(w),
+		.has_brief_past = (w->before.served < RESTORED_FLOWS),
 		.is_witnessed = c->served ? c->served < witnessed_max * w->witnessed
 					  : w->witnessed_spans >= MIN(w->short_spans, 2)};
 
 	s.evidence = verdict_share_evidence(&s, expected);
 	return s;
-}
-
-/* How many flows the port would have served in the window at its former rate. Pauses lower that rate only for a port that
- * still serves, so that a mute one is found soon even if it has had few clients. A brief past may be one burst, so it predicts at most
- * twice its own flows. */
-static float served_before(const struct window *w)
-{
-	if (w->counts.served)
-		return w->before.served / fmaxf(MAX(w->before.seconds, 1), w->counts.seconds / 2) *
-		       w->counts.seconds;
-	return w->before.served / MAX(w->spans_before, 1) * w->spans;
 }
 
 /* An application that has stopped taking requests may still end its earlier long polls. An overloaded one serves as many flows as before. */
@@ -316,6 +319,8 @@ static struct verdict_share describe_fall(const struct verdict_history *h, const
 	s.is_loss = s.evidence >= DOUBT_EVIDENCE;
 	if (!s.is_loss)
 		s = describe(w, expected, now_ms);
+	s.is_clear_loss = s.evidence >= CLEAR_EVIDENCE && expected >= SHARE_CLEAN &&
+			  !w->counts.late && s.served < BELOW * fminf(served_before(w), s.asked);
 	/* A share that was low already stays low, so that the siblings can judge it. */
 	if (s.evidence >= DOUBT_EVIDENCE &&
 	    (expected >= BELOW * SHARE_LOW || !s.served || s.is_witnessed))

@@ -23,6 +23,7 @@ struct verdict_counts {
 	float served;
 	float seconds;			   /* of spans, and of the short pauses before them */
 	float late;			   /* of the served flows: after more than a second */
+	float missed;			   /* replies to clients that had left */
 	float import_asked, import_served; /* through other regions' edges, and served promptly */
 };
 
@@ -79,9 +80,11 @@ struct verdict_share {
 	bool is_pending;     /* the result can change without further traffic */
 	bool is_lasting;     /* it is no short pause or single burst, and it is not over */
 	bool is_loss;	     /* fewer flows are served than before, which added junk cannot cause */
+	bool is_clear_loss;  /* of many flows, at a port without junk or long polls */
 	bool is_slow;	     /* most served flows had to wait */
 	bool is_witnessed;   /* the usual clients have sent their usual requests */
 	bool has_more_flows; /* far more are opened than before */
+	bool keeps_pace; /* it replies about as often as before, but some clients have left by then */
 	bool has_one_client;
 	bool has_brief_past; /* too few flows were served to show whether it has long polls */
 	bool is_inherited;   /* the port has the clients of a sibling that has just failed */
@@ -118,7 +121,7 @@ float verdict_history_flows_per_s(const struct verdict_history *h, uint64_t now_
 
 /* The evidence that the share is well below `expected`: chance explains it once in e^result times. 0: it is not below. */
 float verdict_share_evidence(const struct verdict_share *s, float expected);
-/* Is the port's own past enough to call the shortfall a fault? */
-bool verdict_share_is_proven(const struct verdict_share *s);
+/* Is the port's own past enough to call the shortfall a fault? `is_alone`: no sibling could confirm it. */
+bool verdict_share_is_proven(const struct verdict_share *s, bool is_alone);
 
 #endif

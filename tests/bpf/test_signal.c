@@ -9,6 +9,7 @@
 #include "bpf/abi/dp_transit_abi.h"
 #include "edge/maps/cpu_pulses.h"
 #include "tests/lib/bpf_fixture.h"
+#include "tests/lib/bpf_flows.h"
 #include "tests/lib/bpf_icmp.h"
 
 #define FIN 0x01u
@@ -347,23 +348,38 @@ static void test_tallies_when_a_flow_advances_then_each_step_counts_once(void **
 	}
 }
 
+static bool age_by_2_s(void *arg, const void *key, void *value)
+{
+	(void)arg;
+	(void)key;
+	((struct dp_flow_rev *)value)->seen_s -= 2;
+	return true;
+}
+
 static void test_tallies_when_a_request_ends_without_a_reply_then_abandoned(void **state)
 {
 	static const struct {
-		const char *
-			steps; /* the client's request and FIN; the backend's ACK, FIN, RST and data */
-		uint16_t abandoned;
+		/* The client's request, wait, FIN, ACK and RST; the backend's ACK, FIN, RST and data. */
+		const char *steps;
+		uint16_t abandoned, failed, missed, served;
 	} rows[] = {
-		{"qA", 0},    /* a long poll */
-		{"qAfAA", 1}, /* the client gives up */
-		{"qAF", 1},   /* the application closes */
-		{"qR", 1},    /* it closes without reading */
-		{"qAfAD", 0}, /* a half-close */
-		{"qDfAF", 0}, /* a served request */
-		{"fAF", 0},   /* a port scanner */
+		{"qA", 0, 0, 0, 0},	   /* a long poll */
+		{"qAwfAA", 1, 1, 0, 0},	   /* the client gives up */
+		{"qAF", 1, 0, 0, 0},	   /* the application closes */
+		{"qR", 1, 1, 0, 0},	   /* it closes without reading */
+		{"qfAwD", 0, 0, 0, 1},	   /* a half-close */
+		{"qDfAF", 0, 0, 0, 1},	   /* a served request */
+		{"fAF", 0, 0, 0, 0},	   /* a port scanner */
+		{"qAwfAF", 1, 0, 0, 0},	   /* a one-way service */
+		{"qAfR", 1, 0, 0, 0},	   /* one that closes with a reset */
+		{"qAwR", 1, 0, 0, 0},	   /* an idle timeout */
+		{"qAwfADDFr", 1, 1, 1, 0}, /* the reply comes too late */
+		{"qAwfADFaa", 0, 1, 1, 1}, /* a late half-close */
 	};
 	static const uint8_t flags[] = {
-		['A'] = ACK, ['F'] = FIN | ACK, ['R'] = RST, ['D'] = ACK | PSH};
+		['q'] = ACK, ['a'] = ACK,	['f'] = FIN | ACK, ['r'] = RST,
+		['A'] = ACK, ['F'] = FIN | ACK, ['R'] = RST,	   ['D'] = ACK | PSH};
+	struct dp_tallies is;
 	struct bf *b = *state;
 
 	bf_need(b);
@@ -379,16 +395,21 @@ static void test_tallies_when_a_request_ends_without_a_reply_then_abandoned(void
 		p.ack = 78;
 		send_in(b, &p);
 		for (const char *step = rows[i / WAYS].steps; *step; step++) {
-			p.tcp_flags = *step == 'f' ? FIN | ACK : ACK;
+			p.tcp_flags = flags[(size_t)*step];
 			p.payload = *step == 'q';
-			if (*step == 'q' || *step == 'f')
+			if (*step == 'w')
+				bf_flow_each(b, true, true, age_by_2_s, NULL);
+			else if (*step >= 'a')
 				send_in(b, &p);
 			else
 				reply(b, w, IPPROTO_TCP, flags[(size_t)*step], 78, 0);
 		}
 		assert_int_equal(bf_pulse(b, w->svc).tallies[0].count[DP_TALLY_ACCEPTED], 1);
-		if (bf_pulse(b, w->svc).tallies[0].count[DP_TALLY_ABANDONED] !=
-		    rows[i / WAYS].abandoned)
+		is = bf_pulse(b, w->svc).tallies[0];
+		if (is.count[DP_TALLY_ABANDONED] != rows[i / WAYS].abandoned ||
+		    is.count[DP_TALLY_FAILED] != rows[i / WAYS].failed ||
+		    is.count[DP_TALLY_MISSED] != rows[i / WAYS].missed ||
+		    is.count[DP_TALLY_SERVED] != rows[i / WAYS].served)
 			fail_msg("%s: wrong count after %s", w->vip, rows[i / WAYS].steps);
 	}
 }

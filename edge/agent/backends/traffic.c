@@ -53,6 +53,7 @@ static void observe_port(struct own_backend *o, size_t idx, const struct dp_puls
 	read_tallies(&o->seen->tallies[idx], &now->tallies[idx], &t);
 	t.has_turned_away = now->limit.refused != o->seen->limit.refused ||
 			    now->limit.client_refused != o->seen->limit.client_refused;
+	t.was_full = now->limit.full != o->seen->limit.full;
 	if (now->asked[kind].at != o->seen->asked[kind].at)
 		t.asked = agent_port_sampled(o, p, &now->asked[kind]);
 	/* A TCP client counts as served when it gets data, unless the application never sends any. */
@@ -198,7 +199,7 @@ static void wake_busy(struct backends_state *b)
 
 		if (!s->own)
 			continue;
-		hash = pulse->outcomes.confirmed + pulse->limit.client_refused;
+		hash = pulse->outcomes.confirmed + pulse->limit.client_refused + pulse->limit.full;
 		for (size_t at = 0; at < s->sign_bytes; at += sizeof(word)) {
 			memcpy(&word, (const uint8_t *)pulse->signs + at, sizeof(word));
 			hash = (hash ^ hash >> 16) * 0x9e3779b1u + word;

@@ -54,6 +54,7 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 	const struct record *r = done->record;
 	const char *key = done->key;
 	struct model_health health = agent_health_find(a, &r->writer, key);
+	const char *state = route_health_text(health.state);
 	const struct own_backend *o;
 	struct report_heard *h;
 	struct report_event *e;
@@ -65,11 +66,12 @@ void agent_propagation_health(struct agent *a, const struct applied *done)
 				   .generation = (uint32_t)r->generation,
 				   .seq = r->seq,
 				   .heard_us = done->heard_us};
-	e = agent_say(a, "health", &r->writer, key, "%s: %s", route_health_text(health.state),
-		      health.why);
+	if (health.state == MODEL_HEALTH_PASSING && health.fault)
+		state = health.share_pct ? "on trial after a fault" : "in use despite a fault";
+	e = agent_say(a, "health", &r->writer, key, "%s: %s", state, health.why);
 	if (health.state == MODEL_HEALTH_FAILING)
 		e->tone = REPORT_BAD;
-	else if (health.state == MODEL_HEALTH_PASSING)
+	else if (health.state == MODEL_HEALTH_PASSING && !health.fault)
 		e->tone = REPORT_GOOD;
 	e->origin = h->origin;
 	e->generation = h->generation;

@@ -4,7 +4,7 @@
 # Each case has its own service, and all run at once.
 . tests/net/net.sh
 VIP=198.51.100.1
-declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86)
+declare -A PORT=([exits]=81 [hangs]=82 [standby]=83 [full]=84 [limited]=85 [greeter]=86 [late]=87 [capped]=88)
 lab_up
 lab_region fra
 lab_region nyc
@@ -26,7 +26,7 @@ backend() { # SERVICE NODE PORT OPTION...
 }
 for name in "${!PORT[@]}"; do lab_ctl fra-1 service add "$name" --vip $VIP --port "tcp/${PORT[$name]}" >/dev/null; done
 nginx_on nyc-1 8000 'listen 8001; return 200 spare;'
-nginx_on fra-1 8010 'listen 8011; listen 8012; return 200 spare;'
+nginx_on fra-1 8010 'listen 8011; listen 8012; listen 8013; listen 8014; return 200 spare;'
 nginx_on fra-1 8020 'listen 8021; return 200 victim;'
 nginx_on fra-1 8030 'listen 8031; return 200 victim;'
 nginx_on fra-1 8040 'listen 8041; listen 8042; location / { proxy_pass http://127.0.0.1:8030; }'
@@ -43,7 +43,24 @@ backend standby fra-1 8010 --check tcp --standby
 for port in 8050 8011; do backend full fra-1 $port; done
 for port in 8031 8012; do backend limited fra-1 $port --max-client-conns 2; done
 for port in 8060 8061; do backend greeter fra-1 $port --check tcp; done
-soon passing fra-1 14
+# Once the file exists, one port replies after 3 s and the other after ten minutes.
+lab_app 8070 fra-1 python3 -c '
+import asyncio, os, sys
+async def serve(port, delay_s):
+    async def reply(reader, writer):
+        await reader.read(99)
+        await asyncio.sleep(delay_s * os.path.exists(sys.argv[1]))
+        writer.write(b"victim")
+        writer.close()
+    await (await asyncio.start_server(reply, "0.0.0.0", port)).serve_forever()
+async def main():
+    await asyncio.gather(serve(8070, 3), serve(8071, 600))
+asyncio.run(main())' "$LAB_DIR/slow"
+backend late fra-1 8070
+backend late fra-1 8013 --standby
+backend capped fra-1 8071 --max-conns 2
+backend capped fra-1 8014 --standby
+soon passing fra-1 18
 
 # Eight clients a second for each port, for three minutes at most. Each prints the port and the last word of the answer.
 lab_app clients c python3 -uc '
@@ -75,6 +92,7 @@ reports() { like "$(lab_ctl fra-1 --json status | jq -r '.problems[]')" "*backen
 for name in "${!PORT[@]}"; do ok "control: the first server of $name answers" soon victim_has_served "$name"; done
 lab_app_kill 8020
 lab_app_kill 8030 STOP
+touch "$LAB_DIR/slow"
 echo 'read -r line' >"$LAB_DIR/8060.sh"
 lab_app regulars c python3 -c '
 import socket, sys, time
@@ -88,6 +106,10 @@ ok 'a primary hangs: its idle standby serves' soon spare_serves standby
 ok 'a server without descriptors answers only its old connections: its sibling serves' soon spare_serves full
 ok "a server hangs and its client's places stay taken: its sibling serves" soon spare_serves limited
 ok 'a server stops greeting: its sibling serves' soon spare_serves greeter
+ok 'a primary replies after its clients have left: its standby serves' soon spare_serves late
+ok 'a primary hangs with all its places taken: its standby serves' soon spare_serves capped
 for name in "${!PORT[@]}"; do ok "status reports the fault of $name" soon reports "$name"; done
+logs_trial() { like "$(lab_ctl fra-1 events --count 1000)" '*on trial after a fault: the application*'; }
+ok 'the events name a trial' soon logs_trial
 lab_app_kill 8030
 tap_end

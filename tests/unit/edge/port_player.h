@@ -33,14 +33,17 @@ enum trait {
 	NO_ACKS = 1 << 13,
 	SLOW = 1 << 14, /* its replies have taken 90 s */
 	GREETS = 1 << 15,
-	QUIET = 1 << 16,   /* clients connect and send nothing */
-	CHATTER = 1 << 17, /* old flows get replies */
-	LIMITED = 1 << 18, /* a limit refuses all flows after the first */
-	REPEATS = 1 << 19, /* its kernel repeats each SYN-ACK */
-	POLLS = 1 << 20,   /* earlier long polls get their replies */
-	HOLDER = 1 << 21,  /* the client goes on using an old flow */
-	FULL = 1 << 22,	   /* a limit refuses all flows */
-	NO_WAY = 1 << 23,  /* the kernel reports an unreachable host */
+	QUIET = 1 << 16,      /* clients connect and send nothing */
+	CHATTER = 1 << 17,    /* old flows get replies */
+	LIMITED = 1 << 18,    /* a limit refuses all flows after the first */
+	REPEATS = 1 << 19,    /* its kernel repeats each SYN-ACK */
+	POLLS = 1 << 20,      /* earlier long polls get their replies */
+	HOLDER = 1 << 21,     /* the client goes on using an old flow */
+	FULL = 1 << 22,	      /* a limit refuses all flows */
+	NO_WAY = 1 << 23,     /* the kernel reports an unreachable host */
+	FAILS = 1 << 24,      /* see DP_TALLY_FAILED */
+	MISSES = 1 << 25,     /* it replies after its clients have left */
+	HANDS_OVER = 1 << 26, /* a sibling takes the flows that the limit keeps away */
 };
 #define FOUND .socket = VERDICT_SOCKET_FOUND
 #define ABSENT .socket = VERDICT_SOCKET_NONE
@@ -112,11 +115,16 @@ static void step(const struct scene *s, bool has_request)
 		t.sign[DP_SIGN_ACKED] = (s->traits & ACCEPTS) && !(s->traits & (NO_ACKS | QUIET));
 		t.sign[DP_SIGN_REFUSED] = !!(s->traits & REFUSES);
 	}
+	if (has_request && (s->traits & FAILS))
+		t.tally[DP_TALLY_FAILED] = (int16_t)(!t.has_turned_away || !port.past.failures);
+	t.tally[DP_TALLY_MISSED] = (int16_t) !!(s->traits & MISSES);
+	t.was_full = t.has_turned_away;
+	t.has_turned_away &= !(s->traits & HANDS_OVER);
 	if (has_request && (s->traits & NO_WAY))
 		port.past.unreachable_ms = now_ms;
 	if (has_request && (s->traits & REPEATS))
 		t.sign[DP_SIGN_ACCEPTED]++;
-	t.sign[DP_SIGN_REPLY] = !!(s->traits & CHATTER);
+	t.sign[DP_SIGN_REPLY] = !!(s->traits & (CHATTER | MISSES));
 	if (has_request && (s->traits & HOLDER))
 		t.asked = client;
 	if (port.fault && (s->traits & POLLS) && now_ms < BEGIN_MS + POLL_MS) {

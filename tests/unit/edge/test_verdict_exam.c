@@ -158,6 +158,7 @@ static void test_an_earlier_examination_names_the_hop_of_a_container_without_req
 		.traits = UDP | NO_PROBES | STRANGER,
 		.exam = {FOUND, .is_guest = true, .udp_received = 3, .udp_sent = 3}};
 	const struct verdict_exam idle = {FOUND, .is_guest = true};
+	const struct verdict_exam one_poll = {FOUND, .is_guest = true, .udp_received = 1};
 
 	(void)state;
 	begin(UDP);
@@ -167,6 +168,8 @@ static void test_an_earlier_examination_names_the_hop_of_a_container_without_req
 	add_busy_sibling();
 	verdict_port_exam_begin(&port, now_ms);
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_REPLY_LOST);
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &one_poll, now_ms).fault, FAULT_REPLY_LOST);
 }
 
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
@@ -232,9 +235,47 @@ static void test_a_known_client_amid_a_flood_witnesses_only_its_own_flow(void **
 	assert_false(port.share.is_witnessed);
 }
 
+static void test_the_first_long_polls_of_a_candidate_are_no_fault(void **state)
+{
+	const struct scene polls = {.traits = ACCEPTS | ANSWERS_PROBES, .exam = {FOUND}};
+
+	(void)state;
+	begin(FRESH);
+	port.sibling = (struct verdict_sibling){.is_serving = true,
+						.count = 1,
+						.share_count = 1,
+						.share_sum = 0.7f,
+						.share_max = 0.7f};
+	serve(0);
+	serve(0);
+	for (unsigned ms = 0; ms < 8000; ms += STEP_MS) {
+		step(&polls, ms % 1000 == 0 && ms < 3000);
+		assert_int_equal(port.fault, FAULT_NONE);
+	}
+}
+
+static void test_junk_is_compared_with_one_region_only(void **state)
+{
+	const struct verdict_traffic junk = {.tally[DP_TALLY_ASKED] = 4};
+
+	(void)state;
+	begin(UDP);
+	port.sibling = (struct verdict_sibling){
+		.count = 2, .share_count = 1, .share_sum = 0.2f, .share_max = 0.2f};
+	for (unsigned ms = 0; ms < 12000; ms += STEP_MS) {
+		serve(0);
+		verdict_port_observe(&port, &junk, now_ms);
+		if (ms == 5000)
+			assert_true(verdict_is_compared(&port, now_ms));
+	}
+	assert_false(verdict_is_compared(&port, now_ms));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
+		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
 		cmocka_unit_test(test_a_known_client_amid_a_flood_witnesses_only_its_own_flow),
 		cmocka_unit_test(test_the_rate_limit_of_icmp_errors_does_not_acquit_a_nat_rule),
 		cmocka_unit_test(test_a_partial_shortfall_does_not_hide_where_replies_stop),

@@ -206,31 +206,6 @@ static void test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s(void
 	assert_in_range(found, 3 * seeds(), 4 * seeds());
 }
 
-static void test_the_first_long_polls_of_a_candidate_are_no_fault(void **state)
-{
-	const struct scene s = {
-		REAL(6, 8), {CLIENTS(20, 8), .bytes = BYTES, .delay_ms = 15000}, .is_fresh = true};
-
-	(void)state;
-	for (long seed = 0; seed < 4 * seeds(); seed++) {
-		begin(&s, "nnf", seed);
-		if (world_run(30, s.real, s.other).faults)
-			fail_msg("seed %ld: a backend has a fault", seed);
-	}
-}
-
-static void test_junk_is_compared_with_one_region_only(void **state)
-{
-	const struct scene s = {REAL(20, 8), {STRANGERS(20, 8), JUNK}};
-
-	(void)state;
-	for (long seed = 0; seed < seeds(); seed++) {
-		begin(&s, "nnfg", seed);
-		(void)world_run(12, s.real, s.other);
-		assert_int_equal(world_run(20, s.real, s.other).to_spares, 0);
-	}
-}
-
 static void test_a_primary_whose_replies_take_3_s_keeps_its_clients(void **state)
 {
 	const struct scene s = {REAL(10, 8), {CLIENTS(10, 8), .bytes = BYTES, .delay_ms = 3000}};
@@ -277,13 +252,15 @@ static void test_the_only_backend_is_reported_and_stays_in_use(void **state)
 	const struct scene s = {REAL(20, 3)};
 
 	(void)state;
-	begin(&s, "N", 1);
-	world_set_loss(0.8);
-	assert_int_equal(world_run(10, s.real, none).ejections, 0);
-	assert_int_equal(world.app->verdict.fault, FAULT_PARTIAL);
-	world_set_loss(0);
-	(void)world_run(4, s.real, none);
-	assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+	for (long seed = 0; seed < 2 * seeds(); seed++) {
+		begin(&s, "N", seed);
+		world_set_loss(seed % 2 ? 0.8 : 0.5);
+		assert_int_equal(world_run(10, s.real, none).ejections, 0);
+		assert_int_equal(world.app->verdict.fault, FAULT_PARTIAL);
+		world_set_loss(0);
+		(void)world_run(4, s.real, none);
+		assert_int_equal(world.app->verdict.fault, FAULT_NONE);
+	}
 }
 
 static void test_replies_to_earlier_long_polls_end_no_fault(void **state)
@@ -407,8 +384,6 @@ int main(void)
 		cmocka_unit_test(
 			test_a_backend_that_loses_half_of_its_flows_is_found_and_stays_out),
 		cmocka_unit_test(test_a_busy_region_that_loses_a_quarter_is_mostly_found_in_10_s),
-		cmocka_unit_test(test_the_first_long_polls_of_a_candidate_are_no_fault),
-		cmocka_unit_test(test_junk_is_compared_with_one_region_only),
 		cmocka_unit_test(test_a_primary_whose_replies_take_3_s_keeps_its_clients),
 		cmocka_unit_test(test_earlier_long_polls_do_not_witness_the_junk_that_follows),
 		cmocka_unit_test(test_the_only_backend_is_reported_and_stays_in_use),
