@@ -175,7 +175,9 @@ class Case:
     def expect_harm(self):
         self.choose_victims()
         self.calm_until = self.began = time.monotonic()
-        if self.fault.outage_s:
+        if self.fault.outage_s and not (
+            self.fault.spares and self.has(self.fault.spares)
+        ):
             self.service.outages.append([self.began, self.began + self.fault.outage_s])
         for backend in self.service.present():
             fault = self.fault if self.fault.hits_all else self.victims.get(backend)

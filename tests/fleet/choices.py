@@ -45,7 +45,7 @@ def of_kind(kind):
 
 choice("layout", "regions", "2 1 3 4")
 choice("layout", "roles", "both split mixed")
-choice("layout", "announce", "routed layer2 floating")
+choice("layout", "announce", "routed layer2 floating", {"bgp": "regions!=1 old=none"})
 choice("layout", "mesh", "managed manual site")
 choice("layout", "gossip", "flat summaries")
 choice("layout", "old", "none first last")  # the node that runs the last release

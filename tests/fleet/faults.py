@@ -48,6 +48,7 @@ class Fault:
     # is then correct too.
     traceless: str = ""
     outage_s: float = 0  # Without a hop, flows may be lost for this long.
+    spares: str = ""  # These cases have no such outage.
     extra_s: float = 0  # It lasts this much longer, because its effect builds up.
     ends: bool = False  # It may end the victim's connections.
     ends_with: str = ""  # Likewise, but only in these cases.

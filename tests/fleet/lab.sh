@@ -4,6 +4,7 @@
 # The lab ends with stdin.
 # shellcheck disable=SC2034,SC2317 # lab.sh reads the variables, and mesh.py calls the functions
 . tests/net/net.sh
+. tests/lab/paths.sh
 
 # The clients of region R own 100.(64+R).0.0/16 and 2001:db8:(64+R)::/48. Replies to forged sources end at the router.
 add_region() { # NAME

@@ -102,6 +102,8 @@ class Mesh:
     def build(self):
         if self.timers == "real":
             self.lab("lab_pause_together")
+        if self.layout["announce"] == "bgp":
+            self.lab(". tests/fleet/internet.sh")
         for region in self.regions:
             self.lab(f"add_region {region}")
         for node in self.nodes:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 """The faults of tunnels and machines. Each strikes all services of a round at once."""
 
+import paths
 import series
 from faults import DETOUR_S, INTERNET, Fault
 from mesh import EDGE, OUT, ROUTER, WORKER
@@ -40,6 +41,7 @@ tunnel_fault(
     "gre-to-worker",
     no_gre(EDGE, "{edge_mesh}"),
     hits=lambda backend: backend.node.name != EDGE,
+    needs="origin=home",  # It also stops the replies of EDGE's backends to other edges.
 )
 tunnel_fault("gre-to-edge", no_gre(WORKER, "{worker_mesh}"))
 tunnel_fault(
@@ -102,3 +104,25 @@ fault(
 )
 
 fault("series", "series", "", script=series.run)
+
+# ---- The paths between regions. No backend fails, so no established flow may break.
+
+# No client's flow leaves its region (promise 18).
+LOCAL = "origin=home near!=0 dial=default app!=one-way|polls max-conns!=4"
+LOCAL += " overflow=default spill=default"
+BYPASS_S = 3
+
+
+def path_fault(name, damage, needs, hops="tunnel", **options):
+    options.update(needs=f"old=none {needs}", hits=lambda backend: False)
+    fault("regions", f"regions-{name}", hops, damage, **options)
+
+
+for name, damage in {
+    "cut": paths.cut("lab_separate fra nyc"),
+    "cut-outward": paths.cut("lab_cut_path fra nyc"),
+    "cut-inward": paths.cut("lab_cut_path nyc fra"),
+    "flapping": paths.flapping("lab_separate fra nyc"),
+}.items():
+    path_fault(name, damage, "regions=3|4", outage_s=BYPASS_S, spares=LOCAL)
+    path_fault(f"{name}-without-bypass", damage, f"regions=2 {LOCAL}")

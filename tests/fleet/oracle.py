@@ -100,7 +100,11 @@ class Oracle:
     def _is_cut(self):
         """Whether the fault may have struck the edge that holds the VIP."""
         fault = self.case.fault
-        return fault.group and fault.ends and self.has("roles=both announce!=routed")
+        return (
+            fault.group
+            and fault.ends
+            and self.has("roles=both announce=layer2|floating")
+        )
 
     def _deadline(self):
         case = self.case
@@ -210,7 +214,7 @@ class Oracle:
         if hops and (self._is_cut() or (self.has("watch=pid") and case.fault.ends)):
             hops.add("edge")
         # An edge that reaches no worker gives up the VIPs that it holds.
-        if self.has("variant=tunnel-gre-to-worker announce!=routed"):
+        if self.has("variant=tunnel-gre-to-worker announce=layer2|floating"):
             hops.add("edge")
         samples = case.lab.observer.since(case.began, case.repaired)
         if hops and not self.is_old:
