@@ -117,13 +117,16 @@ __noinline int dp_bypass_out(struct __sk_buff *skb, __u32 node_idx, __u32 relay_
 	return dp_bypass_leg(skb, relay_idx, node_idx, flags);
 }
 
-/* Another node may speak for the sender only while this node doubts its own tunnel. The mark makes edged test that tunnel. */
+/* Another node may speak for the sender only while this node doubts its own tunnel. The mark makes edged test that tunnel.
+ * Pings need the same admission, so the sender uses no bypass that would lose its traffic. */
 static __always_inline int dp_bypass_admits(__u32 sender_idx)
 {
 	struct dp_transit_peer *peer = dp_transit_peer(sender_idx);
 
+	if (peer && (peer->bypass & DP_BYPASS_ADMITTED))
+		return 1;
 	dp_mark_heard(sender_idx);
-	return peer && (peer->bypass & DP_BYPASS_ADMITTED);
+	return 0;
 }
 
 /* dp_work.pkt is GRE to this node. DP_GO: it came directly, or is restored. Otherwise how the program ends. */
@@ -160,7 +163,8 @@ __noinline enum dp_step dp_bypass_in(struct __sk_buff *skb)
 				     (word & ~DP_BYPASS_NUM) | DP_BYPASS_SECOND_LEG)
 			       ? refused
 			       : dp_stop(dp_mesh_relay_send(skb, host));
-	if (dp_bypass_rewrite(skb, far_idx, 0, dp_bypass_gre_word(word), DP_OUTER_TTL))
+	if (!dp_bypass_admits(far_idx) ||
+	    dp_bypass_rewrite(skb, far_idx, 0, dp_bypass_gre_word(word), DP_OUTER_TTL))
 		return refused;
 	w->path.relay_idx = *from_idx;
 	dp_addr_copy(w->pkt.src, far->addr);

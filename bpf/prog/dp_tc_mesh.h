@@ -125,8 +125,6 @@ static __always_inline enum dp_end dp_mesh_inner(struct __sk_buff *skb, struct d
 		return DP_OUT(DP_R_PROTO_UNSUPPORTED, TC_ACT_SHOT);
 	if (dp_is_tunnel_ping(skb, w))
 		return dp_ping_in(skb);
-	if (w->path.relay_idx && !dp_bypass_admits(w->tunnel.from_idx))
-		return DP_OUT(DP_R_GRE_UNKNOWN_PEER, TC_ACT_SHOT);
 	dp_mark_heard(w->tunnel.from_idx);
 	dp_transit_heard(dp_transit_get(), w->tunnel.from_idx, w->tunnel.key,
 			 dp_segment_bytes(skb, &w->pkt));

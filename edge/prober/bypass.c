@@ -23,12 +23,15 @@ void bypass_step(struct bypass *b, const struct path *tunnel, bool may_begin, ui
 	if (fails || (b->is_used && !tunnel->answers))
 		b->failing_ms = now_ms;
 	path_judge(&b->path, 0, now_ms);
-	if (b->path.is_silent)
+	if (b->path.is_silent || (!fails && is_failing(&b->path, now_ms)))
 		b->relay_idx = 0;
 	b->is_used = b->relay_idx &&
 		     (is_broken || (b->is_used && now_ms < b->failing_ms + BYPASS_STABLE_MS));
 	b->is_wanted = b->is_used || (fails && may_begin);
-	b->is_admitted = b->failing_ms && now_ms < b->failing_ms + ADMITTED_MS;
+	/* A peer whose edged is stopped cannot leave its relay. */
+	if (fails || (b->is_admitted && (!may_begin || !b->admitted_ms)))
+		b->admitted_ms = now_ms;
+	b->is_admitted = b->admitted_ms && now_ms < b->admitted_ms + ADMITTED_MS;
 	if (b->is_wanted)
 		return;
 	b->relay_idx = 0;

@@ -13,12 +13,13 @@
 #define BYPASS_STABLE_MS 10000u /* traffic returns to a tunnel that has worked for so long */
 
 struct bypass {
-	struct path path;    /* through the relay */
-	uint64_t failing_ms; /* when the tunnel was last failing */
-	uint32_t relay_idx;  /* in the maps; 0 = none works */
+	struct path path;     /* through the relay */
+	uint64_t failing_ms;  /* when the tunnel was last failing */
+	uint64_t admitted_ms; /* when the peer last had a reason to use a relay */
+	uint32_t relay_idx;   /* in the maps; 0 = none works */
 	bool is_used;
 	bool is_wanted;	  /* it needs pings */
-	bool is_admitted; /* the peer may have a reason to use a relay */
+	bool is_admitted; /* the peer's packets may come through a relay */
 };
 
 /* may_begin: the peer's edged runs, and can find a way back. */

@@ -202,12 +202,13 @@ static void step_bypass(struct prober *pr, struct prober_peer *p, const struct p
 	bool was_used = b->is_used, is_busy = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	uint32_t interval_ms = is_busy && b->relay_idx ? pr->quick_ms : RETRY_MS;
 
-	bypass_step(b, &p->tunnel, facts->may_bypass && p->site_state != PROBER_SITE_USED, now_ms);
+	bypass_step(b, &p->tunnel, facts->may_bypass, now_ms);
 	if (b->is_used != was_used)
 		p->mtu.sent_ms = 0;
 	if (!b->relay_idx && !p->tunnel.is_silent)
 		interval_ms = GAP_MS;
-	if (b->is_wanted && is_due(pr, &b->path, interval_ms, now_ms))
+	if (b->is_wanted && (b->is_used || p->site_state != PROBER_SITE_USED) &&
+	    is_due(pr, &b->path, interval_ms, now_ms))
 		ping_bypass(pr, p, now_ms);
 }
 

@@ -254,6 +254,7 @@ static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
 	enum { RELAY = BF_NODE_NO_ADDR, RELAY_HOST = 9 };
 	struct dp_transit_peer *peer = admit_peers(state);
 	struct dp_ctl ctl;
+	size_t refused = 0;
 	uint32_t zero = 0;
 
 	assert_int_equal(bpf_map_lookup_elem(bf_map(live.b, "dp_ctl"), &zero, &ctl), 0);
@@ -284,9 +285,10 @@ static void test_bypass_then_one_hop_and_only_from_a_doubted_peer(void **state)
 			peer[RELAY].bypass = i < count ? 0 : DP_BYPASS_ADMITTED;
 			give_part(&part[i % count]);
 		}
+		refused += count;
 		live_recv_frame(live.up, &seen, "the relayed reply");
 		assert_int_equal(seen.payload, p.payload);
-		assert_int_equal(bf_reason(live.b, DP_R_GRE_UNKNOWN_PEER), n + 1);
+		assert_int_equal(bf_reason(live.b, DP_R_GRE_UNKNOWN_PEER), refused);
 		assert_int_equal(bf_reason(live.b, DP_R_REPLY_OUT), n + 1);
 	}
 }

@@ -51,6 +51,7 @@ void agent_bypass_adopt(const struct agent *a, struct probed *p)
 {
 	p->record.bypass.relay_idx = DP_BYPASS_RELAY(*entry_of(a, p));
 	p->record.bypass.is_used = p->record.bypass.relay_idx;
+	p->record.bypass.is_admitted = *entry_of(a, p) & DP_BYPASS_ADMITTED;
 }
 
 static void name_relay(struct agent *a, struct probed *p, uint32_t relay_idx)

@@ -27,13 +27,7 @@ for at in one:2 near:1 near:2 round:2 round:3 pair:2; do lab_ctl "fra-${at#*:}" 
 lab_ctl fra-3 backend add pair "$(lab_addr4 fra-3):7001" --standby >/dev/null
 lab_ctl fra-1 wait --converged >/dev/null
 
-# fra-3 loses the packets of a bypass, as a node of an older release does.
-device=${LAB_WG_DEV[fra-3]}
-lab_in fra-3 tc -b - <<<"qdisc add dev $device root handle 1: htb
-	class add dev $device parent 1: classid 1:1 htb rate 1mbit
-	qdisc add dev $device parent 1:1 pfifo limit 0
-	filter add dev $device parent 1: protocol ip u32 match ip protocol 47 0xff match u8 0x40 0x40 at 20 flowid 1:1"
-
+lab_drop_bypass fra-3
 cut() { lab_cut_tunnel fra-1 fra-2; }
 answers() { # COUNT: of so many questions, each from a new port
 	local n=0 i

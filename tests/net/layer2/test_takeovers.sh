@@ -81,7 +81,9 @@ ok 'an edge that has lost the mesh, but not the Ethernet, gives way' soon eval "
 lab_in "$A" nft delete table inet cut
 ok 'it returns' soon eval "ethernet_is_at $A $VIP6 && ethernet_is_well"
 deafen "$A" "ip saddr $(lab_addr4 fra-3)"
-ok 'so does an edge whose tunnel to the only worker is broken' soon eval "is_cached $B $VIP6 && ethernet_answers $VIP6"
+ok 'an edge whose tunnel to the only worker is broken serves through the other' soon eval "is_cached $A $VIP6 && ethernet_answers $VIP6"
+lab_drop_bypass "$B"
+ok '... and gives way if that fails too' soon eval "is_cached $B $VIP6 && ethernet_answers $VIP6"
 lab_in "$A" nft delete table inet cut
 soon eval "ethernet_is_at $A $VIP6 && ethernet_is_well"
 

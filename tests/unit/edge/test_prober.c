@@ -203,6 +203,10 @@ static void test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached(void **s
 		}
 		run(2500);
 		assert_false(l->peer.bypass.is_used);
+		l->facts.may_bypass = false;
+		run(120000);
+		assert_true(l->peer.bypass.is_admitted);
+		l->facts.may_bypass = true;
 		run(60000);
 		assert_false(l->peer.bypass.is_admitted);
 	}
