@@ -4,7 +4,7 @@
 import paths
 import series
 from faults import DETOUR_S, INTERNET, Fault
-from mesh import EDGE, OUT, ROUTER, WORKER
+from mesh import EDGE, HOME, OUT, ROUTER, WORKER
 from steps import added, deleted, full_queue, nft, no_gre, program, shell, vpn
 
 WIREGUARD = "udp dport 51820"
@@ -113,9 +113,9 @@ LOCAL += " overflow=default spill=default"
 BYPASS_S = 3
 
 
-def path_fault(name, damage, needs, hops="tunnel", **options):
+def path_fault(name, damage, needs, **options):
     options.update(needs=f"old=none {needs}", hits=lambda backend: False)
-    fault("regions", f"regions-{name}", hops, damage, **options)
+    fault("regions", f"regions-{name}", "tunnel", damage, **options)
 
 
 for name, damage in {
@@ -126,3 +126,14 @@ for name, damage in {
 }.items():
     path_fault(name, damage, "regions=3|4", outage_s=BYPASS_S, spares=LOCAL)
     path_fault(f"{name}-without-bypass", damage, f"regions=2 {LOCAL}")
+
+for options in [], ["--edge-only"], ["--backends-only"]:
+    fault(
+        "regions",
+        "regions-drained" + "".join(options)[1:],
+        "",
+        paths.region_drained(*options),
+        hits=lambda backend: backend.node.region == HOME,
+        needs="announce=routed|bgp old=none far=all near!=0 dial=default",
+        is_change=True,
+    )

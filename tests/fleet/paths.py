@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
-"""Steps that break the path between two regions, with tests/lab/paths.sh."""
+"""Steps that drain a region, or break the path between two regions."""
 
 import concurrent.futures
 import threading
 
+from mesh import EDGE, HOME
 from steps import step
 
 
@@ -31,3 +32,10 @@ def flapping(backend, command):
         finally:
             ended.set()
         flaps.result()
+
+
+@step
+def region_drained(backend, *options):
+    backend.mesh.ctl(EDGE, "region", "drain", HOME, *options)
+    yield
+    backend.mesh.ctl(EDGE, "region", "undrain", HOME)
