@@ -1,7 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause
 # The path between ams and nyc fails, while both reach fra. Flows inside a region notice nothing, and the others go through fra.
-# GOSSIP=summaries selects that mode.
 # Long: traffic returns only to a path that has been stable
 . tests/net/net.sh
 . tests/lab/paths.sh
@@ -48,6 +47,7 @@ echoes() { # BYTES WAIT-SECONDS SOCAT-ADDRESS
 	lab_in c socat -t "$2" - "$3" <"$LAB_DIR/sent" | cmp - "$LAB_DIR/sent"
 }
 weigh() { lab_ctl "$1" backend set near "$(lab_addr4 "$1"):7000" --weight "$2"; } # NODE WEIGHT
+blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].text' | cut -c1-20)" 'ams cannot reach nyc'; } # NODE
 suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
 
 ok 'the clients of ams are served in nyc' soon answers
@@ -69,6 +69,7 @@ for vip in $BULK "[$BULK6]"; do
 	ok '... and so does a datagram above the MTU' soon echoes 3000 1 "UDP:$vip:7001"
 done
 ok 'all flows go on' all_go_on
+for node in ams-2 nyc-1 fra-1; do ok "$node shows one problem" soon blames_the_path $node; done
 ok 'no node is suspected' is "$(suspicions)" "$before"
 
 lab_kill ams-1 edged KILL
