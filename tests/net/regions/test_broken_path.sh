@@ -47,7 +47,7 @@ echoes() { # BYTES WAIT-SECONDS SOCAT-ADDRESS
 	lab_in c socat -t "$2" - "$3" <"$LAB_DIR/sent" | cmp - "$LAB_DIR/sent"
 }
 weigh() { lab_ctl "$1" backend set near "$(lab_addr4 "$1"):7000" --weight "$2"; } # NODE WEIGHT
-blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].text' | cut -c1-20)" 'ams cannot reach nyc'; } # NODE
+blames_the_path() { is "$(lab_ctl "$1" --json status | jq -r '.problem_list[].text' | cut -c1-27)" 'region ams cannot reach nyc'; } # NODE
 suspicions() { cat "$LAB_DIR"/*/edged.log | grep -c 'member .*state=\(suspect\|dead\)'; }
 
 ok 'the clients of ams are served in nyc' soon answers
