@@ -45,7 +45,8 @@ bool bypass_is_searching(const struct bypass *b, uint64_t now_ms)
 
 bool bypass_answer(struct bypass *b, uint32_t relay_idx, struct path_stamp stamp, uint64_t now_ms)
 {
-	if (!path_answer(&b->path, stamp, now_ms))
+	if ((relay_idx != b->relay_idx && !bypass_is_searching(b, now_ms)) ||
+	    !path_answer(&b->path, stamp, now_ms))
 		return false;
 	/* A search passes many nodes that do not reach the peer. Those pings are no losses of the new relay. */
 	if (relay_idx != b->relay_idx)

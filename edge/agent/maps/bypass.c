@@ -8,12 +8,13 @@
 #include "edge/agent/maps/maps.h"
 #include "edge/base/log.h"
 
+/* With summaries, a worker has never pinged most nodes of other regions, so an untried tunnel counts. */
 static bool can_relay(const struct agent *a, const struct probed *relay, const struct probed *to)
 {
 	const struct path *tunnel = &relay->record.tunnel;
 
-	return relay != to && relay->node_idx && tunnel->answers && !tunnel->is_silent &&
-	       !path_is_late(tunnel, agent_now_ms(a)) && !relay->record.bypass.is_used &&
+	return relay != to && relay->node_idx && !tunnel->is_silent &&
+	       !path_is_late(tunnel, agent_now_ms(a)) &&
 	       ip_is_v4(&relay->addr) == ip_is_v4(&to->addr);
 }
 

@@ -4,19 +4,22 @@
 # Long: traffic returns only to a path that has been stable
 . tests/net/net.sh
 . tests/lab/paths.sh
-NEAR=198.51.100.1 FAR=198.51.100.2 BULK=198.51.100.3 BULK6=2001:db8:100::3
+NEAR=198.51.100.1 FAR=198.51.100.2 BACK=198.51.100.4 BULK=198.51.100.3 BULK6=2001:db8:100::3
 lab_up
 for region in ams nyc fra; do lab_region $region; done
 lab_client c ams
+lab_client d nyc
 for node in ams-1 ams-2 nyc-1 fra-1 fra-2; do
 	lab_node $node ${node%-*}
 	LAB_EXTRA[$node]=$'[regions]\nmode = '${GOSSIP:-flat}$'\n'
 done
+LAB_PUBLIC[ams-2]=none
 lab_distances
 lab_mesh
 lab_start_all
 lab_ctl ams-1 service add near --vip $NEAR --port udp/7000 --port tcp/7000 >/dev/null
 lab_ctl ams-1 service add far --vip $FAR --port udp/7000 --port tcp/7000 >/dev/null
+lab_ctl ams-1 service add back --vip $BACK --port udp/7000 >/dev/null
 lab_ctl ams-1 service add bulk --vip $BULK --vip $BULK6 --port tcp/7001 --port udp/7001 >/dev/null
 for node in ams-1 ams-2 nyc-1; do
 	lab_app "flows-$node" $node "$OUT/lab/flows" serve 7000 $node
@@ -25,8 +28,9 @@ done
 lab_app echo-tcp nyc-1 socat -t 60 TCP6-LISTEN:7001,fork,reuseaddr EXEC:cat
 lab_app echo-udp nyc-1 socat UDP6-RECVFROM:7001,fork PIPE
 soon lab_ctl nyc-1 backend add far "$(lab_addr4 nyc-1):7000"
+soon lab_ctl ams-2 backend add back "$(lab_addr4 ams-2):7000"
 for address in "$(lab_addr4 nyc-1)" "[$(lab_addr6 nyc-1)]"; do soon lab_ctl nyc-1 backend add bulk "$address:7001"; done
-for node in "${LAB_NODES[@]}"; do soon passing "$node" 6; done
+for node in "${LAB_NODES[@]}"; do soon passing "$node" 7; done
 
 answers() { is "$(udp_whoami c $FAR 7000)" nyc-1; }
 hold() { # NAME VIP UDP-FLOWS TCP-FLOWS
@@ -61,6 +65,8 @@ ok 'control: ams-1 cannot reach nyc-1' eval "! lab_in ams-1 socat -u /dev/null T
 ok 'weights change during the cut' weigh ams-2 10
 ok 'both ends use a node in fra' soon goes_through 'fra-?'
 ok 'new flows are served' soon answers
+ok '... also from nyc to a worker that is no edge' soon eval 'is "$(udp_whoami d $BACK 7000)" ams-2'
+ok '... and that worker has a relay too' soon eval 'like "$(relay ams-2 far nyc-1)" "fra-?"'
 ok 'route show names the relay' like "$(lab_ctl ams-1 route show far)" '*reached through fra-?*'
 ok 'trace names it' like "$(lab_ctl ams-1 trace tcp 192.0.2.1:1 $FAR:7000)" '*goes through fra-?*'
 ok 'weights change again' eval 'weigh ams-2 1000 && weigh nyc-1 10'
