@@ -646,6 +646,12 @@ void suspect_on_path(struct gossip_core *c, struct member *m, const struct gossi
 		probe_burst(c, m);
 }
 
+static bool is_between(const struct gossip_core *c, const struct member *a, const struct member *b)
+{
+	return !member_same_region(a, b) && !member_same_region(c->self, a) &&
+	       !member_same_region(c->self, b);
+}
+
 void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wire_msg *msg)
 {
 	struct member *m = msg->has_target ? member_get(c, &msg->target) : NULL;
@@ -663,14 +669,17 @@ void suspect_on_ask(struct gossip_core *c, struct member *from, const struct wir
 	if (!p) {
 		p = probe_new(c, PROBE_ASKED, m, &m->card.addr,
 			      ASKED_LIFE_MS + member_rtt_ms(c, m));
+		/* Silence would accuse the target, so an overloaded helper answers from its own view. */
+		if (!p && is_between(c, from, m) && m->state == GOSSIP_ALIVE && !m->vote_count &&
+		    !m->path.is_late && !m->path.is_silent)
+			send_ack(c, from, &from->card.addr, msg->cookie, WIRE_F_HELPER);
 		if (!p)
 			return;
 		p->requester = from;
 		p->requester_cookie = msg->cookie;
 	}
 	/* This node may be the only way between two regions, so one lost ack must not decide. */
-	p->acks_owed += !member_same_region(from, m) && !member_same_region(c->self, m) &&
-			!member_same_region(c->self, from);
+	p->acks_owed += is_between(c, from, m);
 	send_probe(c, p);
 	send_data_ping(c, p);
 	if (!m->asked_ms || c->now_ms >= m->asked_ms + ASKED_FRESH_MS)
