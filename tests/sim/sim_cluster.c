@@ -355,6 +355,9 @@ static void deliver(struct sim *s, const struct sim_event *e)
 						&src->addr, -ECONNRESET);
 		break;
 	}
+	if (s->cfg.has_fair_timers && dst->life == SIM_UP &&
+	    gossip_core_deadline_ms(dst->core) < sim_clock(s, dst))
+		gossip_core_tick(dst->core, sim_clock(s, dst));
 	if (dst->life == SIM_UP)
 		sim_pump(s, dst->idx);
 }

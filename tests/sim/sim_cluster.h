@@ -44,6 +44,7 @@ struct sim_config {
 	uint32_t probe_interval_ms; /* 0: as built in */
 	bool can_rest;		    /* otherwise every node behaves as if it had traffic */
 	bool can_resume;       /* a node that restarts keeps its records, however few they are */
+	bool has_fair_timers;  /* a steady stream of packets does not postpone a due timer */
 	bool has_one_seed;     /* all join through node 0 */
 	bool has_region_seeds; /* through the first node of their region, and of the next one */
 	/* Before a core is made: the last word on its configuration. */

@@ -102,6 +102,7 @@ static void begin(struct trial *t, uint64_t seed, bool has_summaries)
 						     .regions = has_summaries ? 3 : 0,
 						     .triangle_ms = rtt_ms[seed % 3],
 						     .can_rest = true,
+						     .has_fair_timers = true,
 						     .has_no_disk = true});
 
 	*t = (struct trial){.s = s, .has_prober = seed % 4 < 2};
