@@ -83,9 +83,9 @@ ok 'the way works without edged' go_on far
 lab_start ams-1 edged
 ok '... and after its restart' eval 'soon goes_through "fra-?" && all_go_on'
 
-first=$(relay ams-1 far nyc-1)
-lab_in r-fra ip link set "$first" down
-ok 'the other node in fra replaces a failed relay' soon goes_through "fra-$((3 - ${first#fra-}))"
+used=$(relay ams-1 far nyc-1)
+lab_in r-fra ip link set "$used" down
+ok 'the other node in fra replaces a failed relay' soon goes_through "fra-$((3 - ${used#fra-}))"
 ok '... and all flows go on' all_go_on
 
 lab_reconnect
