@@ -148,14 +148,15 @@ static bool is_forwarded(const struct verdict_port *p, const struct verdict_exam
 static enum fault unreplied(const struct verdict_port *p, const struct verdict_exam *x)
 {
 	float due = (float)udp_requests(p, x) * (p->share.shortfall ? p->share.expected : 1);
+	/* A single request may be a long poll, so it overrules only the shared counters of a host. */
+	bool is_inconclusive = x->is_guest ? due < 2 : !udp_requests(p, x);
 
 	if (x->socket != VERDICT_SOCKET_FOUND || is_forwarded(p, x))
 		return FAULT_SILENT;
 	if (has_send_errors(p, x) || (x->is_guest && due > 0 && !p->round.sign[DP_SIGN_REPLY] &&
 				      2 * (float)x->udp_sent >= due))
 		return FAULT_REPLY_LOST;
-	/* A single request may be a long poll, so it does not overrule an earlier examination. */
-	if (due < 2 && p->share.shortfall && p->past.stop_ms > p->share.since_ms &&
+	if (is_inconclusive && p->share.shortfall && p->past.stop_ms > p->share.since_ms &&
 	    p->past.stop == FAULT_REPLY_LOST)
 		return FAULT_REPLY_LOST;
 	return FAULT_MUTE;
@@ -405,8 +406,9 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 			found = INFERRED(shortfall_cause(p, x));
 		found.is_undecided |= p->proof.at_ms && p->trial_ms;
 	}
-	if (has_own_counters(p, x) && p->round.sign[DP_SIGN_OPENED])
-		found.stop = container_stop(p, x);
+	if (p->l4_proto == IPPROTO_UDP && x->socket == VERDICT_SOCKET_FOUND &&
+	    p->round.sign[DP_SIGN_OPENED])
+		found.stop = x->is_guest ? container_stop(p, x) : unreplied(p, x);
 	found.is_shortfall = is_shortfall;
 	found.is_prompt = !found.fault && p->silence.requests && has_empty_queue(p, x);
 	return found;

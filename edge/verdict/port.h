@@ -39,7 +39,7 @@ struct verdict_traffic {
 /* The result of one examination. */
 struct verdict_finding {
 	enum fault fault;
-	enum fault stop;    /* where a container's counters show that its new UDP flows stopped */
+	enum fault stop;    /* where the kernel's counters show that new UDP flows stopped */
 	bool is_undecided;  /* it lacked the traffic that would tell */
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */

@@ -172,6 +172,26 @@ static void test_an_earlier_examination_names_the_hop_of_a_container_without_req
 	assert_int_equal(verdict_examine(&port, &one_poll, now_ms).fault, FAULT_REPLY_LOST);
 }
 
+static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests(void **state)
+{
+	const struct scene lost = {.traits = UDP | NO_PROBES | STRANGER,
+				   .exam = {ARRIVES, .send_errors = 3}};
+	const struct verdict_exam idle = {ARRIVES};
+
+	(void)state;
+	begin(UDP);
+	for (unsigned ms = 0; ms < 5000; ms += STEP_MS)
+		step(&lost, true);
+	assert_int_equal(port.fault, FAULT_NONE);
+	add_busy_sibling();
+	verdict_port_exam_begin(&port, now_ms);
+	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_REPLY_LOST);
+
+	/* The errors may have been another application's, so one request overrules them. */
+	port.round.sign[DP_SIGN_OPENED] = port.round.sign[DP_SIGN_REQUEST] = 1;
+	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -288,6 +308,8 @@ int main(void)
 		cmocka_unit_test(test_a_container_is_not_blamed_when_its_filtered_strangers_leave),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
+		cmocka_unit_test(
+			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
