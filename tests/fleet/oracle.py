@@ -5,7 +5,9 @@ Each check yields texts. The product's own opinion is read only to test it.
 """
 
 import collections
+import errno
 import math
+import os
 
 from clients import POLL_S, TIMEOUT_S
 from mesh import EDGE, HOME
@@ -235,6 +237,19 @@ class Oracle:
             event = f"backend_ejected backend={backend.address}"
             yield from case.mesh.log_lines(event)[:1]
 
+    def _is_ordered_reset(self, result, span_s):
+        """Whether on_failure=reset has ended a flow before all nodes knew the cause."""
+        period = result.sent, result.sent + span_s
+        return (
+            self.has("on_failure=reset")
+            and result.error == os.strerror(errno.ECONNRESET)
+            and any(
+                b.failing.overlap(*period)
+                and not b.closed.overlap(result.sent, result.sent)
+                for b in self.service.backends.values()
+            )
+        )
+
     def no_loss(self):
         case, outages = self.case, self.service.outages
         if self._harms_old_worker():
@@ -248,6 +263,7 @@ class Oracle:
                 for r in lost(stream.between(case.calm_until))
                 if not outages.overlap(r.sent, r.sent + span_s)
                 and not any(r.sent - UNDER_WAY_S < t < r.sent + span_s for t in ends)
+                and not self._is_ordered_reset(r, span_s)
             ]
             if losses:
                 times = " ".join(f"{r.sent - case.began:.1f}" for r in losses[:8])
