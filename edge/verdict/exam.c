@@ -385,7 +385,7 @@ static bool has_empty_queue(const struct verdict_port *p, const struct verdict_e
 {
 	uint32_t most = p->l4_proto == IPPROTO_UDP ? DATAGRAM_BYTES : 0;
 
-	return x->socket == VERDICT_SOCKET_FOUND && !x->queued && x->queued_before <= most;
+	return !x->queued && x->queued_before <= most;
 }
 
 struct verdict_finding verdict_examine(const struct verdict_port *p, const struct verdict_exam *x,
@@ -410,6 +410,8 @@ struct verdict_finding verdict_examine(const struct verdict_port *p, const struc
 	    p->round.sign[DP_SIGN_OPENED])
 		found.stop = x->is_guest ? container_stop(p, x) : unreplied(p, x);
 	found.is_shortfall = is_shortfall;
-	found.is_prompt = !found.fault && p->silence.requests && has_empty_queue(p, x);
+	found.has_received =
+		!found.fault && p->silence.requests && x->socket == VERDICT_SOCKET_FOUND;
+	found.is_prompt = has_empty_queue(p, x);
 	return found;
 }

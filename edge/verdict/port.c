@@ -526,7 +526,8 @@ void verdict_port_exam_end(struct verdict_port *p, struct verdict_finding found,
 		p->past.stop = found.stop;
 		p->past.stop_ms = now_ms;
 	}
-	p->past.has_read_promptly |= found.is_prompt;
+	p->past.has_received |= found.has_received;
+	p->past.has_read_promptly |= found.has_received && found.is_prompt;
 	p->past.has_read_in_batches |= found.is_harmless;
 	if (found.fault) {
 		s->findings += s->findings < FINDINGS_WEAK;

@@ -44,7 +44,8 @@ struct verdict_finding {
 	bool needs_clients; /* only clients can show that the fault is over */
 	bool is_certain;    /* the kernel has no socket for the port */
 	bool is_shortfall;  /* the share of served flows has proved a fault already */
-	bool is_prompt;	    /* the application reads its requests as they come */
+	bool has_received;  /* the application's socket has got the requests */
+	bool is_prompt;	    /* and the application reads them as they come */
 	bool is_harmless;   /* no client has lost anything yet */
 };
 
@@ -86,7 +87,7 @@ struct verdict_port {
 		bool greets; /* the application speaks first */
 		bool has_served_promptly;
 		bool was_diluted; /* added flows have lowered its share */
-		bool has_read_promptly, has_read_in_batches;
+		bool has_received, has_read_promptly, has_read_in_batches;
 	} past;
 	struct verdict_sibling {
 		bool is_serving;      /* this port, at present */
@@ -140,10 +141,10 @@ struct verdict_port {
 	struct verdict_proof proof;
 };
 
-/* The application has answered, or has read the requests of a one-way service. */
+/* The application has answered, or has got the requests of a one-way service. */
 static inline bool verdict_port_has_worked(const struct verdict_port *p)
 {
-	return p->past.answered_ms || p->past.has_read_promptly;
+	return p->past.answered_ms || p->past.has_received;
 }
 void verdict_port_observe(struct verdict_port *p, const struct verdict_traffic *t, uint64_t now_ms);
 /* The DP_CLIENT_TAG() of an address, or 0 for the zero address. */

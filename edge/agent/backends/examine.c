@@ -316,7 +316,7 @@ static void exam_end(struct own_backend *o, struct own_port *p, uint64_t now_ms)
 			facts.udp_sent = 0;
 	found = verdict_examine(r, &facts, now_ms);
 	/* The relay's socket is also open and empty while the relay retests a dead target. */
-	found.is_prompt &= !p->is_target_untried;
+	found.has_received &= !p->is_target_untried;
 	if (facts.is_answer_due && !r->round.sign[DP_SIGN_PROBE_SENT] && !found.fault)
 		agent_log("warn", "path_probe_lost", "backend=%s", o->key);
 	/* A one-way service serves no client, so this is how it learns an admitted address. */

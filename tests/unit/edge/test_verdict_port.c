@@ -362,6 +362,18 @@ static void test_a_one_way_port_that_has_worked_fails_over_and_returns(void **st
 	}
 }
 
+static void test_a_one_way_port_that_closes_fails_although_it_had_a_queue(void **state)
+{
+	const struct scene busy = {.traits = UDP, .exam = {ARRIVES, .queued = 832}};
+	const struct scene closed = {.traits = UDP | REFUSES, .exam = {ABSENT}};
+
+	(void)state;
+	begin(UDP | FRESH | OPTIONAL);
+	for (unsigned ms = 0; ms < 8000; ms += STEP_MS)
+		step(ms < 4000 ? &busy : &closed, true);
+	assert_int_equal(port.fault, FAULT_CLOSED);
+}
+
 static void test_a_blocked_one_way_container_is_found_although_datagrams_are_rare(void **state)
 {
 	const struct scene blocked = {.traits = UDP | NO_PROBES, .exam = {FOUND, .is_guest = true}};
@@ -483,6 +495,7 @@ int main(void)
 		cmocka_unit_test(test_a_collector_stalls_only_when_it_drops),
 		cmocka_unit_test(test_a_collector_that_has_read_promptly_stalls_without_a_drop),
 		cmocka_unit_test(test_a_one_way_port_that_has_worked_fails_over_and_returns),
+		cmocka_unit_test(test_a_one_way_port_that_closes_fails_although_it_had_a_queue),
 		cmocka_unit_test(
 			test_a_blocked_one_way_container_is_found_although_datagrams_are_rare),
 		cmocka_unit_test(
