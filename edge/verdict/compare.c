@@ -167,7 +167,7 @@ static struct verdict_share judge_share(const struct verdict_port *p, uint64_t n
 	s = verdict_history_inherit(p->history, p->sibling.legacy, now_ms);
 	if (s.shortfall)
 		return s;
-	s = verdict_history_judge(p->history, now_ms);
+	s = verdict_history_judge(p->history, p->sibling.legacy, now_ms);
 	s.is_inherited = p->sibling.legacy && s.has_fallen && s.is_loss && s.is_witnessed;
 	return s;
 }

@@ -173,6 +173,7 @@ struct window {
 	float spans, spans_before;	       /* as a measure of time with traffic */
 	unsigned short_spans, witnessed_spans; /* of those that are due */
 	uint64_t first_ms, last_short_ms;
+	float legacy; /* see verdict_history_judge() */
 };
 
 static struct window empty_window(const struct verdict_history *h)
@@ -306,12 +307,13 @@ static bool reaches_prompt_reply(const struct verdict_history *h, const struct w
 	       (w->span_count < h->span_count && before->counts.served > before->counts.late);
 }
 
-/* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served. */
+/* If far more flows come than before, the additional ones may be junk. Only the former number is then expected to be served,
+ * unless they come from a failed sibling. */
 static struct verdict_share describe_fall(const struct verdict_history *h, const struct window *w,
 					  uint64_t now_ms)
 {
 	float expected = expected_share(h, w, now_ms);
-	float beside_junk = served_before(w) / w->counts.asked;
+	float beside_junk = MAX(served_before(w) / w->counts.asked, w->legacy);
 	struct verdict_share s =
 		describe(w, beside_junk < RESTORED * expected ? beside_junk : expected, now_ms);
 
@@ -417,7 +419,8 @@ static bool explains_more(const struct verdict_share *wider, const struct verdic
 	return wider->evidence >= (wider->served && !s->served ? PARTIAL_MARGIN : 1) * s->evidence;
 }
 
-struct verdict_share verdict_history_judge(const struct verdict_history *h, uint64_t now_ms)
+struct verdict_share verdict_history_judge(const struct verdict_history *h, float legacy,
+					   uint64_t now_ms)
 {
 	struct verdict_share best = {0}, s;
 	struct window w;
@@ -425,6 +428,7 @@ struct verdict_share verdict_history_judge(const struct verdict_history *h, uint
 	if (!is_pending(h, now_ms))
 		return best;
 	w = empty_window(h);
+	w.legacy = legacy;
 	for (size_t i = 0; i < h->span_count; i++) {
 		widen(&w, &h->span[i], now_ms);
 		if (is_restored(&w, 1) && !is_short(&w.counts))

@@ -192,6 +192,24 @@ static void test_an_earlier_examination_names_the_hop_of_a_host_without_requests
 	assert_int_equal(verdict_examine(&port, &idle, now_ms).fault, FAULT_MUTE);
 }
 
+static void test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk(void **state)
+{
+	const struct verdict_flows more = {
+		.counts = {.asked = 5, .served = 1}, .witnesses = 5, .is_usual = true};
+
+	(void)state;
+	begin(UDP);
+	for (unsigned ms = 0; ms < 10000; ms += STEP_MS)
+		serve(0);
+	for (unsigned ms = 0; ms < 4000; ms += STEP_MS)
+		verdict_history_add(&history, &more, now_ms += STEP_MS);
+	verdict_compare(&port, now_ms);
+	assert_false(verdict_falls_short(&port));
+	port.sibling.legacy = 1;
+	verdict_compare(&port, now_ms);
+	assert_true(verdict_falls_short(&port));
+}
+
 static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **state)
 {
 	(void)state;
@@ -202,7 +220,7 @@ static void test_one_burst_of_clients_does_not_set_the_expected_rate(void **stat
 		f.counts.asked = i ? 200 : 6;
 		verdict_history_add(&history, &f, now_ms);
 	}
-	assert_false(verdict_history_judge(&history, now_ms).is_loss);
+	assert_false(verdict_history_judge(&history, 0, now_ms).is_loss);
 }
 
 static void test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate(void **state)
@@ -310,6 +328,7 @@ int main(void)
 			test_an_earlier_examination_names_the_hop_of_a_container_without_requests),
 		cmocka_unit_test(
 			test_an_earlier_examination_names_the_hop_of_a_host_without_requests),
+		cmocka_unit_test(test_the_flows_of_a_failed_sibling_do_not_count_as_added_junk),
 		cmocka_unit_test(test_one_burst_of_clients_does_not_set_the_expected_rate),
 		cmocka_unit_test(
 			test_a_comparison_is_not_prolonged_for_flows_that_reach_no_candidate),
