@@ -18,6 +18,14 @@ KNOWN = [
         "promise 8: poll without a cause|promise 10: a reply from",
         lambda case: case.has("protocol=udp flood=yes") and has_old_worker(case),
     ),
+    Known(
+        "the relay of the last release may ignore a UDP target that has restarted",
+        "recovery: (clients are not served|.* answers no client on udp/)",
+        lambda case: case.has("place=proxy")
+        and "udp" in case.service.protocols
+        and case.fault.ends
+        and has_old_worker(case),
+    ),
 ]
 
 

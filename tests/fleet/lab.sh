@@ -110,9 +110,15 @@ announce_routed() { :; }
 start_edgefwd() { LAB_FROM=$EDGEFWD_FROM lab_start "$1" edgefwd; } # NODE
 start_edged() { lab_wait_edgefwd "$1" && lab_start "$1" edged && soon lab_ctl "$1" status; } # NODE
 
+# On a long path, the first handshakes of two peers can cross. The tunnel is then really down until one of them is repeated.
+tunnel_works() { lab_in "$1" socat -u /dev/null "TCP:$(lab_mesh4 "$2"):9,connect-timeout=1" 2>&1 | grep refused; } # NODE OTHER
+
 start_all() {
-	local node
+	local node other
 	lab_mesh
+	for node in "${LAB_NODES[@]}"; do
+		for other in "${LAB_NODES[@]}"; do soon tunnel_works "$node" "$other" || return 1; done
+	done
 	for node in "${LAB_NODES[@]}"; do
 		[ "${ROLE[$node]}" = edge ] || configure "$node" worker "check_dir = $PROGRAM_DIR"
 		lab_conf "$node"
