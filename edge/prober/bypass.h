@@ -3,6 +3,7 @@
  *
  * While the tunnel is late, pings go to the peer through other nodes. The first node through which one returns is the relay.
  * It is therefore known when the tunnel counts as broken, and no flow has to move. Each direction has its own relay.
+ * A lossy tunnel is bypassed too, but only through a relay that has lost no ping for some seconds.
  * Times are monotonic milliseconds. A zeroed struct has no relay.
  */
 #ifndef EDGE_PROBER_BYPASS_H
@@ -17,13 +18,20 @@ struct bypass {
 	uint64_t failing_ms;  /* when the tunnel was last failing */
 	uint64_t admitted_ms; /* when the peer last had a reason to use a relay */
 	uint32_t relay_idx;   /* in the maps; 0 = none works */
+	uint32_t answers;     /* through that relay */
 	bool is_used;
+	bool is_for_loss; /* the tunnel is lossy */
 	bool is_wanted;	  /* it needs pings */
 	bool is_admitted; /* the peer's packets may come through a relay */
 };
 
-/* may_begin: the peer's edged runs, and can find a way back. */
-void bypass_step(struct bypass *b, const struct path *tunnel, bool may_begin, uint64_t now_ms);
+struct bypass_facts {
+	bool may_begin; /* the peer's edged runs, and can find a way back */
+	bool is_needed; /* the tunnel has had traffic lately */
+};
+
+void bypass_step(struct bypass *b, const struct path *tunnel, struct bypass_facts facts,
+		 uint64_t now_ms);
 /* Should the next ping also try other relays? */
 bool bypass_is_searching(const struct bypass *b, uint64_t now_ms);
 /* Returns false if the answer is not needed, or a quicker relay has brought it already. */

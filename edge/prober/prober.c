@@ -201,10 +201,16 @@ static void step_bypass(struct prober *pr, struct prober_peer *p, const struct p
 	struct bypass *b = &p->bypass;
 	bool was_used = b->is_used, is_busy = is_within(p->traffic_ms, TRAFFIC_MS, now_ms);
 	uint32_t interval_ms = is_busy && b->relay_idx ? pr->quick_ms : RETRY_MS;
+	struct bypass_facts known = {.may_begin = facts->may_bypass,
+				     .is_needed = is_within(p->traffic_ms, AVOIDED_MS, now_ms)};
 
-	bypass_step(b, &p->tunnel, facts->may_bypass, now_ms);
+	bypass_step(b, &p->tunnel, known, now_ms);
 	if (b->is_used != was_used)
 		p->mtu.sent_ms = 0;
+	/* This node's own line may be the lossy one, so the search for a better way must stay cheap. */
+	if (b->is_for_loss && !b->is_used && !p->tunnel.is_silent &&
+	    is_within(b->path.sent_ms, interval_ms, now_ms))
+		return;
 	if (!b->relay_idx && !p->tunnel.is_silent)
 		interval_ms = GAP_MS;
 	if (b->is_wanted && (b->is_used || p->site_state != PROBER_SITE_USED) &&

@@ -18,7 +18,7 @@
 struct line {
 	struct prober_peer peer;
 	struct prober_facts facts;
-	uint32_t rtt_ms, loss_pct, site_loss_pct, mtu;
+	uint32_t rtt_ms, loss_pct, site_loss_pct, relay_loss_pct, mtu;
 	uint32_t relay_idx; /* the only node that reaches both ends, or 0 */
 	bool drops_gre, is_old;
 	unsigned int sent[DP_PING_BYPASS + 1], lives;
@@ -52,7 +52,7 @@ static void send_cb(struct prober_peer *p, enum dp_ping_form form, struct path_s
 		bool is_tried = p->bypass.relay_idx == l->relay_idx ||
 				bypass_is_searching(&p->bypass, net.now_ms);
 
-		loss_pct = l->relay_idx && is_tried ? 0 : 100;
+		loss_pct = l->relay_idx && is_tried ? l->relay_loss_pct : 100;
 	}
 	if ((uint32_t)rand_r(&net.seed) % 100 < loss_pct ||
 	    (form == DP_PING_TUNNEL && (l->drops_gre || l->is_old)))
@@ -209,6 +209,41 @@ static void test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached(void **s
 		l->facts.may_bypass = true;
 		run(60000);
 		assert_false(l->peer.bypass.is_admitted);
+	}
+}
+
+static void test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay(void **state)
+{
+	(void)state;
+	for (uint32_t rtt_ms = 0; rtt_ms <= 150; rtt_ms += 75) {
+		struct line *l = begin(2, true);
+
+		l->facts.may_bypass = true;
+		l->relay_idx = 7;
+		l->rtt_ms = rtt_ms;
+		run(3000);
+		l->loss_pct = l->relay_loss_pct = 40;
+		run(10000);
+		l->sent[DP_PING_BYPASS] = 0;
+		run(20000);
+		assert_true(l->peer.is_lossy);
+		assert_in_range(l->sent[DP_PING_BYPASS], 20, 140);
+		l->relay_loss_pct = 0;
+		run(6000);
+		for (int second = 0; second < 60; second++) {
+			assert_true(l->peer.bypass.is_used && l->peer.bypass.is_admitted);
+			assert_false(l->peer.is_lossy);
+			run(1000);
+		}
+		l->relay_loss_pct = 40;
+		run(8000);
+		assert_true(l->peer.is_lossy);
+		l->relay_loss_pct = 0;
+		run(6000);
+		assert_true(l->peer.bypass.is_used);
+		l->loss_pct = 0;
+		run(BYPASS_STABLE_MS + 6000);
+		assert_false(l->peer.bypass.is_wanted);
 	}
 }
 
@@ -603,6 +638,8 @@ int main(void)
 		cmocka_unit_test(
 			test_cut_when_a_busy_line_fails_then_soon_and_again_after_its_return),
 		cmocka_unit_test(test_bypass_when_a_tunnel_fails_then_the_peer_stays_reached),
+		cmocka_unit_test(
+			test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay),
 		cmocka_unit_test(test_bypass_when_its_relay_fails_then_another_or_cut),
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_an_idle_peer_answers_at_any_moment_then_soon),
