@@ -180,6 +180,9 @@
 	X(TUNNEL_DROPS, "tunnel_drops", CRITICAL, TUNNEL, "", \
 	  "The peer receives pings, but no large packets or none of one backend.", \
 	  "Check the path MTU and the mesh devices' filters on both nodes.") \
+	X(BACKENDS_CUT_OFF, "backends_cut_off", CRITICAL, TUNNEL, "", \
+	  "An edge gets clients of the service, but its tunnels to all backends are broken and no third node relays.", \
+	  "Repair the path between the nodes. Until then, `edgectl node drain {node} --edge-only` sends the clients to other edges.") \
 	X(PACKETS_DROPPED, "packets_dropped", CRITICAL, EDGE, "", \
 	  "The node [drops](drop-reasons.md) the service's packets.", \
 	  "Run `edgectl doctor` on {node}.") \

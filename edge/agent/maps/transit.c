@@ -5,7 +5,9 @@
 #include "edge/agent/maps/maps.h"
 #include "edge/maps/reason.h"
 #include "edge/maps/stats.h"
+#include "edge/route/contact.h"
 
+#define CUT_OFF_MS 3000u /* by then, a relay has been found or the nodes have become suspect */
 #define ALL_LANES UINT32_MAX
 #define SMALL_SIZES (DP_LANE_OF_SIZE(1024) - 1)
 #define TAKE_MASK(mask) __atomic_exchange_n(mask, 0, __ATOMIC_RELAXED)
@@ -40,6 +42,8 @@ void agent_transit_peer(struct agent *a, struct probed *p, uint32_t node_idx)
 	const struct path *path = &p->record.tunnel;
 	struct transit_facts facts = {.delay_ms = path_timeout_ms(path), .has_sizes = true};
 
+	if (p->facts.has_sent)
+		p->sent_ms = agent_now_ms(a);
 	p->facts.has_large =
 		(marks->tunnel.tried | marks->heard) & DP_LANES_OF_SIZES & ~SMALL_SIZES;
 	/* A lost ping takes the peer's marks with it. */
@@ -165,6 +169,30 @@ static void report_tunnel(const struct agent *a, struct problem_list *l, const s
 				e->family, name);
 }
 
+/* The problem of the broken path is only a warning, because most such faults cost no client. */
+static void report_cut_off(const struct agent *a, struct problem_list *l, const struct probed *p)
+{
+	const struct route_node *n = agent_world_node(a->world, &p->id);
+	const struct route_view *v = &a->world->view;
+	const struct route_plan *r = a->world->routes;
+	uint64_t now_ms = agent_now_ms(a);
+
+	if (!n || !route_node_is_up(n) || now_ms > p->sent_ms + CUT_OFF_MS)
+		return;
+	for (const struct route_entry *e = r->entry; e < r->entry + r->entry_count; e++) {
+		const char *service = v->service[e->service_idx].name;
+		uint64_t lost_ms = e->is_fallback ? 0 : route_entry_lost_ms(v, e);
+
+		if (lost_ms && now_ms >= lost_ms + CUT_OFF_MS && has_lane(v, e, &p->id, ALL_LANES))
+			problem_add(l, PROBLEM_BACKENDS_CUT_OFF,
+				    PROBLEM_OF(.family = e->family, .service = service,
+					       .node = a->cfg.self.name, .peer = n->node.name),
+				    "IPv%u clients of service %s are lost, because the edge cannot "
+				    "reach %s or another backend's node",
+				    e->family, service, n->node.name);
+	}
+}
+
 static bool is_stopped(const struct transit *masks, uint32_t lane)
 {
 	return masks[DP_MASK_OF(lane)].stopped & DP_BIT_OF(lane);
@@ -236,7 +264,10 @@ void agent_transit_problems(const struct agent *a, struct problem_list *l)
 			   t->return_path[i].suspected;
 	for (size_t i = 0; stopped && i < a->world->routes->entry_count; i++)
 		report_service(a, l, &a->world->routes->entry[i]);
-	for (const struct probed *p = a->view->probed; p; p = p->hh.next)
+	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
 		if (p->record.is_lossy || p->record.is_narrow || p->tunnel.stopped)
 			report_tunnel(a, l, p);
+		if (p->record.is_cut && a->cfg.self.is_edge)
+			report_cut_off(a, l, p);
+	}
 }

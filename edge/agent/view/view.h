@@ -106,6 +106,7 @@ struct probed {
 	char region[MODEL_NAME_MAX], relay_name[MODEL_NAME_MAX];
 	bool is_edge;
 	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
+	uint64_t sent_ms;     /* when it was last sent traffic */
 	uint32_t secret;      /* a reply must return it */
 	uint64_t pass;	      /* the last one that found the node in the view, 0 = none has */
 	UT_hash_handle hh;

@@ -75,6 +75,11 @@ ok '... and go on after a silence' go_on meanwhile
 ok '... the standby takes over' soon pair_is_at fra-3
 ok '... but routers are sent to the edge that reaches the active backend' soon eval "! announced $PAIR"
 talk passive $PAIR
+loses_clients() { # SERVICES
+	lab_in c socat -u /dev/null "TCP:$ALONE:7001,connect-timeout=1"
+	is "$(lab_ctl fra-3 --json status | jq -r '.problem_list[] | select(.id == "backends_cut_off") | .services[]')" "$1"
+}
+ok '... clients that still come for the lone backend are a problem on other nodes too' soon loses_clients one
 ok "... those that can't go round are ended, not left waiting" lab_wait 'their ends' 40 eval 'is "$(talks near ended)" "$(talks near fra-2)"'
 ok '... the others go round by fra-3' go_on round
 ok '... the log calls the tunnel lost' soon grep -q 'tunnel_lost node=fra-2' "$LAB_DIR/fra-1/edged.log"
