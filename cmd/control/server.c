@@ -231,21 +231,18 @@ static const struct look_method *find_look(const char *name)
 /* ---- in a process of its own */
 
 struct long_look { /* as the child sees it */
-	const struct ctl_config *cfg;
+	struct ctl_look look;
 	const struct look_method *method;
 	const struct ctl_args *args;
 };
 
 static int look_long(struct ctl_out *o, bool *ret_is_doubtful, void *arg, struct err *e)
 {
-	const struct long_look *x = arg;
-	struct ctl_look l;
+	struct long_look *x = arg;
 
-	if (ctl_look_begin(x->cfg, &l))
-		return err_set(e, -ENOMEM, "out of memory");
-	l.ret_is_doubtful = ret_is_doubtful;
+	x->look.ret_is_doubtful = ret_is_doubtful;
 	ctl_map(o);
-	if (x->method->fn(&l, x->args, o, e))
+	if (x->method->fn(&x->look, x->args, o, e))
 		return e->code;
 	ctl_end(o);
 	return 0;
@@ -256,11 +253,17 @@ static void on_long(const struct ctl_child_end *end, void *arg);
 static int start_long(struct ctl_ask *ask, const struct ctl_args *a, struct err *e)
 {
 	struct ctl *c = ask->peer->ctl;
-	struct long_look x = {.cfg = &c->cfg, .method = find_look(ask->method), .args = a};
+	struct long_look x = {.method = find_look(ask->method), .args = a};
+	int rc;
 
+	/* A look writes pending routes to the BPF maps. A child would overwrite them from its outdated copy of the state. */
+	if (ctl_look_begin(&c->cfg, &x.look))
+		return err_set(e, -ENOMEM, "out of memory");
 	ask->tries++;
 	ask->map_writes = agent_map_writes(c->cfg.agent);
-	return ctl_child_start(c->pipe.loop, look_long, &x, on_long, ask, &ask->child, e);
+	rc = ctl_child_start(c->pipe.loop, look_long, &x, on_long, ask, &ask->child, e);
+	ctl_look_end(&x.look);
+	return rc;
 }
 
 static void on_long(const struct ctl_child_end *end, void *arg)

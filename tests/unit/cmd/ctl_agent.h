@@ -380,6 +380,9 @@ const size_t *agent_backend_order(struct agent *a)
 void agent_look(struct agent *a, struct agent_view *ret_view)
 {
 	(void)a;
+	/* The real function may write the BPF maps, which a child process shares. */
+	if (getpid() != fake.pid)
+		_exit(1);
 	*ret_view = (struct agent_view){
 		.view = &fake.view,
 		.routes = fake.routes,

@@ -39,6 +39,7 @@ static inline int fake_setup(void **state)
 	(void)state;
 	signal(SIGPIPE, SIG_IGN);
 	memset(&fake, 0, sizeof(fake));
+	fake.pid = getpid();
 	fake.text = "done";
 	snprintf(fake.dir, sizeof(fake.dir), "/tmp/edge-ctl-XXXXXX");
 	if (!mkdtemp(fake.dir))

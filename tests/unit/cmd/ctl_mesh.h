@@ -75,6 +75,7 @@ struct fake {
 	/* verify, plan */
 	enum fake_verify { FAKE_VERIFY_ANSWERS, FAKE_VERIFY_DIES, FAKE_VERIFY_HANGS } verify;
 	uint64_t map_writes;
+	pid_t pid;			    /* of the server */
 	bool is_writing;		    /* between any two looks at map_writes */
 	uint32_t their_owners, their_prevs; /* sums of other nodes' tables; 0: as ours */
 	/* looking at packets */
