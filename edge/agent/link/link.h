@@ -86,11 +86,15 @@ int agent_link_open(struct agent *a, struct err *e);
 void agent_link_close(struct agent *a);
 
 /* ---- forwarder.c */
+int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
+void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
+void agent_fwd_tick(struct agent *a);
+void agent_fwd_grow(struct agent *a); /* asks for larger maps if they are due */
+
+/* ---- announce.c */
 void agent_fwd_announce(struct agent *a);
 bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip);
 bool agent_fwd_has_route(const struct agent *a, struct ip_prefix to);
-int agent_fwd_ask(struct agent *a, struct fwd_msg *msg); /* -EAGAIN and others: not sent */
-void agent_fwd_reply(const struct fwd_msg *request, const struct fwd_msg *reply, void *arg);
 /* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
  * Returns the service's index if its flows are to be counted, else 0. */
 uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en);
@@ -100,8 +104,6 @@ bool agent_linger_may_hold(const struct route_view *v, const struct route_choice
 void agent_linger_counted(struct agent *a, uint32_t svc_idx, bool has_flows, bool is_known);
 /* A new connection: all VIPs are told again. */
 void agent_fwd_forget(struct agent *a);
-void agent_fwd_tick(struct agent *a);
-void agent_fwd_grow(struct agent *a); /* asks for larger maps if they are due */
 /* VIPs again, if edgefwd refused some, or had no room. */
 void agent_fwd_retry(struct agent *a);
 
