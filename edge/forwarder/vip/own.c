@@ -20,8 +20,6 @@
 #include "bpf/abi/dp_hash.h"
 #include "gossip/base/hash.h"
 
-#define METRIC_HALF (KEEPER_METRIC_MESH - 1) /* any other route of the same length wins */
-
 /* ---- the guard */
 
 /* Loads a program that passes only this machine's packets and those from inner interfaces. Returns its descriptor or a negative errno. */
@@ -129,7 +127,7 @@ static int follow_prefix(struct keeper *k, struct keeper_vip *v, struct nl_route
 
 	r.table = RT_TABLE_MAIN;
 	r.dst_bits = (uint8_t)(r.dst_bits - v->host_bits + 1);
-	r.metric = METRIC_HALF;
+	r.metric = KEEPER_METRIC_HALF;
 	struct hidden h = {.half = r, .route = k->vip->own_default[r.family == AF_INET6]};
 	struct nl_cbs cbs = {.route_cb = hidden_cb, .arg = &h};
 

@@ -8,6 +8,9 @@
 #define KEEPER_VIPS_MAX 16384	      /* announce routes */
 #define KEEPER_OWN_UNKNOWN UINT32_MAX /* own_round: an earlier run may have left one */
 
+/* Of the routes for the halves of a prefix: any other route of the same length wins. */
+#define KEEPER_METRIC_HALF (KEEPER_METRIC_MESH - 1)
+
 struct keeper_vip {
 	struct ip_addr addr;
 	uint8_t host_bits;  /* 0, or it is a whole prefix */

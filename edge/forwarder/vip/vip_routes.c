@@ -175,11 +175,14 @@ void keeper_vip_judge(struct keeper *k)
 /* Who manages the machine's network may take off what it doesn't know. */
 bool keeper_vip_gone(struct keeper *k, const struct nl_route *r)
 {
-	struct keeper_vip *v = find(k, &r->dst, host_bits_of(r));
+	bool is_half = r->metric == KEEPER_METRIC_HALF;
+	uint8_t host_bits = host_bits_of(r) + is_half;
+	struct ip_prefix to = ip_prefix_of(&r->dst, 128u - host_bits);
+	struct keeper_vip *v = find(k, &to.addr, host_bits);
 
 	if (!v)
 		return false;
-	if (r->table == RT_TABLE_LOCAL)
+	if (r->table == RT_TABLE_LOCAL || is_half)
 		v->own_round = KEEPER_OWN_UNKNOWN;
 	else if (r->kind == RTN_BLACKHOLE && r->metric == v->metric)
 		v->metric = 0;

@@ -93,9 +93,14 @@ ok 'the edge reaches other hosts in the prefixes' eval 'edge ping -c 1 -W 20 198
 edge ip route add 198.51.0.0/16 dev eth0
 ok '... also by a wider route of its own' soon eval '! edge ip route get 198.51.100.200 | grep via && edge ip route get 198.51.100.200'
 
+seq 0 1100 | awk '{ print "route add blackhole 100.64." int($1 / 256) "." $1 % 256 }' | edge ip -batch -
 : >"$LAB_DIR/ams-1/edgefwd.log"
 ok 'a restart of both daemons loses no request' loses_nothing restart ams-1
 ok '... and changes no route' is "$(grep ' vip_' "$LAB_DIR/ams-1/edgefwd.log")" ''
+
+has_halves() { is "$(edge ip route show root "$LAB_VIP4" proto 238 | grep -c /25)" 2; }
+edge ip route del 198.51.100.128/25
+ok 'a deleted half of a prefix returns, also in a large routing table' soon has_halves
 
 soon knows_backends
 drain_backends() { ctl node drain ams-1 --backends-only && soon answers nyc-1 && prefix_metric 100; }
