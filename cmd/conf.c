@@ -321,6 +321,11 @@ static int parse_allow(struct conf *c, const struct key *k, const char *value)
 	return rc;
 }
 
+bool conf_may_announce(const struct ip_prefix *p)
+{
+	return p->bits >= (ip_is_v4(&p->addr) ? 96 + 8 : 16);
+}
+
 bool conf_allow_is_valid(const char *value)
 {
 	return !parse_allow(NULL, NULL, value);

@@ -108,6 +108,9 @@ bool conf_has_backup_dir(const struct conf *c);
 
 /* Is this a valid value of [containers] allow? */
 bool conf_allow_is_valid(const char *value);
+/* May this vip_prefix be announced as a whole? A shorter one would act like a default route. */
+bool conf_may_announce(const struct ip_prefix *p);
+#define CONF_ANNOUNCE_WANT "prefixes of at least /8, or /16 for IPv6"
 
 /* The table of keys, for documents and their tests; false past the end. */
 struct conf_doc {

@@ -188,6 +188,11 @@ static int check_whole(struct load *l)
 			       "%s: [edge] announce = prefix requires vip_prefix, and cannot be "
 			       "used with a segment",
 			       l->path);
+	for (size_t i = 0; c->announces_prefix && i < c->vip_prefix_count; i++)
+		if (!conf_may_announce(&c->vip_prefix[i]))
+			return err_set(l->e, -EINVAL,
+				       "%s: [edge] announce = prefix requires " CONF_ANNOUNCE_WANT,
+				       l->path);
 	if (c->floating_hook[0] && !c->segment[0])
 		return err_set(l->e, -EINVAL, "%s: [edge] floating_hook requires segment = NAME",
 			       l->path);

@@ -255,8 +255,14 @@ static int check_names(const struct ectl_texts *list, const char *option, struct
 	return 0;
 }
 
-static int check_prefix(const struct ectl_texts *list, size_t i, struct err *e)
+static bool announces_prefix(const struct mesh_node_options *o)
 {
+	return o->announce && !strcmp(o->announce, "prefix");
+}
+
+static int check_prefix(const struct mesh_node_options *o, size_t i, struct err *e)
+{
+	const struct ectl_texts *list = &o->vip_prefix;
 	const char *text = list->text[i];
 	struct ip_prefix p;
 
@@ -270,6 +276,8 @@ static int check_prefix(const struct ectl_texts *list, size_t i, struct err *e)
 			       "--vip-prefix: got '%.60s', expected a range that is neither "
 			       "loopback nor multicast",
 			       text);
+	if (announces_prefix(o) && !conf_may_announce(&p))
+		return err_set(e, -EINVAL, "--announce prefix requires " CONF_ANNOUNCE_WANT);
 	return has_before(list, i) ? err_set(e, -EINVAL, "--vip-prefix: got '%.60s' twice", text)
 				   : 0;
 }
@@ -288,14 +296,14 @@ static int check_segment(const struct mesh_node_options *o, struct err *e)
 			o->segment);
 	if (o->segment && !o->vip_prefix.count)
 		return err_set(e, -EINVAL, "--segment requires --vip-prefix PREFIX");
-	if (o->announce && strcmp(o->announce, "vips") != 0 && strcmp(o->announce, "prefix") != 0)
+	if (o->announce && strcmp(o->announce, "vips") != 0 && !announces_prefix(o))
 		return err_set(e, -EINVAL, "--announce: got '%.60s', expected vips or prefix",
 			       o->announce);
-	if (o->announce &&
+	if (announces_prefix(o) &&
 	    (!o->vip_prefix.count || (o->segment && strcmp(o->segment, "none") != 0)))
-		return err_set(
-			e, -EINVAL,
-			"--announce requires --vip-prefix, and cannot be used with a segment");
+		return err_set(e, -EINVAL,
+			       "--announce prefix requires --vip-prefix, and cannot be used with a "
+			       "segment");
 	if (hook && (!o->segment || !strcmp(o->segment, "none")))
 		return err_set(e, -EINVAL, "--floating-hook requires --segment NAME");
 	if (hook &&
@@ -330,7 +338,7 @@ static int check_node(struct ectl_line *l, struct err *e)
 	if (check_segment(o, e))
 		return e->code;
 	for (size_t i = 0; i < o->vip_prefix.count; i++)
-		if (check_prefix(&o->vip_prefix, i, e))
+		if (check_prefix(o, i, e))
 			return e->code;
 	if (mesh_check_share_options(o, e))
 		return e->code;

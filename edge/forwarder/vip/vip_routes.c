@@ -54,9 +54,6 @@ bool keeper_vip_is_allowed(const struct keeper *k, const struct ip_addr *addr)
 static int check_prefix(const struct keeper *k, const struct ip_addr *addr, uint8_t host_bits,
 			struct err *e)
 {
-	if (host_bits > (ip_is_v4(addr) ? 32 - 8 : 128 - 16))
-		return err_set(e, -EPERM,
-			       "a vip_prefix shorter than /8, or /16 for IPv6, is not announced");
 	for (size_t i = 0; k->cfg.announces_prefix && i < k->cfg.vip_prefix_count; i++)
 		if (ip_equal(addr, &k->cfg.vip_prefix[i].addr) &&
 		    k->cfg.vip_prefix[i].bits + host_bits == 128)

@@ -301,6 +301,8 @@ static void test_load_when_a_line_is_wrong_then_file_line_key_value_and_want(voi
 		 "br*) of at most 31 bytes"},
 		{"[edge]\npublic = eth0\nsegment = lan\n",
 		 ": [edge] segment requires the key vip_prefix"},
+		{"[edge]\npublic = eth0\nvip_prefix = 0.0.0.0/0\nannounce = prefix\n",
+		 ": [edge] announce = prefix requires prefixes of at least /8, or /16 for IPv6"},
 		{"[edge]\nsegment = none\nfloating_hook = /bin/true\n",
 		 ": [edge] floating_hook requires segment = NAME"},
 		{"[edge]\nvip_prefix = 192.0.2.1/24\n",

@@ -119,6 +119,11 @@ static void test_usage_when_wrong_then_exit_2_and_what_was_wanted(void **state)
 		 "--uplink: got 'eth0/1', expected one interface name or pattern"},
 		{"mesh init --region fra --public eth0 --segment lan",
 		 "--segment requires --vip-prefix PREFIX"},
+		{"mesh init --region fra --vip-prefix 2000::/3 --announce prefix",
+		 "--announce prefix requires prefixes of at least /8, or /16 for IPv6"},
+		{"mesh init --region fra --vip-prefix 198.51.100.0/24 --announce vips --segment "
+		 "lan",
+		 "--vip-prefix requires --public INTERFACE, because only an edge announces VIPs"},
 		{"mesh init --region fra --segment LAN",
 		 "--segment: got 'LAN', expected 1 to 31 lower-case letters, digits and inner "
 		 "hyphens"},
