@@ -130,7 +130,8 @@ int ctl_mesh_invite(const struct ctl_look *l, const struct ctl_args *a, struct c
 			       "node %s is still running: shut it down, or run 'edgectl mesh leave "
 			       "--yes' there",
 			       a->node);
-	if (old && !is_forced && route_may_remove(l->v.view, &old->id, false, e))
+	if (old && !is_forced &&
+	    route_may_remove(l->v.view, (struct route_removal){.node = old->id}, e))
 		return e->code;
 	if (uses > 1 && (old || callee.port))
 		return err_set(e, -EINVAL,

@@ -26,7 +26,7 @@ struct route_census route_census_of(const struct route_view *view, uint64_t now_
 		bool is_inside = !strcmp(n->node.region, view->region);
 		struct route_count *c = is_inside ? &census.inside : &census.outside;
 
-		if (n->state == GOSSIP_LEFT || !node_id_cmp(&n->id, &view->self))
+		if (!route_node_counts(n) || !node_id_cmp(&n->id, &view->self))
 			continue;
 		c->known++;
 		c->reached += route_node_is_reached(n);

@@ -3,11 +3,6 @@
 
 #include <errno.h>
 
-bool route_node_counts(const struct route_node *n)
-{
-	return n->state != GOSSIP_LEFT && !n->is_removed;
-}
-
 bool route_node_is_unheard(const struct route_node *n)
 {
 	return !n->is_removed &&
@@ -30,19 +25,21 @@ bool route_is_minority(struct route_count heard)
 	return 2 * heard.reached < heard.known;
 }
 
-int route_may_remove(const struct route_view *view, const struct node_id *id, bool is_successor,
-		     struct err *e)
+int route_may_remove(const struct route_view *view, struct route_removal removal, struct err *e)
 {
 	size_t known = 0, reached = 0;
-	bool misses_others = false;
+	bool misses_others = removal.unanswered;
 
 	for (const struct route_node *n = view->node; n < view->node + view->node_count; n++) {
-		if (!route_node_counts(n) || (is_successor && !node_id_cmp(&n->id, &view->self)))
+		if (!route_node_counts(n) ||
+		    (removal.is_by_successor && !node_id_cmp(&n->id, &view->self)))
 			continue;
 		known++;
 		reached += route_node_is_reached(n);
-		misses_others |= !route_node_is_reached(n) && node_id_cmp(&n->id, id) != 0;
+		misses_others |=
+			!route_node_is_reached(n) && node_id_cmp(&n->id, &removal.node) != 0;
 	}
+	reached -= removal.unanswered;
 	if (!misses_others || 2 * reached > known)
 		return 0;
 	return err_set(

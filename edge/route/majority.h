@@ -9,14 +9,18 @@
 #include "edge/route/contact.h"
 #include "gossip/base/err.h"
 
-bool route_node_counts(const struct route_node *n);
 /* A summary does not distinguish suspect nodes from dead ones. */
 bool route_node_is_unheard(const struct route_node *n);
 /* `reached` counts this node, and the nodes that it hears directly or through others. */
 struct route_count route_heard_of(const struct route_view *view);
 bool route_is_minority(struct route_count heard);
-/* -EBUSY: this node may be the one that is cut off. A successor has just joined, so it does not count itself. */
-int route_may_remove(const struct route_view *view, const struct node_id *id, bool is_successor,
-		     struct err *e);
+
+struct route_removal {
+	struct node_id node;
+	bool is_by_successor; /* this node has just joined, so it does not count itself */
+	size_t unanswered;    /* nodes that seem to be reached, but have not answered a query */
+};
+/* -EBUSY: this node may be the one that is cut off. */
+int route_may_remove(const struct route_view *view, struct route_removal removal, struct err *e);
 
 #endif

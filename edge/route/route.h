@@ -66,6 +66,11 @@ static inline bool route_node_is_reached(const struct route_node *n)
 {
 	return route_node_is_up(n) && !n->is_cut;
 }
+/* It belongs to the mesh, even if it is dead. */
+static inline bool route_node_counts(const struct route_node *n)
+{
+	return n->state != GOSSIP_LEFT && !n->is_removed;
+}
 /* Its flows are lost for certain. */
 static inline bool route_node_is_gone(const struct route_node *n)
 {

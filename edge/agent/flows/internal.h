@@ -78,6 +78,7 @@ struct survey_config {
 	struct survey_query *query; /* borrowed until the callback; zero but for node and message */
 	size_t query_count;
 	uint32_t max_age_ms, timeout_ms;
+	bool is_patient; /* a silent node is asked until the timeout */
 	void (*cb)(void *arg);
 	void *arg;
 };

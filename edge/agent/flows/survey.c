@@ -115,7 +115,8 @@ static void ask(struct agent *a, const struct survey *s, size_t i)
 		take_reply(a, s, q, &reply);
 	} else if (!a->loop || !agent_direct_addr(a, &q->node, &to)) {
 		q->is_over = true;
-	} else if (q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
+	} else if (!s->cfg.is_patient &&
+		   q->tries >= (find_silent(&a->flows->surveys, &q->node) ? 1 : TRIES)) {
 		note_silent(&a->flows->surveys, &q->node);
 		q->is_over = true;
 	} else {

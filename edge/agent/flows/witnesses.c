@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Asks other nodes before a dead node is removed. They may still hear it, for example from a third region. */
+/* Asks other nodes before a dead node is removed. They may still hear it, for example from a third region.
+ * Their answers also prove that this node is not cut off: after a cut, some nodes are declared dead while most still seem alive. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "edge/agent/flows/internal.h"
 #include "edge/route/majority.h"
 
-#define TIMEOUT_MS 2000
+#define TIMEOUT_MS 5000 /* enough to ask 1,000 distant nodes */
 
 struct removal {
 	struct agent *agent;
+	struct node_id node;
+	bool is_summary;
 	char id[AGENT_ID_TEXT], author[MODEL_NAME_MAX], reason[AGENT_TEXT_MAX];
 	agent_cb cb;
 	void *arg;
@@ -17,23 +20,37 @@ struct removal {
 	struct survey_query query[];
 };
 
+static int judge_answers(const struct removal *r, struct err *e)
+{
+	const struct world *w = r->agent->world;
+	struct route_removal removal = {.node = r->node};
+
+	for (const struct survey_query *q = r->query; q < r->query + r->query_count; q++) {
+		const struct route_node *n = agent_world_node(w, &q->node);
+
+		if (!n || !route_node_counts(n))
+			continue;
+		/* With summaries, other regions only repeat what a region says about its own nodes. */
+		if (q->has_reply && q->message.has_drain && n->is_summary == r->is_summary)
+			return err_set(e, -EBUSY,
+				       "the node is still running, because node %s hears it: stop "
+				       "its edged first, or drain it instead",
+				       n->node.name);
+		removal.unanswered += !q->has_reply && n->state == GOSSIP_ALIVE && !n->is_cut;
+	}
+	return route_may_remove(&w->view, removal, e);
+}
+
 static void on_survey(void *arg)
 {
 	struct removal *r = arg;
 	const struct agent_order order = {.author = r->author, .reason = r->reason};
-	const struct node_id *witness = NULL;
-	char name[MODEL_NAME_MAX];
+	struct err e = {0};
 
-	for (size_t i = 0; i < r->query_count; i++)
-		if (r->query[i].has_reply && r->query[i].message.has_drain)
-			witness = &r->query[i].node;
 	if (r->agent->is_closing)
 		r->cb(-ECANCELED, "this edged is stopping", r->arg);
-	else if (witness)
-		agent_ops_refuse(r->cb, r->arg, -EBUSY,
-				 "the node is still running, because node %s hears it: stop its "
-				 "edged first, or drain it instead",
-				 agent_node_name(r->agent, witness, name));
+	else if (judge_answers(r, &e))
+		r->cb(e.code, e.text, r->arg);
 	else
 		agent_node_rm(r->agent, r->id, &order, r->cb, r->arg);
 	free(r);
@@ -42,18 +59,18 @@ static void on_survey(void *arg)
 int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_order *order,
 			  agent_cb cb, void *arg, struct err *e)
 {
-	struct survey_config cfg = {.timeout_ms = TIMEOUT_MS, .cb = on_survey};
+	struct survey_config cfg = {.timeout_ms = TIMEOUT_MS, .is_patient = true, .cb = on_survey};
 	struct gossip_member m;
 
 	agent_ops_refresh(a);
 	const struct route_view *v = &a->world->view;
 
 	if (agent_find_removable(a, name, &m, e) ||
-	    (!m.is_removed && route_may_remove(v, &m.id, false, e)))
+	    (!m.is_removed && route_may_remove(v, (struct route_removal){.node = m.id}, e)))
 		return e->code;
 	const struct route_node *target = agent_world_node(a->world, &m.id);
 
-	if (!target || m.state != GOSSIP_DEAD) {
+	if (!target || m.is_removed || m.state != GOSSIP_DEAD) {
 		agent_node_rm(a, name, order, cb, arg);
 		return 0;
 	}
@@ -61,13 +78,13 @@ int agent_node_rm_checked(struct agent *a, const char *name, const struct agent_
 
 	if (!r)
 		return err_set(e, -ENOMEM, "out of memory");
-	*r = (struct removal){.agent = a, .cb = cb, .arg = arg};
+	*r = (struct removal){
+		.agent = a, .node = m.id, .is_summary = target->is_summary, .cb = cb, .arg = arg};
 	agent_id_text(&m.id, r->id);
 	snprintf(r->author, sizeof(r->author), "%s", order->author);
 	snprintf(r->reason, sizeof(r->reason), "%s", order->reason);
-	/* With summaries, other regions only repeat what this region says about its own nodes. */
 	for (const struct route_node *n = v->node; n < v->node + v->node_count; n++) {
-		if (n->is_summary != target->is_summary)
+		if (!n->node.knows_shares) /* queries came with the same release */
 			continue;
 		r->query[r->query_count].node = n->id;
 		snprintf(r->query[r->query_count++].message.drain, FLOW_QUERY_DRAIN_MAX,

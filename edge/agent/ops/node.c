@@ -210,7 +210,8 @@ void agent_node_replace(struct agent *a, bool is_forced, agent_cb cb, void *arg)
 	const struct route_view *v = &a->world->view;
 
 	if (find_predecessor(a, &old, &e) || !old ||
-	    (!is_forced && route_may_remove(v, &old->id, true, &e))) {
+	    (!is_forced &&
+	     route_may_remove(v, (struct route_removal){old->id, .is_by_successor = true}, &e))) {
 		agent_ops_refuse(cb, arg, e.code, "%s", e.code ? e.text : "nothing to change");
 		return;
 	}

@@ -16,7 +16,7 @@
 static struct route_node nodes[NODES_MAX];
 static struct route_view view;
 
-/* One letter for each node: Alive, Headless, Cut, Suspect, Dead or Left. */
+/* One letter for each node: Alive, Headless, Cut, Suspect, Dead, Removed or Left. */
 static void add_nodes(const char *region, const char *states)
 {
 	for (; *states; states++) {
@@ -24,12 +24,13 @@ static void add_nodes(const char *region, const char *states)
 
 		*n = (struct route_node){.id.b = {(uint8_t)view.node_count},
 					 .node.has_forwarder = true,
-					 .is_cut = *states == 'C'};
-		n->state = *states == 'H'   ? GOSSIP_HEADLESS
-			   : *states == 'S' ? GOSSIP_SUSPECT
-			   : *states == 'D' ? GOSSIP_DEAD
-			   : *states == 'L' ? GOSSIP_LEFT
-					    : GOSSIP_ALIVE;
+					 .is_cut = *states == 'C',
+					 .is_removed = *states == 'R'};
+		n->state = *states == 'H'	   ? GOSSIP_HEADLESS
+			   : *states == 'S'	   ? GOSSIP_SUSPECT
+			   : strchr("DR", *states) ? GOSSIP_DEAD
+			   : *states == 'L'	   ? GOSSIP_LEFT
+						   : GOSSIP_ALIVE;
 		n->lost_ms = route_node_is_reached(n) ? 0 : LOST_MS;
 		snprintf(n->node.region, sizeof(n->node.region), "%s", region);
 	}
@@ -72,6 +73,7 @@ static void test_contact_follows_the_nodes_that_are_reached(void **state)
 		{"a mesh of 2, the tunnel is cut", "C", "", ROUTE_ALONE, ROUTE_ALONE},
 		{"a mesh of 2, one is headless", "H", "", ROUTE_IN_TOUCH, ROUTE_IN_TOUCH},
 		{"a mesh of 2, one has left", "L", "", ROUTE_IN_TOUCH, ROUTE_IN_TOUCH},
+		{"a mesh of 2, one was removed", "R", "", ROUTE_IN_TOUCH, ROUTE_IN_TOUCH},
 		{"3 nodes, one dies", "DA", "AA", ROUTE_IN_TOUCH, ROUTE_IN_TOUCH},
 		{"3 nodes, two die", "DD", "AA", ROUTE_CUT_OFF, ROUTE_IN_TOUCH},
 		{"3 nodes, two are suspect", "SS", "AA", ROUTE_CUT_OFF, ROUTE_CUT_OFF},

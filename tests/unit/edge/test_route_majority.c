@@ -39,8 +39,9 @@ static void test_majority_when_nodes_are_silent_then_decides_waits_and_removals(
 			node[k].is_cut = rows[i].nodes[k] == 'c';
 		}
 		if (route_is_minority(route_heard_of(&v)) != rows[i].is_minority ||
-		    (route_may_remove(&v, &node[1].id, rows[i].is_successor, &e) == 0) !=
-			    rows[i].may_remove)
+		    (route_may_remove(&v,
+				      (struct route_removal){node[1].id, rows[i].is_successor, 0},
+				      &e) == 0) != rows[i].may_remove)
 			fail_msg("row %zu: %s", i, rows[i].nodes);
 	}
 }
