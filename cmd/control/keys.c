@@ -2,7 +2,7 @@
 /* keys.list, keys.export, keys.add, keys.use, keys.rm: the cluster's key ring.
  *
  * keys.list  {keys: [{id, state: "seals" | "opens" | "coming" | "going", left_ms: of one that goes, live, holders, sealers:
- *            nodes, without: [node], with: [node that seals with it]}]}
+ *            nodes, without: [node], with: [node that seals with it]}], unheard: [node]}
  * keys.export  {id, key: the present one, 64 hex digits}, for root and edged's own user alone
  */
 #include <errno.h>
@@ -80,6 +80,7 @@ int ctl_keys_list(const struct ctl_look *l, const struct ctl_args *a, struct ctl
 		ctl_end(o);
 	}
 	ctl_end(o);
+	ctl_put_unheard(l->v.view, o);
 	return 0;
 }
 
@@ -104,8 +105,9 @@ int ctl_keys_export(const struct ctl_look *l, const struct ctl_args *a, struct c
 
 static int done(const struct ctl_look *l, struct ctl_out *o, const char *text)
 {
-	gossip_loop_pump(l->cfg->loop);
 	ctl_key_text(o, "text", text);
+	ctl_put_unheard(l->v.view, o);
+	gossip_loop_pump(l->cfg->loop);
 	return 0;
 }
 

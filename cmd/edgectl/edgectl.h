@@ -213,7 +213,7 @@ int ectl_drain_await(const struct ectl_line *l, struct ctl_client *c,
 /* clang-format on */
 /* "3 (2 TCP, 1 UDP)", "0" or "unknown", from the keys flows, tcp_flows and udp_flows. */
 const char *ectl_flows(const msgpack_object *map, char buf[ECTL_TEXT_MAX]);
-void ectl_warn_unheard(const msgpack_object *r); /* at the end of a wait */
+void ectl_warn_unheard(const msgpack_object *r); /* if the result lists such nodes */
 
 /* ---- terminal.c */
 /* Did a person type this command at a shell prompt? Always false with --json. */

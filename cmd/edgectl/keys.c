@@ -43,6 +43,7 @@ static void show_keys(const msgpack_object *r)
 		ectl_cell(t, "%s", ectl_count(k, "without") ? ectl_join(k, "without", text) : "-");
 	}
 	ectl_table_print(t, "");
+	ectl_warn_unheard(r);
 }
 
 /* A new file for its owner alone: nobody else may have it open, or be let in by what was there. */

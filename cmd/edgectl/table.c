@@ -228,4 +228,5 @@ const char *ectl_plural(uint64_t count)
 void ectl_show_text(const msgpack_object *r)
 {
 	ectl_line("%s", ectl_str(r, "text"));
+	ectl_warn_unheard(r);
 }
