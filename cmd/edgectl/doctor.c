@@ -233,9 +233,17 @@ static void look_at_bgp(struct doctor *d, const msgpack_object *status)
 {
 	for (size_t i = 0; i < ectl_count(status, "bgp"); i++) {
 		const msgpack_object *b = ectl_at(status, "bgp", i);
+		bool is_silent = !strcmp(ectl_str(b, "daemon"), "silent");
 
-		if (strcmp(ectl_str(b, "node"), d->conf.name) != 0 || !ectl_count(b, "sessions"))
+		if (strcmp(ectl_str(b, "node"), d->conf.name) != 0)
 			continue;
+		if (is_silent || !strcmp(ectl_str(b, "daemon"), "stopped")) {
+			find(d, BAD, "Restart BIRD or FRR.", "the BGP daemon %s",
+			     is_silent ? "does not respond" : "is not running");
+			return;
+		}
+		if (!ectl_count(b, "sessions"))
+			break;
 		find(d, ectl_uint(b, "down") || !ectl_uint(b, "up") ? BAD : GOOD,
 		     "Run `birdc show protocols all` or `vtysh -c 'show bgp neighbors'` to see the "
 		     "cause.",

@@ -35,7 +35,7 @@
 	  "Start one of these edges, or run `edgectl node undrain {node}`.") \
 	X(BGP_NOT_ANNOUNCING, "bgp_not_announcing", WARNING, EDGE, "", \
 	  "The edge can serve a VIP, but its BGP daemon exports no route for it.", \
-	  "Check BIRD or FRR on {node}, with its sessions and filters. If the edge does not use BGP, set `bgp_socket = none`.") \
+	  "Check BIRD or FRR on {node}, with its sessions and filters. With `announce = prefix`, it must export the whole prefix. If the edge does not use BGP, set `bgp_socket = none`.") \
 	X(BGP_SESSION_DOWN, "bgp_session_down", WARNING, NONE, "", \
 	  "An enabled BGP session of an edge is not established.", \
 	  "On {node}, run `birdc show protocols all` or `vtysh -c 'show bgp neighbors'` to see the cause.") \

@@ -40,10 +40,10 @@ static void add_edge(const struct route_announcer *e, struct problem_list *l)
 {
 	const struct model_bgp *b = &e->bgp;
 	struct problem_subject of = {.node = e->node->node.name};
+	bool lacks_session = b->has_lost_session && !e->node->is_edge_drained;
 	char ip[IP_TEXT_MAX], more[32] = "";
 
-	for (size_t i = 0; b->has_lost_session && i < MIN(b->daemon.count[BGP_DOWN], BGP_NAMED_MAX);
-	     i++)
+	for (size_t i = 0; lacks_session && i < MIN(b->daemon.count[BGP_DOWN], BGP_NAMED_MAX); i++)
 		problem_add(l, PROBLEM_BGP_SESSION_DOWN,
 			    PROBLEM_OF(.node = of.node, .item = b->daemon.name[i]),
 			    "the BGP session '%s' of edge %s is down", b->daemon.name[i], of.node);
@@ -67,8 +67,7 @@ void route_announcers_problems(struct route_announcers *all, const struct route_
 
 	for (size_t i = 0; i < all->count; i++) {
 		is_any_missing |= all->edge[i].bgp.missing_count > 0;
-		if (!all->edge[i].node->is_edge_drained)
-			add_edge(&all->edge[i], l);
+		add_edge(&all->edge[i], l);
 	}
 	for (size_t i = 0; is_any_missing && i < v->vip_count; i++) {
 		const struct route_announcer *e = all->edge;

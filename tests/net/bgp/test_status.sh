@@ -58,6 +58,8 @@ ok 'one BIRD is stopped, and the other is frozen' soon problems_are nyc-1 \
 	"critical: vip "{$V4,$V6}" is not announced by any edge: on ams-1, the BGP daemon is not running." \
 	"warning: edge ams-1 does not announce vip $V4 and 1 more: the BGP daemon is not running." \
 	"warning: edge nyc-1 does not announce vip $V4 and 1 more: the BGP daemon does not respond."
+doctor_says() { lab_in "$1" "$OUT/edgectl" --socket "$LAB_DIR/$1/edged.sock" doctor "$LAB_DIR/$1/edge.conf" 2>&1 | grep "$2"; }
+ok '... as doctor says' doctor_says nyc-1 '^bad *the BGP daemon does not respond'
 ok '... which has not kept edgefwd from adding routes' like "$(lab_in nyc-1 ip route show proto 237)" "*$V4*"
 
 sed -i 's/^bgp_socket.*/bgp_socket = none/' "$LAB_DIR/ams-1/edge.conf"

@@ -49,7 +49,7 @@ step() { # SHOWN MACHINE WORD...: SHOWN is the page's next line
 	kdig\ *) expected=$shown ;;
 	'edgectl mesh status') expected='*alive*alive*' ;;
 	'edgectl backend list') expected='*passing*passing*passing*passing*' ;;
-	'edgectl status') expected='*failing*' ;;
+	'edgectl status') [ "$shown" = ... ] && expected='*53 *ams-1 ams-2 nyc-1 *::53 *ams-1 ams-2 nyc-1 *' || expected='*failing*' ;;
 	'ip route show '*) expected="$shown*" ;;
 	'birdc show '*) expected='*198.51.100.0/24*2001:db8:100::/48*' ;;
 	'edgectl region undrain '*) soon eval 'lab_in r-ams ip route show 198.51.100.0/24 | grep core0' || return ;;

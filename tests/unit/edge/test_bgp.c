@@ -88,6 +88,23 @@ static void test_problems_when_one_edge_fails_then_the_other_decides(void **stat
 	}
 }
 
+/* The edges of a drained region keep routes for the clients that a router still attracts. */
+static void test_problems_when_an_edge_is_drained_then_only_its_routes_matter(void **state)
+{
+	const struct route_node node = {.state = GOSSIP_ALIVE, .is_edge_drained = true};
+	struct route_announcer edge = {
+		.node = &node,
+		.bgp = {.missing_count = 1, .has_lost_session = true, .daemon.count[BGP_DOWN] = 1}};
+	struct problem_list l = {0};
+
+	(void)state;
+	route_announcers_problems(&(struct route_announcers){.edge = &edge, .count = 1},
+				  &(struct route_view){0}, &l);
+	assert_int_equal(l.count, 1);
+	assert_int_equal(l.entry[0].id, PROBLEM_BGP_NOT_ANNOUNCING);
+	problem_list_clear(&l);
+}
+
 struct mock {
 	int fd;
 	const char *protocols;
@@ -152,6 +169,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_runs_when_the_record_is_full_then_the_rest_is_unknown),
 		cmocka_unit_test(test_problems_when_one_edge_fails_then_the_other_decides),
+		cmocka_unit_test(test_problems_when_an_edge_is_drained_then_only_its_routes_matter),
 		cmocka_unit_test(test_query_when_replies_are_unusual_then_they_are_classified),
 	};
 
