@@ -9,7 +9,7 @@ void route_damp(struct route_damping *d, enum route_offer wanted, enum offer_cau
 	if (cause == OFFER_BY_DRAIN || now_ms >= d->changed_ms + DAMPING_CALM_MS)
 		d->failures = 0;
 	if (wanted != d->wanted) {
-		d->failures += d->wanted == OFFER_NORMAL && cause == OFFER_BY_PATH;
+		d->failures += d->wanted == OFFER_NORMAL && cause == OFFER_BY_FAILURE;
 		d->wanted = wanted;
 		d->changed_ms = now_ms;
 	}

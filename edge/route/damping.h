@@ -16,8 +16,8 @@
 enum route_offer { OFFER_NONE, OFFER_LAST_RESORT, OFFER_NORMAL };
 /* Why an offer is less than normal. */
 enum offer_cause {
-	OFFER_BY_RECORDS, /* all edges see the same, so damping would move no client */
-	OFFER_BY_PATH,	  /* this edge does not reach some nodes */
+	OFFER_BY_ORDER,	  /* an operator has drained or removed backends */
+	OFFER_BY_FAILURE, /* backends are unhealthy, or this edge does not reach some nodes */
 	OFFER_BY_DRAIN,	  /* this edge still works, and can hand its clients over */
 };
 

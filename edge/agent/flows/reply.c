@@ -185,6 +185,15 @@ static bool are_maps_current(const struct agent *a)
 	return !a->cfg.fwd_socket || (a->maps->mapw && !agent_is_invalid(a, AGENT_PLAN));
 }
 
+static bool applies_drain(struct agent *a, const char *drain)
+{
+	char node[MODEL_NAME_MAX];
+	bool is_of_self = !split_drain(drain, node) && !strcmp(node, a->cfg.self.name);
+
+	return are_maps_current(a) && agent_drain_is_in_view(a, drain) &&
+	       !(is_of_self && agent_fwd_is_leaving(a));
+}
+
 /* False: a walk is needed first. */
 static bool count_drained(struct agent *a, const struct flow_message *query, struct flow_count *sum)
 {
@@ -230,8 +239,7 @@ void agent_flows_reply(struct agent *a, const struct flow_message *query,
 		r.has_drain = hears(&a->world->view, query->drain + strlen(HEARD_PREFIX));
 	} else if (query->drain[0]) {
 		r.count_count = 1;
-		r.has_drain = are_maps_current(a) && !a->link->forwarder.is_leaving &&
-			      agent_drain_is_in_view(a, query->drain);
+		r.has_drain = applies_drain(a, query->drain);
 		r.is_pending = !count_drained(a, query, &r.count[0]);
 	}
 	for (size_t i = 0; !query->drain[0] && i < query->token_count && !r.is_pending; i++) {

@@ -19,7 +19,7 @@ struct agent_vip {
 	bool is_served;	   /* this edge reaches a backend of a service on it */
 	bool is_cut;	   /* another edge may reach a service on it that this edge does not */
 	bool is_lingering; /* it is not served, but a withdrawal could only do harm */
-	bool is_waiting;   /* a service on it has its backends on unreached nodes */
+	bool has_failure;  /* the backends of a service on it are unhealthy or on unreached nodes */
 	struct route_damping damping;
 };
 
@@ -104,6 +104,24 @@ bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip)
 	return agent_fwd_has_route(a, (struct ip_prefix){*vip, 128});
 }
 
+/* The halves of a longer prefix would look like VIP routes; see edge/forwarder/vip/own.c. */
+static bool announces_whole(const struct agent *a, const struct ip_prefix *p)
+{
+	return a->cfg.announces_prefix && p->bits <= 126;
+}
+
+struct ip_prefix agent_fwd_route_for(const struct agent *a, const struct ip_addr *vip)
+{
+	const struct model_prefixes *own = &a->cfg.self.vips;
+	const struct ip_prefix *best = NULL;
+
+	for (const struct ip_prefix *p = own->prefix; p < own->prefix + own->count; p++)
+		if (announces_whole(a, p) && ip_in_prefix(vip, p) &&
+		    (!best || p->bits > best->bits))
+			best = p;
+	return best ? *best : (struct ip_prefix){*vip, 128};
+}
+
 static bool is_lingering(const struct agent *a, const struct route_entry *en,
 			 const struct ip_addr *vip)
 {
@@ -125,6 +143,14 @@ static bool is_waiting(const struct agent *a, const struct route_entry *en)
 	       route_entry_has_node(v, en, route_node_is_silent);
 }
 
+static bool is_unhealthy(const struct route_entry *en)
+{
+	for (size_t i = 0; !route_usable_rows(en) && i < en->choice_count; i++)
+		if (en->choice[i].why == ROUTE_UNHEALTHY)
+			return true;
+	return false;
+}
+
 /* Services that share a VIP become one entry. Returns how many are left. */
 static size_t merge_vips(struct agent_vip *vip, size_t count)
 {
@@ -136,7 +162,7 @@ static size_t merge_vips(struct agent_vip *vip, size_t count)
 			vip[i + 1].is_served |= vip[i].is_served;
 			vip[i + 1].is_cut |= vip[i].is_cut;
 			vip[i + 1].is_lingering |= vip[i].is_lingering;
-			vip[i + 1].is_waiting |= vip[i].is_waiting;
+			vip[i + 1].has_failure |= vip[i].has_failure;
 		} else {
 			vip[kept++] = vip[i];
 		}
@@ -157,22 +183,22 @@ static struct agent_vip judge_vip(const struct agent *a, const struct route_entr
 				  size_t prefix_count)
 {
 	const struct route_view *view = &a->world->view;
-	struct agent_vip v = {.to = {*addr, 128}, .is_waiting = is_waiting(a, en)};
-	bool yields = v.is_waiting && route_has_better_edge(view, en, addr, &a->view->trust);
-	bool reaches = en->row_count && (!v.is_waiting || en->is_fallback);
+	bool waits = is_waiting(a, en);
+	struct agent_vip v = {.to = {*addr, 128}, .has_failure = waits || is_unhealthy(en)};
+	bool yields = waits && route_has_better_edge(view, en, addr, &a->view->trust);
+	bool reaches = en->row_count && (!waits || en->is_fallback);
 	bool is_in_maps = !a->maps->plan || plan_vip_is_served(a->maps->plan, addr);
 
 	v.is_served = reaches && is_in_maps && !yields;
 	v.is_cut = !v.is_served && (route_usable_rows(en) || a->view->contact == ROUTE_ALONE);
 	/* No edge of another site can take over a VIP of this Ethernet. */
 	v.is_lingering = (en->is_fallback && a->cfg.segment.name[0]) || is_lingering(a, en, addr) ||
-			 (!v.is_served && route_entry_has_block(view, en)) ||
-			 (v.is_waiting && !yields);
+			 (!v.is_served && route_entry_has_block(view, en)) || (waits && !yields);
 	for (struct agent_vip *p = prefix; p < prefix + prefix_count; p++) {
 		if (!ip_in_prefix(addr, &p->to))
 			continue;
 		p->is_served |= reaches && is_in_maps;
-		p->is_waiting |= v.is_waiting;
+		p->has_failure |= v.has_failure;
 		p->is_cut |= yields;
 		p->is_lingering = true;
 	}
@@ -186,9 +212,8 @@ static size_t list_candidates(struct agent *a, struct agent_vip *vip)
 	const struct route_plan *r = a->world->routes;
 	size_t prefixes = 0, n;
 
-	/* The halves of a longer prefix would look like VIP routes; see edge/forwarder/vip/own.c. */
-	for (size_t i = 0; a->cfg.announces_prefix && i < own->count; i++)
-		if (own->prefix[i].bits <= 126)
+	for (size_t i = 0; i < own->count; i++)
+		if (announces_whole(a, &own->prefix[i]))
 			vip[prefixes++].to = own->prefix[i];
 	n = prefixes;
 	for (size_t i = 0; a->cfg.self.is_edge && i < r->entry_count; i++) {
@@ -226,12 +251,24 @@ static enum route_offer drain_limit(struct agent *a)
 	return a->cfg.announces_prefix || a->cfg.segment.name[0] ? OFFER_NONE : OFFER_LAST_RESORT;
 }
 
+bool agent_fwd_is_leaving(struct agent *a)
+{
+	enum route_offer limit = drain_limit(a);
+
+	for (size_t i = 0; i < a->link->vip_count; i++)
+		if (a->link->vip[i].damping.offer > limit)
+			return true;
+	/* A stopped edgefwd leaves its routes in place. */
+	return limit != OFFER_NORMAL && a->cfg.self.is_edge && a->cfg.fwd_socket &&
+	       !a->link->is_fwd_up;
+}
+
 static void choose_offer(struct agent *a, struct agent_vip *v, enum route_offer limit)
 {
 	const struct agent_vip *old = find_vip(a->link->candidate, a->link->candidate_count, v->to);
 	enum route_offer wanted = v->is_served || v->is_lingering ? OFFER_LAST_RESORT : OFFER_NONE;
 	enum offer_cause cause =
-		v->is_waiting || a->view->is_stale ? OFFER_BY_PATH : OFFER_BY_RECORDS;
+		v->has_failure || a->view->is_stale ? OFFER_BY_FAILURE : OFFER_BY_ORDER;
 	bool is_drained = limit != OFFER_NORMAL;
 	char text[IP_TEXT_MAX];
 
@@ -245,10 +282,8 @@ static void choose_offer(struct agent *a, struct agent_vip *v, enum route_offer 
 	if (old && old->damping.failures < DAMPING_FAILURES &&
 	    v->damping.failures == DAMPING_FAILURES)
 		agent_log("warn", "vip_damped", "address=%s", vip_text(&v->to, text));
-	if (v->damping.offer != v->damping.wanted) {
-		a->link->forwarder.is_leaving |= is_drained;
+	if (v->damping.offer != v->damping.wanted)
 		announce_next_tick(a);
-	}
 }
 
 static int update_candidates(struct agent *a)
@@ -260,7 +295,6 @@ static int update_candidates(struct agent *a)
 	if (!vip)
 		return -ENOMEM;
 	count = list_candidates(a, vip);
-	a->link->forwarder.is_leaving = false;
 	for (size_t i = 0; i < count; i++)
 		choose_offer(a, &vip[i], limit);
 	free(a->link->candidate);

@@ -65,17 +65,6 @@ static void publish(struct agent *a)
 	agent_pump(a);
 }
 
-/* The route that must be exported for clients to reach the VIP. */
-static struct ip_prefix route_for(const struct agent *a, const struct ip_addr *vip)
-{
-	const struct model_prefixes *own = &a->cfg.self.vips;
-
-	for (size_t i = 0; a->cfg.announces_prefix && i < own->count; i++)
-		if (own->prefix[i].bits <= 126 && ip_in_prefix(vip, &own->prefix[i]))
-			return own->prefix[i];
-	return (struct ip_prefix){*vip, 128};
-}
-
 static void follow_view(struct agent *a)
 {
 	const struct route_view *view = &a->world->view;
@@ -94,7 +83,8 @@ static void follow_view(struct agent *a)
 			continue;
 		/* A change is checked twice, because the daemon may follow a moment later. */
 		*v = (struct bgp_vip){
-			*addr, .is_wanted = agent_fwd_has_route(a, route_for(a, addr)), .due = 2};
+			*addr, .is_wanted = agent_fwd_has_route(a, agent_fwd_route_for(a, addr)),
+			.due = 2};
 		if (old && old->is_wanted == v->is_wanted)
 			*v = *old;
 		if (!v->due && (i / ROUND_VIPS + s->ticks / ROUND_TICKS) %
@@ -116,7 +106,7 @@ static void ask(struct agent *a)
 
 	for (size_t i = s->next, n = 0; i < s->count && n < BGP_ASKED_MAX; i++)
 		if (s->vip[i].due) {
-			struct ip_prefix p = route_for(a, &s->vip[i].addr);
+			struct ip_prefix p = agent_fwd_route_for(a, &s->vip[i].addr);
 
 			memcpy(msg.data + msg.data_bytes, &p, sizeof(p));
 			msg.data_bytes = (uint16_t)(++n * sizeof(p));

@@ -23,7 +23,6 @@ struct agent_forwarder {
 	bool has_counted; /* a count has ended since the maps were first written */
 	bool is_vip_begun; /* the first VIP list of this connection is being sent (after SYNC_BEGIN) */
 	bool is_vip_synced; /* it was sent completely */
-	bool is_leaving;    /* this edge is drained, and has yet to withdraw a prefix */
 	bool is_refused;    /* edgefwd refused a request: all are sent again at retry_ms */
 	uint64_t retry_ms;  /* 0 = nothing to send again */
 	uint64_t asked_ms;  /* when edgefwd was last asked for its problems */
@@ -95,6 +94,9 @@ void agent_fwd_grow(struct agent *a); /* asks for larger maps if they are due */
 void agent_fwd_announce(struct agent *a);
 bool agent_fwd_announces(const struct agent *a, const struct ip_addr *vip);
 bool agent_fwd_has_route(const struct agent *a, struct ip_prefix to);
+/* The route by which clients reach a VIP: the longest prefix that is announced as a whole, or else the VIP's own. */
+struct ip_prefix agent_fwd_route_for(const struct agent *a, const struct ip_addr *vip);
+bool agent_fwd_is_leaving(struct agent *a); /* it is drained, and its routes have yet to follow */
 /* The VIPs of a service without a usable backend linger, with the worse metric, while it has flows.
  * Returns the service's index if its flows are to be counted, else 0. */
 uint32_t agent_linger_svc(const struct agent *a, const struct route_entry *en);

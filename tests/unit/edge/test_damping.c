@@ -8,7 +8,7 @@
 
 #include "edge/route/damping.h"
 
-/* Each letter lasts 3 s. Wanted: Normal, last resort by a path (p), or none by a Path, by Records or by a Drain.
+/* Each letter lasts 3 s. Wanted: Normal, last resort by a path (p), or none by a Path, by a Removal of backends or by a Drain.
  * Offered: Normal, last resort (l), or none (-). */
 static void test_offer_follows_the_history(void **state)
 {
@@ -35,7 +35,8 @@ static void test_offer_follows_the_history(void **state)
 		for (size_t k = 0; rows[i].wanted[k]; k++) {
 			char c = rows[i].wanted[k];
 			enum route_offer lesser = c == 'p' ? OFFER_LAST_RESORT : OFFER_NONE;
-			enum offer_cause cause = strchr("Pp", c) ? OFFER_BY_PATH : OFFER_BY_RECORDS;
+			enum offer_cause cause =
+				strchr("Pp", c) ? OFFER_BY_FAILURE : OFFER_BY_ORDER;
 
 			route_damp(&d, c == 'N' ? OFFER_NORMAL : lesser,
 				   c == 'D' ? OFFER_BY_DRAIN : cause, 3000 * k);
