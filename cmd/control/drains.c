@@ -5,6 +5,19 @@
 
 #include "cmd/control/internal.h"
 
+static void put_part(bool has_backends, bool has_edge, struct ctl_out *o)
+{
+	if (has_backends != has_edge)
+		ctl_key_text(o, "drained_part", has_backends ? "backends" : "edge");
+}
+
+void ctl_put_drained(const struct route_node *n, struct ctl_out *o)
+{
+	ctl_key_bool(o, "is_drained", n && (n->is_drained || n->is_edge_drained));
+	if (n)
+		put_part(n->is_drained, n->is_edge_drained, o);
+}
+
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o)
 {
 	const struct model_override *v;
@@ -22,8 +35,7 @@ void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o)
 		snprintf(what, sizeof(what), "%.*s %s", (int)noun, key, key + noun + 1);
 		ctl_map(o);
 		ctl_key_text(o, "what", what);
-		if (v->is_drained != model_override_drains_edge(v))
-			ctl_key_text(o, "drained_part", v->is_drained ? "backends" : "edge");
+		put_part(v->is_drained, model_override_drains_edge(v), o);
 		ctl_key_text(o, "by", v->author);
 		ctl_key_text(o, "why", v->reason);
 		ctl_key_uint_or_nil(o, "left_ms", v->expires_unix_s, left_ms);

@@ -103,6 +103,7 @@ void ctl_put_backend_outcomes(const struct ctl_look *l, const struct route_backe
 ctl_look_fn ctl_history;
 
 /* drains.c */
+void ctl_put_drained(const struct route_node *n, struct ctl_out *o); /* n may be NULL */
 void ctl_put_drains(const struct ctl_look *l, struct ctl_out *o);
 
 /* regions.c: "regions": [...] into the open map; nodes that summaries name, as items of the open list. */

@@ -57,7 +57,7 @@ void ctl_put_far_node(const struct route_node *n, struct ctl_out *o)
 	ctl_key_bool(o, "is_removed", false);
 	ctl_key_bool(o, "is_edge", n->node.is_edge);
 	ctl_key_bool(o, "is_worker", n->node.is_worker);
-	ctl_key_bool(o, "is_drained", n->is_drained || n->is_edge_drained);
+	ctl_put_drained(n, o);
 	ctl_key_bool(o, "has_forwarder", n->node.has_forwarder);
 	ctl_key_bool(o, "is_behind", false);
 	ctl_key_text(o, "version", "");

@@ -50,9 +50,7 @@ static void put_node(const struct ctl_look *l, const struct gossip_member *m, st
 	ctl_key_bool(o, "is_removed", m->is_removed);
 	ctl_key_bool(o, "is_edge", n && n->node.is_edge);
 	ctl_key_bool(o, "is_worker", n && n->node.is_worker);
-	ctl_key_bool(o, "is_drained", n && (n->is_drained || n->is_edge_drained));
-	if (n && n->is_drained != n->is_edge_drained)
-		ctl_key_text(o, "drained_part", n->is_drained ? "backends" : "edge");
+	ctl_put_drained(n, o);
 	ctl_key_bool(o, "has_forwarder", m->has_forwarder);
 	ctl_key_bool(o, "is_behind", m->is_behind);
 	ctl_key_age(o, "behind_ms", l->now_ms, m->is_behind ? m->behind_since_ms : 0);

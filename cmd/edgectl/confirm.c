@@ -77,19 +77,44 @@ static void find_lost(const struct ectl_line *l, struct ctl_client *c, char *ret
 	}
 }
 
+/* True if no edge outside the node or region attracts clients. False if that cannot be told. */
+static bool has_last_edge(const struct ectl_line *l, struct ctl_client *c)
+{
+	const char *key = strcmp(l->command->noun, "region") ? "name" : "region";
+	const msgpack_object *result;
+	struct err e;
+
+	if (ectl_call(c, "node.list", &l->args, &result, &e))
+		return false;
+	for (size_t i = 0; i < ectl_count(result, "nodes"); i++) {
+		const msgpack_object *n = ectl_at(result, "nodes", i);
+		bool is_up = !strcmp(ectl_str(n, "state"), "alive") ||
+			     !strcmp(ectl_str(n, "state"), "headless");
+		bool is_drained = ectl_bool(n, "is_drained") &&
+				  strcmp(ectl_str(n, "drained_part"), "backends") != 0;
+
+		if (ectl_bool(n, "is_edge") && is_up && !is_drained &&
+		    strcmp(ectl_str(n, key), l->args.name) != 0)
+			return false;
+	}
+	return true;
+}
+
 int ectl_confirm_take_out(const struct ectl_line *l, struct ctl_client *c, struct err *e)
 {
 	char lost[256], what[400];
 
-	if (!l->is_forced && !l->args.edge_only) {
-		find_lost(l, c, lost, sizeof(lost));
-		snprintf(what, sizeof(what),
-			 "no usable backend will be left for %s, so all new flows will be dropped",
-			 lost);
-		if (lost[0] && !is_meant(l, what))
-			return refuse(e);
-	}
-	return 0;
+	if (l->is_forced)
+		return 0;
+	if (l->args.edge_only)
+		return has_last_edge(l, c) && !is_meant(l, "no other edge is in service, so "
+							   "clients may lose all VIPs")
+			       ? refuse(e)
+			       : 0;
+	find_lost(l, c, lost, sizeof(lost));
+	snprintf(what, sizeof(what),
+		 "no usable backend will be left for %s, so all new flows will be dropped", lost);
+	return lost[0] && !is_meant(l, what) ? refuse(e) : 0;
 }
 
 int ectl_take_out(const struct ectl_line *l, struct ctl_client *c, enum ectl_exit *ret_exit,

@@ -25,7 +25,7 @@ struct progress {
 static bool is_gone(const struct progress *p, const struct route_node *n)
 {
 	return n->state == GOSSIP_LEFT ||
-	       (n->state == GOSSIP_DEAD && p->heard.reached > 1 && !route_is_minority(p->heard));
+	       (route_node_is_unheard(n) && p->heard.reached > 1 && !route_is_minority(p->heard));
 }
 
 static bool is_drained_node(const struct progress *p, const struct route_node *n)
@@ -47,7 +47,8 @@ static const char *why_no_reply(const struct route_node *n)
 	if (n->state == GOSSIP_DEAD)
 		return "is dead, or cut off from this node";
 	return n->state == GOSSIP_SUSPECT ? "is suspect"
-					  : "does not reply (older version, or not reachable)";
+					  : "does not reply (older version, or not reachable from "
+					    "here: try the command on another node)";
 }
 
 /* A node whose version has no queries still gossips the digest of the records that its maps follow. */
@@ -110,7 +111,8 @@ static void on_survey(void *arg)
 		}
 		/* A machine that was replaced shares its name with its successor. */
 		if (n && is_drained_node(p, n)) {
-			why = add_flows(n, q, &out.flows);
+			if (!p->is_edge_only || n->node.is_edge)
+				why = add_flows(n, q, &out.flows);
 			if (!is_node_known || (route_node_counts(n) && (why || out.flows.is_known)))
 				why_uncounted = why;
 			is_node_known = true;

@@ -5,13 +5,15 @@
 
 #include "edge/agent/ops/ops.h"
 
-/* The region of what is to be drained, or NULL if that is unknown. */
-static const char *region_of(const struct agent *a, enum agent_drain_scope scope, const char *name)
+/* The region of what is to be drained, or NULL if there is no such node. */
+static const char *region_of(const struct agent *a, enum agent_drain_scope scope, const char *name,
+			     bool needs_edge)
 {
 	for (size_t i = 0; i < a->world->view.node_count; i++) {
 		const struct model_node *n = &a->world->view.node[i].node;
 
-		if (!strcmp(scope == AGENT_DRAIN_REGION ? n->region : n->name, name))
+		if (!strcmp(scope == AGENT_DRAIN_REGION ? n->region : n->name, name) &&
+		    (n->is_edge || !needs_edge))
 			return n->region;
 	}
 	return NULL;
@@ -57,7 +59,7 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 
 	agent_ops_refresh(a);
 	agent_drain_key(scope, name, key);
-	region = region_of(a, scope, name);
+	region = region_of(a, scope, name, false);
 	if (is_drained && !region) {
 		agent_ops_refuse(cb, arg, -ENOENT, "there is no %s %s; see edgectl node list", noun,
 				 name);
@@ -70,6 +72,10 @@ void agent_drain(struct agent *a, enum agent_drain_scope scope, const char *name
 	if (!is_drained) {
 		snprintf(text, sizeof(text), "%s %s is no longer drained", noun, name);
 		(void)agent_ops_commit(a, MODEL_KIND_OVERRIDE, key, NULL, 0, text, cb, arg);
+		return;
+	}
+	if (order->part == MODEL_DRAIN_EDGE && !region_of(a, scope, name, true)) {
+		agent_ops_refuse(cb, arg, -ENOENT, "%s %s has no edge to drain", noun, name);
 		return;
 	}
 	old_edge = order->part ? old_edge_in(&a->world->view, region) : NULL;

@@ -106,6 +106,7 @@ soon knows_backends
 drain_backends() { ctl node drain ams-1 --backends-only && soon answers nyc-1 && prefix_metric 100; }
 ok '--backends-only keeps the announcements' loses_nothing drain_backends
 ok '... and status names the part' like "$(ctl status)" '*drained: backends of node ams-1 by*alive, drained backends*'
+ok '... also in another region' like "$(lab_ctl nyc-1 node list)" '*alive, drained backends*'
 drain_region() { ctl region drain ams && ctl node undrain ams-1 && soon prefix_metric null && soon leads_to r-ams core0 && soon answers nyc-1; }
 ok 'a drained region withdraws the prefixes, and loses no request' loses_nothing drain_region
 has_no_route() { is "$(edge ip route show root "$LAB_VIP4" && edge ip -6 route show root "$LAB_VIP6")" ''; }

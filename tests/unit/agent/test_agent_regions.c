@@ -3,6 +3,7 @@
  * restart remembers; and this region's own. */
 #define FAKE_STATE_DIR
 #define FAKE_REGIONS
+#include "edge/agent/flows/flows.h"
 #include "edge/model/region_summary.h"
 #include "gossip/core/regions/region.h"
 #include "tests/unit/agent/agent_fake.h"
@@ -64,7 +65,7 @@ static uint8_t *value_of(const char *region, const struct far *f, struct gossip_
 		snprintf(m[i].region, sizeof(m[i].region), "%s", region);
 		snprintf(text, sizeof(text), "10.90.%u.%zu", region[0], i + 1);
 		m[i].mesh_addr = v4(text);
-		m[i].is_edge = m[i].has_forwarder = true;
+		m[i].is_edge = m[i].has_forwarder = m[i].knows_shares = true;
 		memset(m[i].wg_pub, !i && f->key ? f->key : (int)i + 1, sizeof(m[i].wg_pub));
 		m[i].wg_addr = v4("10.1.0.1");
 		m[i].wg_port = 51820;
@@ -160,6 +161,59 @@ static void test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_o
 	assert_null(agent_world_node(current->agent->world, &f.id[2]));
 	tell("nyc", &f, 2); /* older */
 	assert_int_equal(used(), 1);
+	node_stop(*state);
+}
+
+static size_t count_metric_changes(void)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < sent_count; i++)
+		count += sent[i].kind == FWD_VIP && sent[i].host_bits;
+	return count;
+}
+
+static void test_prefix_when_its_only_backend_flaps_then_its_route_is_damped(void **state)
+{
+	struct far f = far_region(1);
+
+	node_ready(*state);
+	current->agent->cfg.announces_prefix = true;
+	add_dns();
+	for (uint64_t i = 0; i < 12; i++) {
+		f.health[0] = i % 2 ? MODEL_HEALTH_FAILING : MODEL_HEALTH_PASSING;
+		tell("nyc", &f, i + 1);
+		assert_int_equal(used(), !(i % 2));
+		if (!i)
+			sent_count = 0;
+	}
+	assert_int_equal(count_metric_changes(), 5);
+	node_stop(*state);
+}
+
+static bool has_asked_bgp(void)
+{
+	return sent_count && sent[sent_count - 1].kind == FWD_BGP;
+}
+
+/* A filter may export only the /24. A search for it finds the /23 too. */
+static void test_prefix_when_two_contain_a_vip_then_bgp_is_asked_for_the_longer(void **state)
+{
+	struct model_prefixes *own;
+	struct ip_prefix asked;
+
+	node_ready(*state);
+	add_dns();
+	assert_int_equal(used(), 0);
+	own = &current->agent->cfg.self.vips;
+	own->prefix[own->count++] = own->prefix[0];
+	own->prefix[0].bits--;
+	current->agent->cfg.announces_prefix = true;
+	current->agent->cfg.bgp = AGENT_BGP_AUTO;
+	while (!has_asked_bgp())
+		agent_bgp_tick(current->agent);
+	memcpy(&asked, sent[sent_count - 1].data, sizeof(asked));
+	assert_int_equal(asked.bits, 96 + 24);
 	node_stop(*state);
 }
 
@@ -451,12 +505,104 @@ static void test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait
 	node_stop(*state);
 }
 
+static void on_progress(const struct agent_drain_progress *p, void *arg)
+{
+	char text[64];
+
+	snprintf(text, sizeof(text), "%zu edges lag, flows %s", p->edge_count,
+		 p->flows.is_known ? "known" : "unknown");
+	on_answer(0, text, arg);
+}
+
+static bool is_answered_in_time(void)
+{
+	now_ms += 250;
+	return is_answered();
+}
+
+static void expect_progress(struct agent_drain_request request, const char *text)
+{
+	assert_int_equal(agent_drain_progress(current->agent, &request, on_progress, NULL, NULL),
+			 0);
+	turn_until(is_answered_in_time);
+	expect(0, text);
+}
+
+static void test_drain_when_an_edge_of_a_live_region_is_down_then_it_is_not_awaited(void **state)
+{
+	struct far f = far_region(3);
+	const struct agent_drain_request request = {.node = "a", .asks_edges = true};
+
+	node_ready(*state);
+	tell("nyc", &f, 1);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "a", true, &by_me, on_answer, NULL);
+	expect(0, "");
+	expect_progress(request, "3 edges lag");
+	tell_region("nyc", false, &f.id[1]);
+	expect_progress(request, "2 edges lag");
+	node_stop(*state);
+}
+
+static void test_drain_when_only_edges_are_drained_then_only_their_routes_count(void **state)
+{
+	const struct agent_order order = {.part = MODEL_DRAIN_EDGE};
+
+	node_ready(*state);
+	add_member(2, "r1");
+	assert_int_equal(agent_world_renew(current->agent), 0);
+	agent_drain(current->agent, AGENT_DRAIN_NODE, "n2", true, &order, on_answer, NULL);
+	expect(-ENOENT, "node n2 has no edge to drain");
+	current->agent->world->node[0].node.knows_refining = true;
+	current->agent->world->node[1].node.knows_refining = true;
+	agent_drain(current->agent, AGENT_DRAIN_REGION, "r1", true, &order, on_answer, NULL);
+	expect(0, "");
+	expect_progress((struct agent_drain_request){NULL, "n2", true, true}, "flows known");
+	expect_progress((struct agent_drain_request){NULL, "a", true, true}, "0 edges lag");
+	fwd_cfg.down_cb("stopped", fwd_cfg.arg);
+	expect_progress((struct agent_drain_request){NULL, "a", true, true}, "1 edges lag");
+	node_stop(*state);
+}
+
+/* After a cut, some nodes are declared dead while the others still seem alive. */
+static void test_node_rm_when_live_nodes_do_not_answer_then_refused(void **state)
+{
+	struct far fra = far_region(2), nyc = {.id = {fra.id[1]}, .count = 1};
+	struct flow_message m;
+	uint8_t buf[GOSSIP_DIRECT_MAX];
+	struct err e = {0};
+
+	node_ready(*state);
+	fra.count = 1;
+	tell("fra", &fra, 1);
+	tell("nyc", &nyc, 1);
+	tell_region("nyc", true, NULL);
+	for (int round = 0; round < 3; round++) { /* fra-0 is silent, hears nyc-0, or does not */
+		direct.count = 0;
+		assert_int_equal(
+			agent_node_rm_checked(current->agent, "nyc-0", &by_me, on_answer, NULL, &e),
+			0);
+		while (!direct.count)
+			fake_clock_turn(&current->uv);
+		assert_int_equal(flow_message_decode(direct.payload, direct.len, &m), 0);
+		m = (struct flow_message){.id = m.id, .is_reply = true, .has_drain = round == 1};
+		if (round)
+			agent_flows_recv(current->agent, &fra.id[0], &direct.to, buf,
+					 (size_t)flow_message_encode(&m, buf, sizeof(buf)));
+		turn_until(is_answered_in_time);
+		expect(round < 2 ? -EBUSY : 0,
+		       (const char *[]){"only 1 of 3 nodes", "fra-0 hears it", "removed"}[round]);
+	}
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(test_summary_when_it_comes_then_its_ways_are_routes_until_the_next_one),
+		CASE(test_prefix_when_its_only_backend_flaps_then_its_route_is_damped),
+		CASE(test_prefix_when_two_contain_a_vip_then_bgp_is_asked_for_the_longer),
 		CASE(test_region_when_nodes_or_all_of_it_fall_then_words_first_and_routes_follow),
 		CASE(test_summary_when_two_name_a_node_then_members_and_lower_names_are_believed),
 		CASE(test_summary_when_wireguard_is_managed_then_its_nodes_become_peers),
@@ -466,6 +612,9 @@ int main(void)
 		CASE(test_open_when_summaries_are_on_disk_then_routes_before_anyone_is_heard),
 		CASE(test_summary_when_it_cant_be_read_then_held_and_the_former_stays),
 		CASE(test_region_when_dead_and_no_node_is_left_then_deletions_do_not_wait),
+		CASE(test_drain_when_an_edge_of_a_live_region_is_down_then_it_is_not_awaited),
+		CASE(test_drain_when_only_edges_are_drained_then_only_their_routes_count),
+		CASE(test_node_rm_when_live_nodes_do_not_answer_then_refused),
 		CASE(test_own_when_records_are_there_then_a_summary_of_them_is_put),
 		CASE(test_own_when_put_before_the_join_then_later_ones_replace_it),
 	};
