@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
-/* Two regions lose each other, while both reach a third. `make sim-cuts` runs the same cases with more nodes. */
+/* Regions lose each other, while both ends reach a third. `make sim-cuts` runs the cases of a single cut with more nodes. */
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,11 +16,14 @@
 #define PINGED 12 /* a node has traffic with so many of the following nodes */
 
 enum cut { BOTH_WAYS, ONE_WAY, FLAPPING };
-enum { WEST, EAST, THIRD };
+enum { WEST, EAST, THIRD, FOURTH, FIFTH };
 
 struct trial {
 	struct sim *s;
 	bool has_prober;
+	size_t region;	   /* a cut separates this region ... */
+	unsigned int lost; /* ... from these, as bits */
+	unsigned int deaf; /* the regions that receive nothing from others, as bits */
 	unsigned int accusations;
 	size_t victim;
 };
@@ -83,31 +87,33 @@ static void set_cut(struct trial *t, enum cut cut, bool is_cut)
 
 	for (size_t i = 0; i < s->cfg.nodes; i++)
 		for (size_t k = 0; k < s->cfg.nodes; k++)
-			if (s->node[i].region == WEST && s->node[k].region == EAST) {
+			if (s->node[i].region == t->region && (t->lost >> s->node[k].region & 1)) {
 				sim_cut(s, i, k, is_cut);
 				sim_cut(s, k, i, is_cut && cut != ONE_WAY);
 			}
 	notice(t);
 }
 
-/* The seed also selects the round trips, whether the third region has a single node, and whether the mesh is idle. */
-static void begin(struct trial *t, uint64_t seed, bool has_summaries)
+/* The seed also selects whether the last region has a single node, whether the mesh is idle, and the round trips of three regions. */
+static void begin(struct trial *t, uint64_t seed, size_t regions, bool has_summaries)
 {
 	static const uint16_t rtt_ms[][3] = {{20, 150, 150}, {90, 20, 100}, {150, 150, 20}};
-	struct sim *s = sim_new(&(struct sim_config){.nodes = setting("NODES", SMALL),
-						     .seed = seed,
-						     .loss_pct = 1,
-						     .jitter_pct = 10,
-						     .has_regions = true,
-						     .regions = has_summaries ? 3 : 0,
-						     .triangle_ms = rtt_ms[seed % 3],
-						     .can_rest = true,
-						     .has_fair_timers = true,
-						     .has_no_disk = true});
+	struct sim *s =
+		sim_new(&(struct sim_config){.nodes = setting("NODES", SMALL),
+					     .seed = seed,
+					     .loss_pct = 1,
+					     .jitter_pct = 10,
+					     .has_regions = true,
+					     .regions = has_summaries ? regions : 0,
+					     .triangle_ms = regions == 3 ? rtt_ms[seed % 3] : NULL,
+					     .can_rest = true,
+					     .has_fair_timers = true,
+					     .has_no_disk = true});
 
-	*t = (struct trial){.s = s, .has_prober = seed % 4 < 2};
+	assert(regions > THIRD);
+	*t = (struct trial){.s = s, .has_prober = seed % 4 < 2, .region = WEST, .lost = 1 << EAST};
 	for (size_t i = 0; i < s->cfg.nodes; i++)
-		s->node[i].region = i > THIRD && seed % 2 == 0 ? i % 2 : i % 3;
+		s->node[i].region = i % (regions - (i >= regions && seed % 2 == 0));
 	sim_start_all(s, 10 * s->cfg.nodes);
 	sim_run(s, 20000);
 	assert_true(sim_run_until(s, has_summaries ? agree : sim_is_converged, NULL, 60000) >= 0);
@@ -204,7 +210,7 @@ static void run_cut(uint64_t seed, bool has_summaries, enum cut cut)
 	uint64_t end_ms;
 	struct sim *s;
 
-	begin(&t, seed, has_summaries);
+	begin(&t, seed, 3, has_summaries);
 	s = t.s;
 	end_ms = s->now_ms + setting("CUT_S", 30) * 1000;
 	for (bool is_cut = true; cut == FLAPPING && s->now_ms < end_ms; is_cut = !is_cut) {
@@ -260,38 +266,114 @@ static void test_cut_when_regions_use_summaries_then_only_the_path_is_blamed(voi
 	sim_seeds(6, run_summaries);
 }
 
-static void count_outside_west(struct sim *s, struct sim_node *n, const struct gossip_event *ev,
-			       void *arg)
+/* In the first case, only one region reaches both ends. In the second, the nearest third region is cut off too, and the others are
+ * eight times as far as the target. */
+static void run_several(uint64_t seed)
 {
-	if (n->region != WEST && ev->kind == GOSSIP_EV_MEMBER &&
-	    strcmp(ev->member.region, sim_region_name(WEST)))
-		count_accusation(s, n, ev, arg);
+	static const struct {
+		size_t region;
+		unsigned int lost;
+	} row[] = {{WEST, 1 << EAST | 1 << THIRD | 1 << FOURTH}, {EAST, 1 << WEST | 1 << THIRD}};
+
+	for (size_t i = 0; i < sizeof(row) / sizeof(row[0]); i++) {
+		struct trial t;
+
+		begin(&t, seed, FIFTH + 1, false);
+		t.region = row[i].region;
+		t.lost = row[i].lost;
+		set_cut(&t, seed % 3 ? BOTH_WAYS : ONE_WAY, true);
+		sim_run(t.s, 10000);
+		assert_int_equal(t.accusations, 0);
+		sim_free(t.s);
+	}
 }
 
-/* The west receives nothing, so it votes against all others. Then only its path to the third region returns. */
-static void run_deaf(uint64_t seed)
+static void test_cuts_when_several_meet_then_the_remaining_way_is_found(void **state)
 {
-	struct trial t;
+	(void)state;
+	sim_seeds(4, run_several);
+}
 
-	begin(&t, seed, false);
-	t.s->event_cb = count_outside_west;
-	for (size_t i = 0; i < t.s->cfg.nodes; i++)
-		for (size_t k = 0; k < t.s->cfg.nodes; k++)
-			sim_cut(t.s, i, k,
-				t.s->node[i].region != WEST && t.s->node[k].region == WEST);
-	notice(&t);
-	sim_run(t.s, 20000);
-	sim_heal(t.s);
+/* The third region vouches for a region only while its own polls are answered. */
+static void run_single_nodes(uint64_t seed)
+{
+	struct trial t = {.region = WEST, .lost = 1 << EAST};
+
+	t.s = sim_new(&(struct sim_config){
+		.nodes = 3, .seed = seed, .has_regions = true, .regions = 3, .can_rest = true});
+	sim_start_all(t.s, 100);
+	assert_true(sim_run_until(t.s, agree, NULL, 60000) >= 0);
+	t.s->event_cb = count_accusation;
+	t.s->arg = &t;
+	t.s->cfg.loss_pct = 2;
 	set_cut(&t, BOTH_WAYS, true);
-	assert_true(sim_run_until(t.s, sim_is_converged, NULL, 30000) >= 0);
+	sim_run(t.s, 600000);
 	assert_int_equal(t.accusations, 0);
 	sim_free(t.s);
+}
+
+static void test_summaries_when_polls_of_single_nodes_are_lost_then_no_region_dies(void **state)
+{
+	(void)state;
+	sim_seeds(2, run_single_nodes);
+}
+
+static void count_among_hearing(struct sim *s, struct sim_node *n, const struct gossip_event *ev,
+				void *arg)
+{
+	const struct trial *t = arg;
+
+	if (ev->kind != GOSSIP_EV_MEMBER || (t->deaf >> n->region & 1))
+		return;
+	for (size_t r = WEST; r <= FIFTH; r++)
+		if (!(t->deaf >> r & 1) && !strcmp(ev->member.region, sim_region_name(r)))
+			count_accusation(s, n, ev, arg);
+}
+
+/* Deaf regions vote against all others. Then only their paths to third regions return. */
+static void run_deaf(uint64_t seed, size_t regions, unsigned int deaf)
+{
+	struct trial t;
+	struct sim *s;
+
+	begin(&t, seed, regions, false);
+	s = t.s;
+	s->event_cb = count_among_hearing;
+	t.deaf = deaf;
+	for (size_t i = 0; i < s->cfg.nodes; i++)
+		for (size_t k = 0; k < s->cfg.nodes; k++)
+			sim_cut(s, i, k,
+				s->node[i].region != s->node[k].region &&
+					(deaf >> s->node[k].region & 1));
+	notice(&t);
+	sim_run(s, 20000);
+	sim_heal(s);
+	set_cut(&t, BOTH_WAYS, true);
+	assert_true(sim_run_until(s, sim_is_converged, NULL, 30000) >= 0);
+	assert_int_equal(t.accusations, 0);
+	sim_free(s);
+}
+
+static void run_one_deaf(uint64_t seed)
+{
+	run_deaf(seed, THIRD + 1, 1 << WEST);
+}
+
+static void run_two_deaf(uint64_t seed)
+{
+	run_deaf(seed, FIFTH + 1, 1 << WEST | 1 << FOURTH);
 }
 
 static void test_votes_when_a_deaf_region_casts_them_then_direct_contact_wins(void **state)
 {
 	(void)state;
-	sim_seeds(6, run_deaf);
+	sim_seeds(6, run_one_deaf);
+}
+
+static void test_votes_when_two_deaf_regions_agree_then_direct_contact_wins(void **state)
+{
+	(void)state;
+	sim_seeds(4, run_two_deaf);
 }
 
 int main(void)
@@ -299,7 +381,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_cut_when_the_mesh_is_flat_then_only_the_path_is_blamed),
 		cmocka_unit_test(test_cut_when_regions_use_summaries_then_only_the_path_is_blamed),
+		cmocka_unit_test(test_cuts_when_several_meet_then_the_remaining_way_is_found),
+		cmocka_unit_test(
+			test_summaries_when_polls_of_single_nodes_are_lost_then_no_region_dies),
 		cmocka_unit_test(test_votes_when_a_deaf_region_casts_them_then_direct_contact_wins),
+		cmocka_unit_test(test_votes_when_two_deaf_regions_agree_then_direct_contact_wins),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -56,7 +56,7 @@ void suspect_clear(struct member *m)
 {
 	m->vote_count = 0;
 	m->verify_ms = 0;
-	m->my_vote = m->is_vote_wide = false;
+	m->my_vote = m->is_vote_near = false;
 	m->my_vote_sends = 0;
 }
 
@@ -87,14 +87,14 @@ static uint64_t suspicion_ms(const struct gossip_core *c, const struct member *m
 	return min * (2 + c->detector->health) / 2;
 }
 
-/* Votes never override direct contact. If this node has contact with the member, or only one other region misses it, the votes
+/* Votes never override direct contact. If this node has contact with the member, or only third regions miss it, the votes
  * count only after this node's own probes have failed. An ack clears them. */
 static bool is_verifying(struct gossip_core *c, struct member *m)
 {
 	bool has_contact = m->path.is_busy || c->now_ms < m->heard_ms + CONTACT_MS;
 
 	if (m->my_vote ||
-	    (m->is_vote_wide && (!has_contact || m->path.is_late || m->path.is_silent)))
+	    (m->is_vote_near && (!has_contact || m->path.is_late || m->path.is_silent)))
 		return false;
 	if (m->data_heard_ms >= m->verify_ms) {
 		m->verify_ms = c->now_ms;
@@ -131,10 +131,7 @@ static void evaluate(struct gossip_core *c, struct member *m)
 
 static void add_vote(struct gossip_core *c, struct member *m, const struct member *voter)
 {
-	const struct member *first = m->vote_count ? member_get(c, &m->voter[0]) : NULL;
-
-	m->is_vote_wide |= member_same_region(voter, m) || member_same_region(voter, c->self) ||
-			   (first && !member_same_region(voter, first));
+	m->is_vote_near |= member_same_region(voter, m) || member_same_region(voter, c->self);
 	m->vote_ms = c->now_ms;
 	c->detector->scan_next_ms = min_u64(c->detector->scan_next_ms, c->now_ms + SCAN_MS);
 	for (unsigned int i = 0; i < m->vote_count; i++)
@@ -180,10 +177,10 @@ static void on_vote_on_self(struct gossip_core *c, struct member *from, const st
 	member_renew_self(c, true);
 }
 
-/* We probed it for somebody else and it kept silent: that is an opinion of our own. */
-static bool has_evidence(const struct gossip_core *c, const struct member *m)
+/* This node has probed the member for another node, over a path that is not known to be broken, and got no answer. */
+static bool has_evidence(struct gossip_core *c, const struct member *m)
 {
-	return m->asked_ms && probe_is_path_known(c, m) &&
+	return m->asked_ms && probe_is_path_known(c, m) && !m->reach.fails && !reach_is_cut(c, m) &&
 	       c->now_ms < m->asked_ms + ASKED_FRESH_MS &&
 	       c->now_ms >= m->asked_ms + EVIDENCE_MS + member_rtt_ms(c, m) &&
 	       m->heard_ms < m->asked_ms &&

@@ -146,18 +146,27 @@ static uint64_t ack_wait_ms(const struct gossip_core *c, const struct member *m)
 
 /* ---- our own */
 
+static bool has_helper_in_region(const struct probe *p, enum probe_helper end,
+				 const struct member *x)
+{
+	for (unsigned int i = HELPER_THIRD; i < end; i++)
+		if (p->helper[i] && member_same_region(x, p->helper[i]))
+			return true;
+	return false;
+}
+
 /* Lower is better. The costs are in milliseconds, and distances are rounded to spread the work. */
 static uint64_t helper_cost(struct gossip_core *c, const struct probe *p, enum probe_helper kind,
 			    const struct member *x)
 {
-	const struct member *best = p->helper[HELPER_THIRD_BEST];
 	uint64_t cost = probe_is_path_known(c, x) ? 0 : ACK_MAX_MS;
 
 	if (x->path.is_late || x->path.is_silent || x->reach.fails || x->vote_count)
 		cost += HANDSHAKE_MS;
-	if (kind != HELPER_THIRD_BEST)
-		return cost + (best && member_same_region(x, best) ? 2 * ACK_MAX_MS : 0);
-	if (!reach_is_bridge(c, x, p->m))
+	if (has_helper_in_region(p, kind, x))
+		return kind == HELPER_SPARE && x != p->helper[HELPER_THIRD] ? cost + 2 * ACK_MAX_MS
+									    : UINT64_MAX;
+	if (kind == HELPER_THIRD && !reach_is_bridge(c, x, p->m))
 		cost += 1 + (x->rtt_us ? roundup(x->rtt_us / 1000, ACK_SLACK_MS) : GUESS_MAX_MS);
 	return cost;
 }
@@ -174,7 +183,7 @@ static void choose_by_region(struct gossip_core *c, struct probe *p, enum probe_
 		    member_same_region(x, p->m) != (kind == HELPER_RANDOM))
 			continue;
 		cost = helper_cost(c, p, kind, x);
-		if (cost < lowest && x != p->helper[HELPER_THIRD_BEST]) {
+		if (cost < lowest) {
 			lowest = cost;
 			p->helper[kind] = x;
 		}
@@ -188,11 +197,9 @@ static void choose_helpers(struct gossip_core *c, struct probe *p)
 	h[HELPER_BEFORE] = member_neighbour(c, p->m, true, c->self);
 	h[HELPER_AFTER] = member_neighbour(c, p->m, false, c->self);
 	h[HELPER_RANDOM] = member_random_alive(c, p->m, h[HELPER_AFTER]);
-	if (!member_same_region(p->m, c->self)) {
-		choose_by_region(c, p, HELPER_RANDOM);
-		choose_by_region(c, p, HELPER_THIRD_BEST);
-		choose_by_region(c, p, HELPER_THIRD_RANDOM);
-	}
+	for (unsigned int i = HELPER_RANDOM; i < PROBE_HELPERS; i++)
+		if (!member_same_region(p->m, c->self) && (i <= HELPER_THIRD || h[i - 1]))
+			choose_by_region(c, p, i);
 	for (unsigned int i = 0; i < PROBE_HELPERS; i++)
 		for (unsigned int k = 0; k < i; k++)
 			if (h[k] == h[i])
@@ -204,10 +211,13 @@ static void choose_helpers(struct gossip_core *c, struct probe *p)
 static void await_detour(struct gossip_core *c, struct probe *p)
 {
 	const struct member *mate = p->helper[HELPER_RANDOM];
+	uint64_t farthest_ms = 0;
 	struct wire_out o;
 
-	p->detour_ms = c->now_ms + BURST_WAIT_MS + member_rtt_ms(c, p->m) +
-		       2 * member_rtt_ms(c, p->helper[HELPER_THIRD_BEST]);
+	for (unsigned int i = HELPER_THIRD; i < PROBE_HELPERS; i++)
+		if (p->helper[i])
+			farthest_ms = MAX(farthest_ms, member_rtt_ms(c, p->helper[i]));
+	p->detour_ms = c->now_ms + BURST_WAIT_MS + member_rtt_ms(c, p->m) + 2 * farthest_ms;
 	if (reach_is_cut(c, p->m))
 		p->detour_ms += (BURST_ROUNDS - DETOUR_ROUND) * BURST_STEP_MS;
 	if (!mate || !member_same_region(mate, p->m))
@@ -225,6 +235,15 @@ static unsigned int burst_rounds(struct gossip_core *c, const struct probe *p)
 	return p->is_data_acked && !reach_is_clean(c, p->m) ? 2 * rounds : rounds;
 }
 
+/* Each third region is asked in every round, because it may be the only way. The other helpers then take turns. */
+static bool is_helper_due(const struct probe *p, enum probe_helper kind)
+{
+	const struct member *x = p->helper[kind];
+
+	return x && (!p->helper[HELPER_THIRD] || kind % 2 != p->stage % 2 ||
+		     (kind >= HELPER_THIRD && !has_helper_in_region(p, kind, x)));
+}
+
 static void burst_round(struct gossip_core *c, struct probe *p)
 {
 	struct wire_out o;
@@ -235,18 +254,16 @@ static void burst_round(struct gossip_core *c, struct probe *p)
 	send_probe(c, p);
 	send_data_ping(c, p);
 	for (unsigned int i = 0; i < PROBE_HELPERS; i++) {
-		/* Beside the best helper, the others take turns. */
-		if (!p->helper[i] || (p->helper[HELPER_THIRD_BEST] && i != HELPER_THIRD_BEST &&
-				      i % 2 == p->stage % 2))
+		if (!is_helper_due(p, i))
 			continue;
 		version_begin(c, &o, c->dgram, sizeof(c->dgram), WIRE_ASK);
 		wire_put_cookie(&o, p->cookie);
 		wire_put_target(&o, &p->m->id);
-		if (i == HELPER_THIRD_BEST && (p->m->path.is_silent || reach_is_cut(c, p->m)))
+		if (i == HELPER_THIRD && (p->m->path.is_silent || reach_is_cut(c, p->m)))
 			wire_put_flags(&o, WIRE_F_DETOUR);
 		dissem_send(c, &o, &p->helper[i]->card.addr, 1);
 	}
-	if (p->stage == DETOUR_ROUND && p->helper[HELPER_THIRD_BEST])
+	if (p->stage == DETOUR_ROUND && p->helper[HELPER_THIRD])
 		await_detour(c, p);
 	p->next_ms = c->now_ms + BURST_STEP_MS;
 	if (p->stage >= burst_rounds(c, p))

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-only OR BSD-2-Clause */
 /* gossip/core/detector/probe.h - probes of every kind; what they find out goes to failure_detector.c as a vote, a state or local health.
  *
- * Own       PROBE -> ack. None in time: a burst of direct probes, requests to three helpers and data-path pings every 30 ms for
+ * Own       PROBE -> ack. None in time: a burst of direct probes, requests to helpers and data-path pings every 30 ms for
  *           120 ms. Then: an ack by anyone ends it; only the kernel answered: headless; nothing did: a vote.
  * Asked     a probe for somebody else; what comes back is passed on
  * Retry     one probe without consequences when it fails
@@ -26,10 +26,10 @@
 enum probe_helper {
 	HELPER_BEFORE, /* the target's neighbours on the ring, whose tunnels to it are in use */
 	HELPER_AFTER,
-	HELPER_THIRD_RANDOM, /* in neither this node's region nor the target's */
-	HELPER_RANDOM,	     /* if the target is in another region, preferably there */
-	HELPER_THIRD_BEST,
-	PROBE_HELPERS
+	HELPER_RANDOM, /* if the target is in another region, preferably there */
+	HELPER_THIRD,  /* the best one in neither this node's region nor the target's */
+	HELPER_SPARE,  /* a second one, preferably in another such region */
+	PROBE_HELPERS = HELPER_SPARE + 3 /* each of the rest is in a further region */
 };
 
 enum probe_role {
@@ -49,8 +49,7 @@ struct probe {
 	uint64_t cookie;
 	uint64_t said; /* the digest in it, as sync_word(); 0: not sent yet, or they differed */
 	uint64_t sent_ms, next_ms;
-	uint64_t
-		detour_ms; /* when an answer through a third region is overdue; 0: do not wait for it */
+	uint64_t detour_ms; /* when answers through third regions are overdue; 0: do not wait */
 	unsigned int stage; /* 0: first probe is out; 1..: rounds of the burst done */
 	bool is_sent, is_data_acked, is_pinged, is_helped;
 	struct member *helper[PROBE_HELPERS];

@@ -84,7 +84,7 @@ struct member {
 	struct node_id voter[VOTES_MAX];
 	unsigned int vote_count;
 	bool my_vote;
-	bool is_vote_wide;  /* a cut between two regions does not explain the votes */
+	bool is_vote_near;  /* a voter is in its region or in this node's */
 	uint64_t verify_ms; /* since when this node checks the votes by its own probes, or 0 */
 	unsigned int my_vote_sends;
 	uint64_t my_vote_next_ms;

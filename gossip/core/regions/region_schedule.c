@@ -4,6 +4,7 @@
 
 #include "gossip/core/connectivity/reach.h"
 #include "gossip/core/detector/probe.h"
+#include "gossip/core/dissemination/dissem.h"
 #include "gossip/core/regions/region.h"
 
 #define TICK_MS 100
@@ -122,7 +123,8 @@ static uint64_t next_ask(const struct gossip_core *c, const struct region *r,
 		return 0;
 	if (c->regions->is_hurried)
 		return c->now_ms;
-	if (s->sent_ms <= s->m->heard_ms)
+	/* A node that vouches for regions needs their answers. Their own polls do not count. */
+	if (s->sent_ms <= s->m->heard_ms && !(s->cookie && c->now_ms < c->dissem->relay_until_ms))
 		return s->sent_ms + (node_id_cmp(&s->m->id, &r->counts) == 0 ? ASK_MS : 2 * ASK_MS);
 	if (c->now_ms < heard + GIVEN_UP_MS)
 		return s->sent_ms + AGAIN_MS + s->m->rtt_us / 1000;
