@@ -154,8 +154,8 @@ static void step_tunnel(struct prober *pr, struct prober_peer *p, const struct p
 	struct path *path = &p->tunnel;
 
 	path_judge(path, is_within(p->heard_ms, HEARD_MS, now_ms) ? grace_ms : 0, now_ms);
-	if (!is_quick && !facts->is_watched && !path->misses && !path->is_silent && !p->is_lossy &&
-	    !p->bypass.is_used)
+	if (!is_quick && !has_traffic && !facts->is_watched && !path->misses && !path->is_silent &&
+	    !p->is_lossy && !p->bypass.is_used)
 		return;
 	/* The verdict needs an answer from another peer, so all of them are pinged. */
 	if (path_is_late(path, now_ms) && path->misses > 1 && !is_own_line_proven(pr, path))

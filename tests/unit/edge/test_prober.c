@@ -266,6 +266,21 @@ static void test_bypass_when_its_relay_fails_then_another_or_cut(void **state)
 	assert_in_range(until_cut(l, true, 3000), 0, 900);
 }
 
+/* With summaries, a worker of a mesh with one edge has no other reason to ping that edge. */
+static void
+test_bypass_when_an_unwatched_peer_sends_through_a_relay_then_it_is_admitted(void **state)
+{
+	struct line *l = begin(2, false);
+
+	(void)state;
+	net.mesh.has_choice = l->facts.is_watched = false;
+	l->facts.may_bypass = l->facts.has_heard = true;
+	l->relay_idx = 7;
+	l->loss_pct = 100;
+	run(1000);
+	assert_true(l->peer.bypass.is_admitted && l->peer.bypass.is_used);
+}
+
 static void test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon(void **state)
 {
 	struct line *l = begin(50, false);
@@ -641,6 +656,8 @@ int main(void)
 		cmocka_unit_test(
 			test_bypass_when_a_tunnel_is_lossy_then_only_through_a_clean_relay),
 		cmocka_unit_test(test_bypass_when_its_relay_fails_then_another_or_cut),
+		cmocka_unit_test(
+			test_bypass_when_an_unwatched_peer_sends_through_a_relay_then_it_is_admitted),
 		cmocka_unit_test(test_cut_when_traffic_starts_to_a_failed_idle_peer_then_soon),
 		cmocka_unit_test(test_cut_when_an_idle_peer_answers_at_any_moment_then_soon),
 		cmocka_unit_test(test_cut_when_the_own_line_fails_then_idle_peers_follow),
