@@ -7,6 +7,7 @@
 
 #include "edge/agent/maps/maps.h"
 #include "edge/base/log.h"
+#include "gossip/base/hash.h"
 
 /* With summaries, a worker has never pinged most nodes of other regions, so an untried tunnel counts. */
 static bool can_relay(const struct agent *a, const struct probed *relay, const struct probed *to)
@@ -18,28 +19,45 @@ static bool can_relay(const struct agent *a, const struct probed *relay, const s
 	       ip_is_v4(&relay->addr) == ip_is_v4(&to->addr);
 }
 
-size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
-			       uint32_t ret_node_idx[AGENT_RELAY_KINDS])
+struct drawn_region {
+	uint32_t rank; /* a random order of the regions; 0 = the slot is free */
+	uint32_t node_count, node_idx;
+};
+
+/* The slot of the region with this rank. It replaces the lowest one, or gets NULL if all others are higher. */
+static struct drawn_region *slot_of(struct drawn_region drawn[AGENT_RELAYS_MAX], uint32_t rank)
 {
-	uint32_t seen[AGENT_RELAY_KINDS] = {0}, chosen[AGENT_RELAY_KINDS] = {0};
+	struct drawn_region *lowest = drawn;
+
+	for (struct drawn_region *r = drawn; r < drawn + AGENT_RELAYS_MAX; r++) {
+		if (r->rank == rank)
+			return r;
+		if (r->rank < lowest->rank)
+			lowest = r;
+	}
+	if (rank < lowest->rank)
+		return NULL;
+	*lowest = (struct drawn_region){.rank = rank};
+	return lowest;
+}
+
+size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
+			       uint32_t ret_node_idx[AGENT_RELAYS_MAX])
+{
+	struct drawn_region drawn[AGENT_RELAYS_MAX] = {0}, *r;
 	unsigned int seed = randombytes_random();
+	uint32_t shuffle = seed | 1;
 	size_t count = 0;
 
 	for (const struct probed *p = a->view->probed; p; p = p->hh.next) {
-		enum agent_relay_kind kind = AGENT_RELAY_ELSEWHERE;
-
-		if (!strcmp(p->region, a->cfg.self.region))
-			kind = AGENT_RELAY_HERE;
-		else if (!strcmp(p->region, to->region))
-			kind = AGENT_RELAY_THERE;
-		else if (p->is_edge)
-			kind = AGENT_RELAY_EDGE_ELSEWHERE;
-		if (can_relay(a, p, to) && (uint32_t)rand_r(&seed) % ++seen[kind] == 0)
-			chosen[kind] = p->node_idx;
+		if (!can_relay(a, p, to))
+			continue;
+		r = slot_of(drawn, (hash32(p->region, strlen(p->region)) | 1) * shuffle);
+		if (r && (uint32_t)rand_r(&seed) % ++r->node_count == 0)
+			r->node_idx = p->node_idx;
 	}
-	for (size_t kind = 0; kind < AGENT_RELAY_KINDS; kind++)
-		if (chosen[kind])
-			ret_node_idx[count++] = chosen[kind];
+	for (; count < AGENT_RELAYS_MAX && drawn[count].rank; count++)
+		ret_node_idx[count] = drawn[count].node_idx;
 	return count;
 }
 

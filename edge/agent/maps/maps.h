@@ -158,17 +158,10 @@ void agent_probing_tick(struct agent *a, bool is_fwd_up); /* every SIGNAL_TICK_M
 void agent_probing_close(struct agent *a);
 
 /* ---- bypass.c */
-/* Where a relay is, seen from the ends of a tunnel. With summaries, only edges are known in all regions. */
-enum agent_relay_kind {
-	AGENT_RELAY_HERE,
-	AGENT_RELAY_THERE,
-	AGENT_RELAY_EDGE_ELSEWHERE,
-	AGENT_RELAY_ELSEWHERE,
-	AGENT_RELAY_KINDS
-};
-/* Draws one reachable node of each kind, and returns their number. */
+#define AGENT_RELAYS_MAX 8
+/* Draws one reachable node of each region, or of some random regions if there are too many. Returns their number. */
 size_t agent_bypass_candidates(const struct agent *a, const struct probed *to,
-			       uint32_t ret_node_idx[AGENT_RELAY_KINDS]);
+			       uint32_t ret_node_idx[AGENT_RELAYS_MAX]);
 void agent_bypass_adopt(const struct agent *a, struct probed *p); /* from an earlier edged */
 void agent_bypass_write(struct agent *a, struct probed *p);
 

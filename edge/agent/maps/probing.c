@@ -51,7 +51,7 @@ static void send_bypass_pings(const struct agent *a, const struct prober_peer *r
 {
 	struct bypass_ping out = {
 		.ping = ping_of(record, DP_PING_BYPASS, (struct cookie){.stamp = stamp})};
-	uint32_t relay_idx[1 + AGENT_RELAY_KINDS] = {record->bypass.relay_idx};
+	uint32_t relay_idx[1 + AGENT_RELAYS_MAX] = {record->bypass.relay_idx};
 	const struct gossip_addr to = address_of(record);
 	size_t count = relay_idx[0] != 0;
 
@@ -280,7 +280,6 @@ void agent_probing_update(struct agent *a, const struct route_node *partner)
 			continue;
 		p->pass = s->pass;
 		p->id = n->id;
-		p->is_edge = n->node.is_edge;
 		memcpy(p->region, n->node.region, sizeof(p->region));
 		p->facts.may_bypass = n->state == GOSSIP_ALIVE;
 		p->facts.is_up = route_node_is_up(n);

@@ -104,7 +104,6 @@ struct probed {
 	uint32_t node_idx; /* in the maps, 0 = none */
 	uint32_t named_relay_idx;
 	char region[MODEL_NAME_MAX], relay_name[MODEL_NAME_MAX];
-	bool is_edge;
 	uint64_t lost_due_ms; /* when a broken tunnel is logged as lost, 0 = never */
 	uint64_t sent_ms;     /* when it was last sent traffic */
 	uint32_t secret;      /* a reply must return it */

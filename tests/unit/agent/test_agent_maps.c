@@ -616,6 +616,32 @@ static void test_peers_when_managed_then_set_replaced_and_deleted(void **state)
 	node_stop(*state);
 }
 
+static void test_relays_when_regions_differ_in_size_then_each_is_tried_at_once(void **state)
+{
+	enum { PEERS = 100, SMALL_REGIONS = 3 };
+	struct gossip_addr addr = {0};
+	struct probed *p = NULL;
+	uint32_t idx[PEERS];
+
+	node_start(*state, true);
+	for (uint32_t i = 1; i <= PEERS; i++) {
+		addr.ip[0] = (uint8_t)i;
+		agent_ping(current->agent, &addr);
+		p = agent_probed(current->agent, addr.ip);
+		p->node_idx = i;
+		snprintf(p->region, sizeof(p->region), "far%u", i <= SMALL_REGIONS ? i : i % 2 + 8);
+	}
+	for (int round = 0; round < 20; round++) {
+		size_t count = agent_bypass_candidates(current->agent, p, idx), small = 0;
+
+		for (size_t i = 0; i < count; i++)
+			small += idx[i] <= SMALL_REGIONS;
+		assert_int_equal(small, SMALL_REGIONS);
+		assert_int_equal(count, SMALL_REGIONS + 2);
+	}
+	node_stop(*state);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
@@ -639,6 +665,7 @@ int main(void)
 		CASE(test_peers_when_managed_then_set_replaced_and_deleted),
 		CASE(test_view_when_only_the_record_names_a_forwarder_then_it_has_none),
 		CASE(test_peers_when_a_guest_has_no_record_yet_then_it_stays_until_removed),
+		CASE(test_relays_when_regions_differ_in_size_then_each_is_tried_at_once),
 		CASE(test_compute_when_100_services_then_within_the_budget),
 	};
 
