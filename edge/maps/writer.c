@@ -344,6 +344,7 @@ static int clear_node(struct mapw *m, const struct plan_op *op)
 		return rc;
 	__atomic_store_n(&to->state, DP_NODE_DOWN, __ATOMIC_RELEASE);
 	memset(to, 0, sizeof(*to));
+	mapw_transit(m)->peer[op->idx].bypass = 0; /* the next node would adopt it */
 	return 0;
 }
 

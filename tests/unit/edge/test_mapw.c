@@ -219,7 +219,9 @@ static void test_apply_when_node_comes_and_goes_then_known_follows(void **state)
 	/* Another has the address, this node another index: dp_known and dp_num stay. */
 	memset(op.arg.node.addr, 0, 16);
 	op.arg.node.node_num = 0;
+	mapw_transit(t->m)->peer[idx].bypass = DP_BYPASS_ADMITTED | 2;
 	apply_ok(t, op);
+	assert_int_equal(mapw_transit(t->m)->peer[idx].bypass, 0);
 	assert_int_equal(bpf_map_lookup_elem(t->fds.node, &idx, &got), 0);
 	assert_int_equal(got.node_num, 0);
 	assert_int_equal(bpf_map_lookup_elem(t->fds.known, &key, &known), 0);
